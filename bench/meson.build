@@ -1,44 +1,40 @@
-executable('bench-consensus', 'consensus.c', 'delay.c',
-  include_directories: inc, link_with: [lib_io, lib_core],
-  dependencies: [dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash])
+dep_bench = declare_dependency(include_directories: inc,
+  link_with: static_library('bench', 'clients.c', 'samples.c', include_directories: inc),
+  dependencies: [dependency('threads'), cc.find_library('m')])
 
-executable('bench-state', 'state.c',
-  include_directories: inc, link_with: [lib_core],
-  dependencies: [dep_wire, dep_xxhash])
+# Parts of a node, without a mount.
+bench_core = [dep_bench, dep_wire, dep_xxhash]
+bench_io = bench_core + [dep_uv, dep_curl, dep_mhd, dep_cjson]
+executable('bench-consensus', 'consensus.c', 'delay.c', link_with: [lib_io, lib_core], dependencies: bench_io)
+executable('bench-locktable', 'locktable.c', link_with: [lib_io, lib_core], dependencies: bench_io)
+executable('bench-state', 'state.c', link_with: lib_core, dependencies: bench_core)
+executable('bench-messages', 'messages.c', link_with: lib_core, dependencies: bench_core)
+executable('bench-ranges', 'ranges.c', link_with: lib_core, dependencies: bench_core)
 
-executable('bench-messages', 'messages.c',
-  include_directories: inc, link_with: [lib_core],
-  dependencies: [dep_wire, dep_xxhash])
+# The machine alone.
+executable('bench-floor', 'floor.c', dependencies: dep_bench)
+executable('bench-fuse-floor', 'fuse_floor.c', dependencies: [dep_bench, dep_fuse, dep_xxhash])
 
-executable('bench-mount', 'mount.c',
-  include_directories: inc, dependencies: [dependency('threads')])
+# Clients of mounted trees.
+executable('bench-mount', 'mount.c', dependencies: dep_bench)
+executable('bench-queue', 'queue.c', 'queue_files.c', dependencies: dep_bench)
+executable('bench-values', 'values.c', 'values_files.c', dependencies: dep_bench)
 
-# The same clients for coordfs and, if its client library is installed, for Redis.
-bench_values = [dependency('threads'), cc.find_library('m')]
-executable('bench-values', 'values.c', 'values_files.c',
-  include_directories: inc, dependencies: bench_values)
+# The same clients for other systems: see backend.h.
+foreach name, load : {'locks': 'peers/locks.c', 'queue': 'queue.c', 'values': 'values.c'}
+  executable('bench-@0@-redis'.format(name), load, 'peers/redis.c', dependencies: [dep_bench, dep_hiredis])
+endforeach
 
-dep_hiredis = dependency('hiredis', required: false)
-if dep_hiredis.found()
-  executable('bench-values-redis', 'values.c', 'values_redis.c',
-    include_directories: inc, dependencies: bench_values + dep_hiredis)
-endif
-
-executable('bench-queue', 'queue.c',
-  include_directories: inc, dependencies: [dependency('threads')])
-
-executable('bench-floor', 'floor.c', include_directories: inc)
-
-executable('bench-fuse-floor', 'fuse_floor.c',
-  include_directories: inc, dependencies: [dep_fuse, dep_xxhash])
-
-executable('bench-locktable', 'locktable.c',
-  include_directories: inc, link_with: [lib_io, lib_core],
-  dependencies: [dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash])
-
-executable('bench-ranges', 'ranges.c',
-  include_directories: inc, link_with: [lib_core],
-  dependencies: [dep_wire, dep_xxhash])
+etcd_pb = custom_target('etcd.pb-c',
+  input: 'peers/etcd.proto',
+  output: ['etcd.pb-c.c', 'etcd.pb-c.h'],
+  command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@/peers', '--c_out=@OUTDIR@', '@INPUT@'])
+# Generated code is compiled apart, without our warnings.
+lib_etcd = static_library('etcd', etcd_pb, dependencies: dep_protobuf, c_args: ['-w'])
+foreach name, load : {'locks': 'peers/locks.c', 'values': 'values.c'}
+  executable('bench-@0@-etcd'.format(name), load, 'peers/etcd.c', etcd_pb[1],
+    link_with: lib_etcd, dependencies: [dep_bench, dep_curl, dep_protobuf])
+endforeach
 
 if get_option('tests')
   test('charts', files('charts_test.sh'), suite: 'unit', timeout: 120)

@@ -4,28 +4,20 @@
  * Each client is a thread with its own descriptor, which makes it a separate owner
  * for flock(2). The program works on any directory, so a local file and an empty
  * FUSE file system are measured with the same calls.
- *
- * The clients begin together, and run for at least half a second before the
- * measured time. The holder of the contended lock checks that no other client
- * holds it.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
 #include <limits.h>
-#include <pthread.h>
 #include <spawn.h>
-#include <stdatomic.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bench/clients.h"
 #include "bench/samples.h"
 
-#define CLIENTS_MAX 4096
-#define STACK_BYTES (256u << 10)
-#define WARM_UP_US 500000
 #define VALUE_BYTES 1024
 #define PAUSE_US 2000 /* several commits of a healthy cluster; arbitrary */
 
@@ -35,11 +27,8 @@ struct client {
 	unsigned id;
 	char path[PATH_MAX];
 	int fd;
-	pthread_t thread;
-	struct samples whole;   /* of operations, unless `parts` is set */
 	struct samples acquire; /* only if `parts` is set */
 	struct samples release; /* likewise */
-	uint64_t ops;
 };
 
 struct measure {
@@ -54,28 +43,15 @@ struct measure {
 };
 
 static struct {
-	double seconds;
-	unsigned clients;
+	struct load load;
 	const char *prefix;
 	const struct measure *measure;
-	pthread_barrier_t begin;
-	atomic_bool measuring;
-	atomic_bool stop;
-	atomic_uint inside;           /* id of the contended lock's holder; 0: none */
-	uint64_t handed;              /* number of entries, guarded by the contended lock */
-	atomic_uint_fast64_t entries; /* the same, counted atomically */
-} bench = {.seconds = 3, .clients = 1, .prefix = "bench"};
+	struct client *clients; /* owned */
+} bench = {.load = {.seconds = 3, .clients = 1}, .prefix = "bench"};
 
 static _Noreturn void die(const char *what)
 {
-	(void)fprintf(stderr, "bench-mount: %s: %s\n", what, strerror(errno));
-	exit(1);
-}
-
-static _Noreturn void broken(const char *text)
-{
-	(void)fprintf(stderr, "bench-mount: mutual exclusion is broken: %s\n", text);
-	exit(1);
+	bench_fail(what, strerror(errno));
 }
 
 /* --- operations ----------------------------------------------------------------------------- */
@@ -139,14 +115,7 @@ static void op_open(struct client *c, bool measured)
 static void op_handover(struct client *c, bool measured)
 {
 	lock(c);
-	if (atomic_exchange(&bench.inside, c->id + 1) != 0) {
-		broken("two clients hold the lock at once");
-	}
-	bench.handed++;
-	(void)atomic_fetch_add(&bench.entries, 1);
-	if (atomic_exchange(&bench.inside, 0) != c->id + 1) {
-		broken("another client came in before the holder went");
-	}
+	clients_check_alone(c->id);
 	unlock(c);
 }
 
@@ -269,30 +238,25 @@ static const struct measure measures[] = {
 
 /* --- a run ---------------------------------------------------------------------------------- */
 
-static void *client_run(void *arg)
+static void client_begin(unsigned id)
 {
-	struct client *c = arg;
-
 	if (bench.measure->value) {
-		open_value(c);
+		open_value(&bench.clients[id]);
 	} else if (!bench.measure->closed) {
-		open_file(c);
+		open_file(&bench.clients[id]);
 	}
-	(void)pthread_barrier_wait(&bench.begin); /* fails only if it is not initialised */
-	while (!atomic_load(&bench.stop)) {
-		bool measured = atomic_load(&bench.measuring);
-		uint64_t t = bench_now_ns();
+}
 
-		bench.measure->op(c, measured);
-		if (measured) {
-			c->ops++;
-			samples_add(&c->whole, bench_now_ns() - t);
-		}
-	}
+static void client_op(unsigned id, bool measured)
+{
+	bench.measure->op(&bench.clients[id], measured);
+}
+
+static void client_end(unsigned id)
+{
 	if (!bench.measure->closed) {
-		(void)close(c->fd); /* only locked, never written */
+		(void)close(bench.clients[id].fd); /* the measure is over */
 	}
-	return NULL;
 }
 
 /* Choose the client's file. A mount of coordfs has separate directories for locks and values. */
@@ -311,64 +275,14 @@ static void place_client(struct client *c, const char *dir)
 		bench.measure->one_lock ? 0 : c->id);
 }
 
-static void start_clients(struct client *clients, char **dirs, unsigned n_dirs)
-{
-	pthread_attr_t attr;
-
-	(void)pthread_attr_init(&attr); /* cannot fail here, nor can the next */
-	(void)pthread_attr_setstacksize(&attr, STACK_BYTES);
-	errno = pthread_barrier_init(&bench.begin, NULL, bench.clients + 1);
-	if (errno != 0) {
-		die("clients");
-	}
-	for (unsigned i = 0; i < bench.clients; i++) {
-		clients[i].id = i;
-		place_client(&clients[i], dirs[i % n_dirs]);
-		errno = pthread_create(&clients[i].thread, &attr, client_run, &clients[i]);
-		if (errno != 0) {
-			die("clients");
-		}
-	}
-	(void)pthread_barrier_wait(&bench.begin);
-}
-
-/* Returns how long the clients were measured. */
-static double time_clients(struct client *clients)
-{
-	uint64_t from;
-	double seconds;
-
-	(void)usleep(WARM_UP_US);
-	bench_mark("begin");
-	from = bench_now_ns();
-	atomic_store(&bench.measuring, true);
-	(void)usleep((useconds_t)(bench.seconds * 1e6)); /* the real time is measured */
-	atomic_store(&bench.measuring, false);
-	seconds = (double)(bench_now_ns() - from) / 1e9;
-	bench_mark("end");
-	atomic_store(&bench.stop, true);
-	for (unsigned i = 0; i < bench.clients; i++) {
-		(void)pthread_join(clients[i].thread, NULL);
-	}
-	return seconds;
-}
-
-static void merge(struct samples *into, struct samples *from)
-{
-	for (size_t i = 0; i < from->n; i++) {
-		samples_add(into, from->ns[i]);
-	}
-	samples_fini(from);
-}
-
-static void print_parts(struct client *clients)
+static void print_parts(void)
 {
 	struct samples acquire = {0};
 	struct samples release = {0};
 
-	for (unsigned i = 0; i < bench.clients; i++) {
-		merge(&acquire, &clients[i].acquire);
-		merge(&release, &clients[i].release);
+	for (unsigned i = 0; i < bench.load.clients; i++) {
+		samples_merge(&acquire, &bench.clients[i].acquire);
+		samples_merge(&release, &bench.clients[i].release);
 	}
 	samples_print(&acquire, "acquire");
 	samples_print(&release, "release");
@@ -376,46 +290,22 @@ static void print_parts(struct client *clients)
 	samples_fini(&release);
 }
 
-static void print_whole(struct client *clients, double seconds)
-{
-	struct samples whole = {0};
-	uint64_t least = UINT64_MAX;
-	uint64_t most = 0;
-	uint64_t ops = 0;
-	char metric[64];
-
-	(void)snprintf(metric, sizeof metric, "%s_%uc", bench.measure->name, bench.clients);
-	for (unsigned i = 0; i < bench.clients; i++) {
-		ops += clients[i].ops;
-		least = MIN(least, clients[i].ops);
-		most = MAX(most, clients[i].ops);
-		merge(&whole, &clients[i].whole);
-	}
-	samples_print(&whole, metric);
-	bench_result(metric, "rate", (double)ops / seconds, "ops/s");
-	if (bench.clients > 1) {
-		bench_result(metric, "fairness", most == 0 ? 0 : (double)least / (double)most,
-			"least/most");
-	}
-	samples_fini(&whole);
-}
-
 static void run(char **dirs, unsigned n_dirs)
 {
-	struct client *clients = xcalloc(bench.clients, sizeof *clients);
-	double seconds;
-
-	start_clients(clients, dirs, n_dirs);
-	seconds = time_clients(clients);
-	if (bench.handed != atomic_load(&bench.entries)) {
-		broken("a holder's write to the shared counter was lost");
+	bench.clients = xcalloc(bench.load.clients, sizeof *bench.clients);
+	for (unsigned i = 0; i < bench.load.clients; i++) {
+		bench.clients[i].id = i;
+		place_client(&bench.clients[i], dirs[i % n_dirs]);
 	}
+	bench.load.name = bench.measure->parts ? NULL : bench.measure->name;
+	bench.load.begin = client_begin;
+	bench.load.op = client_op;
+	bench.load.end = client_end;
+	clients_measure(&bench.load);
 	if (bench.measure->parts) {
-		print_parts(clients);
-	} else {
-		print_whole(clients, seconds);
+		print_parts();
 	}
-	free(clients);
+	free(bench.clients);
 }
 
 /* --- options -------------------------------------------------------------------------------- */
@@ -447,19 +337,14 @@ static _Noreturn void misused(const char *text)
 
 static void parse_option(int c)
 {
-	char *end = NULL;
+	const char *wrong;
 
 	switch (c) {
 	case 's':
-		bench.seconds = strtod(optarg, &end);
-		if (*end != '\0' || !(bench.seconds > 0 && bench.seconds <= 3600)) {
-			misused("SECONDS must be a number above 0 and at most 3600");
-		}
-		break;
 	case 'c':
-		bench.clients = (unsigned)strtoul(optarg, &end, 10);
-		if (*end != '\0' || bench.clients < 1 || bench.clients > CLIENTS_MAX) {
-			misused("CLIENTS must be 1 to 4096");
+		wrong = clients_option(&bench.load, c, optarg);
+		if (wrong != NULL) {
+			misused(wrong);
 		}
 		break;
 	case 'n':

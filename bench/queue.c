@@ -1,21 +1,19 @@
 /*
- * queue.c - a load generator for queues in mounted trees.
+ * queue.c - a load generator for queues, in mounted trees or on other systems (backend.h).
  *
- * Producers write lines of 100 bytes, and wait until each is committed. Consumers read one message
- * after the other; each read acknowledges the message before it. Each client is a thread with its
- * own descriptor. The rate counts all messages, from the first write to the last read.
+ * Producers push messages of 100 bytes, and wait until each is durable. Consumers take one message
+ * after the other. Each client is a thread with its own descriptor or connection. The rate counts
+ * all messages, from the first push until the last one is taken.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <getopt.h>
-#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "bench/backend.h"
 #include "bench/samples.h"
 
-#define MESSAGE_BYTES 100
 #define CLIENTS_MAX 1024
 #define QUEUES_MAX 64
 #define SETTLE_US 300000 /* time for the readers to start waiting */
@@ -27,8 +25,8 @@ static struct {
 	unsigned consumers;
 	char *queues[QUEUES_MAX]; /* client N uses number N modulo n_queues */
 	unsigned n_queues;
-	char **dirs;
-	unsigned n_dirs;
+	char **places;
+	unsigned n_places;
 	atomic_bool go;
 	atomic_bool stop;
 	atomic_ullong put;
@@ -46,63 +44,39 @@ struct client {
 	struct samples put;
 };
 
-static _Noreturn void die(const char *what)
+static struct connection *open_queue(unsigned id, bool consumes)
 {
-	(void)fprintf(stderr, "bench-queue: %s: %s\n", what, strerror(errno));
-	exit(1);
-}
-
-static int open_queue(unsigned id, int flags)
-{
-	char path[PATH_MAX];
-	int fd;
-
-	(void)snprintf(path, sizeof path, "%s/queues/%s", bench.dirs[id % bench.n_dirs],
-		bench.queues[id % bench.n_queues]);
-	fd = open(path, flags | O_CLOEXEC, 0600);
-	if (fd < 0) {
-		die(path);
-	}
-	return fd;
+	return queue_open(
+		bench.places[id % bench.n_places], bench.queues[id % bench.n_queues], consumes);
 }
 
 static void *produce(void *arg)
 {
 	struct client *c = arg;
-	int fd = open_queue(c->id, O_WRONLY);
-	char line[MESSAGE_BYTES + 1];
+	struct connection *queue = open_queue(c->id, false);
 
-	memset(line, 'x', sizeof line);
-	line[MESSAGE_BYTES] = '\n';
 	while (!atomic_load(&bench.go)) {
 		(void)usleep(LOOK_US);
 	}
 	while (!atomic_load(&bench.stop)) {
 		uint64_t begin = bench_now_ns();
 
-		if (write(fd, line, sizeof line) != (ssize_t)sizeof line) {
-			die("write");
-		}
+		queue_push(queue);
 		samples_add(&c->put, bench_now_ns() - begin);
 		atomic_fetch_add(&bench.put, 1);
 	}
-	(void)close(fd); /* each write has been checked */
+	backend_close(queue);
 	return NULL;
 }
 
-/* Runs until the process ends: the last read of each consumer waits for ever. */
+/* Runs until the process ends: each consumer waits for ever for one more message. */
 static void *consume(void *arg)
 {
 	const struct client *c = arg;
-	int fd = open_queue(c->id, O_RDONLY);
-	char message[4096];
+	struct connection *queue = open_queue(c->id, true);
 
 	for (;;) {
-		ssize_t n = read(fd, message, sizeof message);
-
-		if (n != MESSAGE_BYTES + 1) {
-			die("read");
-		}
+		queue_take(queue);
 		atomic_store(&bench.last_ns, bench_now_ns());
 		atomic_fetch_add(&bench.taken, 1);
 	}
@@ -114,7 +88,7 @@ static void start(struct client *c, unsigned id, void *(*run)(void *))
 	c->id = id;
 	errno = pthread_create(&c->thread, NULL, run, c);
 	if (errno != 0) {
-		die("pthread_create");
+		bench_fail("clients", strerror(errno));
 	}
 }
 
@@ -125,10 +99,7 @@ static void print(struct client *producers, double seconds, uint64_t begin)
 	uint64_t most;
 
 	for (unsigned i = 0; i < bench.producers; i++) {
-		for (size_t k = 0; k < producers[i].put.n; k++) {
-			samples_add(&all, producers[i].put.ns[k]);
-		}
-		samples_fini(&producers[i].put);
+		samples_merge(&all, &producers[i].put);
 	}
 	most = atomic_load(&bench.last_ns);
 	(void)snprintf(metric, sizeof metric, "queue_%up%uc", bench.producers, bench.consumers);
@@ -146,11 +117,8 @@ static void run(void)
 {
 	struct client *clients = xcalloc(bench.producers + bench.consumers, sizeof *clients);
 	uint64_t begin;
+	char end[32];
 
-	for (unsigned i = 0; i < bench.n_queues; i++) {
-		(void)close(open_queue(i, O_WRONLY | O_CREAT)); /* creates the queue */
-	}
-	(void)usleep(SETTLE_US);
 	for (unsigned i = 0; i < bench.consumers; i++) {
 		start(&clients[bench.producers + i], i, consume);
 	}
@@ -169,7 +137,8 @@ static void run(void)
 	while (bench.consumers > 0 && atomic_load(&bench.taken) < atomic_load(&bench.put)) {
 		(void)usleep(LOOK_US);
 	}
-	bench_mark("end");
+	(void)snprintf(end, sizeof end, "end %llu", atomic_load(&bench.put));
+	bench_mark(end);
 	print(clients, bench.seconds, begin);
 	free(clients);
 }
@@ -177,12 +146,13 @@ static void run(void)
 static _Noreturn void usage(FILE *to, int status)
 {
 	(void)fprintf(to,
-		"usage: bench-queue [-s SECONDS] [-p PRODUCERS] [-c CONSUMERS] [-n NAME] "
+		"usage: %s [-s SECONDS] [-p PRODUCERS] [-c CONSUMERS] [-n NAME] "
 		"[-q QUEUE[,QUEUE...]]\n"
-		"                   [--json] DIR...\n\n"
-		"Measures queues (default: `bench`) of a cluster mounted at DIR...; clients are "
-		"spread over\n"
-		"both. Prints lines `NAME METRIC VALUE UNIT`.\n");
+		"                   [--json] PLACE...\n\n"
+		"Measures queues (default: `bench`); clients are spread over the queues and the "
+		"PLACEs.\n"
+		"Prints lines `NAME METRIC VALUE UNIT`. A PLACE is %s.\n",
+		program_invocation_short_name, backend_place);
 	exit(status);
 }
 
@@ -243,8 +213,8 @@ int main(int argc, char **argv)
 	if (optind == argc || !(bench.seconds > 0 && bench.seconds <= 600) || bench.producers < 1) {
 		usage(stderr, 2);
 	}
-	bench.dirs = argv + optind;
-	bench.n_dirs = (unsigned)(argc - optind);
+	bench.places = argv + optind;
+	bench.n_places = (unsigned)(argc - optind);
 	run();
 	return 0;
 }

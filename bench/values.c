@@ -1,21 +1,22 @@
 /*
  * values.c - a load generator for values that clients at several places read and write.
  *
- * The same clients work on mounted trees and on another system's server (values.h). Measures:
+ * The same clients work on mounted trees and on other systems (backend.h). Measures:
  *
  *   miss     time to read a value right after it was written at another place
  *   take     time to write a value right after it was read at another place
  *   mix      all clients use 1000 values with frequencies by Zipf's law; one call in twenty writes
  *   uniform  the same, with equal frequencies (-u)
  */
+#include <errno.h>
 #include <getopt.h>
 #include <math.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "bench/backend.h"
 #include "bench/samples.h"
-#include "bench/values.h"
 
 #define CLIENTS_MAX 256
 #define WARM_UP_US 1000000 /* lets each place cache the values that it uses most */
@@ -88,14 +89,6 @@ static void *client_run(void *arg)
 	return NULL;
 }
 
-static void merge(struct samples *into, struct samples *from)
-{
-	for (size_t i = 0; i < from->n; i++) {
-		samples_add(into, from->ns[i]);
-	}
-	samples_fini(from);
-}
-
 static void print_mix(struct client *clients, double took)
 {
 	struct samples reads = {0};
@@ -104,8 +97,8 @@ static void print_mix(struct client *clients, double took)
 	char metric[40];
 
 	for (unsigned i = 0; i < n_clients; i++) {
-		merge(&reads, &clients[i].reads);
-		merge(&writes, &clients[i].writes);
+		samples_merge(&reads, &clients[i].reads);
+		samples_merge(&writes, &clients[i].writes);
 	}
 	(void)snprintf(metric, sizeof metric, "value_%s_%uc", name, n_clients);
 	bench_result(metric, "rate", (double)(reads.n + writes.n) / took, "ops/s");
@@ -130,8 +123,7 @@ static void measure_mix(char **places, unsigned n_places)
 	}
 	for (unsigned i = 0; i < n_clients; i++) {
 		if (pthread_create(&clients[i].thread, NULL, client_run, &clients[i]) != 0) {
-			perror("bench-values: clients");
-			exit(1);
+			bench_fail("clients", "a thread cannot be started");
 		}
 	}
 	(void)usleep(WARM_UP_US); /* may be cut short: the real time is measured */
@@ -155,7 +147,7 @@ static void measure_mix(char **places, unsigned n_places)
 static void usage(FILE *to)
 {
 	(void)fprintf(to,
-		"usage: bench-values [-s SECONDS] [-c CLIENTS] [-n NAME] [-u] PLACE...\n\n"
+		"usage: %s [-s SECONDS] [-c CLIENTS] [-n NAME] [-u] PLACE...\n\n"
 		"Measures %u values of %u bytes that CLIENTS, spread over the PLACEs, read and "
 		"write (one time in\n"
 		"twenty), and how long a read takes of what was written at another place. Prints "
@@ -165,7 +157,7 @@ static void usage(FILE *to)
 		"  -c CLIENTS  at once; default 12\n"
 		"  -n NAME     who is measured, for the result lines; default coordfs\n"
 		"  -u          measure all values read and written equally often, too\n",
-		VALUES_MAX, VALUE_BYTES, values_place);
+		program_invocation_short_name, VALUES_MAX, VALUE_BYTES, backend_place);
 }
 
 static _Noreturn void misused(void)

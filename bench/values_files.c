@@ -1,5 +1,5 @@
 /*
- * values_files.c - values as files: see values.h.
+ * values_files.c - values as files: see backend.h.
  *
  * Clients of one directory share its descriptors, like the threads of a program. Each value has one
  * descriptor for reading and one for writing.
@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bench/backend.h"
 #include "bench/samples.h"
-#include "bench/values.h"
 
-const char values_place[] = "a directory, or a mount of coordfs";
+const char backend_place[] = "a directory, or a mount of coordfs";
 
 struct connection {
 	const char *place; /* borrowed */
@@ -27,8 +27,7 @@ static struct connection *connections; /* owned, until the process ends */
 
 static _Noreturn void stop_with(const char *what)
 {
-	(void)fprintf(stderr, "bench-values: %s: %s\n", what, strerror(errno));
-	exit(1);
+	bench_fail(what, strerror(errno));
 }
 
 /* Raise the limit of open files: each value needs two descriptors in each directory. */
