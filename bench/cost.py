@@ -7,13 +7,16 @@ CLUSTER is a directory of mount-cluster.sh, COMMAND a program of bench/ that use
 its measure begins and ends; what the nodes have spent in between is divided by the operations. Prints
 the command's results, and for its last rate, METRIC_rate:
 
-  METRIC_cpu_ROLE   processor time of a node in us; ROLE is leader, voter, learner, or caller if the command
-                    uses the mount of a single node; programs: that of the command itself
-  METRIC_sent_ROLE  bytes that a node sends to others
-  METRIC_log        bytes that each node writes to its log. (/proc/PID/io also counts files that are prepared for
-                    later, 16 MiB at a time.)
-  METRIC_carry      only if the command uses all mounts: operations a second that the cluster would make if each
-                    node had a machine like this one, and a network of 1 Gbit/s. The busiest node decides.
+  METRIC_cpu_ROLE      processor time of a node in us. ROLE is leader, voter, learner, or caller if the command uses
+                       the mount of a single node; nodes of one role are averaged. programs: the command itself
+  METRIC_sent_ROLE     bytes that a node sends to others
+  METRIC_written_ROLE  bytes that a node writes to its disk, which takes whole blocks. The zeros of new segments of the
+                       log are left out: they come 16 MiB at a time, and a short measure has all of them or none.
+  METRIC_log           bytes of entries that each node adds to its log
+  METRIC_batch         operations that share one durable write of the leader's log
+  METRIC_sync          time of one such write in us (not divided by the operations)
+  METRIC_carry         operations a second that the cluster would make with a machine for each node,
+                       each with as many clients as it has here, or as the caller has. The busiest node decides.
 """
 
 import json
@@ -24,8 +27,8 @@ import sys
 import time
 from dataclasses import dataclass
 from pathlib import Path
-
-NETWORK = 125e6  # bytes a second
+from statistics import fmean
+from typing import NamedTuple
 
 
 @dataclass
@@ -33,25 +36,33 @@ class Node:
     """A node of the cluster."""
 
     mount: Path
+    directory: Path
     pid: int
     role: str
 
 
-@dataclass
-class Spent:
-    """The resources that a process has spent since it began."""
+class Spent(NamedTuple):
+    """The resources that a process has spent."""
 
-    cpu_us: float
+    cpu: float
     sent: float
+    written: float
+
+
+UNITS = ("us", "bytes", "bytes")
+
+# What a node with a machine of its own can spend in a second: one core, because one thread runs its loop, a network of
+# 1 Gbit/s, and a disk of 100 MB/s. The programs have the other cores.
+MACHINE = Spent(cpu=1e6, sent=125e6, written=100e6)
 
 
 @dataclass
 class Look:
-    """The resources that all processes had spent at one time."""
+    """The resources that all processes had spent at one time, and the leader's metrics."""
 
     at: float
     spent: dict[int, Spent]
-    log: float
+    metrics: dict[str, float]
 
 
 def find_nodes(cluster: Path, command: list[str]) -> list[Node]:
@@ -66,8 +77,8 @@ def find_nodes(cluster: Path, command: list[str]) -> list[Node]:
             role = "leader"
         elif callers == [mount]:
             role = "caller"
-        pid = int((cluster / mount.name.replace("mnt", "node") / "coordd.pid").read_text())
-        nodes.append(Node(mount, pid, role))
+        directory = cluster / mount.name.replace("mnt", "node")
+        nodes.append(Node(mount, directory, int((directory / "coordd.pid").read_text()), role))
     return nodes
 
 
@@ -85,31 +96,64 @@ def bytes_sent() -> dict[int, int]:
     return sent
 
 
-def look(node: Node, pids: list[int]) -> Look:
+def bytes_written(node: Node) -> int:
+    """Returns the bytes that the node has written, less the zeros with which the files of its log have grown."""
+    try:
+        zeros = sum(file.stat().st_size for file in (node.directory / "log").iterdir())
+    except FileNotFoundError:  # the node has just renamed a file
+        return bytes_written(node)
+    counters = dict(line.split(": ") for line in Path(f"/proc/{node.pid}/io").read_text().splitlines())
+    return int(counters["write_bytes"]) - zeros
+
+
+def look(nodes: list[Node], program: int) -> Look:
     sent = bytes_sent()
-    metrics = (node.mount / "status/metrics").read_text()
-    log = float(metrics.split("\ncoordfs_raft_log_bytes ")[1].split()[0])
-    return Look(time.monotonic(), {pid: Spent(cpu_us(pid), sent.get(pid, 0)) for pid in pids}, log)
+    leader = next(node for node in nodes if node.role == "leader")
+    metrics = re.findall(r"^coordfs_(\w+) (\S+)$", (leader.mount / "status/metrics").read_text(), re.MULTILINE)
+    spent = {node.pid: Spent(cpu_us(node.pid), sent.get(node.pid, 0), bytes_written(node)) for node in nodes}
+    spent[program] = Spent(cpu_us(program), 0, 0)
+    return Look(time.monotonic(), spent, {name: float(value) for name, value in metrics})
 
 
-def mean(values: list[float]) -> float:
-    return sum(values) / len(values)
+def mean_spent(pids: list[int], before: Look, after: Look, operations: float) -> Spent:
+    """Returns what one of these processes has spent on one operation."""
+    each = [[b - a for a, b in zip(before.spent[pid], after.spent[pid])] for pid in pids]
+    return Spent(*(fmean(resource) / operations for resource in zip(*each)))
 
 
-def report(name: str, nodes: list[Node], spent: dict[int, Spent], program: Spent, log: float) -> None:
-    """Prints the results. All arguments are per operation."""
-    for role in dict.fromkeys(node.role for node in nodes):
-        mine = [spent[node.pid] for node in nodes if node.role == role]
-        print(f"{name}_cpu_{role} {mean([s.cpu_us for s in mine]):.6g} us")
-        print(f"{name}_sent_{role} {mean([s.sent for s in mine]):.6g} bytes")
-    print(f"{name}_cpu_programs {program.cpu_us:.6g} us")
+def carry(roles: dict[str, Spent], nodes: int) -> float:
+    """Returns the operations a second at which a node would use up one of the resources of MACHINE.
+
+    Each node does the work of its role for every operation. With such programs on every node, each node also has
+    its share of the work that the caller's node does in addition to that of the least busy node.
+    """
+    others = [spent for role, spent in roles.items() if role != "caller"]
+    limits = []
+    for i, limit in enumerate(MACHINE):
+        costs = [spent[i] for spent in others]
+        share = max(roles["caller"][i] - min(costs), 0) / nodes if "caller" in roles else 0
+        if max(costs) + share > 0:
+            limits.append(limit / (max(costs) + share))
+    return min(limits)
+
+
+def report_nodes(name: str, roles: dict[str, Spent], nodes: int) -> None:
+    for role, spent in roles.items():
+        for resource, value, unit in zip(Spent._fields, spent, UNITS):
+            print(f"{name}_{resource}_{role} {value:.6g} {unit}")
+    print(f"{name}_carry {carry(roles, nodes):.6g} ops/s")
+
+
+def report_log(name: str, before: Look, after: Look, operations: float) -> None:
+    log, syncs, sync_s = (
+        after.metrics[metric] - before.metrics[metric]
+        for metric in ("raft_log_bytes", "log_sync_duration_seconds_count", "log_sync_duration_seconds_sum")
+    )
     if log >= 0:  # negative if a snapshot has shortened the log
-        print(f"{name}_log {log:.6g} bytes")
-    if all(node.role != "caller" for node in nodes):
-        busiest = max(s.cpu_us for s in spent.values()) + program.cpu_us / len(nodes)
-        sent = max(s.sent for s in spent.values())
-        carry = min(1e6 * (os.cpu_count() or 1) / busiest, NETWORK / max(sent, 1e-9))
-        print(f"{name}_carry {carry:.6g} ops/s")
+        print(f"{name}_log {log / operations:.6g} bytes")
+    if syncs > 0:
+        print(f"{name}_batch {operations / syncs:.6g} ops")
+        print(f"{name}_sync {sync_s / syncs * 1e6:.6g} us")
 
 
 def main() -> int:
@@ -118,14 +162,14 @@ def main() -> int:
         return 2
     nodes = find_nodes(Path(sys.argv[1]), sys.argv[2:])
     looks: list[Look] = []
-    rate = ""
+    rate = counted = ""
     os.environ["BENCH_MARKS"] = "1"  # bench/samples.h
     with subprocess.Popen(sys.argv[2:], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program:
-        pids = [program.pid] + [node.pid for node in nodes]
         assert program.stdin is not None and program.stdout is not None
         for line in program.stdout:
-            if line in ("# begin\n", "# end\n"):
-                looks.append(look(nodes[0], pids))
+            if mark := re.fullmatch(r"# (?:begin|end) ?(\d*)\n", line):
+                counted = mark[1]
+                looks.append(look(nodes, program.pid))
                 program.stdin.write("\n")
                 program.stdin.flush()
             else:
@@ -136,13 +180,12 @@ def main() -> int:
         return 1
     before, after = looks
     who, metric, value, _ = rate.split()
-    operations = max(float(value) * (after.at - before.at), 1)
-    spent = {
-        pid: Spent((after.spent[pid].cpu_us - s.cpu_us) / operations, (after.spent[pid].sent - s.sent) / operations)
-        for pid, s in before.spent.items()
-    }
+    operations = max(float(counted) if counted else float(value) * (after.at - before.at), 1)
     name = f"{who} {metric.removesuffix('_rate')}"
-    report(name, nodes, spent, spent.pop(program.pid), (after.log - before.log) / operations)
+    pids_of = {node.role: [other.pid for other in nodes if other.role == node.role] for node in nodes}
+    report_nodes(name, {role: mean_spent(pids_of[role], before, after, operations) for role in pids_of}, len(nodes))
+    print(f"{name}_cpu_programs {mean_spent([program.pid], before, after, operations).cpu:.6g} us")
+    report_log(name, before, after, operations)
     return 0
 
 
