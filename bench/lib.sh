@@ -1,20 +1,25 @@
 # shellcheck shell=bash
-# lib.sh - functions that run.sh and scenarios.sh share: build, work directory with a cluster, other systems, results.
+# lib.sh - functions that run.sh and scenarios.sh share: build, work directory with a cluster, results.
 #
-# A result is a line `WHO METRIC VALUE UNIT`. Each round appends its lines to $results, and medians() summarises them.
+# A result is a line `WHO METRIC VALUE UNIT`. Each round appends its lines to $results (see record()), and medians()
+# summarises them.
 # shellcheck disable=SC2034 # some settings are used by the scripts that source this file
 
 SOURCE=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
 # shellcheck source=etc/cluster/deps.sh
 . "$SOURCE/etc/cluster/deps.sh"
+# shellcheck source=bench/peers/servers.sh
+. "$SOURCE/bench/peers/servers.sh"
 
-REDIS_PORT=7691 # arbitrary
-WAIT_LIMIT_S=10 # for a server or a mount to answer; arbitrary
+export LC_ALL=C.UTF-8 # numbers are read and written with a decimal point
+
+FLOOR_LIMIT_S=10 # for the empty file system to be mounted; arbitrary
 
 work=
 build=
 results=
-redis_pid=
+failures=0 # of measures
+floor_pid=
 
 die() {
 	printf '%s: %s\n' "${0##*/}" "$*" >&2
@@ -44,7 +49,8 @@ work_make() {
 }
 
 work_remove() {
-	redis_stop
+	floor_stop
+	servers_stop
 	if [ -n "$work" ]; then
 		cluster down >/dev/null 2>&1 || true # it may not be up
 		rm -rf --one-file-system "$work"
@@ -65,67 +71,58 @@ build_release() {
 
 cluster() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/cluster" "${@:2}"; }
 
-# --- other systems ------------------------------------------------------------------------------
+# --- an empty FUSE file system, at $work/floor --------------------------------------------------
 
-# peers_build DIR: copies the scripts that measure other systems from DIR, and builds their programs.
-peers_build() {
-	cp -r "$1" "$work/peers"
-	make -s -C "$work/peers" >&2 || die "the peers' programs cannot be built"
-}
-
-# peers_measure NAMES SECONDS
-peers_measure() {
-	local name
-
-	for name in ${1//,/ }; do
-		[ -x "$work/peers/$name.sh" ] || die "there is no script $name.sh in the directory of --peers"
-		record env RUNS=1 TRIES=1 DUR="$2" NOMAKE=1 PEERS_DATA="$work" "$work/peers/$name.sh"
-	done
-}
-
-# Starts a server for bench-values-redis. Fails if the server or its client library is not installed.
-redis_start() {
+floor_start() {
 	local i
 
-	if ! command -v redis-server >"$work/redis.log" || ! command -v redis-cli >"$work/redis.log" ||
-		! ninja -C "$build" bench/bench-values-redis >"$work/redis.log"; then
-		note "no redis-server, or no libhiredis-dev: values are not compared with it"
-		return 1
-	fi
-	mkdir -p "$work/redis"
-	redis-server --port "$REDIS_PORT" --bind 127.0.0.1 --dir "$work/redis" --save '' \
-		--appendonly yes --appendfsync always >"$work/redis.log" &
-	redis_pid=$!
-	for ((i = 0; i < WAIT_LIMIT_S * 50; i++)); do
-		# Another program's server may have the port.
-		redis-cli -p "$REDIS_PORT" info server 2>/dev/null | grep -q "^process_id:$redis_pid"$'\r' && return 0
+	mkdir -p "$work/floor"
+	"$build/bench/bench-fuse-floor" "$work/floor" &
+	floor_pid=$!
+	for ((i = 0; i < FLOOR_LIMIT_S * 50; i++)); do
+		mountpoint -q "$work/floor" && return 0
 		sleep 0.02
 	done
-	die "redis-server does not answer: $(tail -n 3 "$work/redis.log")"
+	die "the empty file system cannot be mounted"
 }
 
-redis_stop() {
-	if [ -n "$redis_pid" ]; then
-		kill "$redis_pid" 2>/dev/null || true # it may have ended already
-		wait "$redis_pid" || true
-		redis_pid=
+floor_stop() {
+	if [ -n "$floor_pid" ]; then
+		kill "$floor_pid" 2>/dev/null || true # it may have ended already
+		wait "$floor_pid" || true
+		floor_pid=
 	fi
 }
 
 # --- results ------------------------------------------------------------------------------------
 
-# record COMMAND...: appends the command's result lines to $results. If the command fails, prints a note.
+# Prints the time that the host of a virtual machine has taken from its cores (steal), and all their time.
+ticks() { awk '$1 == "cpu" { printf "%.0f %.0f\n", $9, $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9 }' /proc/stat; }
+
+# steal_since TICKS: prints the percentage of steal since ticks() has printed TICKS.
+steal_since() { echo "$1 $(ticks)" | awk '{ print ($4 > $2 ? int(100 * ($3 - $1) / ($4 - $2)) : 0) }'; }
+
+# record COMMAND...: appends the command's result lines to $results, each with the steal while the command ran. If the
+# command fails, prints a note, and counts the failure.
 record() {
-	"$@" | grep -v '^#' | awk 'NF >= 4 { print $1, $2, $3, $4 }' >>"$results" ||
+	local began lines
+
+	began=$(ticks)
+	if ! lines=$("$@" | grep -v '^#'); then
 		note "failed: ${*##*/}"
+		failures=$((failures + 1))
+	fi
+	awk -v steal="$(steal_since "$began")" 'NF >= 4 { print $1, $2, $3, $4, steal }' <<<"$lines" >>"$results"
 }
 
-# Prints lines `WHO METRIC MEDIAN UNIT LEAST MOST ROUNDS`, in the order of the measures.
+# medians STEAL: prints lines `WHO METRIC MEDIAN UNIT LEAST MOST ROUNDS`, in the order of the measures. Rounds with more
+# steal than STEAL percent are left out. If all rounds of a measure had more, the one with the least is taken.
 medians() {
-	awk '
-		{ k = $1 " " $2 }
-		!(k in unit) { order[++keys] = k; unit[k] = $4 }
-		{ value[k, ++n[k]] = $3 + 0 }
+	awk -v limit="$1" '
+		{ k = $1 " " $2; steal = $5 + 0 }
+		NR == FNR && !(k in unit) { order[++keys] = k; unit[k] = $4; calmest[k] = steal }
+		NR == FNR && steal < calmest[k] { calmest[k] = steal }
+		NR > FNR && (steal <= limit || steal == calmest[k]) { value[k, ++n[k]] = $3 + 0 }
 		END {
 			for (i = 1; i <= keys; i++) {
 				k = order[i]; c = n[k]
@@ -140,5 +137,5 @@ medians() {
 				m = c % 2 ? value[k, mid] : (value[k, mid] + value[k, mid + 1]) / 2
 				printf "%s %.4g %s %.4g %.4g %d\n", k, m, unit[k], value[k, 1], value[k, c], c
 			}
-		}' "$results"
+		}' "$results" "$results"
 }

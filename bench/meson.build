@@ -37,5 +37,5 @@ foreach name, load : {'locks': 'peers/locks.c', 'values': 'values.c'}
 endforeach
 
 if get_option('tests')
-  test('charts', files('charts_test.sh'), suite: 'unit', timeout: 120)
+  test('charts', files('charts/charts_test.sh'), suite: 'unit', timeout: 120)
 endif

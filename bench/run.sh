@@ -10,8 +10,9 @@ set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 
-PORT=7601 # of the cluster's first node; arbitrary
-TIMES=5   # repetitions in measure_in_turn(); arbitrary
+PORT=7601       # of the cluster's first node; arbitrary
+REDIS_PORT=7691 # arbitrary
+TIMES=5         # repetitions in measure_in_turn(); arbitrary
 
 usage() {
 	cat <<'TEXT'
@@ -97,10 +98,7 @@ wants() { [[ ,$only, == *,$1,* ]]; }
 
 # --- work directory -----------------------------------------------------------------------------
 
-floor_pid=
-
 cleanup() {
-	floor_stop
 	if [ -s "$results" ]; then
 		report # interrupted: print the results so far
 	fi
@@ -109,31 +107,26 @@ cleanup() {
 
 prepare() {
 	work_make "$base"
-	build_release bench-{mount,values,queue,floor,fuse-floor,consensus,locktable}
+	build_release bench-{mount,values,values-redis,queue,floor,fuse-floor,consensus,locktable}
 	if [ -n "$peers_dir" ] && wants peers; then
 		peers_build "$peers_dir"
 	fi
 }
 
-floor_start() {
-	local i
-
-	mkdir -p "$work/floor"
-	"$build/bench/bench-fuse-floor" "$work/floor" &
-	floor_pid=$!
-	for ((i = 0; i < WAIT_LIMIT_S * 50; i++)); do
-		mountpoint -q "$work/floor" && return 0
-		sleep 0.02
-	done
-	die "the empty file system cannot be mounted"
+# peers_build DIR: copies the scripts that measure other systems from DIR, and builds their programs.
+peers_build() {
+	cp -r "$1" "$work/peers"
+	make -s -C "$work/peers" >&2 || die "the peers' programs cannot be built"
 }
 
-floor_stop() {
-	if [ -n "$floor_pid" ]; then
-		kill "$floor_pid" 2>/dev/null || true # it may have ended already
-		wait "$floor_pid" || true
-		floor_pid=
-	fi
+# peers_measure NAMES SECONDS
+peers_measure() {
+	local name
+
+	for name in ${1//,/ }; do
+		[ -x "$work/peers/$name.sh" ] || die "there is no script $name.sh in the directory of --peers"
+		record env RUNS=1 TRIES=1 DUR="$2" NOMAKE=1 PEERS_DATA="$work" "$work/peers/$name.sh"
+	done
 }
 
 # --- measures -----------------------------------------------------------------------------------
@@ -248,9 +241,12 @@ measure_values() {
 	record "$build/bench/bench-floor" "$work/local"
 	record "$build/bench/bench-values" -s "$seconds" "$work"/cluster/mnt{1,2,3}
 	cluster down >/dev/null
-	if redis_start; then
+	if has_redis; then
+		redis_start "$REDIS_PORT" always
 		record "$build/bench/bench-values-redis" -n redis -s "$seconds" "$REDIS_PORT"
-		redis_stop
+		servers_stop
+	else
+		note "no redis-server: values are not compared with it"
 	fi
 }
 
@@ -579,7 +575,7 @@ write_markdown() {
 }
 
 report() {
-	medians >"$work/medians"
+	medians 100 >"$work/medians"
 	judge >"$work/checks"
 	results=
 	print_tables

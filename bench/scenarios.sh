@@ -2,26 +2,28 @@
 # scenarios.sh - measures locks, queues and values under load, and draws charts and a table for docs/benchmarks.md.
 #
 # Each round grows one cluster from one node to seven, then measures values without the kernel's page cache, and
-# other systems. Rounds are repeated until the time is up, so that a busy moment of the machine affects
-# only one of them. A figure is the median of its rounds.
+# Redis and etcd. Rounds are repeated until the time is up, so that a busy moment of the machine affects
+# only one of them. A figure is the median of its rounds, without those in which the host of a virtual machine took
+# the cores away (steal).
 
 set -euo pipefail
 
 # shellcheck source=bench/lib.sh
 . "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 
+STEAL_LIMIT=5 # percent; with less, rates were as without steal, and with 40 they were halved
+
 usage() {
 	cat <<'TEXT'
 usage: bench/scenarios.sh [OPTIONS]
 
-Builds coordfs, measures locks, queues and values of clusters with 1 to 7 nodes, for ten minutes at most, and draws
-the charts of docs/benchmarks.md. Nothing else should run meanwhile.
+Builds coordfs, measures locks, queues and values of clusters with 1 to 7 nodes, for ten minutes, and draws
+the charts of docs/benchmarks.md. If redis-server or etcd is installed, it is measured in the same rounds. Nothing else
+should run meanwhile.
 
 options:
-  --quick         one round of very short measures: does everything work?
-  --minutes N     stop after N minutes at the latest; at least one round is made; default 10
-  --peers DIR     scripts NAME.sh that measure other systems; see bench/run.sh --help
-  --peer NAMES    which of them, with commas; default etcd,redis
+  --quick         one round of very short measures: does everything work? Keeps nothing without --docs
+  --minutes N     make as many rounds as fit into N minutes, and at least one; default 10
   --draw          measure nothing: draw the charts again from DIR/pictures/figures.txt
   --docs DIR      where DIR/pictures/ and the table in DIR/benchmarks.md are written; default docs
   --dir DIR       where the work directory is made, on a real disk; default /var/tmp
@@ -35,17 +37,16 @@ TEXT
 
 seconds=0.5 # of each measure
 minutes=10
-peers_dir=
-peer_names=etcd,redis
+quick=false
 draw_only=false
-docs=$SOURCE/docs
+docs=
 base=/var/tmp
 port=7601
 
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
-		--quick) seconds=0.1 minutes=1 ;;
+		--quick) quick=true seconds=0.1 ;;
 		--draw) draw_only=true ;;
 		--help)
 			usage
@@ -55,8 +56,6 @@ parse() {
 			[ $# -ge 2 ] || die "$1 is not an option or lacks its value; see --help"
 			case $1 in
 			--minutes) minutes=$2 ;;
-			--peers) peers_dir=$2 ;;
-			--peer) peer_names=$2 ;;
 			--docs) docs=$2 ;;
 			--dir) base=$2 ;;
 			--build) build=$2 ;;
@@ -69,15 +68,32 @@ parse() {
 		shift
 	done
 	[[ $minutes =~ ^[1-9][0-9]?$ ]] || die "--minutes must be 1 to 99"
-	[[ $port =~ ^[1-9][0-9]{3,4}$ ]] || die "--port must be a number from 1000 on"
-	[ -z "$peers_dir" ] || [ -d "$peers_dir" ] || die "$peers_dir is not a directory"
-	check_disk "$base"
-	REDIS_PORT=$((port + 63))
+	if [[ ! $port =~ ^[1-9][0-9]{3,4}$ ]] || [ "$port" -gt $((65536 - 64)) ]; then
+		die "--port must be a number from 1000 to $((65536 - 64))"
+	fi
+	if ! $quick || $draw_only; then
+		docs=${docs:-$SOURCE/docs}
+	fi
+	if $draw_only; then
+		[ -s "$docs/pictures/figures.txt" ] || die "there is no $docs/pictures/figures.txt: measure first, without --draw"
+	else
+		check_disk "$base"
+	fi
 }
 
 # --- a cluster ----------------------------------------------------------------------------------
 
-cleanup() { work_remove; }
+round=0
+is_measuring=false
+began_ticks=
+
+cleanup() {
+	if $is_measuring && [ -s "$results" ]; then
+		note "the run has not ended, so the charts stay as they are; the figures so far:"
+		write_figures | awk -f "$SOURCE/bench/charts/table.awk" || true # the cluster must go down anyway
+	fi
+	work_remove
+}
 
 all=() # mounts of all nodes
 
@@ -102,16 +118,28 @@ cost() { record "$SOURCE/bench/cost.py" "$work/cluster" "$@"; }
 
 # --- scenarios ----------------------------------------------------------------------------------
 
-# lock WHO MEASURE CLIENTS DIR...
-lock() { record "$build/bench/bench-mount" "$2" -n "$1" -s "$seconds" -c "$3" "${@:4}"; }
+backend= # ends the names of the clients' programs: empty for coordfs, -redis or -etcd
 
-# queue record|cost WHO CLIENTS [OPTION...] DIR...: runs CLIENTS producers and as many consumers
-queue() { "$1" "$build/bench/bench-queue" -n "$2" -s "$seconds" -p "$3" -c "$3" "${@:4}"; }
+# lock WHO MEASURE CLIENTS PLACE...
+lock() {
+	local program=bench-mount
+
+	[ -z "$backend" ] || program=bench-locks$backend
+	record "$build/bench/$program" "$2" -n "$1" -s "$seconds" -c "$3" "${@:4}"
+}
+
+# queue record|cost WHO CLIENTS [OPTION...] PLACE...: runs CLIENTS producers and as many consumers
+queue() { "$1" "$build/bench/bench-queue$backend" -n "$2" -s "$seconds" -p "$3" -c "$3" "${@:4}"; }
+
+# values record|cost WHO [OPTION...] PLACE...
+values() { "$1" "$build/bench/bench-values$backend" -n "$2" -s "$seconds" "${@:3}"; }
 
 # names N: prints the names of N queues, separated by commas
 names() { seq -s , -f 'bench-%g' "$1"; }
 
 # Measures separate locks, one contended lock, messages and values with N nodes, and the resources that the nodes spend.
+# The clients of `nodes-N` are spread over all nodes, and those of `caller-N` use one node. Values have no such measure:
+# their cost comes from being used on several nodes.
 scenario_nodes() {
 	local n=$1 caller leader
 
@@ -122,20 +150,21 @@ scenario_nodes() {
 	progress "$n nodes: locks"
 	lock "nodes-$n" lock 1 "${all[@]}"
 	lock "nodes-$n" handover 8 "${all[@]}"
-	cost "$build/bench/bench-mount" lock -n "nodes-$n" -s "$seconds" -c 16 "${all[@]}"
+	cost "$build/bench/bench-mount" lock -n "caller-$n" -s "$seconds" -c 16 "$caller"
 	progress "$n nodes: queues"
 	queue cost "nodes-$n" 16 -q "$(names 8)" "${all[@]}"
-	if [ "$n" != 1 ]; then
-		queue cost "caller-$n" 16 -q "$(names 8)" "$caller"
-	fi
+	queue cost "caller-$n" 16 -q "$(names 8)" "$caller"
 	progress "$n nodes: values"
-	cost "$build/bench/bench-values" -n "nodes-$n" -s "$seconds" "${all[@]}"
+	values cost "nodes-$n" "${all[@]}"
 }
 
 scenario_locks() {
 	local clients
 
 	progress "locks by clients"
+	floor_start
+	lock fuse-floor lock 1 "$work/floor"
+	floor_stop
 	for clients in 1 2 4 8 16 32 64; do
 		lock coordfs lock "$clients" "${all[@]}"
 	done
@@ -156,6 +185,7 @@ scenario_push() {
 	push leader "$name" "$leader"
 	push owner "$name" "$owner"
 	push other "$name" "$other"
+	rm "${all[0]}/queues/$name" # or later consumers would count these messages
 }
 
 push() { record "$build/bench/bench-queue" -n "push-$1" -s "$seconds" -p 1 -c 0 -q "$2" "$work/cluster/mnt$3"; }
@@ -165,7 +195,7 @@ scenario_queues() {
 
 	progress "queues by clients"
 	for n in 1 4 16 64; do
-		queue record coordfs "$n" "${all[@]}"
+		queue cost coordfs "$n" "${all[@]}"
 	done
 	progress "queues by their number"
 	for n in 1 4 16; do
@@ -175,31 +205,45 @@ scenario_queues() {
 	scenario_push
 }
 
-# values WHO PLACE...
-values() {
-	local program=bench-values
-
-	[ "$1" != redis ] || program=bench-values-redis
-	record "$build/bench/$program" -u -n "$1" -s "$seconds" "${@:2}"
-}
-
+# scenario_values WHO
 scenario_values() {
-	progress "values"
-	record "$build/bench/bench-mount" read -n coordfs -s "$seconds" "${all[0]}"
-	values coordfs "${all[@]}"
+	progress "values, $1"
+	record "$build/bench/bench-mount" read -n "$1" -s "$seconds" "${all[0]}"
+	values record "$1" -u "${all[@]}"
 }
 
-scenario_values_elsewhere() {
-	progress "values without the kernel's pages"
-	grow 3 -- -o nokcache
-	record "$build/bench/bench-mount" read -n nokcache -s "$seconds" "${all[0]}"
-	values nokcache "${all[@]}"
-	end_cluster
-	if redis_start; then
-		progress "values in Redis"
-		values redis "$REDIS_PORT"
-		redis_stop
-	fi
+# peer_locks WHO
+peer_locks() {
+	local clients
+
+	for clients in 1 4 16 64; do
+		lock "$1" lock "$clients" "${server_ports[@]}"
+	done
+	lock "$1" handover 8 "${server_ports[@]}"
+}
+
+# scenario_redis WHO always|everysec
+scenario_redis() {
+	local backend=-redis producers
+
+	progress "Redis, appendfsync $2"
+	redis_start $((port + 63)) "$2"
+	peer_locks "$1"
+	for producers in 1 4 16 64; do
+		queue record "$1" "$producers" "${server_ports[@]}"
+	done
+	values record "$1" -u "${server_ports[@]}"
+	servers_stop
+}
+
+scenario_etcd() {
+	local backend=-etcd
+
+	progress etcd
+	etcd_start $((port + 56))
+	peer_locks etcd
+	values record etcd "${server_ports[@]}"
+	servers_stop
 }
 
 measure_round() {
@@ -211,14 +255,19 @@ measure_round() {
 		if [ "$n" = 3 ]; then
 			scenario_locks
 			scenario_queues
-			scenario_values
+			scenario_values coordfs
 		fi
 	done
 	end_cluster
-	scenario_values_elsewhere
-	if [ -n "$peers_dir" ]; then
-		progress "other systems"
-		peers_measure "$peer_names" "$seconds"
+	grow 3 -- -o nokcache
+	scenario_values nokcache
+	end_cluster
+	if has_redis; then
+		scenario_redis redis always
+		scenario_redis redis-everysec everysec
+	fi
+	if has_etcd; then
+		scenario_etcd
 	fi
 }
 
@@ -234,41 +283,63 @@ progress() {
 	fi
 }
 
-# Repeats rounds as long as the next one can end in time, but makes at least one.
+# Repeats rounds as long as the next one can end in time, but makes at least one. Leaves their number in $round.
 measure_all() {
 	local began longest=0
 
-	for ((round = 1; SECONDS + longest < 60 * minutes || round == 1; round++)); do
+	began_ticks=$(ticks)
+	is_measuring=true
+	while [ "$round" = 0 ] || { ! $quick && [ $((SECONDS + longest)) -lt $((60 * minutes)) ]; }; do
 		began=$SECONDS
+		round=$((round + 1))
 		measure_round
 		longest=$((SECONDS - began > longest ? SECONDS - began : longest))
 	done
+	is_measuring=false
 	[ ! -t 2 ] || echo >&2
 }
 
-# Prints the figures, with the same name for the same measure of all systems. Leaves out medians of 0: that run was too
-# short to measure anything.
+# Prints the date, and on what the figures were measured.
+describe_run() {
+	local processor
+
+	processor=$(lscpu | sed -n 's/^Model name: *//p' | head -n 1)
+	printf '%s; rounds: %s; %s cores (%s, %d %% steal), Linux %s, %s%s\n' "$(date -I)" "$round" "$(nproc)" "$processor" \
+		"$(steal_since "$began_ticks")" "$(uname -r | cut -d. -f1,2)" "$(findmnt -n -o FSTYPE -T "$work" | tail -n 1)" "$(servers_versions)"
+}
+
+# Leaves out medians of 0: that measure was too short, or found nothing to count.
 write_figures() {
-	printf '# %s, %s cores, rounds: %s\n' "$(date -I)" "$(nproc)" "$1"
-	medians | awk '$3 > 0 && $2 !~ /p99\.9|fairness/' | sed -E -e 's/^etcd lock_session_leader_/etcd lock_1c_/' -e 's/^etcd lock_session_/etcd lock_/' \
-		-e 's/^redis lock_setnx_del_tcp_/redis lock_1c_/' -e 's/_retry1ms_/_/' \
-		-e 's/_([0-9]+)p[0-9]+c_/_\1p_/'
+	echo "# $(describe_run)"
+	echo "# who metric median unit least most rounds"
+	medians $STEAL_LIMIT | awk '$3 > 0 && $2 !~ /p99\.9|fairness/' | sed -E 's/_([0-9]+)p[0-9]+c_/_\1p_/'
+}
+
+# The median of one or two rounds is little more than chance.
+warn_of_few_rounds() {
+	awk '!/^#/ { all++; few += $7 < 3 }
+		END { if (few > all / 10) printf "# %d of %d figures have fewer than three rounds without steal: try more --minutes\n", few, all }' "$1" >&2
 }
 
 main() {
-	local round
-
 	parse "$@"
 	deps_install gnuplot-nox iproute2 python3 || exit 1
-	mkdir -p "$docs/pictures"
 	if ! $draw_only; then
 		work_make "$base"
-		build_release bench-{mount,values,queue}
-		[ -z "$peers_dir" ] || peers_build "$peers_dir"
+		docs=${docs:-$work/docs}
+		mkdir -p "$docs/pictures"
+		has_redis || note "Redis is left out; the package redis-server has it"
+		has_etcd || note "etcd is left out; the package etcd-server has it"
+		note "building"
+		build_release bench-{mount,values,queue,fuse-floor} bench-{locks,queue,values}-redis bench-{locks,values}-etcd
 		measure_all
-		write_figures $((round - 1)) >"$docs/pictures/figures.txt"
+		write_figures >"$docs/pictures/figures.txt"
 	fi
-	"$SOURCE/bench/charts.sh" "$docs"
+	"$SOURCE/bench/charts/draw.sh" "$docs"
+	echo
+	"$SOURCE/bench/charts/shapes.py" "$docs/pictures/figures.txt" || true # a machine may well differ
+	$quick || warn_of_few_rounds "$docs/pictures/figures.txt"
+	[ "$failures" = 0 ] || die "$failures measures have failed, see above; the figures lack them"
 }
 
 main "$@"

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# charts.sh DOCS - draws charts of the results of bench/scenarios.sh.
+# draw.sh DOCS - draws charts of the results of bench/scenarios.sh.
 #
 # DOCS/pictures/figures.txt has the results as lines `WHO METRIC MEDIAN UNIT LEAST MOST ROUNDS`. The charts are written
 # to the same directory, and the table in DOCS/benchmarks.md is replaced.
 
 set -euo pipefail
+
+export LC_ALL=C.UTF-8 # numbers have a decimal point
 
 here=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 out=$1/pictures
@@ -16,17 +18,16 @@ STYLE='<style>
 	@media (prefers-color-scheme: dark) { svg { color: #e6edf3; background: #0d1117 } }
 </style>'
 
-gnuplot -e "figures='$out/figures.txt'; scripts='$here'; out='$out'" "$here/charts.gp"
+(cd "$out" && CHARTS=$here gnuplot "$here/parts.gp" "$here/charts.gp")
 for picture in "$out"/*.svg; do
-	# charts.gp uses the colour #010203 as a placeholder for the colour of text.
+	# parts.gp uses the colour #010203 as a placeholder for the colour of text.
 	sed -E -e "s/rgb\( *1, *2, *3\)/currentColor/g" -e 's/ color="black"//' \
 		-e "s|^<desc>.*|${STYLE//$'\n'/\\n}|" -e '/<title>Gnuplot/d' "$picture" >"$picture.new"
 	mv "$picture.new" "$picture"
 done
 
-awk -f "$here/table.awk" "$out/figures.txt" >"$out/table.new"
+table=$(awk -f "$here/table.awk" "$out/figures.txt")
 if [ -f "$1/benchmarks.md" ]; then
-	sed -i -e "/^<!-- table -->/r $out/table.new" -e '/^<!-- table -->/,/^<!-- end -->/{//!d}' "$1/benchmarks.md"
+	sed -i -e '/^<!-- table -->/r /dev/stdin' -e '/^<!-- table -->/,/^<!-- end -->/{//!d}' "$1/benchmarks.md" <<<"$table"
 fi
-cat "$out/table.new"
-rm "$out/table.new"
+printf '%s\n' "$table"

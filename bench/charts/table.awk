@@ -1,0 +1,56 @@
+# table.awk - makes the table of docs/benchmarks.md from the figures of bench/scenarios.sh.
+
+function duration(us) {
+	return us >= 1000 ? sprintf("%.1f ms", us / 1000) : sprintf(us >= 10 ? "%.0f us" : "%.2f us", us)
+}
+
+# Rounds to three digits: 1234567 becomes 1,230,000.
+function count(n, text, rest) {
+	n = sprintf("%.0f", sprintf("%.3g", n))
+	for (text = ""; length(n) > 3; n = rest) {
+		text = "," substr(n, length(n) - 2) text
+		rest = substr(n, 1, length(n) - 3)
+	}
+	return n text
+}
+
+function cell(name) {
+	if (!(name in value)) {
+		return "–"
+	}
+	return unit[name] == "us" ? duration(value[name]) : count(value[name]) "/s"
+}
+
+# `ours` is the metric of coordfs, and `theirs` that of the other systems, if it has another name.
+function row(title, ours, theirs) {
+	theirs = theirs == "" ? ours : theirs
+	printf "| %s | %s | %s | %s | %s |\n", title, cell("coordfs " ours), cell("etcd " theirs), cell("redis " theirs),
+		cell("redis-everysec " theirs)
+}
+
+NR == 1 {
+	about = substr($0, 3)
+}
+
+!/^#/ {
+	value[$1 " " $2] = $3
+	unit[$1 " " $2] = $4
+}
+
+END {
+	print "Measured on " about "."
+	print ""
+	print "| | coordfs, 3 nodes | etcd, 3 members | Redis, durable | Redis, not durable |"
+	print "|---|---|---|---|---|"
+	row("lock + unlock, 1 client, p50", "lock_1c_p50")
+	row("the same, p99", "lock_1c_p99")
+	row("64 clients, a lock for each", "lock_64c_rate")
+	row("8 clients want one lock: grants", "handover_8c_rate")
+	row("of these, to another client than before", "handover_8c_changes")
+	row("push of 100 bytes, 1 producer, p50", "queue_1p_put_p50")
+	row("messages, 16 producers, 16 consumers", "queue_16p_rate")
+	row("read of 1 KiB, p50", "read_1c_p50", "value_miss_p50")
+	row("the first read after a write elsewhere, p50", "value_miss_p50")
+	row("write of 1 KiB that was read elsewhere, p50", "value_take_p50")
+	row("12 clients, 19 reads to a write", "value_mix_12c_rate")
+}
