@@ -248,9 +248,9 @@ mount_report() {
 }
 
 # Mount tests that run on both builds, because they depend on the time that things take, and those that run on the
-# first build only, because they install and start it as users do. All others run on the second.
+# first build only, because they install, start or measure it as users do. All others run on the second.
 TIMED=" api_crowd cache_coherence delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers "
-INSTALLED=" containers mount_cluster readme_tour "
+INSTALLED=" benchmarks containers mount_cluster readme_tour "
 
 # The mount tests that take longest. They begin first, so that none of them runs alone at the end.
 LONGEST="containers package store_cache store_values cache_coherence cache_basic cache_random store_queues mount_cluster queue_workers"

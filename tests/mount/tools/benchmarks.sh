@@ -1,0 +1,161 @@
+#!/usr/bin/env bash
+# benchmarks.sh - the clients of bench/ do what their results say, in coordfs, Redis and etcd, and bench/cost.py counts
+# what the nodes spend. No case judges a speed.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=bench/peers/servers.sh
+. "$SOURCE/bench/peers/servers.sh"
+
+# wait_until drops what goes to stderr.
+die() { fail "$@" 2>&1; }
+
+export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 # clients keep their connections until the process ends
+cluster_up 3
+servers_port=$((port + 24))
+
+# figure METRIC: prints a result of the last measure.
+figure() { awk -v metric="$1" '$2 == metric { print $3 }' "$work/results"; }
+
+# figure_is METRIC CONDITION: the condition is an expression of awk, in which x is the result.
+figure_is() { awk -v x="$(figure "$1")" "BEGIN { exit !(x != \"\" && ($2)) }"; }
+
+# run COMMAND...: makes a short measure.
+run() { { "$@" -s 0.2 >"$work/results"; } 2>&1; }
+
+# measure RATE COMMAND...: repeats a measure until RATE is above 0, as a busy machine may give the clients no turn.
+measure() { wait_until 30 has_measured "$@"; }
+
+has_measured() {
+	run "${@:2}" || die "the measure has failed: ${*:2}"
+	figure_is "$1" 'x > 0'
+}
+
+redis() { redis-cli -p "$servers_port" "$@"; }
+
+# The case's trap ends the server.
+redis_anew() {
+	has_redis || skip "no redis-server"
+	rm -rf "$work/servers"
+	wait_until 10 port_is_free "$servers_port"
+	redis_start "$servers_port" always
+}
+
+port_is_free() { ! (: <>"/dev/tcp/127.0.0.1/$1"); }
+
+a_contended_lock_changes_its_holder() {
+	measure handover_3c_changes "$BUILD/bench/bench-mount" handover -c 3 "$(mnt 1)" "$(mnt 2)" "$(mnt 3)"
+	figure_is handover_3c_rate 'x > 0'
+	figure_is handover_3c_p99 "x >= $(figure handover_3c_p50)"
+}
+
+# On a busy machine, another node may lead by the time of the measure, or one node may lag behind.
+every_role_has_worked() {
+	local role
+
+	run "$SOURCE/bench/cost.py" "$cluster" "$BUILD/bench/bench-queue" -p 2 -c 2 "$(mnt $(($(leader 1) % 3 + 1)))" || return
+	for role in caller leader voter; do
+		figure_is "queue_2p2c_cpu_$role" 'x > 0' && figure_is "queue_2p2c_sent_$role" 'x > 0' &&
+			figure_is "queue_2p2c_written_$role" 'x >= 100' || return
+	done
+	figure_is queue_2p2c_rate 'x > 0'
+}
+
+# A message has 100 bytes.
+costs_are_counted_for_each_role() {
+	[ "$(stat -f -c %T "$work")" != tmpfs ] || skip "the kernel counts no writes to a tmpfs"
+	wait_until 30 every_role_has_worked
+	figure_is queue_2p2c_sent_leader 'x >= 100'
+	figure_is queue_2p2c_log 'x >= 100'
+	figure_is queue_2p2c_carry "x > 0 && x <= 1.001e6 / $(figure queue_2p2c_cpu_leader)"
+}
+
+the_busiest_node_decides_what_machines_carry() {
+	PYTHONPATH=$SOURCE/bench python3 -B - <<-'PYTHON'
+		from cost import Spent, carry
+		idle = Spent(0, 0, 0)
+		# Work that only the caller's node does is shared by all machines.
+		assert carry({"caller": Spent(20, 0, 0), "leader": idle, "voter": idle}, 5) == 250_000
+		# The leader has its own work, and a third of the caller's 30 us more than a voter's.
+		assert carry({"caller": Spent(50, 0, 0), "leader": Spent(30, 0, 0), "voter": Spent(20, 0, 0)}, 3) == 25_000
+		assert carry({"leader": Spent(1, 12_500, 0), "voter": idle}, 3) == 10_000
+		assert carry({"leader": Spent(1, 0, 0), "learner": Spent(1, 0, 20_000)}, 7) == 5_000
+	PYTHON
+}
+
+rounds_with_steal_are_left_out() {
+	printf 'a %s us %s\n' 'some 30' 0 'some 900' 40 'some 10' 5 'some 20' 1 'all 7' 30 'all 5' 20 >"$work/rounds"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	bash -c '. "$1/bench/lib.sh"; results=$2; medians 5; medians 100' - "$SOURCE" "$work/rounds" >"$work/medians"
+	printf 'a %s\n' 'some 20 us 10 30 3' 'all 5 us 5 5 1' 'some 25 us 10 900 4' 'all 6 us 5 7 2' | diff - "$work/medians"
+}
+
+clients_of_redis_leave_what_they_should() {
+	redis_anew
+	measure handover_3c_rate "$BUILD/bench/bench-locks-redis" handover -c 3 "$servers_port"
+	expect_equal 0 "$(redis dbsize)" "locks that are left"
+	measure queue_2p2c_rate "$BUILD/bench/bench-queue-redis" -p 2 -c 2 "$servers_port"
+	[ "$(redis xlen bench)" -gt 0 ]
+	expect_equal "" "$(redis xreadgroup group workers late streams bench '>')" "messages that nobody has taken"
+	measure value_mix_2c_rate "$BUILD/bench/bench-values-redis" -c 2 "$servers_port"
+	expect_equal 1024 "$(redis strlen value-999)" "bytes of the last value"
+}
+
+# A server that reads its old file refuses commands meanwhile.
+a_server_starts_without_the_data_of_the_last_round() {
+	redis_anew
+	redis set old data
+	servers_stop
+	redis_start "$servers_port" always
+	expect_equal 0 "$(redis dbsize)" "keys"
+}
+
+a_server_of_another_program_is_not_measured() {
+	redis_anew
+	mv "$work/servers" "$work/others"
+	if (redis_start "$servers_port" always) 2>"$work/said"; then
+		fail "the other server was taken for our own"
+	fi
+	grep 'redis-server has ended' "$work/said"
+}
+
+a_refusal_ends_a_client_with_the_reason() {
+	redis_anew
+	redis config set maxmemory 1
+	expect_status 1 "$BUILD/bench/bench-locks-redis" lock -s 0.1 "$servers_port" 2>"$work/said"
+	grep '^bench-locks-redis: SET: OOM' "$work/said"
+}
+
+# etcd_keys PREFIX NEXT: prints the number of keys from PREFIX to NEXT.
+etcd_keys() {
+	etcd_ask "${server_ports[0]}" /v3/kv/range -d "$(jq -n --arg from "$1" --arg to "$2" \
+		'{key: ($from | @base64), range_end: ($to | @base64), count_only: true}')" | jq -r '.count // 0'
+}
+
+# An election on a busy machine fails the calls that are under way, so each attempt has a new cluster.
+etcd_is_measured() {
+	servers_stop
+	etcd_start "$servers_port"
+	run "$BUILD/bench/bench-locks-etcd" lock -c 3 "${server_ports[@]}" &&
+		figure_is lock_3c_rate 'x > 0' && [ "$(etcd_keys lock- lock.)" = 0 ] &&
+		run "$BUILD/bench/bench-values-etcd" -c 2 "${server_ports[@]}" &&
+		figure_is value_miss_p50 'x > 0' && [ "$(etcd_keys value- value.)" = 1000 ]
+}
+
+# The package is not installed, because that would leave a service running.
+etcd_unpack() {
+	(cd "$work" && apt-get download etcd-server) && dpkg-deb -x "$work"/etcd-server_*.deb "$BUILD/etcd"
+}
+
+clients_of_etcd_leave_what_they_should() {
+	PATH+=:$BUILD/etcd/usr/bin
+	has_etcd || etcd_unpack || skip "no etcd, and apt-get cannot download etcd-server"
+	rm -rf "$work/servers"
+	wait_until 10 port_is_free "$servers_port"
+	wait_until 30 etcd_is_measured
+}
+
+run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role \
+	the_busiest_node_decides_what_machines_carry rounds_with_steal_are_left_out clients_of_redis_leave_what_they_should \
+	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
+	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should
