@@ -56,6 +56,20 @@ static bool is_same(uint32_t pid, const char *dir)
 	       its.st_ino == ours.st_ino;
 }
 
+/* Any user can give a process the name and the arguments of a guard. The real uid is checked too,
+ * which a setuid program does not change. */
+static bool is_of_our_user(uint32_t pid)
+{
+	char status[1024];
+	const char *line = proc_read(pid, "status", status, sizeof(status)) > 0
+				   ? strstr(status, "\nUid:")
+				   : NULL;
+	unsigned real, effective;
+
+	return line != NULL && sscanf(line, "\nUid: %u %u", &real, &effective) == 2 &&
+	       real == getuid() && effective == geteuid();
+}
+
 static bool is_guard_of(uint32_t pid, const char *dir)
 {
 	char args[4096 + sizeof(GUARD_NAME)];
@@ -72,7 +86,8 @@ static void look(uint32_t pid, const char *dir, struct core_task guards[GUARDS_M
 
 	/* The command line of other processes may not be readable at once. */
 	if (pid != 0 && *n < GUARDS_MAX && proc_read(pid, "comm", name, sizeof(name)) > 0 &&
-		strcmp(name, GUARD_NAME "\n") == 0 && is_guard_of(pid, dir)) {
+		strcmp(name, GUARD_NAME "\n") == 0 && is_of_our_user(pid) &&
+		is_guard_of(pid, dir)) {
 		task_of(pid, &guards[(*n)++]);
 	}
 }
