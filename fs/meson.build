@@ -27,6 +27,7 @@ fs_sources = files(
   'guard/former.c',
   'guard/keeper.c',
   'guard/legacy.c',
+  'guard/socket.c',
   'guard/table.c',
   'cache/attr.c',
   'cache/dir.c',

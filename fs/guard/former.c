@@ -1,7 +1,9 @@
 /*
  * former.c - see former.h.
  *
- * The guard takes no part: its command line names its descriptors, and pidfd_getfd(2) copies them.
+ * A guard hands its descriptors over through its socket (socket.h). A guard of an older release has
+ * no socket, nor has one that was started on a full disk: its command line names the descriptors,
+ * and pidfd_getfd(2) copies them.
  */
 #include "fs/guard/former.h"
 
@@ -46,31 +48,37 @@ static bool is_of_use(struct legacy *l)
 	return head->session != 0 && head->lease_end_ms > clock_boot_ms();
 }
 
-static struct legacy *look(const struct core_task *guard, uint32_t format, int *ret_mount_fd)
+static struct guard_fds copy_from(const struct core_task *guard)
 {
 	char args[8192];
 	const char *argv[ARGUMENTS];
 	ssize_t len = proc_read(guard->pid, "cmdline", args, sizeof(args));
 	int pidfd = (int)syscall(SYS_pidfd_open, guard->pid, 0);
-	struct legacy *l = NULL;
+	struct guard_fds fds = {-1, -1};
 
-	if (pidfd >= 0 && len > 0 && split(args, (size_t)len, argv)) {
-		int fd = take(pidfd, argv[LEGACY]);
-
-		*ret_mount_fd = take(pidfd, argv[MOUNT]);
-		if (fd >= 0 && legacy_open(fd, format, &l) < 0) {
-			l = NULL;
-		}
-		if (l != NULL && (*ret_mount_fd < 0 || !is_of_use(l))) {
-			legacy_delete(TAKE(l));
-		}
-		if (l == NULL && *ret_mount_fd >= 0) {
-			(void)close(*ret_mount_fd); /* a duplicate */
-		}
+	/* If the guard lives, the pidfd is not that of a later process with its pid. */
+	if (pidfd >= 0 && len > 0 && split(args, (size_t)len, argv) && task_lives(guard)) {
+		fds = (struct guard_fds){take(pidfd, argv[MOUNT]), take(pidfd, argv[LEGACY])};
 	}
 	if (pidfd >= 0) {
 		(void)close(pidfd); /* only a pidfd */
 	}
+	return fds;
+}
+
+/* Takes both descriptors. */
+static struct legacy *open_if_of_use(struct guard_fds fds, uint32_t format, int *ret_mount_fd)
+{
+	struct legacy *l = NULL;
+
+	if (fds.journal >= 0 && legacy_open(fds.journal, format, &l) == 0 &&
+		(fds.mount < 0 || !is_of_use(l))) {
+		legacy_delete(TAKE(l));
+	}
+	if (l == NULL && fds.mount >= 0) {
+		(void)close(fds.mount); /* a duplicate */
+	}
+	*ret_mount_fd = fds.mount;
 	return l;
 }
 
@@ -78,11 +86,18 @@ struct legacy *former_find(const char *dir, uint32_t format, int *ret_mount_fd)
 {
 	struct core_task guards[GUARDS_MAX];
 	CLEANUP(freep) char *path = realpath(dir, NULL);
-	size_t n = path != NULL ? guards_of(path, guards) : 0;
 	struct legacy *l = NULL;
+	struct guard_fds fds;
+	size_t n;
 
+	for (unsigned i = 0; l == NULL && i < GUARDS_MAX; i++) {
+		if (guard_socket_fetch(dir, i, &fds)) {
+			l = open_if_of_use(fds, format, ret_mount_fd);
+		}
+	}
+	n = l == NULL && path != NULL ? guards_of(path, guards) : 0;
 	while (l == NULL && n > 0) {
-		l = look(&guards[--n], format, ret_mount_fd);
+		l = open_if_of_use(copy_from(&guards[--n]), format, ret_mount_fd);
 	}
 	return l;
 }

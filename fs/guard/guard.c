@@ -22,6 +22,7 @@
 
 #include "coordfs/clock.h"
 #include "coordfs/util.h"
+#include "fs/guard/socket.h"
 #include "fs/guard/table.h"
 #include "fs/proc/heirs.h"
 #include "fs/proc/proc.h"
@@ -45,6 +46,8 @@ struct guard {
 	bool alone;       /* coordd has ended */
 	void (*lost)(void *dir);
 	const char *dir;
+	int listener; /* -1: none */
+	struct guard_fds fds;
 };
 
 /* By pid: the last loss for which a process was signalled, counted from 1, and the start of that
@@ -177,16 +180,20 @@ static bool look(struct guard *g)
 }
 
 /* Waits until `until_ms` of CLOCK_BOOTTIME, which goes on while the machine sleeps, or until coordd
- * ends. */
+ * ends, or until the next coordd asks for the descriptors. */
 static void sleep_until(struct guard *g, int timer, int coordd, uint64_t until_ms)
 {
 	const struct itimerspec at = {.it_value = {.tv_sec = (time_t)(until_ms / 1000),
 					      .tv_nsec = (long)(until_ms % 1000 * 1000000)}};
-	struct pollfd p[] = {{.fd = timer, .events = POLLIN}, {.fd = g->alone ? -1 : coordd}};
+	struct pollfd p[] = {{.fd = timer, .events = POLLIN}, {.fd = g->alone ? -1 : coordd},
+		{.fd = g->listener, .events = POLLIN}};
 
 	(void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, NULL); /* cannot fail */
 	if (poll(p, ARRAY_SIZE(p), -1) > 0) {
 		g->alone = g->alone || p[1].revents != 0;
+	}
+	if (p[2].revents != 0) {
+		guard_socket_serve(g->listener, &g->fds);
 	}
 }
 
@@ -249,7 +256,7 @@ static int by_number(const void *a, const void *b)
 	return *(const int *)a - *(const int *)b;
 }
 
-/* coordd may have files that stay open. */
+/* coordd may have files that stay open. `kept` may contain -1. */
 static void close_others(int *kept, size_t n)
 {
 	int from = STDERR_FILENO + 1;
@@ -259,7 +266,7 @@ static void close_others(int *kept, size_t n)
 		if (kept[i] > from) {
 			(void)close_range((unsigned)from, (unsigned)kept[i] - 1, 0);
 		}
-		from = kept[i] + 1;
+		from = MAX(from, kept[i] + 1);
 	}
 	(void)close_range((unsigned)from, ~0u, 0);
 }
@@ -269,8 +276,6 @@ int guard_main(int argc, char **argv, void (*lost)(void *dir))
 	struct guard g = {.told_ms = GUARD_TOLD_NONE, .lost = lost};
 	int table = argc >= 4 ? atoi(argv[2]) : -1;
 	int coordd = argc >= 4 ? atoi(argv[3]) : -1;
-	int kept[] = {
-		coordd, argc == 6 ? atoi(argv[4]) : coordd, argc == 6 ? atoi(argv[5]) : coordd};
 
 	g.shared = mmap(NULL, sizeof(*g.shared), PROT_READ | PROT_WRITE, MAP_SHARED, table, 0);
 	if (g.shared == MAP_FAILED || coordd < 3) {
@@ -278,9 +283,14 @@ int guard_main(int argc, char **argv, void (*lost)(void *dir))
 		return 1;
 	}
 	g.dir = argv[1];
-	close_others(kept, ARRAY_SIZE(kept));
-	/* The next coordd, which is no parent of this process, takes the descriptors from it. */
-	(void)prctl(PR_SET_PTRACER, PR_SET_PTRACER_ANY); /* fails where nothing forbids that */
+	g.fds = (struct guard_fds){argc == 6 ? atoi(argv[4]) : -1, argc == 6 ? atoi(argv[5]) : -1};
+	g.listener = g.shared->listener != 0 ? g.shared->listener : -1;
+	close_others((int[]){coordd, g.fds.mount, g.fds.journal, g.listener}, 4);
+	if (g.listener < 0 && g.fds.mount >= 0) {
+		/* The next coordd, which is no parent of this process, copies the descriptors. */
+		(void)prctl(
+			PR_SET_PTRACER, PR_SET_PTRACER_ANY); /* fails where nothing forbids that */
+	}
 	ignore_signals();
 	shared = g.shared;
 	(void)signal(GUARD_GIVES_UP, on_give_up);

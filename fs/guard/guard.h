@@ -10,7 +10,7 @@
  *   guard:   guard.c waits for the end of the lease (guard_decide() in table.c)
  *
  * The guard also keeps /dev/fuse open. So if coordd is killed, the mount stays until the end of the
- * lease, and a coordd that is started by then takes it over (former.h).
+ * lease, and a coordd that is started by then takes it over (socket.h, former.h).
  */
 #ifndef COORDFS_GUARD_H
 #define COORDFS_GUARD_H
@@ -24,9 +24,9 @@
 
 /* Runs the guard. Its arguments are GUARD_NAME, the data directory, and descriptors: of the table,
  * of one end of a pair of sockets whose other end coordd has, of /dev/fuse, and of what coordd
- * leaves (legacy.h). It only keeps the last two open. Before the first signal, `lost` gets a copy
- * of the directory on another thread, and must see to it that no process resumes the session.
- * Returns the exit status. */
+ * leaves (legacy.h). It keeps the last two for the next coordd. Before the first signal, `lost`
+ * gets a copy of the directory on another thread, and must see to it that no process resumes the
+ * session. Returns the exit status. */
 int guard_main(int argc, char **argv, void (*lost)(void *dir));
 
 #endif

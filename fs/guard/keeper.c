@@ -32,6 +32,7 @@ struct guard_keeper {
 	struct guard_table *table;
 	int mount_fd;                /* borrowed, with `legacy` */
 	const struct legacy *legacy; /* borrowed; or NULL */
+	unsigned socket_number;
 	uv_timer_t restart;
 	uint64_t restart_ms; /* the next delay */
 	uint64_t started_ms; /* uv_now(); the last guard */
@@ -157,6 +158,7 @@ static int spawn(struct guard_keeper *k, int its_end)
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attr;
 	int fd = guard_table_fd(k->table);
+	int listener = guard_table_shared(k->table)->listener;
 	int rc;
 
 	(void)snprintf(table, sizeof(table), "%d", fd);
@@ -175,6 +177,9 @@ static int spawn(struct guard_keeper *k, int its_end)
 		argv[5] = legacy;
 		(void)posix_spawn_file_actions_adddup2(&files, k->mount_fd, k->mount_fd);
 		(void)posix_spawn_file_actions_adddup2(&files, kept, kept);
+	}
+	if (listener != 0) {
+		(void)posix_spawn_file_actions_adddup2(&files, listener, listener);
 	}
 	(void)posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID);
 	/* Also finds a program that was replaced by an upgrade. */
@@ -292,6 +297,17 @@ struct guard_table *guard_keeper_table(struct guard_keeper *k)
 	return k == NULL ? NULL : k->table;
 }
 
+static void open_socket(struct guard_keeper *k)
+{
+	int fd = guard_socket_open(k->dir, &k->socket_number);
+
+	if (fd < 0) {
+		TRACE(&k->o.trace, TRACE_WARN, "guard.no_socket", "dir=%s text=\"%s\"", k->dir,
+			strerror(-fd));
+	}
+	guard_table_shared(k->table)->listener = MAX(fd, 0);
+}
+
 void guard_keeper_start(
 	struct guard_keeper *k, int mount_fd, const struct legacy *legacy, uint64_t due_ms)
 {
@@ -300,6 +316,9 @@ void guard_keeper_start(
 		k->mount_fd = mount_fd;
 		k->legacy = legacy;
 		guard_table_shared(k->table)->keeps_mount = legacy != NULL;
+		if (legacy != NULL) {
+			open_socket(k);
+		}
 		start(k);
 	}
 }
@@ -326,6 +345,10 @@ void guard_keeper_close(struct guard_keeper *k)
 {
 	if (k == NULL) {
 		return;
+	}
+	if (guard_table_shared(k->table)->listener != 0) {
+		guard_socket_close(
+			k->dir, k->socket_number, guard_table_shared(k->table)->listener);
 	}
 	uv_close((uv_handle_t *)&k->restart, on_closed);
 	if (k->fd >= 0 && !uv_is_closing((uv_handle_t *)&k->watch)) {

@@ -8,6 +8,7 @@
 
 #include "coordfs/trace.h"
 #include "fs/guard/legacy.h"
+#include "fs/guard/socket.h"
 #include "fs/guard/table.h"
 
 struct guard_keeper;
@@ -36,9 +37,7 @@ void guard_keeper_start(
 void guard_keeper_lease(struct guard_keeper *k, uint64_t due_ms);
 /* coordd gives up, and ends at once: the guard signals the holders then. */
 void guard_keeper_give_up(struct guard_keeper *k);
-/* Finds the guards of this node's processes. `dir` is absolute. Returns their number. The limit is
- * arbitrary: a guard lives on for the length of a lease at most. */
-#define GUARDS_MAX 16
+/* Finds the guards of this node's processes. `dir` is absolute. Returns their number. */
 size_t guards_of(const char *dir, struct core_task ret_guards[GUARDS_MAX]);
 /* Has these guards tell the holders of locks at once, and end. Returns their number. */
 size_t guards_give_up(const char *dir);

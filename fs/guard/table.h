@@ -38,6 +38,7 @@ struct guard_shared {
 	uint32_t n_slots; /* all later ones were never used */
 	uint32_t gave_up; /* coordd cannot go on: the holders are signalled when it has ended */
 	uint32_t keeps_mount; /* the guard stays until the end of the lease, even without holders */
+	int32_t listener;     /* the descriptor of socket.h, which the guard inherits; 0: none */
 	int32_t signo;
 	uint32_t listing_ms; /* after so long, holders that have children are signalled last */
 	struct guard_slot slots[GUARD_SLOTS_MAX];

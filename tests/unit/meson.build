@@ -96,6 +96,7 @@ unit_tests = [
   ['fs/busy_poll', 'fs'],
   ['fs/flock_local', 'core'],
   ['fs/guard', 'fs'],
+  ['fs/guard_socket', 'fs'],
   ['fs/ids', 'fs'],
   ['fs/legacy', 'fs'],
   ['fs/record_local', 'core'],
