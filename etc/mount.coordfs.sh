@@ -49,7 +49,8 @@ unset IFS
 set -- "$@" --secret-file "$secret"
 [ -z "$peers" ] || set -- "$@" --peers "$peers"
 
-(umask 077 && mkdir -p "$dir")
+# All users must be able to pass the directories, to reach the node's socket, and to read nothing in them.
+(umask 066 && mkdir -p "$dir" && : >>"$dir/coordd.log" && chmod 600 "$dir/coordd.log")
 # coordd makes the mount point itself. After a crash nothing answers there until coordd runs, so do not look at it.
 mkdir -p "$(dirname "$mountpoint")" 2>/dev/null || true
 setsid coordd "$@" </dev/null >>"$dir/coordd.log" 2>&1 &

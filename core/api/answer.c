@@ -1,9 +1,8 @@
 /*
- * answer.c - shared by all requests: reading fields, refusing requests, and checking rights.
+ * answer.c - shared by all requests: reading fields and refusing requests.
  */
 #include <microhttpd.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "coordfs/lock_name.h"
 #include "core/api/base64.h"
@@ -291,6 +290,16 @@ bool api_key(struct http_request *r, const struct fields *f, const char **ret_ke
 	return true;
 }
 
+bool api_flag(struct http_request *r, const struct fields *f, const char *field, bool otherwise,
+	bool *ret_flag)
+{
+	const struct field *flag = fields_get(f, field);
+
+	*ret_flag = flag == NULL ? otherwise : flag->kind == FIELD_TRUE;
+	return flag == NULL || flag->kind == FIELD_TRUE || flag->kind == FIELD_FALSE ||
+	       refuse_field(r, field, "true or false, without quotes");
+}
+
 bool api_ms(struct http_request *r, const struct fields *f, const char *field,
 	uint64_t otherwise_ms, uint64_t min_ms, uint64_t *ret_ms)
 {
@@ -303,55 +312,4 @@ bool api_ms(struct http_request *r, const struct fields *f, const char *field,
 	return refuse_field(r, field,
 		min_ms == 0 ? "a number of seconds, from 0 to 86400"
 			    : "a number of seconds, from 0.1 to 86400");
-}
-
-/* --- rights ---------------------------------------------------------------------------- */
-
-enum api_role api_role(const struct api *a, const struct http_request *r)
-{
-	uint32_t uid;
-
-	return !a->needs_token || http_peer_uid(r, &uid)
-		       ? ROLE_ADMIN
-		       : credentials_role(&a->credentials, http_bearer(r));
-}
-
-bool api_needs(const struct api *a, struct http_request *r, enum api_role role)
-{
-	enum api_role has = api_role(a, r);
-	char message[128];
-
-	if (has >= role) {
-		return true;
-	}
-	(void)snprintf(message, sizeof message,
-		"this takes a token of the role %s, and yours has the role %s", role_name(role),
-		role_name(has));
-	api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden", message);
-	return false;
-}
-
-bool api_is_stranger(const struct api *a, const struct http_request *r)
-{
-	uint32_t uid;
-
-	return !a->needs_token && !http_peer_uid(r, &uid);
-}
-
-uint32_t api_uid(const struct api *a, const struct http_request *r)
-{
-	uint32_t uid;
-
-	if (http_peer_uid(r, &uid)) {
-		return uid;
-	}
-	return a->needs_token ? geteuid() : API_STRANGER_UID;
-}
-
-bool api_may(const struct api *a, const struct http_request *r, struct api_owner owner,
-	uint32_t mode, uint32_t right)
-{
-	unsigned shift = owner.uid == API_STRANGER_UID ? 6 : owner.gid == API_STRANGER_UID ? 3 : 0;
-
-	return !api_is_stranger(a, r) || (mode >> shift & right) == right;
 }

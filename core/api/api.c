@@ -13,6 +13,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -247,10 +248,10 @@ static bool has_role(const struct api *a, struct http_request *r, const struct r
 static bool is_admitted(const struct api *a, struct http_request *r, const struct route *route)
 {
 	const char *host = http_host(r);
-	uint32_t uid;
+	struct http_peer peer;
 
-	if (http_peer_uid(r, &uid)) {
-		return true; /* the socket's file permissions admit the client */
+	if (http_peer(r, &peer)) {
+		return true; /* each path checks the rights of this user */
 	}
 	if (a->credentials.certificate != NULL && http_tls(r) == NULL && !http_is_local(r)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_encrypted",
@@ -288,7 +289,8 @@ static bool on_begin(void *ctx, struct http_request *r)
 			"this path takes another method: see the header Allow");
 		return true;
 	}
-	if (route->is_slow && http_is_crowded(r)) {
+	/* Ordinary users cannot keep operators out. */
+	if (route->is_slow && http_is_crowded(r, api_is_privileged(api_user(ctx, r)))) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "busy",
 			"too many requests wait at this node: ask again, or another one");
 		return true;
@@ -368,6 +370,22 @@ static int open_port(struct api *a, int fd, struct httpd **ret_port, char *err, 
 	return 0;
 }
 
+/* Let all users reach the socket. They cannot list the directory, and the node's files are private.
+ */
+static void open_to_all(const struct api *a)
+{
+	char path[sizeof(struct sockaddr_un)];
+	struct stat dir;
+
+	(void)snprintf(path, sizeof path, "%s/%s", a->o.dir, API_SOCKET);
+	if (chmod(path, 0666) < 0 || stat(a->o.dir, &dir) < 0 ||
+		((dir.st_mode & 011) != 011 && chmod(a->o.dir, (dir.st_mode & 07777) | 011) < 0)) {
+		TRACE(&a->o.trace, TRACE_WARN, "api.private_socket",
+			"error=\"%s\" effect=\"other users cannot use the socket\"",
+			strerror(errno));
+	}
+}
+
 static int open_unix(struct api *a, char *err, size_t err_size)
 {
 	int fd = listen_unix(a->o.dir, err, err_size);
@@ -377,7 +395,11 @@ static int open_unix(struct api *a, char *err, size_t err_size)
 			"text=\"the name of the directory is too long for a socket in it\"");
 		return 0;
 	}
-	return fd < 0 ? fd : open_port(a, fd, &a->socket, err, err_size);
+	if (fd < 0) {
+		return fd;
+	}
+	open_to_all(a);
+	return open_port(a, fd, &a->socket, err, err_size);
 }
 
 /* Is the socket reachable only from this machine? */

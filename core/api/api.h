@@ -2,10 +2,10 @@
  * api.h - the HTTP API: locks, queues and values for programs without a mount.
  *
  * A front-end like fs/: it turns each request into an operation of coordfs/core.h, and the result
- * into a status and a JSON object. It listens on a Unix socket in the node's directory, protected
- * by file permissions, and on a TCP port. That port is separate from the port between nodes, so
- * that clients do not need the cluster's secret. A TCP port that other machines can reach requires
- * a token.
+ * into a status and a JSON object. It listens on a Unix socket in the node's directory, where
+ * each user has the same rights as on the mount, and on a TCP port. That port is separate from the
+ * port between nodes, so that clients do not need the cluster's secret. A TCP port that other
+ * machines can reach requires a token.
  */
 #ifndef COORDFS_API_API_H
 #define COORDFS_API_API_H

@@ -16,16 +16,6 @@
 
 #define LOOK_EVERY_MS 20u
 
-bool api_is_operator(struct api *a, struct http_request *r)
-{
-	if (!api_is_stranger(a, r)) {
-		return true;
-	}
-	api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
-		"this takes a token (see --http-token), or the socket in the node's directory");
-	return false;
-}
-
 /* --- a restart ------------------------------------------------------------------------- */
 
 struct restart {
@@ -140,10 +130,16 @@ static const char *read_change(const struct fields *f, struct wanted *ret_want)
 	const struct field *addr = fields_get(f, "addr");
 
 	*ret_want = (struct wanted){0};
+	if (id != NULL && !field_u64(id, &ret_want->id)) {
+		return "'id' must be the number of a node";
+	}
+	if (addr != NULL && addr->kind != FIELD_TEXT) {
+		return "'addr' must be a text";
+	}
 	if (op != NULL && field_is(op, "add")) {
 		ret_want->what = CORE_MEMBER_ADD;
-		if (addr == NULL || addr->kind != FIELD_TEXT ||
-			!identity_addr_reachable(addr->text)) {
+		ret_want->id = 0; /* the cluster chooses it */
+		if (addr == NULL || !identity_addr_reachable(addr->text)) {
 			return "'addr' must be HOST:PORT as the other nodes reach it";
 		}
 		ret_want->addr = addr->text;
@@ -158,10 +154,7 @@ static const char *read_change(const struct fields *f, struct wanted *ret_want)
 	} else {
 		return "'op' must be add, promote, demote or remove";
 	}
-	if (id == NULL || !field_u64(id, &ret_want->id) || ret_want->id == 0) {
-		return "'id' must be the number of a node";
-	}
-	return NULL;
+	return ret_want->id == 0 ? "'id' must be the number of a node" : NULL;
 }
 
 void api_members(struct api *a, struct http_request *r)

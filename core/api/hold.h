@@ -27,9 +27,9 @@ struct hold {
 };
 
 struct api_client {
-	struct api *api;    /* borrowed */
-	struct hold *holds; /* owned; uthash, in order of the requests */
-	bool stranger;      /* the last acquire came without a token or user id */
+	struct api *api;      /* borrowed */
+	struct hold *holds;   /* owned; uthash, in order of the requests */
+	struct api_user user; /* of the last acquire */
 	uint64_t ttl_ms;
 	struct due lease;
 	UT_hash_handle hh; /* api->clients, by id */

@@ -20,7 +20,7 @@
 /* How often to check whether a request that does not want to wait does so for lack of a majority.
  */
 #define API_UNASKED_WAIT_MS 100u
-#define API_STRANGER_UID 65534u /* the user nobody */
+#define API_NOBODY 65534u /* the user nobody, and the group nogroup */
 
 struct api_client;
 struct api_job;
@@ -99,9 +99,14 @@ bool api_encoding(struct http_request *r, const struct fields *f, bool *ret_base
 /* Read a string, decoded if `base64` is set. */
 bool api_bytes(struct http_request *r, const struct fields *f, const char *field, bool base64,
 	struct core_bytes *ret_bytes);
+/* Read true or false; `otherwise` is the default. */
+bool api_flag(struct http_request *r, const struct fields *f, const char *field, bool otherwise,
+	bool *ret_flag);
 /* Read seconds as milliseconds; `otherwise_ms` is the default. */
 bool api_ms(struct http_request *r, const struct fields *f, const char *field,
 	uint64_t otherwise_ms, uint64_t min_ms, uint64_t *ret_ms);
+
+/* --- rights (rights.c) ----------------------------------------------------------------- */
 
 /* The role of the client's token. All rights, as far as file modes allow, if the node needs no
  * token, or if the client uses the socket. */
@@ -109,10 +114,21 @@ enum api_role api_role(const struct api *a, const struct http_request *r);
 /* Refuses the request if it returns false. */
 bool api_needs(const struct api *a, struct http_request *r, enum api_role role);
 
-/* Has the client shown neither a token nor a user id? It then counts as the user nobody, with the
- * rights that file modes give to "others". */
-bool api_is_stranger(const struct api *a, const struct http_request *r);
-uint32_t api_uid(const struct api *a, const struct http_request *r);
+struct api_user {
+	uint32_t uid;
+	uint32_t gid;
+	bool anonymous; /* has shown neither a token nor a user id, and counts as nobody */
+};
+
+struct api_user api_user(const struct api *a, const struct http_request *r);
+/* Is the user root or the daemon's user, whom file modes do not bind? */
+bool api_is_privileged(struct api_user user);
+/* May `user` renew or give up what `holder` has? */
+bool api_acts_for(struct api_user user, struct api_user holder);
+/* Is the caller privileged? Refuses the request if it returns false. */
+bool api_is_operator(struct api *a, struct http_request *r);
+/* The mode of a queue or value that the user creates. */
+uint32_t api_file_mode(struct api_user user);
 
 struct api_owner {
 	uint32_t uid;
@@ -172,8 +188,6 @@ void api_cache_add(struct api *a, struct http_request *r);
 
 /* --- operators (cluster.c) --------------------------------------------------------------- */
 
-/* Refuses the request if it returns false. */
-bool api_is_operator(struct api *a, struct http_request *r);
 void api_members(struct api *a, struct http_request *r);
 void api_restart(struct api *a, struct http_request *r);
 void api_backup(struct api *a, struct http_request *r);

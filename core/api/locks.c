@@ -29,7 +29,7 @@ struct api_orphan {
 	struct api *api;        /* borrowed */
 	struct api_orphans *of; /* borrowed: valid while its list has members */
 	uint64_t owner;
-	uint32_t uid;
+	struct api_user user;
 	uint64_t ttl_ms;
 	struct due lease;
 	struct api_orphan *prev, *next; /* of->list */
@@ -253,7 +253,7 @@ static bool adopt_holder(void *arg, const struct core_holder *holder)
 		o = xcalloc(1, sizeof *o);
 		o->api = ad->api;
 		o->owner = holder->owner.id;
-		o->uid = holder->uid;
+		o->user = (struct api_user){holder->uid, .anonymous = holder->uid == API_NOBODY};
 		o->ttl_ms = holder->lease_ms;
 		o->name_len = (uint8_t)ad->name.len;
 		memcpy(o->name, ad->name.bytes, ad->name.len);
@@ -314,7 +314,7 @@ static void claim_orphans(struct api *a, struct core_name client)
 			if (hold_find(client_find(a, client), name) == NULL) {
 				struct hold *h = hold_get(a, client, name);
 
-				h->client->stranger = o->uid == API_STRANGER_UID;
+				h->client->user = o->user;
 				h->client->ttl_ms = o->ttl_ms;
 				client_renew(h->client);
 			}
@@ -336,27 +336,27 @@ static bool knows_holds(struct api *a, struct http_request *r)
 	return a->adopted;
 }
 
-static bool is_strangers(struct api *a, struct core_name client)
+static bool is_free_for(struct api *a, struct api_user user, struct core_name client)
 {
 	const struct api_client *c = client_find(a, client);
 	const struct api_orphan *o;
 
 	adopt(a);
 	DL_FOREACH (orphans_like(a, client), o) {
-		if (o->uid != API_STRANGER_UID &&
+		if (!api_acts_for(user, o->user) &&
 			owner_of(client, (struct core_name){o->name, o->name_len}) == o->owner) {
 			return false;
 		}
 	}
-	return c == NULL || c->stranger;
+	return c == NULL || api_acts_for(user, c->user);
 }
 
 /* Refuses the request if it returns false: client names are not secret, so they prove no rights. */
 static bool may_speak_for(struct api *a, struct http_request *r, struct core_name client)
 {
-	if (api_is_stranger(a, r) && !is_strangers(a, client)) {
+	if (!is_free_for(a, api_user(a, r), client)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
-			"a client with more rights has this client_id");
+			"a client of another user has this client_id");
 		return false;
 	}
 	return true;
@@ -487,7 +487,7 @@ static void hold_wait(struct hold *h, struct http_request *r, uint64_t timeout_m
 
 void hold_begin(struct hold *h, const struct http_request *r, const struct acquire *want)
 {
-	h->client->stranger = api_is_stranger(h->api, r);
+	h->client->user = api_user(h->api, r);
 	h->client->ttl_ms = want->ttl_ms != 0 ? want->ttl_ms : h->client->ttl_ms;
 	client_renew(h->client);
 }
@@ -499,7 +499,7 @@ void hold_ask(struct hold *h, const struct http_request *r, const struct acquire
 		.owner = core_flock_owner(h->owner),
 		.shared = want->shared,
 		.wait = want->timeout_ms > 0,
-		.uid = api_uid(h->api, r),
+		.uid = api_user(h->api, r).uid,
 		.lease_ms = (uint32_t)h->client->ttl_ms,
 		.client = want->client,
 	};
@@ -549,10 +549,17 @@ static bool read_max(struct http_request *r, const struct fields *f, struct acqu
 bool hold_may(struct api *a, struct http_request *r, struct core_name lock)
 {
 	struct core_lock_info info;
+	struct api_owner owner;
 
-	if (api_is_stranger(a, r) && core_lock_info(a->o.core, lock, &info) && info.permanent &&
-		(info.attr.mode & 06) == 0) {
-		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden", "others may not use this lock");
+	if (!core_lock_info(a->o.core, lock, &info) || !info.permanent) {
+		return true;
+	}
+	owner = (struct api_owner){info.attr.uid, info.attr.gid};
+	/* flock(2) takes a file that is open for reading or for writing. */
+	if (!api_may(a, r, owner, info.attr.mode, 04) &&
+		!api_may(a, r, owner, info.attr.mode, 02)) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
+			"the mode of this lock does not let you use it");
 		return false;
 	}
 	return true;

@@ -76,7 +76,7 @@ void api_lock_break(struct api *a, struct http_request *r)
 	b->api = a;
 	b->request = r;
 	http_wait(r, on_breaker_gone, b);
-	b->op = core_lock_break(a->o.core, name, up_to, api_uid(a, r), on_broken, b);
+	b->op = core_lock_break(a->o.core, name, up_to, api_user(a, r).uid, on_broken, b);
 }
 
 /* --- the list of queues ---------------------------------------------------------------- */
@@ -119,7 +119,7 @@ void api_queue_status(struct api *a, struct http_request *r)
 
 	l->api = a;
 	l->request = r;
-	while (seen++ < LISTED_MAX && !http_is_crowded(r) && l->n_asked < COUNTED_MAX &&
+	while (seen++ < LISTED_MAX && !http_is_crowded(r, false) && l->n_asked < COUNTED_MAX &&
 		core_queue_next(a->o.core, &cursor, &info)) {
 		if (!info.here && info.owner != 0) {
 			(void)core_queue_count(a->o.core, info.queue, on_count, l);
@@ -238,6 +238,7 @@ static const char *read_limits(const struct fields *f, struct setting *s)
 
 void api_queue_set(struct api *a, struct http_request *r)
 {
+	const struct api_user user = api_user(a, r);
 	struct setting want = {.api = a, .request = r};
 	struct setting *s;
 	const char *wrong;
@@ -252,8 +253,9 @@ void api_queue_set(struct api *a, struct http_request *r)
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
 		return;
 	}
-	want.attr.uid = want.attr.gid = api_uid(a, r); /* of a queue that is made */
-	want.attr.mode = api_is_stranger(a, r) ? 0666 : 0644;
+	want.attr.uid = user.uid; /* of a queue that is made */
+	want.attr.gid = user.gid;
+	want.attr.mode = api_file_mode(user);
 	s = xcalloc(1, sizeof *s);
 	*s = want;
 	http_wait(r, on_setter_gone, s);

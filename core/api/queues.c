@@ -36,7 +36,7 @@ struct api_job {
 	struct http_request *request; /* while waiting; NULL: the client has disconnected */
 	uint64_t ttl_ms;
 	bool base64;
-	bool stranger;     /* requested without a token or user id */
+	struct api_user user;
 	bool overdue;      /* the wait has timed out */
 	struct due due;    /* timeout of the wait, or end of the ttl */
 	UT_hash_handle hh; /* api->jobs, by id, while in hand */
@@ -179,8 +179,8 @@ bool api_queue_may(
 	const struct api_owner owner = {info->attr.uid, info->attr.gid};
 
 	if (!api_may(a, r, owner, info->attr.mode, right)) {
-		api_refuse(
-			r, MHD_HTTP_FORBIDDEN, "forbidden", "others may not do that to this queue");
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
+			"the mode of this queue does not let you do that");
 		return false;
 	}
 	return true;
@@ -260,7 +260,7 @@ static void pop(const struct asked_pop *p)
 	job = xcalloc(1, sizeof *job);
 	job->api = a;
 	job->queue = info.queue;
-	job->stranger = api_is_stranger(a, r);
+	job->user = api_user(a, r);
 	job->request = r;
 	job->ttl_ms = p->ttl_ms;
 	job->base64 = p->base64;
@@ -319,9 +319,9 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 			"the message is in nobody's hand at this node: its time may be over");
 		return NULL;
 	}
-	if (api_is_stranger(a, r) && !job->stranger) {
+	if (!api_acts_for(api_user(a, r), job->user)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
-			"a client with more rights has this message in hand");
+			"a client of another user has this message in hand");
 		return NULL;
 	}
 	return job;
@@ -404,7 +404,10 @@ struct api_push {
 	struct due due;               /* timeout of the wait, or end of PUSH_KEPT_MS */
 	XXH128_hash_t key;            /* hash of queue and id; valid if `named` */
 	bool named;
-	UT_hash_handle hh; /* api->pushes, oldest first, if `named` */
+	bool retried;              /* after the queue had turned out to be another one */
+	struct core_name name;     /* of the queue; borrowed from `request`, like the next */
+	struct core_bytes content; /* of the message */
+	UT_hash_handle hh;         /* api->pushes, oldest first, if `named` */
 };
 
 static void push_free(struct api_push *p)
@@ -434,13 +437,21 @@ static void push_keep(struct api_push *p, uint64_t for_ms)
 	due_set(&p->api->dues, &p->due, for_ms, on_forget);
 }
 
+static void push_submit(struct api_push *p);
+
 /* core_queue_fn */
 static void on_pushed(void *arg, enum status st, uint64_t message)
 {
 	struct api_push *p = arg;
-	struct http_request *r = TAKE(p->request);
+	struct http_request *r;
 
 	p->op = NULL;
+	if (st == ST_DENIED && p->request != NULL && !p->retried) {
+		p->retried = true; /* this node knows the queue now: check its mode */
+		push_submit(p);
+		return;
+	}
+	r = TAKE(p->request);
 	due_clear(&p->api->dues, &p->due);
 	if (st == ST_OK && p->named && p->api->pushed != NULL) {
 		pushed_put(
@@ -480,24 +491,29 @@ static void on_push_late(struct due *d)
 
 /* Let `r` wait for the push. Only pushes with an id need a timeout here: the core ends the others
  * itself. */
-static void push_wait(struct api_push *p, struct http_request *r)
+static void push_wait(struct api_push *p, struct http_request *r, struct core_name name,
+	struct core_bytes content)
 {
 	if (p->request != NULL) {
 		api_refuse(p->request, MHD_HTTP_CONFLICT, "repeated",
 			"the same message was pushed again while this request waited");
 	}
 	p->request = r;
+	p->name = name;
+	p->content = content;
 	http_wait(r, on_pusher_gone, p);
 	if (p->named) {
 		due_set(&p->api->dues, &p->due, p->api->o.timeo_ms, on_push_late);
 	}
 }
 
-/* Strangers get keys of their own, so they cannot use up the ids of other clients. */
-static XXH128_hash_t key_of(struct core_name queue, const struct field *id, bool stranger)
+/* Each ordinary user has keys of its own, and so cannot use up the ids of other users. */
+static XXH128_hash_t key_of(struct core_name queue, const struct field *id, struct api_user user)
 {
+	uint64_t space = api_is_privileged(user) ? 0 : user.anonymous ? 1 : (uint64_t)user.uid + 2;
+
 	return XXH3_128bits_withSeed(
-		id->text, id->len, XXH3_64bits(queue.bytes, queue.len) + stranger);
+		id->text, id->len, XXH3_64bits(queue.bytes, queue.len) + space);
 }
 
 /* Make room by removing the oldest finished push. */
@@ -530,47 +546,59 @@ static struct api_push *push_new(struct api *a, const XXH128_hash_t *key)
 	return p;
 }
 
-/* If the client has pushed this before, answer now, or when the first push ends. */
-static bool is_repeated(struct api *a, struct http_request *r, const XXH128_hash_t *key)
+/* Find the queue whose mode applies: dead letters that do not exist yet have that of their queue.
+ */
+static bool find_guarding(struct api *a, struct core_name name, struct core_queue_info *ret_info)
 {
-	struct api_push *p;
+	const struct core_name of = {name.bytes, name.len - (sizeof CORE_QUEUE_DEAD - 1)};
 
-	HASH_FIND(hh, a->pushes, key, sizeof *key, p);
-	if (p != NULL && p->message != 0) {
-		answer_pushed(r, p->message);
-	} else if (p != NULL) {
-		push_wait(p, r);
-	}
-	return p != NULL;
+	return core_queue_find(a->o.core, name, ret_info) ||
+	       (is_dead(name) && core_queue_find(a->o.core, of, ret_info));
 }
 
-/* Any client may create a queue. Dead letters that do not exist yet have the mode of their
- * queue. */
-static bool may_push(struct api *a, struct http_request *r, struct core_name name)
+/* Any client may create a queue. Another node may just have created or replaced this one, so the
+ * push of an ordinary user names the owner and mode that were checked, and the log refuses it if
+ * the queue has others. */
+static void push_submit(struct api_push *p)
 {
-	const char *at = memchr(name.bytes, '@', name.len);
-	const struct core_name of = {
-		name.bytes, at == NULL ? 0 : (size_t)(at - (const char *)name.bytes)};
+	struct api *a = p->api;
+	const struct api_user user = api_user(a, p->request);
 	struct core_queue_info info;
-	bool found = core_queue_find(a->o.core, name, &info) ||
-		     (at != NULL && core_queue_find(a->o.core, of, &info));
+	struct core_push push = {.name = p->name,
+		.messages = &p->content,
+		.n = 1,
+		.certain = p->named,
+		.uid = user.uid,
+		.gid = user.gid,
+		.mode = api_file_mode(user)};
 
-	return !found || api_queue_may(a, r, &info, 02);
+	if (!api_is_privileged(user)) {
+		push.queue = UINT64_MAX; /* no queue has this number: the name counts */
+	}
+	if (push.queue != 0 && find_guarding(a, p->name, &info)) {
+		if (!api_queue_may(a, p->request, &info, 02)) {
+			push_free(p);
+			return;
+		}
+		push.uid = info.attr.uid;
+		push.gid = info.attr.gid;
+		push.mode = info.attr.mode;
+	}
+	p->op = core_queue_push(a->o.core, &push, on_pushed, p);
 }
 
 void api_queue_push(struct api *a, struct http_request *r)
 {
 	const struct field *id;
-	struct core_bytes message;
+	struct core_bytes content;
+	struct core_name name;
 	bool base64;
-	struct core_push push = {.messages = &message, .n = 1};
 	XXH128_hash_t key;
 	struct fields f;
-	struct api_push *p;
+	struct api_push *p = NULL;
 
-	if (!api_fields(r, "queue_name message encoding id", &f) ||
-		!api_queue_name(r, &f, &push.name) || !api_encoding(r, &f, &base64) ||
-		!api_bytes(r, &f, "message", base64, &message) || !may_push(a, r, push.name)) {
+	if (!api_fields(r, "queue_name message encoding id", &f) || !api_queue_name(r, &f, &name) ||
+		!api_encoding(r, &f, &base64) || !api_bytes(r, &f, "message", base64, &content)) {
 		return;
 	}
 	id = fields_get(&f, "id");
@@ -580,18 +608,18 @@ void api_queue_push(struct api *a, struct http_request *r)
 		return;
 	}
 	if (id != NULL) {
-		key = key_of(push.name, id, api_is_stranger(a, r));
-		if (is_repeated(a, r, &key)) {
-			return;
-		}
+		key = key_of(name, id, api_user(a, r));
+		HASH_FIND(hh, a->pushes, &key, sizeof key, p);
 	}
-	push.uid = api_uid(a, r);
-	push.gid = push.uid;
-	push.mode = api_is_stranger(a, r) ? 0666 : 0644;
-	push.certain = id != NULL;
-	p = push_new(a, id != NULL ? &key : NULL);
-	push_wait(p, r);
-	p->op = core_queue_push(a->o.core, &push, on_pushed, p);
+	if (p == NULL) {
+		p = push_new(a, id != NULL ? &key : NULL);
+		push_wait(p, r, name, content);
+		push_submit(p);
+	} else if (p->message != 0) { /* the client has pushed this before */
+		answer_pushed(r, p->message);
+	} else {
+		push_wait(p, r, name, content);
+	}
 }
 
 void api_queues_open(struct api *a)
@@ -644,7 +672,8 @@ void api_relay_write(const struct api *a, Wire__RelayApi *ret_w)
 		w->id = job->id;
 		w->ttl_ms = job->ttl_ms;
 		w->base64 = job->base64;
-		w->stranger = job->stranger;
+		w->stranger = job->user.anonymous;
+		w->uid = job->user.uid;
 		w->attempt = m.deliveries;
 		ret_w->jobs[ret_w->n_jobs++] = w;
 	}
@@ -672,7 +701,8 @@ void api_queues_relayed(struct api *a, const Wire__RelayApi *relay)
 			job->pop = pop;
 			job->ttl_ms = w->ttl_ms;
 			job->base64 = w->base64;
-			job->stranger = w->stranger;
+			job->user = (struct api_user){
+				w->stranger ? API_NOBODY : w->uid, .anonymous = w->stranger};
 			HASH_ADD(hh, a->jobs, id, sizeof job->id, job);
 			due_set(&a->dues, &job->due, job->ttl_ms, on_ttl_over);
 		}

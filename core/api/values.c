@@ -19,6 +19,7 @@
 #include <microhttpd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "coordfs/cache.h"
 #include "coordfs/clock.h"
@@ -60,8 +61,9 @@ struct value_op {
 	uint64_t version; /* of the value read or written */
 	bool base64;
 	bool sync;
-	bool may_add;             /* may create files in the current directory */
-	struct core_cache_op *op; /* borrowed from the core */
+	struct api_user user;
+	struct core_cache_attr dir; /* of the current directory */
+	struct core_cache_op *op;   /* borrowed from the core */
 };
 
 static void walk(struct value_op *v);
@@ -90,7 +92,9 @@ static void refuse(struct value_op *v, enum status st)
 
 static void refuse_forbidden(struct value_op *v)
 {
-	api_refuse(v->request, MHD_HTTP_FORBIDDEN, "forbidden", "others may not do that");
+	api_refuse(v->request, MHD_HTTP_FORBIDDEN, "forbidden",
+		"the mode or the owner of the value, or of a directory of its key, does not let "
+		"you do that");
 	value_free(v);
 }
 
@@ -214,40 +218,50 @@ static bool waits(
 	return true;
 }
 
+static bool is_allowed(const struct value_op *v, const struct core_cache_attr *attr, uint32_t right)
+{
+	return api_may(
+		v->api, v->request, (struct api_owner){attr->uid, attr->gid}, attr->mode, right);
+}
+
 static void create(struct value_op *v, uint64_t dir, struct core_name name, bool directory)
 {
-	bool stranger = api_is_stranger(v->api, v->request);
-	const struct core_cache_create req = {
+	struct core_cache_create req = {
 		.dir = dir,
 		.name = name,
 		.directory = directory,
 		.exclusive = !directory,
 		.hidden = !directory,
-		.attr = {.mode = directory ? 0755 | (stranger ? 022 : 0) : v->mode,
-			.uid = api_uid(v->api, v->request),
-			.gid = api_uid(v->api, v->request)},
+		.attr = {.mode = directory ? api_file_mode(v->user) | 0111 : v->mode,
+			.uid = v->user.uid,
+			.gid = v->user.gid},
 	};
 
-	if (!v->may_add) {
+	if (!is_allowed(v, &v->dir, 03)) {
 		refuse_forbidden(v);
 		return;
+	}
+	if ((v->dir.mode & S_ISGID) != 0) { /* the directory passes its group on: inode(7) */
+		req.attr.gid = v->dir.gid;
+		req.attr.mode |= directory ? S_ISGID : 0;
 	}
 	v->op = core_cache_create(v->api->o.core, &req, directory ? on_there : on_created, v);
 }
 
 /* --- along the key ----------------------------------------------------------------------- */
 
-static bool is_allowed(const struct value_op *v, const struct core_cache_info *info, uint32_t right)
+/* Would the mount let the user remove this value from the current directory? */
+static bool may_remove(const struct value_op *v, const struct core_cache_info *info)
 {
-	const struct api_owner owner = {info->attr.uid, info->attr.gid};
-
-	return api_may(v->api, v->request, owner, info->attr.mode, right);
+	return api_is_privileged(v->user) || v->user.uid == info->attr.uid ||
+	       v->user.uid == v->dir.uid ||
+	       ((v->dir.mode & S_ISVTX) == 0 && is_allowed(v, &v->dir, 03));
 }
 
 /* Refuses the request if it returns false. `right`: a bit of a file mode. */
 static bool may(struct value_op *v, const struct core_cache_info *info, uint32_t right)
 {
-	if (!is_allowed(v, info, right)) {
+	if (!is_allowed(v, &info->attr, right)) {
 		refuse_forbidden(v);
 		return false;
 	}
@@ -327,16 +341,16 @@ static void write_value(struct value_op *v, uint64_t dir, struct core_name name,
 static void change_value(
 	struct value_op *v, uint64_t dir, struct core_name name, const struct core_cache_info *info)
 {
-	if (v->ttl_ms != TTL_KEEP && api_is_stranger(v->api, v->request) &&
-		info->attr.uid != API_STRANGER_UID) {
-		refuse_forbidden(v); /* it may not remove the value, at least not everywhere */
+	if (v->ttl_ms != TTL_KEEP && !may_remove(v, info)) {
+		refuse_forbidden(v);
 		return;
 	}
-	if (v->private && info->attr.uid != api_uid(v->api, v->request)) {
+	if (v->private && info->attr.uid != v->user.uid) {
 		refuse_forbidden(v); /* that user could read it */
 		return;
 	}
-	if (!may(v, info, v->what == VALUE_ADD ? 06 : 02)) {
+	/* As with open(2), the mode of a new value does not bind its creator. */
+	if (info->file != v->made && !may(v, info, v->what == VALUE_ADD ? 06 : 02)) {
 		return;
 	}
 	if (v->what == VALUE_ADD && !add(v, info->data)) {
@@ -410,7 +424,7 @@ static void walk(struct value_op *v)
 	const char *at = v->key;
 	const char *end = v->key + v->key_len;
 
-	v->may_add = true; /* any client may create files in the root */
+	v->dir = (struct core_cache_attr){.mode = S_ISVTX | 0777}; /* the root is like /tmp */
 	for (;;) {
 		const char *slash = memchr(at, '/', (size_t)(end - at));
 		const struct core_name name = {at, (size_t)((slash != NULL ? slash : end) - at)};
@@ -425,7 +439,7 @@ static void walk(struct value_op *v)
 			return;
 		}
 		dir = info.file;
-		v->may_add = is_allowed(v, &info, 03);
+		v->dir = info.attr;
 		at = slash + 1;
 	}
 }
@@ -441,6 +455,7 @@ static struct value_op *value_begin(
 	v->api = a;
 	v->request = r;
 	v->what = what;
+	v->user = api_user(a, r);
 	if (!api_key(r, f, &v->key, &v->key_len) || !api_encoding(r, f, &v->base64)) {
 		value_free(v);
 		return NULL;
@@ -460,6 +475,9 @@ static bool read_wait(struct value_op *v, const struct fields *f)
 	const struct field *version = fields_get(f, "not_version");
 	uint64_t timeout_ms;
 
+	if (!api_ms(v->request, f, "timeout", WAIT_DEFAULT_MS, 0, &timeout_ms)) {
+		return false;
+	}
 	if (version == NULL) {
 		return true;
 	}
@@ -467,9 +485,6 @@ static bool read_wait(struct value_op *v, const struct fields *f)
 		api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
 			"'not_version' must be the version that the client has, or 0 if it has "
 			"none");
-		return false;
-	}
-	if (!api_ms(v->request, f, "timeout", WAIT_DEFAULT_MS, 0, &timeout_ms)) {
 		return false;
 	}
 	v->until_ms = clock_boot_ms() + timeout_ms;
@@ -510,7 +525,7 @@ static bool read_mode(struct value_op *v, const struct fields *f)
 	const struct field *mode = fields_get(f, "mode");
 	char *end = NULL;
 
-	v->mode = api_is_stranger(v->api, v->request) ? 0666 : 0644;
+	v->mode = api_file_mode(v->user);
 	v->private = mode != NULL;
 	if (mode == NULL) {
 		return true;
@@ -530,12 +545,11 @@ static bool read_mode(struct value_op *v, const struct fields *f)
 static bool read_change(struct value_op *v, const struct fields *f)
 {
 	const struct field *version = fields_get(f, "version");
-	const struct field *sync = fields_get(f, "sync");
 
-	v->sync = sync != NULL && sync->kind == FIELD_TRUE;
 	if (version == NULL || field_u64(version, &v->if_version)) {
 		v->if_absent = version != NULL && v->if_version == 0;
-		return read_ttl(v, f) && read_mode(v, f);
+		return api_flag(v->request, f, "sync", false, &v->sync) && read_ttl(v, f) &&
+		       read_mode(v, f);
 	}
 	api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
 		"'version' must be one that /cache/read has told, or 0 for a value that does not "

@@ -305,8 +305,8 @@ void client_fail(const struct client *c, int error)
 		ctl_fail(CTL_FAILED, "the node at %s has died: start coordd again", c->socket);
 	case -EACCES:
 		ctl_fail(CTL_FAILED,
-			"%s is for the user of coordd and for root: use sudo, or the port (see "
-			"http-api.md)",
+			"%s is closed to you: all directories on its path must let you pass, and "
+			"an older coordd admits only root and its own user",
 			c->socket);
 	default:
 		ctl_fail(CTL_FAILED, "the node at %s does not answer: %s", c->socket,

@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/api/api.h"
@@ -25,6 +26,18 @@ static bool is_node(const char *path)
 	(void)snprintf(identity, sizeof identity, "%.*s/identity", (int)(slash - path), path);
 	/* EACCES: this user may not access the node, and the client reports that. */
 	return access(identity, F_OK) == 0 || errno == EACCES;
+}
+
+/* Any user can make something that looks like a node. So a node of root or of this user comes
+ * first, then one of another user, then one that this user cannot reach. */
+static int rank_of(const char *path)
+{
+	struct stat st;
+
+	if (stat(path, &st) < 0 || access(path, W_OK) < 0) {
+		return 0;
+	}
+	return st.st_uid == 0 || st.st_uid == geteuid() ? 2 : 1;
 }
 
 static int by_path(const void *a, const void *b)
@@ -59,13 +72,23 @@ char *ctl_find_socket(void)
 	char line[4096];
 	char *found[SOCKETS_SHOWN] = {0};
 	size_t n = 0;
+	int best = 0;
 
-	while (list != NULL && n < SOCKETS_SHOWN && fgets(line, sizeof line, list) != NULL) {
+	while (list != NULL && fgets(line, sizeof line, list) != NULL) {
 		char *path = strchr(line, '/');
+		int rank;
 
 		line[strcspn(line, "\n")] = '\0';
 		/* 00010000 is the flag of a listening socket. */
-		if (path != NULL && strstr(line, " 00010000 ") != NULL && is_node(path)) {
+		if (path == NULL || strstr(line, " 00010000 ") == NULL || !is_node(path)) {
+			continue;
+		}
+		rank = rank_of(path);
+		while (rank > best && n > 0) {
+			free(found[--n]);
+		}
+		best = MAX(best, rank);
+		if (rank == best && n < SOCKETS_SHOWN) {
 			found[n++] = xstrdup(path);
 		}
 	}

@@ -97,10 +97,20 @@ const char *http_body(const struct http_request *r, size_t *ret_len);
 /* Keep an object made from the body until the request is freed, and then call `release`. May be
  * called once. */
 void http_keep(struct http_request *r, void *made, void (*release)(void *made));
-/* Are there so many waiting requests that another one that may wait must be refused? */
-bool http_is_crowded(const struct http_request *r);
-/* The user of the process at the other end of a Unix socket. false: not a Unix socket. */
-bool http_peer_uid(const struct http_request *r, uint32_t *ret_uid);
+/* Are there so many waiting requests that another one that may wait must be refused? There is a
+ * little more room for `urgent` ones. */
+bool http_is_crowded(const struct http_request *r, bool urgent);
+
+/* The process at the other end of a Unix socket, as it was when it connected. */
+struct http_peer {
+	uint32_t uid;
+	uint32_t gid;
+};
+
+/* false: not a Unix socket. */
+bool http_peer(const struct http_request *r, struct http_peer *ret_peer);
+/* Is this one of that process's supplementary groups? */
+bool http_peer_has_group(const struct http_request *r, uint32_t gid);
 /* Does the client run on this machine? */
 bool http_is_local(const struct http_request *r);
 /* The client's address, without the port. */

@@ -59,16 +59,17 @@ void http_keep(struct http_request *r, void *made, void (*release)(void *made))
 	r->release = release;
 }
 
-bool http_is_crowded(const struct http_request *r)
+bool http_is_crowded(const struct http_request *r, bool urgent)
 {
 	const struct httpd *h = r->httpd;
 
 	/* Leave room for twice `quiet_max`: all quiet connections may complete a request at once,
 	 * and new quiet ones must still fit. */
-	return h->n_conns - h->n_quiet >= h->limits.conns_max - 2 * h->limits.quiet_max - 64;
+	return h->n_conns - h->n_quiet >=
+	       h->limits.conns_max - 2 * h->limits.quiet_max - (urgent ? 32 : 64);
 }
 
-bool http_peer_uid(const struct http_request *r, uint32_t *ret_uid)
+bool http_peer(const struct http_request *r, struct http_peer *ret_peer)
 {
 	struct ucred peer;
 	socklen_t len = sizeof peer;
@@ -80,8 +81,29 @@ bool http_peer_uid(const struct http_request *r, uint32_t *ret_uid)
 		getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0) {
 		return false;
 	}
-	*ret_uid = peer.uid;
+	*ret_peer = (struct http_peer){peer.uid, peer.gid};
 	return true;
+}
+
+bool http_peer_has_group(const struct http_request *r, uint32_t gid)
+{
+	CLEANUP(freep) gid_t *groups = NULL;
+	socklen_t len = 0;
+	bool found = false;
+
+	/* The first call asks for the size. It succeeds if there are no groups. */
+	if (getsockopt(r->conn->fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &len) == 0 ||
+		errno != ERANGE) {
+		return false;
+	}
+	groups = xmalloc(len);
+	if (getsockopt(r->conn->fd, SOL_SOCKET, SO_PEERGROUPS, groups, &len) < 0) {
+		return false;
+	}
+	for (size_t i = 0; i < len / sizeof *groups; i++) {
+		found = found || groups[i] == gid;
+	}
+	return found;
 }
 
 void conn_addr(const struct conn *c, char *ret_addr, size_t size)

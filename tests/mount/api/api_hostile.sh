@@ -23,6 +23,28 @@ what_is_wrong_is_named() {
 	expect_equal 200 "$(api 1 /raft/status -I | tail -n 1)" "status of HEAD"
 }
 
+# For each field that openapi.json describes: the path's example, with a value of each other type in that field. A
+# text of digits counts as a whole number, and so is not among the wrong values.
+fields_of_the_wrong_type_are_refused() {
+	local path body count=0
+	local -a requests=()
+	api 1 /openapi.json | head -n -1 | jq -r '
+		{string: "true", number: 1, boolean: true} as $values |
+		.paths | to_entries[] | .key as $path | .value.post.requestBody.content["application/json"] // empty |
+		.example as $example | .schema.properties | to_entries[] | .key as $field |
+		[.value.type | .. | strings | sub("integer"; "number")] as $types |
+		$values | to_entries[] | select(.key | IN($types[]) | not) |
+		select(.key != "number" or ($field | IN("id", "version", "not_version", "after") | not)) |
+		"\($path) \($example + {($field): .value} | tojson)"' >"$work/wrong"
+	while read -r path body; do
+		requests+=(--next -s -m $((30 * SLOW)) --unix-socket "$cluster/node1/http.sock" "http://node$path" -d "$body")
+		count=$((count + 1))
+	done <"$work/wrong"
+	[ "$count" -gt 100 ]
+	curl "${requests[@]:1}" | jq -r .error | paste - "$work/wrong" >"$work/refusals"
+	expect_equal "" "$(grep -v ^bad_field "$work/refusals")" "requests that were not refused"
+}
+
 pages_of_others_may_not_ask() {
 	answers 403 '.error == "forbidden"' api 1 /lock/status -H 'Host: evil.example'
 	answers 403 '.error == "forbidden"' api 1 /lock/acquire -H 'Origin: http://evil.example' -d '{}'
@@ -162,7 +184,7 @@ slow_readers_of_pages_are_cut_off() {
 
 a_socket_in_the_directory_needs_no_token() {
 	curl -sf --unix-socket "$cluster/node2/http.sock" http://any/version | jq -e .version
-	expect_equal 700 "$(stat -c %a "$cluster/node2/http.sock")" "mode of the socket"
+	expect_equal 666 "$(stat -c %a "$cluster/node2/http.sock")" "mode of the socket"
 }
 
 mode_is() { [ "$(stat -c %a "$(lock "$1" "$2")")" = "$3" ]; } # NODE LOCK MODE
@@ -179,6 +201,7 @@ rights_of_others_hold() {
 cluster_up 3
 run_cases \
 	what_is_wrong_is_named \
+	fields_of_the_wrong_type_are_refused \
 	pages_of_others_may_not_ask \
 	unusual_requests_are_understood_or_refused \
 	what_is_too_large_is_refused \
