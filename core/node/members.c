@@ -268,8 +268,13 @@ void members_answer_frame(struct node *n, uint64_t from, const Wire__MemberChang
  * later leader's, in the place of what was asked for. */
 void members_applied(struct node *n, uint64_t index, uint64_t term)
 {
+	const struct raft_config *before = raft_config_at(n->raft, index - 1);
 	struct member_request *r, *tmp;
 
+	/* The entry may remove a node that has never opened a session. */
+	for (size_t i = 0; i < before->n; i++) {
+		state_number_used(n->state, before->servers[i].id);
+	}
 	DL_FOREACH_SAFE (n->own->member_requests, r, tmp) {
 		if (r->index == index && r->term == term) {
 			answer(n, r, 0, explain(0));

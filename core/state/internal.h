@@ -125,6 +125,7 @@ struct state {
 	size_t n_sessions;
 	struct member *members; /* owned; by node */
 	uint64_t member_max;
+	uint64_t number_max; /* state_number_used() */
 
 	struct lock *locks; /* owned; utlist, ordered by serial */
 	struct lock *locks_by_name;

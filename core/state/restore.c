@@ -95,6 +95,7 @@ static int restore_header(struct state_restore *r, const Wire__SnapHeader *w)
 	r->state->locks_created = w->locks_created;
 	r->state->queues_created = w->queues_created;
 	r->state->cluster = w->cluster;
+	r->state->number_max = w->number_max;
 	return 0;
 }
 

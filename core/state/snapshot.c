@@ -37,6 +37,7 @@ static void put_header(struct state_snapshot *snap, const struct state *s)
 	w.locks_created = s->locks_created;
 	w.queues_created = s->queues_created;
 	w.cluster = s->cluster;
+	w.number_max = s->number_max;
 	snapshot_put(snap, SNAP_RECORD(HEADER, header, &w), &snap->forced);
 }
 

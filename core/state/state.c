@@ -427,7 +427,12 @@ uint32_t state_member_applies(const struct state *s, uint64_t node)
 	return m != NULL ? m->applies : 0;
 }
 
+void state_number_used(struct state *s, uint64_t node)
+{
+	s->number_max = MAX(s->number_max, node);
+}
+
 uint64_t state_member_max(const struct state *s)
 {
-	return s->member_max;
+	return MAX(s->member_max, s->number_max);
 }

@@ -288,6 +288,9 @@ const struct value *state_value_expiring(struct state *s);
 const uint8_t *state_member_uuid(const struct state *s, uint64_t node);
 /* The newest command format that the member reported to be able to apply; 0: none reported. */
 uint32_t state_member_applies(const struct state *s, uint64_t node);
+/* A configuration has had this node id, even if the node has never opened a session. Not part of
+ * the digest: nodes start with different configurations. */
+void state_number_used(struct state *s, uint64_t node);
 /* The highest node id ever seen; ids are not reused. */
 uint64_t state_member_max(const struct state *s);
 

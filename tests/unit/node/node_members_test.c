@@ -87,6 +87,52 @@ static void changes_asked_of_a_follower_are_made_by_the_leader(void **state)
 	assert_int_equal(add(w, 2, "node5:7100"), 5); /* an id is not used again */
 }
 
+static void remove_member(struct world *w, uint64_t id)
+{
+	struct change c;
+
+	ask(w, 1, RAFT_REMOVE, id, NULL, &c);
+	pass(w, 1000);
+	assert_changed(&c, 0);
+}
+
+/* Otherwise the next node reads its own removal in the log, and ends. */
+static void the_number_of_a_node_that_never_ran_is_not_used_again(void **state)
+{
+	struct world *w = *state;
+
+	assert_int_equal(add(w, 1, "never:7100"), 4);
+	remove_member(w, 4);
+	assert_int_equal(add(w, 2, "node5:7100"), 5);
+	join(w, 5);
+	(void)settled_leader(w);
+	assert_false(w->boxes[5].stopped);
+}
+
+static void a_snapshot_keeps_the_numbers_that_were_used(void **state)
+{
+	struct world *w = world_new_small_log();
+	uint64_t removed;
+	struct ask a;
+
+	(void)state;
+	elect(w, 1);
+	assert_int_equal(add(w, 1, "never:7100"), 4);
+	remove_member(w, 4);
+	removed = raft_last_index(node_raft(node_at(w, 2)));
+	while (w->boxes[2].snapshot_index < removed) {
+		lock(w, 1, "x", 1, EX, &a);
+		pass(w, 100);
+		unlock(w, 1, "x", 1);
+	}
+	crash(w, 2);
+	restart(w, 2);
+	(void)settled_leader(w);
+	elect(w, 2);
+	assert_int_equal(add(w, 2, "node5:7100"), 5);
+	world_free(w);
+}
+
 static void changes_that_make_no_sense_are_refused(void **state)
 {
 	struct world *w = *state;
@@ -503,6 +549,8 @@ int main(void)
 #define AT(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		AT(changes_asked_of_a_follower_are_made_by_the_leader),
+		AT(the_number_of_a_node_that_never_ran_is_not_used_again),
+		cmocka_unit_test(a_snapshot_keeps_the_numbers_that_were_used),
 		AT(changes_that_make_no_sense_are_refused),
 		AT(nodes_that_join_at_once_get_an_id_each),
 		AT(joining_once_more_gives_the_same_id),
