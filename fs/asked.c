@@ -8,6 +8,7 @@
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 
+#include "coordfs/clock.h"
 #include "coordfs/util.h"
 
 static const struct fuse_in_header *header_of(const struct fuse_buf *buf)
@@ -47,14 +48,15 @@ static const struct asked *interrupted(struct asked_list *l, const struct fuse_i
 	return a;
 }
 
-const struct asked *asked_add(
-	struct asked_list *l, const void *request, size_t len, bool is_interrupted)
+const struct asked *asked_add(struct asked_list *l, const void *request, size_t len,
+	bool is_interrupted, uint64_t since_ms)
 {
 	const struct fuse_in_header *header = request;
 	struct asked *a = xmalloc(sizeof(*a) + len);
 
 	a->unique = header->unique;
 	a->interrupted = is_interrupted;
+	a->since_ms = since_ms != 0 ? since_ms : clock_boot_ms();
 	a->len = len;
 	memcpy(a->request, request, len);
 	HASH_ADD(hh, l->waiting, unique, sizeof(a->unique), a);
@@ -70,9 +72,10 @@ const struct asked *asked_end(struct asked_list *l, const struct fuse_buf *buf)
 		a = interrupted(l, header);
 	} else if (l->now != 0 && header->opcode != FUSE_FORGET &&
 		   header->opcode != FUSE_BATCH_FORGET) {
-		a = asked_add(l, buf->mem, buf->size, false);
+		a = asked_add(l, buf->mem, buf->size, false, l->since_ms);
 	}
 	l->now = 0;
+	l->since_ms = 0;
 	return a;
 }
 

@@ -534,7 +534,7 @@ int mount_take_over(struct fs *fs, char *err, size_t err_size)
 			strerror(-rc), fs->o.mountpoint);
 		return rc;
 	}
-	read_request_limit(fs);
+	read_request_limit(fs); /* for an older release, which does not hand its limit over */
 	return 0;
 }
 

@@ -66,6 +66,8 @@ static void put_start(const struct fs *fs, struct relay_out *out)
 	w.born_ns = ns_of(fs->born);
 	w.inodes_end = fs->refused.inodes_end;
 	w.handles_end = fs->refused.handles_end;
+	w.has_timeout = true;
+	w.answer_within_ms = fs->answer_within_ms;
 	RELAY_PUT(out, START, start, &w);
 }
 
@@ -75,6 +77,7 @@ void relay_put_asked(struct relay_out *out, const struct asked *a)
 
 	w.request = relay_bytes(a->request, a->len);
 	w.interrupted = a->interrupted;
+	w.since_ms = a->since_ms;
 	RELAY_PUT(out, ASKED, asked, &w);
 }
 
@@ -168,6 +171,9 @@ static int read_start(struct fs *fs, const Relay__Start *w)
 	fs->born.tv_nsec = (long)(w->born_ns % 1000000000);
 	fs->refused.inodes_end = w->inodes_end;
 	fs->refused.handles_end = w->handles_end;
+	if (w->has_timeout) { /* the kernel keeps the limit that it had at mount time */
+		fs->answer_within_ms = w->answer_within_ms;
+	}
 	return 0;
 }
 
@@ -176,7 +182,7 @@ static int read_asked(struct fs *fs, const Relay__Asked *w)
 	if (w->request.len < sizeof(struct fuse_in_header)) {
 		return -EPROTO;
 	}
-	(void)asked_add(&fs->asked, w->request.data, w->request.len, w->interrupted);
+	(void)asked_add(&fs->asked, w->request.data, w->request.len, w->interrupted, w->since_ms);
 	return 0;
 }
 
@@ -311,6 +317,7 @@ void relay_ask_again(struct fs *fs)
 
 		HASH_DEL(list, a);
 		if (!notes_refuse(fs, &request)) {
+			fs->asked.since_ms = a->since_ms;
 			fs_deliver(fs, &request);
 			if (a->interrupted) {
 				interrupt(fs, a->unique);

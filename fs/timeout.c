@@ -3,6 +3,7 @@
  */
 #include "fs/timeout.h"
 
+#include "coordfs/clock.h"
 #include "coordfs/util.h"
 
 static void on_due(struct due *due)
@@ -17,9 +18,14 @@ static void on_due(struct due *due)
 void timeout_begin(struct fs *fs, struct timeout *l, void (*overdue)(struct timeout *l))
 {
 	if (fs->answer_within_ms != 0) {
+		/* The kernel's clock of a request goes on during a takeover. */
+		uint64_t waited_ms =
+			fs->asked.since_ms != 0 ? clock_boot_ms() - fs->asked.since_ms : 0;
+
 		l->fs = fs;
 		l->overdue = overdue;
-		due_set(&fs->timeouts, &l->due, fs->answer_within_ms, on_due);
+		due_set(&fs->timeouts, &l->due,
+			fs->answer_within_ms - MIN(waited_ms, fs->answer_within_ms), on_due);
 	}
 }
 

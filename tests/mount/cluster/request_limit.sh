@@ -32,15 +32,21 @@ gives_up() {
 	[ "$took" -lt $(((LIMIT_S + SLOW - 1) * 1000)) ] || fail "gave up only after $took ms"
 }
 
+# The new processes of nodes 2 and 3 would read another limit, and the kernel's clock of each request goes on.
 waits_end_before_the_limit_and_leave_nothing() {
-	local node pid
+	local node pid begin
 	local -a waits=()
 	hold a 1 limited
-	for node in 2 3 2; do
+	begin=$(now_ms)
+	for node in 2 3 1; do
 		gives_up "$node" limited &
 		waits+=($!)
 	done
 	wait_until 5 waiters_are 1 limited 3 # before the first gives up
+	wait_until 10 eval "[ \$(now_ms) -gt $((begin + LIMIT_S * 300)) ]" # more than the margin
+	wait_until 20 "$BUILD/coordctl" --socket "$cluster/node2/http.sock" restart
+	mc kill 3
+	mc start 3
 	for pid in "${waits[@]}"; do
 		wait "$pid"
 	done
