@@ -456,6 +456,25 @@ uint64_t task_reads_from(uint32_t tid)
 	return line != NULL ? strtoull(line + strlen("pos:"), NULL, 10) : 0;
 }
 
+/* The calls that open a file, and which argument has the flags. A 32-bit program on a 64-bit kernel
+ * has numbers of its own. In the kernel's own table, these belong to calls that open nothing. */
+static const struct {
+	long call;
+	size_t flags;
+} opens[] = {
+	{SYS_openat, 2},
+#ifdef SYS_open /* not on every architecture */
+	{SYS_open, 1},
+#endif
+#if defined(__x86_64__)
+	{295, 2},
+	{5, 1},
+#elif defined(__aarch64__)
+	{322, 2},
+	{5, 1},
+#endif
+};
+
 /* `syscall` can be read, as execve(2) opens the file before it replaces the program. */
 bool task_opens_to_share(uint32_t tid)
 {
@@ -467,12 +486,12 @@ bool task_opens_to_share(uint32_t tid)
 		sscanf(text, "%ld %lx %lx %lx", &call, &args[0], &args[1], &args[2]) != 4) {
 		return true;
 	}
-#ifdef SYS_open /* not on every architecture */
-	if (call == SYS_open) {
-		return (args[1] & O_CLOEXEC) == 0;
+	for (size_t i = 0; i < ARRAY_SIZE(opens); i++) {
+		if (opens[i].call == call) {
+			return (args[opens[i].flags] & O_CLOEXEC) == 0;
+		}
 	}
-#endif
-	return call == SYS_openat && (args[2] & O_CLOEXEC) == 0;
+	return call != SYS_openat2; /* its flags are in memory, and flock(1) does not use it */
 }
 
 /* `syscall` can be read, as in task_reads_from(). */

@@ -15,6 +15,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -24,6 +25,7 @@
 
 #include "coordfs/util.h"
 #include "fs/status_errno.h"
+#include "fs/proc/proc.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"
 
@@ -712,6 +714,55 @@ static void every_refusal_has_an_errno(void **state)
 	}
 }
 
+#ifdef __x86_64__
+/* Does a process that waits in this call of the 32-bit ABI open a file to share? It opens a FIFO.
+ */
+static bool shares_in_32_bits(long call, int flags)
+{
+	char *path = mmap(
+		NULL, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_32BIT, -1, 0);
+	const long at[] = {AT_FDCWD, (long)path, flags, 0};
+	const long *args = call == 5 ? at + 1 : at;
+	char text[256] = "";
+	bool shares, ended = false;
+	pid_t pid;
+
+	(void)sprintf(path, "/tmp/coordfs-task-fifo.%d", (int)getpid());
+	assert_int_equal(mkfifo(path, 0600), 0);
+	pid = fork();
+	if (pid == 0) {
+		(void)signal(SIGSEGV, SIG_DFL);
+		__asm__ volatile("int $0x80"
+				 : "+a"(call)
+				 : "b"(args[0]), "c"(args[1]), "d"(args[2])
+				 : "memory");
+		_exit(1);
+	}
+	while (!ended && strtol(text, NULL, 10) != call) {
+		ended = waitpid(pid, NULL, WNOHANG) == pid;
+		(void)proc_read((uint32_t)pid, "syscall", text, sizeof(text));
+		(void)usleep(1000);
+	}
+	shares = task_opens_to_share((uint32_t)pid);
+	assert_int_equal(unlink(path), 0);
+	if (ended) {
+		skip(); /* this kernel runs no 32-bit programs */
+	}
+	end_child(pid);
+	return shares;
+}
+
+/* Otherwise the flock(1) of a 32-bit system locks a directory on its own node only. */
+static void the_open_of_a_32_bit_program_is_understood(void **state)
+{
+	(void)state;
+	assert_true(shares_in_32_bits(5, O_RDONLY));
+	assert_true(shares_in_32_bits(295, O_RDONLY));
+	assert_false(shares_in_32_bits(5, O_RDONLY | O_CLOEXEC));
+	assert_false(shares_in_32_bits(295, O_RDONLY | O_CLOEXEC));
+}
+#endif
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -736,6 +787,9 @@ int main(void)
 		cmocka_unit_test(one_of_several_threads_blocks_nobody),
 		cmocka_unit_test(who_is_gone_blocks_nobody),
 		cmocka_unit_test(who_may_not_be_looked_at_is_not_accused_wrongly),
+#ifdef __x86_64__
+		cmocka_unit_test(the_open_of_a_32_bit_program_is_understood),
+#endif
 		cmocka_unit_test(every_refusal_has_an_errno),
 	};
 
