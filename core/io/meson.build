@@ -3,7 +3,7 @@ io_sources = files('backup.c', 'commits.c', 'due.c', 'http_json.c', 'kept.c', 'l
   'units.c')
 io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/endless.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c')
 io_sources += files('peers/ask.c', 'peers/curl_loop.c', 'peers/guest.c', 'peers/http_in.c', 'peers/invite.c', 'peers/out.c', 'peers/peers.c', 'peers/renewal.c',
-  'peers/stream_in.c', 'peers/tls.c')
+  'peers/resolver.c', 'peers/stream_in.c', 'peers/tls.c')
 io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')

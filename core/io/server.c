@@ -272,6 +272,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	};
 	struct peers_options o = {
 		.id = s->identity.id,
+		.dir = s->o.dir,
 		.secret = s->secret,
 		.listen = s->listen,
 		.addr = self != NULL ? self->addr : NULL,

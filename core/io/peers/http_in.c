@@ -44,6 +44,8 @@ static const struct refusal other_format = {MHD_HTTP_UPGRADE_REQUIRED, "format",
 	"X-Coordfs-Format is missing or not the one of this node"};
 static const struct refusal not_admitted = {MHD_HTTP_CONFLICT, "not_admitted",
 	"this id and data directory are not a member of the cluster"};
+static const struct refusal misdirected = {MHD_HTTP_MISDIRECTED_REQUEST, "misdirected",
+	"the stream is meant for another node, whose address this is not"};
 static const struct refusal not_post = {
 	MHD_HTTP_METHOD_NOT_ALLOWED, "method_not_allowed", "/peer takes POST only"};
 static const struct refusal stopping = {
@@ -170,7 +172,7 @@ static bool has_certificate(const struct http_request *r)
 
 static void stream_begin(struct peers *p, struct http_request *r)
 {
-	uint64_t id, format;
+	uint64_t id, format, to;
 	uint8_t uuid[16];
 
 	if (strcmp(http_method(r), MHD_HTTP_METHOD_POST) != 0) {
@@ -183,6 +185,8 @@ static void stream_begin(struct peers *p, struct http_request *r)
 		deny(p, r, &bad_identity);
 	} else if (id == p->id || !p->events.admit(p->events.ctx, id, uuid)) {
 		deny(p, r, &not_admitted);
+	} else if (parse_number(http_query(r, "to"), &to) && to != p->id) {
+		deny(p, r, &misdirected);
 	} else {
 		stream_in_new(p, id, r);
 		TRACE(&p->trace, TRACE_DEBUG, "stream.open", "from=%" PRIu64, id);

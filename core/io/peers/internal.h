@@ -20,6 +20,7 @@
 #include "core/io/httpd/httpd.h"
 #include "core/io/peers/curl_loop.h"
 #include "core/io/peers/peers.h"
+#include "core/io/peers/resolver.h"
 #include "core/io/peers/tls.h"
 
 #define NEVER UINT64_MAX
@@ -50,6 +51,10 @@ struct peer_out {
 	struct peers *peers; /* borrowed */
 	uint64_t id;
 	char addr[RAFT_ADDR_MAX];
+	struct resolver *resolver;   /* owned; NULL: `addr` has no name */
+	struct curl_slist *resolved; /* owned: the addresses for `easy`; or NULL */
+	uint64_t lookup_ms; /* WAIT: since when the next attempt waits for a lookup; 0: it does not
+			     */
 	enum out_state state;
 	CURL *easy; /* owned */
 	bool plain; /* `easy` sends plain HTTP, to a node of a release without TLS */
@@ -167,7 +172,8 @@ struct peers {
 	struct tracer trace;
 	uint64_t id;
 	uint8_t uuid[16];
-	char *secret; /* owned; may have several lines */
+	const char *dir; /* borrowed; may be NULL */
+	char *secret;    /* owned; may have several lines */
 	struct tls tls;
 	char *addrs[3];          /* owned; for tls_init() */
 	struct renewal *renewal; /* owned; NULL: the secret does not change */

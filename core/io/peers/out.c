@@ -13,7 +13,8 @@
  * before TCP would close it: after a partition heals the stream must be back soon, and by then
  * TCP's own retransmissions are seconds apart.
  *
- * A thread of libcurl resolves the host name, within CONNECT_MS.
+ * Each attempt looks the host name up (resolver.h). If the answer is late, it uses the last one.
+ * That address may be another node's by now, so the request says which node it is meant for.
  */
 #include <errno.h>
 #include <microhttpd.h>
@@ -28,9 +29,11 @@
 #include "core/io/peers/internal.h"
 #include "core/wire.h"
 
-/* To find the address and connect. Linux retransmits a lost SYN after 1 s: a new attempt is sooner.
- */
+/* Linux retransmits a lost SYN after 1 s: a new attempt is sooner. */
 #define CONNECT_MS 500
+/* An attempt waits so long for a lookup if it knows an address already. Arbitrary. */
+#define LOOKUP_MS 100
+#define LOOKUP_POLL_MS 5
 /* From connected to admitted. Long, because a stopped process answers when it continues. */
 #define ADMIT_MS 10000
 #define PAUSE_MIN_MS 20
@@ -181,9 +184,6 @@ static enum peer_fault failure_fault(const struct peer_out *o, CURLcode rc)
 {
 	long error = 0;
 
-	if (rc == CURLE_COULDNT_RESOLVE_HOST) {
-		return PEER_UNKNOWN_NAME;
-	}
 	if (rc != CURLE_COULDNT_CONNECT) {
 		return PEER_BREAKS_OFF;
 	}
@@ -376,11 +376,15 @@ struct curl_slist *peer_out_headers(const struct peers *p, bool plain)
 static CURL *out_easy(struct peer_out *o)
 {
 	CURL *easy = curl_easy_init();
-	char url[RAFT_ADDR_MAX + 16];
+	char url[RAFT_ADDR_MAX + 48];
 	CURLcode code;
 
 	ASSERT(easy != NULL);
-	(void)snprintf(url, sizeof url, "%s://%s/peer", o->plain ? "http" : "https", o->addr);
+	if (o->plain) {
+		(void)snprintf(url, sizeof url, "http://%s/peer", o->addr);
+	} else {
+		(void)snprintf(url, sizeof url, "https://%s/peer?to=%" PRIu64, o->addr, o->id);
+	}
 	SET(easy, CURLOPT_URL, url);
 	SET(easy, CURLOPT_PROTOCOLS_STR, o->plain ? "http" : "https");
 	SET(easy, CURLOPT_PROXY, ""); /* ignore proxies from the environment */
@@ -398,8 +402,7 @@ static CURL *out_easy(struct peer_out *o)
 	SET(easy, CURLOPT_TCP_NODELAY, 1L);
 	SET(easy, CURLOPT_CONNECTTIMEOUT_MS, 2L * ADMIT_MS); /* never: out_stalled() is sooner */
 	SET(easy, CURLOPT_EXPECT_100_TIMEOUT_MS, 2L * ADMIT_MS); /* never: ADMIT_MS is shorter */
-	SET(easy, CURLOPT_DNS_CACHE_TIMEOUT, 0L); /* containers change their addresses */
-	SET(easy, CURLOPT_QUICK_EXIT, 1L);        /* do not wait for a DNS lookup */
+	SET(easy, CURLOPT_RESOLVE, o->resolved);
 	SET(easy, CURLOPT_FORBID_REUSE, 1L);
 	SET(easy, CURLOPT_NOSIGNAL, 1L);
 	SET(easy, CURLOPT_ERRORBUFFER, o->error);
@@ -409,11 +412,46 @@ static CURL *out_easy(struct peer_out *o)
 	return easy;
 }
 
+/* Find the addresses for the next attempt. False: there are none yet, and the stream waits. Plain
+ * HTTP sends the secret, and so never goes to an address while a lookup may replace it. */
+static bool out_resolve(struct peer_out *o, uint64_t now_ms)
+{
+	struct resolved known;
+	bool pending, usable;
+
+	if (o->lookup_ms == 0) {
+		o->lookup_ms = now_ms;
+		resolver_start(o->resolver);
+	}
+	pending = resolver_get(o->resolver, &known);
+	usable = known.text[0] != '\0' && !(pending && o->plain);
+	if (!usable && (!pending || now_ms - o->lookup_ms >= MUTE_MS)) {
+		o->fault = PEER_UNKNOWN_NAME;
+	}
+	if (pending && (!usable || now_ms - o->lookup_ms < LOOKUP_MS)) {
+		out_move(o, OUT_WAIT, now_ms + LOOKUP_POLL_MS);
+		return false;
+	}
+	o->lookup_ms = 0;
+	if (!usable) {
+		trace_failure(o, "its name is unknown");
+		out_move(o, OUT_WAIT, now_ms + out_next_pause(o));
+		return false;
+	}
+	curl_slist_free_all(TAKE(o->resolved));
+	header_add(&o->resolved, "%s", known.text);
+	return true;
+}
+
 static void out_connect(struct peer_out *o)
 {
 	uint64_t now_ms = uv_now(o->peers->loop);
 	int rc;
 
+	o->plain = peers_lacks_tls(o->peers, o->id);
+	if (o->resolver != NULL && !out_resolve(o, now_ms)) {
+		return;
+	}
 	o->error[0] = '\0';
 	o->fd = CURL_SOCKET_BAD;
 	o->hung_up = false;
@@ -422,7 +460,6 @@ static void out_connect(struct peer_out *o)
 	o->taken = 0;
 	o->written = 0;
 	o->acked_ms = now_ms;
-	o->plain = peers_lacks_tls(o->peers, o->id);
 	o->easy = out_easy(o);
 	rc = curl_loop_add(&o->peers->curl, o->easy);
 	ASSERT(rc == 0); /* fails only without memory, like xmalloc() */
@@ -441,16 +478,6 @@ static bool out_connected(const struct peer_out *o, struct tcp_info *ret_tcp)
 	       ret_tcp->tcpi_state != TCP_SYN_SENT;
 }
 
-static const char *out_unreached(struct peer_out *o)
-{
-	curl_off_t resolved_us = 0;
-
-	(void)curl_easy_getinfo(
-		o->easy, CURLINFO_NAMELOOKUP_TIME_T, &resolved_us); /* stays 0 if it fails */
-	o->fault = resolved_us == 0 ? PEER_UNKNOWN_NAME : PEER_TIMED_OUT;
-	return "it cannot be reached";
-}
-
 /* Returns why the connection should be closed, or NULL. */
 static const char *out_stalled(struct peer_out *o, uint64_t now_ms)
 {
@@ -458,9 +485,11 @@ static const char *out_stalled(struct peer_out *o, uint64_t now_ms)
 	curl_off_t written = 0;
 
 	if (!out_connected(o, &tcp)) {
-		return o->state == OUT_CONNECT && now_ms - o->since_ms >= CONNECT_MS
-			       ? out_unreached(o)
-			       : NULL;
+		if (o->state != OUT_CONNECT || now_ms - o->since_ms < CONNECT_MS) {
+			return NULL;
+		}
+		o->fault = PEER_TIMED_OUT;
+		return "it cannot be reached";
 	}
 	/* A full receive window does not count here: it leaves nothing unacknowledged, and its
 	 * probes are answered. */
@@ -645,6 +674,7 @@ struct peer_out *peer_out_new(struct peers *p, uint64_t id, const char *addr)
 	o->peers = p;
 	o->id = id;
 	(void)snprintf(o->addr, sizeof o->addr, "%s", addr);
+	o->resolver = resolver_new(p->dir, id, addr);
 	o->pause_ms = PAUSE_MIN_MS;
 	out_move(o, OUT_WAIT, uv_now(p->loop));
 	return o;
@@ -659,6 +689,8 @@ void peer_out_free(struct peer_out *o)
 		curl_loop_remove(&o->peers->curl, o->easy);
 		curl_easy_cleanup(o->easy);
 	}
+	resolver_unref(o->resolver);
+	curl_slist_free_all(o->resolved);
 	buf_fini(&o->buf);
 	free(o);
 }

@@ -347,6 +347,21 @@ static void a_node_that_is_not_admitted_gets_in_when_it_is(void **state)
 	AWAIT(f, a->ups == 1);
 }
 
+/* Containers swap their addresses. Node 3 would take a vote that is meant for node 2. */
+static void a_stream_that_reaches_another_node_is_refused(void **state)
+{
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1];
+
+	start(a);
+	start(&f->nodes[3]);
+	memcpy(f->nodes[2].addr, f->nodes[3].addr, sizeof f->nodes[2].addr);
+	CONNECT_TO(a, 2);
+	AWAIT(f, traced(a, "status=421") == 1);
+	assert_int_equal(peers_fault(a->peers, 2), PEER_NO_NODE);
+	assert_int_equal(a->ups, 0);
+}
+
 static void a_stream_to_a_removed_peer_ends(void **state)
 {
 	struct fixture *f = *state;
@@ -672,6 +687,7 @@ int main(void)
 		IN_FIXTURE(a_wrong_secret_is_refused_and_seen),
 		IN_FIXTURE(many_wrong_secrets_make_one_line_a_second),
 		IN_FIXTURE(a_node_that_is_not_admitted_gets_in_when_it_is),
+		IN_FIXTURE(a_stream_that_reaches_another_node_is_refused),
 		IN_FIXTURE(a_stream_to_a_removed_peer_ends),
 		IN_FIXTURE(a_stream_ends_that_is_reset_before_all_is_read),
 		IN_FIXTURE(a_stream_that_breaks_during_a_turn_is_renewed),
