@@ -27,6 +27,7 @@ dep_hiredis = dependency('hiredis')
 dep_protobuf = dependency('libprotobuf-c')
 dep_xxhash = dependency('libxxhash')
 dep_nettle = dependency('nettle')
+dep_curves = [dependency('hogweed'), dependency('gmp')]
 dep_unistring = cc.find_library('unistring', has_headers: 'unistr.h')
 dep_cmocka = dependency('cmocka', required: get_option('tests'))
 

@@ -427,7 +427,8 @@ static int use_tls(struct api *a, char *err, size_t err_size)
 	/* Clients prove themselves by tokens, not by certificates. */
 	const struct httpd_tls tls = {
 		c->certificate != NULL ? c->certificate : a->o.tls.certificate,
-		c->certificate != NULL ? c->key : a->o.tls.key, NULL};
+		c->certificate != NULL ? c->key : a->o.tls.key, NULL,
+		c->certificate != NULL ? NULL : a->o.tls.browser_certificate, a->o.tls.browser_key};
 	const char *wrong = httpd_set_tls(a->tcp, &tls);
 
 	if (wrong != NULL) {

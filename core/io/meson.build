@@ -11,5 +11,5 @@ io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c
 io_readers = files('identity.c', 'redis/text.c')
 io_reader_deps = [dep_cjson, dep_hiredis]
 lib_io = static_library('io', io_sources, io_readers,
-  include_directories: inc, dependencies: [dep_uv, dep_curl, dep_ssl, dep_mhd, dep_gnutls, dep_nettle, dep_wire, dep_xxhash, dep_hiredis],
+  include_directories: inc, dependencies: [dep_uv, dep_curl, dep_ssl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
   c_args: strict_args)

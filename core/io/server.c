@@ -209,13 +209,16 @@ static void start_turns(struct server *s)
 
 /* --- start: peers and store ----------------------------------------------------------------- */
 
-/* For clients on other machines: `curl --cacert`. Without the file, only they have a problem. */
+/* For clients on other machines: `curl --cacert`, and browsers. Without the files, only they have a
+ * problem. */
 static void store_authority(struct server *s)
 {
 	char err[512];
 
 	if (identity_store_text(s->o.dir, "authority.pem", peers_tls(s->peers).authority, err,
-		    sizeof err) < 0) {
+		    sizeof err) < 0 ||
+		identity_store_text(s->o.dir, "browser-authority.pem",
+			peers_browser_authority(s->peers), err, sizeof err) < 0) {
 		TRACE(&s->o.trace, TRACE_WARN, "authority.not_stored", "text=\"%s\"", err);
 	}
 }

@@ -17,17 +17,27 @@ static gnutls_datum_t datum(const char *text)
 	return (gnutls_datum_t){(uint8_t *)(uintptr_t)text, (unsigned)strlen(text)};
 }
 
+/* A client gets the first certificate whose algorithm it knows. */
+static int add(struct certs *c, const char *certificate, const char *key)
+{
+	const gnutls_datum_t texts[] = {datum(certificate), datum(key)};
+
+	return gnutls_certificate_set_x509_key_mem(
+		c->credentials, &texts[0], &texts[1], GNUTLS_X509_FMT_PEM);
+}
+
 int certs_new(const struct httpd_tls *tls, struct certs **ret_certs)
 {
 	struct certs *c = xcalloc(1, sizeof *c);
-	const gnutls_datum_t certificate = datum(tls->certificate), key = datum(tls->key);
 	gnutls_datum_t authority;
 	int rc = gnutls_certificate_allocate_credentials(&c->credentials);
 
 	c->refs = 1;
 	if (rc >= 0) {
-		rc = gnutls_certificate_set_x509_key_mem(
-			c->credentials, &certificate, &key, GNUTLS_X509_FMT_PEM);
+		rc = add(c, tls->certificate, tls->key);
+	}
+	if (rc >= 0 && tls->browser_certificate != NULL) {
+		rc = add(c, tls->browser_certificate, tls->browser_key);
 	}
 	if (rc >= 0 && tls->authority != NULL) {
 		c->asks = true;

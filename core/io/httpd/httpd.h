@@ -68,6 +68,9 @@ struct httpd_tls {
 	const char *certificate; /* may be followed by those of intermediate authorities */
 	const char *key;
 	const char *authority; /* clients may show a certificate of this authority; NULL: none */
+	/* For clients that do not know the algorithm of `key`; NULL: none. */
+	const char *browser_certificate;
+	const char *browser_key;
 };
 
 /* Take TLS too, and show this certificate from now on. Returns what is wrong with it, or NULL. */

@@ -305,6 +305,11 @@ struct httpd_tls peers_tls(const struct peers *p)
 	return tls_shown(&p->tls);
 }
 
+const char *peers_browser_authority(const struct peers *p)
+{
+	return p->tls.browser_authority;
+}
+
 static struct peer_out *out_of(CURL *easy)
 {
 	char *private = NULL;

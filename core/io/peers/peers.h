@@ -78,6 +78,8 @@ void peers_require_tls(struct peers *p);
 /* This node's certificate, and the one by which clients recognise the nodes of this cluster.
  * Borrowed until the secret changes. */
 struct httpd_tls peers_tls(const struct peers *p);
+/* The certificate by which browsers recognise the nodes. Borrowed likewise. */
+const char *peers_browser_authority(const struct peers *p);
 
 /* Hold streams to exactly these servers, except this node. */
 void peers_set(struct peers *p, const struct raft_config *config);

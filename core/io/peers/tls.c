@@ -5,10 +5,14 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <gnutls/abstract.h>
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 #include <nettle/base64.h>
+#include <nettle/bignum.h>
+#include <nettle/ecc-curve.h>
+#include <nettle/ecc.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -24,6 +28,8 @@
 /* Changing it makes other authorities of the same secrets. */
 #define SALT "coordfs cluster authority 1"
 #define INVITE_LABEL "coordfs invitation 1"
+#define BROWSER_LABEL "coordfs browser authority 1"
+#define P256_BYTES 32
 
 /* Calls one function of GnuTLS after the other, until one fails. */
 #define THEN(rc, call) ((rc) = (rc) < 0 ? (rc) : (call))
@@ -105,12 +111,16 @@ static int describe(struct made *m, const char *name, const uint8_t *serial, siz
 	THEN(rc, gnutls_x509_crt_set_serial(m->crt, serial, serial_bytes));
 	THEN(rc, gnutls_x509_crt_set_dn(m->crt, name, NULL));
 	THEN(rc, gnutls_x509_crt_set_activation_time(m->crt, 0));
-	THEN(rc, gnutls_x509_crt_set_expiration_time(
-			 m->crt, (time_t)GNUTLS_X509_NO_WELL_DEFINED_EXPIRATION));
+	THEN(rc, gnutls_x509_crt_set_expiration_time(m->crt, (time_t)-1)); /* never: RFC 5280 */
 	THEN(rc, gnutls_x509_crt_set_key(m->crt, m->key));
 	THEN(rc, gnutls_x509_crt_get_key_id(m->crt, 0, id, &id_bytes));
 	THEN(rc, gnutls_x509_crt_set_subject_key_id(m->crt, id, id_bytes));
 	return rc;
+}
+
+static bool is_ecdsa(const struct made *m)
+{
+	return gnutls_x509_privkey_get_pk_algorithm(m->key) == GNUTLS_PK_ECDSA;
 }
 
 static int sign(struct made *m, const struct made *by)
@@ -120,7 +130,10 @@ static int sign(struct made *m, const struct made *by)
 	int rc = gnutls_x509_crt_get_key_id(by->crt, 0, id, &id_bytes);
 
 	THEN(rc, gnutls_x509_crt_set_authority_key_id(m->crt, id, id_bytes));
-	THEN(rc, gnutls_x509_crt_sign2(m->crt, by->crt, by->key, GNUTLS_DIG_SHA512, 0));
+	/* Reproducible: all nodes make the same certificate of an authority. */
+	THEN(rc, gnutls_x509_crt_sign2(m->crt, by->crt, by->key,
+			 is_ecdsa(by) ? GNUTLS_DIG_SHA256 : GNUTLS_DIG_SHA512,
+			 GNUTLS_PRIVKEY_FLAG_REPRODUCIBLE));
 	return rc;
 }
 
@@ -132,16 +145,53 @@ static int made_new(struct made *m)
 	return rc;
 }
 
-static int authority_make(struct made *authority, const char *secret, uint8_t ret_invite_key[32])
+static int self_sign(struct made *authority, const char *name)
 {
 	static const uint8_t serial = 1;
-	int rc = made_new(authority);
+	int rc = describe(authority, name, &serial, 1);
 
-	THEN(rc, authority_key(authority->key, secret, ret_invite_key));
-	THEN(rc, describe(authority, "CN=coordfs cluster", &serial, 1));
 	THEN(rc, gnutls_x509_crt_set_basic_constraints(authority->crt, 1, 0));
 	THEN(rc, gnutls_x509_crt_set_key_usage(authority->crt, GNUTLS_KEY_KEY_CERT_SIGN));
 	THEN(rc, sign(authority, authority));
+	return rc;
+}
+
+static int authority_make(struct made *authority, const char *secret, uint8_t ret_invite_key[32])
+{
+	int rc = made_new(authority);
+
+	THEN(rc, authority_key(authority->key, secret, ret_invite_key));
+	THEN(rc, self_sign(authority, "CN=coordfs cluster"));
+	return rc;
+}
+
+/* Derives a P-256 key from the stretched secret. GnuTLS cannot compute the public half. */
+static int browser_authority_key(gnutls_x509_privkey_t key)
+{
+	uint8_t k[P256_BYTES], x[P256_BYTES], y[P256_BYTES];
+	struct ecc_scalar scalar;
+	struct ecc_point point;
+	mpz_t zk, zx, zy;
+	int rc = gnutls_hmac_fast(GNUTLS_MAC_SHA256, stretched.seed, TLS_SEED_BYTES, BROWSER_LABEL,
+		sizeof BROWSER_LABEL - 1, k);
+
+	k[0] = (k[0] & 0x3f) | 0x40; /* above 0, and below the order of the curve */
+	mpz_inits(zk, zx, zy, NULL);
+	ecc_scalar_init(&scalar, nettle_get_secp_256r1());
+	ecc_point_init(&point, nettle_get_secp_256r1());
+	nettle_mpz_set_str_256_u(zk, sizeof k, k);
+	(void)ecc_scalar_set(&scalar, zk); /* it is in range */
+	ecc_point_mul_g(&point, &scalar);
+	ecc_point_get(&point, zx, zy);
+	nettle_mpz_get_str_256(sizeof x, x, zx);
+	nettle_mpz_get_str_256(sizeof y, y, zy);
+	THEN(rc, gnutls_x509_privkey_import_ecc_raw(key, GNUTLS_ECC_CURVE_SECP256R1,
+			 &(gnutls_datum_t){x, sizeof x}, &(gnutls_datum_t){y, sizeof y},
+			 &(gnutls_datum_t){k, sizeof k}));
+	ecc_point_clear(&point);
+	ecc_scalar_clear(&scalar);
+	mpz_clears(zk, zx, zy, NULL);
+	gnutls_memset(k, 0, sizeof k);
 	return rc;
 }
 
@@ -189,12 +239,16 @@ static int add_names(gnutls_x509_crt_t crt, const char *const *addrs)
 static int member_make(struct made *member, const struct made *authority, const char *const *addrs)
 {
 	uint8_t serial[SERIAL_BYTES];
+	bool ecdsa = is_ecdsa(authority);
 	int rc = made_new(member);
 
 	THEN(rc, gnutls_rnd(GNUTLS_RND_NONCE, serial, sizeof serial));
 	serial[0] = (serial[0] & 0x3f) | 0x40; /* positive, and as long as it seems */
-	THEN(rc, gnutls_x509_privkey_generate(member->key, GNUTLS_PK_EDDSA_ED25519,
-			 GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_ED25519), 0));
+	THEN(rc, gnutls_x509_privkey_generate(member->key,
+			 ecdsa ? GNUTLS_PK_ECDSA : GNUTLS_PK_EDDSA_ED25519,
+			 GNUTLS_CURVE_TO_BITS(
+				 ecdsa ? GNUTLS_ECC_CURVE_SECP256R1 : GNUTLS_ECC_CURVE_ED25519),
+			 0));
 	THEN(rc, describe(member, "CN=coordfs node", serial, sizeof serial));
 	THEN(rc, gnutls_x509_crt_set_basic_constraints(member->crt, 0, -1));
 	THEN(rc, addrs == NULL ? 0 : add_names(member->crt, addrs));
@@ -224,7 +278,8 @@ static char *take_text(gnutls_datum_t *from)
 	return text;
 }
 
-static int export(struct tls *t, const struct made *authority, const struct made *member)
+static int export(const struct made *authority, const struct made *member, char **ret_authority,
+	char **ret_certificate, char **ret_key)
 {
 	gnutls_datum_t texts[3] = {0};
 	int rc = gnutls_x509_crt_export2(authority->crt, GNUTLS_X509_FMT_PEM, &texts[0]);
@@ -232,9 +287,28 @@ static int export(struct tls *t, const struct made *authority, const struct made
 	THEN(rc, gnutls_x509_crt_export2(member->crt, GNUTLS_X509_FMT_PEM, &texts[1]));
 	THEN(rc, gnutls_x509_privkey_export2_pkcs8(
 			 member->key, GNUTLS_X509_FMT_PEM, NULL, GNUTLS_PKCS_PLAIN, &texts[2]));
-	t->authority = take_text(&texts[0]);
-	t->certificate = take_text(&texts[1]);
-	t->key = take_text(&texts[2]);
+	*ret_authority = take_text(&texts[0]);
+	*ret_certificate = take_text(&texts[1]);
+	*ret_key = take_text(&texts[2]);
+	return rc;
+}
+
+/* Call it right after authority_make() of the first secret. The name tells clusters apart, because
+ * a browser keeps one authority of each name. */
+static int browser_chain_make(struct tls *t, const char *const *addrs)
+{
+	struct made authority = {0}, member = {0};
+	char name[64];
+	int rc = made_new(&authority);
+
+	(void)snprintf(name, sizeof name, "CN=coordfs cluster %s", t->cluster);
+	THEN(rc, browser_authority_key(authority.key));
+	THEN(rc, self_sign(&authority, name));
+	THEN(rc, member_make(&member, &authority, addrs));
+	THEN(rc, export(&authority, &member, &t->browser_authority, &t->browser_certificate,
+			 &t->browser_key));
+	made_fini(&member);
+	made_fini(&authority);
 	return rc;
 }
 
@@ -282,7 +356,8 @@ int tls_init(
 	rc = authority_make(&authority, secret, t->invite_key);
 	THEN(rc, name_cluster(authority.crt, t->cluster));
 	THEN(rc, member_make(&member, &authority, addrs));
-	THEN(rc, export(t, &authority, &member));
+	THEN(rc, export(&authority, &member, &t->authority, &t->certificate, &t->key));
+	THEN(rc, addrs == NULL ? 0 : browser_chain_make(t, addrs));
 	made_fini(&member);
 	made_fini(&authority);
 	while (rc >= 0 && rest != NULL) {
@@ -322,21 +397,30 @@ int tls_init_guest(struct tls *t, const char *authority, const char *cluster)
 	return 0;
 }
 
+static void key_free(char *key)
+{
+	if (key != NULL) {
+		gnutls_memset(key, 0, strlen(key));
+	}
+	free(key);
+}
+
 void tls_fini(struct tls *t)
 {
-	if (t->key != NULL) {
-		gnutls_memset(t->key, 0, strlen(t->key));
-	}
 	free(t->authority);
 	free(t->certificate);
-	free(t->key);
+	key_free(t->key);
+	free(t->browser_authority);
+	free(t->browser_certificate);
+	key_free(t->browser_key);
 	gnutls_memset(t->invite_key, 0, sizeof t->invite_key);
 	*t = (struct tls){0};
 }
 
 struct httpd_tls tls_shown(const struct tls *t)
 {
-	return (struct httpd_tls){t->certificate, t->key, t->authority};
+	return (struct httpd_tls){
+		t->certificate, t->key, t->authority, t->browser_certificate, t->browser_key};
 }
 
 static CURLcode set_text(CURL *easy, CURLoption option, const char *text)

@@ -5,6 +5,9 @@
  * nodes and exists only in their memory. Each process signs a certificate for a new key of its own.
  * So a certificate of this authority proves that its owner knows the secret, and the secret itself
  * is never sent.
+ *
+ * These keys are Ed25519, which browsers do not accept. For browsers there is a second authority
+ * and certificate, with ECDSA. Nodes do not trust that authority.
  */
 #ifndef COORDFS_IO_PEERS_TLS_H
 #define COORDFS_IO_PEERS_TLS_H
@@ -24,6 +27,10 @@ struct tls {
 	char *authority;   /* owned: the authority's certificate, which is the same on all nodes */
 	char *certificate; /* owned; NULL: of a guest */
 	char *key;         /* owned: of `certificate` */
+	/* The same three for browsers; owned. NULL: this process is only a client. */
+	char *browser_authority;
+	char *browser_certificate;
+	char *browser_key;
 	/* A hash of the authority's public key, in base64url. */
 	char cluster[TLS_CLUSTER_CHARS + 1];
 	uint8_t invite_key[32]; /* for invitations: see invite.h */
