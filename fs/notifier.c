@@ -3,6 +3,7 @@
  */
 #include "fs/notifier.h"
 
+#include <errno.h>
 #include <utlist.h>
 
 #include "coordfs/util.h"
@@ -31,8 +32,8 @@ static void run(void *arg)
 		job = take_first(&n->todo);
 		n->busy = true;
 		uv_mutex_unlock(&n->mutex);
-		/* Fails where the kernel does not know the inode: then it keeps nothing. */
-		(void)fuse_lowlevel_notify_inval_inode(n->fs->se, job->ino, 0, 0);
+		job->missed =
+			fuse_lowlevel_notify_inval_inode(n->fs->se, job->ino, 0, 0) == -ENOENT;
 		uv_mutex_lock(&n->mutex);
 		n->busy = false;
 		DL_APPEND(n->done, job);

@@ -19,6 +19,7 @@ struct fs;
 /* Part of what it is about, and stays where it is until it is `done`. */
 struct notifier_job {
 	fuse_ino_t ino;
+	bool missed; /* result: the kernel does not have the inode, or not yet */
 	void (*done)(struct fs *fs, struct notifier_job *job); /* from the loop */
 	struct notifier_job *prev, *next;                      /* private */
 };

@@ -96,6 +96,7 @@ struct cached_inode {
 	uint64_t named_until_ms; /* uv_now(): until then the kernel may remember `name` */
 
 	struct core_keep keep;
+	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
 	struct notifier_job job;
 	bool dropping;       /* the core wants back what the kernel keeps */
 	bool patient;        /* but a reader may finish first; on cached_state->patient */

@@ -412,6 +412,7 @@ double cached_inode_timeout(struct fs *fs, struct cached_inode *c)
 		!core_cache_keep(fs->o.core, &c->keep, c->of->file)) {
 		return 0;
 	}
+	c->cached_until_ms = core_cache_lease_end_ms(fs->o.core);
 	left_ms = lease_left_ms(fs);
 	left_ms -= left_ms / LEASE_MARGIN;
 	return (double)left_ms / 1000;
@@ -534,7 +535,10 @@ static void dropped(struct fs *fs, struct notifier_job *job)
 {
 	struct cached_inode *c = CONTAINER_OF(job, struct cached_inode, job);
 
-	if (c->read_late) {
+	/* A missed inode may still be built from an answer to a lookup, with the old attributes.
+	 * The kernel will either do that, or forget the lookup. */
+	if (c->read_late ||
+		(job->missed && c->nlookup > 0 && clock_boot_ms() < c->cached_until_ms)) {
 		c->read_late = false;
 		notifier_push(&fs->notifier, job);
 		return;
