@@ -2,9 +2,9 @@
  * main.c - coordd: options, start, signals, end.
  *
  * Start: server (directory, log, streams), then the HTTP API and the mount. End, after SIGTERM,
- * SIGINT, SIGHUP or an unmount: the session is closed and leadership handed over, the
- * tree is unmounted, then API, streams, log and files are closed. A node that cannot go on (a
- * failed fsync, a damaged log) says so in its last line and ends at once.
+ * SIGINT, SIGHUP or an unmount: HTTP clients get notice, the session is closed and leadership
+ * handed over, the tree is unmounted, then API, streams, log and files are closed. A node that
+ * cannot go on (a failed fsync, a damaged log) says so in its last line and ends at once.
  */
 #include <errno.h>
 #include <poll.h>
@@ -123,12 +123,22 @@ static void on_stopped(void *ctx)
 	}
 }
 
+static void shut_down(void *ctx)
+{
+	server_shutdown(((struct daemon *)ctx)->server, SHUTDOWN_MAX_MS);
+}
+
 static void stop(struct daemon *d)
 {
-	if (!d->stopping) {
-		relay_cancel();
-		d->stopping = true;
-		server_shutdown(d->server, SHUTDOWN_MAX_MS);
+	if (d->stopping) {
+		return;
+	}
+	relay_cancel();
+	d->stopping = true;
+	if (d->api != NULL) {
+		api_give_notice(d->api, shut_down);
+	} else {
+		shut_down(d);
 	}
 }
 
@@ -184,6 +194,9 @@ static void end_take_over(struct daemon *d)
 	relay_hurry(false);
 	server_input(d->server);
 	node_relay_end(server_node(d->server));
+	if (d->relayed->api != NULL) {
+		api_relay_read(d->api, d->relayed->api);
+	}
 	wire__relay_process__free_unpacked(TAKE(d->relayed), NULL);
 	legacy_delete(TAKE(d->former));
 }
@@ -204,6 +217,9 @@ static void on_flushed(void *ctx)
 	}
 	if (d->relayed != NULL && d->api == NULL && !d->stopping) {
 		end_take_over(d);
+	}
+	if (d->api != NULL && !d->stopping) {
+		api_turn(d->api);
 	}
 	guard_keeper_lease(d->guard, node_guard_ms(server_node(d->server)));
 }
@@ -319,6 +335,7 @@ static void start_api(struct daemon *d)
 		.credentials = &d->http,
 		.tls = server_tls(d->server),
 		.timeo_ms = d->options.server.node.timeo_ms,
+		.survives_kill = d->legacy != NULL,
 		.core = node_core(server_node(d->server)),
 		.trace = d->options.server.trace,
 		.ctx = d,

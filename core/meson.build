@@ -13,7 +13,7 @@ core_sources += files('node/admission.c', 'node/compaction.c', 'node/contacts.c'
   'node/lease.c', 'node/left.c', 'node/members.c', 'node/node.c', 'node/relay.c', 'node/view.c')
 core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c', 'locks/kept_holders.c',
   'locks/locks.c', 'locks/lookup.c', 'locks/names.c', 'locks/overdue.c', 'locks/recalls.c', 'locks/relay.c',
-  'locks/untold.c')
+  'locks/leased.c', 'locks/untold.c')
 core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queues/delivery.c',
   'queues/info.c', 'queues/look.c', 'queues/op.c', 'queues/owner.c', 'queues/pop.c', 'queues/queues.c',
   'queues/relay.c', 'queues/sync.c')

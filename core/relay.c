@@ -51,6 +51,15 @@ static struct relay_process relay;
 
 /* --- the new process -------------------------------------------------------------------------- */
 
+/* The connections of HTTP clients are passed on without duplicates: there may be thousands. */
+static void set_flags(const Wire__RelayApi *api, int flags)
+{
+	for (size_t i = 0; i < api->n_connections; i++) {
+		(void)fcntl(
+			api->connections[i]->fd, F_SETFD, flags); /* cannot fail for an open one */
+	}
+}
+
 static Wire__RelayProcess *read_memory(int fd)
 {
 	off_t len = lseek(fd, 0, SEEK_END);
@@ -81,6 +90,9 @@ Wire__RelayProcess *relay_inherit(char **ret_program)
 	for (size_t i = 0; w != NULL && i < w->n_sockets; i++) {
 		(void)fcntl(w->sockets[i]->fd, F_SETFD, FD_CLOEXEC); /* else a child has it, too */
 		listen_inherit(w->sockets[i]->at, w->sockets[i]->fd);
+	}
+	if (w != NULL && w->api != NULL) {
+		set_flags(w->api, FD_CLOEXEC);
 	}
 	if (w != NULL && w->seed.len == TLS_SEED_BYTES) {
 		tls_inherit(w->secret, w->seed.data);
@@ -218,6 +230,7 @@ static void leave(struct relay_process *r)
 	listen_each(pass_socket, &passed);
 	w.node = (ProtobufCBinaryData){.data = node.data, .len = node.len};
 	api_relay_write(r->o.api, &api);
+	set_flags(&api, 0);
 	w.api = &api;
 	w.seed = (ProtobufCBinaryData){
 		.data = (uint8_t *)(uintptr_t)tls_seed(&secret), .len = TLS_SEED_BYTES};
@@ -245,6 +258,7 @@ static void leave(struct relay_process *r)
 	if (fd >= 0) {
 		(void)close(fd);
 	}
+	set_flags(&api, FD_CLOEXEC);
 	api_relay_written(&api);
 	free(mount);
 	wire_buf_fini(&node);
@@ -261,6 +275,7 @@ static void move(struct relay_process *r, enum relay_step to)
 static void stop(struct relay_process *r, bool stop)
 {
 	relay_hurry(stop);
+	api_relay_stop(r->o.api, stop);
 	if (r->o.fs != NULL) {
 		fs_relay_stop(r->o.fs, stop);
 	}

@@ -11,8 +11,8 @@
  * LIMIT_MS, the restart is refused, and the process goes on. Nothing is closed before execve(2)
  * succeeds.
  *
- * What the node, the mount and the API hand over is in a memfd, with the descriptors of /dev/fuse
- * and of the sockets that listen. Its number is in the environment.
+ * What the node, the mount and the API hand over is in a memfd, with the descriptors of /dev/fuse,
+ * of the sockets that listen, and of HTTP clients. Its number is in the environment.
  */
 #ifndef COORDFS_RELAY_H
 #define COORDFS_RELAY_H
@@ -26,8 +26,8 @@ struct relay_options {
 	uv_loop_t *loop;
 	char **argv;
 	struct server *server;
-	struct fs *fs;   /* NULL: no mount */
-	struct api *api; /* NULL: not open yet */
+	struct fs *fs; /* NULL: no mount */
+	struct api *api;
 	struct tracer trace;
 };
 

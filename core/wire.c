@@ -617,6 +617,9 @@ static int decode_body(struct wire_frame *f)
 		valid = w->contact->addr[0] != '\0' && strlen(w->contact->addr) < RAFT_ADDR_MAX &&
 			w->contact->n_voters <= RAFT_VOTERS_MAX;
 		break;
+	case WIRE__FRAME__BODY_LOCK_REVOKE:
+		valid = w->lock_revoke->owner != 0 && w->lock_revoke->token != 0;
+		break;
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
 		valid = w->lock_handoff->owner != 0 && w->lock_handoff->next != NULL &&
 			w->lock_handoff->next->token != 0;

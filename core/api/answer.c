@@ -94,12 +94,29 @@ void api_json_id(struct json *j, const char *key, uint64_t id)
 		j, key, text, (size_t)snprintf(text, sizeof text, "%llu", (unsigned long long)id));
 }
 
-void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms)
+void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms)
 {
 	struct core_health health;
 
 	core_health(a->o.core, &health);
-	json_seconds(j, "lease", MIN(ttl_ms, health.lease_ms));
+	json_seconds(j, "lease", MIN(MIN(ttl_ms, notice_ms), health.lease_ms));
+	if (notice_ms != UINT64_MAX) {
+		json_bool(j, "revoked", true);
+	}
+}
+
+bool api_takes_grant(const struct api *a, struct http_request *r, bool notice)
+{
+	if (http_is_gone(r)) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "cancelled",
+			"the client has closed its side of the connection");
+		return false;
+	}
+	if (notice && a->stop_ms != 0) {
+		api_refuse_status(r, ST_SHUTDOWN);
+		return false;
+	}
+	return true;
 }
 
 bool api_is_cut_off(const struct api *a)
@@ -312,4 +329,16 @@ bool api_ms(struct http_request *r, const struct fields *f, const char *field,
 	return refuse_field(r, field,
 		min_ms == 0 ? "a number of seconds, from 0 to 86400"
 			    : "a number of seconds, from 0.1 to 86400");
+}
+
+bool api_timeout(
+	struct http_request *r, const struct fields *f, uint64_t otherwise_ms, uint64_t *ret_ms)
+{
+	if (!api_ms(r, f, "timeout", otherwise_ms, 0, ret_ms)) {
+		return false;
+	}
+	if (*ret_ms > 0) { /* it stays a request that waits */
+		*ret_ms -= MIN(http_waited_ms(r), *ret_ms - 1);
+	}
+	return true;
 }

@@ -512,11 +512,9 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 		rc = open_tcp(a, err, err_size);
 	}
 	if (rc == 0) {
-		api_locks_adopt(a);
+		api_locks_open(a);
 		api_queues_open(a);
-		if (o->relay != NULL) {
-			api_queues_relayed(a, o->relay);
-		}
+		api_pushes_open(a);
 		changes_watch(&a->changes, loop,
 			(const char *[]){o->files.tokens, o->files.certificate, o->files.key}, 3,
 			on_files_changed, a);
@@ -566,5 +564,7 @@ void api_close(struct api *a, void (*closed)(void *ctx), void *ctx)
 	changes_close(&a->changes, part_closed);
 	api_locks_close(a);
 	api_queues_close(a);
+	api_pushes_close(a);
+	due_clear(&a->dues, &a->stop);
 	dues_close(&a->dues, dues_closed);
 }

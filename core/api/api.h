@@ -32,6 +32,7 @@ struct api_options {
 	struct credentials *credentials; /* what they have; taken */
 	struct httpd_tls tls; /* the node's certificate; borrowed until the next api_set_tls() */
 	uint64_t timeo_ms;    /* how long a request may wait for the cluster */
+	bool survives_kill; /* messages in hand stay if this process is killed and started again */
 	struct core *core;
 	struct tracer trace;
 	void *ctx;
@@ -47,12 +48,24 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 	size_t err_size);
 /* The node has another certificate. */
 void api_set_tls(struct api *a, const struct httpd_tls *tls);
+/* Call this at the end of each turn of the loop. */
+void api_turn(struct api *a);
+/* The node is going to stop: tell the clients that have asked for notice. Calls `may_stop` with
+ * `ctx` of the options when they have let go or their time is over, perhaps before this returns. */
+void api_give_notice(struct api *a, void (*may_stop)(void *ctx));
 void api_close(struct api *a, void (*closed)(void *ctx), void *ctx);
-/* Why a new process cannot take over at this moment (core/relay.h): a text for people, or NULL. */
+
+/* --- a new process takes over (core/relay.h) ------------------------------------------- */
+
+/* While stopped, new requests wait, for this process or the next one. */
+void api_relay_stop(struct api *a, bool stop);
+/* Why a new process cannot take over at this moment: a text for people, or NULL. */
 const char *api_relay_obstacle(const struct api *a);
-/* Writes down what the next process needs. Call this only if there is no obstacle, and free the
- * result with api_relay_written(). */
+/* Writes down the connections for the next process; their descriptors are borrowed. Call this only
+ * if there is no obstacle, and free the result with api_relay_written(). */
 void api_relay_write(const struct api *a, Wire__RelayApi *ret_w);
 void api_relay_written(Wire__RelayApi *w);
+/* In the new process, right after api_open(): go on with these connections and their requests. */
+void api_relay_read(struct api *a, const Wire__RelayApi *w);
 
 #endif

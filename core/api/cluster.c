@@ -52,24 +52,8 @@ void api_restart(struct api *a, struct http_request *r)
 	s = xcalloc(1, sizeof *s);
 	s->request = r;
 	http_wait(r, on_restarter_gone, s);
+	http_left_behind(r); /* the client learns of the new process by the end of its connection */
 	a->o.restart(a->o.ctx, on_restart, s);
-}
-
-/* Clients that listen to events connect again. */
-static bool matters(const char *path)
-{
-	return strcmp(path, "/restart") != 0 && strcmp(path, "/events") != 0;
-}
-
-static bool waits(const struct httpd *h)
-{
-	return h != NULL && httpd_waits(h, matters);
-}
-
-const char *api_relay_obstacle(const struct api *a)
-{
-	return waits(a->tcp) || waits(a->socket) ? "clients of the HTTP API wait for an answer"
-						 : NULL;
 }
 
 /* --- members --------------------------------------------------------------------------- */

@@ -27,6 +27,7 @@ struct api_job;
 struct api_orphans;
 struct api_feed;
 struct api_push;
+struct leases;
 struct pushed;
 
 #define METRICS_PATHS 32u
@@ -48,12 +49,15 @@ struct api {
 	struct api_client *clients;  /* owned, by id */
 	struct api_orphans *orphans; /* owned, by the first bytes of the client's name */
 	bool adopted;                /* the locks left by the previous process were looked up */
-	struct due adoption;
-	struct api_job *jobs;                     /* owned, by message */
-	struct api_push *pushes;                  /* owned, by queue and id */
-	struct pushed *pushed;                    /* owned; NULL: the file could not be opened */
-	struct api_feed *feed;                    /* owned; NULL: no readers */
+	struct leases *leases;       /* owned; NULL: the file could not be opened */
+	struct api_job *jobs;        /* owned, by message */
+	struct api_push *pushes;     /* owned, by queue and id */
+	struct pushed *pushed;       /* owned; NULL: the file could not be opened */
+	struct api_feed *feed;       /* owned; NULL: no readers */
 	struct api_metric metrics[METRICS_PATHS]; /* indexed like api_path() */
+	uint64_t stop_ms; /* uv_now() at which the node stops, after api_give_notice(); 0: no */
+	struct due stop;  /* looks whether clients still need that time */
+	void (*may_stop)(void *ctx);
 	int open_parts;
 	void (*closed)(void *ctx);
 	void *closed_ctx;
@@ -76,8 +80,12 @@ void api_json_message(struct json *j, const char *key, const void *bytes, size_t
 /* Write an id as a string: a JSON number may lose its last digits. */
 void api_json_id(struct json *j, const char *key, uint64_t id);
 /* Write "lease": how long the client is certain to keep what it holds without another request. This
- * is its ttl, or less if the node's own lease ends before that. */
-void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms);
+ * is its ttl, or less if the node's own lease ends before that. Unless `notice_ms` is UINT64_MAX,
+ * that is all the time that the client has left, and "revoked" says so. */
+void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms);
+/* May the client have the lock or message that has come for `r`? Not if the client is gone, or if
+ * it wants `notice` and the node is stopping. Refuses the request if it returns false. */
+bool api_takes_grant(const struct api *a, struct http_request *r, bool notice);
 
 /* Does this node see no majority? */
 bool api_is_cut_off(const struct api *a);
@@ -105,6 +113,19 @@ bool api_flag(struct http_request *r, const struct fields *f, const char *field,
 /* Read seconds as milliseconds; `otherwise_ms` is the default. */
 bool api_ms(struct http_request *r, const struct fields *f, const char *field,
 	uint64_t otherwise_ms, uint64_t min_ms, uint64_t *ret_ms);
+
+/* Read "timeout", less the time that the request has waited in former processes. */
+bool api_timeout(
+	struct http_request *r, const struct fields *f, uint64_t otherwise_ms, uint64_t *ret_ms);
+
+/* --- notice (takeover.c) --------------------------------------------------------------- */
+
+/* The time that a notice gives a client with this ttl: at least what a lease has promised. */
+uint64_t api_notice_ms(const struct api *a, uint64_t ttl_ms);
+/* UINT64_MAX: the node is not about to stop. */
+uint64_t api_stops_in_ms(const struct api *a);
+/* The time until a timer that is set. */
+uint64_t api_left_ms(const struct api *a, const struct due *d);
 
 /* --- rights (rights.c) ----------------------------------------------------------------- */
 
@@ -146,12 +167,13 @@ void api_lock_acquire(struct api *a, struct http_request *r);
 void api_lock_release(struct api *a, struct http_request *r);
 void api_lock_renew(struct api *a, struct http_request *r);
 /* Take over the locks that clients acquired through the previous process. */
-void api_locks_adopt(struct api *a);
+void api_locks_open(struct api *a);
+/* Does a client that wants notice hold a lock? */
+bool api_locks_need_notice(struct api *a);
 void api_locks_close(struct api *a);
 
 /* --- queues (queues.c) ----------------------------------------------------------------- */
 
-void api_queue_push(struct api *a, struct http_request *r);
 void api_queue_pop(struct api *a, struct http_request *r);
 void api_queue_ack(struct api *a, struct http_request *r);
 void api_queue_nack(struct api *a, struct http_request *r);
@@ -160,11 +182,20 @@ void api_queue_renew(struct api *a, struct http_request *r);
  * api_may(). */
 bool api_queue_may(
 	struct api *a, struct http_request *r, const struct core_queue_info *info, uint32_t right);
-/* Load the ids of pushes that the previous process has recorded. */
-void api_queues_open(struct api *a);
-void api_queues_close(struct api *a);
+/* Does the queue have the dead letters of another? */
+bool api_queue_is_dead(struct core_name queue);
 /* Take over the messages that clients have in hand. */
-void api_queues_relayed(struct api *a, const Wire__RelayApi *relay);
+void api_queues_open(struct api *a);
+/* Does a client that wants notice have a message in hand? */
+bool api_queues_need_notice(const struct api *a);
+void api_queues_close(struct api *a);
+
+/* --- pushes (push.c) ------------------------------------------------------------------- */
+
+void api_queue_push(struct api *a, struct http_request *r);
+/* Load the ids of pushes that the previous process has recorded. */
+void api_pushes_open(struct api *a);
+void api_pushes_close(struct api *a);
 
 /* --- looking after locks and queues (manage.c, peek.c) ----------------------------------- */
 

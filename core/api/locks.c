@@ -6,7 +6,7 @@
  * of its own. All locks are released if the client sends no request for `ttl` seconds. While it
  * waits for a lock, its open connection keeps the lease alive.
  *
- *   WAITING --granted--> HELD --released, lease over--> (gone)
+ *   WAITING --granted--> HELD --released, lease or notice over--> (gone)
  *      |
  *      +--timeout, client gone, refused--> (gone)
  *
@@ -16,34 +16,9 @@
  */
 #include <microhttpd.h>
 #include <uthash.h>
-#include <utlist.h>
 #include <xxhash.h>
 
 #include "core/api/hold.h"
-
-#define ADOPT_EVERY_MS 100u
-
-/* A lock acquired through the previous process. Its client becomes known with the client's next
- * request. */
-struct api_orphan {
-	struct api *api;        /* borrowed */
-	struct api_orphans *of; /* borrowed: valid while its list has members */
-	uint64_t owner;
-	struct api_user user;
-	uint64_t ttl_ms;
-	struct due lease;
-	struct api_orphan *prev, *next; /* of->list */
-	uint8_t name_len;
-	char name[CORE_NAME_MAX];
-};
-
-/* The orphans of all clients whose names begin alike: the log keeps only the beginning of a
- * name. */
-struct api_orphans {
-	char beginning[CORE_COMMAND_MAX];
-	struct api_orphan *list; /* owned; utlist */
-	UT_hash_handle hh;       /* api->orphans */
-};
 
 struct core_name hold_name(const struct hold *h)
 {
@@ -52,7 +27,7 @@ struct core_name hold_name(const struct hold *h)
 
 /* --- clients --------------------------------------------------------------------------- */
 
-static struct api_client *client_find(struct api *a, struct core_name id)
+struct api_client *client_find(struct api *a, struct core_name id)
 {
 	struct api_client *c;
 
@@ -88,16 +63,28 @@ void hold_free(struct hold *h)
 {
 	struct api_client *c = h->client;
 
+	if (h->api->adopted) { /* else a record is the former process's, and still needed */
+		leases_remove(h->api->leases, h->owner);
+	}
 	due_clear(&h->api->dues, &h->limit);
 	HASH_DELETE(hh, c->holds, h);
 	free(h);
 	client_put(c);
 }
 
-static void hold_release(struct hold *h)
+void hold_release(struct hold *h)
 {
-	core_unlock(h->api->o.core, hold_name(h), core_flock_owner(h->owner), CORE_RANGE_WHOLE);
+	core_unlock_leased(h->api->o.core, hold_name(h), h->owner);
 	hold_free(h);
+}
+
+void hold_record(struct hold *h)
+{
+	const struct api_client *c = h->client;
+
+	h->recorded = true;
+	leases_put(h->api->leases, h->owner,
+		&(struct lease_record){(uint32_t)c->ttl_ms, c->user.uid, c->user.anonymous});
 }
 
 static void on_lease_over(struct due *d);
@@ -105,6 +92,21 @@ static void on_lease_over(struct due *d);
 static void client_renew(struct api_client *c)
 {
 	due_set(&c->api->dues, &c->lease, c->ttl_ms, on_lease_over);
+}
+
+void client_set(struct api_client *c, struct api_user user, uint64_t ttl_ms)
+{
+	bool changes = (ttl_ms != 0 && ttl_ms != c->ttl_ms) || user.uid != c->user.uid ||
+		       user.anonymous != c->user.anonymous;
+
+	c->user = user;
+	c->ttl_ms = ttl_ms != 0 ? ttl_ms : c->ttl_ms;
+	for (struct hold *h = c->holds; changes && h != NULL; h = h->hh.next) {
+		if (h->recorded) {
+			hold_record(h);
+		}
+	}
+	client_renew(c);
 }
 
 static void on_lease_over(struct due *d)
@@ -128,17 +130,15 @@ static void on_lease_over(struct due *d)
 
 /* --- holds ----------------------------------------------------------------------------- */
 
-/* Hash client and lock, so that the owner stays the same after a restart. The highest bit is set,
- * because owners of the mount are counted from 1. */
-static uint64_t owner_of(struct core_name client, struct core_name lock)
+/* The highest bit is set, because owners of the mount are counted from 1. */
+uint64_t hold_owner(struct core_name client, struct core_name lock)
 {
 	uint64_t of_client = XXH3_64bits(client.bytes, client.len);
 
 	return XXH3_64bits_withSeed(lock.bytes, lock.len, of_client) | UINT64_C(1) << 63;
 }
 
-/* Store the beginning of the client's name, for reports and for orphans_like(). */
-static void name_task(struct core_task *task, struct core_name client)
+void hold_name_task(struct core_task *task, struct core_name client)
 {
 	memcpy(task->command, client.bytes,
 		strnlen(client.bytes, MIN(client.len, CORE_COMMAND_MAX - 1)));
@@ -164,7 +164,7 @@ struct hold *hold_get(struct api *a, struct core_name client, struct core_name l
 	h = xcalloc(1, sizeof *h);
 	h->api = a;
 	h->client = client_get(a, client);
-	h->owner = owner_of(client, lock);
+	h->owner = hold_owner(client, lock);
 	h->name_len = (uint8_t)lock.len;
 	memcpy(h->name, lock.bytes, lock.len);
 	HASH_ADD_KEYPTR(hh, h->client->holds, h->name, h->name_len, h);
@@ -176,158 +176,20 @@ bool hold_is_held(struct hold *h)
 	enum core_lock_mode mode = core_lock_held(h->api->o.core, h->owner, &h->token);
 
 	h->shared = mode == CORE_SHARED;
+	if (mode == CORE_FREE && h->revoked) { /* the notice must not end a later grant */
+		h->revoked = false;
+		due_clear(&h->api->dues, &h->limit);
+	}
 	return mode != CORE_FREE;
 }
 
-/* --- after a restart ------------------------------------------------------------------- */
-
-/* `beginning` has CORE_COMMAND_MAX bytes. NULL: there are no orphans with this beginning. */
-static struct api_orphans *orphans_find(const struct api *a, const char *beginning)
-{
-	struct api_orphans *all;
-
-	HASH_FIND(hh, a->orphans, beginning, CORE_COMMAND_MAX, all);
-	return all;
-}
-
-static void orphan_add(struct api_orphan *o, const char *beginning)
-{
-	struct api_orphans *of = orphans_find(o->api, beginning);
-
-	if (of == NULL) {
-		of = xcalloc(1, sizeof *of);
-		memcpy(of->beginning, beginning, sizeof of->beginning);
-		HASH_ADD(hh, o->api->orphans, beginning, sizeof of->beginning, of);
-	}
-	o->of = of;
-	DL_APPEND(of->list, o);
-}
-
-static void orphan_free(struct api_orphan *o)
-{
-	struct api_orphans *of = o->of;
-
-	due_clear(&o->api->dues, &o->lease);
-	DL_DELETE(of->list, o);
-	if (of->list == NULL) {
-		HASH_DELETE(hh, o->api->orphans, of);
-		free(of);
-	}
-	free(o);
-}
-
-/* Orphans that may belong to the client; NULL: none. */
-static struct api_orphan *orphans_like(const struct api *a, struct core_name client)
-{
-	struct core_task task = {0};
-	const struct api_orphans *of;
-
-	name_task(&task, client);
-	of = orphans_find(a, task.command);
-	return of == NULL ? NULL : of->list;
-}
-
-static void on_orphan_over(struct due *d)
-{
-	struct api_orphan *o = CONTAINER_OF(d, struct api_orphan, lease);
-
-	o->api->o.begin(o->api->o.ctx);
-	core_unlock(o->api->o.core, (struct core_name){o->name, o->name_len},
-		core_flock_owner(o->owner), CORE_RANGE_WHOLE);
-	orphan_free(o);
-}
-
-static void claim_orphans(struct api *a, struct core_name client);
-
-struct adoption {
-	struct api *api;
-	struct core_name name;
-};
-
-static bool adopt_holder(void *arg, const struct core_holder *holder)
-{
-	const struct adoption *ad = arg;
-	struct api_orphan *o;
-
-	if (holder->here && holder->lease_ms != 0) {
-		o = xcalloc(1, sizeof *o);
-		o->api = ad->api;
-		o->owner = holder->owner.id;
-		o->user = (struct api_user){holder->uid, .anonymous = holder->uid == API_NOBODY};
-		o->ttl_ms = holder->lease_ms;
-		o->name_len = (uint8_t)ad->name.len;
-		memcpy(o->name, ad->name.bytes, ad->name.len);
-		orphan_add(o, holder->task->command);
-		due_set(&ad->api->dues, &o->lease, o->ttl_ms, on_orphan_over);
-	}
-	return true;
-}
-
-/* Collect the orphans, once, as soon as there is a session. All locks that HTTP clients hold here
- * then come from the previous process. */
-static void adopt(struct api *a)
-{
-	struct api_client *c, *next;
-	struct adoption ad = {.api = a};
-	struct core_health health;
-	uint64_t cursor = 0;
-
-	core_health(a->o.core, &health);
-	if (a->adopted || !health.session) {
-		return;
-	}
-	a->adopted = true;
-	while (core_lock_next(a->o.core, &cursor, &ad.name)) {
-		core_lock_holders(a->o.core, ad.name, adopt_holder, &ad);
-	}
-	/* Some have asked before there was a session, and a request that waits keeps the lease. */
-	HASH_ITER (hh, a->clients, c, next) {
-		claim_orphans(a, (struct core_name){c->id, c->id_len});
-	}
-}
-
-static void on_adoption(struct due *d)
-{
-	struct api *a = CONTAINER_OF(d, struct api, adoption);
-
-	adopt(a);
-	if (!a->adopted) {
-		due_set(&a->dues, d, ADOPT_EVERY_MS, on_adoption);
-	}
-}
-
-void api_locks_adopt(struct api *a)
-{
-	due_set(&a->dues, &a->adoption, ADOPT_EVERY_MS, on_adoption);
-}
-
-/* Return the client's orphaned locks to it. */
-static void claim_orphans(struct api *a, struct core_name client)
-{
-	struct api_orphan *o, *next;
-
-	adopt(a);
-	DL_FOREACH_SAFE (orphans_like(a, client), o, next) {
-		const struct core_name name = {o->name, o->name_len};
-
-		if (owner_of(client, name) == o->owner) {
-			if (hold_find(client_find(a, client), name) == NULL) {
-				struct hold *h = hold_get(a, client, name);
-
-				h->client->user = o->user;
-				h->client->ttl_ms = o->ttl_ms;
-				client_renew(h->client);
-			}
-			orphan_free(o);
-		}
-	}
-}
+/* --- what the former process has left --------------------------------------------------- */
 
 /* Refuses the request if it returns false: before the first session, a restarted node does not know
  * its clients' locks. */
 static bool knows_holds(struct api *a, struct http_request *r)
 {
-	adopt(a);
+	orphans_adopt(a);
 	if (!a->adopted) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
 			"this node has just begun, and does not know yet what the client holds: "
@@ -336,45 +198,73 @@ static bool knows_holds(struct api *a, struct http_request *r)
 	return a->adopted;
 }
 
-static bool is_free_for(struct api *a, struct api_user user, struct core_name client)
+static bool refuse_foreign(struct http_request *r)
 {
-	const struct api_client *c = client_find(a, client);
-	const struct api_orphan *o;
-
-	adopt(a);
-	DL_FOREACH (orphans_like(a, client), o) {
-		if (!api_acts_for(user, o->user) &&
-			owner_of(client, (struct core_name){o->name, o->name_len}) == o->owner) {
-			return false;
-		}
-	}
-	return c == NULL || api_acts_for(user, c->user);
+	api_refuse(
+		r, MHD_HTTP_FORBIDDEN, "forbidden", "a client of another user has this client_id");
+	return false;
 }
 
 /* Refuses the request if it returns false: client names are not secret, so they prove no rights. */
 static bool may_speak_for(struct api *a, struct http_request *r, struct core_name client)
 {
-	if (!is_free_for(a, api_user(a, r), client)) {
-		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
-			"a client of another user has this client_id");
-		return false;
-	}
-	return true;
+	const struct api_user user = api_user(a, r);
+	const struct api_client *c;
+
+	orphans_adopt(a);
+	c = client_find(a, client);
+	return ((c == NULL || api_acts_for(user, c->user)) && orphans_allow(a, client, user)) ||
+	       refuse_foreign(r);
+}
+
+/* The same for an acquire that comes before the node knows its clients' locks. */
+static bool may_ask_early(struct api *a, struct http_request *r, const struct acquire *want)
+{
+	struct lease_record held;
+
+	return a->adopted || !leases_get(a->leases, hold_owner(want->client, want->lock), &held) ||
+	       api_acts_for(
+		       api_user(a, r), (struct api_user){held.uid, .anonymous = held.anonymous}) ||
+	       refuse_foreign(r);
 }
 
 /* --- acquire --------------------------------------------------------------------------- */
 
-void hold_answer(struct http_request *r, const struct hold *h, bool place)
+static void on_notice_over(struct due *d)
+{
+	struct hold *h = CONTAINER_OF(d, struct hold, limit);
+
+	h->api->o.begin(h->api->o.ctx);
+	hold_release(h);
+}
+
+/* How much longer the client may have the lock, which it holds. UINT64_MAX: it has no notice. */
+static uint64_t notice_left_ms(struct hold *h)
+{
+	struct api *a = h->api;
+	uint64_t left_ms;
+
+	if (!h->revoked && core_lock_is_revoked(a->o.core, h->owner, &left_ms)) {
+		h->revoked = true;
+		due_set(&a->dues, &h->limit, MIN(left_ms, api_notice_ms(a, h->client->ttl_ms)),
+			on_notice_over);
+	}
+	return MIN(h->revoked ? api_left_ms(a, &h->limit) : UINT64_MAX,
+		h->notice ? api_stops_in_ms(a) : UINT64_MAX);
+}
+
+void hold_answer(struct http_request *r, struct hold *h, bool place)
 {
 	struct json j = api_begin();
 
+	hold_record(h); /* before the client can know */
 	json_bool(&j, "granted", true);
 	if (place) {
 		json_text(&j, "lock_id", h->name, h->name_len);
 	}
 	json_u64(&j, "token", h->token);
 	json_seconds(&j, "ttl", h->client->ttl_ms);
-	api_json_lease(h->api, &j, h->client->ttl_ms);
+	api_json_lease(h->api, &j, h->client->ttl_ms, notice_left_ms(h));
 	api_answer(r, &j);
 }
 
@@ -398,11 +288,16 @@ static void answer_overdue(struct hold *h, struct http_request *r)
 	}
 }
 
-void hold_granted(struct hold *h, uint64_t token)
+bool hold_granted(struct hold *h, struct http_request *r, uint64_t token)
 {
+	if (h->is_new && !api_takes_grant(h->api, r, h->notice)) {
+		return false;
+	}
 	h->token = token;
-	claim_orphans(h->api, (struct core_name){h->client->id, h->client->id_len});
+	hold_record(h); /* or the adoption would release it */
+	orphans_claim(h->api, (struct core_name){h->client->id, h->client->id_len});
 	client_renew(h->client);
+	return true;
 }
 
 /* core_lock_fn */
@@ -418,8 +313,11 @@ static void on_lock(void *arg, enum status st, uint64_t token)
 	}
 	due_clear(&h->api->dues, &h->limit);
 	if (st == ST_OK) {
-		hold_granted(h, token);
-		hold_answer(r, h, false);
+		if (hold_granted(h, r, token)) {
+			hold_answer(r, h, false);
+		} else {
+			hold_release(h);
+		}
 		return;
 	}
 	if (r == NULL) {
@@ -487,9 +385,7 @@ static void hold_wait(struct hold *h, struct http_request *r, uint64_t timeout_m
 
 void hold_begin(struct hold *h, const struct http_request *r, const struct acquire *want)
 {
-	h->client->user = api_user(h->api, r);
-	h->client->ttl_ms = want->ttl_ms != 0 ? want->ttl_ms : h->client->ttl_ms;
-	client_renew(h->client);
+	client_set(h->client, api_user(h->api, r), want->ttl_ms);
 }
 
 void hold_ask(struct hold *h, const struct http_request *r, const struct acquire *want)
@@ -502,11 +398,16 @@ void hold_ask(struct hold *h, const struct http_request *r, const struct acquire
 		.uid = api_user(h->api, r).uid,
 		.lease_ms = (uint32_t)h->client->ttl_ms,
 		.client = want->client,
+		.slots = (uint8_t)want->max,
+		.notice = want->notice,
 	};
 
-	name_task(&request.task, want->client);
+	hold_name_task(&request.task, want->client);
 	request.opener = request.task;
+	request.resumes = orphans_take_wait(h->api, want->client, h->owner) && request.wait;
 	h->shared = want->shared;
+	h->notice = want->notice;
+	h->is_new = h->api->adopted;
 	h->op = core_lock(h->api->o.core, &request, on_lock, h);
 }
 
@@ -568,11 +469,11 @@ bool hold_may(struct api *a, struct http_request *r, struct core_name lock)
 static bool read_acquire(
 	struct api *a, struct http_request *r, struct fields *f, struct acquire *ret_want)
 {
-	if (!api_fields(r, "lock_id client_id type max timeout ttl", f) ||
+	if (!api_fields(r, "lock_id client_id type max timeout ttl notice", f) ||
 		!api_lock_name(r, f, &ret_want->lock) ||
 		!api_client_name(r, f, &ret_want->client) || !read_type(r, f, &ret_want->shared) ||
-		!read_max(r, f, ret_want) ||
-		!api_ms(r, f, "timeout", 0, 0, &ret_want->timeout_ms) ||
+		!read_max(r, f, ret_want) || !api_timeout(r, f, 0, &ret_want->timeout_ms) ||
+		!api_flag(r, f, "notice", false, &ret_want->notice) ||
 		!api_ms(r, f, "ttl", 0, API_TTL_MIN_MS, &ret_want->ttl_ms)) {
 		return false;
 	}
@@ -580,7 +481,7 @@ static bool read_acquire(
 }
 
 /* The client holds the lock already, and may have forgotten that: repeat the answer. */
-static void answer_again(struct http_request *r, const struct hold *h, const struct acquire *want)
+static void answer_again(struct http_request *r, struct hold *h, const struct acquire *want)
 {
 	if (h->shared == want->shared) {
 		hold_answer(r, h, false);
@@ -596,13 +497,15 @@ void api_lock_acquire(struct api *a, struct http_request *r)
 	struct fields f;
 	struct hold *h;
 
-	if (!read_acquire(a, r, &f, &want) || !may_speak_for(a, r, want.client)) {
+	if (!read_acquire(a, r, &f, &want) || !may_speak_for(a, r, want.client) ||
+		!may_ask_early(a, r, &want)) {
 		return;
 	}
+	http_repeatable(r);
 	if (want.max > 0 && !knows_holds(a, r)) {
 		return; /* the client may have another place already */
 	}
-	claim_orphans(a, want.client);
+	orphans_claim(a, want.client);
 	if (want.max > 0) {
 		places_acquire(a, r, client_find(a, want.client), &want);
 		return;
@@ -612,7 +515,8 @@ void api_lock_acquire(struct api *a, struct http_request *r)
 	if (h->of != NULL) {
 		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
 			"this client waits for the lock, as one of several places");
-	} else if (h->op == NULL && hold_is_held(h)) {
+	} else if (h->op == NULL && !orphans_have_wait(a, want.client, h->owner) &&
+		   hold_is_held(h)) {
 		answer_again(r, h, &want);
 	} else if (h->op == NULL) {
 		hold_wait(h, r, want.timeout_ms);
@@ -645,7 +549,7 @@ void api_lock_release(struct api *a, struct http_request *r)
 		!knows_holds(a, r) || !may_speak_for(a, r, of.client)) {
 		return;
 	}
-	claim_orphans(a, of.client);
+	orphans_claim(a, of.client);
 	h = of.max > 0 ? places_held(client_find(a, of.client), of.lock, of.max)
 		       : hold_find(client_find(a, of.client), of.lock);
 	if (h != NULL && (h->op != NULL || h->of != NULL)) {
@@ -666,21 +570,30 @@ void api_lock_release(struct api *a, struct http_request *r)
 	api_answer(r, &j);
 }
 
-static void list_held(struct api_client *c, struct json *j)
+/* Returns the shortest notice of these locks, as notice_left_ms() does. */
+static uint64_t list_held(struct api_client *c, struct json *j)
 {
+	uint64_t shortest_ms = UINT64_MAX;
 	struct hold *h, *next;
 
 	json_open(j, "locks", '[');
 	HASH_ITER (hh, c->holds, h, next) {
 		if (h->op == NULL && hold_is_held(h)) {
+			uint64_t notice_ms = notice_left_ms(h);
+
+			shortest_ms = MIN(shortest_ms, notice_ms);
 			json_open(j, NULL, '{');
 			json_text(j, "lock_id", h->name, h->name_len);
 			json_string(j, "type", h->shared ? "shared" : "exclusive");
 			json_u64(j, "token", h->token);
+			if (notice_ms != UINT64_MAX) {
+				json_bool(j, "revoked", true);
+			}
 			json_close(j, '}');
 		}
 	}
 	json_close(j, ']');
+	return shortest_ms;
 }
 
 void api_lock_renew(struct api *a, struct http_request *r)
@@ -696,29 +609,36 @@ void api_lock_renew(struct api *a, struct http_request *r)
 		!may_speak_for(a, r, id)) {
 		return;
 	}
-	claim_orphans(a, id);
+	orphans_claim(a, id);
 	c = client_find(a, id);
 	if (c == NULL) {
 		refuse_not_held(r, "this client holds nothing through this node");
 		return;
 	}
-	c->ttl_ms = ttl_ms != 0 ? ttl_ms : c->ttl_ms;
-	client_renew(c);
+	client_set(c, c->user, ttl_ms);
 	j = api_begin();
 	json_seconds(&j, "ttl", c->ttl_ms);
-	api_json_lease(a, &j, c->ttl_ms);
-	list_held(c, &j);
+	api_json_lease(a, &j, c->ttl_ms, list_held(c, &j));
 	api_answer(r, &j);
+}
+
+bool api_locks_need_notice(struct api *a)
+{
+	for (const struct api_client *c = a->clients; c != NULL; c = c->hh.next) {
+		for (struct hold *h = c->holds; h != NULL; h = h->hh.next) {
+			if (h->notice && h->op == NULL && hold_is_held(h)) {
+				return true;
+			}
+		}
+	}
+	return orphans_need_notice(a);
 }
 
 void api_locks_close(struct api *a)
 {
 	struct api_client *c, *next;
 
-	due_clear(&a->dues, &a->adoption);
-	while (a->orphans != NULL) {
-		orphan_free(a->orphans->list);
-	}
+	orphans_close(a);
 	/* The ports are closed, so no requests are waiting. */
 	HASH_ITER (hh, a->clients, c, next) {
 		struct hold *h, *after;
@@ -727,4 +647,5 @@ void api_locks_close(struct api *a)
 			hold_free(h);
 		}
 	}
+	leases_close(a->leases);
 }

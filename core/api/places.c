@@ -102,10 +102,12 @@ void places_told(struct hold *h, enum status st, uint64_t token)
 
 	if (ch->request == NULL) {
 		/* choice_end() has interrupted it. */
-	} else if (st == ST_OK) {
-		hold_granted(h, token);
+	} else if (st == ST_OK && hold_granted(h, ch->request, token)) {
 		hold_answer(ch->request, h, true);
 		choice_end(ch, h);
+	} else if (st == ST_OK) {
+		choice_end(ch, h);
+		hold_release(h);
 	} else if (st == ST_BUSY) {
 		ask_next(ch);
 	} else {
@@ -169,6 +171,10 @@ static void begin(struct api *a, struct http_request *r, const struct acquire *w
 
 		ch->holds[i] = hold_get(a, ch->want.client, place_name(&p, ch->want.lock, i + 1));
 		ch->holds[i]->of = ch;
+		if (want->timeout_ms > 0 &&
+			orphans_have_wait(a, want->client, ch->holds[i]->owner)) {
+			ch->tried = want->max; /* by the former process; a try would end its wait */
+		}
 	}
 	hold_begin(ch->holds[0], r, want); /* the log keeps the time to live, too */
 	choice_wait(ch, r, want->timeout_ms);

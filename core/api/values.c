@@ -475,7 +475,7 @@ static bool read_wait(struct value_op *v, const struct fields *f)
 	const struct field *version = fields_get(f, "not_version");
 	uint64_t timeout_ms;
 
-	if (!api_ms(v->request, f, "timeout", WAIT_DEFAULT_MS, 0, &timeout_ms)) {
+	if (!api_timeout(v->request, f, WAIT_DEFAULT_MS, &timeout_ms)) {
 		return false;
 	}
 	if (version == NULL) {
@@ -499,6 +499,7 @@ void api_cache_read(struct api *a, struct http_request *r)
 				     : NULL;
 
 	if (v != NULL && read_wait(v, &f)) {
+		http_repeatable(r);
 		value_start(v);
 	} else if (v != NULL) {
 		value_free(v);

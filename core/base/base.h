@@ -28,6 +28,7 @@ struct lease {
 	enum lease_state state;
 	uint64_t session; /* 0: none */
 	uint64_t incarnation;
+	uint64_t predecessor; /* the incarnation that this one has replaced; 0: none */
 	uint64_t end_ms;
 	uint64_t lost_ms;      /* when the last session was lost; at first, the node's start */
 	uint64_t heard_ms;     /* when the last answered keep-alive was sent; at first, the start */

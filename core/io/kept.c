@@ -17,7 +17,6 @@
 
 #define MAGIC "coordfs holders"
 #define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
-#define BOOT_ID_LEN 36
 
 struct slot {
 	uint32_t used;
@@ -26,7 +25,7 @@ struct slot {
 
 struct header {
 	char magic[sizeof MAGIC];
-	char boot_id[BOOT_ID_LEN];
+	char boot_id[KEPT_BOOT_ID_LEN];
 	uint32_t bytes; /* file size: a file of another layout is ignored */
 };
 
@@ -42,15 +41,14 @@ struct kept {
 	bool is_new;
 };
 
-/* All zeros if the id cannot be read: boots are then indistinguishable. */
-static void read_boot_id(char id[BOOT_ID_LEN])
+void kept_boot_id(char id[KEPT_BOOT_ID_LEN])
 {
 	int fd = open(BOOT_ID_PATH, O_RDONLY | O_CLOEXEC);
 
-	memset(id, 0, BOOT_ID_LEN);
+	memset(id, 0, KEPT_BOOT_ID_LEN);
 	if (fd >= 0) {
-		if (read(fd, id, BOOT_ID_LEN) != BOOT_ID_LEN) {
-			memset(id, 0, BOOT_ID_LEN);
+		if (read(fd, id, KEPT_BOOT_ID_LEN) != KEPT_BOOT_ID_LEN) {
+			memset(id, 0, KEPT_BOOT_ID_LEN);
 		}
 		(void)close(fd); /* only read from */
 	}
@@ -88,7 +86,7 @@ static bool claim_file(struct file *f)
 	memset(&now, 0, sizeof now);
 	memcpy(now.magic, MAGIC, sizeof MAGIC);
 	now.bytes = sizeof *f;
-	read_boot_id(now.boot_id);
+	kept_boot_id(now.boot_id);
 	if (memcmp(&f->header, &now, sizeof now) == 0) {
 		return false;
 	}

@@ -41,6 +41,11 @@ bool kept_is_new(const struct kept *k);
 /* Keeps the file. Accepts NULL. */
 void kept_close(struct kept *k);
 
+#define KEPT_BOOT_ID_LEN 36
+
+/* The id of this boot. All zeros if it cannot be read: boots are then indistinguishable. */
+void kept_boot_id(char id[KEPT_BOOT_ID_LEN]);
+
 /* Map a file, which is created if missing, so that stores to it survive the process. Its space is
  * allocated: a store to a mapped page without disk space would raise SIGBUS. Returns 0 or -errno.
  */

@@ -1,7 +1,8 @@
 io_sources = files('backup.c', 'commits.c', 'due.c', 'http_json.c', 'kept.c', 'listen.c', 'locks_http.c', 'log.c',
   'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
   'units.c')
-io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/endless.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c')
+io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/endless.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c',
+  'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/curl_loop.c', 'peers/guest.c', 'peers/http_in.c', 'peers/invite.c', 'peers/out.c', 'peers/peers.c', 'peers/renewal.c',
   'peers/resolver.c', 'peers/stream_in.c', 'peers/tls.c')
 io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')

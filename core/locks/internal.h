@@ -70,6 +70,8 @@ struct core_op {
 	uint32_t uid;
 	uint32_t lease_ms;  /* as in struct core_lock_request */
 	uint64_t from_name; /* likewise */
+	uint8_t slots;      /* likewise */
+	bool notice;        /* likewise */
 	char *client;       /* owned; of an acquire for a client, else NULL */
 	uint8_t *value;     /* owned */
 	size_t value_len;
@@ -231,7 +233,12 @@ struct locks {
 	struct untold untold;
 	struct delegations delegations;
 	struct kept_holders kept_holders;
+	struct revocation *revocations; /* utlist; owned (leased.c) */
 };
+
+/* --- leased.c --------------------------------------------------------------------------------- */
+
+void leased_fini(struct node *n);
 
 /* --- locks.c ---------------------------------------------------------------------------------- */
 

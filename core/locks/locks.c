@@ -121,6 +121,8 @@ void locks_acquire_to_wire(const struct core_op *op, struct acquire_wire *ret_wi
 	acquire->opener = &ret_wire->opener;
 	acquire->uid = op->uid;
 	acquire->lease_ms = op->lease_ms;
+	acquire->slots = op->slots;
+	acquire->notice = op->notice;
 	acquire->from_name = op->from_name;
 }
 
@@ -299,6 +301,8 @@ struct core_op *core_lock(
 	op->opener = req->opener;
 	op->uid = req->uid;
 	op->lease_ms = req->lease_ms;
+	op->slots = req->slots;
+	op->notice = req->notice;
 	if (req->client.len > 0) {
 		op->client = xcalloc(1, req->client.len + 1);
 		memcpy(op->client, req->client.bytes, req->client.len);
@@ -311,7 +315,7 @@ struct core_op *core_lock(
 		}
 		locks_count(n, op, op->owner.id, 0);
 	}
-	if (!n->relayed || !locks_relay_takes(n, op)) {
+	if (!(n->relayed || req->resumes) || !locks_relay_takes(n, op)) {
 		locks_op_start(n, op);
 	}
 	return op;
@@ -761,6 +765,7 @@ void locks_fini(struct node *n)
 	delegation_fini(n);
 	handoff_fini(n);
 	kept_holders_fini(n);
+	leased_fini(n);
 	HASH_CLEAR(hh, n->locks->by_owner);
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {
 		DL_DELETE(n->locks->all, op);

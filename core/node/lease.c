@@ -153,7 +153,7 @@ static void send_open(struct node *n)
 	open.ttl_ms = n->o.ttl_ms;
 	open.resume = l->own->resume;
 	open.weight = n->o.weight;
-	open.replaces = live == NULL ? 0 : live->incarnation;
+	open.replaces = l->predecessor = live == NULL ? 0 : live->incarnation;
 	open.uuid.data = n->o.uuid;
 	open.uuid.len = sizeof n->o.uuid;
 	if (l->own->resume) {

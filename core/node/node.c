@@ -359,6 +359,9 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CONTACT:
 		contacts_frame(n, from, f->contact);
 		break;
+	case WIRE__FRAME__BODY_LOCK_REVOKE:
+		leased_frame(n, f->lock_revoke);
+		break;
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
 		handoff_frame(n, f->lock_handoff);
 		break;

@@ -50,6 +50,18 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 	}
 }
 
+uint64_t core_queue_delayed(struct core *c, uint64_t queue, uint64_t ago_ms)
+{
+	const struct node *n = node_of_core(c);
+	const struct queue *q = state_queue_of_serial(n->state, queue);
+	uint64_t count = 0;
+
+	for (const struct retry *r = q != NULL ? q->retries : NULL; r != NULL; r = r->hh.next) {
+		count += retry_left_ms(r, n->unix_ms - MIN(ago_ms, n->unix_ms)) > 0;
+	}
+	return count;
+}
+
 bool core_queue_info(struct core *c, uint64_t queue, struct core_queue_info *ret_info)
 {
 	struct node *n = node_of_core(c);

@@ -117,6 +117,8 @@ struct core_pop {
 	uint64_t asked_ms;
 	uint64_t id; /* of the message, from GIVEN on */
 	uint64_t given_ms;
+	uint64_t delay_ms;           /* FAILING: before the next delivery */
+	struct core_pop_lease lease; /* ttl_ms 0: it has none */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
@@ -344,8 +346,14 @@ void pops_turn(struct node *n);
 bool pops_answer(struct node *n);
 void pops_shutdown(struct node *n);
 void pop_free(struct node *n, struct core_pop *p);
+
+struct pop_wire {
+	Wire__RelayPop pop;
+	Wire__RelayLease lease;
+};
+
 /* relay.c: borrows the bytes. */
-void queue_pop_to_wire(const struct core_pop *p, Wire__RelayPop *ret_w);
+void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire);
 /* The former process had this message in hand, and this one has it now. */
 void pop_take_over(struct node *n, const Wire__RelayPop *from);
 void pops_fini(struct node *n);

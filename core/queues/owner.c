@@ -23,17 +23,52 @@
 
 /* --- giving --------------------------------------------------------------------------------- */
 
-static void send_give(struct node *n, const struct delivery_key *to, uint64_t queue, uint64_t id,
-	uint32_t attempt)
+/* A delivery that waits has no message: that tells its consumer that the queue is empty. */
+static void send_give(struct node *n, const struct delivery *d)
 {
 	Wire__QueueGive w = WIRE__QUEUE_GIVE__INIT;
 
 	w.epoch = state_epoch(n->state);
-	w.queue = queue;
-	w.pop = to->pop;
-	w.id = id;
-	w.attempt = attempt;
-	node_send_frame(n, to->node, WIRE_FRAME(QUEUE_GIVE, queue_give, &w));
+	w.queue = d->of->queue;
+	w.pop = d->key.pop;
+	if (d->state == DELIVERY_FLIES) {
+		w.id = d->id;
+		w.attempt = d->attempt;
+		w.age_ms = n->now_ms - d->since_ms;
+	}
+	node_send_frame(n, d->key.node, WIRE_FRAME(QUEUE_GIVE, queue_give, &w));
+}
+
+/* May the next message be held by a node that has not listed its pops? Not if the message came back
+ * here, or was pushed in this view. */
+static bool is_doubtful(const struct node *n, const struct owned_queue *o, const struct message *m)
+{
+	return !o->ready && o->back == NULL && m->id >> QUEUE_ID_SHIFT <= state_epoch(n->state) &&
+	       !NODE_PLANTED(PLANT_QUEUE_NO_DOUBT);
+}
+
+static void delay(struct node *n, struct delivery *d, uint64_t delay_ms)
+{
+	d->until_ms = n->now_ms + MIN(delay_ms, UINT64_MAX - n->now_ms);
+	delivery_move(n, d, DELIVERY_DELAYED);
+}
+
+/* The message has no record. If it has failed under a former owner, go on with its retry delay. */
+static bool resume_delay(
+	struct node *n, struct owned_queue *o, const struct queue *q, const struct message *m)
+{
+	uint64_t left_ms = retry_left_ms(queue_retry(q, m->id), n->unix_ms);
+	struct delivery *d;
+
+	if (left_ms == 0 || is_doubtful(n, o, m)) { /* by another clock, the delay may be over */
+		return false;
+	}
+	d = delivery_new(n, 0, 0, o->queue, DELIVERY_DELAYED);
+	d->id = m->id;
+	d->attempt = m->deliveries;
+	delivery_enter(n, d);
+	delay(n, d, left_ms);
+	return true;
 }
 
 /* Find the first message that may be given. Messages that are skipped are not looked at again. */
@@ -48,7 +83,8 @@ static bool next_message(struct node *n, struct owned_queue *o, struct message *
 		delivery_forget(n, o->back); /* the message has left the queue */
 	}
 	while (q != NULL && queue_message_from(q, o->next_id, ret_message)) {
-		if (delivery_by_id(n, ret_message->id) == NULL) {
+		if (delivery_by_id(n, ret_message->id) == NULL &&
+			!resume_delay(n, o, q, ret_message)) {
 			return true;
 		}
 		o->next_id = ret_message->id + 1;
@@ -70,7 +106,7 @@ static void give(struct node *n, struct delivery *d, const struct message *m)
 	delivery_enter(n, d);
 	d->of->next_id = MAX(d->of->next_id, m->id + 1);
 	delivery_trace(n, d, "queue.give");
-	send_give(n, &d->key, d->of->queue, d->id, d->attempt);
+	send_give(n, d);
 }
 
 enum who {
@@ -99,18 +135,10 @@ static void say_empty(struct node *n, struct owned_queue *o, enum who who)
 
 	DL_FOREACH_SAFE (o->waits, d, next) {
 		if (d->no_wait && (who == WHO_DOES_NOT_WAIT || d->ahead) && has_all_pushes(n, d)) {
-			send_give(n, &d->key, o->queue, 0, 0);
+			send_give(n, d);
 			delivery_forget(n, d);
 		}
 	}
-}
-
-/* May the next message be held by a node that has not listed its pops? Not if the message came back
- * here, or was pushed in this view. */
-static bool is_doubtful(const struct node *n, const struct owned_queue *o, const struct message *m)
-{
-	return !o->ready && o->back == NULL && m->id >> QUEUE_ID_SHIFT <= state_epoch(n->state) &&
-	       !NODE_PLANTED(PLANT_QUEUE_NO_DOUBT);
 }
 
 /* false: the next message may be held elsewhere, or it is not certain yet that there is none. */
@@ -280,7 +308,7 @@ void owner_want(struct node *n, uint64_t from, const Wire__QueueWant *w)
 		return;
 	}
 	if (d != NULL && d->state == DELIVERY_FLIES && !d->voided) {
-		send_give(n, &d->key, d->of->queue, d->id, d->attempt); /* the frame was lost */
+		send_give(n, d); /* the frame was lost */
 	}
 	if (d != NULL || (peer != NULL && peer->n_waits > CORE_POPS_MAX)) {
 		return; /* no node has more pops: see core_queue_pop() */
@@ -479,8 +507,7 @@ static void failed(struct node *n, const struct queue_event *e)
 	if (e->dead) {
 		delivery_forget(n, d);
 	} else if (e->delay_ms > 0) {
-		d->until_ms = n->now_ms + MIN(e->delay_ms, UINT64_MAX - n->now_ms);
-		delivery_move(n, d, DELIVERY_DELAYED);
+		delay(n, d, e->delay_ms);
 	} else {
 		delivery_put_back(n, d);
 	}
@@ -620,7 +647,9 @@ static void reconcile(struct node *n, struct owned_queue *o, struct delivery *d)
 	if (there && (d->state == DELIVERY_DELAYED || m.deliveries + 1 == d->attempt)) {
 		return;
 	}
-	if (there) {
+	if (there && queue_retry(q, d->id) != NULL) {
+		delay(n, d, retry_left_ms(queue_retry(q, d->id), n->unix_ms));
+	} else if (there) {
 		delivery_put_back(n, d); /* the delivery has failed */
 	} else {
 		delivery_forget(n, d);

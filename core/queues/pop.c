@@ -82,17 +82,13 @@ static void detach(struct node *n, struct core_pop *p)
 /* For the next process if this one is killed. */
 static void keep(struct node *n, const struct core_pop *p)
 {
-	Wire__RelayPop w;
+	struct pop_wire w;
 	uint8_t *packed;
 
 	queue_pop_to_wire(p, &w);
-	if (w.done) { /* the store's bytes are not needed any more */
-		w.stored = false;
-		w.data.len = 0;
-	}
-	packed = xmalloc(wire__relay_pop__get_packed_size(&w));
+	packed = xmalloc(wire__relay_pop__get_packed_size(&w.pop));
 	n->env->keep_record(
-		n->env->ctx, KEPT_POP, p->number, packed, wire__relay_pop__pack(&w, packed));
+		n->env->ctx, KEPT_POP, p->number, packed, wire__relay_pop__pack(&w.pop, packed));
 	free(packed);
 }
 
@@ -312,6 +308,11 @@ struct core_pop *core_queue_pop(
 	return core_reader_pop(c, queue, 0, wait ? CORE_POP_WAITS : CORE_POP_AT_ONCE, done, arg);
 }
 
+void core_pop_backdate(struct core_pop *p, uint64_t waited_ms)
+{
+	p->asked_ms -= p->wait ? MIN(waited_ms, p->asked_ms) : 0;
+}
+
 bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_message *ret_message)
 {
 	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, pop->queue);
@@ -342,6 +343,25 @@ void core_pop_keep(struct core *c, struct core_pop *p)
 			&(struct pop_return){.queue = p->queue, .pop = p->number, .kept = true});
 	}
 	p->ahead = false;
+}
+
+void core_pop_set_lease(struct core *c, struct core_pop *p, const struct core_pop_lease *lease)
+{
+	assert_in_hand(p);
+	p->lease = *lease;
+	if (p->state == POP_HELD) {
+		keep(node_of_core(c), p);
+	}
+}
+
+bool core_pop_time_left(struct core *c, const struct core_pop *p, uint64_t *ret_ms)
+{
+	const struct node *n = node_of_core(c);
+	const struct queue *q = state_queue_of_serial(n->state, p->queue);
+	uint64_t timeout_ms = q != NULL ? q->attr.timeout_ms : 0;
+
+	*ret_ms = timeout_ms - MIN(timeout_ms, n->now_ms - p->given_ms);
+	return timeout_ms != 0;
 }
 
 void core_pop_ack(struct core *c, struct core_pop *p)
@@ -379,8 +399,9 @@ static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 	w.attempts = &p->attempt;
 	w.n_attempts = 1;
 	w.delay_ms = delay_ms;
-	unkeep(n, p);
 	p->state = POP_FAILING;
+	p->delay_ms = delay_ms;
+	keep(n, p);
 	leaving_end(n, p);
 	count_add(&n->queues->failing, p->queue);
 	DL_DELETE(n->queues->pops, p);
@@ -427,7 +448,7 @@ void pop_take_over(struct node *n, const Wire__RelayPop *from)
 
 	p->node = n;
 	p->state = POP_HELD;
-	p->orphan = !from->done;
+	p->orphan = !from->done && !from->failed;
 	p->queue = from->queue;
 	p->number = from->pop;
 	p->id = from->id;
@@ -435,7 +456,15 @@ void pop_take_over(struct node *n, const Wire__RelayPop *from)
 	p->reader = from->reader;
 	p->ahead = from->ahead;
 	p->wait = true;
-	p->asked_ms = p->given_ms = n->now_ms;
+	p->asked_ms = n->now_ms;
+	p->given_ms = from->given_ms != 0 ? MIN(from->given_ms, n->now_ms) : n->now_ms;
+	if (from->lease != NULL) {
+		p->lease = (struct core_pop_lease){.ttl_ms = from->lease->ttl_ms,
+			.uid = from->lease->uid,
+			.anonymous = from->lease->anonymous,
+			.notice = from->lease->notice,
+			.tentative = from->lease->tentative};
+	}
 	if (from->stored) {
 		p->bytes = xmemdup(from->data.data, from->data.len);
 	}
@@ -445,6 +474,8 @@ void pop_take_over(struct node *n, const Wire__RelayPop *from)
 	keep(n, p);
 	if (from->done) {
 		core_pop_ack(core_of_node(n), p);
+	} else if (from->failed) {
+		fail(n, p, from->delay_ms);
 	}
 }
 
@@ -510,18 +541,18 @@ static void look_for_message(struct node *n, struct core_pop *p)
 	}
 }
 
-static void take(struct node *n, struct core_pop *p, uint64_t id, uint32_t attempt)
+static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 {
-	if (id == 0) {
+	if (w->id == 0) {
 		if (!p->wait) {
 			over(n, p, ST_BUSY);
 		}
 		return;
 	}
 	p->state = POP_GIVEN;
-	p->id = id;
-	p->given_ms = n->now_ms;
-	p->attempt = attempt;
+	p->id = w->id;
+	p->given_ms = n->now_ms - MIN(w->age_ms, n->now_ms);
+	p->attempt = w->attempt;
 	work_add(n, p);
 	look_for_message(n, p);
 }
@@ -539,7 +570,7 @@ void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w)
 			give_back(n, w->queue, w->pop, state_index(n->state));
 		}
 	} else if (p->state == POP_WANTS) {
-		take(n, p, w->id, w->attempt);
+		take(n, p, w);
 	} /* else a duplicate */
 }
 

@@ -37,8 +37,9 @@ const char *queues_relay_obstacle(const struct node *n, bool stopped)
 		       : NULL;
 }
 
-void queue_pop_to_wire(const struct core_pop *p, Wire__RelayPop *to)
+void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 {
+	Wire__RelayPop *to = &ret_wire->pop;
 	struct core_message m;
 
 	wire__relay_pop__init(to);
@@ -49,6 +50,19 @@ void queue_pop_to_wire(const struct core_pop *p, Wire__RelayPop *to)
 	to->reader = p->reader;
 	to->ahead = p->ahead;
 	to->done = p->state == POP_ENDING;
+	to->failed = p->state == POP_FAILING;
+	to->delay_ms = p->delay_ms;
+	to->given_ms = p->given_ms;
+	if (p->lease.ttl_ms != 0) {
+		to->lease = &ret_wire->lease;
+		wire__relay_lease__init(to->lease);
+		to->lease->ttl_ms = p->lease.ttl_ms;
+		to->lease->uid = p->lease.uid;
+		to->lease->anonymous = p->lease.anonymous;
+		to->lease->notice = p->lease.notice;
+		to->lease->tentative = p->lease.tentative;
+	}
+	/* Only a message that is still in hand needs the store's bytes. */
 	if (p->bytes != NULL && core_pop_message(core_of_node(p->node), p, &m)) {
 		to->stored = true;
 		to->data = (ProtobufCBinaryData){.data = p->bytes, .len = m.len};
@@ -57,16 +71,16 @@ void queue_pop_to_wire(const struct core_pop *p, Wire__RelayPop *to)
 
 void queues_relay_write(const struct node *n, Wire__RelayNode *w)
 {
-	Wire__RelayPop *pops = xcalloc(n->queues->n_pops, sizeof *pops);
+	struct pop_wire *pops = xcalloc(n->queues->n_pops, sizeof *pops);
 	const struct core_pop *p;
 
 	w->last_pop = n->queues->last_pop;
 	w->pops = xcalloc(n->queues->n_pops + 1, sizeof(*w->pops));
-	w->pops[0] = pops; /* for queues_relay_written() */
+	w->pops[0] = (Wire__RelayPop *)pops; /* for queues_relay_written() */
 	DL_FOREACH (n->queues->pops, p) {
 		if (is_in_hand(p)) {
 			queue_pop_to_wire(p, &pops[w->n_pops]);
-			w->pops[w->n_pops] = &pops[w->n_pops];
+			w->pops[w->n_pops] = &pops[w->n_pops].pop;
 			w->n_pops++;
 		}
 	}
@@ -112,6 +126,18 @@ struct core_pop *core_pop_relayed(struct core *c, uint64_t id, uint32_t attempt)
 	return NULL;
 }
 
+void core_pops_leased(struct core *c, core_leased_pop_fn *fn, void *arg)
+{
+	struct core_pop *p, *next;
+
+	DL_FOREACH_SAFE (node_of_core(c)->queues->pops, p, next) {
+		if (p->orphan && p->lease.ttl_ms != 0) {
+			p->orphan = false;
+			fn(arg, p, p->queue, &p->lease);
+		}
+	}
+}
+
 /* The former process was killed before a reader had seen these. The newest goes first, so that none
  * is given before an older one. */
 void core_pops_return_rest(struct core *c)
@@ -122,7 +148,7 @@ void core_pops_return_rest(struct core *c)
 	while (p != NULL) {
 		struct core_pop *before = p != q->pops ? p->prev : NULL;
 
-		if (p->orphan) {
+		if (p->orphan && p->lease.ttl_ms == 0) {
 			core_pop_return(c, p);
 		}
 		p = before;

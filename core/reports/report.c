@@ -249,6 +249,9 @@ static void report_claims(const struct node *n, cJSON *lock, const char *name,
 		if (c->token != 0) {
 			add_u64(row, "token", c->token);
 		}
+		if (c->slots != 0) {
+			add_u64(row, "max", c->slots);
+		}
 		add_u64(row, "since", c->since_unix_ms);
 		add_u64(row, "uid", c->uid);
 		report_blocked(c, row);
@@ -478,6 +481,8 @@ void core_health(struct core *c, struct core_health *ret_health)
 	ret_health->node = n->o.raft.id;
 	ret_health->leader = raft_leader(n->raft);
 	ret_health->session = node_lives(n);
+	ret_health->incarnation = n->lease.incarnation;
+	ret_health->predecessor = n->lease.predecessor;
 	ret_health->lease_ms = lease_left_ms(n);
 	ret_health->cut_off =
 		n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);

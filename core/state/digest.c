@@ -61,6 +61,8 @@ static void add_claims(uint64_t *h, const struct claim *list, size_t n)
 		add(h, c->record);
 		add(h, c->name);
 		add(h, c->lease_ms);
+		add(h, c->slots);
+		add(h, c->notice);
 		add(h, c->no_wait);
 		add(h, c->test);
 		add(h, claim_range(c).start);
@@ -121,8 +123,14 @@ static void add_queue(uint64_t *h, const struct queue *q)
 	add(h, q->changed_unix_ms);
 	add(h, q->messages.depth);
 	while (queue_message_from(q, m.id + 1, &m)) {
+		const struct retry *retry = queue_retry(q, m.id);
+
 		add(h, m.id);
 		add(h, m.deliveries);
+		if (retry != NULL) {
+			add(h, retry->failed_unix_ms);
+			add(h, retry->delay_ms);
+		}
 		if (is_stored(&m.stored)) {
 			add_stored(h, &m.stored);
 			add(h, m.len);

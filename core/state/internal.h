@@ -407,6 +407,15 @@ void queue_table_forget_removed(struct state *s);
 void queue_table_fini(struct state *s);
 size_t queue_table_check(const struct state *s);
 
+/* --- retry.c ------------------------------------------------------------------------------ */
+
+/* Replace the delay of a message; `delay_ms` 0: it has none. Call chunk_touch() before these two.
+ */
+void retry_set(struct queue *q, const struct retry *from);
+void retry_clear(struct queue *q, uint64_t id);
+void retries_fini(struct queue *q);
+void retries_check(const struct queue *q);
+
 /* --- message.c ---------------------------------------------------------------------------- */
 
 void messages_fini(struct messages *m);

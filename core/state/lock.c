@@ -184,6 +184,8 @@ void claim_describe(struct claim *c, const Wire__LockAcquire *cmd)
 	c->shared = cmd->shared;
 	c->uid = cmd->uid;
 	c->lease_ms = c->record ? 0 : cmd->lease_ms;
+	c->slots = (uint8_t)cmd->slots;
+	c->notice = cmd->notice;
 	claim_set_tasks(c, cmd->task, cmd->opener);
 	if (holds) {
 		holds_count(c, true);

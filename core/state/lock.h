@@ -123,6 +123,8 @@ struct claim {
 	char *client; /* owned: the name of a client if it is longer than task.command; or NULL */
 	uint32_t uid;
 	uint32_t lease_ms; /* of a flock owner; not 0: the owner is a client of its node */
+	uint8_t slots;     /* of a client's counting lock, for reports; 0: it is none */
+	bool notice;       /* the client wants notice before a forced release */
 	bool shared;
 	bool record;
 	bool name;    /* a record claim by which a session holds the lock by name */

@@ -406,6 +406,7 @@ bool message_remove(struct state *s, struct queue *q, uint64_t id)
 		return false;
 	}
 	chunk_touch(s, q, c);
+	retry_clear(q, id);
 	len = chunk_slot(c, i)->len;
 	m->depth--;
 	m->bytes -= len;

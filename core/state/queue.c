@@ -406,6 +406,10 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		}
 		if (e.dead) {
 			bury(s, q, e.id);
+		} else {
+			retry_set(q, &(struct retry){.id = e.id,
+					     .failed_unix_ms = s->unix_ms,
+					     .delay_ms = e.delay_ms});
 		}
 		tell(s, &e);
 	}

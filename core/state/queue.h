@@ -27,6 +27,7 @@
  *   - ids ascend within a queue, and belong to applied entries;
  *   - chunks are not empty, and stay within their limits unless they hold one message;
  *   - depth, bytes and the bytes of all queues are the sums over the messages;
+ *   - a retry delay belongs to a message that has failed;
  *   - a queue's name is valid and unique.
  */
 #ifndef COORDFS_STATE_QUEUE_H
@@ -90,11 +91,21 @@ struct messages {
 	uint64_t bytes;
 };
 
+/* A message whose last delivery has failed, and which is not to be delivered again at once. Only
+ * the queue's owner acts on this, so nodes of older releases, which lack it, agree on all else. */
+struct retry {
+	uint64_t id;
+	uint64_t failed_unix_ms;
+	uint64_t delay_ms; /* not 0 */
+	UT_hash_handle hh; /* queue->retries */
+};
+
 struct queue {
 	uint64_t serial; /* number of queues created up to this one; never 0 */
 	struct core_queue_attr attr;
 	uint64_t changed_unix_ms; /* time of creation or of the last push */
 	struct messages messages;
+	struct retry *retries; /* uthash, by id; owned */
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
 	struct queue *prev, *next; /* all queues, in order of creation */
@@ -114,6 +125,12 @@ bool queue_is_dead_letters(const struct queue *q);
  * one. Returns false if there is none. */
 bool queue_message(const struct queue *q, uint64_t id, struct message *ret_message);
 bool queue_message_from(const struct queue *q, uint64_t id, struct message *ret_message);
+
+/* NULL: the message has no retry delay. */
+const struct retry *queue_retry(const struct queue *q, uint64_t id);
+/* What is left of the delay at this time: never more than all of it, whatever the clocks say.
+ * Accepts NULL. */
+uint64_t retry_left_ms(const struct retry *r, uint64_t unix_ms);
 
 /* The id of the newest message; 0: the queue is empty. */
 uint64_t queue_last_id(const struct queue *q);

@@ -98,6 +98,24 @@ static bool list_of_all(const Wire__SnapMessages *w, struct message *list, size_
 	return at == w->data.len;
 }
 
+/* Returns false if the record is inconsistent. */
+static bool restore_delays(struct queue *q, const Wire__SnapMessages *w, const struct message *list)
+{
+	if (w->n_failed_unix_ms != w->n_delays_ms ||
+		(w->n_delays_ms != 0 && w->n_delays_ms != w->n_steps)) {
+		return false;
+	}
+	for (size_t i = 0; i < w->n_delays_ms; i++) {
+		if (w->delays_ms[i] != 0 && list[i].deliveries == 0) {
+			return false;
+		}
+		retry_set(q, &(struct retry){.id = list[i].id,
+				     .failed_unix_ms = w->failed_unix_ms[i],
+				     .delay_ms = w->delays_ms[i]});
+	}
+	return true;
+}
+
 int queue_restore_messages(struct state *s, const Wire__SnapMessages *w)
 {
 	struct queue *q = queue_of_serial(s, w->queue);
@@ -109,7 +127,7 @@ int queue_restore_messages(struct state *s, const Wire__SnapMessages *w)
 		list[n - 1].id >> QUEUE_ID_SHIFT > s->index) {
 		return -EBADMSG;
 	}
-	return messages_insert(s, q, list, n) ? 0 : -EBADMSG;
+	return messages_insert(s, q, list, n) && restore_delays(q, w, list) ? 0 : -EBADMSG;
 }
 
 static int queue_order(const struct queue *a, const struct queue *b)

@@ -68,6 +68,28 @@ static void put_places(
 	ret_w->n_incarnations = ret_w->n_numbers = ret_w->n_parts = any ? c->n : 0;
 }
 
+struct delays {
+	uint64_t failed_unix_ms[QUEUE_CHUNK_MESSAGES];
+	uint64_t delays_ms[QUEUE_CHUNK_MESSAGES];
+};
+
+static void put_delays(const struct queue *q, const struct message_chunk *c, struct delays *delays,
+	Wire__SnapMessages *ret_w)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; i < c->n && q->retries != NULL; i++) {
+		const struct retry *r = queue_retry(q, chunk_message(c, i).id);
+
+		delays->failed_unix_ms[i] = r != NULL ? r->failed_unix_ms : 0;
+		delays->delays_ms[i] = r != NULL ? r->delay_ms : 0;
+		any = any || r != NULL;
+	}
+	ret_w->failed_unix_ms = delays->failed_unix_ms;
+	ret_w->delays_ms = delays->delays_ms;
+	ret_w->n_failed_unix_ms = ret_w->n_delays_ms = any ? c->n : 0;
+}
+
 void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, struct message_chunk *c,
 	struct wire_buf *out)
 {
@@ -76,6 +98,7 @@ void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, stru
 	uint32_t deliveries[QUEUE_CHUNK_MESSAGES];
 	CLEANUP(freep) uint8_t *data = xmalloc(c->held);
 	struct places places;
+	struct delays delays;
 	Wire__SnapMessages w = WIRE__SNAP_MESSAGES__INIT;
 	uint64_t last = 0;
 
@@ -90,6 +113,7 @@ void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, stru
 		w.n_deliveries = m.deliveries != 0 ? c->n : w.n_deliveries;
 	}
 	put_places(c, &places, &w);
+	put_delays(q, c, &delays, &w);
 	w.queue = q->serial;
 	w.steps = steps;
 	w.lens = lens;

@@ -75,6 +75,7 @@ void queue_set_name(struct state *s, struct queue *q, const void *name, size_t n
 static void queue_free(struct queue *q)
 {
 	messages_fini(&q->messages);
+	retries_fini(q);
 	free(q->name);
 	free(q);
 }
@@ -133,6 +134,7 @@ size_t queue_table_check(const struct state *s)
 		struct message last;
 
 		messages_check(&q->messages);
+		retries_check(q);
 		ASSERT(queue_name_is_valid(q->name, q->name_len));
 		ASSERT(queue_find(s, q->name, q->name_len) == q);
 		ASSERT(queue_of_serial(s, q->serial) == q);

@@ -407,6 +407,8 @@ struct claim *claim_restore(struct state *s, struct lock *l, const Wire__SnapCla
 	c->since_unix_ms = w->since_unix_ms;
 	c->uid = w->uid;
 	c->lease_ms = w->lease_ms;
+	c->slots = (uint8_t)w->slots;
+	c->notice = w->notice;
 	c->no_wait = w->no_wait;
 	c->test = w->test;
 	claim_set_tasks(c, w->task, w->opener);

@@ -97,6 +97,8 @@ void claim_to_wire(const struct claim *from, struct claim_wire *to)
 	to->claim.promised = from->promised;
 	to->claim.uid = from->uid;
 	to->claim.lease_ms = from->lease_ms;
+	to->claim.slots = from->slots;
+	to->claim.notice = from->notice;
 	to->claim.since_unix_ms = from->since_unix_ms;
 	to->claim.no_wait = from->no_wait;
 	to->claim.test = from->test;

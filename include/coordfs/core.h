@@ -106,9 +106,12 @@ struct core_lock_request {
 	/* Not 0, for a CORE_FLOCK owner: the owner is not an open file description but a client of
 	 * the API, and its front-end releases its locks when the client has been silent for so
 	 * long. The locks survive a restart of this process within the session's time to live: see
-	 * core_lock_holders(). */
+	 * core_locks_leased(). */
 	uint32_t lease_ms;
 	struct core_name client; /* with lease_ms: its name, for reports */
+	uint8_t slots;           /* with lease_ms: of its counting lock, for reports; 0: none */
+	bool notice;             /* with lease_ms: see core_lock_give_notice() */
+	bool resumes; /* go on with the claim that the owner has from the former process */
 	/* The token from core_name_take(); 0: none. If this node still holds that file by name, the
 	 * lock passes to this owner. Not for CORE_NAME. */
 	uint64_t from_name;
@@ -215,6 +218,35 @@ struct core_op *core_lock_remove(
  * ST_DENIED: no such holder. */
 struct core_op *core_lock_break(struct core *c, struct core_name name, uint64_t token, uint32_t uid,
 	core_lock_fn *done, void *arg);
+
+/* --- locks of clients, which have leases --------------------------------------------------------
+ */
+
+struct core_leased_lock {
+	struct core_name name;
+	uint64_t owner;
+	bool granted; /* false: it waits */
+	bool notice;
+	uint32_t uid;
+	uint32_t lease_ms;  /* as in the request */
+	const char *client; /* the beginning of its name, in CORE_COMMAND_MAX bytes */
+};
+
+/* Calls `fn` for each lock that this node's clients hold or wait for, as the log has it. `fn` may
+ * release it. */
+void core_locks_leased(
+	struct core *c, void (*fn)(void *arg, const struct core_leased_lock *lock), void *arg);
+
+#define CORE_NOTICE_MIN_MS 2000u /* arbitrary: for a process to end after SIGTERM */
+
+/* Before core_lock_break(), with the same arguments: tell the holders that have asked for notice to
+ * let go. Call this repeatedly. Returns the longest notice that one of them can get; 0: none is
+ * left. */
+uint64_t core_lock_give_notice(struct core *c, struct core_name name, uint64_t token, uint32_t uid);
+/* Has this owner of this node been given notice, and how much of it is left? */
+bool core_lock_is_revoked(struct core *c, uint64_t owner, uint64_t *ret_left_ms);
+/* core_unlock() for a client. After a notice, the log records it as the forced release. */
+void core_unlock_leased(struct core *c, struct core_name name, uint64_t owner);
 
 /* --- information about locks ------------------------------------------------------------------ */
 
@@ -364,12 +396,14 @@ const char *core_report_name(enum core_report r);
 char *core_report(struct core *c, enum core_report r);
 
 struct core_health {
-	uint64_t node;     /* this node */
-	uint64_t leader;   /* 0: none is known */
-	bool session;      /* this node has a session, so it can hold locks */
-	uint64_t lease_ms; /* time until the lease ends, unless the leader extends it */
-	bool cut_off;      /* no leader has answered for longer than an election takes */
-	bool low_space;    /* the disk of this node is nearly full */
+	uint64_t node;        /* this node */
+	uint64_t leader;      /* 0: none is known */
+	bool session;         /* this node has a session, so it can hold locks */
+	uint64_t incarnation; /* with `session`: names the session in this process */
+	uint64_t predecessor; /* with `session`: the incarnation before this one; 0: none */
+	uint64_t lease_ms;    /* time until the lease ends, unless the leader extends it */
+	bool cut_off;         /* no leader has answered for longer than an election takes */
+	bool low_space;       /* the disk of this node is nearly full */
 };
 
 void core_health(struct core *c, struct core_health *ret_health);

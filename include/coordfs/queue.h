@@ -73,6 +73,9 @@ bool core_queue_info(struct core *c, uint64_t queue, struct core_queue_info *ret
 /* List all queues in order of creation. `cursor` starts at 0 and is advanced. false: the end. */
 bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *ret_info);
 
+/* The number of messages whose retry delay was not over `ago_ms` ago, by the wall clock. */
+uint64_t core_queue_delayed(struct core *c, uint64_t queue, uint64_t ago_ms);
+
 /* Counts that only the owner of a queue knows. */
 struct core_queue_counts {
 	uint64_t in_flight; /* messages in a consumer's hand */
@@ -246,6 +249,9 @@ enum core_pop_how {
  */
 struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader,
 	enum core_pop_how how, core_pop_fn *done, void *arg);
+/* Right after core_queue_pop(): the caller has waited for so long at the former process, and keeps
+ * its place among the consumers. */
+void core_pop_backdate(struct core_pop *pop, uint64_t waited_ms);
 /* The reader will process this message, however long that takes: other readers need not wait for it
  * any longer. */
 void core_pop_keep(struct core *c, struct core_pop *pop);
@@ -254,12 +260,34 @@ void core_pop_keep(struct core *c, struct core_pop *pop);
  * fetched ahead also goes back with a message before it. */
 bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_message *ret_message);
 
+/* How long until the queue's timeout ends this delivery, not counting the way of the owner's frame.
+ * false: the queue has no timeout. */
+bool core_pop_time_left(struct core *c, const struct core_pop *pop, uint64_t *ret_ms);
+
+/* What the API knows of a message that one of its clients has. The core keeps it for the next
+ * process. */
+struct core_pop_lease {
+	uint64_t ttl_ms; /* not 0 */
+	uint32_t uid;
+	bool anonymous;
+	bool notice;    /* the client wants notice before the node stops */
+	bool tentative; /* the client has not confirmed that it got the message */
+};
+
+void core_pop_set_lease(struct core *c, struct core_pop *pop, const struct core_pop_lease *lease);
+
+typedef void core_leased_pop_fn(
+	void *arg, struct core_pop *pop, uint64_t queue, const struct core_pop_lease *lease);
+
+/* After a takeover: passes each message that had a lease in the former process to `fn`. */
+void core_pops_leased(struct core *c, core_leased_pop_fn *fn, void *arg);
+
 /* After a relay (core_listener.relayed): the message that the former process had in hand. Call this
  * from that callback, for each; the others have failed. `attempt`: core_message.deliveries; 0: not
  * known. NULL: its delivery was lost. */
 struct core_pop *core_pop_relayed(struct core *c, uint64_t id, uint32_t attempt);
-/* The former process was killed: returns the messages that nobody has claimed like that. Call this
- * before anybody asks for others, as these come first. */
+/* The former process was killed: returns the messages that nobody has claimed like that and that
+ * have no lease. Call this before anybody asks for others, as these come first. */
 void core_pops_return_rest(struct core *c);
 
 /* The reader has closed the file, and will probably soon acknowledge the message: core_queue_info()

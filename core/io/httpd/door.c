@@ -21,6 +21,7 @@
 void conn_free(struct conn *c)
 {
 	quiet_end(c);
+	DL_DELETE2(c->httpd->conns, c, all_prev, all_next);
 	c->httpd->n_conns--;
 	ahead_free(c->ahead);
 	certs_unref(c->certs);
@@ -100,6 +101,7 @@ struct conn *conn_new(struct httpd *h, int fd, struct MHD_Connection *mhd)
 	c->httpd = h;
 	c->fd = fd;
 	c->mhd = mhd;
+	DL_APPEND2(h->conns, c, all_prev, all_next);
 	h->n_conns++;
 	quiet_begin(c);
 	return c;
@@ -107,16 +109,21 @@ struct conn *conn_new(struct httpd *h, int fd, struct MHD_Connection *mhd)
 
 /* --- the door -------------------------------------------------------------------------- */
 
+void door_admit(struct httpd *h, int fd)
+{
+	struct conn *c = conn_new(h, fd, NULL);
+
+	if (watch(h, fd, c) < 0) {
+		expel(c);
+	}
+}
+
 static void accept_one(struct httpd *h)
 {
 	int fd = accept4(h->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-	struct conn *c;
 
 	if (fd >= 0) {
-		c = conn_new(h, fd, NULL);
-		if (watch(h, fd, c) < 0) {
-			expel(c);
-		}
+		door_admit(h, fd);
 	} else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
 		/* The connection stays in the backlog, and would wake the loop all the time. */
 		(void)epoll_ctl(h->door_epoll, EPOLL_CTL_DEL, h->listener, NULL);
@@ -168,6 +175,13 @@ static void on_door(uv_poll_t *poll, int status, int events)
 	httpd_run(h);
 }
 
+void door_pause(struct httpd *h, bool pause)
+{
+	int rc = pause ? uv_poll_stop(&h->door) : uv_poll_start(&h->door, UV_READABLE, on_door);
+
+	ASSERT(rc == 0);
+}
+
 int door_open(struct httpd *h, int fd)
 {
 	int rc;
@@ -182,8 +196,7 @@ int door_open(struct httpd *h, int fd)
 	rc = uv_poll_init(h->loop, &h->door, h->door_epoll);
 	ASSERT(rc == 0);
 	h->door.data = h;
-	rc = uv_poll_start(&h->door, UV_READABLE, on_door);
-	ASSERT(rc == 0);
+	door_pause(h, false);
 	return 0;
 }
 

@@ -81,9 +81,37 @@ const char *httpd_tls_wrong(const struct httpd_tls *tls);
  * server, and then calls `closed`. */
 void httpd_close(struct httpd *h, void (*closed)(void *arg), void *arg);
 
-/* Is any request under way that matters? One for a path that does not still counts while something
- * is being sent to its client. */
-bool httpd_waits(const struct httpd *h, bool (*matters)(const char *path));
+/* --- a new process takes over (takeover.c) ---------------------------------------------- */
+
+/* While paused, the server accepts no connections, and holds new requests back if it can. */
+void httpd_pause(struct httpd *h, bool pause);
+/* Is a request under way that the next process cannot go on with? Before the pause, only requests
+ * that already take long count. */
+bool httpd_is_busy(const struct httpd *h);
+
+/* A plain connection between two processes. */
+struct http_connection {
+	int fd;
+	char *request;     /* the text of the request that waits for its answer */
+	size_t len;        /* 0: none does */
+	uint64_t asked_ns; /* uv_hrtime() when the owner got the request; 0: it has not */
+};
+
+/* Calls `fn` for each connection that the next process can take. `fn` owns `request`. The server
+ * stays as it is. */
+void httpd_hand_over(
+	const struct httpd *h, void (*fn)(void *arg, const struct http_connection *c), void *arg);
+/* Takes the descriptor. The owner gets the request before this returns. */
+void httpd_adopt(struct httpd *h, const struct http_connection *c);
+
+/* Until it is answered, the request has had no effect that a repetition would double: the next
+ * process may be asked again. With TLS, its connection is closed instead. */
+void http_repeatable(struct http_request *r);
+/* The request does not keep the next process from taking over, and its connection is closed then.
+ */
+void http_left_behind(struct http_request *r);
+/* How long the request has waited in former processes. */
+uint64_t http_waited_ms(const struct http_request *r);
 
 /* --- a request: all texts are borrowed until it is answered ---------------------------- */
 
@@ -114,6 +142,8 @@ struct http_peer {
 bool http_peer(const struct http_request *r, struct http_peer *ret_peer);
 /* Is this one of that process's supplementary groups? */
 bool http_peer_has_group(const struct http_request *r, uint32_t gid);
+/* Has the client closed its side, which the server may not have noticed yet? */
+bool http_is_gone(const struct http_request *r);
 /* Does the client run on this machine? */
 bool http_is_local(const struct http_request *r);
 /* The client's address, without the port. */

@@ -8,6 +8,7 @@
  *   endless.c   bodies without an end
  *   receive.c   libmicrohttpd's callbacks: bytes to requests
  *   request.c   what the owner asks about a request; answers
+ *   takeover.c  passes connections on to the next process
  */
 #ifndef COORDFS_IO_HTTPD_INTERNAL_H
 #define COORDFS_IO_HTTPD_INTERNAL_H
@@ -21,6 +22,7 @@
 #include "core/io/httpd/httpd.h"
 #include "coordfs/util.h"
 
+#define BODY_SMALL (32u << 10)
 #define RUNS_MAX 8 /* of a daemon in one wake-up, so that other handles get their turn */
 
 /* --- connections (door.c) -------------------------------------------------------------- */
@@ -33,14 +35,21 @@ struct conn {
 	struct ahead *ahead;        /* owned; NULL: plain HTTP */
 	struct certs *certs;        /* one reference; NULL: plain HTTP */
 	bool quiet;
-	bool trusted; /* never quiet again */
-	bool doubts;  /* the client seems to have refused this node's certificate */
+	bool trusted;     /* never quiet again */
+	bool doubts;      /* the client seems to have refused this node's certificate */
+	bool served;      /* a request was completed */
+	bool left_behind; /* see http_left_behind() */
 	uint64_t since_ms;
-	struct conn *prev, *next; /* on httpd->quiet, while `quiet` is set */
+	struct http_request *request;     /* borrowed; NULL: between two requests */
+	struct conn *all_prev, *all_next; /* httpd->conns */
+	struct conn *prev, *next;         /* on httpd->quiet, while `quiet` is set */
 };
 
 int door_open(struct httpd *h, int fd);
 void door_close(struct httpd *h);
+/* Take a connection that has sent nothing yet, or nothing since its last answer. */
+void door_admit(struct httpd *h, int fd);
+void door_pause(struct httpd *h, bool pause);
 struct conn *conn_new(struct httpd *h, int fd, struct MHD_Connection *mhd);
 void conn_free(struct conn *c);
 /* The client's address, without the port. */
@@ -77,6 +86,7 @@ struct header {
 enum request_state {
 	REQUEST_RECEIVING,
 	REQUEST_QUEUED, /* complete, on httpd->large */
+	REQUEST_PARKED, /* complete, while the server is paused */
 	REQUEST_ASKED,
 	REQUEST_ANSWERED,
 	REQUEST_GONE, /* the client has disconnected */
@@ -95,7 +105,12 @@ struct http_request {
 	char *path;          /* owned */
 	char *host;          /* owned; from a target in absolute form, otherwise NULL */
 	enum request_state state;
-	char *body; /* owned */
+	bool is_1_0;        /* of HTTP/1.0 */
+	bool replayed;      /* is being read from a stand-in: see takeover.c */
+	bool repeatable;    /* see http_repeatable() */
+	uint64_t began_ms;  /* uv_now() when the header was complete */
+	uint64_t waited_ms; /* see http_waited_ms() */
+	char *body;         /* owned */
 	size_t body_len;
 	size_t body_cap;
 	size_t body_counted; /* bytes counted in httpd->bodies */
@@ -125,9 +140,13 @@ enum MHD_Result receive_called(void *arg, struct MHD_Connection *conn, const cha
 	const char *method, const char *version, const char *data, size_t *len, void **request);
 void receive_completed(void *arg, struct MHD_Connection *conn, void **request,
 	enum MHD_RequestTerminationCode code);
+/* Hand a complete request to the owner in a later turn of the loop. */
+void request_queue(struct http_request *r);
 /* Hand a complete request to the owner. */
 void request_ask(struct http_request *r);
 void request_suspend(struct http_request *r);
+/* Notice when the client of a suspended request disconnects. */
+void request_watch(struct http_request *r);
 void request_resume(struct http_request *r);
 /* The client has disconnected, or the server closes. */
 void request_gone(struct http_request *r);
@@ -135,6 +154,17 @@ void request_gone(struct http_request *r);
 /* --- bodies without an end (endless.c) ------------------------------------------------- */
 
 void endless_stop(struct http_request *r);
+
+/* --- takeover.c ------------------------------------------------------------------------ */
+
+/* Can the next process get this complete request? */
+bool request_is_portable(const struct http_request *r);
+
+/* A request of the former process, while libmicrohttpd reads it again. */
+struct replay {
+	int stand_in;                 /* the descriptor that it is read from */
+	struct http_request *request; /* NULL: not complete yet */
+};
 
 /* --- the server (httpd.c) -------------------------------------------------------------- */
 
@@ -161,6 +191,8 @@ struct httpd {
 	struct certs *certs; /* for new connections; NULL: plain HTTP only */
 	uv_idle_t again;     /* active while there is work left */
 	bool closing;
+	bool paused;
+	struct replay *replay; /* borrowed; NULL: none */
 	int open_handles;
 	void (*closed)(void *arg);
 	void *closed_arg;
@@ -170,6 +202,7 @@ struct httpd {
 	uv_poll_t door;     /* on `door_epoll` */
 	bool deaf;          /* `door_epoll` lacks the listener, for want of descriptors */
 	uv_timer_t late;    /* for quiet connections, and while `deaf` */
+	struct conn *conns; /* all, oldest first */
 	struct conn *quiet; /* oldest first */
 	size_t n_quiet;
 	size_t n_conns; /* including quiet ones */

@@ -10,7 +10,6 @@
 /* Limit of the memory for all bodies together. Small bodies do not count, and are always accepted.
  * Arbitrary. */
 #define BODIES_MAX (256u << 20)
-#define BODY_SMALL (32u << 10)
 /* How much of a refused body is discarded before the connection is closed without an answer. */
 #define DISCARDED_MAX (16u << 20)
 
@@ -38,14 +37,24 @@ static size_t body_max(const struct http_request *r)
 
 /* --- requests that wait ---------------------------------------------------------------- */
 
+static void suspend(struct http_request *r)
+{
+	r->suspended = true;
+	DL_APPEND(r->httpd->suspended, r);
+	MHD_suspend_connection(r->conn->mhd);
+}
+
 void request_suspend(struct http_request *r)
+{
+	suspend(r);
+	request_watch(r);
+}
+
+void request_watch(struct http_request *r)
 {
 	struct httpd *h = r->httpd;
 	struct epoll_event want = {.events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = r};
 
-	r->suspended = true;
-	DL_APPEND(h->suspended, r);
-	MHD_suspend_connection(r->conn->mhd);
 	if (r->endless != NULL || (r->state == REQUEST_ASKED && r->gone == NULL)) {
 		return; /* endless.c notices it, or its owner answers in any case */
 	}
@@ -139,6 +148,18 @@ static enum MHD_Result give_answer(struct http_request *r)
 	return MHD_queue_response(r->conn->mhd, r->status, r->answer);
 }
 
+void request_queue(struct http_request *r)
+{
+	r->state = REQUEST_QUEUED;
+	DL_APPEND2(r->httpd->large, r, large_prev, large_next);
+	httpd_run_again(r->httpd);
+}
+
+static bool is_replayed(const struct http_request *r)
+{
+	return r->httpd->replay != NULL && r->httpd->replay->stand_in == r->conn->fd;
+}
+
 void request_ask(struct http_request *r)
 {
 	struct httpd *h = r->httpd;
@@ -157,13 +178,22 @@ static enum MHD_Result whole(struct http_request *r)
 {
 	struct httpd *h = r->httpd;
 
+	if (r->replayed && !is_replayed(r)) {
+		return MHD_NO; /* too late: its client's socket is closed */
+	}
+	if (r->replayed) {
+		r->replayed = false;
+		h->replay->request = r;
+		suspend(r);
+		return MHD_YES;
+	}
 	if (r->state == REQUEST_RECEIVING && !h->closing) {
 		r->asked_ns = uv_hrtime();
 		quiet_end(r->conn);
 		if (r->body_len > BODY_SMALL) {
-			r->state = REQUEST_QUEUED;
-			DL_APPEND2(h->large, r, large_prev, large_next);
-			httpd_run_again(h);
+			request_queue(r);
+		} else if (h->paused && request_is_portable(r)) {
+			r->state = REQUEST_PARKED;
 		} else {
 			request_ask(r);
 		}
@@ -220,15 +250,22 @@ static void read_target(struct http_request *r, const char *target)
 
 /* The header is complete; the body has not been read. */
 static enum MHD_Result begin(struct httpd *h, struct MHD_Connection *conn, const char *path,
-	const char *method, void **ret_request)
+	const char *method, const char *version, void **ret_request)
 {
 	struct http_request *r = xcalloc(1, sizeof *r);
 
 	r->httpd = h;
 	r->conn = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+	r->conn->request = r;
 	r->method = xstrdup(method);
+	r->is_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
+	r->began_ms = uv_now(h->loop);
 	read_target(r, path);
 	*ret_request = r;
+	r->replayed = is_replayed(r);
+	if (r->replayed) {
+		return MHD_YES; /* the owner sees it when it has its own socket again */
+	}
 	if (has_two_lengths(r)) {
 		refuse(r, &two_lengths);
 	} else if (!h->events.begin(h->events.ctx, r) && says_too_big(r)) {
@@ -245,7 +282,7 @@ enum MHD_Result receive_called(void *arg, struct MHD_Connection *conn, const cha
 	size_t n = *len;
 
 	if (r == NULL) {
-		return begin(arg, conn, path, method, request);
+		return begin(arg, conn, path, method, version, request);
 	}
 	*len = 0;
 	if (r->sink.data != NULL) {
@@ -302,5 +339,7 @@ void receive_completed(void *arg, struct MHD_Connection *conn, void **request,
 		r->sink.ended(r->sink.arg);
 	}
 	request_free(r);
+	c->request = NULL;
+	c->served = true;
 	quiet_begin(c);
 }

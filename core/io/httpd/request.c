@@ -2,8 +2,10 @@
  * request.c - what the owner asks about a request; answers.
  */
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "core/io/httpd/internal.h"
 
@@ -82,7 +84,8 @@ bool http_peer(const struct http_request *r, struct http_peer *ret_peer)
 		return false;
 	}
 	*ret_peer = (struct http_peer){peer.uid, peer.gid};
-	return true;
+	return peer.pid !=
+	       getpid(); /* a stand-in of takeover.c must not have this process's rights */
 }
 
 bool http_peer_has_group(const struct http_request *r, uint32_t gid)
@@ -104,6 +107,13 @@ bool http_peer_has_group(const struct http_request *r, uint32_t gid)
 		found = found || groups[i] == gid;
 	}
 	return found;
+}
+
+bool http_is_gone(const struct http_request *r)
+{
+	struct pollfd p = {.fd = r->conn->fd, .events = POLLRDHUP};
+
+	return poll(&p, 1, 0) > 0;
 }
 
 void conn_addr(const struct conn *c, char *ret_addr, size_t size)
@@ -160,17 +170,6 @@ void http_trust(struct http_request *r)
 void http_distrust(struct http_request *r)
 {
 	quiet_begin(r->conn);
-}
-
-bool httpd_waits(const struct httpd *h, bool (*matters)(const char *path))
-{
-	size_t busy = h->n_conns - h->n_quiet;
-	const struct http_request *r;
-
-	DL_FOREACH (h->suspended, r) {
-		busy -= !matters(r->path);
-	}
-	return busy > 0;
 }
 
 /* --- answers --------------------------------------------------------------------------- */

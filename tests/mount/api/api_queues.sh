@@ -125,7 +125,7 @@ clients_have_no_more_in_hand_than_they_may() {
 	PYTHON
 	timeout $((120 * SLOW)) python3 "$work/hoard.py" $((port + 16)) >"$work/refused"
 	expect_equal "$(cat "$work/refused")" "$(wc -l <"$(queue 1 hoard@drain)")" "messages for others"
-	mc kill 1 # its clients then have no messages in hand
+	mc stop 1 # its clients then have no messages in hand
 	mc start 1
 }
 

@@ -123,12 +123,20 @@ others_are_refused() { # ID OF THE MESSAGE
 	may yes ann /queue/renew "{\"queue_name\":\"open\",\"id\":\"$1\"}"
 }
 
+knows_ann() (may yes ann /lock/renew '{"client_id":"anns"}')
+
 no_user_acts_for_another() {
 	local id
 	(umask 0 && echo job >"$(queue 1 open)")
 	may yes ann /lock/acquire '{"lock_id":"mine","client_id":"anns","ttl":600}'
 	may yes nobody /lock/acquire '{"lock_id":"nobodys","client_id":"nobodys","ttl":600}'
 	id=$(ask ann /queue/pop '{"queue_name":"open","ttl":600}' | head -n 1 | jq -r .id)
+	others_are_refused "$id"
+	wait_until 20 "$work/coordctl" --socket "$cluster/node1/http.sock" restart
+	others_are_refused "$id"
+	mc kill 1
+	mc start 1
+	wait_until 10 knows_ann
 	others_are_refused "$id"
 	may yes root /lock/release '{"lock_id":"mine","client_id":"anns"}'
 

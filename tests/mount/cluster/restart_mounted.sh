@@ -234,19 +234,24 @@ the_installed_program_takes_over() {
 	drop holder
 }
 
-# A stop ends a restart that waits for a client.
+# A stop ends a restart that waits for a client, which does not read its large answer.
 a_node_can_be_stopped_meanwhile() {
-	hold holder 3 taken
-	curl -s --unix-socket "$cluster/node1/http.sock" http://node/lock/acquire \
-		-d '{"lock_id":"taken","client_id":"c","timeout":30}' &
-	wait_until 5 waiters_are 3 taken 1
+	head -c 1000000 /dev/zero >"$(mnt 1)/cache/unread"
+	python3 - "$cluster/node1/http.sock" >"$work/reader" <<-'PYTHON' &
+		import signal, socket, sys
+		s = socket.socket(socket.AF_UNIX)
+		s.connect(sys.argv[1])
+		s.sendall(b'POST /cache/read HTTP/1.0\r\nContent-Length: 16\r\n\r\n{"key":"unread"}')
+		print(s.recv(12).decode(), flush=True)
+		signal.pause()
+	PYTHON
+	wait_until 5 grep -q 200 "$work/reader"
 	ctl 1 restart 2>"$work/refusal1" &
 	ctl 1 restart 2>"$work/refusal2" &
 	wait_until 5 grep -q "under way already" "$work/refusal1" "$work/refusal2"
 	mc stop 1
 	wait_until 5 grep -q "being stopped" "$work/refusal1" "$work/refusal2"
 	grep -q node.end "$cluster/node1/coordd.log" || fail "no clean end"
-	drop holder
 	mc start 1
 }
 

@@ -27,6 +27,26 @@ static void what_is_in_hand_stays_there_when_the_owner_dies(void **state)
 	assert_int_equal(depth(w, other), 1);
 }
 
+static void a_retry_delay_survives_the_death_of_the_owner(void **state)
+{
+	struct world *w = *state;
+	uint64_t dead = owner(w);
+	uint64_t id = consumer(w, 0);
+	struct one a, b;
+
+	push(w, 1, "m1");
+	pop(w, id, &a);
+	a_while(w);
+	failed(w, id, &a, 4 * TTL_MS);
+	a_while(w);
+	crash(w, dead);
+	pop(w, id, &b);
+	pass(w, 3 * TTL_MS);
+	assert_none(&b);
+	pass(w, TTL_MS + 500);
+	assert_has(w, id, &b, "m1", 2);
+}
+
 static void waits_survive_the_death_of_the_owner_in_their_order(void **state)
 {
 	struct world *w = *state;
@@ -462,6 +482,7 @@ int main(void)
 		queue_test(only_the_owner_has_the_figures_that_are_added_up),
 		queue_test(messages_that_nobody_reads_are_a_problem),
 		queue_test(what_is_in_hand_stays_there_when_the_owner_dies),
+		queue_test(a_retry_delay_survives_the_death_of_the_owner),
 		queue_test(waits_survive_the_death_of_the_owner_in_their_order),
 		queue_test(who_does_not_say_what_it_holds_does_not_hold_up_what_is_new),
 		queue_test(what_it_may_hold_is_given_to_nobody),

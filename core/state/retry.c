@@ -1,0 +1,70 @@
+/*
+ * retry.c - retry delays of messages. They are in the state so that a new owner of the queue, or a
+ * new process of the same owner, keeps them.
+ */
+#include "core/state/internal.h"
+
+static struct retry *find(const struct queue *q, uint64_t id)
+{
+	struct retry *r;
+
+	HASH_FIND(hh, q->retries, &id, sizeof id, r);
+	return r;
+}
+
+const struct retry *queue_retry(const struct queue *q, uint64_t id)
+{
+	return find(q, id);
+}
+
+uint64_t retry_left_ms(const struct retry *r, uint64_t unix_ms)
+{
+	if (r == NULL) {
+		return 0;
+	}
+	return r->delay_ms - MIN(r->delay_ms, unix_ms - MIN(unix_ms, r->failed_unix_ms));
+}
+
+void retry_clear(struct queue *q, uint64_t id)
+{
+	struct retry *r = find(q, id);
+
+	if (r != NULL) {
+		HASH_DEL(q->retries, r);
+		free(r);
+	}
+}
+
+void retry_set(struct queue *q, const struct retry *from)
+{
+	retry_clear(q, from->id);
+	if (from->delay_ms != 0) {
+		struct retry *r = xmemdup(from, sizeof *from);
+
+		HASH_ADD(hh, q->retries, id, sizeof r->id, r);
+	}
+}
+
+void retries_fini(struct queue *q)
+{
+	struct retry *r = q->retries;
+
+	HASH_CLEAR(hh, q->retries); /* leaves the elements linked */
+	while (r != NULL) {
+		struct retry *next = r->hh.next;
+
+		free(r);
+		r = next;
+	}
+}
+
+void retries_check(const struct queue *q)
+{
+	for (const struct retry *r = q->retries; r != NULL; r = r->hh.next) {
+		struct message m;
+		bool there = queue_message(q, r->id, &m);
+
+		ASSERT(there);
+		ASSERT(m.deliveries > 0);
+	}
+}
