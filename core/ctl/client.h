@@ -1,6 +1,10 @@
 /*
- * client.h - requests to one node, over its Unix socket. Each call blocks until the answer is
- * there.
+ * client.h - requests to a node, over its Unix socket or its port. Each call blocks until the
+ * answer is there.
+ *
+ * With several URLs, the client asks the first node that is healthy, and chooses again after a
+ * failure. It sends a request to another node by itself only if the first one cannot have got it.
+ * Requests about a lock or a message always go to the node that has granted it.
  */
 #ifndef COORDFS_CTL_CLIENT_H
 #define COORDFS_CTL_CLIENT_H
@@ -18,7 +22,8 @@
 
 struct client;
 
-/* A client must not be used in a child process after fork(). */
+/* `socket`: a path, or URLs with commas between them. A client must not be used in a child process
+ * after fork(). */
 struct client *client_new(const char *socket);
 void client_free(struct client *c);
 
@@ -43,6 +48,14 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 	struct answer *ret_answer);
 /* `limit_ms` for a request that asks the node to wait for `wait_ms`. */
 uint64_t client_limit(uint64_t wait_ms);
+
+/* The socket or URL of the node that has granted a lock or message last, or else that was asked
+ * last. */
+const char *client_node(const struct client *c);
+/* Pause before a request is repeated that has ended with `rc` and `a`. If the cluster has been out
+ * of reach for a while, says so on standard error, once for each outage. A request that waits for
+ * longer than CLIENT_PATIENCE_MS does the same. */
+void client_pause(struct client *c, int rc, const struct answer *a);
 
 /* Has the node accepted any request of this client? If so, it may be restarting, and waiting for it
  * makes sense. */

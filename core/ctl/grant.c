@@ -2,7 +2,6 @@
  * grant.c - see grant.h.
  */
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -11,7 +10,6 @@
 #include "core/ctl/holders.h"
 #include "core/ctl/grant.h"
 
-#define AGAIN_MS 200u /* between requests to a node that is temporarily unavailable */
 #define RELEASE_MAX_MS 5000u
 #define STARTS_MS 10000u /* for a node that starts to get its session; arbitrary */
 #define COMMAND_BYTES 24 /* of the command's name in a client id; arbitrary */
@@ -134,8 +132,8 @@ bool grant_acquire(struct grant *g, struct client *c)
 		if (rc == 0 && a.status == 503 && waited_ms < STARTS_MS &&
 			strcmp(ctl_text(a.json, "error"), "no_session") == 0) {
 			/* The node has just started: it will say whether the lock is free. */
+			client_pause(c, rc, &a);
 			answer_fini(&a);
-			(void)poll(NULL, 0, AGAIN_MS);
 			continue;
 		}
 		if (rc == 0 && a.status != 200 && (a.status != 503 || left_ms == 0)) {
@@ -149,7 +147,7 @@ bool grant_acquire(struct grant *g, struct client *c)
 			return false;
 		}
 		if (rc < 0 || a.status != 200) {
-			(void)poll(NULL, 0, AGAIN_MS);
+			client_pause(c, rc, &a);
 		}
 		answer_fini(&a);
 	}
