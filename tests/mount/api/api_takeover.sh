@@ -189,6 +189,17 @@ leases_and_messages_in_hand_stay() {
 	answers 200 .acked tell 2 ack busy "$id"
 }
 
+# More than DIR/leases has room for at first.
+many_leases_stay() {
+	local i
+	for ((i = 0; i < 1100; i++)); do
+		printf 'next\nurl=%s\ndata={"lock_id":"many%d","client_id":"many","ttl":600}\n' "http://127.0.0.1:$((port + 17))/lock/acquire" $i
+	done | tail -n +2 | curl -s -Z --parallel-max 20 -K - >"$work/granted"
+	mc kill 2
+	start 2
+	answers 200 '.locks | length == 1100' renew 2 many '"ttl":0.1'
+}
+
 a_retry_delay_stays() {
 	local owner
 	push 1 later job
@@ -301,6 +312,7 @@ run_cases \
 	busy_clients_get_every_answer \
 	a_client_with_tls_keeps_its_place_if_it_asks_again \
 	leases_and_messages_in_hand_stay \
+	many_leases_stay \
 	a_retry_delay_stays \
 	a_lock_does_not_go_to_a_client_of_a_killed_node \
 	nothing_goes_to_a_client_that_has_just_left \

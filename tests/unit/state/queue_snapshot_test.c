@@ -56,6 +56,37 @@ static void queues_come_back_as_they_were(void **state)
 	wire_buf_fini(&out);
 }
 
+static void retry_delays_come_back(void **state)
+{
+	struct state_fixture *f = *state;
+	uint64_t first = push_one(f, "q", "a");
+	uint64_t second = push_one(f, "q", "b");
+	Wire__Command cmd = command_of(f, NODE);
+	Wire__QueueFail op = WIRE__QUEUE_FAIL__INIT;
+	const struct queue *q = queue_named(f, "q");
+	const struct retry *r;
+	struct wire_buf out = {0};
+	uint32_t attempt = 1;
+
+	op.queue = q->serial;
+	op.ids = &second;
+	op.attempts = &attempt;
+	op.n_ids = op.n_attempts = 1;
+	op.delay_ms = 5000;
+	cmd.op_case = WIRE__COMMAND__OP_QUEUE_FAIL;
+	cmd.queue_fail = &op;
+	apply(f, &cmd);
+	r = queue_retry(q, second);
+	assert_null(queue_retry(q, first));
+	assert_int_equal(retry_left_ms(r, state_unix_ms(f->state) + 2000), 3000);
+	assert_int_equal(retry_left_ms(r, 0), 5000); /* a clock that is far behind */
+	write_rest(state_snapshot_begin(f->state), 1 << 20, &out);
+	assert_snapshot(&out, state_digest(f->state));
+	wire_buf_fini(&out);
+	fails(f, "q", second, 2);
+	assert_null(queue_retry(q, second));
+}
+
 /* A chunk stores the distance from one id to the next, which is limited. */
 static void messages_may_be_far_apart_in_the_log(void **state)
 {
@@ -392,6 +423,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		unit_test_with_state(queues_come_back_as_they_were),
+		unit_test_with_state(retry_delays_come_back),
 		unit_test_with_state(messages_may_be_far_apart_in_the_log),
 		unit_test_with_state(a_queue_that_is_removed_meanwhile_is_in_the_snapshot),
 		unit_test_with_state(a_snapshot_that_is_given_up_leaves_nothing_behind),
