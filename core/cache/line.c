@@ -440,25 +440,21 @@ void lines_fini(struct node *n)
 
 /* --- the kernel's pages ----------------------------------------------------------------------- */
 
-bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
+/* The line of a value, if this node may read it; or NULL. */
+static struct cache_line *readable_line(const struct node *n, const struct value *v)
 {
-	struct node *n = node_of_core(c);
-	const struct value *v = state_value(n->state, file);
 	struct cache_line *l = v != NULL && v->dir != NULL ? line_find(n, cache_key_of(v)) : NULL;
 
-	if (l == NULL || k->dropping || n->stopping || !line_reads(n, l)) {
-		return false;
-	}
+	return l != NULL && line_reads(n, l) ? l : NULL;
+}
+
+/* Callers that wait to change the value go first. */
+static bool add_keep(struct node *n, struct cache_line *l, struct core_keep *k)
+{
 	if (k->line != NULL) {
 		return k->line == l; /* the kernel will drop it before anything changes */
 	}
-	if (bytes_here(l, v) == NULL && image_find(n, file) == NULL) {
-		return false; /* READs could not be answered while the kernel drops it */
-	}
-	if (v->hidden != 0 && v->hidden != n->lease.session) {
-		return false; /* removed with another node's session, without a recall */
-	}
-	if (core_cache_reads_through(c, file) || l->pinned != NULL ||
+	if (l->pinned != NULL ||
 		(l != n->caches->answering && (l->recall >= RECALL_EVICT || wants_change(l)))) {
 		return false;
 	}
@@ -466,6 +462,37 @@ bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
 	DL_APPEND(l->keeps, k);
 	n->caches->n_keeps++;
 	return true;
+}
+
+bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
+{
+	struct node *n = node_of_core(c);
+	const struct value *v = state_value(n->state, file);
+	struct cache_line *l = readable_line(n, v);
+
+	if (l == NULL || k->dropping || n->stopping) {
+		return false;
+	}
+	if (k->cached) {
+		return k->line == l;
+	}
+	if (bytes_here(l, v) == NULL && image_find(n, file) == NULL) {
+		return false; /* READs could not be answered while the kernel drops it */
+	}
+	if (v->hidden != 0 && v->hidden != n->lease.session) {
+		return false; /* removed with another node's session, without a recall */
+	}
+	k->cached = !core_cache_reads_through(c, file) && add_keep(n, l, k);
+	return k->cached;
+}
+
+bool core_cache_track(struct core *c, struct core_keep *k, uint64_t file)
+{
+	struct node *n = node_of_core(c);
+	struct cache_line *l = readable_line(n, state_value(n->state, file));
+
+	/* A process that is about to end must get rid of all that it tracks. */
+	return l != NULL && (n->stopping || n->relaying || add_keep(n, l, k));
 }
 
 bool core_cache_is_left(struct core *c)

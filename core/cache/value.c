@@ -14,6 +14,7 @@ void value_describe(const struct value *v, const struct cache_line *l, const str
 {
 	*ret_info = (struct core_cache_info){
 		.file = v->file,
+		.dir = v->dir != NULL ? v->dir->file : 0,
 		.directory = v->directory,
 		.symlink = v->symlink,
 		.links = 1 + v->n_further,
@@ -92,7 +93,31 @@ enum status core_cache_info(struct core *c, uint64_t file, struct core_cache_inf
 		return ST_OK;
 	}
 	l = line_find(n, cache_key_of(v));
-	return l != NULL && line_reads(n, l) ? read_value(n, l, v, ret_info) : ST_WAITING;
+	if (l != NULL && line_reads(n, l)) {
+		return read_value(n, l, v, ret_info);
+	}
+	value_describe(v, l, NULL, ret_info);
+	return ST_WAITING;
+}
+
+static void line_arrived(void *arg, enum status st, uint64_t file)
+{
+	/* The next core_cache_is_current() finds the line, or asks again. */
+}
+
+bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name)
+{
+	struct node *n = node_of_core(c);
+	struct cache_line *l = line_find(n, cache_key(dir, name));
+
+	if (l != NULL && line_reads(n, l)) {
+		line_used(n, l, 0);
+		return true;
+	}
+	if (l == NULL || l->waits == NULL) {
+		core_cache_without_bytes(core_cache_want(c, dir, name, false, line_arrived, NULL));
+	}
+	return false;
 }
 
 bool core_cache_next(
@@ -114,7 +139,7 @@ bool core_cache_next(
 		*cursor = name->place;
 		v = name->names != 0 ? state_value(n->state, name->names) : name;
 		im = v->hidden != 0 ? image_find(n, v->file) : NULL;
-	} while (v->hidden != 0 && (im == NULL || !im->show));
+	} while (v->hidden != 0 && v->hidden == n->lease.session && (im == NULL || !im->show));
 	*ret_entry = (struct core_cache_entry){.name = value_name(name),
 		.file = v->file,
 		.directory = v->directory,
@@ -216,6 +241,7 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 		set &= ~(unsigned)CORE_CACHE_SET_ATIME;
 	}
 	core_cache_attr_set(&im->is.attr, set, &change->attr);
+	value_attr_changed(&im->is.attr, n->unix_ms);
 	image_changed(n, im);
 }
 

@@ -387,6 +387,7 @@ static void report_line(const struct node *n, cJSON *row, const struct cache_lin
 {
 	const struct value *v = state_value(n->state, l->file);
 	const struct cache_image *im = image_find(n, l->file);
+	const struct core_keep *k = l->keeps;
 
 	if (v != NULL && key_is_public(v)) {
 		add_key(row, v);
@@ -398,7 +399,10 @@ static void report_line(const struct node *n, cJSON *row, const struct cache_lin
 						  : "I");
 	add_u64(row, "bytes", l->bytes);
 	add_u64(row, "home", cache_home_of(n, l->key));
-	(void)cJSON_AddBoolToObject(row, "kernel", l->keeps != NULL);
+	while (k != NULL && !k->cached) {
+		k = k->next;
+	}
+	(void)cJSON_AddBoolToObject(row, "kernel", k != NULL);
 }
 
 static void report_counters(const struct node *n, cJSON *root)

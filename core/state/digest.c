@@ -172,6 +172,7 @@ static void add_value(uint64_t *h, const struct value *v)
 	add(h, v->attr.mtime_ns);
 	add(h, v->attr.ttl_ms);
 	add(h, v->attr.atime_ns);
+	add(h, v->attr.ctime_ns);
 	add(h, v->symlink);
 	add(h, v->names);
 	add(h, v->version);

@@ -19,6 +19,7 @@ static struct core_cache_attr attr_of(const struct state *s, const Wire__ValueAt
 	}
 	attr = value_attr_from_wire(w);
 	attr.mtime_ns = w->mtime_ns != 0 ? w->mtime_ns : s->unix_ms * 1000000;
+	attr.ctime_ns = w->ctime_ns != 0 ? w->ctime_ns : s->unix_ms * 1000000;
 	return attr;
 }
 
@@ -44,6 +45,16 @@ static void dir_changed(struct state *s, struct value *dir)
 {
 	value_touch(s, dir);
 	dir->attr.mtime_ns = s->unix_ms * 1000000;
+	value_attr_changed(&dir->attr, s->unix_ms);
+}
+
+/* Call when `name` is added, moved or removed: advances the ctime of its value. */
+static void name_changed(struct state *s, struct value *name)
+{
+	struct value *v = value_behind(s, name);
+
+	value_touch(s, v);
+	value_attr_changed(&v->attr, s->unix_ms);
 }
 
 /* Raise the version of a value that a name newly refers to, so that readers do not take it for the
@@ -132,6 +143,7 @@ static enum status link_value(struct state *s, const Wire__ValueLink *cmd, uint6
 	}
 	dir_changed(s, dir);
 	named_anew(s, v);
+	name_changed(s, v);
 	value_show(s, v);
 	further = value_new_further(s, s->index, v->file);
 	value_add_further(v, further);
@@ -169,6 +181,7 @@ static enum status remove_value(struct state *s, const Wire__ValueRemove *cmd, u
 	}
 	*ret_file = v->names == 0 && v->further == NULL ? v->file : 0;
 	dir_changed(s, v->dir);
+	name_changed(s, v);
 	tell(s, v, true);
 	value_remove_name(s, v);
 	return ST_OK;
@@ -191,6 +204,8 @@ static void exchange(struct state *s, struct value *a, struct value *b)
 	value_touch(s, b);
 	named_anew(s, value_behind(s, a));
 	named_anew(s, value_behind(s, b));
+	name_changed(s, a);
+	name_changed(s, b);
 	value_swap(s, a, b);
 	tell(s, a, false);
 	tell(s, b, false);
@@ -231,8 +246,10 @@ static enum status rename_value(struct state *s, const Wire__ValueRename *cmd, u
 		if (st != ST_OK) {
 			return st;
 		}
+		name_changed(s, old);
 		value_remove_name(s, old);
 	}
+	name_changed(s, v);
 	dir_changed(s, v->dir);
 	dir_changed(s, dir);
 	value_touch(s, v);
@@ -260,6 +277,7 @@ static enum status set_attr(struct state *s, const Wire__ValueSetAttr *cmd)
 	}
 	value_touch(s, v);
 	core_cache_attr_set(&v->attr, cmd->set & ~(uint32_t)CORE_CACHE_SET_TTL, &to);
+	value_attr_changed(&v->attr, s->unix_ms);
 	return ST_OK;
 }
 

@@ -106,6 +106,12 @@ static inline struct core_name value_name(const struct value *v)
 	return (struct core_name){v->key + VALUE_KEY_DIR_BYTES, v->key_len - VALUE_KEY_DIR_BYTES};
 }
 
+/* Advance ctime. Each change gets a later one, also within a millisecond. */
+static inline void value_attr_changed(struct core_cache_attr *attr, uint64_t unix_ms)
+{
+	attr->ctime_ns = MAX(attr->ctime_ns + 1, unix_ms * 1000000);
+}
+
 void value_attr_to_wire(const struct core_cache_attr *from, Wire__ValueAttr *to);
 struct core_cache_attr value_attr_from_wire(const Wire__ValueAttr *from);
 

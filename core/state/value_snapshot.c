@@ -47,6 +47,7 @@ void value_attr_to_wire(const struct core_cache_attr *from, Wire__ValueAttr *to)
 	to->mtime_ns = from->mtime_ns;
 	to->ttl_ms = from->ttl_ms;
 	to->atime_ns = from->atime_ns;
+	to->ctime_ns = from->ctime_ns;
 }
 
 struct core_cache_attr value_attr_from_wire(const Wire__ValueAttr *from)
@@ -56,7 +57,8 @@ struct core_cache_attr value_attr_from_wire(const Wire__ValueAttr *from)
 		.gid = from->gid,
 		.mtime_ns = from->mtime_ns,
 		.ttl_ms = from->ttl_ms,
-		.atime_ns = from->atime_ns};
+		.atime_ns = from->atime_ns,
+		.ctime_ns = from->ctime_ns};
 }
 
 void value_freeze(struct state_snapshot *snap, struct value *v)

@@ -67,10 +67,12 @@ struct core_cache_attr {
 	uint64_t mtime_ns; /* Unix time */
 	uint64_t ttl_ms;   /* remove the value after so long without a change; 0: never */
 	uint64_t atime_ns; /* as set; 0: the same as mtime_ns. Reading does not change it */
+	uint64_t ctime_ns; /* last change of bytes, attributes or names; 0: not recorded */
 };
 
 struct core_cache_info {
 	uint64_t file;
+	uint64_t dir; /* the directory of its first name; 0: it has none */
 	bool directory;
 	bool symlink;   /* `data` is its target */
 	uint32_t links; /* number of names; 1 for a directory */
@@ -93,12 +95,16 @@ struct core_cache_info {
  * memory.
  *
  * ST_NOT_FOUND  there is certainly no such value
- * ST_WAITING    see the head of this file. By name, ret_info then has what this node last knew of
- *               the value, with file 0 if it knew of none
+ * ST_WAITING    see the head of this file. ret_info then has what this node last knew of the
+ *               value, with file 0 if it knew of none
  */
 enum status core_cache_find(
 	struct core *c, uint64_t dir, struct core_name name, struct core_cache_info *ret_info);
 enum status core_cache_info(struct core *c, uint64_t file, struct core_cache_info *ret_info);
+
+/* Is local memory certainly up to date about this name? If not, the node asks for the name's line
+ * in the background, so that a later call returns true. */
+bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name);
 
 struct core_cache_entry {
 	struct core_name name; /* borrowed until the next call */
@@ -107,7 +113,8 @@ struct core_cache_entry {
 	bool symlink;
 };
 
-/* List a directory from local memory, without hidden values. `cursor` starts at 0 and is advanced.
+/* List a directory from local memory. Hidden values of other nodes are listed, because their
+ * creators may have written and closed them already. `cursor` starts at 0 and is advanced.
  * An entry that exists during the whole listing is returned once. false: the end. */
 bool core_cache_next(
 	struct core *c, uint64_t dir, uint64_t *cursor, struct core_cache_entry *ret_entry);
@@ -329,6 +336,7 @@ void core_cache_forget(struct core *c, struct core_cache_op *op);
 struct core_keep {
 	struct cache_line *line; /* private to the core, like all fields; zeros: keeps nothing */
 	bool dropping;
+	bool cached; /* by core_cache_keep(), and not only by core_cache_track() */
 	struct core_keep *prev, *next;
 };
 
@@ -337,6 +345,10 @@ struct core_keep {
  * has waited itself, and is in its callback, is not refused for that. true again if `k` is kept
  * already. */
 bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file);
+/* Ask for cache_drop before the file changes, although the kernel will cache nothing: an answer
+ * that is on its way must be cancelled then. false: wait with core_cache_want_file(), and repeat.
+ */
+bool core_cache_track(struct core *c, struct core_keep *k, uint64_t file);
 /* A new process is about to take over, and the kernel must have dropped all by then: it should keep
  * no more than it must. */
 bool core_cache_is_left(struct core *c);

@@ -352,7 +352,9 @@ static void a_hidden_value_is_listed_when_it_is_written(void **state)
 	a_while(w);
 	assert_answer(&o, ST_OK);
 	assert_true(o.info.hidden);
-	assert_false(core_cache_next(core_at(w, 2), CORE_CACHE_ROOT, &cursor, &entry));
+	assert_false(core_cache_next(core_at(w, 1), CORE_CACHE_ROOT, &cursor, &entry));
+	cursor = 0; /* node 2 cannot know whether node 1 has written the value */
+	assert_true(core_cache_next(core_at(w, 2), CORE_CACHE_ROOT, &cursor, &entry));
 	put(w, 1, file, "seen");
 	cursor = 0;
 	assert_true(core_cache_next(core_at(w, 1), CORE_CACHE_ROOT, &cursor, &entry));
