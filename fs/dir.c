@@ -84,7 +84,6 @@ void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct 
 		l->req = req;
 		l->used = l->n = 0;
 		dir_snapshot_add(l, ".", dir->st_ino, S_IFDIR);
-		dir_snapshot_add(l, "..", INO_ROOT, S_IFDIR);
 		dir->ops->list(fs, dir, l);
 	}
 	start = (uint64_t)off < l->n ? l->starts[off] : l->used;

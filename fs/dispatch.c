@@ -58,16 +58,30 @@ static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	DISPATCH(req, parent, lookup, ENOTDIR, name);
 }
 
+static void read_dir(struct fs *fs, const struct catch_up_call *call)
+{
+	if (call->snapshot != NULL) {
+		dir_snapshot_read(fs, call->req, call->dir, call->snapshot, call->size, call->off);
+		return;
+	}
+	DISPATCH(call->req, call->dir->id, readdir, ENOTDIR, call->size, call->off);
+}
+
+/* A listing shows every name that any node had made when the listing began. */
 static void on_readdir(
 	fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	struct inode *dir = inode_of(fs_of(req), ino);
+	const struct catch_up_call call = {.req = req,
+		.dir = inode_of(fs_of(req), ino),
+		.snapshot = (void *)(uintptr_t)opened(req, fi)->fh,
+		.size = size,
+		.off = off};
 
-	if (opened(req, fi)->fh != 0) {
-		dir_snapshot_read(fs_of(req), req, dir, (void *)(uintptr_t)fi->fh, size, off);
-		return;
+	if (off == 0 && call.dir->ops->create != NULL) {
+		catch_up(fs_of(req), &call, read_dir);
+	} else {
+		read_dir(fs_of(req), &call);
 	}
-	DISPATCH(req, ino, readdir, ENOTDIR, size, off);
 }
 
 static void on_create(

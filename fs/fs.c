@@ -144,6 +144,7 @@ void fs_handle_closed(uv_handle_t *handle)
 
 static void end_serving(struct fs *fs)
 {
+	catch_up_shutdown(fs);
 	fs_locks_shutdown(fs);
 	fs_cache_shutdown(fs);
 	fs_reports_shutdown(fs);

@@ -64,7 +64,7 @@ void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
 
 /* The format of what a process hands over. Raise it when an older program would do something wrong
  * if it skipped new fields. */
-#define FS_RELAY_FORMAT 1u
+#define FS_RELAY_FORMAT 2u
 
 /* Read no more requests, or go on. */
 void fs_relay_stop(struct fs *fs, bool stop);

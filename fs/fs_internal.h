@@ -23,6 +23,7 @@
 #include "coordfs/due.h"
 #include "fs/asked.h"
 #include "fs/busy_poll.h"
+#include "fs/catch_up.h"
 #include "fs/dir.h"
 #include "fs/fs.h"
 #include "fs/ids.h"
@@ -62,7 +63,13 @@ struct fs {
 	struct cached_state *cached_state; /* owned; cache/cache.h */
 	struct report_state *report_state; /* owned; status/report.h */
 
+	/* cache/ holds new values back from other nodes. locks/ calls `lock_waits` when a thread
+	 * waits for a lock or is refused one, because the holder may wait for such a value. */
+	size_t n_holds;
+	void (*lock_waits)(struct fs *fs, uint32_t tid);
+
 	/* For the files of fs/ with these names. */
+	struct catch_ups catch_ups;
 	struct busy_poll busy_poll;
 	struct dues interruptions;
 	struct notifier notifier;

@@ -30,8 +30,8 @@ struct inode_ops {
 	/* May thread `tid` open the directory with these flags? 0 or the errno. Empty: always. */
 	int (*opendir_errno)(int flags, uint32_t tid);
 	void (*readdir)(struct fs *fs, fuse_req_t req, struct inode *dir, size_t size, off_t off);
-	/* Used instead of `readdir`: adds all names to a snapshot, which the open description
-	 * keeps. */
+	/* Used instead of `readdir`: adds ".." and all names to a snapshot, which the open
+	 * description keeps. */
 	void (*list)(struct fs *fs, struct inode *dir, struct dir_snapshot *l);
 	void (*create)(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
 		mode_t mode, struct fuse_file_info *fi);

@@ -17,6 +17,20 @@ static struct notifier_job *take_first(struct notifier_job **list)
 	return job;
 }
 
+/* Storing a byte at the end is the only way to give the kernel a size that it cannot ignore. */
+static void invalidate(struct fuse_session *se, struct notifier_job *job)
+{
+	struct fuse_bufvec byte = FUSE_BUFVEC_INIT(1);
+
+	job->missed = fuse_lowlevel_notify_inval_inode(se, job->ino, 0, 0) == -ENOENT;
+	if (job->grow_to != 0) {
+		byte.buf[0].mem = &job->last_byte;
+		/* Both fail only if the kernel has closed the file and forgotten the inode. */
+		(void)fuse_lowlevel_notify_store(se, job->ino, (off_t)job->grow_to - 1, &byte, 0);
+		(void)fuse_lowlevel_notify_inval_inode(se, job->ino, 0, 0);
+	}
+}
+
 static void run(void *arg)
 {
 	struct notifier *n = arg;
@@ -32,8 +46,7 @@ static void run(void *arg)
 		job = take_first(&n->todo);
 		n->busy = true;
 		uv_mutex_unlock(&n->mutex);
-		job->missed =
-			fuse_lowlevel_notify_inval_inode(n->fs->se, job->ino, 0, 0) == -ENOENT;
+		invalidate(n->fs->se, job);
 		uv_mutex_lock(&n->mutex);
 		n->busy = false;
 		DL_APPEND(n->done, job);

@@ -19,7 +19,9 @@ struct fs;
 /* Part of what it is about, and stays where it is until it is `done`. */
 struct notifier_job {
 	fuse_ino_t ino;
-	bool missed; /* result: the kernel does not have the inode, or not yet */
+	uint64_t grow_to;  /* not 0: also raise the kernel's size to this */
+	uint8_t last_byte; /* of the file, with `grow_to` */
+	bool missed;       /* result: the kernel does not have the inode, or not yet */
 	void (*done)(struct fs *fs, struct notifier_job *job); /* from the loop */
 	struct notifier_job *prev, *next;                      /* private */
 };

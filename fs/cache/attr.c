@@ -1,53 +1,47 @@
 /*
  * attr.c - stat(2), chmod(2), chown(2), truncate(2) and utimensat(2) of a value.
  */
+#include <unistd.h>
+
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
 
-static void reply_attr(struct cached_op *op, struct core_cache_info *info)
+static void reply_attr(struct cached_op *op, const struct core_cache_info *info, double timeout)
 {
-	bool old = cached_told_again(op, info);
-	double timeout = old ? 0 : cached_inode_timeout(op->fs, op->inode);
 	struct stat st;
 
-	cached_view_is(op->inode, info);
-	cached_inode_stat(op->inode, info, &st);
-	/* The caller may be gone. */
-	(void)fuse_reply_attr(op->req, &st, timeout);
-	cached_inode_answered(op->fs, op->inode, timeout);
+	cached_stat(op->inode, info, &st);
+	(void)fuse_reply_attr(op->req, &st, timeout); /* the caller may be gone */
+	cached_answered(op->inode, timeout);
 }
 
 /* On a node that is cut off, a listing must not hang: it shows the attributes that were known last.
- * Requests through a descriptor wait. */
-static bool is_known(const struct cached_op *op, struct core_cache_info *ret_info)
+ * Requests about a value that is being written wait. */
+static bool shows_known(const struct cached_op *op, const struct core_cache_info *known)
 {
-	return op->h == NULL && op->inode->owners == 0 && core_cache_is_cut_off(op->fs->o.core) &&
-	       cached_inode_named(op->fs, op->inode, ret_info) == ST_WAITING &&
-	       ret_info->file == op->inode->of->file;
+	return op->h == NULL && op->inode->writers == 0 && known->file == op->file &&
+	       core_cache_is_cut_off(op->fs->o.core);
 }
 
 static enum status getattr_run(struct cached_op *op)
 {
-	struct core_cache_info info;
-	enum status st = cached_inode_info(op->fs, op->inode, &info);
+	struct cached_inode *c = op->inode;
+	struct core_cache_info info = {.file = 0};
+	enum status st = cached_op_info(op, &info);
 
-	op->named = op->inode->handles == NULL;
-	op->no_bytes = op->named; /* a handle may need the bytes for its view */
-	st = cached_is_enough(op, st, &info);
-	if (st == ST_WAITING && is_known(op, &info)) {
-		reply_attr(op, &info);
-		return ST_OK;
+	if (st == ST_STALE && !op->named) { /* removed, and its bytes are unknown */
+		info = (struct core_cache_info){.file = op->file, .attr = c->attr, .size = c->size};
+	} else if (st != ST_WAITING || !shows_known(op, &info)) {
+		st = st == ST_OK ? cached_show(op, c, &info) : st;
+		if (st == ST_OK) {
+			/* The kernel uses the answer to a change even after an invalidation. */
+			reply_attr(op, &info, op->attrs ? cached_timeout(op, c, &info) : 0);
+		}
+		return st;
 	}
-	if (st == ST_STALE) {
-		st = cached_is_enough(op, cached_look_again(op, &info), &info);
-	}
-	if (st == ST_OK && cached_inode_drops(op->inode)) {
-		return ST_WAITING;
-	}
-	if (st == ST_OK) {
-		reply_attr(op, &info);
-	}
-	return st;
+	cached_show_at_once(c, &info);
+	reply_attr(op, &info, 0);
+	return ST_OK;
 }
 
 /* `h`: NULL if the request names no descriptor. */
@@ -58,12 +52,14 @@ static void getattr_start(
 	struct cached_op op = {.fs = fs,
 		.req = req,
 		.run = getattr_run,
+		.no_bytes = true,
 		.attrs = true,
+		.sized = h != NULL,
+		.named = cached_may_be_named(c),
 		.file = c->of->file,
 		.inode = c,
 		.h = h};
 
-	cached_comes_back(&op);
 	cached_op_start(&op);
 }
 
@@ -72,8 +68,8 @@ void cached_getattr(struct fs *fs, fuse_req_t req, struct inode *inode)
 	getattr_start(fs, req, inode, NULL);
 }
 
-/* The kernel names the descriptor not for fstat(2), but for a read(2) when it does not know the
- * size any more. */
+/* The kernel names the descriptor not for fstat(2), but for read(2) and lseek(2) when it does not
+ * know the size any more. */
 void cached_getattr_open(
 	struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
 {
@@ -108,29 +104,26 @@ static enum status attr_set(struct cached_op *op, enum status st, uint64_t file)
 	/* If it waits, only the answer is repeated. */
 	op->run = getattr_run;
 	op->change = false;
-	op->came_back = true; /* no ESTALE: the kernel would repeat the change */
+	op->no_bytes = true;
+	op->named = false; /* no ESTALE: the kernel would repeat the change */
 	return getattr_run(op);
 }
 
-/* truncate(2) needs the right to write, which the kernel has checked by the path. */
-static enum status check_truncate(struct cached_op *op)
+/* The kernel has checked the path, and for truncate(2) the right to write. Is that still valid? */
+static enum status check_path(struct cached_op *op)
 {
+	bool truncates = op->h == NULL && (op->to_set & FUSE_SET_ATTR_SIZE) != 0;
 	struct core_cache_info now = {.file = 0};
-	enum status st;
+	enum status st = truncates || op->named ? cached_op_info(op, &now) : ST_OK;
 
-	if (op->h != NULL || (op->to_set & FUSE_SET_ATTR_SIZE) == 0 || op->came_back) {
-		return ST_OK;
-	}
-	st = cached_inode_named(op->fs, op->inode, &now);
-	return (st != ST_OK && !now.away) || cached_is_checked(op, &now) ? ST_OK
-									 : cached_send_back(op);
+	st = st == ST_WAITING && now.away ? ST_OK : st;
+	return st == ST_OK && truncates && !cached_may_access(op, &now, W_OK) ? ST_STALE : st;
 }
 
 static enum status setattr_run(struct cached_op *op)
 {
-	enum status st = op->h == NULL ? cached_go_by_name(op) : ST_OK;
+	enum status st = check_path(op);
 
-	st = st == ST_OK ? check_truncate(op) : st;
 	st = st == ST_OK ? set_value(op) : st;
 	if (st != ST_OK) {
 		return st;
@@ -149,13 +142,13 @@ void cached_setattr(struct fs *fs, fuse_req_t req, struct inode *inode, struct s
 		.req = req,
 		.run = setattr_run,
 		.change = true,
-		.owner_told = c->attr_told.uid,
+		.named = cached_may_be_named(c),
+		.owner_told = c->attr.uid,
 		.file = c->of->file,
 		.inode = c,
 		.h = fi != NULL ? cached_handle_of(fi) : NULL,
 		.attr = *attr,
 		.to_set = to_set};
 
-	cached_comes_back(&op);
 	cached_op_start(&op);
 }

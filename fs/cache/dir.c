@@ -1,8 +1,8 @@
 /*
  * dir.c - cache/ and the directories in it: names, and what changes them.
  *
- * Every node has all names in memory. The kernel looks a directory up at each path walk, and
- * remembers the name of a value only for a moment (cache.h). A change of names waits for the
+ * Every node has all names in memory. The kernel looks each name up at each path walk, so it
+ * never uses one that another node has removed. A change of names waits for the
  * cluster, for three seconds at most, as the kernel keeps the directory locked meanwhile. A program
  * can go on using an open file that was renamed or removed.
  */
@@ -18,13 +18,6 @@
 
 /* Without it, the kernel asks several times for a directory's attributes during one path walk. */
 #define DIR_ATTR_TIMEOUT_S 0.1
-/* If another node replaces a value that is open here, stat(2) of its name may show the old value
- * for so long, as fstat(2) does. This saves lookups for a program that opens a value again and
- * again. */
-#define NAME_TIMEOUT_S 0.1
-/* The kernel counts NAME_TIMEOUT_S from the moment when the thread that asked runs again.
- * Arbitrary. */
-#define NAME_MARGIN_MS 100
 /* The kernel can check the mode of a value that another user is creating when it is visible.
  * Arbitrary. */
 #define HIDDEN_MOST_MS 1000
@@ -40,62 +33,51 @@ static struct core_name name_of(const char *name)
 	return (struct core_name){.bytes = name, .len = strlen(name)};
 }
 
-static int name_errno(const char *name)
-{
-	return strlen(name) > CORE_NAME_MAX ? ENAMETOOLONG : 0;
-}
-
 /* --- lookup --------------------------------------------------------------------------------- */
 
-void cached_reply_entry(
-	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
+static void reply_entry(struct cached_op *op, struct cached_inode *c,
+	const struct core_cache_info *info, double timeout)
 {
-	struct fuse_entry_param entry = {.ino = c->inode.id};
+	struct fuse_entry_param entry = {
+		.ino = c->inode.id, .attr_timeout = info->directory ? DIR_ATTR_TIMEOUT_S : timeout};
 
-	cached_inode_stat(c, info, &entry.attr);
-	if (info->directory) {
-		entry.attr_timeout = DIR_ATTR_TIMEOUT_S;
-	} else {
-		entry.attr_timeout = cached_inode_timeout(op->fs, c);
-		/* An inode that is not free belongs to this caller: other lookups must not get it
-		 * from the kernel. A program that locks a value may ask next whether the name still
-		 * stands for it. */
-		entry.entry_timeout =
-			c->of->free == c && cached_lock_inode(op->fs, c->of->file) == NULL
-				? MIN(entry.attr_timeout, NAME_TIMEOUT_S)
-				: 0;
-	}
-	if (entry.entry_timeout > 0) {
-		c->named_until_ms = uv_now(op->fs->loop) + (uint64_t)(entry.entry_timeout * 1000) +
-				    NAME_MARGIN_MS;
-	}
+	cached_stat(c, info, &entry.attr);
 	if (fuse_reply_entry(op->req, &entry) != 0) {
 		cached_inode_forget(op->fs, c, 1); /* the kernel does not know the inode */
-	} else if (!info->directory) {
-		cached_inode_answered(op->fs, c, entry.attr_timeout);
+	} else {
+		cached_answered(c, timeout);
 	}
 }
 
-/* For a thread that was sent to look the name up again (relookup.c): an inode that no other lookup
- * returns. If the value is removed before the thread opens it, the thread gets what this lookup
- * found. */
-static struct cached_inode *inode_for_sent(
-	struct cached_op *op, const struct core_cache_info *info, struct cached_sent *sent)
+enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *info)
 {
-	struct cached_inode *c = cached_inode_get(op->fs, info, op->dir, op->name, true);
+	struct cached_inode *c = cached_inode_get(op, info);
+	enum status st = info->directory ? ST_OK : cached_show(op, c, info);
 
-	cached_sent_gets(sent, c, info);
-	return c;
+	if (st != ST_OK) {
+		cached_inode_forget(op->fs, c, 1);
+		return st;
+	}
+	c->unconfirmed = false;
+	/* Only the answer to a lookup is ignored by the kernel if an invalidation overtakes it. */
+	reply_entry(op, c, info, op->lookup && !info->directory ? cached_timeout(op, c, info) : 0);
+	return ST_OK;
 }
 
 /* Answers with what this node last knew of the name. When the program uses the value, the kernel
  * asks again, without the directory's lock. */
-static enum status lookup_late(struct cached_op *op, const struct core_cache_info *known)
+static enum status lookup_late(struct cached_op *op, struct core_cache_info *known)
 {
+	struct cached_inode *c;
+
 	if (known->file == 0 || known->hidden) {
 		return ST_TIMEOUT;
 	}
-	cached_reply_entry(op, cached_inode_get(op->fs, known, op->dir, op->name, true), known);
+	known->data = NULL; /* may be older than what the readers have */
+	c = cached_inode_get(op, known);
+	c->unconfirmed = true;
+	cached_show_at_once(c, known);
+	reply_entry(op, c, known, 0);
 	return ST_OK;
 }
 
@@ -105,53 +87,75 @@ static bool is_late(const struct cached_op *op, const struct core_cache_info *kn
 	return op->late || (known->file != 0 && core_cache_lease_end_ms(op->fs->o.core) == 0);
 }
 
+static void lookup_caught_up(struct fs *fs, const struct catch_up_call *call);
+
+/* Directories are shown without a majority, so a lookup of one does not wait for its line. */
+static enum status lookup_dir(struct cached_op *op, struct core_cache_info *info)
+{
+	char name[CORE_NAME_MAX + 1] = "";
+	const struct catch_up_call call = {.req = op->req, .dir = op->parent, .name = name};
+
+	if (op->caught_up || core_cache_is_current(op->fs->o.core, op->dir, op->name)) {
+		return cached_reply_entry(op, info);
+	}
+	memcpy(name, op->name.bytes, op->name.len);
+	catch_up(op->fs, &call, lookup_caught_up);
+	return ST_OK;
+}
+
 static enum status lookup_run(struct cached_op *op)
 {
-	uint32_t tid = (uint32_t)fuse_req_ctx(op->req)->pid;
-	struct cached_sent *sent = cached_was_sent(op->fs, tid);
-	struct core_cache_info info;
-	struct cached_inode *c;
+	struct core_cache_info info = {.file = 0};
 	enum status st = core_cache_find(op->fs->o.core, op->dir, op->name, &info);
 
-	op->no_bytes = sent == NULL; /* inode_for_sent() keeps the present bytes */
 	st = cached_is_enough(op, st, &info);
-	if (st == ST_WAITING && is_late(op, &info)) {
-		return lookup_late(op, &info);
-	}
-	if (st != ST_OK) {
-		return st;
-	}
-	if (info.hidden) {
+	if (st == ST_OK && info.hidden) {
 		return ST_NOT_FOUND; /* another program is just creating it */
 	}
-	if (sent != NULL && !info.directory) {
-		c = inode_for_sent(op, &info, sent);
-	} else {
-		c = cached_inode_get(op->fs, &info, op->dir, op->name, false);
+	if (st == ST_OK) {
+		st = info.directory ? lookup_dir(op, &info) : cached_reply_entry(op, &info);
 	}
-	if (cached_inode_drops(c)) {
-		cached_inode_forget(op->fs, c, 1);
-		return ST_WAITING;
+	if (st == ST_WAITING && op->parks_on == NULL && op->sleeps_ms == 0 && is_late(op, &info)) {
+		return lookup_late(op, &info);
 	}
-	cached_reply_entry(op, c, &info);
-	return ST_OK;
+	return st;
+}
+
+static void start_lookup(struct fs *fs, const struct catch_up_call *call, bool caught_up)
+{
+	struct cached_op op = {.fs = fs,
+		.req = call->req,
+		.run = lookup_run,
+		.no_bytes = true,
+		.locks_dir = true,
+		.lookup = true,
+		.caught_up = caught_up,
+		.parent = call->dir,
+		.dir = cached_dir_file(fs, call->dir),
+		.name = name_of(call->name)};
+
+	cached_op_start(&op);
+}
+
+static void lookup_caught_up(struct fs *fs, const struct catch_up_call *call)
+{
+	start_lookup(fs, call, true);
 }
 
 static void dir_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
 {
-	struct cached_op op = {.fs = fs,
-		.req = req,
-		.run = lookup_run,
-		.locks_dir = true,
-		.lookup = true,
-		.dir = cached_dir_file(fs, dir),
-		.name = name_of(name)};
+	start_lookup(fs, &(struct catch_up_call){.req = req, .dir = dir, .name = name}, false);
+}
 
-	if (name_errno(name) != 0) {
-		(void)fuse_reply_err(req, name_errno(name)); /* nothing was looked up */
-	} else {
-		cached_op_start(&op);
+static uint64_t parent_st_ino(struct fs *fs, struct inode *dir)
+{
+	struct core_cache_info info;
+
+	if (dir == &fs->cache) {
+		return INO_ROOT;
 	}
+	(void)core_cache_info(fs->o.core, cached_dir_file(fs, dir), &info); /* removed: dir 0 */
+	return info.dir > CORE_CACHE_ROOT ? cached_st_ino(info.dir) : INO_CACHE;
 }
 
 static void dir_list(struct fs *fs, struct inode *dir, struct dir_snapshot *l)
@@ -160,6 +164,7 @@ static void dir_list(struct fs *fs, struct inode *dir, struct dir_snapshot *l)
 	struct core_cache_entry entry;
 	uint64_t cursor = 0;
 
+	dir_snapshot_add(l, "..", parent_st_ino(fs, dir), S_IFDIR);
 	while (core_cache_next(fs->o.core, cached_dir_file(fs, dir), &cursor, &entry)) {
 		memcpy(text, entry.name.bytes, entry.name.len);
 		text[entry.name.len] = '\0';
@@ -170,10 +175,10 @@ static void dir_list(struct fs *fs, struct inode *dir, struct dir_snapshot *l)
 	}
 }
 
-/* --- create, mkdir -------------------------------------------------------------------------- */
+/* --- create --------------------------------------------------------------------------------- */
 
 /* A directory may pass on its group: inode(7), S_ISGID. */
-void cached_inherit(struct cached_op *op, struct core_cache_attr *attr)
+static void inherit(const struct cached_op *op, struct core_cache_attr *attr)
 {
 	struct core_cache_info dir;
 
@@ -183,22 +188,23 @@ void cached_inherit(struct cached_op *op, struct core_cache_attr *attr)
 	}
 }
 
-static struct core_cache_op *ask_create(struct cached_op *op)
+struct core_cache_op *cached_ask_create(struct cached_op *op)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(op->req);
 	struct core_cache_create request = {
 		.dir = op->dir,
 		.name = op->name,
 		.directory = S_ISDIR(op->attr.st_mode),
-		.exclusive = S_ISDIR(op->attr.st_mode) || (op->fi.flags & O_EXCL) != 0,
-		.hidden = !S_ISDIR(op->attr.st_mode),
+		.exclusive = !op->opens || (op->fi.flags & O_EXCL) != 0,
+		.hidden = op->opens,
+		.symlink = {op->data, op->size},
 		.attr = {.mode = op->attr.st_mode & CORE_MODE_MAX,
 			.uid = ctx->uid,
 			.gid = ctx->gid,
 			.mtime_ns = cached_now_ns()},
 	};
 
-	cached_inherit(op, &request.attr);
+	inherit(op, &request.attr);
 	return core_cache_create(op->fs->o.core, &request, cached_op_answer, op);
 }
 
@@ -219,10 +225,10 @@ static bool may_open(const struct cached_op *op, const struct core_cache_info *i
 	       (info->attr.mode & needs) == needs;
 }
 
-static void reply_created(struct cached_op *op, const struct core_cache_info *info, bool empties)
+static void reply_created(struct cached_op *op, struct core_cache_info *info, bool empties)
 {
 	struct fs *fs = op->fs;
-	struct cached_inode *c = cached_inode_get(fs, info, op->dir, op->name, true);
+	struct cached_inode *c = cached_inode_get(op, info);
 	struct cached_handle *h = cached_handle_new(
 		fs, c, (uint32_t)fuse_req_ctx(op->req)->pid, op->fi.flags | O_TRUNC, false);
 	struct fuse_entry_param entry = {.ino = c->inode.id};
@@ -233,7 +239,9 @@ static void reply_created(struct cached_op *op, const struct core_cache_info *in
 	if (empties) {
 		cached_opened_empty(fs, h);
 	}
-	cached_inode_stat(c, info, &entry.attr);
+	c->unconfirmed = false;
+	cached_show_change(c, info, 0);
+	cached_stat(c, info, &entry.attr);
 	op->fi.fh = h->id;
 	op->fi.direct_io = 1;
 	if (fuse_reply_create(op->req, &entry, &op->fi) != 0) {
@@ -261,7 +269,7 @@ static enum status created_run(struct cached_op *op)
 			op->sleeps_ms = HIDDEN_LOOK_MS; /* its creator shows it soon */
 			return ST_WAITING;
 		}
-		return info.hidden ? ST_DENIED : cached_send_back(op);
+		return info.hidden ? ST_DENIED : ST_STALE; /* the kernel looks it up */
 	}
 	if (st != ST_OK) {
 		return st;
@@ -281,81 +289,39 @@ static enum status created_run(struct cached_op *op)
 	return st;
 }
 
-static enum status made(struct cached_op *op, enum status st, uint64_t file)
+static enum status created(struct cached_op *op, enum status st, uint64_t file)
 {
+	op->made = 0;
 	if (st != ST_OK) {
 		return st;
 	}
-	op->file = file;
+	op->file = op->made = file;
 	op->change = true;
-	return op->run(op);
-}
-
-static enum status created(struct cached_op *op, enum status st, uint64_t file)
-{
-	op->made = st == ST_OK ? file : 0;
-	return made(op, st, file);
+	return created_run(op);
 }
 
 static enum status create_run(struct cached_op *op)
 {
-	op->ask = ask_create;
+	op->ask = cached_ask_create;
 	op->decided = created;
 	op->run = created_run;
 	return ST_WAITING;
 }
 
-static enum status made_dir_run(struct cached_op *op)
-{
-	struct core_cache_info info;
-	enum status st = core_cache_info(op->fs->o.core, op->file, &info);
-
-	if (st == ST_OK) {
-		cached_reply_entry(
-			op, cached_inode_get(op->fs, &info, op->dir, op->name, false), &info);
-	}
-	return st;
-}
-
-static enum status mkdir_run(struct cached_op *op)
-{
-	op->ask = ask_create;
-	op->decided = made;
-	op->run = made_dir_run;
-	return ST_WAITING;
-}
-
-static void start_create(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
-	mode_t mode, const struct fuse_file_info *fi)
-{
-	struct cached_op op = {.fs = fs,
-		.req = req,
-		.run = fi != NULL ? create_run : mkdir_run,
-		.locks_dir = true,
-		.dir = cached_dir_file(fs, dir),
-		.name = name_of(name),
-		.attr = {.st_mode = mode}};
-
-	if (name_errno(name) != 0) {
-		(void)fuse_reply_err(req, name_errno(name)); /* nothing was created */
-		return;
-	}
-	if (fi != NULL) {
-		op.fi = *fi;
-	}
-	cached_op_start(&op);
-}
-
 static void dir_create(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
 	mode_t mode, struct fuse_file_info *fi)
 {
-	start_create(fs, req, dir, name, S_IFREG | (mode & CORE_MODE_MAX), fi);
-}
+	struct cached_op op = {.fs = fs,
+		.req = req,
+		.run = create_run,
+		.opens = true,
+		.locks_dir = true,
+		.dir = cached_dir_file(fs, dir),
+		.name = name_of(name),
+		.fi = *fi,
+		.attr = {.st_mode = S_IFREG | (mode & CORE_MODE_MAX)}};
 
-static void dir_mkdir(
-	struct fs *fs, fuse_req_t req, struct inode *dir, const char *name, mode_t mode)
-{
-	start_create(fs, req, dir, name, S_IFDIR | (mode & CORE_MODE_MAX), NULL);
+	cached_op_start(&op);
 }
 
 /* --- unlink, rmdir, rename ------------------------------------------------------------------ */
@@ -369,20 +335,13 @@ static struct core_cache_op *ask_remove(struct cached_op *op)
 	return asked;
 }
 
-static enum status removed(struct cached_op *op, enum status st, uint64_t file)
+static enum status names_changed(struct cached_op *op, enum status st, uint64_t file)
 {
 	(void)file;
 	if (st == ST_OK) {
-		(void)fuse_reply_err(op->req, 0); /* removed, even if the caller is gone */
+		(void)fuse_reply_err(op->req, 0); /* done, even if the caller is gone */
 	}
 	return st;
-}
-
-static enum status remove_run(struct cached_op *op)
-{
-	op->ask = ask_remove;
-	op->decided = removed;
-	return ST_WAITING;
 }
 
 static void start_remove(
@@ -390,7 +349,8 @@ static void start_remove(
 {
 	struct cached_op op = {.fs = fs,
 		.req = req,
-		.run = remove_run,
+		.ask = ask_remove,
+		.decided = names_changed,
 		.locks_dir = true,
 		.dir = cached_dir_file(fs, dir),
 		.name = name_of(name),
@@ -427,43 +387,19 @@ static struct core_cache_op *ask_rename(struct cached_op *op)
 	return asked;
 }
 
-static enum status renamed(struct cached_op *op, enum status st, uint64_t file)
-{
-	/* Both names may be of one file, so an exchange needs a third one. */
-	const struct core_name none = {.bytes = "", .len = 0};
-	struct core_cache_info other = {.file = 0};
-
-	if (st == ST_OK) {
-		if ((op->flags & RENAME_EXCHANGE) != 0) {
-			(void)core_cache_find(op->fs->o.core, op->dir, op->name, &other);
-		}
-		cached_file_renamed(op->fs, other.file, op->new_dir, op->new_name, 0, none);
-		cached_file_renamed(op->fs, file, op->dir, op->name, op->new_dir, op->new_name);
-		cached_file_renamed(op->fs, other.file, 0, none, op->dir, op->name);
-		(void)fuse_reply_err(op->req, 0); /* renamed, even if the caller is gone */
-	}
-	return st;
-}
-
-static enum status rename_run(struct cached_op *op)
-{
-	op->ask = ask_rename;
-	op->decided = renamed;
-	return ST_WAITING;
-}
-
 static void dir_rename(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
 	struct inode *new_dir, const char *new_name, unsigned flags)
 {
 	struct cached_op op = {.fs = fs,
 		.req = req,
-		.run = rename_run,
+		.ask = ask_rename,
+		.decided = names_changed,
 		.locks_dir = true,
 		.dir = cached_dir_file(fs, dir),
 		.name = name_of(name),
 		.new_name = name_of(new_name),
 		.flags = flags};
-	int bad = new_dir->ops != &cached_dir_ops ? EXDEV : name_errno(new_name);
+	int bad = new_dir->ops != &cached_dir_ops ? EXDEV : 0;
 
 	if (bad == 0 && flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE) {
 		bad = EINVAL;
@@ -487,11 +423,11 @@ static enum status getattr_run(struct cached_op *op)
 	if (st == ST_NOT_FOUND) { /* the directory was removed while it is in use */
 		op->inode->of->gone = true;
 		info = (struct core_cache_info){
-			.file = op->file, .directory = true, .attr = op->inode->attr_told};
+			.file = op->file, .directory = true, .attr = op->inode->attr};
 		st = ST_OK;
 	}
 	if (st == ST_OK) {
-		cached_inode_stat(op->inode, &info, &attr);
+		cached_stat(op->inode, &info, &attr);
 		(void)fuse_reply_attr(
 			op->req, &attr, DIR_ATTR_TIMEOUT_S); /* the caller may be gone */
 	}
@@ -542,7 +478,7 @@ static enum status attr_set(struct cached_op *op, enum status st, uint64_t file)
 
 	(void)file;
 	if (st == ST_NOT_FOUND) { /* as in getattr_run() */
-		core_cache_attr_set(&op->inode->attr_told, set, &attr);
+		core_cache_attr_set(&op->inode->attr, set, &attr);
 		st = ST_OK;
 	}
 	return st == ST_OK ? getattr_run(op) : st;
@@ -575,7 +511,7 @@ static void dir_setattr(struct fs *fs, fuse_req_t req, struct inode *dir, struct
 		return;
 	}
 	op.inode = cached_inode_of(dir);
-	op.owner_told = op.inode->attr_told.uid;
+	op.owner_told = op.inode->attr.uid;
 	cached_op_start(&op);
 }
 
@@ -594,7 +530,7 @@ const struct inode_ops cached_dir_ops = {
 	.lookup = dir_lookup,
 	.list = dir_list,
 	.create = dir_create,
-	.mkdir = dir_mkdir,
+	.mkdir = cached_mkdir,
 	.unlink = dir_unlink,
 	.rmdir = dir_rmdir,
 	.rename = dir_rename,

@@ -1,5 +1,5 @@
 /*
- * link.c - link(2), symlink(2), mknod(2) of a regular file, and readlink(2) in cache/.
+ * link.c - mkdir(2), link(2), symlink(2), mknod(2) of a regular file, and readlink(2) in cache/.
  *
  * Other nodes see the new names at once. Each request waits for the cluster, as all changes of
  * names do.
@@ -13,21 +13,10 @@
 static enum status there_run(struct cached_op *op)
 {
 	struct core_cache_info info;
-	struct cached_inode *c;
 	enum status st = core_cache_info(op->fs->o.core, op->file, &info);
 
-	op->no_bytes = true;
 	st = cached_is_enough(op, st, &info);
-	if (st != ST_OK) {
-		return st;
-	}
-	c = cached_inode_get(op->fs, &info, op->dir, op->name, false);
-	if (cached_inode_drops(c)) {
-		cached_inode_forget(op->fs, c, 1);
-		return ST_WAITING;
-	}
-	cached_reply_entry(op, c, &info);
-	return ST_OK;
+	return st == ST_OK ? cached_reply_entry(op, &info) : st;
 }
 
 static enum status made(struct cached_op *op, enum status st, uint64_t file)
@@ -36,37 +25,13 @@ static enum status made(struct cached_op *op, enum status st, uint64_t file)
 		return st;
 	}
 	op->file = file;
-	op->change = false;
+	op->change = op->named = false;
+	op->no_bytes = true;
 	op->run = there_run;
 	return there_run(op);
 }
 
-/* --- symlink, mknod ------------------------------------------------------------------------- */
-
-static struct core_cache_op *ask_make(struct cached_op *op)
-{
-	const struct fuse_ctx *ctx = fuse_req_ctx(op->req);
-	struct core_cache_create request = {
-		.dir = op->dir,
-		.name = op->name,
-		.exclusive = true,
-		.symlink = {op->data, op->size},
-		.attr = {.mode = op->attr.st_mode & CORE_MODE_MAX,
-			.uid = ctx->uid,
-			.gid = ctx->gid,
-			.mtime_ns = cached_now_ns()},
-	};
-
-	cached_inherit(op, &request.attr);
-	return core_cache_create(op->fs->o.core, &request, cached_op_answer, op);
-}
-
-static enum status make_run(struct cached_op *op)
-{
-	op->ask = ask_make;
-	op->decided = made;
-	return ST_WAITING;
-}
+/* --- mkdir, symlink, mknod ------------------------------------------------------------------ */
 
 /* `to`: the target of a symlink, or NULL. */
 static void start_make(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
@@ -74,7 +39,8 @@ static void start_make(struct fs *fs, fuse_req_t req, struct inode *dir, const c
 {
 	struct cached_op op = {.fs = fs,
 		.req = req,
-		.run = make_run,
+		.ask = cached_ask_create,
+		.decided = made,
 		.locks_dir = true,
 		.dir = cached_dir_file(fs, dir),
 		.name = {name, strlen(name)},
@@ -82,11 +48,16 @@ static void start_make(struct fs *fs, fuse_req_t req, struct inode *dir, const c
 		.size = to != NULL ? strlen(to) : 0,
 		.attr = {.st_mode = mode}};
 
-	if (op.name.len > CORE_NAME_MAX || op.size > CORE_SYMLINK_MAX) {
+	if (op.size > CORE_SYMLINK_MAX) {
 		(void)fuse_reply_err(req, ENAMETOOLONG); /* nothing was made */
 	} else {
 		cached_op_start(&op);
 	}
+}
+
+void cached_mkdir(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name, mode_t mode)
+{
+	start_make(fs, req, dir, name, S_IFDIR | (mode & CORE_MODE_MAX), NULL);
 }
 
 void cached_mknod(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name, mode_t mode)
@@ -108,10 +79,10 @@ static struct core_cache_op *ask_link(struct cached_op *op)
 		op->fs->o.core, op->inode->of->file, op->dir, op->name, cached_op_answer, op);
 }
 
-/* An open value may be linked by its descriptor (/proc/self/fd). Then its name does not matter. */
 static enum status link_run(struct cached_op *op)
 {
-	enum status st = op->inode->handles == NULL ? cached_go_by_name(op) : ST_OK;
+	struct core_cache_info info;
+	enum status st = op->named ? cached_op_info(op, &info) : ST_OK;
 
 	if (st != ST_OK) {
 		return st;
@@ -127,17 +98,17 @@ void cached_link(
 	struct cached_op op = {.fs = fs,
 		.req = req,
 		.run = link_run,
+		.no_bytes = true,
 		.locks_dir = true,
 		.dir = cached_dir_file(fs, dir),
 		.name = {name, strlen(name)}};
 
-	if (inode->ops != &cached_file_ops || op.name.len > CORE_NAME_MAX) {
-		(void)fuse_reply_err(req,
-			inode->ops != &cached_file_ops ? EXDEV : ENAMETOOLONG); /* not linked */
+	if (inode->ops != &cached_file_ops) {
+		(void)fuse_reply_err(req, EXDEV); /* not linked */
 		return;
 	}
 	op.inode = cached_inode_of(inode);
-	cached_comes_back(&op);
+	op.named = cached_may_be_named(op.inode);
 	cached_op_start(&op);
 }
 
@@ -148,7 +119,7 @@ static enum status readlink_run(struct cached_op *op)
 {
 	char text[CORE_SYMLINK_MAX + 1];
 	struct core_cache_info info;
-	enum status st = cached_inode_named(op->fs, op->inode, &info);
+	enum status st = cached_op_info(op, &info);
 
 	if (st == ST_WAITING && info.file == op->inode->of->file && info.data != NULL) {
 		st = ST_OK;
@@ -165,7 +136,8 @@ void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode)
 	struct cached_op op = {.fs = fs,
 		.req = req,
 		.run = readlink_run,
-		.named = true,
+		.named = cached_inode_of(inode)->unconfirmed,
+		.file = cached_inode_of(inode)->of->file,
 		.inode = cached_inode_of(inode)};
 
 	cached_op_start(&op);

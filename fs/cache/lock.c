@@ -28,7 +28,6 @@ static struct lock_handle *lock_handle_for(struct fs *fs, struct cached_handle *
 			fs, (struct core_name){.bytes = text, .len = sizeof(text)}, h->opener_tid);
 		h->lock->opened_at = h->opened_at;
 		h->lock->value_ino = h->inode->inode.st_ino;
-		h->lock->settles_ms = cached_name_settles_ms;
 	}
 	return h->lock;
 }
@@ -41,6 +40,9 @@ static struct lock_handle *lock_begin(struct fs *fs, const struct fuse_file_info
 
 	cached_release(fs, h);
 	h->next_off = 0;
+	if (h->pages) {
+		core_data_unref(TAKE(h->seen)); /* it has finished with that version */
+	}
 	return lock_handle_for(fs, h);
 }
 

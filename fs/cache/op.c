@@ -21,6 +21,14 @@
 #define STUCK_MS 500
 #define STUCK_TIMEO_MS 200
 
+static void unpark(struct cached_op *op)
+{
+	if (op->parks_on != NULL) {
+		DL_DELETE2(op->parks_on->parked, op, park_prev, park_next);
+		op->parks_on = NULL;
+	}
+}
+
 static void op_free(struct cached_op *op)
 {
 	timeout_end(op->fs, &op->timeout);
@@ -45,9 +53,6 @@ static int errno_for(const struct cached_op *op, enum status st)
 
 static void refuse(const struct cached_op *op, enum status st)
 {
-	if (op->tried && !op->fs->closing) {
-		cached_inode_renew(op->fs, op->inode); /* see cached_inode_changes() */
-	}
 	if (op->req != NULL) {
 		(void)fuse_reply_err(op->req, errno_for(op, st)); /* the caller may be gone */
 	}
@@ -62,7 +67,7 @@ static void on_due(struct due *due)
 	cached_op_answer(op, ST_OK, op->file);
 }
 
-/* Asks the core, or sets a timer and returns NULL. */
+/* Asks the core, or waits for a timer or an invalidation and returns NULL. */
 static struct core_cache_op *ask(struct cached_op *op)
 {
 	struct core *core = op->fs->o.core;
@@ -73,7 +78,10 @@ static struct core_cache_op *ask(struct cached_op *op)
 		op->sleeps_ms = 0;
 		return NULL;
 	}
-
+	if (op->parks_on != NULL) {
+		DL_APPEND2(op->parks_on->parked, op, park_prev, park_next);
+		return NULL;
+	}
 	if (op->ask != NULL) {
 		return op->ask(op);
 	}
@@ -116,6 +124,8 @@ void cached_op_answer(void *arg, enum status st, uint64_t file)
 	struct cached_op *op = arg;
 	cached_decided_fn *decided = TAKE(op->decided);
 
+	unpark(op);
+	due_clear(&op->fs->timeouts, &op->due);
 	op->core_op = NULL;
 	op->ask = NULL;
 	if (decided != NULL) {
@@ -276,7 +286,6 @@ static void wait_for(struct cached_op *op)
 	if (op->req != NULL) {
 		interruption_begin(op->fs, op->req, &op->interruption, on_interrupt);
 	}
-	op->armed = true;
 	go_on(op, ST_WAITING);
 }
 
@@ -288,10 +297,17 @@ static bool is_stuck(const struct fs *fs)
 
 void cached_op_start(struct cached_op *op)
 {
-	enum status st = op->run(op);
+	enum status st;
 
+	if (op->name.len > CORE_NAME_MAX || op->new_name.len > CORE_NAME_MAX) {
+		(void)fuse_reply_err(op->req, ENAMETOOLONG); /* nothing has happened */
+		return;
+	}
+	st = op->run != NULL ? op->run(op) : ST_WAITING;
 	if (st == ST_WAITING && op->locks_dir && is_stuck(op->fs)) {
 		op->late = true;
+		op->parks_on = NULL;
+		op->sleeps_ms = 0;
 		st = op->lookup ? op->run(op) : ST_TIMEOUT;
 	}
 	if (st == ST_WAITING) {
@@ -316,14 +332,21 @@ void cached_ops_unlock(struct fs *fs, struct cached_inode *c)
 	}
 }
 
-void cached_ops_tell(struct fs *fs, struct cached_inode *c)
+enum status cached_op_park(struct cached_op *op, struct cached_inode *c)
 {
-	struct cached_op *op, *next;
+	ASSERT(c->invalidation != CACHED_IDLE);
+	op->parks_on = c;
+	return ST_WAITING;
+}
 
-	DL_FOREACH_SAFE (fs->cached_state->ops, op, next) {
-		if (op->attrs && op->inode == c) {
-			run_again(op);
-		}
+void cached_ops_unpark(struct cached_inode *c)
+{
+	const struct cached_op *op;
+	size_t n;
+
+	DL_COUNT2(c->parked, op, n, park_next); /* they may park again, at the end of the list */
+	while (n-- > 0 && c->parked != NULL) {
+		cached_op_answer(c->parked, ST_OK, 0);
 	}
 }
 

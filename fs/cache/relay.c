@@ -53,10 +53,11 @@ static uint64_t number_of(struct versions *v, const struct core_data *data)
 	return known->number;
 }
 
-/* A reader at the beginning of the value, or at its end, will get the present version. */
+/* A reader at the beginning of the value, or at its end, will get the present version. Where a
+ * page reader is, only the kernel knows. */
 static const struct core_data *seen(const struct cached_handle *h)
 {
-	return h->next_off != 0 || h->inode->of->gone ? h->seen : NULL;
+	return h->next_off != 0 || h->pages || h->inode->of->gone ? h->seen : NULL;
 }
 
 static void versions_find(const struct fs *fs, struct versions *v)
@@ -68,10 +69,9 @@ static void versions_find(const struct fs *fs, struct versions *v)
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
 		(void)number_of(v, f->data); /* numbers are asked for again below */
 		DL_FOREACH (f->inodes, c) {
-			(void)number_of(v, c->told);
+			(void)number_of(v, c->view);
 			DL_FOREACH (c->handles, h) {
 				(void)number_of(v, seen(h));
-				(void)number_of(v, h->view);
 				(void)number_of(v, h->was);
 			}
 		}
@@ -99,13 +99,10 @@ const char *fs_cache_relay_refusal(const struct fs *fs)
 }
 
 /* Has the request changed nothing, and does it only wait to read? Then the next process makes it
- * again. It may wait for a second while a program on another node is writing a new value. But the
- * next process does not know which threads were sent to look up a name again (relookup.c). */
+ * again. It may wait for a second while a program on another node is writing a new value. */
 static bool can_wait(const struct cached_op *op)
 {
-	if (op->req == NULL || op->change || op->came_back || (op->locks_dir && !op->lookup) ||
-		(op->lookup &&
-			cached_was_sent(op->fs, (uint32_t)fuse_req_ctx(op->req)->pid) != NULL)) {
+	if (op->req == NULL || op->change || (op->locks_dir && !op->lookup)) {
 		return false;
 	}
 	return op->core_op != NULL && core_cache_has_not_begun(op->core_op);
@@ -122,12 +119,12 @@ const char *fs_cache_relay_obstacle(struct fs *fs)
 			return "a request for a value is not answered";
 		}
 	}
-	if (cached_is_sending(fs) || !notifier_is_idle(&fs->notifier)) {
+	if (!notifier_is_idle(&fs->notifier)) {
 		return "the kernel has not dropped a cached value yet";
 	}
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
 		DL_FOREACH (f->inodes, c) {
-			if (c->dropping) {
+			if (c->invalidation != CACHED_IDLE) {
 				return "the kernel has not dropped a cached value yet";
 			}
 		}
@@ -158,6 +155,7 @@ static Relay__ValueAttr attr_of(const struct core_cache_attr *attr)
 	w.mtime_ns = attr->mtime_ns;
 	w.ttl_ms = attr->ttl_ms;
 	w.atime_ns = attr->atime_ns;
+	w.ctime_ns = attr->ctime_ns;
 	return w;
 }
 
@@ -175,11 +173,10 @@ static void put_file(const struct cached_file *f, struct versions *v, struct rel
 	RELAY_PUT(out, VALUE_FILE, value_file, &w);
 }
 
-static void put_inode(const struct fs *fs, const struct cached_inode *c, struct versions *v,
-	struct relay_out *out)
+static void put_inode(const struct cached_inode *c, struct versions *v, struct relay_out *out)
 {
 	Relay__ValueInode w = RELAY__VALUE_INODE__INIT;
-	Relay__ValueAttr attr = attr_of(&c->attr_told);
+	Relay__ValueAttr attr = attr_of(&c->attr);
 
 	w.id = c->inode.id;
 	w.file = c->of->file;
@@ -187,18 +184,12 @@ static void put_inode(const struct fs *fs, const struct cached_inode *c, struct 
 	w.dir = c->dir;
 	w.name = relay_bytes(c->name, c->name_len);
 	w.nlookup = c->nlookup;
-	w.given_to = c->given_to;
-	w.ino_told = c->ino_told;
-	w.size_told = c->size_told;
-	w.told = number_of(v, c->told);
-	w.attr_told = &attr;
-	w.version_told = c->version_told;
-	w.resized = c->resized;
-	w.unsure = c->unsure;
-	w.if_version = c->if_version;
-	w.named_for_ms = c->named_until_ms - MIN(c->named_until_ms, uv_now(fs->loop));
-	w.viewed = c->viewed;
-	w.free = c->of->free == c;
+	w.size = c->most_size;
+	w.view = number_of(v, c->view);
+	w.attr = &attr;
+	w.version = c->version;
+	w.unconfirmed = c->unconfirmed;
+	w.current = c->of->current == c;
 	RELAY_PUT(out, VALUE_INODE, value_inode, &w);
 }
 
@@ -211,7 +202,6 @@ static void put_handle(const struct cached_handle *h, struct versions *v, struct
 	w.inode = h->inode->inode.id;
 	w.writes = h->writes;
 	w.pages = h->pages;
-	w.ended = h->ended;
 	w.opener_tid = h->opener_tid;
 	w.opened_at = h->opened_at;
 	w.lock = h->lock != NULL ? h->lock->id : 0;
@@ -219,7 +209,8 @@ static void put_handle(const struct cached_handle *h, struct versions *v, struct
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
 	w.next_off = v != NULL ? h->next_off : 0;
-	w.view = number_of(v, h->view);
+	w.if_version = h->if_version;
+	w.if_refused = h->if_refused;
 	w.wrote = h->wrote;
 	w.synced = h->synced;
 	w.lost = h->lost;
@@ -239,7 +230,7 @@ void cached_note(struct fs *fs, struct inode *inode, void *handle, uint64_t lock
 		return; /* each process has it */
 	}
 	if (h == NULL) {
-		put_inode(fs, cached_inode_of(inode), NULL, out);
+		put_inode(cached_inode_of(inode), NULL, out);
 		return;
 	}
 	if (h->lock != NULL) {
@@ -266,7 +257,7 @@ void fs_cache_relay(struct fs *fs, struct relay_out *out)
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
 		put_file(f, v, out);
 		DL_FOREACH (f->inodes, c) {
-			put_inode(fs, c, v, out);
+			put_inode(c, v, out);
 			DL_FOREACH (c->handles, h) {
 				put_handle(h, v, out);
 			}
@@ -309,7 +300,8 @@ static struct core_cache_attr read_attr(const Relay__ValueAttr *w)
 				   .gid = w->gid,
 				   .mtime_ns = w->mtime_ns,
 				   .ttl_ms = w->ttl_ms,
-				   .atime_ns = w->atime_ns};
+				   .atime_ns = w->atime_ns,
+				   .ctime_ns = w->ctime_ns};
 }
 
 /* Its inodes follow. */
@@ -337,19 +329,16 @@ int relay_value_inode(struct fs *fs, const Relay__ValueInode *w)
 	c->inode.id = c->job.ino = w->id;
 	ids_put(&fs->inodes, w->id, &c->inode);
 	c->nlookup = w->nlookup;
-	c->given_to = w->given_to;
-	c->ino_told = w->ino_told;
-	c->size_told = w->size_told;
-	c->told = bytes_of(fs, w->told);
-	c->attr_told = read_attr(w->attr_told);
-	c->version_told = w->version_told;
-	c->resized = w->resized;
-	c->unsure = w->unsure || fs->o.crashed;
-	c->if_version = w->if_version;
-	c->named_until_ms = uv_now(fs->loop) + w->named_for_ms;
-	c->unclean = true; /* the kernel may have kept a page after it had dropped the others */
-	c->viewed = w->viewed;
-	c->of->free = w->free ? c : c->of->free;
+	c->most_size = w->size;
+	c->size = w->size <= CORE_VALUE_MAX ? w->size : 0;
+	c->view = bytes_of(fs, w->view);
+	c->attr = read_attr(w->attr);
+	c->former_uid = c->attr.uid;
+	c->version = w->version;
+	c->unconfirmed = w->unconfirmed != 0;
+	c->has_pages = true; /* of no known version */
+	c->relayed_if_version = w->if_version;
+	c->of->current = w->current ? c : c->of->current;
 	return 0;
 }
 
@@ -367,7 +356,6 @@ int relay_value_handle(struct fs *fs, const Relay__ValueHandle *w)
 	h->inode = cached_inode_of(inode);
 	h->writes = w->writes;
 	h->pages = w->pages;
-	h->ended = w->ended;
 	h->opener_tid = w->opener_tid;
 	h->opened_at = w->opened_at;
 	h->lock = ids_find(&fs->handles, w->lock);
@@ -375,7 +363,11 @@ int relay_value_handle(struct fs *fs, const Relay__ValueHandle *w)
 	h->seen_version = w->seen_version;
 	h->seen_attr = read_attr(w->seen_attr);
 	h->next_off = w->next_off;
-	h->view = bytes_of(fs, w->view);
+	h->if_version = w->if_version != 0 ? w->if_version : h->inode->relayed_if_version;
+	h->if_refused = w->if_refused;
+	if (h->inode->view == NULL) {
+		h->inode->view = bytes_of(fs, w->view);
+	}
 	h->wrote = w->wrote;
 	h->synced = w->synced;
 	h->lost = w->lost;
@@ -383,9 +375,7 @@ int relay_value_handle(struct fs *fs, const Relay__ValueHandle *w)
 	h->was_version = w->was_version;
 	h->wrote_version = w->wrote_version;
 	h->emptied = w->emptied;
-	DL_APPEND(h->inode->handles, h);
-	h->inode->sharers += h->pages;
-	h->inode->owners += !h->pages;
+	cached_handle_add(h);
 	return 0;
 }
 
@@ -411,7 +401,7 @@ static void take_over_from_killed(struct fs *fs)
 			if (c->type == S_IFREG) {
 				fs->cached_state->n_former++;
 				c->former = true;
-				cached_inode_renew(fs, c);
+				cached_recall(fs, &c->keep); /* has_pages: ends later */
 			}
 		}
 	}

@@ -16,19 +16,32 @@ bool cached_is_for_owner(const struct cached_op *op, unsigned set)
 
 enum status cached_check_owner(const struct cached_op *op, const struct core_cache_info *now)
 {
+	uid_t uid = fuse_req_ctx(op->req)->uid;
+
 	/* If the owner is the same, the kernel's decision stands: it may have allowed others, such
 	 * as root of a container. */
-	return now->attr.uid == fuse_req_ctx(op->req)->uid || now->attr.uid == op->owner_told
+	return now->attr.uid == uid ||
+			       (now->attr.uid == op->owner_told && uid != op->inode->former_uid)
 		       ? ST_OK
 		       : ST_DENIED;
 }
 
-bool cached_is_checked(const struct cached_op *op, const struct core_cache_info *now)
+bool cached_may_access(const struct cached_op *op, const struct core_cache_info *now, int how)
 {
-	const struct core_cache_attr *told = &op->inode->attr_told;
+	const struct fuse_ctx *ctx = fuse_req_ctx(op->req);
+	const struct core_cache_attr *told = &op->inode->attr;
+	uint32_t mode = now->attr.mode;
 
-	return told->mode == now->attr.mode && told->uid == now->attr.uid &&
-	       told->gid == now->attr.gid;
+	if (ctx->uid == 0 ||
+		(told->mode == mode && told->uid == now->attr.uid && told->gid == now->attr.gid)) {
+		return true;
+	}
+	if (ctx->uid == now->attr.uid) {
+		mode >>= 6;
+	} else if (ctx->gid == now->attr.gid || task_has_group(cached_op_tid(op), now->attr.gid)) {
+		mode >>= 3;
+	}
+	return (mode & (uint32_t)how) == (uint32_t)how;
 }
 
 bool cached_may_remove(

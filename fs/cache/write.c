@@ -2,8 +2,8 @@
  * write.c - changes of a value: its bytes, size and attributes; fsync(2).
  *
  * A change is made in place, and all programs of this node see it at once. A program that creates
- * or empties a value also holds it back from other nodes until it closes, syncs or locks the value:
- * core_cache_release().
+ * or empties a value also holds it back from other nodes until it closes, syncs or locks the value,
+ * or waits for any lock: core_cache_release().
  */
 #include <fcntl.h>
 #include <utlist.h>
@@ -57,15 +57,15 @@ static void note_written(struct cached_file *f, const struct core_cache_change *
 	}
 }
 
-/* The core does not know the value any more, so it does not ask for the kernel's pages. */
-static void renew_pages(struct fs *fs, const struct cached_file *f)
+/* The core does not know the value any more, so it does not recall the kernel's pages. */
+static void show_gone(const struct cached_file *f, struct core_cache_info *now)
 {
 	struct cached_inode *c;
 
+	now->data = f->data;
+	now->size = core_data_size(f->data);
 	DL_FOREACH (f->inodes, c) {
-		if (c->sharers > 0) {
-			cached_inode_renew(fs, c);
-		}
+		cached_show_change(c, now, 0);
 	}
 }
 
@@ -82,7 +82,7 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 		return st;
 	}
 	here = changes_bytes(change) || cached_is_written_here(f, &info);
-	if (changes_bytes(change) && op->inode->if_version != 0) {
+	if (change->if_version != 0) {
 		return ST_STALE;
 	}
 	if (change->resize && core_data_resize(&f->data, change->size) < 0) {
@@ -94,7 +94,7 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 	}
 	if (changes_bytes(change)) {
 		f->attr.mtime_ns = cached_now_ns();
-		renew_pages(op->fs, f);
+		show_gone(f, &info);
 	}
 	core_cache_attr_set(&f->attr, change->set, &change->attr);
 	info.attr = f->attr;
@@ -127,6 +127,7 @@ static bool would_mix(const struct cached_op *op, const struct core_cache_change
 enum status cached_change(struct cached_op *op, struct core_cache_change *change)
 {
 	struct cached_inode *c = op->inode;
+	struct cached_handle *condition = changes_bytes(change) ? cached_condition_of(op) : NULL;
 	struct core_cache_info now;
 	enum status st = ST_NOT_FOUND;
 	bool here;
@@ -134,24 +135,33 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 	if (op->h != NULL && op->h->lock != NULL && op->h->lock->lost) {
 		return ST_LOST; /* another program may hold the lock by now */
 	}
+	if (c->invalidation != CACHED_IDLE) {
+		return cached_op_park(op, c); /* that may still raise the kernel's size */
+	}
 	if (would_mix(op, change)) {
 		return ST_LOST;
 	}
 	here = changes_bytes(change) || (core_cache_info(op->fs->o.core, op->file, &now) == ST_OK &&
 						cached_is_written_here(c->of, &now));
+	change->if_version = condition != NULL ? condition->if_version : 0;
 	if (!c->of->gone) {
-		change->if_version = changes_bytes(change) ? c->if_version : 0;
-		op->tried = cached_inode_changes(op->fs, c) || op->tried;
+		(void)cached_drop_at_once(
+			c); /* otherwise the core recalls it, and the change waits */
 		st = core_cache_change(op->fs->o.core, op->file, change, &now);
 	}
 	if (st == ST_NOT_FOUND) {
 		return change_gone(op, change);
 	}
+	if (condition != NULL && (st == ST_OK || st == ST_STALE)) {
+		cached_condition_used(op, condition, st);
+	}
 	if (st != ST_OK) {
 		return st;
 	}
 	note_written(c->of, change, here, &now);
-	c->if_version = changes_bytes(change) ? 0 : c->if_version;
+	if (changes_bytes(change)) {
+		cached_show_change(c, &now, change->len > 0 ? (uint64_t)op->off + change->len : 0);
+	}
 	if (op->h != NULL) {
 		count_write(op->h, now.version);
 	}
@@ -160,12 +170,16 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 
 /* --- held back from other nodes ------------------------------------------------------------- */
 
-void cached_holds(const struct fs *fs, struct cached_handle *h)
+void cached_holds(struct fs *fs, struct cached_handle *h)
 {
+	if (h->holds_until_ms == 0) {
+		DL_APPEND2(fs->cached_state->holding, h, hold_prev, hold_next);
+		fs->n_holds++;
+	}
 	h->holds_until_ms = uv_now(fs->loop) + CORE_CACHE_HOLD_MS;
 }
 
-void cached_opened_empty(const struct fs *fs, struct cached_handle *h)
+void cached_opened_empty(struct fs *fs, struct cached_handle *h)
 {
 	cached_holds(fs, h);
 	h->wrote = 1;
@@ -182,6 +196,8 @@ void cached_release(struct fs *fs, struct cached_handle *h)
 		return;
 	}
 	h->holds_until_ms = 0;
+	DL_DELETE2(fs->cached_state->holding, h, hold_prev, hold_next);
+	fs->n_holds--;
 	DL_FOREACH (h->inode->of->inodes, c) {
 		DL_FOREACH (c->handles, other) {
 			if (other->holds_until_ms > uv_now(fs->loop)) {
@@ -192,40 +208,24 @@ void cached_release(struct fs *fs, struct cached_handle *h)
 	core_cache_release(fs->o.core, h->inode->of->file);
 }
 
-/*
- * A program may name the version that it wants to replace only after its open(2) has emptied the
- * value. If that was another version, the program expects that nothing has changed. So this puts
- * the former value back.
- */
-enum status cached_if_version(struct cached_op *op, uint64_t version)
+/* A child that waits, such as flock(1) in a script, counts for its parent. */
+static bool is_writer(const struct cached_handle *h, uint32_t tid)
 {
-	struct cached_inode *c = op->inode;
-	struct core_cache_info info;
-	struct cached_handle *h;
-	enum status st = ST_OK;
+	struct core_task opener;
 
-	c->if_version = version;
-	h = c->handles;
-	while (h != NULL && h->was == NULL) {
-		h = h->next;
+	return tid == h->opener_tid || (task_of_since(h->opener_tid, h->opened_at, &opener) &&
+					       task_descends(tid, &opener, &opener));
+}
+
+void cached_lock_waits(struct fs *fs, uint32_t tid)
+{
+	struct cached_handle *h, *next;
+
+	DL_FOREACH_SAFE2 (fs->cached_state->holding, h, next, hold_next) {
+		if (h->holds_until_ms <= uv_now(fs->loop) || is_writer(h, tid)) {
+			cached_release(fs, h);
+		}
 	}
-	if (h == NULL || version == 0 || c->of->gone) {
-		return ST_OK;
-	}
-	st = core_cache_info(op->fs->o.core, op->file, &info);
-	if (st != ST_OK || version == info.version || !cached_is_written_here(c->of, &info)) {
-		return st;
-	}
-	if (version == h->was_version) {
-		c->if_version = info.version;
-		return ST_OK;
-	}
-	st = core_cache_change(
-		op->fs->o.core, op->file, &(struct core_cache_change){.data = h->was}, NULL);
-	if (st == ST_OK) {
-		core_data_unref(TAKE(h->was));
-	}
-	return st;
 }
 
 /* --- write ---------------------------------------------------------------------------------- */

@@ -50,9 +50,8 @@ static void reply_number(struct cached_op *op, uint64_t number)
 static enum status getxattr_run(struct cached_op *op)
 {
 	struct core_cache_info info;
-	enum status st = cached_inode_info(op->fs, op->inode, &info);
+	enum status st = cached_op_info(op, &info);
 
-	op->named = op->inode->handles == NULL;
 	if (st == ST_OK) {
 		reply_number(
 			op, op->flags == XATTR_VERSION ? info.version : info.attr.ttl_ms / 1000);
@@ -82,6 +81,7 @@ void cached_getxattr(
 	struct cached_op op = {.fs = fs,
 		.req = req,
 		.run = getxattr_run,
+		.named = cached_may_be_named(c),
 		.file = c->of->file,
 		.inode = c,
 		.flags = xattr_of(name),
@@ -111,7 +111,8 @@ void cached_listxattr(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 {
 	struct core_cache_info known = {0};
 
-	(void)cached_inode_named(fs, cached_inode_of(inode), &known); /* old knowledge is enough */
+	(void)cached_file_info(
+		fs, cached_inode_of(inode)->of, &known); /* old knowledge is enough */
 	xattr_reply_names(req, &xattr_names[XATTR_TTL], known.attr.ttl_ms != 0, size);
 }
 
@@ -138,10 +139,9 @@ static enum status set_ttl_run(struct cached_op *op)
 	const struct core_cache_change change = {
 		.set = CORE_CACHE_SET_TTL, .attr = {.ttl_ms = (uint64_t)op->off}};
 	struct core_cache_info info;
-	enum status st = cached_go_by_name(op);
+	enum status st = cached_op_info(op, &info);
 
-	st = st == ST_OK ? core_cache_info(op->fs->o.core, op->file, &info) : st;
-	if (st == ST_OK && !cached_may_remove(op, op->inode->dir, &info)) {
+	if (st == ST_OK && info.dir != 0 && !cached_may_remove(op, info.dir, &info)) {
 		(void)fuse_reply_err(op->req, EPERM); /* nothing was set */
 		return ST_OK;
 	}
@@ -181,11 +181,8 @@ void cached_setxattr(struct fs *fs, fuse_req_t req, struct inode *inode, const c
 		(void)fuse_reply_err(req, EINVAL); /* likewise */
 	} else if (x == XATTR_TTL) {
 		op.off = (off_t)(number * 1000);
-		cached_comes_back(&op);
+		op.named = cached_may_be_named(c);
 		cached_op_start(&op);
-	} else if (c->owners == 0) {
-		(void)fuse_reply_err(
-			req, EPERM); /* nothing was set: it would affect a later writer */
 	} else {
 		op.run = set_if_version_run;
 		op.off = (off_t)number;

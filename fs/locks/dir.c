@@ -4,8 +4,8 @@
  * A name exists while its lock is held or waited for, or if the lock is permanent. Creating a file
  * without O_EXCL always succeeds, takes no lock and returns the name's inode, so that all idioms of
  * flock(1) and the shell work. The kernel caches neither entries nor their absence: each path walk
- * asks, and is answered from memory. That may lag behind another node for a moment; requests that
- * make a name are decided by the log.
+ * asks. Memory may lag behind another node, so a lookup whose answer can make a call fail catches
+ * up with the log first. Requests that make a name are decided by the log.
  *
  * The owner of a file decides who can use it. The directory is sticky, and there the kernel lets
  * only a file's owner remove it, and (fs.protected_regular, on by default in many systems) only its
@@ -23,6 +23,7 @@
 #include "fs/rooms.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/names.h"
+#include "fs/proc/syscall.h"
 
 /* Counts a lookup. */
 static struct lock_inode *file_inode_get(struct fs *fs, fuse_req_t req, struct core_name name)
@@ -47,13 +48,14 @@ static enum lock_face face_now(
 	return info.by_name && info.directory ? LOCK_DIR : LOCK_FILE;
 }
 
-static void locks_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
+static void answer_lookup(struct fs *fs, const struct catch_up_call *call)
 {
+	fuse_req_t req = call->req;
 	struct fuse_entry_param entry;
 	struct core_name cname;
 	enum lock_face face;
 	struct lock_inode *l;
-	int bad = lock_name_parse(name, &cname, &face);
+	int bad = lock_name_parse(call->name, &cname, &face);
 
 	if (bad == 0) {
 		face = face_now(fs, cname, face, &bad);
@@ -67,6 +69,44 @@ static void locks_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const
 	lock_inode_entry(fs, l, &entry);
 	if (fuse_reply_entry(req, &entry) != 0) {
 		lock_inode_forget(fs, l, 1); /* the kernel does not know the inode */
+	}
+}
+
+static bool is_held_here(void *arg, const struct core_holder *holder)
+{
+	bool *ret_here = arg;
+
+	*ret_here = *ret_here || holder->here;
+	return !*ret_here;
+}
+
+/* Does the caller get the right result, even if memory is behind? */
+static bool may_lag(struct fs *fs, fuse_req_t req, struct core_name name)
+{
+	struct core_lock_info info;
+	bool exists = core_lock_info(fs->o.core, name, &info);
+	bool here = false;
+	int flags;
+
+	core_lock_holders(fs->o.core, name, is_held_here, &here);
+	if (here) {
+		return true;
+	}
+	flags = task_open_flags((uint32_t)fuse_req_ctx(req)->pid);
+	return (flags & O_CREAT) != 0 && (!exists || ((flags & O_EXCL) == 0 && !info.directory));
+}
+
+static void locks_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
+{
+	const struct catch_up_call call = {.req = req, .dir = dir, .name = name};
+	struct core_name cname;
+	enum lock_face face;
+
+	if (lock_name_parse(name, &cname, &face) != 0 || face != LOCK_FILE ||
+		may_lag(fs, req, cname)) {
+		answer_lookup(fs, &call);
+	} else {
+		catch_up(fs, &call, answer_lookup);
 	}
 }
 
@@ -145,14 +185,6 @@ static void locks_rename(struct fs *fs, fuse_req_t req, struct inode *dir, const
 	} else {
 		name_rename(fs, req, from, to, flags != 0);
 	}
-}
-
-static bool is_held_here(void *arg, const struct core_holder *holder)
-{
-	bool *ret_here = arg;
-
-	*ret_here = *ret_here || holder->here;
-	return !*ret_here;
 }
 
 /* unlink(2) of a lock that flock or fcntl holds. `rm -f` at the end of the holder's script

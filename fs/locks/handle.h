@@ -39,11 +39,8 @@ struct lock_handle {
 	bool lost;
 	bool abandoned;     /* no RELEASE will come: close it when its operations have ended */
 	uint64_t value_ino; /* st_ino of the value that it locks; 0: none */
-	/* With value_ino: for how long stat(2) of the value's name may still show an old file
-	 * here. */
-	uint64_t (*settles_ms)(struct fs *fs, uint64_t value_ino);
-	uint64_t made;  /* token of the lock that its open took by name; 0: none */
-	bool truncates; /* its next write replaces the value */
+	uint64_t made;      /* token of the lock that its open took by name; 0: none */
+	bool truncates;     /* its next write replaces the value */
 
 	/* The process that opened it, read from /proc when it first asks for a lock. */
 	uint32_t opener_tid;

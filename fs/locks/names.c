@@ -21,6 +21,7 @@
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"
+#include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 
 enum name_op_kind {

@@ -26,6 +26,9 @@
 #include "fs/locks/names.h"
 #include "fs/locks/record.h"
 
+/* A request that is not granted by then counts as waiting for another holder. Arbitrary. */
+#define WAITS_MS 10
+
 enum lock_op_kind {
 	LOCK_OP_FLOCK,
 	LOCK_OP_OPEN, /* flock by open(2) of a view, which is answered when the lock is granted */
@@ -36,9 +39,8 @@ enum lock_op_kind {
 };
 
 enum lock_op_step {
-	LOCK_OP_QUEUED,  /* waits for earlier operations of the handle; the core does not know it */
-	LOCK_OP_ASKED,   /* the core has it */
-	LOCK_OP_GRANTED, /* a lock on a value of cache/, which waits for h->settles_ms() */
+	LOCK_OP_QUEUED, /* waits for earlier operations of the handle; the core does not know it */
+	LOCK_OP_ASKED,  /* the core has it */
 };
 
 struct lock_op {
@@ -47,7 +49,7 @@ struct lock_op {
 	struct lock_op *prev, *next; /* h->ops or h->record_ops */
 	struct timeout timeout;
 	struct interruption interruption;
-	struct due settled; /* timer of LOCK_OP_GRANTED */
+	struct due slow; /* fires when a request for a lock has waited for WAITS_MS */
 	fuse_req_t req;
 	enum lock_op_kind kind;
 	enum lock_op_step step;
@@ -80,6 +82,7 @@ static void op_free(struct lock_op *op)
 {
 	interruption_end(&op->interruption);
 	timeout_end(op->fs, &op->timeout);
+	due_clear(&op->fs->timeouts, &op->slow);
 	if (op->record != NULL) {
 		DL_DELETE(op->h->record_ops, op);
 		record_owner_put(op->fs, op->record);
@@ -231,35 +234,6 @@ static void op_fail(struct lock_op *op, enum status st)
 	}
 }
 
-static void op_done(void *arg, enum status st, uint64_t token);
-
-static void on_settled(struct due *due)
-{
-	struct lock_op *op = CONTAINER_OF(due, struct lock_op, settled);
-	struct fs *fs = op->fs;
-
-	fs->o.begin(fs->o.ctx);
-	op_done(op, ST_OK, 0);
-}
-
-/* A program that locks a value of cache/ may remove that file before it unlocks. The next holder
- * then notices by comparing the file with what has the name. So the grant waits until stat(2) of
- * the name is up to date. */
-static bool settles(struct lock_op *op)
-{
-	const struct lock_handle *h = op->h;
-	uint64_t in_ms = op->step == LOCK_OP_ASKED && h->settles_ms != NULL
-				 ? h->settles_ms(op->fs, h->value_ino)
-				 : 0;
-
-	if (in_ms == 0) {
-		return false;
-	}
-	op->step = LOCK_OP_GRANTED;
-	due_set(&op->fs->timeouts, &op->settled, in_ms, on_settled);
-	return true;
-}
-
 static void op_done(void *arg, enum status st, uint64_t token)
 {
 	struct lock_op *op = arg;
@@ -268,14 +242,10 @@ static void op_done(void *arg, enum status st, uint64_t token)
 	bool came_first = op->record != NULL; /* a granted range stays granted when interrupted */
 
 	op->core_op = NULL;
-	if (op->step == LOCK_OP_GRANTED && op->kind != LOCK_OP_TEST &&
-		!lock_holds(fs, h->inode, op->owner)) {
-		st = ST_LOST; /* while the grant waited */
+	if (st == ST_BUSY && op->kind != LOCK_OP_TEST) {
+		fs->lock_waits(fs, (uint32_t)fuse_req_ctx(op->req)->pid);
 	}
 	if (st == ST_OK && (op->cancel_errno == 0 || came_first) && !h->lost) {
-		if (settles(op)) {
-			return;
-		}
 		op_succeed(op);
 	} else {
 		op_fail(op, st);
@@ -362,9 +332,6 @@ static void op_cancel(struct lock_op *op, int answer)
 	op->cancel_errno = answer;
 	if (op->step == LOCK_OP_QUEUED) {
 		op_refuse(op, answer);
-	} else if (op->step == LOCK_OP_GRANTED) {
-		due_clear(&op->fs->timeouts, &op->settled);
-		op_done(op, ST_OK, 0);
 	} else if (op->record != NULL) {
 		timeout_end(op->fs, &op->timeout); /* it must not fire again */
 		core_lock_give_up(op->fs->o.core, op->core_op);
@@ -381,6 +348,14 @@ static void op_interrupted(fuse_req_t req, void *data)
 static void op_interrupted_late(struct interruption *i)
 {
 	op_cancel(CONTAINER_OF(i, struct lock_op, interruption), EINTR);
+}
+
+static void op_slow(struct due *due)
+{
+	struct lock_op *op = CONTAINER_OF(due, struct lock_op, slow);
+
+	op->fs->o.begin(op->fs->o.ctx);
+	op->fs->lock_waits(op->fs, (uint32_t)fuse_req_ctx(op->req)->pid);
 }
 
 static void op_overdue(struct timeout *l)
@@ -455,6 +430,9 @@ static void op_start(struct lock_op *op)
 		fuse_req_interrupt_func(req, op_interrupted, op);
 	}
 	timeout_begin(op->fs, &op->timeout, op_overdue);
+	if (op->wait && op->fs->n_holds > 0) {
+		due_set(&op->fs->timeouts, &op->slow, WAITS_MS, op_slow);
+	}
 	if (op->record != NULL) {
 		DL_APPEND(op->h->record_ops, op);
 		op_ask(op);
@@ -586,10 +564,6 @@ void lock_ops_cancel(struct lock_handle *h, int answer)
 
 	/* Only at the end of the mount can a closing handle have requests. */
 	DL_FOREACH_SAFE (h->record_ops, op, next) {
-		if (op->step == LOCK_OP_GRANTED) {
-			op_cancel(op, answer);
-			continue;
-		}
 		op->cancel_errno = answer;
 		core_interrupt(op->fs->o.core, op->core_op); /* answers from op_done() */
 	}

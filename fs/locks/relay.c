@@ -10,7 +10,6 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/op.h"
@@ -228,7 +227,6 @@ int relay_lock_handle(struct fs *fs, const Relay__LockHandle *w)
 	h->known = w->known;
 	h->abandoned = w->abandoned;
 	h->value_ino = w->value_ino;
-	h->settles_ms = w->value_ino != 0 ? cached_name_settles_ms : NULL;
 	h->made = w->made;
 	h->truncates = w->truncates;
 	h->opener_tid = w->opener_tid;

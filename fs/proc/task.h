@@ -78,22 +78,6 @@ bool task_is_killed(uint32_t tid);
  * descriptors of each process. */
 bool task_shares(uint32_t tid, const char *dir, const char *name, uint64_t ino);
 
-/* The file offset from which a thread that asks for attributes is reading, if it is in read(2) or
- * readv(2); otherwise, or if unknown, 0. */
-uint64_t task_reads_from(uint32_t tid);
-
-/* Does a thread in open(2) or openat(2) leave out O_CLOEXEC? FUSE does not pass that flag on. true
- * also if unknown. */
-bool task_opens_to_share(uint32_t tid);
-
-/* Does a thread that changes a file's attributes name the file by a descriptor, as in fchmod(2)?
- * true also if unknown. */
-bool task_has_descriptor(uint32_t tid);
-
-/* Does the thread wait for a mapped page, and not in a call that reads a file? false also if
- * unknown. */
-bool task_is_mapping(uint32_t tid);
-
 /* Does the process still exist, and is it no zombie? true also if it cannot be looked at in time.
  */
 bool task_lives(const struct core_task *task);

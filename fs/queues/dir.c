@@ -3,7 +3,7 @@
  *
  * A name exists as long as its queue. Its views can be looked up but are not listed. The dead
  * letters of a queue are a queue of their own, and can be looked up, empty, before there are any.
- * Lookups and listings are answered from memory, and the kernel caches none of it. Changes wait for
+ * Lookups and listings catch up with the log, and the kernel caches none of it. Changes wait for
  * the cluster, for three seconds at most, as the kernel keeps the directory locked meanwhile.
  */
 #include <errno.h>
@@ -12,6 +12,7 @@
 
 #include "coordfs/util.h"
 #include "fs/dir.h"
+#include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 
 /* Splits a name into the queue's name and the view. 0, or the positive errno if no queue can have
@@ -106,9 +107,27 @@ void queue_lookup(struct fs *fs, fuse_req_t req, const char *name, bool caught_u
 	}
 }
 
+static void answer_lookup(struct fs *fs, const struct catch_up_call *call)
+{
+	queue_lookup(fs, call->req, call->name, true);
+}
+
+/* Another node may have removed a queue that this node still knows. That does not matter to an open
+ * with O_CREAT and without O_EXCL, because a writer makes the queue again. */
 static void queues_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
 {
-	queue_lookup(fs, req, name, false);
+	const struct catch_up_call call = {.req = req, .dir = dir, .name = name};
+	struct core_name cname;
+	enum queue_view view;
+	uint64_t queue;
+
+	if (name_parse(name, &cname, &view) == 0 && find(fs, cname, &queue) &&
+		(task_open_flags((uint32_t)fuse_req_ctx(req)->pid) & (O_CREAT | O_EXCL)) !=
+			O_CREAT) {
+		catch_up(fs, &call, answer_lookup);
+	} else {
+		queue_lookup(fs, req, name, false);
+	}
 }
 
 static void queues_create(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,

@@ -20,6 +20,7 @@
 
 #include "coordfs/util.h"
 #include "fs/notes.h"
+#include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 
 struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int flags)

@@ -18,6 +18,7 @@
 
 #include "coordfs/util.h"
 #include "fs/notes.h"
+#include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 #include "fs/relay.h"
 

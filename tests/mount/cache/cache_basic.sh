@@ -27,6 +27,11 @@ names_are_as_on_a_local_disk() {
 	"$SOURCE/tests/mount/cache/cache_links.py" "$(value 1 links)" "$(value 2 links)"
 }
 
+a_value_is_one_inode_with_exact_names() {
+	mkdir "$(value 1 inodes)"
+	"$SOURCE/tests/mount/cache/cache_inodes.py" "$(value 1 inodes)" "$(value 2 inodes)"
+}
+
 what_one_node_writes_all_see() {
 	local i
 
@@ -163,6 +168,7 @@ run_cases \
 	files_behave_as_programs_expect \
 	another_nodes_changes_are_seen_as_a_whole \
 	names_are_as_on_a_local_disk \
+	a_value_is_one_inode_with_exact_names \
 	what_one_node_writes_all_see \
 	a_copy_is_seen_whole_or_not_at_all \
 	a_signal_makes_no_write_fail \

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# cache_random.sh - random calls on values, by random_files.py from two nodes, and by fio.
+# cache_random.sh - random calls on values, by random_files.py from two nodes, by locked_updates.py, and by fio.
 #
 #   COORDFS_VALUES_S=3600 COORDFS_SEED=7 tests/mount/cache/cache_random.sh   time for each case; default 12 s
 
@@ -41,6 +41,15 @@ nodes_share_files_as_on_one_disk() {
 	[ "$failed" = 0 ]
 }
 
+concurrent_updates_under_locks_are_exact() {
+	local figures
+
+	figures=$("$SOURCE/tests/mount/cache/locked_updates.py" "$SEED" $((LONG_S / 2)) "$cluster"/mnt{1,2,3})
+	note "$figures"
+	figures=$("$SOURCE/tests/mount/cache/locked_updates.py" "$SEED" $((LONG_S / 4)) "$cluster/mnt1")
+	note "$figures"
+}
+
 # verify NODE FIO-OPTION...: runs fio, which checks what it has written when it reads it.
 verify() {
 	local node=$1
@@ -61,4 +70,5 @@ fio_reads_what_it_has_written() {
 
 run_cases \
 	nodes_share_files_as_on_one_disk \
+	concurrent_updates_under_locks_are_exact \
 	fio_reads_what_it_has_written

@@ -26,6 +26,7 @@
 #include "coordfs/util.h"
 #include "fs/status_errno.h"
 #include "fs/proc/proc.h"
+#include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"
 

@@ -1,0 +1,136 @@
+/*
+ * if_version.c - conditional writes: user.coordfs.if_version.
+ *
+ * The kernel does not say which descriptor fsetxattr(2) was called with. So the condition goes to
+ * every writing descriptor that the caller may have meant. In doubt a write is refused that could
+ * have succeeded; none succeeds that had to be refused.
+ */
+#include <utlist.h>
+
+#include "coordfs/util.h"
+#include "fs/cache/cache.h"
+
+/* How a descriptor is related to the caller, the closest first. */
+enum relation {
+	OWN,       /* opened by its process, or by an unknown one */
+	INHERITED, /* opened by an ancestor */
+	FOREIGN,
+};
+
+static enum relation relation_of(const struct cached_handle *h, uint32_t tid)
+{
+	struct core_task opener, caller;
+
+	if (!h->writes) {
+		return FOREIGN;
+	}
+	if (tid == 0 || tid == h->opener_tid ||
+		!task_of_since(h->opener_tid, h->opened_at, &opener) || opener.start == 0) {
+		return OWN;
+	}
+	task_of(tid, &caller);
+	if (caller.start == 0 || task_same(&caller, &opener)) {
+		return OWN;
+	}
+	return task_descends(tid, &opener, &opener) ? INHERITED : FOREIGN;
+}
+
+static void note_handle(struct fs *fs, struct cached_handle *h)
+{
+	if (fs->o.legacy != NULL) {
+		cached_note(fs, &h->inode->inode, h, 0, fs->notes);
+	}
+}
+
+/*
+ * A program may name the version that it wants to replace only after its open(2) has emptied the
+ * value. If that was another version, the program expects that nothing has changed. So this puts
+ * the former value back.
+ */
+static enum status undo_truncation(struct cached_op *op, struct cached_handle *h)
+{
+	struct core_cache_info info;
+	enum status st;
+
+	if (h->was == NULL || h->if_version == 0 || h->inode->of->gone) {
+		return ST_OK;
+	}
+	st = core_cache_info(op->fs->o.core, op->file, &info);
+	if (st != ST_OK || h->if_version == info.version ||
+		!cached_is_written_here(h->inode->of, &info)) {
+		return st;
+	}
+	if (h->if_version == h->was_version) {
+		h->if_version = info.version;
+		return ST_OK;
+	}
+	st = core_cache_change(
+		op->fs->o.core, op->file, &(struct core_cache_change){.data = h->was}, NULL);
+	if (st == ST_OK) {
+		core_data_unref(TAKE(h->was));
+	}
+	return st;
+}
+
+/* `certain`: the caller means this descriptor. Otherwise an older condition stays until it is used.
+ */
+static enum status set_condition(
+	struct cached_op *op, struct cached_handle *h, uint64_t version, bool certain)
+{
+	bool adds = !certain && h->if_version != 0 && !h->if_refused;
+	enum status st;
+
+	h->if_version = adds ? MIN(version != 0 ? version : UINT64_MAX, h->if_version) : version;
+	h->if_tid = cached_op_tid(op);
+	h->if_refused = false;
+	st = undo_truncation(op, h);
+	note_handle(op->fs, h);
+	return st;
+}
+
+enum status cached_if_version(struct cached_op *op, uint64_t version)
+{
+	uint32_t tid = cached_op_tid(op);
+	unsigned count[FOREIGN + 1] = {0};
+	enum relation closest;
+	struct cached_handle *h;
+	enum status st = ST_OK;
+
+	DL_FOREACH (op->inode->handles, h) {
+		count[relation_of(h, tid)]++;
+	}
+	closest = count[OWN] > 0 ? OWN : INHERITED;
+	if (count[closest] == 0) {
+		return ST_DENIED;
+	}
+	DL_FOREACH (op->inode->handles, h) {
+		if (st == ST_OK && relation_of(h, tid) == closest) {
+			st = set_condition(op, h, version, count[closest] == 1);
+		}
+	}
+	return st;
+}
+
+/* A thread that has descriptors of its own may still have meant an inherited one. */
+struct cached_handle *cached_condition_of(const struct cached_op *op)
+{
+	uint32_t tid = cached_op_tid(op);
+	struct cached_handle *h;
+
+	if (op->h == NULL || op->h->if_version != 0) {
+		return op->h;
+	}
+	DL_FOREACH (tid != op->h->opener_tid ? op->inode->handles : NULL, h) {
+		if (h->if_version != 0 && h->if_tid == tid) {
+			return h;
+		}
+	}
+	return NULL;
+}
+
+void cached_condition_used(struct cached_op *op, struct cached_handle *h, enum status st)
+{
+	h->if_version = st == ST_OK ? 0 : h->if_version;
+	h->if_refused = st != ST_OK;
+	note_handle(op->fs, h);
+}

@@ -1,0 +1,59 @@
+/*
+ * page_readers.c - descriptors that read from the kernel's page cache, when another node gives the
+ * value a new size.
+ *
+ * With direct I/O each read(2) names its offset, and gets its bytes in one answer. For the page
+ * cache the kernel only asks for the size, and says neither where the thread reads nor when it has
+ * finished. /proc shows both. file.c gives the page cache only to threads that can be seen there,
+ * and not to readers of a value whose size keeps changing.
+ */
+#include "coordfs/util.h"
+#include "fs/cache/cache.h"
+#include "fs/proc/syscall.h"
+
+/* A writer's lseek(2) must never see an old size, so none is shown while the inode has writers. */
+bool page_reader_is_behind(const struct cached_handle *h, const struct core_cache_info *info)
+{
+	return h->pages && h->seen != NULL && info->data != NULL && h->inode->writers == 0 &&
+	       core_data_size(h->seen) != info->size &&
+	       cached_reads_on(h->inode->of, info, h->seen, core_data_size(h->seen));
+}
+
+bool page_readers_are_behind(const struct cached_inode *c, const struct core_cache_info *info)
+{
+	const struct cached_handle *h = c->page_readers > 0 ? c->handles : NULL;
+
+	while (h != NULL && !page_reader_is_behind(h, info)) {
+		h = h->next;
+	}
+	return h != NULL;
+}
+
+enum status page_reader_choose(
+	struct cached_op *op, struct core_cache_info *info, uint64_t *ret_next_off)
+{
+	const struct cached_handle *h = op->h;
+	struct task_call call;
+
+	if (h == NULL || !page_reader_is_behind(h, info)) {
+		return ST_OK;
+	}
+	call = task_call_of(cached_op_tid(op));
+	if (call.kind == TASK_CALL_RUNNING) {
+		op->sleeps_ms = 1;
+		return ST_WAITING;
+	}
+	if (call.pos == 0 || (h->next_off != 0 && h->next_off != call.pos) ||
+		!cached_reads_on(h->inode->of, info, h->seen, call.pos)) {
+		return ST_OK;
+	}
+	info->data = h->seen;
+	info->size = core_data_size(h->seen);
+	info->attr.mtime_ns = h->seen_attr.mtime_ns;
+	info->version = h->seen_version;
+	if (call.pos < info->size) {
+		*ret_next_off =
+			call.count != 0 ? MIN(call.pos + call.count, info->size) : info->size;
+	}
+	return ST_OK;
+}

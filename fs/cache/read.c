@@ -1,0 +1,239 @@
+/*
+ * read.c - read(2) of a value with direct I/O, and the pages that the kernel reads.
+ */
+#include "coordfs/util.h"
+#include "fs/cache/cache.h"
+#include "fs/locks/handle.h"
+#include "fs/proc/syscall.h"
+
+#define LOOKS_MAX 50 /* a thread that only starts read-ahead never sleeps; arbitrary */
+/* For 1 MiB, the largest read(2) that the kernel passes on, and some reserve. */
+#define SPANS_MAX 258
+
+static void reply_data(fuse_req_t req, const struct core_data *data, uint64_t off, size_t size)
+{
+	struct iovec iov[SPANS_MAX];
+	int n = 0;
+
+	while (size > 0 && n < SPANS_MAX) {
+		const void *bytes = NULL;
+		size_t len = MIN(core_data_span(data, off, &bytes), size);
+
+		if (len == 0) {
+			break;
+		}
+		iov[n++] = (struct iovec){(void *)(uintptr_t)bytes, len};
+		off += len;
+		size -= len;
+	}
+	(void)fuse_reply_iov(req, iov, n); /* the caller may be gone */
+}
+
+void cached_sees(struct cached_handle *h, const struct core_cache_info *info)
+{
+	if (h->seen != info->data) {
+		core_data_unref(h->seen);
+		h->seen = core_data_ref(info->data);
+	}
+	h->seen_version = info->version;
+	h->seen_attr = info->attr;
+}
+
+static enum status give_page(struct cached_inode *c, const struct core_data *data, uint64_t version,
+	const struct core_data **ret_data)
+{
+	c->has_pages = true;
+	c->page_version = version;
+	*ret_data = data;
+	return ST_OK;
+}
+
+/* The value has changed since the kernel was told its size. A thread that reads would get the new
+ * bytes cut off at the old size, so it gets the old ones: it began when they were the value. A
+ * mapping has no size, and needs the present bytes. */
+static enum status needs_view(
+	struct cached_op *op, const struct core_cache_info *now, bool *ret_old)
+{
+	const struct cached_inode *c = op->inode;
+	enum task_call_kind kind;
+
+	*ret_old = false;
+	if (c->view == NULL || core_data_size(c->view) == now->size) {
+		return ST_OK;
+	}
+	kind = task_page_call(cached_op_tid(op));
+	if (kind == TASK_CALL_RUNNING && op->looks++ < LOOKS_MAX) {
+		op->sleeps_ms = 1;
+		return ST_WAITING;
+	}
+	*ret_old = kind != TASK_CALL_OTHER;
+	return ST_OK;
+}
+
+/* Reads a page that the kernel shows without asking again, until the core recalls it. A request for
+ * a page never waits for an invalidation, because the invalidation waits for the page. */
+static enum status cached_page(struct cached_op *op, const struct core_data **ret_data)
+{
+	struct cached_inode *c = op->inode;
+	bool invalidating =
+		c->invalidation == CACHED_RECALLING || c->invalidation == CACHED_REFRESHING;
+	struct core_cache_info info;
+	enum status st = cached_file_info(op->fs, c->of, &info);
+	bool kept =
+		st == ST_OK && (c->of->gone || core_cache_keep(op->fs->o.core, &c->keep, op->file));
+
+	if (st == ST_WAITING && invalidating) {
+		if (c->recalled || c->view == NULL) {
+			return ST_LOST; /* with the session */
+		}
+		op->stale_page = true;
+		return give_page(c, c->view, c->version, ret_data);
+	}
+	if (st == ST_OK && !kept && c->invalidation == CACHED_IDLE) {
+		if (core_cache_reads_through(op->fs->o.core, op->file)) {
+			op->ask = cached_ask_sync; /* a mapping keeps what is in main memory */
+		}
+		return ST_WAITING;
+	}
+	st = st == ST_OK ? needs_view(op, &info, &op->stale_page) : st;
+	if (st != ST_OK) {
+		return st;
+	}
+	if (op->stale_page) {
+		return give_page(c, c->view, c->version, ret_data);
+	}
+	op->stale_page = !kept && invalidating;
+	if (op->h->pages && !page_reader_is_behind(op->h, &info)) {
+		cached_sees(op->h, &info); /* kept for the reader if the value is removed */
+	}
+	return give_page(c, info.data, info.version, ret_data);
+}
+
+/* sendfile(2), splice(2) and private mappings use pages also with direct I/O. They get the version
+ * whose size the kernel knows, however the value changes meanwhile. */
+static enum status page_data(struct cached_op *op, const struct core_data **ret_data)
+{
+	struct cached_inode *c = op->inode;
+	uint32_t tid = cached_op_tid(op);
+
+	if (c->page_readers >
+		0) { /* with cached attributes, this is the first we hear of the thread */
+		callers_remove(&c->callers, tid);
+		(void)callers_add(&c->callers, tid);
+	}
+	if (c->page_readers > 0 || c->view == NULL) {
+		return cached_page(op, ret_data);
+	}
+	c->view_tid = c->view_tid == 0 || c->view_tid == tid ? tid : UINT32_MAX;
+	return give_page(c, c->view, c->version, ret_data);
+}
+
+bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
+	const struct core_data *was, uint64_t off)
+{
+	return was != info->data && !cached_is_written_here(f, info) &&
+	       !core_data_same(was, info->data, off);
+}
+
+/* The present value, or the older one that cached_reads_on() demands. */
+static enum status reader_data(struct cached_op *op, const struct core_data **ret_data)
+{
+	struct cached_handle *h = op->h;
+	uint64_t off = (uint64_t)op->off;
+	struct core_cache_info info;
+	enum status st = cached_file_info(op->fs, op->inode->of, &info);
+
+	if (st == ST_WAITING && h->seen != NULL) {
+		/* The node may have let go of the bytes. This descriptor has them, if the value is
+		 * the same: the line tells. */
+		op->no_bytes = !info.away;
+		if (info.away && info.version == h->seen_version) {
+			info.data = h->seen;
+			st = ST_OK;
+		}
+	}
+	if (st != ST_OK) {
+		return st;
+	}
+	if (off == 0 || off != h->next_off ||
+		!cached_reads_on(op->inode->of, &info, h->seen, off)) {
+		cached_sees(h, &info);
+	}
+	h->next_off = off < core_data_size(h->seen) ? off + op->size : 0;
+	h->next_off = MIN(h->next_off, core_data_size(h->seen));
+	*ret_data = h->seen;
+	return ST_OK;
+}
+
+static enum status data_of(struct cached_op *op, const struct core_data **ret_data)
+{
+	struct core_cache_info info;
+	enum status st;
+
+	if (op->pages) {
+		return page_data(op, ret_data);
+	}
+	if (!op->h->writes) {
+		return reader_data(op, ret_data);
+	}
+	st = cached_file_info(op->fs, op->inode->of, &info);
+	*ret_data = st == ST_OK ? info.data : NULL;
+	return st;
+}
+
+/* The value that was read is in main memory now. Or the kernel must drop the page, and waits for
+ * this answer. */
+static enum status answer_read(struct cached_op *op, enum status st, uint64_t file)
+{
+	if (st == ST_CANCELLED && op->again) {
+		op->again = false;
+		st = ST_OK;
+	}
+	if (st == ST_OK) {
+		reply_data(op->req, op->kept, (uint64_t)op->off, op->size);
+	}
+	return st;
+}
+
+static enum status read_run(struct cached_op *op)
+{
+	const struct core_data *data;
+	enum status st;
+
+	if (op->inode->of->lost || (op->h->lock != NULL && op->h->lock->lost)) {
+		return ST_LOST;
+	}
+	st = data_of(op, &data);
+	if (st == ST_OK && !op->stale_page && core_cache_reads_through(op->fs->o.core, op->file)) {
+		core_data_unref(op->kept);
+		op->kept = core_data_ref(data);
+		op->ask = cached_ask_sync;
+		op->decided = answer_read;
+		return ST_WAITING;
+	}
+	if (st == ST_OK) {
+		reply_data(op->req, data, (uint64_t)op->off, op->size);
+	}
+	if (st == ST_OK && op->stale_page) {
+		cached_invalidate(op->inode, NULL);
+	}
+	return st;
+}
+
+/* The kernel sets lock_owner for reads by a process, and not for pages. */
+void cached_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off,
+	struct fuse_file_info *fi)
+{
+	struct cached_inode *c = cached_inode_of(inode);
+	struct cached_op op = {.fs = fs,
+		.req = req,
+		.run = read_run,
+		.pages = fi->lock_owner == 0,
+		.file = c->of->file,
+		.inode = c,
+		.h = cached_handle_of(fi),
+		.size = size,
+		.off = off};
+
+	cached_op_start(&op);
+}

@@ -1,0 +1,282 @@
+/*
+ * show.c - what the kernel is told of a value: its attributes, and which version its size and its
+ * pages stand for.
+ *
+ * lseek(SEEK_END) and reads of pages use the size in the kernel's inode, not the answer that the
+ * caller got. The kernel silently ignores an answer if anything has touched the inode since the
+ * request was made, and it uses an answer however late the caller runs. So:
+ *
+ *   - the core tracks every answer, cached or not. The invalidation before the next change makes
+ *     the kernel ignore the answers that are still on their way;
+ *   - a larger size is stored into the kernel (notifier.h) before a caller relies on it;
+ *   - a smaller size cannot be forced on the kernel. Until the kernel has certainly taken it,
+ *     nothing is cached, and a recall waits for the callers instead of invalidating their answers.
+ */
+#include <utlist.h>
+
+#include "coordfs/clock.h"
+#include "coordfs/util.h"
+#include "fs/cache/cache.h"
+#include "fs/notes.h"
+#include "fs/proc/syscall.h"
+
+#define BLOCK_BYTES (1 << 17) /* st_blksize, which programs use as their buffer size; arbitrary */
+
+/* The kernel counts a timeout from when it gets our answer, with a coarse timer. So one part in
+ * LEASE_MARGIN of the lease is not used. Arbitrary. */
+#define LEASE_MARGIN 4
+
+/* --- versions ------------------------------------------------------------------------------- */
+
+/* Appended bytes replace nothing, and changes by this node are seen as on a local disk. */
+static bool view_is_replaced(const struct cached_inode *c, const struct core_cache_info *info)
+{
+	return c->view != NULL && info->data != NULL && c->version != info->version &&
+	       cached_reads_on(c->of, info, c->view, core_data_size(c->view));
+}
+
+bool cached_is_replaced(const struct cached_inode *c, const struct core_cache_info *info)
+{
+	return page_readers_are_behind(c, info) ||
+	       (c->readers > c->page_readers && view_is_replaced(c, info));
+}
+
+static void may_reach(struct cached_inode *c, uint64_t size)
+{
+	if (size > c->most_size) {
+		c->most_size = size;
+		notes_inode(c->fs, &c->inode);
+	}
+}
+
+/* The first answer to a thread may be for a request from before the last invalidation. The second
+ * one is not, and the kernel has taken it when the thread asks a third time. */
+static void count_answer(const struct cached_op *op, struct cached_inode *c)
+{
+	if ((c->page_readers > 0 || cached_is_shrinking(c)) && (op->attrs || op->lookup) &&
+		callers_add(&c->callers, cached_op_tid(op)) >= 2) {
+		c->least_size = c->most_size = c->size;
+	}
+}
+
+static void set_version(
+	struct cached_inode *c, const struct core_cache_info *info, const struct core_data *view)
+{
+	if (c->view != view) {
+		core_data_unref(c->view);
+		c->view = view != NULL ? core_data_ref(view) : NULL;
+	}
+	if (c->size != info->size) {
+		callers_reset(&c->callers);
+	}
+	may_reach(c, info->size);
+	c->size = info->size;
+	c->least_size = MIN(c->least_size, info->size);
+	c->version = info->version;
+}
+
+/* Another thread copies the replaced version, or has mapped it: the kernel's size and pages must
+ * stay. fstat(2) still returns the new attributes, because it takes them from the answer. */
+static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
+{
+	return op->h == NULL && c->writers == 0 && c->view_tid != 0 &&
+	       c->view_tid != cached_op_tid(op) && (op->sized || cached_invalidate_attributes(c));
+}
+
+/* Storing a size makes the kernel ignore the answers that are on their way, so a size that is too
+ * large would stay. A short page corrects that for a read, but nothing does for lseek(2). */
+static bool may_store(const struct cached_op *op, const struct cached_inode *c)
+{
+	if (!cached_is_shrinking(c)) {
+		return true;
+	}
+	return op->h == NULL
+		       ? c->writers == 0
+		       : op->h->pages && task_call_of(cached_op_tid(op)).kind != TASK_CALL_OTHER;
+}
+
+/* Makes the kernel's pages and size fit the version that it is about to be told. */
+static enum status prepare_kernel(struct cached_op *op, struct cached_inode *c,
+	const struct core_cache_info *info, bool sized)
+{
+	bool grows = sized && info->size > c->least_size && may_store(op, c);
+
+	if (grows && info->data == NULL) {
+		op->no_bytes = false;
+		return ST_WAITING;
+	}
+	if (!grows && (!c->has_pages || c->page_version == info->version)) {
+		return ST_OK;
+	}
+	cached_invalidate(c, grows ? info : NULL);
+	c->least_size = grows ? info->size : c->least_size;
+	op->prepared = true;
+	return cached_op_park(op, c);
+}
+
+/* The kernel's size must not change under a thread that is reading a page. */
+static bool waits_for_readers(const struct cached_op *op, struct cached_inode *c,
+	const struct core_cache_info *now, const struct core_cache_info *shown)
+{
+	return c->page_readers > 0 &&
+	       (shown->size != c->size ||
+		       (shown->version != c->version && page_readers_are_behind(c, now))) &&
+	       callers_are_busy(&c->callers, cached_op_tid(op), uv_now(op->fs->loop));
+}
+
+static void page_readers_see(const struct cached_inode *c, const struct core_cache_info *now)
+{
+	struct cached_handle *h;
+
+	DL_FOREACH (c->page_readers > 0 && now->data != NULL ? c->handles : NULL, h) {
+		if (h->pages && h->seen != now->data && !page_reader_is_behind(h, now)) {
+			cached_sees(h, now);
+			h->next_off = 0;
+		}
+	}
+}
+
+enum status cached_show(struct cached_op *op, struct cached_inode *c, struct core_cache_info *info)
+{
+	const struct core_cache_info now = *info;
+	bool replaced = view_is_replaced(c, info);
+	uint64_t next_off = 0;
+	enum status st;
+
+	if (c->invalidation != CACHED_IDLE) {
+		return cached_op_park(op, c);
+	}
+	/* A request for which the kernel was prepared goes before a recall, or it would starve. */
+	if (!c->of->gone && ((c->recalled && !op->prepared) ||
+				    !core_cache_track(op->fs->o.core, &c->keep, c->of->file))) {
+		return ST_WAITING;
+	}
+	if (info->data == NULL && c->readers > 0 && c->version != info->version) {
+		op->no_bytes = false;
+		return ST_WAITING;
+	}
+	if (replaced && keeps_view(op, c)) {
+		return ST_OK;
+	}
+	st = page_reader_choose(op, info, &next_off);
+	if (st != ST_OK) {
+		return st;
+	}
+	if (waits_for_readers(op, c, &now, info)) {
+		op->sleeps_ms = 1;
+		return ST_WAITING;
+	}
+	c->view_tid = replaced ? 0 : c->view_tid;
+	set_version(c, info, c->readers == 0 ? NULL : info->data != NULL ? info->data : c->view);
+	st = prepare_kernel(op, c, info, op->sized || replaced);
+	if (st != ST_OK) {
+		return st;
+	}
+	if (op->h != NULL && op->h->pages) {
+		op->h->next_off = next_off;
+		if (next_off == 0 && now.data != NULL) {
+			cached_sees(op->h, &now);
+		}
+	}
+	page_readers_see(c, &now);
+	count_answer(op, c);
+	op->uncached = info->data != now.data || page_readers_are_behind(c, &now);
+	return ST_OK;
+}
+
+void cached_show_at_once(struct cached_inode *c, struct core_cache_info *info)
+{
+	if (c->handles != NULL) {
+		info->size = c->size; /* programs rely on it, and `info` may be older */
+	} else {
+		set_version(c, info, NULL);
+	}
+}
+
+void cached_show_change(struct cached_inode *c, const struct core_cache_info *now, uint64_t end)
+{
+	/* A reference makes the next write copy the list of pieces: keep one only for pages. */
+	set_version(c, now, c->has_pages && c->readers > 0 ? now->data : NULL);
+	c->least_size = MAX(c->least_size, MIN(end, now->size)); /* the kernel does that */
+	may_reach(c, end);
+	c->most_size = end == 0 ? now->size : c->most_size;
+	if (c->has_pages) {
+		cached_invalidate(c, NULL);
+	}
+}
+
+/* --- attributes ----------------------------------------------------------------------------- */
+
+/* 1 ns stands for 1970, as 0 means that no time is set: see cached_attr_of(). */
+static struct timespec time_of(uint64_t ns)
+{
+	return (struct timespec){(time_t)(ns / 1000000000), ns == 1 ? 0 : (long)(ns % 1000000000)};
+}
+
+void cached_stat(struct cached_inode *c, const struct core_cache_info *info, struct stat *ret_st)
+{
+	const struct core_cache_attr *attr = &info->attr;
+
+	*ret_st = (struct stat){
+		.st_ino = c->inode.st_ino,
+		.st_mode = c->type | attr->mode,
+		/* 1 also for a directory: fts(3) then does not count what is in it. */
+		.st_nlink = c->of->gone ? 0 : MAX(info->links, 1),
+		.st_uid = attr->uid,
+		.st_gid = attr->gid,
+		.st_size = (off_t)info->size,
+		.st_blksize = BLOCK_BYTES,
+		.st_blocks = (blkcnt_t)((info->size + 511) / 512),
+		.st_mtim = time_of(attr->mtime_ns),
+		.st_atim = time_of(attr->atime_ns != 0 ? attr->atime_ns : attr->mtime_ns),
+		.st_ctim = time_of(attr->ctime_ns != 0 ? attr->ctime_ns : attr->mtime_ns),
+	};
+	c->former_uid = c->attr.uid != attr->uid ? c->attr.uid : c->former_uid;
+	c->attr = *attr;
+}
+
+static uint64_t lease_left_ms(struct fs *fs)
+{
+	uint64_t end_ms = core_cache_lease_end_ms(fs->o.core);
+	uint64_t now_ms = clock_boot_ms();
+
+	return end_ms > now_ms ? end_ms - now_ms : 0;
+}
+
+/* At the end of an open with O_TRUNC, the kernel sets its size to 0 without asking again. */
+static bool is_being_emptied(const struct cached_inode *c)
+{
+	const struct cached_handle *h = c->writers > 0 ? c->handles : NULL;
+
+	while (h != NULL && !(h->emptied && h->wrote == 1)) {
+		h = h->next;
+	}
+	return h != NULL;
+}
+
+double cached_timeout(
+	const struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
+{
+	struct fs *fs = op->fs;
+	uint64_t left_ms;
+
+	if (op->uncached || c->version != info->version || c->of->gone || cached_is_shrinking(c) ||
+		is_being_emptied(c) || fs->o.no_kernel_cache || core_cache_is_left(fs->o.core) ||
+		!core_cache_keep(fs->o.core, &c->keep, c->of->file)) {
+		return 0;
+	}
+	c->cached_until_ms = core_cache_lease_end_ms(fs->o.core);
+	left_ms = lease_left_ms(fs);
+	left_ms -= left_ms / LEASE_MARGIN;
+	return (double)left_ms / 1000;
+}
+
+/* The timeout began when the kernel got the answer. If this process was stopped before that, the
+ * kernel could use attributes after the end of the lease. Without attributes it reads no pages. */
+void cached_answered(struct cached_inode *c, double timeout)
+{
+	if (timeout > 0 && timeout * 1000 > (double)lease_left_ms(c->fs) &&
+		!cached_invalidate_attributes(c)) {
+		cached_invalidate(c, NULL);
+	}
+}

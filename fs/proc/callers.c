@@ -1,0 +1,121 @@
+/*
+ * callers.c - see callers.h. The files `status` and `schedstat` can be read at any time.
+ */
+#include "fs/proc/callers.h"
+
+#include "coordfs/util.h"
+#include "fs/proc/proc.h"
+
+#define CALL_CPU_NS 1000000 /* the rest of a call takes some microseconds */
+/* A thread that sleeps uninterruptibly for so long waits for something else than our page. */
+#define SLEEP_MS 1000
+#define SWEEP_EVERY 64 /* new threads, until those that have ended are removed; arbitrary */
+
+struct caller {
+	uint32_t tid;
+	unsigned answers;
+	bool finished;
+	uint64_t cpu_ns;   /* when it was first seen runnable; 0: not yet */
+	uint64_t sleep_ms; /* since then it was seen in uninterruptible sleep; 0: not */
+};
+
+/* The letter of proc(5); 0: the thread has ended. */
+static char state_of(uint32_t tid)
+{
+	static const char field[] = "\nState:\t";
+	char text[256];
+	const char *line =
+		proc_read(tid, "status", text, sizeof(text)) > 0 ? strstr(text, field) : NULL;
+
+	if (line == NULL) {
+		return 0;
+	}
+	return line[strlen(field)];
+}
+
+static struct caller *find(const struct callers *s, uint32_t tid)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		if (s->all[i].tid == tid) {
+			return &s->all[i];
+		}
+	}
+	return NULL;
+}
+
+static struct caller *append(struct callers *s)
+{
+	for (size_t i = s->n % SWEEP_EVERY == SWEEP_EVERY - 1 ? s->n : 0; i > 0; i--) {
+		if (state_of(s->all[i - 1].tid) == 0) {
+			s->all[i - 1] = s->all[--s->n];
+		}
+	}
+	s->all = xrealloc(s->all, (s->n + 1) * sizeof(*s->all));
+	return &s->all[s->n++];
+}
+
+unsigned callers_add(struct callers *s, uint32_t tid)
+{
+	struct caller *t = find(s, tid);
+	unsigned before = t != NULL ? t->answers : 0;
+
+	if (tid == 0) {
+		s->unseen = true;
+		return 0;
+	}
+	*(t != NULL ? t : append(s)) = (struct caller){.tid = tid, .answers = before + 1};
+	return before;
+}
+
+void callers_remove(struct callers *s, uint32_t tid)
+{
+	struct caller *t = find(s, tid);
+
+	if (t != NULL) {
+		*t = s->all[--s->n];
+	}
+}
+
+void callers_reset(struct callers *s)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		s->all[i] = (struct caller){.tid = s->all[i].tid};
+	}
+}
+
+void callers_clear(struct callers *s)
+{
+	free(s->all);
+	*s = (struct callers){.all = NULL};
+}
+
+static bool has_finished(struct caller *t, uint64_t now_ms)
+{
+	char state = state_of(t->tid);
+	char text[64];
+	uint64_t cpu_ns;
+
+	if (state != 'R' && state != 'D') {
+		return true;
+	}
+	if (state == 'D' || proc_read(t->tid, "schedstat", text, sizeof(text)) <= 0) {
+		t->sleep_ms = t->sleep_ms != 0 ? t->sleep_ms : now_ms;
+		return now_ms >= t->sleep_ms + SLEEP_MS;
+	}
+	cpu_ns = 1 + strtoull(text, NULL, 10);
+	t->cpu_ns = t->cpu_ns != 0 ? t->cpu_ns : cpu_ns;
+	return cpu_ns >= t->cpu_ns + CALL_CPU_NS;
+}
+
+bool callers_are_busy(struct callers *s, uint32_t tid, uint64_t now_ms)
+{
+	bool busy = false;
+
+	for (size_t i = 0; i < s->n; i++) {
+		struct caller *t = &s->all[i];
+
+		t->finished = t->finished || t->tid == tid || has_finished(t, now_ms);
+		busy = busy || !t->finished;
+	}
+	return busy;
+}

@@ -1,0 +1,30 @@
+/*
+ * callers.h - threads that we have answered, and whether they have used the answer yet.
+ *
+ * The kernel acts on an answer in the caller's thread, whenever that runs next. The thread is past
+ * that point if it sleeps again, has ended, or has had the processor for a while.
+ */
+#ifndef COORDFS_FS_CALLERS_H
+#define COORDFS_FS_CALLERS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Zeros: none. */
+struct callers {
+	struct caller *all; /* owned */
+	size_t n;
+	bool unseen; /* a thread of another pid namespace was answered */
+};
+
+/* The thread gets an answer. Returns how many it has had before, since the last reset. */
+unsigned callers_add(struct callers *s, uint32_t tid);
+void callers_remove(struct callers *s, uint32_t tid);
+/* Keeps the threads, and forgets all that is known about them. */
+void callers_reset(struct callers *s);
+void callers_clear(struct callers *s);
+/* May any thread but `tid` still be in the call in which it was answered? */
+bool callers_are_busy(struct callers *s, uint32_t tid, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,161 @@
+/*
+ * syscall.c - see syscall.h.
+ *
+ * The loop may read /proc/TID/syscall while the thread waits for a lookup, an open or attributes:
+ * execve(2) makes these requests before the stage at which the file blocks (timed_call.h).
+ */
+#include "fs/proc/syscall.h"
+
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+
+#include "coordfs/util.h"
+#include "fs/proc/proc.h"
+#include "fs/proc/timed_call.h"
+
+#define YIELDS_MAX 3 /* to a thread that has woken us, and is about to sleep; arbitrary */
+
+struct call {
+	long number; /* -1: a page fault */
+	unsigned long args[3];
+};
+
+/* TASK_CALL_OTHER: `ret_call` is set. */
+static enum task_call_kind read_call(uint32_t tid, struct call *ret_call)
+{
+	unsigned long *args = ret_call->args;
+	char text[256];
+
+	*ret_call = (struct call){.number = -1};
+	for (int yields = 0; proc_read(tid, "syscall", text, sizeof(text)) > 0; yields++) {
+		if (sscanf(text, "%ld %lx %lx %lx", &ret_call->number, args, args + 1, args + 2) >
+			0) {
+			return TASK_CALL_OTHER;
+		}
+		if (yields == YIELDS_MAX) {
+			return TASK_CALL_RUNNING;
+		}
+		(void)sched_yield(); /* cannot fail */
+	}
+	return TASK_CALL_UNKNOWN;
+}
+
+/* --- reads ---------------------------------------------------------------------------------- */
+
+static enum task_call_kind kind_of(uint32_t tid, struct call *ret_call)
+{
+	enum task_call_kind kind = read_call(tid, ret_call);
+
+	switch (ret_call->number) {
+	case SYS_read:
+	case SYS_readv:
+		return TASK_CALL_READ;
+	case SYS_pread64:
+	case SYS_preadv:
+	case SYS_preadv2:
+	case SYS_sendfile:
+	case SYS_splice:
+	case SYS_copy_file_range:
+		return TASK_CALL_COPY;
+	default:
+		return kind;
+	}
+}
+
+struct task_call task_call_of(uint32_t tid)
+{
+	char file[32], text[256];
+	const char *pos;
+	struct call call;
+	struct task_call result = {.kind = kind_of(tid, &call)};
+
+	if (result.kind == TASK_CALL_READ) {
+		(void)snprintf(file, sizeof(file), "fdinfo/%u", (unsigned)call.args[0]);
+		pos = proc_read(tid, file, text, sizeof(text)) > 0 ? strstr(text, "pos:") : NULL;
+		result.pos = pos != NULL ? strtoull(pos + strlen("pos:"), NULL, 10) : 0;
+		result.count = call.number == SYS_read ? call.args[2] : 0;
+	}
+	return result;
+}
+
+struct page_call {
+	uint32_t tid;
+	enum task_call_kind kind;
+};
+
+static void look_at_page_call(void *arg)
+{
+	struct page_call *p = arg;
+	struct call call;
+
+	p->kind = kind_of(p->tid, &call);
+}
+
+/* The thread may not wait for the page any more, as another thread's execve(2) may have replaced
+ * it. So another thread of ours looks. */
+enum task_call_kind task_page_call(uint32_t tid)
+{
+	struct page_call p = {.tid = tid};
+
+	return timed_call_copy(look_at_page_call, &p, sizeof(p)) ? p.kind : TASK_CALL_UNKNOWN;
+}
+
+bool task_is_mapping(uint32_t tid)
+{
+	return task_page_call(tid) == TASK_CALL_OTHER;
+}
+
+/* --- opens ---------------------------------------------------------------------------------- */
+
+/* The calls that open a file, and which argument has the flags. A 32-bit program on a 64-bit kernel
+ * has numbers of its own. In the kernel's own table, these belong to calls that open nothing. */
+static const struct {
+	long call;
+	size_t flags;
+} opens[] = {
+	{SYS_openat, 2},
+#ifdef SYS_open /* not on every architecture */
+	{SYS_open, 1},
+#endif
+#if defined(__x86_64__)
+	{295, 2},
+	{5, 1},
+#elif defined(__aarch64__)
+	{322, 2},
+	{5, 1},
+#endif
+};
+
+/* false: the call is none of `opens`. */
+static bool flags_of(const struct call *call, int *ret_flags)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(opens); i++) {
+		if (opens[i].call == call->number) {
+			*ret_flags = (int)call->args[opens[i].flags];
+			return true;
+		}
+	}
+	return false;
+}
+
+int task_open_flags(uint32_t tid)
+{
+	struct call call;
+	int flags;
+
+	return read_call(tid, &call) == TASK_CALL_OTHER && flags_of(&call, &flags) ? flags : 0;
+}
+
+bool task_opens_to_share(uint32_t tid)
+{
+	struct call call;
+	int flags;
+
+	if (read_call(tid, &call) == TASK_CALL_OTHER && flags_of(&call, &flags)) {
+		return (flags & O_CLOEXEC) == 0;
+	}
+	/* The flags of openat2(2) are in memory, and flock(1) does not use it. */
+	return call.number != SYS_openat2;
+}

@@ -1,0 +1,39 @@
+/*
+ * syscall.h - the system call in which a thread waits for our answer. FUSE does not pass on its
+ * arguments; /proc shows them to a daemon that may trace the thread.
+ */
+#ifndef COORDFS_FS_SYSCALL_H
+#define COORDFS_FS_SYSCALL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum task_call_kind {
+	TASK_CALL_UNKNOWN,
+	TASK_CALL_RUNNING, /* the thread has not gone to sleep yet: look again */
+	TASK_CALL_READ,    /* reads at the position of the descriptor */
+	TASK_CALL_COPY,    /* reads at an offset that it names, or copies to another file */
+	TASK_CALL_OTHER,   /* any other call, or a page fault */
+};
+
+struct task_call {
+	enum task_call_kind kind;
+	uint64_t pos;   /* TASK_CALL_READ */
+	uint64_t count; /* TASK_CALL_READ; 0: unknown */
+};
+
+/* The call of a thread that asks to open a file, or for its attributes. */
+struct task_call task_call_of(uint32_t tid);
+/* The kind of call for which the kernel reads a page. */
+enum task_call_kind task_page_call(uint32_t tid);
+/* Does the thread wait for a mapped page, and not in a call that reads a file? false also if
+ * unknown. */
+bool task_is_mapping(uint32_t tid);
+
+/* The flags of a thread that looks a name up in open(2). 0: another call, or unknown. */
+int task_open_flags(uint32_t tid);
+/* Does a thread in open(2) or openat(2) leave out O_CLOEXEC? FUSE does not pass that flag on. true
+ * also if unknown. */
+bool task_opens_to_share(uint32_t tid);
+
+#endif
