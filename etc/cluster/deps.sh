@@ -10,14 +10,14 @@ DEPS_BUILD=(
 	meson ninja-build pkgconf libc6-dev
 	fuse3 libfuse3-dev libuv1-dev libcurl4-openssl-dev libssl-dev libmicrohttpd-dev libgnutls28-dev
 	libcjson-dev libhiredis-dev libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev
-	libcmocka-dev nettle-dev libunistring-dev
+	libcmocka-dev nettle-dev libgmp-dev libunistring-dev
 	attr curl jq procps
 )
 
 # Also needed for the tests: the second compiler, sanitizers, linters, and programs that the tests run.
 DEPS_TEST=(
 	clang libclang-rt-14-dev clang-format clang-tidy shellcheck flake8 mypy eslint node-typescript man-db groff-base
-	util-linux python3 python3-jsonschema perl iproute2
+	util-linux python3 python3-jsonschema perl iproute2 openssl
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker
 	dash zsh busybox
 	chromium
