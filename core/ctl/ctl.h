@@ -31,6 +31,8 @@ struct ctl {
 
 /* Print "coordctl: …" and exit. */
 _Noreturn void PRINTF_LIKE(2, 3) ctl_fail(enum ctl_exit status, const char *fmt, ...);
+/* Say how far the command has come: a later ctl_fail() prints this as a second line. */
+void PRINTF_LIKE(1, 2) ctl_progress(const char *fmt, ...);
 /* Report a wrong command line and exit. */
 _Noreturn void PRINTF_LIKE(1, 2) ctl_usage(const char *fmt, ...);
 
@@ -56,6 +58,8 @@ void ctl_no_arguments(int argc, char **argv);
 double ctl_number(const cJSON *of, const char *field);
 const char *ctl_text(const cJSON *of, const char *field);
 bool ctl_is(const cJSON *of, const char *field);
+/* Say so on standard error if the report has a larger "total" than its list `field` has rows. */
+void ctl_tell_cut(const cJSON *report, const char *field);
 
 /* --- commands: argv starts with the last word of the command's name; each returns the exit status.
  */

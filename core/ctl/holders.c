@@ -125,6 +125,7 @@ int ctl_lock_list(const struct ctl *ctl, int argc, char **argv)
 		}
 		table_print(&t);
 	}
+	ctl_tell_cut(a.json, "locks");
 	answer_fini(&a);
 	client_free(c);
 	return CTL_OK;

@@ -35,6 +35,8 @@ static const char options_help[] =
 
 /* For error messages; NULL: the command is not known yet. */
 static const struct command *current;
+/* Also for error messages: see ctl_progress(). */
+static char progress[128];
 
 /* --- shared by all commands ------------------------------------------------------------ */
 
@@ -59,7 +61,19 @@ void ctl_fail(enum ctl_exit status, const char *fmt, ...)
 	(void)vfprintf(stderr, fmt, ap);
 	va_end(ap);
 	(void)fprintf(stderr, "\n");
+	if (progress[0] != '\0') {
+		(void)fprintf(stderr, "coordctl: %s\n", progress);
+	}
 	end(status);
+}
+
+void ctl_progress(const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	(void)vsnprintf(progress, sizeof progress, fmt, ap);
+	va_end(ap);
 }
 
 void ctl_usage(const char *fmt, ...)
@@ -128,6 +142,18 @@ const char *ctl_text(const cJSON *of, const char *field)
 bool ctl_is(const cJSON *of, const char *field)
 {
 	return cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(of, field));
+}
+
+void ctl_tell_cut(const cJSON *report, const char *field)
+{
+	const int rows = cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(report, field));
+	const double total = ctl_number(report, "total");
+
+	if (total > rows) {
+		(void)fflush(stdout); /* keeps the output in order */
+		(void)fprintf(
+			stderr, "coordctl: only %d of %.0f %s are listed\n", rows, total, field);
+	}
 }
 
 void ctl_no_arguments(int argc, char **argv)

@@ -31,8 +31,9 @@ struct queue_opts {
 
 /* --- push, pop ------------------------------------------------------------------------- */
 
-static void push(
-	const struct ctl *ctl, struct client *c, const char *queue, const char *data, size_t len)
+/* `number` counts the messages of this command from 1. */
+static void push(const struct ctl *ctl, struct client *c, const char *queue, const char *data,
+	size_t len, size_t number)
 {
 	struct answer a;
 
@@ -40,6 +41,7 @@ static void push(
 		ctl_fail(CTL_FAILED, "a message may have %u KiB", CORE_MESSAGE_MAX >> 10);
 	}
 	a = client_must(c, "/queue/push", message_new(queue, data, len, NULL));
+	ctl_progress("messages pushed before this: %zu", number);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	}
@@ -52,6 +54,7 @@ static void push_input(const struct ctl *ctl, struct client *c, const struct que
 	size_t size = CORE_MESSAGE_MAX + 2; /* room for a carriage return, or for a byte too many */
 	CLEANUP(freep) char *data = xmalloc(size);
 	CLEANUP(input_fini) struct input in = {.size = size};
+	size_t number = 0;
 	int byte;
 
 	if (!q->whole) {
@@ -71,7 +74,7 @@ static void push_input(const struct ctl *ctl, struct client *c, const struct que
 			len--;
 		}
 		if (len > 0 || byte != EOF || q->whole) {
-			push(ctl, c, q->name, data, len);
+			push(ctl, c, q->name, data, len, ++number);
 		}
 	} while (byte != EOF);
 }
@@ -82,8 +85,8 @@ static int run_push(
 	if (*messages == NULL) {
 		push_input(ctl, c, q);
 	}
-	for (; *messages != NULL; messages++) {
-		push(ctl, c, q->name, *messages, strlen(*messages));
+	for (size_t i = 0; messages[i] != NULL; i++) {
+		push(ctl, c, q->name, messages[i], strlen(messages[i]), i + 1);
 	}
 	return CTL_OK;
 }
@@ -350,6 +353,11 @@ static int run(const struct ctl *ctl, int argc, char **argv,
 	q.name = *rest++;
 	if (*rest != NULL && strcmp(*rest, "--") == 0) {
 		rest++;
+	} else if (verb == run_push && *rest != NULL && strcmp(*rest, "--whole") == 0 &&
+		   rest[1] == NULL) {
+		ctl_usage(
+			"--whole comes before the name: 'queue push --whole NAME < FILE'; to push "
+			"this very text, write 'queue push NAME -- --whole'");
 	}
 	return verb(ctl, client_new(ctl->socket), &q, rest);
 }

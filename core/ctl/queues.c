@@ -79,6 +79,7 @@ int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
 		}
 		table_print(&t);
 	}
+	ctl_tell_cut(a.json, "queues");
 	answer_fini(&a);
 	client_free(c);
 	return CTL_OK;
@@ -116,6 +117,24 @@ static void print_json(const cJSON *json)
 	CLEANUP(freep) char *text = cJSON_PrintUnformatted(json);
 
 	(void)puts(text);
+}
+
+/* Say so if the queue has a message behind the one with the id `after`. */
+static void tell_more(struct client *c, const char *queue, const char *after, uint64_t shown)
+{
+	cJSON *body = message_queue(queue);
+	struct answer a = {0};
+
+	(void)cJSON_AddStringToObject(body, "after", after);
+	(void)cJSON_AddNumberToObject(body, "count", 1);
+	(void)client_ask(c, "/queue/peek", body, CLIENT_PATIENCE_MS, &a); /* otherwise unknown */
+	if (cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(a.json, "messages")) > 0) {
+		(void)fflush(stdout); /* keeps the output in order */
+		(void)fprintf(stderr,
+			"coordctl: only the first %llu messages are listed: see --count\n",
+			(unsigned long long)shown);
+	}
+	answer_fini(&a);
 }
 
 /* Show up to `left` messages of `queue`, with as many requests as that takes. `of`: the queue
@@ -162,6 +181,9 @@ static int show(const struct ctl *ctl, const char *queue, const char *of, uint64
 	}
 	if (!ctl->json && shown > 0) {
 		table_print(&t);
+	}
+	if (shown == left) {
+		tell_more(c, queue, after, shown);
 	}
 	client_free(c);
 	return shown > 0 ? CTL_OK : CTL_NO;
@@ -252,6 +274,7 @@ int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
 
 			first = MIN(first, pushed);
 			n++;
+			ctl_progress("messages requeued before this: %u", n);
 		}
 		free(m.data);
 		if (again) {

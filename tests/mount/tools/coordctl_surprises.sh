@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# coordctl_surprises.sh - coordctl says so when it does less than, or something other than, a user would expect.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+
+ctl() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" "$@"; }
+
+messages() { ctl --json queue peek "$1" | jq -r '.messages[].message' | paste -s -d ' '; } # QUEUE
+
+whole_behind_the_name_is_refused() {
+	expect_status 2 ctl queue push late --whole <<<text 2>"$work/said"
+	grep -F 'queue push --whole NAME' "$work/said"
+	expect_status 1 ctl queue peek late
+	ctl queue push late -- --whole
+	ctl queue push late -n --whole
+	expect_equal "--whole -n --whole" "$(messages late)" "the messages"
+}
+
+a_push_says_how_far_it_came() {
+	ctl queue set --max-depth 2 lines
+	seq 5 | expect_status 125 ctl queue push lines 2>"$work/said"
+	grep 'messages pushed before this: 2$' "$work/said"
+	ctl queue set --max-depth 1 words
+	expect_status 125 ctl queue push words a b 2>"$work/said"
+	grep 'messages pushed before this: 1$' "$work/said"
+}
+
+a_requeue_says_how_far_it_came() {
+	ctl queue set --max-depth 2 round
+	ctl queue push round@dead a b c
+	expect_status 125 ctl queue requeue round 2>"$work/said"
+	grep 'messages requeued before this: 2$' "$work/said"
+}
+
+a_listing_that_is_cut_says_so() {
+	ctl queue push many a b c
+	ctl queue peek -c 2 many 2>"$work/said"
+	grep 'only the first 2 messages are listed' "$work/said"
+	{ ctl queue peek -c 3 many && ctl queue list && ctl lock list; } 2>"$work/said"
+	expect_failure grep 'are listed' "$work/said"
+}
+
+cluster_up 1
+run_cases \
+	whole_behind_the_name_is_refused \
+	a_push_says_how_far_it_came \
+	a_requeue_says_how_far_it_came \
+	a_listing_that_is_cut_says_so
