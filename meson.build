@@ -46,14 +46,11 @@ coordd = executable('coordd', 'core/crash.c', 'core/main.c', 'core/relay.c',
   install: true)
 
 # The command line's client: linked with what it needs of these, and no loop.
-coordctl = executable('coordctl', files('core/ctl/backup.c', 'core/ctl/client.c', 'core/ctl/commands.c',
-  'core/ctl/failure.c', 'core/ctl/find.c', 'core/ctl/grant.c', 'core/ctl/holders.c', 'core/ctl/input.c',
-  'core/ctl/join.c', 'core/ctl/lock.c', 'core/ctl/machine.c', 'core/ctl/main.c', 'core/ctl/message.c', 'core/ctl/once.c', 'core/ctl/queue.c',
-  'core/ctl/queues.c', 'core/ctl/report.c', 'core/ctl/run.c', 'core/ctl/stderr.c', 'core/ctl/table.c',
-  'core/ctl/watch.c'),
+subdir('core/ctl')
+coordctl = executable('coordctl', ctl_sources,
   include_directories: inc,
   link_with: [lib_api, lib_io, lib_core],
-  dependencies: [dep_curl, dep_cjson, dep_uv, dep_wire, dep_xxhash] + api_reader_deps,
+  dependencies: [dep_curl, dep_cjson, dep_uv, dep_wire, dep_xxhash, dependency('threads')] + api_reader_deps,
   install: true)
 install_man('docs/coordctl.1', 'docs/coordfs.5', 'docs/coordd.8')
 install_data('core/ctl/completion.sh', rename: 'coordctl',

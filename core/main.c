@@ -330,6 +330,7 @@ static void start_api(struct daemon *d)
 	char err[1024] = "cannot start the HTTP API";
 	struct api_options o = {
 		.dir = d->options.server.dir,
+		.mountpoint = d->options.mountpoint,
 		.addr = d->options.server.http,
 		.files = d->options.http,
 		.credentials = &d->http,

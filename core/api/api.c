@@ -162,6 +162,7 @@ static const struct route routes[] = {
 	{"/cache/read", "POST", api_cache_read, ROLE_READ, true},
 	{"/cache/write", "POST", api_cache_write, ROLE_WORK, true},
 	{"/cache/add", "POST", api_cache_add, ROLE_WORK, true},
+	{"/cache/list", "POST", api_cache_list, ROLE_READ, true},
 	{"/cache/status", "GET", get_cache, ROLE_READ, false},
 	{"/events", "GET", api_events, ROLE_READ, true},
 	{"/nodes", "GET", get_nodes, ROLE_READ, false},

@@ -27,7 +27,8 @@ struct api;
 
 struct api_options {
 	const char *dir;
-	const char *addr; /* HOST:PORT; "off": none; NULL: API_DEFAULT_ADDR if it is free */
+	const char *mountpoint; /* NULL: none */
+	const char *addr;       /* HOST:PORT; "off": none; NULL: API_DEFAULT_ADDR if it is free */
 	struct credentials_files files;  /* borrowed; read again when they change */
 	struct credentials *credentials; /* what they have; taken */
 	struct httpd_tls tls; /* the node's certificate; borrowed until the next api_set_tls() */

@@ -217,6 +217,24 @@ void api_cache_read(struct api *a, struct http_request *r);
 void api_cache_write(struct api *a, struct http_request *r);
 void api_cache_add(struct api *a, struct http_request *r);
 
+/* --- directories and symbolic links (list.c, links.c) ------------------------------------ */
+
+void api_cache_list(struct api *a, struct http_request *r);
+
+#define API_PATH_MAX 8192u /* a key and the target of a link fit */
+
+/* A key without symbolic links. */
+struct api_resolved {
+	char text[API_PATH_MAX];
+	size_t len;   /* 0: the root */
+	uint64_t dir; /* the directory that it names; 0: it names none */
+};
+
+/* Follow the links in a key, as far as it exists and as this node knows them. Refuses the request
+ * if it returns false. */
+bool api_resolve(
+	struct api *a, struct http_request *r, struct core_name key, struct api_resolved *ret_path);
+
 /* --- operators (cluster.c) --------------------------------------------------------------- */
 
 void api_members(struct api *a, struct http_request *r);

@@ -61,6 +61,8 @@ struct value_op {
 	uint64_t version; /* of the value read or written */
 	bool base64;
 	bool sync;
+	bool follow;       /* symbolic links */
+	uint32_t dir_mode; /* of directories that are made */
 	struct api_user user;
 	struct core_cache_attr dir; /* of the current directory */
 	struct core_cache_op *op;   /* borrowed from the core */
@@ -232,7 +234,7 @@ static void create(struct value_op *v, uint64_t dir, struct core_name name, bool
 		.directory = directory,
 		.exclusive = !directory,
 		.hidden = !directory,
-		.attr = {.mode = directory ? api_file_mode(v->user) | 0111 : v->mode,
+		.attr = {.mode = directory ? v->dir_mode : v->mode,
 			.uid = v->user.uid,
 			.gid = v->user.gid},
 	};
@@ -423,7 +425,21 @@ static void walk(struct value_op *v)
 	uint64_t dir = CORE_CACHE_ROOT;
 	const char *at = v->key;
 	const char *end = v->key + v->key_len;
+	struct api_resolved path;
 
+	if (v->follow) {
+		if (!api_resolve(
+			    v->api, v->request, (struct core_name){v->key, v->key_len}, &path)) {
+			value_free(v);
+			return;
+		}
+		if (path.dir != 0) {
+			refuse(v, ST_IS_DIR);
+			return;
+		}
+		at = path.text;
+		end = at + path.len;
+	}
 	v->dir = (struct core_cache_attr){.mode = S_ISVTX | 0777}; /* the root is like /tmp */
 	for (;;) {
 		const char *slash = memchr(at, '/', (size_t)(end - at));
@@ -494,11 +510,11 @@ static bool read_wait(struct value_op *v, const struct fields *f)
 void api_cache_read(struct api *a, struct http_request *r)
 {
 	struct fields f;
-	struct value_op *v = api_fields(r, "key encoding not_version timeout", &f)
+	struct value_op *v = api_fields(r, "key encoding not_version timeout follow", &f)
 				     ? value_begin(a, r, VALUE_READ, &f)
 				     : NULL;
 
-	if (v != NULL && read_wait(v, &f)) {
+	if (v != NULL && read_wait(v, &f) && api_flag(r, &f, "follow", false, &v->follow)) {
 		http_repeatable(r);
 		value_start(v);
 	} else if (v != NULL) {
@@ -520,25 +536,34 @@ static bool read_ttl(struct value_op *v, const struct fields *f)
 	return false;
 }
 
-/* Refuses the request if it returns false. */
-static bool read_mode(struct value_op *v, const struct fields *f)
+/* Read a mode of up to `max`, if the field is there. false: it is none. */
+static bool parse_mode(const struct field *mode, uint32_t max, uint32_t *ret_mode)
 {
-	const struct field *mode = fields_get(f, "mode");
 	char *end = NULL;
 
-	v->mode = api_file_mode(v->user);
-	v->private = mode != NULL;
 	if (mode == NULL) {
 		return true;
 	}
-	if (mode->kind == FIELD_TEXT && mode->text[0] == '0') {
-		v->mode = (uint32_t)strtoul(mode->text, &end, 8);
+	if (mode->kind == FIELD_TEXT &&
+		(mode->text[0] == '0' || (mode->text[0] == '1' && mode->len == 4))) {
+		*ret_mode = (uint32_t)strtoul(mode->text, &end, 8);
 	}
-	if (end != NULL && *end == '\0' && mode->len <= 4 && v->mode <= 0777) {
+	return end != NULL && *end == '\0' && mode->len <= 4 && *ret_mode <= max;
+}
+
+/* Refuses the request if it returns false. */
+static bool read_mode(struct value_op *v, const struct fields *f)
+{
+	v->mode = api_file_mode(v->user);
+	v->dir_mode = v->mode | 0111;
+	v->private = fields_get(f, "mode") != NULL;
+	if (parse_mode(fields_get(f, "mode"), 0777, &v->mode) &&
+		parse_mode(fields_get(f, "dir_mode"), S_ISVTX | 0777, &v->dir_mode)) {
 		return true;
 	}
 	api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
-		"'mode' must be permissions such as \"0640\"");
+		"'mode' must be permissions such as \"0640\", and 'dir_mode' such as \"0750\" or "
+		"\"1777\"");
 	return false;
 }
 
@@ -576,7 +601,7 @@ static bool read_written(struct value_op *v, const struct fields *f)
 void api_cache_write(struct api *a, struct http_request *r)
 {
 	struct fields f;
-	struct value_op *v = api_fields(r, "key value encoding version mode ttl sync", &f)
+	struct value_op *v = api_fields(r, "key value encoding version mode dir_mode ttl sync", &f)
 				     ? value_begin(a, r, VALUE_WRITE, &f)
 				     : NULL;
 
@@ -603,7 +628,7 @@ static bool read_added(struct value_op *v, const struct fields *f)
 void api_cache_add(struct api *a, struct http_request *r)
 {
 	struct fields f;
-	struct value_op *v = api_fields(r, "key by version mode ttl sync", &f)
+	struct value_op *v = api_fields(r, "key by version mode dir_mode ttl sync", &f)
 				     ? value_begin(a, r, VALUE_ADD, &f)
 				     : NULL;
 

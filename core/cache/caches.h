@@ -12,6 +12,8 @@ void caches_view_changed(struct node *n);
 void caches_session_lost(struct node *n);
 /* A directory was made, removed or renamed: keys may stand for other values now. */
 void caches_dir_changed(struct node *n);
+/* Main memory has a change of the value of this name. */
+void caches_value_changed(struct node *n, const struct value *name);
 void caches_restored(struct node *n);
 /* A value is about to lose its last name: tell the front-end, again later if its bytes must be
  * fetched first. */

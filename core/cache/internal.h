@@ -274,6 +274,7 @@ struct caches {
 
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;
+	struct core_cache_op *tree_watches; /* WATCHES, for anything below their `dir` */
 	const struct cache_line *answering; /* line of the operation being answered; or NULL */
 
 	struct home_line *home; /* uthash; owned */

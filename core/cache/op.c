@@ -66,6 +66,8 @@ static void detach(struct node *n, struct core_cache_op *op)
 		if (op->line != NULL) {
 			DL_DELETE2(op->line->watches, op, wait_prev, wait_next);
 			line_queue(n, op->line);
+		} else if (op->dir != 0) {
+			DL_DELETE2(n->caches->tree_watches, op, wait_prev, wait_next);
 		}
 		break;
 	case CACHE_OP_SYNCS:
@@ -383,6 +385,35 @@ struct core_cache_op *core_cache_watch(struct core *c, uint64_t dir, struct core
 		DL_APPEND2(op->line->watches, op, wait_prev, wait_next);
 	}
 	return op;
+}
+
+struct core_cache_op *core_cache_watch_tree(
+	struct core *c, uint64_t dir, uint64_t timeout_ms, core_cache_fn *done, void *arg)
+{
+	struct core_cache_op *op =
+		core_cache_watch(c, dir, (struct core_name){"", 0}, timeout_ms, done, arg);
+
+	if (op->state == CACHE_OP_WATCHES) {
+		op->dir = dir;
+		DL_APPEND2(op->node->caches->tree_watches, op, wait_prev, wait_next);
+	}
+	return op;
+}
+
+void caches_value_changed(struct node *n, const struct value *name)
+{
+	struct core_cache_op *op, *next;
+
+	DL_FOREACH_SAFE2 (n->caches->tree_watches, op, next, wait_next) {
+		const struct value *above = name->dir;
+
+		while (above != NULL && above->file != op->dir) {
+			above = above->dir;
+		}
+		if (above != NULL) {
+			finish(n, op, ST_OK, 0);
+		}
+	}
 }
 
 void ops_watched(struct node *n, struct cache_line *l)

@@ -142,6 +142,7 @@ bool core_cache_next(
 	} while (v->hidden != 0 && v->hidden == n->lease.session && (im == NULL || !im->show));
 	*ret_entry = (struct core_cache_entry){.name = value_name(name),
 		.file = v->file,
+		.version = value_version(v),
 		.directory = v->directory,
 		.symlink = v->symlink};
 	return true;

@@ -34,14 +34,17 @@ static const struct command commands[] = {
 		"  -E, --conflict-exit-code STATUS\n"
 		"                          the exit status if others have the lock (1)\n"
 		"      --max N             so many may hold the lock at the same time\n"
-		"      --once-per day|hour|minute\n"
-		"                          only if the command has not succeeded in this period "
+		"      --max-time TIME     end the command when it has run for this long\n"
+		"      --once-per PERIOD   only if the command has not succeeded in this period "
 		"yet,\n"
-		"                          on any node\n"
+		"                          on any node: minute, hour, day, week, or such as 15m, "
+		"6h\n"
+		"      --no-retry          with --once-per: not if it has begun in this period\n"
 		"  -s, --shared            share the lock with others that do the same\n"
 		"      --ttl SECONDS       how long the node keeps the lock when it does not hear\n"
 		"                          from coordctl (10)\n",
 		ctl_lock_run, false},
+	{"lock runs", "", "the last run of each job of --once-per", NULL, ctl_lock_runs, false},
 	{"lock break", "[--token TOKEN] NAME", "take the lock away from all who have it",
 		"  --token TOKEN   only from holders whose token is at most this\n", ctl_lock_break,
 		false},
@@ -61,6 +64,9 @@ static const struct command commands[] = {
 		"  -w, --timeout SECONDS   end when the queue has been empty for this long\n"
 		"  -d, --delay SECONDS     wait before a failed message comes again\n"
 		"  -D, --dead STATUS       the exit status that makes a message a dead letter\n"
+		"      --line              end the command's input with a newline, for 'read'\n"
+		"      --max-time TIME     end a job, as failed, when it has run for this long\n"
+		"      --grace TIME        when asked to stop, let the job go on for this long\n"
 		"      --ttl SECONDS       how long the node keeps the message when it does not\n"
 		"                          hear from coordctl (10)\n",
 		ctl_queue_run, false},
@@ -77,7 +83,8 @@ static const struct command commands[] = {
 		"  --keep-taken yes|no  keep for a while what programs took: NAME@taken\n",
 		ctl_queue_set, false},
 	{"watch", "[OPTION...] KEY [-- COMMAND...]",
-		"print the value cache/KEY, or run a command, each time it has changed",
+		"each time the value or directory cache/KEY has changed, print that or run a "
+		"command",
 		"  -c, --current   begin with the value that is there\n"
 		"  -1, --once      end after the first change\n",
 		ctl_watch, false},

@@ -54,11 +54,11 @@ _coordctl() {
 	join:*) words="--address --learner" ;;
 	token:*) words="--ttl --secret-file" ;;
 	members:) words="list add promote demote remove" ;;
-	lock:) words="list run break" ;;
+	lock:) words="list run runs break" ;;
 	queue:) words="list run push pop peek dead requeue set" ;;
-	lock:run) words="--max --once-per --shared --nonblock --timeout --conflict-exit-code --ttl --" names=locks ;;
+	lock:run) words="--max --max-time --once-per --no-retry --shared --nonblock --timeout --conflict-exit-code --ttl --" names=locks ;;
 	lock:break) words="--token" names=locks ;;
-	queue:run) words="--once --nonblock --timeout --delay --dead --ttl --" names=queues ;;
+	queue:run) words="--once --nonblock --timeout --delay --dead --line --max-time --grace --ttl --" names=queues ;;
 	queue:push) words="--whole" names=queues ;;
 	queue:pop) words="--whole --nonblock --timeout" names=queues ;;
 	queue:peek | queue:dead) words="--count" names=queues ;;

@@ -19,7 +19,8 @@ enum ctl_exit {
 	CTL_OK = 0,
 	CTL_NO = 1, /* a negative result: lock held by others, queue empty, node unhealthy */
 	CTL_USAGE = 2,
-	CTL_FAILED = 125, /* 125 to 127 mean the same as for env(1) */
+	CTL_OVERTIME = 124, /* 124 to 127 mean the same as for timeout(1) */
+	CTL_FAILED = 125,
 	CTL_NOT_RUN = 126,
 	CTL_NOT_FOUND = 127,
 };
@@ -35,6 +36,14 @@ _Noreturn void PRINTF_LIKE(2, 3) ctl_fail(enum ctl_exit status, const char *fmt,
 void PRINTF_LIKE(1, 2) ctl_progress(const char *fmt, ...);
 /* Report a wrong command line and exit. */
 _Noreturn void PRINTF_LIKE(1, 2) ctl_usage(const char *fmt, ...);
+
+/* Returns `result`, that of a system call that makes a process or a descriptor. Ends the process if
+ * the call has failed. */
+int ctl_need(int result);
+
+/* In a helper process: let go of standard input and output, so that the other programs of a
+ * pipeline wait only for the command. */
+void ctl_leave_pipes(void);
 
 /* The socket of the only node on this machine; ends the process if there is none, or more than
  * one. */
@@ -73,6 +82,7 @@ int ctl_restart(const struct ctl *ctl, int argc, char **argv);
 int ctl_events(const struct ctl *ctl, int argc, char **argv);
 int ctl_lock_list(const struct ctl *ctl, int argc, char **argv);
 int ctl_lock_run(const struct ctl *ctl, int argc, char **argv);
+int ctl_lock_runs(const struct ctl *ctl, int argc, char **argv);
 int ctl_lock_break(const struct ctl *ctl, int argc, char **argv);
 int ctl_queue_list(const struct ctl *ctl, int argc, char **argv);
 int ctl_queue_push(const struct ctl *ctl, int argc, char **argv);

@@ -26,8 +26,8 @@ static cJSON *body_of(const char *queue, uint64_t hash)
 	return body;
 }
 
-void failure_record(
-	struct client *c, const char *queue, const struct message *m, int status, const char *line)
+void failure_record(struct client *c, const char *queue, const struct message *m, const char *what,
+	const char *line)
 {
 	uint64_t hash = XXH3_64bits(m->data, m->len);
 	cJSON *body = body_of(queue, hash);
@@ -35,12 +35,13 @@ void failure_record(
 	struct answer a = {0};
 
 	(void)gethostname(host, sizeof host - 1); /* otherwise it is missing */
-	(void)snprintf(text, sizeof text, "%0*llx exit status %d on %s%s%s\n", HASH_DIGITS,
-		(unsigned long long)hash, status, host, line[0] != '\0' ? ": " : "", line);
+	(void)snprintf(text, sizeof text, "%0*llx %s on %s%s%s\n", HASH_DIGITS,
+		(unsigned long long)hash, what, host, line[0] != '\0' ? ": " : "", line);
 	(void)cJSON_AddStringToObject(body, "value", text);
-	(void)cJSON_AddStringToObject(body, "mode", "0600"); /* it may have secrets */
+	(void)cJSON_AddStringToObject(body, "mode", "0600");     /* it may have secrets */
+	(void)cJSON_AddStringToObject(body, "dir_mode", "1777"); /* for the workers of all users */
 	(void)cJSON_AddNumberToObject(body, "ttl", KEPT_S);
-	(void)client_ask(c, "/cache/write", body, MIN(ASK_MAX_MS, m->lease_ms / 4 + 1), &a);
+	(void)client_ask(c, "/cache/write", body, ASK_MAX_MS, &a);
 	answer_fini(&a);
 }
 

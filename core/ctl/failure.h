@@ -12,10 +12,10 @@
 #include "core/ctl/client.h"
 #include "core/ctl/message.h"
 
-/* `line`: the last one that the command has written to standard error. If this fails, the reason is
- * not known later. */
-void failure_record(
-	struct client *c, const char *queue, const struct message *m, int status, const char *line);
+/* `what`: such as "exit status 3". `line`: the last one that the command has written to standard
+ * error. If this fails, the reason is not known later. */
+void failure_record(struct client *c, const char *queue, const struct message *m, const char *what,
+	const char *line);
 /* Returns the reason, without newline, which the caller frees; "" if it is not known. */
 char *failure_find(struct client *c, const char *queue, const char *data, size_t len);
 

@@ -9,6 +9,7 @@
 #include "core/ctl/ctl.h"
 #include "core/ctl/holders.h"
 #include "core/ctl/grant.h"
+#include "core/ctl/lease.h"
 
 #define RELEASE_MAX_MS 5000u
 #define STARTS_MS 10000u /* for a node that starts to get its session; arbitrary */
@@ -33,7 +34,7 @@ void grant_choose_client(struct grant *g, const char *command)
 	}
 }
 
-static cJSON *client_body(const struct grant *g)
+cJSON *grant_body(const struct grant *g)
 {
 	cJSON *body = cJSON_CreateObject();
 
@@ -41,47 +42,26 @@ static cJSON *client_body(const struct grant *g)
 	return body;
 }
 
-int grant_renew(void *arg, struct client *c, uint64_t limit_ms, uint64_t *ret_lease_ms)
-{
-	struct answer a = {0};
-	int rc = client_ask(c, "/lock/renew", client_body(arg), limit_ms, &a);
-
-	*ret_lease_ms = 0;
-	if (rc == 0 && a.status == 200) {
-		const cJSON *locks = cJSON_GetObjectItemCaseSensitive(a.json, "locks");
-		const cJSON *lease = cJSON_GetObjectItemCaseSensitive(a.json, "lease");
-
-		/* This client asks for only one lock, so the list has one entry. */
-		if (cJSON_GetArraySize(locks) == 1 && cJSON_IsNumber(lease)) {
-			*ret_lease_ms = (uint64_t)(lease->valuedouble * 1000);
-		}
-	} else if (rc == 0 && a.status != 409) {
-		rc = -EIO;
-	}
-	answer_fini(&a);
-	return rc;
-}
-
 void grant_let_go(const struct grant *g, struct client *c)
 {
-	cJSON *body = client_body(g);
-	struct answer a = {0};
+	cJSON *body = grant_body(g);
+	struct answer a;
 
 	(void)cJSON_AddStringToObject(body, "lock_id", g->name);
-	/* If this fails, the lock is released when its lease ends. */
-	(void)client_ask(c, "/lock/release", body, RELEASE_MAX_MS, &a);
+	a = lease_send(c, "/lock/release", body, RELEASE_MAX_MS);
 	answer_fini(&a);
 }
 
 static cJSON *acquire_body(const struct grant *g, uint64_t wait_ms)
 {
-	cJSON *body = client_body(g);
+	cJSON *body = grant_body(g);
 
 	wait_ms = MIN(wait_ms, WAIT_MAX_MS);
 	(void)cJSON_AddStringToObject(body, "lock_id", g->name);
 	(void)cJSON_AddStringToObject(body, "type", g->shared ? "shared" : "exclusive");
 	(void)cJSON_AddNumberToObject(body, "timeout", (double)wait_ms / 1000);
 	(void)cJSON_AddNumberToObject(body, "ttl", (double)g->ttl_ms / 1000);
+	(void)cJSON_AddTrueToObject(body, "notice");
 	if (g->max > 0) {
 		(void)cJSON_AddNumberToObject(body, "max", g->max);
 	}

@@ -5,7 +5,6 @@
 #define COORDFS_CTL_GRANT_H
 
 #include "core/ctl/client.h"
-#include "core/ctl/once.h"
 #include "coordfs/core.h"
 
 #define GRANT_SLOTS_MAX 64u /* the limit of the node */
@@ -16,7 +15,6 @@ struct grant {
 	uint64_t timeout_ms; /* UINT64_MAX: no limit */
 	uint64_t ttl_ms;
 	int conflict; /* exit status if another client holds the lock */
-	struct once once;
 	unsigned max; /* so many clients may have it at the same time; 0: no counting lock */
 	char slot[CORE_NAME_MAX + 16]; /* the place that was granted: `name` from then on */
 	char client[64];
@@ -32,8 +30,9 @@ bool grant_acquire(struct grant *g, struct client *c);
 /* Print who holds the lock. */
 void grant_tell_holders(const struct grant *g, struct client *c);
 
-/* run_hold.renew */
-int grant_renew(void *arg, struct client *c, uint64_t limit_ms, uint64_t *ret_lease_ms);
+/* The body of a request that names the client. */
+cJSON *grant_body(const struct grant *g);
+/* Release the lock. If this fails, the lock is free when its lease ends. */
 void grant_let_go(const struct grant *g, struct client *c);
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "core/ctl/ctl.h"
+#include "core/ctl/slots.h"
 #include "core/ctl/table.h"
 
 #define HOLDER_MAX 512 /* bytes of a holder's description; arbitrary */
@@ -76,6 +77,17 @@ void holders_tell(const struct answer *report, const char *lock)
 	}
 }
 
+bool holders_none(const struct answer *report, const char *lock)
+{
+	const cJSON *row = find(report->json, lock);
+
+	if (row == NULL) { /* unless the report is cut */
+		return ctl_number(report->json, "total") <=
+		       cJSON_GetArraySize(list_of(report->json, "locks"));
+	}
+	return ctl_number(row, "n_holders") == 0 && ctl_number(row, "delegate") == 0;
+}
+
 /* --- lock list ------------------------------------------------------------------------- */
 
 static void add_lock(struct table *t, const cJSON *lock)
@@ -83,12 +95,15 @@ static void add_lock(struct table *t, const cJSON *lock)
 	const cJSON *holder = cJSON_GetArrayItem(list_of(lock, "holders"), 0);
 	const double holders = ctl_number(lock, "n_holders");
 	char who[HOLDER_MAX], since[32];
+	struct slot slot;
 
 	if (holder != NULL) {
 		describe(holder, who);
 		table_add(t, "%s", table_time(ctl_number(holder, "since"), since));
 		if (holders > 1) {
 			table_add(t, "%.0f, such as %s", holders, who);
+		} else if (slot_read(lock, &slot)) {
+			table_add(t, "slot %u of %u: %s", slot.number, slot.max, who);
 		} else {
 			table_add(t, "%s", who);
 		}
@@ -133,37 +148,72 @@ int ctl_lock_list(const struct ctl *ctl, int argc, char **argv)
 
 /* --- lock break ------------------------------------------------------------------------ */
 
+/* Returns false if nobody holds the lock. `token` NULL: whoever holds it. */
+static bool break_one(const struct ctl *ctl, struct client *c, const char *name, const char *token)
+{
+	cJSON *body = cJSON_CreateObject();
+	struct answer a = {0};
+	bool broken;
+	int rc;
+
+	(void)cJSON_AddStringToObject(body, "lock_id", name);
+	if (token != NULL) {
+		(void)cJSON_AddStringToObject(body, "token", token);
+	}
+	rc = client_ask(c, "/lock/break", body, CLIENT_PATIENCE_MS, &a);
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (a.status != 200 && a.status != 404) {
+		ctl_fail(CTL_FAILED, "%s: %s", name, answer_message(&a));
+	}
+	broken = a.status == 200;
+	if (broken && ctl->json) {
+		(void)fputs(a.text, stdout);
+	}
+	answer_fini(&a);
+	return broken;
+}
+
+/* Break the slots of the counting lock `name`; returns how many were held. */
+static unsigned break_slots(
+	const struct ctl *ctl, struct client *c, const char *name, const char *token)
+{
+	struct answer report = client_must(c, "/lock/status", NULL);
+	const cJSON *lock;
+	unsigned n = 0;
+
+	cJSON_ArrayForEach(lock, list_of(report.json, "locks"))
+	{
+		if (slot_is_of(lock, name) && break_one(ctl, c, ctl_text(lock, "name"), token)) {
+			ctl_progress("slots broken before this: %u", ++n);
+		}
+	}
+	answer_fini(&report);
+	return n;
+}
+
 int ctl_lock_break(const struct ctl *ctl, int argc, char **argv)
 {
 	static const struct option options[] = {{"token", required_argument, NULL, 't'}, {0}};
 	struct client *c = client_new(ctl->socket);
-	cJSON *body = cJSON_CreateObject();
-	struct answer a = {0};
-	int opt, rc;
+	const char *token = NULL;
+	int opt;
 
 	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		if (opt != 't') {
 			ctl_usage("the option is not known or lacks its value");
 		}
 		(void)ctl_parse_number(optarg, UINT64_MAX, "--token");
-		(void)cJSON_AddStringToObject(body, "token", optarg);
+		token = optarg;
 	}
 	if (optind + 1 != argc) {
 		ctl_usage("which lock?");
 	}
-	(void)cJSON_AddStringToObject(body, "lock_id", argv[optind]);
-	rc = client_ask(c, "/lock/break", body, CLIENT_PATIENCE_MS, &a);
-	if (rc < 0) {
-		client_fail(c, rc);
+	if (!break_one(ctl, c, argv[optind], token) &&
+		break_slots(ctl, c, argv[optind], token) == 0) {
+		ctl_fail(CTL_NO, "%s: nobody holds this lock", argv[optind]);
 	}
-	if (a.status != 200) {
-		ctl_fail(a.status == 404 ? CTL_NO : CTL_FAILED, "%s: %s", argv[optind],
-			answer_message(&a));
-	}
-	if (ctl->json) {
-		(void)fputs(a.text, stdout);
-	}
-	answer_fini(&a);
 	client_free(c);
 	return CTL_OK;
 }

@@ -12,4 +12,7 @@
  * so. */
 void holders_tell(const struct answer *report, const char *lock);
 
+/* Does the report say for certain that nobody has the lock? */
+bool holders_none(const struct answer *report, const char *lock);
+
 #endif

@@ -12,6 +12,7 @@
 
 #include "core/ctl/commands.h"
 #include "core/ctl/ctl.h"
+#include "core/ctl/signals.h"
 #include "core/io/units.h"
 
 static const char usage[] =
@@ -25,6 +26,7 @@ static const char options_help[] =
 	"node\n"
 	"                  that runs on this machine\n"
 	"  --url URL       of a node's HTTP API, such as https://n1:8081; also COORDFS_URL\n"
+	"                  With several, repeated or with commas: the first healthy node\n"
 	"  --ca FILE       with --url: what 'coordctl ca' prints on a node; also COORDFS_CA\n"
 	"  --token-file FILE\n"
 	"                  with --url: has the token, in one line; also COORDFS_TOKEN_FILE\n"
@@ -87,6 +89,25 @@ void ctl_usage(const char *fmt, ...)
 	(void)fprintf(stderr, "\nTry 'coordctl %s%s--help'.\n",
 		current != NULL ? current->name : "", current != NULL ? " " : "");
 	end(CTL_USAGE);
+}
+
+int ctl_need(int result)
+{
+	if (result < 0) {
+		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
+	}
+	return result;
+}
+
+void ctl_leave_pipes(void)
+{
+	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+	if (null >= 0) {
+		(void)dup2(null, STDIN_FILENO);
+		(void)dup2(null, STDOUT_FILENO);
+		(void)close(null);
+	}
 }
 
 uint64_t ctl_now_ms(void)
@@ -165,11 +186,22 @@ void ctl_no_arguments(int argc, char **argv)
 
 /* --- the command line ------------------------------------------------------------------ */
 
+/* Returns the values of all --url so far, with commas between them. */
+static const char *add_url(const char *url)
+{
+	static char *urls;
+	const size_t len = urls != NULL ? strlen(urls) : 0;
+
+	urls = xrealloc(urls, len + strlen(url) + sizeof ",");
+	(void)sprintf(urls + len, "%s%s", len > 0 ? "," : "", url);
+	return urls;
+}
+
 /* Returns false after --help or --version. */
 static bool parse(int argc, char **argv, struct ctl *ctl)
 {
 	static const struct option options[] = {{"socket", required_argument, NULL, 's'},
-		{"url", required_argument, NULL, 's'}, {"ca", required_argument, NULL, 'c'},
+		{"url", required_argument, NULL, 'u'}, {"ca", required_argument, NULL, 'c'},
 		{"token-file", required_argument, NULL, 't'}, {"json", no_argument, NULL, 'j'},
 		{"help", no_argument, NULL, 'h'}, {"version", no_argument, NULL, 'v'}, {0}};
 	int opt;
@@ -178,6 +210,9 @@ static bool parse(int argc, char **argv, struct ctl *ctl)
 		switch (opt) {
 		case 's':
 			ctl->socket = optarg;
+			break;
+		case 'u':
+			ctl->socket = add_url(optarg);
 			break;
 		case 'c':
 			(void)setenv(CTL_CA, optarg, 1); /* fails only without memory */
@@ -260,6 +295,9 @@ int main(int argc, char **argv)
 	current = find_command(argv + optind, &words);
 	if (current == NULL) {
 		end(CTL_OK);
+	}
+	if (!current->offline) { /* the others wait for children of their own */
+		signals_act_as_init();
 	}
 	if (ctl.socket == NULL && !current->offline) {
 		ctl.socket = ctl_find_socket();

@@ -3,23 +3,21 @@
  */
 #include "core/ctl/message.h"
 
-#include <poll.h>
 #include <stdio.h>
 
 #include "core/api/base64.h"
 #include "core/ctl/ctl.h"
+#include "core/ctl/lease.h"
 
-#define AGAIN_MS 200u /* between requests to a node that is temporarily unavailable */
 #define END_MAX_MS 5000u
 
 static void read_message(const struct answer *a, struct message *ret_message)
 {
 	const cJSON *text = cJSON_GetObjectItemCaseSensitive(a->json, "message");
-	const cJSON *lease = cJSON_GetObjectItemCaseSensitive(a->json, "lease");
 	const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "id"));
 	struct message m = {.deliveries = (unsigned)answer_u64(a, "deliveries")};
 
-	if (!cJSON_IsString(text) || id == NULL || !cJSON_IsNumber(lease)) {
+	if (!cJSON_IsString(text) || id == NULL) {
 		ctl_fail(CTL_FAILED, "the node's answer is not understood");
 	}
 	m.data = xstrdup(text->valuestring);
@@ -27,7 +25,6 @@ static void read_message(const struct answer *a, struct message *ret_message)
 	if (cJSON_HasObjectItem(a->json, "encoding") && !base64_decode(m.data, m.len, &m.len)) {
 		ctl_fail(CTL_FAILED, "the node's answer is not understood");
 	}
-	m.lease_ms = (uint64_t)(lease->valuedouble * 1000);
 	(void)snprintf(m.id, sizeof m.id, "%s", id);
 	*ret_message = m;
 }
@@ -40,41 +37,55 @@ cJSON *message_queue(const char *queue)
 	return body;
 }
 
-bool message_pop(struct client *c, const char *queue, uint64_t timeout_ms, uint64_t ttl_ms,
-	struct message *ret_message)
+static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
 {
-	uint64_t began_ms = ctl_now_ms();
+	cJSON *body = message_queue(request->queue);
+
+	(void)cJSON_AddNumberToObject(body, "timeout", (double)MIN(wait_ms, WAIT_MAX_MS) / 1000);
+	(void)cJSON_AddNumberToObject(body, "ttl", (double)request->ttl_ms / 1000);
+	if (request->for_job) {
+		(void)cJSON_AddTrueToObject(body, "notice");
+		(void)cJSON_AddTrueToObject(body, "tentative");
+		(void)cJSON_AddTrueToObject(body, "delayed");
+	}
+	return body;
+}
+
+enum message_result message_pop(
+	struct client *c, const struct message_request *request, struct message *ret_message)
+{
+	const uint64_t timeout_ms = request->timeout_ms;
+	const uint64_t began_ms = ctl_now_ms();
 
 	for (;;) {
 		uint64_t waited_ms = ctl_now_ms() - began_ms;
 		uint64_t left_ms = timeout_ms > waited_ms ? timeout_ms - waited_ms : 0;
-		cJSON *body = message_queue(queue);
 		struct answer a = {0};
 		bool none;
 		int rc;
 
-		(void)cJSON_AddNumberToObject(
-			body, "timeout", (double)MIN(left_ms, WAIT_MAX_MS) / 1000);
-		(void)cJSON_AddNumberToObject(body, "ttl", (double)ttl_ms / 1000);
-		rc = client_ask(c, "/queue/pop", body, client_limit(left_ms), &a);
+		rc = client_ask(
+			c, "/queue/pop", pop_body(request, left_ms), client_limit(left_ms), &a);
 		none = rc == 0 && (a.status == 404 || a.status == 200);
 		if (rc == 0 && a.status == 200 && cJSON_HasObjectItem(a.json, "id")) {
 			read_message(&a, ret_message);
 			answer_fini(&a);
-			return true;
+			return MESSAGE_TAKEN;
 		}
 		if (rc < 0 && (!client_reached(c) || left_ms == 0)) {
 			client_fail(c, rc);
 		}
 		if (rc == 0 && !none && (a.status != 503 || left_ms == 0)) {
-			ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(&a));
+			ctl_fail(CTL_FAILED, "%s: %s", request->queue, answer_message(&a));
 		}
 		if (none && left_ms == 0) {
+			const bool delayed = ctl_number(a.json, "delayed") > 0;
+
 			answer_fini(&a);
-			return false;
+			return delayed ? MESSAGE_DELAYED : MESSAGE_NONE;
 		}
 		if (rc < 0 || a.status != 200) {
-			(void)poll(NULL, 0, AGAIN_MS);
+			client_pause(c, rc, &a);
 		}
 		answer_fini(&a);
 	}
@@ -107,9 +118,32 @@ cJSON *message_hold(const char *queue, const struct message *m)
 
 bool message_tell(struct client *c, const char *path, cJSON *body)
 {
-	struct answer a = {0};
-	bool done = client_ask(c, path, body, END_MAX_MS, &a) == 0 && a.status == 200;
+	struct answer a = lease_send(c, path, body, END_MAX_MS);
+	bool done = a.status == 200;
 
 	answer_fini(&a);
 	return done;
+}
+
+void message_return(struct client *c, const char *queue, const struct message *m)
+{
+	cJSON *body = message_hold(queue, m);
+
+	(void)cJSON_AddFalseToObject(body, "failed");
+	(void)message_tell(c, "/queue/nack", body);
+}
+
+bool message_none_left(struct client *c, const char *queue)
+{
+	cJSON *body = message_queue(queue);
+	struct answer a = {0};
+	bool none;
+
+	(void)cJSON_AddNumberToObject(body, "count", 1);
+	(void)client_ask(c, "/queue/peek", body, END_MAX_MS, &a); /* see the status */
+	none = a.status == 404 ||
+	       (a.status == 200 && cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(
+					   a.json, "messages")) == 0);
+	answer_fini(&a);
+	return none;
 }

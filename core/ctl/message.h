@@ -13,14 +13,30 @@ struct message {
 	size_t len;
 	char id[24];
 	unsigned deliveries;
-	uint64_t asked_ms;
-	uint64_t lease_ms;
+};
+
+struct message_request {
+	const char *queue;
+	uint64_t timeout_ms; /* UINT64_MAX: no limit */
+	uint64_t ttl_ms;
+	bool for_job; /* the supervisor will hold the message: see run.h */
+};
+
+enum message_result {
+	MESSAGE_TAKEN,
+	MESSAGE_NONE,
+	MESSAGE_DELAYED, /* none now, but one waits for its retry; only with `for_job` */
 };
 
 /* Wait for a message. While time is left, retry if the node is unavailable or the queue does not
- * exist yet. false: there is no message. */
-bool message_pop(struct client *c, const char *queue, uint64_t timeout_ms, uint64_t ttl_ms,
-	struct message *ret_message);
+ * exist yet. */
+enum message_result message_pop(
+	struct client *c, const struct message_request *request, struct message *ret_message);
+/* Give the message back without counting a failure. If the node is not told, the message comes
+ * again when its lease ends. */
+void message_return(struct client *c, const char *queue, const struct message *m);
+/* Does the node say that the queue has no message at all? */
+bool message_none_left(struct client *c, const char *queue);
 
 /* --- bodies of requests ---------------------------------------------------------------- */
 

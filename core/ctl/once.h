@@ -1,34 +1,49 @@
 /*
- * once.h - which jobs were done in this day, hour or minute: coordctl lock run --once-per.
+ * once.h - coordctl lock run --once-per: decides whether a job runs, and records how it went.
  *
- * The record of a job is a shared value, cache/once-per-PERIOD/NAME. It begins with the Unix time
- * at which the latest period began in which the job has succeeded. All functions but once_begin()
- * are for the holder of the lock.
+ * The holder of the lock writes the record (record.h) before it starts the command. So a job whose
+ * record cannot be written is refused, and never runs without the other machines knowing.
  */
 #ifndef COORDFS_CTL_ONCE_H
 #define COORDFS_CTL_ONCE_H
 
-#include "core/ctl/client.h"
+#include "core/ctl/grant.h"
+#include "core/ctl/period.h"
+#include "core/ctl/run.h"
 
-struct once {
-	const char *per; /* "day", "hour", "minute"; NULL: any number of times */
-	int64_t length_s;
-	int64_t start; /* when the current period began; Unix time */
+/* After which runs without success does the job run again in the same period? */
+enum once_retry {
+	ONCE_RETRY_ALWAYS,
+	ONCE_RETRY_CUT_SHORT, /* not after a failure of its own */
+	ONCE_RETRY_NEVER,
 };
 
-/* Note the period in which the process was started: it counts, however long the wait for the lock
- * is. The clock and time zone are those of this machine, like those of the cron(8) that has started
- * the process. So machines whose clocks differ by seconds mean the same period. false: there is no
- * such period. */
-bool once_begin(struct once *o, const char *per);
+struct once {
+	/* The period in which the process was started counts, however long the wait for the lock
+	 * is. So machines whose cron(8) starts it some seconds apart mean the same period. */
+	struct period period;
+	enum once_retry retry;
+	/* once_begin() sets the rest. */
+	const struct grant *grant; /* borrowed */
+	uint64_t node;
+	uint64_t began_unix_ms;
+	uint64_t began_ms;
+};
 
-/* Has the job succeeded in this period, or in a later one? 1: yes, 0: no.
- * -EAGAIN  the node cannot tell now, or has not answered within `limit_ms`
- * -EIO     the record cannot be read, and a message was printed */
-int once_is_done(const struct once *o, struct client *c, const char *name, uint64_t limit_ms);
+static inline bool once_is_set(const struct once *o)
+{
+	return o->period.name[0] != '\0';
+}
 
-/* Record that it has, durably. -EAGAIN: no answer within `limit_ms`, or somebody else has changed
- * the record meanwhile. */
-int once_record(const struct once *o, struct client *c, const char *name, uint64_t limit_ms);
+enum once_verdict {
+	ONCE_RUNS,    /* the record says so, on the disks of a majority */
+	ONCE_DONE,    /* the job has succeeded in this period, or in a later one */
+	ONCE_TRIED,   /* it has not, but must not run again */
+	ONCE_REFUSED, /* the record cannot be read or written; a message has said why */
+};
+
+enum once_verdict once_begin(struct once *o, struct client *c, const struct grant *g);
+/* Record the result. false: the job has succeeded, but may run again; a message has said so. */
+bool once_end(const struct once *o, struct client *c, const struct run_end *end);
 
 #endif

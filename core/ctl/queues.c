@@ -240,7 +240,7 @@ static uint64_t send_round(
 	rc = client_ask(
 		c, "/queue/push", message_new(queue, m->data, m->len, id), CLIENT_PATIENCE_MS, &a);
 	if (rc < 0 || a.status != 200) {
-		(void)message_tell(c, "/queue/nack", message_hold(dead, m));
+		message_return(c, dead, m);
 		ctl_fail(CTL_FAILED, "%s: the rest stays with the dead letters: %s", queue,
 			rc < 0 ? "the node does not answer" : answer_message(&a));
 	}
@@ -256,6 +256,7 @@ int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
 	struct client *c = client_new(ctl->socket);
 	uint64_t first = UINT64_MAX; /* id of the first message that this pushes */
 	struct dead_name dead;
+	const struct message_request request = {.queue = dead.text, .ttl_ms = MESSAGE_TTL_MS};
 	struct message m;
 	unsigned n = 0;
 
@@ -263,12 +264,12 @@ int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
 		ctl_usage("which queue?");
 	}
 	dead = dead_of(argv[1]);
-	while (message_pop(c, dead.text, 0, MESSAGE_TTL_MS, &m)) {
+	while (message_pop(c, &request, &m) == MESSAGE_TAKEN) {
 		/* A worker may be failing what was just put back: do not go round for ever. */
 		bool again = strtoull(m.id, NULL, 10) > first;
 
 		if (again) {
-			(void)message_tell(c, "/queue/nack", message_hold(dead.text, &m));
+			message_return(c, dead.text, &m);
 		} else {
 			uint64_t pushed = send_round(c, argv[1], dead.text, &m);
 

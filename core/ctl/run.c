@@ -1,423 +1,198 @@
 /*
- * run.c - see run.h.
+ * run.c - the part of the supervisor that runs in coordctl itself: starts the keeper, passes
+ * signals to it, does job control, and stands in if the keeper is killed.
  */
 #include "core/ctl/run.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "core/ctl/ctl.h"
+#include "core/ctl/keeper.h"
+#include "core/ctl/signals.h"
 
-/* When to renew, terminate and kill, in eighths of the lease: see run.h. */
-#define RENEW_AT 2
-#define TERM_AT 5
-#define KILL_AT 7
-#define RETRY_MIN_MS 10u
-#define LOOK_MAX_MS 3600000u /* arbitrary: longest sleep when nothing is due */
-#define GONE_MAX_MS                                                                                \
-	2000u /* after SIGKILL; arbitrary: a process blocked in the kernel takes longer */
+#define VARIABLE_MAX (100u << 10) /* the kernel limits one variable to 128 KiB */
+#define KILL_AGAIN_MS 10
 
-/* State shared by coordctl and the keeper. */
-struct shared {
-	_Atomic(pid_t) group;      /* process group of the command; 0: not started */
-	_Atomic uint64_t asked_ms; /* the hold is guaranteed for `lease_ms` from then on */
-	_Atomic uint64_t lease_ms;
-	atomic_bool lost;    /* the command was killed because the hold was no longer guaranteed */
-	atomic_bool not_run; /* the command could not be run */
-	atomic_bool ended;   /* the command has ended, and `status` is set */
-	atomic_int status;
-};
+/* --- what the command gets ------------------------------------------------------------- */
 
-struct run {
-	const struct run_hold *hold;
-	struct shared *shared;
-	pid_t keeper;
-	pid_t command;
-	int alive;     /* pipe to the keeper, which sees its end when coordctl exits or is killed */
-	int terminal;  /* descriptor of /dev/tty; -1: no terminal */
-	bool in_front; /* the command's group is in the foreground of the terminal */
-	sigset_t old_mask; /* signal mask before block_signals() */
+int run_input(const char *data, size_t len, bool line)
+{
+	int fd = memfd_create("input", MFD_CLOEXEC);
+
+	if (fd < 0 || write(fd, data, len) != (ssize_t)len || (line && write(fd, "\n", 1) != 1) ||
+		lseek(fd, 0, SEEK_SET) < 0) {
+		ctl_fail(CTL_FAILED, "the command cannot be given its input: %s", strerror(errno));
+	}
+	return fd;
+}
+
+void run_export(const char *name, const char *data, size_t len)
+{
+	(void)unsetenv(name);
+	if (data != NULL && len <= VARIABLE_MAX && memchr(data, '\0', len) == NULL) {
+		CLEANUP(freep) char *text = xcalloc(1, len + 1);
+
+		memcpy(text, data, len);
+		(void)setenv(name, text, 1); /* fails only without memory */
+	}
+}
+
+/* --- beside the keeper ----------------------------------------------------------------- */
+
+/* Reap all children: as PID 1, and as a subreaper, coordctl has more than the keeper. Returns
+ * whether the keeper has ended. */
+static bool reap(pid_t keeper)
+{
+	bool ended = false;
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+		if (pid == keeper && WIFSTOPPED(status)) {
+			(void)kill(keeper, SIGCONT); /* the command must not run without it */
+		} else if (pid == keeper) {
+			ended = true;
+		}
+	}
+	return ended;
+}
+
+/* Returns the last signal that has asked coordctl to end, or 0. */
+static int attend(struct keeper_setup *s, pid_t keeper)
+{
+	struct pollfd fds[] = {{s->signals, POLLIN, 0}, {s->link, POLLIN, 0}};
+	int stop_signal = 0;
+
+	while (!reap(keeper)) {
+		unsigned char byte;
+
+		(void)poll(fds, ARRAY_SIZE(fds), -1); /* if it fails, look again */
+		while ((byte = (unsigned char)signals_read(s->signals)) != 0) {
+			stop_signal = signal_stops(byte) ? byte : stop_signal;
+			/* If this fails, the keeper has ended. */
+			(void)send(s->link, &byte, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+		}
+		if (recv(s->link, &byte, 1, MSG_DONTWAIT) == 1) {
+			terminal_on_stopped(&s->terminal, s->report->group, byte);
+		} else if (fds[1].revents != 0) {
+			fds[1].fd = -1; /* the keeper is ending */
+		}
+	}
+	return stop_signal;
+}
+
+/* --- without the keeper ---------------------------------------------------------------- */
+
+static void settle_here(const struct run *run, struct run_end *end)
+{
+	const struct run_hold *hold = run->hold;
+
+	end->unsettled = hold != NULL && !hold->settle(hold->arg, hold->client, end);
+}
+
+/* The keeper was killed, and its children are ours now. Nobody renews the lease any more, so there
+ * is no time for SIGTERM. */
+static void kill_orphans(const struct keeper_setup *s)
+{
+	const struct descendants orphans = {.since = s->report->keeper};
+	size_t left;
+
+	(void)kill(-s->report->group, SIGKILL);
+	cgroup_kill(&s->cgroup);
+	do {
+		struct process_list *list = descendants_find(&orphans);
+
+		left = descendants_count(list);
+		descendants_signal(list, SIGKILL);
+		descendants_free(list);
+		(void)poll(NULL, 0, KILL_AGAIN_MS);
+		(void)reap(0);
+	} while (left > 0);
+}
+
+static void stand_in(const struct keeper_setup *s)
+{
+	struct keeper_report *report = s->report;
+
+	if (report->progress == KEEPER_SUPERVISES) {
+		(void)fprintf(stderr, "coordctl: its keeper was killed, and so is the command\n");
+		if (report->group != 0) {
+			kill_orphans(s);
+		}
+		cgroup_remove(&s->cgroup);
+		report->end = (struct run_end){.outcome = RUN_KILLED, .status = 128 + SIGKILL};
+	}
+	settle_here(s->run, &report->end);
+}
+
+/* --- one run --------------------------------------------------------------------------- */
+
+static struct run_end run_with_keeper(struct keeper_setup *s)
+{
 	struct run_end end;
-};
+	int link[2], stop_signal;
+	pid_t keeper;
 
-static uint64_t eighths(const struct shared *s, unsigned n)
-{
-	return s->asked_ms + s->lease_ms * n / 8;
+	s->report = mmap(
+		NULL, sizeof *s->report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	ASSERT(s->report != MAP_FAILED); /* fails only without memory */
+	(void)ctl_need(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link));
+	keeper = ctl_need(fork());
+	s->link = link[keeper == 0];
+	(void)close(link[keeper != 0]);
+	if (keeper == 0) {
+		keeper_main(s);
+	}
+	stop_signal = attend(s, keeper);
+	if (s->report->progress != KEEPER_DONE) {
+		stand_in(s);
+	}
+	end = s->report->end;
+	end.stop_signal = stop_signal != 0 ? stop_signal : end.stop_signal;
+	(void)close(s->link);
+	(void)munmap(s->report, sizeof *s->report);
+	return end;
 }
 
-static void kill_group(const struct shared *s, int sig)
+/* The command does not begin. */
+static struct run_end refrain(const struct run *run)
 {
-	if (s->group > 0) {
-		(void)kill(-s->group, sig); /* fails if the group has ended */
-	}
+	const int sig = signals_pending_stop();
+	struct run_end end = {.outcome = sig != 0 ? RUN_STOPPED : RUN_NOT_HELD,
+		.status = sig != 0 ? 128 + sig : CTL_FAILED,
+		.stop_signal = sig};
+
+	settle_here(run, &end);
+	return end;
 }
 
-/* Milliseconds from now until `at_ms`, as a timeout: 0 if it has passed, LOOK_MAX_MS at most. */
-static int ms_until(uint64_t at_ms)
+struct run_end run_command(const struct run *run)
 {
-	uint64_t now = ctl_now_ms();
+	struct keeper_setup s = {.run = run, .lease.changed = -1};
+	const struct run_hold *hold = run->hold;
+	struct run_end end;
 
-	return at_ms > now ? (int)MIN(at_ms - now, LOOK_MAX_MS) : 0;
-}
-
-/* Kill the command if the lease is about to end. Called by coordctl and the keeper at each wake-up;
- * returns when to call it next. */
-static uint64_t enforce(struct shared *s)
-{
-	uint64_t now = ctl_now_ms();
-
-	if (s->ended || now < eighths(s, TERM_AT)) {
-		return s->ended ? UINT64_MAX : eighths(s, TERM_AT);
+	signals_defer();
+	if ((hold != NULL && !lease_init(&s.lease, &hold->renewal, hold->client)) ||
+		signals_pending_stop() != 0) {
+		return refrain(run);
 	}
-	if (!atomic_exchange(&s->lost, true)) {
-		kill_group(s, SIGTERM);
-	}
-	if (now < eighths(s, KILL_AT)) {
-		return eighths(s, KILL_AT);
-	}
-	kill_group(s, SIGKILL);
-	return now + RETRY_MIN_MS;
-}
-
-/* --- the keeper ------------------------------------------------------------------------ */
-
-static void lose(struct shared *s)
-{
-	s->lease_ms = 0; /* makes enforce() send SIGKILL at once */
-	(void)enforce(s);
-}
-
-/* Renew the hold; returns when to do it again. */
-static uint64_t renew(struct run *r, struct client *c)
-{
-	struct shared *s = r->shared;
-	uint64_t asked_ms = ctl_now_ms();
-	uint64_t lease_ms = 0;
-	uint64_t limit_ms = MAX(s->lease_ms / 8, RETRY_MIN_MS);
-	int rc = r->hold->renew(r->hold->arg, c, limit_ms, &lease_ms);
-
-	if (rc == -ENOENT) { /* the node may be restarting */
-		(void)poll(NULL, 0, (int)RETRY_MIN_MS);
-		rc = r->hold->renew(r->hold->arg, c, limit_ms, &lease_ms);
-	}
-	if (rc == -ENOENT || (rc == 0 && lease_ms == 0)) {
-		lose(s);
-	}
-	if (rc != 0 || lease_ms == 0) {
-		return ctl_now_ms() + MAX(s->lease_ms / 32, RETRY_MIN_MS);
-	}
-	s->lease_ms = lease_ms;
-	s->asked_ms = asked_ms;
-	return eighths(s, RENEW_AT);
-}
-
-/* Renew the hold until coordctl closes its end of the pipe, or is killed. */
-static void keep(struct run *r, struct client *c, int alive)
-{
-	uint64_t renew_ms = eighths(r->shared, RENEW_AT);
-	struct pollfd fds[] = {{.fd = alive, .events = POLLIN}, {.events = POLLIN}};
-	/* The node has closed the connection, perhaps because it has too many. */
-	bool early = false;
-
-	while (fds[0].revents == 0) {
-		uint64_t look_ms = enforce(r->shared);
-
-		/* Never renew after a loss: the command is being killed already. */
-		if (!r->shared->lost && (fds[1].revents != 0 || ctl_now_ms() >= renew_ms)) {
-			early = ctl_now_ms() < renew_ms;
-			renew_ms = renew(r, c);
-			look_ms = enforce(r->shared);
-		}
-		if (r->shared->lost) {
-			fds[1].fd = -1;
-		} else {
-			/* Readable: the node has closed the connection. */
-			fds[1].fd = early ? -1 : client_fd(c);
-			look_ms = MIN(look_ms, renew_ms);
-		}
-		(void)poll(fds, ARRAY_SIZE(fds), ms_until(look_ms)); /* if it fails, look again */
-	}
-}
-
-static void end_group(const struct shared *s)
-{
-	uint64_t until_ms = ctl_now_ms() + GONE_MAX_MS;
-
-	kill_group(s, SIGKILL);
-	while (s->group > 0 && kill(-s->group, 0) == 0 && ctl_now_ms() < until_ms) {
-		(void)poll(NULL, 0, (int)RETRY_MIN_MS);
-	}
-}
-
-static _Noreturn void be_keeper(struct run *r, const char *socket, int alive)
-{
-	struct client *c = client_new(socket);
-	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-	int status;
-
-	(void)setsid(); /* cannot fail: a child of coordctl leads no process group */
-	(void)prctl(PR_SET_NAME, "coordctl-keeper");
-	for (int fd = 0; fd <= 1 && null >= 0; fd++) {
-		/* A reader of our output should wait only for the command. */
-		(void)dup2(null, fd);
-	}
-	keep(r, c, alive);
-	if (!r->shared->ended) {
-		end_group(r->shared); /* coordctl was killed */
-		r->shared->status = 128 + SIGKILL;
-	}
-	status = r->hold->end(r->hold->arg, c, r->shared->status);
-	client_free(c);
-	_exit(status);
-}
-
-/*
- * --- the terminal ----------------------------------------------------------------------
- *
- * The command gets the terminal at the start if coordctl's group is in the foreground, and standard
- * input and output are terminals. In a pipeline another program, such as less(1), may need the
- * terminal; the command then gets it when it asks, which stops the command. The terminal sends its
- * signals to the foreground group, so coordctl passes the foreground to the command, and takes it
- * back when the command ends.
- */
-
-static void give_terminal(const struct run *r, pid_t group)
-{
-	sigset_t ttou, old;
-
-	(void)sigemptyset(&ttou);
-	(void)sigaddset(&ttou, SIGTTOU); /* otherwise SIGTTOU stops a background process here */
-	(void)sigprocmask(SIG_BLOCK, &ttou, &old);
-	(void)tcsetpgrp(r->terminal, group); /* fails if there is no terminal */
-	(void)sigprocmask(SIG_SETMASK, &old, NULL);
-}
-
-static void open_terminal(struct run *r)
-{
-	r->terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
-	r->in_front = tcgetpgrp(r->terminal) == getpgrp() && isatty(STDIN_FILENO) &&
-		      isatty(STDOUT_FILENO);
-}
-
-/* Stop our process group, as the terminal would: the shell takes over until it continues us.
- * Returns whether a shell has continued us. */
-static bool stop_us(int sig)
-{
-	sigset_t it, old, pending;
-
-	(void)sigemptyset(&it);
-	(void)sigaddset(&it, sig);
-	(void)sigprocmask(SIG_UNBLOCK, &it, &old);
-	(void)kill(0, sig); /* returns after SIGCONT */
-	(void)sigprocmask(SIG_SETMASK, &old, NULL);
-	(void)sigpending(&pending);
-	return sigismember(&pending, SIGCONT) == 1;
-}
-
-static bool is_foreground(const struct run *r)
-{
-	pid_t group = tcgetpgrp(r->terminal);
-
-	return group == getpgrp() || group == r->command;
-}
-
-/* The command's process group was stopped, but not coordctl's. */
-static void on_stopped(struct run *r, int sig)
-{
-	bool asks = sig == SIGTTIN || sig == SIGTTOU;
-
-	if (r->terminal < 0) {
-		return; /* without a terminal, the stop was intended */
-	}
-	if (!asks || !is_foreground(r)) {
-		if (r->in_front) {
-			give_terminal(r, getpgrp());
-		}
-		if (!stop_us(asks ? sig : SIGTSTP) && asks) {
-			kill_group(r->shared, SIGHUP); /* the command will never get the terminal */
-		}
-	}
-	r->in_front = (r->in_front || asks) && is_foreground(r);
-	if (r->in_front) {
-		give_terminal(r, r->command);
-	}
-	kill_group(r->shared, SIGCONT);
-}
-
-/* Take the terminal back. If Ctrl-C went only to the command's group, repeat the signal for
- * coordctl's group: a shell script that runs coordctl must receive it too, and see that it has
- * ended coordctl. */
-static void leave_terminal(struct run *r)
-{
-	int sig = r->end.status - 128;
-
-	if (r->terminal < 0) {
-		return;
-	}
-	if (r->in_front) {
-		give_terminal(r, getpgrp());
-	}
-	if (sig == SIGINT || sig == SIGQUIT) {
-		(void)kill(r->in_front ? 0 : getpid(), sig);
-	}
-	(void)close(r->terminal); /* nothing was written to it */
-}
-
-/* --- the command ----------------------------------------------------------------------- */
-
-static _Noreturn void be_command(
-	const struct run *r, pid_t parent, char **argv, struct run_files files)
-{
-	int error;
-
-	(void)setpgid(0, 0); /* cannot fail for a new process */
-	r->shared->group = getpid();
-	if (r->in_front) {
-		give_terminal(r, getpid());
-	}
-	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent || r->shared->lost || dup2(files.input, STDIN_FILENO) < 0 ||
-		dup2(files.error, STDERR_FILENO) < 0) {
-		_exit(CTL_FAILED);
-	}
-	(void)sigprocmask(SIG_SETMASK, &r->old_mask, NULL);
-	(void)execvp(argv[0], argv);
-	error = errno;
-	r->shared->not_run = true;
-	(void)fprintf(stderr, "coordctl: cannot run %s: %s\n", argv[0], strerror(error));
-	_exit(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN);
-}
-
-/* --- coordctl -------------------------------------------------------------------------- */
-
-static const int passed_on[] = {
-	SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGTSTP, SIGCONT};
-
-/* Block the signals to pass on, except those that the parent had ignored, as nohup(1) does. */
-static void block_signals(sigset_t *ret_wanted, sigset_t *ret_old)
-{
-	struct sigaction action;
-
-	(void)signal(SIGCHLD, SIG_DFL); /* if ignored, there is no exit status */
-	(void)sigemptyset(ret_wanted);
-	(void)sigaddset(ret_wanted, SIGCHLD);
-	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
-		if (sigaction(passed_on[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN) {
-			(void)sigaddset(ret_wanted, passed_on[i]);
-		}
-	}
-	(void)sigprocmask(SIG_BLOCK, ret_wanted, ret_old);
-}
-
-static void on_signal(struct run *r, int sig)
-{
-	if (sig != SIGCHLD) {
-		kill_group(r->shared, sig);
-	}
-	if (sig != SIGCHLD && sig != SIGCONT && sig != SIGTSTP) {
-		r->end.asked |= sig != SIGUSR1 && sig != SIGUSR2;
-		kill_group(r->shared, SIGCONT); /* a stopped process would not handle the signal */
-	}
-}
-
-/* Returns whether the command has ended. */
-static bool reap(struct run *r)
-{
-	int status;
-
-	while (waitpid(r->command, &status, WNOHANG | WUNTRACED) > 0) {
-		if (WIFSTOPPED(status)) {
-			on_stopped(r, WSTOPSIG(status));
-			continue;
-		}
-		r->end.status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-		r->shared->status = r->end.status;
-		r->shared->ended = true;
-		return true;
-	}
-	return false;
-}
-
-static void wait_for_command(struct run *r, const sigset_t *wanted)
-{
-	while (!reap(r)) {
-		uint64_t look_ms = enforce(r->shared);
-		uint64_t now = ctl_now_ms();
-		uint64_t in_ms = look_ms > now ? look_ms - now : 0;
-		const struct timespec limit = {.tv_sec = (time_t)(in_ms / 1000),
-			.tv_nsec = (long)(in_ms % 1000 * 1000000)};
-		int sig = sigtimedwait(wanted, NULL, &limit);
-
-		if (sig > 0) {
-			on_signal(r, sig);
-		}
-	}
-}
-
-/* Let the keeper release the hold; its exit status is that of coordctl. */
-static int end_keeper(struct run *r)
-{
-	int status = 0;
-
-	(void)close(r->alive);
-	while (waitpid(r->keeper, &status, 0) < 0 && errno == EINTR) {
-	}
-	return WIFEXITED(status) ? WEXITSTATUS(status) : CTL_FAILED;
-}
-
-static void start_keeper(struct run *r, const char *socket)
-{
-	int alive[2];
-
-	if (pipe2(alive, O_CLOEXEC) < 0 || (r->keeper = fork()) < 0) {
-		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
-	}
-	if (r->keeper == 0) {
-		(void)close(alive[1]);
-		be_keeper(r, socket, alive[0]);
-	}
-	(void)close(alive[0]);
-	r->alive = alive[1];
-}
-
-int run_command(const char *socket, const struct run_hold *hold, char **argv,
-	struct run_files files, struct run_end *ret_end)
-{
-	struct run r = {.hold = hold};
-	pid_t self = getpid();
-	sigset_t wanted;
-	int status;
-
-	r.shared = mmap(
-		NULL, sizeof *r.shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	ASSERT(r.shared != MAP_FAILED); /* fails only without memory */
-	r.shared->asked_ms = hold->asked_ms;
-	r.shared->lease_ms = hold->lease_ms;
-	open_terminal(&r);
-	block_signals(&wanted, &r.old_mask);
-	start_keeper(&r, socket);
-	r.command = fork();
-	if (r.command == 0) {
-		be_command(&r, self, argv, files);
-	}
-	if (r.command < 0) {
-		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
-	}
-	wait_for_command(&r, &wanted);
-	status = end_keeper(&r);
-	leave_terminal(&r);
-	(void)sigprocmask(SIG_SETMASK, &r.old_mask, NULL);
-	r.end.lost = r.shared->lost;
-	r.end.not_run = r.shared->not_run;
-	(void)munmap(r.shared, sizeof *r.shared);
-	*ret_end = r.end;
-	return status;
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	s.signals = signals_open();
+	cgroup_init(&s.cgroup);
+	/* With a grace period, Ctrl-C must come to coordctl and not to the command. */
+	terminal_open(&s.terminal, run->grace_ms == 0);
+	end = run_with_keeper(&s);
+	terminal_close(&s.terminal, end.status);
+	cgroup_fini(&s.cgroup);
+	(void)close(s.signals);
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 0);
+	return end;
 }

@@ -98,15 +98,11 @@ static _Noreturn void copy(struct shared *s, int from)
 /* Signals are meant for the commands, whose last words are wanted. */
 static void stand_aside(void)
 {
-	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-
 	(void)setsid(); /* cannot fail: a child of coordctl leads no process group */
-	(void)prctl(PR_SET_NAME, "coordctl-stderr");
+	(void)prctl(PR_SET_NAME, "coordfs-stderr");
 	(void)signal(SIGTERM, SIG_IGN);
 	(void)signal(SIGPIPE, SIG_IGN);
-	for (int fd = 0; fd <= 1 && null >= 0; fd++) {
-		(void)dup2(null, fd); /* a reader of our output waits only for the command */
-	}
+	ctl_leave_pipes();
 }
 
 /* --- coordctl -------------------------------------------------------------------------- */
@@ -124,9 +120,8 @@ struct stderr_copy *stderr_copy_begin(void)
 	s->shared = mmap(
 		NULL, sizeof *s->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	ASSERT(s->shared != MAP_FAILED); /* fails only without memory */
-	if (pipe2(ends, O_CLOEXEC) < 0 || (pid = fork()) < 0) {
-		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
-	}
+	(void)ctl_need(pipe2(ends, O_CLOEXEC));
+	pid = ctl_need(fork());
 	if (pid == 0) {
 		(void)close(ends[1]);
 		stand_aside();

@@ -1,33 +1,43 @@
 /*
- * watch.c - coordctl watch: prints a value, or runs a command, each time the value has changed.
+ * watch.c - coordctl watch: prints a value, or runs a command, each time the value has changed; the
+ * same for the names of what has changed in a directory.
  *
  * Each request names the version that was seen last, and the node answers when there is another. So
  * no change is missed while a command runs or the node restarts, but several may be seen as one.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <getopt.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "coordfs/core.h"
 #include "core/api/base64.h"
-#include "core/ctl/client.h"
 #include "core/ctl/ctl.h"
+#include "core/ctl/listing.h"
+#include "core/ctl/run.h"
+#include "core/ctl/signals.h"
 
-#define WAIT_S 3600u                     /* of one request; arbitrary */
-#define AGAIN_MS 200u                    /* between requests to a node that is unavailable */
-#define VARIABLE_MAX ((size_t)100 << 10) /* the kernel limits one variable to 128 KiB */
+#define WAIT_MS 3600000u /* of one request; arbitrary */
+/* Editors, install(1) and tar(1) remove a name, make it again, and then fill it. So a change is
+ * told when no other has followed for SETTLE_MS, or for BLANK_MS if the value is missing or empty.
+ * A value that never rests is told after RESTLESS_MS. */
+#define SETTLE_MS 100u
+#define BLANK_MS 500u
+#define RESTLESS_MS 1000u
+#define TURNS_MAX 20u /* between "it is a directory" and "it is none"; arbitrary */
+#define PREFIX "cache/"
+
+/* What the key was at one moment. */
+struct sight {
+	struct answer answer;
+	bool directory;
+	char version[24]; /* "0": there is nothing */
+};
 
 struct watch {
-	const char *key;
-	char version[24]; /* seen last; "0": there is no value */
-	bool current;     /* the present value counts as a change */
+	struct client *client;
+	const char *key; /* "": all of cache/ */
+	bool current;    /* the present value counts as a change */
 	bool once;
 	bool json;
 	char **command; /* NULL: print */
@@ -35,45 +45,96 @@ struct watch {
 
 /* --- asking ---------------------------------------------------------------------------- */
 
-/* Ask until the node answers with the value, or that there is none. */
-static struct answer ask(const struct watch *w, struct client *c, bool wait)
+/* `since` NULL: do not wait. */
+static cJSON *body_of(const char *key, bool directory, const struct sight *since, uint64_t wait_ms)
+{
+	cJSON *body = cJSON_CreateObject();
+
+	if (key[0] != '\0') {
+		(void)cJSON_AddStringToObject(body, "key", key);
+	}
+	(void)cJSON_AddTrueToObject(body, directory ? "recursive" : "follow");
+	if (since != NULL) {
+		(void)cJSON_AddStringToObject(body, "not_version", since->version);
+		(void)cJSON_AddNumberToObject(body, "timeout", (double)wait_ms / 1000);
+	}
+	return body;
+}
+
+/* Repeat the request while the node is unavailable. */
+static struct answer ask(const struct watch *w, const char *path, cJSON *body)
 {
 	for (;;) {
-		cJSON *body = cJSON_CreateObject();
 		struct answer a = {0};
-		int rc;
+		int rc = client_ask(
+			w->client, path, cJSON_Duplicate(body, true), client_limit(WAIT_MS), &a);
 
-		(void)cJSON_AddStringToObject(body, "key", w->key);
-		if (wait) {
-			(void)cJSON_AddStringToObject(body, "not_version", w->version);
-			(void)cJSON_AddNumberToObject(body, "timeout", WAIT_S);
-		}
-		rc = client_ask(c, "/cache/read", body, WAIT_S * 1000 + CLIENT_PATIENCE_MS, &a);
-		if (rc < 0 && !client_reached(c)) {
-			client_fail(c, rc);
-		}
-		if (rc == 0 && (a.status == 200 || a.status == 404)) {
-			return a;
+		if (rc < 0 && !client_reached(w->client)) {
+			client_fail(w->client, rc);
 		}
 		if (rc == 0 && a.status != 503) {
-			ctl_fail(CTL_FAILED, "%s: %s", w->key, answer_message(&a));
+			cJSON_Delete(body);
+			return a;
 		}
+		client_pause(w->client, rc, &a);
 		answer_fini(&a);
-		(void)poll(NULL, 0, AGAIN_MS);
 	}
 }
 
-/* Note the version of the answer. Returns whether it is another one than before. */
-static bool is_new(struct watch *w, const struct answer *a)
+static bool says(const struct answer *a, enum status st)
 {
-	const char *version =
-		cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "version"));
-	char before[sizeof w->version];
+	return strcmp(ctl_text(a->json, "error"), status_name(st)) == 0;
+}
 
-	memcpy(before, w->version, sizeof before);
-	(void)snprintf(w->version, sizeof w->version, "%s",
-		a->status == 200 && version != NULL ? version : "0");
-	return strcmp(before, w->version) != 0;
+/* See what the key is, after waiting up to `wait_ms` for it to differ from `since`. */
+static struct sight look(const struct watch *w, const struct sight *since, uint64_t wait_ms)
+{
+	struct sight s = {.directory = w->key[0] == '\0' || (since != NULL && since->directory)};
+
+	for (unsigned turns = 0;; turns++) {
+		if (turns == TURNS_MAX) {
+			ctl_fail(CTL_FAILED,
+				"%s: the node is older than coordctl, and lists no directories",
+				w->key);
+		}
+		s.answer = ask(w, s.directory ? "/cache/list" : "/cache/read",
+			body_of(w->key, s.directory, since, wait_ms));
+		if (s.directory ? !says(&s.answer, ST_NOT_FOUND) : !says(&s.answer, ST_IS_DIR)) {
+			break;
+		}
+		answer_fini(&s.answer);
+		s.directory = !s.directory;
+	}
+	if (s.answer.status != 200 && !says(&s.answer, ST_NOT_FOUND)) {
+		ctl_fail(CTL_FAILED, "%s: %s", w->key, answer_message(&s.answer));
+	}
+	(void)snprintf(s.version, sizeof s.version, "%s",
+		s.answer.status == 200 ? ctl_text(s.answer.json, "version") : "0");
+	return s;
+}
+
+static bool differ(const struct sight *a, const struct sight *b)
+{
+	return strcmp(a->version, b->version) != 0;
+}
+
+static bool is_blank(const struct sight *s)
+{
+	return !s->directory && ctl_text(s->answer.json, "value")[0] == '\0';
+}
+
+static void settle(const struct watch *w, struct sight *s)
+{
+	const uint64_t began_ms = ctl_now_ms();
+	bool moves = true;
+
+	while (moves && ctl_now_ms() - began_ms < (is_blank(s) ? 2 : 1) * (uint64_t)RESTLESS_MS) {
+		struct sight next = look(w, s, is_blank(s) ? BLANK_MS : SETTLE_MS);
+
+		moves = differ(&next, s);
+		answer_fini(&s->answer);
+		*s = next;
+	}
 }
 
 /* --- telling --------------------------------------------------------------------------- */
@@ -91,7 +152,7 @@ static char *value_of(const struct answer *a, size_t *ret_len)
 	return text;
 }
 
-static void print(const struct watch *w, const struct answer *a)
+static void print_value(const struct watch *w, const struct answer *a)
 {
 	size_t len;
 	const char *value;
@@ -108,80 +169,88 @@ static void print(const struct watch *w, const struct answer *a)
 			(void)putchar('\n');
 		}
 	}
+}
+
+/* Returns the command's exit status. Ends the process if the command cannot be run, or if coordctl
+ * was asked to end. */
+static int run(const struct watch *w, const struct sight *s, const char *input, size_t len)
+{
+	const struct run run = {.argv = w->command,
+		.input = run_input(input != NULL ? input : "", len, false),
+		.error = STDERR_FILENO};
+	struct run_end end;
+
+	(void)setenv("COORDFS_KEY", w->key, 1); /* fails only without memory */
+	(void)setenv("COORDFS_VERSION", s->version, 1);
+	run_export("COORDFS_VALUE", s->directory ? NULL : input,
+		len - (len > 0 && input[len - 1] == '\n')); /* as $(cat) would */
+	end = run_command(&run);
+	(void)close(run.input); /* only read from */
+	if (end.stop_signal != 0) {
+		(void)raise(end.stop_signal); /* as between two commands */
+	}
+	signals_resume();
+	if (end.outcome == RUN_NOT_STARTED) {
+		_exit(end.status); /* a message has said why */
+	}
+	if (end.status != 0) {
+		(void)fprintf(stderr, "coordctl: %s: the command has failed with exit status %d\n",
+			w->key, end.status);
+	}
+	return end.status;
+}
+
+static int tell(const struct watch *w, const struct sight *before, const struct sight *now)
+{
+	CLEANUP(freep) char *names = NULL;
+	const char *input = NULL;
+	size_t len = 0;
+
+	if (now->directory || (before->directory && now->answer.status != 200)) {
+		input = names = listing_changes(
+			before->answer.json, now->answer.json, w->json && w->command == NULL);
+		len = strlen(names);
+		ctl_tell_cut(now->answer.json, "entries");
+	} else if (w->command != NULL) {
+		input = value_of(&now->answer, &len);
+	}
+	if (w->command != NULL) {
+		return run(w, now, input, len);
+	}
+	if (names != NULL) {
+		(void)fputs(names, stdout);
+	} else {
+		print_value(w, &now->answer);
+	}
 	if (fflush(stdout) != 0) {
 		ctl_fail(CTL_FAILED, "the value cannot be written: %s", strerror(errno));
 	}
-}
-
-/* Run the command in this process. If that fails, write a byte to `not_run`. */
-static _Noreturn void become(const struct watch *w, const char *value, size_t len, int not_run)
-{
-	int fd = memfd_create("value", MFD_CLOEXEC);
-	int error;
-
-	if (fd < 0 || write(fd, value, len) != (ssize_t)len || lseek(fd, 0, SEEK_SET) < 0 ||
-		dup2(fd, STDIN_FILENO) < 0) {
-		ctl_fail(CTL_FAILED, "the value cannot be given to the command: %s",
-			strerror(errno));
-	}
-	(void)prctl(PR_SET_PDEATHSIG, SIGTERM); /* cannot fail */
-	(void)setenv("COORDFS_KEY", w->key, 1); /* fails only without memory */
-	(void)setenv("COORDFS_VERSION", w->version, 1);
-	(void)unsetenv("COORDFS_VALUE");
-	if (value != NULL && len <= VARIABLE_MAX && memchr(value, '\0', len) == NULL) {
-		CLEANUP(freep) char *text = xcalloc(1, len + 1);
-
-		len -= len > 0 && value[len - 1] == '\n'; /* as $(cat) would */
-		memcpy(text, value, len);
-		(void)setenv("COORDFS_VALUE", text, 1);
-	}
-	(void)execvp(w->command[0], w->command);
-	error = errno;
-	ASSERT(write(not_run, "", 1) == 1); /* an empty pipe has room for it */
-	ctl_fail(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN, "%s: %s", w->command[0],
-		strerror(error));
-}
-
-/* Returns the command's exit status, as a shell reports it. Ends the process if the command cannot
- * be run. */
-static int run(const struct watch *w, const struct answer *a)
-{
-	size_t len;
-	const char *value = value_of(a, &len);
-	int not_run[2], status;
-	pid_t pid = -1;
-	char byte;
-
-	if (pipe2(not_run, O_CLOEXEC) == 0) {
-		pid = fork();
-	}
-	if (pid < 0) {
-		ctl_fail(CTL_FAILED, "the command cannot be run: %s", strerror(errno));
-	}
-	if (pid == 0) {
-		become(w, value, len, not_run[1]);
-	}
-	(void)close(not_run[1]);
-	while (waitpid(pid, &status, 0) < 0) {
-		ASSERT(errno == EINTR);
-	}
-	if (read(not_run[0], &byte, 1) == 1) {
-		exit(WEXITSTATUS(status)); /* the command's process has said why */
-	}
-	(void)close(not_run[0]);
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
-static int tell(const struct watch *w, const struct answer *a)
-{
-	if (w->command != NULL) {
-		return run(w, a);
-	}
-	print(w, a);
 	return CTL_OK;
 }
 
 /* --- the command line ------------------------------------------------------------------ */
+
+/* The key may be written as a path from the mount point, unless there is a directory cache/cache.
+ */
+static const char *key_of(const struct watch *w, char *text)
+{
+	const size_t len = strlen(text);
+	bool prefixed = strncmp(text, PREFIX, strlen(PREFIX)) == 0;
+
+	if (len == 0) {
+		ctl_usage("which key?");
+	}
+	if (prefixed) {
+		struct answer a = ask(w, "/cache/read", body_of("cache", false, NULL, 0));
+
+		prefixed = !says(&a, ST_IS_DIR);
+		answer_fini(&a);
+	}
+	if (len > 1 && text[len - 1] == '/') {
+		text[len - 1] = '\0';
+	}
+	return prefixed ? text + MIN(strlen(PREFIX), strlen(text)) : text;
+}
 
 static void parse(int argc, char **argv, struct watch *w)
 {
@@ -199,7 +268,7 @@ static void parse(int argc, char **argv, struct watch *w)
 	if (optind >= argc) {
 		ctl_usage("watch [-c] [-1] KEY [-- COMMAND [ARGUMENT...]]");
 	}
-	w->key = argv[optind++];
+	w->key = key_of(w, argv[optind++]);
 	if (optind < argc && strcmp(argv[optind], "--") == 0) {
 		optind++;
 	}
@@ -208,24 +277,27 @@ static void parse(int argc, char **argv, struct watch *w)
 
 int ctl_watch(const struct ctl *ctl, int argc, char **argv)
 {
-	struct watch w = {.version = "0", .json = ctl->json};
-	struct client *c = client_new(ctl->socket);
-	struct answer a;
-	bool changed;
-	int status = CTL_OK;
+	struct watch w = {.client = client_new(ctl->socket), .json = ctl->json};
+	struct sight told = {.version = "0"};
 
 	parse(argc, argv, &w);
-	a = ask(&w, c, false);
-	changed = is_new(&w, &a) && w.current;
+	if (!w.current) {
+		told = look(&w, NULL, 0);
+	}
 	for (;;) {
-		if (changed) {
-			status = tell(&w, &a);
+		struct sight now = look(&w, &told, WAIT_MS);
+
+		if (differ(&now, &told)) {
+			settle(&w, &now);
 		}
-		answer_fini(&a);
-		if (changed && w.once) {
-			return status;
+		if (differ(&now, &told)) {
+			int status = tell(&w, &told, &now);
+
+			if (w.once) {
+				return status;
+			}
 		}
-		a = ask(&w, c, true);
-		changed = is_new(&w, &a);
+		answer_fini(&told.answer);
+		told = now;
 	}
 }

@@ -222,15 +222,20 @@ static void on_returned(void *ctx, const struct lock *lock, const struct claim *
 
 static void on_value_changed(void *ctx, const struct value *name, bool gone)
 {
-	if (name->directory) {
+	if (name->directory || name->symlink) {
 		caches_dir_changed(ctx);
-	} else {
+	}
+	if (!name->directory) {
+		caches_value_changed(ctx, name);
 		news_value(ctx, name, gone);
 	}
 }
 
 static void on_value_gone(void *ctx, const struct value *v)
 {
+	if (v->symlink) { /* a rename may have replaced it */
+		caches_dir_changed(ctx);
+	}
 	bytes_gone(ctx, v);
 }
 

@@ -109,6 +109,7 @@ bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name);
 struct core_cache_entry {
 	struct core_name name; /* borrowed until the next call */
 	uint64_t file;
+	uint64_t version; /* as main memory has it */
 	bool directory;
 	bool symlink;
 };
@@ -212,8 +213,8 @@ void core_cache_without_bytes(struct core_cache_op *op);
 
 /*
  * Wait until the value of that name may have changed since core_cache_find() answered, in the same
- * call of the front-end. `name` empty: until any directory was made, removed or renamed. No change
- * is missed; several may be told as one, and there may have been none.
+ * call of the front-end. `name` empty: until any directory or symbolic link was made, removed or
+ * renamed. No change is missed; several may be told as one, and there may have been none.
  *
  * ST_OK        look again
  * ST_TIMEOUT   not within `timeout_ms`
@@ -221,6 +222,9 @@ void core_cache_without_bytes(struct core_cache_op *op);
  */
 struct core_cache_op *core_cache_watch(struct core *c, uint64_t dir, struct core_name name,
 	uint64_t timeout_ms, core_cache_fn *done, void *arg);
+/* The same, until main memory has a change of any value below the directory. */
+struct core_cache_op *core_cache_watch_tree(
+	struct core *c, uint64_t dir, uint64_t timeout_ms, core_cache_fn *done, void *arg);
 
 /*
  * fsync(2): wait until main memory has all changes that this node has made to the value so far, on

@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../../lib/api.sh"
 
 posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack /queue/nack /queue/renew
-	/queue/peek /queue/set /cache/read /cache/write /cache/add /lock/break /members)
+	/queue/peek /queue/set /cache/read /cache/write /cache/add /cache/list /lock/break /members)
 reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /version /problems /past /cache/status /metrics '/events?kept=1')
 pages=(/openapi.json /docs /)
 operators=(/backup) # paths for operators, besides /members
@@ -57,6 +57,8 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/cache/read", 200, "{\"key\":\"a/b\"}"]
 		["POST", "/cache/read", 409, "{\"key\":\"a\"}"]
 		["POST", "/cache/read", 404, "{\"key\":\"none\"}"]
+		["POST", "/cache/list", 200, "{\"recursive\":true}"]
+		["POST", "/cache/list", 404, "{\"key\":\"none\"}"]
 		["GET", "/healthz", 200]
 	JSON
 	each GET 200 '' '{}' "${reports[@]}" "${pages[@]}" | ask $((port + 16))

@@ -87,6 +87,8 @@ http_forbids_what_files_forbid() {
 	may yes POST /cache/read '{"key":"dir/readable"}' 'cat cache/dir/readable'
 	may no POST /cache/read '{"key":"dir/private"}' 'cat cache/dir/private'
 	may no POST /cache/read '{"key":"secret/open"}' 'cat cache/secret/open'
+	may yes POST /cache/list '{"key":"dir"}' 'ls cache/dir'
+	may no POST /cache/list '{"key":"secret"}' 'ls cache/secret'
 	may yes POST /cache/write '{"key":"dir/open","value":"x"}' 'echo x >cache/dir/open'
 	may no POST /cache/write '{"key":"dir/open","value":"x","ttl":1}'
 	may yes POST /cache/write '{"key":"brief","value":"x","ttl":1}'

@@ -106,7 +106,7 @@ a_job_is_done_once_a_day() {
 	once 1 hour false
 	rm "$(mnt 2)/cache/once-per-day/once"
 	expect_status 5 once 1 day sh -c 'exit 5'
-	expect_status 2 once 1 week true
+	expect_status 2 once 1 month true
 	expect_status 7 busy /cache/read 2 lock run --once-per day patient -- sh -c 'exit 7'
 }
 
@@ -502,15 +502,6 @@ who_has_slept_too_long_has_lost_its_message() {
 	expect_status 1 ctl 1 queue pop -n slept
 }
 
-a_worker_goes_on_after_what_it_does_not_know() {
-	ctl 1 queue push unknown no_such_command true
-	# shellcheck disable=SC2016 # the inner shell expands it
-	ctl 1 queue run -n -d 100 unknown -- sh -c 'eval "$COORDFS_MESSAGE"'
-	expect_status 1 ctl 1 queue pop -n unknown
-	ctl 1 queue push unknown true
-	expect_status 127 ctl 1 queue run unknown -- "$work/none"
-}
-
 messages_are_what_came_in() {
 	printf 'a\377\nb\0' | ctl 1 queue push --whole bytes
 	ctl 1 queue push --whole bytes </dev/null
@@ -752,7 +743,6 @@ run_cases \
 	exit_codes_decide_about_messages \
 	who_is_killed_gives_its_message_back \
 	who_has_slept_too_long_has_lost_its_message \
-	a_worker_goes_on_after_what_it_does_not_know \
 	messages_are_what_came_in \
 	a_list_may_come_from_windows \
 	a_list_in_utf16_is_refused \

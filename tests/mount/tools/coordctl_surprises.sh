@@ -3,8 +3,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
-
-ctl() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" "$@"; }
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
 
 messages() { ctl --json queue peek "$1" | jq -r '.messages[].message' | paste -s -d ' '; } # QUEUE
 

@@ -18,12 +18,16 @@ echo fail-with-body >"$work/.curlrc" # otherwise curl succeeds whatever the serv
 
 # Leaves out the command that runs all tests, because this is one of them. The first node's port for HTTP is another one
 # here than the default. The other nodes know a new lock or queue a moment later, so the script waits for its name there.
-works_as_printed() { # PAGE
+extract() { # PAGE
 	awk '/^```sh tour *$/ { on = 1; next } /^```/ { on = 0 } on && !/^\.\/tests\/run\.sh/' "$SOURCE/$1" |
 		sed -E -e "s/(127\.0\.0\.1|n1):8081/localhost:$((COORDFS_PORT + 980))/" \
 			-e 's!^.*(cat|head -n1|<) (cluster/mnt[23]/(locks|queues)/[a-z]+).*!until [ -e \2 ]; do sleep 0.02; done\n&!' \
 			>"$work/tour.sh"
 	[ -s "$work/tour.sh" ] || fail "no commands in $1"
+}
+
+works_as_printed() { # PAGE
+	extract "$1"
 	cd "$work/tour"
 	timeout $((120 * SLOW)) bash -e -x "$work/tour.sh"
 }
@@ -34,6 +38,22 @@ the_tour_works_as_printed() { works_as_printed docs/tour.md; }
 
 the_recipes_work_as_printed() { works_as_printed docs/recipes.md; }
 
+# Root runs the cluster, as on a server. Only the lines that start and stop it are left out.
+the_recipes_work_for_an_ordinary_user() {
+	[ "$(id -u)" = 0 ] || skip "needs root, to be another user"
+	mc down
+	rm -rf --one-file-system "$cluster" # with the names that root has made
+	mc up >"$work/up.log"
+	extract docs/recipes.md
+	sed -i '/mount-cluster\.sh/d' "$work/tour.sh"
+	install -d -o 4711 "$work/home"
+	install -D "$BUILD/coordctl" "$work/home/build/coordctl"
+	ln -s "$cluster" "$work/home/cluster"
+	chmod a+x "$work" "$work/tour" "$cluster"
+	cd "$work/home"
+	timeout $((120 * SLOW)) setpriv --reuid 4711 --regid 4711 --clear-groups bash -e -x "$work/tour.sh"
+}
+
 the_http_api_works_as_printed() {
 	mc up >"$work/up.log"
 	export COORDFS_SOCKET=$cluster/node1/http.sock PATH=$BUILD:$PATH
@@ -42,4 +62,4 @@ the_http_api_works_as_printed() {
 }
 
 run_cases the_readme_works_as_printed the_tour_works_as_printed the_recipes_work_as_printed \
-	the_http_api_works_as_printed
+	the_recipes_work_for_an_ordinary_user the_http_api_works_as_printed

@@ -1,0 +1,23 @@
+/*
+ * period.h - the periods of --once-per, by the clock and time zone of this machine.
+ *
+ * A week begins on Monday. Periods of up to a day are counted from midnight, as cron(8) counts its
+ * steps, so the last one of a day may be shorter. When the clocks are put back, a period that an
+ * hour is a multiple of comes twice; a longer period is one period, also if it begins twice.
+ */
+#ifndef COORDFS_CTL_PERIOD_H
+#define COORDFS_CTL_PERIOD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct period {
+	char name[16]; /* the same for all spellings: "hour" for 60m, "2h" for 120m; "": none */
+	int64_t length_s;
+	int64_t start; /* of the period in which period_parse() was called; Unix time */
+};
+
+/* false: there is no such period. */
+bool period_parse(struct period *ret_period, const char *text);
+
+#endif

@@ -1,0 +1,86 @@
+#!/usr/bin/env bash
+# coordctl_once.sh - a periodic job runs once in its period, and its record says how it went.
+# shellcheck disable=SC2016 # inner shells expand the variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+# A time zone in which this test begins at noon, so that no day ends meanwhile.
+export TZ="DAY$(($(date -u +%-H) - 12))"
+
+daily() { ctl lock run --once-per day "$@"; }
+
+field() { ctl --json lock runs | jq -r --arg name "$1" "select(.name == \$name).$2"; } # JOB FIELD
+
+a_failed_job_is_not_run_again_without_waiting() {
+	expect_status 3 daily -n bill -- sh -c 'exit 3'
+	expect_status 1 daily -n bill -- sh -c 'exit 4'
+	expect_status 9 daily --no-retry -E 9 bill -- sh -c 'exit 4'
+	ctl lock runs | grep -E "^[0-9:]+ +1 +$(uname -n) +[0-9.]+s +failed \(3\) +day +bill$"
+	daily bill true
+	expect_equal "done" "$(field bill result)" "the result"
+}
+
+a_job_that_is_cut_short_is_not_done() {
+	in_new_dir
+	coordctl lock run --once-per day short -- sh -c 'trap "exit 0" TERM; echo $$ >pid; while :; do sleep 0.05; done' &
+	has_begun
+	expect_equal running "$(field short result)" "the result"
+	kill $!
+	wait $!
+	expect_equal stopped "$(field short result)" "the result"
+	expect_status 1 daily --no-retry short true
+	expect_status 5 daily -n short -- sh -c 'exit 5'
+}
+
+a_record_of_an_older_release_counts() {
+	daily other true
+	echo "$(date -d 0:00 +%s) done $(date '+%F %T') on n7" >"$(mnt 1)/cache/once-per-day/old"
+	sync "$(mnt 1)/cache/once-per-day/old"
+	daily old false
+	expect_equal n7 "$(field old host)" "the host"
+}
+
+periods_have_one_name_and_begin_on_time() {
+	ctl lock run --once-per 360m six true
+	ctl lock run --once-per 6h six false
+	expect_equal "$(date -d 12:00 +%s)" "$(field six period)" "the start"
+	ctl lock run --once-per week weekly true
+	expect_equal "Mon 00:00" "$(date -d "@$(field weekly period)" '+%a %R')" "the start"
+	expect_status 2 ctl lock run --once-per 2d bad true
+	expect_status 2 ctl lock run --no-retry bad true
+}
+
+# In this zone, summer time ends today at 1:00, and the clocks go back to 0:00.
+a_day_with_two_midnights_begins_at_the_first() {
+	local west=$((${TZ#DAY})) today=$(($(date +%-j) - 1)) midnight
+	midnight=$(date -d 0:00 +%s)
+	[ "$today" != 0 ] || skip "the rule of the zone needs a day before this one"
+	TZ="STD${west}DST,$((today - 1))/0,$today/1" daily twice true
+	expect_equal $((midnight - 3600)) "$(field twice period)" "the start"
+}
+
+a_job_of_a_user_runs_once_or_is_refused() {
+	local -a user=(setpriv --reuid 4711 --regid 4711 --clear-groups "$work/coordctl" lock run --once-per day)
+	[ "$(id -u)" = 0 ] || skip "needs root, to be another user"
+	chmod a+x "$work" "$cluster"
+	cp "$BUILD/coordctl" "$work"
+	daily of_root true
+	expect_equal ran "$("${user[@]}" mine echo ran)" "the first run"
+	"${user[@]}" mine false
+	chmod 755 "$(mnt 1)/cache/once-per-day"
+	expect_status 125 "${user[@]}" refused echo ran >"$work/said" 2>&1
+	grep 'chmod 1777' "$work/said"
+	expect_failure grep -x ran "$work/said"
+}
+
+cluster_up 1 --ttl 20s
+run_cases \
+	a_failed_job_is_not_run_again_without_waiting \
+	a_job_that_is_cut_short_is_not_done \
+	a_record_of_an_older_release_counts \
+	periods_have_one_name_and_begin_on_time \
+	a_day_with_two_midnights_begins_at_the_first \
+	a_job_of_a_user_runs_once_or_is_refused

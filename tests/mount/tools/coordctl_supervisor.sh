@@ -1,0 +1,167 @@
+#!/usr/bin/env bash
+# coordctl_supervisor.sh - no process of a command outlives its lock, and none gets a signal twice.
+# shellcheck disable=SC2016 # inner shells expand the variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+begin() { # ARGUMENT...: runs the stubborn command, and sets $runner
+	in_new_dir
+	coordctl lock run "$@" -- "${STUBBORN[@]}" &
+	runner=$!
+	has_begun
+}
+
+next() { ctl_on 2 lock run -w $((40 * SLOW)) "$1" -- "${IS_OVER[@]}"; } # LOCK
+
+keeper() { pgrep -P "$runner" -x coordfs-keeper; }
+
+below() { # PID: prints it and its descendants, parents first
+	local child
+	echo "$1"
+	for child in $(pgrep -P "$1"); do
+		below "$child"
+	done
+}
+
+a_stop_holds_the_lock_until_all_are_gone() {
+	begin stop
+	kill "$runner"
+	wait_until 10 test -s signals
+	expect_status 1 ctl_on 2 lock run -w 0.5 stop true
+	touch go
+	expect_status 143 wait "$runner"
+	next stop
+}
+
+a_signal_for_all_is_not_repeated() {
+	local -a all
+	in_new_dir
+	coordctl lock run all -- python3 -c '
+import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+print(os.getpid(), file=open("pid", "w"), flush=True)
+signal.sigwait([signal.SIGTERM])
+exit(signal.sigtimedwait([signal.SIGTERM], 1) is not None)' &
+	runner=$!
+	has_begun
+	wait_until 10 pgrep -x -g "$(cat pid)" cat
+	mapfile -t all < <(below "$runner" | tac)
+	kill "${all[@]}"
+	wait "$runner"
+}
+
+a_signal_for_coordctl_and_its_keeper_is_passed_on() {
+	begin both
+	kill "$runner" "$(keeper)"
+	wait_until 10 test -s signals
+	touch go
+	expect_status 143 wait "$runner"
+}
+
+a_killed_coordctl_takes_all_along() {
+	begin killed
+	kill -KILL "$runner"
+	next killed
+}
+
+a_killed_keeper_takes_all_along() {
+	begin keeper
+	kill -KILL "$(keeper)"
+	ctl_on 2 lock run keeper -- test ! -e "/proc/$(cat pid)"
+	expect_status 125 wait "$runner"
+}
+
+the_next_command_clears_an_abandoned_cgroup() {
+	local helper
+	begin --ttl 4 abandoned
+	grep -q "^0::.*/coordctl-$runner-" "/proc/$(cat pid)/cgroup" || { touch go && skip "no cgroup can be made here"; }
+	helper=$(keeper)
+	kill -STOP "$runner"
+	kill -KILL "$helper" "$runner"
+	ctl lock run abandoned true
+	wait_until 10 is_gone "$(cat pid)"
+}
+
+a_command_that_ends_by_itself_may_leave_a_daemon() {
+	in_new_dir
+	ctl lock run daemon -- sh -c 'setsid sh "$0" & until [ -s pid ]; do sleep 0.02; done' "$work/stubborn"
+	ctl lock run -w 10 daemon -- kill -0 "$(cat pid)"
+	touch go
+	expect_failure test -e signals
+}
+
+max_time_ends_the_command() {
+	expect_status 124 ctl lock run --max-time 0.3 long -- sh -c 'trap "exit 0" TERM; timeout 1000 sleep 1000 & wait'
+	ctl lock run --max-time 1h long true
+}
+
+a_break_waits_for_all() {
+	begin broken
+	ctl_on 3 lock break broken &
+	next broken
+	expect_status 125 wait "$runner"
+	wait
+}
+
+a_break_knows_the_slots_of_a_counting_lock() {
+	in_new_dir
+	coordctl lock run --max 2 few -- sleep 1000 &
+	runner=$!
+	wait_until 10 holders_are 2 few.1 1
+	hold plain 2 few.7
+	ctl_on 2 lock list | grep 'slot 1 of 2: node 1, sleep .* few\.1$'
+	ctl_on 2 lock run --max 2 few true 2>said
+	expect_failure grep warning said
+	ctl_on 2 lock run --max 3 few true 2>said
+	grep 'others use few with --max 2, not 3' said
+	ctl_on 2 lock break few
+	expect_status 125 wait "$runner"
+	holders_are 2 few.7 1
+}
+
+as_pid_1_it_reaps_and_ends_on_a_signal() {
+	unshare -pf true || skip "no PID namespaces"
+	unshare -pf --mount-proc coordctl lock run init -- sh -c '
+		orphan=$(sh -c "true & echo \$!"); while [ -e /proc/$orphan ]; do sleep 0.02; done'
+	hold other 2 init
+	unshare -pf --kill-child coordctl lock run init true &
+	wait_until 10 waiters_are 2 init 1
+	kill "$(pgrep -P $!)"
+	expect_status 143 wait $!
+}
+
+a_clean_stop_waits_for_all() {
+	begin clean
+	next clean &
+	mc stop 1
+	wait $!
+	expect_status 125 wait "$runner"
+	mc start 1
+}
+
+a_node_that_hangs_leaves_no_process() {
+	begin hangs
+	mc pause 1
+	next hangs
+	mc resume 1
+	expect_status 125 wait "$runner"
+}
+
+cluster_up 3 --ttl 8s
+run_cases \
+	a_stop_holds_the_lock_until_all_are_gone \
+	a_signal_for_all_is_not_repeated \
+	a_signal_for_coordctl_and_its_keeper_is_passed_on \
+	a_killed_coordctl_takes_all_along \
+	a_killed_keeper_takes_all_along \
+	the_next_command_clears_an_abandoned_cgroup \
+	a_command_that_ends_by_itself_may_leave_a_daemon \
+	max_time_ends_the_command \
+	a_break_waits_for_all \
+	a_break_knows_the_slots_of_a_counting_lock \
+	as_pid_1_it_reaps_and_ends_on_a_signal \
+	a_clean_stop_waits_for_all \
+	a_node_that_hangs_leaves_no_process

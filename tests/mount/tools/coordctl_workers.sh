@@ -1,0 +1,106 @@
+#!/usr/bin/env bash
+# coordctl_workers.sh - only a failure of the job counts against a message.
+# shellcheck disable=SC2016 # inner shells expand the variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+deliveries() { ctl queue run -1 -w $((10 * SLOW)) "$1" -- printenv COORDFS_DELIVERIES; } # QUEUE
+
+why() { ctl --json queue dead "$1" | jq -r '.messages[].why' | grep "$2"; } # QUEUE PATTERN
+
+a_command_that_cannot_start_ends_the_worker() {
+	in_new_dir
+	ctl queue push tool job
+	expect_status 127 ctl queue run tool -- sh -c no-such-tool 2>said
+	grep 'goes back, and this worker ends' said
+	expect_status 127 ctl queue run tool -- ./none
+	expect_status 126 ctl queue run tool -- /
+	expect_equal 1 "$(deliveries tool)" "deliveries"
+}
+
+pauses_grow_with_the_failures() {
+	in_new_dir
+	ctl queue push fails job
+	ctl queue run -n fails -- sh -c 'date +%s%3N >>began; false'
+	awk 'NR > 2 && $1 - last < 200 * 2 ^ (NR - 3) { short = 1 } { last = $1 } END { exit short || NR != 5 }' began
+}
+
+a_stop_is_no_failure() {
+	in_new_dir
+	ctl queue push stop job
+	coordctl queue run stop -- sh -c 'echo $$ >pid; sleep 1000' &
+	has_begun
+	kill $!
+	expect_status 143 wait $!
+	expect_equal 1 "$(deliveries stop)" "deliveries"
+}
+
+with_grace_the_job_is_finished() {
+	in_new_dir
+	ctl queue push grace one two
+	coordctl queue run --grace 1h grace -- sh "$work/stubborn" &
+	has_begun
+	kill $!
+	expect_failure comes_true 500 test -e signals
+	touch go
+	wait $!
+	expect_equal two "$(ctl queue pop -n grace)" "the next message"
+}
+
+the_grace_has_an_end() {
+	in_new_dir
+	ctl queue push brief job
+	coordctl queue run --grace 0.2 brief -- sh -c 'echo $$ >pid; sleep 1000' &
+	has_begun
+	kill $!
+	expect_status 143 wait $!
+	expect_equal 1 "$(deliveries brief)" "deliveries"
+}
+
+a_pending_retry_is_waited_for() {
+	in_new_dir
+	ctl queue push retry job
+	ctl queue run -n -d 1 retry -- sh -c 'echo $COORDFS_DELIVERIES >>ran; [ $COORDFS_DELIVERIES = 2 ]'
+	lines_are ran "1 2"
+	expect_status 2 ctl queue run -n -d 25h retry true
+}
+
+line_appends_a_newline() {
+	ctl queue push line a b
+	expect_equal 61 "$(ctl queue run -1 line -- xxd -p)" "the input"
+	expect_equal 620a "$(ctl queue run -1 --line line -- xxd -p)" "the input with --line"
+}
+
+a_job_ends_before_the_timeout_of_its_queue() {
+	in_new_dir
+	ctl queue set --timeout 8 slow
+	ctl queue push slow job
+	expect_status 124 ctl queue run -1 slow -- "${STUBBORN[@]}" &
+	has_begun
+	ctl_on 2 queue run -1 slow -- "${IS_OVER[@]}"
+	wait $!
+}
+
+a_dead_letter_says_timeout() {
+	ctl queue set --timeout 3 --max-deliveries 1 late
+	ctl queue push late one two
+	expect_status 124 ctl queue run -1 late -- sleep 1000
+	wait_until 10 why late '^timeout on '
+	expect_status 124 ctl queue run -1 --max-time 0.1 late -- sleep 1000
+	wait_until 10 why late '^timeout (--max-time) on '
+}
+
+cluster_up 2 --ttl 20s
+run_cases \
+	a_command_that_cannot_start_ends_the_worker \
+	pauses_grow_with_the_failures \
+	a_stop_is_no_failure \
+	with_grace_the_job_is_finished \
+	the_grace_has_an_end \
+	a_pending_retry_is_waited_for \
+	line_appends_a_newline \
+	a_job_ends_before_the_timeout_of_its_queue \
+	a_dead_letter_says_timeout
