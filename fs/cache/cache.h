@@ -202,7 +202,7 @@ bool cached_is_for_owner(const struct cached_op *op, unsigned set);
 /* Repeat the kernel's owner check with the present attributes. ST_DENIED: the value has a new
  * owner, who is not the caller. */
 enum status cached_check_owner(const struct cached_op *op, const struct core_cache_info *now);
-/* May the caller read or write the value (R_OK, W_OK)? The kernel has checked that, but perhaps
+/* May the caller use the value so (R_OK, W_OK, X_OK)? The kernel has checked that, but perhaps
  * with older attributes. false: answer ESTALE, and the kernel checks again. */
 bool cached_may_access(const struct cached_op *op, const struct core_cache_info *now, int how);
 /* May the caller remove this value from the directory `of_dir`? */

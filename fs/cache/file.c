@@ -18,6 +18,7 @@
 
 /* A value counts as changing if opens have found two new sizes within this time. Arbitrary. */
 #define CHANGING_MS 10000
+#define OPEN_FOR_EXEC 0x20 /* the kernel's __FMODE_EXEC, in the flags of an open by execve(2) */
 
 static bool is_writer(int flags)
 {
@@ -157,7 +158,8 @@ static enum status empty(struct cached_op *op, const struct core_cache_info *inf
 static enum status open_run(struct cached_op *op)
 {
 	int flags = op->fi.flags;
-	int how = ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) | (is_writer(flags) ? W_OK : 0);
+	int reads = (flags & OPEN_FOR_EXEC) != 0 ? X_OK : R_OK;
+	int how = ((flags & O_ACCMODE) != O_WRONLY ? reads : 0) | (is_writer(flags) ? W_OK : 0);
 	struct core_cache_info info;
 	enum status st = cached_op_info(op, &info);
 

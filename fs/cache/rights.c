@@ -29,19 +29,18 @@ enum status cached_check_owner(const struct cached_op *op, const struct core_cac
 bool cached_may_access(const struct cached_op *op, const struct core_cache_info *now, int how)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(op->req);
-	const struct core_cache_attr *told = &op->inode->attr;
-	uint32_t mode = now->attr.mode;
+	const struct core_cache_attr *is = &now->attr, *told = &op->inode->attr;
+	uint32_t needs = (uint32_t)how, mode = is->mode;
 
-	if (ctx->uid == 0 ||
-		(told->mode == mode && told->uid == now->attr.uid && told->gid == now->attr.gid)) {
-		return true;
-	}
-	if (ctx->uid == now->attr.uid) {
+	if (ctx->uid == is->uid) {
 		mode >>= 6;
-	} else if (ctx->gid == now->attr.gid || task_has_group(cached_op_tid(op), now->attr.gid)) {
+	} else if (ctx->uid != 0 && ((mode ^ mode >> 3) & needs) != 0 &&
+		   (ctx->gid == is->gid || task_has_group(cached_op_tid(op), is->gid))) {
 		mode >>= 3;
 	}
-	return (mode & (uint32_t)how) == (uint32_t)how;
+	return ctx->uid == 0 || (mode & needs) == needs ||
+	       (told->mode == is->mode && told->uid == is->uid && told->gid == is->gid &&
+		       task_is_privileged(cached_op_tid(op)));
 }
 
 bool cached_may_remove(

@@ -138,6 +138,14 @@ static const char *status_field(uint32_t id, const char *field, char *buf, size_
 	return line == NULL ? NULL : line + strlen(field);
 }
 
+bool task_is_privileged(uint32_t tid)
+{
+	char text[8192];
+	const char *set = status_field(tid, "\nCapEff:\t", text, sizeof(text));
+
+	return set == NULL || strtoull(set, NULL, 16) != 0;
+}
+
 bool task_has_group(uint32_t tid, uint32_t group)
 {
 	char text[8192];

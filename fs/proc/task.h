@@ -57,6 +57,8 @@ uint32_t task_process(uint32_t tid);
  * if there are thousands. (fuse_req_getgroups() of libfuse 3.14 reads past the end of its buffer.)
  */
 bool task_has_group(uint32_t tid, uint32_t group);
+/* Has a thread that asks any capability, as root of a container has? true also if unknown. */
+bool task_is_privileged(uint32_t tid);
 /* Has the thread started processes that were not waited for yet? false also if nothing is known. */
 bool task_has_children(uint32_t tid);
 

@@ -5,6 +5,7 @@ HERE and THERE are cache/ on two nodes, and PID is the daemon of the first.
 """
 import errno
 import os
+import shutil
 import signal
 import sys
 import time
@@ -93,8 +94,8 @@ def what_the_kernel_has_allowed_may_be_forbidden_by_now():
         os.chown(f"{there}/third", BOB, BOB)
     finally:
         os.kill(daemon, signal.SIGCONT)
-    for pid in anns:
-        assert end(pid) in (errno.EPERM, errno.EACCES, errno.ETIMEDOUT)
+    errors = [end(pid) for pid in anns]
+    assert set(errors) <= {errno.EPERM, errno.EACCES, errno.ETIMEDOUT}, errors
     for name in ("first", "second"):
         with open(f"{there}/{name}") as value:
             assert value.read() == "his"
@@ -114,6 +115,13 @@ def a_time_to_live_needs_the_right_to_remove():
         assert time.monotonic() < until
 
 
+def a_program_runs_without_the_right_to_read():
+    shutil.copy("/bin/true", f"{there}/true")
+    os.chmod(f"{there}/true", 0o711)
+    assert end(start(ANN, lambda: os.execv(f"{here}/true", ["true"]))) == 0
+    assert end(start(ANN, lambda: os.open(f"{here}/true", os.O_RDONLY))) == errno.EACCES
+
+
 def two_users_create_one_value():
     """Neither is refused, as its mode allows both."""
     for i in range(30):
@@ -130,5 +138,6 @@ assert end(start(ANN, lambda: write(f"{here}/../queues/given", ""))) == 0
 for given_away in ("given", "given dir", "../queues/given"):
     a_former_owner_changes_no_mode(given_away)
 a_time_to_live_needs_the_right_to_remove()
+a_program_runs_without_the_right_to_read()
 two_users_create_one_value()
 what_the_kernel_has_allowed_may_be_forbidden_by_now()
