@@ -16,11 +16,11 @@ static void reply_attr(struct cached_op *op, const struct core_cache_info *info,
 }
 
 /* On a node that is cut off, a listing must not hang: it shows the attributes that were known last.
- * Requests about a value that is being written wait. */
+ * A writer's fstat(2), which follows no lookup, waits. */
 static bool shows_known(const struct cached_op *op, const struct core_cache_info *known)
 {
-	return op->h == NULL && op->inode->writers == 0 && known->file == op->file &&
-	       core_cache_is_cut_off(op->fs->o.core);
+	return op->h == NULL && (op->inode->writers == 0 || op->inode->unconfirmed) &&
+	       known->file == op->file && core_cache_is_cut_off(op->fs->o.core);
 }
 
 static enum status getattr_run(struct cached_op *op)
