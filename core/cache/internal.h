@@ -328,6 +328,8 @@ void line_retry(struct node *n, struct cache_line *l);
 void lines_fini(struct node *n);
 
 /* value.c */
+/* Has this node not applied the creation of the value yet? Then the value may well exist. */
+bool value_is_ahead(const struct node *n, uint64_t file);
 /* `l`: the value's line, if this node has it; or NULL. */
 void value_describe(const struct value *v, const struct cache_line *l, const struct cache_image *im,
 	struct core_cache_info *ret_info);

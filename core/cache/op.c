@@ -181,6 +181,10 @@ struct core_cache_op *core_cache_want_file(
 	if (v == NULL && bytes_are_left(n, file, &key)) {
 		return want(n, op, key, false); /* no other node can have the removed value */
 	}
+	if (value_is_ahead(n, file)) {
+		return want(
+			n, op, file, change); /* any line will do: none comes before a session */
+	}
 	if (v == NULL || v->dir == NULL) {
 		finish(n, op, v == NULL ? ST_NOT_FOUND : ST_IS_DIR, 0);
 		return op;

@@ -51,6 +51,13 @@ static enum status read_value(struct node *n, struct cache_line *l, const struct
 	return ST_OK;
 }
 
+/* The number of a value is the index of its creation. A process that has taken over a mount knows
+ * such numbers before it has applied the log again. */
+bool value_is_ahead(const struct node *n, uint64_t file)
+{
+	return !node_lives(n) && file != CORE_CACHE_ROOT && state_index(n->state) < file;
+}
+
 enum status core_cache_find(
 	struct core *c, uint64_t dir, struct core_name name, struct core_cache_info *ret_info)
 {
@@ -58,7 +65,8 @@ enum status core_cache_find(
 	const struct value *v;
 	struct cache_line *l;
 
-	if (!value_name_is_valid(name) || state_value(n->state, dir) == NULL) {
+	if (!value_name_is_valid(name) ||
+		(state_value(n->state, dir) == NULL && !value_is_ahead(n, dir))) {
 		return ST_NOT_FOUND;
 	}
 	v = state_value_named(n->state, dir, name);
@@ -86,7 +94,8 @@ enum status core_cache_info(struct core *c, uint64_t file, struct core_cache_inf
 
 	*ret_info = (struct core_cache_info){.file = 0};
 	if (v == NULL) {
-		return bytes_are_left(n, file, &key) ? ST_WAITING : ST_NOT_FOUND;
+		return value_is_ahead(n, file) || bytes_are_left(n, file, &key) ? ST_WAITING
+										: ST_NOT_FOUND;
 	}
 	if (v->directory) {
 		value_describe(v, NULL, NULL, ret_info);
@@ -256,6 +265,9 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	struct core_cache_info is;
 	uint64_t size;
 
+	if (value_is_ahead(n, file)) {
+		return ST_WAITING;
+	}
 	if (v == NULL || v->directory) {
 		return v == NULL ? ST_NOT_FOUND : ST_IS_DIR;
 	}

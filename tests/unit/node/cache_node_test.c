@@ -563,6 +563,25 @@ static void a_node_without_a_lease_answers_nothing(void **state)
 	assert_value(w, "x", "new");
 }
 
+/* Otherwise a process that has taken over a mount takes the open values for removed ones. */
+static void a_value_exists_although_the_log_is_not_applied_yet(void **state)
+{
+	struct world *w = *state;
+	uint64_t file = create(w, 1, "x", false);
+	struct core_cache_info info;
+	struct one o = {0};
+
+	crash(w, 3);
+	restart(w, 3);
+	notice(w, 3);
+	assert_int_equal(core_cache_info(core_at(w, 3), file, &info), ST_WAITING);
+	o.op = core_cache_want_file(core_at(w, 3), file, false, on_done, &o);
+	flush(w, 3);
+	pass(w, 3000);
+	assert_answer(&o, ST_OK);
+	assert_int_equal(core_cache_info(core_at(w, 3), file, &info), ST_OK);
+}
+
 static void lines_outlive_a_change_of_the_view(void **state)
 {
 	struct world *w = *state;
@@ -720,6 +739,7 @@ int main(void)
 		cache_test(who_was_stopped_writes_nothing_more_before_the_old_is_safe),
 		cache_test(what_is_lost_with_the_session_is_said_to_be),
 		cache_test(a_node_without_a_lease_answers_nothing),
+		cache_test(a_value_exists_although_the_log_is_not_applied_yet),
 		cache_test(lines_outlive_a_change_of_the_view),
 		cache_test(who_can_keep_nothing_waits_behind_the_change),
 		cache_test(who_was_granted_a_line_gets_to_change_it),
