@@ -611,6 +611,7 @@ struct core_cache_op *core_cache_create(
 		command.format = WIRE_FORMAT_LINKS;
 	}
 	value_attr_to_wire(&req->attr, &attr);
+	attr.ctime_ns = n->unix_ms * 1000000;
 	w.dir = req->dir;
 	w.name = wire_name(req->name.bytes, req->name.len);
 	w.directory = req->directory;
@@ -739,6 +740,7 @@ struct core_cache_op *core_cache_set_attr(struct core *c, uint64_t dir, unsigned
 		return refuse(n, v == NULL ? ST_NOT_FOUND : ST_DENIED, done, arg);
 	}
 	value_attr_to_wire(attr, &to);
+	to.ctime_ns = n->unix_ms * 1000000;
 	w.file = dir;
 	w.set = members_lacking(n, WIRE_FORMAT_LINKS) != 0 ? set & ~(unsigned)CORE_CACHE_SET_ATIME
 							   : set;

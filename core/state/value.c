@@ -19,7 +19,6 @@ static struct core_cache_attr attr_of(const struct state *s, const Wire__ValueAt
 	}
 	attr = value_attr_from_wire(w);
 	attr.mtime_ns = w->mtime_ns != 0 ? w->mtime_ns : s->unix_ms * 1000000;
-	attr.ctime_ns = w->ctime_ns != 0 ? w->ctime_ns : s->unix_ms * 1000000;
 	return attr;
 }
 
@@ -40,12 +39,20 @@ static enum status dir_of(const struct state *s, uint64_t file, struct value **r
 	return (*ret_dir)->directory ? ST_OK : ST_NOT_DIR;
 }
 
+/* Commands of older releases have no ctime, and lead to the same state as they do there. */
+static void advance_ctime(const struct state *s, struct value *v)
+{
+	if (v->attr.ctime_ns != 0) {
+		value_attr_changed(&v->attr, s->unix_ms);
+	}
+}
+
 /* Call when a name in `dir` is added, changed or removed. */
 static void dir_changed(struct state *s, struct value *dir)
 {
 	value_touch(s, dir);
 	dir->attr.mtime_ns = s->unix_ms * 1000000;
-	value_attr_changed(&dir->attr, s->unix_ms);
+	advance_ctime(s, dir);
 }
 
 /* Call when `name` is added, moved or removed: advances the ctime of its value. */
@@ -54,7 +61,7 @@ static void name_changed(struct state *s, struct value *name)
 	struct value *v = value_behind(s, name);
 
 	value_touch(s, v);
-	value_attr_changed(&v->attr, s->unix_ms);
+	advance_ctime(s, v);
 }
 
 /* Raise the version of a value that a name newly refers to, so that readers do not take it for the
@@ -143,7 +150,7 @@ static enum status link_value(struct state *s, const Wire__ValueLink *cmd, uint6
 	}
 	dir_changed(s, dir);
 	named_anew(s, v);
-	name_changed(s, v);
+	value_attr_changed(&v->attr, s->unix_ms);
 	value_show(s, v);
 	further = value_new_further(s, s->index, v->file);
 	value_add_further(v, further);
@@ -277,7 +284,8 @@ static enum status set_attr(struct state *s, const Wire__ValueSetAttr *cmd)
 	}
 	value_touch(s, v);
 	core_cache_attr_set(&v->attr, cmd->set & ~(uint32_t)CORE_CACHE_SET_TTL, &to);
-	value_attr_changed(&v->attr, s->unix_ms);
+	v->attr.ctime_ns = MAX(v->attr.ctime_ns, to.ctime_ns);
+	advance_ctime(s, v);
 	return ST_OK;
 }
 
