@@ -61,7 +61,7 @@ static const struct sim_plant plants[] = {
 	{"resume-unwarned", 0, 0, BIT(PLANT_RESUME_UNWARNED), BIAS_NONE, 100, 10},
 	{"guard-late", 0, 0, BIT(PLANT_GUARD_LATE), BIAS_NONE, 100, 49},
 	{"holders-not-kept", 0, 0, BIT(PLANT_HOLDERS_NOT_KEPT), BIAS_HEIRS, 200, 133},
-	{"releases-not-kept", 0, 0, BIT(PLANT_RELEASES_NOT_KEPT), BIAS_HEIRS, 200, 46},
+	{"releases-not-kept", 0, 0, BIT(PLANT_RELEASES_NOT_KEPT), BIAS_HEIRS, 200, 1333},
 	{"timeout-keeps-range", 0, 0, BIT(PLANT_TIMEOUT_KEEPS_RANGE), BIAS_TIMEOUTS, 100, 11},
 	{"give-up-forgets-grant", 0, 0, BIT(PLANT_GIVE_UP_FORGETS_GRANT), BIAS_NONE, 500, 28},
 	{"no-dead-letters", 0, BIT(PLANT_STATE_NO_DEAD_LETTERS), 0, BIAS_QUEUES, 100, 12},
