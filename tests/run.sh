@@ -368,6 +368,7 @@ lint_file() {
 	*/dashboard.js) eslint_is_clean "$1" && types_fit "$1" ;;
 	*.js) eslint_is_clean "$1" ;;
 	*.[158]) manual_is_clean "$1" ;;
+	*.md) tests/lib/markdown.py "$1" ;;
 	esac
 }
 
@@ -377,7 +378,7 @@ run_lint() {
 	local -a files
 
 	mapfile -t files < <(find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o \
-		-type f \( -name '*.sh' -o -path ./.ci/run -o -name '*.[ch158]' -o -name '*.py' -o -name '*.js' \) -print | { grep -F -- "$1" || true; } | sort)
+		-type f \( -name '*.sh' -o -path ./.ci/run -o -name '*.[ch158]' -o -name '*.py' -o -name '*.js' -o -name '*.md' \) -print | { grep -F -- "$1" || true; } | sort)
 	for i in "${!files[@]}"; do
 		[ "$i" -lt "$JOBS" ] || wait -n || true # its status is in a file
 		(lint_file "${files[i]}" >"$scratch/lint$i" 2>&1 && touch "$scratch/lint$i.ok") &

@@ -1,6 +1,6 @@
-# Alert rules for Prometheus. Scrape GET /metrics of all nodes in a job named "coordfs": see "Watch" in
-# docs/operations.md. `coordctl status` on the instance of an alert says more. The limits of queues and locks depend on
-# what you use them for: change these two. The last rule is switched off.
+# Alert rules for Prometheus. Scrape GET /metrics of all nodes in a job named "coordfs": see
+# docs/operations/monitoring.md. `coordctl status` on the instance of an alert says more. The limits of queues and locks
+# depend on what you use them for: change these two. The last rule is switched off.
 groups:
   - name: coordfs
     rules:

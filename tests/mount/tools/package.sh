@@ -184,7 +184,7 @@ a_learner_joins_and_is_removed() {
 	wait_until 10 members '.nodes | length == 3'
 }
 
-# As "Replace a dead node" in docs/operations.md says.
+# As "Replace a dead node" in docs/operations/members.md says.
 a_lost_machine_is_replaced() {
 	need_machines
 	machine_down 3

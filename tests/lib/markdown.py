@@ -1,0 +1,30 @@
+#!/usr/bin/env python3
+"""markdown.py PAGE... - checks that the relative links of Markdown pages lead to a file and a heading that exist."""
+
+import re
+import sys
+from pathlib import Path
+
+
+def prose(page):
+    return re.sub(r"^ *```.*?^ *```", "", page.read_text(), flags=re.M | re.S)
+
+
+def anchors(page):
+    """The anchors of the headings, as GitHub makes them."""
+    headings = re.findall(r"^#+ (.*)", prose(page), flags=re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def faults(page):
+    for link in re.findall(r"\]\(([^):\s]+)\)", prose(page)):
+        path, _, anchor = link.partition("#")
+        target = page.parent / path if path else page
+        if not target.exists():
+            yield f"the link {link} leads to no file"
+        elif anchor and anchor not in anchors(target):
+            yield f"the link {link} leads to no heading"
+
+
+found = [f"{page}: {fault}" for page in sys.argv[1:] for fault in faults(Path(page))]
+sys.exit("\n".join(found) or None)
