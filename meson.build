@@ -39,21 +39,21 @@ subdir('core')
 subdir('fs')
 subdir('etc')
 
-coordd = executable('coordd', 'core/crash.c', 'core/main.c', 'core/relay.c',
+coordd = executable('coordd', 'core/daemon/crash.c', 'core/daemon/main.c', 'core/daemon/relay.c',
   include_directories: inc,
   link_with: [lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash, dep_hiredis],
   install: true)
 
 # The command line's client: linked with what it needs of these, and no loop.
-subdir('core/ctl')
+subdir('ctl')
 coordctl = executable('coordctl', ctl_sources,
   include_directories: inc,
   link_with: [lib_api, lib_io, lib_core],
   dependencies: [dep_curl, dep_cjson, dep_uv, dep_wire, dep_xxhash, dependency('threads')] + api_reader_deps,
   install: true)
 install_man('docs/coordctl.1', 'docs/coordfs.5', 'docs/coordd.8')
-install_data('core/ctl/completion.sh', rename: 'coordctl',
+install_data('ctl/completion.sh', rename: 'coordctl',
   install_dir: get_option('datadir') / 'bash-completion' / 'completions')
 
 if get_option('tests')

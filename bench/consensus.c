@@ -32,8 +32,8 @@
 #include "bench/delay.h"
 #include "bench/samples.h"
 #include "coordfs/clock.h"
-#include "core/io/peers/peers.h"
-#include "core/io/wal/wal.h"
+#include "core/daemon/io/peers/peers.h"
+#include "core/daemon/io/wal/wal.h"
 #include "core/raft/raft.h"
 #include "core/wire.h"
 

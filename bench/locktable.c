@@ -22,7 +22,7 @@
 #include <uv.h>
 
 #include "bench/samples.h"
-#include "core/io/server.h"
+#include "core/daemon/io/server.h"
 
 #define NODES 3
 #define BASE_PORT 17501

@@ -8,7 +8,7 @@ dep_wire = declare_dependency(sources: wire_pb[1], dependencies: dep_protobuf)
 
 # Pure: everything that decides. No loop, clock, socket, file or random source.
 core_sources = files('json.c', 'ring.c', 'status.c', 'trace.c', 'wire.c')
-core_sources += files('base/base.c', 'base/command.c', 'base/submit.c')
+core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c')
 core_sources += files('node/admission.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
   'node/lease.c', 'node/left.c', 'node/members.c', 'node/node.c', 'node/relay.c', 'node/view.c')
 core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c', 'locks/kept_holders.c',
@@ -21,7 +21,7 @@ core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/hold.c', 'cache/
   'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/relay.c', 'cache/sync.c',
   'cache/value.c')
 core_sources += files('store/store.c', 'store/sweep.c')
-core_sources += files('reports/ages.c', 'reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
+core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')
 subdir('raft')
 subdir('state')
@@ -33,5 +33,5 @@ lib_core = static_library('core', core_sources,
   include_directories: inc, dependencies: core_deps, c_args: strict_args,
   link_whole: lib_wire)
 
-subdir('io')
-subdir('api')
+subdir('daemon/io')
+subdir('daemon/api')

@@ -28,8 +28,10 @@
 #define WIRE_FORMAT_TLS WIRE_FORMAT_LINKS
 /* Of opens that take over a session with all that it has (core/node/relay.c). */
 #define WIRE_FORMAT_RELAY 5u
+/* Of the sessions and tokens of client mounts. */
+#define WIRE_FORMAT_CLIENTS 6u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST WIRE_FORMAT_RELAY
+#define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLIENTS
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)

@@ -18,8 +18,8 @@ usage() {
 usage: tests/run.sh [unit|sim|fuzz|mount|lint|all] [NAME]
 
 Installs what is missing, builds, runs the tests (all of them without an argument; NAME picks one of
-its kind) and prints a line for each: ok, not ok or skip. Ends with "N passed, N failed" and status 0 if
-none failed. What a test said is shown if it fails.
+its kind) and prints a line for each: ok, not ok or skip. Ends with the names of the failed tests,
+"N passed, N failed", and status 0 if none failed. What a test said is shown if it fails.
 
 environment:
   COORDFS_BUILD     test this build directory as it is: install, configure and build nothing
@@ -42,6 +42,7 @@ TEXT
 passed=0
 failed=0
 skipped=0
+failures=()
 scratch=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-run.XXXXXX")
 chmod a+x "$scratch" # some tests run commands as other users
 builds=()
@@ -61,6 +62,7 @@ ok() {
 not_ok() {
 	echo "not ok $*"
 	failed=$((failed + 1))
+	failures+=("$*")
 }
 
 skip() {
@@ -363,7 +365,7 @@ lint_file() {
 	[[ $1 != *_test.c ]] || test_is_listed "$1" || return 1
 	case $1 in
 	*.sh | ./.ci/run) shellcheck -x "$1" ;;
-	*.[ch]) clang-format --dry-run --Werror "$1" ;;
+	*.[ch]) clang-format --dry-run --Werror "$1" && python3 -S tests/includes.py "$1" ;;
 	*.py) python_is_clean "$1" ;;
 	*/dashboard.js) eslint_is_clean "$1" && types_fit "$1" ;;
 	*.js) eslint_is_clean "$1" ;;
@@ -500,6 +502,7 @@ main() {
 		fi
 	fi
 	run "$kind" "$name"
+	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"
 	if [ "$skipped" != 0 ]; then
 		echo "$passed passed, $failed failed, $skipped skipped"
 	else

@@ -11,7 +11,7 @@
 #include "core/base/env.h"
 #include "core/base/options.h"
 #include "core/base/submit.h"
-#include "core/reports/ages.h"
+#include "core/base/ages.h"
 #include "core/ring.h"
 #include "core/wire.h"
 

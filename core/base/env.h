@@ -1,10 +1,10 @@
 /*
  * env.h - everything a node does to the outside world, as function pointers.
  *
- * There are two implementations: the real one (core/io/) and the simulator's (tests/sim/). Each
- * function starts something and returns; the result comes back as an event (core/node/node.h),
+ * There are two implementations: the real one (core/daemon/io/) and the simulator's (tests/sim/).
+ * Each function starts something and returns; the result comes back as an event (core/node/node.h),
  * never from inside the call. Disk functions are executed in order: core/raft/raft.h and
- * core/io/wal/wal.h say what each guarantees.
+ * core/daemon/io/wal/wal.h say what each guarantees.
  */
 #ifndef COORDFS_ENV_H
 #define COORDFS_ENV_H

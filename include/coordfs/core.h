@@ -1,6 +1,6 @@
 /*
- * core.h - what a front-end may ask of the node: the only interface between fs/, core/api/ and the
- * core.
+ * core.h - what a front-end may ask of the node: the only interface between fs/, core/daemon/api/
+ * and the core.
  *
  * Asynchronous: an operation that needs the cluster is answered through its callback, exactly once,
  * never from inside the call that started it. All calls come from the loop's thread. The core has

@@ -6,8 +6,8 @@
 #include "fuzz.h"
 
 #include "coordfs/util.h"
-#include "core/io/identity.h"
-#include "core/io/redis/text.h"
+#include "core/daemon/io/identity.h"
+#include "core/daemon/io/redis/text.h"
 
 #define FROM "[fe80::1%eth0]:7000"
 /* hiredis allocates as many elements as a server announces, so skip inputs with larger numbers. */

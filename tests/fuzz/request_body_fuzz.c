@@ -6,8 +6,8 @@
 #include "fuzz.h"
 
 #include "coordfs/util.h"
-#include "core/api/base64.h"
-#include "core/api/fields.h"
+#include "core/daemon/api/base64.h"
+#include "core/daemon/api/fields.h"
 #include "core/json.h"
 
 /* Write the text as JSON and read it again: the text must be the same. */

@@ -322,7 +322,7 @@ bool cluster_runs(const struct sim_node *n)
 	return n->presence == SIM_UP || n->presence == SIM_PAUSED;
 }
 
-/* As in core/io/kept.c: move the remaining holders to the first slots. */
+/* As in core/daemon/io/kept.c: move the remaining holders to the first slots. */
 static size_t kept_compact(struct sim_node *n)
 {
 	size_t count = 0;
@@ -336,7 +336,7 @@ static size_t kept_compact(struct sim_node *n)
 	return count;
 }
 
-/* As in core/io/server_disk.c: start a node from what its disk has. */
+/* As in core/daemon/io/server_disk.c: start a node from what its disk has. */
 static void process_new(struct sim_node *n)
 {
 	struct disk *d = &n->disk;

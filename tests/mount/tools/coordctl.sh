@@ -569,8 +569,8 @@ names_are_completed_and_not_carried_out() {
 	hold other 1 "$name"
 	cd "$work"
 	PATH=$BUILD:$PATH
-	# shellcheck source=core/ctl/completion.sh
-	. "$SOURCE/core/ctl/completion.sh"
+	# shellcheck source=ctl/completion.sh
+	. "$SOURCE/ctl/completion.sh"
 	# shellcheck disable=SC2034 # for the completion
 	COMP_CWORD=5
 	_coordctl

@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "coordfs/util.h"
-#include "core/api/base64.h"
-#include "core/api/fields.h"
+#include "core/daemon/api/base64.h"
+#include "core/daemon/api/fields.h"
 
 static const char *read_body(struct fields *f, const char *json)
 {

@@ -1,5 +1,5 @@
 /*
- * identity_test.c - the identity file, as core/io/identity.h describes it: which node a data
+ * identity_test.c - the identity file, as core/daemon/io/identity.h describes it: which node a data
  * directory belongs to, and how damage is noticed.
  */
 #include <errno.h>
@@ -17,8 +17,8 @@
 #include <cmocka.h>
 
 #include "coordfs/util.h"
-#include "core/io/identity.h"
-#include "core/io/server.h"
+#include "core/daemon/io/identity.h"
+#include "core/daemon/io/server.h"
 
 #define ERR_BYTES 1024
 

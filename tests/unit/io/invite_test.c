@@ -6,7 +6,7 @@
 
 #include <time.h>
 
-#include "core/io/peers/invite.h"
+#include "core/daemon/io/peers/invite.h"
 
 struct visit {
 	uv_work_t work;

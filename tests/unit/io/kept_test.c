@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "coordfs/util.h"
-#include "core/io/kept.h"
+#include "core/daemon/io/kept.h"
 
 struct place {
 	char dir[64];

@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "coordfs/util.h"
-#include "core/io/peers/peers.h"
+#include "core/daemon/io/peers/peers.h"
 #include "core/wire.h"
 
 #define NODES 3

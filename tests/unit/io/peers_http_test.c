@@ -4,8 +4,8 @@
  */
 #include "peers_fixture.h"
 
-#include "core/io/members_http.h"
-#include "core/io/peers/tls.h"
+#include "core/daemon/io/members_http.h"
+#include "core/daemon/io/peers/tls.h"
 
 /* --- asking from a thread ---------------------------------------------------------------- */
 

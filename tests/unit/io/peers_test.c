@@ -5,7 +5,7 @@
 
 #include <signal.h>
 
-#include "core/io/secret.h"
+#include "core/daemon/io/secret.h"
 
 /* --- frames ------------------------------------------------------------------------------ */
 

@@ -1,6 +1,6 @@
 /*
- * redis_test.c - the store in Redis (core/io/redis/redis.h) with servers that answer as a test
- * wants: in trouble, half-informed, wrong.
+ * redis_test.c - the store in Redis (core/daemon/io/redis/redis.h) with servers that answer as a
+ * test wants: in trouble, half-informed, wrong.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +15,7 @@
 #include <strings.h>
 
 #include "coordfs/util.h"
-#include "core/io/redis/redis.h"
+#include "core/daemon/io/redis/redis.h"
 
 #define DEADLINE_MS 20000
 #define SERVERS 2

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "coordfs/util.h"
-#include "core/io/redis/text.h"
+#include "core/daemon/io/redis/text.h"
 
 #define FROM "10.0.0.1:7000"
 

@@ -23,7 +23,7 @@
 
 #include <cmocka.h>
 
-#include "core/io/snapshots/snapshots.h"
+#include "core/daemon/io/snapshots/snapshots.h"
 #include "coordfs/util.h"
 
 /* --- system calls that fail on request ---------------------------------------------------- */

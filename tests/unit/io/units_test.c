@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "coordfs/util.h"
-#include "core/io/units.h"
+#include "core/daemon/io/units.h"
 
 static void assert_value(const char *text, const struct unit *units, uint64_t value)
 {

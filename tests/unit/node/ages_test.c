@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/reports/ages.h"
+#include "core/base/ages.h"
 
 static void a_time_is_right_to_the_second(void **state)
 {

@@ -1,0 +1,344 @@
+/*
+ * answer.c - shared by all requests: reading fields and refusing requests.
+ */
+#include <microhttpd.h>
+#include <stdio.h>
+
+#include "coordfs/lock_name.h"
+#include "core/daemon/api/base64.h"
+#include "core/daemon/api/internal.h"
+
+#define KEY_MAX 4000u /* bytes; arbitrary, close to the limit of a path in the mount */
+
+/* --- answers --------------------------------------------------------------------------- */
+
+struct json api_begin(void)
+{
+	struct json j = {0};
+
+	json_open(&j, NULL, '{');
+	return j;
+}
+
+static void send_json(struct http_request *r, unsigned status, struct json *json)
+{
+	json_close(json, '}');
+	wire_buf_append(&json->text, "\n", 1);
+	http_answer(r, status, "application/json", json->text.data, json->text.len);
+	wire_buf_fini(&json->text);
+}
+
+void api_answer(struct http_request *r, struct json *json)
+{
+	send_json(r, MHD_HTTP_OK, json);
+}
+
+void api_refuse(struct http_request *r, unsigned status, const char *error, const char *message)
+{
+	struct json j = api_begin();
+
+	json_string(&j, "error", error);
+	json_string(&j, "message", message);
+	send_json(r, status, &j);
+}
+
+void api_refuse_status(struct http_request *r, enum status st)
+{
+	static const struct {
+		unsigned status;
+		const char *message;
+	} refusals[ST_MAX_] = {
+		[ST_TIMEOUT] = {503, "the cluster does not answer: it may have happened or not"},
+		[ST_LOST] = {503, "this node has just lost its session: ask again"},
+		[ST_STALE] = {503, "this node has just lost its session: ask again"},
+		[ST_SHUTDOWN] = {503, "this node is stopping"},
+		[ST_CANCELLED] = {503, "this node is stopping"},
+		[ST_NO_SPACE] = {507, "a limit of the store is reached, or a disk is full"},
+		[ST_TOO_BIG] = {413, "it is larger than a message may be"},
+		[ST_DENIED] = {400, "there can be nothing of that name"},
+		[ST_NOT_FOUND] = {404, "there is none of that name"},
+		[ST_EXISTS] = {409, "there is one of that name already"},
+		[ST_BUSY] = {409, "somebody else has it"},
+		[ST_IS_DIR] = {409, "it is a directory"},
+		[ST_NOT_DIR] = {409, "a part of the key is a value, not a directory"},
+		[ST_FULL] = {409, "the queue has as many messages as it may have"},
+		[ST_TOO_OLD] = {409, "a member of the cluster runs an older release"},
+		[ST_DEADLOCK] = {409, "it would wait, in the end, for itself"},
+	};
+
+	ASSERT(st < ST_MAX_);
+	ASSERT(refusals[st].status != 0);
+	api_refuse(r, refusals[st].status, status_name(st), refusals[st].message);
+}
+
+void api_json_message(struct json *j, const char *key, const void *bytes, size_t len, bool base64)
+{
+	char *text;
+
+	if (!base64 && utf8_valid(bytes, len) && (len == 0 || memchr(bytes, '\0', len) == NULL)) {
+		json_text(j, key, bytes, len);
+		return;
+	}
+	text = xmalloc(BASE64_LEN(len));
+	base64_encode(text, bytes, len);
+	json_text(j, key, text, BASE64_LEN(len));
+	json_string(j, "encoding", "base64");
+	free(text);
+}
+
+void api_json_id(struct json *j, const char *key, uint64_t id)
+{
+	char text[24];
+
+	json_text(
+		j, key, text, (size_t)snprintf(text, sizeof text, "%llu", (unsigned long long)id));
+}
+
+void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms)
+{
+	struct core_health health;
+
+	core_health(a->o.core, &health);
+	json_seconds(j, "lease", MIN(MIN(ttl_ms, notice_ms), health.lease_ms));
+	if (notice_ms != UINT64_MAX) {
+		json_bool(j, "revoked", true);
+	}
+}
+
+bool api_takes_grant(const struct api *a, struct http_request *r, bool notice)
+{
+	if (http_is_gone(r)) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "cancelled",
+			"the client has closed its side of the connection");
+		return false;
+	}
+	if (notice && a->stop_ms != 0) {
+		api_refuse_status(r, ST_SHUTDOWN);
+		return false;
+	}
+	return true;
+}
+
+bool api_is_cut_off(const struct api *a)
+{
+	struct core_health health;
+
+	core_health(a->o.core, &health);
+	return health.cut_off;
+}
+
+/* --- fields ---------------------------------------------------------------------------- */
+
+static void release_tree(void *tree)
+{
+	cJSON_Delete(tree);
+}
+
+bool api_fields(struct http_request *r, const char *known, struct fields *ret_fields)
+{
+	struct misspelt m;
+	char message[256];
+	size_t len;
+	const char *body = http_body(r, &len);
+	const char *wrong = fields_read(ret_fields, body, len);
+
+	http_keep(r, ret_fields->tree, release_tree);
+	if (wrong != NULL) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_json", wrong);
+		return false;
+	}
+	if (fields_misspelt(ret_fields, known, &m)) {
+		(void)snprintf(message, sizeof message, "there is no field '%s': use '%.*s'",
+			m.given, (int)m.len, m.meant);
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "unknown_field", message);
+		return false;
+	}
+	return true;
+}
+
+/* Refuse a request because of one field. */
+static bool refuse_field(struct http_request *r, const char *field, const char *wanted)
+{
+	char message[CORE_NAME_MAX + 256];
+
+	(void)snprintf(message, sizeof message, "'%s' must be %s", field, wanted);
+	api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", message);
+	return false;
+}
+
+static const struct field *name_of(const struct fields *f, const char *field)
+{
+	const struct field *name = fields_get(f, field);
+
+	return name != NULL && name->kind == FIELD_TEXT && name->len >= 1 &&
+			       name->len <= CORE_NAME_MAX
+		       ? name
+		       : NULL;
+}
+
+/* Is it a valid file name? The mount shows locks and queues as files. */
+static bool is_file_name(const char *name, size_t len)
+{
+	return len >= 1 && memchr(name, '/', len) == NULL && memchr(name, '\0', len) == NULL &&
+	       !(name[0] == '.' && (len == 1 || (len == 2 && name[1] == '.')));
+}
+
+/* People type names such as team/job: say which name to use instead. */
+static bool refuse_name(struct http_request *r, const char *field, const struct field *name)
+{
+	char wanted[CORE_NAME_MAX + 128];
+	char other[CORE_NAME_MAX + 1];
+
+	if (name == NULL || strpbrk(name->text, "/@") == NULL) {
+		return refuse_field(
+			r, field, "a text of 1 to 255 bytes without a NUL, and not . or ..");
+	}
+	memcpy(other, name->text, name->len);
+	for (size_t i = 0; i < name->len; i++) {
+		if (other[i] == '/' || other[i] == '@') {
+			other[i] = '-';
+		}
+	}
+	other[name->len] = '\0';
+	(void)snprintf(wanted, sizeof wanted,
+		"the name of a file, without a slash or an @ that stands for a view: use '%s'",
+		other);
+	return refuse_field(r, field, wanted);
+}
+
+bool api_lock_name(struct http_request *r, const struct fields *f, struct core_name *ret_name)
+{
+	const struct field *name = name_of(f, "lock_id");
+
+	if (name == NULL || !is_file_name(name->text, name->len) ||
+		!lock_name_is_plain(name->text, name->len)) {
+		return refuse_name(r, "lock_id", name);
+	}
+	*ret_name = (struct core_name){.bytes = name->text, .len = name->len};
+	return true;
+}
+
+/* Accepts the dead letters of a queue too. */
+bool api_queue_name(struct http_request *r, const struct fields *f, struct core_name *ret_name)
+{
+	static const size_t dead_len = sizeof CORE_QUEUE_DEAD - 1;
+	const struct field *name = name_of(f, "queue_name");
+	size_t len = name == NULL ? 0 : name->len;
+
+	if (len > dead_len && memcmp(name->text + len - dead_len, CORE_QUEUE_DEAD, dead_len) == 0) {
+		len -= dead_len;
+	}
+	if (name == NULL || !is_file_name(name->text, len) ||
+		memchr(name->text, '@', len) != NULL) {
+		return refuse_name(r, "queue_name", name);
+	}
+	*ret_name = (struct core_name){.bytes = name->text, .len = name->len};
+	return true;
+}
+
+bool api_client_name(struct http_request *r, const struct fields *f, struct core_name *ret_name)
+{
+	const struct field *name = name_of(f, "client_id");
+
+	if (name == NULL) {
+		return refuse_field(r, "client_id", "a text of 1 to 255 bytes");
+	}
+	*ret_name = (struct core_name){.bytes = name->text, .len = name->len};
+	return true;
+}
+
+bool api_encoding(struct http_request *r, const struct fields *f, bool *ret_base64)
+{
+	const struct field *encoding = fields_get(f, "encoding");
+
+	*ret_base64 = encoding != NULL && field_is(encoding, "base64");
+	if (encoding == NULL || *ret_base64 || field_is(encoding, "text")) {
+		return true;
+	}
+	api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", "'encoding' must be text or base64");
+	return false;
+}
+
+bool api_bytes(struct http_request *r, const struct fields *f, const char *field, bool base64,
+	struct core_bytes *ret_bytes)
+{
+	const struct field *text = fields_get(f, field);
+
+	if (text == NULL || text->kind != FIELD_TEXT) {
+		return refuse_field(r, field, "a text");
+	}
+	*ret_bytes = (struct core_bytes){.data = text->text, .len = text->len};
+	/* Decoding in place is safe: the text belongs to the request and is read only once. */
+	if (base64 && !base64_decode((char *)(uintptr_t)text->text, text->len, &ret_bytes->len)) {
+		return refuse_field(r, field, "base64, as 'encoding' says");
+	}
+	return true;
+}
+
+/* Is it a path below cache/, in which each part is a valid file name? */
+static bool is_key(const char *key, size_t len)
+{
+	const char *end = key + len;
+
+	for (const char *at = key; at <= end; at++) {
+		const char *slash = memchr(at, '/', (size_t)(end - at));
+		size_t part = (size_t)((slash != NULL ? slash : end) - at);
+
+		if (part == 0 || part > CORE_NAME_MAX ||
+			(at[0] == '.' && (part == 1 || (part == 2 && at[1] == '.')))) {
+			return false;
+		}
+		at += part;
+	}
+	return true;
+}
+
+bool api_key(struct http_request *r, const struct fields *f, const char **ret_key, size_t *ret_len)
+{
+	const struct field *key = fields_get(f, "key");
+
+	if (key == NULL || key->kind != FIELD_TEXT || key->len > KEY_MAX ||
+		!is_key(key->text, key->len)) {
+		return refuse_field(r, "key",
+			"a text: a name of 1 to 255 bytes, or several with slashes between them");
+	}
+	*ret_key = key->text;
+	*ret_len = key->len;
+	return true;
+}
+
+bool api_flag(struct http_request *r, const struct fields *f, const char *field, bool otherwise,
+	bool *ret_flag)
+{
+	const struct field *flag = fields_get(f, field);
+
+	*ret_flag = flag == NULL ? otherwise : flag->kind == FIELD_TRUE;
+	return flag == NULL || flag->kind == FIELD_TRUE || flag->kind == FIELD_FALSE ||
+	       refuse_field(r, field, "true or false, without quotes");
+}
+
+bool api_ms(struct http_request *r, const struct fields *f, const char *field,
+	uint64_t otherwise_ms, uint64_t min_ms, uint64_t *ret_ms)
+{
+	const struct field *time = fields_get(f, field);
+
+	*ret_ms = otherwise_ms;
+	if (time == NULL || (field_ms(time, API_WAIT_MAX_MS, ret_ms) && *ret_ms >= min_ms)) {
+		return true;
+	}
+	return refuse_field(r, field,
+		min_ms == 0 ? "a number of seconds, from 0 to 86400"
+			    : "a number of seconds, from 0.1 to 86400");
+}
+
+bool api_timeout(
+	struct http_request *r, const struct fields *f, uint64_t otherwise_ms, uint64_t *ret_ms)
+{
+	if (!api_ms(r, f, "timeout", otherwise_ms, 0, ret_ms)) {
+		return false;
+	}
+	if (*ret_ms > 0) { /* it stays a request that waits */
+		*ret_ms -= MIN(http_waited_ms(r), *ret_ms - 1);
+	}
+	return true;
+}

@@ -1,0 +1,571 @@
+/*
+ * api.c - see api.h. Access checks, the paths, and where the API listens.
+ *
+ * Browsers on this machine run pages of foreign web sites, and these pages can reach the loopback
+ * address. So if no token is required, a request is refused if its Host is neither an address nor
+ * localhost (a site could point its own name here), or if its Origin is another host.
+ */
+#include "core/daemon/api/api.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <microhttpd.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "core/daemon/api/internal.h"
+#include "core/daemon/api/pages.h"
+#include "core/daemon/io/listen.h"
+
+/* --- paths ----------------------------------------------------------------------------- */
+
+struct route {
+	const char *path;
+	const char *method;
+	void (*answer)(struct api *a, struct http_request *r);
+	enum api_role role; /* that a client's token must have. ROLE_NONE: it needs no token,
+			       because the answer reveals nothing about the cluster */
+	bool is_slow; /* may wait, for the cluster or for clients; the others answer at once */
+};
+
+void api_report(struct api *a, struct http_request *r, enum core_report which)
+{
+	char *text = core_report(a->o.core, which);
+
+	http_answer(r, MHD_HTTP_OK, "application/json", text, strlen(text));
+	free(text);
+}
+
+static void get_locks(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_LOCKS);
+}
+
+static void get_raft(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_RAFT);
+}
+
+static void get_cache(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_CACHE);
+}
+
+static void get_nodes(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_NODES);
+}
+
+static void get_ring(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_RING);
+}
+
+static void get_sessions(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_SESSIONS);
+}
+
+static void get_problems(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_PROBLEMS);
+}
+
+static void get_past(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_PAST);
+}
+
+static void get_version(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_VERSION);
+}
+
+/* Reports whether this node can serve requests that need the cluster. */
+static void get_health(struct api *a, struct http_request *r)
+{
+	struct core_health health;
+	struct json j;
+
+	core_health(a->o.core, &health);
+	if (health.leader == 0) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_leader",
+			"no leader is known: this node sees no majority of the cluster");
+		return;
+	}
+	if (!health.session) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
+			"this node has no session: it can hold nothing now");
+		return;
+	}
+	j = api_begin();
+	json_bool(&j, "ok", true);
+	json_u64(&j, "node", health.node);
+	json_u64(&j, "leader", health.leader);
+	json_bool(&j, "low_space", health.low_space);
+	api_answer(r, &j);
+}
+
+static const struct page *page_find(const char *path)
+{
+	for (size_t i = 0; i < n_pages; i++) {
+		if (strcmp(pages[i].path, path) == 0) {
+			return &pages[i];
+		}
+	}
+	return NULL;
+}
+
+/* The API explorer, or a plain page if coordd was built without the explorer's files. */
+static const struct page *docs_find(void)
+{
+	return page_find(
+		page_find("/docs/swagger-ui.css") != NULL ? "/docs/explorer" : "/docs/plain");
+}
+
+/* Allow no foreign content, and no embedding in frames. */
+static const char page_policy[] =
+	"default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; "
+	"frame-ancestors 'none'";
+
+static void get_page(struct api *a, struct http_request *r)
+{
+	const char *path = http_path(r);
+	const struct page *page = strcmp(path, "/docs") == 0 ? docs_find() : page_find(path);
+
+	http_answer_header(r, "Content-Security-Policy", page_policy);
+	http_answer_header(r, "X-Content-Type-Options", "nosniff");
+	http_answer_static(r, page->type, page->data, page->len);
+}
+
+static const struct route page_route = {NULL, "GET", get_page, ROLE_NONE, false};
+
+static const struct route routes[] = {
+	{"/lock/acquire", "POST", api_lock_acquire, ROLE_WORK, true},
+	{"/lock/release", "POST", api_lock_release, ROLE_WORK, false},
+	{"/lock/renew", "POST", api_lock_renew, ROLE_WORK, false},
+	{"/lock/break", "POST", api_lock_break, ROLE_ADMIN, true},
+	{"/lock/status", "GET", get_locks, ROLE_READ, false},
+	{"/raft/status", "GET", get_raft, ROLE_READ, false},
+	{"/queue/push", "POST", api_queue_push, ROLE_WORK, true},
+	{"/queue/pop", "POST", api_queue_pop, ROLE_WORK, true},
+	{"/queue/ack", "POST", api_queue_ack, ROLE_WORK, false},
+	{"/queue/nack", "POST", api_queue_nack, ROLE_WORK, false},
+	{"/queue/renew", "POST", api_queue_renew, ROLE_WORK, false},
+	{"/queue/peek", "POST", api_queue_peek, ROLE_READ, true},
+	{"/queue/set", "POST", api_queue_set, ROLE_ADMIN, true},
+	{"/queue/status", "GET", api_queue_status, ROLE_READ, false},
+	{"/cache/read", "POST", api_cache_read, ROLE_READ, true},
+	{"/cache/write", "POST", api_cache_write, ROLE_WORK, true},
+	{"/cache/add", "POST", api_cache_add, ROLE_WORK, true},
+	{"/cache/list", "POST", api_cache_list, ROLE_READ, true},
+	{"/cache/status", "GET", get_cache, ROLE_READ, false},
+	{"/events", "GET", api_events, ROLE_READ, true},
+	{"/nodes", "GET", get_nodes, ROLE_READ, false},
+	{"/members", "POST", api_members, ROLE_ADMIN, true},
+	{"/restart", "POST", api_restart, ROLE_ADMIN, true},
+	{"/backup", "GET", api_backup, ROLE_ADMIN, true},
+	{"/ring", "GET", get_ring, ROLE_READ, false},
+	{"/sessions", "GET", get_sessions, ROLE_READ, false},
+	{"/version", "GET", get_version, ROLE_READ, false},
+	{"/problems", "GET", get_problems, ROLE_READ, false},
+	{"/past", "GET", get_past, ROLE_READ, false},
+	{"/metrics", "GET", api_metrics, ROLE_READ, false},
+	{"/healthz", "GET", get_health, ROLE_NONE, false},
+};
+
+static const struct route *route_find(const char *path)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(routes); i++) {
+		if (strcmp(routes[i].path, path) == 0) {
+			return &routes[i];
+		}
+	}
+	return strcmp(path, "/docs") == 0 || page_find(path) != NULL ? &page_route : NULL;
+}
+
+const char *api_path(size_t i)
+{
+	_Static_assert(ARRAY_SIZE(routes) <= METRICS_PATHS, "a place for each");
+
+	return i < ARRAY_SIZE(routes) ? routes[i].path : NULL;
+}
+
+/* HEAD works like GET: libmicrohttpd omits the body. */
+static bool has_method(const struct route *route, const char *method)
+{
+	return strcmp(route->method, method) == 0 ||
+	       (strcmp(method, "HEAD") == 0 && strcmp(route->method, "GET") == 0);
+}
+
+/* --- access ---------------------------------------------------------------------------- */
+
+/* Is the host an address, or localhost? Accepts "HOST", "HOST:PORT", "[HOST]", "[HOST]:PORT". */
+static bool is_own_host(const char *host)
+{
+	char name[64];
+	size_t len = host[0] == '[' ? strcspn(host, "]") : strcspn(host, ":");
+	const char *from = host[0] == '[' ? host + 1 : host;
+	struct in6_addr addr;
+
+	len -= from != host && len > 0;
+	if (len == 0 || len >= sizeof name) {
+		return false;
+	}
+	memcpy(name, from, len);
+	name[len] = '\0';
+	return strcasecmp(name, "localhost") == 0 || inet_pton(AF_INET, name, &addr) == 1 ||
+	       inet_pton(AF_INET6, name, &addr) == 1;
+}
+
+static bool is_from_own_page(const struct http_request *r, const char *host)
+{
+	const char *origin = http_header(r, MHD_HTTP_HEADER_ORIGIN);
+	const char *from = origin == NULL ? NULL : strstr(origin, "://");
+
+	return origin == NULL || (from != NULL && host != NULL && strcasecmp(from + 3, host) == 0);
+}
+
+/* Refuses the request if it returns false. An unknown path needs a token too. */
+static bool has_role(const struct api *a, struct http_request *r, const struct route *route)
+{
+	if (route != NULL && route->role == ROLE_NONE) {
+		return true;
+	}
+	if (api_role(a, r) == ROLE_NONE) {
+		http_answer_header(r, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer realm=\"coordfs\"");
+		api_refuse(r, MHD_HTTP_UNAUTHORIZED, "unauthorized",
+			"Authorization: Bearer TOKEN is missing or wrong");
+		return false;
+	}
+	return route == NULL || api_needs(a, r, route->role);
+}
+
+/* Refuses the request if it returns false. */
+static bool is_admitted(const struct api *a, struct http_request *r, const struct route *route)
+{
+	const char *host = http_host(r);
+	struct http_peer peer;
+
+	if (http_peer(r, &peer)) {
+		return true; /* each path checks the rights of this user */
+	}
+	if (a->credentials.certificate != NULL && http_tls(r) == NULL && !http_is_local(r)) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_encrypted",
+			"plain HTTP is only for programs on the same machine: use https");
+		return false;
+	}
+	if (a->needs_token && !has_role(a, r, route)) {
+		return false;
+	}
+	if (!a->needs_token &&
+		((host != NULL && !is_own_host(host)) || !is_from_own_page(r, host))) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
+			"requests for or from another host need a token (see --http-token)");
+		return false;
+	}
+	return true;
+}
+
+/* httpd_events.begin */
+static bool on_begin(void *ctx, struct http_request *r)
+{
+	const struct route *route = route_find(http_path(r));
+
+	if (!is_admitted(ctx, r, route)) {
+		return true;
+	}
+	if (route == NULL) {
+		api_refuse(r, MHD_HTTP_NOT_FOUND, "no_path",
+			"there is no such path: /openapi.json has them all");
+		return true;
+	}
+	if (!has_method(route, http_method(r))) {
+		http_answer_header(r, MHD_HTTP_HEADER_ALLOW, route->method);
+		api_refuse(r, MHD_HTTP_METHOD_NOT_ALLOWED, "method_not_allowed",
+			"this path takes another method: see the header Allow");
+		return true;
+	}
+	/* Ordinary users cannot keep operators out. */
+	if (route->is_slow && http_is_crowded(r, api_is_privileged(api_user(ctx, r)))) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "busy",
+			"too many requests wait at this node: ask again, or another one");
+		return true;
+	}
+	return false;
+}
+
+/* httpd_events.request */
+static void on_request(void *ctx, struct http_request *r)
+{
+	struct api *a = ctx;
+	const struct route *route = route_find(http_path(r));
+
+	a->o.begin(a->o.ctx);
+	if (route->role == ROLE_NONE) {
+		http_distrust(r);
+	}
+	route->answer(a, r);
+}
+
+/* httpd_events.answered */
+static void on_answered(void *ctx, const struct http_request *r, unsigned status, uint64_t us)
+{
+	struct api *a = ctx;
+	const struct route *route = route_find(http_path(r));
+
+	if (route != NULL && route != &page_route) {
+		api_metrics_count(&a->metrics[route - routes], status, us);
+	}
+}
+
+/* --- open ------------------------------------------------------------------------------ */
+
+/* The directory belongs to this process, so an existing socket is left from a dead one. */
+static int listen_unix(const char *dir, char *err, size_t err_size)
+{
+	struct sockaddr_un addr = {.sun_family = AF_UNIX};
+	int len = snprintf(addr.sun_path, sizeof addr.sun_path, "%s/%s", dir, API_SOCKET);
+	int fd;
+
+	if (len < 0 || (size_t)len >= sizeof addr.sun_path) {
+		return -ENAMETOOLONG; /* the caller reports it */
+	}
+	fd = listen_inherited(addr.sun_path);
+	if (fd >= 0) {
+		return fd;
+	}
+	(void)unlink(addr.sun_path); /* it may not exist */
+	fd = listen_at((const struct sockaddr *)&addr, sizeof addr);
+	if (fd >= 0) {
+		listen_note(addr.sun_path, fd);
+	} else {
+		(void)snprintf(
+			err, err_size, "cannot listen on %s: %s", addr.sun_path, strerror(-fd));
+	}
+	return fd;
+}
+
+static int open_port(struct api *a, int fd, struct httpd **ret_port, char *err, size_t err_size)
+{
+	/* A message of CORE_MESSAGE_MAX in base64 fits into a body. */
+	static const struct httpd_limits limits = {.conns_max = 8192,
+		.quiet_max = 1024,
+		.quiet_ms = 30000,
+		.idle_s = 60,
+		.body_mib = 2};
+	const struct httpd_events events = {
+		.ctx = a, .begin = on_begin, .request = on_request, .answered = on_answered};
+
+	*ret_port = httpd_new(a->dues.loop, fd, &limits, &events, &a->o.trace);
+	if (*ret_port == NULL) {
+		(void)close(fd); /* only listened on */
+		(void)snprintf(err, err_size, "cannot start the HTTP server");
+		return -ENOMEM;
+	}
+	a->open_parts++;
+	return 0;
+}
+
+/* Let all users reach the socket. They cannot list the directory, and the node's files are private.
+ */
+static void open_to_all(const struct api *a)
+{
+	char path[sizeof(struct sockaddr_un)];
+	struct stat dir;
+
+	(void)snprintf(path, sizeof path, "%s/%s", a->o.dir, API_SOCKET);
+	if (chmod(path, 0666) < 0 || stat(a->o.dir, &dir) < 0 ||
+		((dir.st_mode & 011) != 011 && chmod(a->o.dir, (dir.st_mode & 07777) | 011) < 0)) {
+		TRACE(&a->o.trace, TRACE_WARN, "api.private_socket",
+			"error=\"%s\" effect=\"other users cannot use the socket\"",
+			strerror(errno));
+	}
+}
+
+static int open_unix(struct api *a, char *err, size_t err_size)
+{
+	int fd = listen_unix(a->o.dir, err, err_size);
+
+	if (fd == -ENAMETOOLONG) {
+		TRACE(&a->o.trace, TRACE_WARN, "api.no_socket",
+			"text=\"the name of the directory is too long for a socket in it\"");
+		return 0;
+	}
+	if (fd < 0) {
+		return fd;
+	}
+	open_to_all(a);
+	return open_port(a, fd, &a->socket, err, err_size);
+}
+
+/* Is the socket reachable only from this machine? */
+static bool is_loopback(int fd)
+{
+	struct sockaddr_storage addr = {0};
+	socklen_t len = sizeof addr;
+
+	if (getsockname(fd, (struct sockaddr *)&addr, &len) < 0) {
+		return false;
+	}
+	if (addr.ss_family == AF_INET) {
+		const struct sockaddr_in *in = (const struct sockaddr_in *)&addr;
+
+		return ntohl(in->sin_addr.s_addr) >> 24 == 127;
+	}
+	return addr.ss_family == AF_INET6 &&
+	       IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)&addr)->sin6_addr);
+}
+
+/* Show the administrator's certificate, or the node's own. */
+static int use_tls(struct api *a, char *err, size_t err_size)
+{
+	const struct credentials *c = &a->credentials;
+	/* Clients prove themselves by tokens, not by certificates. */
+	const struct httpd_tls tls = {
+		c->certificate != NULL ? c->certificate : a->o.tls.certificate,
+		c->certificate != NULL ? c->key : a->o.tls.key, NULL,
+		c->certificate != NULL ? NULL : a->o.tls.browser_certificate, a->o.tls.browser_key};
+	const char *wrong = httpd_set_tls(a->tcp, &tls);
+
+	if (wrong != NULL) {
+		(void)snprintf(err, err_size, "the HTTP API cannot use TLS: %s", wrong);
+		return -EINVAL;
+	}
+	return 0;
+}
+
+static int open_tcp(struct api *a, char *err, size_t err_size)
+{
+	const char *addr = a->o.addr != NULL ? a->o.addr : API_DEFAULT_ADDR;
+	int fd, rc;
+
+	if (strcmp(addr, "off") == 0) {
+		return 0;
+	}
+	fd = listen_open(addr, err, err_size);
+	if (fd == -EADDRINUSE && a->o.addr == NULL) {
+		TRACE(&a->o.trace, TRACE_WARN, "api.no_port",
+			"text=\"%s; HTTP is to be had at the socket only (see --http)\"", err);
+		return 0;
+	}
+	if (fd < 0) {
+		return fd;
+	}
+	if (!a->needs_token && !is_loopback(fd)) {
+		(void)close(fd); /* only listened on */
+		(void)snprintf(err, err_size,
+			"--http %s is reached by other machines: give a token (--http-token FILE)",
+			addr);
+		return -EPERM;
+	}
+	TRACE(&a->o.trace, TRACE_INFO, "api.listen", "addr=%s token=%d", addr, a->needs_token);
+	rc = open_port(a, fd, &a->tcp, err, err_size);
+	return rc < 0 ? rc : use_tls(a, err, err_size);
+}
+
+/* A file that is wrong, or only half written, changes nothing. */
+static void on_files_changed(void *arg)
+{
+	struct api *a = arg;
+	struct credentials fresh;
+	char err[512];
+
+	if (credentials_read(&a->o.files, &fresh, err, sizeof err) < 0) {
+		TRACE(&a->o.trace, TRACE_WARN, "api.credentials",
+			"text=\"%s; the former ones stay valid\"", err);
+		return;
+	}
+	credentials_fini(&a->credentials);
+	a->credentials = fresh;
+	TRACE(&a->o.trace, TRACE_INFO, "api.credentials", "text=\"read again\"");
+	api_set_tls(a, &a->o.tls);
+}
+
+void api_set_tls(struct api *a, const struct httpd_tls *tls)
+{
+	char err[512];
+
+	a->o.tls = *tls;
+	if (a->tcp != NULL && use_tls(a, err, sizeof err) < 0) {
+		TRACE(&a->o.trace, TRACE_WARN, "api.credentials", "text=\"%s\"", err);
+	}
+}
+
+int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api, char *err,
+	size_t err_size)
+{
+	struct api *a = xcalloc(1, sizeof *a);
+	int rc;
+
+	a->o = *o;
+	a->credentials = *o->credentials;
+	*o->credentials = (struct credentials){0};
+	a->needs_token = o->files.tokens != NULL;
+	dues_init(&a->dues, loop);
+	a->open_parts = 1;
+	rc = open_unix(a, err, err_size);
+	if (rc == 0) {
+		rc = open_tcp(a, err, err_size);
+	}
+	if (rc == 0) {
+		api_locks_open(a);
+		api_queues_open(a);
+		api_pushes_open(a);
+		changes_watch(&a->changes, loop,
+			(const char *[]){o->files.tokens, o->files.certificate, o->files.key}, 3,
+			on_files_changed, a);
+		if (a->changes.n > 0) {
+			on_files_changed(a); /* they were read before the node joined */
+		}
+		a->open_parts++;
+		*ret_api = a;
+	}
+	return rc; /* after an error the process ends, which closes everything */
+}
+
+/* --- close ----------------------------------------------------------------------------- */
+
+static void part_closed(void *arg)
+{
+	struct api *a = arg;
+	void (*closed)(void *ctx) = a->closed;
+	void *ctx = a->closed_ctx;
+
+	if (--a->open_parts == 0) {
+		credentials_fini(&a->credentials);
+		free(a);
+		closed(ctx);
+	}
+}
+
+static void dues_closed(uv_handle_t *handle)
+{
+	part_closed(CONTAINER_OF(handle, struct api, dues.timer));
+}
+
+void api_close(struct api *a, void (*closed)(void *ctx), void *ctx)
+{
+	char path[sizeof(struct sockaddr_un)];
+
+	a->closed = closed;
+	a->closed_ctx = ctx;
+	if (a->tcp != NULL) {
+		httpd_close(a->tcp, part_closed, a);
+	}
+	if (a->socket != NULL) {
+		(void)snprintf(path, sizeof path, "%s/%s", a->o.dir, API_SOCKET);
+		(void)unlink(path); /* the next start would do it otherwise */
+		httpd_close(a->socket, part_closed, a);
+	}
+	changes_close(&a->changes, part_closed);
+	api_locks_close(a);
+	api_queues_close(a);
+	api_pushes_close(a);
+	due_clear(&a->dues, &a->stop);
+	dues_close(&a->dues, dues_closed);
+}

@@ -1,0 +1,72 @@
+/*
+ * api.h - the HTTP API: locks, queues and values for programs without a mount.
+ *
+ * A front-end like fs/: it turns each request into an operation of coordfs/core.h, and the result
+ * into a status and a JSON object. It listens on a Unix socket in the node's directory, where
+ * each user has the same rights as on the mount, and on a TCP port. That port is separate from the
+ * port between nodes, so that clients do not need the cluster's secret. A TCP port that other
+ * machines can reach requires a token.
+ */
+#ifndef COORDFS_API_API_H
+#define COORDFS_API_API_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <uv.h>
+
+#include "coordfs/core.h"
+#include "coordfs/trace.h"
+#include "core/daemon/io/credentials.h"
+#include "core/daemon/io/httpd/httpd.h"
+#include "core/wire.pb-c.h"
+
+#define API_SOCKET "http.sock" /* in the node's directory */
+#define API_DEFAULT_ADDR "127.0.0.1:8081"
+
+struct api;
+
+struct api_options {
+	const char *dir;
+	const char *mountpoint; /* NULL: none */
+	const char *addr;       /* HOST:PORT; "off": none; NULL: API_DEFAULT_ADDR if it is free */
+	struct credentials_files files;  /* borrowed; read again when they change */
+	struct credentials *credentials; /* what they have; taken */
+	struct httpd_tls tls; /* the node's certificate; borrowed until the next api_set_tls() */
+	uint64_t timeo_ms;    /* how long a request may wait for the cluster */
+	bool survives_kill; /* messages in hand stay if this process is killed and started again */
+	struct core *core;
+	struct tracer trace;
+	void *ctx;
+	void (*begin)(void *ctx);    /* called before each input: updates the core's time */
+	const Wire__RelayApi *relay; /* of the former process, borrowed; NULL: nothing */
+	/* Replace this process by a new one. `done` is called once, with a text that says why not,
+	 * or with NULL just before that happens. */
+	void (*restart)(void *ctx, void (*done)(void *arg, const char *refusal), void *arg);
+};
+
+/* Returns 0, or a negative errno with one sentence in `err`. */
+int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api, char *err,
+	size_t err_size);
+/* The node has another certificate. */
+void api_set_tls(struct api *a, const struct httpd_tls *tls);
+/* Call this at the end of each turn of the loop. */
+void api_turn(struct api *a);
+/* The node is going to stop: tell the clients that have asked for notice. Calls `may_stop` with
+ * `ctx` of the options when they have let go or their time is over, perhaps before this returns. */
+void api_give_notice(struct api *a, void (*may_stop)(void *ctx));
+void api_close(struct api *a, void (*closed)(void *ctx), void *ctx);
+
+/* --- a new process takes over (core/daemon/relay.h) ------------------------------------------- */
+
+/* While stopped, new requests wait, for this process or the next one. */
+void api_relay_stop(struct api *a, bool stop);
+/* Why a new process cannot take over at this moment: a text for people, or NULL. */
+const char *api_relay_obstacle(const struct api *a);
+/* Writes down the connections for the next process; their descriptors are borrowed. Call this only
+ * if there is no obstacle, and free the result with api_relay_written(). */
+void api_relay_write(const struct api *a, Wire__RelayApi *ret_w);
+void api_relay_written(Wire__RelayApi *w);
+/* In the new process, right after api_open(): go on with these connections and their requests. */
+void api_relay_read(struct api *a, const Wire__RelayApi *w);
+
+#endif

@@ -1,0 +1,242 @@
+/*
+ * cluster.c - requests of operators: membership changes and backups.
+ *
+ * A backup is a new snapshot of this node, the same file that a new node receives.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <microhttpd.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/daemon/api/internal.h"
+#include "core/daemon/io/identity.h"
+#include "core/daemon/io/snapshots/file.h"
+
+#define LOOK_EVERY_MS 20u
+
+/* --- a restart ------------------------------------------------------------------------- */
+
+struct restart {
+	struct http_request *request; /* NULL: the client has disconnected */
+};
+
+static void on_restart(void *arg, const char *refusal)
+{
+	struct restart *s = arg;
+	struct json j;
+
+	if (s->request != NULL && refusal != NULL) {
+		api_refuse(s->request, MHD_HTTP_CONFLICT, "not_restarted", refusal);
+	} else if (s->request != NULL) {
+		j = api_begin();
+		json_bool(&j, "restarts", true);
+		api_answer(s->request, &j);
+	}
+	free(s);
+}
+
+static void on_restarter_gone(void *arg)
+{
+	((struct restart *)arg)->request = NULL;
+}
+
+void api_restart(struct api *a, struct http_request *r)
+{
+	struct restart *s;
+
+	if (!api_is_operator(a, r)) {
+		return;
+	}
+	s = xcalloc(1, sizeof *s);
+	s->request = r;
+	http_wait(r, on_restarter_gone, s);
+	http_left_behind(r); /* the client learns of the new process by the end of its connection */
+	a->o.restart(a->o.ctx, on_restart, s);
+}
+
+/* --- members --------------------------------------------------------------------------- */
+
+struct change {
+	struct http_request *request; /* NULL: the client has disconnected */
+};
+
+static unsigned status_of(int error)
+{
+	switch (error) {
+	case ENOENT:
+		return MHD_HTTP_NOT_FOUND;
+	case EEXIST:
+	case EPERM:
+	case ENOBUFS:
+	case EPROTO:
+		return MHD_HTTP_CONFLICT;
+	default:
+		return MHD_HTTP_SERVICE_UNAVAILABLE;
+	}
+}
+
+/* core_member_fn */
+static void on_changed(void *arg, int error, uint64_t id, const char *text)
+{
+	struct change *c = arg;
+	struct json j;
+
+	if (c->request == NULL) {
+		/* The client has disconnected. */
+	} else if (error != 0) {
+		api_refuse(c->request, status_of(error), "not_changed", text);
+	} else {
+		j = api_begin();
+		json_u64(&j, "id", id);
+		api_answer(c->request, &j);
+	}
+	free(c);
+}
+
+static void on_asker_gone(void *arg)
+{
+	((struct change *)arg)->request = NULL;
+}
+
+struct wanted {
+	enum core_member_change what;
+	uint64_t id;
+	const char *addr;
+};
+
+/* Returns what is wrong with the request, or NULL. */
+static const char *read_change(const struct fields *f, struct wanted *ret_want)
+{
+	const struct field *op = fields_get(f, "op");
+	const struct field *id = fields_get(f, "id");
+	const struct field *addr = fields_get(f, "addr");
+
+	*ret_want = (struct wanted){0};
+	if (id != NULL && !field_u64(id, &ret_want->id)) {
+		return "'id' must be the number of a node";
+	}
+	if (addr != NULL && addr->kind != FIELD_TEXT) {
+		return "'addr' must be a text";
+	}
+	if (op != NULL && field_is(op, "add")) {
+		ret_want->what = CORE_MEMBER_ADD;
+		ret_want->id = 0; /* the cluster chooses it */
+		if (addr == NULL || !identity_addr_reachable(addr->text)) {
+			return "'addr' must be HOST:PORT as the other nodes reach it";
+		}
+		ret_want->addr = addr->text;
+		return NULL;
+	}
+	if (op != NULL && field_is(op, "promote")) {
+		ret_want->what = CORE_MEMBER_PROMOTE;
+	} else if (op != NULL && field_is(op, "demote")) {
+		ret_want->what = CORE_MEMBER_DEMOTE;
+	} else if (op != NULL && field_is(op, "remove")) {
+		ret_want->what = CORE_MEMBER_REMOVE;
+	} else {
+		return "'op' must be add, promote, demote or remove";
+	}
+	return ret_want->id == 0 ? "'id' must be the number of a node" : NULL;
+}
+
+void api_members(struct api *a, struct http_request *r)
+{
+	const char *wrong;
+	struct wanted want;
+	struct change *c;
+	struct fields f;
+
+	if (!api_fields(r, "op addr id", &f) || !api_is_operator(a, r)) {
+		return;
+	}
+	wrong = read_change(&f, &want);
+	if (wrong != NULL) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
+		return;
+	}
+	c = xcalloc(1, sizeof *c);
+	c->request = r;
+	http_wait(r, on_asker_gone, c);
+	core_change_member(a->o.core, want.what, want.id, want.addr, on_changed, c);
+}
+
+/* --- backup ---------------------------------------------------------------------------- */
+
+struct backup {
+	struct api *api;
+	struct http_request *request;
+	uint64_t index; /* the snapshot must cover the log up to here */
+	struct due due;
+};
+
+static void answer_snapshot(const struct api *a, struct http_request *r, struct snap_id id)
+{
+	char name[SNAP_NAME_MAX];
+	char path[4096];
+	struct stat st;
+	int fd;
+
+	snap_name(id, name);
+	(void)snprintf(path, sizeof path, "%s/snap/%s", a->o.dir, name);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || fstat(fd, &st) < 0) {
+		if (fd >= 0) {
+			(void)close(fd); /* only read from */
+		}
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_snapshot",
+			"the snapshot that was taken cannot be read: see the node's log");
+		return;
+	}
+	http_answer_file(r, "application/octet-stream", fd, (uint64_t)st.st_size);
+}
+
+static void on_look(struct due *d)
+{
+	struct backup *b = CONTAINER_OF(d, struct backup, due);
+	struct core_snapshot newest;
+
+	core_snapshot_newest(b->api->o.core, &newest);
+	if (newest.index < b->index && newest.no_room) {
+		api_refuse_status(b->request, ST_NO_SPACE);
+		free(b);
+		return;
+	}
+	if (newest.index < b->index) {
+		due_set(&b->api->dues, d, LOOK_EVERY_MS, on_look);
+		return;
+	}
+	answer_snapshot(b->api, b->request, (struct snap_id){newest.index, newest.term});
+	free(b);
+}
+
+static void on_reader_gone(void *arg)
+{
+	struct backup *b = arg;
+
+	due_clear(&b->api->dues, &b->due);
+	free(b);
+}
+
+void api_backup(struct api *a, struct http_request *r)
+{
+	struct core_health health;
+	struct backup *b;
+
+	if (!api_is_operator(a, r)) {
+		return;
+	}
+	core_health(a->o.core, &health);
+	if (health.lease_ms == 0) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
+			"this node has no contact with the cluster: what it has may be old");
+		return;
+	}
+	b = xcalloc(1, sizeof *b);
+	b->api = a;
+	b->request = r;
+	b->index = core_snapshot_take(a->o.core);
+	http_wait(r, on_reader_gone, b);
+	due_set(&a->dues, &b->due, 0, on_look);
+}

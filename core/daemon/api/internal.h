@@ -1,0 +1,248 @@
+/*
+ * internal.h - what the files of the API share.
+ */
+#ifndef COORDFS_API_INTERNAL_H
+#define COORDFS_API_INTERNAL_H
+
+#include "core/daemon/api/api.h"
+#include "coordfs/due.h"
+#include "core/daemon/api/fields.h"
+#include "core/daemon/io/changes.h"
+#include "core/daemon/io/httpd/httpd.h"
+#include "core/json.h"
+#include "coordfs/queue.h"
+#include "coordfs/took.h"
+
+/* Limits of timeouts and leases that clients request. */
+#define API_WAIT_MAX_MS 86400000u /* one day */
+#define API_TTL_MIN_MS 100u
+#define API_TTL_DEFAULT_MS 30000u
+/* How often to check whether a request that does not want to wait does so for lack of a majority.
+ */
+#define API_UNASKED_WAIT_MS 100u
+#define API_NOBODY 65534u /* the user nobody, and the group nogroup */
+
+struct api_client;
+struct api_job;
+struct api_orphans;
+struct api_feed;
+struct api_push;
+struct leases;
+struct pushed;
+
+#define METRICS_PATHS 32u
+
+/* How long requests to one path have taken. */
+struct api_metric {
+	struct took took;
+	uint64_t failed;
+};
+
+struct api {
+	struct api_options o;
+	struct credentials credentials;
+	bool needs_token;
+	struct changes changes; /* of the files that have the credentials */
+	struct dues dues;
+	struct httpd *tcp;           /* owned; NULL: no TCP port */
+	struct httpd *socket;        /* owned; NULL: no socket */
+	struct api_client *clients;  /* owned, by id */
+	struct api_orphans *orphans; /* owned, by the first bytes of the client's name */
+	bool adopted;                /* the locks left by the previous process were looked up */
+	struct leases *leases;       /* owned; NULL: the file could not be opened */
+	struct api_job *jobs;        /* owned, by message */
+	struct api_push *pushes;     /* owned, by queue and id */
+	struct pushed *pushed;       /* owned; NULL: the file could not be opened */
+	struct api_feed *feed;       /* owned; NULL: no readers */
+	struct api_metric metrics[METRICS_PATHS]; /* indexed like api_path() */
+	uint64_t stop_ms; /* uv_now() at which the node stops, after api_give_notice(); 0: no */
+	struct due stop;  /* looks whether clients still need that time */
+	void (*may_stop)(void *ctx);
+	int open_parts;
+	void (*closed)(void *ctx);
+	void *closed_ctx;
+};
+
+/* --- answers (answer.c) ---------------------------------------------------------------- */
+
+/* Answers {"error": …, "message": …}. */
+void api_refuse(struct http_request *r, unsigned status, const char *error, const char *message);
+/* Answer with a report of the core. */
+void api_report(struct api *a, struct http_request *r, enum core_report which);
+/* Refuse a request because its operation ended with `st`. */
+void api_refuse_status(struct http_request *r, enum status st);
+/* Send the object that api_begin() opened; frees its text. */
+struct json api_begin(void);
+void api_answer(struct http_request *r, struct json *json);
+/* Write a message as a string if it is valid text and `base64` is not set; otherwise in base64,
+ * with an "encoding" member. */
+void api_json_message(struct json *j, const char *key, const void *bytes, size_t len, bool base64);
+/* Write an id as a string: a JSON number may lose its last digits. */
+void api_json_id(struct json *j, const char *key, uint64_t id);
+/* Write "lease": how long the client is certain to keep what it holds without another request. This
+ * is its ttl, or less if the node's own lease ends before that. Unless `notice_ms` is UINT64_MAX,
+ * that is all the time that the client has left, and "revoked" says so. */
+void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms);
+/* May the client have the lock or message that has come for `r`? Not if the client is gone, or if
+ * it wants `notice` and the node is stopping. Refuses the request if it returns false. */
+bool api_takes_grant(const struct api *a, struct http_request *r, bool notice);
+
+/* Does this node see no majority? */
+bool api_is_cut_off(const struct api *a);
+
+/* --- reading requests (answer.c) ------------------------------------------------------- */
+
+/* Each function refuses the request if it returns false. */
+/* `known`: the names of the request's fields, with spaces between them. Refuses names that look
+ * like a misspelt one; ignores others, because clients may send one object to several paths. */
+bool api_fields(struct http_request *r, const char *known, struct fields *ret_fields);
+/* Read "lock_id", "queue_name", "client_id". */
+bool api_lock_name(struct http_request *r, const struct fields *f, struct core_name *ret_name);
+bool api_queue_name(struct http_request *r, const struct fields *f, struct core_name *ret_name);
+bool api_client_name(struct http_request *r, const struct fields *f, struct core_name *ret_name);
+/* Read "key": a path below cache/. */
+bool api_key(struct http_request *r, const struct fields *f, const char **ret_key, size_t *ret_len);
+/* Read "encoding": "base64" for binary data, "text" (the default) for UTF-8. */
+bool api_encoding(struct http_request *r, const struct fields *f, bool *ret_base64);
+/* Read a string, decoded if `base64` is set. */
+bool api_bytes(struct http_request *r, const struct fields *f, const char *field, bool base64,
+	struct core_bytes *ret_bytes);
+/* Read true or false; `otherwise` is the default. */
+bool api_flag(struct http_request *r, const struct fields *f, const char *field, bool otherwise,
+	bool *ret_flag);
+/* Read seconds as milliseconds; `otherwise_ms` is the default. */
+bool api_ms(struct http_request *r, const struct fields *f, const char *field,
+	uint64_t otherwise_ms, uint64_t min_ms, uint64_t *ret_ms);
+
+/* Read "timeout", less the time that the request has waited in former processes. */
+bool api_timeout(
+	struct http_request *r, const struct fields *f, uint64_t otherwise_ms, uint64_t *ret_ms);
+
+/* --- notice (takeover.c) --------------------------------------------------------------- */
+
+/* The time that a notice gives a client with this ttl: at least what a lease has promised. */
+uint64_t api_notice_ms(const struct api *a, uint64_t ttl_ms);
+/* UINT64_MAX: the node is not about to stop. */
+uint64_t api_stops_in_ms(const struct api *a);
+/* The time until a timer that is set. */
+uint64_t api_left_ms(const struct api *a, const struct due *d);
+
+/* --- rights (rights.c) ----------------------------------------------------------------- */
+
+/* The role of the client's token. All rights, as far as file modes allow, if the node needs no
+ * token, or if the client uses the socket. */
+enum api_role api_role(const struct api *a, const struct http_request *r);
+/* Refuses the request if it returns false. */
+bool api_needs(const struct api *a, struct http_request *r, enum api_role role);
+
+struct api_user {
+	uint32_t uid;
+	uint32_t gid;
+	bool anonymous; /* has shown neither a token nor a user id, and counts as nobody */
+};
+
+struct api_user api_user(const struct api *a, const struct http_request *r);
+/* Is the user root or the daemon's user, whom file modes do not bind? */
+bool api_is_privileged(struct api_user user);
+/* May `user` renew or give up what `holder` has? */
+bool api_acts_for(struct api_user user, struct api_user holder);
+/* Is the caller privileged? Refuses the request if it returns false. */
+bool api_is_operator(struct api *a, struct http_request *r);
+/* The mode of a queue or value that the user creates. */
+uint32_t api_file_mode(struct api_user user);
+
+struct api_owner {
+	uint32_t uid;
+	uint32_t gid;
+};
+
+/* Would a file with this owner and mode allow the access? `right`: a sum of 4 (read), 2 (write), 1
+ * (search). */
+bool api_may(const struct api *a, const struct http_request *r, struct api_owner owner,
+	uint32_t mode, uint32_t right);
+
+/* --- locks (locks.c) ------------------------------------------------------------------- */
+
+void api_lock_acquire(struct api *a, struct http_request *r);
+void api_lock_release(struct api *a, struct http_request *r);
+void api_lock_renew(struct api *a, struct http_request *r);
+/* Take over the locks that clients acquired through the previous process. */
+void api_locks_open(struct api *a);
+/* Does a client that wants notice hold a lock? */
+bool api_locks_need_notice(struct api *a);
+void api_locks_close(struct api *a);
+
+/* --- queues (queues.c) ----------------------------------------------------------------- */
+
+void api_queue_pop(struct api *a, struct http_request *r);
+void api_queue_ack(struct api *a, struct http_request *r);
+void api_queue_nack(struct api *a, struct http_request *r);
+void api_queue_renew(struct api *a, struct http_request *r);
+/* Does the mode of the queue allow it? Refuses the request if it returns false. `right`: as for
+ * api_may(). */
+bool api_queue_may(
+	struct api *a, struct http_request *r, const struct core_queue_info *info, uint32_t right);
+/* Does the queue have the dead letters of another? */
+bool api_queue_is_dead(struct core_name queue);
+/* Take over the messages that clients have in hand. */
+void api_queues_open(struct api *a);
+/* Does a client that wants notice have a message in hand? */
+bool api_queues_need_notice(const struct api *a);
+void api_queues_close(struct api *a);
+
+/* --- pushes (push.c) ------------------------------------------------------------------- */
+
+void api_queue_push(struct api *a, struct http_request *r);
+/* Load the ids of pushes that the previous process has recorded. */
+void api_pushes_open(struct api *a);
+void api_pushes_close(struct api *a);
+
+/* --- looking after locks and queues (manage.c, peek.c) ----------------------------------- */
+
+void api_lock_break(struct api *a, struct http_request *r);
+void api_queue_set(struct api *a, struct http_request *r);
+void api_queue_peek(struct api *a, struct http_request *r);
+void api_queue_status(struct api *a, struct http_request *r);
+
+/* --- metrics (metrics.c) ----------------------------------------------------------------- */
+
+void api_metrics(struct api *a, struct http_request *r);
+void api_metrics_count(struct api_metric *m, unsigned status, uint64_t us);
+/* The paths that have metrics; NULL: the end of the list (api.c). */
+const char *api_path(size_t i);
+
+/* --- values (values.c) ----------------------------------------------------------------- */
+
+void api_cache_read(struct api *a, struct http_request *r);
+void api_cache_write(struct api *a, struct http_request *r);
+void api_cache_add(struct api *a, struct http_request *r);
+
+/* --- directories and symbolic links (list.c, links.c) ------------------------------------ */
+
+void api_cache_list(struct api *a, struct http_request *r);
+
+#define API_PATH_MAX 8192u /* a key and the target of a link fit */
+
+/* A key without symbolic links. */
+struct api_resolved {
+	char text[API_PATH_MAX];
+	size_t len;   /* 0: the root */
+	uint64_t dir; /* the directory that it names; 0: it names none */
+};
+
+/* Follow the links in a key, as far as it exists and as this node knows them. Refuses the request
+ * if it returns false. */
+bool api_resolve(
+	struct api *a, struct http_request *r, struct core_name key, struct api_resolved *ret_path);
+
+/* --- operators (cluster.c) --------------------------------------------------------------- */
+
+void api_members(struct api *a, struct http_request *r);
+void api_restart(struct api *a, struct http_request *r);
+void api_backup(struct api *a, struct http_request *r);
+
+/* --- events (feed.c) ------------------------------------------------------------------- */
+
+void api_events(struct api *a, struct http_request *r);
+
+#endif

@@ -1,0 +1,651 @@
+/*
+ * locks.c - locks for HTTP clients. They have no open file whose close would release a lock, so
+ * they have a lease instead.
+ *
+ * A client is identified by the name that it chooses. Each of its locks belongs to a flock(2) owner
+ * of its own. All locks are released if the client sends no request for `ttl` seconds. While it
+ * waits for a lock, its open connection keeps the lease alive.
+ *
+ *   WAITING --granted--> HELD --released, lease or notice over--> (gone)
+ *      |
+ *      +--timeout, client gone, refused--> (gone)
+ *
+ * Clients may repeat a request that got no answer: a request for a lock that the client holds
+ * returns the same token, and a request for a lock that it waits for replaces the earlier request
+ * and keeps its place in the queue.
+ */
+#include <microhttpd.h>
+#include <uthash.h>
+#include <xxhash.h>
+
+#include "core/daemon/api/hold.h"
+
+struct core_name hold_name(const struct hold *h)
+{
+	return (struct core_name){.bytes = h->name, .len = h->name_len};
+}
+
+/* --- clients --------------------------------------------------------------------------- */
+
+struct api_client *client_find(struct api *a, struct core_name id)
+{
+	struct api_client *c;
+
+	HASH_FIND(hh, a->clients, id.bytes, id.len, c);
+	return c;
+}
+
+static struct api_client *client_get(struct api *a, struct core_name id)
+{
+	struct api_client *c = client_find(a, id);
+
+	if (c == NULL) {
+		c = xcalloc(1, sizeof *c + id.len);
+		c->api = a;
+		c->ttl_ms = API_TTL_DEFAULT_MS;
+		c->id_len = id.len;
+		memcpy(c->id, id.bytes, id.len);
+		HASH_ADD_KEYPTR(hh, a->clients, c->id, c->id_len, c);
+	}
+	return c;
+}
+
+static void client_put(struct api_client *c)
+{
+	if (c->holds == NULL) {
+		due_clear(&c->api->dues, &c->lease);
+		HASH_DELETE(hh, c->api->clients, c);
+		free(c);
+	}
+}
+
+void hold_free(struct hold *h)
+{
+	struct api_client *c = h->client;
+
+	if (h->api->adopted) { /* else a record is the former process's, and still needed */
+		leases_remove(h->api->leases, h->owner);
+	}
+	due_clear(&h->api->dues, &h->limit);
+	HASH_DELETE(hh, c->holds, h);
+	free(h);
+	client_put(c);
+}
+
+void hold_release(struct hold *h)
+{
+	core_unlock_leased(h->api->o.core, hold_name(h), h->owner);
+	hold_free(h);
+}
+
+void hold_record(struct hold *h)
+{
+	const struct api_client *c = h->client;
+
+	h->recorded = true;
+	leases_put(h->api->leases, h->owner,
+		&(struct lease_record){(uint32_t)c->ttl_ms, c->user.uid, c->user.anonymous});
+}
+
+static void on_lease_over(struct due *d);
+
+static void client_renew(struct api_client *c)
+{
+	due_set(&c->api->dues, &c->lease, c->ttl_ms, on_lease_over);
+}
+
+void client_set(struct api_client *c, struct api_user user, uint64_t ttl_ms)
+{
+	bool changes = (ttl_ms != 0 && ttl_ms != c->ttl_ms) || user.uid != c->user.uid ||
+		       user.anonymous != c->user.anonymous;
+
+	c->user = user;
+	c->ttl_ms = ttl_ms != 0 ? ttl_ms : c->ttl_ms;
+	for (struct hold *h = c->holds; changes && h != NULL; h = h->hh.next) {
+		if (h->recorded) {
+			hold_record(h);
+		}
+	}
+	client_renew(c);
+}
+
+static void on_lease_over(struct due *d)
+{
+	struct api_client *c = CONTAINER_OF(d, struct api_client, lease);
+	struct hold *h, *next;
+
+	HASH_ITER (hh, c->holds, h, next) {
+		if (h->request != NULL || h->of != NULL) { /* a waiting client is alive */
+			client_renew(c);
+			return;
+		}
+	}
+	TRACE(&c->api->o.trace, TRACE_INFO, "api.lease_over", "ttl_ms=%llu",
+		(unsigned long long)c->ttl_ms);
+	c->api->o.begin(c->api->o.ctx);
+	HASH_ITER (hh, c->holds, h, next) {
+		hold_release(h); /* the last one frees the client */
+	}
+}
+
+/* --- holds ----------------------------------------------------------------------------- */
+
+/* The highest bit is set, because owners of the mount are counted from 1. */
+uint64_t hold_owner(struct core_name client, struct core_name lock)
+{
+	uint64_t of_client = XXH3_64bits(client.bytes, client.len);
+
+	return XXH3_64bits_withSeed(lock.bytes, lock.len, of_client) | UINT64_C(1) << 63;
+}
+
+void hold_name_task(struct core_task *task, struct core_name client)
+{
+	memcpy(task->command, client.bytes,
+		strnlen(client.bytes, MIN(client.len, CORE_COMMAND_MAX - 1)));
+}
+
+struct hold *hold_find(const struct api_client *c, struct core_name lock)
+{
+	struct hold *h = NULL;
+
+	if (c != NULL) {
+		HASH_FIND(hh, c->holds, lock.bytes, lock.len, h);
+	}
+	return h;
+}
+
+struct hold *hold_get(struct api *a, struct core_name client, struct core_name lock)
+{
+	struct hold *h = hold_find(client_find(a, client), lock);
+
+	if (h != NULL) {
+		return h;
+	}
+	h = xcalloc(1, sizeof *h);
+	h->api = a;
+	h->client = client_get(a, client);
+	h->owner = hold_owner(client, lock);
+	h->name_len = (uint8_t)lock.len;
+	memcpy(h->name, lock.bytes, lock.len);
+	HASH_ADD_KEYPTR(hh, h->client->holds, h->name, h->name_len, h);
+	return h;
+}
+
+bool hold_is_held(struct hold *h)
+{
+	enum core_lock_mode mode = core_lock_held(h->api->o.core, h->owner, &h->token);
+
+	h->shared = mode == CORE_SHARED;
+	if (mode == CORE_FREE && h->revoked) { /* the notice must not end a later grant */
+		h->revoked = false;
+		due_clear(&h->api->dues, &h->limit);
+	}
+	return mode != CORE_FREE;
+}
+
+/* --- what the former process has left --------------------------------------------------- */
+
+/* Refuses the request if it returns false: before the first session, a restarted node does not know
+ * its clients' locks. */
+static bool knows_holds(struct api *a, struct http_request *r)
+{
+	orphans_adopt(a);
+	if (!a->adopted) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
+			"this node has just begun, and does not know yet what the client holds: "
+			"ask again");
+	}
+	return a->adopted;
+}
+
+static bool refuse_foreign(struct http_request *r)
+{
+	api_refuse(
+		r, MHD_HTTP_FORBIDDEN, "forbidden", "a client of another user has this client_id");
+	return false;
+}
+
+/* Refuses the request if it returns false: client names are not secret, so they prove no rights. */
+static bool may_speak_for(struct api *a, struct http_request *r, struct core_name client)
+{
+	const struct api_user user = api_user(a, r);
+	const struct api_client *c;
+
+	orphans_adopt(a);
+	c = client_find(a, client);
+	return ((c == NULL || api_acts_for(user, c->user)) && orphans_allow(a, client, user)) ||
+	       refuse_foreign(r);
+}
+
+/* The same for an acquire that comes before the node knows its clients' locks. */
+static bool may_ask_early(struct api *a, struct http_request *r, const struct acquire *want)
+{
+	struct lease_record held;
+
+	return a->adopted || !leases_get(a->leases, hold_owner(want->client, want->lock), &held) ||
+	       api_acts_for(
+		       api_user(a, r), (struct api_user){held.uid, .anonymous = held.anonymous}) ||
+	       refuse_foreign(r);
+}
+
+/* --- acquire --------------------------------------------------------------------------- */
+
+static void on_notice_over(struct due *d)
+{
+	struct hold *h = CONTAINER_OF(d, struct hold, limit);
+
+	h->api->o.begin(h->api->o.ctx);
+	hold_release(h);
+}
+
+/* How much longer the client may have the lock, which it holds. UINT64_MAX: it has no notice. */
+static uint64_t notice_left_ms(struct hold *h)
+{
+	struct api *a = h->api;
+	uint64_t left_ms;
+
+	if (!h->revoked && core_lock_is_revoked(a->o.core, h->owner, &left_ms)) {
+		h->revoked = true;
+		due_set(&a->dues, &h->limit, MIN(left_ms, api_notice_ms(a, h->client->ttl_ms)),
+			on_notice_over);
+	}
+	return MIN(h->revoked ? api_left_ms(a, &h->limit) : UINT64_MAX,
+		h->notice ? api_stops_in_ms(a) : UINT64_MAX);
+}
+
+void hold_answer(struct http_request *r, struct hold *h, bool place)
+{
+	struct json j = api_begin();
+
+	hold_record(h); /* before the client can know */
+	json_bool(&j, "granted", true);
+	if (place) {
+		json_text(&j, "lock_id", h->name, h->name_len);
+	}
+	json_u64(&j, "token", h->token);
+	json_seconds(&j, "ttl", h->client->ttl_ms);
+	api_json_lease(h->api, &j, h->client->ttl_ms, notice_left_ms(h));
+	api_answer(r, &j);
+}
+
+void api_answer_not_granted(struct http_request *r)
+{
+	struct json j = api_begin();
+
+	json_bool(&j, "granted", false);
+	api_answer(r, &j);
+}
+
+/* Answer a timed-out request. If no holder is known, the cluster has not answered. */
+static void answer_overdue(struct hold *h, struct http_request *r)
+{
+	struct core_lock_info info;
+
+	if (!api_is_cut_off(h->api) && core_lock_info(h->api->o.core, hold_name(h), &info)) {
+		api_answer_not_granted(r);
+	} else {
+		api_refuse_status(r, ST_TIMEOUT);
+	}
+}
+
+bool hold_granted(struct hold *h, struct http_request *r, uint64_t token)
+{
+	if (h->is_new && !api_takes_grant(h->api, r, h->notice)) {
+		return false;
+	}
+	h->token = token;
+	hold_record(h); /* or the adoption would release it */
+	orphans_claim(h->api, (struct core_name){h->client->id, h->client->id_len});
+	client_renew(h->client);
+	return true;
+}
+
+/* core_lock_fn */
+static void on_lock(void *arg, enum status st, uint64_t token)
+{
+	struct hold *h = arg;
+	struct http_request *r = TAKE(h->request);
+
+	h->op = NULL;
+	if (h->of != NULL) {
+		places_told(h, st, token);
+		return;
+	}
+	due_clear(&h->api->dues, &h->limit);
+	if (st == ST_OK) {
+		if (hold_granted(h, r, token)) {
+			hold_answer(r, h, false);
+		} else {
+			hold_release(h);
+		}
+		return;
+	}
+	if (r == NULL) {
+		/* The client has disconnected. */
+	} else if (h->overdue) {
+		answer_overdue(h, r);
+	} else if (st == ST_BUSY) {
+		api_answer_not_granted(r);
+	} else {
+		api_refuse_status(r, st);
+	}
+	if (hold_is_held(h)) { /* the client had the lock before this request */
+		h->overdue = false;
+		client_renew(h->client);
+	} else {
+		hold_free(h);
+	}
+}
+
+static void on_limit(struct due *d)
+{
+	struct hold *h = CONTAINER_OF(d, struct hold, limit);
+
+	h->api->o.begin(h->api->o.ctx);
+	h->overdue = true;
+	core_interrupt(h->api->o.core, h->op); /* on_lock() sends the answer */
+}
+
+/* The client does not want to wait, so it must not wait for a majority either. */
+static void on_unasked_wait(struct due *d)
+{
+	struct hold *h = CONTAINER_OF(d, struct hold, limit);
+
+	h->api->o.begin(h->api->o.ctx);
+	if (api_is_cut_off(h->api)) {
+		api_refuse_status(TAKE(h->request), ST_TIMEOUT);
+		core_interrupt(h->api->o.core, h->op); /* continues in on_lock() */
+	} else {
+		due_set(&h->api->dues, d, API_UNASKED_WAIT_MS, on_unasked_wait);
+	}
+}
+
+static void on_client_gone(void *arg)
+{
+	struct hold *h = arg;
+
+	h->api->o.begin(h->api->o.ctx);
+	h->request = NULL;
+	core_interrupt(h->api->o.core, h->op); /* continues in on_lock() */
+}
+
+/* Let `r` wait for the lock. An earlier request for it is refused, and its place in the queue
+ * stays. */
+static void hold_wait(struct hold *h, struct http_request *r, uint64_t timeout_ms)
+{
+	if (h->request != NULL) {
+		api_refuse(h->request, MHD_HTTP_CONFLICT, "repeated",
+			"the client has asked for the same lock again");
+	}
+	h->request = r;
+	http_wait(r, on_client_gone, h);
+	due_set(&h->api->dues, &h->limit, timeout_ms > 0 ? timeout_ms : API_UNASKED_WAIT_MS,
+		timeout_ms > 0 ? on_limit : on_unasked_wait);
+}
+
+void hold_begin(struct hold *h, const struct http_request *r, const struct acquire *want)
+{
+	client_set(h->client, api_user(h->api, r), want->ttl_ms);
+}
+
+void hold_ask(struct hold *h, const struct http_request *r, const struct acquire *want)
+{
+	struct core_lock_request request = {
+		.name = hold_name(h),
+		.owner = core_flock_owner(h->owner),
+		.shared = want->shared,
+		.wait = want->timeout_ms > 0,
+		.uid = api_user(h->api, r).uid,
+		.lease_ms = (uint32_t)h->client->ttl_ms,
+		.client = want->client,
+		.slots = (uint8_t)want->max,
+		.notice = want->notice,
+	};
+
+	hold_name_task(&request.task, want->client);
+	request.opener = request.task;
+	request.resumes = orphans_take_wait(h->api, want->client, h->owner) && request.wait;
+	h->shared = want->shared;
+	h->notice = want->notice;
+	h->is_new = h->api->adopted;
+	h->op = core_lock(h->api->o.core, &request, on_lock, h);
+}
+
+static bool read_type(struct http_request *r, const struct fields *f, bool *ret_shared)
+{
+	const struct field *type = fields_get(f, "type");
+
+	*ret_shared = type != NULL && field_is(type, "shared");
+	if (type == NULL || *ret_shared || field_is(type, "exclusive")) {
+		return true;
+	}
+	api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", "'type' must be exclusive or shared");
+	return false;
+}
+
+/* Read "max" of a counting lock. */
+static bool read_max(struct http_request *r, const struct fields *f, struct acquire *want)
+{
+	const struct field *max = fields_get(f, "max");
+	uint64_t places;
+
+	want->max = 0;
+	if (max == NULL) {
+		return true;
+	}
+	if (!field_u64(max, &places) || places == 0 || places > PLACES_MAX || want->shared) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"'max' must be a number from 1 to 64, and goes with exclusive locks only");
+		return false;
+	}
+	if (want->lock.len + sizeof ".64" > CORE_NAME_MAX) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"'lock_id' is too long for a lock with 'max'");
+		return false;
+	}
+	want->max = (unsigned)places;
+	return true;
+}
+
+bool hold_may(struct api *a, struct http_request *r, struct core_name lock)
+{
+	struct core_lock_info info;
+	struct api_owner owner;
+
+	if (!core_lock_info(a->o.core, lock, &info) || !info.permanent) {
+		return true;
+	}
+	owner = (struct api_owner){info.attr.uid, info.attr.gid};
+	/* flock(2) takes a file that is open for reading or for writing. */
+	if (!api_may(a, r, owner, info.attr.mode, 04) &&
+		!api_may(a, r, owner, info.attr.mode, 02)) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
+			"the mode of this lock does not let you use it");
+		return false;
+	}
+	return true;
+}
+
+static bool read_acquire(
+	struct api *a, struct http_request *r, struct fields *f, struct acquire *ret_want)
+{
+	if (!api_fields(r, "lock_id client_id type max timeout ttl notice", f) ||
+		!api_lock_name(r, f, &ret_want->lock) ||
+		!api_client_name(r, f, &ret_want->client) || !read_type(r, f, &ret_want->shared) ||
+		!read_max(r, f, ret_want) || !api_timeout(r, f, 0, &ret_want->timeout_ms) ||
+		!api_flag(r, f, "notice", false, &ret_want->notice) ||
+		!api_ms(r, f, "ttl", 0, API_TTL_MIN_MS, &ret_want->ttl_ms)) {
+		return false;
+	}
+	return hold_may(a, r, ret_want->lock);
+}
+
+/* The client holds the lock already, and may have forgotten that: repeat the answer. */
+static void answer_again(struct http_request *r, struct hold *h, const struct acquire *want)
+{
+	if (h->shared == want->shared) {
+		hold_answer(r, h, false);
+	} else {
+		api_refuse(r, MHD_HTTP_CONFLICT, "held",
+			"this client holds the lock in the other mode: release it first");
+	}
+}
+
+void api_lock_acquire(struct api *a, struct http_request *r)
+{
+	struct acquire want;
+	struct fields f;
+	struct hold *h;
+
+	if (!read_acquire(a, r, &f, &want) || !may_speak_for(a, r, want.client) ||
+		!may_ask_early(a, r, &want)) {
+		return;
+	}
+	http_repeatable(r);
+	if (want.max > 0 && !knows_holds(a, r)) {
+		return; /* the client may have another place already */
+	}
+	orphans_claim(a, want.client);
+	if (want.max > 0) {
+		places_acquire(a, r, client_find(a, want.client), &want);
+		return;
+	}
+	h = hold_get(a, want.client, want.lock);
+	hold_begin(h, r, &want);
+	if (h->of != NULL) {
+		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
+			"this client waits for the lock, as one of several places");
+	} else if (h->op == NULL && !orphans_have_wait(a, want.client, h->owner) &&
+		   hold_is_held(h)) {
+		answer_again(r, h, &want);
+	} else if (h->op == NULL) {
+		hold_wait(h, r, want.timeout_ms);
+		hold_ask(h, r, &want);
+	} else if (h->shared == want.shared) {
+		hold_wait(h, r, MAX(want.timeout_ms, 1));
+	} else {
+		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
+			"this client waits for the lock in the other mode");
+	}
+}
+
+/* --- release, renew -------------------------------------------------------------------- */
+
+static void refuse_not_held(struct http_request *r, const char *message)
+{
+	api_refuse(r, MHD_HTTP_CONFLICT, "not_held", message);
+}
+
+void api_lock_release(struct api *a, struct http_request *r)
+{
+	struct acquire of = {0};
+	struct fields f;
+	struct hold *h;
+	struct json j;
+	bool held;
+
+	if (!api_fields(r, "lock_id client_id max", &f) || !api_lock_name(r, &f, &of.lock) ||
+		!api_client_name(r, &f, &of.client) || !read_max(r, &f, &of) ||
+		!knows_holds(a, r) || !may_speak_for(a, r, of.client)) {
+		return;
+	}
+	orphans_claim(a, of.client);
+	h = of.max > 0 ? places_held(client_find(a, of.client), of.lock, of.max)
+		       : hold_find(client_find(a, of.client), of.lock);
+	if (h != NULL && (h->op != NULL || h->of != NULL)) {
+		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
+			"this client waits for the lock: end that request instead");
+		return;
+	}
+	held = h != NULL && hold_is_held(h);
+	if (h != NULL) {
+		hold_release(h);
+	}
+	if (!held) {
+		refuse_not_held(r, "this client does not hold the lock through this node");
+		return;
+	}
+	j = api_begin();
+	json_bool(&j, "released", true);
+	api_answer(r, &j);
+}
+
+/* Returns the shortest notice of these locks, as notice_left_ms() does. */
+static uint64_t list_held(struct api_client *c, struct json *j)
+{
+	uint64_t shortest_ms = UINT64_MAX;
+	struct hold *h, *next;
+
+	json_open(j, "locks", '[');
+	HASH_ITER (hh, c->holds, h, next) {
+		if (h->op == NULL && hold_is_held(h)) {
+			uint64_t notice_ms = notice_left_ms(h);
+
+			shortest_ms = MIN(shortest_ms, notice_ms);
+			json_open(j, NULL, '{');
+			json_text(j, "lock_id", h->name, h->name_len);
+			json_string(j, "type", h->shared ? "shared" : "exclusive");
+			json_u64(j, "token", h->token);
+			if (notice_ms != UINT64_MAX) {
+				json_bool(j, "revoked", true);
+			}
+			json_close(j, '}');
+		}
+	}
+	json_close(j, ']');
+	return shortest_ms;
+}
+
+void api_lock_renew(struct api *a, struct http_request *r)
+{
+	struct core_name id;
+	struct api_client *c;
+	struct fields f;
+	struct json j;
+	uint64_t ttl_ms;
+
+	if (!api_fields(r, "client_id ttl", &f) || !api_client_name(r, &f, &id) ||
+		!api_ms(r, &f, "ttl", 0, API_TTL_MIN_MS, &ttl_ms) || !knows_holds(a, r) ||
+		!may_speak_for(a, r, id)) {
+		return;
+	}
+	orphans_claim(a, id);
+	c = client_find(a, id);
+	if (c == NULL) {
+		refuse_not_held(r, "this client holds nothing through this node");
+		return;
+	}
+	client_set(c, c->user, ttl_ms);
+	j = api_begin();
+	json_seconds(&j, "ttl", c->ttl_ms);
+	api_json_lease(a, &j, c->ttl_ms, list_held(c, &j));
+	api_answer(r, &j);
+}
+
+bool api_locks_need_notice(struct api *a)
+{
+	for (const struct api_client *c = a->clients; c != NULL; c = c->hh.next) {
+		for (struct hold *h = c->holds; h != NULL; h = h->hh.next) {
+			if (h->notice && h->op == NULL && hold_is_held(h)) {
+				return true;
+			}
+		}
+	}
+	return orphans_need_notice(a);
+}
+
+void api_locks_close(struct api *a)
+{
+	struct api_client *c, *next;
+
+	orphans_close(a);
+	/* The ports are closed, so no requests are waiting. */
+	HASH_ITER (hh, a->clients, c, next) {
+		struct hold *h, *after;
+
+		HASH_ITER (hh, c->holds, h, after) {
+			hold_free(h);
+		}
+	}
+	leases_close(a->leases);
+}

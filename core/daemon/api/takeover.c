@@ -1,0 +1,145 @@
+/*
+ * takeover.c - what becomes of clients when this process ends.
+ *
+ * A new process that takes over gets their connections (io/httpd/takeover.c), and finds their locks
+ * (orphans.c) and messages (queues.c) in the core. Before a clean stop, clients that have asked for
+ * notice get time to let go.
+ */
+#include <unistd.h>
+
+#include "core/daemon/api/hold.h"
+
+/* With the rest of a shutdown, this is below the 15 s that the systemd unit allows. */
+#define STOP_NOTICE_MAX_MS 10000u
+#define STOP_POLL_MS 10u
+
+void api_turn(struct api *a)
+{
+	orphans_adopt(a);
+}
+
+/* --- notice ---------------------------------------------------------------------------- */
+
+static uint64_t until_ms(const struct api *a, uint64_t at_ms)
+{
+	return at_ms - MIN(at_ms, uv_now(a->dues.loop));
+}
+
+uint64_t api_left_ms(const struct api *a, const struct due *d)
+{
+	return until_ms(a, d->at_ms);
+}
+
+uint64_t api_stops_in_ms(const struct api *a)
+{
+	return a->stop_ms != 0 ? until_ms(a, a->stop_ms) : UINT64_MAX;
+}
+
+uint64_t api_notice_ms(const struct api *a, uint64_t ttl_ms)
+{
+	struct core_health health;
+
+	core_health(a->o.core, &health);
+	return MAX(CORE_NOTICE_MIN_MS, MIN(ttl_ms, health.lease_ms));
+}
+
+static void on_stop_poll(struct due *d)
+{
+	struct api *a = CONTAINER_OF(d, struct api, stop);
+
+	a->o.begin(a->o.ctx);
+	if (api_stops_in_ms(a) > 0 && (api_locks_need_notice(a) || api_queues_need_notice(a))) {
+		due_set(&a->dues, d, STOP_POLL_MS, on_stop_poll);
+	} else {
+		a->may_stop(a->o.ctx);
+	}
+}
+
+void api_give_notice(struct api *a, void (*may_stop)(void *ctx))
+{
+	a->o.begin(a->o.ctx);
+	a->may_stop = may_stop;
+	a->stop_ms = uv_now(a->dues.loop) + api_notice_ms(a, STOP_NOTICE_MAX_MS);
+	on_stop_poll(&a->stop);
+}
+
+/* --- the old process ------------------------------------------------------------------- */
+
+void api_relay_stop(struct api *a, bool stop)
+{
+	if (a->socket != NULL) {
+		httpd_pause(a->socket, stop);
+	}
+	if (a->tcp != NULL) {
+		httpd_pause(a->tcp, stop);
+	}
+}
+
+const char *api_relay_obstacle(const struct api *a)
+{
+	return (a->socket != NULL && httpd_is_busy(a->socket)) ||
+			       (a->tcp != NULL && httpd_is_busy(a->tcp))
+		       ? "a change or a download by a client of the HTTP API is not finished"
+		       : NULL;
+}
+
+struct writing {
+	Wire__RelayApi *to;
+	bool tcp;
+};
+
+static void write_connection(void *arg, const struct http_connection *c)
+{
+	const struct writing *w = arg;
+	Wire__RelayApi *to = w->to;
+	Wire__RelayConnection *one = xmalloc(sizeof *one);
+
+	wire__relay_connection__init(one);
+	one->fd = c->fd;
+	one->tcp = w->tcp;
+	one->request = (ProtobufCBinaryData){.data = (uint8_t *)c->request, .len = c->len};
+	one->asked_ns = c->asked_ns;
+	to->connections =
+		xrealloc(to->connections, (to->n_connections + 1) * sizeof(*to->connections));
+	to->connections[to->n_connections++] = one;
+}
+
+void api_relay_write(const struct api *a, Wire__RelayApi *ret_w)
+{
+	wire__relay_api__init(ret_w);
+	if (a->socket != NULL) {
+		httpd_hand_over(a->socket, write_connection, &(struct writing){ret_w, false});
+	}
+	if (a->tcp != NULL) {
+		httpd_hand_over(a->tcp, write_connection, &(struct writing){ret_w, true});
+	}
+}
+
+void api_relay_written(Wire__RelayApi *w)
+{
+	for (size_t i = 0; i < w->n_connections; i++) {
+		free(w->connections[i]->request.data);
+		free(w->connections[i]);
+	}
+	free(w->connections);
+}
+
+/* --- the new process ------------------------------------------------------------------- */
+
+void api_relay_read(struct api *a, const Wire__RelayApi *w)
+{
+	for (size_t i = 0; i < w->n_connections; i++) {
+		const Wire__RelayConnection *from = w->connections[i];
+		struct httpd *h = from->tcp ? a->tcp : a->socket;
+		const struct http_connection c = {.fd = from->fd,
+			.request = (char *)from->request.data,
+			.len = from->request.len,
+			.asked_ns = from->asked_ns};
+
+		if (h != NULL) {
+			httpd_adopt(h, &c);
+		} else {
+			(void)close(c.fd); /* the client notices that */
+		}
+	}
+}

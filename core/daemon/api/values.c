@@ -1,0 +1,640 @@
+/*
+ * values.c - shared values for HTTP clients: the files below cache/ in the mount.
+ *
+ * Each request walks along its key from the root. If it has to wait for the cluster, it starts
+ * again at the root afterwards: the part that it waited for is decided then, and everything before
+ * that is in memory.
+ *
+ *   walk --a write lacks a directory--> create it, unless it exists by now --> walk
+ *    |---not in memory here--> fetch it --> walk
+ *    +---the value: read it, or change it and sync it if requested --> answer
+ *
+ * A read that waits for another version than the one that its client has goes on when the value may
+ * have changed, and walks again.
+ *
+ * A new value is created hidden, and its first write makes it visible. If that write does not come,
+ * because the request was refused or its client is gone, the hidden value is discarded.
+ */
+#include <errno.h>
+#include <microhttpd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "coordfs/cache.h"
+#include "coordfs/clock.h"
+#include "core/daemon/api/base64.h"
+#include "core/daemon/api/internal.h"
+
+/* In base64 this still fits the limit of a body. */
+#define VALUE_MAX (1u << 20)
+#define WAIT_DEFAULT_MS 60000u
+#define NUMBER_MAX 32u /* bytes of a number with its line end, and more */
+#define TTL_KEEP UINT64_MAX
+#define TTL_MAX_MS UINT64_C(1000000000000) /* 31 years; arbitrary */
+
+enum value_what {
+	VALUE_READ,
+	VALUE_WRITE,
+	VALUE_ADD,
+};
+
+struct value_op {
+	struct api *api;              /* borrowed */
+	struct http_request *request; /* borrowed, and so is the key */
+	const char *key;
+	size_t key_len;
+	enum value_what what;
+	struct core_data *data; /* owned; what to write */
+	int64_t by;             /* VALUE_ADD */
+	uint64_t if_version;
+	bool if_absent;
+	/* VALUE_READ: wait for another version than this; 0: until there is a value */
+	uint64_t not_version;
+	uint64_t until_ms; /* by clock_boot_ms(); 0: do not wait */
+	uint64_t made;     /* the value that this request has created; 0: none */
+	uint32_t mode;     /* permissions of the value */
+	bool private;      /* `mode` was asked for: never write into the value of another user */
+	uint64_t ttl_ms;   /* of the value from then on; TTL_KEEP: as it was */
+	struct core_data *seen; /* owned; what was read */
+	uint64_t file;
+	uint64_t version; /* of the value read or written */
+	bool base64;
+	bool sync;
+	bool follow;       /* symbolic links */
+	uint32_t dir_mode; /* of directories that are made */
+	struct api_user user;
+	struct core_cache_attr dir; /* of the current directory */
+	struct core_cache_op *op;   /* borrowed from the core */
+};
+
+static void walk(struct value_op *v);
+
+static void value_free(struct value_op *v)
+{
+	if (v->made != 0) {
+		core_cache_discard(v->api->o.core, v->made);
+	}
+	core_data_unref(v->data);
+	core_data_unref(v->seen);
+	free(v);
+}
+
+/* --- answers --------------------------------------------------------------------------- */
+
+static void refuse(struct value_op *v, enum status st)
+{
+	if (st == ST_STALE) {
+		api_refuse(v->request, MHD_HTTP_CONFLICT, "stale", "the value has another version");
+	} else {
+		api_refuse_status(v->request, st);
+	}
+	value_free(v);
+}
+
+static void refuse_forbidden(struct value_op *v)
+{
+	api_refuse(v->request, MHD_HTTP_FORBIDDEN, "forbidden",
+		"the mode or the owner of the value, or of a directory of its key, does not let "
+		"you do that");
+	value_free(v);
+}
+
+static void answer_number(const struct value_op *v, struct json *j)
+{
+	char text[NUMBER_MAX];
+	size_t len = core_data_read(v->data, 0, text, sizeof text);
+
+	json_text(j, "value", text, len - (text[len - 1] == '\n'));
+}
+
+static void answer_written(struct value_op *v)
+{
+	struct json j = api_begin();
+
+	if (v->what == VALUE_ADD) {
+		answer_number(v, &j);
+	}
+	api_json_id(&j, "version", v->version);
+	api_answer(v->request, &j);
+	value_free(v);
+}
+
+static void answer_read(struct value_op *v)
+{
+	static const char *const states[] = {"I", "S", "E", "M"};
+	size_t size = core_data_size(v->seen);
+	CLEANUP(freep) char *bytes = xmalloc(size);
+	size_t len = core_data_read(v->seen, 0, bytes, size);
+	struct json j = api_begin();
+
+	api_json_message(&j, "value", bytes, len, v->base64);
+	json_string(&j, "state", states[core_cache_state(v->api->o.core, v->file)]);
+	api_json_id(&j, "version", v->version);
+	api_answer(v->request, &j);
+	value_free(v);
+}
+
+/* --- waiting for the cluster ------------------------------------------------------------- */
+
+/* core_cache_fn of core_cache_want(), and of core_cache_create() for a directory */
+static void on_there(void *arg, enum status st, uint64_t file)
+{
+	struct value_op *v = arg;
+
+	(void)file; /* the walk finds it by name */
+	v->op = NULL;
+	if (st == ST_OK || st == ST_NOT_FOUND || st == ST_EXISTS) {
+		walk(v); /* it may have been removed, or created by another client: look again */
+	} else {
+		refuse(v, st);
+	}
+}
+
+/* core_cache_fn */
+static void on_created(void *arg, enum status st, uint64_t file)
+{
+	struct value_op *v = arg;
+
+	v->made = st == ST_OK ? file : 0;
+	on_there(v, st, file);
+}
+
+/* core_cache_fn */
+static void on_synced(void *arg, enum status st, uint64_t file)
+{
+	struct value_op *v = arg;
+
+	(void)file;
+	v->op = NULL;
+	if (st == ST_OK) {
+		(v->seen != NULL ? answer_read : answer_written)(v);
+	} else {
+		refuse(v, st);
+	}
+}
+
+static void on_client_gone(void *arg)
+{
+	struct value_op *v = arg;
+
+	v->api->o.begin(v->api->o.ctx);
+	if (v->op != NULL) {
+		core_cache_forget(v->api->o.core, v->op); /* it may still take effect */
+	}
+	value_free(v);
+}
+
+/* core_cache_fn */
+static void on_changed(void *arg, enum status st, uint64_t file)
+{
+	struct value_op *v = arg;
+
+	(void)file;
+	v->op = NULL;
+	if (st == ST_TIMEOUT) {
+		v->until_ms = 0; /* answer what there is */
+	}
+	if (st == ST_OK || st == ST_TIMEOUT) {
+		walk(v);
+	} else {
+		refuse(v, st);
+	}
+}
+
+/* Wait if the client wants another version than the present one, or if a program of this node is
+ * about to fill the value. `info` NULL: there is no value; `name` empty: nor its directory. false:
+ * the read goes on. */
+static bool waits(
+	struct value_op *v, const struct core_cache_info *info, uint64_t dir, struct core_name name)
+{
+	uint64_t version = info != NULL ? info->version : 0;
+	bool held = info != NULL && core_cache_is_held(v->api->o.core, info->file);
+	uint64_t now_ms = clock_boot_ms();
+
+	if (v->until_ms == 0 || (version != v->not_version && !held)) {
+		return false;
+	}
+	v->op = core_cache_watch(v->api->o.core, dir, name,
+		v->until_ms > now_ms ? v->until_ms - now_ms : 0, on_changed, v);
+	return true;
+}
+
+static bool is_allowed(const struct value_op *v, const struct core_cache_attr *attr, uint32_t right)
+{
+	return api_may(
+		v->api, v->request, (struct api_owner){attr->uid, attr->gid}, attr->mode, right);
+}
+
+static void create(struct value_op *v, uint64_t dir, struct core_name name, bool directory)
+{
+	struct core_cache_create req = {
+		.dir = dir,
+		.name = name,
+		.directory = directory,
+		.exclusive = !directory,
+		.hidden = !directory,
+		.attr = {.mode = directory ? v->dir_mode : v->mode,
+			.uid = v->user.uid,
+			.gid = v->user.gid},
+	};
+
+	if (!is_allowed(v, &v->dir, 03)) {
+		refuse_forbidden(v);
+		return;
+	}
+	if ((v->dir.mode & S_ISGID) != 0) { /* the directory passes its group on: inode(7) */
+		req.attr.gid = v->dir.gid;
+		req.attr.mode |= directory ? S_ISGID : 0;
+	}
+	v->op = core_cache_create(v->api->o.core, &req, directory ? on_there : on_created, v);
+}
+
+/* --- along the key ----------------------------------------------------------------------- */
+
+/* Would the mount let the user remove this value from the current directory? */
+static bool may_remove(const struct value_op *v, const struct core_cache_info *info)
+{
+	return api_is_privileged(v->user) || v->user.uid == info->attr.uid ||
+	       v->user.uid == v->dir.uid ||
+	       ((v->dir.mode & S_ISVTX) == 0 && is_allowed(v, &v->dir, 03));
+}
+
+/* Refuses the request if it returns false. `right`: a bit of a file mode. */
+static bool may(struct value_op *v, const struct core_cache_info *info, uint32_t right)
+{
+	if (!is_allowed(v, &info->attr, right)) {
+		refuse_forbidden(v);
+		return false;
+	}
+	return true;
+}
+
+static void read_value(
+	struct value_op *v, uint64_t dir, struct core_name name, const struct core_cache_info *info)
+{
+	if (info->size > VALUE_MAX) {
+		api_refuse(v->request, MHD_HTTP_CONTENT_TOO_LARGE, "too_big",
+			"over HTTP a value has at most 1 MiB: read it through a mount");
+		value_free(v);
+	} else if (may(v, info, 04) && !waits(v, info, dir, name)) {
+		v->seen = core_data_ref(info->data);
+		v->file = info->file;
+		v->version = info->version;
+		if (core_cache_reads_through(v->api->o.core, v->file)) {
+			v->op = core_cache_sync(v->api->o.core, v->file, on_synced, v);
+		} else {
+			answer_read(v);
+		}
+	}
+}
+
+/* Add to the number that the value is, or to 0 if it is empty. A line end stays. false: it is no
+ * such number, or would be too large. */
+static bool add(struct value_op *v, const struct core_data *now)
+{
+	char text[NUMBER_MAX + 1];
+	size_t len = core_data_read(now, 0, text, NUMBER_MAX);
+	bool line = len > 0 && text[len - 1] == '\n';
+	long long sum = 0;
+	char *end = text;
+
+	len -= line;
+	text[len] = '\0';
+	errno = 0;
+	if (len > 0 && strspn(text, "-0123456789") == len) {
+		sum = strtoll(text, &end, 10);
+	}
+	if (errno != 0 || end != text + len || core_data_size(now) > NUMBER_MAX ||
+		__builtin_add_overflow(sum, v->by, &sum)) {
+		return false;
+	}
+	len = (size_t)snprintf(text, sizeof text, line ? "%lld\n" : "%lld", sum);
+	core_data_unref(v->data);
+	v->data = core_data_new();
+	return core_data_write(&v->data, 0, text, len) == 0;
+}
+
+static void write_value(struct value_op *v, uint64_t dir, struct core_name name, uint64_t file)
+{
+	const struct core_cache_change change = {.if_version = v->if_version,
+		.data = v->data,
+		.set = (v->ttl_ms != TTL_KEEP ? CORE_CACHE_SET_TTL : 0) |
+		       (v->private ? CORE_CACHE_SET_MODE : 0),
+		.attr = {.ttl_ms = v->ttl_ms, .mode = v->mode}};
+	struct core *core = v->api->o.core;
+	struct core_cache_info after;
+	enum status st = core_cache_change(core, file, &change, &after);
+
+	if (st == ST_WAITING) {
+		v->op = core_cache_want(core, dir, name, true, on_there, v);
+	} else if (st != ST_OK) {
+		refuse(v, st);
+	} else {
+		v->version = after.version;
+		if (v->sync || core_cache_writes_through(core)) {
+			v->op = core_cache_sync(core, file, on_synced, v);
+		} else {
+			answer_written(v);
+		}
+	}
+}
+
+static void change_value(
+	struct value_op *v, uint64_t dir, struct core_name name, const struct core_cache_info *info)
+{
+	if (v->ttl_ms != TTL_KEEP && !may_remove(v, info)) {
+		refuse_forbidden(v);
+		return;
+	}
+	if (v->private && info->attr.uid != v->user.uid) {
+		refuse_forbidden(v); /* that user could read it */
+		return;
+	}
+	/* As with open(2), the mode of a new value does not bind its creator. */
+	if (info->file != v->made && !may(v, info, v->what == VALUE_ADD ? 06 : 02)) {
+		return;
+	}
+	if (v->what == VALUE_ADD && !add(v, info->data)) {
+		api_refuse(v->request, MHD_HTTP_CONFLICT, "no_number",
+			"the value is no whole number, or the sum does not fit 64 bits");
+		value_free(v);
+		return;
+	}
+	write_value(v, dir, name, info->file);
+}
+
+static void refuse_missing(struct value_op *v, uint64_t dir, struct core_name name)
+{
+	if (!waits(v, NULL, dir, name)) {
+		refuse(v, ST_NOT_FOUND);
+	}
+}
+
+static void at_value(struct value_op *v, uint64_t dir, struct core_name name, enum status st,
+	const struct core_cache_info *info)
+{
+	bool writes = v->what != VALUE_READ;
+	bool there = st == ST_OK && (!info->hidden || writes);
+
+	if (st == ST_WAITING) {
+		v->op = core_cache_want(v->api->o.core, dir, name, writes, on_there, v);
+	} else if (there && info->directory) {
+		refuse(v, ST_IS_DIR);
+	} else if (there && info->symlink) {
+		api_refuse(v->request, MHD_HTTP_CONFLICT, "symlink",
+			"it is a symbolic link, which only a mount follows");
+		value_free(v);
+	} else if (there && !writes) {
+		read_value(v, dir, name, info);
+	} else if (there && v->if_absent && !(info->hidden && info->file == v->made)) {
+		refuse(v, ST_STALE);
+	} else if (there) {
+		change_value(v, dir, name, info);
+	} else if (!writes) {
+		refuse_missing(v, dir, name);
+	} else if (v->if_version != 0) {
+		refuse(v, ST_STALE);
+	} else {
+		create(v, dir, name, false);
+	}
+}
+
+/* Enter a directory of the key. false: the walk stops here, or waits. */
+static bool enter(struct value_op *v, uint64_t dir, struct core_name name, enum status st,
+	const struct core_cache_info *info)
+{
+	if (st == ST_WAITING) {
+		v->op = core_cache_want(v->api->o.core, dir, name, false, on_there, v);
+	} else if (st == ST_NOT_FOUND && v->what != VALUE_READ) {
+		create(v, dir, name, true);
+	} else if (st == ST_NOT_FOUND) {
+		refuse_missing(v, dir, (struct core_name){0});
+	} else if (st != ST_OK) {
+		refuse(v, st);
+	} else if (!info->directory) {
+		refuse(v, ST_NOT_DIR);
+	} else {
+		return may(v, info, 01);
+	}
+	return false;
+}
+
+static void walk(struct value_op *v)
+{
+	uint64_t dir = CORE_CACHE_ROOT;
+	const char *at = v->key;
+	const char *end = v->key + v->key_len;
+	struct api_resolved path;
+
+	if (v->follow) {
+		if (!api_resolve(
+			    v->api, v->request, (struct core_name){v->key, v->key_len}, &path)) {
+			value_free(v);
+			return;
+		}
+		if (path.dir != 0) {
+			refuse(v, ST_IS_DIR);
+			return;
+		}
+		at = path.text;
+		end = at + path.len;
+	}
+	v->dir = (struct core_cache_attr){.mode = S_ISVTX | 0777}; /* the root is like /tmp */
+	for (;;) {
+		const char *slash = memchr(at, '/', (size_t)(end - at));
+		const struct core_name name = {at, (size_t)((slash != NULL ? slash : end) - at)};
+		struct core_cache_info info;
+		enum status st = core_cache_find(v->api->o.core, dir, name, &info);
+
+		if (slash == NULL) {
+			at_value(v, dir, name, st, &info);
+			return;
+		}
+		if (!enter(v, dir, name, st, &info)) {
+			return;
+		}
+		dir = info.file;
+		v->dir = info.attr;
+		at = slash + 1;
+	}
+}
+
+/* --- requests ------------------------------------------------------------------------------ */
+
+/* NULL: the request was refused. */
+static struct value_op *value_begin(
+	struct api *a, struct http_request *r, enum value_what what, const struct fields *f)
+{
+	struct value_op *v = xcalloc(1, sizeof *v);
+
+	v->api = a;
+	v->request = r;
+	v->what = what;
+	v->user = api_user(a, r);
+	if (!api_key(r, f, &v->key, &v->key_len) || !api_encoding(r, f, &v->base64)) {
+		value_free(v);
+		return NULL;
+	}
+	return v;
+}
+
+static void value_start(struct value_op *v)
+{
+	http_wait(v->request, on_client_gone, v);
+	walk(v);
+}
+
+/* `timeout` alone has no effect. Refuses the request if it returns false. */
+static bool read_wait(struct value_op *v, const struct fields *f)
+{
+	const struct field *version = fields_get(f, "not_version");
+	uint64_t timeout_ms;
+
+	if (!api_timeout(v->request, f, WAIT_DEFAULT_MS, &timeout_ms)) {
+		return false;
+	}
+	if (version == NULL) {
+		return true;
+	}
+	if (!field_u64(version, &v->not_version)) {
+		api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"'not_version' must be the version that the client has, or 0 if it has "
+			"none");
+		return false;
+	}
+	v->until_ms = clock_boot_ms() + timeout_ms;
+	return true;
+}
+
+void api_cache_read(struct api *a, struct http_request *r)
+{
+	struct fields f;
+	struct value_op *v = api_fields(r, "key encoding not_version timeout follow", &f)
+				     ? value_begin(a, r, VALUE_READ, &f)
+				     : NULL;
+
+	if (v != NULL && read_wait(v, &f) && api_flag(r, &f, "follow", false, &v->follow)) {
+		http_repeatable(r);
+		value_start(v);
+	} else if (v != NULL) {
+		value_free(v);
+	}
+}
+
+/* Refuses the request if it returns false. */
+static bool read_ttl(struct value_op *v, const struct fields *f)
+{
+	const struct field *ttl = fields_get(f, "ttl");
+
+	v->ttl_ms = TTL_KEEP;
+	if (ttl == NULL || field_ms(ttl, TTL_MAX_MS, &v->ttl_ms)) {
+		return true;
+	}
+	api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
+		"'ttl' must be a number of seconds; 0: the value stays");
+	return false;
+}
+
+/* Read a mode of up to `max`, if the field is there. false: it is none. */
+static bool parse_mode(const struct field *mode, uint32_t max, uint32_t *ret_mode)
+{
+	char *end = NULL;
+
+	if (mode == NULL) {
+		return true;
+	}
+	if (mode->kind == FIELD_TEXT &&
+		(mode->text[0] == '0' || (mode->text[0] == '1' && mode->len == 4))) {
+		*ret_mode = (uint32_t)strtoul(mode->text, &end, 8);
+	}
+	return end != NULL && *end == '\0' && mode->len <= 4 && *ret_mode <= max;
+}
+
+/* Refuses the request if it returns false. */
+static bool read_mode(struct value_op *v, const struct fields *f)
+{
+	v->mode = api_file_mode(v->user);
+	v->dir_mode = v->mode | 0111;
+	v->private = fields_get(f, "mode") != NULL;
+	if (parse_mode(fields_get(f, "mode"), 0777, &v->mode) &&
+		parse_mode(fields_get(f, "dir_mode"), S_ISVTX | 0777, &v->dir_mode)) {
+		return true;
+	}
+	api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
+		"'mode' must be permissions such as \"0640\", and 'dir_mode' such as \"0750\" or "
+		"\"1777\"");
+	return false;
+}
+
+/* Read what both kinds of changes have. Refuses the request if it returns false. */
+static bool read_change(struct value_op *v, const struct fields *f)
+{
+	const struct field *version = fields_get(f, "version");
+
+	if (version == NULL || field_u64(version, &v->if_version)) {
+		v->if_absent = version != NULL && v->if_version == 0;
+		return api_flag(v->request, f, "sync", false, &v->sync) && read_ttl(v, f) &&
+		       read_mode(v, f);
+	}
+	api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
+		"'version' must be one that /cache/read has told, or 0 for a value that does not "
+		"exist");
+	return false;
+}
+
+static bool read_written(struct value_op *v, const struct fields *f)
+{
+	struct core_bytes value;
+
+	if (!read_change(v, f) || !api_bytes(v->request, f, "value", v->base64, &value)) {
+		return false;
+	}
+	v->data = core_data_new();
+	if (core_data_write(&v->data, 0, value.data, value.len) < 0) {
+		api_refuse_status(v->request, ST_TOO_BIG);
+		return false;
+	}
+	return true;
+}
+
+void api_cache_write(struct api *a, struct http_request *r)
+{
+	struct fields f;
+	struct value_op *v = api_fields(r, "key value encoding version mode dir_mode ttl sync", &f)
+				     ? value_begin(a, r, VALUE_WRITE, &f)
+				     : NULL;
+
+	if (v != NULL && read_written(v, &f)) {
+		value_start(v);
+	} else if (v != NULL) {
+		value_free(v);
+	}
+}
+
+static bool read_added(struct value_op *v, const struct fields *f)
+{
+	const struct field *by = fields_get(f, "by");
+
+	v->by = 1;
+	if (by != NULL && !field_i64(by, &v->by)) {
+		api_refuse(v->request, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"'by' must be a whole number, such as 1 or -1");
+		return false;
+	}
+	return read_change(v, f);
+}
+
+void api_cache_add(struct api *a, struct http_request *r)
+{
+	struct fields f;
+	struct value_op *v = api_fields(r, "key by version mode dir_mode ttl sync", &f)
+				     ? value_begin(a, r, VALUE_ADD, &f)
+				     : NULL;
+
+	if (v != NULL && read_added(v, &f)) {
+		value_start(v);
+	} else if (v != NULL) {
+		value_free(v);
+	}
+}

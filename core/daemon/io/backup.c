@@ -1,0 +1,261 @@
+/*
+ * backup.c - see backup.h.
+ */
+#include "core/daemon/io/backup.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/daemon/io/identity.h"
+#include "core/state/state.h"
+#include "core/wire.h"
+
+#define SLICE_BYTES (1u << 20) /* of the state, held in memory at a time */
+
+/* --- reading --------------------------------------------------------------------------- */
+
+static int walk(const char *file, const struct snap_visitor *visitor, struct snap_id *ret_id,
+	struct snap_err err)
+{
+	/* snap_dir is only used for error texts: they say "./FILE". */
+	struct snap_dir here = {
+		.fd = AT_FDCWD, .path = (char *)(uintptr_t)(file[0] == '/' ? "" : ".")};
+	const char *name = file[0] == '/' ? file + 1 : file;
+	int fd = open(file, O_RDONLY | O_CLOEXEC);
+	int rc;
+
+	if (fd < 0) {
+		return snap_error(&here, name, "open", -errno, err);
+	}
+	rc = snap_file_id(fd, ret_id);
+	if (rc < 0) {
+		(void)snprintf(err.text, err.size, "%s is not a backup", file);
+	} else {
+		rc = snap_file_walk(&here, fd, name, *ret_id, visitor, NULL, err);
+	}
+	(void)close(fd); /* only read from */
+	return rc;
+}
+
+int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size)
+{
+	const struct snap_visitor nothing = {0};
+
+	return walk(file, &nothing, ret_id, (struct snap_err){.text = err, .size = err_size});
+}
+
+static int feed(void *ctx, const void *data, size_t len)
+{
+	return state_restore_feed(ctx, data, len);
+}
+
+static int load(
+	const char *file, struct state **ret_state, struct snap_id *ret_id, struct snap_err err)
+{
+	struct state_restore *r = state_restore_new(NULL);
+	struct snap_visitor visitor = {.ctx = r, .piece = feed};
+	int rc;
+
+	err.text[0] = '\0';
+	rc = walk(file, &visitor, ret_id, err);
+	if (rc < 0) {
+		state_restore_free(r);
+	} else {
+		rc = state_restore_end(r, ret_state);
+	}
+	if (rc < 0 && err.text[0] == '\0') {
+		(void)snprintf(err.text, err.size, "%s: %s", file,
+			rc == -EPROTO ? "written by a newer release"
+				      : "its content is not understood");
+	}
+	return rc;
+}
+
+/* --- restore --------------------------------------------------------------------------- */
+
+/* End the sessions of all old nodes, as the leader does with silent ones. */
+static void end_sessions(struct state *s)
+{
+	const struct session *old;
+
+	while ((old = state_sessions(s)) != NULL) {
+		Wire__Command command = WIRE__COMMAND__INIT;
+		Wire__SessionEnd end = WIRE__SESSION_END__INIT;
+		uint8_t packed[512]; /* the command takes less than 100 bytes */
+		int rc;
+
+		end.session = old->id;
+		end.incarnation = old->incarnation;
+		end.expired = true;
+		command.op_case = WIRE__COMMAND__OP_SESSION_END;
+		command.session_end = &end;
+		command.format = WIRE_FORMAT;
+		command.unix_ms = state_unix_ms(s);
+		ASSERT(wire__command__get_packed_size(&command) <= sizeof packed);
+		rc = state_apply(
+			s, state_index(s) + 1, packed, wire__command__pack(&command, packed));
+		ASSERT(rc == 0);
+	}
+}
+
+static int write_state(struct snap_file *f, struct state *s, struct snap_err err)
+{
+	struct state_snapshot *snap = state_snapshot_begin(s);
+	struct wire_buf out = {0};
+	bool more = true;
+	int rc = 0;
+
+	while (rc == 0 && more) {
+		out.len = 0;
+		more = state_snapshot_next(snap, SLICE_BYTES, &out);
+		rc = snap_file_write_payload(f, out.data, out.len, err);
+	}
+	wire_buf_fini(&out);
+	state_snapshot_free(snap);
+	return rc;
+}
+
+static int write_snapshot(const char *dir, struct state *s, uint64_t term,
+	const struct raft_config *config, struct snap_err err)
+{
+	const struct snap_id id = {state_index(s), term};
+	CLEANUP(freep) char *path = xcalloc(1, strlen(dir) + sizeof "/snap");
+	struct snap_dir d = {.path = path};
+	struct snap_file f = {.fd = -1};
+	uint8_t *packed;
+	size_t len;
+	int rc;
+
+	(void)sprintf(path, "%s/snap", dir);
+	if (mkdir(path, 0700) < 0) {
+		return snap_error(&d, ".", "mkdir", -errno, err);
+	}
+	d.fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (d.fd < 0) {
+		return snap_error(&d, ".", "open", -errno, err);
+	}
+	raft_config_encode(config, &packed, &len);
+	rc = snap_file_create(&f, &d, SNAP_TMP_OWN, err);
+	if (rc == 0) {
+		rc = snap_file_write_header(&f, id, packed, len, err);
+	}
+	if (rc == 0) {
+		rc = write_state(&f, s, err);
+	}
+	if (rc == 0) {
+		rc = snap_file_write_end(&f, err);
+	}
+	if (rc == 0) {
+		rc = snap_file_publish(&f, id, err);
+	}
+	snap_file_discard(&f);
+	free(packed);
+	(void)close(d.fd); /* already synced */
+	return rc;
+}
+
+static int not_itself(const struct dirent *e)
+{
+	return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+}
+
+/* Empty `dir` again, as it was before the restore. Best effort: the next attempt names files that
+ * are left. */
+static void undo(const char *dir)
+{
+	struct dirent **list = NULL;
+	char path[4096];
+	int n;
+
+	(void)snprintf(path, sizeof path, "%s/identity", dir);
+	(void)unlink(path); /* first: with it, the rest would count as a node's directory */
+	(void)snprintf(path, sizeof path, "%s/snap", dir);
+	n = scandir(path, &list, not_itself, NULL);
+	for (int i = 0; i < n; i++) {
+		(void)snprintf(path, sizeof path, "%s/snap/%s", dir, list[i]->d_name);
+		(void)unlink(path);
+		free(list[i]);
+	}
+	free(list);
+	(void)snprintf(path, sizeof path, "%s/snap", dir);
+	(void)rmdir(path);
+}
+
+/* Write the identity last: without it coordd refuses an unfinished directory. */
+static int write_dir(
+	const char *dir, struct state *s, uint64_t term, struct identity *i, struct snap_err err)
+{
+	int rc = identity_make_dir(dir, err.text, err.size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	if (getrandom(i->uuid, sizeof i->uuid, 0) != sizeof i->uuid) {
+		(void)snprintf(err.text, err.size, "there are no random numbers");
+		return -EIO;
+	}
+	rc = write_snapshot(dir, s, term, &i->servers, err);
+	if (rc == 0) {
+		rc = identity_store(dir, i, err.text, err.size);
+	}
+	if (rc < 0) {
+		undo(dir);
+	}
+	return rc;
+}
+
+/* Filter for scandir(). lost+found does not count: the directory may be a mount point. */
+static int is_something(const struct dirent *e)
+{
+	return not_itself(e) && strcmp(e->d_name, "lost+found") != 0;
+}
+
+/* A missing directory counts as empty. */
+static int check_empty(const char *dir, struct snap_err err)
+{
+	struct dirent **list = NULL;
+	int n = scandir(dir, &list, is_something, NULL);
+
+	if (n > 0) {
+		(void)snprintf(err.text, err.size,
+			"%s is not empty: %s is in it. A new cluster begins with an empty "
+			"directory",
+			dir, list[0]->d_name);
+	}
+	for (int i = 0; i < n; i++) {
+		free(list[i]);
+	}
+	free(list);
+	return n > 0 ? -ENOTEMPTY : 0;
+}
+
+int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
+	char *err, size_t err_size)
+{
+	struct snap_err text = {.text = err, .size = err_size};
+	struct raft_server self = {.voter = true};
+	struct identity i = {.servers = {.servers = &self, .n = 1}};
+	struct state *s = NULL;
+	struct snap_id id;
+	int rc = check_empty(dir, text);
+
+	if (rc == 0) {
+		rc = load(file, &s, &id, text);
+	}
+	if (rc < 0) {
+		return rc;
+	}
+	state_skip(s, state_index(s) + BACKUP_SKIP);
+	end_sessions(s);
+	i.id = self.id = state_member_max(s) + 1;
+	(void)snprintf(self.addr, sizeof self.addr, "%s", addr);
+	rc = write_dir(dir, s, id.term, &i, text);
+	state_free(s);
+	*ret_node = i.id;
+	return rc;
+}

@@ -1,0 +1,32 @@
+/*
+ * backup.h - backups: a snapshot file copied out of a node's directory, and a new cluster made from
+ * one.
+ *
+ * A backup has queues with their messages, values, permanent locks and attributes. Restoring ends
+ * all sessions of the old cluster: their locks are released, and messages that consumers had in
+ * hand return to their queues.
+ *
+ * The log of the new cluster begins BACKUP_SKIP entries behind the backup, so that its tokens are
+ * larger than any that the old cluster granted, even after the backup was taken.
+ */
+#ifndef COORDFS_IO_BACKUP_H
+#define COORDFS_IO_BACKUP_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/daemon/io/snapshots/file.h"
+
+/* A thousand entries a second for two years. Tokens have 44 bits for the log index: room for 255
+ * restores. */
+#define BACKUP_SKIP (UINT64_C(1) << 36)
+
+/* Each returns 0 or a negative errno, with one sentence in `err`. */
+/* Reads the whole file. -EUCLEAN: damaged, or not a backup. */
+int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size);
+/* Makes `dir` the directory of the only node of a new cluster; other nodes will reach it at `addr`.
+ * Its id is above those of the old cluster. */
+int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
+	char *err, size_t err_size);
+
+#endif

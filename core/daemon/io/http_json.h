@@ -1,0 +1,23 @@
+/*
+ * http_json.h - answers in JSON to requests on the node's port.
+ */
+#ifndef COORDFS_IO_HTTP_JSON_H
+#define COORDFS_IO_HTTP_JSON_H
+
+#include <cjson/cJSON.h>
+
+#include "core/daemon/io/peers/peers.h"
+
+/* Takes `body`. */
+void http_answer_json(struct http_request *r, int status, cJSON *body);
+/* {"error":"EINVAL","message":"…"} */
+void http_answer_error(struct http_request *r, int status, const char *error, const char *message);
+
+/* Parses the body of a POST as an object, which the caller deletes. NULL: the request was refused
+ * and is answered. */
+cJSON *http_post_object(struct http_request *r, const char *method, const void *body, size_t len);
+
+/* For clients: explain in one sentence why `node` has refused a request. */
+void http_explain(const char *node, int status, const char *body, char *err, size_t err_size);
+
+#endif

@@ -1,0 +1,85 @@
+/*
+ * certs.c - the certificate that the server shows, and the authority of its clients.
+ *
+ * They are set for each connection, not for the daemon, so that they can change while the server
+ * runs. A connection keeps those that it began with.
+ */
+#include "core/daemon/io/httpd/internal.h"
+
+struct certs {
+	gnutls_certificate_credentials_t credentials;
+	bool asks; /* clients for a certificate */
+	unsigned refs;
+};
+
+static gnutls_datum_t datum(const char *text)
+{
+	return (gnutls_datum_t){(uint8_t *)(uintptr_t)text, (unsigned)strlen(text)};
+}
+
+/* A client gets the first certificate whose algorithm it knows. */
+static int add(struct certs *c, const char *certificate, const char *key)
+{
+	const gnutls_datum_t texts[] = {datum(certificate), datum(key)};
+
+	return gnutls_certificate_set_x509_key_mem(
+		c->credentials, &texts[0], &texts[1], GNUTLS_X509_FMT_PEM);
+}
+
+int certs_new(const struct httpd_tls *tls, struct certs **ret_certs)
+{
+	struct certs *c = xcalloc(1, sizeof *c);
+	gnutls_datum_t authority;
+	int rc = gnutls_certificate_allocate_credentials(&c->credentials);
+
+	c->refs = 1;
+	if (rc >= 0) {
+		rc = add(c, tls->certificate, tls->key);
+	}
+	if (rc >= 0 && tls->browser_certificate != NULL) {
+		rc = add(c, tls->browser_certificate, tls->browser_key);
+	}
+	if (rc >= 0 && tls->authority != NULL) {
+		c->asks = true;
+		authority = datum(tls->authority);
+		rc = gnutls_certificate_set_x509_trust_mem(
+			c->credentials, &authority, GNUTLS_X509_FMT_PEM);
+	}
+	if (rc < 0) {
+		certs_unref(c);
+		return rc;
+	}
+	*ret_certs = c;
+	return 0;
+}
+
+void certs_unref(struct certs *c)
+{
+	if (c != NULL && --c->refs == 0) {
+		gnutls_certificate_free_credentials(c->credentials); /* accepts NULL */
+		free(c);
+	}
+}
+
+struct certs *certs_use(struct certs *c, gnutls_session_t tls)
+{
+	/* Fails only without memory, like xmalloc(). */
+	int rc = gnutls_credentials_set(tls, GNUTLS_CRD_CERTIFICATE, c->credentials);
+
+	ASSERT(rc == 0);
+	if (c->asks) {
+		/* Also lets in clients that have none. */
+		gnutls_certificate_server_set_request(tls, GNUTLS_CERT_REQUEST);
+	}
+	c->refs++;
+	return c;
+}
+
+const char *httpd_tls_wrong(const struct httpd_tls *tls)
+{
+	struct certs *c = NULL;
+	int rc = certs_new(tls, &c);
+
+	certs_unref(c);
+	return rc < 0 ? gnutls_strerror(rc) : NULL;
+}

@@ -1,0 +1,350 @@
+/*
+ * httpd.c - opens, closes and runs the server: see httpd.h.
+ *
+ * Two daemons of libmicrohttpd, one for TLS and one for plain HTTP, get their connections from
+ * door.c. Each has its own epoll descriptor, which uv watches. A wake-up runs the daemon until it
+ * has no work left, or for RUNS_MAX rounds. While a client waits for its answer, its connection is
+ * suspended and libmicrohttpd ignores it; another epoll descriptor detects clients that disconnect.
+ *
+ * Parsing a large body takes milliseconds, and the node's leases depend on the same loop, so only
+ * one large request is handled in each turn of the loop. The others stay suspended meanwhile.
+ */
+#include <gnutls/abstract.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "core/daemon/io/httpd/internal.h"
+
+/*
+ * Memory for each connection: it must hold a header, and one read uses half of it. libmicrohttpd
+ * scans an incomplete header line from its start for every new byte: with 512 KiB, 200 strangers
+ * that sent single bytes kept a node busy for half a second a turn. Streams are as fast with less.
+ */
+#define CONNECTION_BYTES (32u << 10)
+#define GONE_MAX 64
+
+/* --- running the daemons --------------------------------------------------------------- */
+
+/*
+ * With TLS, libmicrohttpd wants to run until a read finds nothing. After requests have come and
+ * nothing is left, that can wait for a moment: the answers go first, and new bytes wake the daemon
+ * in any case. During a handshake libmicrohttpd does not notice that a read has found nothing, so
+ * this also waits if a quiet connection may be the reason.
+ */
+static bool is_idle(const struct httpd_daemon *d)
+{
+	const struct httpd *h = d->httpd;
+
+	return d == &h->daemons[DAEMON_TLS] && h->n_more == 0 &&
+	       (h->delivered || (h->quiet != NULL && !h->moved));
+}
+
+static void on_timer(uv_timer_t *timer);
+
+static void daemon_run(struct httpd_daemon *d)
+{
+	struct httpd *h = d->httpd;
+	MHD_UNSIGNED_LONG_LONG wait_ms = 0;
+	bool timed;
+	int runs = 0;
+
+	do {
+		d->more = h->moved = false;
+		(void)MHD_run(d->mhd); /* fails only without a daemon */
+		timed = MHD_get_timeout(d->mhd, &wait_ms) == MHD_YES;
+		d->more |= timed && wait_ms == 0 && !is_idle(d);
+	} while (d->more && ++runs < RUNS_MAX);
+	if (d->more) {
+		httpd_run_again(h);
+	} else if (timed) {
+		/* These cannot fail: the timer is open, or was stopped before it closed. */
+		(void)uv_timer_start(&d->timer, on_timer, MAX(wait_ms, 1), 0);
+	} else {
+		(void)uv_timer_stop(&d->timer);
+	}
+}
+
+void httpd_run(struct httpd *h)
+{
+	for (size_t i = 0; i < DAEMONS; i++) {
+		if (h->daemons[i].more) {
+			daemon_run(&h->daemons[i]);
+		}
+	}
+	h->delivered = false;
+	if (h->events.ran != NULL) {
+		h->events.ran(h->events.ctx);
+	}
+}
+
+static void run_one(struct httpd_daemon *d)
+{
+	d->more = true;
+	httpd_run(d->httpd);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	run_one(timer->data);
+}
+
+static void on_poll(uv_poll_t *poll, int status, int events)
+{
+	run_one(poll->data);
+}
+
+/* Runs once in each turn of the loop, and handles one large request. */
+static void on_again(uv_idle_t *idle)
+{
+	struct httpd *h = idle->data;
+	struct http_request *r = h->large;
+
+	(void)uv_idle_stop(idle); /* cannot fail */
+	if (r != NULL) {
+		DL_DELETE2(h->large, r, large_prev, large_next);
+		request_ask(r);
+	}
+	httpd_run(h);
+	if (h->large != NULL) {
+		httpd_run_again(h);
+	}
+}
+
+void httpd_run_again(struct httpd *h)
+{
+	if (!h->closing) {
+		(void)uv_idle_start(&h->again, on_again); /* fails only for a NULL callback */
+	}
+}
+
+void httpd_wake(struct conn *c)
+{
+	c->httpd->daemons[c->tls != NULL ? DAEMON_TLS : DAEMON_PLAIN].more = true;
+	httpd_run_again(c->httpd); /* without threads, nothing wakes the daemon up */
+}
+
+static void on_gone(uv_poll_t *poll, int status, int events)
+{
+	struct httpd *h = poll->data;
+	struct epoll_event gone[GONE_MAX];
+	int n = epoll_wait(h->gone_epoll, gone, GONE_MAX, 0);
+
+	/* request_gone() affects only its own request, so the others in the list stay valid. */
+	for (int i = 0; i < n; i++) {
+		request_gone(gone[i].data.ptr);
+	}
+}
+
+/* --- libmicrohttpd's callbacks --------------------------------------------------------- */
+
+/* MHD_OPTION_NOTIFY_CONNECTION */
+static void conn_notified(void *arg, struct MHD_Connection *mhd, void **context,
+	enum MHD_ConnectionNotificationCode code)
+{
+	struct httpd *h = arg;
+	struct conn *c = *context;
+	const union MHD_ConnectionInfo *tls;
+	char addr[INET6_ADDRSTRLEN];
+
+	if (code == MHD_CONNECTION_NOTIFY_CLOSED) {
+		if (c->quiet && c->doubts && h->events.distrusted != NULL) {
+			conn_addr(c, addr, sizeof addr);
+			h->events.distrusted(h->events.ctx, addr);
+		}
+		conn_free(c);
+		*context = NULL;
+		return;
+	}
+	c = conn_new(h, MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
+		mhd);
+	tls = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+	c->tls = tls == NULL ? NULL : tls->tls_session;
+	if (c->tls != NULL) {
+		c->ahead = ahead_new(c);
+		c->certs = certs_use(h->certs, c->tls);
+	}
+	*context = c;
+}
+
+/* A handshake has failed, and libmicrohttpd does not say which. Mark the connections whose client
+ * has seen this node's certificate and has not gone on: if one of them ends now, it is reported. */
+static void mark_doubts(struct httpd *h)
+{
+	struct conn *c;
+
+	DL_FOREACH (h->quiet, c) {
+		c->doubts = c->tls != NULL &&
+			    gnutls_handshake_get_last_out(c->tls) == GNUTLS_HANDSHAKE_FINISHED &&
+			    gnutls_handshake_get_last_in(c->tls) == GNUTLS_HANDSHAKE_CLIENT_HELLO;
+	}
+}
+
+/* MHD_OPTION_EXTERNAL_LOGGER: mostly reports errors of clients. libmicrohttpd tells of a failed
+ * handshake in no other way. */
+static void PRINTF_LIKE(2, 0) logged(void *arg, const char *fmt, va_list ap)
+{
+	struct httpd *h = arg;
+	char line[256];
+
+	(void)vsnprintf(line, sizeof line, fmt, ap);
+	line[strcspn(line, "\r\n")] = '\0';
+	TRACE(&h->trace, TRACE_DEBUG, "http.log", "text=\"%s\"", line);
+	mark_doubts(h);
+}
+
+/* --- open and close -------------------------------------------------------------------- */
+
+/* libmicrohttpd wants a certificate, or this function. It is never called, because each connection
+ * has its own credentials: see conn_notified(). */
+static int no_certificate(gnutls_session_t tls, const gnutls_datum_t *authorities, int n,
+	const gnutls_pk_algorithm_t *algorithms, int n_algorithms, gnutls_pcert_st **certificates,
+	unsigned *n_certificates, gnutls_privkey_t *key)
+{
+	return -1;
+}
+
+static struct MHD_Daemon *daemon_start(struct httpd *h, enum daemon_kind kind)
+{
+	const struct MHD_OptionItem tls[] = {
+		{MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)(uintptr_t)no_certificate},
+		{MHD_OPTION_HTTPS_PRIORITIES, 0,
+			(void *)(uintptr_t) "NORMAL:-VERS-ALL:+VERS-TLS1.3"},
+		{MHD_OPTION_END, 0, NULL},
+	};
+	unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME |
+			 MHD_USE_ERROR_LOG | (kind == DAEMON_TLS ? MHD_USE_TLS : 0);
+
+	return MHD_start_daemon(flags, 0, NULL, NULL, receive_called, h,
+		/* First, so that it reports problems with the other options. */
+		MHD_OPTION_EXTERNAL_LOGGER, logged, h, MHD_OPTION_CONNECTION_LIMIT,
+		h->limits.conns_max, MHD_OPTION_CONNECTION_TIMEOUT, h->limits.idle_s,
+		MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
+		MHD_OPTION_NOTIFY_COMPLETED, receive_completed, h, MHD_OPTION_NOTIFY_CONNECTION,
+		conn_notified, h, MHD_OPTION_STRICT_FOR_CLIENT, 1, MHD_OPTION_ARRAY,
+		kind == DAEMON_TLS ? tls : &tls[ARRAY_SIZE(tls) - 1], MHD_OPTION_END);
+}
+
+static void watch(struct httpd *h, uv_poll_t *poll, int fd, uv_poll_cb fn, void *data)
+{
+	int rc = uv_poll_init(h->loop, poll, fd);
+
+	ASSERT(rc == 0);
+	poll->data = data;
+	rc = uv_poll_start(poll, UV_READABLE, fn);
+	ASSERT(rc == 0);
+}
+
+static void daemon_open(struct httpd *h, enum daemon_kind kind, struct MHD_Daemon *mhd)
+{
+	struct httpd_daemon *d = &h->daemons[kind];
+
+	d->httpd = h;
+	d->mhd = mhd;
+	(void)uv_timer_init(h->loop, &d->timer); /* cannot fail */
+	d->timer.data = d;
+	watch(h, &d->poll, MHD_get_daemon_info(mhd, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, on_poll,
+		d);
+}
+
+struct httpd *httpd_new(uv_loop_t *loop, int fd, const struct httpd_limits *limits,
+	const struct httpd_events *events, const struct tracer *trace)
+{
+	struct httpd *h = xcalloc(1, sizeof *h);
+	struct MHD_Daemon *plain;
+
+	h->loop = loop;
+	h->limits = *limits;
+	h->events = *events;
+	h->trace = *trace;
+	h->gone_epoll = epoll_create1(EPOLL_CLOEXEC);
+	plain = h->gone_epoll < 0 ? NULL : daemon_start(h, DAEMON_PLAIN);
+	if (plain == NULL || door_open(h, fd) < 0) {
+		MHD_stop_daemon(plain);     /* accepts NULL */
+		(void)close(h->gone_epoll); /* empty; may be -1 */
+		free(h);
+		return NULL;
+	}
+	daemon_open(h, DAEMON_PLAIN, plain);
+	watch(h, &h->gone_poll, h->gone_epoll, on_gone, h);
+	(void)uv_timer_init(loop, &h->late); /* these two cannot fail */
+	(void)uv_idle_init(loop, &h->again);
+	h->late.data = h;
+	h->again.data = h;
+	return h;
+}
+
+const char *httpd_set_tls(struct httpd *h, const struct httpd_tls *tls)
+{
+	struct MHD_Daemon *mhd = h->daemons[DAEMON_TLS].mhd;
+	struct certs *certs;
+	int rc = certs_new(tls, &certs);
+
+	if (rc < 0) {
+		return gnutls_strerror(rc);
+	}
+	if (mhd == NULL) {
+		mhd = daemon_start(h, DAEMON_TLS);
+		if (mhd == NULL) {
+			certs_unref(certs);
+			return "libmicrohttpd has no TLS";
+		}
+		daemon_open(h, DAEMON_TLS, mhd);
+	}
+	certs_unref(h->certs);
+	h->certs = certs;
+	return NULL;
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+	struct httpd *h = handle->data;
+
+	if (--h->open_handles == 0) {
+		void (*closed)(void *arg) = h->closed;
+		void *arg = h->closed_arg;
+
+		free(h);
+		closed(arg);
+	}
+}
+
+/* Before its descriptor is closed. */
+static void handle_close(struct httpd *h, void *handle)
+{
+	((uv_handle_t *)handle)->data = h;
+	h->open_handles++;
+	uv_close(handle, on_handle_closed);
+}
+
+static void daemon_close(struct httpd_daemon *d)
+{
+	for (int i = 0; i < RUNS_MAX; i++) {
+		(void)MHD_run(d->mhd); /* send answers as far as possible without waiting */
+	}
+	handle_close(d->httpd, &d->poll);
+	handle_close(d->httpd, &d->timer);
+	MHD_stop_daemon(d->mhd);
+}
+
+void httpd_close(struct httpd *h, void (*closed)(void *arg), void *arg)
+{
+	h->closing = true;
+	h->closed = closed;
+	h->closed_arg = arg;
+	while (h->suspended != NULL) {
+		request_gone(h->suspended);
+	}
+	handle_close(h, &h->door);
+	door_close(h);
+	for (size_t i = 0; i < DAEMONS; i++) {
+		if (h->daemons[i].mhd != NULL) {
+			daemon_close(&h->daemons[i]);
+		}
+	}
+	handle_close(h, &h->gone_poll);
+	handle_close(h, &h->late);
+	handle_close(h, &h->again);
+	(void)close(h->gone_epoll); /* nothing was written to it */
+	certs_unref(TAKE(h->certs));
+}

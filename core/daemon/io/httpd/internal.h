@@ -1,0 +1,228 @@
+/*
+ * internal.h - what the files behind httpd.h share.
+ *
+ *   httpd.c     opens, closes and runs the server
+ *   door.c      accepts connections, tells TLS from plain HTTP, and closes quiet ones
+ *   certs.c     the certificate of the server
+ *   ahead.c     reads from the socket for TLS
+ *   endless.c   bodies without an end
+ *   receive.c   libmicrohttpd's callbacks: bytes to requests
+ *   request.c   what the owner asks about a request; answers
+ *   takeover.c  passes connections on to the next process
+ */
+#ifndef COORDFS_IO_HTTPD_INTERNAL_H
+#define COORDFS_IO_HTTPD_INTERNAL_H
+
+#include <errno.h>
+#include <microhttpd.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "core/daemon/io/httpd/httpd.h"
+#include "coordfs/util.h"
+
+#define BODY_SMALL (32u << 10)
+#define RUNS_MAX 8 /* of a daemon in one wake-up, so that other handles get their turn */
+
+/* --- connections (door.c) -------------------------------------------------------------- */
+
+struct conn {
+	struct httpd *httpd; /* borrowed */
+	int fd;
+	struct MHD_Connection *mhd; /* borrowed; NULL: it has sent nothing yet */
+	gnutls_session_t tls;       /* borrowed; NULL: plain HTTP */
+	struct ahead *ahead;        /* owned; NULL: plain HTTP */
+	struct certs *certs;        /* one reference; NULL: plain HTTP */
+	bool quiet;
+	bool trusted;     /* never quiet again */
+	bool doubts;      /* the client seems to have refused this node's certificate */
+	bool served;      /* a request was completed */
+	bool left_behind; /* see http_left_behind() */
+	uint64_t since_ms;
+	struct http_request *request;     /* borrowed; NULL: between two requests */
+	struct conn *all_prev, *all_next; /* httpd->conns */
+	struct conn *prev, *next;         /* on httpd->quiet, while `quiet` is set */
+};
+
+int door_open(struct httpd *h, int fd);
+void door_close(struct httpd *h);
+/* Take a connection that has sent nothing yet, or nothing since its last answer. */
+void door_admit(struct httpd *h, int fd);
+void door_pause(struct httpd *h, bool pause);
+struct conn *conn_new(struct httpd *h, int fd, struct MHD_Connection *mhd);
+void conn_free(struct conn *c);
+/* The client's address, without the port. */
+void conn_addr(const struct conn *c, char *ret_addr, size_t size);
+void quiet_begin(struct conn *c);
+void quiet_end(struct conn *c);
+
+/* --- certificates (certs.c) ------------------------------------------------------------ */
+
+/* Returns 0, or an error of GnuTLS. */
+int certs_new(const struct httpd_tls *tls, struct certs **ret_certs);
+/* Accepts NULL. */
+void certs_unref(struct certs *c);
+/* Use it for a session. Returns a new reference, which must live as long as the session. */
+struct certs *certs_use(struct certs *c, gnutls_session_t tls);
+
+/* --- reading for GnuTLS (ahead.c) ------------------------------------------------------ */
+
+/* Takes over reading and writing for the session of `c`. Free it after the session. */
+struct ahead *ahead_new(struct conn *c);
+/* Let GnuTLS read from the socket once, and find nothing more until the next call. */
+void ahead_once(struct ahead *a);
+/* Accepts NULL. */
+void ahead_free(struct ahead *a);
+
+/* --- requests (receive.c, request.c) --------------------------------------------------- */
+
+struct header {
+	char *name;  /* owned */
+	char *value; /* owned */
+	struct header *next;
+};
+
+enum request_state {
+	REQUEST_RECEIVING,
+	REQUEST_QUEUED, /* complete, on httpd->large */
+	REQUEST_PARKED, /* complete, while the server is paused */
+	REQUEST_ASKED,
+	REQUEST_ANSWERED,
+	REQUEST_GONE, /* the client has disconnected */
+};
+
+struct refusal {
+	unsigned status;
+	const char *error;
+	const char *message;
+};
+
+struct http_request {
+	struct httpd *httpd; /* borrowed */
+	struct conn *conn;   /* borrowed */
+	char *method;        /* owned */
+	char *path;          /* owned */
+	char *host;          /* owned; from a target in absolute form, otherwise NULL */
+	enum request_state state;
+	bool is_1_0;        /* of HTTP/1.0 */
+	bool replayed;      /* is being read from a stand-in: see takeover.c */
+	bool repeatable;    /* see http_repeatable() */
+	uint64_t began_ms;  /* uv_now() when the header was complete */
+	uint64_t waited_ms; /* see http_waited_ms() */
+	char *body;         /* owned */
+	size_t body_len;
+	size_t body_cap;
+	size_t body_counted; /* bytes counted in httpd->bodies */
+	void *made;          /* owned; made from the body, see http_keep(); NULL: nothing */
+	void (*release)(void *made);
+	uint64_t discarded;
+	uint64_t asked_ns;             /* uv_hrtime() when the request was complete; 0: not yet */
+	const struct refusal *refusal; /* refuse with this; the body is discarded */
+	struct http_sink sink;         /* data NULL: the body is collected */
+	uv_poll_t *endless;            /* owned; NULL: libmicrohttpd reads the body */
+
+	struct header *headers;      /* owned; for the answer */
+	struct MHD_Response *answer; /* owned */
+	unsigned status;
+
+	void (*gone)(void *arg);
+	void *gone_arg;
+	struct http_stream stream; /* read NULL: the answer is not a stream */
+
+	bool suspended;                   /* on httpd->suspended */
+	struct http_request *prev, *next; /* httpd->suspended */
+	struct http_request *large_prev, *large_next;
+};
+
+/* libmicrohttpd's callbacks; the names are those of its options. */
+enum MHD_Result receive_called(void *arg, struct MHD_Connection *conn, const char *path,
+	const char *method, const char *version, const char *data, size_t *len, void **request);
+void receive_completed(void *arg, struct MHD_Connection *conn, void **request,
+	enum MHD_RequestTerminationCode code);
+/* Hand a complete request to the owner in a later turn of the loop. */
+void request_queue(struct http_request *r);
+/* Hand a complete request to the owner. */
+void request_ask(struct http_request *r);
+void request_suspend(struct http_request *r);
+/* Notice when the client of a suspended request disconnects. */
+void request_watch(struct http_request *r);
+void request_resume(struct http_request *r);
+/* The client has disconnected, or the server closes. */
+void request_gone(struct http_request *r);
+
+/* --- bodies without an end (endless.c) ------------------------------------------------- */
+
+void endless_stop(struct http_request *r);
+
+/* --- takeover.c ------------------------------------------------------------------------ */
+
+/* Can the next process get this complete request? */
+bool request_is_portable(const struct http_request *r);
+
+/* A request of the former process, while libmicrohttpd reads it again. */
+struct replay {
+	int stand_in;                 /* the descriptor that it is read from */
+	struct http_request *request; /* NULL: not complete yet */
+};
+
+/* --- the server (httpd.c) -------------------------------------------------------------- */
+
+enum daemon_kind {
+	DAEMON_PLAIN,
+	DAEMON_TLS,
+	DAEMONS,
+};
+
+struct httpd_daemon {
+	struct httpd *httpd;    /* borrowed */
+	struct MHD_Daemon *mhd; /* owned; NULL: the server has never had a certificate */
+	uv_poll_t poll;         /* on the daemon's epoll descriptor */
+	uv_timer_t timer;       /* for the daemon's timeouts */
+	bool more;              /* the daemon has more work to do now */
+};
+
+struct httpd {
+	uv_loop_t *loop; /* borrowed */
+	struct httpd_limits limits;
+	struct httpd_events events;
+	struct tracer trace;
+	struct httpd_daemon daemons[DAEMONS];
+	struct certs *certs; /* for new connections; NULL: plain HTTP only */
+	uv_idle_t again;     /* active while there is work left */
+	bool closing;
+	bool paused;
+	struct replay *replay; /* borrowed; NULL: none */
+	int open_handles;
+	void (*closed)(void *arg);
+	void *closed_arg;
+
+	int listener;
+	int door_epoll;     /* has the listener, and connections that have sent nothing yet */
+	uv_poll_t door;     /* on `door_epoll` */
+	bool deaf;          /* `door_epoll` lacks the listener, for want of descriptors */
+	uv_timer_t late;    /* for quiet connections, and while `deaf` */
+	struct conn *conns; /* all, oldest first */
+	struct conn *quiet; /* oldest first */
+	size_t n_quiet;
+	size_t n_conns; /* including quiet ones */
+
+	size_t n_more;  /* connections with TLS that may have more to read without waiting */
+	bool moved;     /* GnuTLS got or sent bytes in the latest round */
+	bool delivered; /* the owner got a request in this wake-up */
+
+	int gone_epoll; /* notices waiting clients that disconnect */
+	uv_poll_t gone_poll;
+	size_t bodies;                  /* bytes in large bodies */
+	struct http_request *suspended; /* requests that wait */
+	struct http_request *large;     /* complete requests with large bodies, oldest first */
+};
+
+/* Run the daemons that have more work. */
+void httpd_run(struct httpd *h);
+/* The same in the next turn of the loop. */
+void httpd_run_again(struct httpd *h);
+/* Run the daemon of this connection in the next turn of the loop. */
+void httpd_wake(struct conn *c);
+
+#endif

@@ -1,0 +1,478 @@
+/*
+ * identity.c - see identity.h.
+ */
+#include "core/daemon/io/identity.h"
+
+#include <cjson/cJSON.h>
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "coordfs/util.h"
+
+#define IDENTITY_BYTES_MAX (64u << 10)
+
+void identity_fini(struct identity *i)
+{
+	raft_config_fini(&i->servers);
+}
+
+/* Accept characters that are safe in a host name or in "[IPv6%zone]", wherever the address is
+ * written. */
+static bool host_is_valid(const char *host, size_t len)
+{
+	bool bracketed = len > 2 && host[0] == '[' && host[len - 1] == ']';
+	const char *others = bracketed ? ".-_:%" : ".-_";
+
+	for (size_t i = bracketed; i < len - bracketed; i++) {
+		if (host[i] == '\0' ||
+			(!isalnum((unsigned char)host[i]) && strchr(others, host[i]) == NULL)) {
+			return false;
+		}
+	}
+	return len > 0;
+}
+
+bool identity_addr_valid(const char *addr)
+{
+	const char *colon = strrchr(addr, ':');
+	char *end = NULL;
+	unsigned long port;
+
+	if (colon == NULL || strlen(addr) >= RAFT_ADDR_MAX || colon[1] < '0' || colon[1] > '9' ||
+		!host_is_valid(addr, (size_t)(colon - addr))) {
+		return false;
+	}
+	port = strtoul(colon + 1, &end, 10);
+	return *end == '\0' && port >= 1 && port <= 65535;
+}
+
+bool identity_addr_reachable(const char *addr)
+{
+	return identity_addr_valid(addr) && strncmp(addr, "0.0.0.0:", 8) != 0 &&
+	       strncmp(addr, "[::]:", 5) != 0;
+}
+
+bool identity_addr_local(const char *addr)
+{
+	return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "localhost:", 10) == 0 ||
+	       strncmp(addr, "[::1]:", 6) == 0;
+}
+
+bool identity_id_valid(double id)
+{
+	return id >= 1 && id <= (double)UINT32_MAX && id == (double)(uint32_t)id;
+}
+
+/* --- servers -------------------------------------------------------------------------------- */
+
+static int add_server(struct raft_config *c, uint64_t id, const char *addr, bool voter)
+{
+	struct raft_server *s;
+
+	if (id == 0 || id > UINT32_MAX || !identity_addr_valid(addr) || c->n >= RAFT_SERVERS_MAX ||
+		raft_config_find(c, id) != NULL) {
+		return -EINVAL;
+	}
+	c->servers = xrealloc(c->servers, (c->n + 1) * sizeof *c->servers);
+	s = &c->servers[c->n];
+	while (s > c->servers && s[-1].id > id) {
+		*s = s[-1];
+		s--;
+	}
+	memset(s, 0, sizeof *s);
+	s->id = id;
+	s->voter = voter;
+	(void)snprintf(s->addr, sizeof s->addr, "%s", addr); /* its length was checked */
+	c->n++;
+	return 0;
+}
+
+static bool has_addr(const struct raft_config *c, const char *addr)
+{
+	for (size_t i = 0; i < c->n; i++) {
+		if (strcmp(c->servers[i].addr, addr) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* "ID=HOST:PORT" */
+static int parse_server(const char *item, struct raft_config *c)
+{
+	const char *equals = strchr(item, '=');
+	char *end = NULL;
+	uint64_t id = strtoull(item, &end, 10);
+
+	if (equals == NULL || end != equals || !identity_addr_reachable(equals + 1) ||
+		has_addr(c, equals + 1)) {
+		return -EINVAL;
+	}
+	return add_server(c, id, equals + 1, true);
+}
+
+int identity_parse_servers(
+	const char *text, struct raft_config *ret_config, char *err, size_t err_size)
+{
+	CLEANUP(freep) char *copy = xstrdup(text);
+	struct raft_config c = {0};
+	char *save = NULL;
+
+	for (char *item = strtok_r(copy, ",", &save); item != NULL;
+		item = strtok_r(NULL, ",", &save)) {
+		if (parse_server(item, &c) < 0) {
+			(void)snprintf(err, err_size,
+				"'%s' is not ID=HOST:PORT with an id and an address that others "
+				"reach and no other node has",
+				item);
+			raft_config_fini(&c);
+			return -EINVAL;
+		}
+	}
+	if (c.n == 0) {
+		(void)snprintf(err, err_size, "the list of nodes is empty");
+		return -EINVAL;
+	}
+	*ret_config = c;
+	return 0;
+}
+
+/* --- the file ------------------------------------------------------------------------------- */
+
+static int hex_decode(const char *hex, uint8_t *out, size_t bytes)
+{
+	if (hex == NULL || strlen(hex) != 2 * bytes) {
+		return -EINVAL;
+	}
+	for (size_t i = 0; i < bytes; i++) {
+		char pair[3] = {hex[2 * i], hex[2 * i + 1], '\0'};
+
+		if (!isxdigit((unsigned char)pair[0]) || !isxdigit((unsigned char)pair[1])) {
+			return -EINVAL;
+		}
+		out[i] = (uint8_t)strtoul(pair, NULL, 16);
+	}
+	return 0;
+}
+
+static bool is_id(const cJSON *item)
+{
+	return cJSON_IsNumber(item) && identity_id_valid(item->valuedouble);
+}
+
+static int parse_server_list(const cJSON *list, struct raft_config *ret_config)
+{
+	const cJSON *row;
+
+	cJSON_ArrayForEach(row, list)
+	{
+		const cJSON *id = cJSON_GetObjectItemCaseSensitive(row, "id");
+		const cJSON *addr = cJSON_GetObjectItemCaseSensitive(row, "addr");
+		const cJSON *voter = cJSON_GetObjectItemCaseSensitive(row, "voter");
+
+		if (!is_id(id) || !cJSON_IsString(addr) || !cJSON_IsBool(voter) ||
+			add_server(ret_config, (uint64_t)id->valuedouble, addr->valuestring,
+				cJSON_IsTrue(voter)) < 0) {
+			return -EINVAL;
+		}
+	}
+	return ret_config->n > 0 ? 0 : -EINVAL;
+}
+
+static int parse_owner(const cJSON *row, struct node_owner *ret_owner)
+{
+	const cJSON *id = cJSON_GetObjectItemCaseSensitive(row, "id");
+	const cJSON *uuid = cJSON_GetObjectItemCaseSensitive(row, "uuid");
+
+	if (!is_id(id) || !cJSON_IsString(uuid)) {
+		return -EINVAL;
+	}
+	ret_owner->id = (uint64_t)id->valuedouble;
+	return hex_decode(uuid->valuestring, ret_owner->uuid, sizeof ret_owner->uuid);
+}
+
+/* NULL: no owner was admitted yet. */
+static int parse_owners(const cJSON *list, struct identity *i)
+{
+	const cJSON *row;
+	int rc = list == NULL || cJSON_IsArray(list) ? 0 : -EINVAL;
+
+	cJSON_ArrayForEach(row, list)
+	{
+		if (rc == 0) {
+			rc = i->n_owners < ARRAY_SIZE(i->owners)
+				     ? parse_owner(row, &i->owners[i->n_owners++])
+				     : -EINVAL;
+		}
+	}
+	return rc;
+}
+
+static int parse(const char *text, struct identity *i)
+{
+	cJSON *root = cJSON_Parse(text);
+	const cJSON *id = cJSON_GetObjectItemCaseSensitive(root, "id");
+	const cJSON *uuid = cJSON_GetObjectItemCaseSensitive(root, "uuid");
+	const cJSON *initialised = cJSON_GetObjectItemCaseSensitive(root, "initialised");
+	const cJSON *servers = cJSON_GetObjectItemCaseSensitive(root, "servers");
+	int rc = -EINVAL;
+
+	if (is_id(id) && cJSON_IsString(uuid) && cJSON_IsBool(initialised) &&
+		cJSON_IsArray(servers)) {
+		i->id = (uint64_t)id->valuedouble;
+		i->initialised = cJSON_IsTrue(initialised);
+		rc = hex_decode(uuid->valuestring, i->uuid, sizeof i->uuid);
+	}
+	if (rc == 0) {
+		rc = parse_server_list(servers, &i->servers);
+	}
+	i->condemned = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "condemned"));
+	if (rc == 0) {
+		rc = parse_owners(cJSON_GetObjectItemCaseSensitive(root, "owners"), i);
+	}
+	cJSON_Delete(root);
+	return rc;
+}
+
+static int read_file(const char *path, char **ret_text)
+{
+	FILE *f = fopen(path, "re");
+	char *text;
+	size_t len;
+
+	if (f == NULL) {
+		return -errno;
+	}
+	text = xcalloc(1, IDENTITY_BYTES_MAX + 1);
+	len = fread(text, 1, IDENTITY_BYTES_MAX, f);
+	(void)fclose(f); /* only read from */
+	text[len] = '\0';
+	*ret_text = text;
+	return 0;
+}
+
+int identity_load(const char *dir, struct identity *ret_identity, char *err, size_t err_size)
+{
+	char path[4096];
+	CLEANUP(freep) char *text = NULL;
+	struct identity i = {0};
+	int rc;
+
+	(void)snprintf(path, sizeof path, "%s/identity", dir);
+	rc = read_file(path, &text);
+	if (rc < 0) {
+		(void)snprintf(err, err_size, "%s: %s", path, strerror(-rc));
+		return rc;
+	}
+	if (parse(text, &i) < 0) {
+		identity_fini(&i);
+		(void)snprintf(err, err_size,
+			"%s is damaged. If the rest of the directory is whole, restore this file "
+			"from "
+			"a backup; else remove the directory and let the node join as a new one",
+			path);
+		return -EUCLEAN;
+	}
+	if (i.condemned) {
+		identity_fini(&i);
+		(void)snprintf(err, err_size,
+			"%s was an older copy, or lost what was synced, and the node has promised "
+			"what is not in it. Remove the node from the cluster, empty the directory, "
+			"and let it join as a new one",
+			dir);
+		return -EUCLEAN;
+	}
+	*ret_identity = i;
+	return 0;
+}
+
+int identity_check_new(const char *dir, char *err, size_t err_size)
+{
+	static const char *const remains[] = {"log", "vote", "snap"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(remains); i++) {
+		char path[4096];
+
+		(void)snprintf(path, sizeof path, "%s/%s", dir, remains[i]);
+		if (access(path, F_OK) == 0) {
+			(void)snprintf(err, err_size,
+				"%s is there, but %s/identity is not. Restore that file from a "
+				"backup; else remove the directory and let the node join as a new "
+				"one",
+				path, dir);
+			return -EUCLEAN;
+		}
+	}
+	return 0;
+}
+
+static void print_uuid(cJSON *object, const uint8_t uuid[16])
+{
+	char hex[2 * 16 + 1];
+
+	for (size_t k = 0; k < 16; k++) {
+		(void)snprintf(hex + 2 * k, 3, "%02x", uuid[k]);
+	}
+	(void)cJSON_AddStringToObject(object, "uuid", hex);
+}
+
+static void print_owners(cJSON *root, const struct identity *i)
+{
+	cJSON *owners = cJSON_AddArrayToObject(root, "owners");
+
+	for (size_t k = 0; k < i->n_owners; k++) {
+		cJSON *row = cJSON_CreateObject();
+
+		(void)cJSON_AddNumberToObject(row, "id", (double)i->owners[k].id);
+		print_uuid(row, i->owners[k].uuid);
+		(void)cJSON_AddItemToArray(owners, row);
+	}
+}
+
+static char *print(const struct identity *i)
+{
+	cJSON *root = cJSON_CreateObject();
+	cJSON *servers;
+	char *text;
+
+	(void)cJSON_AddNumberToObject(root, "id", (double)i->id);
+	print_uuid(root, i->uuid);
+	(void)cJSON_AddBoolToObject(root, "initialised", i->initialised);
+	if (i->condemned) {
+		(void)cJSON_AddTrueToObject(root, "condemned");
+	}
+	servers = cJSON_AddArrayToObject(root, "servers");
+	for (size_t k = 0; k < i->servers.n; k++) {
+		cJSON *row = cJSON_CreateObject();
+
+		(void)cJSON_AddNumberToObject(row, "id", (double)i->servers.servers[k].id);
+		(void)cJSON_AddStringToObject(row, "addr", i->servers.servers[k].addr);
+		(void)cJSON_AddBoolToObject(row, "voter", i->servers.servers[k].voter);
+		(void)cJSON_AddItemToArray(servers, row);
+	}
+	print_owners(root, i);
+	text = cJSON_Print(root);
+	cJSON_Delete(root);
+	ASSERT(text != NULL);
+	return text;
+}
+
+static int write_synced(const char *path, const char *text)
+{
+	ssize_t len = (ssize_t)strlen(text);
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	ssize_t written;
+	int rc = 0;
+
+	if (fd < 0) {
+		return -errno;
+	}
+	written = write(fd, text, (size_t)len);
+	if (written >= 0 && written < len) {
+		rc = -ENOSPC; /* a short write means a full disk */
+	} else if (written < 0 || fsync(fd) < 0) {
+		rc = -errno;
+	}
+	(void)close(fd); /* already synced */
+	return rc;
+}
+
+static int sync_dir(const char *dir)
+{
+	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int rc = 0;
+
+	if (fd < 0) {
+		return -errno;
+	}
+	if (fsync(fd) < 0) {
+		rc = -errno;
+	}
+	(void)close(fd); /* only synced */
+	return rc;
+}
+
+int identity_make_dir(const char *dir, char *err, size_t err_size)
+{
+	char parent[4096];
+	int rc = 0;
+
+	(void)snprintf(parent, sizeof parent, "%s/..", dir);
+	if (mkdir(dir, 0700) == 0) {
+		rc = sync_dir(parent);
+	} else if (errno != EEXIST) {
+		rc = -errno;
+	}
+	if (rc < 0) {
+		(void)snprintf(err, err_size, "%s cannot be made: %s", dir, strerror(-rc));
+	}
+	return rc;
+}
+
+int identity_store_text(
+	const char *dir, const char *name, const char *text, char *err, size_t err_size)
+{
+	char path[4096];
+	char tmp[4100];
+	int rc;
+
+	(void)snprintf(path, sizeof path, "%s/%s", dir, name);
+	(void)snprintf(tmp, sizeof tmp, "%s.tmp", path);
+	rc = write_synced(tmp, text);
+	if (rc == 0 && rename(tmp, path) < 0) {
+		rc = -errno;
+	}
+	if (rc == 0) {
+		rc = sync_dir(dir);
+	}
+	if (rc < 0) {
+		(void)unlink(tmp); /* it may not exist */
+		(void)snprintf(err, err_size, "%s cannot be written: %s", path, strerror(-rc));
+	}
+	return rc;
+}
+
+int identity_store(const char *dir, const struct identity *i, char *err, size_t err_size)
+{
+	CLEANUP(freep) char *text = print(i);
+
+	return identity_store_text(dir, "identity", text, err, err_size);
+}
+
+static int store_traced(const char *dir, const struct identity *i, const struct tracer *trace)
+{
+	char err[512];
+	int rc = identity_store(dir, i, err, sizeof err);
+
+	if (rc < 0) {
+		TRACE(trace, TRACE_ERROR, "identity.not_stored", "text=\"%s\"", err);
+	}
+	return rc;
+}
+
+int identity_add_owner(const char *dir, struct identity *i, const struct node_owner *owner,
+	const struct tracer *trace)
+{
+	int rc;
+
+	if (i->n_owners == ARRAY_SIZE(i->owners)) {
+		return -ENOBUFS;
+	}
+	i->owners[i->n_owners++] = *owner;
+	rc = store_traced(dir, i, trace);
+	if (rc < 0) {
+		i->n_owners--;
+	}
+	return rc;
+}
+
+void identity_condemn(const char *dir, struct identity *i, const struct tracer *trace)
+{
+	i->condemned = true;
+	(void)store_traced(dir, i, trace); /* the process ends in any case */
+}

@@ -1,0 +1,264 @@
+/*
+ * listen.c - see listen.h.
+ */
+#include "core/daemon/io/listen.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "coordfs/util.h"
+#include "core/raft/raft.h"
+
+#define LISTEN_BACKLOG 511
+/* Shorter than systemd's default start timeout of 90 s. */
+#define NAMES_WAIT_S 60
+
+/* The port between nodes, the HTTP API's port and its Unix socket. */
+#define SOCKETS_MAX 4
+
+static struct passed {
+	char at[RAFT_ADDR_MAX];
+	int fd;
+	bool inherited; /* not asked for yet */
+} sockets[SOCKETS_MAX];
+static size_t n_sockets;
+
+static void add(const char *at, int fd, bool inherited)
+{
+	struct passed *s = &sockets[n_sockets];
+
+	if (n_sockets < SOCKETS_MAX && strlen(at) < sizeof s->at) {
+		n_sockets++;
+		(void)strcpy(s->at, at); /* it has room */
+		s->fd = fd;
+		s->inherited = inherited;
+	}
+}
+
+void listen_note(const char *at, int fd)
+{
+	add(at, fd, false);
+}
+
+void listen_inherit(const char *at, int fd)
+{
+	add(at, fd, true);
+}
+
+int listen_inherited(const char *at)
+{
+	for (size_t i = 0; i < n_sockets; i++) {
+		if (sockets[i].inherited && strcmp(sockets[i].at, at) == 0) {
+			sockets[i].inherited = false;
+			return sockets[i].fd;
+		}
+	}
+	return -ENOENT;
+}
+
+void listen_each(void (*fn)(void *arg, const char *at, int fd), void *arg)
+{
+	for (size_t i = 0; i < n_sockets; i++) {
+		fn(arg, sockets[i].at, sockets[i].fd);
+	}
+}
+
+int listen_split(const char *text, char *ret_host, size_t host_size, const char **ret_port)
+{
+	const char *colon = strrchr(text, ':');
+	char *end;
+	long port;
+	size_t len;
+
+	if (colon == NULL || colon == text || colon[1] < '0' || colon[1] > '9') {
+		return -EINVAL;
+	}
+	len = (size_t)(colon - text);
+	if (text[0] == '[' && colon[-1] == ']') {
+		text++;
+		len -= 2;
+	}
+	if (len == 0 || len >= host_size) {
+		return -EINVAL;
+	}
+	memcpy(ret_host, text, len);
+	ret_host[len] = '\0';
+	*ret_port = colon + 1;
+	port = strtol(colon + 1, &end, 10); /* LONG_MAX if it overflows */
+	return *end == '\0' && port > 0 && port <= UINT16_MAX ? 0 : -EINVAL;
+}
+
+/* Errors are ignored: the sockets work without these options. Accepted sockets inherit them. */
+static void set_options(int fd)
+{
+	static const int on = 1, keepalive_s = 10;
+
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &keepalive_s, sizeof keepalive_s);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &keepalive_s, sizeof keepalive_s);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+}
+
+int listen_at(const struct sockaddr *addr, socklen_t len)
+{
+	int fd = socket(addr->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int rc;
+
+	if (fd < 0) {
+		return -errno;
+	}
+	if (addr->sa_family != AF_UNIX) {
+		set_options(fd);
+	}
+	if (bind(fd, addr, len) < 0 || listen(fd, LISTEN_BACKLOG) < 0) {
+		rc = -errno;
+		(void)close(fd); /* nothing was written to it */
+		return rc;
+	}
+	return fd;
+}
+
+/* Retry for a while: just after a boot, the name servers may not be reachable yet. */
+static int resolve(const char *host, const char *port, struct addrinfo **ret_list)
+{
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
+	int rc = getaddrinfo(host, port, &hints, ret_list);
+
+	if (rc == EAI_AGAIN) {
+		(void)fprintf(
+			stderr, "coordd: cannot find the address of %s yet: trying again\n", host);
+	}
+	for (int i = 0; rc == EAI_AGAIN && i < NAMES_WAIT_S; i++) {
+		(void)sleep(1);
+		rc = getaddrinfo(host, port, &hints, ret_list);
+	}
+	return rc;
+}
+
+void listen_await_name(const char *addr)
+{
+	struct addrinfo *list = NULL;
+	char host[RAFT_ADDR_MAX];
+	const char *port;
+
+	if (listen_split(addr, host, sizeof host, &port) == 0 && resolve(host, port, &list) == 0) {
+		freeaddrinfo(list);
+	}
+}
+
+static int find_addresses(const char *addr, struct addrinfo **ret_list, char *ret_host,
+	size_t host_size, const char **ret_port, char *err, size_t err_size)
+{
+	int rc = listen_split(addr, ret_host, host_size, ret_port);
+
+	if (rc < 0) {
+		(void)snprintf(err, err_size, "\"%s\" is not HOST:PORT", addr);
+		return rc;
+	}
+	rc = resolve(ret_host, *ret_port, ret_list);
+	if (rc != 0) {
+		(void)snprintf(
+			err, err_size, "cannot find the address of %s: %s", addr, gai_strerror(rc));
+		return -EADDRNOTAVAIL;
+	}
+	return 0;
+}
+
+/* Does this machine have the address? */
+static bool is_own(const struct addrinfo *a)
+{
+	struct sockaddr_storage addr = {0};
+	int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	bool own;
+
+	memcpy(&addr, a->ai_addr, a->ai_addrlen);
+	/* Any port: both families have it at the same place. */
+	((struct sockaddr_in *)&addr)->sin_port = 0;
+	own = fd >= 0 && bind(fd, (struct sockaddr *)&addr, a->ai_addrlen) == 0;
+	(void)close(fd); /* nothing was written to it */
+	return own;
+}
+
+static bool is_of_installer(const struct addrinfo *a)
+{
+	return a->ai_family == AF_INET &&
+	       ((const struct sockaddr_in *)a->ai_addr)->sin_addr.s_addr == htonl(0x7f000101);
+}
+
+/* Returns where the former process has listened with the port of `addr`; NULL: nowhere. */
+static const char *inherited_at_port(const char *addr)
+{
+	const char *port = strrchr(addr, ':');
+
+	for (size_t i = 0; port != NULL && i < n_sockets; i++) {
+		const char *other = strrchr(sockets[i].at, ':');
+
+		if (sockets[i].inherited && other != NULL && strcmp(other, port) == 0) {
+			return sockets[i].at;
+		}
+	}
+	return NULL;
+}
+
+int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size)
+{
+	struct addrinfo *list = NULL;
+	const struct addrinfo *a;
+	char host[RAFT_ADDR_MAX];
+	const char *inherited = inherited_at_port(addr);
+	const char *port;
+	int rc;
+
+	if (inherited != NULL) { /* the name may have another address by now */
+		(void)snprintf(ret_addr, size, "%s", inherited);
+		return 0;
+	}
+	rc = find_addresses(addr, &list, host, sizeof host, &port, err, err_size);
+	if (rc < 0) {
+		return rc;
+	}
+	for (a = list; a != NULL && !is_own(a); a = a->ai_next) {
+	}
+	if (a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0)) {
+		(void)snprintf(ret_addr, size, "%s", addr);
+	} else {
+		(void)snprintf(ret_addr, size, "%s:%s", addr[0] == '[' ? "[::]" : "0.0.0.0", port);
+	}
+	freeaddrinfo(list);
+	return 0;
+}
+
+int listen_open(const char *addr, char *err, size_t err_size)
+{
+	struct addrinfo *list = NULL;
+	char host[RAFT_ADDR_MAX];
+	const char *port;
+	int rc = listen_inherited(addr);
+
+	if (rc >= 0) {
+		return rc;
+	}
+	rc = find_addresses(addr, &list, host, sizeof host, &port, err, err_size);
+	if (rc < 0) {
+		return rc;
+	}
+	rc = -EADDRNOTAVAIL;
+	/* A name may have an address that this machine lacks, such as ::1 without IPv6. */
+	for (const struct addrinfo *a = list; a != NULL && rc < 0; a = a->ai_next) {
+		rc = listen_at(a->ai_addr, a->ai_addrlen);
+	}
+	freeaddrinfo(list);
+	if (rc < 0) {
+		(void)snprintf(err, err_size, "cannot listen on %s: %s", addr, strerror(-rc));
+	} else {
+		listen_note(addr, rc);
+	}
+	return rc;
+}

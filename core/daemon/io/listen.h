@@ -1,0 +1,38 @@
+/*
+ * listen.h - listening sockets.
+ */
+#ifndef COORDFS_IO_LISTEN_H
+#define COORDFS_IO_LISTEN_H
+
+#include <stddef.h>
+#include <sys/socket.h>
+
+/* Split "HOST:PORT" or "[HOST]:PORT". The host is copied; the port points into `text`. -EINVAL: the
+ * text is neither. */
+int listen_split(const char *text, char *ret_host, size_t host_size, const char **ret_port);
+/* Listen at "HOST:PORT" or "[HOST]:PORT". Returns a descriptor, or a negative errno with one
+ * sentence in `err`. */
+int listen_open(const char *addr, char *err, size_t err_size);
+/* Choose where to listen if others reach this node at `addr`. That is `addr` itself, or all
+ * addresses if this machine does not have it, as behind a router, or if it is 127.0.1.1, which
+ * Debian's installer gives to the machine's name. If the former process has passed on a socket with
+ * this port, that socket's address is chosen. */
+int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
+/* At start-up: block until the address resolves, for a minute at most. */
+void listen_await_name(const char *addr);
+int listen_at(const struct sockaddr *addr, socklen_t len);
+
+/* --- sockets that stay open for the next process (core/daemon/relay.h)
+ * ---------------------------------
+ */
+
+/* Returns the socket on which the former process has listened at `at`, the address or path as
+ * given. -ENOENT: there is none. */
+int listen_inherited(const char *at);
+/* This process listens there: listen_each() passes it on. listen_open() does both by itself. */
+void listen_note(const char *at, int fd);
+void listen_each(void (*fn)(void *arg, const char *at, int fd), void *arg);
+/* The former process has passed this one on. */
+void listen_inherit(const char *at, int fd);
+
+#endif

@@ -1,0 +1,69 @@
+/*
+ * log.c - see log.h.
+ */
+#include "core/daemon/io/log.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "coordfs/clock.h"
+
+static const struct {
+	const char *name;
+	const char *priority;
+} levels[] = {
+	[TRACE_ERROR] = {"ERROR", "<3>"},
+	[TRACE_WARN] = {"WARN", "<4>"},
+	[TRACE_INFO] = {"INFO", "<6>"},
+	[TRACE_DEBUG] = {"DEBUG", "<7>"},
+};
+
+static bool to_journal;
+
+/* systemd says which file the journal is, as a child may have another standard error. */
+static bool is_journal(const char *stream)
+{
+	char is[64];
+	struct stat st;
+
+	if (stream == NULL || fstat(STDERR_FILENO, &st) < 0) {
+		return false;
+	}
+	(void)snprintf(is, sizeof is, "%llu:%llu", (unsigned long long)st.st_dev,
+		(unsigned long long)st.st_ino);
+	return strcmp(stream, is) == 0;
+}
+
+void log_open(void)
+{
+	(void)setvbuf(stderr, NULL, _IOLBF, 4096); /* lines of several threads stay whole */
+	to_journal = is_journal(getenv("JOURNAL_STREAM"));
+}
+
+static const char *priority(enum trace_level level)
+{
+	return to_journal ? levels[level].priority : "";
+}
+
+void log_event(void *ctx, enum trace_level level, const char *event, const char *kv)
+{
+	uint64_t now = clock_unix_ms();
+	time_t seconds = (time_t)(now / 1000);
+	struct tm tm;
+	char when[32];
+
+	(void)gmtime_r(&seconds, &tm);
+	(void)strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S", &tm);
+	(void)fprintf(stderr, "%s%s.%03uZ %s %s %s\n", priority(level), when,
+		(unsigned)(now % 1000), levels[level].name, event, kv);
+}
+
+void log_last(const char *text)
+{
+	(void)fprintf(stderr, "%scoordd: %s\n", priority(TRACE_ERROR), text);
+	(void)fflush(stderr);
+}

@@ -1,0 +1,249 @@
+/*
+ * members_http.c - see members_http.h.
+ *
+ *   {"op":"add","addr":"host:port"}   -> 200 {"id":4,"servers":[{"id":1,"addr":"…","voter":true}]}
+ *   {"op":"promote"|"demote"|"remove","id":4}  -> 200 {"id":4}
+ * Errors: {"error":"EEXIST","message":"…"} with a fitting status.
+ */
+#include "core/daemon/io/members_http.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/daemon/io/http_json.h"
+#include "core/daemon/io/identity.h"
+#include "core/daemon/io/listen.h"
+
+struct change {
+	struct http_request *request;
+	struct node *node;
+};
+
+static int http_status(int error)
+{
+	switch (error) {
+	case ENOENT:
+		return 404;
+	case EEXIST:
+	case EPERM:
+	case ENOBUFS:
+	case EPROTO:
+		return 409;
+	case ESHUTDOWN:
+		return 503;
+	case ETIMEDOUT:
+		return 504;
+	default:
+		return 500;
+	}
+}
+
+static void add_servers(cJSON *body, const struct node *n)
+{
+	const struct raft_config *config = raft_config(node_raft(n));
+	cJSON *list = cJSON_AddArrayToObject(body, "servers");
+
+	for (size_t i = 0; i < config->n; i++) {
+		cJSON *row = cJSON_CreateObject();
+
+		(void)cJSON_AddNumberToObject(row, "id", (double)config->servers[i].id);
+		(void)cJSON_AddStringToObject(row, "addr", config->servers[i].addr);
+		(void)cJSON_AddBoolToObject(row, "voter", config->servers[i].voter);
+		(void)cJSON_AddItemToArray(list, row);
+	}
+}
+
+static void changed(void *arg, int error, uint64_t id, const char *text)
+{
+	struct change *c = arg;
+
+	if (error != 0) {
+		http_answer_error(c->request, http_status(error), strerrorname_np(error), text);
+	} else {
+		cJSON *body = cJSON_CreateObject();
+
+		(void)cJSON_AddNumberToObject(body, "id", (double)id);
+		add_servers(body, c->node);
+		http_answer_json(c->request, 200, body);
+	}
+	free(c);
+}
+
+static void begin(struct node *n, struct http_request *r, enum raft_change what, uint64_t id,
+	const char *addr)
+{
+	struct change *c = xcalloc(1, sizeof *c);
+
+	c->request = r;
+	c->node = n;
+	node_change_member(n, what, id, addr, changed, c);
+}
+
+static bool is_id(const cJSON *item)
+{
+	return cJSON_IsNumber(item) && identity_id_valid(item->valuedouble);
+}
+
+static void on_json(struct node *n, struct http_request *r, const cJSON *root)
+{
+	const cJSON *op = cJSON_GetObjectItemCaseSensitive(root, "op");
+	const cJSON *id = cJSON_GetObjectItemCaseSensitive(root, "id");
+	const cJSON *addr = cJSON_GetObjectItemCaseSensitive(root, "addr");
+	const char *what = cJSON_IsString(op) ? op->valuestring : "";
+	static const struct {
+		const char *op;
+		enum raft_change change;
+	} changes[] = {{"promote", RAFT_PROMOTE}, {"demote", RAFT_DEMOTE}, {"remove", RAFT_REMOVE}};
+	size_t i = 0;
+
+	if (strcmp(what, "add") == 0) {
+		if (!cJSON_IsString(addr) || !identity_addr_reachable(addr->valuestring)) {
+			http_answer_error(
+				r, 400, "EINVAL", "'addr' must be HOST:PORT as others reach it");
+			return;
+		}
+		begin(n, r, RAFT_ADD_LEARNER, 0, addr->valuestring);
+		return;
+	}
+	while (i < ARRAY_SIZE(changes) && strcmp(what, changes[i].op) != 0) {
+		i++;
+	}
+	if (i == ARRAY_SIZE(changes)) {
+		http_answer_error(r, 400, "EINVAL", "'op' must be add, promote, demote or remove");
+	} else if (!is_id(id)) {
+		http_answer_error(r, 400, "EINVAL", "'id' must be the number of a node");
+	} else {
+		begin(n, r, changes[i].change, (uint64_t)id->valuedouble, NULL);
+	}
+}
+
+void members_http_request(
+	struct node *n, struct http_request *r, const char *method, const void *body, size_t len)
+{
+	cJSON *root = http_post_object(r, method, body, len);
+
+	if (root != NULL) {
+		on_json(n, r, root);
+		cJSON_Delete(root);
+	}
+}
+
+/* --- joining -------------------------------------------------------------------------------- */
+
+/* Parse one server of the answer. -EBADMSG */
+static int parse_server(const cJSON *row, struct raft_server *ret_server)
+{
+	const cJSON *id = cJSON_GetObjectItemCaseSensitive(row, "id");
+	const cJSON *addr = cJSON_GetObjectItemCaseSensitive(row, "addr");
+	const cJSON *voter = cJSON_GetObjectItemCaseSensitive(row, "voter");
+
+	if (!is_id(id) || !cJSON_IsString(addr) || !identity_addr_valid(addr->valuestring) ||
+		!cJSON_IsBool(voter)) {
+		return -EBADMSG;
+	}
+	*ret_server =
+		(struct raft_server){.id = (uint64_t)id->valuedouble, .voter = cJSON_IsTrue(voter)};
+	(void)snprintf(ret_server->addr, sizeof ret_server->addr, "%s", addr->valuestring);
+	return 0;
+}
+
+/* Add this node if it is missing: the answering node may not have applied the change yet. */
+static int parse_servers(
+	const cJSON *list, uint64_t own_id, const char *own_addr, struct raft_config *ret_servers)
+{
+	struct raft_server rows[RAFT_SERVERS_MAX + 1];
+	struct raft_config c = {.servers = rows};
+	const cJSON *row;
+
+	cJSON_ArrayForEach(row, list)
+	{
+		if (c.n == RAFT_SERVERS_MAX || parse_server(row, &rows[c.n]) < 0) {
+			return -EBADMSG;
+		}
+		c.n++;
+	}
+	if (raft_config_find(&c, own_id) == NULL) {
+		rows[c.n] = (struct raft_server){.id = own_id};
+		(void)snprintf(rows[c.n++].addr, RAFT_ADDR_MAX, "%s", own_addr);
+	}
+	return raft_config_copy(&c, ret_servers);
+}
+
+/* Parse the configuration to use until the log has one. This node is a learner in it. */
+static int parse_joined(
+	const char *text, const char *own_addr, uint64_t *ret_id, struct raft_config *ret_servers)
+{
+	cJSON *root = cJSON_Parse(text);
+	const cJSON *id = cJSON_GetObjectItemCaseSensitive(root, "id");
+	int rc = is_id(id) ? 0 : -EBADMSG;
+
+	if (rc == 0) {
+		*ret_id = (uint64_t)id->valuedouble;
+		rc = parse_servers(cJSON_GetObjectItemCaseSensitive(root, "servers"), *ret_id,
+			own_addr, ret_servers);
+	}
+	cJSON_Delete(root);
+	return rc;
+}
+
+/* -EPERM: the cluster has refused. */
+static int ask_members(const char *through, const char *secret, const char *body, char **ret_answer,
+	char *err, size_t err_size)
+{
+	CLEANUP(freep) char *answer = NULL;
+	char why[256] = "";
+	int rc = peers_ask(through, secret, "POST", "/members", body, &answer, why, sizeof why);
+
+	if (rc == 200) {
+		*ret_answer = TAKE(answer);
+		return 0;
+	}
+	if (rc > 0) {
+		http_explain(through, rc, answer, why, sizeof why);
+		rc = -EPERM;
+	}
+	(void)snprintf(err, err_size, "cannot join through %s: %s", through, why);
+	return rc;
+}
+
+/* Before the node starts: it is promoted only when it has a session. */
+static int demote(const char *through, const char *secret, uint64_t id, char *err, size_t err_size)
+{
+	CLEANUP(freep) char *answer = NULL;
+	char body[64], ignored[256];
+	int rc;
+
+	(void)snprintf(body, sizeof body, "{\"op\":\"demote\",\"id\":%" PRIu64 "}", id);
+	rc = ask_members(through, secret, body, &answer, err, err_size);
+	if (rc < 0) {
+		/* The node does not start, and must not be waited for. If this fails too, a person
+		 * can remove it. */
+		(void)snprintf(body, sizeof body, "{\"op\":\"remove\",\"id\":%" PRIu64 "}", id);
+		(void)ask_members(through, secret, body, &answer, ignored, sizeof ignored);
+	}
+	return rc;
+}
+
+int members_http_join(const char *through, const char *secret, const char *addr, bool learner,
+	uint64_t *ret_id, struct raft_config *ret_servers, char *err, size_t err_size)
+{
+	char body[RAFT_ADDR_MAX + 64];
+	CLEANUP(freep) char *answer = NULL;
+	int rc;
+
+	listen_await_name(through);
+	(void)snprintf(body, sizeof body, "{\"op\":\"add\",\"addr\":\"%s\"}", addr);
+	rc = ask_members(through, secret, body, &answer, err, err_size);
+	if (rc < 0) {
+		return rc;
+	}
+	rc = parse_joined(answer, addr, ret_id, ret_servers);
+	if (rc < 0) {
+		(void)snprintf(err, err_size,
+			"cannot join through %s: its answer is not understood", through);
+	} else if (learner) {
+		rc = demote(through, secret, *ret_id, err, err_size);
+	}
+	return rc;
+}

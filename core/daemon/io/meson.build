@@ -1,0 +1,16 @@
+io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json.c', 'kept.c', 'listen.c', 'locks_http.c', 'log.c',
+  'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
+  'units.c')
+io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/endless.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c',
+  'httpd/takeover.c')
+io_sources += files('peers/ask.c', 'peers/curl_loop.c', 'peers/guest.c', 'peers/http_in.c', 'peers/invite.c', 'peers/out.c', 'peers/peers.c', 'peers/renewal.c',
+  'peers/resolver.c', 'peers/stream_in.c', 'peers/tls.c')
+io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')
+io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
+io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
+# What reads the words of others, for the fuzzer.
+io_readers = files('identity.c', 'redis/text.c')
+io_reader_deps = [dep_cjson, dep_hiredis]
+lib_io = static_library('io', io_sources, io_readers,
+  include_directories: inc, dependencies: [dep_uv, dep_curl, dep_ssl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
+  c_args: strict_args)

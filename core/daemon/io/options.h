@@ -1,0 +1,29 @@
+/*
+ * options.h - the command line of coordd.
+ */
+#ifndef COORDFS_IO_OPTIONS_H
+#define COORDFS_IO_OPTIONS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "core/daemon/io/credentials.h"
+#include "core/daemon/io/server.h"
+
+struct options {
+	struct server_options server;
+	struct credentials_files http; /* for clients of the HTTP API */
+	const char *mountpoint;        /* NULL: no mount */
+	bool read_only;
+	bool no_kernel_cache;
+	bool allow_other;
+	int lost_signal; /* 0: none */
+	enum trace_level log_level;
+	unsigned takes_over; /* --takes-over: only say whether this program can; 0: not asked */
+};
+
+/* Returns -1 to continue, otherwise the exit status (--help, --version, usage errors). Strings are
+ * borrowed from argv. */
+int options_parse(int argc, char **argv, struct options *ret_options);
+
+#endif

@@ -1,0 +1,125 @@
+/*
+ * renewal.c - changes the secret while everything runs.
+ *
+ * Making keys from a secret takes a few hundredths of a second, in which the node could not keep
+ * its leases. So a thread makes them, and the loop then changes to them in one step. Streams go on,
+ * because only members can have them; other connections must prove themselves again.
+ */
+#include "coordfs/util.h"
+#include "core/daemon/io/peers/internal.h"
+
+struct renewal {
+	struct peers *peers; /* borrowed; NULL: they were closed */
+	uv_work_t work;
+	char *secret;   /* owned */
+	char *addrs[3]; /* owned */
+	struct tls tls;
+	int rc;
+	char err[256];
+};
+
+static void renewal_free(struct renewal *r)
+{
+	tls_fini(&r->tls);
+	for (size_t i = 0; i < ARRAY_SIZE(r->addrs); i++) {
+		free(r->addrs[i]);
+	}
+	free(r->secret);
+	free(r);
+}
+
+/* In a thread of uv. */
+static void make(uv_work_t *work)
+{
+	struct renewal *r = CONTAINER_OF(work, struct renewal, work);
+
+	r->rc = tls_init(&r->tls, r->secret, (const char *const *)r->addrs, r->err, sizeof r->err);
+}
+
+/* Change to what `r` has, which gets the former secret and certificates. */
+static void use(struct peers *p, struct renewal *r)
+{
+	struct curl_slist *headers = p->plain_headers;
+	struct tls tls = p->tls;
+	char *secret = p->secret;
+	struct peer_out *o, *next;
+	const char *wrong;
+
+	p->tls = r->tls;
+	p->secret = r->secret;
+	r->tls = tls;
+	r->secret = secret;
+	wrong = http_in_use_tls(p);
+	ASSERT(wrong == NULL); /* tls_init() has made it */
+	p->plain_headers = peer_out_headers(p, true);
+	HASH_ITER (hh, p->outs, o, next) {
+		peer_out_renew(o);
+	}
+	curl_slist_free_all(headers);
+	TRACE(&p->trace, TRACE_INFO, "secret.changed", "accepted=%d",
+		strchr(p->secret, '\n') != NULL ? 2 : 1);
+	if (p->events.renewed != NULL) {
+		p->events.renewed(p->events.ctx);
+	}
+}
+
+static void on_made(uv_work_t *work, int status)
+{
+	struct renewal *r = CONTAINER_OF(work, struct renewal, work);
+	struct peers *p = r->peers;
+	char *next;
+
+	if (p != NULL) {
+		p->renewal = NULL;
+		if (r->rc < 0) {
+			TRACE(&p->trace, TRACE_WARN, "secret.refused",
+				"text=\"%s; the former one stays valid\"", r->err);
+		} else {
+			use(p, r);
+		}
+		next = TAKE(p->next_secret);
+		if (next != NULL) {
+			peers_set_secret(p, next);
+			free(next);
+		}
+	}
+	renewal_free(r);
+}
+
+void peers_set_secret(struct peers *p, const char *secret)
+{
+	struct renewal *r;
+	int rc;
+
+	if (p->closing) {
+		return;
+	}
+	if (p->renewal != NULL) {
+		free(p->next_secret);
+		p->next_secret = xstrdup(secret);
+		return;
+	}
+	r = xcalloc(1, sizeof *r);
+	r->peers = p;
+	r->secret = xstrdup(secret);
+	for (size_t i = 0; i < ARRAY_SIZE(r->addrs) && p->addrs[i] != NULL; i++) {
+		r->addrs[i] = xstrdup(p->addrs[i]);
+	}
+	p->renewal = r;
+	rc = uv_queue_work(p->loop, &r->work, make, on_made);
+	ASSERT(rc == 0); /* fails only without a function */
+}
+
+bool peers_are_renewing(const struct peers *p)
+{
+	return p->renewal != NULL;
+}
+
+void renewal_cancel(struct peers *p)
+{
+	if (p->renewal != NULL) {
+		p->renewal->peers = NULL; /* on_made() frees the rest */
+		p->renewal = NULL;
+	}
+	free(TAKE(p->next_secret));
+}

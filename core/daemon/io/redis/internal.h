@@ -1,0 +1,101 @@
+/*
+ * internal.h - what redis.c and redis/map.c share.
+ */
+#ifndef COORDFS_IO_REDIS_INTERNAL_H
+#define COORDFS_IO_REDIS_INTERNAL_H
+
+#include <uthash.h>
+
+#include "core/daemon/io/redis/redis.h"
+#include "core/daemon/io/redis/link.h"
+#include "core/daemon/io/redis/text.h"
+
+enum redis_op_kind {
+	REDIS_PUT,
+	REDIS_GET,
+	REDIS_DROP,
+};
+
+enum redis_op_state {
+	REDIS_OP_WAITS, /* for its server, or until after_ms */
+	REDIS_OP_SENT,
+	REDIS_OP_COPIES, /* a put that its master has, and a replica should get */
+	REDIS_OP_SAFE,   /* a put about to be reported as done */
+};
+
+struct redis_op {
+	struct redis *redis;
+	enum redis_op_kind kind;
+	enum redis_op_state state;
+	struct store_key key;
+	uint64_t request; /* of a get */
+	uint16_t slot;
+	bool forgotten; /* the result is not wanted any more; in SENT, the reply is still awaited */
+	uint64_t after_ms; /* WAITS: do not send before */
+	uint64_t copy;     /* COPIES: position in the order of puts */
+	unsigned hops;     /* how many redirections were followed */
+	char *command;     /* owned: redisFreeCommand() */
+	size_t len;
+	struct redis_link *link;      /* borrowed: SENT, COPIES */
+	struct redis_op *prev, *next; /* redis->waiting, sent, copying or safe */
+	UT_hash_handle hh;            /* redis->puts by key.thing, redis->gets by request */
+};
+
+/* The known servers, and which of them has which keys. */
+struct redis_map {
+	struct redis_link *links; /* utlist; owned */
+	size_t n_links;           /* including those being closed */
+	bool cluster;
+	bool known;                  /* of a cluster: the slot map was received */
+	struct redis_link **by_slot; /* owned: REDIS_SLOTS entries; NULL: no known server */
+	bool asking;
+	uint64_t asked_ms;
+	uint64_t question; /* number of the last CLUSTER SLOTS: older replies are ignored */
+	bool stale;        /* the map may be outdated: ask again */
+};
+
+struct redis {
+	uv_loop_t *loop; /* borrowed */
+	struct redis_options o;
+	struct redis_events events;
+	struct redis_link_events link_events;
+	struct redis_map map;
+	uv_timer_t tick;
+	struct redis_op *waiting; /* utlists; owned */
+	struct redis_op *sent;
+	struct redis_op *copying;
+	struct redis_op *safe;
+	struct redis_op *puts; /* uthash */
+	struct redis_op *gets; /* uthash */
+	size_t n_drops;
+	uint64_t last_copy;
+	uint64_t idle_ms; /* when no request waited for a server last */
+	uint64_t role_ms; /* when all servers were last asked for their role */
+	struct {
+		uint64_t cluster;
+		struct redis_link *link; /* borrowed: the server to list next; NULL: none */
+		char cursor[32];
+	} list;
+	void (*closed)(void *ctx);
+	void *closed_ctx;
+};
+
+/* --- redis/map.c ---------------------------------------------------------------------------- */
+
+void redis_map_init(struct redis *r);
+void redis_map_close(struct redis *r);
+void redis_map_tick(struct redis *r);
+/* The server that has the slot, if it can take requests now; otherwise NULL. */
+struct redis_link *redis_map_find(struct redis *r, uint16_t slot);
+/* Apply a redirection that `from` has sent. Returns the new server, which may not be up. */
+struct redis_link *redis_map_redirected(
+	struct redis *r, const struct redis_link *from, const struct redis_redirection *to);
+void redis_map_doubt(struct redis *r);
+/* The next master after `after` (NULL: the first) that can take requests, in the order of
+ * addresses; NULL: there is no other. */
+struct redis_link *redis_map_next(const struct redis *r, const struct redis_link *after);
+void redis_map_ask_roles(struct redis *r);
+/* Called when a connection is up. */
+void redis_map_up(struct redis *r, struct redis_link *l);
+
+#endif

@@ -1,0 +1,465 @@
+/*
+ * link.c - see redis/link.h.
+ */
+#include "core/daemon/io/redis/link.h"
+
+#include <utlist.h>
+
+#include "coordfs/util.h"
+
+/* A server that is silent for so long is treated as gone: another one may have taken over its
+ * slots. Arbitrary; rewriting its append-only file can delay a busy server. */
+#define SILENCE_MS 4000
+#define PAUSE_LEAST_MS 50
+#define PAUSE_MOST_MS 1000
+#define READ_BYTES 65536
+/* How long a master without replicas still counts as paired. A replica with a broken connection is
+ * back by then, and a replica of a restarted master mostly has all data by then. Arbitrary; pushes
+ * wait this long after a replica has gone for good. */
+#define ALONE_MS 10000
+#define SAID_AGAIN_MS 60000 /* arbitrary: when to repeat the same text */
+
+static void trace(
+	const struct redis_link *l, enum trace_level level, const char *event, const char *text)
+{
+	TRACE(&l->events->trace, level, event, "server=%s text=\"%s\"", l->addr, text);
+}
+
+void redis_link_tell(
+	struct redis_link *l, enum trace_level level, const char *event, const char *text)
+{
+	uint64_t now_ms = uv_now(l->loop);
+
+	if (strncmp(l->said, text, sizeof l->said - 1) != 0 ||
+		now_ms >= l->said_ms + SAID_AGAIN_MS) {
+		(void)snprintf(l->said, sizeof l->said, "%s", text);
+		l->said_ms = now_ms;
+		trace(l, level, event, text);
+	}
+}
+
+/* --- the end of a connection ---------------------------------------------------------------- */
+
+static void settle(struct redis_link *l)
+{
+	const struct redis_link_events *events = l->events;
+
+	if (l->resolves || l->step == LINK_BREAKS) {
+		return; /* a callback is still pending */
+	}
+	if (l->closing) {
+		wire_buf_fini(&l->out);
+		wire_buf_fini(&l->writing);
+		free(l);
+		events->closed(events->ctx);
+	}
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	struct redis_link *l = handle->data;
+
+	l->step = LINK_AWAY;
+	l->writes = false;
+	settle(l);
+}
+
+static void answer_all(struct redis_link *l)
+{
+	struct redis_question *q;
+
+	while ((q = l->questions) != NULL) {
+		DL_DELETE(l->questions, q);
+		q->fn(q->arg, NULL);
+		free(q);
+	}
+}
+
+/* Close the connection. `why`: the reason to trace; NULL: it is traced already. */
+static void lose(struct redis_link *l, const char *why)
+{
+	bool was_up = l->step == LINK_UP;
+
+	if (l->step == LINK_AWAY || l->step == LINK_BREAKS) {
+		return;
+	}
+	if (was_up && !l->closing) {
+		trace(l, TRACE_WARN, "store.lost", why != NULL ? why : "it does not serve");
+	} else if (!l->closing && why != NULL) {
+		redis_link_tell(l, TRACE_WARN, "store.unreached", why);
+	}
+	l->step = LINK_BREAKS;
+	l->pause_ms = was_up ? PAUSE_LEAST_MS : MIN(2 * l->pause_ms, PAUSE_MOST_MS);
+	l->retry_ms = uv_now(l->loop) + l->pause_ms;
+	l->out.len = 0;
+	if (l->reader != NULL) {
+		redisReaderFree(TAKE(l->reader));
+	}
+	uv_close((uv_handle_t *)&l->tcp, on_closed);
+	if (was_up) {
+		l->events->down(l->events->ctx, l);
+	}
+	answer_all(l);
+}
+
+/* --- commands and replies ------------------------------------------------------------------- */
+
+static void flush(struct redis_link *l);
+
+static void on_written(uv_write_t *write, int status)
+{
+	struct redis_link *l = write->data;
+
+	l->writes = false;
+	if (status < 0) {
+		lose(l, uv_strerror(status));
+	} else {
+		flush(l);
+	}
+}
+
+/* Write everything queued at once. Commands added during a write go out together after it. */
+static void flush(struct redis_link *l)
+{
+	struct wire_buf spare = l->writing;
+	uv_buf_t buf;
+	int rc;
+
+	if (l->writes || l->out.len == 0) {
+		return;
+	}
+	l->writing = l->out;
+	l->out = spare;
+	l->out.len = 0;
+	l->writes = true;
+	l->write.data = l;
+	buf = uv_buf_init((char *)l->writing.data, (unsigned)l->writing.len);
+	rc = uv_write(&l->write, (uv_stream_t *)&l->tcp, &buf, 1, on_written);
+	if (rc < 0) {
+		l->writes = false;
+		lose(l, uv_strerror(rc));
+	}
+}
+
+void redis_link_ask(
+	struct redis_link *l, const char *command, size_t len, redis_reply_fn *fn, void *arg)
+{
+	struct redis_question *q;
+
+	if (l->step != LINK_GREETS && l->step != LINK_UP) {
+		fn(arg, NULL);
+		return;
+	}
+	q = xcalloc(1, sizeof *q);
+	if (l->questions == NULL) {
+		l->heard_ms = uv_now(l->loop);
+	}
+	q->fn = fn;
+	q->arg = arg;
+	DL_APPEND(l->questions, q);
+	wire_buf_append(&l->out, command, len);
+	flush(l);
+}
+
+void redis_link_askf(struct redis_link *l, redis_reply_fn *fn, void *arg, const char *format, ...)
+{
+	char *command = NULL;
+	va_list ap;
+	int len;
+
+	va_start(ap, format);
+	len = redisvFormatCommand(&command, format, ap);
+	va_end(ap);
+	ASSERT(len > 0); /* fails only without memory */
+	redis_link_ask(l, command, (size_t)len, fn, arg);
+	redisFreeCommand(command);
+}
+
+static void take_reply(struct redis_link *l, const redisReply *reply)
+{
+	struct redis_question *q = l->questions;
+
+	if (q == NULL) {
+		lose(l, "it answers what nobody has asked");
+		return;
+	}
+	if (reply->type == REDIS_REPLY_ERROR && strncmp(reply->str, "DENIED ", 7) == 0) {
+		/* Protected mode: the server refuses the connection, not one command. */
+		lose(l, reply->str);
+		return;
+	}
+	DL_DELETE(l->questions, q);
+	q->fn(q->arg, reply);
+	free(q);
+}
+
+static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+	struct redis_link *l = stream->data;
+	void *reply = NULL;
+
+	if (n > 0) {
+		l->heard_ms = uv_now(l->loop);
+		(void)redisReaderFeed(l->reader, buf->base, (size_t)n); /* errors show up below */
+	}
+	free(buf->base);
+	if (n < 0) {
+		lose(l, uv_strerror((int)n));
+	}
+	while (l->reader != NULL) {
+		if (redisReaderGetReply(l->reader, &reply) != REDIS_OK) {
+			lose(l, "it speaks something else");
+			return;
+		}
+		if (reply == NULL) {
+			return;
+		}
+		take_reply(l, reply);
+		freeReplyObject(reply);
+	}
+}
+
+static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *buf)
+{
+	(void)handle;
+	(void)size;
+	*buf = uv_buf_init(xmalloc(READ_BYTES), READ_BYTES);
+}
+
+/* --- greetings ------------------------------------------------------------------------------ */
+
+static void on_password(void *arg, const redisReply *reply)
+{
+	if (reply != NULL && reply->type == REDIS_REPLY_ERROR) {
+		redis_link_tell(arg, TRACE_ERROR, "store.refused", reply->str);
+		if (strncmp(reply->str, "WRONGPASS ", 10) == 0) { /* otherwise it needs none */
+			lose(arg, NULL);
+		}
+	}
+}
+
+/* Value of a setting; "": the reply lacks it. */
+static const char *setting(const redisReply *reply, const char *name)
+{
+	for (size_t i = 0; i + 1 < reply->elements; i += 2) {
+		if (reply->element[i]->type == REDIS_REPLY_STRING &&
+			reply->element[i + 1]->type == REDIS_REPLY_STRING &&
+			strcmp(reply->element[i]->str, name) == 0) {
+			return reply->element[i + 1]->str;
+		}
+	}
+	return "";
+}
+
+static void on_durability(void *arg, const redisReply *reply)
+{
+	if (reply == NULL) {
+		return;
+	}
+	if (reply->type != REDIS_REPLY_ARRAY || reply->elements == 0) {
+		trace(arg, TRACE_WARN, "store.unknown",
+			"it does not tell its settings: make sure that it has appendonly yes "
+			"and appendfsync always");
+	} else if (strcmp(setting(reply, "appendonly"), "yes") != 0 ||
+		   strcmp(setting(reply, "appendfsync"), "always") != 0 ||
+		   strcmp(setting(reply, "no-appendfsync-on-rewrite"), "yes") == 0) {
+		trace(arg, TRACE_ERROR, "store.unsafe",
+			"a crash of this server loses what was acknowledged: set appendonly yes, "
+			"appendfsync always and no-appendfsync-on-rewrite no");
+	}
+}
+
+/* Refuse a server whose maxmemory-policy may evict stored data. */
+static void on_policy(void *arg, const redisReply *reply)
+{
+	struct redis_link *l = arg;
+
+	if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
+		strstr(reply->str, "maxmemory_policy:allkeys-") != NULL) {
+		redis_link_tell(l, TRACE_ERROR, "store.refused",
+			"it drops what it likes when it is full: set maxmemory-policy noeviction");
+		lose(l, NULL);
+	}
+}
+
+static void count_replicas(struct redis_link *l, size_t n)
+{
+	uint64_t now_ms = uv_now(l->loop);
+
+	if (n > 0 || l->step == LINK_GREETS) {
+		l->paired = l->paired || n > 0;
+		l->paired_ms = now_ms;
+	} else if (now_ms >= l->paired_ms + ALONE_MS) {
+		l->paired = false;
+	}
+}
+
+static void on_role(void *arg, const redisReply *reply)
+{
+	struct redis_link *l = arg;
+
+	if (reply == NULL) {
+		return;
+	}
+	if (reply->type == REDIS_REPLY_ERROR) {
+		redis_link_tell(l, TRACE_ERROR, "store.refused", reply->str);
+		lose(l, NULL);
+		return;
+	}
+	l->replica = reply->type != REDIS_REPLY_ARRAY || reply->elements < 3 ||
+		     reply->element[0]->type != REDIS_REPLY_STRING ||
+		     strcmp(reply->element[0]->str, "master") != 0;
+	count_replicas(l, l->replica ? 0 : reply->element[2]->elements);
+	if (l->step == LINK_GREETS) {
+		l->step = LINK_UP;
+		l->pause_ms = PAUSE_LEAST_MS;
+		trace(l, TRACE_INFO, "store.up", l->replica ? "a replica" : "a master");
+		l->events->up(l->events->ctx, l);
+	}
+}
+
+void redis_link_ask_role(struct redis_link *l)
+{
+	redis_link_askf(l, on_role, l, "ROLE");
+}
+
+static void greet(struct redis_link *l)
+{
+	const char *user = l->events->user;
+	const char *password = l->events->password;
+
+	l->step = LINK_GREETS;
+	if (password != NULL && user != NULL) {
+		redis_link_askf(l, on_password, l, "AUTH %s %s", user, password);
+	} else if (password != NULL) {
+		redis_link_askf(l, on_password, l, "AUTH %s", password);
+	}
+	redis_link_askf(l, on_durability, l, "CONFIG GET *append*");
+	redis_link_askf(l, on_policy, l, "INFO memory"); /* allowed where CONFIG is not */
+	redis_link_ask_role(l);
+}
+
+/* --- the beginning of a connection ---------------------------------------------------------- */
+
+static void on_connected(uv_connect_t *connect, int status)
+{
+	struct redis_link *l = connect->data;
+
+	if (l->step != LINK_CONNECTS) {
+		return; /* already closing */
+	}
+	if (status == 0) {
+		status = uv_read_start((uv_stream_t *)&l->tcp, on_alloc, on_read);
+	}
+	if (status < 0) {
+		lose(l, uv_strerror(status));
+		return;
+	}
+	(void)uv_tcp_nodelay(&l->tcp, 1); /* works without, only slower */
+	greet(l);
+}
+
+static void connect_to(struct redis_link *l, const struct sockaddr *addr)
+{
+	int rc = uv_tcp_init(l->loop, &l->tcp);
+
+	ASSERT(rc == 0); /* cannot fail: no socket is created yet */
+	l->step = LINK_CONNECTS;
+	l->tcp.data = l;
+	l->connect.data = l;
+	l->reader = redisReaderCreate();
+	ASSERT(l->reader != NULL);
+	rc = uv_tcp_connect(&l->connect, &l->tcp, addr, on_connected);
+	if (rc < 0) {
+		lose(l, uv_strerror(rc));
+	}
+}
+
+static const struct sockaddr *next_address(struct redis_link *l, const struct addrinfo *found)
+{
+	const struct addrinfo *a;
+	size_t n = 0;
+
+	ASSERT(found != NULL);
+	for (a = found; a != NULL; a = a->ai_next) {
+		n++;
+	}
+	n = l->attempts++ % n;
+	for (a = found; n > 0; n--) {
+		a = a->ai_next;
+	}
+	return a->ai_addr;
+}
+
+static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
+{
+	struct redis_link *l = resolve->data;
+
+	l->resolves = false;
+	if (status == 0 && !l->closing) {
+		connect_to(l, next_address(l, found));
+	} else if (status < 0 && !l->closing) {
+		redis_link_tell(l, TRACE_WARN, "store.unreached", uv_strerror(status));
+		l->retry_ms = uv_now(l->loop) + PAUSE_MOST_MS;
+	}
+	uv_freeaddrinfo(found);
+	settle(l);
+}
+
+/* Resolve l->addr, which is HOST:PORT or [HOST]:PORT, and then connect. */
+static void begin(struct redis_link *l)
+{
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	char host[RAFT_ADDR_MAX];
+	char *port;
+	bool bracketed = l->addr[0] == '[';
+
+	(void)snprintf(host, sizeof host, "%s", l->addr + bracketed);
+	port = strrchr(host, ':');
+	ASSERT(port != NULL); /* checked by identity_addr_valid() */
+	*port = '\0';
+	if (bracketed) {
+		port[-1] = '\0';
+	}
+	l->heard_ms = uv_now(l->loop);
+	l->resolve.data = l;
+	l->resolves =
+		uv_getaddrinfo(l->loop, &l->resolve, on_resolved, host, port + 1, &hints) == 0;
+}
+
+void redis_link_tick(struct redis_link *l)
+{
+	uint64_t now_ms = uv_now(l->loop);
+	bool waits = l->step == LINK_CONNECTS || l->questions != NULL;
+
+	if (l->step == LINK_AWAY && !l->resolves && now_ms >= l->retry_ms) {
+		begin(l);
+	} else if (waits && now_ms > l->heard_ms + SILENCE_MS) {
+		lose(l, "it does not answer");
+	}
+}
+
+/* --- life ----------------------------------------------------------------------------------- */
+
+struct redis_link *redis_link_new(
+	uv_loop_t *loop, const struct redis_link_events *events, const char *addr)
+{
+	struct redis_link *l = xcalloc(1, sizeof *l);
+
+	l->loop = loop;
+	l->events = events;
+	l->pause_ms = PAUSE_LEAST_MS;
+	(void)snprintf(l->addr, sizeof l->addr, "%s", addr); /* fits: the address was validated */
+	begin(l);
+	return l;
+}
+
+void redis_link_close(struct redis_link *l)
+{
+	l->closing = true;
+	lose(l, "");
+	if (l->resolves) {
+		(void)uv_cancel((uv_req_t *)&l->resolve); /* otherwise it ends by itself */
+	}
+	settle(l);
+}

@@ -1,0 +1,251 @@
+/*
+ * map.c - which server has which keys.
+ *
+ * A single server has all keys. In a Redis Cluster each master has ranges of slots, and any server
+ * can list them (CLUSTER SLOTS). The list is requested again when a server is lost or says that
+ * another one has a slot, and regularly while a request finds no server for its slot.
+ */
+#include <utlist.h>
+
+#include "core/daemon/io/redis/internal.h"
+
+#define ASK_AGAIN_MS 200
+/* After this time without an answer, ask another server: this one may be the one that failed. */
+#define ANSWER_MS 1000
+#define LINKS_MAX 1024 /* arbitrary; far above the largest cluster */
+
+static struct redis_link *link_to(struct redis *r, const char *addr)
+{
+	struct redis_link *l;
+
+	DL_FOREACH (r->map.links, l) {
+		if (strcmp(l->addr, addr) == 0) {
+			return l;
+		}
+	}
+	if (r->map.n_links >= LINKS_MAX) {
+		return NULL;
+	}
+	l = redis_link_new(r->loop, &r->link_events, addr);
+	DL_APPEND(r->map.links, l);
+	r->map.n_links++;
+	return l;
+}
+
+static void add_seed(void *arg, const char *addr)
+{
+	(void)link_to(arg, addr);
+}
+
+void redis_map_init(struct redis *r)
+{
+	size_t n;
+
+	r->map.by_slot = xcalloc(REDIS_SLOTS, sizeof(struct redis_link *));
+	n = redis_url_parse(r->o.url, add_seed, r);
+	ASSERT(n > 0); /* the URL was validated with the options */
+}
+
+void redis_map_close(struct redis *r)
+{
+	struct redis_link *l, *next;
+
+	DL_FOREACH_SAFE (r->map.links, l, next) {
+		DL_DELETE(r->map.links, l);
+		redis_link_close(l);
+	}
+}
+
+/* --- the slot map --------------------------------------------------------------------------- */
+
+static bool take_range(struct redis *r, const struct redis_link *from, const redisReply *reply)
+{
+	struct redis_range range;
+	struct redis_link *l;
+
+	if (!redis_range_parse(reply, from->addr, &range)) {
+		return false;
+	}
+	l = link_to(r, range.addr);
+	for (unsigned i = range.first; i <= range.last; i++) {
+		r->map.by_slot[i] = l;
+	}
+	return l != NULL;
+}
+
+struct slots_question {
+	struct redis *redis;
+	struct redis_link *link;
+	uint64_t number;
+};
+
+/* Is this a temporary error, because the server is loading or busy? A server without cluster mode
+ * answers "ERR ..."; "NOPERM ..." means that the user may not ask. */
+static bool is_later(const redisReply *reply)
+{
+	return reply->type == REDIS_REPLY_ERROR && strncmp(reply->str, "ERR ", 4) != 0 &&
+	       strncmp(reply->str, "NOPERM ", 7) != 0;
+}
+
+static void take_map(struct redis *r, struct redis_link *from, const redisReply *reply)
+{
+	bool good = reply->elements > 0;
+
+	r->map.cluster = true;
+	r->map.known = good;
+	for (size_t i = 0; i < reply->elements; i++) {
+		good = take_range(r, from, reply->element[i]) && good;
+	}
+	r->map.stale = !good;
+	if (!good) {
+		redis_link_tell(from, TRACE_WARN, "store.unreached",
+			"it does not know all servers of its cluster, or not their addresses: see "
+			"CLUSTER SLOTS");
+	}
+}
+
+static void take_single(struct redis *r, const struct redis_link *from)
+{
+	if (r->map.n_links > 1) {
+		TRACE(&r->o.trace, TRACE_ERROR, "store.refused",
+			"server=%s text=\"it is no Redis Cluster: only one server can be used "
+			"then, and %zu were given\"",
+			from->addr, r->map.n_links);
+	}
+	r->map.cluster = false;
+	r->map.known = true;
+	r->map.stale = false;
+}
+
+static void on_slots(void *arg, const redisReply *reply)
+{
+	const struct slots_question q = *(struct slots_question *)arg;
+	struct redis *r = q.redis;
+
+	free(arg);
+	if (q.number != r->map.question) {
+		return;
+	}
+	r->map.asking = false;
+	if (reply == NULL) {
+		return;
+	}
+	if (reply->type == REDIS_REPLY_ARRAY) {
+		take_map(r, q.link, reply);
+	} else if (is_later(reply)) {
+		r->map.stale = true;
+	} else {
+		take_single(r, q.link);
+	}
+}
+
+static void ask(struct redis *r, struct redis_link *l)
+{
+	struct slots_question *q = xcalloc(1, sizeof *q);
+
+	q->redis = r;
+	q->link = l;
+	q->number = ++r->map.question;
+	r->map.asking = true;
+	r->map.asked_ms = uv_now(r->loop);
+	redis_link_askf(l, on_slots, q, "CLUSTER SLOTS");
+}
+
+/* Ask another server each time: one that is cut off has an outdated map. */
+static void ask_somebody(struct redis *r)
+{
+	struct redis_link *l, *next;
+
+	DL_FOREACH_SAFE (r->map.links, l, next) {
+		if (l->step == LINK_UP) {
+			DL_DELETE(r->map.links, l);
+			DL_APPEND(r->map.links, l);
+			ask(r, l);
+			return;
+		}
+	}
+}
+
+void redis_map_tick(struct redis *r)
+{
+	uint64_t pause_ms = r->map.asking ? ANSWER_MS : ASK_AGAIN_MS;
+	struct redis_link *l;
+
+	DL_FOREACH (r->map.links, l) {
+		redis_link_tick(l);
+	}
+	if ((r->map.stale || !r->map.known) && uv_now(r->loop) >= r->map.asked_ms + pause_ms) {
+		ask_somebody(r);
+	}
+}
+
+void redis_map_ask_roles(struct redis *r)
+{
+	struct redis_link *l;
+
+	DL_FOREACH (r->map.links, l) {
+		if (l->step == LINK_UP) {
+			redis_link_ask_role(l);
+		}
+	}
+}
+
+void redis_map_up(struct redis *r, struct redis_link *l)
+{
+	if (!r->map.known && !r->map.asking) {
+		ask(r, l);
+	}
+}
+
+void redis_map_doubt(struct redis *r)
+{
+	r->map.stale = r->map.stale || r->map.cluster;
+}
+
+struct redis_link *redis_map_find(struct redis *r, uint16_t slot)
+{
+	struct redis_link *l = NULL;
+
+	if (!r->map.known) {
+		return NULL;
+	}
+	if (r->map.cluster) {
+		l = r->map.by_slot[slot];
+	} else if (r->map.n_links == 1) { /* several single servers: the owner is unknown */
+		l = r->map.links;
+	}
+	if (l == NULL || l->step != LINK_UP || l->replica) {
+		redis_map_doubt(r); /* until another server has the slot, or this one is back */
+		return NULL;
+	}
+	return l;
+}
+
+struct redis_link *redis_map_redirected(
+	struct redis *r, const struct redis_link *from, const struct redis_redirection *to)
+{
+	char addr[RAFT_ADDR_MAX];
+	struct redis_link *l =
+		redis_addr_complete(to->addr, from->addr, addr) ? link_to(r, addr) : NULL;
+
+	if (!to->ask) {
+		r->map.by_slot[to->slot] = l;
+		r->map.stale = true;
+	}
+	return l;
+}
+
+struct redis_link *redis_map_next(const struct redis *r, const struct redis_link *after)
+{
+	const char *addr = after != NULL ? after->addr : "";
+	struct redis_link *next = NULL;
+	struct redis_link *l;
+
+	DL_FOREACH (r->map.links, l) {
+		if (l->step == LINK_UP && !l->replica && strcmp(l->addr, addr) > 0 &&
+			(next == NULL || strcmp(l->addr, next->addr) < 0)) {
+			next = l;
+		}
+	}
+	return next;
+}

@@ -1,0 +1,561 @@
+/*
+ * redis.c - requests to the store, until they are answered: see redis.h.
+ *
+ *   WAITS --its server is up--> SENT --answered--> reported, freed
+ *     ^                          | \--a put--> COPIES --a replica has it, or there is none--> SAFE
+ *     +-- broken, moved, busy ---+                |                                            |
+ *     ^                                           |                                        reported
+ *     +---------- broken, no master --------------+
+ */
+#include "core/daemon/io/redis/redis.h"
+
+#include <inttypes.h>
+#include <utlist.h>
+
+#include "core/daemon/io/redis/internal.h"
+
+#define TICK_MS 50
+/* Pause before a server that is loading, or has no majority, is asked again. */
+#define BUSY_MS 100
+#define BUSY_TOLD_MS 10000
+/* Limit of redirections in a row: servers with outdated maps may redirect in circles. */
+#define HOPS_MAX 5
+#define ROLE_MS 1000
+/* How long a server waits for a replica before it answers that none has the data yet. Later
+ * commands on the same connection wait as well. */
+#define COPY_MS 100
+/* Further drops are ignored, and the sweep (core/store/sweep.c) deletes those things later.
+ * Arbitrary. */
+#define DROPS_MAX 65536u
+#define LIST_COUNT "500"
+
+/* --- operations ----------------------------------------------------------------------------- */
+
+static struct redis_op **list_of(struct redis_op *op)
+{
+	struct redis *r = op->redis;
+
+	switch (op->state) {
+	case REDIS_OP_WAITS:
+		return &r->waiting;
+	case REDIS_OP_SENT:
+		return &r->sent;
+	case REDIS_OP_COPIES:
+		return &r->copying;
+	case REDIS_OP_SAFE:
+		return &r->safe;
+	}
+	UNREACHABLE();
+}
+
+static void move(struct redis_op *op, enum redis_op_state to)
+{
+	struct redis_op **list = list_of(op);
+
+	DL_DELETE(*list, op);
+	op->state = to;
+	list = list_of(op);
+	DL_APPEND(*list, op);
+}
+
+static struct redis_op *op_new(struct redis *r, enum redis_op_kind kind,
+	const struct store_key *key, int argc, const char **argv, const size_t *lens)
+{
+	struct redis_op *op = xcalloc(1, sizeof *op);
+	long long len = redisFormatCommandArgv(&op->command, argc, argv, lens);
+
+	ASSERT(len > 0); /* fails only without memory */
+	op->redis = r;
+	op->kind = kind;
+	op->key = *key;
+	op->len = (size_t)len;
+	op->slot = redis_slot(argv[1], lens[1]);
+	DL_APPEND(r->waiting, op);
+	return op;
+}
+
+/* Mark as forgotten: its result is not wanted any more. */
+static void unlist(struct redis_op *op)
+{
+	struct redis *r = op->redis;
+
+	if (op->forgotten) {
+		return;
+	}
+	op->forgotten = true;
+	if (op->kind == REDIS_PUT) {
+		HASH_DEL(r->puts, op);
+	} else if (op->kind == REDIS_GET) {
+		HASH_DEL(r->gets, op);
+	} else {
+		r->n_drops--;
+	}
+}
+
+static void op_free(struct redis_op *op)
+{
+	struct redis_op **list = list_of(op);
+
+	unlist(op);
+	DL_DELETE(*list, op);
+	redisFreeCommand(op->command);
+	free(op);
+}
+
+/* Free the operation, or if it is SENT, let its reply free it. */
+static void forget(struct redis_op *op)
+{
+	unlist(op);
+	if (op->state != REDIS_OP_SENT) {
+		op_free(op);
+	}
+}
+
+static void put_ends(struct redis_op *op, enum status st)
+{
+	const struct stored_thing thing = op->key.thing;
+	const struct redis_events *events = &op->redis->events;
+
+	op_free(op);
+	events->put(events->ctx, &thing, st);
+}
+
+/* --- sending -------------------------------------------------------------------------------- */
+
+static void on_reply(void *arg, const redisReply *reply);
+
+static void send_to(struct redis_op *op, struct redis_link *l)
+{
+	op->link = l;
+	move(op, REDIS_OP_SENT);
+	redis_link_ask(l, op->command, op->len, on_reply, op);
+}
+
+static void wait_for(struct redis_op *op, uint64_t ms)
+{
+	op->after_ms = uv_now(op->redis->loop) + ms;
+	move(op, REDIS_OP_WAITS);
+}
+
+static void start(struct redis_op *op)
+{
+	struct redis_link *l = redis_map_find(op->redis, op->slot);
+
+	if (l != NULL) {
+		send_to(op, l);
+	}
+}
+
+static void start_waiting(struct redis *r)
+{
+	uint64_t now_ms = uv_now(r->loop);
+	struct redis_op *op, *next;
+	size_t left = 0;
+
+	/* Count first: an operation that fails at once is appended again. */
+	DL_COUNT(r->waiting, op, left);
+	for (op = r->waiting; left > 0; op = next, left--) {
+		next = op->next;
+		if (now_ms >= op->after_ms) {
+			start(op);
+		}
+	}
+}
+
+/* --- copies --------------------------------------------------------------------------------- */
+
+static void copy(struct redis_link *l, struct redis *r);
+
+struct copies_question {
+	struct redis *redis;
+	struct redis_link *link;
+	uint64_t last; /* the last put that the question covers */
+};
+
+/* Send the unconfirmed puts of `l` again: the server may have lost them with a failover. */
+static void write_again(struct redis *r, const struct redis_link *l)
+{
+	struct redis_op *op, *next;
+
+	DL_FOREACH_SAFE (r->copying, op, next) {
+		if (op->link == l) {
+			wait_for(op, BUSY_MS);
+		}
+	}
+}
+
+/* Report the puts up to `last` as done. They move to `safe` first, because the callback may drop
+ * other operations, including those in this loop. */
+static void tell_safe(struct redis *r, const struct redis_link *l, uint64_t last)
+{
+	struct redis_op *op, *next;
+
+	DL_FOREACH_SAFE (r->copying, op, next) {
+		if (op->link == l && op->copy <= last) {
+			move(op, REDIS_OP_SAFE);
+		}
+	}
+	while (r->safe != NULL) {
+		put_ends(r->safe, ST_OK);
+	}
+}
+
+static void on_copied(void *arg, const redisReply *reply)
+{
+	const struct copies_question q = *(struct copies_question *)arg;
+
+	free(arg);
+	q.link->copies = false;
+	if (reply == NULL) {
+		return; /* on_down() handles it */
+	}
+	if (reply->type != REDIS_REPLY_INTEGER) { /* an error: the server has become a replica */
+		redis_map_doubt(q.redis);
+		write_again(q.redis, q.link);
+	} else if (reply->integer > 0 || !q.link->paired) {
+		tell_safe(q.redis, q.link, q.last);
+	} else {
+		redis_link_ask_role(q.link); /* check whether it still has replicas */
+	}
+	copy(q.link, q.redis);
+}
+
+/* Ask with one WAIT for all puts that are waiting for a replica of `l`. */
+static void copy(struct redis_link *l, struct redis *r)
+{
+	struct copies_question *q;
+	struct redis_op *op;
+
+	DL_SEARCH_SCALAR(r->copying, op, link, l);
+	if (op == NULL || l->copies || l->step != LINK_UP) {
+		return;
+	}
+	l->copies = true;
+	q = xcalloc(1, sizeof *q);
+	*q = (struct copies_question){r, l, r->last_copy};
+	redis_link_askf(l, on_copied, q, "WAIT 1 %d", COPY_MS);
+}
+
+/* --- replies -------------------------------------------------------------------------------- */
+
+static void on_asking(void *arg, const redisReply *reply)
+{
+	(void)arg; /* the reply to the next command shows the result */
+	(void)reply;
+}
+
+static void redirected(struct redis_op *op, const struct redis_redirection *to)
+{
+	struct redis_link *l = redis_map_redirected(op->redis, op->link, to);
+
+	if (to->ask && l != NULL && l->step == LINK_UP) {
+		redis_link_askf(l, on_asking, NULL, "ASKING");
+		send_to(op, l);
+	} else {
+		wait_for(op, ++op->hops > HOPS_MAX ? BUSY_MS : 0);
+	}
+}
+
+/* Trace seldom: thousands of operations may get the same error. */
+static void tell_busy(const struct redis *r, struct redis_link *l, const char *text)
+{
+	uint64_t now_ms = uv_now(r->loop);
+
+	if (now_ms >= l->told_ms + BUSY_TOLD_MS) {
+		l->told_ms = now_ms;
+		TRACE(&r->o.trace, TRACE_WARN, "store.busy", "server=%s text=\"%s\"", l->addr,
+			text);
+	}
+}
+
+static void refused(struct redis_op *op, const char *text)
+{
+	struct redis *r = op->redis;
+	struct redis_redirection to;
+
+	if (redis_redirection_parse(text, &to)) {
+		redirected(op, &to);
+		start_waiting(r);
+		return;
+	}
+	if (strncmp(text, "OOM ", 4) == 0 && op->kind == REDIS_PUT) {
+		put_ends(op, ST_NO_SPACE);
+		return;
+	}
+	tell_busy(r, op->link, text);
+	redis_map_doubt(r); /* an error such as READONLY, CLUSTERDOWN or LOADING */
+	redis_link_ask_role(op->link);
+	wait_for(op, BUSY_MS);
+}
+
+static void got(struct redis_op *op, const redisReply *reply)
+{
+	const struct redis_events *events = &op->redis->events;
+	uint64_t request = op->request;
+
+	op_free(op);
+	if (reply->type == REDIS_REPLY_STRING) {
+		events->got(events->ctx, request, reply->str, reply->len);
+	} else {
+		events->got(events->ctx, request, NULL, 0);
+	}
+}
+
+static void on_reply(void *arg, const redisReply *reply)
+{
+	struct redis_op *op = arg;
+
+	if (op->forgotten) {
+		op_free(op);
+	} else if (reply == NULL) {
+		wait_for(op, BUSY_MS);
+	} else if (reply->type == REDIS_REPLY_ERROR) {
+		refused(op, reply->str);
+	} else if (op->kind == REDIS_GET) {
+		got(op, reply);
+	} else if (op->kind == REDIS_DROP) {
+		op_free(op);
+	} else if (!op->link->paired) {
+		put_ends(op, ST_OK);
+	} else {
+		op->copy = ++op->redis->last_copy;
+		move(op, REDIS_OP_COPIES);
+		copy(op->link, op->redis);
+	}
+}
+
+uint64_t redis_late_ms(const struct redis *r)
+{
+	return r->waiting == NULL ? 0 : uv_now(r->loop) - r->idle_ms;
+}
+
+/* --- requests of the node ------------------------------------------------------------------- */
+
+#define PART_DIGITS_MAX 12
+
+void redis_put(
+	struct redis *r, const struct store_key *key, const struct core_bytes *parts, size_t n)
+{
+	char name[REDIS_KEY_MAX];
+	int argc = (int)(2 + 2 * n); /* at most CORE_PUSH_MESSAGES_MAX */
+	const char **argv = xcalloc((size_t)argc, sizeof(*argv));
+	size_t *lens = xcalloc((size_t)argc, sizeof *lens);
+	char(*fields)[PART_DIGITS_MAX] = xcalloc(n, sizeof *fields);
+	struct redis_op *op;
+
+	argv[0] = "HSET";
+	lens[0] = 4;
+	argv[1] = name;
+	lens[1] = redis_key_format(key, name);
+	for (size_t i = 0; i < n; i++) {
+		argv[2 + 2 * i] = fields[i];
+		lens[2 + 2 * i] = (size_t)snprintf(fields[i], sizeof fields[i], "%zu", i);
+		argv[3 + 2 * i] = parts[i].len > 0 ? parts[i].data : "";
+		lens[3 + 2 * i] = parts[i].len;
+	}
+	op = op_new(r, REDIS_PUT, key, argc, argv, lens);
+	HASH_ADD(hh, r->puts, key.thing, sizeof op->key.thing, op);
+	free(fields);
+	free(lens);
+	free(argv);
+	start(op);
+}
+
+/* Create a command such as "HGET": a word, the key, a part. */
+static struct redis_op *op_of_part(struct redis *r, enum redis_op_kind kind, const char *word,
+	const struct store_key *key, uint32_t part)
+{
+	char name[REDIS_KEY_MAX];
+	char field[PART_DIGITS_MAX];
+	const char *argv[] = {word, name, field};
+	const size_t lens[] = {strlen(word), redis_key_format(key, name),
+		(size_t)snprintf(field, sizeof field, "%" PRIu32, part)};
+
+	return op_new(r, kind, key, part == STORE_ALL_PARTS ? 2 : 3, argv, lens);
+}
+
+void redis_get(struct redis *r, uint64_t request, const struct store_key *key, uint32_t part)
+{
+	struct redis_op *op = op_of_part(r, REDIS_GET, "HGET", key, part);
+
+	op->request = request;
+	HASH_ADD(hh, r->gets, request, sizeof op->request, op);
+	start(op);
+}
+
+void redis_forget(struct redis *r, uint64_t request)
+{
+	struct redis_op *op;
+
+	HASH_FIND(hh, r->gets, &request, sizeof request, op);
+	if (op != NULL) {
+		forget(op);
+	}
+}
+
+void redis_drop(struct redis *r, const struct store_key *key, uint32_t part)
+{
+	struct redis_op *op;
+
+	HASH_FIND(hh, r->puts, &key->thing, sizeof key->thing, op);
+	if (op != NULL) {
+		forget(op);
+	}
+	if (r->n_drops >= DROPS_MAX) {
+		return;
+	}
+	r->n_drops++;
+	start(op_of_part(r, REDIS_DROP, part == STORE_ALL_PARTS ? "UNLINK" : "HDEL", key, part));
+}
+
+/* --- listing -------------------------------------------------------------------------------- */
+
+static bool take_key(const struct redis *r, const redisReply *from, struct stored_thing *ret_thing)
+{
+	struct store_key key;
+
+	if (from->type != REDIS_REPLY_STRING || !redis_key_parse(from->str, from->len, &key) ||
+		key.cluster != r->list.cluster) {
+		return false;
+	}
+	*ret_thing = key.thing;
+	return true;
+}
+
+/* Handle [cursor, [key...]]; cursor 0: this server has no more keys. After an error there is no
+ * answer, and the sweep starts a new listing later. */
+static void on_keys(void *arg, const redisReply *reply)
+{
+	struct redis *r = arg;
+	CLEANUP(freep) struct stored_thing *things = NULL;
+	const redisReply *keys;
+	size_t n = 0;
+
+	if (reply == NULL || reply->type != REDIS_REPLY_ARRAY || reply->elements != 2 ||
+		reply->element[0]->type != REDIS_REPLY_STRING ||
+		reply->element[1]->type != REDIS_REPLY_ARRAY ||
+		reply->element[0]->len >= sizeof r->list.cursor) {
+		return;
+	}
+	(void)snprintf(r->list.cursor, sizeof r->list.cursor, "%s", reply->element[0]->str);
+	keys = reply->element[1];
+	things = xcalloc(keys->elements, sizeof *things);
+	for (size_t i = 0; i < keys->elements; i++) {
+		n += take_key(r, keys->element[i], &things[n]);
+	}
+	if (strcmp(r->list.cursor, "0") == 0) {
+		r->list.link = redis_map_next(r, r->list.link);
+	}
+	r->events.listed(r->events.ctx, things, n, r->list.link != NULL);
+}
+
+void redis_list(struct redis *r, uint64_t cluster, bool first)
+{
+	if (first) {
+		r->list.cluster = cluster;
+		r->list.link = redis_map_next(r, NULL);
+		(void)snprintf(r->list.cursor, sizeof r->list.cursor, "0");
+	}
+	if (r->list.link == NULL || r->list.link->step != LINK_UP) {
+		return;
+	}
+	redis_link_askf(r->list.link, on_keys, r,
+		"SCAN %s MATCH coordfs:%016" PRIx64 ":* COUNT " LIST_COUNT, r->list.cursor,
+		cluster);
+}
+
+/* --- life ----------------------------------------------------------------------------------- */
+
+static void on_up(void *ctx, struct redis_link *l)
+{
+	struct redis *r = ctx;
+
+	redis_map_up(r, l);
+	start_waiting(r);
+}
+
+static void on_down(void *ctx, struct redis_link *l)
+{
+	redis_map_doubt(ctx);
+	write_again(ctx, l);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+	struct redis *r = timer->data;
+
+	redis_map_tick(r);
+	if (r->waiting == NULL) {
+		r->idle_ms = uv_now(r->loop);
+	}
+	if (uv_now(r->loop) >= r->role_ms + ROLE_MS) {
+		r->role_ms = uv_now(r->loop);
+		redis_map_ask_roles(r);
+	}
+	start_waiting(r);
+}
+
+static void on_closed(struct redis *r)
+{
+	void (*closed)(void *ctx) = r->closed;
+	void *ctx = r->closed_ctx;
+
+	if (--r->map.n_links > 0) {
+		return;
+	}
+	free(r->map.by_slot);
+	free(r);
+	closed(ctx);
+}
+
+static void on_link_closed(void *ctx)
+{
+	on_closed(ctx);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+	on_closed(handle->data);
+}
+
+struct redis *redis_open(
+	uv_loop_t *loop, const struct redis_options *o, const struct redis_events *events)
+{
+	struct redis *r = xcalloc(1, sizeof *r);
+
+	r->loop = loop;
+	r->idle_ms = uv_now(loop);
+	r->o = *o;
+	r->events = *events;
+	r->link_events = (struct redis_link_events){.ctx = r,
+		.trace = o->trace,
+		.user = o->user,
+		.password = o->password,
+		.up = on_up,
+		.down = on_down,
+		.closed = on_link_closed};
+	(void)uv_timer_init(loop, &r->tick); /* these two cannot fail */
+	r->tick.data = r;
+	(void)uv_timer_start(&r->tick, on_tick, TICK_MS, TICK_MS);
+	redis_map_init(r);
+	return r;
+}
+
+static void free_all(struct redis_op **list)
+{
+	while (*list != NULL) {
+		op_free(*list);
+	}
+}
+
+void redis_close(struct redis *r, void (*closed)(void *ctx), void *ctx)
+{
+	r->closed = closed;
+	r->closed_ctx = ctx;
+	r->map.n_links++; /* count the timer as one more handle to close */
+	redis_map_close(r);
+	free_all(&r->waiting);
+	free_all(&r->copying);
+	ASSERT(r->sent == NULL); /* redis_map_close() moved them to `waiting` */
+	uv_close((uv_handle_t *)&r->tick, on_timer_closed);
+}

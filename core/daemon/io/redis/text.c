@@ -1,0 +1,190 @@
+/*
+ * text.c - see redis/text.h.
+ */
+#include "core/daemon/io/redis/text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "coordfs/util.h"
+#include "core/daemon/io/identity.h"
+
+#define KEY_PREFIX "coordfs:"
+#define URL_PREFIX "redis://"
+
+/* --- keys ----------------------------------------------------------------------------------- */
+
+size_t redis_key_format(const struct store_key *key, char ret_text[REDIS_KEY_MAX])
+{
+	return (size_t)snprintf(ret_text, REDIS_KEY_MAX,
+		KEY_PREFIX "%016" PRIx64 ":%" PRIx64 ":%" PRIx64, key->cluster,
+		key->thing.incarnation, key->thing.number);
+}
+
+/* Accept only the exact format of redis_key_format(): a listed key is formatted again to drop
+ * it. */
+bool redis_key_parse(const char *text, size_t len, struct store_key *ret_key)
+{
+	char copy[REDIS_KEY_MAX];
+	char again[REDIS_KEY_MAX];
+	struct store_key key;
+
+	if (len >= sizeof copy) {
+		return false;
+	}
+	memcpy(copy, text, len);
+	copy[len] = '\0';
+	if (sscanf(copy, KEY_PREFIX "%" SCNx64 ":%" SCNx64 ":%" SCNx64, &key.cluster,
+		    &key.thing.incarnation, &key.thing.number) != 3 ||
+		redis_key_format(&key, again) != len || memcmp(copy, again, len) != 0) {
+		return false;
+	}
+	*ret_key = key;
+	return true;
+}
+
+/* CRC16 of XMODEM (polynomial 0x1021), as in the specification of Redis Cluster. Keys of coordfs
+ * have no braces, which would restrict the hash to the part between them. */
+uint16_t redis_slot(const char *key, size_t len)
+{
+	unsigned crc = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		crc ^= (unsigned)(uint8_t)key[i] << 8;
+		for (int bit = 0; bit < 8; bit++) {
+			crc = (crc & 0x8000) != 0 ? crc << 1 ^ 0x1021 : crc << 1;
+		}
+	}
+	return (uint16_t)(crc % REDIS_SLOTS);
+}
+
+/* --- addresses ------------------------------------------------------------------------------ */
+
+/* Redis writes "::1:6379" for "[::1]:6379": add the brackets. */
+static bool take_addr(const char *text, char ret_addr[RAFT_ADDR_MAX])
+{
+	const char *port = strrchr(text, ':');
+	int host = port != NULL ? (int)(port - text) : 0;
+	bool bare = text[0] != '[' && memchr(text, ':', (size_t)host) != NULL;
+
+	return port != NULL && snprintf(ret_addr, RAFT_ADDR_MAX, bare ? "[%.*s]%s" : "%.*s%s", host,
+				       text, port) < RAFT_ADDR_MAX;
+}
+
+bool redis_redirection_parse(const char *text, struct redis_redirection *ret_redirection)
+{
+	struct redis_redirection r = {.ask = strncmp(text, "ASK ", 4) == 0};
+	const char *at = text + (r.ask ? 4 : 6);
+	unsigned long slot;
+	char *end;
+
+	if ((!r.ask && strncmp(text, "MOVED ", 6) != 0) || *at < '0' || *at > '9') {
+		return false;
+	}
+	slot = strtoul(at, &end, 10);
+	if (slot >= REDIS_SLOTS || *end != ' ' || !take_addr(end + 1, r.addr)) {
+		return false;
+	}
+	r.slot = (uint16_t)slot;
+	if (r.addr[0] == '?') {
+		return false; /* unknown host: CLUSTER SLOTS may list its address */
+	}
+	if (r.addr[0] != ':' && !identity_addr_valid(r.addr)) {
+		return false;
+	}
+	*ret_redirection = r;
+	return true;
+}
+
+bool redis_addr_complete(const char *addr, const char *from, char ret_addr[RAFT_ADDR_MAX])
+{
+	size_t host = addr[0] == ':' ? (size_t)(strrchr(from, ':') - from) : 0;
+
+	if (host + strlen(addr) >= RAFT_ADDR_MAX) {
+		return false;
+	}
+	memcpy(ret_addr, from, host);
+	memcpy(ret_addr + host, addr, strlen(addr) + 1);
+	return identity_addr_valid(ret_addr);
+}
+
+static bool is_slot(const redisReply *reply)
+{
+	return reply->type == REDIS_REPLY_INTEGER && reply->integer >= 0 &&
+	       reply->integer < (long long)REDIS_SLOTS;
+}
+
+/* In a cluster that prefers hostnames, a server without one appears as "?", with its address in a
+ * list of names and values after it. */
+static const char *other_address(const redisReply *server)
+{
+	const redisReply *list = server->elements > 3 ? server->element[3] : NULL;
+
+	for (size_t i = 0; list != NULL && i + 1 < list->elements; i += 2) {
+		if (list->element[i]->type == REDIS_REPLY_STRING &&
+			list->element[i + 1]->type == REDIS_REPLY_STRING &&
+			strcmp(list->element[i]->str, "ip") == 0) {
+			return list->element[i + 1]->str;
+		}
+	}
+	return "?"; /* not a valid address, so it is refused */
+}
+
+/* Parse [host, port, id, [name, value, ...]]. */
+static bool server_parse(const redisReply *reply, const char *from, char ret_addr[RAFT_ADDR_MAX])
+{
+	char text[RAFT_ADDR_MAX];
+	char addr[RAFT_ADDR_MAX];
+	const char *host = "";
+	int len;
+
+	if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 2 ||
+		reply->element[1]->type != REDIS_REPLY_INTEGER) {
+		return false;
+	}
+	if (reply->element[0]->type == REDIS_REPLY_STRING) {
+		host = reply->element[0]->str;
+	}
+	if (strcmp(host, "?") == 0) {
+		host = other_address(reply);
+	}
+	len = snprintf(text, sizeof text, "%s:%lld", host, reply->element[1]->integer);
+	return len < (int)sizeof text && take_addr(text, addr) &&
+	       redis_addr_complete(addr, from, ret_addr);
+}
+
+bool redis_range_parse(const redisReply *reply, const char *from, struct redis_range *ret_range)
+{
+	if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 3 ||
+		!is_slot(reply->element[0]) || !is_slot(reply->element[1]) ||
+		reply->element[0]->integer > reply->element[1]->integer) {
+		return false;
+	}
+	ret_range->first = (uint16_t)reply->element[0]->integer;
+	ret_range->last = (uint16_t)reply->element[1]->integer;
+	return server_parse(reply->element[2], from, ret_range->addr);
+}
+
+size_t redis_url_parse(const char *url, void (*each)(void *arg, const char *addr), void *arg)
+{
+	CLEANUP(freep) char *copy = NULL;
+	char *save = NULL;
+	size_t n = 0;
+
+	if (strncmp(url, URL_PREFIX, strlen(URL_PREFIX)) != 0) {
+		return 0;
+	}
+	copy = xstrdup(url + strlen(URL_PREFIX));
+	for (char *addr = strtok_r(copy, ",", &save); addr != NULL;
+		addr = strtok_r(NULL, ",", &save)) {
+		if (!identity_addr_valid(addr) || ++n > REDIS_SEEDS_MAX) {
+			return 0;
+		}
+		if (each != NULL) {
+			each(arg, addr);
+		}
+	}
+	return n;
+}

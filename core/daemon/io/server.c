@@ -1,0 +1,478 @@
+/*
+ * server.c - see server.h.
+ *
+ * Start: identity, store, snapshots, log, node, streams; each step can fail with one sentence.
+ * Every input marks the turn; a check handle (after the poll for I/O) and a prepare handle (before
+ * it, for inputs from timers) flush a marked turn. End: streams, log, snapshot files, store,
+ * handles, then `closed`.
+ */
+#include "core/daemon/io/server_internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "coordfs/clock.h"
+#include "coordfs/queue.h"
+#include "coordfs/util.h"
+#include "core/daemon/io/http_json.h"
+#include "core/daemon/io/kept.h"
+#include "core/daemon/io/listen.h"
+#include "core/daemon/io/locks_http.h"
+#include "core/daemon/io/members_http.h"
+#include "core/daemon/io/peers/peers.h"
+#include "core/daemon/io/redis/redis.h"
+#include "core/daemon/io/snapshots/snapshots.h"
+#include "core/daemon/io/space.h"
+#include "core/daemon/io/start.h"
+#include "core/daemon/io/wal/wal.h"
+
+#define HANDLES 4
+/* Speed of reading messages at the start, on a slow machine: about two thirds of what was measured.
+ */
+#define READ_BYTES_PER_MS (512u << 10)
+
+/* --- events: world -> node ------------------------------------------------------------------ */
+
+void server_input(struct server *s)
+{
+	s->marked = true;
+	uv_update_time(s->loop); /* the process may have been stopped */
+	node_set_now(s->node, clock_boot_ms(), clock_unix_ms());
+}
+
+bool server_answer(struct server *s)
+{
+	if (node_has_answers(s->node)) {
+		/* Update the time: the lease may have ended since the input. */
+		node_set_now(s->node, clock_boot_ms(), clock_unix_ms());
+		node_answer(s->node);
+	}
+	return node_has_commands(s->node);
+}
+
+static void on_store_put(void *ctx, const struct stored_thing *thing, enum status st)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_store_put_done(s->node, thing, st);
+}
+
+static void on_store_got(void *ctx, uint64_t request, const void *data, size_t len)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_store_got(s->node, request, data, len);
+}
+
+static void on_store_listed(void *ctx, const struct stored_thing *things, size_t n, bool more)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_store_listed(s->node, things, n, more);
+}
+
+static bool on_admit(void *ctx, uint64_t id, const uint8_t uuid[16])
+{
+	return node_admits(((struct server *)ctx)->node, id, uuid);
+}
+
+static void on_frame(void *ctx, uint64_t from, const void *body, size_t len)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_frame(s->node, from, body, len);
+}
+
+static void on_up(void *ctx, uint64_t id)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_peer_up(s->node, id);
+}
+
+/* An authenticated request other than a peer's stream. */
+static void on_request(void *ctx, struct http_request *r, const char *method, const char *path,
+	const void *body, size_t len)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	if (strcmp(path, "/members") == 0) {
+		members_http_request(s->node, r, method, body, len);
+	} else if (strcmp(path, "/locks") == 0) {
+		locks_http_request(s->node, r, method, body, len);
+	} else {
+		http_answer_error(r, 404, "ENOENT", "there is no such path");
+	}
+}
+
+/* --- turns ---------------------------------------------------------------------------------- */
+
+static void on_more(uv_idle_t *handle)
+{
+	server_input(handle->data);
+}
+
+static void flush_node(struct server *s)
+{
+	const struct raft *raft = node_raft(s->node);
+	struct took *took = s->o.node.took;
+	uint64_t applied = raft_applied(raft);
+	uint64_t from = uv_hrtime();
+	uint64_t now;
+
+	node_flush(s->node);
+	if (took != NULL) {
+		now = uv_hrtime();
+		if (raft_applied(raft) != applied) {
+			took_add(&took[TOOK_APPLY], (now - from) / 1000);
+		}
+		commits_look(&s->commits, raft_last_index(raft), raft_commit(raft), now,
+			&took[TOOK_LOG_COMMIT]);
+	}
+}
+
+static void flush(struct server *s)
+{
+	if (!s->marked || s->closing) {
+		return;
+	}
+	s->marked = false;
+	/* The inputs may have taken long: update the time to check the lease. */
+	node_set_now(s->node, clock_boot_ms(), clock_unix_ms());
+	flush_node(s);
+	peers_flush(s->peers);
+	if (node_wants_turn(s->node)) {
+		(void)uv_idle_start(&s->more, on_more); /* fails only for a NULL callback */
+	} else {
+		(void)uv_idle_stop(&s->more); /* never fails */
+	}
+	if (s->events.flushed != NULL) {
+		s->events.flushed(s->events.ctx);
+	}
+}
+
+static void on_after_poll(uv_check_t *handle)
+{
+	flush(handle->data);
+}
+
+static void on_before_poll(uv_prepare_t *handle)
+{
+	struct server *s = handle->data;
+
+	flush(s);
+	if (!s->closing) {
+		wal_go(s->wal);
+	}
+}
+
+static void on_space(void *ctx, uint64_t free_bytes, uint64_t bytes)
+{
+	node_disk_space(((struct server *)ctx)->node, free_bytes, bytes);
+}
+
+static void on_tick(uv_timer_t *handle)
+{
+	struct server *s = handle->data;
+
+	server_input(s);
+	node_tick(s->node);
+	space_tick(s->space);
+	if (node_members_speak_tls(s->node)) {
+		peers_require_tls(s->peers);
+	}
+}
+
+static void start_turns(struct server *s)
+{
+	uint64_t every = MAX(s->o.node.raft.heartbeat_ms / 4, 1);
+
+	(void)uv_timer_init(s->loop, &s->tick); /* these four cannot fail */
+	(void)uv_check_init(s->loop, &s->after_poll);
+	(void)uv_prepare_init(s->loop, &s->before_poll);
+	(void)uv_idle_init(s->loop, &s->more);
+	s->tick.data = s;
+	s->after_poll.data = s;
+	s->before_poll.data = s;
+	s->more.data = s;
+	s->open_handles = HANDLES;
+	(void)uv_timer_start(&s->tick, on_tick, every, every);
+	(void)uv_check_start(&s->after_poll, on_after_poll);
+	(void)uv_prepare_start(&s->before_poll, on_before_poll);
+}
+
+/* --- start: peers and store ----------------------------------------------------------------- */
+
+/* For clients on other machines: `curl --cacert`, and browsers. Without the files, only they have a
+ * problem. */
+static void store_authority(struct server *s)
+{
+	char err[512];
+
+	if (identity_store_text(s->o.dir, "authority.pem", peers_tls(s->peers).authority, err,
+		    sizeof err) < 0 ||
+		identity_store_text(s->o.dir, "browser-authority.pem",
+			peers_browser_authority(s->peers), err, sizeof err) < 0) {
+		TRACE(&s->o.trace, TRACE_WARN, "authority.not_stored", "text=\"%s\"", err);
+	}
+}
+
+/* peers_events.renewed */
+static void on_renewed(void *ctx)
+{
+	struct server *s = ctx;
+
+	store_authority(s);
+	if (s->events.renewed != NULL) {
+		s->events.renewed(s->events.ctx);
+	}
+}
+
+/* The secret file has changed. A file that is wrong, or only half written, changes nothing. */
+static void on_secret_changed(void *arg)
+{
+	struct server *s = arg;
+	char *secret = NULL;
+	char err[512];
+
+	if (start_cluster_secret(s->o.secret_file, &secret, err, sizeof err) < 0) {
+		TRACE(&s->o.trace, TRACE_WARN, "secret.refused",
+			"text=\"%s; the former one stays valid\"", err);
+	} else if (strcmp(secret, s->secret) != 0) {
+		free(s->secret);
+		s->secret = secret;
+		peers_set_secret(s->peers, secret);
+		return;
+	}
+	free(secret);
+}
+
+/* A node that joins first gets the log from before it was added: it may not be in there yet. */
+static const struct raft_server *find_self(const struct server *s, const struct raft_config *config)
+{
+	const struct raft_server *self = raft_config_find(config, s->identity.id);
+
+	return self != NULL ? self : raft_config_find(&s->identity.servers, s->identity.id);
+}
+
+static int open_peers(struct server *s, char *err, size_t err_size)
+{
+	const struct raft_config *config = raft_config(node_raft(s->node));
+	const struct raft_server *self = find_self(s, config);
+	struct peers_events events = {
+		.ctx = s,
+		.admit = on_admit,
+		.frame = on_frame,
+		.up = on_up,
+		.request = on_request,
+		.renewed = on_renewed,
+	};
+	struct peers_options o = {
+		.id = s->identity.id,
+		.dir = s->o.dir,
+		.secret = s->secret,
+		.listen = s->listen,
+		.addr = self != NULL ? self->addr : NULL,
+		.http = s->o.http,
+		.trace = s->o.trace,
+	};
+	int rc = 0;
+
+	if (s->o.listen != NULL) {
+		(void)snprintf(s->listen, sizeof s->listen, "%s", s->o.listen);
+	} else if (self != NULL) {
+		rc = listen_choose(self->addr, s->listen, sizeof s->listen, err, err_size);
+	}
+	if (rc < 0) {
+		return rc;
+	}
+	if (!identity_addr_valid(s->listen)) {
+		(void)snprintf(err, err_size, "--listen must be HOST:PORT");
+		return -EINVAL;
+	}
+	memcpy(o.uuid, s->identity.uuid, sizeof o.uuid);
+	rc = peers_open(s->loop, &o, &events, &s->peers, err, err_size);
+	if (rc == 0) {
+		store_authority(s);
+		peers_set(s->peers, config);
+	}
+	return rc;
+}
+
+static void open_store(struct server *s)
+{
+	const struct redis_events events = {
+		.ctx = s, .put = on_store_put, .got = on_store_got, .listed = on_store_listed};
+	struct redis_options o = {.url = s->o.store, .trace = s->o.trace};
+
+	if (s->o.store != NULL) {
+		o.user = s->o.store_user;
+		o.password = s->store_password;
+		s->redis = redis_open(s->loop, &o, &events);
+	}
+}
+
+int server_open(uv_loop_t *loop, const struct server_options *o, const struct server_events *events,
+	struct server **ret_server, char *err, size_t err_size)
+{
+	struct server *s = xcalloc(1, sizeof *s);
+	int rc;
+
+	s->o = *o;
+	s->events = *events;
+	s->loop = loop;
+	server_make_env(s);
+	rc = start_cluster_secret(s->o.secret_file, &s->secret, err, err_size);
+	if (rc == 0 && s->o.store != NULL && s->o.store_password_file != NULL) {
+		rc = start_secret(
+			"password", s->o.store_password_file, &s->store_password, err, err_size);
+	}
+	if (rc == 0) {
+		rc = start_identity(&s->o, s->secret, &s->identity, err, err_size);
+	}
+	if (rc == 0 && s->events.claimed != NULL) {
+		s->events.claimed(s->events.ctx, &s->o);
+	}
+	if (rc == 0) {
+		open_store(s);
+		rc = server_open_disk(s, err, err_size);
+	}
+	if (rc == 0) {
+		rc = open_peers(s, err, err_size);
+	}
+	if (rc < 0) {
+		return rc; /* the process ends, which closes everything */
+	}
+	s->space = space_new(loop, s->o.dir, on_space, s);
+	changes_watch(&s->changes, loop, &s->o.secret_file, 1, on_secret_changed, s);
+	on_secret_changed(s); /* joining and reading the log may have taken long */
+	start_turns(s);
+	TRACE(&s->o.trace, TRACE_INFO, "node.start",
+		"id=%llu listen=%s dir=%s last=%llu term=%llu read_ms=%llu",
+		(unsigned long long)s->identity.id, s->listen, s->o.dir,
+		(unsigned long long)raft_last_index(node_raft(s->node)),
+		(unsigned long long)raft_term(node_raft(s->node)), (unsigned long long)s->read_ms);
+	*ret_server = s;
+	return 0;
+}
+
+struct httpd_tls server_tls(const struct server *s)
+{
+	return peers_tls(s->peers);
+}
+
+struct node *server_node(struct server *s)
+{
+	return s->node;
+}
+
+const char *server_relay_obstacle(const struct server *s)
+{
+	return peers_are_renewing(s->peers) ? "the secret is being changed" : NULL;
+}
+
+uint64_t server_data_bytes(const struct server *s)
+{
+	struct core_data_usage usage;
+
+	core_data_usage(node_core(s->node), &usage);
+	return s->o.store != NULL ? 0 : usage.bytes;
+}
+
+/* The lease has two thirds of its time left at least (node_relay_obstacle()). Besides reading, the
+ * next process needs time for its session. */
+const char *server_relay_refusal(const struct server *s)
+{
+	uint64_t bytes = server_data_bytes(s);
+	uint64_t since = bytes - MIN(bytes, s->read_bytes);
+
+	return s->read_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3
+		       ? "this node needs too long to read its data: its locks would be lost. Stop "
+			 "it, and start it with a longer --ttl"
+		       : NULL;
+}
+
+/* --- end ------------------------------------------------------------------------------------ */
+
+void server_shutdown(struct server *s, uint32_t max_ms)
+{
+	server_input(s);
+	node_shutdown(s->node, max_ms);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+	struct server *s = handle->data;
+	void (*closed)(void *ctx) = s->closed;
+	void *ctx = s->closed_ctx;
+
+	if (--s->open_handles > 0) {
+		return;
+	}
+	node_free(s->node);
+	kept_close(s->kept);
+	identity_fini(&s->identity);
+	free(s->secret);
+	free(s->store_password);
+	free(s);
+	closed(ctx);
+}
+
+static void on_store_closed(void *ctx)
+{
+	struct server *s = ctx;
+
+	uv_close((uv_handle_t *)&s->tick, on_handle_closed);
+	uv_close((uv_handle_t *)&s->after_poll, on_handle_closed);
+	uv_close((uv_handle_t *)&s->before_poll, on_handle_closed);
+	uv_close((uv_handle_t *)&s->more, on_handle_closed);
+}
+
+static void on_snapshots_closed(void *ctx)
+{
+	struct server *s = ctx;
+
+	if (s->redis != NULL) {
+		redis_close(s->redis, on_store_closed, s);
+	} else {
+		on_store_closed(s);
+	}
+}
+
+static void on_wal_closed(void *ctx)
+{
+	struct server *s = ctx;
+
+	snapshots_close(s->snapshots, on_snapshots_closed, s);
+}
+
+static void on_peers_closed(void *ctx)
+{
+	struct server *s = ctx;
+
+	wal_close(s->wal, on_wal_closed, s);
+}
+
+static void on_changes_closed(void *arg)
+{
+	struct server *s = arg;
+
+	peers_close(s->peers, on_peers_closed, s);
+}
+
+void server_close(struct server *s, void (*closed)(void *ctx), void *ctx)
+{
+	s->closing = true;
+	s->closed = closed;
+	s->closed_ctx = ctx;
+	(void)uv_timer_stop(&s->tick); /* these never fail */
+	(void)uv_idle_stop(&s->more);
+	space_free(TAKE(s->space));
+	changes_close(&s->changes, on_changes_closed);
+}

@@ -1,0 +1,83 @@
+/*
+ * server.h - a node in the real world: implements the env of core/base/env.h with a uv loop, the
+ * log, snapshot files and peer streams.
+ *
+ * A turn is one iteration of the loop: each input first calls server_input(), and after all inputs
+ * of the iteration the node is flushed once.
+ */
+#ifndef COORDFS_IO_SERVER_H
+#define COORDFS_IO_SERVER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <uv.h>
+
+#include "core/daemon/io/httpd/httpd.h"
+#include "core/node/node.h"
+
+struct server;
+
+struct server_options {
+	const char *dir;
+	uint64_t id; /* 0: taken from the directory, or assigned by the cluster when joining */
+	const char *peers;  /* ID=HOST:PORT,… ; first start of a new cluster */
+	const char *join;   /* HOST:PORT ; first start of a node that joins */
+	bool learner;       /* with `join`: the node is to have no vote */
+	const char *listen; /* HOST:PORT ; NULL: as in the cluster's configuration */
+	const char
+		*http; /* HOST:PORT of the HTTP API, for the node's certificate; or "off", NULL */
+	const char *secret_file;
+	const char *store;               /* redis://...; NULL: messages are kept in the log */
+	const char *store_user;          /* NULL: the default user */
+	const char *store_password_file; /* NULL: no authentication */
+	struct node_options node;        /* the server fills in id, uuid and seed */
+	size_t segment_bytes;            /* 0: the log's default */
+	const uint8_t *relay; /* as in struct node_start; borrowed during server_open() */
+	size_t relay_len;
+	/* env->keep_record(); NULL: nothing is kept. */
+	void (*keep_record)(
+		void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len);
+	void *keep_ctx;
+	struct tracer trace;
+};
+
+struct server_events {
+	void *ctx;
+	/* The node cannot continue: end the process now, with `text` as the last line. */
+	void (*fatal)(void *ctx, const char *text);
+	/* The directory is claimed, and not read yet: may set o->relay. May be NULL. */
+	void (*claimed)(void *ctx, struct server_options *o);
+	/* server_shutdown() has ended: close the front-ends, then the server. */
+	void (*stopped)(void *ctx);
+	/* server_tls() has changed. May be NULL. */
+	void (*renewed)(void *ctx);
+	/* A turn was flushed. May be NULL. */
+	void (*flushed)(void *ctx);
+};
+
+/* Reads the directory, joins a cluster if asked to, listens, and starts the node. On error, `err`
+ * gets one sentence. */
+int server_open(uv_loop_t *loop, const struct server_options *o, const struct server_events *events,
+	struct server **ret_server, char *err, size_t err_size);
+
+/* The node's certificate, also for the HTTP API. Borrowed until `renewed` has returned. */
+struct httpd_tls server_tls(const struct server *s);
+struct node *server_node(struct server *s);
+/* Call before delivering an input from outside: updates the node's time. */
+void server_input(struct server *s);
+/* Send the answers that are ready now, not at the end of the turn. Returns whether there are
+ * commands, which go to the leader at that end. */
+bool server_answer(struct server *s);
+
+/* Why a new process cannot take over at this moment (core/daemon/relay.h): a text for people, or
+ * NULL. */
+const char *server_relay_obstacle(const struct server *s);
+/* Why it is of no use to wait for a better moment: a text for people, or NULL. */
+const char *server_relay_refusal(const struct server *s);
+
+void server_shutdown(struct server *s, uint32_t max_ms);
+/* Closes log, files and streams, frees `s`, and then calls `closed`. */
+void server_close(struct server *s, void (*closed)(void *ctx), void *ctx);
+
+#endif

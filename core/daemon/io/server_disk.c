@@ -1,0 +1,270 @@
+/*
+ * server_disk.c - opens the snapshots and the log, checks that they fit together, and creates the
+ * node from them. Later it reports to the node what has become durable.
+ */
+#include "core/daemon/io/server_internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "coordfs/clock.h"
+#include "core/daemon/io/kept.h"
+#include "core/daemon/io/snapshots/snapshots.h"
+#include "core/daemon/io/start.h"
+#include "core/daemon/io/wal/wal.h"
+
+/* --- events: disk -> node ------------------------------------------------------------------- */
+
+static void on_log_durable(void *ctx, uint64_t gen, uint64_t index)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_log_durable(s->node, gen, index);
+}
+
+static void on_vote_durable(void *ctx, uint64_t term, uint64_t vote)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_vote_durable(s->node, term, vote);
+}
+
+static void on_log_reset(void *ctx, uint64_t index)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_log_reset(s->node, index);
+}
+
+static void on_low_space(void *ctx, bool low)
+{
+	struct server *s = ctx;
+
+	TRACE(&s->o.trace, low ? TRACE_ERROR : TRACE_INFO, "disk.space", "%s dir=%s",
+		low ? "low: this node will not lead until there is room" : "ok", s->o.dir);
+	server_input(s);
+	node_low_space(s->node, low);
+}
+
+static void on_failed(void *ctx, int error, const char *text)
+{
+	struct server *s = ctx;
+
+	s->events.fatal(s->events.ctx, text);
+}
+
+static void on_snap_written(void *ctx, size_t buffered)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_snap_written(s->node, buffered);
+}
+
+static void on_snap_done(void *ctx, uint64_t index)
+{
+	struct server *s = ctx;
+	uint64_t bytes;
+
+	server_input(s);
+	node_snap_done(s->node, index);
+	bytes = server_data_bytes(s);
+	if (bytes < s->read_bytes) { /* the next process reads this snapshot */
+		s->read_ms = s->read_ms * bytes / s->read_bytes;
+		s->read_bytes = bytes;
+	}
+}
+
+static void on_snap_received(
+	void *ctx, uint64_t from, uint64_t index, uint64_t next_offset, bool done)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_snap_received(s->node, from, index, next_offset, done);
+}
+
+static void on_snap_no_room(void *ctx, uint64_t from, uint64_t index)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_snap_no_room(s->node, from, index);
+}
+
+static void on_snap_chunk(void *ctx, uint64_t to, uint64_t index, uint64_t offset, const void *data,
+	size_t len, uint64_t total, int error)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_snap_chunk(s->node, to, index, offset, data, len, total, error);
+}
+
+/* --- start ---------------------------------------------------------------------------------- */
+
+static int open_log(
+	struct server *s, uint64_t covered, struct wal_recovered *rec, char *err, size_t err_size)
+{
+	struct wal_events events = {
+		.ctx = s,
+		.durable = on_log_durable,
+		.vote_durable = on_vote_durable,
+		.reset_done = on_log_reset,
+		.low_space = on_low_space,
+		.failed = on_failed,
+	};
+	struct wal_options o = {
+		.dir = s->o.dir,
+		.segment_bytes = s->o.segment_bytes,
+		.covered = covered,
+		.create = !s->identity.initialised,
+		.trace = s->o.trace,
+		.took = s->o.node.took == NULL ? NULL : &s->o.node.took[TOOK_LOG_SYNC],
+	};
+	int rc = wal_open(s->loop, &o, &events, &s->wal, rec, err, err_size);
+
+	if (rc == -EEXIST && o.create) {
+		/* The log exists, but an earlier start was killed before it set `initialised`. */
+		o.create = false;
+		rc = wal_open(s->loop, &o, &events, &s->wal, rec, err, err_size);
+	}
+	if (rc == 0 && !s->identity.initialised) {
+		s->identity.initialised = true;
+		rc = identity_store(s->o.dir, &s->identity, err, err_size);
+	}
+	return rc;
+}
+
+static int open_snapshots(struct server *s, struct snap_meta *meta, char *err, size_t err_size)
+{
+	struct snap_events events = {
+		.ctx = s,
+		.own_written = on_snap_written,
+		.own_done = on_snap_done,
+		.received = on_snap_received,
+		.no_room = on_snap_no_room,
+		.chunk = on_snap_chunk,
+		.failed = on_failed,
+	};
+
+	return snapshots_open(
+		s->loop, s->o.dir, &events, &s->o.trace, &s->snapshots, meta, err, err_size);
+}
+
+/*
+ * Select the log entries after the snapshot. If the process ended after it had received a snapshot
+ * and before it reset the log, the log is reset now.
+ */
+static int fit_log(struct server *s, const struct wal_recovered *rec, const struct snap_meta *meta,
+	struct raft_start *start, char *err, size_t err_size)
+{
+	uint64_t last = rec->prev_index + rec->n_entries;
+	uint64_t at = meta->index;
+	uint64_t term_at = rec->prev_term;
+
+	start->term = rec->term;
+	start->vote = rec->vote;
+	start->snapshot_index = meta->index;
+	start->snapshot_term = meta->term;
+	if (rec->prev_index > at) {
+		(void)snprintf(err, err_size,
+			"the log in %s starts behind entry %llu, but the newest snapshot ends at "
+			"%llu: a snapshot is missing. Remove the directory and let the node join "
+			"as a new one",
+			s->o.dir, (unsigned long long)rec->prev_index, (unsigned long long)at);
+		return -EUCLEAN;
+	}
+	if (at > rec->prev_index && at <= last) {
+		term_at = rec->entries[at - rec->prev_index - 1]->term;
+	}
+	if (at > last || term_at != meta->term) {
+		wal_reset(s->wal, meta->index, meta->term);
+		return 0;
+	}
+	if (last > at) {
+		start->entries = rec->entries + (at - rec->prev_index);
+		start->n_entries = (size_t)(last - at);
+	}
+	return 0;
+}
+
+/* Without this file nothing is delegated: every lock goes through the log. */
+static void open_kept(struct server *s, struct kept_holder **ret_holders, size_t *ret_n)
+{
+	char err[512] = "";
+
+	if (kept_open(s->o.dir, &s->kept, ret_holders, ret_n, err, sizeof err) < 0) {
+		TRACE(&s->o.trace, TRACE_WARN, "delegation.off", "text=\"%s\"", err);
+		s->o.node.delegation = false;
+	}
+}
+
+static int start_node(struct server *s, const struct wal_recovered *rec,
+	const struct snap_meta *meta, char *err, size_t err_size)
+{
+	struct raft_config config = {0};
+	struct node_start start = {.snapshot = meta->index != 0};
+	struct kept_holder *holders = NULL;
+	int rc = fit_log(s, rec, meta, &start.raft, err, err_size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	start.owners = s->identity.owners;
+	start.n_owners = s->identity.n_owners;
+	start.raft.config = &s->identity.servers;
+	if (meta->index != 0) {
+		rc = raft_config_decode(meta->config, meta->config_len, &config);
+		start.raft.config = &config;
+	}
+	s->o.node.raft.id = s->identity.id;
+	s->o.node.raft.trace = s->o.trace;
+	memcpy(s->o.node.uuid, s->identity.uuid, sizeof s->o.node.uuid);
+	if (rc == 0) {
+		rc = start_draw(&s->o.node.raft.seed, sizeof s->o.node.raft.seed);
+	}
+	if (rc == 0) {
+		open_kept(s, &holders, &start.n_kept);
+		start.kept = holders;
+		start.rebooted = s->kept != NULL && kept_is_new(s->kept);
+		start.resume = s->kept == NULL || !kept_lost(s->kept);
+		start.untold = s->kept == NULL ? NULL : kept_untold(s->kept);
+		start.relay = s->o.relay;
+		start.relay_len = s->o.relay_len;
+		rc = node_new(&s->o.node, &s->env, &start, clock_boot_ms(), &s->node);
+	}
+	free(holders);
+	raft_config_fini(&config);
+	if (rc < 0) {
+		(void)snprintf(err, err_size, "the log or the snapshot in %s cannot be used: %s",
+			s->o.dir, strerror(-rc));
+	}
+	return rc;
+}
+
+int server_open_disk(struct server *s, char *err, size_t err_size)
+{
+	struct wal_recovered rec = {0};
+	struct snap_meta meta = {0};
+	clock_t began = clock();
+	int rc = open_snapshots(s, &meta, err, err_size);
+
+	if (rc == 0) {
+		rc = open_log(s, meta.index, &rec, err, err_size);
+	}
+	if (rc == 0) {
+		rc = start_node(s, &rec, &meta, err, err_size);
+	}
+	if (rc == 0) {
+		s->read_ms = (uint64_t)(clock() - began) * 1000 / CLOCKS_PER_SEC;
+		s->read_bytes = server_data_bytes(s);
+	}
+	wal_recovered_fini(&rec);
+	free(meta.config);
+	return rc;
+}

@@ -1,0 +1,57 @@
+/*
+ * server_internal.h - what the files of the server share; see the head of server.c.
+ *
+ *   server.c       the interface: start and end, turns, input from peers and the store
+ *   server_env.c   the env: how the node acts on the world
+ *   server_disk.c  opens log and snapshots, and creates the node from them
+ */
+#ifndef COORDFS_IO_SERVER_INTERNAL_H
+#define COORDFS_IO_SERVER_INTERNAL_H
+
+#include "core/daemon/io/changes.h"
+#include "core/daemon/io/commits.h"
+#include "core/daemon/io/identity.h"
+#include "core/daemon/io/server.h"
+
+struct server {
+	struct server_options o;
+	struct server_events events;
+	struct env env;
+	struct identity identity;
+	uv_loop_t *loop;
+	uv_timer_t tick;
+	uv_check_t after_poll;
+	uv_prepare_t before_poll;
+	uv_idle_t more; /* active while the node wants another turn without an input */
+	int open_handles;
+	bool marked; /* inputs have come since the last flush */
+	bool closing;
+	char *secret;           /* owned */
+	struct changes changes; /* of the file with the secret */
+	char listen[RAFT_ADDR_MAX];
+	struct wal *wal;
+	struct snapshots *snapshots;
+	/* Processor time to read both at the start: for the next process, they are in memory. */
+	uint64_t read_ms;
+	uint64_t read_bytes; /* server_data_bytes() then */
+	struct peers *peers;
+	struct space *space;
+	struct redis *redis;  /* NULL: no store is configured */
+	char *store_password; /* owned */
+	struct kept *kept;    /* NULL: the file could not be opened, and no locks are delegated */
+	struct node *node;
+	struct commits commits;
+	void (*closed)(void *ctx);
+	void *closed_ctx;
+};
+
+/* server_env.c: fills in `env`. */
+void server_make_env(struct server *s);
+
+/* Messages and values that each process of the node reads at its start. */
+uint64_t server_data_bytes(const struct server *s);
+
+/* server_disk.c: opens the snapshots and the log, and creates the node from them. */
+int server_open_disk(struct server *s, char *err, size_t err_size);
+
+#endif

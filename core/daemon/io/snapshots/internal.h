@@ -1,0 +1,95 @@
+/*
+ * internal.h - declarations shared by the files of snapshots.
+ *
+ *   snapshots.c       opening, loading, closing; which file is the newest
+ *   snapshots/own.c   this node's own snapshots, written chunk by chunk
+ *   snapshots/peer.c  files received from the leader; reading the newest file for peers
+ *   snapshots/file.c  the format of a file
+ *
+ * Everything runs on the loop, except the `work` functions of jobs. A running job uses only its own
+ * struct and the data lent to it.
+ */
+#ifndef COORDFS_IO_SNAPSHOTS_INTERNAL_H
+#define COORDFS_IO_SNAPSHOTS_INTERNAL_H
+
+#include <stdbool.h>
+#include <uv.h>
+
+#include "core/daemon/io/snapshots/snapshots.h"
+#include "core/daemon/io/snapshots/file.h"
+
+/* A piece of file work for uv's thread pool, embedded in the struct that it works for. */
+struct snap_job {
+	uv_work_t req;
+	struct snapshots *s;
+	void (*work)(struct snap_job *j); /* in the pool */
+	void (*done)(struct snap_job *j); /* on the loop */
+	int error;                        /* set by work: 0 or a negative errno */
+	char text[512];                   /* set with `error`: one sentence */
+};
+
+struct snap_own;
+struct snap_chunk;
+
+struct snapshots {
+	uv_loop_t *loop; /* borrowed */
+	struct snap_events events;
+	struct tracer trace;
+	struct snap_dir dir;
+	struct snap_id newest;
+	bool newest_checked;         /* this process has verified the whole file */
+	struct snap_reader *loading; /* owned; NULL: no snapshot is being loaded */
+
+	struct snap_own *owns; /* owned; the first is being written, the last appended to */
+	bool own_busy;         /* a job of the first one is running */
+
+	struct snap_chunk *chunks; /* owned; in order of arrival; the first is being written */
+	unsigned n_chunks;
+	bool chunk_busy;
+	/* The transfer under way; its fd is -1 if there is none. Lent to a running chunk job. */
+	struct snap_file incoming;
+	struct snap_id incoming_id;
+	uint64_t incoming_from;
+
+	unsigned n_reads;
+	unsigned n_jobs;
+	bool failed;
+	bool closing;
+	struct snap_job last; /* closes the files after all other jobs have ended */
+	bool last_started;
+	void (*closed)(void *ctx);
+	void *closed_ctx;
+};
+
+/* After a failure, and while closing, no work is started and no event sent. */
+static inline bool snap_quiet(const struct snapshots *s)
+{
+	return s->failed || s->closing;
+}
+
+static inline struct snap_err snap_job_err(struct snap_job *j)
+{
+	return (struct snap_err){.text = j->text, .size = sizeof j->text};
+}
+
+void snap_job_start(struct snapshots *s, struct snap_job *j, void (*work)(struct snap_job *j),
+	void (*done)(struct snap_job *j));
+/* Report the first failure: the process must end. */
+void snap_fail(struct snapshots *s, const struct snap_job *j);
+/* Has the job failed only because the disk is full? */
+bool snap_has_no_room(const struct snap_job *j);
+/* Report that the disk is full. The job's file must be removed before. */
+void snap_tell_no_room(
+	struct snapshots *s, const struct snap_job *j, uint64_t from, uint64_t index);
+/* `id` is durable under its final name. It becomes the newest, unless a newer one exists; the older
+ * of the two is removed. */
+void snap_adopt(struct snapshots *s, struct snap_id id, bool checked);
+
+/* Start the next job if none is running. */
+void snap_own_run(struct snapshots *s);
+void snap_chunks_run(struct snapshots *s);
+/* Release memory and files. No job may be running. */
+void snap_own_fini(struct snapshots *s);
+void snap_chunks_fini(struct snapshots *s);
+
+#endif

@@ -1,0 +1,294 @@
+/*
+ * start.c - see start.h.
+ */
+#include "core/daemon/io/start.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/ioctl.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "core/daemon/io/members_http.h"
+
+#define SECRET_BYTES_MIN 16
+#define FILE_BYTES_MAX (64u << 10) /* arbitrary: above the size of a chain of certificates */
+#define SECRETS_MAX 2
+#define CLUSTER_SECRET_MAX 1024 /* arbitrary; it must fit into a request header */
+
+int start_text(const char *what, const char *file, unsigned closed_to, char **ret_text, char *err,
+	size_t err_size)
+{
+	CLEANUP(freep) char *text = xcalloc(1, FILE_BYTES_MAX + 1);
+	FILE *f = fopen(file, "re");
+	const char *wrong = NULL;
+	struct stat st;
+	size_t len = 0;
+	int rc = -EINVAL;
+
+	if (f == NULL || fstat(fileno(f), &st) < 0) {
+		(void)snprintf(err, err_size, "the %s file %s cannot be read: %s", what, file,
+			strerror(errno));
+		return -ENOENT;
+	}
+	if (S_ISDIR(st.st_mode)) {
+		wrong = "is a directory";
+		rc = -EISDIR;
+	} else if ((st.st_mode & closed_to) != 0) {
+		wrong = "is open to others; chmod 600 it";
+		rc = -EPERM;
+	} else {
+		len = fread(text, 1, FILE_BYTES_MAX, f);
+		wrong = len == FILE_BYTES_MAX ? "is too large"
+			: strlen(text) != len
+				? "has NUL bytes: save it as plain text, not as UTF-16"
+				: NULL;
+	}
+	(void)fclose(f); /* only read from */
+	if (wrong != NULL) {
+		(void)snprintf(err, err_size, "the %s file %s %s", what, file, wrong);
+		return rc;
+	}
+	*ret_text = TAKE(text);
+	return 0;
+}
+
+int start_secret(const char *what, const char *file, char **ret_secret, char *err, size_t err_size)
+{
+	CLEANUP(freep) char *text = NULL;
+	int rc = start_text(what, file, 077, &text, err, err_size);
+	size_t len = rc < 0 ? 0 : strlen(text);
+
+	while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r')) {
+		text[--len] = '\0';
+	}
+	if (rc == 0 && (len < SECRET_BYTES_MIN || strpbrk(text, "\r\n") != NULL)) {
+		(void)snprintf(err, err_size, "the %s in %s must be one line of at least %d bytes",
+			what, file, SECRET_BYTES_MIN);
+		rc = -EINVAL;
+	}
+	if (rc == 0) {
+		*ret_secret = TAKE(text);
+	}
+	return rc;
+}
+
+/* Remove blanks at the end of a line, and look for what cannot be in a header. */
+static int check_line(char *line, const char *file, char *err, size_t err_size)
+{
+	size_t len = strlen(line), seen = 0;
+	int written;
+
+	while (len > 0 && isblank((unsigned char)line[len - 1])) {
+		line[--len] = '\0';
+	}
+	while (isgraph((unsigned char)line[seen])) {
+		seen++;
+	}
+	if (seen == len && len >= SECRET_BYTES_MIN && len <= CLUSTER_SECRET_MAX) {
+		return 0;
+	}
+	written = snprintf(err, err_size,
+		"the secret in %s must be %d to %d visible ASCII characters", file,
+		SECRET_BYTES_MIN, CLUSTER_SECRET_MAX);
+	if (seen < len && (size_t)written < err_size) {
+		(void)snprintf(err + written, err_size - (size_t)written, ", but number %zu is %s",
+			seen + 1, isblank((unsigned char)line[seen]) ? "a blank" : "not one");
+	}
+	return -EINVAL;
+}
+
+int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t err_size)
+{
+	static const char mark[] = "\xef\xbb\xbf"; /* byte order mark in UTF-8 */
+	CLEANUP(freep) char *text = NULL;
+	CLEANUP(freep) char *secrets = NULL;
+	char *save = NULL, *line;
+	size_t n = 0;
+	int rc = start_text("secret", file, 077, &text, err, err_size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	secrets = xcalloc(1, strlen(text) + 1);
+	line = strncmp(text, mark, strlen(mark)) == 0 ? text + strlen(mark) : text;
+	line = strtok_r(line, "\r\n", &save);
+	do {
+		rc = check_line(line != NULL ? line : secrets, file, err, err_size);
+		if (rc < 0) {
+			return rc;
+		}
+		(void)strcat(strcat(secrets, n++ == 0 ? "" : "\n"), line);
+		line = strtok_r(NULL, "\r\n", &save);
+	} while (line != NULL);
+	if (n > SECRETS_MAX) {
+		(void)snprintf(err, err_size,
+			"%s has %zu secrets: it may have the new one and, below it, the old one",
+			file, n);
+		return -EINVAL;
+	}
+	*ret_secret = TAKE(secrets);
+	return 0;
+}
+
+int start_draw(void *out, size_t bytes)
+{
+	return getrandom(out, bytes, 0) == (ssize_t)bytes ? 0 : -EIO;
+}
+
+/* Other machines usually cannot reach `addr`; but they may be the same machine, or use a tunnel. */
+static void warn_local(const struct server_options *o, const char *addr)
+{
+	TRACE(&o->trace, TRACE_WARN, "peers.local_address",
+		"text=\"other machines cannot reach the node at %s: give the address "
+		"that they use for it, the same on all nodes\"",
+		addr);
+}
+
+/* A list of one machine has no other addresses than local ones. */
+static void check_addresses(const struct server_options *o, const struct raft_config *c)
+{
+	const struct raft_server *local = NULL;
+	size_t n_local = 0;
+
+	for (size_t i = 0; i < c->n; i++) {
+		if (identity_addr_local(c->servers[i].addr)) {
+			local = &c->servers[i];
+			n_local++;
+		}
+	}
+	if (n_local != 0 && n_local != c->n) {
+		warn_local(o, local->addr);
+	}
+}
+
+static int bootstrap(const struct server_options *o, struct identity *i, char *err, size_t err_size)
+{
+	int rc = identity_parse_servers(o->peers, &i->servers, err, err_size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	if (i->servers.n > RAFT_VOTERS_MAX) {
+		(void)snprintf(err, err_size, "a new cluster has at most %d nodes; others join it",
+			RAFT_VOTERS_MAX);
+		return -EINVAL;
+	}
+	i->id = o->id;
+	if (raft_config_find(&i->servers, o->id) == NULL) {
+		(void)snprintf(err, err_size, "--id %llu is not in the list of --peers",
+			(unsigned long long)o->id);
+		return -EINVAL;
+	}
+	check_addresses(o, &i->servers);
+	return 0;
+}
+
+static int make_identity(const struct server_options *o, const char *secret, struct identity *i,
+	char *err, size_t err_size)
+{
+	int rc;
+
+	if (o->join != NULL && (o->listen == NULL || !identity_addr_reachable(o->listen))) {
+		(void)snprintf(err, err_size,
+			"--join needs --listen HOST:PORT, where the other nodes reach this one");
+		return -EINVAL;
+	}
+	if (o->join != NULL && identity_addr_local(o->listen) && !identity_addr_local(o->join)) {
+		warn_local(o, o->listen);
+	}
+	if (o->join == NULL && (o->peers == NULL || o->id == 0)) {
+		(void)snprintf(err, err_size,
+			"%s is new: give --id and --peers to start a cluster, or --join", o->dir);
+		return -EINVAL;
+	}
+	rc = start_draw(i->uuid, sizeof i->uuid);
+	if (rc == 0 && o->join != NULL) {
+		rc = members_http_join(
+			o->join, secret, o->listen, o->learner, &i->id, &i->servers, err, err_size);
+	} else if (rc == 0) {
+		rc = bootstrap(o, i, err, err_size);
+	}
+	if (rc < 0) {
+		return rc;
+	}
+	return identity_store(o->dir, i, err, err_size);
+}
+
+/* Disable copy-on-write on btrfs: it writes each block to a new place, which a full disk does not
+ * have, so the space that the log has preallocated would be useless. New files inherit the flag
+ * from their directory. */
+static void write_in_place(const char *dir, const char *name)
+{
+	char path[4096];
+	struct statfs st;
+	int flags;
+	int fd;
+
+	(void)snprintf(path, sizeof path, "%s/%s", dir, name);
+	fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0) {
+		return; /* not created yet: it will inherit the flag */
+	}
+	if (fstatfs(fd, &st) == 0 && st.f_type == BTRFS_SUPER_MAGIC &&
+		ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0) {
+		flags |= FS_NOCOW_FL;
+		/* A failure matters only when the disk is full. */
+		(void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+	}
+	(void)close(fd); /* only read from */
+}
+
+/* Allow one process per directory: a second one would vote and write under the same identity. */
+static int claim_dir(const struct server_options *o, char *err, size_t err_size)
+{
+	char path[4096];
+	int fd;
+	int rc = identity_make_dir(o->dir, err, err_size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	(void)snprintf(path, sizeof path, "%s/lock", o->dir);
+	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0) {
+		rc = -errno;
+		(void)snprintf(err, err_size, "%s: %s", path,
+			rc == -EWOULDBLOCK ? "the directory is in use by another coordd"
+					   : strerror(-rc));
+	}
+	write_in_place(o->dir, ".");
+	write_in_place(o->dir, "log"); /* directory of an older version */
+	write_in_place(o->dir, "snap");
+	return rc; /* the open descriptor holds the lock until the process ends */
+}
+
+int start_identity(const struct server_options *o, const char *secret, struct identity *i,
+	char *err, size_t err_size)
+{
+	int rc = claim_dir(o, err, err_size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	rc = identity_load(o->dir, i, err, err_size);
+	if (rc == -ENOENT) {
+		rc = identity_check_new(o->dir, err, err_size);
+		if (rc == 0) {
+			rc = make_identity(o, secret, i, err, err_size);
+		}
+	}
+	if (rc == 0 && o->id != 0 && o->id != i->id) {
+		(void)snprintf(err, err_size, "%s belongs to node %llu, not to node %llu", o->dir,
+			(unsigned long long)i->id, (unsigned long long)o->id);
+		rc = -EINVAL;
+	}
+	return rc;
+}

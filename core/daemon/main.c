@@ -1,0 +1,554 @@
+/*
+ * main.c - coordd: options, start, signals, end.
+ *
+ * Start: server (directory, log, streams), then the HTTP API and the mount. End, after SIGTERM,
+ * SIGINT, SIGHUP or an unmount: HTTP clients get notice, the session is closed and leadership
+ * handed over, the tree is unmounted, then API, streams, log and files are closed. A node that
+ * cannot go on (a failed fsync, a damaged log) says so in its last line and ends at once.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "core/daemon/api/api.h"
+#include "core/daemon/crash.h"
+#include "core/daemon/io/kept.h"
+#include "core/daemon/io/log.h"
+#include "core/daemon/io/options.h"
+#include "core/daemon/io/ready.h"
+#include "core/daemon/io/server.h"
+#include "core/daemon/io/start.h"
+#include "core/daemon/relay.h"
+#include "fs/fs.h"
+#include "fs/guard/guard.h"
+#include "fs/guard/former.h"
+#include "fs/guard/keeper.h"
+
+/* Exit status of a node that cannot go on. The unit does not start it again: after a failed write
+ * or fsync, the kernel may show data that is not on the disk. */
+#define EXIT_GAVE_UP 3
+/* A clean end takes a commit and an election; without a majority it must end all the same. */
+#define SHUTDOWN_MAX_MS 3000
+#define GUARD_LOOK_MS 50
+
+struct daemon {
+	struct options options;
+	char **argv;
+	char *program;               /* owned: path of this program; NULL: unknown */
+	Wire__RelayProcess *relayed; /* owned: of the former process; NULL: none, or it is over */
+	bool crashed; /* the former process was killed: `relayed` is made from its notes */
+	struct legacy
+		*former; /* owned: its notes, also after a restart; NULL: none, or it is over */
+	struct credentials http; /* until the API takes them */
+	struct took took[TOOK_MAX_];
+	uv_loop_t loop;
+	uv_signal_t on_term;
+	uv_signal_t on_int;
+	uv_signal_t on_hup;
+	uv_timer_t alive; /* for systemd's watchdog */
+	struct server *server;
+	struct guard_keeper *guard; /* NULL: holders of lost locks get no signal */
+	struct legacy
+		*legacy; /* for the next process if this one is killed; NULL: it starts anew */
+	struct fs *fs;
+	struct api *api;
+	bool stopping;
+};
+
+static struct daemon daemon_state;
+
+static _Noreturn void end_now(const char *text, int status)
+{
+	log_last(text);
+	_exit(status); /* nothing more is written, sent or answered */
+}
+
+static _Noreturn void die(const char *text)
+{
+	end_now(text, 1);
+}
+
+/* --- end ------------------------------------------------------------------------------------ */
+
+static void on_server_closed(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	d->server = NULL;
+	guard_keeper_close(TAKE(d->guard));
+	legacy_delete(TAKE(d->legacy));
+	uv_close((uv_handle_t *)&d->on_term, NULL);
+	uv_close((uv_handle_t *)&d->on_int, NULL);
+	uv_close((uv_handle_t *)&d->on_hup, NULL);
+	uv_close((uv_handle_t *)&d->alive, NULL);
+}
+
+static void on_api_closed(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	server_close(d->server, on_server_closed, d);
+}
+
+static void close_api(struct daemon *d)
+{
+	if (d->api != NULL) {
+		api_close(d->api, on_api_closed, d);
+	} else {
+		on_api_closed(d); /* this process has not taken over yet */
+	}
+}
+
+static void on_fs_closed(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	d->fs = NULL;
+	close_api(d);
+}
+
+static void on_stopped(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	if (d->fs != NULL) {
+		fs_close(d->fs, on_fs_closed, d);
+	} else {
+		close_api(d);
+	}
+}
+
+static void shut_down(void *ctx)
+{
+	server_shutdown(((struct daemon *)ctx)->server, SHUTDOWN_MAX_MS);
+}
+
+static void stop(struct daemon *d)
+{
+	if (d->stopping) {
+		return;
+	}
+	relay_cancel();
+	d->stopping = true;
+	if (d->api != NULL) {
+		api_give_notice(d->api, shut_down);
+	} else {
+		shut_down(d);
+	}
+}
+
+static void on_signal(uv_signal_t *handle, int signum)
+{
+	stop(handle->data);
+}
+
+static void on_unmounted(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	TRACE(&d->options.server.trace, TRACE_WARN, "mount.gone", "mount=%s",
+		d->options.mountpoint);
+	stop(d);
+}
+
+static void on_fatal(void *ctx, const char *text)
+{
+	legacy_void(((struct daemon *)ctx)->legacy);
+	guard_keeper_give_up(((struct daemon *)ctx)->guard);
+	end_now(text, EXIT_GAVE_UP);
+}
+
+/* --- start ---------------------------------------------------------------------------------- */
+
+static void on_begin(void *ctx)
+{
+	server_input(((struct daemon *)ctx)->server);
+}
+
+static bool on_fs_answer(void *ctx)
+{
+	return server_answer(((struct daemon *)ctx)->server);
+}
+
+static void on_renewed(void *ctx)
+{
+	struct daemon *d = ctx;
+	const struct httpd_tls tls = server_tls(d->server);
+
+	if (!d->stopping && d->api != NULL) {
+		api_set_tls(d->api, &tls);
+	}
+}
+
+static void start_api(struct daemon *d);
+
+/* Requests of HTTP clients wait until this node has its session again. */
+static void end_take_over(struct daemon *d)
+{
+	start_api(d);
+	relay_hurry(false);
+	server_input(d->server);
+	node_relay_end(server_node(d->server));
+	if (d->relayed->api != NULL) {
+		api_relay_read(d->api, d->relayed->api);
+	}
+	wire__relay_process__free_unpacked(TAKE(d->relayed), NULL);
+	legacy_delete(TAKE(d->former));
+}
+
+/* server_events.flushed */
+static void on_flushed(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	if (d->legacy != NULL) { /* first: from here on, the next process can go on */
+		legacy_lease(d->legacy, node_session(server_node(d->server)),
+			node_incarnation(server_node(d->server)),
+			node_lease_end(server_node(d->server)));
+	}
+	relay_try();
+	if (node_is_taking_over(server_node(d->server))) {
+		return;
+	}
+	if (d->relayed != NULL && d->api == NULL && !d->stopping) {
+		end_take_over(d);
+	}
+	if (d->api != NULL && !d->stopping) {
+		api_turn(d->api);
+	}
+	guard_keeper_lease(d->guard, node_guard_ms(server_node(d->server)));
+}
+
+/* Before anything is made: a bad file must leave nothing behind. */
+static void read_credentials(struct daemon *d)
+{
+	char err[1024];
+
+	if (credentials_read(&d->options.http, &d->http, err, sizeof err) < 0) {
+		die(err);
+	}
+}
+
+/* This process could not tell the holders of locks that the former one has left. Its guard can. */
+static void wait_for_former_guard(const char *dir)
+{
+	while (guards_give_up(dir) > 0) {
+		(void)poll(NULL, 0, GUARD_LOOK_MS);
+	}
+}
+
+/* server_events.claimed */
+static void on_claimed(void *ctx, struct server_options *o)
+{
+	struct daemon *d = ctx;
+	CLEANUP(freep) char *source = realpath(o->dir, NULL);
+	int fd;
+
+	if (d->relayed != NULL && d->legacy != NULL) {
+		/* After a restart, the former guard still has the notes of the former process. The
+		 * mount voids them, so that no later process goes on with them. */
+		d->former = former_find(o->dir, FS_RELAY_FORMAT, &fd);
+		if (d->former != NULL) {
+			(void)close(fd); /* a duplicate */
+		}
+	} else if (d->legacy != NULL && source != NULL &&
+		   fs_is_mounted(d->options.mountpoint, source)) {
+		d->relayed = crash_inherit(o->dir, &d->former);
+		d->crashed = d->relayed != NULL;
+	} else if (d->legacy == NULL && source != NULL) {
+		wait_for_former_guard(source);
+	}
+	if (d->crashed) {
+		TRACE(&o->trace, TRACE_WARN, "relay.crashed", "dir=%s", o->dir);
+		o->relay = d->relayed->node.data;
+		o->relay_len = d->relayed->node.len;
+	}
+}
+
+static void keep_record(
+	void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len)
+{
+	legacy_put(ctx, kind, id, bytes, len);
+}
+
+/* The guard keeps it. Without one, a crash ends the mount. */
+static void start_legacy(struct daemon *d)
+{
+	if (d->options.mountpoint != NULL && d->options.lost_signal != 0 &&
+		legacy_new(FS_RELAY_FORMAT, &d->legacy) == 0) {
+		d->options.server.keep_record = keep_record;
+		d->options.server.keep_ctx = d->legacy;
+	}
+}
+
+static void start_server(struct daemon *d)
+{
+	struct server_events events = {.ctx = d,
+		.claimed = on_claimed,
+		.fatal = on_fatal,
+		.stopped = on_stopped,
+		.flushed = on_flushed,
+		.renewed = on_renewed};
+	char err[1024] = "cannot start";
+
+	if (d->relayed != NULL) {
+		d->options.server.relay = d->relayed->node.data;
+		d->options.server.relay_len = d->relayed->node.len;
+	}
+	if (server_open(&d->loop, &d->options.server, &events, &d->server, err, sizeof err) < 0) {
+		die(err);
+	}
+}
+
+/* api_options.restart */
+static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), void *arg)
+{
+	struct daemon *d = ctx;
+	const struct relay_options o = {
+		.loop = &d->loop,
+		.argv = d->argv,
+		.server = d->server,
+		.fs = d->fs,
+		.api = d->api,
+		.trace = d->options.server.trace,
+	};
+
+	if (d->stopping) {
+		done(arg, "the node is being stopped");
+	} else {
+		relay_begin(&o, d->program, done, arg);
+	}
+}
+
+static void start_api(struct daemon *d)
+{
+	char err[1024] = "cannot start the HTTP API";
+	struct api_options o = {
+		.dir = d->options.server.dir,
+		.mountpoint = d->options.mountpoint,
+		.addr = d->options.server.http,
+		.files = d->options.http,
+		.credentials = &d->http,
+		.tls = server_tls(d->server),
+		.timeo_ms = d->options.server.node.timeo_ms,
+		.survives_kill = d->legacy != NULL,
+		.core = node_core(server_node(d->server)),
+		.trace = d->options.server.trace,
+		.ctx = d,
+		.begin = on_begin,
+		.restart = on_restart,
+		.relay = d->relayed != NULL ? d->relayed->api : NULL,
+	};
+
+	if (api_open(&d->loop, &o, &d->api, err, sizeof err) < 0) {
+		die(err);
+	}
+}
+
+static void start_guard(struct daemon *d)
+{
+	const struct guard_options o = {
+		.dir = d->options.server.dir,
+		.signo = d->options.lost_signal,
+		.ttl_ms = d->options.server.node.ttl_ms,
+		.trace = d->options.server.trace,
+	};
+
+	if (d->options.mountpoint != NULL && o.signo != 0) {
+		d->guard = guard_keeper_open(&d->loop, &o);
+	}
+}
+
+static void start_fs(struct daemon *d)
+{
+	/* `mount -a` compares the source with fstab to see whether the tree is mounted. */
+	CLEANUP(freep) char *source = realpath(d->options.server.dir, NULL);
+	struct fs_options o = {
+		.mountpoint = d->options.mountpoint,
+		.source = source != NULL ? source : "coordfs",
+		.core = node_core(server_node(d->server)),
+		.read_only = d->options.read_only,
+		.no_kernel_cache = d->options.no_kernel_cache,
+		.allow_other = d->options.allow_other,
+		.lost_signal = d->options.lost_signal,
+		.guard = guard_keeper_table(d->guard),
+		.legacy = d->legacy,
+		.trace = d->options.server.trace,
+		.took = d->took,
+		.ctx = d,
+		.begin = on_begin,
+		.answer = on_fs_answer,
+		.unmounted = on_unmounted,
+	};
+	char err[1024] = "cannot mount";
+
+	if (o.mountpoint == NULL) {
+		return;
+	}
+	if (d->relayed != NULL) {
+		o.relay = d->relayed->mount.data;
+		o.relay_len = d->relayed->mount.len;
+		o.relay_fd = d->relayed->mount_fd;
+		o.crashed = d->crashed;
+		o.former = d->former;
+	} else {
+		(void)mkdir(o.mountpoint, 0755); /* a failure shows in the mount */
+	}
+	if (fs_open(&d->loop, &o, &d->fs, err, sizeof err) < 0) {
+		legacy_void(d->former); /* the next process must not fail by it, too */
+		die(err);
+	}
+}
+
+/* A failure is only logged: on a full disk, the log has space in reserve, and the cluster needs
+ * this node. */
+static void write_pid(const struct daemon *d)
+{
+	char path[4096];
+	FILE *f;
+
+	(void)snprintf(path, sizeof path, "%s/coordd.pid", d->options.server.dir);
+	f = fopen(path, "we");
+	if (f == NULL || fprintf(f, "%ld\n", (long)getpid()) < 0 || fclose(f) != 0) {
+		TRACE(&d->options.server.trace, TRACE_WARN, "pid.not_written",
+			"file=%s error=\"%s\"", path, strerror(errno));
+		(void)unlink(path); /* remove an empty file */
+	}
+}
+
+static void remove_pid(const struct daemon *d)
+{
+	char path[4096];
+
+	(void)snprintf(path, sizeof path, "%s/coordd.pid", d->options.server.dir);
+	(void)unlink(path); /* if this fails, readers see that no such process runs */
+}
+
+/* The streams and /proc need descriptors; take as many as the system gives. */
+static void raise_limits(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+		limit.rlim_cur = limit.rlim_max;
+		(void)setrlimit(RLIMIT_NOFILE, &limit); /* works with fewer */
+	}
+}
+
+/* nohup(1) starts programs with SIGHUP ignored. */
+static bool hangup_is_ignored(void)
+{
+	struct sigaction now;
+
+	return sigaction(SIGHUP, NULL, &now) == 0 && now.sa_handler == SIG_IGN;
+}
+
+static void start_signals(struct daemon *d)
+{
+	(void)uv_signal_init(
+		&d->loop, &d->on_term); /* these need no resources, so they cannot fail */
+	(void)uv_signal_init(&d->loop, &d->on_int);
+	(void)uv_signal_init(&d->loop, &d->on_hup);
+	d->on_term.data = d;
+	d->on_int.data = d;
+	d->on_hup.data = d;
+	(void)uv_signal_start(&d->on_term, on_signal, SIGTERM);
+	(void)uv_signal_start(&d->on_int, on_signal, SIGINT);
+	if (!hangup_is_ignored()) {
+		(void)uv_signal_start(&d->on_hup, on_signal, SIGHUP);
+	}
+	if (d->relayed != NULL) {
+		relay_unblock_signals();
+	}
+}
+
+static void on_alive(uv_timer_t *timer)
+{
+	ready_tell("WATCHDOG=1", false);
+}
+
+static void start_watchdog(struct daemon *d)
+{
+	uint64_t every_ms = ready_watchdog_ms();
+
+	(void)uv_timer_init(&d->loop, &d->alive); /* cannot fail */
+	if (every_ms != 0) {
+		(void)uv_timer_start(&d->alive, on_alive, every_ms, every_ms);
+	}
+}
+
+static void on_guard_tells(void *dir)
+{
+	kept_mark_lost(dir);
+}
+
+/* The running process has read these files at its start. They may have changed since. */
+static bool can_take_over(struct daemon *d)
+{
+	static char *secret, *password; /* until the process ends */
+	const struct server_options *o = &d->options.server;
+	char err[1024];
+
+	if (start_cluster_secret(o->secret_file, &secret, err, sizeof err) < 0 ||
+		(o->store_password_file != NULL && start_secret("password", o->store_password_file,
+							   &password, err, sizeof err) < 0) ||
+		credentials_read(&d->options.http, &d->http, err, sizeof err) < 0) {
+		(void)fprintf(stderr, "coordd: %s\n", err);
+		return false;
+	}
+	return d->options.takes_over <= FS_RELAY_FORMAT;
+}
+
+int main(int argc, char **argv)
+{
+	struct daemon *d = &daemon_state;
+	int rc;
+
+	if (strcmp(argv[0], GUARD_NAME) == 0) {
+		return guard_main(argc, argv, on_guard_tells);
+	}
+	rc = options_parse(argc, argv, &d->options);
+	if (rc >= 0) {
+		return rc;
+	}
+	if (d->options.takes_over != 0) {
+		return can_take_over(d) ? 0 : 1;
+	}
+	d->argv = argv;
+	d->relayed = relay_inherit(&d->program);
+	log_open();
+	(void)umask(0077);
+	(void)signal(SIGPIPE, SIG_IGN); /* a peer that closed its end is an error of the write */
+	raise_limits();
+	d->options.server.trace = (struct tracer){.emit = log_event, .max = d->options.log_level};
+	d->options.server.node.took = d->took;
+	if (uv_loop_init(&d->loop) < 0) {
+		die("the event loop cannot be made");
+	}
+	read_credentials(d);
+	start_legacy(d);
+	start_server(d);
+	start_signals(d);
+	if (d->relayed == NULL || d->crashed) {
+		write_pid(d);
+	}
+	if (d->relayed == NULL) {
+		start_api(d); /* else see on_flushed() */
+	}
+	start_guard(d);
+	start_fs(d);
+	guard_keeper_start(d->guard, d->fs != NULL ? fs_relay_fd(d->fs) : -1, d->legacy,
+		node_guard_ms(server_node(d->server)));
+	start_watchdog(d);
+	ready_tell("READY=1", true);
+	(void)uv_run(&d->loop, UV_RUN_DEFAULT); /* returns when everything is closed */
+	(void)uv_loop_close(&d->loop);          /* the process ends in any case */
+	remove_pid(d);
+	TRACE(&d->options.server.trace, TRACE_INFO, "node.end", "dir=%s", d->options.server.dir);
+	return 0;
+}

@@ -1,0 +1,149 @@
+/*
+ * backup.c - coordctl backup, restore.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ctl/client.h"
+#include "ctl/ctl.h"
+#include "core/daemon/io/backup.h"
+#include "core/daemon/io/identity.h"
+
+#define TRIES 3 /* a busy node may replace its snapshot while it is being read */
+
+static bool on_piece(void *arg, const char *data, size_t len)
+{
+	return fwrite(data, 1, len, arg) == len;
+}
+
+/* Write the backup to `part` and sync it. Returns false if the connection broke and another try
+ * makes sense. */
+static bool fetch(struct client *c, const char *part, bool last)
+{
+	int fd = open(part, O_WRONLY | O_TRUNC | O_CLOEXEC);
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "w");
+	struct answer refusal = {0};
+	bool written, again;
+	int rc;
+
+	if (f == NULL) {
+		ctl_fail(CTL_FAILED, "%s: %s", part, strerror(errno));
+	}
+	rc = client_read(c, "/backup", on_piece, f, &refusal);
+	written = ferror(f) == 0 && fflush(f) == 0 && fsync(fd) == 0;
+	written = fclose(f) == 0 && written;
+	again = rc == -EIO && !last;
+	if (!written || (rc < 0 && !again) || (rc == 0 && refusal.status != 200)) {
+		(void)unlink(part); /* incomplete */
+	}
+	if (!written) {
+		ctl_fail(CTL_FAILED, "%s cannot be written: is the disk full?", part);
+	}
+	if (rc < 0 && !again) {
+		client_fail(c, rc);
+	}
+	if (rc == 0 && refusal.status != 200) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&refusal));
+	}
+	answer_fini(&refusal);
+	return rc == 0;
+}
+
+/* Create a temporary file beside `file`, with a unique name: two backups may run at once. */
+static char *make_part(const char *file)
+{
+	char *part = xcalloc(1, strlen(file) + sizeof ".XXXXXX");
+	struct stat st;
+	int fd;
+
+	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode)) {
+		ctl_fail(CTL_FAILED, "%s is no file: it will not be replaced", file);
+	}
+	(void)sprintf(part, "%s.XXXXXX", file);
+	fd = mkostemp(part, O_CLOEXEC);
+	if (fd < 0) {
+		ctl_fail(CTL_FAILED, "%s cannot be made: %s", file, strerror(errno));
+	}
+	(void)close(fd); /* nothing was written to it */
+	return part;
+}
+
+/* Rename the backup to its final name, and make that durable. */
+static void publish(const char *part, const char *file)
+{
+	CLEANUP(freep) char *copy = xstrdup(file);
+	int dir = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (dir < 0 || rename(part, file) < 0 || fsync(dir) < 0) {
+		int error = errno;
+
+		(void)unlink(part); /* fails if it was renamed already */
+		ctl_fail(CTL_FAILED, "%s: %s", file, strerror(error));
+	}
+	(void)close(dir); /* already synced */
+}
+
+int ctl_backup(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	CLEANUP(freep) char *part = NULL;
+	char err[1024];
+	struct snap_id id;
+	struct stat st;
+
+	if (argc != 2) {
+		ctl_usage("backup FILE");
+	}
+	part = make_part(argv[1]);
+	for (int i = 1; !fetch(c, part, i == TRIES); i++) {
+	}
+	if (backup_check(part, &id, err, sizeof err) < 0 || stat(part, &st) < 0) {
+		(void)unlink(part); /* not usable */
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	publish(part, argv[1]);
+	(void)printf(ctl->json ? "{\"index\":%llu,\"bytes\":%llu}\n"
+			       : "all up to entry %llu of the log, %llu bytes\n",
+		(unsigned long long)id.index, (unsigned long long)st.st_size);
+	client_free(c);
+	return CTL_OK;
+}
+
+int ctl_restore(const struct ctl *ctl, int argc, char **argv)
+{
+	static const struct option options[] = {{"dir", required_argument, NULL, 'd'},
+		{"listen", required_argument, NULL, 'l'}, {0}};
+	const char *dir = NULL;
+	const char *addr = NULL;
+	char err[1024];
+	uint64_t node;
+	int opt;
+
+	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1) {
+		if (opt == '?') {
+			ctl_usage("restore: the option is not known or lacks its value");
+		}
+		*(opt == 'd' ? &dir : &addr) = optarg;
+	}
+	if (optind + 1 != argc || dir == NULL || addr == NULL) {
+		ctl_usage("restore FILE --dir DIR --listen HOST:PORT");
+	}
+	if (!identity_addr_reachable(addr)) {
+		ctl_usage("restore: --listen must be HOST:PORT as the other nodes will reach it");
+	}
+	if (backup_restore(argv[optind], dir, addr, &node, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	(void)printf(
+		ctl->json
+			? "{\"id\":%llu}\n"
+			: "node %llu of a new cluster: start it, with 'coordctl init' or by hand, "
+			  "and let others join it\n",
+		(unsigned long long)node);
+	return CTL_OK;
+}

@@ -1,0 +1,542 @@
+/*
+ * client.c - see client.h.
+ */
+#include "ctl/client.h"
+
+#include <curl/curl.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+
+#define ANSWER_MAX (64u << 20) /* arbitrary: far above the size of a report */
+#define AGAIN_MS 200u          /* between requests to a node that is temporarily unavailable */
+/* These are arbitrary. An election or a restart is usually over before it counts as an outage. */
+#define OUTAGE_MS 2000u
+#define PROBE_EVERY_MS 2000u
+#define PROBE_MAX_MS 1500u
+
+struct client {
+	char *list;         /* owned: the text of `nodes` */
+	const char **nodes; /* owned: one socket, or URLs such as "https://HOST:PORT" */
+	size_t n_nodes;
+	size_t next;         /* the node for the next request */
+	bool chosen;         /* no request has failed since it was chosen */
+	const char *socket;  /* of `nodes`: was asked last */
+	const char *granter; /* of `nodes`: has granted a lock or message last; NULL: none */
+	bool is_url;
+	CURL *curl;
+	CURL *probe; /* for /healthz; NULL: not needed yet */
+	struct curl_slist *headers;
+	bool reached;       /* a node has accepted a request */
+	uint64_t probe_ms;  /* when to ask for the health of a node at which a request waits */
+	uint64_t outage_ms; /* since when the cluster is out of reach; 0: it is not */
+	bool outage_told;
+};
+
+/* An answer that is being received. */
+struct reading {
+	struct client *client;
+	bool (*piece)(void *arg, const char *data, size_t len); /* NULL: collect in `text` */
+	void *arg;
+	char *text;
+	size_t len;
+};
+
+static void add_token(struct client *c, const char *file)
+{
+	char line[4096] = "Authorization: Bearer ";
+	const size_t used = strlen(line);
+	FILE *f = fopen(file, "re");
+
+	if (f == NULL || fgets(line + used, (int)(sizeof line - used), f) == NULL) {
+		ctl_fail(CTL_FAILED, "the token file %s cannot be read: %s", file,
+			f == NULL ? strerror(errno) : "it is empty");
+	}
+	(void)fclose(f); /* only read from */
+	line[strcspn(line, "\r\n")] = '\0';
+	c->headers = curl_slist_append(c->headers, line);
+}
+
+static bool is_url(const char *text)
+{
+	return strncmp(text, "https://", 8) == 0 || strncmp(text, "http://", 7) == 0;
+}
+
+static void split_nodes(struct client *c)
+{
+	char *rest = c->list;
+
+	c->nodes = xcalloc(strlen(c->list) + 1, sizeof(*c->nodes));
+	do {
+		const char *node = strsep(&rest, c->is_url ? "," : "");
+
+		if (c->is_url && !is_url(node)) {
+			ctl_usage("--url: '%s' must begin with http:// or https://", node);
+		}
+		c->nodes[c->n_nodes++] = node;
+	} while (rest != NULL);
+	c->socket = c->nodes[0];
+}
+
+struct client *client_new(const char *socket)
+{
+	struct client *c = xcalloc(1, sizeof *c);
+
+	c->list = xstrdup(socket);
+	c->is_url = is_url(socket);
+	split_nodes(c);
+	c->curl = curl_easy_init();
+	ASSERT(c->curl != NULL); /* fails only without memory */
+	c->headers = curl_slist_append(NULL, "Expect:");
+	if (c->is_url && getenv(CTL_TOKEN) != NULL) {
+		add_token(c, getenv(CTL_TOKEN));
+	}
+	return c;
+}
+
+void client_free(struct client *c)
+{
+	if (c != NULL) {
+		curl_easy_cleanup(c->curl);
+		curl_easy_cleanup(c->probe);
+		curl_slist_free_all(c->headers);
+		free(c->nodes);
+		free(c->list);
+		free(c);
+	}
+}
+
+/* --- answers --------------------------------------------------------------------------- */
+
+void answer_fini(struct answer *a)
+{
+	cJSON_Delete(a->json);
+	free(a->text);
+	*a = (struct answer){0};
+}
+
+uint64_t answer_u64(const struct answer *a, const char *field)
+{
+	char key[64];
+	const char *at;
+
+	(void)snprintf(key, sizeof key, "\"%s\":", field);
+	at = strstr(a->text, key);
+	return at == NULL ? 0 : strtoull(at + strlen(key), NULL, 10);
+}
+
+const char *answer_message(const struct answer *a)
+{
+	const char *text =
+		cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "message"));
+
+	return text != NULL ? text : "the node's answer is not understood";
+}
+
+/* --- requests -------------------------------------------------------------------------- */
+
+static size_t on_data(char *data, size_t size, size_t n, void *arg)
+{
+	struct reading *r = arg;
+	long status = 0;
+
+	(void)curl_easy_getinfo(r->client->curl, CURLINFO_RESPONSE_CODE, &status);
+	if (r->piece != NULL && status == 200) {
+		return r->piece(r->arg, data, n) ? n : 0;
+	}
+	if (n > ANSWER_MAX - r->len) {
+		return 0;
+	}
+	r->text = xrealloc(r->text, r->len + n + 1);
+	memcpy(r->text + r->len, data, n);
+	r->len += n;
+	r->text[r->len] = '\0';
+	return n;
+}
+
+/* CURLOPT_XFERINFOFUNCTION: called about once a second */
+static int on_second(void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
+{
+	const struct reading *r = arg;
+
+	return !r->piece(r->arg, NULL, 0);
+}
+
+/* A command run by coordctl must not inherit this connection, which may have root's rights. */
+static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
+static int errno_of(struct client *c, CURLcode code)
+{
+	long error = 0;
+
+	switch ((int)code) {
+	case CURLE_OPERATION_TIMEDOUT:
+		return -ETIMEDOUT;
+	case CURLE_COULDNT_RESOLVE_HOST:
+		return -EADDRNOTAVAIL;
+	case CURLE_PEER_FAILED_VERIFICATION:
+		return -EKEYREJECTED;
+	case CURLE_SSL_CACERT_BADFILE:
+		return -ENOKEY;
+	default:
+		break;
+	}
+	(void)curl_easy_getinfo(c->curl, CURLINFO_OS_ERRNO, &error);
+	return code == CURLE_COULDNT_CONNECT && error != 0 ? -(int)error : -EIO;
+}
+
+/* These options fail only without memory. */
+static void aim(
+	const struct client *c, CURL *curl, const char *node, const char *path, uint64_t limit_ms)
+{
+	char url[512];
+
+	(void)snprintf(url, sizeof url, "%.*s%s",
+		c->is_url ? (int)strcspn(node + 8, "/") + 8 : INT_MAX,
+		c->is_url ? node : "http://localhost", path);
+	curl_easy_reset(curl);
+	(void)curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, c->is_url ? NULL : node);
+	if (c->is_url && getenv(CTL_CA) != NULL) {
+		(void)curl_easy_setopt(curl, CURLOPT_CAINFO, getenv(CTL_CA));
+	}
+	(void)curl_easy_setopt(curl, CURLOPT_URL, url);
+	(void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
+	(void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+	(void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, c->headers);
+	(void)curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, on_socket);
+	(void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)limit_ms);
+}
+
+/* --- choosing a node, and outages ------------------------------------------------------ */
+
+enum health {
+	SILENT,
+	CUT_OFF, /* answers, but cannot do what needs the cluster */
+	HEALTHY,
+};
+
+static enum health health_of(struct client *c, const char *node)
+{
+	long status = 0;
+
+	if (c->probe == NULL) {
+		c->probe = curl_easy_init();
+		ASSERT(c->probe != NULL); /* fails only without memory */
+	}
+	aim(c, c->probe, node, "/healthz", PROBE_MAX_MS);
+	(void)curl_easy_setopt(c->probe, CURLOPT_NOBODY, 1L);
+	if (curl_easy_perform(c->probe) != CURLE_OK) {
+		return SILENT;
+	}
+	(void)curl_easy_getinfo(c->probe, CURLINFO_RESPONSE_CODE, &status);
+	return status == 200 ? HEALTHY : CUT_OFF;
+}
+
+/* Choose the first of the healthiest nodes, counted from the present one. */
+static enum health choose(struct client *c)
+{
+	enum health best = SILENT;
+	size_t first = c->next;
+
+	for (size_t i = 0; i < c->n_nodes && best != HEALTHY; i++) {
+		size_t node = (first + i) % c->n_nodes;
+		enum health health = health_of(c, c->nodes[node]);
+
+		if (health > best) {
+			best = health;
+			c->next = node;
+		}
+	}
+	c->chosen = true;
+	return best;
+}
+
+static void end_outage(struct client *c)
+{
+	c->outage_ms = 0;
+	c->outage_told = false;
+}
+
+/* A request or a probe has failed, at `failed_ms`. Returns whether that has been so for OUTAGE_MS.
+ */
+static bool is_outage(struct client *c, uint64_t failed_ms)
+{
+	c->outage_ms = c->outage_ms != 0 ? c->outage_ms : failed_ms;
+	return ctl_now_ms() >= c->outage_ms + OUTAGE_MS;
+}
+
+static void tell_outage(struct client *c, enum health health)
+{
+	if (!c->outage_told) {
+		c->outage_told = true;
+		(void)fprintf(stderr,
+			"coordctl: cannot reach the cluster, and waits: the node at %s %s\n",
+			c->socket,
+			health == SILENT ? "does not answer" : "has no contact with a majority");
+	}
+}
+
+/* CURLOPT_XFERINFOFUNCTION of a request that waits. A node that hangs or is cut off keeps the
+ * connection open, so ask it for its health. Ends the request if another node is healthy. */
+static int on_waiting(void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
+{
+	struct client *c = arg;
+	uint64_t asked_ms = ctl_now_ms();
+	enum health health;
+
+	if (asked_ms < c->probe_ms || now > 0) {
+		return 0;
+	}
+	health = health_of(c, c->socket);
+	c->probe_ms = ctl_now_ms() + (health == HEALTHY ? PROBE_EVERY_MS : PROBE_EVERY_MS / 4);
+	if (health == HEALTHY) {
+		end_outage(c);
+	} else if (is_outage(c, asked_ms)) {
+		c->next = (c->next + 1) % c->n_nodes; /* this one was just asked */
+		if (c->n_nodes > 1 && choose(c) == HEALTHY) {
+			end_outage(c);
+			return c->nodes[c->next] != c->socket;
+		}
+		tell_outage(c, health);
+	}
+	return 0;
+}
+
+void client_pause(struct client *c, int rc, const struct answer *a)
+{
+	if ((rc < 0 || a->status == 503) && is_outage(c, ctl_now_ms())) {
+		tell_outage(c, rc < 0 ? SILENT : CUT_OFF);
+	}
+	(void)poll(NULL, 0, AGAIN_MS);
+}
+
+const char *client_node(const struct client *c)
+{
+	return c->granter != NULL ? c->granter : c->socket;
+}
+
+/* --- sending --------------------------------------------------------------------------- */
+
+static bool is_unsent(CURLcode code)
+{
+	return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+	       code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+}
+
+static CURLcode send_to(struct client *c, const char *node, const char *path, const char *body,
+	uint64_t limit_ms, struct reading *r)
+{
+	CURLcode code;
+
+	c->socket = node;
+	aim(c, c->curl, node, path, limit_ms);
+	(void)curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_data);
+	(void)curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, r);
+	if (body != NULL) {
+		(void)curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, body);
+	}
+	if (r->piece != NULL) {
+		(void)curl_easy_setopt(c->curl, CURLOPT_NOPROGRESS, 0L);
+		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFOFUNCTION, on_second);
+		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFODATA, r);
+	} else if (limit_ms == 0 || limit_ms > CLIENT_PATIENCE_MS) {
+		c->probe_ms = ctl_now_ms() + PROBE_EVERY_MS / 4;
+		(void)curl_easy_setopt(c->curl, CURLOPT_NOPROGRESS, 0L);
+		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFOFUNCTION, on_waiting);
+		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFODATA, c);
+	}
+	code = curl_easy_perform(c->curl);
+	c->reached |= !is_unsent(code);
+	return code;
+}
+
+static bool is_about_a_grant(const char *path)
+{
+	static const char *const paths[] = {
+		"/lock/renew", "/lock/release", "/queue/renew", "/queue/ack", "/queue/nack"};
+	bool found = false;
+
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+		found = found || strcmp(path, paths[i]) == 0;
+	}
+	return found;
+}
+
+/* A node that starts after a kill makes its socket anew. Only a clean stop removes coordd.pid. */
+static bool has_pid_file(const char *socket)
+{
+	const char *slash = strrchr(socket, '/');
+	char path[PATH_MAX];
+
+	(void)snprintf(path, sizeof path, "%.*scoordd.pid",
+		slash == NULL ? 0 : (int)(slash + 1 - socket), socket);
+	return access(path, F_OK) == 0;
+}
+
+static int ask_granter(
+	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
+{
+	CURLcode code = send_to(c, client_node(c), path, body, limit_ms, r);
+	int rc = code == CURLE_OK ? 0 : errno_of(c, code);
+
+	return rc == -ENOENT && has_pid_file(c->socket) ? -ECONNREFUSED : rc;
+}
+
+static int ask_any(
+	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
+{
+	long status = 0;
+	CURLcode code;
+
+	if (c->n_nodes > 1 && !c->chosen) {
+		(void)choose(c);
+	}
+	code = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+	if (c->n_nodes > 1 && is_unsent(code) && choose(c) != SILENT) {
+		code = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+	}
+	(void)curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
+	if (code != CURLE_OK || status == 503) {
+		c->chosen = false;
+		return code == CURLE_OK ? 0 : errno_of(c, code);
+	}
+	end_outage(c);
+	if (status == 200 &&
+		(strcmp(path, "/lock/acquire") == 0 || strcmp(path, "/queue/pop") == 0)) {
+		c->granter = c->socket;
+	}
+	return 0;
+}
+
+static int perform(
+	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
+{
+	r->client = c;
+	r->text = xstrdup("");
+	return (is_about_a_grant(path) ? ask_granter : ask_any)(c, path, body, limit_ms, r);
+}
+
+static void take_answer(struct client *c, struct reading *r, struct answer *ret_answer)
+{
+	long status = 0;
+
+	(void)curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
+	*ret_answer = (struct answer){.status = (unsigned)status, .json = cJSON_Parse(r->text)};
+	ret_answer->text = TAKE(r->text);
+}
+
+uint64_t client_limit(uint64_t wait_ms)
+{
+	return wait_ms > WAIT_MAX_MS ? 0 : wait_ms + CLIENT_PATIENCE_MS;
+}
+
+int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
+	struct answer *ret_answer)
+{
+	CLEANUP(freep) char *text = body == NULL ? NULL : cJSON_PrintUnformatted(body);
+	struct reading r = {0};
+	int rc;
+
+	cJSON_Delete(body);
+	rc = perform(c, path, text, limit_ms, &r);
+	if (rc == 0) {
+		take_answer(c, &r, ret_answer);
+	}
+	free(r.text);
+	return rc;
+}
+
+bool client_reached(const struct client *c)
+{
+	return c->reached;
+}
+
+struct answer client_must(struct client *c, const char *path, cJSON *body)
+{
+	struct answer a = {0};
+	int rc = client_ask(c, path, body, body == NULL ? REPORT_MAX_MS : CLIENT_PATIENCE_MS, &a);
+
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (a.status != 200) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
+	return a;
+}
+
+int client_read(struct client *c, const char *path,
+	bool (*piece)(void *arg, const char *data, size_t len), void *arg,
+	struct answer *ret_refusal)
+{
+	struct reading r = {.piece = piece, .arg = arg};
+	int rc = perform(c, path, NULL, 0, &r);
+
+	if (rc == 0) {
+		take_answer(c, &r, ret_refusal);
+	}
+	free(r.text);
+	return rc;
+}
+
+int client_fd(struct client *c)
+{
+	curl_socket_t fd = CURL_SOCKET_BAD;
+
+	(void)curl_easy_getinfo(c->curl, CURLINFO_ACTIVESOCKET, &fd);
+	return fd;
+}
+
+/* For a node that is reached over the network. */
+static _Noreturn void fail_far(const struct client *c, int error)
+{
+	switch (error) {
+	case -EKEYREJECTED:
+		ctl_fail(CTL_FAILED,
+			"%s does not prove itself: --ca needs what 'coordctl ca' prints on a node, "
+			"and "
+			"the URL a name or address of its certificate",
+			c->socket);
+	case -ENOKEY:
+		ctl_fail(
+			CTL_FAILED, "--ca: %s has no certificate that can be read", getenv(CTL_CA));
+	case -EADDRNOTAVAIL:
+		ctl_fail(CTL_FAILED, "%s: there is no host of that name", c->socket);
+	default:
+		ctl_fail(CTL_FAILED, "%s does not answer: %s%s", c->socket,
+			error == -EIO ? "the connection broke" : strerror(-error),
+			c->n_nodes > 1 && !c->reached ? "; nor do the other nodes" : "");
+	}
+}
+
+void client_fail(const struct client *c, int error)
+{
+	if (c->is_url) {
+		fail_far(c, error);
+	}
+	switch (error) {
+	case -ENOENT:
+		ctl_fail(CTL_FAILED,
+			"no node at %s: start coordd, or name the socket of another node with "
+			"--socket",
+			c->socket);
+	case -ECONNREFUSED:
+		ctl_fail(CTL_FAILED, "the node at %s has died: start coordd again", c->socket);
+	case -EACCES:
+		ctl_fail(CTL_FAILED,
+			"%s is closed to you: all directories on its path must let you pass, and "
+			"an older coordd admits only root and its own user",
+			c->socket);
+	default:
+		ctl_fail(CTL_FAILED, "the node at %s does not answer: %s", c->socket,
+			error == -EIO ? "the connection broke" : strerror(-error));
+	}
+}

@@ -1,0 +1,218 @@
+/*
+ * descendants.c - finds the processes below this one in /proc, and signals them.
+ */
+#include "ctl/descendants.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "coordfs/util.h"
+
+/* Fields of /proc/PID/stat, numbered as in proc(5). */
+enum stat_field {
+	STAT_STATE = 3,
+	STAT_PARENT = 4,
+	STAT_GROUP = 5,
+	STAT_START = 22,
+	STAT_IGNORED = 33,
+};
+
+struct process {
+	struct process_id id;
+	pid_t parent;
+	pid_t group;
+	uint64_t ignored; /* bit N - 1: signal N */
+};
+
+struct process_list {
+	struct process *all; /* owned */
+	size_t n;
+	bool by_group; /* signal whole process groups where possible */
+};
+
+/* --- reading /proc --------------------------------------------------------------------- */
+
+static bool parse_stat(const char *text, struct process *ret_process)
+{
+	uint64_t fields[STAT_IGNORED + 1] = {0};
+	const char *at = strrchr(text, ')'); /* the name before it may have any character */
+
+	for (int i = STAT_STATE; i <= STAT_IGNORED; i++) {
+		at = at != NULL ? strchr(at + 1, ' ') : NULL;
+		if (at == NULL) {
+			return false;
+		}
+		fields[i] = strtoull(at, NULL, 10);
+	}
+	*ret_process = (struct process){
+		.id = {(pid_t)strtol(text, NULL, 10), fields[STAT_START]},
+		.parent = (pid_t)fields[STAT_PARENT],
+		.group = (pid_t)fields[STAT_GROUP],
+		.ignored = fields[STAT_IGNORED],
+	};
+	return true;
+}
+
+/* false: the process is gone. */
+static bool read_stat(int dir, const char *name, struct process *ret_process)
+{
+	char path[NAME_MAX + sizeof "/stat"], text[1024];
+	ssize_t len;
+	int fd;
+
+	(void)snprintf(path, sizeof path, "%s/stat", name);
+	fd = openat(dir, path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0) {
+		return false;
+	}
+	len = read(fd, text, sizeof text - 1);
+	(void)close(fd); /* only read from */
+	text[MAX(len, 0)] = '\0';
+	return parse_stat(text, ret_process);
+}
+
+struct process_id process_self(void)
+{
+	struct process self = {0};
+
+	(void)read_stat(AT_FDCWD, "/proc/self", &self); /* otherwise the pid is 0 */
+	return self.id;
+}
+
+static void read_all(struct process_list *list)
+{
+	DIR *proc = opendir("/proc");
+	const struct dirent *entry;
+	size_t room = 0;
+
+	if (proc == NULL) {
+		return;
+	}
+	while ((entry = readdir(proc)) != NULL) {
+		if (list->n == room) {
+			room = 2 * room + 64;
+			list->all = xrealloc(list->all, room * sizeof *list->all);
+		}
+		if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9') {
+			list->n += read_stat(dirfd(proc), entry->d_name, &list->all[list->n]);
+		}
+	}
+	(void)closedir(proc); /* only read from */
+}
+
+/* --- choosing -------------------------------------------------------------------------- */
+
+static bool is_older(struct process_id a, struct process_id b)
+{
+	return a.start_ticks != b.start_ticks ? a.start_ticks < b.start_ticks : a.pid < b.pid;
+}
+
+/* Move the children of `parent` behind the first `found` processes. Returns the new number. */
+static size_t take_children(
+	struct process_list *list, size_t found, pid_t parent, struct process_id since)
+{
+	for (size_t i = found; i < list->n; i++) {
+		const struct process p = list->all[i];
+
+		if (p.parent == parent && !is_older(p.id, since)) {
+			list->all[i] = list->all[found];
+			list->all[found++] = p;
+		}
+	}
+	return found;
+}
+
+static bool is_meant(const struct process *p, const struct descendants *which)
+{
+	return (which->except_group == 0 || p->group != which->except_group) &&
+	       (which->ignoring == 0 || (p->ignored >> (which->ignoring - 1) & 1) != 0);
+}
+
+struct process_list *descendants_find(const struct descendants *which)
+{
+	struct process_list *list = xcalloc(1, sizeof *list);
+	const pid_t self = process_self().pid;
+	size_t found;
+
+	if (self == 0) {
+		return list;
+	}
+	read_all(list);
+	found = take_children(list, 0, self, which->since);
+	for (size_t i = 0; i < found; i++) {
+		found = take_children(list, found, list->all[i].id.pid, (struct process_id){0});
+	}
+	list->n = 0;
+	for (size_t i = 0; i < found; i++) {
+		if (is_meant(&list->all[i], which)) {
+			list->all[list->n++] = list->all[i];
+		}
+	}
+	list->by_group = self == getpid() && which->ignoring == 0;
+	return list;
+}
+
+size_t descendants_count(const struct process_list *list)
+{
+	return list->n;
+}
+
+void descendants_free(struct process_list *list)
+{
+	if (list != NULL) {
+		free(list->all);
+		free(list);
+	}
+}
+
+/* --- signalling ------------------------------------------------------------------------ */
+
+/* The descriptor of /proc/PID stays with its process, so the signal cannot reach another one that
+ * has got the number since. */
+static void signal_one(const struct process *p, int sig)
+{
+	struct process now;
+	char path[32];
+	int dir;
+
+	(void)snprintf(path, sizeof path, "/proc/%d", p->id.pid);
+	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0) {
+		return;
+	}
+	if (read_stat(dir, ".", &now) && now.id.start_ticks == p->id.start_ticks &&
+		syscall(SYS_pidfd_send_signal, dir, sig, NULL, 0) < 0 && errno == ENOSYS &&
+		process_self().pid == getpid()) {
+		(void)kill(p->id.pid, sig); /* before Linux 5.1 */
+	}
+	(void)close(dir); /* only read from */
+}
+
+static bool has_leader(const struct process_list *list, pid_t group)
+{
+	for (size_t i = 0; i < list->n; i++) {
+		if (list->all[i].id.pid == group) {
+			return list->all[i].group == group;
+		}
+	}
+	return false;
+}
+
+void descendants_signal(const struct process_list *list, int sig)
+{
+	for (size_t i = 0; i < list->n; i++) {
+		const struct process *p = &list->all[i];
+
+		if (!list->by_group || !has_leader(list, p->group)) {
+			signal_one(p, sig);
+		} else if (p->id.pid == p->group) {
+			/* This also reaches a child that was forked after the list was taken. */
+			(void)kill(-p->group, sig);
+		}
+	}
+}

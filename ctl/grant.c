@@ -1,0 +1,151 @@
+/*
+ * grant.c - see grant.h.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+#include "ctl/holders.h"
+#include "ctl/grant.h"
+#include "ctl/lease.h"
+
+#define RELEASE_MAX_MS 5000u
+#define STARTS_MS 10000u /* for a node that starts to get its session; arbitrary */
+#define COMMAND_BYTES 24 /* of the command's name in a client id; arbitrary */
+
+/* Choose a client id that is never used again: "tar 4711" and a random part. */
+void grant_choose_client(struct grant *g, const char *command)
+{
+	const char *slash = strrchr(command, '/');
+	uint64_t random = 0;
+
+	if (getrandom(&random, sizeof random, 0) != sizeof random) {
+		ctl_fail(CTL_FAILED, "there are no random numbers");
+	}
+	(void)snprintf(g->client, sizeof g->client, "%.*s %ld %0*llx", COMMAND_BYTES,
+		slash != NULL ? slash + 1 : command, (long)getpid(), RANDOM_DIGITS,
+		(unsigned long long)random);
+	for (char *at = g->client; *at != '\0'; at++) {
+		if (*at < ' ' || *at > '~') {
+			*at = '?'; /* a cut name may be no UTF-8 */
+		}
+	}
+}
+
+cJSON *grant_body(const struct grant *g)
+{
+	cJSON *body = cJSON_CreateObject();
+
+	(void)cJSON_AddStringToObject(body, "client_id", g->client);
+	return body;
+}
+
+void grant_let_go(const struct grant *g, struct client *c)
+{
+	cJSON *body = grant_body(g);
+	struct answer a;
+
+	(void)cJSON_AddStringToObject(body, "lock_id", g->name);
+	a = lease_send(c, "/lock/release", body, RELEASE_MAX_MS);
+	answer_fini(&a);
+}
+
+static cJSON *acquire_body(const struct grant *g, uint64_t wait_ms)
+{
+	cJSON *body = grant_body(g);
+
+	wait_ms = MIN(wait_ms, WAIT_MAX_MS);
+	(void)cJSON_AddStringToObject(body, "lock_id", g->name);
+	(void)cJSON_AddStringToObject(body, "type", g->shared ? "shared" : "exclusive");
+	(void)cJSON_AddNumberToObject(body, "timeout", (double)wait_ms / 1000);
+	(void)cJSON_AddNumberToObject(body, "ttl", (double)g->ttl_ms / 1000);
+	(void)cJSON_AddTrueToObject(body, "notice");
+	if (g->max > 0) {
+		(void)cJSON_AddNumberToObject(body, "max", g->max);
+	}
+	return body;
+}
+
+static bool is_granted(const struct answer *a)
+{
+	return a->status == 200 &&
+	       cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(a->json, "granted"));
+}
+
+/* --- acquire --------------------------------------------------------------------------- */
+
+/* The answer names the place of a counting lock: from here on, that is the lock. */
+static void take_place(struct grant *g, struct client *c, const struct answer *a)
+{
+	const char *place = ctl_text(a->json, "lock_id");
+
+	if (place[0] == '\0') {
+		grant_let_go(g, c);
+		ctl_fail(CTL_FAILED, "%s: the node is older than coordctl, and has no --max",
+			g->name);
+	}
+	(void)snprintf(g->slot, sizeof g->slot, "%s", place);
+	g->name = g->slot;
+}
+
+bool grant_acquire(struct grant *g, struct client *c)
+{
+	uint64_t began_ms = ctl_now_ms();
+
+	for (;;) {
+		uint64_t waited_ms = ctl_now_ms() - began_ms;
+		uint64_t left_ms = g->timeout_ms > waited_ms ? g->timeout_ms - waited_ms : 0;
+		struct answer a = {0};
+		int rc = client_ask(
+			c, "/lock/acquire", acquire_body(g, left_ms), client_limit(left_ms), &a);
+
+		if (rc == 0 && is_granted(&a)) {
+			g->token = answer_u64(&a, "token");
+			if (g->max > 0) {
+				take_place(g, c, &a);
+			}
+			answer_fini(&a);
+			return true;
+		}
+		if (rc == 0 && a.status == 503 && waited_ms < STARTS_MS &&
+			strcmp(ctl_text(a.json, "error"), "no_session") == 0) {
+			/* The node has just started: it will say whether the lock is free. */
+			client_pause(c, rc, &a);
+			answer_fini(&a);
+			continue;
+		}
+		if (rc == 0 && a.status != 200 && (a.status != 503 || left_ms == 0)) {
+			ctl_fail(CTL_FAILED, "%s: %s", g->name, answer_message(&a));
+		}
+		if (rc < 0 && (!client_reached(c) || left_ms == 0)) {
+			client_fail(c, rc);
+		}
+		if (rc == 0 && a.status == 200 && left_ms == 0) {
+			answer_fini(&a);
+			return false;
+		}
+		if (rc < 0 || a.status != 200) {
+			client_pause(c, rc, &a);
+		}
+		answer_fini(&a);
+	}
+}
+
+void grant_tell_holders(const struct grant *g, struct client *c)
+{
+	struct answer report = {0};
+	char name[sizeof g->slot];
+
+	/* If this fails, the holders are not named. */
+	(void)client_ask(c, "/lock/status", NULL, REPORT_MAX_MS, &report);
+	if (g->max == 0) {
+		holders_tell(&report, g->name);
+	}
+	for (unsigned slot = 1; slot <= g->max; slot++) {
+		(void)snprintf(name, sizeof name, "%s.%u", g->name, slot);
+		holders_tell(&report, name);
+	}
+	answer_fini(&report);
+}

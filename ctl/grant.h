@@ -1,0 +1,38 @@
+/*
+ * grant.h - a lock that coordctl asks for and holds, by HTTP.
+ */
+#ifndef COORDFS_CTL_GRANT_H
+#define COORDFS_CTL_GRANT_H
+
+#include "ctl/client.h"
+#include "coordfs/core.h"
+
+#define GRANT_SLOTS_MAX 64u /* the limit of the node */
+
+struct grant {
+	const char *name;
+	bool shared;
+	uint64_t timeout_ms; /* UINT64_MAX: no limit */
+	uint64_t ttl_ms;
+	int conflict; /* exit status if another client holds the lock */
+	unsigned max; /* so many clients may have it at the same time; 0: no counting lock */
+	char slot[CORE_NAME_MAX + 16]; /* the place that was granted: `name` from then on */
+	char client[64];
+	uint64_t token;
+};
+
+/* Choose a client id that is never used again, for a client that will run `command`. */
+void grant_choose_client(struct grant *g, const char *command);
+
+/* Acquire the lock. While time is left, retry if the node has no leader or is restarting, but not
+ * if it never answered. false: another client holds the lock. */
+bool grant_acquire(struct grant *g, struct client *c);
+/* Print who holds the lock. */
+void grant_tell_holders(const struct grant *g, struct client *c);
+
+/* The body of a request that names the client. */
+cJSON *grant_body(const struct grant *g);
+/* Release the lock. If this fails, the lock is free when its lease ends. */
+void grant_let_go(const struct grant *g, struct client *c);
+
+#endif

@@ -1,0 +1,219 @@
+/*
+ * holders.c - coordctl lock list, lock break; see also holders.h.
+ */
+#include "ctl/holders.h"
+
+#include <getopt.h>
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+#include "ctl/slots.h"
+#include "ctl/table.h"
+
+#define HOLDER_MAX 512 /* bytes of a holder's description; arbitrary */
+
+/* Can the text stand between others without looking like several of them? */
+static bool is_one(const char *text)
+{
+	size_t len = strlen(text);
+
+	return len > 0 && text[0] != ' ' && text[len - 1] != ' ' && strchr(text, ',') == NULL &&
+	       strstr(text, "  ") == NULL;
+}
+
+/* Describe a holder: "node 2, tar 4711". */
+static void describe(const cJSON *holder, char ret_text[HOLDER_MAX])
+{
+	CLEANUP(freep) char *command = xstrdup(ctl_text(holder, "command"));
+	CLEANUP(freep) char *shown = NULL;
+	const double pid = ctl_number(holder, "pid");
+	size_t len = strlen(command);
+
+	/* See grant_choose_client(). */
+	if (pid == 0 && len > RANDOM_DIGITS && command[len - RANDOM_DIGITS - 1] == ' ' &&
+		strspn(&command[len - RANDOM_DIGITS], "0123456789abcdef") == RANDOM_DIGITS) {
+		command[len - RANDOM_DIGITS - 1] = '\0';
+	}
+	shown = table_text(command, is_one(command));
+	len = (size_t)snprintf(
+		ret_text, HOLDER_MAX, "node %.0f, %s", ctl_number(holder, "node"), shown);
+	if (pid != 0 && len < HOLDER_MAX) { /* a client has it in its name */
+		(void)snprintf(ret_text + len, HOLDER_MAX - len, " %.0f", pid);
+	}
+}
+
+static const cJSON *list_of(const cJSON *of, const char *field)
+{
+	return cJSON_GetObjectItemCaseSensitive(of, field);
+}
+
+/* --- one lock -------------------------------------------------------------------------- */
+
+static const cJSON *find(const cJSON *report, const char *name)
+{
+	const cJSON *lock;
+
+	cJSON_ArrayForEach(lock, list_of(report, "locks"))
+	{
+		if (strcmp(ctl_text(lock, "name"), name) == 0) {
+			return lock;
+		}
+	}
+	return NULL;
+}
+
+void holders_tell(const struct answer *report, const char *lock)
+{
+	const cJSON *holder = cJSON_GetArrayItem(list_of(find(report->json, lock), "holders"), 0);
+	CLEANUP(freep) char *name = table_name(lock);
+	char who[HOLDER_MAX], since[32];
+
+	if (holder == NULL) {
+		(void)fprintf(stderr, "coordctl: %s is held\n", name);
+	} else {
+		describe(holder, who);
+		(void)fprintf(stderr, "coordctl: %s is held by %s, since %s\n", name, who,
+			table_time(ctl_number(holder, "since"), since));
+	}
+}
+
+bool holders_none(const struct answer *report, const char *lock)
+{
+	const cJSON *row = find(report->json, lock);
+
+	if (row == NULL) { /* unless the report is cut */
+		return ctl_number(report->json, "total") <=
+		       cJSON_GetArraySize(list_of(report->json, "locks"));
+	}
+	return ctl_number(row, "n_holders") == 0 && ctl_number(row, "delegate") == 0;
+}
+
+/* --- lock list ------------------------------------------------------------------------- */
+
+static void add_lock(struct table *t, const cJSON *lock)
+{
+	const cJSON *holder = cJSON_GetArrayItem(list_of(lock, "holders"), 0);
+	const double holders = ctl_number(lock, "n_holders");
+	char who[HOLDER_MAX], since[32];
+	struct slot slot;
+
+	if (holder != NULL) {
+		describe(holder, who);
+		table_add(t, "%s", table_time(ctl_number(holder, "since"), since));
+		if (holders > 1) {
+			table_add(t, "%.0f, such as %s", holders, who);
+		} else if (slot_read(lock, &slot)) {
+			table_add(t, "slot %u of %u: %s", slot.number, slot.max, who);
+		} else {
+			table_add(t, "%s", who);
+		}
+	} else if (ctl_number(lock, "delegate") != 0) { /* only that node knows more */
+		table_add(t, "?");
+		table_add(t, "node %.0f", ctl_number(lock, "delegate"));
+	} else {
+		table_add(t, "-");
+		table_add(t, "free");
+	}
+	table_add(t, "%.0f", ctl_number(lock, "n_waiters"));
+	table_add_text(t, ctl_text(lock, "name"));
+}
+
+int ctl_lock_list(const struct ctl *ctl, int argc, char **argv)
+{
+	static const char *const titles[] = {"SINCE", "HELD BY", "WAITING", "LOCK"};
+	struct client *c = client_new(ctl->socket);
+	struct table t = {.columns = ARRAY_SIZE(titles)};
+	struct answer a;
+	const cJSON *lock;
+
+	ctl_no_arguments(argc, argv);
+	a = client_must(c, "/lock/status", NULL);
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	} else {
+		for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
+			table_add(&t, "%s", titles[i]);
+		}
+		cJSON_ArrayForEach(lock, list_of(a.json, "locks"))
+		{
+			add_lock(&t, lock);
+		}
+		table_print(&t);
+	}
+	ctl_tell_cut(a.json, "locks");
+	answer_fini(&a);
+	client_free(c);
+	return CTL_OK;
+}
+
+/* --- lock break ------------------------------------------------------------------------ */
+
+/* Returns false if nobody holds the lock. `token` NULL: whoever holds it. */
+static bool break_one(const struct ctl *ctl, struct client *c, const char *name, const char *token)
+{
+	cJSON *body = cJSON_CreateObject();
+	struct answer a = {0};
+	bool broken;
+	int rc;
+
+	(void)cJSON_AddStringToObject(body, "lock_id", name);
+	if (token != NULL) {
+		(void)cJSON_AddStringToObject(body, "token", token);
+	}
+	rc = client_ask(c, "/lock/break", body, CLIENT_PATIENCE_MS, &a);
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (a.status != 200 && a.status != 404) {
+		ctl_fail(CTL_FAILED, "%s: %s", name, answer_message(&a));
+	}
+	broken = a.status == 200;
+	if (broken && ctl->json) {
+		(void)fputs(a.text, stdout);
+	}
+	answer_fini(&a);
+	return broken;
+}
+
+/* Break the slots of the counting lock `name`; returns how many were held. */
+static unsigned break_slots(
+	const struct ctl *ctl, struct client *c, const char *name, const char *token)
+{
+	struct answer report = client_must(c, "/lock/status", NULL);
+	const cJSON *lock;
+	unsigned n = 0;
+
+	cJSON_ArrayForEach(lock, list_of(report.json, "locks"))
+	{
+		if (slot_is_of(lock, name) && break_one(ctl, c, ctl_text(lock, "name"), token)) {
+			ctl_progress("slots broken before this: %u", ++n);
+		}
+	}
+	answer_fini(&report);
+	return n;
+}
+
+int ctl_lock_break(const struct ctl *ctl, int argc, char **argv)
+{
+	static const struct option options[] = {{"token", required_argument, NULL, 't'}, {0}};
+	struct client *c = client_new(ctl->socket);
+	const char *token = NULL;
+	int opt;
+
+	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1) {
+		if (opt != 't') {
+			ctl_usage("the option is not known or lacks its value");
+		}
+		(void)ctl_parse_number(optarg, UINT64_MAX, "--token");
+		token = optarg;
+	}
+	if (optind + 1 != argc) {
+		ctl_usage("which lock?");
+	}
+	if (!break_one(ctl, c, argv[optind], token) &&
+		break_slots(ctl, c, argv[optind], token) == 0) {
+		ctl_fail(CTL_NO, "%s: nobody holds this lock", argv[optind]);
+	}
+	client_free(c);
+	return CTL_OK;
+}

@@ -1,0 +1,87 @@
+/*
+ * input.c - standard input, and the encoding marks at the beginning of a list of lines.
+ *
+ * Editors on Windows save a list with a byte order mark, or as UTF-16. The list may also come from
+ * a program that writes a line now and then, so a complete line must not wait for later bytes,
+ * unless its bytes so far look like UTF-16.
+ */
+#include "ctl/input.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+
+#define CERTAIN_BYTES 8u /* arbitrary: two lines of one character each */
+
+void input_fini(struct input *in)
+{
+	free(in->ahead);
+}
+
+static int peek(struct input *in, size_t at)
+{
+	while (in->len <= at) {
+		int byte = getc_unlocked(stdin);
+
+		if (byte == EOF) {
+			return EOF;
+		}
+		in->ahead[in->len++] = (unsigned char)byte;
+	}
+	return in->ahead[at];
+}
+
+/*
+ * Returns the name that iconv(1) has for the encoding, or NULL if the list is not certainly UTF-16.
+ * Without a byte order mark, it is certain if every second byte up to the end of the first line is
+ * NUL, and no other. Text with a NUL after each single character looks the same, but only until its
+ * line ends.
+ */
+static const char *utf16_name(struct input *in)
+{
+	int first = peek(in, 0);
+	size_t nul = first == 0 ? 0 : 1;
+	bool ended = false;
+
+	if ((first == 0xff && peek(in, 1) == 0xfe) || (first == 0xfe && peek(in, 1) == 0xff)) {
+		return "UTF-16";
+	}
+	if (first == '\n') {
+		return NULL; /* do not wait for the line after an empty one */
+	}
+	for (size_t i = 0; i < in->size; i++) {
+		int byte = peek(in, i);
+
+		if (byte == EOF || (byte == 0) != (i % 2 == nul)) {
+			return NULL;
+		}
+		ended = ended || byte == '\n';
+		if (ended && i % 2 == 1 && i + 1 >= CERTAIN_BYTES) {
+			return nul == 0 ? "UTF-16BE" : "UTF-16LE";
+		}
+	}
+	return NULL;
+}
+
+void input_begin_list(struct input *in)
+{
+	const char *name;
+
+	in->ahead = xmalloc(in->size);
+	name = utf16_name(in);
+	if (name != NULL) {
+		ctl_fail(CTL_FAILED,
+			"the list cannot be read: it is UTF-16: save it as UTF-8, or "
+			"convert it with iconv -f %s -t UTF-8",
+			name);
+	}
+	if (peek(in, 0) == 0xef && peek(in, 1) == 0xbb && peek(in, 2) == 0xbf) {
+		in->at = 3;
+	}
+}
+
+int input_getc(struct input *in)
+{
+	return in->at < in->len ? in->ahead[in->at++] : getc_unlocked(stdin);
+}

@@ -1,0 +1,443 @@
+/*
+ * keeper.c - the state machine of the supervisor: decides when the processes of a command get which
+ * signal, and when the hold is given back.
+ *
+ *   RUNNING ------------ the command ends by itself ----------------> ENDED
+ *    |   |                                                             ^ ^ ^
+ *    |   | coordctl is asked to end: pass the signal on                | | |
+ *    |   v                                                             | | |
+ *    |  STOPPING -------- no descendant is left -----------------------+ | |
+ *    |   |                                                               | |
+ *    |   | a deadline: SIGTERM                                           | |
+ *    v   v                                                               | |
+ *   TERMINATING --------- no descendant is left -------------------------+ |
+ *        |                                                                 |
+ *        | the time is over: SIGKILL, again and again                      |
+ *        v                                                                 |
+ *   KILLING ------------- no descendant is left ---------------------------+
+ *
+ * The deadlines are those of the lease and of the queue's timeout (lease.h), --max-time, the end of
+ * --grace, and the death of coordctl.
+ *
+ * Always true:
+ *   - the lease is renewed in every state, and the hold is given back only in ENDED;
+ *   - "no descendant is left" is the kernel's word: waitpid(2) fails with ECHILD in a subreaper;
+ *   - only a command that ends by itself may leave processes behind;
+ *   - the keeper waits for nothing but poll(2) until ENDED: not for the node, nor for coordctl.
+ */
+#include "ctl/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/eventfd.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+#include "ctl/signals.h"
+#include "ctl/witness.h"
+
+#define KILL_AFTER_MS 5000u   /* from SIGTERM to SIGKILL, if the hold lasts; arbitrary */
+#define KILLED_AFTER_MS 2000u /* the same when coordctl was killed: somebody is in a hurry */
+#define KILL_AGAIN_MS 50u     /* a process may have forked while the list was taken */
+/* A sender that signals all processes does so one by one. The keeper waits so long for the witness
+ * to get the signal too, and believes a witness for so long. A slower sender has its signal
+ * repeated; no promise about the hold depends on these times. */
+#define WITNESS_WAIT_MS 100u
+#define WITNESS_VALID_MS 1000u
+
+enum state {
+	RUNNING,
+	STOPPING,
+	TERMINATING,
+	KILLING,
+	ENDED,
+};
+
+/* A signal that waits to be passed on. */
+struct arrival {
+	uint64_t due_ms; /* 0: none */
+	bool direct;     /* the keeper has got it too, so it was sent to all processes */
+};
+
+struct keeper {
+	struct keeper_setup *setup;
+	struct run_end *end; /* in the report */
+	enum state state;
+	pid_t command;  /* 0: it has ended */
+	bool childless; /* no descendant is left */
+	bool orphaned;  /* coordctl was killed */
+	bool got_term;  /* the descendants have got SIGTERM */
+	bool deaf_told; /* those that ignore the stop signal have */
+	int timer;
+	uint64_t max_time_ms; /* these three are deadlines by ctl_now_ms(), or LEASE_NEVER */
+	uint64_t grace_ms;
+	uint64_t kill_ms;
+	struct witness witness;
+	struct arrival arrivals[NSIG];
+};
+
+/* --- sending signals ------------------------------------------------------------------- */
+
+/* Once the command is reaped, the number of its group may be another's. So it is then used only if
+ * there is no /proc to find the rest of the group in. */
+static void signal_group(const struct keeper *k, int sig)
+{
+	const struct keeper_report *r = k->setup->report;
+
+	if (k->command != 0 || (r->proc_group == 0 && r->group != 0)) {
+		(void)kill(-r->group, sig); /* fails if the group is empty */
+	}
+}
+
+static void signal_descendants(const struct keeper *k, struct descendants which, int sig)
+{
+	struct process_list *list = descendants_find(&which);
+
+	descendants_signal(list, sig);
+	descendants_signal(list, SIGCONT); /* a stopped process would not handle the signal */
+	descendants_free(list);
+}
+
+static void signal_all(struct keeper *k, int sig)
+{
+	const struct descendants others = {
+		.except_group = k->command != 0 ? k->setup->report->proc_group : 0};
+	struct process_list *list;
+
+	witness_dismiss(&k->witness);
+	list = descendants_find(&others);
+	signal_group(k, sig);
+	descendants_signal(list, sig);
+	signal_group(k, SIGCONT);
+	descendants_signal(list, SIGCONT);
+	descendants_free(list);
+}
+
+static void signal_outside_group(const struct keeper *k, int sig)
+{
+	signal_descendants(
+		k, (struct descendants){.except_group = k->setup->report->proc_group}, sig);
+}
+
+/* --- transitions ----------------------------------------------------------------------- */
+
+/* The processes have got `sig`, which asks them to end. */
+static void stop(struct keeper *k, int sig)
+{
+	k->got_term |= sig == SIGTERM;
+	if (k->state == RUNNING) {
+		k->state = STOPPING;
+		k->end->outcome = RUN_STOPPED;
+	}
+}
+
+static void terminate(struct keeper *k, enum run_outcome why, uint64_t kill_ms)
+{
+	if (k->state == RUNNING || (k->state == STOPPING && why == RUN_LOST)) {
+		k->end->outcome = why;
+	}
+	k->kill_ms = MIN(k->kill_ms, kill_ms);
+	if (k->state < TERMINATING) {
+		k->state = TERMINATING;
+	}
+	if (!k->got_term) {
+		k->got_term = true;
+		signal_all(k, SIGTERM);
+	}
+}
+
+static void kill_all(struct keeper *k, uint64_t now_ms)
+{
+	k->state = KILLING;
+	k->kill_ms = now_ms + KILL_AGAIN_MS;
+	cgroup_kill(&k->setup->cgroup);
+	signal_group(k, SIGKILL); /* before the time that it takes to read /proc */
+	signal_all(k, SIGKILL);
+}
+
+/* --- signals for coordctl -------------------------------------------------------------- */
+
+static void on_signal(struct keeper *k, int sig, bool direct)
+{
+	struct arrival *a = &k->arrivals[sig];
+
+	if (sig == SIGTSTP || sig == SIGCONT) {
+		if (!direct) {
+			signal_group(k, sig);
+		}
+	} else if (sig != SIGCHLD) {
+		a->due_ms = a->due_ms != 0 ? a->due_ms : ctl_now_ms() + WITNESS_WAIT_MS;
+		a->direct |= direct;
+	}
+}
+
+static void pass_on_stop(struct keeper *k, int sig, bool witnessed, bool direct)
+{
+	const uint64_t grace_ms = k->setup->run->grace_ms;
+	const bool graced = k->end->stop_signal == 0 && grace_ms > 0; /* not when asked twice */
+	const bool spared = k->command != 0 ? graced : k->end->status == 0;
+
+	k->end->stop_signal = sig;
+	if (graced) {
+		k->grace_ms = ctl_now_ms() + grace_ms;
+	}
+	if (witnessed) {
+		if (!direct) {
+			signal_outside_group(k, sig);
+		}
+	} else if (k->state == RUNNING && spared) {
+		return; /* the command has finished its work meanwhile, or may do so */
+	} else {
+		signal_all(k, sig);
+	}
+	stop(k, sig);
+}
+
+static void pass_on(struct keeper *k, int sig)
+{
+	const struct arrival a = k->arrivals[sig];
+	uint64_t seen_ms;
+	bool witnessed;
+
+	k->arrivals[sig] = (struct arrival){0};
+	witness_dismiss(&k->witness);
+	seen_ms = k->witness.seen_ms[sig];
+	witnessed = seen_ms != 0 && seen_ms + WITNESS_VALID_MS > a.due_ms;
+	if (signal_stops(sig)) {
+		pass_on_stop(k, sig, witnessed, a.direct);
+	} else if (!witnessed) {
+		signal_group(k, sig);
+		signal_group(k, SIGCONT);
+	}
+}
+
+/* Returns when the next signal is due; LEASE_NEVER: none waits. */
+static uint64_t pass_on_due(struct keeper *k)
+{
+	uint64_t next_ms = LEASE_NEVER;
+
+	for (int sig = 1; sig < NSIG; sig++) {
+		const uint64_t due_ms = k->arrivals[sig].due_ms;
+
+		if (due_ms > ctl_now_ms()) {
+			next_ms = MIN(next_ms, due_ms);
+		} else if (due_ms != 0) {
+			pass_on(k, sig);
+		}
+	}
+	return next_ms;
+}
+
+static void read_signals(struct keeper *k)
+{
+	unsigned char byte;
+	ssize_t n = -1;
+	int sig;
+
+	while ((sig = signals_read(k->setup->signals)) != 0) {
+		on_signal(k, sig, true);
+	}
+	while (!k->orphaned && (n = recv(k->setup->link, &byte, 1, MSG_DONTWAIT)) == 1) {
+		on_signal(k, byte, false);
+	}
+	k->orphaned = k->orphaned || n == 0 || errno != EAGAIN;
+}
+
+/* --- children -------------------------------------------------------------------------- */
+
+static void on_command(struct keeper *k, int status)
+{
+	if (WIFSTOPPED(status)) {
+		const unsigned char sig = (unsigned char)WSTOPSIG(status);
+
+		/* If this fails, coordctl is stopped or dead itself. */
+		(void)send(k->setup->link, &sig, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+		return;
+	}
+	k->command = 0;
+	k->end->status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+static void reap(struct keeper *k)
+{
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+		if (pid == k->command) {
+			on_command(k, status);
+		} else if (pid == k->witness.pid && !WIFSTOPPED(status)) {
+			witness_ended(&k->witness, status);
+		}
+	}
+	k->childless = pid < 0;
+}
+
+/* Ctrl-C goes only to the command while it has the terminal, but is meant for coordctl too. */
+static void notice_keyboard(struct keeper *k)
+{
+	const int sig = k->end->status - 128;
+
+	if (k->state == RUNNING && k->setup->terminal.fd >= 0 &&
+		(sig == SIGINT || sig == SIGQUIT) && k->witness.seen_ms[sig] != 0) {
+		pass_on_stop(k, sig, true, false);
+	}
+}
+
+/* The command has ended, and no signal waits to be passed on. */
+static void wind_up(struct keeper *k)
+{
+	witness_dismiss(&k->witness);
+	notice_keyboard(k);
+	reap(k);
+	if (k->state == RUNNING || k->childless) {
+		k->state = ENDED;
+	} else if (k->state == STOPPING && !k->got_term && !k->deaf_told) {
+		/* A shell starts background processes with SIGINT ignored, and nohup(1) with
+		 * SIGHUP: these would be waited for in vain. */
+		k->deaf_told = true;
+		signal_descendants(
+			k, (struct descendants){.ignoring = k->end->stop_signal}, SIGTERM);
+	}
+}
+
+/* --- deadlines ------------------------------------------------------------------------- */
+
+/* Send the signals that are due. Returns when to look again. */
+static uint64_t enforce(struct keeper *k)
+{
+	const struct deadline never = {LEASE_NEVER, LEASE_NEVER};
+	const struct lease_deadlines hold = k->setup->run->hold != NULL
+						    ? lease_deadlines(&k->setup->lease)
+						    : (struct lease_deadlines){never, never};
+	const uint64_t now_ms = ctl_now_ms();
+	const struct {
+		uint64_t at_ms;
+		enum run_outcome why;
+		uint64_t kill_ms;
+	} limits[] = {
+		{hold.timeout.term_ms, RUN_TIMEOUT, hold.timeout.kill_ms},
+		{hold.lease.term_ms, RUN_LOST, hold.lease.kill_ms},
+		{k->max_time_ms, RUN_MAX_TIME, now_ms + KILL_AFTER_MS},
+		{k->grace_ms, RUN_STOPPED, now_ms + KILL_AFTER_MS},
+		{k->orphaned ? 0 : LEASE_NEVER, RUN_KILLED, now_ms + KILLED_AFTER_MS},
+	};
+	uint64_t next_ms = LEASE_NEVER;
+
+	for (size_t i = 0; i < ARRAY_SIZE(limits) && k->state < KILLING; i++) {
+		if (now_ms >= limits[i].at_ms) {
+			terminate(k, limits[i].why, limits[i].kill_ms);
+		} else {
+			next_ms = MIN(next_ms, limits[i].at_ms);
+		}
+	}
+	if (now_ms >= k->kill_ms) {
+		kill_all(k, now_ms);
+	}
+	return MIN(next_ms, k->kill_ms);
+}
+
+/* The timer, unlike the timeout of poll(2), goes on while the machine sleeps. */
+static void sleep_until(const struct keeper *k, uint64_t at_ms)
+{
+	const struct keeper_setup *s = k->setup;
+	struct itimerspec at = {{0, 0}, {0, 0}};
+	struct pollfd fds[] = {{k->timer, POLLIN, 0}, {s->signals, POLLIN, 0},
+		{k->orphaned ? -1 : s->link, POLLIN, 0}, {s->lease.changed, POLLIN, 0}};
+	eventfd_t count;
+
+	if (at_ms != LEASE_NEVER) {
+		at.it_value =
+			(struct timespec){(time_t)(at_ms / 1000), (long)(at_ms % 1000 * 1000000)};
+	}
+	(void)timerfd_settime(k->timer, TFD_TIMER_ABSTIME, &at, NULL); /* the time is valid */
+	(void)poll(fds, ARRAY_SIZE(fds), -1);                          /* if it fails, look again */
+	(void)eventfd_read(s->lease.changed, &count);                  /* fails if nothing has */
+}
+
+/* --- the process ----------------------------------------------------------------------- */
+
+static void supervise(struct keeper *k)
+{
+	for (;;) {
+		uint64_t next_ms;
+
+		read_signals(k);
+		reap(k);
+		next_ms = pass_on_due(k);
+		if (k->command == 0 && next_ms == LEASE_NEVER) {
+			wind_up(k);
+		}
+		if (k->state == ENDED) {
+			return;
+		}
+		next_ms = MIN(next_ms, enforce(k));
+		if (k->command != 0 && k->state < KILLING) {
+			witness_start(&k->witness, k->command);
+		}
+		sleep_until(k, next_ms);
+	}
+}
+
+/* The keeper stays in the session of coordctl: otherwise the group of the command would be an
+ * orphaned one, for which the terminal does no job control. */
+static void stand_apart(void)
+{
+	sigset_t all;
+
+	(void)sigfillset(&all);
+	(void)sigprocmask(SIG_SETMASK, &all, NULL);
+	(void)setpgid(0, 0);                        /* cannot fail for a new process */
+	(void)prctl(PR_SET_NAME, "coordfs-keeper"); /* survives `pkill -KILL coordctl` */
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+static void start(struct keeper *k)
+{
+	const struct run *run = k->setup->run;
+
+	k->command = keeper_spawn(k->setup);
+	if (k->command < 0) {
+		k->end->status = CTL_NOT_RUN;
+		k->command = 0;
+		return;
+	}
+	k->max_time_ms = run->max_time_ms != 0 ? ctl_now_ms() + run->max_time_ms : LEASE_NEVER;
+	ctl_leave_pipes();
+	if (run->hold != NULL) {
+		lease_keep(&k->setup->lease);
+	}
+}
+
+void keeper_main(struct keeper_setup *setup)
+{
+	const struct run_hold *hold = setup->run->hold;
+	struct keeper_report *report = setup->report;
+	struct keeper k = {.setup = setup,
+		.end = &report->end,
+		.timer = ctl_need(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)),
+		.max_time_ms = LEASE_NEVER,
+		.grace_ms = LEASE_NEVER,
+		.kill_ms = LEASE_NEVER};
+
+	stand_apart();
+	report->keeper = process_self();
+	start(&k);
+	supervise(&k);
+	if (report->not_started && k.end->outcome == RUN_EXITED) {
+		k.end->outcome = RUN_NOT_STARTED;
+	}
+	cgroup_remove(&setup->cgroup);
+	report->progress = KEEPER_SETTLES;
+	if (hold != NULL) {
+		k.end->unsettled = !hold->settle(hold->arg, client_new(setup->lease.node), k.end);
+	}
+	report->progress = KEEPER_DONE;
+	_exit(0);
+}

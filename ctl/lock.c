@@ -1,0 +1,195 @@
+/*
+ * lock.c - coordctl lock run: runs a command while holding a lock.
+ */
+#include <getopt.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+#include "ctl/grant.h"
+#include "ctl/once.h"
+#include "ctl/run.h"
+#include "ctl/signals.h"
+#include "ctl/slots.h"
+
+#define TTL_DEFAULT_MS 10000u /* arbitrary; the node's own lease may be shorter */
+
+struct locked_run {
+	struct grant grant;
+	struct once once;
+	uint64_t max_time_ms; /* 0: no limit */
+	bool no_retry;
+};
+
+/* run_hold.settle */
+static bool settle(void *arg, struct client *c, const struct run_end *end)
+{
+	struct locked_run *l = arg;
+	bool recorded = !once_is_set(&l->once) || once_end(&l->once, c, end);
+
+	grant_let_go(&l->grant, c);
+	return recorded;
+}
+
+static int exit_status(const struct locked_run *l, const struct run_end *end)
+{
+	const char *name = l->grant.name;
+
+	if (end->outcome == RUN_NOT_HELD) {
+		ctl_fail(CTL_FAILED, "%s was lost before the command began: try again", name);
+	}
+	if (end->outcome == RUN_LOST) {
+		ctl_fail(CTL_FAILED,
+			"%s was lost, and the command was ended: the node has stopped or has had "
+			"no "
+			"contact with the cluster, or somebody has broken the lock",
+			name);
+	}
+	if (end->outcome == RUN_MAX_TIME) {
+		ctl_fail(CTL_OVERTIME, "%s: the command has reached --max-time, and was ended",
+			name);
+	}
+	return end->unsettled || end->outcome == RUN_KILLED ? CTL_FAILED : end->status;
+}
+
+static int run_locked(struct locked_run *l, struct client *c, char **command)
+{
+	const struct grant *g = &l->grant;
+	cJSON *body = grant_body(g);
+	const struct run_hold hold = {.client = c,
+		.renewal = {.path = "/lock/renew", .body = body, .ttl_ms = g->ttl_ms},
+		.settle = settle,
+		.arg = l};
+	struct run_end end;
+	char token[24];
+
+	(void)snprintf(token, sizeof token, "%llu", (unsigned long long)g->token);
+	(void)setenv("COORDFS_LOCK", g->name, 1); /* fails only without memory */
+	(void)setenv("COORDFS_TOKEN", token, 1);
+	end = run_command(&(struct run){.argv = command,
+		.input = STDIN_FILENO,
+		.error = STDERR_FILENO,
+		.hold = &hold,
+		.max_time_ms = l->max_time_ms});
+	cJSON_Delete(body);
+	signals_resume();
+	return exit_status(l, &end);
+}
+
+/* Run the command if it is its turn in this period. */
+static int run_once(struct locked_run *l, struct client *c, char **command)
+{
+	const struct grant *g = &l->grant;
+	enum once_verdict verdict;
+
+	l->once.retry = l->no_retry          ? ONCE_RETRY_NEVER
+			: g->timeout_ms == 0 ? ONCE_RETRY_CUT_SHORT
+					     : ONCE_RETRY_ALWAYS;
+	verdict = once_begin(&l->once, c, g);
+	if (verdict == ONCE_RUNS) {
+		return run_locked(l, c, command);
+	}
+	grant_let_go(g, c);
+	signals_resume();
+	return verdict == ONCE_DONE ? CTL_OK : verdict == ONCE_TRIED ? g->conflict : CTL_FAILED;
+}
+
+/* --- the command line ------------------------------------------------------------------ */
+
+static void parse(int argc, char **argv, struct locked_run *l)
+{
+	static const struct option options[] = {{"shared", no_argument, NULL, 's'},
+		{"exclusive", no_argument, NULL, 'x'}, {"nonblock", no_argument, NULL, 'n'},
+		{"timeout", required_argument, NULL, 'w'},
+		{"conflict-exit-code", required_argument, NULL, 'E'},
+		{"ttl", required_argument, NULL, 't'}, {"once-per", required_argument, NULL, 'o'},
+		{"max", required_argument, NULL, 'm'}, {"max-time", required_argument, NULL, 'T'},
+		{"no-retry", no_argument, NULL, 'R'},
+		/* These abbreviations were unique before there were --max-time and --no-retry. */
+		{"m", required_argument, NULL, 'm'}, {"ma", required_argument, NULL, 'm'},
+		{"n", no_argument, NULL, 'n'}, {"no", no_argument, NULL, 'n'}, {0}};
+	struct grant *g = &l->grant;
+	int opt;
+
+	while ((opt = getopt_long(argc, argv, "+sxnw:E:", options, NULL)) != -1) {
+		switch (opt) {
+		case 's':
+		case 'x':
+			g->shared = opt == 's';
+			break;
+		case 'n':
+			g->timeout_ms = 0;
+			break;
+		case 'w':
+			g->timeout_ms = ctl_parse_seconds(optarg, "--timeout");
+			break;
+		case 'E':
+			g->conflict = (int)ctl_parse_number(optarg, 255, "--conflict-exit-code");
+			break;
+		case 't':
+			g->ttl_ms = ctl_parse_seconds(optarg, "--ttl");
+			break;
+		case 'm':
+			g->max = (unsigned)ctl_parse_number(optarg, GRANT_SLOTS_MAX, "--max");
+			if (g->max == 0) {
+				ctl_usage("--max: at least 1 command must have a place");
+			}
+			break;
+		case 'o':
+			if (!period_parse(&l->once.period, optarg)) {
+				ctl_usage("--once-per: '%s' is not minute, hour, day, week, or a "
+					  "time of "
+					  "up to a day such as 15m or 6h",
+					optarg);
+			}
+			break;
+		case 'T':
+			l->max_time_ms = ctl_parse_seconds(optarg, "--max-time");
+			break;
+		case 'R':
+			l->no_retry = true;
+			break;
+		default:
+			ctl_usage("the option is not known or lacks its value");
+		}
+	}
+}
+
+int ctl_lock_run(const struct ctl *ctl, int argc, char **argv)
+{
+	struct locked_run l = {
+		.grant = {.timeout_ms = UINT64_MAX, .ttl_ms = TTL_DEFAULT_MS, .conflict = CTL_NO}};
+	struct grant *g = &l.grant;
+	struct client *c;
+
+	parse(argc, argv, &l);
+	if (optind >= argc) {
+		ctl_usage("which lock?");
+	}
+	g->name = argv[optind++];
+	if (optind < argc && strcmp(argv[optind], "--") == 0) {
+		optind++;
+	}
+	if (optind >= argc) {
+		ctl_usage("%s: which command?", g->name);
+	}
+	if (once_is_set(&l.once) + (g->max > 0) + g->shared > 1) {
+		ctl_usage("%s: --shared, --max and --once-per exclude each other", g->name);
+	}
+	if (l.no_retry && !once_is_set(&l.once)) {
+		ctl_usage("%s: --no-retry needs --once-per", g->name);
+	}
+	grant_choose_client(g, argv[optind]);
+	c = client_new(ctl->socket);
+	if (g->max > 0) {
+		slots_warn(c, g->name, g->max);
+	}
+	if (!grant_acquire(g, c)) {
+		if (g->conflict != CTL_OK) { /* otherwise it is no failure */
+			grant_tell_holders(g, c);
+		}
+		return g->conflict;
+	}
+	signals_defer();
+	return (once_is_set(&l.once) ? run_once : run_locked)(&l, c, argv + optind);
+}

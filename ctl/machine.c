@@ -1,0 +1,324 @@
+/*
+ * machine.c - see machine.h.
+ */
+#include "ctl/machine.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/client.h"
+#include "ctl/ctl.h"
+#include "core/daemon/io/listen.h"
+#include "core/daemon/io/start.h"
+
+#define CONFIG_DIR "/etc/coordfs"
+#define OPTIONS_FILE CONFIG_DIR "/options"
+#define PORT "7101"
+#define LIVE_MAX_MS 60000 /* a new node first receives all that the cluster has */
+#define LOOK_EVERY_US 50000
+
+extern char **environ;
+
+void machine_claim(void)
+{
+	if (geteuid() != 0) {
+		ctl_fail(CTL_FAILED, "only root can set up this machine: use sudo");
+	}
+}
+
+bool machine_has_node(void)
+{
+	return access(MACHINE_DIR "/identity", F_OK) == 0;
+}
+
+void machine_check_unused(void)
+{
+	struct identity i = {0};
+	char err[1024];
+
+	if (identity_load(MACHINE_DIR, &i, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	if (i.initialised || i.servers.n > 1) {
+		ctl_fail(CTL_FAILED,
+			"this node has another secret, but " MACHINE_SECRET " is missing: copy it "
+			"from another node or a backup. If it is lost, give all nodes the same new "
+			"one");
+	}
+	identity_fini(&i);
+}
+
+/* --- the secret ------------------------------------------------------------------------ */
+
+char *machine_secret(void)
+{
+	char err[1024];
+	char *secret = NULL;
+
+	if (access(MACHINE_SECRET, F_OK) == 0 &&
+		start_cluster_secret(MACHINE_SECRET, &secret, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	return secret;
+}
+
+void machine_keep_secret(const char *secret)
+{
+	size_t size = strlen(secret) + 2;
+	CLEANUP(freep) char *line = xmalloc(size);
+	char err[1024];
+
+	(void)snprintf(line, size, "%s\n", secret); /* a line, so that `>>` can add another one */
+	if (identity_make_dir(CONFIG_DIR, err, sizeof err) < 0 ||
+		identity_store_text(CONFIG_DIR, "secret", line, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+}
+
+/* --- the address ----------------------------------------------------------------------- */
+
+/* The interface of the default route. "": there is none. */
+static void default_interface(char ret_name[IF_NAMESIZE])
+{
+	FILE *routes = fopen("/proc/net/route", "re");
+	char line[512], name[IF_NAMESIZE];
+	unsigned long to;
+
+	ret_name[0] = '\0';
+	while (routes != NULL && ret_name[0] == '\0' && fgets(line, sizeof line, routes) != NULL) {
+		if (sscanf(line, "%15s %lx", name, &to) == 2 && to == 0) {
+			(void)snprintf(ret_name, IF_NAMESIZE, "%s", name);
+		}
+	}
+	if (routes != NULL) {
+		(void)fclose(routes); /* only read from */
+	}
+}
+
+/* The address at the default route, or the only one that is not for this machine alone. */
+static void find_host(char *ret_host, size_t size)
+{
+	struct ifaddrs *list = NULL;
+	char name[IF_NAMESIZE];
+	unsigned found = 0;
+
+	default_interface(name);
+	(void)getifaddrs(&list); /* if it fails, there are none */
+	for (const struct ifaddrs *i = list; i != NULL; i = i->ifa_next) {
+		const bool at_route = strcmp(i->ifa_name, name) == 0;
+
+		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET ||
+			(i->ifa_flags & IFF_LOOPBACK) != 0 || (i->ifa_flags & IFF_UP) == 0 ||
+			(name[0] != '\0' && !at_route)) {
+			continue;
+		}
+		if (found++ == 0) {
+			(void)inet_ntop(AF_INET,
+				&((const struct sockaddr_in *)(const void *)i->ifa_addr)->sin_addr,
+				ret_host, (socklen_t)size);
+		}
+	}
+	freeifaddrs(list);
+	if (found == 0 || (found > 1 && name[0] == '\0')) {
+		ctl_fail(CTL_FAILED,
+			"this machine has %s that others may reach: choose one with --address",
+			found == 0 ? "no address" : "several addresses");
+	}
+}
+
+static bool has_port(const char *text)
+{
+	const char *colon = strrchr(text, ':');
+
+	return colon != NULL && strchr(colon, ']') == NULL;
+}
+
+/* Before anything is made: can the node listen there? */
+static void try_address(const char *addr)
+{
+	char where[RAFT_ADDR_MAX], err[1024];
+	int rc = listen_choose(addr, where, sizeof where, err, sizeof err);
+
+	if (rc == 0) {
+		rc = listen_open(where, err, sizeof err);
+	}
+	if (rc < 0) {
+		ctl_fail(
+			CTL_FAILED, "%s: --address HOST:PORT chooses another address or port", err);
+	}
+	(void)close(rc); /* nobody has connected yet */
+}
+
+void machine_with_port(const char *given, char *ret_addr, size_t size)
+{
+	(void)snprintf(ret_addr, size, "%s%s", given, has_port(given) ? "" : ":" PORT);
+}
+
+void machine_address(const char *given, const char *host, char *ret_addr, size_t size)
+{
+	char found[INET6_ADDRSTRLEN];
+
+	if (given != NULL) {
+		machine_with_port(given, ret_addr, size);
+	} else {
+		if (host == NULL) {
+			find_host(found, sizeof found);
+			host = found;
+		}
+		(void)snprintf(ret_addr, size,
+			strchr(host, ':') == NULL ? "%s:" PORT : "[%s]:" PORT, host);
+	}
+	if (!identity_addr_reachable(ret_addr)) {
+		ctl_usage(
+			"--address: '%s' is not HOST or HOST:PORT, where others reach this machine",
+			given);
+	}
+	try_address(ret_addr);
+}
+
+/* --- the node -------------------------------------------------------------------------- */
+
+/* With the --id of an earlier node, coordd would refuse the new directory. */
+static void check_options(void)
+{
+	FILE *f = fopen(OPTIONS_FILE, "re");
+	char line[4096];
+
+	while (f != NULL && fgets(line, sizeof line, f) != NULL) {
+		if (line[0] != '#' && strstr(line, "--id") != NULL) {
+			ctl_fail(CTL_FAILED,
+				"%s has the number of an earlier node: remove --id and --peers",
+				OPTIONS_FILE);
+		}
+	}
+	if (f != NULL) {
+		(void)fclose(f); /* only read from */
+	}
+}
+
+/* Wait for a child. Returns its exit status. */
+static int status_of(pid_t pid)
+{
+	int status;
+
+	while (waitpid(pid, &status, 0) < 0) {
+		ASSERT(errno == EINTR); /* it is a child of ours */
+	}
+	return WIFEXITED(status) ? WEXITSTATUS(status) : CTL_FAILED;
+}
+
+void machine_make_node(const char *addr, const char *join, const char *secret, bool learner)
+{
+	char peers[RAFT_ADDR_MAX + 2];
+	struct server_options o = {.dir = MACHINE_DIR, .join = join, .learner = learner};
+	struct identity identity = {0};
+	char err[1024];
+	pid_t pid;
+
+	check_options();
+	(void)snprintf(peers, sizeof peers, "1=%s", addr);
+	if (join != NULL) {
+		o.listen = addr;
+	} else {
+		o.id = 1;
+		o.peers = peers;
+	}
+	/* In a process of its own, which claims the directory until it ends. */
+	pid = fork();
+	if (pid < 0) {
+		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
+	}
+	if (pid == 0) {
+		if (start_identity(&o, secret, &identity, err, sizeof err) < 0) {
+			ctl_fail(CTL_FAILED, "%s", err);
+		}
+		_exit(0);
+	}
+	if (status_of(pid) != 0) {
+		exit(CTL_FAILED); /* the child has said why */
+	}
+}
+
+/* --- start ----------------------------------------------------------------------------- */
+
+static int run(const char *const argv[])
+{
+	pid_t pid;
+	int rc = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)(uintptr_t)argv, environ);
+
+	if (rc != 0) {
+		ctl_fail(CTL_NOT_RUN, "cannot run %s: %s", argv[0], strerror(rc));
+	}
+	return status_of(pid);
+}
+
+static bool is_live(struct client *c)
+{
+	struct answer a = {0};
+	bool live = client_ask(c, "/raft/status", NULL, REPORT_MAX_MS, &a) == 0 &&
+		    ctl_number(a.json, "leader") != 0 && ctl_number(a.json, "lease_ms") != 0;
+
+	answer_fini(&a);
+	return live;
+}
+
+static void start_unit(void)
+{
+	static const char *const enable[] = {
+		"systemctl", "--quiet", "enable", "--now", "coordd", NULL};
+
+	if (run(enable) != 0) {
+		ctl_fail(
+			CTL_FAILED, "coordd does not start: 'journalctl -u coordd' has the reason");
+	}
+}
+
+/* As coordd.service does, for machines without systemd. */
+static void start_mount(void)
+{
+	static const char *const mount[] = {"sh", "-c",
+		"grep -q ' " MACHINE_MOUNT " ' /proc/mounts ||"
+		" { mkdir -p " MACHINE_MOUNT " && chattr +i " MACHINE_MOUNT "; } 2>/dev/null;"
+		" exec mount -t coordfs " MACHINE_DIR " " MACHINE_MOUNT,
+		NULL};
+
+	if (run(mount) != 0) {
+		ctl_fail(CTL_FAILED,
+			"coordd does not start: " MACHINE_DIR "/coordd.log has the reason");
+	}
+	(void)fprintf(stderr,
+		"There is no systemd here. To start the node when the machine starts, add "
+		"this line to "
+		"/etc/fstab:\n  " MACHINE_DIR " " MACHINE_MOUNT " coordfs _netdev 0 0\n");
+}
+
+void machine_start(void)
+{
+	struct client *c = client_new(MACHINE_SOCKET);
+	const uint64_t begun_ms = ctl_now_ms();
+
+	if (access("/run/systemd/system", F_OK) == 0) { /* as sd_booted(3) */
+		start_unit();
+	} else if (!is_live(c)) {
+		start_mount();
+	}
+	while (!is_live(c)) {
+		if (ctl_now_ms() - begun_ms > LIVE_MAX_MS) {
+			ctl_fail(CTL_FAILED,
+				"the node runs, but has no contact with a majority of the cluster. "
+				"Do the nodes reach each other's addresses ('coordctl members')? "
+				"If "
+				"this one was removed, stop it, delete " MACHINE_DIR
+				", and let it join again");
+		}
+		(void)usleep(LOOK_EVERY_US);
+	}
+	client_free(c);
+}

@@ -1,0 +1,310 @@
+/*
+ * once.c - reads and changes the record of a periodic job.
+ *
+ * Each change is a read, and a write that names the version that was read. If the write is refused
+ * as stale, or its answer is lost, both are repeated.
+ */
+#include "ctl/once.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "coordfs/clock.h"
+#include "ctl/ctl.h"
+#include "ctl/record.h"
+#include "ctl/signals.h"
+
+#define ASK_MAX_MS 30000u      /* arbitrary: longer than an election, or a restart of the node */
+#define CUT_SHORT_MAX_MS 1000u /* the same after a loss: the node is probably away */
+#define AGAIN_MS 200u
+
+enum step {
+	STEP_DONE,
+	STEP_AGAIN,
+	STEP_REFUSED,
+};
+
+/* --- the value ------------------------------------------------------------------------- */
+
+static cJSON *body_of(const struct once *o)
+{
+	cJSON *body = cJSON_CreateObject();
+	char key[512];
+
+	(void)snprintf(key, sizeof key, RECORD_DIR "%s/%s", o->period.name, o->grant->name);
+	(void)cJSON_AddStringToObject(body, "key", key);
+	return body;
+}
+
+static enum step step_of(const struct once *o, const struct answer *a, const char *verb)
+{
+	if (a->status == 200 || a->status == 404) {
+		return STEP_DONE;
+	}
+	if (a->status == 0 || a->status == 503 ||
+		strcmp(ctl_text(a->json, "error"), "stale") == 0) {
+		return STEP_AGAIN;
+	}
+	(void)fprintf(stderr, "coordctl: cache/" RECORD_DIR "%s/%s cannot be %s: %s\n",
+		o->period.name, o->grant->name, verb, answer_message(a));
+	if (a->status == 403) {
+		(void)fprintf(stderr,
+			"coordctl: if another user has a job of this name, choose another name; "
+			"otherwise let root run 'chmod 1777' on cache/" RECORD_DIR "%s\n",
+			o->period.name);
+	}
+	return STEP_REFUSED;
+}
+
+static uint64_t left_ms(uint64_t until_ms)
+{
+	return until_ms - MIN(until_ms - 1, ctl_now_ms());
+}
+
+/* `ret_record` is initialised in any case. */
+static enum step load(
+	const struct once *o, struct client *c, uint64_t until_ms, struct record *ret_record)
+{
+	struct answer a = {0};
+	enum step step;
+
+	(void)client_ask(c, "/cache/read", body_of(o), left_ms(until_ms), &a); /* see the status */
+	step = step_of(o, &a, "read");
+	record_init(ret_record, &a);
+	answer_fini(&a);
+	return step;
+}
+
+static enum step store(
+	const struct once *o, struct client *c, uint64_t until_ms, const struct record *r)
+{
+	CLEANUP(freep) char *text = record_text(r);
+	cJSON *body = body_of(o);
+	struct answer a = {0};
+	enum step step;
+
+	(void)cJSON_AddStringToObject(body, "value", text);
+	(void)cJSON_AddStringToObject(body, "version", r->version);
+	(void)cJSON_AddStringToObject(body, "dir_mode", "1777"); /* for the jobs of all users */
+	(void)cJSON_AddBoolToObject(body, "sync", true);
+	(void)client_ask(c, "/cache/write", body, left_ms(until_ms), &a); /* see the status */
+	step = a.status == 404 ? STEP_AGAIN : step_of(o, &a, "written");
+	answer_fini(&a);
+	return step;
+}
+
+/* --- this run -------------------------------------------------------------------------- */
+
+static const char *host_name(char ret_name[65])
+{
+	memset(ret_name, 0, 65);
+	(void)gethostname(ret_name, 64); /* otherwise it is missing */
+	return ret_name;
+}
+
+static bool is_ours(const struct once *o, const struct record *r)
+{
+	return strtoull(ctl_text(r->run, "token"), NULL, 10) == o->grant->token;
+}
+
+static void describe(const struct once *o, const char *result, struct record *r)
+{
+	char host[65], token[24];
+
+	cJSON_Delete(r->run);
+	r->run = cJSON_CreateObject();
+	(void)snprintf(token, sizeof token, "%llu", (unsigned long long)o->grant->token);
+	(void)cJSON_AddNumberToObject(r->run, "period", (double)o->period.start);
+	(void)cJSON_AddNumberToObject(r->run, "began", (double)o->began_unix_ms);
+	(void)cJSON_AddNumberToObject(r->run, "node", (double)o->node);
+	(void)cJSON_AddStringToObject(r->run, "host", host_name(host));
+	(void)cJSON_AddStringToObject(r->run, "token", token);
+	(void)cJSON_AddStringToObject(r->run, "result", result);
+}
+
+/* --- before the command ---------------------------------------------------------------- */
+
+/* A period of the far future is of a machine whose clock was wrong. It must not keep the job from
+ * being done until then. */
+static bool counts(const struct once *o, int64_t start)
+{
+	return start >= o->period.start && start <= time(NULL) + o->period.length_s;
+}
+
+static bool forbids_retry(const struct once *o, const char *result)
+{
+	if (o->retry == ONCE_RETRY_NEVER) {
+		return strcmp(result, RECORD_NOT_STARTED) != 0;
+	}
+	return o->retry == ONCE_RETRY_CUT_SHORT &&
+	       (strcmp(result, RECORD_FAILED) == 0 || strcmp(result, RECORD_MAX_TIME) == 0);
+}
+
+static enum once_verdict judge(const struct once *o, const struct record *r)
+{
+	if (counts(o, strtoll(r->done, NULL, 10))) {
+		return ONCE_DONE;
+	}
+	if (is_ours(o, r) || !counts(o, (int64_t)ctl_number(r->run, "period")) ||
+		!forbids_retry(o, ctl_text(r->run, "result"))) {
+		return ONCE_RUNS;
+	}
+	if (o->grant->conflict != CTL_OK) { /* otherwise it is no failure */
+		(void)fprintf(stderr,
+			"coordctl: %s has run without success in this period, and is not run "
+			"again: "
+			"see 'coordctl lock runs'\n",
+			o->grant->name);
+	}
+	return ONCE_TRIED;
+}
+
+static uint64_t ask_node(struct client *c)
+{
+	struct answer a = {0};
+	uint64_t node;
+
+	(void)client_ask(c, "/raft/status", NULL, REPORT_MAX_MS, &a); /* otherwise it is unknown */
+	node = (uint64_t)ctl_number(a.json, "id");
+	answer_fini(&a);
+	return node;
+}
+
+static enum step try_begin(
+	struct once *o, struct client *c, uint64_t until_ms, enum once_verdict *ret_verdict)
+{
+	CLEANUP(record_fini) struct record r;
+	enum step step = load(o, c, until_ms, &r);
+
+	if (step != STEP_DONE) {
+		return step;
+	}
+	*ret_verdict = judge(o, &r);
+	if (*ret_verdict != ONCE_RUNS) {
+		return STEP_DONE;
+	}
+	o->began_unix_ms = clock_unix_ms();
+	o->began_ms = ctl_now_ms();
+	describe(o, RECORD_RUNNING, &r);
+	return store(o, c, until_ms, &r);
+}
+
+/* false: the node says that the lock is lost. */
+static bool renew(const struct once *o, struct client *c, uint64_t until_ms)
+{
+	struct answer a = {0};
+	bool lost;
+
+	(void)client_ask(c, "/lock/renew", grant_body(o->grant), left_ms(until_ms), &a);
+	lost = lease_is_refused(&a);
+	answer_fini(&a);
+	return !lost;
+}
+
+enum once_verdict once_begin(struct once *o, struct client *c, const struct grant *g)
+{
+	const uint64_t until_ms = ctl_now_ms() + ASK_MAX_MS;
+	enum once_verdict verdict = ONCE_REFUSED;
+
+	o->grant = g;
+	o->node = ask_node(c);
+	while (signals_pending_stop() == 0 && ctl_now_ms() < until_ms && renew(o, c, until_ms)) {
+		enum step step = try_begin(o, c, until_ms, &verdict);
+
+		if (step != STEP_AGAIN) {
+			return step == STEP_DONE ? verdict : ONCE_REFUSED;
+		}
+		(void)poll(NULL, 0, AGAIN_MS);
+	}
+	if (signals_pending_stop() == 0) {
+		(void)fprintf(stderr,
+			"coordctl: %s: the cluster does not say whether the command has succeeded "
+			"in "
+			"this period: try again\n",
+			g->name);
+	}
+	return ONCE_REFUSED;
+}
+
+/* --- after the command ----------------------------------------------------------------- */
+
+/* A command that coordctl has ended is not done, whatever its exit status. */
+static const char *result_of(const struct run_end *end)
+{
+	switch (end->outcome) {
+	case RUN_EXITED:
+		return end->status == 0 ? RECORD_DONE : RECORD_FAILED;
+	case RUN_NOT_STARTED:
+	case RUN_NOT_HELD:
+		return RECORD_NOT_STARTED;
+	case RUN_MAX_TIME:
+	case RUN_TIMEOUT:
+		return RECORD_MAX_TIME;
+	case RUN_STOPPED:
+		return "stopped";
+	case RUN_LOST:
+		return "lost";
+	case RUN_KILLED:
+		return "killed";
+	}
+	UNREACHABLE();
+}
+
+static void mark_done(const struct once *o, struct record *r)
+{
+	const time_t now = time(NULL);
+	char host[65], when[32];
+	struct tm tm;
+
+	(void)localtime_r(&now, &tm);
+	(void)strftime(when, sizeof when, "%F %T", &tm);
+	(void)snprintf(r->done, sizeof r->done, "%lld done %s on %s", (long long)o->period.start,
+		when, host_name(host));
+}
+
+/* A success is written in any case: it is true whoever has the lock by now. It is also written if
+ * the record has it already: an earlier try may have left it on this node only. */
+static enum step try_end(const struct once *o, struct client *c, uint64_t until_ms,
+	const struct run_end *end, uint64_t duration_ms)
+{
+	const char *result = result_of(end);
+	CLEANUP(record_fini) struct record r;
+	enum step step = load(o, c, until_ms, &r);
+
+	if (step != STEP_DONE) {
+		return step;
+	}
+	if (strcmp(result, RECORD_DONE) == 0) {
+		mark_done(o, &r);
+	} else if (!is_ours(o, &r)) {
+		return STEP_DONE; /* a later run has begun */
+	}
+	describe(o, result, &r);
+	(void)cJSON_AddNumberToObject(r.run, "status", end->status);
+	(void)cJSON_AddNumberToObject(r.run, "duration_ms", (double)duration_ms);
+	return store(o, c, until_ms, &r);
+}
+
+bool once_end(const struct once *o, struct client *c, const struct run_end *end)
+{
+	const uint64_t now_ms = ctl_now_ms();
+	const uint64_t until_ms =
+		now_ms + (end->outcome == RUN_EXITED ? ASK_MAX_MS : CUT_SHORT_MAX_MS);
+	enum step step;
+
+	while ((step = try_end(o, c, until_ms, end, now_ms - o->began_ms)) == STEP_AGAIN &&
+		ctl_now_ms() < until_ms) {
+		(void)poll(NULL, 0, AGAIN_MS);
+	}
+	if (step == STEP_DONE || strcmp(result_of(end), RECORD_DONE) != 0) {
+		return true;
+	}
+	(void)fprintf(stderr,
+		"coordctl: %s: the command has succeeded, but the cluster does not know: it may "
+		"run "
+		"again in this period\n",
+		o->grant->name);
+	return false;
+}

@@ -1,0 +1,348 @@
+/*
+ * queues.c - coordctl queue list, peek, dead, requeue, set: looks after queues, and takes no work.
+ */
+#include <getopt.h>
+#include <stdio.h>
+
+#include "core/daemon/api/base64.h"
+#include "ctl/ctl.h"
+#include "ctl/failure.h"
+#include "ctl/message.h"
+#include "ctl/table.h"
+#include "coordfs/queue.h"
+
+#define COUNT_DEFAULT 100u
+#define COUNT_MAX 10000u /* the node's limit for one request */
+
+struct dead_name {
+	char text[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];
+};
+
+static struct dead_name dead_of(const char *queue)
+{
+	struct dead_name name;
+
+	(void)snprintf(name.text, sizeof name.text, "%s" CORE_QUEUE_DEAD, queue);
+	return name;
+}
+
+/* --- list ------------------------------------------------------------------------------ */
+
+static void add_limit(struct table *t, double limit)
+{
+	if (limit == 0) {
+		table_add(t, "-");
+	} else {
+		table_add(t, "%.10g", limit);
+	}
+}
+
+/* The second field is that of older nodes. */
+static void add_count(struct table *t, const cJSON *queue, const char *field, const char *old_field)
+{
+	if (cJSON_HasObjectItem(queue, field)) {
+		table_add(t, "%.0f", ctl_number(queue, field));
+	} else if (cJSON_HasObjectItem(queue, old_field)) {
+		table_add(t, "%.0f", ctl_number(queue, old_field));
+	} else {
+		table_add(t, "?");
+	}
+}
+
+int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
+{
+	static const char *const titles[] = {"MESSAGES", "IN HAND", "READERS", "NODE", "DELIVERIES",
+		"TIMEOUT", "DEPTH", "QUEUE"};
+	struct client *c = client_new(ctl->socket);
+	struct table t = {.columns = ARRAY_SIZE(titles)};
+	const cJSON *queue;
+	struct answer a;
+
+	ctl_no_arguments(argc, argv);
+	a = client_must(c, "/queue/status", NULL);
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	} else {
+		for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
+			table_add(&t, "%s", titles[i]);
+		}
+		cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(a.json, "queues"))
+		{
+			table_add(&t, "%.0f", ctl_number(queue, "depth"));
+			add_count(&t, queue, "in_hand", "in_flight");
+			add_count(&t, queue, "readers", "consumers");
+			table_add(&t, "%.0f", ctl_number(queue, "owner"));
+			add_limit(&t, ctl_number(queue, "max_deliveries"));
+			add_limit(&t, ctl_number(queue, "timeout_ms") / 1000);
+			add_limit(&t, ctl_number(queue, "max_depth"));
+			table_add_text(&t, ctl_text(queue, "name"));
+		}
+		table_print(&t);
+	}
+	ctl_tell_cut(a.json, "queues");
+	answer_fini(&a);
+	client_free(c);
+	return CTL_OK;
+}
+
+/* --- peek, dead ------------------------------------------------------------------------ */
+
+/* Add the bytes of the message to a row, and why it has failed if `queue` is not NULL. */
+static void add_message(struct table *t, cJSON *message, struct client *c, const char *queue)
+{
+	const char *text = ctl_text(message, "message");
+	CLEANUP(freep) char *data = xstrdup(text);
+	size_t len = strlen(data);
+	bool binary = cJSON_HasObjectItem(message, "encoding") && base64_decode(data, len, &len);
+
+	table_add(t, "%s", ctl_text(message, "id"));
+	table_add(t, "%.0f", ctl_number(message, "deliveries"));
+	table_add(t, "%zu", len);
+	if (binary) {
+		table_add(t, "base64:%s", text);
+	} else {
+		table_add_text(t, text);
+	}
+	if (queue != NULL) {
+		CLEANUP(freep) char *why = failure_find(c, queue, data, len);
+		CLEANUP(freep) char *shown = table_text(why, true);
+
+		table_add(t, "%s", why[0] != '\0' ? shown : "-");
+		(void)cJSON_AddStringToObject(message, "why", why);
+	}
+}
+
+static void print_json(const cJSON *json)
+{
+	CLEANUP(freep) char *text = cJSON_PrintUnformatted(json);
+
+	(void)puts(text);
+}
+
+/* Say so if the queue has a message behind the one with the id `after`. */
+static void tell_more(struct client *c, const char *queue, const char *after, uint64_t shown)
+{
+	cJSON *body = message_queue(queue);
+	struct answer a = {0};
+
+	(void)cJSON_AddStringToObject(body, "after", after);
+	(void)cJSON_AddNumberToObject(body, "count", 1);
+	(void)client_ask(c, "/queue/peek", body, CLIENT_PATIENCE_MS, &a); /* otherwise unknown */
+	if (cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(a.json, "messages")) > 0) {
+		(void)fflush(stdout); /* keeps the output in order */
+		(void)fprintf(stderr,
+			"coordctl: only the first %llu messages are listed: see --count\n",
+			(unsigned long long)shown);
+	}
+	answer_fini(&a);
+}
+
+/* Show up to `left` messages of `queue`, with as many requests as that takes. `of`: the queue
+ * whose dead letters they are, or NULL. A queue that does not exist has no messages. */
+static int show(const struct ctl *ctl, const char *queue, const char *of, uint64_t left)
+{
+	static const char *const titles[] = {"ID", "FAILED", "BYTES", "MESSAGE", "WHY"};
+	struct table t = {.columns = ARRAY_SIZE(titles) - (of == NULL)};
+	struct client *c = client_new(ctl->socket);
+	char after[24] = "0";
+	uint64_t shown = 0;
+	int n = 1;
+
+	for (size_t i = 0; i < t.columns; i++) {
+		table_add(&t, "%s", titles[i]);
+	}
+	while (n > 0 && shown < left) {
+		cJSON *body = message_queue(queue);
+		cJSON *messages, *message;
+		struct answer a = {0};
+		int rc;
+
+		(void)cJSON_AddStringToObject(body, "after", after);
+		(void)cJSON_AddNumberToObject(body, "count", (double)(left - shown));
+		rc = client_ask(c, "/queue/peek", body, CLIENT_PATIENCE_MS, &a);
+		if (rc < 0) {
+			client_fail(c, rc);
+		}
+		if (a.status != 200 && a.status != 404) {
+			ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(&a));
+		}
+		messages = cJSON_GetObjectItemCaseSensitive(a.json, "messages");
+		cJSON_ArrayForEach(message, messages)
+		{
+			add_message(&t, message, c, of);
+			(void)snprintf(after, sizeof after, "%s", ctl_text(message, "id"));
+		}
+		n = cJSON_GetArraySize(messages);
+		shown += (uint64_t)n;
+		if (ctl->json && n > 0) {
+			print_json(a.json);
+		}
+		answer_fini(&a);
+	}
+	if (!ctl->json && shown > 0) {
+		table_print(&t);
+	}
+	if (shown == left) {
+		tell_more(c, queue, after, shown);
+	}
+	client_free(c);
+	return shown > 0 ? CTL_OK : CTL_NO;
+}
+
+/* Parse [-c COUNT] NAME. */
+static const char *parse_count(int argc, char **argv, uint64_t *ret_count)
+{
+	static const struct option options[] = {{"count", required_argument, NULL, 'c'}, {0}};
+	int opt;
+
+	*ret_count = COUNT_DEFAULT;
+	while ((opt = getopt_long(argc, argv, "c:", options, NULL)) != -1) {
+		if (opt != 'c') {
+			ctl_usage("the option is not known or lacks its value");
+		}
+		*ret_count = ctl_parse_number(optarg, COUNT_MAX, "--count");
+	}
+	if (optind + 1 != argc) {
+		ctl_usage("which queue?");
+	}
+	return argv[optind];
+}
+
+int ctl_queue_peek(const struct ctl *ctl, int argc, char **argv)
+{
+	uint64_t count;
+	const char *queue = parse_count(argc, argv, &count);
+
+	return show(ctl, queue, NULL, count);
+}
+
+int ctl_queue_dead(const struct ctl *ctl, int argc, char **argv)
+{
+	uint64_t count;
+	const char *queue = parse_count(argc, argv, &count);
+
+	return show(ctl, dead_of(queue).text, queue, count);
+}
+
+/* --- requeue --------------------------------------------------------------------------- */
+
+/* Push the message, and then acknowledge the dead letter: a failure may duplicate the message, but
+ * not lose it. Returns the new id. */
+static uint64_t send_round(
+	struct client *c, const char *queue, const char *dead, const struct message *m)
+{
+	struct answer a = {0};
+	char id[64];
+	uint64_t pushed;
+	int rc;
+
+	(void)snprintf(id, sizeof id, "requeue %s", m->id); /* makes a repeated push harmless */
+	rc = client_ask(
+		c, "/queue/push", message_new(queue, m->data, m->len, id), CLIENT_PATIENCE_MS, &a);
+	if (rc < 0 || a.status != 200) {
+		message_return(c, dead, m);
+		ctl_fail(CTL_FAILED, "%s: the rest stays with the dead letters: %s", queue,
+			rc < 0 ? "the node does not answer" : answer_message(&a));
+	}
+	pushed = strtoull(ctl_text(a.json, "id"), NULL, 10);
+	answer_fini(&a);
+	a = client_must(c, "/queue/ack", message_hold(dead, m));
+	answer_fini(&a);
+	return pushed;
+}
+
+int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	uint64_t first = UINT64_MAX; /* id of the first message that this pushes */
+	struct dead_name dead;
+	const struct message_request request = {.queue = dead.text, .ttl_ms = MESSAGE_TTL_MS};
+	struct message m;
+	unsigned n = 0;
+
+	if (argc != 2) {
+		ctl_usage("which queue?");
+	}
+	dead = dead_of(argv[1]);
+	while (message_pop(c, &request, &m) == MESSAGE_TAKEN) {
+		/* A worker may be failing what was just put back: do not go round for ever. */
+		bool again = strtoull(m.id, NULL, 10) > first;
+
+		if (again) {
+			message_return(c, dead.text, &m);
+		} else {
+			uint64_t pushed = send_round(c, argv[1], dead.text, &m);
+
+			first = MIN(first, pushed);
+			n++;
+			ctl_progress("messages requeued before this: %u", n);
+		}
+		free(m.data);
+		if (again) {
+			break;
+		}
+	}
+	(void)printf(ctl->json ? "{\"requeued\":%u}\n" : "%u messages\n", n);
+	client_free(c);
+	return n > 0 ? CTL_OK : CTL_NO;
+}
+
+/* --- set ------------------------------------------------------------------------------- */
+
+static void add_yes_no(cJSON *body, const char *field, const char *text)
+{
+	bool yes = strcmp(text, "yes") == 0;
+
+	if (!yes && strcmp(text, "no") != 0) {
+		ctl_usage("--keep-taken: '%s' is neither yes nor no", text);
+	}
+	(void)cJSON_AddBoolToObject(body, field, yes);
+}
+
+int ctl_queue_set(const struct ctl *ctl, int argc, char **argv)
+{
+	static const struct option options[] = {{"max-deliveries", required_argument, NULL, 'n'},
+		{"timeout", required_argument, NULL, 'w'},
+		{"max-depth", required_argument, NULL, 'm'},
+		{"keep-taken", required_argument, NULL, 'k'}, {0}};
+	cJSON *body = cJSON_CreateObject();
+	struct client *c = client_new(ctl->socket);
+	struct answer a;
+	int opt;
+
+	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1) {
+		switch (opt) {
+		case 'n':
+			(void)cJSON_AddNumberToObject(body, "max_deliveries",
+				(double)ctl_parse_number(optarg, UINT32_MAX, "--max-deliveries"));
+			break;
+		case 'w':
+			(void)cJSON_AddNumberToObject(body, "timeout",
+				(double)ctl_parse_seconds(optarg, "--timeout") / 1000);
+			break;
+		case 'm':
+			(void)cJSON_AddNumberToObject(body, "max_depth",
+				(double)ctl_parse_number(optarg, UINT32_MAX, "--max-depth"));
+			break;
+		case 'k':
+			add_yes_no(body, "keep_taken", optarg);
+			break;
+		default:
+			ctl_usage("the option is not known or lacks its value");
+		}
+	}
+	if (optind + 1 != argc) {
+		ctl_usage("which queue?");
+	}
+	if (cJSON_GetArraySize(body) == 0) {
+		ctl_usage("%s: which limit?", argv[optind]);
+	}
+	(void)cJSON_AddStringToObject(body, "queue_name", argv[optind]);
+	a = client_must(c, "/queue/set", body);
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	}
+	answer_fini(&a);
+	client_free(c);
+	return CTL_OK;
+}

@@ -1,0 +1,34 @@
+/*
+ * record.c - reads and writes the text of a periodic job's record.
+ */
+#include "ctl/record.h"
+
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+
+void record_init(struct record *r, const struct answer *a)
+{
+	const char *text = ctl_text(a->json, "value");
+	const size_t len = strcspn(text, "\n");
+
+	(void)snprintf(r->done, sizeof r->done, "%.*s", (int)len, text);
+	r->run = cJSON_Parse(text + len);
+	(void)snprintf(r->version, sizeof r->version, "%s",
+		a->status == 200 ? ctl_text(a->json, "version") : "0");
+}
+
+void record_fini(struct record *r)
+{
+	cJSON_Delete(TAKE(r->run));
+}
+
+char *record_text(const struct record *r)
+{
+	CLEANUP(freep) char *run = cJSON_PrintUnformatted(r->run);
+	char *text = NULL;
+	int len = asprintf(&text, "%s\n%s\n", r->done[0] != '\0' ? r->done : "0 not done yet", run);
+
+	ASSERT(len >= 0); /* fails only without memory */
+	return text;
+}

@@ -1,0 +1,344 @@
+/*
+ * report.c - coordctl status, members, restart, events: reports of the node, formatted for people.
+ */
+#include <errno.h>
+#include <getopt.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "coordfs/trace.h"
+#include "ctl/client.h"
+#include "ctl/ctl.h"
+#include "ctl/table.h"
+
+/* --- status ---------------------------------------------------------------------------- */
+
+static const char *const reports[] = {
+	"raft", "nodes", "locks", "queues", "cache", "version", "problems"};
+static const char *const paths[] = {"/raft/status", "/nodes", "/lock/status", "/queue/status",
+	"/cache/status", "/version", "/problems"};
+
+enum report {
+	RAFT,
+	NODES,
+	LOCKS,
+	QUEUES,
+	CACHE,
+	VERSION,
+	PROBLEMS, /* nodes of 0.1.0 have none */
+	REPORTS
+};
+
+/* Can the asked node not reach this one? Nodes of an older release do not say. */
+static bool is_cut_off(const cJSON *node)
+{
+	return cJSON_IsFalse(cJSON_GetObjectItemCaseSensitive(node, "reachable"));
+}
+
+static void print_nodes(const cJSON *nodes, uint64_t leader)
+{
+	const cJSON *const list = cJSON_GetObjectItemCaseSensitive(nodes, "nodes");
+	const cJSON *node;
+
+	(void)printf("%4s  %-11s %-8s %s\n", "NODE", "STATE", "ROLE", "ADDRESS");
+	cJSON_ArrayForEach(node, list)
+	{
+		const uint64_t id = (uint64_t)ctl_number(node, "id");
+
+		(void)printf("%4" PRIu64 "  %-11s %-8s %s%s\n", id,
+			!ctl_is(node, "live") ? "dead"
+			: is_cut_off(node)    ? "unreachable"
+					      : "live",
+			id == leader            ? "leader"
+			: ctl_is(node, "voter") ? "voter"
+						: "learner",
+			ctl_text(node, "addr"), ctl_is(node, "self") ? "  (asked)" : "");
+	}
+}
+
+static void print_problems(const cJSON *report)
+{
+	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
+	const double more = ctl_number(report, "total") - cJSON_GetArraySize(problems);
+	const cJSON *problem;
+	bool well = true; /* a standby always waits for the lock of its leader */
+
+	cJSON_ArrayForEach(problem, problems)
+	{
+		const bool named = cJSON_HasObjectItem(problem, "name");
+		CLEANUP(freep) char *name = table_name(ctl_text(problem, "name"));
+
+		(void)printf("%c %s%s%s: %s\n", ctl_is(problem, "grave") ? '!' : '-',
+			ctl_text(problem, "kind"), named ? " " : "", named ? name : "",
+			ctl_text(problem, "text"));
+		well = well && strcmp(ctl_text(problem, "kind"), "lock") == 0;
+		if (cJSON_HasObjectItem(problem, "advice")) {
+			(void)printf("  Next step: %s.\n", ctl_text(problem, "advice"));
+		}
+	}
+	if (more > 0) {
+		(void)printf("- and %.0f more\n", more);
+	}
+	if (problems != NULL) {
+		(void)puts(!well                              ? ""
+			   : cJSON_GetArraySize(problems) > 0 ? "All else is well.\n"
+							      : "All is well.\n");
+	}
+}
+
+static void print_status(const struct answer *a)
+{
+	const cJSON *raft = a[RAFT].json;
+	const double leader = ctl_number(raft, "leader");
+
+	print_problems(a[PROBLEMS].json);
+	print_nodes(a[NODES].json, (uint64_t)leader);
+	(void)printf("\nterm %.0f, log %.0f committed, %.0f applied here\n",
+		ctl_number(raft, "term"), ctl_number(raft, "commit"), ctl_number(raft, "applied"));
+	(void)printf("%.0f locks, %.0f queues, %.0f values, %.1f MiB of messages and values\n",
+		ctl_number(a[LOCKS].json, "total"), ctl_number(a[QUEUES].json, "total"),
+		ctl_number(a[CACHE].json, "values"),
+		ctl_number(a[QUEUES].json, "store_bytes") / (1 << 20));
+	if (ctl_number(raft, "disk_size") != 0) {
+		(void)printf("%.1f GiB of %.1f GiB are free on the disk of this node\n",
+			ctl_number(raft, "disk_free") / (1 << 30),
+			ctl_number(raft, "disk_size") / (1 << 30));
+	}
+	(void)printf("coordfs %s\n", ctl_text(a[VERSION].json, "version"));
+}
+
+static void print_reports(const struct answer *a)
+{
+	for (size_t i = 0; i < REPORTS && a[i].status == 200; i++) {
+		(void)printf("%s\"%s\":%.*s", i == 0 ? "{" : ",", reports[i],
+			(int)strcspn(a[i].text, "\n"), a[i].text);
+	}
+	(void)printf("}\n");
+}
+
+int ctl_status(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	struct answer a[REPORTS];
+	bool well;
+
+	ctl_no_arguments(argc, argv);
+	for (size_t i = 0; i < REPORTS; i++) {
+		a[i] = i == PROBLEMS ? (struct answer){0} : client_must(c, paths[i], NULL);
+	}
+	(void)client_ask(c, paths[PROBLEMS], NULL, REPORT_MAX_MS, &a[PROBLEMS]);
+	if (ctl->json) {
+		print_reports(a);
+	} else {
+		print_status(a);
+	}
+	well = ctl_number(a[RAFT].json, "leader") != 0 && ctl_number(a[RAFT].json, "lease_ms") != 0;
+	for (size_t i = 0; i < REPORTS; i++) {
+		answer_fini(&a[i]);
+	}
+	client_free(c);
+	return well ? CTL_OK : CTL_NO;
+}
+
+/* --- members --------------------------------------------------------------------------- */
+
+static int list_members(const struct ctl *ctl, struct client *c)
+{
+	struct answer raft = client_must(c, "/raft/status", NULL);
+	struct answer nodes = client_must(c, "/nodes", NULL);
+
+	if (ctl->json) {
+		(void)fputs(nodes.text, stdout);
+	} else {
+		print_nodes(nodes.json, (uint64_t)ctl_number(raft.json, "leader"));
+	}
+	answer_fini(&raft);
+	answer_fini(&nodes);
+	return CTL_OK;
+}
+
+static int change_members(const struct ctl *ctl, struct client *c, const char *op, const char *whom)
+{
+	cJSON *body = cJSON_CreateObject();
+	struct answer a;
+
+	(void)cJSON_AddStringToObject(body, "op", op);
+	(void)cJSON_AddStringToObject(body, strcmp(op, "add") == 0 ? "addr" : "id", whom);
+	a = client_must(c, "/members", body);
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	} else if (strcmp(op, "add") == 0) {
+		(void)printf("%s is node %.0f: start it with --join and --listen %s\n", whom,
+			ctl_number(a.json, "id"), whom);
+	}
+	answer_fini(&a);
+	return CTL_OK;
+}
+
+int ctl_members(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	const char *op = argc < 2 ? "list" : argv[1];
+	int status;
+
+	if (argc <= 2 && strcmp(op, "list") == 0) {
+		status = list_members(ctl, c);
+	} else if (argc == 3 && (strcmp(op, "add") == 0 || strcmp(op, "promote") == 0 ||
+					strcmp(op, "demote") == 0 || strcmp(op, "remove") == 0)) {
+		status = change_members(ctl, c, op, argv[2]);
+	} else {
+		ctl_usage("members [list | add HOST:PORT | promote NODE | demote NODE | remove "
+			  "NODE]");
+	}
+	client_free(c);
+	return status;
+}
+
+/* --- restart --------------------------------------------------------------------------- */
+
+/* It takes some milliseconds after the answer, unless something new gets in the way
+ * (core/daemon/relay.h).
+ */
+#define REPLACED_MS 12000
+
+/* The former process closes its connections when the new one begins. */
+static bool is_replaced(struct client *c)
+{
+	struct pollfd p = {.fd = client_fd(c), .events = POLLIN | POLLRDHUP};
+
+	return p.fd < 0 || poll(&p, 1, REPLACED_MS) > 0;
+}
+
+int ctl_restart(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	struct answer a;
+
+	ctl_no_arguments(argc, argv);
+	a = client_must(c, "/restart", cJSON_CreateObject());
+	answer_fini(&a);
+	if (!is_replaced(c)) {
+		ctl_fail(CTL_FAILED, "the old coordd goes on: its log says why");
+	}
+	client_free(c);
+	c = client_new(ctl->socket);
+	a = client_must(c, "/version", NULL);
+	if (ctl->json) {
+		(void)printf("%s", a.text);
+	} else {
+		(void)printf("coordd %s has taken over\n", ctl_text(a.json, "version"));
+	}
+	answer_fini(&a);
+	client_free(c);
+	return CTL_OK;
+}
+
+/* --- events ---------------------------------------------------------------------------- */
+
+struct lines {
+	bool json;
+	char *rest; /* owned; an incomplete line */
+	size_t len;
+};
+
+static void print_time(double unix_ms)
+{
+	time_t seconds = (time_t)(unix_ms / 1000);
+	struct tm tm;
+	char when[32];
+
+	(void)localtime_r(&seconds, &tm);
+	(void)strftime(when, sizeof when, "%F %T", &tm);
+	(void)printf("%s", when);
+}
+
+/* Quote strings: a name may look like another field, or contain a terminal escape sequence. */
+static void print_value(const cJSON *field)
+{
+	CLEANUP(freep) char *value = NULL;
+	size_t len;
+
+	if (!cJSON_IsString(field)) {
+		value = cJSON_PrintUnformatted(field);
+		(void)printf(" %s=%s", field->string, value);
+		return;
+	}
+	len = strlen(field->valuestring);
+	value = xmalloc(TRACE_NAME_BYTES(len));
+	(void)printf(" %s=%s", field->string, trace_name(value, field->valuestring, len));
+}
+
+static void print_event(const char *line)
+{
+	cJSON *event = cJSON_Parse(line);
+	const cJSON *field;
+
+	print_time(ctl_number(event, "time"));
+	(void)printf("  %-18s", ctl_text(event, "event"));
+	cJSON_ArrayForEach(field, event)
+	{
+		if (strcmp(field->string, "n") != 0 && strcmp(field->string, "time") != 0 &&
+			strcmp(field->string, "event") != 0) {
+			print_value(field);
+		}
+	}
+	(void)putchar('\n');
+	cJSON_Delete(event);
+}
+
+/* Detect a closed pipe without writing: head(1) may have exited. Raises SIGPIPE, as a write
+ * would. */
+static bool is_read(void)
+{
+	struct pollfd out = {.fd = STDOUT_FILENO};
+
+	if (poll(&out, 1, 0) > 0 && (out.revents & POLLERR) != 0) {
+		(void)raise(SIGPIPE);
+		return false;
+	}
+	return true;
+}
+
+static bool on_piece(void *arg, const char *data, size_t len)
+{
+	struct lines *l = arg;
+	char *line, *end;
+
+	if (len == 0) {
+		return is_read();
+	}
+	l->rest = xrealloc(l->rest, l->len + len + 1);
+	memcpy(l->rest + l->len, data, len);
+	l->len += len;
+	l->rest[l->len] = '\0';
+	for (line = l->rest; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+		*end = '\0';
+		if (l->json) {
+			(void)puts(line);
+		} else {
+			print_event(line);
+		}
+	}
+	l->len -= (size_t)(line - l->rest);
+	memmove(l->rest, line, l->len + 1);
+	return fflush(stdout) == 0;
+}
+
+int ctl_events(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	struct lines l = {.json = ctl->json};
+	struct answer a = {0};
+	int rc;
+
+	ctl_no_arguments(argc, argv);
+	rc = client_read(c, "/events?kept=1", on_piece, &l, &a);
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	ctl_fail(CTL_FAILED, "%s", a.status == 200 ? "the node has ended" : answer_message(&a));
+}

@@ -1,0 +1,198 @@
+/*
+ * run.c - the part of the supervisor that runs in coordctl itself: starts the keeper, passes
+ * signals to it, does job control, and stands in if the keeper is killed.
+ */
+#include "ctl/run.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+#include "ctl/keeper.h"
+#include "ctl/signals.h"
+
+#define VARIABLE_MAX (100u << 10) /* the kernel limits one variable to 128 KiB */
+#define KILL_AGAIN_MS 10
+
+/* --- what the command gets ------------------------------------------------------------- */
+
+int run_input(const char *data, size_t len, bool line)
+{
+	int fd = memfd_create("input", MFD_CLOEXEC);
+
+	if (fd < 0 || write(fd, data, len) != (ssize_t)len || (line && write(fd, "\n", 1) != 1) ||
+		lseek(fd, 0, SEEK_SET) < 0) {
+		ctl_fail(CTL_FAILED, "the command cannot be given its input: %s", strerror(errno));
+	}
+	return fd;
+}
+
+void run_export(const char *name, const char *data, size_t len)
+{
+	(void)unsetenv(name);
+	if (data != NULL && len <= VARIABLE_MAX && memchr(data, '\0', len) == NULL) {
+		CLEANUP(freep) char *text = xcalloc(1, len + 1);
+
+		memcpy(text, data, len);
+		(void)setenv(name, text, 1); /* fails only without memory */
+	}
+}
+
+/* --- beside the keeper ----------------------------------------------------------------- */
+
+/* Reap all children: as PID 1, and as a subreaper, coordctl has more than the keeper. Returns
+ * whether the keeper has ended. */
+static bool reap(pid_t keeper)
+{
+	bool ended = false;
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+		if (pid == keeper && WIFSTOPPED(status)) {
+			(void)kill(keeper, SIGCONT); /* the command must not run without it */
+		} else if (pid == keeper) {
+			ended = true;
+		}
+	}
+	return ended;
+}
+
+/* Returns the last signal that has asked coordctl to end, or 0. */
+static int attend(struct keeper_setup *s, pid_t keeper)
+{
+	struct pollfd fds[] = {{s->signals, POLLIN, 0}, {s->link, POLLIN, 0}};
+	int stop_signal = 0;
+
+	while (!reap(keeper)) {
+		unsigned char byte;
+
+		(void)poll(fds, ARRAY_SIZE(fds), -1); /* if it fails, look again */
+		while ((byte = (unsigned char)signals_read(s->signals)) != 0) {
+			stop_signal = signal_stops(byte) ? byte : stop_signal;
+			/* If this fails, the keeper has ended. */
+			(void)send(s->link, &byte, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+		}
+		if (recv(s->link, &byte, 1, MSG_DONTWAIT) == 1) {
+			terminal_on_stopped(&s->terminal, s->report->group, byte);
+		} else if (fds[1].revents != 0) {
+			fds[1].fd = -1; /* the keeper is ending */
+		}
+	}
+	return stop_signal;
+}
+
+/* --- without the keeper ---------------------------------------------------------------- */
+
+static void settle_here(const struct run *run, struct run_end *end)
+{
+	const struct run_hold *hold = run->hold;
+
+	end->unsettled = hold != NULL && !hold->settle(hold->arg, hold->client, end);
+}
+
+/* The keeper was killed, and its children are ours now. Nobody renews the lease any more, so there
+ * is no time for SIGTERM. */
+static void kill_orphans(const struct keeper_setup *s)
+{
+	const struct descendants orphans = {.since = s->report->keeper};
+	size_t left;
+
+	(void)kill(-s->report->group, SIGKILL);
+	cgroup_kill(&s->cgroup);
+	do {
+		struct process_list *list = descendants_find(&orphans);
+
+		left = descendants_count(list);
+		descendants_signal(list, SIGKILL);
+		descendants_free(list);
+		(void)poll(NULL, 0, KILL_AGAIN_MS);
+		(void)reap(0);
+	} while (left > 0);
+}
+
+static void stand_in(const struct keeper_setup *s)
+{
+	struct keeper_report *report = s->report;
+
+	if (report->progress == KEEPER_SUPERVISES) {
+		(void)fprintf(stderr, "coordctl: its keeper was killed, and so is the command\n");
+		if (report->group != 0) {
+			kill_orphans(s);
+		}
+		cgroup_remove(&s->cgroup);
+		report->end = (struct run_end){.outcome = RUN_KILLED, .status = 128 + SIGKILL};
+	}
+	settle_here(s->run, &report->end);
+}
+
+/* --- one run --------------------------------------------------------------------------- */
+
+static struct run_end run_with_keeper(struct keeper_setup *s)
+{
+	struct run_end end;
+	int link[2], stop_signal;
+	pid_t keeper;
+
+	s->report = mmap(
+		NULL, sizeof *s->report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	ASSERT(s->report != MAP_FAILED); /* fails only without memory */
+	(void)ctl_need(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link));
+	keeper = ctl_need(fork());
+	s->link = link[keeper == 0];
+	(void)close(link[keeper != 0]);
+	if (keeper == 0) {
+		keeper_main(s);
+	}
+	stop_signal = attend(s, keeper);
+	if (s->report->progress != KEEPER_DONE) {
+		stand_in(s);
+	}
+	end = s->report->end;
+	end.stop_signal = stop_signal != 0 ? stop_signal : end.stop_signal;
+	(void)close(s->link);
+	(void)munmap(s->report, sizeof *s->report);
+	return end;
+}
+
+/* The command does not begin. */
+static struct run_end refrain(const struct run *run)
+{
+	const int sig = signals_pending_stop();
+	struct run_end end = {.outcome = sig != 0 ? RUN_STOPPED : RUN_NOT_HELD,
+		.status = sig != 0 ? 128 + sig : CTL_FAILED,
+		.stop_signal = sig};
+
+	settle_here(run, &end);
+	return end;
+}
+
+struct run_end run_command(const struct run *run)
+{
+	struct keeper_setup s = {.run = run, .lease.changed = -1};
+	const struct run_hold *hold = run->hold;
+	struct run_end end;
+
+	signals_defer();
+	if ((hold != NULL && !lease_init(&s.lease, &hold->renewal, hold->client)) ||
+		signals_pending_stop() != 0) {
+		return refrain(run);
+	}
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	s.signals = signals_open();
+	cgroup_init(&s.cgroup);
+	/* With a grace period, Ctrl-C must come to coordctl and not to the command. */
+	terminal_open(&s.terminal, run->grace_ms == 0);
+	end = run_with_keeper(&s);
+	terminal_close(&s.terminal, end.status);
+	cgroup_fini(&s.cgroup);
+	(void)close(s.signals);
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 0);
+	return end;
+}

@@ -1,0 +1,181 @@
+/*
+ * runs.c - coordctl lock runs: lists the last run of each periodic job.
+ */
+#include <stdio.h>
+#include <time.h>
+
+#include "ctl/ctl.h"
+#include "ctl/holders.h"
+#include "ctl/record.h"
+#include "ctl/table.h"
+
+struct listing {
+	struct client *client;
+	bool json;
+	struct answer locks; /* the report */
+	struct table table;
+};
+
+/* --- one job --------------------------------------------------------------------------- */
+
+/* An older release has recorded only "START done DATE TIME on HOST". NULL: not even that. */
+static cJSON *run_of_first_line(const struct record *r)
+{
+	const char *done = strstr(r->done, " done ");
+	struct tm tm = {.tm_isdst = -1};
+	const char *host = done != NULL ? strptime(done, " done %F %T on ", &tm) : NULL;
+	cJSON *run;
+
+	if (host == NULL) {
+		return NULL;
+	}
+	run = cJSON_CreateObject();
+	(void)cJSON_AddNumberToObject(run, "period", strtod(r->done, NULL));
+	(void)cJSON_AddNumberToObject(run, "began", (double)mktime(&tm) * 1000);
+	(void)cJSON_AddStringToObject(run, "host", host);
+	(void)cJSON_AddStringToObject(run, "result", RECORD_DONE);
+	return run;
+}
+
+static void add_duration(struct table *t, const cJSON *run)
+{
+	const double ms = ctl_number(run, "duration_ms");
+	const long long s = (long long)MIN(ms / 1000, 1e15);
+
+	if (!cJSON_HasObjectItem(run, "duration_ms")) {
+		table_add(t, "-");
+	} else if (s < 60) {
+		table_add(t, "%.1fs", ms / 1000);
+	} else if (s < 3600) {
+		table_add(t, "%lldm%02llds", s / 60, s % 60);
+	} else {
+		table_add(t, "%lldh%02lldm", s / 3600, s / 60 % 60);
+	}
+}
+
+static void add_row(struct table *t, const cJSON *run)
+{
+	CLEANUP(freep) char *result = table_text(ctl_text(run, "result"), true);
+	char began[32];
+
+	table_add(t, "%s", table_time(ctl_number(run, "began"), began));
+	if (ctl_number(run, "node") != 0) {
+		table_add(t, "%.0f", ctl_number(run, "node"));
+	} else {
+		table_add(t, "?");
+	}
+	table_add_text(t, ctl_text(run, "host"));
+	add_duration(t, run);
+	if (strcmp(result, RECORD_FAILED) == 0) {
+		table_add(t, "%s (%.0f)", result, ctl_number(run, "status"));
+	} else {
+		table_add(t, "%s", result);
+	}
+	table_add_text(t, ctl_text(run, "once_per"));
+	table_add_text(t, ctl_text(run, "name"));
+}
+
+static void show_run(struct listing *l, cJSON *run, const char *period, const char *name)
+{
+	if (strcmp(ctl_text(run, "result"), RECORD_RUNNING) == 0 && holders_none(&l->locks, name)) {
+		/* Its machine has died, or its node could not take the result. */
+		(void)cJSON_ReplaceItemInObject(run, "result", cJSON_CreateString("lost"));
+	}
+	(void)cJSON_AddStringToObject(run, "once_per", period);
+	(void)cJSON_AddStringToObject(run, "name", name);
+	if (l->json) {
+		CLEANUP(freep) char *text = cJSON_PrintUnformatted(run);
+
+		(void)puts(text);
+	} else {
+		add_row(&l->table, run);
+	}
+}
+
+/* --- all jobs -------------------------------------------------------------------------- */
+
+/* The status of the answer is 200, or the caller goes on without it. `key` NULL: the root. */
+static struct answer ask(struct listing *l, const char *path, const char *key)
+{
+	cJSON *body = cJSON_CreateObject();
+	struct answer a = {0};
+	int rc;
+
+	if (key != NULL) {
+		(void)cJSON_AddStringToObject(body, "key", key);
+	}
+	rc = client_ask(l->client, path, body, CLIENT_PATIENCE_MS, &a);
+	if (rc < 0) {
+		client_fail(l->client, rc);
+	}
+	if (a.status != 200 && (key == NULL || a.status == 503)) {
+		ctl_fail(CTL_FAILED, "%s",
+			a.status == 404 ? "the node is older than coordctl, and lists no values"
+					: answer_message(&a));
+	}
+	if (a.status != 200 && a.status != 404) {
+		CLEANUP(freep) char *shown = table_name(key);
+
+		(void)fprintf(stderr, "coordctl: %s is left out: %s\n", shown, answer_message(&a));
+	}
+	ctl_tell_cut(a.json, "entries");
+	return a;
+}
+
+static void show_job(struct listing *l, const char *dir, const char *name)
+{
+	CLEANUP(record_fini) struct record r;
+	struct answer a;
+	char key[512];
+
+	(void)snprintf(key, sizeof key, "%s/%s", dir, name);
+	a = ask(l, "/cache/read", key);
+	record_init(&r, &a);
+	r.run = r.run != NULL ? r.run : run_of_first_line(&r);
+	if (cJSON_IsObject(r.run)) {
+		show_run(l, r.run, dir + strlen(RECORD_DIR), name);
+	}
+	answer_fini(&a);
+}
+
+static void show_period(struct listing *l, const char *dir)
+{
+	struct answer a = ask(l, "/cache/list", dir);
+	const cJSON *entry;
+
+	cJSON_ArrayForEach(entry, cJSON_GetObjectItemCaseSensitive(a.json, "entries"))
+	{
+		show_job(l, dir, ctl_text(entry, "name"));
+	}
+	answer_fini(&a);
+}
+
+int ctl_lock_runs(const struct ctl *ctl, int argc, char **argv)
+{
+	static const char *const titles[] = {
+		"BEGAN", "NODE", "HOST", "DURATION", "RESULT", "ONCE PER", "JOB"};
+	struct listing l = {.client = client_new(ctl->socket),
+		.json = ctl->json,
+		.table.columns = ARRAY_SIZE(titles)};
+	const cJSON *entry;
+	struct answer root;
+
+	ctl_no_arguments(argc, argv);
+	for (size_t i = 0; i < ARRAY_SIZE(titles) && !l.json; i++) {
+		table_add(&l.table, "%s", titles[i]);
+	}
+	root = ask(&l, "/cache/list", NULL);
+	l.locks = client_must(l.client, "/lock/status", NULL);
+	cJSON_ArrayForEach(entry, cJSON_GetObjectItemCaseSensitive(root.json, "entries"))
+	{
+		if (strncmp(ctl_text(entry, "name"), RECORD_DIR, strlen(RECORD_DIR)) == 0 &&
+			strcmp(ctl_text(entry, "type"), "directory") == 0) {
+			show_period(&l, ctl_text(entry, "name"));
+		}
+	}
+	table_print(&l.table);
+	answer_fini(&root);
+	answer_fini(&l.locks);
+	client_free(l.client);
+	return CTL_OK;
+}

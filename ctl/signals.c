@@ -1,0 +1,112 @@
+/*
+ * signals.c - defers, reads and resumes the signals of coordctl.
+ */
+#include "ctl/signals.h"
+
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+
+static const int passed_on[] = {
+	SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGTSTP, SIGCONT};
+
+/* The signal mask belongs to the process, and so does this. */
+static struct {
+	bool on;
+	sigset_t set;
+	sigset_t mask_before;
+} deferred;
+
+bool signal_stops(int sig)
+{
+	return sig == SIGTERM || sig == SIGINT || sig == SIGHUP || sig == SIGQUIT;
+}
+
+static bool is_ignored(int sig)
+{
+	struct sigaction action;
+
+	return sigaction(sig, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+static void reap_from_now_on(void)
+{
+	(void)signal(SIGCHLD, SIG_IGN);
+	while (waitpid(-1, NULL, WNOHANG) > 0) {
+	}
+}
+
+static void on_stop(int sig)
+{
+	_exit(128 + sig);
+}
+
+void signals_act_as_init(void)
+{
+	if (getpid() != 1) {
+		return;
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
+		if (signal_stops(passed_on[i]) && !is_ignored(passed_on[i])) {
+			(void)signal(passed_on[i], on_stop);
+		}
+	}
+	reap_from_now_on();
+}
+
+void signals_defer(void)
+{
+	if (deferred.on) {
+		return;
+	}
+	deferred.on = true;
+	(void)signal(SIGCHLD, SIG_DFL); /* if ignored, there is no exit status */
+	(void)sigemptyset(&deferred.set);
+	(void)sigaddset(&deferred.set, SIGCHLD);
+	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
+		if (!is_ignored(passed_on[i])) {
+			(void)sigaddset(&deferred.set, passed_on[i]);
+		}
+	}
+	(void)sigprocmask(SIG_BLOCK, &deferred.set, &deferred.mask_before);
+}
+
+void signals_restore(void)
+{
+	(void)sigprocmask(SIG_SETMASK, &deferred.mask_before, NULL);
+}
+
+void signals_resume(void)
+{
+	ASSERT(deferred.on);
+	deferred.on = false;
+	reap_from_now_on();
+	signals_restore();
+}
+
+int signals_pending_stop(void)
+{
+	sigset_t pending;
+
+	(void)sigpending(&pending);
+	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
+		if (signal_stops(passed_on[i]) && sigismember(&pending, passed_on[i]) == 1) {
+			return passed_on[i];
+		}
+	}
+	return 0;
+}
+
+int signals_open(void)
+{
+	return ctl_need(signalfd(-1, &deferred.set, SFD_CLOEXEC | SFD_NONBLOCK));
+}
+
+int signals_read(int fd)
+{
+	struct signalfd_siginfo info;
+
+	return read(fd, &info, sizeof info) == sizeof info ? (int)info.ssi_signo : 0;
+}

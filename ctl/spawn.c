@@ -1,0 +1,86 @@
+/*
+ * spawn.c - starts the command: in its cgroup and process group, with its files and signal mask.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+#include "ctl/keeper.h"
+#include "ctl/signals.h"
+
+static void report_failure(const struct keeper_setup *s, int error)
+{
+	s->report->not_started = true;
+	(void)fprintf(stderr, "coordctl: cannot run %s: %s\n", s->run->argv[0], strerror(error));
+}
+
+static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int ready)
+{
+	const struct run *run = s->run;
+	int error;
+
+	(void)setpgid(0, 0); /* cannot fail for a new process */
+	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != keeper) {
+		_exit(CTL_FAILED);
+	}
+	terminal_enter(&s->terminal);
+	s->report->proc_group = process_self().pid;
+	s->report->group = getpid();
+	(void)close(ready); /* not only at execvp(), which may hang on a file system */
+	signals_restore();
+	if (dup2(run->input, STDIN_FILENO) >= 0 && dup2(run->error, STDERR_FILENO) >= 0) {
+		(void)execvp(run->argv[0], run->argv);
+	}
+	error = errno;
+	report_failure(s, error);
+	_exit(error == ENOENT ? CTL_NOT_FOUND : CTL_NOT_RUN);
+}
+
+/* Returns the pid, or a negative errno. */
+static pid_t try_spawn(const struct keeper_setup *s)
+{
+	const pid_t keeper = getpid();
+	int ready[2];
+	char byte;
+	pid_t pid;
+
+	if (pipe2(ready, O_CLOEXEC) < 0) {
+		return -errno;
+	}
+	pid = cgroup_fork(&s->cgroup);
+	if (pid == 0) {
+		be_command(s, keeper, ready[1]);
+	}
+	pid = pid < 0 ? -errno : pid;
+	(void)close(ready[1]);
+	(void)!read(ready[0], &byte, 1); /* returns at the end of the pipe */
+	(void)close(ready[0]);
+	if (pid > 0 && s->report->group == 0) {
+		(void)waitpid(pid, NULL, 0);
+		return -ECHILD;
+	}
+	return pid;
+}
+
+pid_t keeper_spawn(struct keeper_setup *setup)
+{
+	pid_t pid = try_spawn(setup);
+
+	/* A sandbox may forbid clone3(2), and some kernels kill the child at once if cgroup.kill
+	 * was ever used on the cgroup of its parent. */
+	if (pid < 0 && setup->cgroup.parent >= 0) {
+		cgroup_remove(&setup->cgroup);
+		cgroup_fini(&setup->cgroup);
+		pid = try_spawn(setup);
+	}
+	if (pid < 0) {
+		report_failure(setup, -pid);
+		return -1;
+	}
+	return pid;
+}
