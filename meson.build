@@ -39,7 +39,8 @@ subdir('core')
 subdir('fs')
 subdir('etc')
 
-coordd = executable('coordd', 'core/daemon/crash.c', 'core/daemon/main.c', 'core/daemon/relay.c',
+coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predecessor.c',
+  'core/daemon/takeover/restart.c',
   include_directories: inc,
   link_with: [lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash, dep_hiredis],

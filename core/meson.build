@@ -10,15 +10,15 @@ dep_wire = declare_dependency(sources: wire_pb[1], dependencies: dep_protobuf)
 core_sources = files('json.c', 'ring.c', 'status.c', 'trace.c', 'wire.c')
 core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c')
 core_sources += files('node/admission.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
-  'node/lease.c', 'node/left.c', 'node/members.c', 'node/node.c', 'node/relay.c', 'node/view.c')
+  'node/lease.c', 'node/left.c', 'node/members.c', 'node/node.c', 'node/takeover.c', 'node/view.c')
 core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c', 'locks/kept_holders.c',
-  'locks/locks.c', 'locks/lookup.c', 'locks/names.c', 'locks/overdue.c', 'locks/recalls.c', 'locks/relay.c',
-  'locks/leased.c', 'locks/untold.c')
+  'locks/locks.c', 'locks/lookup.c', 'locks/names.c', 'locks/overdue.c', 'locks/recalls.c', 'locks/inherited_claims.c',
+  'locks/leased.c', 'locks/creates.c')
 core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queues/delivery.c',
   'queues/info.c', 'queues/look.c', 'queues/op.c', 'queues/owner.c', 'queues/pop.c', 'queues/queues.c',
-  'queues/relay.c', 'queues/sync.c')
+  'queues/inherited_pops.c', 'queues/sync.c')
 core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
-  'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/relay.c', 'cache/sync.c',
+  'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/drain.c', 'cache/sync.c',
   'cache/value.c')
 core_sources += files('store/store.c', 'store/sweep.c')
 core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',

@@ -26,8 +26,8 @@
 #define WIRE_FORMAT_LAST_LINES WIRE_FORMAT_LINKS
 /* Members that can apply it also speak TLS. */
 #define WIRE_FORMAT_TLS WIRE_FORMAT_LINKS
-/* Of opens that take over a session with all that it has (core/node/relay.c). */
-#define WIRE_FORMAT_RELAY 5u
+/* Of opens that take over a session with all that it has (core/node/takeover.c). */
+#define WIRE_FORMAT_TAKEOVER 5u
 /* Of the sessions and tokens of client mounts. */
 #define WIRE_FORMAT_CLIENTS 6u
 /* The newest format that this program reads. */

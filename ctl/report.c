@@ -201,7 +201,7 @@ int ctl_members(const struct ctl *ctl, int argc, char **argv)
 /* --- restart --------------------------------------------------------------------------- */
 
 /* It takes some milliseconds after the answer, unless something new gets in the way
- * (core/daemon/relay.h).
+ * (core/daemon/takeover/restart.h).
  */
 #define REPLACED_MS 12000
 

@@ -12,7 +12,7 @@
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
 #include "fs/mount.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 #include "fs/rooms.h"
 #include "fs/xattr.h"
 
@@ -154,12 +154,12 @@ static void forget_one(struct fs *fs, fuse_ino_t ino, uint64_t nlookup)
 {
 	struct inode *inode = ids_find(&fs->inodes, ino);
 
-	if (inode != NULL && inode->ops->forget != NULL) { /* NULL: see notes_refuse() */
+	if (inode != NULL && inode->ops->forget != NULL) { /* NULL: see requests_refuse_unknown() */
 		inode->ops->forget(fs, inode, nlookup);
 		inode = ids_find(&fs->inodes, ino);
 	}
 	if (inode != NULL) {
-		notes_inode(fs, inode);
+		save_inode(fs, inode);
 	}
 }
 

@@ -16,10 +16,10 @@
 
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
-#include "fs/guard/legacy.h"
+#include "fs/takeover/journal.h"
 #include "fs/mount.h"
-#include "fs/notes.h"
-#include "fs/relay.h"
+#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/rooms.h"
 
 /* Requests read at one wake-up: enough to share one commit, few enough not to delay peers and disk.
@@ -31,17 +31,17 @@
 /* The request is answered, or will be later. */
 static void end_request(struct fs *fs, const struct fuse_buf *request)
 {
-	const struct asked *waits = asked_end(&fs->asked, request);
+	const struct pending_request *waits = pending_end(&fs->pending, request);
 
 	if (waits != NULL) {
-		notes_waits(fs, waits);
+		requests_wait(fs, waits);
 	}
-	notes_handled(fs);
+	requests_handled(fs);
 }
 
 void fs_deliver(struct fs *fs, const struct fuse_buf *request)
 {
-	asked_begin(&fs->asked, request);
+	pending_begin(&fs->pending, request);
 	fuse_session_process_buf(fs->se, request);
 	end_request(fs, request);
 }
@@ -54,11 +54,11 @@ static bool serve_one(struct fs *fs, bool *ret_shares)
 	}
 	/* Not earlier: this process may have been stopped before the request was made. */
 	fs->o.begin(fs->o.ctx);
-	if (notes_refuse(fs, &fs->buf)) {
-		notes_handled(fs);
+	if (requests_refuse_unknown(fs, &fs->buf)) {
+		requests_handled(fs);
 		return true;
 	}
-	asked_begin(&fs->asked, &fs->buf);
+	pending_begin(&fs->pending, &fs->buf);
 	fuse_session_process_buf(fs->se, &fs->buf);
 	*ret_shares = fs->o.answer(fs->o.ctx);
 	end_request(fs, &fs->buf); /* it may have been answered just now */
@@ -101,7 +101,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 static void fs_free(struct fs *fs)
 {
 	took_fini(fs);
-	asked_fini(&fs->asked);
+	pending_fini(&fs->pending);
 	free(fs->notes->data);
 	free(fs->notes);
 	free(fs->init);
@@ -165,24 +165,24 @@ int fs_serve(struct fs *fs)
 	return uv_poll_start(&fs->poll, UV_READABLE, on_readable);
 }
 
-/* core_listener.relayed */
-static void on_relayed(void *ctx)
+/* core_listener.taken_over */
+static void on_taken_over(void *ctx)
 {
 	struct fs *fs = ctx;
 
-	legacy_void(TAKE(fs->o.former)); /* a third process would make the requests again */
-	fs_locks_relayed(fs);
-	fs_queues_relayed(fs);
-	fs_cache_relayed(fs);
+	journal_void(TAKE(fs->o.former)); /* a third process would make the requests again */
+	fs_locks_taken_over(fs);
+	fs_queues_taken_over(fs);
+	fs_cache_taken_over(fs);
 	if (fs->o.crashed) {
 		core_pops_return_rest(fs->o.core);
 		fs_locks_compare(fs, false);
 	}
-	relay_ask_again(fs);
+	requests_replay(fs);
 	if (fs->o.crashed) {
 		fs_locks_compare(fs, true);
 	}
-	notes_begin(fs);
+	save_all(fs);
 	(void)fs_serve(fs); /* cannot fail: start_serving() has tried */
 }
 
@@ -227,11 +227,11 @@ static int start_serving(struct fs *fs, struct core_listener *l)
 	fs_queues_open(fs, l);
 	fs_cache_open(fs, l);
 	fs_reports_open(fs);
-	l->relayed = on_relayed;
-	relayed = fs->o.relay_len > 0 ? relay_read(fs) : 0;
+	l->taken_over = on_taken_over;
+	relayed = fs->o.relay_len > 0 ? load_all(fs) : 0;
 	if (fs->o.crashed) {
-		fs->refused.inodes_end = legacy_head(fs->o.former)->inodes_end;
-		fs->refused.handles_end = legacy_head(fs->o.former)->handles_end;
+		fs->refused.inodes_end = journal_head(fs->o.former)->inodes_end;
+		fs->refused.handles_end = journal_head(fs->o.former)->handles_end;
 	}
 	ids_begin(&fs->inodes, fs->refused.inodes_end);
 	ids_begin(&fs->handles, fs->refused.handles_end);
@@ -240,9 +240,9 @@ static int start_serving(struct fs *fs, struct core_listener *l)
 		fs_add_handle(fs, (uv_handle_t *)&fs->poll);
 		rc = relayed < 0 ? relayed : fs_serve(fs);
 		if (fs->o.relay_len > 0) {
-			(void)uv_poll_stop(&fs->poll); /* until on_relayed() */
+			(void)uv_poll_stop(&fs->poll); /* until on_taken_over() */
 		} else {
-			notes_begin(fs);
+			save_all(fs);
 		}
 	} else {
 		fs->poll.loop = NULL;
@@ -267,7 +267,7 @@ int fs_open(
 	fs->uid = geteuid();
 	fs->gid = getegid();
 	fs->notes = xcalloc(1, sizeof(*fs->notes));
-	fs->notes->legacy = o->legacy;
+	fs->notes->legacy = o->journal;
 	(void)clock_gettime(CLOCK_REALTIME, &fs->born); /* cannot fail */
 
 	rc = (o->relay_len > 0 ? mount_take_over : mount_open)(fs, err, err_size);

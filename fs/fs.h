@@ -27,8 +27,8 @@ struct fs_options {
 	bool no_kernel_cache;      /* the kernel keeps no pages of values */
 	int lost_signal;           /* for holders of lost locks; 0: none */
 	struct guard_table *guard; /* is told of the holders; borrowed; may be NULL */
-	struct legacy
-		*legacy; /* for the next process if this one is killed; borrowed; may be NULL */
+	struct journal
+		*journal; /* for the next process if this one is killed; borrowed; may be NULL */
 	struct tracer trace;
 	struct took *took; /* array of TOOK_MAX_; borrowed */
 	void *ctx;
@@ -40,13 +40,13 @@ struct fs_options {
 	bool (*answer)(void *ctx);
 	/* The mount is gone without fs_close() (umount, abort): the process should end cleanly. */
 	void (*unmounted)(void *ctx);
-	/* The former process has handed its mount over to this one: what fs_relay_write() has
-	 * written, and fs_relay_fd(). Borrowed during fs_open(). Length 0: it has not. */
+	/* The former process has handed its mount over to this one: what fs_save() has
+	 * written, and fs_fuse_fd(). Borrowed during fs_open(). Length 0: it has not. */
 	const uint8_t *relay;
 	size_t relay_len;
 	int relay_fd;
-	bool crashed;          /* it was killed, and has left that by `former` */
-	struct legacy *former; /* borrowed until core_listener.relayed */
+	bool crashed;           /* it was killed, and has left that by `former` */
+	struct journal *former; /* borrowed until core_listener.taken_over */
 };
 
 /*
@@ -60,29 +60,30 @@ int fs_open(uv_loop_t *loop, const struct fs_options *o, struct fs **ret_fs, cha
 /* Unmount (lazily if busy), answer what still waits with ESHUTDOWN, then `closed`. */
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
 
-/* --- a new process takes the mount over: see fs/relay.h --------------------------------------- */
+/* --- a new process takes the mount over: see fs/takeover/saved.h
+ * --------------------------------------- */
 
 /* The format of what a process hands over. Raise it when an older program would do something wrong
  * if it skipped new fields. */
-#define FS_RELAY_FORMAT 2u
+#define TAKEOVER_FORMAT 2u
 
 /* Read no more requests, or go on. */
-void fs_relay_stop(struct fs *fs, bool stop);
+void fs_pause(struct fs *fs, bool stop);
 /* Why a new process cannot take over while the mount is stopped: a text for people, or NULL. */
-const char *fs_relay_obstacle(struct fs *fs);
+const char *fs_drain_obstacle(struct fs *fs);
 /* Why it is of no use to stop the mount now: a text for people, or NULL. */
-const char *fs_relay_refusal(const struct fs *fs);
+const char *fs_restart_refusal(const struct fs *fs);
 /* Writes down what the next process needs. Call this only if there is no obstacle. The caller frees
  * the result. */
-void fs_relay_write(struct fs *fs, uint8_t **ret_data, size_t *ret_len);
-int fs_relay_fd(const struct fs *fs);
+void fs_save(struct fs *fs, uint8_t **ret_data, size_t *ret_len);
+int fs_fuse_fd(const struct fs *fs);
 
 /* Is there a mount of this source at the mount point? Does not wait for it. */
 bool fs_is_mounted(const char *mountpoint, const char *source);
-/* The former process was killed: returns what it has left as fs_relay_write() would, for fs_open()
+/* The former process was killed: returns what it has left as fs_save() would, for fs_open()
  * with `crashed`. Also writes to the kernel: repeats the answer that it may lack, has it poll
  * again, and fails requests with EIO that cannot be made again, as they may have taken effect. The
  * caller frees the result. */
-void fs_read_legacy(struct legacy *l, int mount_fd, uint8_t **ret_data, size_t *ret_len);
+void fs_read_legacy(struct journal *l, int mount_fd, uint8_t **ret_data, size_t *ret_len);
 
 #endif

@@ -21,7 +21,7 @@
 
 #include "coordfs/cache.h"
 #include "coordfs/due.h"
-#include "fs/asked.h"
+#include "fs/takeover/pending.h"
 #include "fs/busy_poll.h"
 #include "fs/catch_up.h"
 #include "fs/dir.h"
@@ -38,7 +38,7 @@ struct fs {
 	struct ids inodes;
 	struct ids handles;             /* open descriptions, of files and directories */
 	struct dir_snapshot *snapshots; /* utlist; owned */
-	struct asked_list asked;
+	struct pending_requests pending;
 	struct relay_out *notes; /* owned: notes.h */
 	/* A process was killed, and the kernel may know numbers below these that the next one does
 	 * not: refuse requests for them. 0: none was killed under this mount. */

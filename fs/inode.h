@@ -59,9 +59,9 @@ struct inode_ops {
 		struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi);
 	void (*forget)(struct fs *fs, struct inode *inode, uint64_t nlookup);
 	/* Writes the record of one open description to `out` or, if `handle` is NULL, that of the
-	 * inode: fs/notes.h. `lock_owner` is the kernel's name of an owner of byte ranges; 0:
-	 * none. */
-	void (*note)(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+	 * inode: fs/takeover/requests.h. `lock_owner` is the kernel's name of an owner of byte
+	 * ranges; 0: none. */
+	void (*save)(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
 		struct relay_out *out);
 	void (*setattr)(struct fs *fs, fuse_req_t req, struct inode *inode, struct stat *attr,
 		int to_set, struct fuse_file_info *fi);

@@ -24,9 +24,9 @@
 #include <unistd.h>
 
 #include "coordfs/util.h"
-#include "fs/guard/keeper.h"
-#include "fs/notes.h"
-#include "fs/relay.h"
+#include "fs/takeover/keeper.h"
+#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 
 #define FS_TYPE "fuse.coordfs"
 #define HANDSHAKE_MS 10000          /* arbitrary; INIT is there at once */
@@ -335,18 +335,18 @@ static ssize_t write_answer(int fd, struct iovec *iov, int count, void *userdata
 		out = iov[1].iov_base;
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
 	}
-	notes_answer(fs, iov, count);
+	requests_answer(fs, iov, count);
 	n = writev(fd, iov, count);
 	rc = errno;
-	notes_answered(fs, header->unique);
-	asked_answered(&fs->asked, header->unique);
+	requests_answered(fs, header->unique);
+	pending_answered(&fs->pending, header->unique);
 	errno = rc;
 	return n;
 }
 
 static ssize_t read_request(int fd, void *buf, size_t size, void *userdata)
 {
-	return notes_read(userdata, fd, buf, size);
+	return requests_read(userdata, fd, buf, size);
 }
 
 static int use_own_io(struct fs *fs, int fd)
@@ -511,7 +511,7 @@ int mount_take_over(struct fs *fs, char *err, size_t err_size)
 	if (rc == 0) {
 		free((char *)fs->o.mountpoint);
 		fs->o.mountpoint = path;
-		rc = relay_read_init(fs);
+		rc = load_init(fs);
 	}
 	fs->se = rc < 0 ? NULL : new_session(fs);
 	if (fs->se != NULL) {

@@ -20,7 +20,7 @@ void timeout_begin(struct fs *fs, struct timeout *l, void (*overdue)(struct time
 	if (fs->answer_within_ms != 0) {
 		/* The kernel's clock of a request goes on during a takeover. */
 		uint64_t waited_ms =
-			fs->asked.since_ms != 0 ? clock_boot_ms() - fs->asked.since_ms : 0;
+			fs->pending.since_ms != 0 ? clock_boot_ms() - fs->pending.since_ms : 0;
 
 		l->fs = fs;
 		l->overdue = overdue;

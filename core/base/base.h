@@ -58,9 +58,9 @@ struct node {
 	uint64_t disk_size;
 	bool failed; /* env->fatal was called: send nothing any more */
 	bool stopping;
-	bool relaying; /* a new process is about to take over: keep nothing that only this one knows
+	bool draining; /* a new process is about to take over: keep nothing that only this one knows
 			*/
-	bool relayed;  /* this process takes over, until front-ends have asked again */
+	bool taking_over;         /* this process takes over, until front-ends have asked again */
 	struct commands commands; /* owned */
 
 	/* Given by node.c: handles a frame that this node sends to itself, within the call. */

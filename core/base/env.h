@@ -52,18 +52,18 @@ struct kept_holder {
 
 /* What the next process needs to go on if this one is killed: packed messages of wire.proto, each
  * with a number. */
-enum kept_record {
-	KEPT_RETURN =
-		1000, /* LockReturn of a lock that is delegated to this node, by `delegation` */
-	KEPT_POP,     /* RelayPop of a message in hand, by `pop` */
-	KEPT_RELEASE, /* Command that gives a lock back, by `seq`, until it is applied */
-	KEPT_LOSS,    /* RelayLoss of a value, by `file`: its changes are only in this process */
+enum journal_kind {
+	JOURNAL_RETURN =
+		1000,    /* LockReturn of a lock that is delegated to this node, by `delegation` */
+	JOURNAL_POP,     /* SavedPop of a message in hand, by `pop` */
+	JOURNAL_RELEASE, /* Command that gives a lock back, by `seq`, until it is applied */
+	JOURNAL_LOSS,    /* SavedLoss of a value, by `file`: its changes are only in this process */
 };
 
-/* Limit of unanswered commands that may have created locks by name (core/locks/untold.c).
+/* Limit of unanswered commands that may have created locks by name (core/locks/creates.c).
  * Arbitrary: the kernel creates one lock after the other, so only commands that have timed out add
  * up. */
-#define UNTOLD_MAX 64u
+#define CREATES_MAX 64u
 
 /* The name of a thing in the store. */
 struct store_key {
@@ -119,9 +119,9 @@ struct env {
 	 * call. */
 	void (*keep_holder)(void *ctx, uint32_t slot, const struct kept_holder *holder);
 	/* Save a record, or replace it; `bytes` NULL: remove it. Cheap, too. */
-	void (*keep_record)(
-		void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len);
-	/* Save the number of a command in `slot`, below UNTOLD_MAX; 0: clear the slot. */
+	void (*journal_put)(
+		void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len);
+	/* Save the number of a command in `slot`, below CREATES_MAX; 0: clear the slot. */
 	void (*keep_untold)(void *ctx, uint32_t slot, uint64_t seq);
 	/* true: the session is given up, and no other process may resume it. false: there is a new
 	 * one. */

@@ -54,8 +54,8 @@ struct node_start {
 	bool rebooted; /* the machine has rebooted since: saved pids mean nothing now */
 	const struct kept_holder *kept; /* saved by env->keep_holder(): slots 0 to n_kept - 1 */
 	size_t n_kept;
-	const uint64_t *untold; /* UNTOLD_MAX numbers saved by env->keep_untold(); NULL: none */
-	/* The former process has handed over to this one, with what node_relay_write() has
+	const uint64_t *untold; /* CREATES_MAX numbers saved by env->keep_untold(); NULL: none */
+	/* The former process has handed over to this one, with what node_save() has
 	 * written; length 0: it has not. Borrowed. */
 	const uint8_t *relay;
 	size_t relay_len;

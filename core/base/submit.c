@@ -109,7 +109,7 @@ void submit_patient(struct node *n)
 	n->submit->queue->prev->patient = true; /* the last one */
 }
 
-void submit_keep(struct node *n)
+void submit_journal(struct node *n)
 {
 	struct pending *p = n->submit->queue->prev; /* the last one */
 
@@ -117,7 +117,7 @@ void submit_keep(struct node *n)
 		return;
 	}
 	p->kept = true;
-	n->env->keep_record(n->env->ctx, KEPT_RELEASE, p->seq, p->command, p->len);
+	n->env->journal_put(n->env->ctx, JOURNAL_RELEASE, p->seq, p->command, p->len);
 }
 
 void submit_ends(struct node *n, struct core_owner owner, uint64_t seq)
@@ -167,8 +167,8 @@ bool submit_unsequenced(struct node *n, Wire__Command *command)
 		return false;
 	}
 	command->format = WIRE_FORMAT;
-	if (command->op_case == WIRE__COMMAND__OP_SESSION_OPEN && command->session_open->relayed) {
-		command->format = WIRE_FORMAT_RELAY;
+	if (command->op_case == WIRE__COMMAND__OP_SESSION_OPEN && command->session_open->takeover) {
+		command->format = WIRE_FORMAT_TAKEOVER;
 	}
 	command->unix_ms = n->unix_ms;
 	data.data = xmalloc(wire__command__get_packed_size(command));
@@ -194,7 +194,7 @@ static void pending_remove(struct node *n, struct pending *p)
 		HASH_DEL(s->releases, p);
 	}
 	if (p->kept) {
-		n->env->keep_record(n->env->ctx, KEPT_RELEASE, p->seq, NULL, 0);
+		n->env->journal_put(n->env->ctx, JOURNAL_RELEASE, p->seq, NULL, 0);
 	}
 	DL_DELETE(s->queue, p);
 	free(p->command);

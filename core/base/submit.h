@@ -22,7 +22,7 @@ struct pending {
 	uint8_t *command;     /* owned, packed */
 	size_t len;
 	bool patient;                /* not urgent: see submit_patient() */
-	bool kept;                   /* see submit_keep() */
+	bool kept;                   /* see submit_journal() */
 	struct pending *prev, *next; /* submit->queue */
 	struct released_claim {
 		uint64_t owner;
@@ -50,7 +50,7 @@ uint64_t submit_packed(struct node *n, uint64_t stored, const void *op, size_t l
 void submit_patient(struct node *n);
 /* The command that was submitted last gives a lock back, and a program may learn that before the
  * log has it: if this process is killed, the next one sees to it. */
-void submit_keep(struct node *n);
+void submit_journal(struct node *n);
 /* The command that was submitted last releases what `owner` got by the acquire `seq`; 0: all that
  * the owner holds. */
 void submit_ends(struct node *n, struct core_owner owner, uint64_t seq);

@@ -30,13 +30,13 @@ bool caches_are_closed(const struct node *n);
 bool caches_dirty(const struct node *n);
 void caches_fini(struct node *n);
 
-/* Another process takes over (core/node/relay.c): as in locks/locks.h. */
-void caches_relay_step(struct node *n);
-const char *caches_relay_obstacle(const struct node *n, bool stopped);
-void caches_relay_write(const struct node *n, Wire__RelayNode *w);
-void caches_relay_written(Wire__RelayNode *w);
-void caches_relay_begin(struct node *n, const Wire__RelayNode *w);
-void caches_relay_read(struct node *n, const Wire__RelayNode *w);
+/* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
+void caches_drain(struct node *n);
+const char *caches_drain_obstacle(const struct node *n, bool stopped);
+void caches_relay_write(const struct node *n, Wire__SavedNode *w);
+void caches_relay_written(Wire__SavedNode *w);
+void caches_inherit_pages(struct node *n, const Wire__SavedNode *w);
+void caches_inherit_losses(struct node *n, const Wire__SavedNode *w);
 
 /* The store has a thing, or has no room for it. false: it belongs to no image. */
 bool images_stored(struct node *n, const struct stored_thing *thing, enum status st);

@@ -166,7 +166,7 @@ static void image_free(struct cache_image *im)
 void image_drop(struct node *n, struct cache_image *im, enum status st)
 {
 	HASH_DEL(n->caches->images_by_file, im);
-	losses_keep(n, im->is.file);
+	losses_journal(n, im->is.file);
 	DL_DELETE(n->caches->images, im);
 	DL_DELETE2(im->line->images, im, line_prev, line_next);
 	line_queue(n, im->line);
@@ -261,7 +261,7 @@ void image_changed(struct node *n, struct cache_image *im)
 		}
 	}
 	im->owed = im->is.revision;
-	losses_keep(n, im->is.file);
+	losses_journal(n, im->is.file);
 }
 
 void image_received(struct node *n, struct cache_line *l, const Wire__CacheValue *w)

@@ -287,7 +287,7 @@ struct caches {
 	uint64_t held;  /* number of all rights that are older than the view */
 	bool told;      /* this node has listed its lines to their homes */
 	/* The kernel may keep values that it got from the former process, which was killed. */
-	bool kept_before;
+	bool inherited_pages;
 	uint64_t *heard; /* owned: nodes that have listed their lines */
 	size_t n_heard;
 	bool rebuilt;      /* all live nodes have */
@@ -425,7 +425,7 @@ bool cache_keys_have(const struct cache_keys *all, const struct cache_keys *some
 void losses_add(struct node *n, uint64_t file, uint64_t revision);
 /* Call this when the changes that main memory lacks are others: they are lost if this process is
  * killed. */
-void losses_keep(const struct node *n, uint64_t file);
+void losses_journal(const struct node *n, uint64_t file);
 /* The value is about to be changed; `whole`: all its bytes. */
 void losses_changed(struct node *n, uint64_t file, bool whole);
 /* Would the command give a new name to a value that has lost bytes? The caller must report it:
@@ -434,7 +434,7 @@ bool losses_concern(struct node *n, const Wire__Command *c);
 void losses_forget_removed(struct node *n);
 size_t losses_count(const struct node *n);
 /* `to` and `refs` have room for all losses. Returns how many there are. */
-size_t losses_to_wire(const struct node *n, Wire__RelayLoss *to, Wire__RelayLoss **refs);
+size_t losses_to_wire(const struct node *n, Wire__SavedLoss *to, Wire__SavedLoss **refs);
 void losses_fini(struct node *n);
 
 /* op.c */

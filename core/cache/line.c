@@ -492,12 +492,12 @@ bool core_cache_track(struct core *c, struct core_keep *k, uint64_t file)
 	struct cache_line *l = readable_line(n, state_value(n->state, file));
 
 	/* A process that is about to end must get rid of all that it tracks. */
-	return l != NULL && (n->stopping || n->relaying || add_keep(n, l, k));
+	return l != NULL && (n->stopping || n->draining || add_keep(n, l, k));
 }
 
 bool core_cache_is_left(struct core *c)
 {
-	return node_of_core(c)->relaying;
+	return node_of_core(c)->draining;
 }
 
 void core_cache_dropped(struct core *c, struct core_keep *k)

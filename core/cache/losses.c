@@ -20,17 +20,17 @@ static struct cache_loss *find(const struct node *n, uint64_t file)
 	return l;
 }
 
-void losses_keep(const struct node *n, uint64_t file)
+void losses_journal(const struct node *n, uint64_t file)
 {
 	const struct cache_loss *l = find(n, file);
 	const struct cache_image *im = image_find(n, file);
-	Wire__RelayLoss w = WIRE__RELAY_LOSS__INIT;
+	Wire__SavedLoss w = WIRE__SAVED_LOSS__INIT;
 	uint8_t packed[32];
 
 	w.file = file;
 	w.revision = MAX(l != NULL ? l->revision : 0, im != NULL ? im->owed : 0);
-	n->env->keep_record(n->env->ctx, KEPT_LOSS, file, w.revision != 0 ? packed : NULL,
-		w.revision != 0 ? wire__relay_loss__pack(&w, packed) : 0);
+	n->env->journal_put(n->env->ctx, JOURNAL_LOSS, file, w.revision != 0 ? packed : NULL,
+		w.revision != 0 ? wire__saved_loss__pack(&w, packed) : 0);
 }
 
 static void forget(struct node *n, struct cache_loss *l)
@@ -39,7 +39,7 @@ static void forget(struct node *n, struct cache_loss *l)
 
 	HASH_DEL(n->caches->losses, l);
 	free(l);
-	losses_keep(n, file);
+	losses_journal(n, file);
 }
 
 void losses_add(struct node *n, uint64_t file, uint64_t revision)
@@ -52,7 +52,7 @@ void losses_add(struct node *n, uint64_t file, uint64_t revision)
 		HASH_ADD(hh, n->caches->losses, file, sizeof l->file, l);
 	}
 	l->revision = revision;
-	losses_keep(n, file);
+	losses_journal(n, file);
 }
 
 /* The log may have the bytes after all, from this node or from another one that had them. */
@@ -123,13 +123,13 @@ size_t losses_count(const struct node *n)
 	return HASH_COUNT(n->caches->losses);
 }
 
-size_t losses_to_wire(const struct node *n, Wire__RelayLoss *to, Wire__RelayLoss **refs)
+size_t losses_to_wire(const struct node *n, Wire__SavedLoss *to, Wire__SavedLoss **refs)
 {
 	const struct cache_loss *l;
 	size_t count = 0;
 
 	for (l = n->caches->losses; l != NULL; l = l->hh.next, count++) {
-		wire__relay_loss__init(&to[count]);
+		wire__saved_loss__init(&to[count]);
 		to[count].file = l->file;
 		to[count].revision = l->revision;
 		refs[count] = &to[count];

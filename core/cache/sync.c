@@ -108,7 +108,7 @@ void cache_sync_ask(struct node *n, uint64_t from)
 
 void cache_sync_turn(struct node *n)
 {
-	if (n->caches->told || n->lease.session == 0 || n->caches->kept_before ||
+	if (n->caches->told || n->lease.session == 0 || n->caches->inherited_pages ||
 		!images_write_shared(n)) {
 		return;
 	}

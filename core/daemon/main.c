@@ -16,18 +16,18 @@
 #include <uv.h>
 
 #include "core/daemon/api/api.h"
-#include "core/daemon/crash.h"
+#include "core/daemon/takeover/predecessor.h"
 #include "core/daemon/io/kept.h"
 #include "core/daemon/io/log.h"
 #include "core/daemon/io/options.h"
 #include "core/daemon/io/ready.h"
 #include "core/daemon/io/server.h"
 #include "core/daemon/io/start.h"
-#include "core/daemon/relay.h"
+#include "core/daemon/takeover/restart.h"
 #include "fs/fs.h"
-#include "fs/guard/guard.h"
-#include "fs/guard/former.h"
-#include "fs/guard/keeper.h"
+#include "fs/takeover/guard.h"
+#include "fs/takeover/former.h"
+#include "fs/takeover/keeper.h"
 
 /* Exit status of a node that cannot go on. The unit does not start it again: after a failed write
  * or fsync, the kernel may show data that is not on the disk. */
@@ -40,9 +40,9 @@ struct daemon {
 	struct options options;
 	char **argv;
 	char *program;               /* owned: path of this program; NULL: unknown */
-	Wire__RelayProcess *relayed; /* owned: of the former process; NULL: none, or it is over */
+	Wire__SavedProcess *relayed; /* owned: of the former process; NULL: none, or it is over */
 	bool crashed; /* the former process was killed: `relayed` is made from its notes */
-	struct legacy
+	struct journal
 		*former; /* owned: its notes, also after a restart; NULL: none, or it is over */
 	struct credentials http; /* until the API takes them */
 	struct took took[TOOK_MAX_];
@@ -53,7 +53,7 @@ struct daemon {
 	uv_timer_t alive; /* for systemd's watchdog */
 	struct server *server;
 	struct guard_keeper *guard; /* NULL: holders of lost locks get no signal */
-	struct legacy
+	struct journal
 		*legacy; /* for the next process if this one is killed; NULL: it starts anew */
 	struct fs *fs;
 	struct api *api;
@@ -81,7 +81,7 @@ static void on_server_closed(void *ctx)
 
 	d->server = NULL;
 	guard_keeper_close(TAKE(d->guard));
-	legacy_delete(TAKE(d->legacy));
+	journal_delete(TAKE(d->legacy));
 	uv_close((uv_handle_t *)&d->on_term, NULL);
 	uv_close((uv_handle_t *)&d->on_int, NULL);
 	uv_close((uv_handle_t *)&d->on_hup, NULL);
@@ -133,7 +133,7 @@ static void stop(struct daemon *d)
 	if (d->stopping) {
 		return;
 	}
-	relay_cancel();
+	restart_cancel();
 	d->stopping = true;
 	if (d->api != NULL) {
 		api_give_notice(d->api, shut_down);
@@ -158,7 +158,7 @@ static void on_unmounted(void *ctx)
 
 static void on_fatal(void *ctx, const char *text)
 {
-	legacy_void(((struct daemon *)ctx)->legacy);
+	journal_void(((struct daemon *)ctx)->legacy);
 	guard_keeper_give_up(((struct daemon *)ctx)->guard);
 	end_now(text, EXIT_GAVE_UP);
 }
@@ -191,14 +191,14 @@ static void start_api(struct daemon *d);
 static void end_take_over(struct daemon *d)
 {
 	start_api(d);
-	relay_hurry(false);
+	restart_hurry(false);
 	server_input(d->server);
-	node_relay_end(server_node(d->server));
+	node_takeover_end(server_node(d->server));
 	if (d->relayed->api != NULL) {
-		api_relay_read(d->api, d->relayed->api);
+		api_adopt_connections(d->api, d->relayed->api);
 	}
-	wire__relay_process__free_unpacked(TAKE(d->relayed), NULL);
-	legacy_delete(TAKE(d->former));
+	wire__saved_process__free_unpacked(TAKE(d->relayed), NULL);
+	journal_delete(TAKE(d->former));
 }
 
 /* server_events.flushed */
@@ -207,11 +207,11 @@ static void on_flushed(void *ctx)
 	struct daemon *d = ctx;
 
 	if (d->legacy != NULL) { /* first: from here on, the next process can go on */
-		legacy_lease(d->legacy, node_session(server_node(d->server)),
+		journal_lease(d->legacy, node_session(server_node(d->server)),
 			node_incarnation(server_node(d->server)),
 			node_lease_end(server_node(d->server)));
 	}
-	relay_try();
+	restart_try();
 	if (node_is_taking_over(server_node(d->server))) {
 		return;
 	}
@@ -252,7 +252,7 @@ static void on_claimed(void *ctx, struct server_options *o)
 	if (d->relayed != NULL && d->legacy != NULL) {
 		/* After a restart, the former guard still has the notes of the former process. The
 		 * mount voids them, so that no later process goes on with them. */
-		d->former = former_find(o->dir, FS_RELAY_FORMAT, &fd);
+		d->former = former_find(o->dir, TAKEOVER_FORMAT, &fd);
 		if (d->former != NULL) {
 			(void)close(fd); /* a duplicate */
 		}
@@ -270,18 +270,18 @@ static void on_claimed(void *ctx, struct server_options *o)
 	}
 }
 
-static void keep_record(
-	void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len)
+static void put_record(
+	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
 {
-	legacy_put(ctx, kind, id, bytes, len);
+	journal_put(ctx, kind, id, bytes, len);
 }
 
 /* The guard keeps it. Without one, a crash ends the mount. */
 static void start_legacy(struct daemon *d)
 {
 	if (d->options.mountpoint != NULL && d->options.lost_signal != 0 &&
-		legacy_new(FS_RELAY_FORMAT, &d->legacy) == 0) {
-		d->options.server.keep_record = keep_record;
+		journal_new(TAKEOVER_FORMAT, &d->legacy) == 0) {
+		d->options.server.journal_put = put_record;
 		d->options.server.keep_ctx = d->legacy;
 	}
 }
@@ -309,7 +309,7 @@ static void start_server(struct daemon *d)
 static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), void *arg)
 {
 	struct daemon *d = ctx;
-	const struct relay_options o = {
+	const struct restart_options o = {
 		.loop = &d->loop,
 		.argv = d->argv,
 		.server = d->server,
@@ -321,7 +321,7 @@ static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), 
 	if (d->stopping) {
 		done(arg, "the node is being stopped");
 	} else {
-		relay_begin(&o, d->program, done, arg);
+		restart_begin(&o, d->program, done, arg);
 	}
 }
 
@@ -342,7 +342,7 @@ static void start_api(struct daemon *d)
 		.ctx = d,
 		.begin = on_begin,
 		.restart = on_restart,
-		.relay = d->relayed != NULL ? d->relayed->api : NULL,
+		.inherited = d->relayed != NULL ? d->relayed->api : NULL,
 	};
 
 	if (api_open(&d->loop, &o, &d->api, err, sizeof err) < 0) {
@@ -377,7 +377,7 @@ static void start_fs(struct daemon *d)
 		.allow_other = d->options.allow_other,
 		.lost_signal = d->options.lost_signal,
 		.guard = guard_keeper_table(d->guard),
-		.legacy = d->legacy,
+		.journal = d->legacy,
 		.trace = d->options.server.trace,
 		.took = d->took,
 		.ctx = d,
@@ -400,7 +400,7 @@ static void start_fs(struct daemon *d)
 		(void)mkdir(o.mountpoint, 0755); /* a failure shows in the mount */
 	}
 	if (fs_open(&d->loop, &o, &d->fs, err, sizeof err) < 0) {
-		legacy_void(d->former); /* the next process must not fail by it, too */
+		journal_void(d->former); /* the next process must not fail by it, too */
 		die(err);
 	}
 }
@@ -463,7 +463,7 @@ static void start_signals(struct daemon *d)
 		(void)uv_signal_start(&d->on_hup, on_signal, SIGHUP);
 	}
 	if (d->relayed != NULL) {
-		relay_unblock_signals();
+		restart_unblock_signals();
 	}
 }
 
@@ -501,7 +501,7 @@ static bool can_take_over(struct daemon *d)
 		(void)fprintf(stderr, "coordd: %s\n", err);
 		return false;
 	}
-	return d->options.takes_over <= FS_RELAY_FORMAT;
+	return d->options.takes_over <= TAKEOVER_FORMAT;
 }
 
 int main(int argc, char **argv)
@@ -520,7 +520,7 @@ int main(int argc, char **argv)
 		return can_take_over(d) ? 0 : 1;
 	}
 	d->argv = argv;
-	d->relayed = relay_inherit(&d->program);
+	d->relayed = restart_inherit(&d->program);
 	log_open();
 	(void)umask(0077);
 	(void)signal(SIGPIPE, SIG_IGN); /* a peer that closed its end is an error of the write */
@@ -542,7 +542,7 @@ int main(int argc, char **argv)
 	}
 	start_guard(d);
 	start_fs(d);
-	guard_keeper_start(d->guard, d->fs != NULL ? fs_relay_fd(d->fs) : -1, d->legacy,
+	guard_keeper_start(d->guard, d->fs != NULL ? fs_fuse_fd(d->fs) : -1, d->legacy,
 		node_guard_ms(server_node(d->server)));
 	start_watchdog(d);
 	ready_tell("READY=1", true);

@@ -108,7 +108,7 @@ static void keep_return(struct node *n, const struct delegation *d)
 	size_t len;
 
 	if (held_lock(n, d) == NULL || NODE_PLANTED(PLANT_HOLDERS_NOT_KEPT)) {
-		n->env->keep_record(n->env->ctx, KEPT_RETURN, d->index, NULL, 0);
+		n->env->journal_put(n->env->ctx, JOURNAL_RETURN, d->index, NULL, 0);
 		return;
 	}
 	return_to_wire(n, d, &w);
@@ -117,7 +117,7 @@ static void keep_return(struct node *n, const struct delegation *d)
 		packed = xmalloc(len);
 	}
 	(void)wire__lock_return__pack(&w.back, packed); /* returns `len` */
-	n->env->keep_record(n->env->ctx, KEPT_RETURN, d->index, packed, len);
+	n->env->journal_put(n->env->ctx, JOURNAL_RETURN, d->index, packed, len);
 	free(w.claims);
 	if (packed != small) {
 		free(packed);
@@ -191,7 +191,7 @@ static struct deferred *delegation_gone(struct node *n, struct delegation *d)
 		kept_holder_free(n, d->slots[--d->n_slots]);
 	}
 	if (d->index != 0) {
-		n->env->keep_record(n->env->ctx, KEPT_RETURN, d->index, NULL, 0);
+		n->env->journal_put(n->env->ctx, JOURNAL_RETURN, d->index, NULL, 0);
 	}
 	HASH_DELETE(hh, g->by_name, d);
 	list_leave(g, d);
@@ -514,7 +514,7 @@ bool delegation_wanted(struct node *n, const struct core_op *op)
 {
 	const struct delegations *g = &n->locks->delegations;
 
-	return n->o.delegation && !n->relaying && op->ret_test == NULL && op->lease_ms == 0 &&
+	return n->o.delegation && !n->draining && op->ret_test == NULL && op->lease_ms == 0 &&
 	       kept_holders_have_room(n) && find(n, op->name, op->name_len) == NULL &&
 	       may_be_free(n, state_lock(n->state, op->name, op->name_len)) &&
 	       !recalls_has(&g->recalls, op->name, op->name_len, n->now_ms) && !is_elsewhere(n, op);

@@ -109,7 +109,7 @@ static void take(struct node *n, struct core_op *op, uint64_t token)
 {
 	struct handoff *h;
 
-	if (!n->o.delegation || n->relaying || !node_lives(n) || is_being_looked_at(n, op) ||
+	if (!n->o.delegation || n->draining || !node_lives(n) || is_being_looked_at(n, op) ||
 		is_overtaken(n, op, token) || !kept_holders_have_room(n)) {
 		hurry(n, op);
 		return;

@@ -144,17 +144,18 @@ struct handoff_next {
 	Wire__LockNext wire;
 };
 
-/* --- untold.c: locks by name whose creators got no answer yet --------------------------------- */
+/* --- creates.c: locks by name whose creators got no answer yet ---------------------------------
+ */
 
-struct untold_command {
+struct create {
 	uint64_t seq;    /* 0: none */
 	uint64_t undone; /* seq of the cancel that undoes it; 0: none, as the creator still waits */
 };
 
-struct untold {
-	struct untold_command now[UNTOLD_MAX]; /* as env->keep_untold() has them */
-	uint64_t last_undone;                  /* 0: none is given up */
-	uint64_t former[UNTOLD_MAX];           /* of the former process, until there is a session */
+struct creates {
+	struct create now[CREATES_MAX]; /* as env->keep_untold() has them */
+	uint64_t last_undone;           /* 0: none is given up */
+	uint64_t former[CREATES_MAX];   /* of the former process, until there is a session */
 	size_t n_former;
 };
 
@@ -230,7 +231,7 @@ struct locks {
 	uint64_t undone_seq;      /* the last command that gives something back to the log */
 	uint64_t due_ms;          /* before that, no operation reaches its deadline */
 	struct handoffs handoffs;
-	struct untold untold;
+	struct creates creates;
 	struct delegations delegations;
 	struct kept_holders kept_holders;
 	struct revocation *revocations; /* utlist; owned (leased.c) */
@@ -324,19 +325,20 @@ void names_result(struct node *n, struct core_op *op, enum status st, uint64_t t
 /* The delegation that the operation has recalled has ended. */
 void names_recalled(struct node *n, struct core_op *op);
 
-/* --- untold.c --------------------------------------------------------------------------------- */
+/* --- creates.c ---------------------------------------------------------------------------------
+ */
 
-void untold_init(struct node *n, const struct node_start *start);
-bool untold_has_room(const struct node *n);
+void creates_init(struct node *n, const struct node_start *start);
+bool creates_have_room(const struct node *n);
 /* The command may make a lock by name. There must be room. */
-void untold_begin(struct node *n, uint64_t seq);
+void creates_begin(struct node *n, uint64_t seq);
 /* The command has made no lock, or its maker is about to be told. Does nothing after
- * untold_given_up(). */
-void untold_end(struct node *n, uint64_t seq);
+ * creates_given_up(). */
+void creates_end(struct node *n, uint64_t seq);
 /* The maker does not wait any more; `cancel_seq` undoes the command. */
-void untold_given_up(struct node *n, uint64_t seq, uint64_t cancel_seq);
+void creates_given_up(struct node *n, uint64_t seq, uint64_t cancel_seq);
 /* Our commands up to `seq` are applied. */
-void untold_applied(struct node *n, uint64_t seq);
+void creates_applied(struct node *n, uint64_t seq);
 
 /* --- blocked.c -------------------------------------------------------------------------------- */
 
@@ -346,10 +348,11 @@ void blocked_begin(struct node *n, struct core_op *op);
 void blocked_end(struct node *n, struct core_op *op);
 void blocked_tick(struct node *n);
 
-/* --- relay.c ---------------------------------------------------------------------------------- */
+/* --- inherited_claims.c
+ * ---------------------------------------------------------------------------------- */
 
 /* If the former process had this request under way, goes on with its claim. */
-bool locks_relay_takes(struct node *n, struct core_op *op);
+bool locks_inherit_claim(struct node *n, struct core_op *op);
 
 /* --- delegation.c ----------------------------------------------------------------------------- */
 

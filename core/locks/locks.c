@@ -67,7 +67,7 @@ uint64_t locks_submit_cancel(struct node *n, const struct core_op *op, struct co
 	}
 	seq = result_to != NULL ? locks_submit(n, result_to, command)
 				: submit_command(n, command, NULL);
-	submit_keep(n);
+	submit_journal(n);
 	if (op->owner.kind == CORE_FLOCK) {
 		submit_ends(n, op->owner, op->seq); /* other kinds: only a wait ends */
 	}
@@ -172,7 +172,7 @@ void locks_init(struct node *n, const struct node_start *start)
 {
 	n->locks = xcalloc(1, sizeof *n->locks);
 	kept_holders_init(n, start);
-	untold_init(n, start);
+	creates_init(n, start);
 }
 
 /* --- life of an operation ------------------------------------------------------------------- */
@@ -208,7 +208,7 @@ static void op_unlink(struct node *n, struct core_op *op)
 	delegation_forget_op(op);
 	locks_uncount(n, op);
 	if (op->naming != NULL) {
-		untold_end(n, op->seq);
+		creates_end(n, op->seq);
 	}
 	if (op->state == OP_DONE) {
 		DL_DELETE(n->locks->answers, op);
@@ -315,7 +315,7 @@ struct core_op *core_lock(
 		}
 		locks_count(n, op, op->owner.id, 0);
 	}
-	if (!(n->relayed || req->resumes) || !locks_relay_takes(n, op)) {
+	if (!(n->taking_over || req->resumes) || !locks_inherit_claim(n, op)) {
 		locks_op_start(n, op);
 	}
 	return op;
@@ -373,7 +373,7 @@ void locks_undo(struct node *n, struct core_op *op)
 		cancel_seq = locks_submit_cancel(n, op, NULL);
 		locks_note_given_back(n, cancel_seq);
 		if (op->naming != NULL && cancel_seq != 0) {
-			untold_given_up(n, op->seq, cancel_seq);
+			creates_given_up(n, op->seq, cancel_seq);
 		}
 	}
 }
@@ -433,7 +433,7 @@ void locks_release(
 	release.told = handoff_told(n, name, owner);
 	seq = submit_command(n, WIRE_COMMAND(LOCK_RELEASE, lock_release, &release),
 		NULL); /* nobody waits for the release */
-	submit_keep(n);
+	submit_journal(n);
 	if (range.start == 0 && range.end == CORE_RANGE_MAX) {
 		submit_ends(n, owner, 0);
 	}
@@ -502,7 +502,7 @@ void locks_result(struct node *n, struct core_op *op, enum status st, uint64_t t
 
 void locks_applied(struct node *n, struct core_op *op, uint64_t seq, enum status st, uint64_t token)
 {
-	untold_applied(n, seq);
+	creates_applied(n, seq);
 	delegation_result(n, op, seq);
 	if (op != NULL) {
 		locks_result(n, op, st, token);
@@ -673,7 +673,7 @@ void locks_restored(struct node *n, const struct state *before, uint64_t last_se
 	names_compare(n, before);
 	handoff_restored(n);
 	delegation_restored(n, last_seq);
-	untold_applied(n, last_seq);
+	creates_applied(n, last_seq);
 	reconcile_waits(n);
 	submit_skipped(n, last_seq, skipped);
 	tell_contended(n);

@@ -21,15 +21,16 @@ void delegation_check(const struct node *n);
 
 /* --- the session ------------------------------------------------------------------------------ */
 
-/* Fill in `untold`, the commands of the former process whose locks end with it. Borrowed. */
-void untold_to_wire(struct node *n, Wire__SessionOpen *open);
+/* Fill in `unacknowledged`, the commands of the former process whose locks end with it. Borrowed.
+ */
+void creates_to_wire(struct node *n, Wire__SessionOpen *open);
 /* A session is in the log; its lease is not confirmed yet. */
-void untold_session_open(struct node *n);
+void creates_session_open(struct node *n);
 /* It is: from now on the session can be resumed. */
-void untold_session_live(struct node *n);
+void creates_session_live(struct node *n);
 void locks_session_live(struct node *n);
 /* The session is about to be given up: the node still knows its number, and what it holds. */
-void untold_session_lost(struct node *n);
+void creates_session_lost(struct node *n);
 /* It has been given up. */
 void locks_session_lost(struct node *n);
 /* Reports what the node held by name in it. */
@@ -42,12 +43,13 @@ bool kept_holders_any(const struct node *n);
 /* This process takes over the locks of the former one: their holders keep them. */
 void kept_holders_forget(struct node *n);
 
-/* --- another process takes over (core/node/relay.c) ------------------------------------------- */
+/* --- another process takes over (core/node/takeover.c) -------------------------------------------
+ */
 
 /* Give back what only this process knows. Call this repeatedly. */
-void locks_relay_step(struct node *n);
-/* What is in the way, as in node_relay_obstacle(); or NULL. */
-const char *locks_relay_obstacle(const struct node *n, bool stopped);
+void locks_drain(struct node *n);
+/* What is in the way, as in node_drain_obstacle(); or NULL. */
+const char *locks_drain_obstacle(const struct node *n, bool stopped);
 
 /* --- the log ---------------------------------------------------------------------------------- */
 

@@ -30,9 +30,9 @@ static void submit(struct node *n, struct core_op *op, Wire__Command *command)
  * there is no room, the log stands still, and this one would time out as well. */
 static void submit_making(struct node *n, struct core_op *op, Wire__Command *command)
 {
-	if (untold_has_room(n)) {
+	if (creates_have_room(n)) {
 		submit(n, op, command);
-		untold_begin(n, op->seq);
+		creates_begin(n, op->seq);
 	} else {
 		locks_finish(n, op, ST_TIMEOUT, 0);
 	}
@@ -263,7 +263,7 @@ void names_result(struct node *n, struct core_op *op, enum status st, uint64_t t
 	} else if (op->naming->recalls) {
 		begin_anew(n, op); /* the delegation had ended before */
 	} else if ((st == ST_BUSY || st == ST_DENIED) && delegation_is_given(n, op)) {
-		untold_end(n, op->seq);
+		creates_end(n, op->seq);
 		submit_recall(n, op);
 	} else {
 		locks_finish(n, op, st, token);

@@ -138,11 +138,11 @@ struct owner {
 	UT_hash_handle hh; /* node->owners */
 };
 
-/* --- relay ---------------------------------------------------------------------------------- */
+/* --- takeover ------------------------------------------------------------------------------- */
 
-struct relay {
+struct takeover {
 	uint64_t hurried;      /* the last urgent command without effect; 0: none */
-	Wire__RelayNode *from; /* owned: of the former process, whose session this one is to take
+	Wire__SavedNode *from; /* owned: of the former process, whose session this one is to take
 				  over; NULL: none, or that is decided */
 };
 
@@ -162,7 +162,7 @@ struct node_own {
 	bool member_seen; /* this node has been a member */
 	struct owner *owners; /* uthash by id; owned */
 	uint64_t said_ms;     /* when our own address was last told */
-	struct relay relay;
+	struct takeover takeover;
 	bool stopped;
 	uint64_t stop_ms; /* the shutdown ends by then */
 	uint64_t handed_over_ms;
@@ -178,21 +178,21 @@ bool node_is_alone(const struct node *n);
 /* If this node leads, hand leadership over. Call this repeatedly. */
 void node_leave_leadership(struct node *n);
 
-/* relay.c */
-int relay_init(struct node *n, const struct node_start *start);
-void relay_tick(struct node *n);
-void relay_set_now(struct node *n);
+/* takeover.c */
+int takeover_init(struct node *n, const struct node_start *start);
+void drain_tick(struct node *n);
+void takeover_set_now(struct node *n);
 /* A session of this node has begun or ended. */
-void relay_look(struct node *n);
-void relay_turn(struct node *n);
-void relay_answer(struct node *n);
+void takeover_session_event(struct node *n);
+void takeover_turn(struct node *n);
+void takeover_answer(struct node *n);
 /* The process ends before it has taken over. */
-void relay_shutdown(struct node *n);
-void relay_fini(struct node *n);
+void takeover_shutdown(struct node *n);
+void takeover_fini(struct node *n);
 /* False: the session cannot be taken over, and its holders are being told. */
-bool relay_may_open(struct node *n);
+bool takeover_may_open(struct node *n);
 /* For the open that takes over the session of the former process. */
-void relay_to_wire(const struct node *n, Wire__SessionOpen *open);
+void takeover_to_wire(const struct node *n, Wire__SessionOpen *open);
 
 /* lease.c */
 void lease_tick(struct node *n);

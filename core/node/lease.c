@@ -56,7 +56,7 @@ void lease_warns_holders(struct node *n)
 
 uint64_t node_guard_ms(const struct node *n)
 {
-	const Wire__RelayNode *former = n->own->relay.from;
+	const Wire__SavedNode *former = n->own->takeover.from;
 	uint64_t lease_ms = former != NULL ? former->lease_end_ms : node_lease_end(n);
 	uint64_t end_ms = lease_ms + MIN(n->o.ttl_ms / 100, GRACE_MAX_MS);
 
@@ -94,7 +94,7 @@ static void lose(struct node *n, const char *why)
 	TRACE(&n->o.raft.trace, TRACE_WARN, "session.lost", "session=%" PRIu64 " why=%s",
 		l->session, why);
 	news_session_lost(n, l->session, why);
-	untold_session_lost(n);
+	creates_session_lost(n);
 	l->state = LEASE_NONE;
 	l->session = 0;
 	l->incarnation = 0;
@@ -141,7 +141,7 @@ static void send_open(struct node *n)
 	Wire__SessionOpen open = WIRE__SESSION_OPEN__INIT;
 	const struct session *live = state_session_of_node(n->state, n->o.raft.id);
 
-	if (!relay_may_open(n)) {
+	if (!takeover_may_open(n)) {
 		return;
 	}
 	if (l->own->nonce == 0) {
@@ -160,8 +160,8 @@ static void send_open(struct node *n)
 		/* A lease that is taken over relies on the former TTL, and so do clients of the
 		 * HTTP API. */
 		open.ttl_ms = MAX(open.ttl_ms, live == NULL ? 0 : live->ttl_ms);
-		untold_to_wire(n, &open);
-		relay_to_wire(n, &open);
+		creates_to_wire(n, &open);
+		takeover_to_wire(n, &open);
 	}
 	command.applies = WIRE_FORMAT_NEWEST;
 	command.op_case = WIRE__COMMAND__OP_SESSION_OPEN;
@@ -346,7 +346,7 @@ static void answered(struct node *n, const Wire__KeepAliveAck *ack)
 
 void lease_live(struct node *n)
 {
-	untold_session_live(n);
+	creates_session_live(n);
 	n->lease.own->resume = false;
 	n->lease.state = LEASE_LIVE;
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.live", "session=%" PRIu64, n->lease.session);
@@ -405,8 +405,8 @@ static void opened(struct node *n, const struct session *s)
 	l->end_ms = 0;
 	l->own->serial = l->own->answered = l->own->asked = 0;
 	submit_begin(n, s->last_seq);
-	untold_session_open(n);
-	if (!n->relayed) {
+	creates_session_open(n);
+	if (!n->taking_over) {
 		(void)kept_holders_report(n); /* there may be none */
 	}
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.open",

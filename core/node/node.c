@@ -260,7 +260,7 @@ static void on_session(void *ctx, const struct session *s, enum session_event wh
 	if (s->node == n->o.raft.id) {
 		commands_session_event(n);
 	}
-	relay_look(ctx);
+	takeover_session_event(ctx);
 	queues_session_event(ctx, s, what);
 	news_handover(ctx);
 	caches_view_changed(n);
@@ -323,7 +323,7 @@ void node_restored(struct node *n)
 	news_restored(n);
 	leader_role_changed(n);
 	lease_restored(n);
-	relay_look(n);
+	takeover_session_event(n);
 	if (session != 0 && n->lease.session == session) {
 		locks_restored(
 			n, n->own->compaction.freeing, state_session(n->state, session)->last_seq);
@@ -489,7 +489,7 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	reach_init(n);
 	past_init(n);
 	wire_up(n);
-	rc = relay_init(n, start);
+	rc = takeover_init(n, start);
 	if (rc == 0 && start->snapshot) {
 		rc = node_load_snapshot(n, &n->state);
 	} else {
@@ -533,7 +533,7 @@ void node_free(struct node *n)
 	members_fini(n);
 	contacts_fini(n);
 	admission_fini(n);
-	relay_fini(n);
+	takeover_fini(n);
 	news_fini(n);
 	reach_fini(n);
 	past_fini(n);
@@ -562,7 +562,7 @@ void node_set_now(struct node *n, uint64_t now_ms, uint64_t unix_ms)
 	n->unix_ms = unix_ms;
 	news_time(n);
 	lease_set_now(n);
-	relay_set_now(n);
+	takeover_set_now(n);
 }
 
 /* --- shutdown ------------------------------------------------------------------------------- */
@@ -582,7 +582,7 @@ void node_shutdown(struct node *n, uint32_t max_ms)
 	n->stopping = true;
 	n->env->keep_lost(n->env->ctx, true);
 	n->own->stop_ms = n->now_ms + max_ms;
-	relay_shutdown(n);
+	takeover_shutdown(n);
 	locks_shutdown(n);
 	caches_shutdown(n);
 	if (caches_are_closed(n)) {
@@ -659,7 +659,7 @@ void node_tick(struct node *n)
 	problems_tick(n);
 	members_tick(n);
 	contacts_tick(n);
-	relay_tick(n);
+	drain_tick(n);
 	reach_tick(n);
 	if (n->stopping) {
 		shutdown_tick(n);
@@ -671,7 +671,7 @@ void node_flush(struct node *n)
 	bool again = true;
 
 	compaction_load(n);
-	relay_turn(n);
+	takeover_turn(n);
 	for (int pass = 0; again && pass < PASSES_MAX && !n->failed; pass++) {
 		submit_flush(n);
 		raft_flush(n->raft, n->now_ms);
@@ -689,7 +689,7 @@ void node_flush(struct node *n)
 	if (!n->failed) {
 		compaction_turn(n);
 		news_wake(n);
-		relay_answer(n);
+		takeover_answer(n);
 	}
 }
 

@@ -97,21 +97,22 @@ void node_shutdown(struct node *n, uint32_t max_ms);
  * not gone on by then; 0: no lease. */
 uint64_t node_guard_ms(const struct node *n);
 
-/* --- another process takes over (core/node/relay.c) ------------------------------------------ */
+/* --- another process takes over (core/node/takeover.c) ------------------------------------------
+ */
 
 /* Prepare for a new process, and go on serving: give back what only this process knows. `on` false:
  * no process takes over after all. */
-void node_relay_prepare(struct node *n, bool on);
+void node_drain(struct node *n, bool on);
 /* Why a new process cannot take over at this moment: a text for people, or NULL. `stopped`: the
  * front-ends make no more requests, and will repeat unanswered ones to the next process. */
-const char *node_relay_obstacle(struct node *n, bool stopped);
+const char *node_drain_obstacle(struct node *n, bool stopped);
 /* Replace `out` by what the next process needs: see struct node_start. Call this only if there is
  * no obstacle. */
-void node_relay_write(const struct node *n, struct wire_buf *out);
+void node_save(const struct node *n, struct wire_buf *out);
 /* Is it not decided yet whether this process takes over the session of the former one? */
 bool node_is_taking_over(const struct node *n);
 /* All front-ends have taken what the former process had: the rest is given up. */
-void node_relay_end(struct node *n);
+void node_takeover_end(struct node *n);
 
 /* The session in force; 0: none. */
 uint64_t node_session(const struct node *n);

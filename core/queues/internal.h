@@ -110,7 +110,7 @@ struct core_pop {
 	bool ahead;
 	bool answering; /* on queues->pop_answers */
 	bool missing;   /* FAILING, because the store did not have the message */
-	bool orphan;    /* HELD, from the former process: relay.c */
+	bool orphan;    /* HELD, from the former process: inherited_pops.c */
 	bool leaving;   /* counted in queues->leaving, with leaving_bytes */
 	size_t leaving_bytes;
 	uint64_t failed_at; /* with `missing`: index of the entry that ended the delivery */
@@ -348,14 +348,14 @@ void pops_shutdown(struct node *n);
 void pop_free(struct node *n, struct core_pop *p);
 
 struct pop_wire {
-	Wire__RelayPop pop;
-	Wire__RelayLease lease;
+	Wire__SavedPop pop;
+	Wire__SavedLease lease;
 };
 
-/* relay.c: borrows the bytes. */
+/* inherited_pops.c: borrows the bytes. */
 void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire);
 /* The former process had this message in hand, and this one has it now. */
-void pop_take_over(struct node *n, const Wire__RelayPop *from);
+void pop_take_over(struct node *n, const Wire__SavedPop *from);
 void pops_fini(struct node *n);
 
 /* delivery.c */

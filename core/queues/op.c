@@ -625,7 +625,7 @@ struct core_queue_op *core_queue_create(struct core *c, struct core_name name,
 /* Older members would not compare the number. */
 static uint64_t only(struct core *c, uint64_t queue)
 {
-	return members_lacking(node_of_core(c), WIRE_FORMAT_RELAY) == 0 ? queue : 0;
+	return members_lacking(node_of_core(c), WIRE_FORMAT_TAKEOVER) == 0 ? queue : 0;
 }
 
 struct core_queue_op *core_queue_remove(
@@ -658,7 +658,7 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 
 	/* An older member would not keep it, and leave it out of its snapshots. */
 	if ((mask & CORE_QUEUE_SET_FORGETS) != 0 &&
-		members_lacking(node_of_core(c), WIRE_FORMAT_RELAY) != 0) {
+		members_lacking(node_of_core(c), WIRE_FORMAT_TAKEOVER) != 0) {
 		return refuse(node_of_core(c), ST_TOO_OLD, done, arg);
 	}
 	w.queue = queue;

@@ -86,16 +86,16 @@ static void keep(struct node *n, const struct core_pop *p)
 	uint8_t *packed;
 
 	queue_pop_to_wire(p, &w);
-	packed = xmalloc(wire__relay_pop__get_packed_size(&w.pop));
-	n->env->keep_record(
-		n->env->ctx, KEPT_POP, p->number, packed, wire__relay_pop__pack(&w.pop, packed));
+	packed = xmalloc(wire__saved_pop__get_packed_size(&w.pop));
+	n->env->journal_put(
+		n->env->ctx, JOURNAL_POP, p->number, packed, wire__saved_pop__pack(&w.pop, packed));
 	free(packed);
 }
 
 static void unkeep(struct node *n, const struct core_pop *p)
 {
 	if (p->state >= POP_HELD && p->number != 0) {
-		n->env->keep_record(n->env->ctx, KEPT_POP, p->number, NULL, 0);
+		n->env->journal_put(n->env->ctx, JOURNAL_POP, p->number, NULL, 0);
 	}
 }
 
@@ -442,7 +442,7 @@ void core_pop_interrupt(struct core *c, struct core_pop *p)
 	done(arg, ST_CANCELLED);
 }
 
-void pop_take_over(struct node *n, const Wire__RelayPop *from)
+void pop_take_over(struct node *n, const Wire__SavedPop *from)
 {
 	struct core_pop *p = xcalloc(1, sizeof *p);
 

@@ -51,7 +51,7 @@ void queues_session_event(struct node *n, const struct session *s, enum session_
 	owner_view_changed(n);
 	/* A process that has taken over all that the session had will list its pops. */
 	if (s->node != n->o.raft.id && what != SESSION_OPENED &&
-		!(what == SESSION_RESUMED && s->relayed)) {
+		!(what == SESSION_RESUMED && s->takeover)) {
 		owner_session_gone(n, s->node);
 		if (node_leads(n)) {
 			sweep_soon(n); /* that node may have left things in the store */

@@ -24,12 +24,12 @@ void queues_shutdown(struct node *n);
 void queues_fini(struct node *n);
 void queues_check(const struct node *n);
 
-/* Another process takes over (core/node/relay.c): as in locks/locks.h. */
-const char *queues_relay_obstacle(const struct node *n, bool stopped);
-void queues_relay_write(const struct node *n, Wire__RelayNode *w);
-void queues_relay_written(Wire__RelayNode *w);
-void queues_relay_read(struct node *n, const Wire__RelayNode *w);
-void queues_relay_end(struct node *n);
+/* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
+const char *queues_drain_obstacle(const struct node *n, bool stopped);
+void queues_relay_write(const struct node *n, Wire__SavedNode *w);
+void queues_relay_written(Wire__SavedNode *w);
+void queues_inherit_pops(struct node *n, const Wire__SavedNode *w);
+void queues_takeover_end(struct node *n);
 
 /* The store has the bytes of a push, or `st` says why not. */
 void queue_op_stored(struct node *n, const struct stored_thing *thing, enum status st);

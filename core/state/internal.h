@@ -250,7 +250,8 @@ enum status command_carry_out(
 /* Drop the waits of clients of the HTTP API. */
 void clients_drop_waits(struct state *s, struct session *of);
 /* Drop locks by name whose makers never learned of them. */
-void names_drop_untold(struct state *s, struct session *of, const Wire__SessionOpen *taken_up);
+void names_drop_unacknowledged(
+	struct state *s, struct session *of, const Wire__SessionOpen *taken_up);
 /* End a claim, by release or by giving up the wait; call the hooks and grant waiters. */
 void claim_end(struct state *s, struct claim *c);
 /* Does a holder or an earlier waiter block this waiter? */

@@ -481,20 +481,22 @@ static void end_dropped(struct state *s, struct claim *c)
 }
 
 /* Did the creator of this lock never learn that it has the lock? */
-static bool is_untold(const struct claim *c, const Wire__SessionOpen *taken_up)
+static bool is_unacknowledged(const struct claim *c, const Wire__SessionOpen *taken_up)
 {
-	bool untold = false;
+	bool unacknowledged = false;
 
-	for (size_t i = 0; i < MIN(taken_up->n_untold, STATE_UNTOLD_MAX); i++) {
-		untold = untold || (c->seq != 0 && c->seq == taken_up->untold[i]);
+	for (size_t i = 0; i < MIN(taken_up->n_unacknowledged, STATE_CREATES_MAX); i++) {
+		unacknowledged =
+			unacknowledged || (c->seq != 0 && c->seq == taken_up->unacknowledged[i]);
 	}
-	return untold && !STATE_PLANTED(PLANT_STATE_UNTOLD_STAYS);
+	return unacknowledged && !STATE_PLANTED(PLANT_STATE_CREATE_STAYS);
 }
 
 static bool outlives_process(const struct claim *c, const Wire__SessionOpen *taken_up)
 {
 	if (c->name) {
-		return !is_untold(c, taken_up) && !STATE_PLANTED(PLANT_STATE_RESUME_DROPS_NAMES);
+		return !is_unacknowledged(c, taken_up) &&
+		       !STATE_PLANTED(PLANT_STATE_RESUME_DROPS_NAMES);
 	}
 	return c->lease_ms != 0 && c->token != 0;
 }
@@ -505,12 +507,13 @@ static int token_order(const struct claim *a, const struct claim *b)
 	return a->token < b->token ? -1 : a->token > b->token;
 }
 
-void names_drop_untold(struct state *s, struct session *of, const Wire__SessionOpen *taken_up)
+void names_drop_unacknowledged(
+	struct state *s, struct session *of, const Wire__SessionOpen *taken_up)
 {
 	struct claim *c = of->claims;
 
 	while (c != NULL) {
-		if (c->name && is_untold(c, taken_up)) {
+		if (c->name && is_unacknowledged(c, taken_up)) {
 			s->n_granted = 0; /* counts the grants of one lock */
 			claim_end(s, c);
 			c = of->claims; /* the next one may be gone, too */

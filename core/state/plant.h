@@ -24,7 +24,7 @@ enum state_plant {
 	PLANT_STATE_NO_DEAD_LETTERS,      /* failed messages are delivered without limit */
 	PLANT_STATE_BROKEN_UNTOLD,        /* a forced release is not reported to the holder */
 	PLANT_STATE_RESUME_DROPS_NAMES,   /* a restart drops locks held by name */
-	PLANT_STATE_UNTOLD_STAYS,         /* a restart keeps `untold` locks, too */
+	PLANT_STATE_CREATE_STAYS,         /* a restart keeps `unacknowledged` locks, too */
 	PLANT_STATE_OLD_VALUE,            /* a late write replaces a newer one */
 	PLANT_STATE_GRANT_DELEGATED,      /* a delegated lock is granted as if it were free */
 };

@@ -126,7 +126,7 @@ static void take_over(struct state *s, struct session *live, const Wire__Session
 	}
 	delegations_drop(s, live); /* only the former process knew who held these locks */
 	if (open->crashed) {
-		names_drop_untold(s, live, open);
+		names_drop_unacknowledged(s, live, open);
 		values_drop_session(s, live);
 	}
 }
@@ -134,7 +134,7 @@ static void take_over(struct state *s, struct session *live, const Wire__Session
 static void session_resume(
 	struct state *s, uint64_t index, struct session *live, const Wire__SessionOpen *open)
 {
-	if (open->relayed) {
+	if (open->takeover) {
 		take_over(s, live, open);
 	} else {
 		lock_drop_session(s, live, open);
@@ -143,7 +143,7 @@ static void session_resume(
 		live->last_seq = 0;
 	}
 	live->began_seq = live->last_seq;
-	live->relayed = open->relayed;
+	live->takeover = open->takeover;
 	live->incarnation = index;
 	live->nonce = open->nonce;
 	live->ttl_ms = open->ttl_ms;

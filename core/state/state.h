@@ -14,8 +14,8 @@
  *
  * When a session is resumed, its node runs a new process. Claims of open file descriptions are
  * dropped, since these ended with the old process. Locks held by name or by clients with leases
- * stay, except the locks by name that the open lists as `untold`: their creators never learned that
- * they got them.
+ * stay, except the locks by name that the open lists as `unacknowledged`: their creators never
+ * learned that they got them.
  *
  * SessionOpen without resume, for a node with a live session, ends that session first. SessionOpen
  * has no effect if the live session is not of the incarnation that it `replaces`, or if the node id
@@ -41,8 +41,8 @@
 #include "core/state/value.h"
 #include "core/wire.h"
 
-/* Entries of SessionOpen.untold that are read; further ones are ignored. */
-#define STATE_UNTOLD_MAX 64u
+/* Entries of SessionOpen.unacknowledged that are read; further ones are ignored. */
+#define STATE_CREATES_MAX 64u
 
 struct holds;
 struct state;
@@ -63,8 +63,8 @@ struct session {
 	uint64_t node;
 	uint64_t nonce;
 	uint64_t last_seq;  /* of the last command applied in this incarnation */
-	uint64_t began_seq; /* last_seq when this incarnation began; not 0 only after a relay */
-	bool relayed;       /* this incarnation has taken over all that the former one had */
+	uint64_t began_seq; /* last_seq when this incarnation began; not 0 only after a takeover */
+	bool takeover;      /* this incarnation has taken over all that the former one had */
 	uint64_t opened_unix_ms;
 	uint32_t ttl_ms;
 	uint32_t weight;      /* in the ring: 1..RING_WEIGHT_MAX */

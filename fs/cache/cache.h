@@ -14,7 +14,6 @@
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
- *    relay.c        a new process takes over the mount
  *
  * Programs on this node see each write(2) at once. Other nodes wait for a value that was just
  * created or emptied until its writer closes it: core_cache_release().
@@ -104,14 +103,14 @@ struct cached_inode {
 	struct core_keep keep;
 	struct notifier_job job;
 	enum cached_invalidation invalidation;
-	bool again;                  /* repeat the invalidation that is under way */
-	bool recalled;               /* the core waits until the kernel has dropped everything */
-	bool former;                 /* the kernel may keep what a killed process has told it */
-	struct due poll;             /* CACHED_READERS_FINISH */
-	uint64_t recalled_ms;        /* uv_now() */
-	struct cached_op *parked;    /* utlist (park_prev, park_next): wait for the invalidation */
-	struct fs *fs;               /* borrowed */
-	uint64_t relayed_if_version; /* relay.c: format 1 has it here, and not in the handle */
+	bool again;               /* repeat the invalidation that is under way */
+	bool recalled;            /* the core waits until the kernel has dropped everything */
+	bool former;              /* the kernel may keep what a killed process has told it */
+	struct due poll;          /* CACHED_READERS_FINISH */
+	uint64_t recalled_ms;     /* uv_now() */
+	struct cached_op *parked; /* utlist (park_prev, park_next): wait for the invalidation */
+	struct fs *fs;            /* borrowed */
+	uint64_t inherited_if_version; /* takeover format 1 has it here, and not in the handle */
 };
 
 /* An open file description. */
@@ -159,8 +158,8 @@ struct cached_state {
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
-	struct core_data **relayed; /* owned: bytes from the former process, by number */
-	size_t n_relayed;
+	struct core_data **inherited; /* owned: bytes from the former process, by number */
+	size_t n_inherited;
 	size_t n_former; /* inodes with `former` */
 };
 
@@ -222,9 +221,9 @@ void cached_mkdir(struct fs *fs, fuse_req_t req, struct inode *dir, const char *
 void cached_mknod(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name, mode_t mode);
 void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode);
 
-/* --- relay.c: as in struct inode_ops -------------------------------------------------------- */
+/* --- takeover/saved_values.c: as in struct inode_ops ----------------------------------------- */
 
-void cached_note(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
 	struct relay_out *out);
 
 /* --- inode.c -------------------------------------------------------------------------------- */

@@ -10,7 +10,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/record.h"
@@ -73,7 +73,7 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 	DL_DELETE(c->handles, h);
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
-	notes_forget_handle(fs, h->id);
+	unsave_handle(fs, h->id);
 	ids_free(&fs->handles, h->id);
 	free(h);
 	cached_inode_used(fs, c);
@@ -241,7 +241,7 @@ const struct inode_ops cached_file_ops = {
 	.getattr = cached_getattr,
 	.getattr_open = cached_getattr_open,
 	.forget = file_forget,
-	.note = cached_note,
+	.save = cached_save,
 	.setattr = cached_setattr,
 	.readlink = cached_readlink,
 	.getxattr = cached_getxattr,

@@ -5,7 +5,7 @@
 
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 
 /* With a store: the bytes of a removed value up to this size are fetched for a program that has
  * looked its name up, and may be about to open it. For larger ones the kernel repeats the open. */
@@ -100,7 +100,7 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 
 	if (c != NULL && cached_is_replaced(c, info)) {
 		f->current = NULL;
-		notes_inode(fs, &TAKE(c)->inode);
+		save_inode(fs, &TAKE(c)->inode);
 	}
 	if (c == NULL) {
 		c = cached_inode_new(fs, info->file,
@@ -141,7 +141,7 @@ void cached_inode_used(struct fs *fs, struct cached_inode *c)
 	core_cache_dropped(fs->o.core, &c->keep); /* the kernel has forgotten it */
 	DL_DELETE(f->inodes, c);
 	core_data_unref(c->view);
-	notes_forget_inode(fs, c->inode.id);
+	unsave_inode(fs, c->inode.id);
 	ids_free(&fs->inodes, c->inode.id);
 	free(c->name);
 	free(c);

@@ -329,7 +329,7 @@ static void file_poll(struct fs *fs, fuse_req_t req, struct inode *inode,
 const struct inode_ops lock_file_ops = {
 	.getattr = lock_getattr,
 	.forget = lock_forget,
-	.note = lock_note,
+	.save = lock_save,
 	.setattr = file_setattr,
 	.getxattr = lock_getxattr,
 	.listxattr = lock_listxattr,
@@ -364,7 +364,7 @@ static void view_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 const struct inode_ops lock_view_ops = {
 	.getattr = lock_getattr,
 	.forget = lock_forget,
-	.note = lock_note,
+	.save = lock_save,
 	.setattr = file_setattr,
 	.getxattr = lock_getxattr,
 	.listxattr = lock_listxattr,

@@ -7,7 +7,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"
 #include "fs/locks/op.h"
@@ -56,7 +56,7 @@ void lock_handle_close(struct fs *fs, struct lock_handle *h)
 	lock_handle_polled(h, NULL);
 	DL_DELETE(l->handles, h);
 	free(h->read_value);
-	notes_forget_handle(fs, h->id);
+	unsave_handle(fs, h->id);
 	ids_free(&fs->handles, h->id);
 	free(h);
 	lock_inode_forget(fs, l, 0); /* frees it unless the kernel remembers it */
@@ -94,10 +94,10 @@ void lock_handle_holds(struct fs *fs, struct lock_handle *h, enum core_lock_mode
 	lost_signal_prepare(fs, h);
 }
 
-void lock_handle_note(struct fs *fs, struct lock_handle *h)
+void lock_handle_save(struct fs *fs, struct lock_handle *h)
 {
-	if (fs->o.legacy != NULL) {
-		lock_note(fs, &h->inode->inode, h, 0, fs->notes);
+	if (fs->o.journal != NULL) {
+		lock_save(fs, &h->inode->inode, h, 0, fs->notes);
 	}
 }
 
@@ -113,7 +113,7 @@ void lock_handle_flushed(struct fs *fs, struct lock_handle *h, uint32_t tid)
 		(tid == h->opener.pid || (h->by_other && task_has_children(tid)))) {
 		h->inherited = true;
 		fs->lock_state->n_inherited++;
-		lock_handle_note(fs, h);
+		lock_handle_save(fs, h);
 	}
 }
 
@@ -173,7 +173,7 @@ void lock_handle_lose(struct fs *fs, struct lock_handle *h, const struct core_ta
 	lock_handle_holds(fs, h, CORE_FREE);
 	h->lost = true;
 	DL_APPEND2(fs->lock_state->lost, h, hold_prev, hold_next);
-	lock_handle_note(fs, h);
+	lock_handle_save(fs, h);
 	trace_lost(fs, h, holder);
 }
 

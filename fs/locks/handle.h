@@ -79,8 +79,8 @@ void lock_handle_close(struct fs *fs, struct lock_handle *h);
  * list. */
 void lock_handle_holds(struct fs *fs, struct lock_handle *h, enum core_lock_mode mode);
 
-/* Call this after a change that no answer to the kernel tells: see fs/notes.h. */
-void lock_handle_note(struct fs *fs, struct lock_handle *h);
+/* Call this after a change that no answer to the kernel tells: see fs/takeover/requests.h. */
+void lock_handle_save(struct fs *fs, struct lock_handle *h);
 
 /* Thread `tid` closes a descriptor of the handle, or ends with one. */
 void lock_handle_flushed(struct fs *fs, struct lock_handle *h, uint32_t tid);

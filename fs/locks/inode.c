@@ -10,7 +10,7 @@
 
 #include "coordfs/lock_name.h"
 #include "coordfs/util.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 
 /* Limits the search for a user's own lock to some microseconds; arbitrary. */
 #define HOLDERS_LOOKED_AT 1000
@@ -114,7 +114,7 @@ void lock_inode_forget(struct fs *fs, struct lock_inode *l, uint64_t nlookup)
 	l->nlookup -= MIN(nlookup, l->nlookup);
 	if (l->nlookup == 0 && l->handles == NULL) {
 		HASH_DEL(fs->lock_state->inodes[l->face], l);
-		notes_forget_inode(fs, l->inode.id);
+		unsave_inode(fs, l->inode.id);
 		ids_free(&fs->inodes, l->inode.id);
 		free(l);
 	}

@@ -87,11 +87,11 @@ uint64_t lock_st_ino(struct core_name name, const struct core_lock_info *info);
 /* In file.c; for directories as well. */
 void lock_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);
 void lock_forget(struct fs *fs, struct inode *inode, uint64_t nlookup);
-/* In relay.c. */
-void lock_note(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+/* In takeover/saved_locks.c. */
+void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
 	struct relay_out *out);
 struct record_owner;
-void lock_note_owner(struct fs *fs, const struct record_owner *o);
+void lock_save_owner(struct fs *fs, const struct record_owner *o);
 /* Does the owner hold the lock, or ranges of it, as far as this node knows? */
 bool lock_holds(struct fs *fs, const struct lock_inode *l, struct core_owner owner);
 /* In xattr.c. */

@@ -8,7 +8,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/guard/table.h"
+#include "fs/takeover/holders.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/lost_signal.h"
 #include "fs/locks/names.h"
@@ -22,7 +22,7 @@ void locks_lost_soon(struct fs *fs)
 {
 	struct lock_state *s = fs->lock_state;
 
-	if (s->lost != NULL || s->losses.told != NULL || s->losses.heirs.n_lost > 0) {
+	if (s->lost != NULL || s->losses.told != NULL || s->losses.descendants.n_lost > 0) {
 		(void)uv_async_send(&s->lost_wake); /* fails only for a handle of another kind */
 	}
 }

@@ -12,14 +12,13 @@
  *    record.c       owners of byte ranges
  *    lost_signal.c  signals for holders of lost locks
  *    xattr.c        extended attributes
- *    relay.c        a new process takes over the mount
  */
 #ifndef COORDFS_FS_LOCKS_H
 #define COORDFS_FS_LOCKS_H
 
 #include "fs/rooms.h"
 #include "fs/locks/inode.h"
-#include "fs/proc/heirs.h"
+#include "fs/proc/descendants.h"
 
 /* The log names only so many locks that are lost together, as no holder is signalled while it is
  * written. Arbitrary. */
@@ -28,10 +27,10 @@
 /* Thousands of locks may be lost at once, and their holders must be signalled before other nodes
  * are granted them. */
 struct losses {
-	size_t n_locks;         /* since lost_wake was last called */
-	struct lost_told *told; /* uthash; processes that were signalled */
-	struct heirs heirs;     /* to be signalled in later turns */
-	uint64_t learned_ms;    /* `told_ms` of the guard, when its signals were last taken over */
+	size_t n_locks;                 /* since lost_wake was last called */
+	struct lost_told *told;         /* uthash; processes that were signalled */
+	struct descendants descendants; /* to be signalled in later turns */
+	uint64_t learned_ms; /* `told_ms` of the guard, when its signals were last taken over */
 };
 
 struct lock_state {

@@ -7,14 +7,14 @@
 #include <uthash.h>
 
 #include "coordfs/util.h"
-#include "fs/guard/table.h"
+#include "fs/takeover/holders.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/task.h"
 
-/* For finding heirs in one turn of the loop. One takes a fraction of a millisecond, more on a busy
- * machine. Arbitrary. */
+/* For finding descendants in one turn of the loop. One takes a fraction of a millisecond, more on a
+ * busy machine. Arbitrary. */
 #define HEIRS_NS (30 * UINT64_C(1000000))
 
 /* A process that has been signalled. Its pid is not used again before lost_signal_end(), but a
@@ -60,7 +60,7 @@ static void learn_from_guard(struct losses *losses, const struct guard_shared *s
 	}
 }
 
-/* `former`: see heirs_note(). False: the process has ended, or that is unsure. */
+/* `former`: see descendants_list(). False: the process has ended, or that is unsure. */
 static bool tell(struct fs *fs, const struct core_task *task, bool former)
 {
 	struct losses *losses = &fs->lock_state->losses;
@@ -74,7 +74,7 @@ static bool tell(struct fs *fs, const struct core_task *task, bool former)
 	if (t != NULL) {
 		return t->start == 0 || t->start == task->start;
 	}
-	heirs_note(&losses->heirs, task->pid, former);
+	descendants_list(&losses->descendants, task->pid, former);
 	if (!task_signal(task, fs->o.lost_signal, &sure)) {
 		return false;
 	}
@@ -125,9 +125,9 @@ void lost_signal_expect(struct fs *fs, const struct lock_handle *h)
 		return;
 	}
 	inos_of(fs, h, inos);
-	heirs_expect(&fs->lock_state->losses.heirs, inos[0]);
+	descendants_expect(&fs->lock_state->losses.descendants, inos[0]);
 	if (inos[1] != 0) {
-		heirs_expect(&fs->lock_state->losses.heirs, inos[1]);
+		descendants_expect(&fs->lock_state->losses.descendants, inos[1]);
 	}
 }
 
@@ -138,7 +138,7 @@ bool lost_signal_go_on(struct fs *fs)
 	uint32_t pid;
 
 	do {
-		pid = heirs_next(&losses->heirs);
+		pid = descendants_next(&losses->descendants);
 		if (pid != 0 && told_find(losses, pid) == NULL) {
 			(void)proc_signal(pid, fs->o.lost_signal); /* it may have just ended */
 			note_told(losses, pid, 0);
@@ -157,6 +157,6 @@ size_t lost_signal_end(struct fs *fs)
 		HASH_DEL(losses->told, t);
 		free(t);
 	}
-	heirs_fini(&losses->heirs);
+	descendants_fini(&losses->descendants);
 	return n;
 }

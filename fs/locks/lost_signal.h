@@ -1,9 +1,9 @@
 /*
  * lost_signal.h - signals the processes that held a lost lock.
  *
- * Processes that inherited the lock's descriptor (proc/heirs.h) rely on the lock as well: the
+ * Processes that inherited the lock's descriptor (proc/descendants.h) rely on the lock as well: the
  * command of flock(1), or what a shell has started. So the signal goes to the holder and to its
- * heirs. Locks of fcntl(2) and locks taken by name are not inherited.
+ * descendants. Locks of fcntl(2) and locks taken by name are not inherited.
  */
 #ifndef COORDFS_FS_LOST_SIGNAL_H
 #define COORDFS_FS_LOST_SIGNAL_H
@@ -23,7 +23,8 @@ void lost_signal_expect(struct fs *fs, const struct lock_handle *h);
  * former process of this node. */
 void lost_signal_send(
 	struct fs *fs, const struct core_task *holder, const struct core_task *opener, bool former);
-/* Signals heirs, as many as a turn of the loop has time for. True: call it again, in another turn.
+/* Signals descendants, as many as a turn of the loop has time for. True: call it again, in another
+ * turn.
  */
 bool lost_signal_go_on(struct fs *fs);
 /* Forgets which processes were signalled: the next loss is signalled anew. Returns how many. */

@@ -137,7 +137,7 @@ static void move_makers(struct name_op *op)
 	lock_inode_forget(op->fs, to, 1);
 	to = lock_inode_find(op->fs, LOCK_FILE, name_of(op));
 	DL_FOREACH (to == NULL ? NULL : to->handles, h) {
-		lock_handle_note(op->fs, h);
+		lock_handle_save(op->fs, h);
 	}
 }
 
@@ -528,7 +528,7 @@ const struct inode_ops lock_dir_ops = {
 	.getattr = lock_getattr,
 	.setattr = dir_setattr,
 	.forget = lock_forget,
-	.note = lock_note,
+	.save = lock_save,
 	.getxattr = lock_getxattr,
 	.listxattr = lock_listxattr,
 	.create_errno = EPERM,

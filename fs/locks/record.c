@@ -7,8 +7,8 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/notes.h"
-#include "fs/guard/table.h"
+#include "fs/takeover/requests.h"
+#include "fs/takeover/holders.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"
 
@@ -161,16 +161,16 @@ static void holds_nothing(struct fs *fs, struct record_owner *o)
 		use_free(use);
 	}
 	if (o->n_ops == 0) {
-		notes_forget_owner(fs, o->core.id);
+		unsave_owner(fs, o->core.id);
 	} else { /* it still waits, and the next process must know under which number */
-		lock_note_owner(fs, o);
+		lock_save_owner(fs, o);
 	}
 }
 
 static void free_if_idle(struct fs *fs, struct record_owner *o)
 {
 	if (o->n_held == 0 && o->n_ops == 0) {
-		notes_forget_owner(fs, o->core.id);
+		unsave_owner(fs, o->core.id);
 		HASH_DEL(o->inode->record_owners, o);
 		free(o->held);
 		free(o);

@@ -20,9 +20,9 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 #include "fs/queues/queue.h"
-#include "fs/relay.h"
+#include "fs/takeover/saved.h"
 
 /* Time from close(2) to the end of the process, for a runtime that cleans up on a busy machine.
  * Only the acknowledgement is delayed. Arbitrary. */
@@ -94,7 +94,7 @@ static void decide(struct fs *fs, enum task_end end, uint64_t queue, const struc
 static void verdict_is(struct queue_verdict *v, enum task_end end)
 {
 	DL_DELETE(v->fs->queue_state->verdicts, v);
-	notes_forget_verdict(v->fs, v->message);
+	unsave_verdict(v->fs, v->message);
 	decide(v->fs, end, v->queue, &v->reader, TAKE(v->pop));
 	uv_close((uv_handle_t *)&v->poll, on_closed);
 }
@@ -193,8 +193,8 @@ static struct queue_verdict *verdict_new(struct queue_handle *h)
 
 static void put(const struct queue_verdict *v, struct relay_out *out)
 {
-	Relay__QueueVerdict w = RELAY__QUEUE_VERDICT__INIT;
-	Relay__Task reader = relay_task(&v->reader);
+	Saved__QueueVerdict w = SAVED__QUEUE_VERDICT__INIT;
+	Saved__Task reader = saved_task(&v->reader);
 
 	w.queue = v->queue;
 	w.message = v->message;
@@ -203,10 +203,10 @@ static void put(const struct queue_verdict *v, struct relay_out *out)
 	w.closer_end = v->closer.end;
 	w.times = v->times;
 	w.attempt = v->attempt;
-	RELAY_PUT(out, QUEUE_VERDICT, queue_verdict, &w);
+	SAVE(out, QUEUE_VERDICT, queue_verdict, &w);
 }
 
-void queue_closers_relay(struct fs *fs, struct relay_out *out)
+void queue_closers_save(struct fs *fs, struct relay_out *out)
 {
 	const struct queue_verdict *v;
 
@@ -215,7 +215,7 @@ void queue_closers_relay(struct fs *fs, struct relay_out *out)
 	}
 }
 
-int relay_queue_verdict(struct fs *fs, const Relay__QueueVerdict *w)
+int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w)
 {
 	struct queue_verdict *v = xcalloc(1, sizeof(*v));
 
@@ -223,16 +223,16 @@ int relay_queue_verdict(struct fs *fs, const Relay__QueueVerdict *w)
 	v->queue = w->queue;
 	v->message = w->message;
 	v->attempt = w->attempt;
-	v->reader = relay_task_of(w->reader);
+	v->reader = saved_task_of(w->reader);
 	v->closer = (struct queue_closer){.end = w->closer_end, .pid = w->closer_pid, .watch = -1};
 	v->times = w->times;
-	DL_APPEND(fs->queue_state->relayed, v);
+	DL_APPEND(fs->queue_state->inherited, v);
 	return 0;
 }
 
 /* The process may have ended since. Then nothing is known of its end, unless it ended well before.
  */
-static void relayed(struct fs *fs, struct queue_verdict *v)
+static void watch_inherited(struct fs *fs, struct queue_verdict *v)
 {
 	uint32_t pid;
 
@@ -249,18 +249,18 @@ static void relayed(struct fs *fs, struct queue_verdict *v)
 	DL_APPEND(fs->queue_state->verdicts, v);
 }
 
-void queue_closers_relayed(struct fs *fs)
+void queue_closers_taken_over(struct fs *fs)
 {
 	struct queue_verdict *v;
 
-	while ((v = fs->queue_state->relayed) != NULL) {
-		DL_DELETE(fs->queue_state->relayed, v);
-		v->pop = core_pop_relayed(fs->o.core, v->message, v->attempt);
+	while ((v = fs->queue_state->inherited) != NULL) {
+		DL_DELETE(fs->queue_state->inherited, v);
+		v->pop = core_pop_inherited(fs->o.core, v->message, v->attempt);
 		if (v->pop == NULL) {
 			free(v); /* its delivery was lost */
 		} else {
 			core_pop_leave(fs->o.core, v->pop);
-			relayed(fs, v);
+			watch_inherited(fs, v);
 		}
 	}
 	judge_start(fs);
@@ -295,7 +295,7 @@ void queue_closer_judge(struct queue_handle *h, struct core_pop *pop)
 	core_pop_leave(fs->o.core, pop);
 	v->at_ms = uv_now(fs->loop) + JUDGE_MS;
 	DL_APPEND(fs->queue_state->verdicts, v);
-	if (fs->o.legacy != NULL) {
+	if (fs->o.journal != NULL) {
 		put(v, fs->notes);
 	}
 	judge_start(fs);

@@ -19,7 +19,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 #include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 
@@ -54,7 +54,7 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 	queue_push_close(h);
 	queue_closer_fini(&h->closer);
 	DL_DELETE(q->handles, h);
-	notes_forget_handle(fs, h->id);
+	unsave_handle(fs, h->id);
 	ids_free(&fs->handles, h->id);
 	free(h);
 	queue_inode_used(fs, q);
@@ -180,7 +180,7 @@ static void file_forget(struct fs *fs, struct inode *inode, uint64_t nlookup)
 const struct inode_ops queue_file_ops = {
 	.getattr = file_getattr,
 	.forget = file_forget,
-	.note = queue_note,
+	.save = queue_save,
 	.setattr = file_setattr,
 	.getxattr = queue_getxattr,
 	.setxattr = queue_setxattr,

@@ -5,7 +5,7 @@
 
 #include "coordfs/util.h"
 #include "fs/queues/queue.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 
 /* st_blksize, which programs use as their buffer size. One buffer written is one commit.
  * Arbitrary. */
@@ -109,7 +109,7 @@ void queue_inode_used(struct fs *fs, struct queue_inode *q)
 	set_free(fs, q);
 	if (q->nlookup == 0 && q->handles == NULL) {
 		DL_DELETE(fs->queue_state->inodes, q);
-		notes_forget_inode(fs, q->inode.id);
+		unsave_inode(fs, q->inode.id);
 		ids_free(&fs->inodes, q->inode.id);
 		free(q);
 	}

@@ -523,13 +523,14 @@ struct core_message queue_pop_in_hand(const struct queue_handle *h)
 	return m;
 }
 
-void queue_pop_relayed(struct queue_handle *h)
+void queue_pop_inherit(struct queue_handle *h)
 {
-	struct core_pop *pop = core_pop_relayed(h->fs->o.core, h->relayed, h->relayed_attempt);
+	struct core_pop *pop =
+		core_pop_inherited(h->fs->o.core, h->inherited, h->inherited_attempt);
 	struct core_message m;
 	struct queue_item *i;
 
-	h->relayed = 0;
+	h->inherited = 0;
 	if (pop == NULL) { /* another reader gets it */
 		h->begun = h->finished = false;
 		return;
@@ -541,7 +542,7 @@ void queue_pop_relayed(struct queue_handle *h)
 	i->pop = pop;
 	DL_APPEND(h->items, i);
 	h->n_items++;
-	if (h->relayed_in_parts && core_pop_message(h->fs->o.core, pop, &m)) {
+	if (h->inherited_in_parts && core_pop_message(h->fs->o.core, pop, &m)) {
 		uint64_t at = h->text_at;
 
 		keep_text(h, &m);

@@ -12,7 +12,6 @@
  *    peek.c    read(2) that takes nothing
  *    taken.c   NAME@taken: the messages taken last
  *    xattr.c   extended attributes
- *    relay.c   a new process takes over the mount
  *
  * Each open description has an inode of its own: a lookup never returns an inode that is open, or
  * that another thread has just looked up, but another one of the same queue. There are two reasons.
@@ -118,10 +117,10 @@ struct queue_handle {
 	unsigned pass;        /* messages to read before asking ahead again */
 	uint64_t answered_ns; /* uv_hrtime() of the last answer */
 	uint64_t idle_ms;     /* uv_now(): then unread messages go back */
-	uint64_t relayed;     /* message that the former process had in hand; 0: none */
-	uint32_t relayed_attempt;
-	bool relayed_in_parts; /* the new one makes `text` anew */
-	bool stocked;          /* on fs->queue_state->stocked */
+	uint64_t inherited;   /* message that the former process had in hand; 0: none */
+	uint32_t inherited_attempt;
+	bool inherited_in_parts; /* the new one makes `text` anew */
+	bool stocked;            /* on fs->queue_state->stocked */
 	struct queue_handle *stock_prev, *stock_next;
 	struct fuse_pollhandle *poller; /* owned */
 
@@ -147,7 +146,7 @@ struct queue_state {
 	struct queue_change *changes;     /* utlist; under way */
 	struct queue_push *pushes;        /* utlist; last lines of closed descriptions */
 	struct queue_verdict *verdicts;   /* utlist; pending, oldest first */
-	struct queue_verdict *relayed;    /* utlist; of the former process, not pending yet */
+	struct queue_verdict *inherited;  /* utlist; of the former process, not pending yet */
 	uv_timer_t judge;                 /* runs for the first of `verdicts` */
 	struct queue_handle *stocked;     /* utlist; those with messages that were fetched ahead */
 	uv_timer_t stock;                 /* runs while `stocked` is not empty */
@@ -168,9 +167,9 @@ static inline struct queue_handle *queue_handle_of(const struct fuse_file_info *
 	return (struct queue_handle *)(uintptr_t)fi->fh;
 }
 
-/* --- relay.c: as in struct inode_ops -------------------------------------------------------- */
+/* --- takeover/saved_queues.c: as in struct inode_ops ----------------------------------------- */
 
-void queue_note(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
 	struct relay_out *out);
 
 /* --- inode.c -------------------------------------------------------------------------------- */
@@ -258,8 +257,8 @@ void queue_pop_close(struct queue_handle *h);
 bool queue_pop_settles(struct queue_handle *h);
 /* The message that is being read, or was; its id is 0 if there is none. */
 struct core_message queue_pop_in_hand(const struct queue_handle *h);
-/* Takes over h->relayed. */
-void queue_pop_relayed(struct queue_handle *h);
+/* Takes over h->inherited. */
+void queue_pop_inherit(struct queue_handle *h);
 /* Is there a message in hand? */
 bool queue_pop_has(const struct queue_handle *h);
 /* For poll(2): is a message there? If not, asks for one. */
@@ -292,10 +291,10 @@ void queue_closer_judge(struct queue_handle *h, struct core_pop *pop);
 /* The thread opens a queue for reading: acknowledges the message that it read before. */
 void queue_closers_heard(struct fs *fs, uint32_t tid);
 void queue_closers_shutdown(struct fs *fs);
-/* A new process takes over the pending verdicts: relay.c. */
+/* A new process takes over the pending verdicts. */
 struct relay_out;
-void queue_closers_relay(struct fs *fs, struct relay_out *out);
-void queue_closers_relayed(struct fs *fs);
+void queue_closers_save(struct fs *fs, struct relay_out *out);
+void queue_closers_taken_over(struct fs *fs);
 
 /* --- peek.c --------------------------------------------------------------------------------- */
 

@@ -20,7 +20,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/relay.h"
+#include "fs/takeover/saved.h"
 #include "fs/status/report.h"
 
 /* Answers a blocked read where the kernel ends the mount for requests that take too long. */
@@ -317,15 +317,16 @@ static void events_release(
 	(void)fuse_reply_err(req, 0); /* nobody waits for it */
 }
 
-/* --- a new process takes over: see fs/relay.h ----------------------------------------------- */
+/* --- a new process takes over: see fs/takeover/saved.h
+ * ----------------------------------------------- */
 
 /* The new process begins with the events that this one has not reported. */
-void streams_relay(struct fs *fs, struct relay_out *out)
+void streams_save(struct fs *fs, struct relay_out *out)
 {
 	struct stream *s;
 
 	DL_FOREACH (fs->report_state->streams, s) {
-		Relay__EventStream w = RELAY__EVENT_STREAM__INIT;
+		Saved__EventStream w = SAVED__EVENT_STREAM__INIT;
 
 		stream_fill(s, 0, SIZE_MAX);
 		w.id = s->id;
@@ -334,13 +335,13 @@ void streams_relay(struct fs *fs, struct relay_out *out)
 		w.kept_end = s->kept_end;
 		w.first = s->base;
 		w.given = s->given;
-		w.text = relay_bytes(s->text, s->len);
-		RELAY_PUT(out, EVENT_STREAM, event_stream, &w);
+		w.text = saved_bytes(s->text, s->len);
+		SAVE(out, EVENT_STREAM, event_stream, &w);
 		poke(s); /* the kernel polls again, and so tells the new process */
 	}
 }
 
-int relay_event_stream(struct fs *fs, const Relay__EventStream *w)
+int load_event_stream(struct fs *fs, const Saved__EventStream *w)
 {
 	struct inode *inode = ids_find(&fs->inodes, w->inode);
 	struct stream *s;
@@ -411,7 +412,7 @@ const struct inode_ops events_ops = {
 	.getattr = events_getattr,
 	.getattr_open = events_getattr_open,
 	.forget = report_forget,
-	.note = report_note,
+	.save = report_save,
 	.setattr = report_setattr,
 	.open = events_open,
 	.release = events_release,

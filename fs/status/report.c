@@ -17,10 +17,10 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/notes.h"
+#include "fs/takeover/requests.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
-#include "fs/relay.h"
+#include "fs/takeover/saved.h"
 
 /* Limits of sharing. Both arbitrary. */
 #define TEXTS_BYTES_MAX (32u << 20)
@@ -56,7 +56,7 @@ void report_getattr(struct fs *fs, fuse_req_t req, struct inode *inode)
 static void inode_free(struct fs *fs, struct report_inode *inode)
 {
 	DL_DELETE(fs->report_state->inodes, inode);
-	notes_forget_inode(fs, inode->inode.id);
+	unsave_inode(fs, inode->inode.id);
 	ids_free(&fs->inodes, inode->inode.id);
 	free(inode);
 }
@@ -189,7 +189,7 @@ void report_setattr(struct fs *fs, fuse_req_t req, struct inode *inode, struct s
 static const struct inode_ops report_ops = {
 	.getattr = report_getattr,
 	.forget = report_forget,
-	.note = report_note,
+	.save = report_save,
 	.setattr = report_setattr,
 	.open = report_open,
 	.read = report_read,
@@ -204,19 +204,20 @@ static const struct inode_ops status_dir_ops = {
 	.create_errno = EACCES,
 };
 
-/* --- a new process takes over: see fs/relay.h ----------------------------------------------- */
+/* --- a new process takes over: see fs/takeover/saved.h
+ * ----------------------------------------------- */
 
 static void put_inode(const struct report_inode *inode, struct relay_out *out)
 {
-	Relay__ReportInode w = RELAY__REPORT_INODE__INIT;
+	Saved__ReportInode w = SAVED__REPORT_INODE__INIT;
 
 	w.id = inode->inode.id;
 	w.report = (char *)(uintptr_t)inode->of->name; /* only read */
 	w.len = inode->len;
-	RELAY_PUT(out, REPORT_INODE, report_inode, &w);
+	SAVE(out, REPORT_INODE, report_inode, &w);
 }
 
-void report_note(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+void report_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
 	struct relay_out *out)
 {
 	if (handle == NULL) {
@@ -224,7 +225,7 @@ void report_note(struct fs *fs, struct inode *inode, void *handle, uint64_t lock
 	}
 }
 
-void fs_reports_relay(struct fs *fs, struct relay_out *out)
+void fs_reports_save(struct fs *fs, struct relay_out *out)
 {
 	const struct report_inode *inode;
 	const struct report_text *t;
@@ -233,15 +234,15 @@ void fs_reports_relay(struct fs *fs, struct relay_out *out)
 		put_inode(inode, out);
 	}
 	DL_FOREACH (fs->report_state->texts, t) {
-		Relay__ReportText w = RELAY__REPORT_TEXT__INIT;
+		Saved__ReportText w = SAVED__REPORT_TEXT__INIT;
 
 		w.id = t->id;
 		w.report = (char *)(uintptr_t)t->of->name;
 		w.n_open = t->n_open;
-		w.text = relay_bytes(t->text, t->len);
-		RELAY_PUT(out, REPORT_TEXT, report_text, &w);
+		w.text = saved_bytes(t->text, t->len);
+		SAVE(out, REPORT_TEXT, report_text, &w);
 	}
-	streams_relay(fs, out);
+	streams_save(fs, out);
 }
 
 /* A report that this release does not have stays an empty one of another name. */
@@ -256,7 +257,7 @@ static struct report *report_of(struct fs *fs, const char *name)
 	return &s->reports[i];
 }
 
-int relay_report_inode(struct fs *fs, const Relay__ReportInode *w)
+int load_report_inode(struct fs *fs, const Saved__ReportInode *w)
 {
 	struct report_inode *inode = xmalloc(sizeof(*inode));
 	struct report *r = report_of(fs, w->report);
@@ -268,7 +269,7 @@ int relay_report_inode(struct fs *fs, const Relay__ReportInode *w)
 	return 0;
 }
 
-int relay_report_text(struct fs *fs, const Relay__ReportText *w)
+int load_report_text(struct fs *fs, const Saved__ReportText *w)
 {
 	struct report_text *t = xmalloc(sizeof(*t));
 

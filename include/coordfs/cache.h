@@ -360,7 +360,7 @@ bool core_cache_is_left(struct core *c);
  * `k` keeps nothing. */
 void core_cache_dropped(struct core *c, struct core_keep *k);
 /* The kernel keeps nothing any more of what a former process has told it: call this once after
- * core_listener.relayed. Until then, no node changes a value that this one may have had. */
+ * core_listener.taken_over. Until then, no node changes a value that this one may have had. */
 void core_cache_emptied(struct core *c);
 /* Does main memory have this version of the value, or a later one? */
 bool core_cache_has(struct core *c, uint64_t file, uint64_t version);

@@ -368,7 +368,7 @@ struct core_listener {
 	 * open. From here on the session goes on, or it is lost, and session_lost was called. The
 	 * front-end now asks again for all that the former one was asked for and has not answered.
 	 */
-	void (*relayed)(void *ctx);
+	void (*taken_over)(void *ctx);
 };
 
 void core_listen(struct core *c, const struct core_listener *l);

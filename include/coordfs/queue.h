@@ -282,10 +282,10 @@ typedef void core_leased_pop_fn(
 /* After a takeover: passes each message that had a lease in the former process to `fn`. */
 void core_pops_leased(struct core *c, core_leased_pop_fn *fn, void *arg);
 
-/* After a relay (core_listener.relayed): the message that the former process had in hand. Call this
- * from that callback, for each; the others have failed. `attempt`: core_message.deliveries; 0: not
- * known. NULL: its delivery was lost. */
-struct core_pop *core_pop_relayed(struct core *c, uint64_t id, uint32_t attempt);
+/* After a takeover (core_listener.taken_over): the message that the former process had in hand.
+ * Call this from that callback, for each; the others have failed. `attempt`:
+ * core_message.deliveries; 0: not known. NULL: its delivery was lost. */
+struct core_pop *core_pop_inherited(struct core *c, uint64_t id, uint32_t attempt);
 /* The former process was killed: returns the messages that nobody has claimed like that and that
  * have no lease. Call this before anybody asks for others, as these come first. */
 void core_pops_return_rest(struct core *c);

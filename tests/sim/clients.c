@@ -534,5 +534,5 @@ void clients_listener(struct sim_node *n, struct core_listener *ret_listener)
 {
 	*ret_listener = (struct core_listener){n, session_lost, orphan, .name_lost = name_lost,
 		.blocked = blocked, .cache_drop = values_drop, .cache_gone = values_gone,
-		.relayed = heirs_taken_over};
+		.taken_over = heirs_taken_over};
 }

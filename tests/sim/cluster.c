@@ -145,15 +145,15 @@ static void env_keep_holder(void *ctx, uint32_t slot, const struct kept_holder *
 	n->kept[slot] = holder == NULL ? (struct kept_holder){0} : *holder;
 }
 
-static void env_keep_record(
-	void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len)
+static void env_journal_put(
+	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
 {
 	heirs_keep(ctx, kind, id, bytes, len);
 }
 
 static void env_keep_untold(void *ctx, uint32_t slot, uint64_t seq)
 {
-	ASSERT(slot < UNTOLD_MAX);
+	ASSERT(slot < CREATES_MAX);
 	((struct sim_node *)ctx)->untold[slot] = seq;
 }
 
@@ -218,7 +218,7 @@ static void env_init(struct sim_node *n)
 		.silent_ms = env_silent_ms,
 		.fault = env_fault,
 		.keep_holder = env_keep_holder,
-		.keep_record = env_keep_record,
+		.journal_put = env_journal_put,
 		.keep_untold = env_keep_untold,
 		.keep_lost = env_keep_lost,
 		.is_lost = env_is_lost,

@@ -15,7 +15,7 @@
 #include "core/node/left.h"
 
 struct sim_record {
-	enum kept_record kind;
+	enum journal_kind kind;
 	uint64_t id;
 	uint8_t *bytes; /* owned */
 	size_t len;
@@ -37,7 +37,7 @@ static void records_free(struct sim_record **list)
 }
 
 void heirs_keep(
-	struct sim_node *n, enum kept_record kind, uint64_t id, const void *bytes, size_t len)
+	struct sim_node *n, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
 {
 	struct sim_record *r = n->records;
 
@@ -146,7 +146,7 @@ void heirs_start(struct sim_node *n, struct node_start *start)
 	left.node.session = n->heir.session;
 	left.node.incarnation = n->heir.incarnation;
 	left.node.lease_end_ms = n->heir.lease_end_ms;
-	for (unsigned kind = KEPT_RETURN; kind <= KEPT_LOSS; kind++) {
+	for (unsigned kind = JOURNAL_RETURN; kind <= JOURNAL_LOSS; kind++) {
 		const struct sim_record *r;
 
 		DL_FOREACH (n->heir.records, r) {

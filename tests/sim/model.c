@@ -279,10 +279,10 @@ static void blocked(struct model *m, uint64_t session, const Wire__LockBlocked *
 
 /* --- sessions ------------------------------------------------------------------------ */
 
-static bool is_untold(const Wire__SessionOpen *taken_up, uint64_t seq)
+static bool is_unacknowledged(const Wire__SessionOpen *taken_up, uint64_t seq)
 {
-	for (size_t i = 0; i < taken_up->n_untold; i++) {
-		if (taken_up->untold[i] == seq) {
+	for (size_t i = 0; i < taken_up->n_unacknowledged; i++) {
+		if (taken_up->unacknowledged[i] == seq) {
 			return true;
 		}
 	}
@@ -298,7 +298,7 @@ static void drop_session(struct model *m, uint64_t session, const Wire__SessionO
 		l->lock.next_token = m->index << LOCK_TOKEN_SHIFT;
 		drop_asked(l, session, 0, false, 0);
 		lock_model_end_session(&l->lock, session);
-		if (taken_up == NULL || is_untold(taken_up, l->named_seq)) {
+		if (taken_up == NULL || is_unacknowledged(taken_up, l->named_seq)) {
 			lock_model_end_session(&l->lock, session | BY_NAME);
 		} else if (lock_model_holds_any(namer_of(l, session))) {
 			l->named_seq = 0; /* not taken by a command of this incarnation */
@@ -353,7 +353,8 @@ static void take_over(struct model *m, struct model_node *n, const Wire__Session
 	}
 	DL_FOREACH (m->locks, l) {
 		l->lock.next_token = m->index << LOCK_TOKEN_SHIFT;
-		if (is_untold(cmd, l->named_seq) && lock_model_holds_any(namer_of(l, n->session))) {
+		if (is_unacknowledged(cmd, l->named_seq) &&
+			lock_model_holds_any(namer_of(l, n->session))) {
 			lock_model_end_session(&l->lock, n->session | BY_NAME);
 		}
 	}
@@ -379,7 +380,7 @@ static void session_open(struct model *m, const Wire__SessionOpen *cmd)
 	if (!may_open(n, cmd)) {
 		return;
 	}
-	if (n->session != 0 && cmd->relayed) {
+	if (n->session != 0 && cmd->takeover) {
 		take_over(m, n, cmd);
 		n->incarnation = m->index;
 		n->nonce = cmd->nonce;

@@ -48,7 +48,7 @@ static const struct sim_plant plants[] = {
 	{"waits-not-looked-at", 0, 0, BIT(PLANT_WAITS_NOT_LOOKED_AT), BIAS_NONE, 200, 5},
 	{"broken-untold", 0, BIT(PLANT_STATE_BROKEN_UNTOLD), 0, BIAS_NONE, 200, 4},
 	{"resume-drops-names", 0, BIT(PLANT_STATE_RESUME_DROPS_NAMES), 0, BIAS_NONE, 200, 246},
-	{"untold-stays", 0, BIT(PLANT_STATE_UNTOLD_STAYS), 0, BIAS_NONE, 200, 205},
+	{"untold-stays", 0, BIT(PLANT_STATE_CREATE_STAYS), 0, BIAS_NONE, 200, 205},
 	{"lease-from-receive", 0, 0, BIT(PLANT_LEASE_FROM_RECEIVE), BIAS_LEASES, 1000, 38},
 	{"lease-no-round", 0, 0, BIT(PLANT_LEASE_NO_ROUND), BIAS_LEASES, 1000},
 	{"expire-early", 0, 0, BIT(PLANT_EXPIRE_EARLY), BIAS_NONE, 500},

@@ -305,7 +305,7 @@ struct sim_node {
 	uint64_t next_owner;
 	/* The data of env->keep_holder(), keep_untold() and keep_lost(). A reboot clears them. */
 	struct kept_holder kept[SIM_KEPT_MAX];
-	uint64_t untold[UNTOLD_MAX];
+	uint64_t untold[CREATES_MAX];
 	bool lost;
 	/* Processes whose locks the log did not know when the node was killed. A process that
 	 * resumes the session must notify all of them. */
@@ -313,7 +313,7 @@ struct sim_node {
 	struct core_task owed[SIM_CLIENTS_MAX + SIM_OWNERS_MAX];
 	size_t n_owed;
 	struct sim_uses known;
-	struct sim_record *records; /* utlist; owned: the data of env->keep_record() */
+	struct sim_record *records; /* utlist; owned: the data of env->journal_put() */
 	struct sim_heir {
 		bool waits; /* for a process that takes over this session: */
 		uint64_t session;
@@ -679,14 +679,14 @@ void restart_options(struct sim_node *n);
 /* --- heirs (heirs.c) ----------------------------------------------------------------- */
 
 void heirs_keep(
-	struct sim_node *n, enum kept_record kind, uint64_t id, const void *bytes, size_t len);
+	struct sim_node *n, enum journal_kind kind, uint64_t id, const void *bytes, size_t len);
 /* The machine goes down, or the node is removed. */
 void heirs_forget(struct sim_node *n);
 /* The process is being killed. False: no other one can take over. */
 bool heirs_begin(struct sim_node *n);
 /* Sets start->relay, which the caller frees, if the next process takes over. */
 void heirs_start(struct sim_node *n, struct node_start *start);
-/* core_listener.relayed */
+/* core_listener.taken_over */
 void heirs_taken_over(void *ctx);
 
 /* --- the simulator (world.c) --------------------------------------------------------- */

@@ -5,7 +5,7 @@ snapshots_wrap = ['-Wl,--wrap=fsync,--wrap=sync_file_range,--wrap=pwrite,--wrap=
 # What the tests of consensus run in.
 raft_world = ['raft/raft_fixture.c', 'raft/raft_fixture_disk.c', 'raft/raft_history.c']
 # And those of a node.
-node_world = ['node/node_fixture.c', 'node/node_disk.c', '../../fs/guard/legacy.c']
+node_world = ['node/node_fixture.c', 'node/node_disk.c', '../../fs/takeover/journal.c']
 # Each world is compiled once, for all tests in it.
 unit_worlds = []
 foreach world : [raft_world, node_world]

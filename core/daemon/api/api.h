@@ -37,8 +37,8 @@ struct api_options {
 	struct core *core;
 	struct tracer trace;
 	void *ctx;
-	void (*begin)(void *ctx);    /* called before each input: updates the core's time */
-	const Wire__RelayApi *relay; /* of the former process, borrowed; NULL: nothing */
+	void (*begin)(void *ctx);        /* called before each input: updates the core's time */
+	const Wire__SavedApi *inherited; /* from the predecessor, borrowed; NULL: nothing */
 	/* Replace this process by a new one. `done` is called once, with a text that says why not,
 	 * or with NULL just before that happens. */
 	void (*restart)(void *ctx, void (*done)(void *arg, const char *refusal), void *arg);
@@ -56,17 +56,18 @@ void api_turn(struct api *a);
 void api_give_notice(struct api *a, void (*may_stop)(void *ctx));
 void api_close(struct api *a, void (*closed)(void *ctx), void *ctx);
 
-/* --- a new process takes over (core/daemon/relay.h) ------------------------------------------- */
+/* --- a new process takes over (core/daemon/takeover/restart.h)
+ * ------------------------------------------- */
 
 /* While stopped, new requests wait, for this process or the next one. */
-void api_relay_stop(struct api *a, bool stop);
+void api_pause(struct api *a, bool stop);
 /* Why a new process cannot take over at this moment: a text for people, or NULL. */
-const char *api_relay_obstacle(const struct api *a);
+const char *api_drain_obstacle(const struct api *a);
 /* Writes down the connections for the next process; their descriptors are borrowed. Call this only
- * if there is no obstacle, and free the result with api_relay_written(). */
-void api_relay_write(const struct api *a, Wire__RelayApi *ret_w);
-void api_relay_written(Wire__RelayApi *w);
+ * if there is no obstacle, and free the result with api_free_connections(). */
+void api_save_connections(const struct api *a, Wire__SavedApi *ret_w);
+void api_free_connections(Wire__SavedApi *w);
 /* In the new process, right after api_open(): go on with these connections and their requests. */
-void api_relay_read(struct api *a, const Wire__RelayApi *w);
+void api_adopt_connections(struct api *a, const Wire__SavedApi *w);
 
 #endif

@@ -194,7 +194,7 @@ void api_locks_open(struct api *a)
 			"took its lock\"",
 			strerror(-rc));
 	}
-	adopt(a, a->o.relay != NULL);
+	adopt(a, a->o.inherited != NULL);
 }
 
 /* --- requests of their clients --------------------------------------------------------- */

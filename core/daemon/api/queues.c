@@ -465,9 +465,9 @@ void api_queues_open(struct api *a)
 {
 	core_pops_leased(a->o.core, take_over, a);
 	/* Older releases hand over a list of their own. */
-	for (size_t i = 0; a->o.relay != NULL && i < a->o.relay->n_jobs; i++) {
-		const Wire__RelayJob *w = a->o.relay->jobs[i];
-		struct core_pop *pop = core_pop_relayed(a->o.core, w->id, w->attempt);
+	for (size_t i = 0; a->o.inherited != NULL && i < a->o.inherited->n_jobs; i++) {
+		const Wire__SavedJob *w = a->o.inherited->jobs[i];
+		struct core_pop *pop = core_pop_inherited(a->o.core, w->id, w->attempt);
 		const struct core_pop_lease lease = {.ttl_ms = w->ttl_ms,
 			.uid = w->stranger ? API_NOBODY : 0,
 			.anonymous = w->stranger};

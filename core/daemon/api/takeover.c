@@ -65,7 +65,7 @@ void api_give_notice(struct api *a, void (*may_stop)(void *ctx))
 
 /* --- the old process ------------------------------------------------------------------- */
 
-void api_relay_stop(struct api *a, bool stop)
+void api_pause(struct api *a, bool stop)
 {
 	if (a->socket != NULL) {
 		httpd_pause(a->socket, stop);
@@ -75,7 +75,7 @@ void api_relay_stop(struct api *a, bool stop)
 	}
 }
 
-const char *api_relay_obstacle(const struct api *a)
+const char *api_drain_obstacle(const struct api *a)
 {
 	return (a->socket != NULL && httpd_is_busy(a->socket)) ||
 			       (a->tcp != NULL && httpd_is_busy(a->tcp))
@@ -84,17 +84,17 @@ const char *api_relay_obstacle(const struct api *a)
 }
 
 struct writing {
-	Wire__RelayApi *to;
+	Wire__SavedApi *to;
 	bool tcp;
 };
 
 static void write_connection(void *arg, const struct http_connection *c)
 {
 	const struct writing *w = arg;
-	Wire__RelayApi *to = w->to;
-	Wire__RelayConnection *one = xmalloc(sizeof *one);
+	Wire__SavedApi *to = w->to;
+	Wire__SavedConnection *one = xmalloc(sizeof *one);
 
-	wire__relay_connection__init(one);
+	wire__saved_connection__init(one);
 	one->fd = c->fd;
 	one->tcp = w->tcp;
 	one->request = (ProtobufCBinaryData){.data = (uint8_t *)c->request, .len = c->len};
@@ -104,9 +104,9 @@ static void write_connection(void *arg, const struct http_connection *c)
 	to->connections[to->n_connections++] = one;
 }
 
-void api_relay_write(const struct api *a, Wire__RelayApi *ret_w)
+void api_save_connections(const struct api *a, Wire__SavedApi *ret_w)
 {
-	wire__relay_api__init(ret_w);
+	wire__saved_api__init(ret_w);
 	if (a->socket != NULL) {
 		httpd_hand_over(a->socket, write_connection, &(struct writing){ret_w, false});
 	}
@@ -115,7 +115,7 @@ void api_relay_write(const struct api *a, Wire__RelayApi *ret_w)
 	}
 }
 
-void api_relay_written(Wire__RelayApi *w)
+void api_free_connections(Wire__SavedApi *w)
 {
 	for (size_t i = 0; i < w->n_connections; i++) {
 		free(w->connections[i]->request.data);
@@ -126,10 +126,10 @@ void api_relay_written(Wire__RelayApi *w)
 
 /* --- the new process ------------------------------------------------------------------- */
 
-void api_relay_read(struct api *a, const Wire__RelayApi *w)
+void api_adopt_connections(struct api *a, const Wire__SavedApi *w)
 {
 	for (size_t i = 0; i < w->n_connections; i++) {
-		const Wire__RelayConnection *from = w->connections[i];
+		const Wire__SavedConnection *from = w->connections[i];
 		struct httpd *h = from->tcp ? a->tcp : a->socket;
 		const struct http_connection c = {.fd = from->fd,
 			.request = (char *)from->request.data,

@@ -32,7 +32,7 @@ struct header {
 struct file {
 	struct header header;
 	uint32_t lost;
-	uint64_t untold[UNTOLD_MAX];
+	uint64_t untold[CREATES_MAX];
 	struct slot slots[KEPT_HOLDERS_MAX];
 };
 
@@ -168,7 +168,7 @@ int kept_open(const char *dir, struct kept **ret_kept, struct kept_holder **ret_
 
 void kept_put_untold(struct kept *k, uint32_t slot, uint64_t seq)
 {
-	ASSERT(slot < UNTOLD_MAX);
+	ASSERT(slot < CREATES_MAX);
 	__atomic_store_n(&k->file->untold[slot], seq, __ATOMIC_RELEASE);
 }
 

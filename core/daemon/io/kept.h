@@ -29,7 +29,7 @@ int kept_open(const char *dir, struct kept **ret_kept, struct kept_holder **ret_
 void kept_put(struct kept *k, uint32_t slot, const struct kept_holder *holder);
 /* See env->keep_untold(). A value stays, also across processes, until its slot is cleared. */
 void kept_put_untold(struct kept *k, uint32_t slot, uint64_t seq);
-/* UNTOLD_MAX numbers; borrowed. */
+/* CREATES_MAX numbers; borrowed. */
 const uint64_t *kept_untold(const struct kept *k);
 /* See env->keep_lost(). */
 void kept_put_lost(struct kept *k, bool lost);

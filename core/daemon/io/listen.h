@@ -22,7 +22,7 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 void listen_await_name(const char *addr);
 int listen_at(const struct sockaddr *addr, socklen_t len);
 
-/* --- sockets that stay open for the next process (core/daemon/relay.h)
+/* --- sockets that stay open for the next process (core/daemon/takeover/restart.h)
  * ---------------------------------
  */
 

@@ -148,7 +148,8 @@ static const struct option long_options[] = {
 	{"writeback", required_argument, NULL, OPT_WRITEBACK},
 	{"worry-after", required_argument, NULL, OPT_WORRY},
 	{"log-level", required_argument, NULL, OPT_LOG_LEVEL},
-	{"takes-over", required_argument, NULL, OPT_TAKES_OVER}, /* for core/daemon/relay.c only */
+	{"takes-over", required_argument, NULL,
+		OPT_TAKES_OVER}, /* for core/daemon/takeover/restart.c only */
 	{"help", no_argument, NULL, OPT_HELP},
 	{"version", no_argument, NULL, OPT_VERSION},
 	{0},

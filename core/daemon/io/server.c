@@ -372,7 +372,7 @@ struct node *server_node(struct server *s)
 	return s->node;
 }
 
-const char *server_relay_obstacle(const struct server *s)
+const char *server_drain_obstacle(const struct server *s)
 {
 	return peers_are_renewing(s->peers) ? "the secret is being changed" : NULL;
 }
@@ -385,9 +385,9 @@ uint64_t server_data_bytes(const struct server *s)
 	return s->o.store != NULL ? 0 : usage.bytes;
 }
 
-/* The lease has two thirds of its time left at least (node_relay_obstacle()). Besides reading, the
+/* The lease has two thirds of its time left at least (node_drain_obstacle()). Besides reading, the
  * next process needs time for its session. */
-const char *server_relay_refusal(const struct server *s)
+const char *server_restart_refusal(const struct server *s)
 {
 	uint64_t bytes = server_data_bytes(s);
 	uint64_t since = bytes - MIN(bytes, s->read_bytes);

@@ -35,9 +35,9 @@ struct server_options {
 	size_t segment_bytes;            /* 0: the log's default */
 	const uint8_t *relay; /* as in struct node_start; borrowed during server_open() */
 	size_t relay_len;
-	/* env->keep_record(); NULL: nothing is kept. */
-	void (*keep_record)(
-		void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len);
+	/* env->journal_put(); NULL: nothing is kept. */
+	void (*journal_put)(
+		void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len);
 	void *keep_ctx;
 	struct tracer trace;
 };
@@ -70,11 +70,11 @@ void server_input(struct server *s);
  * commands, which go to the leader at that end. */
 bool server_answer(struct server *s);
 
-/* Why a new process cannot take over at this moment (core/daemon/relay.h): a text for people, or
- * NULL. */
-const char *server_relay_obstacle(const struct server *s);
+/* Why a new process cannot take over at this moment (core/daemon/takeover/restart.h): a text for
+ * people, or NULL. */
+const char *server_drain_obstacle(const struct server *s);
 /* Why it is of no use to wait for a better moment: a text for people, or NULL. */
-const char *server_relay_refusal(const struct server *s);
+const char *server_restart_refusal(const struct server *s);
 
 void server_shutdown(struct server *s, uint32_t max_ms);
 /* Closes log, files and streams, frees `s`, and then calls `closed`. */

@@ -130,13 +130,13 @@ static void env_keep_holder(void *ctx, uint32_t slot, const struct kept_holder *
 	kept_put(((struct server *)ctx)->kept, slot, holder);
 }
 
-static void env_keep_record(
-	void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len)
+static void env_journal_put(
+	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
 {
 	const struct server *s = ctx;
 
-	if (s->o.keep_record != NULL) {
-		s->o.keep_record(s->o.keep_ctx, kind, id, bytes, len);
+	if (s->o.journal_put != NULL) {
+		s->o.journal_put(s->o.keep_ctx, kind, id, bytes, len);
 	}
 }
 
@@ -246,7 +246,7 @@ void server_make_env(struct server *s)
 		.silent_ms = env_silent_ms,
 		.fault = env_fault,
 		.keep_holder = env_keep_holder,
-		.keep_record = env_keep_record,
+		.journal_put = env_journal_put,
 		.keep_untold = env_keep_untold,
 		.keep_lost = env_keep_lost,
 		.is_lost = env_is_lost,

@@ -18,9 +18,9 @@
 
 #include "coordfs/clock.h"
 #include "coordfs/util.h"
-#include "fs/guard/former.h"
-#include "fs/guard/guard.h"
-#include "fs/guard/keeper.h"
+#include "fs/takeover/former.h"
+#include "fs/takeover/guard.h"
+#include "fs/takeover/keeper.h"
 
 #define NOBODY 65534
 #define FORMAT 1
@@ -68,7 +68,7 @@ static void the_next_process_gets_the_mount_and_the_journal(void **state)
 	char args[4][16];
 	char *argv[] = {(char[]){GUARD_NAME}, dir, args[0], args[1], args[2], args[3], NULL};
 	struct guard_table *table;
-	struct legacy *journal, *found;
+	struct journal *journal, *found;
 	int coordd[2], mount[2], listener, mount_fd;
 	unsigned number;
 	char byte;
@@ -76,17 +76,17 @@ static void the_next_process_gets_the_mount_and_the_journal(void **state)
 
 	(void)state;
 	assert_int_equal(guard_table_new(SIGTERM, &table), 0);
-	assert_int_equal(legacy_new(FORMAT, &journal), 0);
+	assert_int_equal(journal_new(FORMAT, &journal), 0);
 	assert_int_equal(pipe(coordd), 0);
 	assert_int_equal(pipe(mount), 0);
-	legacy_lease(journal, 7, 7, clock_boot_ms() + 60000);
-	legacy_head(journal)->whole = 1;
+	journal_lease(journal, 7, 7, clock_boot_ms() + 60000);
+	journal_head(journal)->whole = 1;
 	listener = guard_socket_open(dir, &number);
 	guard_table_shared(table)->listener = listener;
 	(void)sprintf(args[0], "%d", guard_table_fd(table));
 	(void)sprintf(args[1], "%d", coordd[0]);
 	(void)sprintf(args[2], "%d", mount[1]);
-	(void)sprintf(args[3], "%d", legacy_fd(journal));
+	(void)sprintf(args[3], "%d", journal_fd(journal));
 	guard = fork();
 	if (guard == 0) {
 		_exit(guard_main(6, argv, on_lost));
@@ -94,15 +94,15 @@ static void the_next_process_gets_the_mount_and_the_journal(void **state)
 
 	found = former_find(dir, FORMAT, &mount_fd);
 	assert_non_null(found);
-	assert_int_equal(legacy_head(found)->session, 7);
+	assert_int_equal(journal_head(found)->session, 7);
 	assert_int_equal(write(mount_fd, "x", 1), 1);
 	assert_int_equal(read(mount[0], &byte, 1), 1);
 
 	(void)close(coordd[1]);
 	expect_success(guard);
 	guard_socket_close(dir, number, listener);
-	legacy_delete(found);
-	legacy_delete(journal);
+	journal_delete(found);
+	journal_delete(journal);
 	guard_table_delete(table);
 }
 

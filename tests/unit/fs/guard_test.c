@@ -20,9 +20,9 @@
 
 #include "coordfs/clock.h"
 #include "coordfs/util.h"
-#include "fs/guard/guard.h"
-#include "fs/guard/keeper.h"
-#include "fs/guard/table.h"
+#include "fs/takeover/guard.h"
+#include "fs/takeover/keeper.h"
+#include "fs/takeover/holders.h"
 #include "fs/proc/task.h"
 
 #define DUE 5000

@@ -13,29 +13,29 @@
 #include <unistd.h>
 
 #include "coordfs/util.h"
-#include "fs/guard/legacy.h"
+#include "fs/takeover/journal.h"
 
 #define FORMAT 2u
 
 static int setup(void **state)
 {
-	struct legacy *l;
+	struct journal *l;
 
-	assert_int_equal(legacy_new(FORMAT, &l), 0);
-	legacy_head(l)->whole = 1;
+	assert_int_equal(journal_new(FORMAT, &l), 0);
+	journal_head(l)->whole = 1;
 	*state = l;
 	return 0;
 }
 
 static int teardown(void **state)
 {
-	legacy_delete(*state);
+	journal_delete(*state);
 	return 0;
 }
 
-static void put(struct legacy *l, uint32_t kind, uint64_t id, const char *text)
+static void put(struct journal *l, uint32_t kind, uint64_t id, const char *text)
 {
-	legacy_put(l, kind, id, text, text == NULL ? 0 : strlen(text));
+	journal_put(l, kind, id, text, text == NULL ? 0 : strlen(text));
 }
 
 static void write_text(void *arg, uint32_t kind, uint64_t id, const void *bytes, size_t len)
@@ -47,20 +47,20 @@ static void write_text(void *arg, uint32_t kind, uint64_t id, const void *bytes,
 }
 
 /* The process is killed now: what does the next one find? */
-static void assert_left(const struct legacy *l, const char *text)
+static void assert_left(const struct journal *l, const char *text)
 {
 	char found[256] = "";
-	struct legacy *next;
+	struct journal *next;
 
-	assert_int_equal(legacy_open(dup(legacy_fd(l)), FORMAT, &next), 0);
-	legacy_each(next, write_text, found);
+	assert_int_equal(journal_open(dup(journal_fd(l)), FORMAT, &next), 0);
+	journal_each(next, write_text, found);
 	assert_string_equal(found, text);
-	legacy_delete(next);
+	journal_delete(next);
 }
 
 static void the_last_record_of_each_number_counts(void **state)
 {
-	struct legacy *l = *state;
+	struct journal *l = *state;
 
 	assert_left(l, "");
 	put(l, 2, 1, "one");
@@ -77,48 +77,48 @@ static void the_last_record_of_each_number_counts(void **state)
 
 static void records_count_with_the_answer_that_tells_them(void **state)
 {
-	struct legacy *l = *state;
+	struct journal *l = *state;
 	struct iovec answer = {.iov_base = (void *)(uintptr_t) "yes", .iov_len = 3};
 
 	put(l, 1, 1, "before");
-	legacy_hold(l);
+	journal_hold(l);
 	put(l, 1, 2, "told");
 	assert_left(l, "1.1=before ");
-	legacy_answer(l, &answer, 1);
-	assert_int_equal(legacy_head(l)->answer_len, 3);
-	assert_memory_equal(legacy_head(l)->answer, "yes", 3);
+	journal_answer(l, &answer, 1);
+	assert_int_equal(journal_head(l)->answer_len, 3);
+	assert_memory_equal(journal_head(l)->answer, "yes", 3);
 	assert_left(l, "1.1=before 1.2=told ");
-	legacy_answered(l);
-	assert_int_equal(legacy_head(l)->answer_len, 0);
+	journal_answered(l);
+	assert_int_equal(journal_head(l)->answer_len, 0);
 	assert_left(l, "1.1=before 1.2=told ");
 }
 
 /* If the process is killed, the request is made again. */
 static void a_long_answer_is_not_kept(void **state)
 {
-	struct legacy *l = *state;
-	static char bytes[LEGACY_ANSWER_MAX];
+	struct journal *l = *state;
+	static char bytes[JOURNAL_ANSWER_MAX];
 	struct iovec answer[2] = {{bytes, 16}, {bytes, sizeof(bytes)}};
 
-	legacy_hold(l);
+	journal_hold(l);
 	put(l, 1, 2, "told");
-	legacy_answer(l, answer, 2);
-	assert_int_equal(legacy_head(l)->answer_len, 0);
+	journal_answer(l, answer, 2);
+	assert_int_equal(journal_head(l)->answer_len, 0);
 	assert_left(l, "");
-	legacy_answered(l);
+	journal_answered(l);
 	assert_left(l, "1.2=told ");
 }
 
 /* More bytes than the memory has, in records that replace each other. */
 static void old_records_make_room(void **state)
 {
-	struct legacy *l = *state;
+	struct journal *l = *state;
 	size_t len = 1 << 20;
 	char *bytes = xcalloc(1, len);
 
 	put(l, 1, 1, "first");
 	for (unsigned i = 0; i < 3000; i++) {
-		legacy_put(l, 2, 5, bytes, len);
+		journal_put(l, 2, 5, bytes, len);
 	}
 	put(l, 2, 5, "last");
 	put(l, 1, 2, "second");
@@ -128,8 +128,8 @@ static void old_records_make_room(void **state)
 
 static void a_damaged_memory_is_refused(void **state)
 {
-	struct legacy *l = *state, *next;
-	struct legacy_head *head = legacy_head(l);
+	struct journal *l = *state, *next;
+	struct journal_head *head = journal_head(l);
 	uint64_t end;
 
 	put(l, 1, 1, "one");
@@ -138,7 +138,7 @@ static void a_damaged_memory_is_refused(void **state)
 		head->end = i == 0 ? 0 : i == 1 ? UINT64_MAX : i == 2 ? end - 1 : end;
 		head->whole = i != 3;
 		head->format = i == 4 ? FORMAT + 1 : FORMAT;
-		assert_int_equal(legacy_open(dup(legacy_fd(l)), FORMAT, &next), -EPROTO);
+		assert_int_equal(journal_open(dup(journal_fd(l)), FORMAT, &next), -EPROTO);
 	}
 	head->format = FORMAT;
 	assert_left(l, "1.1=one ");
@@ -146,10 +146,10 @@ static void a_damaged_memory_is_refused(void **state)
 
 static void a_void_one_is_refused(void **state)
 {
-	struct legacy *next;
+	struct journal *next;
 
-	legacy_void(*state);
-	assert_int_equal(legacy_open(dup(legacy_fd(*state)), FORMAT, &next), -EPROTO);
+	journal_void(*state);
+	assert_int_equal(journal_open(dup(journal_fd(*state)), FORMAT, &next), -EPROTO);
 }
 
 int main(void)

@@ -107,13 +107,13 @@ static void what_is_said_of_the_session_stays_until_something_else_is(void **sta
 
 	assert_false(kept_lost(p->kept));
 	kept_put_lost(p->kept, true);
-	kept_put_untold(p->kept, UNTOLD_MAX - 1, 43);
+	kept_put_untold(p->kept, CREATES_MAX - 1, 43);
 	kept_put_untold(p->kept, 0, 42);
 	reopen(p);
 	reopen(p);
 	assert_true(kept_lost(p->kept));
 	assert_int_equal(kept_untold(p->kept)[0], 42);
-	assert_int_equal(kept_untold(p->kept)[UNTOLD_MAX - 1], 43);
+	assert_int_equal(kept_untold(p->kept)[CREATES_MAX - 1], 43);
 	kept_put_lost(p->kept, false);
 	kept_put_untold(p->kept, 0, 0);
 	reopen(p);

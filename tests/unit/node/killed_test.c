@@ -4,14 +4,14 @@
 #include "tests/unit/node/queue_node_fixture.h"
 
 #include "core/node/left.h"
-#include "fs/guard/legacy.h"
+#include "fs/takeover/journal.h"
 
 static int setup(void **state)
 {
 	struct world *w = world_new_with(3, true);
 
 	for (uint64_t id = 1; id <= 3; id++) {
-		assert_int_equal(legacy_new(1, &w->boxes[id].notes), 0);
+		assert_int_equal(journal_new(1, &w->boxes[id].notes), 0);
 	}
 	elect(w, 1);
 	*state = w;
@@ -21,11 +21,11 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	struct world *w = *state;
-	struct legacy *notes[] = {w->boxes[1].notes, w->boxes[2].notes, w->boxes[3].notes};
+	struct journal *notes[] = {w->boxes[1].notes, w->boxes[2].notes, w->boxes[3].notes};
 
 	world_free(w);
 	for (size_t i = 0; i < ARRAY_SIZE(notes); i++) {
-		legacy_delete(notes[i]);
+		journal_delete(notes[i]);
 	}
 	return 0;
 }
@@ -46,15 +46,15 @@ static void kill_node(struct world *w, uint64_t id)
 	left.node.session = node_session(b->node);
 	left.node.incarnation = node_incarnation(b->node);
 	left.node.lease_end_ms = node_lease_end(b->node);
-	legacy_each(b->notes, add, &left);
+	journal_each(b->notes, add, &left);
 	assert_false(left.unusable);
 	left_pack(&left, &packed, &len);
 	left_fini(&left);
 	b->relay.len = 0;
 	wire_buf_append(&b->relay, packed, len);
 	free(packed);
-	legacy_delete(b->notes);
-	assert_int_equal(legacy_new(1, &b->notes), 0);
+	journal_delete(b->notes);
+	assert_int_equal(journal_new(1, &b->notes), 0);
 	crash(w, id);
 }
 
@@ -97,7 +97,7 @@ static void holders_and_waiters_go_on(void **state)
 	lock(w, 3, "y", 6, EX, &third);
 	lock(w, 3, "x", 9, EX, &late);
 	pass(w, 50);
-	w->boxes[2].relayed = ask_again;
+	w->boxes[2].taken_over = ask_again;
 	kill_node(w, 2);
 	go_on(w, 2);
 	assert_waits(&late);
@@ -212,7 +212,7 @@ static void with_an_older_member_the_holders_are_told(void **state)
 	pass(w, 50);
 	assert_answer(&made, ST_OK);
 	crash(w, 3);
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_RELAY - 1);
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_TAKEOVER - 1);
 	kill_node(w, 2);
 	restart(w, 2);
 	pass(w, 1000);

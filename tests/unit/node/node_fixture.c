@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "fs/guard/legacy.h"
+#include "fs/takeover/journal.h"
 
 #define STEP_MS 5u
 
@@ -167,19 +167,19 @@ static void env_keep_holder(void *ctx, uint32_t slot, const struct kept_holder *
 	b->kept[slot] = holder == NULL ? (struct kept_holder){0} : *holder;
 }
 
-static void env_keep_record(
-	void *ctx, enum kept_record kind, uint64_t id, const void *bytes, size_t len)
+static void env_journal_put(
+	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
 {
 	struct box *b = ctx;
 
 	if (b->notes != NULL) {
-		legacy_put(b->notes, kind, id, bytes, len);
+		journal_put(b->notes, kind, id, bytes, len);
 	}
 }
 
 static void env_keep_untold(void *ctx, uint32_t slot, uint64_t seq)
 {
-	assert_true(slot < UNTOLD_MAX);
+	assert_true(slot < CREATES_MAX);
 	((struct box *)ctx)->untold[slot] = seq;
 }
 
@@ -203,15 +203,15 @@ static void on_orphan(void *ctx, const struct core_task *task, const struct core
 	((struct box *)ctx)->orphans++;
 }
 
-static void on_relayed(void *ctx)
+static void on_taken_over(void *ctx)
 {
 	struct box *b = ctx;
-	void (*relayed)(struct world * w, uint64_t id) = TAKE(b->relayed);
+	void (*taken_over)(struct world * w, uint64_t id) = TAKE(b->taken_over);
 
-	if (relayed != NULL) {
-		relayed(b->w, b->id);
+	if (taken_over != NULL) {
+		taken_over(b->w, b->id);
 	}
-	node_relay_end(b->node);
+	node_takeover_end(b->node);
 }
 
 /* --- nodes ------------------------------------------------------------------------------- */
@@ -240,7 +240,7 @@ static void box_init(struct world *w, uint64_t id)
 		.silent_ms = env_silent_ms,
 		.fault = env_fault,
 		.keep_holder = env_keep_holder,
-		.keep_record = env_keep_record,
+		.journal_put = env_journal_put,
 		.keep_untold = env_keep_untold,
 		.keep_lost = env_keep_lost,
 		.is_lost = env_is_lost,
@@ -268,8 +268,10 @@ static size_t kept_compact(struct box *b)
 void restart(struct world *w, uint64_t id)
 {
 	struct box *b = &w->boxes[id];
-	struct core_listener listener = {
-		.ctx = b, .session_lost = on_lost, .orphan = on_orphan, .relayed = on_relayed};
+	struct core_listener listener = {.ctx = b,
+		.session_lost = on_lost,
+		.orphan = on_orphan,
+		.taken_over = on_taken_over};
 	struct node_options o = w->options;
 	struct node_start start = {
 		.snapshot = b->snapshot != NULL, .resume = !b->session_lost, .untold = b->untold};
@@ -322,12 +324,12 @@ void hand_over_node(struct world *w, uint64_t id)
 {
 	struct node *n = node_at(w, id);
 
-	node_relay_prepare(n, true);
-	for (unsigned i = 0; i < 200 && node_relay_obstacle(n, true) != NULL; i++) {
+	node_drain(n, true);
+	for (unsigned i = 0; i < 200 && node_drain_obstacle(n, true) != NULL; i++) {
 		pass(w, STEP_MS);
 	}
-	assert_null(node_relay_obstacle(n, true));
-	node_relay_write(n, &w->boxes[id].relay);
+	assert_null(node_drain_obstacle(n, true));
+	node_save(n, &w->boxes[id].relay);
 	crash(w, id);
 }
 

@@ -27,7 +27,7 @@
 
 struct disk_op;
 struct frame;
-struct legacy;
+struct journal;
 
 struct box {
 	struct world *w;
@@ -67,13 +67,13 @@ struct box {
 
 	/* Memory that outlives the process. */
 	struct kept_holder kept[KEPT_MAX];
-	uint64_t untold[UNTOLD_MAX];
+	uint64_t untold[CREATES_MAX];
 	bool session_lost;
 
 	struct wire_buf relay; /* from the former process; empty: it has not handed over */
-	/* Asks again, from core_listener.relayed, for what the former process had under way. */
-	void (*relayed)(struct world *w, uint64_t id);
-	struct legacy *notes; /* for env->keep_record(); NULL: nothing is kept */
+	/* Asks again, from core_listener.taken_over, for what the former process had under way. */
+	void (*taken_over)(struct world *w, uint64_t id);
+	struct journal *notes; /* for env->journal_put(); NULL: nothing is kept */
 
 	unsigned lost;    /* calls of session_lost */
 	unsigned orphans; /* calls of orphan */

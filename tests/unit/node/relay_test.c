@@ -1,5 +1,5 @@
 /*
- * relay_test.c - a process hands its node over to a new one: core/node/relay.c.
+ * relay_test.c - a process hands its node over to a new one: core/node/takeover.c.
  */
 #include "tests/unit/node/queue_node_fixture.h"
 
@@ -52,7 +52,7 @@ static void holders_and_waiters_go_on(void **state)
 	lock(w, 3, "y", 6, EX, &third);
 	lock(w, 3, "x", 9, EX, &late);
 	pass(w, 50);
-	w->boxes[2].relayed = ask_again;
+	w->boxes[2].taken_over = ask_again;
 	relay(w, 2);
 	assert_int_equal(node_session(node_at(w, 2)), session);
 	assert_undisturbed(w, 2);
@@ -84,7 +84,7 @@ static void a_lock_that_is_granted_between_the_processes_is_not_lost(void **stat
 	unlock(w, 3, "y", 5);
 	pass(w, 50);
 	assert_int_equal(holder_node(w, 1, "y"), 2);
-	w->boxes[2].relayed = ask_again;
+	w->boxes[2].taken_over = ask_again;
 	restart(w, 2);
 	pass(w, 500);
 	assert_answer(&again, ST_OK);
@@ -111,7 +111,7 @@ static void a_caller_that_is_interrupted_after_that_gives_it_back(void **state)
 	hand_over_node(w, 2);
 	unlock(w, 3, "y", 5);
 	pass(w, 50);
-	w->boxes[2].relayed = interrupt_again;
+	w->boxes[2].taken_over = interrupt_again;
 	restart(w, 2);
 	pass(w, 500);
 	assert_answer(&again, ST_CANCELLED);
@@ -134,7 +134,7 @@ static void a_request_for_a_range_keeps_its_place(void **state)
 	pass(w, 50);
 	lock_range(w, 3, "y", 6, EX, (struct core_range){15, 25}, &later);
 	pass(w, 50);
-	w->boxes[2].relayed = range_again;
+	w->boxes[2].taken_over = range_again;
 	relay(w, 2);
 	assert_lock(w, "y", 1, 2);
 	unlock_range(w, 3, "y", 5, CORE_RANGE_WHOLE);
@@ -305,10 +305,10 @@ static void a_node_that_does_not_hand_over_after_all_goes_on(void **state)
 	struct world *w = *state;
 
 	lock_now(w, 2, "x", 7);
-	node_relay_prepare(node_at(w, 2), true);
+	node_drain(node_at(w, 2), true);
 	pass(w, 100);
-	assert_null(node_relay_obstacle(node_at(w, 2), true));
-	node_relay_prepare(node_at(w, 2), false);
+	assert_null(node_drain_obstacle(node_at(w, 2), true));
+	node_drain(node_at(w, 2), false);
 	lock_now(w, 2, "y", 8);
 	unlock(w, 2, "x", 7);
 	unlock(w, 2, "y", 8);
@@ -321,28 +321,28 @@ static void a_node_that_hears_nothing_does_not_hand_over(void **state)
 {
 	struct world *w = *state;
 
-	node_relay_prepare(node_at(w, 2), true);
+	node_drain(node_at(w, 2), true);
 	pass(w, 200);
-	assert_null(node_relay_obstacle(node_at(w, 2), true));
+	assert_null(node_drain_obstacle(node_at(w, 2), true));
 	isolate(w, 2);
 	pass(w, TTL_MS / 2);
 	assert_int_not_equal(node_lease_end(node_at(w, 2)), 0);
 	assert_string_equal(
-		node_relay_obstacle(node_at(w, 2), true), "the cluster does not answer");
+		node_drain_obstacle(node_at(w, 2), true), "the cluster does not answer");
 }
 
-static void all_members_must_know_of_relays(void **state)
+static void all_members_must_know_of_takeovers(void **state)
 {
 	struct world *w = *state;
 
-	node_relay_prepare(node_at(w, 2), true);
+	node_drain(node_at(w, 2), true);
 	crash(w, 3);
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_RELAY - 1);
-	assert_non_null(strstr(node_relay_obstacle(node_at(w, 2), false), "older release"));
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_TAKEOVER - 1);
+	assert_non_null(strstr(node_drain_obstacle(node_at(w, 2), false), "older release"));
 	restart(w, 3);
 	(void)settled_leader(w);
 	pass(w, 200);
-	assert_null(node_relay_obstacle(node_at(w, 2), false));
+	assert_null(node_drain_obstacle(node_at(w, 2), false));
 }
 
 /* An older process takes over from a newer one, which has written more. */
@@ -360,7 +360,7 @@ static void what_the_next_process_does_not_know_is_skipped(void **state)
 	assert_lock(w, "x", 1, 0);
 }
 
-static void after_a_relay_a_crash_is_a_crash(void **state)
+static void after_a_restart_a_crash_is_a_crash(void **state)
 {
 	struct world *w = *state;
 	struct ask other;
@@ -382,7 +382,7 @@ static uint64_t message;
 
 static void take_again(struct world *w, uint64_t id)
 {
-	in_hand.pop = core_pop_relayed(core_at(w, id), message, 0);
+	in_hand.pop = core_pop_inherited(core_at(w, id), message, 0);
 }
 
 static void hold_message(struct world *w, uint64_t id)
@@ -406,7 +406,7 @@ static void a_message_in_hand_stays_there(void **state)
 
 	for (uint64_t id = 2; id <= 3; id++) { /* one of them owns the queue, or node 1 does */
 		hold_message(w, id);
-		w->boxes[id].relayed = take_again;
+		w->boxes[id].taken_over = take_again;
 		relay(w, id);
 		a_while(w);
 		assert_non_null(in_hand.pop);
@@ -462,9 +462,9 @@ int main(void)
 		TEST(one_node_alone_takes_over_from_itself),
 		TEST(a_node_that_does_not_hand_over_after_all_goes_on),
 		TEST(a_node_that_hears_nothing_does_not_hand_over),
-		TEST(all_members_must_know_of_relays),
+		TEST(all_members_must_know_of_takeovers),
 		TEST(what_the_next_process_does_not_know_is_skipped),
-		TEST(after_a_relay_a_crash_is_a_crash),
+		TEST(after_a_restart_a_crash_is_a_crash),
 		TEST(a_message_in_hand_stays_there),
 		TEST(a_message_that_nobody_takes_again_has_failed),
 	};

@@ -163,7 +163,7 @@ static void resume_keeps_what_clients_hold_and_ends_what_they_wait_for(void **st
 	assert_null(lock_named(f, "late"));
 }
 
-static void relay_keeps_all_that_the_session_has(void **state)
+static void a_takeover_keeps_all_that_the_session_has(void **state)
 {
 	struct state_fixture *f = *state;
 	const struct who ann2 = {1, 2}, ann3 = {1, 3};
@@ -174,7 +174,7 @@ static void relay_keeps_all_that_the_session_has(void **state)
 	acquire(f, bob, "y", EX);
 	acquire(f, ann2, "y", EX); /* waits: seq 2 */
 	acquire(f, cid, "x", EX);
-	relay_session(f, 1);
+	restart_session(f, 1);
 	assert_events(f, "resumed 1");
 	assert_int_equal(f->nodes[1].session, session);
 	assert_true(f->nodes[1].incarnation > incarnation);
@@ -482,7 +482,7 @@ int main(void)
 		unit_test_with_state(resume_keeps_the_session_and_drops_what_descriptors_held),
 		unit_test_with_state(resume_keeps_what_clients_hold_and_ends_what_they_wait_for),
 		unit_test_with_state(a_crash_ends_what_clients_wait_for),
-		unit_test_with_state(relay_keeps_all_that_the_session_has),
+		unit_test_with_state(a_takeover_keeps_all_that_the_session_has),
 		unit_test_with_state(resume_without_a_live_session_opens_one),
 		unit_test_with_state(open_that_replaces_another_incarnation_has_no_effect),
 		unit_test_with_state(node_0_gets_no_session),

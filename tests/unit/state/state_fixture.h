@@ -123,7 +123,7 @@ static inline void on_session(void *ctx, const struct session *s, enum session_e
 	for (const struct claim *c = s->claims; c != NULL; c = c->session_next) {
 		assert_int_equal(what, SESSION_RESUMED);
 		/* Only these are kept, unless the process was relieved in an orderly way. */
-		assert_true(s->relayed || c->name || c->lease_ms != 0);
+		assert_true(s->takeover || c->name || c->lease_ms != 0);
 	}
 	(void)snprintf(node, sizeof node, "%llu", (unsigned long long)s->node);
 	event(f, words[what], node);
@@ -224,13 +224,13 @@ static inline void take_over_session(struct state_fixture *f, uint64_t node, boo
 	open.nonce = ++f->nodes[node].nonce;
 	open.ttl_ms = 5000;
 	open.resume = true;
-	open.relayed = true;
+	open.takeover = true;
 	open.crashed = crashed;
 	open.replaces = f->nodes[node].incarnation;
 	open_with(f, &open);
 }
 
-static inline void relay_session(struct state_fixture *f, uint64_t node)
+static inline void restart_session(struct state_fixture *f, uint64_t node)
 {
 	take_over_session(f, node, false);
 }

@@ -48,8 +48,9 @@ int tls_init(
  * `cluster`, but comes from anybody. -EACCES: it is not. */
 int tls_init_guest(struct tls *t, const char *authority, const char *cluster);
 /* The stretched secret, TLS_SEED_BYTES long, which the next process would need a tenth of a second
- * to compute (core/daemon/relay.h): tls_init() uses it if the secret is the same. Borrowed until
- * the next tls_init(), which may run in a thread: see peers_are_renewing(). NULL: none. */
+ * to compute (core/daemon/takeover/restart.h): tls_init() uses it if the secret is the same.
+ * Borrowed until the next tls_init(), which may run in a thread: see peers_are_renewing(). NULL:
+ * none. */
 const uint8_t *tls_seed(const char **ret_secret);
 void tls_inherit(const char *secret, const uint8_t *seed);
 /* `t` may be zero. */

@@ -1,0 +1,459 @@
+/*
+ * restart.c - see restart.h.
+ */
+#include "core/daemon/takeover/restart.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "core/daemon/io/listen.h"
+#include "core/daemon/io/peers/tls.h"
+#include "core/wire.h"
+
+#define ENVIRONMENT "COORDFS_RELAY"
+/* For the preparations, which under load need several attempts. */
+#define LIMIT_MS 10000
+/* Programs wait for so long at most; then the node serves for PAUSE_MS before the next attempt,
+ * which may take twice as long, up to STOP_MAX_MS: a commit takes half a second on some disks. */
+#define STOP_MS 100
+#define PAUSE_MS 100
+#define STOP_MAX_MS 800
+#define LOOK_MS 2
+
+enum restart_step {
+	RESTART_IDLE,
+	RESTART_CHECKS,
+	RESTART_DRAINS,
+	RESTART_PAUSES,
+	RESTART_LEAVES, /* the answer is on its way to the one that has asked */
+};
+
+struct restart {
+	struct restart_options o;
+	const char *program;
+	enum restart_step step;
+	uv_process_t check;
+	uv_timer_t timer;
+	uint64_t until_ms;
+	uint64_t step_ms; /* uv_now(): when the step began, or may be tried */
+	uint64_t stop_ms; /* limit of the present attempt */
+	void (*done)(void *arg, const char *refusal);
+	void *arg;
+};
+
+static struct restart relay;
+
+/* --- the new process -------------------------------------------------------------------------- */
+
+/* The connections of HTTP clients are passed on without duplicates: there may be thousands. */
+static void set_flags(const Wire__SavedApi *api, int flags)
+{
+	for (size_t i = 0; i < api->n_connections; i++) {
+		(void)fcntl(
+			api->connections[i]->fd, F_SETFD, flags); /* cannot fail for an open one */
+	}
+}
+
+static Wire__SavedProcess *read_memory(int fd)
+{
+	off_t len = lseek(fd, 0, SEEK_END);
+	void *data = len <= 0 ? MAP_FAILED : mmap(NULL, (size_t)len, PROT_READ, MAP_PRIVATE, fd, 0);
+	Wire__SavedProcess *w;
+
+	if (data == MAP_FAILED) {
+		return NULL;
+	}
+	w = wire__saved_process__unpack(NULL, (size_t)len, data);
+	(void)munmap(data, (size_t)len); /* cannot fail */
+	return w;
+}
+
+Wire__SavedProcess *restart_inherit(char **ret_program)
+{
+	const char *text = getenv(ENVIRONMENT);
+	int fd = text == NULL ? -1 : atoi(text);
+	Wire__SavedProcess *w;
+
+	*ret_program = realpath("/proc/self/exe", NULL);
+	if (text == NULL) {
+		return NULL;
+	}
+	(void)unsetenv(ENVIRONMENT); /* cannot fail for this name */
+	w = read_memory(fd);
+	(void)close(fd); /* only read from */
+	for (size_t i = 0; w != NULL && i < w->n_sockets; i++) {
+		(void)fcntl(w->sockets[i]->fd, F_SETFD, FD_CLOEXEC); /* else a child has it, too */
+		listen_inherit(w->sockets[i]->at, w->sockets[i]->fd);
+	}
+	if (w != NULL && w->api != NULL) {
+		set_flags(w->api, FD_CLOEXEC);
+	}
+	if (w != NULL && w->seed.len == TLS_SEED_BYTES) {
+		tls_inherit(w->secret, w->seed.data);
+	}
+	if (w != NULL && w->mount.len > 0) {
+		(void)fcntl(w->mount_fd, F_SETFD, FD_CLOEXEC);
+	}
+	return w;
+}
+
+/* --- the end of the old one ------------------------------------------------------------------- */
+
+/* Libraries open sockets that any new program would keep open. */
+static void close_at_exec(void)
+{
+	DIR *dir = opendir("/proc/self/fd");
+	const struct dirent *e;
+
+	while (dir != NULL && (e = readdir(dir)) != NULL) {
+		int fd = atoi(e->d_name);
+
+		if (fd > STDERR_FILENO) {
+			(void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* cannot fail for an open one */
+		}
+	}
+	if (dir != NULL) {
+		(void)closedir(dir); /* was only read */
+	}
+}
+
+/* Descriptors for the next process. */
+struct passed {
+	Wire__SavedSocket sockets[8];
+	Wire__SavedSocket *refs[8];
+	size_t n;
+};
+
+static int pass_on(int fd)
+{
+	return fcntl(fd, F_DUPFD, STDERR_FILENO + 1); /* without FD_CLOEXEC */
+}
+
+static void pass_socket(void *arg, const char *at, int fd)
+{
+	struct passed *p = arg;
+	int passed = p->n < ARRAY_SIZE(p->sockets) ? pass_on(fd) : -1;
+
+	if (passed >= 0) {
+		wire__saved_socket__init(&p->sockets[p->n]);
+		p->sockets[p->n].at = (char *)(uintptr_t)at; /* only read */
+		p->sockets[p->n].fd = passed;
+		p->refs[p->n] = &p->sockets[p->n];
+		p->n++;
+	}
+}
+
+static int write_memory(const Wire__SavedProcess *w)
+{
+	size_t len = wire__saved_process__get_packed_size(w);
+	int fd = memfd_create("coordd", 0);
+	void *data = MAP_FAILED;
+
+	if (fd >= 0 && ftruncate(fd, (off_t)len) == 0) {
+		data = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	}
+	if (data == MAP_FAILED) {
+		if (fd >= 0) {
+			(void)close(fd); /* nobody needs it */
+		}
+		return -1;
+	}
+	(void)wire__saved_process__pack(w, data); /* returns `len` */
+	(void)munmap(data, len);                  /* cannot fail */
+	return fd;
+}
+
+/* The policy stays when the program is replaced, and new threads do not inherit it. Ordinary users
+ * may not clear SCHED_RESET_ON_FORK, so it stays as well. */
+void restart_hurry(bool on)
+{
+	const struct sched_param priority = {.sched_priority = on ? 1 : 0};
+	int hurried = SCHED_RR | SCHED_RESET_ON_FORK;
+	int policy = sched_getscheduler(0);
+
+	/* Somebody may have chosen another one. */
+	if (on ? (policy & ~SCHED_RESET_ON_FORK) == SCHED_OTHER : policy == hurried) {
+		(void)sched_setscheduler(
+			0, on ? hurried : SCHED_OTHER | SCHED_RESET_ON_FORK, &priority);
+	}
+}
+
+static void block_signals(bool block)
+{
+	sigset_t set;
+
+	(void)sigemptyset(&set); /* these cannot fail */
+	(void)sigaddset(&set, SIGTERM);
+	(void)sigaddset(&set, SIGINT);
+	(void)sigaddset(&set, SIGHUP);
+	(void)sigprocmask(block ? SIG_BLOCK : SIG_UNBLOCK, &set, NULL);
+}
+
+void restart_unblock_signals(void)
+{
+	block_signals(false);
+}
+
+static void replace_process(struct restart *r, int fd)
+{
+	char text[16];
+
+	(void)snprintf(text, sizeof text, "%d", fd);
+	(void)setenv(ENVIRONMENT, text, 1); /* fails only without memory; then execve() does, too */
+	/* A signal that comes while nobody handles it would end the process. */
+	block_signals(true);
+	(void)fflush(stderr);
+	(void)execv(r->program, r->o.argv);
+	block_signals(false);
+	(void)unsetenv(ENVIRONMENT); /* cannot fail for this name */
+}
+
+/* Returns only if that has failed. */
+static void leave(struct restart *r)
+{
+	Wire__SavedProcess w = WIRE__SAVED_PROCESS__INIT;
+	Wire__SavedApi api;
+	struct passed passed = {.n = 0};
+	struct wire_buf node = {0};
+	uint8_t *mount = NULL;
+	const char *secret;
+	int rc, fd;
+
+	close_at_exec(); /* before others are made to pass on */
+	node_save(server_node(r->o.server), &node);
+	listen_each(pass_socket, &passed);
+	w.node = (ProtobufCBinaryData){.data = node.data, .len = node.len};
+	api_save_connections(r->o.api, &api);
+	set_flags(&api, 0);
+	w.api = &api;
+	w.seed = (ProtobufCBinaryData){
+		.data = (uint8_t *)(uintptr_t)tls_seed(&secret), .len = TLS_SEED_BYTES};
+	w.secret = (char *)(uintptr_t)secret; /* both are only read */
+	w.sockets = passed.refs;
+	w.n_sockets = passed.n;
+	if (r->o.fs != NULL) {
+		fs_save(r->o.fs, &mount, &w.mount.len);
+		w.mount.data = mount;
+		w.mount_fd = pass_on(fs_fuse_fd(r->o.fs));
+	}
+	fd = write_memory(&w);
+	if (fd >= 0) {
+		replace_process(r, fd);
+	}
+	rc = errno;
+	TRACE(&r->o.trace, TRACE_WARN, "relay.failed",
+		"program=%s error=\"%s\" text=\"this process goes on\"", r->program, strerror(rc));
+	for (size_t i = 0; i < passed.n; i++) {
+		(void)close(passed.sockets[i].fd); /* duplicates */
+	}
+	if (r->o.fs != NULL) {
+		(void)close(w.mount_fd);
+	}
+	if (fd >= 0) {
+		(void)close(fd);
+	}
+	set_flags(&api, FD_CLOEXEC);
+	api_free_connections(&api);
+	free(mount);
+	wire_buf_fini(&node);
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+static void move(struct restart *r, enum restart_step to)
+{
+	r->step = to;
+	r->step_ms = uv_now(r->o.loop);
+}
+
+static void stop(struct restart *r, bool stop)
+{
+	restart_hurry(stop);
+	api_pause(r->o.api, stop);
+	if (r->o.fs != NULL) {
+		fs_pause(r->o.fs, stop);
+	}
+}
+
+static void end(struct restart *r, const char *refusal)
+{
+	void (*done)(void *arg, const char *text) = TAKE(r->done);
+
+	(void)uv_timer_stop(&r->timer); /* cannot fail */
+	node_drain(server_node(r->o.server), false);
+	move(r, RESTART_IDLE);
+	if (refusal != NULL) {
+		TRACE(&r->o.trace, TRACE_WARN, "relay.refused", "text=\"%s\"", refusal);
+	}
+	if (done != NULL) {
+		done(r->arg, refusal);
+	}
+}
+
+static const char *obstacle(struct restart *r, bool stopped)
+{
+	const char *text = api_drain_obstacle(r->o.api);
+
+	text = text != NULL ? text : server_drain_obstacle(r->o.server);
+	text = text != NULL || !stopped || r->o.fs == NULL ? text : fs_drain_obstacle(r->o.fs);
+	return text != NULL ? text : node_drain_obstacle(server_node(r->o.server), stopped);
+}
+
+static void prepare(struct restart *r, uint64_t now_ms)
+{
+	const char *text = obstacle(r, false);
+
+	if (text == NULL && now_ms >= r->step_ms) {
+		text = r->o.fs != NULL ? fs_restart_refusal(r->o.fs) : NULL;
+		if (text != NULL) {
+			end(r, text);
+			return;
+		}
+		stop(r, true);
+		move(r, RESTART_PAUSES);
+	} else if (now_ms >= r->until_ms) {
+		end(r, text != NULL ? text : "there was no quiet moment");
+	}
+}
+
+static void finish(struct restart *r, uint64_t now_ms)
+{
+	const char *text = obstacle(r, true);
+
+	if (text == NULL && r->done != NULL) {
+		TAKE(r->done)(r->arg, NULL);
+		move(r, RESTART_LEAVES);
+	} else if (text == NULL) {
+		leave(r);
+		stop(r, false);
+		end(r, NULL);
+	} else if (now_ms >= r->until_ms) {
+		stop(r, false);
+		end(r, text);
+	} else if (now_ms >= r->step_ms + r->stop_ms) {
+		TRACE(&r->o.trace, TRACE_INFO, "relay.waits", "text=\"%s\"", text);
+		stop(r, false);
+		move(r, RESTART_DRAINS);
+		r->step_ms += PAUSE_MS;
+		r->stop_ms = MIN(2 * r->stop_ms, STOP_MAX_MS);
+	}
+}
+
+static void on_look(uv_timer_t *timer)
+{
+	struct restart *r = &relay;
+	uint64_t now_ms = uv_now(r->o.loop);
+
+	server_input(r->o.server);
+	if (r->step == RESTART_DRAINS) {
+		prepare(r, now_ms);
+	} else {
+		finish(r, now_ms);
+	}
+}
+
+void restart_try(void)
+{
+	if (relay.step == RESTART_DRAINS) {
+		prepare(&relay, uv_now(relay.o.loop));
+	}
+}
+
+/* --- the check -------------------------------------------------------------------------------- */
+
+static void on_checked(uv_process_t *process, int64_t status, int signo)
+{
+	struct restart *r = &relay;
+
+	uv_close((uv_handle_t *)process, NULL);
+	if (r->step != RESTART_CHECKS) {
+		return; /* cancelled */
+	}
+	if (status != 0 || signo != 0) {
+		end(r, "the installed coordd cannot take over from this one, as the log says. If "
+		       "it is of another release, stop the node, and start it");
+		return;
+	}
+	server_input(r->o.server);
+	node_drain(server_node(r->o.server), true);
+	move(r, RESTART_DRAINS);
+	(void)uv_timer_start(&r->timer, on_look, 0, LOOK_MS); /* fails only without a callback */
+}
+
+static int check(struct restart *r)
+{
+	char option[] = "--takes-over";
+	char format[16];
+	uv_stdio_container_t files[] = {
+		{.flags = UV_IGNORE},
+		{.flags = UV_IGNORE},
+		{.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
+	};
+	uv_process_options_t o = {
+		.file = r->program,
+		.exit_cb = on_checked,
+		.stdio = files,
+		.stdio_count = ARRAY_SIZE(files),
+	};
+	size_t n = 0;
+	int rc;
+
+	while (r->o.argv[n] != NULL) {
+		n++;
+	}
+	(void)snprintf(format, sizeof format, "%u", TAKEOVER_FORMAT);
+	o.args = xcalloc(n + 3, sizeof *o.args);
+	memcpy(o.args, r->o.argv, n * sizeof *o.args);
+	o.args[n] = option;
+	o.args[n + 1] = format;
+	close_at_exec();
+	rc = uv_spawn(r->o.loop, &r->check, &o);
+	free(o.args);
+	return rc;
+}
+
+void restart_begin(const struct restart_options *o, const char *program,
+	void (*done)(void *arg, const char *refusal), void *arg)
+{
+	struct restart *r = &relay;
+	const char *refusal = r->step != RESTART_IDLE ? "a restart is under way already"
+						      : server_restart_refusal(o->server);
+
+	if (refusal != NULL) {
+		done(arg, refusal);
+		return;
+	}
+	if (r->o.loop == NULL) {
+		(void)uv_timer_init(o->loop, &r->timer); /* cannot fail */
+		uv_unref((uv_handle_t *)&r->timer);
+	}
+	r->o = *o;
+	r->program = program;
+	r->done = done;
+	r->arg = arg;
+	r->until_ms = uv_now(o->loop) + LIMIT_MS;
+	r->stop_ms = STOP_MS;
+	move(r, RESTART_CHECKS);
+	if (program == NULL || check(r) < 0) {
+		end(r, "the program of this process cannot be started again");
+	}
+}
+
+void restart_cancel(void)
+{
+	if (relay.step >= RESTART_PAUSES) {
+		stop(&relay, false);
+	}
+	if (relay.step == RESTART_CHECKS) {
+		(void)uv_process_kill(&relay.check, SIGKILL); /* it may have ended */
+	}
+	if (relay.step != RESTART_IDLE) {
+		end(&relay, "the node is being stopped");
+	}
+}

@@ -1,0 +1,52 @@
+/*
+ * restart.h - replaces this process by a new one, of the same program or of a newer one, under the
+ * same pid, while the mount stays.
+ *
+ *   (idle) --begin--> CHECKS --the program can do it--> PREPARES --nothing in the way--> STOPS
+ *     ^                 |                                | ^                            |   |
+ *     +---- refused ----+----------- LIMIT_MS -----------+ +-------- STOP_MS -----------+   |
+ *                                                               nothing is undecided: execve(2)
+ *
+ * The node serves until STOPS, which takes some milliseconds. If there is no suitable moment within
+ * LIMIT_MS, the restart is refused, and the process goes on. Nothing is closed before execve(2)
+ * succeeds.
+ *
+ * What the node, the mount and the API hand over is in a memfd, with the descriptors of /dev/fuse,
+ * of the sockets that listen, and of HTTP clients. Its number is in the environment.
+ */
+#ifndef COORDFS_RESTART_H
+#define COORDFS_RESTART_H
+
+#include "core/daemon/api/api.h"
+#include "core/daemon/io/server.h"
+#include "core/wire.pb-c.h"
+#include "fs/fs.h"
+
+struct restart_options {
+	uv_loop_t *loop;
+	char **argv;
+	struct server *server;
+	struct fs *fs; /* NULL: no mount */
+	struct api *api;
+	struct tracer trace;
+};
+
+/* Call this first in the process: returns what the former one has handed over, or NULL. Sets
+ * *ret_program to the path of this program, for the next time. */
+Wire__SavedProcess *restart_inherit(char **ret_program);
+/* Call this when the process handles SIGTERM, SIGINT and SIGHUP: the former one has blocked them.
+ */
+void restart_unblock_signals(void);
+/* While programs wait for this process or the next one, it runs before others on a busy machine.
+ * Ordinary users may not do that: then it has no effect. */
+void restart_hurry(bool on);
+/* `done` is called once: with a text that says why not, or with NULL just before the process is
+ * replaced. */
+void restart_begin(const struct restart_options *o, const char *program,
+	void (*done)(void *arg, const char *refusal), void *arg);
+/* Call this at the end of each turn of the loop: replaces the process if nothing is undecided. */
+void restart_try(void);
+/* The node is being stopped: do not replace the process any more. */
+void restart_cancel(void);
+
+#endif

@@ -1,0 +1,169 @@
+/*
+ * inherited_pops.c - messages in hand that a new process takes over from the former one:
+ * core/node/takeover.c.
+ *
+ * The new process lists them to their owners, as at the begin of any view, by the numbers of the
+ * former one. What the owners gave that process and is not listed goes back, uncounted. Readers
+ * that wait ask again.
+ */
+#include <utlist.h>
+
+#include "core/queues/internal.h"
+
+/* --- the old process -------------------------------------------------------------------------- */
+
+static bool is_in_hand(const struct core_pop *p)
+{
+	return p->state == POP_HELD && !p->answering;
+}
+
+const char *queues_drain_obstacle(const struct node *n, bool stopped)
+{
+	const struct queues *q = n->queues;
+	const struct core_queue_op *op;
+	const struct core_pop *p;
+
+	DL_FOREACH (stopped ? q->ops : NULL, op) {
+		if (op->state != QUEUE_OP_FULL && op->state != QUEUE_OP_ASKS) {
+			return "a change of a queue is not decided";
+		}
+	}
+	DL_FOREACH (stopped ? q->pops : NULL, p) {
+		if (p->state > POP_WANTS && p->state != POP_LOST && !is_in_hand(p)) {
+			return "a message is on its way to a reader, or was not acknowledged yet";
+		}
+	}
+	return stopped && (q->op_answers != NULL || q->n_returns > 0)
+		       ? "a request for a queue is not answered"
+		       : NULL;
+}
+
+void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
+{
+	Wire__SavedPop *to = &ret_wire->pop;
+	struct core_message m;
+
+	wire__saved_pop__init(to);
+	to->queue = p->queue;
+	to->pop = p->number;
+	to->id = p->id;
+	to->attempt = p->attempt;
+	to->reader = p->reader;
+	to->ahead = p->ahead;
+	to->done = p->state == POP_ENDING;
+	to->failed = p->state == POP_FAILING;
+	to->delay_ms = p->delay_ms;
+	to->given_ms = p->given_ms;
+	if (p->lease.ttl_ms != 0) {
+		to->lease = &ret_wire->lease;
+		wire__saved_lease__init(to->lease);
+		to->lease->ttl_ms = p->lease.ttl_ms;
+		to->lease->uid = p->lease.uid;
+		to->lease->anonymous = p->lease.anonymous;
+		to->lease->notice = p->lease.notice;
+		to->lease->tentative = p->lease.tentative;
+	}
+	/* Only a message that is still in hand needs the store's bytes. */
+	if (p->bytes != NULL && core_pop_message(core_of_node(p->node), p, &m)) {
+		to->stored = true;
+		to->data = (ProtobufCBinaryData){.data = p->bytes, .len = m.len};
+	}
+}
+
+void queues_relay_write(const struct node *n, Wire__SavedNode *w)
+{
+	struct pop_wire *pops = xcalloc(n->queues->n_pops, sizeof *pops);
+	const struct core_pop *p;
+
+	w->last_pop = n->queues->last_pop;
+	w->pops = xcalloc(n->queues->n_pops + 1, sizeof(*w->pops));
+	w->pops[0] = (Wire__SavedPop *)pops; /* for queues_relay_written() */
+	DL_FOREACH (n->queues->pops, p) {
+		if (is_in_hand(p)) {
+			queue_pop_to_wire(p, &pops[w->n_pops]);
+			w->pops[w->n_pops] = &pops[w->n_pops].pop;
+			w->n_pops++;
+		}
+	}
+}
+
+void queues_relay_written(Wire__SavedNode *w)
+{
+	free(w->pops[0]);
+	free(w->pops);
+}
+
+/* --- the new process -------------------------------------------------------------------------- */
+
+void queues_inherit_pops(struct node *n, const Wire__SavedNode *w)
+{
+	/* A process that was killed has not said which numbers it has used: fewer than 2^28, which
+	 * leaves room for 2^36 entries of the log. */
+	uint64_t last = w->crashed ? n->lease.incarnation << 28 : w->last_pop;
+
+	n->queues->last_pop = MAX(n->queues->last_pop, last);
+	for (size_t i = 0; i < w->n_pops; i++) {
+		const Wire__SavedPop *from = w->pops[i];
+
+		if (from->pop != 0 && from->pop <= last) {
+			pop_take_over(n, from);
+		}
+	}
+}
+
+/* Ids are unique over all queues. A description does not always know its message's queue: dead
+ * letters have none before the first one. */
+struct core_pop *core_pop_inherited(struct core *c, uint64_t id, uint32_t attempt)
+{
+	struct core_pop *p;
+
+	DL_FOREACH (node_of_core(c)->queues->pops, p) {
+		if (p->orphan && p->id == id && (attempt == 0 || p->attempt == attempt)) {
+			p->orphan = false;
+			core_pop_keep(c, p); /* a reader has it: a note may be older than that */
+			return p;
+		}
+	}
+	return NULL;
+}
+
+void core_pops_leased(struct core *c, core_leased_pop_fn *fn, void *arg)
+{
+	struct core_pop *p, *next;
+
+	DL_FOREACH_SAFE (node_of_core(c)->queues->pops, p, next) {
+		if (p->orphan && p->lease.ttl_ms != 0) {
+			p->orphan = false;
+			fn(arg, p, p->queue, &p->lease);
+		}
+	}
+}
+
+/* The former process was killed before a reader had seen these. The newest goes first, so that none
+ * is given before an older one. */
+void core_pops_return_rest(struct core *c)
+{
+	struct queues *q = node_of_core(c)->queues;
+	struct core_pop *p = q->pops != NULL ? q->pops->prev : NULL;
+
+	while (p != NULL) {
+		struct core_pop *before = p != q->pops ? p->prev : NULL;
+
+		if (p->orphan && p->lease.ttl_ms == 0) {
+			core_pop_return(c, p);
+		}
+		p = before;
+	}
+}
+
+/* Nobody has asked for these again: as if their readers had died. */
+void queues_takeover_end(struct node *n)
+{
+	struct core_pop *p, *next;
+
+	DL_FOREACH_SAFE (n->queues->pops, p, next) {
+		if (p->orphan) {
+			core_pop_fail(core_of_node(n), p, 0);
+		}
+	}
+}

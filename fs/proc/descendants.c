@@ -1,0 +1,216 @@
+/*
+ * descendants.c - see descendants.h.
+ *
+ * kcmp(2) could tell whether two processes share an open file description. But it waits while one
+ * of them is in the last part of an execve(2), which may last until coordd answers. The guard
+ * signals holders because coordd does not answer. So this file reads only what the kernel shows at
+ * any time (task.c).
+ */
+#include "fs/proc/descendants.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "coordfs/util.h"
+#include "fs/proc/proc.h"
+#include "fs/proc/timed_call.h"
+
+/* Limits, all arbitrary and far more than a holder has. */
+#define DESCRIPTORS_MAX 1024u /* descriptors of a process, lowest first: locks are opened early */
+#define DESCENDANTS_MAX 4096u /* descendants of a holder, parents before their children */
+#define THREADS_MAX 256u      /* threads of a process that are asked for children */
+
+struct descendant {
+	uint32_t pid;
+	uint32_t n_files;  /* that its holder has open */
+	size_t first_file; /* of them, in descendants->files */
+};
+
+/* What the functions below know while they read a directory. */
+struct look {
+	struct descendants *descendants;
+	uint32_t pid;
+	size_t n_looks;
+	size_t first_suspect;
+	const struct descendant *suspect;
+	bool former;
+	bool is_heir;
+};
+
+/* Makes room for one more item. */
+static void *grow(void *items, size_t n, size_t *room, size_t item_bytes)
+{
+	if (n < *room) {
+		return items;
+	}
+	*room = MAX(2 * *room, 16);
+	return xrealloc(items, *room * item_bytes);
+}
+
+/* Calls fn for each entry of /proc/PID/NAME that is a number, until fn returns false. */
+static void each_number(
+	struct look *l, const char *name, bool (*fn)(struct look *l, const char *number))
+{
+	const struct dirent *entry;
+	bool more = true;
+	char path[64];
+	DIR *dir;
+
+	(void)snprintf(path, sizeof(path), "/proc/%" PRIu32 "/%s", l->pid, name);
+	dir = opendir(path);
+	l->n_looks = 0;
+	while (dir != NULL && more && (entry = readdir(dir)) != NULL) {
+		if (entry->d_name[0] != '.') {
+			more = fn(l, entry->d_name);
+		}
+	}
+	if (dir != NULL) {
+		(void)closedir(dir); /* was only read */
+	}
+}
+
+/* --- before the signals ----------------------------------------------------------------------- */
+
+static int by_number(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+void descendants_expect(struct descendants *h, uint64_t st_ino)
+{
+	h->lost = grow(h->lost, h->n_lost, &h->lost_room, sizeof(*h->lost));
+	h->lost[h->n_lost++] = st_ino;
+	h->sorted = false;
+}
+
+struct link_look {
+	char path[64];
+	bool is_former;
+};
+
+/* A file of a mount that is gone has a path that begins at the root of that mount. */
+static void look_link(void *arg)
+{
+	const char dir[] = "/locks/";
+	struct link_look *l = arg;
+	char link[PATH_MAX];
+	ssize_t len = readlink(l->path, link, sizeof(link));
+
+	l->is_former = len > (ssize_t)strlen(dir) && memcmp(link, dir, strlen(dir)) == 0;
+}
+
+static bool is_lost(const struct look *l, const char *fd, const struct proc_file *file)
+{
+	const struct descendants *h = l->descendants;
+	struct link_look link = {.is_former = false};
+
+	if (l->former) {
+		(void)snprintf(
+			link.path, sizeof(link.path), "/proc/%" PRIu32 "/fd/%.16s", l->pid, fd);
+		return timed_call_copy(look_link, &link, sizeof(link)) && link.is_former;
+	}
+	return bsearch(&file->ino, h->lost, h->n_lost, sizeof(file->ino), by_number) != NULL;
+}
+
+static bool note_file(struct look *l, const char *fd)
+{
+	struct descendants *h = l->descendants;
+	struct proc_file file;
+
+	if (proc_read_file(l->pid, fd, &file) && is_lost(l, fd, &file)) {
+		h->files = grow(h->files, h->n_files, &h->files_room, sizeof(*h->files));
+		h->files[h->n_files++] = file;
+	}
+	return ++l->n_looks < DESCRIPTORS_MAX;
+}
+
+static bool note_children(struct look *l, const char *tid)
+{
+	struct descendants *h = l->descendants;
+	char path[64];
+	uint32_t child;
+	FILE *children;
+
+	(void)snprintf(path, sizeof(path), "/proc/%" PRIu32 "/task/%.16s/children", l->pid, tid);
+	children = fopen(path, "re");
+	while (children != NULL && h->n_suspects - l->first_suspect < DESCENDANTS_MAX &&
+		fscanf(children, "%" SCNu32, &child) == 1) {
+		h->suspects =
+			grow(h->suspects, h->n_suspects, &h->suspects_room, sizeof(*h->suspects));
+		h->suspects[h->n_suspects++].pid = child;
+	}
+	if (children != NULL) {
+		(void)fclose(children); /* was only read */
+	}
+	return ++l->n_looks < THREADS_MAX;
+}
+
+void descendants_list(struct descendants *h, uint32_t holder, bool former)
+{
+	struct look l = {
+		.descendants = h, .pid = holder, .former = former, .first_suspect = h->n_suspects};
+	size_t first_file = h->n_files;
+
+	if (!h->sorted && h->n_lost > 0) {
+		qsort(h->lost, h->n_lost, sizeof(*h->lost), by_number);
+		h->sorted = true;
+	}
+	each_number(&l, "task", note_children);
+	if (h->n_suspects > l.first_suspect && (former || h->n_lost > 0)) {
+		each_number(&l, "fdinfo", note_file);
+	}
+	if (h->n_files == first_file) {
+		h->n_suspects = l.first_suspect;
+	}
+	for (size_t i = l.first_suspect; i < h->n_suspects; i++) {
+		l.pid = h->suspects[i].pid;
+		h->suspects[i].first_file = first_file;
+		h->suspects[i].n_files = (uint32_t)(h->n_files - first_file);
+		each_number(&l, "task", note_children);
+	}
+}
+
+/* --- after them ------------------------------------------------------------------------------- */
+
+static bool compare(struct look *l, const char *fd)
+{
+	const struct proc_file *files = &l->descendants->files[l->suspect->first_file];
+	struct proc_file file;
+
+	if (!proc_read_file(l->pid, fd, &file)) {
+		return true;
+	}
+	for (size_t i = 0; i < l->suspect->n_files && !l->is_heir; i++) {
+		l->is_heir = files[i].mount == file.mount && files[i].ino == file.ino;
+	}
+	return !l->is_heir && ++l->n_looks < DESCRIPTORS_MAX;
+}
+
+uint32_t descendants_next(struct descendants *h)
+{
+	while (h->n_seen < h->n_suspects) {
+		struct look l = {.descendants = h, .suspect = &h->suspects[h->n_seen++]};
+
+		l.pid = l.suspect->pid;
+		each_number(&l, "fdinfo", compare);
+		if (l.is_heir && l.pid != (uint32_t)getpid()) {
+			return l.pid;
+		}
+	}
+	return 0;
+}
+
+void descendants_fini(struct descendants *h)
+{
+	free(h->lost);
+	free(h->files);
+	free(h->suspects);
+	*h = (struct descendants){.n_lost = 0};
+}

@@ -1,0 +1,106 @@
+/*
+ * pending.c - see pending.h.
+ */
+#include "fs/takeover/pending.h"
+
+#define FUSE_USE_VERSION 312
+
+#include <fuse_lowlevel.h>
+#include <linux/fuse.h>
+
+#include "coordfs/clock.h"
+#include "coordfs/util.h"
+
+static const struct fuse_in_header *header_of(const struct fuse_buf *buf)
+{
+	return buf->mem;
+}
+
+static struct pending_request *find(struct pending_requests *l, uint64_t unique)
+{
+	struct pending_request *a;
+
+	HASH_FIND(hh, l->waiting, &unique, sizeof(unique), a);
+	return a;
+}
+
+void pending_begin(struct pending_requests *l, const struct fuse_buf *buf)
+{
+	l->request = header_of(buf);
+	l->now = l->request->unique;
+}
+
+const struct fuse_in_header *pending_header(struct pending_requests *l, uint64_t unique)
+{
+	const struct pending_request *a = unique == l->now ? NULL : find(l, unique);
+
+	return unique == l->now ? l->request : a != NULL ? (const void *)a->request : NULL;
+}
+
+static const struct pending_request *interrupted(
+	struct pending_requests *l, const struct fuse_in_header *header)
+{
+	const struct fuse_interrupt_in *in = (const void *)(header + 1);
+	struct pending_request *a = find(l, in->unique);
+
+	if (a != NULL) {
+		a->interrupted = true;
+	}
+	return a;
+}
+
+const struct pending_request *pending_add(struct pending_requests *l, const void *request,
+	size_t len, bool is_interrupted, uint64_t since_ms)
+{
+	const struct fuse_in_header *header = request;
+	struct pending_request *a = xmalloc(sizeof(*a) + len);
+
+	a->unique = header->unique;
+	a->interrupted = is_interrupted;
+	a->since_ms = since_ms != 0 ? since_ms : clock_boot_ms();
+	a->len = len;
+	memcpy(a->request, request, len);
+	HASH_ADD(hh, l->waiting, unique, sizeof(a->unique), a);
+	return a;
+}
+
+const struct pending_request *pending_end(struct pending_requests *l, const struct fuse_buf *buf)
+{
+	const struct fuse_in_header *header = header_of(buf);
+	const struct pending_request *a = NULL;
+
+	if (header->opcode == FUSE_INTERRUPT) {
+		a = interrupted(l, header);
+	} else if (l->now != 0 && header->opcode != FUSE_FORGET &&
+		   header->opcode != FUSE_BATCH_FORGET) {
+		a = pending_add(l, buf->mem, buf->size, false, l->since_ms);
+	}
+	l->now = 0;
+	l->since_ms = 0;
+	return a;
+}
+
+void pending_answered(struct pending_requests *l, uint64_t unique)
+{
+	struct pending_request *a;
+
+	if (unique == l->now) {
+		l->now = 0;
+		return;
+	}
+	a = find(l, unique);
+	if (a != NULL) {
+		HASH_DEL(l->waiting, a);
+		free(a);
+	}
+}
+
+void pending_fini(struct pending_requests *l)
+{
+	struct pending_request *a, *next;
+
+	HASH_ITER (hh, l->waiting, a, next) {
+		HASH_DEL(l->waiting, a);
+		free(a);
+	}
+}

@@ -1,0 +1,220 @@
+/*
+ * saved_queues.c - queues/, when a new process takes over the mount: see fs/takeover/saved.h.
+ *
+ * A message that a program works on stays in its hand. Messages that nobody has begun to read go
+ * back before, and reads that wait ask again.
+ */
+#include "fs/takeover/saved.h"
+
+#include <errno.h>
+#include <utlist.h>
+
+#include "coordfs/util.h"
+#include "fs/queues/queue.h"
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+const char *fs_queues_drain_obstacle(struct fs *fs)
+{
+	const struct queue_inode *q;
+	struct queue_handle *h;
+	bool settles = true;
+
+	DL_FOREACH (fs->queue_state->inodes, q) {
+		DL_FOREACH (q->handles, h) {
+			settles = queue_pop_settles(h) && settles;
+		}
+	}
+	if (!settles) {
+		return "a message is on its way to a reader";
+	}
+	return fs->queue_state->pushes != NULL
+		       ? "the last line of a closed file waits for room in a full queue"
+		       : NULL;
+}
+
+static void put_inode(const struct queue_inode *q, struct relay_out *out)
+{
+	Saved__QueueInode w = SAVED__QUEUE_INODE__INIT;
+
+	w.id = q->inode.id;
+	w.queue = q->key.queue;
+	w.view = q->key.view;
+	w.of = q->of;
+	w.nlookup = q->nlookup;
+	w.looker = q->looker;
+	w.name = saved_bytes(q->name, q->name_len);
+	w.size = q->size;
+	w.uid = q->uid;
+	SAVE(out, QUEUE_INODE, queue_inode, &w);
+}
+
+static void put_handle(const struct queue_handle *h, struct relay_out *out)
+{
+	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
+	const struct core_message m = queue_pop_in_hand(h);
+	Saved__Task reader = saved_task(&h->reader);
+
+	w.id = h->id;
+	w.inode = h->inode->inode.id;
+	w.number = h->number;
+	w.access = h->access;
+	w.walks = h->walks;
+	w.packets = h->packets;
+	w.drains = h->drains;
+	w.tail = saved_bytes(h->tail, h->tail_len);
+	w.cut = h->cut;
+	w.refused = h->refused;
+	w.written = h->written;
+	w.message = m.id;
+	w.attempt = m.deliveries;
+	w.finished = h->finished;
+	w.in_parts = h->text != NULL;
+	w.text_at = h->text_at;
+	w.begun_off = h->begun_off;
+	w.begun_len = h->begun_len;
+	w.read_off = h->read_off;
+	w.reader = &reader;
+	w.reader_failed = h->reader_failed;
+	w.closer_end = h->closer.end;
+	w.closer_pid = h->closer.watch >= 0 ? h->closer.pid : 0;
+	w.taken_from = h->taken_from;
+	w.taken_to = h->taken_to;
+	w.peek_until = h->peek_until;
+	w.peek_id = h->peek_id;
+	w.peek_off = h->peek_off;
+	w.peeked = saved_bytes(h->peeked, h->peeked_len);
+	SAVE(out, QUEUE_HANDLE, queue_handle, &w);
+}
+
+void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+	struct relay_out *out)
+{
+	if (handle == NULL) {
+		put_inode(queue_inode_of(inode), out);
+	} else {
+		put_handle(handle, out);
+	}
+}
+
+void fs_queues_save(struct fs *fs, struct relay_out *out)
+{
+	Saved__Queues w = SAVED__QUEUES__INIT;
+	const struct queue_inode *q;
+	struct queue_handle *h;
+
+	w.last_number = fs->queue_state->last_number;
+	SAVE(out, QUEUES, queues, &w);
+	DL_FOREACH (fs->queue_state->inodes, q) {
+		put_inode(q, out);
+		DL_FOREACH (q->handles, h) {
+			put_handle(h, out);
+			queue_poke(h); /* the kernel polls again, and so tells the new process */
+		}
+	}
+	queue_closers_save(fs, out);
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+int load_queues(struct fs *fs, const Saved__Queues *w)
+{
+	fs->queue_state->last_number = w->last_number + (fs->o.crashed ? SKIPPED_NUMBERS : 0);
+	return 0;
+}
+
+int load_queue_inode(struct fs *fs, const Saved__QueueInode *w)
+{
+	struct queue_inode *q;
+
+	if (w->id == 0 || w->view > QUEUE_TAKEN || w->name.len > QUEUE_FILE_NAME_MAX) {
+		return -EPROTO;
+	}
+	q = queue_inode_new(fs, &(struct queue_inode_key){w->queue, w->view});
+	q->inode.id = w->id;
+	q->of = w->of;
+	q->nlookup = w->nlookup;
+	q->looker = w->looker;
+	q->size = w->size;
+	q->uid = w->uid;
+	q->name_len = w->name.len;
+	saved_copy(q->name, w->name, sizeof(q->name));
+	ids_put(&fs->inodes, w->id, &q->inode);
+	queue_inode_used(fs, q);
+	return 0;
+}
+
+static void read_hand(struct queue_handle *h, const Saved__QueueHandle *w)
+{
+	h->inherited = w->message;
+	h->inherited_attempt = w->attempt;
+	h->begun = w->message != 0;
+	h->finished = h->begun && w->finished;
+	h->inherited_in_parts = w->in_parts;
+	h->text_at = w->text_at;
+	h->begun_off = w->begun_off;
+	h->begun_len = w->begun_len;
+	h->read_off = w->read_off;
+	h->reader = saved_task_of(w->reader);
+	h->reader_failed = w->reader_failed;
+	h->closer.end = w->closer_end;
+	if (w->closer_pid != 0) {
+		h->closer.watch = task_watch(w->closer_pid, &h->closer.pid);
+		if (h->closer.watch < 0) {
+			h->closer.end = TASK_FAILS; /* it has ended, and its status is lost */
+		}
+	}
+}
+
+int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
+{
+	struct inode *inode = ids_find(&fs->inodes, w->inode);
+	struct queue_handle *h;
+
+	if (w->id == 0 || inode == NULL || inode->ops != &queue_file_ops) {
+		return -EPROTO;
+	}
+	h = xcalloc(1, sizeof(*h));
+	h->id = w->id;
+	h->fs = fs;
+	h->inode = queue_inode_of(inode);
+	h->number = w->number;
+	h->access = w->access;
+	h->walks = w->walks;
+	h->packets = w->packets;
+	h->drains = w->drains;
+	h->pace = 1;
+	h->tail_len = h->tail_cap = w->tail.len;
+	h->tail = w->tail.len > 0 ? xmemdup(w->tail.data, w->tail.len) : NULL;
+	h->cut = w->cut;
+	h->refused = w->refused;
+	h->written = w->written;
+	queue_closer_init(&h->closer);
+	read_hand(h, w);
+	h->taken_from = w->taken_from;
+	h->taken_to = w->taken_to;
+	h->peek_until = w->peek_until;
+	h->peek_id = w->peek_id;
+	h->peek_off = w->peek_off;
+	h->peeked_len = w->peeked.len;
+	h->peeked = w->peeked.len > 0 ? xmemdup(w->peeked.data, w->peeked.len) : NULL;
+	DL_APPEND(h->inode->handles, h);
+	ids_put(&fs->handles, h->id, h);
+	queue_inode_used(fs, h->inode);
+	return 0;
+}
+
+void fs_queues_taken_over(struct fs *fs)
+{
+	const struct queue_inode *q;
+	struct queue_handle *h;
+
+	DL_FOREACH (fs->queue_state->inodes, q) {
+		DL_FOREACH (q->handles, h) {
+			if (h->inherited != 0) {
+				queue_pop_inherit(h);
+			}
+		}
+	}
+	queue_closers_taken_over(fs);
+}

@@ -1,0 +1,425 @@
+/*
+ * saved_values.c - cache/, when a new process takes over the mount: see fs/takeover/saved.h.
+ *
+ * The core has written all changes back, and the kernel keeps no pages and attributes of values any
+ * more. What is left are names and open descriptions, with the versions that programs are reading.
+ * Several descriptions may have the same version, so the bytes are written once.
+ *
+ * A process that is killed leaves only the names and descriptions (fs/takeover/requests.h). The
+ * kernel may still keep its answers, so the next process has it drop them all.
+ */
+#include "fs/takeover/saved.h"
+
+#include <errno.h>
+#include <utlist.h>
+
+#include "coordfs/util.h"
+#include "fs/cache/cache.h"
+#include "fs/locks/handle.h"
+
+/* Copying more would hold up the programs for too long. Arbitrary. */
+#define BYTES_MAX (64u << 20)
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+/* Versions of values that programs have, each once. */
+struct version {
+	const struct core_data *data;
+	uint64_t number;
+	UT_hash_handle hh;
+};
+
+struct versions {
+	struct version *all; /* uthash by `data`, in order of the number; owned */
+	uint64_t bytes;
+};
+
+/* Returns its number; 0 for NULL. `v` NULL: no bytes are written. */
+static uint64_t number_of(struct versions *v, const struct core_data *data)
+{
+	struct version *known;
+
+	if (data == NULL || v == NULL) {
+		return 0;
+	}
+	HASH_FIND_PTR(v->all, &data, known);
+	if (known == NULL) {
+		known = xcalloc(1, sizeof(*known));
+		known->data = data;
+		known->number = HASH_COUNT(v->all) + 1;
+		HASH_ADD_PTR(v->all, data, known);
+		v->bytes += core_data_size(data);
+	}
+	return known->number;
+}
+
+/* A reader at the beginning of the value, or at its end, will get the present version. Where a
+ * page reader is, only the kernel knows. */
+static const struct core_data *seen(const struct cached_handle *h)
+{
+	return h->next_off != 0 || h->pages || h->inode->of->gone ? h->seen : NULL;
+}
+
+static void versions_find(const struct fs *fs, struct versions *v)
+{
+	const struct cached_file *f;
+	const struct cached_inode *c;
+	const struct cached_handle *h;
+
+	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
+		(void)number_of(v, f->data); /* numbers are asked for again below */
+		DL_FOREACH (f->inodes, c) {
+			(void)number_of(v, c->view);
+			DL_FOREACH (c->handles, h) {
+				(void)number_of(v, seen(h));
+				(void)number_of(v, h->was);
+			}
+		}
+	}
+}
+
+static void versions_fini(struct versions *v)
+{
+	struct version *known, *next;
+
+	HASH_ITER (hh, v->all, known, next) {
+		HASH_DEL(v->all, known);
+		free(known);
+	}
+}
+
+const char *fs_cache_restart_refusal(const struct fs *fs)
+{
+	CLEANUP(versions_fini) struct versions v = {.all = NULL};
+
+	versions_find(fs, &v);
+	return v.bytes > BYTES_MAX ? "programs are reading values of more than 64 MiB. Try again "
+				     "when they have closed them"
+				   : NULL;
+}
+
+/* Has the request changed nothing, and does it only wait to read? Then the next process makes it
+ * again. It may wait for a second while a program on another node is writing a new value. */
+static bool can_wait(const struct cached_op *op)
+{
+	if (op->req == NULL || op->change || (op->locks_dir && !op->lookup)) {
+		return false;
+	}
+	return op->core_op != NULL && core_cache_has_not_begun(op->core_op);
+}
+
+const char *fs_cache_drain_obstacle(struct fs *fs)
+{
+	const struct cached_file *f;
+	const struct cached_inode *c;
+	const struct cached_op *op;
+
+	DL_FOREACH (fs->cached_state->ops, op) {
+		if (!can_wait(op)) {
+			return "a request for a value is not answered";
+		}
+	}
+	if (!notifier_is_idle(&fs->notifier)) {
+		return "the kernel has not dropped a cached value yet";
+	}
+	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
+		DL_FOREACH (f->inodes, c) {
+			if (c->invalidation != CACHED_IDLE) {
+				return "the kernel has not dropped a cached value yet";
+			}
+		}
+	}
+	return fs_cache_restart_refusal(fs);
+}
+
+static void put_bytes(const struct core_data *data, struct relay_out *out)
+{
+	Saved__ValueBytes w = SAVED__VALUE_BYTES__INIT;
+	uint64_t size = core_data_size(data);
+	ProtobufCBinaryData piece = {.data = xmalloc(size), .len = size};
+
+	piece.len = core_data_read(data, 0, piece.data, size);
+	w.pieces = &piece;
+	w.n_pieces = 1;
+	SAVE(out, VALUE_BYTES, value_bytes, &w);
+	free(piece.data);
+}
+
+static Saved__ValueAttr attr_of(const struct core_cache_attr *attr)
+{
+	Saved__ValueAttr w = SAVED__VALUE_ATTR__INIT;
+
+	w.mode = attr->mode;
+	w.uid = attr->uid;
+	w.gid = attr->gid;
+	w.mtime_ns = attr->mtime_ns;
+	w.ttl_ms = attr->ttl_ms;
+	w.atime_ns = attr->atime_ns;
+	w.ctime_ns = attr->ctime_ns;
+	return w;
+}
+
+static void put_file(const struct cached_file *f, struct versions *v, struct relay_out *out)
+{
+	Saved__ValueFile w = SAVED__VALUE_FILE__INIT;
+	Saved__ValueAttr attr = attr_of(&f->attr);
+
+	w.file = f->file;
+	w.written_here = f->written_here;
+	w.gone = f->gone;
+	w.lost = f->lost;
+	w.bytes = number_of(v, f->data);
+	w.attr = &attr;
+	SAVE(out, VALUE_FILE, value_file, &w);
+}
+
+static void put_inode(const struct cached_inode *c, struct versions *v, struct relay_out *out)
+{
+	Saved__ValueInode w = SAVED__VALUE_INODE__INIT;
+	Saved__ValueAttr attr = attr_of(&c->attr);
+
+	w.id = c->inode.id;
+	w.file = c->of->file;
+	w.type = c->type;
+	w.dir = c->dir;
+	w.name = saved_bytes(c->name, c->name_len);
+	w.nlookup = c->nlookup;
+	w.size = c->most_size;
+	w.view = number_of(v, c->view);
+	w.attr = &attr;
+	w.version = c->version;
+	w.unconfirmed = c->unconfirmed;
+	w.current = c->of->current == c;
+	SAVE(out, VALUE_INODE, value_inode, &w);
+}
+
+static void put_handle(const struct cached_handle *h, struct versions *v, struct relay_out *out)
+{
+	Saved__ValueHandle w = SAVED__VALUE_HANDLE__INIT;
+	Saved__ValueAttr attr = attr_of(&h->seen_attr);
+
+	w.id = h->id;
+	w.inode = h->inode->inode.id;
+	w.writes = h->writes;
+	w.pages = h->pages;
+	w.opener_tid = h->opener_tid;
+	w.opened_at = h->opened_at;
+	w.lock = h->lock != NULL ? h->lock->id : 0;
+	w.seen = number_of(v, seen(h));
+	w.seen_version = h->seen_version;
+	w.seen_attr = &attr;
+	w.next_off = v != NULL ? h->next_off : 0;
+	w.if_version = h->if_version;
+	w.if_refused = h->if_refused;
+	w.wrote = h->wrote;
+	w.synced = h->synced;
+	w.lost = h->lost;
+	w.was = number_of(v, h->was);
+	w.was_version = h->was_version;
+	w.wrote_version = h->wrote_version;
+	w.emptied = h->emptied;
+	SAVE(out, VALUE_HANDLE, value_handle, &w);
+}
+
+void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
+	struct relay_out *out)
+{
+	const struct cached_handle *h = handle;
+
+	if (inode == &fs->cache) {
+		return; /* each process has it */
+	}
+	if (h == NULL) {
+		put_inode(cached_inode_of(inode), NULL, out);
+		return;
+	}
+	if (h->lock != NULL) {
+		lock_save(fs, &h->lock->inode->inode, h->lock, lock_owner, out);
+	}
+	put_handle(h, NULL, out);
+}
+
+void fs_cache_save(struct fs *fs, struct relay_out *out)
+{
+	CLEANUP(versions_fini) struct versions all = {.all = NULL};
+	struct versions *v = out->legacy == NULL ? &all : NULL;
+	const struct version *known;
+	const struct cached_file *f;
+	const struct cached_inode *c;
+	const struct cached_handle *h;
+
+	if (v != NULL) {
+		versions_find(fs, v);
+	}
+	for (known = all.all; known != NULL; known = known->hh.next) {
+		put_bytes(known->data, out);
+	}
+	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
+		put_file(f, v, out);
+		DL_FOREACH (f->inodes, c) {
+			put_inode(c, v, out);
+			DL_FOREACH (c->handles, h) {
+				put_handle(h, v, out);
+			}
+		}
+	}
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+int load_value_bytes(struct fs *fs, const Saved__ValueBytes *w)
+{
+	struct cached_state *s = fs->cached_state;
+	struct core_data *data = core_data_new();
+	uint64_t at = 0;
+
+	for (size_t i = 0; i < w->n_pieces; i++) {
+		if (core_data_write(&data, at, w->pieces[i].data, w->pieces[i].len) < 0) {
+			core_data_unref(data);
+			return -EPROTO;
+		}
+		at += w->pieces[i].len;
+	}
+	s->inherited = xrealloc(s->inherited, (s->n_inherited + 1) * sizeof(*s->inherited));
+	s->inherited[s->n_inherited++] = data;
+	return 0;
+}
+
+static struct core_data *bytes_of(const struct fs *fs, uint64_t number)
+{
+	const struct cached_state *s = fs->cached_state;
+
+	return number == 0 || number > s->n_inherited ? NULL
+						      : core_data_ref(s->inherited[number - 1]);
+}
+
+static struct core_cache_attr read_attr(const Saved__ValueAttr *w)
+{
+	return w == NULL ? (struct core_cache_attr){.mode = 0}
+			 : (struct core_cache_attr){.mode = w->mode,
+				   .uid = w->uid,
+				   .gid = w->gid,
+				   .mtime_ns = w->mtime_ns,
+				   .ttl_ms = w->ttl_ms,
+				   .atime_ns = w->atime_ns,
+				   .ctime_ns = w->ctime_ns};
+}
+
+/* Its inodes follow. */
+int load_value_file(struct fs *fs, const Saved__ValueFile *w)
+{
+	struct cached_file *f = cached_file_get(fs, w->file);
+
+	f->written_here = w->written_here;
+	f->gone = w->gone;
+	f->lost = w->lost;
+	f->data = bytes_of(fs, w->bytes);
+	f->attr = read_attr(w->attr);
+	return 0;
+}
+
+int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
+{
+	struct cached_inode *c;
+
+	if (w->id == 0 || w->name.len > CORE_NAME_MAX) {
+		return -EPROTO;
+	}
+	c = cached_inode_new(fs, w->file, w->type, w->dir,
+		(struct core_name){.bytes = w->name.data, .len = w->name.len});
+	c->inode.id = c->job.ino = w->id;
+	ids_put(&fs->inodes, w->id, &c->inode);
+	c->nlookup = w->nlookup;
+	c->most_size = w->size;
+	c->size = w->size <= CORE_VALUE_MAX ? w->size : 0;
+	c->view = bytes_of(fs, w->view);
+	c->attr = read_attr(w->attr);
+	c->former_uid = c->attr.uid;
+	c->version = w->version;
+	c->unconfirmed = w->unconfirmed != 0;
+	c->has_pages = true; /* of no known version */
+	c->inherited_if_version = w->if_version;
+	c->of->current = w->current ? c : c->of->current;
+	return 0;
+}
+
+int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
+{
+	struct inode *inode = ids_find(&fs->inodes, w->inode);
+	struct cached_handle *h;
+
+	if (w->id == 0 || inode == NULL || inode->ops != &cached_file_ops) {
+		return -EPROTO;
+	}
+	h = xcalloc(1, sizeof(*h));
+	h->id = w->id;
+	ids_put(&fs->handles, h->id, h);
+	h->inode = cached_inode_of(inode);
+	h->writes = w->writes;
+	h->pages = w->pages;
+	h->opener_tid = w->opener_tid;
+	h->opened_at = w->opened_at;
+	h->lock = ids_find(&fs->handles, w->lock);
+	h->seen = bytes_of(fs, w->seen);
+	h->seen_version = w->seen_version;
+	h->seen_attr = read_attr(w->seen_attr);
+	h->next_off = w->next_off;
+	h->if_version = w->if_version != 0 ? w->if_version : h->inode->inherited_if_version;
+	h->if_refused = w->if_refused;
+	if (h->inode->view == NULL) {
+		h->inode->view = bytes_of(fs, w->view);
+	}
+	h->wrote = w->wrote;
+	h->synced = w->synced;
+	h->lost = w->lost;
+	h->was = bytes_of(fs, w->was);
+	h->was_version = w->was_version;
+	h->wrote_version = w->wrote_version;
+	h->emptied = w->emptied;
+	cached_handle_add(h);
+	return 0;
+}
+
+/* Main memory may have the last changes through the handle nevertheless. */
+static void note_loss(struct fs *fs, struct cached_handle *h)
+{
+	h->lost = h->lost ||
+		  (h->wrote > h->synced &&
+			  !core_cache_has(fs->o.core, h->inode->of->file, h->wrote_version));
+}
+
+static void take_over_from_killed(struct fs *fs)
+{
+	struct cached_file *f, *next;
+	struct cached_inode *c;
+	struct cached_handle *h;
+
+	HASH_ITER (hh, fs->cached_state->files, f, next) {
+		DL_FOREACH (f->inodes, c) {
+			DL_FOREACH (c->handles, h) {
+				note_loss(fs, h);
+			}
+			if (c->type == S_IFREG) {
+				fs->cached_state->n_former++;
+				c->former = true;
+				cached_recall(fs, &c->keep); /* has_pages: ends later */
+			}
+		}
+	}
+	if (fs->cached_state->n_former == 0) {
+		core_cache_emptied(fs->o.core);
+	}
+}
+
+void fs_cache_taken_over(struct fs *fs)
+{
+	struct cached_state *s = fs->cached_state;
+
+	while (s->n_inherited > 0) {
+		core_data_unref(s->inherited[--s->n_inherited]);
+	}
+	free(TAKE(s->inherited));
+	if (fs->o.crashed) {
+		take_over_from_killed(fs);
+	}
+}

@@ -1,0 +1,144 @@
+/*
+ * socket.c - hands descriptors from a guard to the next coordd: see socket.h.
+ */
+#include "fs/takeover/socket.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* A guard answers at once unless it is stopped, and the lease runs out meanwhile. Arbitrary. */
+#define ANSWER_MS 1000
+
+#define SOCKET_FLAGS (SOCK_CLOEXEC | SOCK_NONBLOCK)
+
+union control {
+	struct cmsghdr header;
+	char bytes[CMSG_SPACE(sizeof(struct guard_fds))];
+};
+
+/* Calls `use` with the address of the socket, which goes through /proc: the path of the directory
+ * may be too long for an address. Returns the new socket, or -errno. */
+static int with_address(
+	const char *dir, unsigned number, int (*use)(int fd, const struct sockaddr_un *at))
+{
+	struct sockaddr_un at = {.sun_family = AF_UNIX};
+	int dir_fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int fd;
+
+	if (dir_fd < 0) {
+		return -errno;
+	}
+	(void)snprintf(
+		at.sun_path, sizeof(at.sun_path), "/proc/self/fd/%d/guard.%u.sock", dir_fd, number);
+	fd = socket(AF_UNIX, SOCK_STREAM | SOCKET_FLAGS, 0);
+	if (fd < 0 || use(fd, &at) < 0) {
+		int rc = -errno;
+
+		if (fd >= 0) {
+			(void)close(fd); /* nothing was written */
+		}
+		fd = rc;
+	}
+	(void)close(dir_fd); /* only a path */
+	return fd;
+}
+
+static int dial(int fd, const struct sockaddr_un *at)
+{
+	return connect(fd, (const struct sockaddr *)at, sizeof(*at));
+}
+
+/* Fails with EADDRINUSE if a guard listens there. */
+static int claim(int fd, const struct sockaddr_un *at)
+{
+	if (dial(fd, at) == 0 || errno == EAGAIN) {
+		errno = EADDRINUSE;
+		return -1;
+	}
+	(void)unlink(at->sun_path); /* it may not exist */
+	return bind(fd, (const struct sockaddr *)at, sizeof(*at)) < 0 ? -1 : listen(fd, GUARDS_MAX);
+}
+
+int guard_socket_open(const char *dir, unsigned *ret_number)
+{
+	int fd = -EADDRINUSE;
+
+	for (unsigned i = 0; fd == -EADDRINUSE && i < GUARDS_MAX; i++) {
+		*ret_number = i;
+		fd = with_address(dir, i, claim);
+	}
+	return fd;
+}
+
+void guard_socket_close(const char *dir, unsigned number, int listener)
+{
+	char path[4096 + 32];
+
+	(void)snprintf(path, sizeof(path), "%s/guard.%u.sock", dir, number);
+	(void)unlink(path);    /* if this fails, the next process replaces the file */
+	(void)close(listener); /* nothing was written */
+}
+
+static bool peer_is_our_user(int fd)
+{
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.uid == geteuid();
+}
+
+/* Descriptors need a byte of data to go with. */
+static struct msghdr message(union control *control)
+{
+	static char byte;
+	static struct iovec data = {&byte, 1};
+
+	return (struct msghdr){.msg_iov = &data,
+		.msg_iovlen = 1,
+		.msg_control = control,
+		.msg_controllen = sizeof(*control)};
+}
+
+void guard_socket_serve(int listener, const struct guard_fds *fds)
+{
+	union control control = {.header = {.cmsg_len = CMSG_LEN(sizeof(*fds)),
+					 .cmsg_level = SOL_SOCKET,
+					 .cmsg_type = SCM_RIGHTS}};
+	const struct msghdr m = message(&control);
+	int fd = accept4(listener, NULL, NULL, SOCKET_FLAGS);
+
+	if (fd < 0) {
+		return;
+	}
+	if (peer_is_our_user(fd)) {
+		memcpy(CMSG_DATA(&control.header), fds, sizeof(*fds));
+		(void)sendmsg(fd, &m, MSG_NOSIGNAL); /* the client may have left */
+	}
+	(void)close(fd); /* the client can still read */
+}
+
+bool guard_socket_fetch(const char *dir, unsigned number, struct guard_fds *ret_fds)
+{
+	union control control = {.header.cmsg_len = 0};
+	struct msghdr m = message(&control);
+	struct pollfd p = {.fd = with_address(dir, number, dial), .events = POLLIN};
+	bool got;
+
+	if (p.fd < 0) {
+		return false;
+	}
+	got = peer_is_our_user(p.fd) && poll(&p, 1, ANSWER_MS) == 1 &&
+	      recvmsg(p.fd, &m, MSG_CMSG_CLOEXEC) == 1 &&
+	      control.header.cmsg_len == CMSG_LEN(sizeof(*ret_fds));
+	if (got) {
+		memcpy(ret_fds, CMSG_DATA(&control.header), sizeof(*ret_fds));
+	}
+	(void)close(p.fd); /* was only read */
+	return got;
+}
