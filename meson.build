@@ -40,7 +40,7 @@ subdir('fs')
 subdir('etc')
 
 coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predecessor.c',
-  'core/daemon/takeover/restart.c',
+  'core/daemon/takeover/restart.c', commit_c,
   include_directories: inc,
   link_with: [lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash, dep_hiredis],
@@ -48,12 +48,12 @@ coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predec
 
 # The command line's client: linked with what it needs of these, and no loop.
 subdir('ctl')
-coordctl = executable('coordctl', ctl_sources,
+coordctl = executable('coordctl', ctl_sources, commit_c,
   include_directories: inc,
   link_with: [lib_api, lib_io, lib_core],
   dependencies: [dep_curl, dep_cjson, dep_uv, dep_wire, dep_xxhash, dependency('threads')] + api_reader_deps,
   install: true)
-install_man('docs/coordctl.1', 'docs/coordfs.5', 'docs/coordd.8')
+install_man('docs/coordctl.1', 'docs/coordfs.5', 'docs/coordd.8', 'docs/mount.coordfs.8')
 install_data('ctl/completion.sh', rename: 'coordctl',
   install_dir: get_option('datadir') / 'bash-completion' / 'completions')
 

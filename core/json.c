@@ -75,6 +75,20 @@ char *json_quote(char *out, const char *bytes, size_t len)
 	return out;
 }
 
+const char *json_error_at(
+	char out[JSON_ERROR_MAX], const char *what, const char *text, const char *at)
+{
+	size_t line = 1, column = 1;
+
+	for (; text < at; text++) {
+		line += *text == '\n';
+		column = *text == '\n' ? 1 : column + ((*text & 0xc0) != 0x80);
+	}
+	(void)snprintf(
+		out, JSON_ERROR_MAX, "%s: error at line %zu, column %zu", what, line, column);
+	return out;
+}
+
 /* What stands before a value. */
 static void begin(struct json *j, const char *key)
 {

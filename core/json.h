@@ -33,6 +33,12 @@ size_t json_shown(const char *bytes, size_t len);
  */
 char *json_quote(char *out, const char *bytes, size_t len);
 
+#define JSON_ERROR_MAX 128
+
+/* Write `what` and the line and column of `at` in `text` to `out`, and return `out`. */
+const char *json_error_at(
+	char out[JSON_ERROR_MAX], const char *what, const char *text, const char *at);
+
 void json_open(struct json *j, const char *key, char bracket);
 void json_close(struct json *j, char bracket);
 void json_u64(struct json *j, const char *key, uint64_t value);

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "core/daemon/io/credentials.h"
 #include "ctl/ctl.h"
 
 #define ANSWER_MAX (64u << 20) /* arbitrary: far above the size of a report */
@@ -49,16 +50,13 @@ struct reading {
 
 static void add_token(struct client *c, const char *file)
 {
-	char line[4096] = "Authorization: Bearer ";
-	const size_t used = strlen(line);
-	FILE *f = fopen(file, "re");
+	CLEANUP(freep) char *token = NULL;
+	char line[4096], err[1024];
 
-	if (f == NULL || fgets(line + used, (int)(sizeof line - used), f) == NULL) {
-		ctl_fail(CTL_FAILED, "the token file %s cannot be read: %s", file,
-			f == NULL ? strerror(errno) : "it is empty");
+	if (credentials_first_token(file, &token, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
 	}
-	(void)fclose(f); /* only read from */
-	line[strcspn(line, "\r\n")] = '\0';
+	(void)snprintf(line, sizeof line, "Authorization: Bearer %s", token);
 	c->headers = curl_slist_append(c->headers, line);
 }
 

@@ -6,6 +6,8 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <ifaddrs.h>
+#include <libgen.h>
+#include <limits.h>
 #include <net/if.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -16,10 +18,11 @@
 #include "ctl/client.h"
 #include "ctl/ctl.h"
 #include "core/daemon/io/listen.h"
+#include "core/daemon/io/options_file.h"
 #include "core/daemon/io/start.h"
 
 #define CONFIG_DIR "/etc/coordfs"
-#define OPTIONS_FILE CONFIG_DIR "/options"
+#define MOUNT_HELPER "/sbin/mount.coordfs" /* where mount(8) looks */
 #define PORT "7101"
 #define LIVE_MAX_MS 60000 /* a new node first receives all that the cluster has */
 #define LOOK_EVERY_US 50000
@@ -188,18 +191,18 @@ void machine_address(const char *given, const char *host, char *ret_addr, size_t
 /* With the --id of an earlier node, coordd would refuse the new directory. */
 static void check_options(void)
 {
-	FILE *f = fopen(OPTIONS_FILE, "re");
-	char line[4096];
+	CLEANUP(option_words_fini) struct option_words words = {0};
+	char err[1024];
 
-	while (f != NULL && fgets(line, sizeof line, f) != NULL) {
-		if (line[0] != '#' && strstr(line, "--id") != NULL) {
+	if (options_file_read(OPTIONS_FILE, &words, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	for (size_t i = 0; i < words.n; i++) {
+		if (strncmp(words.at[i].text, "--id", 4) == 0) {
 			ctl_fail(CTL_FAILED,
 				"%s has the number of an earlier node: remove --id and --peers",
 				OPTIONS_FILE);
 		}
-	}
-	if (f != NULL) {
-		(void)fclose(f); /* only read from */
 	}
 }
 
@@ -269,10 +272,28 @@ static bool is_live(struct client *c)
 	return live;
 }
 
+/* The path of an installed file, such as "sbin/mount.coordfs", under the prefix of this program.
+ * false: it is not there. */
+static bool find_installed(const char *name, char ret_path[PATH_MAX])
+{
+	CLEANUP(freep) char *self = realpath("/proc/self/exe", NULL);
+
+	return self != NULL &&
+	       snprintf(ret_path, PATH_MAX, "%s/%s", dirname(dirname(self)), name) < PATH_MAX &&
+	       access(ret_path, F_OK) == 0;
+}
+
 static void start_unit(void)
 {
-	static const char *const enable[] = {
-		"systemctl", "--quiet", "enable", "--now", "coordd", NULL};
+	static const char *const is_known[] = {
+		"sh", "-c", "systemctl cat coordd >/dev/null 2>&1", NULL};
+	char path[PATH_MAX];
+	/* Under most prefixes systemd does not look for units. It links one that is given by path.
+	 */
+	bool by_path =
+		run(is_known) != 0 && find_installed("lib/systemd/system/coordd.service", path);
+	const char *const enable[] = {
+		"systemctl", "--quiet", "enable", "--now", by_path ? path : "coordd", NULL};
 
 	if (run(enable) != 0) {
 		ctl_fail(
@@ -283,20 +304,24 @@ static void start_unit(void)
 /* As coordd.service does, for machines without systemd. */
 static void start_mount(void)
 {
-	static const char *const mount[] = {"sh", "-c",
+	static const char script[] =
 		"grep -q ' " MACHINE_MOUNT " ' /proc/mounts ||"
 		" { mkdir -p " MACHINE_MOUNT " && chattr +i " MACHINE_MOUNT "; } 2>/dev/null;"
-		" exec mount -t coordfs " MACHINE_DIR " " MACHINE_MOUNT,
-		NULL};
+		" exec \"$0\" " MACHINE_DIR " " MACHINE_MOUNT " -o options-file=" OPTIONS_FILE;
+	char path[PATH_MAX];
+	const char *helper = find_installed("sbin/mount.coordfs", path) ? path : MOUNT_HELPER;
 
-	if (run(mount) != 0) {
+	if (run((const char *const[]){"sh", "-c", script, helper, NULL}) != 0) {
 		ctl_fail(CTL_FAILED,
 			"coordd does not start: " MACHINE_DIR "/coordd.log has the reason");
 	}
-	(void)fprintf(stderr,
-		"There is no systemd here. To start the node when the machine starts, add "
-		"this line to "
-		"/etc/fstab:\n  " MACHINE_DIR " " MACHINE_MOUNT " coordfs _netdev 0 0\n");
+	(void)fputs("There is no systemd here. To start the node when the machine starts, add this "
+		    "line to /etc/fstab:\n  " MACHINE_DIR " " MACHINE_MOUNT
+		    " coordfs _netdev,options-file=" OPTIONS_FILE " 0 0\n",
+		stderr);
+	if (access(MOUNT_HELPER, F_OK) != 0) {
+		(void)fprintf(stderr, "and run:\n  ln -s %s " MOUNT_HELPER "\n", helper);
+	}
 }
 
 void machine_start(void)

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "coordfs/version.h"
 #include "ctl/commands.h"
 #include "ctl/ctl.h"
 #include "ctl/signals.h"
@@ -229,7 +230,7 @@ static bool parse(int argc, char **argv, struct ctl *ctl)
 			(void)fputs(options_help, stdout);
 			return false;
 		case 'v':
-			(void)printf("coordctl %s\n", COORDFS_VERSION);
+			(void)printf("coordctl %s (%s)\n", COORDFS_VERSION, coordfs_commit);
 			return false;
 		default:
 			ctl_usage("the option is not known or lacks its value");

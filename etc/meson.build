@@ -1,3 +1,4 @@
+commit_c = vcs_tag(input: 'commit.c.in', output: 'commit.c', command: [find_program('commit.sh')])
 configure_file(input: 'coordd.service.in', output: 'coordd.service',
   configuration: {'bindir': get_option('prefix') / get_option('bindir')},
   install: true, install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system')

@@ -8,6 +8,8 @@
 set -eu
 
 export PATH="${PATH:+$PATH:}/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" # mount(8) may call this without a PATH
+coordd=$(dirname "$(dirname "$(readlink -f "$0")")")/bin/coordd # under the same prefix
+[ -x "$coordd" ] || coordd=coordd
 
 die() {
 	echo "mount.coordfs: $*" >&2
@@ -53,7 +55,7 @@ set -- "$@" --secret-file "$secret"
 (umask 066 && mkdir -p "$dir" && : >>"$dir/coordd.log" && chmod 600 "$dir/coordd.log")
 # coordd makes the mount point itself. After a crash nothing answers there until coordd runs, so do not look at it.
 mkdir -p "$(dirname "$mountpoint")" 2>/dev/null || true
-setsid coordd "$@" </dev/null >>"$dir/coordd.log" 2>&1 &
+setsid "$coordd" "$@" </dev/null >>"$dir/coordd.log" 2>&1 &
 until readlink "/proc/$!/fd"/* 2>/dev/null | grep -qx /dev/fuse && [ -e "$mountpoint/status/raft" ]; do
 	kill -0 $! 2>/dev/null || die "$(tail -n 1 "$dir/coordd.log")"
 	sleep 0.05

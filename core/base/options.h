@@ -39,7 +39,8 @@ struct node_options {
 	uint32_t writeback_ms;   /* longest delay of a value's write-back; default 1000 */
 	uint32_t worry_ms;       /* status/problems has what waits for longer; default 2 min */
 	const char *version;
-	struct took *took; /* TOOK_MAX_ histograms, borrowed; NULL: nothing is measured */
+	const char *commit; /* of the sources; NULL: unknown */
+	struct took *took;  /* TOOK_MAX_ histograms, borrowed; NULL: nothing is measured */
 };
 
 /* The data read from the disk, and from the memory that outlives the process. */

@@ -519,7 +519,7 @@ int main(int argc, char **argv)
 	if (d->options.takes_over != 0) {
 		return can_take_over(d) ? 0 : 1;
 	}
-	d->argv = argv;
+	d->argv = d->options.argv;
 	d->relayed = restart_inherit(&d->program);
 	log_open();
 	(void)umask(0077);

@@ -458,6 +458,8 @@ static void report_problems(const struct node *n, cJSON *root)
 static void report_version(const struct node *n, cJSON *root)
 {
 	(void)cJSON_AddStringToObject(root, "version", n->o.version);
+	(void)cJSON_AddStringToObject(
+		root, "commit", n->o.commit != NULL ? n->o.commit : "unknown");
 	add_u64(root, "format", WIRE_FORMAT);
 }
 

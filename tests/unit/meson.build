@@ -89,6 +89,7 @@ unit_tests = [
   ['io/redis_text', 'io'],
   ['io/snapshots', 'io', snapshots_wrap],
   ['io/snapshots_damage', 'io', snapshots_wrap],
+  ['io/textfile', 'io'],
   ['io/units', 'io'],
   ['io/wal', 'io'],
   ['io/wal_damage', 'io'],
@@ -103,7 +104,7 @@ unit_tests = [
   ['fs/task', 'fs'],
 ]
 
-unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api], 'fs': [lib_fs, lib_core]}
+unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api, lib_core], 'fs': [lib_fs, lib_core]}
 foreach t : unit_tests
   sources = t.length() > 3 ? t[3] : []
   libs = unit_libs[t[1]]

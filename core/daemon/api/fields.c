@@ -105,7 +105,8 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 		return "the body must be a JSON object";
 	}
 	if (!utf8_valid(json, len)) {
-		return "the body must be UTF-8";
+		end = (const char *)u8_check((const uint8_t *)json, len);
+		return json_error_at(ret_fields->error, "the body must be UTF-8", json, end);
 	}
 	if (has_nul(json, len)) {
 		return "a NUL has no place in a text: send it with \"encoding\": \"base64\"";
@@ -115,6 +116,10 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 		return wrong;
 	}
 	ret_fields->tree = cJSON_ParseWithLengthOpts(json, len, &end, false);
+	if (ret_fields->tree == NULL) {
+		return json_error_at(
+			ret_fields->error, "the body must be a JSON object", json, end);
+	}
 	if (!cJSON_IsObject(ret_fields->tree)) {
 		return "the body must be a JSON object";
 	}
@@ -122,7 +127,8 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 		end++;
 	}
 	if (end != json + len) {
-		return "something follows the JSON object";
+		return json_error_at(
+			ret_fields->error, "something follows the JSON object", json, end);
 	}
 	cJSON_ArrayForEach(member, ret_fields->tree)
 	{

@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/json.h"
+
 #define FIELDS_MAX 32u
 
 enum field_kind {
@@ -33,6 +35,7 @@ struct fields {
 	cJSON *tree; /* owned by the caller of fields_read(), even after an error */
 	struct field field[FIELDS_MAX];
 	size_t n;
+	char error[JSON_ERROR_MAX]; /* for the result of fields_read() */
 };
 
 /* Parse the body of a request. Returns NULL, or a sentence that describes the error. */

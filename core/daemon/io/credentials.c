@@ -5,11 +5,12 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "coordfs/util.h"
 #include "core/daemon/io/httpd/httpd.h"
 #include "core/daemon/io/secret.h"
-#include "core/daemon/io/start.h"
+#include "core/daemon/io/textfile.h"
 
 #define TOKEN_BYTES_MIN 16
 
@@ -32,82 +33,102 @@ static void add_token(struct credentials *c, enum api_role role, const char *tok
 	c->tokens[role] = all;
 }
 
-/* The role that a line begins with, if a blank follows. */
-static enum api_role role_named(const char *line)
+/* The role that a line begins with, if a blank follows. `ret_token`: the rest of the line. */
+static enum api_role split_line(const char *line, const char **ret_token)
 {
-	size_t word = strcspn(line, " \t");
+	size_t word = strcspn(line, TEXTFILE_BLANKS);
 
+	*ret_token = line;
 	for (enum api_role role = ROLE_READ; role < ROLES; role++) {
 		if (line[word] != '\0' && strlen(roles[role]) == word &&
-			strncmp(line, roles[role], word) == 0) {
+			strncasecmp(line, roles[role], word) == 0) {
+			*ret_token = line + word + strspn(line + word, TEXTFILE_BLANKS);
 			return role;
 		}
 	}
 	return ROLE_NONE;
 }
 
-/* Is the line "ROLE TOKEN"? */
-static bool take_line(struct credentials *c, const char *line)
+static bool is_token(const char *text)
 {
-	enum api_role role = role_named(line);
-	const char *token = line + strcspn(line, " \t");
+	return strlen(text) >= TOKEN_BYTES_MIN && strpbrk(text, TEXTFILE_BLANKS) == NULL;
+}
 
-	token += strspn(token, " \t");
-	if (role == ROLE_NONE || strlen(token) < TOKEN_BYTES_MIN || strpbrk(token, " \t") != NULL) {
-		return false;
-	}
-	add_token(c, role, token);
-	return true;
+/* A token without a role may be a phrase. But one word before a token is a misspelt role. */
+static bool is_phrase(const char *line)
+{
+	const char *second = line + strcspn(line, TEXTFILE_BLANKS);
+
+	return strlen(line) >= TOKEN_BYTES_MIN &&
+	       !is_token(second + strspn(second, TEXTFILE_BLANKS));
 }
 
 static int read_tokens(struct credentials *c, const char *file, char *err, size_t err_size)
 {
-	CLEANUP(freep) char *text = NULL;
-	char *save = NULL, *line, *first = NULL;
-	int n = 0, strange = 0;
-	bool is_single;
-	int rc = start_text("token", file, 077, &text, err, err_size);
+	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
+	const char *line, *token;
+	int rc = textfile_read(&f, 077);
+	size_t n = 0;
+
+	while (rc == 0 && (line = textfile_line(&f)) != NULL) {
+		const struct textfile here = f;
+		enum api_role role = split_line(line, &token);
+
+		if (role != ROLE_NONE && is_token(token)) {
+			add_token(c, role, token);
+		} else if (role == ROLE_NONE && n == 0 && is_phrase(line) &&
+			   textfile_line(&f) == NULL) {
+			add_token(c, ROLE_ADMIN, line);
+		} else {
+			rc = textfile_refuse(&here,
+				"must be ROLE TOKEN: read, work or admin, and at least %d "
+				"characters. The only line of a file needs no role",
+				TOKEN_BYTES_MIN);
+		}
+		n++;
+	}
+	return rc == 0 && n == 0 ? textfile_refuse_empty(&f) : rc;
+}
+
+int credentials_first_token(const char *file, char **ret_token, char *err, size_t err_size)
+{
+	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
+	const char *line, *token;
+	int rc = textfile_read(&f, 0);
 
 	if (rc < 0) {
 		return rc;
 	}
-	for (line = strtok_r(text, "\r\n", &save); line != NULL;
-		line = strtok_r(NULL, "\r\n", &save)) {
-		first = n++ == 0 ? line : first;
-		if (!take_line(c, line) && strange == 0) {
-			strange = n;
-		}
+	line = textfile_line(&f);
+	if (line == NULL) {
+		return textfile_refuse_empty(&f);
 	}
-	is_single = n == 1 && role_named(first) == ROLE_NONE; /* the token of an administrator */
-	if (is_single && strlen(first) >= TOKEN_BYTES_MIN) {
-		add_token(c, ROLE_ADMIN, first);
-		return 0;
-	}
-	if (!is_single && strange > 0) {
-		(void)snprintf(err, err_size,
-			"line %d of the token file %s must be ROLE TOKEN: read, work or admin, and "
-			"at least %d characters",
-			strange, file, TOKEN_BYTES_MIN);
-		return -EINVAL;
-	}
-	if (n == 0 || strange > 0) {
-		(void)snprintf(err, err_size, "the token in %s must have at least %d bytes", file,
-			TOKEN_BYTES_MIN);
-		return -EINVAL;
-	}
+	(void)split_line(line, &token); /* the node knows the role */
+	*ret_token = xstrdup(token);
 	return 0;
+}
+
+static int read_pem(const char *what, const char *file, unsigned closed_to, char **ret_text,
+	char *err, size_t err_size)
+{
+	CLEANUP(textfile_fini) struct textfile f = {what, file, err, err_size};
+	int rc = textfile_read(&f, closed_to);
+
+	if (rc == 0) {
+		*ret_text = xstrdup(f.rest);
+	}
+	return rc;
 }
 
 static int read_certificate(
 	struct credentials *c, const struct credentials_files *files, char *err, size_t err_size)
 {
 	/* Some systems have a group for programs that may read keys. */
-	int rc = start_text("key", files->key, 007, &c->key, err, err_size);
+	int rc = read_pem("key", files->key, 007, &c->key, err, err_size);
 	const char *wrong;
 
 	if (rc == 0) {
-		rc = start_text(
-			"certificate", files->certificate, 0, &c->certificate, err, err_size);
+		rc = read_pem("certificate", files->certificate, 0, &c->certificate, err, err_size);
 	}
 	if (rc < 0) {
 		return rc;

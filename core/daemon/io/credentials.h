@@ -39,6 +39,8 @@ struct credentials {
 int credentials_read(const struct credentials_files *files, struct credentials *ret_credentials,
 	char *err, size_t err_size);
 void credentials_fini(struct credentials *c);
+/* For a client: the token in the first line of the file, which may have a role. */
+int credentials_first_token(const char *file, char **ret_token, char *err, size_t err_size);
 
 const char *role_name(enum api_role role);
 /* The role of the token that a client has shown. NULL: none. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "coordfs/check.h"
+#include "core/json.h"
 
 void http_answer_json(struct http_request *r, int status, cJSON *body)
 {
@@ -30,15 +31,19 @@ void http_answer_error(struct http_request *r, int status, const char *error, co
 
 cJSON *http_post_object(struct http_request *r, const char *method, const void *body, size_t len)
 {
+	const char *wrong = "the body must be a JSON object";
+	char text[JSON_ERROR_MAX];
+	const char *end = body;
 	cJSON *root;
 
 	if (strcmp(method, "POST") != 0) {
 		http_answer_error(r, 405, "EINVAL", "this path takes POST");
 		return NULL;
 	}
-	root = cJSON_ParseWithLength(body, len);
+	root = cJSON_ParseWithLengthOpts(body, len, &end, false);
 	if (!cJSON_IsObject(root)) {
-		http_answer_error(r, 400, "EINVAL", "the body must be a JSON object");
+		http_answer_error(r, 400, "EINVAL",
+			root == NULL ? json_error_at(text, wrong, body, end) : wrong);
 		cJSON_Delete(root);
 		return NULL;
 	}

@@ -1,6 +1,7 @@
 io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json.c', 'kept.c', 'listen.c', 'locks_http.c', 'log.c',
   'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
   'units.c')
+io_sources += files('options_file.c', 'textfile.c')
 io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/endless.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c',
   'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/curl_loop.c', 'peers/guest.c', 'peers/http_in.c', 'peers/invite.c', 'peers/out.c', 'peers/peers.c', 'peers/renewal.c',

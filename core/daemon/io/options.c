@@ -8,7 +8,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "coordfs/version.h"
 #include "core/daemon/io/identity.h"
+#include "core/daemon/io/options_file.h"
 #include "core/daemon/io/redis/text.h"
 #include "core/daemon/io/units.h"
 #include "core/ring.h"
@@ -76,6 +78,7 @@ static const char help[] =
 	"that\n"
 	"                         nobody reads (2m)\n"
 	"  --log-level LEVEL      error, warn, info or debug (info)\n"
+	"  --options-file FILE    more options, in a line COORDD_OPTIONS=...\n"
 	"  --help, --version\n"
 	"\n"
 	"TIME is a number with ms, s, m or h: 500ms, 1.5s. SIZE is a number, also with K, M or G: "
@@ -435,9 +438,62 @@ static int usage(const char *text, const char *what)
 	return 2;
 }
 
+/* The command line, with the words of --options-file in place of that option. It stays until the
+ * process ends. */
+static struct {
+	struct option_words words;
+	const char *file;
+	char **argv;
+} given;
+
+static int expand(int argc, char **argv)
+{
+	static const char option[] = "--options-file=";
+	const size_t len = strlen(option) - 1;
+	char err[1024];
+
+	for (int i = 0; i < argc; i++) {
+		if (strncmp(argv[i], option, len + 1) == 0) {
+			given.file = argv[i] + len + 1;
+		} else if (strncmp(argv[i], option, len) == 0 && argv[i][len] == '\0' &&
+			   i + 1 < argc) {
+			given.file = argv[++i];
+		} else {
+			option_words_add(&given.words, argv[i], 0);
+			continue;
+		}
+		if (options_file_read(given.file, &given.words, err, sizeof err) < 0) {
+			return usage(err, "");
+		}
+	}
+	given.argv = xcalloc(given.words.n + 1, sizeof(*given.argv));
+	for (size_t i = 0; i < given.words.n; i++) {
+		given.argv[i] = given.words.at[i].text;
+	}
+	return -1;
+}
+
+/* Begin a message about word `i` of the command line. */
+static void blame(int i)
+{
+	(void)fputs("coordd: ", stderr);
+	if (given.words.at[i].line != 0) {
+		(void)fprintf(stderr, "line %u of the options file %s: ", given.words.at[i].line,
+			given.file);
+	}
+}
+
+static int bad_word(int i, const char *cause)
+{
+	blame(i);
+	(void)fprintf(stderr, "%s: '%s'\nTry 'coordd --help'.\n", cause, given.argv[i]);
+	return 2;
+}
+
 static int bad_value(int opt, int index)
 {
-	(void)fprintf(stderr, "coordd: %s%s: '%s' is not %s\nTry 'coordd --help'.\n",
+	blame(optind - 1);
+	(void)fprintf(stderr, "%s%s: '%s' is not %s\nTry 'coordd --help'.\n",
 		opt == 'o' ? "-" : "--", opt == 'o' ? "o" : long_options[index].name, optarg,
 		wanted(opt));
 	return 2;
@@ -489,6 +545,7 @@ static void defaults(struct options *o)
 	memset(o, 0, sizeof *o);
 	node_options_default(&o->server.node);
 	o->server.node.version = COORDFS_VERSION;
+	o->server.node.commit = coordfs_commit;
 	o->lost_signal = SIGTERM;
 	o->log_level = TRACE_INFO;
 	o->allow_other = geteuid() == 0;
@@ -499,25 +556,32 @@ int options_parse(int argc, char **argv, struct options *ret_options)
 	int opt;
 	int index = 0;
 
+	if (expand(argc, argv) >= 0) {
+		return 2;
+	}
+	argc = (int)given.words.n;
 	defaults(ret_options);
-	while ((opt = getopt_long(argc, argv, "o:", long_options, &index)) != -1) {
+	ret_options->argv = given.argv;
+	opterr = 0;
+	for (int word = 1; (opt = getopt_long(argc, given.argv, "+o:", long_options, &index)) != -1;
+		word = optind) {
 		if (opt == OPT_HELP) {
 			(void)fputs(help, stdout);
 			return 0;
 		}
 		if (opt == OPT_VERSION) {
-			(void)printf("coordd %s\n", COORDFS_VERSION);
+			(void)printf("coordd %s (%s)\n", COORDFS_VERSION, coordfs_commit);
 			return 0;
 		}
 		if (opt == '?') {
-			return usage("", "the option is not known or lacks its value");
+			return bad_word(word, "the option is not known or lacks its value");
 		}
 		if (!take(opt, ret_options)) {
 			return bad_value(opt, index);
 		}
 	}
 	if (optind < argc) {
-		return usage("unexpected argument: ", argv[optind]);
+		return bad_word(optind, "unexpected argument");
 	}
 	return check(ret_options);
 }

@@ -11,6 +11,7 @@
 #include "core/daemon/io/server.h"
 
 struct options {
+	char **argv; /* with the words of --options-file: a restart keeps the options */
 	struct server_options server;
 	struct credentials_files http; /* for clients of the HTTP API */
 	const char *mountpoint;        /* NULL: no mount */
@@ -22,8 +23,8 @@ struct options {
 	unsigned takes_over; /* --takes-over: only say whether this program can; 0: not asked */
 };
 
-/* Returns -1 to continue, otherwise the exit status (--help, --version, usage errors). Strings are
- * borrowed from argv. */
+/* Returns -1 to continue, otherwise the exit status (--help, --version, usage errors). Call it
+ * once: the strings stay until the process ends. */
 int options_parse(int argc, char **argv, struct options *ret_options);
 
 #endif

@@ -17,124 +17,76 @@
 #include <unistd.h>
 
 #include "core/daemon/io/members_http.h"
+#include "core/daemon/io/textfile.h"
 
 #define SECRET_BYTES_MIN 16
-#define FILE_BYTES_MAX (64u << 10) /* arbitrary: above the size of a chain of certificates */
 #define SECRETS_MAX 2
 #define CLUSTER_SECRET_MAX 1024 /* arbitrary; it must fit into a request header */
 
-int start_text(const char *what, const char *file, unsigned closed_to, char **ret_text, char *err,
-	size_t err_size)
-{
-	CLEANUP(freep) char *text = xcalloc(1, FILE_BYTES_MAX + 1);
-	FILE *f = fopen(file, "re");
-	const char *wrong = NULL;
-	struct stat st;
-	size_t len = 0;
-	int rc = -EINVAL;
-
-	if (f == NULL || fstat(fileno(f), &st) < 0) {
-		(void)snprintf(err, err_size, "the %s file %s cannot be read: %s", what, file,
-			strerror(errno));
-		return -ENOENT;
-	}
-	if (S_ISDIR(st.st_mode)) {
-		wrong = "is a directory";
-		rc = -EISDIR;
-	} else if ((st.st_mode & closed_to) != 0) {
-		wrong = "is open to others; chmod 600 it";
-		rc = -EPERM;
-	} else {
-		len = fread(text, 1, FILE_BYTES_MAX, f);
-		wrong = len == FILE_BYTES_MAX ? "is too large"
-			: strlen(text) != len
-				? "has NUL bytes: save it as plain text, not as UTF-16"
-				: NULL;
-	}
-	(void)fclose(f); /* only read from */
-	if (wrong != NULL) {
-		(void)snprintf(err, err_size, "the %s file %s %s", what, file, wrong);
-		return rc;
-	}
-	*ret_text = TAKE(text);
-	return 0;
-}
-
 int start_secret(const char *what, const char *file, char **ret_secret, char *err, size_t err_size)
 {
-	CLEANUP(freep) char *text = NULL;
-	int rc = start_text(what, file, 077, &text, err, err_size);
-	size_t len = rc < 0 ? 0 : strlen(text);
-
-	while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r')) {
-		text[--len] = '\0';
-	}
-	if (rc == 0 && (len < SECRET_BYTES_MIN || strpbrk(text, "\r\n") != NULL)) {
-		(void)snprintf(err, err_size, "the %s in %s must be one line of at least %d bytes",
-			what, file, SECRET_BYTES_MIN);
-		rc = -EINVAL;
-	}
-	if (rc == 0) {
-		*ret_secret = TAKE(text);
-	}
-	return rc;
-}
-
-/* Remove blanks at the end of a line, and look for what cannot be in a header. */
-static int check_line(char *line, const char *file, char *err, size_t err_size)
-{
-	size_t len = strlen(line), seen = 0;
-	int written;
-
-	while (len > 0 && isblank((unsigned char)line[len - 1])) {
-		line[--len] = '\0';
-	}
-	while (isgraph((unsigned char)line[seen])) {
-		seen++;
-	}
-	if (seen == len && len >= SECRET_BYTES_MIN && len <= CLUSTER_SECRET_MAX) {
-		return 0;
-	}
-	written = snprintf(err, err_size,
-		"the secret in %s must be %d to %d visible ASCII characters", file,
-		SECRET_BYTES_MIN, CLUSTER_SECRET_MAX);
-	if (seen < len && (size_t)written < err_size) {
-		(void)snprintf(err + written, err_size - (size_t)written, ", but number %zu is %s",
-			seen + 1, isblank((unsigned char)line[seen]) ? "a blank" : "not one");
-	}
-	return -EINVAL;
-}
-
-int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t err_size)
-{
-	static const char mark[] = "\xef\xbb\xbf"; /* byte order mark in UTF-8 */
-	CLEANUP(freep) char *text = NULL;
-	CLEANUP(freep) char *secrets = NULL;
-	char *save = NULL, *line;
-	size_t n = 0;
-	int rc = start_text("secret", file, 077, &text, err, err_size);
+	CLEANUP(textfile_fini) struct textfile f = {what, file, err, err_size};
+	const char *line;
+	int rc = textfile_read(&f, 077);
 
 	if (rc < 0) {
 		return rc;
 	}
-	secrets = xcalloc(1, strlen(text) + 1);
-	line = strncmp(text, mark, strlen(mark)) == 0 ? text + strlen(mark) : text;
-	line = strtok_r(line, "\r\n", &save);
-	do {
-		rc = check_line(line != NULL ? line : secrets, file, err, err_size);
-		if (rc < 0) {
-			return rc;
-		}
-		(void)strcat(strcat(secrets, n++ == 0 ? "" : "\n"), line);
-		line = strtok_r(NULL, "\r\n", &save);
-	} while (line != NULL);
-	if (n > SECRETS_MAX) {
-		(void)snprintf(err, err_size,
-			"%s has %zu secrets: it may have the new one and, below it, the old one",
-			file, n);
-		return -EINVAL;
+	line = textfile_line(&f);
+	if (line == NULL) {
+		return textfile_refuse_empty(&f);
 	}
-	*ret_secret = TAKE(secrets);
+	if (strlen(line) < SECRET_BYTES_MIN) {
+		return textfile_refuse(&f, "must have at least %d bytes", SECRET_BYTES_MIN);
+	}
+	if (textfile_line(&f) != NULL) {
+		return textfile_refuse(&f, "is one too many: the %s is one line", what);
+	}
+	*ret_secret = xstrdup(line);
+	return 0;
+}
+
+/* Nodes send the secret in a header. */
+static int check_secret(const struct textfile *f, const char *line)
+{
+	size_t len = strlen(line), seen = 0;
+	char detail[64] = "";
+
+	while (isgraph((unsigned char)line[seen])) {
+		seen++;
+	}
+	if (seen < len) {
+		(void)snprintf(detail, sizeof detail, ", but number %zu is %s", seen + 1,
+			isblank((unsigned char)line[seen]) ? "a blank" : "not one");
+	} else if (len >= SECRET_BYTES_MIN && len <= CLUSTER_SECRET_MAX) {
+		return 0;
+	}
+	return textfile_refuse(f, "must be %d to %d visible ASCII characters%s", SECRET_BYTES_MIN,
+		CLUSTER_SECRET_MAX, detail);
+}
+
+int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t err_size)
+{
+	CLEANUP(textfile_fini) struct textfile f = {"secret", file, err, err_size};
+	char secrets[SECRETS_MAX * (CLUSTER_SECRET_MAX + 1)] = "";
+	const char *line;
+	size_t n = 0;
+	int rc = textfile_read(&f, 077);
+
+	while (rc == 0 && (line = textfile_line(&f)) != NULL) {
+		rc = n < SECRETS_MAX ? check_secret(&f, line)
+				     : textfile_refuse(&f, "is a third secret: two are allowed");
+		if (rc == 0) {
+			(void)strcat(strcat(secrets, n++ == 0 ? "" : "\n"), line);
+		}
+	}
+	if (rc < 0) {
+		return rc;
+	}
+	if (n == 0) {
+		return textfile_refuse_empty(&f);
+	}
+	*ret_secret = xstrdup(secrets);
 	return 0;
 }
 

@@ -9,15 +9,10 @@
 #include "core/daemon/io/server.h"
 
 /* Each returns 0 or a negative errno, with one sentence in `err`. */
-/* Read a file. `what` is its name for people; `closed_to` has the permissions that it may not have.
- */
-int start_text(const char *what, const char *file, unsigned closed_to, char **ret_text, char *err,
-	size_t err_size);
-/* The same for a secret of one line, which only its user may read. */
+/* Read a secret of one line, which only its user may read. `what` is its name for people. */
 int start_secret(const char *what, const char *file, char **ret_secret, char *err, size_t err_size);
-/* Read the cluster's secret, which nodes send in headers: it must be visible ASCII. Ignores what
- * editors add to it: a byte order mark, and blanks at the end. While the secret changes there are
- * two, with a newline between them: see peers_options. */
+/* Read the cluster's secret. While the secret changes there are two, with a newline between them:
+ * see peers_options. */
 int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t err_size);
 /* Claims the directory until the process ends. With a new directory, this may join a cluster. */
 int start_identity(const struct server_options *o, const char *secret,

@@ -139,6 +139,37 @@ a_mistake_in_a_token_file_makes_no_administrator() {
 # admits TOKEN: does the API of the node that start_in has started answer a client with this token?
 admits() { curl -sf -m 5 -o /dev/null -H "Authorization: Bearer $1" "http://127.0.0.1:$((port + 1))/version"; }
 
+options_come_from_a_file_and_a_restart_keeps_them() {
+	local -a ctl=("$BUILD/coordctl" --url "http://127.0.0.1:$((port + 1))" --token-file "$work/token")
+	(umask 077 && printf '\xef\xbb\xbfAdmin the-token-of-the-file \r\n' >"$work/token")
+	printf '\xef\xbb\xbfexport COORDD_OPTIONS="--http 127.0.0.1:%d --http-token %s" # for Prometheus\r\n' \
+		$((port + 1)) "$work/token" >"$work/options"
+	start_in "$work/optioned" --options-file "$work/options"
+	wait_until 10 "${ctl[@]}" status
+	printf '# slow disks\nCOORDD_OPTIONS=--ttl 10\n' >"$work/options"
+	"$BUILD/coordctl" --socket "$work/optioned/http.sock" restart
+	wait_until 10 admits the-token-of-the-file
+	expect_equal "$("$COORDFS_COORDD" --version)" "$(curl -s --unix-socket "$work/optioned/http.sock" http://any/version |
+		jq -r '"coordd \(.version) (\(.commit))"')" "version"
+	kill -TERM "$pid"
+	ends_well
+	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --options-file="$work/options"
+	said "line 2 of the options file $work/options: --ttl: '10' is not a time"
+	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --options-file "$work/nowhere"
+	said "the options file $work/nowhere cannot be read"
+}
+
+a_tarball_knows_its_commit() {
+	command -v git || skip "no git"
+	git init -q "$work/repo"
+	(cd "$SOURCE" && cp --parents etc/commit.sh .gitattributes "$work/repo")
+	git -C "$work/repo" add .
+	git -C "$work/repo" -c user.name=test -c user.email=test@localhost commit -qm test
+	git -C "$work/repo" archive --prefix=tarball/ HEAD | tar -C "$work" -x
+	expect_equal "$(git -C "$work/repo" rev-parse HEAD | cut -c1-7)" "$("$work/repo/etc/commit.sh")" "in a checkout"
+	expect_equal "$("$work/repo/etc/commit.sh")" "$("$work/tarball/etc/commit.sh")" "in a tarball"
+}
+
 # coordd reads the password after the secret and the token: while it waits for the writer of a named pipe, they change.
 files_that_change_during_the_start_are_noticed() {
 	(umask 077 && mkfifo "$work/password" && cp "$secret" "$work/changing" && echo the-former-token-of-all >"$work/token")
@@ -331,6 +362,8 @@ run_cases \
 	a_secret_that_is_none_is_refused \
 	what_editors_add_to_a_secret_does_not_count \
 	a_mistake_in_a_token_file_makes_no_administrator \
+	options_come_from_a_file_and_a_restart_keeps_them \
+	a_tarball_knows_its_commit \
 	files_that_change_during_the_start_are_noticed \
 	a_directory_that_cannot_be_used_says_why \
 	a_second_process_on_a_directory_is_refused_and_the_first_goes_on \

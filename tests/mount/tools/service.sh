@@ -41,6 +41,36 @@ a_line_of_fstab_mounts_the_tree() {
 		grep "belongs to node 1, not to node 2" "$1/error"' bash "$work" "$SOURCE"
 }
 
+# On a machine of its own: namespaces with private /etc, /var/lib, /mnt and /run. A script stands for systemctl.
+init_works_under_any_prefix() {
+	[ "$(id -u)" = 0 ] || skip "not root"
+	meson install -C "$BUILD" --no-rebuild --quiet --destdir "$work/opt"
+	mkdir "$work/layers" "$work/fake"
+	printf '#!/bin/sh\n[ "$%s" != cat ] && echo "$%s" >%s\n' 1 '*' "$work/enabled" >"$work/fake/systemctl"
+	chmod +x "$work/fake/systemctl"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	unshare -m -n -p -f --kill-child --mount-proc bash -exc '
+		ip link set lo up
+		mount -t tmpfs none "$1/layers"
+		mkdir "$1/layers/upper" "$1/layers/work"
+		mount -t overlay none -o "lowerdir=/etc,upperdir=$1/layers/upper,workdir=$1/layers/work" /etc || exit 77
+		for dir in /var/lib /mnt /run; do mount -t tmpfs none $dir; done
+		mkdir -p /etc/coordfs
+		mount -t tmpfs none /etc/coordfs
+		echo "COORDD_OPTIONS=--ttl 7s" >/etc/coordfs/options
+		"$2/bin/coordctl" init --address 127.0.0.1
+		jq -e ".sessions[0].ttl_ms == 7000" /mnt/coord/status/sessions
+		mkdir -p /run/systemd/system
+		PATH=$1/fake:$PATH "$2/bin/coordctl" init
+		grep -x -e "--quiet enable --now $2/lib/systemd/system/coordd.service" "$1/enabled"
+		umount /mnt/coord
+		while [ -e /var/lib/coordfs/coordd.pid ]; do sleep 0.05; done' \
+		bash "$work" "$(dirname "$(dirname "$(find "$work/opt" -name coordd)")")" || {
+		[ $? != 77 ] || skip "no overlay file system"
+		fail "init has failed"
+	}
+}
+
 the_unit_is_as_systemd_wants_it() {
 	command -v systemd-analyze || skip "no systemd"
 	# The programs are not installed here, so use those from the build.
@@ -146,6 +176,7 @@ who_starts_it_is_told_when_it_is_ready() {
 
 run_cases \
 	a_line_of_fstab_mounts_the_tree \
+	init_works_under_any_prefix \
 	the_unit_is_as_systemd_wants_it \
 	an_empty_mount_point_refuses_local_files \
 	a_name_that_is_not_known_yet_is_asked_for_again \

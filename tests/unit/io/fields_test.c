@@ -44,6 +44,27 @@ static void a_text_is_utf8_and_null_is_nothing(void **state)
 	cJSON_Delete(f.tree);
 }
 
+static void malformed_json_is_refused_with_its_position(void **state)
+{
+	static const char *const cases[][2] = {
+		{"{\"x\":1 \"y\":2}", "line 1, column 8"},
+		{"{\r\n \"\xc3\xa4\": tru\r\n}", "line 2, column 7"},
+		{"{\"x\":1}\n\nx", "line 3, column 1"},
+		{"{\"x\":\"\xe4\"}", "line 1, column 7"},
+	};
+	struct fields f;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		const char *wrong = read_body(&f, cases[i][0]);
+
+		assert_non_null(wrong);
+		assert_non_null(strstr(wrong, "line"));
+		assert_string_equal(strstr(wrong, "line"), cases[i][1]);
+		cJSON_Delete(f.tree);
+	}
+}
+
 static void what_is_no_flat_object_is_refused(void **state)
 {
 	static const char *const bad[] = {"", "{", "}", "[]", "null", "\"x\"", "{\"x\"}",
@@ -215,6 +236,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_text_is_utf8_and_null_is_nothing),
+		cmocka_unit_test(malformed_json_is_refused_with_its_position),
 		cmocka_unit_test(what_is_no_flat_object_is_refused),
 		cmocka_unit_test(there_is_a_limit_to_members),
 		cmocka_unit_test(times_are_seconds_within_a_range),
