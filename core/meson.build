@@ -20,6 +20,7 @@ core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queue
 core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
   'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/drain.c', 'cache/sync.c',
   'cache/value.c')
+core_sources += files('node/tokens.c')
 core_sources += files('store/store.c', 'store/sweep.c')
 core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')

@@ -15,8 +15,11 @@ static const struct command commands[] = {
 		"  --address HOST[:PORT]   where other machines reach this one\n"
 		"  --learner               the node has no vote\n",
 		ctl_join, true},
-	{"token", "[OPTION...]", "print the command by which another machine joins the cluster",
-		"  --ttl TIME           how long it can be used (30m)\n"
+	{"token", "[OPTION... | list | revoke NAME]",
+		"print the command by which another machine joins; list or revoke client tokens",
+		"  --client             the machines become clients: for workers, any number\n"
+		"  --name NAME          of a client token, for list and revoke\n"
+		"  --ttl TIME           how long it can be used (30m; with --client: no limit)\n"
 		"  --secret-file FILE   of the node (/etc/coordfs/secret)\n",
 		ctl_token, false},
 	{"status", "", "is the cluster well? nodes, leader, and how much there is", NULL,

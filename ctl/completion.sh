@@ -52,7 +52,8 @@ _coordctl() {
 	:) words="init join token status members restart events lock queue watch backup ca restore --socket --url --ca --token-file --json --help --version" ;;
 	init:*) words="--address --ttl" ;;
 	join:*) words="--address --learner" ;;
-	token:*) words="--ttl --secret-file" ;;
+	token:) words="--client --name --ttl --secret-file list revoke" ;;
+	token:*) words="--client --name --ttl --secret-file" ;;
 	members:) words="list add promote demote remove" ;;
 	lock:) words="list run runs break" ;;
 	queue:) words="list run push pop peek dead requeue set" ;;

@@ -11,6 +11,7 @@
 #include "ctl/client.h"
 #include "ctl/ctl.h"
 #include "ctl/machine.h"
+#include "ctl/token.h"
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/peers/invite.h"
 #include "core/daemon/io/start.h"
@@ -21,8 +22,11 @@
 struct given {
 	const char *address;
 	const char *secret_file;
+	const char *name;
 	uint64_t ttl_ms;
+	bool has_ttl;
 	bool learner;
+	bool client;
 };
 
 /* Parse the options. Returns the number of arguments that are left, from argv[optind] on. */
@@ -36,6 +40,12 @@ static int parse(int argc, char **argv, const struct option *options, struct giv
 		case 'a':
 			ret_given->address = optarg;
 			break;
+		case 'c':
+			ret_given->client = true;
+			break;
+		case 'n':
+			ret_given->name = optarg;
+			break;
 		case 'l':
 			ret_given->learner = true;
 			break;
@@ -44,6 +54,7 @@ static int parse(int argc, char **argv, const struct option *options, struct giv
 			break;
 		case 't':
 			ret_given->ttl_ms = ctl_parse_seconds(optarg, "--ttl");
+			ret_given->has_ttl = true;
 			break;
 		default:
 			ctl_usage("%s: the option is not known or lacks its value", argv[0]);
@@ -127,14 +138,24 @@ static void print_token(const struct ctl *ctl, struct client *c, const struct gi
 int ctl_token(const struct ctl *ctl, int argc, char **argv)
 {
 	static const struct option options[] = {{"ttl", required_argument, NULL, 't'},
-		{"secret-file", required_argument, NULL, 's'}, {0}};
+		{"secret-file", required_argument, NULL, 's'}, {"client", no_argument, NULL, 'c'},
+		{"name", required_argument, NULL, 'n'}, {0}};
 	struct client *c = client_new(ctl->socket);
 	struct given given;
+	const int words = parse(argc, argv, options, &given);
+	const bool of_new_token = given.name != NULL || given.has_ttl;
 
-	if (parse(argc, argv, options, &given) != 0) {
-		ctl_usage("token [--ttl TIME] [--secret-file FILE]");
+	if (words == 0 && given.client) {
+		token_create(ctl, c, given.name, given.has_ttl ? &given.ttl_ms : NULL);
+	} else if (words == 0 && given.name == NULL) {
+		print_token(ctl, c, &given);
+	} else if (words == 1 && !of_new_token && strcmp(argv[optind], "list") == 0) {
+		token_list(ctl, c);
+	} else if (words == 2 && !of_new_token && strcmp(argv[optind], "revoke") == 0) {
+		token_revoke(ctl, c, argv[optind + 1]);
+	} else {
+		ctl_usage("token [--client [--name NAME]] [--ttl TIME] | list | revoke NAME");
 	}
-	print_token(ctl, c, &given);
 	client_free(c);
 	return CTL_OK;
 }

@@ -2,4 +2,4 @@ ctl_sources = files(
   'backup.c', 'cgroup.c', 'client.c', 'commands.c', 'descendants.c', 'failure.c', 'find.c', 'grant.c',
   'holders.c', 'input.c', 'join.c', 'keeper.c', 'lease.c', 'listing.c', 'lock.c', 'machine.c', 'main.c',
   'message.c', 'once.c', 'period.c', 'queue.c', 'queues.c', 'record.c', 'report.c', 'run.c', 'runs.c',
-  'signals.c', 'slots.c', 'spawn.c', 'stderr.c', 'table.c', 'terminal.c', 'watch.c', 'witness.c', 'worker.c')
+  'signals.c', 'slots.c', 'spawn.c', 'stderr.c', 'table.c', 'terminal.c', 'token.c', 'watch.c', 'witness.c', 'worker.c')

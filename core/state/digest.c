@@ -236,6 +236,21 @@ static uint64_t digest_members(const struct state *s)
 	return sum;
 }
 
+static uint64_t digest_tokens(const struct state *s)
+{
+	const struct core_token *t = NULL;
+	uint64_t h = 0;
+
+	while ((t = state_token_after(s, t)) != NULL) {
+		add(&h, t->id);
+		add_bytes(&h, t->name, strlen(t->name));
+		add(&h, t->created_unix_ms);
+		add(&h, t->expires_unix_ms);
+		add_bytes(&h, &t->keys, sizeof t->keys);
+	}
+	return h;
+}
+
 uint64_t state_digest(const struct state *s)
 {
 	uint64_t h = 0;
@@ -250,6 +265,7 @@ uint64_t state_digest(const struct state *s)
 	add(&h, s->format);
 	add(&h, s->member_max);
 	add(&h, digest_members(s));
+	add(&h, digest_tokens(s));
 	add(&h, s->locks_created);
 	add(&h, s->n_locks);
 	DL_FOREACH (s->locks, l) {

@@ -20,6 +20,7 @@
  *   value_table.c  values by number and name
  *   data.c      the bytes of a value
  *   value_snapshot.c, value_restore.c
+ *   token.c     the tokens of client mounts
  *   listing.c   walks the locks while they change
  *   snapshot.c, restore.c, check.c, digest.c
  *
@@ -127,6 +128,8 @@ struct state {
 	uint64_t member_max;
 	uint64_t number_max; /* state_number_used() */
 
+	struct token *tokens; /* owned; by id, and in the order of the log */
+
 	struct lock *locks; /* owned; utlist, ordered by serial */
 	struct lock *locks_by_name;
 	size_t n_locks;
@@ -199,6 +202,14 @@ struct lock_want {
 void core_task_from_wire(struct core_task *t, const Wire__Task *w);
 /* Set both tasks, and the name of a client. `lease_ms` must be set. */
 void claim_set_tasks(struct claim *c, const Wire__Task *task, const Wire__Task *opener);
+
+/* --- token.c ------------------------------------------------------------------------------ */
+
+enum status token_apply(struct state *s, const struct session *of, const Wire__Command *cmd);
+/* Add the token of a command or a snapshot, if it is valid and new. */
+enum status token_insert(struct state *s, const Wire__ClientToken *w);
+void tokens_put(struct state_snapshot *snap);
+void tokens_fini(struct state *s);
 
 /* --- session.c ---------------------------------------------------------------------------- */
 

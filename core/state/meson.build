@@ -2,4 +2,4 @@ core_sources += files(
   'check.c', 'data.c', 'deadlock.c', 'delegation.c', 'digest.c', 'listing.c', 'local.c', 'lock.c', 'message.c', 'name.c',
   'outcome.c', 'queue.c', 'queue_restore.c', 'queue_snapshot.c', 'queue_table.c', 'ranges.c', 'record.c', 'restore.c', 'scratch.c',
   'retry.c', 'session.c',
-  'snapshot.c', 'state.c', 'table.c', 'value.c', 'value_restore.c', 'value_snapshot.c', 'value_table.c')
+  'snapshot.c', 'state.c', 'table.c', 'token.c', 'value.c', 'value_restore.c', 'value_snapshot.c', 'value_table.c')

@@ -581,6 +581,10 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 		return restore_header(r, w->header);
 	case WIRE__SNAP_RECORD__RECORD_MEMBER:
 		return restore_member(r, w->member);
+	case WIRE__SNAP_RECORD__RECORD_TOKEN:
+		return advance(r, RESTORE_MEMBERS) && token_insert(r->state, w->token) == ST_OK
+			       ? 0
+			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_SESSION:
 		return restore_session(r, w->session);
 	case WIRE__SNAP_RECORD__RECORD_OUTCOMES:

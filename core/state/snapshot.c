@@ -229,6 +229,7 @@ struct state_snapshot *state_snapshot_begin(struct state *s)
 	for (m = s->members; m != NULL; m = m->hh.next) {
 		put_member(snap, m);
 	}
+	tokens_put(snap);
 	DL_FOREACH (s->sessions, session) {
 		put_session(snap, session);
 	}

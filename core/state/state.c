@@ -83,6 +83,7 @@ bool state_free_some(struct state *s, size_t locks)
 		return false;
 	}
 	queue_table_fini(s);
+	tokens_fini(s);
 	HASH_ITER (hh, s->files, f, next_file) {
 		HASH_DELETE(hh, s->files, f);
 		free(f);
@@ -169,6 +170,9 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
 		return value_apply(s, of, cmd, ret_token);
+	case WIRE__COMMAND__OP_TOKEN_ADD:
+	case WIRE__COMMAND__OP_TOKEN_REVOKE:
+		return token_apply(s, of, cmd);
 	case WIRE__COMMAND__OP_LOCK_LINK:
 		return lock_link(s, of, cmd->seq, cmd->lock_link, ret_token);
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
@@ -250,6 +254,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
 	case WIRE__COMMAND__OP_QUEUE_REMOVE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
+	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 		return true;
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
 		return cmd->queue_push->n_messages == 0 &&
@@ -267,6 +272,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_TOKEN_ADD:
 	case WIRE__COMMAND__OP__NOT_SET:
 	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:
 		return false;

@@ -36,6 +36,7 @@
 
 #include "coordfs/core.h"
 #include "coordfs/status.h"
+#include "coordfs/token.h"
 #include "core/state/lock.h"
 #include "core/state/queue.h"
 #include "core/state/value.h"
@@ -283,6 +284,16 @@ const struct value *state_value_after(const struct value *dir, uint64_t place);
 /* Walk the values with a time to live: each call returns the next one, and the first after the
  * last. NULL: there are none. */
 const struct value *state_value_expiring(struct state *s);
+
+/* The tokens of client mounts, expired or not: see coordfs/token.h. NULL: there is none. */
+const struct core_token *state_token(const struct state *s, uint64_t id);
+const struct core_token *state_token_after(const struct state *s, const struct core_token *after);
+static inline bool token_has_expired(const struct core_token *t, uint64_t unix_ms)
+{
+	return t->expires_unix_ms != 0 && t->expires_unix_ms <= unix_ms;
+}
+/* The result points into the token. */
+void token_to_wire(const struct core_token *from, Wire__ClientToken *ret_wire);
 
 /* The UUID (16 bytes) of the data directory that the node id belongs to; NULL: unknown. */
 const uint8_t *state_member_uuid(const struct state *s, uint64_t node);

@@ -483,6 +483,8 @@ static void apply(struct model *m, const Wire__Command *cmd)
 		return;
 	case WIRE__COMMAND__OP_LOCK_LINK:
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
+	case WIRE__COMMAND__OP_TOKEN_ADD:
+	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP__NOT_SET:
 	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:
 		break; /* no simulated process uses these */

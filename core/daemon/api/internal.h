@@ -30,7 +30,7 @@ struct api_push;
 struct leases;
 struct pushed;
 
-#define METRICS_PATHS 32u
+#define METRICS_PATHS 48u
 
 /* How long requests to one path have taken. */
 struct api_metric {
@@ -240,6 +240,12 @@ bool api_resolve(
 void api_members(struct api *a, struct http_request *r);
 void api_restart(struct api *a, struct http_request *r);
 void api_backup(struct api *a, struct http_request *r);
+
+/* --- tokens of client mounts (tokens.c) -------------------------------------------------- */
+
+void api_token_create(struct api *a, struct http_request *r);
+void api_token_revoke(struct api *a, struct http_request *r);
+void api_token_list(struct api *a, struct http_request *r);
 
 /* --- events (feed.c) ------------------------------------------------------------------- */
 

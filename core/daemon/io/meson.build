@@ -6,12 +6,13 @@ io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/end
   'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/curl_loop.c', 'peers/guest.c', 'peers/http_in.c', 'peers/invite.c', 'peers/out.c', 'peers/peers.c', 'peers/renewal.c',
   'peers/resolver.c', 'peers/stream_in.c', 'peers/tls.c')
+io_sources += files('client_token_load.c')
 io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.
-io_readers = files('identity.c', 'redis/text.c')
-io_reader_deps = [dep_cjson, dep_hiredis]
+io_readers = files('client_token.c', 'identity.c', 'redis/text.c')
+io_reader_deps = [dep_cjson, dep_hiredis, dep_nettle, dep_curves]
 lib_io = static_library('io', io_sources, io_readers,
   include_directories: inc, dependencies: [dep_uv, dep_curl, dep_ssl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
   c_args: strict_args)

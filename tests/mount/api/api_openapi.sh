@@ -10,7 +10,8 @@ posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack
 	/queue/peek /queue/set /cache/read /cache/write /cache/add /cache/list /lock/break /members)
 reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /version /problems /past /cache/status /metrics '/events?kept=1')
 pages=(/openapi.json /docs /)
-operators=(/backup) # paths for operators, besides /members
+posts+=(/token/create /token/revoke)
+operators=(/backup /token/list) # paths for operators, besides /members
 
 # ask PORT: sends the requests on standard input, and checks the answers.
 ask() { python3 "$SOURCE/tests/mount/api/api_openapi.py" "127.0.0.1:$1" "$work/seen" "${@:2}"; }
@@ -50,6 +51,9 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/members", 403, "{\"op\":\"remove\",\"id\":3}"]
 		["POST", "/restart", 403]
 		["GET", "/backup", 403]
+		["GET", "/token/list", 403]
+		["POST", "/token/create", 403, "{}"]
+		["POST", "/token/revoke", 403, "{\"name\":\"farm\"}"]
 		["POST", "/cache/write", 200, "{\"key\":\"a/b\",\"value\":\"one\"}"]
 		["POST", "/cache/write", 409, "{\"key\":\"a/b\",\"value\":\"two\",\"version\":\"1\"}"]
 		["POST", "/cache/add", 200, "{\"key\":\"n\"}"]
@@ -113,7 +117,12 @@ operators_show_it() {
 		each POST 200 '{"lock_id":"stuck","client_id":"c"}' "$token" /lock/acquire
 		each POST 200 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 404 '{"lock_id":"stuck"}' "$token" /lock/break
-		each GET 200 '' "$token" /backup
+		each POST 200 '{"name":"farm","ttl":600}' "$token" /token/create
+		each POST 409 '{"name":"farm"}' "$token" /token/create
+		each POST 400 '{"name":"a farm"}' "$token" /token/create /token/revoke
+		each GET 200 '' "$token" /backup /token/list
+		each POST 200 '{"name":"farm"}' "$token" /token/revoke
+		each POST 404 '{"name":"farm"}' "$token" /token/revoke
 		each POST 200 '' "$token" /restart
 		each GET 200 '' "$token" /version
 	} | ask $((port + 18))
@@ -123,6 +132,7 @@ operators_show_it() {
 	{
 		each POST 503 '{"op":"remove","id":1}' "$token" /members
 		each POST 503 '{"lock_id":"stuck"}' "$token" /lock/break
+		each POST 503 '{"name":"farm"}' "$token" /token/create /token/revoke
 		each GET 503 '' "$token" /backup
 		each POST 409 '' "$token" /restart
 	} | ask $((port + 18))

@@ -1,0 +1,193 @@
+/*
+ * tokens.c - requests of operators about the tokens of client mounts: create, list, revoke.
+ */
+#include <inttypes.h>
+#include <microhttpd.h>
+#include <stdio.h>
+
+#include "core/daemon/api/internal.h"
+#include "core/daemon/io/client_token.h"
+#include "core/daemon/io/start.h"
+
+#define TTL_MAX_MS UINT64_C(1000000000000) /* arbitrary: 31 years */
+
+/* Lives until the core knows the outcome, which can be after the request's timeout. */
+struct token_request {
+	struct api *api;
+	struct http_request *request; /* NULL: it has timed out, or the client has disconnected */
+	struct due timeout;
+	struct core_token token;
+	char text[CLIENT_TOKEN_CHARS + 1]; /* "": the request revokes */
+};
+
+static void put_expiry(struct json *j, const struct core_token *t)
+{
+	if (t->expires_unix_ms != 0) {
+		json_u64(j, "expires", t->expires_unix_ms);
+	}
+}
+
+static void answer(const struct token_request *t, enum status st)
+{
+	struct json j;
+
+	if (st == ST_OK) {
+		j = api_begin();
+		json_string(&j, "name", t->token.name);
+		if (t->text[0] != '\0') {
+			json_string(&j, "token", t->text);
+			put_expiry(&j, &t->token);
+		}
+		api_answer(t->request, &j);
+	} else if (st == ST_FULL) {
+		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
+			"the cluster has too many client tokens: revoke some. One token serves any "
+			"number of clients");
+	} else if (st == ST_EXISTS) {
+		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
+			"a client token has this name already: revoke it, or choose another name");
+	} else if (st == ST_NOT_FOUND) {
+		api_refuse(t->request, MHD_HTTP_NOT_FOUND, status_name(st),
+			"no client token has this name: 'coordctl token list' has the names");
+	} else {
+		api_refuse_status(t->request, st);
+	}
+}
+
+static void on_gone(void *arg)
+{
+	struct token_request *t = arg;
+
+	due_clear(&t->api->dues, &t->timeout);
+	t->request = NULL;
+}
+
+static void on_timeout(struct due *d)
+{
+	struct token_request *t = CONTAINER_OF(d, struct token_request, timeout);
+
+	api_refuse_status(TAKE(t->request), ST_TIMEOUT);
+}
+
+/* core_token_fn */
+static void on_done(void *arg, enum status st)
+{
+	struct token_request *t = arg;
+
+	if (t->request != NULL) {
+		due_clear(&t->api->dues, &t->timeout);
+		answer(t, st);
+	}
+	free(t);
+}
+
+static void propose(struct api *a, struct http_request *r, const struct token_request *wanted)
+{
+	struct token_request *t = xmemdup(wanted, sizeof *wanted);
+	const enum status st = t->text[0] != '\0'
+				       ? core_token_add(a->o.core, &t->token, on_done, t)
+				       : core_token_revoke(a->o.core, t->token.name, on_done, t);
+
+	t->api = a;
+	t->request = r;
+	if (st != ST_WAITING) {
+		on_done(t, st);
+		return;
+	}
+	http_wait(r, on_gone, t);
+	due_set(&a->dues, &t->timeout, a->o.timeo_ms, on_timeout);
+}
+
+/* Refuses the request if it returns false. */
+static bool read_name(
+	struct http_request *r, const struct field *name, struct core_token *ret_token)
+{
+	if (name == NULL || name->kind != FIELD_TEXT || !core_token_name_is_valid(name->text)) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"the 'name' of a token has 1 to 63 letters, digits, '.', '_' and '-', and "
+			"begins with a letter or digit");
+		return false;
+	}
+	(void)snprintf(ret_token->name, sizeof ret_token->name, "%s", name->text);
+	return true;
+}
+
+/* Refuses the request if it returns false. */
+static bool read_ttl(struct http_request *r, const struct field *ttl, struct core_token *ret_token)
+{
+	uv_timeval64_t now;
+	uint64_t ms;
+
+	if (!field_ms(ttl, TTL_MAX_MS, &ms) || ms < 1000) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"'ttl' must be 1 to 1000000000 seconds; without it the token does not "
+			"expire");
+		return false;
+	}
+	(void)uv_gettimeofday(&now); /* fails only for NULL */
+	ret_token->expires_unix_ms =
+		(uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_usec / 1000 + ms;
+	return true;
+}
+
+void api_token_create(struct api *a, struct http_request *r)
+{
+	uint8_t random[CLIENT_TOKEN_RANDOM_BYTES];
+	struct token_request t = {0};
+	const struct field *name, *ttl;
+	struct fields f;
+
+	if (!api_fields(r, "name ttl", &f) || !api_is_operator(a, r)) {
+		return;
+	}
+	name = fields_get(&f, "name");
+	ttl = fields_get(&f, "ttl");
+	if ((name != NULL && !read_name(r, name, &t.token)) ||
+		(ttl != NULL && !read_ttl(r, ttl, &t.token))) {
+		return;
+	}
+	if (start_draw(random, sizeof random) < 0) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_random",
+			"the system has no random numbers");
+		return;
+	}
+	client_token_make(random, t.text, &t.token);
+	if (name == NULL) {
+		(void)snprintf(t.token.name, sizeof t.token.name, "token-%08" PRIx32,
+			(uint32_t)t.token.id);
+	}
+	propose(a, r, &t);
+}
+
+void api_token_revoke(struct api *a, struct http_request *r)
+{
+	struct token_request t = {0};
+	struct fields f;
+
+	if (api_fields(r, "name", &f) && api_is_operator(a, r) &&
+		read_name(r, fields_get(&f, "name"), &t.token)) {
+		propose(a, r, &t);
+	}
+}
+
+void api_token_list(struct api *a, struct http_request *r)
+{
+	const struct core_token *t = NULL;
+	struct json j;
+
+	if (!api_is_operator(a, r)) {
+		return;
+	}
+	j = api_begin();
+	json_open(&j, "tokens", '[');
+	while ((t = core_token_after(a->o.core, t)) != NULL) {
+		json_open(&j, NULL, '{');
+		json_string(&j, "name", t->name);
+		json_u64(&j, "created", t->created_unix_ms);
+		put_expiry(&j, t);
+		json_bool(&j, "expired", core_token_find(a->o.core, t->id) == NULL);
+		json_close(&j, '}');
+	}
+	json_close(&j, ']');
+	api_answer(r, &j);
+}

@@ -1,0 +1,71 @@
+/*
+ * tokens.c - an operator's requests to add and revoke the tokens of client mounts.
+ */
+#include "coordfs/token.h"
+#include "core/base/base.h"
+#include "core/state/state.h"
+
+struct token_change {
+	core_token_fn *done;
+	void *arg;
+};
+
+const struct core_token *core_token_find(struct core *c, uint64_t id)
+{
+	const struct node *n = node_of_core(c);
+	const struct core_token *t = state_token(n->state, id);
+
+	return t != NULL && !token_has_expired(t, n->unix_ms) ? t : NULL;
+}
+
+const struct core_token *core_token_after(struct core *c, const struct core_token *t)
+{
+	return state_token_after(node_of_core(c)->state, t);
+}
+
+static void on_decided(struct node *n, void *arg, const struct command *c)
+{
+	struct token_change *change = arg;
+
+	change->done(change->arg, c->status);
+	free(change);
+}
+
+static enum status propose(struct node *n, Wire__Command *command, core_token_fn *done, void *arg)
+{
+	CLEANUP(freep) void *packed = NULL;
+	struct token_change *change;
+
+	if (n->stopping || !node_lives(n)) {
+		return n->stopping ? ST_SHUTDOWN : ST_LOST;
+	}
+	if (members_lacking(n, WIRE_FORMAT_CLIENTS) != 0) {
+		return ST_TOO_OLD;
+	}
+	command->format = WIRE_FORMAT_CLIENTS;
+	packed = xmalloc(wire__command__get_packed_size(command));
+	change = xmalloc(sizeof *change);
+	*change = (struct token_change){done, arg};
+	(void)command_send(
+		n, NULL, packed, wire__command__pack(command, packed), on_decided, change);
+	return ST_WAITING;
+}
+
+enum status core_token_add(
+	struct core *c, const struct core_token *t, core_token_fn *done, void *arg)
+{
+	struct node *n = node_of_core(c);
+	Wire__ClientToken w;
+
+	token_to_wire(t, &w);
+	w.created_unix_ms = n->unix_ms;
+	return propose(n, WIRE_COMMAND(TOKEN_ADD, token_add, &w), done, arg);
+}
+
+enum status core_token_revoke(struct core *c, const char *name, core_token_fn *done, void *arg)
+{
+	Wire__TokenRevoke w = WIRE__TOKEN_REVOKE__INIT;
+
+	w.name = (char *)(uintptr_t)name; /* packing only reads it */
+	return propose(node_of_core(c), WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &w), done, arg);
+}

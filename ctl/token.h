@@ -1,0 +1,18 @@
+/*
+ * token.h - the parts of `coordctl token` that are about client mounts. Each function ends the
+ * process if the node refuses.
+ */
+#ifndef COORDFS_CTL_TOKEN_H
+#define COORDFS_CTL_TOKEN_H
+
+#include "ctl/client.h"
+#include "ctl/ctl.h"
+
+/* Make a token, and print the command that makes a machine a client. `name` NULL: the node chooses
+ * one. `ttl_ms` NULL: the token does not expire. */
+void token_create(
+	const struct ctl *ctl, struct client *c, const char *name, const uint64_t *ttl_ms);
+void token_list(const struct ctl *ctl, struct client *c);
+void token_revoke(const struct ctl *ctl, struct client *c, const char *name);
+
+#endif

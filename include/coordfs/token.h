@@ -1,0 +1,54 @@
+/*
+ * token.h - the tokens by which client mounts get into the cluster, as the replicated state has
+ * them. Only members have them: a client gets none of these records.
+ *
+ * core/daemon/io/client_token.h has the text that users see, and says what the keys prove.
+ */
+#ifndef COORDFS_TOKEN_H
+#define COORDFS_TOKEN_H
+
+#include "coordfs/core.h"
+
+#define CORE_TOKENS_MAX 1024u /* arbitrary: one token serves any number of clients */
+#define CORE_TOKEN_NAME_MAX 63u
+#define TOKEN_KEY_BYTES 32u
+
+/* Ed25519 keys of one side of a link. */
+struct token_keys {
+	uint8_t own[TOKEN_KEY_BYTES];  /* private */
+	uint8_t peer[TOKEN_KEY_BYTES]; /* public: of the other side */
+};
+
+struct core_token {
+	uint64_t id; /* not 0 */
+	char name[CORE_TOKEN_NAME_MAX + 1];
+	uint64_t created_unix_ms;
+	uint64_t expires_unix_ms; /* 0: never */
+	struct token_keys keys;   /* the servers' */
+};
+
+/* Letters, digits, '.', '_' and '-', with a letter or digit first. */
+bool core_token_name_is_valid(const char *name);
+
+/* The token that lets a client in now; NULL: it is unknown, revoked or expired. Tokens are borrowed
+ * until the node's next input. */
+const struct core_token *core_token_find(struct core *c, uint64_t id);
+/* The token that was made after `t`, expired or not. `t` NULL: the oldest. NULL: there is none. */
+const struct core_token *core_token_after(struct core *c, const struct core_token *t);
+
+typedef void core_token_fn(void *arg, enum status st);
+
+/*
+ * Both calls return ST_WAITING, and call `done` once the outcome is known, however long that takes.
+ * Or they refuse at once: ST_LOST without a session, ST_SHUTDOWN, or ST_TOO_OLD while a member runs
+ * a release without clients.
+ *
+ * Adding sets the time of creation, and forgets the tokens that have expired. ST_EXISTS: the name
+ * or the id is taken. ST_FULL: there are CORE_TOKENS_MAX tokens.
+ */
+enum status core_token_add(
+	struct core *c, const struct core_token *t, core_token_fn *done, void *arg);
+/* ST_NOT_FOUND: no token has this name. */
+enum status core_token_revoke(struct core *c, const char *name, core_token_fn *done, void *arg);
+
+#endif

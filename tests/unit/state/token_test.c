@@ -1,0 +1,121 @@
+/*
+ * token_test.c - the tokens of client mounts in the replicated state.
+ */
+#include "tests/unit/state/snapshot_state_fixture.h"
+
+static enum status add_token(struct state_fixture *f, struct core_token token)
+{
+	Wire__Command cmd = command_of(f, 1);
+	Wire__ClientToken w;
+
+	memset(&token.keys, (int)token.id, sizeof token.keys);
+	token_to_wire(&token, &w);
+	cmd.format = WIRE_FORMAT_CLIENTS;
+	cmd.op_case = WIRE__COMMAND__OP_TOKEN_ADD;
+	cmd.token_add = &w;
+	apply(f, &cmd);
+	assert_true(f->answered);
+	return f->status;
+}
+
+#define add(f, ...) add_token(f, (struct core_token){__VA_ARGS__})
+
+static enum status revoke_token(struct state_fixture *f, const char *name)
+{
+	Wire__Command cmd = command_of(f, 2);
+	Wire__TokenRevoke w = WIRE__TOKEN_REVOKE__INIT;
+
+	w.name = (char *)(uintptr_t)name;
+	cmd.format = WIRE_FORMAT_CLIENTS;
+	cmd.op_case = WIRE__COMMAND__OP_TOKEN_REVOKE;
+	cmd.token_revoke = &w;
+	apply(f, &cmd);
+	assert_true(f->answered);
+	return f->status;
+}
+
+static void assert_names(const struct state *s, const char *wanted)
+{
+	const struct core_token *t = NULL;
+	char names[256] = "";
+
+	while ((t = state_token_after(s, t)) != NULL) {
+		(void)strcat(strcat(names, names[0] != '\0' ? " " : ""), t->name);
+	}
+	assert_string_equal(names, wanted);
+}
+
+static void token_is_there_until_it_is_revoked(void **state)
+{
+	struct state_fixture *f = *state;
+
+	assert_int_equal(add(f, 9, "farm"), ST_OK);
+	assert_int_equal(add(f, 7, "ci"), ST_OK);
+	assert_names(f->state, "farm ci");
+	assert_string_equal(state_token(f->state, 9)->name, "farm");
+	assert_int_equal(state_format(f->state), WIRE_FORMAT_CLIENTS);
+	assert_int_equal(revoke_token(f, "farm"), ST_OK);
+	assert_null(state_token(f->state, 9));
+	assert_int_equal(revoke_token(f, "farm"), ST_NOT_FOUND);
+	assert_names(f->state, "ci");
+}
+
+static void names_and_ids_are_valid_and_unique(void **state)
+{
+	struct state_fixture *f = *state;
+
+	assert_int_equal(add(f, 1, "a-1.b_C"), ST_OK);
+	assert_int_equal(add(f, 2, "a-1.b_C"), ST_EXISTS);
+	assert_int_equal(add(f, 1, "other"), ST_EXISTS);
+	assert_int_equal(add(f, 0, "other"), ST_DENIED);
+	assert_int_equal(add(f, 3, ""), ST_DENIED);
+	assert_int_equal(add(f, 3, "-x"), ST_DENIED);
+	assert_int_equal(add(f, 3, "a b"), ST_DENIED);
+	assert_names(f->state, "a-1.b_C");
+}
+
+static void expired_tokens_make_room_in_a_full_table(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t end_ms = f->unix_ms + 60000;
+
+	for (uint64_t id = 1; id <= CORE_TOKENS_MAX; id++) {
+		struct core_token t = {id, .expires_unix_ms = id > 1 ? end_ms : 0};
+
+		(void)snprintf(t.name, sizeof t.name, "t%d", (int)id);
+		assert_int_equal(add_token(f, t), ST_OK);
+	}
+	assert_int_equal(add(f, 5000, "late"), ST_FULL);
+	f->unix_ms = end_ms;
+	assert_int_equal(add(f, 5000, "late"), ST_OK);
+	assert_names(f->state, "t1 late");
+}
+
+static void snapshot_has_the_tokens(void **state)
+{
+	struct state_fixture *f = *state;
+	CLEANUP(wire_buf_fini) struct wire_buf bytes = {0};
+	struct state *restored;
+
+	assert_int_equal(add(f, 9, "farm", 1234, f->unix_ms + 5678), ST_OK);
+	assert_int_equal(add(f, 7, "ci"), ST_OK);
+	take(f->state, &bytes);
+	assert_int_equal(restore(bytes.data, bytes.len, &restored), 0);
+	assert_names(restored, "farm ci");
+	assert_memory_equal(
+		state_token(restored, 9), state_token(f->state, 9), sizeof(struct core_token));
+	assert_int_equal(state_digest(restored), state_digest(f->state));
+	state_free(restored);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		unit_test_with_state(token_is_there_until_it_is_revoked),
+		unit_test_with_state(names_and_ids_are_valid_and_unique),
+		unit_test_with_state(expired_tokens_make_room_in_a_full_table),
+		unit_test_with_state(snapshot_has_the_tokens),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
