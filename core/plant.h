@@ -40,6 +40,9 @@ enum node_plant {
 	PLANT_CACHE_UNBOUNDED,   /* writes continue although none reaches main memory */
 	PLANT_CACHE_COPY_FORGOTTEN, /* a node that gives a line away drops its unsaved change */
 	PLANT_CACHE_TOLD_UNWRITTEN, /* a view begins before main memory has all known changes */
+	PLANT_QUEUE_DUE_EARLY,      /* a new owner ends all delays at once */
+	PLANT_QUEUE_DUE_NEVER,      /* a new owner does not look for delays */
+	PLANT_QUEUE_PAUSE_IGNORED,  /* the owner of a paused queue gives out messages */
 	PLANT_STORE_UNWAITED,       /* the log gets a push before the store has its bytes */
 	PLANT_STORE_GIVEN_UP,       /* bytes of a push are dropped when no caller waits for it */
 	PLANT_STORE_SWEPT_EARLY,    /* bytes of a push are swept before the log has the push */

@@ -30,6 +30,8 @@
 #define WIRE_FORMAT_TAKEOVER 5u
 /* Of the sessions and tokens of client mounts. */
 #define WIRE_FORMAT_CLIENTS 6u
+/* Of delayed and unique messages, backoff, pause, and ids that stay when a message moves. */
+#define WIRE_FORMAT_JOBS 6u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLIENTS
 

@@ -60,7 +60,7 @@ static void pack(
 {
 	size_t len;
 
-	command->format = WIRE_FORMAT;
+	command->format = MAX(command->format, WIRE_FORMAT);
 	command->session = n->lease.session;
 	command->incarnation = n->lease.incarnation;
 	command->seq = p->seq;

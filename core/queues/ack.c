@@ -68,12 +68,13 @@ void acks_decided(struct node *n, uint64_t queue)
 	acks_free_if_idle(n, a);
 }
 
-/* Pushers may wait for room in a queue with a limit. */
+/* Pushers may wait for room in a queue with a limit, and a key is free only when the log has the
+ * ack. */
 static bool is_urgent(const struct node *n, uint64_t queue)
 {
 	const struct queue *q = state_queue_of_serial(n->state, queue);
 
-	return q != NULL && q->attr.max_depth != 0;
+	return q != NULL && (q->attr.max_depth != 0 || q->n_keys != 0);
 }
 
 static void submit(struct node *n, struct queue_acks *a)

@@ -64,7 +64,7 @@ static void check_rest(const struct node *n, const struct owned_queue *o, struct
 	size_t ended = 0;
 
 	DL_FOREACH (o->resting, d) {
-		ASSERT(d->state == DELIVERY_ENDED || d->state == DELIVERY_DELAYED);
+		ASSERT(d->state == DELIVERY_ENDED);
 		ASSERT(delivery_by_id(n, d->id) == d);
 		ended += d->state == DELIVERY_ENDED;
 		t->ids++;
@@ -84,16 +84,17 @@ static void check_rest(const struct node *n, const struct owned_queue *o, struct
 	}
 }
 
-/* Each message below next_id has a delivery, and no message is left while a consumer waits. */
+/* Each message below next_id has a delivery or a delay. No message is left while a consumer waits,
+ * unless the queue is paused. */
 static void check_served(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
 	struct message m = {0};
 
 	while (q != NULL && queue_message_from(q, m.id + 1, &m) && m.id < o->next_id) {
-		ASSERT(delivery_by_id(n, m.id) != NULL);
+		ASSERT(delivery_by_id(n, m.id) != NULL || queue_retry(q, m.id) != NULL);
 	}
-	if (q != NULL && o->waits != NULL && !o->dirty) {
+	if (q != NULL && o->waits != NULL && !o->dirty && !q->attr.paused) {
 		ASSERT(o->back == NULL);
 		ASSERT(!queue_message_from(q, o->next_id, &m));
 	}
@@ -119,8 +120,7 @@ static void check_owner(const struct node *n)
 	ASSERT(q->owned == NULL || n->lease.session != 0);
 	for (o = q->owned; o != NULL; o = o->hh.next) {
 		ASSERT(queue_owner(n, o->queue) == n->o.raft.id);
-		ASSERT(o->dirty || o->waits != NULL || o->flights != NULL || o->resting != NULL ||
-			o->tombs != NULL);
+		ASSERT(o->dirty || !owned_is_idle(n, o));
 		t.ahead = 0;
 		check_waits(n, o, &t);
 		check_flights(n, o, &t);

@@ -19,9 +19,11 @@ struct core_count {
 	uint64_t deadline_ms;
 	bool asked; /* the question was sent to the owner */
 	bool over;  /* only the callback is left to be called */
+	bool all_workers;
 	enum status status;
 	struct core_queue_counts counts;
-	core_count_fn *done; /* NULL: the caller does not want the answer any more */
+	struct core_queue_worker *workers; /* owned: those of `counts` */
+	core_count_fn *done;               /* NULL: the caller does not want the answer any more */
 	void *arg;
 	struct core_count *prev, *next; /* queues->counts */
 };
@@ -37,6 +39,15 @@ struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_f
 	count->done = done;
 	count->arg = arg;
 	DL_APPEND(n->queues->counts, count);
+	return count;
+}
+
+struct core_count *core_queue_workers(
+	struct core *c, uint64_t queue, core_count_fn *done, void *arg)
+{
+	struct core_count *count = core_queue_count(c, queue, done, arg);
+
+	count->all_workers = true;
 	return count;
 }
 
@@ -60,18 +71,22 @@ const struct told_counts *counts_told(const struct node *n, uint64_t queue)
 	return told;
 }
 
-static void remember(struct node *n, const Wire__QueueCounts *w)
+static void remember(struct node *n, const struct core_count *count)
 {
 	struct told_counts *told;
 
-	HASH_FIND(hh, n->queues->told, &w->queue, sizeof w->queue, told);
+	HASH_FIND(hh, n->queues->told, &count->queue, sizeof count->queue, told);
 	if (told == NULL) {
 		told = xcalloc(1, sizeof *told);
-		told->queue = w->queue;
+		told->queue = count->queue;
 		HASH_ADD(hh, n->queues->told, queue, sizeof told->queue, told);
 	}
 	told->at_ms = n->now_ms;
-	told->counts = (struct core_queue_counts){w->in_flight, w->consumers};
+	told->counts = count->counts;
+	told->counts.workers = NULL;
+	told->counts.n_workers = 0;
+	told->oldest =
+		count->counts.n_workers > 0 ? count->workers[0] : (struct core_queue_worker){0};
 }
 
 static void forget(struct node *n, uint64_t before_ms)
@@ -96,6 +111,7 @@ static void ask(struct node *n, struct core_count *count)
 	} else if (owner != 0) {
 		w.queue = count->queue;
 		w.number = count->number;
+		w.all_workers = count->all_workers;
 		count->asked = true;
 		node_send_frame(n, owner, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
 	}
@@ -103,21 +119,16 @@ static void ask(struct node *n, struct core_count *count)
 
 void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 {
-	Wire__QueueCounts answer = *w;
-	const struct owned_queue *o = owned_find(n, w->queue);
 	struct core_count *count;
 
 	if (!w->answer) {
-		answer.answer = true;
-		answer.in_flight = o != NULL ? o->n_flights : 0;
-		answer.consumers = o != NULL ? o->n_waits : 0;
-		node_send_frame(n, from, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &answer));
+		workers_answer(n, from, w);
 		return;
 	}
 	DL_SEARCH_SCALAR(n->queues->counts, count, number, w->number);
 	if (count != NULL && !count->over) {
-		count->counts = (struct core_queue_counts){w->in_flight, w->consumers};
-		remember(n, w);
+		count->workers = workers_read(w, &count->counts);
+		remember(n, count);
 		over(count, ST_OK);
 	}
 }
@@ -158,6 +169,7 @@ bool counts_answer(struct node *n)
 			if (count->done != NULL) {
 				count->done(count->arg, count->status, &count->counts);
 			}
+			free(count->workers);
 			free(count);
 			any = true;
 		}
@@ -180,6 +192,7 @@ void counts_fini(struct node *n)
 
 	forget(n, UINT64_MAX);
 	DL_FOREACH_SAFE (n->queues->counts, count, next) {
+		free(count->workers);
 		free(count);
 	}
 }

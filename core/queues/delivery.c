@@ -75,7 +75,6 @@ static struct delivery **list_of(struct delivery *d)
 	case DELIVERY_FLIES:
 		return &d->of->flights;
 	case DELIVERY_ENDED:
-	case DELIVERY_DELAYED:
 		return &d->of->resting;
 	case DELIVERY_BACK:
 		return &d->of->back;

@@ -31,9 +31,18 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		.changed_unix_ms = q->changed_unix_ms,
 		.oldest_unix_ms = queue_oldest_unix_ms(n, q),
 		.done = q->n_done,
+		.retrying = q->n_retrying,
+		.retried = q->n_retried,
+		.died = q->n_died,
+		.paused_unix_ms = q->paused_unix_ms,
 		.owner = queue_owner(n, q->serial),
 	};
 	ret_info->here = ret_info->owner == n->o.raft.id && node_lives(n);
+	if (q->delayed != NULL) {
+		ret_info->delayed_queue = q->delayed->serial;
+		ret_info->delayed = q->delayed->messages.depth;
+		ret_info->retrying += q->delayed->n_retrying;
+	}
 	if (l != NULL) {
 		/* Some may have gone: after the queue's timeout, another consumer got them. */
 		ret_info->leaving = MIN(l->n, ret_info->depth);
@@ -48,18 +57,6 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		ret_info->in_flight = told->counts.in_flight;
 		ret_info->consumers = told->counts.consumers;
 	}
-}
-
-uint64_t core_queue_delayed(struct core *c, uint64_t queue, uint64_t ago_ms)
-{
-	const struct node *n = node_of_core(c);
-	const struct queue *q = state_queue_of_serial(n->state, queue);
-	uint64_t count = 0;
-
-	for (const struct retry *r = q != NULL ? q->retries : NULL; r != NULL; r = r->hh.next) {
-		count += retry_left_ms(r, n->unix_ms - MIN(ago_ms, n->unix_ms)) > 0;
-	}
-	return count;
 }
 
 bool core_queue_info(struct core *c, uint64_t queue, struct core_queue_info *ret_info)
@@ -97,12 +94,45 @@ bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *r
 			q = q->next;
 		}
 	}
+	while (q != NULL && q->of != NULL) {
+		q = q->next;
+	}
 	if (q == NULL) {
 		return false;
 	}
 	*cursor = q->serial;
 	queue_describe(n, q, ret_info);
 	return true;
+}
+
+static struct core_message queue_show_message(const struct queue *q, const struct message *m)
+{
+	const struct label *l = queue_label(q, m->id);
+	const struct retry *r = queue_retry(q, m->id);
+	struct core_message shown = {.id = m->id,
+		.public_id = m->id,
+		.deliveries = m->deliveries,
+		.data = m->data,
+		.len = m->len,
+		.away = is_stored(&m->stored)};
+
+	if (l != NULL) {
+		shown.public_id = l->public_id;
+		shown.key = (struct core_bytes){l->key, l->key_len};
+	}
+	if (r != NULL) {
+		shown.due_unix_ms =
+			r->failed_unix_ms + MIN(r->delay_ms, UINT64_MAX - r->failed_unix_ms);
+	}
+	return shown;
+}
+
+uint64_t core_queue_place(struct core *c, uint64_t queue, uint64_t public_id)
+{
+	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, queue);
+	struct message m;
+
+	return q != NULL && queue_message_known_as(q, public_id, &m) ? m.id : public_id;
 }
 
 bool core_queue_peek(
@@ -114,11 +144,7 @@ bool core_queue_peek(
 	if (q == NULL || !queue_message_from(q, after + 1, &m)) {
 		return false;
 	}
-	*ret_message = (struct core_message){.id = m.id,
-		.deliveries = m.deliveries,
-		.data = m.data,
-		.len = m.len,
-		.away = is_stored(&m.stored)};
+	*ret_message = queue_show_message(q, &m);
 	return true;
 }
 
@@ -137,6 +163,6 @@ void core_data_usage(struct core *c, struct core_data_usage *ret_usage)
 	*ret_usage = (struct core_data_usage){
 		.bytes = state_store_bytes(n->state),
 		.quota = n->o.store_quota,
-		.queues = state_n_queues(n->state),
+		.queues = state_n_listed_queues(n->state),
 	};
 }

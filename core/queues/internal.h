@@ -7,6 +7,8 @@
  *   ack.c       acknowledged messages, until the log has removed them
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
+ *   timers.c    the owner ends the delays of messages
+ *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
  *   look.c      fetches messages from the store for readers that do not take them
  *   count.c     asks a queue's owner how many messages are in flight
@@ -48,6 +50,7 @@
 #include "core/queues/queues.h"
 
 struct store_fetch;
+struct queue_timers;
 
 /* --- commands ------------------------------------------------------------------------------- */
 
@@ -110,6 +113,7 @@ struct core_pop {
 	bool ahead;
 	bool answering; /* on queues->pop_answers */
 	bool missing;   /* FAILING, because the store did not have the message */
+	bool buried;    /* FAILING, and the message goes to the dead letters */
 	bool orphan;    /* HELD, from the former process: inherited_pops.c */
 	bool leaving;   /* counted in queues->leaving, with leaving_bytes */
 	size_t leaving_bytes;
@@ -119,6 +123,7 @@ struct core_pop {
 	uint64_t given_ms;
 	uint64_t delay_ms;           /* FAILING: before the next delivery */
 	struct core_pop_lease lease; /* ttl_ms 0: it has none */
+	struct core_worker worker;   /* no name: unknown */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
@@ -151,12 +156,11 @@ struct pop_return {
 /* --- the owner's side ----------------------------------------------------------------------- */
 
 enum delivery_state {
-	DELIVERY_WAITS,   /* a consumer waits for a message */
-	DELIVERY_FLIES,   /* a message is in flight at a consumer */
-	DELIVERY_ENDED,   /* the delivery has failed; the log does not have that yet */
-	DELIVERY_DELAYED, /* the message is not given before until_ms */
-	DELIVERY_BACK,    /* the message came back, and is given before later ones */
-	DELIVERY_OVER,    /* the pop ended in the log, but a late list may still have it */
+	DELIVERY_WAITS, /* a consumer waits for a message */
+	DELIVERY_FLIES, /* a message is in flight at a consumer */
+	DELIVERY_ENDED, /* the delivery has failed; the log does not have that yet */
+	DELIVERY_BACK,  /* the message came back, and is given before later ones */
+	DELIVERY_OVER,  /* the pop ended in the log, but a late list may still have it */
 };
 
 struct delivery_key {
@@ -180,23 +184,23 @@ struct delivery {
 	uint64_t question;  /* WAITS: number from node->ask_commit(), before the answer "empty" */
 	uint64_t committed; /* answer to `question`, a log index; 0: none yet */
 	uint64_t since_ms;  /* FLIES: when this owner gave the message, or learned of it */
-	uint64_t until_ms;  /* DELAYED */
 	uint64_t said;      /* ENDED: epoch in which the failure was submitted; 0: never */
 	uint64_t listed;    /* serial of the consumer's last list with this delivery */
+	struct core_worker worker;    /* WAITS, FLIES; no name: unknown */
 	struct delivery *prev, *next; /* the list of its state in owned_queue */
 	UT_hash_handle hh;            /* by key: WAITS, FLIES, OVER */
-	UT_hash_handle hh_id;         /* by id: FLIES, ENDED, DELAYED, BACK */
+	UT_hash_handle hh_id;         /* by id: FLIES, ENDED, BACK */
 };
 
 struct owned_queue {
 	uint64_t queue;
 	bool ready;               /* deliveries of former views are known, too */
 	bool dirty;               /* on queues->dirty: the turn must look at this queue */
-	uint64_t next_id;         /* each message below this id has a delivery, or is gone */
+	uint64_t next_id;         /* each message below this id has a delivery or a delay */
 	uint64_t index;           /* serve nobody before this log index: consumers had applied it */
 	struct delivery *waits;   /* utlist, longest wait first; owned */
 	struct delivery *flights; /* utlist, in order of since_ms; owned */
-	struct delivery *resting; /* utlist: ENDED and DELAYED; owned */
+	struct delivery *resting; /* utlist: ENDED; owned */
 	struct delivery *back;    /* utlist, by id: BACK; owned */
 	struct delivery *tombs;   /* utlist: OVER; owned */
 	size_t n_waits;
@@ -244,8 +248,9 @@ struct leaving {
 struct told_counts {
 	uint64_t queue;
 	uint64_t at_ms;
-	struct core_queue_counts counts;
-	UT_hash_handle hh; /* queues->told */
+	struct core_queue_counts counts; /* without workers */
+	struct core_queue_worker oldest; /* of the deliveries, if there is one */
+	UT_hash_handle hh;               /* queues->told */
 };
 
 struct queues {
@@ -282,6 +287,8 @@ struct queues {
 	struct delivery *by_key;
 	struct delivery *by_id;
 	size_t n_voided;
+	struct queue_timers *timers; /* uthash; owned */
+	bool timers_known;           /* `timers` has all queues with delays that this node owns */
 
 	struct core_look *looks;   /* utlist; owned, until core_look_end() */
 	struct core_count *counts; /* utlist; owned: questions of front-ends */
@@ -347,6 +354,10 @@ bool pops_answer(struct node *n);
 void pops_shutdown(struct node *n);
 void pop_free(struct node *n, struct core_pop *p);
 
+/* The format for a command that reports this failure: a dead letter keeps its public id only in a
+ * state of WIRE_FORMAT_JOBS. */
+uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt);
+
 struct pop_wire {
 	Wire__SavedPop pop;
 	Wire__SavedLease lease;
@@ -395,6 +406,26 @@ const struct told_counts *counts_told(const struct node *n, uint64_t queue);
 void counts_shutdown(struct node *n);
 void counts_fini(struct node *n);
 
+/* timers.c */
+void timers_event(struct node *n, const struct queue_event *e);
+void timers_tick(struct node *n);
+void timers_view_changed(struct node *n);
+/* The session is lost, or a snapshot has replaced the state. */
+void timers_forget_all(struct node *n);
+
+/* workers.c */
+/* Returns `w`, which borrows from the pop, or NULL if the pop's worker is unknown. */
+Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorker *w);
+/* Accepts NULL. */
+void delivery_set_worker(struct delivery *d, const Wire__QueueWorker *w);
+/* What this node knows as the owner. Fills up to `most` of `workers`. */
+void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker *workers,
+	size_t most, struct core_queue_counts *ret_counts);
+void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *question);
+/* Read an answer. Returns its workers, which the caller frees. */
+struct core_queue_worker *workers_read(
+	const Wire__QueueCounts *w, struct core_queue_counts *ret_counts);
+
 /* look.c */
 void looks_tick(struct node *n);
 bool looks_answer(struct node *n); /* true: something was answered */
@@ -415,6 +446,8 @@ void owner_session_gone(struct node *n, uint64_t node);
 /* The ring has changed: forget queues that this node does not own any more. */
 void owner_view_changed(struct node *n);
 void owner_rebuilt(struct node *n);
+/* May the record be freed? */
+bool owned_is_idle(const struct node *n, const struct owned_queue *o);
 /* Stop waiting for the nodes that have not listed their pops. */
 void owner_overdue(struct node *n);
 /* A snapshot has replaced the state within the same view. */

@@ -198,11 +198,11 @@ static uint64_t room_in(const struct node *n, uint64_t queue, bool *ret_empty)
 {
 	const struct queue *q = state_queue_of_serial(n->state, queue);
 
-	*ret_empty = q == NULL || q->messages.depth == 0;
+	*ret_empty = q == NULL || queue_load(q) == 0;
 	if (q == NULL || q->attr.max_depth == 0) {
 		return UINT64_MAX;
 	}
-	return q->attr.max_depth - MIN(q->messages.depth, q->attr.max_depth);
+	return q->attr.max_depth - MIN(queue_load(q), q->attr.max_depth);
 }
 
 static void go_beyond(struct core_queue_op *op, bool last)
@@ -212,7 +212,7 @@ static void go_beyond(struct core_queue_op *op, bool last)
 	ASSERT(command != NULL && command->op_case == WIRE__COMMAND__OP_QUEUE_PUSH);
 	command->queue_push->beyond = true;
 	command->queue_push->last = last;
-	command->format = last ? WIRE_FORMAT_LAST_LINES : 0; /* 0: all members can apply it */
+	command->format = MAX(command->format, last ? WIRE_FORMAT_LAST_LINES : 0);
 	free(op->packed);
 	op->len = wire__command__get_packed_size(command);
 	op->packed = xmalloc(op->len);
@@ -579,11 +579,21 @@ struct core_queue_op *core_queue_push(
 {
 	struct node *n = node_of_core(c);
 	Wire__QueuePush w = WIRE__QUEUE_PUSH__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_PUSH, queue_push, &w);
 	struct core_queue_op *op;
 	bool stores;
 
 	if (!push_fits(push)) {
 		return refuse(n, ST_TOO_BIG, done, arg);
+	}
+	if (push->delay_ms != 0 || push->at_unix_ms != 0 || push->key.len != 0) {
+		if (push->key.len > CORE_KEY_MAX || (push->key.len > 0 && push->n > 1)) {
+			return refuse(n, ST_DENIED, done, arg);
+		}
+		if (members_lacking(n, WIRE_FORMAT_JOBS) != 0) {
+			return refuse(n, ST_TOO_OLD, done, arg);
+		}
+		command->format = WIRE_FORMAT_JOBS;
 	}
 	stores = push->n > 0 && store_takes(n, push->n, push_bytes(push));
 	(stores ? put_lengths : put_messages)(push, &w);
@@ -593,7 +603,10 @@ struct core_queue_op *core_queue_push(
 	w.gid = push->gid;
 	w.mode = push->mode;
 	w.quota = n->o.store_quota;
-	op = op_make(n, WIRE_COMMAND(QUEUE_PUSH, queue_push, &w), done, arg);
+	w.delay_ms = push->delay_ms;
+	w.at_unix_ms = push->at_unix_ms;
+	w.key = wire_name(push->key.data, push->key.len);
+	op = op_make(n, command, done, arg);
 	free(w.messages);
 	free(w.stored);
 	op->wait = push->wait;
@@ -655,7 +668,15 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	const struct core_queue_attr *attr, uint32_t mask, core_queue_fn *done, void *arg)
 {
 	Wire__QueueSetAttr w = WIRE__QUEUE_SET_ATTR__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_SET_ATTR, queue_set_attr, &w);
 
+	if ((mask & (CORE_QUEUE_SET_BACKOFF | CORE_QUEUE_SET_MAX_BACKOFF |
+			    CORE_QUEUE_SET_PAUSED)) != 0) {
+		if (members_lacking(node_of_core(c), WIRE_FORMAT_JOBS) != 0) {
+			return refuse(node_of_core(c), ST_TOO_OLD, done, arg);
+		}
+		command->format = WIRE_FORMAT_JOBS;
+	}
 	/* An older member would not keep it, and leave it out of its snapshots. */
 	if ((mask & CORE_QUEUE_SET_FORGETS) != 0 &&
 		members_lacking(node_of_core(c), WIRE_FORMAT_TAKEOVER) != 0) {
@@ -670,5 +691,30 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	w.uid = attr->uid;
 	w.gid = attr->gid;
 	w.mode = attr->mode;
-	return op_new(node_of_core(c), WIRE_COMMAND(QUEUE_SET_ATTR, queue_set_attr, &w), done, arg);
+	w.backoff_ms = attr->backoff_ms;
+	w.max_backoff_ms = attr->max_backoff_ms;
+	w.paused = attr->paused;
+	return op_new(node_of_core(c), command, done, arg);
+}
+
+struct core_queue_op *core_queue_move(
+	struct core *c, const struct core_move *move, core_queue_fn *done, void *arg)
+{
+	struct node *n = node_of_core(c);
+	Wire__QueueMove w = WIRE__QUEUE_MOVE__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_MOVE, queue_move, &w);
+
+	if (move->n > CORE_MOVE_MAX) {
+		return refuse(n, ST_TOO_BIG, done, arg);
+	}
+	if (members_lacking(n, WIRE_FORMAT_JOBS) != 0) {
+		return refuse(n, ST_TOO_OLD, done, arg);
+	}
+	command->format = WIRE_FORMAT_JOBS;
+	w.queue = move->queue;
+	w.requeue = move->requeue;
+	w.ids = (uint64_t *)(uintptr_t)move->ids; /* only read */
+	w.n_ids = move->n;
+	w.up_to = move->up_to;
+	return op_new(n, command, done, arg);
 }

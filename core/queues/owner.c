@@ -2,16 +2,16 @@
  * owner.c - the owner's side: decides which consumer gets which message. See internal.h.
  *
  * For each queue that this node owns, it knows which consumers wait, in order, and which messages
- * must not be given now: those in flight, those whose failure the log does not have yet, and those
- * that are delayed. The consumer that has waited longest gets the first message that came back, or
- * else the first one that is none of these. A queue without deliveries has no record.
+ * must not be given now: those in flight, and those whose failure the log does not have yet. The
+ * consumer that has waited longest gets the first message that came back, or else the first one
+ * that is none of these and has no delay. A queue without deliveries and delays has no record.
  *
  * A pop that ended in the log leaves a record (OVER) until its node has sent a list that it made
  * after applying that end.
  *
  *            want             give              return, unlisted
  *   (absent) ----> WAITS ---------------> FLIES -----------------> BACK --give--> (absent)
- *                                         |   \--failed, in the log--> BACK or DELAYED
+ *                                         |   \--failed, in the log--> BACK, or (absent) until due
  *                    session gone, timeout \--> ENDED --the same-----> BACK
  */
 #include <utlist.h>
@@ -47,28 +47,11 @@ static bool is_doubtful(const struct node *n, const struct owned_queue *o, const
 	       !NODE_PLANTED(PLANT_QUEUE_NO_DOUBT);
 }
 
-static void delay(struct node *n, struct delivery *d, uint64_t delay_ms)
+/* A former owner of an older release may have given out a message whose delay the log still has. */
+static bool is_delayed(const struct node *n, const struct owned_queue *o, const struct queue *q,
+	const struct message *m)
 {
-	d->until_ms = n->now_ms + MIN(delay_ms, UINT64_MAX - n->now_ms);
-	delivery_move(n, d, DELIVERY_DELAYED);
-}
-
-/* The message has no record. If it has failed under a former owner, go on with its retry delay. */
-static bool resume_delay(
-	struct node *n, struct owned_queue *o, const struct queue *q, const struct message *m)
-{
-	uint64_t left_ms = retry_left_ms(queue_retry(q, m->id), n->unix_ms);
-	struct delivery *d;
-
-	if (left_ms == 0 || is_doubtful(n, o, m)) { /* by another clock, the delay may be over */
-		return false;
-	}
-	d = delivery_new(n, 0, 0, o->queue, DELIVERY_DELAYED);
-	d->id = m->id;
-	d->attempt = m->deliveries;
-	delivery_enter(n, d);
-	delay(n, d, left_ms);
-	return true;
+	return queue_retry(q, m->id) != NULL && !is_doubtful(n, o, m);
 }
 
 /* Find the first message that may be given. Messages that are skipped are not looked at again. */
@@ -77,14 +60,15 @@ static bool next_message(struct node *n, struct owned_queue *o, struct message *
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
 
 	while (o->back != NULL) {
-		if (q != NULL && queue_message(q, o->back->id, ret_message)) {
+		if (q != NULL && queue_message(q, o->back->id, ret_message) &&
+			queue_retry(q, o->back->id) == NULL) {
 			return true;
 		}
-		delivery_forget(n, o->back); /* the message has left the queue */
+		delivery_forget(n, o->back); /* the message has left the queue, or is delayed */
 	}
 	while (q != NULL && queue_message_from(q, o->next_id, ret_message)) {
 		if (delivery_by_id(n, ret_message->id) == NULL &&
-			!resume_delay(n, o, q, ret_message)) {
+			!is_delayed(n, o, q, ret_message)) {
 			return true;
 		}
 		o->next_id = ret_message->id + 1;
@@ -141,12 +125,19 @@ static void say_empty(struct node *n, struct owned_queue *o, enum who who)
 	}
 }
 
+static bool is_paused(const struct node *n, const struct owned_queue *o)
+{
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+
+	return q != NULL && q->attr.paused && !NODE_PLANTED(PLANT_QUEUE_PAUSE_IGNORED);
+}
+
 /* false: the next message may be held elsewhere, or it is not certain yet that there is none. */
 static bool serve(struct node *n, struct owned_queue *o)
 {
 	struct message m;
 
-	while (o->waits != NULL && next_message(n, o, &m)) {
+	while (o->waits != NULL && !is_paused(n, o) && next_message(n, o, &m)) {
 		if (is_doubtful(n, o, &m)) {
 			return false;
 		}
@@ -200,9 +191,16 @@ static bool may_serve(const struct node *n, const struct owned_queue *o)
 	       o->n_ended == 0;
 }
 
-static bool is_idle(const struct owned_queue *o)
+/* With delays, `next_id` is kept, or each pop would pass over all delayed messages again. */
+bool owned_is_idle(const struct node *n, const struct owned_queue *o)
 {
-	return o->waits == NULL && o->flights == NULL && o->resting == NULL && o->tombs == NULL;
+	const struct queue *q;
+
+	if (o->waits != NULL || o->flights != NULL || o->resting != NULL || o->tombs != NULL) {
+		return false;
+	}
+	q = state_queue_of_serial(n->state, o->queue);
+	return q == NULL || q->retries == NULL;
 }
 
 /* Return the messages of voided deliveries once this node has applied what their consumers had
@@ -228,15 +226,18 @@ static void submit_failures(
 	struct node *n, struct owned_queue *o, uint64_t *ids, uint32_t *attempts, size_t count)
 {
 	Wire__QueueFail w = WIRE__QUEUE_FAIL__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w);
 
+	for (size_t i = 0; i < count; i++) {
+		command->format = MAX(command->format, failure_format(n, o->queue, attempts[i]));
+	}
 	w.queue = o->queue;
 	w.epoch = state_epoch(n->state);
 	w.ids = ids;
 	w.n_ids = count;
 	w.attempts = attempts;
 	w.n_attempts = count;
-	(void)submit_command(n, WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w),
-		NULL); /* the result comes as an event, as on all nodes */
+	(void)submit_command(n, command, NULL); /* the result comes as an event, as on all nodes */
 }
 
 /* Submit failures again in each view: commands of former views are void. */
@@ -248,7 +249,7 @@ static void say_ended(struct node *n, struct owned_queue *o)
 	size_t count = 0;
 
 	DL_FOREACH (o->resting, d) {
-		if (d->state != DELIVERY_ENDED || d->said == state_epoch(n->state)) {
+		if (d->said == state_epoch(n->state)) {
 			continue;
 		}
 		d->said = state_epoch(n->state);
@@ -282,7 +283,7 @@ void owner_turn(struct node *n)
 		}
 		o->dirty = false;
 		DL_DELETE2(n->queues->dirty, o, dirty_prev, dirty_next);
-		if (is_idle(o)) {
+		if (owned_is_idle(n, o)) {
 			owned_forget(n, o);
 		}
 	}
@@ -317,6 +318,7 @@ void owner_want(struct node *n, uint64_t from, const Wire__QueueWant *w)
 	d->no_wait = w->no_wait;
 	d->reader = w->reader;
 	d->ahead = w->ahead;
+	delivery_set_worker(d, w->worker);
 	d->asked_ms = n->now_ms - MIN(w->waited_ms, n->now_ms);
 	delivery_enter(n, d);
 	if (d->of->ready || n->queues->overdue) { /* else thousands come, and are sorted later */
@@ -415,6 +417,7 @@ void owner_listed(
 		adopt(n, from, w, held->serial);
 	}
 	if (d != NULL) {
+		delivery_set_worker(d, w->worker);
 		d->listed = held->serial;
 		d->confirmed |= w->id != 0 && w->id == d->id;
 		if (w->id != 0 && !w->ahead) {
@@ -493,6 +496,26 @@ static void acked(struct node *n, const struct queue_event *e)
 	}
 }
 
+/* Is the message still in the queue, and without a delay? */
+static bool is_ready(const struct queue *q, uint64_t id)
+{
+	struct message m;
+
+	return q != NULL && queue_message(q, id, &m) && queue_retry(q, id) == NULL;
+}
+
+/* The delay of a message is over. If it was passed over, it comes before later ones. */
+static void due(struct node *n, struct owned_queue *o, uint64_t id)
+{
+	if (id < o->next_id && delivery_by_id(n, id) == NULL) {
+		struct delivery *d = delivery_new(n, 0, 0, o->queue, DELIVERY_BACK);
+
+		d->id = id;
+		delivery_enter(n, d);
+		delivery_put_back(n, d);
+	}
+}
+
 static void failed(struct node *n, const struct queue_event *e)
 {
 	struct delivery *d = delivery_by_id(n, e->id);
@@ -504,10 +527,8 @@ static void failed(struct node *n, const struct queue_event *e)
 	}
 	flew = d->state == DELIVERY_FLIES;
 	key = d->key;
-	if (e->dead) {
+	if (!is_ready(e->queue, e->id)) {
 		delivery_forget(n, d);
-	} else if (e->delay_ms > 0) {
-		delay(n, d, e->delay_ms);
 	} else {
 		delivery_put_back(n, d);
 	}
@@ -523,18 +544,22 @@ void owner_event(struct node *n, const struct queue_event *e)
 	if (o == NULL) {
 		return;
 	}
+	owned_mark_dirty(n, o);
 	switch (e->kind) {
 	case QUEUE_CREATED:
 	case QUEUE_CHANGED:
-		break;
 	case QUEUE_PUSHED:
-		owned_mark_dirty(n, o);
+	case QUEUE_ARRIVED:
 		break;
 	case QUEUE_REMOVED:
 		owned_forget(n, o);
 		break;
 	case QUEUE_ACKED:
+	case QUEUE_LEFT:
 		acked(n, e);
+		break;
+	case QUEUE_DUE:
+		due(n, o, e->id);
 		break;
 	case QUEUE_FAILED:
 		failed(n, e);
@@ -596,17 +621,6 @@ static void end_overdue(struct node *n, struct owned_queue *o)
 	}
 }
 
-static void end_delays(struct node *n, struct owned_queue *o)
-{
-	struct delivery *d, *next;
-
-	DL_FOREACH_SAFE (o->resting, d, next) {
-		if (d->state == DELIVERY_DELAYED && n->now_ms >= d->until_ms) {
-			delivery_put_back(n, d);
-		}
-	}
-}
-
 void owner_tick(struct node *n)
 {
 	struct owned_queue *o, *next;
@@ -616,7 +630,6 @@ void owner_tick(struct node *n)
 	}
 	HASH_ITER (hh, n->queues->owned, o, next) {
 		end_overdue(n, o);
-		end_delays(n, o);
 	}
 }
 
@@ -644,12 +657,10 @@ static void reconcile(struct node *n, struct owned_queue *o, struct delivery *d)
 	struct message m;
 	bool there = q != NULL && queue_message(q, d->id, &m);
 
-	if (there && (d->state == DELIVERY_DELAYED || m.deliveries + 1 == d->attempt)) {
+	if (there && m.deliveries + 1 == d->attempt) {
 		return;
 	}
-	if (there && queue_retry(q, d->id) != NULL) {
-		delay(n, d, retry_left_ms(queue_retry(q, d->id), n->unix_ms));
-	} else if (there) {
+	if (is_ready(q, d->id)) {
 		delivery_put_back(n, d); /* the delivery has failed */
 	} else {
 		delivery_forget(n, d);
@@ -672,6 +683,15 @@ static void reconcile_all(struct node *n, struct owned_queue *o)
 	owned_mark_dirty(n, o);
 }
 
+/* Delays may have ended without an event: look at all messages again. */
+static void rewind_queue(struct node *n, struct owned_queue *o)
+{
+	while (o->back != NULL) {
+		delivery_forget(n, o->back);
+	}
+	o->next_id = 0;
+}
+
 void owner_restored(struct node *n)
 {
 	struct owned_queue *o, *next;
@@ -681,6 +701,7 @@ void owner_restored(struct node *n)
 			o->queue <= state_queues_created(n->state)) {
 			owned_forget(n, o);
 		} else {
+			rewind_queue(n, o);
 			reconcile_all(n, o);
 		}
 	}

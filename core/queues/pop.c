@@ -266,13 +266,15 @@ static void ask_row(struct node *n, struct core_pop *p)
 
 static enum status refusal(const struct node *n, uint64_t queue)
 {
+	const struct queue *q = state_queue_of_serial(n->state, queue);
+
 	if (n->stopping) {
 		return ST_SHUTDOWN;
 	}
 	if (n->queues->n_pops > CORE_POPS_MAX) {
 		return ST_NO_SPACE;
 	}
-	return state_queue_of_serial(n->state, queue) == NULL ? ST_NOT_FOUND : ST_OK;
+	return q == NULL || q->of != NULL ? ST_NOT_FOUND : ST_OK;
 }
 
 struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader,
@@ -322,6 +324,7 @@ bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_me
 		return false;
 	}
 	*ret_message = (struct core_message){.id = m.id,
+		.public_id = queue_public_id(q, m.id),
 		.deliveries = pop->attempt,
 		.over = pop->attempt != 0 && m.deliveries >= pop->attempt,
 		.data = pop->bytes != NULL ? pop->bytes : m.data,
@@ -387,12 +390,23 @@ void core_pop_leave(struct core *c, struct core_pop *p)
 	}
 }
 
+uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt)
+{
+	const struct queue *q = state_queue_of_serial(n->state, queue);
+	bool dies = q != NULL && q->attr.max_deliveries != 0 && attempt >= q->attr.max_deliveries;
+
+	return dies && members_lacking(n, WIRE_FORMAT_JOBS) == 0 ? WIRE_FORMAT_JOBS : WIRE_FORMAT;
+}
+
 /* End the pop by a command that says that its delivery has failed. */
 static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 {
 	Wire__QueueFail w = WIRE__QUEUE_FAIL__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w);
 	struct core_pop *ends = NULL;
 
+	command->format = p->buried ? WIRE_FORMAT_JOBS : failure_format(n, p->queue, p->attempt);
+	w.dead = p->buried;
 	w.queue = p->queue;
 	w.ids = &p->id;
 	w.n_ids = 1;
@@ -406,7 +420,7 @@ static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 	count_add(&n->queues->failing, p->queue);
 	DL_DELETE(n->queues->pops, p);
 	DL_APPEND(ends, p);
-	pops_end(n, WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w), ends);
+	pops_end(n, command, ends);
 }
 
 void core_pop_fail(struct core *c, struct core_pop *p, uint64_t delay_ms)
@@ -419,6 +433,16 @@ void core_pop_fail(struct core *c, struct core_pop *p, uint64_t delay_ms)
 	} else {
 		fail(n, p, delay_ms);
 	}
+}
+
+bool core_pop_bury(struct core *c, struct core_pop *p)
+{
+	if (members_lacking(node_of_core(c), WIRE_FORMAT_JOBS) != 0) {
+		return false;
+	}
+	p->buried = true;
+	core_pop_fail(c, p, 0);
+	return true;
 }
 
 void core_pop_return(struct core *c, struct core_pop *p)
@@ -579,6 +603,7 @@ void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w)
 static void send_want(struct node *n, struct core_pop *p)
 {
 	Wire__QueueWant w = WIRE__QUEUE_WANT__INIT;
+	Wire__QueueWorker worker;
 
 	work_done(n, p);
 	number(n, p);
@@ -591,6 +616,7 @@ static void send_want(struct node *n, struct core_pop *p)
 	w.index = state_index(n->state);
 	w.reader = p->reader;
 	w.ahead = p->ahead;
+	w.worker = p->ahead ? NULL : pop_worker_to_wire(p, &worker);
 	sync_soon(n);
 	node_send_frame(n, queue_owner(n, p->queue), WIRE_FRAME(QUEUE_WANT, queue_want, &w));
 }

@@ -30,6 +30,7 @@ void queues_event(struct node *n, const struct queue_event *e)
 {
 	store_event(n, e);
 	owner_event(n, e);
+	timers_event(n, e);
 	if (e->kind == QUEUE_REMOVED) {
 		pops_queue_removed(n, e->queue->serial);
 	} else if (e->kind == QUEUE_FAILED) {
@@ -39,7 +40,8 @@ void queues_event(struct node *n, const struct queue_event *e)
 		queue_ops_room(n);
 	}
 	if (n->listener.queue_changed != NULL) {
-		n->listener.queue_changed(n->listener.ctx, e->queue->serial);
+		n->listener.queue_changed(n->listener.ctx,
+			e->queue->of != NULL ? e->queue->of->serial : e->queue->serial);
 	}
 }
 
@@ -47,8 +49,10 @@ void queues_session_event(struct node *n, const struct session *s, enum session_
 {
 	if (s->node == n->o.raft.id) {
 		owner_forget_all(n); /* our session has begun or ended */
+		timers_forget_all(n);
 	}
 	owner_view_changed(n);
+	timers_view_changed(n);
 	/* A process that has taken over all that the session had will list its pops. */
 	if (s->node != n->o.raft.id && what != SESSION_OPENED &&
 		!(what == SESSION_RESUMED && s->takeover)) {
@@ -64,6 +68,7 @@ void queues_session_lost(struct node *n)
 {
 	sweep_stop(n);
 	owner_forget_all(n);
+	timers_forget_all(n);
 	queue_ops_session_lost(n);
 	pops_session_lost(n);
 }
@@ -73,6 +78,7 @@ void queues_restored(struct node *n)
 	sweep_stop(n);
 	queue_ops_room(n);
 	pops_restored(n);
+	timers_forget_all(n);
 	if (state_epoch(n->state) == n->queues->epoch) {
 		owner_restored(n); /* same view: what this owner gave is still in flight */
 	} else {
@@ -112,6 +118,7 @@ void queues_tick(struct node *n)
 	queue_ops_tick(n);
 	pops_tick(n);
 	owner_tick(n);
+	timers_tick(n);
 	sync_tick(n);
 	looks_tick(n);
 	counts_tick(n);
@@ -151,6 +158,7 @@ void queues_shutdown(struct node *n)
 void queues_fini(struct node *n)
 {
 	owner_forget_all(n);
+	timers_forget_all(n);
 	pops_fini(n);
 	queue_ops_fini(n);
 	counts_fini(n);

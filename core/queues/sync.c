@@ -23,6 +23,7 @@
 #define SYNC_MS 1000
 #define SYNC_MAX_MS 8000
 #define AUDIT_MS 2000
+#define NAMED_MAX 1024u /* pops of a list that name their workers: all would not fit a frame */
 
 /* --- lists ---------------------------------------------------------------------------------- */
 
@@ -54,6 +55,7 @@ void sync_list_to(struct node *n, uint64_t to)
 	Wire__QueueHeld held = WIRE__QUEUE_HELD__INIT;
 	Wire__QueueHeldPop *pops = xcalloc(n->queues->n_pops, sizeof *pops);
 	Wire__QueueHeldPop **refs = xcalloc(n->queues->n_pops, sizeof(*refs));
+	Wire__QueueWorker *workers = xcalloc(MIN(n->queues->n_pops, NAMED_MAX), sizeof *workers);
 	struct core_pop *p;
 
 	/* Requests that do not wait are not listed, but made again under new numbers: the owner may
@@ -63,6 +65,10 @@ void sync_list_to(struct node *n, uint64_t to)
 	for (p = node_lives(n) ? n->queues->pops_by_number : NULL; p != NULL; p = p->hh.next) {
 		if (is_listed(p) && queue_owner(n, p->queue) == to) {
 			list_pop(n, p, &pops[held.n_pops]);
+			if (held.n_pops < NAMED_MAX) {
+				pops[held.n_pops].worker =
+					pop_worker_to_wire(p, &workers[held.n_pops]);
+			}
 			refs[held.n_pops] = &pops[held.n_pops];
 			held.n_pops++;
 		}
@@ -73,6 +79,7 @@ void sync_list_to(struct node *n, uint64_t to)
 	held.last_pop = n->queues->last_pop;
 	held.pops = refs;
 	node_send_frame(n, to, WIRE_FRAME(QUEUE_HELD, queue_held, &held));
+	free(workers);
 	free(refs);
 	free(pops);
 }

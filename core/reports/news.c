@@ -246,7 +246,7 @@ void news_queue(struct node *n, const struct queue_event *e)
 	}
 	j = events_begin(&n->news->events, state_unix_ms(n->state), "queue.dead_letter");
 	json_bytes(j, "queue", e->queue->name, e->queue->name_len);
-	json_u64(j, "id", e->id);
+	json_u64(j, "id", e->public_id);
 	json_u64(j, "deliveries", e->attempt);
 	events_end(&n->news->events);
 }
@@ -283,7 +283,7 @@ void news_handover(struct node *n)
 		uint64_t to = queue_owner(n, q->serial);
 		struct json *j;
 
-		if (from == to || from == 0 || to == 0) {
+		if (from == to || from == 0 || to == 0 || q->of != NULL) {
 			continue;
 		}
 		j = events_begin(&n->news->events, state_unix_ms(n->state), "queue.handover");

@@ -56,7 +56,8 @@ static void find_queues(const struct node *n, struct past *p)
 		struct queue_past *known;
 
 		HASH_FIND(hh, p->queues, &q->serial, sizeof q->serial, known);
-		if (known == NULL && q->messages.depth > 0 && HASH_COUNT(p->queues) < QUEUES_MAX) {
+		if (known == NULL && q->messages.depth > 0 && q->of == NULL &&
+			HASH_COUNT(p->queues) < QUEUES_MAX) {
 			known = xcalloc(1, sizeof *known);
 			known->queue = q->serial;
 			HASH_ADD(hh, p->queues, queue, sizeof known->queue, known);

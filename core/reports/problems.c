@@ -163,11 +163,48 @@ static void find_room(struct problems *p)
 
 /* --- queues -------------------------------------------------------------------------------- */
 
-/* Has the first message waited for long? Nobody is meant to read dead letters. */
+/* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
+ * messages. */
 static bool is_old(const struct node *n, const struct queue *q)
 {
-	return q->messages.depth > 0 && !queue_is_dead_letters(q) &&
+	return q->messages.depth > 0 && !queue_is_dead_letters(q) && q->of == NULL &&
 	       is_long_ago(n, queue_oldest_unix_ms(n, q));
+}
+
+static void add_text(cJSON *to, const char *field, const char *text)
+{
+	char quoted[JSON_QUOTED_MAX(sizeof(struct core_worker)) + 1];
+
+	*json_quote(quoted, text, strlen(text)) = '\0';
+	(void)cJSON_AddRawToObject(to, field, quoted);
+}
+
+static void find_stall(
+	struct problems *p, const struct queue *q, const struct core_queue_info *info)
+{
+	const struct node *n = p->node;
+	struct core_queue_worker w;
+	uint64_t waiting;
+	cJSON *row;
+
+	if (!queue_is_stalled(n, q, n->o.worry_ms, &w)) {
+		return;
+	}
+	waiting = info->depth - info->in_flight;
+	row = add(p, p->grave, "queue", info->name,
+		"nothing completes: %" PRIu64 " %s, and a worker on node %" PRIu64
+		" has had message %" PRIu64 " for %s",
+		waiting, waiting == 1 ? "message waits" : "messages wait", w.node, w.id,
+		span_since(n, n->unix_ms - MIN(w.age_ms, n->unix_ms)).text);
+	if (row != NULL && w.worker.name[0] != '\0') {
+		cJSON *worker = cJSON_AddObjectToObject(row, "worker");
+
+		add_text(worker, "command", w.worker.name);
+		(void)cJSON_AddNumberToObject(worker, "pid", w.worker.pid);
+		if (w.worker.host[0] != '\0') {
+			add_text(worker, "host", w.worker.host);
+		}
+	}
 }
 
 static void find_queue(struct problems *p, const struct queue *q)
@@ -188,7 +225,14 @@ static void find_queue(struct problems *p, const struct queue *q)
 		return;
 	}
 	queue_describe(n, q, &info);
-	if (info.counted && info.consumers == 0 && info.in_flight == 0) {
+	if (info.attr.paused) {
+		add(p, p->slight, "queue", info.name,
+			"paused for %s, with %" PRIu64 " %s: coordctl queue resume lets it go on",
+			span_since(n, info.paused_unix_ms).text, info.depth,
+			info.depth == 1 ? "message" : "messages");
+	} else if (info.in_flight > 0) {
+		find_stall(p, q, &info);
+	} else if (info.counted && info.consumers == 0) {
 		add(p, p->grave, "queue", info.name,
 			"nobody reads it: %" PRIu64 " %s, waiting for up to %s", info.depth,
 			info.depth == 1 ? "message" : "messages",

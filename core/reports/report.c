@@ -346,6 +346,11 @@ static void report_queue(cJSON *row, const struct core_queue_info *info)
 	add_u64(row, "max_deliveries", info->attr.max_deliveries);
 	add_u64(row, "timeout_ms", info->attr.timeout_ms);
 	add_u64(row, "max_depth", info->attr.max_depth);
+	add_u64(row, "backoff_ms", info->attr.backoff_ms);
+	add_u64(row, "max_backoff_ms", info->attr.max_backoff_ms);
+	(void)cJSON_AddBoolToObject(row, "paused", info->attr.paused);
+	add_u64(row, "delayed", info->delayed);
+	add_u64(row, "died", info->died);
 	add_u64(row, "changed", info->changed_unix_ms);
 	add_u64(row, "oldest", info->oldest_unix_ms);
 	add_u64(row, "done", info->done);
@@ -357,16 +362,21 @@ static void report_queues(const struct node *n, cJSON *root)
 	cJSON *list;
 	size_t rows = 0;
 
-	add_u64(root, "total", state_n_queues(n->state));
+	add_u64(root, "total", state_n_listed_queues(n->state));
 	add_u64(root, "store_bytes", state_store_bytes(n->state));
 	add_u64(root, "store_quota", n->o.store_quota);
 	add_u64(root, "pushed", n->messages_pushed);
 	add_u64(root, "done", n->messages_done);
 	list = cJSON_AddArrayToObject(root, "queues");
 	for (const struct queue *q = state_queues(n->state); q != NULL && rows < QUEUES_MAX;
-		q = q->next, rows++) {
-		cJSON *row = cJSON_CreateObject();
+		q = q->next) {
+		cJSON *row;
 
+		if (q->of != NULL) {
+			continue; /* delayed messages are counted with their queue */
+		}
+		rows++;
+		row = cJSON_CreateObject();
 		queue_describe(n, q, &info);
 		report_queue(row, &info);
 		(void)cJSON_AddItemToArray(list, row);

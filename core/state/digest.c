@@ -117,6 +117,11 @@ static void add_queue(uint64_t *h, const struct queue *q)
 	add(h, q->attr.timeout_ms);
 	add(h, q->attr.max_depth);
 	add(h, q->attr.forgets);
+	add(h, q->attr.backoff_ms);
+	add(h, q->attr.max_backoff_ms);
+	add(h, q->attr.paused);
+	add(h, q->paused_unix_ms);
+	add(h, q->n_died);
 	add(h, q->attr.uid);
 	add(h, q->attr.gid);
 	add(h, q->attr.mode);
@@ -124,12 +129,17 @@ static void add_queue(uint64_t *h, const struct queue *q)
 	add(h, q->messages.depth);
 	while (queue_message_from(q, m.id + 1, &m)) {
 		const struct retry *retry = queue_retry(q, m.id);
+		const struct label *label = queue_label(q, m.id);
 
 		add(h, m.id);
 		add(h, m.deliveries);
 		if (retry != NULL) {
 			add(h, retry->failed_unix_ms);
 			add(h, retry->delay_ms);
+		}
+		if (label != NULL) {
+			add(h, label->public_id);
+			add_bytes(h, label->key, label->key_len);
 		}
 		if (is_stored(&m.stored)) {
 			add_stored(h, &m.stored);

@@ -15,6 +15,9 @@
  *   queue.c     commands on a queue
  *   queue_table.c  queues by name and serial
  *   message.c   the messages of one queue
+ *   delay.c     NAME@delayed: backoff, and the end of delays
+ *   label.c     public ids and unique keys of messages
+ *   requeue.c   removes and requeues messages by their public ids
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
  *   value_table.c  values by number and name
@@ -146,6 +149,7 @@ struct state {
 	struct queue *queues_by_serial;
 	struct queue *removed_queues; /* owned; utlist: kept for the snapshot in progress */
 	size_t n_queues;
+	size_t n_delay_queues; /* of n_queues: those named NAME@delayed */
 	uint64_t queues_created;
 	uint64_t store_bytes; /* of all messages, plus QUEUE_MESSAGE_OVERHEAD for each */
 
@@ -402,6 +406,42 @@ void claim_renew(struct claim *c, uint64_t seq);
 /* --- queue.c: the commands ---------------------------------------------------------------- */
 
 enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_token);
+void queue_tell(const struct state *s, const struct queue_event *e);
+/* NULL: the queue has no dead letters. */
+struct queue *queue_dead_letters(const struct state *s, const struct queue *q);
+/* Find or make the queue whose name is that of `q` with this suffix. */
+struct queue *queue_beside(struct state *s, struct queue *q, const char *suffix);
+/* Move `m`, a message of `from`, to the end of `to`, with its label and m->deliveries. Returns its
+ * id there. Calls no hook. */
+uint64_t queue_transfer(
+	struct state *s, struct queue *from, struct queue *to, const struct message *m);
+
+/* --- delay.c ------------------------------------------------------------------------------ */
+
+/* Link NAME@delayed, which is new or restored, and NAME. false: there is no NAME. */
+bool queue_link_delayed(struct state *s, struct queue *delayed);
+/* Delay the message that has just failed, as the queue's backoff and the consumer want. */
+void delay_failed(
+	struct state *s, struct queue *q, const struct queue_event *failure, uint64_t delay_ms);
+/* End the delays that the command names. */
+void delays_end(struct state *s, struct queue *q, const Wire__QueueAck *cmd);
+
+/* --- label.c ------------------------------------------------------------------------------ */
+
+/* Give a label to a message that has none. Call chunk_touch() before these two. */
+void label_set(
+	struct state *s, struct queue *q, uint64_t id, uint64_t public_id, struct core_bytes key);
+void label_clear(struct state *s, struct queue *q, uint64_t id);
+/* The label with this key, in the queue or among its delayed messages. NULL: there is none. */
+const struct label *label_of_key(const struct queue *q, struct core_bytes key);
+void labels_fini(struct queue *q);
+void labels_check(const struct queue *q);
+
+/* --- requeue.c ---------------------------------------------------------------------------- */
+
+enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *ret_count);
+/* Like queue_transfer(), and calls the hooks. */
+void queue_requeue(struct state *s, struct queue *from, struct queue *to, const struct message *m);
 
 /* --- queue_table.c ------------------------------------------------------------------------ */
 
@@ -441,6 +481,8 @@ void message_append(struct state *s, struct queue *q, const struct message *from
 bool message_remove(struct state *s, struct queue *q, uint64_t id);
 /* Returns false if there is no such message, or if `attempt` is not the next to fail. */
 bool message_count_failure(struct state *s, struct queue *q, uint64_t id, uint32_t attempt);
+/* Call before a change of the delay of a message that exists. */
+void message_touch(struct state *s, struct queue *q, uint64_t id);
 /* For restore: insert n > 0 messages between two existing ones. Returns false if they overlap
  * existing messages or do not ascend. */
 bool messages_insert(struct state *s, struct queue *q, const struct message *list, size_t n);
@@ -509,7 +551,8 @@ bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, boo
 
 int queue_restore(struct state *s, const Wire__SnapQueue *w);
 int queue_restore_messages(struct state *s, const Wire__SnapMessages *w);
-/* At the end of the snapshot, sort the queues by serial. Returns false if two have the same one. */
+/* At the end of the snapshot, sort the queues by serial, and link them to their delayed messages.
+ * Returns false if two have the same serial, or if delayed messages have no queue. */
 bool queue_restore_sort(struct state *s);
 
 /* --- value.c: the commands ---------------------------------------------------------------- */

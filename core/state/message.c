@@ -407,6 +407,7 @@ bool message_remove(struct state *s, struct queue *q, uint64_t id)
 	}
 	chunk_touch(s, q, c);
 	retry_clear(q, id);
+	label_clear(s, q, id);
 	len = chunk_slot(c, i)->len;
 	m->depth--;
 	m->bytes -= len;
@@ -434,6 +435,11 @@ bool message_count_failure(struct state *s, struct queue *q, uint64_t id, uint32
 	chunk_touch(s, q, c);
 	chunk_slot(c, i)->deliveries = attempt;
 	return true;
+}
+
+void message_touch(struct state *s, struct queue *q, uint64_t id)
+{
+	chunk_touch(s, q, chunk_at(&q->messages, messages_chunk_from(&q->messages, id)));
 }
 
 /* --- what is always true ------------------------------------------------------------------ */

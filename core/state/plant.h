@@ -27,6 +27,8 @@ enum state_plant {
 	PLANT_STATE_CREATE_STAYS,         /* a restart keeps `unacknowledged` locks, too */
 	PLANT_STATE_OLD_VALUE,            /* a late write replaces a newer one */
 	PLANT_STATE_GRANT_DELEGATED,      /* a delegated lock is granted as if it were free */
+	PLANT_STATE_KEY_NOT_DELAYED,      /* keys of delayed messages do not count */
+	PLANT_STATE_KEY_STAYS_BEHIND,     /* a message loses its key when it moves */
 };
 
 #ifdef COORDFS_PLANT

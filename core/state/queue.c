@@ -5,7 +5,7 @@
 
 #include "core/state/plant.h"
 
-static void tell(const struct state *s, const struct queue_event *e)
+void queue_tell(const struct state *s, const struct queue_event *e)
 {
 	if (s->hooks.queue != NULL) {
 		s->hooks.queue(s->hooks.ctx, e);
@@ -16,25 +16,30 @@ static void tell_of(const struct state *s, const struct queue *q, enum queue_eve
 {
 	const struct queue_event e = {.kind = kind, .queue = q};
 
-	tell(s, &e);
+	queue_tell(s, &e);
 }
 
-/* Build the name of the queue's dead letters. Returns its length. */
-static size_t dead_name(const struct queue *q, char ret_name[QUEUE_NAME_MAX])
+/* Build the name of the queue with a suffix. Returns its length. */
+static size_t name_with(const struct queue *q, const char *suffix, char ret_name[QUEUE_NAME_MAX])
 {
-	size_t dead_len = sizeof CORE_QUEUE_DEAD - 1;
+	size_t suffix_len = strlen(suffix);
 
 	memcpy(ret_name, q->name, q->name_len);
-	memcpy(ret_name + q->name_len, CORE_QUEUE_DEAD, dead_len);
-	return q->name_len + dead_len;
+	memcpy(ret_name + q->name_len, suffix, suffix_len); /* NOLINT: names have no NUL */
+	return q->name_len + suffix_len;
 }
 
-/* The queue's dead letters, or NULL if it has none. */
-static struct queue *dead_letters_of(const struct state *s, const struct queue *q)
+/* Is it neither dead letters nor delayed messages? */
+static bool is_main(const struct queue *q)
+{
+	return memchr(q->name, '@', q->name_len) == NULL;
+}
+
+struct queue *queue_dead_letters(const struct state *s, const struct queue *q)
 {
 	char name[QUEUE_NAME_MAX];
 
-	return queue_is_dead_letters(q) ? NULL : queue_find(s, name, dead_name(q, name));
+	return is_main(q) ? queue_find(s, name, name_with(q, CORE_QUEUE_DEAD, name)) : NULL;
 }
 
 /* The queue whose dead letters have this name; NULL: the name is not of dead letters, or there is
@@ -76,8 +81,21 @@ static struct queue *make(
 		own_as(attr, &of->attr);
 	}
 	q = queue_new(s, name->data, name->len, ++s->queues_created, attr);
+	if (queue_name_is_delayed(name->data, name->len)) {
+		(void)queue_link_delayed(s, q); /* only made beside its queue */
+	}
 	tell_of(s, q, QUEUE_CREATED);
 	return q;
+}
+
+struct queue *queue_beside(struct state *s, struct queue *q, const char *suffix)
+{
+	struct core_queue_attr attr = {.mode = 0};
+	char bytes[QUEUE_NAME_MAX];
+	const ProtobufCBinaryData name = wire_name(bytes, name_with(q, suffix, bytes));
+	struct queue *beside = queue_find(s, name.data, name.len);
+
+	return beside != NULL ? beside : make(s, &name, &attr);
 }
 
 static struct core_queue_attr new_attr(uint32_t uid, uint32_t gid, uint32_t mode)
@@ -129,7 +147,7 @@ static struct queue *find_meant(struct state *s, const ProtobufCBinaryData *name
 static enum status remove_queue(struct state *s, const Wire__QueueRemove *cmd)
 {
 	struct queue *q = find_meant(s, &cmd->name, cmd->queue);
-	struct queue *dead = q != NULL ? dead_letters_of(s, q) : NULL;
+	struct queue *dead = q != NULL ? queue_dead_letters(s, q) : NULL;
 
 	if (q == NULL) {
 		return ST_NOT_FOUND;
@@ -137,6 +155,10 @@ static enum status remove_queue(struct state *s, const Wire__QueueRemove *cmd)
 	if (dead != NULL) {
 		tell_of(s, dead, QUEUE_REMOVED);
 		queue_remove(s, dead);
+	}
+	if (q->delayed != NULL) {
+		tell_of(s, q->delayed, QUEUE_REMOVED);
+		queue_remove(s, q->delayed);
 	}
 	tell_of(s, q, QUEUE_REMOVED);
 	queue_remove(s, q);
@@ -156,10 +178,10 @@ static enum status rename_queue(struct state *s, const Wire__QueueRename *cmd)
 {
 	struct queue *q = find_meant(s, &cmd->name, cmd->queue);
 	const struct queue *other = queue_find(s, cmd->to.data, cmd->to.len);
-	struct queue *dead = q != NULL ? dead_letters_of(s, q) : NULL;
+	struct queue *dead = q != NULL ? queue_dead_letters(s, q) : NULL;
 	char name[QUEUE_NAME_MAX];
 
-	if (!queue_name_is_valid(cmd->to.data, cmd->to.len) ||
+	if (!queue_name_is_valid(cmd->to.data, cmd->to.len) || (q != NULL && q->of != NULL) ||
 		(q != other && memchr(cmd->to.data, '@', cmd->to.len) != NULL)) {
 		return ST_DENIED;
 	}
@@ -170,18 +192,46 @@ static enum status rename_queue(struct state *s, const Wire__QueueRename *cmd)
 		return other == q ? ST_OK : ST_EXISTS;
 	}
 	give_name(s, q, cmd->to.data, cmd->to.len);
-	if (dead != NULL && dead_letters_of(s, q) == NULL) { /* older releases may leave orphans */
-		give_name(s, dead, name, dead_name(q, name));
+	if (dead != NULL &&
+		queue_dead_letters(s, q) == NULL) { /* older releases may leave orphans */
+		give_name(s, dead, name, name_with(q, CORE_QUEUE_DEAD, name));
+	}
+	if (q->delayed != NULL) {
+		give_name(s, q->delayed, name, name_with(q, CORE_QUEUE_DELAYED, name));
 	}
 	return ST_OK;
 }
 
 #define OWNERSHIP (CORE_QUEUE_SET_UID | CORE_QUEUE_SET_GID | CORE_QUEUE_SET_MODE)
 
+/* `beside`: the dead letters or delayed messages of `q`, or NULL. */
+static void pass_ownership(struct state *s, const struct queue *q, struct queue *beside)
+{
+	if (beside != NULL) {
+		queue_touch(s, beside);
+		own_as(&beside->attr, &q->attr);
+		tell_of(s, beside, QUEUE_CHANGED);
+	}
+}
+
+static void set_schedule(const struct state *s, struct queue *q, const Wire__QueueSetAttr *cmd)
+{
+	if (cmd->mask & CORE_QUEUE_SET_BACKOFF) {
+		q->attr.backoff_ms = cmd->backoff_ms;
+	}
+	if (cmd->mask & CORE_QUEUE_SET_MAX_BACKOFF) {
+		q->attr.max_backoff_ms = cmd->max_backoff_ms;
+	}
+	if ((cmd->mask & CORE_QUEUE_SET_PAUSED) && q->attr.paused != cmd->paused) {
+		q->attr.paused = cmd->paused;
+		q->paused_unix_ms = cmd->paused ? s->unix_ms : 0;
+	}
+}
+
 static enum status set_attr(struct state *s, const Wire__QueueSetAttr *cmd)
 {
 	struct queue *q = queue_of_serial(s, cmd->queue);
-	struct queue *dead = q != NULL ? dead_letters_of(s, q) : NULL;
+	struct queue *dead = q != NULL ? queue_dead_letters(s, q) : NULL;
 	struct core_queue_attr *attr = q != NULL ? &q->attr : NULL;
 
 	if (attr == NULL) {
@@ -209,11 +259,11 @@ static enum status set_attr(struct state *s, const Wire__QueueSetAttr *cmd)
 	if (cmd->mask & CORE_QUEUE_SET_MODE) {
 		attr->mode = cmd->mode & 07777;
 	}
+	set_schedule(s, q, cmd);
 	tell_of(s, q, QUEUE_CHANGED);
-	if (dead != NULL && (cmd->mask & OWNERSHIP) != 0) {
-		queue_touch(s, dead);
-		own_as(&dead->attr, attr);
-		tell_of(s, dead, QUEUE_CHANGED);
+	if ((cmd->mask & OWNERSHIP) != 0) {
+		pass_ownership(s, q, dead);
+		pass_ownership(s, q, q->delayed);
 	}
 	return ST_OK;
 }
@@ -241,13 +291,42 @@ static uint64_t bytes_of(const Wire__QueuePush *cmd)
 
 static bool has_room(const struct queue *q, const Wire__QueuePush *cmd)
 {
-	uint64_t depth = q->messages.depth;
+	uint64_t depth = queue_load(q);
 	uint64_t most = q->attr.max_depth;
 
 	/* An empty queue takes any push, or one of more than max_depth messages could never
 	 * succeed. */
 	return most == 0 || depth == 0 || cmd->last || depth + count_of(cmd) <= most ||
 	       (cmd->beyond && depth < most);
+}
+
+static struct core_bytes key_of(const Wire__QueuePush *cmd)
+{
+	return (struct core_bytes){cmd->key.data, cmd->key.len};
+}
+
+/* The delay of the pushed messages; `delay_ms` 0: none. */
+static struct retry delay_of(const struct state *s, const Wire__QueuePush *cmd)
+{
+	if (cmd->at_unix_ms > s->unix_ms) {
+		return (struct retry){.delay_ms = cmd->at_unix_ms};
+	}
+	return (struct retry){.failed_unix_ms = MAX(s->unix_ms, 1), .delay_ms = cmd->delay_ms};
+}
+
+/* Only a main queue takes a delay or a key, and nobody pushes to NAME@delayed. */
+static bool is_allowed(const struct queue *q, const Wire__QueuePush *cmd)
+{
+	bool plain = cmd->delay_ms == 0 && cmd->at_unix_ms == 0 && cmd->key.len == 0;
+
+	if (cmd->key.len > CORE_KEY_MAX || (cmd->key.len > 0 && count_of(cmd) > 1)) {
+		return false;
+	}
+	if (q != NULL) {
+		return q->of == NULL && (plain || is_main(q));
+	}
+	return queue_name_is_valid(cmd->name.data, cmd->name.len) &&
+	       (plain || memchr(cmd->name.data, '@', cmd->name.len) == NULL);
 }
 
 static enum status push_refusal(
@@ -259,8 +338,11 @@ static enum status push_refusal(
 	if (count_of(cmd) > CORE_PUSH_MESSAGES_MAX || bytes_of(cmd) > CORE_MESSAGE_MAX) {
 		return ST_TOO_BIG;
 	}
-	if (q == NULL && !queue_name_is_valid(cmd->name.data, cmd->name.len)) {
+	if (!is_allowed(q, cmd)) {
 		return ST_DENIED;
+	}
+	if (q != NULL && label_of_key(q, key_of(cmd)) != NULL) {
+		return ST_EXISTS;
 	}
 	if (q == NULL && !may_make(s, &cmd->name)) {
 		return ST_NOT_FOUND;
@@ -281,6 +363,26 @@ static void append(struct state *s, struct queue *q, const struct message *m)
 	message_append(s, q, m);
 }
 
+uint64_t queue_transfer(
+	struct state *s, struct queue *from, struct queue *to, const struct message *m)
+{
+	const struct label *l = queue_label(from, m->id);
+	struct core_bytes key = {NULL, 0};
+	struct message moved = *m;
+
+	if (l != NULL && !STATE_PLANTED(PLANT_STATE_KEY_STAYS_BEHIND)) {
+		key = (struct core_bytes){l->key, l->key_len};
+	}
+	moved.id = next_id(s);
+	append(s, to, &moved);
+	/* Before that format, a member may be of a release that keeps no labels. */
+	if (s->format >= WIRE_FORMAT_JOBS) {
+		label_set(s, to, moved.id, l != NULL ? l->public_id : m->id, key);
+	}
+	(void)message_remove(s, from, m->id); /* cannot fail */
+	return moved.id;
+}
+
 /* The i-th message of a push. If the messages are in the store, they are the parts of `thing`. */
 static struct message message_of(
 	const Wire__QueuePush *cmd, const struct stored_thing *thing, size_t i)
@@ -297,6 +399,7 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 	struct core_queue_attr attr = new_attr(cmd->uid, cmd->gid, cmd->mode);
 	struct queue *q = queue_of_serial(s, cmd->queue);
 	struct queue_event e = {.kind = QUEUE_PUSHED, .n = count_of(cmd)};
+	struct retry delay = delay_of(s, cmd);
 	const struct queue *other;
 	enum status st;
 
@@ -313,20 +416,30 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 	st = push_refusal(s, q, cmd);
 	if (st == ST_FULL) {
 		*ret_id = q->serial;
+	} else if (st == ST_EXISTS) {
+		*ret_id = label_of_key(q, key_of(cmd))->public_id;
 	}
 	if (st != ST_OK || e.n == 0) {
 		return st;
 	}
-	e.queue = q = q != NULL ? q : make(s, &cmd->name, &attr);
+	q = q != NULL ? q : make(s, &cmd->name, &attr);
+	e.queue = q = delay.delay_ms != 0 ? queue_beside(s, q, CORE_QUEUE_DELAYED) : q;
 	e.id = next_id(s);
 	for (size_t i = 0; i < e.n; i++) {
 		struct message m = message_of(cmd, thing, i);
 
 		m.id = i == 0 ? e.id : next_id(s);
 		append(s, q, &m);
+		if (delay.delay_ms != 0) {
+			delay.id = m.id;
+			retry_set(q, &delay);
+		}
+	}
+	if (cmd->key.len > 0) {
+		label_set(s, q, e.id, e.id, key_of(cmd));
 	}
 	*ret_id = e.id;
-	tell(s, &e);
+	queue_tell(s, &e);
 	return ST_OK;
 }
 
@@ -348,36 +461,32 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 			e.stored = m.stored;
 			(void)message_remove(s, q, e.id); /* cannot fail */
 			q->n_done++;
-			tell(s, &e);
+			queue_tell(s, &e);
 		}
 	}
+	delays_end(s, q, cmd);
 	return ST_OK;
 }
 
 /* Move a message to the dead letters, with its count of failures. */
 static void bury(struct state *s, struct queue *q, uint64_t id)
 {
-	struct queue *dead = dead_letters_of(s, q);
-	struct core_queue_attr attr = {.mode = 0};
-	char bytes[QUEUE_NAME_MAX];
-	const ProtobufCBinaryData name = {.data = (uint8_t *)bytes, .len = dead_name(q, bytes)};
-	struct queue_event e = {.kind = QUEUE_PUSHED, .n = 1};
+	struct queue *dead = queue_beside(s, q, CORE_QUEUE_DEAD);
+	struct queue_event e = {.kind = QUEUE_PUSHED, .queue = dead, .n = 1};
 	struct message m;
 	bool there = queue_message(q, id, &m);
 
 	ASSERT(there);
-	e.queue = dead = dead != NULL ? dead : make(s, &name, &attr);
-	e.id = next_id(s);
-	m.id = e.id;
-	append(s, dead, &m);
-	(void)message_remove(s, q, id); /* cannot fail */
-	tell(s, &e);
+	e.id = queue_transfer(s, q, dead, &m);
+	queue_touch(s, q);
+	q->n_died++;
+	queue_tell(s, &e);
 }
 
-static bool is_dead(const struct queue *q, uint32_t failures)
+static bool is_dead(const struct queue *q, const Wire__QueueFail *cmd, uint32_t failures)
 {
-	return q->attr.max_deliveries != 0 && failures >= q->attr.max_deliveries &&
-	       !queue_is_dead_letters(q) && !STATE_PLANTED(PLANT_STATE_NO_DEAD_LETTERS);
+	return (cmd->dead || (q->attr.max_deliveries != 0 && failures >= q->attr.max_deliveries)) &&
+	       is_main(q) && !STATE_PLANTED(PLANT_STATE_NO_DEAD_LETTERS);
 }
 
 static enum status fail(struct state *s, const Wire__QueueFail *cmd)
@@ -390,7 +499,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 	if (cmd->epoch != 0 && cmd->epoch != s->epoch) {
 		return ST_STALE; /* a new owner may have delivered the messages again */
 	}
-	if (cmd->n_ids != cmd->n_attempts || cmd->n_ids > CORE_PUSH_MESSAGES_MAX) {
+	if (cmd->n_ids != cmd->n_attempts || cmd->n_ids > CORE_PUSH_MESSAGES_MAX || q->of != NULL) {
 		return ST_DENIED;
 	}
 	for (size_t i = 0; i < cmd->n_ids; i++) {
@@ -398,8 +507,8 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 			.queue = q,
 			.id = cmd->ids[i],
 			.attempt = cmd->attempts[i],
-			.delay_ms = cmd->delay_ms,
-			.dead = is_dead(q, cmd->attempts[i])};
+			.public_id = queue_public_id(q, cmd->ids[i]),
+			.dead = is_dead(q, cmd, cmd->attempts[i])};
 
 		if (!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
@@ -407,11 +516,9 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		if (e.dead) {
 			bury(s, q, e.id);
 		} else {
-			retry_set(q, &(struct retry){.id = e.id,
-					     .failed_unix_ms = s->unix_ms,
-					     .delay_ms = e.delay_ms});
+			delay_failed(s, q, &e, cmd->delay_ms);
 		}
-		tell(s, &e);
+		queue_tell(s, &e);
 	}
 	return ST_OK;
 }
@@ -427,6 +534,9 @@ enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_FAIL) {
 		return fail(s, cmd->queue_fail);
+	}
+	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE) {
+		return queue_move(s, cmd->queue_move, ret_token);
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_CREATE) {
 		return create(s, cmd->queue_create, ret_token);

@@ -10,10 +10,15 @@
  * messages are appended together, or none. A message's id is (log index << 20) + its position in
  * the entry: ids ascend in the order of the queue and are never reused.
  *
- *   waiting --ack--> gone
- *      |  ^
- *      |  +-- failed(attempt), below the limit
- *      +----- failed(attempt), max_deliveries reached --> waiting in NAME@dead, under a new id
+ *   push --> waiting --ack, remove--> gone
+ *    |       ^ |  ^
+ *    |   due | |  +-- failed(attempt), below the limit; requeue from NAME@dead
+ *    v       | +----- failed(attempt), max_deliveries reached --> waiting in NAME@dead
+ *   NAME@delayed <--- failed(attempt), if the queue has a backoff
+ *
+ * NAME@dead and NAME@delayed are queues of their own. A message that moves to another queue is
+ * appended there under a new id, and a label keeps its first id, the public one, and its unique
+ * key.
  *
  * The n-th delivery of a message fails at most once: a failure names the attempt that failed, and
  * is counted only if that attempt is the next one to fail. So every node that learns of a failure
@@ -27,7 +32,8 @@
  *   - ids ascend within a queue, and belong to applied entries;
  *   - chunks are not empty, and stay within their limits unless they hold one message;
  *   - depth, bytes and the bytes of all queues are the sums over the messages;
- *   - a retry delay belongs to a message that has failed;
+ *   - each message in NAME@delayed has a delay; other messages have one only if they have failed;
+ *   - no two messages of NAME and NAME@delayed have the same key;
  *   - a queue's name is valid and unique.
  */
 #ifndef COORDFS_STATE_QUEUE_H
@@ -43,9 +49,10 @@
 #include "core/state/stored.h"
 
 #define QUEUE_ID_SHIFT 20
-#define QUEUE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD - 1)
+#define QUEUE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DELAYED - 1)
 /* Overhead of a message that counts against the quota of the store. */
 #define QUEUE_MESSAGE_OVERHEAD 32u
+#define QUEUE_LABEL_OVERHEAD 200u /* the same for a label, without its key */
 #define QUEUE_CHUNK_MESSAGES 256u
 #define QUEUE_CHUNK_BYTES (64u << 10)
 
@@ -91,13 +98,25 @@ struct messages {
 	uint64_t bytes;
 };
 
-/* A message whose last delivery has failed, and which is not to be delivered again at once. Only
- * the queue's owner acts on this, so nodes of older releases, which lack it, agree on all else. */
+/* The delay of a message. The queue's owner ends it by a command (core/queues/timers.c). Outside of
+ * NAME@delayed, only the owner acts on a delay, so nodes of older releases agree on all else. */
 struct retry {
 	uint64_t id;
-	uint64_t failed_unix_ms;
-	uint64_t delay_ms; /* not 0 */
-	UT_hash_handle hh; /* queue->retries */
+	uint64_t failed_unix_ms; /* or when it was pushed; 0: `delay_ms` is a Unix time */
+	uint64_t delay_ms;       /* not 0 */
+	uint32_t attempt;        /* failed deliveries of the message */
+	UT_hash_handle hh;       /* queue->retries */
+};
+
+/* Of a message that has moved, or that has a key. */
+struct label {
+	uint64_t id;
+	uint64_t public_id;
+	UT_hash_handle hh;        /* queue->labels */
+	UT_hash_handle hh_public; /* queue->labels_by_public_id */
+	UT_hash_handle hh_key;    /* queue->labels_by_key */
+	uint8_t key_len;
+	uint8_t key[];
 };
 
 struct queue {
@@ -106,6 +125,17 @@ struct queue {
 	uint64_t changed_unix_ms; /* time of creation or of the last push */
 	struct messages messages;
 	struct retry *retries; /* uthash, by id; owned */
+	struct label *labels;  /* uthash, by id; owned */
+	struct label *labels_by_public_id;
+	struct label *labels_by_key; /* those with a key, except in dead letters */
+	uint64_t n_retrying;         /* delays of messages that have failed */
+	uint64_t n_retried;   /* such delays that this process has seen end: not replicated */
+	uint64_t n_keys;      /* in labels_by_key */
+	uint64_t label_bytes; /* what the labels count against the quota */
+	uint64_t n_died; /* messages moved to the dead letters; older releases do not count them */
+	uint64_t paused_unix_ms; /* with attr.paused: since when */
+	struct queue *delayed;   /* borrowed: NAME@delayed, or NULL */
+	struct queue *of;        /* borrowed: of NAME@delayed, NAME; else NULL */
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
 	struct queue *prev, *next; /* all queues, in order of creation */
@@ -120,6 +150,16 @@ struct queue {
 /* May a queue have this name? `@` is allowed only in the names of dead-letter queues. */
 bool queue_name_is_valid(const void *name, size_t len);
 bool queue_is_dead_letters(const struct queue *q);
+/* Is it the name of a valid queue, with CORE_QUEUE_DELAYED? */
+bool queue_name_is_delayed(const void *name, size_t len);
+/* The messages that count against max_depth: delayed ones too. */
+uint64_t queue_load(const struct queue *q);
+
+/* NULL: the message has no label. */
+const struct label *queue_label(const struct queue *q, uint64_t id);
+uint64_t queue_public_id(const struct queue *q, uint64_t id);
+/* Get the message with this public id. Returns false if there is none. */
+bool queue_message_known_as(const struct queue *q, uint64_t public_id, struct message *ret_message);
 
 /* Get the message with this id or, from queue_message_from(), the first with this id or a later
  * one. Returns false if there is none. */
@@ -145,17 +185,20 @@ enum queue_event_kind {
 	QUEUE_PUSHED,  /* id: the first message; n: their number */
 	QUEUE_ACKED,   /* id: the message that was removed */
 	QUEUE_FAILED,  /* id: its `attempt` failed; dead: moved to the dead letters */
+	QUEUE_ARRIVED, /* id: a message that has come from another queue; n: 1 */
+	QUEUE_LEFT,    /* id: a message that was removed by a user, or has moved without failing */
+	QUEUE_DUE,     /* id: a message whose delay is over, and that has kept its place */
 };
 
 struct queue_event {
 	enum queue_event_kind kind;
 	const struct queue *queue;
 	uint64_t id;
+	uint64_t public_id; /* QUEUE_FAILED */
 	uint64_t n;
-	uint64_t delay_ms; /* before the next attempt */
 	uint32_t attempt;
 	bool dead;
-	struct stored stored; /* QUEUE_ACKED: where the message's bytes were */
+	struct stored stored; /* QUEUE_ACKED, QUEUE_LEFT: bytes that are not needed any more */
 };
 
 #endif

@@ -15,16 +15,23 @@ int queue_restore(struct state *s, const Wire__SnapQueue *w)
 		.uid = w->uid,
 		.gid = w->gid,
 		.mode = w->mode,
+		.backoff_ms = w->backoff_ms,
+		.max_backoff_ms = w->max_backoff_ms,
+		.paused = w->paused,
 	};
+	struct queue *q;
 
 	if (w->serial == 0 || w->serial > s->queues_created || w->mode > 07777 ||
-		!queue_name_is_valid(w->name.data, w->name.len) ||
+		!(queue_name_is_valid(w->name.data, w->name.len) ||
+			queue_name_is_delayed(w->name.data, w->name.len)) ||
 		queue_find(s, w->name.data, w->name.len) != NULL ||
 		queue_of_serial(s, w->serial) != NULL) {
 		return -EBADMSG;
 	}
-	queue_new(s, w->name.data, w->name.len, w->serial, &attr)->changed_unix_ms =
-		w->changed_unix_ms;
+	q = queue_new(s, w->name.data, w->name.len, w->serial, &attr);
+	q->changed_unix_ms = w->changed_unix_ms;
+	q->paused_unix_ms = w->paused_unix_ms;
+	q->n_died = w->died;
 	return 0;
 }
 
@@ -101,17 +108,41 @@ static bool list_of_all(const Wire__SnapMessages *w, struct message *list, size_
 /* Returns false if the record is inconsistent. */
 static bool restore_delays(struct queue *q, const Wire__SnapMessages *w, const struct message *list)
 {
+	const bool delayed = queue_name_is_delayed(q->name, q->name_len);
+
 	if (w->n_failed_unix_ms != w->n_delays_ms ||
 		(w->n_delays_ms != 0 && w->n_delays_ms != w->n_steps)) {
 		return false;
 	}
 	for (size_t i = 0; i < w->n_delays_ms; i++) {
-		if (w->delays_ms[i] != 0 && list[i].deliveries == 0) {
+		if (w->delays_ms[i] != 0 && list[i].deliveries == 0 && !delayed) {
 			return false;
 		}
 		retry_set(q, &(struct retry){.id = list[i].id,
 				     .failed_unix_ms = w->failed_unix_ms[i],
-				     .delay_ms = w->delays_ms[i]});
+				     .delay_ms = w->delays_ms[i],
+				     .attempt = list[i].deliveries});
+	}
+	return !delayed || HASH_COUNT(q->retries) == q->messages.depth;
+}
+
+/* Returns false if the record is inconsistent. */
+static bool restore_labels(
+	struct state *s, struct queue *q, const Wire__SnapMessages *w, const struct message *list)
+{
+	if (w->n_public_ids != w->n_keys || (w->n_keys != 0 && w->n_keys != w->n_steps)) {
+		return false;
+	}
+	for (size_t i = 0; i < w->n_keys; i++) {
+		const struct core_bytes key = {w->keys[i].data, w->keys[i].len};
+
+		if (w->public_ids[i] > list[i].id || key.len > CORE_KEY_MAX ||
+			label_of_key(q, key) != NULL) {
+			return false;
+		}
+		if (w->public_ids[i] != 0) {
+			label_set(s, q, list[i].id, w->public_ids[i], key);
+		}
 	}
 	return true;
 }
@@ -127,7 +158,9 @@ int queue_restore_messages(struct state *s, const Wire__SnapMessages *w)
 		list[n - 1].id >> QUEUE_ID_SHIFT > s->index) {
 		return -EBADMSG;
 	}
-	return messages_insert(s, q, list, n) && restore_delays(q, w, list) ? 0 : -EBADMSG;
+	good = messages_insert(s, q, list, n) && restore_delays(q, w, list) &&
+	       restore_labels(s, q, w, list);
+	return good ? 0 : -EBADMSG;
 }
 
 static int queue_order(const struct queue *a, const struct queue *b)
@@ -137,11 +170,14 @@ static int queue_order(const struct queue *a, const struct queue *b)
 
 bool queue_restore_sort(struct state *s)
 {
-	const struct queue *q;
+	struct queue *q;
 
 	DL_SORT(s->queues, queue_order); /* changed queues were written early */
 	DL_FOREACH (s->queues, q) {
 		if (q->next != NULL && q->serial >= q->next->serial) {
+			return false;
+		}
+		if (queue_name_is_delayed(q->name, q->name_len) && !queue_link_delayed(s, q)) {
 			return false;
 		}
 	}

@@ -17,6 +17,11 @@ void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wir
 	w.timeout_ms = q->attr.timeout_ms;
 	w.max_depth = q->attr.max_depth;
 	w.forgets = q->attr.forgets;
+	w.backoff_ms = q->attr.backoff_ms;
+	w.max_backoff_ms = q->attr.max_backoff_ms;
+	w.paused = q->attr.paused;
+	w.paused_unix_ms = q->paused_unix_ms;
+	w.died = q->n_died;
 	w.uid = q->attr.uid;
 	w.gid = q->attr.gid;
 	w.mode = q->attr.mode;
@@ -90,6 +95,28 @@ static void put_delays(const struct queue *q, const struct message_chunk *c, str
 	ret_w->n_failed_unix_ms = ret_w->n_delays_ms = any ? c->n : 0;
 }
 
+struct labels {
+	uint64_t public_ids[QUEUE_CHUNK_MESSAGES];
+	ProtobufCBinaryData keys[QUEUE_CHUNK_MESSAGES];
+};
+
+static void put_labels(const struct queue *q, const struct message_chunk *c, struct labels *labels,
+	Wire__SnapMessages *ret_w)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; i < c->n && q->labels != NULL; i++) {
+		const struct label *l = queue_label(q, chunk_message(c, i).id);
+
+		labels->public_ids[i] = l != NULL ? l->public_id : 0;
+		labels->keys[i] = l != NULL ? wire_name(l->key, l->key_len) : wire_name(NULL, 0);
+		any = any || l != NULL;
+	}
+	ret_w->public_ids = labels->public_ids;
+	ret_w->keys = labels->keys;
+	ret_w->n_public_ids = ret_w->n_keys = any ? c->n : 0;
+}
+
 void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, struct message_chunk *c,
 	struct wire_buf *out)
 {
@@ -99,6 +126,7 @@ void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, stru
 	CLEANUP(freep) uint8_t *data = xmalloc(c->held);
 	struct places places;
 	struct delays delays;
+	struct labels labels;
 	Wire__SnapMessages w = WIRE__SNAP_MESSAGES__INIT;
 	uint64_t last = 0;
 
@@ -114,6 +142,7 @@ void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, stru
 	}
 	put_places(c, &places, &w);
 	put_delays(q, c, &delays, &w);
+	put_labels(q, c, &labels, &w);
 	w.queue = q->serial;
 	w.steps = steps;
 	w.lens = lens;

@@ -21,7 +21,7 @@ bool queue_name_is_valid(const void *name, size_t len)
 
 bool queue_is_dead_letters(const struct queue *q)
 {
-	return memchr(q->name, '@', q->name_len) != NULL;
+	return q->of == NULL && memchr(q->name, '@', q->name_len) != NULL;
 }
 
 struct queue *queue_find(const struct state *s, const void *name, size_t name_len)
@@ -76,6 +76,7 @@ static void queue_free(struct queue *q)
 {
 	messages_fini(&q->messages);
 	retries_fini(q);
+	labels_fini(q);
 	free(q->name);
 	free(q);
 }
@@ -86,7 +87,11 @@ void queue_remove(struct state *s, struct queue *q)
 	struct queue_cursor *cursor = s->snap != NULL ? &s->snap->queues : NULL;
 	bool of_snapshot = cursor != NULL && q->serial <= cursor->created;
 
-	s->store_bytes -= m->bytes + m->depth * QUEUE_MESSAGE_OVERHEAD;
+	s->store_bytes -= m->bytes + m->depth * QUEUE_MESSAGE_OVERHEAD + q->label_bytes;
+	if (q->of != NULL) {
+		q->of->delayed = NULL;
+		s->n_delay_queues--;
+	}
 	if (cursor != NULL && cursor->at == q) {
 		cursor->at = q->next;
 		cursor->from = 0;
@@ -135,7 +140,11 @@ size_t queue_table_check(const struct state *s)
 
 		messages_check(&q->messages);
 		retries_check(q);
-		ASSERT(queue_name_is_valid(q->name, q->name_len));
+		labels_check(q);
+		ASSERT((q->of != NULL ? queue_name_is_delayed : queue_name_is_valid)(
+			q->name, q->name_len));
+		ASSERT(q->of == NULL || q->of->delayed == q);
+		ASSERT(q->delayed == NULL || q->delayed->of == q);
 		ASSERT(queue_find(s, q->name, q->name_len) == q);
 		ASSERT(queue_of_serial(s, q->serial) == q);
 		ASSERT(q->serial >= 1);
@@ -143,6 +152,7 @@ size_t queue_table_check(const struct state *s)
 		ASSERT(q->next == NULL || q->serial < q->next->serial);
 		ASSERT(!queue_message_from(q, (s->index + 1) << QUEUE_ID_SHIFT, &last));
 		bytes += q->messages.bytes + q->messages.depth * QUEUE_MESSAGE_OVERHEAD;
+		bytes += q->label_bytes;
 		n++;
 	}
 	ASSERT(HASH_COUNT(s->queues_by_name) == n);
@@ -170,6 +180,11 @@ const struct queue *state_queues(const struct state *s)
 size_t state_n_queues(const struct state *s)
 {
 	return s->n_queues;
+}
+
+size_t state_n_listed_queues(const struct state *s)
+{
+	return s->n_queues - s->n_delay_queues;
 }
 
 uint64_t state_queues_created(const struct state *s)

@@ -1,5 +1,5 @@
 /*
- * retry.c - retry delays of messages. They are in the state so that a new owner of the queue, or a
+ * retry.c - delays of messages. They are in the state so that a new owner of the queue, or a
  * new process of the same owner, keeps them.
  */
 #include "core/state/internal.h"
@@ -30,6 +30,7 @@ void retry_clear(struct queue *q, uint64_t id)
 	struct retry *r = find(q, id);
 
 	if (r != NULL) {
+		q->n_retrying -= r->attempt > 0;
 		HASH_DEL(q->retries, r);
 		free(r);
 	}
@@ -41,6 +42,7 @@ void retry_set(struct queue *q, const struct retry *from)
 	if (from->delay_ms != 0) {
 		struct retry *r = xmemdup(from, sizeof *from);
 
+		q->n_retrying += r->attempt > 0;
 		HASH_ADD(hh, q->retries, id, sizeof r->id, r);
 	}
 }
@@ -60,11 +62,17 @@ void retries_fini(struct queue *q)
 
 void retries_check(const struct queue *q)
 {
+	uint64_t retrying = 0;
+
 	for (const struct retry *r = q->retries; r != NULL; r = r->hh.next) {
 		struct message m;
 		bool there = queue_message(q, r->id, &m);
 
 		ASSERT(there);
-		ASSERT(m.deliveries > 0);
+		ASSERT(m.deliveries > 0 || q->of != NULL);
+		ASSERT(m.deliveries == r->attempt);
+		retrying += r->attempt > 0;
 	}
+	ASSERT(retrying == q->n_retrying);
+	ASSERT(q->of == NULL || HASH_COUNT(q->retries) == q->messages.depth);
 }

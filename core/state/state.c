@@ -162,6 +162,7 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_QUEUE_SET_ATTR:
 	case WIRE__COMMAND__OP_QUEUE_ACK:
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
+	case WIRE__COMMAND__OP_QUEUE_MOVE:
 		return queue_apply(s, cmd, ret_token);
 	case WIRE__COMMAND__OP_VALUE_CREATE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
@@ -215,8 +216,8 @@ static void apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 {
 	s->index = index;
 	s->unix_ms = cmd->unix_ms;
-	/* A push does not count: older releases can read the state that it leaves. */
-	if (cmd->op_case != WIRE__COMMAND__OP_QUEUE_PUSH) {
+	/* A plain push does not count: older releases can read the state that it leaves. */
+	if (cmd->op_case != WIRE__COMMAND__OP_QUEUE_PUSH || cmd->format >= WIRE_FORMAT_JOBS) {
 		s->format = MAX(s->format, cmd->format);
 	}
 	s->n_granted = 0;
@@ -252,6 +253,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_LOCK_BREAK:
 	case WIRE__COMMAND__OP_QUEUE_ACK:
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
+	case WIRE__COMMAND__OP_QUEUE_MOVE:
 	case WIRE__COMMAND__OP_QUEUE_REMOVE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:

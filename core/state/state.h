@@ -259,6 +259,8 @@ const struct queue *state_queue(const struct state *s, const void *name, size_t 
 const struct queue *state_queue_of_serial(const struct state *s, uint64_t serial);
 const struct queue *state_queues(const struct state *s); /* all, by ->next, in order of creation */
 size_t state_n_queues(const struct state *s);
+/* The same without those named NAME@delayed, which users see as a part of NAME. */
+size_t state_n_listed_queues(const struct state *s);
 uint64_t state_queues_created(const struct state *s); /* the largest serial so far */
 /* Bytes of all messages and values, including a fixed overhead for each. */
 uint64_t state_store_bytes(const struct state *s);

@@ -150,11 +150,12 @@ void store_event(struct node *n, const struct queue_event *e)
 	if (n->env->store_put == NULL) {
 		return;
 	}
-	if (e->kind == QUEUE_ACKED && is_stored(&e->stored)) {
+	if ((e->kind == QUEUE_ACKED || e->kind == QUEUE_LEFT) && is_stored(&e->stored)) {
 		drop(n, &e->stored);
 	} else if (e->kind == QUEUE_REMOVED && e->queue->messages.depth > 0) {
 		sweep_soon(n); /* perhaps millions of messages: do not drop them one by one now */
-	} else if (e->kind == QUEUE_PUSHED && n->store->sweep.step != SWEEP_RESTS) {
+	} else if ((e->kind == QUEUE_PUSHED || e->kind == QUEUE_ARRIVED) &&
+		   n->store->sweep.step != SWEEP_RESTS) {
 		mark_pushed(n, e);
 	}
 }

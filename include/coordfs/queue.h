@@ -15,6 +15,10 @@
 
 /* The suffix of a queue of dead letters: messages whose delivery has failed too often. */
 #define CORE_QUEUE_DEAD "@dead"
+/* The suffix of the queue in which delayed messages wait. It is not listed, and nobody can push to
+ * it or pop from it. */
+#define CORE_QUEUE_DELAYED "@delayed"
+#define CORE_KEY_MAX 255u /* bytes of a unique key */
 /* The bytes of one message, and of all messages of one push. With its header and name, a push is
  * one entry of the log, which can have 1 MiB. */
 #define CORE_MESSAGE_MAX (960u << 10)
@@ -31,6 +35,11 @@ struct core_queue_attr {
 	uint32_t gid;
 	uint32_t mode; /* permissions */
 	bool forgets;  /* front-ends keep no copy of the messages taken from it */
+	bool paused;   /* no message is given out */
+	/* The delay after a message's first failure, which doubles with each further one; 0: none.
+	 */
+	uint64_t backoff_ms;
+	uint64_t max_backoff_ms; /* 0: an hour, or backoff_ms if that is more */
 };
 
 #define CORE_QUEUE_MAX_DELIVERIES 5 /* for a new queue */
@@ -43,6 +52,14 @@ enum core_queue_attr_bit {
 	CORE_QUEUE_SET_GID = 16,
 	CORE_QUEUE_SET_MODE = 32,
 	CORE_QUEUE_SET_FORGETS = 64,
+	CORE_QUEUE_SET_BACKOFF = 128,
+	CORE_QUEUE_SET_MAX_BACKOFF = 256,
+	CORE_QUEUE_SET_PAUSED = 512,
+};
+
+struct core_bytes {
+	const void *data;
+	size_t len;
 };
 
 /* --- information, from local memory --------------------------------------------------------- */
@@ -55,7 +72,13 @@ struct core_queue_info {
 	uint64_t bytes;   /* of these messages */
 	uint64_t leaving; /* of these messages: those that this node's readers have finished */
 	uint64_t leaving_bytes;
-	uint64_t last_id; /* of the newest message; 0: none */
+	uint64_t last_id;       /* of the newest message; 0: none */
+	uint64_t delayed_queue; /* serial of NAME@delayed; 0: there is none */
+	uint64_t delayed;       /* messages there, which are not part of `depth` */
+	uint64_t retrying;      /* messages, here or there, that have failed and wait for a retry */
+	uint64_t retried;       /* such waits that have ended since this node started */
+	uint64_t died;          /* messages that have ever become dead letters */
+	uint64_t paused_unix_ms; /* with attr.paused: since when */
 	uint64_t changed_unix_ms;
 	uint64_t oldest_unix_ms; /* when the oldest message was pushed, or later; 0: none */
 	uint64_t done;           /* messages finished since this node started */
@@ -73,13 +96,30 @@ bool core_queue_info(struct core *c, uint64_t queue, struct core_queue_info *ret
 /* List all queues in order of creation. `cursor` starts at 0 and is advanced. false: the end. */
 bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *ret_info);
 
-/* The number of messages whose retry delay was not over `ago_ms` ago, by the wall clock. */
-uint64_t core_queue_delayed(struct core *c, uint64_t queue, uint64_t ago_ms);
+/* A program that takes messages, for reports. */
+struct core_worker {
+	uint32_t pid; /* 0: unknown */
+	char name[32];
+	char host[65]; /* empty: that of its node */
+};
+
+struct core_queue_worker {
+	struct core_worker worker;
+	uint64_t node;
+	uint64_t id;     /* public id of its message; 0: the worker waits for one */
+	uint64_t age_ms; /* of the delivery, or of the wait */
+};
+
+#define CORE_QUEUE_WORKERS_MAX 200u
 
 /* Counts that only the owner of a queue knows. */
 struct core_queue_counts {
 	uint64_t in_flight; /* messages in a consumer's hand */
 	uint64_t consumers; /* waiting for a message */
+	uint64_t newest_ms; /* age of the newest delivery in flight */
+	/* Borrowed for the callback. Those with a message come first, the oldest delivery first. */
+	const struct core_queue_worker *workers;
+	size_t n_workers;
 };
 
 struct core_count;
@@ -88,13 +128,19 @@ typedef void core_count_fn(void *arg, enum status st, const struct core_queue_co
 
 /* Ask the owner, on whichever node. ST_TIMEOUT after a second. */
 struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_fn *done, void *arg);
+/* The same, with up to CORE_QUEUE_WORKERS_MAX workers instead of one. */
+struct core_count *core_queue_workers(
+	struct core *c, uint64_t queue, core_count_fn *done, void *arg);
 /* The callback will not be called. */
 void core_queue_count_forget(struct core *c, struct core_count *count);
 
 struct core_message {
-	uint64_t id;
-	uint32_t deliveries; /* in hand: with this one; otherwise: failed deliveries */
-	const void *data;    /* borrowed until the next call that changes anything */
+	uint64_t id;           /* its place: ids ascend within a queue */
+	uint64_t public_id;    /* for users: the id that it got when it was pushed */
+	uint64_t due_unix_ms;  /* not in hand: when its delay ends; 0: it has none */
+	struct core_bytes key; /* not in hand: its unique key, or empty; borrowed as `data` is */
+	uint32_t deliveries;   /* in hand: with this one; otherwise: failed deliveries */
+	const void *data;      /* borrowed until the next call that changes anything */
 	size_t len;
 	bool away; /* `data` is NULL: see core_queue_look(). Never for a message in hand */
 	bool over; /* in hand: this delivery has failed, and others may have the message */
@@ -103,6 +149,9 @@ struct core_message {
 /* Get the first message whose id is above `after`, without taking it. false: there is none. */
 bool core_queue_peek(
 	struct core *c, uint64_t queue, uint64_t after, struct core_message *ret_message);
+
+/* The id of the message with this public id; the same number if the queue has no such message. */
+uint64_t core_queue_place(struct core *c, uint64_t queue, uint64_t public_id);
 
 struct core_look;
 
@@ -144,11 +193,6 @@ struct core_queue_op;
  * queue. */
 typedef void core_queue_fn(void *arg, enum status st, uint64_t result);
 
-struct core_bytes {
-	const void *data;
-	size_t len;
-};
-
 struct core_push {
 	uint64_t queue;        /* if 0, or if the queue is gone, `name` counts */
 	struct core_name name; /* the queue is created if it does not exist */
@@ -160,6 +204,9 @@ struct core_push {
 	uint32_t uid; /* of a queue that is created */
 	uint32_t gid;
 	uint32_t mode;
+	uint64_t delay_ms;     /* the messages join the queue after so long, */
+	uint64_t at_unix_ms;   /* or at this time */
+	struct core_bytes key; /* unique key of the only message; empty: none */
 };
 
 /*
@@ -167,10 +214,13 @@ struct core_push {
  * change meanwhile. The messages are copied.
  *
  * ST_OK        committed
+ * ST_EXISTS    nothing was pushed: the message whose public id is the result has this key
+ * ST_TOO_OLD   a member of the cluster does not know delays and keys
  * ST_FULL      the queue has reached max_depth, and `wait` is false
  * ST_TOO_BIG   see core_push_fits()
  * ST_NO_SPACE  a quota is reached, or a disk is full
- * ST_DENIED    no queue can have this name
+ * ST_DENIED    no queue can have this name; dead letters with a delay or key; a key that is too
+ *              long, or for several messages
  * ST_TIMEOUT   not within `timeo`, and not `certain`: the push may have happened
  * ST_LOST      a snapshot hides the result: the push may have happened
  */
@@ -194,6 +244,28 @@ struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, u
 /* mask: of enum core_queue_attr_bit. */
 struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	const struct core_queue_attr *attr, uint32_t mask, core_queue_fn *done, void *arg);
+
+#define CORE_MOVE_MAX 4096u /* messages that one operation removes or requeues */
+
+struct core_move {
+	uint64_t queue;
+	bool requeue;
+	const uint64_t *ids; /* public ids */
+	size_t n;
+	uint64_t up_to; /* with `requeue` and no ids: the first dead letters, up to this id */
+};
+
+/*
+ * Remove messages, be they waiting, in flight, delayed or dead. With `requeue`, move dead or
+ * delayed ones to the end of the queue instead; dead letters begin again without failures, and are
+ * dropped if a message of the queue has their key. The result is the number of messages that were
+ * found.
+ *
+ * ST_FULL     no dead letter was requeued, because the queue has reached max_depth
+ * ST_TOO_OLD  a member of the cluster does not know this
+ */
+struct core_queue_op *core_queue_move(
+	struct core *c, const struct core_move *move, core_queue_fn *done, void *arg);
 
 /* Waits until this node knows all queues that any node knew when this was called. */
 struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, void *arg);
@@ -252,6 +324,8 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 /* Right after core_queue_pop(): the caller has waited for so long at the former process, and keeps
  * its place among the consumers. */
 void core_pop_backdate(struct core_pop *pop, uint64_t waited_ms);
+/* Say which program the pop is for. The owner of the queue hears of it within a second. */
+void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker);
 /* The reader will process this message, however long that takes: other readers need not wait for it
  * any longer. */
 void core_pop_keep(struct core *c, struct core_pop *pop);
@@ -296,8 +370,12 @@ void core_pop_leave(struct core *c, struct core_pop *pop);
 /* Acknowledge the message: it leaves the queue. Returns at once and is committed later. */
 void core_pop_ack(struct core *c, struct core_pop *pop);
 /* The delivery has failed, and is counted. The message goes back to its place at the head after
- * `delay_ms`, or to the dead letters. */
+ * `delay_ms`, or to the dead letters. In a queue with a backoff, it waits in NAME@delayed for the
+ * longer of the two times instead. */
 void core_pop_fail(struct core *c, struct core_pop *pop, uint64_t delay_ms);
+/* The delivery has failed, and the message goes to the dead letters. false: a member of the cluster
+ * does not know this, and the message stays in hand. */
+bool core_pop_bury(struct core *c, struct core_pop *pop);
 /* The message was not delivered: it goes back to the head, and no failure is counted. */
 void core_pop_return(struct core *c, struct core_pop *pop);
 /* Like core_interrupt(), for a pop that is not answered yet. */

@@ -112,6 +112,7 @@ static void push(struct sim_actor *a, uint64_t queue)
 	request.wait = (a->first & 1) != 0;
 	request.last = a->n == 1 && (a->first & 2) != 0; /* other pushes wait for room */
 	request.queue = j->moving ? queue : 0;
+	jobs_schedule_push(a, &request);
 	trace(a, "push", a->first, a->n);
 	a->op = core_queue_push(actor_core(a), &request, command_done, a);
 }
@@ -119,7 +120,8 @@ static void push(struct sim_actor *a, uint64_t queue)
 static bool is_as_wanted(const struct core_queue_attr *is, const struct core_queue_attr *wanted)
 {
 	return is->max_deliveries == wanted->max_deliveries &&
-	       is->timeout_ms == wanted->timeout_ms && is->max_depth == wanted->max_depth;
+	       is->timeout_ms == wanted->timeout_ms && is->max_depth == wanted->max_depth &&
+	       is->backoff_ms == wanted->backoff_ms;
 }
 
 /* Rename the queue, give it its first name again, or remove it. */
@@ -155,9 +157,15 @@ static void produce(struct sim_actor *a)
 	} else if (!is_as_wanted(&info.attr, &queue_of(a)->attr)) {
 		a->op = core_queue_set_attr(c, info.queue, &queue_of(a)->attr,
 			CORE_QUEUE_SET_MAX_DELIVERIES | CORE_QUEUE_SET_TIMEOUT |
-				CORE_QUEUE_SET_MAX_DEPTH,
+				CORE_QUEUE_SET_MAX_DEPTH |
+				(queue_of(a)->attr.backoff_ms != 0
+						? CORE_QUEUE_SET_BACKOFF |
+							  CORE_QUEUE_SET_MAX_BACKOFF
+						: 0),
 			command_done, a);
-	} else if (info.depth > JOBS_DEPTH_MAX) {
+	} else if ((a->op = jobs_meddle(a, &info, command_done)) != NULL) {
+		trace(a, "meddles", info.queue, 0);
+	} else if (info.depth + info.delayed > JOBS_DEPTH_MAX) {
 		go_on(a);
 	} else {
 		jobs_check_depth(a, &info);
@@ -301,6 +309,7 @@ static void has_message(struct sim_actor *a)
 		return;
 	}
 	a->job = jobs_delivered(a, &m);
+	a->place = m.id;
 	trace(a, "has", a->job, m.deliveries);
 	plan(a, rng_magnitude(&j->rng, 50, j->ending ? 5 * SIM_MS : a->sim->profile.hold_us));
 }
@@ -341,6 +350,7 @@ static void consume(struct sim_actor *a)
 		go_on(a);
 		return;
 	}
+	jobs_resume(a, &info);
 	a->serial = info.queue;
 	a->asked_us = a->sim->now_us;
 	a->waits = true;
@@ -348,8 +358,8 @@ static void consume(struct sim_actor *a)
 	fetch_ahead(a, info.queue);
 	if (!j->ending && rng_permille(&j->rng, 300)) {
 		plan(a, rng_magnitude(&j->rng, 50, 3000 * SIM_MS));
-	} else if (j->moving) {
-		plan(a, 1000 * SIM_MS); /* look under the other name then */
+	} else if (j->moving || queue_of(a)->pauses) {
+		plan(a, 1000 * SIM_MS); /* look under the other name then, or for a pause */
 	}
 }
 
@@ -444,6 +454,7 @@ void jobs_start(struct sim *s)
 	s->jobs->moves = (struct rng){s->options.seed * 7 + 5};
 	s->jobs->moving = rng_permille(&s->jobs->moves, 500);
 	draw_queues(s->jobs);
+	jobs_schedule_start(s);
 }
 
 void jobs_free(struct sim *s)
@@ -595,7 +606,7 @@ static bool is_empty(struct sim *s, const char *name)
 	const struct queue *q =
 		state_queue(node_state(cluster_leader(s)->node), name, strlen(name));
 
-	return q == NULL || q->messages.depth == 0;
+	return q == NULL || queue_load(q) == 0;
 }
 
 bool jobs_are_done(struct sim *s, char *why, size_t size)

@@ -4,6 +4,7 @@
  *     jobs.c        producers and consumers
  *     jobs_check.c  checks of single messages
  *     jobs_order.c  checks that the answers to clients fit one order of all calls
+ *     jobs_schedule.c  delays, keys, pauses and removals of single messages, and their checks
  *
  * A job is one message. A table records for each job what its producer was told, its id in the
  * queue, and which consumer has it in hand. The queues are checked whenever a node has applied more
@@ -19,6 +20,9 @@
  *   - No consumer gets a message while another one has fetched an earlier one ahead.
  *   - A message stays in its queue when the queue is renamed, and goes when the queue is removed. A
  *     new queue with the same name has none of the old messages.
+ *   - A message keeps its public id when it is delayed, and is not delivered before its time.
+ *   - No two messages of a queue have the same key, and a push is dropped only for such a message.
+ *   - A message that was pushed during a pause is not delivered during that pause.
  *   - Once the faults have stopped and consumers continue, the queues become empty.
  */
 #ifndef COORDFS_SIM_JOBS_H
@@ -33,7 +37,8 @@
 #define JOBS_BATCH_MAX 4
 #define JOBS_AHEAD_MAX 3
 #define JOBS_REMOVALS_MAX 100
-#define JOBS_DEPTH_MAX 50 /* producers wait when a queue has more */
+#define JOBS_PAUSES_MAX (2 * JOBS_QUEUES_MAX) /* each queue has two names */
+#define JOBS_DEPTH_MAX 50                     /* producers wait when a queue has more */
 
 enum job_fate {
 	FATE_OPEN, /* the push is under way */
@@ -54,7 +59,12 @@ struct job {
 	uint64_t gone_us; /* when the job was first missing in its queue */
 	uint64_t home;    /* serial of its queue; 0: not known yet */
 	bool removed;     /* together with its queue */
-	bool left; /* its producer gave up the push, which may have been on its way to the store */
+	bool left;  /* its producer gave up the push, which may have been on its way to the store */
+	bool moved; /* it is or was in NAME@delayed, so `id` is not its place */
+	bool erased; /* its removal was asked for */
+	uint8_t key; /* 0: none */
+	uint64_t not_before_us;
+	uint64_t paused_unix_ms; /* of the pause in which it was pushed; 0: none */
 	uint64_t dead_id;
 	bool present;
 	bool acked; /* a consumer has acknowledged the job; the last one is this: */
@@ -93,8 +103,9 @@ struct sim_actor {
 	uint64_t serial;      /* of the queue that was asked */
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
-	unsigned job; /* in hand, if `pop` is set and `waits` is not */
-	bool fresh;   /* the job came in this turn; the turn's end checks it */
+	unsigned job;   /* in hand, if `pop` is set and `waits` is not */
+	uint64_t place; /* id of that message */
+	bool fresh;     /* the job came in this turn; the turn's end checks it */
 	struct sim_ahead ahead[JOBS_AHEAD_MAX]; /* in the order of the requests */
 };
 
@@ -109,11 +120,19 @@ struct jobs {
 	struct rng rng;
 	struct rng moves; /* for moves of whole queues; only used if `moving` */
 	bool moving;
+	struct rng plans; /* for jobs_schedule.c */
+	bool scheduled;   /* this seed uses what that file has */
+	struct job_pause {
+		uint64_t queue;
+		uint64_t unix_ms;
+	} pauses[JOBS_PAUSES_MAX]; /* at the last look */
+	unsigned n_pauses;
 	unsigned n_queues;
 	struct job_queue {
 		char name[16];
 		char other_name[16]; /* name that the queue has for a while */
 		struct core_queue_attr attr;
+		bool pauses;        /* is paused now and then */
 		bool sole;          /* has only one consumer */
 		uint64_t newest;    /* largest id of a first delivery … */
 		uint64_t newest_of; /* … of the queue with this serial */
@@ -158,6 +177,27 @@ void jobs_acked(struct sim_actor *a);
 /* Check that no other consumer has the jobs that consumers of this node got in this turn. */
 void jobs_check_hands(struct sim_node *n);
 void jobs_check_end(struct sim *s);
+
+/* --- jobs_schedule.c ------------------------------------------------------------------------ */
+
+void jobs_schedule_start(struct sim *s);
+/* Perhaps give the push that the producer is about to make a delay and a key. */
+void jobs_schedule_push(struct sim_actor *a, struct core_push *push);
+/* Perhaps pause or resume the queue, or remove a message. NULL: nothing was begun. */
+struct core_queue_op *jobs_meddle(
+	struct sim_actor *a, const struct core_queue_info *info, core_queue_fn *done);
+/* The faults have stopped: end the pause of the queue, if it has one. */
+void jobs_resume(struct sim_actor *a, const struct core_queue_info *info);
+/* The job is seen for the first time, in this queue. */
+void jobs_note_pause(const struct jobs *j, struct job *job, const struct queue *q);
+/* Call these at the end of a look. */
+void jobs_look_at_pauses(struct jobs *j, const struct state *st);
+void jobs_check_keys(struct sim *s);
+/* A push was answered: the message `id` has its key. */
+void jobs_check_duplicate(const struct sim_actor *a, uint64_t id);
+void jobs_check_time(
+	const struct sim_actor *a, const struct job *job, const struct core_message *m);
+void jobs_check_pause(const struct sim_actor *a);
 
 /* --- jobs_order.c --------------------------------------------------------------------------- */
 

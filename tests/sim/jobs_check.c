@@ -127,8 +127,12 @@ static void look_at_queue(struct sim *s, const struct state *st, const struct qu
 			seen_dead(s, job, &m);
 			continue;
 		}
-		check_home(s, job, q->serial);
-		seen_waiting(s, job, m.id);
+		check_home(s, job, q->of != NULL ? q->of->serial : q->serial);
+		if (job->id == 0) {
+			jobs_note_pause(s->jobs, job, q);
+		}
+		seen_waiting(s, job, queue_public_id(q, m.id));
+		job->moved |= q->of != NULL || job->id != m.id;
 		job->present = true;
 		job->seen = s->jobs->looks;
 	}
@@ -143,7 +147,8 @@ static void check_gone(struct sim *s, const struct state *st, struct job *job)
 	}
 	job->present = false;
 	job->gone_us = s->now_us;
-	job->removed = s->jobs->n_removals > 0 && state_queue_of_serial(st, job->home) == NULL;
+	job->removed = job->erased ||
+		       (s->jobs->n_removals > 0 && state_queue_of_serial(st, job->home) == NULL);
 	if (!job->acked && job->dead_id == 0 && !job->removed) {
 		sim_fail(s, "nothing is lost", "job %u has gone, and nobody has acknowledged it",
 			index_of(s, job));
@@ -204,6 +209,7 @@ void jobs_look(struct sim_node *n)
 	note_removals(j, st);
 	j->looked = state_index(st);
 	if (!have_changed(j, st) && s->store == NULL) { /* a store may have lost bytes */
+		jobs_look_at_pauses(j, st);
 		return;
 	}
 	j->looks++;
@@ -213,6 +219,8 @@ void jobs_look(struct sim_node *n)
 	for (unsigned i = j->oldest; i < j->n_jobs; i++) {
 		check_gone(s, st, &j->jobs[i]);
 	}
+	jobs_look_at_pauses(j, st);
+	jobs_check_keys(s);
 	while (j->oldest < j->n_jobs && j->jobs[j->oldest].id != 0 && !j->jobs[j->oldest].present) {
 		j->oldest++;
 	}
@@ -226,6 +234,8 @@ static enum job_fate fate_of(enum status st)
 	case ST_OK:
 		return FATE_ACKNOWLEDGED;
 	case ST_CANCELLED:
+	case ST_EXISTS:
+	case ST_TOO_OLD:
 	case ST_FULL:
 	case ST_NO_SPACE:
 		return FATE_REFUSED;
@@ -240,6 +250,8 @@ void jobs_answered(struct sim_actor *a, enum status st, uint64_t id)
 
 	if (st == ST_FULL) {
 		jobs_found_full(a);
+	} else if (st == ST_EXISTS) {
+		jobs_check_duplicate(a, id);
 	}
 	for (unsigned i = 0; i < a->n; i++) {
 		struct job *job = &s->jobs->jobs[a->first + i];
@@ -316,6 +328,7 @@ unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m)
 
 	check_delivery(a, job, index, m);
 	jobs_check_first(a, job);
+	jobs_check_time(a, job, m);
 	if (q->newest_of != a->serial) {
 		q->newest_of = a->serial;
 		q->newest = 0;
@@ -360,7 +373,7 @@ static void check_one_hand(struct sim_actor *a)
 static void check_passes_nobody(struct sim_actor *a)
 {
 	struct sim *s = a->sim;
-	uint64_t id = s->jobs->jobs[a->job].id;
+	uint64_t id = a->place;
 
 	for (unsigned i = 0; i < s->jobs->n_actors * JOBS_AHEAD_MAX; i++) {
 		struct sim_actor *other = &s->jobs->actors[i / JOBS_AHEAD_MAX];
@@ -422,6 +435,7 @@ void jobs_check_hands(struct sim_node *n)
 			check_one_hand(a);
 			check_passes_nobody(a);
 			check_not_acked(a);
+			jobs_check_pause(a);
 		}
 	}
 }

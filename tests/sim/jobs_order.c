@@ -48,14 +48,14 @@ static bool was_given(const struct jobs *j, const struct job *job)
 static bool is_free(const struct sim *s, const struct job *job, uint64_t queue)
 {
 	return s->store == NULL && job->present && job->home == queue && !job->delivered &&
-	       !was_given(s->jobs, job);
+	       !job->moved && !job->erased && !was_given(s->jobs, job);
 }
 
 void jobs_found_none(const struct sim_actor *a)
 {
 	const struct jobs *j = a->sim->jobs;
 
-	for (unsigned i = j->oldest; i < j->n_jobs; i++) {
+	for (unsigned i = j->oldest; i < j->n_jobs && !j->queues[a->queue].pauses; i++) {
 		const struct job *job = &j->jobs[i];
 
 		if (job->fate == FATE_ACKNOWLEDGED && job->answered_us < a->asked_us &&
@@ -141,7 +141,7 @@ void jobs_check_depth(const struct sim_actor *a, const struct core_queue_info *i
 			 job->fate == FATE_ACKNOWLEDGED && job->answered_us >= a->up_us &&
 			 j->actors[job->producer].node == a->node;
 	}
-	if (info->depth < least) {
+	if (info->depth + info->delayed < least) {
 		sim_fail(a->sim, "depth",
 			"node %" PRIu64 " tells a depth of %" PRIu64 ", and has pushed %" PRIu64
 			" that are there",

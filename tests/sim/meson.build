@@ -1,6 +1,6 @@
 # The simulator runs the real core on virtual time. There are two programs: one with the costly checks,
 # and one that also has planted bugs, which the checks must find.
-sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'heirs.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'links.c',
+sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'heirs.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'jobs_schedule.c', 'links.c',
   'main.c', 'makers.c', 'minds.c',
   'model.c', 'model_deadlock.c',
   'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'values.c',

@@ -18,15 +18,12 @@
  * the mount can always get some. */
 #define IN_HAND_MAX (CORE_POPS_MAX / 8)
 
-/* A message whose retry delay ended so lately still counts as delayed: the owner of its queue may
- * not have noticed yet. Arbitrary. */
-#define DELAYED_SLACK_MS 1000u
-
 /* A requested message, waited for or in a client's hand. */
 struct api_job {
 	struct api *api; /* borrowed */
 	uint64_t queue;
 	uint64_t id;                  /* of the message; 0: still waiting */
+	uint64_t retried;             /* core_queue_info.retried when the request came */
 	struct core_pop *pop;         /* borrowed from the core */
 	struct http_request *request; /* while waiting; NULL: the client has disconnected */
 	struct core_pop_lease lease;
@@ -50,12 +47,15 @@ static void job_free(struct api_job *job)
 
 static void answer_none(struct http_request *r, const struct api_job *job)
 {
+	struct core_queue_info info = {.retrying = 0};
 	struct json j = api_begin();
 
 	json_null(&j, "message");
 	if (job->tells_delayed) {
+		(void)core_queue_info(job->api->o.core, job->queue, &info); /* or it is gone */
+		/* A delay may have ended just after the owner has answered. */
 		json_u64(&j, "delayed",
-			core_queue_delayed(job->api->o.core, job->queue, DELAYED_SLACK_MS));
+			info.retrying + info.retried - MIN(job->retried, info.retried));
 	}
 	api_answer(r, &j);
 }
@@ -283,6 +283,7 @@ static void pop(const struct asked_pop *p)
 	job = xcalloc(1, sizeof *job);
 	job->api = a;
 	job->queue = info.queue;
+	job->retried = info.retried;
 	job->request = r;
 	job->lease = p->lease;
 	job->tells_delayed = p->tells_delayed;

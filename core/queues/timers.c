@@ -1,0 +1,245 @@
+/*
+ * timers.c - the owner of a queue ends the delays of its messages.
+ *
+ * The owner keeps a binary heap for each of its queues with delays, so a tick looks at one timer of
+ * each, however many there are. When a timer is due, a command ends the delay on all nodes
+ * (state/delay.c). The owner of NAME also looks after NAME@delayed.
+ *
+ * The owner's wall clock counts. A delay that begins while this node is the owner runs from when
+ * this node applies it. A new owner has only the time of the node that sent the command: so
+ * differences between clocks matter only then, and never make it wait longer than the whole delay.
+ *
+ * A command is lost only with its session, and then the timers are made again from the state. A
+ * timer whose message has gone stays until it is due, or until the heap would have to grow.
+ */
+#include "core/queues/internal.h"
+#include "core/plant.h"
+
+struct timer {
+	uint64_t due_unix_ms;
+	uint64_t id;
+	uint32_t attempt;
+};
+
+struct queue_timers {
+	uint64_t queue;
+	struct timer *heap; /* owned; the earliest is first */
+	size_t n;
+	size_t cap;
+	UT_hash_handle hh; /* queues->timers */
+};
+
+/* --- the heap ------------------------------------------------------------------------------- */
+
+static bool is_before(const struct timer *a, const struct timer *b)
+{
+	return a->due_unix_ms != b->due_unix_ms ? a->due_unix_ms < b->due_unix_ms : a->id < b->id;
+}
+
+/* The heap has room. */
+static void heap_add(struct queue_timers *t, struct timer timer)
+{
+	size_t at = t->n++;
+
+	for (; at > 0 && is_before(&timer, &t->heap[(at - 1) / 2]); at = (at - 1) / 2) {
+		t->heap[at] = t->heap[(at - 1) / 2];
+	}
+	t->heap[at] = timer;
+}
+
+static struct timer heap_take(struct queue_timers *t)
+{
+	const struct timer first = t->heap[0];
+	const struct timer last = t->heap[--t->n];
+	size_t at = 0;
+
+	for (size_t child = 1; child < t->n; at = child, child = 2 * at + 1) {
+		child += child + 1 < t->n && is_before(&t->heap[child + 1], &t->heap[child]);
+		if (!is_before(&t->heap[child], &last)) {
+			break;
+		}
+		t->heap[at] = t->heap[child];
+	}
+	t->heap[at] = last;
+	return first;
+}
+
+static bool is_wanted(const struct queue *q, const struct timer *timer)
+{
+	const struct retry *r = queue_retry(q, timer->id);
+
+	return r != NULL && r->attempt == timer->attempt;
+}
+
+/* Drop the timers of messages that have gone if they are the majority; otherwise grow. */
+static void make_room(struct queue_timers *t, const struct queue *q)
+{
+	const size_t n = t->n;
+
+	if (n <= 2 * (size_t)HASH_COUNT(q->retries)) {
+		t->cap = MAX(2 * t->cap, 16);
+		t->heap = xrealloc(t->heap, t->cap * sizeof *t->heap);
+		return;
+	}
+	t->n = 0;
+	for (size_t i = 0; i < n; i++) {
+		if (is_wanted(q, &t->heap[i])) {
+			heap_add(t, t->heap[i]);
+		}
+	}
+}
+
+/* --- the timers of a queue ------------------------------------------------------------------ */
+
+static struct queue_timers *find(const struct node *n, uint64_t queue)
+{
+	struct queue_timers *t;
+
+	HASH_FIND(hh, n->queues->timers, &queue, sizeof queue, t);
+	return t;
+}
+
+static struct queue_timers *timers_new(struct node *n, uint64_t queue)
+{
+	struct queue_timers *t = xcalloc(1, sizeof *t);
+
+	t->queue = queue;
+	HASH_ADD(hh, n->queues->timers, queue, sizeof t->queue, t);
+	return t;
+}
+
+static void timers_free(struct node *n, struct queue_timers *t)
+{
+	HASH_DEL(n->queues->timers, t);
+	free(t->heap);
+	free(t);
+}
+
+static bool is_ours(const struct node *n, const struct queue *q)
+{
+	return queue_owner(n, q->of != NULL ? q->of->serial : q->serial) == n->o.raft.id;
+}
+
+static void start(const struct node *n, struct queue_timers *t, const struct queue *q,
+	const struct retry *r, uint64_t left_ms)
+{
+	if (t->n == t->cap) {
+		make_room(t, q);
+	}
+	heap_add(
+		t, (struct timer){.due_unix_ms = n->unix_ms + MIN(left_ms, UINT64_MAX - n->unix_ms),
+			   .id = r->id,
+			   .attempt = r->attempt});
+}
+
+void timers_event(struct node *n, const struct queue_event *e)
+{
+	const struct queue *q = e->queue;
+	const uint64_t count = e->kind == QUEUE_FAILED ? 1 : e->n; /* 0: no delay can begin */
+	struct queue_timers *t;
+
+	if (q->retries == NULL || count == 0 || queue_retry(q, e->id) == NULL) {
+		return;
+	}
+	t = find(n, q->serial);
+	if (t == NULL && (!n->queues->timers_known || !is_ours(n, q))) {
+		return;
+	}
+	t = t != NULL ? t : timers_new(n, q->serial);
+	for (uint64_t i = 0; i < count; i++) {
+		const struct retry *r = queue_retry(q, e->id + i);
+
+		start(n, t, q, r,
+			r->failed_unix_ms != 0 ? r->delay_ms : retry_left_ms(r, n->unix_ms));
+	}
+}
+
+/* Make the timers of the queues that this node has come to own. */
+static void adopt(struct node *n)
+{
+	for (const struct queue *q = state_queues(n->state); q != NULL; q = q->next) {
+		struct queue_timers *t;
+
+		if (q->retries == NULL || !is_ours(n, q) || find(n, q->serial) != NULL ||
+			NODE_PLANTED(PLANT_QUEUE_DUE_NEVER)) {
+			continue;
+		}
+		t = timers_new(n, q->serial);
+		for (const struct retry *r = q->retries; r != NULL; r = r->hh.next) {
+			start(n, t, q, r,
+				NODE_PLANTED(PLANT_QUEUE_DUE_EARLY) ? 0
+								    : retry_left_ms(r, n->unix_ms));
+		}
+	}
+	n->queues->timers_known = true;
+}
+
+/* The clock shows whole milliseconds, so a timer is due only after its last one. */
+static bool has_due(const struct node *n, const struct queue_timers *t)
+{
+	return t->n > 0 && t->heap[0].due_unix_ms < n->unix_ms;
+}
+
+static void submit_due(struct node *n, struct queue_timers *t)
+{
+	uint64_t ids[CORE_MOVE_MAX];
+	uint32_t attempts[CORE_MOVE_MAX];
+	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+
+	w.queue = t->queue;
+	w.due = ids;
+	w.due_attempts = attempts;
+	while (has_due(n, t) && w.n_due < CORE_MOVE_MAX) {
+		const struct timer timer = heap_take(t);
+
+		ids[w.n_due++] = timer.id;
+		attempts[w.n_due_attempts++] = timer.attempt;
+	}
+	(void)submit_command(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, &w),
+		NULL); /* the result comes as events, as on all nodes */
+}
+
+void timers_tick(struct node *n)
+{
+	struct queue_timers *t, *next;
+
+	if (!node_lives(n) || n->stopping) {
+		return;
+	}
+	if (!n->queues->timers_known) {
+		adopt(n);
+	}
+	HASH_ITER (hh, n->queues->timers, t, next) {
+		const struct queue *q = state_queue_of_serial(n->state, t->queue);
+
+		if (q == NULL || q->retries == NULL) {
+			timers_free(n, t);
+		} else if (has_due(n, t)) {
+			submit_due(n, t);
+		}
+	}
+}
+
+void timers_view_changed(struct node *n)
+{
+	struct queue_timers *t, *next;
+
+	HASH_ITER (hh, n->queues->timers, t, next) {
+		const struct queue *q = state_queue_of_serial(n->state, t->queue);
+
+		if (q == NULL || !is_ours(n, q)) {
+			timers_free(n, t);
+		}
+	}
+	n->queues->timers_known = false;
+}
+
+void timers_forget_all(struct node *n)
+{
+	struct queue_timers *t, *next;
+
+	HASH_ITER (hh, n->queues->timers, t, next) {
+		timers_free(n, t);
+	}
+	n->queues->timers_known = false;
+}

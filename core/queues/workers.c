@@ -1,0 +1,144 @@
+/*
+ * workers.c - which programs take messages: consumers tell the owner, and the owner tells reports.
+ */
+#include <stdio.h>
+#include <utlist.h>
+
+#include "core/queues/internal.h"
+
+void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker)
+{
+	pop->worker = *worker;
+	sync_soon(pop->node);
+}
+
+static void to_wire(const struct core_worker *worker, Wire__QueueWorker *w)
+{
+	wire__queue_worker__init(w);
+	w->pid = worker->pid;
+	w->name = (char *)(uintptr_t)worker->name; /* only read */
+	w->host = (char *)(uintptr_t)worker->host;
+}
+
+static void from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker)
+{
+	ret_worker->pid = w->pid;
+	(void)snprintf(ret_worker->name, sizeof ret_worker->name, "%s", w->name);
+	(void)snprintf(ret_worker->host, sizeof ret_worker->host, "%s", w->host);
+}
+
+Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorker *w)
+{
+	if (p->worker.name[0] == '\0') {
+		return NULL;
+	}
+	to_wire(&p->worker, w);
+	return w;
+}
+
+void delivery_set_worker(struct delivery *d, const Wire__QueueWorker *w)
+{
+	if (w != NULL) {
+		from_wire(w, &d->worker);
+	}
+}
+
+static void describe(const struct node *n, const struct delivery *d, struct core_queue_worker *to)
+{
+	const struct queue *q = state_queue_of_serial(n->state, d->of->queue);
+	const bool flies = d->state == DELIVERY_FLIES;
+
+	*to = (struct core_queue_worker){.worker = d->worker,
+		.node = d->key.node,
+		.id = flies && q != NULL ? queue_public_id(q, d->id) : d->id,
+		.age_ms = n->now_ms - (flies ? d->since_ms : d->asked_ms)};
+}
+
+void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker *workers,
+	size_t most, struct core_queue_counts *ret_counts)
+{
+	const struct owned_queue *o = owned_find(n, queue);
+	const struct delivery *d;
+	size_t count = 0;
+
+	*ret_counts = (struct core_queue_counts){.workers = workers};
+	if (o == NULL) {
+		return;
+	}
+	for (d = o->flights; d != NULL && count < most; d = d->next) {
+		describe(n, d, &workers[count++]);
+	}
+	for (d = o->waits; d != NULL && count < most; d = d->next) {
+		describe(n, d, &workers[count++]);
+	}
+	ret_counts->in_flight = o->n_flights;
+	ret_counts->consumers = o->n_waits;
+	ret_counts->newest_ms = o->flights != NULL ? n->now_ms - o->flights->prev->since_ms : 0;
+	ret_counts->n_workers = count;
+}
+
+void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *question)
+{
+	struct core_queue_worker workers[CORE_QUEUE_WORKERS_MAX];
+	Wire__QueueWorker rows[CORE_QUEUE_WORKERS_MAX];
+	Wire__QueueWorker *refs[CORE_QUEUE_WORKERS_MAX];
+	Wire__QueueCounts w = WIRE__QUEUE_COUNTS__INIT;
+	struct core_queue_counts counts;
+
+	owner_counts(n, question->queue, workers,
+		question->all_workers ? CORE_QUEUE_WORKERS_MAX : 1, &counts);
+	for (size_t i = 0; i < counts.n_workers; i++) {
+		to_wire(&workers[i].worker, &rows[i]);
+		rows[i].node = workers[i].node;
+		rows[i].id = workers[i].id;
+		rows[i].age_ms = workers[i].age_ms;
+		refs[i] = &rows[i];
+	}
+	w.queue = question->queue;
+	w.number = question->number;
+	w.answer = true;
+	w.in_flight = counts.in_flight;
+	w.consumers = counts.consumers;
+	w.newest_ms = counts.newest_ms;
+	w.workers = refs;
+	w.n_workers = counts.n_workers;
+	node_send_frame(n, to, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
+}
+
+struct core_queue_worker *workers_read(
+	const Wire__QueueCounts *w, struct core_queue_counts *ret_counts)
+{
+	const size_t count = MIN(w->n_workers, CORE_QUEUE_WORKERS_MAX);
+	struct core_queue_worker *workers = xcalloc(count, sizeof *workers);
+
+	for (size_t i = 0; i < count; i++) {
+		from_wire(w->workers[i], &workers[i].worker);
+		workers[i].node = w->workers[i]->node;
+		workers[i].id = w->workers[i]->id;
+		workers[i].age_ms = w->workers[i]->age_ms;
+	}
+	*ret_counts = (struct core_queue_counts){.in_flight = w->in_flight,
+		.consumers = w->consumers,
+		.newest_ms = w->newest_ms,
+		.workers = workers,
+		.n_workers = count};
+	return workers;
+}
+
+bool queue_is_stalled(const struct node *n, const struct queue *q, uint64_t for_ms,
+	struct core_queue_worker *ret_worker)
+{
+	const struct told_counts *told = counts_told(n, q->serial);
+	struct core_queue_counts counts;
+
+	if (queue_owner(n, q->serial) == n->o.raft.id) {
+		owner_counts(n, q->serial, ret_worker, 1, &counts);
+	} else if (told != NULL) {
+		counts = told->counts;
+		*ret_worker = told->oldest;
+	} else {
+		return false;
+	}
+	return counts.in_flight > 0 && counts.consumers == 0 && counts.newest_ms >= for_ms &&
+	       q->messages.depth > counts.in_flight + q->n_retrying;
+}

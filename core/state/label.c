@@ -1,0 +1,145 @@
+/*
+ * label.c - public ids and unique keys of messages.
+ *
+ * Most messages have no label: their public id is their id, and they have no key. A dead letter
+ * keeps its key for a requeue, but the key is free meanwhile.
+ */
+#include "core/state/internal.h"
+
+#include "core/state/plant.h"
+
+static struct label *find(const struct queue *q, uint64_t id)
+{
+	struct label *l;
+
+	HASH_FIND(hh, q->labels, &id, sizeof id, l);
+	return l;
+}
+
+const struct label *queue_label(const struct queue *q, uint64_t id)
+{
+	return find(q, id);
+}
+
+uint64_t queue_public_id(const struct queue *q, uint64_t id)
+{
+	const struct label *l = find(q, id);
+
+	return l != NULL ? l->public_id : id;
+}
+
+bool queue_message_known_as(const struct queue *q, uint64_t public_id, struct message *ret_message)
+{
+	const struct label *l;
+
+	HASH_FIND(hh_public, q->labels_by_public_id, &public_id, sizeof public_id, l);
+	if (l != NULL) {
+		return queue_message(q, l->id, ret_message);
+	}
+	return find(q, public_id) == NULL && queue_message(q, public_id, ret_message);
+}
+
+static const struct label *find_key(const struct queue *q, struct core_bytes key)
+{
+	const struct label *l = NULL;
+
+	if (q != NULL && key.len > 0) {
+		HASH_FIND(hh_key, q->labels_by_key, key.data, (unsigned)key.len, l);
+	}
+	return l;
+}
+
+const struct label *label_of_key(const struct queue *q, struct core_bytes key)
+{
+	const struct label *l = find_key(q, key);
+
+	if (l != NULL || STATE_PLANTED(PLANT_STATE_KEY_NOT_DELAYED)) {
+		return l;
+	}
+	return find_key(q->delayed, key);
+}
+
+/* This goes by the name, since a queue that is being restored is not linked yet. */
+static bool holds_key(const struct queue *q, const struct label *l)
+{
+	return l->key_len > 0 && (memchr(q->name, '@', q->name_len) == NULL ||
+					 queue_name_is_delayed(q->name, q->name_len));
+}
+
+static uint64_t bytes_of(const struct label *l)
+{
+	return QUEUE_LABEL_OVERHEAD + l->key_len;
+}
+
+void label_set(
+	struct state *s, struct queue *q, uint64_t id, uint64_t public_id, struct core_bytes key)
+{
+	struct label *l = xcalloc(1, sizeof *l + key.len);
+
+	ASSERT(key.len <= CORE_KEY_MAX);
+	l->id = id;
+	l->public_id = public_id;
+	l->key_len = (uint8_t)key.len;
+	if (key.len > 0) {
+		memcpy(l->key, key.data, key.len);
+	}
+	HASH_ADD(hh, q->labels, id, sizeof l->id, l);
+	HASH_ADD(hh_public, q->labels_by_public_id, public_id, sizeof l->public_id, l);
+	if (holds_key(q, l)) {
+		HASH_ADD_KEYPTR(hh_key, q->labels_by_key, l->key, l->key_len, l);
+		q->n_keys++;
+	}
+	q->label_bytes += bytes_of(l);
+	s->store_bytes += bytes_of(l);
+}
+
+void label_clear(struct state *s, struct queue *q, uint64_t id)
+{
+	struct label *l = find(q, id);
+
+	if (l == NULL) {
+		return;
+	}
+	HASH_DELETE(hh, q->labels, l);
+	HASH_DELETE(hh_public, q->labels_by_public_id, l);
+	if (l->hh_key.tbl != NULL) {
+		HASH_DELETE(hh_key, q->labels_by_key, l);
+		q->n_keys--;
+	}
+	q->label_bytes -= bytes_of(l);
+	s->store_bytes -= bytes_of(l);
+	free(l);
+}
+
+void labels_fini(struct queue *q)
+{
+	struct label *l = q->labels;
+
+	HASH_CLEAR(hh_key, q->labels_by_key);
+	HASH_CLEAR(hh_public, q->labels_by_public_id);
+	HASH_CLEAR(hh, q->labels); /* leaves the elements linked */
+	while (l != NULL) {
+		struct label *next = l->hh.next;
+
+		free(l);
+		l = next;
+	}
+}
+
+void labels_check(const struct queue *q)
+{
+	uint64_t bytes = 0;
+
+	for (const struct label *l = q->labels; l != NULL; l = l->hh.next) {
+		struct message m;
+		bool there = queue_message(q, l->id, &m);
+
+		ASSERT(there);
+		ASSERT(l->public_id <= l->id);
+		ASSERT(l->hh_key.tbl == NULL ||
+			find_key(q, (struct core_bytes){l->key, l->key_len}) == l);
+		bytes += bytes_of(l);
+	}
+	ASSERT(bytes == q->label_bytes);
+	ASSERT(HASH_CNT(hh_key, q->labels_by_key) == q->n_keys);
+}

@@ -1,0 +1,109 @@
+/*
+ * requeue.c - removes and requeues messages for users, who know them by their public ids.
+ */
+#include "core/state/internal.h"
+
+/* Limit of the bytes that one command copies when it requeues all dead letters. Arbitrary. */
+#define REQUEUE_BYTES_MAX (16u << 20)
+
+void queue_requeue(struct state *s, struct queue *from, struct queue *to, const struct message *m)
+{
+	const uint64_t id = queue_transfer(s, from, to, m);
+
+	queue_tell(s, &(struct queue_event){.kind = QUEUE_LEFT, .queue = from, .id = m->id});
+	queue_tell(s, &(struct queue_event){.kind = QUEUE_ARRIVED, .queue = to, .id = id, .n = 1});
+}
+
+static void drop(struct state *s, struct queue *q, const struct message *m)
+{
+	const struct queue_event e = {
+		.kind = QUEUE_LEFT, .queue = q, .id = m->id, .stored = m->stored};
+
+	(void)message_remove(s, q, m->id); /* cannot fail */
+	queue_tell(s, &e);
+}
+
+/* Returns false if the queue has no room. */
+static bool revive(struct state *s, struct queue *dead, struct queue *q, struct message *m)
+{
+	const struct label *l = queue_label(dead, m->id);
+
+	if (l != NULL && label_of_key(q, (struct core_bytes){l->key, l->key_len}) != NULL) {
+		drop(s, dead, m); /* as a push with this key would be */
+		return true;
+	}
+	if (q->attr.max_depth != 0 && queue_load(q) >= q->attr.max_depth) {
+		return false;
+	}
+	m->deliveries = 0;
+	queue_requeue(s, dead, q, m);
+	return true;
+}
+
+static enum status revive_first(
+	struct state *s, struct queue *q, uint64_t up_to, uint64_t *ret_count)
+{
+	struct queue *dead = queue_dead_letters(s, q);
+	struct message m;
+	size_t bytes = 0;
+
+	while (dead != NULL && *ret_count < CORE_MOVE_MAX && bytes < REQUEUE_BYTES_MAX &&
+		queue_message_from(dead, 0, &m) && m.id <= up_to) {
+		if (!revive(s, dead, q, &m)) {
+			return *ret_count > 0 ? ST_OK : ST_FULL;
+		}
+		bytes += m.len;
+		++*ret_count;
+	}
+	return ST_OK;
+}
+
+/* Find the message in the queue, its delayed messages or its dead letters. NULL: it is in none. */
+static struct queue *locate(
+	const struct state *s, struct queue *q, uint64_t public_id, struct message *ret_message)
+{
+	struct queue *places[] = {q, q->delayed, queue_dead_letters(s, q)};
+
+	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+		if (places[i] != NULL &&
+			queue_message_known_as(places[i], public_id, ret_message)) {
+			return places[i];
+		}
+	}
+	return NULL;
+}
+
+enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *ret_count)
+{
+	struct queue *q = queue_of_serial(s, cmd->queue);
+	bool full = false;
+
+	*ret_count = 0;
+	if (q == NULL) {
+		return ST_NOT_FOUND;
+	}
+	if (cmd->n_ids > CORE_MOVE_MAX) {
+		return ST_TOO_BIG;
+	}
+	if (cmd->requeue && cmd->n_ids == 0) {
+		return revive_first(s, q, cmd->up_to, ret_count);
+	}
+	for (size_t i = 0; i < cmd->n_ids; i++) {
+		struct message m;
+		struct queue *in = locate(s, q, cmd->ids[i], &m);
+
+		if (in == NULL || (cmd->requeue && in == q)) {
+			continue;
+		}
+		if (!cmd->requeue) {
+			drop(s, in, &m);
+		} else if (in == q->delayed) {
+			queue_requeue(s, in, q, &m);
+		} else if (!revive(s, in, q, &m)) {
+			full = true;
+			continue;
+		}
+		++*ret_count;
+	}
+	return full && *ret_count == 0 ? ST_FULL : ST_OK;
+}
