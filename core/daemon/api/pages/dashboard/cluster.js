@@ -1,5 +1,5 @@
 // cluster.js - the nodes, and which queues each looks after.
-import {$, colour, count, el, number, show, size, svg} from './dom.js';
+import {$, age, colour, count, el, name, number, show, size, svg} from './dom.js';
 
 /**
  * A piece of a ring, in turns.
@@ -48,15 +48,30 @@ function role(n, raft) {
 	return n.voter ? 'follower' : 'learner';
 }
 
-/** @param {any} nodes @param {any} ring @param {any} raft */
-export function showNodes(nodes, ring, raft) {
+const CLIENTS_SHOWN = 20;
+
+/**
+ * There may be thousands of clients: only a search shows their names.
+ * @param {number} total @param {any[] | null} found null: nothing is searched for
+ */
+function clientsCard(total, found) {
+	const more = found ? found.length - CLIENTS_SHOWN : 0;
+	return el('li', {node: 0, id: 'clients'}, el('b', {}, count(total, 'client', 'clients')),
+		!found && el('small', {}, 'The search finds them by host name'),
+		found?.length === 0 && el('small', {}, 'No host has such a name'),
+		found?.slice(0, CLIENTS_SHOWN).map((c) => el('small', {}, name(c.host), ` · for ${age(c.opened)}`)),
+		more > 0 && el('small', {}, `and ${number(more)} more`));
+}
+
+/** @param {any} nodes @param {any} ring @param {any} raft @param {any[] | null} clients that the search has found */
+export function showNodes(nodes, ring, raft, clients) {
 	show('nodes', nodes.nodes.map((/** @type {any} */ n) => {
 		const share = ring.nodes.find((/** @type {any} */ r) => r.id === n.id), what = role(n, raft);
 		return el('li', {node: n.id, class: n.live && n.reachable ? null : 'dead'},
 			el('span', {class: what === 'leader' ? 'what leads' : 'what'}, what),
-			el('b', {}, `Node ${n.id}`), el('small', {}, n.addr, n.self ? ' · this one' : ''),
+			el('b', {}, `Node ${n.id}`), el('small', {}, n.host && [name(n.host), ' · '], n.addr, n.self ? ' · this one' : ''),
 			el('small', {}, share ? `${Math.round(share.share * 100)} % of the queues` : 'no queues'));
-	}));
+	}), nodes.clients > 0 && clientsCard(nodes.clients, clients));
 }
 
 // States of what this node has: modified, exclusive, shared.

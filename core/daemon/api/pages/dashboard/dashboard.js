@@ -4,7 +4,7 @@
 // the node, in core/reports/problems.c.
 import {ask} from './ask.js';
 import {showNodes, showRaft, showRing} from './cluster.js';
-import {$, count} from './dom.js';
+import {$, count, machine} from './dom.js';
 import {filterEvents, follow} from './events.js';
 import {alarms, filterLists, showLocks, showProblems, showQueues} from './lists.js';
 import {showWaits} from './waits.js';
@@ -20,12 +20,21 @@ function state(kind, text) {
 
 const paths = ['/problems', '/queue/status', '/lock/status', '/past', '/raft/status', '/nodes', '/ring', '/version', '/cache/status'];
 
+const searched = () => /** @type {HTMLInputElement} */ ($('find')).value.trim().toLowerCase();
+
+/** @param {string} text in lower case */
+async function findClients(text) {
+	const {clients} = await (await ask('/clients')).json();
+	return clients.filter((/** @type {any} */ c) => (c.host || '').toLowerCase().includes(text));
+}
+
 async function refresh() {
 	const [problems, queues, locks, past, raft, nodes, ring, version, cache] =
 		await Promise.all(paths.map(async (path) => (await ask(path)).json()));
+	const clients = nodes.clients > 0 && searched() ? await findClients(searched()) : null;
 	const n = alarms(problems);
 
-	document.title = `${n ? `(${n}) ` : ''}coordfs · node ${raft.id}`;
+	document.title = `${n ? `(${n}) ` : ''}coordfs · ${machine({node: raft.id})}`;
 	if (n) state(problems.problems[0].grave ? 'bad' : 'warm', `${count(n, 'thing needs', 'things need')} attention`);
 	else if (problems.total) state('calm', `Look at ${count(problems.total, 'lock', 'locks')} that others wait for`);
 	else state('good', 'All is well');
@@ -34,7 +43,7 @@ async function refresh() {
 	showLocks(locks, problems.problems, past);
 	showWaits(locks);
 	showRing(ring, raft);
-	showNodes(nodes, ring, raft);
+	showNodes(nodes, ring, raft, clients);
 	showRaft(raft, version, cache);
 	$('main').setAttribute('aria-busy', 'false');
 }
@@ -59,7 +68,7 @@ async function keep(work) {
 }
 
 $('find').addEventListener('input', () => {
-	const text = /** @type {HTMLInputElement} */ ($('find')).value.trim().toLowerCase();
+	const text = searched();
 	filterLists(text);
 	filterEvents(text);
 	refresh().catch(() => {}); // the next one says what is wrong

@@ -86,6 +86,15 @@ export const shorten = (text, max) => (text.length > max ? `${text.slice(0, max 
 /** @param {{command?: string, pid?: number}} claim */
 export const who = (claim) => visible(claim.command || 'a program') + (claim.pid ? ` ${claim.pid}` : '');
 
+/**
+ * A node by host name and number; a client, whose number has 33 bits or more, by host name alone.
+ * @param {Record<string, any>} of has `node`, and `host` if that is known
+ */
+export function machine({node, host}) {
+	if (node >= 2 ** 32) return visible(host || 'a client');
+	return host ? `${visible(host)} (node ${node})` : `node ${node}`;
+}
+
 // --- charts -------------------------------------------------------------------------------------
 
 /**

@@ -1,13 +1,13 @@
 // events.js - events as sentences, as they happen.
 import {ask} from './ask.js';
-import {$, count, el, name, who} from './dom.js';
+import {$, count, el, machine, name, who} from './dom.js';
 
 const KEPT = 200;
 
 /** @typedef {Record<string, any> & {event: string, command?: string, pid?: number}} Event */
 
 /** @param {Event} e */
-const program = (e) => [el('bdi', {}, who(e)), ` on node ${e.node}`];
+const program = (e) => [el('bdi', {}, who(e)), ` on ${machine(e)}`];
 
 /** @type {Record<string, (e: Event) => import('./dom.js').Part>} */
 const sentences = {
@@ -16,7 +16,7 @@ const sentences = {
 	'lock.released': (e) => [program(e), ' has released ', name(e.lock)],
 	'lock.cancelled': (e) => [program(e), ' has given up waiting for ', name(e.lock)],
 	'lock.lost': (e) => [program(e), ' has lost ', name(e.lock)],
-	'lock.forced': (e) => [`User ${e.uid} on node ${e.node} has broken the lock `, name(e.lock)],
+	'lock.forced': (e) => [`User ${e.uid} on ${machine(e)} has broken the lock `, name(e.lock)],
 	'lock.deadlock': (e) => [`${count(e.length, 'program', 'programs')} would wait for each other: `,
 		(e.cycle || []).map((/** @type {any} */ c, /** @type {number} */ i) => [i > 0 && ', ', el('bdi', {}, who(c)), ' for ', name(c.lock)])],
 	'value.changed': (e) => ['The value ', name(e.key), ' has changed'],
@@ -29,6 +29,8 @@ const sentences = {
 	'session.ended': (e) => (e.why === 'expired'
 		? `Node ${e.node} has been silent for too long, and has lost ${count(e.locks_lost, 'lock', 'locks')}`
 		: `Node ${e.node} has stopped`),
+	'client.joined': (e) => ['The client ', name(machine(e)), ' has come'],
+	'client.left': (e) => ['The client ', name(machine(e)), ' has gone'],
 	'member.added': (e) => `Node ${e.node} at ${e.addr} is a member now`,
 	'member.promoted': (e) => `Node ${e.node} has a vote now`,
 	'member.removed': (e) => `Node ${e.node} is no member any more`,
@@ -39,7 +41,7 @@ const sentences = {
 };
 
 /** @param {Event} e */
-const isBad = (e) => /lost|deadlock|forced|dead_letter/.test(e.event) || e.why === 'expired' || e.leader === 0 || e.low === true;
+const isBad = (e) => /lost|deadlock|forced|dead_letter/.test(e.event) || (e.why === 'expired' && e.event !== 'client.left') || e.leader === 0 || e.low === true;
 
 /**
  * Events of later releases have no sentence yet.

@@ -1,6 +1,6 @@
 // lists.js - what needs attention, queues and locks: first what is stuck, then the largest.
 import {act, breakLock, isOperator, requeue} from './ask.js';
-import {$, age, chart, colour, count, el, name, number, show, visible, who} from './dom.js';
+import {$, age, chart, colour, count, el, machine, name, number, show, visible, who} from './dom.js';
 
 const ROWS = 12; // until the reader asks for all
 
@@ -20,8 +20,8 @@ export function filterLists(text) {
 /** @param {string} text @param {string} [example] */
 const empty = (text, example) => el('p', {class: 'empty'}, text, example && el('code', {}, example));
 
-/** @param {number} id */
-const dot = (id) => el('span', {class: 'dot', node: id, title: `node ${id}`, style: `--node:${colour(id)}`});
+/** @param {number} id @param {string} [host] */
+const dot = (id, host) => el('span', {class: 'dot', node: id, title: machine({node: id, host}), style: `--node:${colour(id)}`});
 
 /**
  * @param {string} id of the element @param {[string, string?][]} heads title and class of each column
@@ -137,8 +137,9 @@ export function showQueues(report, problems, past) {
 /** @param {any} l */
 function holder(l) {
 	const first = l.holders[0];
-	if (!first) return [dot(l.delegate), el('span', {class: 'quiet'}, `node ${l.delegate}`)]; // only that node knows more
-	return [dot(first.node), el('bdi', {}, who(first)), l.n_holders > 1 && el('span', {class: 'quiet'}, ` and ${l.n_holders - 1} more`)];
+	if (!first) return [dot(l.delegate), el('bdi', {class: 'quiet'}, machine({node: l.delegate, host: l.delegate_host}))]; // only that node knows more
+	return [dot(first.node, first.host), el('bdi', {}, who(first)), first.host && el('span', {class: 'quiet'}, ' on ', name(first.host)),
+		l.n_holders > 1 && el('span', {class: 'quiet'}, ` and ${l.n_holders - 1} more`)];
 }
 
 /** @param {any} l */

@@ -1,5 +1,5 @@
 // waits.js - the graph of programs that wait for locks of others.
-import {$, shorten, show, svg, visible, who} from './dom.js';
+import {$, machine, shorten, show, svg, visible, who} from './dom.js';
 
 const GRAPH_MAX = 40; // programs
 
@@ -62,10 +62,10 @@ export function showWaits(report) {
 		return [svg('path', {d: `M${x1} ${y1}C${mid} ${y1} ${mid} ${y2} ${x2} ${y2}`, 'marker-end': 'url(#head)'}), label];
 	});
 	const boxes = tasks.map((t) => svg('g', {transform: `translate(${t.x} ${t.y})`, node: t.claim.node},
-		svg('title', {}, `${who(t.claim)} on node ${t.claim.node}`),
+		svg('title', {}, `${who(t.claim)} on ${machine(t.claim)}`),
 		svg('rect', {width: W, height: H, rx: 7}), svg('rect', {class: 'bar', width: 4, height: H - 14, x: 8, y: 7, rx: 2}),
 		svg('text', {x: 20, y: 18}, shorten(visible(t.claim.command || 'a program'), 17)),
-		svg('text', {class: 'sub', x: 20, y: 33}, `node ${t.claim.node}${t.claim.pid ? ` · ${t.claim.pid}` : ''}`)));
+		svg('text', {class: 'sub', x: 20, y: 33}, `${shorten(machine(t.claim), 18)}${t.claim.pid ? ` · ${t.claim.pid}` : ''}`)));
 	show('waits', svg('svg', {class: 'graph', width, height, role: 'img',
 		'aria-label': edges.map((e) => `${who(e.from.claim)} waits for ${who(e.to.claim)}, which has ${visible(e.lock)}`).join('; ')},
 		svg('defs', {}, svg('marker', {id: 'head', viewBox: '0 0 8 8', refX: 7, refY: 4, markerWidth: 7, markerHeight: 7, orient: 'auto'},
