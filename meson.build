@@ -19,7 +19,6 @@ endif
 dep_fuse = dependency('fuse3', version: '>= 3.14')
 dep_uv = dependency('libuv')
 dep_curl = dependency('libcurl')
-dep_ssl = dependency('openssl')
 dep_mhd = dependency('libmicrohttpd')
 dep_gnutls = dependency('gnutls', version: '>= 3.6.13')
 dep_cjson = dependency('libcjson')

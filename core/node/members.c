@@ -320,20 +320,6 @@ static void say_again(struct node *n)
 	(void)submit_command(n, &command, NULL); /* nobody waits for it */
 }
 
-/* As of the applied index: a later configuration may still be undone, and a node of an old release
- * that it removes would then be locked out. */
-bool node_members_speak_tls(const struct node *n)
-{
-	const struct raft_config *config = raft_config_at(n->raft, raft_applied(n->raft));
-
-	for (size_t i = 0; i < config->n; i++) {
-		if (member_lacks(n, &config->servers[i], WIRE_FORMAT_TLS)) {
-			return false;
-		}
-	}
-	return config->n > 0;
-}
-
 void members_tick(struct node *n)
 {
 	struct member_request *r, *tmp;

@@ -80,10 +80,6 @@ void node_store_listed(struct node *n, const struct stored_thing *things, size_t
  * saved on the disk: another one under the same id is refused from then on. */
 bool node_admits(struct node *n, uint64_t id, const uint8_t uuid[16]);
 
-/* Does the log say of all members that they speak TLS? If so, this stays true, because nodes refuse
- * members that do not. */
-bool node_members_speak_tls(const struct node *n);
-
 /* Change the membership; forwarded to the leader. Answered once: error 0, or a positive errno with
  * a sentence in `text`. id 0 with RAFT_ADD_LEARNER: the next free one, told in the answer. */
 void node_change_member(struct node *n, enum raft_change change, uint64_t id, const char *addr,

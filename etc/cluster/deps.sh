@@ -8,7 +8,7 @@
 # To build coordd and to use a mounted cluster.
 DEPS_BUILD=(
 	meson ninja-build pkgconf libc6-dev
-	fuse3 libfuse3-dev libuv1-dev libcurl4-openssl-dev libssl-dev libmicrohttpd-dev libgnutls28-dev
+	fuse3 libfuse3-dev libuv1-dev libcurl4-openssl-dev libmicrohttpd-dev libgnutls28-dev
 	libcjson-dev libhiredis-dev libprotobuf-c-dev protobuf-c-compiler libxxhash-dev uthash-dev
 	libcmocka-dev nettle-dev libgmp-dev libunistring-dev
 	attr curl jq procps

@@ -123,6 +123,6 @@ foreach t : unit_tests
     link_args: t.length() > 2 ? t[2] : [],
     link_with: libs,
     dependencies: [dep_cmocka, dep_wire, dep_xxhash, dep_cjson] +
-      (t[1] == 'io' ? [dep_uv, dep_curl, dep_mhd] : []))
+      (t[1] == 'io' ? [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_hello] : []))
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach

@@ -2,17 +2,30 @@ io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json
   'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
   'units.c')
 io_sources += files('options_file.c', 'textfile.c')
-io_sources += files('httpd/ahead.c', 'httpd/certs.c', 'httpd/door.c', 'httpd/endless.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c',
-  'httpd/takeover.c')
-io_sources += files('peers/ask.c', 'peers/curl_loop.c', 'peers/guest.c', 'peers/http_in.c', 'peers/invite.c', 'peers/out.c', 'peers/peers.c', 'peers/renewal.c',
-  'peers/resolver.c', 'peers/stream_in.c', 'peers/tls.c')
-io_sources += files('client_token_load.c')
+io_sources += files('channel/channel.c', 'channel/resolver.c', 'channel/session.c')
+io_sources += files('httpd/certs.c', 'httpd/door.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c', 'httpd/takeover.c')
+io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/invite.c', 'peers/one_way.c', 'peers/peer.c', 'peers/peers.c',
+  'peers/port.c', 'peers/renewal.c', 'peers/tls.c')
 io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.
+<<<<<<< HEAD
 io_readers = files('client_token.c', 'identity.c', 'redis/text.c')
 io_reader_deps = [dep_cjson, dep_hiredis, dep_nettle, dep_curves]
 lib_io = static_library('io', io_sources, io_readers,
   include_directories: inc, dependencies: [dep_uv, dep_curl, dep_ssl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
+=======
+io_readers = files('channel/frames.c', 'identity.c', 'redis/text.c')
+io_reader_deps = [dep_cjson, dep_hiredis]
+hello_pb = custom_target('hello.pb-c',
+  input: 'channel/hello.proto',
+  output: ['hello.pb-c.c', 'hello.pb-c.h'],
+  command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@/channel', '--c_out=@OUTDIR@', '@INPUT@'])
+dep_hello = declare_dependency(sources: hello_pb[1])
+# Generated code is compiled apart, without our warnings.
+lib_hello = static_library('hello', hello_pb, dependencies: dep_protobuf, c_args: ['-w'])
+lib_io = static_library('io', io_sources, io_readers, hello_pb[1], link_whole: lib_hello,
+  include_directories: inc, dependencies: [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
+>>>>>>> a32048a (peers: one channel for both directions, on GnuTLS)
   c_args: strict_args)

@@ -184,9 +184,6 @@ static void on_tick(uv_timer_t *handle)
 	server_input(s);
 	node_tick(s->node);
 	space_tick(s->space);
-	if (node_members_speak_tls(s->node)) {
-		peers_require_tls(s->peers);
-	}
 }
 
 static void start_turns(struct server *s)

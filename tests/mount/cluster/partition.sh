@@ -18,12 +18,9 @@ ask() {
 		--cacert "$cluster/node$1/authority.pem" "${@:5}" "$url" || true # the status tells
 }
 
-all_speak_tls() { [ "$(cat "$cluster"/node[123]/coordd.log | grep -c ' peers.tls ')" = 3 ]; }
-
 plain_http_is_answered_to_the_same_machine_only() {
 	local secret
 	secret=$(cat "$work/secret")
-	wait_until 10 all_speak_tls
 	expect_equal 404 "$(ask 1 1 http nowhere -H "Authorization: Bearer $secret")" "status, same machine"
 	expect_equal 426 "$(ask 1 2 http nowhere -H "Authorization: Bearer $secret")" "status, other machine"
 	grep -q https "$work/answer" || fail "no advice in: $(cat "$work/answer")"
@@ -52,6 +49,43 @@ nobody_can_read_what_the_nodes_say() {
 	for word in telltale-lock telltale-message telltale-queue telltale-value telltale-key "$(cat "$work/secret")"; do
 		expect_status 1 grep -qaF -- "$word" "$work/packets"
 	done
+}
+
+# between replace|del A B: lets the machines of two nodes drop their packets to each other, or ends that.
+between() {
+	ip -n "$(host "$2")" neigh "$1" "$NET.$3" lladdr 02:00:00:00:00:99 dev eth0 nud permanent
+	ip -n "$(host "$3")" neigh "$1" "$NET.$2" lladdr 02:00:00:00:00:99 dev eth0 nud permanent
+}
+
+reaches_via() { # NODE OTHER THIRD; 0: directly
+	grep -E "peer\.(up|down) id=$2 " "$cluster/node$1/coordd.log" | tail -n 1 | grep -q " via=$3\$"
+}
+
+# Each node is the home of some of the values, and the owner of some of the queues.
+exchange() { # FROM TO TEXT
+	local i
+	for i in {1..12}; do
+		within 10000 timeout $((10 * SLOW)) sh -c "echo $3 >'$(mnt "$1")/cache/apart$i' && echo $3 >'$(queue "$1" "apart$i")'"
+		expect_equal "$3" "$(timeout $((10 * SLOW)) cat "$(mnt "$2")/cache/apart$i")" "value"
+		wait_until 5 [ -e "$(queue "$2" "apart$i")" ]
+		expect_equal "$3" "$(timeout $((10 * SLOW)) head -n 1 "$(queue "$2" "apart$i")")" "message"
+	done
+}
+
+two_followers_that_do_not_reach_each_other_talk_through_the_leader() {
+	local third a b
+	third=$(leader 1)
+	a=$((third % 3 + 1))
+	b=$((a % 3 + 1))
+	# shellcheck disable=SC2064 # the variables are gone by then
+	trap "between del $a $b 2>/dev/null || true; case_cleanup" EXIT
+	between replace "$a" "$b"
+	exchange "$a" "$b" there
+	exchange "$b" "$a" back
+	wait_until 5 reaches_via "$a" "$b" "$third"
+	between del "$a" "$b"
+	wait_until 10 reaches_via "$a" "$b" 0
+	exchange "$a" "$b" again
 }
 
 # The next holder has the lock already if the node of the first one stood still for as long as its lease.
@@ -148,4 +182,5 @@ run_cases \
 	a_cut_off_leader_knows_before_the_majority_grants \
 	a_cut_off_node_knows_first_also_of_locks_that_were_delegated_to_it \
 	without_a_majority_nobody_is_granted_anything \
+	two_followers_that_do_not_reach_each_other_talk_through_the_leader \
 	the_nodes_stop_cleanly

@@ -17,11 +17,13 @@
 #include <cmocka.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "coordfs/util.h"
+#include "core/daemon/io/hello.pb-c.h"
 #include "core/daemon/io/peers/peers.h"
 #include "core/wire.h"
 
@@ -306,6 +308,8 @@ static inline int teardown(void **state)
 struct raw {
 	struct fixture *fixture;
 	int fd;
+	gnutls_session_t tls; /* NULL: plain TCP */
+	struct certs *certs;
 	char got[65536];
 	size_t len;
 	bool ended;
@@ -325,7 +329,8 @@ static inline void raw_connect(struct raw *r, struct node *n)
 /* `data` is small enough for the kernel to take at once, unless the other side has hung up. */
 static inline void raw_send(struct raw *r, const void *data, size_t len)
 {
-	ssize_t sent = send(r->fd, data, len, MSG_NOSIGNAL);
+	ssize_t sent = r->tls != NULL ? gnutls_record_send(r->tls, data, len)
+				      : send(r->fd, data, len, MSG_NOSIGNAL);
 
 	assert_true(sent == (ssize_t)len || errno == EPIPE || errno == ECONNRESET);
 }
@@ -338,12 +343,14 @@ static inline void raw_say(struct raw *r, const char *text)
 /* Read what has arrived, and return whether `text` has been received so far. */
 static inline bool raw_heard(struct raw *r, const char *text)
 {
-	ssize_t n = recv(r->fd, r->got + r->len, sizeof r->got - 1 - r->len, 0);
+	size_t room = sizeof r->got - 1 - r->len;
+	ssize_t n = r->tls != NULL ? gnutls_record_recv(r->tls, r->got + r->len, room)
+				   : recv(r->fd, r->got + r->len, room, 0);
 
 	if (n > 0) {
 		r->len += (size_t)n;
 		r->got[r->len] = '\0';
-	} else if (n == 0 || errno != EAGAIN) {
+	} else if (n == 0 || (r->tls != NULL ? n != GNUTLS_E_AGAIN : errno != EAGAIN)) {
 		r->ended = true;
 	}
 	return text != NULL && strstr(r->got, text) != NULL;
@@ -357,6 +364,10 @@ static inline bool raw_hung_up(struct raw *r)
 
 static inline void raw_close(struct raw *r)
 {
+	if (r->tls != NULL) {
+		gnutls_deinit(r->tls);
+	}
+	certs_unref(r->certs);
 	assert_int_equal(close(r->fd), 0);
 }
 
@@ -371,20 +382,71 @@ static inline void raw_chunk(struct raw *r, const void *data, size_t len)
 	raw_say(r, "\r\n");
 }
 
-/* Open a stream to `n` as node `id`: send the header, and wait until `n` admits it. */
-static inline void raw_stream(struct raw *r, struct node *n, unsigned id)
+/* Connect with TLS. `shown` NULL: without a certificate. `protocol` NULL: HTTPS. */
+static inline void raw_tls(
+	struct raw *r, struct node *n, const struct httpd_tls *shown, const char *protocol)
 {
-	char head[512];
+	const int on = 1;
+	int rc;
 
 	raw_connect(r, n);
-	(void)snprintf(head, sizeof head,
-		"POST /peer HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"
-		"X-Coordfs-Id: %u\r\nX-Coordfs-Uuid: %02xab0000000000000000000000000000\r\n"
-		"X-Coordfs-Format: %u\r\nTransfer-Encoding: chunked\r\n"
-		"Expect: 100-continue\r\n\r\n",
-		SECRET, id, id, WIRE_FORMAT);
-	raw_say(r, head);
-	AWAIT_POLLING(r->fixture, raw_heard(r, "100 Continue"));
+	assert_int_equal(setsockopt(r->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on), 0);
+	assert_int_equal(certs_new(shown != NULL ? shown : &(struct httpd_tls){0}, &r->certs), 0);
+	assert_int_equal(
+		gnutls_init(&r->tls, GNUTLS_CLIENT | GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL), 0);
+	assert_int_equal(gnutls_set_default_priority(r->tls), 0);
+	certs_use(r->certs, r->tls, true);
+	if (protocol != NULL) {
+		const gnutls_datum_t name = {(uint8_t *)(uintptr_t)protocol, strlen(protocol)};
+
+		assert_int_equal(gnutls_alpn_set_protocols(r->tls, &name, 1, 0), 0);
+	}
+	gnutls_transport_set_int(r->tls, r->fd);
+	AWAIT_POLLING(r->fixture, (rc = gnutls_handshake(r->tls)) != GNUTLS_E_AGAIN);
+	assert_int_equal(rc, 0);
+}
+
+static inline Channel__Hello hello_of(uint64_t id, uint64_t to)
+{
+	static uint8_t uuid[16] = {0, 0xab};
+	Channel__Hello hello = CHANNEL__HELLO__INIT;
+
+	uuid[0] = (uint8_t)id;
+	hello.format = WIRE_FORMAT;
+	hello.id = id;
+	hello.uuid = wire_name(uuid, sizeof uuid);
+	hello.to = to;
+	hello.attempt = uv_hrtime();
+	return hello;
+}
+
+/* Send a Hello, and return the status of the answer. */
+static inline unsigned raw_greet(struct raw *r, const Channel__Hello *hello)
+{
+	uint8_t frame[256] = {0};
+	Channel__Welcome *welcome;
+	unsigned status;
+
+	frame[0] = (uint8_t)channel__hello__pack(hello, frame + 4);
+	raw_send(r, frame, 4u + frame[0]);
+	AWAIT_POLLING(r->fixture, raw_hung_up(r) || r->len > 0);
+	assert_in_range(r->len, 4u + (uint8_t)r->got[0], SIZE_MAX);
+	welcome = channel__welcome__unpack(NULL, (uint8_t)r->got[0], (uint8_t *)r->got + 4);
+	assert_non_null(welcome);
+	status = welcome->status;
+	channel__welcome__free_unpacked(welcome, NULL);
+	r->len = 0;
+	return status;
+}
+
+/* Open a channel to `n` as node `id`, and wait until `n` admits it. */
+static inline void raw_channel(struct raw *r, struct node *n, unsigned id)
+{
+	const struct httpd_tls shown = peers_tls(n->peers);
+	const Channel__Hello hello = hello_of(id, n->id);
+
+	raw_tls(r, n, &shown, "coordfs/1");
+	assert_int_equal(raw_greet(r, &hello), 200);
 }
 
 #endif

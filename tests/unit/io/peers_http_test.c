@@ -305,9 +305,6 @@ static void refused(struct node *n, const char *request, const char *status, con
 
 #define AUTH "Host: x\r\nAuthorization: Bearer " SECRET "\r\n"
 #define CHUNKED "Transfer-Encoding: chunked\r\n\r\n"
-/* The only format that the node admits. */
-#define FORMAT "X-Coordfs-Format: 3\r\n"
-#define UUID "X-Coordfs-Uuid: 02ab0000000000000000000000000000\r\n"
 
 static void what_is_wrong_with_a_request_is_said_in_json(void **state)
 {
@@ -323,28 +320,7 @@ static void what_is_wrong_with_a_request_is_said_in_json(void **state)
 		"unauthorized");
 	refused(n, "GET /x HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " SECRET "x\r\n\r\n",
 		" 401 ", "unauthorized");
-	refused(n, "GET /peer HTTP/1.1\r\n" AUTH "\r\n", " 405 ", "method_not_allowed");
-	refused(n, "POST /peer HTTP/1.1\r\n" AUTH "X-Coordfs-Id: 2\r\n" UUID CHUNKED, " 426 ",
-		"format");
-	refused(n,
-		"POST /peer HTTP/1.1\r\n" AUTH
-		"X-Coordfs-Format: 9\r\nX-Coordfs-Id: 2\r\n" UUID CHUNKED,
-		" 426 ", "format");
-	refused(n, "POST /peer HTTP/1.1\r\n" AUTH FORMAT UUID CHUNKED, " 400 ", "bad_request");
-	refused(n, "POST /peer HTTP/1.1\r\n" AUTH FORMAT "X-Coordfs-Id: 0\r\n" UUID CHUNKED,
-		" 400 ", "bad_request");
-	refused(n,
-		"POST /peer HTTP/1.1\r\n" AUTH FORMAT "X-Coordfs-Id: "
-		"99999999999999999999\r\n" UUID CHUNKED,
-		" 400 ", "bad_request");
-	refused(n,
-		"POST /peer HTTP/1.1\r\n" AUTH FORMAT "X-Coordfs-Id: 2\r\n"
-		"X-Coordfs-Uuid: 02AB\r\n" CHUNKED,
-		" 400 ", "bad_request");
-	refused(n, "POST /peer HTTP/1.1\r\n" AUTH FORMAT "X-Coordfs-Id: 1\r\n" UUID CHUNKED,
-		" 409 ", "not_admitted");
-	refused(n, "POST /peer HTTP/1.1\r\n" AUTH FORMAT "X-Coordfs-Id: 3\r\n" UUID CHUNKED,
-		" 409 ", "not_admitted");
+	refused(n, "POST /peer HTTP/1.1\r\n" AUTH CHUNKED, " 426 ", "not_encrypted");
 	refused(n, "POST /x HTTP/1.1\r\n" AUTH "Content-Length: 1048577\r\n\r\n", " 413 ",
 		"too_large");
 	assert_int_equal(n->n_requests, 0);
@@ -531,11 +507,13 @@ static void half_a_handshake_costs_nothing(void **state)
 	uv_prepare_t turn;
 	size_t turns = 0;
 	uint64_t since;
-	struct raw r;
+	struct raw r, https;
 
 	start(&f->nodes[1]);
 	raw_connect(&r, &f->nodes[1]);
 	raw_say(&r, "\x16");
+	raw_connect(&https, &f->nodes[1]);
+	raw_send(&https, "\x16\3\1\0\1\1", 6); /* a whole record with a byte of a ClientHello */
 	assert_int_equal(uv_prepare_init(&f->loop, &turn), 0);
 	turn.data = &turns;
 	assert_int_equal(uv_prepare_start(&turn, count_turn), 0);
@@ -544,6 +522,7 @@ static void half_a_handshake_costs_nothing(void **state)
 	uv_close((uv_handle_t *)&turn, NULL);
 	nodes_still_talk(f); /* closes `turn` before a failure would leave this function */
 	raw_close(&r);
+	raw_close(&https);
 	assert_in_range(turns, 1, 1500); /* a busy loop makes tens of thousands */
 }
 
@@ -566,9 +545,10 @@ static void a_stranger_has_ten_seconds(void **state)
 {
 	struct fixture *f = *state;
 	uint64_t begin_ms, accepted_ms, said_ms, seen_ms;
-	struct raw r;
+	struct raw r, channel;
 
 	start(&f->nodes[1]);
+	raw_tls(&channel, &f->nodes[1], NULL, "coordfs/1");
 	begin_ms = uv_now(&f->loop);
 	raw_connect(&r, &f->nodes[1]);
 	raw_say(&r, "GET / HTTP/1.1\r\nX: ");
@@ -577,7 +557,9 @@ static void a_stranger_has_ten_seconds(void **state)
 	AWAIT_POLLING(f, was_cut_off(&r, &said_ms, &seen_ms));
 	assert_true(uv_now(&f->loop) - begin_ms >= 10000);
 	assert_in_range(seen_ms - accepted_ms, 0, 10500); /* it may stand still after that */
-	assert_int_equal(traced(&f->nodes[1], "stream.closed"), 0); /* idle, but authenticated */
+	AWAIT_POLLING(f, raw_hung_up(&channel));
+	raw_close(&channel);
+	assert_int_equal(traced(&f->nodes[1], "peer.down"), 0); /* idle, but authenticated */
 	nodes_still_talk(f);
 	raw_close(&r);
 }

@@ -1,10 +1,11 @@
 /*
- * peers_test.c - streams between nodes: frames, failures, limits.
+ * peers_test.c - channels between nodes: frames, failures, limits.
  */
 #include "peers_fixture.h"
 
 #include <signal.h>
 
+#include "core/daemon/io/listen.h"
 #include "core/daemon/io/secret.h"
 
 /* --- frames ------------------------------------------------------------------------------ */
@@ -29,7 +30,7 @@ static void frames_arrive_whole_and_in_order(void **state)
 	assert_int_equal(b->sum, sum);
 	assert_int_equal(b->last_len, 7);
 	assert_int_equal(b->last[0], ARRAY_SIZE(lens));
-	assert_int_equal(b->ups, 0); /* streams have one direction */
+	assert_int_equal(b->ups, 0); /* it was not told of node 1 */
 }
 
 static void three_nodes_talk_to_each_other(void **state)
@@ -128,9 +129,9 @@ static void a_frame_may_come_byte_by_byte(void **state)
 	struct raw r;
 
 	start(a);
-	raw_stream(&r, a, 2);
+	raw_channel(&r, a, 2);
 	for (size_t i = 0; i < sizeof frames; i++) {
-		raw_chunk(&r, frames + i, 1);
+		raw_send(&r, frames + i, 1);
 		if (i == 7) {
 			AWAIT(f, a->frames[2] == 1);
 		}
@@ -149,58 +150,101 @@ static void a_frame_may_be_cut_anywhere(void **state)
 	struct raw r;
 
 	start(a);
-	raw_stream(&r, a, 2);
+	raw_channel(&r, a, 2);
 	for (size_t cut = 1; cut < sizeof frames; cut++) {
-		raw_chunk(&r, frames, cut);
-		raw_chunk(&r, frames + cut, sizeof frames - cut);
+		raw_send(&r, frames, cut);
+		raw_send(&r, frames + cut, sizeof frames - cut);
 		AWAIT(f, a->frames[2] == 2 * cut);
 		assert_int_equal(a->sum, cut * (10 + 20 + 30 + 4 + 5));
 	}
 	raw_close(&r);
 }
 
-static void stream_ends_at(void **state, const uint8_t header[4])
+/* The frame comes in the same read as the KeyUpdate, and nothing follows it. */
+static void frames_go_on_after_a_key_update(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1];
 	struct raw r;
 
 	start(a);
-	raw_stream(&r, a, 2);
-	raw_chunk(&r, "\1\0\0\0x", 5);
-	raw_chunk(&r, header, 4);
-	raw_chunk(&r, "\1\0\0\0x", 5);
-	AWAIT_POLLING(f, raw_hung_up(&r));
-	assert_int_equal(a->frames[2], 1);
-	assert_int_equal(traced(a, "stream.bad_frame"), 1);
+	CONNECT_TO(a, 2);
+	raw_channel(&r, a, 2);
+	for (size_t i = 1; i <= 4; i++) {
+		assert_int_equal(gnutls_session_key_update(r.tls, i % 2 ? GNUTLS_KU_PEER : 0), 0);
+		raw_send(&r, "\1\0\0\0x", 5);
+		AWAIT(f, a->frames[2] == i);
+		send_frame(a, 2, 'y', 1);
+		peers_flush(a->peers);
+		AWAIT_POLLING(f, raw_hung_up(&r) || r.len == 5 * i);
+		assert_int_equal(r.got[5 * i - 1], 'y');
+	}
+	assert_int_equal(a->ups, 1);
 	raw_close(&r);
 }
 
-static void an_oversized_frame_ends_the_stream(void **state)
+/* Node 2 has an address of node 1 at which nothing listens. */
+static void a_channel_carries_frames_both_ways(void **state)
 {
-	stream_ends_at(state, (const uint8_t[]){0xfd, 0xff, 0x3f, 0}); /* 4 MiB - 3 */
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1], *b = &f->nodes[2];
+
+	start(a);
+	start(b);
+	memcpy(a->addr, f->nodes[3].addr, sizeof a->addr);
+	CONNECT_TO(b, 1);
+	CONNECT_TO(a, 2);
+	AWAIT(f, a->ups == 1 && b->ups == 1);
+	send_frame(a, 2, 1, 1);
+	send_frame(b, 1, 1, 1);
+	peers_flush(a->peers);
+	peers_flush(b->peers);
+	AWAIT(f, a->frames[2] == 1 && b->frames[1] == 1);
+	assert_int_equal(peers_fault(b->peers, 1), PEER_WELL);
 }
 
-static void a_frame_of_no_bytes_ends_the_stream(void **state)
+static void channel_ends_at(void **state, const uint8_t header[4])
 {
-	stream_ends_at(state, (const uint8_t[]){0, 0, 0, 0});
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1];
+	struct raw r;
+
+	start(a);
+	raw_channel(&r, a, 2);
+	raw_send(&r, "\1\0\0\0x", 5);
+	raw_send(&r, header, 4);
+	raw_send(&r, "\1\0\0\0x", 5);
+	AWAIT_POLLING(f, raw_hung_up(&r));
+	assert_int_equal(a->frames[2], 1);
+	assert_int_equal(traced(a, "the length of a frame is out of range"), 1);
+	raw_close(&r);
 }
 
-static void a_newer_stream_replaces_the_older(void **state)
+static void an_oversized_frame_ends_the_channel(void **state)
+{
+	channel_ends_at(state, (const uint8_t[]){0xfd, 0xff, 0x3f, 0}); /* 4 MiB - 3 */
+}
+
+static void a_frame_of_no_bytes_ends_the_channel(void **state)
+{
+	channel_ends_at(state, (const uint8_t[]){0, 0, 0, 0});
+}
+
+static void a_newer_channel_replaces_the_older(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1];
 	struct raw older, newer;
 
 	start(a);
-	raw_stream(&older, a, 2);
-	raw_chunk(&older, "\1\0\0\0x", 5);
+	raw_channel(&older, a, 2);
+	raw_send(&older, "\1\0\0\0x", 5);
 	AWAIT(f, a->frames[2] == 1);
-	raw_stream(&newer, a, 2);
-	raw_chunk(&older, "\1\0\0\0x", 5);
+	raw_channel(&newer, a, 2);
+	raw_send(&older, "\1\0\0\0x", 5);
 	AWAIT_POLLING(f, raw_hung_up(&older));
 	assert_int_equal(a->frames[2], 1);
-	raw_chunk(&newer, "\1\0\0\0x", 5);
+	raw_send(&newer, "\1\0\0\0x", 5);
 	AWAIT(f, a->frames[2] == 2);
 	raw_close(&older);
 	raw_close(&newer);
@@ -252,7 +296,7 @@ static void a_node_that_listens_where_others_cannot_reach_it_is_told(void **stat
 
 	start_as(a, "n1.example:7101", SECRET, 0);
 	assert_int_equal(peers_fault(a->peers, 1), PEER_LOCAL);
-	raw_stream(&tunnel, a, 2);
+	raw_channel(&tunnel, a, 2);
 	assert_int_equal(peers_fault(a->peers, 1), PEER_WELL);
 	raw_close(&tunnel);
 }
@@ -269,8 +313,8 @@ static void a_name_that_does_not_exist_is_told(void **state)
 	AWAIT(f, peers_fault(a->peers, 2) == PEER_UNKNOWN_NAME);
 }
 
-/* The pause between attempts grows to half a second; a stream from the peer ends it at once. */
-static void a_stream_from_a_peer_ends_the_pause_before_the_one_to_it(void **state)
+/* The pause between attempts grows to half a second; a channel from the peer ends it at once. */
+static void a_peer_that_dials_ends_the_pause(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1], *b = &f->nodes[2];
@@ -308,6 +352,56 @@ static void a_wrong_secret_is_refused_and_seen(void **state)
 	peers_flush(a->peers);
 	assert_int_equal(a->ups, 0);
 	assert_int_equal(b->frames[1], 0);
+}
+
+static unsigned status_for(struct node *n, bool certified, const Channel__Hello *hello)
+{
+	const struct httpd_tls shown = peers_tls(n->peers);
+	struct raw r;
+	unsigned status;
+
+	raw_tls(&r, n, certified ? &shown : NULL, "coordfs/1");
+	status = raw_greet(&r, hello);
+	AWAIT_POLLING(n->fixture, raw_hung_up(&r));
+	raw_close(&r);
+	return status;
+}
+
+static void a_wrong_hello_is_refused(void **state)
+{
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1];
+	Channel__Hello hello = hello_of(2, 1);
+
+	start(a);
+	assert_int_equal(status_for(a, false, &hello), 401);
+	hello.format = 9;
+	assert_int_equal(status_for(a, true, &hello), 426);
+	hello = hello_of(2, 1);
+	hello.uuid.len = 2;
+	assert_int_equal(status_for(a, true, &hello), 400);
+	hello = hello_of(0, 1);
+	assert_int_equal(status_for(a, true, &hello), 400);
+	hello = hello_of(1, 1);
+	assert_int_equal(status_for(a, true, &hello), 409);
+	hello = hello_of(2, 3);
+	hello.via = 1; /* which has no channel to node 3 */
+	assert_int_equal(status_for(a, true, &hello), 502);
+}
+
+/* Frames would come from the node that was dialled, too. */
+static void a_node_that_is_dialled_must_be_admitted_too(void **state)
+{
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1], *b = &f->nodes[2];
+
+	a->admits = false;
+	start(a);
+	start(b);
+	CONNECT_TO(a, 2);
+	AWAIT(f, traced(b, "peer.down id=1") == 1);
+	assert_int_equal(a->ups, 0);
+	assert_int_equal(peers_fault(a->peers, 2), PEER_BREAKS_OFF);
 }
 
 static void many_wrong_secrets_make_one_line_a_second(void **state)
@@ -348,7 +442,7 @@ static void a_node_that_is_not_admitted_gets_in_when_it_is(void **state)
 }
 
 /* Containers swap their addresses. Node 3 would take a vote that is meant for node 2. */
-static void a_stream_that_reaches_another_node_is_refused(void **state)
+static void a_channel_that_reaches_another_node_is_refused(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1];
@@ -362,7 +456,7 @@ static void a_stream_that_reaches_another_node_is_refused(void **state)
 	assert_int_equal(a->ups, 0);
 }
 
-static void a_stream_to_a_removed_peer_ends(void **state)
+static void a_channel_to_a_removed_peer_ends(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1], *b = &f->nodes[2];
@@ -373,7 +467,7 @@ static void a_stream_to_a_removed_peer_ends(void **state)
 	CONNECT_TO(a, 2, 3);
 	AWAIT(f, a->ups == 2);
 	CONNECT_TO(a, 3);
-	AWAIT(f, traced(b, "stream.closed from=1") == 1);
+	AWAIT(f, traced(b, "peer.down id=1") == 1);
 	send_frame(a, 2, 1, 1);
 	send_frame(a, 3, 1, 1);
 	peers_flush(a->peers);
@@ -398,7 +492,7 @@ static void reset_connections(const char *addr)
 	}
 }
 
-static void a_stream_ends_that_is_reset_before_all_is_read(void **state)
+static void a_channel_ends_that_is_reset_before_all_is_read(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1], *b = &f->nodes[2];
@@ -412,11 +506,11 @@ static void a_stream_ends_that_is_reset_before_all_is_read(void **state)
 	(void)uv_run(&f->loop, UV_RUN_NOWAIT);
 	assert_int_equal(b->frames[1], 0);
 	reset_connections(b->addr);
-	AWAIT(f, traced(b, "stream.closed from=1") == 1);
+	AWAIT(f, traced(b, "peer.down id=1") == 1);
 }
 
-/* A write finds that before libcurl does. */
-static void a_stream_that_breaks_during_a_turn_is_renewed(void **state)
+/* A write finds that before a read does. */
+static void a_channel_that_breaks_during_a_turn_is_renewed(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1];
@@ -437,60 +531,18 @@ static void a_stream_that_breaks_during_a_turn_is_renewed(void **state)
 
 /* --- peers that do not answer ------------------------------------------------------------ */
 
-struct mute {
-	int listener;
-	int conn[4];
-	size_t n;
-};
-
-/* Stand in for node 3: a peer that admits streams and reads nothing of them. It speaks plain HTTP,
- * like old releases, and a node learns that from a raw_stream(). */
-static void mute_listen(struct mute *m, struct node *n)
-{
-	struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-	int on = 1;
-
-	*m = (struct mute){.listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0)};
-	a.sin_port = htons((uint16_t)atoi(strchr(n->addr, ':') + 1));
-	assert_int_equal(setsockopt(m->listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
-	assert_int_equal(bind(m->listener, (struct sockaddr *)&a, sizeof a), 0);
-	assert_int_equal(listen(m->listener, 8), 0);
-}
-
-static size_t mute_accept(struct mute *m)
-{
-	static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
-	int fd = m->n < ARRAY_SIZE(m->conn) ? accept(m->listener, NULL, NULL) : -1;
-
-	if (fd >= 0) {
-		m->conn[m->n++] = fd;
-		assert_int_equal(send(fd, go_on, sizeof go_on - 1, 0), sizeof go_on - 1);
-	}
-	return m->n;
-}
-
-static void mute_close(struct mute *m)
-{
-	for (size_t i = 0; i < m->n; i++) {
-		assert_int_equal(close(m->conn[i]), 0);
-	}
-	assert_int_equal(close(m->listener), 0);
-}
-
 static void a_peer_that_does_not_read_disturbs_nobody(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1], *b = &f->nodes[2];
-	struct raw old;
-	struct mute m;
+	struct raw mute;
 	uint64_t since;
 
 	start_with(a, SECRET, 1 << 20);
 	start(b);
-	raw_stream(&old, a, 3);
-	mute_listen(&m, &f->nodes[3]);
 	CONNECT_TO(a, 2, 3);
-	AWAIT_POLLING(f, mute_accept(&m) == 1 && a->ups == 2);
+	raw_channel(&mute, a, 3);
+	AWAIT(f, a->ups == 2);
 	since = uv_now(&f->loop);
 	for (size_t i = 1; i <= 200; i++) { /* 20 MB: more than the kernel takes */
 		send_frame(a, 2, 1, 100);
@@ -499,39 +551,42 @@ static void a_peer_that_does_not_read_disturbs_nobody(void **state)
 		AWAIT(f, b->frames[1] == i);
 	}
 	assert_in_range(traced(a, "peer.overflow id=3"), 1, 1 + (uv_now(&f->loop) - since) / 1000);
-	AWAIT_POLLING(f, mute_accept(&m) == 2); /* the stream was given up, and opened again */
-	assert_int_equal(traced(a, "reason=\"it does not read\""), 1);
+	AWAIT(f, traced(a, "reason=\"it does not read\"") == 1);
 	assert_int_equal(traced(a, "peer.down id=2"), 0);
-	mute_close(&m);
-	raw_close(&old);
+	raw_close(&mute);
 }
 
-static void frames_for_a_dead_stream_do_not_reach_the_next(void **state)
+static void frames_for_a_dead_channel_do_not_reach_the_next(void **state)
 {
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1];
-	struct raw old;
-	struct mute m;
-	char got[4096];
-	ssize_t len = -1;
+	struct raw mute, next;
 
 	start(a);
-	raw_stream(&old, a, 3);
-	mute_listen(&m, &f->nodes[3]);
 	CONNECT_TO(a, 3);
-	AWAIT_POLLING(f, mute_accept(&m) == 1 && a->ups == 1);
+	raw_channel(&mute, a, 3);
 	for (int i = 0; i < 200; i++) {
 		send_frame(a, 3, 'o', 100000);
 	}
 	peers_flush(a->peers);
-	AWAIT_POLLING(f, mute_accept(&m) == 2 && a->ups == 2);
+	raw_channel(&next, a, 3);
+	assert_int_equal(a->ups, 2);
 	send_frame(a, 3, 'n', 5);
 	peers_flush(a->peers);
-	AWAIT_POLLING(f, (len = recv(m.conn[1], got, sizeof got - 1, MSG_DONTWAIT)) > 0);
-	got[len] = '\0';
-	assert_null(strstr(got, "ooooo"));
-	mute_close(&m);
-	raw_close(&old);
+	AWAIT_POLLING(f, raw_hung_up(&next) || next.len > 0);
+	assert_int_equal(next.len, 9);
+	assert_memory_equal(next.got, "\5\0\0\0nnnnn", 9);
+	raw_close(&mute);
+	raw_close(&next);
+}
+
+static int listen_for(const struct node *n)
+{
+	char err[256];
+	int fd = listen_open(n->addr, err, sizeof err);
+
+	assert_true(fd >= 0);
+	return fd;
 }
 
 /* As in a partition, SYNs get no answer at first, because the backlog is full. */
@@ -541,13 +596,12 @@ static void an_address_that_was_silent_is_found_soon(void **state)
 	struct node *a = &f->nodes[1], *c = &f->nodes[3];
 	uint64_t took_ms = UINT64_MAX;
 	struct raw full;
-	struct mute m;
+	int listener = listen_for(c);
 	uint64_t began_ms;
 	size_t downs;
 
 	start(a);
-	mute_listen(&m, c);
-	assert_int_equal(listen(m.listener, 0), 0);
+	assert_int_equal(listen(listener, 0), 0);
 	raw_connect(&full, c);
 	CONNECT_TO(a, 3);
 	for (unsigned i = 1; i <= 5 && took_ms > 1000; i++) { /* in case this process stood still */
@@ -559,8 +613,8 @@ static void an_address_that_was_silent_is_found_soon(void **state)
 	assert_in_range(took_ms, 400, 1000); /* the attempt timed out */
 	assert_int_equal(peers_fault(a->peers, 3), PEER_TIMED_OUT);
 	raw_close(&full);
-	assert_int_equal(close(accept(m.listener, NULL, NULL)), 0);
-	assert_int_equal(close(m.listener), 0);
+	assert_int_equal(close(accept(listener, NULL, NULL)), 0);
+	assert_int_equal(close(listener), 0);
 	downs = traced(a, "peer.down id=3");
 	began_ms = uv_now(&f->loop);
 	start(c);
@@ -574,57 +628,153 @@ static void an_address_that_was_silent_is_found_soon(void **state)
 	}
 }
 
-/* --- releases without TLS ---------------------------------------------------------------- */
+/* --- forwarding -------------------------------------------------------------------------- */
 
-static void an_old_release_is_sent_plain_http_until_it_is_upgraded(void **state)
+/* Nodes 1 and 2 have addresses of each other at which nothing listens; node 3 reaches both. */
+static void start_apart(struct fixture *f)
 {
-	struct fixture *f = *state;
-	struct node *a = &f->nodes[1], *c = &f->nodes[3];
-	struct raw old;
-	struct mute m;
-	char got[4096];
-	ssize_t len = -1;
+	struct node *a = &f->nodes[1], *b = &f->nodes[2], *c = &f->nodes[3];
 
 	start(a);
-	mute_listen(&m, c);
-	CONNECT_TO(a, 3);
-	AWAIT_POLLING(f, mute_accept(&m) == 1); /* a tries TLS first */
-	AWAIT(f, peers_fault(a->peers, 3) != PEER_WELL);
-	raw_stream(&old, a, 3);
-	raw_chunk(&old, "\1\0\0\0x", 5);
-	AWAIT_POLLING(f, mute_accept(&m) > 1 && a->ups == 1 && a->frames[3] == 1);
-	AWAIT_POLLING(f, (len = recv(m.conn[m.n - 1], got, sizeof got - 1, MSG_DONTWAIT)) > 0);
-	got[len] = '\0';
-	assert_non_null(strstr(got, "POST /peer HTTP/1.1\r\n"));
-	assert_non_null(strstr(got, "Authorization: Bearer " SECRET "\r\n"));
-	assert_int_equal(traced(a, "peer.up id=3 addr="), 1);
-	assert_int_equal(traced(a, " tls=0\n"), 1);
-	raw_close(&old);
-	mute_close(&m);
-
+	start(b);
 	start(c);
-	AWAIT(f, a->ups == 2);
-	assert_int_equal(traced(a, " tls=1\n"), 1);
+	CONNECT_TO(c, 1, 2);
+	(void)snprintf(a->addr, sizeof a->addr, "127.0.0.1:%d", free_port());
+	(void)snprintf(b->addr, sizeof b->addr, "127.0.0.1:%d", free_port());
+	CONNECT_TO(a, 2, 3);
+	CONNECT_TO(b, 1, 3);
+	AWAIT(f, traced(a, " via=3") >= 1 && traced(b, " via=3") >= 1);
 }
 
-/* Each node takes the other for an old one at first: neither must stay with plain HTTP. */
-static void two_new_nodes_do_not_stay_with_plain_http(void **state)
+static void a_third_node_forwards_frames_in_order(void **state)
 {
 	struct fixture *f = *state;
-	struct node *a = &f->nodes[1], *c = &f->nodes[3];
-	struct raw old;
+	struct node *a = &f->nodes[1], *b = &f->nodes[2];
+	uint64_t sum = 0;
+
+	start_apart(f);
+	for (size_t i = 1; i <= 200; i++) {
+		send_frame(a, 2, (uint8_t)i, i * i);
+		sum += i * i * i;
+	}
+	send_frame(b, 1, 1, WIRE_FRAME_BYTES_MAX - 4);
+	peers_flush(a->peers);
+	peers_flush(b->peers);
+	while (b->frames[1] < 200) {
+		size_t before = b->frames[1];
+
+		AWAIT(f, b->frames[1] > before);
+		assert_int_equal(b->last[0], b->frames[1]);
+	}
+	assert_int_equal(b->sum, sum);
+	AWAIT(f, a->frames[2] == 1);
+	assert_int_equal(f->nodes[3].sum, 0);
+	assert_int_equal(peers_fault(a->peers, 2), PEER_WELL);
+}
+
+static void a_forwarded_channel_ends_with_the_third_node(void **state)
+{
+	struct fixture *f = *state;
+
+	start_apart(f);
+	stop(&f->nodes[3]);
+	AWAIT(f, peers_silent_ms(f->nodes[1].peers, 2) == UINT64_MAX &&
+			 peers_silent_ms(f->nodes[2].peers, 1) == UINT64_MAX);
+	assert_int_equal(peers_fault(f->nodes[1].peers, 2), PEER_NOT_LISTENING);
+}
+
+/* --- releases without channels ----------------------------------------------------------- */
+
+static void stream_refused(struct node *n, const char *headers, const char *status)
+{
+	const struct httpd_tls shown = peers_tls(n->peers);
+	struct raw r;
+
+	raw_tls(&r, n, &shown, "http/1.1");
+	raw_say(&r, "POST /peer HTTP/1.1\r\nHost: x\r\n");
+	raw_say(&r, headers);
+	raw_say(&r, "\r\n");
+	AWAIT_POLLING(n->fixture, raw_heard(&r, status));
+	raw_close(&r);
+}
+
+#define FORMAT "X-Coordfs-Format: 3\r\n"
+#define UUID "X-Coordfs-Uuid: 02ab0000000000000000000000000000\r\n"
+
+static void an_older_node_sends_frames_in_a_request(void **state)
+{
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1];
+	struct httpd_tls shown;
+	struct raw r, upgraded;
 
 	start(a);
-	start(c);
-	raw_stream(&old, a, 3);
-	CONNECT_TO(a, 3);
+	stream_refused(a, "X-Coordfs-Id: 2\r\n" UUID, " 426 ");
+	stream_refused(a, FORMAT UUID, " 400 ");
+	stream_refused(a, FORMAT "X-Coordfs-Id: 2\r\nX-Coordfs-Uuid: 02ab\r\n", " 400 ");
+	stream_refused(a, FORMAT "X-Coordfs-Id: 3\r\n" UUID, " 409 ");
+	shown = peers_tls(a->peers);
+	raw_tls(&r, a, &shown, "http/1.1");
+	raw_say(&r, "POST /peer HTTP/1.1\r\nHost: x\r\nX-Coordfs-Id: 2\r\n" FORMAT UUID
+		    "Expect: 100-continue\r\nContent-Length: 9223372036854775807\r\n\r\n");
+	AWAIT_POLLING(f, raw_heard(&r, "100 Continue"));
+	raw_send(&r, "\1\0\0\0x", 5);
+	AWAIT(f, a->frames[2] == 1);
+	raw_channel(&upgraded, a, 2);
+	raw_send(&r, "\1\0\0\0x", 5);
+	AWAIT_POLLING(f, raw_hung_up(&r));
+	assert_int_equal(a->frames[2], 1);
+	raw_close(&r);
+	raw_close(&upgraded);
+}
+
+static bool older_got(void *arg, const void *data, size_t len)
+{
+	((struct node *)arg)->sum += len;
+	return true;
+}
+
+static void older_ended(void *arg)
+{
+}
+
+static bool older_begin(void *ctx, struct http_request *r)
+{
+	assert_true(http_is_certified(r));
+	assert_string_equal(http_method(r), "POST");
+	assert_string_equal(http_path(r), "/peer");
+	assert_string_equal(http_header(r, "X-Coordfs-Id"), "1");
+	assert_string_equal(http_header(r, "X-Coordfs-Format"), "3");
+	assert_string_equal(http_header(r, "X-Coordfs-Uuid"), "01ab0000000000000000000000000000");
+	http_trust(r);
+	http_receive(r, &(struct http_sink){older_got, older_ended, ctx});
+	return true;
+}
+
+static void an_older_node_gets_frames_in_a_request_until_it_is_upgraded(void **state)
+{
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1], *b = &f->nodes[2];
+	struct httpd *older = httpd_new(&f->loop, listen_for(b),
+		&(struct httpd_limits){.conns_max = 8, .quiet_max = 8, .quiet_ms = 10000},
+		&(struct httpd_events){.ctx = b, .begin = older_begin}, &(struct tracer){0});
+	struct httpd_tls shown;
+
+	start(a);
+	shown = peers_tls(a->peers);
+	assert_null(httpd_set_tls(older, &shown));
+	CONNECT_TO(a, 2);
 	AWAIT(f, a->ups == 1);
-	assert_int_equal(traced(a, " tls=0\n"), 1);
-	CONNECT_TO(c, 1);
-	AWAIT(f, a->ups == 2 && c->ups == 1);
-	assert_int_equal(traced(a, " tls=1\n"), 1);
-	assert_int_equal(traced(c, " tls=1\n"), 1);
-	raw_close(&old);
+	send_frame(a, 2, 1, 100000);
+	peers_flush(a->peers);
+	AWAIT(f, b->sum == 100004);
+	httpd_close(older, node_closed, b);
+	AWAIT(f, b->closed);
+	start(b);
+	AWAIT(f, a->ups == 2);
+	send_frame(a, 2, 1, 1);
+	peers_flush(a->peers);
+	AWAIT(f, b->frames[1] == 1);
 }
 
 /* --- opening ----------------------------------------------------------------------------- */
@@ -676,26 +826,32 @@ int main(void)
 		IN_FIXTURE(frames_wait_for_the_flush),
 		IN_FIXTURE(a_frame_may_come_byte_by_byte),
 		IN_FIXTURE(a_frame_may_be_cut_anywhere),
-		IN_FIXTURE(an_oversized_frame_ends_the_stream),
-		IN_FIXTURE(a_frame_of_no_bytes_ends_the_stream),
-		IN_FIXTURE(a_newer_stream_replaces_the_older),
+		IN_FIXTURE(an_oversized_frame_ends_the_channel),
+		IN_FIXTURE(a_frame_of_no_bytes_ends_the_channel),
+		IN_FIXTURE(a_newer_channel_replaces_the_older),
 		IN_FIXTURE(a_restarted_peer_is_found_again),
 		IN_FIXTURE(a_peer_may_start_later),
 		IN_FIXTURE(a_node_that_listens_where_others_cannot_reach_it_is_told),
 		IN_FIXTURE(a_name_that_does_not_exist_is_told),
-		IN_FIXTURE(a_stream_from_a_peer_ends_the_pause_before_the_one_to_it),
+		IN_FIXTURE(a_peer_that_dials_ends_the_pause),
 		IN_FIXTURE(a_wrong_secret_is_refused_and_seen),
 		IN_FIXTURE(many_wrong_secrets_make_one_line_a_second),
 		IN_FIXTURE(a_node_that_is_not_admitted_gets_in_when_it_is),
-		IN_FIXTURE(a_stream_that_reaches_another_node_is_refused),
-		IN_FIXTURE(a_stream_to_a_removed_peer_ends),
-		IN_FIXTURE(a_stream_ends_that_is_reset_before_all_is_read),
-		IN_FIXTURE(a_stream_that_breaks_during_a_turn_is_renewed),
+		IN_FIXTURE(a_channel_that_reaches_another_node_is_refused),
+		IN_FIXTURE(a_channel_to_a_removed_peer_ends),
+		IN_FIXTURE(a_channel_ends_that_is_reset_before_all_is_read),
+		IN_FIXTURE(a_channel_that_breaks_during_a_turn_is_renewed),
 		IN_FIXTURE(a_peer_that_does_not_read_disturbs_nobody),
-		IN_FIXTURE(frames_for_a_dead_stream_do_not_reach_the_next),
+		IN_FIXTURE(frames_for_a_dead_channel_do_not_reach_the_next),
 		IN_FIXTURE(an_address_that_was_silent_is_found_soon),
-		IN_FIXTURE(an_old_release_is_sent_plain_http_until_it_is_upgraded),
-		IN_FIXTURE(two_new_nodes_do_not_stay_with_plain_http),
+		IN_FIXTURE(frames_go_on_after_a_key_update),
+		IN_FIXTURE(a_channel_carries_frames_both_ways),
+		IN_FIXTURE(a_wrong_hello_is_refused),
+		IN_FIXTURE(a_node_that_is_dialled_must_be_admitted_too),
+		IN_FIXTURE(a_third_node_forwards_frames_in_order),
+		IN_FIXTURE(a_forwarded_channel_ends_with_the_third_node),
+		IN_FIXTURE(an_older_node_sends_frames_in_a_request),
+		IN_FIXTURE(an_older_node_gets_frames_in_a_request_until_it_is_upgraded),
 		IN_FIXTURE(what_cannot_be_opened_says_why),
 		cmocka_unit_test(secrets_are_equal_or_not),
 	};

@@ -1,14 +1,13 @@
 /*
- * certs.c - the certificate that the server shows, and the authority of its clients.
- *
- * They are set for each connection, not for the daemon, so that they can change while the server
- * runs. A connection keeps those that it began with.
+ * certs.c - the certificates of a TLS session: see certs.h.
  */
+#include "core/daemon/io/httpd/certs.h"
+
 #include "core/daemon/io/httpd/internal.h"
 
 struct certs {
 	gnutls_certificate_credentials_t credentials;
-	bool asks; /* clients for a certificate */
+	bool has_authority;
 	unsigned refs;
 };
 
@@ -33,14 +32,14 @@ int certs_new(const struct httpd_tls *tls, struct certs **ret_certs)
 	int rc = gnutls_certificate_allocate_credentials(&c->credentials);
 
 	c->refs = 1;
-	if (rc >= 0) {
+	if (rc >= 0 && tls->certificate != NULL) {
 		rc = add(c, tls->certificate, tls->key);
 	}
 	if (rc >= 0 && tls->browser_certificate != NULL) {
 		rc = add(c, tls->browser_certificate, tls->browser_key);
 	}
 	if (rc >= 0 && tls->authority != NULL) {
-		c->asks = true;
+		c->has_authority = true;
 		authority = datum(tls->authority);
 		rc = gnutls_certificate_set_x509_trust_mem(
 			c->credentials, &authority, GNUTLS_X509_FMT_PEM);
@@ -53,6 +52,12 @@ int certs_new(const struct httpd_tls *tls, struct certs **ret_certs)
 	return 0;
 }
 
+struct certs *certs_ref(struct certs *c)
+{
+	c->refs++;
+	return c;
+}
+
 void certs_unref(struct certs *c)
 {
 	if (c != NULL && --c->refs == 0) {
@@ -61,18 +66,26 @@ void certs_unref(struct certs *c)
 	}
 }
 
-struct certs *certs_use(struct certs *c, gnutls_session_t tls)
+void certs_use(const struct certs *c, gnutls_session_t tls, bool dials)
 {
 	/* Fails only without memory, like xmalloc(). */
 	int rc = gnutls_credentials_set(tls, GNUTLS_CRD_CERTIFICATE, c->credentials);
 
 	ASSERT(rc == 0);
-	if (c->asks) {
+	if (c->has_authority && dials) {
+		/* The authority signs for members only, and these are reached by many names. */
+		gnutls_session_set_verify_cert(tls, NULL, 0);
+	} else if (c->has_authority) {
 		/* Also lets in clients that have none. */
 		gnutls_certificate_server_set_request(tls, GNUTLS_CERT_REQUEST);
 	}
-	c->refs++;
-	return c;
+}
+
+bool certs_verify(gnutls_session_t tls)
+{
+	unsigned problems;
+
+	return gnutls_certificate_verify_peers2(tls, &problems) == 0 && problems == 0;
 }
 
 const char *httpd_tls_wrong(const struct httpd_tls *tls)

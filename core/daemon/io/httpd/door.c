@@ -23,7 +23,6 @@ void conn_free(struct conn *c)
 	quiet_end(c);
 	DL_DELETE2(c->httpd->conns, c, all_prev, all_next);
 	c->httpd->n_conns--;
-	ahead_free(c->ahead);
 	certs_unref(c->certs);
 	free(c);
 }
@@ -40,9 +39,10 @@ static void expel(struct conn *c)
 	conn_free(c);
 }
 
+/* Bytes of a connection stay unread, so only new ones may wake the loop. */
 static int watch(struct httpd *h, int fd, struct conn *c)
 {
-	struct epoll_event e = {.events = EPOLLIN, .data.ptr = c};
+	struct epoll_event e = {.events = EPOLLIN | (c != NULL ? EPOLLET : 0), .data.ptr = c};
 
 	return epoll_ctl(h->door_epoll, EPOLL_CTL_ADD, fd, &e);
 }
@@ -141,6 +141,7 @@ static void hand_over(struct httpd *h, struct conn *c)
 	uint8_t first;
 	ssize_t n = recv(c->fd, &first, 1, MSG_PEEK);
 	int fd = c->fd;
+	int taken;
 
 	if (n < 0 && errno == EAGAIN) {
 		return;
@@ -149,8 +150,15 @@ static void hand_over(struct httpd *h, struct conn *c)
 		expel(c);
 		return;
 	}
+	taken = h->events.divert != NULL ? h->events.divert(h->events.ctx, fd) : 0;
+	if (taken == -EAGAIN) {
+		return;
+	}
 	(void)epoll_ctl(h->door_epoll, EPOLL_CTL_DEL, fd, NULL); /* cannot fail: it was added */
 	conn_free(c);
+	if (taken) {
+		return;
+	}
 	d = &h->daemons[first == TLS_HANDSHAKE && h->daemons[DAEMON_TLS].mhd != NULL
 				? DAEMON_TLS
 				: DAEMON_PLAIN];

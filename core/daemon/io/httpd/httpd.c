@@ -26,18 +26,19 @@
 
 /* --- running the daemons --------------------------------------------------------------- */
 
-/*
- * With TLS, libmicrohttpd wants to run until a read finds nothing. After requests have come and
- * nothing is left, that can wait for a moment: the answers go first, and new bytes wake the daemon
- * in any case. During a handshake libmicrohttpd does not notice that a read has found nothing, so
- * this also waits if a quiet connection may be the reason.
- */
+/* During a handshake, libmicrohttpd wants to run again at once although it waits for the client.
+ * So it runs once a millisecond then, unless a request makes progress. New bytes wake it in any
+ * case. */
 static bool is_idle(const struct httpd_daemon *d)
 {
 	const struct httpd *h = d->httpd;
+	const struct conn *c = d == &h->daemons[DAEMON_TLS] && !h->moved ? h->quiet : NULL;
 
-	return d == &h->daemons[DAEMON_TLS] && h->n_more == 0 &&
-	       (h->delivered || (h->quiet != NULL && !h->moved));
+	while (c != NULL && (c->tls == NULL || gnutls_handshake_get_last_in(c->tls) ==
+						       GNUTLS_HANDSHAKE_FINISHED)) {
+		c = c->next;
+	}
+	return c != NULL;
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -71,10 +72,6 @@ void httpd_run(struct httpd *h)
 		if (h->daemons[i].more) {
 			daemon_run(&h->daemons[i]);
 		}
-	}
-	h->delivered = false;
-	if (h->events.ran != NULL) {
-		h->events.ran(h->events.ctx);
 	}
 }
 
@@ -161,8 +158,8 @@ static void conn_notified(void *arg, struct MHD_Connection *mhd, void **context,
 	tls = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION);
 	c->tls = tls == NULL ? NULL : tls->tls_session;
 	if (c->tls != NULL) {
-		c->ahead = ahead_new(c);
-		c->certs = certs_use(h->certs, c->tls);
+		c->certs = certs_ref(h->certs);
+		certs_use(c->certs, c->tls, false);
 	}
 	*context = c;
 }

@@ -23,13 +23,13 @@
 #ifndef COORDFS_IO_HTTPD_H
 #define COORDFS_IO_HTTPD_H
 
-#include <gnutls/gnutls.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
 #include "coordfs/trace.h"
+#include "core/daemon/io/httpd/certs.h"
 
 struct httpd;
 struct http_request;
@@ -54,24 +54,15 @@ struct httpd_events {
 	/* A client has broken off the TLS handshake when it saw this node's certificate. NULL: not
 	 * wanted. */
 	void (*distrusted)(void *ctx, const char *addr);
-	/* libmicrohttpd has run, and is not on the stack any more. NULL: not wanted. */
-	void (*ran)(void *ctx);
+	/* A connection has sent its first bytes, which are still unread. 1: the owner has taken
+	 * it; 0: it is HTTP; -EAGAIN: ask again after more bytes. NULL: all are HTTP. */
+	int (*divert)(void *ctx, int fd);
 };
 
 /* `fd` is a listening socket, which the server owns if this succeeds. NULL: no memory, or no
  * descriptors. */
 struct httpd *httpd_new(uv_loop_t *loop, int fd, const struct httpd_limits *limits,
 	const struct httpd_events *events, const struct tracer *trace);
-
-/* Texts in PEM, borrowed for the call. */
-struct httpd_tls {
-	const char *certificate; /* may be followed by those of intermediate authorities */
-	const char *key;
-	const char *authority; /* clients may show a certificate of this authority; NULL: none */
-	/* For clients that do not know the algorithm of `key`; NULL: none. */
-	const char *browser_certificate;
-	const char *browser_key;
-};
 
 /* Take TLS too, and show this certificate from now on. Returns what is wrong with it, or NULL. */
 const char *httpd_set_tls(struct httpd *h, const struct httpd_tls *tls);
@@ -148,9 +139,8 @@ bool http_is_gone(const struct http_request *r);
 bool http_is_local(const struct http_request *r);
 /* The client's address, without the port. */
 void http_peer_addr(const struct http_request *r, char *ret_addr, size_t size);
-int http_fd(const struct http_request *r);
-/* Did the connection begin with the present certificate and authority? */
-bool http_is_current(const struct http_request *r);
+/* Has the client shown a certificate of the present authority? */
+bool http_is_certified(const struct http_request *r);
 /* NULL: plain HTTP. */
 gnutls_session_t http_tls(const struct http_request *r);
 
@@ -172,7 +162,7 @@ struct http_sink {
 };
 
 /* From begin(): take the body as it arrives. The request is not answered. The client may be silent
- * for any time. With TLS, the client must wait for "100 Continue", and the body is not chunked. */
+ * for any time. */
 void http_receive(struct http_request *r, const struct http_sink *s);
 
 /* Before a later answer: `gone` is called if the client disconnects or the server closes. The

@@ -4,8 +4,6 @@
  *   httpd.c     opens, closes and runs the server
  *   door.c      accepts connections, tells TLS from plain HTTP, and closes quiet ones
  *   certs.c     the certificate of the server
- *   ahead.c     reads from the socket for TLS
- *   endless.c   bodies without an end
  *   receive.c   libmicrohttpd's callbacks: bytes to requests
  *   request.c   what the owner asks about a request; answers
  *   takeover.c  passes connections on to the next process
@@ -32,7 +30,6 @@ struct conn {
 	int fd;
 	struct MHD_Connection *mhd; /* borrowed; NULL: it has sent nothing yet */
 	gnutls_session_t tls;       /* borrowed; NULL: plain HTTP */
-	struct ahead *ahead;        /* owned; NULL: plain HTTP */
 	struct certs *certs;        /* one reference; NULL: plain HTTP */
 	bool quiet;
 	bool trusted;     /* never quiet again */
@@ -56,24 +53,6 @@ void conn_free(struct conn *c);
 void conn_addr(const struct conn *c, char *ret_addr, size_t size);
 void quiet_begin(struct conn *c);
 void quiet_end(struct conn *c);
-
-/* --- certificates (certs.c) ------------------------------------------------------------ */
-
-/* Returns 0, or an error of GnuTLS. */
-int certs_new(const struct httpd_tls *tls, struct certs **ret_certs);
-/* Accepts NULL. */
-void certs_unref(struct certs *c);
-/* Use it for a session. Returns a new reference, which must live as long as the session. */
-struct certs *certs_use(struct certs *c, gnutls_session_t tls);
-
-/* --- reading for GnuTLS (ahead.c) ------------------------------------------------------ */
-
-/* Takes over reading and writing for the session of `c`. Free it after the session. */
-struct ahead *ahead_new(struct conn *c);
-/* Let GnuTLS read from the socket once, and find nothing more until the next call. */
-void ahead_once(struct ahead *a);
-/* Accepts NULL. */
-void ahead_free(struct ahead *a);
 
 /* --- requests (receive.c, request.c) --------------------------------------------------- */
 
@@ -120,7 +99,6 @@ struct http_request {
 	uint64_t asked_ns;             /* uv_hrtime() when the request was complete; 0: not yet */
 	const struct refusal *refusal; /* refuse with this; the body is discarded */
 	struct http_sink sink;         /* data NULL: the body is collected */
-	uv_poll_t *endless;            /* owned; NULL: libmicrohttpd reads the body */
 
 	struct header *headers;      /* owned; for the answer */
 	struct MHD_Response *answer; /* owned */
@@ -150,10 +128,6 @@ void request_watch(struct http_request *r);
 void request_resume(struct http_request *r);
 /* The client has disconnected, or the server closes. */
 void request_gone(struct http_request *r);
-
-/* --- bodies without an end (endless.c) ------------------------------------------------- */
-
-void endless_stop(struct http_request *r);
 
 /* --- takeover.c ------------------------------------------------------------------------ */
 
@@ -207,9 +181,7 @@ struct httpd {
 	size_t n_quiet;
 	size_t n_conns; /* including quiet ones */
 
-	size_t n_more;  /* connections with TLS that may have more to read without waiting */
-	bool moved;     /* GnuTLS got or sent bytes in the latest round */
-	bool delivered; /* the owner got a request in this wake-up */
+	bool moved; /* a request has made progress in the latest round */
 
 	int gone_epoll; /* notices waiting clients that disconnect */
 	uv_poll_t gone_poll;

@@ -55,8 +55,8 @@ void request_watch(struct http_request *r)
 	struct httpd *h = r->httpd;
 	struct epoll_event want = {.events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = r};
 
-	if (r->endless != NULL || (r->state == REQUEST_ASKED && r->gone == NULL)) {
-		return; /* endless.c notices it, or its owner answers in any case */
+	if (r->state == REQUEST_ASKED && r->gone == NULL) {
+		return; /* its owner answers in any case */
 	}
 	if (epoll_ctl(h->gone_epoll, EPOLL_CTL_ADD, r->conn->fd, &want) < 0) {
 		TRACE(&h->trace, TRACE_WARN, "http.watch",
@@ -69,7 +69,6 @@ void request_resume(struct http_request *r)
 	struct httpd *h = r->httpd;
 
 	if (r->suspended) {
-		endless_stop(r);
 		r->suspended = false;
 		DL_DELETE(h->suspended, r);
 		/* Fails if request_suspend() did not add it. */
@@ -168,7 +167,6 @@ void request_ask(struct http_request *r)
 	if (r->refusal != NULL) {
 		refuse(r, r->refusal);
 	} else {
-		h->delivered = true;
 		h->events.request(h->events.ctx, r);
 	}
 }
@@ -281,6 +279,7 @@ enum MHD_Result receive_called(void *arg, struct MHD_Connection *conn, const cha
 	struct http_request *r = *request;
 	size_t n = *len;
 
+	((struct httpd *)arg)->moved = true;
 	if (r == NULL) {
 		return begin(arg, conn, path, method, version, request);
 	}

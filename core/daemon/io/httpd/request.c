@@ -146,14 +146,10 @@ bool http_is_local(const struct http_request *r)
 	       uv_ip_name((struct sockaddr *)&own, to, sizeof to) == 0 && strcmp(from, to) == 0;
 }
 
-int http_fd(const struct http_request *r)
+bool http_is_certified(const struct http_request *r)
 {
-	return r->conn->fd;
-}
-
-bool http_is_current(const struct http_request *r)
-{
-	return r->conn->certs == r->httpd->certs;
+	return r->conn->tls != NULL && r->conn->certs == r->httpd->certs &&
+	       certs_verify(r->conn->tls);
 }
 
 gnutls_session_t http_tls(const struct http_request *r)
@@ -165,6 +161,13 @@ void http_trust(struct http_request *r)
 {
 	quiet_end(r->conn);
 	r->conn->trusted = true;
+}
+
+void http_receive(struct http_request *r, const struct http_sink *s)
+{
+	r->sink = *s;
+	/* Cannot fail: the option is known. */
+	(void)MHD_set_connection_option(r->conn->mhd, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
 }
 
 void http_distrust(struct http_request *r)

@@ -1,24 +1,17 @@
 /*
- * peers.h - streams between nodes, over one HTTP port.
+ * peers.h - frames between nodes, and requests, over one port.
  *
- * This node holds one `POST /peer` to each other node. Its chunked body never ends and carries
- * frames in one direction. libcurl (multi interface on the uv loop) sends, libmicrohttpd (external
- * epoll on the uv loop) receives as the bytes arrive. Both speak TLS 1.3 and prove by certificates
- * that they know the cluster's secret (peers/tls.h). Headers give the sender's id, the uuid of its
- * data directory and the format version. An id that the node does not admit gets 409, another
- * format 426; "100 Continue" admits the stream. A newer stream from the same id replaces the older
- * one.
+ * Two nodes share one channel (channel/channel.h), whichever has dialled. Both prove by
+ * certificates that they know the cluster's secret (peers/tls.h), and each admits the other by its
+ * id and the uuid of its data directory. If they do not reach each other, a third node forwards the
+ * channel.
  *
- * Happy path of a sender: CONNECT, STREAM. Failures: any error goes to WAIT and, after a short
- * growing pause (20 ms .. 500 ms), to CONNECT again. Frames sent while there is no stream are
- * dropped, as are frames beyond the buffer limit of a slow peer: the protocols above resend.
+ * Frames from one node arrive in the order in which it has sent them. Frames are dropped while
+ * there is no channel, and beyond the buffer limit of a slow peer: the protocols above resend.
  *
  * The same port serves other requests (POST /members …) through `request`. Their clients prove
  * themselves by a certificate too, or send the secret as a bearer token, which is compared in
  * constant time; a wrong one gets 401 and a trace line.
- *
- * Nodes of releases without TLS send streams in plain HTTP, with the secret as well. A node
- * answers them in kind, until peers_require_tls() is called.
  */
 #ifndef COORDFS_IO_PEERS_H
 #define COORDFS_IO_PEERS_H
@@ -39,8 +32,8 @@ struct peers_events {
 	bool (*admit)(void *ctx, uint64_t id, const uint8_t uuid[16]);
 	/* The body of one frame. `from` is the authenticated sender. */
 	void (*frame)(void *ctx, uint64_t from, const void *body, size_t len);
-	/* The peer has admitted a new stream from this node: frames sent from now on arrive, those
-	 * of an earlier stream may not have. */
+	/* There is a new channel to the peer: frames sent from now on arrive, those of an earlier
+	 * channel may not have. */
 	void (*up)(void *ctx, uint64_t id);
 	/* An authenticated request other than POST /peer, with its whole body (at most 1 MiB; a
 	 * larger one gets 413). Answer now or later, but not after peers_close(). */
@@ -68,29 +61,26 @@ struct peers_options {
 int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peers_events *events,
 	struct peers **ret_peers, char *err, size_t err_size);
 
-/* Use another secret, or several, as in peers_options. Streams that are open go on. */
+/* Use another secret, or several, as in peers_options. Channels that are open go on. */
 void peers_set_secret(struct peers *p, const char *secret);
 /* Is a thread making certificates of the new secret at this moment? */
 bool peers_are_renewing(const struct peers *p);
-/* All members speak TLS: from now on, accept plain HTTP only from this machine. May
- * be repeated. */
-void peers_require_tls(struct peers *p);
 /* This node's certificate, and the one by which clients recognise the nodes of this cluster.
  * Borrowed until the secret changes. */
 struct httpd_tls peers_tls(const struct peers *p);
 /* The certificate by which browsers recognise the nodes. Borrowed likewise. */
 const char *peers_browser_authority(const struct peers *p);
 
-/* Hold streams to exactly these servers, except this node. */
+/* Keep channels to these servers, except this node. Frames to others are dropped. */
 void peers_set(struct peers *p, const struct raft_config *config);
 /* Queue a whole frame (header and body; copied). It is sent at peers_flush(). */
 void peers_send(struct peers *p, uint64_t to, const void *frame, size_t len);
 /* End of a turn: send all queued frames, with one write for each peer. */
 void peers_flush(struct peers *p);
 
-/* For how long nothing has come from this server. UINT64_MAX: there is no stream to it. */
+/* For how long nothing has come from this server. UINT64_MAX: there is no channel to it. */
 uint64_t peers_silent_ms(const struct peers *p, uint64_t id);
-/* Why there is no stream to this server; of this node itself: why others cannot reach it. */
+/* Why there is no channel to this server; of this node itself: why others cannot reach it. */
 enum peer_fault peers_fault(const struct peers *p, uint64_t id);
 
 /* Send one HTTP request to any node, for joining and for tools. Blocks, so it must not be used on

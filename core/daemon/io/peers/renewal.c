@@ -2,8 +2,8 @@
  * renewal.c - changes the secret while everything runs.
  *
  * Making keys from a secret takes a few hundredths of a second, in which the node could not keep
- * its leases. So a thread makes them, and the loop then changes to them in one step. Streams go on,
- * because only members can have them; other connections must prove themselves again.
+ * its leases. So a thread makes them, and the loop then changes to them in one step. Channels go
+ * on, because only members can have them; other connections must prove themselves again.
  */
 #include "coordfs/util.h"
 #include "core/daemon/io/peers/internal.h"
@@ -39,23 +39,16 @@ static void make(uv_work_t *work)
 /* Change to what `r` has, which gets the former secret and certificates. */
 static void use(struct peers *p, struct renewal *r)
 {
-	struct curl_slist *headers = p->plain_headers;
 	struct tls tls = p->tls;
 	char *secret = p->secret;
-	struct peer_out *o, *next;
 	const char *wrong;
 
 	p->tls = r->tls;
 	p->secret = r->secret;
 	r->tls = tls;
 	r->secret = secret;
-	wrong = http_in_use_tls(p);
+	wrong = port_use_tls(p);
 	ASSERT(wrong == NULL); /* tls_init() has made it */
-	p->plain_headers = peer_out_headers(p, true);
-	HASH_ITER (hh, p->outs, o, next) {
-		peer_out_renew(o);
-	}
-	curl_slist_free_all(headers);
 	TRACE(&p->trace, TRACE_INFO, "secret.changed", "accepted=%d",
 		strchr(p->secret, '\n') != NULL ? 2 : 1);
 	if (p->events.renewed != NULL) {

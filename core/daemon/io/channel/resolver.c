@@ -1,9 +1,9 @@
 /*
- * resolver.c - looks up the host names of peers: see resolver.h.
+ * resolver.c - looks up the host names of nodes: see resolver.h.
  *
  * The threads are not those of libuv, because the end of the process would wait for these.
  */
-#include "core/daemon/io/peers/resolver.h"
+#include "core/daemon/io/channel/resolver.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -11,16 +11,24 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <uv.h>
 
 #include "coordfs/util.h"
 #include "core/daemon/io/identity.h"
 #include "core/daemon/io/listen.h"
+
+/* "HOST:PORT ADDRESS ADDRESS". Empty: no address is known. */
+struct resolved {
+	char text[1024]; /* arbitrary; further addresses are left out */
+};
 
 struct resolver {
 	char *dir; /* owned; may be NULL */
 	char file[32];
 	char addr[RAFT_ADDR_MAX];
 	char host[RAFT_ADDR_MAX];
+	int port;
+	bool numeric;          /* `host` is an address */
 	unsigned refs;         /* atomic */
 	bool pending;          /* atomic */
 	pthread_mutex_t mutex; /* for `known` */
@@ -41,31 +49,43 @@ static void load(struct resolver *r)
 		return;
 	}
 	if (fgets(text, sizeof r->known.text, f) == NULL || strncmp(text, r->addr, len) != 0 ||
-		text[len] != ':') {
+		text[len] != ' ') {
 		text[0] = '\0';
 	}
 	(void)fclose(f); /* only read from */
 }
 
+static bool parse(const char *ip, int port, struct sockaddr_storage *ret_addr)
+{
+	return uv_ip4_addr(ip, port, (struct sockaddr_in *)ret_addr) == 0 ||
+	       uv_ip6_addr(ip, port, (struct sockaddr_in6 *)ret_addr) == 0;
+}
+
 struct resolver *resolver_new(const char *dir, uint64_t id, const char *addr)
 {
 	struct resolver *r = xcalloc(1, sizeof *r);
-	struct in_addr ip;
-	const char *port;
+	struct sockaddr_storage ip;
+	const char *port = "0";
 
-	if (addr[0] == '[' || listen_split(addr, r->host, sizeof r->host, &port) < 0 ||
-		inet_pton(AF_INET, r->host, &ip) == 1) {
-		free(r);
-		return NULL;
-	}
+	(void)listen_split(addr, r->host, sizeof r->host, &port); /* else the name is unknown */
+	r->port = (int)strtol(port, NULL, 10);
+	r->numeric = parse(r->host, r->port, &ip);
 	(void)pthread_mutex_init(&r->mutex, NULL); /* cannot fail */
 	r->refs = 1;
 	(void)snprintf(r->addr, sizeof r->addr, "%s", addr);
 	(void)snprintf(r->file, sizeof r->file, "address.%" PRIu64, id);
-	if (dir != NULL) {
+	if (r->numeric) {
+		(void)snprintf(r->known.text, sizeof r->known.text, "%s %s", r->addr, r->host);
+	} else if (dir != NULL) {
 		r->dir = xstrdup(dir);
 		load(r);
 	}
+	return r;
+}
+
+struct resolver *resolver_ref(struct resolver *r)
+{
+	(void)__atomic_add_fetch(&r->refs, 1, __ATOMIC_RELAXED);
 	return r;
 }
 
@@ -82,15 +102,12 @@ static void print(const char *addr, const struct addrinfo *list, struct resolved
 {
 	char *at = stpcpy(ret_found->text, addr);
 	char ip[INET6_ADDRSTRLEN];
-	char separator = ':';
 
 	for (; list != NULL && at + sizeof ip + 3 < ret_found->text + sizeof ret_found->text;
 		list = list->ai_next) {
 		if (getnameinfo(list->ai_addr, list->ai_addrlen, ip, sizeof ip, NULL, 0,
 			    NI_NUMERICHOST) == 0) {
-			at += sprintf(
-				at, list->ai_family == AF_INET6 ? "%c[%s]" : "%c%s", separator, ip);
-			separator = ',';
+			at += sprintf(at, " %s", ip);
 		}
 	}
 }
@@ -130,13 +147,12 @@ void resolver_start(struct resolver *r)
 	sigset_t all, before;
 	pthread_t thread;
 
-	if (__atomic_exchange_n(&r->pending, true, __ATOMIC_ACQ_REL)) {
+	if (r->numeric || __atomic_exchange_n(&r->pending, true, __ATOMIC_ACQ_REL)) {
 		return;
 	}
-	(void)__atomic_add_fetch(&r->refs, 1, __ATOMIC_RELAXED);
 	(void)sigfillset(&all); /* these cannot fail */
 	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
-	if (pthread_create(&thread, NULL, look_up, r) == 0) {
+	if (pthread_create(&thread, NULL, look_up, resolver_ref(r)) == 0) {
 		(void)pthread_detach(thread);
 	} else { /* the next attempt to connect tries again */
 		r->pending = false;
@@ -145,12 +161,22 @@ void resolver_start(struct resolver *r)
 	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
-bool resolver_get(struct resolver *r, struct resolved *ret_known)
+bool resolver_is_busy(struct resolver *r)
 {
-	bool pending = __atomic_load_n(&r->pending, __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&r->pending, __ATOMIC_ACQUIRE);
+}
+
+bool resolver_address(struct resolver *r, size_t i, struct sockaddr_storage *ret_addr)
+{
+	struct resolved known;
+	char *rest = known.text;
+	const char *ip = NULL;
 
 	(void)pthread_mutex_lock(&r->mutex); /* these cannot fail */
-	*ret_known = r->known;
+	known = r->known;
 	(void)pthread_mutex_unlock(&r->mutex);
-	return pending;
+	for (size_t word = 0; word <= i + 1; word++) {
+		ip = strsep(&rest, " \n");
+	}
+	return ip != NULL && parse(ip, r->port, ret_addr);
 }

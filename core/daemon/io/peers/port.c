@@ -1,22 +1,19 @@
 /*
- * http_in.c - requests that come in: authentication and streams.
+ * port.c - who may come in at the node's port: requests, and channels until their Hello.
  *
- * Failures: an error in the header is answered before the body is read, and the connection is
- * closed.
- *
- * Nodes of releases without TLS send plain HTTP with the secret. When all members speak TLS, plain
- * HTTP is left to programs on the same machine (peers_require_tls()).
+ * Failures: an error in the header of a request is answered before the body is read, and the
+ * connection is closed. Plain HTTP is only for programs on the same machine.
  */
 #include <errno.h>
 #include <microhttpd.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/peers/internal.h"
 #include "core/daemon/io/secret.h"
-#include "core/wire.h"
 
 /* Strangers have `quiet_ms` for their first byte, and as long for the rest of the header. */
 static const struct httpd_limits limits = {
@@ -32,28 +29,35 @@ struct in_denial {
 	UT_hash_handle hh;
 };
 
+/* A channel that has sent no Hello yet. There are as many at most as quiet HTTP connections. */
+struct stranger {
+	struct peers *peers; /* borrowed */
+	struct channel *channel;
+	struct stranger *prev, *next; /* port.strangers */
+};
+
 static const struct refusal no_secret = {
 	MHD_HTTP_UNAUTHORIZED, "unauthorized", "Authorization: Bearer SECRET is missing or wrong"};
 static const struct refusal no_trust = {MHD_HTTP_UNAUTHORIZED, "unauthorized",
 	"it has broken off the TLS handshake: its secret may be another one"};
+static const struct refusal no_certificate = {
+	MHD_HTTP_UNAUTHORIZED, "unauthorized", "it has no certificate of this cluster"};
 static const struct refusal not_encrypted = {MHD_HTTP_UPGRADE_REQUIRED, "not_encrypted",
 	"plain HTTP is only for programs on the same machine: use https"};
 static const struct refusal bad_identity = {MHD_HTTP_BAD_REQUEST, "bad_request",
-	"X-Coordfs-Id or X-Coordfs-Uuid is missing or malformed"};
-static const struct refusal other_format = {MHD_HTTP_UPGRADE_REQUIRED, "format",
-	"X-Coordfs-Format is missing or not the one of this node"};
+	"the id or the uuid of the node is missing or malformed"};
+static const struct refusal other_format = {
+	MHD_HTTP_UPGRADE_REQUIRED, "format", "the format is missing or not the one of this node"};
 static const struct refusal not_admitted = {MHD_HTTP_CONFLICT, "not_admitted",
 	"this id and data directory are not a member of the cluster"};
 static const struct refusal misdirected = {MHD_HTTP_MISDIRECTED_REQUEST, "misdirected",
-	"the stream is meant for another node, whose address this is not"};
-static const struct refusal not_post = {
-	MHD_HTTP_METHOD_NOT_ALLOWED, "method_not_allowed", "/peer takes POST only"};
+	"the channel is meant for another node, whose address this is not"};
 static const struct refusal stopping = {
 	MHD_HTTP_SERVICE_UNAVAILABLE, "shutdown", "this node is stopping"};
 
 /* --- denials ----------------------------------------------------------------------------- */
 
-static void denials_forget(struct http_in *in, uint64_t older_than_ms)
+static void denials_forget(struct port *in, uint64_t older_than_ms)
 {
 	struct in_denial *d, *next;
 
@@ -67,7 +71,7 @@ static void denials_forget(struct http_in *in, uint64_t older_than_ms)
 
 /* Trace one denial per second and address: a wrong secret must be visible, but must not fill the
  * disk. */
-static bool denial_is_news(struct http_in *in, const char *addr, uint64_t now_ms)
+static bool denial_is_news(struct port *in, const char *addr, uint64_t now_ms)
 {
 	struct in_denial *d;
 
@@ -94,7 +98,7 @@ static void trace_denial(
 {
 	char name[TRACE_NAME_BYTES(DENIED_PATH_MAX)];
 
-	if (denial_is_news(&p->in, addr, uv_now(p->loop))) {
+	if (denial_is_news(&p->port, addr, uv_now(p->loop))) {
 		TRACE(&p->trace, TRACE_WARN, "http.denied",
 			"addr=%s path=%s status=%u reason=\"%s\"", addr,
 			trace_name(name, path, strnlen(path, DENIED_PATH_MAX)), why->status,
@@ -122,75 +126,124 @@ static void on_distrusted(void *ctx, const char *addr)
 	trace_denial(ctx, addr, "", &no_trust);
 }
 
+/* --- other nodes ------------------------------------------------------------------------- */
+
+/* Returns why a node that has shown its certificate is refused, or NULL. */
+static const struct refusal *check_node(struct peers *p, const Channel__Hello *hello)
+{
+	if (hello->format != WIRE_FORMAT) {
+		return &other_format;
+	}
+	if (hello->id == 0 || hello->uuid.len != sizeof p->uuid) {
+		return &bad_identity;
+	}
+	if (hello->id == p->id || !p->events.admit(p->events.ctx, hello->id, hello->uuid.data)) {
+		return &not_admitted;
+	}
+	return hello->to == p->id || hello->via == p->id ? NULL : &misdirected;
+}
+
+void port_turn_away(struct channel *c, unsigned status)
+{
+	Channel__Welcome refusal = CHANNEL__WELCOME__INIT;
+
+	refusal.status = status;
+	channel_send_message(c, &refusal.base);
+	channel_flush(c);
+	channel_close(c);
+}
+
+/* Frees the stranger, and returns its channel. */
+static struct channel *stranger_end(struct stranger *s)
+{
+	struct channel *c = s->channel;
+
+	DL_DELETE(s->peers->port.strangers, s);
+	s->peers->port.n_strangers--;
+	free(s);
+	return c;
+}
+
+static void on_hello(void *ctx, struct channel *c, const void *body, size_t len)
+{
+	struct peers *p = ((struct stranger *)ctx)->peers;
+	Channel__Hello *hello = channel__hello__unpack(NULL, len, body);
+	const struct refusal *why = !channel_is_certified(c, p->certs) ? &no_certificate
+				    : hello == NULL                    ? &bad_identity
+								       : check_node(p, hello);
+
+	(void)stranger_end(ctx);
+	if (why != NULL) {
+		trace_denial(p, channel_addr(c), "/peer", why);
+		port_turn_away(c, why->status);
+	} else if (hello->to == p->id) {
+		peer_accept(peer_get(p, hello->id), c, hello);
+	} else {
+		forward_begin(p, c, hello->to, body, len);
+	}
+	channel__hello__free_unpacked(hello, NULL);
+}
+
+static void on_stranger_ended(
+	void *ctx, struct channel *c, enum peer_fault fault, const char *reason)
+{
+	if (fault == PEER_OTHER_SECRET) {
+		on_distrusted(((struct stranger *)ctx)->peers, channel_addr(c));
+	}
+	(void)stranger_end(ctx);
+}
+
+/* httpd_events.divert */
+static int on_divert(void *ctx, int fd)
+{
+	static const struct channel_events events = {.frame = on_hello, .ended = on_stranger_ended};
+	struct peers *p = ctx;
+	struct stranger *s;
+	int wanted = channel_is_wanted(fd);
+
+	if (wanted != 1) {
+		return wanted;
+	}
+	if (p->port.n_strangers == limits.quiet_max) {
+		channel_close(stranger_end(p->port.strangers));
+	}
+	s = xcalloc(1, sizeof *s);
+	s->peers = p;
+	s->channel = channel_accept(p->loop, fd, p->certs, &events, s);
+	DL_APPEND(p->port.strangers, s);
+	p->port.n_strangers++;
+	return 1;
+}
+
 /* --- requests ---------------------------------------------------------------------------- */
 
-static bool parse_number(const char *text, uint64_t *ret_value)
+/* 0: there is no such header, or it has no number. */
+static uint64_t number_in(const struct http_request *r, const char *header)
 {
-	char *end;
+	const char *text = http_header(r, header);
 
-	if (text == NULL || text[0] < '0' || text[0] > '9') {
-		return false;
-	}
-	errno = 0;
-	*ret_value = strtoull(text, &end, 10);
-	return errno == 0 && *end == '\0';
+	return text != NULL ? strtoull(text, NULL, 10) : 0;
 }
 
-static int hex_digit(char c)
-{
-	static const char digits[] = "0123456789abcdef";
-	const char *at = c == '\0' ? NULL : strchr(digits, c);
-
-	return at == NULL ? -1 : (int)(at - digits);
-}
-
-static bool parse_uuid(const char *text, uint8_t ret_uuid[16])
-{
-	if (text == NULL || strlen(text) != 32) {
-		return false;
-	}
-	for (size_t i = 0; i < 16; i++) {
-		int high = hex_digit(text[2 * i]);
-		int low = hex_digit(text[2 * i + 1]);
-
-		if (high < 0 || low < 0) {
-			return false;
-		}
-		ret_uuid[i] = (uint8_t)(high << 4 | low);
-	}
-	return true;
-}
-
-static bool has_certificate(const struct http_request *r)
-{
-	gnutls_session_t tls = http_tls(r);
-	unsigned problems;
-
-	return tls != NULL && http_is_current(r) &&
-	       gnutls_certificate_verify_peers2(tls, &problems) == 0 && problems == 0;
-}
-
+/* From a node of a release without channels. */
 static void stream_begin(struct peers *p, struct http_request *r)
 {
-	uint64_t id, format, to;
-	uint8_t uuid[16];
+	const char *hex = http_header(r, "X-Coordfs-Uuid");
+	uint8_t uuid[sizeof p->uuid];
+	Channel__Hello hello = {.format = (uint32_t)number_in(r, "X-Coordfs-Format"),
+		.id = number_in(r, "X-Coordfs-Id"),
+		.uuid = {.data = uuid, .len = sizeof uuid},
+		.to = p->id};
+	const struct refusal *why;
 
-	if (strcmp(http_method(r), MHD_HTTP_METHOD_POST) != 0) {
-		refuse(r, &not_post);
-	} else if (!parse_number(http_header(r, "X-Coordfs-Format"), &format) ||
-		   format != WIRE_FORMAT) {
-		deny(p, r, &other_format);
-	} else if (!parse_number(http_header(r, "X-Coordfs-Id"), &id) || id == 0 ||
-		   !parse_uuid(http_header(r, "X-Coordfs-Uuid"), uuid)) {
-		deny(p, r, &bad_identity);
-	} else if (id == p->id || !p->events.admit(p->events.ctx, id, uuid)) {
-		deny(p, r, &not_admitted);
-	} else if (parse_number(http_query(r, "to"), &to) && to != p->id) {
-		deny(p, r, &misdirected);
+	if (hex == NULL || gnutls_hex2bin(hex, strlen(hex), uuid, &hello.uuid.len) < 0) {
+		hello.uuid.len = 0;
+	}
+	why = http_tls(r) == NULL ? &not_encrypted : check_node(p, &hello);
+	if (why != NULL) {
+		deny(p, r, why);
 	} else {
-		stream_in_new(p, id, r);
-		TRACE(&p->trace, TRACE_DEBUG, "stream.open", "from=%" PRIu64, id);
-		peers_nudge(p, id);
+		one_way_accept(peer_get(p, hello.id), r);
 	}
 }
 
@@ -220,11 +273,11 @@ static bool on_begin(void *ctx, struct http_request *r)
 
 	if (p->closing) {
 		refuse(r, &stopping);
-	} else if (p->requires_tls && http_tls(r) == NULL && !http_is_local(r)) {
+	} else if (http_tls(r) == NULL && !http_is_local(r)) {
 		deny(p, r, &not_encrypted);
 	} else if (guest_may_ask(http_path(r))) {
 		answer_guest(p, r);
-	} else if (!has_certificate(r) && !secret_among(p->secret, http_bearer(r))) {
+	} else if (!http_is_certified(r) && !secret_among(p->secret, http_bearer(r))) {
 		http_answer_header(r, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer");
 		deny(p, r, &no_secret);
 	} else {
@@ -251,41 +304,38 @@ static void on_request(void *ctx, struct http_request *r)
 	}
 }
 
-/* httpd_events.ran */
-static void on_ran(void *ctx)
-{
-	peers_announce(ctx);
-}
-
 /* --- open and close ---------------------------------------------------------------------- */
 
-const char *http_in_use_tls(struct peers *p)
+const char *port_use_tls(struct peers *p)
 {
 	const struct httpd_tls tls = tls_shown(&p->tls);
+	int rc;
 
-	return httpd_set_tls(p->in.httpd, &tls);
+	certs_unref(TAKE(p->certs));
+	rc = certs_new(&tls, &p->certs);
+	return rc < 0 ? gnutls_strerror(rc) : httpd_set_tls(p->port.httpd, &tls);
 }
 
-int http_in_open(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size)
 {
 	const struct httpd_events events = {.ctx = p,
 		.begin = on_begin,
 		.request = on_request,
 		.distrusted = on_distrusted,
-		.ran = on_ran};
+		.divert = on_divert};
 	int fd = listen_open(listen_addr, err, err_size);
 	const char *wrong;
 
 	if (fd < 0) {
 		return fd;
 	}
-	p->in.httpd = httpd_new(p->loop, fd, &limits, &events, &p->trace);
-	if (p->in.httpd == NULL) {
+	p->port.httpd = httpd_new(p->loop, fd, &limits, &events, &p->trace);
+	if (p->port.httpd == NULL) {
 		(void)close(fd); /* only listened on */
 		(void)snprintf(err, err_size, "cannot start the HTTP server");
 		return -ENOMEM;
 	}
-	wrong = http_in_use_tls(p);
+	wrong = port_use_tls(p);
 	if (wrong != NULL) {
 		(void)snprintf(err, err_size, "cannot use TLS: %s", wrong);
 		return -ENOTSUP;
@@ -293,8 +343,11 @@ int http_in_open(struct peers *p, const char *listen_addr, char *err, size_t err
 	return 0;
 }
 
-void http_in_close(struct peers *p, void (*closed)(void *arg))
+void port_close(struct peers *p, void (*closed)(void *arg))
 {
-	httpd_close(p->in.httpd, closed, p);
-	denials_forget(&p->in, NEVER);
+	httpd_close(p->port.httpd, closed, p);
+	while (p->port.strangers != NULL) {
+		channel_close(stranger_end(p->port.strangers));
+	}
+	denials_forget(&p->port, UINT64_MAX);
 }

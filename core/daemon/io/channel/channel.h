@@ -1,0 +1,74 @@
+/*
+ * channel.h - a TLS connection that carries frames in both directions, on libuv and GnuTLS.
+ *
+ * A channel knows nothing of members or clients. Its owner decides from the first frame and the
+ * certificate who is at the other end, and then calls channel_admit(). Until then, frames are small
+ * and the channel has ten seconds.
+ *
+ * Happy path: RESOLVING, CONNECTING (both only for the side that dials), HANDSHAKE, OPEN.
+ * Failures: `ended` is called once, from the loop, and the channel is gone. Frames that were under
+ * way are lost; those that have arrived are a prefix of those that were sent. A stalled connection
+ * is ended long before TCP would end it: after a partition heals the nodes must talk again soon,
+ * and by then TCP's own retransmissions are seconds apart.
+ *
+ * Channels share a port with HTTP. They are told apart by the protocol that the dialler names in
+ * its ClientHello (ALPN, RFC 7301).
+ */
+#ifndef COORDFS_IO_CHANNEL_H
+#define COORDFS_IO_CHANNEL_H
+
+#include <protobuf-c/protobuf-c.h>
+#include <uv.h>
+
+#include "core/base/env.h"
+#include "core/daemon/io/channel/resolver.h"
+#include "core/daemon/io/httpd/certs.h"
+
+struct channel;
+
+/* Each may close any channel. */
+struct channel_events {
+	/* The handshake is complete. NULL: not wanted. */
+	void (*opened)(void *ctx, struct channel *c);
+	/* The body of a frame. Unless channel_is_framed(): any bytes, as they arrive. */
+	void (*frame)(void *ctx, struct channel *c, const void *body, size_t len);
+	/* The channel is closed already, and may only be compared and asked for its address. */
+	void (*ended)(void *ctx, struct channel *c, enum peer_fault fault, const char *reason);
+};
+
+/* Connects to the first address of `to` that answers. If `certs` has an authority, the other side
+ * must show a certificate of it. `events` is borrowed for good. */
+struct channel *channel_dial(uv_loop_t *loop, struct resolver *to, struct certs *certs,
+	const struct channel_events *events, void *ctx);
+/* Does the connection `fd`, from which nothing was read yet, ask for a channel? 1, 0, or -EAGAIN:
+ * that shows when more bytes have come. */
+int channel_is_wanted(int fd);
+/* Takes `fd`. The other side may show any certificate, or none. */
+struct channel *channel_accept(uv_loop_t *loop, int fd, struct certs *certs,
+	const struct channel_events *events, void *ctx);
+/* The other side has proved itself: lifts the time limit, allows frames of `frame_bytes_max`, and
+ * sends further events to `events`. */
+void channel_admit(
+	struct channel *c, size_t frame_bytes_max, const struct channel_events *events, void *ctx);
+/* Drops what the kernel has not taken yet. No event follows. Accepts NULL. */
+void channel_close(struct channel *c);
+
+/* Once it is open. These three copy into a queue without a limit: see channel_queued(). */
+void channel_send(struct channel *c, const void *whole_frames, size_t len);
+void channel_send_body(struct channel *c, const void *body, size_t len);
+void channel_send_message(struct channel *c, const ProtobufCMessage *message);
+/* Writes the queue now, and later what the kernel has no room for. Calls no event. */
+void channel_flush(struct channel *c);
+size_t channel_queued(const struct channel *c);
+
+/* false: the other side does not know channels, and takes this one for HTTPS. */
+bool channel_is_framed(const struct channel *c);
+/* Has the other side shown a certificate of the authority of `certs`, with which the channel
+ * began? */
+bool channel_is_certified(const struct channel *c, const struct certs *certs);
+/* What a channel that is not admitted yet has waited for for long; otherwise PEER_WELL. */
+enum peer_fault channel_delay(const struct channel *c);
+/* The IP address of the other side. */
+const char *channel_addr(const struct channel *c);
+
+#endif

@@ -1,0 +1,62 @@
+/*
+ * internal.h - what the files behind channel.h share.
+ *
+ *   channel.c   the socket: connects, reads, writes, and notices stalls
+ *   session.c   TLS, which reads from and writes to memory only
+ */
+#ifndef COORDFS_IO_CHANNEL_INTERNAL_H
+#define COORDFS_IO_CHANNEL_INTERNAL_H
+
+#include <netinet/in.h>
+
+#include "coordfs/util.h"
+#include "core/daemon/io/channel/channel.h"
+#include "core/daemon/io/channel/frames.h"
+
+#define RECORD_BYTES (16u << 10) /* of TLS, at most (RFC 8446, 5.1) */
+
+enum channel_state {
+	CHANNEL_RESOLVING,
+	CHANNEL_CONNECTING,
+	CHANNEL_HANDSHAKE,
+	CHANNEL_OPEN,
+	CHANNEL_CLOSED, /* freed when `timer` has closed */
+};
+
+struct channel {
+	enum channel_state state;
+	const struct channel_events *events;
+	void *ctx;
+	bool admitted;
+	uv_timer_t timer;  /* stands still while an admitted channel has nothing under way */
+	uint64_t since_ms; /* when the lookup, the attempt to connect, or the connection began */
+	uint64_t acked_ms; /* the last check that found all bytes acknowledged, or a recent ack */
+	uint64_t wrote_ms; /* when the kernel last took bytes, or none were waiting */
+
+	struct resolver *resolver; /* one reference; NULL: the other side has dialled */
+	size_t n_tried;            /* of its addresses */
+	char addr[INET6_ADDRSTRLEN];
+	int fd;
+	uv_poll_t *poll; /* owned; NULL: there is no socket */
+	int polled;      /* the events that `poll` waits for */
+
+	struct certs *certs; /* one reference */
+	gnutls_session_t tls;
+	bool framed;
+	const uint8_t *input; /* received bytes that GnuTLS has not read yet; borrowed */
+	size_t input_len;
+	struct frames frames;
+	struct fifo plain;  /* not encrypted yet */
+	struct fifo cipher; /* not written yet */
+};
+
+/* Closes the channel, and tells its owner. */
+void channel_end(struct channel *c, enum peer_fault fault, const char *reason);
+
+void session_begin(struct channel *c);
+/* Passes all of the bytes to TLS, and calls the events that follow from them. */
+void session_feed(struct channel *c, const uint8_t *data, size_t len);
+/* Moves some records from `plain` to `cipher`. false: the session is broken. */
+bool session_encrypt(struct channel *c);
+
+#endif

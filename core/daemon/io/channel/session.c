@@ -1,0 +1,181 @@
+/*
+ * session.c - the TLS session of a channel.
+ *
+ * GnuTLS reads from and writes to memory. So a wake-up costs one recv(2) and a flush one send(2),
+ * however many records they have, and GnuTLS never has to repeat a write.
+ */
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "core/daemon/io/channel/internal.h"
+
+#define PROTOCOL "coordfs/1"
+#define BATCH_BYTES (128u << 10) /* encrypted at once; arbitrary */
+
+/* RFC 8446, 4 and 5.1; RFC 7301, 3.1. */
+#define RECORD_HEADER_BYTES 5u
+#define HANDSHAKE_HEADER_BYTES 4u
+#define CONTENT_HANDSHAKE 0x16
+#define EXTENSION_ALPN 16u
+
+/* gnutls_ext_raw_process_func. A channel names one protocol; three bytes of lengths come first. */
+static int note_protocol(void *wanted, unsigned id, const unsigned char *data, unsigned len)
+{
+	if (id == EXTENSION_ALPN && len == 3 + strlen(PROTOCOL)) {
+		*(int *)wanted = memcmp(data + 3, PROTOCOL, strlen(PROTOCOL)) == 0;
+	}
+	return 0;
+}
+
+int channel_is_wanted(int fd)
+{
+	const unsigned headers = RECORD_HEADER_BYTES + HANDSHAKE_HEADER_BYTES;
+	uint8_t record[RECORD_HEADER_BYTES + RECORD_BYTES] = {0};
+	ssize_t n = recv(fd, record, sizeof record, MSG_PEEK);
+	unsigned len = RECORD_HEADER_BYTES + (unsigned)(record[3] << 8 | record[4]);
+	int wanted = 0;
+
+	if (n <= 0 || record[0] != CONTENT_HANDSHAKE || len > sizeof record) {
+		return 0;
+	}
+	if ((size_t)n < len) {
+		return -EAGAIN;
+	}
+	if (len > headers) { /* a malformed ClientHello is left to the HTTP server */
+		(void)gnutls_ext_raw_parse(&wanted, note_protocol,
+			&(gnutls_datum_t){record + headers, len - headers},
+			GNUTLS_EXT_RAW_FLAG_TLS_CLIENT_HELLO);
+	}
+	return wanted;
+}
+
+static ssize_t pull(gnutls_transport_ptr_t ptr, void *to, size_t len)
+{
+	struct channel *c = ptr;
+
+	if (c->input_len == 0) {
+		gnutls_transport_set_errno(c->tls, EAGAIN);
+		return -1;
+	}
+	len = MIN(len, c->input_len);
+	memcpy(to, c->input, len);
+	c->input += len;
+	c->input_len -= len;
+	return (ssize_t)len;
+}
+
+static ssize_t push(gnutls_transport_ptr_t ptr, const void *data, size_t len)
+{
+	fifo_append(&((struct channel *)ptr)->cipher, data, len);
+	return (ssize_t)len;
+}
+
+void session_begin(struct channel *c)
+{
+	static const gnutls_datum_t protocol = {
+		(uint8_t *)(uintptr_t)PROTOCOL, sizeof PROTOCOL - 1};
+	bool dials = c->resolver != NULL;
+	int rc = gnutls_init(&c->tls,
+		(dials ? GNUTLS_CLIENT : GNUTLS_SERVER) | GNUTLS_NONBLOCK | GNUTLS_NO_TICKETS);
+
+	/* These fail only without memory, like xmalloc(). X25519 is the fastest group. */
+	rc = rc < 0 ? rc
+		    : gnutls_priority_set_direct(c->tls,
+			      "NORMAL:-VERS-ALL:+VERS-TLS1.3:-GROUP-ALL:+GROUP-X25519", NULL);
+	rc = rc < 0 ? rc : gnutls_alpn_set_protocols(c->tls, &protocol, 1, 0);
+	ASSERT(rc == 0);
+	certs_use(c->certs, c->tls, dials);
+	gnutls_handshake_set_timeout(c->tls, 0); /* the channel has its own */
+	gnutls_transport_set_ptr(c->tls, c);
+	gnutls_transport_set_pull_function(c->tls, pull);
+	gnutls_transport_set_push_function(c->tls, push);
+}
+
+static void fail(struct channel *c, int error)
+{
+	bool distrusts = error == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR ||
+			 (error == GNUTLS_E_FATAL_ALERT_RECEIVED &&
+				 gnutls_alert_get(c->tls) == GNUTLS_A_BAD_CERTIFICATE);
+
+	(void)gnutls_alert_send_appropriate(c->tls, error); /* a courtesy */
+	fifo_fini(&c->plain);
+	channel_flush(c);
+	channel_end(c, distrusts ? PEER_OTHER_SECRET : PEER_BREAKS_OFF, gnutls_strerror(error));
+}
+
+static int shake_hands(struct channel *c)
+{
+	gnutls_datum_t protocol;
+	int rc = gnutls_handshake(c->tls);
+
+	if (rc == 0) {
+		c->state = CHANNEL_OPEN;
+		c->framed = gnutls_alpn_get_selected_protocol(c->tls, &protocol) == 0;
+		if (c->events->opened != NULL) {
+			c->events->opened(c->ctx, c);
+		}
+	}
+	channel_flush(c);
+	return rc;
+}
+
+static bool deliver(void *arg, const void *body, size_t len)
+{
+	struct channel *c = arg;
+
+	c->events->frame(c->ctx, c, body, len);
+	return c->state != CHANNEL_CLOSED;
+}
+
+static int read_record(struct channel *c)
+{
+	uint8_t data[RECORD_BYTES];
+	ssize_t n = gnutls_record_recv(c->tls, data, sizeof data);
+
+	if (n == 0) {
+		channel_end(c, PEER_BREAKS_OFF, "it has closed the connection");
+	} else if (n > 0 && !c->framed) {
+		(void)deliver(c, data, (size_t)n); /* the caller looks at the state */
+	} else if (n > 0 && frames_feed(&c->frames, data, (size_t)n, deliver, c) < 0) {
+		channel_end(c, PEER_OTHER_FORMAT, "the length of a frame is out of range");
+	}
+	return (int)MIN(n, 0);
+}
+
+/* GNUTLS_E_AGAIN does not mean that the input is used up: it also follows a KeyUpdate. */
+void session_feed(struct channel *c, const uint8_t *data, size_t len)
+{
+	c->input = data;
+	c->input_len = len;
+	do {
+		int rc = c->state == CHANNEL_HANDSHAKE ? shake_hands(c) : read_record(c);
+
+		if (rc < 0 && gnutls_error_is_fatal(rc)) {
+			fail(c, rc);
+		}
+	} while (c->state != CHANNEL_CLOSED && c->input_len > 0);
+}
+
+bool session_encrypt(struct channel *c)
+{
+	while (c->plain.len > 0 && c->cipher.len < BATCH_BYTES) {
+		ssize_t n = gnutls_record_send(
+			c->tls, c->plain.data + c->plain.head, MIN(c->plain.len, RECORD_BYTES));
+
+		if (n < 0) {
+			return false;
+		}
+		fifo_drop(&c->plain, (size_t)n);
+	}
+	return true;
+}
+
+bool channel_is_framed(const struct channel *c)
+{
+	return c->framed;
+}
+
+bool channel_is_certified(const struct channel *c, const struct certs *certs)
+{
+	return c->certs == certs && certs_verify(c->tls);
+}

@@ -1,0 +1,360 @@
+/*
+ * peer.c - the channel to one other node: dials it, accepts it, and replaces it.
+ *
+ * Both nodes dial while they have no direct channel. A node has one channel to a peer at a time,
+ * and closes it when it adopts another one. So a frame never overtakes an earlier one, and each
+ * loss is followed by `up`.
+ *
+ * Happy path: this node dials and sends a Hello; the peer adopts the channel and sends a Welcome;
+ * this node adopts it too. If two Hellos cross, both nodes keep the same one: see wins().
+ * Failures: the next attempt follows after a pause, which grows. If the peer's machine is not
+ * reached for a while, every other attempt asks a third node to forward the channel (forward.c).
+ * Direct attempts go on, and the first that succeeds replaces the forwarded channel.
+ */
+#include <microhttpd.h>
+
+#include "core/daemon/io/peers/internal.h"
+
+#define PAUSE_MIN_MS 20u
+#define PAUSE_MAX_MS 500u
+/* A channel that lived this long was healthy: the next pause is short. */
+#define HEALTHY_MS 1000u
+/* After a peer that this node does not admit. The right one dials by itself. */
+#define UNWELCOME_MS 10000u
+/* Longer than a restart, which is no reason to forward. */
+#define FORWARD_AFTER_MS 400u
+/* The peer may be down, and each attempt costs the third node a handshake. */
+#define FORWARD_PAUSE_MAX_MS 5000u
+/* TCP does not notice that the third node hangs. Nodes send a Contact every 2 s. */
+#define FORWARD_SILENT_MS 5000u
+#define DROP_WARN_EVERY_MS 1000u
+
+static void on_timer(uv_timer_t *timer);
+
+static uint64_t now_ms(const struct peer *o)
+{
+	return uv_now(o->peers->loop);
+}
+
+void peer_wake(struct peer *o, uint64_t in_ms)
+{
+	(void)uv_timer_start(&o->timer, on_timer, in_ms, 0); /* cannot fail: it is not closing */
+}
+
+/* The node with the higher id waits longer, so that their attempts seldom cross. */
+static void pause_and_dial(struct peer *o)
+{
+	peer_wake(o, o->pause_ms + (o->peers->id > o->id ? PAUSE_MIN_MS / 2 : 0));
+	o->pause_ms = MIN(2 * o->pause_ms, PAUSE_MAX_MS);
+}
+
+static void dial_close(struct peer *o)
+{
+	channel_close(TAKE(o->dial));
+	o->greeted = false;
+}
+
+/* --- the channel ------------------------------------------------------------------------- */
+
+static void announce(struct peer *o)
+{
+	if (o->channel != NULL && o->resolver != NULL && !o->announced && !o->peers->closing) {
+		o->announced = true;
+		o->peers->events.up(o->peers->events.ctx, o->id);
+	}
+}
+
+void peer_deliver(struct peer *o, const void *body, size_t len)
+{
+	o->heard_ms = now_ms(o);
+	if (!o->peers->closing) {
+		o->peers->events.frame(o->peers->events.ctx, o->id, body, len);
+	}
+}
+
+static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const char *reason)
+{
+	struct peer *o = ctx;
+
+	TRACE(&o->peers->trace, TRACE_INFO, "peer.down", "id=%" PRIu64 " addr=%s reason=\"%s\"",
+		o->id, o->addr, reason);
+	channel_close(TAKE(o->channel));
+	if (o->via == 0) {
+		o->fault = fault;
+	}
+	if (now_ms(o) - o->since_ms >= HEALTHY_MS) {
+		o->pause_ms = PAUSE_MIN_MS;
+	}
+	o->since_ms = now_ms(o);
+	o->forward_ms = o->since_ms + FORWARD_AFTER_MS;
+	pause_and_dial(o);
+}
+
+static void on_frame(void *ctx, struct channel *c, const void *body, size_t len)
+{
+	if (channel_is_framed(c)) {
+		peer_deliver(ctx, body, len);
+	} else {
+		on_ended(ctx, c, PEER_BREAKS_OFF, "it has ended the stream");
+	}
+}
+
+static void adopt(struct peer *o, struct channel *c, uint64_t via)
+{
+	static const struct channel_events events = {.frame = on_frame, .ended = on_ended};
+
+	dial_close(o);
+	channel_close(o->channel);
+	if (channel_is_framed(c)) {
+		one_way_end(o);
+	}
+	channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, o);
+	o->channel = c;
+	o->via = via;
+	o->announced = false;
+	o->since_ms = o->heard_ms = now_ms(o);
+	o->refused_status = 0;
+	TRACE(&o->peers->trace, TRACE_INFO, "peer.up", "id=%" PRIu64 " addr=%s tls=1 via=%" PRIu64,
+		o->id, o->resolver != NULL ? o->addr : channel_addr(c), via);
+	if (via != 0) {
+		peer_wake(o, PAUSE_MAX_MS);
+	}
+	announce(o);
+}
+
+bool peer_is_direct(const struct peer *o)
+{
+	return o->channel != NULL && o->via == 0 && channel_is_framed(o->channel);
+}
+
+/* Does this node's own Hello win against one that has crossed it? A direct one wins against a
+ * forwarded one, and otherwise that of the lower id. */
+static bool wins(const struct peer *o, const Channel__Hello *other)
+{
+	return (o->dial_via == 0) != (other->via == 0) ? o->dial_via == 0 : o->peers->id < o->id;
+}
+
+void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
+{
+	Channel__Welcome welcome = CHANNEL__WELCOME__INIT;
+
+	if ((o->greeted && wins(o, hello)) || hello->attempt == o->abandoned) {
+		port_turn_away(c, MHD_HTTP_SEE_OTHER);
+		return;
+	}
+	welcome.status = MHD_HTTP_OK;
+	welcome.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
+	welcome.abandoned = o->attempt;
+	channel_send_message(c, &welcome.base);
+	channel_flush(c);
+	o->peers->was_dialled = true;
+	adopt(o, c, hello->via);
+}
+
+void peer_send(struct peer *o, const void *frame, size_t len)
+{
+	size_t queued = channel_queued(o->channel);
+
+	if (queued + len <= o->peers->buffer_bytes_max) {
+		channel_send(o->channel, frame, len);
+		return;
+	}
+	o->dropped++;
+	if (now_ms(o) - o->dropped_ms >= DROP_WARN_EVERY_MS) {
+		TRACE(&o->peers->trace, TRACE_WARN, "peer.overflow",
+			"id=%" PRIu64 " waiting_bytes=%zu dropped_frames=%" PRIu64, o->id, queued,
+			o->dropped);
+		o->dropped_ms = now_ms(o);
+		o->dropped = 0;
+	}
+}
+
+/* --- dialling ---------------------------------------------------------------------------- */
+
+static void dial(struct peer *o, const struct peer *via);
+
+/* The node warns of a peer that it does not reach for long (core/reports/reach.c). */
+static void refused(struct peer *o, unsigned status)
+{
+	static const struct {
+		unsigned status;
+		enum peer_fault fault;
+		const char *reason;
+	} known[] = {
+		{401, PEER_OTHER_SECRET, "its secret is another one"},
+		{409, PEER_NOT_ADMITTED,
+			"it does not admit this node (removed, or another data directory)"},
+		{426, PEER_OTHER_FORMAT, "it speaks another format"},
+		{0, PEER_NO_NODE, "it answers as no node of ours does"},
+	};
+	size_t i = 0;
+
+	dial_close(o);
+	peer_wake(o, PAUSE_MAX_MS);
+	if (o->dial_via != 0 || status == MHD_HTTP_SEE_OTHER) {
+		return;
+	}
+	while (known[i].status != status && known[i].status != 0) {
+		i++;
+	}
+	o->fault = known[i].fault;
+	if (status != o->refused_status) {
+		o->refused_status = status;
+		TRACE(&o->peers->trace, TRACE_INFO, "peer.refused",
+			"id=%" PRIu64 " addr=%s status=%u reason=\"%s\", retrying", o->id, o->addr,
+			status, known[i].reason);
+	}
+}
+
+/* The next node after the one that was asked last, among those that this node reaches itself. */
+static const struct peer *next_forwarder(struct peer *o)
+{
+	const struct peer *best = NULL;
+
+	for (const struct peer *x = o->peers->all; x != NULL; x = x->hh.next) {
+		if (x->resolver != NULL && peer_is_direct(x) &&
+			(best == NULL || x->id - o->forwarder - 1 < best->id - o->forwarder - 1)) {
+			best = x;
+		}
+	}
+	o->forwarder = best != NULL ? best->id : 0;
+	return best;
+}
+
+static void on_dial_ended(void *ctx, struct channel *c, enum peer_fault fault, const char *reason)
+{
+	struct peer *o = ctx;
+	const struct peer *via = NULL;
+
+	if (fault == PEER_OTHER_SECRET) {
+		refused(o, MHD_HTTP_UNAUTHORIZED); /* this node refuses the peer, for that reason */
+		return;
+	}
+	dial_close(o);
+	if (o->dial_via == 0) {
+		o->fault = fault;
+		TRACE(&o->peers->trace, TRACE_DEBUG, "peer.down",
+			"id=%" PRIu64 " addr=%s reason=\"%s\"", o->id, o->addr, reason);
+		via = o->channel == NULL && now_ms(o) >= o->forward_ms ? next_forwarder(o) : NULL;
+	}
+	if (via != NULL) {
+		o->forward_ms =
+			now_ms(o) + MIN((now_ms(o) - o->since_ms) / 4, FORWARD_PAUSE_MAX_MS);
+		dial(o, via);
+	} else {
+		pause_and_dial(o);
+	}
+}
+
+static void on_dial_opened(void *ctx, struct channel *c)
+{
+	struct peer *o = ctx;
+	Channel__Hello hello = CHANNEL__HELLO__INIT;
+
+	hello.format = WIRE_FORMAT;
+	hello.id = o->peers->id;
+	hello.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
+	hello.to = o->id;
+	hello.via = o->dial_via;
+	hello.attempt = o->attempt = uv_hrtime();
+	if (channel_is_framed(c)) {
+		o->greeted = true;
+		channel_send_message(c, &hello.base);
+	} else if (o->dial_via == 0) {
+		one_way_greet(c, &hello);
+	} else {
+		refused(o, MHD_HTTP_NOT_IMPLEMENTED);
+	}
+}
+
+static void on_dial_answered(void *ctx, struct channel *c, const void *body, size_t len)
+{
+	struct peer *o = ctx;
+	struct peers *p = o->peers;
+	bool framed = channel_is_framed(c);
+	Channel__Welcome *w = framed ? channel__welcome__unpack(NULL, len, body) : NULL;
+	unsigned status = !framed ? one_way_status(body, len) : w != NULL ? w->status : 0;
+
+	if (status != (framed ? MHD_HTTP_OK : MHD_HTTP_CONTINUE)) {
+		refused(o, status);
+	} else if (w != NULL && (w->uuid.len != sizeof p->uuid ||
+					!p->events.admit(p->events.ctx, o->id, w->uuid.data))) {
+		dial_close(o);
+		o->fault = PEER_BREAKS_OFF; /* its own attempts are refused, and its log says why */
+		peer_wake(o, UNWELCOME_MS);
+	} else {
+		o->abandoned = w != NULL ? w->abandoned : 0;
+		adopt(o, TAKE(o->dial), o->dial_via);
+	}
+	channel__welcome__free_unpacked(w, NULL);
+}
+
+static void dial(struct peer *o, const struct peer *via)
+{
+	static const struct channel_events events = {
+		.opened = on_dial_opened, .frame = on_dial_answered, .ended = on_dial_ended};
+
+	o->dial_via = via != NULL ? via->id : 0;
+	o->dial = channel_dial(
+		o->peers->loop, (via != NULL ? via : o)->resolver, o->peers->certs, &events, o);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct peer *o = timer->data;
+
+	if (o->channel != NULL && o->via != 0 && now_ms(o) - o->heard_ms >= FORWARD_SILENT_MS) {
+		on_ended(o, o->channel, PEER_MUTE, "nothing is forwarded");
+	} else if (o->resolver == NULL && o->channel == NULL && o->one_way == NULL) {
+		peer_free(o);
+	} else {
+		if (o->resolver != NULL && o->dial == NULL && (o->channel == NULL || o->via != 0)) {
+			dial(o, NULL);
+		}
+		announce(o);
+	}
+}
+
+/* --- life -------------------------------------------------------------------------------- */
+
+struct peer *peer_find(const struct peers *p, uint64_t id)
+{
+	struct peer *o;
+
+	HASH_FIND(hh, p->all, &id, sizeof id, o);
+	return o;
+}
+
+struct peer *peer_get(struct peers *p, uint64_t id)
+{
+	struct peer *o = peer_find(p, id);
+
+	if (o == NULL) {
+		o = xcalloc(1, sizeof *o);
+		o->peers = p;
+		o->id = id;
+		o->pause_ms = PAUSE_MIN_MS;
+		o->since_ms = now_ms(o);
+		o->forward_ms = o->since_ms + FORWARD_AFTER_MS;
+		(void)uv_timer_init(p->loop, &o->timer); /* cannot fail */
+		o->timer.data = o;
+		peer_wake(o, 0);
+		HASH_ADD(hh, p->all, id, sizeof o->id, o);
+	}
+	return o;
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+	free(timer->data);
+}
+
+void peer_free(struct peer *o)
+{
+	HASH_DELETE(hh, o->peers->all, o);
+	dial_close(o);
+	channel_close(TAKE(o->channel));
+	one_way_end(o);
+	resolver_unref(o->resolver);
+	uv_close((uv_handle_t *)&o->timer, on_closed);
+}
