@@ -10,14 +10,8 @@ io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.
-<<<<<<< HEAD
-io_readers = files('client_token.c', 'identity.c', 'redis/text.c')
+io_readers = files('channel/frames.c', 'client_token.c', 'identity.c', 'redis/text.c')
 io_reader_deps = [dep_cjson, dep_hiredis, dep_nettle, dep_curves]
-lib_io = static_library('io', io_sources, io_readers,
-  include_directories: inc, dependencies: [dep_uv, dep_curl, dep_ssl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
-=======
-io_readers = files('channel/frames.c', 'identity.c', 'redis/text.c')
-io_reader_deps = [dep_cjson, dep_hiredis]
 hello_pb = custom_target('hello.pb-c',
   input: 'channel/hello.proto',
   output: ['hello.pb-c.c', 'hello.pb-c.h'],
@@ -27,5 +21,4 @@ dep_hello = declare_dependency(sources: hello_pb[1])
 lib_hello = static_library('hello', hello_pb, dependencies: dep_protobuf, c_args: ['-w'])
 lib_io = static_library('io', io_sources, io_readers, hello_pb[1], link_whole: lib_hello,
   include_directories: inc, dependencies: [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
->>>>>>> a32048a (peers: one channel for both directions, on GnuTLS)
   c_args: strict_args)
