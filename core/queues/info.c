@@ -1,5 +1,5 @@
 /*
- * info.c - queues and messages, as this node's memory has them.
+ * info.c - queues, as this node's memory has them.
  */
 #include "core/queues/internal.h"
 
@@ -103,57 +103,6 @@ bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *r
 	*cursor = q->serial;
 	queue_describe(n, q, ret_info);
 	return true;
-}
-
-static struct core_message queue_show_message(const struct queue *q, const struct message *m)
-{
-	const struct label *l = queue_label(q, m->id);
-	const struct retry *r = queue_retry(q, m->id);
-	struct core_message shown = {.id = m->id,
-		.public_id = m->id,
-		.deliveries = m->deliveries,
-		.data = m->data,
-		.len = m->len,
-		.away = is_stored(&m->stored)};
-
-	if (l != NULL) {
-		shown.public_id = l->public_id;
-		shown.key = (struct core_bytes){l->key, l->key_len};
-	}
-	if (r != NULL) {
-		shown.due_unix_ms =
-			r->failed_unix_ms + MIN(r->delay_ms, UINT64_MAX - r->failed_unix_ms);
-	}
-	return shown;
-}
-
-uint64_t core_queue_place(struct core *c, uint64_t queue, uint64_t public_id)
-{
-	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, queue);
-	struct message m;
-
-	return q != NULL && queue_message_known_as(q, public_id, &m) ? m.id : public_id;
-}
-
-bool core_queue_peek(
-	struct core *c, uint64_t queue, uint64_t after, struct core_message *ret_message)
-{
-	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, queue);
-	struct message m;
-
-	if (q == NULL || !queue_message_from(q, after + 1, &m)) {
-		return false;
-	}
-	*ret_message = queue_show_message(q, &m);
-	return true;
-}
-
-bool core_queue_seek(
-	struct core *c, uint64_t queue, uint64_t offset, uint64_t *ret_id, size_t *ret_at)
-{
-	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, queue);
-
-	return q != NULL && queue_line_at(q, offset, ret_id, ret_at);
 }
 
 void core_data_usage(struct core *c, struct core_data_usage *ret_usage)

@@ -10,9 +10,9 @@
  *   timers.c    the owner ends the delays of messages
  *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
- *   look.c      fetches messages from the store for readers that do not take them
+ *   look.c      lists messages for readers that do not take them
  *   count.c     asks a queue's owner how many messages are in flight
- *   info.c      queues and messages, as this node's memory has them
+ *   info.c      queues, as this node's memory has them
  *   check.c     asserts what always holds of all that (tests)
  *
  * Messages are in the replicated state, so the owner does not send their bytes: it decides which id

@@ -1,8 +1,8 @@
 /*
- * look.c - fetches messages from the store for readers that do not take them.
+ * look.c - lists messages for readers that do not take them.
  *
- * A look fetches several messages at a time. It is answered when the store has answered for each of
- * them, or after `timeo`.
+ * A look copies what the state has at once, and fetches the bytes that are in the store. It is
+ * answered when the store has answered for each message, or after `timeo`.
  */
 #include <utlist.h>
 
@@ -12,10 +12,10 @@
 #define LOOK_MESSAGES_MAX 512u /* arbitrary: many small messages for one round trip */
 
 struct look_part {
-	struct core_look *look; /* borrowed */
-	uint64_t id;
+	struct core_look *look;    /* borrowed */
 	struct store_fetch *fetch; /* NULL: answered */
 	uint8_t *bytes;            /* owned; NULL: the store does not have them */
+	void *key;                 /* owned */
 };
 
 struct core_look {
@@ -27,8 +27,10 @@ struct core_look {
 	core_look_fn *done;
 	void *arg;
 	struct core_look *prev, *next; /* queues->looks */
+	struct core_page page;         /* `messages` is NULL until it is complete */
 	size_t n;
-	struct look_part parts[LOOK_MESSAGES_MAX]; /* in order of id */
+	struct core_message *messages; /* owned; in order of id */
+	struct look_part *parts;       /* owned; one for each of them */
 };
 
 static void fetched(void *arg, uint8_t **bytes)
@@ -40,64 +42,118 @@ static void fetched(void *arg, uint8_t **bytes)
 	part->look->n_missing--;
 }
 
-static void fetch(struct core_look *look, const struct message *m)
+static void add(struct core_look *look, const struct queue *q, const struct message *m)
 {
-	struct look_part *part = &look->parts[look->n];
+	const struct label *l = queue_label(q, m->id);
+	const struct retry *r = queue_retry(q, m->id);
+	struct core_message *shown = &look->messages[look->n];
+	struct look_part *part = &look->parts[look->n++];
 
-	*part = (struct look_part){.look = look, .id = m->id};
-	part->fetch = store_fetch(look->node, &m->stored, m->len, fetched, part);
-	if (part->fetch == NULL) {
-		look->status = ST_LOST;
+	*part = (struct look_part){.look = look};
+	*shown = (struct core_message){
+		.id = m->id, .public_id = m->id, .deliveries = m->deliveries, .len = m->len};
+	if (l != NULL) {
+		part->key = xmemdup(l->key, l->key_len);
+		shown->key = (struct core_bytes){part->key, l->key_len};
+		shown->public_id = l->public_id;
+	}
+	if (r != NULL) {
+		shown->due_unix_ms =
+			r->failed_unix_ms + MIN(r->delay_ms, UINT64_MAX - r->failed_unix_ms);
+	}
+	if (!is_stored(&m->stored)) {
+		part->bytes = xmemdup(m->data, m->len);
 		return;
 	}
-	look->n++;
-	look->n_missing++;
+	part->fetch = store_fetch(look->node, &m->stored, m->len, fetched, part);
+	look->n_missing += part->fetch != NULL;
+	look->status = part->fetch != NULL ? ST_OK : ST_LOST;
+}
+
+/* The id from which the listing begins; UINT64_MAX: none. */
+static uint64_t first_id(const struct queue *q, const struct core_listing *l, size_t *ret_at)
+{
+	uint64_t id = l->from;
+	struct message m;
+
+	switch (l->start) {
+	case CORE_LIST_FROM_ID:
+		return id;
+	case CORE_LIST_AFTER_PUBLIC_ID:
+		id = q != NULL && queue_message_known_as(q, id, &m) ? m.id : id;
+		return id + (id != UINT64_MAX);
+	case CORE_LIST_AT_OFFSET:
+		return q != NULL && queue_line_at(q, l->from, &id, ret_at) ? id : UINT64_MAX;
+	}
+	UNREACHABLE();
+}
+
+static void list(struct core_look *look, const struct core_listing *l)
+{
+	const struct queue *q = state_queue_of_serial(look->node->state, l->queue);
+	const size_t most = MIN(l->count, LOOK_MESSAGES_MAX);
+	struct core_page *page = &look->page;
+	struct message m;
+	size_t len = 0;
+
+	look->messages = xmalloc(most * sizeof *look->messages);
+	look->parts = xmalloc(most * sizeof *look->parts);
+	page->next_id = first_id(q, l, &page->at);
+	while (q != NULL && look->n < l->count && look->status == ST_OK &&
+		queue_message_from(q, page->next_id, &m) && m.id <= l->until &&
+		(len == 0 || len + m.len < l->bytes)) {
+		if (look->n == most) {
+			page->more = true;
+			return;
+		}
+		add(look, q, &m);
+		len += m.len + 1;
+		page->next_id = m.id + 1;
+	}
 }
 
 struct core_look *core_queue_look(
-	struct core *c, uint64_t queue, uint64_t id, size_t bytes, core_look_fn *done, void *arg)
+	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg)
 {
 	struct node *n = node_of_core(c);
-	const struct queue *q = state_queue_of_serial(n->state, queue);
 	struct core_look *look = xcalloc(1, sizeof *look);
-	struct message m;
-	size_t len = 0;
 
 	look->node = n;
 	look->deadline_ms = n->now_ms + n->o.timeo_ms;
 	look->done = done;
 	look->arg = arg;
 	DL_APPEND(n->queues->looks, look);
-	while (q != NULL && len < bytes && look->n < LOOK_MESSAGES_MAX && look->status == ST_OK &&
-		queue_message_from(q, id, &m)) {
-		if (is_stored(&m.stored)) {
-			fetch(look, &m);
-		}
-		len += m.len + 1;
-		id = m.id + 1;
-	}
+	list(look, listing);
 	return look;
 }
 
-bool core_look_bytes(const struct core_look *look, uint64_t id, const void **ret_bytes)
+/* Give the messages their bytes, and leave out those that have none. */
+static void complete(struct core_look *look)
 {
-	size_t low = 0;
-	size_t high = look->n;
+	struct core_page *page = &look->page;
 
-	while (low < high) {
-		size_t mid = low + (high - low) / 2;
-
-		if (look->parts[mid].id < id) {
-			low = mid + 1;
-		} else {
-			high = mid;
+	for (size_t i = 0; i < look->n; i++) {
+		if (look->parts[i].bytes != NULL) {
+			look->messages[i].data = look->parts[i].bytes;
+			look->messages[page->n++] = look->messages[i];
 		}
 	}
-	if (low == look->n || look->parts[low].id != id) {
-		return false;
+	if (look->n == 0 || look->parts[0].bytes == NULL) {
+		page->at = 0;
 	}
-	*ret_bytes = look->parts[low].bytes;
-	return true;
+	page->more = page->more || page->n < look->n;
+	page->messages = look->messages;
+}
+
+const struct core_page *core_look_page(struct core_look *look)
+{
+	if (look->status != ST_OK || look->n_missing > 0) {
+		return NULL;
+	}
+	if (look->page.messages == NULL) {
+		complete(look);
+	}
+	return &look->page;
 }
 
 static void forget_fetches(struct core_look *look)
@@ -114,7 +170,10 @@ static void look_free(struct node *n, struct core_look *look)
 {
 	for (size_t i = 0; i < look->n; i++) {
 		free(look->parts[i].bytes);
+		free(look->parts[i].key);
 	}
+	free(look->parts);
+	free(look->messages);
 	DL_DELETE(n->queues->looks, look);
 	free(look);
 }

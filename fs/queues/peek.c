@@ -10,7 +10,7 @@
  * messages that were there when it was first read. Its pages are always full: zeros follow the
  * text.
  *
- * If a message is in a store, a read waits until it is fetched, together with some that follow.
+ * If messages are in a store, a read waits until they are fetched.
  * Messages that the store does not have are left out.
  */
 #include <errno.h>
@@ -23,8 +23,6 @@
 #include "fs/timeout.h"
 #include "fs/queues/queue.h"
 
-/* Size of the messages that are fetched together. Arbitrary. */
-#define LOOK_BYTES (128u << 10)
 /* Lines are copied at least for so many bytes. Arbitrary. */
 #define AHEAD_BYTES 4096
 
@@ -41,8 +39,8 @@ struct queue_peek {
 	char *text;      /* owned: the lines so far */
 	size_t len;
 	size_t cap;
-	uint64_t from; /* `off` is `from_at` bytes behind the beginning of this message */
-	size_t from_at;
+	size_t from_at;         /* `off` is so many bytes behind the beginning of `text` */
+	struct core_look *look; /* owned: not answered yet, or NULL */
 	struct timeout timeout;
 };
 
@@ -55,49 +53,16 @@ void queue_peek_open(struct queue_handle *h)
 	}
 }
 
-/* Finds the next message to read; false: there is none. */
-static bool peek(struct queue_handle *h, uint64_t queue, struct core_message *ret_message)
+/* How many bytes of lines the read should have. */
+static size_t wanted(const struct queue_peek *p)
 {
-	return core_queue_peek(h->fs->o.core, queue, MAX(h->peek_id, 1) - 1, ret_message) &&
-	       ret_message->id <= h->peek_until;
-}
-
-static void seek(struct queue_peek *p, uint64_t queue)
-{
-	struct queue_handle *h = p->h;
-
-	h->peek_off = p->off;
-	h->peeked_len = 0;
-	h->peek_id = h->peek_until + 1;
-	(void)core_queue_seek(
-		h->fs->o.core, queue, p->off, &h->peek_id, &p->from_at); /* if it fails, the end */
-	p->from = h->peek_id;
-}
-
-/* Finds the bytes of a message, NULL if the store does not have them. false: they must be fetched
- * first. */
-static bool bytes_of(
-	const struct queue_handle *h, const struct core_message *m, const char **ret_bytes)
-{
-	const void *bytes = m->data;
-
-	if (m->away && (h->look == NULL || !core_look_bytes(h->look, m->id, &bytes))) {
-		return false;
-	}
-	*ret_bytes = bytes;
-	return true;
-}
-
-/* The store was asked, and does not have it. */
-static bool is_missing(const struct core_message *m, const char *bytes)
-{
-	return m->away && bytes == NULL;
+	return MAX(p->size, AHEAD_BYTES);
 }
 
 static void append_line(struct queue_peek *p, const char *bytes, size_t len)
 {
 	if (p->cap - p->len <= len) {
-		p->cap = MAX(p->len + len + 1, MAX(p->size, AHEAD_BYTES));
+		p->cap = MAX(p->len + len + 1, wanted(p));
 		p->text = xrealloc(p->text, p->cap);
 	}
 	if (len > 0) {
@@ -107,29 +72,27 @@ static void append_line(struct queue_peek *p, const char *bytes, size_t len)
 	p->len += len + 1;
 }
 
-/* Adds lines until there are enough. false: the next message must be fetched first. */
-static bool fill(struct queue_peek *p, uint64_t queue)
+/* Adds the lines of a page. false: there is room for more, and there may be more. */
+static bool fill(struct queue_peek *p, const struct core_page *page)
 {
 	struct queue_handle *h = p->h;
-	struct core_message m;
-	const char *bytes;
 
-	while (peek(h, queue, &m)) {
-		if (!bytes_of(h, &m, &bytes)) {
-			return false;
-		}
-		if (p->len > 0 && p->len + m.len + 1 > MAX(p->size, AHEAD_BYTES)) {
-			break;
-		}
-		if (p->len == 0 && m.id != p->from) {
-			p->from_at = 0; /* that message is gone or missing */
-		}
-		if (!is_missing(&m, bytes)) {
-			append_line(p, bytes, m.len);
-		}
-		h->peek_id = m.id + 1;
+	if (p->len == 0 && p->off != h->peek_off) {
+		h->peek_off = p->off;
+		h->peeked_len = 0;
+		p->from_at = page->at;
 	}
-	return true;
+	for (size_t i = 0; i < page->n; i++) {
+		const struct core_message *m = &page->messages[i];
+
+		if (p->len > 0 && p->len + m->len + 1 > wanted(p)) {
+			h->peek_id = m->id;
+			return true;
+		}
+		append_line(p, m->data, m->len);
+	}
+	h->peek_id = page->next_id;
+	return !page->more || p->len >= wanted(p);
 }
 
 /* --- answers -------------------------------------------------------------------------------- */
@@ -138,6 +101,9 @@ static void peek_free(struct queue_peek *p)
 {
 	timeout_end(p->h->fs, &p->timeout);
 	DL_DELETE(p->h->peeks, p);
+	if (p->look != NULL) {
+		core_look_end(p->h->fs->o.core, p->look);
+	}
 	free(p->text);
 	free(p->page);
 	free(p);
@@ -205,79 +171,75 @@ static void peek_refuse(struct queue_peek *p, int answer)
 		give_text(p);
 		return;
 	}
-	p->h->peek_off -= p->from_at; /* back to the beginning of the current line */
 	(void)fuse_reply_err(p->req, answer);
 	peek_free(p);
 }
 
-/* Answers with one message, without a newline. false: it must be fetched first. */
-static bool read_packet(struct queue_peek *p, uint64_t queue)
+/* Answers with one message, without a newline, unless the store has lost it. */
+static void give_packet(struct queue_peek *p, const struct core_page *page)
 {
-	struct queue_handle *h = p->h;
-	struct core_message m;
-	const char *bytes = NULL;
-	bool there;
-
-	while ((there = peek(h, queue, &m))) {
-		if (!bytes_of(h, &m, &bytes)) {
-			return false;
-		}
-		if (!is_missing(&m, bytes)) {
-			break;
-		}
-		h->peek_id = m.id + 1;
-	}
-	if (!there) {
-		peek_answer(p, NULL, 0);
-	} else if (m.len > p->size) {
+	if (page->n > 0 && page->messages->len > p->size) {
 		peek_refuse(p, EMSGSIZE);
-	} else {
-		h->peek_id = m.id + 1;
-		peek_answer(p, bytes, m.len);
+		return;
 	}
-	return true;
+	p->h->peek_id = page->next_id;
+	if (page->n > 0) {
+		peek_answer(p, page->messages->data, page->messages->len);
+	} else if (!page->more) {
+		peek_answer(p, NULL, 0);
+	}
 }
 
-static bool read_text(struct queue_peek *p, uint64_t queue)
+/* --- listing -------------------------------------------------------------------------------- */
+
+/* The read's look is complete. */
+static void use_look(struct queue_peek *p)
 {
-	if (p->len == 0 && read_again(p)) {
-		return true;
-	}
-	if (p->len == 0 && p->off != p->h->peek_off) {
-		seek(p, queue);
-	}
-	if (!fill(p, queue)) {
-		return false;
-	}
-	give_text(p);
-	return true;
-}
+	struct core *core = p->h->fs->o.core;
+	struct core_look *look = TAKE(p->look);
 
-/* --- fetching ------------------------------------------------------------------------------- */
+	if (p->packet) {
+		give_packet(p, core_look_page(look));
+	} else if (fill(p, core_look_page(look))) {
+		give_text(p);
+	}
+	core_look_end(core, look);
+}
 
 static void serve(struct queue_handle *h);
 
-static void looked(void *arg, enum status st)
+/* Refuses the read, and goes on with those behind it. */
+static void give_up(struct queue_peek *p, int answer)
 {
-	struct queue_handle *h = arg;
+	struct queue_handle *h = p->h;
 
-	h->looks = false;
-	if (st != ST_OK) { /* the missing message may exist by now */
-		core_look_end(h->fs->o.core, TAKE(h->look));
-	}
-	if (st != ST_OK && h->peeks != NULL) {
-		peek_refuse(h->peeks, errno_of(st));
-	}
+	peek_refuse(p, answer);
 	serve(h);
 }
 
-static void look(struct queue_handle *h, uint64_t queue)
+static void looked(void *arg, enum status st)
 {
-	if (h->look != NULL) {
-		core_look_end(h->fs->o.core, h->look);
+	struct queue_peek *p = arg;
+
+	if (st == ST_OK) {
+		serve(p->h);
+	} else {
+		give_up(p, errno_of(st));
 	}
-	h->looks = true;
-	h->look = core_queue_look(h->fs->o.core, queue, MAX(h->peek_id, 1), LOOK_BYTES, looked, h);
+}
+
+static void look(struct queue_peek *p, uint64_t queue)
+{
+	const struct queue_handle *h = p->h;
+	const bool seeks = !p->packet && p->len == 0 && p->off != h->peek_off;
+	const struct core_listing listing = {.queue = queue,
+		.start = seeks ? CORE_LIST_AT_OFFSET : CORE_LIST_FROM_ID,
+		.from = seeks ? p->off : h->peek_id,
+		.until = h->peek_until,
+		.count = p->packet ? 1 : SIZE_MAX,
+		.bytes = wanted(p) - p->len};
+
+	p->look = core_queue_look(h->fs->o.core, &listing, looked, p);
 }
 
 static void serve(struct queue_handle *h)
@@ -285,11 +247,13 @@ static void serve(struct queue_handle *h)
 	struct core_queue_info info;
 	struct queue_peek *p;
 
-	while (!h->looks && (p = h->peeks) != NULL) {
-		if (!queue_inode_info(h->fs, h->inode, &info)) {
+	while ((p = h->peeks) != NULL && (p->look == NULL || core_look_page(p->look) != NULL)) {
+		if (p->look != NULL) {
+			use_look(p);
+		} else if (!queue_inode_info(h->fs, h->inode, &info)) {
 			peek_answer(p, NULL, 0);
-		} else if (!(p->packet ? read_packet : read_text)(p, info.queue)) {
-			look(h, info.queue);
+		} else if (p->packet || p->len > 0 || !read_again(p)) {
+			look(p, info.queue);
 		}
 	}
 }
@@ -298,12 +262,12 @@ static void serve(struct queue_handle *h)
 
 static void peek_interrupted(fuse_req_t req, void *data)
 {
-	peek_refuse(data, EINTR);
+	give_up(data, EINTR);
 }
 
 static void peek_overdue(struct timeout *l)
 {
-	peek_refuse(CONTAINER_OF(l, struct queue_peek, timeout), EINTR);
+	give_up(CONTAINER_OF(l, struct queue_peek, timeout), EINTR);
 }
 
 static struct queue_peek *peek_new(struct queue_handle *h, fuse_req_t req, size_t size, off_t off)
@@ -354,9 +318,6 @@ void queue_peek_close(struct queue_handle *h)
 {
 	while (h->peeks != NULL) {
 		peek_refuse(h->peeks, ESHUTDOWN); /* only at the end of the mount */
-	}
-	if (h->look != NULL) {
-		core_look_end(h->fs->o.core, TAKE(h->look));
 	}
 	free(TAKE(h->peeked));
 }

@@ -135,8 +135,6 @@ struct queue_handle {
 	char *peeked;        /* owned: the lines before `peek_off` */
 	size_t peeked_len;
 	struct queue_peek *peeks; /* utlist; waiting for the store, oldest first */
-	struct core_look *look;   /* owned: what was fetched last */
-	bool looks;               /* `look` is not answered yet */
 };
 
 struct queue_state {

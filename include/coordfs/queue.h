@@ -142,40 +142,50 @@ struct core_message {
 	uint32_t deliveries;   /* in hand: with this one; otherwise: failed deliveries */
 	const void *data;      /* borrowed until the next call that changes anything */
 	size_t len;
-	bool away; /* `data` is NULL: see core_queue_look(). Never for a message in hand */
 	bool over; /* in hand: this delivery has failed, and others may have the message */
 };
 
-/* Get the first message whose id is above `after`, without taking it. false: there is none. */
-bool core_queue_peek(
-	struct core *c, uint64_t queue, uint64_t after, struct core_message *ret_message);
+/* Which messages to list. */
+struct core_listing {
+	uint64_t queue;
+	enum core_listing_start {
+		CORE_LIST_FROM_ID,
+		/* Behind the message with this public id or, if there is none, behind this id. */
+		CORE_LIST_AFTER_PUBLIC_ID,
+		/* At this offset in the text of the queue, in which each message is a line. */
+		CORE_LIST_AT_OFFSET,
+	} start;
+	uint64_t from;
+	uint64_t until; /* the largest id */
+	size_t count;
+	size_t bytes; /* with a newline for each message; the first message may have more */
+};
 
-/* The id of the message with this public id; the same number if the queue has no such message. */
-uint64_t core_queue_place(struct core *c, uint64_t queue, uint64_t public_id);
+struct core_page {
+	const struct core_message *messages; /* without those that the store has lost */
+	size_t n;
+	size_t at;        /* CORE_LIST_AT_OFFSET: the place in the first message */
+	uint64_t next_id; /* from which the listing goes on */
+	bool more;        /* it has stopped before `count`, `bytes` and the end */
+};
 
 struct core_look;
 
 typedef void core_look_fn(void *arg, enum status st);
 
 /*
- * Fetch the bytes of messages that core_queue_peek() says are away: from `id` on, about `bytes` in
- * all. Those that the store has can be read from the callback until core_look_end().
+ * List messages without taking them. A queue that does not exist has none.
  *
  * ST_TIMEOUT  the store has not answered for `timeo`
  * ST_LOST     this node has no store, but the node that pushed the messages had
  */
 struct core_look *core_queue_look(
-	struct core *c, uint64_t queue, uint64_t id, size_t bytes, core_look_fn *done, void *arg);
-/* false: this message was not fetched. *ret_bytes NULL: the store does not have it. */
-bool core_look_bytes(const struct core_look *look, uint64_t id, const void **ret_bytes);
+	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg);
+/* The result, borrowed until core_look_end(). It may be there before the callback. NULL: not yet,
+ * or the look has failed. */
+const struct core_page *core_look_page(struct core_look *look);
 /* Free `look`. If it was not answered yet, its callback will not be called. */
 void core_look_end(struct core *c, struct core_look *look);
-
-/* Find an offset in the text of the queue, in which each message is a line: the id of the message,
- * and the place in it. The newline is the byte after the message. false: the offset is beyond the
- * end. */
-bool core_queue_seek(
-	struct core *c, uint64_t queue, uint64_t offset, uint64_t *ret_id, size_t *ret_at);
 
 struct core_data_usage {
 	uint64_t bytes; /* of all messages, with the overhead of each */

@@ -1,9 +1,11 @@
 /*
  * peek.c - shows messages of a queue without taking them.
  *
- * Messages whose bytes are in the store are fetched first, and the answer then goes on with them.
+ * The core lists some hundred messages at a time, and the answer grows with each of these pages.
  */
 #include <microhttpd.h>
+#include <stdio.h>
+#include <xxhash.h>
 
 #include "core/daemon/api/internal.h"
 
@@ -14,86 +16,75 @@
 struct peek {
 	struct api *api;              /* borrowed */
 	struct http_request *request; /* borrowed */
-	uint64_t queue;
-	uint64_t after; /* id of the last message that is in `json` or is passed over */
-	uint64_t left;  /* how many more messages are wanted */
-	size_t bytes;   /* of the messages in `json` */
+	struct core_listing listing;  /* what is still wanted */
+	size_t bytes;                 /* of the messages in `json`, as the listing counts them */
 	bool base64;
-	struct core_look *look; /* owned; NULL: nothing was fetched yet */
+	struct core_look *look; /* owned */
 	struct json json;       /* the answer, whose list of messages is open */
 };
 
 static void peek_free(struct peek *p)
 {
-	if (p->look != NULL) {
-		core_look_end(p->api->o.core, p->look);
-	}
+	core_look_end(p->api->o.core, p->look);
 	wire_buf_fini(&p->json.text);
 	free(p);
 }
 
-static void add(struct peek *p, const struct core_message *m, const void *bytes)
+static void add(struct peek *p, const struct core_message *m)
 {
+	char hash[17];
+
+	(void)snprintf(
+		hash, sizeof hash, "%016llx", (unsigned long long)XXH3_64bits(m->data, m->len));
 	json_open(&p->json, NULL, '{');
-	api_json_message(&p->json, "message", bytes, m->len, p->base64);
-	api_json_id(&p->json, "id", m->id);
+	api_json_message(&p->json, "message", m->data, m->len, p->base64);
+	api_json_id(&p->json, "id", m->public_id);
 	json_u64(&p->json, "deliveries", m->deliveries);
-	json_close(&p->json, '}');
-	p->bytes += m->len;
-	p->left--;
-}
-
-/* false: the next message must be fetched first. */
-static bool fill(struct peek *p)
-{
-	struct core_message m;
-
-	while (p->left > 0 && core_queue_peek(p->api->o.core, p->queue, p->after, &m)) {
-		const void *bytes = m.data;
-
-		if (m.away && (p->look == NULL || !core_look_bytes(p->look, m.id, &bytes))) {
-			return false;
-		}
-		if (p->bytes > 0 && p->bytes + m.len > BYTES_MAX) {
-			break;
-		}
-		if (!m.away || bytes != NULL) { /* otherwise the store has lost it */
-			add(p, &m, bytes);
-		}
-		p->after = m.id;
+	json_string(&p->json, "hash", hash);
+	if (m->due_unix_ms != 0) {
+		json_seconds(&p->json, "due", m->due_unix_ms);
 	}
-	return true;
+	if (m->key.len > 0) {
+		json_bytes(&p->json, "unique", m->key.data, m->key.len);
+	}
+	json_close(&p->json, '}');
+	p->bytes += m->len + 1;
+	p->listing.count--;
 }
 
-static void peek_run(struct peek *p);
+/* Returns whether the answer is complete. */
+static bool fill(struct peek *p, const struct core_page *page)
+{
+	p->listing.start = CORE_LIST_FROM_ID;
+	for (size_t i = 0; i < page->n; i++) {
+		if (p->bytes > 0 && p->bytes + page->messages[i].len >= BYTES_MAX) {
+			p->listing.from = page->messages[i].id;
+			return true;
+		}
+		add(p, &page->messages[i]);
+	}
+	p->listing.from = page->next_id;
+	p->listing.bytes = BYTES_MAX - p->bytes;
+	return !page->more;
+}
 
 /* core_look_fn */
 static void on_look(void *arg, enum status st)
 {
 	struct peek *p = arg;
 
-	if (st == ST_OK) {
-		peek_run(p);
-	} else {
+	if (st != ST_OK) {
 		api_refuse_status(p->request, st);
 		peek_free(p);
-	}
-}
-
-static void peek_run(struct peek *p)
-{
-	struct core *core = p->api->o.core;
-
-	if (fill(p)) {
+	} else if (fill(p, core_look_page(p->look))) {
 		json_close(&p->json, ']');
+		api_json_id(&p->json, "next", p->listing.from - 1);
 		api_answer(p->request, &p->json); /* frees the text */
 		peek_free(p);
-		return;
+	} else {
+		core_look_end(p->api->o.core, p->look);
+		p->look = core_queue_look(p->api->o.core, &p->listing, on_look, p);
 	}
-	if (p->look != NULL) {
-		core_look_end(core, p->look);
-	}
-	p->look = core_queue_look(core, p->queue, p->after + 1, BYTES_MAX, on_look, p);
 }
 
 static void on_client_gone(void *arg)
@@ -126,11 +117,11 @@ void api_queue_peek(struct api *a, struct http_request *r)
 	struct fields f;
 	struct peek *p;
 	uint64_t after, count;
-	bool base64;
+	bool base64, delayed;
 
-	if (!api_fields(r, "queue_name after count encoding", &f) ||
-		!api_queue_name(r, &f, &name) || !api_encoding(r, &f, &base64) ||
-		!read_place(r, &f, &after, &count)) {
+	if (!api_fields(r, "queue_name after count encoding delayed", &f) ||
+		!api_flag(r, &f, "delayed", false, &delayed) || !api_queue_name(r, &f, &name) ||
+		!api_encoding(r, &f, &base64) || !read_place(r, &f, &after, &count)) {
 		return;
 	}
 	if (!core_queue_find(a->o.core, name, &info)) {
@@ -143,12 +134,15 @@ void api_queue_peek(struct api *a, struct http_request *r)
 	p = xcalloc(1, sizeof *p);
 	p->api = a;
 	p->request = r;
-	p->queue = info.queue;
-	p->after = after;
-	p->left = count;
+	p->listing = (struct core_listing){.queue = delayed ? info.delayed_queue : info.queue,
+		.start = CORE_LIST_AFTER_PUBLIC_ID,
+		.from = after,
+		.until = UINT64_MAX,
+		.count = (size_t)count,
+		.bytes = BYTES_MAX};
 	p->base64 = base64;
 	p->json = api_begin();
 	json_open(&p->json, "messages", '[');
 	http_wait(r, on_client_gone, p);
-	peek_run(p);
+	p->look = core_queue_look(a->o.core, &p->listing, on_look, p);
 }

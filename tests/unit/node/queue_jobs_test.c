@@ -51,10 +51,7 @@ static struct core_queue_info info_of(struct world *w, const char *name)
 
 static struct core_message first_of(struct world *w, const char *name)
 {
-	struct core_message m;
-
-	assert_true(core_queue_peek(core_at(w, leader_of(w)), info_of(w, name).queue, 0, &m));
-	return m;
+	return first_message(w, leader_of(w), info_of(w, name).queue);
 }
 
 static void take_and_fail(struct world *w)

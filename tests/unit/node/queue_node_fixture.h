@@ -178,6 +178,21 @@ static inline uint64_t depth(struct world *w, uint64_t id)
 	return core_queue_find(core_at(w, id), name_of(Q), &info) ? info.depth : 0;
 }
 
+/* The first message of a queue whose bytes are not in a store, without its bytes and key. */
+static inline struct core_message first_message(struct world *w, uint64_t id, uint64_t queue)
+{
+	const struct core_listing listing = {.queue = queue, .until = UINT64_MAX, .count = 1};
+	struct core_look *look = core_queue_look(core_at(w, id), &listing, NULL, NULL);
+	const struct core_page *page = core_look_page(look);
+	struct core_message m;
+
+	assert_int_equal(page->n, 1);
+	m = page->messages[0];
+	m.data = m.key.data = NULL;
+	core_look_end(core_at(w, id), look);
+	return m;
+}
+
 static inline uint64_t owner(struct world *w)
 {
 	struct core_queue_info info;

@@ -247,7 +247,7 @@ static void what_fails_too_often_is_not_delivered_any_more(void **state)
 	a_while(w);
 	assert_none(&o);
 	assert_true(core_queue_find(core_at(w, 1), name_of(Q CORE_QUEUE_DEAD), &dead));
-	assert_true(core_queue_peek(core_at(w, 1), dead.queue, 0, &m));
+	m = first_message(w, 1, dead.queue);
 	assert_int_equal(m.deliveries, 2);
 }
 
