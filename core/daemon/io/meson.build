@@ -2,6 +2,7 @@ io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json
   'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
   'units.c')
 io_sources += files('options_file.c', 'textfile.c')
+io_sources += files('client_token_load.c')
 io_sources += files('channel/channel.c', 'channel/resolver.c', 'channel/session.c')
 io_sources += files('httpd/certs.c', 'httpd/door.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c', 'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/invite.c', 'peers/one_way.c', 'peers/peer.c', 'peers/peers.c',
