@@ -8,8 +8,9 @@ dep_wire = declare_dependency(sources: wire_pb[1], dependencies: dep_protobuf)
 
 # Pure: everything that decides. No loop, clock, socket, file or random source.
 core_sources = files('json.c', 'ring.c', 'status.c', 'trace.c', 'wire.c')
-core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c')
-core_sources += files('node/admission.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
+core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c', 'base/uses.c')
+core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c')
+core_sources += files('node/admission.c', 'node/client.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
   'node/lease.c', 'node/left.c', 'node/members.c', 'node/node.c', 'node/takeover.c', 'node/view.c')
 core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c', 'locks/kept_holders.c',
   'locks/locks.c', 'locks/lookup.c', 'locks/names.c', 'locks/overdue.c', 'locks/recalls.c', 'locks/inherited_claims.c',
@@ -18,11 +19,11 @@ core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queue
   'queues/info.c', 'queues/look.c', 'queues/op.c', 'queues/owner.c', 'queues/pop.c', 'queues/queues.c',
   'queues/inherited_pops.c', 'queues/sync.c')
 core_sources += files('queues/timers.c', 'queues/workers.c')
-core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
+core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
   'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/drain.c', 'cache/sync.c',
   'cache/value.c')
 core_sources += files('node/tokens.c')
-core_sources += files('store/store.c', 'store/sweep.c')
+core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c')
 core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')
 subdir('raft')

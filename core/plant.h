@@ -51,10 +51,17 @@ enum node_plant {
 	PLANT_SNAPSHOT_CONFIG,      /* a snapshot has a configuration that is not committed */
 	PLANT_RESUME_UNWARNED,      /* a process resumes a session before it warns former holders */
 	PLANT_HANDOFF_OVERTAKES,    /* a lock is handed on before earlier releases are applied */
-	PLANT_HANDOFF_PAST_GIVEN_UP, /* a lock is handed on before earlier cancels are applied */
-	PLANT_GUARD_LATE,            /* the guard counts the whole TTL from the keep-alive */
-	PLANT_HOLDERS_NOT_KEPT,      /* a killed process leaves no holders of delegated locks */
-	PLANT_RELEASES_NOT_KEPT,     /* a killed process leaves no releases that the log lacks */
+	PLANT_HANDOFF_PAST_GIVEN_UP,  /* a lock is handed on before earlier cancels are applied */
+	PLANT_GUARD_LATE,             /* the guard counts the whole TTL from the keep-alive */
+	PLANT_HOLDERS_NOT_KEPT,       /* a killed process leaves no holders of delegated locks */
+	PLANT_RELEASES_NOT_KEPT,      /* a killed process leaves no releases that the log lacks */
+	PLANT_CLIENT_OLD_INCARNATION, /* frames of a client's former session count */
+	PLANT_CLIENT_STALE_SNAPSHOT,  /* a server that is behind gives a client its snapshot */
+	PLANT_CLIENT_MISSES_BREAK,    /* the feed lacks forced releases */
+	PLANT_CLIENT_STALE_COUNTS,    /* the feed lacks counts that acks have changed */
+	PLANT_CLIENT_USE_UNSAID, /* a client uses queues and lines without saying so in the log */
+	PLANT_CLIENT_INDEX_FORGOTTEN, /* a home forgets the writes of a client that has ended */
+	PLANT_CLIENT_LEASE_FROM_LINK, /* a new link extends a client's lease */
 };
 
 #ifdef COORDFS_PLANT

@@ -263,6 +263,45 @@ void wire_encode_raft(const struct raft_msg *msg, struct wire_buf *out)
 	free(config.data);
 }
 
+/* --- frames of clients -------------------------------------------------------------- */
+
+#define ROUTED_OVERHEAD 128u /* more than all fields of a Routed but `frame` take */
+
+void wire_wrap(const Wire__Frame *frame, uint64_t applied, Wire__Routed *w)
+{
+	w->index = applied;
+	if (frame->body_case == WIRE__FRAME__BODY_CACHE_GRANT) {
+		w->index = MAX(applied, frame->cache_grant->index);
+	}
+	w->frame.data = xmalloc(wire__frame__get_packed_size(frame));
+	w->frame.len = wire__frame__pack(frame, w->frame.data);
+}
+
+bool wire_is_of_view(const Wire__Frame *f)
+{
+	return f->body_case >= WIRE__FRAME__BODY_QUEUE_WANT &&
+	       f->body_case <= WIRE__FRAME__BODY_CACHE_HELD;
+}
+
+bool wire_is_for_clients(const Wire__Frame *f)
+{
+	switch ((int)f->body_case) {
+	case WIRE__FRAME__BODY_REFUSED:
+	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
+	case WIRE__FRAME__BODY_LOCK_HANDOFF:
+	case WIRE__FRAME__BODY_LOCK_REVOKE:
+	case WIRE__FRAME__BODY_QUEUE_GIVE:
+	case WIRE__FRAME__BODY_QUEUE_ASK:
+	case WIRE__FRAME__BODY_QUEUE_COUNTS:
+	case WIRE__FRAME__BODY_CACHE_GRANT:
+	case WIRE__FRAME__BODY_CACHE_RECALL:
+	case WIRE__FRAME__BODY_CACHE_ASK:
+		return true;
+	default:
+		return false;
+	}
+}
+
 /* --- the memory of a decoded frame --------------------------------------------------- */
 
 /*
@@ -510,6 +549,11 @@ static bool member_change_valid(const Wire__MemberChange *w)
 	return false;
 }
 
+static bool stored_valid(const Wire__StoredBytes *w)
+{
+	return w == NULL || (w->number != 0 && w->len <= RAFT_ENTRY_BYTES_MAX);
+}
+
 static bool queue_held_valid(const Wire__QueueHeld *w)
 {
 	if (w->epoch == 0 || w->serial == 0) {
@@ -534,7 +578,7 @@ static bool queue_frame_valid(const Wire__Frame *w)
 		       w->queue_want->pop != 0;
 	case WIRE__FRAME__BODY_QUEUE_GIVE:
 		return w->queue_give->epoch != 0 && w->queue_give->queue != 0 &&
-		       w->queue_give->pop != 0 &&
+		       w->queue_give->pop != 0 && stored_valid(w->queue_give->stored) &&
 		       (w->queue_give->id != 0) == (w->queue_give->attempt != 0);
 	case WIRE__FRAME__BODY_QUEUE_RETURN:
 		return w->queue_return->epoch != 0 && w->queue_return->queue != 0 &&
@@ -639,6 +683,24 @@ static int decode_body(struct wire_frame *f)
 	case WIRE__FRAME__BODY_CACHE_ASK:
 	case WIRE__FRAME__BODY_CACHE_HELD:
 		valid = cache_frame_valid(w);
+		break;
+	case WIRE__FRAME__BODY_ROUTED:
+		/* It must still fit when its server has named the sender. */
+		valid = w->routed->frame.len <= WIRE_FRAME_BYTES_MAX - ROUTED_OVERHEAD;
+		break;
+	case WIRE__FRAME__BODY_CLIENT_LINKS:
+		valid = w->client_links->n_clients == w->client_links->n_stamps;
+		break;
+	case WIRE__FRAME__BODY_CLIENT_HELLO:
+		valid = w->client_hello->stamp != 0;
+		break;
+	case WIRE__FRAME__BODY_FETCH:
+		valid = stored_valid(w->fetch->stored);
+		break;
+	case WIRE__FRAME__BODY_SERVER_VIEW:
+	case WIRE__FRAME__BODY_FEED:
+	case WIRE__FRAME__BODY_FETCHED:
+		valid = true; /* their bytes are checked where they are read */
 		break;
 	case _WIRE__FRAME__BODY__CASE_IS_INT_SIZE:
 		break;

@@ -28,7 +28,7 @@
 #define WIRE_FORMAT_TLS WIRE_FORMAT_LINKS
 /* Of opens that take over a session with all that it has (core/node/takeover.c). */
 #define WIRE_FORMAT_TAKEOVER 5u
-/* Of the sessions and tokens of client mounts. */
+/* Of the sessions and tokens of client mounts, and of weight 0. */
 #define WIRE_FORMAT_CLIENTS 6u
 /* Of delayed and unique messages, backoff, pause, and ids that stay when a message moves. */
 #define WIRE_FORMAT_JOBS 6u
@@ -76,6 +76,13 @@ void PRINTF_LIKE(2, 3) wire_buf_print(struct wire_buf *b, const char *fmt, ...);
 void wire_encode_frame(const Wire__Frame *frame, struct wire_buf *out);
 /* The same for a message of raft, without building protobuf-c's structs for its entries. */
 void wire_encode_raft(const struct raft_msg *msg, struct wire_buf *out);
+
+/* Pack a frame from or to a client into `w`, with the index that the receiver needs. The caller
+ * frees w->frame.data. `applied`: by the sender. */
+void wire_wrap(const Wire__Frame *frame, uint64_t applied, Wire__Routed *w);
+/* Is it a frame of queues or of the cache? */
+bool wire_is_of_view(const Wire__Frame *f);
+bool wire_is_for_clients(const Wire__Frame *f);
 
 /* A decoded frame with the memory it needs; everything goes with wire_frame_free(). */
 struct wire_frame;

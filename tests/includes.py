@@ -4,7 +4,7 @@ import re
 import sys
 
 PURE = ["core", "core/raft", "core/state", "core/base", "core/store", "core/locks", "core/queues", "core/cache",
-        "core/reports", "core/node"]
+        "core/clients", "core/reports", "core/node"]
 PART = ["core", "core/raft", "core/state", "core/base"]
 
 # Each folder, and the folders whose headers it may include. "core" means the files directly in it. All may include
@@ -19,6 +19,7 @@ BELOW = {
     "core/locks": PART,
     "core/queues": PART + ["core/store"],
     "core/cache": PART + ["core/store"],
+    "core/clients": PART + ["core/store"],
     "core/reports": PART + ["core/store", "core/locks", "core/queues", "core/cache"],
     "core/node": PURE,
     "core/daemon/io": PURE,

@@ -18,11 +18,36 @@ void node_send_frame(struct node *n, uint64_t to, const Wire__Frame *frame)
 {
 	if (to == n->o.raft.id) {
 		n->receive(n, to, frame);
-		return;
+	} else if (!n->route(n, to, frame)) {
+		node_send_to_member(n, to, frame);
 	}
+}
+
+void node_send_to_member(struct node *n, uint64_t to, const Wire__Frame *frame)
+{
 	n->out.len = 0;
 	wire_encode_frame(frame, &n->out);
 	n->env->send(n->env->ctx, to, n->out.data, n->out.len);
+}
+
+void node_send_to_server(struct node *n, const Wire__Frame *frame)
+{
+	if (n->link.server != 0) {
+		n->out.len = 0;
+		wire_encode_frame(frame, &n->out);
+		n->env->server_send(n->env->ctx, n->out.data, n->out.len);
+	}
+}
+
+/* A process uses fewer than 2^28 numbers for each entry of the log, which may have 2^36. */
+uint64_t node_first_number(const struct node *n)
+{
+	return n->o.client ? n->lease.incarnation << 28 : 0;
+}
+
+const struct raft_config *node_members(const struct node *n)
+{
+	return n->o.client ? &n->link.members : raft_config(n->raft);
 }
 
 bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format)
@@ -33,7 +58,7 @@ bool member_lacks(const struct node *n, const struct raft_server *member, uint32
 
 uint64_t members_lacking(const struct node *n, uint32_t format)
 {
-	const struct raft_config *config = raft_config(n->raft);
+	const struct raft_config *config = node_members(n);
 
 	if (state_format(n->state) >= format) {
 		return 0; /* a new member must know the format anyway */

@@ -12,6 +12,7 @@
 #include "core/base/options.h"
 #include "core/base/submit.h"
 #include "core/base/ages.h"
+#include "core/base/uses.h"
 #include "core/ring.h"
 #include "core/wire.h"
 
@@ -35,12 +36,23 @@ struct lease {
 	struct lease_own *own; /* borrowed: for lease.c only */
 };
 
+/* What a client mount has in the place of Raft (core/node/client.c). */
+struct server_link {
+	uint64_t server; /* 0: there is no link */
+	bool synced;     /* the state is from this link's snapshot, and follows its feed */
+	uint64_t leader; /* as the server says, and the next two, too */
+	uint64_t term;
+	struct raft_config members; /* owned */
+};
+
 struct node {
 	struct node_options o;
 	const struct env *env;
 	struct core_listener listener;
-	struct raft *raft;   /* owned */
-	struct state *state; /* owned */
+	struct raft *raft;       /* owned; NULL on a client */
+	struct server_link link; /* of a client */
+	struct own_uses uses;    /* of a client */
+	struct state *state;     /* owned */
 	uint64_t now_ms;
 	uint64_t unix_ms;
 	uint64_t random; /* state of the generator */
@@ -65,6 +77,8 @@ struct node {
 
 	/* Given by node.c: handles a frame that this node sends to itself, within the call. */
 	void (*receive)(struct node *n, uint64_t from, const Wire__Frame *f);
+	/* Given by node.c: sends a frame that is from or to a client. false: it is neither. */
+	bool (*route)(struct node *n, uint64_t to, const Wire__Frame *f);
 	/* Given by node.c: asks the leader up to which index the log is committed now. Returns the
 	 * number of the question. */
 	uint64_t (*ask_commit)(struct node *n);
@@ -79,6 +93,7 @@ struct node {
 	struct locks *locks;
 	struct queues *queues;
 	struct caches *caches;
+	struct clients *clients;
 	struct news *news;
 	struct reach *reach;
 	struct past *past;
@@ -97,8 +112,22 @@ static inline struct core *core_of_node(struct node *n)
 
 static inline bool node_leads(const struct node *n)
 {
-	return raft_leader_ready(n->raft);
+	return !n->o.client && raft_leader_ready(n->raft);
 }
+
+/* 0: no leader is known. */
+static inline uint64_t node_leader(const struct node *n)
+{
+	return n->o.client ? n->link.leader : raft_leader(n->raft);
+}
+
+static inline uint64_t node_term(const struct node *n)
+{
+	return n->o.client ? n->link.term : raft_term(n->raft);
+}
+
+/* The newest configuration that this node knows. */
+const struct raft_config *node_members(const struct node *n);
 
 /* Is the lease live? Else this node grants, gives and takes nothing. */
 static inline bool node_lives(const struct node *n)
@@ -109,6 +138,12 @@ static inline bool node_lives(const struct node *n)
 /* A random number other than 0. */
 uint64_t node_draw(struct node *n);
 void node_send_frame(struct node *n, uint64_t to, const Wire__Frame *frame);
+/* The same on the stream to another member, and on a client's link. */
+void node_send_to_member(struct node *n, uint64_t to, const Wire__Frame *frame);
+void node_send_to_server(struct node *n, const Wire__Frame *frame);
+/* The lowest number for the pops and requests of this node's session. A client's session begins
+ * no view, so owners and homes may still know numbers of its earlier processes. */
+uint64_t node_first_number(const struct node *n);
 /* Can the member not apply commands of this format, or has it not said yet that it can? A learner
  * that was never seen does not count: no older release can join by then. */
 bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format);

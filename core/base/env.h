@@ -114,6 +114,19 @@ struct env {
 	/* For reports: the last failure of the stream to this server, or PEER_LOCAL. */
 	enum peer_fault (*fault)(void *ctx, uint64_t id);
 
+	/* --- on a member: the links of its clients, which are reliable until they end --- */
+	/* Send one whole frame, which is copied. */
+	void (*client_send)(void *ctx, uint64_t client, const void *frame, size_t len);
+	/* Bytes that wait to be written to the link. */
+	size_t (*client_queued)(void *ctx, uint64_t client);
+	/* Tell the client why, and end the link. node_client_down() follows. */
+	void (*client_close)(void *ctx, uint64_t client, const char *why);
+
+	/* --- on a client, which has no log, no snapshot files, no streams and no store --- */
+	void (*server_send)(void *ctx, const void *frame, size_t len);
+	/* End the link, and dial another server. node_server_down() follows. */
+	void (*server_leave)(void *ctx, const char *why);
+
 	/* --- memory that outlives the process, but need not outlive the machine --- */
 	/* Save a holder in `slot`, below KEPT_HOLDERS_MAX; NULL: clear the slot. Cheap: no system
 	 * call. */

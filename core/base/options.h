@@ -18,6 +18,7 @@ enum deadlock_mode {
 
 struct node_options {
 	struct raft_options raft; /* id, seed, timeouts */
+	bool client;              /* a client mount (core/node/client.c); its id is no member's */
 	enum deadlock_mode deadlock;
 	struct state_limits limits;
 	uint8_t uuid[16];            /* of the data directory */
@@ -30,7 +31,7 @@ struct node_options {
 	size_t delegations_idle_max; /* free locks that stay delegated; default 65536 */
 	uint32_t delegation_idle_ms; /* and for how long at most; default 10000 */
 	uint32_t voters_wanted;  /* learners are promoted while there are fewer voters; default 5 */
-	uint32_t weight;         /* this node's share in the ring, 1..RING_WEIGHT_MAX; default 1 */
+	uint32_t weight;         /* this node's share in the ring, 0..RING_WEIGHT_MAX; default 1 */
 	uint64_t store_quota;    /* this node stores nothing beyond so many bytes; 0: no limit */
 	uint32_t store_inline;   /* up to this average message size, a push bypasses the store;
 				    default 32 */
@@ -39,6 +40,7 @@ struct node_options {
 	uint32_t writeback_ms;   /* longest delay of a value's write-back; default 1000 */
 	uint32_t worry_ms;       /* status/problems has what waits for longer; default 2 min */
 	const char *version;
+	const char *host;   /* for reports; default "" */
 	const char *commit; /* of the sources; NULL: unknown */
 	struct took *took;  /* TOOK_MAX_ histograms, borrowed; NULL: nothing is measured */
 };

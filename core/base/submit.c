@@ -161,15 +161,12 @@ bool submit_unsequenced(struct node *n, Wire__Command *command)
 {
 	ProtobufCBinaryData data;
 	Wire__Propose propose = WIRE__PROPOSE__INIT;
-	uint64_t leader = raft_leader(n->raft);
+	uint64_t leader = node_leader(n);
 
 	if (leader == 0) {
 		return false;
 	}
-	command->format = WIRE_FORMAT;
-	if (command->op_case == WIRE__COMMAND__OP_SESSION_OPEN && command->session_open->takeover) {
-		command->format = WIRE_FORMAT_TAKEOVER;
-	}
+	command->format = MAX(command->format, WIRE_FORMAT);
 	command->unix_ms = n->unix_ms;
 	data.data = xmalloc(wire__command__get_packed_size(command));
 	data.len = wire__command__pack(command, data.data);
@@ -353,7 +350,7 @@ static void send_batch(struct node *n, uint64_t leader)
 
 	propose.session = n->lease.session;
 	propose.incarnation = n->lease.incarnation;
-	propose.term = raft_term(n->raft);
+	propose.term = node_term(n);
 	propose.serial = ++n->submit->serial;
 	take_batch(n->submit, commands, &propose);
 	node_send_frame(n, leader, WIRE_FRAME(PROPOSE, propose, &propose));
@@ -362,21 +359,21 @@ static void send_batch(struct node *n, uint64_t leader)
 /* Send nothing of a session before its opening is on this node's disk: see lease.c. */
 bool submit_has_unsent(const struct node *n)
 {
-	uint64_t leader = raft_leader(n->raft);
+	uint64_t leader = node_leader(n);
 
 	return n->submit->unsent != NULL && !n->submit->held && leader != 0 &&
-	       n->lease.incarnation <= raft_durable_index(n->raft) &&
+	       (n->o.client || n->lease.incarnation <= raft_durable_index(n->raft)) &&
 	       (leader != n->o.raft.id || node_leads(n));
 }
 
 void submit_flush(struct node *n)
 {
 	struct submit *s = n->submit;
-	uint64_t leader = raft_leader(n->raft);
+	uint64_t leader = node_leader(n);
 
-	if (leader != 0 && (leader != s->leader || raft_term(n->raft) != s->term)) {
+	if (leader != 0 && (leader != s->leader || node_term(n) != s->term)) {
 		s->leader = leader;
-		s->term = raft_term(n->raft);
+		s->term = node_term(n);
 		submit_resend(n);
 	}
 	while (submit_has_unsent(n)) {

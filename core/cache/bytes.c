@@ -136,6 +136,16 @@ static void fetched(void *arg, uint8_t **bytes)
 	}
 }
 
+static struct store_fetch *fetch_piece(struct piece_fetch *f, const struct data_place *place)
+{
+	const struct cache_copy *c = f->copy;
+	const struct value_piece piece = {
+		c->file, c->line != NULL ? c->version : 0, (uint32_t)f->piece};
+
+	return c->node->o.client ? store_fetch_piece(c->node, &piece, place->len, fetched, f)
+				 : store_fetch(c->node, &place->stored, place->len, fetched, f);
+}
+
 static void fetch_some(struct cache_copy *c)
 {
 	struct data_place place;
@@ -151,7 +161,7 @@ static void fetch_some(struct cache_copy *c)
 		f->piece = c->at;
 		DL_APPEND(c->fetches, f);
 		c->n_fetches++;
-		f->fetch = store_fetch(c->node, &place.stored, place.len, fetched, f);
+		f->fetch = fetch_piece(f, &place);
 		if (f->fetch == NULL) {
 			fetch_end(f);
 			is_over(c);

@@ -49,6 +49,8 @@ void caches_restored(struct node *n)
 	caches_dir_changed(n);
 	if (state_epoch(n->state) != n->caches->epoch) {
 		caches_view_changed(n);
+	} else {
+		client_lists_restored(n);
 	}
 }
 
@@ -68,7 +70,9 @@ void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 
 	/* Drop frames of another view: a node that is behind asks again when it has caught up. */
 	if (f->body_case == WIRE__FRAME__BODY_CACHE_WANT && f->cache_want->epoch == epoch) {
-		home_want(n, from, f->cache_want);
+		if (client_lists_admit(n, from)) {
+			home_want(n, from, f->cache_want);
+		}
 	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_GRANT &&
 		   f->cache_grant->epoch == epoch) {
 		line_granted(n, f->cache_grant);
@@ -77,7 +81,9 @@ void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 		line_recalled(n, f->cache_recall);
 	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_RETURN &&
 		   f->cache_return->epoch == epoch) {
-		home_returned(n, from, f->cache_return);
+		if (client_lists_admit(n, from)) {
+			home_returned(n, from, f->cache_return);
+		}
 	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_ASK && f->cache_ask->epoch == epoch) {
 		cache_sync_ask(n, from);
 	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_HELD && f->cache_held->epoch == epoch) {
@@ -115,6 +121,11 @@ void caches_tick(struct node *n)
 	if (!n->stopping) {
 		expire(n);
 	}
+}
+
+void caches_may_use_more(struct node *n)
+{
+	ops_view_changed(n); /* operations that wait ask again */
 }
 
 void caches_turn(struct node *n)
@@ -158,6 +169,7 @@ void caches_fini(struct node *n)
 	bytes_fini(n);
 	lines_fini(n);
 	home_clear(n);
+	client_lists_clear(n);
 	free(n->caches->heard);
 	free(n->caches);
 }

@@ -9,6 +9,8 @@
 
 void caches_init(struct node *n);
 void caches_view_changed(struct node *n);
+/* The session of another client has begun, was resumed, or has ended. */
+void caches_client_changed(struct node *n, uint64_t node);
 void caches_session_lost(struct node *n);
 /* A directory was made, removed or renamed: keys may stand for other values now. */
 void caches_dir_changed(struct node *n);
@@ -20,6 +22,8 @@ void caches_restored(struct node *n);
 void bytes_gone(struct node *n, const struct value *v);
 void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f);
 void caches_tick(struct node *n);
+/* This client may use more lines than before. */
+void caches_may_use_more(struct node *n);
 void caches_turn(struct node *n);
 bool caches_answer(struct node *n); /* true: an operation was answered */
 /* Refuse new operations, write everything back, and have the kernel drop its pages: other nodes may

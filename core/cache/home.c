@@ -208,7 +208,8 @@ static void grant(struct node *n, struct home_line *h, struct home_request *r)
 
 static void step(struct node *n, struct home_line *h)
 {
-	while (n->caches->rebuilt && h->requests != NULL && clear_way(n, h, h->requests)) {
+	while (n->caches->rebuilt && h->requests != NULL && client_lists_cover(n, h->key) &&
+		clear_way(n, h, h->requests)) {
 		grant(n, h, h->requests);
 	}
 	/* Keep a value that was returned with the line for the next grant, until main memory has
@@ -300,6 +301,23 @@ void home_returned(struct node *n, uint64_t from, const Wire__CacheReturn *w)
 		*o = h->holders[--h->n_holders];
 	}
 	queue(n, h);
+}
+
+void home_forget_node(struct node *n, uint64_t node)
+{
+	for (struct home_line *h = n->caches->home; h != NULL; h = h->hh.next) {
+		struct home_holder *o = holder_of(h, node);
+		struct home_request *r = request_of(h, node);
+
+		if (o != NULL) {
+			*o = h->holders[--h->n_holders];
+			queue(n, h);
+		}
+		if (r != NULL) {
+			remove_request(n, h, r);
+			queue(n, h);
+		}
+	}
 }
 
 /* --- a new view ------------------------------------------------------------------------------- */

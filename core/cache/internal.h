@@ -12,6 +12,7 @@
  *   bytes.c   bytes that main memory has in the store, fetched with a line
  *   home.c    the home's side: the holders of each line, and the requests for it
  *   sync.c    a new view: each node lists its lines to their homes
+ *   client_lists.c  the same for clients, whose sessions begin no view
  *   info.c    counters, states
  *
  * Main memory is the replicated state. A line is the right to decide about one name
@@ -285,14 +286,17 @@ struct caches {
 
 	uint64_t epoch; /* the view of the home's side */
 	uint64_t held;  /* number of all rights that are older than the view */
+	bool lists_due; /* a client sends its lists unasked only if it uses lines */
 	bool told;      /* this node has listed its lines to their homes */
 	/* The kernel may keep values that it got from the former process, which was killed. */
 	bool inherited_pages;
-	uint64_t *heard; /* owned: nodes that have listed their lines */
+	uint64_t *heard; /* owned: members that have listed their lines */
 	size_t n_heard;
-	bool rebuilt;      /* all live nodes have */
-	uint64_t asked_ms; /* when the others were last asked */
-	uint32_t ask_ms;   /* when they are asked again, after that */
+	bool rebuilt;                  /* all live members have */
+	struct cache_client *clients;  /* uthash; owned */
+	struct cache_client *unlisted; /* utlist: those whose lists are expected */
+	uint64_t asked_ms;             /* when the others were last asked */
+	uint32_t ask_ms;               /* when they are asked again, after that */
 	uint64_t lacks_ms; /* do not log before this time that a member does not know links */
 	struct cache_counters counters;
 };
@@ -458,13 +462,30 @@ void ops_fini(struct node *n);
 void home_want(struct node *n, uint64_t from, const Wire__CacheWant *w);
 void home_returned(struct node *n, uint64_t from, const Wire__CacheReturn *w);
 void home_listed(struct node *n, uint64_t from, const Wire__CacheHeld *w);
-/* All lines are known: serve the requests that came meanwhile. */
+/* Drop all rights and requests of a client. */
+void home_forget_node(struct node *n, uint64_t node);
+/* More lines are known: serve the requests that came meanwhile. */
 void home_rebuilt(struct node *n);
 void home_tick(struct node *n);
 void home_turn(struct node *n);
 void home_clear(struct node *n);
 
+/* client_lists.c */
+void client_lists_view_changed(struct node *n);
+/* A snapshot has replaced the state within the same view. */
+void client_lists_restored(struct node *n);
+/* Have all clients that may have the line from an earlier view listed their lines? */
+bool client_lists_cover(const struct node *n, uint64_t line);
+/* May this home take requests and returns from the node? */
+bool client_lists_admit(struct node *n, uint64_t from);
+void client_lists_take(struct node *n, const struct session *from, const Wire__CacheHeld *w);
+void client_lists_turn(struct node *n);
+void client_lists_clear(struct node *n);
+
 /* sync.c */
+/* Pauses between requests for a list: a few round trips. They double, as lists may be large. */
+#define CACHE_ASK_MS 20
+#define CACHE_ASK_MOST_MS 200
 void cache_sync_view_changed(struct node *n);
 void cache_sync_ask(struct node *n, uint64_t from);
 void cache_sync_held(struct node *n, uint64_t from, const Wire__CacheHeld *w);

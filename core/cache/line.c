@@ -277,7 +277,7 @@ static void ask_for_more(struct node *n, struct cache_line *l)
 	}
 	if (change && l->held == CORE_CACHE_EXCLUSIVE) {
 		(void)drop_keeps(n, l); /* none: the change waits for something else */
-	} else if (l->held == CORE_CACHE_INVALID || change) {
+	} else if ((l->held == CORE_CACHE_INVALID || change) && node_may_use(n, USE_LINE, l->key)) {
 		ask(n, l, change);
 	}
 }

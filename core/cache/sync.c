@@ -17,10 +17,6 @@
 #include "core/cache/internal.h"
 #include "core/plant.h"
 
-/* A few round trips. The time doubles, as the answers may be large. */
-#define ASK_MS 20
-#define ASK_MOST_MS 200
-
 void cache_sync_view_changed(struct node *n)
 {
 	struct caches *c = n->caches;
@@ -33,7 +29,9 @@ void cache_sync_view_changed(struct node *n)
 	c->n_heard = 0;
 	c->heard = xrealloc(c->heard, state_n_sessions(n->state) * sizeof *c->heard);
 	c->asked_ms = n->now_ms;
-	c->ask_ms = ASK_MS;
+	c->ask_ms = CACHE_ASK_MS;
+	c->last_number = MAX(c->last_number, node_first_number(n));
+	client_lists_view_changed(n);
 }
 
 static bool has_heard(const struct caches *c, uint64_t node)
@@ -50,8 +48,8 @@ static void see_whether_all(struct node *n)
 {
 	const struct session *s = state_sessions(n->state);
 
-	while (s != NULL &&
-		(has_heard(n->caches, s->node) || NODE_PLANTED(PLANT_CACHE_SERVE_EARLY))) {
+	while (s != NULL && (s->client || has_heard(n->caches, s->node) ||
+				    NODE_PLANTED(PLANT_CACHE_SERVE_EARLY))) {
 		s = s->next;
 	}
 	if (s == NULL && !n->caches->rebuilt) {
@@ -64,7 +62,9 @@ void cache_sync_held(struct node *n, uint64_t from, const Wire__CacheHeld *w)
 {
 	const struct session *s = state_session_of_node(n->state, from);
 
-	if (s != NULL && !has_heard(n->caches, from)) {
+	if (s != NULL && s->client) {
+		client_lists_take(n, s, w);
+	} else if (s != NULL && !has_heard(n->caches, from)) {
 		n->caches->heard[n->caches->n_heard++] = from;
 		home_listed(n, from, w);
 		see_whether_all(n);
@@ -108,13 +108,23 @@ void cache_sync_ask(struct node *n, uint64_t from)
 
 void cache_sync_turn(struct node *n)
 {
-	if (n->caches->told || n->lease.session == 0 || n->caches->inherited_pages ||
-		!images_write_shared(n)) {
+	struct caches *c = n->caches;
+
+	client_lists_turn(n);
+	if (n->lease.session == 0) {
 		return;
 	}
-	n->caches->told = true;
+	if (!c->told && !c->inherited_pages && images_write_shared(n)) {
+		c->told = c->lists_due = true;
+	}
+	if (!c->told || !c->lists_due || !node_uses_any(n, USE_LINE)) {
+		return;
+	}
+	c->lists_due = false;
 	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
-		tell(n, s->node);
+		if (!s->client) {
+			tell(n, s->node);
+		}
 	}
 }
 
@@ -122,14 +132,15 @@ void cache_sync_tick(struct node *n)
 {
 	Wire__CacheAsk w = WIRE__CACHE_ASK__INIT;
 
-	if (n->caches->rebuilt || n->now_ms < n->caches->asked_ms + n->caches->ask_ms) {
+	if (n->o.client || n->caches->rebuilt ||
+		n->now_ms < n->caches->asked_ms + n->caches->ask_ms) {
 		return;
 	}
-	n->caches->ask_ms = MIN(2 * n->caches->ask_ms, ASK_MOST_MS);
+	n->caches->ask_ms = MIN(2 * n->caches->ask_ms, CACHE_ASK_MOST_MS);
 	n->caches->asked_ms = n->now_ms;
 	w.epoch = n->caches->epoch;
 	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
-		if (s->node != n->o.raft.id && !has_heard(n->caches, s->node)) {
+		if (!s->client && s->node != n->o.raft.id && !has_heard(n->caches, s->node)) {
 			node_send_frame(n, s->node, WIRE_FRAME(CACHE_ASK, cache_ask, &w));
 		}
 	}

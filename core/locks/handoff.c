@@ -130,6 +130,22 @@ static void take(struct node *n, struct core_op *op, uint64_t token)
 	locks_finish(n, op, ST_OK, token);
 }
 
+/* A client can hand over only a lock that it holds, or waits for right ahead of `op`. */
+static bool may_hand_over(const struct node *n, uint64_t from, const struct core_op *op)
+{
+	const struct claim *c = state_claim(n->state, n->lease.session, op->owner.id);
+	const struct claim *ahead;
+
+	if (raft_config_find(node_members(n), from) != NULL) {
+		return true;
+	}
+	if (c == NULL || c->token != 0) {
+		return false;
+	}
+	ahead = c == c->lock->waiters ? c->lock->holders : c->prev;
+	return ahead != NULL && ahead->of->node == from;
+}
+
 /* A handoff has arrived, and this node has applied as much of the log as its sender had. So the new
  * holder sees all that was done under the lock, and its own wait is in the state. */
 static void take_if_waiting(struct node *n, const struct handed *h)
@@ -138,14 +154,19 @@ static void take_if_waiting(struct node *n, const struct handed *h)
 
 	if (op != NULL && op->state == OP_WAITING && h->incarnation == n->lease.incarnation &&
 		(op->seq == h->seq || NODE_PLANTED(PLANT_HANDOFF_TO_ANOTHER))) {
-		take(n, op, h->token);
+		if (may_hand_over(n, h->from, op)) {
+			take(n, op, h->token);
+		} else {
+			hurry(n, op);
+		}
 	} /* else the owner has given up, or has the lock by now */
 }
 
-void handoff_frame(struct node *n, const Wire__LockHandoff *w)
+void handoff_frame(struct node *n, uint64_t from, const Wire__LockHandoff *w)
 {
 	struct handed *h = xcalloc(1, sizeof *h);
 
+	h->from = from;
 	h->owner = w->owner;
 	h->incarnation = w->next->incarnation;
 	h->seq = w->next->seq;

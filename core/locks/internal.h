@@ -113,6 +113,7 @@ struct handoff {
 
 /* A handoff that has arrived, and is not taken yet. */
 struct handed {
+	uint64_t from;
 	uint64_t owner;
 	uint64_t incarnation;
 	uint64_t seq;

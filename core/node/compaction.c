@@ -15,6 +15,7 @@
  *     chunks --durable--> reset_due --turn--> (log_reset) --node_log_reset()--> loading
  *       --last slice--> installed, freeing --last slice--> over
  */
+#include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
 
@@ -87,7 +88,7 @@ bool node_wants_turn(const struct node *n)
 	const struct compaction *c = &n->own->compaction;
 
 	return (c->taking != NULL && c->buffered <= BUFFERED_MAX) || c->loading != NULL ||
-	       c->freeing != NULL || node_has_answers(n);
+	       c->freeing != NULL || node_has_answers(n) || clients_want_turn(n);
 }
 
 void compaction_applied(struct node *n, size_t bytes)
@@ -133,8 +134,8 @@ static bool may_begin(const struct node *n)
 	const struct compaction *c = &n->own->compaction;
 
 	return !c->finishing && c->install_index == 0 && n->now_ms >= c->no_room_ms &&
-	       n->own->member_seen && (c->asked || is_due(n)) &&
-	       state_index(n->state) <= raft_queued_index(n->raft) &&
+	       n->own->member_seen && !state_is_taking_snapshot(n->state) &&
+	       (c->asked || is_due(n)) && state_index(n->state) <= raft_queued_index(n->raft) &&
 	       raft_term_at(n->raft, state_index(n->state)) != 0;
 }
 
@@ -157,6 +158,9 @@ void compaction_turn(struct node *n)
 	answer_refused(n);
 	if (c->freeing != NULL && state_free_some(c->freeing, FREE_LOCKS)) {
 		c->freeing = NULL;
+	}
+	if (n->o.client) {
+		return;
 	}
 	if (c->reset_due) {
 		c->reset_due = false;
@@ -316,15 +320,11 @@ static void install(struct node *n, struct state *fresh)
 	uint64_t index = c->install_index;
 
 	ASSERT(state_index(fresh) == index);
-	state_free(c->freeing);
-	c->freeing = n->state;
-	n->state = fresh;
-	state_set_hooks(n->state, &n->own->hooks);
 	c->install_index = 0;
 	c->bytes_since = 0;
 	raft_snapshot_written(n->raft, c->install_from, index, c->install_offset, true);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.installed", "index=%" PRIu64, index);
-	node_restored(n);
+	node_replace_state(n, fresh);
 }
 
 static void load_slice(struct node *n)

@@ -146,20 +146,37 @@ struct takeover {
 				  over; NULL: none, or that is decided */
 };
 
+/* --- client --------------------------------------------------------------------------------- */
+
+/* The part of a client's link that only client.c uses. */
+struct client {
+	struct state_restore *loading; /* owned; NULL: no snapshot is arriving */
+	struct wire_buf batch;         /* the pieces of a batch so far */
+	uint64_t stamp;                /* of the last link */
+	uint64_t linked_ms;
+	uint64_t tick_ms;
+	uint64_t progress_ms;
+	uint64_t goal;      /* the log was committed up to here */
+	uint64_t goal_ms;   /* at this time; 0: there is no goal */
+	unsigned doublings; /* of the time that a server has to make progress */
+};
+
 /* The struct of this part, which the other parts do not see. */
 struct node_own {
 	struct raft_env raft_env;
 	struct state_hooks hooks;
 	struct lease_own lease;
 	struct leader leader;
+	struct client client;
 	struct compaction compaction;
 	struct member_request *member_requests; /* utlist; owned */
 	uint64_t member_serial;   /* starts at random, so that answers to a former process match no
 				     request */
 	struct contact *contacts; /* utlist; owned */
 	struct raft_config streams; /* the configuration that streams were last kept for */
-	bool says_again;  /* announce again which formats this node can apply: members_upgraded() */
-	bool member_seen; /* this node has been a member */
+	bool says_again; /* announce again which formats this node can apply: members_upgraded() */
+	uint64_t disowned;    /* the incarnation that has asked for weight 0 */
+	bool member_seen;     /* this node has been a member */
 	struct owner *owners; /* uthash by id; owned */
 	uint64_t said_ms;     /* when our own address was last told */
 	struct takeover takeover;
@@ -172,9 +189,12 @@ struct node_own {
 void node_fatal(struct node *n, const char *what, int rc);
 /* End the node, and say what to do: `what` it has promised is not on its disk any more. */
 void node_forgot(struct node *n, const char *what);
-void node_restored(struct node *n);
-/* Is this the only voter? */
-bool node_is_alone(const struct node *n);
+/* Take `fresh`, which is from a leader's snapshot or from a client's server. */
+void node_replace_state(struct node *n, struct state *fresh);
+/* Frames between this node and the leader may have been lost. */
+void node_leader_reached(struct node *n);
+/* Does this node lead, and is there another voter? */
+bool node_leads_others(const struct node *n);
 /* If this node leads, hand leadership over. Call this repeatedly. */
 void node_leave_leadership(struct node *n);
 
@@ -218,6 +238,11 @@ void lease_live(struct node *n);
 void lease_warns_holders(struct node *n);
 /* Ends the session here, before the cluster does. */
 void lease_lose(struct node *n, const char *why);
+
+/* client.c */
+bool client_route(struct node *n, uint64_t to, const Wire__Frame *frame);
+void client_tick(struct node *n);
+void client_fini(struct node *n);
 
 /* leader.c */
 void leader_role_changed(struct node *n);
@@ -265,5 +290,7 @@ void contacts_fini(struct node *n);
 /* view.c */
 /* Build the ring anew: sessions have begun or ended. */
 void view_changed(struct node *n);
+/* Give up this node's share of the ring, if it wants none. */
+void view_tick(struct node *n);
 
 #endif

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <utlist.h>
 
+#include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
 
@@ -102,6 +103,9 @@ static bool is_of(const struct node *n, uint64_t from, const struct state_origin
 {
 	const struct session *s;
 
+	if (routes_know(n, from) ? is->for_members : is->for_clients) {
+		return false;
+	}
 	if (said->seq != 0) {
 		return is->session == said->session && is->incarnation == said->incarnation &&
 		       is->seq == said->seq;
@@ -247,7 +251,7 @@ void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka)
 	if (!node_leads(n) && !(NODE_PLANTED(PLANT_EXTEND_EXPIRING) && n->own->leader.term != 0)) {
 		return; /* sent again when its node sees who leads */
 	}
-	if (raft_config_find(raft_config(n->raft), from) == NULL) {
+	if (raft_config_find(raft_config(n->raft), from) == NULL && !routes_know(n, from)) {
 		return; /* the node was removed: its session expires */
 	}
 	s = state_session(n->state, ka->session);
@@ -327,7 +331,7 @@ static void end_session(struct node *n, const struct session *s, struct follower
 	end.session = s->id;
 	end.incarnation = s->incarnation;
 	end.expired = true;
-	TRACE(&n->o.raft.trace, TRACE_WARN, "session.silent",
+	TRACE(&n->o.raft.trace, s->client ? TRACE_DEBUG : TRACE_WARN, "session.silent",
 		"node=%" PRIu64 " session=%" PRIu64 " ms=%" PRIu64, s->node, s->id,
 		n->now_ms - MAX(f->seen_ms, n->own->leader.since_ms));
 	f->ending = true; /* first: no keep-alive may be answered from here on */

@@ -153,6 +153,9 @@ static void send_open(struct node *n)
 	open.ttl_ms = n->o.ttl_ms;
 	open.resume = l->own->resume;
 	open.weight = n->o.weight;
+	open.client = n->o.client;
+	open.owns_nothing = n->o.weight == 0 && members_lacking(n, WIRE_FORMAT_CLIENTS) == 0;
+	open.host = (char *)(uintptr_t)n->o.host; /* packing only reads it */
 	open.replaces = l->predecessor = live == NULL ? 0 : live->incarnation;
 	open.uuid.data = n->o.uuid;
 	open.uuid.len = sizeof n->o.uuid;
@@ -163,13 +166,16 @@ static void send_open(struct node *n)
 		creates_to_wire(n, &open);
 		takeover_to_wire(n, &open);
 	}
+	command.format = open.client || open.owns_nothing ? WIRE_FORMAT_CLIENTS
+			 : open.takeover                  ? WIRE_FORMAT_TAKEOVER
+							  : WIRE_FORMAT;
 	command.applies = WIRE_FORMAT_NEWEST;
 	command.op_case = WIRE__COMMAND__OP_SESSION_OPEN;
 	command.session_open = &open;
 	if (submit_unsequenced(n, &command)) {
 		l->state = LEASE_OPENING;
 		l->own->sent_ms = n->now_ms;
-		l->own->leader = raft_leader(n->raft);
+		l->own->leader = node_leader(n);
 	}
 }
 
@@ -180,6 +186,10 @@ static bool is_behind(struct node *n)
 {
 	struct lease *l = &n->lease;
 
+	if (n->o.client) {
+		return !n->link.synced; /* the snapshot has all that was committed before the link
+					 */
+	}
 	if (l->own->present == 0) {
 		l->own->present = raft_leader_told(n->raft);
 	}
@@ -189,7 +199,7 @@ static bool is_behind(struct node *n)
 static void send_keep_alive(struct node *n)
 {
 	struct lease *l = &n->lease;
-	uint64_t leader = raft_leader(n->raft);
+	uint64_t leader = node_leader(n);
 	Wire__KeepAlive ka = WIRE__KEEP_ALIVE__INIT;
 
 	if (leader == 0) {
@@ -214,7 +224,7 @@ static void keep_alive_if_due(struct node *n)
 		every = MIN(
 			every, n->o.raft.heartbeat_ms); /* a new leader has dropped the question */
 	}
-	if (n->now_ms >= l->own->sent_ms + every || l->own->leader != raft_leader(n->raft)) {
+	if (n->now_ms >= l->own->sent_ms + every || l->own->leader != node_leader(n)) {
 		send_keep_alive(n);
 	}
 }
@@ -259,8 +269,8 @@ static bool warn_holders(struct node *n)
 	bool has_former = !l->own->no_orphans && l->own->opened == 0 && l->own->log_end != 0;
 
 	if (has_former && l->own->warned_until_ms == 0 && !NODE_PLANTED(PLANT_RESUME_UNWARNED)) {
-		if (is_behind(n) ||
-			raft_term_at(n->raft, raft_applied(n->raft)) != raft_term(n->raft)) {
+		if (is_behind(n) || (!n->o.client && raft_term_at(n->raft, raft_applied(n->raft)) !=
+							     raft_term(n->raft))) {
 			return false;
 		}
 		warn_former_holders(n);
@@ -280,7 +290,7 @@ void lease_tick(struct node *n)
 		break;
 	case LEASE_OPENING:
 		if (n->now_ms >= l->own->sent_ms + OPEN_RETRY_MS ||
-			l->own->leader != raft_leader(n->raft)) {
+			l->own->leader != node_leader(n)) {
 			send_open(n);
 		}
 		break;
@@ -304,7 +314,7 @@ void lease_resend(struct node *n)
 
 void lease_leader_changed(struct node *n)
 {
-	if (raft_leader(n->raft) != 0 && raft_leader(n->raft) != n->lease.own->leader) {
+	if (node_leader(n) != 0 && node_leader(n) != n->lease.own->leader) {
 		lease_tick(n);
 	}
 }
@@ -515,7 +525,8 @@ static bool holds_anything(const struct node *n, const struct session *s)
 	while (c != NULL && c->token == 0) {
 		c = c->session_next;
 	}
-	return raft_config(n->raft)->n > 1 && /* else no other node can get the lock */
+	return (node_members(n)->n > 1 ||
+		       state_n_clients(n->state) > 0) && /* else no other node can get the lock */
 	       (c != NULL || kept_holders_any(n));
 }
 

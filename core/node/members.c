@@ -225,6 +225,10 @@ void core_change_member(struct core *c, enum core_member_change what, uint64_t i
 		[CORE_MEMBER_DEMOTE] = RAFT_DEMOTE,
 	};
 
+	if (node_of_core(c)->o.client) {
+		done(arg, EPERM, 0, "a client cannot change the members: ask a server");
+		return;
+	}
 	node_change_member(node_of_core(c), changes[what], id, addr, done, arg);
 }
 

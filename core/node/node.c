@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "core/cache/caches.h"
+#include "core/clients/clients.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
 #include "core/queues/queues.h"
@@ -103,6 +104,7 @@ static void on_role_changed(void *ctx)
 static void on_config_changed(void *ctx, const struct raft_config *config)
 {
 	contacts_keep_streams(ctx);
+	feed_members_changed(ctx);
 }
 
 static void on_forgot(void *ctx, const char *what)
@@ -139,6 +141,7 @@ static void on_result(void *ctx, uint64_t incarnation, uint64_t seq, enum status
 
 static void on_granted(void *ctx, const struct lock *lock, const struct claim *claim)
 {
+	feed_concerns(ctx, claim->of);
 	locks_granted(ctx, lock, claim);
 	news_lock(ctx, EVENT_GRANTED, lock, claim);
 }
@@ -174,6 +177,7 @@ static void on_deadlock(void *ctx, const struct deadlock_wait *ring, size_t coun
 {
 	news_deadlock(ctx, ring, count, ends);
 	if (ends) {
+		feed_concerns(ctx, ring[0].wait->of);
 		locks_deadlock(ctx, ring[0].wait);
 	}
 }
@@ -188,6 +192,7 @@ static void on_dropped(void *ctx, const struct lock *lock, const struct claim *c
 static void on_broken(void *ctx, const struct lock *lock, const struct claim *claim)
 {
 	names_released(ctx, claim);
+	feed_concerns(ctx, claim->of);
 	names_broken(ctx, lock, claim);
 	handoff_broken(ctx, claim);
 	news_lock(ctx, EVENT_LOST, lock, claim);
@@ -201,12 +206,14 @@ static void on_forced(
 
 static void on_recalled(void *ctx, const struct lock *lock)
 {
+	feed_concerns(ctx, lock->delegate);
 	delegation_recalled(ctx, lock);
 }
 
 static void on_decided(void *ctx, const struct lock *lock, const struct claim *claim,
 	enum status st, uint64_t token)
 {
+	feed_concerns(ctx, claim->of);
 	locks_decided(ctx, claim, st, token);
 }
 
@@ -237,6 +244,7 @@ static void on_value_gone(void *ctx, const struct value *v)
 		caches_dir_changed(ctx);
 	}
 	bytes_gone(ctx, v);
+	fetch_value_gone(ctx, v);
 }
 
 static void on_upgraded(void *ctx, uint64_t node)
@@ -249,21 +257,53 @@ static void on_value_stored(void *ctx, const struct stored *what, enum stored_ev
 	store_value_event(ctx, what, event);
 }
 
+/* A client's session begins no view. The client itself acts as if it did. */
 static void on_session(void *ctx, const struct session *s, enum session_event what)
 {
 	struct node *n = ctx;
+	bool own = s->node == n->o.raft.id;
 
-	view_changed(ctx);
-	news_session(ctx, s, what);
-	leader_session_event(ctx, s, what);
-	lease_session_event(ctx, s, what);
-	if (s->node == n->o.raft.id) {
+	if (!s->client) {
+		view_changed(n);
+		feed_concerns_all(n);
+	}
+	feed_concerns(n, s);
+	news_session(n, s, what);
+	leader_session_event(n, s, what);
+	lease_session_event(n, s, what);
+	if (own) {
 		commands_session_event(n);
 	}
-	takeover_session_event(ctx);
-	queues_session_event(ctx, s, what);
-	news_handover(ctx);
+	takeover_session_event(n);
+	if (s->client && !own) {
+		queues_client_event(n, s, what);
+		caches_client_changed(n, s->node);
+		return;
+	}
+	queues_session_event(n, s, what);
 	caches_view_changed(n);
+	if (!s->client) {
+		news_handover(n);
+	}
+}
+
+static void on_reweighted(void *ctx)
+{
+	view_changed(ctx);
+	feed_concerns_all(ctx);
+	queues_view_changed(ctx);
+	caches_view_changed(ctx);
+	news_handover(ctx);
+}
+
+static void on_applied(void *ctx, const struct applied_command *c)
+{
+	feed_applied(ctx, c);
+}
+
+static uint64_t on_oldest_unix_ms(void *ctx, const struct queue *q)
+{
+	return queue_oldest_unix_ms(ctx, q);
 }
 
 static void on_queue(void *ctx, const struct queue_event *e)
@@ -275,6 +315,7 @@ static void on_queue(void *ctx, const struct queue_event *e)
 	ages_note(&n->ages, state_index(n->state), state_unix_ms(n->state));
 	queues_event(n, e);
 	news_queue(n, e);
+	feed_queue_event(n, e);
 }
 
 static void on_local_claimed(void *ctx, const struct lock *lock, const struct claim *claim)
@@ -302,6 +343,10 @@ void node_forgot(struct node *n, const char *what)
 {
 	char text[256];
 
+	if (n->o.client) {
+		node_fatal(n, "another client runs under the number of this one", -EEXIST);
+		return;
+	}
 	(void)snprintf(text, sizeof text,
 		"node %" PRIu64
 		" has lost %s: its directory is an older copy, or its disk lost what "
@@ -313,15 +358,21 @@ void node_forgot(struct node *n, const char *what)
 	node_fatal(n, text, -EUCLEAN);
 }
 
-/* The state was replaced by a leader's snapshot. */
-void node_restored(struct node *n)
+void node_replace_state(struct node *n, struct state *fresh)
 {
 	uint64_t session = n->lease.session;
 
+	state_free(n->own->compaction.freeing);
+	n->own->compaction.freeing = n->state;
+	n->state = fresh;
+	state_set_hooks(n->state, &n->own->hooks);
+	feed_restored(n);
 	view_changed(n);
 	ages_begin(&n->ages, state_index(n->state), state_unix_ms(n->state));
 	news_restored(n);
-	leader_role_changed(n);
+	if (!n->o.client) {
+		leader_role_changed(n);
+	}
 	lease_restored(n);
 	takeover_session_event(n);
 	if (session != 0 && n->lease.session == session) {
@@ -331,6 +382,10 @@ void node_restored(struct node *n)
 	commands_restored(n);
 	queues_restored(n);
 	caches_restored(n);
+	if (n->o.client && n->lease.session != session) { /* as in on_session() */
+		queues_view_changed(n);
+		caches_view_changed(n);
+	}
 }
 
 /* --- frames --------------------------------------------------------------------------------- */
@@ -368,7 +423,7 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 		leased_frame(n, f->lock_revoke);
 		break;
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
-		handoff_frame(n, f->lock_handoff);
+		handoff_frame(n, from, f->lock_handoff);
 		break;
 	case WIRE__FRAME__BODY_QUEUE_WANT:
 	case WIRE__FRAME__BODY_QUEUE_GIVE:
@@ -386,7 +441,16 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CACHE_HELD:
 		caches_frame(n, from, f);
 		break;
-	case WIRE__FRAME__BODY_RAFT: /* node_frame() handles these */
+	case WIRE__FRAME__BODY_ROUTED:
+	case WIRE__FRAME__BODY_CLIENT_LINKS:
+		routes_frame(n, from, f);
+		break;
+	case WIRE__FRAME__BODY_RAFT:         /* node_frame() handles these */
+	case WIRE__FRAME__BODY_CLIENT_HELLO: /* these are only on the links of clients */
+	case WIRE__FRAME__BODY_SERVER_VIEW:
+	case WIRE__FRAME__BODY_FEED:
+	case WIRE__FRAME__BODY_FETCH:
+	case WIRE__FRAME__BODY_FETCHED:
 	case WIRE__FRAME__BODY__NOT_SET:
 	case _WIRE__FRAME__BODY__CASE_IS_INT_SIZE:
 		break; /* of a newer release */
@@ -416,6 +480,7 @@ void node_options_default(struct node_options *o)
 	o->writeback_ms = 1000;
 	o->worry_ms = 120000;
 	o->version = "";
+	o->host = "";
 }
 
 static void wire_up(struct node *n)
@@ -453,19 +518,40 @@ static void wire_up(struct node *n)
 		.value_gone = on_value_gone,
 		.value_stored = on_value_stored,
 		.upgraded = on_upgraded,
+		.reweighted = on_reweighted,
+		.applied = on_applied,
+		.oldest_unix_ms = on_oldest_unix_ms,
 	};
 	n->local_hooks = (struct state_hooks){
 		.ctx = n, .claimed = on_local_claimed, .released = on_local_released};
 	n->receive = receive;
+	n->route = n->o.client ? client_route : routes_send;
 	n->ask_commit = lease_ask;
 	n->told_commit = lease_told;
+}
+
+static int start_raft(struct node *n, const struct node_start *start)
+{
+	const struct raft_server *self = raft_config_find(start->raft.config, n->o.raft.id);
+	int rc = raft_new(&n->o.raft, &n->own->raft_env, &start->raft, n->now_ms, &n->raft);
+
+	if (rc < 0) {
+		return rc;
+	}
+	admission_learn(n, start);
+	n->lease.own->log_end = raft_last_index(n->raft);
+	view_changed(n);
+	caches_restored(n);
+	news_begin(n, start->raft.config);
+	contacts_keep_streams(n);
+	n->own->member_seen = self != NULL && (self->voter || start->snapshot);
+	return 0;
 }
 
 int node_new(const struct node_options *o, const struct env *env, const struct node_start *start,
 	uint64_t now_ms, struct node **ret_node)
 {
 	struct node *n = xcalloc(1, sizeof *n);
-	const struct raft_server *self;
 	int rc = 0;
 
 	n->o = *o;
@@ -485,6 +571,7 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	locks_init(n, start);
 	queues_init(n);
 	caches_init(n);
+	clients_init(n);
 	news_init(n);
 	reach_init(n);
 	past_init(n);
@@ -498,20 +585,12 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	if (rc == 0) {
 		ages_begin(&n->ages, state_index(n->state), state_unix_ms(n->state));
 		state_set_hooks(n->state, &n->own->hooks);
-		rc = raft_new(&n->o.raft, &n->own->raft_env, &start->raft, now_ms, &n->raft);
+		rc = n->o.client ? 0 : start_raft(n, start);
 	}
 	if (rc < 0) {
 		node_free(n);
 		return rc;
 	}
-	admission_learn(n, start);
-	n->lease.own->log_end = raft_last_index(n->raft);
-	view_changed(n);
-	caches_restored(n);
-	news_begin(n, start->raft.config);
-	contacts_keep_streams(n);
-	self = raft_config_find(start->raft.config, o->raft.id);
-	n->own->member_seen = self != NULL && (self->voter || start->snapshot);
 	*ret_node = n;
 	return 0;
 }
@@ -521,6 +600,8 @@ void node_free(struct node *n)
 	if (n == NULL) {
 		return;
 	}
+	clients_fini(n);
+	client_fini(n);
 	submit_fini(n);
 	commands_fini(n);
 	locks_fini(n);
@@ -590,7 +671,7 @@ void node_shutdown(struct node *n, uint32_t max_ms)
 	}
 }
 
-bool node_is_alone(const struct node *n)
+static bool is_alone(const struct node *n)
 {
 	const struct raft_config *config = raft_config(n->raft);
 	size_t voters = 0;
@@ -601,9 +682,14 @@ bool node_is_alone(const struct node *n)
 	return voters <= 1;
 }
 
+bool node_leads_others(const struct node *n)
+{
+	return !n->o.client && raft_role(n->raft) == RAFT_LEADER && !is_alone(n);
+}
+
 void node_leave_leadership(struct node *n)
 {
-	if (raft_role(n->raft) == RAFT_LEADER && !node_is_alone(n) &&
+	if (node_leads_others(n) &&
 		(n->own->handed_over_ms == 0 ||
 			n->now_ms > n->own->handed_over_ms + n->o.raft.election_timeout_ms)) {
 		n->own->handed_over_ms = n->now_ms;
@@ -634,7 +720,7 @@ static void shutdown_tick(struct node *n)
 		lease_close(n);
 		return;
 	}
-	if (!overdue && raft_role(n->raft) == RAFT_LEADER && !node_is_alone(n)) {
+	if (!overdue && node_leads_others(n)) {
 		node_leave_leadership(n);
 		return;
 	}
@@ -646,8 +732,12 @@ static void shutdown_tick(struct node *n)
 
 void node_tick(struct node *n)
 {
-	raft_tick(n->raft, n->now_ms);
-	leader_tick(n);
+	if (n->o.client) {
+		client_tick(n);
+	} else {
+		raft_tick(n->raft, n->now_ms);
+		leader_tick(n);
+	}
 	lease_tick(n);
 	submit_tick(n);
 	locks_tick(n);
@@ -657,10 +747,14 @@ void node_tick(struct node *n)
 	delegation_tick(n);
 	past_tick(n);
 	problems_tick(n);
-	members_tick(n);
-	contacts_tick(n);
+	if (!n->o.client) {
+		members_tick(n);
+		contacts_tick(n);
+		clients_tick(n);
+		view_tick(n);
+		reach_tick(n);
+	}
 	drain_tick(n);
-	reach_tick(n);
 	if (n->stopping) {
 		shutdown_tick(n);
 	}
@@ -674,20 +768,28 @@ void node_flush(struct node *n)
 	takeover_turn(n);
 	for (int pass = 0; again && pass < PASSES_MAX && !n->failed; pass++) {
 		submit_flush(n);
-		raft_flush(n->raft, n->now_ms);
+		if (!n->o.client) {
+			raft_flush(n->raft, n->now_ms);
+		}
 		handoff_turn(n);
 		lease_leader_changed(n);
 		leader_answer(n);
+		if (node_uses_turn(n)) {
+			caches_may_use_more(n);
+		}
 		queues_turn(n);
 		caches_turn(n);
 		again = locks_answer(n);
 		again = commands_answer(n) || again;
 		again = queues_answer(n) || again;
 		again = caches_answer(n) || again;
-		again = submit_has_unsent(n) || raft_wants_round(n->raft) || again;
+		again = submit_has_unsent(n) || (!n->o.client && raft_wants_round(n->raft)) ||
+			again;
 	}
 	if (!n->failed) {
 		compaction_turn(n);
+		clients_turn(n);
+		store_remote_turn(n);
 		news_wake(n);
 		takeover_answer(n);
 	}
@@ -738,10 +840,34 @@ void node_peer_up(struct node *n, uint64_t id)
 	contacts_say(n, id);
 	raft_peer_up(n->raft, id);
 	queues_peer_up(n, id);
+	routes_peer_up(n, id);
 	if (id == raft_leader(n->raft)) {
-		submit_resend(n);
-		lease_resend(n);
+		node_leader_reached(n);
 	}
+}
+
+void node_leader_reached(struct node *n)
+{
+	submit_resend(n);
+	lease_resend(n);
+	if (n->o.client) {
+		queues_link_up(n);
+	}
+}
+
+void node_client_up(struct node *n, uint64_t client)
+{
+	link_up(n, client);
+}
+
+void node_client_frame(struct node *n, uint64_t client, const void *body, size_t len)
+{
+	link_frame(n, client, body, len);
+}
+
+void node_client_down(struct node *n, uint64_t client)
+{
+	link_down(n, client);
 }
 
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st)

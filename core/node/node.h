@@ -68,6 +68,16 @@ void node_snap_no_room(struct node *n, uint64_t from, uint64_t index);
 void node_snap_chunk(struct node *n, uint64_t to, uint64_t index, uint64_t offset, const void *data,
 	size_t len, uint64_t total, int error);
 
+/* On a member: a client has shown its token, and has no other link to this node. The link is
+ * ordered and reliable until it ends. A frame that a client must not send ends it. */
+void node_client_up(struct node *n, uint64_t client);
+void node_client_frame(struct node *n, uint64_t client, const void *body, size_t len);
+void node_client_down(struct node *n, uint64_t client);
+/* On a client: the other end of such a link. */
+void node_server_up(struct node *n, uint64_t server);
+void node_server_frame(struct node *n, const void *body, size_t len);
+void node_server_down(struct node *n);
+
 /* `st`: ST_OK, ST_NO_SPACE. */
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st);
 /* `data` NULL: the store does not have it. */
@@ -118,7 +128,9 @@ uint64_t node_lease_end(const struct node *n);
 
 /* --- for tests and reports ------------------------------------------------------------------ */
 
-const struct raft *node_raft(const struct node *n);
+const struct raft *node_raft(const struct node *n); /* NULL on a client */
+/* The newest configuration that this node knows; on a client, what its server has said. */
+const struct raft_config *node_members(const struct node *n);
 const struct state *node_state(const struct node *n);
 /* Does main memory lack values that were changed here? */
 bool node_has_unsaved_values(const struct node *n);

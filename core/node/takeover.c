@@ -75,7 +75,7 @@ const char *node_drain_obstacle(struct node *n, bool stopped)
 		return "a member of the cluster runs an older release, which cannot take part in "
 		       "it";
 	}
-	if (raft_role(n->raft) == RAFT_LEADER && !node_is_alone(n)) {
+	if (node_leads_others(n)) {
 		return "no other node takes over the leadership";
 	}
 	text = locks_drain_obstacle(n, stopped);

@@ -114,11 +114,10 @@ struct leaving *leaving_of(const struct node *n, uint64_t queue)
 
 void leaving_begin(struct node *n, struct core_pop *p)
 {
-	const struct queue *q = state_queue_of_serial(n->state, p->queue);
 	struct leaving *l = leaving_of(n, p->queue);
 	struct message m;
 
-	if (p->leaving || q == NULL || !queue_message(q, p->id, &m)) {
+	if (p->leaving || !pop_message(n, p, &m)) {
 		return;
 	}
 	if (l == NULL) {

@@ -131,8 +131,8 @@ static void check_owner(const struct node *n)
 	ASSERT(t.keys == HASH_COUNT(q->by_key));
 	ASSERT(t.ids == HASH_CNT(hh_id, q->by_id));
 	ASSERT(t.voided == q->n_voided);
-	for (size_t i = 0; i < q->n_peers; i++) {
-		check_peer(n, &q->peers[i]);
+	for (const struct view_peer *peer = q->peers; peer != NULL; peer = peer->hh.next) {
+		check_peer(n, peer);
 	}
 }
 

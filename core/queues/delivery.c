@@ -58,7 +58,7 @@ struct owned_queue *owned_get(struct node *n, uint64_t queue)
 	if (o == NULL) {
 		o = xcalloc(1, sizeof *o);
 		o->queue = queue;
-		o->ready = n->queues->rebuilt || NODE_PLANTED(PLANT_QUEUE_SERVE_EARLY);
+		o->ready = sync_knows(n, queue) || NODE_PLANTED(PLANT_QUEUE_SERVE_EARLY);
 		HASH_ADD(hh, n->queues->owned, queue, sizeof o->queue, o);
 		owned_mark_dirty(n, o); /* the turn frees the record if it stays empty */
 	}

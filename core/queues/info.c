@@ -12,7 +12,8 @@ uint64_t queue_oldest_unix_ms(const struct node *n, const struct queue *q)
 {
 	struct message m;
 
-	return queue_message_from(q, 0, &m) ? ages_time(&n->ages, m.id >> QUEUE_ID_SHIFT) : 0;
+	return queue_message_from(q, 0, &m) ? ages_time(&n->ages, m.id >> QUEUE_ID_SHIFT)
+					    : q->thin_oldest_unix_ms;
 }
 
 void queue_describe(const struct node *n, const struct queue *q, struct core_queue_info *ret_info)

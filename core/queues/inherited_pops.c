@@ -66,6 +66,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	/* Only a message that is still in hand needs the store's bytes. */
 	if (p->bytes != NULL && core_pop_message(core_of_node(p->node), p, &m)) {
 		to->stored = true;
+		to->public_id = m.public_id;
 		to->data = (ProtobufCBinaryData){.data = p->bytes, .len = m.len};
 	}
 }

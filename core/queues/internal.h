@@ -127,6 +127,10 @@ struct core_pop {
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
+	/* On a client, whose state has no messages: what the owner and the feed have said. */
+	struct message message; /* without `data` */
+	uint64_t public_id;
+	bool removed; /* by a user */
 	enum status status;
 	core_pop_fn *done;
 	void *arg;
@@ -212,12 +216,17 @@ struct owned_queue {
 	UT_hash_handle hh; /* queues->owned, by queue */
 };
 
-/* Another live node of this view. */
+/* Another live member of this view, or a client that pops from this node. */
 struct view_peer {
 	uint64_t node;
-	uint64_t serial; /* of its last list in this view; 0: none yet */
+	uint64_t client_session; /* 0: a member */
+	uint64_t incarnation;    /* of a client */
+	bool awaited;    /* on queues->awaited: it may have messages of earlier views in flight */
+	uint64_t serial; /* of its last list in this view and incarnation; 0: none yet */
 	uint64_t asked_ms;
 	size_t n_waits; /* its consumers that wait at this owner */
+	struct view_peer *prev, *next;
+	UT_hash_handle hh; /* queues->peers */
 };
 
 /* A counter for one queue. */
@@ -295,12 +304,12 @@ struct queues {
 	struct told_counts *told;  /* uthash; owned: what other nodes have answered lately */
 	uint64_t last_count;
 
-	struct view_peer *peers; /* owned */
-	size_t n_peers;
-	uint64_t epoch;   /* of the view that the fields below describe */
-	bool view_new;    /* this node has not listed its pops in the view yet */
-	uint64_t view_ms; /* when the view began */
-	bool rebuilt;     /* all nodes have listed their pops in this view */
+	struct view_peer *peers;   /* uthash; owned */
+	struct view_peer *awaited; /* utlist */
+	uint64_t epoch;            /* of the view that the fields below describe */
+	bool view_new;             /* this node has not listed its pops in the view yet */
+	uint64_t view_ms;          /* when the view began */
+	bool rebuilt;              /* all nodes have listed their pops in this view, and clients */
 	bool overdue;     /* some lists are late: new messages are given out without them */
 	uint64_t barrier; /* `rebuilt` needs this log index to be applied */
 	uint64_t serial;  /* of this node's last list */
@@ -352,6 +361,10 @@ void pops_return(struct node *n);
 void pops_turn(struct node *n);
 bool pops_answer(struct node *n);
 void pops_shutdown(struct node *n);
+/* Get the pop's message. false: it has left its queue, or was not applied yet. */
+bool pop_message(const struct node *n, const struct core_pop *p, struct message *ret_message);
+/* A user has removed a message. */
+void pops_removed(struct node *n, const struct queue_event *e);
 void pop_free(struct node *n, struct core_pop *p);
 
 /* The format for a command that reports this failure: a dead letter keeps its public id only in a
@@ -446,6 +459,8 @@ void owner_session_gone(struct node *n, uint64_t node);
 /* The ring has changed: forget queues that this node does not own any more. */
 void owner_view_changed(struct node *n);
 void owner_rebuilt(struct node *n);
+/* Some lists are missing: begin to serve the queues that sync_knows(). */
+void owner_partly_rebuilt(struct node *n);
 /* May the record be freed? */
 bool owned_is_idle(const struct node *n, const struct owned_queue *o);
 /* Stop waiting for the nodes that have not listed their pops. */
@@ -467,6 +482,12 @@ void sync_list_to(struct node *n, uint64_t to);
 /* Has the node listed its pops in this view? Before that, messages that it returned in the former
  * view may still count as in flight here, and a new request of it would be given later ones. */
 bool sync_has_listed(struct node *n, uint64_t node);
+/* Does this node know all that is in flight of the queue? */
+bool sync_knows(const struct node *n, uint64_t queue);
+/* The session of a client has changed, or a snapshot has hidden whether it has. */
+void sync_client_changed(struct node *n, uint64_t node);
+void sync_restored(struct node *n);
+void sync_fini(struct node *n);
 /* NULL: the node is this one, or has no live session. */
 struct view_peer *sync_peer(const struct node *n, uint64_t node);
 void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held);

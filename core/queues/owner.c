@@ -18,15 +18,37 @@
 
 #include "core/queues/internal.h"
 #include "core/plant.h"
+#include "core/store/store.h"
 
 #define FAILURES_MAX 1024 /* in one command; arbitrary */
 
 /* --- giving --------------------------------------------------------------------------------- */
 
+/* A client has no messages of its own. false: the message has left the queue. */
+static bool add_message(const struct node *n, Wire__QueueGive *w, Wire__StoredBytes *stored)
+{
+	const struct queue *q = state_queue_of_serial(n->state, w->queue);
+	struct message m;
+
+	if (q == NULL || !queue_message(q, w->id, &m)) {
+		return false;
+	}
+	w->public_id = queue_public_id(q, m.id);
+	if (is_stored(&m.stored)) {
+		stored_to_wire(&m.stored, m.len, stored);
+		w->stored = stored;
+	} else {
+		w->data = wire_name(m.data, m.len);
+	}
+	return true;
+}
+
 /* A delivery that waits has no message: that tells its consumer that the queue is empty. */
 static void send_give(struct node *n, const struct delivery *d)
 {
+	const struct view_peer *peer = sync_peer(n, d->key.node);
 	Wire__QueueGive w = WIRE__QUEUE_GIVE__INIT;
+	Wire__StoredBytes stored;
 
 	w.epoch = state_epoch(n->state);
 	w.queue = d->of->queue;
@@ -35,6 +57,9 @@ static void send_give(struct node *n, const struct delivery *d)
 		w.id = d->id;
 		w.attempt = d->attempt;
 		w.age_ms = n->now_ms - d->since_ms;
+		if (peer != NULL && peer->client_session != 0 && !add_message(n, &w, &stored)) {
+			return;
+		}
 	}
 	node_send_frame(n, d->key.node, WIRE_FRAME(QUEUE_GIVE, queue_give, &w));
 }
@@ -715,6 +740,17 @@ void owner_rebuilt(struct node *n)
 	HASH_ITER (hh, n->queues->owned, o, next) {
 		reconcile_all(n, o);
 		if (!o->ready) {
+			owned_sort_waits(o);
+			o->ready = true;
+		}
+	}
+}
+
+void owner_partly_rebuilt(struct node *n)
+{
+	for (struct owned_queue *o = n->queues->owned; o != NULL; o = o->hh.next) {
+		if (!o->ready && sync_knows(n, o->queue)) {
+			reconcile_all(n, o);
 			owned_sort_waits(o);
 			o->ready = true;
 		}

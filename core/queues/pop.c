@@ -315,16 +315,30 @@ void core_pop_backdate(struct core_pop *p, uint64_t waited_ms)
 	p->asked_ms -= p->wait ? MIN(waited_ms, p->asked_ms) : 0;
 }
 
+bool pop_message(const struct node *n, const struct core_pop *p, struct message *ret_message)
+{
+	const struct queue *q = state_queue_of_serial(n->state, p->queue);
+
+	if (q == NULL || !n->o.client) {
+		return q != NULL && queue_message(q, p->id, ret_message);
+	}
+	*ret_message = p->message;
+	return !p->removed && state_index(n->state) >= p->id >> QUEUE_ID_SHIFT;
+}
+
 bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_message *ret_message)
 {
-	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, pop->queue);
+	const struct node *n = node_of_core(c);
 	struct message m;
 
-	if (pop->state != POP_HELD || q == NULL || !queue_message(q, pop->id, &m)) {
+	if (pop->state != POP_HELD || !pop_message(n, pop, &m)) {
 		return false;
 	}
 	*ret_message = (struct core_message){.id = m.id,
-		.public_id = queue_public_id(q, m.id),
+		.public_id = n->o.client
+				     ? pop->public_id
+				     : queue_public_id(
+					       state_queue_of_serial(n->state, pop->queue), m.id),
 		.deliveries = pop->attempt,
 		.over = pop->attempt != 0 && m.deliveries >= pop->attempt,
 		.data = pop->bytes != NULL ? pop->bytes : m.data,
@@ -492,6 +506,10 @@ void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	if (from->stored) {
 		p->bytes = xmemdup(from->data.data, from->data.len);
 	}
+	p->message =
+		(struct message){.id = p->id, .deliveries = p->attempt - 1, .len = from->data.len};
+	p->public_id = from->public_id;
+	p->removed = !from->stored;
 	n->queues->n_pops++;
 	HASH_ADD(hh, n->queues->pops_by_number, number, sizeof p->number, p);
 	DL_APPEND(n->queues->pops, p);
@@ -544,10 +562,9 @@ static void fetched(void *arg, uint8_t **bytes)
 /* Answer the pop if this node has applied its message and has the bytes. */
 static void look_for_message(struct node *n, struct core_pop *p)
 {
-	const struct queue *q = state_queue_of_serial(n->state, p->queue);
 	struct message m;
 
-	if (q != NULL && queue_message(q, p->id, &m)) {
+	if (pop_message(n, p, &m)) {
 		work_done(n, p);
 		if (is_stored(&m.stored) && p->bytes == NULL) {
 			p->fetch = store_fetch(n, &m.stored, m.len, fetched, p);
@@ -565,6 +582,20 @@ static void look_for_message(struct node *n, struct core_pop *p)
 	}
 }
 
+static void take_message(struct core_pop *p, const Wire__QueueGive *w)
+{
+	p->message = (struct message){.id = w->id, .deliveries = w->attempt - 1};
+	p->public_id = w->public_id;
+	p->removed = false;
+	if (w->stored != NULL) {
+		p->message.stored = stored_from_wire(w->stored);
+		p->message.len = w->stored->len;
+	} else {
+		p->bytes = xmemdup(w->data.data, w->data.len);
+		p->message.len = w->data.len;
+	}
+}
+
 static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 {
 	if (w->id == 0) {
@@ -577,6 +608,9 @@ static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 	p->id = w->id;
 	p->given_ms = n->now_ms - MIN(w->age_ms, n->now_ms);
 	p->attempt = w->attempt;
+	if (n->o.client) {
+		take_message(p, w);
+	}
 	work_add(n, p);
 	look_for_message(n, p);
 }
@@ -653,7 +687,8 @@ void pops_turn(struct node *n)
 	}
 	for (p = n->queues->pop_work; p != NULL; p = next) {
 		next = p->work_next;
-		if (p->state == POP_QUEUED && count_of(n->queues->failing, p->queue) == NULL) {
+		if (p->state == POP_QUEUED && count_of(n->queues->failing, p->queue) == NULL &&
+			node_may_use(n, USE_QUEUE, p->queue)) {
 			send_want(n, p);
 		} else if (p->state == POP_GIVEN) {
 			look_for_message(n, p);
@@ -711,11 +746,20 @@ void pops_failed(struct node *n, const struct queue_event *e)
 {
 	struct core_pop *p;
 
-	for (p = n->queues->pops_by_number; p != NULL && n->queues->n_missing > 0; p = p->hh.next) {
-		if (p->missing && p->queue == e->queue->serial && p->id == e->id &&
-			p->attempt == e->attempt) {
+	for (p = n->queues->pops_by_number; p != NULL && (n->queues->n_missing > 0 || n->o.client);
+		p = p->hh.next) {
+		if (p->queue == e->queue->serial && p->id == e->id && p->attempt == e->attempt) {
 			p->failed_at = state_index(n->state);
+			p->message.deliveries = e->attempt;
+			p->removed = e->dead;
 		}
+	}
+}
+
+void pops_removed(struct node *n, const struct queue_event *e)
+{
+	for (struct core_pop *p = n->queues->pops_by_number; p != NULL; p = p->hh.next) {
+		p->removed = p->removed || (p->queue == e->queue->serial && p->id == e->id);
 	}
 }
 
@@ -777,9 +821,15 @@ void pops_restored(struct node *n)
 	endings_drop(n, s == NULL ? 0 : s->last_seq);
 	DL_FOREACH_SAFE (n->queues->pops, p, next) {
 		bool gone = state_queue_of_serial(n->state, p->queue) == NULL;
+		uint64_t left_ms;
 
 		if (gone && p->state <= POP_GIVEN) {
 			over(n, p, ST_NOT_FOUND);
+		}
+		/* A client's snapshot does not say which deliveries the owner has ended. */
+		if (n->o.client && core_pop_time_left(core_of_node(n), p, &left_ms) &&
+			left_ms == 0) {
+			p->message.deliveries = p->attempt;
 		}
 	}
 }

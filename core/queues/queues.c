@@ -35,6 +35,8 @@ void queues_event(struct node *n, const struct queue_event *e)
 		pops_queue_removed(n, e->queue->serial);
 	} else if (e->kind == QUEUE_FAILED) {
 		pops_failed(n, e);
+	} else if (e->kind == QUEUE_LEFT && n->o.client) {
+		pops_removed(n, e);
 	}
 	if (e->kind != QUEUE_PUSHED && e->kind != QUEUE_CREATED) {
 		queue_ops_room(n);
@@ -45,23 +47,39 @@ void queues_event(struct node *n, const struct queue_event *e)
 	}
 }
 
+void queues_view_changed(struct node *n)
+{
+	owner_view_changed(n);
+	timers_view_changed(n);
+	sync_view_changed(n);
+}
+
+/* A process that has taken over all that the session had will list its pops. */
+static bool has_lost_pops(const struct session *s, enum session_event what)
+{
+	return what != SESSION_OPENED && !(what == SESSION_RESUMED && s->takeover);
+}
+
 void queues_session_event(struct node *n, const struct session *s, enum session_event what)
 {
 	if (s->node == n->o.raft.id) {
 		owner_forget_all(n); /* our session has begun or ended */
 		timers_forget_all(n);
-	}
-	owner_view_changed(n);
-	timers_view_changed(n);
-	/* A process that has taken over all that the session had will list its pops. */
-	if (s->node != n->o.raft.id && what != SESSION_OPENED &&
-		!(what == SESSION_RESUMED && s->takeover)) {
+	} else if (has_lost_pops(s, what)) {
 		owner_session_gone(n, s->node);
 		if (node_leads(n)) {
 			sweep_soon(n); /* that node may have left things in the store */
 		}
 	}
-	sync_view_changed(n);
+	queues_view_changed(n);
+}
+
+void queues_client_event(struct node *n, const struct session *s, enum session_event what)
+{
+	if (has_lost_pops(s, what) && sync_peer(n, s->node) != NULL) {
+		owner_session_gone(n, s->node);
+	}
+	sync_client_changed(n, s->node);
 }
 
 void queues_session_lost(struct node *n)
@@ -81,6 +99,7 @@ void queues_restored(struct node *n)
 	timers_forget_all(n);
 	if (state_epoch(n->state) == n->queues->epoch) {
 		owner_restored(n); /* same view: what this owner gave is still in flight */
+		sync_restored(n);
 	} else {
 		owner_forget_all(n);
 		sync_view_changed(n);
@@ -163,7 +182,7 @@ void queues_fini(struct node *n)
 	queue_ops_fini(n);
 	counts_fini(n);
 	looks_fini(n);
-	free(n->queues->peers);
+	sync_fini(n);
 	free(n->queues->returns);
 	free(n->queues);
 }

@@ -10,6 +10,11 @@
 void queues_init(struct node *n);
 void queues_event(struct node *n, const struct queue_event *e);
 void queues_session_event(struct node *n, const struct session *s, enum session_event what);
+/* The same for the session of another client, which begins no view. */
+void queues_client_event(struct node *n, const struct session *s, enum session_event what);
+void queues_view_changed(struct node *n);
+/* On a client: frames to and from the owners may have been lost. */
+void queues_link_up(struct node *n);
 void queues_session_lost(struct node *n);
 /* A command of the present session was applied. */
 void queues_result(struct node *n, uint64_t seq);

@@ -11,7 +11,12 @@
  * within a view are made up for by the next list: a node sends one SYNC_MS after its pops have
  * changed, and then less and less often while they wait; an owner asks for one if it has given a
  * message and has not seen it listed.
+ *
+ * Clients: a queue waits only for the lists of those that use it (core/state/uses.c). A client's
+ * session begins no view, so an owner expects a new list from each incarnation by itself.
  */
+#include <utlist.h>
+
 #include "core/queues/internal.h"
 #include "core/plant.h"
 
@@ -86,8 +91,10 @@ void sync_list_to(struct node *n, uint64_t to)
 
 static void list_to_all(struct node *n)
 {
-	for (size_t i = 0; i < n->queues->n_peers; i++) {
-		sync_list_to(n, n->queues->peers[i].node);
+	for (const struct view_peer *peer = n->queues->peers; peer != NULL; peer = peer->hh.next) {
+		if (peer->client_session == 0) {
+			sync_list_to(n, peer->node);
+		}
 	}
 	sync_list_to(n, n->o.raft.id);
 }
@@ -115,38 +122,118 @@ static void sync_due(struct node *n)
 
 struct view_peer *sync_peer(const struct node *n, uint64_t node)
 {
-	for (size_t i = 0; i < n->queues->n_peers; i++) {
-		if (n->queues->peers[i].node == node) {
-			return &n->queues->peers[i];
-		}
+	struct view_peer *peer;
+
+	HASH_FIND(hh, n->queues->peers, &node, sizeof node, peer);
+	return peer;
+}
+
+static struct view_peer *peer_of(struct node *n, const struct session *s)
+{
+	struct view_peer *peer = sync_peer(n, s->node);
+
+	if (peer == NULL) {
+		peer = xcalloc(1, sizeof *peer);
+		peer->node = s->node;
+		peer->client_session = s->client ? s->id : 0;
+		peer->incarnation = s->incarnation;
+		HASH_ADD(hh, n->queues->peers, node, sizeof peer->node, peer);
 	}
-	return NULL;
+	return peer;
+}
+
+/* The peer that has sent a frame. A client becomes one with its first frame. */
+static struct view_peer *sender(struct node *n, uint64_t node)
+{
+	struct view_peer *peer = sync_peer(n, node);
+	const struct session *s = peer == NULL ? state_session_of_node(n->state, node) : NULL;
+
+	return s != NULL && s->client && node != n->o.raft.id ? peer_of(n, s) : peer;
+}
+
+static void set_awaited(struct node *n, struct view_peer *peer, bool awaited)
+{
+	if (awaited && !peer->awaited) {
+		DL_APPEND(n->queues->awaited, peer);
+	} else if (!awaited && peer->awaited) {
+		DL_DELETE(n->queues->awaited, peer);
+	}
+	peer->awaited = awaited;
+}
+
+static void peer_free(struct node *n, struct view_peer *peer)
+{
+	set_awaited(n, peer, false);
+	HASH_DEL(n->queues->peers, peer);
+	free(peer);
+}
+
+void sync_fini(struct node *n)
+{
+	while (n->queues->peers != NULL) {
+		peer_free(n, n->queues->peers);
+	}
 }
 
 bool sync_has_listed(struct node *n, uint64_t node)
 {
-	const struct view_peer *peer = sync_peer(n, node);
+	const struct view_peer *peer = sender(n, node);
 
 	return node == n->o.raft.id || (peer != NULL && peer->serial != 0);
+}
+
+/* What a resumed session does not list goes back: its pops have higher numbers than the old ones.
+ */
+void sync_client_changed(struct node *n, uint64_t node)
+{
+	const struct session *s = state_session_of_node(n->state, node);
+	struct view_peer *peer = sync_peer(n, node);
+
+	if (peer != NULL && (s == NULL || s->id != peer->client_session)) {
+		owner_session_gone(n, node);
+		peer_free(n, peer);
+	} else if (peer != NULL && s->incarnation != peer->incarnation) {
+		peer->incarnation = s->incarnation;
+		peer->serial = 0;
+	}
+}
+
+void sync_restored(struct node *n)
+{
+	struct view_peer *peer, *next;
+
+	HASH_ITER (hh, n->queues->peers, peer, next) {
+		if (peer->client_session != 0) {
+			sync_client_changed(n, peer->node);
+		}
+	}
+}
+
+static void renew_peers(struct node *n)
+{
+	struct view_peer *peer, *next;
+
+	sync_restored(n);
+	HASH_ITER (hh, n->queues->peers, peer, next) {
+		peer->serial = 0;
+		if (state_session_of_node(n->state, peer->node) == NULL) {
+			peer_free(n, peer);
+		}
+	}
+	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
+		if (s->node != n->o.raft.id && (!s->client || uses_any(s->uses, USE_QUEUE)) &&
+			!(s->client && n->o.client)) {
+			set_awaited(n, peer_of(n, s), !n->o.client);
+		}
+	}
 }
 
 void sync_view_changed(struct node *n)
 {
 	struct queues *q = n->queues;
-	struct view_peer *peers = xcalloc(state_n_sessions(n->state), sizeof *peers);
-	size_t n_peers = 0;
 
-	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
-		const struct view_peer *was = sync_peer(n, s->node);
-
-		if (s->node != n->o.raft.id) {
-			peers[n_peers++] = (struct view_peer){
-				.node = s->node, .n_waits = was != NULL ? was->n_waits : 0};
-		}
-	}
-	free(q->peers);
-	q->peers = peers;
-	q->n_peers = n_peers;
+	renew_peers(n);
+	q->last_pop = MAX(q->last_pop, node_first_number(n));
 	q->epoch = state_epoch(n->state);
 	q->view_ms = n->now_ms;
 	q->rebuilt = false;
@@ -166,7 +253,7 @@ static void ask(struct node *n, struct view_peer *peer)
 
 void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 {
-	struct view_peer *peer = sync_peer(n, from);
+	struct view_peer *peer = sender(n, from);
 	struct queues *q = n->queues;
 
 	if (peer != NULL ? held->serial <= peer->serial : from != n->o.raft.id) {
@@ -178,20 +265,47 @@ void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 	owner_listed_all(n, from, held);
 	if (peer != NULL) {
 		peer->serial = held->serial;
-		q->barrier = MAX(q->barrier, held->index);
+		q->barrier = MAX(
+			q->barrier, peer->client_session == 0 || peer->awaited ? held->index : 0);
+		set_awaited(n, peer, false);
 	}
 }
 
-static bool all_have_said(const struct node *n)
+static bool is_past_barrier(const struct node *n)
 {
-	const struct queues *q = n->queues;
+	return state_index(n->state) >= n->queues->barrier || NODE_PLANTED(PLANT_QUEUE_NO_BARRIER);
+}
 
-	for (size_t i = 0; i < q->n_peers; i++) {
-		if (q->peers[i].serial == 0) {
+bool sync_knows(const struct node *n, uint64_t queue)
+{
+	const struct view_peer *peer;
+
+	if (n->queues->rebuilt) {
+		return true;
+	}
+	DL_FOREACH (n->queues->awaited, peer) {
+		const struct session *s = state_session(n->state, peer->client_session);
+
+		if (s == NULL || uses_have(s->uses, USE_QUEUE, queue)) { /* NULL: a member */
 			return false;
 		}
 	}
-	return state_index(n->state) >= q->barrier || NODE_PLANTED(PLANT_QUEUE_NO_BARRIER);
+	return n->queues->awaited != NULL && !n->queues->view_new && node_lives(n) &&
+	       is_past_barrier(n);
+}
+
+/* A client owns nothing, and lists its pops only once it has any. */
+static void begin_view(struct node *n)
+{
+	struct view_peer *peer;
+
+	if (node_uses_any(n, USE_QUEUE) || n->queues->pops_by_number != NULL) {
+		list_to_all(n);
+		n->queues->view_new = false;
+	}
+	DL_FOREACH (n->queues->awaited, peer) {
+		ask(n, peer); /* a node that is behind lists by itself, later */
+	}
 }
 
 void sync_turn(struct node *n)
@@ -199,19 +313,18 @@ void sync_turn(struct node *n)
 	struct queues *q = n->queues;
 
 	if (q->view_new) {
-		q->view_new = false;
-		list_to_all(n);
-		for (size_t i = 0; i < q->n_peers; i++) {
-			ask(n, &q->peers[i]); /* a node that is behind lists by itself, later */
-		}
+		begin_view(n);
 	}
 	if (q->rebuilt || !node_lives(n)) {
 		return;
 	}
-	if (all_have_said(n)) {
+	if (q->awaited == NULL && is_past_barrier(n)) {
 		q->rebuilt = true;
 		owner_rebuilt(n);
-	} else if (!q->overdue && n->now_ms >= q->view_ms + LISTS_MS) {
+		return;
+	}
+	owner_partly_rebuilt(n);
+	if (!q->overdue && n->now_ms >= q->view_ms + LISTS_MS) {
 		q->overdue = true;
 		owner_overdue(n);
 	}
@@ -227,6 +340,13 @@ void queues_peer_up(struct node *n, uint64_t node)
 	}
 }
 
+void queues_link_up(struct node *n)
+{
+	if (n->lease.session != 0 && !n->queues->view_new) {
+		list_to_all(n);
+	}
+}
+
 static void audit(struct node *n)
 {
 	struct queues *q = n->queues;
@@ -235,9 +355,9 @@ static void audit(struct node *n)
 		return;
 	}
 	q->audit_ms = n->now_ms + AUDIT_MS;
-	for (size_t i = 0; i < q->n_peers; i++) {
-		if (owner_doubts(n, q->peers[i].node, n->now_ms - MIN(AUDIT_MS, n->now_ms))) {
-			ask(n, &q->peers[i]);
+	for (struct view_peer *peer = q->peers; peer != NULL; peer = peer->hh.next) {
+		if (owner_doubts(n, peer->node, n->now_ms - MIN(AUDIT_MS, n->now_ms))) {
+			ask(n, peer);
 		}
 	}
 }
@@ -249,9 +369,10 @@ void sync_tick(struct node *n)
 	if (n->lease.session == 0) {
 		return;
 	}
-	for (size_t i = 0; i < q->n_peers; i++) {
-		if (q->peers[i].serial == 0 && n->now_ms >= q->peers[i].asked_ms + ASK_AGAIN_MS) {
-			ask(n, &q->peers[i]);
+	for (struct view_peer *peer = q->peers; peer != NULL && !n->o.client;
+		peer = peer->hh.next) {
+		if (peer->serial == 0 && n->now_ms >= peer->asked_ms + ASK_AGAIN_MS) {
+			ask(n, peer);
 		}
 	}
 	if (q->sync_ms != 0 && n->now_ms >= q->sync_ms && node_lives(n)) {

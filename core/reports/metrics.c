@@ -218,7 +218,7 @@ static bool is_reached(const struct node *n, const struct raft_server *s)
 static void put_members(const struct node *n, struct wire_buf *b, const char *name,
 	const char *help, bool (*value)(const struct node *n, const struct raft_server *s))
 {
-	const struct raft_config *config = raft_config(n->raft);
+	const struct raft_config *config = node_members(n);
 
 	head(b, name, "gauge", help);
 	for (size_t i = 0; i < config->n; i++) {

@@ -126,8 +126,11 @@ void news_session(struct node *n, const struct session *s, enum session_event wh
 	if (what != SESSION_OPENED) {
 		json_u64(j, "locks_lost", n->news->dropped);
 	}
+	/* Clients come and go by the thousand, and would push all else out of the recent events. */
+	(s->client && s->node != n->o.raft.id && n->news->dropped == 0
+			? events_end_live
+			: events_end)(&n->news->events);
 	n->news->dropped = 0;
-	events_end(&n->news->events);
 }
 
 static void name_held(struct json *j, const struct session *s, uint64_t *held)
@@ -164,8 +167,8 @@ void news_session_lost(struct node *n, uint64_t session, const char *why)
 void news_leader(struct node *n)
 {
 	struct news *w = n->news;
-	uint64_t leader = raft_leader(n->raft);
-	uint64_t term = raft_term(n->raft);
+	uint64_t leader = node_leader(n);
+	uint64_t term = node_term(n);
 	struct json *j;
 
 	if (leader == w->leader && (leader == 0 || term == w->term)) {
@@ -226,6 +229,14 @@ void news_members(struct node *n, uint64_t index)
 		tell_changes(n, &n->news->members, now);
 	}
 	know_members(n, now);
+}
+
+void news_client_members(struct node *n, bool first)
+{
+	if (!first) {
+		tell_changes(n, &n->news->members, node_members(n));
+	}
+	know_members(n, node_members(n));
 }
 
 void news_low_space(struct node *n)
@@ -302,8 +313,8 @@ void news_restored(struct node *n)
 
 	json_u64(j, "index", state_index(n->state));
 	events_end(&n->news->events);
-	tell_changes(n, &n->news->members, raft_config(n->raft));
-	know_members(n, raft_config(n->raft));
+	tell_changes(n, &n->news->members, node_members(n));
+	know_members(n, node_members(n));
 }
 
 void news_init(struct node *n)

@@ -29,6 +29,8 @@ void news_session_lost(struct node *n, uint64_t session, const char *why);
 void news_leader(struct node *n);
 /* The configuration at `index` is committed. */
 void news_members(struct node *n, uint64_t index);
+/* A client has heard of the members from its server. */
+void news_client_members(struct node *n, bool first);
 void news_low_space(struct node *n);
 void news_restored(struct node *n);
 void news_queue(struct node *n, const struct queue_event *e);

@@ -120,7 +120,7 @@ static void find_cluster(struct problems *p, const cJSON *nodes)
 	const struct node *n = p->node;
 	const cJSON *row;
 
-	if (raft_leader(n->raft) == 0) {
+	if (node_leader(n) == 0) {
 		add(p, p->grave, "cluster", no_name,
 			"no majority of the nodes answers: locks, messages and changes wait until "
 			"one does");

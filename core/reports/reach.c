@@ -108,7 +108,7 @@ static void explain_silence(const struct node *n, struct reach_trouble *t)
 
 /* A server that has no reason to send anything is reached as long as there is a connection: the
  * leader answers all, and all answer a leader or a candidate. */
-bool reach_member(
+static bool reach_from_member(
 	const struct node *n, const struct raft_server *s, struct reach_trouble *ret_trouble)
 {
 	uint64_t leader = raft_leader(n->raft);
@@ -136,6 +136,22 @@ bool reach_member(
 		advise(ret_trouble, texts[fault].advice, s->addr);
 	}
 	return false;
+}
+
+/* A client reaches the members through its server, and knows only which of them are live. */
+bool reach_member(
+	const struct node *n, const struct raft_server *s, struct reach_trouble *ret_trouble)
+{
+	if (!n->o.client) {
+		return reach_from_member(n, s, ret_trouble);
+	}
+	*ret_trouble = (struct reach_trouble){0};
+	if (n->link.server == 0) {
+		ret_trouble->reason = "this client has no link to any server";
+		advise(ret_trouble, "read the log of coordd here: it must reach port % of a server",
+			s->addr);
+	}
+	return n->link.server != 0 && state_session_of_node(n->state, s->id) != NULL;
 }
 
 /* --- members that are not reached --------------------------------------------------------- */

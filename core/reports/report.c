@@ -74,16 +74,16 @@ static cJSON *add_server(cJSON *list, const struct raft_server *s)
 
 static void report_servers(const struct node *n, cJSON *root)
 {
-	const struct raft_config *config = raft_config(n->raft);
+	const struct raft_config *config = node_members(n);
 	struct raft_peer_report peers[RAFT_SERVERS_MAX];
-	size_t n_peers = raft_peers(n->raft, peers, RAFT_SERVERS_MAX);
+	size_t n_peers = n->o.client ? 0 : raft_peers(n->raft, peers, RAFT_SERVERS_MAX);
 	cJSON *list = cJSON_AddArrayToObject(root, "servers");
 
 	for (size_t i = 0; i < config->n; i++) {
 		const struct raft_server *s = &config->servers[i];
 		cJSON *row = add_server(list, s);
 
-		if (raft_role(n->raft) == RAFT_LEADER) {
+		if (!n->o.client && raft_role(n->raft) == RAFT_LEADER) {
 			add_u64(row, "match",
 				s->id == n->o.raft.id
 					? raft_durable_index(n->raft)
@@ -99,18 +99,36 @@ static uint64_t lease_left_ms(const struct node *n)
 	return end > n->now_ms ? end - n->now_ms : 0;
 }
 
-static void report_raft(const struct node *n, cJSON *root)
+static void report_log(const struct node *n, cJSON *root)
 {
-	add_u64(root, "id", n->o.raft.id);
-	(void)cJSON_AddStringToObject(root, "role", raft_role_name(raft_role(n->raft)));
-	add_u64(root, "term", raft_term(n->raft));
-	add_u64(root, "leader", raft_leader(n->raft));
 	add_u64(root, "commit", raft_commit(n->raft));
 	add_u64(root, "applied", raft_applied(n->raft));
 	add_u64(root, "last", raft_last_index(n->raft));
 	add_u64(root, "durable", raft_durable_index(n->raft));
 	add_u64(root, "snapshot", raft_snapshot_index(n->raft));
 	add_u64(root, "log_bytes", raft_log_bytes(n->raft));
+}
+
+/* A client has no log: it knows only committed entries, and keeps none. */
+static void report_link(const struct node *n, cJSON *root)
+{
+	add_u64(root, "server", n->link.server);
+	add_u64(root, "commit", state_index(n->state));
+	add_u64(root, "applied", state_index(n->state));
+	add_u64(root, "last", state_index(n->state));
+	add_u64(root, "durable", 0);
+	add_u64(root, "snapshot", 0);
+	add_u64(root, "log_bytes", 0);
+}
+
+static void report_raft(const struct node *n, cJSON *root)
+{
+	add_u64(root, "id", n->o.raft.id);
+	(void)cJSON_AddStringToObject(
+		root, "role", n->o.client ? "client" : raft_role_name(raft_role(n->raft)));
+	add_u64(root, "term", node_term(n));
+	add_u64(root, "leader", node_leader(n));
+	(n->o.client ? report_link : report_log)(n, root);
 	add_u64(root, "session", n->lease.session);
 	add_u64(root, "lease_ms", lease_left_ms(n));
 	(void)cJSON_AddBoolToObject(root, "low_space", n->low_space);
@@ -135,7 +153,7 @@ static void report_reach(const struct node *n, cJSON *row, const struct raft_ser
 
 static void report_nodes(const struct node *n, cJSON *root)
 {
-	const struct raft_config *config = raft_config(n->raft);
+	const struct raft_config *config = node_members(n);
 	cJSON *list;
 
 	add_u64(root, "epoch", state_epoch(n->state));
@@ -495,7 +513,7 @@ void core_health(struct core *c, struct core_health *ret_health)
 	const struct node *n = node_of_core(c);
 
 	ret_health->node = n->o.raft.id;
-	ret_health->leader = raft_leader(n->raft);
+	ret_health->leader = node_leader(n);
 	ret_health->session = node_lives(n);
 	ret_health->incarnation = n->lease.incarnation;
 	ret_health->predecessor = n->lease.predecessor;

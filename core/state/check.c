@@ -261,6 +261,7 @@ static void check_holds(const struct session *session)
 
 	DL_FOREACH2 (session->claims, c, session_next) {
 		if (c->token != 0 && !c->name) {
+			ASSERT(h != NULL);
 			ASSERT(h->processes[c->task.pid % HOLDS_SLOTS] > 0);
 			ASSERT(h->processes[c->opener.pid % HOLDS_SLOTS] > 0);
 			ASSERT(h->threads[c->task.tid % HOLDS_SLOTS] > 0);
@@ -268,8 +269,8 @@ static void check_holds(const struct session *session)
 			threads++;
 		}
 	}
-	ASSERT(sum_of(h->processes) == processes);
-	ASSERT(sum_of(h->threads) == threads);
+	ASSERT(h == NULL || sum_of(h->processes) == processes);
+	ASSERT(h == NULL || (sum_of(h->threads) == threads && h->n == threads));
 }
 
 static void check_delegations(const struct state *s, const struct session *session)
@@ -300,9 +301,10 @@ static void check_session(const struct state *s, const struct session *session)
 	ASSERT(session_find(s, session->id) == session);
 	ASSERT(session->id >= 1);
 	ASSERT(session->id <= session->incarnation);
-	ASSERT(session->weight >= 1);
+	ASSERT(session->client == m->client);
+	ASSERT(session->client ? session->weight == 0 : session->uses == NULL);
 	ASSERT(session->weight <= RING_WEIGHT_MAX);
-	ASSERT(session->incarnation <= s->epoch);
+	ASSERT(session->incarnation <= (session->client ? s->index : s->epoch));
 	DL_FOREACH (session->outcomes, o) {
 		ASSERT(o->index <= s->index);
 		ASSERT(o->next == NULL || o->index <= o->next->index);
@@ -327,7 +329,7 @@ static void check_members(const struct state *s)
 
 	for (m = s->members; m != NULL; m = m->hh.next) {
 		ASSERT(m->node >= 1);
-		ASSERT(m->node <= s->member_max);
+		ASSERT(m->client ? m->session != NULL : m->node <= s->member_max);
 		n_sessions += m->session != NULL;
 	}
 	ASSERT(n_sessions == s->n_sessions);

@@ -339,6 +339,24 @@ void data_put_away(struct core_data **d, uint64_t offset, uint64_t len, struct s
 	}
 }
 
+struct core_data *data_all_away(uint64_t size)
+{
+	struct core_data *d = core_data_new();
+	struct data_place place = {.stored.thing.number = UINT64_MAX};
+
+	grow(d, size);
+	for (size_t i = 0; i < d->n; i++) {
+		place.len = (uint32_t)data_piece_len(d, i);
+		if (i > 0 && place.len == PIECE) {
+			d->pieces[0]->refs++;
+			set_piece(d, i, d->pieces[0]);
+		} else {
+			set_away(d, i, &place);
+		}
+	}
+	return d;
+}
+
 void data_bring(struct core_data **d, size_t i, const void *bytes)
 {
 	struct core_data *own_d = own(d);

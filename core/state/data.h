@@ -52,6 +52,8 @@ bool data_piece_is_away(const struct core_data *d, size_t i, struct data_place *
 /* Put `len` bytes of the value away, from `offset`, where a piece begins. Each piece becomes a part
  * of its own in the store. `next` is the place of the first part, and is advanced past the last. */
 void data_put_away(struct core_data **d, uint64_t offset, uint64_t len, struct stored *next);
+/* The bytes of a value as a client's state has them: all pieces are away, at no place. */
+struct core_data *data_all_away(uint64_t size);
 /* Replace a piece that is away by its bytes, as many as its data_place says. */
 void data_bring(struct core_data **d, size_t i, const void *bytes);
 /* Do these bytes make up whole pieces of a value of this size? Only whole pieces can replace pieces

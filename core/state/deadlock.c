@@ -54,18 +54,25 @@ void holds_count(struct claim *c, bool more)
 	if (c->name) {
 		return;
 	}
+	if (holds == NULL) {
+		holds = c->of->holds = xcalloc(1, sizeof *holds);
+	}
+	holds->n += by;
 	holds->threads[c->task.tid % HOLDS_SLOTS] += by;
 	holds->processes[c->task.pid % HOLDS_SLOTS] += by;
 	if (c->opener.pid != c->task.pid) {
 		holds->processes[c->opener.pid % HOLDS_SLOTS] += by;
+	}
+	if (holds->n == 0 && c->of->client) { /* there may be thousands of them */
+		free(TAKE(c->of->holds));
 	}
 }
 
 /* May the task hold a lock? `tid` is as in struct sleeper_key. */
 static bool may_hold(const struct session *of, uint32_t pid, uint32_t tid)
 {
-	return (tid == 0 ? of->holds->processes[pid % HOLDS_SLOTS]
-			 : of->holds->threads[tid % HOLDS_SLOTS]) > 0;
+	return of->holds != NULL && (tid == 0 ? of->holds->processes[pid % HOLDS_SLOTS]
+					      : of->holds->threads[tid % HOLDS_SLOTS]) > 0;
 }
 
 /* The `tid` for the sleeper_key of a blocked task. */

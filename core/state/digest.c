@@ -107,7 +107,7 @@ static void add_stored(uint64_t *h, const struct stored *what)
 	add(h, what->part);
 }
 
-static void add_queue(uint64_t *h, const struct queue *q)
+static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 {
 	struct message m = {0};
 
@@ -127,7 +127,9 @@ static void add_queue(uint64_t *h, const struct queue *q)
 	add(h, q->attr.mode);
 	add(h, q->changed_unix_ms);
 	add(h, q->messages.depth);
-	while (queue_message_from(q, m.id + 1, &m)) {
+	add(h, q->messages.bytes);
+	add(h, queue_last_id(q));
+	while (!thin && queue_message_from(q, m.id + 1, &m)) {
 		const struct retry *retry = queue_retry(q, m.id);
 		const struct label *label = queue_label(q, m.id);
 
@@ -168,7 +170,7 @@ static void add_data(uint64_t *h, const struct core_data *d)
 	}
 }
 
-static void add_value(uint64_t *h, const struct value *v)
+static void add_value(uint64_t *h, const struct value *v, bool thin)
 {
 	const struct value *child;
 
@@ -189,11 +191,13 @@ static void add_value(uint64_t *h, const struct value *v)
 	add(h, v->revision);
 	add(h, v->changed_unix_ms);
 	add(h, v->hidden);
-	add(h, v->draft_of);
-	if (v->data != NULL) {
+	if (v->data != NULL && thin && !v->symlink) {
+		add(h, core_data_size(v->data));
+	} else if (v->data != NULL) {
 		add_data(h, v->data);
 	}
-	if (v->draft != NULL) {
+	if (v->draft != NULL && !thin) {
+		add(h, v->draft_of);
 		add_data(h, v->draft);
 	}
 	DL_FOREACH2 (v->children, child, dir_next) {
@@ -201,9 +205,25 @@ static void add_value(uint64_t *h, const struct value *v)
 	}
 }
 
-static void add_session(uint64_t *h, const struct session *session)
+/* What a client need not know of a session. */
+static void add_requests(uint64_t *h, const struct session *session)
 {
 	const struct outcome *o;
+
+	add(h, session->last_seq);
+	DL_FOREACH (session->outcomes, o) {
+		add(h, o->index);
+		add(h, o->seq);
+		add(h, o->status);
+		add(h, o->token);
+	}
+	for (size_t kind = 0; session->uses != NULL && kind < USE_KINDS_; kind++) {
+		add_bytes(h, session->uses->keys[kind], session->uses->n[kind] * sizeof(uint64_t));
+	}
+}
+
+static void add_session(uint64_t *h, const struct session *session, bool thin)
+{
 	const struct claim *c;
 	const struct lock *l;
 
@@ -211,17 +231,15 @@ static void add_session(uint64_t *h, const struct session *session)
 	add(h, session->incarnation);
 	add(h, session->node);
 	add(h, session->nonce);
-	add(h, session->last_seq);
+	add(h, session->client);
+	add_bytes(h, session->host, strlen(session->host));
 	add(h, session->began_seq);
 	add(h, session->opened_unix_ms);
 	add(h, session->ttl_ms);
 	add(h, session->weight);
 	add(h, session->n_claims);
-	DL_FOREACH (session->outcomes, o) {
-		add(h, o->index);
-		add(h, o->seq);
-		add(h, o->status);
-		add(h, o->token);
+	if (!thin) {
+		add_requests(h, session);
 	}
 	DL_FOREACH2 (session->claims, c, session_next) {
 		add(h, c->owner);
@@ -240,8 +258,10 @@ static uint64_t digest_members(const struct state *s)
 	uint64_t sum = 0;
 
 	for (m = s->members; m != NULL; m = m->hh.next) {
-		sum += XXH3_64bits_withSeed(m->uuid, sizeof m->uuid, m->node) + m->has_uuid +
-		       (uint64_t)m->applies * m->node;
+		if (!m->client) {
+			sum += XXH3_64bits_withSeed(m->uuid, sizeof m->uuid, m->node) +
+			       m->has_uuid + (uint64_t)m->applies * m->node;
+		}
 	}
 	return sum;
 }
@@ -261,7 +281,7 @@ static uint64_t digest_tokens(const struct state *s)
 	return h;
 }
 
-uint64_t state_digest(const struct state *s)
+static uint64_t digest(const struct state *s, bool thin)
 {
 	uint64_t h = 0;
 	const struct lock *l;
@@ -274,24 +294,34 @@ uint64_t state_digest(const struct state *s)
 	add(&h, s->cluster);
 	add(&h, s->format);
 	add(&h, s->member_max);
-	add(&h, digest_members(s));
-	add(&h, digest_tokens(s));
+	add(&h, thin ? 0 : digest_tokens(s));
+	add(&h, thin ? 0 : digest_members(s));
 	add(&h, s->locks_created);
 	add(&h, s->n_locks);
 	DL_FOREACH (s->locks, l) {
 		add_lock(&h, l);
 	}
 	DL_FOREACH (s->sessions, session) {
-		add_session(&h, session);
+		add_session(&h, session, thin);
 	}
 	add(&h, s->queues_created);
 	add(&h, s->store_bytes);
 	DL_FOREACH (s->queues, q) {
-		add_queue(&h, q);
+		add_queue(&h, q, thin);
 	}
-	add(&h, s->value_bytes);
+	add(&h, thin ? 0 : s->value_bytes); /* with drafts */
 	DL_FOREACH (s->values, v) {
-		add_value(&h, v);
+		add_value(&h, v, thin);
 	}
 	return h;
+}
+
+uint64_t state_digest(const struct state *s)
+{
+	return digest(s, false);
+}
+
+uint64_t state_thin_digest(const struct state *s)
+{
+	return digest(s, true);
 }

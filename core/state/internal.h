@@ -10,6 +10,8 @@
  *   name.c      locks held by name; attributes, forced release
  *   delegation.c  locks that a session's node decides by itself, and their return
  *   local.c     a lock table without a log, for what a node grants under delegations
+ *   uses.c      the queues and lines that clients use
+ *   thin.c      what a client gets in the place of the log, and how it applies that
  *   outcome.c   outcomes of requests, until the session's node has seen them
  *   table.c     locks and claims, and the lists and hashes that they are on
  *   queue.c     commands on a queue
@@ -50,9 +52,10 @@
 
 #define STATE_UUID_BYTES 16
 
-/* A node that has ever opened a session. */
+/* A node that has ever opened a session, or a client while it has one. */
 struct member {
 	uint64_t node;
+	bool client;
 	bool has_uuid;
 	uint8_t uuid[STATE_UUID_BYTES];
 	uint32_t applies;        /* newest command format that the node can apply; 0: unknown */
@@ -103,6 +106,7 @@ struct blocked {
 
 /* Counts the locks that a session's tasks hold, by process and thread id modulo HOLDS_SLOTS. */
 struct holds {
+	uint32_t n;
 	uint32_t processes[HOLDS_SLOTS]; /* that asked for the lock, or opened the file */
 	uint32_t threads[HOLDS_SLOTS];   /* that asked for the lock */
 };
@@ -121,12 +125,14 @@ struct state {
 	uint64_t epoch;
 	uint64_t cluster;
 	uint32_t format; /* newest so far; readers of a snapshot must know it */
+	bool thin;       /* of a client: see thin.h */
 	struct state_limits limits;
 	struct state_hooks hooks;
 
 	struct session *sessions; /* owned; utlist, ordered by id */
 	struct session *sessions_by_id;
 	size_t n_sessions;
+	size_t n_clients;       /* of these */
 	struct member *members; /* owned; by node */
 	uint64_t member_max;
 	uint64_t number_max; /* state_number_used() */
@@ -163,6 +169,7 @@ struct state {
 	uint64_t value_bytes; /* of all values and drafts, plus VALUE_OVERHEAD for each value */
 
 	/* These describe the command being applied. */
+	const Wire__Command *command; /* borrowed */
 	uint64_t unix_ms;
 	uint32_t n_pushed;  /* messages pushed: the low part of the next id */
 	uint32_t n_granted; /* grants of one lock: the low part of the next token */
@@ -203,6 +210,9 @@ struct lock_want {
 
 /* --- state.c ------------------------------------------------------------------------------ */
 
+/* Errors as for state_apply(). Accepts NULL. */
+int command_check(const Wire__Command *cmd);
+void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd);
 void core_task_from_wire(struct core_task *t, const Wire__Task *w);
 /* Set both tasks, and the name of a client. `lease_ms` must be set. */
 void claim_set_tasks(struct claim *c, const Wire__Task *task, const Wire__Task *opener);
@@ -220,17 +230,30 @@ void tokens_fini(struct state *s);
 void session_open(struct state *s, uint64_t index, const Wire__Command *cmd);
 /* Store the newest command format that the member reported to be able to apply. */
 void member_applies(struct state *s, uint64_t node, uint32_t format);
-void session_end(struct state *s, uint64_t index, const Wire__SessionEnd *end);
+void session_end(struct state *s, const Wire__SessionEnd *end);
 /* Get the session of a command and count the command; NULL: the command is late or a duplicate. */
 struct session *session_accept(struct state *s, const Wire__Command *cmd);
-uint32_t session_weight(uint32_t said);
+uint32_t session_weight(uint32_t said, bool owns_nothing);
+void session_set_host(struct session *session, const char *host);
+enum status session_owns_nothing(struct state *s, struct session *of);
 struct session *session_find(const struct state *s, uint64_t id);
 struct member *member_find(const struct state *s, uint64_t node);
 /* Add a member; `node` is new. Also used by restore. */
-struct member *member_new(struct state *s, uint64_t node);
+struct member *member_new(struct state *s, uint64_t node, bool client);
 /* Add a session with the values of `from`. Its id is the largest so far, and the member has no
  * session. Also used by restore. */
 struct session *session_new(struct state *s, struct member *m, const struct session *from);
+
+/* Free a session that is on no list any more. */
+void session_free(struct session *session);
+
+/* --- uses.c ------------------------------------------------------------------------------- */
+
+enum status session_use(struct session *of, uint32_t kind, uint64_t key);
+/* Points into the session. */
+void uses_to_wire(const struct session *from, Wire__SnapSession *w);
+/* Returns false if the lists are invalid. */
+bool uses_restore(struct session *of, const Wire__SnapSession *w);
 
 /* --- outcome.c ---------------------------------------------------------------------------- */
 
@@ -519,6 +542,7 @@ struct queue_cursor {
 struct state_snapshot {
 	struct state *state; /* borrowed; NULL after the end was written or the state was freed */
 	uint64_t index;
+	bool thin;
 	uint64_t records;           /* written so far */
 	uint64_t locks_created;     /* at the beginning: later locks are not part of the snapshot */
 	struct lock *lock;          /* borrowed: the next lock; NULL: all done */
@@ -541,6 +565,14 @@ void snapshot_orphan(struct state_snapshot *snap);
 
 /* --- queue_snapshot.c --------------------------------------------------------------------- */
 
+struct queue_wire {
+	Wire__SnapQueue queue;
+	Wire__QueueSummary summary;
+};
+
+/* Points into the queue. `thin`: with a summary. */
+void queue_to_wire(
+	const struct state *s, const struct queue *q, bool thin, struct queue_wire *ret_wire);
 void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wire_buf *out);
 void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, struct message_chunk *c,
 	struct wire_buf *out);
@@ -550,6 +582,8 @@ bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, boo
 /* --- queue_restore.c ---------------------------------------------------------------------- */
 
 int queue_restore(struct state *s, const Wire__SnapQueue *w);
+/* Set all that the record has of a queue, except for its serial and its name. */
+void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w);
 int queue_restore_messages(struct state *s, const Wire__SnapMessages *w);
 /* At the end of the snapshot, sort the queues by serial, and link them to their delayed messages.
  * Returns false if two have the same serial, or if delayed messages have no queue. */
@@ -635,7 +669,9 @@ static inline void chunk_touch(struct state *s, struct queue *q, struct message_
 {
 	if (s->snap != NULL && c->snap_mark != s->snap_mark) {
 		queue_touch(s, q);
-		snapshot_put_chunk(s->snap, q, c, &s->snap->forced);
+		if (!s->snap->thin) {
+			snapshot_put_chunk(s->snap, q, c, &s->snap->forced);
+		}
 	}
 }
 

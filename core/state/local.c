@@ -20,7 +20,7 @@ struct state *local_new(
 
 	s->index = session;
 	s->epoch = session;
-	(void)session_new(s, member_new(s, THE_NODE), &of);
+	(void)session_new(s, member_new(s, THE_NODE, false), &of);
 	return s;
 }
 

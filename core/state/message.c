@@ -175,7 +175,7 @@ uint64_t queue_last_id(const struct queue *q)
 {
 	const struct messages *m = &q->messages;
 
-	return m->n > 0 ? chunk_last_id(chunk_at(m, m->n - 1)) : 0;
+	return m->n > 0 ? chunk_last_id(chunk_at(m, m->n - 1)) : q->thin_last_id;
 }
 
 bool queue_line_at(const struct queue *q, uint64_t offset, uint64_t *ret_id, size_t *ret_at)

@@ -40,6 +40,7 @@ bool outcome_is_awaited(const Wire__Command *cmd)
 	}
 	return cmd->op_case != WIRE__COMMAND__OP_LOCK_BLOCKED &&
 	       cmd->op_case != WIRE__COMMAND__OP_LOCK_RETURN &&
+	       cmd->op_case != WIRE__COMMAND__OP_SESSION_USE &&
 	       cmd->op_case != WIRE__COMMAND__OP_QUEUE_ACK &&
 	       cmd->op_case != WIRE__COMMAND__OP_QUEUE_FAIL;
 }

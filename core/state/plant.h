@@ -29,6 +29,7 @@ enum state_plant {
 	PLANT_STATE_GRANT_DELEGATED,      /* a delegated lock is granted as if it were free */
 	PLANT_STATE_KEY_NOT_DELAYED,      /* keys of delayed messages do not count */
 	PLANT_STATE_KEY_STAYS_BEHIND,     /* a message loses its key when it moves */
+	PLANT_STATE_FEED_GAPS,            /* a client counts only the commands that it gets */
 };
 
 #ifdef COORDFS_PLANT

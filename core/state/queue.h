@@ -138,6 +138,9 @@ struct queue {
 	struct queue *of;        /* borrowed: of NAME@delayed, NAME; else NULL */
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
+	/* In a thin state, `messages` has only its counts, and these say the rest. */
+	uint64_t thin_last_id;
+	uint64_t thin_oldest_unix_ms;
 	struct queue *prev, *next; /* all queues, in order of creation */
 	/* private to state/ from here on, up to the name */
 	uint64_t snap_mark;

@@ -5,9 +5,20 @@
 
 #include <errno.h>
 
-int queue_restore(struct state *s, const Wire__SnapQueue *w)
+static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 {
-	const struct core_queue_attr attr = {
+	q->messages.depth = w->depth;
+	q->messages.bytes = w->bytes;
+	q->thin_last_id = w->last_id;
+	q->thin_oldest_unix_ms = w->oldest_unix_ms;
+	q->n_done = w->done;
+	q->n_retrying = w->retrying;
+	q->n_keys = w->keys;
+}
+
+void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
+{
+	q->attr = (struct core_queue_attr){
 		.max_deliveries = w->max_deliveries,
 		.timeout_ms = w->timeout_ms,
 		.max_depth = w->max_depth,
@@ -19,7 +30,17 @@ int queue_restore(struct state *s, const Wire__SnapQueue *w)
 		.max_backoff_ms = w->max_backoff_ms,
 		.paused = w->paused,
 	};
-	struct queue *q;
+	q->changed_unix_ms = w->changed_unix_ms;
+	q->paused_unix_ms = w->paused_unix_ms;
+	q->n_died = w->died;
+	if (s->thin && w->summary != NULL) {
+		read_summary(q, w->summary);
+	}
+}
+
+int queue_restore(struct state *s, const Wire__SnapQueue *w)
+{
+	const struct core_queue_attr none = {0};
 
 	if (w->serial == 0 || w->serial > s->queues_created || w->mode > 07777 ||
 		!(queue_name_is_valid(w->name.data, w->name.len) ||
@@ -28,10 +49,7 @@ int queue_restore(struct state *s, const Wire__SnapQueue *w)
 		queue_of_serial(s, w->serial) != NULL) {
 		return -EBADMSG;
 	}
-	q = queue_new(s, w->name.data, w->name.len, w->serial, &attr);
-	q->changed_unix_ms = w->changed_unix_ms;
-	q->paused_unix_ms = w->paused_unix_ms;
-	q->n_died = w->died;
+	queue_from_wire(s, queue_new(s, w->name.data, w->name.len, w->serial, &none), w);
 	return 0;
 }
 

@@ -7,26 +7,53 @@
  */
 #include "core/state/internal.h"
 
+static void summarize(const struct state *s, const struct queue *q, Wire__QueueSummary *w)
+{
+	wire__queue_summary__init(w);
+	w->depth = q->messages.depth;
+	w->bytes = q->messages.bytes;
+	w->last_id = queue_last_id(q);
+	w->done = q->n_done;
+	w->retrying = q->n_retrying;
+	w->keys = q->n_keys;
+	if (s->hooks.oldest_unix_ms != NULL) {
+		w->oldest_unix_ms = s->hooks.oldest_unix_ms(s->hooks.ctx, q);
+	}
+}
+
+void queue_to_wire(
+	const struct state *s, const struct queue *q, bool thin, struct queue_wire *ret_wire)
+{
+	Wire__SnapQueue *w = &ret_wire->queue;
+
+	wire__snap_queue__init(w);
+	w->serial = q->serial;
+	w->name = (ProtobufCBinaryData){.data = (uint8_t *)q->name, .len = q->name_len};
+	w->max_deliveries = q->attr.max_deliveries;
+	w->timeout_ms = q->attr.timeout_ms;
+	w->max_depth = q->attr.max_depth;
+	w->forgets = q->attr.forgets;
+	w->backoff_ms = q->attr.backoff_ms;
+	w->max_backoff_ms = q->attr.max_backoff_ms;
+	w->paused = q->attr.paused;
+	w->paused_unix_ms = q->paused_unix_ms;
+	w->died = q->n_died;
+	w->uid = q->attr.uid;
+	w->gid = q->attr.gid;
+	w->mode = q->attr.mode;
+	w->changed_unix_ms = q->changed_unix_ms;
+	if (thin) {
+		w->summary = &ret_wire->summary;
+		summarize(s, q, w->summary);
+	}
+}
+
 void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wire_buf *out)
 {
-	Wire__SnapQueue w = WIRE__SNAP_QUEUE__INIT;
+	struct queue_wire w;
 
-	w.serial = q->serial;
-	w.name = (ProtobufCBinaryData){.data = (uint8_t *)q->name, .len = q->name_len};
-	w.max_deliveries = q->attr.max_deliveries;
-	w.timeout_ms = q->attr.timeout_ms;
-	w.max_depth = q->attr.max_depth;
-	w.forgets = q->attr.forgets;
-	w.backoff_ms = q->attr.backoff_ms;
-	w.max_backoff_ms = q->attr.max_backoff_ms;
-	w.paused = q->attr.paused;
-	w.paused_unix_ms = q->paused_unix_ms;
-	w.died = q->n_died;
-	w.uid = q->attr.uid;
-	w.gid = q->attr.gid;
-	w.mode = q->attr.mode;
-	w.changed_unix_ms = q->changed_unix_ms;
-	snapshot_put(snap, SNAP_RECORD(QUEUE, queue, &w), out);
+	queue_to_wire(snap->state, q, snap->thin, &w);
+	snapshot_put(snap, SNAP_RECORD(QUEUE, queue, &w.queue), out);
 	q->snap_mark = snap->state->snap_mark;
 }
 
@@ -186,7 +213,7 @@ bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, boo
 	}
 	m = &c->at->messages;
 	i = messages_chunk_from(m, c->from);
-	if (i == m->n) {
+	if (i == m->n || snap->thin) {
 		next_queue(c, s);
 		return true;
 	}

@@ -138,9 +138,11 @@ size_t queue_table_check(const struct state *s)
 	DL_FOREACH (s->queues, q) {
 		struct message last;
 
-		messages_check(&q->messages);
-		retries_check(q);
-		labels_check(q);
+		if (!s->thin) {
+			messages_check(&q->messages);
+			retries_check(q);
+			labels_check(q);
+		}
 		ASSERT((q->of != NULL ? queue_name_is_delayed : queue_name_is_valid)(
 			q->name, q->name_len));
 		ASSERT(q->of == NULL || q->of->delayed == q);
@@ -157,7 +159,7 @@ size_t queue_table_check(const struct state *s)
 	}
 	ASSERT(HASH_COUNT(s->queues_by_name) == n);
 	ASSERT(HASH_CNT(hh_serial, s->queues_by_serial) == n);
-	ASSERT(bytes == s->store_bytes);
+	ASSERT(bytes == s->store_bytes || s->thin);
 	ASSERT(s->snap != NULL || s->removed_queues == NULL);
 	return n;
 }

@@ -46,6 +46,14 @@ struct state_restore *state_restore_new(const struct state_limits *limits)
 	return r;
 }
 
+struct state_restore *state_restore_new_thin(const struct state_limits *limits)
+{
+	struct state_restore *r = state_restore_new(limits);
+
+	r->state->thin = true;
+	return r;
+}
+
 void state_restore_free(struct state_restore *r)
 {
 	if (r == NULL) {
@@ -110,7 +118,7 @@ static int restore_member(struct state_restore *r, const Wire__SnapMember *w)
 	if (w->uuid.len != 0 && w->uuid.len != STATE_UUID_BYTES) {
 		return -EBADMSG;
 	}
-	m = member_new(r->state, w->node);
+	m = member_new(r->state, w->node, false);
 	m->applies = w->applies;
 	if (w->uuid.len != 0) {
 		memcpy(m->uuid, w->uuid.data, STATE_UUID_BYTES);
@@ -123,7 +131,7 @@ static int restore_session(struct state_restore *r, const Wire__SnapSession *w)
 {
 	struct state *s = r->state;
 	struct member *m = member_find(s, w->node);
-	const struct session from = {
+	struct session from = {
 		.id = w->id,
 		.incarnation = w->incarnation,
 		.node = w->node,
@@ -132,21 +140,24 @@ static int restore_session(struct state_restore *r, const Wire__SnapSession *w)
 		.began_seq = w->began_seq,
 		.opened_unix_ms = w->opened_unix_ms,
 		.ttl_ms = w->ttl_ms,
-		.weight = session_weight(w->weight),
+		.weight = session_weight(w->weight, w->client || w->owns_nothing),
+		.client = w->client,
 	};
 
-	if (!advance(r, RESTORE_SESSIONS) || m == NULL || m->session != NULL) {
+	if (!advance(r, RESTORE_SESSIONS) ||
+		(w->client ? m != NULL || w->node == 0 : m == NULL || m->session != NULL)) {
 		return -EBADMSG;
 	}
-	if (w->id == 0 || w->incarnation < w->id || w->incarnation > s->epoch ||
-		w->began_seq > w->last_seq) {
+	if (w->id == 0 || w->incarnation < w->id ||
+		w->incarnation > (w->client ? s->index : s->epoch) || w->began_seq > w->last_seq) {
 		return -EBADMSG;
 	}
 	if (s->sessions != NULL && w->id <= s->sessions->prev->id) {
 		return -EBADMSG; /* the head's prev is the last one */
 	}
-	(void)session_new(s, m, &from);
-	return 0;
+	session_set_host(&from, w->host);
+	m = w->client ? member_new(s, w->node, true) : m;
+	return uses_restore(session_new(s, m, &from), w) ? 0 : -EBADMSG;
 }
 
 /* --- order as the log gave it ------------------------------------------------------------- */
@@ -596,8 +607,9 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 	case WIRE__SNAP_RECORD__RECORD_QUEUE:
 		return advance(r, RESTORE_LOCKS) ? queue_restore(r->state, w->queue) : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_MESSAGES:
-		return advance(r, RESTORE_LOCKS) ? queue_restore_messages(r->state, w->messages)
-						 : -EBADMSG;
+		return advance(r, RESTORE_LOCKS) && !r->state->thin
+			       ? queue_restore_messages(r->state, w->messages)
+			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_VALUE:
 		return advance(r, RESTORE_LOCKS) ? value_restore(r->state, w->value) : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_VALUE_BYTES:

@@ -22,13 +22,14 @@ struct member *member_find(const struct state *s, uint64_t node)
 	return found;
 }
 
-struct member *member_new(struct state *s, uint64_t node)
+struct member *member_new(struct state *s, uint64_t node, bool client)
 {
 	struct member *m = xcalloc(1, sizeof *m);
 
 	m->node = node;
+	m->client = client;
 	HASH_ADD(hh, s->members, node, sizeof m->node, m);
-	s->member_max = MAX(s->member_max, node);
+	s->member_max = MAX(s->member_max, client ? 0 : node);
 	return m;
 }
 
@@ -37,7 +38,7 @@ struct session *session_new(struct state *s, struct member *m, const struct sess
 	struct session *new = xmemdup(from, sizeof *from);
 
 	ASSERT(m->session == NULL);
-	new->holds = xcalloc(1, sizeof *new->holds);
+	new->holds = NULL;
 	new->claims = NULL;
 	new->n_claims = 0;
 	new->delegations = NULL;
@@ -47,7 +48,27 @@ struct session *session_new(struct state *s, struct member *m, const struct sess
 	DL_APPEND(s->sessions, new);
 	HASH_ADD(hh, s->sessions_by_id, id, sizeof new->id, new);
 	s->n_sessions++;
+	s->n_clients += new->client;
 	return new;
+}
+
+void session_free(struct session *session)
+{
+	outcomes_seen(session, UINT64_MAX);
+	free(session->holds);
+	free(session->uses);
+	free(session);
+}
+
+void session_set_host(struct session *session, const char *host)
+{
+	memset(session->host, 0, sizeof session->host);
+	memcpy(session->host, host, strnlen(host, STATE_HOST_MAX));
+}
+
+static void begin_view(struct state *s, const struct session *by)
+{
+	s->epoch = by->client ? s->epoch : s->index;
 }
 
 static void session_told(
@@ -58,8 +79,7 @@ static void session_told(
 	}
 }
 
-static void session_gone(
-	struct state *s, uint64_t index, struct session *old, enum session_event what)
+static void session_gone(struct state *s, struct session *old, enum session_event what)
 {
 	lock_drop_session(s, old, NULL);
 	values_drop_session(s, old);
@@ -67,11 +87,10 @@ static void session_gone(
 	HASH_DELETE(hh, s->sessions_by_id, old);
 	DL_DELETE(s->sessions, old);
 	s->n_sessions--;
-	s->epoch = index;
+	s->n_clients -= old->client;
+	begin_view(s, old);
 	session_told(s, old, what);
-	outcomes_seen(old, UINT64_MAX);
-	free(old->holds);
-	free(old);
+	session_free(old);
 }
 
 /* Get or add the member that opens a session. NULL: the node id belongs to another data
@@ -82,7 +101,10 @@ static struct member *member_admit(struct state *s, const Wire__SessionOpen *ope
 	struct member *m = member_find(s, open->node);
 
 	if (m == NULL) {
-		m = member_new(s, open->node);
+		m = member_new(s, open->node, open->client);
+	}
+	if (m->client || open->client) {
+		return m->client == open->client ? m : NULL;
 	}
 	if (has_uuid && m->has_uuid) {
 		return memcmp(m->uuid, open->uuid.data, STATE_UUID_BYTES) == 0 ? m : NULL;
@@ -95,9 +117,21 @@ static struct member *member_admit(struct state *s, const Wire__SessionOpen *ope
 }
 
 /* The weight in the ring for the weight in a command, which is 0 from older releases. */
-uint32_t session_weight(uint32_t said)
+uint32_t session_weight(uint32_t said, bool owns_nothing)
 {
-	return MAX(MIN(said, RING_WEIGHT_MAX), 1);
+	return owns_nothing ? 0 : MAX(MIN(said, RING_WEIGHT_MAX), 1);
+}
+
+enum status session_owns_nothing(struct state *s, struct session *of)
+{
+	if (of->weight != 0) {
+		of->weight = 0;
+		begin_view(s, of);
+		if (s->hooks.reweighted != NULL) {
+			s->hooks.reweighted(s->hooks.ctx);
+		}
+	}
+	return ST_OK;
 }
 
 /* Gives the process that opens the session all that the former one had. s->n_granted is not reset
@@ -147,8 +181,9 @@ static void session_resume(
 	live->incarnation = index;
 	live->nonce = open->nonce;
 	live->ttl_ms = open->ttl_ms;
-	live->weight = session_weight(open->weight);
-	s->epoch = index;
+	live->weight = session_weight(open->weight, open->client || open->owns_nothing);
+	session_set_host(live, open->host);
+	begin_view(s, live);
 	session_told(s, live, SESSION_RESUMED);
 }
 
@@ -165,7 +200,7 @@ void member_applies(struct state *s, uint64_t node, uint32_t format)
 	bool more = format > m->applies;
 
 	m->applies = format;
-	if (more && s->hooks.upgraded != NULL) {
+	if (more && !m->client && s->hooks.upgraded != NULL) {
 		s->hooks.upgraded(s->hooks.ctx, node);
 	}
 }
@@ -173,17 +208,18 @@ void member_applies(struct state *s, uint64_t node, uint32_t format)
 void session_open(struct state *s, uint64_t index, const Wire__Command *cmd)
 {
 	const Wire__SessionOpen *open = cmd->session_open;
-	bool first = s->member_max == 0;
+	bool first = s->member_max == 0 && !open->client;
 	bool known = member_find(s, open->node) != NULL;
 	struct member *m = open->node != 0 ? member_admit(s, open) : NULL;
-	const struct session opened = {
+	struct session opened = {
 		.id = index,
 		.incarnation = index,
 		.node = open->node,
 		.nonce = open->nonce,
 		.opened_unix_ms = s->unix_ms,
 		.ttl_ms = open->ttl_ms,
-		.weight = session_weight(open->weight),
+		.weight = session_weight(open->weight, open->client || open->owns_nothing),
+		.client = open->client,
 	};
 
 	if (first) {
@@ -202,18 +238,27 @@ void session_open(struct state *s, uint64_t index, const Wire__Command *cmd)
 		return;
 	}
 	if (m->session != NULL) {
-		session_gone(s, index, m->session, SESSION_CLOSED);
+		opened.uses = TAKE(m->session->uses); /* its kernel may still cache values */
+		session_gone(s, m->session, SESSION_CLOSED);
 	}
-	s->epoch = index;
+	session_set_host(&opened, open->host);
+	begin_view(s, &opened);
 	session_told(s, session_new(s, m, &opened), SESSION_OPENED);
 }
 
-void session_end(struct state *s, uint64_t index, const Wire__SessionEnd *end)
+void session_end(struct state *s, const Wire__SessionEnd *end)
 {
 	struct session *live = session_find(s, end->session);
+	struct member *m;
 
-	if (live != NULL && live->incarnation == end->incarnation) {
-		session_gone(s, index, live, end->expired ? SESSION_EXPIRED : SESSION_CLOSED);
+	if (live == NULL || live->incarnation != end->incarnation) {
+		return;
+	}
+	m = member_find(s, live->node);
+	session_gone(s, live, end->expired ? SESSION_EXPIRED : SESSION_CLOSED);
+	if (m->client) {
+		HASH_DELETE(hh, s->members, m);
+		free(m);
 	}
 }
 

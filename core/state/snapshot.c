@@ -66,6 +66,12 @@ static void put_session(struct state_snapshot *snap, const struct session *from)
 	w.last_seq = from->last_seq;
 	w.began_seq = from->began_seq;
 	w.opened_unix_ms = from->opened_unix_ms;
+	w.client = from->client;
+	w.owns_nothing = from->weight == 0;
+	w.host = (char *)(uintptr_t)from->host; /* packing only reads it */
+	if (!snap->thin) {
+		uses_to_wire(from, &w);
+	}
 	snapshot_put(snap, SNAP_RECORD(SESSION, session, &w), &snap->forced);
 }
 
@@ -210,7 +216,7 @@ void snapshot_orphan(struct state_snapshot *snap)
 
 /* --- slices ------------------------------------------------------------------------------- */
 
-struct state_snapshot *state_snapshot_begin(struct state *s)
+static struct state_snapshot *begin(struct state *s, bool thin)
 {
 	struct state_snapshot *snap = xcalloc(1, sizeof *snap);
 	const struct session *session;
@@ -219,6 +225,7 @@ struct state_snapshot *state_snapshot_begin(struct state *s)
 	ASSERT(s->snap == NULL);
 	snap->state = s;
 	snap->index = s->index;
+	snap->thin = thin;
 	snap->locks_created = s->locks_created;
 	snap->lock = s->locks;
 	snap->queues = (struct queue_cursor){.created = s->queues_created, .at = s->queues};
@@ -227,9 +234,13 @@ struct state_snapshot *state_snapshot_begin(struct state *s)
 	s->snap_mark++;
 	put_header(snap, s);
 	for (m = s->members; m != NULL; m = m->hh.next) {
-		put_member(snap, m);
+		if (!m->client) {
+			put_member(snap, m);
+		}
 	}
-	tokens_put(snap);
+	if (!thin) {
+		tokens_put(snap);
+	}
 	DL_FOREACH (s->sessions, session) {
 		put_session(snap, session);
 	}
@@ -237,6 +248,21 @@ struct state_snapshot *state_snapshot_begin(struct state *s)
 		outcomes_put(snap, session);
 	}
 	return snap;
+}
+
+struct state_snapshot *state_snapshot_begin(struct state *s)
+{
+	return begin(s, false);
+}
+
+struct state_snapshot *state_snapshot_begin_thin(struct state *s)
+{
+	return begin(s, true);
+}
+
+bool state_is_taking_snapshot(const struct state *s)
+{
+	return s->snap != NULL;
 }
 
 uint64_t state_snapshot_index(const struct state_snapshot *snap)

@@ -89,9 +89,7 @@ bool state_free_some(struct state *s, size_t locks)
 		free(f);
 	}
 	DL_FOREACH_SAFE (s->sessions, session, next_session) {
-		outcomes_seen(session, UINT64_MAX);
-		free(session->holds);
-		free(session);
+		session_free(session);
 	}
 	HASH_ITER (hh, s->sleepers, p, next_sleeper) {
 		HASH_DELETE(hh, s->sleepers, p);
@@ -182,6 +180,10 @@ enum status command_carry_out(
 		return lock_break(s, of, cmd->lock_break);
 	case WIRE__COMMAND__OP_LOCK_RETURN:
 		return delegation_return(s, of, cmd->seq, cmd->lock_return);
+	case WIRE__COMMAND__OP_SESSION_USE:
+		return session_use(of, cmd->session_use->kind, cmd->session_use->key);
+	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
+		return session_owns_nothing(s, of);
 	case WIRE__COMMAND__OP_SESSION_OPEN:
 	case WIRE__COMMAND__OP_SESSION_END:
 	case WIRE__COMMAND__OP__NOT_SET:
@@ -189,6 +191,23 @@ enum status command_carry_out(
 		break;
 	}
 	UNREACHABLE();
+}
+
+static void tell_applied(const struct state *s, const struct applied_command *c)
+{
+	if (s->hooks.applied != NULL) {
+		s->hooks.applied(s->hooks.ctx, c);
+	}
+}
+
+static void apply_open(struct state *s, const Wire__Command *cmd)
+{
+	const struct session *live = state_session_of_node(s, cmd->session_open->node);
+	const struct applied_command c = {
+		.command = cmd, .last_seq = live != NULL ? live->last_seq : 0};
+
+	session_open(s, s->index, cmd);
+	tell_applied(s, &c);
 }
 
 static void apply_of_session(struct state *s, const Wire__Command *cmd)
@@ -210,10 +229,13 @@ static void apply_of_session(struct state *s, const Wire__Command *cmd)
 	if (s->hooks.result != NULL) {
 		s->hooks.result(s->hooks.ctx, cmd->incarnation, cmd->seq, st, token);
 	}
+	tell_applied(s, &(struct applied_command){
+				.command = cmd, .node = of->node, .status = st, .token = token});
 }
 
-static void apply(struct state *s, uint64_t index, const Wire__Command *cmd)
+void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 {
+	s->command = cmd;
 	s->index = index;
 	s->unix_ms = cmd->unix_ms;
 	/* A plain push does not count: older releases can read the state that it leaves. */
@@ -223,15 +245,17 @@ static void apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 	s->n_granted = 0;
 	s->n_pushed = 0;
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
-		session_open(s, index, cmd);
+		apply_open(s, cmd);
 	} else if (cmd->op_case == WIRE__COMMAND__OP_SESSION_END) {
-		session_end(s, index, cmd->session_end);
+		session_end(s, cmd->session_end);
+		tell_applied(s, &(struct applied_command){.command = cmd});
 	} else {
 		apply_of_session(s, cmd);
 	}
+	s->command = NULL;
 }
 
-static int command_check(const Wire__Command *cmd)
+int command_check(const Wire__Command *cmd)
 {
 	if (cmd == NULL || cmd->format == 0) {
 		return -EBADMSG;
@@ -257,6 +281,8 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_QUEUE_REMOVE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
+	case WIRE__COMMAND__OP_SESSION_USE: /* a client needs it to empty a queue */
+	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 		return true;
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
 		return cmd->queue_push->n_messages == 0 &&
@@ -286,9 +312,14 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 {
 	struct state_origin o = {.gives_back = gives_back(cmd)};
 
+	/* Clients have no store. */
+	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
+			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE;
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
+		o.for_clients = cmd->session_open->client;
+		o.for_members = !o.for_clients;
 		o.node = cmd->session_open->node;
-		o.has_uuid = cmd->session_open->uuid.len == STATE_UUID_BYTES;
+		o.has_uuid = o.for_members && cmd->session_open->uuid.len == STATE_UUID_BYTES;
 		if (o.has_uuid) {
 			memcpy(o.uuid, cmd->session_open->uuid.data, STATE_UUID_BYTES);
 		}
@@ -330,7 +361,7 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 	cmd = wire__command__unpack(&scratch.allocator, len, command);
 	rc = command_check(cmd);
 	if (rc == 0) {
-		apply(s, index, cmd);
+		command_apply(s, index, cmd);
 	}
 	scratch_fini(&scratch);
 	return rc;
@@ -347,6 +378,11 @@ void state_skip(struct state *s, uint64_t index)
 uint64_t state_index(const struct state *s)
 {
 	return s->index;
+}
+
+bool state_is_applying(const struct state *s)
+{
+	return s->command != NULL;
 }
 
 uint64_t state_epoch(const struct state *s)
@@ -389,6 +425,11 @@ const struct session *state_sessions(const struct state *s)
 size_t state_n_sessions(const struct state *s)
 {
 	return s->n_sessions;
+}
+
+size_t state_n_clients(const struct state *s)
+{
+	return s->n_clients;
 }
 
 const struct lock *state_lock(const struct state *s, const void *name, size_t name_len)

@@ -24,8 +24,9 @@
  * Commands of a session carry (incarnation, seq) and take effect only if the incarnation is the
  * live one and seq is the next: a command that arrives twice or late is applied once or never.
  *
- * The view (epoch, live sessions) changes with each open and end of a session; the epoch is the
- * index of that entry.
+ * The view (epoch, live sessions of members) changes with each open and end of a member's session;
+ * the epoch is the index of that entry. The session of a client mount is no part of the view, and
+ * the state forgets the client with its session.
  */
 #ifndef COORDFS_STATE_H
 #define COORDFS_STATE_H
@@ -45,8 +46,32 @@
 /* Entries of SessionOpen.unacknowledged that are read; further ones are ignored. */
 #define STATE_CREATES_MAX 64u
 
+/* Bytes of a host name, without the NUL. */
+#define STATE_HOST_MAX 64u
+
 struct holds;
 struct state;
+
+/* What a client may have without a log entry (uses.c). */
+enum use_kind {
+	USE_QUEUE, /* pops of a queue; the key is its serial */
+	USE_LINE,  /* the line of a name in cache/ */
+	USE_KINDS_
+};
+
+/* Keys of one kind that are known one by one. Arbitrary: each costs its client a commit. */
+#define USES_MAX 64u
+#define USE_ALL 0 /* the key that stands for all of its kind */
+
+struct uses {
+	size_t n[USE_KINDS_];
+	uint64_t keys[USE_KINDS_][USES_MAX];
+};
+
+/* These two accept NULL. */
+bool uses_have(const struct uses *u, enum use_kind kind, uint64_t key);
+bool uses_any(const struct uses *u, enum use_kind kind);
+void uses_add(struct uses *u, enum use_kind kind, uint64_t key);
 
 /* The result of a session's request, for a node that got a snapshot instead of applying the command
  * (outcome.c). */
@@ -68,9 +93,12 @@ struct session {
 	bool takeover;      /* this incarnation has taken over all that the former one had */
 	uint64_t opened_unix_ms;
 	uint32_t ttl_ms;
-	uint32_t weight;      /* in the ring: 1..RING_WEIGHT_MAX */
-	struct holds *holds;  /* private to state/: owned */
-	struct claim *claims; /* utlist, by session_prev/session_next, in order of seq */
+	uint32_t weight; /* in the ring: 0..RING_WEIGHT_MAX; 0 for a client */
+	bool client;
+	char host[STATE_HOST_MAX + 1]; /* empty: unknown */
+	struct uses *uses;             /* owned; NULL: nothing, or no client */
+	struct holds *holds;           /* private to state/: owned; NULL: it holds nothing */
+	struct claim *claims;          /* utlist, by session_prev/session_next, in order of seq */
 	size_t n_claims;
 	struct lock *delegations; /* utlist, by delegate_prev/delegate_next, in order of serial */
 	size_t n_delegations;
@@ -92,6 +120,14 @@ struct deadlock_wait {
 	/* The holder that `wait` waits for, and whose release the next wait of the ring prevents.
 	 * NULL: `wait` is queued behind the next one. */
 	const struct claim *holder;
+};
+
+struct applied_command {
+	const Wire__Command *command;
+	uint64_t node;     /* of the session; 0: SessionOpen, SessionEnd */
+	uint64_t last_seq; /* SessionOpen: of the session that the command found */
+	enum status status;
+	uint64_t token;
 };
 
 struct state_hooks {
@@ -147,6 +183,12 @@ struct state_hooks {
 	void (*value_stored)(void *ctx, const struct stored *what, enum stored_event event);
 	/* A member that was known before reports that it can apply a newer command format. */
 	void (*upgraded)(void *ctx, uint64_t node);
+	/* A member's weight has changed, which begins a view. */
+	void (*reweighted)(void *ctx);
+	/* Called last for each command that was not late or a duplicate. */
+	void (*applied)(void *ctx, const struct applied_command *c);
+	/* For the summaries of queues: when the oldest message was pushed. */
+	uint64_t (*oldest_unix_ms)(void *ctx, const struct queue *q);
 };
 
 struct state_limits {
@@ -188,6 +230,8 @@ struct state_origin {
 	/* The command only releases something, or reports on it. Such commands may use the space
 	 * that is reserved on a full disk. */
 	bool gives_back;
+	bool for_members; /* a client must not send it */
+	bool for_clients; /* a member must not send it */
 };
 
 /* Check whether state_apply() would accept the command; returns the same errors. A command that it
@@ -197,6 +241,8 @@ int state_vet(const void *command, size_t len, struct state_origin *ret_origin);
 void state_skip(struct state *s, uint64_t index);
 
 uint64_t state_index(const struct state *s);
+/* Is this called from a hook, in the middle of a command? */
+bool state_is_applying(const struct state *s);
 uint64_t state_epoch(const struct state *s);
 /* The newest format among the commands applied so far, without pushes; at least WIRE_FORMAT. */
 uint32_t state_format(const struct state *s);
@@ -210,6 +256,7 @@ const struct session *state_session_of_node(const struct state *s, uint64_t node
 /* The session with the smallest id; ->next leads to the others. NULL: none. */
 const struct session *state_sessions(const struct state *s);
 size_t state_n_sessions(const struct state *s);
+size_t state_n_clients(const struct state *s); /* of these sessions */
 /* The latest outcome of the session's request `seq`; NULL: none, or the session's node has
  * acknowledged it. For nodes that got a snapshot; nodes that apply commands learn outcomes from the
  * hooks. */
@@ -309,6 +356,8 @@ uint64_t state_member_max(const struct state *s);
 
 /* Equal states have equal digests, whichever commands led to them. O(everything): for tests. */
 uint64_t state_digest(const struct state *s);
+/* The same for what a client has of the state: equal for a server and a client at one index. */
+uint64_t state_thin_digest(const struct state *s);
 /* Assert every invariant of state/. O(everything). */
 void state_check(const struct state *s);
 
@@ -329,7 +378,7 @@ void core_task_to_wire(const struct core_task *from, Wire__Task *ret_wire);
  * A snapshot has the state as of state_snapshot_begin(), but is written in slices, between which
  * commands are applied: an object that is about to change is written before the change, unless it
  * was written already. At most one snapshot is taken at a time. state_snapshot_begin() writes all
- * members and sessions, which are few: one per node.
+ * members and sessions: one per node or client.
  *
  * Format: records of a 4-byte little-endian length and a packed SnapRecord. First SnapHeader,
  * SnapMembers, SnapSessions and SnapOutcomes; then SnapLocks, SnapQueues, SnapMessages, SnapValues
@@ -339,6 +388,9 @@ void core_task_to_wire(const struct core_task *from, Wire__Task *ret_wire);
 struct state_snapshot;
 
 struct state_snapshot *state_snapshot_begin(struct state *s);
+/* The same for a client: see thin.h. */
+struct state_snapshot *state_snapshot_begin_thin(struct state *s);
+bool state_is_taking_snapshot(const struct state *s);
 uint64_t state_snapshot_index(const struct state_snapshot *snap);
 /* Append a slice of about `budget_bytes`, at least one record, to `out`, and the records that
  * changes have forced since the last slice. Returns false after the end of the snapshot. */
@@ -351,6 +403,8 @@ void state_snapshot_free(struct state_snapshot *snap);
 struct state_restore;
 
 struct state_restore *state_restore_new(const struct state_limits *limits);
+/* The same for a client: see thin.h. */
+struct state_restore *state_restore_new_thin(const struct state_limits *limits);
 /* -EBADMSG damaged, -EPROTO newer format. */
 int state_restore_feed(struct state_restore *r, const void *data, size_t len);
 /* Get the state, without hooks, when all bytes were fed. -EBADMSG: the end is missing. Always frees

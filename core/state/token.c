@@ -90,7 +90,7 @@ enum status token_apply(struct state *s, const struct session *of, const Wire__C
 {
 	struct token *t;
 
-	if (of->node > UINT32_MAX) {
+	if (of->client) {
 		return ST_DENIED; /* a client could outlive the revocation of its own token */
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD) {

@@ -372,7 +372,7 @@ static void take_data(
 static void write_whole(struct state *s, const struct session *of, struct value *v,
 	const Wire__ValueWrite *cmd, const struct stored_thing *thing)
 {
-	struct core_data *data = core_data_new();
+	struct core_data *data = s->thin ? data_all_away(cmd->size) : core_data_new();
 	uint64_t bytes = 0;
 
 	value_touch(s, v);

@@ -41,7 +41,7 @@ static bool fits(const struct state *s, const Wire__SnapValue *w)
 
 static void restore_data(struct state *s, struct value *v, const Wire__SnapValue *w)
 {
-	struct core_data *data = core_data_new();
+	struct core_data *data = s->thin && !w->symlink ? data_all_away(w->size) : core_data_new();
 	int rc = core_data_resize(&data, w->size);
 
 	ASSERT(rc == 0); /* see fits() */

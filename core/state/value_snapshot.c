@@ -82,10 +82,10 @@ void value_freeze(struct state_snapshot *snap, struct value *v)
 	f->record.changed_unix_ms = v->changed_unix_ms;
 	f->record.hidden = v->hidden;
 	if (v->data != NULL) {
-		f->data = core_data_ref(v->data);
+		f->data = snap->thin && !v->symlink ? NULL : core_data_ref(v->data);
 		f->record.size = core_data_size(v->data);
 	}
-	if (v->draft != NULL) {
+	if (v->draft != NULL && !snap->thin) {
 		f->draft = core_data_ref(v->draft);
 		f->record.draft = v->draft_of;
 		f->record.draft_size = core_data_size(v->draft);

@@ -36,11 +36,17 @@ struct store {
 	uint64_t last_number;
 	uint64_t last_request;
 	struct store_fetch *fetches; /* uthash; owned */
-	struct late_drop *late;      /* utlist; owned */
+	struct store_fetch *unsent;  /* borrowed: the first that a client has not sent */
+	size_t n_sent;
+	size_t sent_bytes;
+	struct late_drop *late; /* utlist; owned */
 	size_t n_late;
 	struct sweep sweep;
 	uint64_t missing; /* parts that the store was asked for and did not have */
 };
+
+/* A fetch of a client is about to be freed. */
+void store_remote_leave(struct node *n, const struct store_fetch *f);
 
 /* The state refers to `thing`: the sweep that is under way must keep it. */
 void sweep_mark(struct node *n, const struct stored_thing *thing);

@@ -5,10 +5,7 @@
 
 #include "core/store/internal.h"
 
-/* The bytes of a removed value are kept for so long: by then, every node has applied the removal,
- * and nodes that have the value open have fetched them (cache/bytes.c). With more than LATE_MAX
- * things to keep, further ones are dropped at once. Both arbitrary. */
-#define LATE_MS 3000
+/* With more things to keep for STORE_LATE_DROP_MS, further ones are dropped at once. Arbitrary. */
 #define LATE_MAX 65536u
 
 void store_init(struct node *n)
@@ -103,7 +100,7 @@ static void drop_late(struct node *n, const struct stored *what)
 		}
 		d = xcalloc(1, sizeof *d);
 		d->what = *what;
-		d->due_ms = n->now_ms + LATE_MS;
+		d->due_ms = n->now_ms + STORE_LATE_DROP_MS;
 		DL_APPEND(n->store->late, d);
 		n->store->n_late++;
 	}
@@ -162,24 +159,47 @@ void store_event(struct node *n, const struct queue_event *e)
 
 /* --- fetching ------------------------------------------------------------------------------- */
 
+static struct store_fetch *fetch_new(struct node *n, size_t len, store_fetched_fn *done, void *arg)
+{
+	struct store_fetch *f = xcalloc(1, sizeof *f);
+
+	f->request = ++n->store->last_request;
+	f->len = len;
+	f->done = done;
+	f->arg = arg;
+	HASH_ADD(hh, n->store->fetches, request, sizeof f->request, f);
+	if (n->o.client && n->store->unsent == NULL) {
+		n->store->unsent = f;
+	}
+	return f;
+}
+
 struct store_fetch *store_fetch(
 	struct node *n, const struct stored *what, size_t len, store_fetched_fn *done, void *arg)
 {
 	const struct store_key key = key_of(n, &what->thing);
 	struct store_fetch *f;
 
-	if (n->env->store_get == NULL) {
+	if (!n->o.client && n->env->store_get == NULL) {
 		TRACE(&n->o.raft.trace, TRACE_ERROR, "store.none",
 			"text=\"something is in a store that this node was not given\"");
 		return NULL;
 	}
-	f = xcalloc(1, sizeof *f);
-	f->request = ++n->store->last_request;
-	f->len = len;
-	f->done = done;
-	f->arg = arg;
-	HASH_ADD(hh, n->store->fetches, request, sizeof f->request, f);
-	n->env->store_get(n->env->ctx, f->request, &key, what->part);
+	f = fetch_new(n, len, done, arg);
+	f->what = *what;
+	if (!n->o.client) {
+		n->env->store_get(n->env->ctx, f->request, &key, what->part);
+	}
+	return f;
+}
+
+struct store_fetch *store_fetch_piece(struct node *n, const struct value_piece *piece, size_t len,
+	store_fetched_fn *done, void *arg)
+{
+	struct store_fetch *f = fetch_new(n, len, done, arg);
+
+	ASSERT(n->o.client);
+	f->piece = *piece;
 	return f;
 }
 
@@ -190,13 +210,16 @@ const struct store_fetch *store_fetches(const struct node *n)
 
 static void fetch_free(struct node *n, struct store_fetch *f)
 {
+	store_remote_leave(n, f);
 	HASH_DEL(n->store->fetches, f);
 	free(f);
 }
 
 void store_fetch_forget(struct node *n, struct store_fetch *f)
 {
-	n->env->store_forget(n->env->ctx, f->request);
+	if (n->env->store_forget != NULL) {
+		n->env->store_forget(n->env->ctx, f->request);
+	}
 	fetch_free(n, f);
 }
 

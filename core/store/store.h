@@ -20,9 +20,25 @@
 /* The callback may take *bytes, which are freed otherwise. NULL: the store does not have them. */
 typedef void store_fetched_fn(void *arg, uint8_t **bytes);
 
+/* The bytes of a removed value are kept for so long: by then, every node has applied the removal,
+ * and nodes that have the value open have fetched them (cache/bytes.c). Arbitrary. */
+#define STORE_LATE_DROP_MS 3000
+/* Fetches that a client has sent to its server at a time. */
+#define STORE_REMOTE_FETCHES_MAX 512u
+
+/* A piece of a value, as a client asks its server for it. */
+struct value_piece {
+	uint64_t file;
+	uint64_t version; /* 0: the value was removed */
+	uint32_t number;
+};
+
 struct store_fetch {
 	uint64_t request;
-	size_t len; /* of the result; a shorter answer counts as missing */
+	size_t len;         /* of the result; a shorter answer counts as missing */
+	struct stored what; /* or, if that is not stored, `piece` */
+	struct value_piece piece;
+	bool sent; /* by a client, on its present link */
 	store_fetched_fn *done;
 	void *arg;
 	UT_hash_handle hh; /* store->fetches */
@@ -38,6 +54,9 @@ void store_drop_thing(struct node *n, const struct stored_thing *thing);
 /* NULL: this node has no store. */
 struct store_fetch *store_fetch(
 	struct node *n, const struct stored *what, size_t len, store_fetched_fn *done, void *arg);
+/* On a client, whose server has the bytes of all values. */
+struct store_fetch *store_fetch_piece(struct node *n, const struct value_piece *piece, size_t len,
+	store_fetched_fn *done, void *arg);
 /* All fetches that are under way: a uthash. */
 const struct store_fetch *store_fetches(const struct node *n);
 /* End the fetch. Its callback is not called any more. */
@@ -50,6 +69,14 @@ void store_event(struct node *n, const struct queue_event *e);
 void store_value_event(struct node *n, const struct stored *what, enum stored_event event);
 void store_tick(struct node *n);
 void store_fini(struct node *n);
+
+/* remote.c: a client's fetches. */
+void store_remote_turn(struct node *n);
+/* The client has a new link. */
+void store_remote_restart(struct node *n);
+void store_remote_fetched(struct node *n, const Wire__Fetched *w);
+struct stored stored_from_wire(const Wire__StoredBytes *w);
+void stored_to_wire(const struct stored *what, size_t len, Wire__StoredBytes *ret_wire);
 
 /* Things may have been left in the store: begin a sweep before long. */
 void sweep_soon(struct node *n);

@@ -470,6 +470,8 @@ static void apply(struct model *m, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_WRITE:
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
+	case WIRE__COMMAND__OP_SESSION_USE:
+	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 		(void)is_next(m, cmd); /* no effect on locks, but on the sequence */
 		return;
 	case WIRE__COMMAND__OP_LOCK_BREAK:

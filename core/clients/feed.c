@@ -1,0 +1,278 @@
+/*
+ * feed.c - keeps the states of this server's clients up to date: see core/state/thin.h.
+ *
+ * Each link collects records in a batch, which is sent
+ *   - at the end of the turn, if an entry concerns the client's session;
+ *   - before any other frame to the client, and again when this server has the index that the
+ *     frame needs;
+ *   - every FEED_MS, if it has records, or if counts have changed and the client is at work.
+ * So an idle client gets the counts of queues only with the answers to its keep-alives, and the
+ * cost of a message does not grow with the number of clients.
+ */
+#include "core/clients/internal.h"
+
+#include "core/plant.h"
+
+#define FEED_MS 50
+#define ACTIVE_MS 1000 /* a client is at work for so long after a request; arbitrary */
+/* A client that lacks so much is cut off. It loses nothing, and starts from a new snapshot. */
+#define BATCH_BYTES_MAX (8u << 20)
+
+struct changed_queue {
+	uint64_t queue;
+	uint64_t index;                    /* of the last change */
+	struct changed_queue *prev, *next; /* clients->latest */
+	UT_hash_handle hh;                 /* clients->changed */
+};
+
+static bool is_fed(const struct client_link *l)
+{
+	return l != NULL && (l->state == LINK_LOADS || l->state == LINK_FED);
+}
+
+static struct thin_totals totals_of(const struct node *n)
+{
+	return (struct thin_totals){n->messages_pushed, n->messages_done};
+}
+
+/* --- when a batch is sent ------------------------------------------------------------------- */
+
+static void want(struct node *n, struct client_link *l, uint64_t index)
+{
+	if (is_fed(l) && index > MAX(l->index, l->wanted)) {
+		l->wanted = index;
+		if (l->want_prev == NULL) {
+			DL_APPEND2(n->clients->wanting, l, want_prev, want_next);
+		}
+	}
+}
+
+static void want_nothing(struct node *n, struct client_link *l)
+{
+	if (l->want_prev != NULL) {
+		DL_DELETE2(n->clients->wanting, l, want_prev, want_next);
+		l->want_prev = l->want_next = NULL;
+	}
+	l->wanted = 0;
+}
+
+static void set_waits_for_room(struct node *n, struct client_link *l, bool waits)
+{
+	n->clients->n_waiting_for_room += (size_t)(waits - l->waits_for_room);
+	l->waits_for_room = waits;
+}
+
+void feed_concerns(struct node *n, const struct session *s)
+{
+	if (s != NULL && s->client) {
+		want(n, link_find(n, s->node), state_index(n->state));
+	}
+}
+
+void feed_concerns_all(struct node *n)
+{
+	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
+		want(n, l, state_index(n->state));
+	}
+}
+
+void feed_begin(struct node *n, struct client_link *l)
+{
+	l->index = state_index(n->state);
+	l->totals = totals_of(n);
+	l->fed_ms = 0; /* the first batch is sent in any case: it has what the snapshot lacks */
+}
+
+void feed_end(struct node *n, struct client_link *l)
+{
+	want_nothing(n, l);
+	set_waits_for_room(n, l, false);
+	wire_buf_fini(&l->batch);
+}
+
+void feed_restored(struct node *n)
+{
+	join_abandon(n);
+	feed_forget_queues(n);
+	feed_members_changed(n);
+	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
+		if (is_fed(l)) {
+			join_begin(n, l);
+		}
+	}
+}
+
+/* --- sending -------------------------------------------------------------------------------- */
+
+static void put_counts(struct node *n, struct client_link *l)
+{
+	const struct changed_queue *c = n->clients->latest;
+
+	for (; c != NULL && c->index > l->index; c = c->next) {
+		const struct queue_event e = {
+			.kind = QUEUE_CHANGED, .queue = state_queue_of_serial(n->state, c->queue)};
+
+		thin_put_event(n->state, &e, &l->batch);
+	}
+}
+
+static void send_batch(struct node *n, struct client_link *l)
+{
+	const struct thin_totals now = totals_of(n);
+	Wire__Feed w = WIRE__FEED__INIT;
+
+	put_counts(n, l);
+	thin_put_end(n->state,
+		&(struct thin_totals){now.pushed - l->totals.pushed, now.done - l->totals.done},
+		&l->batch);
+	for (size_t at = 0; at < l->batch.len; at += w.data.len) {
+		w.data.data = l->batch.data + at;
+		w.data.len = MIN(l->batch.len - at, LINK_PIECE_BYTES);
+		w.first = at == 0;
+		w.last = at + w.data.len == l->batch.len;
+		link_send(n, l, WIRE_FRAME(FEED, feed, &w));
+	}
+	l->batch.len = 0;
+	if (l->batch.cap > LINK_PIECE_BYTES) {
+		wire_buf_fini(&l->batch);
+	}
+	l->index = state_index(n->state);
+	l->totals = now;
+	l->fed_ms = n->now_ms;
+	if (l->wanted <= l->index) {
+		want_nothing(n, l);
+	}
+}
+
+void feed_flush(struct node *n, struct client_link *l, uint64_t index)
+{
+	if (l->state == LINK_FED && !state_is_applying(n->state) &&
+		(l->index < state_index(n->state) || l->fed_ms == 0)) {
+		send_batch(n, l);
+	}
+	want(n, l, MAX(index, state_index(n->state)));
+}
+
+void feed_turn(struct node *n)
+{
+	struct client_link *l, *next;
+
+	DL_FOREACH_SAFE2 (n->clients->wanting, l, next, want_next) {
+		if (l->state == LINK_FED && state_index(n->state) >= l->wanted &&
+			link_has_room(n, l)) {
+			send_batch(n, l);
+		}
+	}
+}
+
+void feed_tick(struct node *n, struct client_link *l)
+{
+	if (n->now_ms >= l->fed_ms + FEED_MS &&
+		(l->batch.len > 0 || n->now_ms < l->active_ms + ACTIVE_MS)) {
+		want(n, l, state_index(n->state));
+	}
+}
+
+/* --- records -------------------------------------------------------------------------------- */
+
+/* Add clients->record to the batch. */
+static void add(struct node *n, struct client_link *l)
+{
+	if (!is_fed(l)) {
+		return;
+	}
+	wire_buf_append(&l->batch, n->clients->record.data, n->clients->record.len);
+	if (l->batch.len > BATCH_BYTES_MAX) {
+		link_close(n, l, "the client does not keep up with the changes");
+	}
+}
+
+static void add_to_all(struct node *n)
+{
+	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
+		add(n, l);
+	}
+}
+
+void feed_applied(struct node *n, const struct applied_command *c)
+{
+	struct client_link *sender = link_find(n, c->node);
+
+	n->clients->record.len = 0;
+	if (n->clients->links != NULL && thin_has_command(n->state, c)) {
+		if (!NODE_PLANTED(PLANT_CLIENT_MISSES_BREAK) ||
+			c->command->op_case != WIRE__COMMAND__OP_LOCK_BREAK) {
+			thin_put_command(n->state, c, &n->clients->record);
+		}
+		add_to_all(n);
+	} else if (is_fed(sender)) {
+		thin_put_result(n->state, c, &n->clients->record);
+		add(n, sender);
+	}
+	if (is_fed(sender)) {
+		set_waits_for_room(n, sender, c->status == ST_FULL);
+		want(n, sender, state_index(n->state));
+	}
+}
+
+static void forget_queue(struct node *n, struct changed_queue *c)
+{
+	HASH_DEL(n->clients->changed, c);
+	DL_DELETE(n->clients->latest, c);
+	free(c);
+}
+
+void feed_forget_queues(struct node *n)
+{
+	while (n->clients->latest != NULL) {
+		forget_queue(n, n->clients->latest);
+	}
+}
+
+static void note_change(struct node *n, const struct queue_event *e)
+{
+	struct changed_queue *c;
+
+	HASH_FIND(hh, n->clients->changed, &e->queue->serial, sizeof e->queue->serial, c);
+	if (c == NULL) {
+		c = xcalloc(1, sizeof *c);
+		c->queue = e->queue->serial;
+		HASH_ADD(hh, n->clients->changed, queue, sizeof c->queue, c);
+	} else {
+		DL_DELETE(n->clients->latest, c);
+	}
+	DL_PREPEND(n->clients->latest, c);
+	if (e->kind != QUEUE_ACKED || !NODE_PLANTED(PLANT_CLIENT_STALE_COUNTS)) {
+		c->index = state_index(n->state);
+	}
+	if (e->kind == QUEUE_REMOVED) {
+		forget_queue(n, c);
+	}
+}
+
+void feed_queue_event(struct node *n, const struct queue_event *e)
+{
+	struct client_link *l;
+	uint64_t client;
+
+	if (n->clients->links == NULL) {
+		return;
+	}
+	note_change(n, e);
+	n->clients->record.len = 0;
+	if (thin_has_event(n->state, e, &client)) {
+		thin_put_event(n->state, e, &n->clients->record);
+		add_to_all(n);
+	} else if (is_fed(l = link_find(n, client))) {
+		thin_put_event(n->state, e, &n->clients->record);
+		add(n, l);
+	}
+	for (l = n->clients->links;
+		l != NULL && n->clients->n_waiting_for_room > 0 && e->kind != QUEUE_PUSHED;
+		l = l->hh.next) {
+		if (l->waits_for_room) {
+			set_waits_for_room(n, l, false);
+			want(n, l, state_index(n->state));
+		}
+	}
+}

@@ -1,0 +1,128 @@
+/*
+ * internal.h - the structs of a server's part in client mounts, and what its files call.
+ *
+ *   link.c    links of this server's clients, and which frames they may send
+ *   routes.c  which server has which client; forwards frames
+ *   join.c    a thin snapshot for each new link
+ *   feed.c    what follows the snapshot, in batches
+ *   fetch.c   bytes of values, and of messages in the store
+ *
+ *   NEW --hello--> WAITS --snapshot begun--> LOADS --all of it sent--> FED
+ *                    ^                         |                        |
+ *                    +------- this server has installed a snapshot -----+
+ *
+ * Any state leads to CLOSED. A turn costs nothing for a link that gets nothing in it.
+ */
+#ifndef COORDFS_CLIENTS_INTERNAL_H
+#define COORDFS_CLIENTS_INTERNAL_H
+
+#include <uthash.h>
+#include <utlist.h>
+
+#include "core/clients/clients.h"
+#include "core/state/thin.h"
+
+/* Snapshots and feeds wait while a link has so much to send. */
+#define LINK_WINDOW_BYTES (1u << 20)
+/* Of a snapshot or a batch in one frame. Arbitrary. */
+#define LINK_PIECE_BYTES (64u << 10)
+
+enum link_state {
+	LINK_NEW,
+	LINK_WAITS,
+	LINK_LOADS, /* the batch collects what follows the snapshot */
+	LINK_FED,
+	LINK_CLOSED, /* env->client_close() was called */
+};
+
+struct client_link {
+	uint64_t client;
+	enum link_state state;
+	uint64_t stamp;
+
+	uint64_t question;              /* WAITS: from node->ask_commit(); 0: not asked yet */
+	uint64_t asked_in;              /* the incarnation of this server that has asked */
+	uint64_t committed;             /* the answer; 0: none yet */
+	struct thin_snapshot *snapshot; /* LOADS: a reference */
+	size_t sent;                    /* of the snapshot */
+
+	struct wire_buf batch;     /* records that were not sent yet */
+	uint64_t index;            /* of the client's state, when it has all that was sent */
+	struct thin_totals totals; /* of this server at that index */
+	uint64_t wanted;           /* send the batch as soon as this server has applied this */
+	bool waits_for_room;       /* the client's last command found a queue full */
+	uint64_t active_ms;        /* of the client's last frame that was no keep-alive */
+	uint64_t fed_ms;
+
+	struct wire_buf keep_alive; /* a packed Routed that waits for the tick; or empty */
+	struct link_fetch *fetches; /* utlist; owned: those that wait for the store */
+	size_t n_fetches;
+
+	struct client_link *join_prev, *join_next; /* clients->joining: WAITS, LOADS */
+	struct client_link *want_prev, *want_next; /* clients->wanting: `wanted` is ahead */
+	UT_hash_handle hh;                         /* clients->links */
+};
+
+struct clients {
+	struct client_link *links; /* uthash; owned */
+	struct client_link *joining;
+	struct client_link *wanting;
+	size_t n_waiting_for_room;
+	uint64_t leader; /* as the clients were told */
+	uint64_t term;
+	bool members_changed;
+
+	struct route *routes; /* uthash; owned */
+	uint64_t announced_ms;
+
+	struct state_snapshot *taking;  /* owned; NULL: no thin snapshot is being taken */
+	struct thin_snapshot *snapshot; /* a reference: the bytes of `taking` so far */
+
+	struct changed_queue *changed; /* uthash; owned: queues whose counts have changed */
+	struct changed_queue *latest;  /* utlist: the same, the last change first */
+	struct wire_buf record;        /* scratch */
+
+	struct gone_value *gone; /* uthash, oldest first; owned */
+};
+
+/* link.c */
+struct client_link *link_find(const struct node *n, uint64_t client);
+void link_send(struct node *n, const struct client_link *l, const Wire__Frame *frame);
+bool link_has_room(const struct node *n, const struct client_link *l);
+/* Cut the client off. The link stays, as CLOSED, until link_down(). */
+void link_close(struct node *n, struct client_link *l, const char *why);
+void link_send_view(struct node *n, const struct client_link *l, bool reconnected);
+
+/* routes.c */
+/* Pass on a frame that one of this server's clients may send. */
+void routes_forward(struct node *n, Wire__Routed *w, const Wire__Frame *inner);
+void routes_announce(struct node *n, struct client_link *l);
+void routes_tick(struct node *n);
+void routes_fini(struct node *n);
+
+/* join.c */
+/* Move the link to WAITS, from NEW, LOADS or FED. */
+void join_begin(struct node *n, struct client_link *l);
+/* The link leaves its state for good. */
+void join_end(struct node *n, struct client_link *l);
+void join_turn(struct node *n);
+/* Give up the snapshot that is being taken. */
+void join_abandon(struct node *n);
+
+/* feed.c */
+/* The link gets a snapshot of the state as it is now. */
+void feed_begin(struct node *n, struct client_link *l);
+void feed_end(struct node *n, struct client_link *l);
+/* Send the batch now, and another one when this server has applied `index`. */
+void feed_flush(struct node *n, struct client_link *l, uint64_t index);
+void feed_tick(struct node *n, struct client_link *l);
+void feed_turn(struct node *n);
+void feed_forget_queues(struct node *n);
+
+/* fetch.c */
+void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w);
+void fetch_forget(struct node *n, struct client_link *l);
+/* Drop the bytes of values that were removed before this time. */
+void fetch_drop_gone(struct node *n, uint64_t before_ms);
+
+#endif

@@ -1,0 +1,263 @@
+/*
+ * link.c - the links of this server's clients, and which frames a client may send.
+ *
+ * The server names the sender of each frame, so a client speaks only for itself. A frame of a kind
+ * that only members send, such as one of Raft, ends the link.
+ */
+#include "core/clients/internal.h"
+
+#include "core/store/store.h"
+
+void clients_init(struct node *n)
+{
+	n->clients = xcalloc(1, sizeof *n->clients);
+}
+
+struct client_link *link_find(const struct node *n, uint64_t client)
+{
+	struct client_link *l;
+
+	HASH_FIND(hh, n->clients->links, &client, sizeof client, l);
+	return l;
+}
+
+void link_send(struct node *n, const struct client_link *l, const Wire__Frame *frame)
+{
+	if (l->state != LINK_CLOSED) {
+		n->out.len = 0;
+		wire_encode_frame(frame, &n->out);
+		n->env->client_send(n->env->ctx, l->client, n->out.data, n->out.len);
+	}
+}
+
+bool link_has_room(const struct node *n, const struct client_link *l)
+{
+	return n->env->client_queued(n->env->ctx, l->client) < LINK_WINDOW_BYTES;
+}
+
+void link_send_view(struct node *n, const struct client_link *l, bool reconnected)
+{
+	Wire__ServerView w = WIRE__SERVER_VIEW__INIT;
+
+	if (l->state == LINK_NEW) {
+		return;
+	}
+	w.leader = node_leader(n);
+	w.term = node_term(n);
+	w.reconnected = reconnected;
+	raft_config_encode(node_members(n), &w.members.data, &w.members.len);
+	link_send(n, l, WIRE_FRAME(SERVER_VIEW, server_view, &w));
+	free(w.members.data);
+}
+
+/* --- life ----------------------------------------------------------------------------------- */
+
+static void stop(struct node *n, struct client_link *l)
+{
+	join_end(n, l);
+	feed_end(n, l);
+	fetch_forget(n, l);
+	wire_buf_fini(&l->keep_alive);
+	l->state = LINK_CLOSED;
+}
+
+void link_close(struct node *n, struct client_link *l, const char *why)
+{
+	if (l->state != LINK_CLOSED) {
+		stop(n, l);
+		n->env->client_close(n->env->ctx, l->client, why);
+	}
+}
+
+void link_up(struct node *n, uint64_t client)
+{
+	struct client_link *l = xcalloc(1, sizeof *l);
+
+	ASSERT(link_find(n, client) == NULL);
+	l->client = client;
+	HASH_ADD(hh, n->clients->links, client, sizeof l->client, l);
+	if (client == 0 || raft_config_find(node_members(n), client) != NULL ||
+		state_member_uuid(n->state, client) != NULL) {
+		link_close(n, l, "the client has the number of a member");
+	}
+}
+
+void link_down(struct node *n, uint64_t client)
+{
+	struct client_link *l = link_find(n, client);
+
+	if (l == NULL) {
+		return;
+	}
+	stop(n, l);
+	HASH_DEL(n->clients->links, l);
+	free(l);
+	if (n->clients->links == NULL) {
+		feed_forget_queues(n);
+	}
+}
+
+void clients_fini(struct node *n)
+{
+	while (n->clients->links != NULL) {
+		link_down(n, n->clients->links->client);
+	}
+	join_abandon(n);
+	routes_fini(n);
+	fetch_drop_gone(n, UINT64_MAX);
+	wire_buf_fini(&n->clients->record);
+	free(n->clients);
+}
+
+/* --- frames of a client --------------------------------------------------------------------- */
+
+enum receiver {
+	TO_NOBODY,
+	TO_MEMBER,
+	TO_ANY, /* a client, too */
+};
+
+static enum receiver receiver_of(const Wire__Frame *f)
+{
+	switch ((int)f->body_case) {
+	case WIRE__FRAME__BODY_LOCK_HANDOFF:
+	case WIRE__FRAME__BODY_LOCK_REVOKE:
+		return TO_ANY;
+	case WIRE__FRAME__BODY_PROPOSE:
+	case WIRE__FRAME__BODY_KEEP_ALIVE:
+	case WIRE__FRAME__BODY_QUEUE_WANT:
+	case WIRE__FRAME__BODY_QUEUE_RETURN:
+	case WIRE__FRAME__BODY_QUEUE_HELD:
+	case WIRE__FRAME__BODY_CACHE_WANT:
+	case WIRE__FRAME__BODY_CACHE_RETURN:
+	case WIRE__FRAME__BODY_CACHE_HELD:
+		return TO_MEMBER;
+	case WIRE__FRAME__BODY_QUEUE_COUNTS:
+		return f->queue_counts->answer ? TO_NOBODY : TO_MEMBER;
+	default:
+		return TO_NOBODY;
+	}
+}
+
+static void pass_on(struct node *n, struct client_link *l, const Wire__Routed *from_client)
+{
+	Wire__Routed w = WIRE__ROUTED__INIT;
+	struct wire_frame *inner = NULL;
+	int rc = wire_decode_frame(from_client->frame.data, from_client->frame.len, &inner);
+	enum receiver may = rc == 0 ? receiver_of(wire_frame_body(inner)) : TO_NOBODY;
+
+	w.from = l->client;
+	w.to = from_client->to;
+	w.incarnation = from_client->incarnation;
+	w.index = from_client->index;
+	w.stamp = l->stamp;
+	w.frame = from_client->frame;
+	if (may == TO_NOBODY) {
+		link_close(n, l, "the client has sent a frame that only members may send");
+	} else if (may == TO_ANY || raft_config_find(node_members(n), w.to) != NULL) {
+		if (wire_frame_body(inner)->body_case != WIRE__FRAME__BODY_KEEP_ALIVE) {
+			l->active_ms = n->now_ms;
+		}
+		routes_forward(n, &w, wire_frame_body(inner));
+	}
+	wire_frame_free(inner);
+}
+
+/* Routine keep-alives go to the leader together, and share one round of heartbeats there. */
+static void hold_keep_alive(struct client_link *l, const Wire__Routed *w)
+{
+	l->keep_alive.len = 0;
+	l->keep_alive.len = wire__routed__pack(
+		w, wire_buf_reserve(&l->keep_alive, wire__routed__get_packed_size(w)));
+}
+
+static void release_keep_alive(struct node *n, struct client_link *l)
+{
+	Wire__Routed *w = wire__routed__unpack(NULL, l->keep_alive.len, l->keep_alive.data);
+
+	ASSERT(w != NULL);
+	l->keep_alive.len = 0;
+	pass_on(n, l, w);
+	wire__routed__free_unpacked(w, NULL);
+}
+
+static void hello(struct node *n, struct client_link *l, const Wire__ClientHello *w)
+{
+	l->stamp = w->stamp;
+	join_begin(n, l);
+	routes_announce(n, l);
+	link_send_view(n, l, true);
+}
+
+static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
+{
+	if (l->state == LINK_NEW && f->body_case == WIRE__FRAME__BODY_CLIENT_HELLO) {
+		hello(n, l, f->client_hello);
+	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_ROUTED) {
+		if (f->routed->lazy) {
+			hold_keep_alive(l, f->routed);
+		} else {
+			pass_on(n, l, f->routed);
+		}
+	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_FETCH) {
+		fetch_frame(n, l, f->fetch);
+	} else if (f->body_case != WIRE__FRAME__BODY__NOT_SET) { /* else of a newer release */
+		link_close(n, l, "the client has sent a frame that is not allowed here");
+	}
+}
+
+void link_frame(struct node *n, uint64_t client, const void *body, size_t len)
+{
+	struct client_link *l = link_find(n, client);
+	struct wire_frame *frame = NULL;
+
+	if (l == NULL || l->state == LINK_CLOSED) {
+		return;
+	}
+	if (wire_decode_frame(body, len, &frame) < 0) {
+		link_close(n, l, "the client has sent bytes that are no frame");
+		return;
+	}
+	receive(n, l, wire_frame_body(frame));
+	wire_frame_free(frame);
+}
+
+/* --- turns ---------------------------------------------------------------------------------- */
+
+void clients_tick(struct node *n)
+{
+	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
+		if (l->keep_alive.len > 0) {
+			release_keep_alive(n, l);
+		}
+		feed_tick(n, l);
+	}
+	routes_tick(n);
+	fetch_drop_gone(n, n->now_ms - MIN(n->now_ms, STORE_LATE_DROP_MS));
+}
+
+void feed_members_changed(struct node *n)
+{
+	n->clients->members_changed = true;
+}
+
+void clients_turn(struct node *n)
+{
+	struct clients *c = n->clients;
+
+	if (c->leader != node_leader(n) || c->term != node_term(n) || c->members_changed) {
+		c->leader = node_leader(n);
+		c->term = node_term(n);
+		c->members_changed = false;
+		for (const struct client_link *l = c->links; l != NULL; l = l->hh.next) {
+			link_send_view(n, l, false);
+		}
+	}
+	join_turn(n);
+	feed_turn(n);
+}
+
+bool clients_want_turn(const struct node *n)
+{
+	return n->clients->taking != NULL;
+}

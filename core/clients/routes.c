@@ -1,0 +1,235 @@
+/*
+ * routes.c - which server has which client, and the frames that go that way.
+ *
+ * Each server tells the others which clients have a link to it: at once, and again every second.
+ * For a while, two servers may claim a client that has moved; the stamp of the link decides. A
+ * frame on a wrong route is lost, as frames between members may be.
+ *
+ * A client's session begins no view, so the epoch in a frame does not tell its sessions apart. A
+ * frame of queues or of the cache therefore names the client's incarnation, and counts only for a
+ * receiver that knows the same one.
+ */
+#include "core/clients/internal.h"
+
+#include "core/plant.h"
+
+#define ANNOUNCE_MS 1000
+#define ROUTE_MS (3 * ANNOUNCE_MS) /* forget a route that no server has confirmed for so long */
+#define ANNOUNCE_MAX 1024          /* clients in one frame; arbitrary */
+
+struct route {
+	uint64_t client;
+	uint64_t server;
+	uint64_t stamp;
+	uint64_t heard_ms;
+	UT_hash_handle hh; /* clients->routes */
+};
+
+static struct route *find(const struct node *n, uint64_t client)
+{
+	struct route *r;
+
+	HASH_FIND(hh, n->clients->routes, &client, sizeof client, r);
+	return r;
+}
+
+static void learn(struct node *n, uint64_t client, uint64_t server, uint64_t stamp)
+{
+	struct route *r = find(n, client);
+
+	if (r == NULL) {
+		r = xcalloc(1, sizeof *r);
+		r->client = client;
+		HASH_ADD(hh, n->clients->routes, client, sizeof r->client, r);
+	}
+	if (stamp >= r->stamp || server == r->server) {
+		r->server = server;
+		r->stamp = stamp;
+		r->heard_ms = n->now_ms;
+	}
+}
+
+bool routes_know(const struct node *n, uint64_t id)
+{
+	return raft_config_find(node_members(n), id) == NULL &&
+	       (link_find(n, id) != NULL || find(n, id) != NULL);
+}
+
+static void forget(struct node *n, uint64_t before_ms)
+{
+	struct route *r, *next;
+
+	HASH_ITER (hh, n->clients->routes, r, next) {
+		if (r->heard_ms < before_ms) {
+			HASH_DEL(n->clients->routes, r);
+			free(r);
+		}
+	}
+}
+
+void routes_fini(struct node *n)
+{
+	forget(n, UINT64_MAX);
+}
+
+/* --- announcements -------------------------------------------------------------------------- */
+
+static bool is_open(const struct client_link *l)
+{
+	return l != NULL && l->state != LINK_NEW && l->state != LINK_CLOSED;
+}
+
+/* `peer` 0: to all members. */
+static void announce(struct node *n, uint64_t peer, Wire__ClientLinks *w)
+{
+	const struct raft_config *members = node_members(n);
+
+	for (size_t i = 0; i < members->n; i++) {
+		uint64_t id = members->servers[i].id;
+
+		if (id != n->o.raft.id && (peer == 0 || peer == id)) {
+			node_send_frame(n, id, WIRE_FRAME(CLIENT_LINKS, client_links, w));
+		}
+	}
+}
+
+void routes_announce(struct node *n, struct client_link *l)
+{
+	Wire__ClientLinks w = WIRE__CLIENT_LINKS__INIT;
+
+	w.clients = &l->client;
+	w.stamps = &l->stamp;
+	w.n_clients = w.n_stamps = 1;
+	announce(n, 0, &w);
+}
+
+static void announce_all(struct node *n, uint64_t peer)
+{
+	uint64_t clients[ANNOUNCE_MAX];
+	uint64_t stamps[ANNOUNCE_MAX];
+	Wire__ClientLinks w = WIRE__CLIENT_LINKS__INIT;
+
+	w.clients = clients;
+	w.stamps = stamps;
+	for (const struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
+		if (is_open(l)) {
+			clients[w.n_clients++] = l->client;
+			stamps[w.n_stamps++] = l->stamp;
+		}
+		if (w.n_clients == ANNOUNCE_MAX || (l->hh.next == NULL && w.n_clients > 0)) {
+			announce(n, peer, &w);
+			w.n_clients = w.n_stamps = 0;
+		}
+	}
+}
+
+void routes_tick(struct node *n)
+{
+	if (n->now_ms >= n->clients->announced_ms + ANNOUNCE_MS) {
+		n->clients->announced_ms = n->now_ms;
+		announce_all(n, 0);
+		forget(n, n->now_ms - MIN(n->now_ms, ROUTE_MS));
+	}
+}
+
+void routes_peer_up(struct node *n, uint64_t peer)
+{
+	announce_all(n, peer);
+	for (const struct client_link *l = n->clients->links; l != NULL && peer == node_leader(n);
+		l = l->hh.next) {
+		link_send_view(n, l, true);
+	}
+}
+
+/* --- frames --------------------------------------------------------------------------------- */
+
+static void deliver(struct node *n, struct client_link *l, Wire__Routed *w)
+{
+	feed_flush(n, l, w->index);
+	link_send(n, l, WIRE_FRAME(ROUTED, routed, w));
+}
+
+/* false: no server is known to have the client. */
+static bool send_to_client(struct node *n, Wire__Routed *w)
+{
+	struct client_link *l = link_find(n, w->to);
+	const struct route *r = find(n, w->to);
+
+	if (is_open(l) && (r == NULL || r->stamp <= l->stamp)) {
+		deliver(n, l, w);
+	} else if (r != NULL) {
+		node_send_to_member(n, r->server, WIRE_FRAME(ROUTED, routed, w));
+	}
+	return l != NULL || r != NULL;
+}
+
+bool routes_send(struct node *n, uint64_t to, const Wire__Frame *frame)
+{
+	const struct session *s;
+	Wire__Routed w = WIRE__ROUTED__INIT;
+
+	if (raft_config_find(node_members(n), to) != NULL) {
+		return false;
+	}
+	s = state_session_of_node(n->state, to);
+	if (!routes_know(n, to)) {
+		return s != NULL && s->client; /* the frame is lost */
+	}
+	w.from = n->o.raft.id;
+	w.to = to;
+	w.incarnation = s != NULL ? s->incarnation : 0;
+	wire_wrap(frame, state_index(n->state), &w);
+	(void)send_to_client(n, &w); /* it is known */
+	free(w.frame.data);
+	return true;
+}
+
+static void receive_from_client(struct node *n, const Wire__Routed *w, const Wire__Frame *inner)
+{
+	const struct session *s = state_session_of_node(n->state, w->from);
+
+	if (!wire_is_of_view(inner) ||
+		(s != NULL && s->client &&
+			(s->incarnation == w->incarnation ||
+				NODE_PLANTED(PLANT_CLIENT_OLD_INCARNATION)))) {
+		n->receive(n, w->from, inner);
+	}
+}
+
+void routes_forward(struct node *n, Wire__Routed *w, const Wire__Frame *inner)
+{
+	if (w->to == n->o.raft.id) {
+		receive_from_client(n, w, inner);
+	} else if (raft_config_find(node_members(n), w->to) != NULL) {
+		node_send_to_member(n, w->to, WIRE_FRAME(ROUTED, routed, w));
+	} else {
+		(void)send_to_client(n, w); /* else the frame is lost */
+	}
+}
+
+static void routed(struct node *n, uint64_t from, Wire__Routed *w)
+{
+	struct client_link *l = link_find(n, w->to);
+	struct wire_frame *inner = NULL;
+
+	if (w->to != n->o.raft.id) {
+		if (is_open(l)) {
+			deliver(n, l, w);
+		}
+	} else if (w->stamp != 0 && wire_decode_frame(w->frame.data, w->frame.len, &inner) == 0) {
+		learn(n, w->from, from, w->stamp);
+		receive_from_client(n, w, wire_frame_body(inner));
+		wire_frame_free(inner);
+	}
+}
+
+void routes_frame(struct node *n, uint64_t from, const Wire__Frame *f)
+{
+	if (f->body_case == WIRE__FRAME__BODY_ROUTED) {
+		routed(n, from, f->routed);
+		return;
+	}
+	for (size_t i = 0; i < f->client_links->n_clients; i++) {
+		learn(n, f->client_links->clients[i], from, f->client_links->stamps[i]);
+	}
+}

@@ -1,0 +1,287 @@
+/*
+ * client.c - a node that is a client mount: no Raft, no log, and a link to one server.
+ *
+ *   no link --up--> linked --thin snapshot--> synced --batches of the feed--> …
+ *      ^               |                         |
+ *      +---------------+------- down ------------+
+ *
+ * The client has a session and a lease of its own, and all other parts of the node work as on a
+ * member. Their frames go through the server (core/clients/). Keep-alives need only a link, not the
+ * snapshot, so a change of servers does not endanger the lease.
+ *
+ * The client leaves a server through which the leader does not answer, or whose feed stays behind.
+ * That only restores progress: safety never depends on the choice of the server.
+ */
+#include <errno.h>
+
+#include "core/node/internal.h"
+#include "core/plant.h"
+#include "core/reports/news.h"
+#include "core/state/thin.h"
+#include "core/store/store.h"
+
+/* The least time that a server has to make progress. It doubles for each server in a row that
+ * makes none, in case it is the network that is slow. */
+#define PATIENCE_MIN_MS 1000
+#define DOUBLINGS_MAX 3
+/* Of one batch: what a server collects at most, and the counts of a million queues. */
+#define BATCH_BYTES_MAX (512u << 20)
+
+static void forget_partial(struct client *c)
+{
+	state_restore_free(TAKE(c->loading));
+	wire_buf_fini(&c->batch);
+}
+
+static void unlink_server(struct node *n)
+{
+	n->link.server = 0;
+	n->link.leader = 0;
+	n->link.synced = false;
+	forget_partial(&n->own->client);
+}
+
+static void leave(struct node *n, const char *why)
+{
+	unlink_server(n);
+	n->env->server_leave(n->env->ctx, why);
+}
+
+void client_fini(struct node *n)
+{
+	forget_partial(&n->own->client);
+	raft_config_fini(&n->link.members);
+}
+
+/* --- frames out ----------------------------------------------------------------------------- */
+
+bool client_route(struct node *n, uint64_t to, const Wire__Frame *frame)
+{
+	Wire__Routed w = WIRE__ROUTED__INIT;
+
+	w.to = to;
+	w.incarnation = n->lease.incarnation;
+	w.lazy = frame->body_case == WIRE__FRAME__BODY_KEEP_ALIVE && node_lives(n) &&
+		 n->lease.own->asked <= n->lease.own->answered;
+	wire_wrap(frame, state_index(n->state), &w);
+	node_send_to_server(n, WIRE_FRAME(ROUTED, routed, &w));
+	free(w.frame.data);
+	return true;
+}
+
+void node_server_up(struct node *n, uint64_t server)
+{
+	struct client *c = &n->own->client;
+	Wire__ClientHello w = WIRE__CLIENT_HELLO__INIT;
+
+	unlink_server(n);
+	n->link.server = server;
+	if (NODE_PLANTED(PLANT_CLIENT_LEASE_FROM_LINK) && node_lives(n)) {
+		n->lease.end_ms = n->now_ms + n->o.ttl_ms;
+	}
+	c->linked_ms = c->progress_ms = n->now_ms;
+	c->stamp = w.stamp = MAX(c->stamp + 1, n->now_ms);
+	node_send_to_server(n, WIRE_FRAME(CLIENT_HELLO, client_hello, &w));
+}
+
+void node_server_down(struct node *n)
+{
+	unlink_server(n);
+}
+
+/* --- the feed ------------------------------------------------------------------------------- */
+
+static void install(struct node *n, struct state *fresh)
+{
+	struct client *c = &n->own->client;
+
+	if (state_index(n->state) == 0) {
+		n->lease.own->log_end = state_index(fresh); /* all that a predecessor has seen */
+		news_applies(n, UINT64_MAX);
+	}
+	n->link.synced = true;
+	c->progress_ms = n->now_ms;
+	store_remote_restart(n);
+	node_replace_state(n, fresh);
+	lease_tick(n); /* programs may wait for the session */
+}
+
+static int load_snapshot(struct node *n, const Wire__Feed *w)
+{
+	struct client *c = &n->own->client;
+	struct state *fresh = NULL;
+	int rc;
+
+	if (w->first) {
+		forget_partial(c);
+		n->link.synced = false;
+		c->loading = state_restore_new_thin(&n->o.limits);
+	}
+	rc = c->loading != NULL ? state_restore_feed(c->loading, w->data.data, w->data.len)
+				: -EBADMSG;
+	c->progress_ms = n->now_ms;
+	if (rc < 0 || !w->last) {
+		return rc;
+	}
+	rc = state_restore_end(TAKE(c->loading), &fresh);
+	if (rc == 0 && state_index(n->state) != 0 &&
+		state_cluster(fresh) != state_cluster(n->state)) {
+		state_free(fresh);
+		return -EXDEV;
+	}
+	if (rc == 0 && state_index(fresh) < state_index(n->state) &&
+		!NODE_PLANTED(PLANT_CLIENT_STALE_SNAPSHOT)) {
+		state_free(fresh);
+		return -EXDEV;
+	}
+	if (rc == 0) {
+		install(n, fresh);
+	}
+	return rc;
+}
+
+static int apply_batch(struct node *n, const Wire__Feed *w)
+{
+	struct client *c = &n->own->client;
+	struct thin_totals totals = {0};
+	int rc;
+
+	if (!n->link.synced || w->first != (c->batch.len == 0) ||
+		c->batch.len + w->data.len > BATCH_BYTES_MAX) {
+		return -EBADMSG;
+	}
+	if (w->first && w->last) {
+		rc = thin_apply(n->state, w->data.data, w->data.len, &totals);
+	} else {
+		wire_buf_append(&c->batch, w->data.data, w->data.len);
+		if (!w->last) {
+			return 0;
+		}
+		rc = thin_apply(n->state, c->batch.data, c->batch.len, &totals);
+		wire_buf_fini(&c->batch);
+	}
+	n->messages_pushed += totals.pushed;
+	n->messages_done += totals.done;
+	return rc;
+}
+
+/* --- frames in ------------------------------------------------------------------------------ */
+
+static int take_view(struct node *n, const Wire__ServerView *w)
+{
+	struct raft_config members = {0};
+	bool first = n->link.members.n == 0;
+
+	if (raft_config_decode(w->members.data, w->members.len, &members) < 0) {
+		return -EBADMSG;
+	}
+	raft_config_fini(&n->link.members);
+	n->link.members = members;
+	n->link.leader = w->leader;
+	n->link.term = w->term;
+	n->env->peers(n->env->ctx, &n->link.members);
+	news_client_members(n, first);
+	news_leader(n);
+	if (w->reconnected) {
+		node_leader_reached(n);
+	}
+	return 0;
+}
+
+static int take_routed(struct node *n, const Wire__Routed *w)
+{
+	struct wire_frame *inner = NULL;
+	const Wire__Frame *f;
+
+	if (wire_decode_frame(w->frame.data, w->frame.len, &inner) < 0) {
+		return -EBADMSG;
+	}
+	f = wire_frame_body(inner);
+	if (wire_is_for_clients(f) &&
+		(!wire_is_of_view(f) || w->incarnation == n->lease.incarnation ||
+			NODE_PLANTED(PLANT_CLIENT_OLD_INCARNATION))) {
+		n->receive(n, w->from, f);
+	}
+	wire_frame_free(inner);
+	return 0;
+}
+
+static int receive(struct node *n, const Wire__Frame *f)
+{
+	switch ((int)f->body_case) {
+	case WIRE__FRAME__BODY_ROUTED:
+		return take_routed(n, f->routed);
+	case WIRE__FRAME__BODY_SERVER_VIEW:
+		return take_view(n, f->server_view);
+	case WIRE__FRAME__BODY_FEED:
+		return (f->feed->snapshot ? load_snapshot : apply_batch)(n, f->feed);
+	case WIRE__FRAME__BODY_FETCHED:
+		store_remote_fetched(n, f->fetched);
+		return 0;
+	default:
+		return 0; /* of a newer release */
+	}
+}
+
+void node_server_frame(struct node *n, const void *body, size_t len)
+{
+	struct wire_frame *frame = NULL;
+	int rc;
+
+	if (n->link.server == 0 || n->failed) {
+		return;
+	}
+	rc = wire_decode_frame(body, len, &frame);
+	rc = rc < 0 ? rc : receive(n, wire_frame_body(frame));
+	wire_frame_free(frame);
+	if (rc == -EPROTO) {
+		node_fatal(n, "the cluster needs a newer release of coordfs on this client", rc);
+	} else if (rc == -EXDEV) {
+		node_fatal(n,
+			"the servers have another state than this client had from them, as after "
+			"a restore from a backup: start the client again",
+			rc);
+	} else if (rc < 0) {
+		leave(n, "the server has sent a frame that makes no sense");
+	}
+}
+
+/* --- the choice of the server --------------------------------------------------------------- */
+
+/* Progress is a state that has all that the leader had committed at some time. Without a session,
+ * the client does not hear of the leader's index. */
+static void note_progress(struct node *n)
+{
+	struct client *c = &n->own->client;
+
+	if (n->link.synced && c->goal_ms != 0 && state_index(n->state) >= c->goal) {
+		c->doublings = c->goal_ms >= c->linked_ms ? 0 : c->doublings;
+		c->progress_ms = MAX(c->progress_ms, c->goal_ms);
+		c->goal_ms = 0;
+	}
+	if (c->goal_ms == 0 && node_lives(n)) {
+		c->goal = n->lease.own->committed;
+		c->goal_ms = n->lease.heard_ms;
+	}
+}
+
+void client_tick(struct node *n)
+{
+	struct client *c = &n->own->client;
+	uint64_t third_ms = n->o.ttl_ms / 3;
+
+	if (n->now_ms > c->tick_ms + third_ms) {
+		c->linked_ms = c->progress_ms = n->now_ms; /* this process slept, not the server */
+	}
+	c->tick_ms = n->now_ms;
+	if (n->link.server == 0) {
+		return;
+	}
+	note_progress(n);
+	if (node_guard_ms(n) != 0 && n->now_ms > MAX(c->linked_ms, n->lease.heard_ms) + third_ms) {
+		leave(n, "the leader does not answer through this server");
+	} else if (n->now_ms > c->progress_ms + (MAX(third_ms, PATIENCE_MIN_MS) << c->doublings)) {
+		c->doublings = MIN(c->doublings + 1, DOUBLINGS_MAX);
+		leave(n, "this server is behind the others, or reaches no majority");
+	}
+}
