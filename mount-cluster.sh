@@ -170,7 +170,7 @@ check_options() {
 	if [ -n "$opt_http_port" ] && [ "$verb" != up ]; then
 		usage_error "--http-port is for up"
 	fi
-	if [ -n "$opt_store" ] && { [ "$verb" != up ] || [[ $opt_store != redis && $opt_store != redis://* ]]; }; then
+	if [ -n "$opt_store" ] && { [ "$verb" != up ] || [[ $opt_store != redis && $opt_store != redis*://* ]]; }; then
 		usage_error "--store is for up, and takes redis or redis://HOST:PORT, not '$opt_store'"
 	fi
 	if $has_coordd_options && [ "$verb" != up ]; then

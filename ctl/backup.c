@@ -11,6 +11,7 @@
 
 #include "ctl/client.h"
 #include "ctl/ctl.h"
+#include "ctl/signals.h"
 #include "core/daemon/io/backup.h"
 #include "core/daemon/io/identity.h"
 
@@ -88,29 +89,49 @@ static void publish(const char *part, const char *file)
 	(void)close(dir); /* already synced */
 }
 
-int ctl_backup(const struct ctl *ctl, int argc, char **argv)
+static void fetch_backup(struct client *c, const char *part)
 {
-	struct client *c = client_new(ctl->socket);
-	CLEANUP(freep) char *part = NULL;
-	char err[1024];
-	struct snap_id id;
-	struct stat st;
-
-	if (argc != 2) {
-		ctl_usage("backup FILE");
-	}
-	part = make_part(argv[1]);
 	for (int i = 1; !fetch(c, part, i == TRIES); i++) {
 	}
-	if (backup_check(part, &id, err, sizeof err) < 0 || stat(part, &st) < 0) {
+	client_free(c);
+}
+
+int ctl_backup(const struct ctl *ctl, int argc, char **argv)
+{
+	static const struct option options[] = {{"dir", required_argument, NULL, 'd'}, {0}};
+	CLEANUP(freep) char *part = NULL;
+	struct client *c = NULL;
+	const char *dir = NULL;
+	char err[1024] = "the backup has vanished";
+	struct snap_id id;
+	struct stat st;
+	int opt;
+
+	while ((opt = getopt_long(argc, argv, "", options, NULL)) == 'd') {
+		dir = optarg;
+	}
+	if (opt != -1 || optind + 1 != argc) {
+		ctl_usage("backup [--dir DIR] FILE");
+	}
+	signals_act_as_init();
+	if (dir == NULL) {
+		CLEANUP(freep) char *found = ctl->socket == NULL ? ctl_find_socket() : NULL;
+
+		c = client_new(found != NULL ? found : ctl->socket);
+	}
+	part = make_part(argv[optind]);
+	if (c != NULL) {
+		fetch_backup(c, part);
+	}
+	if ((dir != NULL && backup_of_dir(dir, part, err, sizeof err) < 0) ||
+		backup_check(part, &id, err, sizeof err) < 0 || stat(part, &st) < 0) {
 		(void)unlink(part); /* not usable */
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
-	publish(part, argv[1]);
+	publish(part, argv[optind]);
 	(void)printf(ctl->json ? "{\"index\":%llu,\"bytes\":%llu}\n"
 			       : "all up to entry %llu of the log, %llu bytes\n",
 		(unsigned long long)id.index, (unsigned long long)st.st_size);
-	client_free(c);
 	return CTL_OK;
 }
 

@@ -91,7 +91,9 @@ static const struct command commands[] = {
 		"  -c, --current   begin with the value that is there\n"
 		"  -1, --once      end after the first change\n",
 		ctl_watch, false},
-	{"backup", "FILE", "save all that the cluster has, as of now", NULL, ctl_backup, false},
+	{"backup", "[--dir DIR] FILE", "save all that the cluster has, as of now",
+		"  --dir DIR   read the directory of a stopped node; needs no majority\n",
+		ctl_backup, true},
 	{"ca", "", "print the certificate by which clients recognise the nodes: for curl --cacert",
 		NULL, ctl_ca, false},
 	{"restore", "FILE --dir DIR --listen HOST:PORT", "make DIR the first node of a new cluster",

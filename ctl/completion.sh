@@ -66,6 +66,7 @@ _coordctl() {
 	queue:requeue) names=queues ;;
 	queue:set) words="--max-deliveries --timeout --max-depth --keep-taken" names=queues ;;
 	watch:*) words="--current --once" ;;
+	backup:*) words="--dir" ;;
 	restore:*) words="--dir --listen" ;;
 	esac
 	COMPREPLY=()

@@ -158,9 +158,8 @@ struct env {
 	/* List some of the cluster's things, from the beginning or from where the last answer
 	 * ended. node_store_listed() follows, or nothing does. */
 	void (*store_list)(void *ctx, uint64_t cluster, bool first);
-	/* For reports: for how long requests have waited because a server of the store does not
-	 * answer. */
-	uint64_t (*store_late_ms)(void *ctx);
+	/* For reports: why the store cannot be used, as a borrowed text. NULL: it can. */
+	const char *(*store_fault)(void *ctx);
 
 	/* --- the end --- */
 	/* The node cannot go on, because its state machine cannot apply an entry or load a

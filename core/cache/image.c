@@ -459,6 +459,16 @@ static void choose_base(struct cache_image *im, const struct cache_value *what)
 	}
 }
 
+/* The store has refused the bytes, and another node or a removal waits for them. They then go into
+ * the log: otherwise nobody could read the value, or remove it to make room. */
+static bool must_bypass_store(const struct cache_image *im)
+{
+	const struct cache_line *l = im->line;
+
+	return im->failed == ST_NO_SPACE && ((l->leaving && l->recall != RECALL_EVICT) ||
+						    (l->pinned != NULL && l->pinned->removes));
+}
+
 void image_write(struct node *n, struct cache_image *im)
 {
 	bool held = im->held_until_ms != 0;
@@ -468,7 +478,8 @@ void image_write(struct node *n, struct cache_image *im)
 		what->data == NULL || !cache_value_is_news(n, what)) {
 		return; /* the tick, or the end of the flight, tries again */
 	}
-	im->in_log = im->in_log && core_data_size(what->data) <= CORE_DATA_PIECE;
+	im->in_log = (im->in_log && core_data_size(what->data) <= CORE_DATA_PIECE) ||
+		     must_bypass_store(im);
 	choose_base(im, what);
 	im->flight_since_ms = image_is_owed(n, im) ? im->since_ms : n->now_ms;
 	im->since_ms = held ? im->held_since_ms : im->since_ms;

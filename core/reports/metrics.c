@@ -7,9 +7,11 @@
 
 #include "coordfs/queue.h"
 #include "core/base/base.h"
+#include "core/json.h"
 #include "core/locks/locks.h"
 #include "core/reports/reach.h"
 #include "core/reports/took.h"
+#include "core/store/store.h"
 
 #define QUEUES_MAX 1000u  /* queues that are shown: the oldest ones */
 #define CLAIMS_MAX 10000u /* the longest wait and hold are searched among so many, oldest first */
@@ -21,15 +23,20 @@ static void head(struct wire_buf *b, const char *name, const char *type, const c
 	wire_buf_print(b, "# HELP coordfs_%s %s\n# TYPE coordfs_%s %s\n", name, help, name, type);
 }
 
-/* Write a label's value. Names are bytes, and labels are text: unprintable bytes become \xHH. */
+/* Write a label's value. Names are bytes, and labels are UTF-8: other bytes, and characters that
+ * are not shown, become \xHH. So does a backslash before an x, or two names could have one label.
+ */
 static void put_escaped(struct wire_buf *b, const char *text, size_t len)
 {
-	for (size_t i = 0; i < len; i++) {
-		if (text[i] < ' ' || text[i] > '~') {
-			wire_buf_print(b, "\\\\x%02x", (unsigned char)text[i]);
+	for (size_t i = 0; i < len;) {
+		size_t shown = json_shown(text + i, len - i);
+
+		if (shown == 0 || (text[i] == '\\' && i + 1 < len && text[i + 1] == 'x')) {
+			wire_buf_print(b, "\\\\x%02x", (unsigned char)text[i++]);
 		} else {
 			wire_buf_append(b, "\\", text[i] == '"' || text[i] == '\\');
-			wire_buf_append(b, &text[i], 1);
+			wire_buf_append(b, &text[i], shown);
+			i += shown;
 		}
 	}
 }
@@ -178,7 +185,7 @@ static const struct {
 	const char *help;
 	double (*value)(const struct node *n, const struct core_queue_info *q);
 } of_queues[] = {
-	{"queue_depth", "gauge", "Messages in a queue, with those in hand.", depth_of},
+	{"queue_depth", "gauge", "Messages in a queue, with those in flight.", depth_of},
 	{"queue_oldest_seconds", "gauge", "Age of the oldest message in a queue.", age_of},
 	{"queue_completed_total", "counter",
 		"Messages of a queue that were finished since this node has started.", done_of},
@@ -248,6 +255,8 @@ char *metrics_text(struct core *c)
 	put_members(n, &b, "member_live", "1: the node has a session.", is_live);
 	put_members(n, &b, "member_reachable", "1: this node reaches it.", is_reached);
 	put_disk(n, &b);
+	put_gauge(&b, "store_fault", store_fault(n) != NULL,
+		"1: this node cannot use Redis (--store), or Redis is full.");
 	put_locks(c, &b);
 	put_figures(c, &b, CORE_REPORT_QUEUES, queue_figures, ARRAY_SIZE(queue_figures));
 	put_queues(c, &b);

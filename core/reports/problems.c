@@ -13,14 +13,14 @@
 #include "core/json.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
+#include "core/store/store.h"
 
 /* Locks, and queues, that are examined: there may be a million. */
 #define EXAMINED_MAX 10000u
 /* Problems in one report, which also has the number of the others. */
 #define PROBLEMS_MAX 100
 #define ASK_EVERY_MS 3000u
-#define ASKED_MAX 100u      /* queues; each costs a frame to its owner */
-#define STORE_LATE_MS 3000u /* arbitrary: a failover takes some seconds */
+#define ASKED_MAX 100u /* queues; each costs a frame to its owner */
 #define QUOTA_PERCENT 90u
 
 struct problems {
@@ -149,9 +149,8 @@ static void find_room(struct problems *p)
 		add(p, p->grave, "disk", no_name,
 			"the disk of the leader is full: changes are refused");
 	}
-	if (n->env->store_late_ms != NULL && n->env->store_late_ms(n->env->ctx) > STORE_LATE_MS) {
-		add(p, p->grave, "store", no_name,
-			"Redis does not answer: messages and values wait for it");
+	if (store_fault(n) != NULL) {
+		add(p, p->grave, "store", no_name, "Redis cannot be used: %s", store_fault(n));
 	}
 	if (n->o.store_quota > 0 && bytes / QUOTA_PERCENT >= n->o.store_quota / 100) {
 		add(p, p->grave, "store", no_name,

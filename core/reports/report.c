@@ -19,6 +19,7 @@
 #include "core/reports/problems.h"
 #include "core/reports/reach.h"
 #include "core/reports/took.h"
+#include "core/store/store.h"
 
 /* Rows of status/locks; the total is reported beside them. */
 #define LOCKS_MAX 10000
@@ -521,6 +522,7 @@ void core_health(struct core *c, struct core_health *ret_health)
 	ret_health->cut_off =
 		n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);
 	ret_health->low_space = n->low_space;
+	ret_health->store_fault = store_fault(n);
 }
 
 const char *core_report_name(enum core_report r)

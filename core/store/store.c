@@ -14,6 +14,11 @@ void store_init(struct node *n)
 	n->store->sweep.due_ms = n->now_ms + n->o.store_sweep_ms;
 }
 
+const char *store_fault(const struct node *n)
+{
+	return n->env->store_fault != NULL ? n->env->store_fault(n->env->ctx) : NULL;
+}
+
 static struct store_key key_of(const struct node *n, const struct stored_thing *thing)
 {
 	return (struct store_key){state_cluster(n->state), *thing};

@@ -45,6 +45,8 @@ struct store_fetch {
 };
 
 void store_init(struct node *n);
+/* Why the store cannot be used, for people. NULL: it can, or there is none. */
+const char *store_fault(const struct node *n);
 /* Is there a store, and are these bytes worth the way to it? */
 bool store_takes(const struct node *n, size_t messages, size_t bytes);
 /* Put the parts, which are copied, under the live session. node_store_put_done() follows. */

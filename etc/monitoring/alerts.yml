@@ -45,6 +45,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left"
+      - alert: CoordfsStoreFault
+        expr: coordfs_store_fault == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use Redis: coordctl status there says why"
       - alert: CoordfsNodeBehind
         expr: coordfs_raft_commit_index - coordfs_raft_applied_index > 10000
         for: 5m

@@ -153,6 +153,16 @@ static enum status empty(struct cached_op *op, const struct core_cache_info *inf
 	return cached_change(op, &change);
 }
 
+static enum status open_run(struct cached_op *op);
+
+/* O_TRUNC fetches the bytes from the store, so that if_version can put them back. A value whose
+ * bytes are lost can still be replaced. */
+static enum status fetched_for_undo(struct cached_op *op, enum status st, uint64_t file)
+{
+	op->no_bytes = st == ST_LOST;
+	return st == ST_OK || st == ST_NOT_FOUND || st == ST_LOST ? open_run(op) : st;
+}
+
 /* The value may have lost its name since the lookup. The program then opens it as if the open had
  * come first. */
 static enum status open_run(struct cached_op *op)
@@ -163,6 +173,9 @@ static enum status open_run(struct cached_op *op)
 	struct core_cache_info info;
 	enum status st = cached_op_info(op, &info);
 
+	if (st == ST_WAITING && is_writer(flags) && !op->no_bytes) {
+		op->decided = fetched_for_undo;
+	}
 	if (st == ST_OK && !cached_may_access(op, &info, how)) {
 		return ST_STALE;
 	}
@@ -184,7 +197,7 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 		.req = req,
 		.run = open_run,
 		.change = (fi->flags & O_TRUNC) != 0,
-		.no_bytes = is_writer(fi->flags),
+		.no_bytes = is_writer(fi->flags) && (fi->flags & O_TRUNC) == 0,
 		.sized = true,
 		.named = c->unconfirmed,
 		.file = c->of->file,

@@ -396,14 +396,15 @@ const char *core_report_name(enum core_report r);
 char *core_report(struct core *c, enum core_report r);
 
 struct core_health {
-	uint64_t node;        /* this node */
-	uint64_t leader;      /* 0: none is known */
-	bool session;         /* this node has a session, so it can hold locks */
-	uint64_t incarnation; /* with `session`: names the session in this process */
-	uint64_t predecessor; /* with `session`: the incarnation before this one; 0: none */
-	uint64_t lease_ms;    /* time until the lease ends, unless the leader extends it */
-	bool cut_off;         /* no leader has answered for longer than an election takes */
-	bool low_space;       /* the disk of this node is nearly full */
+	uint64_t node;           /* this node */
+	uint64_t leader;         /* 0: none is known */
+	bool session;            /* this node has a session, so it can hold locks */
+	uint64_t incarnation;    /* with `session`: names the session in this process */
+	uint64_t predecessor;    /* with `session`: the incarnation before this one; 0: none */
+	uint64_t lease_ms;       /* time until the lease ends, unless the leader extends it */
+	bool cut_off;            /* no leader has answered for longer than an election takes */
+	bool low_space;          /* the disk of this node is nearly full */
+	const char *store_fault; /* why Redis cannot be used; NULL: it can, or is not needed */
 };
 
 void core_health(struct core *c, struct core_health *ret_health);

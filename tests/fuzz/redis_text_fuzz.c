@@ -55,11 +55,11 @@ static void count_addr(void *arg, const char *addr)
 static void check_url(const char *text)
 {
 	size_t calls = 0;
-	size_t n = redis_url_parse(text, count_addr, &calls);
+	size_t n = redis_url_parse(text, &(struct redis_url){0}, count_addr, &calls);
 
 	ASSERT(n <= REDIS_SEEDS_MAX);
 	ASSERT(n == 0 || n == calls);
-	ASSERT(redis_url_parse(text, NULL, NULL) == n);
+	ASSERT(redis_url_parse(text, &(struct redis_url){0}, NULL, NULL) == n);
 }
 
 /* Treat the reply as a range of the slot map, whatever it is. */
@@ -67,6 +67,7 @@ static void check_range(const redisReply *reply)
 {
 	struct redis_range r;
 
+	ASSERT(!redis_master_parse(reply, r.addr) || identity_addr_valid(r.addr));
 	if (redis_range_parse(reply, FROM, &r)) {
 		ASSERT(r.first <= r.last);
 		ASSERT(r.last < REDIS_SLOTS);

@@ -107,6 +107,9 @@ static void get_health(struct api *a, struct http_request *r)
 	json_u64(&j, "node", health.node);
 	json_u64(&j, "leader", health.leader);
 	json_bool(&j, "low_space", health.low_space);
+	if (health.store_fault != NULL) {
+		json_string(&j, "store_fault", health.store_fault);
+	}
 	api_answer(r, &j);
 }
 

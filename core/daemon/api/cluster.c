@@ -230,7 +230,8 @@ void api_backup(struct api *a, struct http_request *r)
 	core_health(a->o.core, &health);
 	if (health.lease_ms == 0) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
-			"this node has no contact with the cluster: what it has may be old");
+			"this node has no contact with the cluster: what it has may be old. If the "
+			"majority is lost for good, stop coordd and use 'coordctl backup --dir'");
 		return;
 	}
 	b = xcalloc(1, sizeof *b);

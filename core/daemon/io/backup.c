@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/daemon/io/backup_dir.h"
 #include "core/daemon/io/identity.h"
 #include "core/state/state.h"
 #include "core/wire.h"
@@ -19,12 +20,17 @@
 
 /* --- reading --------------------------------------------------------------------------- */
 
+/* A directory for a file with any path. Its own path is for error texts, which say "./FILE". */
+static struct snap_dir dir_of(const char *file)
+{
+	return (struct snap_dir){
+		.fd = AT_FDCWD, .path = (char *)(uintptr_t)(file[0] == '/' ? "" : ".")};
+}
+
 static int walk(const char *file, const struct snap_visitor *visitor, struct snap_id *ret_id,
 	struct snap_err err)
 {
-	/* snap_dir is only used for error texts: they say "./FILE". */
-	struct snap_dir here = {
-		.fd = AT_FDCWD, .path = (char *)(uintptr_t)(file[0] == '/' ? "" : ".")};
+	struct snap_dir here = dir_of(file);
 	const char *name = file[0] == '/' ? file + 1 : file;
 	int fd = open(file, O_RDONLY | O_CLOEXEC);
 	int rc;
@@ -103,13 +109,18 @@ static void end_sessions(struct state *s)
 	}
 }
 
-static int write_state(struct snap_file *f, struct state *s, struct snap_err err)
+static int write_state(struct snap_file *f, struct state *s, uint64_t term,
+	const struct raft_config *config, struct snap_err err)
 {
 	struct state_snapshot *snap = state_snapshot_begin(s);
+	CLEANUP(freep) uint8_t *packed = NULL;
 	struct wire_buf out = {0};
 	bool more = true;
-	int rc = 0;
+	size_t len;
+	int rc;
 
+	raft_config_encode(config, &packed, &len);
+	rc = snap_file_write_header(f, (struct snap_id){state_index(s), term}, packed, len, err);
 	while (rc == 0 && more) {
 		out.len = 0;
 		more = state_snapshot_next(snap, SLICE_BYTES, &out);
@@ -117,6 +128,31 @@ static int write_state(struct snap_file *f, struct state *s, struct snap_err err
 	}
 	wire_buf_fini(&out);
 	state_snapshot_free(snap);
+	return rc == 0 ? snap_file_write_end(f, err) : rc;
+}
+
+/* The members are left out: a restore replaces them. */
+int backup_of_dir(const char *dir, const char *file, char *err, size_t err_size)
+{
+	const struct snap_err text = {.text = err, .size = err_size};
+	const struct snap_dir here = dir_of(file);
+	struct snap_file f;
+	struct state *s;
+	uint64_t term;
+	int rc = backup_dir_load(dir, &s, &term, text);
+
+	if (rc < 0) {
+		return rc;
+	}
+	rc = snap_file_create(&f, &here, file, text);
+	if (rc == 0) {
+		rc = write_state(&f, s, term, &(struct raft_config){0}, text);
+		if (rc == 0 && fsync(f.fd) < 0) {
+			rc = snap_error(&here, file, "fsync", -errno, text);
+		}
+		(void)close(f.fd); /* synced, or of no use */
+	}
+	state_free(s);
 	return rc;
 }
 
@@ -127,8 +163,6 @@ static int write_snapshot(const char *dir, struct state *s, uint64_t term,
 	CLEANUP(freep) char *path = xcalloc(1, strlen(dir) + sizeof "/snap");
 	struct snap_dir d = {.path = path};
 	struct snap_file f = {.fd = -1};
-	uint8_t *packed;
-	size_t len;
 	int rc;
 
 	(void)sprintf(path, "%s/snap", dir);
@@ -139,22 +173,14 @@ static int write_snapshot(const char *dir, struct state *s, uint64_t term,
 	if (d.fd < 0) {
 		return snap_error(&d, ".", "open", -errno, err);
 	}
-	raft_config_encode(config, &packed, &len);
 	rc = snap_file_create(&f, &d, SNAP_TMP_OWN, err);
 	if (rc == 0) {
-		rc = snap_file_write_header(&f, id, packed, len, err);
-	}
-	if (rc == 0) {
-		rc = write_state(&f, s, err);
-	}
-	if (rc == 0) {
-		rc = snap_file_write_end(&f, err);
+		rc = write_state(&f, s, term, config, err);
 	}
 	if (rc == 0) {
 		rc = snap_file_publish(&f, id, err);
 	}
 	snap_file_discard(&f);
-	free(packed);
 	(void)close(d.fd); /* already synced */
 	return rc;
 }

@@ -4,7 +4,7 @@
  *
  * A backup has queues with their messages, values, permanent locks and attributes. Restoring ends
  * all sessions of the old cluster: their locks are released, and messages that consumers had in
- * hand return to their queues.
+ * flight return to their queues.
  *
  * The log of the new cluster begins BACKUP_SKIP entries behind the backup, so that its tokens are
  * larger than any that the old cluster granted, even after the backup was taken.
@@ -24,6 +24,8 @@
 /* Each returns 0 or a negative errno, with one sentence in `err`. */
 /* Reads the whole file. -EUCLEAN: damaged, or not a backup. */
 int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size);
+/* Writes a backup of the directory of a stopped node to `file`, and syncs it. */
+int backup_of_dir(const char *dir, const char *file, char *err, size_t err_size);
 /* Makes `dir` the directory of the only node of a new cluster; other nodes will reach it at `addr`.
  * Its id is above those of the old cluster. */
 int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,

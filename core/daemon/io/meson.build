@@ -1,13 +1,13 @@
 io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json.c', 'kept.c', 'listen.c', 'locks_http.c', 'log.c',
   'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
   'units.c')
-io_sources += files('options_file.c', 'textfile.c')
+io_sources += files('backup_dir.c', 'options_file.c', 'textfile.c')
 io_sources += files('client_token_load.c')
 io_sources += files('channel/channel.c', 'channel/resolver.c', 'channel/session.c')
 io_sources += files('httpd/certs.c', 'httpd/door.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c', 'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/invite.c', 'peers/one_way.c', 'peers/peer.c', 'peers/peers.c',
   'peers/port.c', 'peers/renewal.c', 'peers/tls.c')
-io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c')
+io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c', 'redis/sentinel.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.

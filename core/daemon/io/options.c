@@ -64,6 +64,8 @@ static const char help[] =
 	"                         messages and values are kept there, by a server or a Redis "
 	"Cluster,\n"
 	"                         and not in the memory of each node; the same on every node\n"
+	"  --store redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER\n"
+	"                         the same in the server that these Sentinels name\n"
 	"  --store-user NAME      with the password; without it, the store's default user\n"
 	"  --store-password FILE  one line, at least 16 bytes\n"
 	"  --store-inline SIZE    messages of this size do not go there (32)\n"
@@ -338,7 +340,7 @@ static bool take(int opt, struct options *o)
 		return units_parse(optarg, units_size, 0, UINT64_C(1) << 40, &s->node.store_quota);
 	case OPT_STORE:
 		s->store = optarg;
-		return redis_url_parse(optarg, NULL, NULL) > 0;
+		return redis_url_parse(optarg, &(struct redis_url){0}, NULL, NULL) > 0;
 	case OPT_STORE_USER:
 		return parse_text(optarg, &s->store_user);
 	case OPT_STORE_PASSWORD:
@@ -412,7 +414,8 @@ static const char *wanted(int opt)
 	case OPT_STORE_QUOTA:
 		return "a size up to 1024G" SIZES;
 	case OPT_STORE:
-		return "redis://HOST:PORT[,HOST:PORT...]";
+		return "redis://HOST:PORT[,HOST:PORT...] or "
+		       "redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER";
 	case OPT_STORE_INLINE:
 		return "a size up to 1M, such as 32 or 4K";
 	case OPT_CACHE_SIZE:

@@ -165,7 +165,6 @@ static int fit_log(struct server *s, const struct wal_recovered *rec, const stru
 {
 	uint64_t last = rec->prev_index + rec->n_entries;
 	uint64_t at = meta->index;
-	uint64_t term_at = rec->prev_term;
 
 	start->term = rec->term;
 	start->vote = rec->vote;
@@ -179,10 +178,7 @@ static int fit_log(struct server *s, const struct wal_recovered *rec, const stru
 			s->o.dir, (unsigned long long)rec->prev_index, (unsigned long long)at);
 		return -EUCLEAN;
 	}
-	if (at > rec->prev_index && at <= last) {
-		term_at = rec->entries[at - rec->prev_index - 1]->term;
-	}
-	if (at > last || term_at != meta->term) {
+	if (!wal_recovered_has(rec, at, meta->term)) {
 		wal_reset(s->wal, meta->index, meta->term);
 		return 0;
 	}

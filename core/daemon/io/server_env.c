@@ -192,9 +192,9 @@ static void env_store_drop(void *ctx, const struct store_key *key, uint32_t part
 	redis_drop(((struct server *)ctx)->redis, key, part);
 }
 
-static uint64_t env_store_late_ms(void *ctx)
+static const char *env_store_fault(void *ctx)
 {
-	return redis_late_ms(((struct server *)ctx)->redis);
+	return redis_fault(((struct server *)ctx)->redis);
 }
 
 static void env_store_list(void *ctx, uint64_t cluster, bool first)
@@ -260,6 +260,6 @@ void server_make_env(struct server *s)
 		s->env.store_forget = env_store_forget;
 		s->env.store_drop = env_store_drop;
 		s->env.store_list = env_store_list;
-		s->env.store_late_ms = env_store_late_ms;
+		s->env.store_fault = env_store_fault;
 	}
 }

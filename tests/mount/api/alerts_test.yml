@@ -19,6 +19,8 @@ tests:
       - {series: 'coordfs_disk_low{job="coordfs",instance="n2"}', values: '0 1x200'}
       - {series: 'coordfs_disk_free_bytes{job="coordfs",instance="n1"}', values: '1e9x200'}
       - {series: 'coordfs_disk_free_bytes{job="coordfs",instance="n2"}', values: '1e8x200'}
+      - {series: 'coordfs_store_fault{job="coordfs",instance="n1"}', values: '0x200'}
+      - {series: 'coordfs_store_fault{job="coordfs",instance="n2"}', values: '0 1x200'}
       - {series: 'coordfs_raft_commit_index{job="coordfs",instance="n1"}', values: '50000x200'}
       - {series: 'coordfs_raft_applied_index{job="coordfs",instance="n1"}', values: '100x200'}
       - {series: 'coordfs_queue_depth{job="coordfs",instance="n1",queue="jobs@dead"}', values: '3x200'}
@@ -47,6 +49,7 @@ tests:
           - {labels: '{alertname="CoordfsNodeBehind"}', value: 1}
           - {labels: '{alertname="CoordfsNodeDown"}', value: 1}
           - {labels: '{alertname="CoordfsQueueStuck"}', value: 1}
+          - {labels: '{alertname="CoordfsStoreFault"}', value: 1}
     alert_rule_test:
       - eval_time: 3h
         alertname: CoordfsQueueStuck

@@ -184,6 +184,7 @@ metrics_are_complete() {
 metrics_are_what_prometheus_takes() {
 	local what metrics=$SOURCE/tests/mount/api/api_metrics.py
 	api 1 /queue/push -d '{"queue_name":"a \"quoted\" ä\\name","message":"x"}'
+	touch "$(queue 1 $'twin\xe4')" "$(queue 1 'twin\xe4')"
 	acquire 1 timed c
 	release 1 timed c
 	use_the_mount 1
@@ -192,7 +193,8 @@ metrics_are_what_prometheus_takes() {
 	python3 "$metrics" <"$(mnt 2)/status/metrics" >"$work/of_file"
 	grep -q 'coordfs_locks' "$work/of_file"
 	grep -qx 'coordfs_raft_leader [123]' "$work/figures"
-	grep -q 'coordfs_queue_depth{queue="a \\"quoted\\" \\\\xc3\\\\xa4\\\\name"} 1' "$work/metrics"
+	grep -q 'coordfs_queue_depth{queue="a \\"quoted\\" ä\\\\name"} 1' "$work/metrics"
+	expect_equal 2 "$(grep -c '^coordfs_queue_depth{queue="twin' "$work/metrics")" "series of two similar names"
 	grep -qx 'coordfs_disk_free_bytes [1-9].*' "$work/figures"
 	grep -q 'path="/lock/acquire",le="+Inf"} [1-9]' "$work/metrics"
 	for what in lock unlock push pop read write open close fsync name; do

@@ -139,6 +139,47 @@ what_the_server_has_lost_is_an_error() {
 	expect_equal new "$(cat "$(value 1 gone)")" "what takes its place"
 }
 
+# Node 2 has never read the value.
+a_truncation_with_a_wrong_version_is_undone() {
+	some 9000 kept | synced "$(value 1 kept)"
+	python3 - "$(value 2 kept)" <<-'PYTHON'
+		import errno, os, sys
+		fd = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
+		os.setxattr(fd, "user.coordfs.if_version", b"1")
+		try:
+		    sys.exit(f"{os.write(fd, b'new')} bytes were written")
+		except OSError as e:
+		    assert e.errno == errno.ESTALE, e
+	PYTHON
+	cmp "$(value 3 kept)" <(some 9000 kept)
+}
+
+# Node 1 has bytes of each value that the store has refused.
+a_full_store_lets_every_value_be_removed() {
+	local name
+	mkdir "$(value 1 full)"
+	touch "$(value 1 full)"/{here,there,linked}
+	ln "$(value 1 full/linked)" "$(value 1 full/link)"
+	redis config set maxmemory 1
+	trap 'redis config set maxmemory 0; case_cleanup' EXIT
+	python3 - "$(value 1 full)"/{here,there,linked} <<-'PYTHON'
+		import errno, os, sys
+		files = [os.open(path, os.O_WRONLY) for path in sys.argv[1:]]
+		for fd in files: os.write(fd, b"x" * 9000)
+		for fd in files:
+		    try:
+		        sys.exit(f"fsync has returned {os.fsync(fd)}")
+		    except OSError as e:
+		        assert e.errno == errno.ENOSPC, e
+	PYTHON
+	jq -e 'any(.problems[]; .text | test("Redis.*full"))' "$(mnt 1)/status/problems"
+	for name in here linked link; do
+		rm "$(value 1 "full/$name")"
+	done
+	expect_equal 9000 "$(wc -c <"$(value 2 full/there)")" "size on another node"
+	rm -r "$(value 2 full)"
+}
+
 lists() { find "$cluster/mnt$1/cache" -name "$2" | grep -q .; } # NODE NAME
 
 # Listing a directory with sizes must not fetch the content of the files.
@@ -161,5 +202,7 @@ run_cases \
 	more_than_the_nodes_have_memory_for \
 	a_server_that_is_away_is_waited_for \
 	sizes_are_known_without_the_bytes \
+	a_truncation_with_a_wrong_version_is_undone \
+	a_full_store_lets_every_value_be_removed \
 	what_is_synced_outlives_the_server_and_the_nodes \
 	what_the_server_has_lost_is_an_error

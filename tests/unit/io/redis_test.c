@@ -18,11 +18,12 @@
 #include "core/daemon/io/redis/redis.h"
 
 #define DEADLINE_MS 20000
-#define SERVERS 2
+#define SERVERS 5
 #define PUTS_MAX 64
 #define ALONE "*3\r\n$6\r\nmaster\r\n:7\r\n*0\r\n"
 #define WITH_A_REPLICA                                                                             \
 	"*3\r\n$6\r\nmaster\r\n:7\r\n*1\r\n*3\r\n$1\r\na\r\n$4\r\n7001\r\n$1\r\n7\r\n"
+#define A_SENTINEL "*2\r\n$8\r\nsentinel\r\n*0\r\n"
 #define A_REPLICA "*5\r\n$5\r\nslave\r\n$1\r\na\r\n:7001\r\n$9\r\nconnected\r\n:7\r\n"
 
 /* A server's answer to a command, unless a test sets another one. */
@@ -45,12 +46,14 @@ static const struct answer usual[] = {
 	{"UNLINK", ":1\r\n", 0},
 	{"ASKING", "+OK\r\n", 0},
 	{"WAIT", ":0\r\n", 0},
+	{"SENTINEL", "*-1\r\n", 0},
 };
 
 struct server {
 	uv_tcp_t tcp;
 	char user[32]; /* the last user that has logged in */
 	char addr[32];
+	char named[64]; /* how a Sentinel names this server */
 	struct answer answers[ARRAY_SIZE(usual)];
 };
 
@@ -72,7 +75,8 @@ struct fixture {
 	bool closed;
 	/* How often the store has confirmed each thing, by number. */
 	size_t n_put[PUTS_MAX];
-	bool drops_others; /* as a node that has lost its session */
+	size_t n_found, n_missing; /* answers to gets */
+	bool drops_others;         /* as a node that has lost its session */
 	char trace[32768];
 };
 
@@ -229,6 +233,21 @@ static void was_put(void *ctx, const struct stored_thing *thing, enum status st)
 	}
 }
 
+static void was_got(void *ctx, uint64_t request, const void *data, size_t len)
+{
+	struct fixture *f = ctx;
+
+	f->n_found += data != NULL;
+	f->n_missing += data == NULL;
+}
+
+static void get(struct fixture *f, uint64_t number)
+{
+	const struct store_key key = key_of(number);
+
+	redis_get(f->redis, number, &key, 0);
+}
+
 static void traced(void *ctx, enum trace_level level, const char *event, const char *kv)
 {
 	struct fixture *f = ctx;
@@ -248,17 +267,22 @@ static size_t traces(const struct fixture *f, const char *text)
 	return n;
 }
 
-static void use(struct fixture *f, size_t n_servers)
+static void use_url(struct fixture *f)
 {
-	const struct redis_events events = {.ctx = f, .put = was_put};
+	const struct redis_events events = {.ctx = f, .put = was_put, .got = was_got};
 	const struct redis_options o = {.url = f->url,
 		.user = "coord",
 		.password = "secret",
 		.trace = {.emit = traced, .ctx = f, .max = TRACE_DEBUG}};
 
+	f->redis = redis_open(&f->loop, &o, &events);
+}
+
+static void use(struct fixture *f, size_t n_servers)
+{
 	(void)snprintf(f->url, sizeof f->url, n_servers == 1 ? "redis://%s" : "redis://%s,%s",
 		f->servers[0].addr, f->servers[1].addr);
-	f->redis = redis_open(&f->loop, &o, &events);
+	use_url(f);
 }
 
 /* --- setup and teardown --------------------------------------------------------------------- */
@@ -421,6 +445,68 @@ static void who_sends_us_round_in_circles_is_not_hurried(void **state)
 	AWAIT(f, f->n_put[1] == 1);
 }
 
+/* --- failover of a single server ------------------------------------------------------------ */
+
+/* Another node has put the part into the new master. */
+static void a_part_that_a_demoted_master_lacks_is_not_missing(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+
+	use(f, 1);
+	get(f, 1);
+	AWAIT(f, f->n_missing == 1);
+	says(s, "ROLE", A_REPLICA);
+	get(f, 2);
+	AWAIT(f, redis_fault(f->redis) != NULL);
+	assert_non_null(strstr(redis_fault(f->redis), "it is a replica"));
+	says(s, "ROLE", ALONE);
+	says(s, "HGET", "$1\r\nx\r\n");
+	AWAIT(f, f->n_found == 1 && redis_fault(f->redis) == NULL);
+	assert_int_equal(f->n_missing, 1);
+	assert_int_equal(traces(f, "store.down"), 1);
+	assert_int_equal(traces(f, "store.ok"), 1);
+}
+
+static void names(struct server *sentinel, struct server *master)
+{
+	const char *port = strchr(master->addr, ':') + 1;
+
+	(void)snprintf(master->named, sizeof master->named,
+		"*2\r\n$9\r\n127.0.0.1\r\n$%zu\r\n%s\r\n", strlen(port), port);
+	says(sentinel, "SENTINEL", master->named);
+}
+
+/* Both servers believe that they are the master. The Sentinels need no password. */
+static void the_master_is_the_one_that_most_sentinels_name(void **state)
+{
+	struct fixture *f = *state;
+	struct server *old = &f->servers[0], *new = &f->servers[1], *sentinels = &f->servers[2];
+	size_t before;
+
+	for (size_t i = 0; i < 3; i++) {
+		says(&sentinels[i], "ROLE", A_SENTINEL);
+		says(&sentinels[i], "AUTH", "-WRONGPASS invalid username-password pair\r\n");
+		names(&sentinels[i], old);
+	}
+	(void)snprintf(f->url, sizeof f->url, "redis+sentinel://%s,%s,%s/main", sentinels[0].addr,
+		sentinels[1].addr, sentinels[2].addr);
+	use_url(f);
+	AWAIT(f, asked(&sentinels[1], "SENTINEL") > 1 && asked(&sentinels[2], "SENTINEL") > 1);
+	names(&sentinels[0], new);
+	before = asked(&sentinels[0], "SENTINEL");
+	AWAIT(f, asked(&sentinels[0], "SENTINEL") > before + 1);
+	put(f, 1);
+	AWAIT(f, f->n_put[1] == 1);
+	assert_int_equal(asked(new, "ROLE"), 0);
+
+	names(&sentinels[1], new);
+	says(new, "HGET", "$1\r\nx\r\n");
+	get(f, 2);
+	AWAIT(f, f->n_found + f->n_missing == 1);
+	assert_int_equal(f->n_found, 1);
+}
+
 /* --- servers that cannot be relied on ------------------------------------------------------- */
 
 static void what_a_crash_would_lose_is_told(void **state)
@@ -487,6 +573,10 @@ static void many_who_wait_for_one_server_are_one_line_in_the_log(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_part_that_a_demoted_master_lacks_is_not_missing, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			the_master_is_the_one_that_most_sentinels_name, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			who_is_told_of_one_copy_may_drop_the_others, setup, teardown),
 		cmocka_unit_test_setup_teardown(

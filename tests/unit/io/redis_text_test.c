@@ -170,17 +170,22 @@ static void count(void *arg, const char *addr)
 
 static void the_option_names_servers(void **state)
 {
+	struct redis_url url;
 	static const char *const bad[] = {"", "redis", "redis://", "redis://a", "redis://a:1,b",
 		"redis://a:1/2", "http://a:1", "redis://user@a:1"};
 	size_t n = 0;
 
 	(void)state;
-	assert_int_equal(redis_url_parse("redis://a:1", count, &n), 1);
-	assert_int_equal(redis_url_parse("redis://a:1,[::1]:2,c.d:3", count, &n), 3);
+	assert_int_equal(redis_url_parse("redis://a:1", &url, count, &n), 1);
+	assert_int_equal(redis_url_parse("redis://a:1,[::1]:2,c.d:3", &url, count, &n), 3);
 	assert_int_equal(n, 4);
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
-		assert_int_equal(redis_url_parse(bad[i], NULL, NULL), 0);
+		assert_int_equal(redis_url_parse(bad[i], &url, NULL, NULL), 0);
 	}
+	assert_int_equal(redis_url_parse("redis+sentinel://a:1,b:1/main", &url, NULL, NULL), 2);
+	assert_string_equal(url.master, "main");
+	assert_int_equal(redis_url_parse("redis+sentinel://a:1,b:1", &url, NULL, NULL), 0);
+	assert_int_equal(redis_url_parse("redis+sentinel:///main", &url, NULL, NULL), 0);
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /*
- * internal.h - what redis.c and redis/map.c share.
+ * internal.h - what the files of redis/ share.
  */
 #ifndef COORDFS_IO_REDIS_INTERNAL_H
 #define COORDFS_IO_REDIS_INTERNAL_H
@@ -31,10 +31,12 @@ struct redis_op {
 	uint64_t request; /* of a get */
 	uint16_t slot;
 	bool forgotten; /* the result is not wanted any more; in SENT, the reply is still awaited */
-	uint64_t after_ms; /* WAITS: do not send before */
-	uint64_t copy;     /* COPIES: position in the order of puts */
-	unsigned hops;     /* how many redirections were followed */
-	char *command;     /* owned: redisFreeCommand() */
+	bool busy;      /* a server has answered it with a temporary error */
+	uint64_t after_ms;  /* WAITS: do not send before */
+	uint64_t copy;      /* COPIES: position in the order of puts */
+	uint64_t missed_ms; /* of a get: when the server did not have the part; 0: not yet */
+	unsigned hops;      /* how many redirections were followed */
+	char *command;      /* owned: redisFreeCommand() */
 	size_t len;
 	struct redis_link *link;      /* borrowed: SENT, COPIES */
 	struct redis_op *prev, *next; /* redis->waiting, sent, copying or safe */
@@ -44,7 +46,7 @@ struct redis_op {
 /* The known servers, and which of them has which keys. */
 struct redis_map {
 	struct redis_link *links; /* utlist; owned */
-	size_t n_links;           /* including those being closed */
+	size_t n_links;           /* including Sentinels, and those being closed */
 	bool cluster;
 	bool known;                  /* of a cluster: the slot map was received */
 	struct redis_link **by_slot; /* owned: REDIS_SLOTS entries; NULL: no known server */
@@ -59,7 +61,9 @@ struct redis {
 	struct redis_options o;
 	struct redis_events events;
 	struct redis_link_events link_events;
+	struct redis_url url;
 	struct redis_map map;
+	struct redis_sentinel *sentinels; /* utlist; owned */
 	uv_timer_t tick;
 	struct redis_op *waiting; /* utlists; owned */
 	struct redis_op *sent;
@@ -69,8 +73,11 @@ struct redis {
 	struct redis_op *gets; /* uthash */
 	size_t n_drops;
 	uint64_t last_copy;
-	uint64_t idle_ms; /* when no request waited for a server last */
-	uint64_t role_ms; /* when all servers were last asked for their role */
+	uint64_t well_ms;    /* when all masters were last seen to serve */
+	uint64_t full_ms;    /* when the last put was refused for lack of memory; 0: it was not */
+	bool down;           /* store.down was traced */
+	char trouble[256];   /* the last one of any server */
+	uint64_t checked_ms; /* when all servers were last checked */
 	struct {
 		uint64_t cluster;
 		struct redis_link *link; /* borrowed: the server to list next; NULL: none */
@@ -94,8 +101,20 @@ void redis_map_doubt(struct redis *r);
 /* The next master after `after` (NULL: the first) that can take requests, in the order of
  * addresses; NULL: there is no other. */
 struct redis_link *redis_map_next(const struct redis *r, const struct redis_link *after);
-void redis_map_ask_roles(struct redis *r);
+void redis_map_check(struct redis *r);
+/* Can requests for all keys be sent now? */
+bool redis_map_is_whole(struct redis *r);
+/* The Sentinels name this master, which is not the present one. */
+void redis_map_set_master(struct redis *r, const char *addr);
 /* Called when a connection is up. */
 void redis_map_up(struct redis *r, struct redis_link *l);
+
+/* --- redis/sentinel.c ----------------------------------------------------------------------- */
+
+void redis_sentinel_add(struct redis *r, const char *addr);
+void redis_sentinels_close(struct redis *r);
+void redis_sentinels_tick(struct redis *r);
+/* Have the Sentinels named the master after `since_ms`? true if there are none. */
+bool redis_sentinels_confirm(const struct redis *r, uint64_t since_ms);
 
 #endif

@@ -30,6 +30,7 @@ void redis_link_tell(
 {
 	uint64_t now_ms = uv_now(l->loop);
 
+	l->events->trouble(l->events->ctx, l, text);
 	if (strncmp(l->said, text, sizeof l->said - 1) != 0 ||
 		now_ms >= l->said_ms + SAID_AGAIN_MS) {
 		(void)snprintf(l->said, sizeof l->said, "%s", text);
@@ -84,9 +85,12 @@ static void lose(struct redis_link *l, const char *why)
 		return;
 	}
 	if (was_up && !l->closing) {
-		trace(l, TRACE_WARN, "store.lost", why != NULL ? why : "it does not serve");
+		trace(l, TRACE_WARN, "store.lost", why != NULL ? why : l->said);
 	} else if (!l->closing && why != NULL) {
 		redis_link_tell(l, TRACE_WARN, "store.unreached", why);
+	}
+	if (was_up && why != NULL) {
+		l->events->trouble(l->events->ctx, l, why);
 	}
 	l->step = LINK_BREAKS;
 	l->pause_ms = was_up ? PAUSE_LEAST_MS : MIN(2 * l->pause_ms, PAUSE_MOST_MS);
@@ -180,7 +184,7 @@ static void take_reply(struct redis_link *l, const redisReply *reply)
 	struct redis_question *q = l->questions;
 
 	if (q == NULL) {
-		lose(l, "it answers what nobody has asked");
+		lose(l, "unexpected reply: no request is pending");
 		return;
 	}
 	if (reply->type == REDIS_REPLY_ERROR && strncmp(reply->str, "DENIED ", 7) == 0) {
@@ -228,9 +232,13 @@ static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *buf)
 
 /* --- greetings ------------------------------------------------------------------------------ */
 
+/* A Sentinel may need no password although the store does. If it needs one, ROLE fails. */
 static void on_password(void *arg, const redisReply *reply)
 {
-	if (reply != NULL && reply->type == REDIS_REPLY_ERROR) {
+	const struct redis_link *l = arg;
+
+	if (reply != NULL && reply->type == REDIS_REPLY_ERROR &&
+		l->wanted != REDIS_WANTS_SENTINEL) {
 		redis_link_tell(arg, TRACE_ERROR, "store.refused", reply->str);
 		if (strncmp(reply->str, "WRONGPASS ", 10) == 0) { /* otherwise it needs none */
 			lose(arg, NULL);
@@ -277,7 +285,7 @@ static void on_policy(void *arg, const redisReply *reply)
 	if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
 		strstr(reply->str, "maxmemory_policy:allkeys-") != NULL) {
 		redis_link_tell(l, TRACE_ERROR, "store.refused",
-			"it drops what it likes when it is full: set maxmemory-policy noeviction");
+			"its maxmemory-policy may evict stored data: set noeviction");
 		lose(l, NULL);
 	}
 }
@@ -294,26 +302,53 @@ static void count_replicas(struct redis_link *l, size_t n)
 	}
 }
 
+static bool has_role(const redisReply *reply, const char *role)
+{
+	return reply->type == REDIS_REPLY_ARRAY && reply->elements > 0 &&
+	       reply->element[0]->type == REDIS_REPLY_STRING &&
+	       strcmp(reply->element[0]->str, role) == 0;
+}
+
+/* Why a server with this reply to ROLE is of no use; NULL: it is fit. */
+static const char *wrong_role(const struct redis_link *l, const redisReply *reply)
+{
+	if (reply->type == REDIS_REPLY_ERROR) {
+		return reply->str;
+	}
+	if (l->wanted == REDIS_WANTS_SENTINEL) {
+		return has_role(reply, "sentinel") ? NULL : "it is no Sentinel: use redis://";
+	}
+	if (has_role(reply, "sentinel")) {
+		return "it is a Sentinel: use redis+sentinel://HOST:PORT/MASTER";
+	}
+	return l->wanted == REDIS_WANTS_MASTER && !has_role(reply, "master")
+		       ? "it is a replica, and --store must lead to the master"
+		       : NULL;
+}
+
 static void on_role(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
+	const char *wrong;
 
 	if (reply == NULL) {
 		return;
 	}
-	if (reply->type == REDIS_REPLY_ERROR) {
-		redis_link_tell(l, TRACE_ERROR, "store.refused", reply->str);
+	wrong = wrong_role(l, reply);
+	if (wrong != NULL) {
+		redis_link_tell(l, TRACE_ERROR, "store.refused", wrong);
 		lose(l, NULL);
 		return;
 	}
-	l->replica = reply->type != REDIS_REPLY_ARRAY || reply->elements < 3 ||
-		     reply->element[0]->type != REDIS_REPLY_STRING ||
-		     strcmp(reply->element[0]->str, "master") != 0;
+	l->replica = !has_role(reply, "master") || reply->elements < 3;
 	count_replicas(l, l->replica ? 0 : reply->element[2]->elements);
 	if (l->step == LINK_GREETS) {
 		l->step = LINK_UP;
 		l->pause_ms = PAUSE_LEAST_MS;
-		trace(l, TRACE_INFO, "store.up", l->replica ? "a replica" : "a master");
+		trace(l, TRACE_INFO, "store.up",
+			l->wanted == REDIS_WANTS_SENTINEL ? "a Sentinel"
+			: l->replica                      ? "a replica"
+							  : "a master");
 		l->events->up(l->events->ctx, l);
 	}
 }
@@ -321,6 +356,12 @@ static void on_role(void *arg, const redisReply *reply)
 void redis_link_ask_role(struct redis_link *l)
 {
 	redis_link_askf(l, on_role, l, "ROLE");
+}
+
+void redis_link_check(struct redis_link *l)
+{
+	redis_link_askf(l, on_policy, l, "INFO memory"); /* allowed where CONFIG is not */
+	redis_link_ask_role(l);
 }
 
 static void greet(struct redis_link *l)
@@ -334,9 +375,12 @@ static void greet(struct redis_link *l)
 	} else if (password != NULL) {
 		redis_link_askf(l, on_password, l, "AUTH %s", password);
 	}
+	if (l->wanted == REDIS_WANTS_SENTINEL) {
+		redis_link_ask_role(l);
+		return;
+	}
 	redis_link_askf(l, on_durability, l, "CONFIG GET *append*");
-	redis_link_askf(l, on_policy, l, "INFO memory"); /* allowed where CONFIG is not */
-	redis_link_ask_role(l);
+	redis_link_check(l);
 }
 
 /* --- the beginning of a connection ---------------------------------------------------------- */
@@ -394,11 +438,12 @@ static const struct sockaddr *next_address(struct redis_link *l, const struct ad
 static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
 {
 	struct redis_link *l = resolve->data;
+	bool wanted = !l->closing && !l->moved;
 
 	l->resolves = false;
-	if (status == 0 && !l->closing) {
+	if (status == 0 && wanted) {
 		connect_to(l, next_address(l, found));
-	} else if (status < 0 && !l->closing) {
+	} else if (wanted) {
 		redis_link_tell(l, TRACE_WARN, "store.unreached", uv_strerror(status));
 		l->retry_ms = uv_now(l->loop) + PAUSE_MOST_MS;
 	}
@@ -422,6 +467,7 @@ static void begin(struct redis_link *l)
 		port[-1] = '\0';
 	}
 	l->heard_ms = uv_now(l->loop);
+	l->moved = false;
 	l->resolve.data = l;
 	l->resolves =
 		uv_getaddrinfo(l->loop, &l->resolve, on_resolved, host, port + 1, &hints) == 0;
@@ -452,6 +498,14 @@ struct redis_link *redis_link_new(
 	(void)snprintf(l->addr, sizeof l->addr, "%s", addr); /* fits: the address was validated */
 	begin(l);
 	return l;
+}
+
+void redis_link_move(struct redis_link *l, const char *addr)
+{
+	lose(l, "another server is the master now");
+	(void)snprintf(l->addr, sizeof l->addr, "%s", addr); /* fits: the address was validated */
+	l->moved = true;
+	l->retry_ms = 0;
 }
 
 void redis_link_close(struct redis_link *l)

@@ -35,7 +35,15 @@ struct redis_link_events {
 	const char *password; /* borrowed; NULL: no authentication */
 	void (*up)(void *ctx, struct redis_link *l);
 	void (*down)(void *ctx, struct redis_link *l); /* called only if the link was up */
+	void (*trouble)(void *ctx, const struct redis_link *l, const char *text); /* for reports */
 	void (*closed)(void *ctx);
+};
+
+/* The role that the server must have. Otherwise the link breaks, and resolves the name again. */
+enum redis_wanted {
+	REDIS_WANTS_DATA, /* master or replica: it may be of a Redis Cluster */
+	REDIS_WANTS_MASTER,
+	REDIS_WANTS_SENTINEL,
 };
 
 enum link_step {
@@ -57,6 +65,7 @@ struct redis_link {
 	const struct redis_link_events *events; /* borrowed */
 	char addr[RAFT_ADDR_MAX];
 	enum link_step step;
+	enum redis_wanted wanted;
 	bool replica; /* its ROLE is not master: it takes no writes */
 	/* The server has replicas, or had some a moment ago: one of them may take over, so a put
 	 * must reach one before it is acknowledged. */
@@ -75,6 +84,7 @@ struct redis_link {
 	uv_tcp_t tcp;
 	uv_write_t write;
 	bool resolves;
+	bool moved; /* `addr` is not the one that is being resolved */
 	bool writes;
 	struct wire_buf out;              /* to be written next */
 	struct wire_buf writing;          /* being written */
@@ -96,6 +106,11 @@ void redis_link_ask(
 void PRINTF_LIKE(4, 5) redis_link_askf(
 	struct redis_link *l, redis_reply_fn *fn, void *arg, const char *format, ...);
 void redis_link_ask_role(struct redis_link *l);
+/* Ask for the role and the eviction policy, which can change at any time. The link breaks before
+ * any later reply if the server is not fit for use. */
+void redis_link_check(struct redis_link *l);
+/* Connect to another address from now on. */
+void redis_link_move(struct redis_link *l, const char *addr);
 /* Trace an event that repeats with every attempt; the same text appears once a minute. */
 void redis_link_tell(
 	struct redis_link *l, enum trace_level level, const char *event, const char *text);

@@ -34,7 +34,22 @@ static struct redis_link *link_to(struct redis *r, const char *addr)
 
 static void add_seed(void *arg, const char *addr)
 {
-	(void)link_to(arg, addr);
+	struct redis *r = arg;
+
+	if (r->url.master[0] != '\0') {
+		redis_sentinel_add(r, addr);
+	} else {
+		(void)link_to(r, addr);
+	}
+}
+
+void redis_map_set_master(struct redis *r, const char *addr)
+{
+	if (r->map.links != NULL) {
+		redis_link_move(r->map.links, addr);
+	} else {
+		link_to(r, addr)->wanted = REDIS_WANTS_MASTER;
+	}
 }
 
 void redis_map_init(struct redis *r)
@@ -42,8 +57,9 @@ void redis_map_init(struct redis *r)
 	size_t n;
 
 	r->map.by_slot = xcalloc(REDIS_SLOTS, sizeof(struct redis_link *));
-	n = redis_url_parse(r->o.url, add_seed, r);
-	ASSERT(n > 0); /* the URL was validated with the options */
+	n = redis_url_parse(r->o.url, &r->url, add_seed, r);
+	ASSERT(n > 0);                       /* the URL was validated with the options */
+	r->map.known = r->sentinels != NULL; /* they watch a single server */
 }
 
 void redis_map_close(struct redis *r)
@@ -104,13 +120,13 @@ static void take_map(struct redis *r, struct redis_link *from, const redisReply 
 	}
 }
 
-static void take_single(struct redis *r, const struct redis_link *from)
+static void take_single(struct redis *r, struct redis_link *from)
 {
 	if (r->map.n_links > 1) {
-		TRACE(&r->o.trace, TRACE_ERROR, "store.refused",
-			"server=%s text=\"it is no Redis Cluster: only one server can be used "
-			"then, and %zu were given\"",
-			from->addr, r->map.n_links);
+		redis_link_tell(from, TRACE_ERROR, "store.refused",
+			"it is no Redis Cluster: only one server can be used then, or Sentinels");
+	} else {
+		from->wanted = REDIS_WANTS_MASTER;
 	}
 	r->map.cluster = false;
 	r->map.known = true;
@@ -179,13 +195,13 @@ void redis_map_tick(struct redis *r)
 	}
 }
 
-void redis_map_ask_roles(struct redis *r)
+void redis_map_check(struct redis *r)
 {
 	struct redis_link *l;
 
 	DL_FOREACH (r->map.links, l) {
 		if (l->step == LINK_UP) {
-			redis_link_ask_role(l);
+			redis_link_check(l);
 		}
 	}
 }
@@ -202,23 +218,35 @@ void redis_map_doubt(struct redis *r)
 	r->map.stale = r->map.stale || r->map.cluster;
 }
 
+static struct redis_link *master_of(const struct redis *r, uint16_t slot)
+{
+	struct redis_link *l = r->map.cluster ? r->map.by_slot[slot] : r->map.links;
+
+	/* Of several single servers, the owner is unknown. */
+	if (!r->map.known || l == NULL || (!r->map.cluster && l->next != NULL)) {
+		return NULL;
+	}
+	return l->step == LINK_UP && !l->replica ? l : NULL;
+}
+
 struct redis_link *redis_map_find(struct redis *r, uint16_t slot)
 {
-	struct redis_link *l = NULL;
+	struct redis_link *l = master_of(r, slot);
 
-	if (!r->map.known) {
-		return NULL;
-	}
-	if (r->map.cluster) {
-		l = r->map.by_slot[slot];
-	} else if (r->map.n_links == 1) { /* several single servers: the owner is unknown */
-		l = r->map.links;
-	}
-	if (l == NULL || l->step != LINK_UP || l->replica) {
+	if (l == NULL) {
 		redis_map_doubt(r); /* until another server has the slot, or this one is back */
-		return NULL;
 	}
 	return l;
+}
+
+bool redis_map_is_whole(struct redis *r)
+{
+	for (unsigned slot = 0; slot < (r->map.cluster ? REDIS_SLOTS : 1); slot++) {
+		if (redis_map_find(r, (uint16_t)slot) == NULL) {
+			return false;
+		}
+	}
+	return true;
 }
 
 struct redis_link *redis_map_redirected(

@@ -20,7 +20,11 @@
 #define BUSY_TOLD_MS 10000
 /* Limit of redirections in a row: servers with outdated maps may redirect in circles. */
 #define HOPS_MAX 5
-#define ROLE_MS 1000
+#define CHECK_MS 1000
+/* Trouble that lasts so long is reported. Arbitrary: a failover takes some seconds. */
+#define DOWN_MS 3000
+/* A store counts as full for so long after a refusal, unless it takes a put. Arbitrary. */
+#define FULL_MS 60000
 /* How long a server waits for a replica before it answers that none has the data yet. Later
  * commands on the same connection wait as well. */
 #define COPY_MS 100
@@ -116,6 +120,9 @@ static void put_ends(struct redis_op *op, enum status st)
 	const struct stored_thing thing = op->key.thing;
 	const struct redis_events *events = &op->redis->events;
 
+	if (st == ST_OK) {
+		op->redis->full_ms = 0;
+	}
 	op_free(op);
 	events->put(events->ctx, &thing, st);
 }
@@ -141,9 +148,14 @@ static void start(struct redis_op *op)
 {
 	struct redis_link *l = redis_map_find(op->redis, op->slot);
 
-	if (l != NULL) {
-		send_to(op, l);
+	if (l == NULL ||
+		(op->missed_ms != 0 && !redis_sentinels_confirm(op->redis, op->missed_ms))) {
+		return;
 	}
+	if (op->missed_ms != 0) {
+		redis_link_ask_role(l);
+	}
+	send_to(op, l);
 }
 
 static void start_waiting(struct redis *r)
@@ -256,11 +268,28 @@ static void redirected(struct redis_op *op, const struct redis_redirection *to)
 	}
 }
 
+/* The text goes into reports, so it keeps only visible ASCII. */
+static void on_trouble(void *ctx, const struct redis_link *l, const char *text)
+{
+	struct redis *r = ctx;
+
+	if (l->wanted == REDIS_WANTS_SENTINEL && r->map.links != NULL) {
+		return; /* the master's own trouble says more */
+	}
+	(void)snprintf(r->trouble, sizeof r->trouble, "%.100s: %.150s", l->addr, text);
+	for (char *c = r->trouble; *c != '\0'; c++) {
+		if (*c < ' ' || *c > '~' || *c == '"') {
+			*c = '?';
+		}
+	}
+}
+
 /* Trace seldom: thousands of operations may get the same error. */
-static void tell_busy(const struct redis *r, struct redis_link *l, const char *text)
+static void tell_busy(struct redis *r, struct redis_link *l, const char *text)
 {
 	uint64_t now_ms = uv_now(r->loop);
 
+	on_trouble(r, l, text);
 	if (now_ms >= l->told_ms + BUSY_TOLD_MS) {
 		l->told_ms = now_ms;
 		TRACE(&r->o.trace, TRACE_WARN, "store.busy", "server=%s text=\"%s\"", l->addr,
@@ -279,20 +308,30 @@ static void refused(struct redis_op *op, const char *text)
 		return;
 	}
 	if (strncmp(text, "OOM ", 4) == 0 && op->kind == REDIS_PUT) {
+		r->full_ms = uv_now(r->loop);
 		put_ends(op, ST_NO_SPACE);
 		return;
 	}
 	tell_busy(r, op->link, text);
 	redis_map_doubt(r); /* an error such as READONLY, CLUSTERDOWN or LOADING */
 	redis_link_ask_role(op->link);
+	op->busy = true;
 	wait_for(op, BUSY_MS);
 }
 
+/* A former master lacks what other nodes have put into the new one. So a part is missing only if
+ * the server lacks it again, after its role has been confirmed: see start(). */
 static void got(struct redis_op *op, const redisReply *reply)
 {
 	const struct redis_events *events = &op->redis->events;
 	uint64_t request = op->request;
 
+	if (reply->type != REDIS_REPLY_STRING && op->missed_ms == 0) {
+		op->missed_ms = uv_now(op->redis->loop);
+		wait_for(op, 0);
+		start(op);
+		return;
+	}
 	op_free(op);
 	if (reply->type == REDIS_REPLY_STRING) {
 		events->got(events->ctx, request, reply->str, reply->len);
@@ -324,9 +363,14 @@ static void on_reply(void *arg, const redisReply *reply)
 	}
 }
 
-uint64_t redis_late_ms(const struct redis *r)
+const char *redis_fault(const struct redis *r)
 {
-	return r->waiting == NULL ? 0 : uv_now(r->loop) - r->idle_ms;
+	if (r->down) {
+		return r->trouble;
+	}
+	return r->full_ms != 0 && uv_now(r->loop) < r->full_ms + FULL_MS
+		       ? "it is full: raise its maxmemory, or remove messages and values"
+		       : NULL;
 }
 
 /* --- requests of the node ------------------------------------------------------------------- */
@@ -480,17 +524,45 @@ static void on_down(void *ctx, struct redis_link *l)
 	write_again(ctx, l);
 }
 
+/* Has a request been refused for the moment, such as with LOADING, and is still not answered? */
+static bool has_busy(const struct redis *r)
+{
+	const struct redis_op *op;
+
+	DL_SEARCH_SCALAR(r->waiting, op, busy, true);
+	if (op == NULL) {
+		DL_SEARCH_SCALAR(r->sent, op, busy, true);
+	}
+	return op != NULL;
+}
+
+static void check_health(struct redis *r)
+{
+	uint64_t now_ms = uv_now(r->loop);
+
+	if (redis_map_is_whole(r) && !has_busy(r)) {
+		if (r->down) {
+			TRACE(&r->o.trace, TRACE_INFO, "store.ok", "store=%s", r->o.url);
+		}
+		r->down = false;
+		r->well_ms = now_ms;
+	} else if (!r->down && now_ms >= r->well_ms + DOWN_MS) {
+		r->down = true;
+		TRACE(&r->o.trace, TRACE_WARN, "store.down", "store=%s text=\"%s\"", r->o.url,
+			r->trouble);
+	}
+}
+
 static void on_tick(uv_timer_t *timer)
 {
 	struct redis *r = timer->data;
 
+	redis_sentinels_tick(r);
 	redis_map_tick(r);
-	if (r->waiting == NULL) {
-		r->idle_ms = uv_now(r->loop);
-	}
-	if (uv_now(r->loop) >= r->role_ms + ROLE_MS) {
-		r->role_ms = uv_now(r->loop);
-		redis_map_ask_roles(r);
+	if (uv_now(r->loop) >= r->checked_ms + CHECK_MS) {
+		r->checked_ms = uv_now(r->loop);
+		check_health(r);
+		redis_map_check(r);
 	}
 	start_waiting(r);
 }
@@ -524,7 +596,8 @@ struct redis *redis_open(
 	struct redis *r = xcalloc(1, sizeof *r);
 
 	r->loop = loop;
-	r->idle_ms = uv_now(loop);
+	r->well_ms = uv_now(loop);
+	(void)snprintf(r->trouble, sizeof r->trouble, "no master is known");
 	r->o = *o;
 	r->events = *events;
 	r->link_events = (struct redis_link_events){.ctx = r,
@@ -533,6 +606,7 @@ struct redis *redis_open(
 		.password = o->password,
 		.up = on_up,
 		.down = on_down,
+		.trouble = on_trouble,
 		.closed = on_link_closed};
 	(void)uv_timer_init(loop, &r->tick); /* these two cannot fail */
 	r->tick.data = r;
@@ -553,6 +627,7 @@ void redis_close(struct redis *r, void (*closed)(void *ctx), void *ctx)
 	r->closed = closed;
 	r->closed_ctx = ctx;
 	r->map.n_links++; /* count the timer as one more handle to close */
+	redis_sentinels_close(r);
 	redis_map_close(r);
 	free_all(&r->waiting);
 	free_all(&r->copying);

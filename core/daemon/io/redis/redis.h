@@ -15,6 +15,7 @@
  *
  *   redis.c        requests, until they are answered
  *   redis/map.c    which server has which keys
+ *   redis/sentinel.c  which server is the master, by the word of Sentinels
  *   redis/link.c   one connection
  *   redis/text.c   keys, slots, addresses
  */
@@ -54,6 +55,6 @@ void redis_get(struct redis *r, uint64_t request, const struct store_key *key, u
 void redis_forget(struct redis *r, uint64_t request);
 void redis_drop(struct redis *r, const struct store_key *key, uint32_t part);
 void redis_list(struct redis *r, uint64_t cluster, bool first);
-uint64_t redis_late_ms(const struct redis *r);
+const char *redis_fault(const struct redis *r);
 
 #endif

@@ -12,7 +12,6 @@
 #include "core/daemon/io/identity.h"
 
 #define KEY_PREFIX "coordfs:"
-#define URL_PREFIX "redis://"
 
 /* --- keys ----------------------------------------------------------------------------------- */
 
@@ -167,16 +166,59 @@ bool redis_range_parse(const redisReply *reply, const char *from, struct redis_r
 	return server_parse(reply->element[2], from, ret_range->addr);
 }
 
-size_t redis_url_parse(const char *url, void (*each)(void *arg, const char *addr), void *arg)
+bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX])
+{
+	char text[RAFT_ADDR_MAX];
+
+	return reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
+	       reply->element[0]->type == REDIS_REPLY_STRING &&
+	       reply->element[1]->type == REDIS_REPLY_STRING &&
+	       snprintf(text, sizeof text, "%s:%s", reply->element[0]->str,
+		       reply->element[1]->str) < (int)sizeof text &&
+	       take_addr(text, ret_addr) && identity_addr_valid(ret_addr);
+}
+
+static bool skip(const char **at, const char *text)
+{
+	bool found = strncmp(*at, text, strlen(text)) == 0;
+
+	*at += found ? strlen(text) : 0;
+	return found;
+}
+
+/* Cut "/MASTER" off the list of Sentinels. */
+static bool take_master(char *list, struct redis_url *url)
+{
+	char *slash = strchr(list, '/');
+
+	if (slash == NULL || slash[1] == '\0' || strlen(slash + 1) >= sizeof url->master) {
+		return false;
+	}
+	*slash = '\0';
+	(void)snprintf(url->master, sizeof url->master, "%s", slash + 1);
+	return true;
+}
+
+size_t redis_url_parse(const char *text, struct redis_url *ret_url,
+	void (*each)(void *arg, const char *addr), void *arg)
 {
 	CLEANUP(freep) char *copy = NULL;
 	char *save = NULL;
 	size_t n = 0;
+	bool sentinels;
 
-	if (strncmp(url, URL_PREFIX, strlen(URL_PREFIX)) != 0) {
+	*ret_url = (struct redis_url){0};
+	if (!skip(&text, "redis")) {
 		return 0;
 	}
-	copy = xstrdup(url + strlen(URL_PREFIX));
+	sentinels = skip(&text, "+sentinel");
+	if (!skip(&text, "://")) {
+		return 0;
+	}
+	copy = xstrdup(text);
+	if (sentinels && !take_master(copy, ret_url)) {
+		return 0;
+	}
 	for (char *addr = strtok_r(copy, ",", &save); addr != NULL;
 		addr = strtok_r(NULL, ",", &save)) {
 		if (!identity_addr_valid(addr) || ++n > REDIS_SEEDS_MAX) {

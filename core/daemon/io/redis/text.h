@@ -50,10 +50,18 @@ struct redis_range {
  * false: malformed. */
 bool redis_range_parse(const redisReply *reply, const char *from, struct redis_range *ret_range);
 
+/* Parse the reply to SENTINEL get-master-addr-by-name. false: it has no address. */
+bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
+
 #define REDIS_SEEDS_MAX 64
 
-/* Parse redis://HOST:PORT[,HOST:PORT...] and call `each` for every address. Returns their number;
- * 0: malformed. */
-size_t redis_url_parse(const char *url, void (*each)(void *arg, const char *addr), void *arg);
+struct redis_url {
+	char master[128]; /* the name that the Sentinels have for it; "": there are no Sentinels */
+};
+
+/* Parse redis://HOST:PORT[,HOST:PORT...] or redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER, and
+ * then call `each` for every address. Returns their number; 0: malformed. */
+size_t redis_url_parse(const char *text, struct redis_url *ret_url,
+	void (*each)(void *arg, const char *addr), void *arg);
 
 #endif

@@ -75,6 +75,14 @@ struct wal_recovered {
 
 void wal_recovered_fini(struct wal_recovered *r);
 
+/* Does the log have this entry, or begin right behind it? `index` is at least prev_index. */
+static inline bool wal_recovered_has(const struct wal_recovered *r, uint64_t index, uint64_t term)
+{
+	uint64_t at = index - r->prev_index;
+
+	return at <= r->n_entries && term == (at == 0 ? r->prev_term : r->entries[at - 1]->term);
+}
+
 /*
  * Read the log, then start the threads. Callbacks run on `loop`. `err` gets one sentence for the
  * operator. An unfinished creation is started again.

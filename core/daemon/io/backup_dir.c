@@ -1,0 +1,199 @@
+/*
+ * backup_dir.c - the state in the directory of a stopped node, for a backup.
+ *
+ * The state is the newest snapshot, and the whole log behind it. A node does not know which of its
+ * last entries are committed, and the nodes that knew may be lost. Any of these entries may have
+ * been acknowledged, so all count: the others are requests that were sent and got no answer.
+ */
+#include "core/daemon/io/backup_dir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "core/daemon/io/snapshots/snapshots.h"
+#include "core/daemon/io/wal/wal.h"
+
+struct stopped {
+	const char *dir;
+	struct snap_err err;
+	uv_loop_t loop;
+	struct state *state;
+	uint64_t term; /* of the last entry that `state` has */
+};
+
+static int refuse(const struct stopped *n, int rc, const char *cause)
+{
+	(void)snprintf(n->err.text, n->err.size, "%s: %s", n->dir, cause);
+	return rc;
+}
+
+static int refuse_content(const struct stopped *n, int rc)
+{
+	return refuse(n, rc,
+		rc == -EPROTO ? "written by a newer release" : "its content is not understood");
+}
+
+/* Keep coordd out, as it keeps out a second one. Returns the descriptor that holds the lock. */
+static int claim(const struct stopped *n)
+{
+	char path[4096];
+	struct stat st;
+	int fd;
+
+	(void)snprintf(path, sizeof path, "%s/identity", n->dir);
+	if (stat(path, &st) < 0) {
+		return refuse(n, -ENOENT,
+			errno == ENOENT ? "it is not the directory of a node" : strerror(errno));
+	}
+	if (st.st_uid != geteuid()) { /* opening the log may make files, which coordd must use */
+		return refuse(n, -EPERM, "run this command as the user who owns the directory");
+	}
+	(void)snprintf(path, sizeof path, "%s/lock", n->dir);
+	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0) {
+		return refuse(n, -EIO, strerror(errno));
+	}
+	if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
+		(void)close(fd); /* nothing was written to it */
+		return refuse(n, -EBUSY, "its coordd runs: stop it first");
+	}
+	return fd;
+}
+
+static void on_closed(void *ctx)
+{
+	/* The loop ends by itself. */
+}
+
+static int feed(void *ctx, const void *data, size_t len)
+{
+	return state_restore_feed(ctx, data, len);
+}
+
+static int restore(struct stopped *n, struct snapshots *snapshots)
+{
+	struct state_restore *r = state_restore_new(NULL);
+	int rc = 1;
+
+	for (bool first = true; rc > 0; first = false) {
+		rc = snapshots_load(snapshots, first, feed, r, n->err.text, n->err.size);
+	}
+	if (rc < 0) {
+		state_restore_free(r);
+	} else {
+		rc = state_restore_end(r, &n->state);
+	}
+	return rc == -EPROTO || rc == -EBADMSG ? refuse_content(n, rc) : rc;
+}
+
+static int read_snapshot(struct stopped *n)
+{
+	struct snapshots *snapshots;
+	struct snap_meta meta;
+	int rc = snapshots_open(&n->loop, n->dir, &(struct snap_events){0}, &(struct tracer){0},
+		&snapshots, &meta, n->err.text, n->err.size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	free(meta.config);
+	n->term = meta.term;
+	if (meta.index == 0) {
+		n->state = state_new(NULL, NULL);
+	} else {
+		rc = restore(n, snapshots);
+	}
+	snapshots_close(snapshots, on_closed, NULL);
+	return rc;
+}
+
+static int apply(struct stopped *n, const struct wal_recovered *log)
+{
+	uint64_t at = state_index(n->state);
+
+	if (log->prev_index > at) {
+		return refuse(n, -EUCLEAN, "the snapshot before the log is missing");
+	}
+	if (!wal_recovered_has(log, at, n->term)) {
+		return 0; /* the snapshot came from the leader, and has replaced the log */
+	}
+	for (size_t i = (size_t)(at - log->prev_index); i < log->n_entries; i++) {
+		const struct raft_entry *e = log->entries[i];
+		int rc = 0;
+
+		if (e->kind == RAFT_COMMAND) {
+			rc = state_apply(n->state, e->index, e->data, e->len);
+		} else {
+			state_skip(n->state, e->index);
+		}
+		if (rc < 0) {
+			return refuse_content(n, rc);
+		}
+		n->term = e->term;
+	}
+	return 0;
+}
+
+/* Nothing is appended, so the state does not depend on what the log's threads do meanwhile. */
+static void on_low_space(void *ctx, bool low)
+{
+}
+
+static void on_failed(void *ctx, int error, const char *text)
+{
+}
+
+static int read_log(struct stopped *n)
+{
+	const struct wal_options o = {.dir = n->dir, .covered = state_index(n->state)};
+	const struct wal_events events = {.low_space = on_low_space, .failed = on_failed};
+	struct wal_recovered log;
+	struct wal *wal;
+	int rc = wal_open(&n->loop, &o, &events, &wal, &log, n->err.text, n->err.size);
+
+	if (rc < 0) {
+		return rc;
+	}
+	wal_close(wal, on_closed, NULL);
+	rc = apply(n, &log);
+	wal_recovered_fini(&log);
+	return rc;
+}
+
+int backup_dir_load(
+	const char *dir, struct state **ret_state, uint64_t *ret_term, struct snap_err err)
+{
+	struct stopped n = {.dir = dir, .err = err};
+	int lock = claim(&n);
+	int rc;
+
+	if (lock < 0) {
+		return lock;
+	}
+	rc = uv_loop_init(&n.loop);
+	if (rc < 0) {
+		(void)close(lock); /* nothing was written to it */
+		return refuse(&n, rc, uv_strerror(rc));
+	}
+	rc = read_snapshot(&n);
+	if (rc == 0) {
+		rc = read_log(&n);
+	}
+	(void)uv_run(&n.loop, UV_RUN_DEFAULT); /* until both are closed */
+	(void)uv_loop_close(&n.loop);          /* has no handles left */
+	(void)close(lock);                     /* nothing was written to it */
+	if (rc == 0 && state_index(n.state) == 0) {
+		rc = refuse(&n, -ENODATA, "this node has never had any data");
+	}
+	if (rc < 0) {
+		state_free(n.state);
+		return rc;
+	}
+	*ret_state = n.state;
+	*ret_term = n.term;
+	return 0;
+}

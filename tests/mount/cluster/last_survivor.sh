@@ -1,0 +1,60 @@
+#!/usr/bin/env bash
+# last_survivor.sh - two of three nodes are lost for good. The directory of the third gives a backup, and that a new cluster.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+cluster_up 3
+
+has_applied() { [ "$(raft "$1" .applied)" -ge "$2" ]; } # NODE INDEX
+
+a_directory_that_is_in_use_or_of_no_node_is_refused() {
+	in_new_dir
+	expect_status 125 ctl backup --dir "$cluster/node3" backup 2>"$work/said"
+	grep "its coordd runs: stop it first" "$work/said"
+	expect_status 125 ctl backup --dir "$work" backup 2>"$work/said"
+	grep "not the directory of a node" "$work/said"
+	expect_equal "" "$(ls -A)" "files that are left"
+}
+
+# restored NAME: starts a cluster from the backup NAME, which has all that the old one has acknowledged.
+restored() {
+	local -x COORDFS_SOCKET=$work/$1.new/http.sock
+	ctl restore "$1" --dir "$work/$1.new" --listen "127.0.0.1:$((port + 8))"
+	coordd --dir "$work/$1.new" --secret-file "$cluster/secret" --http off 2>>"$work/new.log" &
+	wait_until 20 ctl status
+	expect_equal "1 2 3 4" "$(ctl --json queue peek jobs | jq -r '.messages[].message' | xargs)" "messages"
+	curl -sf --unix-socket "$COORDFS_SOCKET" -d '{"key":"setting"}' http://any/cache/read | jq -e '.value == "new\n"'
+	[ "$(ctl lock run -n held -- printenv COORDFS_TOKEN)" -gt "$(token_of holder)" ] || fail "an old token"
+	kill $!
+	wait $!
+}
+
+the_last_node_has_all_that_was_acknowledged() {
+	in_new_dir
+	seq 2 >"$(queue 1 jobs)"
+	ctl_on 3 backup "$work/early" # node 3 takes a snapshot, and node 2 has only a log
+	seq 3 4 >"$(queue 1 jobs)"
+	echo new | dd of="$(mnt 1)/cache/setting" conv=fsync status=none
+	hold holder 1 held
+	wait_until 10 has_applied 2 "$(raft 1 .applied)"
+	wait_until 10 has_applied 3 "$(raft 1 .applied)"
+	mc kill 1
+	mc kill 2
+	wait_until 20 eval "[ \$(raft 3 .lease_ms) = 0 ]"
+	expect_status 125 ctl_on 3 backup refused 2>"$work/said"
+	grep "coordctl backup --dir" "$work/said"
+	mc stop 3
+	COORDFS_SOCKET='' ctl backup --dir "$cluster/node3" stopped
+	restored stopped
+	ctl backup --dir "$cluster/node2" killed
+	restored killed
+	mc up # the directories are still of use
+	expect_equal new "$(cat "$(mnt 3)/cache/setting")" "value"
+}
+
+run_cases \
+	a_directory_that_is_in_use_or_of_no_node_is_refused \
+	the_last_node_has_all_that_was_acknowledged

@@ -1,0 +1,103 @@
+#!/usr/bin/env bash
+# store_failover.sh - a single Redis server is replaced by its replica, or becomes unfit: the nodes find the new master, by
+# Sentinels or by its name, and say what is wrong meanwhile.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+# shellcheck source=tests/lib/load.sh
+. "$(dirname "$0")/../../lib/load.sh"
+
+command -v redis-server >/dev/null || skip_all "no redis-server"
+need_fuse
+# Servers 1 and 2 have one port, at 127.0.0.1 and 127.0.0.2. No Sentinel runs at the second address of the URL.
+base=$(($(free_port) + 8)) # a cluster of three leaves these ports free
+export COORDFS_STORE=redis+sentinel://127.0.0.1:$((base + 1)),127.0.0.1:$((base + 2))/main
+
+redis() { redis-cli -h "127.0.0.$1" -p "$base" "${@:2}"; } # SERVER COMMAND...
+
+has_role() { [ "$(redis "$1" role | head -n 1)" = "$2" ]; } # SERVER ROLE
+
+is_in_sync() { redis "$1" role | grep -qx connected; } # SERVER
+
+# The servers end with the case.
+serve() { # SERVER OPTION...
+	local server=$1
+	shift
+	redis-server --port "$base" --bind "127.0.0.$server" --replica-announce-ip "127.0.0.$server" --dir "$(mktemp -d -p "$work")" \
+		--appendonly yes --appendfsync always --save '' --repl-diskless-sync-delay 0 "$@" >>"$work/redis.log" &
+	process[redis$server]=$!
+}
+
+serve_pair() {
+	wait_until 10 eval "! listened_on | grep -qx $(printf %04X "$base")"
+	serve 1
+	wait_until 10 has_role 1 master
+	serve 2 --replicaof 127.0.0.1 "$base"
+	wait_until 20 is_in_sync 2
+}
+
+sentinel_knows_the_replica() { redis-cli -p $((base + 1)) sentinel replicas main | grep -A1 -x master-link-status | grep -qx ok; }
+
+fault_is() { grep -qx "coordfs_store_fault $1" "$(mnt 1)/status/metrics"; }
+
+pushes_at() { redis "$1" info commandstats | grep -q 'cmdstat_hset:calls=[0-9]\{3\}'; } # SERVER: has it got a hundred?
+
+sentinels_name_the_master_and_no_job_is_lost() {
+	wait_until 20 fault_is 1
+	serve_pair
+	printf '%s\n' "port $((base + 1))" "bind 127.0.0.1" "sentinel monitor main 127.0.0.1 $base 1" \
+		"sentinel down-after-milliseconds main $((1000 + 250 * SLOW))" >"$work/sentinel.conf"
+	redis-server "$work/sentinel.conf" --sentinel >>"$work/redis.log" &
+	wait_until 20 sentinel_knows_the_replica
+	wait_until 20 fault_is 0
+	begin_load load
+	wait_until 20 pushes_at 1
+	drop redis1
+	wait_until 30 has_role 2 master
+	redis 2 config resetstat
+	serve 1 --replicaof 127.0.0.2 "$base"
+	wait_until 20 pushes_at 2
+	end_load "the master was killed"
+	expect_failure grep store.missing "$cluster"/node*/coordd.log
+	wait_until 20 fault_is 0
+
+	# The policy changes while the nodes are connected.
+	redis 2 config set maxmemory-policy allkeys-lru
+	wait_until 20 fault_is 1
+	ctl status | grep "Redis cannot be used: 127.0.0.2:$base: its maxmemory-policy may evict"
+	curl -sf --unix-socket "$COORDFS_SOCKET" http://any/healthz | jq -e '.store_fault | test("evict")'
+	grep 'WARN store.down .*may evict' "$cluster/node1/coordd.log"
+	redis 2 config set maxmemory-policy noeviction
+	wait_until 20 fault_is 0
+	echo job >"$(queue 1 after)"
+}
+
+# The node has its own /etc/hosts.
+the_name_of_a_demoted_master_is_resolved_again() {
+	local -x COORDFS_SOCKET=$work/named/http.sock
+	local node
+	[ "$(id -u)" = 0 ] || skip "not root"
+	serve_pair
+	echo "127.0.0.1 store.test" >"$work/hosts"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	unshare -m sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$work/hosts" "$COORDFS_COORDD" --dir "$work/named" \
+		--secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
+		--store "redis://store.test:$base" --store-inline 0 2>"$work/named.log" &
+	node=$!
+	wait_until 20 ctl status
+	ctl queue push jobs before
+	redis 1 failover
+	wait_until 20 grep -q 'store.refused .*it is a replica' "$work/named.log"
+	echo "127.0.0.2 store.test" >"$work/hosts"
+	ctl queue push jobs after
+	expect_equal "before after" "$(ctl queue pop -n jobs) $(ctl queue pop -n jobs)" "messages"
+	kill "$node"
+	wait "$node"
+}
+
+cluster_up 3 --timeo $((30 * SLOW))s
+run_cases \
+	sentinels_name_the_master_and_no_job_is_lost \
+	the_name_of_a_demoted_master_is_resolved_again
