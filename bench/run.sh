@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# run.sh - runs all benchmarks of coordfs on one disk, and those of other systems for comparison.
+# run.sh - measures the parts of coordfs on one disk, each beside its floor. scenarios.sh compares with other systems.
 #
-# Each round measures the floor (a local file, an empty FUSE file system), a mounted cluster, consensus
-# alone, and the other systems, one after the other. There are several rounds, so that a busy moment of the
+# Each round measures the floor (a local file, an empty FUSE file system), a mounted cluster and consensus
+# alone, one after the other. There are several rounds, so that a busy moment of the
 # machine does not affect only one system. A figure is the median of its rounds.
 
 set -euo pipefail
@@ -10,9 +10,8 @@ set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 
-PORT=7601       # of the cluster's first node; arbitrary
-REDIS_PORT=7691 # arbitrary
-TIMES=5         # repetitions in measure_in_turn(); arbitrary
+PORT=7601 # of the cluster's first node; arbitrary
+TIMES=5   # repetitions in measure_in_turn(); arbitrary
 
 usage() {
 	cat <<'TEXT'
@@ -22,17 +21,15 @@ Builds coordfs, brings up three nodes in a fresh directory and measures: locks a
 consensus alone (also with 1 ms and 5 ms of delay between the nodes), a table of a million locks, and
 an acquire beside what it cannot do without, in pairs; beside them a local file and an empty FUSE
 file system. Prints medians over the rounds and
-what was wanted of them. About ten minutes with a peer, on two cores; nothing else should run.
+what was wanted of them. About five minutes on two cores; nothing else should run.
+bench/scenarios.sh compares coordfs with Redis and etcd.
 
 options:
   --quick          one short round, 100,000 locks: to see that everything works
   --rounds N       default 3
   --seconds S      for each measure of a round; default 3
   --pairs N        rounds of the acquire beside its floors, of six seconds each; default 11
-  --only PARTS     some of mount,values,queue,consensus,table,peers,pairs, with commas
-  --peers DIR      scripts NAME.sh that measure other systems and print `NAME METRIC VALUE UNIT`; they
-                   are copied, built with make, and given RUNS, DUR and PEERS_DATA
-  --peer NAMES     which of them, with commas; default etcd
+  --only PARTS     some of mount,values,queue,consensus,table,pairs, with commas
   --dir DIR        where the work directory is made, on a real disk; default /var/tmp
   --build DIR      build there, and keep it; default inside the work directory
   --json FILE      write everything there as well
@@ -48,10 +45,8 @@ seconds=3
 locks=1000000
 messages=1000000
 snapshots=6
-only=mount,values,queue,consensus,table,peers,pairs
+only=mount,values,queue,consensus,table,pairs
 pairs=11
-peers_dir=
-peer_names=etcd
 base=/var/tmp
 json=
 markdown=
@@ -75,8 +70,6 @@ parse() {
 		--seconds) seconds=$2 ;;
 		--only) only=$2 ;;
 		--pairs) pairs=$2 ;;
-		--peers) peers_dir=$2 ;;
-		--peer) peer_names=$2 ;;
 		--dir) base=$2 ;;
 		--build) build=$2 ;;
 		--json) json=$2 ;;
@@ -89,7 +82,6 @@ parse() {
 	[[ $seconds =~ ^[1-9][0-9]?$ ]] || die "--seconds must be 1 to 99"
 	[[ $pairs =~ ^[1-9][0-9]?$ ]] || die "--pairs must be 1 to 99"
 	check_disk "$base"
-	[ -z "$peers_dir" ] || [ -d "$peers_dir" ] || die "$peers_dir is not a directory"
 	[ -z "$json" ] || : >>"$json" || die "$json cannot be written"
 	[ -z "$markdown" ] || : >>"$markdown" || die "$markdown cannot be written"
 }
@@ -107,26 +99,7 @@ cleanup() {
 
 prepare() {
 	work_make "$base"
-	build_release bench-{mount,values,values-redis,queue,floor,fuse-floor,consensus,locktable}
-	if [ -n "$peers_dir" ] && wants peers; then
-		peers_build "$peers_dir"
-	fi
-}
-
-# peers_build DIR: copies the scripts that measure other systems from DIR, and builds their programs.
-peers_build() {
-	cp -r "$1" "$work/peers"
-	make -s -C "$work/peers" >&2 || die "the peers' programs cannot be built"
-}
-
-# peers_measure NAMES SECONDS
-peers_measure() {
-	local name
-
-	for name in ${1//,/ }; do
-		[ -x "$work/peers/$name.sh" ] || die "there is no script $name.sh in the directory of --peers"
-		record env RUNS=1 TRIES=1 DUR="$2" NOMAKE=1 PEERS_DATA="$work" "$work/peers/$name.sh"
-	done
+	build_release bench-{mount,values,queue,floor,fuse-floor,consensus,locktable}
 }
 
 # --- measures -----------------------------------------------------------------------------------
@@ -221,8 +194,7 @@ measure_mount() {
 }
 
 # Measures values in three situations: values that the node has, compared with a local file and the empty file
-# system; values that another node has, compared with round trips; and clients on all nodes, compared with the same
-# clients of Redis.
+# system; values that another node has, compared with round trips; and clients on all nodes.
 measure_values() {
 	local what
 
@@ -241,13 +213,6 @@ measure_values() {
 	record "$build/bench/bench-floor" "$work/local"
 	record "$build/bench/bench-values" -s "$seconds" "$work"/cluster/mnt{1,2,3}
 	cluster down >/dev/null
-	if has_redis; then
-		redis_start "$REDIS_PORT" always
-		record "$build/bench/bench-values-redis" -n redis -s "$seconds" "$REDIS_PORT"
-		servers_stop
-	else
-		note "no redis-server: values are not compared with it"
-	fi
 }
 
 # Measures locks without delegation, so that each acquire and each release is an entry of the log.
@@ -402,9 +367,6 @@ measure_all() {
 		if wants consensus; then
 			measure_consensus
 		fi
-		if wants peers && [ -n "$peers_dir" ]; then
-			peers_measure "$peer_names" "$seconds"
-		fi
 	done
 	if wants pairs; then
 		note "an acquire beside its floors, load $(cut -d' ' -f1 /proc/loadavg)"
@@ -430,12 +392,6 @@ CHECKS='
 	function check(name, value, relation, limit, unit) {
 		if (!missing) { printf "%s|%.4g|%s|%g|%s\n", name, value, relation, limit, unit }
 		missing = 0
-	}
-	function faster(name, ours, metric, who, peer, limit) {
-		check(name, v(who, peer) / v(ours, metric), ">=", limit, "x")
-	}
-	function more(name, ours, metric, who, peer, limit) {
-		check(name, v(ours, metric) / v(who, peer), ">=", limit, "x")
 	}
 	# Three nodes on one disk stall when the disk does, so subtract the time of a bare fdatasync in the same seconds.
 	function open_loop(delay, limit,  who) {
@@ -470,14 +426,6 @@ CHECKS='
 			v("pair", "acquire_follower_over_used"), "<=", 2, "x")
 		check("p99 while a snapshot is taken / p99 without",
 			v("coordfs", "locktable_p99_ratio"), "<=", 3, "x")
-		faster("lock + unlock through the log, etcd / ours",
-			"coordfs-log", "lock_1c_p50", "etcd", "lock_session_leader_p50", 3)
-		more("64 clients through the log, ours / etcd",
-			"coordfs-log", "lock_64c_rate", "etcd", "lock_session_64c_rate", 5)
-		more("handovers of 8 clients, ours / etcd",
-			"coordfs", "handover_8c_rate", "etcd", "handover_8c_rate", 10)
-		faster("flock FILE true, etcdctl lock / ours",
-			"coordfs", "spawn_1c_p50", "etcd", "etcdctl_lock_true_1ep_p50", 1)
 		check("delegated lock + unlock / empty FUSE",
 			v("coordfs", "lock_1c_p50") / v("fuse-floor", "lock_1c_p50"), "<=", 1.3, "x")
 		check("16 clients on one mount / empty FUSE",
@@ -494,34 +442,12 @@ CHECKS='
 			v("coordfs", "openread_1c_p50") / v("fuse-floor", "openread_1c_p50"), "<=", 1.3, "x")
 		check("write of a value / empty FUSE",
 			v("coordfs", "write_1c_p50") / v("fuse-floor", "write_1c_p50"), "<=", 1.5, "x")
-		faster("cat of a value in a shell, redis-cli get / ours",
-			"coordfs", "cat_1c_p50", "redis", "shell_redis_cli_get_p50", 2)
-		faster("write of a value, Redis SET with appendfsync always / ours",
-			"coordfs", "write_1c_p50", "redis", "rbench_set_1KiB_tcp_1c_p50", 1)
 		# Use the write for the FUSE part, because the page cache serves reads there.
 		trips_and_fuse = 3 * v("floor", "round_trip_used_p50") + v("fuse-floor", "write_1c_p50")
 		check("read of what another node has written / (3 round trips + empty FUSE)",
 			v("coordfs", "value_miss_p50") / trips_and_fuse, "<=", 1, "x")
-		more("12 clients read and write values over 3 nodes, ours / Redis",
-			"coordfs", "value_mix_12c_rate", "redis", "value_mix_12c_rate", 3)
-		faster("delegated lock + unlock, etcd / ours",
-			"coordfs", "lock_1c_p50", "etcd", "lock_session_leader_p50", 15)
-		faster("delegated lock + unlock, GlusterFS / ours",
-			"coordfs", "lock_1c_p50", "gluster", "flock_unlock_p50", 5)
-		faster("delegated lock + unlock, Redis SET NX + DEL / ours",
-			"coordfs", "lock_1c_p50", "redis", "lock_setnx_del_tcp_p50", 3)
-		more("queue, 1 synchronous producer, ours / NATS of 3 copies",
-			"coordfs", "queue_1p1c_put_rate", "nats-R3", "queue_1p1c_put_rate", 1.3)
-		more("the same, ours / Redis of 1 copy",
-			"coordfs", "queue_1p1c_put_rate", "redis", "stream_1p1c_put_rate", 1 / 1.5)
-		more("queue, 16 producers and 16 consumers, ours / NATS",
-			"coordfs", "queue_16p16c_rate", "nats-R3", "queue_16p16c_rate", 2)
-		more("the same, ours / Redis",
-			"coordfs", "queue_16p16c_rate", "redis", "stream_16p16c_rate", 1)
 		check("seq 1000000 >queue", v("coordfs", "queue_seq_rate"), ">=", 200000, "msg/s")
 		check("cat queue@drain, into wc -l", v("coordfs", "queue_drain_rate"), ">=", 30000, "msg/s")
-		faster("delegated lock + unlock, ZooKeeper / ours",
-			"coordfs", "lock_1c_p50", "zookeeper", "lock_ephemeral_leader_p50", 1)
 	}'
 
 # Adds `|ok` or `|MISSED` to each line.
