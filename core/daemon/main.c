@@ -18,6 +18,7 @@
 #include "core/daemon/api/api.h"
 #include "core/daemon/takeover/predecessor.h"
 #include "core/daemon/io/kept.h"
+#include "core/daemon/io/client_token.h"
 #include "core/daemon/io/log.h"
 #include "core/daemon/io/options.h"
 #include "core/daemon/io/ready.h"
@@ -58,6 +59,7 @@ struct daemon {
 	struct fs *fs;
 	struct api *api;
 	bool stopping;
+	char *refusal; /* owned: why the servers refuse this client; NULL: they do not */
 };
 
 static struct daemon daemon_state;
@@ -154,6 +156,17 @@ static void on_unmounted(void *ctx)
 	TRACE(&d->options.server.trace, TRACE_WARN, "mount.gone", "mount=%s",
 		d->options.mountpoint);
 	stop(d);
+}
+
+/* server_events.refused */
+static void on_refused(void *ctx, const char *text)
+{
+	struct daemon *d = ctx;
+
+	if (!d->stopping) {
+		d->refusal = xstrdup(text);
+		stop(d);
+	}
 }
 
 static void on_fatal(void *ctx, const char *text)
@@ -291,6 +304,7 @@ static void start_server(struct daemon *d)
 	struct server_events events = {.ctx = d,
 		.claimed = on_claimed,
 		.fatal = on_fatal,
+		.refused = on_refused,
 		.stopped = on_stopped,
 		.flushed = on_flushed,
 		.renewed = on_renewed};
@@ -336,6 +350,7 @@ static void start_api(struct daemon *d)
 		.credentials = &d->http,
 		.tls = server_tls(d->server),
 		.timeo_ms = d->options.server.node.timeo_ms,
+		.is_client = d->options.server.connect != NULL,
 		.survives_kill = d->legacy != NULL,
 		.core = node_core(server_node(d->server)),
 		.trace = d->options.server.trace,
@@ -492,9 +507,12 @@ static bool can_take_over(struct daemon *d)
 {
 	static char *secret, *password; /* until the process ends */
 	const struct server_options *o = &d->options.server;
+	struct client_token token;
 	char err[1024];
 
-	if (start_cluster_secret(o->secret_file, &secret, err, sizeof err) < 0 ||
+	if ((o->connect != NULL
+			    ? client_token_load(o->client_token_file, &token, err, sizeof err)
+			    : start_cluster_secret(o->secret_file, &secret, err, sizeof err)) < 0 ||
 		(o->store_password_file != NULL && start_secret("password", o->store_password_file,
 							   &password, err, sizeof err) < 0) ||
 		credentials_read(&d->options.http, &d->http, err, sizeof err) < 0) {
@@ -549,6 +567,9 @@ int main(int argc, char **argv)
 	(void)uv_run(&d->loop, UV_RUN_DEFAULT); /* returns when everything is closed */
 	(void)uv_loop_close(&d->loop);          /* the process ends in any case */
 	remove_pid(d);
+	if (d->refusal != NULL) {
+		die(d->refusal);
+	}
 	TRACE(&d->options.server.trace, TRACE_INFO, "node.end", "dir=%s", d->options.server.dir);
 	return 0;
 }

@@ -4,6 +4,7 @@ io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json
 io_sources += files('backup_dir.c', 'options_file.c', 'textfile.c')
 io_sources += files('client_token_load.c')
 io_sources += files('channel/channel.c', 'channel/resolver.c', 'channel/session.c')
+io_sources += files('clients/clients.c', 'clients/servers.c', 'clients/uplink.c', 'server_clients.c')
 io_sources += files('httpd/certs.c', 'httpd/door.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c', 'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/invite.c', 'peers/one_way.c', 'peers/peer.c', 'peers/peers.c',
   'peers/port.c', 'peers/renewal.c', 'peers/tls.c')
@@ -11,7 +12,7 @@ io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c', 'redis/senti
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.
-io_readers = files('channel/frames.c', 'client_token.c', 'identity.c', 'redis/text.c')
+io_readers = files('channel/frames.c', 'client_token.c', 'clients/greeting.c', 'identity.c', 'redis/text.c')
 io_reader_deps = [dep_cjson, dep_hiredis, dep_nettle, dep_curves]
 hello_pb = custom_target('hello.pb-c',
   input: 'channel/hello.proto',

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "coordfs/version.h"
+#include "core/daemon/io/clients/servers.h"
 #include "core/daemon/io/identity.h"
 #include "core/daemon/io/options_file.h"
 #include "core/daemon/io/redis/text.h"
@@ -20,6 +21,7 @@
 
 static const char help[] =
 	"Usage: coordd --dir DIR --secret-file FILE [OPTIONS]\n"
+	"       coordd --dir DIR --connect HOST[:PORT],... --client-token FILE [OPTIONS]\n"
 	"One node of a coordfs cluster: keeps its share of the replicated state in DIR\n"
 	"and mounts the cluster's tree.\n"
 	"\n"
@@ -32,6 +34,10 @@ static const char help[] =
 	"  --id N --peers 1=HOST:PORT,2=HOST:PORT,...\n"
 	"                         a new cluster: the same list on every node\n"
 	"  --join HOST:PORT       join a living cluster through that node\n"
+	"\n"
+	"A client mount, which only dials out and has no secret and no log:\n"
+	"  --connect HOST[:PORT],...  some of the servers (or $COORDFS_CONNECT)\n"
+	"  --client-token FILE    from 'coordctl token --client' (or $COORDFS_CLIENT_TOKEN)\n"
 	"\n"
 	"  --listen HOST:PORT     own address for the other nodes and HTTP (default: as in "
 	"--peers)\n"
@@ -95,6 +101,8 @@ enum {
 	OPT_ID,
 	OPT_PEERS,
 	OPT_JOIN,
+	OPT_CONNECT,
+	OPT_CLIENT_TOKEN,
 	OPT_LISTEN,
 	OPT_HTTP,
 	OPT_HTTP_TOKEN,
@@ -130,6 +138,8 @@ static const struct option long_options[] = {
 	{"id", required_argument, NULL, OPT_ID},
 	{"peers", required_argument, NULL, OPT_PEERS},
 	{"join", required_argument, NULL, OPT_JOIN},
+	{"connect", required_argument, NULL, OPT_CONNECT},
+	{"client-token", required_argument, NULL, OPT_CLIENT_TOKEN},
 	{"listen", required_argument, NULL, OPT_LISTEN},
 	{"http", required_argument, NULL, OPT_HTTP},
 	{"http-token", required_argument, NULL, OPT_HTTP_TOKEN},
@@ -306,6 +316,10 @@ static bool take(int opt, struct options *o)
 		return parse_text(optarg, &s->peers);
 	case OPT_JOIN:
 		return parse_addr(optarg, &s->join);
+	case OPT_CONNECT:
+		return parse_text(optarg, &s->connect) && servers_valid(optarg);
+	case OPT_CLIENT_TOKEN:
+		return parse_text(optarg, &s->client_token_file);
 	case OPT_LISTEN:
 		return parse_addr(optarg, &s->listen);
 	case OPT_HTTP:
@@ -377,6 +391,7 @@ static const char *wanted(int opt)
 	case OPT_MOUNT:
 		return "the name of a directory";
 	case OPT_SECRET:
+	case OPT_CLIENT_TOKEN:
 	case OPT_HTTP_TOKEN:
 	case OPT_HTTP_CERT:
 	case OPT_HTTP_KEY:
@@ -388,6 +403,8 @@ static const char *wanted(int opt)
 		return "a number from 1 to 4294967295";
 	case OPT_PEERS:
 		return "a list 1=HOST:PORT,2=HOST:PORT,...";
+	case OPT_CONNECT:
+		return "a list HOST[:PORT],... (an IPv6 address in brackets)";
 	case OPT_JOIN:
 	case OPT_LISTEN:
 		return "HOST:PORT (an IPv6 address in brackets)";
@@ -515,10 +532,38 @@ static int check_peers(const struct options *o)
 	return -1;
 }
 
-static int check(const struct options *o)
+/* A client ignores the other options of members, so that one options file serves both. */
+static int settle_client(struct server_options *s)
 {
-	if (o->server.dir == NULL || o->server.secret_file == NULL) {
-		return usage("--dir and --secret-file are needed", "");
+	const char *variable = getenv("COORDFS_CONNECT");
+
+	if (s->connect == NULL && variable != NULL && variable[0] != '\0') {
+		s->connect = variable;
+	}
+	if (s->connect == NULL) {
+		return s->client_token_file == NULL ? -1
+						    : usage("--client-token needs --connect", "");
+	}
+	if (!servers_valid(s->connect)) {
+		return usage("COORDFS_CONNECT is not ", wanted(OPT_CONNECT));
+	}
+	if (s->id != 0 || s->peers != NULL || s->join != NULL || s->listen != NULL) {
+		return usage(s->connect == variable ? "COORDFS_CONNECT" : "--connect",
+			" makes a client, which excludes --id, --peers, --join and --listen");
+	}
+	s->store = s->store_user = s->store_password_file = NULL;
+	s->http = s->http != NULL ? s->http : "off";
+	return -1;
+}
+
+static int check(struct options *o)
+{
+	if (settle_client(&o->server) >= 0) {
+		return 2;
+	}
+	if (o->server.dir == NULL || (o->server.secret_file == NULL && o->server.connect == NULL)) {
+		return usage("--dir and --secret-file are needed",
+			"; for a client, --dir and --connect");
 	}
 	if (strlen(o->server.dir) > DIR_BYTES_MAX) {
 		return usage("--dir: the name is too long", "");

@@ -10,10 +10,13 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "coordfs/clock.h"
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
+#include "core/daemon/io/clients/clients.h"
+#include "core/daemon/io/clients/uplink.h"
 #include "core/daemon/io/http_json.h"
 #include "core/daemon/io/kept.h"
 #include "core/daemon/io/listen.h"
@@ -145,8 +148,14 @@ static void flush(struct server *s)
 	s->marked = false;
 	/* The inputs may have taken long: update the time to check the lease. */
 	node_set_now(s->node, clock_boot_ms(), clock_unix_ms());
-	flush_node(s);
-	peers_flush(s->peers);
+	if (s->uplink != NULL) {
+		node_flush(s->node);
+		uplink_flush(s->uplink);
+	} else {
+		flush_node(s);
+		peers_flush(s->peers);
+		clients_flush(s->clients);
+	}
 	if (node_wants_turn(s->node)) {
 		(void)uv_idle_start(&s->more, on_more); /* fails only for a NULL callback */
 	} else {
@@ -167,7 +176,7 @@ static void on_before_poll(uv_prepare_t *handle)
 	struct server *s = handle->data;
 
 	flush(s);
-	if (!s->closing) {
+	if (!s->closing && s->wal != NULL) {
 		wal_go(s->wal);
 	}
 }
@@ -183,7 +192,9 @@ static void on_tick(uv_timer_t *handle)
 
 	server_input(s);
 	node_tick(s->node);
-	space_tick(s->space);
+	if (s->space != NULL) {
+		space_tick(s->space);
+	}
 }
 
 static void start_turns(struct server *s)
@@ -241,7 +252,7 @@ static void on_secret_changed(void *arg)
 	if (start_cluster_secret(s->o.secret_file, &secret, err, sizeof err) < 0) {
 		TRACE(&s->o.trace, TRACE_WARN, "secret.refused",
 			"text=\"%s; the former one stays valid\"", err);
-	} else if (strcmp(secret, s->secret) != 0) {
+	} else if (strcmp(secret, s->secret) != 0 && !s->closing) {
 		free(s->secret);
 		s->secret = secret;
 		peers_set_secret(s->peers, secret);
@@ -294,6 +305,8 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		return -EINVAL;
 	}
 	memcpy(o.uuid, s->identity.uuid, sizeof o.uuid);
+	server_open_clients(s);
+	o.clients = s->clients;
 	rc = peers_open(s->loop, &o, &events, &s->peers, err, err_size);
 	if (rc == 0) {
 		store_authority(s);
@@ -315,17 +328,10 @@ static void open_store(struct server *s)
 	}
 }
 
-int server_open(uv_loop_t *loop, const struct server_options *o, const struct server_events *events,
-	struct server **ret_server, char *err, size_t err_size)
+static int open_member(struct server *s, char *err, size_t err_size)
 {
-	struct server *s = xcalloc(1, sizeof *s);
-	int rc;
+	int rc = start_cluster_secret(s->o.secret_file, &s->secret, err, err_size);
 
-	s->o = *o;
-	s->events = *events;
-	s->loop = loop;
-	server_make_env(s);
-	rc = start_cluster_secret(s->o.secret_file, &s->secret, err, err_size);
 	if (rc == 0 && s->o.store != NULL && s->o.store_password_file != NULL) {
 		rc = start_secret(
 			"password", s->o.store_password_file, &s->store_password, err, err_size);
@@ -344,24 +350,62 @@ int server_open(uv_loop_t *loop, const struct server_options *o, const struct se
 		rc = open_peers(s, err, err_size);
 	}
 	if (rc < 0) {
-		return rc; /* the process ends, which closes everything */
+		return rc;
 	}
-	s->space = space_new(loop, s->o.dir, on_space, s);
-	changes_watch(&s->changes, loop, &s->o.secret_file, 1, on_secret_changed, s);
+	s->space = space_new(s->loop, s->o.dir, on_space, s);
+	changes_watch(&s->changes, s->loop, &s->o.secret_file, 1, on_secret_changed, s);
 	on_secret_changed(s); /* joining and reading the log may have taken long */
-	start_turns(s);
 	TRACE(&s->o.trace, TRACE_INFO, "node.start",
 		"id=%llu listen=%s dir=%s last=%llu term=%llu read_ms=%llu",
 		(unsigned long long)s->identity.id, s->listen, s->o.dir,
 		(unsigned long long)raft_last_index(node_raft(s->node)),
 		(unsigned long long)raft_term(node_raft(s->node)), (unsigned long long)s->read_ms);
+	return 0;
+}
+
+static int open_client(struct server *s, char *err, size_t err_size)
+{
+	int rc = server_open_uplink(s, err, err_size);
+
+	if (rc == 0 && s->events.claimed != NULL) {
+		s->events.claimed(s->events.ctx, &s->o);
+	}
+	if (rc == 0) {
+		rc = server_open_disk(s, err, err_size);
+	}
+	if (rc == 0) {
+		TRACE(&s->o.trace, TRACE_INFO, "client.start", "id=%" PRIu64 " connect=%s dir=%s",
+			s->identity.id, s->o.connect, s->o.dir);
+	}
+	return rc;
+}
+
+int server_open(uv_loop_t *loop, const struct server_options *o, const struct server_events *events,
+	struct server **ret_server, char *err, size_t err_size)
+{
+	struct server *s = xcalloc(1, sizeof *s);
+	int rc;
+
+	s->o = *o;
+	s->events = *events;
+	s->loop = loop;
+	server_make_env(s);
+	server_add_clients_to_env(s);
+	(void)gethostname(s->host, sizeof s->host); /* it fits */
+	s->o.node.host = s->host;
+	s->o.node.client = o->connect != NULL;
+	rc = s->o.node.client ? open_client(s, err, err_size) : open_member(s, err, err_size);
+	if (rc < 0) {
+		return rc; /* the process ends, which closes everything */
+	}
+	start_turns(s);
 	*ret_server = s;
 	return 0;
 }
 
 struct httpd_tls server_tls(const struct server *s)
 {
-	return peers_tls(s->peers);
+	return s->peers != NULL ? peers_tls(s->peers) : (struct httpd_tls){0};
 }
 
 struct node *server_node(struct server *s)
@@ -371,7 +415,8 @@ struct node *server_node(struct server *s)
 
 const char *server_drain_obstacle(const struct server *s)
 {
-	return peers_are_renewing(s->peers) ? "the secret is being changed" : NULL;
+	return s->peers != NULL && peers_are_renewing(s->peers) ? "the secret is being changed"
+								: NULL;
 }
 
 uint64_t server_data_bytes(const struct server *s)
@@ -379,7 +424,7 @@ uint64_t server_data_bytes(const struct server *s)
 	struct core_data_usage usage;
 
 	core_data_usage(node_core(s->node), &usage);
-	return s->o.store != NULL ? 0 : usage.bytes;
+	return s->o.store != NULL || s->o.node.client ? 0 : usage.bytes;
 }
 
 /* The lease has two thirds of its time left at least (node_drain_obstacle()). Besides reading, the
@@ -449,18 +494,16 @@ static void on_wal_closed(void *ctx)
 	snapshots_close(s->snapshots, on_snapshots_closed, s);
 }
 
-static void on_peers_closed(void *ctx)
-{
-	struct server *s = ctx;
-
-	wal_close(s->wal, on_wal_closed, s);
-}
-
 static void on_changes_closed(void *arg)
 {
 	struct server *s = arg;
 
-	peers_close(s->peers, on_peers_closed, s);
+	wal_close(s->wal, on_wal_closed, s);
+}
+
+static void on_peers_closed(void *ctx)
+{
+	changes_close(&((struct server *)ctx)->changes, on_changes_closed);
 }
 
 void server_close(struct server *s, void (*closed)(void *ctx), void *ctx)
@@ -470,6 +513,11 @@ void server_close(struct server *s, void (*closed)(void *ctx), void *ctx)
 	s->closed_ctx = ctx;
 	(void)uv_timer_stop(&s->tick); /* these never fail */
 	(void)uv_idle_stop(&s->more);
+	server_close_clients(s);
+	if (s->o.node.client) {
+		on_store_closed(s);
+		return;
+	}
 	space_free(TAKE(s->space));
-	changes_close(&s->changes, on_changes_closed);
+	peers_close(s->peers, on_peers_closed, s);
 }

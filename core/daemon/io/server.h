@@ -28,6 +28,8 @@ struct server_options {
 	const char
 		*http; /* HOST:PORT of the HTTP API, for the node's certificate; or "off", NULL */
 	const char *secret_file;
+	const char *connect; /* HOST[:PORT],… of servers: this is a client mount; NULL: a member */
+	const char *client_token_file;   /* NULL: the token is in the environment */
 	const char *store;               /* redis://...; NULL: messages are kept in the log */
 	const char *store_user;          /* NULL: the default user */
 	const char *store_password_file; /* NULL: no authentication */
@@ -46,6 +48,9 @@ struct server_events {
 	void *ctx;
 	/* The node cannot continue: end the process now, with `text` as the last line. */
 	void (*fatal)(void *ctx, const char *text);
+	/* The servers refuse this client from its start: shut down, with `text` as the last line.
+	 */
+	void (*refused)(void *ctx, const char *text);
 	/* The directory is claimed, and not read yet: may set o->relay. May be NULL. */
 	void (*claimed)(void *ctx, struct server_options *o);
 	/* server_shutdown() has ended: close the front-ends, then the server. */
@@ -61,7 +66,8 @@ struct server_events {
 int server_open(uv_loop_t *loop, const struct server_options *o, const struct server_events *events,
 	struct server **ret_server, char *err, size_t err_size);
 
-/* The node's certificate, also for the HTTP API. Borrowed until `renewed` has returned. */
+/* The node's certificate, also for the HTTP API. Borrowed until `renewed` has returned. A client
+ * mount has none. */
 struct httpd_tls server_tls(const struct server *s);
 struct node *server_node(struct server *s);
 /* Call before delivering an input from outside: updates the node's time. */

@@ -248,8 +248,12 @@ int server_open_disk(struct server *s, char *err, size_t err_size)
 	struct wal_recovered rec = {0};
 	struct snap_meta meta = {0};
 	clock_t began = clock();
-	int rc = open_snapshots(s, &meta, err, err_size);
+	int rc;
 
+	if (s->o.node.client) {
+		return start_node(s, &rec, &meta, err, err_size);
+	}
+	rc = open_snapshots(s, &meta, err, err_size);
 	if (rc == 0) {
 		rc = open_log(s, meta.index, &rec, err, err_size);
 	}

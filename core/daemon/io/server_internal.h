@@ -3,10 +3,13 @@
  *
  *   server.c       the interface: start and end, turns, input from peers and the store
  *   server_env.c   the env: how the node acts on the world
+ *   server_clients.c  the channels of client mounts, on both sides
  *   server_disk.c  opens log and snapshots, and creates the node from them
  */
 #ifndef COORDFS_IO_SERVER_INTERNAL_H
 #define COORDFS_IO_SERVER_INTERNAL_H
+
+#include <limits.h>
 
 #include "core/daemon/io/changes.h"
 #include "core/daemon/io/commits.h"
@@ -34,7 +37,11 @@ struct server {
 	/* Processor time to read both at the start: for the next process, they are in memory. */
 	uint64_t read_ms;
 	uint64_t read_bytes; /* server_data_bytes() then */
-	struct peers *peers;
+	struct peers
+		*peers; /* NULL on a client mount, like `wal`, `snapshots`, `space` and `clients` */
+	struct clients *clients;
+	struct uplink *uplink; /* NULL on a member */
+	char host[HOST_NAME_MAX + 1];
 	struct space *space;
 	struct redis *redis;  /* NULL: no store is configured */
 	char *store_password; /* owned */
@@ -48,10 +55,18 @@ struct server {
 /* server_env.c: fills in `env`. */
 void server_make_env(struct server *s);
 
+/* server_clients.c */
+void server_add_clients_to_env(struct server *s);
+void server_open_clients(struct server *s);
+/* For a client mount: claims the directory, and finds the client's number. */
+int server_open_uplink(struct server *s, char *err, size_t err_size);
+void server_close_clients(struct server *s);
+
 /* Messages and values that each process of the node reads at its start. */
 uint64_t server_data_bytes(const struct server *s);
 
-/* server_disk.c: opens the snapshots and the log, and creates the node from them. */
+/* server_disk.c: opens the snapshots and the log, and creates the node from them. A client mount
+ * has neither. */
 int server_open_disk(struct server *s, char *err, size_t err_size);
 
 #endif

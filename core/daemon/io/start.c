@@ -222,6 +222,19 @@ static int claim_dir(const struct server_options *o, char *err, size_t err_size)
 	return rc; /* the open descriptor holds the lock until the process ends */
 }
 
+int start_client_dir(const struct server_options *o, char *err, size_t err_size)
+{
+	char path[4096];
+
+	(void)snprintf(path, sizeof path, "%s/identity", o->dir);
+	if (access(path, F_OK) == 0) {
+		(void)snprintf(err, err_size,
+			"%s belongs to a member of a cluster: give a client another --dir", o->dir);
+		return -EEXIST;
+	}
+	return claim_dir(o, err, err_size);
+}
+
 int start_identity(const struct server_options *o, const char *secret, struct identity *i,
 	char *err, size_t err_size)
 {

@@ -18,6 +18,9 @@ int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t 
 int start_identity(const struct server_options *o, const char *secret,
 	struct identity *ret_identity, char *err, size_t err_size);
 
+/* The same for a client mount, whose directory has no identity. */
+int start_client_dir(const struct server_options *o, char *err, size_t err_size);
+
 /* Fills `out` with random bytes. -EIO: the system has none. */
 int start_draw(void *out, size_t bytes);
 

@@ -235,6 +235,9 @@ static void leave(struct restart *r)
 	w.seed = (ProtobufCBinaryData){
 		.data = (uint8_t *)(uintptr_t)tls_seed(&secret), .len = TLS_SEED_BYTES};
 	w.secret = (char *)(uintptr_t)secret; /* both are only read */
+	if (secret == NULL) { /* a client mount */
+		w.seed.len = 0;
+	}
 	w.sockets = passed.refs;
 	w.n_sockets = passed.n;
 	if (r->o.fs != NULL) {

@@ -179,6 +179,11 @@ size_t channel_queued(const struct channel *c)
 	return c->plain.len + c->cipher.len;
 }
 
+size_t channel_buffered(const struct channel *c)
+{
+	return channel_queued(c) + c->frames.partial.len;
+}
+
 void channel_flush(struct channel *c)
 {
 	if (c->state == CHANNEL_CLOSED || channel_queued(c) == 0) {
@@ -365,6 +370,6 @@ void channel_close(struct channel *c)
 
 void channel_end(struct channel *c, enum peer_fault fault, const char *reason)
 {
-	channel_close(c);
 	c->events->ended(c->ctx, c, fault, reason);
+	channel_close(c);
 }

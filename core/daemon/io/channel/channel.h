@@ -32,7 +32,8 @@ struct channel_events {
 	void (*opened)(void *ctx, struct channel *c);
 	/* The body of a frame. Unless channel_is_framed(): any bytes, as they arrive. */
 	void (*frame)(void *ctx, struct channel *c, const void *body, size_t len);
-	/* The channel is closed already, and may only be compared and asked for its address. */
+	/* The channel is closed when this returns. After PEER_OTHER_FORMAT, which is a frame of a
+	 * wrong length, a last frame can still be sent. */
 	void (*ended)(void *ctx, struct channel *c, enum peer_fault fault, const char *reason);
 };
 
@@ -60,12 +61,16 @@ void channel_send_message(struct channel *c, const ProtobufCMessage *message);
 /* Writes the queue now, and later what the kernel has no room for. Calls no event. */
 void channel_flush(struct channel *c);
 size_t channel_queued(const struct channel *c);
+/* The queue, and what has arrived of an incomplete frame. */
+size_t channel_buffered(const struct channel *c);
 
 /* false: the other side does not know channels, and takes this one for HTTPS. */
 bool channel_is_framed(const struct channel *c);
 /* Has the other side shown a certificate of the authority of `certs`, with which the channel
  * began? */
 bool channel_is_certified(const struct channel *c, const struct certs *certs);
+/* Gets bytes that only the two ends of this TLS session know (RFC 8446, 7.5). */
+void channel_binding(const struct channel *c, uint8_t *ret_bytes, size_t len);
 /* What a channel that is not admitted yet has waited for for long; otherwise PEER_WELL. */
 enum peer_fault channel_delay(const struct channel *c);
 /* The IP address of the other side. */

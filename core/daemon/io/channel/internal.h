@@ -50,7 +50,7 @@ struct channel {
 	struct fifo cipher; /* not written yet */
 };
 
-/* Closes the channel, and tells its owner. */
+/* Tells the owner, and closes the channel. */
 void channel_end(struct channel *c, enum peer_fault fault, const char *reason);
 
 void session_begin(struct channel *c);

@@ -170,6 +170,15 @@ bool session_encrypt(struct channel *c)
 	return true;
 }
 
+void channel_binding(const struct channel *c, uint8_t *ret_bytes, size_t len)
+{
+	static const char label[] = "EXPORTER-coordfs-channel";
+	int rc = gnutls_prf_rfc5705(
+		c->tls, sizeof label - 1, label, 0, NULL, len, (char *)ret_bytes);
+
+	ASSERT(rc == 0); /* the handshake is complete */
+}
+
 bool channel_is_framed(const struct channel *c)
 {
 	return c->framed;

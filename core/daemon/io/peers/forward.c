@@ -69,7 +69,7 @@ void forward_begin(struct peers *p, struct channel *c, uint64_t to, const void *
 	struct forward *f;
 
 	if (target == NULL || target->resolver == NULL || !peer_is_direct(target)) {
-		port_turn_away(c, MHD_HTTP_BAD_GATEWAY);
+		port_turn_away(c, MHD_HTTP_BAD_GATEWAY, "this node does not reach the target");
 		return;
 	}
 	f = xmalloc(sizeof *f);

@@ -110,7 +110,7 @@ int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_si
 const char *port_use_tls(struct peers *p);
 void port_close(struct peers *p, void (*closed)(void *arg));
 /* Refuses the Hello of a channel, and closes it. */
-void port_turn_away(struct channel *c, unsigned status);
+void port_turn_away(struct channel *c, unsigned status, const char *reason);
 
 /* --- new machines (guest.c) -------------------------------------------------------------- */
 
@@ -147,6 +147,7 @@ struct peers {
 	size_t buffer_bytes_max;
 
 	struct port port;
+	struct clients *clients;  /* borrowed; may be NULL */
 	struct peer *all;         /* owned, by id */
 	struct forward *forwards; /* owned */
 

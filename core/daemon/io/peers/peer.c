@@ -139,7 +139,7 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 	Channel__Welcome welcome = CHANNEL__WELCOME__INIT;
 
 	if ((o->greeted && wins(o, hello)) || hello->attempt == o->abandoned) {
-		port_turn_away(c, MHD_HTTP_SEE_OTHER);
+		port_turn_away(c, MHD_HTTP_SEE_OTHER, "this node has dialled, too");
 		return;
 	}
 	welcome.status = MHD_HTTP_OK;

@@ -164,6 +164,7 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 	p->trace = o->trace;
 	p->id = o->id;
 	p->dir = o->dir;
+	p->clients = o->clients;
 	memcpy(p->uuid, o->uuid, sizeof p->uuid);
 	p->secret = xstrdup(o->secret);
 	p->buffer_bytes_max = o->buffer_bytes_max ? o->buffer_bytes_max : BUFFER_BYTES_DEFAULT;

@@ -25,6 +25,7 @@
 #include "core/base/env.h"
 #include "core/daemon/io/httpd/httpd.h"
 
+struct clients;
 struct peers;
 
 struct peers_events {
@@ -54,6 +55,7 @@ struct peers_options {
 	 * first, and accepts all. */
 	const char *secret;
 	size_t buffer_bytes_max; /* limit of frames buffered for one peer; 0: the default, 64 MiB */
+	struct clients *clients; /* take client mounts; borrowed until peers_close(). NULL: none */
 	struct tracer trace;
 };
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "core/daemon/io/clients/clients.h"
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/peers/internal.h"
 #include "core/daemon/io/secret.h"
@@ -143,11 +144,12 @@ static const struct refusal *check_node(struct peers *p, const Channel__Hello *h
 	return hello->to == p->id || hello->via == p->id ? NULL : &misdirected;
 }
 
-void port_turn_away(struct channel *c, unsigned status)
+void port_turn_away(struct channel *c, unsigned status, const char *reason)
 {
 	Channel__Welcome refusal = CHANNEL__WELCOME__INIT;
 
 	refusal.status = status;
+	refusal.reason = (char *)(uintptr_t)reason; /* packed, not written to */
 	channel_send_message(c, &refusal.base);
 	channel_flush(c);
 	channel_close(c);
@@ -164,18 +166,39 @@ static struct channel *stranger_end(struct stranger *s)
 	return c;
 }
 
+static void turn_away(
+	struct peers *p, struct channel *c, const char *path, const struct refusal *why)
+{
+	trace_denial(p, channel_addr(c), path, why);
+	port_turn_away(c, why->status, why->message);
+}
+
+static void greet_client(struct peers *p, struct channel *c, const Channel__Hello *hello)
+{
+	struct refusal why = other_format;
+
+	if (hello->format == WIRE_FORMAT) {
+		why.message = clients_accept(p->clients, c, hello, &why.status);
+	}
+	if (why.message != NULL) {
+		turn_away(p, c, "/client", &why);
+	}
+}
+
 static void on_hello(void *ctx, struct channel *c, const void *body, size_t len)
 {
 	struct peers *p = ((struct stranger *)ctx)->peers;
 	Channel__Hello *hello = channel__hello__unpack(NULL, len, body);
-	const struct refusal *why = !channel_is_certified(c, p->certs) ? &no_certificate
-				    : hello == NULL                    ? &bad_identity
-								       : check_node(p, hello);
+	const struct refusal *why = hello == NULL ? &bad_identity : &no_certificate;
 
 	(void)stranger_end(ctx);
-	if (why != NULL) {
-		trace_denial(p, channel_addr(c), "/peer", why);
-		port_turn_away(c, why->status);
+	if (p->closing) {
+		channel_close(c);
+	} else if (hello != NULL && hello->token != 0 && p->clients != NULL) {
+		greet_client(p, c, hello);
+	} else if (hello == NULL || !channel_is_certified(c, p->certs) ||
+		   (why = check_node(p, hello)) != NULL) {
+		turn_away(p, c, "/peer", why);
 	} else if (hello->to == p->id) {
 		peer_accept(peer_get(p, hello->id), c, hello);
 	} else {

@@ -1,0 +1,115 @@
+/*
+ * servers.c - the addresses at which a client mount looks for a server: see servers.h.
+ */
+#include "core/daemon/io/clients/servers.h"
+
+#include <stdio.h>
+#include <uv.h>
+#include <xxhash.h>
+
+#include "coordfs/util.h"
+#include "core/daemon/io/identity.h"
+
+#define DEFAULT_PORT ":7101"
+#define LIST_BYTES (RAFT_SERVERS_MAX * RAFT_ADDR_MAX + 1)
+
+static void add(struct servers *s, const char addr[RAFT_ADDR_MAX])
+{
+	for (size_t i = 0; i < s->n; i++) {
+		if (strcmp(s->at[i].addr, addr) == 0) {
+			return;
+		}
+	}
+	memcpy(s->at[s->n].addr, addr, RAFT_ADDR_MAX);
+	s->at[s->n++].resolver = resolver_new(s->dir, XXH3_64bits(addr, strlen(addr)), addr);
+}
+
+/* Adds addresses to `s`, unless that is NULL, up to the first wrong one. false: there is one. */
+static bool add_list(struct servers *s, const char *list)
+{
+	for (size_t i = 0; i < RAFT_SERVERS_MAX; i++) {
+		size_t len = strcspn(list, ",");
+		bool has_port = len > 0 && list[len - 1] != ']' && memchr(list, ':', len) != NULL;
+		char addr[RAFT_ADDR_MAX] = "";
+
+		if (snprintf(addr, sizeof addr, "%.*s%s", (int)MIN(len, sizeof addr), list,
+			    has_port ? "" : DEFAULT_PORT) >= (int)sizeof addr ||
+			!identity_addr_reachable(addr)) {
+			return false;
+		}
+		if (s != NULL) {
+			add(s, addr);
+		}
+		if (list[len] == '\0') {
+			return true;
+		}
+		list += len + 1;
+	}
+	return false;
+}
+
+bool servers_valid(const char *list)
+{
+	return add_list(NULL, list);
+}
+
+static void drop_from(struct servers *s, size_t first)
+{
+	while (s->n > first) {
+		resolver_unref(s->at[--s->n].resolver);
+	}
+}
+
+static void replace_learned(struct servers *s, const char *list)
+{
+	free(s->learned);
+	s->learned = xstrdup(list);
+	drop_from(s, s->n_named);
+	(void)add_list(s, list); /* the named servers tell of the others again */
+}
+
+void servers_init(struct servers *s, const char *dir, const char *list)
+{
+	char path[4096], saved[LIST_BYTES] = "";
+	FILE *f;
+
+	s->dir = dir;
+	s->n = 0;
+	s->learned = NULL;
+	s->turn = (size_t)(XXH3_64bits(&(uint64_t){uv_hrtime()}, sizeof(uint64_t)) >> 40);
+	(void)add_list(s, list); /* it is valid */
+	s->n_named = s->n;
+	(void)snprintf(path, sizeof path, "%s/servers", dir);
+	f = fopen(path, "re");
+	if (f != NULL) {
+		saved[fread(saved, 1, sizeof saved - 1, f)] = '\0';
+		(void)fclose(f); /* only read from */
+	}
+	replace_learned(s, saved);
+}
+
+void servers_fini(struct servers *s)
+{
+	drop_from(s, 0);
+	free(s->learned);
+}
+
+void servers_learn(struct servers *s, const struct raft_config *config)
+{
+	char list[LIST_BYTES] = "", err[512];
+	char *end = list;
+
+	for (size_t i = 0; i < MIN(config->n, RAFT_SERVERS_MAX); i++) {
+		end = stpcpy(stpcpy(end, i > 0 ? "," : ""), config->servers[i].addr);
+	}
+	if (config->n > 0 && strcmp(list, s->learned) != 0) {
+		replace_learned(s, list);
+		/* If this fails, the next process knows the named servers only. */
+		(void)identity_store_text(s->dir, "servers", list, err, sizeof err);
+	}
+}
+
+const struct server_addr *servers_next(struct servers *s)
+{
+	return &s->at[s->turn++ % s->n];
+}

@@ -1,0 +1,54 @@
+/*
+ * uplink.h - a client mount's channel to one of the servers.
+ *
+ * Happy path: dial a server that is chosen at random, exchange proofs (greeting.h), `up`, frames.
+ * Failures: `down` if it was up, and the next server is dialled at once. A pause follows only when
+ * all have failed. The servers are those that the user has named, and those of the cluster's last
+ * known configuration, which DIR/servers keeps for the next process.
+ */
+#ifndef COORDFS_IO_CLIENTS_UPLINK_H
+#define COORDFS_IO_CLIENTS_UPLINK_H
+
+#include <uv.h>
+
+#include "coordfs/trace.h"
+#include "core/daemon/io/client_token.h"
+#include "core/raft/raft.h"
+
+struct uplink;
+
+/* Called from uv callbacks only. */
+struct uplink_events {
+	void *ctx;
+	void (*up)(void *ctx, uint64_t server);
+	void (*frame)(void *ctx, const void *body, size_t len);
+	void (*down)(void *ctx);
+	/* No server has ever admitted this process, and they keep refusing its token. It goes on
+	 * dialling. */
+	void (*refused)(void *ctx, const char *text);
+};
+
+/* The texts are borrowed for good. */
+struct uplink_options {
+	const char *dir;
+	const char *servers;    /* as servers_valid() accepts them */
+	const char *token_file; /* read again for each attempt; NULL: see client_token_load() */
+	struct client_token token;
+	uint8_t key[TOKEN_KEY_BYTES]; /* private: see greeting.h */
+	struct tracer trace;
+};
+
+struct uplink *uplink_new(
+	uv_loop_t *loop, const struct uplink_options *o, const struct uplink_events *events);
+/* Flushes first. No event follows. Accepts NULL. */
+void uplink_close(struct uplink *u);
+void uplink_set_servers(struct uplink *u, const struct raft_config *config);
+
+/* Queues a whole frame until uplink_flush(). It is dropped while no server has admitted this
+ * client. */
+void uplink_send(struct uplink *u, const void *frame, size_t len);
+void uplink_flush(struct uplink *u);
+/* Changes to another server. `down` follows from the loop. */
+void uplink_leave(struct uplink *u, const char *why);
+
+#endif
