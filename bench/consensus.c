@@ -419,8 +419,7 @@ static void on_up(void *ctx, uint64_t id)
 {
 }
 
-static void on_request(void *ctx, struct http_request *r, const char *method, const char *path,
-	const void *body, size_t len)
+static void on_request(void *ctx, struct http_request *r)
 {
 	http_answer(r, 404, "text/plain", "", 0);
 }

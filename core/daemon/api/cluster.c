@@ -3,7 +3,6 @@
  *
  * A backup is a new snapshot of this node, the same file that a new node receives.
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <microhttpd.h>
 #include <stdio.h>
@@ -11,7 +10,7 @@
 #include <unistd.h>
 
 #include "core/daemon/api/internal.h"
-#include "core/daemon/io/identity.h"
+#include "core/daemon/io/members_http.h"
 #include "core/daemon/io/snapshots/file.h"
 
 #define LOOK_EVERY_MS 20u
@@ -58,108 +57,29 @@ void api_restart(struct api *a, struct http_request *r)
 
 /* --- members --------------------------------------------------------------------------- */
 
-struct change {
-	struct http_request *request; /* NULL: the client has disconnected */
-};
-
-static unsigned status_of(int error)
+/* members_answer_fn */
+static void answer_change(struct core *c, struct http_request *r, unsigned status, int error,
+	uint64_t id, const char *text)
 {
-	switch (error) {
-	case ENOENT:
-		return MHD_HTTP_NOT_FOUND;
-	case EEXIST:
-	case EPERM:
-	case ENOBUFS:
-	case EPROTO:
-		return MHD_HTTP_CONFLICT;
-	default:
-		return MHD_HTTP_SERVICE_UNAVAILABLE;
-	}
-}
-
-/* core_member_fn */
-static void on_changed(void *arg, int error, uint64_t id, const char *text)
-{
-	struct change *c = arg;
 	struct json j;
 
-	if (c->request == NULL) {
-		/* The client has disconnected. */
-	} else if (error != 0) {
-		api_refuse(c->request, status_of(error), "not_changed", text);
-	} else {
-		j = api_begin();
-		json_u64(&j, "id", id);
-		api_answer(c->request, &j);
+	if (error != 0) {
+		api_refuse(r, status >= 500 ? MHD_HTTP_SERVICE_UNAVAILABLE : status,
+			status == MHD_HTTP_BAD_REQUEST ? "bad_field" : "not_changed", text);
+		return;
 	}
-	free(c);
-}
-
-static void on_asker_gone(void *arg)
-{
-	((struct change *)arg)->request = NULL;
-}
-
-struct wanted {
-	enum core_member_change what;
-	uint64_t id;
-	const char *addr;
-};
-
-/* Returns what is wrong with the request, or NULL. */
-static const char *read_change(const struct fields *f, struct wanted *ret_want)
-{
-	const struct field *op = fields_get(f, "op");
-	const struct field *id = fields_get(f, "id");
-	const struct field *addr = fields_get(f, "addr");
-
-	*ret_want = (struct wanted){0};
-	if (id != NULL && !field_u64(id, &ret_want->id)) {
-		return "'id' must be the number of a node";
-	}
-	if (addr != NULL && addr->kind != FIELD_TEXT) {
-		return "'addr' must be a text";
-	}
-	if (op != NULL && field_is(op, "add")) {
-		ret_want->what = CORE_MEMBER_ADD;
-		ret_want->id = 0; /* the cluster chooses it */
-		if (addr == NULL || !identity_addr_reachable(addr->text)) {
-			return "'addr' must be HOST:PORT as the other nodes reach it";
-		}
-		ret_want->addr = addr->text;
-		return NULL;
-	}
-	if (op != NULL && field_is(op, "promote")) {
-		ret_want->what = CORE_MEMBER_PROMOTE;
-	} else if (op != NULL && field_is(op, "demote")) {
-		ret_want->what = CORE_MEMBER_DEMOTE;
-	} else if (op != NULL && field_is(op, "remove")) {
-		ret_want->what = CORE_MEMBER_REMOVE;
-	} else {
-		return "'op' must be add, promote, demote or remove";
-	}
-	return ret_want->id == 0 ? "'id' must be the number of a node" : NULL;
+	j = api_begin();
+	json_u64(&j, "id", id);
+	api_answer(r, &j);
 }
 
 void api_members(struct api *a, struct http_request *r)
 {
-	const char *wrong;
-	struct wanted want;
-	struct change *c;
 	struct fields f;
 
-	if (!api_fields(r, "op addr id", &f) || !api_is_operator(a, r)) {
-		return;
+	if (api_fields(r, "op addr id", &f) && api_is_operator(a, r)) {
+		members_http_change(a->o.core, r, f.tree, answer_change);
 	}
-	wrong = read_change(&f, &want);
-	if (wrong != NULL) {
-		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
-		return;
-	}
-	c = xcalloc(1, sizeof *c);
-	c->request = r;
-	http_wait(r, on_asker_gone, c);
-	core_change_member(a->o.core, want.what, want.id, want.addr, on_changed, c);
 }
 
 /* --- backup ---------------------------------------------------------------------------- */

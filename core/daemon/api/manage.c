@@ -5,12 +5,11 @@
 #include <microhttpd.h>
 
 #include "core/daemon/api/internal.h"
+#include "core/daemon/io/locks_http.h"
 
 /* Queues whose owners are asked for one list; each costs a frame to its owner and back. */
 #define COUNTED_MAX 1000u
 #define LISTED_MAX 10000u /* rows of the report: it does not show the figures of later queues */
-#define NOTICE_POLL_MS 50u
-#define NOTICE_SLACK_MS 500u /* arbitrary: for a notice to reach the holder's node */
 #define TIMEOUT_MAX_MS UINT64_C(1000000000000) /* 31 years, as for user.coordfs.timeout */
 
 static void answer_done(struct http_request *r)
@@ -23,71 +22,14 @@ static void answer_done(struct http_request *r)
 
 /* --- forced release -------------------------------------------------------------------- */
 
-struct breaking {
-	struct api *api;              /* borrowed */
-	struct http_request *request; /* NULL: the client has disconnected */
-	struct core_name name;        /* borrowed from the request */
-	uint64_t up_to;               /* token of the newest holder that is meant; 0: all */
-	uint32_t uid;
-	uint64_t force_ms;  /* uv_now() at which a notice is over; 0: none was given */
-	struct due poll;    /* during the notice */
-	struct core_op *op; /* borrowed from the core; NULL: during the notice */
-};
-
-/* core_lock_fn */
-static void on_broken(void *arg, enum status st, uint64_t token)
+static void answer_break(struct http_request *r, enum status st)
 {
-	struct breaking *b = arg;
-
-	(void)token; /* a release grants none */
-	if (b->request == NULL) {
-		/* The client has disconnected. */
-	} else if (st == ST_OK || (st == ST_DENIED && b->force_ms != 0)) {
-		answer_done(b->request);
+	if (st == ST_OK) {
+		answer_done(r);
 	} else if (st == ST_DENIED) {
-		api_refuse(b->request, MHD_HTTP_NOT_FOUND, "not_held", "nobody holds this lock");
+		api_refuse(r, MHD_HTTP_NOT_FOUND, "not_held", "nobody holds this lock");
 	} else {
-		api_refuse_status(b->request, st);
-	}
-	free(b);
-}
-
-static void on_breaker_gone(void *arg)
-{
-	struct breaking *b = arg;
-
-	b->api->o.begin(b->api->o.ctx);
-	b->request = NULL;
-	if (b->op != NULL) {
-		core_interrupt(b->api->o.core, b->op); /* continues in on_broken() */
-	} else {
-		due_clear(&b->api->dues, &b->poll);
-		free(b);
-	}
-}
-
-/* Holders that have asked for notice get time to let go. A holder that has not done so
- * when that is over loses the lock all the same. */
-static void on_break_poll(struct due *d)
-{
-	struct breaking *b = CONTAINER_OF(d, struct breaking, poll);
-	struct core *core = b->api->o.core;
-	uint64_t now_ms = uv_now(b->api->dues.loop);
-	struct core_lock_info info;
-	uint64_t notice_ms;
-
-	b->api->o.begin(b->api->o.ctx);
-	notice_ms = core_lock_give_notice(core, b->name, b->up_to, b->uid);
-	if (notice_ms != 0 && b->force_ms == 0) {
-		b->force_ms = now_ms + notice_ms + NOTICE_SLACK_MS;
-		if (b->up_to == 0 && core_lock_info(core, b->name, &info)) {
-			b->up_to = info.token; /* spare the next holder */
-		}
-	}
-	if (notice_ms != 0 && now_ms < b->force_ms) {
-		due_set(&b->api->dues, d, NOTICE_POLL_MS, on_break_poll);
-	} else {
-		b->op = core_lock_break(core, b->name, b->up_to, b->uid, on_broken, b);
+		api_refuse_status(r, st);
 	}
 }
 
@@ -95,7 +37,7 @@ void api_lock_break(struct api *a, struct http_request *r)
 {
 	const struct field *token;
 	struct core_name name;
-	struct breaking *b;
+	const struct locks_port port = {a->o.core, &a->dues, a->o.begin, a->o.ctx, answer_break};
 	struct fields f;
 	uint64_t up_to = 0;
 
@@ -109,14 +51,7 @@ void api_lock_break(struct api *a, struct http_request *r)
 			"'token' must be the token of a holder");
 		return;
 	}
-	b = xcalloc(1, sizeof *b);
-	b->api = a;
-	b->request = r;
-	b->name = name;
-	b->up_to = up_to;
-	b->uid = api_user(a, r).uid;
-	http_wait(r, on_breaker_gone, b);
-	on_break_poll(&b->poll);
+	locks_http_break(&port, r, name, up_to, api_user(a, r).uid);
 }
 
 /* --- the list of queues ---------------------------------------------------------------- */

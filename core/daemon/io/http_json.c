@@ -3,6 +3,7 @@
  */
 #include "core/daemon/io/http_json.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,25 +30,46 @@ void http_answer_error(struct http_request *r, int status, const char *error, co
 	http_answer_json(r, status, body);
 }
 
-cJSON *http_post_object(struct http_request *r, const char *method, const void *body, size_t len)
+static void release(void *root)
 {
-	const char *wrong = "the body must be a JSON object";
-	char text[JSON_ERROR_MAX];
-	const char *end = body;
-	cJSON *root;
+	cJSON_Delete(root);
+}
 
-	if (strcmp(method, "POST") != 0) {
+const cJSON *http_post_object(struct http_request *r)
+{
+	size_t len;
+	const char *body = http_body(r, &len);
+	cJSON *root = cJSON_ParseWithLength(body, len);
+
+	http_keep(r, root, release);
+	if (strcmp(http_method(r), "POST") != 0) {
 		http_answer_error(r, 405, "EINVAL", "this path takes POST");
-		return NULL;
+	} else if (!cJSON_IsObject(root)) {
+		http_answer_error(r, 400, "EINVAL", "the body must be a JSON object");
+	} else {
+		return root;
 	}
-	root = cJSON_ParseWithLengthOpts(body, len, &end, false);
-	if (!cJSON_IsObject(root)) {
-		http_answer_error(r, 400, "EINVAL",
-			root == NULL ? json_error_at(text, wrong, body, end) : wrong);
-		cJSON_Delete(root);
-		return NULL;
+	return NULL;
+}
+
+const char *http_json_text(const cJSON *object, const char *name)
+{
+	const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+
+	return text != NULL ? text : "";
+}
+
+uint64_t http_json_digits(const cJSON *item)
+{
+	const char *text = cJSON_GetStringValue(item);
+	uint64_t value;
+
+	if (text == NULL || text[strspn(text, "0123456789")] != '\0') {
+		return 0;
 	}
-	return root;
+	errno = 0;
+	value = strtoull(text, NULL, 10);
+	return errno == 0 ? value : 0;
 }
 
 void http_explain(const char *node, int status, const char *body, char *err, size_t err_size)

@@ -10,53 +10,100 @@
  */
 #include "core/daemon/io/locks_http.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 #include "coordfs/util.h"
 #include "core/daemon/io/http_json.h"
 
-static void answer_status(struct http_request *r, enum status st)
+#define NOTICE_POLL_MS 50u
+#define NOTICE_SLACK_MS 500u /* arbitrary: for a notice to reach the holder's node */
+
+struct breaking {
+	struct locks_port port;
+	struct http_request *request; /* NULL: the client has disconnected */
+	struct core_name name;        /* points to `bytes` */
+	uint8_t bytes[CORE_NAME_MAX];
+	uint64_t up_to; /* token of the newest holder that is meant; 0: all */
+	uint32_t uid;
+	uint64_t force_ms;  /* uv_now() at which a notice is over; 0: none was given */
+	struct due poll;    /* during the notice */
+	struct core_op *op; /* borrowed from the core; NULL: during the notice */
+};
+
+/* core_lock_fn */
+static void on_broken(void *arg, enum status st, uint64_t token)
 {
-	switch (st) {
-	case ST_OK:
-		http_answer_json(r, 200, cJSON_CreateObject());
-		break;
-	case ST_DENIED:
-		http_answer_error(r, 404, "ENOENT", "nobody holds it");
-		break;
-	case ST_TIMEOUT:
-	case ST_NO_SPACE:
-		http_answer_error(r, 504, "ETIMEDOUT", "the cluster does not answer");
-		break;
-	case ST_SHUTDOWN:
-		http_answer_error(r, 503, "ESHUTDOWN", "this node is stopping");
-		break;
-	case ST_LOST:
-	case ST_STALE:
-		http_answer_error(r, 503, "EIO", "this node has just lost its session: ask again");
-		break;
-	case ST_WAITING:
-	case ST_BUSY:
-	case ST_CANCELLED:
-	case ST_TOO_BIG:
-	case ST_DEADLOCK:
-	case ST_NOT_FOUND:
-	case ST_EXISTS:
-	case ST_FULL:
-	case ST_NOT_EMPTY:
-	case ST_IS_DIR:
-	case ST_NOT_DIR:
-	case ST_TOO_OLD:
-	case ST_MAX_:
-		UNREACHABLE();
+	struct breaking *b = arg;
+
+	if (b->request != NULL) {
+		b->port.answer(b->request, st == ST_DENIED && b->force_ms != 0 ? ST_OK : st);
+	}
+	free(b);
+}
+
+static void on_gone(void *arg)
+{
+	struct breaking *b = arg;
+
+	b->port.begin(b->port.ctx);
+	b->request = NULL;
+	if (b->op != NULL) {
+		core_interrupt(b->port.core, b->op); /* continues in on_broken() */
+	} else {
+		due_clear(b->port.dues, &b->poll);
+		free(b);
 	}
 }
 
-static void broken(void *arg, enum status st, uint64_t token)
+/* Holders that have asked for notice get time to let go. A holder that has not done so
+ * when that is over loses the lock all the same. */
+static void on_poll(struct due *d)
 {
-	(void)token;
-	answer_status(arg, st);
+	struct breaking *b = CONTAINER_OF(d, struct breaking, poll);
+	struct core *core = b->port.core;
+	uint64_t now_ms = uv_now(b->port.dues->loop);
+	struct core_lock_info info;
+	uint64_t notice_ms;
+
+	b->port.begin(b->port.ctx);
+	notice_ms = core_lock_give_notice(core, b->name, b->up_to, b->uid);
+	if (notice_ms != 0 && b->force_ms == 0) {
+		b->force_ms = now_ms + notice_ms + NOTICE_SLACK_MS;
+		if (b->up_to == 0 && core_lock_info(core, b->name, &info)) {
+			b->up_to = info.token; /* spare the next holder */
+		}
+	}
+	if (notice_ms != 0 && now_ms < b->force_ms) {
+		due_set(b->port.dues, d, NOTICE_POLL_MS, on_poll);
+	} else {
+		b->op = core_lock_break(core, b->name, b->up_to, b->uid, on_broken, b);
+	}
+}
+
+void locks_http_break(const struct locks_port *port, struct http_request *r, struct core_name name,
+	uint64_t up_to, uint32_t uid)
+{
+	struct breaking *b = xmalloc(sizeof *b);
+
+	*b = (struct breaking){.port = *port, .request = r, .up_to = up_to, .uid = uid};
+	b->name = (struct core_name){memcpy(b->bytes, name.bytes, name.len), name.len};
+	http_wait(r, on_gone, b);
+	on_poll(&b->poll);
+}
+
+/* --- the node's port -------------------------------------------------------------------- */
+
+static void answer_status(struct http_request *r, enum status st)
+{
+	if (st == ST_OK) {
+		http_answer_json(r, 200, cJSON_CreateObject());
+	} else if (st == ST_DENIED) {
+		http_answer_error(r, 404, "ENOENT", "nobody holds it");
+	} else if (st == ST_SHUTDOWN) {
+		http_answer_error(r, 503, "ESHUTDOWN", "this node is stopping");
+	} else if (st == ST_LOST || st == ST_STALE) {
+		http_answer_error(r, 503, "EIO", "this node has just lost its session: ask again");
+	} else {
+		http_answer_error(r, 504, "ETIMEDOUT", "the cluster does not answer");
+	}
 }
 
 /* Decode one UTF-8 character below U+0100 into a byte; returns the position after it. */
@@ -104,49 +151,26 @@ static struct core_name name_of(
 	return (struct core_name){.bytes = text, .len = strlen(text)};
 }
 
-static bool token_of(const cJSON *item, uint64_t *ret_token)
+void locks_http_request(struct node *n, struct dues *dues, void (*begin)(void *ctx), void *ctx,
+	struct http_request *r)
 {
-	char *end;
-
-	*ret_token = 0;
-	if (item == NULL) {
-		return true;
-	}
-	if (!cJSON_IsString(item) || item->valuestring[0] < '0' || item->valuestring[0] > '9') {
-		return false;
-	}
-	errno = 0;
-	*ret_token = strtoull(item->valuestring, &end, 10);
-	return errno == 0 && *end == '\0' && *ret_token != 0;
-}
-
-static void on_json(struct node *n, struct http_request *r, const cJSON *root)
-{
-	const cJSON *op = cJSON_GetObjectItemCaseSensitive(root, "op");
-	const cJSON *text = cJSON_GetObjectItemCaseSensitive(root, "name");
+	const struct locks_port port = {node_core(n), dues, begin, ctx, answer_status};
+	const cJSON *body = http_post_object(r);
+	const cJSON *token = cJSON_GetObjectItemCaseSensitive(body, "token");
 	uint8_t bytes[CORE_NAME_MAX];
-	struct core_name name = name_of(n, cJSON_IsString(text) ? text->valuestring : "", bytes);
-	uint64_t token;
+	struct core_name name = name_of(n, http_json_text(body, "name"), bytes);
 
-	if (!cJSON_IsString(op) || strcmp(op->valuestring, "break") != 0) {
+	if (body == NULL) {
+		return;
+	}
+	if (strcmp(http_json_text(body, "op"), "break") != 0) {
 		http_answer_error(r, 400, "EINVAL", "'op' must be break");
 	} else if (name.len == 0 || name.len > CORE_NAME_MAX) {
 		http_answer_error(r, 400, "EINVAL", "'name' must be the name of a lock");
-	} else if (!token_of(cJSON_GetObjectItemCaseSensitive(root, "token"), &token)) {
+	} else if (token != NULL && http_json_digits(token) == 0) {
 		http_answer_error(r, 400, "EINVAL", "'token' must be a text of digits");
 	} else {
 		/* As uid 0: a client with the cluster's secret may release any lock. */
-		(void)core_lock_break(node_core(n), name, token, 0, broken, r);
-	}
-}
-
-void locks_http_request(
-	struct node *n, struct http_request *r, const char *method, const void *body, size_t len)
-{
-	cJSON *root = http_post_object(r, method, body, len);
-
-	if (root != NULL) {
-		on_json(n, r, root);
-		cJSON_Delete(root);
+		locks_http_break(&port, r, name, http_json_digits(token), 0);
 	}
 }

@@ -11,18 +11,22 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "core/daemon/io/http_json.h"
+#include "core/base/base.h"
 #include "core/daemon/io/identity.h"
 #include "core/daemon/io/listen.h"
+#include "core/daemon/io/peers/peers.h"
 
 struct change {
-	struct http_request *request;
-	struct node *node;
+	struct http_request *request; /* NULL: the client has disconnected */
+	struct core *core;
+	members_answer_fn *answer;
 };
 
-static int http_status(int error)
+static unsigned http_status(int error)
 {
 	switch (error) {
+	case 0:
+		return 200;
 	case ENOENT:
 		return 404;
 	case EEXIST:
@@ -39,11 +43,74 @@ static int http_status(int error)
 	}
 }
 
-static void add_servers(cJSON *body, const struct node *n)
+/* core_member_fn */
+static void on_changed(void *arg, int error, uint64_t id, const char *text)
 {
-	const struct raft_config *config = raft_config(node_raft(n));
-	cJSON *list = cJSON_AddArrayToObject(body, "servers");
+	struct change *c = arg;
 
+	if (c->request != NULL) {
+		c->answer(c->core, c->request, http_status(error), error, id, text);
+	}
+	free(c);
+}
+
+static void on_gone(void *arg)
+{
+	((struct change *)arg)->request = NULL;
+}
+
+static bool is_id(const cJSON *item)
+{
+	return cJSON_IsNumber(item) && identity_id_valid(item->valuedouble);
+}
+
+void members_http_change(
+	struct core *core, struct http_request *r, const cJSON *body, members_answer_fn *answer)
+{
+	static const char *const ops[] = {[CORE_MEMBER_ADD] = "add",
+		[CORE_MEMBER_PROMOTE] = "promote",
+		[CORE_MEMBER_REMOVE] = "remove",
+		[CORE_MEMBER_DEMOTE] = "demote"};
+	const char *op = http_json_text(body, "op"), *addr = http_json_text(body, "addr");
+	const cJSON *number = cJSON_GetObjectItemCaseSensitive(body, "id");
+	uint64_t id = is_id(number) ? (uint64_t)number->valuedouble : http_json_digits(number);
+	struct change *c;
+	size_t what = 0;
+
+	while (what < ARRAY_SIZE(ops) && strcmp(op, ops[what]) != 0) {
+		what++;
+	}
+	if (what == ARRAY_SIZE(ops)) {
+		answer(core, r, 400, EINVAL, 0, "'op' must be add, promote, demote or remove");
+	} else if (what == CORE_MEMBER_ADD && !identity_addr_reachable(addr)) {
+		answer(core, r, 400, EINVAL, 0,
+			"'addr' must be HOST:PORT as the other nodes reach it");
+	} else if (what != CORE_MEMBER_ADD && id == 0) {
+		answer(core, r, 400, EINVAL, 0, "'id' must be the number of a node");
+	} else {
+		c = xmalloc(sizeof *c);
+		*c = (struct change){r, core, answer};
+		http_wait(r, on_gone, c);
+		core_change_member(core, (enum core_member_change)what,
+			what == CORE_MEMBER_ADD ? 0 : id, what == CORE_MEMBER_ADD ? addr : NULL,
+			on_changed, c);
+	}
+}
+
+/* members_answer_fn of the node's port */
+static void answer_node(struct core *c, struct http_request *r, unsigned status, int error,
+	uint64_t id, const char *text)
+{
+	const struct raft_config *config = node_members(node_of_core(c));
+	cJSON *body, *list;
+
+	if (error != 0) {
+		http_answer_error(r, (int)status, strerrorname_np(error), text);
+		return;
+	}
+	body = cJSON_CreateObject();
+	(void)cJSON_AddNumberToObject(body, "id", (double)id);
+	list = cJSON_AddArrayToObject(body, "servers");
 	for (size_t i = 0; i < config->n; i++) {
 		cJSON *row = cJSON_CreateObject();
 
@@ -52,80 +119,15 @@ static void add_servers(cJSON *body, const struct node *n)
 		(void)cJSON_AddBoolToObject(row, "voter", config->servers[i].voter);
 		(void)cJSON_AddItemToArray(list, row);
 	}
+	http_answer_json(r, 200, body);
 }
 
-static void changed(void *arg, int error, uint64_t id, const char *text)
+void members_http_request(struct core *c, struct http_request *r)
 {
-	struct change *c = arg;
+	const cJSON *body = http_post_object(r);
 
-	if (error != 0) {
-		http_answer_error(c->request, http_status(error), strerrorname_np(error), text);
-	} else {
-		cJSON *body = cJSON_CreateObject();
-
-		(void)cJSON_AddNumberToObject(body, "id", (double)id);
-		add_servers(body, c->node);
-		http_answer_json(c->request, 200, body);
-	}
-	free(c);
-}
-
-static void begin(struct node *n, struct http_request *r, enum raft_change what, uint64_t id,
-	const char *addr)
-{
-	struct change *c = xcalloc(1, sizeof *c);
-
-	c->request = r;
-	c->node = n;
-	node_change_member(n, what, id, addr, changed, c);
-}
-
-static bool is_id(const cJSON *item)
-{
-	return cJSON_IsNumber(item) && identity_id_valid(item->valuedouble);
-}
-
-static void on_json(struct node *n, struct http_request *r, const cJSON *root)
-{
-	const cJSON *op = cJSON_GetObjectItemCaseSensitive(root, "op");
-	const cJSON *id = cJSON_GetObjectItemCaseSensitive(root, "id");
-	const cJSON *addr = cJSON_GetObjectItemCaseSensitive(root, "addr");
-	const char *what = cJSON_IsString(op) ? op->valuestring : "";
-	static const struct {
-		const char *op;
-		enum raft_change change;
-	} changes[] = {{"promote", RAFT_PROMOTE}, {"demote", RAFT_DEMOTE}, {"remove", RAFT_REMOVE}};
-	size_t i = 0;
-
-	if (strcmp(what, "add") == 0) {
-		if (!cJSON_IsString(addr) || !identity_addr_reachable(addr->valuestring)) {
-			http_answer_error(
-				r, 400, "EINVAL", "'addr' must be HOST:PORT as others reach it");
-			return;
-		}
-		begin(n, r, RAFT_ADD_LEARNER, 0, addr->valuestring);
-		return;
-	}
-	while (i < ARRAY_SIZE(changes) && strcmp(what, changes[i].op) != 0) {
-		i++;
-	}
-	if (i == ARRAY_SIZE(changes)) {
-		http_answer_error(r, 400, "EINVAL", "'op' must be add, promote, demote or remove");
-	} else if (!is_id(id)) {
-		http_answer_error(r, 400, "EINVAL", "'id' must be the number of a node");
-	} else {
-		begin(n, r, changes[i].change, (uint64_t)id->valuedouble, NULL);
-	}
-}
-
-void members_http_request(
-	struct node *n, struct http_request *r, const char *method, const void *body, size_t len)
-{
-	cJSON *root = http_post_object(r, method, body, len);
-
-	if (root != NULL) {
-		on_json(n, r, root);
-		cJSON_Delete(root);
+	if (body != NULL) {
+		members_http_change(c, r, body, answer_node);
 	}
 }
 

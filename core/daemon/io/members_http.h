@@ -1,15 +1,22 @@
 /*
- * members_http.h - POST /members: membership changes by HTTP.
+ * members_http.h - POST /members: membership changes by HTTP, on the node's port and in the API.
  */
 #ifndef COORDFS_IO_MEMBERS_HTTP_H
 #define COORDFS_IO_MEMBERS_HTTP_H
 
-#include "core/daemon/io/peers/peers.h"
+#include "core/daemon/io/http_json.h"
 #include "core/node/node.h"
 
-/* Answers the request exactly once, now or later. */
-void members_http_request(
-	struct node *n, struct http_request *r, const char *method, const void *body, size_t len);
+/* Spells the answer as its port does. `error` and `text` as for core_member_fn; EINVAL: the request
+ * is malformed. `status` is the HTTP status for it. */
+typedef void members_answer_fn(struct core *c, struct http_request *r, unsigned status, int error,
+	uint64_t id, const char *text);
+
+/* Makes the change that `body` asks for. Calls `answer` once, unless the client disconnects. */
+void members_http_change(
+	struct core *c, struct http_request *r, const cJSON *body, members_answer_fn *answer);
+/* The same for a request on the node's port. */
+void members_http_request(struct core *c, struct http_request *r);
 
 /* Ask the node at `through` to add `addr` to the cluster, and never to promote it by itself if it
  * is to be a `learner`; blocks. Returns the new id and the servers, including this one as a

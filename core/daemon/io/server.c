@@ -29,7 +29,7 @@
 #include "core/daemon/io/start.h"
 #include "core/daemon/io/wal/wal.h"
 
-#define HANDLES 4
+#define HANDLES 5
 /* Speed of reading messages at the start, on a slow machine: about two thirds of what was measured.
  */
 #define READ_BYTES_PER_MS (512u << 10)
@@ -98,17 +98,22 @@ static void on_up(void *ctx, uint64_t id)
 	node_peer_up(s->node, id);
 }
 
+static void on_begin(void *ctx)
+{
+	server_input(ctx);
+}
+
 /* An authenticated request other than a peer's stream. */
-static void on_request(void *ctx, struct http_request *r, const char *method, const char *path,
-	const void *body, size_t len)
+static void on_request(void *ctx, struct http_request *r)
 {
 	struct server *s = ctx;
+	const char *path = http_path(r);
 
 	server_input(s);
 	if (strcmp(path, "/members") == 0) {
-		members_http_request(s->node, r, method, body, len);
+		members_http_request(node_core(s->node), r);
 	} else if (strcmp(path, "/locks") == 0) {
-		locks_http_request(s->node, r, method, body, len);
+		locks_http_request(s->node, &s->dues, on_begin, s, r);
 	} else {
 		http_answer_error(r, 404, "ENOENT", "there is no such path");
 	}
@@ -209,6 +214,7 @@ static void start_turns(struct server *s)
 	s->after_poll.data = s;
 	s->before_poll.data = s;
 	s->more.data = s;
+	dues_init(&s->dues, s->loop);
 	s->open_handles = HANDLES;
 	(void)uv_timer_start(&s->tick, on_tick, every, every);
 	(void)uv_check_start(&s->after_poll, on_after_poll);
@@ -474,6 +480,8 @@ static void on_store_closed(void *ctx)
 	uv_close((uv_handle_t *)&s->after_poll, on_handle_closed);
 	uv_close((uv_handle_t *)&s->before_poll, on_handle_closed);
 	uv_close((uv_handle_t *)&s->more, on_handle_closed);
+	s->dues.timer.data = s;
+	dues_close(&s->dues, on_handle_closed);
 }
 
 static void on_snapshots_closed(void *ctx)

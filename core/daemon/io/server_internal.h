@@ -11,6 +11,7 @@
 
 #include <limits.h>
 
+#include "coordfs/due.h"
 #include "core/daemon/io/changes.h"
 #include "core/daemon/io/commits.h"
 #include "core/daemon/io/identity.h"
@@ -26,6 +27,7 @@ struct server {
 	uv_check_t after_poll;
 	uv_prepare_t before_poll;
 	uv_idle_t more; /* active while the node wants another turn without an input */
+	struct dues dues;
 	int open_handles;
 	bool marked; /* inputs have come since the last flush */
 	bool closing;

@@ -92,16 +92,18 @@ static inline void node_up(void *ctx, uint64_t id)
 	n->ups++;
 }
 
-static inline void node_request(void *ctx, struct http_request *r, const char *method,
-	const char *path, const void *body, size_t len)
+static inline void node_request(void *ctx, struct http_request *r)
 {
 	struct node *n = ctx;
+	size_t len;
+	const char *body = http_body(r, &len);
 
 	n->n_requests++;
 	n->request_len = len;
 	(void)snprintf(n->request_body, sizeof n->request_body, "%.*s", (int)MIN(len, 127u),
-		len > 0 ? (const char *)body : "");
-	(void)snprintf(n->request_line, sizeof n->request_line, "%s %s", method, path);
+		len > 0 ? body : "");
+	(void)snprintf(
+		n->request_line, sizeof n->request_line, "%s %s", http_method(r), http_path(r));
 	if (n->answers_later) {
 		n->request = r;
 	} else {

@@ -38,8 +38,7 @@ struct peers_events {
 	void (*up)(void *ctx, uint64_t id);
 	/* An authenticated request other than POST /peer, with its whole body (at most 1 MiB; a
 	 * larger one gets 413). Answer now or later, but not after peers_close(). */
-	void (*request)(void *ctx, struct http_request *r, const char *method, const char *path,
-		const void *body, size_t len);
+	void (*request)(void *ctx, struct http_request *r);
 	/* A new secret is in use, so peers_tls() has changed. NULL: not wanted. */
 	void (*renewed)(void *ctx);
 };

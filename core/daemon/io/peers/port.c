@@ -317,13 +317,11 @@ static bool on_begin(void *ctx, struct http_request *r)
 static void on_request(void *ctx, struct http_request *r)
 {
 	struct peers *p = ctx;
-	size_t len;
-	const char *body = http_body(r, &len);
 
 	if (p->closing) {
 		refuse(r, &stopping);
 	} else {
-		p->events.request(p->events.ctx, r, http_method(r), http_path(r), body, len);
+		p->events.request(p->events.ctx, r);
 	}
 }
 
