@@ -2,7 +2,7 @@
 # In the test suite, replay.c runs the corpus and mutations of it. To search for new failures:
 #   CC=clang meson setup build-fuzz -Dfuzz=true && ninja -C build-fuzz
 #   mkdir found && build-fuzz/tests/fuzz/fuzz_wire_frame found tests/fuzz/corpus/wire_frame
-fuzz_targets = ['wire_frame', 'command', 'request_body', 'redis_text', 'client_token']
+fuzz_targets = ['wire_frame', 'command', 'request_body', 'redis_text', 'client_token', 'channel']
 fuzz_deps = core_deps + api_reader_deps + io_reader_deps
 
 if get_option('fuzz')
@@ -11,7 +11,7 @@ if get_option('fuzz')
   endif
   fuzz_flags = ['-fsanitize=address,undefined', '-fno-sanitize-recover=undefined']
   # Build the code under test again, with coverage for libFuzzer.
-  lib_fuzzed = static_library('fuzzed', core_sources, api_readers, io_readers, wire_pb,
+  lib_fuzzed = static_library('fuzzed', core_sources, api_readers, io_readers, wire_pb, hello_pb,
     include_directories: inc, dependencies: fuzz_deps,
     c_args: fuzz_flags + ['-fsanitize=fuzzer-no-link', '-w'])
   foreach t : fuzz_targets

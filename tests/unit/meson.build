@@ -85,6 +85,7 @@ unit_tests = [
   ['io/identity', 'io'],
   ['io/kept', 'io'],
   ['io/listen', 'io'],
+  ['io/clients', 'io'],
   ['io/invite', 'io'],
   ['io/peers', 'io'],
   ['io/peers_http', 'io'],

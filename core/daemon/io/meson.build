@@ -19,6 +19,7 @@ hello_pb = custom_target('hello.pb-c',
   output: ['hello.pb-c.c', 'hello.pb-c.h'],
   command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@/channel', '--c_out=@OUTDIR@', '@INPUT@'])
 dep_hello = declare_dependency(sources: hello_pb[1])
+io_reader_deps += dep_hello
 # Generated code is compiled apart, without our warnings.
 lib_hello = static_library('hello', hello_pb, dependencies: dep_protobuf, c_args: ['-w'])
 lib_io = static_library('io', io_sources, io_readers, hello_pb[1], link_whole: lib_hello,

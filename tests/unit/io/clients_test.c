@@ -1,0 +1,491 @@
+/*
+ * clients_test.c - client mounts and their servers: proofs, failover, and limits.
+ */
+#include "peers_fixture.h"
+
+#include <signal.h>
+
+#include "core/daemon/io/clients/clients.h"
+#include "core/daemon/io/clients/servers.h"
+#include "core/daemon/io/clients/uplink.h"
+#include "core/daemon/io/listen.h"
+
+struct server {
+	struct node *node;
+	struct clients *clients;
+	struct core_token record;
+	bool revoked;
+	bool cut_off; /* from the cluster */
+	size_t ups, downs, frames;
+	uint64_t last_id;
+};
+
+struct client {
+	struct node log; /* only its trace is used */
+	struct uplink *uplink;
+	uint64_t id;
+	uint64_t server; /* 0: none */
+	size_t ups, frames;
+	char refusal[512];
+};
+
+static struct world {
+	struct fixture *f;
+	struct server servers[NODES + 1];
+	struct client clients[2];
+	struct client_token token;
+	struct core_token record;
+	char dir[64];
+} w;
+
+static const struct clients_limits roomy = {100, 64u << 20, 512u << 20};
+
+/* --- servers ----------------------------------------------------------------------------- */
+
+static const struct token_keys *server_keys(void *ctx, uint64_t token)
+{
+	struct server *s = ctx;
+
+	return token == s->record.id && !s->revoked ? &s->record.keys : NULL;
+}
+
+static bool server_is_current(void *ctx)
+{
+	return !((struct server *)ctx)->cut_off;
+}
+
+static void server_up(void *ctx, uint64_t id)
+{
+	((struct server *)ctx)->ups++;
+	((struct server *)ctx)->last_id = id;
+}
+
+static void server_frame(void *ctx, uint64_t id, const void *body, size_t len)
+{
+	((struct server *)ctx)->frames++;
+	((struct server *)ctx)->last_id = id;
+}
+
+static void server_down(void *ctx, uint64_t id)
+{
+	((struct server *)ctx)->downs++;
+}
+
+static struct server *serve(uint64_t id, const struct clients_limits *limits)
+{
+	struct server *s = &w.servers[id];
+	struct node *n = &w.f->nodes[id];
+	const struct peers_events events = node_events(n);
+	struct peers_options o = {.id = id,
+		.listen = n->addr,
+		.secret = SECRET,
+		.trace = {.emit = node_traced, .ctx = n, .max = TRACE_DEBUG}};
+	char err[256];
+
+	*s = (struct server){.node = n, .record = w.record};
+	o.clients = s->clients = clients_new(&w.f->loop, id, limits,
+		&(struct clients_events){
+			s, server_keys, server_is_current, server_up, server_frame, server_down},
+		&o.trace);
+	assert_int_equal(peers_open(&w.f->loop, &o, &events, &n->peers, err, sizeof err), 0);
+	return s;
+}
+
+static void halt(struct server *s)
+{
+	clients_close(TAKE(s->clients));
+	stop(s->node);
+}
+
+/* --- clients ----------------------------------------------------------------------------- */
+
+static void client_up(void *ctx, uint64_t server)
+{
+	struct client *c = ctx;
+
+	assert_int_equal(c->server, 0);
+	c->server = server;
+	c->ups++;
+}
+
+static void client_frame(void *ctx, const void *body, size_t len)
+{
+	((struct client *)ctx)->frames++;
+}
+
+static void client_down(void *ctx)
+{
+	assert_int_not_equal(((struct client *)ctx)->server, 0);
+	((struct client *)ctx)->server = 0;
+}
+
+static void client_refused(void *ctx, const char *text)
+{
+	struct client *c = ctx;
+
+	(void)snprintf(c->refusal, sizeof c->refusal, "%s", text);
+}
+
+/* Starts client `i`, which is told of node 1 only. */
+static struct client *dial(uint8_t i)
+{
+	struct client *c = &w.clients[i];
+	const struct uplink_options o = {.dir = w.dir,
+		.servers = w.f->nodes[1].addr,
+		.token = w.token,
+		.key = {i},
+		.trace = {.emit = node_traced, .ctx = &c->log, .max = TRACE_INFO}};
+
+	memset(c, 0, sizeof *c);
+	c->id = greeting_number(o.key);
+	c->uplink = uplink_new(&w.f->loop, &o,
+		&(struct uplink_events){c, client_up, client_frame, client_down, client_refused});
+	return c;
+}
+
+/* A client that has sent its Hello, which `spoil` may change, and reads only when it is told to.
+ * Returns the status of the answer. */
+static unsigned raw_client(struct raw *r, uint8_t key, void (*spoil)(struct greeting *g))
+{
+	static const char label[] = "EXPORTER-coordfs-channel";
+	uint8_t binding[GREETING_BINDING_BYTES];
+	struct greeting g;
+
+	raw_tls(r, &w.f->nodes[1], NULL, "coordfs/1");
+	assert_int_equal(gnutls_prf_rfc5705(r->tls, sizeof label - 1, label, 0, NULL,
+				 sizeof binding, (char *)binding),
+		0);
+	greeting_make(&g, &w.token, (const uint8_t[TOKEN_KEY_BYTES]){key}, binding);
+	if (spoil != NULL) {
+		spoil(&g);
+	}
+	return raw_greet(r, &g.hello);
+}
+
+static void make_token(uint8_t fill, struct client_token *ret_token, struct core_token *ret_record)
+{
+	uint8_t random[CLIENT_TOKEN_RANDOM_BYTES];
+	char text[CLIENT_TOKEN_CHARS + 1];
+
+	memset(random, fill, sizeof random);
+	client_token_make(random, text, ret_record);
+	assert_null(client_token_parse(text, ret_token));
+}
+
+static int world_setup(void **state)
+{
+	const char *tmp = getenv("TMPDIR");
+
+	memset(&w, 0, sizeof w);
+	(void)setup(state);
+	w.f = *state;
+	make_token(1, &w.token, &w.record);
+	(void)snprintf(w.dir, sizeof w.dir, "%s/clients.XXXXXX",
+		tmp != NULL && strlen(tmp) < 40 ? tmp : "/tmp");
+	assert_non_null(mkdtemp(w.dir));
+	return 0;
+}
+
+static int world_teardown(void **state)
+{
+	char path[128];
+
+	for (size_t i = 0; i < ARRAY_SIZE(w.clients); i++) {
+		uplink_close(w.clients[i].uplink);
+	}
+	for (size_t i = 1; i <= NODES; i++) {
+		if (w.servers[i].clients != NULL) {
+			halt(&w.servers[i]);
+		}
+	}
+	(void)snprintf(path, sizeof path, "%s/servers", w.dir);
+	(void)unlink(path); /* most tests make none */
+	assert_int_equal(rmdir(w.dir), 0);
+	return teardown(state);
+}
+
+/* --- frames and failover ----------------------------------------------------------------- */
+
+static void frames_go_both_ways_under_the_number_of_the_client(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct client *a = dial(0), *b = dial(1);
+
+	AWAIT(w.f, a->server == 1 && b->server == 1);
+	assert_int_not_equal(a->id, b->id);
+	assert_in_range(a->id, UINT64_C(1) << 32, (UINT64_C(1) << 53) - 1);
+	uplink_send(a->uplink, "\1\0\0\0x", 5);
+	uplink_flush(a->uplink);
+	AWAIT(w.f, s->frames == 1);
+	assert_int_equal(s->last_id, a->id);
+	clients_send(s->clients, b->id, "\1\0\0\0x", 5);
+	clients_send(s->clients, b->id, "\1\0\0\0x", 5);
+	assert_int_equal(clients_queued(s->clients, b->id), 10);
+	clients_flush(s->clients);
+	AWAIT(w.f, b->frames == 2);
+	assert_int_equal(a->frames, 0);
+	assert_int_equal(s->node->frames[1] + s->node->ups, 0); /* it is no peer */
+}
+
+static void a_client_goes_on_with_a_server_that_it_has_learned_of(void **state)
+{
+	struct server *first = serve(1, &roomy), *second = serve(2, &roomy);
+	struct client *c = dial(0);
+	struct raft_server member = {.id = 2};
+
+	AWAIT(w.f, c->server == 1);
+	(void)snprintf(member.addr, sizeof member.addr, "%s", second->node->addr);
+	uplink_set_servers(c->uplink, &(struct raft_config){.servers = &member, .n = 1});
+	uplink_leave(c->uplink, "it is behind");
+	assert_int_equal(c->server, 1); /* `down` comes from the loop */
+	AWAIT(w.f, c->ups == 2 && first->downs == 1);
+	assert_int_equal(c->server, 2);
+	halt(first);
+	uplink_close(c->uplink);
+	c = dial(0); /* the next process */
+	AWAIT(w.f, c->server == 2);
+}
+
+static void a_client_gives_up_a_server_that_does_not_answer(void **state)
+{
+	char err[256];
+	int mute = listen_open(w.f->nodes[1].addr, err, sizeof err);
+	struct client *c = dial(0);
+
+	AWAIT(w.f, traced(&c->log, "it does not answer") == 1);
+	assert_int_equal(close(mute), 0);
+	(void)serve(1, &roomy);
+	AWAIT(w.f, c->server == 1);
+}
+
+static void a_new_channel_of_a_client_replaces_its_old_one(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct raw older, newer;
+
+	assert_int_equal(raw_client(&older, 0, NULL), 200);
+	assert_int_equal(raw_client(&newer, 0, NULL), 200);
+	assert_int_equal(s->ups, 2);
+	assert_int_equal(s->downs, 1);
+	AWAIT_POLLING(w.f, raw_hung_up(&older));
+	raw_close(&older);
+	raw_close(&newer);
+}
+
+/* --- proofs ------------------------------------------------------------------------------ */
+
+static void spoil_token_proof(struct greeting *g)
+{
+	g->token_proof[0] ^= 1;
+}
+
+/* As if the client had seen the public key of another one. */
+static void spoil_key(struct greeting *g)
+{
+	struct greeting other;
+
+	greeting_make(&other, &w.token, (const uint8_t[TOKEN_KEY_BYTES]){9},
+		(const uint8_t[GREETING_BINDING_BYTES]){0});
+	memcpy(g->key, other.key, sizeof g->key);
+}
+
+/* As if the Hello were copied from another connection. */
+static void spoil_session(struct greeting *g)
+{
+	greeting_make(g, &w.token, (const uint8_t[TOKEN_KEY_BYTES]){0},
+		(const uint8_t[GREETING_BINDING_BYTES]){0});
+}
+
+static void a_wrong_proof_is_refused(void **state)
+{
+	void (*const spoilers[])(struct greeting *) = {spoil_token_proof, spoil_key, spoil_session};
+	struct server *s = serve(1, &roomy);
+	struct raw r;
+
+	for (size_t i = 0; i < ARRAY_SIZE(spoilers); i++) {
+		assert_int_equal(raw_client(&r, 0, spoilers[i]), 403);
+		AWAIT_POLLING(w.f, raw_hung_up(&r));
+		raw_close(&r);
+	}
+	assert_int_equal(s->ups, 0);
+}
+
+static void a_server_must_prove_that_it_knows_the_token(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct client *c = dial(0);
+
+	s->record.keys.own[0] ^= 1;
+	AWAIT(w.f, traced(&c->log, "no server of the cluster that has made the token") >= 1);
+	assert_int_equal(c->ups, 0);
+}
+
+static void a_revoked_token_ends_the_channel_with_a_line_on_both_sides(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct client *c = dial(0);
+
+	AWAIT(w.f, c->server == 1);
+	s->revoked = true;
+	AWAIT(w.f, s->downs == 1 && traced(&c->log, "server.not_reached") == 1);
+	assert_int_equal(traced(s->node, "token is revoked or expired"), 1);
+	assert_int_equal(traced(&c->log, "token is revoked or expired"), 1);
+	assert_string_equal(c->refusal, ""); /* it was admitted once, and keeps trying */
+}
+
+static void only_a_server_with_contact_says_that_a_token_is_unknown(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct client *c = dial(0);
+
+	s->revoked = s->cut_off = true;
+	AWAIT(w.f, traced(&c->log, "server.not_reached") == 1);
+	assert_int_equal(traced(&c->log, "the token is"), 0);
+	s->cut_off = false;
+	AWAIT(w.f, c->refusal[0] != '\0');
+	assert_non_null(strstr(c->refusal, "coordctl token --client"));
+}
+
+/* --- limits ------------------------------------------------------------------------------ */
+
+static void a_server_takes_only_so_many_clients(void **state)
+{
+	struct server *s = serve(1, &(struct clients_limits){1, 1u << 20, 1u << 20});
+	struct client *c;
+	struct raw r;
+
+	assert_int_equal(raw_client(&r, 7, NULL), 200);
+	c = dial(0);
+	AWAIT(w.f, traced(&c->log, "as many clients as it takes") >= 1);
+	assert_true(traced(s->node, "as many clients as it takes") >= 1);
+	raw_close(&r);
+	AWAIT(w.f, c->server == 1);
+}
+
+static void frames_are_small_before_the_token_and_limited_after_it(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct client *c = dial(0);
+	struct raw r;
+	uint64_t since;
+
+	raw_tls(&r, s->node, NULL, "coordfs/1");
+	since = uv_now(&w.f->loop);
+	raw_send(&r, "\0\20\0\0", 4); /* 4 KiB */
+	AWAIT_POLLING(w.f, raw_hung_up(&r));
+	assert_in_range(uv_now(&w.f->loop) - since, 0, 9000); /* not for its slowness */
+	raw_close(&r);
+	AWAIT(w.f, c->server == 1);
+	uplink_send(c->uplink, "\0\0\100\0", 4); /* 4 MiB */
+	uplink_flush(c->uplink);
+	AWAIT(w.f, traced(&c->log, "the length of a frame is out of range") == 1);
+	assert_int_equal(traced(s->node, "client.cut_off"), 1);
+}
+
+/* Sends 20 MB, more than the kernel takes, to a client that does not read. */
+static void stuff(const struct clients_limits *limits, const char *reason)
+{
+	static uint8_t frame[4 + (1 << 16)] = {0, 0, 1, 0, 'x'};
+	struct server *s = serve(1, limits);
+	struct client *other = dial(0);
+	struct raw r;
+
+	AWAIT(w.f, other->server == 1);
+	assert_int_equal(raw_client(&r, 7, NULL), 200);
+	for (int i = 0; i < 320; i++) {
+		clients_send(s->clients, s->last_id, frame, sizeof frame);
+		clients_flush(s->clients);
+	}
+	assert_int_equal(s->downs, 0); /* it comes from the loop */
+	AWAIT(w.f, s->downs == 1);
+	assert_int_equal(traced(s->node, reason), 1);
+	assert_int_equal(other->ups, 1);
+	raw_close(&r);
+}
+
+static void a_client_for_which_too_much_waits_is_cut_off(void **state)
+{
+	stuff(&(struct clients_limits){100, 1u << 20, 512u << 20}, "too many bytes wait for it");
+}
+
+static void a_client_that_does_not_read_is_cut_off(void **state)
+{
+	stuff(&roomy, "client.cut_off");
+}
+
+static void all_clients_together_have_a_limit(void **state)
+{
+	struct server *s = serve(1, &(struct clients_limits){100, 1u << 20, 10000});
+	struct client *other = dial(0);
+	static uint8_t part[12000] = {0, 0, 1, 0}; /* of a frame of 64 KiB */
+	struct raw r;
+
+	AWAIT(w.f, other->server == 1);
+	assert_int_equal(raw_client(&r, 7, NULL), 200);
+	raw_send(&r, part, sizeof part);
+	AWAIT(w.f, s->downs == 1);
+	assert_int_equal(traced(s->node, "the server's buffers are full"), 1);
+	assert_int_equal(other->ups, 1);
+	raw_close(&r);
+}
+
+static void the_oldest_channel_without_a_hello_makes_room(void **state)
+{
+	enum {
+		STRANGERS = 257
+	};
+	struct raw *r = xcalloc(STRANGERS, sizeof *r);
+	struct server *s = serve(1, &roomy);
+	uint64_t since = uv_now(&w.f->loop);
+	struct client *c;
+
+	for (size_t i = 0; i < STRANGERS; i++) {
+		raw_tls(&r[i], s->node, NULL, "coordfs/1");
+	}
+	AWAIT_POLLING(w.f, raw_hung_up(&r[0]));
+	assert_true(
+		!raw_hung_up(&r[1]) || uv_now(&w.f->loop) - since >= 10000); /* its time limit */
+	c = dial(0);
+	AWAIT(w.f, c->server == 1);
+	for (size_t i = 0; i < STRANGERS; i++) {
+		raw_close(&r[i]);
+	}
+	free(r);
+}
+
+static void lists_of_servers_are_checked(void **state)
+{
+	static const char *const wrong[] = {
+		"", ",", "a,", "a,,b", "a:", "a:0", "a:70000", "::1", "0.0.0.0", "a b"};
+
+	assert_true(servers_valid("a,b:7000,10.0.0.1,[::1],[::1]:7000"));
+	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
+		assert_false(servers_valid(wrong[i]));
+	}
+}
+
+#define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		IN_WORLD(frames_go_both_ways_under_the_number_of_the_client),
+		IN_WORLD(a_client_goes_on_with_a_server_that_it_has_learned_of),
+		IN_WORLD(a_client_gives_up_a_server_that_does_not_answer),
+		IN_WORLD(a_new_channel_of_a_client_replaces_its_old_one),
+		IN_WORLD(a_wrong_proof_is_refused),
+		IN_WORLD(a_server_must_prove_that_it_knows_the_token),
+		IN_WORLD(a_revoked_token_ends_the_channel_with_a_line_on_both_sides),
+		IN_WORLD(only_a_server_with_contact_says_that_a_token_is_unknown),
+		IN_WORLD(a_server_takes_only_so_many_clients),
+		IN_WORLD(frames_are_small_before_the_token_and_limited_after_it),
+		IN_WORLD(a_client_for_which_too_much_waits_is_cut_off),
+		IN_WORLD(a_client_that_does_not_read_is_cut_off),
+		IN_WORLD(all_clients_together_have_a_limit),
+		IN_WORLD(the_oldest_channel_without_a_hello_makes_room),
+		cmocka_unit_test(lists_of_servers_are_checked),
+	};
+
+	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
