@@ -18,9 +18,10 @@
 #define ADMIT_MS 10000
 #define DELAY_MS 1000 /* see channel_delay() */
 
+/* Stalls are counted in checks, not in time: this process may have stood still itself. */
 #define CHECK_MS 100
-#define ACK_STALL_MS 800    /* unacknowledged bytes and no ack for so long: the network is cut */
-#define WRITE_STALL_MS 2000 /* the kernel accepts no more bytes: the other side does not read */
+#define ACK_STALL_CHECKS 8    /* unacknowledged bytes and no ack: the network is cut */
+#define WRITE_STALL_CHECKS 20 /* the kernel accepts no more bytes: the other side does not read */
 
 #define STRANGER_FRAME_BYTES 4096u
 #define READ_BYTES (64u << 10) /* in one wake-up, so that other handles get their turn */
@@ -91,7 +92,7 @@ static void connected(struct channel *c)
 		(void)uv_ip_name((struct sockaddr *)&addr, c->addr, sizeof c->addr); /* it fits */
 	}
 	c->state = CHANNEL_HANDSHAKE;
-	c->since_ms = c->acked_ms = c->wrote_ms = now_ms(c);
+	c->since_ms = now_ms(c);
 	poll_for(c, UV_READABLE);
 	session_begin(c);
 }
@@ -190,7 +191,6 @@ void channel_flush(struct channel *c)
 		return;
 	}
 	if (!uv_is_active((uv_handle_t *)&c->timer)) {
-		c->acked_ms = c->wrote_ms = now_ms(c);
 		check_every(c, CHECK_MS);
 	}
 	for (int i = 0; i < FLUSH_WRITES_MAX && channel_queued(c) > 0; i++) {
@@ -208,7 +208,7 @@ void channel_flush(struct channel *c)
 			break;
 		}
 		fifo_drop(&c->cipher, (size_t)n);
-		c->wrote_ms = now_ms(c);
+		c->n_unwritten = 0;
 	}
 	poll_for(c, channel_queued(c) > 0 ? UV_READABLE | UV_WRITABLE : UV_READABLE);
 }
@@ -246,25 +246,20 @@ static void check_connection(struct channel *c)
 {
 	struct tcp_info tcp = {0};
 	socklen_t len = sizeof tcp;
-	uint64_t now = now_ms(c);
 	bool acked;
 
-	channel_flush(c); /* this process may have stood still */
 	(void)getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &tcp, &len); /* cannot fail */
 	acked = tcp.tcpi_last_ack_recv < CHECK_MS;
 	/* A full receive window does not count here: it leaves nothing unacknowledged. */
-	if (tcp.tcpi_unacked == 0 || acked) {
-		c->acked_ms = now;
-	}
+	c->n_unacked = tcp.tcpi_unacked == 0 || acked ? 0 : c->n_unacked + 1;
 	/* On a slow network, the kernel's buffer can take long to have room again. */
-	if (channel_queued(c) == 0 || (tcp.tcpi_unacked > 0 && acked)) {
-		c->wrote_ms = now;
-	}
-	if (now - c->acked_ms >= ACK_STALL_MS) {
+	c->n_unwritten =
+		channel_queued(c) == 0 || (tcp.tcpi_unacked > 0 && acked) ? 0 : c->n_unwritten + 1;
+	if (c->n_unacked >= ACK_STALL_CHECKS) {
 		channel_end(c, PEER_TIMED_OUT, "what was sent is not acknowledged");
-	} else if (now - c->wrote_ms >= WRITE_STALL_MS) {
+	} else if (c->n_unwritten >= WRITE_STALL_CHECKS) {
 		channel_end(c, PEER_MUTE, "it does not read");
-	} else if (!c->admitted && now - c->since_ms >= ADMIT_MS) {
+	} else if (!c->admitted && now_ms(c) - c->since_ms >= ADMIT_MS) {
 		channel_end(c, PEER_MUTE, "it does not answer");
 	} else if (c->admitted && tcp.tcpi_unacked == 0 && channel_queued(c) == 0) {
 		(void)uv_timer_stop(&c->timer); /* cannot fail */

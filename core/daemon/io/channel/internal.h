@@ -28,10 +28,10 @@ struct channel {
 	const struct channel_events *events;
 	void *ctx;
 	bool admitted;
-	uv_timer_t timer;  /* stands still while an admitted channel has nothing under way */
-	uint64_t since_ms; /* when the lookup, the attempt to connect, or the connection began */
-	uint64_t acked_ms; /* the last check that found all bytes acknowledged, or a recent ack */
-	uint64_t wrote_ms; /* when the kernel last took bytes, or none were waiting */
+	uv_timer_t timer;     /* stands still while an admitted channel has nothing under way */
+	uint64_t since_ms;    /* when the lookup, the attempt to connect, or the connection began */
+	unsigned n_unacked;   /* checks in a row that found bytes without an ack */
+	unsigned n_unwritten; /* checks since the kernel last took any of the waiting bytes */
 
 	struct resolver *resolver; /* one reference; NULL: the other side has dialled */
 	size_t n_tried;            /* of its addresses */

@@ -25,6 +25,8 @@
 #define FORWARD_AFTER_MS 400u
 /* The peer may be down, and each attempt costs the third node a handshake. */
 #define FORWARD_PAUSE_MAX_MS 5000u
+/* A third node that hangs must not hold up the direct attempts. */
+#define FORWARD_ATTEMPT_MS 1500u
 /* TCP does not notice that the third node hangs. Nodes send a Contact every 2 s. */
 #define FORWARD_SILENT_MS 5000u
 #define DROP_WARN_EVERY_MS 1000u
@@ -241,6 +243,7 @@ static void on_dial_ended(void *ctx, struct channel *c, enum peer_fault fault, c
 		o->forward_ms =
 			now_ms(o) + MIN((now_ms(o) - o->since_ms) / 4, FORWARD_PAUSE_MAX_MS);
 		dial(o, via);
+		peer_wake(o, FORWARD_ATTEMPT_MS);
 	} else {
 		pause_and_dial(o);
 	}
@@ -303,6 +306,9 @@ static void on_timer(uv_timer_t *timer)
 {
 	struct peer *o = timer->data;
 
+	if (o->dial_via != 0) {
+		dial_close(o);
+	}
 	if (o->channel != NULL && o->via != 0 && now_ms(o) - o->heard_ms >= FORWARD_SILENT_MS) {
 		on_ended(o, o->channel, PEER_MUTE, "nothing is forwarded");
 	} else if (o->resolver == NULL && o->channel == NULL && o->one_way == NULL) {
