@@ -11,7 +11,8 @@ static const struct command commands[] = {
 		"  --ttl TIME              how long others can join with the token (30m)\n",
 		ctl_init, true},
 	{"join", "[OPTION...] HOST[:PORT] TOKEN",
-		"make this machine a node of the cluster that has made the token",
+		"make this machine a node or a client of the cluster that has made the token",
+		"  --client                a client, as workers should be; HOST may be a list\n"
 		"  --address HOST[:PORT]   where other machines reach this one\n"
 		"  --learner               the node has no vote\n",
 		ctl_join, true},
@@ -26,6 +27,8 @@ static const struct command commands[] = {
 		ctl_status, false},
 	{"members", "[list | add HOST:PORT | promote NODE | demote NODE | remove NODE]",
 		"the nodes of the cluster", NULL, ctl_members, false},
+	{"clients", "[PATTERN]", "the client mounts, or those whose host name matches", NULL,
+		ctl_clients, false},
 	{"restart", "",
 		"replace the node's coordd by the installed one; the mount and its locks stay",
 		NULL, ctl_restart, false},

@@ -49,9 +49,9 @@ _coordctl() {
 		esac
 	done
 	case $command:$verb in
-	:) words="init join token status members restart events lock queue watch backup ca restore --socket --url --ca --token-file --json --help --version" ;;
+	:) words="init join token status members clients restart events lock queue watch backup ca restore --socket --url --ca --token-file --json --help --version" ;;
 	init:*) words="--address --ttl" ;;
-	join:*) words="--address --learner" ;;
+	join:*) words="--client --address --learner" ;;
 	token:) words="--client --name --ttl --secret-file list revoke" ;;
 	token:*) words="--client --name --ttl --secret-file" ;;
 	members:) words="list add promote demote remove" ;;

@@ -67,6 +67,11 @@ void ctl_no_arguments(int argc, char **argv);
 double ctl_number(const cJSON *of, const char *field);
 const char *ctl_text(const cJSON *of, const char *field);
 bool ctl_is(const cJSON *of, const char *field);
+/* Is this number of a machine that of a client mount? */
+static inline bool ctl_is_client(double node)
+{
+	return node > UINT32_MAX;
+}
 /* Say so on standard error if the report has a larger "total" than its list `field` has rows. */
 void ctl_tell_cut(const cJSON *report, const char *field);
 
@@ -78,6 +83,7 @@ int ctl_join(const struct ctl *ctl, int argc, char **argv);
 int ctl_token(const struct ctl *ctl, int argc, char **argv);
 int ctl_status(const struct ctl *ctl, int argc, char **argv);
 int ctl_members(const struct ctl *ctl, int argc, char **argv);
+int ctl_clients(const struct ctl *ctl, int argc, char **argv);
 int ctl_restart(const struct ctl *ctl, int argc, char **argv);
 int ctl_events(const struct ctl *ctl, int argc, char **argv);
 int ctl_lock_list(const struct ctl *ctl, int argc, char **argv);

@@ -5,12 +5,14 @@
 
 #include <getopt.h>
 #include <stdio.h>
+#include <sys/utsname.h>
 
 #include "ctl/ctl.h"
 #include "ctl/slots.h"
 #include "ctl/table.h"
 
-#define HOLDER_MAX 512 /* bytes of a holder's description; arbitrary */
+#define HOLDER_MAX 512  /* bytes of a holder's description; arbitrary */
+#define MACHINE_MAX 128 /* the same of its machine */
 
 /* Can the text stand between others without looking like several of them? */
 static bool is_one(const char *text)
@@ -21,9 +23,22 @@ static bool is_one(const char *text)
 	       strstr(text, "  ") == NULL;
 }
 
-/* Describe a holder: "node 2, tar 4711". */
-static void describe(const cJSON *holder, char ret_text[HOLDER_MAX])
+/* Describe a machine: "node 2" or "client"; with a host, "node 2 (n2)" or "client (worker7)". */
+static void describe_machine(double node, const char *host, char ret_text[MACHINE_MAX])
 {
+	CLEANUP(freep) char *shown = table_name(host);
+	const int len = ctl_is_client(node) ? snprintf(ret_text, MACHINE_MAX, "client")
+					    : snprintf(ret_text, MACHINE_MAX, "node %.0f", node);
+
+	if (host[0] != '\0' && len < MACHINE_MAX) {
+		(void)snprintf(ret_text + len, (size_t)(MACHINE_MAX - len), " (%s)", shown);
+	}
+}
+
+/* Describe a holder: "node 2, tar 4711". `host`: shown with the machine, unless it is empty. */
+static void describe(const cJSON *holder, const char *host, char ret_text[HOLDER_MAX])
+{
+	char machine[MACHINE_MAX];
 	CLEANUP(freep) char *command = xstrdup(ctl_text(holder, "command"));
 	CLEANUP(freep) char *shown = NULL;
 	const double pid = ctl_number(holder, "pid");
@@ -35,8 +50,8 @@ static void describe(const cJSON *holder, char ret_text[HOLDER_MAX])
 		command[len - RANDOM_DIGITS - 1] = '\0';
 	}
 	shown = table_text(command, is_one(command));
-	len = (size_t)snprintf(
-		ret_text, HOLDER_MAX, "node %.0f, %s", ctl_number(holder, "node"), shown);
+	describe_machine(ctl_number(holder, "node"), host, machine);
+	len = (size_t)snprintf(ret_text, HOLDER_MAX, "%s, %s", machine, shown);
 	if (pid != 0 && len < HOLDER_MAX) { /* a client has it in its name */
 		(void)snprintf(ret_text + len, HOLDER_MAX - len, " %.0f", pid);
 	}
@@ -66,12 +81,15 @@ void holders_tell(const struct answer *report, const char *lock)
 {
 	const cJSON *holder = cJSON_GetArrayItem(list_of(find(report->json, lock), "holders"), 0);
 	CLEANUP(freep) char *name = table_name(lock);
+	const char *host = ctl_text(holder, "host");
 	char who[HOLDER_MAX], since[32];
+	struct utsname here;
 
 	if (holder == NULL) {
 		(void)fprintf(stderr, "coordctl: %s is held\n", name);
 	} else {
-		describe(holder, who);
+		describe(holder, uname(&here) == 0 && strcmp(here.nodename, host) == 0 ? "" : host,
+			who);
 		(void)fprintf(stderr, "coordctl: %s is held by %s, since %s\n", name, who,
 			table_time(ctl_number(holder, "since"), since));
 	}
@@ -90,6 +108,12 @@ bool holders_none(const struct answer *report, const char *lock)
 
 /* --- lock list ------------------------------------------------------------------------- */
 
+/* Nodes of an older release tell no host names. */
+static void add_host(struct table *t, const char *host)
+{
+	table_add_text(t, host[0] != '\0' ? host : "?");
+}
+
 static void add_lock(struct table *t, const cJSON *lock)
 {
 	const cJSON *holder = cJSON_GetArrayItem(list_of(lock, "holders"), 0);
@@ -98,8 +122,9 @@ static void add_lock(struct table *t, const cJSON *lock)
 	struct slot slot;
 
 	if (holder != NULL) {
-		describe(holder, who);
+		describe(holder, "", who);
 		table_add(t, "%s", table_time(ctl_number(holder, "since"), since));
+		add_host(t, ctl_text(holder, "host"));
 		if (holders > 1) {
 			table_add(t, "%.0f, such as %s", holders, who);
 		} else if (slot_read(lock, &slot)) {
@@ -109,8 +134,11 @@ static void add_lock(struct table *t, const cJSON *lock)
 		}
 	} else if (ctl_number(lock, "delegate") != 0) { /* only that node knows more */
 		table_add(t, "?");
-		table_add(t, "node %.0f", ctl_number(lock, "delegate"));
+		add_host(t, ctl_text(lock, "delegate_host"));
+		describe_machine(ctl_number(lock, "delegate"), "", who);
+		table_add(t, "%s", who);
 	} else {
+		table_add(t, "-");
 		table_add(t, "-");
 		table_add(t, "free");
 	}
@@ -120,7 +148,7 @@ static void add_lock(struct table *t, const cJSON *lock)
 
 int ctl_lock_list(const struct ctl *ctl, int argc, char **argv)
 {
-	static const char *const titles[] = {"SINCE", "HELD BY", "WAITING", "LOCK"};
+	static const char *const titles[] = {"SINCE", "HOST", "HELD BY", "WAITING", "LOCK"};
 	struct client *c = client_new(ctl->socket);
 	struct table t = {.columns = ARRAY_SIZE(titles)};
 	struct answer a;

@@ -44,19 +44,21 @@ static void print_nodes(const cJSON *nodes, uint64_t leader)
 	const cJSON *const list = cJSON_GetObjectItemCaseSensitive(nodes, "nodes");
 	const cJSON *node;
 
-	(void)printf("%4s  %-11s %-8s %s\n", "NODE", "STATE", "ROLE", "ADDRESS");
+	(void)printf("%4s  %-11s %-8s %-21s %s\n", "NODE", "STATE", "ROLE", "ADDRESS", "HOST");
 	cJSON_ArrayForEach(node, list)
 	{
 		const uint64_t id = (uint64_t)ctl_number(node, "id");
+		CLEANUP(freep) char *host = table_name(ctl_text(node, "host"));
 
-		(void)printf("%4" PRIu64 "  %-11s %-8s %s%s\n", id,
+		(void)printf("%4" PRIu64 "  %-11s %-8s %-21s %s%s\n", id,
 			!ctl_is(node, "live") ? "dead"
 			: is_cut_off(node)    ? "unreachable"
 					      : "live",
 			id == leader            ? "leader"
 			: ctl_is(node, "voter") ? "voter"
 						: "learner",
-			ctl_text(node, "addr"), ctl_is(node, "self") ? "  (asked)" : "");
+			ctl_text(node, "addr"), cJSON_HasObjectItem(node, "host") ? host : "-",
+			ctl_is(node, "self") ? "  (asked)" : "");
 	}
 }
 
@@ -94,9 +96,14 @@ static void print_status(const struct answer *a)
 {
 	const cJSON *raft = a[RAFT].json;
 	const double leader = ctl_number(raft, "leader");
+	const double clients = ctl_number(a[NODES].json, "clients");
 
 	print_problems(a[PROBLEMS].json);
 	print_nodes(a[NODES].json, (uint64_t)leader);
+	if (clients > 0) {
+		(void)printf("%.0f %s: 'coordctl clients [PATTERN]' has the names\n", clients,
+			clients == 1 ? "client" : "clients");
+	}
 	(void)printf("\nterm %.0f, log %.0f committed, %.0f applied here\n",
 		ctl_number(raft, "term"), ctl_number(raft, "commit"), ctl_number(raft, "applied"));
 	(void)printf("%.0f locks, %.0f queues, %.0f values, %.1f MiB of messages and values\n",

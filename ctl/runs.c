@@ -59,7 +59,9 @@ static void add_row(struct table *t, const cJSON *run)
 	char began[32];
 
 	table_add(t, "%s", table_time(ctl_number(run, "began"), began));
-	if (ctl_number(run, "node") != 0) {
+	if (ctl_is_client(ctl_number(run, "node"))) {
+		table_add(t, "client");
+	} else if (ctl_number(run, "node") != 0) {
 		table_add(t, "%.0f", ctl_number(run, "node"));
 	} else {
 		table_add(t, "?");

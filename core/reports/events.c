@@ -17,9 +17,10 @@ struct event {
 	uint64_t node;
 	uint64_t token;
 	size_t name_len;
+	size_t host_len;
 
 	size_t len;
-	char bytes[]; /* the whole line, or the lock's name and then the holder's */
+	char bytes[]; /* the whole line, or the names of the lock, the host and the holder */
 };
 
 struct core_events {
@@ -148,19 +149,22 @@ const char *events_claim_kind(const struct claim *c)
 }
 
 void events_lock(struct events *e, uint64_t unix_ms, enum event_kind kind, uint64_t node,
-	const struct lock *l, const struct claim *c)
+	const char *host, const struct lock *l, const struct claim *c)
 {
 	const char *command = claim_command(c);
 	size_t command_len = strlen(command);
+	size_t host_len = strlen(host);
 	struct event *ev;
 
 	if (!events_watched(e)) {
 		return;
 	}
-	ev = event_new(e, unix_ms, kind, l->name_len + command_len);
+	ev = event_new(e, unix_ms, kind, l->name_len + host_len + command_len);
 	ev->name_len = l->name_len;
+	ev->host_len = host_len;
 	memcpy(ev->bytes, l->name, l->name_len);
-	memcpy(ev->bytes + l->name_len, command, command_len);
+	memcpy(ev->bytes + l->name_len, host, host_len);
+	memcpy(ev->bytes + l->name_len + host_len, command, command_len);
 	ev->shared = c->shared;
 	ev->claim = events_claim_kind(c);
 	ev->range = claim_range(c);
@@ -258,6 +262,8 @@ static const char *kind_name(enum event_kind kind)
 
 static void write_event(struct json *line, const struct event *ev)
 {
+	const size_t command_at = ev->name_len + ev->host_len;
+
 	if (ev->kind == EVENT_TEXT) {
 		line->text.len = 0;
 		wire_buf_append(&line->text, ev->bytes, ev->len);
@@ -272,8 +278,11 @@ static void write_event(struct json *line, const struct event *ev)
 		json_u64(line, "end", ev->range.end);
 	}
 	json_u64(line, "node", ev->node);
+	if (ev->host_len > 0) {
+		json_bytes(line, "host", ev->bytes + ev->name_len, ev->host_len);
+	}
 	json_u64(line, "pid", ev->pid);
-	json_bytes(line, "command", ev->bytes + ev->name_len, ev->len - ev->name_len);
+	json_bytes(line, "command", ev->bytes + command_at, ev->len - command_at);
 	if (ev->token != 0) {
 		json_u64(line, "token", ev->token);
 	}

@@ -77,7 +77,7 @@ static inline bool events_watched(const struct events *e)
 /* How reports and events name the claim's kind; a literal. */
 const char *events_claim_kind(const struct claim *c);
 void events_lock(struct events *e, uint64_t unix_ms, enum event_kind kind, uint64_t node,
-	const struct lock *l, const struct claim *c);
+	const char *host, const struct lock *l, const struct claim *c);
 
 /* Wake, once, each reader that had found nothing and now has something to read. */
 /* All readers know the events so far. */

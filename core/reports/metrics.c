@@ -68,6 +68,10 @@ static const struct figure raft_figures[] = {
 		"For how long this node may go on without hearing of the leader.", 0.001},
 };
 
+static const struct figure node_figures[] = {
+	{"clients", "clients", "gauge", "Client mounts that have a session.", 1},
+};
+
 static const struct figure queue_figures[] = {
 	{"total", "queues", "gauge", "Queues.", 1},
 	{"pushed", "queue_pushed_total", "counter",
@@ -254,6 +258,7 @@ char *metrics_text(struct core *c)
 	put_figures(c, &b, CORE_REPORT_RAFT, raft_figures, ARRAY_SIZE(raft_figures));
 	put_members(n, &b, "member_live", "1: the node has a session.", is_live);
 	put_members(n, &b, "member_reachable", "1: this node reaches it.", is_reached);
+	put_figures(c, &b, CORE_REPORT_NODES, node_figures, ARRAY_SIZE(node_figures));
 	put_disk(n, &b);
 	put_gauge(&b, "store_fault", store_fault(n) != NULL,
 		"1: this node cannot use Redis (--store), or Redis is full.");

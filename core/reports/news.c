@@ -31,25 +31,32 @@ struct news {
 	struct raft_config members; /* last committed ones; owned */
 };
 
-static uint64_t node_of_claim(const struct node *n, const struct claim *c)
+/* Write "node", and "host" if it is known. `s` may be NULL. */
+static void put_machine(struct json *j, const struct session *s)
 {
-	const struct session *s = state_session(n->state, c->session);
-
-	return s == NULL ? 0 : s->node;
+	json_u64(j, "node", s == NULL ? 0 : s->node);
+	if (s != NULL && s->host[0] != '\0') {
+		json_bytes(j, "host", s->host, strlen(s->host));
+	}
 }
 
 void news_lock(struct node *n, enum event_kind kind, const struct lock *l, const struct claim *c)
 {
 	if (events_watched(&n->news->events)) {
-		events_lock(
-			&n->news->events, state_unix_ms(n->state), kind, node_of_claim(n, c), l, c);
+		const struct session *s = state_session(n->state, c->session);
+
+		events_lock(&n->news->events, state_unix_ms(n->state), kind,
+			s == NULL ? 0 : s->node, s == NULL ? "" : s->host, l, c);
 	}
 }
 
 void news_local(struct node *n, enum event_kind kind, const struct lock *l, const struct claim *c)
 {
 	if (events_watched(&n->news->events)) {
-		events_lock(&n->news->events, n->unix_ms, kind, n->o.raft.id, l, c);
+		const struct session *s = state_session_of_node(n->state, n->o.raft.id);
+
+		events_lock(&n->news->events, n->unix_ms, kind, n->o.raft.id,
+			s == NULL ? "" : s->host, l, c);
 	}
 }
 
@@ -66,7 +73,7 @@ void news_forced(struct node *n, const struct lock *l, const struct session *by,
 	struct json *j = events_begin(&n->news->events, state_unix_ms(n->state), "lock.forced");
 
 	json_bytes(j, "lock", l->name, l->name_len);
-	json_u64(j, "node", by->node);
+	put_machine(j, by);
 	json_u64(j, "uid", uid);
 	json_u64(j, "locks_lost", holders);
 	events_end(&n->news->events);
@@ -77,7 +84,7 @@ static void tell_wait(const struct node *n, struct json *j, const struct deadloc
 	const struct claim *c = w->wait;
 
 	json_open(j, NULL, '{');
-	json_u64(j, "node", node_of_claim(n, c));
+	put_machine(j, state_session(n->state, c->session));
 	json_u64(j, "pid", c->task.pid);
 	json_u64(j, "tid", c->task.tid);
 	json_bytes(j, "command", claim_command(c), strlen(claim_command(c)));
@@ -110,13 +117,22 @@ void news_deadlock(struct node *n, const struct deadlock_wait *ring, size_t coun
 	events_end(&n->news->events);
 }
 
+/* Clients come and go by the thousand, and would push all else out of the recent events: their
+ * events are kept only if locks were lost. */
 void news_session(struct node *n, const struct session *s, enum session_event what)
 {
-	bool opened = what == SESSION_OPENED || what == SESSION_RESUMED;
-	struct json *j = events_begin(&n->news->events, state_unix_ms(n->state),
-		opened ? "session.open" : "session.ended");
+	static const char *const names[2][2] = {
+		{"session.ended", "session.open"}, {"client.left", "client.joined"}};
+	const bool opened = what == SESSION_OPENED || what == SESSION_RESUMED;
+	const bool other_client = s->client && s->node != n->o.raft.id;
+	const bool kept = !other_client || n->news->dropped > 0;
+	struct json *j;
 
-	json_u64(j, "node", s->node);
+	if (!kept && !events_watched(&n->news->events)) {
+		return;
+	}
+	j = events_begin(&n->news->events, state_unix_ms(n->state), names[other_client][opened]);
+	put_machine(j, s);
 	json_u64(j, "session", s->id);
 	if (opened) {
 		json_bool(j, "resumed", what == SESSION_RESUMED);
@@ -126,11 +142,8 @@ void news_session(struct node *n, const struct session *s, enum session_event wh
 	if (what != SESSION_OPENED) {
 		json_u64(j, "locks_lost", n->news->dropped);
 	}
-	/* Clients come and go by the thousand, and would push all else out of the recent events. */
-	(s->client && s->node != n->o.raft.id && n->news->dropped == 0
-			? events_end_live
-			: events_end)(&n->news->events);
 	n->news->dropped = 0;
+	(kept ? events_end : events_end_live)(&n->news->events);
 }
 
 static void name_held(struct json *j, const struct session *s, uint64_t *held)

@@ -267,6 +267,20 @@ void problems_tick(struct node *n)
 
 /* --- locks --------------------------------------------------------------------------------- */
 
+/* Call a client by its host name, if that is safe in a text. `s` may be NULL. */
+static const char *machine_of(const struct session *s, char ret_text[STATE_HOST_MAX + 1])
+{
+	static const char plain[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+
+	if (s != NULL && s->client) {
+		return s->host[0] != '\0' && s->host[strspn(s->host, plain)] == '\0' ? s->host
+										     : "a client";
+	}
+	(void)snprintf(ret_text, STATE_HOST_MAX + 1, "node %" PRIu64, s == NULL ? 0 : s->node);
+	return ret_text;
+}
+
 static void find_lock(struct problems *p, const struct lock *l)
 {
 	const struct node *n = p->node;
@@ -274,12 +288,12 @@ static void find_lock(struct problems *p, const struct lock *l)
 	const struct claim *holder = held == NULL ? NULL : held->holders;
 	const struct session *s = holder == NULL ? NULL : state_session(n->state, holder->session);
 	struct core_name name = {.bytes = l->name, .len = l->name_len};
+	char machine[STATE_HOST_MAX + 1];
 
 	if (l->waiters != NULL && is_long_ago(n, l->waiters->since_unix_ms)) {
-		add(p, p->slight, "lock", name,
-			"%zu %s, the first for %s; node %" PRIu64 " has had it for %s",
+		add(p, p->slight, "lock", name, "%zu %s, the first for %s; %s has had it for %s",
 			l->n_waiters, l->n_waiters == 1 ? "program waits" : "programs wait",
-			span_since(n, l->waiters->since_unix_ms).text, s == NULL ? 0 : s->node,
+			span_since(n, l->waiters->since_unix_ms).text, machine_of(s, machine),
 			span_since(n, holder == NULL ? n->unix_ms : holder->since_unix_ms).text);
 	}
 }

@@ -27,6 +27,8 @@
 #define QUEUES_MAX 10000
 /* Rows of status/cache, likewise. */
 #define LINES_MAX 10000
+/* Rows of status/clients, likewise. */
+#define CLIENTS_MAX 10000
 /* No leader has answered for so long: it is more than an election. */
 #define CUT_OFF_MS UINT64_C(3000)
 #define CIRCLE_POINTS 360u
@@ -49,6 +51,14 @@ static void add_bytes(cJSON *object, const char *name, const char *bytes, size_t
 
 	*json_quote(text, bytes, MIN(len, QUEUE_NAME_MAX)) = '\0';
 	(void)cJSON_AddRawToObject(object, name, text);
+}
+
+/* Nodes of older releases tell no host name. `s` may be NULL. */
+static void add_host(cJSON *object, const char *name, const struct session *s)
+{
+	if (s != NULL && s->host[0] != '\0') {
+		add_bytes(object, name, s->host, strlen(s->host));
+	}
 }
 
 static uint64_t match_of(const struct raft_peer_report *peers, size_t n, uint64_t id)
@@ -158,13 +168,15 @@ static void report_nodes(const struct node *n, cJSON *root)
 	cJSON *list;
 
 	add_u64(root, "epoch", state_epoch(n->state));
+	add_u64(root, "clients", state_n_clients(n->state));
 	list = cJSON_AddArrayToObject(root, "nodes");
 	for (size_t i = 0; i < config->n; i++) {
 		const struct raft_server *s = &config->servers[i];
+		const struct session *session = state_session_of_node(n->state, s->id);
 		cJSON *row = add_server(list, s);
 
-		(void)cJSON_AddBoolToObject(
-			row, "live", state_session_of_node(n->state, s->id) != NULL);
+		add_host(row, "host", session);
+		(void)cJSON_AddBoolToObject(row, "live", session != NULL);
 		report_reach(n, row, s);
 		(void)cJSON_AddBoolToObject(row, "self", s->id == n->o.raft.id);
 	}
@@ -189,8 +201,12 @@ static void report_ring(const struct node *n, cJSON *root)
 	add_u64(root, "epoch", state_epoch(n->state));
 	list = cJSON_AddArrayToObject(root, "nodes");
 	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
-		cJSON *row = cJSON_CreateObject();
+		cJSON *row;
 
+		if (s->client) {
+			continue;
+		}
+		row = cJSON_CreateObject();
 		add_u64(row, "id", s->node);
 		add_u64(row, "weight", s->weight);
 		add_u64(row, "points", (uint64_t)s->weight * RING_POINTS_PER_WEIGHT);
@@ -200,22 +216,41 @@ static void report_ring(const struct node *n, cJSON *root)
 	report_circle(n, root);
 }
 
-static void report_sessions(const struct node *n, cJSON *root)
+/* List the sessions of clients, or those of members. */
+static void list_sessions(const struct node *n, cJSON *list, bool clients)
 {
-	cJSON *list = cJSON_AddArrayToObject(root, "sessions");
+	size_t rows = 0;
 
-	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
-		cJSON *row = cJSON_CreateObject();
+	for (const struct session *s = state_sessions(n->state); s != NULL && rows < CLIENTS_MAX;
+		s = s->next) {
+		cJSON *row;
 
+		if (s->client != clients) {
+			continue;
+		}
+		row = cJSON_CreateObject();
 		add_u64(row, "id", s->id);
 		add_u64(row, "incarnation", s->incarnation);
 		add_u64(row, "node", s->node);
+		add_host(row, "host", s);
 		add_u64(row, "ttl_ms", s->ttl_ms);
 		add_u64(row, "opened", s->opened_unix_ms);
 		add_u64(row, "claims", s->n_claims);
 		add_u64(row, "delegations", s->n_delegations);
 		(void)cJSON_AddItemToArray(list, row);
+		rows++;
 	}
+}
+
+static void report_sessions(const struct node *n, cJSON *root)
+{
+	list_sessions(n, cJSON_AddArrayToObject(root, "sessions"), false);
+}
+
+static void report_clients(const struct node *n, cJSON *root)
+{
+	add_u64(root, "total", state_n_clients(n->state));
+	list_sessions(n, cJSON_AddArrayToObject(root, "clients"), true);
 }
 
 /* The processes that this waiter blocks, as far as its node has reported them. */
@@ -256,6 +291,7 @@ static void report_claims(const struct node *n, cJSON *lock, const char *name,
 		cJSON *row = cJSON_CreateObject();
 
 		add_u64(row, "node", s == NULL ? 0 : s->node);
+		add_host(row, "host", s);
 		add_u64(row, "pid", c->task.pid);
 		add_bytes(row, "command", claim_command(c), strlen(claim_command(c)));
 		report_opener(c, row);
@@ -317,6 +353,7 @@ static void report_lock(const struct node *n, cJSON *row, const struct lock *l, 
 	}
 	if (l->delegate != NULL) {
 		add_u64(row, "delegate", l->delegate->node);
+		add_host(row, "delegate_host", l->delegate);
 	}
 	add_u64(row, "value_bytes", l->value_len);
 	add_u64(row, "n_holders", held == NULL ? 0 : held->n_holders);
@@ -500,6 +537,7 @@ static const struct {
 	[CORE_REPORT_NODES] = {"nodes", report_nodes},
 	[CORE_REPORT_RING] = {"ring", report_ring},
 	[CORE_REPORT_SESSIONS] = {"sessions", report_sessions},
+	[CORE_REPORT_CLIENTS] = {"clients", report_clients},
 	[CORE_REPORT_LOCKS] = {"locks", report_locks},
 	[CORE_REPORT_QUEUES] = {"queues", report_queues},
 	[CORE_REPORT_CACHE] = {"cache", report_cache},
@@ -523,6 +561,7 @@ void core_health(struct core *c, struct core_health *ret_health)
 		n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);
 	ret_health->low_space = n->low_space;
 	ret_health->store_fault = store_fault(n);
+	ret_health->client = n->o.client;
 }
 
 const char *core_report_name(enum core_report r)

@@ -380,6 +380,7 @@ enum core_report {
 	CORE_REPORT_NODES,
 	CORE_REPORT_RING,
 	CORE_REPORT_SESSIONS,
+	CORE_REPORT_CLIENTS,
 	CORE_REPORT_LOCKS,
 	CORE_REPORT_QUEUES,
 	CORE_REPORT_CACHE,
@@ -405,6 +406,7 @@ struct core_health {
 	bool cut_off;            /* no leader has answered for longer than an election takes */
 	bool low_space;          /* the disk of this node is nearly full */
 	const char *store_fault; /* why Redis cannot be used; NULL: it can, or is not needed */
+	bool client;             /* this is a client mount, and no member */
 };
 
 void core_health(struct core *c, struct core_health *ret_health);

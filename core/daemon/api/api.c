@@ -70,6 +70,11 @@ static void get_sessions(struct api *a, struct http_request *r)
 	api_report(a, r, CORE_REPORT_SESSIONS);
 }
 
+static void get_clients(struct api *a, struct http_request *r)
+{
+	api_report(a, r, CORE_REPORT_CLIENTS);
+}
+
 static void get_problems(struct api *a, struct http_request *r)
 {
 	api_report(a, r, CORE_REPORT_PROBLEMS);
@@ -177,6 +182,7 @@ static const struct route routes[] = {
 	{"/token/list", "GET", api_token_list, ROLE_ADMIN, false},
 	{"/ring", "GET", get_ring, ROLE_READ, false},
 	{"/sessions", "GET", get_sessions, ROLE_READ, false},
+	{"/clients", "GET", get_clients, ROLE_READ, false},
 	{"/version", "GET", get_version, ROLE_READ, false},
 	{"/problems", "GET", get_problems, ROLE_READ, false},
 	{"/past", "GET", get_past, ROLE_READ, false},
@@ -277,6 +283,21 @@ static bool is_admitted(const struct api *a, struct http_request *r, const struc
 	return true;
 }
 
+/* Is this a client mount, which lacks what the path needs? */
+static bool needs_server(const struct api *a, const char *path)
+{
+	static const char *const beginnings[] = {"/members", "/backup", "/token/"};
+	struct core_health health;
+
+	for (size_t i = 0; i < ARRAY_SIZE(beginnings); i++) {
+		if (strncmp(path, beginnings[i], strlen(beginnings[i])) == 0) {
+			core_health(a->o.core, &health);
+			return health.client;
+		}
+	}
+	return false;
+}
+
 /* httpd_events.begin */
 static bool on_begin(void *ctx, struct http_request *r)
 {
@@ -294,6 +315,12 @@ static bool on_begin(void *ctx, struct http_request *r)
 		http_answer_header(r, MHD_HTTP_HEADER_ALLOW, route->method);
 		api_refuse(r, MHD_HTTP_METHOD_NOT_ALLOWED, "method_not_allowed",
 			"this path takes another method: see the header Allow");
+		return true;
+	}
+	if (needs_server(ctx, http_path(r))) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_a_server",
+			"this machine is a client: do this on a server, which 'coordctl members' "
+			"lists");
 		return true;
 	}
 	/* Ordinary users cannot keep operators out. */

@@ -6,6 +6,7 @@
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "coordfs/version.h"
@@ -57,7 +58,7 @@ static const char help[] =
 	"  --lost-signal NAME     TERM, INT, HUP, KILL, USR1, USR2 or none: to holders of a lock "
 	"whose\n"
 	"                         session is lost (TERM)\n"
-	"  --weight N             share of queues and cached values that this node looks after, 1 "
+	"  --weight N             share of queues and cached values that this node looks after, 0 "
 	"to "
 	"16 (1)\n"
 	"  --deadlock WHAT        error: a request that would wait for itself is answered "
@@ -195,7 +196,7 @@ static bool parse_weight(const char *text, uint32_t *ret_weight)
 	static const struct unit plain[] = {{"", 1}, {0}};
 	uint64_t weight;
 
-	if (!units_parse(text, plain, 1, RING_WEIGHT_MAX, &weight)) {
+	if (!units_parse(text, plain, 0, RING_WEIGHT_MAX, &weight)) {
 		return false;
 	}
 	*ret_weight = (uint32_t)weight;
@@ -427,7 +428,7 @@ static const char *wanted(int opt)
 	case OPT_SNAPSHOT_LOG:
 		return "a size from 64K to 1024G" SIZES;
 	case OPT_WEIGHT:
-		return "a number from 1 to 16";
+		return "a number from 0 to 16";
 	case OPT_STORE_QUOTA:
 		return "a size up to 1024G" SIZES;
 	case OPT_STORE:
@@ -590,10 +591,13 @@ static int check(struct options *o)
 
 static void defaults(struct options *o)
 {
+	static struct utsname machine;
+
 	memset(o, 0, sizeof *o);
 	node_options_default(&o->server.node);
 	o->server.node.version = COORDFS_VERSION;
 	o->server.node.commit = coordfs_commit;
+	o->server.node.host = uname(&machine) == 0 ? machine.nodename : "";
 	o->lost_signal = SIGTERM;
 	o->log_level = TRACE_INFO;
 	o->allow_other = geteuid() == 0;

@@ -8,7 +8,7 @@
 
 posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack /queue/nack /queue/renew
 	/queue/peek /queue/set /cache/read /cache/write /cache/add /cache/list /lock/break /members)
-reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /version /problems /past /cache/status /metrics '/events?kept=1')
+reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /clients /version /problems /past /cache/status /metrics '/events?kept=1')
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke)
 operators=(/backup /token/list) # paths for operators, besides /members

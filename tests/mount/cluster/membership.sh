@@ -44,6 +44,17 @@ a_restarted_newcomer_remembers_who_it_is() {
 	within 5000 flock -w $((5 * SLOW)) "$(lock 4 again)" true
 }
 
+owns_nothing() { jq -e "any(.nodes[]; .id == $1 and .weight == 0 and .share == 0)" "$(mnt 1)/status/ring"; } # NODE
+
+a_node_of_weight_0_looks_after_nothing() {
+	mc stop 4
+	mc up -- --ttl $((5 * SLOW))s --weight 0 # for the node that starts now
+	wait_until 10 owns_nothing 4
+	echo job >"$(queue 4 light)"
+	expect_equal job "$(head -n 1 "$(queue 4 light)")" "message"
+	jq -e --arg host "$(uname -n)" 'all(.nodes[]; .host == $host)' "$(mnt 4)/status/nodes"
+}
+
 a_removed_node_is_no_member_and_the_rest_goes_on() {
 	local answer
 	[ "$(leader 1)" != 4 ] || mc stop 4
@@ -71,5 +82,6 @@ run_cases \
 	a_fourth_node_joins_and_becomes_a_voter \
 	four_nodes_go_on_without_one \
 	a_restarted_newcomer_remembers_who_it_is \
+	a_node_of_weight_0_looks_after_nothing \
 	a_removed_node_is_no_member_and_the_rest_goes_on \
 	bad_requests_are_refused_with_a_reason

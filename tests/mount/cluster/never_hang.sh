@@ -20,7 +20,7 @@ everything_local_answers() {
 	within 1000 ls "$(mnt 1)/cache"
 	within 1000 df "$(mnt 1)"
 	within 1000 stat "$(mnt 1)" "$(mnt 1)/locks" "$(mnt 1)/status"
-	for file in raft nodes ring sessions locks queues cache version problems past; do
+	for file in raft nodes ring sessions clients locks queues cache version problems past; do
 		within 1000 cat "$(mnt 1)/status/$file"
 		jq -e . "$(mnt 1)/status/$file"
 	done
