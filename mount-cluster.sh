@@ -14,6 +14,8 @@ SOURCE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
 . "$SOURCE/etc/cluster/deps.sh"
 # shellcheck source=etc/cluster/nodes.sh
 . "$SOURCE/etc/cluster/nodes.sh"
+# shellcheck source=etc/cluster/clients.sh
+. "$SOURCE/etc/cluster/clients.sh"
 # shellcheck source=etc/cluster/store.sh
 . "$SOURCE/etc/cluster/store.sh"
 # shellcheck source=etc/cluster/demo.sh
@@ -23,6 +25,7 @@ SLOW=${COORDFS_SLOW:-1} # factor for time limits, set by tests
 READY_LIMIT_S=$((60 * SLOW)) # arbitrary, generous: a start takes about a second
 STOP_LIMIT_S=$((15 * SLOW))  # arbitrary; a clean shutdown hands leadership over and unmounts
 MAX_NODES=32      # arbitrary
+MAX_CLIENTS=1000  # arbitrary
 HTTP_ABOVE=980    # gives 8081 for the default --port
 
 usage() {
@@ -30,7 +33,8 @@ usage() {
 usage: ./mount-cluster.sh [VERB] [OPTIONS]
 
 Runs coordfs nodes on this machine: DIR/mnt1 ... DIR/mntN are the mount points, DIR/node1 ...
-DIR/nodeN hold each node's data, log (coordd.log) and pid (coordd.pid).
+DIR/nodeN hold each node's data, log (coordd.log) and pid (coordd.pid). Clients are c1, c2 ...,
+with DIR/mntc1 and DIR/nodec1, and can stand for N below.
 
   up           (default) install what is missing, build, start, wait until every mount answers and
                there is a leader. Call it again at any time: it starts nodes that are down, resumes
@@ -49,6 +53,7 @@ DIR/nodeN hold each node's data, log (coordd.log) and pid (coordd.pid).
 
 options, before or after the verb:
   -n NODES         number of nodes (up; default 3)
+  --clients COUNT  number of client mounts; fewer than before stops the rest (up; default 0)
   --dir DIR        where it all lives (default ./cluster)
   --port PORT      node N listens on 127.0.0.1, port PORT+N-1 (until a node has started; default 7101)
   --http-port PORT clients reach node N's HTTP API on 127.0.0.1, port PORT+N-1 (default: 980 above
@@ -61,7 +66,7 @@ options, before or after the verb:
                    coordd --help)
   --help
 
-The number of nodes, the ports, --store, --coordd and the options after -- are kept in DIR/config, so later
+The numbers, the ports, --store, --coordd and the options after -- are kept in DIR/config, so later
 calls need only --dir. The environment variables COORDFS_PORT and COORDFS_COORDD stand for --port and
 --coordd where these are not given.
 TEXT
@@ -85,6 +90,7 @@ verb=""
 node=""
 follow=false
 opt_nodes=""
+opt_clients=""
 opt_dir=./cluster
 opt_port=""
 opt_http_port=""
@@ -102,7 +108,7 @@ parse_word() {
 		verb=$1
 		;;
 	*)
-		if ! is_number "$1" || [ -n "$node" ]; then
+		if ! is_number "${1#c}" || [ -n "$node" ]; then
 			usage_error "cannot make sense of '$1'"
 		fi
 		node=$1
@@ -117,10 +123,11 @@ parse_options() {
 			usage
 			exit 0
 			;;
-		-n | --dir | --port | --http-port | --store | --coordd)
+		-n | --clients | --dir | --port | --http-port | --store | --coordd)
 			[ $# -ge 2 ] || usage_error "$1 needs a value"
 			case $1 in
 			-n) opt_nodes=$2 ;;
+			--clients) opt_clients=$2 ;;
 			--dir) opt_dir=$2 ;;
 			--port) opt_port=$2 ;;
 			--http-port) opt_http_port=$2 ;;
@@ -165,6 +172,12 @@ check_options() {
 			usage_error "-n takes a number from 1 to $MAX_NODES, not '$opt_nodes'"
 		fi
 	fi
+	if [ -n "$opt_clients" ]; then
+		[ "$verb" = up ] || usage_error "--clients is for up"
+		if [ "$opt_clients" != 0 ] && { ! is_number "$opt_clients" || [ "$opt_clients" -gt $MAX_CLIENTS ]; }; then
+			usage_error "--clients takes a number from 0 to $MAX_CLIENTS, not '$opt_clients'"
+		fi
+	fi
 	check_port_option --port "$opt_port"
 	check_port_option --http-port "$opt_http_port"
 	if [ -n "$opt_http_port" ] && [ "$verb" != up ]; then
@@ -184,6 +197,7 @@ check_options() {
 # Settings of this cluster. The first `founders` nodes create it together. Once all of them have been ready,
 # it is `founded`, and every further node joins it.
 nodes=0
+clients=0
 founders=0
 founded=false
 port=""
@@ -200,6 +214,7 @@ config_load() {
 	while IFS='=' read -r key value; do
 		case $key in
 		nodes) nodes=$value ;;
+		clients) clients=$value ;;
 		founders) founders=$value ;;
 		founded) founded=$value ;;
 		port) port=$value ;;
@@ -216,6 +231,7 @@ config_save() {
 
 	{
 		say "nodes=$nodes"
+		say "clients=$clients"
 		say "founders=$founders"
 		say "founded=$founded"
 		say "port=$port"
@@ -327,13 +343,13 @@ check_port() {
 	fi
 }
 
-# Prints the address of a ready node, through which another one can join.
-gate() {
+# Prints the number of a ready node, through which another one can join.
+ready_node() {
 	local i
 
 	for ((i = 1; i <= nodes; i++)); do
 		if is_ready "$i"; then
-			address "$i"
+			say "$i"
 			return 0
 		fi
 	done
@@ -362,6 +378,23 @@ comes_anyway() {
 
 declare -A started=() # node -> pid of the coordd that this call started
 
+# launch N OPTION...: starts the coordd of a node or a client.
+launch() {
+	local i=$1
+	shift
+
+	mkdir -p "$dir/node$i"
+	# The mount of a killed node waits for this one.
+	is_mounted "$i" || mkdir -p "$dir/mnt$i"
+	(
+		close_descriptors
+		cd /
+		exec setsid "$program" --dir "$dir/node$i" --mount "$dir/mnt$i" "$@" ${coordd_options[@]+"${coordd_options[@]}"}
+	) </dev/null >>"$dir/node$i/coordd.log" 2>&1 &
+	started[$i]=$!
+	disown $! # the shell must not report its end
+}
+
 # node_start N: starts the node's process; is_ready tells when the node can be used.
 node_start() {
 	local i=$1 through url
@@ -370,29 +403,34 @@ node_start() {
 	if comes_anyway "$i"; then
 		return 0
 	fi
+	if is_client "$i"; then
+		client_start "$i"
+		return
+	fi
 	check_port "$i"
 	if node_pid "$i" >/dev/null; then
 		return 0
 	fi
 	if is_newcomer "$i"; then
-		through=$(gate)
-		origin=(--join "$through")
+		through=$(ready_node)
+		origin=(--join "$(address "$through")")
 	elif ! has_identity "$i"; then
 		origin=(--id "$i" --peers "$(founders_list)")
 	fi
 	url=$(store_url)
-	mkdir -p "$dir/node$i"
-	# The mount of a killed node waits for this one.
-	is_mounted "$i" || mkdir -p "$dir/mnt$i"
-	(
-		close_descriptors
-		cd /
-		exec setsid "$program" --dir "$dir/node$i" ${origin[@]+"${origin[@]}"} --listen "$(address "$i")" \
-			--http "$(http_address "$i")" --secret-file "$dir/secret" --mount "$dir/mnt$i" ${url:+--store "$url"} \
-			${coordd_options[@]+"${coordd_options[@]}"}
-	) </dev/null >>"$dir/node$i/coordd.log" 2>&1 &
-	started[$i]=$!
-	disown $! # the shell must not report its end
+	launch "$i" ${origin[@]+"${origin[@]}"} --listen "$(address "$i")" --http "$(http_address "$i")" \
+		--secret-file "$dir/secret" ${url:+--store "$url"}
+}
+
+# ask N ARGUMENT...: runs coordctl at the socket of a node or a client.
+ask() {
+	local coordctl
+
+	coordctl=$(dirname "$program")/coordctl
+	if [ ! -x "$coordctl" ]; then
+		coordctl=$(command -v coordctl) || die "there is no coordctl beside $program"
+	fi
+	"$coordctl" --socket "$dir/node$1/http.sock" "${@:2}"
 }
 
 # signal_pid SIGNAL PID N
@@ -553,7 +591,9 @@ prepare() {
 
 need_cluster() {
 	[ "$nodes" != 0 ] || die "no cluster in $dir; './mount-cluster.sh up' makes one"
-	if [ -n "$node" ] && [ "$node" -gt "$nodes" ]; then
+	if is_client "$node"; then
+		[ "${node#c}" -le "$clients" ] || die "this cluster has no client $node; 'up --clients ${node#c}' adds it"
+	elif [ -n "$node" ] && [ "$node" -gt "$nodes" ]; then
 		die "this cluster has nodes 1 to $nodes, not $node"
 	fi
 }
@@ -631,6 +671,7 @@ do_up() {
 			await_ready is_ready "$i"
 		fi
 	done
+	clients_up
 }
 
 say_up() {
@@ -646,6 +687,11 @@ say_up() {
 	for ((i = 1; i <= nodes; i++)); do
 		say "  $opt_dir/mnt$i  http://$(http_address "$i")/"
 	done
+	case $clients in
+	0) ;;
+	1) say "A client has the tree at $opt_dir/mntc1" ;;
+	*) say "$clients clients have the tree at $opt_dir/mntc1 to mntc$clients" ;;
+	esac
 	cat <<-TEXT
 
 		Try next, in two terminals:
@@ -666,19 +712,22 @@ do_down() {
 	for ((i = 1; i <= nodes; i++)); do
 		all+=("$i")
 	done
+	clients_stop_above 0 # first: they give their locks back through the nodes
 	nodes_stop "${all[@]}"
 	store_stop
 	say "$nodes nodes are down; their data stays in $opt_dir"
 }
 
 do_status() {
-	local i pid state mount raft
+	local i pid state mount raft at
 	local row='%-5s %-8s %-8s %-12s %-6s %-8s %-10s %-16s %s\n'
 
 	# shellcheck disable=SC2059 # the format is a constant
 	printf "$row" node pid state role term applied session address mount
-	for ((i = 1; i <= nodes; i++)); do
+	for i in $(seq "$nodes") $(client_names 1); do
 		pid=$(node_pid "$i") || pid=-
+		at=-
+		is_client "$i" || at=$(address "$i")
 		state=$(node_state "$i")
 		mount=$opt_dir/mnt$i
 		if ! is_mounted "$i"; then
@@ -689,7 +738,7 @@ do_status() {
 		raft=$(raft_status "$i" | jq -r '[.role, .term, .applied, .session // "-"] | join(" ")' 2>/dev/null) || true
 		[ -n "$raft" ] || raft="- - - -"
 		# shellcheck disable=SC2059,SC2086 # the format is a constant, and $raft is four words
-		printf "$row" "$i" "$pid" "$state" $raft "$(address "$i")" "$mount"
+		printf "$row" "$i" "$pid" "$state" $raft "$at" "$mount"
 	done
 }
 
@@ -732,15 +781,9 @@ do_stop() {
 }
 
 do_restart() {
-	local client
-
 	prepare
 	node_pid "$node" >/dev/null || die "node $node is not running"
-	client=$(dirname "$program")/coordctl
-	if [ ! -x "$client" ]; then
-		client=$(command -v coordctl) || die "there is no coordctl beside $program"
-	fi
-	"$client" --socket "$dir/node$node/http.sock" restart
+	ask "$node" restart
 }
 
 do_kill() {

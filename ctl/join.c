@@ -12,11 +12,13 @@
 #include "ctl/ctl.h"
 #include "ctl/machine.h"
 #include "ctl/token.h"
+#include "core/daemon/io/client_token.h"
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/peers/invite.h"
 #include "core/daemon/io/start.h"
 
 #define TTL_MS 1800000u
+#define VOTERS_ENOUGH 3 /* survive the loss of one */
 #define SECRET_BYTES 33 /* base64 without padding */
 
 struct given {
@@ -117,6 +119,31 @@ static void print_node(const struct ctl *ctl, struct client *c)
 		id, addr);
 }
 
+/* Workers that join as nodes slow the cluster down, and cost it its majority when they vanish.
+ * `with_self`: the asked node counts. */
+static void advise_clients(struct client *c, bool with_self)
+{
+	struct answer a = client_must(c, "/nodes", NULL);
+	const cJSON *node;
+	unsigned voters = 0;
+
+	cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(a.json, "nodes"))
+	{
+		voters += ctl_is(node, "voter") && (with_self || !ctl_is(node, "self"));
+	}
+	answer_fini(&a);
+	if (voters >= VOTERS_ENOUGH) {
+		(void)fflush(stdout); /* keeps the output in order */
+		(void)fprintf(stderr,
+			"The cluster has enough voters already (%u). A worker, or any machine that "
+			"may "
+			"vanish, should be a client instead of a node: run 'coordctl token "
+			"--client' "
+			"on a server, and the command that it prints on the worker.\n",
+			voters);
+	}
+}
+
 static void print_token(const struct ctl *ctl, struct client *c, const struct given *given)
 {
 	char addr[RAFT_ADDR_MAX], token[INVITE_CHARS + 1], err[1024];
@@ -135,6 +162,18 @@ static void print_token(const struct ctl *ctl, struct client *c, const struct gi
 		addr, token);
 }
 
+/* A token for nodes is made from the secret, which a client lacks. */
+static void check_is_server(struct client *c)
+{
+	struct answer a = client_must(c, "/raft/status", NULL);
+
+	if (ctl_is_client(ctl_number(a.json, "id"))) {
+		ctl_fail(CTL_FAILED, "this machine is a client: do this on a server, which "
+				     "'coordctl members' lists");
+	}
+	answer_fini(&a);
+}
+
 int ctl_token(const struct ctl *ctl, int argc, char **argv)
 {
 	static const struct option options[] = {{"ttl", required_argument, NULL, 't'},
@@ -148,7 +187,9 @@ int ctl_token(const struct ctl *ctl, int argc, char **argv)
 	if (words == 0 && given.client) {
 		token_create(ctl, c, given.name, given.has_ttl ? &given.ttl_ms : NULL);
 	} else if (words == 0 && given.name == NULL) {
+		check_is_server(c);
 		print_token(ctl, c, &given);
+		advise_clients(c, true);
 	} else if (words == 1 && !of_new_token && strcmp(argv[optind], "list") == 0) {
 		token_list(ctl, c);
 	} else if (words == 2 && !of_new_token && strcmp(argv[optind], "revoke") == 0) {
@@ -202,7 +243,7 @@ int ctl_init(const struct ctl *ctl, int argc, char **argv)
 	if (parse(argc, argv, options, &given) != 0) {
 		ctl_usage("init [--address HOST[:PORT]] [--ttl TIME]");
 	}
-	machine_claim();
+	machine_claim(false);
 	secret = machine_secret();
 	if (!machine_has_node()) {
 		make_first_node(secret, given.address);
@@ -232,6 +273,9 @@ static void check_cluster(const char *secret, const char *token)
 	CLEANUP(tls_fini) struct tls tls = {0};
 	char err[1024];
 
+	if (client_token_parse(token, &(struct client_token){0}) == NULL) {
+		ctl_fail(CTL_FAILED, "this token is for clients: use 'coordctl join --client'");
+	}
 	if (cluster == NULL) {
 		ctl_fail(CTL_FAILED, "the token is not whole: copy all of it");
 	}
@@ -261,36 +305,66 @@ static void join(const char *through, const char *token, const struct given *giv
 	free(secret.body);
 }
 
-int ctl_join(const struct ctl *ctl, int argc, char **argv)
+static void join_as_node(
+	const struct ctl *ctl, const char *host, const char *token, const struct given *given)
 {
-	static const struct option options[] = {{"address", required_argument, NULL, 'a'},
-		{"learner", no_argument, NULL, 'l'}, {0}};
 	struct client *c = client_new(MACHINE_SOCKET);
-	CLEANUP(freep) char *secret = NULL;
-	CLEANUP(freep) char *token = NULL;
+	CLEANUP(freep) char *secret = machine_secret();
 	char through[RAFT_ADDR_MAX];
-	struct given given;
+	const bool is_new = !machine_has_node();
 
-	if (parse(argc, argv, options, &given) != 2) {
-		ctl_usage("join [--learner] [--address HOST[:PORT]] HOST[:PORT] TOKEN");
-	}
-	token = xstrdup(argv[optind + 1]);
-	memset(argv[optind + 1], '-', strlen(token)); /* other users can see it */
-	machine_claim();
-	secret = machine_secret();
 	check_cluster(secret, token);
-	if (!machine_has_node()) {
-		machine_with_port(argv[optind], through, sizeof through);
-		join(through, token, &given);
+	if (is_new) {
+		machine_with_port(host, through, sizeof through);
+		join(through, token, given);
 	} else if (secret == NULL) {
 		ctl_fail(CTL_FAILED, MACHINE_DIR
 			" has a node, but " MACHINE_SECRET " is missing. Put its secret "
 			"back; or move " MACHINE_DIR " away, to join as a new node");
 	}
 	machine_start();
-	check_address(c, given.address,
+	check_address(c, given->address,
 		"To give it another one, remove it on another node with 'coordctl members remove'");
 	print_node(ctl, c);
+	if (is_new) {
+		advise_clients(c, false);
+	}
 	client_free(c);
+}
+
+/* A client that runs reads the new token when it next connects. */
+static void join_as_client(const struct ctl *ctl, const char *servers, const char *token)
+{
+	const char *wrong = client_token_parse(token, &(struct client_token){0});
+
+	if (wrong != NULL) {
+		ctl_fail(CTL_FAILED, "%s", wrong);
+	}
+	machine_make_client(servers, token);
+	machine_start();
+	(void)puts(ctl->json ? "{\"client\":true}"
+			     : "This machine is a client, and has the tree at " MACHINE_MOUNT ".");
+}
+
+int ctl_join(const struct ctl *ctl, int argc, char **argv)
+{
+	static const struct option options[] = {{"address", required_argument, NULL, 'a'},
+		{"learner", no_argument, NULL, 'l'}, {"client", no_argument, NULL, 'c'}, {0}};
+	CLEANUP(freep) char *token = NULL;
+	struct given given;
+
+	if (parse(argc, argv, options, &given) != 2 ||
+		(given.client && (given.learner || given.address != NULL))) {
+		ctl_usage("join [--learner] [--address HOST[:PORT]] HOST[:PORT] TOKEN, or join "
+			  "--client HOST[:PORT],... TOKEN");
+	}
+	token = xstrdup(argv[optind + 1]);
+	memset(argv[optind + 1], '-', strlen(token)); /* other users can see it */
+	machine_claim(given.client);
+	if (given.client) {
+		join_as_client(ctl, argv[optind], token);
+	} else {
+		join_as_node(ctl, argv[optind], token, &given);
+	}
 	return CTL_OK;
 }

@@ -24,15 +24,33 @@
 #define CONFIG_DIR "/etc/coordfs"
 #define MOUNT_HELPER "/sbin/mount.coordfs" /* where mount(8) looks */
 #define PORT "7101"
-#define LIVE_MAX_MS 60000 /* a new node first receives all that the cluster has */
+#define LIVE_MAX_MS 60000        /* a new node first receives all that the cluster has */
+#define CLIENT_LIVE_MAX_MS 20000 /* arbitrary: a client needs a second */
 #define LOOK_EVERY_US 50000
 
 extern char **environ;
 
-void machine_claim(void)
+static bool is_client(void)
+{
+	return access(CLIENT_OPTIONS_FILE, F_OK) == 0;
+}
+
+void machine_claim(bool as_client)
 {
 	if (geteuid() != 0) {
 		ctl_fail(CTL_FAILED, "only root can set up this machine: use sudo");
+	}
+	if (as_client && machine_has_node()) {
+		ctl_fail(CTL_FAILED,
+			"this machine is a node of a cluster. To make it a client: remove it with "
+			"'coordctl members remove', stop coordd, and delete " MACHINE_SECRET
+			" and " MACHINE_DIR);
+	}
+	if (!as_client && is_client()) {
+		ctl_fail(CTL_FAILED,
+			"this machine is a client. To make it a node: stop coordd, and "
+			"delete " CLIENT_OPTIONS_FILE ", " MACHINE_CLIENT_TOKEN
+			" and " MACHINE_DIR);
 	}
 }
 
@@ -72,17 +90,24 @@ char *machine_secret(void)
 	return secret;
 }
 
-void machine_keep_secret(const char *secret)
+/* Write a file that only root can read. With the end of the line, `>>` can add another one. */
+static void keep_line(const char *path, const char *text)
 {
-	size_t size = strlen(secret) + 2;
+	size_t size = strlen(text) + 2;
 	CLEANUP(freep) char *line = xmalloc(size);
 	char err[1024];
 
-	(void)snprintf(line, size, "%s\n", secret); /* a line, so that `>>` can add another one */
+	(void)snprintf(line, size, "%s\n", text);
 	if (identity_make_dir(CONFIG_DIR, err, sizeof err) < 0 ||
-		identity_store_text(CONFIG_DIR, "secret", line, err, sizeof err) < 0) {
+		identity_store_text(CONFIG_DIR, strrchr(path, '/') + 1, line, err, sizeof err) <
+			0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
+}
+
+void machine_keep_secret(const char *secret)
+{
+	keep_line(MACHINE_SECRET, secret);
 }
 
 /* --- the address ----------------------------------------------------------------------- */
@@ -249,6 +274,36 @@ void machine_make_node(const char *addr, const char *join, const char *secret, b
 	}
 }
 
+/* --- a client -------------------------------------------------------------------------- */
+
+static void check_servers(const char *servers)
+{
+	CLEANUP(freep) char *list = xstrdup(servers);
+	char addr[RAFT_ADDR_MAX];
+	char *rest = list;
+
+	while (rest != NULL) {
+		const char *server = strsep(&rest, ",");
+
+		machine_with_port(server, addr, sizeof addr);
+		if (!identity_addr_reachable(addr) || strpbrk(addr, " \t\r\n\"'\\#") != NULL) {
+			ctl_usage("'%s' is not HOST or HOST:PORT of a server", server);
+		}
+	}
+}
+
+void machine_make_client(const char *servers, const char *token)
+{
+	static const char format[] = "--connect %s --client-token " MACHINE_CLIENT_TOKEN;
+	CLEANUP(freep) char *options = xmalloc(sizeof format + strlen(servers));
+
+	check_servers(servers);
+	check_options();
+	(void)sprintf(options, format, servers);
+	keep_line(MACHINE_CLIENT_TOKEN, token);
+	keep_line(CLIENT_OPTIONS_FILE, options);
+}
+
 /* --- start ----------------------------------------------------------------------------- */
 
 static int run(const char *const argv[])
@@ -307,18 +362,22 @@ static void start_mount(void)
 	static const char script[] =
 		"grep -q ' " MACHINE_MOUNT " ' /proc/mounts ||"
 		" { mkdir -p " MACHINE_MOUNT " && chattr +i " MACHINE_MOUNT "; } 2>/dev/null;"
-		" exec \"$0\" " MACHINE_DIR " " MACHINE_MOUNT " -o options-file=" OPTIONS_FILE;
+		" exec \"$0\" " MACHINE_DIR " " MACHINE_MOUNT " -o \"$1\"";
+	const char *options = is_client() ? "options-file=" CLIENT_OPTIONS_FILE
+					    ",options-file=" OPTIONS_FILE
+					  : "options-file=" OPTIONS_FILE;
 	char path[PATH_MAX];
 	const char *helper = find_installed("sbin/mount.coordfs", path) ? path : MOUNT_HELPER;
 
-	if (run((const char *const[]){"sh", "-c", script, helper, NULL}) != 0) {
+	if (run((const char *const[]){"sh", "-c", script, helper, options, NULL}) != 0) {
 		ctl_fail(CTL_FAILED,
 			"coordd does not start: " MACHINE_DIR "/coordd.log has the reason");
 	}
-	(void)fputs("There is no systemd here. To start the node when the machine starts, add this "
-		    "line to /etc/fstab:\n  " MACHINE_DIR " " MACHINE_MOUNT
-		    " coordfs _netdev,options-file=" OPTIONS_FILE " 0 0\n",
-		stderr);
+	(void)fprintf(stderr,
+		"There is no systemd here. To start the node when the machine starts, add this "
+		"line "
+		"to /etc/fstab:\n  " MACHINE_DIR " " MACHINE_MOUNT " coordfs _netdev,%s 0 0\n",
+		options);
 	if (access(MOUNT_HELPER, F_OK) != 0) {
 		(void)fprintf(stderr, "and run:\n  ln -s %s " MOUNT_HELPER "\n", helper);
 	}
@@ -335,6 +394,13 @@ void machine_start(void)
 		start_mount();
 	}
 	while (!is_live(c)) {
+		if (is_client() && ctl_now_ms() - begun_ms > CLIENT_LIVE_MAX_MS) {
+			ctl_fail(CTL_FAILED,
+				"no server lets this client in: 'journalctl -u coordd', "
+				"or " MACHINE_DIR "/coordd.log without systemd, says why. Are the "
+				"addresses right, and "
+				"does 'coordctl token list' on a server show the token?");
+		}
 		if (ctl_now_ms() - begun_ms > LIVE_MAX_MS) {
 			ctl_fail(CTL_FAILED,
 				"the node runs, but has no contact with a majority of the cluster. "

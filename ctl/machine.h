@@ -12,14 +12,15 @@
 #include <stdint.h>
 
 #define MACHINE_SECRET "/etc/coordfs/secret"
+#define MACHINE_CLIENT_TOKEN "/etc/coordfs/client-token"
 #define MACHINE_DIR "/var/lib/coordfs"
 #define MACHINE_SOCKET MACHINE_DIR "/http.sock"
 #define MACHINE_MOUNT "/mnt/coord"
 
 /* Each of these functions ends the process if something is wrong, and says what to do. */
 
-/* Only root can set up a machine. */
-void machine_claim(void);
+/* Only root can set up a machine, and a machine is a node or a client, not both. */
+void machine_claim(bool as_client);
 /* Does this machine have a node already, running or not? */
 bool machine_has_node(void);
 /* Call this before a new secret is made: a node that has belonged to a cluster needs the secret of
@@ -39,6 +40,8 @@ void machine_with_port(const char *given, char *ret_addr, size_t size);
 /* Make the directory of the node. `join` NULL: it is the first node of a new cluster; else it joins
  * the cluster of the node at `join`. `learner`: the node is to have no vote. */
 void machine_make_node(const char *addr, const char *join, const char *secret, bool learner);
+/* Write the token and the options of a client. `servers`: HOST[:PORT], with commas between them. */
+void machine_make_client(const char *servers, const char *token);
 /* Start the node, and enable its unit, unless it runs. Returns when the tree is mounted and the
  * node is live. */
 void machine_start(void);

@@ -3,6 +3,7 @@
 #   docker compose build
 #   docker compose up -d               HTTP is on 127.0.0.1, ports 8081 to 8083
 #   docker compose exec n1 flock /mnt/coord/locks/build echo mine
+#   docker compose up -d --scale client=10   adds client mounts, for workers
 #   docker compose down                -v removes the data as well
 #
 # This file extends docker-compose.http.yml, which also works alone.
@@ -21,12 +22,25 @@ services:
   n1:
     <<: *fuse
     extends: {file: docker-compose.http.yml, service: n1}
+    environment: {MOUNT: /mnt/coord, CLIENT_TOKEN_FILE: /etc/coordfs-clients/token}
+    volumes: ["clients:/etc/coordfs-clients"]
   n2:
     <<: *fuse
     extends: {file: docker-compose.http.yml, service: n2}
   n3:
     <<: *fuse
     extends: {file: docker-compose.http.yml, service: n3}
+  # Clients see only their token, which n1 makes at its first start.
+  client:
+    <<: *fuse
+    image: coordfs-node
+    init: true
+    restart: unless-stopped
+    stop_grace_period: 15s
+    networks: [cluster]
+    deploy: {replicas: 0}
+    environment: {MOUNT: /mnt/coord, COORDFS_CONNECT: "n1,n2,n3", CLIENT_TOKEN_FILE: /etc/coordfs-clients/token}
+    volumes: ["clients:/etc/coordfs-clients:ro"]
 
 networks: {cluster: {}}
-volumes: {n1: {}, n2: {}, n3: {}, keys: {}}
+volumes: {n1: {}, n2: {}, n3: {}, keys: {}, clients: {}}

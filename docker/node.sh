@@ -6,12 +6,16 @@
 #   MOUNT             mount point of the tree, such as /mnt/coord; without it there is only the HTTP API
 #   SECRET_FILE       file with the cluster's secret
 #   HTTP_TOKEN_FILE   file with the token that clients of the HTTP API must send
+#   CLIENT_TOKEN_FILE a node makes a token for clients there, if the file is missing; a client reads it
+#   COORDFS_CONNECT   makes the container a client of these nodes: HOST,HOST,... Its token is in
+#                     COORDFS_CLIENT_TOKEN or CLIENT_TOKEN_FILE
 #
-# The container's user must be able to read both files. If one is not given, the first node creates a random
-# secret or token in $KEYS, a directory that the nodes share.
+# The container's user must be able to read the files. If the secret or the HTTP token is not given, the first node
+# creates a random one in $KEYS, a directory that the nodes share.
 set -eu
 
 KEYS=/etc/coordfs
+DIR=/var/lib/coordfs/node
 
 # key NAME FILE: creates $KEYS/NAME, from FILE if given. The file appears with its full content, because other nodes
 # may read it at once, and only its owner can read it, as coordd demands.
@@ -28,15 +32,41 @@ key() {
 	fi
 }
 
+# Waits until the cluster is up, and writes a new token to $CLIENT_TOKEN_FILE.
+make_client_token() {
+	until command=$(coordctl --socket "$DIR/http.sock" token --client 2>/dev/null); do
+		sleep 1
+	done
+	umask 077
+	echo "${command##* }" >"$CLIENT_TOKEN_FILE.new"
+	mv "$CLIENT_TOKEN_FILE.new" "$CLIENT_TOKEN_FILE"
+}
+
+set -- --dir "$DIR" "$@"
+if [ -n "${MOUNT:-}" ]; then
+	set -- --mount "$MOUNT" "$@"
+fi
+
+if [ -n "${COORDFS_CONNECT:-}" ]; then
+	if [ -z "${COORDFS_CLIENT_TOKEN:-}" ] && [ -n "${CLIENT_TOKEN_FILE:-}" ]; then
+		[ -e "$CLIENT_TOKEN_FILE" ] || echo "waiting for the token in $CLIENT_TOKEN_FILE" >&2
+		until [ -e "$CLIENT_TOKEN_FILE" ]; do
+			sleep 1
+		done
+		key client-token "$CLIENT_TOKEN_FILE"
+		set -- --client-token "$KEYS/client-token" "$@"
+	fi
+	exec coordd --http 127.0.0.1:8081 "$@" # for the health check
+fi
+
 key secret "${SECRET_FILE:-}"
 key http-token "${HTTP_TOKEN_FILE:-}"
-set -- --dir /var/lib/coordfs/node --secret-file "$KEYS/secret" \
-	--http 0.0.0.0:8081 --http-token "$KEYS/http-token" "$@"
+set -- --secret-file "$KEYS/secret" --http 0.0.0.0:8081 --http-token "$KEYS/http-token" "$@"
 if [ -n "${PEERS:-}" ]; then
 	# Listen at all addresses: a restarted container may have another one.
 	set -- --id "$NODE_ID" --peers "$PEERS" --listen 0.0.0.0:7101 "$@"
 fi
-if [ -n "${MOUNT:-}" ]; then
-	set -- --mount "$MOUNT" "$@"
+if [ -n "${CLIENT_TOKEN_FILE:-}" ] && [ ! -e "$CLIENT_TOKEN_FILE" ]; then
+	(make_client_token &) # no child of coordd
 fi
 exec coordd "$@"

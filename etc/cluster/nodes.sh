@@ -48,7 +48,7 @@ is_mounted() {
 
 	while read -r _ _ _ _ target _; do
 		# The list writes a space as \040, which %b reads as \0040.
-		target=$(printf '%b' "${target//\\/\\0}")
+		printf -v target '%b' "${target//\\/\\0}"
 		if [ "$target" = "$dir/mnt$1" ]; then
 			return 0
 		fi

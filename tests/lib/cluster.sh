@@ -9,6 +9,7 @@
 #   COORDFS_BUILD  build directory whose coordd and tools are tested (default build)
 #   COORDFS_SLOW   factor for all time limits (default 1; more under sanitizers)
 #   COORDFS_STORE  where messages and values are, as for mount-cluster.sh --store (default: in the log)
+#   COORDFS_ON_CLIENTS  1: the mounts of the test are client mounts; see on_clients.sh
 #   COORDFS_SLOT   must differ between tests that run at the same time, which choose ports by it (default 0)
 
 set -euo pipefail
@@ -170,6 +171,7 @@ cluster_up() {
 		echo "not ok $NAME: a cluster of $count nodes comes up"
 		exit 1
 	fi
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || remember_ids "$count"
 }
 
 mnt() { echo "$cluster/mnt$1"; }
@@ -197,16 +199,15 @@ leader() { # NODE THAT IS ASKED
 	echo "$id"
 }
 
-# Does the first node still list a session of the second?
-has_session() { # NODE THAT IS ASKED, NODE
-	jq -e --argjson node "$2" 'any(.sessions[]; .node == $node)' \
-		<(timeout $((5 * SLOW)) cat "$cluster/mnt$1/status/sessions")
-}
+# id_of NODE: prints the number by which reports and events call the node.
+id_of() { echo "$1"; }
 
-has_no_session() { # NODE THAT IS ASKED, NODE
-	jq -e --argjson node "$2" 'all(.sessions[]; .node != $node)' \
-		<(timeout $((5 * SLOW)) cat "$cluster/mnt$1/status/sessions")
-}
+sessions_of() { timeout $((5 * SLOW)) jq .sessions "$cluster/mnt$1/status/sessions"; } # NODE THAT IS ASKED
+
+# Does the first node still list a session of the second?
+has_session() { sessions_of "$1" | jq -e "any(.node == $(id_of "$2"))"; } # NODE THAT IS ASKED, NODE
+
+has_no_session() { sessions_of "$1" | jq -e "all(.node != $(id_of "$2"))"; } # NODE THAT IS ASKED, NODE
 
 # lock_report NODE NAME: prints the lock's entry in status/locks, or an empty one if it has none.
 lock_report() {
@@ -428,3 +429,8 @@ run_cases() {
 	fi
 	[ "$failures" = 0 ]
 }
+
+if [ -n "${COORDFS_ON_CLIENTS:-}" ]; then
+	# shellcheck source=tests/lib/on_clients.sh
+	. "$SOURCE/tests/lib/on_clients.sh"
+fi

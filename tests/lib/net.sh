@@ -37,25 +37,43 @@ cut_off() { ip -n "$(host 0)" link set "port$1" down; }
 
 join_again() { ip -n "$(host 0)" link set "port$1" up; }
 
-# Starts a node with the options that net_cluster_up was given.
+# net_run DIR NAMESPACE OPTION...: starts a coordd with the options that net_cluster_up was given.
+net_run() {
+	mkdir -p "$1"
+	nsenter --net="/run/netns/$(host "$2")" "$COORDFS_COORDD" --dir "$1" "${@:3}" "${net_options[@]}" \
+		</dev/null >>"$1/coordd.log" 2>&1 &
+	echo $! >"$1/coordd.pid"
+	disown # so that case_cleanup does not kill it, and the shell does not report its end
+}
+
 net_start() { # NODE
 	local i=$1
-	mkdir -p "$cluster/node$i"
+	local -a as=(--id "$i" --peers "1=$NET.1:$NET_PORT,2=$NET.2:$NET_PORT,3=$NET.3:$NET_PORT"
+		--listen "$NET.$i:$NET_PORT" --secret-file "$work/secret")
+
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || as=(--connect "$NET.4,$NET.5,$NET.6" --client-token "$work/token")
 	umount -l "$cluster/mnt$i" 2>/dev/null || true # a killed node leaves a stale mount
 	mkdir -p "$cluster/mnt$i"
-	nsenter --net="/run/netns/$(host "$i")" "$COORDFS_COORDD" --dir "$cluster/node$i" --id "$i" \
-		--peers "1=$NET.1:$NET_PORT,2=$NET.2:$NET_PORT,3=$NET.3:$NET_PORT" --listen "$NET.$i:$NET_PORT" \
-		--secret-file "$work/secret" --mount "$cluster/mnt$i" "${net_options[@]}" \
-		</dev/null >>"$cluster/node$i/coordd.log" 2>&1 &
-	echo $! >"$cluster/node$i/coordd.pid"
-	disown # so that case_cleanup does not kill it, and the shell does not report its end
+	net_run "$cluster/node$i" "$i" "${as[@]}" --mount "$cluster/mnt$i"
+}
+
+# With COORDFS_ON_CLIENTS, 1 to 3 are clients of the nodes 4 to 6.
+net_start_servers() {
+	local i
+
+	for i in 4 5 6; do
+		net_run "$cluster/node$i" "$i" --id "$i" --peers "4=$NET.4:$NET_PORT,5=$NET.5:$NET_PORT,6=$NET.6:$NET_PORT" \
+			--secret-file "$work/secret"
+	done
+	wait_until 30 "$BUILD/coordctl" --socket "$cluster/node4/http.sock" --json token --client >"$work/made"
+	(umask 077 && jq -r .token "$work/made" >"$work/token")
 }
 
 serves() { timeout $((2 * SLOW)) flock -n "$(lock "$1" "serves$1")" true 2>/dev/null; }
 
 net_cluster_down() {
 	local i pid
-	for i in 1 2 3; do
+	for i in {1..6}; do
 		if pid=$(node_pid "$i" 2>/dev/null); then
 			kill -KILL "$pid" 2>/dev/null || true # it may have ended
 			wait_until 10 is_gone "$pid"
@@ -72,25 +90,28 @@ net_cluster_up() {
 	net_options=("$@")
 	need_fuse
 	[ "$(id -u)" = 0 ] || skip_all "network namespaces need root"
-	if ! net_up 3 2>"$work/net.log"; then
+	if ! net_up "$([ -z "${COORDFS_ON_CLIENTS:-}" ] && echo 3 || echo 6)" 2>"$work/net.log"; then
 		net_down
 		skip_all "no network namespaces here: $(tail -n 1 "$work/net.log")"
 	fi
 	trap net_cluster_down EXIT
 	head -c 24 /dev/urandom | base64 >"$work/secret"
 	chmod 600 "$work/secret"
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || net_start_servers
 	for i in 1 2 3; do
 		net_start "$i"
 	done
 	for i in 1 2 3; do
 		wait_until 30 serves "$i"
 	done
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || remember_ids 3
 }
 
 # Stops all three nodes at once. Read the pids first: a node removes its pid file before it ends.
 net_stop() {
 	local pid pids
 	pids=$(node_pid 1 && node_pid 2 && node_pid 3)
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || pids+=" $(node_pid 4 && node_pid 5 && node_pid 6)"
 	for pid in $pids; do
 		kill -TERM "$pid"
 	done

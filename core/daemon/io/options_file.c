@@ -147,7 +147,9 @@ int options_file_read(const char *path, struct option_words *words, char *err, s
 	int rc = textfile_read(&r.file, 0);
 
 	r.first = words->n;
-	if (rc == -ENOENT && strcmp(path, OPTIONS_FILE) == 0) {
+	r.found =
+		strcmp(path, CLIENT_OPTIONS_FILE) == 0; /* the variable stands for the other file */
+	if (rc == -ENOENT && (r.found || strcmp(path, OPTIONS_FILE) == 0)) {
 		rc = 0;
 	}
 	while (rc == 0 && (line = textfile_line(&r.file)) != NULL) {

@@ -11,6 +11,8 @@
 #include <stddef.h>
 
 #define OPTIONS_FILE "/etc/coordfs/options"
+/* The options that make a machine a client: `coordctl join --client` writes them. */
+#define CLIENT_OPTIONS_FILE "/etc/coordfs/client"
 
 struct option_word {
 	char *text;    /* owned */
@@ -26,8 +28,8 @@ void option_words_add(struct option_words *words, const char *text, unsigned lin
 void option_words_fini(struct option_words *words);
 
 /* Append the options in the file to `words`. If the file has none, they come from COORDD_OPTIONS in
- * the environment, as a drop-in of the unit may set it. Only OPTIONS_FILE may be missing. Returns 0
- * or a negative errno, with one sentence in `err`. */
+ * the environment, as a drop-in of the unit may set it. Only the two files above may be missing.
+ * Returns 0 or a negative errno, with one sentence in `err`. */
 int options_file_read(const char *path, struct option_words *words, char *err, size_t err_size);
 
 #endif

@@ -71,6 +71,13 @@ dead_letters_need_attention() {
 	rm "$(queue 1 mails)"
 }
 
+clients_are_a_count_with_a_search() {
+	mc up --clients 2
+	hold a c1 farm
+	shows clients
+	mc up --clients 0
+}
+
 it_is_used_by_keyboard() { shows keyboard; }
 
 a_lost_majority_is_seen() {
@@ -89,4 +96,5 @@ run_cases \
 	a_queue_that_nobody_reads_needs_attention \
 	dead_letters_need_attention \
 	it_is_used_by_keyboard \
+	clients_are_a_count_with_a_search \
 	a_lost_majority_is_seen

@@ -241,6 +241,25 @@ a_killed_container_is_started_again_as_the_same_node() {
 	expect_equal 3 "$(inside 3 cat /mnt/coord/status/raft | jq .id)" "number"
 }
 
+clients() { docker ps -q --filter label=com.docker.compose.service=client; }
+
+clients_are() { [ "$(inside 2 cat /mnt/coord/status/clients | jq .total)" = "$1" ]; } # COUNT
+
+clients_are_scaled_up_and_down() {
+	local client
+
+	expect_equal "" "$(clients)" "clients at first"
+	compose up -d --no-recreate --scale client=2
+	for client in $(clients); do
+		wait_until 60 is_healthy "$client"
+		docker exec "$client" sh -c "test ! -e /etc/coordfs/secret && hostname >$QUEUES/hosts"
+	done
+	wait_until 10 clients_are 2
+	expect_equal "$(clients | sort)" "$(inside 1 cat "$QUEUES/hosts@drain" | sort)" "hosts that have pushed"
+	compose up -d --no-recreate --scale client=0
+	wait_until 10 clients_are 0
+}
+
 # alone OPTION...: starts a cluster of one node from the unchanged image, and sets $alone to the id of its container.
 alone() {
 	alone=$(docker run -d --init --network none -e NODE_ID=1 -e PEERS=1=localhost:7101 "$@" coordfs-node)
@@ -297,6 +316,7 @@ run_cases \
 	a_paused_container_loses_its_locks_and_is_told \
 	a_container_that_is_cut_off_loses_its_locks_and_is_told \
 	a_killed_container_is_started_again_as_the_same_node \
+	clients_are_scaled_up_and_down \
 	without_fuse_there_is_http \
 	where_fuse_is_for_everybody_the_daemon_need_not_be_root \
 	nothing_is_left_of_them

@@ -55,7 +55,7 @@ two_shells_on_two_nodes() {
 	note "EDEADLK after $(awk '/avoided/ { print $NF }' "$work/two") ms"
 	ring reader '.answer == "EDEADLK" and .length == 2 and
 		([.cycle[] | "\(.node) \(.command) \(.lock) \(.kind) \(.mode) \(.behind)"] ==
-			["2 flock a flock exclusive holder", "1 flock b flock exclusive holder"]) and
+			["'"$(id_of 2)"' flock a flock exclusive holder", "'"$(id_of 1)"' flock b flock exclusive holder"]) and
 		all(.cycle[]; .pid > 0 and .tid > 0)'
 }
 
@@ -75,7 +75,8 @@ five_in_a_ring_over_three_nodes() {
 		wait_until 5 says "s$i" second
 	done
 	note "EDEADLK after $(awk '/avoided/ { print $NF }' "$work/s5") ms"
-	ring reader '[.cycle[].lock] == ["r1", "r2", "r3", "r4", "r5"] and [.cycle[].node] == [3, 2, 3, 1, 2]'
+	ring reader '[.cycle[].lock] == ["r1", "r2", "r3", "r4", "r5"] and
+		[.cycle[].node] == '"$(for i in 3 2 3 1 2; do id_of "$i"; done | jq -s -c .)"
 }
 
 flock_against_fcntl() {

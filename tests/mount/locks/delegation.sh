@@ -16,8 +16,7 @@ many() { "$SOURCE/tests/mount/locks/many_locks.py" "$@"; }
 
 # delegations_are NODE COUNT: has the session of NODE this number of delegations, according to status/sessions?
 delegations_are() {
-	[ "$(jq "[.sessions[] | select(.node == $1).delegations] | add // 0" \
-		"$cluster/mnt$(($1 % 3 + 1))/status/sessions")" = "$2" ]
+	[ "$(sessions_of $(($1 % 3 + 1)) | jq "map(select(.node == $(id_of "$1")).delegations) | add // 0")" = "$2" ]
 }
 
 # Some entries are allowed, because a busy machine may need more than 100 ms for some pairs.

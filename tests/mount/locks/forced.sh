@@ -33,12 +33,12 @@ root_removes_a_lock_of_a_living_node() {
 	rmdir "$(lock 2 dir)"
 	mkdir "$(lock 2 dir)"
 	rmdir "$(lock 2 dir)"
-	wait_until 5 forced_is 3 dir "2 1"
+	wait_until 5 forced_is 3 dir "$(id_of 2) 1"
 	(set -C && : >"$(lock 1 file)")
 	wait_until 5 test -e "$(lock 3 file)"
 	rm -f "$(lock 3 file)"
 	wait_until 5 absent "$(lock 1 file)"
-	expect_equal "3 1" "$(forced_event 3 file)" "the event"
+	expect_equal "$(id_of 3) 1" "$(forced_event 3 file)" "the event"
 }
 
 # maker NAME: starts a process on node 1 that creates the lock and keeps it open. It logs what happens to $work/NAME.

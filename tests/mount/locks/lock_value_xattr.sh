@@ -97,10 +97,10 @@ holders_and_waiters_are_listed() {
 	wait_until 5 holders_are 3 listed 1 # node 1 tells them after the request
 	attribute 3 listed holders | grep -q .
 	attribute 3 listed waiters | grep -q .
-	expect_equal "1 mount_locker" \
+	expect_equal "$(id_of 1) mount_locker" \
 		"$(lock_report 1 listed | jq -r '.holders[0] | "\(.node) \(.command)"')" "holder"
 	expect_equal "${process[a]}" "$(lock_report 3 listed | jq -r '.holders[0].pid')" "pid of the holder"
-	expect_equal 2 "$(lock_report 1 listed | jq -r '.waiters[0].node')" "node of the waiter"
+	expect_equal "$(id_of 2)" "$(lock_report 1 listed | jq -r '.waiters[0].node')" "node of the waiter"
 	drop b
 	drop a
 }

@@ -174,7 +174,8 @@ a_learner_joins_and_is_removed() {
 	need_machines
 	join=$(on 3 coordctl token)
 	# shellcheck disable=SC2086 # it is a command
-	on 4 $join --learner
+	on 4 $join --learner 2>"$work/said"
+	grep "has enough voters already (3).*coordctl token --client" "$work/said"
 	on 4 flock /mnt/coord/locks/build true
 	wait_until 10 on 1 coordctl members promote 4 # when it has caught up
 	wait_until 10 members '.nodes[3].voter'
@@ -208,6 +209,28 @@ no_second_cluster_begins_when_a_disk_is_missing() {
 	grep "is a disk missing" "$work/refused"
 }
 
+one_command_makes_a_client() {
+	local join
+	need_machines
+	on 4 rm /etc/coordfs/secret
+	join=$(on 1 coordctl token --client)
+	refused "${join##* }" "this token is for clients"
+	expect_failure on 4 coordctl join --client n1 "$(on 1 coordctl --json token | jq -r .token)" 2>"$work/refused"
+	grep "this is no client token" "$work/refused"
+	expect_status 2 on 4 coordctl join --client "n1,,n2" "${join##* }"
+	# shellcheck disable=SC2086 # it is a command
+	on 4 $join
+	# shellcheck disable=SC2086
+	on 4 $join | grep "This machine is a client"
+	on 4 flock /mnt/coord/locks/build true
+	on 4 coordctl restart
+	expect_equal "client client-token" "$(on 4 ls /etc/coordfs | xargs)" "settings"
+	refused "$(on 1 coordctl --json token | jq -r .token)" "this machine is a client"
+	# shellcheck disable=SC2086
+	expect_failure on 2 $join 2>"$work/refused"
+	grep "this machine is a node" "$work/refused"
+}
+
 purging_it_leaves_nothing_but_data() {
 	need_root
 	in_root apt-get purge -y coordfs >"$work/purged"
@@ -226,4 +249,5 @@ run_cases \
 	a_learner_joins_and_is_removed \
 	a_lost_machine_is_replaced \
 	no_second_cluster_begins_when_a_disk_is_missing \
+	one_command_makes_a_client \
 	purging_it_leaves_nothing_but_data

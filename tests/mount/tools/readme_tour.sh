@@ -43,7 +43,7 @@ the_recipes_work_for_an_ordinary_user() {
 	[ "$(id -u)" = 0 ] || skip "needs root, to be another user"
 	mc down
 	rm -rf --one-file-system "$cluster" # with the names that root has made
-	mc up >"$work/up.log"
+	mc up --clients 2 >"$work/up.log"
 	extract docs/recipes.md
 	sed -i '/mount-cluster\.sh/d' "$work/tour.sh"
 	install -d -o 4711 "$work/home"

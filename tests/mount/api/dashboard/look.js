@@ -35,6 +35,14 @@ const looks = {
 		await shows(page, '#waits .edge', 'deploy');
 		await shows(page, '#lock-waits', '2 programs wait');
 	},
+	async clients(page) {
+		await shows(page, '#clients', '2 clients');
+		await shows(page, '#lock-list tr', `on ${require('node:os').hostname()}`);
+		await page.fill('#find', require('node:os').hostname());
+		await shows(page, '#clients small', /for .* min/);
+		await page.fill('#find', 'no such host');
+		await shows(page, '#clients', 'No host has such a name');
+	},
 	async stuck(page) {
 		await shows(page, '#problems li', 'Queue jobs: nobody reads it: 5000 messages');
 		await shows(page, '#state', '1 thing needs attention');

@@ -1,0 +1,51 @@
+# shellcheck shell=bash
+# on_clients.sh - lets a test that was written for nodes run on client mounts. cluster.sh sources it if
+# COORDFS_ON_CLIENTS is set.
+#
+# The cluster is in $servers, with a client for each node. $cluster has links that make client N look like node N:
+# its mount, process, log and socket. `mc VERB N` acts on both client N and node N, so pausing two of three still takes the
+# majority away.
+# shellcheck disable=SC2154 # variables of cluster.sh
+
+# shellcheck source=tests/lib/clients.sh
+. "$SOURCE/tests/lib/clients.sh"
+
+servers=$cluster
+cluster=$work/clients
+mkdir "$cluster"
+
+on_servers() { "$SOURCE/mount-cluster.sh" "$1" --dir "$servers" "${@:2}"; }
+
+link_clients() {
+	local i count
+
+	count=$(sed -n 's/^nodes=//p' "$servers/config")
+	ln -sf "$servers/config" "$servers/secret" "$cluster/"
+	for ((i = 1; i <= count; i++)); do
+		ln -sfT "$servers/mntc$i" "$cluster/mnt$i"
+		ln -sfT "$servers/nodec$i" "$cluster/node$i"
+		ln -sfT "$servers/node$i" "$cluster/node-server$i" # for the checks of all logs
+	done
+}
+
+mc() {
+	case $1:${2:-} in
+	up:-n) on_servers up --coordd "$work/bin/coordd" --clients "$3" "${@:2}" ;;
+	start:*) on_servers start "$2" && on_servers start "c$2" ;;
+	stop:* | restart:* | kill:* | pause:* | resume:*) on_servers "$1" "c$2" && on_servers "$1" "$2" ;;
+	*) on_servers "$@" ;;
+	esac && link_clients
+}
+
+# A client keeps its number, and cannot be asked while it is paused or dead.
+remember_ids() { # COUNT
+	local i
+
+	for ((i = 1; i <= $1; i++)); do
+		raft "$i" .id >"$work/id$i"
+	done
+}
+
+id_of() { cat "$work/id$1"; }
+
+sessions_of() { timeout $((5 * SLOW)) jq .clients "$cluster/mnt$1/status/clients"; }
