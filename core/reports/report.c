@@ -561,7 +561,6 @@ void core_health(struct core *c, struct core_health *ret_health)
 		n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);
 	ret_health->low_space = n->low_space;
 	ret_health->store_fault = store_fault(n);
-	ret_health->client = n->o.client;
 }
 
 const char *core_report_name(enum core_report r)

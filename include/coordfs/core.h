@@ -406,7 +406,6 @@ struct core_health {
 	bool cut_off;            /* no leader has answered for longer than an election takes */
 	bool low_space;          /* the disk of this node is nearly full */
 	const char *store_fault; /* why Redis cannot be used; NULL: it can, or is not needed */
-	bool client;             /* this is a client mount, and no member */
 };
 
 void core_health(struct core *c, struct core_health *ret_health);

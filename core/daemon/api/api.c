@@ -283,19 +283,12 @@ static bool is_admitted(const struct api *a, struct http_request *r, const struc
 	return true;
 }
 
-/* Is this a client mount, which lacks what the path needs? */
-static bool needs_server(const struct api *a, const char *path)
+/* Is the path about the membership, all data or the tokens, which a client mount does not have? */
+static bool needs_server(const struct route *route)
 {
-	static const char *const beginnings[] = {"/members", "/backup", "/token/"};
-	struct core_health health;
-
-	for (size_t i = 0; i < ARRAY_SIZE(beginnings); i++) {
-		if (strncmp(path, beginnings[i], strlen(beginnings[i])) == 0) {
-			core_health(a->o.core, &health);
-			return health.client;
-		}
-	}
-	return false;
+	return route->answer == api_members || route->answer == api_backup ||
+	       route->answer == api_token_create || route->answer == api_token_revoke ||
+	       route->answer == api_token_list;
 }
 
 /* httpd_events.begin */
@@ -317,7 +310,7 @@ static bool on_begin(void *ctx, struct http_request *r)
 			"this path takes another method: see the header Allow");
 		return true;
 	}
-	if (needs_server(ctx, http_path(r))) {
+	if (((const struct api *)ctx)->o.is_client && needs_server(route)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_a_server",
 			"this machine is a client: do this on a server, which 'coordctl members' "
 			"lists");

@@ -147,11 +147,6 @@ void api_backup(struct api *a, struct http_request *r)
 	if (!api_is_operator(a, r)) {
 		return;
 	}
-	if (a->o.is_client) {
-		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_snapshot",
-			"a client mount has no copy of the data: make the backup on a server");
-		return;
-	}
 	core_health(a->o.core, &health);
 	if (health.lease_ms == 0) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",

@@ -6,7 +6,6 @@
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "coordfs/version.h"
@@ -591,13 +590,10 @@ static int check(struct options *o)
 
 static void defaults(struct options *o)
 {
-	static struct utsname machine;
-
 	memset(o, 0, sizeof *o);
 	node_options_default(&o->server.node);
 	o->server.node.version = COORDFS_VERSION;
 	o->server.node.commit = coordfs_commit;
-	o->server.node.host = uname(&machine) == 0 ? machine.nodename : "";
 	o->lost_signal = SIGTERM;
 	o->log_level = TRACE_INFO;
 	o->allow_other = geteuid() == 0;
