@@ -10,7 +10,7 @@ BRIDGE=10.255.255.254
 
 if [ -z "${COORDFS_NETWORK_OF:-}" ]; then
 	[ "$(id -u)" = 0 ] || skip_all "network namespaces need root"
-	unshare -n sh -ec 'ip link add a type veth; iptables -A INPUT -p tcp --syn -j DROP' 2>"$work/net.log" ||
+	unshare -n sh -ec 'ip link add type veth; iptables -A INPUT -p tcp --syn -j DROP' 2>"$work/net.log" ||
 		skip_all "no network namespaces with a firewall here: $(tail -n 1 "$work/net.log")"
 	cleanup
 	COORDFS_NETWORK_OF=$$ exec unshare -n "$0" "$@"

@@ -84,7 +84,7 @@ keeps_all() {
 
 a_client_has_no_data_and_listens_nowhere() {
 	echo "a message that stays" >"$(queue c1 stays)"
-	expect_equal "a message that stays" "$(cat "$(queue c1 stays)@peek")" "the message"
+	grep -r -q -D skip -F "a message that stays" "$cluster"/node?
 	expect_failure grep -r -D skip -F -e "a message that stays" -e "$(cat "$cluster/secret")" "$cluster/nodec1"
 	expect_failure grep -r -D skip -F "$(cut -c 5- "$cluster/client-token")" "$cluster"/node?
 	expect_equal "" "$(nsenter -t "$(node_pid c1)" -n ss -H -l -t -u)" "sockets that listen"
