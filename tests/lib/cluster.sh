@@ -182,7 +182,7 @@ queue() { echo "$cluster/mnt$1/queues/$2"; } # NODE NAME
 
 node_pid() { cat "$cluster/node$1/coordd.pid"; }
 
-guards() { pgrep -f -x "coordd-guard $cluster/node$1 .*"; } # NODE
+guards() { pgrep -f -x "coordd-guard $(realpath -m "$cluster/node$1") .*"; } # NODE
 
 guards_are() { [ "$(guards "$1" | wc -l)" = "$2" ]; } # NODE COUNT
 

@@ -121,6 +121,7 @@ http_forbids_what_files_forbid() {
 	may yes GET /nodes '' 'cat status/nodes'
 	may yes GET /ring '' 'cat status/ring'
 	may yes GET /sessions '' 'cat status/sessions'
+	may yes GET /clients '' 'cat status/clients'
 	may yes GET /version '' 'cat status/version'
 	may yes GET /problems '' 'cat status/problems'
 	may yes GET /past '' 'cat status/past'
@@ -131,6 +132,9 @@ http_forbids_what_files_forbid() {
 	may no POST /lock/break '{"lock_id":"free"}'
 	may no POST /restart ''
 	may no GET /backup ''
+	may no POST /token/create '{}'
+	may no POST /token/revoke '{"name":"farm"}'
+	may no GET /token/list ''
 }
 
 every_path_is_among_them() {
