@@ -16,15 +16,19 @@ mkdir "$cluster"
 
 on_servers() { "$SOURCE/mount-cluster.sh" "$1" --dir "$servers" "${@:2}"; }
 
+# Not ln -f, which looks at the target: a paused mount would not answer.
+link_to() { [ -L "$cluster/$2" ] || ln -s "$servers/$1" "$cluster/$2"; } # TARGET NAME
+
 link_clients() {
 	local i count
 
 	count=$(sed -n 's/^nodes=//p' "$servers/config")
-	ln -sf "$servers/config" "$servers/secret" "$cluster/"
+	link_to config config
+	link_to secret secret
 	for ((i = 1; i <= count; i++)); do
-		ln -sfT "$servers/mntc$i" "$cluster/mnt$i"
-		ln -sfT "$servers/nodec$i" "$cluster/node$i"
-		ln -sfT "$servers/node$i" "$cluster/node-server$i" # for the checks of all logs
+		link_to "mntc$i" "mnt$i"
+		link_to "nodec$i" "node$i"
+		link_to "node$i" "node-server$i" # for the checks of all logs
 	done
 }
 
