@@ -20,6 +20,7 @@
 
 #include "coordfs/cache.h"
 #include "coordfs/check.h"
+#include "coordfs/queue.h"
 #include "coordfs/util.h"
 
 /* --- a growing buffer ---------------------------------------------------------------- */
@@ -554,6 +555,16 @@ static bool stored_valid(const Wire__StoredBytes *w)
 	return w == NULL || (w->number != 0 && w->len <= RAFT_ENTRY_BYTES_MAX);
 }
 
+static bool looked_valid(const Wire__Looked *w)
+{
+	for (size_t i = 0; i < w->n_messages; i++) {
+		if (!stored_valid(w->messages[i]->stored)) {
+			return false;
+		}
+	}
+	return true;
+}
+
 static bool queue_held_valid(const Wire__QueueHeld *w)
 {
 	if (w->epoch == 0 || w->serial == 0) {
@@ -696,6 +707,12 @@ static int decode_body(struct wire_frame *f)
 		break;
 	case WIRE__FRAME__BODY_FETCH:
 		valid = stored_valid(w->fetch->stored);
+		break;
+	case WIRE__FRAME__BODY_LOOK:
+		valid = w->look->start <= CORE_LIST_AT_OFFSET;
+		break;
+	case WIRE__FRAME__BODY_LOOKED:
+		valid = looked_valid(w->looked);
 		break;
 	case WIRE__FRAME__BODY_SERVER_VIEW:
 	case WIRE__FRAME__BODY_FEED:

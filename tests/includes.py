@@ -19,7 +19,7 @@ BELOW = {
     "core/locks": PART,
     "core/queues": PART + ["core/store"],
     "core/cache": PART + ["core/store"],
-    "core/clients": PART + ["core/store"],
+    "core/clients": PART + ["core/store", "core/queues"],
     "core/reports": PART + ["core/store", "core/locks", "core/queues", "core/cache"],
     "core/node": PURE,
     "core/daemon/io": PURE,

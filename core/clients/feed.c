@@ -80,7 +80,6 @@ void feed_begin(struct node *n, struct client_link *l)
 {
 	l->index = state_index(n->state);
 	l->totals = totals_of(n);
-	l->fed_ms = 0; /* the first batch is sent in any case: it has what the snapshot lacks */
 }
 
 void feed_end(struct node *n, struct client_link *l)
@@ -147,7 +146,7 @@ static void send_batch(struct node *n, struct client_link *l)
 void feed_flush(struct node *n, struct client_link *l, uint64_t index)
 {
 	if (l->state == LINK_FED && !state_is_applying(n->state) &&
-		(l->index < state_index(n->state) || l->fed_ms == 0)) {
+		l->index < state_index(n->state)) {
 		send_batch(n, l);
 	}
 	want(n, l, MAX(index, state_index(n->state)));

@@ -6,6 +6,7 @@
  */
 #include "core/clients/internal.h"
 
+#include "core/queues/queues.h"
 #include "core/store/store.h"
 
 void clients_init(struct node *n)
@@ -45,6 +46,7 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 	w.leader = node_leader(n);
 	w.term = node_term(n);
 	w.reconnected = reconnected;
+	w.store_quota = n->o.store_quota;
 	raft_config_encode(node_members(n), &w.members.data, &w.members.len);
 	link_send(n, l, WIRE_FRAME(SERVER_VIEW, server_view, &w));
 	free(w.members.data);
@@ -185,8 +187,20 @@ static void hello(struct node *n, struct client_link *l, const Wire__ClientHello
 {
 	l->stamp = w->stamp;
 	join_begin(n, l);
-	routes_announce(n, l);
 	link_send_view(n, l, true);
+	routes_announce(n, l);
+}
+
+struct asker {
+	struct node *node;
+	const struct client_link *link;
+};
+
+static void send_looked(void *arg, Wire__Looked *answer)
+{
+	const struct asker *a = arg;
+
+	link_send(a->node, a->link, WIRE_FRAME(LOOKED, looked, answer));
 }
 
 static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
@@ -201,6 +215,8 @@ static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 		}
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_FETCH) {
 		fetch_frame(n, l, f->fetch);
+	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_LOOK) {
+		queues_answer_look(n, f->look, send_looked, &(struct asker){n, l});
 	} else if (f->body_case != WIRE__FRAME__BODY__NOT_SET) { /* else of a newer release */
 		link_close(n, l, "the client has sent a frame that is not allowed here");
 	}

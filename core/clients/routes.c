@@ -12,6 +12,7 @@
 #include "core/clients/internal.h"
 
 #include "core/plant.h"
+#include "core/queues/queues.h"
 
 #define ANNOUNCE_MS 1000
 #define ROUTE_MS (3 * ANNOUNCE_MS) /* forget a route that no server has confirmed for so long */
@@ -33,7 +34,8 @@ static struct route *find(const struct node *n, uint64_t client)
 	return r;
 }
 
-static void learn(struct node *n, uint64_t client, uint64_t server, uint64_t stamp)
+static void learn(
+	struct node *n, uint64_t client, uint64_t server, uint64_t stamp, bool reconnected)
 {
 	struct route *r = find(n, client);
 
@@ -42,10 +44,15 @@ static void learn(struct node *n, uint64_t client, uint64_t server, uint64_t sta
 		r->client = client;
 		HASH_ADD(hh, n->clients->routes, client, sizeof r->client, r);
 	}
-	if (stamp >= r->stamp || server == r->server) {
-		r->server = server;
-		r->stamp = stamp;
-		r->heard_ms = n->now_ms;
+	if (stamp < r->stamp && server != r->server) {
+		return;
+	}
+	reconnected = reconnected || stamp != r->stamp;
+	r->server = server;
+	r->stamp = stamp;
+	r->heard_ms = n->now_ms;
+	if (reconnected) {
+		queues_client_reconnected(n, client);
 	}
 }
 
@@ -101,6 +108,7 @@ void routes_announce(struct node *n, struct client_link *l)
 	w.stamps = &l->stamp;
 	w.n_clients = w.n_stamps = 1;
 	announce(n, 0, &w);
+	queues_client_reconnected(n, l->client);
 }
 
 static void announce_all(struct node *n, uint64_t peer)
@@ -111,6 +119,7 @@ static void announce_all(struct node *n, uint64_t peer)
 
 	w.clients = clients;
 	w.stamps = stamps;
+	w.reconnected = peer != 0;
 	for (const struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
 		if (is_open(l)) {
 			clients[w.n_clients++] = l->client;
@@ -135,6 +144,11 @@ void routes_tick(struct node *n)
 void routes_peer_up(struct node *n, uint64_t peer)
 {
 	announce_all(n, peer);
+	for (const struct route *r = n->clients->routes; r != NULL; r = r->hh.next) {
+		if (r->server == peer) {
+			queues_client_reconnected(n, r->client);
+		}
+	}
 	for (const struct client_link *l = n->clients->links; l != NULL && peer == node_leader(n);
 		l = l->hh.next) {
 		link_send_view(n, l, true);
@@ -217,7 +231,7 @@ static void routed(struct node *n, uint64_t from, Wire__Routed *w)
 			deliver(n, l, w);
 		}
 	} else if (w->stamp != 0 && wire_decode_frame(w->frame.data, w->frame.len, &inner) == 0) {
-		learn(n, w->from, from, w->stamp);
+		learn(n, w->from, from, w->stamp, false);
 		receive_from_client(n, w, wire_frame_body(inner));
 		wire_frame_free(inner);
 	}
@@ -230,6 +244,7 @@ void routes_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 		return;
 	}
 	for (size_t i = 0; i < f->client_links->n_clients; i++) {
-		learn(n, f->client_links->clients[i], from, f->client_links->stamps[i]);
+		learn(n, f->client_links->clients[i], from, f->client_links->stamps[i],
+			f->client_links->reconnected);
 	}
 }

@@ -16,6 +16,7 @@
 
 #include "core/node/internal.h"
 #include "core/plant.h"
+#include "core/queues/queues.h"
 #include "core/reports/news.h"
 #include "core/state/thin.h"
 #include "core/store/store.h"
@@ -38,6 +39,7 @@ static void unlink_server(struct node *n)
 	n->link.server = 0;
 	n->link.leader = 0;
 	n->link.synced = false;
+	n->own->client.inbox.len = 0;
 	forget_partial(&n->own->client);
 }
 
@@ -50,6 +52,7 @@ static void leave(struct node *n, const char *why)
 void client_fini(struct node *n)
 {
 	forget_partial(&n->own->client);
+	wire_buf_fini(&n->own->client.inbox);
 	raft_config_fini(&n->link.members);
 }
 
@@ -102,6 +105,7 @@ static void install(struct node *n, struct state *fresh)
 	n->link.synced = true;
 	c->progress_ms = n->now_ms;
 	store_remote_restart(n);
+	queues_server_synced(n);
 	node_replace_state(n, fresh);
 	lease_tick(n); /* programs may wait for the session */
 }
@@ -179,6 +183,7 @@ static int take_view(struct node *n, const Wire__ServerView *w)
 	n->link.members = members;
 	n->link.leader = w->leader;
 	n->link.term = w->term;
+	n->o.store_quota = w->store_quota;
 	n->env->peers(n->env->ctx, &n->link.members);
 	news_client_members(n, first);
 	news_leader(n);
@@ -215,6 +220,9 @@ static int receive(struct node *n, const Wire__Frame *f)
 		return take_view(n, f->server_view);
 	case WIRE__FRAME__BODY_FEED:
 		return (f->feed->snapshot ? load_snapshot : apply_batch)(n, f->feed);
+	case WIRE__FRAME__BODY_LOOKED:
+		queues_looked(n, f->looked);
+		return 0;
 	case WIRE__FRAME__BODY_FETCHED:
 		store_remote_fetched(n, f->fetched);
 		return 0;
@@ -223,14 +231,11 @@ static int receive(struct node *n, const Wire__Frame *f)
 	}
 }
 
-void node_server_frame(struct node *n, const void *body, size_t len)
+static void take_frame(struct node *n, const void *body, size_t len)
 {
 	struct wire_frame *frame = NULL;
 	int rc;
 
-	if (n->link.server == 0 || n->failed) {
-		return;
-	}
 	rc = wire_decode_frame(body, len, &frame);
 	rc = rc < 0 ? rc : receive(n, wire_frame_body(frame));
 	wire_frame_free(frame);
@@ -244,6 +249,28 @@ void node_server_frame(struct node *n, const void *body, size_t len)
 	} else if (rc < 0) {
 		leave(n, "the server has sent a frame that makes no sense");
 	}
+}
+
+/* As on a member, the state changes only within node_flush(), where all that follows from a change
+ * is done before a front-end can look. Other frames keep their place behind the feed. */
+void node_server_frame(struct node *n, const void *body, size_t len)
+{
+	if (n->link.server != 0) {
+		wire_buf_append(&n->own->client.inbox, &len, sizeof len);
+		wire_buf_append(&n->own->client.inbox, body, len);
+	}
+}
+
+void client_flush(struct node *n)
+{
+	struct wire_buf *inbox = &n->own->client.inbox;
+	size_t len;
+
+	for (size_t at = 0; at < inbox->len && !n->failed; at += sizeof len + len) {
+		memcpy(&len, inbox->data + at, sizeof len);
+		take_frame(n, inbox->data + at + sizeof len, len);
+	}
+	inbox->len = 0;
 }
 
 /* --- the choice of the server --------------------------------------------------------------- */

@@ -150,6 +150,7 @@ struct takeover {
 
 /* The part of a client's link that only client.c uses. */
 struct client {
+	struct wire_buf inbox;         /* frames of this turn, each behind its length */
 	struct state_restore *loading; /* owned; NULL: no snapshot is arriving */
 	struct wire_buf batch;         /* the pieces of a batch so far */
 	uint64_t stamp;                /* of the last link */
@@ -241,6 +242,8 @@ void lease_lose(struct node *n, const char *why);
 
 /* client.c */
 bool client_route(struct node *n, uint64_t to, const Wire__Frame *frame);
+/* Handle the frames that have come in this turn. */
+void client_flush(struct node *n);
 void client_tick(struct node *n);
 void client_fini(struct node *n);
 

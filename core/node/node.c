@@ -451,6 +451,8 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_FEED:
 	case WIRE__FRAME__BODY_FETCH:
 	case WIRE__FRAME__BODY_FETCHED:
+	case WIRE__FRAME__BODY_LOOK:
+	case WIRE__FRAME__BODY_LOOKED:
 	case WIRE__FRAME__BODY__NOT_SET:
 	case _WIRE__FRAME__BODY__CASE_IS_INT_SIZE:
 		break; /* of a newer release */
@@ -768,7 +770,9 @@ void node_flush(struct node *n)
 	takeover_turn(n);
 	for (int pass = 0; again && pass < PASSES_MAX && !n->failed; pass++) {
 		submit_flush(n);
-		if (!n->o.client) {
+		if (n->o.client) {
+			client_flush(n);
+		} else {
 			raft_flush(n->raft, n->now_ms);
 		}
 		handoff_turn(n);
@@ -850,9 +854,6 @@ void node_leader_reached(struct node *n)
 {
 	submit_resend(n);
 	lease_resend(n);
-	if (n->o.client) {
-		queues_link_up(n);
-	}
 }
 
 void node_client_up(struct node *n, uint64_t client)

@@ -11,6 +11,7 @@
  *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
  *   look.c      lists messages for readers that do not take them
+ *   page.c      finds the messages for such a reader in the state
  *   count.c     asks a queue's owner how many messages are in flight
  *   info.c      queues, as this node's memory has them
  *   check.c     asserts what always holds of all that (tests)
@@ -223,6 +224,7 @@ struct view_peer {
 	uint64_t incarnation;    /* of a client */
 	bool awaited;    /* on queues->awaited: it may have messages of earlier views in flight */
 	uint64_t serial; /* of its last list in this view and incarnation; 0: none yet */
+	bool unsure;     /* frames of a client were lost since that list */
 	uint64_t asked_ms;
 	size_t n_waits; /* its consumers that wait at this owner */
 	struct view_peer *prev, *next;
@@ -303,6 +305,7 @@ struct queues {
 	struct core_count *counts; /* utlist; owned: questions of front-ends */
 	struct told_counts *told;  /* uthash; owned: what other nodes have answered lately */
 	uint64_t last_count;
+	uint64_t last_look;
 
 	struct view_peer *peers;   /* uthash; owned */
 	struct view_peer *awaited; /* utlist */
@@ -438,6 +441,18 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 /* Read an answer. Returns its workers, which the caller frees. */
 struct core_queue_worker *workers_read(
 	const Wire__QueueCounts *w, struct core_queue_counts *ret_counts);
+
+/* page.c: the messages of a listing. It points into the state. */
+struct page {
+	Wire__Looked wire;
+	struct page_message {
+		Wire__LookedMessage wire;
+		Wire__StoredBytes stored;
+	} * messages; /* owned */
+};
+
+void page_init(struct page *page, const struct node *n, const struct core_listing *l);
+void page_fini(struct page *page);
 
 /* look.c */
 void looks_tick(struct node *n);

@@ -2,14 +2,13 @@
  * look.c - lists messages for readers that do not take them.
  *
  * A look copies what the state has at once, and fetches the bytes that are in the store. It is
- * answered when the store has answered for each message, or after `timeo`.
+ * answered when the store has answered for each message, or after `timeo`. A client has no
+ * messages, and first asks its server: again on each new link.
  */
 #include <utlist.h>
 
 #include "core/queues/internal.h"
 #include "core/store/store.h"
-
-#define LOOK_MESSAGES_MAX 512u /* arbitrary: many small messages for one round trip */
 
 struct look_part {
 	struct core_look *look;    /* borrowed */
@@ -23,7 +22,9 @@ struct core_look {
 	uint64_t deadline_ms;
 	enum status status;
 	bool answered;
-	size_t n_missing; /* fetches without an answer */
+	size_t n_missing; /* fetches without an answer, or 1 for the server's */
+	struct core_listing listing;
+	uint64_t request; /* to the server; 0: it is answered, or this is no client */
 	core_look_fn *done;
 	void *arg;
 	struct core_look *prev, *next; /* queues->looks */
@@ -42,73 +43,78 @@ static void fetched(void *arg, uint8_t **bytes)
 	part->look->n_missing--;
 }
 
-static void add(struct core_look *look, const struct queue *q, const struct message *m)
+static void add(struct core_look *look, const Wire__LookedMessage *w)
 {
-	const struct label *l = queue_label(q, m->id);
-	const struct retry *r = queue_retry(q, m->id);
 	struct core_message *shown = &look->messages[look->n];
 	struct look_part *part = &look->parts[look->n++];
+	struct stored stored;
 
 	*part = (struct look_part){.look = look};
-	*shown = (struct core_message){
-		.id = m->id, .public_id = m->id, .deliveries = m->deliveries, .len = m->len};
-	if (l != NULL) {
-		part->key = xmemdup(l->key, l->key_len);
-		shown->key = (struct core_bytes){part->key, l->key_len};
-		shown->public_id = l->public_id;
+	*shown = (struct core_message){.id = w->id,
+		.public_id = w->public_id,
+		.deliveries = w->deliveries,
+		.due_unix_ms = w->due_unix_ms,
+		.len = w->stored != NULL ? w->stored->len : w->data.len};
+	if (w->key.len > 0) {
+		part->key = xmemdup(w->key.data, w->key.len);
+		shown->key = (struct core_bytes){part->key, w->key.len};
 	}
-	if (r != NULL) {
-		shown->due_unix_ms =
-			r->failed_unix_ms + MIN(r->delay_ms, UINT64_MAX - r->failed_unix_ms);
-	}
-	if (!is_stored(&m->stored)) {
-		part->bytes = xmemdup(m->data, m->len);
+	if (w->stored == NULL) {
+		part->bytes = xmemdup(w->data.data, w->data.len);
 		return;
 	}
-	part->fetch = store_fetch(look->node, &m->stored, m->len, fetched, part);
+	stored = stored_from_wire(w->stored);
+	part->fetch = store_fetch(look->node, &stored, shown->len, fetched, part);
 	look->n_missing += part->fetch != NULL;
 	look->status = part->fetch != NULL ? ST_OK : ST_LOST;
 }
 
-/* The id from which the listing begins; UINT64_MAX: none. */
-static uint64_t first_id(const struct queue *q, const struct core_listing *l, size_t *ret_at)
+static void take_page(struct core_look *look, const Wire__Looked *w)
 {
-	uint64_t id = l->from;
-	struct message m;
-
-	switch (l->start) {
-	case CORE_LIST_FROM_ID:
-		return id;
-	case CORE_LIST_AFTER_PUBLIC_ID:
-		id = q != NULL && queue_message_known_as(q, id, &m) ? m.id : id;
-		return id + (id != UINT64_MAX);
-	case CORE_LIST_AT_OFFSET:
-		return q != NULL && queue_line_at(q, l->from, &id, ret_at) ? id : UINT64_MAX;
+	look->request = 0;
+	look->n_missing = 0;
+	look->messages = xmalloc(w->n_messages * sizeof *look->messages);
+	look->parts = xmalloc(w->n_messages * sizeof *look->parts);
+	look->page = (struct core_page){.at = w->at, .next_id = w->next_id, .more = w->more};
+	for (size_t i = 0; i < w->n_messages && look->status == ST_OK; i++) {
+		add(look, w->messages[i]);
 	}
-	UNREACHABLE();
 }
 
-static void list(struct core_look *look, const struct core_listing *l)
+static void ask_server(struct node *n, const struct core_look *look)
 {
-	const struct queue *q = state_queue_of_serial(look->node->state, l->queue);
-	const size_t most = MIN(l->count, LOOK_MESSAGES_MAX);
-	struct core_page *page = &look->page;
-	struct message m;
-	size_t len = 0;
+	Wire__Look w = WIRE__LOOK__INIT;
 
-	look->messages = xmalloc(most * sizeof *look->messages);
-	look->parts = xmalloc(most * sizeof *look->parts);
-	page->next_id = first_id(q, l, &page->at);
-	while (q != NULL && look->n < l->count && look->status == ST_OK &&
-		queue_message_from(q, page->next_id, &m) && m.id <= l->until &&
-		(len == 0 || len + m.len < l->bytes)) {
-		if (look->n == most) {
-			page->more = true;
-			return;
+	w.request = look->request;
+	w.queue = look->listing.queue;
+	w.start = look->listing.start;
+	w.from = look->listing.from;
+	w.until = look->listing.until;
+	w.count = look->listing.count;
+	w.bytes = look->listing.bytes;
+	if (n->link.synced) {
+		node_send_to_server(n, WIRE_FRAME(LOOK, look, &w));
+	}
+}
+
+void queues_server_synced(struct node *n)
+{
+	const struct core_look *look;
+
+	DL_FOREACH (n->queues->looks, look) {
+		if (look->request != 0) {
+			ask_server(n, look);
 		}
-		add(look, q, &m);
-		len += m.len + 1;
-		page->next_id = m.id + 1;
+	}
+}
+
+void queues_looked(struct node *n, const Wire__Looked *w)
+{
+	struct core_look *look;
+
+	DL_SEARCH_SCALAR(n->queues->looks, look, request, w->request);
+	if (look != NULL && w->request != 0) {
+		take_page(look, w);
 	}
 }
 
@@ -117,13 +123,23 @@ struct core_look *core_queue_look(
 {
 	struct node *n = node_of_core(c);
 	struct core_look *look = xcalloc(1, sizeof *look);
+	struct page page;
 
 	look->node = n;
 	look->deadline_ms = n->now_ms + n->o.timeo_ms;
 	look->done = done;
 	look->arg = arg;
 	DL_APPEND(n->queues->looks, look);
-	list(look, listing);
+	if (n->o.client) {
+		look->listing = *listing;
+		look->request = ++n->queues->last_look;
+		look->n_missing = 1;
+		ask_server(n, look);
+		return look;
+	}
+	page_init(&page, n, listing);
+	take_page(look, &page.wire);
+	page_fini(&page);
 	return look;
 }
 
@@ -164,6 +180,7 @@ static void forget_fetches(struct core_look *look)
 		}
 	}
 	look->n_missing = 0;
+	look->request = 0;
 }
 
 static void look_free(struct node *n, struct core_look *look)

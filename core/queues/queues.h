@@ -13,8 +13,14 @@ void queues_session_event(struct node *n, const struct session *s, enum session_
 /* The same for the session of another client, which begins no view. */
 void queues_client_event(struct node *n, const struct session *s, enum session_event what);
 void queues_view_changed(struct node *n);
-/* On a client: frames to and from the owners may have been lost. */
-void queues_link_up(struct node *n);
+/* Frames between this node and a client may have been lost. */
+void queues_client_reconnected(struct node *n, uint64_t client);
+/* A server lists messages for a client: `send` is called once, within the call. */
+void queues_answer_look(const struct node *n, const Wire__Look *w,
+	void (*send)(void *arg, Wire__Looked *answer), void *arg);
+/* On a client: that answer; and a new link, on which it asks again. */
+void queues_looked(struct node *n, const Wire__Looked *w);
+void queues_server_synced(struct node *n);
 void queues_session_lost(struct node *n);
 /* A command of the present session was applied. */
 void queues_result(struct node *n, uint64_t seq);

@@ -179,7 +179,7 @@ bool sync_has_listed(struct node *n, uint64_t node)
 {
 	const struct view_peer *peer = sender(n, node);
 
-	return node == n->o.raft.id || (peer != NULL && peer->serial != 0);
+	return node == n->o.raft.id || (peer != NULL && peer->serial != 0 && !peer->unsure);
 }
 
 /* What a resumed session does not list goes back: its pops have higher numbers than the old ones.
@@ -265,6 +265,7 @@ void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 	owner_listed_all(n, from, held);
 	if (peer != NULL) {
 		peer->serial = held->serial;
+		peer->unsure = false;
 		q->barrier = MAX(
 			q->barrier, peer->client_session == 0 || peer->awaited ? held->index : 0);
 		set_awaited(n, peer, false);
@@ -340,10 +341,15 @@ void queues_peer_up(struct node *n, uint64_t node)
 	}
 }
 
-void queues_link_up(struct node *n)
+/* A member's list is the first frame on its new stream. A client's frames may come before it knows
+ * of the loss: they wait for its list, or a later message could pass one that was lost. */
+void queues_client_reconnected(struct node *n, uint64_t client)
 {
-	if (n->lease.session != 0 && !n->queues->view_new) {
-		list_to_all(n);
+	struct view_peer *peer = sync_peer(n, client);
+
+	if (peer != NULL && n->lease.session != 0) {
+		peer->unsure = true;
+		ask(n, peer);
 	}
 }
 
@@ -371,7 +377,8 @@ void sync_tick(struct node *n)
 	}
 	for (struct view_peer *peer = q->peers; peer != NULL && !n->o.client;
 		peer = peer->hh.next) {
-		if (peer->serial == 0 && n->now_ms >= peer->asked_ms + ASK_AGAIN_MS) {
+		if ((peer->serial == 0 || peer->unsure) &&
+			n->now_ms >= peer->asked_ms + ASK_AGAIN_MS) {
 			ask(n, peer);
 		}
 	}

@@ -14,6 +14,7 @@ static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 	q->n_done = w->done;
 	q->n_retrying = w->retrying;
 	q->n_keys = w->keys;
+	q->n_retried = w->retried;
 }
 
 void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)

@@ -16,6 +16,7 @@ static void summarize(const struct state *s, const struct queue *q, Wire__QueueS
 	w->done = q->n_done;
 	w->retrying = q->n_retrying;
 	w->keys = q->n_keys;
+	w->retried = q->n_retried;
 	if (s->hooks.oldest_unix_ms != NULL) {
 		w->oldest_unix_ms = s->hooks.oldest_unix_ms(s->hooks.ctx, q);
 	}

@@ -38,6 +38,7 @@ static void put_header(struct state_snapshot *snap, const struct state *s)
 	w.queues_created = s->queues_created;
 	w.cluster = s->cluster;
 	w.number_max = s->number_max;
+	w.message_bytes = snap->thin ? s->store_bytes : 0;
 	snapshot_put(snap, SNAP_RECORD(HEADER, header, &w), &snap->forced);
 }
 

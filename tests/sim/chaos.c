@@ -54,12 +54,16 @@ static struct sim_node *victim(struct sim *s)
 static struct sim_node *expendable(struct sim *s)
 {
 	size_t present = 0;
+	size_t up = 0;
 
-	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
+	for (unsigned id = 1; id <= SIM_IDS_MAX - s->profile.mounts; id++) {
 		present += s->nodes[id].presence != SIM_ABSENT;
+		up += s->nodes[id].presence == SIM_UP;
 	}
-	if (count_up(s) <= present / 2 + 1 && rng_permille(&s->rng, 700)) {
-		return NULL;
+	if (up <= present / 2 + 1 && rng_permille(&s->rng, 700)) {
+		struct sim_node *n = s->profile.mounts > 0 ? victim(s) : NULL;
+
+		return n != NULL && n->options.client ? n : NULL;
 	}
 	return victim(s);
 }
@@ -391,7 +395,7 @@ static void change_membership(struct sim *s, struct sim_node *at)
 	const struct raft_config *config = raft_config(node_raft(at->node));
 	uint64_t id;
 
-	if (s->next_id <= SIM_IDS_MAX && rng_permille(&s->rng, 500)) {
+	if (s->next_id <= SIM_IDS_MAX - s->profile.mounts && rng_permille(&s->rng, 500)) {
 		cluster_change(at, RAFT_ADD_LEARNER, s->next_id);
 		return;
 	}
@@ -415,6 +419,9 @@ static void strike_node(struct sim *s, enum fault f)
 						     : victim(s);
 
 	if (n == NULL || n->stopping || n->presence != SIM_UP) {
+		return;
+	}
+	if (n->options.client && (f == FAULT_LOW_SPACE || f == FAULT_MEMBERSHIP)) {
 		return;
 	}
 	switch (f) {
@@ -503,6 +510,7 @@ static void fault_strikes(struct sim *s, struct sim_event *e)
 void chaos_start(struct sim *s)
 {
 	profile_draw(s);
+	mounts_draw(s);
 	store_start(s);
 	cluster_init(s, s->profile.nodes);
 	profile_draw_options(s);
@@ -517,6 +525,7 @@ void chaos_start(struct sim *s)
 	for (unsigned id = 1; id <= s->profile.nodes; id++) {
 		cluster_start(&s->nodes[id]);
 	}
+	mounts_start(s);
 	sim_at(s, s->profile.fault_every_us, 0, fault_strikes);
 }
 

@@ -110,6 +110,8 @@ static void env_send(void *ctx, uint64_t to, const void *frame, size_t len)
 		len - WIRE_FRAME_HEADER_BYTES);
 	jobs_sent(
 		n, (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES, len - WIRE_FRAME_HEADER_BYTES);
+	mounts_sent(
+		n, (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES, len - WIRE_FRAME_HEADER_BYTES);
 	net_send(n->sim, n->id, to, frame, len);
 }
 
@@ -228,9 +230,12 @@ static void env_init(struct sim_node *n)
 	};
 	n->env.trace =
 		(struct tracer){env_trace, n, sim_tracing(n->sim) ? TRACE_DEBUG : TRACE_ERROR};
-	disk_env(&n->env);
-	snapfile_env(&n->env);
-	store_env(n);
+	mounts_env(n);
+	if (!n->options.client) {
+		disk_env(&n->env);
+		snapfile_env(&n->env);
+		store_env(n);
+	}
 }
 
 /* --- start and end ------------------------------------------------------------------- */
@@ -263,6 +268,7 @@ static void node_init(struct sim *s, uint64_t id)
 	n->id = id;
 	node_options_default(&n->options);
 	n->options.raft.id = id;
+	n->options.client = mounts_has(s, id);
 	n->options.ttl_ms = s->profile.ttl_ms;
 	n->options.timeo_ms = s->profile.timeo_ms;
 	n->options.delegation = s->profile.delegation;
@@ -309,6 +315,7 @@ void cluster_fini(struct sim *s)
 		raft_config_fini(&s->nodes[id].boot);
 		s->nodes[id].node = NULL;
 	}
+	mounts_free(s);
 }
 
 struct sim_node *cluster_node(struct sim *s, uint64_t id)
@@ -408,6 +415,7 @@ void cluster_start(struct sim_node *n)
 	clients_listener(n, &listener);
 	core_listen(node_core(n->node), &listener);
 	sim_at(s, s->now_us, n->id, tick);
+	mounts_node_up(n);
 	if (!n->heir.waits) {
 		cluster_wake(n);
 	} /* else see heirs_taken_over() */
@@ -458,6 +466,7 @@ void cluster_crash(struct sim_node *n, bool reboot)
 	n->node = NULL;
 	disk_crash(n);
 	net_node_gone(s, n->id);
+	mounts_node_gone(s, n->id);
 	if (reboot) {
 		forget_kept(n);
 		n->clock_offset_us += (int64_t)rng_between(&s->rng, 1000 * SIM_MS, 9000 * SIM_MS) -
@@ -513,7 +522,7 @@ struct sim_node *cluster_leader(struct sim *s)
 		struct sim_node *n = &s->nodes[id];
 		const struct raft *r;
 
-		if (!cluster_runs(n)) {
+		if (!cluster_runs(n) || n->options.client) {
 			continue;
 		}
 		r = node_raft(n->node);

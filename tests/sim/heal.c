@@ -50,7 +50,8 @@ static void repair(struct sim *s)
 		}
 		n->disk.full = false;
 		/* The server was removed while its process could not hear of it. */
-		if (leader != NULL && n->presence == SIM_UP && was_removed(leader, id)) {
+		if (leader != NULL && n->presence == SIM_UP && !n->options.client &&
+			was_removed(leader, id)) {
 			cluster_forget(n);
 		}
 	}
@@ -74,7 +75,7 @@ static bool nodes_are_well(struct sim *s, char *why, size_t size)
 			(void)snprintf(why, size, "node %u has no session", id);
 			return false;
 		}
-		if (raft_leader(node_raft(n->node)) != leader->id) {
+		if (!n->options.client && raft_leader(node_raft(n->node)) != leader->id) {
 			(void)snprintf(
 				why, size, "node %u does not follow node %" PRIu64, id, leader->id);
 			return false;
@@ -168,7 +169,7 @@ static uint64_t missing(struct sim *s)
 	uint64_t most = 0;
 
 	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
-		if (s->nodes[id].presence == SIM_UP) {
+		if (s->nodes[id].presence == SIM_UP && !mounts_has(s, id)) {
 			most = MAX(most,
 				last - MIN(raft_last_index(node_raft(s->nodes[id].node)), last));
 		}

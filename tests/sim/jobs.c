@@ -547,7 +547,9 @@ void jobs_node_gone(struct sim *s, uint64_t node)
 void jobs_turn(struct sim_node *n)
 {
 	if (n->sim->jobs != NULL && n->node != NULL) {
-		jobs_look(n);
+		if (!n->options.client) {
+			jobs_look(n);
+		}
 		jobs_check_hands(n);
 	}
 }

@@ -16,6 +16,8 @@
  */
 #include "tests/sim/jobs.h"
 
+#include "core/queues/internal.h"
+
 #include <inttypes.h>
 
 #include "core/wire.h"
@@ -45,10 +47,25 @@ static bool was_given(const struct jobs *j, const struct job *job)
 	return job->delivered;
 }
 
+/* An owner that knows no route to a client sends nothing, but has given the message. */
+static bool is_given_to_client(const struct sim *s, const struct job *job)
+{
+	for (uint64_t id = 1; s->mounts != NULL && id < s->next_id; id++) {
+		const struct node *n = s->nodes[id].node;
+		const struct delivery *d = n != NULL ? delivery_by_id(n, job->id) : NULL;
+
+		if (d != NULL && mounts_has(s, d->key.node)) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool is_free(const struct sim *s, const struct job *job, uint64_t queue)
 {
 	return s->store == NULL && job->present && job->home == queue && !job->delivered &&
-	       !job->moved && !job->erased && !was_given(s->jobs, job);
+	       !job->moved && !job->erased && !was_given(s->jobs, job) &&
+	       !is_given_to_client(s, job);
 }
 
 void jobs_found_none(const struct sim_actor *a)

@@ -1,7 +1,7 @@
 # The simulator runs the real core on virtual time. There are two programs: one with the costly checks,
 # and one that also has planted bugs, which the checks must find.
 sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'heirs.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'jobs_schedule.c', 'links.c',
-  'main.c', 'makers.c', 'minds.c',
+  'main.c', 'makers.c', 'minds.c', 'mounts.c',
   'model.c', 'model_deadlock.c',
   'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'values.c',
   'values_check.c', 'watch.c', 'world.c')
@@ -89,4 +89,7 @@ test('sim_heirs', sim, args: ['--heirs', '--seeds', '20046-20075', '--jobs', '2'
 test('sim_leases', sim, args: ['--leases', '--seeds', '1-15', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_short_leaders', sim, args: ['--short-leaders', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_timeouts', sim, args: ['--timeouts', '--seeds', '1-18', '--jobs', '2'], suite: 'sim', timeout: 300)
+test('sim_mounts', sim, args: ['--mounts', '--seeds', '1-30', '--jobs', '2'], suite: 'sim', timeout: 300)
+test('sim_mounts_queues', sim, args: ['--mounts', '--queues', '--seeds', '31-50', '--jobs', '2'], suite: 'sim', timeout: 300)
+test('sim_mounts_values', sim, args: ['--mounts', '--values', '--stored', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim', sim, args: ['--seeds', '1-150', '--jobs', '2'], suite: 'sim', timeout: 600)

@@ -213,6 +213,7 @@ void net_break(struct sim *s, uint64_t from, uint64_t to)
 {
 	struct link *l = &s->net.link[from][to];
 
+	mounts_break(s, from, to);
 	if (!l->connected) {
 		return;
 	}
@@ -227,7 +228,9 @@ void net_node_gone(struct sim *s, uint64_t id)
 		s->net.link[id][other].wanted = false;
 		s->net.link[id][other].orphaned = s->net.link[id][other].connected;
 		disconnect(&s->net.link[id][other]);
-		net_break(s, other, id);
+		if (!mounts_has(s, other) && !mounts_has(s, id)) {
+			net_break(s, other, id);
+		}
 	}
 }
 

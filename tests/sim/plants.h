@@ -18,6 +18,7 @@ struct sim_plant {
 	enum sim_bias bias;   /* kind of run in which the bug shows */
 	uint64_t seeds;       /* number of seeds within which a check must fail */
 	uint64_t first;       /* first of these seeds, chosen to fail soon; 0: seed 1 */
+	bool mounts;          /* it shows only with client mounts */
 };
 
 /* Find a bug by name. NULL: no such bug, or a program without planted bugs. */

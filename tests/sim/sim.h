@@ -24,6 +24,7 @@
  *
  *     world.c                  time, random numbers, the queue of events, the trace
  *     net.c                    streams between nodes
+ *     mounts.c                 client mounts, and their links
  *     disk.c, snapfile.c       a node's log, vote and snapshots on disk
  *     cluster.c                the processes of the nodes and their clocks; struct env
  *     clients.c, minds.c       open files that use flock(2); when they do what
@@ -237,6 +238,21 @@ void net_heal(struct sim *s, uint64_t from, uint64_t to);
 void net_heal_all(struct sim *s);
 /* Break the stream. Its frames on the way are lost, and the sender connects again. */
 void net_break(struct sim *s, uint64_t from, uint64_t to);
+
+/* --- client mounts (mounts.c) -------------------------------------------------------- */
+
+/* Decide how many there are. Call this before the nodes are made. */
+void mounts_draw(struct sim *s);
+bool mounts_has(const struct sim *s, uint64_t id);
+void mounts_env(struct sim_node *n);
+void mounts_start(struct sim *s);
+void mounts_node_up(struct sim_node *n);
+void mounts_node_gone(struct sim *s, uint64_t id);
+/* Break the link between two nodes, if one is a client of the other. */
+void mounts_break(struct sim *s, uint64_t a, uint64_t b);
+/* Show the checks a frame that may be for a client. */
+void mounts_sent(struct sim_node *n, const uint8_t *body, size_t len);
+void mounts_free(struct sim *s);
 
 /* --- the store (store.c) ------------------------------------------------------------- */
 
@@ -602,6 +618,8 @@ uint64_t watch_waits(const struct sim *s);
 void watch_started(struct sim_node *n);
 /* Call this after every turn of a node. */
 void watch_turn(struct sim_node *n);
+/* A server sends its state to a client, which must come to the same one. */
+void watch_thin_state(struct sim_node *n);
 void watch_append(struct sim_node *n, struct raft_entry *const *entries, size_t count);
 void watch_truncate(struct sim_node *n, uint64_t from);
 void watch_reset(struct sim_node *n, uint64_t index, uint64_t term);
@@ -713,6 +731,7 @@ struct sim_options {
 	bool print;  /* print the trace as it grows */
 	size_t tail; /* last lines of the trace to print on failure */
 	enum sim_bias bias;
+	bool mounts; /* with client mounts */
 	/* Called on failure, before the process ends. */
 	void (*failed)(const struct sim *s, const char *check, const char *text);
 };
@@ -739,6 +758,7 @@ enum fault {
 /* The setup of a run. profile.c draws it from the seed; a script sets it. */
 struct sim_profile {
 	unsigned nodes;
+	unsigned mounts; /* client mounts, beside these */
 	unsigned clients_per_node;
 	unsigned owners_per_node;
 	bool makers; /* one for each node */
@@ -783,6 +803,7 @@ struct sim {
 	struct jobs *jobs;       /* owned; NULL: a run without queues (jobs.h) */
 	struct values *values;   /* owned; NULL: a run without cached values (values.h) */
 	struct sim_store *store; /* owned; NULL: all bytes are in the log */
+	struct mounts *mounts;   /* owned; NULL: a run without client mounts */
 	struct watch *watch;     /* owned */
 	struct reads *reads;     /* owned; NULL: none yet */
 	struct sim_lock {

@@ -185,7 +185,8 @@ static bool is_held_back(const struct sim_node *reader, const struct value_truth
 	       reader->sim->now_us < t->held_until_us && writer->presence == SIM_UP &&
 	       !writer->stopping && values_incarnation(writer) == is->incarnation &&
 	       !changes_name(writer, t) &&
-	       raft_config_find(raft_config(node_raft(writer->node)), writer->id) != NULL;
+	       (writer->options.client ||
+		       raft_config_find(node_members(writer->node), writer->id) != NULL);
 }
 
 /* A read returned state `keep`: check that all later states could be lost. */
@@ -457,7 +458,8 @@ static void check_stored(const struct sim_node *n)
 	const struct state *st = node_state(n->node);
 	const struct value *v;
 
-	if (n->sim->store == NULL || state_index(st) <= n->sim->values->looked) {
+	if (n->sim->store == NULL || n->options.client ||
+		state_index(st) <= n->sim->values->looked) {
 		return;
 	}
 	n->sim->values->looked = state_index(st);

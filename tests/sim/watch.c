@@ -41,7 +41,8 @@ struct row {
 	uint64_t chain;        /* of the committed entry; 0: not known yet */
 	uint64_t committed_in; /* term of the first node that knew */
 	uint64_t digest;
-	bool applied; /* `digest` is set: it is of the state after this entry */
+	uint64_t thin_digest; /* of what clients have of that state; 0: not known */
+	bool applied;         /* `digest` is set: it is of the state after this entry */
 };
 
 struct watch {
@@ -430,7 +431,41 @@ static void check_monotonic(struct sim_node *n, const char *what, uint64_t befor
 	}
 }
 
-void watch_turn(struct sim_node *n)
+void watch_thin_state(struct sim_node *n)
+{
+	const struct state *st = node_state(n->node);
+	struct row *row = row_at(n->sim, state_index(st));
+
+	if (row->thin_digest == 0) {
+		row->thin_digest = state_thin_digest(st);
+	}
+}
+
+static void watch_client(struct sim_node *n)
+{
+	const struct state *st = node_state(n->node);
+	struct watch_node *w = &n->watch;
+
+	check_monotonic(n, "the applied index", w->applied, state_index(st));
+	if (state_index(st) != w->applied) {
+		uint64_t digest = row_at(n->sim, state_index(st))->thin_digest;
+
+		if (digest != 0 && digest != state_thin_digest(st)) {
+			sim_fail(n->sim, "feed",
+				"client %" PRIu64 " has come to another state at %" PRIu64, n->id,
+				state_index(st));
+		}
+	}
+	if (w->turns % 8 == 0) {
+		node_check(n->node);
+	}
+	if (++w->turns % 64 == 0) {
+		state_check(st);
+	}
+	w->applied = state_index(st);
+}
+
+static void watch_member(struct sim_node *n)
 {
 	struct watch_node *w = &n->watch;
 	const struct raft *r = node_raft(n->node);
@@ -468,6 +503,11 @@ void watch_turn(struct sim_node *n)
 	w->last = raft_last_index(r);
 }
 
+void watch_turn(struct sim_node *n)
+{
+	(n->options.client ? watch_client : watch_member)(n);
+}
+
 uint64_t watch_waits(const struct sim *s)
 {
 	return model_waits(s->watch->model);
@@ -485,11 +525,13 @@ bool watch_agree(struct sim *s)
 		if (!cluster_runs(n)) {
 			continue;
 		}
-		if (raft_applied(node_raft(n->node)) != index ||
-			raft_last_index(node_raft(n->node)) != index) {
+		if (state_index(node_state(n->node)) != index ||
+			(!n->options.client && raft_last_index(node_raft(n->node)) != index)) {
 			return false;
 		}
-		if (state_digest(node_state(n->node)) != digest) {
+		if (n->options.client ? state_thin_digest(node_state(n->node)) !=
+						state_thin_digest(node_state(leader->node))
+				      : state_digest(node_state(n->node)) != digest) {
 			sim_fail(s, "state machine safety",
 				"nodes %" PRIu64 " and %u differ at %" PRIu64, leader->id, id,
 				index);
