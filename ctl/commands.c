@@ -23,6 +23,12 @@ static const struct command commands[] = {
 		"  --ttl TIME           how long it can be used (30m; with --client: no limit)\n"
 		"  --secret-file FILE   of the node (/etc/coordfs/secret)\n",
 		ctl_token, false},
+	{"leave", "",
+		"remove the node of this machine from its cluster, stop it, and delete its data",
+		NULL, ctl_leave, false},
+	{"secret rotate", "[--secret-file FILE]", "give all nodes a new secret while they run",
+		"  --secret-file FILE   of this node (/etc/coordfs/secret)\n", ctl_secret_rotate,
+		false},
 	{"status", "", "is the cluster well? nodes, leader, and how much there is", NULL,
 		ctl_status, false},
 	{"members", "[list | add HOST:PORT | promote NODE | demote NODE | remove NODE]",

@@ -49,11 +49,13 @@ _coordctl() {
 		esac
 	done
 	case $command:$verb in
-	:) words="init join token status members clients restart events lock queue watch backup ca restore --socket --url --ca --token-file --json --help --version" ;;
+	:) words="init join leave secret token status members clients restart events lock queue watch backup ca restore --socket --url --ca --token-file --json --help --version" ;;
 	init:*) words="--address --ttl" ;;
 	join:*) words="--client --address --learner" ;;
 	token:) words="--client --name --ttl --secret-file list revoke" ;;
 	token:*) words="--client --name --ttl --secret-file" ;;
+	secret:) words="rotate" ;;
+	secret:rotate) words="--secret-file" ;;
 	members:) words="list add promote demote remove" ;;
 	lock:) words="list run runs break" ;;
 	queue:) words="list run push pop peek dead requeue set" ;;

@@ -80,6 +80,8 @@ void ctl_tell_cut(const cJSON *report, const char *field);
 
 int ctl_init(const struct ctl *ctl, int argc, char **argv);
 int ctl_join(const struct ctl *ctl, int argc, char **argv);
+int ctl_leave(const struct ctl *ctl, int argc, char **argv);
+int ctl_secret_rotate(const struct ctl *ctl, int argc, char **argv);
 int ctl_token(const struct ctl *ctl, int argc, char **argv);
 int ctl_status(const struct ctl *ctl, int argc, char **argv);
 int ctl_members(const struct ctl *ctl, int argc, char **argv);

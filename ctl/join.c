@@ -7,7 +7,6 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "core/daemon/api/base64.h"
 #include "ctl/client.h"
 #include "ctl/ctl.h"
 #include "ctl/machine.h"
@@ -19,7 +18,6 @@
 
 #define TTL_MS 1800000u
 #define VOTERS_ENOUGH 3 /* survive the loss of one */
-#define SECRET_BYTES 33 /* base64 without padding */
 
 struct given {
 	const char *address;
@@ -203,18 +201,6 @@ int ctl_token(const struct ctl *ctl, int argc, char **argv)
 
 /* --- init ------------------------------------------------------------------------------ */
 
-static void make_secret(void)
-{
-	uint8_t random[SECRET_BYTES];
-	char text[SECRET_BYTES / 3 * 4 + 1] = "";
-
-	if (start_draw(random, sizeof random) < 0) {
-		ctl_fail(CTL_FAILED, "there are no random numbers");
-	}
-	base64_encode(text, random, sizeof random);
-	machine_keep_secret(text);
-}
-
 /* With a secret but without a directory, this machine was in a cluster before, and its disk may be
  * missing. A second cluster would then grant the same locks. */
 static void make_first_node(const char *secret, const char *address)
@@ -249,8 +235,11 @@ int ctl_init(const struct ctl *ctl, int argc, char **argv)
 		make_first_node(secret, given.address);
 	}
 	if (secret == NULL) {
+		char text[MACHINE_SECRET_CHARS + 1];
+
 		machine_check_unused();
-		make_secret();
+		machine_draw_secret(text);
+		machine_keep_secret(text);
 	}
 	machine_start();
 	check_address(c, given.address, "If it has no data yet");

@@ -17,6 +17,7 @@
 
 #include "ctl/client.h"
 #include "ctl/ctl.h"
+#include "core/daemon/api/base64.h"
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/options_file.h"
 #include "core/daemon/io/start.h"
@@ -88,6 +89,17 @@ char *machine_secret(void)
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 	return secret;
+}
+
+void machine_draw_secret(char ret_text[MACHINE_SECRET_CHARS + 1])
+{
+	uint8_t random[MACHINE_SECRET_CHARS / 4 * 3]; /* base64 without padding */
+
+	if (start_draw(random, sizeof random) < 0) {
+		ctl_fail(CTL_FAILED, "there are no random numbers");
+	}
+	base64_encode(ret_text, random, sizeof random);
+	ret_text[MACHINE_SECRET_CHARS] = '\0';
 }
 
 /* Write a file that only root can read. With the end of the line, `>>` can add another one. */
@@ -338,6 +350,11 @@ static bool find_installed(const char *name, char ret_path[PATH_MAX])
 	       access(ret_path, F_OK) == 0;
 }
 
+static bool has_systemd(void)
+{
+	return access("/run/systemd/system", F_OK) == 0; /* as sd_booted(3) */
+}
+
 static void start_unit(void)
 {
 	static const char *const is_known[] = {
@@ -388,7 +405,7 @@ void machine_start(void)
 	struct client *c = client_new(MACHINE_SOCKET);
 	const uint64_t begun_ms = ctl_now_ms();
 
-	if (access("/run/systemd/system", F_OK) == 0) { /* as sd_booted(3) */
+	if (has_systemd()) {
 		start_unit();
 	} else if (!is_live(c)) {
 		start_mount();
@@ -412,4 +429,28 @@ void machine_start(void)
 		(void)usleep(LOOK_EVERY_US);
 	}
 	client_free(c);
+}
+
+/* --- end ------------------------------------------------------------------------------- */
+
+/* The directory itself stays: it may be a mount point. Only the files of a node are deleted. */
+void machine_forget_node(void)
+{
+	static const char *const disable[] = {
+		"systemctl", "--quiet", "disable", "--now", "coordd", NULL};
+	static const char *const wipe[] = {"sh", "-c",
+		"cd " MACHINE_DIR
+		" && rm -rf log snap vote mark reserve holders leases pushes lock "
+		"address.* authority.pem browser-authority.pem identity " MACHINE_SECRET,
+		NULL};
+
+	if (!has_systemd()) {
+		(void)fputs("If /etc/fstab has a line for " MACHINE_MOUNT ", remove it.\n", stderr);
+	} else if (run(disable) != 0) {
+		ctl_fail(CTL_FAILED, "the node has left, but its unit is still enabled");
+	}
+	if (run(wipe) != 0) {
+		ctl_fail(CTL_FAILED,
+			"the node has left: delete " MACHINE_DIR " and " MACHINE_SECRET);
+	}
 }

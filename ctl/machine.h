@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #define MACHINE_SECRET "/etc/coordfs/secret"
+#define MACHINE_SECRET_CHARS 44u /* of a new one */
 #define MACHINE_CLIENT_TOKEN "/etc/coordfs/client-token"
 #define MACHINE_DIR "/var/lib/coordfs"
 #define MACHINE_SOCKET MACHINE_DIR "/http.sock"
@@ -28,6 +29,7 @@ bool machine_has_node(void);
 void machine_check_unused(void);
 /* The secret that is there, or NULL. The caller frees it. */
 char *machine_secret(void);
+void machine_draw_secret(char ret_text[MACHINE_SECRET_CHARS + 1]);
 void machine_keep_secret(const char *secret);
 
 /* HOST:PORT for the node. `given`: HOST or HOST:PORT, as the user wants it. NULL: `host`; if that
@@ -45,5 +47,7 @@ void machine_make_client(const char *servers, const char *token);
 /* Start the node, and enable its unit, unless it runs. Returns when the tree is mounted and the
  * node is live. */
 void machine_start(void);
+/* The node was removed and has ended: disable its unit, and delete its data and the secret. */
+void machine_forget_node(void);
 
 #endif

@@ -39,13 +39,17 @@ const cJSON *http_post_object(struct http_request *r)
 {
 	size_t len;
 	const char *body = http_body(r, &len);
-	cJSON *root = cJSON_ParseWithLength(body, len);
+	const char *wrong = "the body must be a JSON object";
+	const char *end = body;
+	cJSON *root = cJSON_ParseWithLengthOpts(body, len, &end, false);
+	char text[JSON_ERROR_MAX];
 
 	http_keep(r, root, release);
 	if (strcmp(http_method(r), "POST") != 0) {
 		http_answer_error(r, 405, "EINVAL", "this path takes POST");
 	} else if (!cJSON_IsObject(root)) {
-		http_answer_error(r, 400, "EINVAL", "the body must be a JSON object");
+		http_answer_error(r, 400, "EINVAL",
+			root == NULL ? json_error_at(text, wrong, body, end) : wrong);
 	} else {
 		return root;
 	}

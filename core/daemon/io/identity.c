@@ -282,7 +282,8 @@ int identity_load(const char *dir, struct identity *ret_identity, char *err, siz
 		identity_fini(&i);
 		(void)snprintf(err, err_size,
 			"%s was an older copy, or lost what was synced, and the node has promised "
-			"what is not in it. Remove the node from the cluster, empty the directory, "
+			"what is not in it. Remove the node from the cluster, unless the original "
+			"still runs; empty the directory, "
 			"and let it join as a new one",
 			dir);
 		return -EUCLEAN;

@@ -8,7 +8,8 @@ io_sources += files('clients/clients.c', 'clients/servers.c', 'clients/uplink.c'
 io_sources += files('httpd/certs.c', 'httpd/door.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c', 'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/invite.c', 'peers/one_way.c', 'peers/peer.c', 'peers/peers.c',
   'peers/port.c', 'peers/renewal.c', 'peers/tls.c')
-io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c', 'redis/sentinel.c')
+io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c', 'redis/sentinel.c', 'redis/tls.c')
+io_sources += files('peers/rivals.c', 'server_rotate.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.

@@ -72,6 +72,9 @@ static const char help[] =
 	"                         and not in the memory of each node; the same on every node\n"
 	"  --store redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER\n"
 	"                         the same in the server that these Sentinels name\n"
+	"  --store-ca FILE        with rediss:// (TLS): its authority (default: the system's)\n"
+	"  --store-cert FILE --store-key FILE\n"
+	"                         for a store that demands a certificate\n"
 	"  --store-user NAME      with the password; without it, the store's default user\n"
 	"  --store-password FILE  one line, at least 16 bytes\n"
 	"  --store-inline SIZE    messages of this size do not go there (32)\n"
@@ -120,6 +123,9 @@ enum {
 	OPT_STORE_QUOTA,
 	OPT_STORE,
 	OPT_STORE_USER,
+	OPT_STORE_CA,
+	OPT_STORE_CERT,
+	OPT_STORE_KEY,
 	OPT_STORE_PASSWORD,
 	OPT_STORE_INLINE,
 	OPT_CACHE_SIZE,
@@ -156,6 +162,9 @@ static const struct option long_options[] = {
 	{"weight", required_argument, NULL, OPT_WEIGHT},
 	{"store-quota", required_argument, NULL, OPT_STORE_QUOTA},
 	{"store", required_argument, NULL, OPT_STORE},
+	{"store-ca", required_argument, NULL, OPT_STORE_CA},
+	{"store-cert", required_argument, NULL, OPT_STORE_CERT},
+	{"store-key", required_argument, NULL, OPT_STORE_KEY},
 	{"store-user", required_argument, NULL, OPT_STORE_USER},
 	{"store-password", required_argument, NULL, OPT_STORE_PASSWORD},
 	{"store-inline", required_argument, NULL, OPT_STORE_INLINE},
@@ -355,6 +364,12 @@ static bool take(int opt, struct options *o)
 	case OPT_STORE:
 		s->store = optarg;
 		return redis_url_parse(optarg, &(struct redis_url){0}, NULL, NULL) > 0;
+	case OPT_STORE_CA:
+		return parse_text(optarg, &s->store_tls.authority);
+	case OPT_STORE_CERT:
+		return parse_text(optarg, &s->store_tls.certificate);
+	case OPT_STORE_KEY:
+		return parse_text(optarg, &s->store_tls.key);
 	case OPT_STORE_USER:
 		return parse_text(optarg, &s->store_user);
 	case OPT_STORE_PASSWORD:
@@ -395,6 +410,9 @@ static const char *wanted(int opt)
 	case OPT_HTTP_TOKEN:
 	case OPT_HTTP_CERT:
 	case OPT_HTTP_KEY:
+	case OPT_STORE_CA:
+	case OPT_STORE_CERT:
+	case OPT_STORE_KEY:
 	case OPT_STORE_PASSWORD:
 		return "the name of a file";
 	case OPT_STORE_USER:
@@ -432,7 +450,7 @@ static const char *wanted(int opt)
 		return "a size up to 1024G" SIZES;
 	case OPT_STORE:
 		return "redis://HOST:PORT[,HOST:PORT...] or "
-		       "redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER";
+		       "redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER, with rediss for TLS";
 	case OPT_STORE_INLINE:
 		return "a size up to 1M, such as 32 or 4K";
 	case OPT_CACHE_SIZE:
@@ -556,6 +574,23 @@ static int settle_client(struct server_options *s)
 	return -1;
 }
 
+static int check_store_tls(const struct server_options *s)
+{
+	const struct redis_tls_files *files = &s->store_tls;
+	char err[1024];
+
+	if ((files->certificate == NULL) != (files->key == NULL)) {
+		return usage("--store-cert and --store-key belong together", "");
+	}
+	if (files->authority == NULL && files->certificate == NULL) {
+		return -1;
+	}
+	if (s->store == NULL || strncmp(s->store, "rediss", strlen("rediss")) != 0) {
+		return usage("--store-ca and --store-cert need --store rediss://...", "");
+	}
+	return redis_tls_files_check(files, err, sizeof err) ? -1 : usage(err, "");
+}
+
 static int check(struct options *o)
 {
 	if (settle_client(&o->server) >= 0) {
@@ -573,6 +608,9 @@ static int check(struct options *o)
 	}
 	if ((o->http.certificate == NULL) != (o->http.key == NULL)) {
 		return usage("--http-cert and --http-key belong together", "");
+	}
+	if (check_store_tls(&o->server) >= 0) {
+		return 2;
 	}
 	if (o->server.store_user != NULL && o->server.store_password_file == NULL) {
 		return usage("--store-user needs --store-password", "");

@@ -114,6 +114,8 @@ static void on_request(void *ctx, struct http_request *r)
 		members_http_request(node_core(s->node), r);
 	} else if (strcmp(path, "/locks") == 0) {
 		locks_http_request(s->node, &s->dues, on_begin, s, r);
+	} else if (strcmp(path, "/rotate") == 0) {
+		server_rotate(s, r);
 	} else {
 		http_answer_error(r, 404, "ENOENT", "there is no such path");
 	}
@@ -248,8 +250,22 @@ static void on_renewed(void *ctx)
 	}
 }
 
-/* The secret file has changed. A file that is wrong, or only half written, changes nothing. */
-static void on_secret_changed(void *arg)
+/* peers_events.is_copy */
+static void on_is_copy(void *ctx, uint64_t by)
+{
+	struct server *s = ctx;
+	char text[1024];
+
+	(void)snprintf(text, sizeof text,
+		"this is a copy of node %llu: node %llu reaches the original at its address. To "
+		"make this machine a new node, empty %s, and let it join",
+		(unsigned long long)s->identity.id, (unsigned long long)by, s->o.dir);
+	identity_condemn(s->o.dir, &s->identity, &s->o.trace);
+	s->events.fatal(s->events.ctx, text);
+}
+
+/* A file that is wrong, or only half written, changes nothing. */
+void server_read_secret(void *arg)
 {
 	struct server *s = arg;
 	char *secret = NULL;
@@ -286,6 +302,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		.up = on_up,
 		.request = on_request,
 		.renewed = on_renewed,
+		.is_copy = on_is_copy,
 	};
 	struct peers_options o = {
 		.id = s->identity.id,
@@ -325,7 +342,7 @@ static void open_store(struct server *s)
 {
 	const struct redis_events events = {
 		.ctx = s, .put = on_store_put, .got = on_store_got, .listed = on_store_listed};
-	struct redis_options o = {.url = s->o.store, .trace = s->o.trace};
+	struct redis_options o = {.url = s->o.store, .tls = s->o.store_tls, .trace = s->o.trace};
 
 	if (s->o.store != NULL) {
 		o.user = s->o.store_user;
@@ -359,8 +376,8 @@ static int open_member(struct server *s, char *err, size_t err_size)
 		return rc;
 	}
 	s->space = space_new(s->loop, s->o.dir, on_space, s);
-	changes_watch(&s->changes, s->loop, &s->o.secret_file, 1, on_secret_changed, s);
-	on_secret_changed(s); /* joining and reading the log may have taken long */
+	changes_watch(&s->changes, s->loop, &s->o.secret_file, 1, server_read_secret, s);
+	server_read_secret(s); /* joining and reading the log may have taken long */
 	TRACE(&s->o.trace, TRACE_INFO, "node.start",
 		"id=%llu listen=%s dir=%s last=%llu term=%llu read_ms=%llu",
 		(unsigned long long)s->identity.id, s->listen, s->o.dir,

@@ -14,6 +14,7 @@
 #include <uv.h>
 
 #include "core/daemon/io/httpd/httpd.h"
+#include "core/daemon/io/redis/tls.h"
 #include "core/node/node.h"
 
 struct server;
@@ -29,8 +30,9 @@ struct server_options {
 		*http; /* HOST:PORT of the HTTP API, for the node's certificate; or "off", NULL */
 	const char *secret_file;
 	const char *connect; /* HOST[:PORT],… of servers: this is a client mount; NULL: a member */
-	const char *client_token_file;   /* NULL: the token is in the environment */
-	const char *store;               /* redis://...; NULL: messages are kept in the log */
+	const char *client_token_file; /* NULL: the token is in the environment */
+	const char *store;             /* redis://...; NULL: messages are kept in the log */
+	struct redis_tls_files store_tls;
 	const char *store_user;          /* NULL: the default user */
 	const char *store_password_file; /* NULL: no authentication */
 	struct node_options node;        /* the server fills in id, uuid and seed */

@@ -32,6 +32,7 @@ struct server {
 	bool marked; /* inputs have come since the last flush */
 	bool closing;
 	char *secret;           /* owned */
+	char rotation[64];      /* the run that may change it: server_rotate.c */
 	struct changes changes; /* of the file with the secret */
 	char listen[RAFT_ADDR_MAX];
 	struct wal *wal;
@@ -53,6 +54,11 @@ struct server {
 	void (*closed)(void *ctx);
 	void *closed_ctx;
 };
+
+/* Uses what the secret file has now. `arg` is the server. */
+void server_read_secret(void *arg);
+/* server_rotate.c: answers POST /rotate. */
+void server_rotate(struct server *s, struct http_request *r);
 
 /* server_env.c: fills in `env`. */
 void server_make_env(struct server *s);

@@ -65,6 +65,13 @@ static int check_secret(const struct textfile *f, const char *line)
 		CLUSTER_SECRET_MAX, detail);
 }
 
+bool start_is_secret(const char *line)
+{
+	char err[1];
+
+	return check_secret(&(struct textfile){"", "", err, sizeof err}, line) == 0;
+}
+
 int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t err_size)
 {
 	CLEANUP(textfile_fini) struct textfile f = {"secret", file, err, err_size};

@@ -14,6 +14,8 @@ int start_secret(const char *what, const char *file, char **ret_secret, char *er
 /* Read the cluster's secret. While the secret changes there are two, with a newline between them:
  * see peers_options. */
 int start_cluster_secret(const char *file, char **ret_secret, char *err, size_t err_size);
+/* Would start_cluster_secret() accept this line? */
+bool start_is_secret(const char *line);
 /* Claims the directory until the process ends. With a new directory, this may join a cluster. */
 int start_identity(const struct server_options *o, const char *secret,
 	struct identity *ret_identity, char *err, size_t err_size);

@@ -3,6 +3,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
 
 cluster_up 3 --ttl $((5 * SLOW))s
 
@@ -13,6 +15,8 @@ members() {
 }
 
 is_voter() { raft 1 "any(.servers[]; .id == $1 and .voter)" | grep -qx true; }
+
+reaches_all() { jq -e 'all(.nodes[]; .reachable)' "$(mnt "$1")/status/nodes"; } # NODE
 
 is_no_member() { ! is_member "$1"; }
 
@@ -74,8 +78,73 @@ bad_requests_are_refused_with_a_reason() {
 		grep -qE '^4[0-9][0-9]$' <<<"$(tail -n 1 <<<"$answer")" || fail "'$body' was answered $answer"
 		head -n 1 <<<"$answer" | jq -e '.error and .message' || fail "'$body' was answered $answer"
 	done
+	members '{"op" "add"}' | grep "line 1, column 7"
 	expect_equal 401 "$(members '{"op":"remove","id":3}' 'not the secret at all' | tail -n 1)" "status"
 	is_member 3
+}
+
+# The copy runs on this machine, at another port.
+a_copy_of_a_running_node_is_refused_and_named() {
+	local -a copy=(timeout $((60 * SLOW)) coordd --dir "$work/copy" --secret-file "$cluster/secret"
+		--listen "127.0.0.1:$((port + 8))" --http off)
+	mc stop 3
+	cp -a "$cluster/node3" "$work/copy"
+	mc start 3
+	hold original 3 cloned
+	wait_until 10 reaches_all 3
+	expect_status 3 "${copy[@]}" 2>"$work/said"
+	grep "this is a copy of node 3" "$work/said"
+	grep -h "WARN peer.copy id=3 addr=127.0.0.1" "$cluster"/node[12]/coordd.log
+	expect_status 1 flock -n "$(lock 1 cloned)" true
+	expect_status 1 "${copy[@]}"
+	mc kill 3 # the original may come back
+	mc start 3
+	wait_until 10 reaches_all 3
+	drop original
+}
+
+# shows SECRET: prints the status with which node 2 answers a request with this secret.
+shows() { curl -s -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $1" "http://127.0.0.1:$((port + 1))/nothing"; }
+
+the_secret_is_changed_only_if_all_members_run() {
+	local old
+	old=$(cat "$cluster/secret")
+	mc stop 3
+	expect_status 125 ctl secret rotate --secret-file "$cluster/secret" 2>"$work/said"
+	grep "127.0.0.1:$((port + 2)).*the secret is as it was" "$work/said"
+	expect_equal "$old" "$(cat "$cluster/secret")" "secret"
+	expect_status 125 ctl leave 2>"$work/said" # nor may one of the other two leave
+	grep "only 1 of the 2 other voters" "$work/said"
+	mc start 3
+	hold keeper 2 rotating
+	ctl secret rotate --secret-file "$cluster/secret" | grep "All 3 nodes have the new secret"
+	expect_equal "401 404" "$(shows "$old") $(shows "$(cat "$cluster/secret")")" "status of the old and the new secret"
+	mc stop 3
+	mc start 3
+	expect_status 1 flock -n "$(lock 3 rotating)" true
+	drop keeper
+}
+
+# leaves NODE
+leaves() {
+	local pid
+	pid=$(node_pid "$1")
+	wait_until 10 reaches_all "$1"
+	ctl_on "$1" leave | grep "Node $1 has left"
+	is_gone "$pid"
+	expect_failure mountpoint -q "$(mnt "$1")"
+}
+
+the_leader_and_a_follower_leave_but_not_the_last_node() {
+	local first last
+	first=$(leader 1)
+	leaves "$first"
+	wait_until 20 flock -w "$SLOW" "$(lock $((first % 3 + 1)) left)" true
+	last=$(leader $((first % 3 + 1)))
+	leaves $((6 - first - last))
+	wait_until 20 flock -w "$SLOW" "$(lock "$last" left)" true
+	expect_status 125 ctl_on "$last" leave 2>"$work/said"
+	grep "last voter" "$work/said"
 }
 
 run_cases \
@@ -84,4 +153,7 @@ run_cases \
 	a_restarted_newcomer_remembers_who_it_is \
 	a_node_of_weight_0_looks_after_nothing \
 	a_removed_node_is_no_member_and_the_rest_goes_on \
-	bad_requests_are_refused_with_a_reason
+	bad_requests_are_refused_with_a_reason \
+	a_copy_of_a_running_node_is_refused_and_named \
+	the_secret_is_changed_only_if_all_members_run \
+	the_leader_and_a_follower_leave_but_not_the_last_node

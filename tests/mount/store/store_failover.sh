@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # store_failover.sh - a single Redis server is replaced by its replica, or becomes unfit: the nodes find the new master, by
-# Sentinels or by its name, and say what is wrong meanwhile.
+# Sentinels or by its name, and say what is wrong meanwhile. Also a server that speaks TLS.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -30,8 +30,10 @@ serve() { # SERVER OPTION...
 	process[redis$server]=$!
 }
 
+port_is_free() { ! grep -qx "$(printf %04X "$base")" <<<"$(listened_on)"; }
+
 serve_pair() {
-	wait_until 10 eval "! listened_on | grep -qx $(printf %04X "$base")"
+	wait_until 10 port_is_free
 	serve 1
 	wait_until 10 has_role 1 master
 	serve 2 --replicaof 127.0.0.1 "$base"
@@ -77,7 +79,6 @@ sentinels_name_the_master_and_no_job_is_lost() {
 # The node has its own /etc/hosts.
 the_name_of_a_demoted_master_is_resolved_again() {
 	local -x COORDFS_SOCKET=$work/named/http.sock
-	local node
 	[ "$(id -u)" = 0 ] || skip "not root"
 	serve_pair
 	echo "127.0.0.1 store.test" >"$work/hosts"
@@ -85,7 +86,6 @@ the_name_of_a_demoted_master_is_resolved_again() {
 	unshare -m sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$work/hosts" "$COORDFS_COORDD" --dir "$work/named" \
 		--secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
 		--store "redis://store.test:$base" --store-inline 0 2>"$work/named.log" &
-	node=$!
 	wait_until 20 ctl status
 	ctl queue push jobs before
 	redis 1 failover
@@ -93,11 +93,58 @@ the_name_of_a_demoted_master_is_resolved_again() {
 	echo "127.0.0.2 store.test" >"$work/hosts"
 	ctl queue push jobs after
 	expect_equal "before after" "$(ctl queue pop -n jobs) $(ctl queue pop -n jobs)" "messages"
-	kill "$node"
-	wait "$node"
+	stop_last
+}
+
+# certify NAME ALTERNATIVE-NAME: makes $work/NAME.pem, which is its own authority, and its key.
+certify() {
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" -addext "subjectAltName=$2" \
+		-keyout "$work/$1.key" -out "$work/$1.pem"
+}
+
+# with_tls HOST OPTION...: starts a node whose store is server 1.
+with_tls() {
+	coordd --dir "$work/tls" --secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
+		--store "rediss://$1:$base" "${@:2}" 2>"$work/tls.log" &
+}
+
+stop_last() {
+	kill $!
+	wait $!
+}
+
+tls_is_refused() { # REASON HOST OPTION...
+	with_tls "${@:2}"
+	wait_until 20 grep -q "store.unreached .*$1" "$work/tls.log"
+	wait_until 20 ctl status # then it handles signals
+	stop_last
+	expect_failure grep store.up "$work/tls.log"
+	: >"$work/tls.log"
+}
+
+both_sides_of_a_connection_with_tls_prove_themselves() {
+	local -x COORDFS_SOCKET=$work/tls/http.sock
+	local -a own=(--store-cert "$work/node.pem" --store-key "$work/node.key")
+	certify store DNS:localhost
+	certify node DNS:node
+	wait_until 10 port_is_free
+	serve 1 --port 0 --tls-port "$base" --tls-cert-file "$work/store.pem" --tls-key-file "$work/store.key" \
+		--tls-ca-cert-file "$work/node.pem"
+	tls_is_refused "unknown authority" localhost "${own[@]}"
+	tls_is_refused "for another host" 127.0.0.1 --store-ca "$work/store.pem" "${own[@]}"
+	with_tls localhost --store-ca "$work/store.key"
+	expect_status 2 wait $!
+	grep "store.key has no certificate" "$work/tls.log"
+	with_tls localhost --store-ca "$work/store.pem" "${own[@]}"
+	wait_until 20 ctl status
+	seq 100000 | ctl queue push --whole jobs
+	grep store.up "$work/tls.log"
+	cmp <(seq 100000) <(ctl queue pop --whole jobs)
+	stop_last
 }
 
 cluster_up 3 --timeo $((30 * SLOW))s
 run_cases \
 	sentinels_name_the_master_and_no_job_is_lost \
-	the_name_of_a_demoted_master_is_resolved_again
+	the_name_of_a_demoted_master_is_resolved_again \
+	both_sides_of_a_connection_with_tls_prove_themselves

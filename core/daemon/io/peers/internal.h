@@ -4,6 +4,7 @@
  *   peers.c     opens and closes everything; the set of peers
  *   port.c      who may come in: requests and new channels
  *   peer.c      the channel to one other node
+ *   rivals.c    copies of a node
  *   forward.c   channels between two other nodes
  *   one_way.c   streams of releases without channels
  *   renewal.c   changes the secret while everything runs
@@ -14,6 +15,7 @@
 #ifndef COORDFS_IO_PEERS_INTERNAL_H
 #define COORDFS_IO_PEERS_INTERNAL_H
 
+#include <netinet/in.h>
 #include <uthash.h>
 
 #include "coordfs/util.h"
@@ -25,6 +27,17 @@
 
 /* --- one other node (peer.c) ------------------------------------------------------------- */
 
+#define RIVALS_MAX 8u /* arbitrary; further ones replace the oldest */
+
+/* Another process than that of the channel, which claims to be the same node. */
+struct rival {
+	uint64_t process; /* 0: none */
+	char addr[INET6_ADDRSTRLEN];
+	uint64_t since_ms;
+	bool is_copy;
+	bool named; /* in the log */
+};
+
 struct peer {
 	struct peers *peers; /* borrowed */
 	uint64_t id;
@@ -35,6 +48,7 @@ struct peer {
 
 	struct channel *channel; /* owned; NULL: none */
 	uint64_t via;            /* the node that forwards `channel`; 0: none */
+	uint64_t process;        /* at the other end of `channel`; 0: it has not said */
 	struct one_way *one_way; /* borrowed from its request; NULL: none */
 	bool announced;          /* events.up has been called for `channel` */
 	uint64_t since_ms;       /* when `channel` began, or the last one ended */
@@ -53,6 +67,9 @@ struct peer {
 	unsigned refused_status; /* of the last direct attempt; 0: it was not refused */
 	enum peer_fault fault;   /* of the last direct attempt or channel */
 
+	struct rival rivals[RIVALS_MAX];
+	size_t n_rivals; /* that have come so far */
+
 	UT_hash_handle hh; /* in peers->all, by id */
 };
 
@@ -70,6 +87,15 @@ bool peer_is_direct(const struct peer *o);
 /* There must be a channel. */
 void peer_send(struct peer *o, const void *frame, size_t len);
 void peer_deliver(struct peer *o, const void *body, size_t len);
+/* Dial the peer's address now, in place of an attempt that is under way. */
+void peer_dial_again(struct peer *o);
+
+/* --- copies of a node (rivals.c) --------------------------------------------------------- */
+
+/* Refuses the channel if its Hello is from another process than the present channel. */
+bool rival_refuse(struct peer *o, struct channel *c, const Channel__Hello *hello);
+/* This process has answered at the peer's address. Call it before the channel is adopted. */
+void rivals_judge(struct peer *o, uint64_t process);
 
 /* --- channels between two other nodes (forward.c) ---------------------------------------- */
 
@@ -135,8 +161,9 @@ struct peers {
 	struct tracer trace;
 	uint64_t id;
 	uint8_t uuid[16];
-	const char *dir; /* borrowed; may be NULL */
-	char *secret;    /* owned; may have several lines */
+	uint64_t process; /* random: tells this process from others with the same directory */
+	const char *dir;  /* borrowed; may be NULL */
+	char *secret;     /* owned; may have several lines */
 	struct tls tls;
 	struct certs *certs;     /* of `tls`, for channels; one reference */
 	char *addrs[3];          /* owned; for tls_init() */

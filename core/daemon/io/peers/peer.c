@@ -101,10 +101,13 @@ static void on_frame(void *ctx, struct channel *c, const void *body, size_t len)
 	}
 }
 
-static void adopt(struct peer *o, struct channel *c, uint64_t via)
+static void adopt(struct peer *o, struct channel *c, uint64_t via, uint64_t process)
 {
 	static const struct channel_events events = {.frame = on_frame, .ended = on_ended};
 
+	if (process != o->process) {
+		memset(o->rivals, 0, sizeof o->rivals); /* they were rivals of another process */
+	}
 	dial_close(o);
 	channel_close(o->channel);
 	if (channel_is_framed(c)) {
@@ -113,6 +116,7 @@ static void adopt(struct peer *o, struct channel *c, uint64_t via)
 	channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, o);
 	o->channel = c;
 	o->via = via;
+	o->process = process;
 	o->announced = false;
 	o->since_ms = o->heard_ms = now_ms(o);
 	o->refused_status = 0;
@@ -140,6 +144,9 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 {
 	Channel__Welcome welcome = CHANNEL__WELCOME__INIT;
 
+	if (rival_refuse(o, c, hello)) {
+		return;
+	}
 	if ((o->greeted && wins(o, hello)) || hello->attempt == o->abandoned) {
 		port_turn_away(c, MHD_HTTP_SEE_OTHER, "this node has dialled, too");
 		return;
@@ -147,10 +154,11 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 	welcome.status = MHD_HTTP_OK;
 	welcome.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
 	welcome.abandoned = o->attempt;
+	welcome.process = o->peers->process;
 	channel_send_message(c, &welcome.base);
 	channel_flush(c);
 	o->peers->was_dialled = true;
-	adopt(o, c, hello->via);
+	adopt(o, c, hello->via, hello->process);
 }
 
 void peer_send(struct peer *o, const void *frame, size_t len)
@@ -193,6 +201,10 @@ static void refused(struct peer *o, unsigned status)
 
 	dial_close(o);
 	peer_wake(o, PAUSE_MAX_MS);
+	if (status == MHD_HTTP_LOCKED && !o->peers->closing && o->peers->events.is_copy != NULL) {
+		o->peers->events.is_copy(o->peers->events.ctx, o->id);
+		return;
+	}
 	if (o->dial_via != 0 || status == MHD_HTTP_SEE_OTHER) {
 		return;
 	}
@@ -259,6 +271,7 @@ static void on_dial_opened(void *ctx, struct channel *c)
 	hello.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
 	hello.to = o->id;
 	hello.via = o->dial_via;
+	hello.process = o->peers->process;
 	hello.attempt = o->attempt = uv_hrtime();
 	if (channel_is_framed(c)) {
 		o->greeted = true;
@@ -287,7 +300,10 @@ static void on_dial_answered(void *ctx, struct channel *c, const void *body, siz
 		peer_wake(o, UNWELCOME_MS);
 	} else {
 		o->abandoned = w != NULL ? w->abandoned : 0;
-		adopt(o, TAKE(o->dial), o->dial_via);
+		if (w != NULL && o->dial_via == 0) {
+			rivals_judge(o, w->process);
+		}
+		adopt(o, TAKE(o->dial), o->dial_via, w != NULL ? w->process : 0);
 	}
 	channel__welcome__free_unpacked(w, NULL);
 }
@@ -300,6 +316,12 @@ static void dial(struct peer *o, const struct peer *via)
 	o->dial_via = via != NULL ? via->id : 0;
 	o->dial = channel_dial(
 		o->peers->loop, (via != NULL ? via : o)->resolver, o->peers->certs, &events, o);
+}
+
+void peer_dial_again(struct peer *o)
+{
+	dial_close(o);
+	dial(o, NULL);
 }
 
 static void on_timer(uv_timer_t *timer)

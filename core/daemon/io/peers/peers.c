@@ -5,6 +5,8 @@
  */
 #include "core/daemon/io/peers/peers.h"
 
+#include <gnutls/crypto.h>
+
 #include "core/daemon/io/identity.h"
 #include "core/daemon/io/peers/internal.h"
 
@@ -166,6 +168,7 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 	p->dir = o->dir;
 	p->clients = o->clients;
 	memcpy(p->uuid, o->uuid, sizeof p->uuid);
+	(void)gnutls_rnd(GNUTLS_RND_NONCE, &p->process, sizeof p->process); /* else 0: unknown */
 	p->secret = xstrdup(o->secret);
 	p->buffer_bytes_max = o->buffer_bytes_max ? o->buffer_bytes_max : BUFFER_BYTES_DEFAULT;
 	p->local =

@@ -41,6 +41,9 @@ struct peers_events {
 	void (*request)(void *ctx, struct http_request *r);
 	/* A new secret is in use, so peers_tls() has changed. NULL: not wanted. */
 	void (*renewed)(void *ctx);
+	/* Node `by` has found another process at this node's address: this one is a copy. NULL:
+	 * not wanted. */
+	void (*is_copy)(void *ctx, uint64_t by);
 };
 
 struct peers_options {

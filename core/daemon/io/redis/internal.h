@@ -62,6 +62,7 @@ struct redis {
 	struct redis_events events;
 	struct redis_link_events link_events;
 	struct redis_url url;
+	struct redis_trust *trust; /* owned; NULL: no TLS */
 	struct redis_map map;
 	struct redis_sentinel *sentinels; /* utlist; owned */
 	uv_timer_t tick;

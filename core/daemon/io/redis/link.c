@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
+#include "core/daemon/io/redis/text.h"
 
 /* A server that is silent for so long is treated as gone: another one may have taken over its
  * slots. Arbitrary; rewriting its append-only file can delay a busy server. */
@@ -96,6 +97,7 @@ static void lose(struct redis_link *l, const char *why)
 	l->pause_ms = was_up ? PAUSE_LEAST_MS : MIN(2 * l->pause_ms, PAUSE_MOST_MS);
 	l->retry_ms = uv_now(l->loop) + l->pause_ms;
 	l->out.len = 0;
+	redis_tls_free(TAKE(l->tls));
 	if (l->reader != NULL) {
 		redisReaderFree(TAKE(l->reader));
 	}
@@ -161,7 +163,11 @@ void redis_link_ask(
 	q->fn = fn;
 	q->arg = arg;
 	DL_APPEND(l->questions, q);
-	wire_buf_append(&l->out, command, len);
+	if (l->tls == NULL) {
+		wire_buf_append(&l->out, command, len);
+	} else if (!redis_tls_send(l->tls, command, len)) {
+		lose(l, "TLS: a command cannot be encrypted");
+	}
 	flush(l);
 }
 
@@ -197,6 +203,30 @@ static void take_reply(struct redis_link *l, const redisReply *reply)
 	free(q);
 }
 
+static void greet(struct redis_link *l);
+
+/* The reader's errors show up when it is asked for replies. */
+static void feed(struct redis_link *l, const char *data, size_t len)
+{
+	CLEANUP(wire_buf_fini) struct wire_buf plain = {0};
+	const char *wrong;
+
+	if (l->tls == NULL) {
+		(void)redisReaderFeed(l->reader, data, len);
+		return;
+	}
+	wrong = redis_tls_feed(l->tls, data, len, &plain);
+	if (wrong != NULL) {
+		lose(l, wrong);
+		return;
+	}
+	(void)redisReaderFeed(l->reader, (const char *)plain.data, plain.len);
+	if (l->step == LINK_CONNECTS && redis_tls_is_open(l->tls)) {
+		greet(l);
+	}
+	flush(l);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
 	struct redis_link *l = stream->data;
@@ -204,7 +234,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 	if (n > 0) {
 		l->heard_ms = uv_now(l->loop);
-		(void)redisReaderFeed(l->reader, buf->base, (size_t)n); /* errors show up below */
+		feed(l, buf->base, (size_t)n);
 	}
 	free(buf->base);
 	if (n < 0) {
@@ -388,6 +418,7 @@ static void greet(struct redis_link *l)
 static void on_connected(uv_connect_t *connect, int status)
 {
 	struct redis_link *l = connect->data;
+	char host[RAFT_ADDR_MAX];
 
 	if (l->step != LINK_CONNECTS) {
 		return; /* already closing */
@@ -400,7 +431,13 @@ static void on_connected(uv_connect_t *connect, int status)
 		return;
 	}
 	(void)uv_tcp_nodelay(&l->tcp, 1); /* works without, only slower */
-	greet(l);
+	if (l->events->trust == NULL) {
+		greet(l);
+		return;
+	}
+	(void)redis_addr_split(l->addr, host);
+	l->tls = redis_tls_new(l->events->trust, host, &l->out);
+	flush(l);
 }
 
 static void connect_to(struct redis_link *l, const struct sockaddr *addr)
@@ -456,21 +493,12 @@ static void begin(struct redis_link *l)
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
 	char host[RAFT_ADDR_MAX];
-	char *port;
-	bool bracketed = l->addr[0] == '[';
+	const char *port = redis_addr_split(l->addr, host);
 
-	(void)snprintf(host, sizeof host, "%s", l->addr + bracketed);
-	port = strrchr(host, ':');
-	ASSERT(port != NULL); /* checked by identity_addr_valid() */
-	*port = '\0';
-	if (bracketed) {
-		port[-1] = '\0';
-	}
 	l->heard_ms = uv_now(l->loop);
 	l->moved = false;
 	l->resolve.data = l;
-	l->resolves =
-		uv_getaddrinfo(l->loop, &l->resolve, on_resolved, host, port + 1, &hints) == 0;
+	l->resolves = uv_getaddrinfo(l->loop, &l->resolve, on_resolved, host, port, &hints) == 0;
 }
 
 void redis_link_tick(struct redis_link *l)
@@ -481,7 +509,9 @@ void redis_link_tick(struct redis_link *l)
 	if (l->step == LINK_AWAY && !l->resolves && now_ms >= l->retry_ms) {
 		begin(l);
 	} else if (waits && now_ms > l->heard_ms + SILENCE_MS) {
-		lose(l, "it does not answer");
+		lose(l, l->step == LINK_CONNECTS && l->tls != NULL
+				? "it does not answer: does it speak TLS?"
+				: "it does not answer");
 	}
 }
 

@@ -20,6 +20,7 @@
 #include <uv.h>
 
 #include "coordfs/trace.h"
+#include "core/daemon/io/redis/tls.h"
 #include "core/raft/raft.h"
 #include "core/wire.h"
 
@@ -31,8 +32,9 @@ struct redis_link;
 struct redis_link_events {
 	void *ctx;
 	struct tracer trace;
-	const char *user;     /* borrowed; NULL: the default user */
-	const char *password; /* borrowed; NULL: no authentication */
+	const char *user;                /* borrowed; NULL: the default user */
+	const char *password;            /* borrowed; NULL: no authentication */
+	const struct redis_trust *trust; /* borrowed; NULL: no TLS */
 	void (*up)(void *ctx, struct redis_link *l);
 	void (*down)(void *ctx, struct redis_link *l); /* called only if the link was up */
 	void (*trouble)(void *ctx, const struct redis_link *l, const char *text); /* for reports */
@@ -48,7 +50,7 @@ enum redis_wanted {
 
 enum link_step {
 	LINK_AWAY,
-	LINK_CONNECTS,
+	LINK_CONNECTS, /* includes the handshake of TLS */
 	LINK_GREETS,
 	LINK_UP,
 	LINK_BREAKS, /* handles are being closed */
@@ -88,6 +90,7 @@ struct redis_link {
 	bool writes;
 	struct wire_buf out;              /* to be written next */
 	struct wire_buf writing;          /* being written */
+	struct redis_tls *tls;            /* owned; NULL: none, or no connection */
 	redisReader *reader;              /* owned */
 	struct redis_question *questions; /* utlist; owned: unanswered commands, oldest first */
 	bool closing;

@@ -35,7 +35,12 @@ static struct redis_link *link_to(struct redis *r, const char *addr)
 static void add_seed(void *arg, const char *addr)
 {
 	struct redis *r = arg;
+	char host[RAFT_ADDR_MAX];
 
+	if (r->url.tls && r->trust == NULL) {
+		(void)redis_addr_split(addr, host);
+		r->link_events.trust = r->trust = redis_trust_new(&r->o.tls, host);
+	}
 	if (r->url.master[0] != '\0') {
 		redis_sentinel_add(r, addr);
 	} else {

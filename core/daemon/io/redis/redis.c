@@ -575,6 +575,7 @@ static void on_closed(struct redis *r)
 	if (--r->map.n_links > 0) {
 		return;
 	}
+	redis_trust_free(r->trust);
 	free(r->map.by_slot);
 	free(r);
 	closed(ctx);

@@ -17,6 +17,7 @@
  *   redis/map.c    which server has which keys
  *   redis/sentinel.c  which server is the master, by the word of Sentinels
  *   redis/link.c   one connection
+ *   redis/tls.c    its encryption
  *   redis/text.c   keys, slots, addresses
  */
 #ifndef COORDFS_IO_REDIS_H
@@ -25,13 +26,15 @@
 #include <uv.h>
 
 #include "core/base/env.h"
+#include "core/daemon/io/redis/tls.h"
 
 struct redis;
 
 struct redis_options {
-	const char *url;      /* accepted by redis_url_parse(); borrowed */
-	const char *user;     /* borrowed; NULL: the default user */
-	const char *password; /* borrowed; NULL: no authentication */
+	const char *url;            /* accepted by redis_url_parse(); borrowed */
+	const char *user;           /* borrowed; NULL: the default user */
+	const char *password;       /* borrowed; NULL: no authentication */
+	struct redis_tls_files tls; /* for rediss:// */
 	struct tracer trace;
 };
 

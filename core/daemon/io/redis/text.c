@@ -109,6 +109,17 @@ bool redis_addr_complete(const char *addr, const char *from, char ret_addr[RAFT_
 	return identity_addr_valid(ret_addr);
 }
 
+const char *redis_addr_split(const char *addr, char ret_host[RAFT_ADDR_MAX])
+{
+	const char *colon = strrchr(addr, ':');
+	int bracket = addr[0] == '[';
+
+	ASSERT(colon != NULL);
+	(void)snprintf(
+		ret_host, RAFT_ADDR_MAX, "%.*s", (int)(colon - addr) - 2 * bracket, addr + bracket);
+	return colon + 1;
+}
+
 static bool is_slot(const redisReply *reply)
 {
 	return reply->type == REDIS_REPLY_INTEGER && reply->integer >= 0 &&
@@ -211,6 +222,7 @@ size_t redis_url_parse(const char *text, struct redis_url *ret_url,
 	if (!skip(&text, "redis")) {
 		return 0;
 	}
+	ret_url->tls = skip(&text, "s");
 	sentinels = skip(&text, "+sentinel");
 	if (!skip(&text, "://")) {
 		return 0;

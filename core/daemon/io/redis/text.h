@@ -39,6 +39,9 @@ bool redis_redirection_parse(const char *text, struct redis_redirection *ret_red
  * `from`, the server that sent it. false: not an address. */
 bool redis_addr_complete(const char *addr, const char *from, char ret_addr[RAFT_ADDR_MAX]);
 
+/* Copy the host of a valid address, without brackets. Returns the port, which is in `addr`. */
+const char *redis_addr_split(const char *addr, char ret_host[RAFT_ADDR_MAX]);
+
 /* A range of slots and its master. */
 struct redis_range {
 	uint16_t first;
@@ -56,11 +59,12 @@ bool redis_master_parse(const redisReply *reply, char ret_addr[RAFT_ADDR_MAX]);
 #define REDIS_SEEDS_MAX 64
 
 struct redis_url {
+	bool tls;
 	char master[128]; /* the name that the Sentinels have for it; "": there are no Sentinels */
 };
 
-/* Parse redis://HOST:PORT[,HOST:PORT...] or redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER, and
- * then call `each` for every address. Returns their number; 0: malformed. */
+/* Parse redis://HOST:PORT[,HOST:PORT...] or redis+sentinel://HOST:PORT[,HOST:PORT...]/MASTER, also
+ * with rediss, and then call `each` for every address. Returns their number; 0: malformed. */
 size_t redis_url_parse(const char *text, struct redis_url *ret_url,
 	void (*each)(void *arg, const char *addr), void *arg);
 

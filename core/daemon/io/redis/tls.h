@@ -1,0 +1,45 @@
+/*
+ * tls.h - TLS for a connection to Redis (rediss://), on GnuTLS. It reads from and writes to memory;
+ * link.c has the socket.
+ */
+#ifndef COORDFS_IO_REDIS_TLS_H
+#define COORDFS_IO_REDIS_TLS_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "core/wire.h"
+
+/* Paths of files in PEM. */
+struct redis_tls_files {
+	const char *authority;   /* NULL: those that the system trusts */
+	const char *certificate; /* for a server that demands one; NULL: none */
+	const char *key;         /* of `certificate` */
+};
+
+struct redis_trust;
+struct redis_tls;
+
+/* Can the files be used? If not, `err` gets one sentence. */
+bool redis_tls_files_check(const struct redis_tls_files *files, char *err, size_t err_size);
+/* A file that cannot be used counts as empty. A server must have a certificate for its own host, or
+ * for `host`: hosted clusters have one certificate, and name their servers by IP address. */
+struct redis_trust *redis_trust_new(const struct redis_tls_files *files, const char *host);
+void redis_trust_free(struct redis_trust *t);
+
+/* Begin a handshake with `host`. All bytes for the server are appended to `out`. `trust` and `out`
+ * are borrowed. */
+struct redis_tls *redis_tls_new(
+	const struct redis_trust *trust, const char *host, struct wire_buf *out);
+void redis_tls_free(struct redis_tls *t);
+
+/* Take bytes from the server, and append their content to `plain`. Returns NULL, or why the
+ * connection must end, as a text that `t` owns. */
+const char *redis_tls_feed(
+	struct redis_tls *t, const void *data, size_t len, struct wire_buf *plain);
+/* Is the handshake complete? */
+bool redis_tls_is_open(const struct redis_tls *t);
+/* Once it is open. false: the connection must end. */
+bool redis_tls_send(struct redis_tls *t, const void *data, size_t len);
+
+#endif

@@ -1,0 +1,104 @@
+/*
+ * server_rotate.c - POST /rotate: one step of `coordctl secret rotate` (ctl/rotate.c) on this node.
+ *
+ *   {"run": R}                          R is the only run that may change the secret from now on
+ *   {"run": R, "speak": A}              speak with A, and go on accepting the other secret
+ *   {"run": R, "speak": A, "also": B}   speak with A, and accept B besides; "": no other
+ *
+ * The answer has `done` when the node uses what its file has; the caller repeats the request until
+ * then. A node never begins to speak with a secret that it has not accepted before.
+ */
+#include <errno.h>
+#include <stdio.h>
+
+#include "core/daemon/io/http_json.h"
+#include "core/daemon/io/peers/peers.h"
+#include "core/daemon/io/secret.h"
+#include "core/daemon/io/server_internal.h"
+#include "core/daemon/io/start.h"
+
+static const char *text_of(const cJSON *root, const char *field)
+{
+	return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(root, field));
+}
+
+/* The lines for the file. The caller frees them. */
+static char *lines_of(const char *present, const char *speak, const char *also)
+{
+	size_t len = also != NULL ? strlen(also) : strcspn(present, "\n");
+	char *lines;
+	int rc;
+
+	if (also == NULL) {
+		also = present;
+		if (len == strlen(speak) && memcmp(also, speak, len) == 0) {
+			also += len + (also[len] == '\n');
+			len = strlen(also);
+		}
+	}
+	rc = asprintf(&lines, "%s\n%.*s%s", speak, (int)len, also, len > 0 ? "\n" : "");
+	ASSERT(rc > 0); /* fails only without memory */
+	return lines;
+}
+
+/* The file may be a symbolic link, which stays. */
+static int write_file(const char *file, const char *lines, char *err, size_t err_size)
+{
+	CLEANUP(freep) char *path = realpath(file, NULL);
+	char *slash;
+
+	if (path == NULL) {
+		(void)snprintf(err, err_size, "%s: %s", file, strerror(errno));
+		return -ENOENT;
+	}
+	slash = strrchr(path, '/');
+	*slash = '\0';
+	return identity_store_text(slash == path ? "/" : path, slash + 1, lines, err, err_size);
+}
+
+/* Returns the HTTP status, with one sentence in `err` if that is not 200. */
+static int take_step(struct server *s, const cJSON *root, char *err, size_t err_size)
+{
+	const char *run = text_of(root, "run");
+	const char *speak = text_of(root, "speak");
+	const char *also = text_of(root, "also");
+	CLEANUP(freep) char *lines = NULL;
+
+	if (run == NULL || run[0] == '\0' || strlen(run) >= sizeof s->rotation ||
+		(also != NULL && also[0] != '\0' && !start_is_secret(also))) {
+		(void)snprintf(err, err_size, "'run' must be a short text, and 'also' a secret");
+		return 400;
+	}
+	if (speak == NULL) {
+		(void)snprintf(s->rotation, sizeof s->rotation, "%s", run);
+		return 200;
+	}
+	if (strcmp(run, s->rotation) != 0 || !secret_among(s->secret, speak)) {
+		(void)snprintf(
+			err, err_size, "it was restarted, or somebody else changes the secret too");
+		return 409;
+	}
+	lines = lines_of(s->secret, speak, also);
+	return write_file(s->o.secret_file, lines, err, err_size) < 0 ? 500 : 200;
+}
+
+void server_rotate(struct server *s, struct http_request *r)
+{
+	const cJSON *root = http_post_object(r);
+	cJSON *answer;
+	char err[512];
+	int status;
+
+	if (root == NULL) {
+		return;
+	}
+	status = take_step(s, root, err, sizeof err);
+	if (status != 200) {
+		http_answer_error(r, status, status == 500 ? "EIO" : "EINVAL", err);
+		return;
+	}
+	server_read_secret(s);
+	answer = cJSON_CreateObject();
+	(void)cJSON_AddBoolToObject(answer, "done", !peers_are_renewing(s->peers));
+	http_answer_json(r, 200, answer);
+}

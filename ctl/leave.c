@@ -1,0 +1,113 @@
+/*
+ * leave.c - coordctl leave: removes the node of this machine from its cluster, and stops it.
+ */
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/pidfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "ctl/client.h"
+#include "ctl/ctl.h"
+#include "ctl/machine.h"
+
+#define END_MAX_MS 30000 /* a clean end takes three seconds at most */
+
+/* The number of the asked node. The others must be able to go on without it: a removal counts as
+ * soon as it is in the log, also if the remaining voters cannot commit it. */
+static uint64_t check_others(struct client *c)
+{
+	struct answer a = client_must(c, "/nodes", NULL);
+	unsigned voters = 0, reached = 0;
+	const cJSON *node;
+	uint64_t id = 0;
+
+	cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(a.json, "nodes"))
+	{
+		if (ctl_is(node, "self")) {
+			id = (uint64_t)ctl_number(node, "id");
+		} else if (ctl_is(node, "voter")) {
+			voters++;
+			reached += ctl_is(node, "reachable");
+		}
+	}
+	answer_fini(&a);
+	if (id == 0) {
+		ctl_fail(CTL_FAILED, "this node is no member of a cluster: just stop coordd");
+	}
+	if (voters == 0) {
+		ctl_fail(CTL_FAILED, "this is the last voter: the cluster would end with it");
+	}
+	if (2 * reached <= voters) {
+		ctl_fail(CTL_FAILED,
+			"only %u of the %u other voters can be reached, which is no majority: "
+			"first "
+			"start or remove the others ('coordctl members')",
+			reached, voters);
+	}
+	return id;
+}
+
+/* A pidfd of the process that answers at the socket. */
+static int open_daemon(struct client *c)
+{
+	struct ucred peer = {0};
+	socklen_t len = sizeof peer;
+
+	if (getsockopt(client_fd(c), SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 || peer.pid <= 0) {
+		ctl_fail(CTL_FAILED,
+			"the node does not run on this machine: run the command there, "
+			"or use 'coordctl members remove'");
+	}
+	return ctl_need(pidfd_open(peer.pid, 0));
+}
+
+/* A node ends by itself if it learns of its removal. */
+static void stop(int daemon)
+{
+	struct pollfd ended = {.fd = daemon, .events = POLLIN};
+
+	(void)pidfd_send_signal(daemon, SIGTERM, NULL, 0); /* it may have ended */
+	if (poll(&ended, 1, END_MAX_MS) <= 0) {
+		ctl_fail(CTL_FAILED, "the node is removed, but its coordd does not end");
+	}
+	(void)close(daemon); /* nothing was written to it */
+}
+
+static bool is_machines_node(const char *socket)
+{
+	CLEANUP(freep) char *asked = realpath(socket, NULL);
+	CLEANUP(freep) char *usual = realpath(MACHINE_SOCKET, NULL);
+
+	return asked != NULL && usual != NULL && strcmp(asked, usual) == 0;
+}
+
+int ctl_leave(const struct ctl *ctl, int argc, char **argv)
+{
+	struct client *c = client_new(ctl->socket);
+	const bool usual = is_machines_node(ctl->socket);
+	cJSON *body;
+	struct answer a;
+	uint64_t id;
+	int daemon;
+
+	ctl_no_arguments(argc, argv);
+	id = check_others(c);
+	daemon = open_daemon(c);
+	body = cJSON_CreateObject();
+	(void)cJSON_AddStringToObject(body, "op", "remove");
+	(void)cJSON_AddNumberToObject(body, "id", (double)id);
+	a = client_must(c, "/members", body);
+	answer_fini(&a);
+	client_free(c);
+	stop(daemon);
+	if (usual) {
+		machine_forget_node();
+	}
+	(void)printf(ctl->json ? "{\"id\":%llu}\n"
+		     : usual ? "Node %llu has left the cluster. Its data and secret are deleted.\n"
+			     : "Node %llu has left the cluster. You can delete its directory.\n",
+		(unsigned long long)id);
+	return CTL_OK;
+}
