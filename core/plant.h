@@ -59,7 +59,8 @@ enum node_plant {
 	PLANT_CLIENT_STALE_SNAPSHOT,  /* a server that is behind gives a client its snapshot */
 	PLANT_CLIENT_MISSES_BREAK,    /* the feed lacks forced releases */
 	PLANT_CLIENT_STALE_COUNTS,    /* the feed lacks counts that acks have changed */
-	PLANT_CLIENT_USE_UNSAID, /* a client uses queues and lines without saying so in the log */
+	PLANT_CLIENT_QUEUE_UNSAID,    /* a client pops without saying so in the log */
+	PLANT_CLIENT_LINE_UNSAID,     /* a client takes lines without saying so in the log */
 	PLANT_CLIENT_INDEX_FORGOTTEN, /* a home forgets the writes of a client that has ended */
 	PLANT_CLIENT_LEASE_FROM_LINK, /* a new link extends a client's lease */
 };

@@ -28,7 +28,8 @@ bool node_may_use(struct node *n, enum use_kind kind, uint64_t key)
 		*u = (struct own_uses){.incarnation = n->lease.incarnation};
 	}
 	if (!uses_have(&u->submitted, kind, key)) {
-		if (NODE_PLANTED(PLANT_CLIENT_USE_UNSAID)) {
+		if (NODE_PLANTED(kind == USE_QUEUE ? PLANT_CLIENT_QUEUE_UNSAID
+						   : PLANT_CLIENT_LINE_UNSAID)) {
 			uses_add(&u->submitted, kind, key);
 			u->applied = u->submitted;
 		} else {

@@ -154,6 +154,9 @@ void thin_put_end(const struct state *s, const struct thin_totals *totals, struc
 
 /* --- on a client ---------------------------------------------------------------------------- */
 
+/* Of indexes and sequence numbers: tokens and ids are made of them by a shift. */
+#define NUMBER_MAX (UINT64_MAX >> LOCK_TOKEN_SHIFT >> 1)
+
 /* The session's commands that clients do not get have numbers, too. */
 static void skip_to(struct session *of, uint64_t last_seq)
 {
@@ -166,7 +169,7 @@ static int apply_command(struct state *s, const Wire__FeedRecord *w)
 {
 	Wire__Command *cmd = w->command;
 	const struct member *m;
-	int rc = w->index > s->index ? command_check(cmd) : -EBADMSG;
+	int rc = w->index > s->index && cmd->seq <= NUMBER_MAX ? command_check(cmd) : -EBADMSG;
 
 	if (rc < 0) {
 		return rc;
@@ -204,7 +207,7 @@ static int apply_result(struct state *s, const Wire__FeedResult *w)
 {
 	struct session *of = session_find(s, w->session);
 
-	if (of == NULL || w->seq <= of->last_seq || w->status >= ST_MAX_) {
+	if (of == NULL || w->seq <= of->last_seq || w->seq > NUMBER_MAX || w->status >= ST_MAX_) {
 		return -EBADMSG;
 	}
 	of->last_seq = w->seq;
@@ -283,6 +286,9 @@ static int apply_event(struct state *s, const Wire__FeedQueueEvent *w)
 
 static int apply_record(struct state *s, const Wire__FeedRecord *w)
 {
+	if (w->index > NUMBER_MAX || w->last_seq > NUMBER_MAX) {
+		return -EBADMSG;
+	}
 	if (w->record_case == WIRE__FEED_RECORD__RECORD_COMMAND) {
 		return apply_command(s, w);
 	}

@@ -69,6 +69,7 @@ unit_tests = [
   ['node/queue_node', 'core', [], node_world],
   ['node/queue_restored', 'core', [], node_world],
   ['node/queue_stored', 'core', [], node_world],
+  ['node/client_rules', 'core', [], node_world],
   ['node/queue_view', 'core', [], node_world],
   ['node/queue_wire', 'core'],
   ['node/record_node', 'core', [], node_world],

@@ -1,0 +1,371 @@
+/*
+ * client_rules_test.c - what a server lets a client mount do, and what a client costs the others.
+ *
+ * The client is played by the test, so it can send what no real one would. The simulator runs real
+ * ones: tests/sim/mounts.c.
+ */
+#include "tests/unit/node/queue_node_fixture.h"
+
+#define CLIENT UINT64_C(5000000000)
+
+/* The client's end of its link. */
+static struct {
+	uint64_t server;
+	size_t queued; /* what env->client_queued() says */
+	size_t frames; /* sent to the client */
+	const char *closed;
+	uint64_t seq;
+} client_end;
+
+static void env_client_send(void *ctx, uint64_t client, const void *frame, size_t len)
+{
+	client_end.frames++;
+}
+
+static size_t env_client_queued(void *ctx, uint64_t client)
+{
+	return client_end.queued;
+}
+
+static void env_client_close(void *ctx, uint64_t client, const char *why)
+{
+	client_end.closed = why;
+}
+
+static void send_bytes(struct world *w, const void *body, size_t len)
+{
+	notice(w, client_end.server);
+	node_client_frame(node_at(w, client_end.server), CLIENT, body, len);
+	flush(w, client_end.server);
+	settle(w);
+}
+
+static void send_frame(struct world *w, const Wire__Frame *f)
+{
+	struct wire_buf out = {0};
+
+	wire_encode_frame(f, &out);
+	send_bytes(w, out.data + WIRE_FRAME_HEADER_BYTES, out.len - WIRE_FRAME_HEADER_BYTES);
+	wire_buf_fini(&out);
+}
+
+static const struct session *session_of(struct world *w, uint64_t node)
+{
+	return state_session_of_node(node_state(node_at(w, leader_of(w))), node);
+}
+
+/* The client claims to be node 3: its server must not believe that. */
+static void route(struct world *w, uint64_t to, const Wire__Frame *f)
+{
+	Wire__Routed routed = WIRE__ROUTED__INIT;
+
+	routed.from = 3;
+	routed.to = to;
+	wire_wrap(f, 0, &routed);
+	send_frame(w, WIRE_FRAME(ROUTED, routed, &routed));
+	free(routed.frame.data);
+}
+
+/* `as`: the session that the command is of; NULL: none. */
+static void propose(struct world *w, const struct session *as, Wire__Command *command)
+{
+	Wire__Propose p = WIRE__PROPOSE__INIT;
+	uint8_t packed[512];
+	ProtobufCBinaryData data = {.data = packed};
+
+	command->format = WIRE_FORMAT_CLIENTS;
+	if (as != NULL) {
+		p.session = command->session = as->id;
+		p.incarnation = command->incarnation = as->incarnation;
+		p.first_seq = command->seq = as->last_seq + 1;
+	}
+	data.len = wire__command__pack(command, packed);
+	p.commands = &data;
+	p.n_commands = 1;
+	p.serial = ++client_end.seq;
+	route(w, leader_of(w), WIRE_FRAME(PROPOSE, propose, &p));
+}
+
+static void open_session(struct world *w, uint64_t node, bool client)
+{
+	Wire__SessionOpen open = WIRE__SESSION_OPEN__INIT;
+	const struct session *live = session_of(w, node);
+
+	open.node = node;
+	open.nonce = 77;
+	open.ttl_ms = TTL_MS;
+	open.client = client;
+	open.replaces = live != NULL ? live->incarnation : 0;
+	propose(w, NULL, WIRE_COMMAND(SESSION_OPEN, session_open, &open));
+}
+
+static void link_up(struct world *w)
+{
+	client_end.closed = NULL;
+	node_client_down(node_at(w, client_end.server), CLIENT);
+	node_client_up(node_at(w, client_end.server), CLIENT);
+}
+
+static void connect_client(struct world *w)
+{
+	Wire__ClientHello hello = WIRE__CLIENT_HELLO__INIT;
+
+	link_up(w);
+	hello.stamp = ++client_end.seq;
+	send_frame(w, WIRE_FRAME(CLIENT_HELLO, client_hello, &hello));
+	a_while(w);
+}
+
+/* Node 1 leads, and node 2 is the client's server. */
+static int setup(void **state)
+{
+	struct world *w = *state = world_new_with(3, true);
+
+	(void)settled_leader(w);
+	elect(w, 1);
+	memset(&client_end, 0, sizeof client_end);
+	client_end.server = 2;
+	w->boxes[2].env.client_send = env_client_send;
+	w->boxes[2].env.client_queued = env_client_queued;
+	w->boxes[2].env.client_close = env_client_close;
+	connect_client(w);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	world_free(*state);
+	return 0;
+}
+
+/* --- what a client may send ----------------------------------------------------------------- */
+
+static void frames_of_members_end_the_link(void **state)
+{
+	struct world *w = *state;
+	Wire__Raft raft = WIRE__RAFT__INIT;
+	Wire__MemberChange change = WIRE__MEMBER_CHANGE__INIT;
+	Wire__KeepAliveAck ack = WIRE__KEEP_ALIVE_ACK__INIT;
+	Wire__CacheGrant grant = WIRE__CACHE_GRANT__INIT;
+	Wire__Routed nested = WIRE__ROUTED__INIT;
+	const Wire__Frame *frames[] = {WIRE_FRAME(RAFT, raft, &raft),
+		WIRE_FRAME(MEMBER_CHANGE, member_change, &change),
+		WIRE_FRAME(KEEP_ALIVE_ACK, keep_alive_ack, &ack),
+		WIRE_FRAME(CACHE_GRANT, cache_grant, &grant), WIRE_FRAME(ROUTED, routed, &nested)};
+	uint64_t term = raft_term(node_raft(node_at(w, 2)));
+
+	raft.kind = RAFT_APPEND_REQ;
+	raft.term = term + 10;
+	change.op = WIRE__MEMBER_CHANGE__OP__REMOVE;
+	change.id = 3;
+	ack.session = grant.epoch = grant.number = 1;
+	for (size_t i = 0; i < ARRAY_SIZE(frames); i++) {
+		for (uint64_t to = 1; to <= 2; to++) {
+			connect_client(w);
+			route(w, to, frames[i]);
+			assert_non_null(client_end.closed);
+		}
+	}
+	connect_client(w);
+	send_frame(w, frames[0]);
+	assert_non_null(client_end.closed);
+	assert_int_equal(raft_term(node_raft(node_at(w, 2))), term);
+	assert_int_equal(node_members(node_at(w, 1))->n, 3);
+}
+
+static void garbage_and_a_missing_hello_end_the_link(void **state)
+{
+	struct world *w = *state;
+	Wire__Fetch fetch = WIRE__FETCH__INIT;
+
+	send_bytes(w, "\xff\xff\xff", 3);
+	assert_non_null(client_end.closed);
+	link_up(w);
+	send_frame(w, WIRE_FRAME(FETCH, fetch, &fetch));
+	assert_non_null(client_end.closed);
+}
+
+static void a_client_cannot_have_the_number_of_a_member(void **state)
+{
+	node_client_up(node_at(*state, 2), 3);
+	assert_non_null(client_end.closed);
+}
+
+static void a_client_acts_for_no_other_session(void **state)
+{
+	struct world *w = *state;
+	const struct session *other = session_of(w, 3);
+	const uint64_t incarnation = other->incarnation;
+	Wire__LockAcquire acquire = WIRE__LOCK_ACQUIRE__INIT;
+	Wire__SessionEnd end = WIRE__SESSION_END__INIT;
+
+	open_session(w, CLIENT, false);
+	assert_null(session_of(w, CLIENT));
+	open_session(w, CLIENT + 1, true);
+	assert_null(session_of(w, CLIENT + 1));
+	open_session(w, 3, true);
+	open_session(w, 3, false);
+	end.session = other->id;
+	end.incarnation = incarnation;
+	propose(w, NULL, WIRE_COMMAND(SESSION_END, session_end, &end));
+	assert_int_equal(session_of(w, 3)->incarnation, incarnation);
+
+	acquire.name = wire_name("l", 1);
+	acquire.owner = 1;
+	propose(w, other, WIRE_COMMAND(LOCK_ACQUIRE, lock_acquire, &acquire));
+	assert_int_equal(holder_node(w, 1, "l"), 0);
+	open_session(w, CLIENT, true);
+	propose(w, session_of(w, CLIENT), WIRE_COMMAND(LOCK_ACQUIRE, lock_acquire, &acquire));
+	assert_int_equal(holder_node(w, 1, "l"), CLIENT);
+}
+
+static void a_client_keeps_no_other_session_alive(void **state)
+{
+	struct world *w = *state;
+	Wire__KeepAlive ka = WIRE__KEEP_ALIVE__INIT;
+
+	ka.session = session_of(w, 3)->id;
+	ka.incarnation = session_of(w, 3)->incarnation;
+	crash(w, 3);
+	for (unsigned ms = 0; ms < 2 * TTL_MS; ms += 500) {
+		route(w, 1, WIRE_FRAME(KEEP_ALIVE, keep_alive, &ka));
+		pass(w, 500);
+	}
+	assert_null(session_of(w, 3));
+}
+
+static void a_client_hands_over_no_lock_of_another(void **state)
+{
+	struct world *w = *state;
+	Wire__LockHandoff handoff = WIRE__LOCK_HANDOFF__INIT;
+	Wire__LockNext next = WIRE__LOCK_NEXT__INIT;
+	struct ask holds, waits;
+
+	open_session(w, CLIENT, true);
+	lock(w, 1, "l", 1, EX, &holds);
+	a_while(w);
+	lock(w, 3, "l", 2, EX, &waits);
+	a_while(w);
+	next.incarnation = session_of(w, 3)->incarnation;
+	next.seq = state_claim(node_state(node_at(w, 3)), session_of(w, 3)->id, 2)->seq;
+	next.token = holds.token + 1;
+	handoff.owner = 2;
+	handoff.next = &next;
+	route(w, 3, WIRE_FRAME(LOCK_HANDOFF, lock_handoff, &handoff));
+	a_while(w);
+	assert_waits(&waits);
+	unlock(w, 1, "l", 1);
+	a_while(w);
+	assert_answer(&waits, ST_OK);
+}
+
+/* --- what a client costs -------------------------------------------------------------------- */
+
+static void a_client_begins_no_view_and_leaves_nothing(void **state)
+{
+	struct world *w = *state;
+	const struct state *st = node_state(node_at(w, 1));
+	uint64_t epoch = state_epoch(st);
+
+	open_session(w, CLIENT, true);
+	assert_int_equal(state_n_clients(st), 1);
+	pass(w, 2 * TTL_MS);
+	assert_int_equal(state_n_sessions(st), 3);
+	assert_int_equal(state_member_max(st), 3);
+	assert_int_equal(state_epoch(st), epoch);
+}
+
+static void messages_cost_an_idle_client_nothing(void **state)
+{
+	struct world *w = *state;
+
+	push(w, 1, "the first one makes the queue");
+	client_end.frames = 0;
+	for (unsigned i = 0; i < 20; i++) {
+		struct one o;
+
+		push(w, 1, "job");
+		pop(w, 3, &o);
+		a_while(w);
+		ack(w, 3, &o);
+	}
+	assert_int_equal(client_end.frames, 0);
+}
+
+static void a_client_that_does_not_read_is_cut_off(void **state)
+{
+	struct world *w = *state;
+	char value[CORE_LOCK_VALUE_MAX] = {0};
+	struct ask holds, set;
+
+	memset(value, 'x', sizeof value - 1);
+	client_end.queued = SIZE_MAX;
+	lock(w, 1, "l", 1, EX, &holds);
+	a_while(w);
+	for (size_t bytes = 0; bytes < (16u << 20) && client_end.closed == NULL;
+		bytes += sizeof value) {
+		set_value(w, 1, "l", 1, value, &set);
+		settle(w);
+	}
+	assert_non_null(client_end.closed);
+}
+
+/* The client says that it uses `queue` and vanishes. Then a view begins, in which the owner must
+ * learn anew what is in flight. Returns how long a reader of Q waits. */
+static unsigned waits_after_a_client_vanished(struct world *w, uint64_t queue)
+{
+	Wire__SessionUse use = WIRE__SESSION_USE__INIT;
+	unsigned ms = 0;
+	struct one o;
+
+	open_session(w, CLIENT, true);
+	use.kind = USE_QUEUE;
+	use.key = queue;
+	propose(w, session_of(w, CLIENT), WIRE_COMMAND(SESSION_USE, session_use, &use));
+	crash(w, 3);
+	restart(w, 3);
+	(void)settled_leader(w);
+	pop(w, 1, &o);
+	for (; o.answers == 0 && ms < 2 * TTL_MS; ms += 50) {
+		pass(w, 50);
+	}
+	assert_has(w, 1, &o, "job", 1);
+	return ms;
+}
+
+static void a_vanished_client_delays_no_queue_that_it_did_not_use(void **state)
+{
+	struct world *w = *state;
+
+	push(w, 1, "job");
+	assert_in_range(waits_after_a_client_vanished(w, serial(w, 1) + 1), 0, 300);
+}
+
+static void a_queue_waits_for_a_vanished_client_that_used_it(void **state)
+{
+	struct world *w = *state;
+
+	push(w, 1, "job");
+	assert_in_range(waits_after_a_client_vanished(w, serial(w, 1)), TTL_MS / 2, TTL_MS + 500);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(frames_of_members_end_the_link),
+		TEST(garbage_and_a_missing_hello_end_the_link),
+		TEST(a_client_cannot_have_the_number_of_a_member),
+		TEST(a_client_acts_for_no_other_session),
+		TEST(a_client_keeps_no_other_session_alive),
+		TEST(a_client_hands_over_no_lock_of_another),
+		TEST(a_client_begins_no_view_and_leaves_nothing),
+		TEST(messages_cost_an_idle_client_nothing),
+		TEST(a_client_that_does_not_read_is_cut_off),
+		TEST(a_vanished_client_delays_no_queue_that_it_did_not_use),
+		TEST(a_queue_waits_for_a_vanished_client_that_used_it),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
