@@ -34,7 +34,9 @@ struct queue_change {
 	struct core_queue_op *core_op; /* borrowed from the core */
 	struct fuse_file_info fi;      /* CHANGE_CREATE */
 	mode_t mode;
-	struct queue_inode *inode; /* CHANGE_ATTR: counted as a lookup */
+	struct queue_inode *inode;   /* CHANGE_ATTR: counted as a lookup */
+	struct core_queue_attr attr; /* CHANGE_ATTR */
+	uint32_t mask;
 	size_t name_len;
 	/* CHANGE_CREATE, CHANGE_NAMES; CHANGE_LOOKUP: a string, with the view */
 	char name[QUEUE_FILE_NAME_MAX + sizeof "@drain"];
@@ -261,32 +263,44 @@ static bool may_change(struct fs *fs, fuse_req_t req, struct queue_inode *q)
 	uid_t uid = fuse_req_ctx(req)->uid;
 	struct core_queue_info now;
 
-	return uid == 0 || !queue_inode_info(fs, q, &now) || now.attr.uid == uid ||
-	       now.attr.uid == q->uid;
+	return !queue_inode_info(fs, q, &now) || now.attr.uid == uid || now.attr.uid == q->uid;
+}
+
+/* Also called if the leader has not answered: the change then waits for the cluster itself. */
+static void set_attr_if_owner(void *arg, enum status st, uint64_t queue)
+{
+	struct queue_change *c = arg;
+
+	if (st == ST_CANCELLED || !may_change(c->fs, c->req, c->inode)) {
+		change_done(c, st == ST_CANCELLED ? st : ST_DENIED, 0);
+		return;
+	}
+	c->core_op = core_queue_set_attr(
+		c->fs->o.core, c->inode->key.queue, &c->attr, c->mask, change_done, c);
 }
 
 void queue_change_attr(
 	struct fs *fs, fuse_req_t req, struct queue_inode *q, const struct stat *attr, int to_set)
 {
-	const struct core_queue_attr to = {
-		.uid = attr->st_uid,
-		.gid = attr->st_gid,
-		.mode = attr->st_mode & CORE_MODE_MAX,
-	};
-	uint32_t mask = 0;
-	struct queue_change *c;
+	struct queue_change *c = change_new(fs, req, CHANGE_ATTR);
 
-	if (!may_change(fs, req, q)) {
-		(void)fuse_reply_err(req, EPERM); /* nothing was set */
+	if (c == NULL) {
 		return;
 	}
-	mask |= (to_set & FUSE_SET_ATTR_UID) != 0 ? CORE_QUEUE_SET_UID : 0;
-	mask |= (to_set & FUSE_SET_ATTR_GID) != 0 ? CORE_QUEUE_SET_GID : 0;
-	mask |= (to_set & FUSE_SET_ATTR_MODE) != 0 ? CORE_QUEUE_SET_MODE : 0;
-	c = change_new(fs, req, CHANGE_ATTR);
-	if (c != NULL) {
-		set_attr(c, q, &to, mask);
+	c->attr.uid = attr->st_uid;
+	c->attr.gid = attr->st_gid;
+	c->attr.mode = attr->st_mode & CORE_MODE_MAX;
+	c->mask |= (to_set & FUSE_SET_ATTR_UID) != 0 ? CORE_QUEUE_SET_UID : 0;
+	c->mask |= (to_set & FUSE_SET_ATTR_GID) != 0 ? CORE_QUEUE_SET_GID : 0;
+	c->mask |= (to_set & FUSE_SET_ATTR_MODE) != 0 ? CORE_QUEUE_SET_MODE : 0;
+	if (fuse_req_ctx(req)->uid == 0) {
+		set_attr(c, q, &c->attr, c->mask);
+		return;
 	}
+	/* This machine may not have heard yet that the queue has another owner. */
+	q->nlookup++;
+	c->inode = q;
+	c->core_op = core_queue_catch_up(fs->o.core, set_attr_if_owner, c);
 }
 
 void queue_change_limit(struct fs *fs, fuse_req_t req, struct queue_inode *q,
