@@ -171,7 +171,6 @@ cluster_up() {
 		echo "not ok $NAME: a cluster of $count nodes comes up"
 		exit 1
 	fi
-	[ -z "${COORDFS_ON_CLIENTS:-}" ] || remember_ids "$count"
 }
 
 mnt() { echo "$cluster/mnt$1"; }

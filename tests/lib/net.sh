@@ -104,14 +104,12 @@ net_cluster_up() {
 	for i in 1 2 3; do
 		wait_until 30 serves "$i"
 	done
-	[ -z "${COORDFS_ON_CLIENTS:-}" ] || remember_ids 3
 }
 
-# Stops all three nodes at once. Read the pids first: a node removes its pid file before it ends.
-net_stop() {
-	local pid pids
-	pids=$(node_pid 1 && node_pid 2 && node_pid 3)
-	[ -z "${COORDFS_ON_CLIENTS:-}" ] || pids+=" $(node_pid 4 && node_pid 5 && node_pid 6)"
+# net_stop_all NODE...: stops them at once. Read the pids first: a node removes its pid file before it ends.
+net_stop_all() {
+	local i pid pids
+	pids=$(for i in "$@"; do node_pid "$i" || exit; done)
 	for pid in $pids; do
 		kill -TERM "$pid"
 	done
@@ -120,9 +118,12 @@ net_stop() {
 	done
 }
 
+net_stop() { net_stop_all 1 2 3; }
+
 # The last case of a test that uses this file.
 the_nodes_stop_cleanly() {
 	net_stop
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || net_stop_all 4 5 6
 	nothing_is_left
 	logs_are_clean
 }

@@ -29,6 +29,7 @@ link_clients() {
 		link_to "mntc$i" "mnt$i"
 		link_to "nodec$i" "node$i"
 		link_to "node$i" "node-server$i" # for the checks of all logs
+		link_to "mnt$i" "mnt-server$i"   # for sums over all mounts
 	done
 }
 
@@ -41,15 +42,7 @@ mc() {
 	esac && link_clients
 }
 
-# A client keeps its number, and cannot be asked while it is paused or dead.
-remember_ids() { # COUNT
-	local i
-
-	for ((i = 1; i <= $1; i++)); do
-		raft "$i" .id >"$work/id$i"
-	done
-}
-
-id_of() { cat "$work/id$1"; }
+# From the log: a client cannot be asked while it is paused or dead.
+id_of() { sed -n 's/.* client\.start id=\([0-9]*\).*/\1/p' "$cluster/node$1/coordd.log" | tail -n 1; }
 
 sessions_of() { timeout $((5 * SLOW)) jq .clients "$cluster/mnt$1/status/clients"; }

@@ -150,10 +150,12 @@ an_interrupted_append_happens_once() {
 	PYTHON
 	writer=$!
 	: <"$work/ready"
-	kill -STOP "$(node_pid 2)" "$(node_pid 3)"
+	mc pause 2
+	mc pause 3
 	: >"$work/go"
 	! comes_true 2000 is_gone "$writer" || fail "synced without the other nodes"
-	kill -CONT "$(node_pid 2)" "$(node_pid 3)"
+	mc resume 2
+	mc resume 3
 	wait $writer
 	expect_equal "first second " "$(tr '\n' ' ' <"$(value 1 appended)")" "lines"
 }
