@@ -1,9 +1,9 @@
 /*
  * server.c - see server.h.
  *
- * Start: identity, store, snapshots, log, node, streams; each step can fail with one sentence.
+ * Start: identity, store, snapshots, log, node, channels; each step can fail with one sentence.
  * Every input marks the turn; a check handle (after the poll for I/O) and a prepare handle (before
- * it, for inputs from timers) flush a marked turn. End: streams, log, snapshot files, store,
+ * it, for inputs from timers) flush a marked turn. End: channels, log, snapshot files, store,
  * handles, then `closed`.
  */
 #include "core/daemon/io/server_internal.h"
@@ -103,7 +103,7 @@ static void on_begin(void *ctx)
 	server_input(ctx);
 }
 
-/* An authenticated request other than a peer's stream. */
+/* An authenticated request on the node's port. */
 static void on_request(void *ctx, struct http_request *r)
 {
 	struct server *s = ctx;

@@ -1,6 +1,6 @@
 /*
  * server.h - a node in the real world: implements the env of core/base/env.h with a uv loop, the
- * log, snapshot files and peer streams.
+ * log, snapshot files and peer channels.
  *
  * A turn is one iteration of the loop: each input first calls server_input(), and after all inputs
  * of the iteration the node is flushed once.
@@ -85,7 +85,7 @@ const char *server_drain_obstacle(const struct server *s);
 const char *server_restart_refusal(const struct server *s);
 
 void server_shutdown(struct server *s, uint32_t max_ms);
-/* Closes log, files and streams, frees `s`, and then calls `closed`. */
+/* Closes log, files and channels, frees `s`, and then calls `closed`. */
 void server_close(struct server *s, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -97,7 +97,7 @@ static void env_send(void *ctx, uint64_t to, const void *frame, size_t len)
 {
 	struct server *s = ctx;
 
-	if (!s->closing) { /* a snapshot chunk may be read after the streams were closed */
+	if (!s->closing) { /* a snapshot chunk may be read after the channels were closed */
 		peers_send(s->peers, to, frame, len);
 	}
 }

@@ -111,5 +111,6 @@ void servers_learn(struct servers *s, const struct raft_config *config)
 
 const struct server_addr *servers_next(struct servers *s)
 {
-	return &s->at[s->turn++ % s->n];
+	s->turn = (s->turn + 1) % s->n;
+	return &s->at[s->turn];
 }

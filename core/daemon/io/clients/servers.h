@@ -20,7 +20,7 @@ struct servers {
 	struct server_addr at[2 * RAFT_SERVERS_MAX]; /* the named ones first */
 	size_t n_named;
 	size_t n;
-	size_t turn;
+	size_t turn;   /* the place of the one that was dialled last */
 	char *learned; /* owned: the text of DIR/servers */
 };
 
