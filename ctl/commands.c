@@ -90,7 +90,7 @@ static const struct command commands[] = {
 		ctl_queue_requeue, false},
 	{"queue set", "OPTION... NAME", "set the limits of a queue; 0: none",
 		"  --max-deliveries N   a message that has failed so often is a dead letter (5)\n"
-		"  --timeout SECONDS    how long a message may be in hand\n"
+		"  --timeout SECONDS    how long a message may be in flight\n"
 		"  --max-depth N        how many messages the queue may have\n"
 		"  --keep-taken yes|no  keep for a while what programs took: NAME@taken\n",
 		ctl_queue_set, false},

@@ -51,8 +51,8 @@ static void add_count(struct table *t, const cJSON *queue, const char *field, co
 
 int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
 {
-	static const char *const titles[] = {"MESSAGES", "IN HAND", "READERS", "NODE", "DELIVERIES",
-		"TIMEOUT", "DEPTH", "QUEUE"};
+	static const char *const titles[] = {"MESSAGES", "IN FLIGHT", "READERS", "NODE",
+		"DELIVERIES", "TIMEOUT", "DEPTH", "QUEUE"};
 	struct client *c = client_new(ctl->socket);
 	struct table t = {.columns = ARRAY_SIZE(titles)};
 	const cJSON *queue;

@@ -1,9 +1,13 @@
 #!/usr/bin/env python3
-"""markdown.py PAGE... - checks that the relative links of Markdown pages lead to a file and a heading that exist."""
+"""markdown.py PAGE... - checks that the relative links of Markdown pages lead to a file and a heading that exist, and
+that no page of the manual is too long."""
 
 import re
 import sys
 from pathlib import Path
+
+MANUAL = Path(__file__).resolve().parents[2] / "docs"
+WORDS_MAX = 2700  # as wc(1) counts them
 
 
 def prose(page):
@@ -17,6 +21,9 @@ def anchors(page):
 
 
 def faults(page):
+    words = len(page.read_text().split())
+    if MANUAL in page.resolve().parents and words > WORDS_MAX:
+        yield f"it has {words} words: shorten it to {WORDS_MAX}, or split it by topic"
     for link in re.findall(r"\]\(([^):\s]+)\)", prose(page)):
         path, _, anchor = link.partition("#")
         target = page.parent / path if path else page

@@ -120,7 +120,7 @@ static bool hands_are_full(const struct api *a)
 static void refuse_more(struct http_request *r)
 {
 	api_refuse(r, MHD_HTTP_INSUFFICIENT_STORAGE, "in_hand",
-		"clients of this node have too many messages in hand");
+		"clients of this node have too many messages in flight");
 }
 
 static void job_in_hand(struct api_job *job, struct http_request *r)
@@ -353,7 +353,7 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 	if (!api_acts_for(api_user(a, r),
 		    (struct api_user){job->lease.uid, .anonymous = job->lease.anonymous})) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
-			"a client of another user has this message in hand");
+			"a client of another user has this message in flight");
 		return NULL;
 	}
 	return job;

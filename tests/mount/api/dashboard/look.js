@@ -83,7 +83,7 @@ const deeds = {
 		await shows(page, '#said', 'The lock is free');
 	},
 	async letters(page) {
-		await page.getByRole('button', {name: 'Send round again: mails@dead'}).click();
+		await page.getByRole('button', {name: 'Requeue: mails@dead'}).click();
 		await shows(page, '#said', '2 messages are in the queue again');
 	},
 };

@@ -45,7 +45,7 @@ export async function act(work) {
 export async function breakLock(lock, token) {
 	// A larger number may have lost digits: without it, all holders lose the lock.
 	await ask('/lock/break', {lock_id: lock, ...(Number.isSafeInteger(token) ? {token: String(token)} : {})});
-	return 'The lock is free, or has gone to the next one in line.';
+	return 'The lock is free, or has gone to the next waiter.';
 }
 
 /**

@@ -95,7 +95,7 @@ const isDead = (queue) => queue.endsWith('@dead');
 function readers(q, stuck) {
 	if (isDead(q.name)) {
 		return isOperator() && q.depth > 0
-			? el('button', {'data-key': q.name, 'aria-label': `Send round again: ${visible(q.name)}`, click: () => act(() => requeue(q.name))}, 'Send again')
+			? el('button', {'data-key': q.name, 'aria-label': `Requeue: ${visible(q.name)}`, click: () => act(() => requeue(q.name))}, 'Requeue')
 			: '–';
 	}
 	if (q.readers == null) return el('span', {title: `node ${q.owner} does not answer`}, '?');
@@ -121,7 +121,7 @@ export function showQueues(report, problems, past) {
 		return;
 	}
 	queues.sort((a, b) => rank(b) - rank(a) || b.depth - a.depth);
-	showTable('queue-list', [['Queue', 'name'], ['Messages', 'num'], ['In hand', 'num optional'], ['Readers', 'num'], ['Oldest', 'num'], ['Last hour', 'num optional']],
+	showTable('queue-list', [['Queue', 'name'], ['Messages', 'num'], ['In flight', 'num optional'], ['Readers', 'num'], ['Oldest', 'num'], ['Last hour', 'num optional']],
 		queues.map((q) => el('tr', {class: rank(q) ? 'stuck' : null},
 			el('td', {class: 'cut', title: visible(q.name)}, name(q.name)),
 			el('td', {class: 'num'}, number(q.depth)),
