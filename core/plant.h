@@ -55,13 +55,12 @@ enum node_plant {
 	PLANT_GUARD_LATE,             /* the guard counts the whole TTL from the keep-alive */
 	PLANT_HOLDERS_NOT_KEPT,       /* a killed process leaves no holders of delegated locks */
 	PLANT_RELEASES_NOT_KEPT,      /* a killed process leaves no releases that the log lacks */
-	PLANT_CLIENT_OLD_INCARNATION, /* frames of a client's former session count */
+	PLANT_CLIENT_NOT_FORWARDED,   /* a server keeps frames for the clients of others */
 	PLANT_CLIENT_STALE_SNAPSHOT,  /* a server that is behind gives a client its snapshot */
 	PLANT_CLIENT_MISSES_BREAK,    /* the feed lacks forced releases */
 	PLANT_CLIENT_STALE_COUNTS,    /* the feed lacks counts that acks have changed */
 	PLANT_CLIENT_QUEUE_UNSAID,    /* a client pops without saying so in the log */
 	PLANT_CLIENT_LINE_UNSAID,     /* a client takes lines without saying so in the log */
-	PLANT_CLIENT_INDEX_FORGOTTEN, /* a home forgets the writes of a client that has ended */
 	PLANT_CLIENT_LEASE_FROM_LINK, /* a new link extends a client's lease */
 };
 

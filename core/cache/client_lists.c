@@ -12,7 +12,6 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
-#include "core/plant.h"
 
 struct cache_client {
 	uint64_t node;
@@ -139,9 +138,7 @@ bool client_lists_admit(struct node *n, uint64_t from)
  * lines must have them, too. */
 static void void_rights(struct node *n, const struct cache_client *c)
 {
-	if (!NODE_PLANTED(PLANT_CLIENT_INDEX_FORGOTTEN)) {
-		n->caches->barrier = MAX(n->caches->barrier, state_index(n->state));
-	}
+	n->caches->barrier = MAX(n->caches->barrier, state_index(n->state));
 	if (c->listed != 0) {
 		home_forget_node(n, c->node);
 	}

@@ -141,6 +141,27 @@ static enum receiver receiver_of(const Wire__Frame *f)
 	}
 }
 
+/* The index that a frame makes its receiver wait for. */
+static uint64_t index_in(const Wire__Frame *f)
+{
+	switch ((int)f->body_case) {
+	case WIRE__FRAME__BODY_LOCK_HANDOFF:
+		return f->lock_handoff->index;
+	case WIRE__FRAME__BODY_QUEUE_WANT:
+		return f->queue_want->index;
+	case WIRE__FRAME__BODY_QUEUE_RETURN:
+		return f->queue_return->index;
+	case WIRE__FRAME__BODY_QUEUE_HELD:
+		return f->queue_held->index;
+	case WIRE__FRAME__BODY_CACHE_RETURN:
+		return f->cache_return->index;
+	case WIRE__FRAME__BODY_CACHE_HELD:
+		return f->cache_held->index;
+	default:
+		return 0;
+	}
+}
+
 static void pass_on(struct node *n, struct client_link *l, const Wire__Routed *from_client)
 {
 	Wire__Routed w = WIRE__ROUTED__INIT;
@@ -151,11 +172,17 @@ static void pass_on(struct node *n, struct client_link *l, const Wire__Routed *f
 	w.from = l->client;
 	w.to = from_client->to;
 	w.incarnation = from_client->incarnation;
-	w.index = from_client->index;
+	w.index = MIN(from_client->index, state_index(n->state));
 	w.stamp = l->stamp;
 	w.frame = from_client->frame;
 	if (may == TO_NOBODY) {
 		link_close(n, l, "the client has sent a frame that only members may send");
+	} else if (index_in(wire_frame_body(inner)) > state_index(n->state)) {
+		/* A false index would stall a queue or a home for all. Until it has its snapshot,
+		 * the client may be ahead of this server, and sends the frame again later. */
+		if (l->state != LINK_WAITS) {
+			link_close(n, l, "the client names an entry that the log does not have");
+		}
 	} else if (may == TO_ANY || raft_config_find(node_members(n), w.to) != NULL) {
 		if (wire_frame_body(inner)->body_case != WIRE__FRAME__BODY_KEEP_ALIVE) {
 			l->active_ms = n->now_ms;

@@ -171,7 +171,7 @@ static bool send_to_client(struct node *n, Wire__Routed *w)
 
 	if (is_open(l) && (r == NULL || r->stamp <= l->stamp)) {
 		deliver(n, l, w);
-	} else if (r != NULL) {
+	} else if (r != NULL && !NODE_PLANTED(PLANT_CLIENT_NOT_FORWARDED)) {
 		node_send_to_member(n, r->server, WIRE_FRAME(ROUTED, routed, w));
 	}
 	return l != NULL || r != NULL;
@@ -203,9 +203,7 @@ static void receive_from_client(struct node *n, const Wire__Routed *w, const Wir
 	const struct session *s = state_session_of_node(n->state, w->from);
 
 	if (!wire_is_of_view(inner) ||
-		(s != NULL && s->client &&
-			(s->incarnation == w->incarnation ||
-				NODE_PLANTED(PLANT_CLIENT_OLD_INCARNATION)))) {
+		(s != NULL && s->client && s->incarnation == w->incarnation)) {
 		n->receive(n, w->from, inner);
 	}
 }

@@ -203,8 +203,7 @@ static int take_routed(struct node *n, const Wire__Routed *w)
 	}
 	f = wire_frame_body(inner);
 	if (wire_is_for_clients(f) &&
-		(!wire_is_of_view(f) || w->incarnation == n->lease.incarnation ||
-			NODE_PLANTED(PLANT_CLIENT_OLD_INCARNATION))) {
+		(!wire_is_of_view(f) || w->incarnation == n->lease.incarnation)) {
 		n->receive(n, w->from, f);
 	}
 	wire_frame_free(inner);

@@ -441,11 +441,28 @@ void watch_thin_state(struct sim_node *n)
 	}
 }
 
+/* A client must have noticed the end of its lease before any server has ended its session. */
+static void check_lease(struct sim_node *n)
+{
+	const uint64_t session = node_session(n->node);
+
+	for (uint64_t id = 1; id < n->sim->next_id && node_lease_end(n->node) != 0; id++) {
+		const struct node *server = n->sim->nodes[id].node;
+
+		if (server != NULL && state_index(node_state(server)) >= session &&
+			state_session(node_state(server), session) == NULL) {
+			sim_fail(n->sim, "leases",
+				"client %" PRIu64 " relies on a session that has ended", n->id);
+		}
+	}
+}
+
 static void watch_client(struct sim_node *n)
 {
 	const struct state *st = node_state(n->node);
 	struct watch_node *w = &n->watch;
 
+	check_lease(n);
 	check_monotonic(n, "the applied index", w->applied, state_index(st));
 	if (state_index(st) != w->applied) {
 		uint64_t digest = row_at(n->sim, state_index(st))->thin_digest;

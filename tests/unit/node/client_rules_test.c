@@ -185,6 +185,20 @@ static void garbage_and_a_missing_hello_end_the_link(void **state)
 	assert_non_null(client_end.closed);
 }
 
+static void a_false_index_ends_the_link(void **state)
+{
+	struct world *w = *state;
+	Wire__CacheHeld held = WIRE__CACHE_HELD__INIT;
+
+	held.epoch = held.number = 1;
+	held.index = state_index(node_state(node_at(w, 2)));
+	route(w, 1, WIRE_FRAME(CACHE_HELD, cache_held, &held));
+	assert_null(client_end.closed);
+	held.index += 1000;
+	route(w, 1, WIRE_FRAME(CACHE_HELD, cache_held, &held));
+	assert_non_null(client_end.closed);
+}
+
 static void a_client_cannot_have_the_number_of_a_member(void **state)
 {
 	node_client_up(node_at(*state, 2), 3);
@@ -356,6 +370,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(frames_of_members_end_the_link),
 		TEST(garbage_and_a_missing_hello_end_the_link),
+		TEST(a_false_index_ends_the_link),
 		TEST(a_client_cannot_have_the_number_of_a_member),
 		TEST(a_client_acts_for_no_other_session),
 		TEST(a_client_keeps_no_other_session_alive),
