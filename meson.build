@@ -39,7 +39,8 @@ subdir('fs')
 subdir('etc')
 
 coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predecessor.c',
-  'core/daemon/takeover/restart.c', commit_c,
+  'core/daemon/takeover/journal_file.c', 'core/daemon/takeover/format1.c',
+  'core/daemon/takeover/restart.c', saved_pb[1], commit_c,
   include_directories: inc,
   link_with: [lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash, dep_hiredis],

@@ -23,6 +23,7 @@
 
 #include "bench/samples.h"
 #include "core/daemon/io/server.h"
+#include "tests/lib/journal_model.h"
 
 #define NODES 3
 #define BASE_PORT 17501
@@ -421,7 +422,9 @@ static void open_server(struct bench *b)
 	char peers[256];
 	char err[1024] = "a node cannot start";
 	struct server_events events = {.ctx = b, .fatal = on_fatal, .stopped = on_stopped};
+	static struct journal_model journal;
 	struct server_options o = {.dir = node_dir,
+		.journal = journal_model_env(&journal),
 		.id = b->id,
 		.peers = peers,
 		.secret_file = secret,

@@ -11,8 +11,8 @@ core_sources = files('json.c', 'ring.c', 'status.c', 'trace.c', 'wire.c')
 core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c', 'base/uses.c')
 core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c')
 core_sources += files('node/admission.c', 'node/client.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
-  'node/lease.c', 'node/left.c', 'node/members.c', 'node/node.c', 'node/takeover.c', 'node/view.c')
-core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c', 'locks/kept_holders.c',
+  'node/lease.c', 'node/drain.c', 'node/members.c', 'node/node.c', 'node/takeover.c', 'node/view.c')
+core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c',
   'locks/locks.c', 'locks/lookup.c', 'locks/names.c', 'locks/overdue.c', 'locks/recalls.c', 'locks/inherited_claims.c',
   'locks/leased.c', 'locks/creates.c')
 core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queues/delivery.c',
@@ -20,7 +20,7 @@ core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queue
   'queues/inherited_pops.c', 'queues/sync.c')
 core_sources += files('queues/timers.c', 'queues/workers.c')
 core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
-  'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/drain.c', 'cache/sync.c',
+  'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/inherited_values.c', 'cache/sync.c',
   'cache/value.c')
 core_sources += files('node/tokens.c')
 core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c')

@@ -62,6 +62,10 @@ enum node_plant {
 	PLANT_CLIENT_QUEUE_UNSAID,    /* a client pops without saying so in the log */
 	PLANT_CLIENT_LINE_UNSAID,     /* a client takes lines without saying so in the log */
 	PLANT_CLIENT_LEASE_FROM_LINK, /* a new link extends a client's lease */
+	PLANT_DEAD_MOUNT_IGNORED,     /* values change while a dead mount still shows them */
+	PLANT_INHERITED_PAGES_STAY,  /* values change before the kernel has dropped the old pages */
+	PLANT_TAKEOVER_RENEWS_LEASE, /* a successor counts a new lease from its takeover */
+	PLANT_BREAK_WHILE_DOWN,      /* no successor signals the maker of a lock that was broken */
 };
 
 #ifdef COORDFS_PLANT

@@ -12,7 +12,7 @@
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
 #include "fs/mount.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/rooms.h"
 #include "fs/xattr.h"
 
@@ -159,7 +159,7 @@ static void forget_one(struct fs *fs, fuse_ino_t ino, uint64_t nlookup)
 		inode = ids_find(&fs->inodes, ino);
 	}
 	if (inode != NULL) {
-		save_inode(fs, inode);
+		save_object(fs, inode->id, 0, 0);
 	}
 }
 

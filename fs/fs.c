@@ -19,7 +19,6 @@
 #include "fs/takeover/journal.h"
 #include "fs/mount.h"
 #include "fs/takeover/requests.h"
-#include "fs/takeover/saved.h"
 #include "fs/rooms.h"
 
 /* Requests read at one wake-up: enough to share one commit, few enough not to delay peers and disk.
@@ -102,8 +101,6 @@ static void fs_free(struct fs *fs)
 {
 	took_fini(fs);
 	pending_fini(&fs->pending);
-	free(fs->notes->data);
-	free(fs->notes);
 	free(fs->init);
 	free(fs->lock_state);
 	free(fs->queue_state);
@@ -160,30 +157,69 @@ static void end_serving(struct fs *fs)
 	mount_close(fs);
 }
 
-int fs_serve(struct fs *fs)
+static int fs_serve(struct fs *fs)
 {
 	return uv_poll_start(&fs->poll, UV_READABLE, on_readable);
+}
+
+void fs_pause(struct fs *fs, bool pause)
+{
+	if (pause) {
+		(void)uv_poll_stop(&fs->poll); /* cannot fail */
+	} else {
+		(void)fs_serve(fs); /* cannot fail: start_serving() has tried */
+	}
+}
+
+const char *fs_drain_obstacle(struct fs *fs)
+{
+	const char *text = fs_locks_drain_obstacle(fs);
+
+	text = text != NULL ? text : fs_queues_drain_obstacle(fs);
+	return text != NULL ? text : fs_cache_drain_obstacle(fs);
+}
+
+void fs_save(struct fs *fs, bool drained)
+{
+	save_all(fs, drained);
+}
+
+int fs_fuse_fd(const struct fs *fs)
+{
+	return fuse_session_fd(fs->se);
 }
 
 /* core_listener.taken_over */
 static void on_taken_over(void *ctx)
 {
 	struct fs *fs = ctx;
+	bool drained = journal_head(fs->o.journal)->drained != 0;
 
-	journal_void(TAKE(fs->o.former)); /* a third process would make the requests again */
+	/* A third process would replay the requests again. */
+	journal_clear_mount(fs->o.journal, JOURNAL_MOUNT_UNSAVED);
 	fs_locks_taken_over(fs);
 	fs_queues_taken_over(fs);
-	fs_cache_taken_over(fs);
-	if (fs->o.crashed) {
-		core_pops_return_rest(fs->o.core);
-		fs_locks_compare(fs, false);
-	}
+	fs_cache_taken_over(fs, drained);
+	core_pops_return_rest(fs->o.core);
+	fs_locks_compare(fs, false);
 	requests_replay(fs);
-	if (fs->o.crashed) {
-		fs_locks_compare(fs, true);
+	fs_locks_compare(fs, true);
+	save_all(fs, false);
+	fs_pause(fs, false);
+}
+
+/* The kernel may know numbers below the predecessor's ends that have no record. */
+static int load(struct fs *fs)
+{
+	const struct journal_head *head = journal_head(fs->o.journal);
+	int rc = load_all(fs);
+
+	ids_begin(&fs->inodes, head->inodes_end);
+	ids_begin(&fs->handles, head->handles_end);
+	if (rc == 0) {
+		requests_recover(fs);
 	}
-	save_all(fs);
-	(void)fs_serve(fs); /* cannot fail: start_serving() has tried */
+	return rc;
 }
 
 static void root_init(struct fs *fs)
@@ -206,7 +242,6 @@ static void root_init(struct fs *fs)
 /* On failure the struct is freed, now or later by the loop. */
 static int start_serving(struct fs *fs, struct core_listener *l)
 {
-	int relayed;
 	int rc;
 
 	rc = notifier_open(&fs->notifier, fs);
@@ -228,24 +263,19 @@ static int start_serving(struct fs *fs, struct core_listener *l)
 	fs_cache_open(fs, l);
 	fs_reports_open(fs);
 	l->taken_over = on_taken_over;
-	relayed = fs->o.relay_len > 0 ? load_all(fs) : 0;
-	if (fs->o.crashed) {
-		fs->refused.inodes_end = journal_head(fs->o.former)->inodes_end;
-		fs->refused.handles_end = journal_head(fs->o.former)->handles_end;
-	}
-	ids_begin(&fs->inodes, fs->refused.inodes_end);
-	ids_begin(&fs->handles, fs->refused.handles_end);
 	rc = uv_poll_init(fs->loop, &fs->poll, fuse_session_fd(fs->se)); /* sets O_NONBLOCK */
 	if (rc == 0) {
 		fs_add_handle(fs, (uv_handle_t *)&fs->poll);
-		rc = relayed < 0 ? relayed : fs_serve(fs);
-		if (fs->o.relay_len > 0) {
-			(void)uv_poll_stop(&fs->poll); /* until on_taken_over() */
-		} else {
-			save_all(fs);
-		}
+		rc = fs_serve(fs);
 	} else {
 		fs->poll.loop = NULL;
+	}
+	if (rc == 0 && fs->o.takeover) {
+		fs_pause(fs, true); /* until on_taken_over() */
+		rc = load(fs);
+	} else if (rc == 0) {
+		ids_begin(&fs->inodes, 0);
+		save_all(fs, false);
 	}
 	if (rc < 0) {
 		fs->closing = true;
@@ -266,11 +296,9 @@ int fs_open(
 	fs->o.mountpoint = xstrdup(o->mountpoint);
 	fs->uid = geteuid();
 	fs->gid = getegid();
-	fs->notes = xcalloc(1, sizeof(*fs->notes));
-	fs->notes->legacy = o->journal;
 	(void)clock_gettime(CLOCK_REALTIME, &fs->born); /* cannot fail */
 
-	rc = (o->relay_len > 0 ? mount_take_over : mount_open)(fs, err, err_size);
+	rc = (o->takeover ? mount_take_over : mount_open)(fs, err, err_size);
 	if (rc < 0) {
 		fs_free(fs);
 		return rc;

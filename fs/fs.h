@@ -23,12 +23,11 @@ struct fs_options {
 	const char *source; /* shown by mount(8) */
 	struct core *core;
 	bool read_only;
-	bool allow_other;          /* default when root */
-	bool no_kernel_cache;      /* the kernel keeps no pages of values */
-	int lost_signal;           /* for holders of lost locks; 0: none */
-	struct guard_table *guard; /* is told of the holders; borrowed; may be NULL */
-	struct journal
-		*journal; /* for the next process if this one is killed; borrowed; may be NULL */
+	bool allow_other;        /* default when root */
+	bool no_kernel_cache;    /* the kernel keeps no pages of values */
+	int lost_signal;         /* for holders of lost locks; 0: none */
+	struct journal *journal; /* borrowed */
+	struct holders *holders; /* borrowed; those of `journal` */
 	struct tracer trace;
 	struct took *took; /* array of TOOK_MAX_; borrowed */
 	void *ctx;
@@ -40,13 +39,9 @@ struct fs_options {
 	bool (*answer)(void *ctx);
 	/* The mount is gone without fs_close() (umount, abort): the process should end cleanly. */
 	void (*unmounted)(void *ctx);
-	/* The former process has handed its mount over to this one: what fs_save() has
-	 * written, and fs_fuse_fd(). Borrowed during fs_open(). Length 0: it has not. */
-	const uint8_t *relay;
-	size_t relay_len;
-	int relay_fd;
-	bool crashed;           /* it was killed, and has left that by `former` */
-	struct journal *former; /* borrowed until core_listener.taken_over */
+	bool takeover;        /* go on with the mount that the journal has, */
+	int fuse_fd;          /* whose /dev/fuse this is */
+	bool guard_has_mount; /* the predecessor's mount answers nothing until its guard ends */
 };
 
 /*
@@ -60,30 +55,20 @@ int fs_open(uv_loop_t *loop, const struct fs_options *o, struct fs **ret_fs, cha
 /* Unmount (lazily if busy), answer what still waits with ESHUTDOWN, then `closed`. */
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
 
-/* --- a new process takes the mount over: see fs/takeover/saved.h
- * --------------------------------------- */
-
-/* The format of what a process hands over. Raise it when an older program would do something wrong
- * if it skipped new fields. */
-#define TAKEOVER_FORMAT 2u
+/* --- a successor takes the mount over: see docs/takeover.md ----------------------------------- */
 
 /* Read no more requests, or go on. */
-void fs_pause(struct fs *fs, bool stop);
+void fs_pause(struct fs *fs, bool pause);
 /* Why a new process cannot take over while the mount is stopped: a text for people, or NULL. */
 const char *fs_drain_obstacle(struct fs *fs);
 /* Why it is of no use to stop the mount now: a text for people, or NULL. */
 const char *fs_restart_refusal(const struct fs *fs);
-/* Writes down what the next process needs. Call this only if there is no obstacle. The caller frees
- * the result. */
-void fs_save(struct fs *fs, uint8_t **ret_data, size_t *ret_len);
+/* Saves the mount in the journal anew. `drained`: with all that a planned restart keeps; call this
+ * only if there is no obstacle, and again without `drained` if the mount goes on. */
+void fs_save(struct fs *fs, bool drained);
 int fs_fuse_fd(const struct fs *fs);
 
 /* Is there a mount of this source at the mount point? Does not wait for it. */
 bool fs_is_mounted(const char *mountpoint, const char *source);
-/* The former process was killed: returns what it has left as fs_save() would, for fs_open()
- * with `crashed`. Also writes to the kernel: repeats the answer that it may lack, has it poll
- * again, and fails requests with EIO that cannot be made again, as they may have taken effect. The
- * caller frees the result. */
-void fs_read_legacy(struct journal *l, int mount_fd, uint8_t **ret_data, size_t *ret_len);
 
 #endif

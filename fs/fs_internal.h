@@ -9,7 +9,7 @@
  *   queues/  status/  cache/ --> locks/
  *        |
  *        v
- *   guard/                        the process that signals holders when coordd cannot
+ *   takeover/                     the journal and the guard; its saved_*.c belong to the folders
  *        |
  *        v
  *   proc/, and the other files of fs/
@@ -39,13 +39,6 @@ struct fs {
 	struct ids handles;             /* open descriptions, of files and directories */
 	struct dir_snapshot *snapshots; /* utlist; owned */
 	struct pending_requests pending;
-	struct relay_out *notes; /* owned: notes.h */
-	/* A process was killed, and the kernel may know numbers below these that the next one does
-	 * not: refuse requests for them. 0: none was killed under this mount. */
-	struct {
-		uint64_t inodes_end;
-		uint64_t handles_end;
-	} refused;
 
 	/* The directories that never change, and their owner and time. */
 	uid_t uid;
@@ -108,7 +101,5 @@ void fs_add_timer(struct fs *fs, uv_timer_t *timer);
 
 /* Delivers a request of the kernel. */
 void fs_deliver(struct fs *fs, const struct fuse_buf *request);
-/* Begins to read requests, or goes on. Returns a negative errno. */
-int fs_serve(struct fs *fs);
 
 #endif

@@ -20,7 +20,6 @@
 struct fs;
 struct inode;
 struct dir_snapshot;
-struct relay_out;
 
 /* Each function answers `req` exactly once, now or later. dispatch.c refuses requests whose slot is
  * empty. */
@@ -58,11 +57,10 @@ struct inode_ops {
 	void (*getattr_open)(
 		struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi);
 	void (*forget)(struct fs *fs, struct inode *inode, uint64_t nlookup);
-	/* Writes the record of one open description to `out` or, if `handle` is NULL, that of the
-	 * inode: fs/takeover/requests.h. `lock_owner` is the kernel's name of an owner of byte
+	/* Writes the record of one open description or, if `handle` is NULL, that of the
+	 * inode: fs/takeover/saved.h. `lock_owner` is the kernel's name of an owner of byte
 	 * ranges; 0: none. */
-	void (*save)(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-		struct relay_out *out);
+	void (*save)(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 	void (*setattr)(struct fs *fs, fuse_req_t req, struct inode *inode, struct stat *attr,
 		int to_set, struct fuse_file_info *fi);
 	void (*getxattr)(

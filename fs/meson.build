@@ -61,7 +61,6 @@ fs_sources = files(
   'queues/xattr.c',
   'status/events.c',
   'status/report.c',
-  'takeover/former.c',
   'takeover/guard.c',
   'takeover/holders.c',
   'takeover/journal.c',
@@ -72,6 +71,7 @@ fs_sources = files(
   'takeover/saved_locks.c',
   'takeover/saved_queues.c',
   'takeover/saved_values.c',
+  'takeover/signaller.c',
   'takeover/socket.c',
 )
 lib_fs = static_library('fs', fs_sources, saved_pb[1], link_whole: lib_saved,

@@ -24,9 +24,7 @@
 #include <unistd.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/keeper.h"
 #include "fs/takeover/requests.h"
-#include "fs/takeover/saved.h"
 
 #define FS_TYPE "fuse.coordfs"
 #define HANDSHAKE_MS 10000          /* arbitrary; INIT is there at once */
@@ -225,15 +223,13 @@ static int ask_daemon(const char *path)
 /* Unmounts what a killed coordd left behind. */
 static int remove_stale(struct fs *fs, const char *path, char *err, size_t err_size)
 {
-	struct core_task guards[GUARDS_MAX];
 	int i, rc;
 
 	for (i = 0; i < MAX_STALE && is_our_mount(path); i++) {
-		/* This process has the directory to itself, so the former one has ended. Its guard
+		/* This process has the directory to itself, so its predecessor has ended. Its guard
 		 * may keep the mount for a moment, which then answers nothing. */
-		rc = is_mount_of(path, fs->o.source) && guards_of(fs->o.source, guards) > 0
-			     ? -ENOTCONN
-			     : ask_daemon(path);
+		rc = is_mount_of(path, fs->o.source) && fs->o.guard_has_mount ? -ENOTCONN
+									      : ask_daemon(path);
 		if (rc != -ENOTCONN) {
 			(void)snprintf(err, err_size,
 				"%s is mounted by another coordd%s: stop that one, or choose "
@@ -321,27 +317,19 @@ static ssize_t write_answer(int fd, struct iovec *iov, int count, void *userdata
 	const struct fuse_out_header *header = iov[0].iov_base;
 	struct fs *fs = userdata;
 	struct fuse_init_out *out;
-	ssize_t n;
-	int rc;
 
 	if (header->unique == 0) { /* a notification, which may come from another thread */
 		return writev(fd, iov, count);
 	}
 	if (fs->is_shaking) {
-		return header->len; /* the kernel has the former process's answer */
+		return header->len; /* the kernel has the predecessor's answer */
 	}
 	if (!fs->init_answered && count == 2 && iov[1].iov_len >= FUSE_COMPAT_22_INIT_OUT_SIZE) {
 		fs->init_answered = true;
 		out = iov[1].iov_base;
 		out->flags |= FUSE_HANDLE_KILLPRIV_V2;
 	}
-	requests_answer(fs, iov, count);
-	n = writev(fd, iov, count);
-	rc = errno;
-	requests_answered(fs, header->unique);
-	pending_answered(&fs->pending, header->unique);
-	errno = rc;
-	return n;
+	return requests_answer(fs, fd, iov, count);
 }
 
 static ssize_t read_request(int fd, void *buf, size_t size, void *userdata)
@@ -511,11 +499,12 @@ int mount_take_over(struct fs *fs, char *err, size_t err_size)
 	if (rc == 0) {
 		free((char *)fs->o.mountpoint);
 		fs->o.mountpoint = path;
+		read_request_limit(fs); /* takeover format 1 does not have the limit */
 		rc = load_init(fs);
 	}
 	fs->se = rc < 0 ? NULL : new_session(fs);
 	if (fs->se != NULL) {
-		rc = use_own_io(fs, fs->o.relay_fd);
+		rc = use_own_io(fs, fs->o.fuse_fd);
 	}
 	if (rc == 0) {
 		fs->init_rc = -EPROTO;
@@ -528,19 +517,17 @@ int mount_take_over(struct fs *fs, char *err, size_t err_size)
 	}
 	if (rc < 0) {
 		(void)snprintf(err, err_size,
-			"cannot take over the mount of the former process (%s): start coordd "
+			"cannot take over the mount of the predecessor (%s): start coordd "
 			"again, "
 			"which mounts %s anew",
 			strerror(-rc), fs->o.mountpoint);
-		return rc;
 	}
-	read_request_limit(fs); /* for an older release, which does not hand its limit over */
-	return 0;
+	return rc;
 }
 
 void mount_close(struct fs *fs)
 {
-	if (fs->o.relay_len > 0 && is_our_mount(fs->o.mountpoint)) {
+	if (fs->o.takeover && is_our_mount(fs->o.mountpoint)) {
 		(void)detach(fs->o.mountpoint); /* libfuse does not know where it is */
 	}
 	fuse_session_unmount(fs->se);

@@ -15,7 +15,7 @@ extern const struct fuse_lowlevel_ops dispatch_ops;
  * do; fs_open() lists the codes.
  */
 int mount_open(struct fs *fs, char *err, size_t err_size);
-/* The same for the mount of the former process, which has handed it over. */
+/* The same for the mount of the predecessor. */
 int mount_take_over(struct fs *fs, char *err, size_t err_size);
 /* Unmounts, lazily if busy, and frees the FUSE session. */
 void mount_close(struct fs *fs);

@@ -21,25 +21,19 @@ void fs_reports_open(struct fs *fs);
 void fs_reports_shutdown(struct fs *fs);
 
 /* See fs/takeover/saved.h. */
-struct relay_out;
 const char *fs_locks_drain_obstacle(struct fs *fs);
-void fs_locks_save(struct fs *fs, struct relay_out *out);
-/* The core knows again who holds what. */
+void fs_locks_save(struct fs *fs);
 void fs_locks_taken_over(struct fs *fs);
-/* The same after a crash, when the log may be behind what programs were told: releases what no
- * program has any more, and tells those that have lost something. Call it before the requests are
- * made again, for owners that nobody knows, and after that for `all`. */
+/* Releases the claims that no program has any more, and signals programs that have lost theirs.
+ * Call it before the replay, for owners that nobody knows, and after that for `all`. */
 void fs_locks_compare(struct fs *fs, bool all);
 const char *fs_queues_drain_obstacle(struct fs *fs);
-void fs_queues_save(struct fs *fs, struct relay_out *out);
+void fs_queues_save(struct fs *fs);
 const char *fs_cache_drain_obstacle(struct fs *fs);
-const char *fs_cache_restart_refusal(const struct fs *fs);
-void fs_cache_save(struct fs *fs, struct relay_out *out);
-void fs_reports_save(struct fs *fs, struct relay_out *out);
-/* The core has the messages in hand. */
+void fs_cache_save(struct fs *fs, bool drained);
+void fs_reports_save(struct fs *fs, bool drained);
 void fs_queues_taken_over(struct fs *fs);
-/* All records are read. */
-void fs_cache_taken_over(struct fs *fs);
+void fs_cache_taken_over(struct fs *fs, bool drained);
 
 extern const struct inode_ops locks_dir_ops, queues_dir_ops, cached_dir_ops;
 /* dispatch.c treats these files in its own way. */

@@ -81,3 +81,21 @@ uint64_t names_deadline(const struct node *n)
 	}
 	return n->now_ms + patience_ms;
 }
+
+void node_save(const struct node *n, enum journal_kind kind, uint64_t id, const ProtobufCMessage *w)
+{
+	size_t len = protobuf_c_message_get_packed_size(w);
+	uint8_t small[1024];
+	uint8_t *packed = len <= sizeof small ? small : xmalloc(len);
+
+	n->env->journal.put(
+		n->env->journal.ctx, kind, id, packed, protobuf_c_message_pack(w, packed));
+	if (packed != small) {
+		free(packed);
+	}
+}
+
+void node_unsave(const struct node *n, enum journal_kind kind, uint64_t id)
+{
+	n->env->journal.put(n->env->journal.ctx, kind, id, NULL, 0);
+}

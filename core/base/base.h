@@ -31,9 +31,10 @@ struct lease {
 	uint64_t incarnation;
 	uint64_t predecessor; /* the incarnation that this one has replaced; 0: none */
 	uint64_t end_ms;
-	uint64_t lost_ms;      /* when the last session was lost; at first, the node's start */
-	uint64_t heard_ms;     /* when the last answered keep-alive was sent; at first, the start */
-	struct lease_own *own; /* borrowed: for lease.c only */
+	uint64_t lost_ms;  /* when the last session was lost; at first, the node's start */
+	uint64_t heard_ms; /* when the last answered keep-alive was sent; at first, the start */
+	struct journal_lease saved; /* as the journal has it */
+	struct lease_own *own;      /* borrowed: for lease.c only */
 };
 
 /* What a client mount has in the place of Raft (core/node/client.c). */
@@ -144,6 +145,10 @@ void node_send_to_server(struct node *n, const Wire__Frame *frame);
 /* The lowest number for the pops and requests of this node's session. A client's session begins
  * no view, so owners and homes may still know numbers of its earlier processes. */
 uint64_t node_first_number(const struct node *n);
+/* Put a record into the journal, and remove it. */
+void node_save(
+	const struct node *n, enum journal_kind kind, uint64_t id, const ProtobufCMessage *w);
+void node_unsave(const struct node *n, enum journal_kind kind, uint64_t id);
 /* Can the member not apply commands of this format, or has it not said yet that it can? A learner
  * that was never seen does not count: no older release can join by then. */
 bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format);

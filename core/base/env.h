@@ -16,6 +16,7 @@
 #include "coordfs/core.h"
 #include "coordfs/queue.h"
 #include "coordfs/trace.h"
+#include "core/base/journal.h"
 #include "core/raft/raft.h"
 #include "core/state/stored.h"
 
@@ -41,29 +42,6 @@ enum peer_fault {
 	PEER_LOCAL,   /* of this node itself: it listens where other machines cannot reach it */
 	PEER_FAULTS_
 };
-
-/* A lock holder that is not in the log yet (core/locks/kept_holders.c). */
-struct kept_holder {
-	struct core_task task;
-	struct core_task opener;
-};
-
-#define KEPT_HOLDERS_MAX 16384u /* arbitrary; far more than are granted within a few commits */
-
-/* What the next process needs to go on if this one is killed: packed messages of wire.proto, each
- * with a number. */
-enum journal_kind {
-	JOURNAL_RETURN =
-		1000,    /* LockReturn of a lock that is delegated to this node, by `delegation` */
-	JOURNAL_POP,     /* SavedPop of a message in hand, by `pop` */
-	JOURNAL_RELEASE, /* Command that gives a lock back, by `seq`, until it is applied */
-	JOURNAL_LOSS,    /* SavedLoss of a value, by `file`: its changes are only in this process */
-};
-
-/* Limit of unanswered commands that may have created locks by name (core/locks/creates.c).
- * Arbitrary: the kernel creates one lock after the other, so only commands that have timed out add
- * up. */
-#define CREATES_MAX 64u
 
 /* The name of a thing in the store. */
 struct store_key {
@@ -127,20 +105,7 @@ struct env {
 	/* End the link, and dial another server. node_server_down() follows. */
 	void (*server_leave)(void *ctx, const char *why);
 
-	/* --- memory that outlives the process, but need not outlive the machine --- */
-	/* Save a holder in `slot`, below KEPT_HOLDERS_MAX; NULL: clear the slot. Cheap: no system
-	 * call. */
-	void (*keep_holder)(void *ctx, uint32_t slot, const struct kept_holder *holder);
-	/* Save a record, or replace it; `bytes` NULL: remove it. Cheap, too. */
-	void (*journal_put)(
-		void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len);
-	/* Save the number of a command in `slot`, below CREATES_MAX; 0: clear the slot. */
-	void (*keep_untold)(void *ctx, uint32_t slot, uint64_t seq);
-	/* true: the session is given up, and no other process may resume it. false: there is a new
-	 * one. */
-	void (*keep_lost)(void *ctx, bool lost);
-	/* Was it given up? The guard of a former process may have done so just now. */
-	bool (*is_lost)(void *ctx);
+	struct journal_env journal;
 
 	/* --- the store (core/store/store.h); all of them NULL: there is none --- */
 	/* Store a thing, which is copied. node_store_put_done() follows, however late, when it is

@@ -51,17 +51,7 @@ struct node_start {
 	const struct node_owner *owners; /* borrowed; as passed to env->save_owner() */
 	size_t n_owners;
 	bool snapshot; /* env->snap_load() gives the state at raft.snapshot_index */
-	/* This directory has been a node before: resume its session if that still lives. false
-	 * after env->keep_lost(). */
-	bool resume;
-	bool rebooted; /* the machine has rebooted since: saved pids mean nothing now */
-	const struct kept_holder *kept; /* saved by env->keep_holder(): slots 0 to n_kept - 1 */
-	size_t n_kept;
-	const uint64_t *untold; /* CREATES_MAX numbers saved by env->keep_untold(); NULL: none */
-	/* The former process has handed over to this one, with what node_save() has
-	 * written; length 0: it has not. Borrowed. */
-	const uint8_t *relay;
-	size_t relay_len;
+	struct predecessor predecessor;
 };
 
 #endif

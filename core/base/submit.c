@@ -36,14 +36,8 @@ void submit_init(struct node *n)
 	n->submit = xcalloc(1, sizeof *n->submit);
 }
 
-/* Leave what is kept for the next process: this one ends, or did so for the simulator. */
 void submit_fini(struct node *n)
 {
-	struct pending *p;
-
-	DL_FOREACH (n->submit->queue, p) {
-		p->kept = false;
-	}
 	submit_drop_all(n);
 	free(n->submit);
 }
@@ -116,8 +110,8 @@ void submit_journal(struct node *n)
 	if (NODE_PLANTED(PLANT_RELEASES_NOT_KEPT)) {
 		return;
 	}
-	p->kept = true;
-	n->env->journal_put(n->env->ctx, JOURNAL_RELEASE, p->seq, p->command, p->len);
+	p->saved = true;
+	n->env->journal.put(n->env->journal.ctx, JOURNAL_RELEASE, p->seq, p->command, p->len);
 }
 
 void submit_ends(struct node *n, struct core_owner owner, uint64_t seq)
@@ -190,8 +184,8 @@ static void pending_remove(struct node *n, struct pending *p)
 	if (p->hh.tbl != NULL) {
 		HASH_DEL(s->releases, p);
 	}
-	if (p->kept) {
-		n->env->journal_put(n->env->ctx, JOURNAL_RELEASE, p->seq, NULL, 0);
+	if (p->saved) {
+		node_unsave(n, JOURNAL_RELEASE, p->seq);
 	}
 	DL_DELETE(s->queue, p);
 	free(p->command);

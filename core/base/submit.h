@@ -22,7 +22,7 @@ struct pending {
 	uint8_t *command;     /* owned, packed */
 	size_t len;
 	bool patient;                /* not urgent: see submit_patient() */
-	bool kept;                   /* see submit_journal() */
+	bool saved;                  /* see submit_journal() */
 	struct pending *prev, *next; /* submit->queue */
 	struct released_claim {
 		uint64_t owner;

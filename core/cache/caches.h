@@ -37,10 +37,11 @@ void caches_fini(struct node *n);
 /* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
 void caches_drain(struct node *n);
 const char *caches_drain_obstacle(const struct node *n, bool stopped);
-void caches_relay_write(const struct node *n, Wire__SavedNode *w);
-void caches_relay_written(Wire__SavedNode *w);
-void caches_inherit_pages(struct node *n, const Wire__SavedNode *w);
-void caches_inherit_losses(struct node *n, const Wire__SavedNode *w);
+/* The kernel has pages of the predecessor, until core_cache_emptied(). */
+void caches_inherit_pages(struct node *n);
+/* May the kernel still show values that a predecessor gave it? Then nobody may change them. */
+bool caches_have_old_pages(const struct node *n);
+void caches_inherit_loss(struct node *n, const Wire__SavedLoss *w);
 
 /* The store has a thing, or has no room for it. false: it belongs to no image. */
 bool images_stored(struct node *n, const struct stored_thing *thing, enum status st);

@@ -436,9 +436,6 @@ void losses_changed(struct node *n, uint64_t file, bool whole);
  * the next call says no. */
 bool losses_concern(struct node *n, const Wire__Command *c);
 void losses_forget_removed(struct node *n);
-size_t losses_count(const struct node *n);
-/* `to` and `refs` have room for all losses. Returns how many there are. */
-size_t losses_to_wire(const struct node *n, Wire__SavedLoss *to, Wire__SavedLoss **refs);
 void losses_fini(struct node *n);
 
 /* op.c */

@@ -25,12 +25,14 @@ void losses_journal(const struct node *n, uint64_t file)
 	const struct cache_loss *l = find(n, file);
 	const struct cache_image *im = image_find(n, file);
 	Wire__SavedLoss w = WIRE__SAVED_LOSS__INIT;
-	uint8_t packed[32];
 
 	w.file = file;
 	w.revision = MAX(l != NULL ? l->revision : 0, im != NULL ? im->owed : 0);
-	n->env->journal_put(n->env->ctx, JOURNAL_LOSS, file, w.revision != 0 ? packed : NULL,
-		w.revision != 0 ? wire__saved_loss__pack(&w, packed) : 0);
+	if (w.revision != 0) {
+		node_save(n, JOURNAL_LOSS, file, &w.base);
+	} else {
+		node_unsave(n, JOURNAL_LOSS, file);
+	}
 }
 
 static void forget(struct node *n, struct cache_loss *l)
@@ -116,25 +118,6 @@ void losses_forget_removed(struct node *n)
 			forget(n, l);
 		}
 	}
-}
-
-size_t losses_count(const struct node *n)
-{
-	return HASH_COUNT(n->caches->losses);
-}
-
-size_t losses_to_wire(const struct node *n, Wire__SavedLoss *to, Wire__SavedLoss **refs)
-{
-	const struct cache_loss *l;
-	size_t count = 0;
-
-	for (l = n->caches->losses; l != NULL; l = l->hh.next, count++) {
-		wire__saved_loss__init(&to[count]);
-		to[count].file = l->file;
-		to[count].revision = l->revision;
-		refs[count] = &to[count];
-	}
-	return count;
 }
 
 void losses_fini(struct node *n)

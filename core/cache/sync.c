@@ -8,8 +8,9 @@
  * A node that has lost its session sends no list, because its commands may still get into the log.
  * It sends one when it has a new session, in the view that begins with that.
  *
- * A process that has taken over from one that was killed sends its list when the kernel keeps
- * nothing of the values any more: until then, nobody may change them.
+ * The successor of a killed process sends its list when the kernel shows no old values any more:
+ * it has dropped their pages or, if the mount has died, their lease is over. Until then, nobody may
+ * change them.
  *
  * The homes have forgotten the values that several nodes had and main memory lacks. So each node
  * writes these back before it sends its lists (images_write_shared()).
@@ -114,7 +115,7 @@ void cache_sync_turn(struct node *n)
 	if (n->lease.session == 0) {
 		return;
 	}
-	if (!c->told && !c->inherited_pages && images_write_shared(n)) {
+	if (!c->told && !caches_have_old_pages(n) && images_write_shared(n)) {
 		c->told = c->lists_due = true;
 	}
 	if (!c->told || !c->lists_due || !node_uses_any(n, USE_LINE)) {

@@ -7,7 +7,6 @@
  * cannot go on (a failed fsync, a damaged log) says so in its last line and ends at once.
  */
 #include <errno.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -16,18 +15,16 @@
 #include <uv.h>
 
 #include "core/daemon/api/api.h"
-#include "core/daemon/takeover/predecessor.h"
-#include "core/daemon/io/kept.h"
 #include "core/daemon/io/client_token.h"
 #include "core/daemon/io/log.h"
 #include "core/daemon/io/options.h"
 #include "core/daemon/io/ready.h"
 #include "core/daemon/io/server.h"
 #include "core/daemon/io/start.h"
+#include "core/daemon/takeover/predecessor.h"
 #include "core/daemon/takeover/restart.h"
 #include "fs/fs.h"
 #include "fs/takeover/guard.h"
-#include "fs/takeover/former.h"
 #include "fs/takeover/keeper.h"
 
 /* Exit status of a node that cannot go on. The unit does not start it again: after a failed write
@@ -35,16 +32,12 @@
 #define EXIT_GAVE_UP 3
 /* A clean end takes a commit and an election; without a majority it must end all the same. */
 #define SHUTDOWN_MAX_MS 3000
-#define GUARD_LOOK_MS 50
 
 struct daemon {
 	struct options options;
 	char **argv;
-	char *program;               /* owned: path of this program; NULL: unknown */
-	Wire__SavedProcess *relayed; /* owned: of the former process; NULL: none, or it is over */
-	bool crashed; /* the former process was killed: `relayed` is made from its notes */
-	struct journal
-		*former; /* owned: its notes, also after a restart; NULL: none, or it is over */
+	char *program; /* owned: path of this program; NULL: unknown */
+	struct inheritance inherited;
 	struct credentials http; /* until the API takes them */
 	struct took took[TOOK_MAX_];
 	uv_loop_t loop;
@@ -54,8 +47,6 @@ struct daemon {
 	uv_timer_t alive; /* for systemd's watchdog */
 	struct server *server;
 	struct guard_keeper *guard; /* NULL: holders of lost locks get no signal */
-	struct journal
-		*legacy; /* for the next process if this one is killed; NULL: it starts anew */
 	struct fs *fs;
 	struct api *api;
 	bool stopping;
@@ -72,6 +63,7 @@ static _Noreturn void end_now(const char *text, int status)
 
 static _Noreturn void die(const char *text)
 {
+	inheritance_remove_if_unneeded(&daemon_state.inherited);
 	end_now(text, 1);
 }
 
@@ -83,7 +75,6 @@ static void on_server_closed(void *ctx)
 
 	d->server = NULL;
 	guard_keeper_close(TAKE(d->guard));
-	journal_delete(TAKE(d->legacy));
 	uv_close((uv_handle_t *)&d->on_term, NULL);
 	uv_close((uv_handle_t *)&d->on_int, NULL);
 	uv_close((uv_handle_t *)&d->on_hup, NULL);
@@ -171,8 +162,10 @@ static void on_refused(void *ctx, const char *text)
 
 static void on_fatal(void *ctx, const char *text)
 {
-	journal_void(((struct daemon *)ctx)->legacy);
-	guard_keeper_give_up(((struct daemon *)ctx)->guard);
+	struct journal_head *head = journal_head(((struct daemon *)ctx)->inherited.journal);
+
+	head->incomplete = 1; /* no successor takes over */
+	head->gave_up = 1;
 	end_now(text, EXIT_GAVE_UP);
 }
 
@@ -207,11 +200,10 @@ static void end_take_over(struct daemon *d)
 	restart_hurry(false);
 	server_input(d->server);
 	node_takeover_end(server_node(d->server));
-	if (d->relayed->api != NULL) {
-		api_adopt_connections(d->api, d->relayed->api);
+	if (d->inherited.process != NULL && d->inherited.process->api != NULL) {
+		api_adopt_connections(d->api, d->inherited.process->api);
 	}
-	wire__saved_process__free_unpacked(TAKE(d->relayed), NULL);
-	journal_delete(TAKE(d->former));
+	inheritance_taken_over(&d->inherited);
 }
 
 /* server_events.flushed */
@@ -219,22 +211,17 @@ static void on_flushed(void *ctx)
 {
 	struct daemon *d = ctx;
 
-	if (d->legacy != NULL) { /* first: from here on, the next process can go on */
-		journal_lease(d->legacy, node_session(server_node(d->server)),
-			node_incarnation(server_node(d->server)),
-			node_lease_end(server_node(d->server)));
-	}
 	restart_try();
 	if (node_is_taking_over(server_node(d->server))) {
 		return;
 	}
-	if (d->relayed != NULL && d->api == NULL && !d->stopping) {
+	if (d->api == NULL && !d->stopping) {
 		end_take_over(d);
 	}
-	if (d->api != NULL && !d->stopping) {
+	if (!d->stopping) {
 		api_turn(d->api);
 	}
-	guard_keeper_lease(d->guard, node_guard_ms(server_node(d->server)));
+	inheritance_turn(&d->inherited);
 }
 
 /* Before anything is made: a bad file must leave nothing behind. */
@@ -247,56 +234,15 @@ static void read_credentials(struct daemon *d)
 	}
 }
 
-/* This process could not tell the holders of locks that the former one has left. Its guard can. */
-static void wait_for_former_guard(const char *dir)
-{
-	while (guards_give_up(dir) > 0) {
-		(void)poll(NULL, 0, GUARD_LOOK_MS);
-	}
-}
-
 /* server_events.claimed */
 static void on_claimed(void *ctx, struct server_options *o)
 {
 	struct daemon *d = ctx;
-	CLEANUP(freep) char *source = realpath(o->dir, NULL);
-	int fd;
 
-	if (d->relayed != NULL && d->legacy != NULL) {
-		/* After a restart, the former guard still has the notes of the former process. The
-		 * mount voids them, so that no later process goes on with them. */
-		d->former = former_find(o->dir, TAKEOVER_FORMAT, &fd);
-		if (d->former != NULL) {
-			(void)close(fd); /* a duplicate */
-		}
-	} else if (d->legacy != NULL && source != NULL &&
-		   fs_is_mounted(d->options.mountpoint, source)) {
-		d->relayed = crash_inherit(o->dir, &d->former);
-		d->crashed = d->relayed != NULL;
-	} else if (d->legacy == NULL && source != NULL) {
-		wait_for_former_guard(source);
+	if (inheritance_find(&d->inherited, &d->options) < 0) {
+		die("there is no memory for the journal");
 	}
-	if (d->crashed) {
-		TRACE(&o->trace, TRACE_WARN, "relay.crashed", "dir=%s", o->dir);
-		o->relay = d->relayed->node.data;
-		o->relay_len = d->relayed->node.len;
-	}
-}
-
-static void put_record(
-	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
-{
-	journal_put(ctx, kind, id, bytes, len);
-}
-
-/* The guard keeps it. Without one, a crash ends the mount. */
-static void start_legacy(struct daemon *d)
-{
-	if (d->options.mountpoint != NULL && d->options.lost_signal != 0 &&
-		journal_new(TAKEOVER_FORMAT, &d->legacy) == 0) {
-		d->options.server.journal_put = put_record;
-		d->options.server.keep_ctx = d->legacy;
-	}
+	o->predecessor = d->inherited.predecessor;
 }
 
 static void start_server(struct daemon *d)
@@ -310,10 +256,7 @@ static void start_server(struct daemon *d)
 		.renewed = on_renewed};
 	char err[1024] = "cannot start";
 
-	if (d->relayed != NULL) {
-		d->options.server.relay = d->relayed->node.data;
-		d->options.server.relay_len = d->relayed->node.len;
-	}
+	d->options.server.journal = inheritance_env(&d->inherited);
 	if (server_open(&d->loop, &d->options.server, &events, &d->server, err, sizeof err) < 0) {
 		die(err);
 	}
@@ -329,6 +272,7 @@ static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), 
 		.server = d->server,
 		.fs = d->fs,
 		.api = d->api,
+		.journal = d->inherited.journal,
 		.trace = d->options.server.trace,
 	};
 
@@ -351,13 +295,13 @@ static void start_api(struct daemon *d)
 		.tls = server_tls(d->server),
 		.timeo_ms = d->options.server.node.timeo_ms,
 		.is_client = d->options.server.connect != NULL,
-		.survives_kill = d->legacy != NULL,
+		.survives_kill = options_have_guard(&d->options),
 		.core = node_core(server_node(d->server)),
 		.trace = d->options.server.trace,
 		.ctx = d,
 		.begin = on_begin,
 		.restart = on_restart,
-		.inherited = d->relayed != NULL ? d->relayed->api : NULL,
+		.inherited = d->inherited.process != NULL ? d->inherited.process->api : NULL,
 	};
 
 	if (api_open(&d->loop, &o, &d->api, err, sizeof err) < 0) {
@@ -369,14 +313,14 @@ static void start_guard(struct daemon *d)
 {
 	const struct guard_options o = {
 		.dir = d->options.server.dir,
+		.journal = d->inherited.journal,
+		.mount_fd = fs_fuse_fd(d->fs),
 		.signo = d->options.lost_signal,
 		.ttl_ms = d->options.server.node.ttl_ms,
 		.trace = d->options.server.trace,
 	};
 
-	if (d->options.mountpoint != NULL && o.signo != 0) {
-		d->guard = guard_keeper_open(&d->loop, &o);
-	}
+	d->guard = guard_keeper_open(&d->loop, &o);
 }
 
 static void start_fs(struct daemon *d)
@@ -391,8 +335,11 @@ static void start_fs(struct daemon *d)
 		.no_kernel_cache = d->options.no_kernel_cache,
 		.allow_other = d->options.allow_other,
 		.lost_signal = d->options.lost_signal,
-		.guard = guard_keeper_table(d->guard),
-		.journal = d->legacy,
+		.journal = d->inherited.journal,
+		.holders = d->inherited.holders,
+		.takeover = d->inherited.predecessor.takeover,
+		.fuse_fd = d->inherited.fuse_fd,
+		.guard_has_mount = d->inherited.guard_has_mount,
 		.trace = d->options.server.trace,
 		.took = d->took,
 		.ctx = d,
@@ -405,17 +352,12 @@ static void start_fs(struct daemon *d)
 	if (o.mountpoint == NULL) {
 		return;
 	}
-	if (d->relayed != NULL) {
-		o.relay = d->relayed->mount.data;
-		o.relay_len = d->relayed->mount.len;
-		o.relay_fd = d->relayed->mount_fd;
-		o.crashed = d->crashed;
-		o.former = d->former;
-	} else {
+	if (!o.takeover) {
 		(void)mkdir(o.mountpoint, 0755); /* a failure shows in the mount */
 	}
 	if (fs_open(&d->loop, &o, &d->fs, err, sizeof err) < 0) {
-		journal_void(d->former); /* the next process must not fail by it, too */
+		journal_clear_mount(
+			o.journal, JOURNAL_MOUNT_UNSAVED); /* lest the next one fail, too */
 		die(err);
 	}
 }
@@ -477,7 +419,7 @@ static void start_signals(struct daemon *d)
 	if (!hangup_is_ignored()) {
 		(void)uv_signal_start(&d->on_hup, on_signal, SIGHUP);
 	}
-	if (d->relayed != NULL) {
+	if (d->inherited.process != NULL) {
 		restart_unblock_signals();
 	}
 }
@@ -495,11 +437,6 @@ static void start_watchdog(struct daemon *d)
 	if (every_ms != 0) {
 		(void)uv_timer_start(&d->alive, on_alive, every_ms, every_ms);
 	}
-}
-
-static void on_guard_tells(void *dir)
-{
-	kept_mark_lost(dir);
 }
 
 /* The running process has read these files at its start. They may have changed since. */
@@ -528,7 +465,10 @@ int main(int argc, char **argv)
 	int rc;
 
 	if (strcmp(argv[0], GUARD_NAME) == 0) {
-		return guard_main(argc, argv, on_guard_tells);
+		return guard_main(argc, argv);
+	}
+	if (argc == 3 && strcmp(argv[1], "--guard") == 0) {
+		return inheritance_guard(argv[2]);
 	}
 	rc = options_parse(argc, argv, &d->options);
 	if (rc >= 0) {
@@ -538,7 +478,7 @@ int main(int argc, char **argv)
 		return can_take_over(d) ? 0 : 1;
 	}
 	d->argv = d->options.argv;
-	d->relayed = restart_inherit(&d->program);
+	d->inherited.process = restart_inherit(&d->program);
 	log_open();
 	(void)umask(0077);
 	(void)signal(SIGPIPE, SIG_IGN); /* a peer that closed its end is an error of the write */
@@ -549,23 +489,23 @@ int main(int argc, char **argv)
 		die("the event loop cannot be made");
 	}
 	read_credentials(d);
-	start_legacy(d);
 	start_server(d);
 	start_signals(d);
-	if (d->relayed == NULL || d->crashed) {
+	if (d->inherited.process == NULL) {
 		write_pid(d);
 	}
-	if (d->relayed == NULL) {
+	if (!d->inherited.predecessor.takeover) {
 		start_api(d); /* else see on_flushed() */
 	}
-	start_guard(d);
 	start_fs(d);
-	guard_keeper_start(d->guard, d->fs != NULL ? fs_fuse_fd(d->fs) : -1, d->legacy,
-		node_guard_ms(server_node(d->server)));
+	if (options_have_guard(&d->options)) {
+		start_guard(d);
+	}
 	start_watchdog(d);
 	ready_tell("READY=1", true);
 	(void)uv_run(&d->loop, UV_RUN_DEFAULT); /* returns when everything is closed */
 	(void)uv_loop_close(&d->loop);          /* the process ends in any case */
+	inheritance_close(&d->inherited);
 	remove_pid(d);
 	if (d->refusal != NULL) {
 		die(d->refusal);

@@ -1,18 +1,15 @@
 /*
- * creates.c - locks by name that may exist although their creators got no answer.
+ * creates.c - unacknowledged creates: locks by name that may exist although their makers got no
+ * answer.
  *
- * A lock by name stays until its creator removes it, even when this process ends and the next one
- * resumes the session. So a lock would stay for ever if its creator got no answer, or a timeout
- * before the cancel was in the log. This file keeps the numbers of the commands that may have
- * created such locks where the next process finds them. Its SessionOpen lists them, and the state
- * machine removes the locks.
+ * A lock by name stays until its maker removes it, even when this process ends and the next one
+ * resumes the session. So a lock would stay for ever if its maker got no answer, or a timeout
+ * before the cancel was in the log. The journal has the numbers of the commands that may have made
+ * such locks. The successor's SessionOpen lists them, and the state machine removes the locks.
  *
- *   (none) --submitted--> UNTOLD --told, or refused---------> (none)
- *                           |                                   ^
- *                           +--given up--> UNDONE --is applied--+
- *
- * If the session was lost, its holders were signalled before the log had its end, by this process
- * or its guard. So the next process must not resume it (env.keep_lost).
+ *   (none) --submitted--> UNACKNOWLEDGED --acknowledged, or refused--> (none)
+ *                           |                                            ^
+ *                           +--given up--> UNDONE --cancel is applied----+
  */
 #include "core/locks/internal.h"
 
@@ -20,8 +17,16 @@ _Static_assert(CREATES_MAX <= STATE_CREATES_MAX, "the next process says all of t
 
 static void set(struct node *n, uint32_t slot, uint64_t seq)
 {
-	n->locks->creates.now[slot] = (struct create){.seq = seq};
-	n->env->keep_untold(n->env->ctx, slot, seq);
+	struct create *c = &n->locks->creates.now[slot];
+	Wire__SavedCreate w = WIRE__SAVED_CREATE__INIT;
+
+	w.seq = seq;
+	if (seq != 0) {
+		node_save(n, JOURNAL_CREATE, seq, &w.base);
+	} else {
+		node_unsave(n, JOURNAL_CREATE, c->seq);
+	}
+	*c = (struct create){.seq = seq};
 }
 
 bool creates_have_room(const struct node *n)
@@ -78,44 +83,10 @@ void creates_applied(struct node *n, uint64_t seq)
 	}
 }
 
-void creates_to_wire(struct node *n, Wire__SessionOpen *open)
-{
-	open->unacknowledged = n->locks->creates.former;
-	open->n_unacknowledged = n->locks->creates.n_former;
-}
-
-static void clear(struct node *n)
+void creates_session_lost(struct node *n)
 {
 	for (uint32_t i = 0; i < CREATES_MAX; i++) {
 		set(n, i, 0);
 	}
 	n->locks->creates.last_undone = 0;
-}
-
-void creates_session_lost(struct node *n)
-{
-	n->env->keep_lost(n->env->ctx, true); /* first: it says more than the numbers */
-	clear(n);
-}
-
-void creates_session_open(struct node *n)
-{
-	n->locks->creates.n_former = 0;
-	clear(n);
-}
-
-void creates_session_live(struct node *n)
-{
-	n->env->keep_lost(n->env->ctx, n->stopping);
-}
-
-void creates_init(struct node *n, const struct node_start *start)
-{
-	struct creates *u = &n->locks->creates;
-
-	for (uint32_t i = 0; start->untold != NULL && i < CREATES_MAX; i++) {
-		if (start->untold[i] != 0) {
-			u->former[u->n_former++] = start->untold[i];
-		}
-	}
 }

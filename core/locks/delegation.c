@@ -100,47 +100,17 @@ static void return_to_wire(
 }
 
 /* If this process is killed, the next one returns the delegation by this. */
-static void keep_return(struct node *n, const struct delegation *d)
+static void save_return(struct node *n, const struct delegation *d)
 {
 	struct return_wire w;
-	uint8_t small[1024];
-	uint8_t *packed = small;
-	size_t len;
 
 	if (held_lock(n, d) == NULL || NODE_PLANTED(PLANT_HOLDERS_NOT_KEPT)) {
-		n->env->journal_put(n->env->ctx, JOURNAL_RETURN, d->index, NULL, 0);
+		node_unsave(n, JOURNAL_RETURN, d->index);
 		return;
 	}
 	return_to_wire(n, d, &w);
-	len = wire__lock_return__get_packed_size(&w.back);
-	if (len > sizeof small) {
-		packed = xmalloc(len);
-	}
-	(void)wire__lock_return__pack(&w.back, packed); /* returns `len` */
-	n->env->journal_put(n->env->ctx, JOURNAL_RETURN, d->index, packed, len);
+	node_save(n, JOURNAL_RETURN, d->index, &w.back.base);
 	free(w.claims);
-	if (packed != small) {
-		free(packed);
-	}
-}
-
-static void keep_holders(struct node *n, struct delegation *d)
-{
-	const struct lock *l = held_lock(n, d);
-	const struct claim *c = l == NULL ? NULL : l->holders;
-	uint32_t i = 0;
-
-	for (; c != NULL; c = c->next, i++) {
-		if (i == d->n_slots) {
-			d->slots = xrealloc(d->slots, (d->n_slots + 1) * sizeof *d->slots);
-			d->slots[d->n_slots++] = kept_holder_new(n);
-		}
-		kept_holder_set(n, d->slots[i], &c->task, &c->opener);
-	}
-	while (d->n_slots > i) {
-		kept_holder_free(n, d->slots[--d->n_slots]);
-	}
-	keep_return(n, d);
 }
 
 /* --- lists ------------------------------------------------------------------------------------ */
@@ -149,7 +119,6 @@ static void list_leave(struct delegations *g, struct delegation *d)
 {
 	DL_DELETE(g->list[d->state], d);
 	g->n_idle -= d->state == DELEGATION_IDLE;
-	g->n_asked -= d->state == DELEGATION_ASKED;
 }
 
 static void list_join(struct delegations *g, struct delegation *d, enum delegation_state state)
@@ -157,7 +126,6 @@ static void list_join(struct delegations *g, struct delegation *d, enum delegati
 	d->state = state;
 	DL_APPEND(g->list[state], d);
 	g->n_idle += state == DELEGATION_IDLE;
-	g->n_asked += state == DELEGATION_ASKED;
 }
 
 static void move(struct node *n, struct delegation *d, enum delegation_state to)
@@ -187,15 +155,11 @@ static struct deferred *delegation_gone(struct node *n, struct delegation *d)
 	if (g->table != NULL) {
 		local_forget(g->table, d->name, d->name_len);
 	}
-	while (d->n_slots > 0) {
-		kept_holder_free(n, d->slots[--d->n_slots]);
-	}
 	if (d->index != 0) {
-		n->env->journal_put(n->env->ctx, JOURNAL_RETURN, d->index, NULL, 0);
+		node_unsave(n, JOURNAL_RETURN, d->index);
 	}
 	HASH_DELETE(hh, g->by_name, d);
 	list_leave(g, d);
-	free(d->slots);
 	free(d);
 	return deferred;
 }
@@ -235,7 +199,7 @@ static void settle(struct node *n, struct delegation *d)
 	enum delegation_state to = l == NULL ? DELEGATION_IDLE : DELEGATION_HELD;
 	struct delegations *g = &n->locks->delegations;
 
-	keep_holders(n, d);
+	save_return(n, d);
 	if (d->state != to) {
 		move(n, d, to);
 		d->oldest = l == NULL ? 0 : l->holders->token;
@@ -379,8 +343,7 @@ static bool has_room(const struct node *n, const struct delegation *d)
 	const struct lock *l = held_lock(n, d);
 	size_t claims = of->n_claims + (g->table == NULL ? 0 : state_sessions(g->table)->n_claims);
 
-	return d->count < 1u << LOCK_TOKEN_SHIFT && kept_holders_have_room(n) &&
-	       (l == NULL || l->n_holders + 2 < HOLDERS_MAX) &&
+	return d->count < 1u << LOCK_TOKEN_SHIFT && (l == NULL || l->n_holders + 2 < HOLDERS_MAX) &&
 	       claims + 2 < n->o.limits.session_claims_max;
 }
 
@@ -515,7 +478,7 @@ bool delegation_wanted(struct node *n, const struct core_op *op)
 	const struct delegations *g = &n->locks->delegations;
 
 	return n->o.delegation && !n->draining && op->ret_test == NULL && op->lease_ms == 0 &&
-	       kept_holders_have_room(n) && find(n, op->name, op->name_len) == NULL &&
+	       find(n, op->name, op->name_len) == NULL &&
 	       may_be_free(n, state_lock(n->state, op->name, op->name_len)) &&
 	       !recalls_has(&g->recalls, op->name, op->name_len, n->now_ms) && !is_elsewhere(n, op);
 }
@@ -665,18 +628,10 @@ void delegation_session_lost(struct node *n)
 	}
 }
 
-/* Leave what is kept of them for the next process: this one ends, or did so for the simulator. */
 void delegation_fini(struct node *n)
 {
-	struct delegations *g = &n->locks->delegations;
-	struct delegation *d, *next;
-
-	HASH_ITER (hh, g->by_name, d, next) {
-		d->n_slots = 0;
-		d->index = 0;
-	}
 	clear(n);
-	recalls_fini(&g->recalls);
+	recalls_fini(&n->locks->delegations.recalls);
 }
 
 /* --- reads ------------------------------------------------------------------------------------ */
@@ -713,7 +668,6 @@ static bool check_one(const struct node *n, const struct delegation *d)
 	ASSERT(d->state == DELEGATION_ASKED || d->deferred == NULL);
 	if (d->state == DELEGATION_ASKED) {
 		ASSERT(held == NULL);
-		ASSERT(d->n_slots == 0);
 		return false;
 	}
 	ASSERT(l != NULL);
@@ -723,7 +677,6 @@ static bool check_one(const struct node *n, const struct delegation *d)
 	ASSERT(d->state == DELEGATION_RETURNING || l->waiters == NULL);
 	ASSERT(d->state != DELEGATION_IDLE || held == NULL);
 	ASSERT(d->state != DELEGATION_HELD || held != NULL);
-	ASSERT(d->n_slots == (held == NULL ? 0 : held->n_holders));
 	return held != NULL;
 }
 

@@ -61,7 +61,7 @@ bool handoff_answers(const struct node *n, const struct core_op *op)
 static void settled(struct node *n, struct handoff *h, bool over)
 {
 	if (!h->held) {
-		kept_holder_free(n, h->slot);
+		node_unsave(n, JOURNAL_HANDOFF, h->owner);
 	}
 	n->locks->handoffs.settled = n->locks->handoffs.settled || h->awaited;
 	h->held = true;
@@ -105,28 +105,46 @@ static bool is_overtaken(const struct node *n, const struct core_op *op, uint64_
 	return l != NULL && l->holders != NULL && l->holders->prev->token >= token;
 }
 
-static void take(struct node *n, struct core_op *op, uint64_t token)
+static void add(struct node *n, struct core_name name, uint64_t owner, const Wire__LockNext *w)
 {
-	struct handoff *h;
+	struct handoff *h = find(n, name.bytes, name.len);
 
-	if (!n->o.delegation || n->draining || !node_lives(n) || is_being_looked_at(n, op) ||
-		is_overtaken(n, op, token) || !kept_holders_have_room(n)) {
-		hurry(n, op);
-		return;
-	}
-	h = find(n, op->name, op->name_len);
 	if (h != NULL) {
 		settled(n, h, true); /* its owner has released it */
 	}
-	h = xcalloc(1, sizeof *h + op->name_len);
-	h->owner = op->owner.id;
-	h->seq = op->seq;
-	h->token = token;
+	h = xcalloc(1, sizeof *h + name.len);
+	h->owner = owner;
+	h->seq = w->seq;
+	h->token = w->token;
 	h->number = ++n->locks->handoffs.taken;
-	h->slot = kept_holder_new(n);
-	kept_holder_set(n, h->slot, &op->task, &op->opener);
-	memcpy(h->name, op->name, op->name_len);
-	HASH_ADD_KEYPTR(hh, n->locks->handoffs.by_name, h->name, op->name_len, h);
+	memcpy(h->name, name.bytes, name.len);
+	HASH_ADD_KEYPTR(hh, n->locks->handoffs.by_name, h->name, name.len, h);
+	node_save(n, JOURNAL_HANDOFF, owner, &w->base);
+}
+
+void handoff_inherit(struct node *n, uint64_t owner, const Wire__LockNext *w)
+{
+	const struct claim *c = state_claim(n->state, n->lease.session, owner);
+
+	if (c != NULL && c->seq == w->seq && c->token == 0) {
+		add(n, (struct core_name){c->lock->name, c->lock->name_len}, owner, w);
+	} else {
+		node_unsave(n, JOURNAL_HANDOFF, owner);
+	}
+}
+
+static void take(struct node *n, struct core_op *op, uint64_t token)
+{
+	Wire__LockNext w = WIRE__LOCK_NEXT__INIT;
+
+	if (!n->o.delegation || n->draining || !node_lives(n) || is_being_looked_at(n, op) ||
+		is_overtaken(n, op, token)) {
+		hurry(n, op);
+		return;
+	}
+	w.seq = op->seq;
+	w.token = token;
+	add(n, (struct core_name){op->name, op->name_len}, op->owner.id, &w);
 	locks_finish(n, op, ST_OK, token);
 }
 
@@ -411,7 +429,6 @@ void handoff_session_lost(struct node *n)
 	}
 }
 
-/* Leave the kept holders for the next process: this one ends, or did so for the simulator. */
 void handoff_fini(struct node *n)
 {
 	struct handoff *h, *next;

@@ -1,10 +1,8 @@
 /*
- * inherited_claims.c - locks and waits that a new process takes over from the former one:
- * core/node/takeover.c.
+ * inherited_claims.c - locks and waits that a successor takes over: core/node/takeover.c.
  *
- * The log has them all, if the former process has returned its delegations. The front-end asks
- * again for what was under way: locks_inherit_claim() then finds the claim of that request, which
- * waits or was granted since.
+ * The log has them all when the successor's open is applied. The front-end replays the pending
+ * requests: locks_inherit_claim() then finds the claim of each, which waits or was granted since.
  */
 #include <utlist.h>
 
@@ -24,18 +22,31 @@ static bool is_plain_wait(const struct core_op *op)
 	       !op->giving_up;
 }
 
-const char *locks_drain_obstacle(const struct node *n, bool stopped)
+static bool has_unlogged_handoff(const struct node *n)
 {
 	const struct handoff *h = n->locks->handoffs.by_name;
+
+	while (h != NULL && h->held) {
+		h = h->hh.next;
+	}
+	return h != NULL;
+}
+
+bool locks_held_unlogged(const struct node *n)
+{
+	const struct state *table = n->locks->delegations.table;
+
+	return has_unlogged_handoff(n) || (table != NULL && state_n_locks(table) > 0);
+}
+
+const char *locks_drain_obstacle(const struct node *n, bool stopped)
+{
 	const struct core_op *op;
 
 	if (n->locks->delegations.by_name != NULL) {
 		return "locks that are delegated to this node are not returned yet";
 	}
-	while (h != NULL && h->held) {
-		h = h->hh.next;
-	}
-	if (h != NULL) {
+	if (has_unlogged_handoff(n)) {
 		return "the log does not have a handoff yet";
 	}
 	DL_FOREACH (stopped ? n->locks->all : NULL, op) {
@@ -48,7 +59,7 @@ const char *locks_drain_obstacle(const struct node *n, bool stopped)
 
 /* --- the new process -------------------------------------------------------------------------- */
 
-static bool is_asked(const struct node *n, const struct core_op *op, const struct claim *c)
+static bool is_claim_of(const struct node *n, const struct core_op *op, const struct claim *c)
 {
 	return c->record && !c->test && c->session == n->lease.session &&
 	       c->owner == op->owner.id && c->shared == op->shared &&
@@ -61,7 +72,7 @@ static const struct claim *record_of(const struct node *n, const struct core_op 
 	const struct lock *l = state_lock(n->state, op->name, op->name_len);
 	const struct claim *c = l == NULL ? NULL : l->waiters;
 
-	while (c != NULL && !is_asked(n, op, c)) {
+	while (c != NULL && !is_claim_of(n, op, c)) {
 		c = c->next;
 	}
 	return c != NULL || l == NULL ? c

@@ -50,9 +50,10 @@ struct core_op {
 	bool acquire; /* it asks for a grant, which is undone if the operation is given up */
 	bool shared;
 	bool wait;
-	bool counted;   /* in locks->by_owner */
-	bool giving_up; /* cancel it when the table has it waiting */
-	bool overdue;   /* OP_CANCELLING because its time is up */
+	bool counted;      /* in locks->by_owner */
+	bool giving_up;    /* cancel it when the table has it waiting */
+	bool acknowledged; /* see core_name_acknowledge() */
+	bool overdue;      /* OP_CANCELLING because its time is up */
 	uint8_t name_len;
 	char name[CORE_NAME_MAX];
 	struct core_owner owner;
@@ -105,7 +106,6 @@ struct handoff {
 	uint64_t token;    /* as the owner was told */
 	uint64_t number;   /* counts the handoffs */
 	bool held;         /* the table agrees, but for the token */
-	uint32_t slot;     /* where the owner is kept (env.h), until `held` */
 	bool awaited;      /* other requests of the owner wait until `held` */
 	UT_hash_handle hh; /* handoffs->by_name, by the lock's, in the order in which they came */
 	char name[];
@@ -145,19 +145,20 @@ struct handoff_next {
 	Wire__LockNext wire;
 };
 
-/* --- creates.c: locks by name whose creators got no answer yet ---------------------------------
- */
+/* --- creates.c: locks by name whose creators got no answer yet -------------------------------- */
 
 struct create {
 	uint64_t seq;    /* 0: none */
 	uint64_t undone; /* seq of the cancel that undoes it; 0: none, as the creator still waits */
 };
 
+/* Arbitrary: the kernel creates one lock after the other, so only commands that have timed out add
+ * up. */
+#define CREATES_MAX 64u
+
 struct creates {
-	struct create now[CREATES_MAX]; /* as env->keep_untold() has them */
-	uint64_t last_undone;           /* 0: none is given up */
-	uint64_t former[CREATES_MAX];   /* of the former process, until there is a session */
-	size_t n_former;
+	struct create now[CREATES_MAX];
+	uint64_t last_undone; /* 0: none is given up */
 };
 
 /* --- delegation.c: locks that this node grants without the log -------------------------------- */
@@ -187,9 +188,7 @@ struct delegation {
 	uint32_t count; /* tokens given */
 	uint64_t at_ms; /* IDLE: since when; HELD: when `oldest` was the oldest token */
 	uint64_t oldest;
-	struct deferred *deferred; /* ASKED; utlist, owned */
-	uint32_t *slots;           /* owned: where its holders are kept (env.h) */
-	uint32_t n_slots;
+	struct deferred *deferred;      /* ASKED; utlist, owned */
 	struct delegation *prev, *next; /* delegations->list[state] */
 	UT_hash_handle hh;              /* delegations->by_name */
 	uint8_t name_len;
@@ -207,21 +206,11 @@ struct delegations {
 	struct delegation *by_name; /* uthash; owned */
 	struct delegation *list[DELEGATION_STATES_];
 	size_t n_idle;
-	size_t n_asked;
 	struct state *table; /* owned: the claims under them (state/local.h); NULL: no session */
 	struct recalls recalls;
 };
 
 /* --- all of it -------------------------------------------------------------------------------- */
-
-/* Holders that the log does not know of. */
-struct kept_holders {
-	struct kept_holder *former; /* owned: of the former process; slots 0 to n_former - 1 */
-	uint32_t n_former;
-	uint32_t *free; /* owned: slots below `used` */
-	uint32_t n_free;
-	uint32_t used;
-};
 
 struct locks {
 	struct core_op *all;      /* utlist in order of arrival; owned */
@@ -234,7 +223,6 @@ struct locks {
 	struct handoffs handoffs;
 	struct creates creates;
 	struct delegations delegations;
-	struct kept_holders kept_holders;
 	struct revocation *revocations; /* utlist; owned (leased.c) */
 };
 
@@ -321,15 +309,19 @@ void handoff_fini(struct node *n);
 void names_compare(struct node *n, const struct state *before);
 /* Reports all that the node holds by name. */
 void names_found(struct node *n);
+/* Saves them in the journal: their makers know of them. */
+void names_save_all(struct node *n);
+/* A command may end this lock by name, at its holder's wish. So a successor that does not find the
+ * lock must not signal its maker. */
+void names_may_end(struct node *n, const void *name, size_t len);
 void names_give_up(struct node *n, struct core_op *op);
 void names_result(struct node *n, struct core_op *op, enum status st, uint64_t token);
 /* The delegation that the operation has recalled has ended. */
 void names_recalled(struct node *n, struct core_op *op);
 
-/* --- creates.c ---------------------------------------------------------------------------------
- */
+/* --- creates.c -------------------------------------------------------------------------------- */
 
-void creates_init(struct node *n, const struct node_start *start);
+void creates_session_lost(struct node *n);
 bool creates_have_room(const struct node *n);
 /* The command may make a lock by name. There must be room. */
 void creates_begin(struct node *n, uint64_t seq);
@@ -384,18 +376,6 @@ void delegation_forget_op(struct core_op *op);
 void delegation_restored(struct node *n, uint64_t last_seq);
 void delegation_session_lost(struct node *n);
 void delegation_fini(struct node *n);
-
-/* --- kept_holders.c --------------------------------------------------------------------------- */
-
-void kept_holders_init(struct node *n, const struct node_start *start);
-void kept_holders_fini(struct node *n);
-/* Is there room for the first holder of each delegation that is asked for, and for one request
- * more: its claim, and the two pieces of another one around it? */
-bool kept_holders_have_room(const struct node *n);
-uint32_t kept_holder_new(struct node *n);
-void kept_holder_set(struct node *n, uint32_t slot, const struct core_task *task,
-	const struct core_task *opener);
-void kept_holder_free(struct node *n, uint32_t slot);
 
 /* --- recalls.c -------------------------------------------------------------------------------- */
 

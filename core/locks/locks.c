@@ -141,6 +141,9 @@ static void submit_acquire(struct node *n, struct core_op *op)
 	struct acquire_wire wire;
 
 	locks_acquire_to_wire(op, &wire);
+	if (op->from_name != 0) {
+		names_may_end(n, op->name, op->name_len);
+	}
 	wire.acquire.delegate = delegation_wanted(n, op);
 	op->seq = locks_submit(n, op, WIRE_COMMAND(LOCK_ACQUIRE, lock_acquire, &wire.acquire));
 	if (is_patient(n, op)) {
@@ -168,11 +171,9 @@ static void submit_value(struct node *n, struct core_op *op)
 	op->state = OP_SUBMITTED;
 }
 
-void locks_init(struct node *n, const struct node_start *start)
+void locks_init(struct node *n)
 {
 	n->locks = xcalloc(1, sizeof *n->locks);
-	kept_holders_init(n, start);
-	creates_init(n, start);
 }
 
 /* --- life of an operation ------------------------------------------------------------------- */
@@ -207,9 +208,6 @@ static void op_unlink(struct node *n, struct core_op *op)
 	blocked_end(n, op);
 	delegation_forget_op(op);
 	locks_uncount(n, op);
-	if (op->naming != NULL) {
-		creates_end(n, op->seq);
-	}
 	if (op->state == OP_DONE) {
 		DL_DELETE(n->locks->answers, op);
 	} else {
@@ -223,6 +221,13 @@ static void op_free(struct core_op *op)
 	free(op->value);
 	free(op->naming);
 	free(op);
+}
+
+static void answer(struct node *n, struct core_op *op)
+{
+	op->done(op->arg, op->status, op->token);
+	core_name_acknowledge(core_of_node(n), op); /* unless the front-end has done that */
+	op_free(op);
 }
 
 void locks_finish(struct node *n, struct core_op *op, enum status st, uint64_t token)
@@ -255,8 +260,7 @@ bool locks_answer(struct node *n)
 	any = waiting > 0;
 	for (; waiting > 0 && (op = n->locks->answers) != NULL; waiting--) {
 		op_unlink(n, op);
-		op->done(op->arg, op->status, op->token);
-		op_free(op);
+		answer(n, op);
 	}
 	return any;
 }
@@ -384,8 +388,9 @@ void core_interrupt(struct core *c, struct core_op *op)
 
 	locks_undo(n, op);
 	op_unlink(n, op);
-	op->done(op->arg, ST_CANCELLED, 0);
-	op_free(op);
+	op->status = ST_CANCELLED;
+	op->token = 0;
+	answer(n, op);
 }
 
 void locks_cancel_wait(struct node *n, struct core_op *op)
@@ -683,7 +688,8 @@ void locks_session_live(struct node *n)
 {
 	struct core_op *op, *tmp;
 
-	names_found(n); /* those of a former process */
+	names_found(n); /* those of a predecessor */
+	names_save_all(n);
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {
 		if (op->state == OP_QUEUED) {
 			locks_op_start(n, op);
@@ -712,6 +718,7 @@ void locks_session_lost(struct node *n)
 {
 	struct core_op *op, *tmp;
 
+	creates_session_lost(n);
 	delegation_session_lost(n);
 	n->locks->undone_seq = 0;
 	recall_answers(n);
@@ -764,7 +771,6 @@ void locks_fini(struct node *n)
 
 	delegation_fini(n);
 	handoff_fini(n);
-	kept_holders_fini(n);
 	leased_fini(n);
 	HASH_CLEAR(hh, n->locks->by_owner);
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {

@@ -8,7 +8,7 @@
 
 /* --- the node's life -------------------------------------------------------------------------- */
 
-void locks_init(struct node *n, const struct node_start *start);
+void locks_init(struct node *n);
 void locks_tick(struct node *n);
 void delegation_tick(struct node *n);
 /* Hand on and take over locks, after the log was applied. */
@@ -21,27 +21,12 @@ void delegation_check(const struct node *n);
 
 /* --- the session ------------------------------------------------------------------------------ */
 
-/* Fill in `unacknowledged`, the commands of the former process whose locks end with it. Borrowed.
- */
-void creates_to_wire(struct node *n, Wire__SessionOpen *open);
-/* A session is in the log; its lease is not confirmed yet. */
-void creates_session_open(struct node *n);
-/* It is: from now on the session can be resumed. */
-void creates_session_live(struct node *n);
 void locks_session_live(struct node *n);
-/* The session is about to be given up: the node still knows its number, and what it holds. */
-void creates_session_lost(struct node *n);
-/* It has been given up. */
 void locks_session_lost(struct node *n);
 /* Reports what the node held by name in it. */
 void names_session_lost(struct node *n, uint64_t session);
-/* Tell the listener of holders of the former process, which have lost their locks. False: there
- * were none. */
-bool kept_holders_report(struct node *n);
 /* Does anybody here hold a lock that the log does not know of? */
-bool kept_holders_any(const struct node *n);
-/* This process takes over the locks of the former one: their holders keep them. */
-void kept_holders_forget(struct node *n);
+bool locks_held_unlogged(const struct node *n);
 
 /* --- another process takes over (core/node/takeover.c) -------------------------------------------
  */
@@ -50,6 +35,12 @@ void kept_holders_forget(struct node *n);
 void locks_drain(struct node *n);
 /* What is in the way, as in node_drain_obstacle(); or NULL. */
 const char *locks_drain_obstacle(const struct node *n, bool stopped);
+/* The predecessor was handed a lock for this owner. */
+void handoff_inherit(struct node *n, uint64_t owner, const Wire__LockNext *w);
+/* Reports the predecessor's lock as lost, if it was released by force in `session`, which is live;
+ * or if `session` is 0. */
+void names_check_inherited(
+	struct node *n, uint64_t session, uint64_t token, const Wire__SavedName *w);
 
 /* --- the log ---------------------------------------------------------------------------------- */
 

@@ -88,6 +88,7 @@ static void submit_drop(struct node *n, struct core_op *op)
 
 	release.name = wire_name(op->name, op->name_len);
 	release.kind = WIRE__LOCK_KIND__NAME;
+	names_may_end(n, op->name, op->name_len);
 	submit(n, op, WIRE_COMMAND(LOCK_RELEASE, lock_release, &release));
 }
 
@@ -114,6 +115,10 @@ static void submit_link(struct node *n, struct core_op *op)
 	link.replace = op->naming->replace;
 	link.task = &task;
 	link.uid = op->uid;
+	if (link.move) {
+		names_may_end(n, op->naming->from, op->naming->from_len);
+		names_may_end(n, op->name, op->name_len);
+	}
 	/* The holder knows already of a lock that is moved. */
 	(link.move ? submit : submit_making)(n, op, WIRE_COMMAND(LOCK_LINK, lock_link, &link));
 }
@@ -286,6 +291,9 @@ void names_claimed(struct node *n, const struct claim *c)
 
 void names_released(struct node *n, const struct claim *c)
 {
+	if (is_own(n, c)) {
+		node_unsave(n, JOURNAL_NAME, c->token);
+	}
 	if (is_own(n, c) && n->listener.name_free != NULL) {
 		n->listener.name_free(n->listener.ctx, c->token);
 	}
@@ -300,12 +308,86 @@ void names_found(struct node *n)
 	}
 }
 
+/* --- for a successor, which signals the makers of locks that were broken meanwhile ------------ */
+
+/* NULL: this node does not hold the lock by name. */
+static const struct claim *own_claim(const struct node *n, const void *name, size_t len)
+{
+	const struct lock *l = state_lock(n->state, name, len);
+
+	return l != NULL && l->holders != NULL && is_own(n, l->holders) ? l->holders : NULL;
+}
+
+static void save(struct node *n, const struct claim *c)
+{
+	Wire__SavedName w = WIRE__SAVED_NAME__INIT;
+	Wire__Task task;
+
+	if (c != NULL && c->name) {
+		core_task_to_wire(&c->task, &task);
+		w.session = c->session;
+		w.name = wire_name(c->lock->name, c->lock->name_len);
+		w.task = &task;
+		node_save(n, JOURNAL_NAME, c->token, &w.base);
+	}
+}
+
+void names_save_all(struct node *n)
+{
+	const struct session *s = state_session(n->state, n->lease.session);
+
+	for (const struct claim *c = s == NULL ? NULL : s->claims; c != NULL; c = c->session_next) {
+		save(n, c);
+	}
+}
+
+void names_may_end(struct node *n, const void *name, size_t len)
+{
+	const struct claim *c = own_claim(n, name, len);
+
+	if (c != NULL) {
+		node_unsave(n, JOURNAL_NAME, c->token);
+	}
+}
+
+void core_name_acknowledge(struct core *c, struct core_op *op)
+{
+	struct node *n = node_of_core(c);
+
+	if (op->acknowledged || (op->naming == NULL && op->from_name == 0)) {
+		return;
+	}
+	op->acknowledged = true;
+	if (op->naming == NULL || !op->acquire || op->status == ST_OK) {
+		save(n, own_claim(n, op->name, op->name_len));
+	}
+	if (op->naming != NULL && op->naming->move) {
+		save(n, own_claim(n, op->naming->from, op->naming->from_len));
+	}
+	creates_end(n, op->seq);
+}
+
+void names_check_inherited(
+	struct node *n, uint64_t session, uint64_t token, const Wire__SavedName *w)
+{
+	const struct claim *c = own_claim(n, w->name.data, w->name.len);
+	bool broken = w->session == session && (c == NULL || c->token != token);
+	struct core_task task;
+
+	if ((broken || session == 0) && n->listener.name_lost != NULL) {
+		core_task_from_wire(&task, w->task);
+		n->listener.name_lost(
+			n->listener.ctx, (struct core_name){w->name.data, w->name.len}, &task);
+	}
+}
+
 /* --- lost ------------------------------------------------------------------------------------ */
 
 static void tell_lost(struct node *n, const struct lock *l, const struct claim *c)
 {
 	const struct core_name name = {.bytes = l->name, .len = l->name_len};
 
+	node_unsave(n, JOURNAL_NAME, c->token);
 	if (n->listener.name_lost != NULL) {
 		n->listener.name_lost(n->listener.ctx, name, &c->task);
 	}

@@ -304,7 +304,8 @@ void client_tick(struct node *n)
 		return;
 	}
 	note_progress(n);
-	if (node_guard_ms(n) != 0 && n->now_ms > MAX(c->linked_ms, n->lease.heard_ms) + third_ms) {
+	if ((node_lease_end(n) != 0 || n->taking_over) &&
+		n->now_ms > MAX(c->linked_ms, n->lease.heard_ms) + third_ms) {
 		leave(n, "the leader does not answer through this server");
 	} else if (n->now_ms > c->progress_ms + (MAX(third_ms, PATIENCE_MIN_MS) << c->doublings)) {
 		c->doublings = MIN(c->doublings + 1, DOUBLINGS_MAX);

@@ -38,6 +38,7 @@ struct lease_own {
 	uint64_t answered;        /* serial of the last keep-alive that was answered */
 	uint64_t committed;       /* log index in that answer */
 	uint64_t asked;           /* lease_ask(): the last keep-alive whose answer is waited for */
+	struct orphan *unlogged;  /* owned; holders in the journal whose mount has died */
 	struct orphan *orphans;   /* owned; claims dropped by the resume that is being applied */
 	uint64_t warned_until_ms; /* former holders were warned, and have until then to end; 0: not
 				     warned yet */
@@ -140,10 +141,20 @@ struct owner {
 
 /* --- takeover ------------------------------------------------------------------------------- */
 
+/* The predecessor's records of one kind. */
+struct inherited {
+	uint64_t *ids;   /* owned */
+	void **messages; /* owned, as are the messages */
+	size_t n;
+};
+
 struct takeover {
-	uint64_t hurried;      /* the last urgent command without effect; 0: none */
-	Wire__SavedNode *from; /* owned: of the former process, whose session this one is to take
-				  over; NULL: none, or that is decided */
+	bool undecided; /* this process is still to take over the session of `from` */
+	struct journal_lease from;
+	bool crashed;
+	bool unusable; /* the records are damaged, or too many for one command */
+	struct inherited records[JOURNAL_KINDS_END - JOURNAL_CORE_KINDS];
+	uint64_t hurried; /* drain.c: the last urgent command without effect; 0: none */
 };
 
 /* --- client --------------------------------------------------------------------------------- */
@@ -199,9 +210,13 @@ bool node_leads_others(const struct node *n);
 /* If this node leads, hand leadership over. Call this repeatedly. */
 void node_leave_leadership(struct node *n);
 
-/* takeover.c */
-int takeover_init(struct node *n, const struct node_start *start);
+/* drain.c */
 void drain_tick(struct node *n);
+
+/* takeover.c */
+void takeover_init(struct node *n, const struct predecessor *p);
+void takeover_session_opened(struct node *n);
+void takeover_session_live(struct node *n);
 void takeover_set_now(struct node *n);
 /* A session of this node has begun or ended. */
 void takeover_session_event(struct node *n);
@@ -212,10 +227,16 @@ void takeover_shutdown(struct node *n);
 void takeover_fini(struct node *n);
 /* False: the session cannot be taken over, and its holders are being told. */
 bool takeover_may_open(struct node *n);
-/* For the open that takes over the session of the former process. */
+/* For an open that resumes the session of the predecessor. */
 void takeover_to_wire(const struct node *n, Wire__SessionOpen *open);
 
 /* lease.c */
+void lease_inherit(struct node *n, const struct predecessor *p);
+/* The takeover has failed. `resumes`: the next open still resumes the session. */
+void lease_disown(struct node *n, bool resumes);
+/* See struct journal_env. */
+bool node_is_lost(const struct node *n);
+void node_set_lost(struct node *n, bool lost);
 void lease_tick(struct node *n);
 void lease_set_now(struct node *n);
 /* The stream to the leader is up again: what was sent before may be lost. */
@@ -234,9 +255,6 @@ void lease_close(struct node *n); /* end the session, and open none again */
 void lease_fini(struct node *n);
 /* The session is open, and the node may rely on it. */
 void lease_live(struct node *n);
-/* Holders of locks are being told that they lose them: the next open, which frees these locks,
- * waits until they have had time to end. */
-void lease_warns_holders(struct node *n);
 /* Ends the session here, before the cluster does. */
 void lease_lose(struct node *n, const char *why);
 

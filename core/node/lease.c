@@ -49,32 +49,95 @@ static uint64_t warning_ms(const struct node *n)
 	return MIN(margin_ms(n), WARNING_MAX_MS);
 }
 
-void lease_warns_holders(struct node *n)
+/* The next open frees locks, so it waits until their holders have had time to end. */
+static void lease_warns_holders(struct node *n)
 {
 	n->lease.own->warned_until_ms = n->now_ms + warning_ms(n);
 }
 
-uint64_t node_guard_ms(const struct node *n)
-{
-	const Wire__SavedNode *former = n->own->takeover.from;
-	uint64_t lease_ms = former != NULL ? former->lease_end_ms : node_lease_end(n);
-	uint64_t end_ms = lease_ms + MIN(n->o.ttl_ms / 100, GRACE_MAX_MS);
+/* --- the journal ------------------------------------------------------------------------------ */
 
-	if (lease_ms == 0) {
-		return 0;
-	}
-	return NODE_PLANTED(PLANT_GUARD_LATE) ? end_ms + margin_ms(n) : end_ms;
+bool node_is_lost(const struct node *n)
+{
+	return n->env->journal.is_lost(n->env->journal.ctx);
 }
 
-static void orphans_clear(struct lease *l)
+void node_set_lost(struct node *n, bool lost)
 {
-	while (l->own->orphans != NULL) {
-		struct orphan *o = l->own->orphans;
+	n->env->journal.set_lost(n->env->journal.ctx, lost);
+}
 
-		LL_DELETE(l->own->orphans, o);
+/* Call this whenever the lease has changed, before anything relies on it. */
+static void save_lease(struct node *n)
+{
+	struct journal_lease *s = &n->lease.saved;
+
+	s->session = n->lease.session;
+	s->incarnation = n->lease.incarnation;
+	s->end_ms = node_lease_end(n);
+	if (s->end_ms != 0) {
+		s->guard_ms = s->end_ms + MIN(n->o.ttl_ms / 100, GRACE_MAX_MS) +
+			      (NODE_PLANTED(PLANT_GUARD_LATE) ? margin_ms(n) : 0);
+	}
+	if (n->listener.cache_drop != NULL) { /* else there is no mount */
+		s->pages_ms = MAX(s->pages_ms, s->end_ms);
+	}
+	n->env->journal.set_lease(n->env->journal.ctx, s);
+}
+
+static void orphan_add(
+	struct orphan **list, const struct core_task *task, const struct core_task *opener)
+{
+	struct orphan *o = xmemdup(&(struct orphan){*task, *opener}, sizeof *o);
+
+	LL_PREPEND(*list, o);
+}
+
+static void orphans_clear(struct orphan **list)
+{
+	while (*list != NULL) {
+		struct orphan *o = *list;
+
+		*list = o->next;
 		free(o);
 	}
 }
+
+void lease_inherit(struct node *n, const struct predecessor *p)
+{
+	struct lease *l = &n->lease;
+
+	l->own->resume = p->takeover || !node_is_lost(n);
+	l->own->no_orphans = p->takeover || p->rebooted;
+	l->saved = p->lease;
+	for (size_t i = 0; i < p->n_holders; i++) {
+		orphan_add(&l->own->unlogged, &p->holders[i].task, &p->holders[i].opener);
+	}
+	if (!p->takeover) {
+		/* Descriptors on the dead mount go on reading its pages. */
+		if (!NODE_PLANTED(PLANT_DEAD_MOUNT_IGNORED)) {
+			l->saved.dead_pages_ms = MAX(l->saved.dead_pages_ms, l->saved.pages_ms);
+		}
+		save_lease(n);
+	}
+}
+
+/* An open that is under way must not bring the session back: the log may have it already, but this
+ * process forgets its nonce, and replaces it by one that has nothing. */
+void lease_disown(struct node *n, bool resumes)
+{
+	struct lease *l = &n->lease;
+
+	l->state = l->state == LEASE_OPENING ? LEASE_NONE : l->state;
+	l->own->nonce = 0;
+	l->own->resume = resumes;
+	l->lost_ms = n->now_ms;
+	lease_warns_holders(n);
+	node_set_lost(n, !resumes);
+	save_lease(n);
+}
+
+/* --- the session ------------------------------------------------------------------------------ */
 
 static void report_orphan(
 	struct node *n, const struct core_task *task, const struct core_task *opener)
@@ -82,6 +145,14 @@ static void report_orphan(
 	if (n->listener.orphan != NULL) {
 		n->listener.orphan(n->listener.ctx, task, opener);
 	}
+}
+
+static void report_orphans(struct node *n, struct orphan **list)
+{
+	for (const struct orphan *o = *list; o != NULL; o = o->next) {
+		report_orphan(n, &o->task, &o->opener);
+	}
+	orphans_clear(list);
 }
 
 /* End the session here: what this process held or had under way is void. */
@@ -94,7 +165,7 @@ static void lose(struct node *n, const char *why)
 	TRACE(&n->o.raft.trace, TRACE_WARN, "session.lost", "session=%" PRIu64 " why=%s",
 		l->session, why);
 	news_session_lost(n, l->session, why);
-	creates_session_lost(n);
+	node_set_lost(n, true); /* its holders are signalled before the log has its end */
 	l->state = LEASE_NONE;
 	l->session = 0;
 	l->incarnation = 0;
@@ -115,6 +186,7 @@ static void lose(struct node *n, const char *why)
 	/* Last: a maker may end at its signal, and the front-end finds the processes that inherited
 	 * a flock from it only while it lives. */
 	names_session_lost(n, session);
+	save_lease(n);
 }
 
 /* The cluster has not ended the session yet. The next open frees its locks, so that waits until
@@ -146,7 +218,7 @@ static void send_open(struct node *n)
 	}
 	if (l->own->nonce == 0) {
 		l->own->nonce = node_draw(n);
-		l->own->resume = l->own->resume && !n->env->is_lost(n->env->ctx);
+		l->own->resume = l->own->resume && !node_is_lost(n);
 	}
 	open.node = n->o.raft.id;
 	open.nonce = l->own->nonce;
@@ -159,11 +231,12 @@ static void send_open(struct node *n)
 	open.replaces = l->predecessor = live == NULL ? 0 : live->incarnation;
 	open.uuid.data = n->o.uuid;
 	open.uuid.len = sizeof n->o.uuid;
-	if (l->own->resume) {
+	if (live != NULL && (l->own->resume || caches_have_old_pages(n))) {
 		/* A lease that is taken over relies on the former TTL, and so do clients of the
-		 * HTTP API. */
-		open.ttl_ms = MAX(open.ttl_ms, live == NULL ? 0 : live->ttl_ms);
-		creates_to_wire(n, &open);
+		 * HTTP API, and the pages of a dead mount. */
+		open.ttl_ms = MAX(open.ttl_ms, live->ttl_ms);
+	}
+	if (l->own->resume) {
 		takeover_to_wire(n, &open);
 	}
 	command.format = open.client || open.owns_nothing ? WIRE_FORMAT_CLIENTS
@@ -229,7 +302,7 @@ static void keep_alive_if_due(struct node *n)
 	}
 }
 
-/* --- the holders of the former process -------------------------------------------------------- */
+/* --- the holders of the predecessor -------------------------------------------------------- */
 
 /* Does the open that takes up the session free this claim? Clients of the HTTP API and locks by
  * name keep theirs. */
@@ -238,42 +311,46 @@ static bool is_lost_by_open(const struct claim *c)
 	return c->token != 0 && !c->name && c->lease_ms == 0;
 }
 
-static void warn_former_holders(struct node *n)
+static void warn_orphans(struct node *n)
 {
 	const struct session *s = state_session_of_node(n->state, n->o.raft.id);
-	bool any = false;
+	bool any = n->lease.own->unlogged != NULL;
 
+	if (s == NULL) {
+		n->lease.saved.dead_pages_ms = 0; /* all leases of this node are over */
+	}
 	for (const struct claim *c = s == NULL ? NULL : s->claims; c != NULL; c = c->session_next) {
 		if (is_lost_by_open(c)) {
 			any = true;
 			report_orphan(n, &c->task, &c->opener);
 		}
 	}
-	any = kept_holders_report(n) || any;
+	report_orphans(n, &n->lease.own->unlogged);
 	n->lease.own->warned_index = state_index(n->state);
 	n->lease.own->warned_until_ms = n->now_ms + (any ? warning_ms(n) : 0);
 }
 
-/* Warn the lock holders of the former process, once, when all of them are known. Returns true when
+/* Warn the lock holders of the predecessor, once, when all of them are known. Returns true when
  * their time to end is over, or if there are none.
  *
- * When this process resumes or ends the session of a former process, the log releases that
+ * When this process resumes or ends the session of a predecessor, the log releases that
  * process's locks and grants them to others at once. Programs that held them may still run. So this
  * node tells the front-end to signal them first, and gives them the length of the margin to end, as
  * when a lease runs out. It knows all of them when it has caught up with the leader and has applied
- * an entry of the leader's term: everything that the former process can have seen is before that
+ * an entry of the leader's term: everything that the predecessor can have seen is before that
  * entry. */
 static bool warn_holders(struct node *n)
 {
 	struct lease *l = &n->lease;
-	bool has_former = !l->own->no_orphans && l->own->opened == 0 && l->own->log_end != 0;
+	bool has_predecessor = !l->own->no_orphans && l->own->opened == 0 && l->own->log_end != 0;
 
-	if (has_former && l->own->warned_until_ms == 0 && !NODE_PLANTED(PLANT_RESUME_UNWARNED)) {
+	if (has_predecessor && l->own->warned_until_ms == 0 &&
+		!NODE_PLANTED(PLANT_RESUME_UNWARNED)) {
 		if (is_behind(n) || (!n->o.client && raft_term_at(n->raft, raft_applied(n->raft)) !=
 							     raft_term(n->raft))) {
 			return false;
 		}
-		warn_former_holders(n);
+		warn_orphans(n);
 	}
 	return n->now_ms >= l->own->warned_until_ms;
 }
@@ -356,10 +433,12 @@ static void answered(struct node *n, const Wire__KeepAliveAck *ack)
 
 void lease_live(struct node *n)
 {
-	creates_session_live(n);
 	n->lease.own->resume = false;
 	n->lease.state = LEASE_LIVE;
+	save_lease(n);
+	node_set_lost(n, n->stopping);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.live", "session=%" PRIu64, n->lease.session);
+	takeover_session_live(n);
 	locks_session_live(n);
 }
 
@@ -386,23 +465,16 @@ void lease_ack(struct node *n, const Wire__KeepAliveAck *ack)
 	l->heard_ms = MAX(l->heard_ms, from);
 	l->end_ms = MAX(l->end_ms, from + n->o.ttl_ms - margin_ms(n));
 	if (l->state == LEASE_OPENED && n->now_ms < l->end_ms) {
-		/* The guard of the former process has gone on until now. */
-		if (l->own->resume && !n->stopping && n->env->is_lost(n->env->ctx)) {
+		/* The guard of the predecessor has gone on until now. */
+		if (l->own->resume && !n->stopping && node_is_lost(n)) {
 			lease_lose(n, "holders-were-told");
 			return;
 		}
 		lease_live(n);
+	} else if (l->state == LEASE_LIVE) {
+		save_lease(n);
 	}
 	answered(n, ack);
-}
-
-static void report_orphans(struct node *n)
-{
-	const struct orphan *o;
-
-	LL_FOREACH (n->lease.own->orphans, o) {
-		report_orphan(n, &o->task, &o->opener);
-	}
 }
 
 static void opened(struct node *n, const struct session *s)
@@ -415,10 +487,8 @@ static void opened(struct node *n, const struct session *s)
 	l->end_ms = 0;
 	l->own->serial = l->own->answered = l->own->asked = 0;
 	submit_begin(n, s->last_seq);
-	creates_session_open(n);
-	if (!n->taking_over) {
-		(void)kept_holders_report(n); /* there may be none */
-	}
+	takeover_session_opened(n);
+	report_orphans(n, &l->own->unlogged);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.open",
 		"session=%" PRIu64 " incarnation=%" PRIu64, s->id, s->incarnation);
 	send_keep_alive(n);
@@ -435,7 +505,7 @@ void lease_session_event(struct node *n, const struct session *s, enum session_e
 	case SESSION_OPENED:
 	case SESSION_RESUMED:
 		if (l->state == LEASE_OPENING && s->nonce == l->own->nonce) {
-			report_orphans(n);
+			report_orphans(n, &l->own->orphans);
 			opened(n, s);
 		} else if (l->session == s->id) {
 			lose(n, "taken-up-by-another-process");
@@ -443,22 +513,21 @@ void lease_session_event(struct node *n, const struct session *s, enum session_e
 		if (s->incarnation > l->own->log_end && s->incarnation != l->own->opened) {
 			l->own->unknown = s->incarnation;
 		}
-		orphans_clear(l);
+		orphans_clear(&l->own->orphans);
 		break;
 	case SESSION_CLOSED:
 	case SESSION_EXPIRED:
 		if (l->session == s->id) {
 			lose(n, "ended-in-the-log");
 		}
-		report_orphans(n);
-		orphans_clear(l);
+		report_orphans(n, &l->own->orphans);
 		break;
 	}
 }
 
 /* Do the entries that are applied now tell what happened to this node's session after a former
  * process had ended? */
-static bool is_of_former_process(const struct node *n)
+static bool is_of_predecessor(const struct node *n)
 {
 	const struct lease *l = &n->lease;
 
@@ -470,9 +539,8 @@ static bool is_of_former_process(const struct node *n)
 void lease_dropped(struct node *n, const struct claim *claim)
 {
 	const struct session *s = state_session(n->state, claim->session);
-	struct orphan *o;
 
-	if (!is_of_former_process(n) || s == NULL || s->node != n->o.raft.id || claim->token == 0) {
+	if (!is_of_predecessor(n) || s == NULL || s->node != n->o.raft.id || claim->token == 0) {
 		return;
 	}
 	if (claim->name && n->lease.own->resume) {
@@ -482,10 +550,7 @@ void lease_dropped(struct node *n, const struct claim *claim)
 		claim->token >> LOCK_TOKEN_SHIFT <= n->lease.own->warned_index) {
 		return; /* its holder was warned before */
 	}
-	o = xcalloc(1, sizeof *o);
-	o->task = claim->task;
-	o->opener = claim->opener;
-	LL_PREPEND(n->lease.own->orphans, o);
+	orphan_add(&n->lease.own->orphans, &claim->task, &claim->opener);
 }
 
 #define LOST_LIFE "what it did in a former life"
@@ -527,7 +592,7 @@ static bool holds_anything(const struct node *n, const struct session *s)
 	}
 	return (node_members(n)->n > 1 ||
 		       state_n_clients(n->state) > 0) && /* else no other node can get the lock */
-	       (c != NULL || kept_holders_any(n));
+	       (c != NULL || locks_held_unlogged(n));
 }
 
 void lease_close(struct node *n)
@@ -541,7 +606,7 @@ void lease_close(struct node *n)
 		lose(n, "clean-shutdown");
 	}
 	l->state = LEASE_CLOSED;
-	if (s == NULL || !warn_holders(n)) {
+	if (s == NULL || !warn_holders(n) || caches_have_old_pages(n)) {
 		return; /* the next tick of the shutdown tries again */
 	}
 	end.session = s->id;
@@ -552,5 +617,6 @@ void lease_close(struct node *n)
 
 void lease_fini(struct node *n)
 {
-	orphans_clear(&n->lease);
+	orphans_clear(&n->lease.own->orphans);
+	orphans_clear(&n->lease.own->unlogged);
 }

@@ -564,13 +564,11 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	n->own = xcalloc(1, sizeof *n->own);
 	n->own->member_serial = node_draw(n);
 	n->lease.own = &n->own->lease;
-	n->lease.own->resume = start->resume;
-	n->lease.own->no_orphans = start->rebooted;
 	n->lease.lost_ms = now_ms;
 	n->lease.heard_ms = now_ms;
 	submit_init(n);
 	store_init(n);
-	locks_init(n, start);
+	locks_init(n);
 	queues_init(n);
 	caches_init(n);
 	clients_init(n);
@@ -578,8 +576,8 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	reach_init(n);
 	past_init(n);
 	wire_up(n);
-	rc = takeover_init(n, start);
-	if (rc == 0 && start->snapshot) {
+	takeover_init(n, &start->predecessor);
+	if (start->snapshot) {
 		rc = node_load_snapshot(n, &n->state);
 	} else {
 		n->state = state_new(&n->o.limits, &n->own->hooks);
@@ -663,7 +661,7 @@ static void end_session(struct node *n)
 void node_shutdown(struct node *n, uint32_t max_ms)
 {
 	n->stopping = true;
-	n->env->keep_lost(n->env->ctx, true);
+	node_set_lost(n, true);
 	n->own->stop_ms = n->now_ms + max_ms;
 	takeover_shutdown(n);
 	locks_shutdown(n);

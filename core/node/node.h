@@ -99,12 +99,7 @@ void node_change_member(struct node *n, enum raft_change change, uint64_t id, co
  * env->stopped, after `max_ms` at the latest. */
 void node_shutdown(struct node *n, uint32_t max_ms);
 
-/* now_ms at which the guard (fs/guard/) signals the holders of this node's locks, if the node has
- * not gone on by then; 0: no lease. */
-uint64_t node_guard_ms(const struct node *n);
-
-/* --- another process takes over (core/node/takeover.c) ------------------------------------------
- */
+/* --- a successor takes over (drain.c, takeover.c) -------------------------------------------- */
 
 /* Prepare for a new process, and go on serving: give back what only this process knows. `on` false:
  * no process takes over after all. */
@@ -112,9 +107,6 @@ void node_drain(struct node *n, bool on);
 /* Why a new process cannot take over at this moment: a text for people, or NULL. `stopped`: the
  * front-ends make no more requests, and will repeat unanswered ones to the next process. */
 const char *node_drain_obstacle(struct node *n, bool stopped);
-/* Replace `out` by what the next process needs: see struct node_start. Call this only if there is
- * no obstacle. */
-void node_save(const struct node *n, struct wire_buf *out);
 /* Is it not decided yet whether this process takes over the session of the former one? */
 bool node_is_taking_over(const struct node *n);
 /* All front-ends have taken what the former process had: the rest is given up. */

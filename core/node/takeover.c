@@ -1,252 +1,266 @@
 /*
- * takeover.c - a running process hands the node over to a new one, which takes over the session
- * with all that it holds.
+ * takeover.c - this process takes over the session of its predecessor, with all that it holds: see
+ * docs/takeover.md.
  *
- *   old process
- *     serves
- *       -- prepare --> gives back what only it knows
- *       -- front-ends stop --> the rest is decided --> written; or given up: serves on
- *   new process
- *     reads that
- *       -- caught up --> SessionOpen{takeover} -- applied --> serves
- *       -- the lease runs out, or the session has ended --> its holders are told
+ *   reads the journal -- caught up --> SessionOpen{takeover} -- applied --> serves
+ *                     -- the lease runs out, or the session has ended --> signals the holders
  *
- * The log has the session's claims, and the order of its waits. The old process adds what the log
- * does not know and the new one needs: which requests wait for which claim, which messages are in
- * hand, and the end of the lease. The new process relies on that lease, because the leader's timer
- * of the session runs on, whichever process the node has. Until the open is applied, the lease can
- * only run out: the new process then tells the holders, as the old one would have.
+ * The log has the session's claims and the order of its waits, and the journal has the rest. This
+ * process relies on the predecessor's lease, because the leader's timer of the session runs on,
+ * whichever process the node has. Until the open is applied, that lease can only run out.
  *
- * If the old process was killed, left.c makes the same message (SavedNode) from its records. The
- * open then also has what the log may lack: holders of delegated locks, and releases.
+ * The open keeps the session's claims, and the numbers of its commands go on. So a claim is still
+ * known by the number of its acquire.
  *
- * An open that takes over the session does not drop its claims, and the numbers of its commands go
- * on. So a claim is still known by the number of its acquire.
+ * A record stays in the journal until it has had its effect, for this process may be killed, too.
  */
-#include <errno.h>
-
 #include "core/cache/caches.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
+#include "core/plant.h"
 #include "core/queues/queues.h"
 #include "core/reports/news.h"
 
-/* --- the old process -------------------------------------------------------------------------- */
+/* Limit of the returns and releases together: one command carries them all, and needs room for its
+ * other fields. Only a speed test has more under way. */
+#define OPEN_BYTES_MAX (RAFT_ENTRY_BYTES_MAX - RAFT_ENTRY_BYTES_MAX / 4)
 
-void node_drain(struct node *n, bool on)
+/* --- the predecessor's records ---------------------------------------------------------------- */
+
+static const ProtobufCMessageDescriptor *const messages[] = {
+	[JOURNAL_RETURN - JOURNAL_CORE_KINDS] = &wire__lock_return__descriptor,
+	[JOURNAL_POP - JOURNAL_CORE_KINDS] = &wire__saved_pop__descriptor,
+	[JOURNAL_RELEASE - JOURNAL_CORE_KINDS] = &wire__command__descriptor,
+	[JOURNAL_LOSS - JOURNAL_CORE_KINDS] = &wire__saved_loss__descriptor,
+	[JOURNAL_CREATE - JOURNAL_CORE_KINDS] = &wire__saved_create__descriptor,
+	[JOURNAL_NAME - JOURNAL_CORE_KINDS] = &wire__saved_name__descriptor,
+	[JOURNAL_HANDOFF - JOURNAL_CORE_KINDS] = &wire__lock_next__descriptor,
+};
+
+static struct inherited *inherited(const struct node *n, uint32_t kind)
 {
-	n->draining = on;
-	n->own->takeover.hurried = 0;
-	drain_tick(n);
+	return &n->own->takeover.records[kind - JOURNAL_CORE_KINDS];
 }
 
-void drain_tick(struct node *n)
+/* False: the record is damaged. */
+static bool inherit(struct node *n, const struct journal_record *r)
 {
-	if (!n->draining) {
+	struct inherited *of = inherited(n, r->kind);
+	void *w = protobuf_c_message_unpack(
+		messages[r->kind - JOURNAL_CORE_KINDS], NULL, r->len, r->bytes);
+
+	if (w == NULL) {
+		node_unsave(n, r->kind, r->id);
+		return false;
+	}
+	of->ids = xrealloc(of->ids, (of->n + 1) * sizeof *of->ids);
+	of->messages = xrealloc(of->messages, (of->n + 1) * sizeof *of->messages);
+	of->ids[of->n] = r->id;
+	of->messages[of->n++] = w;
+	return true;
+}
+
+static void inherited_fini(struct inherited *of)
+{
+	for (size_t i = 0; i < of->n; i++) {
+		protobuf_c_message_free_unpacked(of->messages[i], NULL);
+	}
+	free(TAKE(of->ids));
+	free(TAKE(of->messages));
+	of->n = 0;
+}
+
+static void discard(struct node *n, uint32_t kind)
+{
+	struct inherited *of = inherited(n, kind);
+
+	for (size_t i = 0; i < of->n; i++) {
+		node_unsave(n, kind, of->ids[i]);
+	}
+	inherited_fini(of);
+}
+
+/* All but the records that also count for a session that is resumed without a takeover. */
+static void discard_open_files(struct node *n)
+{
+	for (uint32_t kind = JOURNAL_CORE_KINDS; kind < JOURNAL_KINDS_END; kind++) {
+		if (kind != JOURNAL_CREATE && kind != JOURNAL_NAME) {
+			discard(n, kind);
+		}
+	}
+}
+
+/* `session`: the live one; 0: the predecessor's is lost. */
+static void check_names(struct node *n, uint64_t session)
+{
+	const struct inherited *names = inherited(n, JOURNAL_NAME);
+
+	for (size_t i = 0; i < names->n && !NODE_PLANTED(PLANT_BREAK_WHILE_DOWN); i++) {
+		names_check_inherited(n, session, names->ids[i], names->messages[i]);
+	}
+	discard(n, JOURNAL_NAME);
+}
+
+void takeover_init(struct node *n, const struct predecessor *p)
+{
+	struct takeover *t = &n->own->takeover;
+	size_t bytes = 0;
+
+	for (const struct journal_record *r = p->records; r != p->records + p->n_records; r++) {
+		t->unusable = !inherit(n, r) || t->unusable;
+		bytes += r->kind == JOURNAL_RETURN || r->kind == JOURNAL_RELEASE ? r->len : 0;
+	}
+	t->unusable = t->unusable || bytes > OPEN_BYTES_MAX;
+	lease_inherit(n, p);
+	if (!p->takeover) {
+		discard_open_files(n);
 		return;
 	}
-	locks_drain(n);
-	caches_drain(n);
-	node_leave_leadership(n);
+	n->taking_over = t->undecided = true;
+	t->from = p->lease;
+	t->crashed = p->drained == 0;
+	news_goes_on(n, p->drained);
+	if (t->crashed && !NODE_PLANTED(PLANT_INHERITED_PAGES_STAY)) {
+		caches_inherit_pages(n);
+	}
 }
 
-/* Some commands wait for an urgent one, for up to a tick of the leader: submit one. */
-static void hurry(struct node *n)
+void takeover_fini(struct node *n)
 {
-	Wire__QueueAck nothing = WIRE__QUEUE_ACK__INIT;
-
-	if (!submit_is_under_way(n, n->own->takeover.hurried)) {
-		n->own->takeover.hurried =
-			submit_command(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, &nothing), NULL);
+	for (uint32_t kind = JOURNAL_CORE_KINDS; kind < JOURNAL_KINDS_END; kind++) {
+		inherited_fini(inherited(n, kind));
 	}
 }
 
-const char *node_drain_obstacle(struct node *n, bool stopped)
-{
-	const char *text;
-
-	if (n->lease.state != LEASE_LIVE || n->stopping) {
-		return "this node has no session now";
-	}
-	if (n->lease.end_ms < n->now_ms + n->o.ttl_ms * 2 / 3) { /* the new process needs time */
-		return "the cluster does not answer";
-	}
-	if (members_lacking(n, WIRE_FORMAT_TAKEOVER) != 0) {
-		return "a member of the cluster runs an older release, which cannot take part in "
-		       "it";
-	}
-	if (node_leads_others(n)) {
-		return "no other node takes over the leadership";
-	}
-	text = locks_drain_obstacle(n, stopped);
-	text = text != NULL ? text : queues_drain_obstacle(n, stopped);
-	text = text != NULL ? text : caches_drain_obstacle(n, stopped);
-	if (stopped && (n->commands.sent != NULL || n->commands.decided != NULL ||
-			       submit_is_under_way(n, UINT64_MAX))) {
-		hurry(n);
-		return "the cluster does not answer";
-	}
-	return text;
-}
-
-void node_save(const struct node *n, struct wire_buf *out)
-{
-	Wire__SavedNode w = WIRE__SAVED_NODE__INIT;
-	size_t len;
-
-	w.session = n->lease.session;
-	w.incarnation = n->lease.incarnation;
-	w.lease_end_ms = n->lease.end_ms;
-	w.index = state_index(n->state);
-	queues_relay_write(n, &w);
-	caches_relay_write(n, &w);
-	len = wire__saved_node__get_packed_size(&w);
-	out->len = 0;
-	(void)wire__saved_node__pack(&w, wire_buf_reserve(out, len)); /* returns `len` */
-	out->len = len;
-	queues_relay_written(&w);
-	caches_relay_written(&w);
-}
-
-/* --- the new process -------------------------------------------------------------------------- */
-
-int takeover_init(struct node *n, const struct node_start *start)
-{
-	if (start->relay_len == 0) {
-		return 0;
-	}
-	n->own->takeover.from = wire__saved_node__unpack(NULL, start->relay_len, start->relay);
-	if (n->own->takeover.from == NULL) {
-		return -EBADMSG;
-	}
-	n->taking_over = true;
-	news_goes_on(n, n->own->takeover.from->index);
-	/* The holders are not orphans: their descriptors live on. */
-	n->lease.own->no_orphans = true;
-	caches_inherit_pages(n, n->own->takeover.from);
-	return 0;
-}
+/* --- the decision ----------------------------------------------------------------------------- */
 
 bool node_is_taking_over(const struct node *n)
 {
 	return n->taking_over;
 }
 
-static void end(struct node *n, const char *how)
+static void decided(struct node *n, const char *how)
 {
+	struct inherited *losses = inherited(n, JOURNAL_LOSS);
+
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.relay", "session=%" PRIu64 " how=%s",
-		n->own->takeover.from->session, how);
-	kept_holders_forget(n); /* they have kept their locks, or the front-end tells them */
-	wire__saved_node__free_unpacked(TAKE(n->own->takeover.from), NULL);
+		n->own->takeover.from.session, how);
+	n->own->takeover.undecided = false;
+	for (size_t i = 0; i < losses->n; i++) {
+		caches_inherit_loss(n, losses->messages[i]);
+	}
+	inherited_fini(losses);
+	discard_open_files(n);
 }
 
+/* The parts save anew what they take over. */
 static void succeed(struct node *n)
 {
-	const Wire__SavedNode *from = n->own->takeover.from;
+	struct inherited *pops = inherited(n, JOURNAL_POP);
+	struct inherited *handoffs = inherited(n, JOURNAL_HANDOFF);
 
-	n->lease.end_ms = MAX(n->lease.end_ms, from->lease_end_ms);
-	queues_inherit_pops(n, from);
-	caches_inherit_losses(n, from);
-	end(n, "taken-over");
+	n->lease.end_ms = MAX(n->lease.end_ms, n->own->takeover.from.end_ms);
+	if (NODE_PLANTED(PLANT_TAKEOVER_RENEWS_LEASE)) {
+		n->lease.end_ms = n->now_ms + n->o.ttl_ms * 2;
+	}
+	queues_inherit_pops(n, (Wire__SavedPop **)pops->messages, pops->n);
+	inherited_fini(pops);
+	for (size_t i = 0; i < handoffs->n; i++) {
+		handoff_inherit(n, handoffs->ids[i], handoffs->messages[i]);
+	}
+	inherited_fini(handoffs);
+	decided(n, "taken-over");
 	lease_live(n);
 }
 
-/* The holders are told that they have lost their locks. An open that is under way must not bring
- * the session back: the log may have it already, but this process does not know its nonce any
- * more, and replaces it by a session that has nothing. `resumes`: the next open takes up the
- * session as after a crash without notes: locks by name, and those of HTTP clients, stay. */
+/* Signals the holders. `resumes`: the next open resumes the session as if the mount had died, so
+ * locks by name and those of HTTP clients stay. */
 static void fail(struct node *n, const char *why, bool resumes)
 {
-	uint64_t session = n->own->takeover.from->session;
-
-	if (n->lease.state == LEASE_OPENING) {
-		n->lease.state = LEASE_NONE;
-	}
-	n->lease.own->nonce = 0;
-	n->lease.own->resume = resumes;
-	n->lease.lost_ms = n->now_ms;
-	lease_warns_holders(n);
-	n->env->keep_lost(n->env->ctx, !resumes);
-	caches_inherit_losses(n, n->own->takeover.from);
-	end(n, why);
-	if (!resumes) {
-		names_session_lost(n, session);
-	}
+	lease_disown(n, resumes);
+	decided(n, why);
 	if (n->listener.session_lost != NULL) {
 		n->listener.session_lost(n->listener.ctx);
+	}
+	if (!resumes) {
+		names_session_lost(n, n->own->takeover.from.session);
+		check_names(n, 0); /* this process may not have applied them yet */
 	}
 }
 
 bool takeover_may_open(struct node *n)
 {
-	const Wire__SavedNode *from = n->own->takeover.from;
+	const struct takeover *t = &n->own->takeover;
 
-	if (from == NULL) {
+	if (!t->undecided) {
 		return true;
 	}
-	if (n->lease.own->log_end < from->session) {
+	if (n->lease.own->log_end < t->from.session) {
 		fail(n, "other-directory", false); /* at the same path */
-		return false;
-	}
-	if (n->env->is_lost(n->env->ctx)) {
+	} else if (node_is_lost(n)) {
 		fail(n, "holders-were-told", false); /* by the guard */
-		return false;
-	}
-	/* A process that was killed could not ask that before. */
-	if (from->crashed && members_lacking(n, WIRE_FORMAT_TAKEOVER) != 0) {
+	} else if (members_lacking(n, WIRE_FORMAT_TAKEOVER) != 0) {
 		fail(n, "older-member", true);
-		return false;
+	} else if (t->unusable) {
+		fail(n, "journal-unusable", true);
 	}
-	return true;
+	return t->undecided;
 }
 
 void takeover_to_wire(const struct node *n, Wire__SessionOpen *open)
 {
-	const Wire__SavedNode *from = n->own->takeover.from;
-
-	if (from != NULL) {
+	open->unacknowledged = inherited(n, JOURNAL_CREATE)->ids;
+	open->n_unacknowledged = inherited(n, JOURNAL_CREATE)->n;
+	if (n->own->takeover.undecided) {
 		open->takeover = true;
-		open->crashed = from->crashed;
-		open->returned = from->returned;
-		open->n_returned = from->n_returned;
-		open->released = from->released;
-		open->n_released = from->n_released;
+		open->crashed = n->own->takeover.crashed;
+		open->returned = (Wire__LockReturn **)inherited(n, JOURNAL_RETURN)->messages;
+		open->n_returned = inherited(n, JOURNAL_RETURN)->n;
+		open->released = (Wire__Command **)inherited(n, JOURNAL_RELEASE)->messages;
+		open->n_released = inherited(n, JOURNAL_RELEASE)->n;
 	}
+}
+
+void takeover_session_opened(struct node *n)
+{
+	discard(n, JOURNAL_CREATE);
+}
+
+void takeover_session_live(struct node *n)
+{
+	check_names(n, n->lease.session);
 }
 
 void takeover_set_now(struct node *n)
 {
-	const Wire__SavedNode *from = n->own->takeover.from;
-
-	if (from != NULL && n->now_ms >= from->lease_end_ms) {
+	if (n->own->takeover.undecided && n->now_ms >= n->own->takeover.from.end_ms) {
 		fail(n, "lease-ran-out", false);
 	}
 }
 
 void takeover_shutdown(struct node *n)
 {
-	if (n->own->takeover.from != NULL) {
+	if (n->own->takeover.undecided) {
 		fail(n, "clean-shutdown", false);
 	}
 }
 
-/* The log, or a snapshot, says what became of this node's session. */
 void takeover_session_event(struct node *n)
 {
-	const Wire__SavedNode *from = n->own->takeover.from;
+	const struct takeover *t = &n->own->takeover;
 	const struct session *s = state_session_of_node(n->state, n->o.raft.id);
 
-	if (from == NULL || state_index(n->state) <= from->incarnation) {
-		return; /* this process reads what the former one had applied */
+	if (!t->undecided || state_index(n->state) <= t->from.incarnation) {
+		return; /* this process reads what the predecessor had applied */
 	}
-	if (n->lease.session == from->session) {
-		bool told = n->env->is_lost(n->env->ctx); /* succeed() clears it */
+	if (n->lease.session == t->from.session) {
+		bool signalled = node_is_lost(n); /* succeed() clears it */
 
 		succeed(n);
-		if (told) { /* by the guard, meanwhile */
+		if (signalled) { /* by the guard, meanwhile */
 			lease_lose(n, "holders-were-told");
 		}
-	} else if (s == NULL || s->id != from->session) {
+	} else if (s == NULL || s->id != t->from.session) {
 		fail(n, "ended-in-the-log", false);
 	}
 }
@@ -254,7 +268,7 @@ void takeover_session_event(struct node *n)
 /* Programs wait for the session: open it as soon as that is possible, and not at the next tick. */
 void takeover_turn(struct node *n)
 {
-	if (n->own->takeover.from != NULL && n->lease.state == LEASE_NONE) {
+	if (n->own->takeover.undecided && n->lease.state == LEASE_NONE) {
 		lease_tick(n);
 	}
 }
@@ -262,7 +276,7 @@ void takeover_turn(struct node *n)
 /* At the end of a turn, when front-ends may ask. */
 void takeover_answer(struct node *n)
 {
-	if (n->taking_over && n->own->takeover.from == NULL) {
+	if (n->taking_over && !n->own->takeover.undecided) {
 		if (n->listener.taken_over != NULL) {
 			n->listener.taken_over(n->listener.ctx);
 		}
@@ -273,9 +287,4 @@ void takeover_answer(struct node *n)
 void node_takeover_end(struct node *n)
 {
 	queues_takeover_end(n);
-}
-
-void takeover_fini(struct node *n)
-{
-	wire__saved_node__free_unpacked(n->own->takeover.from, NULL); /* accepts NULL */
 }

@@ -1,10 +1,9 @@
 /*
- * inherited_pops.c - messages in hand that a new process takes over from the former one:
- * core/node/takeover.c.
+ * inherited_pops.c - messages in flight that a successor takes over: core/node/takeover.c.
  *
- * The new process lists them to their owners, as at the begin of any view, by the numbers of the
- * former one. What the owners gave that process and is not listed goes back, uncounted. Readers
- * that wait ask again.
+ * The successor lists them to their owners, as at the begin of any view, by the numbers of the
+ * predecessor. Messages that the owners gave to that process and that are not listed go back,
+ * uncounted. Readers that wait ask again.
  */
 #include <utlist.h>
 
@@ -71,43 +70,16 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	}
 }
 
-void queues_relay_write(const struct node *n, Wire__SavedNode *w)
-{
-	struct pop_wire *pops = xcalloc(n->queues->n_pops, sizeof *pops);
-	const struct core_pop *p;
-
-	w->last_pop = n->queues->last_pop;
-	w->pops = xcalloc(n->queues->n_pops + 1, sizeof(*w->pops));
-	w->pops[0] = (Wire__SavedPop *)pops; /* for queues_relay_written() */
-	DL_FOREACH (n->queues->pops, p) {
-		if (is_in_hand(p)) {
-			queue_pop_to_wire(p, &pops[w->n_pops]);
-			w->pops[w->n_pops] = &pops[w->n_pops].pop;
-			w->n_pops++;
-		}
-	}
-}
-
-void queues_relay_written(Wire__SavedNode *w)
-{
-	free(w->pops[0]);
-	free(w->pops);
-}
-
 /* --- the new process -------------------------------------------------------------------------- */
 
-void queues_inherit_pops(struct node *n, const Wire__SavedNode *w)
+void queues_inherit_pops(struct node *n, Wire__SavedPop *const *pops, size_t count)
 {
-	/* A process that was killed has not said which numbers it has used: fewer than 2^28, which
-	 * leaves room for 2^36 entries of the log. */
-	uint64_t last = w->crashed ? n->lease.incarnation << 28 : w->last_pop;
-
-	n->queues->last_pop = MAX(n->queues->last_pop, last);
-	for (size_t i = 0; i < w->n_pops; i++) {
-		const Wire__SavedPop *from = w->pops[i];
-
-		if (from->pop != 0 && from->pop <= last) {
-			pop_take_over(n, from);
+	/* Each predecessor has used fewer than 2^28 numbers, which leaves room for 2^36 entries of
+	 * the log. */
+	n->queues->last_pop = MAX(n->queues->last_pop, n->lease.incarnation << 28);
+	for (size_t i = 0; i < count; i++) {
+		if (pops[i]->pop != 0 && pops[i]->pop <= n->queues->last_pop) {
+			pop_take_over(n, pops[i]);
 		}
 	}
 }
@@ -121,7 +93,8 @@ struct core_pop *core_pop_inherited(struct core *c, uint64_t id, uint32_t attemp
 	DL_FOREACH (node_of_core(c)->queues->pops, p) {
 		if (p->orphan && p->id == id && (attempt == 0 || p->attempt == attempt)) {
 			p->orphan = false;
-			core_pop_keep(c, p); /* a reader has it: a note may be older than that */
+			core_pop_keep(
+				c, p); /* a reader has it: its record may be older than that */
 			return p;
 		}
 	}
@@ -140,7 +113,7 @@ void core_pops_leased(struct core *c, core_leased_pop_fn *fn, void *arg)
 	}
 }
 
-/* The former process was killed before a reader had seen these. The newest goes first, so that none
+/* No reader had seen these when the predecessor ended. The newest goes first, so that none
  * is given before an older one. */
 void core_pops_return_rest(struct core *c)
 {

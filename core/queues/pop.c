@@ -83,19 +83,15 @@ static void detach(struct node *n, struct core_pop *p)
 static void keep(struct node *n, const struct core_pop *p)
 {
 	struct pop_wire w;
-	uint8_t *packed;
 
 	queue_pop_to_wire(p, &w);
-	packed = xmalloc(wire__saved_pop__get_packed_size(&w.pop));
-	n->env->journal_put(
-		n->env->ctx, JOURNAL_POP, p->number, packed, wire__saved_pop__pack(&w.pop, packed));
-	free(packed);
+	node_save(n, JOURNAL_POP, p->number, &w.pop.base);
 }
 
 static void unkeep(struct node *n, const struct core_pop *p)
 {
 	if (p->state >= POP_HELD && p->number != 0) {
-		n->env->journal_put(n->env->ctx, JOURNAL_POP, p->number, NULL, 0);
+		node_unsave(n, JOURNAL_POP, p->number);
 	}
 }
 

@@ -37,9 +37,7 @@ void queues_check(const struct node *n);
 
 /* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
 const char *queues_drain_obstacle(const struct node *n, bool stopped);
-void queues_relay_write(const struct node *n, Wire__SavedNode *w);
-void queues_relay_written(Wire__SavedNode *w);
-void queues_inherit_pops(struct node *n, const Wire__SavedNode *w);
+void queues_inherit_pops(struct node *n, Wire__SavedPop *const *pops, size_t count);
 void queues_takeover_end(struct node *n);
 
 /* The store has the bytes of a push, or `st` says why not. */

@@ -105,7 +105,7 @@ struct cached_inode {
 	enum cached_invalidation invalidation;
 	bool again;               /* repeat the invalidation that is under way */
 	bool recalled;            /* the core waits until the kernel has dropped everything */
-	bool former;              /* the kernel may keep what a killed process has told it */
+	bool inherited_pages;     /* the kernel may keep what a killed process has told it */
 	struct due poll;          /* CACHED_READERS_FINISH */
 	uint64_t recalled_ms;     /* uv_now() */
 	struct cached_op *parked; /* utlist (park_prev, park_next): wait for the invalidation */
@@ -160,7 +160,7 @@ struct cached_state {
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the former process, by number */
 	size_t n_inherited;
-	size_t n_former; /* inodes with `former` */
+	size_t n_inherited_pages; /* inodes with `inherited_pages` */
 };
 
 static inline struct cached_inode *cached_inode_of(struct inode *inode)
@@ -223,8 +223,7 @@ void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode);
 
 /* --- takeover/saved_values.c: as in struct inode_ops ----------------------------------------- */
 
-void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out);
+void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 
 /* --- inode.c -------------------------------------------------------------------------------- */
 

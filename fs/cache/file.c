@@ -10,7 +10,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/record.h"

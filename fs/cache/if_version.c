@@ -37,9 +37,7 @@ static enum relation relation_of(const struct cached_handle *h, uint32_t tid)
 
 static void note_handle(struct fs *fs, struct cached_handle *h)
 {
-	if (fs->o.journal != NULL) {
-		cached_save(fs, &h->inode->inode, h, 0, fs->notes);
-	}
+	cached_save(fs, &h->inode->inode, h, 0);
 }
 
 /*

@@ -5,7 +5,7 @@
 
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 
 /* With a store: the bytes of a removed value up to this size are fetched for a program that has
  * looked its name up, and may be about to open it. For larger ones the kernel repeats the open. */
@@ -100,7 +100,7 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 
 	if (c != NULL && cached_is_replaced(c, info)) {
 		f->current = NULL;
-		save_inode(fs, &TAKE(c)->inode);
+		save_object(fs, TAKE(c)->inode.id, 0, 0);
 	}
 	if (c == NULL) {
 		c = cached_inode_new(fs, info->file,

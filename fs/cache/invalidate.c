@@ -60,9 +60,9 @@ static void end_recall(struct fs *fs, struct cached_inode *c)
 		callers_clear(&c->callers);
 	}
 	core_cache_dropped(fs->o.core, &c->keep);
-	if (c->former) {
-		c->former = false;
-		if (--fs->cached_state->n_former == 0) {
+	if (c->inherited_pages) {
+		c->inherited_pages = false;
+		if (--fs->cached_state->n_inherited_pages == 0) {
 			core_cache_emptied(fs->o.core);
 		}
 	}

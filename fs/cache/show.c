@@ -17,7 +17,7 @@
 #include "coordfs/clock.h"
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/proc/syscall.h"
 
 #define BLOCK_BYTES (1 << 17) /* st_blksize, which programs use as their buffer size; arbitrary */
@@ -45,7 +45,7 @@ static void may_reach(struct cached_inode *c, uint64_t size)
 {
 	if (size > c->most_size) {
 		c->most_size = size;
-		save_inode(c->fs, &c->inode);
+		save_object(c->fs, c->inode.id, 0, 0);
 	}
 }
 

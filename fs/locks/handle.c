@@ -7,7 +7,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"
 #include "fs/locks/op.h"
@@ -96,9 +96,7 @@ void lock_handle_holds(struct fs *fs, struct lock_handle *h, enum core_lock_mode
 
 void lock_handle_save(struct fs *fs, struct lock_handle *h)
 {
-	if (fs->o.journal != NULL) {
-		lock_save(fs, &h->inode->inode, h, 0, fs->notes);
-	}
+	lock_save(fs, &h->inode->inode, h, 0);
 }
 
 /* The opener of a held lock closes a descriptor, but another process still has one, and has

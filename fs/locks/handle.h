@@ -32,10 +32,10 @@ struct lock_handle {
 	struct record_use *uses;        /* by owners of ranges that locked through it */
 	struct fuse_pollhandle *poller; /* owned; notified of loss and contention; or NULL */
 	enum core_lock_mode held;
-	bool inherited;      /* its opener closed a descriptor while it held a lock */
-	bool by_other;       /* another process than the opener asked for the held lock */
-	bool known;          /* the core may know of a lock or a request of it */
-	uint32_t guard_slot; /* of the flock, in guard/table.h; 0: none */
+	bool inherited;       /* its opener closed a descriptor while it held a lock */
+	bool by_other;        /* another process than the opener asked for the held lock */
+	bool known;           /* the core may know of a lock or a request of it */
+	uint32_t holder_slot; /* of the flock, in takeover/holders.h; 0: none */
 	bool lost;
 	bool abandoned;     /* no RELEASE will come: close it when its operations have ended */
 	uint64_t value_ino; /* st_ino of the value that it locks; 0: none */
@@ -79,7 +79,7 @@ void lock_handle_close(struct fs *fs, struct lock_handle *h);
  * list. */
 void lock_handle_holds(struct fs *fs, struct lock_handle *h, enum core_lock_mode mode);
 
-/* Call this after a change that no answer to the kernel tells: see fs/takeover/requests.h. */
+/* Call this after a change that no answer to the kernel tells: see fs/takeover/saved.h. */
 void lock_handle_save(struct fs *fs, struct lock_handle *h);
 
 /* Thread `tid` closes a descriptor of the handle, or ends with one. */

@@ -10,7 +10,7 @@
 
 #include "coordfs/lock_name.h"
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 
 /* Limits the search for a user's own lock to some microseconds; arbitrary. */
 #define HOLDERS_LOOKED_AT 1000

@@ -88,8 +88,7 @@ uint64_t lock_st_ino(struct core_name name, const struct core_lock_info *info);
 void lock_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);
 void lock_forget(struct fs *fs, struct inode *inode, uint64_t nlookup);
 /* In takeover/saved_locks.c. */
-void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out);
+void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 struct record_owner;
 void lock_save_owner(struct fs *fs, const struct record_owner *o);
 /* Does the owner hold the lock, or ranges of it, as far as this node knows? */

@@ -22,7 +22,7 @@ void locks_lost_soon(struct fs *fs)
 {
 	struct lock_state *s = fs->lock_state;
 
-	if (s->lost != NULL || s->losses.told != NULL || s->losses.descendants.n_lost > 0) {
+	if (s->lost != NULL || signaller_is_busy(&s->losses.signaller)) {
 		(void)uv_async_send(&s->lost_wake); /* fails only for a handle of another kind */
 	}
 }
@@ -45,12 +45,12 @@ static void on_session_lost(void *ctx)
 
 static void on_name_held(void *ctx, uint64_t token, const struct core_task *task)
 {
-	guard_table_name_hold(((struct fs *)ctx)->o.guard, token, task);
+	holders_set_name(((struct fs *)ctx)->o.holders, token, task);
 }
 
 static void on_name_free(void *ctx, uint64_t token)
 {
-	guard_table_name_free(((struct fs *)ctx)->o.guard, token);
+	holders_remove_name(((struct fs *)ctx)->o.holders, token);
 }
 
 static void on_orphan(void *ctx, const struct core_task *task, const struct core_task *opener)
@@ -94,7 +94,7 @@ static void on_broken(void *ctx, struct core_name name, struct core_owner owner)
 /* All holders were signalled. */
 static void losses_end(struct fs *fs)
 {
-	size_t n_signals = lost_signal_end(fs);
+	size_t n_signals = signaller_end(&fs->lock_state->losses.signaller);
 	size_t n_locks = fs->lock_state->losses.n_locks;
 
 	if (MAX(n_locks, n_signals) > LOSSES_NAMED_MAX) {
@@ -191,6 +191,7 @@ void fs_locks_open(struct fs *fs, struct core_listener *l)
 	(void)uv_async_init(
 		fs->loop, &s->lost_wake, on_lost_wake); /* fails only for a loop's first handle */
 	fs_add_handle(fs, (uv_handle_t *)&s->lost_wake);
+	s->losses.signaller.signo = fs->o.lost_signal;
 	fs->lock_state = s;
 	l->session_lost = on_session_lost;
 	l->orphan = on_orphan;

@@ -18,7 +18,7 @@
 
 #include "fs/rooms.h"
 #include "fs/locks/inode.h"
-#include "fs/proc/descendants.h"
+#include "fs/takeover/signaller.h"
 
 /* The log names only so many locks that are lost together, as no holder is signalled while it is
  * written. Arbitrary. */
@@ -27,10 +27,9 @@
 /* Thousands of locks may be lost at once, and their holders must be signalled before other nodes
  * are granted them. */
 struct losses {
-	size_t n_locks;                 /* since lost_wake was last called */
-	struct lost_told *told;         /* uthash; processes that were signalled */
-	struct descendants descendants; /* to be signalled in later turns */
-	uint64_t learned_ms; /* `told_ms` of the guard, when its signals were last taken over */
+	size_t n_locks; /* since lost_wake was last called */
+	struct signaller signaller;
+	uint64_t learned_ms; /* `signalled_ms` of the guard whose signals were skipped last */
 };
 
 struct lock_state {

@@ -4,93 +4,59 @@
 #include "fs/locks/lost_signal.h"
 
 #include <inttypes.h>
-#include <uthash.h>
 
 #include "coordfs/util.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
-#include "fs/proc/proc.h"
-#include "fs/proc/task.h"
 
 /* For finding descendants in one turn of the loop. One takes a fraction of a millisecond, more on a
  * busy machine. Arbitrary. */
-#define HEIRS_NS (30 * UINT64_C(1000000))
+#define DESCENDANTS_NS (30 * UINT64_C(1000000))
 
-/* A process that has been signalled. Its pid is not used again before lost_signal_end(), but a
- * holder that ended earlier may have had the same. */
-struct lost_told {
-	uint32_t pid;
-	uint64_t start; /* as in struct core_task; 0: unknown */
-	UT_hash_handle hh;
-};
-
-static void note_told(struct losses *losses, uint32_t pid, uint64_t start)
+/* If this process hung when the lease ended, or did not run, the guard has signalled the holders.
+ */
+static void learn_from_guard(struct losses *losses, struct journal *j)
 {
-	struct lost_told *t = xcalloc(1, sizeof(*t));
+	const struct journal_head *head = journal_head(j);
+	uint64_t at_ms = __atomic_load_n(&head->signalled_ms, __ATOMIC_ACQUIRE);
 
-	t->pid = pid;
-	t->start = start;
-	HASH_ADD(hh, losses->told, pid, sizeof(t->pid), t);
-}
-
-static const struct lost_told *told_find(const struct losses *losses, uint32_t pid)
-{
-	const struct lost_told *t;
-
-	HASH_FIND(hh, losses->told, &pid, sizeof(pid), t);
-	return t;
-}
-
-/* If this process hung when the lease ended, the guard has signalled the holders. */
-static void learn_from_guard(struct losses *losses, const struct guard_shared *s)
-{
-	uint64_t told_ms = __atomic_load_n(&s->told_ms, __ATOMIC_ACQUIRE);
-
-	if (told_ms != s->due_ms || told_ms == losses->learned_ms) {
+	if (at_ms != head->lease.guard_ms || at_ms == losses->learned_ms) {
 		return;
 	}
-	losses->learned_ms = told_ms;
-	for (uint32_t i = 0; i < s->n_slots; i++) {
-		const struct guard_slot *slot = &s->slots[i];
+	losses->learned_ms = at_ms;
+	for (uint32_t i = 0; i < head->n_holders; i++) {
+		const struct journal_holder *h = &journal_holders(j)[i];
 
-		if (slot->told_ms == told_ms && told_find(losses, slot->holder.pid) == NULL) {
-			note_told(losses, slot->holder.pid, 0);
+		if (h->signalled_ms == at_ms) {
+			signaller_skip(&losses->signaller, &h->holder);
 		}
 	}
 }
 
-/* `former`: see descendants_list(). False: the process has ended, or that is unsure. */
-static bool tell(struct fs *fs, const struct core_task *task, bool former)
+/* False: the process has ended, or that is unsure. */
+static bool signal_task(struct fs *fs, const struct core_task *task, bool dead_mount)
 {
-	struct losses *losses = &fs->lock_state->losses;
-	const struct lost_told *t;
-	bool sure;
+	struct signaller *s = &fs->lock_state->losses.signaller;
+	size_t before = s->n_signals;
+	bool sent = signaller_send(s, task, dead_mount);
 
-	if (fs->o.guard != NULL) {
-		learn_from_guard(losses, guard_table_shared(fs->o.guard));
-	}
-	t = told_find(losses, task->pid);
-	if (t != NULL) {
-		return t->start == 0 || t->start == task->start;
-	}
-	descendants_list(&losses->descendants, task->pid, former);
-	if (!task_signal(task, fs->o.lost_signal, &sure)) {
-		return false;
-	}
-	note_told(losses, task->pid, task->start);
-	if (HASH_COUNT(losses->told) <= LOSSES_NAMED_MAX) {
+	if (s->n_signals > before && s->n_signals <= LOSSES_NAMED_MAX) {
 		TRACE(&fs->o.trace, TRACE_WARN, "fs.signal", "pid=%" PRIu32 " signal=%d", task->pid,
 			fs->o.lost_signal);
 	}
-	return sure;
+	return sent;
 }
 
-void lost_signal_send(
-	struct fs *fs, const struct core_task *holder, const struct core_task *opener, bool former)
+void lost_signal_send(struct fs *fs, const struct core_task *holder, const struct core_task *opener,
+	bool dead_mount)
 {
-	if (fs->o.lost_signal != 0 && !tell(fs, holder, former)) {
-		(void)tell(fs, opener, former); /* nobody is left if this fails */
+	if (fs->o.lost_signal == 0) {
+		return;
+	}
+	learn_from_guard(&fs->lock_state->losses, fs->o.journal);
+	if (!signal_task(fs, holder, dead_mount)) {
+		(void)signal_task(fs, opener, dead_mount); /* nobody is left if this fails */
 	}
 }
 
@@ -109,11 +75,11 @@ void lost_signal_prepare(struct fs *fs, struct lock_handle *h)
 	uint64_t inos[2];
 
 	if (h->held == CORE_FREE) {
-		guard_table_free(fs->o.guard, &h->guard_slot);
-	} else if (fs->o.guard != NULL) {
+		holders_remove(fs->o.holders, &h->holder_slot);
+	} else {
 		inos_of(fs, h, inos);
-		h->guard_slot =
-			guard_table_hold(fs->o.guard, h->guard_slot, &h->holder, &h->opener, inos);
+		h->holder_slot =
+			holders_set(fs->o.holders, h->holder_slot, &h->holder, &h->opener, inos);
 	}
 }
 
@@ -121,42 +87,19 @@ void lost_signal_expect(struct fs *fs, const struct lock_handle *h)
 {
 	uint64_t inos[2];
 
-	if (fs->o.lost_signal == 0) {
-		return;
-	}
-	inos_of(fs, h, inos);
-	descendants_expect(&fs->lock_state->losses.descendants, inos[0]);
-	if (inos[1] != 0) {
-		descendants_expect(&fs->lock_state->losses.descendants, inos[1]);
+	if (fs->o.lost_signal != 0) {
+		inos_of(fs, h, inos);
+		signaller_expect(&fs->lock_state->losses.signaller, inos);
 	}
 }
 
 bool lost_signal_go_on(struct fs *fs)
 {
-	struct losses *losses = &fs->lock_state->losses;
-	uint64_t end = uv_hrtime() + HEIRS_NS;
-	uint32_t pid;
+	uint64_t end = uv_hrtime() + DESCENDANTS_NS;
+	bool more;
 
 	do {
-		pid = descendants_next(&losses->descendants);
-		if (pid != 0 && told_find(losses, pid) == NULL) {
-			(void)proc_signal(pid, fs->o.lost_signal); /* it may have just ended */
-			note_told(losses, pid, 0);
-		}
-	} while (pid != 0 && uv_hrtime() < end);
-	return pid != 0;
-}
-
-size_t lost_signal_end(struct fs *fs)
-{
-	struct losses *losses = &fs->lock_state->losses;
-	size_t n = HASH_COUNT(losses->told);
-	struct lost_told *t, *next;
-
-	HASH_ITER (hh, losses->told, t, next) {
-		HASH_DEL(losses->told, t);
-		free(t);
-	}
-	descendants_fini(&losses->descendants);
-	return n;
+		more = signaller_next(&fs->lock_state->losses.signaller);
+	} while (more && uv_hrtime() < end);
+	return more;
 }

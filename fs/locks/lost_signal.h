@@ -13,21 +13,19 @@
 struct fs;
 struct lock_handle;
 
-/* Notes in the table of the guard that the handle holds a flock, or holds none. */
+/* Saves in the journal that the handle holds a flock, or holds none. */
 void lost_signal_prepare(struct fs *fs, struct lock_handle *h);
 /* Announces that the flock of `h` is about to be lost. Call this for all that are lost together
  * before the first signal is sent. */
 void lost_signal_expect(struct fs *fs, const struct lock_handle *h);
 /* Signals `holder`, which asked for the lock, or, if it has ended, `opener`, which opened the file.
- * A process gets one signal for all locks that are lost together. `former`: the lock was that of a
- * former process of this node. */
-void lost_signal_send(
-	struct fs *fs, const struct core_task *holder, const struct core_task *opener, bool former);
+ * A process gets one signal for all locks that are lost together. `dead_mount`: the lock was taken
+ * through the mount of a predecessor. */
+void lost_signal_send(struct fs *fs, const struct core_task *holder, const struct core_task *opener,
+	bool dead_mount);
 /* Signals descendants, as many as a turn of the loop has time for. True: call it again, in another
  * turn.
  */
 bool lost_signal_go_on(struct fs *fs);
-/* Forgets which processes were signalled: the next loss is signalled anew. Returns how many. */
-size_t lost_signal_end(struct fs *fs);
 
 #endif

@@ -23,6 +23,7 @@
 #include "fs/locks/lost_signal.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
+#include "fs/takeover/journal.h"
 
 enum name_op_kind {
 	NAME_TAKE,
@@ -78,6 +79,13 @@ static void give_back(struct name_op *op)
 	(void)core_name_drop(op->fs->o.core, name_of(op), undone, NULL); /* nobody waits for it */
 }
 
+/* The lock stays after a crash exactly if its maker gets the answer that follows. */
+static void acknowledge(struct name_op *op)
+{
+	journal_begin(op->fs->o.journal);
+	core_name_acknowledge(op->fs->o.core, op->core_op);
+}
+
 static void answer_open(struct name_op *op, uint64_t token)
 {
 	struct fs *fs = op->fs;
@@ -89,6 +97,7 @@ static void answer_open(struct name_op *op, uint64_t token)
 	op->fi.fh = h->id;
 	op->fi.direct_io = 1;
 	lock_inode_entry(fs, l, &entry);
+	acknowledge(op);
 	if (fuse_reply_create(op->req, &entry, &op->fi) != 0) {
 		lock_handle_close(fs, h); /* neither RELEASE nor FORGET will come */
 		lock_inode_forget(fs, l, 1);
@@ -102,6 +111,7 @@ static void answer_entry(struct name_op *op, enum lock_face face)
 	struct fuse_entry_param entry;
 
 	lock_inode_entry(op->fs, l, &entry);
+	acknowledge(op);
 	if (fuse_reply_entry(op->req, &entry) != 0) {
 		lock_inode_forget(op->fs, l, 1);
 		give_back(op);

@@ -7,7 +7,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"
@@ -155,7 +155,7 @@ static void holds_nothing(struct fs *fs, struct record_owner *o)
 {
 	struct record_use *use, *next;
 
-	guard_table_free(fs->o.guard, &o->guard_slot);
+	holders_remove(fs->o.holders, &o->holder_slot);
 	DL_DELETE2(fs->lock_state->recording, o, hold_prev, hold_next);
 	DL_FOREACH_SAFE2 (o->uses, use, next, owner_next) {
 		use_free(use);
@@ -193,8 +193,8 @@ void record_granted(struct fs *fs, struct record_owner *o, struct lock_handle *h
 	use_note(o, h);
 	o->holder = *asker;
 	o->opener = h->opener;
-	o->guard_slot = guard_table_hold(fs->o.guard, o->guard_slot, &o->holder, &o->opener,
-		(const uint64_t[2]){0, 0}); /* no process inherits the ranges */
+	o->holder_slot = holders_set(fs->o.holders, o->holder_slot, &o->holder, &o->opener,
+		NULL); /* no process inherits the ranges */
 }
 
 int record_unlock(struct fs *fs, struct record_owner *o, struct core_range range)

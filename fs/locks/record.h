@@ -47,7 +47,7 @@ struct record_owner {
 	size_t n_ops;            /* requests under way, which keep the struct */
 	struct core_task holder; /* the process that asked last */
 	struct core_task opener;
-	uint32_t guard_slot; /* in guard/table.h; 0: none */
+	uint32_t holder_slot; /* in takeover/holders.h; 0: none */
 	struct record_owner *hold_prev,
 		*hold_next; /* on lock_state->recording, while it holds a range */
 	UT_hash_handle hh;  /* inode->record_owners, by lock_owner */

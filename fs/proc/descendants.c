@@ -38,8 +38,8 @@ struct look {
 	size_t n_looks;
 	size_t first_suspect;
 	const struct descendant *suspect;
-	bool former;
-	bool is_heir;
+	bool dead_mount;
+	bool inherits;
 };
 
 /* Makes room for one more item. */
@@ -92,7 +92,7 @@ void descendants_expect(struct descendants *h, uint64_t st_ino)
 
 struct link_look {
 	char path[64];
-	bool is_former;
+	bool is_dead;
 };
 
 /* A file of a mount that is gone has a path that begins at the root of that mount. */
@@ -103,18 +103,18 @@ static void look_link(void *arg)
 	char link[PATH_MAX];
 	ssize_t len = readlink(l->path, link, sizeof(link));
 
-	l->is_former = len > (ssize_t)strlen(dir) && memcmp(link, dir, strlen(dir)) == 0;
+	l->is_dead = len > (ssize_t)strlen(dir) && memcmp(link, dir, strlen(dir)) == 0;
 }
 
 static bool is_lost(const struct look *l, const char *fd, const struct proc_file *file)
 {
 	const struct descendants *h = l->descendants;
-	struct link_look link = {.is_former = false};
+	struct link_look link = {.is_dead = false};
 
-	if (l->former) {
+	if (l->dead_mount) {
 		(void)snprintf(
 			link.path, sizeof(link.path), "/proc/%" PRIu32 "/fd/%.16s", l->pid, fd);
-		return timed_call_copy(look_link, &link, sizeof(link)) && link.is_former;
+		return timed_call_copy(look_link, &link, sizeof(link)) && link.is_dead;
 	}
 	return bsearch(&file->ino, h->lost, h->n_lost, sizeof(file->ino), by_number) != NULL;
 }
@@ -152,10 +152,12 @@ static bool note_children(struct look *l, const char *tid)
 	return ++l->n_looks < THREADS_MAX;
 }
 
-void descendants_list(struct descendants *h, uint32_t holder, bool former)
+void descendants_list(struct descendants *h, uint32_t holder, bool dead_mount)
 {
-	struct look l = {
-		.descendants = h, .pid = holder, .former = former, .first_suspect = h->n_suspects};
+	struct look l = {.descendants = h,
+		.pid = holder,
+		.dead_mount = dead_mount,
+		.first_suspect = h->n_suspects};
 	size_t first_file = h->n_files;
 
 	if (!h->sorted && h->n_lost > 0) {
@@ -163,7 +165,7 @@ void descendants_list(struct descendants *h, uint32_t holder, bool former)
 		h->sorted = true;
 	}
 	each_number(&l, "task", note_children);
-	if (h->n_suspects > l.first_suspect && (former || h->n_lost > 0)) {
+	if (h->n_suspects > l.first_suspect && (dead_mount || h->n_lost > 0)) {
 		each_number(&l, "fdinfo", note_file);
 	}
 	if (h->n_files == first_file) {
@@ -187,10 +189,10 @@ static bool compare(struct look *l, const char *fd)
 	if (!proc_read_file(l->pid, fd, &file)) {
 		return true;
 	}
-	for (size_t i = 0; i < l->suspect->n_files && !l->is_heir; i++) {
-		l->is_heir = files[i].mount == file.mount && files[i].ino == file.ino;
+	for (size_t i = 0; i < l->suspect->n_files && !l->inherits; i++) {
+		l->inherits = files[i].mount == file.mount && files[i].ino == file.ino;
 	}
-	return !l->is_heir && ++l->n_looks < DESCRIPTORS_MAX;
+	return !l->inherits && ++l->n_looks < DESCRIPTORS_MAX;
 }
 
 uint32_t descendants_next(struct descendants *h)
@@ -200,7 +202,7 @@ uint32_t descendants_next(struct descendants *h)
 
 		l.pid = l.suspect->pid;
 		each_number(&l, "fdinfo", compare);
-		if (l.is_heir && l.pid != (uint32_t)getpid()) {
+		if (l.inherits && l.pid != (uint32_t)getpid()) {
 			return l.pid;
 		}
 	}

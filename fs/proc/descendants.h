@@ -3,8 +3,8 @@
  *
  * An open file description holds the lock, so each process that has a descriptor of it holds the
  * lock as well: flock(1) passes one to its command, shells and make(1) to all that they start.
- * Heirs are those descendants of the holder that have the lock's file open. The search waits for no
- * process, but takes descendants for descendants that have opened the file themselves.
+ * These are the descendants of the holder that have the lock's file open. The search waits for no
+ * process, but also finds descendants that have opened the file themselves.
  */
 #ifndef COORDFS_FS_DESCENDANTS_H
 #define COORDFS_FS_DESCENDANTS_H
@@ -32,11 +32,11 @@ struct descendants {
 
 /* Adds the file of a lost lock. Call this for all of them first. */
 void descendants_expect(struct descendants *h, uint64_t st_ino);
-/* Notes the descendants of a holder. Must come before the holder's signal, as nobody finds them
- * when it has ended. Takes about 0.2 ms, as each file in /proc costs 10 us. `former`: its locks
+/* Lists the descendants of a holder. Must come before the holder's signal, as nobody finds them
+ * when it has ended. Takes about 0.2 ms, as each file in /proc costs 10 us. `dead_mount`: its locks
  * were those of a mount that is gone, and not expected. */
-void descendants_list(struct descendants *h, uint32_t holder, bool former);
-/* Returns the pid of another heir, or 0: there is none. */
+void descendants_list(struct descendants *h, uint32_t holder, bool dead_mount);
+/* Returns the pid of another one that has the file open, or 0: there is none. */
 uint32_t descendants_next(struct descendants *h);
 void descendants_fini(struct descendants *h);
 

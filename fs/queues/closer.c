@@ -20,7 +20,6 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/saved.h"
 
@@ -191,7 +190,7 @@ static struct queue_verdict *verdict_new(struct queue_handle *h)
 
 /* --- a new process takes over --------------------------------------------------------------- */
 
-static void put(const struct queue_verdict *v, struct relay_out *out)
+static void put(struct fs *fs, const struct queue_verdict *v)
 {
 	Saved__QueueVerdict w = SAVED__QUEUE_VERDICT__INIT;
 	Saved__Task reader = saved_task(&v->reader);
@@ -203,15 +202,15 @@ static void put(const struct queue_verdict *v, struct relay_out *out)
 	w.closer_end = v->closer.end;
 	w.times = v->times;
 	w.attempt = v->attempt;
-	SAVE(out, QUEUE_VERDICT, queue_verdict, &w);
+	SAVE(fs, QUEUE_VERDICT, queue_verdict, w.message, &w);
 }
 
-void queue_closers_save(struct fs *fs, struct relay_out *out)
+void queue_closers_save(struct fs *fs)
 {
 	const struct queue_verdict *v;
 
 	DL_FOREACH (fs->queue_state->verdicts, v) {
-		put(v, out);
+		put(fs, v);
 	}
 }
 
@@ -295,9 +294,7 @@ void queue_closer_judge(struct queue_handle *h, struct core_pop *pop)
 	core_pop_leave(fs->o.core, pop);
 	v->at_ms = uv_now(fs->loop) + JUDGE_MS;
 	DL_APPEND(fs->queue_state->verdicts, v);
-	if (fs->o.journal != NULL) {
-		put(v, fs->notes);
-	}
+	put(fs, v);
 	judge_start(fs);
 }
 

@@ -19,7 +19,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 #include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 

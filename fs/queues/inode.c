@@ -5,7 +5,7 @@
 
 #include "coordfs/util.h"
 #include "fs/queues/queue.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/saved.h"
 
 /* st_blksize, which programs use as their buffer size. One buffer written is one commit.
  * Arbitrary. */

@@ -167,8 +167,7 @@ static inline struct queue_handle *queue_handle_of(const struct fuse_file_info *
 
 /* --- takeover/saved_queues.c: as in struct inode_ops ----------------------------------------- */
 
-void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out);
+void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 
 /* --- inode.c -------------------------------------------------------------------------------- */
 
@@ -290,8 +289,7 @@ void queue_closer_judge(struct queue_handle *h, struct core_pop *pop);
 void queue_closers_heard(struct fs *fs, uint32_t tid);
 void queue_closers_shutdown(struct fs *fs);
 /* A new process takes over the pending verdicts. */
-struct relay_out;
-void queue_closers_save(struct fs *fs, struct relay_out *out);
+void queue_closers_save(struct fs *fs);
 void queue_closers_taken_over(struct fs *fs);
 
 /* --- peek.c --------------------------------------------------------------------------------- */

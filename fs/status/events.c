@@ -321,7 +321,7 @@ static void events_release(
  * ----------------------------------------------- */
 
 /* The new process begins with the events that this one has not reported. */
-void streams_save(struct fs *fs, struct relay_out *out)
+void streams_save(struct fs *fs)
 {
 	struct stream *s;
 
@@ -336,8 +336,7 @@ void streams_save(struct fs *fs, struct relay_out *out)
 		w.first = s->base;
 		w.given = s->given;
 		w.text = saved_bytes(s->text, s->len);
-		SAVE(out, EVENT_STREAM, event_stream, &w);
-		poke(s); /* the kernel polls again, and so tells the new process */
+		SAVE(fs, EVENT_STREAM, event_stream, w.id, &w);
 	}
 }
 

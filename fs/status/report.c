@@ -17,7 +17,6 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/takeover/requests.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/saved.h"
@@ -207,31 +206,33 @@ static const struct inode_ops status_dir_ops = {
 /* --- a new process takes over: see fs/takeover/saved.h
  * ----------------------------------------------- */
 
-static void put_inode(const struct report_inode *inode, struct relay_out *out)
+static void put_inode(struct fs *fs, const struct report_inode *inode)
 {
 	Saved__ReportInode w = SAVED__REPORT_INODE__INIT;
 
 	w.id = inode->inode.id;
 	w.report = (char *)(uintptr_t)inode->of->name; /* only read */
 	w.len = inode->len;
-	SAVE(out, REPORT_INODE, report_inode, &w);
+	SAVE(fs, REPORT_INODE, report_inode, w.id, &w);
 }
 
-void report_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out)
+void report_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner)
 {
 	if (handle == NULL) {
-		put_inode(report_inode_of(inode), out);
+		put_inode(fs, report_inode_of(inode));
 	}
 }
 
-void fs_reports_save(struct fs *fs, struct relay_out *out)
+void fs_reports_save(struct fs *fs, bool drained)
 {
 	const struct report_inode *inode;
 	const struct report_text *t;
 
 	DL_FOREACH (fs->report_state->inodes, inode) {
-		put_inode(inode, out);
+		put_inode(fs, inode);
+	}
+	if (!drained) {
+		return;
 	}
 	DL_FOREACH (fs->report_state->texts, t) {
 		Saved__ReportText w = SAVED__REPORT_TEXT__INIT;
@@ -240,9 +241,9 @@ void fs_reports_save(struct fs *fs, struct relay_out *out)
 		w.report = (char *)(uintptr_t)t->of->name;
 		w.n_open = t->n_open;
 		w.text = saved_bytes(t->text, t->len);
-		SAVE(out, REPORT_TEXT, report_text, &w);
+		SAVE(fs, REPORT_TEXT, report_text, w.id, &w);
 	}
-	streams_save(fs, out);
+	streams_save(fs);
 }
 
 /* A report that this release does not have stays an empty one of another name. */

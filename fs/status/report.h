@@ -47,15 +47,13 @@ static inline struct report_inode *report_inode_of(struct inode *inode)
 
 void report_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);
 void report_forget(struct fs *fs, struct inode *inode, uint64_t nlookup);
-void report_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out);
+void report_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 /* Refuses with EACCES: reports and events are read-only. */
 void report_setattr(struct fs *fs, fuse_req_t req, struct inode *inode, struct stat *attr,
 	int to_set, struct fuse_file_info *fi);
 
 /* A new process takes over the open descriptions of events: see fs/takeover/saved.h. */
-struct relay_out;
-void streams_save(struct fs *fs, struct relay_out *out);
+void streams_save(struct fs *fs);
 
 /* Answers waiting reads and closes all open descriptions of events. */
 void streams_shutdown(struct fs *fs);

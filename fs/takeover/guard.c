@@ -1,10 +1,9 @@
 /*
- * guard.c - see guard.h.
+ * guard.c - the process of the guard: see guard.h.
  *
  * The guard must not wait for a disk or for memory when coordd does. So its pages are locked in
  * memory when they are first used, and it uses all of them at its start, in a signal to itself.
- * It writes one line, before it ends. Another thread marks the session as lost in the data
- * directory.
+ * It writes one line, before it ends.
  */
 #include "fs/takeover/guard.h"
 
@@ -22,208 +21,166 @@
 
 #include "coordfs/clock.h"
 #include "coordfs/util.h"
-#include "fs/takeover/socket.h"
-#include "fs/takeover/holders.h"
-#include "fs/proc/descendants.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"
+#include "fs/takeover/signaller.h"
+#include "fs/takeover/socket.h"
 
-#define PIDS_MAX 4194304u /* PID_MAX_LIMIT of the kernel */
 /* Limits for timed_call(). Each holder in an execve(2) may cost a thread, and the others must be
  * signalled in time. Arbitrary. */
-#define LOOK_MS 10
-#define LEFT_MAX 1024
+#define CALL_MS 10
+#define CALLS_LEFT_MAX 1024
+/* The guard polls the journal so often for what nobody announces: a new lease, or a new guard. Less
+ * than the shortest lease lasts. Arbitrary. */
+#define POLL_MS 200
 
 struct guard {
-	struct guard_shared *shared;
-	struct descendants descendants;
-	uint64_t told_ms;       /* as for guard_decide() */
-	uint64_t list_until_ms; /* clock_boot_ms() */
-	uint32_t n_losses;
-	size_t n_signals; /* of the last loss */
-	bool postponed;   /* parents are still to be signalled */
-	bool alone;       /* coordd has ended */
-	void (*lost)(void *dir);
-	const char *dir;
+	struct journal *journal;
+	uint32_t generation;
+	int coordd;   /* -1: coordd has ended */
 	int listener; /* -1: none */
-	struct guard_fds fds;
+	int mount;    /* -1: this guard stands by */
 };
 
-/* By pid: the last loss for which a process was signalled, counted from 1, and the start of that
- * process. The system gives memory only for the pids in use. */
-static uint32_t told[PIDS_MAX];
-static uint32_t told_start[PIDS_MAX];
+static struct journal_head *give_up_in; /* for on_give_up() */
 
 /* --- signals ---------------------------------------------------------------------------------- */
 
-static bool is_told(const struct guard *g, uint32_t pid)
+/* Listing the descendants of a parent takes long, and must come before its signal. So from
+ * `until_ms` on, parents are left for the next pass. */
+static void signal_pass(struct journal *j, struct signaller *s, uint64_t due_ms, uint64_t until_ms)
 {
-	return told[pid % PIDS_MAX] == g->n_losses;
-}
+	for (uint32_t i = 0; i < journal_head(j)->n_holders; i++) {
+		struct journal_holder *h = &journal_holders(j)[i];
+		const struct core_task *tasks[] = {&h->holder, &h->opener};
 
-static void note_told(const struct guard *g, uint32_t pid)
-{
-	told[pid % PIDS_MAX] = g->n_losses;
-}
+		for (size_t k = 0; k < 2 && h->held != 0 && h->signalled_ms != due_ms; k++) {
+			uint32_t pid = tasks[k]->pid;
 
-/* Its descendants take long to note. They must be noted before its signal, as nobody finds them
- * later. */
-static bool is_parent(const struct core_task *task)
-{
-	return proc_has_children(task->pid, task->pid);
-}
-
-/* False: the process has ended or cannot be signalled, or that is unsure. `last`: nothing can be
- * postponed. */
-static bool tell(struct guard *g, const struct core_task *task, bool last)
-{
-	bool sure;
-
-	if (is_told(g, task->pid)) { /* or another process, if this one has ended */
-		return told_start[task->pid % PIDS_MAX] == (uint32_t)task->start;
-	}
-	if (!last && clock_boot_ms() >= g->list_until_ms && is_parent(task)) {
-		g->postponed = true;
-		return true;
-	}
-	descendants_list(&g->descendants, task->pid, false);
-	if (!task_signal(task, g->shared->signo, &sure)) {
-		return false;
-	}
-	note_told(g, task->pid);
-	told_start[task->pid % PIDS_MAX] = (uint32_t)task->start;
-	g->n_signals++;
-	return sure;
-}
-
-static void tell_holders(struct guard *g, uint64_t due_ms, bool last)
-{
-	for (uint32_t i = 0; i < g->shared->n_slots; i++) {
-		struct guard_slot *slot = &g->shared->slots[i];
-
-		if (slot->held != 0) {
-			bool any = tell(g, &slot->holder, last) || tell(g, &slot->opener, last);
-
-			slot->told_ms = any ? due_ms : 0;
-		}
-	}
-}
-
-static void tell_heirs(struct guard *g)
-{
-	uint32_t pid;
-
-	while ((pid = descendants_next(&g->descendants)) != 0) {
-		if (!is_told(g, pid)) {
-			(void)proc_signal(pid, g->shared->signo); /* it may have just ended */
-			note_told(g, pid);
-		}
-	}
-}
-
-/* The descendants come last, as each of them takes longer than a holder. */
-static void tell_all(struct guard *g)
-{
-	struct guard_shared *s = g->shared;
-	uint64_t due_ms = s->due_ms;
-	void *dir = xstrdup(g->dir);
-
-	if (timed_call(g->lost, &dir)) {
-		free(dir);
-	} /* otherwise the disk hangs, and the call goes on */
-	for (uint32_t i = 0; i < s->n_slots; i++) {
-		for (size_t k = 0; k < ARRAY_SIZE(s->slots[i].inos); k++) {
-			if (s->slots[i].held != 0 && s->slots[i].inos[k] != 0) {
-				descendants_expect(&g->descendants, s->slots[i].inos[k]);
+			if (!signaller_has_sent(pid) && clock_boot_ms() >= until_ms &&
+				proc_has_children(pid, pid)) {
+				break;
 			}
+			h->signalled_ms = signaller_send(s, tasks[k], false) ? due_ms : 0;
 		}
 	}
-	g->list_until_ms = clock_boot_ms() + s->listing_ms;
-	g->n_losses++;
-	g->n_signals = 0;
-	g->postponed = false;
-	tell_holders(g, due_ms, false);
-	if (g->postponed) {
-		tell_holders(g, due_ms, true);
-	}
-	tell_heirs(g);
-	descendants_fini(&g->descendants);
-	g->told_ms = due_ms;
-	__atomic_store_n(&s->told_ms, due_ms, __ATOMIC_RELEASE);
 }
 
-/* --- waiting ---------------------------------------------------------------------------------- */
+/* Returns the number of signals. Descendants come last, as each takes longer than a holder. */
+static size_t signal_all(struct journal *j)
+{
+	struct journal_head *head = journal_head(j);
+	struct signaller s = {.signo = head->signo};
+	uint64_t due_ms = head->lease.guard_ms;
+
+	/* First: a resumed session would keep locks by name whose makers have ended. */
+	__atomic_store_n(&head->lost, 1, __ATOMIC_SEQ_CST);
+	for (uint32_t i = 0; i < head->n_holders; i++) {
+		if (journal_holders(j)[i].held != 0) {
+			signaller_expect(&s, journal_holders(j)[i].inos);
+		}
+	}
+	signal_pass(j, &s, due_ms, clock_boot_ms() + head->listing_ms);
+	signal_pass(j, &s, due_ms, UINT64_MAX);
+	while (signaller_next(&s)) {
+	}
+	__atomic_store_n(&head->signalled_ms, due_ms, __ATOMIC_RELEASE);
+	return signaller_end(&s);
+}
 
 static bool exists(const struct core_task *task)
 {
 	return task->pid != 0 && (kill((pid_t)task->pid, 0) == 0 || errno == EPERM);
 }
 
-/* Does anybody hold a lock? Also brings the memory that tell_all() needs. */
-static bool look(struct guard *g)
+/* Also touches the memory that signal_all() needs. */
+static bool any_holder_runs(struct journal *j)
 {
 	bool any = false;
 
-	for (uint32_t i = 0; i < g->shared->n_slots; i++) {
-		const struct guard_slot *slot = &g->shared->slots[i];
+	for (uint32_t i = 0; i < journal_head(j)->n_holders; i++) {
+		const struct journal_holder *h = &journal_holders(j)[i];
 
-		if (slot->held != 0) {
-			told[slot->holder.pid % PIDS_MAX] = 0;
-			told[slot->opener.pid % PIDS_MAX] = 0;
-			told_start[slot->holder.pid % PIDS_MAX] = 0;
-			told_start[slot->opener.pid % PIDS_MAX] = 0;
-			any = any || !g->alone || exists(&slot->holder) || exists(&slot->opener);
+		if (h->held != 0) {
+			signaller_prefault(h->holder.pid);
+			signaller_prefault(h->opener.pid);
+			any = any || exists(&h->holder) || exists(&h->opener);
 		}
 	}
 	return any;
 }
 
+void guard_signal_now(struct journal *j)
+{
+	const struct journal_head *head = journal_head(j);
+
+	if (head->signo != 0 && head->signalled_ms != head->lease.guard_ms && any_holder_runs(j)) {
+		(void)signal_all(j); /* the number is for the guard's last line */
+	}
+}
+
+/* --- waiting ---------------------------------------------------------------------------------- */
+
+enum guard_step guard_decide(const struct journal_head *head, uint64_t now_ms, bool alone, bool any,
+	uint64_t *ret_until_ms)
+{
+	uint64_t due_ms = __atomic_load_n(&head->lease.guard_ms, __ATOMIC_ACQUIRE);
+	bool over = now_ms >= due_ms || (alone && (head->gave_up != 0 || head->lost != 0));
+
+	if (over && any && head->signalled_ms != due_ms) {
+		return GUARD_SIGNAL;
+	}
+	if (over && alone) {
+		return GUARD_END;
+	}
+	*ret_until_ms = over ? now_ms + POLL_MS : alone ? MIN(due_ms, now_ms + POLL_MS) : due_ms;
+	return GUARD_SLEEP;
+}
+
 /* Waits until `until_ms` of CLOCK_BOOTTIME, which goes on while the machine sleeps, or until coordd
  * ends, or until the next coordd asks for the descriptors. */
-static void sleep_until(struct guard *g, int timer, int coordd, uint64_t until_ms)
+static void sleep_until(struct guard *g, int timer, uint64_t until_ms)
 {
 	const struct itimerspec at = {.it_value = {.tv_sec = (time_t)(until_ms / 1000),
 					      .tv_nsec = (long)(until_ms % 1000 * 1000000)}};
-	struct pollfd p[] = {{.fd = timer, .events = POLLIN}, {.fd = g->alone ? -1 : coordd},
+	struct pollfd p[] = {{.fd = timer, .events = POLLIN}, {.fd = g->coordd},
 		{.fd = g->listener, .events = POLLIN}};
 
 	(void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, NULL); /* cannot fail */
-	if (poll(p, ARRAY_SIZE(p), -1) > 0) {
-		g->alone = g->alone || p[1].revents != 0;
+	if (poll(p, ARRAY_SIZE(p), -1) > 0 && p[1].revents != 0) {
+		g->coordd = -1;
 	}
 	if (p[2].revents != 0) {
-		guard_socket_serve(g->listener, &g->fds);
+		guard_socket_serve(
+			g->listener, &(struct guard_fds){g->mount, journal_fd(g->journal)});
 	}
 }
 
-static struct guard_shared *shared; /* for on_give_up() */
-
-static void on_give_up(int signo)
+/* Returns the number of signals for the last loss. */
+static size_t watch(struct guard *g)
 {
-	shared->gave_up = 1;
-}
-
-static void watch(struct guard *g, int coordd)
-{
+	const struct journal_head *head = journal_head(g->journal);
 	int timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+	size_t n_signals = 0;
 	uint64_t until_ms;
 
-	for (;;) {
-		bool any = look(g);
+	while (__atomic_load_n(&head->generation, __ATOMIC_ACQUIRE) <= g->generation) {
+		bool any =
+			any_holder_runs(g->journal) && (g->mount >= 0 || !task_lives(&head->guard));
 
-		switch (guard_decide(
-			g->shared, clock_boot_ms(), g->told_ms, g->alone, any, &until_ms)) {
+		switch (guard_decide(head, clock_boot_ms(), g->coordd < 0, any, &until_ms)) {
 		case GUARD_SLEEP:
-			sleep_until(g, timer, coordd, until_ms);
+			sleep_until(g, timer, until_ms);
 			break;
-		case GUARD_TELL:
-			tell_all(g);
+		case GUARD_SIGNAL:
+			n_signals = signal_all(g->journal);
 			break;
 		case GUARD_END:
-			return;
+			return n_signals;
 		}
 	}
+	return 0;
 }
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -239,16 +196,16 @@ static void ignore_signals(void)
 }
 
 /* Takes the way of a real signal once, so that code and memory are there. */
-static void rehearse(struct guard *g)
+static void rehearse(void)
 {
+	struct signaller s = {.signo = SIGCONT}; /* has no effect on a process that runs */
 	struct core_task self;
 
 	task_of((uint32_t)getpid(), &self);
-	descendants_expect(&g->descendants, 1);
-	descendants_list(&g->descendants, self.pid, false);
-	(void)descendants_next(&g->descendants);
-	(void)task_signal(&self, SIGCONT, NULL); /* has no effect on a process that runs */
-	descendants_fini(&g->descendants);
+	signaller_expect(&s, (const uint64_t[2]){1, 0});
+	(void)signaller_send(&s, &self, false); /* none of these results matter */
+	(void)signaller_next(&s);
+	(void)signaller_end(&s);
 }
 
 static int by_number(const void *a, const void *b)
@@ -271,28 +228,18 @@ static void close_others(int *kept, size_t n)
 	(void)close_range((unsigned)from, ~0u, 0);
 }
 
-int guard_main(int argc, char **argv, void (*lost)(void *dir))
+static void on_give_up(int signo)
 {
-	struct guard g = {.told_ms = GUARD_TOLD_NONE, .lost = lost};
-	int table = argc >= 4 ? atoi(argv[2]) : -1;
-	int coordd = argc >= 4 ? atoi(argv[3]) : -1;
+	give_up_in->gave_up = 1;
+}
 
-	g.shared = mmap(NULL, sizeof(*g.shared), PROT_READ | PROT_WRITE, MAP_SHARED, table, 0);
-	if (g.shared == MAP_FAILED || coordd < 3) {
-		(void)fprintf(stderr, GUARD_NAME ": only coordd can start this program\n");
-		return 1;
-	}
-	g.dir = argv[1];
-	g.fds = (struct guard_fds){argc == 6 ? atoi(argv[4]) : -1, argc == 6 ? atoi(argv[5]) : -1};
-	g.listener = g.shared->listener != 0 ? g.shared->listener : -1;
-	close_others((int[]){coordd, g.fds.mount, g.fds.journal, g.listener}, 4);
-	if (g.listener < 0 && g.fds.mount >= 0) {
-		/* The next coordd, which is no parent of this process, copies the descriptors. */
-		(void)prctl(
-			PR_SET_PTRACER, PR_SET_PTRACER_ANY); /* fails where nothing forbids that */
-	}
+static int run(struct guard *g, const char *dir)
+{
+	size_t n_signals;
+
+	close_others((int[]){g->coordd, g->mount, journal_fd(g->journal), g->listener}, 4);
 	ignore_signals();
-	shared = g.shared;
+	give_up_in = journal_head(g->journal);
 	(void)signal(GUARD_GIVES_UP, on_give_up);
 	(void)prctl(PR_SET_NAME, GUARD_NAME); /* cannot fail */
 	(void)chdir("/");                     /* fails only where there is no root */
@@ -301,15 +248,36 @@ int guard_main(int argc, char **argv, void (*lost)(void *dir))
 	/* Ordinary users may lock little memory: the guard then works as long as there is enough.
 	 */
 	(void)mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT);
-	timed_call_limit(LOOK_MS, LEFT_MAX);
-	rehearse(&g);
-	watch(&g, coordd);
-	if (g.n_signals > 0) {
+	timed_call_limit(CALL_MS, CALLS_LEFT_MAX);
+	rehearse();
+	n_signals = watch(g);
+	if (n_signals > 0) {
 		(void)fprintf(stderr,
 			GUARD_NAME
 			": %s: coordd has ended, and its session is lost: signal=%" PRId32
 			" holders=%zu\n",
-			argv[1], g.shared->signo, g.n_signals);
+			dir, journal_head(g->journal)->signo, n_signals);
 	}
+	journal_close(g->journal);
 	return 0;
+}
+
+int guard_main(int argc, char **argv)
+{
+	struct guard g;
+
+	if (argc != GUARD_ARGS || journal_open(atoi(argv[GUARD_ARG_JOURNAL]), &g.journal) < 0) {
+		(void)fprintf(stderr, GUARD_NAME ": only coordd can start this program\n");
+		return 1;
+	}
+	g.generation = (uint32_t)atoi(argv[GUARD_ARG_GENERATION]);
+	g.coordd = atoi(argv[GUARD_ARG_COORDD]);
+	g.listener = atoi(argv[GUARD_ARG_LISTENER]);
+	g.mount = atoi(argv[GUARD_ARG_MOUNT]);
+	return run(&g, argv[GUARD_ARG_DIR]);
+}
+
+int guard_stand_by(struct journal *j, const char *dir)
+{
+	return run(&(struct guard){j, journal_head(j)->generation, -1, -1, -1}, dir);
 }

@@ -1,32 +1,50 @@
 /*
  * guard.h - the guard: a small process that signals the holders of locks when coordd cannot.
  *
- * Only coordd knows that its node has lost its session, and tells the holders
- * (locks/lost_signal.h). If coordd hangs or was killed, the guard does that, after the end of the
- * lease and before another node can be granted the locks. It is coordd's program under another name
- * (GUARD_NAME), so there is no second file to install.
- *
- *   coordd:  keeper.c starts the guard, and another one if it ends; locks/ notes holders in table.c
- *   guard:   guard.c waits for the end of the lease (guard_decide() in table.c)
- *
- * The guard also keeps /dev/fuse open. So if coordd is killed, the mount stays until the end of the
- * lease, and a coordd that is started by then takes it over (socket.h, former.h).
+ * If coordd hangs or was killed, the guard signals the holders in the journal, after the end of the
+ * lease and before another node can be granted the locks. Until then it keeps /dev/fuse open for
+ * the next coordd (socket.h). It is coordd's program under another name, so there is no second file
+ * to install. keeper.h starts it.
  */
-#ifndef COORDFS_GUARD_H
-#define COORDFS_GUARD_H
+#ifndef COORDFS_FS_GUARD_H
+#define COORDFS_FS_GUARD_H
 
 #include <signal.h>
 
+#include "fs/takeover/journal.h"
+
 #define GUARD_NAME "coordd-guard" /* argv[0], and the command in /proc: at most 15 bytes */
 
-/* Has a guard whose coordd has ended tell the holders at once, and end. */
+/* Has a guard whose coordd has ended signal the holders at once, and end. */
 #define GUARD_GIVES_UP SIGUSR1
 
-/* Runs the guard. Its arguments are GUARD_NAME, the data directory, and descriptors: of the table,
- * of one end of a pair of sockets whose other end coordd has, of /dev/fuse, and of what coordd
- * leaves (legacy.h). It keeps the last two for the next coordd. Before the first signal, `lost`
- * gets a copy of the directory on another thread, and must see to it that no process resumes the
- * session. Returns the exit status. */
-int guard_main(int argc, char **argv, void (*lost)(void *dir));
+/* The arguments of a guard. */
+enum guard_argument {
+	GUARD_ARG_DIR = 1,    /* the data directory */
+	GUARD_ARG_JOURNAL,    /* descriptors: of the journal, */
+	GUARD_ARG_COORDD,     /* of a socket whose other end coordd has, */
+	GUARD_ARG_MOUNT,      /* of /dev/fuse, */
+	GUARD_ARG_LISTENER,   /* and of socket.h, or -1 */
+	GUARD_ARG_GENERATION, /* as in the journal */
+	GUARD_ARGS,
+};
+
+/* Runs the guard. Returns the exit status. */
+int guard_main(int argc, char **argv);
+/* Runs a guard for a coordd that has ended, which acts only if the guard of that coordd is gone. */
+int guard_stand_by(struct journal *j, const char *dir);
+/* Signals the holders in the journal now, if there are any that no guard has signalled. */
+void guard_signal_now(struct journal *j);
+
+enum guard_step {
+	GUARD_SLEEP,
+	GUARD_SIGNAL,
+	GUARD_END,
+};
+
+/* Decides what the guard does now. `alone`: coordd has ended; `any`: a holder runs. With
+ * GUARD_SLEEP, *ret_until_ms says when to ask again. */
+enum guard_step guard_decide(const struct journal_head *head, uint64_t now_ms, bool alone, bool any,
+	uint64_t *ret_until_ms);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * journal.c - see journal.h.
+ * journal.c - the records of the journal, in two halves of a mapped file: see journal.h.
  */
 #include "fs/takeover/journal.h"
 
@@ -11,14 +11,17 @@
 
 #include "coordfs/util.h"
 
-#define MAGIC "cordfs2" /* changes with struct journal_head */
+#define MAGIC "coordfs journal" /* change it with any layout of this file or of journal.h */
 /* Address space: the system gives memory only for what is used. Arbitrary. */
-#define HALF_BYTES (UINT64_C(1) << 30)
-#define HEAD_BYTES 16384u
+#define HALF_BYTES (UINT64_C(1) << (sizeof(void *) < 8 ? 27 : 30))
+/* Memory is allocated in such steps before it is used: on a full file system, a store to a new page
+ * would raise SIGBUS. Arbitrary. */
+#define STEP_BYTES UINT64_C(65536)
+#define HOLDERS UINT64_C(32768)
 /* Where the halves begin. There is a gap between them, so each offset belongs to one. */
-#define FIRST ((uint64_t)HEAD_BYTES)
-#define SECOND (FIRST + HALF_BYTES + HEAD_BYTES)
-#define ALL_BYTES (SECOND + HALF_BYTES)
+#define FIRST (HOLDERS + JOURNAL_HOLDERS_MAX * (uint64_t)sizeof(struct journal_holder))
+#define SECOND (FIRST + HALF_BYTES + STEP_BYTES)
+#define ALL_BYTES (SECOND + HALF_BYTES + STEP_BYTES)
 /* A half is copied when it has used twice the bytes of its valid records, and so many more. */
 #define SPARE_BYTES (UINT64_C(1) << 20)
 
@@ -47,15 +50,16 @@ struct journal {
 	struct known *known; /* uthash, in order of the first time; owned */
 	uint64_t valid;      /* bytes of all records in `known` */
 	uint64_t end;        /* of the last record, which may not count yet */
-	bool holds;          /* see journal_hold() */
+	uint64_t allocated;  /* the half has memory up to here */
+	bool in_transaction;
 	struct known *spare; /* owned: the last one that was removed, or NULL */
 };
 
-_Static_assert(sizeof(struct journal_head) <= HEAD_BYTES, "the records come after the head");
+_Static_assert(sizeof(struct journal_head) <= HOLDERS, "the holders come after the head");
 
-struct journal_head *journal_head(struct journal *l)
+struct journal_head *journal_head(struct journal *j)
 {
-	return (struct journal_head *)(void *)l->memory;
+	return (struct journal_head *)(void *)j->memory;
 }
 
 static uint64_t size_of(size_t len)
@@ -63,9 +67,9 @@ static uint64_t size_of(size_t len)
 	return (sizeof(struct record) + len + 7) & ~UINT64_C(7);
 }
 
-static struct record *record_at(const struct journal *l, uint64_t at)
+static struct record *record_at(const struct journal *j, uint64_t at)
 {
-	return (struct record *)(void *)(l->memory + at);
+	return (struct record *)(void *)(j->memory + at);
 }
 
 static uint64_t half_of(uint64_t end)
@@ -75,120 +79,169 @@ static uint64_t half_of(uint64_t end)
 
 /* --- the valid records ------------------------------------------------------------------------ */
 
-static struct known *find(const struct journal *l, uint32_t kind, uint64_t id)
+static struct known *find(const struct journal *j, uint32_t kind, uint64_t id)
 {
 	const struct key key = {kind, id};
 	struct known *k;
 
-	HASH_FIND(hh, l->known, &key, sizeof(key), k);
+	HASH_FIND(hh, j->known, &key, sizeof(key), k);
 	return k;
 }
 
-static void removed(struct journal *l, struct known *k)
+static void removed(struct journal *j, struct known *k)
 {
-	l->valid -= size_of(record_at(l, k->at)->len);
-	HASH_DEL(l->known, k);
-	free(l->spare);
-	l->spare = k;
+	j->valid -= size_of(record_at(j, k->at)->len);
+	HASH_DEL(j->known, k);
+	free(j->spare);
+	j->spare = k;
 }
 
 /* There is a new record at this offset. */
-static void know(struct journal *l, uint64_t at)
+static void know(struct journal *j, uint64_t at)
 {
-	const struct record *r = record_at(l, at);
-	struct known *k = find(l, r->kind, r->id);
+	const struct record *r = record_at(j, at);
+	struct known *k = find(j, r->kind, r->id);
 
 	if (r->len == 0) {
 		if (k != NULL) {
-			removed(l, k);
+			removed(j, k);
 		}
 		return;
 	}
 	if (k == NULL) {
-		k = l->spare != NULL ? TAKE(l->spare) : xmalloc(sizeof(*k));
+		k = j->spare != NULL ? TAKE(j->spare) : xmalloc(sizeof(*k));
 		k->key = (struct key){r->kind, r->id};
-		HASH_ADD(hh, l->known, key, sizeof(k->key), k);
+		HASH_ADD(hh, j->known, key, sizeof(k->key), k);
 	} else {
-		l->valid -= size_of(record_at(l, k->at)->len);
+		j->valid -= size_of(record_at(j, k->at)->len);
 	}
 	k->at = at;
-	l->valid += size_of(r->len);
+	j->valid += size_of(r->len);
+}
+
+/* --- the memory ------------------------------------------------------------------------------- */
+
+static int allocate(int fd, uint64_t from, uint64_t to)
+{
+	return -posix_fallocate(fd, (off_t)from, (off_t)(to - from));
+}
+
+/* Takes `fd`. `rc`: the result of the steps before. */
+static int map(int fd, int rc, struct journal **ret_journal)
+{
+	void *p = rc < 0 ? NULL : mmap(NULL, ALL_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+
+	rc = p == MAP_FAILED ? -errno : rc;
+	if (rc < 0) {
+		(void)close(fd); /* nothing was written */
+		return rc;
+	}
+	*ret_journal = xmemdup(&(struct journal){.fd = fd, .memory = p}, sizeof(struct journal));
+	return 0;
+}
+
+int journal_create(int fd, struct journal **ret_journal)
+{
+	int rc = ftruncate(fd, 0) < 0 || ftruncate(fd, ALL_BYTES) < 0 ? -errno
+								      : allocate(fd, 0, HOLDERS);
+
+	rc = map(fd, rc, ret_journal);
+	if (rc == 0) {
+		(*ret_journal)->end = journal_head(*ret_journal)->end = FIRST;
+		memcpy(journal_head(*ret_journal)->magic, MAGIC, sizeof(MAGIC));
+	}
+	return rc;
+}
+
+int journal_open(int fd, struct journal **ret_journal)
+{
+	char magic[sizeof(MAGIC)];
+	bool valid = lseek(fd, 0, SEEK_END) == (off_t)ALL_BYTES &&
+		     pread(fd, magic, sizeof(magic), 0) == sizeof(magic) &&
+		     memcmp(magic, MAGIC, sizeof(magic)) == 0;
+
+	return map(fd, valid ? 0 : -EPROTO, ret_journal);
+}
+
+void journal_close(struct journal *j)
+{
+	struct known *k, *next;
+
+	if (j == NULL) {
+		return;
+	}
+	HASH_ITER (hh, j->known, k, next) {
+		HASH_DEL(j->known, k);
+		free(k);
+	}
+	free(j->spare);
+	(void)munmap(j->memory, ALL_BYTES); /* cannot fail for a valid mapping */
+	(void)close(j->fd);                 /* only memory */
+	free(j);
+}
+
+int journal_fd(const struct journal *j)
+{
+	return j->fd;
+}
+
+struct journal_holder *journal_holders(struct journal *j)
+{
+	return (struct journal_holder *)(void *)(j->memory + HOLDERS);
+}
+
+bool journal_add_holder(struct journal *j)
+{
+	uint32_t n = journal_head(j)->n_holders;
+	uint64_t at = HOLDERS + n * sizeof(struct journal_holder);
+
+	if (n == JOURNAL_HOLDERS_MAX ||
+		allocate(j->fd, at, at + sizeof(struct journal_holder)) < 0) {
+		return false;
+	}
+	journal_head(j)->n_holders++;
+	return true;
+}
+
+void journal_set_lease(struct journal *j, const struct journal_lease *lease)
+{
+	struct journal_lease *to = &journal_head(j)->lease;
+
+	to->dead_pages_ms = lease->dead_pages_ms;
+	__atomic_store_n(&to->pages_ms, lease->pages_ms, __ATOMIC_RELEASE);
+	__atomic_store_n(&to->guard_ms, lease->guard_ms, __ATOMIC_RELEASE);
+	if (lease->session != to->session) {
+		__atomic_store_n(&to->end_ms, 0, __ATOMIC_RELEASE);
+	}
+	__atomic_store_n(&to->session, lease->session, __ATOMIC_RELEASE);
+	__atomic_store_n(&to->incarnation, lease->incarnation, __ATOMIC_RELEASE);
+	__atomic_store_n(&to->end_ms, lease->end_ms, __ATOMIC_RELEASE);
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-int journal_new(uint32_t format, struct journal **ret_legacy)
+static void ends_at(struct journal *j, uint64_t end)
 {
-	int fd = memfd_create("coordfs-legacy", MFD_CLOEXEC);
-	struct journal *l;
-	void *p;
-	int rc;
-
-	if (fd < 0) {
-		return -errno;
-	}
-	p = ftruncate(fd, ALL_BYTES) < 0
-		    ? MAP_FAILED
-		    : mmap(NULL, ALL_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	if (p == MAP_FAILED) {
-		rc = -errno;
-		(void)close(fd); /* nothing was written */
-		return rc;
-	}
-	l = xcalloc(1, sizeof(*l));
-	l->fd = fd;
-	l->memory = p;
-	memcpy(journal_head(l)->magic, MAGIC, sizeof(MAGIC));
-	journal_head(l)->format = format;
-	l->end = journal_head(l)->end = FIRST;
-	*ret_legacy = l;
-	return 0;
-}
-
-void journal_delete(struct journal *l)
-{
-	struct known *k, *next;
-
-	if (l == NULL) {
-		return;
-	}
-	HASH_ITER (hh, l->known, k, next) {
-		HASH_DEL(l->known, k);
-		free(k);
-	}
-	free(l->spare);
-	(void)munmap(l->memory, ALL_BYTES); /* cannot fail for a valid mapping */
-	(void)close(l->fd);                 /* only memory */
-	free(l);
-}
-
-int journal_fd(const struct journal *l)
-{
-	return l->fd;
-}
-
-static void ends_at(struct journal *l, uint64_t end)
-{
-	l->end = end;
-	if (!l->holds) {
-		__atomic_store_n(&journal_head(l)->end, end, __ATOMIC_RELEASE);
+	j->end = end;
+	if (!j->in_transaction) {
+		__atomic_store_n(&journal_head(j)->end, end, __ATOMIC_RELEASE);
 	}
 }
 
-void journal_hold(struct journal *l)
+void journal_begin(struct journal *j)
 {
-	l->holds = true;
+	j->in_transaction = true;
 }
 
-static void let_go(struct journal *l)
+static void end_transaction(struct journal *j)
 {
-	l->holds = false;
-	ends_at(l, l->end);
+	j->in_transaction = false;
+	ends_at(j, j->end);
 }
 
-void journal_answer(struct journal *l, const struct iovec *iov, int count)
+void journal_commit_answer(struct journal *j, const struct iovec *iov, int count)
 {
-	struct journal_head *head = journal_head(l);
+	struct journal_head *head = journal_head(j);
 	size_t len = 0;
 
 	for (int i = 0; i < count; i++) {
@@ -200,148 +253,148 @@ void journal_answer(struct journal *l, const struct iovec *iov, int count)
 		}
 		len += iov[i].iov_len;
 	}
-	head->answer_end = l->end;
+	head->answer_end = j->end;
 	__atomic_store_n(&head->answer_len, (uint32_t)len, __ATOMIC_RELEASE);
-	let_go(l);
+	end_transaction(j);
 }
 
-void journal_answered(struct journal *l)
+/* Not while an answer is saved: `answer_end` would be in the wrong half. */
+static void compact_if_due(struct journal *j)
 {
-	let_go(l);
-	__atomic_store_n(&journal_head(l)->answer_len, 0, __ATOMIC_RELEASE);
-}
-
-static void copy_to_other_half(struct journal *l)
-{
-	uint64_t from = half_of(l->end);
+	uint64_t from = half_of(j->end);
 	uint64_t at = from == FIRST ? SECOND : FIRST;
-	struct known *k;
 
-	for (k = l->known; k != NULL; k = k->hh.next) {
-		uint64_t size = size_of(record_at(l, k->at)->len);
+	if (j->in_transaction || journal_head(j)->answer_len != 0 ||
+		j->end - from <= 2 * j->valid + SPARE_BYTES ||
+		allocate(j->fd, at, at + j->valid + STEP_BYTES) < 0) {
+		return;
+	}
+	for (struct known *k = j->known; k != NULL; k = k->hh.next) {
+		uint64_t size = size_of(record_at(j, k->at)->len);
 
-		memcpy(l->memory + at, l->memory + k->at, size);
+		memcpy(j->memory + at, j->memory + k->at, size);
 		k->at = at;
 		at += size;
 	}
-	ends_at(l, at);
+	ends_at(j, at);
+	j->allocated = at + STEP_BYTES;
 	/* Gives the memory back. If that fails, the old records are overwritten one day. */
 	(void)fallocate(
-		l->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)HALF_BYTES);
+		j->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)HALF_BYTES);
 }
 
-void journal_put(struct journal *l, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+void journal_commit(struct journal *j)
 {
-	struct journal_head *head = journal_head(l);
-	uint64_t size = size_of(len);
+	end_transaction(j);
+	__atomic_store_n(&journal_head(j)->answer_len, 0, __ATOMIC_RELEASE);
+	compact_if_due(j);
+}
+
+static bool make_room(struct journal *j, uint64_t size)
+{
+	uint64_t end = j->end + size;
+
+	if (end <= j->allocated) {
+		return true;
+	}
+	if (end > half_of(j->end) + HALF_BYTES - STEP_BYTES ||
+		allocate(j->fd, j->end, end + STEP_BYTES) < 0) {
+		return false;
+	}
+	j->allocated = end + STEP_BYTES;
+	return true;
+}
+
+void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+{
 	struct record *r;
 
-	if (bytes == NULL && find(l, kind, id) == NULL) {
+	if (bytes == NULL && find(j, kind, id) == NULL) {
 		return;
 	}
-	/* Not while an answer is being given: `answer_end` would be in the wrong half. */
-	if (!l->holds && head->answer_len == 0 &&
-		l->end - half_of(l->end) > 2 * l->valid + SPARE_BYTES) {
-		copy_to_other_half(l);
-	}
-	if (len >= UINT32_MAX || l->end + size > half_of(l->end) + HALF_BYTES) {
-		head->whole = 0;
+	compact_if_due(j);
+	if (!make_room(j, size_of(len))) {
+		__atomic_store_n(&journal_head(j)->incomplete, 1, __ATOMIC_SEQ_CST);
 		return;
 	}
-	r = record_at(l, l->end);
-	*r = (struct record){.kind = kind, .len = bytes == NULL ? 0 : (uint32_t)len, .id = id};
+	r = record_at(j, j->end);
+	*r = (struct record){.kind = kind, .len = (uint32_t)len, .id = id};
 	if (bytes != NULL) {
 		memcpy(r->bytes, bytes, len);
 	}
-	know(l, l->end);
-	ends_at(l, l->end + size);
+	know(j, j->end);
+	ends_at(j, j->end + size_of(len));
 }
 
-void journal_lease(struct journal *l, uint64_t session, uint64_t incarnation, uint64_t end_ms)
+void journal_remove_below(struct journal *j, uint32_t end)
 {
-	struct journal_head *head = journal_head(l);
+	struct known *k, *next;
 
-	if (session != head->session || incarnation != head->incarnation) {
-		__atomic_store_n(&head->lease_end_ms, 0, __ATOMIC_RELEASE);
-		head->session = session;
-		head->incarnation = incarnation;
+	HASH_ITER (hh, j->known, k, next) {
+		if (k->key.kind < end) {
+			journal_put(j, (uint32_t)k->key.kind, k->key.id, NULL, 0);
+		}
 	}
-	__atomic_store_n(&head->lease_end_ms, end_ms, __ATOMIC_RELEASE);
 }
 
-void journal_void(struct journal *l)
+void journal_clear_mount(struct journal *j, enum journal_mount mount)
 {
-	if (l != NULL) {
-		__atomic_store_n(&journal_head(l)->whole, 0, __ATOMIC_SEQ_CST);
-	}
+	struct journal_head *head = journal_head(j);
+
+	__atomic_store_n(&head->mount, mount, __ATOMIC_SEQ_CST);
+	head->drained = 0;
+	head->answer_len = 0;
+	memset(head->request, 0, sizeof(head->request));
+	journal_remove_below(j, JOURNAL_CORE_KINDS);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-/* The program that wrote this may have been of another release, or damaged the memory. */
-static int read_records(struct journal *l)
+/* The writer may have damaged the memory before it crashed. */
+void journal_recover(struct journal *j)
 {
-	uint64_t end = journal_head(l)->end;
+	struct journal_head *head = journal_head(j);
+	uint64_t end = head->end;
 	uint64_t at = half_of(end);
 
-	if (end < at || end > ALL_BYTES) {
-		return -EPROTO;
+	while (at < end && end <= half_of(end) + HALF_BYTES && end - at >= sizeof(struct record) &&
+		size_of(record_at(j, at)->len) <= end - at) {
+		know(j, at);
+		at += size_of(record_at(j, at)->len);
 	}
-	while (at < end) {
-		if (end - at < sizeof(struct record) || size_of(record_at(l, at)->len) > end - at) {
-			return -EPROTO;
-		}
-		know(l, at);
-		at += size_of(record_at(l, at)->len);
+	if (at != end || head->n_holders > JOURNAL_HOLDERS_MAX ||
+		head->answer_len > sizeof(head->answer)) {
+		head->incomplete = 1;
+		head->n_holders = MIN(head->n_holders, JOURNAL_HOLDERS_MAX);
 	}
-	return 0;
+	if (end < head->answer_end) {
+		head->answer_len = 0; /* it was not committed */
+	}
+	ends_at(j, at);
 }
 
-int journal_open(int fd, uint32_t format, struct journal **ret_legacy)
+struct journal_record *journal_read(
+	const struct journal *j, uint32_t first, uint32_t end, size_t *ret_n)
 {
-	void *p = lseek(fd, 0, SEEK_END) != (off_t)ALL_BYTES
-			  ? MAP_FAILED
-			  : mmap(NULL, ALL_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	const struct journal_head *head = p;
-	struct journal *l;
-	int rc = -EPROTO;
+	size_t most = HASH_COUNT(j->known);
+	struct journal_record *records = xmalloc(most * sizeof(*records) + j->valid + 1);
+	uint8_t *bytes = (uint8_t *)(records + most);
+	uint32_t next;
 
-	if (p == MAP_FAILED) {
-		(void)close(fd); /* only read from */
-		return rc;
-	}
-	l = xcalloc(1, sizeof(*l));
-	l->fd = fd;
-	l->memory = p;
-	if (memcmp(head->magic, MAGIC, sizeof(MAGIC)) == 0 && head->format <= format &&
-		head->whole == 1) {
-		rc = read_records(l);
-	}
-	if (rc < 0) {
-		journal_delete(l);
-		return rc;
-	}
-	*ret_legacy = l;
-	return 0;
-}
-
-void journal_each(const struct journal *l,
-	void (*fn)(void *arg, uint32_t kind, uint64_t id, const void *bytes, size_t len), void *arg)
-{
-	const struct known *k;
-	uint64_t kind = 0, next = 0;
-
-	while (next != UINT64_MAX) {
-		kind = next;
-		next = UINT64_MAX;
-		for (k = l->known; k != NULL; k = k->hh.next) {
-			const struct record *r = record_at(l, k->at);
+	*ret_n = 0;
+	for (uint32_t kind = first; kind < end; kind = next) {
+		next = end;
+		for (const struct known *k = j->known; k != NULL; k = k->hh.next) {
+			const struct record *r = record_at(j, k->at);
 
 			if (r->kind == kind) {
-				fn(arg, r->kind, r->id, r->bytes, r->len);
+				records[(*ret_n)++] =
+					(struct journal_record){kind, r->id, bytes, r->len};
+				bytes = mempcpy(bytes, r->bytes, r->len);
 			} else if (r->kind > kind) {
 				next = MIN(next, r->kind);
 			}
 		}
 	}
+	return records;
 }

@@ -1,82 +1,112 @@
 /*
- * journal.h - what a coordd that is killed leaves to the next one: records in memory that the guard
- * keeps.
+ * journal.h - the memory in which each coordd of a node keeps what its guard and its successor
+ * need: see docs/takeover.md.
  *
- *   | struct journal_head | first half: records | second half: records |
+ *   | struct journal_head | slots of holders | first half: records | second half: records |
  *
- * Each record has a kind and a number, and replaces the former one of these. All are written one
- * after the other into one half. When that is full of replaced ones, the others are copied to the
- * other half. coordd may be killed between any two stores, so a record counts only when
- * `head->end` is behind it.
+ * Records are appended to one half. When most of them are outdated, the others are copied to the
+ * other half. coordd may be killed between any two stores, so a record counts only when `head->end`
+ * is behind it. The successor goes on in the same memory.
  */
 #ifndef COORDFS_FS_JOURNAL_H
 #define COORDFS_FS_JOURNAL_H
 
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <sys/uio.h>
 
-/* Longer requests, which only write(2) makes, and longer answers are not kept. */
+#include "coordfs/core.h"
+#include "coordfs/journal.h"
+
+/* Longer requests, which only write(2) makes, and longer answers are not saved. */
 #define JOURNAL_REQUEST_MAX 4096u
 #define JOURNAL_ANSWER_MAX 12032u
+/* Arbitrary, and more locks than the programs of a machine hold. */
+#define JOURNAL_HOLDERS_MAX 262144u
+
+enum journal_mount {
+	JOURNAL_NO_MOUNT,
+	JOURNAL_MOUNT_UNSAVED, /* no successor can go on with the mount */
+	JOURNAL_MOUNT_SAVED,
+};
 
 struct journal_head {
-	char magic[8];
-	uint32_t format; /* of the records: TAKEOVER_FORMAT */
-	uint32_t whole;  /* 1: the next process can go on with this */
-	/* The node's session, and the end of its lease; 0: it has none. */
-	uint64_t session;
-	uint64_t incarnation;
-	uint64_t lease_end_ms; /* CLOCK_BOOTTIME */
-	uint64_t end;          /* of the last record: offset in the memory */
+	char magic[16];
+	uint64_t owner;      /* identifies the data directory and the boot: journal_file.h */
+	uint64_t end;        /* of the last record: offset in the memory */
+	uint32_t incomplete; /* a record is missing for lack of room: no successor can take over */
+	uint32_t lost;       /* holders were signalled: no successor may resume the session */
+	uint32_t old_guards; /* a guard that does not know this journal may still run */
+	uint64_t drained;    /* not 0: a planned restart has drained the node at this log index */
+	struct journal_lease lease;
+
+	/* The guard. */
+	struct core_task guard;
+	uint32_t generation; /* of that guard; older ones end */
+	int32_t signo;
+	uint32_t listing_ms;   /* after so long, holders that have children are signalled last */
+	uint32_t gave_up;      /* coordd cannot go on: signal the holders when it has ended */
+	uint64_t signalled_ms; /* the last `lease.guard_ms` at which a guard has signalled */
+	uint32_t n_holders;    /* later slots were never used */
+
+	/* The mount. */
+	uint32_t mount; /* enum journal_mount */
 	/* The kernel may know inodes and open descriptions by numbers below these. */
 	uint64_t inodes_end;
 	uint64_t handles_end;
-	/* The answer that is being given to the kernel, which may have it or not. It counts, like
-	 * the records of what it tells, when `end` has come to `answer_end`. */
+	/* The answer that is being given to the kernel, which may have it or not. It counts,
+	 * together with its records, when `end` has reached `answer_end`. */
 	uint64_t answer_end;
 	uint32_t answer_len; /* 0: none */
 	_Alignas(8) uint8_t answer[JOURNAL_ANSWER_MAX];
-	/* The beginning of the request that is being handled, as the kernel has sent it; zeros:
-	 * none. */
+	/* The beginning of the request that is being handled; its length is 0 if there is none. */
 	_Alignas(8) uint8_t request[JOURNAL_REQUEST_MAX];
+};
+
+/* A process that holds a lock: holders.h. */
+struct journal_holder {
+	uint32_t held;
+	uint32_t by_name;      /* the lock outlives the mount */
+	uint64_t signalled_ms; /* as in the head; 0: no guard has signalled it */
+	struct core_task holder;
+	struct core_task opener;
+	uint64_t inos[2]; /* st_ino of the lock's file, for proc/descendants.h; 0: none */
 };
 
 struct journal;
 
-/* -errno: there is no memory to share. */
-int journal_new(uint32_t format, struct journal **ret_legacy);
+/* These two take `fd`, also if they fail with -errno. journal_create() empties the file.
+ * journal_open() fails with -EPROTO if the file is no journal of this format. */
+int journal_create(int fd, struct journal **ret_journal);
+int journal_open(int fd, struct journal **ret_journal);
 /* Accepts NULL. */
-void journal_delete(struct journal *l);
-/* To be inherited by the guard; borrowed. */
-int journal_fd(const struct journal *l);
-struct journal_head *journal_head(struct journal *l);
-/* Records that are put from here on belong to the next answer, and count only together with it. */
-void journal_hold(struct journal *l);
-/* Keeps this answer to the kernel: from here on, both count. An answer that is too long is not
- * kept, and its records count when the kernel has it: if this process is killed before, the request
- * is made again. */
-void journal_answer(struct journal *l, const struct iovec *iov, int count);
-/* The kernel has the answer. */
-void journal_answered(struct journal *l);
-/* Replaces the record; `bytes` NULL: removes it. If there is no room left, the next process cannot
- * go on with this. */
-void journal_put(struct journal *l, uint32_t kind, uint64_t id, const void *bytes, size_t len);
+void journal_close(struct journal *j);
+int journal_fd(const struct journal *j);
+struct journal_head *journal_head(struct journal *j);
+struct journal_holder *journal_holders(struct journal *j);
+/* Adds a slot for a holder. False: there is no room. */
+bool journal_add_holder(struct journal *j);
+void journal_set_lease(struct journal *j, const struct journal_lease *lease);
 
-/* The node's session; `end_ms` 0: it has no lease now. */
-void journal_lease(struct journal *l, uint64_t session, uint64_t incarnation, uint64_t end_ms);
+/* Indexes the records of an opened journal, whose writer has ended. Call this before the functions
+ * below. Damaged records are dropped, and make the journal incomplete. */
+void journal_recover(struct journal *j);
+/* Returns a copy of the records with kinds from `first` to below `end`, by kind, and then in the
+ * order of their first appearance. The caller frees it with one free(). */
+struct journal_record *journal_read(
+	const struct journal *j, uint32_t first, uint32_t end, size_t *ret_n);
+/* Replaces the record; `bytes` NULL: removes it. */
+void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *bytes, size_t len);
+/* Removes all records whose kinds are below `end`. */
+void journal_remove_below(struct journal *j, uint32_t end);
+/* Removes all that the journal has about the mount. */
+void journal_clear_mount(struct journal *j, enum journal_mount mount);
 
-/* No process can go on with this any more. Accepts NULL. */
-void journal_void(struct journal *l);
-
-/* Opens the memory of a process that has ended. Takes `fd`. -EPROTO: the next
- * process cannot go on with it. */
-int journal_open(int fd, uint32_t format, struct journal **ret_legacy);
-/* Passes each record on, the lowest kind first, and each kind in order of the first time that it
- * was written. */
-void journal_each(const struct journal *l,
-	void (*fn)(void *arg, uint32_t kind, uint64_t id, const void *bytes, size_t len),
-	void *arg);
+/* Begins a transaction: records that are put from here on count together, at journal_commit(). */
+void journal_begin(struct journal *j);
+/* Commits the transaction together with an answer to the kernel, which a successor would repeat. An
+ * answer that is too long commits nothing: a successor would replay the request. */
+void journal_commit_answer(struct journal *j, const struct iovec *iov, int count);
+/* Also forgets that answer: the kernel has it. */
+void journal_commit(struct journal *j);
 
 #endif

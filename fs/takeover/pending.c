@@ -1,5 +1,5 @@
 /*
- * pending.c - see pending.h.
+ * pending.c - a table of the kernel's requests by their numbers: see pending.h.
  */
 #include "fs/takeover/pending.h"
 
@@ -37,7 +37,7 @@ const struct fuse_in_header *pending_header(struct pending_requests *l, uint64_t
 	return unique == l->now ? l->request : a != NULL ? (const void *)a->request : NULL;
 }
 
-static const struct pending_request *interrupted(
+const struct pending_request *pending_interrupt(
 	struct pending_requests *l, const struct fuse_in_header *header)
 {
 	const struct fuse_interrupt_in *in = (const void *)(header + 1);
@@ -70,7 +70,7 @@ const struct pending_request *pending_end(struct pending_requests *l, const stru
 	const struct pending_request *a = NULL;
 
 	if (header->opcode == FUSE_INTERRUPT) {
-		a = interrupted(l, header);
+		a = pending_interrupt(l, header);
 	} else if (l->now != 0 && header->opcode != FUSE_FORGET &&
 		   header->opcode != FUSE_BATCH_FORGET) {
 		a = pending_add(l, buf->mem, buf->size, false, l->since_ms);

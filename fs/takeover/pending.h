@@ -28,7 +28,7 @@ struct pending_requests {
 	struct pending_request *waiting; /* uthash by `unique`, oldest first; owned */
 	uint64_t now; /* the request that is being delivered; 0: none, or it is answered */
 	const struct fuse_in_header *request; /* the same one; borrowed */
-	uint64_t since_ms; /* of the same one, if a former process has read it; otherwise 0 */
+	uint64_t since_ms; /* of the same one, if the predecessor has read it; otherwise 0 */
 };
 
 /* Call these before and after a request is delivered. */
@@ -37,9 +37,12 @@ void pending_begin(struct pending_requests *l, const struct fuse_buf *buf);
 const struct pending_request *pending_end(struct pending_requests *l, const struct fuse_buf *buf);
 /* Returns the request as the kernel has sent it; NULL: it is answered. */
 const struct fuse_in_header *pending_header(struct pending_requests *l, uint64_t unique);
-/* The kernel is told the answer. */
+/* Marks the request that this INTERRUPT names, and returns it; NULL: it is answered. */
+const struct pending_request *pending_interrupt(
+	struct pending_requests *l, const struct fuse_in_header *header);
+/* The kernel has the answer. */
 void pending_answered(struct pending_requests *l, uint64_t unique);
-/* Adds a request that was delivered to the former process. `since_ms` 0: now. */
+/* Adds a request that was delivered to the predecessor. `since_ms` 0: now. */
 const struct pending_request *pending_add(struct pending_requests *l, const void *request,
 	size_t len, bool is_interrupted, uint64_t since_ms);
 void pending_fini(struct pending_requests *l);

@@ -1,5 +1,5 @@
 /*
- * saved.c - see saved.h.
+ * saved.c - writes and reads the records of the mount: see saved.h.
  */
 #include "fs/takeover/saved.h"
 
@@ -8,37 +8,21 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/mount.h"
-#include "fs/takeover/requests.h"
+#include "fs/takeover/journal.h"
 #include "fs/rooms.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-void *relay_room(struct relay_out *out, size_t len)
-{
-	uint32_t prefix = (uint32_t)len;
-	size_t need = out->len + sizeof(prefix) + len;
-	uint8_t *at;
-
-	if (need > out->cap) {
-		out->cap = MAX(2 * out->cap, need);
-		out->data = xrealloc(out->data, out->cap);
-	}
-	at = out->data + out->len;
-	memcpy(at, &prefix, sizeof(prefix));
-	out->len = need;
-	return at + sizeof(prefix);
-}
-
-void save_record(struct relay_out *out, const Saved__Record *record)
+void save_record(const struct fs *fs, uint64_t id, const Saved__Record *record)
 {
 	size_t len = saved__record__get_packed_size(record);
-	void *packed = relay_room(out, len);
+	uint8_t small[1024];
+	uint8_t *packed = len <= sizeof(small) ? small : xmalloc(len);
 
-	(void)saved__record__pack(record, packed); /* returns `len` */
-	if (out->legacy != NULL) {
-		note_record(out->legacy, record, packed, len);
-		out->len = 0;
+	journal_put(fs->o.journal, record->record_case, id, packed,
+		saved__record__pack(record, packed));
+	if (packed != small) {
+		free(packed);
 	}
 }
 
@@ -58,30 +42,28 @@ static uint64_t ns_of(struct timespec t)
 	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
-static void put_start(const struct fs *fs, struct relay_out *out)
+static void put_start(const struct fs *fs)
 {
 	Saved__Start w = SAVED__START__INIT;
 
 	w.init = saved_bytes(fs->init, fs->init_len);
 	w.born_ns = ns_of(fs->born);
-	w.inodes_end = fs->refused.inodes_end;
-	w.handles_end = fs->refused.handles_end;
 	w.has_timeout = true;
 	w.answer_within_ms = fs->answer_within_ms;
-	SAVE(out, START, start, &w);
+	SAVE(fs, START, start, 0, &w);
 }
 
-void save_pending(struct relay_out *out, const struct pending_request *a)
+void save_pending(struct fs *fs, const struct pending_request *a)
 {
 	Saved__Pending w = SAVED__PENDING__INIT;
 
 	w.request = saved_bytes(a->request, a->len);
 	w.interrupted = a->interrupted;
 	w.since_ms = a->since_ms;
-	SAVE(out, PENDING, pending, &w);
+	SAVE(fs, PENDING, pending, a->unique, &w);
 }
 
-static void put_listings(const struct fs *fs, struct relay_out *out)
+static void put_listings(const struct fs *fs)
 {
 	const struct dir_snapshot *l;
 
@@ -92,59 +74,67 @@ static void put_listings(const struct fs *fs, struct relay_out *out)
 		w.entries = saved_bytes(l->buf, l->used);
 		w.starts = l->starts;
 		w.n_starts = l->n;
-		SAVE(out, LISTING, listing, &w);
+		SAVE(fs, LISTING, listing, w.id, &w);
 	}
 }
 
-void fs_pause(struct fs *fs, bool stop)
+void save_all(struct fs *fs, bool drained)
 {
-	if (stop) {
-		(void)uv_poll_stop(&fs->poll); /* cannot fail */
-	} else {
-		fs_serve(fs);
+	struct journal_head *head = journal_head(fs->o.journal);
+
+	head->inodes_end = fs->inodes.n;
+	head->handles_end = fs->handles.n;
+	journal_begin(fs->o.journal);
+	journal_remove_below(fs->o.journal, SAVED_POLLER);
+	put_start(fs);
+	if (drained) {
+		put_listings(fs);
+	}
+	fs_locks_save(fs);
+	fs_queues_save(fs);
+	fs_cache_save(fs, drained);
+	fs_reports_save(fs, drained);
+	for (const struct pending_request *a = fs->pending.waiting; a != NULL; a = a->hh.next) {
+		save_pending(fs, a);
+	}
+	journal_commit(fs->o.journal);
+	__atomic_store_n(&head->mount, JOURNAL_MOUNT_SAVED, __ATOMIC_RELEASE);
+}
+
+void save_object(struct fs *fs, uint64_t inode_id, uint64_t handle_id, uint64_t lock_owner)
+{
+	struct inode *inode = ids_find(&fs->inodes, inode_id);
+	void *handle = ids_find(&fs->handles, handle_id);
+
+	if (inode != NULL && inode->ops->save != NULL && (handle != NULL || handle_id == 0)) {
+		inode->ops->save(fs, inode, handle, lock_owner);
 	}
 }
 
-const char *fs_drain_obstacle(struct fs *fs)
+void unsave_inode(struct fs *fs, uint64_t id)
 {
-	const char *text = fs_locks_drain_obstacle(fs);
-
-	text = text != NULL ? text : fs_queues_drain_obstacle(fs);
-	return text != NULL ? text : fs_cache_drain_obstacle(fs);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_LOCK_INODE, id, NULL, 0);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_QUEUE_INODE, id, NULL, 0);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_VALUE_INODE, id, NULL, 0);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_REPORT_INODE, id, NULL, 0);
 }
 
-const char *fs_restart_refusal(const struct fs *fs)
+void unsave_handle(struct fs *fs, uint64_t id)
 {
-	return fs_cache_restart_refusal(fs);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_LOCK_HANDLE, id, NULL, 0);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_QUEUE_HANDLE, id, NULL, 0);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_VALUE_HANDLE, id, NULL, 0);
+	journal_put(fs->o.journal, SAVED_POLLER, id, NULL, 0);
 }
 
-void relay_write(struct fs *fs, struct relay_out *out)
+void unsave_owner(struct fs *fs, uint64_t owner)
 {
-	const struct pending_request *a;
-
-	put_start(fs, out);
-	put_listings(fs, out);
-	fs_locks_save(fs, out);
-	fs_queues_save(fs, out);
-	fs_cache_save(fs, out);
-	fs_reports_save(fs, out);
-	for (a = fs->pending.waiting; a != NULL; a = a->hh.next) {
-		save_pending(out, a);
-	}
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_LOCK_OWNER, owner, NULL, 0);
 }
 
-void fs_save(struct fs *fs, uint8_t **ret_data, size_t *ret_len)
+void unsave_verdict(struct fs *fs, uint64_t message)
 {
-	struct relay_out out = {.data = NULL};
-
-	relay_write(fs, &out);
-	*ret_data = out.data;
-	*ret_len = out.len;
-}
-
-int fs_fuse_fd(const struct fs *fs)
-{
-	return fuse_session_fd(fs->se);
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_QUEUE_VERDICT, message, NULL, 0);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -169,15 +159,15 @@ static int read_start(struct fs *fs, const Saved__Start *w)
 	}
 	fs->born.tv_sec = (time_t)(w->born_ns / 1000000000);
 	fs->born.tv_nsec = (long)(w->born_ns % 1000000000);
-	fs->refused.inodes_end = w->inodes_end;
-	fs->refused.handles_end = w->handles_end;
+	fs->init = xmemdup(w->init.data, w->init.len);
+	fs->init_len = w->init.len;
 	if (w->has_timeout) { /* the kernel keeps the limit that it had at mount time */
 		fs->answer_within_ms = w->answer_within_ms;
 	}
 	return 0;
 }
 
-static int read_asked(struct fs *fs, const Saved__Pending *w)
+static int read_pending(struct fs *fs, const Saved__Pending *w)
 {
 	if (w->request.len < sizeof(struct fuse_in_header)) {
 		return -EPROTO;
@@ -207,7 +197,7 @@ static int read_record(struct fs *fs, const Saved__Record *r)
 	case SAVED__RECORD__RECORD_START:
 		return read_start(fs, r->start);
 	case SAVED__RECORD__RECORD_PENDING:
-		return read_asked(fs, r->pending);
+		return read_pending(fs, r->pending);
 	case SAVED__RECORD__RECORD_LISTING:
 		return read_listing(fs, r->listing);
 	case SAVED__RECORD__RECORD_LOCKS:
@@ -247,83 +237,29 @@ static int read_record(struct fs *fs, const Saved__Record *r)
 	return 0;
 }
 
-/* Calls `fn` for each record. */
-static int each_record(struct fs *fs, const uint8_t *data, size_t len,
-	int (*fn)(struct fs *fs, const Saved__Record *r))
+static int load(struct fs *fs, uint32_t first, uint32_t end)
 {
+	size_t n;
+	CLEANUP(freep) struct journal_record *all = journal_read(fs->o.journal, first, end, &n);
 	int rc = 0;
 
-	while (rc == 0 && len > 0) {
-		Saved__Record *r = NULL;
-		uint32_t n = 0;
+	for (size_t i = 0; rc == 0 && i < n; i++) {
+		Saved__Record *r = saved__record__unpack(NULL, all[i].len, all[i].bytes);
 
-		if (len >= sizeof(n)) {
-			memcpy(&n, data, sizeof(n));
-			r = n <= len - sizeof(n) ? saved__record__unpack(NULL, n, data + sizeof(n))
-						 : NULL;
-		}
-		if (r == NULL) {
-			return -EPROTO;
-		}
-		data += sizeof(n) + n;
-		len -= sizeof(n) + n;
-		rc = fn(fs, r);
-		saved__record__free_unpacked(r, NULL);
+		rc = r != NULL ? read_record(fs, r) : -EPROTO;
+		saved__record__free_unpacked(r, NULL); /* accepts NULL */
 	}
 	return rc;
 }
 
-int load_all(struct fs *fs)
-{
-	return each_record(fs, fs->o.relay, fs->o.relay_len, read_record);
-}
-
-static int keep_init(struct fs *fs, const Saved__Record *r)
-{
-	if (r->record_case == SAVED__RECORD__RECORD_START && fs->init == NULL) {
-		fs->init = xmemdup(r->start->init.data, r->start->init.len);
-		fs->init_len = r->start->init.len;
-	}
-	return 0;
-}
-
 int load_init(struct fs *fs)
 {
-	int rc = each_record(fs, fs->o.relay, fs->o.relay_len, keep_init);
+	int rc = load(fs, SAVED__RECORD__RECORD_START, SAVED__RECORD__RECORD_START + 1);
 
-	return rc == 0 && fs->init_len < sizeof(struct fuse_in_header) ? -EPROTO : rc;
+	return rc == 0 && fs->init == NULL ? -EPROTO : rc;
 }
 
-/* As the kernel would report it now. */
-static void interrupt(struct fs *fs, uint64_t unique)
+int load_all(struct fs *fs)
 {
-	struct {
-		struct fuse_in_header header;
-		struct fuse_interrupt_in in;
-	} request = {
-		.header = {.len = sizeof(request), .opcode = FUSE_INTERRUPT, .unique = unique | 1},
-		.in = {.unique = unique},
-	};
-
-	fs_deliver(fs, &(struct fuse_buf){.mem = &request, .size = sizeof(request)});
-}
-
-void requests_replay(struct fs *fs)
-{
-	struct pending_request *list = TAKE(fs->pending.waiting);
-	struct pending_request *a, *next;
-
-	HASH_ITER (hh, list, a, next) {
-		const struct fuse_buf request = {.mem = a->request, .size = a->len};
-
-		HASH_DEL(list, a);
-		if (!requests_refuse_unknown(fs, &request)) {
-			fs->pending.since_ms = a->since_ms;
-			fs_deliver(fs, &request);
-			if (a->interrupted) {
-				interrupt(fs, a->unique);
-			}
-		}
-		free(a);
-	}
+	return load(fs, SAVED__RECORD__RECORD_START + 1, SAVED_POLLER);
 }

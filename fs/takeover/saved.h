@@ -1,15 +1,12 @@
 /*
- * saved.h - a new process takes over the mount, with all that programs have open.
+ * saved.h - the objects of the mount as records of the journal (saved.proto).
  *
- *   old:  serves --stop--> reads no requests; answers those that are soon decided --> written down
- *   new:  reads that --> waits for the core (core_listener.taken_over) --> asks again --> serves
+ * Each inode and open description that the kernel knows has a record, which is written before the
+ * kernel learns of the object, and again when the object changes. The kernel knows these objects by
+ * numbers (ids.h), which stay the same in the successor.
  *
- * Programs notice nothing but a pause. The kernel knows inodes and open descriptions by numbers
- * (ids.h), which stay the same. A request that waits is kept as the kernel has sent it (asked.h),
- * and is delivered to the new process as if it came then.
- *
- * The folders write their objects as records (relay.proto): fs_X_relay() writes those of its
- * folder.
+ * Open listings, open reports and the bytes that programs are reading are saved only for a planned
+ * restart. After a crash, the next read(2) of such a listing or report fails.
  */
 #ifndef COORDFS_FS_SAVED_H
 #define COORDFS_FS_SAVED_H
@@ -17,32 +14,31 @@
 #include "fs/fs_internal.h"
 #include "fs/takeover/saved.pb-c.h"
 
-/* The notes of a killed process have the last owner and message numbers from when it began to
- * serve. The next process skips so many: more than can have been used since. */
+/* The journal has the last owner and reader numbers from when the predecessor began to serve. The
+ * successor skips so many: more than can have been used since. */
 #define SKIPPED_NUMBERS (UINT64_C(1) << 32)
+/* A kind of record besides those of saved.proto: by the number of an open description, the number
+ * with which a poll(2) of it is woken. */
+#define SAVED_POLLER 900u
 
-/* Records, each after its length. */
-struct relay_out {
-	uint8_t *data; /* owned */
-	size_t len;
-	size_t cap;
-	struct journal *legacy; /* NULL, or the records go there instead: notes.h */
-};
+void save_record(const struct fs *fs, uint64_t id, const Saved__Record *record);
+/* save_record() of one message: SAVE(fs, LOCK_INODE, lock_inode, id, &message). */
+#define SAVE(fs, kind, field, id, message)                                                         \
+	save_record(fs, id,                                                                        \
+		&(Saved__Record){.base = PROTOBUF_C_MESSAGE_INIT(&saved__record__descriptor),      \
+			.record_case = SAVED__RECORD__RECORD_##kind,                               \
+			.field = (message)})
 
-/* Returns the place of a packed record of this length. */
-void *relay_room(struct relay_out *out, size_t len);
-void save_record(struct relay_out *out, const Saved__Record *record);
-/* Writes all records. */
-void relay_write(struct fs *fs, struct relay_out *out);
-
-/* save_record() of one message: SAVE(out, LOCK_INODE, lock_inode, &message). */
-#define SAVE(out, kind, field, message)                                                            \
-	save_record(                                                                               \
-		out, &(Saved__Record){.base = PROTOBUF_C_MESSAGE_INIT(&saved__record__descriptor), \
-			     .record_case = SAVED__RECORD__RECORD_##kind,                          \
-			     .field = (message)})
-
-void save_pending(struct relay_out *out, const struct pending_request *a);
+/* Replaces all records by those of the present objects. `drained`: for a planned restart. */
+void save_all(struct fs *fs, bool drained);
+void save_pending(struct fs *fs, const struct pending_request *request);
+/* Saves an inode, or one of its open descriptions if `handle_id` is not 0: see inode_ops.save. */
+void save_object(struct fs *fs, uint64_t inode_id, uint64_t handle_id, uint64_t lock_owner);
+/* The object with this number is gone. */
+void unsave_inode(struct fs *fs, uint64_t id);
+void unsave_handle(struct fs *fs, uint64_t id);
+void unsave_owner(struct fs *fs, uint64_t owner);
+void unsave_verdict(struct fs *fs, uint64_t message);
 
 /* A task as a message that points to it. */
 Saved__Task saved_task(const struct core_task *task);
@@ -61,12 +57,10 @@ static inline void saved_copy(void *to, ProtobufCBinaryData from, size_t max)
 	}
 }
 
-/* Read the records of fs->o.relay: only the kernel's INIT request, or all of them. -EPROTO: they
- * are of a newer release, or damaged. */
+/* Read the predecessor's records: only the one with the kernel's INIT request, or the others.
+ * -EPROTO: they are damaged. */
 int load_init(struct fs *fs);
 int load_all(struct fs *fs);
-/* Delivers the requests that the former process has not answered. */
-void requests_replay(struct fs *fs);
 
 /* Each reads one record. */
 int load_locks(struct fs *fs, const Saved__Locks *w);

@@ -1,5 +1,5 @@
 /*
- * saved_locks.c - locks/, when a new process takes over the mount: see fs/takeover/saved.h.
+ * saved_locks.c - the records of locks/: see saved.h.
  *
  * The core keeps the locks, by the numbers of their owners. So inodes, open descriptions and owners
  * of ranges keep these numbers.
@@ -24,9 +24,8 @@ const char *fs_locks_drain_obstacle(struct fs *fs)
 	if (s->name_ops != NULL) {
 		return "a change of a name in locks/ is not decided";
 	}
-	return s->losses.told != NULL || s->losses.descendants.n_lost > 0
-		       ? "holders of lost locks are being signalled"
-		       : NULL;
+	return signaller_is_busy(&s->losses.signaller) ? "holders of lost locks are being signalled"
+						       : NULL;
 }
 
 static ProtobufCBinaryData name_of(const struct lock_inode *l)
@@ -34,7 +33,7 @@ static ProtobufCBinaryData name_of(const struct lock_inode *l)
 	return saved_bytes(l->key.name, l->name_len);
 }
 
-static void put_inode(const struct lock_inode *l, struct relay_out *out)
+static void put_inode(struct fs *fs, const struct lock_inode *l)
 {
 	Saved__LockInode w = SAVED__LOCK_INODE__INIT;
 
@@ -44,7 +43,7 @@ static void put_inode(const struct lock_inode *l, struct relay_out *out)
 	w.name = name_of(l);
 	w.nlookup = l->nlookup;
 	w.created_ns = (uint64_t)l->created.tv_sec * 1000000000 + (uint64_t)l->created.tv_nsec;
-	SAVE(out, LOCK_INODE, lock_inode, &w);
+	SAVE(fs, LOCK_INODE, lock_inode, w.id, &w);
 }
 
 /* A shared lock that is to become exclusive is given up while the request waits: the log says so.
@@ -55,8 +54,7 @@ static enum core_lock_mode held(const struct fs *fs, const struct lock_handle *h
 						      : core_lock_held(fs->o.core, h->owner, NULL);
 }
 
-static void put_handle(
-	const struct fs *fs, const struct lock_handle *h, bool is_opening, struct relay_out *out)
+static void put_handle(const struct fs *fs, const struct lock_handle *h, bool is_opening)
 {
 	Saved__LockHandle w = SAVED__LOCK_HANDLE__INIT;
 	Saved__Task opener = saved_task(&h->opener);
@@ -79,10 +77,10 @@ static void put_handle(
 	w.holder = &holder;
 	w.reading = h->reading;
 	w.read_value = saved_bytes(h->read_value, h->read_len);
-	SAVE(out, LOCK_HANDLE, lock_handle, &w);
+	SAVE(fs, LOCK_HANDLE, lock_handle, w.id, &w);
 }
 
-static void put_owner(const struct record_owner *o, struct relay_out *out)
+void lock_save_owner(struct fs *fs, const struct record_owner *o)
 {
 	Saved__LockOwner w = SAVED__LOCK_OWNER__INIT;
 	Saved__Range *ranges = xcalloc(o->n_held, sizeof(*ranges));
@@ -108,20 +106,13 @@ static void put_owner(const struct record_owner *o, struct relay_out *out)
 	}
 	w.holder = &holder;
 	w.opener = &opener;
-	SAVE(out, LOCK_OWNER, lock_owner, &w);
+	SAVE(fs, LOCK_OWNER, lock_owner, w.owner, &w);
 	free(w.handles);
 	free(w.held);
 	free(ranges);
 }
 
-void lock_save_owner(struct fs *fs, const struct record_owner *o)
-{
-	if (fs->o.journal != NULL) {
-		put_owner(o, fs->notes);
-	}
-}
-
-void fs_locks_save(struct fs *fs, struct relay_out *out)
+void fs_locks_save(struct fs *fs)
 {
 	Saved__Locks w = SAVED__LOCKS__INIT;
 	struct lock_inode *l, *next;
@@ -129,41 +120,38 @@ void fs_locks_save(struct fs *fs, struct relay_out *out)
 	struct lock_handle *h;
 
 	w.last_owner = fs->lock_state->last_owner;
-	SAVE(out, LOCKS, locks, &w);
+	SAVE(fs, LOCKS, locks, 0, &w);
 	for (unsigned face = 0; face < LOCK_FACES_; face++) {
 		HASH_ITER (hh, fs->lock_state->inodes[face], l, next) {
-			put_inode(l, out);
+			put_inode(fs, l);
 		}
 	}
 	HASH_ITER (hh, fs->lock_state->inodes[LOCK_FILE], l, next) {
 		DL_FOREACH (l->handles, h) {
-			put_handle(fs, h, lock_op_is_opening(h), out);
-			/* The kernel polls again, and so tells the next process. */
-			lock_handle_poke(h);
+			put_handle(fs, h, lock_op_is_opening(h));
 		}
 		HASH_ITER (hh, l->record_owners, o, next_owner) {
-			put_owner(o, out);
+			lock_save_owner(fs, o);
 		}
 	}
 }
 
-void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out)
+void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner)
 {
 	const struct lock_handle *h = handle;
 	const struct record_owner *o;
 
 	if (h == NULL) {
-		put_inode(lock_inode_of(inode), out);
+		put_inode(fs, lock_inode_of(inode));
 		return;
 	}
 	if (h->inode->nlookup == 0) { /* the kernel knows it by another inode: inode.h */
-		put_inode(h->inode, out);
+		put_inode(fs, h->inode);
 	}
-	put_handle(fs, h, false, out);
+	put_handle(fs, h, false);
 	o = lock_owner != 0 ? record_owner_find(h->inode, lock_owner) : NULL;
 	if (o != NULL) {
-		put_owner(o, out);
+		lock_save_owner(fs, o);
 	}
 }
 
@@ -171,7 +159,7 @@ void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_o
 
 int load_locks(struct fs *fs, const Saved__Locks *w)
 {
-	fs->lock_state->last_owner = w->last_owner + (fs->o.crashed ? SKIPPED_NUMBERS : 0);
+	fs->lock_state->last_owner = w->last_owner + SKIPPED_NUMBERS;
 	return 0;
 }
 
@@ -250,7 +238,7 @@ int load_lock_owner(struct fs *fs, const Saved__LockOwner *w)
 	struct record_owner *o;
 
 	if (l == NULL) {
-		return fs->o.crashed ? 0 : -EPROTO; /* nobody has the file open */
+		return 0; /* nobody has the file open */
 	}
 	o = record_owner_get(fs, l, w->lock_owner);
 	o->core.id = w->owner;
@@ -290,7 +278,8 @@ bool lock_holds(struct fs *fs, const struct lock_inode *l, struct core_owner own
 	return s.found;
 }
 
-static void close_abandoned(struct fs *fs)
+/* Closes the descriptions whose open(2) is replayed. */
+void fs_locks_taken_over(struct fs *fs)
 {
 	struct lock_inode *l, *next_inode;
 	struct lock_handle *h, *next;
@@ -304,29 +293,7 @@ static void close_abandoned(struct fs *fs)
 	}
 }
 
-/* A lock may have been released by force while there was no process that could tell its holder. */
-void fs_locks_taken_over(struct fs *fs)
-{
-	struct lock_handle *h, *next;
-	struct record_owner *o, *next_owner;
-
-	close_abandoned(fs);
-	if (fs->o.crashed) {
-		return; /* see fs_locks_compare() */
-	}
-	DL_FOREACH_SAFE2 (fs->lock_state->holding, h, next, hold_next) {
-		if (core_lock_held(fs->o.core, h->owner, NULL) == CORE_FREE) {
-			locks_broken(fs, lock_inode_name(h->inode), lock_handle_owner(h));
-		}
-	}
-	DL_FOREACH_SAFE2 (fs->lock_state->recording, o, next_owner, hold_next) {
-		if (!lock_holds(fs, o->inode, o->core)) {
-			locks_broken(fs, lock_inode_name(o->inode), o->core);
-		}
-	}
-}
-
-/* --- after a crash ---------------------------------------------------------------------------- */
+/* --- what the log has, and what programs have ------------------------------------------------- */
 
 /* An open description by the number of its owner in the core. */
 struct flock_owner {
@@ -396,6 +363,7 @@ static void compare(
 	}
 }
 
+/* A lock may have been released by force while no process could signal its holder. */
 static void find_broken(struct fs *fs, const struct flock_owner *owners)
 {
 	const struct flock_owner *o;
@@ -407,7 +375,7 @@ static void find_broken(struct fs *fs, const struct flock_owner *owners)
 		}
 	}
 	DL_FOREACH_SAFE2 (fs->lock_state->recording, r, next, hold_next) {
-		if (r->n_ops == 0 && !lock_holds(fs, r->inode, r->core)) {
+		if (!lock_holds(fs, r->inode, r->core)) {
 			locks_broken(fs, lock_inode_name(r->inode), r->core);
 		}
 	}

@@ -1,8 +1,8 @@
 /*
- * saved_queues.c - queues/, when a new process takes over the mount: see fs/takeover/saved.h.
+ * saved_queues.c - the records of queues/: see saved.h.
  *
- * A message that a program works on stays in its hand. Messages that nobody has begun to read go
- * back before, and reads that wait ask again.
+ * A message that a program works on stays in flight. Messages that nobody has begun to read go back
+ * to their queues, and pending reads are replayed.
  */
 #include "fs/takeover/saved.h"
 
@@ -33,7 +33,7 @@ const char *fs_queues_drain_obstacle(struct fs *fs)
 		       : NULL;
 }
 
-static void put_inode(const struct queue_inode *q, struct relay_out *out)
+static void put_inode(struct fs *fs, const struct queue_inode *q)
 {
 	Saved__QueueInode w = SAVED__QUEUE_INODE__INIT;
 
@@ -46,10 +46,10 @@ static void put_inode(const struct queue_inode *q, struct relay_out *out)
 	w.name = saved_bytes(q->name, q->name_len);
 	w.size = q->size;
 	w.uid = q->uid;
-	SAVE(out, QUEUE_INODE, queue_inode, &w);
+	SAVE(fs, QUEUE_INODE, queue_inode, w.id, &w);
 }
 
-static void put_handle(const struct queue_handle *h, struct relay_out *out)
+static void put_handle(struct fs *fs, const struct queue_handle *h)
 {
 	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
 	const struct core_message m = queue_pop_in_hand(h);
@@ -84,42 +84,40 @@ static void put_handle(const struct queue_handle *h, struct relay_out *out)
 	w.peek_id = h->peek_id;
 	w.peek_off = h->peek_off;
 	w.peeked = saved_bytes(h->peeked, h->peeked_len);
-	SAVE(out, QUEUE_HANDLE, queue_handle, &w);
+	SAVE(fs, QUEUE_HANDLE, queue_handle, w.id, &w);
 }
 
-void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out)
+void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner)
 {
 	if (handle == NULL) {
-		put_inode(queue_inode_of(inode), out);
+		put_inode(fs, queue_inode_of(inode));
 	} else {
-		put_handle(handle, out);
+		put_handle(fs, handle);
 	}
 }
 
-void fs_queues_save(struct fs *fs, struct relay_out *out)
+void fs_queues_save(struct fs *fs)
 {
 	Saved__Queues w = SAVED__QUEUES__INIT;
 	const struct queue_inode *q;
 	struct queue_handle *h;
 
 	w.last_number = fs->queue_state->last_number;
-	SAVE(out, QUEUES, queues, &w);
+	SAVE(fs, QUEUES, queues, 0, &w);
 	DL_FOREACH (fs->queue_state->inodes, q) {
-		put_inode(q, out);
+		put_inode(fs, q);
 		DL_FOREACH (q->handles, h) {
-			put_handle(h, out);
-			queue_poke(h); /* the kernel polls again, and so tells the new process */
+			put_handle(fs, h);
 		}
 	}
-	queue_closers_save(fs, out);
+	queue_closers_save(fs);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
 int load_queues(struct fs *fs, const Saved__Queues *w)
 {
-	fs->queue_state->last_number = w->last_number + (fs->o.crashed ? SKIPPED_NUMBERS : 0);
+	fs->queue_state->last_number = w->last_number + SKIPPED_NUMBERS;
 	return 0;
 }
 

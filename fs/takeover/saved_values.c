@@ -1,12 +1,10 @@
 /*
- * saved_values.c - cache/, when a new process takes over the mount: see fs/takeover/saved.h.
+ * saved_values.c - the records of cache/: see saved.h.
  *
- * The core has written all changes back, and the kernel keeps no pages and attributes of values any
- * more. What is left are names and open descriptions, with the versions that programs are reading.
- * Several descriptions may have the same version, so the bytes are written once.
- *
- * A process that is killed leaves only the names and descriptions (fs/takeover/requests.h). The
- * kernel may still keep its answers, so the next process has it drop them all.
+ * After a drain, the core has written all changes back, and the kernel keeps no pages and
+ * attributes of values. The journal then also gets the versions that programs are reading, each
+ * once. After a crash, it has only names and open descriptions, and the successor has the kernel
+ * drop its pages.
  */
 #include "fs/takeover/saved.h"
 
@@ -88,7 +86,7 @@ static void versions_fini(struct versions *v)
 	}
 }
 
-const char *fs_cache_restart_refusal(const struct fs *fs)
+const char *fs_restart_refusal(const struct fs *fs)
 {
 	CLEANUP(versions_fini) struct versions v = {.all = NULL};
 
@@ -129,10 +127,10 @@ const char *fs_cache_drain_obstacle(struct fs *fs)
 			}
 		}
 	}
-	return fs_cache_restart_refusal(fs);
+	return fs_restart_refusal(fs);
 }
 
-static void put_bytes(const struct core_data *data, struct relay_out *out)
+static void put_bytes(struct fs *fs, uint64_t number, const struct core_data *data)
 {
 	Saved__ValueBytes w = SAVED__VALUE_BYTES__INIT;
 	uint64_t size = core_data_size(data);
@@ -141,7 +139,7 @@ static void put_bytes(const struct core_data *data, struct relay_out *out)
 	piece.len = core_data_read(data, 0, piece.data, size);
 	w.pieces = &piece;
 	w.n_pieces = 1;
-	SAVE(out, VALUE_BYTES, value_bytes, &w);
+	SAVE(fs, VALUE_BYTES, value_bytes, number, &w);
 	free(piece.data);
 }
 
@@ -159,7 +157,7 @@ static Saved__ValueAttr attr_of(const struct core_cache_attr *attr)
 	return w;
 }
 
-static void put_file(const struct cached_file *f, struct versions *v, struct relay_out *out)
+static void put_file(struct fs *fs, const struct cached_file *f, struct versions *v)
 {
 	Saved__ValueFile w = SAVED__VALUE_FILE__INIT;
 	Saved__ValueAttr attr = attr_of(&f->attr);
@@ -170,10 +168,10 @@ static void put_file(const struct cached_file *f, struct versions *v, struct rel
 	w.lost = f->lost;
 	w.bytes = number_of(v, f->data);
 	w.attr = &attr;
-	SAVE(out, VALUE_FILE, value_file, &w);
+	SAVE(fs, VALUE_FILE, value_file, w.file, &w);
 }
 
-static void put_inode(const struct cached_inode *c, struct versions *v, struct relay_out *out)
+static void put_inode(struct fs *fs, const struct cached_inode *c, struct versions *v)
 {
 	Saved__ValueInode w = SAVED__VALUE_INODE__INIT;
 	Saved__ValueAttr attr = attr_of(&c->attr);
@@ -190,10 +188,10 @@ static void put_inode(const struct cached_inode *c, struct versions *v, struct r
 	w.version = c->version;
 	w.unconfirmed = c->unconfirmed;
 	w.current = c->of->current == c;
-	SAVE(out, VALUE_INODE, value_inode, &w);
+	SAVE(fs, VALUE_INODE, value_inode, w.id, &w);
 }
 
-static void put_handle(const struct cached_handle *h, struct versions *v, struct relay_out *out)
+static void put_handle(struct fs *fs, const struct cached_handle *h, struct versions *v)
 {
 	Saved__ValueHandle w = SAVED__VALUE_HANDLE__INIT;
 	Saved__ValueAttr attr = attr_of(&h->seen_attr);
@@ -218,11 +216,10 @@ static void put_handle(const struct cached_handle *h, struct versions *v, struct
 	w.was_version = h->was_version;
 	w.wrote_version = h->wrote_version;
 	w.emptied = h->emptied;
-	SAVE(out, VALUE_HANDLE, value_handle, &w);
+	SAVE(fs, VALUE_HANDLE, value_handle, w.id, &w);
 }
 
-void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner,
-	struct relay_out *out)
+void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner)
 {
 	const struct cached_handle *h = handle;
 
@@ -230,19 +227,19 @@ void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock
 		return; /* each process has it */
 	}
 	if (h == NULL) {
-		put_inode(cached_inode_of(inode), NULL, out);
+		put_inode(fs, cached_inode_of(inode), NULL);
 		return;
 	}
 	if (h->lock != NULL) {
-		lock_save(fs, &h->lock->inode->inode, h->lock, lock_owner, out);
+		lock_save(fs, &h->lock->inode->inode, h->lock, lock_owner);
 	}
-	put_handle(h, NULL, out);
+	put_handle(fs, h, NULL);
 }
 
-void fs_cache_save(struct fs *fs, struct relay_out *out)
+void fs_cache_save(struct fs *fs, bool drained)
 {
 	CLEANUP(versions_fini) struct versions all = {.all = NULL};
-	struct versions *v = out->legacy == NULL ? &all : NULL;
+	struct versions *v = drained ? &all : NULL;
 	const struct version *known;
 	const struct cached_file *f;
 	const struct cached_inode *c;
@@ -252,14 +249,16 @@ void fs_cache_save(struct fs *fs, struct relay_out *out)
 		versions_find(fs, v);
 	}
 	for (known = all.all; known != NULL; known = known->hh.next) {
-		put_bytes(known->data, out);
+		put_bytes(fs, known->number, known->data);
 	}
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
-		put_file(f, v, out);
+		if (drained) {
+			put_file(fs, f, v);
+		}
 		DL_FOREACH (f->inodes, c) {
-			put_inode(c, v, out);
+			put_inode(fs, c, v);
 			DL_FOREACH (c->handles, h) {
-				put_handle(h, v, out);
+				put_handle(fs, h, v);
 			}
 		}
 	}
@@ -400,18 +399,18 @@ static void take_over_from_killed(struct fs *fs)
 				note_loss(fs, h);
 			}
 			if (c->type == S_IFREG) {
-				fs->cached_state->n_former++;
-				c->former = true;
+				fs->cached_state->n_inherited_pages++;
+				c->inherited_pages = true;
 				cached_recall(fs, &c->keep); /* has_pages: ends later */
 			}
 		}
 	}
-	if (fs->cached_state->n_former == 0) {
+	if (fs->cached_state->n_inherited_pages == 0) {
 		core_cache_emptied(fs->o.core);
 	}
 }
 
-void fs_cache_taken_over(struct fs *fs)
+void fs_cache_taken_over(struct fs *fs, bool drained)
 {
 	struct cached_state *s = fs->cached_state;
 
@@ -419,7 +418,7 @@ void fs_cache_taken_over(struct fs *fs)
 		core_data_unref(s->inherited[--s->n_inherited]);
 	}
 	free(TAKE(s->inherited));
-	if (fs->o.crashed) {
+	if (!drained) {
 		take_over_from_killed(fs);
 	}
 }

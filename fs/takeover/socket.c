@@ -24,8 +24,7 @@ union control {
 
 /* Calls `use` with the address of the socket, which goes through /proc: the path of the directory
  * may be too long for an address. Returns the new socket, or -errno. */
-static int with_address(
-	const char *dir, unsigned number, int (*use)(int fd, const struct sockaddr_un *at))
+static int with_address(const char *dir, int (*use)(int fd, const struct sockaddr_un *at))
 {
 	struct sockaddr_un at = {.sun_family = AF_UNIX};
 	int dir_fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -34,8 +33,7 @@ static int with_address(
 	if (dir_fd < 0) {
 		return -errno;
 	}
-	(void)snprintf(
-		at.sun_path, sizeof(at.sun_path), "/proc/self/fd/%d/guard.%u.sock", dir_fd, number);
+	(void)snprintf(at.sun_path, sizeof(at.sun_path), "/proc/self/fd/%d/guard.sock", dir_fd);
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCKET_FLAGS, 0);
 	if (fd < 0 || use(fd, &at) < 0) {
 		int rc = -errno;
@@ -54,33 +52,22 @@ static int dial(int fd, const struct sockaddr_un *at)
 	return connect(fd, (const struct sockaddr *)at, sizeof(*at));
 }
 
-/* Fails with EADDRINUSE if a guard listens there. */
 static int claim(int fd, const struct sockaddr_un *at)
 {
-	if (dial(fd, at) == 0 || errno == EAGAIN) {
-		errno = EADDRINUSE;
-		return -1;
-	}
 	(void)unlink(at->sun_path); /* it may not exist */
-	return bind(fd, (const struct sockaddr *)at, sizeof(*at)) < 0 ? -1 : listen(fd, GUARDS_MAX);
+	return bind(fd, (const struct sockaddr *)at, sizeof(*at)) < 0 ? -1 : listen(fd, SOMAXCONN);
 }
 
-int guard_socket_open(const char *dir, unsigned *ret_number)
+int guard_socket_open(const char *dir)
 {
-	int fd = -EADDRINUSE;
-
-	for (unsigned i = 0; fd == -EADDRINUSE && i < GUARDS_MAX; i++) {
-		*ret_number = i;
-		fd = with_address(dir, i, claim);
-	}
-	return fd;
+	return with_address(dir, claim);
 }
 
-void guard_socket_close(const char *dir, unsigned number, int listener)
+void guard_socket_close(const char *dir, int listener)
 {
 	char path[4096 + 32];
 
-	(void)snprintf(path, sizeof(path), "%s/guard.%u.sock", dir, number);
+	(void)snprintf(path, sizeof(path), "%s/guard.sock", dir);
 	(void)unlink(path);    /* if this fails, the next process replaces the file */
 	(void)close(listener); /* nothing was written */
 }
@@ -123,11 +110,11 @@ void guard_socket_serve(int listener, const struct guard_fds *fds)
 	(void)close(fd); /* the client can still read */
 }
 
-bool guard_socket_fetch(const char *dir, unsigned number, struct guard_fds *ret_fds)
+bool guard_socket_fetch(const char *dir, struct guard_fds *ret_fds)
 {
 	union control control = {.header.cmsg_len = 0};
 	struct msghdr m = message(&control);
-	struct pollfd p = {.fd = with_address(dir, number, dial), .events = POLLIN};
+	struct pollfd p = {.fd = with_address(dir, dial), .events = POLLIN};
 	bool got;
 
 	if (p.fd < 0) {

@@ -181,6 +181,9 @@ struct core_name_request {
 /* Take a lock. ST_BUSY: it is held, awaited or permanent. */
 struct core_op *core_name_take(
 	struct core *c, const struct core_name_request *req, core_lock_fn *done, void *arg);
+/* Within `done` of a lock that was made: its maker gets the answer now, so the lock stays if this
+ * process is killed. Without this call, that holds when `done` has returned. */
+void core_name_acknowledge(struct core *c, struct core_op *op);
 /* Release it. ST_DENIED: this node does not hold it by name. */
 struct core_op *core_name_drop(
 	struct core *c, struct core_name name, core_lock_fn *done, void *arg);

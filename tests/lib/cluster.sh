@@ -411,6 +411,8 @@ cleanup() {
 		# A failure is ignored here: run.sh removes what is left.
 		"$SOURCE/mount-cluster.sh" down --dir "$(dirname "$config")" >/dev/null 2>&1 || true
 	done
+	# Nodes that were killed leave their journals in /dev/shm.
+	find "$work" -xdev -name journal -lname '/dev/shm/coordfs-*' -printf '%l\0' 2>/dev/null | xargs -0 rm -f || true
 	rm -rf --one-file-system "$work"
 }
 trap cleanup EXIT

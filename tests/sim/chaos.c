@@ -432,7 +432,7 @@ static void strike_node(struct sim *s, enum fault f)
 		pause_node(n);
 		break;
 	case FAULT_STOP:
-		cluster_stop(n);
+		(s->profile.takeovers ? takeovers_restart : cluster_stop)(n);
 		break;
 	case FAULT_ISOLATE:
 		split(s, UINT64_C(1) << n->id);

@@ -150,15 +150,6 @@ static void lock_answered(void *arg, enum status st, uint64_t token)
 	mind_moves(c);
 }
 
-/* The client was handed the lock, and its node's process was killed. The next process does not know
- * that requests for this lock must wait until the log has the client as the holder. */
-static bool is_handed_to_heir(const struct sim_client *c)
-{
-	const struct sim_node *n = &c->sim->nodes[c->node];
-
-	return c->sim->profile.heirs && !is_in_the_log(n, c->lock, false, c->owner);
-}
-
 static void value_answered(void *arg, enum status st, uint64_t token)
 {
 	struct sim_client *c = arg;
@@ -178,7 +169,7 @@ static void value_answered(void *arg, enum status st, uint64_t token)
 			"client %u on node %" PRIu64 " wrote a value and reads another", c->index,
 			c->node);
 	}
-	if (st == ST_DENIED && c->holds && !c->holds_shared && !is_handed_to_heir(c)) {
+	if (st == ST_DENIED && c->holds && !c->holds_shared) {
 		sim_fail(c->sim, "value",
 			"client %u on node %" PRIu64 " holds it and may not write", c->index,
 			c->node);
@@ -332,6 +323,9 @@ void clients_suspend(struct sim_node *n)
 		c->plan++;
 		c->fresh = false;
 		if (c->op != NULL && c->sets_value) { /* fails, and may have taken effect */
+			if (n->takeover.drained != 0) {
+				sim_fail(s, "drain", "the write of client %u fails", c->index);
+			}
 			c->sets_value = false;
 			client_move(c, c->holds ? CLIENT_HOLDING : CLIENT_LOST, ST_LOST);
 		} else if (c->op != NULL) {
@@ -401,7 +395,7 @@ static uint64_t ending_ms(const struct sim_node *n)
 
 uint64_t clients_end_ms(const struct sim_node *n)
 {
-	return node_guard_ms(n->node) + (cluster_clocks_differ(n->sim) ? 0 : ending_ms(n));
+	return n->journal.lease.guard_ms + (cluster_clocks_differ(n->sim) ? 0 : ending_ms(n));
 }
 
 static void lives_on(struct sim_node *n, struct core_task task, unsigned lock, struct sim_grip grip,
@@ -410,6 +404,9 @@ static void lives_on(struct sim_node *n, struct core_task task, unsigned lock, s
 	struct sim *s = n->sim;
 	uint64_t rest_ms = clients_end_ms(n) - node_clock_ms(n);
 
+	if (n->n_holders < ARRAY_SIZE(n->holders)) {
+		n->holders[n->n_holders++] = (struct orphaned_holder){task, task};
+	}
 	s->left[s->n_left++ % ARRAY_SIZE(s->left)] = (struct sim_left){
 		.node = n->id,
 		.task = task,
@@ -534,5 +531,5 @@ void clients_listener(struct sim_node *n, struct core_listener *ret_listener)
 {
 	*ret_listener = (struct core_listener){n, session_lost, orphan, .name_lost = name_lost,
 		.blocked = blocked, .cache_drop = values_drop, .cache_gone = values_gone,
-		.taken_over = heirs_taken_over};
+		.taken_over = takeovers_done};
 }

@@ -74,6 +74,8 @@ void turn_end(struct sim_node *n)
 		return;
 	}
 	watch_turn(n);
+	takeovers_check_leases(n);
+	n->n_holders = node_lease_end(n->node) != 0 ? 0 : n->n_holders;
 	clients_check_owed(n);
 	jobs_turn(n);
 	values_turn(n);
@@ -139,44 +141,6 @@ static enum peer_fault env_fault(void *ctx, uint64_t id)
 						 : PEER_NOT_LISTENING;
 }
 
-static void env_keep_holder(void *ctx, uint32_t slot, const struct kept_holder *holder)
-{
-	struct sim_node *n = ctx;
-
-	ASSERT(slot < ARRAY_SIZE(n->kept));
-	n->kept[slot] = holder == NULL ? (struct kept_holder){0} : *holder;
-}
-
-static void env_journal_put(
-	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
-{
-	heirs_keep(ctx, kind, id, bytes, len);
-}
-
-static void env_keep_untold(void *ctx, uint32_t slot, uint64_t seq)
-{
-	ASSERT(slot < CREATES_MAX);
-	((struct sim_node *)ctx)->untold[slot] = seq;
-}
-
-static void env_keep_lost(void *ctx, bool lost)
-{
-	((struct sim_node *)ctx)->lost = lost;
-}
-
-static bool env_is_lost(void *ctx)
-{
-	return ((struct sim_node *)ctx)->lost;
-}
-
-static void forget_kept(struct sim_node *n)
-{
-	memset(n->kept, 0, sizeof n->kept);
-	memset(n->untold, 0, sizeof n->untold);
-	n->lost = false;
-	heirs_forget(n);
-}
-
 static void env_fatal(void *ctx, const char *text)
 {
 	struct sim_node *n = ctx;
@@ -219,11 +183,7 @@ static void env_init(struct sim_node *n)
 		.peers = env_peers,
 		.silent_ms = env_silent_ms,
 		.fault = env_fault,
-		.keep_holder = env_keep_holder,
-		.journal_put = env_journal_put,
-		.keep_untold = env_keep_untold,
-		.keep_lost = env_keep_lost,
-		.is_lost = env_is_lost,
+		.journal = journal_model_env(&n->journal),
 		.fatal = env_fatal,
 		.condemn = env_condemn,
 		.stopped = env_stopped,
@@ -310,7 +270,7 @@ void cluster_fini(struct sim *s)
 		s->nodes[id].presence = SIM_ABSENT;
 		sim_unpark(&s->nodes[id]);
 		node_free(s->nodes[id].node);
-		heirs_forget(&s->nodes[id]);
+		takeovers_forget(&s->nodes[id]);
 		disk_fini(&s->nodes[id].disk);
 		raft_config_fini(&s->nodes[id].boot);
 		s->nodes[id].node = NULL;
@@ -329,20 +289,6 @@ bool cluster_runs(const struct sim_node *n)
 	return n->presence == SIM_UP || n->presence == SIM_PAUSED;
 }
 
-/* As in core/daemon/io/kept.c: move the remaining holders to the first slots. */
-static size_t kept_compact(struct sim_node *n)
-{
-	size_t count = 0;
-
-	for (size_t i = 0; i < ARRAY_SIZE(n->kept); i++) {
-		if (n->kept[i].task.pid != 0) {
-			n->kept[count++] = n->kept[i];
-		}
-	}
-	memset(n->kept + count, 0, (ARRAY_SIZE(n->kept) - count) * sizeof *n->kept);
-	return count;
-}
-
 /* As in core/daemon/io/server_disk.c: start a node from what its disk has. */
 static void process_new(struct sim_node *n)
 {
@@ -358,13 +304,10 @@ static void process_new(struct sim_node *n)
 	start.raft.term = d->term;
 	start.raft.vote = d->vote;
 	start.raft.config = &n->boot;
-	start.resume = n->started_before && !n->lost;
-	start.untold = n->untold;
+	n->journal.lost = n->journal.lost || !n->started_before;
 	n->stopping = false;
 	start.owners = d->owners;
 	start.n_owners = d->n_owners;
-	start.kept = n->kept;
-	start.n_kept = kept_compact(n);
 	if (d->newest.index > 0) {
 		ASSERT(snap_file_config(&d->newest, &config));
 		start.snapshot = true;
@@ -376,12 +319,11 @@ static void process_new(struct sim_node *n)
 	start.raft.entries = d->log.n > covered ? d->log.entries + covered : NULL;
 	start.raft.n_entries = d->log.n - covered;
 	n->options.raft.seed = rng_next(&n->sim->rng);
-	heirs_start(n, &start);
+	takeovers_start(n, &start.predecessor);
 	if (node_new(&n->options, &n->env, &start, node_clock_ms(n), &n->node) != 0) {
 		sim_fail(n->sim, "start", "node %" PRIu64 " does not start from its own disk",
 			n->id);
 	}
-	free((void *)(uintptr_t)start.relay);
 	raft_config_fini(&config);
 }
 
@@ -402,7 +344,7 @@ void cluster_start(struct sim_node *n)
 
 	ASSERT(n->presence == SIM_DOWN);
 	n->life++;
-	n->next_owner = n->heir.waits ? n->next_owner : 1;
+	n->next_owner = n->takeover.waits ? n->next_owner : 1;
 	SIM_TRACE(s, n->id, "node.start",
 		"life=%" PRIu32 " term=%" PRIu64 " vote=%" PRIu64 " snapshot=%" PRIu64
 		" last=%" PRIu64,
@@ -416,9 +358,9 @@ void cluster_start(struct sim_node *n)
 	core_listen(node_core(n->node), &listener);
 	sim_at(s, s->now_us, n->id, tick);
 	mounts_node_up(n);
-	if (!n->heir.waits) {
+	if (!n->takeover.waits) {
 		cluster_wake(n);
-	} /* else see heirs_taken_over() */
+	} /* else see takeovers_done() */
 }
 
 void cluster_join(struct sim *s, uint64_t id, const struct raft_config *config)
@@ -436,12 +378,12 @@ void cluster_join(struct sim *s, uint64_t id, const struct raft_config *config)
 void cluster_crash(struct sim_node *n, bool reboot)
 {
 	struct sim *s = n->sim;
-	bool heir = !reboot && heirs_begin(n);
+	bool mount_stays = !reboot && takeovers_begin(n);
 
 	ASSERT(cluster_runs(n));
 	ASSERT(!n->in_turn);
-	SIM_TRACE(s, n->id, "node.crash", "reboot=%d heir=%d", reboot, heir);
-	if (heir) {
+	SIM_TRACE(s, n->id, "node.crash", "reboot=%d mount_stays=%d", reboot, mount_stays);
+	if (mount_stays) {
 		n->owed_session = 0;
 	} else if (!reboot) {
 		clients_owe(n);
@@ -449,7 +391,7 @@ void cluster_crash(struct sim_node *n, bool reboot)
 		n->owed_session = 0;
 		clients_all_end(n);
 	}
-	if (heir) {
+	if (mount_stays) {
 		clients_suspend(n);
 		owners_suspend(n);
 	} else {
@@ -457,18 +399,19 @@ void cluster_crash(struct sim_node *n, bool reboot)
 		owners_node_gone(s, n->id);
 	}
 	jobs_node_gone(s, n->id);
-	values_node_gone(s, n->id);
+	values_node_gone(s, n->id, mount_stays);
 	makers_node_gone(s, n->id, reboot);
 	n->presence = SIM_DOWN;
 	sim_unpark(n);
 	n->change.under_way = false;
+	n->journal.frozen = true;
 	node_free(n->node);
 	n->node = NULL;
 	disk_crash(n);
 	net_node_gone(s, n->id);
 	mounts_node_gone(s, n->id);
 	if (reboot) {
-		forget_kept(n);
+		takeovers_forget(n);
 		n->clock_offset_us += (int64_t)rng_between(&s->rng, 1000 * SIM_MS, 9000 * SIM_MS) -
 				      (int64_t)node_clock_ms(n) * 1000;
 	}
@@ -508,7 +451,7 @@ void cluster_forget(struct sim_node *n)
 	if (cluster_runs(n)) {
 		cluster_crash(n, false);
 	}
-	forget_kept(n);
+	takeovers_forget(n);
 	SIM_TRACE(n->sim, n->id, "node.forgotten", "id=%" PRIu64, n->id);
 	n->presence = SIM_ABSENT;
 }

@@ -71,7 +71,7 @@ static const struct profile {
 	{"members", BIAS_MEMBERS, "changes of the membership, and snapshots"},
 	{"leases", BIAS_LEASES, "leaders that are cut off, and answers that are late"},
 	{"short-leaders", BIAS_SHORT_LEADERS, "leaders that come and go"},
-	{"heirs", BIAS_HEIRS, "killed processes, whose locks the next ones take over"},
+	{"takeovers", BIAS_TAKEOVERS, "killed and restarted processes, whose successors take over"},
 	{"timeouts", BIAS_TIMEOUTS, "a log that is slower than requests are patient"},
 };
 

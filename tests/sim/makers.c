@@ -179,7 +179,8 @@ static void looks(struct sim_maker *m)
 	}
 	here = core_lock_info(maker_core(m), maker_name(m), &info) && info.by_name && info.here;
 	if (m->must_be_there && node_session(n->node) == m->session &&
-		m->token > m->sim->locks[m->lock].forced && (!here || info.token != m->token)) {
+		(m->token > m->sim->locks[m->lock].forced || !m->rebooted) &&
+		(!here || info.token != m->token)) {
 		sim_fail(m->sim, "held by name",
 			"node %" PRIu64 " is back in session %" PRIu64
 			" without lock %s, token %" PRIu64,

@@ -1,11 +1,11 @@
 # The simulator runs the real core on virtual time. There are two programs: one with the costly checks,
 # and one that also has planted bugs, which the checks must find.
-sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'heirs.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'jobs_schedule.c', 'links.c',
+sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'jobs_schedule.c', 'links.c',
   'main.c', 'makers.c', 'minds.c', 'mounts.c',
   'model.c', 'model_deadlock.c',
-  'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'values.c',
+  'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'takeovers.c', 'values.c',
   'values_check.c', 'watch.c', 'world.c')
-sim_sources += lock_model
+sim_sources += lock_model + journal_model
 sim_speed = ['optimization=2']
 
 sim_core = lib_core # a paranoid build has the costly checks already
@@ -85,7 +85,7 @@ test('sim_seeds', sim, args: ['--list', files('seeds.txt')], suite: 'sim', timeo
 test('sim_stored_seeds', sim, args: ['--stored', '--list', files('seeds_stored.txt')], suite: 'sim', timeout: 300)
 test('sim_slots', sim, args: ['--slots', '--seeds', '1-22', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_members', sim, args: ['--members', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_heirs', sim, args: ['--heirs', '--seeds', '20046-20075', '--jobs', '2'], suite: 'sim', timeout: 300)
+test('sim_takeovers', sim, args: ['--takeovers', '--seeds', '1-30', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_leases', sim, args: ['--leases', '--seeds', '1-15', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_short_leaders', sim, args: ['--short-leaders', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_timeouts', sim, args: ['--timeouts', '--seeds', '1-18', '--jobs', '2'], suite: 'sim', timeout: 300)

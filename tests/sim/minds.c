@@ -97,7 +97,7 @@ static void client_acts(struct sim_client *c)
 		break;
 	case CLIENT_LOST:
 		/* The next process may have taken over the lock after the client was told. */
-		if (s->profile.heirs || rng_permille(&s->rng, 700)) {
+		if (s->profile.takeovers || rng_permille(&s->rng, 700)) {
 			client_close(c);
 		} else {
 			c->owner = 0; /* closed without a call: the node has nothing to release */

@@ -237,13 +237,15 @@ static void bias(struct sim *s)
 		p->think_us = 50 * SIM_MS;
 		p->hold_us = 20 * SIM_MS;
 		break;
-	case BIAS_HEIRS:
-		/* Processes are killed while locks change hands, and are back soon. */
+	case BIAS_TAKEOVERS:
+		/* Processes are killed or replaced while locks change hands, and are back soon. */
 		memset(p->weight, 0, sizeof p->weight);
 		p->weight[FAULT_CRASH] = 8;
 		p->weight[FAULT_ISOLATE] = 1;
 		p->weight[FAULT_SLOW_LINKS] = 1;
-		p->heirs = true;
+		p->weight[FAULT_STOP] = 4; /* a planned restart */
+		p->takeovers = true;
+		p->makers = s->options.seed % 2 != 0;
 		p->nodes = 3;
 		p->clients_per_node = 3;
 		p->owners_per_node = 1;

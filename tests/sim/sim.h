@@ -36,7 +36,7 @@
  *     profile.c                the cluster that a seed stands for
  *     chaos.c                  the faults that strike it
  *     restarts.c               options that change when a node restarts
- *     heirs.c                  processes that take over the mount of one that was killed
+ *     takeovers.c              planned restarts, and processes that take a mount over
  *     jobs.c, jobs_check.c, jobs_order.c    producers and consumers of queues: see jobs.h
  *     store.c                  the store for messages and values, in some runs
  *     values.c, values_check.c, links.c     readers and writers of cached values: see values.h
@@ -57,6 +57,7 @@
 #include "core/node/node.h"
 #include "core/raft/raft.h"
 #include "core/state/state.h"
+#include "tests/lib/journal_model.h"
 #include "tests/lib/lock_model.h"
 
 #define SIM_IDS_MAX 10      /* ids 1..10: up to five at first, the others join */
@@ -70,7 +71,6 @@
 #define SIM_CLIENT_PID 1000u
 #define SIM_OWNER_PID 2000u
 #define SIM_THREAD_TID 3000u
-#define SIM_KEPT_MAX 1024 /* holders under the delegations of one node */
 #define SIM_MS UINT64_C(1000)
 
 struct sim;
@@ -296,8 +296,6 @@ struct watch_node {
 	uint64_t turns;
 };
 
-struct sim_record;
-
 struct sim_node {
 	struct sim *sim;
 	uint64_t id;
@@ -319,24 +317,22 @@ struct sim_node {
 	bool set_back;            /* its disk is an older copy: the node ends when it notices */
 	struct sim_event *parked; /* utlist; owned: events that came while the node was paused */
 	uint64_t next_owner;
-	/* The data of env->keep_holder(), keep_untold() and keep_lost(). A reboot clears them. */
-	struct kept_holder kept[SIM_KEPT_MAX];
-	uint64_t untold[CREATES_MAX];
-	bool lost;
+	/* The journal, and the holders that the mount has saved in it. A reboot clears them. */
+	struct journal_model journal;
+	struct orphaned_holder holders[SIM_CLIENTS_MAX + SIM_OWNERS_MAX];
+	size_t n_holders;
 	/* Processes whose locks the log did not know when the node was killed. A process that
 	 * resumes the session must notify all of them. */
 	uint64_t owed_session; /* 0: none */
 	struct core_task owed[SIM_CLIENTS_MAX + SIM_OWNERS_MAX];
 	size_t n_owed;
 	struct sim_uses known;
-	struct sim_record *records; /* utlist; owned: the data of env->journal_put() */
-	struct sim_heir {
-		bool waits; /* for a process that takes over this session: */
+	struct sim_takeover {
+		bool paused; /* a planned restart takes no more requests */
+		bool waits;  /* the mount waits for a process that takes over `session` */
 		uint64_t session;
-		uint64_t incarnation;
-		uint64_t lease_end_ms;
-		struct sim_record *records; /* owned: `records` of the killed process */
-	} heir;
+		uint64_t drained; /* as in struct predecessor */
+	} takeover;
 	struct disk disk;
 	struct watch_node watch;
 
@@ -349,7 +345,7 @@ struct sim_node {
 /* Does the node take no requests now: it ends, or has not taken over yet? */
 static inline bool node_is_closed(const struct sim_node *n)
 {
-	return n->stopping || n->heir.waits;
+	return n->stopping || n->takeover.paused || n->takeover.waits;
 }
 
 /* Make a cluster of nodes 1..n, all down. */
@@ -694,18 +690,19 @@ void chaos_membership_changed(
 /* Change the options of a node that restarts, in some seeds (restarts.c). */
 void restart_options(struct sim_node *n);
 
-/* --- heirs (heirs.c) ----------------------------------------------------------------- */
+/* --- takeovers (takeovers.c) --------------------------------------------------------- */
 
-void heirs_keep(
-	struct sim_node *n, enum journal_kind kind, uint64_t id, const void *bytes, size_t len);
+/* Begin a planned restart. */
+void takeovers_restart(struct sim_node *n);
+/* Call this after every turn of a node. */
+void takeovers_check_leases(const struct sim_node *at);
 /* The machine goes down, or the node is removed. */
-void heirs_forget(struct sim_node *n);
+void takeovers_forget(struct sim_node *n);
 /* The process is being killed. False: no other one can take over. */
-bool heirs_begin(struct sim_node *n);
-/* Sets start->relay, which the caller frees, if the next process takes over. */
-void heirs_start(struct sim_node *n, struct node_start *start);
+bool takeovers_begin(struct sim_node *n);
+void takeovers_start(struct sim_node *n, struct predecessor *ret_predecessor);
 /* core_listener.taken_over */
-void heirs_taken_over(void *ctx);
+void takeovers_done(void *ctx);
 
 /* --- the simulator (world.c) --------------------------------------------------------- */
 
@@ -722,7 +719,7 @@ enum sim_bias {
 	BIAS_STORED_VALUES,
 	BIAS_SLOTS,
 	BIAS_MEMBERS,
-	BIAS_HEIRS,
+	BIAS_TAKEOVERS,
 };
 
 struct sim_options {
@@ -763,9 +760,9 @@ struct sim_profile {
 	unsigned owners_per_node;
 	bool makers; /* one for each node */
 	unsigned families_per_node;
-	bool ordered; /* families take locks in the order of their numbers */
-	bool slots;   /* lock 0 is a mutex for the others */
-	bool heirs;   /* a process that was killed may be followed by one that takes over */
+	bool ordered;   /* families take locks in the order of their numbers */
+	bool slots;     /* lock 0 is a mutex for the others */
+	bool takeovers; /* a process that was killed may be followed by one that takes over */
 	unsigned locks;
 	uint32_t ttl_ms;
 	uint32_t timeo_ms;

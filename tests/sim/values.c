@@ -116,13 +116,41 @@ bool values_gone(void *ctx, const struct core_cache_info *last)
 static void page_filled(struct value_user *u, const struct value_state *got)
 {
 	struct value_page *p = &u->sim->values->pages[u->node][u->name];
-	bool kept = core_cache_keep(core_of(u), &p->keep, got->file);
+	bool kept =
+		!core_cache_is_left(core_of(u)) && core_cache_keep(core_of(u), &p->keep, got->file);
 
 	if (kept || p->keep.dropping) {
 		p->cached = true;
 		p->again = p->keep.dropping;
 		p->state = *got;
 		p->until_ms = core_cache_lease_end_ms(core_of(u));
+	}
+}
+
+static void old_page_read(const struct value_page *p, const struct old_page *old)
+{
+	if (node_clock_ms(p->of) < old->until_ms) {
+		values_kernel_seen(p->of, p->name, &old->state);
+	}
+}
+
+static void inherited_pages_dropped(struct sim *s, struct sim_event *e)
+{
+	for (unsigned i = 0; i < VALUES_NAMES; i++) {
+		s->values->pages[e->node][i].inherited.until_ms = 0;
+	}
+	core_cache_emptied(node_core(s->nodes[e->node].node));
+}
+
+void values_taken_over(struct sim_node *n)
+{
+	struct sim *s = n->sim;
+
+	if (s->values == NULL) {
+		core_cache_emptied(node_core(n->node));
+	} else {
+		sim_at(s, s->now_us + rng_magnitude(&s->values->rng, 5 * SIM_MS, 900 * SIM_MS),
+			n->id, inherited_pages_dropped);
 	}
 }
 
@@ -137,6 +165,8 @@ static void kernels_read(struct sim *s, struct sim_event *e)
 			if (p->cached && node_clock_ms(p->of) < p->until_ms) {
 				values_kernel_seen(p->of, name, &p->state);
 			}
+			old_page_read(p, &p->inherited);
+			old_page_read(p, &p->dead);
 		}
 	}
 	sim_at(s, s->now_us + rng_magnitude(&s->values->rng, 100, 50 * SIM_MS), 0, kernels_read);
@@ -429,6 +459,7 @@ void values_start(struct sim *s)
 {
 	struct rng rng = {s->options.seed * 5 + 2}; /* seeds without values keep their runs */
 	bool wanted = s->options.bias == BIAS_VALUES || s->options.bias == BIAS_STORED_VALUES ||
+		      (s->options.bias == BIAS_TAKEOVERS && s->options.seed % 3 != 0) ||
 		      rng_permille(&rng, 400);
 
 	if (s->scripted || !wanted) {
@@ -491,8 +522,29 @@ void values_node_up(struct sim_node *n)
 	links_node_up(n);
 }
 
-/* The node's process has ended, and with it the mount and the kernel's pages. */
-void values_node_gone(struct sim *s, uint64_t node)
+static void page_left(struct value_page *p, bool mount_stays)
+{
+	if (p->cached && p->until_ms >= p->inherited.until_ms) {
+		p->inherited = (struct old_page){p->until_ms, p->state};
+	}
+	if (!mount_stays && p->inherited.until_ms > p->dead.until_ms) {
+		p->dead = p->inherited;
+	}
+	p->inherited.until_ms = mount_stays ? p->inherited.until_ms : 0;
+	p->cached = false;
+	p->keep = (struct core_keep){0};
+}
+
+void values_machine_gone(struct sim_node *n)
+{
+	for (unsigned i = 0; n->sim->values != NULL && i < VALUES_NAMES; i++) {
+		n->sim->values->pages[n->id][i].inherited.until_ms = 0;
+		n->sim->values->pages[n->id][i].dead.until_ms = 0;
+	}
+}
+
+/* The node's process has ended. The kernel's pages stay until the end of its lease. */
+void values_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 {
 	struct values *v = s->values;
 
@@ -511,8 +563,7 @@ void values_node_gone(struct sim *s, uint64_t node)
 		}
 	}
 	for (unsigned i = 0; v != NULL && i < VALUES_NAMES; i++) {
-		v->pages[node][i].cached = false;
-		v->pages[node][i].keep = (struct core_keep){0};
+		page_left(&v->pages[node][i], mount_stays);
 	}
 }
 

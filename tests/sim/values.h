@@ -94,6 +94,12 @@ struct value_user {
 	uint64_t holds;       /* file that the user holds back and fills; 0: none */
 };
 
+/* Pages that a process has left in the kernel. */
+struct old_page {
+	uint64_t until_ms; /* by the node's clock; 0: there are none */
+	struct value_state state;
+};
+
 /* The pages that a kernel keeps of a file. */
 struct value_page {
 	struct core_keep keep;
@@ -103,6 +109,8 @@ struct value_page {
 	bool again;        /* the file was read during the invalidation */
 	uint64_t until_ms; /* by the node's clock; then the kernel asks the node */
 	struct value_state state;
+	struct old_page inherited; /* of the same mount: the next process drops them */
+	struct old_page dead;      /* of a dead mount: nothing can drop them */
 };
 
 struct linker {
@@ -136,7 +144,11 @@ void values_start(struct sim *s);
 void values_stop(struct sim *s);
 void values_free(struct sim *s);
 void values_node_up(struct sim_node *n);
-void values_node_gone(struct sim *s, uint64_t node);
+/* `mount_stays`: the mount stays for the next process. */
+void values_node_gone(struct sim *s, uint64_t node, bool mount_stays);
+void values_machine_gone(struct sim_node *n);
+/* The process has taken the mount over, and has the kernel drop the inherited pages. */
+void values_taken_over(struct sim_node *n);
 void values_turn(struct sim_node *n);
 void values_session_lost(struct sim_node *n);
 void values_drop(void *ctx, struct core_keep *k);

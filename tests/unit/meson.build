@@ -5,7 +5,7 @@ snapshots_wrap = ['-Wl,--wrap=fsync,--wrap=sync_file_range,--wrap=pwrite,--wrap=
 # What the tests of consensus run in.
 raft_world = ['raft/raft_fixture.c', 'raft/raft_fixture_disk.c', 'raft/raft_history.c']
 # And those of a node.
-node_world = ['node/node_fixture.c', 'node/node_disk.c', '../../fs/takeover/journal.c']
+node_world = ['node/node_fixture.c', 'node/node_disk.c'] + journal_model
 # Each world is compiled once, for all tests in it.
 unit_worlds = []
 foreach world : [raft_world, node_world]
@@ -73,7 +73,7 @@ unit_tests = [
   ['node/queue_view', 'core', [], node_world],
   ['node/queue_wire', 'core'],
   ['node/record_node', 'core', [], node_world],
-  ['node/relay', 'core', [], node_world],
+  ['node/restart', 'core', [], node_world],
   ['node/report', 'core', [], node_world],
   ['node/ring', 'core'],
   ['node/submit', 'core', [], node_world],
@@ -84,7 +84,7 @@ unit_tests = [
   ['io/due', 'io'],
   ['io/fields', 'api'],
   ['io/identity', 'io'],
-  ['io/kept', 'io'],
+  ['io/journal_file', 'daemon', [], ['../../core/daemon/takeover/journal_file.c']],
   ['io/listen', 'io'],
   ['io/clients', 'io'],
   ['io/invite', 'io'],
@@ -104,12 +104,13 @@ unit_tests = [
   ['fs/guard', 'fs'],
   ['fs/guard_socket', 'fs'],
   ['fs/ids', 'fs'],
-  ['fs/legacy', 'fs'],
+  ['fs/journal', 'fs'],
   ['fs/record_local', 'core'],
   ['fs/task', 'fs'],
 ]
 
-unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api, lib_core], 'fs': [lib_fs, lib_core]}
+unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api, lib_core], 'fs': [lib_fs, lib_core],
+  'daemon': [lib_fs, lib_io, lib_core]}
 foreach t : unit_tests
   sources = t.length() > 3 ? t[3] : []
   libs = unit_libs[t[1]]

@@ -12,7 +12,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "core/daemon/io/kept.h"
+#include "core/daemon/io/mapped.h"
 
 #define MAGIC "coordfs leases 1"
 #define SLOTS_MIN 1024u /* arbitrary */
@@ -26,7 +26,7 @@ struct slot {
 
 struct header {
 	char magic[sizeof MAGIC];
-	char boot_id[KEPT_BOOT_ID_LEN];
+	char boot_id[BOOT_ID_LEN];
 };
 
 struct file {
@@ -70,7 +70,7 @@ static void check_header(struct file *f, size_t n_slots)
 {
 	struct header now = {.magic = MAGIC};
 
-	kept_boot_id(now.boot_id);
+	read_boot_id(now.boot_id);
 	if (memcmp(&f->header, &now, sizeof now) != 0) {
 		memset(f, 0, bytes_of(n_slots));
 		__atomic_signal_fence(__ATOMIC_SEQ_CST);
@@ -81,7 +81,7 @@ static void check_header(struct file *f, size_t n_slots)
 static int grow(struct leases *l, size_t n_slots)
 {
 	void *map;
-	int rc = kept_map(l->path, bytes_of(n_slots), &map);
+	int rc = map_file(l->path, bytes_of(n_slots), &map);
 
 	if (rc < 0) {
 		return rc;

@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 
 #include "coordfs/util.h"
-#include "core/daemon/io/kept.h"
+#include "core/daemon/io/mapped.h"
 
 struct slot {
 	uint64_t sum;
@@ -40,7 +40,7 @@ int pushed_open(const char *dir, struct pushed **ret_pushed)
 	int rc;
 
 	(void)snprintf(path, sizeof path, "%s/pushes", dir);
-	rc = kept_map(path, FILE_BYTES, &map);
+	rc = map_file(path, FILE_BYTES, &map);
 	if (rc < 0) {
 		return rc;
 	}

@@ -465,18 +465,6 @@ static void take_over(
 void api_queues_open(struct api *a)
 {
 	core_pops_leased(a->o.core, take_over, a);
-	/* Older releases hand over a list of their own. */
-	for (size_t i = 0; a->o.inherited != NULL && i < a->o.inherited->n_jobs; i++) {
-		const Wire__SavedJob *w = a->o.inherited->jobs[i];
-		struct core_pop *pop = core_pop_inherited(a->o.core, w->id, w->attempt);
-		const struct core_pop_lease lease = {.ttl_ms = w->ttl_ms,
-			.uid = w->stranger ? API_NOBODY : 0,
-			.anonymous = w->stranger};
-
-		if (pop != NULL) {
-			take_over(a, pop, w->queue, &lease);
-		}
-	}
 }
 
 bool api_queues_need_notice(const struct api *a)

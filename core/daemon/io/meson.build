@@ -1,4 +1,4 @@
-io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json.c', 'kept.c', 'listen.c', 'locks_http.c', 'log.c',
+io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json.c', 'mapped.c', 'listen.c', 'locks_http.c', 'log.c',
   'members_http.c', 'options.c', 'ready.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c',
   'units.c')
 io_sources += files('backup_dir.c', 'options_file.c', 'textfile.c')

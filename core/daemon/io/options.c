@@ -90,6 +90,7 @@ static const char help[] =
 	"                         nobody reads (2m)\n"
 	"  --log-level LEVEL      error, warn, info or debug (info)\n"
 	"  --options-file FILE    more options, in a line COORDD_OPTIONS=...\n"
+	"  --guard DIR            alone: start a guard for a coordd that has ended\n"
 	"  --help, --version\n"
 	"\n"
 	"TIME is a number with ms, s, m or h: 500ms, 1.5s. SIZE is a number, also with K, M or G: "

@@ -27,4 +27,10 @@ struct options {
  * once: the strings stay until the process ends. */
 int options_parse(int argc, char **argv, struct options *ret_options);
 
+/* Without a guard, the mount ends when coordd is killed. */
+static inline bool options_have_guard(const struct options *o)
+{
+	return o->mountpoint != NULL && o->lost_signal != 0;
+}
+
 #endif

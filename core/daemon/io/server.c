@@ -18,7 +18,6 @@
 #include "core/daemon/io/clients/clients.h"
 #include "core/daemon/io/clients/uplink.h"
 #include "core/daemon/io/http_json.h"
-#include "core/daemon/io/kept.h"
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/locks_http.h"
 #include "core/daemon/io/members_http.h"
@@ -481,7 +480,6 @@ static void on_handle_closed(uv_handle_t *handle)
 		return;
 	}
 	node_free(s->node);
-	kept_close(s->kept);
 	identity_fini(&s->identity);
 	free(s->secret);
 	free(s->store_password);

@@ -37,12 +37,8 @@ struct server_options {
 	const char *store_password_file; /* NULL: no authentication */
 	struct node_options node;        /* the server fills in id, uuid and seed */
 	size_t segment_bytes;            /* 0: the log's default */
-	const uint8_t *relay; /* as in struct node_start; borrowed during server_open() */
-	size_t relay_len;
-	/* env->journal_put(); NULL: nothing is kept. */
-	void (*journal_put)(
-		void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len);
-	void *keep_ctx;
+	struct journal_env journal;
+	struct predecessor predecessor; /* borrowed during server_open() */
 	struct tracer trace;
 };
 
@@ -53,7 +49,7 @@ struct server_events {
 	/* The servers refuse this client from its start: shut down, with `text` as the last line.
 	 */
 	void (*refused)(void *ctx, const char *text);
-	/* The directory is claimed, and not read yet: may set o->relay. May be NULL. */
+	/* The directory is claimed, and not read yet: may set o->predecessor. May be NULL. */
 	void (*claimed)(void *ctx, struct server_options *o);
 	/* server_shutdown() has ended: close the front-ends, then the server. */
 	void (*stopped)(void *ctx);

@@ -9,7 +9,6 @@
 #include <time.h>
 
 #include "coordfs/clock.h"
-#include "core/daemon/io/kept.h"
 #include "core/daemon/io/snapshots/snapshots.h"
 #include "core/daemon/io/start.h"
 #include "core/daemon/io/wal/wal.h"
@@ -189,23 +188,11 @@ static int fit_log(struct server *s, const struct wal_recovered *rec, const stru
 	return 0;
 }
 
-/* Without this file nothing is delegated: every lock goes through the log. */
-static void open_kept(struct server *s, struct kept_holder **ret_holders, size_t *ret_n)
-{
-	char err[512] = "";
-
-	if (kept_open(s->o.dir, &s->kept, ret_holders, ret_n, err, sizeof err) < 0) {
-		TRACE(&s->o.trace, TRACE_WARN, "delegation.off", "text=\"%s\"", err);
-		s->o.node.delegation = false;
-	}
-}
-
 static int start_node(struct server *s, const struct wal_recovered *rec,
 	const struct snap_meta *meta, char *err, size_t err_size)
 {
 	struct raft_config config = {0};
 	struct node_start start = {.snapshot = meta->index != 0};
-	struct kept_holder *holders = NULL;
 	int rc = fit_log(s, rec, meta, &start.raft, err, err_size);
 
 	if (rc < 0) {
@@ -225,16 +212,9 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 		rc = start_draw(&s->o.node.raft.seed, sizeof s->o.node.raft.seed);
 	}
 	if (rc == 0) {
-		open_kept(s, &holders, &start.n_kept);
-		start.kept = holders;
-		start.rebooted = s->kept != NULL && kept_is_new(s->kept);
-		start.resume = s->kept == NULL || !kept_lost(s->kept);
-		start.untold = s->kept == NULL ? NULL : kept_untold(s->kept);
-		start.relay = s->o.relay;
-		start.relay_len = s->o.relay_len;
+		start.predecessor = s->o.predecessor;
 		rc = node_new(&s->o.node, &s->env, &start, clock_boot_ms(), &s->node);
 	}
-	free(holders);
 	raft_config_fini(&config);
 	if (rc < 0) {
 		(void)snprintf(err, err_size, "the log or the snapshot in %s cannot be used: %s",

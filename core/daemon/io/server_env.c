@@ -4,7 +4,6 @@
  */
 #include "core/daemon/io/server_internal.h"
 
-#include "core/daemon/io/kept.h"
 #include "core/daemon/io/peers/peers.h"
 #include "core/daemon/io/redis/redis.h"
 #include "core/daemon/io/snapshots/snapshots.h"
@@ -125,48 +124,6 @@ static enum peer_fault env_fault(void *ctx, uint64_t id)
 	return s->closing ? PEER_WELL : peers_fault(s->peers, id);
 }
 
-static void env_keep_holder(void *ctx, uint32_t slot, const struct kept_holder *holder)
-{
-	kept_put(((struct server *)ctx)->kept, slot, holder);
-}
-
-static void env_journal_put(
-	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
-{
-	const struct server *s = ctx;
-
-	if (s->o.journal_put != NULL) {
-		s->o.journal_put(s->o.keep_ctx, kind, id, bytes, len);
-	}
-}
-
-/* Without the file, a restart leaves such locks held until another client or an operator finds
- * them. */
-static void env_keep_untold(void *ctx, uint32_t slot, uint64_t seq)
-{
-	struct server *s = ctx;
-
-	if (s->kept != NULL) {
-		kept_put_untold(s->kept, slot, seq);
-	}
-}
-
-static void env_keep_lost(void *ctx, bool lost)
-{
-	struct server *s = ctx;
-
-	if (s->kept != NULL) {
-		kept_put_lost(s->kept, lost);
-	}
-}
-
-static bool env_is_lost(void *ctx)
-{
-	const struct server *s = ctx;
-
-	return s->kept != NULL && kept_lost(s->kept);
-}
-
 static void env_store_put(
 	void *ctx, const struct store_key *key, const struct core_bytes *parts, size_t n)
 {
@@ -245,11 +202,7 @@ void server_make_env(struct server *s)
 		.peers = env_peers,
 		.silent_ms = env_silent_ms,
 		.fault = env_fault,
-		.keep_holder = env_keep_holder,
-		.journal_put = env_journal_put,
-		.keep_untold = env_keep_untold,
-		.keep_lost = env_keep_lost,
-		.is_lost = env_is_lost,
+		.journal = s->o.journal,
 		.fatal = env_fatal,
 		.condemn = env_condemn,
 		.stopped = env_stopped,

@@ -48,7 +48,6 @@ struct server {
 	struct space *space;
 	struct redis *redis;  /* NULL: no store is configured */
 	char *store_password; /* owned */
-	struct kept *kept;    /* NULL: the file could not be opened, and no locks are delegated */
 	struct node *node;
 	struct commits commits;
 	void (*closed)(void *ctx);

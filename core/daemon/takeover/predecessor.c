@@ -1,45 +1,239 @@
 /*
- * predecessor.c - see predecessor.h.
+ * predecessor.c - finds the journal and the mount, and decides how this process goes on: see
+ * predecessor.h.
  */
 #include "core/daemon/takeover/predecessor.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
-#include "core/node/left.h"
+#include "coordfs/clock.h"
+#include "coordfs/util.h"
+#include "core/daemon/takeover/format1.h"
+#include "core/daemon/takeover/journal_file.h"
 #include "fs/fs.h"
-#include "fs/takeover/former.h"
+#include "fs/takeover/guard.h"
+#include "fs/takeover/keeper.h"
+#include "fs/takeover/socket.h"
 
-static void add(void *arg, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+/* --- struct journal_env ----------------------------------------------------------------------- */
+
+static void env_put(void *ctx, uint32_t kind, uint64_t id, const void *bytes, size_t len)
 {
-	left_add(arg, kind, bytes, len);
+	journal_put(((struct inheritance *)ctx)->journal, kind, id, bytes, len);
 }
 
-Wire__SavedProcess *crash_inherit(const char *dir, struct journal **ret_legacy)
+static void env_set_lease(void *ctx, const struct journal_lease *lease)
 {
-	Wire__SavedProcess *w = NULL;
-	struct left left;
-	int mount_fd;
-	struct journal *l = former_find(dir, TAKEOVER_FORMAT, &mount_fd);
+	journal_set_lease(((struct inheritance *)ctx)->journal, lease);
+}
 
-	if (l == NULL) {
-		return NULL;
-	}
-	left_init(&left);
-	left.node.session = journal_head(l)->session;
-	left.node.incarnation = journal_head(l)->incarnation;
-	left.node.lease_end_ms = journal_head(l)->lease_end_ms;
-	journal_each(l, add, &left);
-	if (!left.unusable) {
-		w = xmalloc(sizeof(*w));
-		wire__saved_process__init(w);
-		w->mount_fd = mount_fd;
-		left_pack(&left, &w->node.data, &w->node.len);
-		fs_read_legacy(l, mount_fd, &w->mount.data, &w->mount.len);
-		*ret_legacy = l;
+static void env_set_lost(void *ctx, bool lost)
+{
+	__atomic_store_n(
+		&journal_head(((struct inheritance *)ctx)->journal)->lost, lost, __ATOMIC_SEQ_CST);
+}
+
+static bool env_is_lost(void *ctx)
+{
+	return __atomic_load_n(
+		&journal_head(((struct inheritance *)ctx)->journal)->lost, __ATOMIC_SEQ_CST);
+}
+
+struct journal_env inheritance_env(struct inheritance *i)
+{
+	return (struct journal_env){i, env_put, env_set_lease, env_set_lost, env_is_lost};
+}
+
+/* --- start ------------------------------------------------------------------------------------ */
+
+/* Finds the descriptors that a planned restart has passed on, or else those of a guard. */
+static struct guard_fds find_fds(const struct inheritance *i)
+{
+	struct guard_fds fds = {-1, -1};
+
+	if (i->process != NULL) {
+		fds.mount = i->process->mount_fd > 0 ? i->process->mount_fd : -1;
+		fds.journal = i->process->journal_fd > 0 ? i->process->journal_fd : -1;
 	} else {
-		(void)close(mount_fd); /* a duplicate */
-		journal_delete(l);
+		(void)guard_socket_fetch(i->dir, &fds); /* there may be no guard */
 	}
-	left_fini(&left);
-	return w;
+	return fds;
+}
+
+static int create_journal(
+	struct inheritance *i, const struct options *o, enum journal_origin origin)
+{
+	int rc = journal_file_create(i->dir, &o->server.trace, &i->journal);
+	struct journal_head *head;
+
+	if (rc < 0) {
+		return rc;
+	}
+	head = journal_head(i->journal);
+	head->lost = origin == JOURNAL_REMOVED;
+	origin = format1_import(i->journal, i->dir, i->process, origin);
+	i->predecessor.rebooted = origin == JOURNAL_REBOOTED;
+	if (origin == JOURNAL_VANISHED && o->mountpoint != NULL) {
+		/* The predecessor's lease is unknown, but began before now. */
+		head->lease.pages_ms = clock_boot_ms() + o->server.node.ttl_ms;
+	}
+	return 0;
+}
+
+static bool can_take_over(const struct inheritance *i, const struct options *o)
+{
+	const struct journal_head *head = journal_head(i->journal);
+
+	if (i->process != NULL) {
+		return true; /* if the lease is over, the mount stays all the same */
+	}
+	return options_have_guard(o) && i->fuse_fd >= 0 && head->mount == JOURNAL_MOUNT_SAVED &&
+	       head->incomplete == 0 && head->lease.end_ms > clock_boot_ms() &&
+	       fs_is_mounted(o->mountpoint, i->dir);
+}
+
+static void list_orphans(struct inheritance *i)
+{
+	uint32_t n = journal_head(i->journal)->n_holders;
+	struct orphaned_holder *orphans = xcalloc(n + 1, sizeof *orphans);
+
+	for (const struct journal_holder *h = journal_holders(i->journal); n > 0; n--, h++) {
+		if (h->held != 0 && h->by_name == 0 && h->signalled_ms == 0) {
+			orphans[i->predecessor.n_holders++] =
+				(struct orphaned_holder){h->holder, h->opener};
+		}
+	}
+	i->predecessor.holders = orphans;
+}
+
+/* The predecessor's mount, if it had one, is dead. */
+static void start_anew(struct inheritance *i, const struct options *o)
+{
+	struct journal_head *head = journal_head(i->journal);
+
+	if (i->fuse_fd >= 0) {
+		(void)close(i->fuse_fd); /* a duplicate */
+		i->guard_has_mount = true;
+	}
+	journal_clear_mount(i->journal, JOURNAL_NO_MOUNT);
+	if (head->incomplete != 0) { /* an outdated record could end a lock that is in use */
+		head->incomplete = 0;
+		journal_remove_below(i->journal, UINT32_MAX);
+	}
+	list_orphans(i);
+	format1_give_up(i->journal, i->dir);
+	if (!options_have_guard(o)) { /* then nothing else would signal the holders */
+		guard_end(&head->guard);
+		guard_signal_now(i->journal);
+		head->signo = 0;
+	}
+}
+
+int inheritance_find(struct inheritance *i, const struct options *o)
+{
+	struct predecessor *p = &i->predecessor;
+	enum journal_origin origin = JOURNAL_FOUND;
+	struct guard_fds fds;
+	int rc = 0;
+
+	i->dir = realpath(o->server.dir, NULL);
+	i->dir = i->dir != NULL ? i->dir : xstrdup(o->server.dir);
+	fds = find_fds(i);
+	if (format1_was_last(i->dir, i->process)) {
+		origin = JOURNAL_VANISHED;
+	} else if (fds.journal < 0 || journal_open(fds.journal, &i->journal) < 0) {
+		origin = journal_file_open(i->dir, &i->journal);
+	}
+	if (origin == JOURNAL_FOUND) {
+		journal_recover(i->journal);
+	} else if ((rc = create_journal(i, o, origin)) < 0) {
+		return rc;
+	}
+	i->fuse_fd = fds.mount >= 0 ? fds.mount : format1_fuse_fd(i->journal, i->dir);
+	p->takeover = can_take_over(i, o);
+	if (!p->takeover) {
+		start_anew(i, o);
+	} else if (i->process == NULL) {
+		TRACE(&o->server.trace, TRACE_WARN, "relay.crashed", "dir=%s", o->server.dir);
+	}
+	i->holders = holders_new(i->journal);
+	p->drained = journal_head(i->journal)->drained;
+	p->lease = journal_head(i->journal)->lease;
+	p->records = journal_read(i->journal, JOURNAL_CORE_KINDS, JOURNAL_KINDS_END, &p->n_records);
+	return 0;
+}
+
+/* --- afterwards ------------------------------------------------------------------------------- */
+
+static void release(struct inheritance *i)
+{
+	holders_disown(i->holders);
+	free((void *)(uintptr_t)TAKE(i->predecessor.records));
+	free((void *)(uintptr_t)TAKE(i->predecessor.holders));
+	wire__saved_process__free_unpacked(TAKE(i->process), NULL); /* accepts NULL */
+}
+
+void inheritance_taken_over(struct inheritance *i)
+{
+	journal_head(i->journal)->drained = 0;
+	release(i);
+}
+
+/* With the first lease, the predecessor's holders have kept their locks or were signalled. */
+void inheritance_turn(struct inheritance *i)
+{
+	if (!i->has_lease && journal_head(i->journal)->lease.end_ms != 0) {
+		i->has_lease = true;
+		release(i);
+		format1_end_guards(i->journal, i->dir);
+	}
+}
+
+void inheritance_remove_if_unneeded(struct inheritance *i)
+{
+	const struct journal_head *head = i->journal != NULL ? journal_head(i->journal) : NULL;
+
+	if (head != NULL && head->lost != 0 && head->lease.guard_ms == 0 && head->n_holders == 0) {
+		journal_file_remove(i->dir);
+	}
+}
+
+void inheritance_close(struct inheritance *i)
+{
+	if (!i->has_lease && !i->predecessor.takeover) {
+		guard_signal_now(i->journal); /* the predecessor's holders */
+	}
+	if (journal_head(i->journal)->lease.dead_pages_ms <= clock_boot_ms()) {
+		journal_file_remove(i->dir);
+	}
+	release(i);
+	holders_free(TAKE(i->holders));
+	journal_close(TAKE(i->journal));
+	free(TAKE(i->dir));
+}
+
+/* --- coordd --guard --------------------------------------------------------------------------- */
+
+int inheritance_guard(const char *dir)
+{
+	struct journal *j = NULL;
+	pid_t pid = 1;
+
+	if (access(dir, R_OK | X_OK) < 0) {
+		(void)fprintf(stderr, "coordd: cannot read %s: %m\n", dir);
+		return 1;
+	}
+	if (journal_file_open(dir, &j) == JOURNAL_FOUND && journal_head(j)->signo != 0) {
+		pid = fork();
+	}
+	if (pid == 0) {
+		(void)setsid(); /* cannot fail in a child */
+		return guard_stand_by(j, dir);
+	}
+	if (pid < 0) {
+		(void)fprintf(stderr, "coordd: cannot start a guard: %m\n");
+	}
+	journal_close(j);
+	return pid < 0;
 }

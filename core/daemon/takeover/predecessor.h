@@ -1,20 +1,41 @@
 /*
- * predecessor.h - goes on after a coordd that was killed, under its mount and with its locks.
- *
- * The former process has kept notes of what the next one needs, and its guard has kept these and
- * /dev/fuse (fs/takeover/journal.h). This makes of them what restart_inherit() returns after a
- * restart, so that the rest is the same.
+ * predecessor.h - what this process inherits from the node's previous one, however that has ended:
+ * the journal, and perhaps the mount. See docs/takeover.md.
  */
-#ifndef COORDFS_CRASH_H
-#define COORDFS_CRASH_H
+#ifndef COORDFS_PREDECESSOR_H
+#define COORDFS_PREDECESSOR_H
 
-#include "core/wire.pb-c.h"
+#include "core/daemon/io/options.h"
+#include "fs/takeover/holders.h"
 
-struct journal;
+struct inheritance {
+	Wire__SavedProcess *process; /* owned: from restart_inherit(); NULL: none, or it is over */
+	/* Set by inheritance_find(). */
+	char *dir;                      /* owned; absolute */
+	struct journal *journal;        /* owned */
+	struct holders *holders;        /* owned */
+	struct predecessor predecessor; /* its arrays are owned */
+	int fuse_fd;                    /* with `predecessor.takeover` and a mount */
+	bool guard_has_mount;           /* without: see struct fs_options */
+	bool has_lease;                 /* this process has had one */
+};
 
-/* Call this when the directory is claimed: then the former process has ended. NULL: it has left
- * nothing, or too long ago. Else the caller owns the result and *ret_legacy: call journal_void()
- * before the requests of the former process are made again. */
-Wire__SavedProcess *crash_inherit(const char *dir, struct journal **ret_legacy);
+/* For the node, which may use it after inheritance_find(). */
+struct journal_env inheritance_env(struct inheritance *i);
+/* Opens or makes the journal, and decides whether this process takes over. Call this when the
+ * directory is claimed: then the predecessor has ended. -errno: there is no memory. */
+int inheritance_find(struct inheritance *i, const struct options *o);
+/* The node and its front-ends have taken over, or have signalled the holders. */
+void inheritance_taken_over(struct inheritance *i);
+/* Call this at the end of each turn after that, or if there is no takeover. */
+void inheritance_turn(struct inheritance *i);
+/* The process ends: removes the journal, unless a successor needs it. */
+void inheritance_remove_if_unneeded(struct inheritance *i);
+/* The same after a clean stop, which also frees everything. */
+void inheritance_close(struct inheritance *i);
+
+/* coordd --guard DIR: starts a guard in the background for a coordd that has ended. Returns the
+ * exit status. */
+int inheritance_guard(const char *dir);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * restart.c - see restart.h.
+ * restart.c - the steps of a planned restart, and the execve(2): see restart.h.
  */
 #include "core/daemon/takeover/restart.h"
 
@@ -15,6 +15,7 @@
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/peers/tls.h"
 #include "core/wire.h"
+#include "fs/takeover/journal.h"
 
 #define ENVIRONMENT "COORDFS_RELAY"
 /* For the preparations, which under load need several attempts. */
@@ -25,6 +26,8 @@
 #define PAUSE_MS 100
 #define STOP_MAX_MS 800
 #define LOOK_MS 2
+#define JOURNAL_FULL                                                                               \
+	"the journal has run out of room in /dev/shm. Make room, stop the node, and start it"
 
 enum restart_step {
 	RESTART_IDLE,
@@ -47,7 +50,7 @@ struct restart {
 	void *arg;
 };
 
-static struct restart relay;
+static struct restart restart;
 
 /* --- the new process -------------------------------------------------------------------------- */
 
@@ -57,6 +60,13 @@ static void set_flags(const Wire__SavedApi *api, int flags)
 	for (size_t i = 0; i < api->n_connections; i++) {
 		(void)fcntl(
 			api->connections[i]->fd, F_SETFD, flags); /* cannot fail for an open one */
+	}
+}
+
+static void inherit_fd(int fd)
+{
+	if (fd > 0) {
+		(void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* else a child has it, too */
 	}
 }
 
@@ -88,7 +98,7 @@ Wire__SavedProcess *restart_inherit(char **ret_program)
 	w = read_memory(fd);
 	(void)close(fd); /* only read from */
 	for (size_t i = 0; w != NULL && i < w->n_sockets; i++) {
-		(void)fcntl(w->sockets[i]->fd, F_SETFD, FD_CLOEXEC); /* else a child has it, too */
+		inherit_fd(w->sockets[i]->fd);
 		listen_inherit(w->sockets[i]->at, w->sockets[i]->fd);
 	}
 	if (w != NULL && w->api != NULL) {
@@ -97,8 +107,9 @@ Wire__SavedProcess *restart_inherit(char **ret_program)
 	if (w != NULL && w->seed.len == TLS_SEED_BYTES) {
 		tls_inherit(w->secret, w->seed.data);
 	}
-	if (w != NULL && w->mount.len > 0) {
-		(void)fcntl(w->mount_fd, F_SETFD, FD_CLOEXEC);
+	if (w != NULL) {
+		inherit_fd(w->mount_fd);
+		inherit_fd(w->journal_fd);
 	}
 	return w;
 }
@@ -220,31 +231,24 @@ static void leave(struct restart *r)
 	Wire__SavedProcess w = WIRE__SAVED_PROCESS__INIT;
 	Wire__SavedApi api;
 	struct passed passed = {.n = 0};
-	struct wire_buf node = {0};
-	uint8_t *mount = NULL;
 	const char *secret;
 	int rc, fd;
 
 	close_at_exec(); /* before others are made to pass on */
-	node_save(server_node(r->o.server), &node);
 	listen_each(pass_socket, &passed);
-	w.node = (ProtobufCBinaryData){.data = node.data, .len = node.len};
 	api_save_connections(r->o.api, &api);
 	set_flags(&api, 0);
 	w.api = &api;
 	w.seed = (ProtobufCBinaryData){
 		.data = (uint8_t *)(uintptr_t)tls_seed(&secret), .len = TLS_SEED_BYTES};
 	w.secret = (char *)(uintptr_t)secret; /* both are only read */
-	if (secret == NULL) { /* a client mount */
+	if (secret == NULL) {                 /* a client mount */
 		w.seed.len = 0;
 	}
 	w.sockets = passed.refs;
 	w.n_sockets = passed.n;
-	if (r->o.fs != NULL) {
-		fs_save(r->o.fs, &mount, &w.mount.len);
-		w.mount.data = mount;
-		w.mount_fd = pass_on(fs_fuse_fd(r->o.fs));
-	}
+	w.mount_fd = r->o.fs != NULL ? pass_on(fs_fuse_fd(r->o.fs)) : 0;
+	w.journal_fd = pass_on(journal_fd(r->o.journal));
 	fd = write_memory(&w);
 	if (fd >= 0) {
 		replace_process(r, fd);
@@ -258,13 +262,35 @@ static void leave(struct restart *r)
 	if (r->o.fs != NULL) {
 		(void)close(w.mount_fd);
 	}
+	(void)close(w.journal_fd);
 	if (fd >= 0) {
 		(void)close(fd);
 	}
 	set_flags(&api, FD_CLOEXEC);
 	api_free_connections(&api);
-	free(mount);
-	wire_buf_fini(&node);
+}
+
+/* Returns only if that has failed: a text for people. */
+static const char *save_and_leave(struct restart *r)
+{
+	struct journal_head *head = journal_head(r->o.journal);
+	const char *text = NULL;
+
+	if (r->o.fs != NULL) {
+		fs_save(r->o.fs, true);
+	}
+	if (head->incomplete == 0) {
+		head->drained = state_index(node_state(server_node(r->o.server)));
+		leave(r);
+	} else {
+		text = JOURNAL_FULL;
+	}
+	head->drained = 0;
+	head->incomplete = 0; /* it was complete before */
+	if (r->o.fs != NULL) {
+		fs_save(r->o.fs, false);
+	}
+	return text;
 }
 
 /* --- steps ------------------------------------------------------------------------------------ */
@@ -305,6 +331,7 @@ static const char *obstacle(struct restart *r, bool stopped)
 
 	text = text != NULL ? text : server_drain_obstacle(r->o.server);
 	text = text != NULL || !stopped || r->o.fs == NULL ? text : fs_drain_obstacle(r->o.fs);
+	text = text != NULL || journal_head(r->o.journal)->incomplete == 0 ? text : JOURNAL_FULL;
 	return text != NULL ? text : node_drain_obstacle(server_node(r->o.server), stopped);
 }
 
@@ -333,9 +360,9 @@ static void finish(struct restart *r, uint64_t now_ms)
 		TAKE(r->done)(r->arg, NULL);
 		move(r, RESTART_LEAVES);
 	} else if (text == NULL) {
-		leave(r);
+		text = save_and_leave(r);
 		stop(r, false);
-		end(r, NULL);
+		end(r, text);
 	} else if (now_ms >= r->until_ms) {
 		stop(r, false);
 		end(r, text);
@@ -350,7 +377,7 @@ static void finish(struct restart *r, uint64_t now_ms)
 
 static void on_look(uv_timer_t *timer)
 {
-	struct restart *r = &relay;
+	struct restart *r = &restart;
 	uint64_t now_ms = uv_now(r->o.loop);
 
 	server_input(r->o.server);
@@ -363,8 +390,8 @@ static void on_look(uv_timer_t *timer)
 
 void restart_try(void)
 {
-	if (relay.step == RESTART_DRAINS) {
-		prepare(&relay, uv_now(relay.o.loop));
+	if (restart.step == RESTART_DRAINS) {
+		prepare(&restart, uv_now(restart.o.loop));
 	}
 }
 
@@ -372,7 +399,7 @@ void restart_try(void)
 
 static void on_checked(uv_process_t *process, int64_t status, int signo)
 {
-	struct restart *r = &relay;
+	struct restart *r = &restart;
 
 	uv_close((uv_handle_t *)process, NULL);
 	if (r->step != RESTART_CHECKS) {
@@ -424,7 +451,7 @@ static int check(struct restart *r)
 void restart_begin(const struct restart_options *o, const char *program,
 	void (*done)(void *arg, const char *refusal), void *arg)
 {
-	struct restart *r = &relay;
+	struct restart *r = &restart;
 	const char *refusal = r->step != RESTART_IDLE ? "a restart is under way already"
 						      : server_restart_refusal(o->server);
 
@@ -450,13 +477,13 @@ void restart_begin(const struct restart_options *o, const char *program,
 
 void restart_cancel(void)
 {
-	if (relay.step >= RESTART_PAUSES) {
-		stop(&relay, false);
+	if (restart.step >= RESTART_PAUSES) {
+		stop(&restart, false);
 	}
-	if (relay.step == RESTART_CHECKS) {
-		(void)uv_process_kill(&relay.check, SIGKILL); /* it may have ended */
+	if (restart.step == RESTART_CHECKS) {
+		(void)uv_process_kill(&restart.check, SIGKILL); /* it may have ended */
 	}
-	if (relay.step != RESTART_IDLE) {
-		end(&relay, "the node is being stopped");
+	if (restart.step != RESTART_IDLE) {
+		end(&restart, "the node is being stopped");
 	}
 }

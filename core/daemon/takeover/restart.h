@@ -1,18 +1,19 @@
 /*
- * restart.h - replaces this process by a new one, of the same program or of a newer one, under the
- * same pid, while the mount stays.
+ * restart.h - a planned restart: replaces this process by a new one, of the same program or of a
+ * newer one, under the same pid.
  *
- *   (idle) --begin--> CHECKS --the program can do it--> PREPARES --nothing in the way--> STOPS
+ *   (idle) --begin--> CHECKS --the program can do it--> DRAINS --nothing in the way--> PAUSES
  *     ^                 |                                | ^                            |   |
  *     +---- refused ----+----------- LIMIT_MS -----------+ +-------- STOP_MS -----------+   |
  *                                                               nothing is undecided: execve(2)
  *
- * The node serves until STOPS, which takes some milliseconds. If there is no suitable moment within
- * LIMIT_MS, the restart is refused, and the process goes on. Nothing is closed before execve(2)
- * succeeds.
+ * The node serves until PAUSES, which takes some milliseconds. If there is no suitable moment
+ * within LIMIT_MS, the restart is refused, and the process goes on. Nothing is closed before
+ * execve(2) succeeds.
  *
- * What the node, the mount and the API hand over is in a memfd, with the descriptors of /dev/fuse,
- * of the sockets that listen, and of HTTP clients. Its number is in the environment.
+ * The successor reads the journal, as after a crash. Besides, it inherits descriptors: of the
+ * journal, of /dev/fuse, of the sockets that listen, and of HTTP clients. A memfd lists them, and
+ * its number is in the environment.
  */
 #ifndef COORDFS_RESTART_H
 #define COORDFS_RESTART_H
@@ -22,19 +23,24 @@
 #include "core/wire.pb-c.h"
 #include "fs/fs.h"
 
+/* The format of what a successor gets. Raise it when an older program would do something wrong if
+ * it skipped new fields. */
+#define TAKEOVER_FORMAT 3u
+
 struct restart_options {
 	uv_loop_t *loop;
 	char **argv;
 	struct server *server;
 	struct fs *fs; /* NULL: no mount */
 	struct api *api;
+	struct journal *journal;
 	struct tracer trace;
 };
 
-/* Call this first in the process: returns what the former one has handed over, or NULL. Sets
+/* Call this first in the process: returns what the predecessor has handed over, or NULL. Sets
  * *ret_program to the path of this program, for the next time. */
 Wire__SavedProcess *restart_inherit(char **ret_program);
-/* Call this when the process handles SIGTERM, SIGINT and SIGHUP: the former one has blocked them.
+/* Call this when the process handles SIGTERM, SIGINT and SIGHUP: the predecessor has blocked them.
  */
 void restart_unblock_signals(void);
 /* While programs wait for this process or the next one, it runs before others on a busy machine.

@@ -19,6 +19,7 @@ mkfs.xfs -q "$work/xfs.image"
 mount -o loop "$work/xfs.image" "$cluster/node1" || skip_all "no image can be mounted here"
 mount -t tmpfs -o size=512M none "$cluster/node2"
 mount -t overlay -o "lowerdir=$work/lower,upperdir=$work/upper,workdir=$work/overlay" none "$cluster/node3"
+ln -s "$work/node1.log" "$cluster/node1/coordd.log" # not on the disk that is frozen
 cluster_up 3 --ttl $((5 * SLOW))s
 
 # All three nodes are killed in each round, so committed messages survive only if the file systems have kept them.
@@ -46,6 +47,21 @@ each_node_comes_back_with_what_was_committed() {
 		line=$(stat -f -c %T "$cluster/node$i")
 		note "node $i on $line"
 	done
+}
+
+# A store to a mapped file waits while its file system is frozen. A lock that is delegated needs no write to the log.
+a_frozen_disk_does_not_block_the_node() {
+	local job
+
+	flock "$(lock 1 frozen)" true
+	flock "$(lock 1 frozen)" true
+	fsfreeze -f "$cluster/node1"
+	(flock "$(lock 1 frozen)" true && cat "$cluster/mnt1/status/raft" && : >"$work/answered") &
+	job=$!
+	comes_true $((3000 * SLOW)) test -e "$work/answered" || job=""
+	fsfreeze -u "$cluster/node1"
+	[ -n "$job" ] || fail "the node has waited for its disk"
+	wait "$job"
 }
 
 mc2() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/btrfs" "${@:2}"; }
@@ -83,5 +99,6 @@ the_file_systems_are_left_by_all() {
 
 run_cases \
 	each_node_comes_back_with_what_was_committed \
+	a_frozen_disk_does_not_block_the_node \
 	a_node_on_a_full_btrfs_goes_on \
 	the_file_systems_are_left_by_all

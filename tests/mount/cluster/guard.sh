@@ -33,5 +33,94 @@ a_process_of_another_user_is_no_guard() {
 	done
 }
 
+kill_with_guard() { # NODE
+	local pid guard
+	pid=$(node_pid "$1")
+	kill -STOP "$pid" # else it would start another guard
+	for guard in $(guards "$1"); do
+		kill -KILL "$guard"
+		wait_until 5 is_gone "$guard"
+	done
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+}
+
+# A descriptor on the dead mount reads the kernel's pages until the end of the lease.
+no_old_value_is_read() {
+	echo old >"$(mnt 1)/cache/shown"
+	: >"$work/read"
+	mkfifo "$work/written"
+	python3 - "$(mnt 2)/cache/shown" "$work/written" >"$work/read" <<-'PYTHON' &
+		import os, sys
+		fd = os.open(sys.argv[1], os.O_RDONLY)
+		print([os.pread(fd, 9, 0) for _ in range(3)][-1], flush=True)
+		open(sys.argv[2]).read()
+		try:
+		    print(os.pread(fd, 9, 0))
+		except OSError:
+		    print("error")
+	PYTHON
+	wait_until 5 grep -q old "$work/read"
+	kill_with_guard 2
+	mc start 2
+	echo new | dd of="$(mnt 1)/cache/shown" conv=notrunc,fsync
+	echo >"$work/written"
+	wait $!
+	rm "$work/written"
+	expect_equal error "$(tail -n 1 "$work/read")" "read on the dead mount after another node's fsync"
+	expect_equal new "$(cat "$(mnt 2)/cache/shown")" "value"
+}
+
+a_dead_mount_shows_no_old_value() { no_old_value_is_read; }
+
+nor_does_one_that_had_no_guard() {
+	cluster=$work/unguarded
+	cluster_up 3 --ttl $((3 * SLOW))s --lost-signal none
+	no_old_value_is_read
+	mc down
+}
+
+# The systemd unit runs this command whenever coordd has ended.
+stand_by() { "$COORDFS_COORDD" --guard "$cluster/node$1"; } # NODE
+
+standby_guards_are() { [ "$(pgrep -c -f -x "$COORDFS_COORDD --guard $cluster/node$1")" = "$2" ]; } # NODE COUNT
+
+a_standby_guard_signals_the_holders() {
+	hold old 3 standby -r
+	kill_with_guard 3
+	stand_by 3
+	hold new 1 standby
+	told old signal
+	[ "$(event old signal 3)" -le "$(held_ms new)" ] || fail "the signal came after the next grant"
+	wait_until 5 standby_guards_are 3 0
+	mc start 3
+}
+
+a_standby_guard_disturbs_no_takeover() {
+	hold old 3 stays -r
+	mc kill 3
+	stand_by 3
+	mc start 3
+	wait_until 5 standby_guards_are 3 0
+	expect_failure told old signal
+	expect_failure flock -n "$(lock 1 stays)" true
+}
+
+a_clean_stop_leaves_no_journal() {
+	local journal
+	journal=$(readlink "$cluster/node3/journal")
+	[ -f "$journal" ] || fail "no journal"
+	mc stop 3
+	[ ! -e "$journal" ] || fail "$journal is left"
+	stand_by 3
+	standby_guards_are 3 0
+	mc start 3
+}
+
 run_cases \
-	a_process_of_another_user_is_no_guard
+	a_process_of_another_user_is_no_guard \
+	a_dead_mount_shows_no_old_value \
+	nor_does_one_that_had_no_guard \
+	a_standby_guard_signals_the_holders \
+	a_standby_guard_disturbs_no_takeover \
+	a_clean_stop_leaves_no_journal

@@ -81,15 +81,16 @@ a_worker_keeps_its_job() {
 
 # The others do not answer, so the node cannot take up its session when it is killed again.
 killed_again_at_once() {
-	local pid
+	local pid guard
 	hold holder 1 twice
+	guard=$(guards 1)
 	kill -STOP "$(node_pid 2)" "$(node_pid 3)"
 	pid=$(node_pid 1)
 	kill -KILL "$pid"
 	wait_until 5 is_gone "$pid"
 	"$SOURCE/mount-cluster.sh" start --dir "$cluster" 1 >"$work/start.log" 2>&1 &
 	wait_until 5 has_another "$pid"
-	wait_until 5 guards_are 1 2
+	wait_until 5 is_gone "$guard" # the new one has replaced it
 	pid=$(node_pid 1)
 	kill -KILL "$pid"
 	kill -CONT "$(node_pid 2)" "$(node_pid 3)"
@@ -103,6 +104,21 @@ killed_again_at_once() {
 }
 
 has_another() { [ "$(node_pid 1)" != "$1" ]; }
+
+a_forced_release_meanwhile_is_signalled() {
+	local maker
+	python3 -c 'import os, sys, time; os.mkdir(sys.argv[1]); time.sleep(1000)' "$(lock 1 forced)" &
+	maker=$!
+	wait_until 5 holders_are 1 forced 1
+	wait_until 5 holders_are 2 forced 1
+	hold holder 1 spared
+	mc kill 1
+	"$BUILD/coordctl" --socket "$cluster/node2/http.sock" lock break forced
+	mc start 1
+	wait_until 5 is_gone "$maker"
+	is_gone "${process[holder]}" && fail "another holder was signalled"
+	drop holder
+}
 
 # What only the killed process had is lost. Then the writer is told, and the value is the old one as a whole.
 values_are_old_or_new() {
@@ -208,6 +224,7 @@ run_cases \
 	what_programs_have_stays \
 	a_worker_keeps_its_job \
 	killed_again_at_once \
+	a_forced_release_meanwhile_is_signalled \
 	values_are_old_or_new \
 	what_is_not_kept_disturbs_nobody \
 	programs_under_load_go_on

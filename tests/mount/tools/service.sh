@@ -74,7 +74,8 @@ init_works_under_any_prefix() {
 the_unit_is_as_systemd_wants_it() {
 	command -v systemd-analyze || skip "no systemd"
 	# The programs are not installed here, so use those from the build.
-	sed "s|^ExecStart=[^ ]*|ExecStart=$COORDFS_COORDD|; s|^ExecReload=[^ ]*|ExecReload=$BUILD/coordctl|" "$BUILD/etc/coordd.service" >"$work/coordd.service"
+	sed "s|^ExecStart=[^ ]*|ExecStart=$COORDFS_COORDD|; s|^ExecReload=[^ ]*|ExecReload=$BUILD/coordctl|
+		s|^ExecStopPost=[^ ]*|ExecStopPost=$COORDFS_COORDD|" "$BUILD/etc/coordd.service" >"$work/coordd.service"
 	systemd-analyze verify --man=no "$work/coordd.service" >"$work/said" 2>&1
 	expect_equal "" "$(grep coordd.service "$work/said" || true)" "what systemd says"
 }

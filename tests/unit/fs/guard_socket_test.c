@@ -10,20 +10,18 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
 #include "coordfs/util.h"
-#include "fs/takeover/former.h"
 #include "fs/takeover/guard.h"
-#include "fs/takeover/keeper.h"
+#include "fs/takeover/socket.h"
 
 #define NOBODY 65534
-#define FORMAT 1
 
 static char dir[64];
 static const struct guard_fds some_fds = {STDOUT_FILENO, STDERR_FILENO};
@@ -57,71 +55,44 @@ static void serve_one(int listener)
 	guard_socket_serve(listener, &some_fds);
 }
 
-static void on_lost(void *arg)
-{
-	(void)arg;
-}
-
-/* The guard has the command line of this test, so it cannot be found in /proc. */
 static void the_next_process_gets_the_mount_and_the_journal(void **state)
 {
 	char args[4][16];
-	char *argv[] = {(char[]){GUARD_NAME}, dir, args[0], args[1], args[2], args[3], NULL};
-	struct guard_table *table;
+	char *argv[] = {
+		(char[]){GUARD_NAME}, dir, args[0], args[1], args[2], args[3], (char[]){"0"}};
 	struct journal *journal, *found;
-	int coordd[2], mount[2], listener, mount_fd;
-	unsigned number;
+	struct guard_fds fds;
+	int coordd[2], mount[2], listener = guard_socket_open(dir);
 	char byte;
 	pid_t guard;
 
 	(void)state;
-	assert_int_equal(guard_table_new(SIGTERM, &table), 0);
-	assert_int_equal(journal_new(FORMAT, &journal), 0);
+	assert_int_equal(journal_create(memfd_create("test", 0), &journal), 0);
 	assert_int_equal(pipe(coordd), 0);
 	assert_int_equal(pipe(mount), 0);
-	journal_lease(journal, 7, 7, clock_boot_ms() + 60000);
-	journal_head(journal)->whole = 1;
-	listener = guard_socket_open(dir, &number);
-	guard_table_shared(table)->listener = listener;
-	(void)sprintf(args[0], "%d", guard_table_fd(table));
+	journal_head(journal)->lease.session = 7;
+	(void)sprintf(args[0], "%d", journal_fd(journal));
 	(void)sprintf(args[1], "%d", coordd[0]);
 	(void)sprintf(args[2], "%d", mount[1]);
-	(void)sprintf(args[3], "%d", journal_fd(journal));
+	(void)sprintf(args[3], "%d", listener);
 	guard = fork();
 	if (guard == 0) {
-		_exit(guard_main(6, argv, on_lost));
+		_exit(guard_main(GUARD_ARGS, argv));
 	}
 
-	found = former_find(dir, FORMAT, &mount_fd);
-	assert_non_null(found);
-	assert_int_equal(journal_head(found)->session, 7);
-	assert_int_equal(write(mount_fd, "x", 1), 1);
+	while (!guard_socket_fetch(dir, &fds)) { /* a busy machine may take longer than its limit */
+		assert_int_equal(waitpid(guard, NULL, WNOHANG), 0);
+	}
+	assert_int_equal(journal_open(fds.journal, &found), 0);
+	assert_int_equal(journal_head(found)->lease.session, 7);
+	assert_int_equal(write(fds.mount, "x", 1), 1);
 	assert_int_equal(read(mount[0], &byte, 1), 1);
 
 	(void)close(coordd[1]);
 	expect_success(guard);
-	guard_socket_close(dir, number, listener);
-	journal_delete(found);
-	journal_delete(journal);
-	guard_table_delete(table);
-}
-
-static void a_number_is_used_again_only_when_its_guard_has_ended(void **state)
-{
-	unsigned numbers[3];
-	int first = guard_socket_open(dir, &numbers[0]);
-	int second = guard_socket_open(dir, &numbers[1]);
-	int third;
-
-	(void)state;
-	assert_true(first >= 0 && second >= 0);
-	assert_int_not_equal(numbers[0], numbers[1]);
-	(void)close(first); /* leaves its file, as a killed process does */
-	third = guard_socket_open(dir, &numbers[2]);
-	assert_true(third >= 0);
-	assert_int_equal(numbers[2], numbers[0]);
-	guard_socket_close(dir, numbers[1], second);
-	guard_socket_close(dir, numbers[2], third);
+	guard_socket_close(dir, listener);
+	journal_close(found);
+	journal_close(journal);
 }
 
 static void become(uid_t uid)
@@ -135,14 +106,13 @@ static void become(uid_t uid)
 static void another_user_gets_nothing(void **state)
 {
 	struct sockaddr_un at = {.sun_family = AF_UNIX};
-	unsigned number;
 	int client, listener;
 	char byte;
 
 	(void)state;
 	become(0);
-	listener = guard_socket_open(dir, &number);
-	(void)snprintf(at.sun_path, sizeof(at.sun_path), "%s/guard.%u.sock", dir, number);
+	listener = guard_socket_open(dir);
+	(void)snprintf(at.sun_path, sizeof(at.sun_path), "%s/guard.sock", dir);
 	become(NOBODY);
 	client = socket(AF_UNIX, SOCK_STREAM, 0);
 	assert_int_equal(connect(client, (struct sockaddr *)&at, sizeof(at)), 0);
@@ -150,20 +120,19 @@ static void another_user_gets_nothing(void **state)
 	serve_one(listener);
 	assert_int_equal(read(client, &byte, 1), 0);
 	(void)close(client);
-	guard_socket_close(dir, number, listener);
+	guard_socket_close(dir, listener);
 }
 
 /* The socket has the credentials of the user who made it. Root serves it, and would answer. */
 static void nothing_is_taken_from_another_user(void **state)
 {
 	struct guard_fds fds;
-	unsigned number;
 	int listener;
 	pid_t server;
 
 	(void)state;
 	become(NOBODY);
-	listener = guard_socket_open(dir, &number);
+	listener = guard_socket_open(dir);
 	become(0);
 	assert_true(listener >= 0);
 	server = fork();
@@ -171,9 +140,9 @@ static void nothing_is_taken_from_another_user(void **state)
 		serve_one(listener);
 		_exit(0);
 	}
-	assert_false(guard_socket_fetch(dir, number, &fds));
+	assert_false(guard_socket_fetch(dir, &fds));
 	expect_success(server);
-	guard_socket_close(dir, number, listener);
+	guard_socket_close(dir, listener);
 }
 
 int main(void)
@@ -181,7 +150,6 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		CASE(the_next_process_gets_the_mount_and_the_journal),
-		CASE(a_number_is_used_again_only_when_its_guard_has_ended),
 		CASE(another_user_gets_nothing),
 		CASE(nothing_is_taken_from_another_user),
 	};

@@ -36,19 +36,23 @@ int pthread_cond_timedwait(pthread_cond_t *c, pthread_mutex_t *m, const struct t
 }
 
 static pid_t test_pid;
-static bool *marked; /* shared with the guard: its session must not be resumed */
 
 struct fixture {
-	struct guard_table *table;
-	struct guard_shared *shared;
+	struct journal *journal;
+	struct holders *table;
+	struct journal_head *shared;
+	struct journal_holder *slots;
 };
 
 static int setup(void **state)
 {
 	struct fixture *f = xcalloc(1, sizeof(*f));
 
-	assert_int_equal(guard_table_new(SIGTERM, &f->table), 0);
-	f->shared = guard_table_shared(f->table);
+	assert_int_equal(journal_create(memfd_create("test", 0), &f->journal), 0);
+	f->table = holders_new(f->journal);
+	f->slots = journal_holders(f->journal);
+	f->shared = journal_head(f->journal);
+	f->shared->signo = SIGTERM;
 	f->shared->listing_ms = 10000;
 	*state = f;
 	return 0;
@@ -58,14 +62,15 @@ static int teardown(void **state)
 {
 	struct fixture *f = *state;
 
-	guard_table_delete(f->table);
+	holders_free(f->table);
+	journal_close(f->journal);
 	free(f);
 	return 0;
 }
 
 static uint32_t hold(struct fixture *f, uint32_t slot, const struct core_task *task)
 {
-	return guard_table_hold(f->table, slot, task, task, (const uint64_t[2]){0, 0});
+	return holders_set(f->table, slot, task, task, NULL);
 }
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -80,12 +85,12 @@ static void a_free_slot_is_used_again(void **state)
 
 	assert_int_not_equal(a, b);
 	assert_int_equal(hold(f, b, &task), b);
-	guard_table_free(f->table, &freed);
+	holders_remove(f->table, &freed);
 	assert_int_equal(freed, 0);
-	assert_int_equal(f->shared->slots[a - 1].held, 0);
-	guard_table_free(f->table, &freed); /* does nothing */
+	assert_int_equal(f->slots[a - 1].held, 0);
+	holders_remove(f->table, &freed); /* does nothing */
 	assert_int_equal(hold(f, 0, &task), a);
-	assert_int_equal(f->shared->n_slots, 2);
+	assert_int_equal(f->shared->n_holders, 2);
 }
 
 static void a_full_table_takes_no_holder(void **state)
@@ -94,14 +99,14 @@ static void a_full_table_takes_no_holder(void **state)
 	struct core_task task = {.pid = 1, .start = 1};
 	uint32_t slot = 0;
 
-	for (uint32_t i = 1; i <= GUARD_SLOTS_MAX; i++) {
+	for (uint32_t i = 1; i <= JOURNAL_HOLDERS_MAX; i++) {
 		slot = hold(f, 0, &task);
 		assert_int_equal(slot, i);
 	}
 	assert_int_equal(hold(f, 0, &task), 0);
 	assert_int_equal(hold(f, slot, &task), slot);
-	guard_table_free(f->table, &slot);
-	assert_int_equal(hold(f, 0, &task), GUARD_SLOTS_MAX);
+	holders_remove(f->table, &slot);
+	assert_int_equal(hold(f, 0, &task), JOURNAL_HOLDERS_MAX);
 }
 
 static void a_lock_by_name_has_one_slot(void **state)
@@ -110,18 +115,35 @@ static void a_lock_by_name_has_one_slot(void **state)
 	struct core_task task = {.pid = 1, .start = 1};
 
 	for (uint64_t token = 1; token <= 3; token++) {
-		guard_table_name_hold(f->table, token, &task);
-		guard_table_name_hold(f->table, token, &task);
-		assert_int_equal(f->shared->n_slots, token);
+		holders_set_name(f->table, token, &task);
+		holders_set_name(f->table, token, &task);
+		assert_int_equal(f->shared->n_holders, token);
 	}
-	guard_table_name_free(f->table, 2);
-	guard_table_name_free(f->table, 2);
-	assert_int_equal(f->shared->slots[0].held, 1);
-	assert_int_equal(f->shared->slots[1].held, 0);
-	assert_int_equal(f->shared->slots[2].held, 1);
-	guard_table_name_free(f->table, 0);
-	assert_int_equal(f->shared->slots[0].held, 0);
-	assert_int_equal(f->shared->slots[2].held, 0);
+	holders_remove_name(f->table, 2);
+	holders_remove_name(f->table, 2);
+	assert_int_equal(f->slots[0].held, 1);
+	assert_int_equal(f->slots[1].held, 0);
+	assert_int_equal(f->slots[2].held, 1);
+	holders_remove_name(f->table, 0);
+	assert_int_equal(f->slots[0].held, 0);
+	assert_int_equal(f->slots[2].held, 0);
+}
+
+static void inherited_holders_stay_until_they_are_disowned(void **state)
+{
+	struct fixture *f = *state;
+	struct core_task task = {.pid = 1, .start = 1};
+	uint32_t freed = hold(f, 0, &task);
+
+	assert_int_equal(hold(f, 0, &task), 2);
+	holders_remove(f->table, &freed);
+	holders_free(f->table);
+	f->table = holders_new(f->journal);
+	assert_int_equal(hold(f, 0, &task), 1);
+	assert_int_equal(f->slots[1].held, 1);
+	holders_disown(f->table);
+	assert_int_equal(f->slots[0].held, 1);
+	assert_int_equal(hold(f, 0, &task), 2);
 }
 
 /* --- decisions -------------------------------------------------------------------------------- */
@@ -135,12 +157,13 @@ enum {
 	HELD
 };
 
-static void expect(const struct fixture *f, enum guard_step step, uint64_t now_ms, uint64_t told_ms,
-	bool alone, bool any)
+static void expect(const struct fixture *f, enum guard_step step, uint64_t now_ms,
+	uint64_t signalled_ms, bool alone, bool any)
 {
 	uint64_t until_ms = 0;
 
-	assert_int_equal(guard_decide(f->shared, now_ms, told_ms, alone, any, &until_ms), step);
+	f->shared->signalled_ms = signalled_ms;
+	assert_int_equal(guard_decide(f->shared, now_ms, alone, any, &until_ms), step);
 	assert_true(step != GUARD_SLEEP || until_ms > now_ms);
 	assert_true(step != GUARD_SLEEP || now_ms >= DUE || until_ms <= DUE);
 }
@@ -149,44 +172,38 @@ static void holders_are_told_when_the_lease_has_ended(void **state)
 {
 	struct fixture *f = *state;
 
-	f->shared->due_ms = DUE;
+	f->shared->lease.guard_ms = DUE;
 	for (int alone = WITH_COORDD; alone <= ALONE; alone++) {
-		expect(f, GUARD_SLEEP, DUE - 1, GUARD_TOLD_NONE, alone, HELD);
-		expect(f, GUARD_TELL, DUE, GUARD_TOLD_NONE, alone, HELD);
-		expect(f, GUARD_TELL, DUE, DUE - 1000, alone, HELD); /* told of an earlier loss */
+		expect(f, GUARD_SLEEP, DUE - 1, 0, alone, HELD);
+		expect(f, GUARD_SIGNAL, DUE, 0, alone, HELD);
+		expect(f, GUARD_SIGNAL, DUE, DUE - 1000, alone, HELD); /* told of an earlier loss */
 	}
 	expect(f, GUARD_SLEEP, DUE, DUE, WITH_COORDD, HELD);
-	expect(f, GUARD_SLEEP, DUE, GUARD_TOLD_NONE, WITH_COORDD, NONE_HELD);
+	expect(f, GUARD_SLEEP, DUE, 0, WITH_COORDD, NONE_HELD);
 }
 
-/* A lock may be granted a moment before its lease is in the table. */
-static void nobody_is_told_while_coordd_has_no_lease(void **state)
+static void the_guard_keeps_the_mount_until_the_session_is_lost(void **state)
 {
 	struct fixture *f = *state;
 
-	expect(f, GUARD_SLEEP, DUE, GUARD_TOLD_NONE, WITH_COORDD, HELD);
-	expect(f, GUARD_TELL, DUE, GUARD_TOLD_NONE, ALONE, HELD);
-	expect(f, GUARD_END, DUE, 0, ALONE, HELD);
-}
-
-static void the_guard_ends_when_it_has_nothing_to_do(void **state)
-{
-	struct fixture *f = *state;
-
-	expect(f, GUARD_END, 1, GUARD_TOLD_NONE, ALONE, NONE_HELD);
-	f->shared->due_ms = DUE;
-	expect(f, GUARD_END, 1, GUARD_TOLD_NONE, ALONE, NONE_HELD);
+	f->shared->lease.guard_ms = DUE;
+	expect(f, GUARD_SLEEP, 1, 0, ALONE, NONE_HELD);
+	expect(f, GUARD_END, DUE, 0, ALONE, NONE_HELD);
 	expect(f, GUARD_END, DUE, DUE, ALONE, HELD);
+	f->shared->lost = 1;
+	expect(f, GUARD_SLEEP, 1, 0, WITH_COORDD, HELD);
+	expect(f, GUARD_SIGNAL, 1, 0, ALONE, HELD);
+	expect(f, GUARD_END, 1, 0, ALONE, NONE_HELD);
 }
 
 static void holders_of_a_node_that_gives_up_are_told_at_once(void **state)
 {
 	struct fixture *f = *state;
 
-	f->shared->due_ms = DUE;
+	f->shared->lease.guard_ms = DUE;
 	f->shared->gave_up = 1;
-	expect(f, GUARD_SLEEP, 1, GUARD_TOLD_NONE, WITH_COORDD, HELD);
-	expect(f, GUARD_TELL, 1, GUARD_TOLD_NONE, ALONE, HELD);
+	expect(f, GUARD_SLEEP, 1, 0, WITH_COORDD, HELD);
+	expect(f, GUARD_SIGNAL, 1, 0, ALONE, HELD);
 	expect(f, GUARD_END, 1, DUE, ALONE, HELD);
 }
 
@@ -207,27 +224,22 @@ static pid_t start_holder(struct core_task *ret_task)
 	return pid;
 }
 
-static void on_lost(void *dir)
-{
-	assert_string_equal(dir, "/test");
-	*marked = true;
-}
-
 /* Returns our end of the pair. */
 static int start_guard(const struct fixture *f, pid_t *ret_pid)
 {
 	char table[16], its_end[16];
-	char *argv[] = {(char[]){GUARD_NAME}, (char[]){"/test"}, table, its_end, NULL};
+	char *argv[] = {(char[]){GUARD_NAME}, (char[]){"/test"}, table, its_end, (char[]){"0"},
+		(char[]){"-1"}, (char[]){"0"}, NULL};
 	int pair[2];
 
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-	(void)snprintf(table, sizeof(table), "%d", guard_table_fd(f->table));
+	(void)snprintf(table, sizeof(table), "%d", journal_fd(f->journal));
 	(void)snprintf(its_end, sizeof(its_end), "%d", pair[1]);
 	*ret_pid = fork();
 	assert_true(*ret_pid >= 0);
 	if (*ret_pid == 0) {
 		(void)close(pair[0]);
-		_exit(guard_main(4, argv, on_lost));
+		_exit(guard_main(GUARD_ARGS, argv));
 	}
 	(void)close(pair[1]);
 	return pair[0];
@@ -254,17 +266,17 @@ static void the_guard_tells_when_coordd_hangs_and_ends_with_it(void **state)
 
 	reused.start--; /* the holder has ended, and its pid is used again */
 	(void)hold(f, 0, &reused);
-	f->shared->due_ms = clock_boot_ms() + 50;
+	f->shared->lease.guard_ms = clock_boot_ms() + 50;
 	end = start_guard(f, &guard);
 	expect_signal(holder, SIGTERM);
-	assert_true(clock_boot_ms() >= f->shared->due_ms);
+	assert_true(clock_boot_ms() >= f->shared->lease.guard_ms);
 	(void)close(end);
 	assert_int_equal(waitpid(guard, &status, 0), guard);
 	assert_int_equal(status, 0);
-	assert_true(*marked);
-	assert_int_equal(f->shared->told_ms, f->shared->due_ms);
-	assert_int_equal(f->shared->slots[slot - 1].told_ms, f->shared->due_ms);
-	assert_int_equal(f->shared->slots[slot].told_ms, 0);
+	assert_true(f->shared->lost);
+	assert_int_equal(f->shared->signalled_ms, f->shared->lease.guard_ms);
+	assert_int_equal(f->slots[slot - 1].signalled_ms, f->shared->lease.guard_ms);
+	assert_int_equal(f->slots[slot].signalled_ms, 0);
 	assert_int_equal(kill(stranger, SIGKILL), 0);
 	expect_signal(stranger, SIGKILL);
 }
@@ -329,9 +341,10 @@ static void guard_runs(struct fixture *f)
 	pid_t guard;
 	int status, end;
 
-	f->shared->due_ms = clock_boot_ms();
+	f->shared->lease.guard_ms = clock_boot_ms();
 	end = start_guard(f, &guard);
-	while (__atomic_load_n(&f->shared->told_ms, __ATOMIC_ACQUIRE) != f->shared->due_ms) {
+	while (__atomic_load_n(&f->shared->signalled_ms, __ATOMIC_ACQUIRE) !=
+		f->shared->lease.guard_ms) {
 		(void)usleep(1000);
 	}
 	(void)close(end);
@@ -340,20 +353,20 @@ static void guard_runs(struct fixture *f)
 }
 
 /* A shell has made a lock by name, and has a flock that its commands rely on. */
-static void heirs_are_told_whatever_else_their_parent_holds(void **state)
+static void descendants_are_told_whatever_else_their_parent_holds(void **state)
 {
 	struct fixture *f = *state;
 	struct family family;
 
 	family_start(&family);
 	(void)hold(f, 0, &family.tasks[0]);
-	(void)guard_table_hold(f->table, 0, &family.tasks[0], &family.tasks[0], family.inos);
+	(void)holders_set(f->table, 0, &family.tasks[0], &family.tasks[0], family.inos);
 	guard_runs(f);
 	family_wait(&family);
 }
 
 /* Otherwise the commands of many flock(1) go on without their locks. */
-static void heirs_are_told_however_many_holders_there_are(void **state)
+static void descendants_are_told_however_many_holders_there_are(void **state)
 {
 	struct fixture *f = *state;
 	struct family families[3];
@@ -361,7 +374,7 @@ static void heirs_are_told_however_many_holders_there_are(void **state)
 	f->shared->listing_ms = 0;
 	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
 		family_start(&families[i]);
-		(void)guard_table_hold(f->table, 0, &families[i].tasks[0], &families[i].tasks[0],
+		(void)holders_set(f->table, 0, &families[i].tasks[0], &families[i].tasks[0],
 			families[i].inos);
 	}
 	guard_runs(f);
@@ -371,20 +384,20 @@ static void heirs_are_told_however_many_holders_there_are(void **state)
 }
 
 /* The command of flock(1) has made a lock by name: its signal comes first. */
-static void heirs_are_told_whatever_their_parent_holds(void **state)
+static void descendants_are_told_whatever_their_parent_holds(void **state)
 {
 	struct fixture *f = *state;
 	struct family family;
 
 	family_start(&family);
 	(void)hold(f, 0, &family.tasks[1]);
-	(void)guard_table_hold(f->table, 0, &family.tasks[0], &family.tasks[0], family.inos);
+	(void)holders_set(f->table, 0, &family.tasks[0], &family.tasks[0], family.inos);
 	guard_runs(f);
 	family_wait(&family);
 }
 
 /* The process that opened the file, and its children, do not count while the holder lives. */
-static void only_the_heirs_of_the_holder_are_told(void **state)
+static void only_the_descendants_of_the_holder_are_told(void **state)
 {
 	struct fixture *f = *state;
 	struct core_task task;
@@ -392,7 +405,7 @@ static void only_the_heirs_of_the_holder_are_told(void **state)
 	struct family family;
 
 	family_start(&family);
-	(void)guard_table_hold(f->table, 0, &task, &family.tasks[0], family.inos);
+	(void)holders_set(f->table, 0, &task, &family.tasks[0], family.inos);
 	guard_runs(f);
 	expect_signal(holder, SIGTERM);
 	for (size_t i = ARRAY_SIZE(family.tasks); i-- > 0;) {
@@ -415,18 +428,18 @@ static void count_ends(void *ctx, enum trace_level level, const char *event, con
 static void a_guard_that_cannot_run_is_started_less_and_less_often(void **state)
 {
 	unsigned ends = 0;
-	const struct guard_options o = {
-		.dir = "/test", .signo = SIGTERM, .trace = {count_ends, &ends, TRACE_WARN}};
+	const struct guard_options o = {.journal = ((struct fixture *)*state)->journal,
+		.dir = "/test",
+		.signo = SIGTERM,
+		.trace = {count_ends, &ends, TRACE_WARN}};
 	struct guard_keeper *k;
 	uint64_t begin;
 	uv_loop_t loop;
 
-	(void)state;
 	assert_int_equal(uv_loop_init(&loop), 0);
 	k = guard_keeper_open(&loop, &o);
 	assert_non_null(k);
 	begin = uv_now(&loop);
-	guard_keeper_start(k, -1, NULL, 0);
 	while (ends < 4) {
 		(void)uv_run(&loop, UV_RUN_ONCE);
 	}
@@ -446,21 +459,18 @@ int main(int argc, char **argv)
 		CASE(a_free_slot_is_used_again),
 		CASE(a_full_table_takes_no_holder),
 		CASE(a_lock_by_name_has_one_slot),
+		CASE(inherited_holders_stay_until_they_are_disowned),
 		CASE(holders_are_told_when_the_lease_has_ended),
-		CASE(nobody_is_told_while_coordd_has_no_lease),
-		CASE(the_guard_ends_when_it_has_nothing_to_do),
+		CASE(the_guard_keeps_the_mount_until_the_session_is_lost),
 		CASE(holders_of_a_node_that_gives_up_are_told_at_once),
 		CASE(the_guard_tells_when_coordd_hangs_and_ends_with_it),
-		CASE(heirs_are_told_whatever_else_their_parent_holds),
-		CASE(heirs_are_told_however_many_holders_there_are),
-		CASE(heirs_are_told_whatever_their_parent_holds),
-		CASE(only_the_heirs_of_the_holder_are_told),
-		cmocka_unit_test(a_guard_that_cannot_run_is_started_less_and_less_often),
+		CASE(descendants_are_told_whatever_else_their_parent_holds),
+		CASE(descendants_are_told_however_many_holders_there_are),
+		CASE(descendants_are_told_whatever_their_parent_holds),
+		CASE(only_the_descendants_of_the_holder_are_told),
+		CASE(a_guard_that_cannot_run_is_started_less_and_less_often),
 	};
 
 	test_pid = getpid();
-	marked = mmap(
-		NULL, sizeof(*marked), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	assert_true(marked != MAP_FAILED);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

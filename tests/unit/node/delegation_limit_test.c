@@ -58,41 +58,6 @@ static void the_limit_counts_what_releases_leave(void **state)
 	assert_lock(w, "x", 301, 0);
 }
 
-#define HOLDERS_OF_ONE 128u
-
-/* Each holder takes a slot in memory that outlives the process. Three slots stay free: one for the
- * first holder of the lock that node 2 is asking for, two for the parts of a split range. */
-static void the_limit_of_holders_that_are_kept(void **state)
-{
-	const size_t n_here = KEPT_HOLDERS_MAX - 3;
-	struct ask *asks = xcalloc(KEPT_HOLDERS_MAX, sizeof *asks);
-	struct world *w = *state;
-	struct ask question;
-	char name[32];
-
-	for (unsigned i = 0; i < KEPT_HOLDERS_MAX / HOLDERS_OF_ONE; i++) {
-		(void)snprintf(name, sizeof name, "lock-%u", i);
-		delegate_to_2(w, name);
-	}
-	keep(w, 2, 1, WIRE__FRAME__BODY_PROPOSE);
-	lock(w, 2, "question", 7, EX, &question);
-	for (unsigned i = 0; i < KEPT_HOLDERS_MAX; i++) {
-		(void)snprintf(name, sizeof name, "lock-%u", i / HOLDERS_OF_ONE);
-		ask_and_keep_the_turn(w, 2, name, 1000 + i, SH, &asks[i]);
-	}
-	flush(w, 2);
-	for (size_t i = 0; i < KEPT_HOLDERS_MAX; i++) {
-		assert_int_equal(asks[i].answers, i < n_here);
-	}
-	(void)release(w, 2, 1);
-	settle(w);
-	assert_answer(&question, ST_OK);
-	for (size_t i = n_here; i < KEPT_HOLDERS_MAX; i++) {
-		assert_answer(&asks[i], ST_OK);
-	}
-	free(asks);
-}
-
 #define with_world(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -101,7 +66,6 @@ int main(void)
 		cmocka_unit_test(the_longest_unused_goes_over_the_limit),
 		with_world(the_limit_of_holders_of_one_lock),
 		with_world(the_limit_counts_what_releases_leave),
-		with_world(the_limit_of_holders_that_are_kept),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -642,6 +642,7 @@ static void holders_of_a_killed_process_are_told(void **state)
 	lock(w, 2, "y", 8, SH, &second);
 	unlock(w, 2, "y", 8);
 	crash(w, 2);
+	w->boxes[2].has_holder = true;
 	restart(w, 2);
 	(void)settled_leader(w);
 	assert_int_equal(w->boxes[2].orphans, 1);

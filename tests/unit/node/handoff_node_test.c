@@ -344,6 +344,7 @@ static void next_process_tells_who_has_lost_it(void **state)
 	settle(w);
 	assert_answer(&second, ST_OK);
 	crash(w, 3);
+	w->boxes[3].has_holder = true;
 	restart(w, 3);
 	pass(w, 1000);
 	assert_int_equal(w->boxes[3].orphans, 1);

@@ -1,60 +1,24 @@
 /*
- * killed_test.c - a process goes on after one that was killed: core/node/left.c.
+ * killed_test.c - a process goes on after one that was killed: core/node/takeover.c.
  */
 #include "tests/unit/node/queue_node_fixture.h"
 
-#include "core/node/left.h"
-#include "fs/takeover/journal.h"
-
 static int setup(void **state)
 {
-	struct world *w = world_new_with(3, true);
-
-	for (uint64_t id = 1; id <= 3; id++) {
-		assert_int_equal(journal_new(1, &w->boxes[id].notes), 0);
-	}
-	elect(w, 1);
-	*state = w;
+	*state = world_new_with(3, true);
+	elect(*state, 1);
 	return 0;
 }
 
 static int teardown(void **state)
 {
-	struct world *w = *state;
-	struct journal *notes[] = {w->boxes[1].notes, w->boxes[2].notes, w->boxes[3].notes};
-
-	world_free(w);
-	for (size_t i = 0; i < ARRAY_SIZE(notes); i++) {
-		journal_delete(notes[i]);
-	}
+	world_free(*state);
 	return 0;
-}
-
-static void add(void *arg, uint32_t kind, uint64_t id, const void *bytes, size_t len)
-{
-	left_add(arg, kind, bytes, len);
 }
 
 static void kill_node(struct world *w, uint64_t id)
 {
-	struct box *b = &w->boxes[id];
-	struct left left;
-	uint8_t *packed;
-	size_t len;
-
-	left_init(&left);
-	left.node.session = node_session(b->node);
-	left.node.incarnation = node_incarnation(b->node);
-	left.node.lease_end_ms = node_lease_end(b->node);
-	journal_each(b->notes, add, &left);
-	assert_false(left.unusable);
-	left_pack(&left, &packed, &len);
-	left_fini(&left);
-	b->relay.len = 0;
-	wire_buf_append(&b->relay, packed, len);
-	free(packed);
-	journal_delete(b->notes);
-	assert_int_equal(journal_new(1, &b->notes), 0);
+	w->boxes[id].mount_stays = true;
 	crash(w, id);
 }
 
@@ -126,7 +90,7 @@ static void the_lock_is_kept_through_several_processes(void **state)
 		go_on(w, 2);
 		assert_waits(&other);
 	}
-	relay(w, 2); /* and through one that could prepare for it */
+	replace_process(w, 2); /* and through one that could prepare for it */
 	assert_waits(&other);
 	unlock(w, 2, "x", 7);
 	pass(w, 50);
@@ -245,6 +209,111 @@ static void a_message_in_hand_is_taken_again(void **state)
 	assert_int_equal(m.deliveries, 2);
 }
 
+static bool acknowledges;
+static struct core_op *making;
+
+/* The process is killed within its answer to the maker. */
+static void on_made(void *arg, enum status st, uint64_t token)
+{
+	struct world *w = arg;
+
+	assert_int_equal(st, ST_OK);
+	if (acknowledges) {
+		core_name_acknowledge(core_at(w, 2), making);
+	}
+	w->boxes[2].journal.frozen = true;
+}
+
+static void a_lock_by_name_stays_only_if_its_maker_gets_the_answer(void **state)
+{
+	const struct core_name_request request = {.name = {"made", 4}, .directory = true};
+	struct world *w = *state;
+
+	for (size_t answered = 0; answered <= 1; answered++) {
+		acknowledges = answered;
+		making = core_name_take(core_at(w, 2), &request, on_made, w);
+		pass(w, 50);
+		assert_lock(w, "made", 1, 0);
+		kill_node(w, 2);
+		go_on(w, 2);
+		assert_lock(w, "made", answered, 0);
+	}
+}
+
+static void only_a_forced_release_is_reported_to_the_maker(void **state)
+{
+	struct world *w = *state;
+	struct ask ask, dropped;
+
+	take_name(w, 2, "broken", &ask);
+	take_name(w, 2, "stays", &ask);
+	take_name(w, 2, "dropped", &ask);
+	pass(w, 50);
+	keep(w, 1, 2, WIRE__FRAME__BODY_RAFT);
+	drop_name(w, 2, "dropped", &dropped);
+	pass(w, 50);
+	assert_waits(&dropped);
+	kill_node(w, 2);
+	(void)release(w, 1, 2);
+	break_lock(w, 3, "broken", &ask);
+	pass(w, 50);
+	assert_answer(&ask, ST_OK);
+	for (unsigned i = 0; i < 2; i++) {
+		go_on(w, 2);
+		assert_int_equal(w->boxes[2].names_lost, 1);
+		kill_node(w, 2);
+	}
+	assert_lock(w, "dropped", 0, 0);
+	assert_lock(w, "stays", 1, 0);
+}
+
+static void a_lock_that_was_just_handed_over_takes_writes(void **state)
+{
+	struct world *w = *state;
+	struct ask first, second, write;
+
+	lock_now(w, 1, "x", 5);
+	lock(w, 3, "x", 6, EX, &first);
+	pass(w, 50);
+	lock(w, 2, "x", 7, EX, &second);
+	pass(w, 50);
+	unlock(w, 1, "x", 5);
+	pass(w, 100);
+	keep(w, 3, 1, WIRE__FRAME__BODY_PROPOSE);
+	unlock(w, 3, "x", 6);
+	settle(w);
+	assert_answer(&second, ST_OK);
+	kill_node(w, 2);
+	go_on(w, 2);
+	assert_int_equal(holder_node(w, 2, "x"), 3);
+	set_value(w, 2, "x", 7, "value", &write);
+	pass(w, 50);
+	(void)release(w, 3, 1);
+	pass(w, 200);
+	assert_answer(&write, ST_OK);
+}
+
+/* One command could not carry them all. */
+static void with_too_many_releases_the_holders_are_signalled(void **state)
+{
+	struct world *w = *state;
+	char name[CORE_NAME_MAX + 1];
+	struct ask ask;
+
+	(void)snprintf(name, sizeof name, "%0*d", CORE_NAME_MAX, 1);
+	lock_now(w, 2, "x", 7);
+	isolate(w, 2);
+	for (size_t i = 0; i < RAFT_ENTRY_BYTES_MAX / CORE_NAME_MAX; i++) {
+		core_unlock(core_at(w, 2), (struct core_name){name, CORE_NAME_MAX},
+			core_flock_owner(8), CORE_RANGE_WHOLE);
+	}
+	kill_node(w, 2);
+	heal(w);
+	restart(w, 2);
+	lock(w, 3, "x", 9, EX, &ask);
+	granted_when_node_2_has_lost_it(w, &ask);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -256,6 +325,10 @@ int main(void)
 		TEST(a_shorter_ttl_does_not_outdate_the_lease),
 		TEST(with_an_older_member_the_holders_are_told),
 		TEST(a_message_in_hand_is_taken_again),
+		TEST(a_lock_by_name_stays_only_if_its_maker_gets_the_answer),
+		TEST(only_a_forced_release_is_reported_to_the_maker),
+		TEST(a_lock_that_was_just_handed_over_takes_writes),
+		TEST(with_too_many_releases_the_holders_are_signalled),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

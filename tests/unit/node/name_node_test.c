@@ -400,7 +400,7 @@ static void a_session_whose_makers_are_told_meanwhile_ends(void **state)
 	take_now(w, 2, "x", ST_OK);
 	crash(w, 2);
 	restart(w, 2);
-	w->boxes[2].session_lost = true;
+	w->boxes[2].journal.lost = true;
 	pass(w, 1000);
 	assert_int_equal(holder_node(w, 1, "x"), 0);
 	take_now(w, 2, "x", ST_OK);
@@ -409,7 +409,7 @@ static void a_session_whose_makers_are_told_meanwhile_ends(void **state)
 	keep(w, 1, 2, WIRE__FRAME__BODY_KEEP_ALIVE_ACK);
 	pass(w, 500);
 	assert_true(held_by_name(w, 1, "x", 2)); /* resumed, but not live */
-	w->boxes[2].session_lost = true;
+	w->boxes[2].journal.lost = true;
 	(void)release(w, 1, 2);
 	pass(w, 1000);
 	assert_int_equal(holder_node(w, 1, "x"), 0);

@@ -6,8 +6,6 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "fs/takeover/journal.h"
-
 #define STEP_MS 5u
 
 struct frame {
@@ -159,40 +157,6 @@ static void env_stopped(void *ctx)
 	((struct box *)ctx)->stopped = true;
 }
 
-static void env_keep_holder(void *ctx, uint32_t slot, const struct kept_holder *holder)
-{
-	struct box *b = ctx;
-
-	assert_true(slot < KEPT_MAX);
-	b->kept[slot] = holder == NULL ? (struct kept_holder){0} : *holder;
-}
-
-static void env_journal_put(
-	void *ctx, enum journal_kind kind, uint64_t id, const void *bytes, size_t len)
-{
-	struct box *b = ctx;
-
-	if (b->notes != NULL) {
-		journal_put(b->notes, kind, id, bytes, len);
-	}
-}
-
-static void env_keep_untold(void *ctx, uint32_t slot, uint64_t seq)
-{
-	assert_true(slot < CREATES_MAX);
-	((struct box *)ctx)->untold[slot] = seq;
-}
-
-static void env_keep_lost(void *ctx, bool lost)
-{
-	((struct box *)ctx)->session_lost = lost;
-}
-
-static bool env_is_lost(void *ctx)
-{
-	return ((struct box *)ctx)->session_lost;
-}
-
 static void on_lost(void *ctx)
 {
 	((struct box *)ctx)->lost++;
@@ -201,6 +165,11 @@ static void on_lost(void *ctx)
 static void on_orphan(void *ctx, const struct core_task *task, const struct core_task *opener)
 {
 	((struct box *)ctx)->orphans++;
+}
+
+static void on_name_lost(void *ctx, struct core_name name, const struct core_task *task)
+{
+	((struct box *)ctx)->names_lost++;
 }
 
 static void on_taken_over(void *ctx)
@@ -239,30 +208,12 @@ static void box_init(struct world *w, uint64_t id)
 		.peers = env_peers,
 		.silent_ms = env_silent_ms,
 		.fault = env_fault,
-		.keep_holder = env_keep_holder,
-		.journal_put = env_journal_put,
-		.keep_untold = env_keep_untold,
-		.keep_lost = env_keep_lost,
-		.is_lost = env_is_lost,
+		.journal = journal_model_env(&b->journal),
 		.fatal = env_fatal,
 		.condemn = env_condemn,
 		.stopped = env_stopped,
 	};
 	disk_env(&b->env);
-}
-
-/* Like the daemon, move the kept holders to the first slots. */
-static size_t kept_compact(struct box *b)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < KEPT_MAX; i++) {
-		if (b->kept[i].task.pid != 0) {
-			b->kept[n++] = b->kept[i];
-		}
-	}
-	memset(b->kept + n, 0, (KEPT_MAX - n) * sizeof *b->kept);
-	return n;
 }
 
 void restart(struct world *w, uint64_t id)
@@ -271,17 +222,17 @@ void restart(struct world *w, uint64_t id)
 	struct core_listener listener = {.ctx = b,
 		.session_lost = on_lost,
 		.orphan = on_orphan,
+		.name_lost = on_name_lost,
 		.taken_over = on_taken_over};
 	struct node_options o = w->options;
-	struct node_start start = {
-		.snapshot = b->snapshot != NULL, .resume = !b->session_lost, .untold = b->untold};
+	const struct orphaned_holder holder = {.task.pid = 1};
+	struct node_start start = {.snapshot = b->snapshot != NULL,
+		.predecessor = {b->mount_stays, b->drained, .holders = &holder,
+			.n_holders = b->has_holder}};
 	struct raft_config config = {0};
 	size_t covered = (size_t)(b->snapshot_index - b->prev_index);
 
-	start.kept = b->kept;
-	start.n_kept = kept_compact(b);
-	start.relay = b->relay.data;
-	start.relay_len = b->relay.len;
+	journal_model_read(&b->journal, &start.predecessor);
 	assert_null(b->node);
 	o.raft.id = id;
 	o.raft.seed = ++w->lives;
@@ -303,7 +254,8 @@ void restart(struct world *w, uint64_t id)
 	raft_config_fini(&config);
 	core_listen(node_core(b->node), &listener);
 	b->stopped = false;
-	b->relay.len = 0;
+	b->mount_stays = b->has_holder = false;
+	b->drained = 0;
 }
 
 void crash(struct world *w, uint64_t id)
@@ -311,6 +263,7 @@ void crash(struct world *w, uint64_t id)
 	struct box *b = &w->boxes[id];
 	struct frame *f, *next;
 
+	b->journal.frozen = true;
 	node_free(TAKE(b->node));
 	disk_crash(b);
 	DL_FOREACH_SAFE (w->net, f, next) {
@@ -329,11 +282,12 @@ void hand_over_node(struct world *w, uint64_t id)
 		pass(w, STEP_MS);
 	}
 	assert_null(node_drain_obstacle(n, true));
-	node_save(n, &w->boxes[id].relay);
+	w->boxes[id].mount_stays = true;
+	w->boxes[id].drained = state_index(node_state(n));
 	crash(w, id);
 }
 
-void relay(struct world *w, uint64_t id)
+void replace_process(struct world *w, uint64_t id)
 {
 	hand_over_node(w, id);
 	restart(w, id);
@@ -448,7 +402,7 @@ void world_free(struct world *w)
 		raft_config_fini(&b->streams);
 		wire_buf_fini(&b->own);
 		wire_buf_fini(&b->incoming);
-		wire_buf_fini(&b->relay);
+		journal_model_clear(&b->journal);
 	}
 	free(w);
 }

@@ -19,15 +19,14 @@
 
 #include "coordfs/util.h"
 #include "core/node/node.h"
+#include "tests/lib/journal_model.h"
 
 #define NODES_MAX 8
-#define KEPT_MAX KEPT_HOLDERS_MAX
 #define TTL_MS 5000u
 #define MARGIN_MS 500u /* the lease ends this long before TTL_MS: a tenth of it */
 
 struct disk_op;
 struct frame;
-struct journal;
 
 struct box {
 	struct world *w;
@@ -66,17 +65,17 @@ struct box {
 	struct wire_buf incoming; /* the snapshot being received */
 
 	/* Memory that outlives the process. */
-	struct kept_holder kept[KEPT_MAX];
-	uint64_t untold[CREATES_MAX];
-	bool session_lost;
+	struct journal_model journal;
+	bool mount_stays; /* the next process takes over */
+	uint64_t drained; /* as in struct predecessor */
+	bool has_holder;  /* the mount has died, and had saved a holder in the journal */
 
-	struct wire_buf relay; /* from the former process; empty: it has not handed over */
 	/* Asks again, from core_listener.taken_over, for what the former process had under way. */
 	void (*taken_over)(struct world *w, uint64_t id);
-	struct journal *notes; /* for env->journal_put(); NULL: nothing is kept */
 
-	unsigned lost;    /* calls of session_lost */
-	unsigned orphans; /* calls of orphan */
+	unsigned lost;       /* calls of session_lost */
+	unsigned orphans;    /* calls of orphan */
+	unsigned names_lost; /* calls of name_lost */
 	bool stopped;
 	bool fatal;
 };
@@ -124,7 +123,7 @@ void restart(struct world *w, uint64_t id);
  * restart() for the next one. */
 void hand_over_node(struct world *w, uint64_t id);
 /* The same, with the next process. Returns when that has taken over. */
-void relay(struct world *w, uint64_t id);
+void replace_process(struct world *w, uint64_t id);
 /* Open a session for the node, which must be down, as a process of an older release would, which
  * can apply commands of the format `applies`; 0: it does not say so. */
 void opens_as_older_release(struct world *w, uint64_t id, uint64_t leader, uint32_t applies);

@@ -62,8 +62,8 @@ static void lease_runs_from_the_sending(void **state)
 	(void)release(w, 2, 1);
 	settle(w);
 	assert_int_equal(node_lease_end(node_at(w, 2)), sent + TTL_MS - MARGIN_MS);
-	assert_true(node_guard_ms(node_at(w, 2)) > sent + TTL_MS - MARGIN_MS);
-	assert_true(node_guard_ms(node_at(w, 2)) <= sent + TTL_MS - MARGIN_MS * 9 / 10);
+	assert_true(w->boxes[2].journal.lease.guard_ms > sent + TTL_MS - MARGIN_MS);
+	assert_true(w->boxes[2].journal.lease.guard_ms <= sent + TTL_MS - MARGIN_MS * 9 / 10);
 }
 
 static void lease_is_over_before_the_others_are_granted(void **state)

@@ -1,5 +1,5 @@
 /*
- * relay_test.c - a process hands its node over to a new one: core/node/takeover.c.
+ * restart_test.c - a process hands its node over to a new one: core/node/takeover.c.
  */
 #include "tests/unit/node/queue_node_fixture.h"
 
@@ -53,7 +53,7 @@ static void holders_and_waiters_go_on(void **state)
 	lock(w, 3, "x", 9, EX, &late);
 	pass(w, 50);
 	w->boxes[2].taken_over = ask_again;
-	relay(w, 2);
+	replace_process(w, 2);
 	assert_int_equal(node_session(node_at(w, 2)), session);
 	assert_undisturbed(w, 2);
 	assert_lock(w, "x", 1, 1);
@@ -135,7 +135,7 @@ static void a_request_for_a_range_keeps_its_place(void **state)
 	lock_range(w, 3, "y", 6, EX, (struct core_range){15, 25}, &later);
 	pass(w, 50);
 	w->boxes[2].taken_over = range_again;
-	relay(w, 2);
+	replace_process(w, 2);
 	assert_lock(w, "y", 1, 2);
 	unlock_range(w, 3, "y", 5, CORE_RANGE_WHOLE);
 	pass(w, 50);
@@ -160,7 +160,7 @@ static void a_session_that_replaced_another_goes_on(void **state)
 	elect(w, 1);
 	w->boxes[2].lost = 0;
 	lock_now(w, 2, "x", 7);
-	relay(w, 2);
+	replace_process(w, 2);
 	assert_undisturbed(w, 2);
 	assert_lock(w, "x", 1, 0);
 }
@@ -243,7 +243,7 @@ static void a_session_whose_holders_were_told_is_not_taken_over(void **state)
 	lock_now(w, 2, "x", 7);
 	hand_over_node(w, 2);
 	restart(w, 2);
-	w->boxes[2].session_lost = true;
+	w->boxes[2].journal.lost = true;
 	pass(w, 1000);
 	assert_int_equal(w->boxes[2].lost, 1);
 	assert_lock(w, "x", 0, 0);
@@ -282,7 +282,7 @@ static void the_leader_hands_over_its_leadership_first(void **state)
 	struct world *w = *state;
 
 	lock_now(w, 1, "x", 7);
-	relay(w, 1);
+	replace_process(w, 1);
 	assert_undisturbed(w, 1);
 	assert_lock(w, "x", 1, 0);
 	assert_int_not_equal(settled_leader(w), 1);
@@ -294,7 +294,7 @@ static void one_node_alone_takes_over_from_itself(void **state)
 
 	(void)settled_leader(w);
 	lock_now(w, 1, "x", 7);
-	relay(w, 1);
+	replace_process(w, 1);
 	assert_undisturbed(w, 1);
 	assert_lock(w, "x", 1, 0);
 	world_free(w);
@@ -345,28 +345,13 @@ static void all_members_must_know_of_takeovers(void **state)
 	assert_null(node_drain_obstacle(node_at(w, 2), false));
 }
 
-/* An older process takes over from a newer one, which has written more. */
-static void what_the_next_process_does_not_know_is_skipped(void **state)
-{
-	static const uint8_t field_100[] = {0xa0, 0x06, 0x01}; /* a number */
-	struct world *w = *state;
-
-	lock_now(w, 2, "x", 7);
-	hand_over_node(w, 2);
-	wire_buf_append(&w->boxes[2].relay, field_100, sizeof field_100);
-	restart(w, 2);
-	pass(w, 300);
-	assert_undisturbed(w, 2);
-	assert_lock(w, "x", 1, 0);
-}
-
 static void after_a_restart_a_crash_is_a_crash(void **state)
 {
 	struct world *w = *state;
 	struct ask other;
 
 	lock_now(w, 2, "x", 7);
-	relay(w, 2);
+	replace_process(w, 2);
 	crash(w, 2);
 	lock(w, 3, "x", 9, EX, &other);
 	restart(w, 2);
@@ -407,7 +392,7 @@ static void a_message_in_hand_stays_there(void **state)
 	for (uint64_t id = 2; id <= 3; id++) { /* one of them owns the queue, or node 1 does */
 		hold_message(w, id);
 		w->boxes[id].taken_over = take_again;
-		relay(w, id);
+		replace_process(w, id);
 		a_while(w);
 		assert_non_null(in_hand.pop);
 		assert_true(core_pop_message(core_at(w, id), in_hand.pop, &m));
@@ -434,7 +419,7 @@ static void a_message_that_nobody_takes_again_has_failed(void **state)
 	struct one next;
 
 	hold_message(w, 2);
-	relay(w, 2);
+	replace_process(w, 2);
 	a_while(w);
 	pop(w, 3, &next);
 	a_while(w);
@@ -463,7 +448,6 @@ int main(void)
 		TEST(a_node_that_does_not_hand_over_after_all_goes_on),
 		TEST(a_node_that_hears_nothing_does_not_hand_over),
 		TEST(all_members_must_know_of_takeovers),
-		TEST(what_the_next_process_does_not_know_is_skipped),
 		TEST(after_a_restart_a_crash_is_a_crash),
 		TEST(a_message_in_hand_stays_there),
 		TEST(a_message_that_nobody_takes_again_has_failed),

@@ -1,8 +1,8 @@
 /*
- * drain.c - cached values, when a new process takes over from the former one: core/node/takeover.c.
+ * inherited_values.c - cached values at a takeover: core/node/takeover.c.
  *
- * The new process has no line and no image. So the former one writes all changes back, and has the
- * kernel drop what it keeps of the values, before it goes.
+ * The successor has no line and no dirty copy. So a drain writes all changes back, and has the
+ * kernel drop its pages. Pages that a crash has left keep all values from changing (sync.c).
  */
 #include <utlist.h>
 
@@ -43,27 +43,14 @@ const char *caches_drain_obstacle(const struct node *n, bool stopped)
 	return stopped && n->caches->gone != NULL ? "a removed value is still in use" : NULL;
 }
 
-void caches_relay_write(const struct node *n, Wire__SavedNode *w)
+void caches_inherit_pages(struct node *n)
 {
-	size_t count = losses_count(n);
-	Wire__SavedLoss *losses = xcalloc(count, sizeof *losses);
-
-	w->losses = xcalloc(count + 1, sizeof(*w->losses));
-	w->losses[0] = losses; /* for caches_relay_written() */
-	w->n_losses = losses_to_wire(n, losses, w->losses);
+	n->caches->inherited_pages = true;
 }
 
-void caches_relay_written(Wire__SavedNode *w)
+bool caches_have_old_pages(const struct node *n)
 {
-	free(w->losses[0]);
-	free(w->losses);
-}
-
-/* Nobody told the kernel to drop what it keeps of the values, before the former process was
- * killed. */
-void caches_inherit_pages(struct node *n, const Wire__SavedNode *w)
-{
-	n->caches->inherited_pages = w->crashed;
+	return n->caches->inherited_pages || n->now_ms < n->lease.saved.dead_pages_ms;
 }
 
 bool core_cache_has(struct core *c, uint64_t file, uint64_t version)
@@ -78,9 +65,7 @@ void core_cache_emptied(struct core *c)
 	node_of_core(c)->caches->inherited_pages = false;
 }
 
-void caches_inherit_losses(struct node *n, const Wire__SavedNode *w)
+void caches_inherit_loss(struct node *n, const Wire__SavedLoss *w)
 {
-	for (size_t i = 0; i < w->n_losses; i++) {
-		losses_add(n, w->losses[i]->file, w->losses[i]->revision);
-	}
+	losses_add(n, w->file, w->revision);
 }

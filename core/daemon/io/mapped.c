@@ -1,0 +1,42 @@
+/*
+ * mapped.c - maps files, and reads the id of the boot: see mapped.h.
+ */
+#include "core/daemon/io/mapped.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
+
+void read_boot_id(char id[BOOT_ID_LEN])
+{
+	int fd = open(BOOT_ID_PATH, O_RDONLY | O_CLOEXEC);
+
+	memset(id, 0, BOOT_ID_LEN);
+	if (fd >= 0) {
+		if (read(fd, id, BOOT_ID_LEN) != BOOT_ID_LEN) {
+			memset(id, 0, BOOT_ID_LEN);
+		}
+		(void)close(fd); /* only read from */
+	}
+}
+
+int map_file(const char *path, size_t bytes, void **ret_map)
+{
+	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	void *p = MAP_FAILED;
+	int rc = fd < 0 ? -errno : -posix_fallocate(fd, 0, (off_t)bytes);
+
+	if (rc == 0) {
+		p = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+		rc = p == MAP_FAILED ? -errno : 0;
+	}
+	if (fd >= 0) {
+		(void)close(fd); /* the mapping keeps the file open */
+	}
+	*ret_map = rc == 0 ? p : NULL;
+	return rc;
+}

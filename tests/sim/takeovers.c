@@ -1,0 +1,214 @@
+/*
+ * takeovers.c - processes that go on under the mount of their predecessor.
+ *
+ *    drained or killed --> its clients keep their locks --started in time--> the successor takes
+ * over
+ *                                   \--the lease ends--> the guard signals them, and the mount ends
+ *
+ * Clients that were asking ask again when the successor has the session. All other users of the
+ * node end with the predecessor. Sometimes the guard is killed too, and the mount dies.
+ */
+#include "tests/sim/sim.h"
+#include "tests/sim/values.h"
+
+#include <inttypes.h>
+
+#define DRAIN_POLL_US (2 * SIM_MS)
+#define DRAIN_POLLS 500 /* then the process is killed */
+
+void takeovers_forget(struct sim_node *n)
+{
+	n->takeover = (struct sim_takeover){.waits = false};
+	n->n_holders = 0;
+	journal_model_clear(&n->journal);
+	values_machine_gone(n);
+}
+
+/* The cluster must not end a session while any process of its node, living or not, has a lease. */
+void takeovers_check_leases(const struct sim_node *at)
+{
+	const struct state *st = node_state(at->node);
+
+	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
+		const struct sim_node *n = &at->sim->nodes[id];
+		const struct journal_lease *l = &n->journal.lease;
+
+		if (node_clock_ms(n) < l->end_ms && state_index(st) > l->incarnation &&
+			state_session(st, l->session) == NULL && !n->set_back) {
+			sim_fail(at->sim, "lease",
+				"session %" PRIu64 " of node %u has ended %" PRIu64
+				" ms before its lease",
+				l->session, id, l->end_ms - node_clock_ms(n));
+		}
+	}
+}
+
+/* --- a planned restart ---------------------------------------------------------------- */
+
+static void successor_starts(struct sim *s, struct sim_event *e)
+{
+	if (s->nodes[e->a].presence == SIM_DOWN && s->nodes[e->a].life == e->b) {
+		cluster_start(&s->nodes[e->a]);
+	}
+}
+
+static void replace_process(struct sim *s, struct sim_event *e)
+{
+	struct sim_node *n = &s->nodes[e->a];
+	struct sim_event *start;
+
+	if (n->life != e->b || !cluster_runs(n)) {
+		return;
+	}
+	if (node_drain_obstacle(n->node, true) == NULL) {
+		n->takeover.drained = state_index(node_state(n->node));
+		if (node_has_unsaved_values(n->node)) {
+			sim_fail(s, "drain", "node %" PRIu64 " has values to write back", n->id);
+		}
+	}
+	SIM_TRACE(s, n->id, "node.restart", "drained=%" PRIu64, n->takeover.drained);
+	cluster_crash(n, false);
+	start = sim_at(
+		s, s->now_us + rng_magnitude(&s->rng, 100, 200 * SIM_MS), 0, successor_starts);
+	start->a = n->id;
+	start->b = n->life;
+}
+
+/* As core/daemon/takeover/restart.c does. */
+static void drain_polls(struct sim *s, struct sim_event *e)
+{
+	struct sim_node *n = &s->nodes[e->node];
+	struct sim_event *next;
+
+	n->takeover.paused = n->takeover.paused || node_drain_obstacle(n->node, false) == NULL;
+	if (e->a == DRAIN_POLLS ||
+		(n->takeover.paused && node_drain_obstacle(n->node, true) == NULL)) {
+		next = sim_at(s, s->now_us, 0, replace_process); /* outside the turn */
+		next->a = n->id;
+		next->b = n->life;
+	} else {
+		sim_at(s, s->now_us + DRAIN_POLL_US, n->id, drain_polls)->a = e->a + 1;
+	}
+}
+
+void takeovers_restart(struct sim_node *n)
+{
+	if (!n->takeover.waits) {
+		(void)turn_begin(n);
+		node_drain(n->node, true);
+		sim_at(n->sim, n->sim->now_us, n->id, drain_polls);
+		turn_end(n);
+	}
+}
+
+/* --- the end of the predecessor ------------------------------------------------------- */
+
+static void guard_marks(struct sim *s, struct sim_event *e)
+{
+	struct sim_node *n = &s->nodes[e->a];
+
+	if (n->takeover.waits && n->takeover.session == e->b) {
+		n->journal.lost = true;
+	}
+}
+
+static void holders_have_ended(struct sim *s, struct sim_event *e)
+{
+	struct sim_node *n = &s->nodes[e->a];
+
+	if (n->takeover.waits && n->takeover.session == e->b) {
+		SIM_TRACE(s, n->id, "takeover.none", "session=%" PRIu64, n->takeover.session);
+		clients_session_lost(n);
+		owners_session_lost(n);
+		if (n->presence == SIM_DOWN) {
+			n->takeover = (struct sim_takeover){.waits = false};
+			values_node_gone(s, n->id, false);
+			clients_node_gone(s, n->id);
+			owners_node_gone(s, n->id);
+		}
+	}
+}
+
+static void at_clock(
+	struct sim_node *n, uint64_t clock_ms, void (*run)(struct sim *s, struct sim_event *e))
+{
+	struct sim *s = n->sim;
+	uint64_t rest_ms = clock_ms - MIN(node_clock_ms(n), clock_ms);
+	struct sim_event *e = sim_at(s,
+		s->now_us + rest_ms * SIM_MS * 1000000 / (uint64_t)(1000000 + n->drift_ppm), 0,
+		run);
+
+	e->a = n->id;
+	e->b = n->takeover.session;
+}
+
+bool takeovers_begin(struct sim_node *n)
+{
+	n->takeover.paused = false;
+	if (n->takeover.waits) { /* killed again, before it had taken over */
+		return true;
+	}
+	if (!n->sim->profile.takeovers || n->dying || node_clock_ms(n) >= n->journal.lease.end_ms ||
+		(n->takeover.drained == 0 && rng_permille(&n->sim->rng, 200))) {
+		n->takeover.drained = 0;
+		return false;
+	}
+	n->takeover.waits = true;
+	n->takeover.session = n->journal.lease.session;
+	at_clock(n, n->journal.lease.guard_ms, guard_marks);
+	at_clock(n, clients_end_ms(n), holders_have_ended);
+	return true;
+}
+
+/* --- the successor -------------------------------------------------------------------- */
+
+void takeovers_start(struct sim_node *n, struct predecessor *ret_predecessor)
+{
+	*ret_predecessor = (struct predecessor){.takeover = n->takeover.waits,
+		.drained = n->takeover.drained,
+		.holders = n->holders,
+		.n_holders = n->takeover.waits ? 0 : n->n_holders};
+	journal_model_read(&n->journal, ret_predecessor);
+}
+
+static bool has(const struct sim_node *n, struct core_owner owner)
+{
+	const struct sim *s = n->sim;
+
+	for (size_t i = 0; i < s->n_clients; i++) {
+		const struct sim_client *c = &s->clients[i];
+
+		if (c->node == n->id && c->owner == owner.id) {
+			return c->holds || c->unsure || c->op != NULL || c->state == CLIENT_LOST;
+		}
+	}
+	return false;
+}
+
+/* As the mount does: releases what no process has. */
+static void release_rest(
+	void *arg, struct core_name name, struct core_owner owner, struct core_range range)
+{
+	struct sim_node *n = arg;
+
+	if (owner.kind == CORE_RECORD ? !owners_release_rest(n, name, owner.id, range)
+				      : !has(n, owner)) {
+		core_unlock(node_core(n->node), name, owner, range);
+	}
+}
+
+void takeovers_done(void *ctx)
+{
+	struct sim_node *n = ctx;
+
+	SIM_TRACE(n->sim, n->id, "takeover.done", "lost=%d", n->journal.lost);
+	if (n->takeover.drained == 0) {
+		values_taken_over(n);
+	}
+	n->takeover = (struct sim_takeover){.waits = false};
+	clients_ask_again(n);
+	owners_ask_again(n);
+	core_locks_here(node_core(n->node), release_rest, n);
+	core_pops_return_rest(node_core(n->node));
+	cluster_wake(n);
+}
