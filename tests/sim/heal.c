@@ -274,6 +274,7 @@ void heal_run(struct sim *s)
 	settle(s, "liveness", SETTLE_MS);
 	SIM_TRACE(s, 0, "heal", "%s", "all is well");
 	stay_quiet(s);
+	mounts_check_routes(s);
 	let_go(s);
 	owners_let_go(s);
 	settle(s, "waits end", SETTLE_MS);

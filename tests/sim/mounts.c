@@ -13,6 +13,8 @@
 
 #include <utlist.h>
 
+#include "core/base/base.h"
+
 #define DIAL_LEAST_US (2 * SIM_MS)
 #define DIAL_MOST_US (100 * SIM_MS)
 #define CUT_RETRY_US (20 * SIM_MS)
@@ -46,7 +48,8 @@ struct mounts {
 	uint64_t last_link;
 	uint64_t server[SIM_IDS_MAX + 1];                      /* of each client; 0: none */
 	struct link_end end[SIM_IDS_MAX + 1][SIM_IDS_MAX + 1]; /* [here][there] */
-	size_t window_scale;                                   /* makes links seem full sooner */
+	bool heard[SIM_IDS_MAX + 1][SIM_IDS_MAX + 1]; /* [client][sender]: mounts_check_routes() */
+	size_t window_scale;                          /* makes links seem full sooner */
 };
 
 bool mounts_has(const struct sim *s, uint64_t id)
@@ -164,6 +167,11 @@ static void receive(struct sim_node *n, uint64_t from, const struct segment *seg
 	} else if (segment->kind == SEGMENT_CLOSE) {
 		went_down(n, from);
 	} else if (n->options.client) {
+		uint64_t field[WATCH_FIELDS];
+
+		if (watch_peek(WIRE__FRAME__BODY_ROUTED, segment->body, segment->len, field)) {
+			n->sim->mounts->heard[n->id][field[1]] = true;
+		}
 		node_server_frame(n->node, segment->body, segment->len);
 	} else {
 		node_client_frame(n->node, from, segment->body, segment->len);
@@ -379,6 +387,40 @@ void mounts_start(struct sim *s)
 	}
 	if (s->mounts != NULL && rng_permille(&s->mounts->rng, 200)) {
 		s->nodes[1].options.weight = 0;
+	}
+}
+
+static void send_to_clients(struct sim_node *n)
+{
+	Wire__KeepAliveAck nothing = WIRE__KEEP_ALIVE_ACK__INIT;
+
+	nothing.session = UINT64_MAX;
+	(void)turn_begin(n);
+	for (uint64_t id = SIM_IDS_MAX; mounts_has(n->sim, id); id--) {
+		node_send_frame(n->node, id, WIRE_FRAME(KEEP_ALIVE_ACK, keep_alive_ack, &nothing));
+	}
+	turn_end(n);
+}
+
+void mounts_check_routes(struct sim *s)
+{
+	if (s->mounts == NULL) {
+		return;
+	}
+	memset(s->mounts->heard, 0, sizeof s->mounts->heard);
+	for (uint64_t id = 1; id < s->next_id; id++) {
+		if (s->nodes[id].presence == SIM_UP) {
+			send_to_clients(&s->nodes[id]);
+		}
+	}
+	sim_run_until(s, s->now_us + 100 * SIM_MS);
+	for (uint64_t id = 1; id < s->next_id; id++) {
+		for (uint64_t to = SIM_IDS_MAX; mounts_has(s, to); to--) {
+			if (s->nodes[id].presence == SIM_UP && !s->mounts->heard[to][id]) {
+				sim_fail(s, "routes",
+					"node %" PRIu64 " does not reach client %" PRIu64, id, to);
+			}
+		}
 	}
 }
 

@@ -252,6 +252,8 @@ void mounts_node_gone(struct sim *s, uint64_t id);
 void mounts_break(struct sim *s, uint64_t a, uint64_t b);
 /* Show the checks a frame that may be for a client. */
 void mounts_sent(struct sim_node *n, const uint8_t *body, size_t len);
+/* The network has been well for a while: a frame of each member must reach each client. */
+void mounts_check_routes(struct sim *s);
 void mounts_free(struct sim *s);
 
 /* --- the store (store.c) ------------------------------------------------------------- */
