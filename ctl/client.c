@@ -538,3 +538,14 @@ void client_fail(const struct client *c, int error)
 			error == -EIO ? "the connection broke" : strerror(-error));
 	}
 }
+
+void client_need_server(struct client *c)
+{
+	struct answer a = client_must(c, "/raft/status", NULL);
+
+	if (ctl_is_client(ctl_number(a.json, "id"))) {
+		ctl_fail(CTL_FAILED, "this machine is a client: do this on a server, which "
+				     "'coordctl members' lists");
+	}
+	answer_fini(&a);
+}

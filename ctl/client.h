@@ -63,6 +63,10 @@ bool client_reached(const struct client *c);
 /* Like client_ask(), but ends the process if there is no answer or its status is not 200. */
 struct answer client_must(struct client *c, const char *path, cJSON *body);
 
+/* Ends the process if the asked daemon is a client mount: for commands that need the secret or the
+ * membership of this machine. */
+void client_need_server(struct client *c);
+
 /* Send a GET and pass each piece of the answer to `piece` as it arrives, if the status is 200.
  * `piece` returns whether to continue; it is also called every second without data while nothing
  * arrives. */

@@ -133,11 +133,10 @@ static void advise_clients(struct client *c, bool with_self)
 	if (voters >= VOTERS_ENOUGH) {
 		(void)fflush(stdout); /* keeps the output in order */
 		(void)fprintf(stderr,
-			"The cluster has enough voters already (%u). A worker, or any machine that "
-			"may "
-			"vanish, should be a client instead of a node: run 'coordctl token "
-			"--client' "
-			"on a server, and the command that it prints on the worker.\n",
+			"The cluster has enough voters already (%u). A worker, or any machine "
+			"that may vanish, should be a client instead of a node: run "
+			"'coordctl token --client' on a server, and the command that it "
+			"prints on the worker.\n",
 			voters);
 	}
 }
@@ -160,18 +159,6 @@ static void print_token(const struct ctl *ctl, struct client *c, const struct gi
 		addr, token);
 }
 
-/* A token for nodes is made from the secret, which a client lacks. */
-static void check_is_server(struct client *c)
-{
-	struct answer a = client_must(c, "/raft/status", NULL);
-
-	if (ctl_is_client(ctl_number(a.json, "id"))) {
-		ctl_fail(CTL_FAILED, "this machine is a client: do this on a server, which "
-				     "'coordctl members' lists");
-	}
-	answer_fini(&a);
-}
-
 int ctl_token(const struct ctl *ctl, int argc, char **argv)
 {
 	static const struct option options[] = {{"ttl", required_argument, NULL, 't'},
@@ -185,7 +172,7 @@ int ctl_token(const struct ctl *ctl, int argc, char **argv)
 	if (words == 0 && given.client) {
 		token_create(ctl, c, given.name, given.has_ttl ? &given.ttl_ms : NULL);
 	} else if (words == 0 && given.name == NULL) {
-		check_is_server(c);
+		client_need_server(c);
 		print_token(ctl, c, &given);
 		advise_clients(c, true);
 	} else if (words == 1 && !of_new_token && strcmp(argv[optind], "list") == 0) {

@@ -93,6 +93,7 @@ int ctl_leave(const struct ctl *ctl, int argc, char **argv)
 	int daemon;
 
 	ctl_no_arguments(argc, argv);
+	client_need_server(c);
 	id = check_others(c);
 	daemon = open_daemon(c);
 	body = cJSON_CreateObject();

@@ -413,10 +413,9 @@ void machine_start(void)
 	while (!is_live(c)) {
 		if (is_client() && ctl_now_ms() - begun_ms > CLIENT_LIVE_MAX_MS) {
 			ctl_fail(CTL_FAILED,
-				"no server lets this client in: 'journalctl -u coordd', "
-				"or " MACHINE_DIR "/coordd.log without systemd, says why. Are the "
-				"addresses right, and "
-				"does 'coordctl token list' on a server show the token?");
+				"no server lets this client in. Are the addresses right, and does "
+				"'coordctl token list' on a server show the token? The log says "
+				"more: 'journalctl -u coordd', or " MACHINE_DIR "/coordd.log");
 		}
 		if (ctl_now_ms() - begun_ms > LIVE_MAX_MS) {
 			ctl_fail(CTL_FAILED,

@@ -192,10 +192,11 @@ int ctl_secret_rotate(const struct ctl *ctl, int argc, char **argv)
 	if (opt != -1 || optind != argc) {
 		ctl_usage("secret rotate [--secret-file FILE]");
 	}
+	r.client = client_new(ctl->socket);
+	client_need_server(r.client);
 	if (start_cluster_secret(file, &secrets, r.err, sizeof r.err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", r.err);
 	}
-	r.client = client_new(ctl->socket);
 	r.nodes = client_must(r.client, "/nodes", NULL);
 	machine_draw_secret(r.run);
 	rotate(&r, secrets);

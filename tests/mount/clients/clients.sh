@@ -84,6 +84,7 @@ keeps_all() {
 
 a_client_has_no_data_and_listens_nowhere() {
 	echo "a message that stays" >"$(queue c1 stays)"
+	expect_equal "a message that stays" "$(cat "$(queue c1 stays)@peek")" "the message"
 	grep -r -q -D skip -F "a message that stays" "$cluster"/node?
 	expect_failure grep -r -D skip -F -e "a message that stays" -e "$(cat "$cluster/secret")" "$cluster/nodec1"
 	expect_failure grep -r -D skip -F "$(cut -c 5- "$cluster/client-token")" "$cluster"/node?
@@ -118,7 +119,8 @@ reports_count_clients_and_name_hosts() {
 what_needs_a_server_is_refused_on_a_client() {
 	local command
 
-	for command in "members remove 3" "backup $work/backup" token "token --client" "token list" "token revoke x"; do
+	for command in "members remove 3" "backup $work/backup" token "token --client" "token list" "token revoke x" \
+		leave "secret rotate"; do
 		# shellcheck disable=SC2086 # several words
 		expect_status 125 ctl_on c1 $command 2>"$work/error"
 		grep "this machine is a client" "$work/error"

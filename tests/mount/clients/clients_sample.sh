@@ -6,7 +6,7 @@
 set -euo pipefail
 
 rc=0
-for name in locks/lock_value_xattr cache/cache_durability; do
+for name in locks/lock_value_xattr queues/queue_basic cache/cache_durability; do
 	COORDFS_ON_CLIENTS=1 "$(dirname "$0")/../$name.sh" | sed -u -E 's/^(ok|not ok|skip) /&clients_/' || rc=1
 done
 exit $rc

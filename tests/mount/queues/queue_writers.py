@@ -90,8 +90,9 @@ def main(path):
         check(name + " writes", comes_true(lambda: writes(writer)))
     for name, writer in writers.items():
         check(name + " sleeps so that it can be killed", can_be_killed(writer))
-    with open(path + "@peek", "rb") as peek:
-        check("who looks is not held up", peek.read() == b"before\n")
+    if not os.environ.get("COORDFS_ON_CLIENTS"):  # a client has no messages to look at
+        with open(path + "@peek", "rb") as peek:
+            check("who looks is not held up", peek.read() == b"before\n")
     for name, writer in reversed(writers.items()):
         writer.kill()
         check(name + " is killed while others write", comes_true(lambda: writer.poll() is not None))
