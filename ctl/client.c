@@ -358,8 +358,8 @@ static CURLcode send_to(struct client *c, const char *node, const char *path, co
 
 static bool is_about_a_grant(const char *path)
 {
-	static const char *const paths[] = {
-		"/lock/renew", "/lock/release", "/queue/renew", "/queue/ack", "/queue/nack"};
+	static const char *const paths[] = {"/lock/renew", "/lock/release", "/queue/renew",
+		"/queue/ack", "/queue/nack", "/queue/bury"};
 	bool found = false;
 
 	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {

@@ -62,15 +62,21 @@ static const struct command commands[] = {
 		false},
 	{"queue list", "", "the queues, with their messages, readers and limits", NULL,
 		ctl_queue_list, false},
-	{"queue push", "[--whole] NAME [MESSAGE...]",
+	{"queue push", "[OPTION...] NAME [MESSAGE...]",
 		"push messages, or each line of standard input",
-		"  --whole   standard input is one message\n", ctl_queue_push, false},
+		"  --whole        standard input is one message\n"
+		"  --delay TIME   the messages join the queue after this long, such as 10m\n"
+		"  --at TIME      or at this time, such as 18:30 or '2030-01-31 06:00'\n"
+		"  --unique KEY   add nothing while the queue has a message with this key\n",
+		ctl_queue_push, false},
 	{"queue pop", "[OPTION...] NAME", "take the oldest message and print it",
 		"  -n, --nonblock          do not wait for a message\n"
 		"  -w, --timeout SECONDS   do not wait for longer than this\n"
 		"      --whole             print the message without a newline\n",
 		ctl_queue_pop, false},
-	{"queue run", "[OPTION...] NAME -- COMMAND...", "run a command for each message",
+	{"queue run", "[OPTION...] NAME[/NAME...] -- COMMAND...",
+		"run a command for each message, taken from the first queue that has one",
+		"  -j, --jobs N            run up to N commands at once\n"
 		"  -1, --once              take one message\n"
 		"  -n, --nonblock          end when the queue is empty\n"
 		"  -w, --timeout SECONDS   end when the queue has been empty for this long\n"
@@ -86,12 +92,26 @@ static const struct command commands[] = {
 		"  -c, --count COUNT   how many (100)\n", ctl_queue_peek, false},
 	{"queue dead", "[-c COUNT] NAME", "show the dead letters: messages that failed too often",
 		"  -c, --count COUNT   how many (100)\n", ctl_queue_dead, false},
-	{"queue requeue", "NAME", "put the dead letters back into their queue", NULL,
-		ctl_queue_requeue, false},
+	{"queue delayed", "[-c COUNT] NAME", "show the messages that wait for their time",
+		"  -c, --count COUNT   how many (100)\n", ctl_queue_delayed, false},
+	{"queue requeue", "NAME [ID...]",
+		"put the dead letters back into their queue, or these dead or delayed messages",
+		NULL, ctl_queue_requeue, false},
+	{"queue remove", "NAME ID...", "remove messages: waiting, in flight, delayed or dead", NULL,
+		ctl_queue_remove, false},
+	{"queue pause", "NAME", "give out no more messages; pushes go on", NULL, ctl_queue_pause,
+		false},
+	{"queue resume", "NAME", "end the pause", NULL, ctl_queue_resume, false},
+	{"queue wait", "[-w TIME] NAME",
+		"wait until all messages are done; exit with 1 if one has died meanwhile",
+		"  -w, --timeout TIME   exit with 124 after this long\n", ctl_queue_wait, false},
 	{"queue set", "OPTION... NAME", "set the limits of a queue; 0: none",
 		"  --max-deliveries N   a message that has failed so often is a dead letter (5)\n"
 		"  --timeout SECONDS    how long a message may be in flight\n"
 		"  --max-depth N        how many messages the queue may have\n"
+		"  --backoff TIME       the delay after a failure; it doubles with each further "
+		"one\n"
+		"  --max-backoff TIME   up to this (1h)\n"
 		"  --keep-taken yes|no  keep for a while what programs took: NAME@taken\n",
 		ctl_queue_set, false},
 	{"watch", "[OPTION...] KEY [-- COMMAND...]",

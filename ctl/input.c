@@ -7,8 +7,10 @@
  */
 #include "ctl/input.h"
 
-#include <stdbool.h>
+#include <errno.h>
+#include <poll.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "ctl/ctl.h"
 
@@ -19,17 +21,20 @@ void input_fini(struct input *in)
 	free(in->ahead);
 }
 
+/* `at` is less than `in->size`. */
 static int peek(struct input *in, size_t at)
 {
-	while (in->len <= at) {
-		int byte = getc_unlocked(stdin);
-
-		if (byte == EOF) {
-			return EOF;
-		}
-		in->ahead[in->len++] = (unsigned char)byte;
+	if (in->ahead == NULL) {
+		in->ahead = xmalloc(in->size);
 	}
-	return in->ahead[at];
+	while (in->len <= at && !in->ended) {
+		ssize_t n = read(STDIN_FILENO, in->ahead + in->len, in->size - in->len);
+
+		in->error = n < 0 && errno != EINTR ? errno : 0;
+		in->ended = n == 0 || in->error != 0;
+		in->len += n > 0 ? (size_t)n : 0;
+	}
+	return at < in->len ? in->ahead[at] : EOF;
 }
 
 /*
@@ -66,10 +71,8 @@ static const char *utf16_name(struct input *in)
 
 void input_begin_list(struct input *in)
 {
-	const char *name;
+	const char *name = utf16_name(in);
 
-	in->ahead = xmalloc(in->size);
-	name = utf16_name(in);
 	if (name != NULL) {
 		ctl_fail(CTL_FAILED,
 			"the list cannot be read: it is UTF-16: save it as UTF-8, or "
@@ -83,5 +86,16 @@ void input_begin_list(struct input *in)
 
 int input_getc(struct input *in)
 {
-	return in->at < in->len ? in->ahead[in->at++] : getc_unlocked(stdin);
+	if (in->at == in->len) {
+		in->at = in->len = 0;
+		if (peek(in, 0) == EOF) {
+			return EOF;
+		}
+	}
+	return in->ahead[in->at++];
+}
+
+bool input_is_ready(const struct input *in)
+{
+	return in->at < in->len || poll(&(struct pollfd){STDIN_FILENO, POLLIN, 0}, 1, 0) == 1;
 }

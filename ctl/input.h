@@ -4,6 +4,7 @@
 #ifndef COORDFS_CTL_INPUT_H
 #define COORDFS_CTL_INPUT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Initialise as {.size = N}. */
@@ -12,6 +13,8 @@ struct input {
 	size_t size;          /* of `ahead`: limit of the first line that is inspected */
 	size_t len;
 	size_t at; /* the next byte of `ahead` */
+	int error; /* errno of a read that has failed */
+	bool ended;
 };
 
 void input_fini(struct input *in);
@@ -21,5 +24,7 @@ void input_begin_list(struct input *in);
 
 /* As getc(stdin). */
 int input_getc(struct input *in);
+/* Would input_getc() return without waiting? */
+bool input_is_ready(const struct input *in);
 
 #endif

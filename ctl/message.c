@@ -4,14 +4,13 @@
 #include "ctl/message.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "core/daemon/api/base64.h"
 #include "ctl/ctl.h"
 #include "ctl/lease.h"
 
-#define END_MAX_MS 5000u
-
-static void read_message(const struct answer *a, struct message *ret_message)
+static void read_message(const struct answer *a, const char *queue, struct message *ret_message)
 {
 	const cJSON *text = cJSON_GetObjectItemCaseSensitive(a->json, "message");
 	const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "id"));
@@ -26,6 +25,9 @@ static void read_message(const struct answer *a, struct message *ret_message)
 		ctl_fail(CTL_FAILED, "the node's answer is not understood");
 	}
 	(void)snprintf(m.id, sizeof m.id, "%s", id);
+	(void)snprintf(m.queue, sizeof m.queue, "%s",
+		cJSON_HasObjectItem(a->json, "queue_name") ? ctl_text(a->json, "queue_name")
+							   : queue);
 	*ret_message = m;
 }
 
@@ -37,13 +39,50 @@ cJSON *message_queue(const char *queue)
 	return body;
 }
 
+/* The list of the names between the slashes. */
+static cJSON *names_of(const char *queues)
+{
+	CLEANUP(freep) char *text = xstrdup(queues);
+	cJSON *names = cJSON_CreateArray();
+
+	for (char *rest = text; rest != NULL;) {
+		(void)cJSON_AddItemToArray(names, cJSON_CreateString(strsep(&rest, "/")));
+	}
+	return names;
+}
+
+void message_add_seconds(cJSON *body, const char *field, uint64_t ms)
+{
+	/* The node rounds down, and the quotient may be a little too small. */
+	(void)cJSON_AddNumberToObject(body, field, ms == 0 ? 0 : ((double)ms + 0.1) / 1000);
+}
+
+void message_add_worker(cJSON *body, const char *command)
+{
+	const char *slash = strrchr(command, '/');
+	CLEANUP(freep) char *name = xstrdup(slash != NULL ? slash + 1 : command);
+	char host[65] = "";
+
+	(void)gethostname(host, sizeof host - 1);    /* otherwise it is missing */
+	if (mbstowcs(NULL, name, 0) != (size_t)-1) { /* a request must be UTF-8 */
+		(void)cJSON_AddStringToObject(body, "worker", name);
+	}
+	(void)cJSON_AddNumberToObject(body, "worker_pid", getpid());
+	(void)cJSON_AddStringToObject(body, "worker_host", host);
+}
+
 static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
 {
-	cJSON *body = message_queue(request->queue);
+	const bool several = strchr(request->queue, '/') != NULL;
+	cJSON *body = several ? cJSON_CreateObject() : message_queue(request->queue);
 
+	if (several) {
+		(void)cJSON_AddItemToObject(body, "queue_names", names_of(request->queue));
+	}
+	message_add_worker(body, request->command != NULL ? request->command : "coordctl");
 	(void)cJSON_AddNumberToObject(body, "timeout", (double)MIN(wait_ms, WAIT_MAX_MS) / 1000);
 	(void)cJSON_AddNumberToObject(body, "ttl", (double)request->ttl_ms / 1000);
-	if (request->for_job) {
+	if (request->command != NULL) {
 		(void)cJSON_AddTrueToObject(body, "notice");
 		(void)cJSON_AddTrueToObject(body, "tentative");
 		(void)cJSON_AddTrueToObject(body, "delayed");
@@ -68,7 +107,7 @@ enum message_result message_pop(
 			c, "/queue/pop", pop_body(request, left_ms), client_limit(left_ms), &a);
 		none = rc == 0 && (a.status == 404 || a.status == 200);
 		if (rc == 0 && a.status == 200 && cJSON_HasObjectItem(a.json, "id")) {
-			read_message(&a, ret_message);
+			read_message(&a, request->queue, ret_message);
 			answer_fini(&a);
 			return MESSAGE_TAKEN;
 		}
@@ -105,9 +144,9 @@ cJSON *message_new(const char *queue, const char *data, size_t len, const char *
 	return body;
 }
 
-cJSON *message_hold(const char *queue, const struct message *m)
+cJSON *message_hold(const struct message *m)
 {
-	cJSON *body = message_queue(queue);
+	cJSON *body = message_queue(m->queue);
 
 	(void)cJSON_AddStringToObject(body, "id", m->id);
 	/* The number of deliveries identifies this delivery, not a later one of the same
@@ -118,32 +157,112 @@ cJSON *message_hold(const char *queue, const struct message *m)
 
 bool message_tell(struct client *c, const char *path, cJSON *body)
 {
-	struct answer a = lease_send(c, path, body, END_MAX_MS);
+	struct answer a = lease_send(c, path, body, MESSAGE_END_MAX_MS);
 	bool done = a.status == 200;
 
 	answer_fini(&a);
 	return done;
 }
 
-void message_return(struct client *c, const char *queue, const struct message *m)
+void message_return(struct client *c, const struct message *m)
 {
-	cJSON *body = message_hold(queue, m);
+	cJSON *body = message_hold(m);
 
 	(void)cJSON_AddFalseToObject(body, "failed");
 	(void)message_tell(c, "/queue/nack", body);
 }
 
-bool message_none_left(struct client *c, const char *queue)
+static bool is_empty(struct client *c, const char *queue)
 {
 	cJSON *body = message_queue(queue);
 	struct answer a = {0};
 	bool none;
 
 	(void)cJSON_AddNumberToObject(body, "count", 1);
-	(void)client_ask(c, "/queue/peek", body, END_MAX_MS, &a); /* see the status */
+	(void)client_ask(c, "/queue/peek", body, MESSAGE_END_MAX_MS, &a); /* see the status */
 	none = a.status == 404 ||
 	       (a.status == 200 && cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(
 					   a.json, "messages")) == 0);
 	answer_fini(&a);
 	return none;
+}
+
+bool message_none_left(struct client *c, const char *queues)
+{
+	cJSON *names = names_of(queues);
+	const cJSON *name = names->child;
+	bool none;
+
+	while (name != NULL && is_empty(c, name->valuestring)) {
+		name = name->next;
+	}
+	none = name == NULL;
+	cJSON_Delete(names);
+	return none;
+}
+
+/* --- nodes of older releases ----------------------------------------------------------- */
+
+bool message_is_unknown_path(const struct answer *a)
+{
+	return strcmp(ctl_text(a->json, "error"), "no_path") == 0;
+}
+
+void message_fail_too_old(void)
+{
+	ctl_fail(CTL_FAILED, "the node runs an older release, which cannot do this: upgrade it");
+}
+
+/* Push the message, and then acknowledge the dead letter: a failure may duplicate the message, but
+ * not lose it. Returns the new id. */
+static uint64_t requeue_one(struct client *c, const char *queue, const struct message *m)
+{
+	struct answer a = {0};
+	char id[64];
+	uint64_t pushed;
+	int rc;
+
+	(void)snprintf(id, sizeof id, "requeue %s", m->id); /* makes a repeated push harmless */
+	rc = client_ask(
+		c, "/queue/push", message_new(queue, m->data, m->len, id), CLIENT_PATIENCE_MS, &a);
+	if (rc < 0 || a.status != 200) {
+		message_return(c, m);
+		ctl_fail(CTL_FAILED, "%s: the rest stays with the dead letters: %s", queue,
+			rc < 0 ? "the node does not answer" : answer_message(&a));
+	}
+	pushed = strtoull(ctl_text(a.json, "id"), NULL, 10);
+	answer_fini(&a);
+	a = client_must(c, "/queue/ack", message_hold(m));
+	answer_fini(&a);
+	return pushed;
+}
+
+uint64_t message_requeue_by_copy(struct client *c, const char *queue)
+{
+	uint64_t first = UINT64_MAX; /* id of the first message that this pushes */
+	char dead[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];
+	const struct message_request request = {.queue = dead, .ttl_ms = MESSAGE_TTL_MS};
+	struct message m;
+	unsigned n = 0;
+
+	(void)snprintf(dead, sizeof dead, "%s" CORE_QUEUE_DEAD, queue);
+	while (message_pop(c, &request, &m) == MESSAGE_TAKEN) {
+		/* A worker may be failing what was just put back: do not go round for ever. */
+		bool again = strtoull(m.id, NULL, 10) > first;
+
+		if (again) {
+			message_return(c, &m);
+		} else {
+			uint64_t pushed = requeue_one(c, queue, &m);
+
+			first = MIN(first, pushed);
+			n++;
+			ctl_progress("messages requeued before this: %u", n);
+		}
+		free(m.data);
+		if (again) {
+			break;
+		}
+	}
+	return n;
 }

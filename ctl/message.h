@@ -4,28 +4,31 @@
 #ifndef COORDFS_CTL_MESSAGE_H
 #define COORDFS_CTL_MESSAGE_H
 
+#include "coordfs/queue.h"
 #include "ctl/client.h"
 
-#define MESSAGE_TTL_MS 10000u /* arbitrary; the node's own lease may be shorter */
+#define MESSAGE_TTL_MS 10000u    /* arbitrary; the node's own lease may be shorter */
+#define MESSAGE_END_MAX_MS 5000u /* for the answer to a request that ends a delivery */
 
 struct message {
 	char *data; /* owned */
 	size_t len;
+	char queue[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD]; /* that it is from */
 	char id[24];
 	unsigned deliveries;
 };
 
 struct message_request {
-	const char *queue;
+	const char *queue;   /* or several, the most urgent one first, with slashes between them */
 	uint64_t timeout_ms; /* UINT64_MAX: no limit */
 	uint64_t ttl_ms;
-	bool for_job; /* the supervisor will hold the message: see run.h */
+	const char *command; /* of a job, for which the supervisor will hold the message; or NULL */
 };
 
 enum message_result {
 	MESSAGE_TAKEN,
 	MESSAGE_NONE,
-	MESSAGE_DELAYED, /* none now, but one waits for its retry; only with `for_job` */
+	MESSAGE_DELAYED, /* none now, but one waits for its retry; only for a job */
 };
 
 /* Wait for a message. While time is left, retry if the node is unavailable or the queue does not
@@ -34,9 +37,16 @@ enum message_result message_pop(
 	struct client *c, const struct message_request *request, struct message *ret_message);
 /* Give the message back without counting a failure. If the node is not told, the message comes
  * again when its lease ends. */
-void message_return(struct client *c, const char *queue, const struct message *m);
-/* Does the node say that the queue has no message at all? */
-bool message_none_left(struct client *c, const char *queue);
+void message_return(struct client *c, const struct message *m);
+/* Does the node say that these queues have no message at all? */
+bool message_none_left(struct client *c, const char *queues);
+/* Requeue the dead letters of `queue` as new messages, for clusters with a node of an older
+ * release. Returns their number. */
+uint64_t message_requeue_by_copy(struct client *c, const char *queue);
+
+/* Is this the answer of a node that does not know the path? */
+bool message_is_unknown_path(const struct answer *a);
+_Noreturn void message_fail_too_old(void);
 
 /* --- bodies of requests ---------------------------------------------------------------- */
 
@@ -44,7 +54,10 @@ cJSON *message_queue(const char *queue);
 /* To push a message. `id` makes a repeated push harmless; NULL: none. */
 cJSON *message_new(const char *queue, const char *data, size_t len, const char *id);
 /* About a message that this process has in hand. */
-cJSON *message_hold(const char *queue, const struct message *m);
+cJSON *message_hold(const struct message *m);
+/* Say which process and command this is, for reports. */
+void message_add_worker(cJSON *body, const char *command);
+void message_add_seconds(cJSON *body, const char *field, uint64_t ms);
 
 /* Send the request; false: it was refused, or the node has not answered for some seconds. */
 bool message_tell(struct client *c, const char *path, cJSON *body);

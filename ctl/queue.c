@@ -1,82 +1,33 @@
 /*
  * queue.c - coordctl queue push, pop, run.
  */
-#include <errno.h>
 #include <getopt.h>
 #include <stdio.h>
 
 #include "core/daemon/api/base64.h"
 #include "ctl/ctl.h"
-#include "ctl/input.h"
 #include "ctl/message.h"
+#include "ctl/pool.h"
+#include "ctl/push.h"
 #include "ctl/worker.h"
 #include "coordfs/queue.h"
 
 struct queue_opts {
 	struct message_request request; /* push uses only its queue */
 	struct worker_options worker;
-	bool whole; /* the input is one message, not one per line */
+	struct push_options push; /* pop uses `whole`, too */
+	unsigned jobs;            /* workers; 0: not given */
 };
 
 /* --- push, pop ------------------------------------------------------------------------- */
 
-/* `number` counts the messages of this command from 1. */
-static void push(const struct ctl *ctl, struct client *c, const char *queue, const char *data,
-	size_t len, size_t number)
+static int run_push(const struct ctl *ctl, struct queue_opts *q, char **messages)
 {
-	struct answer a;
-
-	if (len > CORE_MESSAGE_MAX) {
-		ctl_fail(CTL_FAILED, "a message may have %u KiB", CORE_MESSAGE_MAX >> 10);
+	q->push.delay_ms = q->worker.delay_ms;
+	if (q->push.delay_ms != 0 && q->push.at_unix_ms != 0) {
+		ctl_usage("--at does not go with --delay");
 	}
-	a = client_must(c, "/queue/push", message_new(queue, data, len, NULL));
-	ctl_progress("messages pushed before this: %zu", number);
-	if (ctl->json) {
-		(void)fputs(a.text, stdout);
-	}
-	answer_fini(&a);
-}
-
-/* Push each line as a message, or the whole input as one. Lines may end with CR LF. */
-static void push_input(const struct ctl *ctl, struct client *c, const struct queue_opts *q)
-{
-	size_t size = CORE_MESSAGE_MAX + 2; /* room for a carriage return, or for a byte too many */
-	CLEANUP(freep) char *data = xmalloc(size);
-	CLEANUP(input_fini) struct input in = {.size = size};
-	size_t number = 0;
-	int byte;
-
-	if (!q->whole) {
-		input_begin_list(&in);
-	}
-	do {
-		size_t len = 0;
-
-		while (len < size && (byte = input_getc(&in)) != EOF &&
-			(q->whole || byte != '\n')) {
-			data[len++] = (char)byte;
-		}
-		if (ferror(stdin) != 0) {
-			ctl_fail(CTL_FAILED, "standard input cannot be read: %s", strerror(errno));
-		}
-		if (!q->whole && byte == '\n' && len > 0 && data[len - 1] == '\r') {
-			len--;
-		}
-		if (len > 0 || byte != EOF || q->whole) {
-			push(ctl, c, q->request.queue, data, len, ++number);
-		}
-	} while (byte != EOF);
-}
-
-static int run_push(
-	const struct ctl *ctl, struct client *c, const struct queue_opts *q, char **messages)
-{
-	if (*messages == NULL) {
-		push_input(ctl, c, q);
-	}
-	for (size_t i = 0; messages[i] != NULL; i++) {
-		push(ctl, c, q->request.queue, messages[i], strlen(messages[i]), i + 1);
-	}
+	push_run(ctl, q->request.queue, &q->push, messages);
 	return CTL_OK;
 }
 
@@ -93,14 +44,15 @@ static void print_message(
 		return;
 	}
 	(void)fwrite(m->data, 1, m->len, stdout); /* fflush() reports errors */
-	if (!q->whole) {
+	if (!q->push.whole) {
 		(void)putchar('\n');
 	}
 }
 
 /* Acknowledge the message only after it was written. */
-static int run_pop(const struct ctl *ctl, struct client *c, const struct queue_opts *q, char **none)
+static int run_pop(const struct ctl *ctl, struct queue_opts *q, char **none)
 {
+	struct client *c = client_new(ctl->socket);
 	struct message m;
 	struct answer a;
 
@@ -112,10 +64,10 @@ static int run_pop(const struct ctl *ctl, struct client *c, const struct queue_o
 	}
 	print_message(ctl, q, &m);
 	if (fflush(stdout) != 0) {
-		message_return(c, q->request.queue, &m);
+		message_return(c, &m);
 		ctl_fail(CTL_FAILED, "the message went back: it cannot be written");
 	}
-	a = client_must(c, "/queue/ack", message_hold(q->request.queue, &m));
+	a = client_must(c, "/queue/ack", message_hold(&m));
 	answer_fini(&a);
 	free(m.data);
 	return CTL_OK;
@@ -123,16 +75,23 @@ static int run_pop(const struct ctl *ctl, struct client *c, const struct queue_o
 
 /* --- run ------------------------------------------------------------------------------- */
 
-static int run_run(
-	const struct ctl *ctl, struct client *c, const struct queue_opts *q, char **command)
+static int run_run(const struct ctl *ctl, struct queue_opts *q, char **command)
 {
+	int status;
+
 	if (*command == NULL) {
 		ctl_usage("%s: which command?", q->request.queue);
 	}
 	if (q->worker.delay_ms > WAIT_MAX_MS) {
 		ctl_usage("--delay: a node takes a delay of up to one day");
 	}
-	return worker_run(c, &q->request, &q->worker, command);
+	if (q->jobs > 1 && q->worker.once) {
+		ctl_usage("--jobs does not go with --once");
+	}
+	if (q->jobs > 1 && !pool_fork(q->jobs, q->request.timeout_ms == UINT64_MAX, &status)) {
+		return status;
+	}
+	return worker_run(client_new(ctl->socket), &q->request, &q->worker, command);
 }
 
 /* --- the command line ------------------------------------------------------------------ */
@@ -144,10 +103,12 @@ static void parse(int argc, char **argv, struct queue_opts *q)
 		{"delay", required_argument, NULL, 'd'}, {"dead", required_argument, NULL, 'D'},
 		{"ttl", required_argument, NULL, 't'}, {"whole", no_argument, NULL, 'W'},
 		{"max-time", required_argument, NULL, 'T'}, {"grace", required_argument, NULL, 'g'},
-		{"line", no_argument, NULL, 'l'}, {0}};
+		{"line", no_argument, NULL, 'l'}, {"jobs", required_argument, NULL, 'j'},
+		{"at", required_argument, NULL, 'a'}, {"unique", required_argument, NULL, 'u'},
+		{0}};
 	int opt;
 
-	while ((opt = getopt_long(argc, argv, "+1nw:d:D:", options, NULL)) != -1) {
+	while ((opt = getopt_long(argc, argv, "+1nw:d:D:j:", options, NULL)) != -1) {
 		switch (opt) {
 		case '1':
 			q->worker.once = true;
@@ -177,7 +138,19 @@ static void parse(int argc, char **argv, struct queue_opts *q)
 			q->worker.line = true;
 			break;
 		case 'W':
-			q->whole = true;
+			q->push.whole = true;
+			break;
+		case 'j':
+			q->jobs = (unsigned)ctl_parse_number(optarg, POOL_MAX, "--jobs");
+			if (q->jobs == 0) {
+				ctl_usage("--jobs: there must be at least one");
+			}
+			break;
+		case 'a':
+			q->push.at_unix_ms = push_parse_time(optarg);
+			break;
+		case 'u':
+			q->push.key = optarg;
 			break;
 		default:
 			ctl_usage("the option is not known or lacks its value");
@@ -185,9 +158,22 @@ static void parse(int argc, char **argv, struct queue_opts *q)
 	}
 }
 
+/* Is it an option of `queue push`, which would become a message behind the name of the queue? */
+static bool is_push_option(const char *word)
+{
+	static const char *const options[] = {"--delay", "--at", "--unique"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
+		if (strlen(options[i]) == strcspn(word, "=") &&
+			strncmp(word, options[i], strlen(options[i])) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static int run(const struct ctl *ctl, int argc, char **argv,
-	int (*verb)(
-		const struct ctl *ctl, struct client *c, const struct queue_opts *q, char **rest))
+	int (*verb)(const struct ctl *ctl, struct queue_opts *q, char **rest))
 {
 	struct queue_opts q = {.request = {.timeout_ms = UINT64_MAX, .ttl_ms = MESSAGE_TTL_MS},
 		.worker.dead = WORKER_NO_STATUS};
@@ -206,8 +192,18 @@ static int run(const struct ctl *ctl, int argc, char **argv,
 		ctl_usage(
 			"--whole comes before the name: 'queue push --whole NAME < FILE'; to push "
 			"this very text, write 'queue push NAME -- --whole'");
+	} else if (verb == run_push && *rest != NULL && is_push_option(*rest)) {
+		ctl_usage("%s comes before the name of the queue; to push this very text, write "
+			  "-- before it",
+			*rest);
 	}
-	return verb(ctl, client_new(ctl->socket), &q, rest);
+	if (verb != run_push && (q.push.at_unix_ms != 0 || q.push.key != NULL)) {
+		ctl_usage("--at and --unique are options of 'queue push'");
+	}
+	if (verb != run_run && q.jobs != 0) {
+		ctl_usage("--jobs is an option of 'queue run'");
+	}
+	return verb(ctl, &q, rest);
 }
 
 int ctl_queue_push(const struct ctl *ctl, int argc, char **argv)

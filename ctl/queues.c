@@ -1,5 +1,5 @@
 /*
- * queues.c - coordctl queue list, peek, dead, requeue, set: looks after queues, and takes no work.
+ * queues.c - coordctl queue list, peek, dead, delayed, set: looks after queues, and takes no work.
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -49,6 +49,16 @@ static void add_count(struct table *t, const cJSON *queue, const char *field, co
 	}
 }
 
+/* Scripts may count the columns, so the delayed messages have none of their own. */
+static void add_depth(struct table *t, const cJSON *queue)
+{
+	if (ctl_number(queue, "delayed") > 0) {
+		table_add(t, "%.0f+%.0f", ctl_number(queue, "depth"), ctl_number(queue, "delayed"));
+	} else {
+		table_add(t, "%.0f", ctl_number(queue, "depth"));
+	}
+}
+
 int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
 {
 	static const char *const titles[] = {"MESSAGES", "IN FLIGHT", "READERS", "NODE",
@@ -68,9 +78,13 @@ int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
 		}
 		cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(a.json, "queues"))
 		{
-			table_add(&t, "%.0f", ctl_number(queue, "depth"));
+			add_depth(&t, queue);
 			add_count(&t, queue, "in_hand", "in_flight");
-			add_count(&t, queue, "readers", "consumers");
+			if (ctl_is(queue, "paused")) {
+				table_add(&t, "paused");
+			} else {
+				add_count(&t, queue, "readers", "consumers");
+			}
 			table_add(&t, "%.0f", ctl_number(queue, "owner"));
 			add_limit(&t, ctl_number(queue, "max_deliveries"));
 			add_limit(&t, ctl_number(queue, "timeout_ms") / 1000);
@@ -85,10 +99,28 @@ int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
 	return CTL_OK;
 }
 
-/* --- peek, dead ------------------------------------------------------------------------ */
+/* --- peek, dead, delayed --------------------------------------------------------------- */
 
-/* Add the bytes of the message to a row, and why it has failed if `queue` is not NULL. */
-static void add_message(struct table *t, cJSON *message, struct client *c, const char *queue)
+/* Which messages to show. A queue that does not exist has none. */
+struct listing {
+	const char *queue;
+	const char *of; /* the queue whose dead letters they are, or NULL */
+	bool delayed;
+	uint64_t count;
+};
+
+static cJSON *peek_body(const struct listing *l, const char *after, uint64_t count)
+{
+	cJSON *body = message_queue(l->queue);
+
+	(void)cJSON_AddStringToObject(body, "after", after);
+	(void)cJSON_AddNumberToObject(body, "count", (double)count);
+	(void)cJSON_AddBoolToObject(body, "delayed", l->delayed);
+	return body;
+}
+
+/* Add the bytes of the message to a row, and why it has failed or when it is due. */
+static void add_message(struct table *t, cJSON *message, struct client *c, const struct listing *l)
 {
 	const char *text = ctl_text(message, "message");
 	CLEANUP(freep) char *data = xstrdup(text);
@@ -98,13 +130,18 @@ static void add_message(struct table *t, cJSON *message, struct client *c, const
 	table_add(t, "%s", ctl_text(message, "id"));
 	table_add(t, "%.0f", ctl_number(message, "deliveries"));
 	table_add(t, "%zu", len);
+	if (l->delayed) {
+		char when[32];
+
+		table_add(t, "%s", table_time(ctl_number(message, "due") * 1000, when));
+	}
 	if (binary) {
 		table_add(t, "base64:%s", text);
 	} else {
 		table_add_text(t, text);
 	}
-	if (queue != NULL) {
-		CLEANUP(freep) char *why = failure_find(c, queue, data, len);
+	if (l->of != NULL) {
+		CLEANUP(freep) char *why = failure_find(c, l->of, data, len);
 		CLEANUP(freep) char *shown = table_text(why, true);
 
 		table_add(t, "%s", why[0] != '\0' ? shown : "-");
@@ -120,14 +157,12 @@ static void print_json(const cJSON *json)
 }
 
 /* Say so if the queue has a message behind the one with the id `after`. */
-static void tell_more(struct client *c, const char *queue, const char *after, uint64_t shown)
+static void tell_more(struct client *c, const struct listing *l, const char *after, uint64_t shown)
 {
-	cJSON *body = message_queue(queue);
 	struct answer a = {0};
 
-	(void)cJSON_AddStringToObject(body, "after", after);
-	(void)cJSON_AddNumberToObject(body, "count", 1);
-	(void)client_ask(c, "/queue/peek", body, CLIENT_PATIENCE_MS, &a); /* otherwise unknown */
+	/* If this fails, it is unknown. */
+	(void)client_ask(c, "/queue/peek", peek_body(l, after, 1), CLIENT_PATIENCE_MS, &a);
 	if (cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(a.json, "messages")) > 0) {
 		(void)fflush(stdout); /* keeps the output in order */
 		(void)fprintf(stderr,
@@ -137,12 +172,12 @@ static void tell_more(struct client *c, const char *queue, const char *after, ui
 	answer_fini(&a);
 }
 
-/* Show up to `left` messages of `queue`, with as many requests as that takes. `of`: the queue
- * whose dead letters they are, or NULL. A queue that does not exist has no messages. */
-static int show(const struct ctl *ctl, const char *queue, const char *of, uint64_t left)
+/* Show the messages, with as many requests as that takes. */
+static int show(const struct ctl *ctl, const struct listing *l)
 {
-	static const char *const titles[] = {"ID", "FAILED", "BYTES", "MESSAGE", "WHY"};
-	struct table t = {.columns = ARRAY_SIZE(titles) - (of == NULL)};
+	const char *titles[] = {"ID", "FAILED", "BYTES", l->delayed ? "DUE" : "MESSAGE",
+		l->delayed ? "MESSAGE" : "WHY"};
+	struct table t = {.columns = ARRAY_SIZE(titles) - (l->of == NULL && !l->delayed)};
 	struct client *c = client_new(ctl->socket);
 	char after[24] = "0";
 	uint64_t shown = 0;
@@ -151,26 +186,30 @@ static int show(const struct ctl *ctl, const char *queue, const char *of, uint64
 	for (size_t i = 0; i < t.columns; i++) {
 		table_add(&t, "%s", titles[i]);
 	}
-	while (n > 0 && shown < left) {
-		cJSON *body = message_queue(queue);
+	while (n > 0 && shown < l->count) {
+		cJSON *body = peek_body(l, after, l->count - shown);
 		cJSON *messages, *message;
 		struct answer a = {0};
 		int rc;
 
-		(void)cJSON_AddStringToObject(body, "after", after);
-		(void)cJSON_AddNumberToObject(body, "count", (double)(left - shown));
 		rc = client_ask(c, "/queue/peek", body, CLIENT_PATIENCE_MS, &a);
 		if (rc < 0) {
 			client_fail(c, rc);
 		}
 		if (a.status != 200 && a.status != 404) {
-			ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(&a));
+			ctl_fail(CTL_FAILED, "%s: %s", l->queue, answer_message(&a));
+		}
+		if (l->delayed && a.status == 200 && !cJSON_HasObjectItem(a.json, "next")) {
+			message_fail_too_old();
 		}
 		messages = cJSON_GetObjectItemCaseSensitive(a.json, "messages");
 		cJSON_ArrayForEach(message, messages)
 		{
-			add_message(&t, message, c, of);
+			add_message(&t, message, c, l);
 			(void)snprintf(after, sizeof after, "%s", ctl_text(message, "id"));
+		}
+		if (cJSON_HasObjectItem(a.json, "next")) {
+			(void)snprintf(after, sizeof after, "%s", ctl_text(a.json, "next"));
 		}
 		n = cJSON_GetArraySize(messages);
 		shown += (uint64_t)n;
@@ -182,8 +221,8 @@ static int show(const struct ctl *ctl, const char *queue, const char *of, uint64
 	if (!ctl->json && shown > 0) {
 		table_print(&t);
 	}
-	if (shown == left) {
-		tell_more(c, queue, after, shown);
+	if (shown == l->count) {
+		tell_more(c, l, after, shown);
 	}
 	client_free(c);
 	return shown > 0 ? CTL_OK : CTL_NO;
@@ -210,81 +249,28 @@ static const char *parse_count(int argc, char **argv, uint64_t *ret_count)
 
 int ctl_queue_peek(const struct ctl *ctl, int argc, char **argv)
 {
-	uint64_t count;
-	const char *queue = parse_count(argc, argv, &count);
+	struct listing l = {.of = NULL};
 
-	return show(ctl, queue, NULL, count);
+	l.queue = parse_count(argc, argv, &l.count);
+	return show(ctl, &l);
 }
 
 int ctl_queue_dead(const struct ctl *ctl, int argc, char **argv)
 {
-	uint64_t count;
-	const char *queue = parse_count(argc, argv, &count);
-
-	return show(ctl, dead_of(queue).text, queue, count);
-}
-
-/* --- requeue --------------------------------------------------------------------------- */
-
-/* Push the message, and then acknowledge the dead letter: a failure may duplicate the message, but
- * not lose it. Returns the new id. */
-static uint64_t send_round(
-	struct client *c, const char *queue, const char *dead, const struct message *m)
-{
-	struct answer a = {0};
-	char id[64];
-	uint64_t pushed;
-	int rc;
-
-	(void)snprintf(id, sizeof id, "requeue %s", m->id); /* makes a repeated push harmless */
-	rc = client_ask(
-		c, "/queue/push", message_new(queue, m->data, m->len, id), CLIENT_PATIENCE_MS, &a);
-	if (rc < 0 || a.status != 200) {
-		message_return(c, dead, m);
-		ctl_fail(CTL_FAILED, "%s: the rest stays with the dead letters: %s", queue,
-			rc < 0 ? "the node does not answer" : answer_message(&a));
-	}
-	pushed = strtoull(ctl_text(a.json, "id"), NULL, 10);
-	answer_fini(&a);
-	a = client_must(c, "/queue/ack", message_hold(dead, m));
-	answer_fini(&a);
-	return pushed;
-}
-
-int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
-{
-	struct client *c = client_new(ctl->socket);
-	uint64_t first = UINT64_MAX; /* id of the first message that this pushes */
 	struct dead_name dead;
-	const struct message_request request = {.queue = dead.text, .ttl_ms = MESSAGE_TTL_MS};
-	struct message m;
-	unsigned n = 0;
+	struct listing l = {.queue = dead.text};
 
-	if (argc != 2) {
-		ctl_usage("which queue?");
-	}
-	dead = dead_of(argv[1]);
-	while (message_pop(c, &request, &m) == MESSAGE_TAKEN) {
-		/* A worker may be failing what was just put back: do not go round for ever. */
-		bool again = strtoull(m.id, NULL, 10) > first;
+	l.of = parse_count(argc, argv, &l.count);
+	dead = dead_of(l.of);
+	return show(ctl, &l);
+}
 
-		if (again) {
-			message_return(c, dead.text, &m);
-		} else {
-			uint64_t pushed = send_round(c, argv[1], dead.text, &m);
+int ctl_queue_delayed(const struct ctl *ctl, int argc, char **argv)
+{
+	struct listing l = {.delayed = true};
 
-			first = MIN(first, pushed);
-			n++;
-			ctl_progress("messages requeued before this: %u", n);
-		}
-		free(m.data);
-		if (again) {
-			break;
-		}
-	}
-	(void)printf(ctl->json ? "{\"requeued\":%u}\n" : "%u messages\n", n);
-	client_free(c);
-	return n > 0 ? CTL_OK : CTL_NO;
+	l.queue = parse_count(argc, argv, &l.count);
+	return show(ctl, &l);
 }
 
 /* --- set ------------------------------------------------------------------------------- */
@@ -304,10 +290,12 @@ int ctl_queue_set(const struct ctl *ctl, int argc, char **argv)
 	static const struct option options[] = {{"max-deliveries", required_argument, NULL, 'n'},
 		{"timeout", required_argument, NULL, 'w'},
 		{"max-depth", required_argument, NULL, 'm'},
-		{"keep-taken", required_argument, NULL, 'k'}, {0}};
+		{"keep-taken", required_argument, NULL, 'k'},
+		{"backoff", required_argument, NULL, 'b'},
+		{"max-backoff", required_argument, NULL, 'B'}, {0}};
 	cJSON *body = cJSON_CreateObject();
 	struct client *c = client_new(ctl->socket);
-	struct answer a;
+	struct answer a = {0};
 	int opt;
 
 	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1) {
@@ -327,6 +315,14 @@ int ctl_queue_set(const struct ctl *ctl, int argc, char **argv)
 		case 'k':
 			add_yes_no(body, "keep_taken", optarg);
 			break;
+		case 'b':
+			message_add_seconds(
+				body, "backoff", ctl_parse_seconds(optarg, "--backoff"));
+			break;
+		case 'B':
+			message_add_seconds(
+				body, "max_backoff", ctl_parse_seconds(optarg, "--max-backoff"));
+			break;
 		default:
 			ctl_usage("the option is not known or lacks its value");
 		}
@@ -337,6 +333,14 @@ int ctl_queue_set(const struct ctl *ctl, int argc, char **argv)
 	if (cJSON_GetArraySize(body) == 0) {
 		ctl_usage("%s: which limit?", argv[optind]);
 	}
+	/* A node of an older release would ignore these. */
+	if ((cJSON_HasObjectItem(body, "backoff") || cJSON_HasObjectItem(body, "max_backoff")) &&
+		client_ask(c, "/queue/wait", message_queue(argv[optind]), CLIENT_PATIENCE_MS, &a) ==
+			0 &&
+		message_is_unknown_path(&a)) {
+		message_fail_too_old();
+	}
+	answer_fini(&a);
 	(void)cJSON_AddStringToObject(body, "queue_name", argv[optind]);
 	a = client_must(c, "/queue/set", body);
 	if (ctl->json) {

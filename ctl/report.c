@@ -62,6 +62,16 @@ static void print_nodes(const cJSON *nodes, uint64_t leader)
 	}
 }
 
+static void print_worker(const cJSON *worker)
+{
+	CLEANUP(freep) char *command = table_text(ctl_text(worker, "command"), true);
+	CLEANUP(freep) char *host = table_name(ctl_text(worker, "host"));
+	const bool has_host = cJSON_HasObjectItem(worker, "host");
+
+	(void)printf("  The worker is %s, pid %.0f%s%s.\n", command, ctl_number(worker, "pid"),
+		has_host ? ", on " : "", has_host ? host : "");
+}
+
 static void print_problems(const cJSON *report)
 {
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
@@ -78,6 +88,9 @@ static void print_problems(const cJSON *report)
 			ctl_text(problem, "kind"), named ? " " : "", named ? name : "",
 			ctl_text(problem, "text"));
 		well = well && strcmp(ctl_text(problem, "kind"), "lock") == 0;
+		if (cJSON_HasObjectItem(problem, "worker")) {
+			print_worker(cJSON_GetObjectItemCaseSensitive(problem, "worker"));
+		}
 		if (cJSON_HasObjectItem(problem, "advice")) {
 			(void)printf("  Next step: %s.\n", ctl_text(problem, "advice"));
 		}

@@ -86,22 +86,29 @@ static void record_reason(const struct worker *w, struct client *c, const struct
 		(void)snprintf(what, sizeof what, "exit status %d", end->status);
 	}
 	stderr_copy_last(w->errors, line);
-	failure_record(c, w->request.queue, &w->message, what, line);
+	failure_record(c, w->message.queue, &w->message, what, line);
 }
 
 static bool acknowledge(const struct worker *w, struct client *c)
 {
-	return message_tell(c, "/queue/ack", message_hold(w->request.queue, &w->message));
+	return message_tell(c, "/queue/ack", message_hold(&w->message));
 }
 
-/* Push to the dead letters first, then acknowledge: a failure may duplicate the message, but not
- * lose it. */
+/* With a node of an older release in the cluster, push a copy to the dead letters, and then
+ * acknowledge: a failure may duplicate the message, but not lose it. */
 static bool bury(const struct worker *w, struct client *c)
 {
 	const struct message *m = &w->message;
-	char name[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];
+	char name[sizeof m->queue + sizeof CORE_QUEUE_DEAD];
+	struct answer a = lease_send(c, "/queue/bury", message_hold(m), MESSAGE_END_MAX_MS);
+	const unsigned status = a.status;
+	const bool too_old = status == 404 || strcmp(ctl_text(a.json, "error"), "too_old") == 0;
 
-	(void)snprintf(name, sizeof name, "%s" CORE_QUEUE_DEAD, w->request.queue);
+	answer_fini(&a);
+	if (!too_old) {
+		return status == 200;
+	}
+	(void)snprintf(name, sizeof name, "%s" CORE_QUEUE_DEAD, m->queue);
 	return message_tell(c, "/queue/push", message_new(name, m->data, m->len, m->id)) &&
 	       acknowledge(w, c);
 }
@@ -110,7 +117,7 @@ static bool bury(const struct worker *w, struct client *c)
  */
 static bool fail(const struct worker *w, struct client *c)
 {
-	cJSON *body = message_hold(w->request.queue, &w->message);
+	cJSON *body = message_hold(&w->message);
 
 	(void)cJSON_AddNumberToObject(body, "delay", (double)w->o->delay_ms / 1000);
 	if (message_tell(c, "/queue/nack", body) || w->o->delay_ms == 0) {
@@ -119,7 +126,7 @@ static bool fail(const struct worker *w, struct client *c)
 	(void)fprintf(stderr,
 		"coordctl: %s: the node has not taken the delay of message %s: it may come again "
 		"sooner\n",
-		w->request.queue, w->message.id);
+		w->message.queue, w->message.id);
 	return false;
 }
 
@@ -130,7 +137,7 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 	const enum verdict verdict = judge(w, end);
 
 	if (verdict == VERDICT_RETURNED || verdict == VERDICT_BAD_WORKER) {
-		message_return(c, w->request.queue, &w->message);
+		message_return(c, &w->message);
 		return true;
 	}
 	if (verdict != VERDICT_DONE) {
@@ -145,7 +152,7 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 	(void)fprintf(stderr,
 		"coordctl: %s: the node does not know that message %s is done with: it may come "
 		"again\n",
-		w->request.queue, w->message.id);
+		w->message.queue, w->message.id);
 	return false;
 }
 
@@ -156,7 +163,7 @@ static void export_message(const struct worker *w)
 	char deliveries[16];
 
 	(void)snprintf(deliveries, sizeof deliveries, "%u", w->message.deliveries);
-	(void)setenv("COORDFS_QUEUE", w->request.queue, 1); /* fails only without memory */
+	(void)setenv("COORDFS_QUEUE", w->message.queue, 1); /* fails only without memory */
 	(void)setenv("COORDFS_ID", w->message.id, 1);
 	(void)setenv("COORDFS_DELIVERIES", deliveries, 1);
 	run_export("COORDFS_MESSAGE", w->message.data, w->message.len);
@@ -164,7 +171,7 @@ static void export_message(const struct worker *w)
 
 static struct run_end run_job(struct worker *w)
 {
-	cJSON *body = message_hold(w->request.queue, &w->message);
+	cJSON *body = message_hold(&w->message);
 	const struct run_hold hold = {.client = w->client,
 		.renewal = {"/queue/renew", body, w->request.ttl_ms, .is_message = true},
 		.settle = settle,
@@ -177,6 +184,7 @@ static struct run_end run_job(struct worker *w)
 		.grace_ms = w->o->grace_ms};
 	struct run_end end;
 
+	message_add_worker(body, w->command[0]);
 	export_message(w);
 	stderr_copy_reset(w->errors);
 	end = run_command(&run);
@@ -190,7 +198,7 @@ static struct run_end run_job(struct worker *w)
 /* Say what has happened if the command cannot have. Returns the exit status of coordctl. */
 static int report(const struct worker *w, const struct run_end *end)
 {
-	const char *queue = w->request.queue, *id = w->message.id;
+	const char *queue = w->message.queue, *id = w->message.id;
 
 	if (judge(w, end) == VERDICT_BAD_WORKER) {
 		(void)fprintf(stderr,
@@ -260,7 +268,7 @@ int worker_run(struct client *c, const struct message_request *request,
 		.errors = stderr_copy_begin()};
 	int status = CTL_OK;
 
-	w.request.for_job = true;
+	w.request.command = command[0];
 	while (take(&w)) {
 		struct run_end end;
 		enum verdict verdict;

@@ -58,6 +58,7 @@ fs_sources = files(
   'queues/pop.c',
   'queues/push.c',
   'queues/taken.c',
+  'queues/wait.c',
   'queues/xattr.c',
   'status/events.c',
   'status/report.c',

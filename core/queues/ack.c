@@ -10,7 +10,8 @@
 
 #include "core/queues/internal.h"
 
-#define ACKS_MAX 4096 /* in one command; arbitrary */
+#define ACKS_MAX 4096    /* in one command; arbitrary */
+#define ACKS_URGENT 1024 /* so many do not wait for a tick, or their pops would pile up */
 
 static struct queue_acks *acks_find(const struct node *n, uint64_t queue)
 {
@@ -97,7 +98,7 @@ static void submit(struct node *n, struct queue_acks *a)
 	}
 	a->n_flying++;
 	pops_end(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, &w), ends);
-	if (!is_urgent(n, w.queue)) {
+	if (w.n_ids < ACKS_URGENT && !is_urgent(n, w.queue)) {
 		submit_patient(n);
 	}
 }

@@ -52,6 +52,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	to->done = p->state == POP_ENDING;
 	to->failed = p->state == POP_FAILING;
 	to->delay_ms = p->delay_ms;
+	to->first = p->first;
 	to->given_ms = p->given_ms;
 	if (p->lease.ttl_ms != 0) {
 		to->lease = &ret_wire->lease;
@@ -93,6 +94,7 @@ struct core_pop *core_pop_inherited(struct core *c, uint64_t id, uint32_t attemp
 	DL_FOREACH (node_of_core(c)->queues->pops, p) {
 		if (p->orphan && p->id == id && (attempt == 0 || p->attempt == attempt)) {
 			p->orphan = false;
+			batch_inherit(node_of_core(c), p);
 			core_pop_keep(
 				c, p); /* a reader has it: its record may be older than that */
 			return p;

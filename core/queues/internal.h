@@ -4,6 +4,7 @@
  *   queues.c    passes log events, frames, ticks and turns on to the files below
  *   op.c        commands of front-ends that change queues: push, create, remove …
  *   pop.c       the consumer's side: pops of this node's front-ends
+ *   batch.c     pops that are joined to a first one, and end with it
  *   ack.c       acknowledged messages, until the log has removed them
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
@@ -125,6 +126,8 @@ struct core_pop {
 	uint64_t delay_ms;           /* FAILING: before the next delivery */
 	struct core_pop_lease lease; /* ttl_ms 0: it has none */
 	struct core_worker worker;   /* no name: unknown */
+	struct core_pop *joined;     /* borrowed: the next pop of its batch, or NULL */
+	uint64_t first;              /* number of the first pop of its batch; 0: none */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
@@ -384,6 +387,12 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire);
 /* The former process had this message in hand, and this one has it now. */
 void pop_take_over(struct node *n, const Wire__SavedPop *from);
 void pops_fini(struct node *n);
+
+/* The pop, which is in hand, has been joined to the one with this number. */
+void pop_set_first(struct core_pop *p, uint64_t first);
+
+/* batch.c: join the pops that the former process had joined to `first`. */
+void batch_inherit(struct node *n, struct core_pop *first);
 
 /* delivery.c */
 struct delivery *delivery_by_key(const struct node *n, uint64_t node, uint64_t pop);

@@ -367,6 +367,12 @@ void core_pop_set_lease(struct core *c, struct core_pop *p, const struct core_po
 	}
 }
 
+void pop_set_first(struct core_pop *p, uint64_t first)
+{
+	p->first = first;
+	keep(p->node, p);
+}
+
 bool core_pop_time_left(struct core *c, const struct core_pop *p, uint64_t *ret_ms)
 {
 	const struct node *n = node_of_core(c);
@@ -377,10 +383,8 @@ bool core_pop_time_left(struct core *c, const struct core_pop *p, uint64_t *ret_
 	return timeout_ms != 0;
 }
 
-void core_pop_ack(struct core *c, struct core_pop *p)
+static void ack(struct node *n, struct core_pop *p)
 {
-	struct node *n = node_of_core(c);
-
 	assert_in_hand(p);
 	if (p->state == POP_LOST) {
 		pop_remove(n, p);
@@ -392,11 +396,21 @@ void core_pop_ack(struct core *c, struct core_pop *p)
 	acks_add(n, p);
 }
 
+void core_pop_ack(struct core *c, struct core_pop *p)
+{
+	for (struct core_pop *next; p != NULL; p = next) {
+		next = core_pop_split(p);
+		ack(node_of_core(c), p);
+	}
+}
+
 void core_pop_leave(struct core *c, struct core_pop *p)
 {
-	assert_in_hand(p);
-	if (p->state == POP_HELD) {
-		leaving_begin(node_of_core(c), p);
+	for (; p != NULL; p = p->joined) {
+		assert_in_hand(p);
+		if (p->state == POP_HELD) {
+			leaving_begin(node_of_core(c), p);
+		}
 	}
 }
 
@@ -437,11 +451,14 @@ void core_pop_fail(struct core *c, struct core_pop *p, uint64_t delay_ms)
 {
 	struct node *n = node_of_core(c);
 
-	assert_in_hand(p);
-	if (p->state == POP_LOST) {
-		pop_remove(n, p);
-	} else {
-		fail(n, p, delay_ms);
+	for (struct core_pop *next; p != NULL; p = next) {
+		next = core_pop_split(p);
+		assert_in_hand(p);
+		if (p->state == POP_LOST) {
+			pop_remove(n, p);
+		} else {
+			fail(n, p, delay_ms);
+		}
 	}
 }
 
@@ -459,9 +476,12 @@ void core_pop_return(struct core *c, struct core_pop *p)
 {
 	struct node *n = node_of_core(c);
 
-	assert_in_hand(p);
-	withdraw(n, p);
-	pop_remove(n, p);
+	for (struct core_pop *next; p != NULL; p = next) {
+		next = core_pop_split(p);
+		assert_in_hand(p);
+		withdraw(n, p);
+		pop_remove(n, p);
+	}
 }
 
 void core_pop_interrupt(struct core *c, struct core_pop *p)
@@ -487,6 +507,7 @@ void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	p->number = from->pop;
 	p->id = from->id;
 	p->attempt = from->attempt;
+	p->first = from->first;
 	p->reader = from->reader;
 	p->ahead = from->ahead;
 	p->wait = true;

@@ -173,6 +173,11 @@ static double depth_of(const struct node *n, const struct core_queue_info *q)
 	return (double)q->depth;
 }
 
+static double delayed_of(const struct node *n, const struct core_queue_info *q)
+{
+	return (double)q->delayed;
+}
+
 static double age_of(const struct node *n, const struct core_queue_info *q)
 {
 	return q->depth == 0 ? 0 : seconds_since(n, q->oldest_unix_ms);
@@ -190,6 +195,7 @@ static const struct {
 	double (*value)(const struct node *n, const struct core_queue_info *q);
 } of_queues[] = {
 	{"queue_depth", "gauge", "Messages in a queue, with those in flight.", depth_of},
+	{"queue_delayed", "gauge", "Delayed messages of a queue.", delayed_of},
 	{"queue_oldest_seconds", "gauge", "Age of the oldest message in a queue.", age_of},
 	{"queue_completed_total", "counter",
 		"Messages of a queue that were finished since this node has started.", done_of},

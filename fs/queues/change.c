@@ -23,6 +23,7 @@ enum change_kind {
 	CHANGE_NAMES, /* remove, rename */
 	CHANGE_ATTR,
 	CHANGE_LIMIT, /* the same by setxattr(2) */
+	CHANGE_MOVE,
 };
 
 struct queue_change {
@@ -37,9 +38,10 @@ struct queue_change {
 	struct queue_inode *inode;   /* CHANGE_ATTR: counted as a lookup */
 	struct core_queue_attr attr; /* CHANGE_ATTR */
 	uint32_t mask;
+	struct core_move move; /* CHANGE_MOVE */
 	size_t name_len;
 	/* CHANGE_CREATE, CHANGE_NAMES; CHANGE_LOOKUP: a string, with the view */
-	char name[QUEUE_FILE_NAME_MAX + sizeof "@drain"];
+	char name[QUEUE_FILE_NAME_MAX + sizeof "@batch@drain"];
 };
 
 static void change_free(struct queue_change *c)
@@ -114,6 +116,21 @@ static bool is_there(const struct queue_change *c)
 
 	return core_queue_find(
 		c->fs->o.core, (struct core_name){.bytes = c->name, .len = c->name_len}, &info);
+}
+
+/* core_queue_fn */
+static void moved(void *arg, enum status st, uint64_t count)
+{
+	struct queue_change *c = arg;
+
+	if (st == ST_OK && c->move.n == 0 && count > 0) {
+		c->core_op = core_queue_move(c->fs->o.core, &c->move, moved, c);
+		return;
+	}
+	(void)fuse_reply_err(c->req, st == ST_OK && count < c->move.n
+					     ? ENOMSG
+					     : errno_of(st)); /* the caller may be gone */
+	change_free(c);
 }
 
 static void change_done(void *arg, enum status st, uint64_t queue)
@@ -311,6 +328,21 @@ void queue_change_limit(struct fs *fs, fuse_req_t req, struct queue_inode *q,
 	if (c != NULL) {
 		set_attr(c, q, attr, mask);
 	}
+}
+
+void queue_change_move(
+	struct fs *fs, fuse_req_t req, struct queue_inode *q, bool requeue, uint64_t id)
+{
+	struct queue_change *c = change_new(fs, req, CHANGE_MOVE);
+
+	if (c == NULL) {
+		return;
+	}
+	c->move = (struct core_move){
+		.queue = q->key.queue, .requeue = requeue, .ids = &id, .n = id != 0};
+	c->move.up_to = core_queue_last_dead(fs->o.core, q->key.queue);
+	c->core_op = core_queue_move(fs->o.core, &c->move, moved, c);
+	c->move.ids = NULL;
 }
 
 void queue_changes_shutdown(struct fs *fs)

@@ -15,25 +15,45 @@
 #include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 
+static const struct {
+	const char *suffix;
+	enum queue_view view;
+	bool of_dead; /* dead letters have this view, too */
+} views[] = {
+	{"@peek", QUEUE_PEEK, true},
+	{"@batch@drain", QUEUE_BATCH_DRAIN, true},
+	{"@drain", QUEUE_DRAIN, true},
+	{"@batch", QUEUE_BATCH, true},
+	{"@taken", QUEUE_TAKEN, false},
+	{"@delayed", QUEUE_DELAYED, false},
+	{"@wait", QUEUE_WAIT, false},
+};
+
+/* Returns the length of the name without the suffix of its view. */
+static size_t view_parse(const char *name, enum queue_view *ret_view)
+{
+	const char *first = strchr(name, '@');
+	const size_t len = strlen(name);
+
+	for (size_t i = 0; i < ARRAY_SIZE(views) && first != NULL; i++) {
+		const char *at = name + len - MIN(len, strlen(views[i].suffix));
+
+		if (strcmp(at, views[i].suffix) == 0 && (views[i].of_dead || at == first)) {
+			*ret_view = views[i].view;
+			return (size_t)(at - name);
+		}
+	}
+	*ret_view = QUEUE_FILE;
+	return len;
+}
+
 /* Splits a name into the queue's name and the view. 0, or the positive errno if no queue can have
  * that name. `@` begins the suffix of a view or of dead letters, which have views as well. */
 static int name_parse(const char *name, struct core_name *ret_name, enum queue_view *ret_view)
 {
-	const char *at = strrchr(name, '@');
-	size_t len = strlen(name);
+	size_t len = view_parse(name, ret_view);
 	const char *first;
 
-	*ret_view = QUEUE_FILE;
-	if (at != NULL && strcmp(at, "@peek") == 0) {
-		*ret_view = QUEUE_PEEK;
-	} else if (at != NULL && strcmp(at, "@drain") == 0) {
-		*ret_view = QUEUE_DRAIN;
-	} else if (at != NULL && at == strchr(name, '@') && strcmp(at, "@taken") == 0) {
-		*ret_view = QUEUE_TAKEN;
-	}
-	if (*ret_view != QUEUE_FILE) {
-		len = (size_t)(at - name);
-	}
 	*ret_name = (struct core_name){.bytes = name, .len = len};
 	first = memchr(name, '@', len);
 	if (first != NULL) {

@@ -37,7 +37,8 @@ struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int 
 	h->pace = 1;
 	queue_closer_init(&h->closer);
 	/* Reading dead letters ends when there are no more, as people want to see what there is. */
-	h->drains = q->key.view == QUEUE_DRAIN || strchr(q->name, '@') != NULL;
+	h->drains = q->key.view == QUEUE_DRAIN || q->key.view == QUEUE_BATCH_DRAIN ||
+		    strchr(q->name, '@') != NULL;
 	DL_APPEND(q->handles, h);
 	q->looker = 0;
 	queue_inode_used(fs, q);
@@ -50,6 +51,7 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 
 	queue_poll_close(h);
 	queue_pop_close(h);
+	queue_wait_close(h);
 	queue_peek_close(h);
 	queue_push_close(h);
 	queue_closer_fini(&h->closer);
@@ -57,14 +59,21 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 	unsave_handle(fs, h->id);
 	ids_free(&fs->handles, h->id);
 	free(h);
+	if (q->handles == NULL && (q->schedule.delay_ms != 0 || q->schedule.at_unix_ms != 0 ||
+					  q->schedule.key_len != 0)) {
+		q->schedule = (struct queue_schedule){0};
+		save_object(fs, q->inode.id, 0, 0);
+	}
 	queue_inode_used(fs, q);
 }
 
 bool queue_handle_peeks(const struct queue_handle *h)
 {
-	return h->fs->o.read_only || h->inode->key.view == QUEUE_PEEK ||
-	       h->inode->key.view == QUEUE_TAKEN ||
-	       (h->walks && h->access == O_RDONLY && h->inode->key.view != QUEUE_DRAIN);
+	const uint64_t view = h->inode->key.view;
+
+	return h->fs->o.read_only || view == QUEUE_PEEK || view == QUEUE_TAKEN ||
+	       view == QUEUE_DELAYED || view == QUEUE_WAIT ||
+	       (h->walks && h->access == O_RDONLY && view == QUEUE_FILE);
 }
 
 static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
@@ -79,6 +88,8 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 	h = queue_handle_new(fs, q, fi->flags);
 	if (q->key.view == QUEUE_TAKEN) {
 		queue_taken_open(h);
+	} else if (q->key.view == QUEUE_WAIT) {
+		queue_wait_open(h);
 	} else if (queue_handle_peeks(h)) {
 		queue_peek_open(h);
 	} else if (h->access != O_WRONLY) {
@@ -143,6 +154,8 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 		(void)fuse_reply_err(req, EINVAL); /* nothing was taken */
 	} else if (h->inode->key.view == QUEUE_TAKEN) {
 		queue_taken_read(h, req, size, off);
+	} else if (h->inode->key.view == QUEUE_WAIT) {
+		queue_wait_read(h, req, size, off, fi->flags);
 	} else if (for_cache) {
 		queue_peek_map(h, req, size, off);
 	} else if (queue_handle_peeks(h)) {
@@ -201,8 +214,8 @@ void fs_queues_open(struct fs *fs, struct core_listener *l)
 
 	fs_add_timer(fs, &s->judge);
 	fs_add_timer(fs, &s->stock);
-	dues_init(&s->forgetting, fs->loop);
-	fs_add_handle(fs, (uv_handle_t *)&s->forgetting.timer);
+	dues_init(&s->dues, fs->loop);
+	fs_add_handle(fs, (uv_handle_t *)&s->dues.timer);
 	fs->queue_state = s;
 	l->queue_changed = queue_room_changed;
 }
@@ -228,5 +241,5 @@ void fs_queues_shutdown(struct fs *fs)
 	}
 	uv_close((uv_handle_t *)&s->judge, fs_handle_closed);
 	uv_close((uv_handle_t *)&s->stock, fs_handle_closed);
-	dues_close(&s->forgetting, fs_handle_closed);
+	dues_close(&s->dues, fs_handle_closed);
 }

@@ -14,7 +14,7 @@
 /* Avoids the numbers of the fixed tree and of other views. */
 uint64_t queue_st_ino(uint64_t queue, enum queue_view view)
 {
-	return UINT64_C(1) << 62 | queue << 2 | view;
+	return UINT64_C(1) << 62 | (uint64_t)(view >> 2) << 60 | queue << 2 | (view & 3);
 }
 
 static void name_is(struct queue_inode *q, struct core_name name)
@@ -148,6 +148,11 @@ bool queue_inode_info(struct fs *fs, struct queue_inode *q, struct core_queue_in
 		return false;
 	}
 	name_is(q, ret_info->name); /* updates it after a rename */
+	if (q->key.view == QUEUE_DELAYED &&
+		!core_queue_info(fs->o.core, ret_info->delayed_queue, ret_info)) {
+		*ret_info =
+			(struct core_queue_info){.name = ret_info->name, .attr = ret_info->attr};
+	}
 	return true;
 }
 
@@ -166,7 +171,7 @@ bool queue_inode_is_full(struct fs *fs, struct queue_inode *q)
 	struct core_queue_info info;
 
 	return queue_inode_info(fs, q, &info) && info.attr.max_depth != 0 &&
-	       info.depth >= info.attr.max_depth;
+	       info.depth + info.delayed >= info.attr.max_depth;
 }
 
 void queue_inode_stat(struct fs *fs, struct queue_inode *q, struct stat *ret_st)

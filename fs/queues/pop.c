@@ -15,6 +15,9 @@
  * is one. So what is not read soon goes back, in its place and uncounted. Only the first message is
  * waited for; the others come if they are there.
  *
+ * In NAME@batch, the core joins further messages to the first before a read gets it. Their lines
+ * are one text here, and whatever becomes of the first message becomes of them all.
+ *
  * Reads wait in a list of their description, as several threads may read at once. An interrupt
  * removes a read, and cancels the request for a message if no read is left.
  */
@@ -40,6 +43,7 @@
  * Arbitrary. */
 #define STOCK_MS 10
 #define POLLED_MS 100
+#define BATCH_MAX 4096 /* messages of one read; arbitrary */
 
 /* A message that was asked for, perhaps not here yet. */
 struct queue_item {
@@ -91,7 +95,11 @@ static void item_free(struct queue_item *i)
 	struct queue_handle *h = i->h;
 
 	if (i == h->items) {
+		if (h->batch != NULL) {
+			core_batch_cancel(TAKE(h->batch));
+		}
 		free(TAKE(h->text));
+		h->batched = false;
 		h->begun = false;
 		h->finished = false;
 	}
@@ -145,11 +153,19 @@ bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms)
 	return true;
 }
 
-uint32_t queue_pop_deliveries(const struct queue_handle *h)
+static bool takes_batches(const struct queue_handle *h)
 {
-	struct core_message m;
+	return h->inode->key.view == QUEUE_BATCH || h->inode->key.view == QUEUE_BATCH_DRAIN;
+}
 
-	return h->begun && core_pop_message(h->fs->o.core, h->items->pop, &m) ? m.deliveries : 0;
+/* Tells the core, for reports, which program the pop is for. */
+static void name_reader(const struct queue_handle *h, struct core_pop *pop)
+{
+	struct core_worker worker = {.pid = h->reader.pid};
+
+	_Static_assert(sizeof worker.name >= sizeof h->reader.command, "the name fits");
+	memcpy(worker.name, h->reader.command, sizeof h->reader.command);
+	core_pop_set_worker(pop, &worker);
 }
 
 /* --- giving them ---------------------------------------------------------------------------- */
@@ -195,15 +211,33 @@ static void give_whole(struct queue_handle *h, struct queue_read *r, const struc
 	read_free(r);
 }
 
+static void add_line(struct queue_handle *h, const struct core_message *m, size_t *room)
+{
+	if (*room - h->text_len <= m->len) {
+		*room = MAX(h->text_len + m->len + 1, 2 * *room);
+		h->text = xrealloc(h->text, *room);
+	}
+	if (m->len > 0) {
+		memcpy(h->text + h->text_len, m->data, m->len);
+	}
+	h->text_len += m->len + 1;
+	h->text[h->text_len - 1] = '\n';
+}
+
+/* `m`: the first message. Those that are joined to it follow. */
 static void keep_text(struct queue_handle *h, const struct core_message *m)
 {
-	h->text_len = m->len + 1;
-	h->text_at = 0;
-	h->text = xmalloc(h->text_len);
-	if (m->len > 0) {
-		memcpy(h->text, m->data, m->len);
+	const struct core_pop *pop = h->items->pop;
+	struct core_message joined;
+	size_t room = 0;
+
+	h->text_len = h->text_at = 0;
+	add_line(h, m, &room);
+	while ((pop = core_pop_joined(pop)) != NULL) {
+		if (core_pop_message(h->fs->o.core, pop, &joined)) {
+			add_line(h, &joined, &room);
+		}
 	}
-	h->text[m->len] = '\n';
 }
 
 /* After a pause, messages may be available ahead again. */
@@ -228,6 +262,7 @@ static void give(struct queue_handle *h, struct queue_read *r)
 	}
 	h->reader_failed = 0;
 	if (!h->begun) {
+		name_reader(h, h->items->pop);
 		h->begun_off = r->off;
 		h->written = false;
 	}
@@ -240,7 +275,7 @@ static void give(struct queue_handle *h, struct queue_read *r)
 	} else if (r->packet && r->size < m.len) {
 		read_refuse(r, EMSGSIZE);
 		return_stock(h); /* the message stays in the queue */
-	} else if (r->packet || r->size > m.len) {
+	} else if (core_pop_joined(h->items->pop) == NULL && (r->packet || r->size > m.len)) {
 		give_whole(h, r, &m);
 	} else {
 		keep_text(h, &m);
@@ -331,6 +366,9 @@ static void ask_one(struct queue_handle *h, uint64_t queue, enum core_pop_how ho
 	DL_APPEND(h->items, i);
 	h->n_items++;
 	i->pop = core_reader_pop(h->fs->o.core, queue, h->number, how, popped, i);
+	if (how == CORE_POP_WAITS) { /* others get the name with their message */
+		name_reader(h, i->pop);
+	}
 }
 
 static bool ask(struct queue_handle *h, bool wait)
@@ -356,7 +394,7 @@ static void first_is_done(struct queue_handle *h)
 
 	if (h->pass > 0) {
 		h->pass--;
-	} else {
+	} else if (!takes_batches(h)) {
 		h->pace = MAX(MIN(MIN(2 * h->pace, PACE_MAX), PACE_NS / took_ns), 1);
 	}
 	queue_taken_ack(h->fs, h->inode->key.queue, &h->reader, h->items->pop);
@@ -390,6 +428,27 @@ static bool is_done_with(struct queue_handle *h, const struct queue_read *r)
 	return false;
 }
 
+/* core_batch_fn */
+static void batched(void *arg)
+{
+	struct queue_handle *h = arg;
+
+	h->batch = NULL;
+	serve(h);
+}
+
+/* Asks for as many further messages as fit into the read. */
+static void ask_batch(struct queue_handle *h, const struct queue_read *r)
+{
+	struct core_message m;
+
+	h->batched = true;
+	if (!r->packet && core_pop_message(h->fs->o.core, h->items->pop, &m) && m.len < r->size) {
+		h->batch = core_pop_more(h->fs->o.core, h->items->pop, BATCH_MAX - 1,
+			r->size - m.len - 1, batched, h);
+	}
+}
+
 static void serve(struct queue_handle *h)
 {
 	struct queue_read *r;
@@ -402,8 +461,10 @@ static void serve(struct queue_handle *h)
 		} else if (!h->items->held && !r->wait &&
 			   (h->items->how == CORE_POP_WAITS || h->items->how == CORE_POP_POLLS)) {
 			read_refuse(r, EAGAIN); /* the message was asked for by poll(2) */
-		} else if (!h->items->held) {
+		} else if (!h->items->held || h->batch != NULL) {
 			return;
+		} else if (takes_batches(h) && !h->batched && !h->begun) {
+			ask_batch(h, r);
 		} else if (is_done_with(h, r)) {
 			first_is_done(h);
 		} else {
@@ -420,7 +481,7 @@ static void read_cancel(struct queue_read *r)
 	struct queue_handle *h = r->h;
 
 	read_refuse(r, EINTR);
-	if (h->reads == NULL && !queue_pop_has(h)) {
+	if (h->reads == NULL && (!queue_pop_has(h) || h->batch != NULL)) {
 		return_stock(h);
 		queue_poke(h); /* as in queue_pop_nack() */
 	}
@@ -448,6 +509,9 @@ void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t o
 	if (fuse_req_interrupted(req)) {
 		(void)fuse_reply_err(req, EINTR); /* nothing was taken */
 		return;
+	}
+	if (h->reader.tid == 0) {
+		task_of((uint32_t)fuse_req_ctx(req)->pid, &h->reader); /* for name_reader() */
 	}
 	r = xcalloc(1, sizeof(*r));
 	r->h = h;
@@ -540,6 +604,7 @@ void queue_pop_inherit(struct queue_handle *h)
 	i->how = CORE_POP_WAITS;
 	i->held = true;
 	i->pop = pop;
+	name_reader(h, pop);
 	DL_APPEND(h->items, i);
 	h->n_items++;
 	if (h->inherited_in_parts && core_pop_message(h->fs->o.core, pop, &m)) {

@@ -193,6 +193,7 @@ static void push_done(void *arg, enum status st, uint64_t id)
 {
 	struct queue_push *p = arg;
 
+	st = st == ST_EXISTS ? ST_OK : st; /* the queue has a message with this key */
 	if (p->kind == PUSH_WRITE) {
 		write_done(p, st);
 	} else if (p->kind == PUSH_FLUSH) {
@@ -269,6 +270,11 @@ static void push_ask(struct queue_push *p, struct queue_handle *h,
 	push.uid = info.attr.uid;
 	push.gid = info.attr.gid;
 	push.mode = info.attr.mode;
+	if (n > 0) {
+		push.delay_ms = q->schedule.delay_ms;
+		push.at_unix_ms = q->schedule.at_unix_ms;
+		push.key = (struct core_bytes){q->schedule.key, q->schedule.key_len};
+	}
 	p->core_op = core_queue_push(p->fs->o.core, &push, push_done, p);
 }
 
@@ -376,7 +382,9 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 	h->refused = 0;
 	h->cut = true; /* until this write succeeds */
 	batch_lines(&b, h, data, size);
-	if (b.n > 0) {
+	if (h->inode->schedule.key_len > 0 && b.n > 0 && (b.n > 1 || b.taken < size)) {
+		(void)fuse_reply_err(req, EINVAL); /* a key is for one line; nothing was taken */
+	} else if (b.n > 0) {
 		write_lines(h, req, &b, data, size, fi->flags);
 	} else if (memchr(data, '\n', size) == NULL && core_push_fits(1, h->tail_len + size)) {
 		write_half(h, req, data, size, fi->flags);

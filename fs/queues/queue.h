@@ -11,6 +11,7 @@
  *    closer.c  decides about a message by how the process that closed the file ended
  *    peek.c    read(2) that takes nothing
  *    taken.c   NAME@taken: the messages taken last
+ *    wait.c    NAME@wait: read(2) that waits until the queue is empty
  *    xattr.c   extended attributes
  *
  * Each open description has an inode of its own: a lookup never returns an inode that is open, or
@@ -33,9 +34,22 @@
 
 enum queue_view {
 	QUEUE_FILE,
-	QUEUE_PEEK,  /* NAME@peek: reading takes nothing */
-	QUEUE_DRAIN, /* NAME@drain: reading an empty queue ends the file */
-	QUEUE_TAKEN, /* NAME@taken: the messages taken last */
+	QUEUE_PEEK,        /* NAME@peek: reading takes nothing */
+	QUEUE_DRAIN,       /* NAME@drain: reading an empty queue ends the file */
+	QUEUE_TAKEN,       /* NAME@taken: the messages taken last */
+	QUEUE_DELAYED,     /* NAME@delayed: as NAME@peek, for the delayed messages */
+	QUEUE_WAIT,        /* NAME@wait */
+	QUEUE_BATCH,       /* NAME@batch: a read takes as many messages as fit */
+	QUEUE_BATCH_DRAIN, /* NAME@batch@drain */
+	QUEUE_VIEWS_,
+};
+
+/* For what is written through an open inode. */
+struct queue_schedule {
+	uint64_t delay_ms;
+	uint64_t at_unix_ms;
+	size_t key_len;
+	char key[CORE_KEY_MAX + 1];
 };
 
 struct queue_inode_key {
@@ -59,6 +73,7 @@ struct queue_inode {
 	gid_t gid;
 	mode_t mode;
 	off_t size; /* as told; not lowered while open, or grep(1) would see a hole */
+	struct queue_schedule schedule; /* zeros while it is not open */
 	size_t name_len;
 	char name[QUEUE_FILE_NAME_MAX + 1];
 };
@@ -67,6 +82,7 @@ struct queue_item;
 struct queue_read;
 struct queue_push;
 struct queue_peek;
+struct queue_wait;
 
 /* The last process that closed a file. */
 struct queue_closer {
@@ -103,9 +119,11 @@ struct queue_handle {
 	struct queue_read *reads; /* utlist; waiting, oldest first */
 	struct queue_item *items; /* utlist; messages asked for; the first is read now or next */
 	size_t n_items;
-	bool begun;    /* part of the first message was read */
-	bool finished; /* the first message was read to its end */
-	char *text;    /* owned: a message that is read in parts */
+	struct core_batch *batch; /* borrowed: further messages are on their way; or NULL */
+	bool batched;             /* they have been joined to the first */
+	bool begun;               /* part of the first message was read */
+	bool finished;            /* the first message was read to its end */
+	char *text;               /* owned: a message that is read in parts */
 	size_t text_len;
 	size_t text_at;
 	off_t begun_off;      /* file offset at which the first message begins */
@@ -127,6 +145,10 @@ struct queue_handle {
 	/* taken.c */
 	uint64_t taken_from; /* range of the text that is shown */
 	uint64_t taken_to;
+
+	/* wait.c, which also uses `peeked` */
+	uint64_t died;            /* core_queue_info.died at open(2) */
+	struct queue_wait *waits; /* utlist */
 
 	/* peek.c */
 	uint64_t peek_until; /* id of the last message that is shown */
@@ -150,7 +172,7 @@ struct queue_state {
 	uv_timer_t stock;                 /* runs while `stocked` is not empty */
 	struct taken_queue *taken;        /* uthash by queue */
 	size_t taken_bytes;               /* of all messages in `taken` */
-	struct dues forgetting;           /* drops old messages from `taken` */
+	struct dues dues;                 /* of taken.c and wait.c */
 	size_t write_pollers;             /* descriptions that poll for room */
 	uint64_t last_number;             /* the last queue_handle.number */
 };
@@ -180,7 +202,8 @@ struct queue_inode *queue_inode_new(struct fs *fs, const struct queue_inode_key 
 void queue_inode_forget(struct fs *fs, struct queue_inode *q, uint64_t nlookup);
 /* Call this when the handles of the inode have changed. May free it. */
 void queue_inode_used(struct fs *fs, struct queue_inode *q);
-/* Reads the queue's present state; false: it is gone. */
+/* Reads the queue's present state, which for NAME@delayed is that of the delayed messages; false:
+ * it is gone. */
 bool queue_inode_info(struct fs *fs, struct queue_inode *q, struct core_queue_info *ret_info);
 /* The queue's serial, or that of the queue whose dead letters these are. */
 static inline uint64_t queue_inode_serial(const struct queue_inode *q)
@@ -218,6 +241,9 @@ void queue_change_attr(
 /* For setxattr(2) of a limit. */
 void queue_change_limit(struct fs *fs, fuse_req_t req, struct queue_inode *q,
 	const struct core_queue_attr *attr, uint32_t mask);
+/* For setxattr(2) that removes or requeues the message with this public id; 0: all dead letters. */
+void queue_change_move(
+	struct fs *fs, fuse_req_t req, struct queue_inode *q, bool requeue, uint64_t id);
 void queue_changes_shutdown(struct fs *fs);
 
 /* --- file.c --------------------------------------------------------------------------------- */
@@ -262,8 +288,6 @@ bool queue_pop_has(const struct queue_handle *h);
 bool queue_pop_expect(struct queue_handle *h);
 /* Gives the message in hand back as failed. false: there is none. */
 bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms);
-/* Counts the deliveries of the message in hand, including this one; 0: there is none. */
-uint32_t queue_pop_deliveries(const struct queue_handle *h);
 
 /* --- poll.c --------------------------------------------------------------------------------- */
 
@@ -314,6 +338,12 @@ size_t queue_taken_bytes(const struct fs *fs, uint64_t queue);
 size_t queue_taken_by(const struct fs *fs, uint64_t queue, char *text, size_t size);
 void queue_taken_forget(struct fs *fs, uint64_t queue);
 void queue_taken_shutdown(struct fs *fs);
+
+/* --- wait.c --------------------------------------------------------------------------------- */
+
+void queue_wait_open(struct queue_handle *h);
+void queue_wait_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t off, int flags);
+void queue_wait_close(struct queue_handle *h);
 
 /* --- xattr.c -------------------------------------------------------------------------------- */
 

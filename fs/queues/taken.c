@@ -73,7 +73,7 @@ static void queue_free(struct taken_queue *q)
 	while (q->list != NULL) {
 		drop_first(q);
 	}
-	due_clear(&q->fs->queue_state->forgetting, &q->due);
+	due_clear(&q->fs->queue_state->dues, &q->due);
 	HASH_DEL(q->fs->queue_state->taken, q);
 	free(q);
 }
@@ -89,8 +89,7 @@ static void on_due(struct due *d)
 	if (q->list == NULL) {
 		queue_free(q);
 	} else {
-		due_set(&q->fs->queue_state->forgetting, d, KEPT_MS - (now_ms - q->list->at_ms),
-			on_due);
+		due_set(&q->fs->queue_state->dues, d, KEPT_MS - (now_ms - q->list->at_ms), on_due);
 	}
 }
 
@@ -119,7 +118,7 @@ static void keep(struct fs *fs, uint64_t queue, struct taken *t)
 		q->fs = fs;
 		q->queue = queue;
 		HASH_ADD(hh, fs->queue_state->taken, queue, sizeof(q->queue), q);
-		due_set(&fs->queue_state->forgetting, &q->due, KEPT_MS, on_due);
+		due_set(&fs->queue_state->dues, &q->due, KEPT_MS, on_due);
 	} else {
 		t->at = q->list->prev->at + q->list->prev->len;
 	}
@@ -150,8 +149,11 @@ void queue_taken_ack(
 {
 	struct core_message m;
 
-	if (is_kept(fs, queue) && core_pop_message(fs->o.core, pop, &m)) {
-		keep(fs, queue, taken_new(fs, by, &m));
+	for (const struct core_pop *p = is_kept(fs, queue) ? pop : NULL; p != NULL;
+		p = core_pop_joined(p)) {
+		if (core_pop_message(fs->o.core, p, &m)) {
+			keep(fs, queue, taken_new(fs, by, &m));
+		}
 	}
 	core_pop_ack(fs->o.core, pop);
 }

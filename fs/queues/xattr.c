@@ -1,6 +1,7 @@
 /*
- * xattr.c - extended attributes of a queue: its state, its limits, and the message that a
- * description has in hand (see queue.h for how that description is found).
+ * xattr.c - extended attributes of a queue: its state, its limits, the message that a description
+ * has in hand, and the delay and key of what it writes (see queue.h for how that description is
+ * found).
  *
  * Times are in seconds, with up to three decimals.
  */
@@ -12,6 +13,7 @@
 
 #include "coordfs/util.h"
 #include "fs/status_errno.h"
+#include "fs/takeover/saved.h"
 #include "fs/xattr.h"
 #include "fs/queues/queue.h"
 
@@ -20,14 +22,25 @@ enum queue_xattr {
 	XATTR_INFLIGHT,
 	XATTR_OWNER,
 	XATTR_CONSUMERS,
+	XATTR_DELAYED,
+	XATTR_DIED,
 	XATTR_MAX_DEPTH,
 	XATTR_MAX_DELIVERIES,
 	XATTR_TIMEOUT,
 	XATTR_KEEP_TAKEN,
+	XATTR_BACKOFF,
+	XATTR_MAX_BACKOFF,
+	XATTR_PAUSED,
 	XATTR_LISTED_, /* the rest is not listed, and exists only for a reader, */
 	XATTR_DELIVERIES = XATTR_LISTED_,
-	XATTR_NACK,     /* write-only */
-	XATTR_TAKEN_BY, /* or for NAME@taken */
+	XATTR_ID,
+	XATTR_TAKEN_BY, /* or for NAME@taken, */
+	XATTR_NACK,     /* or is write-only */
+	XATTR_DELAY,
+	XATTR_AT,
+	XATTR_UNIQUE,
+	XATTR_REMOVE,
+	XATTR_REQUEUE,
 	XATTR_MAX_,
 };
 
@@ -43,9 +56,21 @@ static const char *const xattr_names[XATTR_MAX_] = {
 	[XATTR_DELIVERIES] = "user.coordfs.deliveries",
 	[XATTR_NACK] = "user.coordfs.nack",
 	[XATTR_TAKEN_BY] = "user.coordfs.taken_by",
+	[XATTR_DELAYED] = "user.coordfs.delayed",
+	[XATTR_DIED] = "user.coordfs.died",
+	[XATTR_BACKOFF] = "user.coordfs.backoff",
+	[XATTR_MAX_BACKOFF] = "user.coordfs.max_backoff",
+	[XATTR_PAUSED] = "user.coordfs.paused",
+	[XATTR_ID] = "user.coordfs.id",
+	[XATTR_DELAY] = "user.coordfs.delay",
+	[XATTR_AT] = "user.coordfs.at",
+	[XATTR_UNIQUE] = "user.coordfs.unique",
+	[XATTR_REMOVE] = "user.coordfs.remove",
+	[XATTR_REQUEUE] = "user.coordfs.requeue",
 };
 
-#define SECONDS_MAX 1000000000 /* 31 years; arbitrary */
+#define SECONDS_MAX 1000000000                 /* 31 years; arbitrary */
+#define UNIX_SECONDS_MAX UINT64_C(10000000000) /* the year 2286 */
 
 static enum queue_xattr xattr_of(const char *name)
 {
@@ -102,15 +127,35 @@ static int xattr_text(const struct queue_inode *q, enum queue_xattr x,
 	case XATTR_KEEP_TAKEN:
 		value = !info->attr.forgets;
 		break;
+	case XATTR_DELAYED:
+		value = info->delayed;
+		break;
+	case XATTR_DIED:
+		value = info->died;
+		break;
+	case XATTR_BACKOFF:
+		return print_seconds(text, size, info->attr.backoff_ms);
+	case XATTR_MAX_BACKOFF:
+		return print_seconds(text, size, info->attr.max_backoff_ms);
+	case XATTR_PAUSED:
+		value = info->attr.paused;
+		break;
 	case XATTR_DELIVERIES:
+	case XATTR_ID:
 		if (h == NULL) {
 			return -ENODATA;
 		}
-		value = queue_pop_deliveries(h);
+		value = x == XATTR_ID ? queue_pop_in_hand(h).public_id
+				      : queue_pop_in_hand(h).deliveries;
 		break;
 	case XATTR_INFLIGHT: /* only the owner knows these */
 	case XATTR_CONSUMERS:
 	case XATTR_NACK:
+	case XATTR_DELAY:
+	case XATTR_AT:
+	case XATTR_UNIQUE:
+	case XATTR_REMOVE:
+	case XATTR_REQUEUE:
 	case XATTR_TAKEN_BY:
 	case XATTR_MAX_:
 		return -ENODATA;
@@ -236,7 +281,7 @@ void queue_listxattr(struct fs *fs, fuse_req_t req, struct inode *inode, size_t 
 
 /* Parses a number with up to three decimals, and returns it times 1000. false: not a number, or too
  * large. */
-static bool parse_thousandths(const char *value, size_t size, uint64_t *ret_number)
+static bool parse_thousandths(const char *value, size_t size, uint64_t most, uint64_t *ret_number)
 {
 	uint64_t number = 0;
 	size_t decimals = 0;
@@ -252,7 +297,7 @@ static bool parse_thousandths(const char *value, size_t size, uint64_t *ret_numb
 		} else {
 			return false;
 		}
-		if (number > UINT64_C(1000) * SECONDS_MAX) {
+		if (number > 1000 * most) {
 			return false;
 		}
 	}
@@ -270,38 +315,117 @@ static void nack(fuse_req_t req, const struct queue_inode *q, uint64_t delay_ms)
 	(void)fuse_reply_err(req, h != NULL && queue_pop_nack(h, delay_ms) ? 0 : ENODATA);
 }
 
+static bool has_writer(const struct queue_inode *q)
+{
+	const struct queue_handle *h;
+
+	DL_FOREACH (q->handles, h) {
+		if (h->access != O_RDONLY) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Sets the delay, time or key of what is written from now on. Returns 0, or a positive errno. */
+static int schedule(
+	struct fs *fs, struct queue_inode *q, enum queue_xattr x, const char *value, size_t size)
+{
+	struct queue_schedule *s = &q->schedule;
+	uint64_t ms = 0;
+
+	if (!has_writer(q)) {
+		return EBADF;
+	}
+	if (strchr(q->name, '@') != NULL ||
+		(x == XATTR_UNIQUE
+				? size > CORE_KEY_MAX
+				: !parse_thousandths(value, size,
+					  x == XATTR_AT ? UNIX_SECONDS_MAX : SECONDS_MAX, &ms))) {
+		return EINVAL;
+	}
+	if (x != XATTR_UNIQUE) {
+		s->delay_ms = x == XATTR_DELAY ? ms : 0;
+		s->at_unix_ms = x == XATTR_AT ? ms : 0;
+	} else if ((s->key_len = size) > 0) {
+		memcpy(s->key, value, size);
+	}
+	save_object(fs, q->inode.id, 0, 0);
+	return 0;
+}
+
+static void move(struct fs *fs, fuse_req_t req, struct queue_inode *q, bool requeue,
+	const char *value, size_t size)
+{
+	char text[20] = ""; /* 19 digits fit 64 bits */
+	uint64_t id = 0;
+
+	if (size > 0 && size < sizeof text) {
+		memcpy(text, value, size);
+		id = strspn(text, "0123456789") == size ? strtoull(text, NULL, 10) : 0;
+	}
+	if ((id == 0 && (!requeue || strcmp(text, "all") != 0)) ||
+		(requeue && strchr(q->name, '@') != NULL)) {
+		(void)fuse_reply_err(req, EINVAL); /* nothing has changed */
+	} else {
+		queue_change_move(fs, req, q, requeue, id);
+	}
+}
+
+/* Puts the number, which is in thousandths, into `attr`. Returns its bit; 0: it cannot be that. */
+static uint32_t limit_of(enum queue_xattr x, uint64_t number, struct core_queue_attr *attr)
+{
+	const bool whole = number % 1000 == 0;
+	const bool flag = number == 0 || number == 1000;
+
+	switch ((int)x) {
+	case XATTR_MAX_DEPTH:
+		attr->max_depth = number / 1000;
+		return whole ? CORE_QUEUE_SET_MAX_DEPTH : 0;
+	case XATTR_MAX_DELIVERIES:
+		attr->max_deliveries = (uint32_t)MIN(number / 1000, UINT32_MAX);
+		return whole ? CORE_QUEUE_SET_MAX_DELIVERIES : 0;
+	case XATTR_KEEP_TAKEN:
+		attr->forgets = number == 0;
+		return flag ? CORE_QUEUE_SET_FORGETS : 0;
+	case XATTR_PAUSED:
+		attr->paused = number != 0;
+		return flag ? CORE_QUEUE_SET_PAUSED : 0;
+	case XATTR_BACKOFF:
+		attr->backoff_ms = number;
+		return CORE_QUEUE_SET_BACKOFF;
+	case XATTR_MAX_BACKOFF:
+		attr->max_backoff_ms = number;
+		return CORE_QUEUE_SET_MAX_BACKOFF;
+	case XATTR_TIMEOUT:
+		attr->timeout_ms = number;
+		return CORE_QUEUE_SET_TIMEOUT;
+	default:
+		return 0;
+	}
+}
+
 void queue_setxattr(struct fs *fs, fuse_req_t req, struct inode *inode, const char *name,
 	const char *value, size_t size)
 {
 	struct queue_inode *q = queue_inode_of(inode);
 	struct core_queue_attr attr = {.uid = 0};
 	enum queue_xattr x = xattr_of(name);
-	uint64_t number;
+	uint64_t number = 0;
+	bool is_number = parse_thousandths(value, size, SECONDS_MAX, &number);
+	uint32_t bit = is_number ? limit_of(x, number, &attr) : 0;
 
-	if (x == XATTR_MAX_ || x < XATTR_MAX_DEPTH || x == XATTR_DELIVERIES ||
-		x == XATTR_TAKEN_BY) {
+	if (x == XATTR_MAX_ || x < XATTR_MAX_DEPTH || (x >= XATTR_LISTED_ && x < XATTR_NACK)) {
 		(void)fuse_reply_err(req, EPERM); /* nothing has changed, here and below */
-		return;
-	}
-	if (!parse_thousandths(value, size, &number) ||
-		((x == XATTR_MAX_DEPTH || x == XATTR_MAX_DELIVERIES) && number % 1000 != 0) ||
-		(x == XATTR_KEEP_TAKEN && number != 0 && number != 1000)) {
-		(void)fuse_reply_err(req, EINVAL);
-		return;
-	}
-	if (x == XATTR_NACK) {
+	} else if (x == XATTR_DELAY || x == XATTR_AT || x == XATTR_UNIQUE) {
+		(void)fuse_reply_err(req, schedule(fs, q, x, value, size));
+	} else if (x == XATTR_REMOVE || x == XATTR_REQUEUE) {
+		move(fs, req, q, x == XATTR_REQUEUE, value, size);
+	} else if (x == XATTR_NACK && is_number) {
 		nack(req, q, number);
-	} else if (x == XATTR_MAX_DEPTH) {
-		attr.max_depth = number / 1000;
-		queue_change_limit(fs, req, q, &attr, CORE_QUEUE_SET_MAX_DEPTH);
-	} else if (x == XATTR_MAX_DELIVERIES) {
-		attr.max_deliveries = (uint32_t)MIN(number / 1000, UINT32_MAX);
-		queue_change_limit(fs, req, q, &attr, CORE_QUEUE_SET_MAX_DELIVERIES);
-	} else if (x == XATTR_KEEP_TAKEN) {
-		attr.forgets = number == 0;
-		queue_change_limit(fs, req, q, &attr, CORE_QUEUE_SET_FORGETS);
+	} else if (bit != 0) {
+		queue_change_limit(fs, req, q, &attr, bit);
 	} else {
-		attr.timeout_ms = number;
-		queue_change_limit(fs, req, q, &attr, CORE_QUEUE_SET_TIMEOUT);
+		(void)fuse_reply_err(req, EINVAL);
 	}
 }

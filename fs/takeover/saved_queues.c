@@ -46,6 +46,9 @@ static void put_inode(struct fs *fs, const struct queue_inode *q)
 	w.name = saved_bytes(q->name, q->name_len);
 	w.size = q->size;
 	w.uid = q->uid;
+	w.delay_ms = q->schedule.delay_ms;
+	w.at_unix_ms = q->schedule.at_unix_ms;
+	w.key = saved_bytes(q->schedule.key, q->schedule.key_len);
 	SAVE(fs, QUEUE_INODE, queue_inode, w.id, &w);
 }
 
@@ -80,6 +83,7 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.closer_pid = h->closer.watch >= 0 ? h->closer.pid : 0;
 	w.taken_from = h->taken_from;
 	w.taken_to = h->taken_to;
+	w.died = h->died;
 	w.peek_until = h->peek_until;
 	w.peek_id = h->peek_id;
 	w.peek_off = h->peek_off;
@@ -125,7 +129,8 @@ int load_queue_inode(struct fs *fs, const Saved__QueueInode *w)
 {
 	struct queue_inode *q;
 
-	if (w->id == 0 || w->view > QUEUE_TAKEN || w->name.len > QUEUE_FILE_NAME_MAX) {
+	if (w->id == 0 || w->view >= QUEUE_VIEWS_ || w->key.len > CORE_KEY_MAX ||
+		w->name.len > QUEUE_FILE_NAME_MAX) {
 		return -EPROTO;
 	}
 	q = queue_inode_new(fs, &(struct queue_inode_key){w->queue, w->view});
@@ -135,6 +140,10 @@ int load_queue_inode(struct fs *fs, const Saved__QueueInode *w)
 	q->looker = w->looker;
 	q->size = w->size;
 	q->uid = w->uid;
+	q->schedule.delay_ms = w->delay_ms;
+	q->schedule.at_unix_ms = w->at_unix_ms;
+	q->schedule.key_len = w->key.len;
+	saved_copy(q->schedule.key, w->key, sizeof(q->schedule.key));
 	q->name_len = w->name.len;
 	saved_copy(q->name, w->name, sizeof(q->name));
 	ids_put(&fs->inodes, w->id, &q->inode);
@@ -191,6 +200,7 @@ int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 	read_hand(h, w);
 	h->taken_from = w->taken_from;
 	h->taken_to = w->taken_to;
+	h->died = w->died;
 	h->peek_until = w->peek_until;
 	h->peek_id = w->peek_id;
 	h->peek_off = w->peek_off;

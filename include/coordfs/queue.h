@@ -96,6 +96,9 @@ bool core_queue_info(struct core *c, uint64_t queue, struct core_queue_info *ret
 /* List all queues in order of creation. `cursor` starts at 0 and is advanced. false: the end. */
 bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *ret_info);
 
+/* The id of the queue's newest dead letter; 0: there is none. */
+uint64_t core_queue_last_dead(struct core *c, uint64_t queue);
+
 /* A program that takes messages, for reports. */
 struct core_worker {
 	uint32_t pid; /* 0: unknown */
@@ -343,6 +346,24 @@ void core_pop_keep(struct core *c, struct core_pop *pop);
  * and another reader may have it. A message goes back when the session is lost; one that was
  * fetched ahead also goes back with a message before it. */
 bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_message *ret_message);
+
+struct core_batch;
+
+typedef void core_batch_fn(void *arg);
+
+/*
+ * Take up to `count` further messages that the queue has now, of up to `bytes` with a newline for
+ * each, and join them to `first`, which is in hand. What ends or leaves `first` then does the same
+ * to them, also in the next process. NULL: there are none, and `done` is not called.
+ */
+struct core_batch *core_pop_more(struct core *c, struct core_pop *first, size_t count, size_t bytes,
+	core_batch_fn *done, void *arg);
+/* Before `done` was called: the further messages go back. */
+void core_batch_cancel(struct core_batch *batch);
+/* The next pop of the batch; NULL: none. */
+struct core_pop *core_pop_joined(const struct core_pop *pop);
+/* Make the pop a single one. Returns the next pop of its batch, or NULL. */
+struct core_pop *core_pop_split(struct core_pop *pop);
 
 /* How long until the queue's timeout ends this delivery, not counting the way of the owner's frame.
  * false: the queue has no timeout. */

@@ -38,12 +38,17 @@ static bool has_nul(const char *json, size_t len)
 	return memchr(json, '\0', len) != NULL;
 }
 
+static const char *const list_names[] = {"messages", "ids", "queue_names"};
+static const char not_flat[] = "values must be texts, numbers, true, false or null";
+
 /* Check the size and nesting before parsing: 2 MiB of brackets would block the node for a tenth of
  * a second. */
 static const char *look_for_more(const char *json, size_t len)
 {
 	size_t opened = 0;
-	size_t commas = 0;
+	size_t lists = 0;
+	size_t commas[2] = {0, 0}; /* outside and inside of lists */
+	bool listed = false;
 	bool text = false;
 
 	for (size_t i = 0; i < len; i++) {
@@ -52,14 +57,19 @@ static const char *look_for_more(const char *json, size_t len)
 		} else if (text) {
 			i += json[i] == '\\';
 		} else {
-			opened += json[i] == '{' || json[i] == '[';
-			commas += json[i] == ',';
+			opened += json[i] == '{';
+			lists += json[i] == '[';
+			listed = json[i] == '[' || (listed && json[i] != ']');
+			commas[listed] += json[i] == ',';
 		}
 	}
-	if (opened > 1) {
-		return "values must be texts, numbers, true, false or null";
+	if (opened > 1 || lists > ARRAY_SIZE(list_names)) {
+		return not_flat;
 	}
-	return commas < FIELDS_MAX ? NULL : "the JSON object has too many members";
+	if (commas[true] >= FIELDS_LISTED_MAX) {
+		return "a list may have 16384 elements";
+	}
+	return commas[false] < FIELDS_MAX ? NULL : "the JSON object has too many members";
 }
 
 static bool is_space(char c)
@@ -67,23 +77,45 @@ static bool is_space(char c)
 	return c == ' ' || c == '\t' || c == '\r' || c == '\n'; /* RFC 8259, section 2 */
 }
 
+struct field field_of(const cJSON *element)
+{
+	struct field f = {.name = element->string, .number = element->valuedouble};
+
+	if (cJSON_IsString(element)) {
+		f.kind = FIELD_TEXT;
+		f.text = element->valuestring;
+		f.len = strlen(element->valuestring);
+	} else if (cJSON_IsNumber(element)) {
+		f.kind = FIELD_NUMBER;
+	} else if (cJSON_IsBool(element)) {
+		f.kind = cJSON_IsTrue(element) ? FIELD_TRUE : FIELD_FALSE;
+	} else if (cJSON_IsArray(element)) {
+		f.kind = FIELD_LIST;
+		f.list = element->child;
+		f.len = (size_t)cJSON_GetArraySize(element);
+	}
+	return f;
+}
+
+static bool may_be_list(const char *name)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(list_names); i++) {
+		if (strcmp(list_names[i], name) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static const char *add_field(struct fields *to, const cJSON *from)
 {
-	struct field f = {.name = from->string, .number = from->valuedouble};
+	const struct field f = field_of(from);
 
 	if (to->n == FIELDS_MAX) {
 		return "the JSON object has too many members";
 	}
-	if (cJSON_IsString(from)) {
-		f.kind = FIELD_TEXT;
-		f.text = from->valuestring;
-		f.len = strlen(from->valuestring);
-	} else if (cJSON_IsNumber(from)) {
-		f.kind = FIELD_NUMBER;
-	} else if (cJSON_IsBool(from)) {
-		f.kind = cJSON_IsTrue(from) ? FIELD_TRUE : FIELD_FALSE;
-	} else if (!cJSON_IsNull(from)) {
-		return "values must be texts, numbers, true, false or null";
+	if (f.kind == FIELD_LIST && !may_be_list(f.name)) {
+		return not_flat;
 	}
 	for (size_t i = 0; i < to->n; i++) {
 		if (strcmp(to->field[i].name, f.name) == 0) {

@@ -1,7 +1,8 @@
 /*
  * fields.h - the JSON object in the body of a request, as a list of members.
  *
- * Requests are flat: the members are strings, numbers, booleans or null.
+ * Requests are flat: the members are strings, numbers, booleans or null. Only "messages", "ids" and
+ * "queue_names" are lists, of strings or numbers.
  */
 #ifndef COORDFS_API_FIELDS_H
 #define COORDFS_API_FIELDS_H
@@ -14,6 +15,7 @@
 #include "core/json.h"
 
 #define FIELDS_MAX 32u
+#define FIELDS_LISTED_MAX 16384u /* elements of all lists of a request */
 
 enum field_kind {
 	FIELD_NULL,
@@ -21,14 +23,16 @@ enum field_kind {
 	FIELD_TRUE,
 	FIELD_NUMBER,
 	FIELD_TEXT,
+	FIELD_LIST,
 };
 
 struct field {
 	const char *name; /* borrowed from the tree, like `text` */
 	enum field_kind kind;
 	double number;
-	const char *text; /* UTF-8; NUL only at the end */
-	size_t len;
+	const char *text;  /* UTF-8; NUL only at the end */
+	size_t len;        /* of `text`, or the number of elements */
+	const cJSON *list; /* FIELD_LIST: the first element, or NULL; the others follow by `next` */
 };
 
 struct fields {
@@ -43,6 +47,9 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 
 /* NULL: the member is missing or null. */
 const struct field *fields_get(const struct fields *f, const char *name);
+
+/* An element of a list, as a field without a name. */
+struct field field_of(const cJSON *element);
 
 struct misspelt {
 	const char *given; /* borrowed from the fields */

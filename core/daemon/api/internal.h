@@ -14,7 +14,8 @@
 #include "coordfs/took.h"
 
 /* Limits of timeouts and leases that clients request. */
-#define API_WAIT_MAX_MS 86400000u /* one day */
+#define API_WAIT_MAX_MS 86400000u               /* one day */
+#define API_TIME_MAX_MS UINT64_C(1000000000000) /* 31 years, as for user.coordfs.timeout */
 #define API_TTL_MIN_MS 100u
 #define API_TTL_DEFAULT_MS 30000u
 /* How often to check whether a request that does not want to wait does so for lack of a majority.
@@ -172,12 +173,24 @@ void api_locks_open(struct api *a);
 bool api_locks_need_notice(struct api *a);
 void api_locks_close(struct api *a);
 
-/* --- queues (queues.c) ----------------------------------------------------------------- */
+/* --- queues (pop.c, queues.c) ---------------------------------------------------------- */
 
 void api_queue_pop(struct api *a, struct http_request *r);
+/* Read "worker", "worker_pid" and "worker_host". Refuses the request if it returns false. */
+bool api_worker(struct http_request *r, const struct fields *f, struct core_worker *ret_worker);
+/* The client has the message `m` of `pop` from now on, for the ttl of the lease. */
+struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queue,
+	const struct core_message *m, const struct core_pop_lease *lease);
+size_t api_n_jobs(const struct api *a);
+void api_json_hold(const struct api_job *job, struct json *j);
 void api_queue_ack(struct api *a, struct http_request *r);
 void api_queue_nack(struct api *a, struct http_request *r);
+void api_queue_bury(struct api *a, struct http_request *r);
 void api_queue_renew(struct api *a, struct http_request *r);
+/* Read "id" or "ids": 1 to CORE_MOVE_MAX messages. The caller frees the ids. Refuses the request if
+ * it returns false. */
+bool api_message_ids(
+	struct http_request *r, const struct fields *f, uint64_t **ret_ids, size_t *ret_n);
 /* Does the mode of the queue allow it? Refuses the request if it returns false. `right`: as for
  * api_may(). */
 bool api_queue_may(
@@ -197,11 +210,15 @@ void api_queue_push(struct api *a, struct http_request *r);
 void api_pushes_open(struct api *a);
 void api_pushes_close(struct api *a);
 
-/* --- looking after locks and queues (manage.c, peek.c) ----------------------------------- */
+/* --- looking after locks and queues (manage.c, peek.c, jobs.c) --------------------------- */
 
 void api_lock_break(struct api *a, struct http_request *r);
 void api_queue_set(struct api *a, struct http_request *r);
 void api_queue_peek(struct api *a, struct http_request *r);
+void api_queue_wait(struct api *a, struct http_request *r);
+void api_queue_remove(struct api *a, struct http_request *r);
+void api_queue_requeue(struct api *a, struct http_request *r);
+void api_queue_workers(struct api *a, struct http_request *r);
 void api_queue_status(struct api *a, struct http_request *r);
 
 /* --- metrics (metrics.c) ----------------------------------------------------------------- */

@@ -10,7 +10,6 @@
 /* Queues whose owners are asked for one list; each costs a frame to its owner and back. */
 #define COUNTED_MAX 1000u
 #define LISTED_MAX 10000u /* rows of the report: it does not show the figures of later queues */
-#define TIMEOUT_MAX_MS UINT64_C(1000000000000) /* 31 years, as for user.coordfs.timeout */
 
 static void answer_done(struct http_request *r)
 {
@@ -172,6 +171,29 @@ static void on_setter_gone(void *arg)
 }
 
 /* Returns what is wrong with the request, or NULL. */
+static const char *read_schedule(const struct fields *f, struct setting *s)
+{
+	const struct field *backoff = fields_get(f, "backoff");
+	const struct field *most = fields_get(f, "max_backoff");
+	const struct field *paused = fields_get(f, "paused");
+
+	if (backoff != NULL && !field_ms(backoff, API_TIME_MAX_MS, &s->attr.backoff_ms)) {
+		return "'backoff' must be a number of seconds; 0: none";
+	}
+	if (most != NULL && !field_ms(most, API_TIME_MAX_MS, &s->attr.max_backoff_ms)) {
+		return "'max_backoff' must be a number of seconds; 0: an hour";
+	}
+	if (paused != NULL && paused->kind != FIELD_TRUE && paused->kind != FIELD_FALSE) {
+		return "'paused' must be true or false";
+	}
+	s->attr.paused = paused != NULL && paused->kind == FIELD_TRUE;
+	s->mask |= (backoff != NULL ? CORE_QUEUE_SET_BACKOFF : 0) |
+		   (most != NULL ? CORE_QUEUE_SET_MAX_BACKOFF : 0) |
+		   (paused != NULL ? CORE_QUEUE_SET_PAUSED : 0);
+	return NULL;
+}
+
+/* The same for the other limits. */
 static const char *read_limits(const struct fields *f, struct setting *s)
 {
 	const struct field *deliveries = fields_get(f, "max_deliveries");
@@ -188,7 +210,7 @@ static const char *read_limits(const struct fields *f, struct setting *s)
 		s->mask |= CORE_QUEUE_SET_MAX_DELIVERIES;
 	}
 	if (timeout != NULL) {
-		if (!field_ms(timeout, TIMEOUT_MAX_MS, &s->attr.timeout_ms)) {
+		if (!field_ms(timeout, API_TIME_MAX_MS, &s->attr.timeout_ms)) {
 			return "'timeout' must be a number of seconds; 0: no limit";
 		}
 		s->mask |= CORE_QUEUE_SET_TIMEOUT;
@@ -207,8 +229,8 @@ static const char *read_limits(const struct fields *f, struct setting *s)
 		s->mask |= CORE_QUEUE_SET_FORGETS;
 	}
 	return s->mask != 0 ? NULL
-			    : "one of 'max_deliveries', 'timeout', 'max_depth' and 'keep_taken' "
-			      "must be there";
+			    : "one of 'max_deliveries', 'timeout', 'max_depth', 'keep_taken', "
+			      "'backoff', 'max_backoff' and 'paused' must be there";
 }
 
 void api_queue_set(struct api *a, struct http_request *r)
@@ -219,11 +241,15 @@ void api_queue_set(struct api *a, struct http_request *r)
 	const char *wrong;
 	struct fields f;
 
-	if (!api_fields(r, "queue_name max_deliveries timeout max_depth keep_taken", &f) ||
+	if (!api_fields(r,
+		    "queue_name max_deliveries timeout max_depth keep_taken backoff max_backoff "
+		    "paused",
+		    &f) ||
 		!api_queue_name(r, &f, &want.name)) {
 		return;
 	}
-	wrong = read_limits(&f, &want);
+	wrong = read_schedule(&f, &want);
+	wrong = wrong != NULL ? wrong : read_limits(&f, &want);
 	if (wrong != NULL) {
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
 		return;

@@ -10,10 +10,12 @@
 #include <uthash.h>
 
 #include "coordfs/clock.h"
+#include "core/daemon/api/base64.h"
 #include "core/daemon/api/internal.h"
 #include "core/daemon/api/pushed.h"
 
-#define PUSH_KEPT_MS 600000u /* arbitrary: far longer than clients repeat a request */
+#define PUSH_KEPT_MS 600000u               /* arbitrary: far longer than clients repeat a request */
+#define AT_MAX_MS UINT64_C(10000000000000) /* the year 2286: more is probably not in seconds */
 
 /* A push, in progress or remembered. */
 struct api_push {
@@ -24,14 +26,21 @@ struct api_push {
 	struct due due;               /* timeout of the wait, or end of PUSH_KEPT_MS */
 	XXH128_hash_t key;            /* hash of queue and id; valid if `named` */
 	bool named;
-	bool retried;              /* after the queue had turned out to be another one */
-	struct core_name name;     /* of the queue; borrowed from `request`, like the next */
-	struct core_bytes content; /* of the message */
-	UT_hash_handle hh;         /* api->pushes, oldest first, if `named` */
+	bool retried;   /* after the queue had turned out to be another one */
+	bool duplicate; /* `message` had the key already */
+	/* While a request waits. `messages` is owned; all else is borrowed from the request. */
+	struct core_push wanted;
+	UT_hash_handle hh; /* api->pushes, oldest first, if `named` */
 };
+
+static void forget_wanted(struct core_push *wanted)
+{
+	free((void *)(uintptr_t)TAKE(wanted->messages));
+}
 
 static void push_free(struct api_push *p)
 {
+	forget_wanted(&p->wanted);
 	due_clear(&p->api->dues, &p->due);
 	if (p->named) {
 		HASH_DELETE(hh, p->api->pushes, p);
@@ -44,11 +53,14 @@ static void on_forget(struct due *d)
 	push_free(CONTAINER_OF(d, struct api_push, due));
 }
 
-static void answer_pushed(struct http_request *r, uint64_t message)
+static void answer_pushed(struct http_request *r, const struct api_push *p)
 {
 	struct json j = api_begin();
 
-	api_json_id(&j, "id", message);
+	api_json_id(&j, "id", p->message);
+	if (p->duplicate) {
+		json_bool(&j, "duplicate", true);
+	}
 	api_answer(r, &j);
 }
 
@@ -72,18 +84,21 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 		return;
 	}
 	r = TAKE(p->request);
+	forget_wanted(&p->wanted);
+	p->duplicate = st == ST_EXISTS;
+	st = p->duplicate ? ST_OK : st;
+	p->message = message;
 	due_clear(&p->api->dues, &p->due);
 	if (st == ST_OK && p->named && p->api->pushed != NULL) {
 		pushed_put(
 			p->api->pushed, &(struct pushed_record){p->key, message, clock_unix_ms()});
 	}
 	if (r != NULL && st == ST_OK) {
-		answer_pushed(r, message);
+		answer_pushed(r, p);
 	} else if (r != NULL) {
 		api_refuse_status(r, st);
 	}
 	if (st == ST_OK && p->named) {
-		p->message = message;
 		push_keep(p, PUSH_KEPT_MS);
 	} else {
 		push_free(p);
@@ -111,16 +126,16 @@ static void on_push_late(struct due *d)
 
 /* Let `r` wait for the push. Only pushes with an id need a timeout here: the core ends the others
  * itself. */
-static void push_wait(struct api_push *p, struct http_request *r, struct core_name name,
-	struct core_bytes content)
+static void push_wait(struct api_push *p, struct http_request *r, struct core_push *wanted)
 {
 	if (p->request != NULL) {
 		api_refuse(p->request, MHD_HTTP_CONFLICT, "repeated",
 			"the same message was pushed again while this request waited");
 	}
 	p->request = r;
-	p->name = name;
-	p->content = content;
+	forget_wanted(&p->wanted);
+	p->wanted = *wanted;
+	wanted->messages = NULL;
 	http_wait(r, on_pusher_gone, p);
 	if (p->named) {
 		due_set(&p->api->dues, &p->due, p->api->o.timeo_ms, on_push_late);
@@ -184,18 +199,16 @@ static void push_submit(struct api_push *p)
 	struct api *a = p->api;
 	const struct api_user user = api_user(a, p->request);
 	struct core_queue_info info;
-	struct core_push push = {.name = p->name,
-		.messages = &p->content,
-		.n = 1,
-		.certain = p->named,
-		.uid = user.uid,
-		.gid = user.gid,
-		.mode = api_file_mode(user)};
+	struct core_push push = p->wanted;
 
+	push.certain = p->named;
+	push.uid = user.uid;
+	push.gid = user.gid;
+	push.mode = api_file_mode(user);
 	if (!api_is_privileged(user)) {
 		push.queue = UINT64_MAX; /* no queue has this number: the name counts */
 	}
-	if (push.queue != 0 && find_guarding(a, p->name, &info)) {
+	if (push.queue != 0 && find_guarding(a, push.name, &info)) {
 		if (!api_queue_may(a, p->request, &info, 02)) {
 			push_free(p);
 			return;
@@ -204,21 +217,102 @@ static void push_submit(struct api_push *p)
 		push.gid = info.attr.gid;
 		push.mode = info.attr.mode;
 	}
+	/* The log would let an empty queue take any number of messages. */
+	if (push.n > 1 && core_queue_find(a->o.core, push.name, &info) &&
+		info.attr.max_depth != 0 && push.n > info.attr.max_depth) {
+		api_refuse_status(p->request, ST_FULL);
+		push_free(p);
+		return;
+	}
 	p->op = core_queue_push(a->o.core, &push, on_pushed, p);
+}
+
+/* Returns what is wrong with the list, or NULL. */
+static const char *read_list(const struct field *list, bool base64, struct core_push *to)
+{
+	struct core_bytes *messages;
+
+	if (list->kind != FIELD_LIST || list->len == 0) {
+		return "'messages' must be a list of texts, and not empty";
+	}
+	to->messages = messages = xcalloc(list->len, sizeof *messages);
+	for (const cJSON *e = list->list; e != NULL; e = e->next) {
+		struct field text = field_of(e);
+
+		if (text.kind != FIELD_TEXT) {
+			return "'messages' must be a list of texts";
+		}
+		/* In place, as in api_bytes(). */
+		if (base64 && !base64_decode((char *)(uintptr_t)text.text, text.len, &text.len)) {
+			return "'messages' must be base64, as 'encoding' says";
+		}
+		messages[to->n++] = (struct core_bytes){text.text, text.len};
+	}
+	return NULL;
+}
+
+/* Returns what is wrong with the fields, or NULL. */
+static const char *read_schedule(const struct fields *f, struct core_push *to)
+{
+	const struct field *delay = fields_get(f, "delay");
+	const struct field *at = fields_get(f, "at");
+	const struct field *key = fields_get(f, "unique");
+
+	if (delay != NULL && !field_ms(delay, API_TIME_MAX_MS, &to->delay_ms)) {
+		return "'delay' must be a number of seconds";
+	}
+	if (at != NULL && (delay != NULL || !field_ms(at, AT_MAX_MS, &to->at_unix_ms))) {
+		return "'at' must be a Unix time in seconds, and does not go with 'delay'";
+	}
+	if (key != NULL) {
+		if (key->kind != FIELD_TEXT || key->len == 0 || key->len > CORE_KEY_MAX ||
+			to->n > 1) {
+			return "'unique' must be a text of 1 to 255 bytes, and is for one message";
+		}
+		to->key = (struct core_bytes){key->text, key->len};
+	}
+	return api_queue_is_dead(to->name) && (to->delay_ms != 0 || at != NULL || key != NULL)
+		       ? "dead letters take no 'delay', 'at' or 'unique'"
+		       : NULL;
+}
+
+/* Refuses the request if it returns false. */
+static bool read_push(struct http_request *r, const struct fields *f, struct core_push *to)
+{
+	const struct field *list = fields_get(f, "messages");
+	const char *wrong = NULL;
+	struct core_bytes one;
+	bool base64;
+
+	if (!api_queue_name(r, f, &to->name) || !api_encoding(r, f, &base64)) {
+		return false;
+	}
+	if (list != NULL) {
+		wrong = fields_get(f, "message") != NULL ? "'messages' does not go with 'message'"
+							 : read_list(list, base64, to);
+	} else if (api_bytes(r, f, "message", base64, &one)) {
+		to->messages = xmemdup(&one, sizeof one);
+		to->n = 1;
+	} else {
+		return false;
+	}
+	wrong = wrong != NULL ? wrong : read_schedule(f, to);
+	if (wrong != NULL) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
+	}
+	return wrong == NULL;
 }
 
 void api_queue_push(struct api *a, struct http_request *r)
 {
 	const struct field *id;
-	struct core_bytes content;
-	struct core_name name;
-	bool base64;
+	CLEANUP(forget_wanted) struct core_push wanted = {.n = 0};
 	XXH128_hash_t key;
 	struct fields f;
 	struct api_push *p = NULL;
 
-	if (!api_fields(r, "queue_name message encoding id", &f) || !api_queue_name(r, &f, &name) ||
-		!api_encoding(r, &f, &base64) || !api_bytes(r, &f, "message", base64, &content)) {
+	if (!api_fields(r, "queue_name message messages encoding id delay at unique", &f) ||
+		!read_push(r, &f, &wanted)) {
 		return;
 	}
 	id = fields_get(&f, "id");
@@ -228,17 +322,17 @@ void api_queue_push(struct api *a, struct http_request *r)
 		return;
 	}
 	if (id != NULL) {
-		key = key_of(name, id, api_user(a, r));
+		key = key_of(wanted.name, id, api_user(a, r));
 		HASH_FIND(hh, a->pushes, &key, sizeof key, p);
 	}
 	if (p == NULL) {
 		p = push_new(a, id != NULL ? &key : NULL);
-		push_wait(p, r, name, content);
+		push_wait(p, r, &wanted);
 		push_submit(p);
 	} else if (p->message != 0) { /* the client has pushed this before */
-		answer_pushed(r, p->message);
+		answer_pushed(r, p);
 	} else {
-		push_wait(p, r, name, content);
+		push_wait(p, r, &wanted);
 	}
 }
 

@@ -1,67 +1,38 @@
 /*
- * queues.c - HTTP clients take messages from queues.
+ * queues.c - messages that HTTP clients have taken from queues.
  *
  * A popped message stays in the client's hand until the client acks or nacks it. If the client
  * sends nothing for `ttl` seconds, the delivery has failed, as if the client had died.
  *
- *   WAITING --given--> IN HAND --ack, nack, ttl over--> (gone)
- *      |
- *      +--timeout, client gone, refused--> (gone)
+ * The request that waits for it is in pop.c.
  */
 #include <microhttpd.h>
-#include <stdio.h>
 #include <uthash.h>
 
 #include "core/daemon/api/internal.h"
 
-/* Limit of messages in the hands of HTTP clients: a part of this node's limit, so that programs on
- * the mount can always get some. */
-#define IN_HAND_MAX (CORE_POPS_MAX / 8)
-
-/* A requested message, waited for or in a client's hand. */
+/* A message in a client's hand. */
 struct api_job {
 	struct api *api; /* borrowed */
 	uint64_t queue;
-	uint64_t id;                  /* of the message; 0: still waiting */
-	uint64_t retried;             /* core_queue_info.retried when the request came */
-	struct core_pop *pop;         /* borrowed from the core */
-	struct http_request *request; /* while waiting; NULL: the client has disconnected */
+	uint64_t id;          /* public id of the message */
+	struct core_pop *pop; /* borrowed from the core */
 	struct core_pop_lease lease;
-	bool base64;
-	bool tells_delayed; /* an answer without a message counts the delayed ones */
-	bool overdue;       /* the wait has timed out */
-	struct due due;     /* timeout of the wait, or end of the ttl */
-	UT_hash_handle hh;  /* api->jobs, by id, while in hand */
+	struct due due;    /* end of the ttl */
+	UT_hash_handle hh; /* api->jobs, by id */
 };
 
-/* --- pop ------------------------------------------------------------------------------- */
+/* --- in hand --------------------------------------------------------------------------- */
 
 static void job_free(struct api_job *job)
 {
 	due_clear(&job->api->dues, &job->due);
-	if (job->id != 0) {
-		HASH_DELETE(hh, job->api->jobs, job);
-	}
+	HASH_DELETE(hh, job->api->jobs, job);
 	free(job);
 }
 
-static void answer_none(struct http_request *r, const struct api_job *job)
-{
-	struct core_queue_info info = {.retrying = 0};
-	struct json j = api_begin();
-
-	json_null(&j, "message");
-	if (job->tells_delayed) {
-		(void)core_queue_info(job->api->o.core, job->queue, &info); /* or it is gone */
-		/* A delay may have ended just after the owner has answered. */
-		json_u64(&j, "delayed",
-			info.retrying + info.retried - MIN(job->retried, info.retried));
-	}
-	api_answer(r, &j);
-}
-
 /* Write for how long the client has the message. */
-static void json_hold(const struct api_job *job, struct json *j)
+void api_json_hold(const struct api_job *job, struct json *j)
 {
 	const struct api *a = job->api;
 	uint64_t left_ms;
@@ -73,18 +44,6 @@ static void json_hold(const struct api_job *job, struct json *j)
 		json_seconds(j, "time_left", left_ms);
 	}
 	json_bool(j, "survives_kill", a->o.survives_kill);
-}
-
-static void answer_message(
-	struct http_request *r, const struct api_job *job, const struct core_message *m)
-{
-	struct json j = api_begin();
-
-	api_json_message(&j, "message", m->data, m->len, job->base64);
-	api_json_id(&j, "id", m->id);
-	json_u64(&j, "deliveries", m->deliveries);
-	json_hold(job, &j);
-	api_answer(r, &j);
 }
 
 /* The client has neither acked nor nacked the message in time. */
@@ -101,99 +60,25 @@ static void on_ttl_over(struct due *d)
 	job_free(job);
 }
 
-/* The client has the message from now on, for its ttl. */
-static void job_begin(struct api_job *job, uint64_t id)
+struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queue,
+	const struct core_message *m, const struct core_pop_lease *lease)
 {
-	struct api *a = job->api;
+	struct api_job *job = xcalloc(1, sizeof *job);
 
-	job->id = id;
+	job->api = a;
+	job->queue = queue;
+	job->id = m->public_id;
+	job->pop = pop;
+	job->lease = *lease;
 	HASH_ADD(hh, a->jobs, id, sizeof job->id, job);
-	core_pop_set_lease(a->o.core, job->pop, &job->lease);
-	due_set(&a->dues, &job->due, job->lease.ttl_ms, on_ttl_over);
+	core_pop_set_lease(a->o.core, pop, lease);
+	due_set(&a->dues, &job->due, lease->ttl_ms, on_ttl_over);
+	return job;
 }
 
-static bool hands_are_full(const struct api *a)
+size_t api_n_jobs(const struct api *a)
 {
-	return HASH_COUNT(a->jobs) >= IN_HAND_MAX;
-}
-
-static void refuse_more(struct http_request *r)
-{
-	api_refuse(r, MHD_HTTP_INSUFFICIENT_STORAGE, "in_hand",
-		"clients of this node have too many messages in flight");
-}
-
-static void job_in_hand(struct api_job *job, struct http_request *r)
-{
-	struct api *a = job->api;
-	struct core_message m;
-
-	if (hands_are_full(a)) { /* other requests may have filled the limit since */
-		refuse_more(r);
-	} else if (!core_pop_message(a->o.core, job->pop, &m)) { /* its delivery was just lost */
-		api_refuse_status(r, ST_LOST);
-	} else if (api_takes_grant(a, r, job->lease.notice)) {
-		job_begin(job, m.id);
-		answer_message(r, job, &m);
-		return;
-	}
-	core_pop_return(a->o.core, job->pop);
-	job_free(job);
-}
-
-/* core_pop_fn */
-static void on_pop(void *arg, enum status st)
-{
-	struct api_job *job = arg;
-	struct http_request *r = TAKE(job->request);
-
-	due_clear(&job->api->dues, &job->due);
-	if (st == ST_OK) {
-		job_in_hand(job, r);
-		return;
-	}
-	if (r == NULL) {
-		/* The client has disconnected. */
-	} else if (job->overdue && api_is_cut_off(job->api)) {
-		api_refuse_status(r, ST_TIMEOUT);
-	} else if (job->overdue || st == ST_BUSY) {
-		answer_none(r, job);
-	} else {
-		api_refuse_status(r, st);
-	}
-	job_free(job);
-}
-
-static void on_limit(struct due *d)
-{
-	struct api_job *job = CONTAINER_OF(d, struct api_job, due);
-
-	job->api->o.begin(job->api->o.ctx);
-	job->overdue = true;
-	core_pop_interrupt(job->api->o.core, job->pop); /* on_pop() sends the answer */
-}
-
-/* The client does not want to wait, so it must not wait for a majority either. */
-static void on_unasked_wait(struct due *d)
-{
-	struct api_job *job = CONTAINER_OF(d, struct api_job, due);
-
-	job->api->o.begin(job->api->o.ctx);
-	if (api_is_cut_off(job->api)) {
-		api_refuse_status(TAKE(job->request), ST_TIMEOUT);
-		core_pop_interrupt(job->api->o.core, job->pop); /* continues in on_pop() */
-	} else {
-		due_set(&job->api->dues, d, API_UNASKED_WAIT_MS, on_unasked_wait);
-	}
-}
-
-static void on_client_gone(void *arg)
-{
-	struct api_job *job = arg;
-
-	job->api->o.begin(job->api->o.ctx);
-	job->request = NULL;
-	core_pop_interrupt(job->api->o.core, job->pop); /* continues in on_pop() */
+	return HASH_COUNT(a->jobs);
 }
 
 bool api_queue_may(
@@ -217,105 +102,61 @@ bool api_queue_is_dead(struct core_name queue)
 	return queue.len > len && memcmp(name + queue.len - len, CORE_QUEUE_DEAD, len) == 0;
 }
 
-struct asked_pop {
-	struct api *api;
-	struct http_request *request; /* NULL: the client has disconnected */
-	struct core_name name;        /* of the queue */
-	uint64_t timeout_ms;
-	struct core_pop_lease lease;
-	bool base64;
-	bool tells_delayed;
-	bool caught_up;
-};
+/* --- ack, nack, bury, renew ------------------------------------------------------------ */
 
-static void on_asker_gone(void *arg)
+bool api_message_ids(
+	struct http_request *r, const struct fields *f, uint64_t **ret_ids, size_t *ret_n)
 {
-	((struct asked_pop *)arg)->request = NULL; /* continues in on_caught_up() */
-}
+	const struct field *id = fields_get(f, "id");
+	const struct field *ids = fields_get(f, "ids");
+	const size_t n = ids != NULL ? ids->len : 1;
+	bool good = ids != NULL
+			    ? id == NULL && ids->kind == FIELD_LIST && n >= 1 && n <= CORE_MOVE_MAX
+			    : id != NULL;
+	CLEANUP(freep) uint64_t *numbers = xcalloc(good ? n : 1, sizeof *numbers);
+	const cJSON *element = ids != NULL ? ids->list : NULL;
 
-static void pop(const struct asked_pop *p);
+	for (size_t i = 0; good && i < n; i++) {
+		const struct field one = element != NULL ? field_of(element) : *id;
 
-/* core_queue_fn */
-static void on_caught_up(void *arg, enum status st, uint64_t result)
-{
-	struct asked_pop *p = arg;
-
-	p->caught_up = true; /* also if the leader does not answer */
-	if (p->request != NULL) {
-		pop(p);
+		good = field_u64(&one, &numbers[i]);
+		element = element != NULL ? element->next : NULL;
 	}
-	free(p);
+	if (!good) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"either 'id' must be that of a message, or 'ids' a list of 1 to 4096 of "
+			"these");
+		return false;
+	}
+	*ret_ids = TAKE(numbers);
+	*ret_n = n;
+	return true;
 }
 
-/* Another node may have just created the queue: looks for it again when this node knows what all
- * nodes knew. */
-static void catch_up(const struct asked_pop *asked)
+/* Find a message that a client has, of the queue with this name. NULL: there is none. */
+static struct api_job *job_of(
+	struct api *a, struct core_name name, uint64_t id, struct core_message *ret_message)
 {
-	struct asked_pop *p = xmemdup(asked, sizeof *asked);
-
-	http_wait(p->request, on_asker_gone, p);
-	(void)core_queue_catch_up(p->api->o.core, on_caught_up, p);
-}
-
-static void pop(const struct asked_pop *p)
-{
-	struct http_request *r = p->request;
-	struct api *a = p->api;
 	struct core_queue_info info;
 	struct api_job *job;
 
-	if (!core_queue_find(a->o.core, p->name, &info)) {
-		if (p->caught_up) {
-			api_refuse(r, MHD_HTTP_NOT_FOUND, "not_found",
-				"there is no queue of that name");
-		} else {
-			catch_up(p);
-		}
-		return;
+	HASH_FIND(hh, a->jobs, &id, sizeof id, job);
+	while (job != NULL &&
+		(!core_pop_message(a->o.core, job->pop, ret_message) || ret_message->over)) {
+		core_pop_return(a->o.core, job->pop); /* the delivery was lost, or took too long */
+		job_free(job);
+		HASH_FIND(hh, a->jobs, &id, sizeof id, job); /* there may be a later one */
 	}
-	if (!api_queue_may(a, r, &info, 04)) {
-		return;
-	}
-	if (hands_are_full(a)) {
-		refuse_more(r);
-		return;
-	}
-	job = xcalloc(1, sizeof *job);
-	job->api = a;
-	job->queue = info.queue;
-	job->retried = info.retried;
-	job->request = r;
-	job->lease = p->lease;
-	job->tells_delayed = p->tells_delayed;
-	job->base64 = p->base64;
-	http_wait(r, on_client_gone, job);
-	due_set(&a->dues, &job->due, p->timeout_ms > 0 ? p->timeout_ms : API_UNASKED_WAIT_MS,
-		p->timeout_ms > 0 ? on_limit : on_unasked_wait);
-	job->pop = core_queue_pop(a->o.core, job->queue, p->timeout_ms > 0, on_pop, job);
-	core_pop_backdate(job->pop, http_waited_ms(r));
+	return job != NULL && core_queue_find(a->o.core, name, &info) && info.queue == job->queue
+		       ? job
+		       : NULL;
 }
 
-void api_queue_pop(struct api *a, struct http_request *r)
+static bool is_callers(struct api *a, const struct http_request *r, const struct api_job *job)
 {
-	const struct api_user user = api_user(a, r);
-	struct asked_pop p = {
-		.api = a, .request = r, .lease = {.uid = user.uid, .anonymous = user.anonymous}};
-	struct fields f;
-
-	if (api_fields(r, "queue_name timeout ttl encoding notice tentative delayed", &f) &&
-		api_queue_name(r, &f, &p.name) && api_encoding(r, &f, &p.base64) &&
-		api_timeout(r, &f, 0, &p.timeout_ms) &&
-		api_flag(r, &f, "notice", false, &p.lease.notice) &&
-		api_flag(r, &f, "tentative", false, &p.lease.tentative) &&
-		api_flag(r, &f, "delayed", false, &p.tells_delayed) &&
-		api_ms(r, &f, "ttl", API_TTL_DEFAULT_MS, API_TTL_MIN_MS, &p.lease.ttl_ms) &&
-		(!api_queue_is_dead(p.name) || api_needs(a, r, ROLE_ADMIN))) {
-		http_repeatable(r);
-		pop(&p);
-	}
+	return api_acts_for(api_user(a, r),
+		(struct api_user){job->lease.uid, .anonymous = job->lease.anonymous});
 }
-
-/* --- ack, nack, renew ------------------------------------------------------------------ */
 
 /* Find the message in hand that the request names; NULL: the request was refused. With
  * "deliveries", a late request cannot affect the next delivery of the same message. */
@@ -323,7 +164,6 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 {
 	const struct field *id = fields_get(f, "id");
 	const struct field *deliveries = fields_get(f, "deliveries");
-	struct core_queue_info info;
 	struct core_message m;
 	struct core_name name;
 	struct api_job *job;
@@ -338,25 +178,48 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 			"'id', and 'deliveries' if it is there, must be those of a message");
 		return NULL;
 	}
-	HASH_FIND(hh, a->jobs, &number, sizeof number, job);
-	while (job != NULL && (!core_pop_message(a->o.core, job->pop, &m) || m.over)) {
-		core_pop_return(a->o.core, job->pop); /* the delivery was lost, or took too long */
-		job_free(job);
-		HASH_FIND(hh, a->jobs, &number, sizeof number, job); /* there may be a later one */
-	}
-	if (job == NULL || !core_queue_find(a->o.core, name, &info) || info.queue != job->queue ||
-		(deliveries != NULL && delivery != m.deliveries)) {
+	job = job_of(a, name, number, &m);
+	if (job == NULL || (deliveries != NULL && delivery != m.deliveries)) {
 		api_refuse(r, MHD_HTTP_CONFLICT, "not_held",
 			"the message is in nobody's hand at this node: its time may be over");
 		return NULL;
 	}
-	if (!api_acts_for(api_user(a, r),
-		    (struct api_user){job->lease.uid, .anonymous = job->lease.anonymous})) {
+	if (!is_callers(a, r, job)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
 			"a client of another user has this message in flight");
 		return NULL;
 	}
 	return job;
+}
+
+/* Acknowledge the messages that the client has, and name the others. */
+static void ack_list(struct api *a, struct http_request *r, const struct fields *f)
+{
+	CLEANUP(freep) uint64_t *ids = NULL;
+	struct core_name name;
+	size_t n, acked = 0;
+	struct json j;
+
+	if (!api_queue_name(r, f, &name) || !api_message_ids(r, f, &ids, &n)) {
+		return;
+	}
+	j = api_begin();
+	json_open(&j, "not_held", '[');
+	for (size_t i = 0; i < n; i++) {
+		struct core_message m;
+		struct api_job *job = job_of(a, name, ids[i], &m);
+
+		if (job == NULL || !is_callers(a, r, job)) {
+			api_json_id(&j, NULL, ids[i]);
+			continue;
+		}
+		core_pop_ack(a->o.core, job->pop);
+		job_free(job);
+		acked++;
+	}
+	json_close(&j, ']');
+	json_bool(&j, "acked", acked == n);
+	api_answer(r, &j);
 }
 
 static void answer_done(struct http_request *r, const char *what)
@@ -372,7 +235,11 @@ void api_queue_ack(struct api *a, struct http_request *r)
 	struct api_job *job;
 	struct fields f;
 
-	if (!api_fields(r, "queue_name id deliveries", &f)) {
+	if (!api_fields(r, "queue_name id ids deliveries", &f)) {
+		return;
+	}
+	if (fields_get(&f, "ids") != NULL) {
+		ack_list(a, r, &f);
 		return;
 	}
 	job = find_job(a, r, &f);
@@ -413,21 +280,45 @@ void api_queue_nack(struct api *a, struct http_request *r)
 	answer_done(r, "nacked");
 }
 
+void api_queue_bury(struct api *a, struct http_request *r)
+{
+	struct api_job *job;
+	struct fields f;
+
+	if (!api_fields(r, "queue_name id deliveries", &f)) {
+		return;
+	}
+	job = find_job(a, r, &f);
+	if (job == NULL) {
+		return;
+	}
+	if (!core_pop_bury(a->o.core, job->pop)) {
+		api_refuse_status(r, ST_TOO_OLD);
+		return;
+	}
+	job_free(job);
+	answer_done(r, "buried");
+}
+
 /* The client is still working on the message: extend its ttl. */
 void api_queue_renew(struct api *a, struct http_request *r)
 {
 	struct api_job *job;
 	struct fields f;
 	struct json j;
+	struct core_worker worker;
 	uint64_t ttl_ms;
 
-	if (!api_fields(r, "queue_name id deliveries ttl", &f) ||
-		!api_ms(r, &f, "ttl", 0, API_TTL_MIN_MS, &ttl_ms)) {
+	if (!api_fields(r, "queue_name id deliveries ttl worker worker_pid worker_host", &f) ||
+		!api_worker(r, &f, &worker) || !api_ms(r, &f, "ttl", 0, API_TTL_MIN_MS, &ttl_ms)) {
 		return;
 	}
 	job = find_job(a, r, &f);
 	if (job == NULL) {
 		return;
+	}
+	if (fields_get(&f, "worker") != NULL) { /* the former process may have had the pop */
+		core_pop_set_worker(job->pop, &worker);
 	}
 	if (job->lease.tentative || (ttl_ms != 0 && ttl_ms != job->lease.ttl_ms)) {
 		job->lease.tentative = false;
@@ -436,7 +327,7 @@ void api_queue_renew(struct api *a, struct http_request *r)
 	}
 	due_set(&a->dues, &job->due, job->lease.ttl_ms, on_ttl_over);
 	j = api_begin();
-	json_hold(job, &j);
+	api_json_hold(job, &j);
 	api_answer(r, &j);
 }
 
@@ -448,18 +339,12 @@ static void take_over(
 {
 	struct api *a = arg;
 	struct core_message m;
-	struct api_job *job;
 
-	if (!core_pop_message(a->o.core, pop, &m)) { /* its delivery was lost */
+	if (core_pop_message(a->o.core, pop, &m)) {
+		(void)api_job_begin(a, pop, queue, &m, lease);
+	} else { /* its delivery was lost */
 		core_pop_return(a->o.core, pop);
-		return;
 	}
-	job = xcalloc(1, sizeof *job);
-	job->api = a;
-	job->queue = queue;
-	job->pop = pop;
-	job->lease = *lease;
-	job_begin(job, m.id);
 }
 
 void api_queues_open(struct api *a)

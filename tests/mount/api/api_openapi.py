@@ -12,12 +12,14 @@ import sys
 
 import jsonschema
 
-# Answers that need a full disk, or more clients or messages than a test can make.
+# Answers that need a full disk, a node of an older release, or more clients or messages than a test can make.
 UNSEEN = {
     ("/lock/acquire", "507"),
     ("/queue/pop", "507"),
     ("/queue/set", "507"),
     ("/queue/peek", "503"),
+    ("/queue/remove", "409"),
+    ("/queue/requeue", "409"),
     ("/events", "503"),
     ("/cache/add", "507"),
 }

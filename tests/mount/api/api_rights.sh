@@ -75,6 +75,14 @@ http_forbids_what_files_forbid() {
 	may yes POST /queue/set '{"queue_name":"open","max_depth":0}' 'setfattr -n user.coordfs.max_depth -v 0 queues/open'
 	may no POST /queue/set '{"queue_name":"readable","max_depth":0}' 'setfattr -n user.coordfs.max_depth -v 0 queues/readable'
 	may yes POST /queue/set '{"queue_name":"made","max_depth":0}'
+	may yes POST /queue/remove '{"queue_name":"open","id":"1"}'
+	may no POST /queue/remove '{"queue_name":"readable","id":"1"}'
+	may yes POST /queue/requeue '{"queue_name":"open"}' 'setfattr -n user.coordfs.requeue -v all queues/open'
+	may no POST /queue/requeue '{"queue_name":"readable"}' 'setfattr -n user.coordfs.requeue -v all queues/readable'
+	may no POST /queue/peek '{"queue_name":"private","delayed":true}' 'cat queues/private@delayed'
+	may yes POST /queue/wait '{"queue_name":"private"}' # status/queues has these counts, too
+	may yes POST /queue/workers '{"queue_name":"private"}'
+	may no POST /queue/bury "{\"queue_name\":\"private\",\"id\":\"$hand\"}"
 	may no POST /queue/renew "{\"queue_name\":\"private\",\"id\":\"$hand\"}"
 	may no POST /queue/nack "{\"queue_name\":\"private\",\"id\":\"$hand\"}"
 	may no POST /queue/ack "{\"queue_name\":\"private\",\"id\":\"$hand\"}"

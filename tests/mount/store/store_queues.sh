@@ -10,7 +10,7 @@ if ! command -v redis-server >/dev/null; then
 	exit 0
 fi
 rc=0
-for name in queue_basic queue_failover; do
+for name in queue_basic queue_failover queue_jobs queue_batches; do
 	COORDFS_STORE=${COORDFS_STORE:-redis} "$(dirname "$0")/../queues/$name.sh" | sed -u -E 's/^(ok|not ok|skip) /&store_/' || rc=1
 done
 exit $rc

@@ -1,0 +1,30 @@
+/*
+ * choice.h - takes a message from the first of several queues that has one.
+ */
+#ifndef COORDFS_API_CHOICE_H
+#define COORDFS_API_CHOICE_H
+
+#include "coordfs/queue.h"
+
+#define CHOICE_QUEUES_MAX 16u
+
+struct choice_request {
+	uint64_t queues[CHOICE_QUEUES_MAX]; /* the most urgent one first */
+	size_t n;                           /* at least one */
+	bool wait;
+	uint64_t waited_ms; /* as for core_pop_backdate() */
+	struct core_worker worker;
+};
+
+struct choice;
+
+/* `st` as for core_queue_pop(). With ST_OK, the callee has `pop`, with a message of `queue`. */
+typedef void choice_fn(void *arg, enum status st, struct core_pop *pop, uint64_t queue);
+
+/* The choice is freed when `done` is called. */
+struct choice *choice_begin(
+	struct core *core, const struct choice_request *request, choice_fn *done, void *arg);
+/* Free the choice; `done` will not be called. */
+void choice_cancel(struct choice *c);
+
+#endif

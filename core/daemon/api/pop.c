@@ -1,0 +1,428 @@
+/*
+ * pop.c - requests of HTTP clients for messages.
+ *
+ * Happy path: find the queues, if need be after catching up with the log; get a message from the
+ * first that has one (choice.c); for a batch, get further ones of that queue; answer. The client
+ * then has the messages (queues.c). Failures: after a timeout, a refusal or the client's leaving,
+ * messages go back uncounted.
+ */
+#include <microhttpd.h>
+
+#include "core/daemon/api/choice.h"
+#include "core/daemon/api/internal.h"
+
+/* Limit of messages in the hands of HTTP clients: a part of this node's limit, so that programs on
+ * the mount can always get some. */
+#define IN_HAND_MAX (CORE_POPS_MAX / 8)
+#define BATCH_BYTES_MAX (1u << 20) /* of the messages behind the first one */
+#define MISSING_MS 500u /* how often a wait looks for those of its queues that do not exist */
+
+struct pop_request {
+	struct api *api;                           /* borrowed */
+	struct http_request *request;              /* borrowed */
+	struct core_name names[CHOICE_QUEUES_MAX]; /* borrowed from the request */
+	size_t n_names;
+	bool tells_queue;   /* the request has a list of names */
+	bool tells_delayed; /* an answer without a message counts the retries that are to come */
+	bool base64;
+	uint64_t count; /* of a batch; 0: one message, without a list */
+	struct core_pop_lease lease;
+	uint64_t end_ms; /* uv_now() at which the wait ends */
+	bool caught_up;
+	struct choice_request wanted;
+	uint64_t retried; /* of these queues, when they were found */
+	struct due due;
+	/* At most one of these is under way. */
+	struct core_queue_op *op;
+	struct choice *choice;
+	struct core_batch *batch;
+	struct core_pop *pop; /* owned: the first message, once it has come */
+	uint64_t queue;       /* of that message */
+};
+
+static void stop_asking(struct pop_request *p)
+{
+	due_clear(&p->api->dues, &p->due);
+	if (p->op != NULL) {
+		core_queue_forget(p->api->o.core, TAKE(p->op));
+	}
+	if (p->choice != NULL) {
+		choice_cancel(TAKE(p->choice));
+	}
+	if (p->batch != NULL) {
+		core_batch_cancel(TAKE(p->batch));
+	}
+}
+
+static void request_free(struct pop_request *p)
+{
+	if (p->pop != NULL) {
+		core_pop_return(p->api->o.core, p->pop);
+	}
+	stop_asking(p);
+	free(p);
+}
+
+static void refuse(struct pop_request *p, enum status st)
+{
+	api_refuse_status(p->request, st);
+	request_free(p);
+}
+
+/* Refuses the request if it returns 0. */
+static size_t room_in_hands(const struct pop_request *p)
+{
+	const size_t room = IN_HAND_MAX - MIN(api_n_jobs(p->api), IN_HAND_MAX);
+
+	if (room == 0) {
+		api_refuse(p->request, MHD_HTTP_INSUFFICIENT_STORAGE, "in_hand",
+			"clients of this node have too many messages in flight");
+	}
+	return room;
+}
+
+/* --- answers --------------------------------------------------------------------------- */
+
+/* Add up `retrying` and `retried` of the queues. */
+static struct core_queue_info count_retries(const struct pop_request *p)
+{
+	struct core_queue_info sum = {.retrying = 0}, info;
+
+	for (size_t i = 0; i < p->wanted.n; i++) {
+		if (core_queue_info(p->api->o.core, p->wanted.queues[i], &info)) {
+			sum.retrying += info.retrying;
+			sum.retried += info.retried;
+		}
+	}
+	return sum;
+}
+
+static void answer_none(struct pop_request *p)
+{
+	const struct core_queue_info now = count_retries(p);
+	struct json j = api_begin();
+
+	if (p->count > 0) {
+		json_open(&j, "messages", '[');
+		json_close(&j, ']');
+	} else {
+		json_null(&j, "message");
+	}
+	if (p->tells_delayed) { /* a delay may have ended just after the owner has answered */
+		json_u64(&j, "delayed", now.retrying + now.retried - MIN(p->retried, now.retried));
+	}
+	api_answer(p->request, &j);
+	request_free(p);
+}
+
+/* Give the first of the request's messages to the client. NULL: its delivery was lost. */
+static struct api_job *hand_over(struct pop_request *p, struct json *j)
+{
+	struct core_pop *pop = p->pop;
+	struct core_message m;
+
+	p->pop = core_pop_split(pop);
+	if (!core_pop_message(p->api->o.core, pop, &m)) {
+		core_pop_return(p->api->o.core, pop);
+		return NULL;
+	}
+	if (p->count > 0) {
+		json_open(j, NULL, '{');
+	}
+	api_json_message(j, "message", m.data, m.len, p->base64);
+	api_json_id(j, "id", m.public_id);
+	json_u64(j, "deliveries", m.deliveries);
+	if (p->count > 0) {
+		json_close(j, '}');
+	}
+	return api_job_begin(p->api, pop, p->queue, &m, &p->lease);
+}
+
+/* The first message is still there. Those for which there is no room stay in `p->pop`. */
+static void answer_messages(struct pop_request *p, size_t room)
+{
+	struct json j = api_begin();
+	struct core_queue_info info;
+	const struct api_job *first;
+
+	if (p->count > 0) {
+		json_open(&j, "messages", '[');
+	}
+	first = hand_over(p, &j);
+	while (p->pop != NULL && --room > 0) {
+		(void)hand_over(p, &j);
+	}
+	if (p->count > 0) {
+		json_close(&j, ']');
+	}
+	if (p->tells_queue && core_queue_info(p->api->o.core, p->queue, &info)) {
+		json_bytes(&j, "queue_name", info.name.bytes, info.name.len);
+	}
+	api_json_hold(first, &j);
+	api_answer(p->request, &j);
+}
+
+/* core_batch_fn */
+static void on_messages(void *arg)
+{
+	struct pop_request *p = arg;
+	const size_t room = room_in_hands(p); /* other requests may have filled the limit since */
+	struct core_message m;
+
+	p->batch = NULL;
+	if (room == 0) {
+		/* The request is refused. */
+	} else if (!core_pop_message(p->api->o.core, p->pop, &m)) { /* its delivery was just lost */
+		api_refuse_status(p->request, ST_LOST);
+	} else if (api_takes_grant(p->api, p->request, p->lease.notice)) {
+		answer_messages(p, room);
+	}
+	request_free(p);
+}
+
+/* choice_fn */
+static void on_chosen(void *arg, enum status st, struct core_pop *pop, uint64_t queue)
+{
+	struct pop_request *p = arg;
+
+	p->choice = NULL;
+	if (st == ST_BUSY) {
+		answer_none(p);
+		return;
+	}
+	if (st != ST_OK) {
+		refuse(p, st);
+		return;
+	}
+	due_clear(&p->api->dues, &p->due);
+	p->pop = pop;
+	p->queue = queue;
+	if (p->count > 1) {
+		p->batch = core_pop_more(
+			p->api->o.core, pop, (size_t)p->count - 1, BATCH_BYTES_MAX, on_messages, p);
+	}
+	if (p->batch == NULL) {
+		on_messages(p);
+	}
+}
+
+/* --- waiting --------------------------------------------------------------------------- */
+
+static void ask(struct pop_request *p);
+
+static size_t count_queues(const struct pop_request *p)
+{
+	struct core_queue_info info;
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n_names; i++) {
+		n += core_queue_find(p->api->o.core, p->names[i], &info);
+	}
+	return n;
+}
+
+static void on_due(struct due *d);
+
+static void set_due(struct pop_request *p)
+{
+	const uint64_t now_ms = uv_now(p->api->dues.loop);
+	uint64_t in_ms = p->wanted.wait ? p->end_ms - MIN(now_ms, p->end_ms) : API_UNASKED_WAIT_MS;
+
+	due_set(&p->api->dues, &p->due, p->wanted.n < p->n_names ? MIN(in_ms, MISSING_MS) : in_ms,
+		on_due);
+}
+
+/* A client that does not want to wait must not wait for a majority either. */
+static void on_due(struct due *d)
+{
+	struct pop_request *p = CONTAINER_OF(d, struct pop_request, due);
+	const bool over = p->wanted.wait && uv_now(p->api->dues.loop) >= p->end_ms;
+
+	p->api->o.begin(p->api->o.ctx);
+	if ((over || !p->wanted.wait) && api_is_cut_off(p->api)) {
+		refuse(p, ST_TIMEOUT);
+	} else if (over) {
+		answer_none(p);
+	} else if (count_queues(p) > p->wanted.n) {
+		stop_asking(p);
+		ask(p);
+	} else {
+		set_due(p);
+	}
+}
+
+static void on_client_gone(void *arg)
+{
+	struct pop_request *p = arg;
+
+	p->api->o.begin(p->api->o.ctx);
+	request_free(p);
+}
+
+/* core_queue_fn */
+static void on_caught_up(void *arg, enum status st, uint64_t result)
+{
+	struct pop_request *p = arg;
+
+	p->op = NULL;
+	p->caught_up = true; /* also if the leader does not answer */
+	ask(p);
+}
+
+/* Refuses the request if it returns false. */
+static bool find_queues(struct pop_request *p)
+{
+	struct core_queue_info info;
+
+	p->wanted.n = 0;
+	for (size_t i = 0; i < p->n_names; i++) {
+		if (!core_queue_find(p->api->o.core, p->names[i], &info)) {
+			continue;
+		}
+		if (!api_queue_may(p->api, p->request, &info, 04)) {
+			return false;
+		}
+		p->wanted.queues[p->wanted.n++] = info.queue;
+	}
+	if (p->wanted.n == 0) {
+		api_refuse(p->request, MHD_HTTP_NOT_FOUND, "not_found",
+			"there is no queue of that name");
+	}
+	return p->wanted.n > 0;
+}
+
+static void ask(struct pop_request *p)
+{
+	/* Another node may have just created a queue. */
+	if (!p->caught_up && count_queues(p) < p->n_names) {
+		p->op = core_queue_catch_up(p->api->o.core, on_caught_up, p);
+		return;
+	}
+	if (!find_queues(p) || room_in_hands(p) == 0) {
+		request_free(p);
+		return;
+	}
+	p->retried = count_retries(p).retried;
+	set_due(p);
+	p->choice = choice_begin(p->api->o.core, &p->wanted, on_chosen, p);
+}
+
+/* --- the request ----------------------------------------------------------------------- */
+
+static bool refuse_field(struct http_request *r, const char *text)
+{
+	api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", text);
+	return false;
+}
+
+/* Copy a text, and cut it between two characters if it is too long. */
+static bool copy_text(const struct field *from, char *to, size_t size)
+{
+	size_t len;
+
+	if (from == NULL || from->kind != FIELD_TEXT) {
+		return from == NULL;
+	}
+	len = MIN(from->len, size - 1);
+	while (len > 0 && (from->text[len] & 0xc0) == 0x80) {
+		len--;
+	}
+	memcpy(to, from->text, len);
+	to[len] = '\0';
+	return true;
+}
+
+bool api_worker(struct http_request *r, const struct fields *f, struct core_worker *ret_worker)
+{
+	const struct field *pid = fields_get(f, "worker_pid");
+	const struct field *host = fields_get(f, "worker_host");
+	struct core_worker w = {.name = "HTTP client"};
+	struct http_peer peer;
+	uint64_t number = 0;
+
+	if (!copy_text(fields_get(f, "worker"), w.name, sizeof w.name) ||
+		!copy_text(host, w.host, sizeof w.host) ||
+		(pid != NULL && (!field_u64(pid, &number) || number > UINT32_MAX))) {
+		return refuse_field(
+			r, "'worker' and 'worker_host' must be texts, and 'worker_pid' a number");
+	}
+	if (host == NULL && !http_peer(r, &peer) && !http_is_local(r)) {
+		http_peer_addr(r, w.host, sizeof w.host);
+	}
+	w.pid = (uint32_t)number;
+	*ret_worker = w;
+	return true;
+}
+
+static bool add_name(struct pop_request *p, const struct fields *f)
+{
+	struct core_name *name = &p->names[p->n_names++];
+
+	return api_queue_name(p->request, f, name) &&
+	       (!api_queue_is_dead(*name) || api_needs(p->api, p->request, ROLE_ADMIN));
+}
+
+static bool read_names(struct pop_request *p, const struct fields *f)
+{
+	const struct field *list = fields_get(f, "queue_names");
+	struct fields one = {.n = 1};
+
+	if (list == NULL) {
+		return add_name(p, f);
+	}
+	if (list->kind != FIELD_LIST || list->len == 0 || list->len > CHOICE_QUEUES_MAX ||
+		fields_get(f, "queue_name") != NULL) {
+		return refuse_field(p->request, "'queue_names' must be a list of 1 to 16 names, in "
+						"the place of 'queue_name'");
+	}
+	p->tells_queue = true;
+	for (const cJSON *e = list->list; e != NULL; e = e->next) {
+		one.field[0] = field_of(e);
+		one.field[0].name = "queue_name";
+		if (!add_name(p, &one)) {
+			return false;
+		}
+	}
+	return true;
+}
+
+static bool read_count(struct pop_request *p, const struct fields *f)
+{
+	const struct field *count = fields_get(f, "count");
+
+	return count == NULL ||
+	       (field_u64(count, &p->count) && p->count >= 1 && p->count <= CORE_MOVE_MAX) ||
+	       refuse_field(p->request, "'count' must be a number from 1 to 4096");
+}
+
+void api_queue_pop(struct api *a, struct http_request *r)
+{
+	const struct api_user user = api_user(a, r);
+	struct pop_request want = {
+		.api = a, .request = r, .lease = {.uid = user.uid, .anonymous = user.anonymous}};
+	struct pop_request *p;
+	uint64_t timeout_ms;
+	struct fields f;
+
+	if (!api_fields(r,
+		    "queue_name queue_names count timeout ttl encoding notice tentative delayed "
+		    "worker "
+		    "worker_pid worker_host",
+		    &f) ||
+		!read_names(&want, &f) || !read_count(&want, &f) ||
+		!api_encoding(r, &f, &want.base64) || !api_timeout(r, &f, 0, &timeout_ms) ||
+		!api_flag(r, &f, "notice", false, &want.lease.notice) ||
+		!api_flag(r, &f, "tentative", false, &want.lease.tentative) ||
+		!api_flag(r, &f, "delayed", false, &want.tells_delayed) ||
+		!api_ms(r, &f, "ttl", API_TTL_DEFAULT_MS, API_TTL_MIN_MS, &want.lease.ttl_ms) ||
+		!api_worker(r, &f, &want.wanted.worker)) {
+		return;
+	}
+	want.wanted.wait = timeout_ms > 0;
+	want.wanted.waited_ms = http_waited_ms(r);
+	want.end_ms = uv_now(a->dues.loop) + timeout_ms;
+	p = xmemdup(&want, sizeof want);
+	http_repeatable(r);
+	http_wait(r, on_client_gone, p);
+	ask(p);
+}

@@ -1,0 +1,239 @@
+/*
+ * jobs.c - coordctl queue pause, resume, wait, remove and requeue.
+ */
+#include <getopt.h>
+#include <stdio.h>
+
+#include "coordfs/queue.h"
+#include "ctl/ctl.h"
+#include "ctl/message.h"
+
+/* Ends the process unless the status is 200. */
+static void expect_done(const struct client *c, int rc, const struct answer *a, const char *queue)
+{
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (message_is_unknown_path(a)) {
+		message_fail_too_old();
+	}
+	if (a->status != 200) {
+		ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(a));
+	}
+}
+
+static struct answer ask(struct client *c, const char *path, cJSON *body, const char *queue)
+{
+	struct answer a = {0};
+
+	expect_done(c, client_ask(c, path, body, CLIENT_PATIENCE_MS, &a), &a, queue);
+	return a;
+}
+
+/* Returns the first argument that is no option. */
+static char **operands(int argc, char **argv)
+{
+	if (getopt(argc, argv, "+") != -1) {
+		ctl_usage("the option is not known or lacks its value");
+	}
+	if (optind == argc) {
+		ctl_usage("which queue?");
+	}
+	return argv + optind;
+}
+
+/* --- pause, resume --------------------------------------------------------------------- */
+
+static int set_paused(const struct ctl *ctl, int argc, char **argv, bool paused)
+{
+	const char *queue = *operands(argc, argv);
+	struct client *c = client_new(ctl->socket);
+	cJSON *body = message_queue(queue);
+	struct answer a;
+
+	ctl_no_arguments(argc - optind, argv + optind);
+	/* Otherwise a wrong name would make a queue, and the one that was meant would go on. */
+	a = ask(c, "/queue/wait", message_queue(queue), queue);
+	answer_fini(&a);
+	(void)cJSON_AddBoolToObject(body, "paused", paused);
+	a = ask(c, "/queue/set", body, queue);
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	}
+	answer_fini(&a);
+	client_free(c);
+	return CTL_OK;
+}
+
+int ctl_queue_pause(const struct ctl *ctl, int argc, char **argv)
+{
+	return set_paused(ctl, argc, argv, true);
+}
+
+int ctl_queue_resume(const struct ctl *ctl, int argc, char **argv)
+{
+	return set_paused(ctl, argc, argv, false);
+}
+
+/* --- wait ------------------------------------------------------------------------------ */
+
+/* Wait until the queue is empty or it is `end_ms`, also while the node restarts. Updates `a`. */
+static void wait_until(struct client *c, const char *queue, uint64_t end_ms, struct answer *a)
+{
+	while (!ctl_is(a->json, "empty") && ctl_now_ms() < end_ms) {
+		const uint64_t wait_ms = MIN(end_ms - MIN(ctl_now_ms(), end_ms), WAIT_MAX_MS);
+		cJSON *body = message_queue(queue);
+		struct answer next = {0};
+		int rc;
+
+		(void)cJSON_AddNumberToObject(body, "timeout", (double)wait_ms / 1000);
+		rc = client_ask(c, "/queue/wait", body, client_limit(wait_ms), &next);
+		if ((rc < 0 || next.status == 503) && ctl_now_ms() < end_ms) {
+			client_pause(c, rc, &next);
+			answer_fini(&next);
+			continue;
+		}
+		expect_done(c, rc, &next, queue);
+		answer_fini(a);
+		*a = next;
+	}
+}
+
+int ctl_queue_wait(const struct ctl *ctl, int argc, char **argv)
+{
+	static const struct option options[] = {{"timeout", required_argument, NULL, 'w'}, {0}};
+	struct client *c = client_new(ctl->socket);
+	uint64_t end_ms = UINT64_MAX;
+	unsigned long long before, died, left;
+	struct answer a;
+	int opt;
+
+	while ((opt = getopt_long(argc, argv, "w:", options, NULL)) != -1) {
+		if (opt != 'w') {
+			ctl_usage("the option is not known or lacks its value");
+		}
+		end_ms = ctl_now_ms() + ctl_parse_seconds(optarg, "--timeout");
+	}
+	if (optind + 1 != argc) {
+		ctl_usage("which queue?");
+	}
+	a = ask(c, "/queue/wait", message_queue(argv[optind]), argv[optind]);
+	before = answer_u64(&a, "died");
+	wait_until(c, argv[optind], end_ms, &a);
+	died = MAX(answer_u64(&a, "died"), before) - before;
+	left = answer_u64(&a, "left");
+	answer_fini(&a);
+	client_free(c);
+	if (ctl->json) {
+		(void)printf("{\"left\":%llu,\"died\":%llu}\n", left, died);
+	} else if (left > 0) {
+		(void)fprintf(stderr, "coordctl: %s: %llu %s not done yet\n", argv[optind], left,
+			left == 1 ? "message is" : "messages are");
+	} else if (died > 0) {
+		(void)fprintf(stderr, "coordctl: %s: %llu %s died: see 'coordctl queue dead'\n",
+			argv[optind], died, died == 1 ? "message has" : "messages have");
+	}
+	return left > 0 ? CTL_OVERTIME : died > 0 ? CTL_NO : CTL_OK;
+}
+
+/* --- remove, requeue ------------------------------------------------------------------- */
+
+static cJSON *body_with_ids(const char *queue, char **ids, size_t n)
+{
+	cJSON *body = message_queue(queue);
+
+	(void)cJSON_AddItemToObject(
+		body, "ids", cJSON_CreateStringArray((const char *const *)ids, (int)n));
+	return body;
+}
+
+static void check_room(const struct answer *a, const char *queue, uint64_t before)
+{
+	if (ctl_is(a->json, "full")) {
+		if (before > 0) {
+			ctl_progress(
+				"messages requeued before this: %llu", (unsigned long long)before);
+		}
+		ctl_fail(CTL_FAILED,
+			"%s: the rest stays with the dead letters: the queue has as many messages "
+			"as "
+			"it may have",
+			queue);
+	}
+}
+
+static void print_count(const struct ctl *ctl, const char *verb, uint64_t count)
+{
+	if (ctl->json) {
+		(void)printf("{\"%s\":%llu}\n", verb, (unsigned long long)count);
+	} else {
+		(void)printf("%llu messages\n", (unsigned long long)count);
+	}
+}
+
+/* `words`: the queue, and at least one id. */
+static int move_some(const struct ctl *ctl, char **words, bool requeue)
+{
+	struct client *c = client_new(ctl->socket);
+	char **ids = words + 1;
+	uint64_t count = 0;
+	size_t n = 0;
+
+	for (; ids[n] != NULL; n++) {
+		(void)ctl_parse_number(ids[n], UINT64_MAX, "ID");
+	}
+	for (size_t i = 0; i < n; i += CORE_MOVE_MAX) {
+		struct answer a = ask(c, requeue ? "/queue/requeue" : "/queue/remove",
+			body_with_ids(words[0], ids + i, MIN(n - i, CORE_MOVE_MAX)), words[0]);
+
+		count += answer_u64(&a, "count");
+		check_room(&a, words[0], count);
+		answer_fini(&a);
+	}
+	client_free(c);
+	print_count(ctl, requeue ? "requeued" : "removed", count);
+	if (count < n) {
+		(void)fflush(stdout); /* keeps the output in order */
+		(void)fprintf(stderr, "coordctl: %s: %zu of the ids %s\n", words[0],
+			n - (size_t)count,
+			requeue ? "are of no dead or delayed message, or the queue is full"
+				: "are of no message");
+	}
+	return count == n ? CTL_OK : CTL_NO;
+}
+
+int ctl_queue_remove(const struct ctl *ctl, int argc, char **argv)
+{
+	char **words = operands(argc, argv);
+
+	if (words[1] == NULL) {
+		ctl_usage("%s: which message? 'coordctl queue peek' shows the ids", words[0]);
+	}
+	return move_some(ctl, words, false);
+}
+
+int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
+{
+	char **words = argc == 2 ? argv + 1 : operands(argc, argv); /* a name may begin with - */
+	struct answer a = {0};
+	struct client *c;
+	uint64_t count;
+	int rc;
+
+	if (words[1] != NULL) {
+		return move_some(ctl, words, true);
+	}
+	c = client_new(ctl->socket);
+	rc = client_ask(c, "/queue/requeue", message_queue(words[0]), 0, &a);
+	if (rc == 0 && (a.status == 404 || strcmp(ctl_text(a.json, "error"), "too_old") == 0)) {
+		count = message_requeue_by_copy(c, words[0]);
+	} else {
+		expect_done(c, rc, &a, words[0]);
+		count = answer_u64(&a, "count");
+		check_room(&a, words[0], count);
+	}
+	answer_fini(&a);
+	client_free(c);
+	print_count(ctl, "requeued", count);
+	return count > 0 ? CTL_OK : CTL_NO;
+}

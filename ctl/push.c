@@ -1,0 +1,264 @@
+/*
+ * push.c - coordctl queue push: sends the messages that are at hand in one request.
+ *
+ * A batch is pushed whole or not at all. If the node refuses it, its messages are sent one by one:
+ * so a list fills a queue up to its limit, and a node of an older release takes it too.
+ */
+#include "ctl/push.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "core/daemon/api/base64.h"
+#include "coordfs/queue.h"
+#include "ctl/input.h"
+#include "ctl/message.h"
+
+/* Limits of a batch, well within those of a request and of a push. */
+#define BATCH_MESSAGES 8192u
+#define BATCH_BYTES (512u << 10)
+
+struct pusher {
+	const struct ctl *ctl;
+	const struct push_options *o;
+	const char *queue;
+	struct client *client;
+	size_t pushed;
+	char *texts[BATCH_MESSAGES]; /* owned: the messages of the batch, in base64 */
+	size_t n;
+	size_t bytes;
+};
+
+/* --- requests -------------------------------------------------------------------------- */
+
+static bool is_plain(const struct push_options *o)
+{
+	return o->delay_ms == 0 && o->at_unix_ms == 0 && o->key == NULL;
+}
+
+/* A node of an older release would ignore a delay or key, but it refuses a list. */
+static cJSON *body_of(const struct pusher *p, size_t from, size_t n)
+{
+	cJSON *body = message_queue(p->queue);
+	cJSON *list;
+
+	(void)cJSON_AddStringToObject(body, "encoding", "base64");
+	if (n == 1 && is_plain(p->o)) {
+		(void)cJSON_AddStringToObject(body, "message", p->texts[from]);
+		return body;
+	}
+	list = cJSON_AddArrayToObject(body, "messages");
+	for (size_t i = from; i < from + n; i++) {
+		(void)cJSON_AddItemToArray(list, cJSON_CreateStringReference(p->texts[i]));
+	}
+	if (p->o->delay_ms != 0) {
+		message_add_seconds(body, "delay", p->o->delay_ms);
+	}
+	if (p->o->at_unix_ms != 0) {
+		message_add_seconds(body, "at", p->o->at_unix_ms);
+	}
+	if (p->o->key != NULL) {
+		(void)cJSON_AddStringToObject(body, "unique", p->o->key);
+	}
+	return body;
+}
+
+static void print_ids(const struct answer *a, size_t n)
+{
+	const unsigned long long first = strtoull(ctl_text(a->json, "id"), NULL, 10);
+
+	if (n == 1) {
+		(void)fputs(a->text, stdout);
+	}
+	for (size_t i = 0; i < n && n > 1; i++) {
+		(void)printf("{\"id\":\"%llu\"}\n", first + i);
+	}
+}
+
+/* false: the node has refused these messages, of which there are several. */
+static bool send_some(struct pusher *p, size_t from, size_t n)
+{
+	struct answer a = {0};
+	int rc = client_ask(p->client, "/queue/push", body_of(p, from, n), CLIENT_PATIENCE_MS, &a);
+
+	if (rc < 0) {
+		client_fail(p->client, rc);
+	}
+	if (n > 1 && (a.status == 400 || a.status == 409 || a.status == 413 || a.status == 507)) {
+		answer_fini(&a);
+		return false;
+	}
+	if (a.status == 400 && !is_plain(p->o) &&
+		strcmp(ctl_text(a.json, "error"), "bad_json") == 0 &&
+		strstr(answer_message(&a), "UTF-8") == NULL) {
+		message_fail_too_old();
+	}
+	if (a.status != 200) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
+	p->pushed += n;
+	ctl_progress("messages pushed before this: %zu", p->pushed);
+	if (p->ctl->json) {
+		print_ids(&a, n);
+	}
+	answer_fini(&a);
+	return true;
+}
+
+static void flush(struct pusher *p)
+{
+	if (p->n > 0 && !send_some(p, 0, p->n)) {
+		for (size_t i = 0; i < p->n; i++) {
+			(void)send_some(p, i, 1); /* succeeds, or ends the process */
+		}
+	}
+	while (p->n > 0) {
+		free(p->texts[--p->n]);
+	}
+	p->bytes = 0;
+}
+
+static void add(struct pusher *p, const char *data, size_t len)
+{
+	if (p->o->key != NULL && p->n > 0) {
+		ctl_usage(
+			"--unique is for one message; with --whole, all of standard input is one");
+	}
+	if (p->n == BATCH_MESSAGES || p->bytes + len > BATCH_BYTES) {
+		flush(p);
+	}
+	if (len > CORE_MESSAGE_MAX) {
+		ctl_fail(CTL_FAILED, "a message may have %u KiB", CORE_MESSAGE_MAX >> 10);
+	}
+	p->texts[p->n] = xcalloc(1, BASE64_LEN(len) + 1);
+	base64_encode(p->texts[p->n++], data, len);
+	p->bytes += len;
+}
+
+/* --- standard input -------------------------------------------------------------------- */
+
+/* A program may write a line now and then, which must not wait for the next one. */
+static int next_byte(struct pusher *p, struct input *in)
+{
+	if (p->n > 0 && p->o->key == NULL && !input_is_ready(in)) {
+		flush(p);
+	}
+	return input_getc(in);
+}
+
+/* Add each line as a message, or the whole input as one. Lines may end with CR LF. */
+static void add_input(struct pusher *p)
+{
+	const bool whole = p->o->whole;
+	size_t size = CORE_MESSAGE_MAX + 2; /* room for a carriage return, or for a byte too many */
+	CLEANUP(freep) char *data = xmalloc(size);
+	CLEANUP(input_fini) struct input in = {.size = size};
+	int byte = EOF;
+
+	if (!whole) {
+		input_begin_list(&in);
+	}
+	do {
+		size_t len = 0;
+
+		while (len < size && (byte = next_byte(p, &in)) != EOF && (whole || byte != '\n')) {
+			data[len++] = (char)byte;
+		}
+		if (in.error != 0) {
+			flush(p);
+			ctl_fail(CTL_FAILED, "standard input cannot be read: %s",
+				strerror(in.error));
+		}
+		if (!whole && byte == '\n' && len > 0 && data[len - 1] == '\r') {
+			len--;
+		}
+		if (len > 0 || byte != EOF || whole) {
+			add(p, data, len);
+		}
+	} while (byte != EOF);
+}
+
+void push_run(
+	const struct ctl *ctl, const char *queue, const struct push_options *o, char **messages)
+{
+	struct pusher p = {.ctl = ctl, .o = o, .queue = queue, .client = client_new(ctl->socket)};
+
+	if (*messages == NULL) {
+		add_input(&p);
+	}
+	for (size_t i = 0; messages[i] != NULL; i++) {
+		add(&p, messages[i], strlen(messages[i]));
+	}
+	flush(&p);
+	client_free(p.client);
+}
+
+/* --- --at ------------------------------------------------------------------------------ */
+
+/* Parse HH:MM[:SS]. Returns the rest of the text, or NULL. */
+static const char *parse_clock(const char *text, struct tm *tm)
+{
+	const char *rest = strptime(text, "%H:%M", tm);
+
+	return rest != NULL && *rest == ':' ? strptime(rest, ":%S", tm) : rest;
+}
+
+/* Parse YYYY-MM-DD[ HH:MM[:SS][ZONE]]. -1: it is none. */
+static time_t parse_date(const char *text)
+{
+	struct tm tm = {.tm_isdst = -1};
+	const char *rest = strptime(text, "%Y-%m-%d", &tm);
+	const int day = tm.tm_mday;
+	long offset;
+	time_t t;
+
+	if (rest != NULL && (*rest == ' ' || *rest == 'T')) {
+		rest = parse_clock(rest + 1, &tm);
+	}
+	if (rest != NULL && *rest == '\0') {
+		t = mktime(&tm);
+		return tm.tm_mday == day ? t : -1; /* there is no 30 February */
+	}
+	rest = rest != NULL ? strptime(rest, "%z", &tm) : NULL;
+	offset = tm.tm_gmtoff;
+	t = timegm(&tm);
+	return rest != NULL && *rest == '\0' && tm.tm_mday == day ? t - offset : -1;
+}
+
+/* When the local time is next HH:MM[:SS]. -1: the text is no such time. */
+static time_t parse_next(const char *text)
+{
+	const time_t now = time(NULL);
+	time_t t = -1;
+
+	for (int days = 0; days < 2 && t < now; days++) {
+		const char *rest;
+		struct tm tm;
+
+		(void)localtime_r(&now, &tm); /* fails only after the year 2^31 */
+		tm.tm_mday += days;
+		tm.tm_sec = 0;
+		tm.tm_isdst = -1;
+		rest = parse_clock(text, &tm);
+		t = rest != NULL && *rest == '\0' ? mktime(&tm) : -1;
+	}
+	return t;
+}
+
+uint64_t push_parse_time(const char *text)
+{
+	time_t t;
+
+	if (text[0] == '@') {
+		t = (time_t)ctl_parse_number(text + 1, UINT32_MAX, "--at");
+	} else {
+		t = strchr(text, '-') != NULL ? parse_date(text) : parse_next(text);
+	}
+	if (t < 0) {
+		ctl_usage("--at: '%s' is not a time, such as 18:30, '2030-01-31 06:00', "
+			  "2030-01-31T06:00:00Z or @1896069600",
+			text);
+	}
+	return MAX((uint64_t)t * 1000, 1);
+}

@@ -1,0 +1,132 @@
+/*
+ * wait.c - NAME@wait: read(2) waits until the queue has no message, be it waiting, delayed or in
+ * flight. It then returns one line: how many messages have become dead letters since open(2).
+ *
+ * The lookup has caught up with the log, so messages that were pushed before the open count.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <utlist.h>
+
+#include "coordfs/util.h"
+#include "fs/queues/queue.h"
+#include "fs/timeout.h"
+
+#define POLL_MS 25 /* how often a read looks at the counts in memory; arbitrary */
+
+struct queue_wait {
+	struct queue_handle *h;
+	struct queue_wait *prev, *next; /* h->waits */
+	fuse_req_t req;
+	size_t size;
+	struct due poll;
+	struct timeout timeout;
+};
+
+void queue_wait_open(struct queue_handle *h)
+{
+	struct core_queue_info info;
+
+	if (queue_inode_info(h->fs, h->inode, &info)) {
+		h->died = info.died;
+	}
+}
+
+/* Answers a read from the line, which is in `peeked` once the wait is over. */
+static void reply(const struct queue_handle *h, fuse_req_t req, size_t size, size_t off)
+{
+	off = MIN(off, h->peeked_len);
+	(void)fuse_reply_buf(
+		req, h->peeked + off, MIN(size, h->peeked_len - off)); /* the caller may be gone */
+}
+
+/* Returns 0, or the positive errno of a read now. */
+static int look(struct queue_handle *h)
+{
+	struct core_queue_info info;
+	char line[32];
+
+	if (h->peeked != NULL) {
+		return 0;
+	}
+	if (!queue_inode_info(h->fs, h->inode, &info)) {
+		return ENOENT;
+	}
+	if (info.depth + info.delayed > 0) {
+		return EAGAIN;
+	}
+	h->peeked_len = (size_t)snprintf(
+		line, sizeof line, "%" PRIu64 "\n", info.died - MIN(h->died, info.died));
+	h->peeked = xmemdup(line, h->peeked_len);
+	return 0;
+}
+
+static void wait_end(struct queue_wait *w, int answer)
+{
+	struct queue_handle *h = w->h;
+
+	if (answer == 0) {
+		reply(h, w->req, w->size, 0);
+	} else {
+		(void)fuse_reply_err(w->req, answer); /* the caller may be gone */
+	}
+	due_clear(&h->fs->queue_state->dues, &w->poll);
+	timeout_end(h->fs, &w->timeout);
+	DL_DELETE(h->waits, w);
+	free(w);
+}
+
+static void on_poll(struct due *d)
+{
+	struct queue_wait *w = CONTAINER_OF(d, struct queue_wait, poll);
+	int answer = look(w->h);
+
+	if (answer == EAGAIN) {
+		due_set(&w->h->fs->queue_state->dues, d, POLL_MS, on_poll);
+	} else {
+		wait_end(w, answer);
+	}
+}
+
+static void wait_interrupted(fuse_req_t req, void *data)
+{
+	wait_end(data, EINTR);
+}
+
+static void wait_overdue(struct timeout *l)
+{
+	wait_end(CONTAINER_OF(l, struct queue_wait, timeout), EINTR);
+}
+
+void queue_wait_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t off, int flags)
+{
+	int answer = look(h);
+	struct queue_wait *w;
+
+	if (answer == 0) {
+		reply(h, req, size, (size_t)off);
+		return;
+	}
+	if (answer != EAGAIN || (flags & O_NONBLOCK) != 0 || fuse_req_interrupted(req)) {
+		(void)fuse_reply_err(req,
+			fuse_req_interrupted(req) ? EINTR : answer); /* the caller may be gone */
+		return;
+	}
+	w = xcalloc(1, sizeof *w);
+	w->h = h;
+	w->req = req;
+	w->size = size;
+	DL_APPEND(h->waits, w);
+	due_set(&h->fs->queue_state->dues, &w->poll, POLL_MS, on_poll);
+	fuse_req_interrupt_func(req, wait_interrupted, w);
+	timeout_begin(h->fs, &w->timeout, wait_overdue);
+}
+
+void queue_wait_close(struct queue_handle *h)
+{
+	while (h->waits != NULL) {
+		wait_end(h->waits, ESHUTDOWN); /* only at the end of the mount */
+	}
+}
