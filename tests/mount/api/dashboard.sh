@@ -78,6 +78,24 @@ clients_are_a_count_with_a_search() {
 	mc up --clients 0
 }
 
+# shellcheck disable=SC2016 # the inner shell expands it
+a_queue_has_a_page_of_its_own() {
+	local long=invoices-for-customers-in-the-northern-region
+	ctl lock run --once-per day nightly-report -- sh -c 'exit 3' || true
+	touch "$(queue 1 $long)"
+	ctl queue set --max-deliveries 1 --backoff 10s thumbnails
+	ctl queue push thumbnails broken.png '<img src=x onerror=alert(1)>' panorama.tiff harbour.jpg garden.jpg
+	ctl queue push --delay 3590 --unique sunset thumbnails sunset.jpg
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue run thumbnails -- \
+		sh -c '[ "$COORDFS_MESSAGE" != panorama.tiff ] || sleep 9999; echo "not an image" >&2; exit 1' &
+	shows jobs
+	expect_equal "panorama.tiff harbour.jpg garden.jpg broken.png" "$(paste -s -d ' ' "$(queue 1 thumbnails@peek)")" "the queue"
+	kill $!
+	wait $! || true
+	rm "$(queue 1 thumbnails)" "$(queue 1 $long)"
+	rm -r "$(mnt 1)/cache/once-per-day"
+}
+
 it_is_used_by_keyboard() { shows keyboard; }
 
 a_lost_majority_is_seen() {
@@ -95,6 +113,7 @@ run_cases \
 	a_lock_that_others_wait_for_is_no_alarm \
 	a_queue_that_nobody_reads_needs_attention \
 	dead_letters_need_attention \
+	a_queue_has_a_page_of_its_own \
 	it_is_used_by_keyboard \
 	clients_are_a_count_with_a_search \
 	a_lost_majority_is_seen

@@ -6,6 +6,7 @@ const {chromium} = require('playwright-core');
 const [url, what, picture] = process.argv.slice(2);
 const LIMIT_MS = 30000 * (process.env.COORDFS_SLOW || 1);
 
+const LONG_NAME = 'invoices-for-customers-in-the-northern-region';
 const sizes = {desk: {width: 1200, height: 800}, phone: {width: 390, height: 800}};
 
 async function shows(page, selector, text) {
@@ -53,6 +54,20 @@ const looks = {
 		await shows(page, '#problems li', 'Dead letters of mails: 2 messages have failed');
 		await shows(page, '#queue-list tr', 'mails@dead');
 	},
+	async jobs(page) {
+		await shows(page, '#problems li', /Queue thumbnails: nothing completes.*The worker is sh \d+ on /);
+		await shows(page, '#periodic-list tr', /nightly-report.*day.*failed \(3\)/);
+		await shows(page, '#queue-list tr', LONG_NAME);
+		const cut = await page.evaluate(() => [...document.querySelectorAll('td')].some((td) => td.scrollWidth > td.clientWidth));
+		if (cut) throw new Error('a name is cut off');
+		await page.locator('#queue-list a', {hasText: /^thumbnails$/}).click();
+		await shows(page, '.axes', '60 min ago');
+		await shows(page, '#workers tr', /sh \d+.*node 1.*panorama\.tiff/);
+		await shows(page, '#waiting-jobs tr', 'harbour.jpg');
+		await shows(page, '#delayed-jobs tr', /sunset\.jpg.*due in \d+ min.*key sunset/);
+		await shows(page, '#dead-letters tr', /broken\.png.*exit status 1 on .*: not an image/);
+		await shows(page, '#dead-letters tr', '<img src=x onerror=alert(1)>');
+	},
 	async majority(page) {
 		await shows(page, '#problems li', 'no majority of the nodes answers');
 		await shows(page, '#problems li', 'Node 2: connection refused');
@@ -77,6 +92,15 @@ const looks = {
 
 // What an operator does on the page at the end, after the pictures.
 const deeds = {
+	async jobs(page) {
+		page.on('dialog', (dialog) => dialog.accept());
+		await page.locator('#dead-letters tr', {hasText: 'broken.png'}).getByRole('button', {name: 'Retry'}).click();
+		await shows(page, '#waiting-jobs tr', 'broken.png');
+		await page.locator('#dead-letters tr', {hasText: '<img'}).getByRole('button', {name: 'Remove'}).click();
+		await shows(page, '#dead-letters', 'There are none');
+		await page.getByRole('link', {name: 'All queues'}).click();
+		await shows(page, '#queue-list tr', 'thumbnails');
+	},
 	async blocked(page) {
 		page.on('dialog', (dialog) => dialog.accept());
 		await page.getByRole('button', {name: 'Break the lock deploy'}).click();

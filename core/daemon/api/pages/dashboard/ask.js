@@ -48,24 +48,8 @@ export async function breakLock(lock, token) {
 	return 'The lock is free, or has gone to the next waiter.';
 }
 
-/**
- * Push each dead letter again, and then acknowledge it: a failure may double it, but not lose it.
- * @param {string} dead
- */
-export async function requeue(dead) {
-	const queue = dead.slice(0, -'@dead'.length);
-	let first = null, n = 0;
-	for (;;) {
-		const m = await (await ask('/queue/pop', {queue_name: dead, ttl: 30, encoding: 'base64'})).json();
-		if (m.message == null) break;
-		if (first != null && BigInt(m.id) > first) { // it has failed again since
-			await ask('/queue/nack', {queue_name: dead, id: m.id});
-			break;
-		}
-		const pushed = await (await ask('/queue/push', {queue_name: queue, message: m.message, encoding: 'base64', id: `requeue ${m.id}`})).json();
-		await ask('/queue/ack', {queue_name: dead, id: m.id});
-		first = first ?? BigInt(pushed.id);
-		n++;
-	}
-	return `${count(n, 'message is', 'messages are')} in the queue again.`;
+/** @param {string} queue whose dead letters go back */
+export async function requeue(queue) {
+	const answer = await (await ask('/queue/requeue', {queue_name: queue})).json();
+	return `${count(answer.count, 'message is', 'messages are')} in the queue again.${answer.full ? ' It has no room for the others.' : ''}`;
 }

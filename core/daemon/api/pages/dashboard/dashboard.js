@@ -4,12 +4,15 @@
 // the node, in core/reports/problems.c.
 import {ask} from './ask.js';
 import {showNodes, showRaft, showRing} from './cluster.js';
-import {$, count, machine} from './dom.js';
+import {$, count, machine, show} from './dom.js';
 import {filterEvents, follow} from './events.js';
 import {alarms, filterLists, showLocks, showProblems, showQueues} from './lists.js';
+import {showPeriodic} from './periodic.js';
+import {openQueue, showQueue} from './queue.js';
 import {showWaits} from './waits.js';
 
 const EVERY_MS = 1000;
+const PERIODIC_EVERY_MS = 5000; // each job costs a request
 
 /** @param {string} kind @param {string} text */
 function state(kind, text) {
@@ -57,9 +60,9 @@ async function keep(work) {
 		if (!document.hidden) {
 			try {
 				await work();
-				$('main').classList.remove('stale');
+				document.body.classList.remove('stale');
 			} catch (error) {
-				$('main').classList.add('stale');
+				document.body.classList.add('stale');
 				state('bad', /** @type {Error} */ (error).message === 'token' ? 'A token is needed' : 'This node does not answer. What is shown is old');
 			}
 		}
@@ -73,7 +76,37 @@ $('find').addEventListener('input', () => {
 	filterEvents(text);
 	refresh().catch(() => {}); // the next one says what is wrong
 });
+
+/**
+ * For parts whose requests may wait for the cluster, which must not hold up refresh(). That says what is wrong.
+ * @param {() => Promise<void>} work @param {number} ms
+ */
+async function keepApart(work, ms) {
+	for (;; await pause($('login').hidden ? ms : EVERY_MS)) {
+		if (!document.hidden) await work().catch(() => {});
+	}
+}
+
+async function refreshQueue() {
+	const queue = openQueue();
+	if (queue != null) await showQueue(queue);
+}
+
+function route() {
+	const open = openQueue() != null;
+	$('main').hidden = $('find').hidden = open;
+	$('queue-page').hidden = !open;
+	show('h-queue');
+	show('queue-overview');
+	for (const part of document.querySelectorAll('#queue-page .part')) /** @type {HTMLElement} */ (part).hidden = true;
+	if (open) refreshQueue().then(() => $('h-queue').focus(), () => {});
+}
+
+addEventListener('hashchange', route);
+route();
 keep(refresh);
+keepApart(refreshQueue, EVERY_MS);
+keepApart(showPeriodic, PERIODIC_EVERY_MS);
 keep(async () => {
 	await follow().catch(() => {}); // refresh() says what is wrong
 });

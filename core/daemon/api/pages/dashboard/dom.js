@@ -68,8 +68,11 @@ export const number = (n) => n.toLocaleString('en');
 export const count = (n, one, many) => `${number(n)} ${n === 1 ? one : many}`;
 
 /** @param {number} since Unix time in ms */
-export function age(since) {
-	const s = Math.max(0, Math.round((Date.now() - since) / 1000));
+export const age = (since) => span(Date.now() - since);
+
+/** @param {number} ms */
+export function span(ms) {
+	const s = Math.max(0, Math.round(ms / 1000));
 	if (s < 60) return '< 1 min'; // a page that changes each second is hard to read
 	if (s < 7200) return `${Math.floor(s / 60)} min`;
 	if (s < 172800) return `${Math.floor(s / 3600)} h`;
@@ -111,4 +114,15 @@ export function chart(samples, every, what) {
 		svg('title', {}, label), svg('path', {class: 'base', d: `M0 ${H - 1}H${W}`}),
 		svg('path', {class: 'area', d: `M${points[0].split(' ')[0]} ${H - 2}L${points.join('L')}V${H - 2}Z`}),
 		svg('path', {d: `M${points.join('L')}`}));
+}
+
+/**
+ * The same, large and with axes.
+ * @param {number[]} samples @param {number} every @param {string} what
+ */
+export function axesChart(samples, every, what) {
+	/** @param {string} kind @param {string[]} labels */
+	const axis = (kind, labels) => el('div', {class: kind, 'aria-hidden': 'true'}, labels.map((text) => el('span', {}, text)));
+	return el('div', {class: 'axes'}, axis('y', [number(Math.max(1, ...samples)), '0']), chart(samples, every, what),
+		axis('x', ['60 min ago', '30 min ago', 'now']));
 }

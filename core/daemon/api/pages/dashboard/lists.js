@@ -1,11 +1,12 @@
 // lists.js - what needs attention, queues and locks: first what is stuck, then the largest.
 import {act, breakLock, isOperator, requeue} from './ask.js';
 import {$, age, chart, colour, count, el, machine, name, number, show, visible, who} from './dom.js';
+import {queueLink} from './queue.js';
 
 const ROWS = 12; // until the reader asks for all
 
 /** @typedef {import('./dom.js').Part} Part */
-/** @typedef {{kind: string, grave: boolean, name?: string, text: string}} Problem */
+/** @typedef {{kind: string, grave: boolean, name?: string, text: string, worker?: any}} Problem */
 
 /** The text that names must contain, in lower case. */
 let find = '';
@@ -43,7 +44,10 @@ function showTable(id, heads, rows, hidden) {
 // --- what needs attention -------------------------------------------------------------------------
 
 /** @type {Record<string, string>} where the reader finds more */
-const places = {queue: '#queues', 'dead letters': '#queues', lock: '#locks', node: '#cluster'};
+const places = {lock: '#locks', node: '#cluster'};
+
+/** @param {Problem} p */
+const place = (p) => (p.kind === 'queue' || p.kind === 'dead letters' ? queueLink(p.name || '') : places[p.kind]);
 
 /** @param {Problem} p */
 const title = (p) => {
@@ -69,8 +73,9 @@ export function showProblems({total, problems}) {
 	$('attention').className = problems[0]?.grave ? 'grave' : problems.every(isWait) ? 'calm' : '';
 	$('h-attention').textContent = problems.every(isWait) ? 'Others wait' : 'Needs attention';
 	show('problems', problems.map((p) => el('li', {class: p.grave ? 'grave' : isWait(p) ? 'calm' : null},
-		places[p.kind] ? el('a', {href: places[p.kind], 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
-		': ', p.text)), total > problems.length && el('li', {}, `and ${number(total - problems.length)} more`));
+		place(p) ? el('a', {href: place(p), 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
+		': ', p.text, p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]])),
+	total > problems.length && el('li', {}, `and ${number(total - problems.length)} more`));
 }
 
 // --- queues -----------------------------------------------------------------------------------------
@@ -95,9 +100,10 @@ const isDead = (queue) => queue.endsWith('@dead');
 function readers(q, stuck) {
 	if (isDead(q.name)) {
 		return isOperator() && q.depth > 0
-			? el('button', {'data-key': q.name, 'aria-label': `Requeue: ${visible(q.name)}`, click: () => act(() => requeue(q.name))}, 'Requeue')
+			? el('button', {'data-key': q.name, 'aria-label': `Requeue: ${visible(q.name)}`, click: () => act(() => requeue(q.name.slice(0, -'@dead'.length)))}, 'Requeue')
 			: '–';
 	}
+	if (q.paused) return el('span', {class: 'waiting'}, 'paused');
 	if (q.readers == null) return el('span', {title: `node ${q.owner} does not answer`}, '?');
 	if (q.in_hand && !q.readers) return 'busy';
 	if (q.readers) return number(q.readers);
@@ -123,8 +129,8 @@ export function showQueues(report, problems, past) {
 	queues.sort((a, b) => rank(b) - rank(a) || b.depth - a.depth);
 	showTable('queue-list', [['Queue', 'name'], ['Messages', 'num'], ['In flight', 'num optional'], ['Readers', 'num'], ['Oldest', 'num'], ['Last hour', 'num optional']],
 		queues.map((q) => el('tr', {class: rank(q) ? 'stuck' : null},
-			el('td', {class: 'cut', title: visible(q.name)}, name(q.name)),
-			el('td', {class: 'num'}, number(q.depth)),
+			el('td', {class: 'text'}, el('a', {href: queueLink(q.name), 'data-key': `open ${q.name}`}, name(q.name))),
+			el('td', {class: 'num'}, number(q.depth), q.delayed > 0 && el('small', {}, `+ ${number(q.delayed)} delayed`)),
 			el('td', {class: 'num optional'}, q.in_hand == null ? '?' : number(q.in_hand)),
 			el('td', {class: 'num'}, readers(q, stuck.has(q.name))),
 			el('td', {class: 'num quiet'}, q.oldest ? age(q.oldest) : '–'),
@@ -167,8 +173,8 @@ export function showLocks(report, problems, past) {
 	locks.sort((a, b) => Number(stuck.has(b.name)) - Number(stuck.has(a.name)) || b.n_waiters - a.n_waiters);
 	showTable('lock-list', [['Lock', 'name'], ['Held by', 'holder'], ['For', 'num optional'], ['Waiting', 'num'], ...(isOperator() ? /** @type {[string, string][]} */ ([['', 'num']]) : [])],
 		locks.map((l) => el('tr', {class: stuck.has(l.name) ? 'stuck' : null},
-			el('td', {class: 'cut', title: visible(l.name)}, name(l.name)),
-			el('td', {class: 'cut', title: l.holders[0] && who(l.holders[0])}, holder(l)),
+			el('td', {class: 'text'}, name(l.name)),
+			el('td', {class: 'text'}, holder(l)),
 			el('td', {class: 'num quiet optional'}, l.holders[0] ? age(l.holders[0].since) : ''),
 			el('td', {class: l.n_waiters ? 'num waiting' : 'num quiet'}, l.n_waiters ? number(l.n_waiters) : '–'),
 			isOperator() && el('td', {class: 'num'}, l.n_holders > 0 && breaker(l)))),
