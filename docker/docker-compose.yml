@@ -41,6 +41,7 @@ services:
     deploy: {replicas: 0}
     environment: {MOUNT: /mnt/coord, COORDFS_CONNECT: "n1,n2,n3", CLIENT_TOKEN_FILE: /etc/coordfs-clients/token}
     volumes: ["clients:/etc/coordfs-clients:ro"]
+    tmpfs: ["/var/lib/coordfs:mode=1777"] # or each client would leave a volume behind
 
 networks: {cluster: {}}
 volumes: {n1: {}, n2: {}, n3: {}, keys: {}, clients: {}}
