@@ -410,7 +410,7 @@ static void a_client_for_which_too_much_waits_is_cut_off(void **state)
 
 static void a_client_that_does_not_read_is_cut_off(void **state)
 {
-	stuff(&roomy, "client.cut_off");
+	stuff(&roomy, "the client does not read");
 }
 
 static void all_clients_together_have_a_limit(void **state)

@@ -93,8 +93,8 @@ static void frames_that_the_socket_has_no_room_for_follow(void **state)
 		send_frame(a, 2, (uint8_t)i, 1 + i % 2000);
 		sum += (uint8_t)i * (1 + i % 2000);
 		peers_flush(a->peers);
-		if (i % 5000 == 0) {
-			(void)uv_run(&f->loop, UV_RUN_NOWAIT);
+		if (i % 8000 == 7999) { /* a peer that reads nothing for seconds is given up */
+			AWAIT(f, b->frames[1] + 1000 > i);
 		}
 	}
 	AWAIT(f, b->frames[1] == 32000);
@@ -551,7 +551,8 @@ static void a_peer_that_does_not_read_disturbs_nobody(void **state)
 		AWAIT(f, b->frames[1] == i);
 	}
 	assert_in_range(traced(a, "peer.overflow id=3"), 1, 1 + (uv_now(&f->loop) - since) / 1000);
-	AWAIT(f, traced(a, "reason=\"it does not read\"") == 1);
+	/* If this process stands still, the kernel gives the connection up first. */
+	AWAIT(f, traced(a, "reason=\"it does not read\"") + traced(a, strerror(ETIMEDOUT)) == 1);
 	assert_int_equal(traced(a, "peer.down id=2"), 0);
 	raw_close(&mute);
 }

@@ -185,11 +185,8 @@ size_t channel_buffered(const struct channel *c)
 	return channel_queued(c) + c->frames.partial.len;
 }
 
-void channel_flush(struct channel *c)
+static void write_queue(struct channel *c)
 {
-	if (c->state == CHANNEL_CLOSED || channel_queued(c) == 0) {
-		return;
-	}
 	if (!uv_is_active((uv_handle_t *)&c->timer)) {
 		check_every(c, CHECK_MS);
 	}
@@ -203,6 +200,7 @@ void channel_flush(struct channel *c)
 		}
 		if (n < 0) {
 			if (errno != EAGAIN) { /* the next read finds the end, and reports it */
+				c->write_error = c->write_error != 0 ? c->write_error : errno;
 				(void)shutdown(c->fd, SHUT_RDWR);
 			}
 			break;
@@ -211,6 +209,14 @@ void channel_flush(struct channel *c)
 		c->n_unwritten = 0;
 	}
 	poll_for(c, channel_queued(c) > 0 ? UV_READABLE | UV_WRITABLE : UV_READABLE);
+}
+
+void channel_flush(struct channel *c)
+{
+	/* A socket that was full tells when it has room again. */
+	if (c->state != CHANNEL_CLOSED && channel_queued(c) > 0 && (c->polled & UV_WRITABLE) == 0) {
+		write_queue(c);
+	}
 }
 
 /* After an error, libuv does not watch the socket any more. What has arrived is read first, because
@@ -226,16 +232,17 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 		return;
 	}
 	if (status == 0 && (events & UV_WRITABLE) != 0) {
-		channel_flush(c);
+		write_queue(c);
 	}
 	do {
 		n = recv(c->fd, data, sizeof data, 0);
 		if (n > 0) {
 			session_feed(c, data, (size_t)n);
 		} else if (n == 0 || errno != EAGAIN || status < 0) {
-			channel_end(c,
-				n < 0 && errno == ETIMEDOUT ? PEER_TIMED_OUT : PEER_BREAKS_OFF,
-				n == 0 ? "it has closed the connection" : strerror(errno));
+			int error = n < 0 ? errno : c->write_error;
+
+			channel_end(c, error == ETIMEDOUT ? PEER_TIMED_OUT : PEER_BREAKS_OFF,
+				error == 0 ? "it has closed the connection" : strerror(error));
 		}
 	} while (status < 0 && c->state != CHANNEL_CLOSED);
 }

@@ -37,6 +37,7 @@ struct channel {
 	size_t n_tried;            /* of its addresses */
 	char addr[INET6_ADDRSTRLEN];
 	int fd;
+	int write_error; /* errno of the first write that has failed */
 	uv_poll_t *poll; /* owned; NULL: there is no socket */
 	int polled;      /* the events that `poll` waits for */
 

@@ -171,8 +171,9 @@ static void on_ended(void *ctx, struct channel *channel, enum peer_fault fault, 
 		cut_off(c, reason);
 		return;
 	}
-	if (fault == PEER_MUTE) {
-		trace_cut(c, reason);
+	/* The kernel may give up a full connection before the channel does. */
+	if (fault == PEER_MUTE || (fault == PEER_TIMED_OUT && channel_queued(channel) > 0)) {
+		trace_cut(c, "the client does not read");
 	} else {
 		TRACE(&c->all->trace, TRACE_DEBUG, "client.down", "id=%" PRIu64 " reason=\"%s\"",
 			c->id, reason);
