@@ -6,8 +6,8 @@
  *   - before any other frame to the client, and again when this server has the index that the
  *     frame needs;
  *   - every FEED_MS, if it has records, or if counts have changed and the client is at work.
- * So an idle client gets the counts of queues only with the answers to its keep-alives, and the
- * cost of a message does not grow with the number of clients.
+ * An idle client gets the counts of queues, and the sessions of new clients, only with the answers
+ * to its keep-alives. So neither a message nor a new client causes a frame to each client.
  */
 #include "core/clients/internal.h"
 
@@ -132,6 +132,7 @@ static void send_batch(struct node *n, struct client_link *l)
 		link_send(n, l, WIRE_FRAME(FEED, feed, &w));
 	}
 	l->batch.len = 0;
+	l->has_news = false;
 	if (l->batch.cap > LINK_PIECE_BYTES) {
 		wire_buf_fini(&l->batch);
 	}
@@ -167,7 +168,7 @@ void feed_turn(struct node *n)
 void feed_tick(struct node *n, struct client_link *l)
 {
 	if (n->now_ms >= l->fed_ms + FEED_MS &&
-		(l->batch.len > 0 || n->now_ms < l->active_ms + ACTIVE_MS)) {
+		(l->has_news || n->now_ms < l->active_ms + ACTIVE_MS)) {
 		want(n, l, state_index(n->state));
 	}
 }
@@ -175,22 +176,30 @@ void feed_tick(struct node *n, struct client_link *l)
 /* --- records -------------------------------------------------------------------------------- */
 
 /* Add clients->record to the batch. */
-static void add(struct node *n, struct client_link *l)
+static void add(struct node *n, struct client_link *l, bool is_news)
 {
 	if (!is_fed(l)) {
 		return;
 	}
 	wire_buf_append(&l->batch, n->clients->record.data, n->clients->record.len);
+	l->has_news = l->has_news || is_news;
 	if (l->batch.len > BATCH_BYTES_MAX) {
 		link_close(n, l, "the client does not keep up with the changes");
 	}
 }
 
-static void add_to_all(struct node *n)
+static void add_to_all(struct node *n, bool is_news)
 {
 	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
-		add(n, l);
+		add(n, l, is_news);
 	}
+}
+
+/* Such a command changes nothing in the tree. */
+static bool opens_new_client(const Wire__Command *c)
+{
+	return c->op_case == WIRE__COMMAND__OP_SESSION_OPEN && c->session_open->client &&
+	       c->session_open->replaces == 0;
 }
 
 void feed_applied(struct node *n, const struct applied_command *c)
@@ -203,10 +212,10 @@ void feed_applied(struct node *n, const struct applied_command *c)
 			c->command->op_case != WIRE__COMMAND__OP_LOCK_BREAK) {
 			thin_put_command(n->state, c, &n->clients->record);
 		}
-		add_to_all(n);
+		add_to_all(n, !opens_new_client(c->command));
 	} else if (is_fed(sender)) {
 		thin_put_result(n->state, c, &n->clients->record);
-		add(n, sender);
+		add(n, sender, true);
 	}
 	if (is_fed(sender)) {
 		set_waits_for_room(n, sender, c->status == ST_FULL);
@@ -261,10 +270,10 @@ void feed_queue_event(struct node *n, const struct queue_event *e)
 	n->clients->record.len = 0;
 	if (thin_has_event(n->state, e, &client)) {
 		thin_put_event(n->state, e, &n->clients->record);
-		add_to_all(n);
+		add_to_all(n, true);
 	} else if (is_fed(l = link_find(n, client))) {
 		thin_put_event(n->state, e, &n->clients->record);
-		add(n, l);
+		add(n, l, true);
 	}
 	for (l = n->clients->links;
 		l != NULL && n->clients->n_waiting_for_room > 0 && e->kind != QUEUE_PUSHED;

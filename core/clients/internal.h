@@ -47,6 +47,7 @@ struct client_link {
 	size_t sent;                    /* of the snapshot */
 
 	struct wire_buf batch;     /* records that were not sent yet */
+	bool has_news;             /* `batch` must not wait for the next keep-alive */
 	uint64_t index;            /* of the client's state, when it has all that was sent */
 	struct thin_totals totals; /* of this server at that index */
 	uint64_t wanted;           /* send the batch as soon as this server has applied this */
