@@ -22,7 +22,7 @@ sed -i "0,/^  version: '.*',/s//  version: '$version',/" meson.build
 sed -i "s/^## Next release\$/## $version/" CHANGELOG.md
 {
 	printf 'coordfs (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n' "$version"
-	printf ' -- The coordfs authors <coordfs@localhost>  %s\n\n' "$(date -R)"
+	printf ' -- The coordfs authors <coordfs@example.org>  %s\n\n' "$(date -R)"
 	cat debian/changelog
 } >debian/changelog.new
 mv debian/changelog.new debian/changelog

@@ -24,7 +24,7 @@ DEPS_TEST=(
 	stress-ng fio strace sqlite3 xfsprogs btrfs-progs lockfile-progs procmail liblockfile-bin
 	redis-server rsync
 	gnuplot-nox
-	build-essential dpkg-dev debhelper mmdebstrap
+	build-essential dpkg-dev debhelper lintian mmdebstrap
 )
 
 # For tests/mount/cluster/containers.sh only, if COORDFS_CONTAINERS asks for it: nobody should get a Docker engine
