@@ -3,12 +3,13 @@
 #
 #   COORDFS_RESTARTS  restarts under load (default 3)
 #   COORDFS_OTHER     build directory of another commit: nodes change from this build to that one, and back
+#   COORDFS_OLDER     build directory of an older release: only tests a rolling upgrade from that one, under load
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
 
 # The installed program, which a case replaces.
-cp "$BUILD/coordd" "$BUILD/coordctl" "$work/"
+cp "${COORDFS_OLDER:-$BUILD}"/{coordd,coordctl} "$work/"
 export COORDFS_COORDD=$work/coordd
 cluster_up 3 --ttl $((5 * SLOW))s
 
@@ -255,6 +256,11 @@ a_node_can_be_stopped_meanwhile() {
 	mc start 1
 }
 
+if [ -n "${COORDFS_OLDER:-}" ]; then
+	install_build "$BUILD"
+	run_cases programs_under_load_notice_a_pause
+	exit
+fi
 run_cases \
 	what_programs_have_stays \
 	a_worker_keeps_its_job \
