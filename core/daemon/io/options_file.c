@@ -56,11 +56,11 @@ static bool take_word(struct reader *r, const char **at, char *word)
 			r->continued = true;
 		} else if (*c == '\\' && c[1] == r->quote) {
 			c++; /* an escaped quote groups words within the value */
-			quote = quote == 0 ? *c : '\0';
+			quote = (char)(quote == 0 ? *c : 0);
 		} else if (*c == '\\') {
 			*word++ = *++c;
 		} else if (*c == quote || (quote == 0 && (*c == '"' || *c == '\''))) {
-			quote = quote == 0 ? *c : '\0';
+			quote = (char)(quote == 0 ? *c : 0);
 		} else {
 			*word++ = *c;
 		}
