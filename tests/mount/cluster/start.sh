@@ -159,6 +159,14 @@ options_come_from_a_file_and_a_restart_keeps_them() {
 	said "the options file $work/nowhere cannot be read"
 }
 
+all_files_name_one_version() {
+	local version
+	version=$("$COORDFS_COORDD" --version | cut -d' ' -f2)
+	grep -qx "## $version" "$SOURCE/CHANGELOG.md"
+	head -n 1 "$SOURCE/debian/changelog" | grep -F "($version)"
+	expect_equal "$version" "$(jq -r .info.version "$SOURCE/core/daemon/api/pages/openapi.json")" "version of the API"
+}
+
 a_tarball_knows_its_commit() {
 	command -v git || skip "no git"
 	git init -q "$work/repo"
@@ -363,6 +371,7 @@ run_cases \
 	what_editors_add_to_a_secret_does_not_count \
 	a_mistake_in_a_token_file_makes_no_administrator \
 	options_come_from_a_file_and_a_restart_keeps_them \
+	all_files_name_one_version \
 	a_tarball_knows_its_commit \
 	files_that_change_during_the_start_are_noticed \
 	a_directory_that_cannot_be_used_says_why \
