@@ -46,12 +46,16 @@ void delivery_set_worker(struct delivery *d, const Wire__QueueWorker *w)
 static void describe(const struct node *n, const struct delivery *d, struct core_queue_worker *to)
 {
 	const struct queue *q = state_queue_of_serial(n->state, d->of->queue);
+	const struct session *s = state_session_of_node(n->state, d->key.node);
 	const bool flies = d->state == DELIVERY_FLIES;
 
 	*to = (struct core_queue_worker){.worker = d->worker,
 		.node = d->key.node,
 		.id = flies && q != NULL ? queue_public_id(q, d->id) : d->id,
 		.age_ms = n->now_ms - (flies ? d->since_ms : d->asked_ms)};
+	if (to->worker.host[0] == '\0' && s != NULL) {
+		(void)snprintf(to->worker.host, sizeof to->worker.host, "%s", s->host);
+	}
 }
 
 void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker *workers,

@@ -86,6 +86,20 @@ static bool is_long_ago(const struct node *n, uint64_t unix_ms)
 	return n->unix_ms >= unix_ms + n->o.worry_ms;
 }
 
+/* Call a client by its host name, if that is safe in a text. `s` may be NULL. */
+static const char *machine_of(const struct session *s, char ret_text[STATE_HOST_MAX + 1])
+{
+	static const char plain[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+
+	if (s != NULL && s->client) {
+		return s->host[0] != '\0' && s->host[strspn(s->host, plain)] == '\0' ? s->host
+										     : "a client";
+	}
+	(void)snprintf(ret_text, STATE_HOST_MAX + 1, "node %" PRIu64, s == NULL ? 0 : s->node);
+	return ret_text;
+}
+
 /* --- nodes -------------------------------------------------------------------------------- */
 
 static bool says(const cJSON *row, const char *field)
@@ -182,6 +196,7 @@ static void find_stall(
 	struct problems *p, const struct queue *q, const struct core_queue_info *info)
 {
 	const struct node *n = p->node;
+	char machine[STATE_HOST_MAX + 1];
 	struct core_queue_worker w;
 	uint64_t waiting;
 	cJSON *row;
@@ -191,9 +206,10 @@ static void find_stall(
 	}
 	waiting = info->depth - info->in_flight;
 	row = add(p, p->grave, "queue", info->name,
-		"nothing completes: %" PRIu64 " %s, and a worker on node %" PRIu64
-		" has had message %" PRIu64 " for %s",
-		waiting, waiting == 1 ? "message waits" : "messages wait", w.node, w.id,
+		"nothing completes: %" PRIu64 " %s, and a worker on %s has had message %" PRIu64
+		" for %s",
+		waiting, waiting == 1 ? "message waits" : "messages wait",
+		machine_of(state_session_of_node(n->state, w.node), machine), w.id,
 		span_since(n, n->unix_ms - MIN(w.age_ms, n->unix_ms)).text);
 	if (row != NULL && w.worker.name[0] != '\0') {
 		cJSON *worker = cJSON_AddObjectToObject(row, "worker");
@@ -266,20 +282,6 @@ void problems_tick(struct node *n)
 }
 
 /* --- locks --------------------------------------------------------------------------------- */
-
-/* Call a client by its host name, if that is safe in a text. `s` may be NULL. */
-static const char *machine_of(const struct session *s, char ret_text[STATE_HOST_MAX + 1])
-{
-	static const char plain[] =
-		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-
-	if (s != NULL && s->client) {
-		return s->host[0] != '\0' && s->host[strspn(s->host, plain)] == '\0' ? s->host
-										     : "a client";
-	}
-	(void)snprintf(ret_text, STATE_HOST_MAX + 1, "node %" PRIu64, s == NULL ? 0 : s->node);
-	return ret_text;
-}
 
 static void find_lock(struct problems *p, const struct lock *l)
 {

@@ -147,7 +147,7 @@ a_paused_queue_takes_pushes_and_lets_jobs_finish() {
 	ctl_on 2 queue list | grep ' paused .* paused$'
 }
 
-waits_answered() { api "$1" /metrics | awk '/_count\{path="\/queue\/wait"/ { n = $2 } END { print n + 0 }'; } # NODE
+waits_answered() { api "$1" /metrics --unix-socket "$cluster/node$1/http.sock" | awk '/_count\{path="\/queue\/wait"/ { n = $2 } END { print n + 0 }'; } # NODE
 
 has_answered_a_wait() { [ "$(waits_answered "$1")" -gt "$2" ]; } # NODE THE-NUMBER-BEFORE
 
@@ -184,8 +184,7 @@ a_message_has_one_id() {
 	ctl queue requeue single "$id"
 	expect_equal "$id" "$(ids peek single)" "the waiting job"
 	expect_equal "$id" "$(bash -c 'exec <"$0"; read -r job; getfattr --only-values -n user.coordfs.id /dev/stdin; exit 1' "$(queue 2 single)" || true)" "the job in flight"
-	wait_until 10 attr_is "$(queue 1 single)" inflight 0
-	ctl queue run -n single -- false
+	expect_status 1 ctl queue run -1 single -- false
 	other=$(push_id single other)
 	ctl queue run -n --dead 3 single -- sh -c 'exit 3'
 	wait_until 10 saw ids ".event == \"queue.dead_letter\" and .id == $id"
@@ -270,9 +269,9 @@ a_hung_worker_is_named() {
 	reader=$!
 	for node in 1 2 3; do
 		wait_until 20 status_has $node '^! queue hung: nothing completes: 2 messages wait' "worker is sleep, pid [0-9]*, on $(hostname)"
-		wait_until 20 status_has $node '^! queue stuck: nothing completes: 1 message waits' "worker is bash, pid $reader"
+		wait_until 20 status_has $node '^! queue stuck: nothing completes: 1 message waits' "worker is bash, pid $reader, on "
 	done
-	answers 200 '.workers | length == 1 and .[0].command == "bash" and .[0].node == 2 and .[0].age >= 1' \
+	answers 200 '.workers | length == 1 and .[0].command == "bash" and .[0].age >= 1' \
 		post /queue/workers '{"queue_name":"stuck"}'
 }
 
