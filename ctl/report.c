@@ -225,7 +225,7 @@ int ctl_members(const struct ctl *ctl, int argc, char **argv)
  */
 #define REPLACED_MS 12000
 
-/* The former process closes its connections when the new one begins. */
+/* The predecessor closes its connections when the new one begins. */
 static bool is_replaced(struct client *c)
 {
 	struct pollfd p = {.fd = client_fd(c), .events = POLLIN | POLLRDHUP};

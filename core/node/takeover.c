@@ -161,7 +161,7 @@ static void succeed(struct node *n)
 
 	n->lease.end_ms = MAX(n->lease.end_ms, n->own->takeover.from.end_ms);
 	if (NODE_PLANTED(PLANT_TAKEOVER_RENEWS_LEASE)) {
-		n->lease.end_ms = n->now_ms + n->o.ttl_ms * 2;
+		n->lease.end_ms = n->now_ms + (uint64_t)n->o.ttl_ms * 2;
 	}
 	queues_inherit_pops(n, (Wire__SavedPop **)pops->messages, pops->n);
 	inherited_fini(pops);

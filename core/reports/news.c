@@ -25,9 +25,9 @@ struct news {
 	bool started;
 	uint64_t leader; /* reported last */
 	uint64_t term;
-	uint64_t dropped;     /* locks lost by the session that is just ending */
-	uint64_t known_index; /* end of the log at the start: reported by former processes */
-	uint64_t told_index;  /* readers were told all events up to here by the former process */
+	uint64_t dropped;           /* locks lost by the session that is just ending */
+	uint64_t known_index;       /* end of the log at the start: reported by former processes */
+	uint64_t told_index;        /* readers were told all events up to here by the predecessor */
 	struct raft_config members; /* last committed ones; owned */
 };
 

@@ -158,7 +158,7 @@ static void take_over(struct state *s, struct session *live, const Wire__Session
 			(void)command_carry_out(s, live, cmd, NULL); /* nobody waits for it */
 		}
 	}
-	delegations_drop(s, live); /* only the former process knew who held these locks */
+	delegations_drop(s, live); /* only the predecessor knew who held these locks */
 	if (open->crashed) {
 		names_drop_unacknowledged(s, live, open);
 		values_drop_session(s, live);

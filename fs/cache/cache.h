@@ -158,7 +158,7 @@ struct cached_state {
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
-	struct core_data **inherited; /* owned: bytes from the former process, by number */
+	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
 	size_t n_inherited_pages; /* inodes with `inherited_pages` */
 };

@@ -135,7 +135,7 @@ struct queue_handle {
 	unsigned pass;        /* messages to read before asking ahead again */
 	uint64_t answered_ns; /* uv_hrtime() of the last answer */
 	uint64_t idle_ms;     /* uv_now(): then unread messages go back */
-	uint64_t inherited;   /* message that the former process had in hand; 0: none */
+	uint64_t inherited;   /* message that the predecessor had in hand; 0: none */
 	uint32_t inherited_attempt;
 	bool inherited_in_parts; /* the new one makes `text` anew */
 	bool stocked;            /* on fs->queue_state->stocked */
@@ -166,7 +166,7 @@ struct queue_state {
 	struct queue_change *changes;     /* utlist; under way */
 	struct queue_push *pushes;        /* utlist; last lines of closed descriptions */
 	struct queue_verdict *verdicts;   /* utlist; pending, oldest first */
-	struct queue_verdict *inherited;  /* utlist; of the former process, not pending yet */
+	struct queue_verdict *inherited;  /* utlist; of the predecessor, not pending yet */
 	uv_timer_t judge;                 /* runs for the first of `verdicts` */
 	struct queue_handle *stocked;     /* utlist; those with messages that were fetched ahead */
 	uv_timer_t stock;                 /* runs while `stocked` is not empty */

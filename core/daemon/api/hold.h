@@ -1,6 +1,6 @@
 /*
  * hold.h - what a client of the API holds or waits for: locks.c, places.c for counting locks, and
- * orphans.c for locks from the former process.
+ * orphans.c for locks from the predecessor.
  */
 #ifndef COORDFS_API_HOLD_H
 #define COORDFS_API_HOLD_H
@@ -88,7 +88,7 @@ void hold_answer(struct http_request *r, struct hold *h, bool place);
 void api_answer_not_granted(struct http_request *r);
 struct core_name hold_name(const struct hold *h);
 
-/* --- locks from the former process (orphans.c) -------------------------------------------- */
+/* --- locks from the predecessor (orphans.c) ----------------------------------------------- */
 
 /* Collect them, once, as soon as there is a session. */
 void orphans_adopt(struct api *a);
@@ -96,7 +96,7 @@ void orphans_adopt(struct api *a);
 bool orphans_allow(struct api *a, struct core_name client, struct api_user user);
 /* Return the client's orphaned locks to it. */
 void orphans_claim(struct api *a, struct core_name client);
-/* Has the former process left an unanswered request of this owner? */
+/* Has the predecessor left an unanswered request of this owner? */
 bool orphans_have_wait(struct api *a, struct core_name client, uint64_t owner);
 /* The same, and the caller is responsible for its claim from now on. */
 bool orphans_take_wait(struct api *a, struct core_name client, uint64_t owner);

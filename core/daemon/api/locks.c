@@ -63,7 +63,7 @@ void hold_free(struct hold *h)
 {
 	struct api_client *c = h->client;
 
-	if (h->api->adopted) { /* else a record is the former process's, and still needed */
+	if (h->api->adopted) { /* else a record is the predecessor's, and still needed */
 		leases_remove(h->api->leases, h->owner);
 	}
 	due_clear(&h->api->dues, &h->limit);
@@ -183,7 +183,7 @@ bool hold_is_held(struct hold *h)
 	return mode != CORE_FREE;
 }
 
-/* --- what the former process has left --------------------------------------------------- */
+/* --- what the predecessor has left ------------------------------------------------------ */
 
 /* Refuses the request if it returns false: before the first session, a restarted node does not know
  * its clients' locks. */

@@ -1,5 +1,5 @@
 /*
- * orphans.c - claims that clients have made through the former process.
+ * orphans.c - claims that clients have made through the predecessor.
  *
  * The log keeps only a hash and the beginning of a client's name, so a claim is an orphan until its
  * client sends a request. DIR/leases (leases.h) says whether the client has heard of the grant.
@@ -103,7 +103,7 @@ static void on_orphan_over(struct due *d)
 struct adoption {
 	struct api *api;
 	bool complete;   /* api->leases has all locks of which clients have heard */
-	bool keep_waits; /* the former process has handed over, and no request has come since */
+	bool keep_waits; /* the predecessor has handed over, and no request has come since */
 };
 
 static void adopt_lock(void *arg, const struct core_leased_lock *lock)

@@ -173,7 +173,7 @@ static void begin(struct api *a, struct http_request *r, const struct acquire *w
 		ch->holds[i]->of = ch;
 		if (want->timeout_ms > 0 &&
 			orphans_have_wait(a, want->client, ch->holds[i]->owner)) {
-			ch->tried = want->max; /* by the former process; a try would end its wait */
+			ch->tried = want->max; /* by the predecessor; a try would end its wait */
 		}
 	}
 	hold_begin(ch->holds[0], r, want); /* the log keeps the time to live, too */

@@ -192,7 +192,7 @@ static bool is_of_installer(const struct addrinfo *a)
 	       ((const struct sockaddr_in *)a->ai_addr)->sin_addr.s_addr == htonl(0x7f000101);
 }
 
-/* Returns where the former process has listened with the port of `addr`; NULL: nowhere. */
+/* Returns where the predecessor has listened with the port of `addr`; NULL: nowhere. */
 static const char *inherited_at_port(const char *addr)
 {
 	const char *port = strrchr(addr, ':');
