@@ -12,7 +12,8 @@
 
 #include "core/daemon/io/httpd/internal.h"
 
-#define EVENTS_MAX 64      /* in one wake-up, so that other handles get their turn */
+/* In one wake-up. A handshake takes milliseconds, and heartbeats must not wait for many. */
+#define EVENTS_MAX 8
 #define NO_FILES_MS 100    /* pause when the process has no more descriptors */
 #define TLS_HANDSHAKE 0x16 /* the type of the first record (RFC 8446, 5.1) */
 
@@ -42,7 +43,8 @@ static void expel(struct conn *c)
 /* Bytes of a connection stay unread, so only new ones may wake the loop. */
 static int watch(struct httpd *h, int fd, struct conn *c)
 {
-	struct epoll_event e = {.events = EPOLLIN | (c != NULL ? EPOLLET : 0), .data.ptr = c};
+	struct epoll_event e = {
+		.events = EPOLLIN | (c != NULL ? EPOLLET | EPOLLRDHUP : 0), .data.ptr = c};
 
 	return epoll_ctl(h->door_epoll, EPOLL_CTL_ADD, fd, &e);
 }
@@ -132,8 +134,9 @@ static void accept_one(struct httpd *h)
 	}
 }
 
-/* Give the connection to the daemon for its kind. */
-static void hand_over(struct httpd *h, struct conn *c)
+/* Give the connection to the daemon for its kind. A client that has hung up in the backlog gets no
+ * handshake: the next one would give up meanwhile. */
+static void hand_over(struct httpd *h, struct conn *c, bool hung_up)
 {
 	struct httpd_daemon *d;
 	struct sockaddr_storage addr;
@@ -146,7 +149,8 @@ static void hand_over(struct httpd *h, struct conn *c)
 	if (n < 0 && errno == EAGAIN) {
 		return;
 	}
-	if (n != 1 || getpeername(fd, (struct sockaddr *)&addr, &len) < 0) {
+	if (n != 1 || (hung_up && first == TLS_HANDSHAKE) ||
+		getpeername(fd, (struct sockaddr *)&addr, &len) < 0) {
 		expel(c);
 		return;
 	}
@@ -177,7 +181,7 @@ static void on_door(uv_poll_t *poll, int status, int events)
 		if (e.data.ptr == NULL) {
 			accept_one(h);
 		} else {
-			hand_over(h, e.data.ptr);
+			hand_over(h, e.data.ptr, (e.events & EPOLLRDHUP) != 0);
 		}
 	}
 	httpd_run(h);
