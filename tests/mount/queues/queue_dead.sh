@@ -127,7 +127,7 @@ is_left() { # NAME TEXT
 an_unknown_end_is_no_success() {
 	local end file minor
 	mc down
-	setpriv --bounding-set=-sys_ptrace "$SOURCE/mount-cluster.sh" up --dir "$cluster"
+	setpriv --bounding-set=-sys_ptrace "$SOURCE/mount-cluster.sh" up --dir "${servers:-$cluster}" # see on_clients.sh
 	file=$(queue 1 unseen)
 	for end in 'exit 1' 'kill -KILL $$' 'sleep 0.5 & kill -KILL $$'; do
 		echo job >"$file"
