@@ -22,22 +22,23 @@ ip addr add "$BRIDGE/8" dev br0
 ip link set br0 up
 echo 1 >/proc/sys/net/ipv4/conf/br0/route_localnet
 
-# This script stands for coordd. The client's end of the cable is eth0, the other end vPID.
+# This script stands for coordd. The client's end of the cable is eth0, the other end vPID. Descriptor 7 is the
+# network of the test.
 mkdir "$work/bin"
 ln -s "$BUILD/coordctl" "$work/bin/"
 cat >"$work/bin/coordd" <<-SCRIPT
 	#!/bin/bash -e
 	[[ " \$* " == *" --connect "* ]] || exec "$COORDFS_COORDD" "\$@"
-	[ "\$(readlink /proc/\$\$/ns/net)" != "$(readlink /proc/$$/ns/net)" ] || exec unshare -n -u "\$0" "\$@"
+	[ -e /proc/self/fd/7 ] || exec unshare -n -u "\$0" "\$@" 7</proc/self/ns/net
 	hostname "worker\${2##*nodec}"
 	ip link add eth0 type veth peer name v\$\$ netns $$
-	nsenter -t $$ -n ip link set v\$\$ master br0 up
+	nsenter --net=/proc/self/fd/7 ip link set v\$\$ master br0 up
 	echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
 	ip addr add 10.\$((\$\$ >> 16)).\$((\$\$ >> 8 & 255)).\$((\$\$ & 255))/8 dev eth0
 	ip link set eth0 up
 	ip route add 127.0.0.1 via $BRIDGE
 	iptables -A INPUT -p tcp --syn -j DROP
-	exec "$COORDFS_COORDD" "\$@"
+	exec "$COORDFS_COORDD" "\$@" 7<&-
 SCRIPT
 chmod +x "$work/bin/coordd"
 

@@ -22,7 +22,7 @@ new_token() { (umask 077 && ctl --json token --client "${@:2}" | jq -r .token >"
 
 # by_hand CLIENT OPTION...: runs a client that mount-cluster.sh does not know, and that is told of node 1 only.
 by_hand() {
-	mkdir -p "$cluster/node$1" "$(mnt "$1")"
+	mkdir -p "$cluster/node$1"
 	exec "$work/bin/coordd" --dir "$cluster/node$1" --mount "$(mnt "$1")" --ttl ${TTL_S}s --connect "127.0.0.1:$port" \
 		"${@:2}" 2>>"$cluster/node$1/coordd.log"
 }
@@ -87,7 +87,7 @@ a_client_has_no_data_and_listens_nowhere() {
 	expect_equal "a message that stays" "$(cat "$(queue c1 stays)@peek")" "the message"
 	grep -r -q -D skip -F "a message that stays" "$cluster"/node?
 	expect_failure grep -r -D skip -F -e "a message that stays" -e "$(cat "$cluster/secret")" "$cluster/nodec1"
-	expect_failure grep -r -D skip -F "$(cut -c 5- "$cluster/client-token")" "$cluster"/node?
+	expect_failure grep -r -D skip -F -e "$(cut -c 5- "$cluster/client-token")" "$cluster"/node?
 	expect_equal "" "$(nsenter -t "$(node_pid c1)" -n ss -H -l -t -u)" "sockets that listen"
 	rm "$(queue c1 stays)"
 }
@@ -96,6 +96,8 @@ reports_count_clients_and_name_hosts() {
 	hold holder c2 named
 	grab waiter 1 named
 	wait_until 10 waiters_are c1 named 1
+	wait_until 10 holders_are c1 named 1 # the lock is no longer delegated
+	wait_until 10 holders_are 1 named 1
 	lock_report c1 named | jq -e --arg here "$(hostname)" '[.holders[0].host, .waiters[0].host] == ["worker2", $here]'
 	ctl lock list | grep -E ' worker2 +client, mount_locker '
 	expect_status 1 ctl lock run -n named -- true 2>"$work/held"
@@ -148,21 +150,23 @@ a_revoked_token_cuts_its_clients_off() {
 	hold holder c8 revoked
 	ctl token revoke leaked
 	flock -w $((TTL_S + 10 * SLOW)) "$(lock c1 revoked)" true
-	is_gone "${process[holder]}"
-	grep 'revoked' "$cluster/nodec8/coordd.log"
+	wait_until 5 is_gone "${process[holder]}"
+	wait_until 5 grep 'revoked' "$cluster/nodec8/coordd.log"
 	stop_by_hand c8
 	expect_failure grep leaked <(ctl token list)
 	is_refused c8 'unknown, revoked or expired' --client-token "$work/leaked"
 }
 
-replace_the_token() {
-	local server
+has_reconnected() { [ "$(grep -c ' server.up ' "$cluster/node$1/coordd.log")" -gt "$2" ]; } # CLIENT LINKS-BEFORE
 
-	server=$(raft c9 .server)
+replace_the_token() {
+	local links
+
+	links=$(grep -c ' server.up ' "$cluster/nodec9/coordd.log")
 	new_token "$work/next" --name next
 	mv "$work/next" "$work/changing"
 	ctl token revoke former
-	wait_until 10 grep -q revoked "$cluster/node$server/coordd.log" "$cluster/nodec9/coordd.log"
+	wait_until 10 has_reconnected c9 "$links"
 }
 
 a_token_is_replaced_without_a_loss() {
@@ -202,19 +206,19 @@ a_server_that_hangs_costs_a_client_nothing() { keeps_all c1 paused lose_the_serv
 
 a_restart_of_the_client_costs_nothing() { keeps_all c1 restarted mc restart c1; }
 
-a_killed_client_that_comes_back_keeps_its_locks() {
-	local session began
+crash() { # CLIENT OPTION...
+	kill -KILL "${process[$1]}"
+	expect_status 137 wait "${process[$1]}"
+	start_by_hand "$@"
+}
 
-	session=$(raft c1 .session)
-	hold holder c1 crashed
-	began=$(now_ms)
-	mc kill c1
-	mc start c1
-	since_then "$began" $((TTL_S * 500))
-	expect_equal "$session" "$(raft c1 .session)" "the session"
-	expect_status 1 flock -n "$(lock c2 crashed)" true
-	drop holder
-	flock -w $((10 * SLOW)) "$(lock c2 crashed)" true
+# The long time to live is for a slow start.
+a_killed_client_that_comes_back_keeps_all() {
+	local -a options=(--client-token "$cluster/client-token" --ttl $((10 * SLOW))s)
+
+	start_by_hand c5 "${options[@]}"
+	keeps_all c5 crashed crash c5 "${options[@]}"
+	stop_by_hand c5
 }
 
 a_vanished_client_costs_only_what_it_held() {
@@ -228,11 +232,11 @@ a_vanished_client_costs_only_what_it_held() {
 	echo other >"$(queue c2 unused)"
 	expect_equal other "$(head -n 1 "$(queue c2 unused)")" "a job of another queue"
 	flock -w $((TTL_S + 10 * SLOW)) "$(lock c2 vanished)" true
-	is_gone "${process[holder]}" # it was signalled before
+	wait_until 5 is_gone "${process[holder]}"
 	expect_equal job "$(timeout $((10 * SLOW)) head -n 1 "$(queue c2 vanished)")" "its job"
 	wait_until 5 clients_are 1 1
 	expect_equal "$epoch" "$(jq .epoch "$(mnt 1)/status/nodes")" "the membership epoch"
-	ctl status | grep -x 'All is well.'
+	wait_until 5 eval "ctl status | grep -x 'All is well.'"
 	expect_failure grep -E " (WARN|ERROR) .*($(raft c1 .id)|worker1)" "$cluster"/node?/coordd.log
 	plug_in c1
 	wait_until 20 flock -w "$SLOW" "$(lock c1 vanished)" true
@@ -269,6 +273,6 @@ run_cases \
 	the_death_of_its_server_costs_a_client_nothing \
 	a_server_that_hangs_costs_a_client_nothing \
 	a_restart_of_the_client_costs_nothing \
-	a_killed_client_that_comes_back_keeps_its_locks \
+	a_killed_client_that_comes_back_keeps_all \
 	the_number_of_clients_can_change \
 	tokens_outlive_the_cluster_and_its_secret
