@@ -33,6 +33,13 @@ it_is_built_from_the_sources() {
 	ls "$work"/coordfs_*.deb
 }
 
+lintian_finds_no_error() {
+	command -v lintian || skip "no lintian"
+	# This build is not stripped, for the sake of backtraces.
+	lintian --allow-root --fail-on error --suppress-tags unstripped-binary-or-object "$work"/coordfs_*.deb
+	dpkg-deb --contents "$work"/coordfs_*.deb | grep -c -e man8/mount.coordfs.8 -e docs/operations/install.md | grep -x 2
+}
+
 it_installs_on_a_clean_system() {
 	mmdebstrap --quiet --variant=apt --skip=cleanup/apt --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
 		bookworm "$root" 2>"$work/clean.log" || skip "no clean system can be made: $(tail -n 1 "$work/clean.log")"
@@ -169,7 +176,7 @@ a_node_without_its_secret_is_not_started() {
 	on 4 find /var/lib/coordfs -mindepth 1 -delete
 }
 
-a_learner_joins_and_is_removed() {
+a_learner_joins_and_leaves() {
 	local join
 	need_machines
 	join=$(on 3 coordctl token)
@@ -181,8 +188,10 @@ a_learner_joins_and_is_removed() {
 	wait_until 10 members '.nodes[3].voter'
 	on 1 coordctl members demote 4
 	wait_until 10 members '.nodes[3].voter | not'
-	on 2 coordctl members remove 4
+	on 4 coordctl leave
 	wait_until 10 members '.nodes | length == 3'
+	expect_failure on 4 mountpoint -q /mnt/coord
+	expect_equal "" "$(on 4 find /etc/coordfs /var/lib/coordfs -type f ! -name coordd.log)" "files that are left"
 }
 
 # As "Replace a dead node" in docs/operations/members.md says.
@@ -231,6 +240,51 @@ one_command_makes_a_client() {
 	grep "this machine is a node" "$work/refused"
 }
 
+secrets() { for i in 1 2 3; do on "$i" cat /etc/coordfs/secret; done | sort -u; }
+
+has_two_secrets() { grep -q 'secret.changed accepted=2' "$cluster/node$1/coordd.log"; } # MACHINE
+
+# The files are as an interrupted run leaves them: only two machines have got its secret.
+one_command_changes_the_secret() {
+	local old i
+	need_machines
+	old=$(secrets)
+	for i in 1 2; do
+		on "$i" sh -c 'echo the-secret-of-an-interrupted-run >>/etc/coordfs/secret'
+		wait_until 10 has_two_secrets "$i"
+	done
+	on 2 coordctl secret rotate
+	expect_equal 1 "$(secrets | wc -l)" "secrets on the three machines"
+	expect_failure grep -F -e "$old" -e interrupted <(secrets)
+	wait_until 10 on 3 coordctl restart # it must prove itself again
+	on 3 flock -w $((20 * SLOW)) /mnt/coord/locks/build true
+	on 4 flock -w $((20 * SLOW)) /mnt/coord/locks/build true # the client
+}
+
+# As "After a loss" in docs/operations/backup.md says. Machine 4 is a client.
+the_last_survivor_begins_a_new_cluster() {
+	local i join
+	need_machines
+	on 4 sh -c 'echo survives >/mnt/coord/queues/last'
+	wait_until 10 on 1 grep -q survives /mnt/coord/queues/last@peek
+	for i in 2 3; do
+		machine_down "$i"
+		rm -r "$cluster/node$i"
+		machine_up "$i"
+	done
+	on 1 umount -l /mnt/coord
+	wait_until 20 on 1 coordctl backup --dir /var/lib/coordfs /mnt/last # when coordd has ended
+	on 1 find /var/lib/coordfs /etc/coordfs -mindepth 1 -delete
+	on 1 coordctl restore /mnt/last --dir /var/lib/coordfs --listen n1:7101
+	join=$(on 1 coordctl init | tail -n 1)
+	for i in 2 3; do
+		# shellcheck disable=SC2086 # it is a command
+		on "$i" $join
+	done
+	wait_until 10 members '[.nodes[] | select(.live and .voter)] | length == 3'
+	expect_equal survives "$(on 3 head -n1 /mnt/coord/queues/last)" "message"
+}
+
 purging_it_leaves_nothing_but_data() {
 	need_root
 	in_root apt-get purge -y coordfs >"$work/purged"
@@ -241,13 +295,16 @@ purging_it_leaves_nothing_but_data() {
 
 run_cases \
 	it_is_built_from_the_sources \
+	lintian_finds_no_error \
 	it_installs_on_a_clean_system \
 	three_commands_make_a_cluster_of_three \
 	the_commands_can_be_repeated \
 	a_bad_token_is_refused_with_a_reason \
 	a_node_without_its_secret_is_not_started \
-	a_learner_joins_and_is_removed \
+	a_learner_joins_and_leaves \
 	a_lost_machine_is_replaced \
 	no_second_cluster_begins_when_a_disk_is_missing \
 	one_command_makes_a_client \
+	one_command_changes_the_secret \
+	the_last_survivor_begins_a_new_cluster \
 	purging_it_leaves_nothing_but_data
