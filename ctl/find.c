@@ -3,7 +3,7 @@
  * Prints its authority.
  *
  * The kernel lists all listening Unix sockets. A node's socket is called http.sock, and the node's
- * identity is in the same directory.
+ * identity, or that of a client mount, is in the same directory.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -15,17 +15,21 @@
 
 #define SOCKETS_SHOWN 8 /* in the error message */
 
+static bool is_beside(const char *socket, const char *slash, const char *name)
+{
+	char path[4096];
+
+	(void)snprintf(path, sizeof path, "%.*s/%s", (int)(slash - socket), socket, name);
+	/* EACCES: this user may not access the node, and the client reports that. */
+	return access(path, F_OK) == 0 || errno == EACCES;
+}
+
 static bool is_node(const char *path)
 {
-	char identity[4096];
 	const char *slash = strrchr(path, '/');
 
-	if (slash == NULL || strcmp(slash + 1, API_SOCKET) != 0) {
-		return false;
-	}
-	(void)snprintf(identity, sizeof identity, "%.*s/identity", (int)(slash - path), path);
-	/* EACCES: this user may not access the node, and the client reports that. */
-	return access(identity, F_OK) == 0 || errno == EACCES;
+	return slash != NULL && strcmp(slash + 1, API_SOCKET) == 0 &&
+	       (is_beside(path, slash, "identity") || is_beside(path, slash, "client"));
 }
 
 /* Any user can make something that looks like a node. So a node of root or of this user comes
