@@ -90,6 +90,20 @@ static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
 	return body;
 }
 
+/* A person who types team/job may mean one queue. */
+static void tell_of_slashes(const char *queues)
+{
+	static bool told;
+
+	if (!told && strchr(queues, '/') != NULL) {
+		told = true;
+		(void)fprintf(stderr,
+			"coordctl: %s: a slash separates the names of queues, and none of these "
+			"exists yet\n",
+			queues);
+	}
+}
+
 enum message_result message_pop(
 	struct client *c, const struct message_request *request, struct message *ret_message)
 {
@@ -116,6 +130,9 @@ enum message_result message_pop(
 		}
 		if (rc == 0 && !none && (a.status != 503 || left_ms == 0)) {
 			ctl_fail(CTL_FAILED, "%s: %s", request->queue, answer_message(&a));
+		}
+		if (none && a.status == 404) {
+			tell_of_slashes(request->queue);
 		}
 		if (none && left_ms == 0) {
 			const bool delayed = ctl_number(a.json, "delayed") > 0;

@@ -246,6 +246,7 @@ parallel_workers_run_at_once_and_end_together() {
 
 the_first_queue_that_has_a_job_is_served() {
 	in_new_dir
+	ctl queue run -n high/low -- true 2>&1 | grep "none of these exists"
 	ctl queue push low l1 l2
 	ctl queue push high h1
 	coordctl queue run high/normal/low -- sh -c 'echo "$COORDFS_QUEUE:$COORDFS_MESSAGE" >>order
