@@ -108,6 +108,41 @@ static void snapshot_has_the_tokens(void **state)
 	state_free(restored);
 }
 
+static void snapshot_for_a_client_has_no_token(void **state)
+{
+	struct state_fixture *f = *state;
+	CLEANUP(wire_buf_fini) struct wire_buf bytes = {0};
+	struct state_snapshot *snap;
+
+	assert_int_equal(add(f, 9, "farm"), ST_OK);
+	snap = state_snapshot_begin_thin(f->state);
+	while (state_snapshot_next(snap, SIZE_MAX, &bytes)) {
+	}
+	state_snapshot_free(snap);
+	assert_null(
+		memmem(bytes.data, bytes.len, state_token(f->state, 9)->keys.own, TOKEN_KEY_BYTES));
+}
+
+static void assert_for_members(Wire__Command *cmd)
+{
+	struct state_origin origin;
+	uint8_t bytes[256];
+
+	cmd->format = WIRE_FORMAT_CLIENTS;
+	assert_int_equal(state_vet(bytes, wire__command__pack(cmd, bytes), &origin), 0);
+	assert_true(origin.for_members);
+}
+
+/* Or a client could outlive the revocation of its own token. */
+static void only_members_change_tokens(void **state)
+{
+	Wire__ClientToken token = WIRE__CLIENT_TOKEN__INIT;
+	Wire__TokenRevoke revocation = WIRE__TOKEN_REVOKE__INIT;
+
+	assert_for_members(WIRE_COMMAND(TOKEN_ADD, token_add, &token));
+	assert_for_members(WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &revocation));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -115,6 +150,8 @@ int main(void)
 		unit_test_with_state(names_and_ids_are_valid_and_unique),
 		unit_test_with_state(expired_tokens_make_room_in_a_full_table),
 		unit_test_with_state(snapshot_has_the_tokens),
+		unit_test_with_state(snapshot_for_a_client_has_no_token),
+		cmocka_unit_test(only_members_change_tokens),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
