@@ -36,6 +36,7 @@ environment:
   COORDFS_VALUES, COORDFS_VALUES_S, COORDFS_CLIENTS   see tests/mount/cache/cache_basic.sh, cache_coherence.sh
   COORDFS_LOAD_S    see tests/mount/store/store_load.sh, store_cluster.sh
   COORDFS_ON_CLIENTS  1: the tests of locks, queues, cache and programs run on client mounts
+  COORDFS_FARM_*    see tests/mount/clients/farm.sh
   COORDFS_CONTAINERS  see tests/mount/cluster/containers.sh
 TEXT
 }
