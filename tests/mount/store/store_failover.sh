@@ -86,6 +86,7 @@ the_name_of_a_demoted_master_is_resolved_again() {
 	unshare -m sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$work/hosts" "$COORDFS_COORDD" --dir "$work/named" \
 		--secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
 		--store "redis://store.test:$base" --store-inline 0 2>"$work/named.log" &
+	process[node]=$!
 	wait_until 20 ctl status
 	ctl queue push jobs before
 	redis 1 failover
@@ -93,7 +94,7 @@ the_name_of_a_demoted_master_is_resolved_again() {
 	echo "127.0.0.2 store.test" >"$work/hosts"
 	ctl queue push jobs after
 	expect_equal "before after" "$(ctl queue pop -n jobs) $(ctl queue pop -n jobs)" "messages"
-	stop_last
+	stop_node
 }
 
 # certify NAME ALTERNATIVE-NAME: makes $work/NAME.pem, which is its own authority, and its key.
@@ -106,18 +107,19 @@ certify() {
 with_tls() {
 	coordd --dir "$work/tls" --secret-file "$cluster/secret" --id 1 --peers "1=127.0.0.1:$((base + 3))" --http off \
 		--store "rediss://$1:$base" "${@:2}" 2>"$work/tls.log" &
+	process[node]=$!
 }
 
-stop_last() {
-	kill $!
-	wait $!
+stop_node() {
+	kill "${process[node]}"
+	wait "${process[node]}"
 }
 
 tls_is_refused() { # REASON HOST OPTION...
 	with_tls "${@:2}"
 	wait_until 20 grep -q "store.unreached .*$1" "$work/tls.log"
 	wait_until 20 ctl status # then it handles signals
-	stop_last
+	stop_node
 	expect_failure grep store.up "$work/tls.log"
 	: >"$work/tls.log"
 }
@@ -133,14 +135,14 @@ both_sides_of_a_connection_with_tls_prove_themselves() {
 	tls_is_refused "unknown authority" localhost "${own[@]}"
 	tls_is_refused "for another host" 127.0.0.1 --store-ca "$work/store.pem" "${own[@]}"
 	with_tls localhost --store-ca "$work/store.key"
-	expect_status 2 wait $!
+	expect_status 2 wait "${process[node]}"
 	grep "store.key has no certificate" "$work/tls.log"
 	with_tls localhost --store-ca "$work/store.pem" "${own[@]}"
 	wait_until 20 ctl status
 	seq 100000 | ctl queue push --whole jobs
 	grep store.up "$work/tls.log"
 	cmp <(seq 100000) <(ctl queue pop --whole jobs)
-	stop_last
+	stop_node
 }
 
 cluster_up 3 --timeo $((30 * SLOW))s
