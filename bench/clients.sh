@@ -153,12 +153,6 @@ fill() {
 	sync "$mount"/cache/full-*
 }
 
-# A server lets no client start while it writes a snapshot.
-snapshots_are_written() {
-	awk '/ snapshot\.(begin|done) / { last[FILENAME] = $3 } END { for (f in last) if (last[f] != "snapshot.done") exit 1 }' \
-		"$work"/cluster/node?/coordd.log || ! sleep 0.5
-}
-
 client_start() {
 	mkdir -p "$work/client"
 	setsid "$build/coordd" --dir "$work/client-data" --mount "$work/client" "${connect[@]}" >"$work/child.log" 2>&1 &
@@ -170,7 +164,6 @@ round_start() {
 	local began
 
 	[ -e "$work/cluster/mnt1/queues/full" ] || fill
-	await snapshots_are_written
 	began=$(now_us)
 	client_start
 	record echo client ready $((($(now_us) - began) / 1000)) ms

@@ -5,8 +5,7 @@
  * index. So a client's state never goes back, and a new process of a client finds all that its
  * predecessor can have seen, through whichever server.
  *
- * All links that are ready share one snapshot. It is taken in slices, and sent while it grows. The
- * state allows one snapshot at a time, so links wait while this server writes one to its disk.
+ * All links that are ready share one snapshot. It is taken in slices, and sent while it grows.
  */
 #include "core/clients/internal.h"
 
@@ -70,8 +69,7 @@ static void begin_snapshot(struct node *n)
 	struct client_link *l;
 
 	DL_FOREACH2 (c->joining, l, join_next) {
-		if (l->state != LINK_WAITS || !is_ready(n, l) ||
-			(c->taking == NULL && state_is_taking_snapshot(n->state))) {
+		if (l->state != LINK_WAITS || !is_ready(n, l)) {
 			continue;
 		}
 		if (c->taking == NULL) {

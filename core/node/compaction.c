@@ -134,8 +134,8 @@ static bool may_begin(const struct node *n)
 	const struct compaction *c = &n->own->compaction;
 
 	return !c->finishing && c->install_index == 0 && n->now_ms >= c->no_room_ms &&
-	       n->own->member_seen && !state_is_taking_snapshot(n->state) &&
-	       (c->asked || is_due(n)) && state_index(n->state) <= raft_queued_index(n->raft) &&
+	       n->own->member_seen && (c->asked || is_due(n)) &&
+	       state_index(n->state) <= raft_queued_index(n->raft) &&
 	       raft_term_at(n->raft, state_index(n->state)) != 0;
 }
 

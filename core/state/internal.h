@@ -175,7 +175,10 @@ struct state {
 	uint32_t n_granted; /* grants of one lock: the low part of the next token */
 
 	struct state_snapshot *snap; /* borrowed: the one in progress, or NULL */
-	uint64_t snap_mark;          /* number of the newest snapshot */
+	uint32_t snap_mark;          /* number of the newest snapshot */
+	/* The same for clients, who must not wait for a disk. */
+	struct state_snapshot *thin_snap;
+	uint32_t thin_mark;
 
 	struct listing listings[LISTINGS_MAX];
 	uint64_t listing_clock;
@@ -552,6 +555,11 @@ struct state_snapshot {
 	struct wire_buf forced;      /* records written ahead of the cursor since the last slice */
 };
 
+/* The mark of a lock, queue or value, or of the state, for this kind of snapshot. */
+#define SNAP_MARK(snap, of) (*((snap)->thin ? &(of)->thin_mark : &(of)->snap_mark))
+#define SNAP_HAS(snap, object) (SNAP_MARK(snap, object) == SNAP_MARK(snap, (snap)->state))
+#define SNAP_DONE(snap, object) (SNAP_MARK(snap, object) = SNAP_MARK(snap, (snap)->state))
+
 /* Like WIRE_COMMAND(), for a record of a snapshot. */
 #define SNAP_RECORD(kind, field_, message)                                                         \
 	(&(Wire__SnapRecord){.base = PROTOBUF_C_MESSAGE_INIT(&wire__snap_record__descriptor),      \
@@ -654,6 +662,9 @@ static inline void value_touch(struct state *s, struct value *v)
 	if (s->snap != NULL && v->snap_mark != s->snap_mark) {
 		value_freeze(s->snap, v);
 	}
+	if (s->thin_snap != NULL && v->thin_mark != s->thin_mark) {
+		value_freeze(s->thin_snap, v);
+	}
 }
 
 /* Call before every change of a queue, except of its messages. */
@@ -662,16 +673,17 @@ static inline void queue_touch(struct state *s, struct queue *q)
 	if (s->snap != NULL && q->snap_mark != s->snap_mark) {
 		snapshot_put_queue(s->snap, q, &s->snap->forced);
 	}
+	if (s->thin_snap != NULL && q->thin_mark != s->thin_mark) {
+		snapshot_put_queue(s->thin_snap, q, &s->thin_snap->forced);
+	}
 }
 
 /* Call before every change of a chunk of messages. */
 static inline void chunk_touch(struct state *s, struct queue *q, struct message_chunk *c)
 {
+	queue_touch(s, q);
 	if (s->snap != NULL && c->snap_mark != s->snap_mark) {
-		queue_touch(s, q);
-		if (!s->snap->thin) {
-			snapshot_put_chunk(s->snap, q, c, &s->snap->forced);
-		}
+		snapshot_put_chunk(s->snap, q, c, &s->snap->forced);
 	}
 }
 
@@ -680,6 +692,9 @@ static inline void lock_touch(struct state *s, struct lock *l)
 {
 	if (s->snap != NULL && l->snap_mark != s->snap_mark) {
 		snapshot_put_lock(s->snap, l, &s->snap->forced);
+	}
+	if (s->thin_snap != NULL && l->thin_mark != s->thin_mark) {
+		snapshot_put_lock(s->thin_snap, l, &s->thin_snap->forced);
 	}
 }
 

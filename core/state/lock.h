@@ -193,7 +193,8 @@ struct lock {
 	uint64_t delegation_seq;  /* of that command in its session */
 	/* private to state/ from here on, up to the name */
 	struct lock *delegate_prev, *delegate_next; /* delegate->delegations */
-	uint64_t snap_mark; /* the last snapshot that has the lock or is older than it */
+	uint32_t snap_mark; /* the last snapshot that has the lock or is older than it */
+	uint32_t thin_mark; /* the same for thin snapshots */
 	uint64_t left;      /* token of the last holder that released the lock */
 	uint64_t searched;  /* the last deadlock search that expanded all holders */
 	struct claim *ranges[RANGES_ORDERS]; /* roots: holders that are claims on a range */

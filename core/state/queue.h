@@ -143,11 +143,11 @@ struct queue {
 	uint64_t thin_oldest_unix_ms;
 	struct queue *prev, *next; /* all queues, in order of creation */
 	/* private to state/ from here on, up to the name */
-	uint64_t snap_mark;
-	UT_hash_handle hh;        /* by name */
-	UT_hash_handle hh_serial; /* by serial */
-	uint16_t name_len;        /* 1..QUEUE_NAME_MAX */
-	char *name;               /* owned; readers must use name_len, though a NUL follows */
+	uint32_t snap_mark, thin_mark; /* as in struct lock */
+	UT_hash_handle hh;             /* by name */
+	UT_hash_handle hh_serial;      /* by serial */
+	uint16_t name_len;             /* 1..QUEUE_NAME_MAX */
+	char *name;                    /* owned; readers must use name_len, though a NUL follows */
 };
 
 /* May a queue have this name? `@` is allowed only in the names of dead-letter queues. */

@@ -55,7 +55,7 @@ void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wir
 
 	queue_to_wire(snap->state, q, snap->thin, &w);
 	snapshot_put(snap, SNAP_RECORD(QUEUE, queue, &w.queue), out);
-	q->snap_mark = snap->state->snap_mark;
+	SNAP_DONE(snap, q);
 }
 
 /* Copy the bytes of the chunk's messages to `to`, without those of removed messages. Returns the
@@ -182,13 +182,15 @@ void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, stru
 }
 
 /* Go to the next queue and, after the last one, to the queues that were removed. */
-static void next_queue(struct queue_cursor *c, const struct state *s)
+static void next_queue(struct state_snapshot *snap)
 {
+	struct queue_cursor *c = &snap->queues;
+
 	c->from = 0;
 	c->at = c->at != NULL ? c->at->next : NULL;
 	if (!c->removed && (c->at == NULL || c->at->serial > c->created)) {
 		c->removed = true;
-		c->at = s->removed_queues;
+		c->at = snap->thin ? NULL : snap->state->removed_queues;
 	}
 	c->done = c->at == NULL;
 }
@@ -203,19 +205,19 @@ bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, boo
 
 	if (!c->removed && (c->at == NULL || c->at->serial > c->created)) {
 		c->at = NULL; /* the other queues are newer than the snapshot */
-		next_queue(c, s);
+		next_queue(snap);
 	}
 	if (c->done) {
 		return false;
 	}
-	*ret_skipped = c->at->snap_mark == s->snap_mark;
+	*ret_skipped = SNAP_HAS(snap, c->at);
 	if (!*ret_skipped) {
 		snapshot_put_queue(snap, c->at, out);
 	}
 	m = &c->at->messages;
 	i = messages_chunk_from(m, c->from);
 	if (i == m->n || snap->thin) {
-		next_queue(c, s);
+		next_queue(snap);
 		return true;
 	}
 	chunk = m->chunks[m->first + i];

@@ -58,6 +58,7 @@ struct queue *queue_new(struct state *s, const void *name, size_t name_len, uint
 	q->attr = *attr;
 	q->changed_unix_ms = s->unix_ms;
 	q->snap_mark = s->snap_mark; /* not part of a snapshot in progress */
+	q->thin_mark = s->thin_mark;
 	take_name(s, q, name, name_len);
 	HASH_ADD(hh_serial, s->queues_by_serial, serial, sizeof q->serial, q);
 	DL_APPEND(s->queues, q);
@@ -87,6 +88,10 @@ void queue_remove(struct state *s, struct queue *q)
 	struct queue_cursor *cursor = s->snap != NULL ? &s->snap->queues : NULL;
 	bool of_snapshot = cursor != NULL && q->serial <= cursor->created;
 
+	queue_touch(s, q);
+	if (s->thin_snap != NULL && s->thin_snap->queues.at == q) {
+		s->thin_snap->queues.at = q->next;
+	}
 	s->store_bytes -= m->bytes + m->depth * QUEUE_MESSAGE_OVERHEAD + q->label_bytes;
 	if (q->of != NULL) {
 		q->of->delayed = NULL;

@@ -203,14 +203,21 @@ void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_
 		w.file = NULL;
 		w.delegation = NULL;
 	} while (holder != NULL || waiter != NULL);
-	l->snap_mark = snap->state->snap_mark;
+	SNAP_DONE(snap, l);
+}
+
+static struct state_snapshot **slot_of(struct state *s, bool thin)
+{
+	return thin ? &s->thin_snap : &s->snap;
 }
 
 void snapshot_orphan(struct state_snapshot *snap)
 {
-	queue_table_forget_removed(snap->state);
+	if (!snap->thin) {
+		queue_table_forget_removed(snap->state);
+	}
 	snapshot_thaw(snap);
-	snap->state->snap = NULL;
+	*slot_of(snap->state, snap->thin) = NULL;
 	snap->state = NULL;
 	snap->lock = NULL;
 }
@@ -223,7 +230,7 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 	const struct session *session;
 	struct member *m;
 
-	ASSERT(s->snap == NULL);
+	ASSERT(*slot_of(s, thin) == NULL);
 	snap->state = s;
 	snap->index = s->index;
 	snap->thin = thin;
@@ -231,8 +238,8 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 	snap->lock = s->locks;
 	snap->queues = (struct queue_cursor){.created = s->queues_created, .at = s->queues};
 	snap->value = s->values;
-	s->snap = snap;
-	s->snap_mark++;
+	*slot_of(s, thin) = snap;
+	SNAP_MARK(snap, s)++;
 	put_header(snap, s);
 	for (m = s->members; m != NULL; m = m->hh.next) {
 		if (!m->client) {
@@ -261,11 +268,6 @@ struct state_snapshot *state_snapshot_begin_thin(struct state *s)
 	return begin(s, true);
 }
 
-bool state_is_taking_snapshot(const struct state *s)
-{
-	return s->snap != NULL;
-}
-
 uint64_t state_snapshot_index(const struct state_snapshot *snap)
 {
 	return snap->index;
@@ -285,7 +287,7 @@ static void write_locks(struct state_snapshot *snap, size_t budget_bytes, struct
 			return;
 		}
 		snap->lock = l->next;
-		if (l->snap_mark != snap->state->snap_mark) {
+		if (!SNAP_HAS(snap, l)) {
 			snapshot_put_lock(snap, l, out);
 		} else {
 			skipped_bytes += SKIP_BYTES;

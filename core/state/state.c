@@ -75,6 +75,9 @@ bool state_free_some(struct state *s, size_t locks)
 	if (s->snap != NULL) {
 		snapshot_orphan(s->snap);
 	}
+	if (s->thin_snap != NULL) {
+		snapshot_orphan(s->thin_snap);
+	}
 	HASH_CLEAR(hh, s->claims);
 	HASH_CLEAR(hh, s->locks_by_name);
 	HASH_CLEAR(hh, s->sessions_by_id);

@@ -377,8 +377,8 @@ void core_task_to_wire(const struct core_task *from, Wire__Task *ret_wire);
  *
  * A snapshot has the state as of state_snapshot_begin(), but is written in slices, between which
  * commands are applied: an object that is about to change is written before the change, unless it
- * was written already. At most one snapshot is taken at a time. state_snapshot_begin() writes all
- * members and sessions: one per node or client.
+ * was written already. A thin one may be taken beside a whole one. state_snapshot_begin() writes
+ * all members and sessions: one per node or client.
  *
  * Format: records of a 4-byte little-endian length and a packed SnapRecord. First SnapHeader,
  * SnapMembers, SnapSessions and SnapOutcomes; then SnapLocks, SnapQueues, SnapMessages, SnapValues
@@ -390,7 +390,6 @@ struct state_snapshot;
 struct state_snapshot *state_snapshot_begin(struct state *s);
 /* The same for a client: see thin.h. */
 struct state_snapshot *state_snapshot_begin_thin(struct state *s);
-bool state_is_taking_snapshot(const struct state *s);
 uint64_t state_snapshot_index(const struct state_snapshot *snap);
 /* Append a slice of about `budget_bytes`, at least one record, to `out`, and the records that
  * changes have forced since the last slice. Returns false after the end of the snapshot. */

@@ -31,6 +31,7 @@ struct lock *lock_new(struct state *s, const void *name, size_t name_len, uint64
 	*l = (struct lock){
 		.serial = serial,
 		.snap_mark = s->snap_mark, /* not part of a snapshot in progress */
+		.thin_mark = s->thin_mark,
 		.name_len = (uint8_t)name_len,
 	};
 	memcpy(l->name, name, name_len);
@@ -50,6 +51,9 @@ void lock_free(struct state *s, struct lock *l)
 	listing_forget(s, l);
 	if (s->snap != NULL && s->snap->lock == l) {
 		s->snap->lock = l->next;
+	}
+	if (s->thin_snap != NULL && s->thin_snap->lock == l) {
+		s->thin_snap->lock = l->next;
 	}
 	HASH_DELETE(hh, s->locks_by_name, l);
 	DL_DELETE(s->locks, l);

@@ -66,11 +66,11 @@ struct value {
 	uint64_t hidden;        /* its creator's session until it is written to; else 0 */
 	struct core_data *data; /* owned; NULL of a directory and of a further name */
 	/* private to state/ from here on, up to the name */
-	struct core_data *draft; /* owned; NULL: none */
-	uint64_t draft_of;       /* a session */
-	uint64_t draft_bytes;    /* bytes written to the draft so far */
-	uint64_t snap_mark;
-	struct value *children; /* utlist by place */
+	struct core_data *draft;       /* owned; NULL: none */
+	uint64_t draft_of;             /* a session */
+	uint64_t draft_bytes;          /* bytes written to the draft so far */
+	uint32_t snap_mark, thin_mark; /* as in struct lock */
+	struct value *children;        /* utlist by place */
 	size_t n_children;
 	struct value *listed; /* borrowed: the child that a listing returned last, or NULL */
 	struct value *dir_prev, *dir_next; /* dir->children */

@@ -91,7 +91,7 @@ void value_freeze(struct state_snapshot *snap, struct value *v)
 		f->record.draft_size = core_data_size(v->draft);
 		f->record.draft_bytes = v->draft_bytes;
 	}
-	v->snap_mark = snap->state->snap_mark;
+	SNAP_DONE(snap, v);
 	DL_APPEND(snap->frozen, f);
 }
 
@@ -196,7 +196,7 @@ bool snapshot_step_values(struct state_snapshot *snap, struct wire_buf *out, boo
 	if (v == NULL || v->file > snap->index) {
 		return false; /* the other values are newer than the snapshot */
 	}
-	if (v->snap_mark != snap->state->snap_mark) {
+	if (!SNAP_HAS(snap, v)) {
 		value_freeze(snap, v);
 	}
 	snap->value = v->next;

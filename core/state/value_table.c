@@ -51,6 +51,7 @@ struct value *value_new(struct state *s, uint64_t file, bool directory)
 	v->directory = directory;
 	v->data = directory ? NULL : core_data_new();
 	v->snap_mark = s->snap_mark; /* not part of a snapshot in progress */
+	v->thin_mark = s->thin_mark;
 	HASH_ADD(hh, s->values_by_file, file, sizeof v->file, v);
 	DL_APPEND(s->values, v);
 	s->n_values++;
@@ -327,6 +328,9 @@ void value_remove(struct state *s, struct value *v)
 	value_unlink(s, v);
 	if (s->snap != NULL && s->snap->value == v) {
 		s->snap->value = v->next;
+	}
+	if (s->thin_snap != NULL && s->thin_snap->value == v) {
+		s->thin_snap->value = v->next;
 	}
 	HASH_DELETE(hh, s->values_by_file, v);
 	DL_DELETE(s->values, v);

@@ -13,13 +13,24 @@ static struct {
 	uint64_t server;
 	size_t queued; /* what env->client_queued() says */
 	size_t frames; /* sent to the client */
+	size_t snapshots;
 	const char *closed;
 	uint64_t seq;
 } client_end;
 
 static void env_client_send(void *ctx, uint64_t client, const void *frame, size_t len)
 {
+	struct wire_frame *decoded = NULL;
+	const Wire__Frame *f;
+
+	assert_int_equal(wire_decode_frame((const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES,
+				 len - WIRE_FRAME_HEADER_BYTES, &decoded),
+		0);
+	f = wire_frame_body(decoded);
+	client_end.snapshots +=
+		f->body_case == WIRE__FRAME__BODY_FEED && f->feed->snapshot && f->feed->last;
 	client_end.frames++;
+	wire_frame_free(decoded);
 }
 
 static size_t env_client_queued(void *ctx, uint64_t client)
@@ -306,6 +317,25 @@ static void messages_cost_an_idle_client_nothing(void **state)
 	assert_int_equal(client_end.frames, 0);
 }
 
+static void a_client_does_not_wait_for_the_disk_of_its_server(void **state)
+{
+	struct world *w = *state;
+	struct node *server = node_at(w, 2);
+
+	push(w, 1, "job");
+	a_while(w);
+	(void)core_snapshot_take(node_core(server));
+	flush(w, 2);
+	node_snap_written(server, SIZE_MAX / 2);
+	client_end.snapshots = 0;
+	connect_client(w);
+	assert_int_equal(client_end.snapshots, 1);
+	assert_int_equal(raft_snapshot_index(node_raft(server)), 0);
+	node_snap_written(server, 0);
+	a_while(w);
+	assert_true(raft_snapshot_index(node_raft(server)) > 0);
+}
+
 static void a_client_that_does_not_read_is_cut_off(void **state)
 {
 	struct world *w = *state;
@@ -377,6 +407,7 @@ int main(void)
 		TEST(a_client_hands_over_no_lock_of_another),
 		TEST(a_client_begins_no_view_and_leaves_nothing),
 		TEST(messages_cost_an_idle_client_nothing),
+		TEST(a_client_does_not_wait_for_the_disk_of_its_server),
 		TEST(a_client_that_does_not_read_is_cut_off),
 		TEST(a_vanished_client_delays_no_queue_that_it_did_not_use),
 		TEST(a_queue_waits_for_a_vanished_client_that_used_it),
