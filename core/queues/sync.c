@@ -79,6 +79,8 @@ void sync_list_to(struct node *n, uint64_t to)
 		}
 	}
 	held.epoch = state_epoch(n->state);
+	/* An owner would take the pops in a predecessor's list of the same serial for listed. */
+	n->queues->serial = MAX(n->queues->serial, n->lease.incarnation << 28);
 	held.serial = ++n->queues->serial;
 	held.index = state_index(n->state);
 	held.last_pop = n->queues->last_pop;
