@@ -61,7 +61,7 @@ static const struct sim_plant plants[] = {
 	{"resume-unwarned", 0, 0, BIT(PLANT_RESUME_UNWARNED), BIAS_NONE, 100, 10},
 	{"guard-late", 0, 0, BIT(PLANT_GUARD_LATE), BIAS_NONE, 100, 49},
 	{"holders-not-kept", 0, 0, BIT(PLANT_HOLDERS_NOT_KEPT), BIAS_TAKEOVERS, 200},
-	{"releases-not-kept", 0, 0, BIT(PLANT_RELEASES_NOT_KEPT), BIAS_TAKEOVERS, 200, 1333},
+	{"releases-not-kept", 0, 0, BIT(PLANT_RELEASES_NOT_KEPT), BIAS_TAKEOVERS, 200, 598},
 	{"dead-mount-ignored", 0, 0, BIT(PLANT_DEAD_MOUNT_IGNORED), BIAS_TAKEOVERS, 100, 16},
 	{"inherited-pages-stay", 0, 0, BIT(PLANT_INHERITED_PAGES_STAY), BIAS_TAKEOVERS, 100, 26},
 	{"takeover-renews-lease", 0, 0, BIT(PLANT_TAKEOVER_RENEWS_LEASE), BIAS_TAKEOVERS, 50},

@@ -493,6 +493,13 @@ void values_check_end(struct sim *s)
 {
 	struct sim_node *n = cluster_leader(s);
 
+	/* No program could read this yet while a dead mount shows a change that was lost. */
+	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
+		for (unsigned name = 0; name < VALUES_NAMES; name++) {
+			s->values->pages[id][name].inherited.until_ms = 0;
+			s->values->pages[id][name].dead.until_ms = 0;
+		}
+	}
 	for (unsigned name = 0; name < VALUES_NAMES; name++) {
 		const char *text = s->values->truth[name].name;
 		const struct value *v = state_value_named(node_state(n->node), values_dir(n, name),
