@@ -231,6 +231,9 @@ the_alerts_are_of_these_metrics() {
 	fi
 	promtool check rules alerts.yml
 	promtool test rules alerts_test.yml
+	sed -n '/^rule_files:/,/static_configs:/p' "$SOURCE/docs/operations/monitoring.md" >prometheus.yml
+	grep -x '    scheme: https' prometheus.yml
+	promtool check config --syntax-only prometheus.yml
 }
 
 nothing_else_is_promised() { ask $((port + 16)) --all; }
