@@ -66,6 +66,7 @@ enum node_plant {
 	PLANT_INHERITED_PAGES_STAY,  /* values change before the kernel has dropped the old pages */
 	PLANT_TAKEOVER_RENEWS_LEASE, /* a successor counts a new lease from its takeover */
 	PLANT_BREAK_WHILE_DOWN,      /* no successor signals the maker of a lock that was broken */
+	PLANT_SNAPSHOT_BEFORE_CHUNKS, /* a snapshot is durable before its chunk files */
 };
 
 #ifdef COORDFS_PLANT

@@ -32,6 +32,8 @@
 #define WIRE_FORMAT_CLIENTS 6u
 /* Of delayed and unique messages, backoff, pause, and ids that stay when a message moves. */
 #define WIRE_FORMAT_JOBS 6u
+/* Members that can apply it keep backlogs on disk. */
+#define WIRE_FORMAT_BACKLOG 6u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLIENTS
 

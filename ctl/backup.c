@@ -96,6 +96,15 @@ static void fetch_backup(struct client *c, const char *part)
 	client_free(c);
 }
 
+/* `part`: the file that is being written, or NULL. */
+static void on_abort(void *part, const char *text)
+{
+	if (part != NULL) {
+		(void)unlink(part); /* incomplete */
+	}
+	ctl_fail(CTL_FAILED, "%s", text);
+}
+
 int ctl_backup(const struct ctl *ctl, int argc, char **argv)
 {
 	static const struct option options[] = {{"dir", required_argument, NULL, 'd'}, {0}};
@@ -123,7 +132,7 @@ int ctl_backup(const struct ctl *ctl, int argc, char **argv)
 	if (c != NULL) {
 		fetch_backup(c, part);
 	}
-	if ((dir != NULL && backup_of_dir(dir, part, err, sizeof err) < 0) ||
+	if ((dir != NULL && backup_of_dir(dir, part, on_abort, err, sizeof err) < 0) ||
 		backup_check(part, &id, err, sizeof err) < 0 || stat(part, &st) < 0) {
 		(void)unlink(part); /* not usable */
 		ctl_fail(CTL_FAILED, "%s", err);
@@ -157,7 +166,7 @@ int ctl_restore(const struct ctl *ctl, int argc, char **argv)
 	if (!identity_addr_reachable(addr)) {
 		ctl_usage("restore: --listen must be HOST:PORT as the other nodes will reach it");
 	}
-	if (backup_restore(argv[optind], dir, addr, &node, err, sizeof err) < 0) {
+	if (backup_restore(argv[optind], dir, addr, on_abort, &node, err, sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 	(void)printf(

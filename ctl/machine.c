@@ -439,7 +439,7 @@ void machine_forget_node(void)
 		"systemctl", "--quiet", "disable", "--now", "coordd", NULL};
 	static const char *const wipe[] = {"sh", "-c",
 		"cd " MACHINE_DIR
-		" && rm -rf log snap vote mark reserve journal leases pushes lock "
+		" && rm -rf log snap backlog vote mark reserve journal leases pushes lock "
 		"address.* authority.pem browser-authority.pem identity " MACHINE_SECRET,
 		NULL};
 

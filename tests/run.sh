@@ -34,6 +34,7 @@ environment:
   COORDFS_CALLS, COORDFS_GRANTS, COORDFS_SEED   see tests/mount/locks/random_locks.sh
   COORDFS_SUITES    see tests/mount/programs/programs_npm.sh
   COORDFS_VALUES, COORDFS_VALUES_S, COORDFS_CLIENTS   see tests/mount/cache/cache_basic.sh, cache_coherence.sh
+  COORDFS_BACKLOG_MIB  see tests/mount/queues/queue_backlog.sh
   COORDFS_LOAD_S    see tests/mount/store/store_load.sh, store_cluster.sh
   COORDFS_ON_CLIENTS  1: the tests of locks, queues, cache and programs run on client mounts
   COORDFS_FARM_*    see tests/mount/clients/farm.sh

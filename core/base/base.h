@@ -10,6 +10,7 @@
 #include "core/base/command.h"
 #include "core/base/env.h"
 #include "core/base/options.h"
+#include "core/base/quota.h"
 #include "core/base/submit.h"
 #include "core/base/ages.h"
 #include "core/base/uses.h"
@@ -69,6 +70,7 @@ struct node {
 	bool low_space;     /* the log uses its reserve */
 	uint64_t disk_free; /* bytes; `disk_size` 0: not known yet */
 	uint64_t disk_size;
+	struct disk_quota disk_quota;
 	bool failed; /* env->fatal was called: send nothing any more */
 	bool stopping;
 	bool draining; /* a new process is about to take over: keep nothing that only this one knows

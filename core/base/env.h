@@ -18,6 +18,7 @@
 #include "coordfs/trace.h"
 #include "core/base/journal.h"
 #include "core/raft/raft.h"
+#include "core/state/backlog.h"
 #include "core/state/stored.h"
 
 /* The data directory that owns a node id. */
@@ -68,6 +69,9 @@ struct env {
 	/* --- snapshot files --- */
 	void (*snap_begin)(
 		void *ctx, uint64_t index, uint64_t term, const void *config, size_t config_len);
+	/* Right after snap_begin: the snapshot refers to chunk files. It is durable only after all
+	 * that was written to them before snap_finish, and snap_read gives it with the chunks. */
+	void (*snap_refers)(void *ctx);
 	void (*snap_append)(void *ctx, const void *data, size_t len);
 	void (*snap_finish)(void *ctx);
 	void (*snap_abort)(void *ctx);
@@ -79,6 +83,8 @@ struct env {
 	 * snapshot is damaged or `piece` failed. No other snapshot becomes the newest meanwhile. */
 	int (*snap_load)(void *ctx, bool first,
 		int (*piece)(void *arg, const void *data, size_t len), void *arg);
+
+	struct backlog_env backlog; /* all NULL: messages stay in memory */
 
 	/* --- other nodes --- */
 	/* Send one whole frame (header and body), which is copied. It may get lost. */

@@ -33,12 +33,14 @@ struct node_options {
 	uint32_t voters_wanted;  /* learners are promoted while there are fewer voters; default 5 */
 	uint32_t weight;         /* this node's share in the ring, 0..RING_WEIGHT_MAX; default 1 */
 	uint64_t store_quota;    /* this node stores nothing beyond so many bytes; 0: no limit */
+	bool quota_follows_disk; /* see quota.h; default true */
 	uint32_t store_inline;   /* up to this average message size, a push bypasses the store;
 				    default 32 */
 	uint32_t store_sweep_ms; /* between two searches for garbage in the store; default 1 h */
 	uint64_t cache_size;     /* bytes of cached values; default 256 MiB */
 	uint32_t writeback_ms;   /* longest delay of a value's write-back; default 1000 */
 	uint32_t worry_ms;       /* status/problems has what waits for longer; default 2 min */
+	struct backlog_limits backlog; /* default, all 0: as fits snapshot_log_bytes */
 	const char *version;
 	const char *host;   /* for reports; default "" */
 	const char *commit; /* of the sources; NULL: unknown */
@@ -51,6 +53,8 @@ struct node_start {
 	const struct node_owner *owners; /* borrowed; as passed to env->save_owner() */
 	size_t n_owners;
 	bool snapshot; /* env->snap_load() gives the state at raft.snapshot_index */
+	const struct backlog_found *chunk_files; /* borrowed */
+	size_t n_chunk_files;
 	struct predecessor predecessor;
 };
 

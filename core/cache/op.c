@@ -618,7 +618,7 @@ struct core_cache_op *core_cache_create(
 	w.exclusive = req->exclusive;
 	w.hidden = req->hidden;
 	w.attr = &attr;
-	w.quota = n->o.store_quota;
+	w.quota = quota_of_values(n);
 	command.op_case = WIRE__COMMAND__OP_VALUE_CREATE;
 	command.value_create = &w;
 	op = change_names(n, &command, done, arg);
@@ -668,7 +668,7 @@ struct core_cache_op *core_cache_link(struct core *c, uint64_t file, uint64_t di
 	w.file = file;
 	w.dir = dir;
 	w.name = wire_name(name.bytes, name.len);
-	w.quota = n->o.store_quota;
+	w.quota = quota_of_values(n);
 	command.format = WIRE_FORMAT_LINKS;
 	command.op_case = WIRE__COMMAND__OP_VALUE_LINK;
 	command.value_link = &w;

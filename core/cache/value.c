@@ -194,7 +194,7 @@ static bool has_room(const struct node *n, uint64_t size, uint64_t size_then)
 		return false;
 	}
 	return n->o.store_quota == 0 || grows == 0 ||
-	       state_store_bytes(n->state) + n->caches->grown + grows <= n->o.store_quota;
+	       state_store_bytes(n->state) + n->caches->grown + grows <= quota_of_values(n);
 }
 
 static void change_bytes(struct cache_image *im, const struct core_cache_change *change)

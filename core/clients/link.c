@@ -47,6 +47,9 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 	w.term = node_term(n);
 	w.reconnected = reconnected;
 	w.store_quota = n->o.store_quota;
+	w.disk_bytes = n->disk_quota.bytes;
+	w.disk_room = n->disk_quota.room;
+	w.disk_full = n->disk_quota.full;
 	raft_config_encode(node_members(n), &w.members.data, &w.members.len);
 	link_send(n, l, WIRE_FRAME(SERVER_VIEW, server_view, &w));
 	free(w.members.data);

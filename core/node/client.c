@@ -184,6 +184,7 @@ static int take_view(struct node *n, const Wire__ServerView *w)
 	n->link.leader = w->leader;
 	n->link.term = w->term;
 	n->o.store_quota = w->store_quota;
+	n->disk_quota = (struct disk_quota){w->disk_bytes, w->disk_room, w->disk_full};
 	n->env->peers(n->env->ctx, &n->link.members);
 	news_client_members(n, first);
 	news_leader(n);

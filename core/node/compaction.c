@@ -41,15 +41,25 @@ static uint64_t turn_of(const struct node *n)
 	return turn;
 }
 
+static struct backlog *backlog_of(const struct node *n)
+{
+	return n->own->disk_queues.backlog;
+}
+
 static void begin(struct node *n)
 {
 	struct compaction *c = &n->own->compaction;
+	const bool refers = n->own->disk_queues.usable && backlog_usage(backlog_of(n)).bytes > 0;
 	uint8_t *config;
 	size_t config_len;
 	uint64_t index;
 
-	c->taking = state_snapshot_begin(n->state);
+	if (backlog_of(n) != NULL) {
+		backlog_snapshot_begins(backlog_of(n), state_index(n->state), refers);
+	}
+	c->taking = (refers ? state_snapshot_begin_referring : state_snapshot_begin)(n->state);
 	c->asked = false;
+	c->unreferring = !refers;
 	c->bytes_since = 0;
 	c->due_bytes = n->o.snapshot_log_bytes;
 	c->buffered = 0;
@@ -59,6 +69,9 @@ static void begin(struct node *n)
 							       : raft_config_at(n->raft, index),
 		&config, &config_len);
 	n->env->snap_begin(n->env->ctx, index, raft_term_at(n->raft, index), config, config_len);
+	if (refers && !NODE_PLANTED(PLANT_SNAPSHOT_BEFORE_CHUNKS)) {
+		n->env->snap_refers(n->env->ctx);
+	}
 	free(config);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.begin", "index=%" PRIu64, index);
 }
@@ -122,11 +135,24 @@ static uint64_t put_off_bytes(const struct node *n)
 	return MIN(bytes, PUT_OFF_MAX * period);
 }
 
+/* Would a snapshot free the disk of consumed messages, or spare the next process the reading of a
+ * whole backlog? Neither makes the log grow. */
+static bool helps_backlog(const struct node *n)
+{
+	const struct backlog_usage usage = backlog_usage(backlog_of(n));
+	const bool shrinks = n->own->compaction.unreferring && n->own->disk_queues.usable &&
+			     usage.unsaved >= 2 * n->o.snapshot_log_bytes;
+
+	return (usage.idle_bytes >= n->o.snapshot_log_bytes || shrinks) &&
+	       state_index(n->state) > raft_snapshot_index(n->raft);
+}
+
 static bool is_due(const struct node *n)
 {
 	const struct compaction *c = &n->own->compaction;
 
-	return c->bytes_since >= c->due_bytes && c->bytes_since >= put_off_bytes(n);
+	return (c->bytes_since >= c->due_bytes || helps_backlog(n)) &&
+	       c->bytes_since >= put_off_bytes(n);
 }
 
 static bool may_begin(const struct node *n)
@@ -243,6 +269,9 @@ void node_snap_done(struct node *n, uint64_t index)
 	if (index <= raft_snapshot_index(n->raft)) {
 		return; /* the leader's has overtaken it */
 	}
+	if (backlog_of(n) != NULL) {
+		backlog_snapshot_done(backlog_of(n), index);
+	}
 	first = raft_snapshot_taken(n->raft, index);
 	n->env->log_compact(n->env->ctx, first);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.done", "index=%" PRIu64 " log_from=%" PRIu64,
@@ -294,6 +323,8 @@ static int load_some(struct node *n, struct state_restore **restore)
 
 	if (first) {
 		*restore = state_restore_new(&n->o.limits);
+		state_restore_set_backlog(*restore, backlog_of(n));
+		n->own->compaction.unreferring = true;
 	}
 	return n->env->snap_load(n->env->ctx, first, feed, *restore);
 }

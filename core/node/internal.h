@@ -89,6 +89,7 @@ struct compaction {
 	uint64_t bytes_since;  /* of log entries applied since the last snapshot was begun */
 	uint64_t due_bytes;    /* begin the next snapshot at so many */
 	bool asked;            /* begin one as soon as possible */
+	bool unreferring;      /* the newest snapshot may have all messages in it */
 	uint64_t no_room_ms;   /* the disk was full: no other attempt before this time */
 	uint64_t refused_from; /* the leader that has to hear that its snapshot did not fit; 0: none
 				*/
@@ -101,6 +102,22 @@ struct compaction {
 	struct state_restore *loading; /* owned; the state in it; NULL: none is being loaded */
 	struct state *freeing;         /* owned; the replaced state, which is freed in pieces */
 };
+
+/* --- backlogs on disk ----------------------------------------------------------------------- */
+
+struct disk_queues {
+	struct backlog *backlog; /* owned; NULL: messages stay in memory */
+	bool usable;             /* snapshots may refer to chunk files */
+	uint64_t retry_ms;       /* no backlog_retry() before this time */
+	struct disk_quota told;  /* to the clients */
+};
+
+void disk_queues_init(struct node *n, const struct node_start *start);
+/* The state is restored, and nothing is applied yet. */
+void disk_queues_started(struct node *n);
+/* n->disk_free is new. */
+void disk_queues_measured(struct node *n);
+void disk_queues_turn(struct node *n);
 
 /* --- members -------------------------------------------------------------------------------- */
 
@@ -181,6 +198,7 @@ struct node_own {
 	struct leader leader;
 	struct client client;
 	struct compaction compaction;
+	struct disk_queues disk_queues;
 	struct member_request *member_requests; /* utlist; owned */
 	uint64_t member_serial;   /* starts at random, so that answers to a former process match no
 				     request */

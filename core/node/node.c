@@ -476,6 +476,7 @@ void node_options_default(struct node_options *o)
 	o->voters_wanted = 5;
 	o->weight = 1;
 	o->store_quota = UINT64_C(1) << 30;
+	o->quota_follows_disk = true;
 	o->store_inline = 32;
 	o->store_sweep_ms = 3600000;
 	o->cache_size = UINT64_C(256) << 20;
@@ -577,12 +578,15 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	past_init(n);
 	wire_up(n);
 	takeover_init(n, &start->predecessor);
+	disk_queues_init(n, start);
 	if (start->snapshot) {
 		rc = node_load_snapshot(n, &n->state);
 	} else {
 		n->state = state_new(&n->o.limits, &n->own->hooks);
+		state_set_backlog(n->state, n->own->disk_queues.backlog);
 	}
 	if (rc == 0) {
+		disk_queues_started(n);
 		ages_begin(&n->ages, state_index(n->state), state_unix_ms(n->state));
 		state_set_hooks(n->state, &n->own->hooks);
 		rc = n->o.client ? 0 : start_raft(n, start);
@@ -622,6 +626,7 @@ void node_free(struct node *n)
 	ring_fini(&n->former_ring);
 	raft_free(n->raft);
 	state_free(n->state);
+	backlog_free(n->own->disk_queues.backlog);
 	wire_buf_fini(&n->out);
 	free(n->own);
 	free(n);
@@ -789,6 +794,7 @@ void node_flush(struct node *n)
 			again;
 	}
 	if (!n->failed) {
+		disk_queues_turn(n);
 		compaction_turn(n);
 		clients_turn(n);
 		store_remote_turn(n);
@@ -914,6 +920,7 @@ void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes)
 {
 	n->disk_free = free_bytes;
 	n->disk_size = bytes;
+	disk_queues_measured(n);
 }
 
 void node_snap_chunk(struct node *n, uint64_t to, uint64_t index, uint64_t offset, const void *data,

@@ -107,6 +107,8 @@ void node_drain(struct node *n, bool on);
 /* Why a new process cannot take over at this moment: a text for people, or NULL. `stopped`: the
  * front-ends make no more requests, and will repeat unanswered ones to the next process. */
 const char *node_drain_obstacle(struct node *n, bool stopped);
+/* Of state_store_bytes(): what a new process has to read before it can go on. */
+uint64_t node_bytes_to_read(const struct node *n);
 /* Is it not decided yet whether this process takes over the session of the former one? */
 bool node_is_taking_over(const struct node *n);
 /* All front-ends have taken what the former process had: the rest is given up. */

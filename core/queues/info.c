@@ -10,10 +10,9 @@ static struct core_name name_of(const struct queue *q)
 
 uint64_t queue_oldest_unix_ms(const struct node *n, const struct queue *q)
 {
-	struct message m;
+	const uint64_t id = queue_first_id(q);
 
-	return queue_message_from(q, 0, &m) ? ages_time(&n->ages, m.id >> QUEUE_ID_SHIFT)
-					    : q->thin_oldest_unix_ms;
+	return id != 0 ? ages_time(&n->ages, id >> QUEUE_ID_SHIFT) : q->thin_oldest_unix_ms;
 }
 
 void queue_describe(const struct node *n, const struct queue *q, struct core_queue_info *ret_info)
@@ -126,7 +125,7 @@ void core_data_usage(struct core *c, struct core_data_usage *ret_usage)
 
 	*ret_usage = (struct core_data_usage){
 		.bytes = state_store_bytes(n->state),
-		.quota = n->o.store_quota,
+		.quota = quota_reported(n),
 		.queues = state_n_listed_queues(n->state),
 	};
 }

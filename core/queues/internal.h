@@ -79,6 +79,7 @@ struct core_queue_op {
 	uint64_t full_ms;     /* when the queue first had no room; 0: never */
 	uint64_t question;    /* with ASKS: number from node->ask_commit(); 0: not asked yet */
 	uint64_t committed;   /* with ASKS: the answer, or 0 */
+	uint64_t disk_bytes;  /* of a push: those of node->disk_quota when it got its quota */
 	size_t n;             /* number of messages */
 	/* Owned: messages of a push for the store, followed by their bytes; else NULL. */
 	struct core_bytes *parts;

@@ -117,9 +117,40 @@ static void queued(struct node *n, struct core_queue_op *op)
 
 static void decided(struct node *n, void *arg, const struct command *c);
 
+static Wire__Command *unpack_push(const struct core_queue_op *op)
+{
+	Wire__Command *command = wire__command__unpack(NULL, op->len, op->packed);
+
+	ASSERT(command != NULL && command->op_case == WIRE__COMMAND__OP_QUEUE_PUSH);
+	return command;
+}
+
+/* Frees `command`. */
+static void repack(struct core_queue_op *op, Wire__Command *command)
+{
+	free(op->packed);
+	op->len = wire__command__get_packed_size(command);
+	op->packed = xmalloc(op->len);
+	(void)wire__command__pack(command, op->packed); /* returns op->len */
+	wire__command__free_unpacked(command, NULL);
+}
+
+/* While a push waited for room in its queue, others may have put more on disk than it allows. */
+static void renew_quota(const struct node *n, struct core_queue_op *op)
+{
+	if (op->full_ms != 0 && op->disk_bytes != n->disk_quota.bytes) {
+		Wire__Command *command = unpack_push(op);
+
+		op->disk_bytes = n->disk_quota.bytes;
+		command->queue_push->quota = quota_of_pushes(n);
+		repack(op, command);
+	}
+}
+
 static void submit(struct node *n, struct core_queue_op *op)
 {
 	if (op->parts == NULL || op->stored.number != 0) {
+		renew_quota(n, op);
 		op->state = QUEUE_OP_SUBMITTED;
 		op->command = command_send(n, &op->stored, op->packed, op->len, decided, op);
 		op->stored = (struct stored_thing){0}; /* decided() gets it back */
@@ -207,17 +238,12 @@ static uint64_t room_in(const struct node *n, uint64_t queue, bool *ret_empty)
 
 static void go_beyond(struct core_queue_op *op, bool last)
 {
-	Wire__Command *command = wire__command__unpack(NULL, op->len, op->packed);
+	Wire__Command *command = unpack_push(op);
 
-	ASSERT(command != NULL && command->op_case == WIRE__COMMAND__OP_QUEUE_PUSH);
 	command->queue_push->beyond = true;
 	command->queue_push->last = last;
 	command->format = MAX(command->format, last ? WIRE_FORMAT_LAST_LINES : 0);
-	free(op->packed);
-	op->len = wire__command__get_packed_size(command);
-	op->packed = xmalloc(op->len);
-	(void)wire__command__pack(command, op->packed); /* returns op->len */
-	wire__command__free_unpacked(command, NULL);
+	repack(op, command);
 }
 
 /* Submit waiting pushes again, the oldest first, as far as there is room. Most wait for the same
@@ -602,13 +628,14 @@ struct core_queue_op *core_queue_push(
 	w.uid = push->uid;
 	w.gid = push->gid;
 	w.mode = push->mode;
-	w.quota = n->o.store_quota;
+	w.quota = quota_of_pushes(n);
 	w.delay_ms = push->delay_ms;
 	w.at_unix_ms = push->at_unix_ms;
 	w.key = wire_name(push->key.data, push->key.len);
 	op = op_make(n, command, done, arg);
 	free(w.messages);
 	free(w.stored);
+	op->disk_bytes = n->disk_quota.bytes;
 	op->wait = push->wait;
 	op->certain = push->certain;
 	op->last = push->last;

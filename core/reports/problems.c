@@ -154,6 +154,7 @@ static void find_room(struct problems *p)
 {
 	const struct node *n = p->node;
 	const uint64_t bytes = state_store_bytes(n->state);
+	const uint64_t quota = quota_reported(n);
 
 	if (n->low_space) {
 		add(p, p->grave, "disk", no_name,
@@ -166,11 +167,12 @@ static void find_room(struct problems *p)
 	if (store_fault(n) != NULL) {
 		add(p, p->grave, "store", no_name, "Redis cannot be used: %s", store_fault(n));
 	}
-	if (n->o.store_quota > 0 && bytes / QUOTA_PERCENT >= n->o.store_quota / 100) {
+	if (quota > 0 && bytes / QUOTA_PERCENT >= quota / 100) {
 		add(p, p->grave, "store", no_name,
 			"messages and values take %" PRIu64 " MiB: with %" PRIu64
-			" MiB (--store-quota), nothing more is accepted",
-			bytes >> 20, n->o.store_quota >> 20);
+			" MiB (--store-quota%s), nothing more is accepted",
+			bytes >> 20, quota >> 20,
+			quota != n->o.store_quota ? ", and the disk" : "");
 	}
 }
 

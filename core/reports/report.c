@@ -420,7 +420,7 @@ static void report_queues(const struct node *n, cJSON *root)
 
 	add_u64(root, "total", state_n_listed_queues(n->state));
 	add_u64(root, "store_bytes", state_store_bytes(n->state));
-	add_u64(root, "store_quota", n->o.store_quota);
+	add_u64(root, "store_quota", quota_reported(n));
 	add_u64(root, "pushed", n->messages_pushed);
 	add_u64(root, "done", n->messages_done);
 	list = cJSON_AddArrayToObject(root, "queues");
@@ -497,7 +497,7 @@ static void report_cache(const struct node *n, cJSON *root)
 	add_u64(root, "values", state_n_values(n->state) - 1); /* without the root */
 	add_u64(root, "value_bytes", state_value_bytes(n->state));
 	add_u64(root, "store_bytes", state_store_bytes(n->state));
-	add_u64(root, "store_quota", n->o.store_quota);
+	add_u64(root, "store_quota", quota_reported(n));
 	add_u64(root, "lines", n->caches->n_lines);
 	add_u64(root, "cached_bytes", n->caches->bytes);
 	add_u64(root, "cache_size", n->o.cache_size);

@@ -17,6 +17,7 @@
  *   queue.c     commands on a queue
  *   queue_table.c  queues by name and serial
  *   message.c   the messages of one queue
+ *   backlog.c, chunk_place.c  chunks of messages on disk
  *   delay.c     NAME@delayed: backoff, and the end of delays
  *   label.c     public ids and unique keys of messages
  *   requeue.c   removes and requeues messages by their public ids
@@ -157,7 +158,8 @@ struct state {
 	size_t n_queues;
 	size_t n_delay_queues; /* of n_queues: those named NAME@delayed */
 	uint64_t queues_created;
-	uint64_t store_bytes; /* of all messages, plus QUEUE_MESSAGE_OVERHEAD for each */
+	struct backlog *backlog; /* borrowed; NULL: all messages stay in memory */
+	uint64_t store_bytes;    /* of all messages, plus QUEUE_MESSAGE_OVERHEAD for each */
 
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
 	struct value *values_by_file;
@@ -500,6 +502,9 @@ void messages_fini(struct messages *m);
 void messages_check(const struct messages *m);
 /* The index of the first chunk whose last message has this id or a later one; m->n: none. */
 size_t messages_chunk_from(const struct messages *m, uint64_t id);
+uint64_t chunk_last_id(const struct message_chunk *c);
+bool chunk_is_at_an_end(const struct message_chunk *c);
+/* The chunk must be in memory. */
 struct message chunk_message(const struct message_chunk *c, uint32_t i);
 /* Append a message, whose id is the largest of the queue. The bytes are copied. */
 void message_append(struct state *s, struct queue *q, const struct message *from);
@@ -512,6 +517,64 @@ void message_touch(struct state *s, struct queue *q, uint64_t id);
 /* For restore: insert n > 0 messages between two existing ones. Returns false if they overlap
  * existing messages or do not ascend. */
 bool messages_insert(struct state *s, struct queue *q, const struct message *list, size_t n);
+/* The same for a chunk that is on disk; takes `c` if it returns true. */
+bool messages_insert_chunk(struct state *s, struct message_chunk *c);
+/* Free the messages of a chunk that is on disk. Its counts stay, and `base` is its first id. */
+void chunk_unload(struct message_chunk *c);
+/* Give them back. Returns false if the list does not fit the counts. */
+bool chunk_reload(struct message_chunk *c, const struct message *list, size_t n);
+
+/* --- chunk_place.c ------------------------------------------------------------------------ */
+
+struct chunk_place {
+	uint64_t file;
+	uint32_t offset;
+	uint32_t len;
+	uint64_t check;
+};
+
+/* Returns false if no chunk can have that place. */
+bool chunk_place_from_wire(const Wire__SnapChunk *w, struct chunk_place *ret_place);
+/* Read and verify p->len bytes. -EUCLEAN: env->damaged() was called. */
+int chunk_place_read(const struct backlog_env *env, const struct chunk_place *p, uint8_t *to);
+/* An error of env->read(), for people. */
+const char *chunk_read_error(int rc);
+
+/* --- backlog.c ---------------------------------------------------------------------------- */
+
+/* What the state knows of a chunk on disk, besides its counts. */
+struct chunk_copy {
+	struct chunk_place place;
+	struct backlog_file *file; /* borrowed */
+	uint32_t span;             /* from the chunk's base to its last id */
+	uint32_t n_noted;
+	uint32_t noted[]; /* the same for each message that has a delay or a label */
+};
+
+/* Accepts NULL. */
+uint32_t backlog_chunk_messages(const struct backlog *b);
+/* The chunk will hardly change soon, so it may leave the memory. */
+void backlog_offer(struct message_chunk *c);
+/* Call before a chunk is freed. */
+void backlog_forget(struct message_chunk *c);
+/* For restore: the chunk is at this place. Takes `copy` if the file is long enough. */
+bool backlog_adopt(struct message_chunk *c, struct chunk_copy *copy);
+/* These four are for chunks that have a copy. Read its record; */
+void backlog_read(const struct message_chunk *c, uint8_t *to);
+/* bring its messages into memory; */
+void backlog_load(struct message_chunk *c);
+/* give up the copy, before a change; */
+void backlog_take_back(struct message_chunk *c);
+/* move the copy out of a file that is mostly unused. */
+void backlog_tidy(struct message_chunk *c);
+
+/* Call before the messages of a chunk are read. */
+static inline void chunk_need(struct message_chunk *c)
+{
+	if (c->slots == NULL) {
+		backlog_load(c);
+	}
+}
 
 /* --- listing.c ---------------------------------------------------------------------------- */
 
@@ -546,6 +609,7 @@ struct state_snapshot {
 	struct state *state; /* borrowed; NULL after the end was written or the state was freed */
 	uint64_t index;
 	bool thin;
+	bool refers;                /* to chunks on disk */
 	uint64_t records;           /* written so far */
 	uint64_t locks_created;     /* at the beginning: later locks are not part of the snapshot */
 	struct lock *lock;          /* borrowed: the next lock; NULL: all done */
@@ -566,6 +630,10 @@ struct state_snapshot {
 		.record_case = WIRE__SNAP_RECORD__RECORD_##kind,                                   \
 		.field_ = (message)})
 
+/* The size of a record, header included. */
+size_t snapshot_record_bytes(const uint8_t header[SNAP_RECORD_HEADER_BYTES]);
+void snapshot_pack(const Wire__SnapRecord *record, struct wire_buf *out);
+/* The same, and count the record. */
 void snapshot_put(
 	struct state_snapshot *snap, const Wire__SnapRecord *record, struct wire_buf *out);
 void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_buf *out);
@@ -582,8 +650,9 @@ struct queue_wire {
 void queue_to_wire(
 	const struct state *s, const struct queue *q, bool thin, struct queue_wire *ret_wire);
 void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wire_buf *out);
-void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, struct message_chunk *c,
-	struct wire_buf *out);
+void snapshot_put_chunk(struct state_snapshot *snap, struct message_chunk *c, struct wire_buf *out);
+/* Pack a chunk into the empty `out`. The result lacks the file and the offset. */
+struct chunk_copy *chunk_to_record(const struct message_chunk *c, struct wire_buf *out);
 /* Write or skip one queue or chunk; returns false at the end. *ret_skipped: nothing was written. */
 bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, bool *ret_skipped);
 
@@ -593,6 +662,9 @@ int queue_restore(struct state *s, const Wire__SnapQueue *w);
 /* Set all that the record has of a queue, except for its serial and its name. */
 void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w);
 int queue_restore_messages(struct state *s, const Wire__SnapMessages *w);
+int queue_restore_chunk(struct state *s, const Wire__SnapChunk *w);
+/* Like chunk_reload(), from what chunk_to_record() has made. */
+bool chunk_from_record(struct message_chunk *c, const uint8_t *record, size_t len);
 /* At the end of the snapshot, sort the queues by serial, and link them to their delayed messages.
  * Returns false if two have the same serial, or if delayed messages have no queue. */
 bool queue_restore_sort(struct state *s);
@@ -683,7 +755,10 @@ static inline void chunk_touch(struct state *s, struct queue *q, struct message_
 {
 	queue_touch(s, q);
 	if (s->snap != NULL && c->snap_mark != s->snap_mark) {
-		snapshot_put_chunk(s->snap, q, c, &s->snap->forced);
+		snapshot_put_chunk(s->snap, c, &s->snap->forced);
+	}
+	if (c->copy != NULL) {
+		backlog_take_back(c);
 	}
 }
 

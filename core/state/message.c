@@ -7,6 +7,7 @@
  * messages do not keep the memory of all removed messages between them.
  *
  * A chunk that is about to change is first written to the snapshot in progress (chunk_touch).
+ * A chunk that is on disk has its counts and its range of ids; all else needs chunk_need().
  */
 #include "core/state/internal.h"
 
@@ -15,6 +16,7 @@
 
 static void chunk_free(struct message_chunk *c)
 {
+	backlog_forget(c);
 	free(c->slots);
 	free(c->data);
 	free(c);
@@ -30,9 +32,14 @@ static uint64_t chunk_id(const struct message_chunk *c, uint32_t i)
 	return c->base + chunk_slot(c, i)->id;
 }
 
-static uint64_t chunk_last_id(const struct message_chunk *c)
+static uint64_t chunk_first_id(const struct message_chunk *c)
 {
-	return chunk_id(c, c->n - 1);
+	return c->slots != NULL ? chunk_id(c, 0) : c->base;
+}
+
+uint64_t chunk_last_id(const struct message_chunk *c)
+{
+	return c->slots != NULL ? chunk_id(c, c->n - 1) : c->base + c->copy->span;
 }
 
 /* The bytes that a message takes in its chunk's data. */
@@ -53,11 +60,23 @@ static struct message_chunk *chunk_at(const struct messages *m, size_t i)
 	return m->chunks[m->first + i];
 }
 
+bool chunk_is_at_an_end(const struct message_chunk *c)
+{
+	const struct messages *m = &c->queue->messages;
+
+	return c == chunk_at(m, 0) || c == chunk_at(m, m->n - 1);
+}
+
 size_t messages_chunk_from(const struct messages *m, uint64_t id)
 {
 	size_t low = 0;
-	size_t high = m->n;
+	size_t high = 0;
 
+	while (high < m->n && chunk_last_id(chunk_at(m, high)) < id) { /* most are near the head */
+		low = high + 1;
+		high = 2 * high + 1;
+	}
+	high = MIN(high, m->n);
 	while (low < high) {
 		size_t mid = low + (high - low) / 2;
 
@@ -123,11 +142,13 @@ void messages_fini(struct messages *m)
 
 /* --- reading ------------------------------------------------------------------------------ */
 
-static uint32_t slot_from(const struct message_chunk *c, uint64_t id)
+/* This brings the chunk into memory. */
+static uint32_t slot_from(struct message_chunk *c, uint64_t id)
 {
 	uint32_t low = 0;
 	uint32_t high = c->n;
 
+	chunk_need(c);
 	while (low < high) {
 		uint32_t mid = low + (high - low) / 2;
 
@@ -171,6 +192,11 @@ bool queue_message(const struct queue *q, uint64_t id, struct message *ret_messa
 	return queue_message_from(q, id, ret_message) && ret_message->id == id;
 }
 
+uint64_t queue_first_id(const struct queue *q)
+{
+	return q->messages.n > 0 ? chunk_first_id(chunk_at(&q->messages, 0)) : 0;
+}
+
 uint64_t queue_last_id(const struct queue *q)
 {
 	const struct messages *m = &q->messages;
@@ -181,7 +207,7 @@ uint64_t queue_last_id(const struct queue *q)
 bool queue_line_at(const struct queue *q, uint64_t offset, uint64_t *ret_id, size_t *ret_at)
 {
 	const struct messages *m = &q->messages;
-	const struct message_chunk *c;
+	struct message_chunk *c;
 	uint32_t slot = 0;
 	size_t i = 0;
 
@@ -193,6 +219,7 @@ bool queue_line_at(const struct queue *q, uint64_t offset, uint64_t *ret_id, siz
 		return false;
 	}
 	c = chunk_at(m, i);
+	chunk_need(c);
 	while (chunk_slot(c, slot)->len < offset) {
 		offset -= chunk_slot(c, slot++)->len + 1;
 	}
@@ -203,10 +230,11 @@ bool queue_line_at(const struct queue *q, uint64_t offset, uint64_t *ret_id, siz
 
 /* --- growing ------------------------------------------------------------------------------ */
 
-static struct message_chunk *chunk_new(const struct state *s)
+static struct message_chunk *chunk_new(const struct state *s, struct queue *q)
 {
 	struct message_chunk *c = xcalloc(1, sizeof *c);
 
+	c->queue = q;
 	c->snap_mark = s->snap_mark; /* not part of a snapshot in progress */
 	return c;
 }
@@ -222,6 +250,7 @@ static void chunk_seal(struct message_chunk *c)
 		c->room = c->used;
 		c->data = xrealloc(c->data, c->room);
 	}
+	backlog_offer(c);
 }
 
 static void chunk_push(struct message_chunk *c, const struct message *from)
@@ -261,7 +290,7 @@ static bool chunk_reaches(const struct message_chunk *c, uint64_t id)
 
 static bool chunk_has_room(const struct message_chunk *c, const struct message *m)
 {
-	return c->first + c->n < QUEUE_CHUNK_MESSAGES &&
+	return c->first + c->n < backlog_chunk_messages(c->queue->backlog) &&
 	       c->used + held_by(m) <= QUEUE_CHUNK_BYTES && chunk_reaches(c, m->id);
 }
 
@@ -282,7 +311,7 @@ void message_append(struct state *s, struct queue *q, const struct message *from
 		if (c != NULL) {
 			chunk_seal(c);
 		}
-		c = chunk_new(s);
+		c = chunk_new(s, q);
 		row_insert(m, m->n, c);
 	}
 	chunk_touch(s, q, c);
@@ -290,11 +319,9 @@ void message_append(struct state *s, struct queue *q, const struct message *from
 	count(s, q, from->len);
 }
 
-/* Make a chunk of as many of these messages as fit, without spare room. */
-static struct message_chunk *chunk_of(const struct state *s, const struct message *list, size_t n)
+/* Fill an empty chunk with as many of these messages as fit, without spare room. */
+static void chunk_fill(struct message_chunk *c, const struct message *list, size_t n)
 {
-	struct message_chunk *c = chunk_new(s);
-
 	c->base = list[0].id;
 	while (c->cap < n && chunk_reaches(c, list[c->cap].id)) {
 		c->room += held_by(&list[c->cap++]);
@@ -304,32 +331,96 @@ static struct message_chunk *chunk_of(const struct state *s, const struct messag
 	while (c->n < c->cap) {
 		chunk_push(c, &list[c->n]);
 	}
-	return c;
 }
 
-bool messages_insert(struct state *s, struct queue *q, const struct message *list, size_t n)
+static bool ascends(const struct message *list, size_t n)
 {
-	struct messages *m = &q->messages;
-	size_t at = queue_last_id(q) < list[0].id ? m->n : messages_chunk_from(m, list[0].id);
-
-	if (at < m->n && chunk_id(chunk_at(m, at), 0) <= list[n - 1].id) {
-		return false; /* the list overlaps existing messages */
-	}
 	for (size_t i = 1; i < n; i++) {
 		if (list[i].id <= list[i - 1].id) {
 			return false;
 		}
 	}
-	while (n > 0) {
-		struct message_chunk *c = chunk_of(s, list, n);
+	return true;
+}
 
-		row_insert(m, at++, c);
-		m->depth += c->n;
-		m->bytes += c->live;
-		s->store_bytes += c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD;
+/* Find the place in the row for this range of ids. Returns false if it overlaps a chunk. */
+static bool find_gap(const struct queue *q, uint64_t first_id, uint64_t last_id, size_t *ret_at)
+{
+	const struct messages *m = &q->messages;
+
+	*ret_at = queue_last_id(q) < first_id ? m->n : messages_chunk_from(m, first_id);
+	return *ret_at == m->n || chunk_first_id(chunk_at(m, *ret_at)) > last_id;
+}
+
+/* Both neighbours may have been at an end of the row so far. */
+static void insert_restored(struct state *s, struct message_chunk *c, size_t at)
+{
+	struct messages *m = &c->queue->messages;
+
+	row_insert(m, at, c);
+	m->depth += c->n;
+	m->bytes += c->live;
+	s->store_bytes += c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD;
+	for (size_t i = at - (at > 0); i <= at + 1 && i < m->n; i++) {
+		backlog_offer(chunk_at(m, i));
+	}
+}
+
+bool messages_insert(struct state *s, struct queue *q, const struct message *list, size_t n)
+{
+	size_t at;
+
+	if (!ascends(list, n) || !find_gap(q, list[0].id, list[n - 1].id, &at)) {
+		return false;
+	}
+	while (n > 0) {
+		struct message_chunk *c = chunk_new(s, q);
+
+		chunk_fill(c, list, n);
+		insert_restored(s, c, at++);
 		list += c->n;
 		n -= c->n;
 	}
+	return true;
+}
+
+bool messages_insert_chunk(struct state *s, struct message_chunk *c)
+{
+	size_t at;
+
+	if (!find_gap(c->queue, c->base, chunk_last_id(c), &at)) {
+		return false;
+	}
+	insert_restored(s, c, at);
+	return true;
+}
+
+/* --- on disk ------------------------------------------------------------------------------ */
+
+void chunk_unload(struct message_chunk *c)
+{
+	c->base = chunk_id(c, 0);
+	c->first = c->cap = c->room = 0;
+	c->used = c->held;
+	free(TAKE(c->slots));
+	free(TAKE(c->data));
+}
+
+bool chunk_reload(struct message_chunk *c, const struct message *list, size_t n)
+{
+	uint64_t live = 0;
+	uint64_t held = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		live += list[i].len;
+		held += held_by(&list[i]);
+	}
+	if (n != c->n || live != c->live || held != c->held || list[0].id != c->base ||
+		list[n - 1].id != chunk_last_id(c) || !ascends(list, n)) {
+		return false;
+	}
+	c->n = c->live = c->held = c->used = 0;
+	chunk_fill(c, list, n);
 	return true;
 }
 
@@ -450,6 +541,11 @@ static void chunk_check(const struct message_chunk *c)
 	uint32_t held = 0;
 
 	ASSERT(c->n >= 1);
+	if (c->slots == NULL) {
+		ASSERT(c->copy != NULL);
+		ASSERT(c->listed_bytes == 0);
+		return;
+	}
 	ASSERT(c->first + c->n <= c->cap);
 	ASSERT(c->used <= c->room);
 	ASSERT(c->n == 1 || c->held <= QUEUE_CHUNK_BYTES);
@@ -476,7 +572,8 @@ void messages_check(const struct messages *m)
 		const struct message_chunk *c = chunk_at(m, i);
 
 		chunk_check(c);
-		ASSERT(i == 0 || chunk_last_id(chunk_at(m, i - 1)) < chunk_id(c, 0));
+		ASSERT(i == 0 || chunk_last_id(chunk_at(m, i - 1)) < chunk_first_id(c));
+		ASSERT(&c->queue->messages == m);
 		depth += c->n;
 		bytes += c->live;
 	}

@@ -17,19 +17,21 @@ enum state_plant {
 	PLANT_STATE_SPLIT_LOSES_TAIL,   /* releasing the middle of a range also releases its end */
 	PLANT_STATE_JOIN_TAKES_OTHERS,  /* a range is joined with another owner's neighbour */
 	PLANT_STATE_CANCEL_DROPS_GRANT, /* a cancel ends a range that was granted before it */
-	PLANT_STATE_FLOCK_IGNORES_RANGES, /* flock ignores conflicting ranges */
-	PLANT_STATE_RING_UNSEEN,          /* deadlocks are not detected */
-	PLANT_STATE_THREADS_ACCUSED,      /* a wait blocks all threads of a process */
-	PLANT_STATE_NO_PUMP_ON_DOWNGRADE, /* waiters stay when a range becomes shared */
-	PLANT_STATE_NO_DEAD_LETTERS,      /* failed messages are delivered without limit */
-	PLANT_STATE_BROKEN_UNTOLD,        /* a forced release is not reported to the holder */
-	PLANT_STATE_RESUME_DROPS_NAMES,   /* a restart drops locks held by name */
-	PLANT_STATE_CREATE_STAYS,         /* a restart keeps `unacknowledged` locks, too */
-	PLANT_STATE_OLD_VALUE,            /* a late write replaces a newer one */
-	PLANT_STATE_GRANT_DELEGATED,      /* a delegated lock is granted as if it were free */
-	PLANT_STATE_KEY_NOT_DELAYED,      /* keys of delayed messages do not count */
-	PLANT_STATE_KEY_STAYS_BEHIND,     /* a message loses its key when it moves */
-	PLANT_STATE_FEED_GAPS,            /* a client counts only the commands that it gets */
+	PLANT_STATE_FLOCK_IGNORES_RANGES,  /* flock ignores conflicting ranges */
+	PLANT_STATE_RING_UNSEEN,           /* deadlocks are not detected */
+	PLANT_STATE_THREADS_ACCUSED,       /* a wait blocks all threads of a process */
+	PLANT_STATE_NO_PUMP_ON_DOWNGRADE,  /* waiters stay when a range becomes shared */
+	PLANT_STATE_NO_DEAD_LETTERS,       /* failed messages are delivered without limit */
+	PLANT_STATE_BROKEN_UNTOLD,         /* a forced release is not reported to the holder */
+	PLANT_STATE_RESUME_DROPS_NAMES,    /* a restart drops locks held by name */
+	PLANT_STATE_CREATE_STAYS,          /* a restart keeps `unacknowledged` locks, too */
+	PLANT_STATE_OLD_VALUE,             /* a late write replaces a newer one */
+	PLANT_STATE_GRANT_DELEGATED,       /* a delegated lock is granted as if it were free */
+	PLANT_STATE_KEY_NOT_DELAYED,       /* keys of delayed messages do not count */
+	PLANT_STATE_KEY_STAYS_BEHIND,      /* a message loses its key when it moves */
+	PLANT_STATE_FEED_GAPS,             /* a client counts only the commands that it gets */
+	PLANT_STATE_FILE_REMOVED_EARLY,    /* a chunk file goes when the next snapshot begins */
+	PLANT_STATE_CHANGED_CHUNK_DROPPED, /* a changed chunk counts as a copy of the disk's */
 };
 
 #ifdef COORDFS_PLANT

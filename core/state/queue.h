@@ -27,6 +27,7 @@
  * Messages are stored in chunks, with their bytes side by side: ten million small messages take
  * about eighty thousand allocations, are found by binary search, and cost 16 bytes each beside
  * their data. The data may be in the store instead (stored.h); byte counts include it all the same.
+ * The chunks in the middle of a long queue are on disk (backlog.h).
  *
  * Always true (state_check() asserts it):
  *   - ids ascend within a queue, and belong to applied entries;
@@ -73,6 +74,9 @@ struct message_slot {
 	uint32_t deliveries;
 };
 
+struct backlog;
+struct chunk_copy;
+
 /* Consecutive messages: slots[first .. first + n - 1] are in use. */
 struct message_chunk {
 	uint64_t snap_mark; /* as in struct lock */
@@ -84,8 +88,12 @@ struct message_chunk {
 	uint32_t held; /* bytes of `data` that its messages use */
 	uint32_t used; /* the same, including removed messages */
 	uint32_t room;
-	struct message_slot *slots; /* owned */
+	uint32_t listed_bytes;      /* what it counts on a list of the backlog; 0: it is on none */
+	struct message_slot *slots; /* owned; NULL, like `data`: the chunk is only on disk */
 	uint8_t *data;              /* owned */
+	struct chunk_copy *copy;    /* owned; NULL: the chunk is only in memory */
+	struct queue *queue;        /* borrowed: the one that has it */
+	struct message_chunk *prev, *next; /* that list */
 };
 
 /* chunks[first .. first + n - 1] are in use. */
@@ -143,6 +151,7 @@ struct queue {
 	uint64_t thin_oldest_unix_ms;
 	struct queue *prev, *next; /* all queues, in order of creation */
 	/* private to state/ from here on, up to the name */
+	struct backlog *backlog;       /* borrowed: that of the state, or NULL */
 	uint32_t snap_mark, thin_mark; /* as in struct lock */
 	UT_hash_handle hh;             /* by name */
 	UT_hash_handle hh_serial;      /* by serial */
@@ -175,7 +184,9 @@ const struct retry *queue_retry(const struct queue *q, uint64_t id);
  * Accepts NULL. */
 uint64_t retry_left_ms(const struct retry *r, uint64_t unix_ms);
 
-/* The id of the newest message; 0: the queue is empty. */
+/* The ids of the oldest and the newest message; 0: the queue is empty. A thin state does not know
+ * the first. */
+uint64_t queue_first_id(const struct queue *q);
 uint64_t queue_last_id(const struct queue *q);
 /* The message at `offset` when the queue is read as a file with one more byte, a newline, after
  * each message. *ret_at: the offset in the message. false: beyond the end. */

@@ -5,6 +5,8 @@
 
 #include <errno.h>
 
+#include "core/state/scratch.h"
+
 static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 {
 	q->messages.depth = w->depth;
@@ -179,8 +181,98 @@ int queue_restore_messages(struct state *s, const Wire__SnapMessages *w)
 	}
 	good = messages_insert(s, q, list, n) && restore_delays(q, w, list) &&
 	       restore_labels(s, q, w, list);
+	if (good) {
+		backlog_trim(s->backlog);
+	}
 	return good ? 0 : -EBADMSG;
 }
+
+/* --- chunks on disk ----------------------------------------------------------------------- */
+
+bool chunk_from_record(struct message_chunk *c, const uint8_t *record, size_t len)
+{
+	struct message list[QUEUE_CHUNK_MESSAGES];
+	struct scratch scratch;
+	const Wire__SnapRecord *w;
+	size_t n = 0;
+	bool good;
+
+	scratch_init(&scratch);
+	w = wire__snap_record__unpack(&scratch.allocator, len - SNAP_RECORD_HEADER_BYTES,
+		record + SNAP_RECORD_HEADER_BYTES);
+	good = w != NULL && w->record_case == WIRE__SNAP_RECORD__RECORD_MESSAGES &&
+	       w->messages->queue == c->queue->serial && list_of_all(w->messages, list, &n) &&
+	       n > 0 && chunk_reload(c, list, n);
+	scratch_fini(&scratch);
+	return good;
+}
+
+static bool counts_fit(const struct state *s, const Wire__SnapChunk *w)
+{
+	const Wire__SnapMessages *notes = w->notes;
+
+	return w->count >= 1 && w->count <= QUEUE_CHUNK_MESSAGES && w->span >= w->count - 1 &&
+	       w->first_id >> QUEUE_ID_SHIFT != 0 && w->first_id < UINT64_MAX - w->span &&
+	       (w->first_id + w->span) >> QUEUE_ID_SHIFT <= s->index &&
+	       notes->n_steps <= w->count &&
+	       (notes->n_deliveries == 0 || notes->n_deliveries == notes->n_steps);
+}
+
+/* Returns false if the noted ids do not ascend within the chunk. */
+static bool read_notes(const Wire__SnapChunk *w, struct chunk_copy *copy, struct message *list)
+{
+	const Wire__SnapMessages *notes = w->notes;
+	uint64_t id = 0;
+
+	for (size_t i = 0; i < notes->n_steps; i++) {
+		if (notes->steps[i] == 0 || notes->steps[i] > w->first_id + w->span - id ||
+			id + notes->steps[i] < w->first_id) {
+			return false;
+		}
+		id += notes->steps[i];
+		list[i] = (struct message){.id = id,
+			.deliveries = notes->n_deliveries != 0 ? notes->deliveries[i] : 0};
+		copy->noted[copy->n_noted++] = (uint32_t)(id - w->first_id);
+	}
+	return true;
+}
+
+int queue_restore_chunk(struct state *s, const Wire__SnapChunk *w)
+{
+	struct queue *q = w->notes != NULL ? queue_of_serial(s, w->notes->queue) : NULL;
+	CLEANUP(freep) struct message_chunk *c = NULL;
+	CLEANUP(freep) struct chunk_copy *copy = NULL;
+	struct message list[QUEUE_CHUNK_MESSAGES];
+
+	if (q == NULL || s->backlog == NULL || !counts_fit(s, w)) {
+		return -EBADMSG;
+	}
+	copy = xcalloc(1, sizeof *copy + w->notes->n_steps * sizeof *copy->noted);
+	copy->span = w->span;
+	if (!chunk_place_from_wire(w, &copy->place) || !read_notes(w, copy, list)) {
+		return -EBADMSG;
+	}
+	c = xmalloc(sizeof *c);
+	*c = (struct message_chunk){.queue = q,
+		.base = w->first_id,
+		.n = w->count,
+		.live = w->live,
+		.held = w->held,
+		.used = w->held};
+	if (!backlog_adopt(c, copy)) {
+		return -EUCLEAN;
+	}
+	copy = NULL;
+	if (!messages_insert_chunk(s, c)) {
+		backlog_forget(c);
+		return -EBADMSG;
+	}
+	c = NULL;
+	return restore_delays(q, w->notes, list) && restore_labels(s, q, w->notes, list) ? 0
+											 : -EBADMSG;
+}
+
+/* --- the end ------------------------------------------------------------------------------ */
 
 static int queue_order(const struct queue *a, const struct queue *b)
 {

@@ -101,83 +101,156 @@ static void put_places(
 	ret_w->n_incarnations = ret_w->n_numbers = ret_w->n_parts = any ? c->n : 0;
 }
 
-struct delays {
+/* The ids of messages, with their delays and labels. */
+struct notes {
+	uint32_t n;
+	uint64_t ids[QUEUE_CHUNK_MESSAGES];
+	uint64_t steps[QUEUE_CHUNK_MESSAGES];
+	uint32_t deliveries[QUEUE_CHUNK_MESSAGES];
 	uint64_t failed_unix_ms[QUEUE_CHUNK_MESSAGES];
 	uint64_t delays_ms[QUEUE_CHUNK_MESSAGES];
-};
-
-static void put_delays(const struct queue *q, const struct message_chunk *c, struct delays *delays,
-	Wire__SnapMessages *ret_w)
-{
-	bool any = false;
-
-	for (uint32_t i = 0; i < c->n && q->retries != NULL; i++) {
-		const struct retry *r = queue_retry(q, chunk_message(c, i).id);
-
-		delays->failed_unix_ms[i] = r != NULL ? r->failed_unix_ms : 0;
-		delays->delays_ms[i] = r != NULL ? r->delay_ms : 0;
-		any = any || r != NULL;
-	}
-	ret_w->failed_unix_ms = delays->failed_unix_ms;
-	ret_w->delays_ms = delays->delays_ms;
-	ret_w->n_failed_unix_ms = ret_w->n_delays_ms = any ? c->n : 0;
-}
-
-struct labels {
 	uint64_t public_ids[QUEUE_CHUNK_MESSAGES];
 	ProtobufCBinaryData keys[QUEUE_CHUNK_MESSAGES];
 };
 
-static void put_labels(const struct queue *q, const struct message_chunk *c, struct labels *labels,
-	Wire__SnapMessages *ret_w)
+static void put_delays(const struct queue *q, struct notes *notes, Wire__SnapMessages *ret_w)
 {
 	bool any = false;
 
-	for (uint32_t i = 0; i < c->n && q->labels != NULL; i++) {
-		const struct label *l = queue_label(q, chunk_message(c, i).id);
+	for (uint32_t i = 0; i < notes->n && q->retries != NULL; i++) {
+		const struct retry *r = queue_retry(q, notes->ids[i]);
 
-		labels->public_ids[i] = l != NULL ? l->public_id : 0;
-		labels->keys[i] = l != NULL ? wire_name(l->key, l->key_len) : wire_name(NULL, 0);
-		any = any || l != NULL;
+		notes->failed_unix_ms[i] = r != NULL ? r->failed_unix_ms : 0;
+		notes->delays_ms[i] = r != NULL ? r->delay_ms : 0;
+		any = any || r != NULL;
 	}
-	ret_w->public_ids = labels->public_ids;
-	ret_w->keys = labels->keys;
-	ret_w->n_public_ids = ret_w->n_keys = any ? c->n : 0;
+	ret_w->failed_unix_ms = notes->failed_unix_ms;
+	ret_w->delays_ms = notes->delays_ms;
+	ret_w->n_failed_unix_ms = ret_w->n_delays_ms = any ? notes->n : 0;
 }
 
-void snapshot_put_chunk(struct state_snapshot *snap, const struct queue *q, struct message_chunk *c,
-	struct wire_buf *out)
+static void put_labels(const struct queue *q, struct notes *notes, Wire__SnapMessages *ret_w)
 {
-	uint64_t steps[QUEUE_CHUNK_MESSAGES];
+	bool any = false;
+
+	for (uint32_t i = 0; i < notes->n && q->labels != NULL; i++) {
+		const struct label *l = queue_label(q, notes->ids[i]);
+
+		notes->public_ids[i] = l != NULL ? l->public_id : 0;
+		notes->keys[i] = l != NULL ? wire_name(l->key, l->key_len) : wire_name(NULL, 0);
+		any = any || l != NULL;
+	}
+	ret_w->public_ids = notes->public_ids;
+	ret_w->keys = notes->keys;
+	ret_w->n_public_ids = ret_w->n_keys = any ? notes->n : 0;
+}
+
+/* `notes` has the ids and the deliveries. */
+static void put_notes(const struct queue *q, struct notes *notes, Wire__SnapMessages *ret_w)
+{
+	for (uint32_t i = 0; i < notes->n; i++) {
+		notes->steps[i] = notes->ids[i] - (i > 0 ? notes->ids[i - 1] : 0);
+		ret_w->n_deliveries = notes->deliveries[i] != 0 ? notes->n : ret_w->n_deliveries;
+	}
+	ret_w->queue = q->serial;
+	ret_w->steps = notes->steps;
+	ret_w->n_steps = notes->n;
+	ret_w->deliveries = notes->deliveries;
+	put_delays(q, notes, ret_w);
+	put_labels(q, notes, ret_w);
+}
+
+static void pack_chunk(const struct message_chunk *c, struct wire_buf *out)
+{
 	uint32_t lens[QUEUE_CHUNK_MESSAGES];
-	uint32_t deliveries[QUEUE_CHUNK_MESSAGES];
 	CLEANUP(freep) uint8_t *data = xmalloc(c->held);
 	struct places places;
-	struct delays delays;
-	struct labels labels;
+	struct notes notes;
 	Wire__SnapMessages w = WIRE__SNAP_MESSAGES__INIT;
-	uint64_t last = 0;
 
 	ASSERT(c->n <= QUEUE_CHUNK_MESSAGES);
+	notes.n = c->n;
 	for (uint32_t i = 0; i < c->n; i++) {
 		const struct message m = chunk_message(c, i);
 
-		steps[i] = m.id - last;
-		last = m.id;
+		notes.ids[i] = m.id;
+		notes.deliveries[i] = m.deliveries;
 		lens[i] = (uint32_t)m.len;
-		deliveries[i] = m.deliveries;
-		w.n_deliveries = m.deliveries != 0 ? c->n : w.n_deliveries;
 	}
 	put_places(c, &places, &w);
-	put_delays(q, c, &delays, &w);
-	put_labels(q, c, &labels, &w);
-	w.queue = q->serial;
-	w.steps = steps;
+	put_notes(c->queue, &notes, &w);
 	w.lens = lens;
-	w.deliveries = deliveries;
-	w.n_steps = w.n_lens = c->n;
+	w.n_lens = c->n;
 	w.data = (ProtobufCBinaryData){.data = data, .len = gather(c, data)};
-	snapshot_put(snap, SNAP_RECORD(MESSAGES, messages, &w), out);
+	snapshot_pack(SNAP_RECORD(MESSAGES, messages, &w), out);
+}
+
+struct chunk_copy *chunk_to_record(const struct message_chunk *c, struct wire_buf *out)
+{
+	const struct queue *q = c->queue;
+	const uint64_t first_id = chunk_message(c, 0).id;
+	uint32_t noted[QUEUE_CHUNK_MESSAGES];
+	struct chunk_copy *copy;
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < c->n && (q->retries != NULL || q->labels != NULL); i++) {
+		const uint64_t id = chunk_message(c, i).id;
+
+		if (queue_retry(q, id) != NULL || queue_label(q, id) != NULL) {
+			noted[n++] = (uint32_t)(id - first_id);
+		}
+	}
+	pack_chunk(c, out);
+	copy = xcalloc(1, sizeof *copy + n * sizeof *noted);
+	copy->place.len = (uint32_t)out->len;
+	copy->place.check = XXH3_64bits(out->data, out->len);
+	copy->span = (uint32_t)(chunk_last_id(c) - first_id);
+	copy->n_noted = n;
+	memcpy(copy->noted, noted, n * sizeof *noted);
+	return copy;
+}
+
+/* Delays and labels stay in memory, so a restore needs them without the chunk. */
+static void pack_place(const struct message_chunk *c, struct wire_buf *out)
+{
+	const struct chunk_copy *copy = c->copy;
+	Wire__SnapMessages noted = WIRE__SNAP_MESSAGES__INIT;
+	Wire__SnapChunk w = WIRE__SNAP_CHUNK__INIT;
+	struct notes notes;
+
+	notes.n = copy->n_noted;
+	for (uint32_t i = 0; i < notes.n; i++) {
+		const struct retry *r = queue_retry(c->queue, c->base + copy->noted[i]);
+
+		notes.ids[i] = c->base + copy->noted[i];
+		notes.deliveries[i] = r != NULL ? r->attempt : 0;
+	}
+	put_notes(c->queue, &notes, &noted);
+	w.file = copy->place.file;
+	w.offset = copy->place.offset;
+	w.len = copy->place.len;
+	w.check = copy->place.check;
+	w.first_id = c->base;
+	w.span = copy->span;
+	w.count = c->n;
+	w.live = c->live;
+	w.held = c->held;
+	w.notes = &noted;
+	snapshot_pack(SNAP_RECORD(CHUNK, chunk, &w), out);
+}
+
+void snapshot_put_chunk(struct state_snapshot *snap, struct message_chunk *c, struct wire_buf *out)
+{
+	if (c->copy == NULL) {
+		pack_chunk(c, out);
+	} else if (snap->refers) {
+		backlog_tidy(c);
+		pack_place(c, out);
+	} else {
+		backlog_read(c, wire_buf_reserve(out, c->copy->place.len));
+		out->len += c->copy->place.len;
+	}
+	snap->records++;
 	c->snap_mark = snap->state->snap_mark;
 }
 
@@ -222,9 +295,9 @@ bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, boo
 	}
 	chunk = m->chunks[m->first + i];
 	if (chunk->snap_mark != s->snap_mark) {
-		snapshot_put_chunk(snap, c->at, chunk, out);
+		snapshot_put_chunk(snap, chunk, out);
 		*ret_skipped = false;
 	}
-	c->from = chunk_message(chunk, chunk->n - 1).id + 1;
+	c->from = chunk_last_id(chunk) + 1;
 	return true;
 }

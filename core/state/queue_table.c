@@ -56,6 +56,7 @@ struct queue *queue_new(struct state *s, const void *name, size_t name_len, uint
 
 	q->serial = serial;
 	q->attr = *attr;
+	q->backlog = s->backlog;
 	q->changed_unix_ms = s->unix_ms;
 	q->snap_mark = s->snap_mark; /* not part of a snapshot in progress */
 	q->thin_mark = s->thin_mark;

@@ -54,6 +54,11 @@ struct state_restore *state_restore_new_thin(const struct state_limits *limits)
 	return r;
 }
 
+void state_restore_set_backlog(struct state_restore *r, struct backlog *b)
+{
+	state_set_backlog(r->state, b);
+}
+
 void state_restore_free(struct state_restore *r)
 {
 	if (r == NULL) {
@@ -611,6 +616,9 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 		return advance(r, RESTORE_LOCKS) && !r->state->thin
 			       ? queue_restore_messages(r->state, w->messages)
 			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_CHUNK:
+		return advance(r, RESTORE_LOCKS) ? queue_restore_chunk(r->state, w->chunk)
+						 : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_VALUE:
 		return advance(r, RESTORE_LOCKS) ? value_restore(r->state, w->value) : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_VALUE_BYTES:
@@ -639,17 +647,6 @@ static int unpack_record(struct state_restore *r, const uint8_t *data, size_t le
 	return rc;
 }
 
-/* The size of a record, header included. */
-static size_t record_bytes(const uint8_t header[SNAP_RECORD_HEADER_BYTES])
-{
-	size_t body = 0;
-
-	for (unsigned i = 0; i < SNAP_RECORD_HEADER_BYTES; i++) {
-		body |= (size_t)header[i] << (8 * i);
-	}
-	return SNAP_RECORD_HEADER_BYTES + body;
-}
-
 /* Read one record from the front of `data`. *ret_taken 0: the record is incomplete. */
 static int take_record(struct state_restore *r, const uint8_t *data, size_t len, size_t *ret_taken)
 {
@@ -659,7 +656,7 @@ static int take_record(struct state_restore *r, const uint8_t *data, size_t len,
 	if (len < SNAP_RECORD_HEADER_BYTES) {
 		return 0;
 	}
-	bytes = record_bytes(data);
+	bytes = snapshot_record_bytes(data);
 	if (bytes > SNAP_RECORD_HEADER_BYTES + SNAP_RECORD_BYTES_MAX) {
 		return -EBADMSG;
 	}
@@ -678,7 +675,7 @@ static int mend_rest(struct state_restore *r, const uint8_t **data, size_t *len)
 
 	while (r->rest.len > 0 && *len > 0 && rc == 0) {
 		want = r->rest.len < SNAP_RECORD_HEADER_BYTES ? SNAP_RECORD_HEADER_BYTES
-							      : record_bytes(r->rest.data);
+							      : snapshot_record_bytes(r->rest.data);
 		n = MIN(want - r->rest.len, *len);
 		wire_buf_append(&r->rest, *data, n);
 		*data += n;

@@ -13,7 +13,17 @@
 
 /* --- records ------------------------------------------------------------------------------ */
 
-void snapshot_put(struct state_snapshot *snap, const Wire__SnapRecord *record, struct wire_buf *out)
+size_t snapshot_record_bytes(const uint8_t header[SNAP_RECORD_HEADER_BYTES])
+{
+	size_t body = 0;
+
+	for (unsigned i = 0; i < SNAP_RECORD_HEADER_BYTES; i++) {
+		body |= (size_t)header[i] << (8 * i);
+	}
+	return SNAP_RECORD_HEADER_BYTES + body;
+}
+
+void snapshot_pack(const Wire__SnapRecord *record, struct wire_buf *out)
 {
 	size_t len = wire__snap_record__get_packed_size(record);
 	uint8_t *p = wire_buf_reserve(out, SNAP_RECORD_HEADER_BYTES + len);
@@ -24,6 +34,11 @@ void snapshot_put(struct state_snapshot *snap, const Wire__SnapRecord *record, s
 	}
 	(void)wire__snap_record__pack(record, p); /* its length is known */
 	out->len += SNAP_RECORD_HEADER_BYTES + len;
+}
+
+void snapshot_put(struct state_snapshot *snap, const Wire__SnapRecord *record, struct wire_buf *out)
+{
+	snapshot_pack(record, out);
 	snap->records++;
 }
 
@@ -261,6 +276,14 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 struct state_snapshot *state_snapshot_begin(struct state *s)
 {
 	return begin(s, false);
+}
+
+struct state_snapshot *state_snapshot_begin_referring(struct state *s)
+{
+	struct state_snapshot *snap = begin(s, false);
+
+	snap->refers = true;
+	return snap;
 }
 
 struct state_snapshot *state_snapshot_begin_thin(struct state *s)

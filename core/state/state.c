@@ -37,6 +37,12 @@ struct state *state_new(const struct state_limits *limits, const struct state_ho
 	return s;
 }
 
+void state_set_backlog(struct state *s, struct backlog *b)
+{
+	ASSERT(s->queues == NULL);
+	s->backlog = b;
+}
+
 void state_set_hooks(struct state *s, const struct state_hooks *hooks)
 {
 	s->hooks = hooks != NULL ? *hooks : (struct state_hooks){0};
@@ -365,6 +371,7 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 	rc = command_check(cmd);
 	if (rc == 0) {
 		command_apply(s, index, cmd);
+		backlog_trim(s->backlog);
 	}
 	scratch_fini(&scratch);
 	return rc;

@@ -38,6 +38,7 @@
 #include "coordfs/core.h"
 #include "coordfs/status.h"
 #include "coordfs/token.h"
+#include "core/state/backlog.h"
 #include "core/state/lock.h"
 #include "core/state/queue.h"
 #include "core/state/value.h"
@@ -208,6 +209,8 @@ void state_free(struct state *s);
 /* Free a part of the state: up to `locks` locks and, after the last lock, as many values. The state
  * is unusable from then on. Returns true when everything is freed. */
 bool state_free_some(struct state *s, size_t locks);
+/* Keep the middle of long queues in `b`, which may be NULL. The state has no queue yet. */
+void state_set_backlog(struct state *s, struct backlog *b);
 /* Replace the hooks, as after a restore. */
 void state_set_hooks(struct state *s, const struct state_hooks *hooks);
 
@@ -388,6 +391,8 @@ void core_task_to_wire(const struct core_task *from, Wire__Task *ret_wire);
 struct state_snapshot;
 
 struct state_snapshot *state_snapshot_begin(struct state *s);
+/* The same, with a SnapChunk in the place of each chunk that is on disk: see backlog.h. */
+struct state_snapshot *state_snapshot_begin_referring(struct state *s);
 /* The same for a client: see thin.h. */
 struct state_snapshot *state_snapshot_begin_thin(struct state *s);
 uint64_t state_snapshot_index(const struct state_snapshot *snap);
@@ -404,7 +409,9 @@ struct state_restore;
 struct state_restore *state_restore_new(const struct state_limits *limits);
 /* The same for a client: see thin.h. */
 struct state_restore *state_restore_new_thin(const struct state_limits *limits);
-/* -EBADMSG damaged, -EPROTO newer format. */
+/* Like state_set_backlog(), before the first byte is fed. */
+void state_restore_set_backlog(struct state_restore *r, struct backlog *b);
+/* -EBADMSG damaged, -EPROTO newer format, -EUCLEAN a chunk file is missing or too short. */
 int state_restore_feed(struct state_restore *r, const void *data, size_t len);
 /* Get the state, without hooks, when all bytes were fed. -EBADMSG: the end is missing. Always frees
  * `r`. */

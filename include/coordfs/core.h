@@ -440,6 +440,8 @@ struct core_snapshot {
 void core_snapshot_newest(struct core *c, struct core_snapshot *ret_newest);
 /* Take a snapshot soon. Returns the lowest index that it can have. */
 uint64_t core_snapshot_take(struct core *c);
+/* Keep the chunk files of the newest snapshot, until a call with `on` false. */
+void core_snapshot_hold(struct core *c, bool on);
 
 /* --- events --------------------------------------------------------------------------------- */
 

@@ -194,6 +194,7 @@ static void env_init(struct sim_node *n)
 	if (!n->options.client) {
 		disk_env(&n->env);
 		snapfile_env(&n->env);
+		chunkfile_env(n);
 		store_env(n);
 	}
 }
@@ -294,7 +295,8 @@ static void process_new(struct sim_node *n)
 {
 	struct disk *d = &n->disk;
 	struct raft_config config = {0};
-	struct node_start start = {0};
+	CLEANUP(freep) struct backlog_found *chunk_files = chunk_model_list(&d->chunks);
+	struct node_start start = {.chunk_files = chunk_files, .n_chunk_files = d->chunks.n};
 	size_t covered;
 
 	if (d->condemned) {

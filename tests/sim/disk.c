@@ -305,6 +305,8 @@ void disk_fini(struct disk *d)
 	ops_free(&d->queue);
 	ops_free(&d->batch);
 	entries_free(d->log.entries, d->log.n);
+	chunk_model_fini(&d->chunks);
+	wire_buf_fini(&d->exported);
 	snap_file_clear(&d->newest);
 	snap_file_clear(&d->own);
 	snap_file_clear(&d->publishing);
@@ -361,6 +363,7 @@ void disk_crash(struct sim_node *n)
 	if (!n->sim->scripted) { /* a crash in a script loses everything it can */
 		keep_a_part(n);
 	}
+	chunkfile_crash(n);
 	ops_free(&d->queue);
 	ops_free(&d->batch);
 	snap_file_clear(&d->own);

@@ -53,6 +53,7 @@ struct run {
 	enum sim_bias bias;
 	bool stored;
 	bool mounts;
+	bool backlog;
 	size_t tail;
 	const struct sim_plant *plant;
 	struct board *board; /* borrowed: shared memory */
@@ -128,6 +129,7 @@ static struct sim *run_seed(const struct run *r, uint64_t seed, bool print, size
 		.tail = tail,
 		.bias = bias_of(r),
 		.mounts = r->mounts,
+		.backlog = r->backlog,
 		.failed = seed_failed,
 	};
 	struct sim *s = sim_new(&o);
@@ -220,11 +222,11 @@ static void print_replay(const struct run *r, uint64_t seed)
 
 	(void)fprintf(stderr,
 		"sim: to see all of it: %s --seed %" PRIu64 " --seconds %" PRIu64
-		"%s%s%s%s%s%s --trace\n",
+		"%s%s%s%s%s%s%s --trace\n",
 		program_invocation_name, seed, r->chaos_ms / 1000, profile != NULL ? " --" : "",
 		profile != NULL ? profile : "", r->stored ? " --stored" : "",
-		r->mounts ? " --mounts" : "", r->plant != NULL ? " --plant " : "",
-		r->plant != NULL ? r->plant->name : "");
+		r->mounts ? " --mounts" : "", r->backlog ? " --backlog" : "",
+		r->plant != NULL ? " --plant " : "", r->plant != NULL ? r->plant->name : "");
 }
 
 /* Report a failed seed, and run it again with the end of its trace kept. */
@@ -361,6 +363,7 @@ static void choose_plant(struct run *r, const struct sim_plant *plant)
 {
 	r->plant = plant;
 	r->mounts = plant->mounts;
+	r->backlog = plant->backlog;
 	r->stored = plant->bias == BIAS_STORE || plant->bias == BIAS_STORED_VALUES;
 	r->bias = plant->bias == BIAS_STORED_VALUES ? BIAS_VALUES : plant->bias;
 }
@@ -463,7 +466,7 @@ static int usage(FILE *to)
 {
 	(void)fprintf(to,
 		"usage: %s --seeds FROM-TO [--jobs N] [--seconds N] [--keep-going] [--twice]\n"
-		"                            [--stored] [--mounts] [--PROFILE]\n"
+		"                            [--stored] [--mounts] [--backlog] [--PROFILE]\n"
 		"       %s --seed N [--seconds N] [--trace | --tail LINES] [--plant NAME]\n"
 		"       %s --list FILE       seeds that failed once, one a line\n"
 		"       %s --scenario FILE... [--trace]\n"
@@ -514,6 +517,7 @@ static bool parse_options(
 		{"tail", required_argument, NULL, 'n'},
 		{"keep-going", no_argument, NULL, 'k'},
 		{"mounts", no_argument, NULL, 'M'},
+		{"backlog", no_argument, NULL, 'B'},
 		{"stored", no_argument, NULL, 'S'},
 		{"twice", no_argument, NULL, '2'},
 		{"list", required_argument, NULL, 'l'},
@@ -575,6 +579,7 @@ static bool parse_options(
 			}
 			r->stored |= o == 'S';
 			r->mounts |= o == 'M';
+			r->backlog |= o == 'B';
 			r->twice |= o == '2';
 			ok = o != '?';
 			break;

@@ -5,6 +5,7 @@ sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c',
   'model.c', 'model_deadlock.c',
   'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'takeovers.c', 'values.c',
   'values_check.c', 'watch.c', 'world.c')
+sim_sources += files('chunkfile.c')
 sim_sources += lock_model + journal_model
 sim_speed = ['optimization=2']
 
@@ -92,4 +93,5 @@ test('sim_timeouts', sim, args: ['--timeouts', '--seeds', '1-18', '--jobs', '2']
 test('sim_mounts', sim, args: ['--mounts', '--seeds', '1-30', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_mounts_queues', sim, args: ['--mounts', '--queues', '--seeds', '31-50', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_mounts_values', sim, args: ['--mounts', '--values', '--stored', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
+test('sim_backlog', sim, args: ['--backlog', '--queues', '--seeds', '1-25', '--jobs', '2'], suite: 'sim', timeout: 600)
 test('sim', sim, args: ['--seeds', '1-150', '--jobs', '2'], suite: 'sim', timeout: 600)

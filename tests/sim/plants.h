@@ -19,6 +19,7 @@ struct sim_plant {
 	uint64_t seeds;       /* number of seeds within which a check must fail */
 	uint64_t first;       /* first of these seeds, chosen to fail soon; 0: seed 1 */
 	bool mounts;          /* it shows only with client mounts */
+	bool backlog;         /* or with messages on disk */
 };
 
 /* Find a bug by name. NULL: no such bug, or a program without planted bugs. */

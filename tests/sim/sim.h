@@ -26,6 +26,7 @@
  *     net.c                    streams between nodes
  *     mounts.c                 client mounts, and their links
  *     disk.c, snapfile.c       a node's log, vote and snapshots on disk
+ *     chunkfile.c              its backlog on disk, in some runs
  *     cluster.c                the processes of the nodes and their clocks; struct env
  *     clients.c, minds.c       open files that use flock(2); when they do what
  *     families.c               processes that lock several files one after the other
@@ -57,6 +58,7 @@
 #include "core/node/node.h"
 #include "core/raft/raft.h"
 #include "core/state/state.h"
+#include "tests/lib/chunk_model.h"
 #include "tests/lib/journal_model.h"
 #include "tests/lib/lock_model.h"
 
@@ -149,6 +151,7 @@ struct snap_file {
 	uint64_t index, term; /* index 0: none */
 	uint8_t *bytes;       /* owned */
 	size_t len, cap;
+	bool refers; /* to chunk files, as the node has said */
 };
 
 struct disk {
@@ -156,6 +159,8 @@ struct disk {
 	struct disk_log log;
 	uint64_t term, vote;
 	struct snap_file newest;
+	struct wire_buf exported; /* the same with its chunks, for other nodes */
+	struct chunk_model chunks;
 	struct node_owner owners[SIM_IDS_MAX];
 	size_t n_owners;
 	bool condemned; /* the node must not be started with this disk again */
@@ -193,6 +198,11 @@ const struct raft_entry *disk_entry(const struct disk *d, uint64_t index);
 /* Set the functions of struct env that use the disk. */
 void disk_env(struct env *env);
 void snapfile_env(struct env *env);
+/* Make `exported` again. The run fails if the newest snapshot lacks a chunk. */
+void snapfile_export(struct sim_node *n);
+void chunkfile_env(struct sim_node *n);
+void chunkfile_sync(struct disk *d);
+void chunkfile_crash(struct sim_node *n);
 void snap_file_clear(struct snap_file *f);
 /* Read the configuration from the file. False: the file is not a snapshot. */
 bool snap_file_config(const struct snap_file *f, struct raft_config *ret_config);
@@ -730,7 +740,8 @@ struct sim_options {
 	bool print;  /* print the trace as it grows */
 	size_t tail; /* last lines of the trace to print on failure */
 	enum sim_bias bias;
-	bool mounts; /* with client mounts */
+	bool mounts;  /* with client mounts */
+	bool backlog; /* with messages on disk */
 	/* Called on failure, before the process ends. */
 	void (*failed)(const struct sim *s, const char *check, const char *text);
 };

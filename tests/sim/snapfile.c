@@ -54,13 +54,29 @@ bool snap_file_config(const struct snap_file *f, struct raft_config *ret_config)
 	return raft_config_decode(f->bytes + HEADER_BYTES, header_word(f, 2), ret_config) == 0;
 }
 
-/* Replace the newest snapshot, unless it is newer than `f`. */
-static void becomes_newest(struct disk *d, struct snap_file *f)
+void snapfile_export(struct sim_node *n)
 {
+	struct disk *d = &n->disk;
+	const struct snap_file *f = &d->newest;
+
+	d->exported.len = 0;
+	if (f->index != 0 && n->env.backlog.read != NULL) {
+		wire_buf_append(&d->exported, f->bytes, payload_offset(f));
+		ASSERT(chunk_model_expand(&n->env.backlog, f->bytes + payload_offset(f),
+			       f->len - payload_offset(f), &d->exported) == 0);
+	}
+}
+
+/* Replace the newest snapshot, unless it is newer than `f`. */
+static void becomes_newest(struct sim_node *n, struct snap_file *f)
+{
+	struct disk *d = &n->disk;
+
 	if (f->index > d->newest.index) {
 		snap_file_clear(&d->newest);
 		d->newest = *f;
 		*f = (struct snap_file){0};
+		snapfile_export(n);
 	} else {
 		snap_file_clear(f);
 	}
@@ -92,6 +108,11 @@ static void env_begin(
 	file_append(&d->own, header, sizeof header);
 	file_append(&d->own, config, config_len);
 	SIM_TRACE(n->sim, n->id, "snap.begin", "index=%" PRIu64, index);
+}
+
+static void env_refers(void *ctx)
+{
+	((struct sim_node *)ctx)->disk.own.refers = true;
 }
 
 static void env_abort(void *ctx)
@@ -143,7 +164,10 @@ static void own_is_done(struct sim_node *n, struct snap_file *f)
 	uint64_t index = f->index;
 
 	watch_snapshot(n, f);
-	becomes_newest(&n->disk, f);
+	if (f->refers) {
+		chunkfile_sync(&n->disk);
+	}
+	becomes_newest(n, f);
 	SIM_TRACE(n->sim, n->id, "snap.done", "index=%" PRIu64, index);
 	node_snap_done(n->node, index);
 }
@@ -189,13 +213,17 @@ static void chunk_is_read(struct sim *s, struct sim_event *e)
 	uint64_t max = e->len >> 8;
 	uint64_t index = e->a;
 	uint64_t offset = e->b;
+	const bool exported = n->disk.exported.len > 0;
+	const uint8_t *bytes = exported ? n->disk.exported.data : f->bytes;
+	const uint64_t total = exported ? n->disk.exported.len : f->len;
 
-	if (f->index != index || offset > f->len) {
+	if (f->index != index || offset > total) {
 		node_snap_chunk(n->node, to, index, offset, NULL, 0, 0, -ESTALE);
 		return;
 	}
-	node_snap_chunk(n->node, to, index, offset, f->bytes + offset, MIN(max, f->len - offset),
-		f->len, 0);
+	/* As in io/snapshots/peer.c, the length of an export is known only at its end. */
+	node_snap_chunk(n->node, to, index, offset, bytes + offset, MIN(max, total - offset),
+		f->refers && offset + max < total ? UINT64_C(1) << 48 : total, 0);
 }
 
 static void env_read(void *ctx, uint64_t to, uint64_t index, uint64_t offset, size_t max)
@@ -256,7 +284,7 @@ static void chunk_is_kept(struct sim *s, struct sim_event *e)
 				n->id);
 		}
 		raft_config_fini(&config);
-		becomes_newest(d, &d->received);
+		becomes_newest(n, &d->received);
 	}
 	node_snap_received(n->node, c->from, c->index, c->offset + c->len, c->done);
 }
@@ -306,6 +334,7 @@ static int env_load(
 void snapfile_env(struct env *env)
 {
 	env->snap_begin = env_begin;
+	env->snap_refers = env_refers;
 	env->snap_append = env_snap_append;
 	env->snap_finish = env_finish;
 	env->snap_abort = env_abort;

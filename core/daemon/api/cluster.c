@@ -11,9 +11,10 @@
 
 #include "core/daemon/api/internal.h"
 #include "core/daemon/io/members_http.h"
-#include "core/daemon/io/snapshots/file.h"
+#include "core/daemon/io/snapshots/export.h"
 
 #define LOOK_EVERY_MS 20u
+#define BACKUP_TYPE "application/octet-stream"
 
 /* --- a restart ------------------------------------------------------------------------- */
 
@@ -104,25 +105,87 @@ struct backup {
 	struct due due;
 };
 
+/* A snapshot that refers to chunk files, on its way to the client. */
+struct download {
+	const struct api *api;
+	struct snap_export *export; /* owned */
+	uint64_t offset;
+	bool done;
+};
+
+static void trace_unreadable(const struct api *a, const char *text)
+{
+	TRACE(&a->o.trace, TRACE_ERROR, "backup.failed", "error=\"%s\"", text);
+}
+
+static size_t download_read(void *arg, char *to, size_t max)
+{
+	struct download *d = arg;
+	struct snap_piece piece;
+	char text[512];
+
+	if (d->done) {
+		return HTTP_STREAM_END;
+	}
+	if (snap_export_read(
+		    d->export, d->offset, max, &piece, (struct snap_err){text, sizeof text}) < 0) {
+		trace_unreadable(d->api, text);
+		return HTTP_STREAM_BROKEN;
+	}
+	memcpy(to, piece.data, piece.len);
+	d->offset += piece.len;
+	d->done = piece.last;
+	return piece.len;
+}
+
+static void download_ended(void *arg)
+{
+	struct download *d = arg;
+
+	core_snapshot_hold(d->api->o.core, false);
+	snap_export_close(d->export);
+	free(d);
+}
+
+static bool answer_export(const struct api *a, struct http_request *r, struct snap_id id)
+{
+	struct download d = {.api = a};
+	char text[512];
+
+	if (snap_export_open(a->o.dir, id, &d.export, (struct snap_err){text, sizeof text}) < 0) {
+		trace_unreadable(a, text);
+		return false;
+	}
+	core_snapshot_hold(a->o.core, true);
+	http_answer_stream(r, BACKUP_TYPE,
+		&(struct http_stream){download_read, download_ended, xmemdup(&d, sizeof d)});
+	return true;
+}
+
 static void answer_snapshot(const struct api *a, struct http_request *r, struct snap_id id)
 {
 	char name[SNAP_NAME_MAX];
 	char path[4096];
 	struct stat st;
+	bool opened;
 	int fd;
 
 	snap_name(id, name);
-	(void)snprintf(path, sizeof path, "%s/snap/%s", a->o.dir, name);
+	(void)snprintf(path, sizeof path, "%s/" SNAP_DIR "/%s", a->o.dir, name);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 || fstat(fd, &st) < 0) {
-		if (fd >= 0) {
-			(void)close(fd); /* only read from */
-		}
-		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_snapshot",
-			"the snapshot that was taken cannot be read: see the node's log");
+	opened = fd >= 0 && fstat(fd, &st) == 0;
+	if (opened && !snap_file_refers(fd)) {
+		snap_file_keep(fd);
+		http_answer_file(r, BACKUP_TYPE, fd, (uint64_t)st.st_size);
 		return;
 	}
-	http_answer_file(r, "application/octet-stream", fd, (uint64_t)st.st_size);
+	if (fd >= 0) {
+		(void)close(fd); /* only read from */
+	}
+	if (!opened || !answer_export(a, r, id)) {
+		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_snapshot",
+			"the snapshot that was taken cannot be read: see the node's log");
+	}
 }
 
 static void on_look(struct due *d)

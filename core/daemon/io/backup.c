@@ -41,6 +41,12 @@ static int walk(const char *file, const struct snap_visitor *visitor, struct sna
 	rc = snap_file_id(fd, ret_id);
 	if (rc < 0) {
 		(void)snprintf(err.text, err.size, "%s is not a backup", file);
+	} else if (snap_file_refers(fd)) {
+		(void)snprintf(err.text, err.size,
+			"%s is not a backup, but a snapshot that lacks the messages in the node's "
+			"directory. Use 'coordctl backup --dir' there",
+			file);
+		rc = -EINVAL;
 	} else {
 		rc = snap_file_walk(&here, fd, name, *ret_id, visitor, NULL, err);
 	}
@@ -55,18 +61,29 @@ int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err
 	return walk(file, &nothing, ret_id, (struct snap_err){.text = err, .size = err_size});
 }
 
+struct loading {
+	struct state_restore *restore;
+	struct backup_backlog *backlog;
+	struct snap_err err;
+};
+
+/* Stop when the disk is full: the rest might not fit into the memory. */
 static int feed(void *ctx, const void *data, size_t len)
 {
-	return state_restore_feed(ctx, data, len);
+	struct loading *l = ctx;
+
+	return l->backlog->error < 0 ? backup_backlog_sync(l->backlog, l->err)
+				     : state_restore_feed(l->restore, data, len);
 }
 
-static int load(
-	const char *file, struct state **ret_state, struct snap_id *ret_id, struct snap_err err)
+static int load(const char *file, struct backup_backlog *backlog, struct state **ret_state,
+	struct snap_id *ret_id, struct snap_err err)
 {
 	struct state_restore *r = state_restore_new(NULL);
-	struct snap_visitor visitor = {.ctx = r, .piece = feed};
+	struct snap_visitor visitor = {.ctx = &(struct loading){r, backlog, err}, .piece = feed};
 	int rc;
 
+	state_restore_set_backlog(r, backlog->backlog);
 	err.text[0] = '\0';
 	rc = walk(file, &visitor, ret_id, err);
 	if (rc < 0) {
@@ -112,7 +129,8 @@ static void end_sessions(struct state *s)
 static int write_state(struct snap_file *f, struct state *s, uint64_t term,
 	const struct raft_config *config, struct snap_err err)
 {
-	struct state_snapshot *snap = state_snapshot_begin(s);
+	struct state_snapshot *snap =
+		f->refers ? state_snapshot_begin_referring(s) : state_snapshot_begin(s);
 	CLEANUP(freep) uint8_t *packed = NULL;
 	struct wire_buf out = {0};
 	bool more = true;
@@ -132,56 +150,51 @@ static int write_state(struct snap_file *f, struct state *s, uint64_t term,
 }
 
 /* The members are left out: a restore replaces them. */
-int backup_of_dir(const char *dir, const char *file, char *err, size_t err_size)
+int backup_of_dir(
+	const char *dir, const char *file, backup_abort_fn *abort, char *err, size_t err_size)
 {
 	const struct snap_err text = {.text = err, .size = err_size};
 	const struct snap_dir here = dir_of(file);
+	struct stopped_node node = {
+		.backlog = {.abort = abort, .abort_arg = (void *)(uintptr_t)file}};
 	struct snap_file f;
-	struct state *s;
-	uint64_t term;
-	int rc = backup_dir_load(dir, &s, &term, text);
+	int rc = backup_dir_open(dir, &node, text);
 
 	if (rc < 0) {
 		return rc;
 	}
 	rc = snap_file_create(&f, &here, file, text);
 	if (rc == 0) {
-		rc = write_state(&f, s, term, &(struct raft_config){0}, text);
+		rc = write_state(&f, node.state, node.term, &(struct raft_config){0}, text);
 		if (rc == 0 && fsync(f.fd) < 0) {
 			rc = snap_error(&here, file, "fsync", -errno, text);
 		}
 		(void)close(f.fd); /* synced, or of no use */
 	}
-	state_free(s);
+	backup_dir_close(&node);
 	return rc;
 }
 
-static int write_snapshot(const char *dir, struct state *s, uint64_t term,
+static int write_snapshot(const char *dir, struct state *s, bool refers, uint64_t term,
 	const struct raft_config *config, struct snap_err err)
 {
 	const struct snap_id id = {state_index(s), term};
-	CLEANUP(freep) char *path = xcalloc(1, strlen(dir) + sizeof "/snap");
-	struct snap_dir d = {.path = path};
+	struct snap_dir d;
 	struct snap_file f = {.fd = -1};
-	int rc;
+	int rc = snap_dir_open(dir, SNAP_DIR, &d, err);
 
-	(void)sprintf(path, "%s/snap", dir);
-	if (mkdir(path, 0700) < 0) {
-		return snap_error(&d, ".", "mkdir", -errno, err);
-	}
-	d.fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (d.fd < 0) {
-		return snap_error(&d, ".", "open", -errno, err);
-	}
-	rc = snap_file_create(&f, &d, SNAP_TMP_OWN, err);
 	if (rc == 0) {
+		rc = snap_file_create(&f, &d, SNAP_TMP_OWN, err);
+	}
+	if (rc == 0) {
+		f.refers = refers;
 		rc = write_state(&f, s, term, config, err);
 	}
 	if (rc == 0) {
 		rc = snap_file_publish(&f, id, err);
 	}
 	snap_file_discard(&f);
-	(void)close(d.fd); /* already synced */
+	snap_dir_close(&d);
 	return rc;
 }
 
@@ -210,13 +223,15 @@ static void undo(const char *dir)
 	free(list);
 	(void)snprintf(path, sizeof path, "%s/snap", dir);
 	(void)rmdir(path);
+	(void)snprintf(path, sizeof path, "%s/" CHUNK_FILES_DIR, dir);
+	(void)rmdir(path);
 }
 
 /* Write the identity last: without it coordd refuses an unfinished directory. */
-static int write_dir(
-	const char *dir, struct state *s, uint64_t term, struct identity *i, struct snap_err err)
+static int write_dir(const char *dir, struct state *s, struct backup_backlog *backlog,
+	uint64_t term, struct identity *i, struct snap_err err)
 {
-	int rc = identity_make_dir(dir, err.text, err.size);
+	int rc = backup_backlog_sync(backlog, err);
 
 	if (rc < 0) {
 		return rc;
@@ -225,14 +240,8 @@ static int write_dir(
 		(void)snprintf(err.text, err.size, "there are no random numbers");
 		return -EIO;
 	}
-	rc = write_snapshot(dir, s, term, &i->servers, err);
-	if (rc == 0) {
-		rc = identity_store(dir, i, err.text, err.size);
-	}
-	if (rc < 0) {
-		undo(dir);
-	}
-	return rc;
+	rc = write_snapshot(dir, s, backlog->first_new != 0, term, &i->servers, err);
+	return rc < 0 ? rc : identity_store(dir, i, err.text, err.size);
 }
 
 /* Filter for scandir(). lost+found does not count: the directory may be a mount point. */
@@ -260,28 +269,42 @@ static int check_empty(const char *dir, struct snap_err err)
 	return n > 0 ? -ENOTEMPTY : 0;
 }
 
-int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
-	char *err, size_t err_size)
+int backup_restore(const char *file, const char *dir, const char *addr, backup_abort_fn *abort,
+	uint64_t *ret_node, char *err, size_t err_size)
 {
 	struct snap_err text = {.text = err, .size = err_size};
 	struct raft_server self = {.voter = true};
 	struct identity i = {.servers = {.servers = &self, .n = 1}};
+	struct backup_backlog backlog = {.abort = abort};
+	const bool existed = access(dir, F_OK) == 0;
 	struct state *s = NULL;
 	struct snap_id id;
 	int rc = check_empty(dir, text);
 
 	if (rc == 0) {
-		rc = load(file, &s, &id, text);
+		rc = identity_make_dir(dir, err, err_size);
 	}
 	if (rc < 0) {
 		return rc;
 	}
-	state_skip(s, state_index(s) + BACKUP_SKIP);
-	end_sessions(s);
-	i.id = self.id = state_member_max(s) + 1;
-	(void)snprintf(self.addr, sizeof self.addr, "%s", addr);
-	rc = write_dir(dir, s, id.term, &i, text);
+	rc = backup_backlog_init(&backlog, dir, text);
+	if (rc == 0) {
+		rc = load(file, &backlog, &s, &id, text);
+	}
+	if (rc == 0) {
+		state_skip(s, state_index(s) + BACKUP_SKIP);
+		end_sessions(s);
+		*ret_node = i.id = self.id = state_member_max(s) + 1;
+		(void)snprintf(self.addr, sizeof self.addr, "%s", addr);
+		rc = write_dir(dir, s, &backlog, id.term, &i, text);
+	}
 	state_free(s);
-	*ret_node = i.id;
+	backup_backlog_fini(&backlog, rc == 0);
+	if (rc < 0) {
+		undo(dir);
+	}
+	if (rc < 0 && !existed) {
+		(void)rmdir(dir); /* as above */
+	}
 	return rc;
 }

@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "core/daemon/io/snapshots/file.h"
+#include "core/daemon/io/backup_backlog.h"
 
 /* A thousand entries a second for two years. Tokens have 44 bits for the log index: room for 255
  * restores. */
@@ -24,11 +24,13 @@
 /* Each returns 0 or a negative errno, with one sentence in `err`. */
 /* Reads the whole file. -EUCLEAN: damaged, or not a backup. */
 int backup_check(const char *file, struct snap_id *ret_id, char *err, size_t err_size);
-/* Writes a backup of the directory of a stopped node to `file`, and syncs it. */
-int backup_of_dir(const char *dir, const char *file, char *err, size_t err_size);
+/* Writes a backup of the directory of a stopped node to `file`, and syncs it. `abort` gets `file`.
+ */
+int backup_of_dir(
+	const char *dir, const char *file, backup_abort_fn *abort, char *err, size_t err_size);
 /* Makes `dir` the directory of the only node of a new cluster; other nodes will reach it at `addr`.
- * Its id is above those of the old cluster. */
-int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
-	char *err, size_t err_size);
+ * Its id is above those of the old cluster. `abort` gets NULL. */
+int backup_restore(const char *file, const char *dir, const char *addr, backup_abort_fn *abort,
+	uint64_t *ret_node, char *err, size_t err_size);
 
 #endif

@@ -21,8 +21,7 @@ struct stopped {
 	const char *dir;
 	struct snap_err err;
 	uv_loop_t loop;
-	struct state *state;
-	uint64_t term; /* of the last entry that `state` has */
+	struct stopped_node *node;
 };
 
 static int refuse(const struct stopped *n, int rc, const char *cause)
@@ -79,13 +78,14 @@ static int restore(struct stopped *n, struct snapshots *snapshots)
 	struct state_restore *r = state_restore_new(NULL);
 	int rc = 1;
 
+	state_restore_set_backlog(r, n->node->backlog.backlog);
 	for (bool first = true; rc > 0; first = false) {
 		rc = snapshots_load(snapshots, first, feed, r, n->err.text, n->err.size);
 	}
 	if (rc < 0) {
 		state_restore_free(r);
 	} else {
-		rc = state_restore_end(r, &n->state);
+		rc = state_restore_end(r, &n->node->state);
 	}
 	return rc == -EPROTO || rc == -EBADMSG ? refuse_content(n, rc) : rc;
 }
@@ -101,9 +101,10 @@ static int read_snapshot(struct stopped *n)
 		return rc;
 	}
 	free(meta.config);
-	n->term = meta.term;
+	n->node->term = meta.term;
 	if (meta.index == 0) {
-		n->state = state_new(NULL, NULL);
+		n->node->state = state_new(NULL, NULL);
+		state_set_backlog(n->node->state, n->node->backlog.backlog);
 	} else {
 		rc = restore(n, snapshots);
 	}
@@ -113,12 +114,12 @@ static int read_snapshot(struct stopped *n)
 
 static int apply(struct stopped *n, const struct wal_recovered *log)
 {
-	uint64_t at = state_index(n->state);
+	uint64_t at = state_index(n->node->state);
 
 	if (log->prev_index > at) {
 		return refuse(n, -EUCLEAN, "the snapshot before the log is missing");
 	}
-	if (!wal_recovered_has(log, at, n->term)) {
+	if (!wal_recovered_has(log, at, n->node->term)) {
 		return 0; /* the snapshot came from the leader, and has replaced the log */
 	}
 	for (size_t i = (size_t)(at - log->prev_index); i < log->n_entries; i++) {
@@ -126,14 +127,14 @@ static int apply(struct stopped *n, const struct wal_recovered *log)
 		int rc = 0;
 
 		if (e->kind == RAFT_COMMAND) {
-			rc = state_apply(n->state, e->index, e->data, e->len);
+			rc = state_apply(n->node->state, e->index, e->data, e->len);
 		} else {
-			state_skip(n->state, e->index);
+			state_skip(n->node->state, e->index);
 		}
 		if (rc < 0) {
 			return refuse_content(n, rc);
 		}
-		n->term = e->term;
+		n->node->term = e->term;
 	}
 	return 0;
 }
@@ -149,7 +150,7 @@ static void on_failed(void *ctx, int error, const char *text)
 
 static int read_log(struct stopped *n)
 {
-	const struct wal_options o = {.dir = n->dir, .covered = state_index(n->state)};
+	const struct wal_options o = {.dir = n->dir, .covered = state_index(n->node->state)};
 	const struct wal_events events = {.low_space = on_low_space, .failed = on_failed};
 	struct wal_recovered log;
 	struct wal *wal;
@@ -164,36 +165,48 @@ static int read_log(struct stopped *n)
 	return rc;
 }
 
-int backup_dir_load(
-	const char *dir, struct state **ret_state, uint64_t *ret_term, struct snap_err err)
+static int read_state(struct stopped *n)
 {
-	struct stopped n = {.dir = dir, .err = err};
-	int lock = claim(&n);
+	int rc = uv_loop_init(&n->loop);
+
+	if (rc < 0) {
+		return refuse(n, rc, uv_strerror(rc));
+	}
+	rc = read_snapshot(n);
+	if (rc == 0) {
+		rc = read_log(n);
+	}
+	(void)uv_run(&n->loop, UV_RUN_DEFAULT); /* until both are closed */
+	(void)uv_loop_close(&n->loop);          /* has no handles left */
+	if (rc == 0 && state_index(n->node->state) == 0) {
+		rc = refuse(n, -ENODATA, "this node has never had any data");
+	}
+	return rc;
+}
+
+/* Messages that do not fit into the memory go to new chunk files, as in the node. */
+int backup_dir_open(const char *dir, struct stopped_node *node, struct snap_err err)
+{
+	struct stopped n = {.dir = dir, .err = err, .node = node};
 	int rc;
 
-	if (lock < 0) {
-		return lock;
+	node->lock = claim(&n);
+	if (node->lock < 0) {
+		return node->lock;
 	}
-	rc = uv_loop_init(&n.loop);
-	if (rc < 0) {
-		(void)close(lock); /* nothing was written to it */
-		return refuse(&n, rc, uv_strerror(rc));
-	}
-	rc = read_snapshot(&n);
+	rc = backup_backlog_init(&node->backlog, dir, err);
 	if (rc == 0) {
-		rc = read_log(&n);
-	}
-	(void)uv_run(&n.loop, UV_RUN_DEFAULT); /* until both are closed */
-	(void)uv_loop_close(&n.loop);          /* has no handles left */
-	(void)close(lock);                     /* nothing was written to it */
-	if (rc == 0 && state_index(n.state) == 0) {
-		rc = refuse(&n, -ENODATA, "this node has never had any data");
+		rc = read_state(&n);
 	}
 	if (rc < 0) {
-		state_free(n.state);
-		return rc;
+		backup_dir_close(node);
 	}
-	*ret_state = n.state;
-	*ret_term = n.term;
-	return 0;
+	return rc;
+}
+
+void backup_dir_close(struct stopped_node *node)
+{
+	state_free(node->state);
+	backup_backlog_fini(&node->backlog, false);
+	(void)close(node->lock); /* nothing was written to it */
 }

@@ -4,12 +4,18 @@
 #ifndef COORDFS_IO_BACKUP_DIR_H
 #define COORDFS_IO_BACKUP_DIR_H
 
-#include "core/daemon/io/snapshots/file.h"
+#include "core/daemon/io/backup_backlog.h"
 #include "core/state/state.h"
 
-/* The state after the last entry of the log, and the term of that entry. The directory is changed
- * only as by a start of coordd. Returns 0 or a negative errno; -EBUSY: coordd runs. */
-int backup_dir_load(
-	const char *dir, struct state **ret_state, uint64_t *ret_term, struct snap_err err);
+struct stopped_node {
+	struct backup_backlog backlog; /* the caller sets its `abort` */
+	struct state *state;           /* owned */
+	uint64_t term;                 /* of the last entry that `state` has */
+	int lock;                      /* keeps coordd out */
+};
+
+/* Returns 0, or a negative errno with a sentence in `err`; then there is nothing to close. */
+int backup_dir_open(const char *dir, struct stopped_node *node, struct snap_err err);
+void backup_dir_close(struct stopped_node *node);
 
 #endif

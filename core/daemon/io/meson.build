@@ -11,6 +11,7 @@ io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/in
 io_sources += files('redis/link.c', 'redis/map.c', 'redis/redis.c', 'redis/sentinel.c', 'redis/tls.c')
 io_sources += files('peers/rivals.c', 'server_rotate.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
+io_sources += files('backup_backlog.c', 'snapshots/chunk_files.c', 'snapshots/chunk_jobs.c', 'snapshots/export.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
 # What reads the words of others, for the fuzzer.
 io_readers = files('channel/frames.c', 'client_token.c', 'clients/greeting.c', 'identity.c', 'redis/text.c')

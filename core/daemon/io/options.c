@@ -65,7 +65,8 @@ static const char help[] =
 	"                         report: only an event says so; off: nobody looks (error)\n"
 	"  --store-quota SIZE     bytes of messages and values beyond which nothing is added; 0: "
 	"no "
-	"limit (1G)\n"
+	"limit\n"
+	"                         (1G in memory, and half of the free disk for long queues)\n"
 	"  --store redis://HOST:PORT[,HOST:PORT...]\n"
 	"                         messages and values are kept there, by a server or a Redis "
 	"Cluster,\n"
@@ -361,6 +362,7 @@ static bool take(int opt, struct options *o)
 	case OPT_WEIGHT:
 		return parse_weight(optarg, &s->node.weight);
 	case OPT_STORE_QUOTA:
+		s->node.quota_follows_disk = false;
 		return units_parse(optarg, units_size, 0, UINT64_C(1) << 40, &s->node.store_quota);
 	case OPT_STORE:
 		s->store = optarg;

@@ -443,10 +443,7 @@ const char *server_drain_obstacle(const struct server *s)
 
 uint64_t server_data_bytes(const struct server *s)
 {
-	struct core_data_usage usage;
-
-	core_data_usage(node_core(s->node), &usage);
-	return s->o.store != NULL || s->o.node.client ? 0 : usage.bytes;
+	return s->o.store != NULL || s->o.node.client ? 0 : node_bytes_to_read(s->node);
 }
 
 /* The lease has two thirds of its time left at least (node_drain_obstacle()). Besides reading, the

@@ -198,6 +198,10 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 	if (rc < 0) {
 		return rc;
 	}
+	if (s->snapshots != NULL) {
+		s->env.backlog = snapshots_backlog_env(s->snapshots);
+		start.chunk_files = snapshots_chunk_files(s->snapshots, &start.n_chunk_files);
+	}
 	start.owners = s->identity.owners;
 	start.n_owners = s->identity.n_owners;
 	start.raft.config = &s->identity.servers;

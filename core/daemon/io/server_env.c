@@ -52,6 +52,11 @@ static void env_snap_begin(
 	snapshots_own_begin(((struct server *)ctx)->snapshots, index, term, config, config_len);
 }
 
+static void env_snap_refers(void *ctx)
+{
+	snapshots_own_refers(((struct server *)ctx)->snapshots);
+}
+
 static void env_snap_append(void *ctx, const void *data, size_t len)
 {
 	snapshots_own_append(((struct server *)ctx)->snapshots, data, len);
@@ -192,6 +197,7 @@ void server_make_env(struct server *s)
 		.save_vote = env_save_vote,
 		.save_owner = env_save_owner,
 		.snap_begin = env_snap_begin,
+		.snap_refers = env_snap_refers,
 		.snap_append = env_snap_append,
 		.snap_finish = env_snap_finish,
 		.snap_abort = env_snap_abort,

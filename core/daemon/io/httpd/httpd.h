@@ -182,12 +182,15 @@ void http_answer_static(struct http_request *r, const char *type, const void *bo
 /* Send a whole file and close `fd`. If the file shrinks meanwhile, the connection breaks. */
 void http_answer_file(struct http_request *r, const char *type, int fd, uint64_t size);
 
-/* An answer without an end. `r` stays valid until ended(). */
+#define HTTP_STREAM_END SIZE_MAX
+#define HTTP_STREAM_BROKEN (SIZE_MAX - 1) /* the client sees that the answer is incomplete */
+
+/* An answer of unknown length. `r` stays valid until ended(). */
 struct http_stream {
 	/* Write up to `max` bytes into `to`. 0: no data now; call http_stream_wake() when there is
-	 * more. */
+	 * more. It may also return one of the two above. */
 	size_t (*read)(void *arg, char *to, size_t max);
-	/* The client has disconnected, or the server closes. */
+	/* The answer is over, the client has disconnected, or the server closes. */
 	void (*ended)(void *arg);
 	void *arg;
 };

@@ -258,11 +258,11 @@ static ssize_t stream_read(void *arg, uint64_t pos, char *buf, size_t max)
 	struct http_request *r = arg;
 	size_t n = r->state == REQUEST_GONE ? 0 : r->stream.read(r->stream.arg, buf, max);
 
-	if (r->state == REQUEST_GONE) {
+	if (r->state == REQUEST_GONE || n == HTTP_STREAM_BROKEN) {
 		return MHD_CONTENT_READER_END_WITH_ERROR;
 	}
-	if (n == 0 && r->httpd->closing) {
-		return MHD_CONTENT_READER_END_OF_STREAM; /* nobody would resume it */
+	if (n == HTTP_STREAM_END || (n == 0 && r->httpd->closing)) { /* nobody would resume it */
+		return MHD_CONTENT_READER_END_OF_STREAM;
 	}
 	if (n == 0) {
 		request_suspend(r);

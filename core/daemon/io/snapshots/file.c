@@ -1,16 +1,19 @@
 #include "core/daemon/io/snapshots/file.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 #include <xxhash.h>
 
 #include "coordfs/util.h"
+#include "core/wire.h"
 
 static const char magic[8] = {'c', 'o', 'o', 'r', 'd', 's', 'n', 'p'};
 
@@ -72,6 +75,80 @@ int snap_error(const struct snap_dir *dir, const char *name, const char *doing, 
 	(void)snprintf(
 		err.text, err.size, "%s/%s: %s: %s", dir->path, name, doing, strerror(-error));
 	return error;
+}
+
+int snap_read_all(int fd, void *to, size_t len, uint64_t offset)
+{
+	for (size_t done = 0; done < len;) {
+		ssize_t n = pread(fd, (uint8_t *)to + done, len - done, (off_t)(offset + done));
+
+		if (n == 0 || (n < 0 && errno != EINTR)) {
+			return n < 0 ? -errno : -ENODATA;
+		}
+		done += n > 0 ? (size_t)n : 0;
+	}
+	return 0;
+}
+
+int snap_write_all(int fd, const void *data, size_t len, uint64_t offset)
+{
+	for (size_t done = 0; done < len;) {
+		ssize_t n = pwrite(
+			fd, (const uint8_t *)data + done, len - done, (off_t)(offset + done));
+
+		if (n == 0 || (n < 0 && errno != EINTR)) {
+			return n < 0 ? -errno : -EIO;
+		}
+		done += n > 0 ? (size_t)n : 0;
+	}
+	return 0;
+}
+
+/* --- directories --------------------------------------------------------------------------- */
+
+int snap_dir_open(
+	const char *parent, const char *name, struct snap_dir *ret_dir, struct snap_err err)
+{
+	size_t size = strlen(parent) + strlen(name) + sizeof "/";
+
+	*ret_dir = (struct snap_dir){.fd = -1, .path = xmalloc(size)};
+	(void)snprintf(ret_dir->path, size, "%s/%s", parent, name);
+	if (mkdir(ret_dir->path, 0700) < 0 && errno != EEXIST) {
+		return snap_error(ret_dir, ".", "mkdir", -errno, err);
+	}
+	ret_dir->fd = open(ret_dir->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return ret_dir->fd >= 0 ? 0 : snap_error(ret_dir, ".", "open", -errno, err);
+}
+
+void snap_dir_close(struct snap_dir *dir)
+{
+	if (dir->fd >= 0) {
+		(void)close(dir->fd); /* all changes that matter are synced */
+	}
+	free(dir->path);
+}
+
+int snap_dir_list(const struct snap_dir *dir, void (*each)(void *ctx, const char *name), void *ctx,
+	struct snap_err err)
+{
+	int fd = openat(dir->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *list = fd < 0 ? NULL : fdopendir(fd);
+	struct dirent *entry;
+	int rc;
+
+	if (list == NULL) {
+		rc = snap_error(dir, ".", "open", -errno, err);
+		if (fd >= 0) {
+			(void)close(fd); /* read only */
+		}
+		return rc;
+	}
+	for (errno = 0; (entry = readdir(list)) != NULL; errno = 0) {
+		each(ctx, entry->d_name);
+	}
+	rc = errno == 0 ? 0 : snap_error(dir, ".", "read", -errno, err);
+	(void)closedir(list); /* read only */
+	return rc;
 }
 
 /* --- names --------------------------------------------------------------------------------- */
@@ -159,21 +236,18 @@ static int flush(struct snap_file *f, struct snap_err err)
 
 int snap_file_write_raw(struct snap_file *f, const void *data, size_t len, struct snap_err err)
 {
-	const uint8_t *p = data;
+	int rc;
 
-	while (len > 0) {
-		ssize_t n = pwrite(f->fd, p, len, (off_t)f->size);
-
-		if (n < 0 && errno == EINTR) {
-			continue;
-		}
-		if (n <= 0) {
-			return file_error(f, "write", n < 0 ? -errno : -EIO, err);
-		}
-		p += n;
-		len -= (size_t)n;
-		f->size += (size_t)n;
+	if (f->memory != NULL) {
+		wire_buf_append(f->memory, data, len);
+		f->size += len;
+		return 0;
 	}
+	rc = snap_write_all(f->fd, data, len, f->size);
+	if (rc < 0) {
+		return file_error(f, "write", rc, err);
+	}
+	f->size += len;
 	return flush(f, err);
 }
 
@@ -198,7 +272,7 @@ int snap_file_write_header(struct snap_file *f, struct snap_id id, const void *c
 	int rc;
 
 	ASSERT(config_len <= SNAP_CONFIG_BYTES_MAX);
-	put_le(data, SNAP_FORMAT, 8);
+	put_le(data, f->refers ? SNAP_FORMAT_REFERS : SNAP_FORMAT, 8);
 	put_le(data + 8, id.index, 8);
 	put_le(data + 16, id.term, 8);
 	if (config_len > 0) {
@@ -300,6 +374,11 @@ void snap_file_discard(struct snap_file *f)
 	(void)close_file(f); /* nobody will read it */
 }
 
+void snap_file_keep(int fd)
+{
+	(void)flock(fd, LOCK_SH | LOCK_NB); /* else the file is shrinking, and reads fail */
+}
+
 int snap_dir_remove(const struct snap_dir *dir, const char *name)
 {
 	int fd = openat(dir->fd, name, O_RDWR | O_CLOEXEC);
@@ -310,7 +389,7 @@ int snap_dir_remove(const struct snap_dir *dir, const char *name)
 	}
 	if (unlinkat(dir->fd, name, 0) < 0) {
 		rc = -errno;
-	} else {
+	} else if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
 		shrink(fd);
 	}
 	(void)close(fd); /* nobody will read it */
@@ -429,7 +508,7 @@ static int walk_header(struct walk *w, struct snap_id id, const struct snap_visi
 	if (w->kind != RECORD_HEADER) {
 		return damaged(w, "the header is missing");
 	}
-	if (get_le(w->data, 8) != SNAP_FORMAT) {
+	if (get_le(w->data, 8) != SNAP_FORMAT && get_le(w->data, 8) != SNAP_FORMAT_REFERS) {
 		return damaged(w, "written by another release, in a format unknown to this one");
 	}
 	if (get_le(w->data + 8, 8) != id.index || get_le(w->data + 16, 8) != id.term) {
@@ -479,6 +558,14 @@ static int walk_records(struct walk *w, struct snap_id id, const struct snap_vis
 		rc = v->piece == NULL ? 0 : v->piece(v->ctx, w->data, w->len);
 	}
 	return rc;
+}
+
+bool snap_file_refers(int fd)
+{
+	uint8_t format[8];
+
+	return snap_read_all(fd, format, sizeof format, sizeof magic + RECORD_HEAD_BYTES) == 0 &&
+	       get_le(format, sizeof format) == SNAP_FORMAT_REFERS;
 }
 
 int snap_file_id(int fd, struct snap_id *ret_id)
@@ -559,15 +646,23 @@ int snap_reader_open(const struct snap_dir *dir, struct snap_id id, struct snap_
 	r->walk.fd = openat(dir->fd, r->name, O_RDONLY | O_CLOEXEC);
 	rc = r->walk.fd < 0 ? snap_error(dir, r->name, "open", -errno, err) : walk_begin(&r->walk);
 	if (rc == 0) {
+		snap_file_keep(r->walk.fd);
 		rc = walk_header(&r->walk, id, &nothing);
 	}
 	if (rc < 0) {
 		snap_reader_close(r);
 		return rc;
 	}
-	r->walk.len = 0;
+	r->given = r->walk.len; /* the header is no payload */
 	*ret_reader = r;
 	return 0;
+}
+
+const void *snap_reader_config(const struct snap_reader *r, size_t *ret_len)
+{
+	ASSERT(r->walk.kind == RECORD_HEADER);
+	*ret_len = r->walk.len - HEADER_FIXED_BYTES;
+	return r->walk.data + HEADER_FIXED_BYTES;
 }
 
 int snap_reader_next(

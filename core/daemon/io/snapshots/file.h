@@ -16,15 +16,19 @@
 #ifndef COORDFS_IO_SNAPSHOTS_FILE_H
 #define COORDFS_IO_SNAPSHOTS_FILE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 /* To be raised when an older release would misread the file. */
 #define SNAP_FORMAT 1u
+/* Of a snapshot that refers to chunk files. It never leaves its node: see export.h. */
+#define SNAP_FORMAT_REFERS 2u
 #define SNAP_BLOCK_BYTES (256u << 10)     /* arbitrary; read whole before it can be verified */
 #define SNAP_PIECE_BYTES (32u << 10)      /* the state machine loads one in about a millisecond */
 #define SNAP_CONFIG_BYTES_MAX (64u << 10) /* room for RAFT_SERVERS_MAX addresses */
 #define SNAP_NAME_MAX 48                  /* two numbers of 20 digits, "-", NUL */
+#define SNAP_DIR "snap"
 #define SNAP_TMP_OWN "tmp-own"
 #define SNAP_TMP_LEADER "tmp-leader"
 
@@ -38,6 +42,18 @@ struct snap_err {
 	size_t size;
 };
 
+/* Open the directory `name` in `parent`; it is made if it is missing. Call snap_dir_close() also
+ * after an error. */
+int snap_dir_open(
+	const char *parent, const char *name, struct snap_dir *ret_dir, struct snap_err err);
+void snap_dir_close(struct snap_dir *dir);
+/* Call `each` for every name in the directory. */
+int snap_dir_list(const struct snap_dir *dir, void (*each)(void *ctx, const char *name), void *ctx,
+	struct snap_err err);
+/* These two return 0 or a negative errno; -ENODATA: the file ends before. */
+int snap_read_all(int fd, void *to, size_t len, uint64_t offset);
+int snap_write_all(int fd, const void *data, size_t len, uint64_t offset);
+
 struct snap_id {
 	uint64_t index; /* 0: none */
 	uint64_t term;
@@ -48,6 +64,8 @@ void snap_name(struct snap_id id, char ret_name[SNAP_NAME_MAX]);
 /* -EINVAL: not the name of a snapshot. */
 int snap_name_parse(const char *name, struct snap_id *ret_id);
 
+struct wire_buf;
+
 /* A file being written under a temporary name. */
 struct snap_file {
 	const struct snap_dir *dir;
@@ -56,7 +74,9 @@ struct snap_file {
 	uint64_t size;
 	uint64_t check; /* of the last record */
 	uint64_t payload_bytes;
-	uint64_t flushed; /* bytes known to have reached the disk */
+	uint64_t flushed;        /* bytes known to have reached the disk */
+	bool refers;             /* to chunk files; set it before the header is written */
+	struct wire_buf *memory; /* borrowed; if not NULL, it gets the bytes in the place of `fd` */
 };
 
 /*
@@ -78,9 +98,14 @@ int snap_file_publish(struct snap_file *f, struct snap_id id, struct snap_err er
 /* Remove and close the file. Does nothing if it is not open. */
 void snap_file_discard(struct snap_file *f);
 /* Remove a file. A process that has it open sees it shrink, but only after it is unlinked (st_nlink
- * 0). */
+ * 0), and not after snap_file_keep(). */
 int snap_dir_remove(const struct snap_dir *dir, const char *name);
 
+/* Keep the bytes of a file while `fd` is open, even if the file is removed. */
+void snap_file_keep(int fd);
+
+/* Does the header, unverified, say that the snapshot refers to chunk files? */
+bool snap_file_refers(int fd);
 /* Read index and term from a file's header, without verifying them. -EINVAL: it is no snapshot. */
 int snap_file_id(int fd, struct snap_id *ret_id);
 
@@ -111,6 +136,8 @@ int snap_dir_walk(const struct snap_dir *dir, struct snap_id id, const struct sn
 struct snap_reader;
 int snap_reader_open(const struct snap_dir *dir, struct snap_id id, struct snap_reader **ret_reader,
 	struct snap_err err);
+/* The packed configuration, borrowed until the first snap_reader_next(). */
+const void *snap_reader_config(const struct snap_reader *r, size_t *ret_len);
 int snap_reader_next(
 	struct snap_reader *r, const uint8_t **ret_piece, size_t *ret_len, struct snap_err err);
 void snap_reader_close(struct snap_reader *r);

@@ -5,6 +5,8 @@
  *   snapshots/own.c   this node's own snapshots, written chunk by chunk
  *   snapshots/peer.c  files received from the leader; reading the newest file for peers
  *   snapshots/file.c  the format of a file
+ *   snapshots/chunk_files.c, chunk_jobs.c  the files with the middle of long queues
+ *   snapshots/export.c  a snapshot with the chunks that it refers to
  *
  * Everything runs on the loop, except the `work` functions of jobs. A running job uses only its own
  * struct and the data lent to it.
@@ -16,6 +18,7 @@
 #include <uv.h>
 
 #include "core/daemon/io/snapshots/snapshots.h"
+#include "core/daemon/io/snapshots/chunk_files.h"
 #include "core/daemon/io/snapshots/file.h"
 
 /* A piece of file work for uv's thread pool, embedded in the struct that it works for. */
@@ -30,12 +33,28 @@ struct snap_job {
 
 struct snap_own;
 struct snap_chunk;
+struct snap_transfer;
+
+struct snap_backlog {
+	struct chunk_files files;
+	uint64_t written, synced; /* bytes since the start */
+	uint64_t wanted;          /* a snapshot waits until so many are synced */
+	bool refusing;            /* the last write has failed */
+	struct snap_job job;
+	struct chunk_batch syncing; /* lent to that job */
+	bool busy;                  /* it is running */
+	uint64_t *unused;           /* owned: files that are to be removed */
+	size_t n_unused;
+	bool removing;
+};
 
 struct snapshots {
 	uv_loop_t *loop; /* borrowed */
 	struct snap_events events;
 	struct tracer trace;
+	char *parent; /* owned: the node's directory */
 	struct snap_dir dir;
+	struct snap_backlog backlog;
 	struct snap_id newest;
 	bool newest_checked;         /* this process has verified the whole file */
 	struct snap_reader *loading; /* owned; NULL: no snapshot is being loaded */
@@ -51,6 +70,7 @@ struct snapshots {
 	struct snap_id incoming_id;
 	uint64_t incoming_from;
 
+	struct snap_transfer *transfers; /* owned: exports of the newest that no job reads */
 	unsigned n_reads;
 	unsigned n_jobs;
 	bool failed;
@@ -88,6 +108,10 @@ void snap_adopt(struct snapshots *s, struct snap_id id, bool checked);
 /* Start the next job if none is running. */
 void snap_own_run(struct snapshots *s);
 void snap_chunks_run(struct snapshots *s);
+void snap_backlog_run(struct snapshots *s);
+void snap_backlog_remove_next(struct snapshots *s);
+/* Close the exports that no job reads. */
+void snap_transfers_end(struct snapshots *s);
 /* Release memory and files. No job may be running. */
 void snap_own_fini(struct snapshots *s);
 void snap_chunks_fini(struct snapshots *s);

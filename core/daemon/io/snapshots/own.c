@@ -9,6 +9,8 @@
  * snapshot waits for that, because both use snap/tmp-own. If the job that publishes a snapshot is
  * running already, the snapshot can no longer be dropped.
  *
+ * A snapshot that refers to chunk files gets its name only after these are synced.
+ *
  * Disk full: the job itself discards the file, and the node is told.
  */
 #include <utlist.h>
@@ -26,6 +28,8 @@ struct snap_own {
 	struct wire_buf filling;
 	struct wire_buf writing; /* lent to the job, like `file` */
 	struct snap_file file;
+	bool refers;
+	uint64_t needs;  /* with `refers` and `ended`: snap_backlog.synced must reach this */
 	bool ended;      /* nothing more will be appended */
 	bool publishing; /* the running job writes the end and renames the file */
 	bool dropped;
@@ -80,6 +84,7 @@ static int own_write(struct snap_own *o, const struct snap_dir *dir, struct snap
 	if (o->file.fd < 0) {
 		rc = snap_file_create(&o->file, dir, SNAP_TMP_OWN, err);
 		if (rc == 0) {
+			o->file.refers = o->refers;
 			rc = snap_file_write_header(&o->file, o->id, o->config, o->config_len, err);
 		}
 	}
@@ -179,7 +184,7 @@ void snap_own_run(struct snapshots *s)
 	if (o->dropped) {
 		s->own_busy = true;
 		snap_job_start(s, &o->job, discard_work, discarded);
-	} else if (o->filling.len > 0 || o->ended) {
+	} else if (o->ended ? s->backlog.synced >= o->needs : o->filling.len > 0) {
 		own_start(s, o);
 	}
 }
@@ -229,6 +234,13 @@ void snapshots_own_begin(
 	DL_APPEND(s->owns, o);
 }
 
+void snapshots_own_refers(struct snapshots *s)
+{
+	if (!snap_quiet(s)) {
+		own_current(s)->refers = true;
+	}
+}
+
 void snapshots_own_append(struct snapshots *s, const void *data, size_t len)
 {
 	if (snap_quiet(s)) {
@@ -240,9 +252,16 @@ void snapshots_own_append(struct snapshots *s, const void *data, size_t len)
 
 void snapshots_own_finish(struct snapshots *s)
 {
+	struct snap_own *o;
+
 	if (snap_quiet(s)) {
 		return;
 	}
-	own_current(s)->ended = true;
+	o = own_current(s);
+	o->ended = true;
+	if (o->refers) {
+		s->backlog.wanted = o->needs = s->backlog.written;
+		snap_backlog_run(s);
+	}
 	snap_own_run(s);
 }

@@ -9,7 +9,8 @@
  * that does not fit on the disk is dropped, and the node decides when to ask again.
  *
  * Sending: each read opens the file by its name, so no state must be kept up to date when a newer
- * file replaces it. If the file is unlinked by the end of the read, the read is stale.
+ * file replaces it. If the file is unlinked by the end of the read, the read is stale. A snapshot
+ * that refers to chunk files is read through an export, which is kept for the peer's next read.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,6 +19,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "core/daemon/io/snapshots/export.h"
 #include "core/daemon/io/snapshots/internal.h"
 #include "coordfs/util.h"
 
@@ -199,8 +201,46 @@ void snapshots_receive(struct snapshots *s, uint64_t from, uint64_t index, uint6
 
 /* --- sending -------------------------------------------------------------------------------- */
 
+struct snap_transfer {
+	uint64_t to;
+	struct snap_export *export; /* owned */
+	struct snap_transfer *next; /* snapshots.transfers */
+};
+
+/* NULL: the peer has none. */
+static struct snap_export *transfer_take(struct snapshots *s, uint64_t to)
+{
+	struct snap_export *export = NULL;
+	struct snap_transfer *t;
+
+	LL_SEARCH_SCALAR(s->transfers, t, to, to);
+	if (t != NULL) {
+		export = t->export;
+		LL_DELETE(s->transfers, t);
+		free(t);
+	}
+	return export;
+}
+
+static void transfer_keep(struct snapshots *s, uint64_t to, struct snap_export *export)
+{
+	struct snap_transfer *t = xmalloc(sizeof *t);
+
+	snap_export_close(transfer_take(s, to));
+	*t = (struct snap_transfer){.to = to, .export = export};
+	LL_PREPEND(s->transfers, t);
+}
+
+void snap_transfers_end(struct snapshots *s)
+{
+	while (s->transfers != NULL) {
+		snap_export_close(transfer_take(s, s->transfers->to));
+	}
+}
+
 struct read_job {
 	struct snap_job job;
+	struct snap_export *export; /* owned; NULL: none is open */
 	uint64_t to;
 	struct snap_id id;
 	bool is_newest;
@@ -211,22 +251,21 @@ struct read_job {
 	uint8_t *data; /* owned */
 };
 
-static int read_all(int fd, uint8_t *to, size_t len, uint64_t offset)
+static int read_export(struct read_job *r)
 {
-	while (len > 0) {
-		ssize_t n = pread(fd, to, len, (off_t)offset);
+	const struct snap_err err = snap_job_err(&r->job);
+	struct snap_piece piece;
+	int rc = r->export != NULL ? 0 : snap_export_open(r->job.s->parent, r->id, &r->export, err);
 
-		if (n < 0 && errno == EINTR) {
-			continue;
-		}
-		if (n <= 0) {
-			return n < 0 ? -errno : -EIO;
-		}
-		to += n;
-		offset += (size_t)n;
-		len -= (size_t)n;
+	if (rc == 0) {
+		rc = snap_export_read(r->export, r->offset, r->max, &piece, err);
 	}
-	return 0;
+	if (rc == 0) {
+		r->data = xmemdup(piece.data, piece.len);
+		r->len = piece.len;
+		r->total = piece.last ? r->offset + piece.len : SNAP_TOTAL_UNKNOWN;
+	}
+	return rc;
 }
 
 static int read_from(struct read_job *r, int fd)
@@ -242,7 +281,7 @@ static int read_from(struct read_job *r, int fd)
 	}
 	r->len = (size_t)MIN(r->total - r->offset, r->max);
 	r->data = xmalloc(r->len);
-	return read_all(fd, r->data, r->len, r->offset);
+	return snap_read_all(fd, r->data, r->len, r->offset);
 }
 
 static bool is_unlinked(int fd)
@@ -268,7 +307,7 @@ static void read_work(struct snap_job *j)
 		j->error = errno == ENOENT ? -ESTALE : -errno; /* replaced meanwhile */
 		return;
 	}
-	j->error = read_from(r, fd);
+	j->error = snap_file_refers(fd) ? read_export(r) : read_from(r, fd);
 	if (is_unlinked(fd)) {
 		j->error = -ESTALE; /* the file may have shrunk before it was read */
 	}
@@ -281,7 +320,13 @@ static void read_done(struct snap_job *j)
 	struct snapshots *s = j->s;
 
 	s->n_reads--;
-	if (j->error < 0 && j->error != -ESTALE) {
+	if (r->export != NULL && j->error == 0 && r->id.index == s->newest.index) {
+		transfer_keep(s, r->to, TAKE(r->export));
+	}
+	snap_export_close(r->export);
+	if (j->error == -EUCLEAN && j->text[0] != '\0' && r->id.index == s->newest.index) {
+		snap_fail(s, j); /* another node must lead, or the peer would never get its data */
+	} else if (j->error < 0 && j->error != -ESTALE) {
 		TRACE(&s->trace, TRACE_WARN, "snapshot.read", "index=%" PRIu64 " error=\"%s\"",
 			r->id.index, strerror(-j->error));
 	}
@@ -310,6 +355,7 @@ void snapshots_read(struct snapshots *s, uint64_t to, uint64_t index, uint64_t o
 	r->to = to;
 	r->id = (struct snap_id){.index = index, .term = s->newest.term};
 	r->is_newest = index == s->newest.index && index != 0;
+	r->export = r->is_newest ? transfer_take(s, to) : NULL;
 	r->offset = offset;
 	r->max = MIN(max, READ_BYTES_MAX);
 	s->n_reads++;

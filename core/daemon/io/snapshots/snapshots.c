@@ -12,12 +12,10 @@
  */
 #include "core/daemon/io/snapshots/snapshots.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/daemon/io/snapshots/internal.h"
@@ -56,6 +54,8 @@ static void job_done(uv_work_t *req, int status)
 		return;
 	}
 	if (!snap_quiet(s)) {
+		snap_backlog_run(s);
+		snap_backlog_remove_next(s);
 		snap_own_run(s);
 		snap_chunks_run(s);
 	}
@@ -141,6 +141,7 @@ void snap_adopt(struct snapshots *s, struct snap_id id, bool checked)
 	}
 	s->newest = id;
 	s->newest_checked = checked;
+	snap_transfers_end(s);
 	TRACE(&s->trace, TRACE_INFO, "snapshot.newest", "index=%" PRIu64 " term=%" PRIu64, id.index,
 		id.term);
 	if (old.index != 0 && (old.index != id.index || old.term != id.term)) {
@@ -149,49 +150,6 @@ void snap_adopt(struct snapshots *s, struct snap_id id, bool checked)
 }
 
 /* --- opening -------------------------------------------------------------------------------- */
-
-/* `ret_dir` owns its path even after an error. */
-static int open_dir(const char *parent, struct snap_dir *ret_dir, struct snap_err err)
-{
-	size_t size = strlen(parent) + sizeof "/snap";
-	struct snap_dir d = {.fd = -1, .path = xmalloc(size)};
-	int rc = 0;
-
-	(void)snprintf(d.path, size, "%s/snap", parent);
-	if (mkdir(d.path, 0700) < 0 && errno != EEXIST) {
-		rc = snap_error(&d, ".", "mkdir", -errno, err);
-	}
-	if (rc == 0) {
-		d.fd = open(d.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-		rc = d.fd >= 0 ? 0 : snap_error(&d, ".", "open", -errno, err);
-	}
-	*ret_dir = d;
-	return rc;
-}
-
-/* Calls `each` for every name in the directory. */
-static int list_dir(const struct snap_dir *d, void (*each)(void *ctx, const char *name), void *ctx,
-	struct snap_err err)
-{
-	int fd = openat(d->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *list = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *entry;
-	int rc;
-
-	if (list == NULL) {
-		rc = snap_error(d, ".", "open", -errno, err);
-		if (fd >= 0) {
-			(void)close(fd); /* read only */
-		}
-		return rc;
-	}
-	for (errno = 0; (entry = readdir(list)) != NULL; errno = 0) {
-		each(ctx, entry->d_name);
-	}
-	rc = errno == 0 ? 0 : snap_error(d, ".", "read", -errno, err);
-	(void)closedir(list); /* read only */
-	return rc;
-}
 
 static void find_newest(void *ctx, const char *name)
 {
@@ -246,21 +204,25 @@ static void snapshots_free(struct snapshots *s)
 {
 	snap_own_fini(s);
 	snap_chunks_fini(s);
+	snap_transfers_end(s);
 	snap_reader_close(s->loading);
-	if (s->dir.fd >= 0) {
-		(void)close(s->dir.fd); /* all changes of the directory are synced */
-	}
-	free(s->dir.path);
+	snap_dir_close(&s->dir);
+	chunk_files_fini(&s->backlog.files);
+	free(s->backlog.unused);
+	free(s->parent);
 	free(s);
 }
 
 static int open_files(
 	struct snapshots *s, const char *dir, struct snap_meta *meta, struct snap_err err)
 {
-	int rc = open_dir(dir, &s->dir, err);
+	int rc = snap_dir_open(dir, SNAP_DIR, &s->dir, err);
 
 	if (rc == 0) {
-		rc = list_dir(&s->dir, find_newest, &s->newest, err);
+		rc = chunk_files_init(&s->backlog.files, dir, err);
+	}
+	if (rc == 0) {
+		rc = snap_dir_list(&s->dir, find_newest, &s->newest, err);
 	}
 	/* An older snapshot cannot replace a damaged one: the log may begin right after the
 	 * newest. */
@@ -268,7 +230,7 @@ static int open_files(
 		rc = check_newest(s, meta, err);
 	}
 	if (rc == 0) {
-		rc = list_dir(&s->dir, remove_leftover, s, err);
+		rc = snap_dir_list(&s->dir, remove_leftover, s, err);
 	}
 	return rc;
 }
@@ -284,7 +246,9 @@ int snapshots_open(uv_loop_t *loop, const char *dir, const struct snap_events *e
 	s->loop = loop;
 	s->events = *events;
 	s->trace = *trace;
+	s->parent = xstrdup(dir);
 	s->dir.fd = -1;
+	s->backlog.files.dir.fd = -1;
 	s->incoming.fd = -1;
 	rc = open_files(s, dir, &meta, (struct snap_err){.text = err, .size = err_size});
 	if (rc < 0) {

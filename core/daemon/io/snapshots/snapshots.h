@@ -4,6 +4,7 @@
  *   snap/<index>-<term>      a whole snapshot: header, chunks, trailer with checksum
  *   snap/tmp-own             being written by this node
  *   snap/tmp-leader          being received
+ *   backlog/<number>         chunks of messages that this node's own snapshots refer to
  *
  * Each file is written under a temporary name, synced and renamed, and the directory is synced.
  * Only then is it the newest snapshot, and older ones are removed. The header has format, index,
@@ -27,6 +28,7 @@
 #include <uv.h>
 
 #include "coordfs/trace.h"
+#include "core/state/backlog.h"
 
 struct snapshots;
 
@@ -78,9 +80,17 @@ int snapshots_load(struct snapshots *s, bool first,
  * begin drops an unfinished snapshot. */
 void snapshots_own_begin(
 	struct snapshots *s, uint64_t index, uint64_t term, const void *config, size_t config_len);
+/* Right after the begin: see env->snap_refers. */
+void snapshots_own_refers(struct snapshots *s);
 void snapshots_own_append(struct snapshots *s, const void *data, size_t len);
 void snapshots_own_finish(struct snapshots *s);
 void snapshots_own_abort(struct snapshots *s);
+
+/* The chunk files. A chunk that cannot be read is reported by snap_events.failed, within the call.
+ */
+struct backlog_env snapshots_backlog_env(struct snapshots *s);
+/* Those that were there at the start. */
+const struct backlog_found *snapshots_chunk_files(const struct snapshots *s, size_t *ret_n);
 
 /* Write a chunk from the leader (copied). The whole file is transferred, so `offset` is the one at
  * which the leader's snapshots_read() read it. Offset 0 starts over. A chunk is ignored if its
@@ -89,7 +99,9 @@ void snapshots_receive(struct snapshots *s, uint64_t from, uint64_t index, uint6
 	uint64_t offset, const void *data, size_t len, bool done);
 
 /* Read up to `max` bytes (at most 1 MiB) of the newest snapshot's file, for a peer. At most 256
- * reads can be under way; more are ignored. */
+ * reads can be under way; more are ignored. If the snapshot refers to chunk files, the bytes are
+ * those of export.h, and `total` is SNAP_TOTAL_UNKNOWN until the last ones. */
+#define SNAP_TOTAL_UNKNOWN (UINT64_C(1) << 48)
 void snapshots_read(struct snapshots *s, uint64_t to, uint64_t index, uint64_t offset, size_t max);
 
 /* Close, and discard unfinished files. `closed` is called when the running jobs have ended; no

@@ -1,0 +1,33 @@
+/*
+ * quota.c - the limits that follow from --store-quota and from the disk: see quota.h.
+ */
+#include "core/base/base.h"
+
+uint64_t quota_of_values(const struct node *n)
+{
+	return n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes;
+}
+
+uint64_t quota_of_pushes(const struct node *n)
+{
+	const struct disk_quota *d = &n->disk_quota;
+
+	return d->full ? 1 : quota_of_values(n);
+}
+
+uint64_t quota_reported(const struct node *n)
+{
+	const struct disk_quota *d = &n->disk_quota;
+	const uint64_t bytes = state_store_bytes(n->state);
+	double of_memory, of_disk;
+
+	if (d->full) {
+		return MAX(bytes, 1);
+	}
+	if (d->bytes == 0 || d->bytes >= bytes || n->o.store_quota == 0) {
+		return n->o.store_quota;
+	}
+	of_memory = (double)(bytes - d->bytes) / (double)n->o.store_quota;
+	of_disk = (double)d->bytes / (double)MAX(d->room, 1);
+	return MAX((uint64_t)((double)bytes / MAX(of_memory, of_disk)), 1);
+}

@@ -1,0 +1,184 @@
+/*
+ * chunk_files.c - lists, writes, syncs and reads the files in DIR/backlog.
+ *
+ * Writes go to the page cache, and the kernel reads ahead, so the caller seldom waits for the disk.
+ */
+#include "core/daemon/io/snapshots/chunk_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+/* Left for the log and for a snapshot: the log's reserve, and as much again. */
+#define FREE_BYTES_MIN (64u << 20)
+/* The kernel is asked for the next span when a read crosses into a new one. Arbitrary. */
+#define AHEAD_BYTES (1u << 20)
+
+struct file_name {
+	char text[24];
+};
+
+static struct file_name name_of(uint64_t file)
+{
+	struct file_name name;
+
+	(void)snprintf(name.text, sizeof name.text, "%" PRIu64, file);
+	return name;
+}
+
+static int file_error(const struct chunk_files *f, uint64_t file, const char *doing, int error,
+	struct snap_err err)
+{
+	return snap_error(&f->dir, name_of(file).text, doing, error, err);
+}
+
+/* A file that cannot be looked at counts as missing. */
+static void add_found(void *ctx, const char *name)
+{
+	struct chunk_files *f = ctx;
+	uint64_t file = strtoull(name, NULL, 10);
+	struct stat st;
+
+	if (file != 0 && file <= INT64_MAX && strcmp(name, name_of(file).text) == 0 &&
+		fstatat(f->dir.fd, name, &st, 0) == 0) {
+		f->found = xrealloc(f->found, (f->n_found + 1) * sizeof *f->found);
+		f->found[f->n_found++] = (struct backlog_found){file, (uint64_t)st.st_size};
+	}
+}
+
+int chunk_files_init(struct chunk_files *f, const char *parent, struct snap_err err)
+{
+	int rc;
+
+	*f = (struct chunk_files){0};
+	rc = snap_dir_open(parent, CHUNK_FILES_DIR, &f->dir, err);
+	return rc < 0 ? rc : snap_dir_list(&f->dir, add_found, f, err);
+}
+
+static void batch_close(struct chunk_batch *batch)
+{
+	while (batch->n > 0) {
+		(void)close(batch->files[--batch->n].fd); /* synced, or no snapshot needs it */
+	}
+	free(TAKE(batch->files));
+}
+
+void chunk_files_fini(struct chunk_files *f)
+{
+	batch_close(&f->unsynced);
+	snap_dir_close(&f->dir);
+	free(f->found);
+}
+
+/* --- writing ------------------------------------------------------------------------------- */
+
+/* Returns the descriptor. It stays open until the sync, which must see the errors of writeback. */
+static int open_to_write(struct chunk_files *f, uint64_t file, bool make)
+{
+	struct chunk_batch *batch = &f->unsynced;
+	int fd;
+
+	if (batch->n > 0 && batch->files[batch->n - 1].number == file) {
+		return batch->files[batch->n - 1].fd;
+	}
+	fd = openat(
+		f->dir.fd, name_of(file).text, O_WRONLY | O_CLOEXEC | (make ? O_CREAT : 0), 0600);
+	if (fd < 0) {
+		return -errno;
+	}
+	batch->files = xrealloc(batch->files, (batch->n + 1) * sizeof *batch->files);
+	batch->files[batch->n++] = (struct open_chunk_file){file, fd};
+	return fd;
+}
+
+static bool is_nearly_full(const struct chunk_files *f)
+{
+	struct statvfs st;
+
+	return fstatvfs(f->dir.fd, &st) == 0 && st.f_blocks > 0 &&
+	       (uint64_t)st.f_bavail * st.f_frsize < FREE_BYTES_MIN;
+}
+
+int chunk_files_write(struct chunk_files *f, uint64_t file, uint64_t offset, const void *data,
+	size_t len, struct snap_err err)
+{
+	int fd = is_nearly_full(f) ? -ENOSPC : open_to_write(f, file, offset == 0);
+	int rc = fd < 0 ? fd : snap_write_all(fd, data, len, offset);
+
+	if (rc < 0) {
+		return file_error(f, file, "write", rc, err);
+	}
+	f->unsynced.bytes += len;
+	f->unsynced.new_names = f->unsynced.new_names || offset == 0;
+	return 0;
+}
+
+struct chunk_batch chunk_files_take(struct chunk_files *f)
+{
+	struct chunk_batch batch = f->unsynced;
+
+	f->unsynced = (struct chunk_batch){0};
+	return batch;
+}
+
+/* The directory itself may be new, too. */
+static int sync_names(const struct chunk_files *f, struct snap_err err)
+{
+	int parent = openat(f->dir.fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int rc = parent < 0 || fsync(f->dir.fd) < 0 || fsync(parent) < 0 ? -errno : 0;
+
+	if (parent >= 0) {
+		(void)close(parent); /* read only */
+	}
+	return rc < 0 ? snap_error(&f->dir, ".", "fsync", rc, err) : 0;
+}
+
+int chunk_files_sync(const struct chunk_files *f, struct chunk_batch *batch, struct snap_err err)
+{
+	int rc = 0;
+
+	for (size_t i = 0; i < batch->n && rc == 0; i++) {
+		if (fdatasync(batch->files[i].fd) < 0) {
+			rc = file_error(f, batch->files[i].number, "fdatasync", -errno, err);
+		}
+	}
+	batch_close(batch);
+	return rc == 0 && batch->new_names ? sync_names(f, err) : rc;
+}
+
+/* --- reading and removing ------------------------------------------------------------------ */
+
+int chunk_files_read(
+	const struct chunk_files *f, uint64_t file, uint64_t offset, void *to, size_t len)
+{
+	const uint64_t end = offset + len;
+	int fd = openat(f->dir.fd, name_of(file).text, O_RDONLY | O_CLOEXEC);
+	int rc;
+
+	if (fd < 0) {
+		return -errno;
+	}
+	rc = snap_read_all(fd, to, len, offset);
+	if (offset == 0 || offset / AHEAD_BYTES != end / AHEAD_BYTES) {
+		/* Only a hint. */
+		(void)posix_fadvise(fd, (off_t)end, 2 * (off_t)AHEAD_BYTES, POSIX_FADV_WILLNEED);
+	}
+	(void)close(fd); /* read only */
+	return rc;
+}
+
+int chunk_files_remove(const struct chunk_files *f, uint64_t file)
+{
+	return snap_dir_remove(&f->dir, name_of(file).text);
+}
+
+void chunk_files_describe(const struct chunk_files *f, uint64_t file, uint64_t offset,
+	const char *why, struct snap_err err)
+{
+	(void)snprintf(err.text, err.size, "%s/%s: offset %" PRIu64 ": %s", f->dir.path,
+		name_of(file).text, offset, why);
+}

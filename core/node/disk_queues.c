@@ -1,0 +1,100 @@
+/*
+ * disk_queues.c - the node's part in backlogs on disk (core/state/backlog.h): when its snapshots
+ * may refer to chunk files, and what messages on disk do to the quota.
+ */
+#include "core/clients/clients.h"
+#include "core/node/internal.h"
+
+/* A disk that has refused a chunk will hardly take it a moment later. Arbitrary. */
+#define RETRY_MS 1000
+/* Clients hear of changes of this size. Arbitrary: small beside the default quota. */
+#define TELL_BYTES (16u << 20)
+/* Until the disk is measured. */
+#define ROOM_UNKNOWN (UINT64_C(1) << 50)
+
+void disk_queues_init(struct node *n, const struct node_start *start)
+{
+	struct disk_queues *d = &n->own->disk_queues;
+	const struct backlog_limits limits = n->o.backlog.chunk_messages != 0
+						     ? n->o.backlog
+						     : backlog_limits_for(n->o.snapshot_log_bytes);
+
+	n->disk_quota.room = ROOM_UNKNOWN;
+	if (n->env->backlog.write != NULL && !n->o.client) {
+		d->backlog = backlog_new(
+			&limits, &n->env->backlog, start->chunk_files, start->n_chunk_files);
+	}
+}
+
+void disk_queues_started(struct node *n)
+{
+	struct disk_queues *d = &n->own->disk_queues;
+	struct backlog_usage usage = backlog_usage(d->backlog);
+
+	if (d->backlog != NULL) {
+		backlog_started(d->backlog, state_index(n->state));
+		d->usable = usage.bytes > usage.unsaved; /* the snapshot refers to files */
+	}
+}
+
+void disk_queues_measured(struct node *n)
+{
+	n->disk_quota.room =
+		(n->disk_free + backlog_usage(n->own->disk_queues.backlog).file_bytes) / 2;
+}
+
+static bool differ(uint64_t a, uint64_t b)
+{
+	return MAX(a, b) - MIN(a, b) >= TELL_BYTES;
+}
+
+static void tell_clients(struct node *n)
+{
+	struct disk_quota *told = &n->own->disk_queues.told;
+	const struct disk_quota *now = &n->disk_quota;
+
+	if (differ(told->bytes, now->bytes) || (now->bytes > 0 && differ(told->room, now->room)) ||
+		told->full != now->full) {
+		*told = *now;
+		feed_members_changed(n); /* the frame that has the members has the quota, too */
+	}
+}
+
+/* While a member is of an older release, this node may go back to that release, and the member has
+ * all messages in memory. */
+void disk_queues_turn(struct node *n)
+{
+	struct disk_queues *d = &n->own->disk_queues;
+	struct backlog_usage usage;
+
+	if (d->backlog == NULL) {
+		return;
+	}
+	if (n->now_ms >= d->retry_ms) {
+		d->retry_ms = n->now_ms + RETRY_MS;
+		backlog_retry(d->backlog);
+	}
+	backlog_trim(d->backlog);
+	d->usable = d->usable || members_lacking(n, WIRE_FORMAT_BACKLOG) == 0;
+	usage = backlog_usage(d->backlog);
+	n->disk_quota.bytes = d->usable && n->o.quota_follows_disk ? usage.bytes : 0;
+	n->disk_quota.full = usage.refused || n->disk_quota.bytes > n->disk_quota.room;
+	tell_clients(n);
+}
+
+void core_snapshot_hold(struct core *c, bool on)
+{
+	struct backlog *b = node_of_core(c)->own->disk_queues.backlog;
+
+	if (b != NULL) {
+		backlog_hold(b, on);
+	}
+}
+
+uint64_t node_bytes_to_read(const struct node *n)
+{
+	const struct backlog_usage usage = backlog_usage(n->own->disk_queues.backlog);
+	const uint64_t bytes = state_store_bytes(n->state);
+
+	return bytes - MIN(bytes, usage.bytes - usage.unsaved);
+}

@@ -1,0 +1,103 @@
+/*
+ * backlog.h - keeps the middle of long queues on the node's disk.
+ *
+ * A chunk of messages (queue.h) that is neither the first nor the last of its queue is appended to
+ * a chunk file when newer ones need the memory. It is written as the record that a snapshot would
+ * have, and the state keeps its place, its checksum and its counts. The node's own snapshots have
+ * only these. Where a chunk is does not affect any command, so each node decides by itself.
+ *
+ *                 trim                  read
+ *   IN MEMORY  --------->  ON DISK  ------------>  CACHED
+ *       ^                     ^-------- trim ------+ |
+ *       +---------------- about to change -----------+
+ *
+ * Readers of the state notice nothing: a chunk is read when it is needed, and memory is given back
+ * only by backlog_trim(), which counts as a change of the state.
+ *
+ * Always true:
+ *   - written bytes of a file never change, and a process never appends to another's files;
+ *   - a file is removed only when no chunk is in it, and a snapshot that began after that is
+ *     durable. Until a snapshot is durable the log has its messages, so only snapshots wait for
+ *     chunk files to be synced.
+ */
+#ifndef COORDFS_STATE_BACKLOG_H
+#define COORDFS_STATE_BACKLOG_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "core/wire.h"
+
+struct backlog;
+
+/* Chunk files have numbers from 1. Each function has done its work when it returns. */
+struct backlog_env {
+	void *ctx;
+	/* Write at the end of a file, without a sync; offset 0 makes the file. false: not now. */
+	bool (*write)(void *ctx, uint64_t file, uint64_t offset, const void *data, size_t len);
+	/* Returns 0 or a negative errno; -ENODATA: the file is too short. */
+	int (*read)(void *ctx, uint64_t file, uint64_t offset, void *to, size_t len);
+	void (*remove)(void *ctx, uint64_t file);
+	/* A chunk cannot be read. This may return only to a restore or to backlog_expand(), which
+	 * then fail: a state cannot go on without its messages. */
+	void (*damaged)(void *ctx, uint64_t file, uint64_t offset, const char *why);
+};
+
+struct backlog_limits {
+	size_t memory_bytes; /* for chunks that could be on disk; as much again for cached ones */
+	uint32_t file_bytes; /* the next file begins at this size */
+	uint32_t chunk_messages; /* up to QUEUE_CHUNK_MESSAGES */
+};
+
+/* A chunk file that exists at the start. */
+struct backlog_found {
+	uint64_t file;
+	uint64_t bytes;
+};
+
+/* The limits for a node that takes a snapshot after so many bytes of log. */
+struct backlog_limits backlog_limits_for(uint64_t snapshot_log_bytes);
+/* One backlog serves all states of a node, and is freed after them. `env` is copied. */
+struct backlog *backlog_new(const struct backlog_limits *limits, const struct backlog_env *env,
+	const struct backlog_found *found, size_t n_found);
+void backlog_free(struct backlog *b);
+/* The newest snapshot, of this index, is restored and nothing is applied yet: remove the files that
+ * it does not refer to. */
+void backlog_started(struct backlog *b, uint64_t index);
+
+/* Give back memory that is beyond the limits. Accepts NULL. */
+void backlog_trim(struct backlog *b);
+/* After env->write() has refused, chunks stay in memory until this is called. */
+void backlog_retry(struct backlog *b);
+
+/* Call it before a snapshot of the node begins, and when one, its own or the leader's, is durable
+ * and the newest. `refers`: it will have the places of chunks. */
+void backlog_snapshot_begins(struct backlog *b, uint64_t index, bool refers);
+void backlog_snapshot_done(struct backlog *b, uint64_t index);
+/* No file is removed until each hold has ended. */
+void backlog_hold(struct backlog *b, bool on);
+
+struct backlog_usage {
+	uint64_t bytes;   /* of state_store_bytes(): what takes no memory */
+	uint64_t unsaved; /* of these: a new process would read them from the log or a snapshot */
+	uint64_t file_bytes; /* of all files */
+	uint64_t idle_bytes; /* of files that another snapshot would remove */
+	bool refused;        /* the disk has not taken a chunk */
+};
+
+/* Accepts NULL. */
+struct backlog_usage backlog_usage(const struct backlog *b);
+
+/*
+ * Copy the first record of a snapshot's payload to `out`; for the place of a chunk, copy the chunk.
+ * That turns a node's own snapshot into one for other nodes and for backups. *ret_taken 0: the
+ * record is incomplete.
+ *
+ * -EBADMSG  not a record
+ * -EUCLEAN  the chunk is damaged
+ */
+int backlog_expand(const struct backlog_env *env, const uint8_t *data, size_t len,
+	struct wire_buf *out, size_t *ret_taken);
+
+#endif

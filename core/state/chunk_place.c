@@ -1,0 +1,93 @@
+/*
+ * chunk_place.c - the place of a chunk in a chunk file: its record in a snapshot, and reading the
+ * chunk from there.
+ */
+#include "core/state/internal.h"
+
+#include <errno.h>
+
+#include "core/state/scratch.h"
+
+/* The first bytes of a packed SnapRecord that has a SnapChunk: field 120, with a length. */
+static const uint8_t chunk_tag[] = {0xc2, 0x07};
+
+bool chunk_place_from_wire(const Wire__SnapChunk *w, struct chunk_place *ret_place)
+{
+	*ret_place = (struct chunk_place){
+		.file = w->file, .offset = w->offset, .len = w->len, .check = w->check};
+	return w->len > SNAP_RECORD_HEADER_BYTES &&
+	       w->len <= SNAP_RECORD_HEADER_BYTES + SNAP_RECORD_BYTES_MAX;
+}
+
+const char *chunk_read_error(int rc)
+{
+	if (rc == -ENOENT) {
+		return "the file is missing";
+	}
+	return rc == -ENODATA ? "the file ends within this chunk" : strerror(-rc);
+}
+
+int chunk_place_read(const struct backlog_env *env, const struct chunk_place *p, uint8_t *to)
+{
+	int rc = env->read(env->ctx, p->file, p->offset, to, p->len);
+
+	if (rc == 0 && XXH3_64bits(to, p->len) == p->check) {
+		return 0;
+	}
+	env->damaged(env->ctx, p->file, p->offset,
+		rc < 0 ? chunk_read_error(rc) : "the checksum of this chunk is wrong");
+	return -EUCLEAN;
+}
+
+static bool unpack_place(const uint8_t *body, size_t len, struct chunk_place *ret_place)
+{
+	struct scratch scratch;
+	const Wire__SnapRecord *w;
+	bool good;
+
+	scratch_init(&scratch);
+	w = wire__snap_record__unpack(&scratch.allocator, len, body);
+	good = w != NULL && w->record_case == WIRE__SNAP_RECORD__RECORD_CHUNK &&
+	       chunk_place_from_wire(w->chunk, ret_place);
+	scratch_fini(&scratch);
+	return good;
+}
+
+static int expand_place(
+	const struct backlog_env *env, const uint8_t *body, size_t len, struct wire_buf *out)
+{
+	struct chunk_place place;
+	int rc;
+
+	if (!unpack_place(body, len, &place)) {
+		return -EBADMSG;
+	}
+	rc = chunk_place_read(env, &place, wire_buf_reserve(out, place.len));
+	out->len += rc == 0 ? place.len : 0;
+	return rc;
+}
+
+int backlog_expand(const struct backlog_env *env, const uint8_t *data, size_t len,
+	struct wire_buf *out, size_t *ret_taken)
+{
+	size_t body;
+
+	*ret_taken = 0;
+	if (len < SNAP_RECORD_HEADER_BYTES) {
+		return 0;
+	}
+	body = snapshot_record_bytes(data) - SNAP_RECORD_HEADER_BYTES;
+	if (body > SNAP_RECORD_BYTES_MAX) {
+		return -EBADMSG;
+	}
+	if (len < SNAP_RECORD_HEADER_BYTES + body) {
+		return 0;
+	}
+	*ret_taken = SNAP_RECORD_HEADER_BYTES + body;
+	if (body >= sizeof chunk_tag &&
+		memcmp(data + SNAP_RECORD_HEADER_BYTES, chunk_tag, sizeof chunk_tag) == 0) {
+		return expand_place(env, data + SNAP_RECORD_HEADER_BYTES, body, out);
+	}
+	wire_buf_append(out, data, *ret_taken);
+	return 0;
+}

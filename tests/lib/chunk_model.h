@@ -1,0 +1,103 @@
+/*
+ * chunk_model.h - chunk files in memory, for tests that give a state a backlog.
+ */
+#ifndef COORDFS_TESTS_CHUNK_MODEL_H
+#define COORDFS_TESTS_CHUNK_MODEL_H
+
+#include <errno.h>
+
+#include "core/state/backlog.h"
+
+struct model_file {
+	uint64_t number;
+	struct wire_buf bytes;
+	size_t synced;
+};
+
+struct chunk_model {
+	struct model_file *files; /* owned */
+	size_t n;
+	uint64_t written; /* bytes, ever */
+};
+
+static inline struct model_file *chunk_model_find(const struct chunk_model *m, uint64_t number)
+{
+	for (size_t i = 0; i < m->n; i++) {
+		if (m->files[i].number == number) {
+			return &m->files[i];
+		}
+	}
+	return NULL;
+}
+
+static inline void chunk_model_write(
+	struct chunk_model *m, uint64_t number, uint64_t offset, const void *data, size_t len)
+{
+	struct model_file *f = chunk_model_find(m, number);
+
+	ASSERT((f == NULL) == (offset == 0));
+	if (f == NULL) {
+		m->files = xrealloc(m->files, (m->n + 1) * sizeof *m->files);
+		f = &m->files[m->n++];
+		*f = (struct model_file){.number = number};
+	}
+	ASSERT(offset == f->bytes.len);
+	wire_buf_append(&f->bytes, data, len);
+	m->written += len;
+}
+
+static inline int chunk_model_read(
+	const struct chunk_model *m, uint64_t number, uint64_t offset, void *to, size_t len)
+{
+	const struct model_file *f = chunk_model_find(m, number);
+
+	if (f == NULL || offset + len > f->bytes.len) {
+		return f == NULL ? -ENOENT : -ENODATA;
+	}
+	memcpy(to, f->bytes.data + offset, len);
+	return 0;
+}
+
+static inline void chunk_model_remove(struct chunk_model *m, uint64_t number)
+{
+	struct model_file *f = chunk_model_find(m, number);
+
+	ASSERT(f != NULL);
+	wire_buf_fini(&f->bytes);
+	*f = m->files[--m->n];
+}
+
+/* The caller frees the list, which has m->n entries. */
+static inline struct backlog_found *chunk_model_list(const struct chunk_model *m)
+{
+	struct backlog_found *list = xcalloc(m->n, sizeof *list);
+
+	for (size_t i = 0; i < m->n; i++) {
+		list[i] = (struct backlog_found){m->files[i].number, m->files[i].bytes.len};
+	}
+	return list;
+}
+
+static inline void chunk_model_fini(struct chunk_model *m)
+{
+	while (m->n > 0) {
+		chunk_model_remove(m, m->files[0].number);
+	}
+	free(TAKE(m->files));
+}
+
+/* backlog_expand() for a whole payload. -EBADMSG also if it ends within a record. */
+static inline int chunk_model_expand(
+	const struct backlog_env *env, const uint8_t *data, size_t len, struct wire_buf *out)
+{
+	size_t taken = 0;
+	int rc = 0;
+
+	for (size_t at = 0; at < len && rc == 0; at += taken) {
+		rc = backlog_expand(env, data + at, len - at, out, &taken);
+		rc = rc == 0 && taken == 0 ? -EBADMSG : rc;
+	}
+	return rc;
+}
+
+#endif

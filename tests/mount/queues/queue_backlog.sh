@@ -1,0 +1,210 @@
+#!/usr/bin/env bash
+# queue_backlog.sh - a long queue is on the disks of the nodes, and all that operators do works with it.
+#
+#   COORDFS_BACKLOG_MIB  size of the backlog (default 8)
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+[ -z "${COORDFS_STORE:-}${COORDFS_ON_CLIENTS:-}" ] || skip_all "it looks at the disks of members"
+MIB=${COORDFS_BACKLOG_MIB:-8}
+LINES_AT_FIRST=$((MIB * 1024 * 1024 / 100))
+LOG=$((MIB < 512 ? MIB * 128 : 65536))K
+PATIENCE=$((20 + MIB / 10))
+
+cluster_up 3 --snapshot-log "$LOG" --ttl $((5 * SLOW))s
+
+# The queue always has the lines 1 to N, of 100 bytes each.
+lines() { seq -f "%.0f $(printf 'x%.0s' {1..98})" "$1" "$2" | cut -c -99; } # FIRST LAST
+
+push_lines() { lines "$2" "$3" | dd of="$1" bs=500000 iflag=fullblock status=none; } # FILE FIRST LAST
+
+pushed() { cat "$work/pushed"; }
+
+# has_lines FILE COUNT
+has_lines() { cmp <(lines 1 "$2") "$1"; }
+
+kib_in() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
+
+# shellcheck disable=SC2012 # the names are numbers
+middle_file() { ls -v "$1"/backlog/* | awk '{ name[NR] = $0 } END { print name[int(NR / 2)] }'; } # DIR
+
+has_all() { [ "$(raft "$1" .applied)" -ge "$2" ]; } # NODE INDEX
+
+is_complete() { # NODE
+	wait_until "$PATIENCE" has_all "$1" "$(raft 1 .applied)"
+	has_lines "$(queue "$1" jobs@peek)" "$(pushed)"
+}
+
+start_producer() {
+	rm -f "$work/enough"
+	(
+		n=$(pushed)
+		until [ -e "$work/enough" ]; do
+			push_lines "$(queue 1 jobs)" $((n + 1)) $((n + 200))
+			n=$((n + 200))
+			echo "$n" >"$work/pushed.new"
+			mv "$work/pushed.new" "$work/pushed"
+			sleep 0.05
+		done
+	) &
+	producer=$!
+}
+
+stop_producer() {
+	touch "$work/enough"
+	wait "$producer"
+}
+
+# alone DIR [OPTION...]: starts a cluster of one node with the mount DIR.mnt and the log DIR.log, and sets $pid.
+alone() {
+	mkdir -p "$1.mnt"
+	coordd --dir "$1" --mount "$1.mnt" --secret-file "$cluster/secret" --http off --snapshot-log "$LOG" "${@:2}" 2>"$1.log" &
+	pid=$!
+	wait_until "$PATIENCE" coordctl --socket "$1/http.sock" status
+	wait_until 10 test -d "$1.mnt/queues"
+}
+
+end_alone() {
+	kill "$pid"
+	wait "$pid"
+}
+
+has_small_snapshot() { [ "$(kib_in "$cluster/node$1/snap")" -lt $((MIB * 1024 / 4)) ]; } # NODE
+
+has_restarted() { ctl_on "$1" restart; } # NODE
+
+the_middle_of_a_long_queue_is_on_disk_and_not_in_the_snapshots() {
+	local node
+	push_lines "$(queue 1 jobs)" 1 "$LINES_AT_FIRST"
+	echo "$LINES_AT_FIRST" >"$work/pushed"
+	for node in 1 2 3; do
+		is_complete "$node"
+		[ "$(kib_in "$cluster/node$node/backlog")" -gt $((MIB * 1024 * 3 / 4)) ]
+		wait_until "$PATIENCE" has_small_snapshot "$node"
+	done
+	cmp <(lines "$LINES_AT_FIRST" "$LINES_AT_FIRST") <(tail -c 100 "$(queue 2 jobs@peek)")
+	jq -e '.store_quota > 1073741824' "$(mnt 1)/status/queues"
+}
+
+nodes_restart_and_crash_while_a_producer_goes_on() {
+	start_producer
+	wait_until "$PATIENCE" has_restarted 1
+	mc kill 2
+	mc start 2
+	stop_producer
+	is_complete 1
+	is_complete 2
+}
+
+# restores BACKUP COUNT: a new cluster has that many lines or more, in order.
+restores() {
+	local count
+	ctl restore "$1" --dir "$1.new" --listen "127.0.0.1:$((port + 8))"
+	alone "$1.new"
+	count=$(jq '.queues[] | select(.name == "jobs") | .depth' "$1.new.mnt/status/queues")
+	[ "$count" -ge "$2" ]
+	has_lines "$1.new.mnt/queues/jobs@peek" "$count"
+	end_alone
+}
+
+a_backup_has_the_whole_queue() {
+	local before
+	before=$(pushed)
+	start_producer
+	ctl backup "$work/running"
+	stop_producer
+	restores "$work/running" "$before"
+	rm -r "$work/running" "$work/running.new"
+	is_complete 3
+	mc stop 3
+	ls "$cluster/node3/backlog" >"$work/files"
+	ctl backup --dir "$cluster/node3" "$work/stopped"
+	diff "$work/files" <(ls "$cluster/node3/backlog")
+	expect_status 125 ctl restore "$cluster"/node3/snap/[0-9]* --dir "$work/none" --listen 127.0.0.1:1 2>"$work/said"
+	grep "is not a backup, but a snapshot" "$work/said"
+	mc start 3
+	restores "$work/stopped" "$(pushed)"
+	rm "$work/stopped"
+}
+
+a_damaged_chunk_file_is_named_and_refused() {
+	local dir=$work/stopped.new file
+	file=$(middle_file "$dir")
+	printf 'damage' | dd of="$file" bs=1 seek=1000 conv=notrunc status=none
+	expect_status 125 ctl backup --dir "$dir" "$work/damaged" 2>"$work/said"
+	grep -F "$file: offset 0: the checksum of this chunk is wrong" "$work/said"
+	expect_failure compgen -G "$work/damaged*"
+	alone "$dir"
+	expect_failure timeout $((PATIENCE * SLOW)) cat "$dir.mnt/queues/jobs@peek" >"$work/got"
+	expect_failure wait "$pid"
+	fusermount3 -uz "$dir.mnt" || true # the guard may have done that
+	grep -F "$file: offset 0: the checksum of this chunk is wrong" "$dir.log"
+	expect_failure grep -q damage "$work/got"
+	rm "$file"
+	expect_failure coordd --dir "$dir" --secret-file "$cluster/secret" --http off 2>"$dir.log"
+	grep -F "$file: offset 0: the file is missing" "$dir.log"
+	rm -r "$dir" "$work/got"
+}
+
+a_new_node_gets_the_queue_while_a_producer_goes_on() {
+	start_producer
+	COORDFS_SLOW=$((SLOW * PATIENCE / 20)) mc up -n 4 --clients 1
+	stop_producer
+	jq -e '.store_quota > 1073741824' "$(mnt c1)/status/queues"
+	is_complete 4
+	grep snapshot.installed "$cluster/node4/coordd.log"
+	wait_until "$PATIENCE" has_small_snapshot 4
+}
+
+has_few_files() { [ "$(kib_in "$cluster/node$1/backlog")" -le $((2 * ${LOG%K})) ]; } # NODE
+
+the_queue_comes_back_in_order_and_the_files_go() {
+	local node
+	has_lines <(cat "$(queue 4 jobs@batch@drain)") "$(pushed)"
+	for node in 1 2 3 4; do
+		wait_until "$PATIENCE" has_few_files "$node"
+	done
+}
+
+# fills DIR: pushes until that is refused, and then consumes all that was accepted.
+fills() {
+	local jobs=$1.mnt/queues/jobs
+	expect_failure push_lines "$jobs" 1 10000000 2>"$work/said"
+	grep "No space left on device" "$work/said"
+	[ -n "$(ls "$1/backlog")" ]
+	jq -e 'any(.problems[]; .kind == "store")' "$1.mnt/status/problems"
+	count=$(jq '.queues[0].depth' "$1.mnt/status/queues")
+	has_lines <(cat "$jobs@batch@drain") "$count"
+	wait_until 20 push_lines "$jobs" 1 1
+}
+
+store_quota_counts_messages_on_disk() {
+	LOG=256K alone "$work/limited" --id 1 --peers "1=127.0.0.1:$((port + 8))" --store-quota 2700000
+	fills "$work/limited"
+	expect_equal 20000 "$count" "messages of 99 bytes, in pushes of 5,000"
+	end_alone
+}
+
+a_full_disk_refuses_pushes_and_loses_nothing() {
+	[ "$(id -u)" = 0 ] || skip "needs root"
+	mkdir "$work/disk"
+	mount -t tmpfs -o size=150m tmpfs "$work/disk"
+	LOG=256K alone "$work/disk/node" --id 1 --peers "1=127.0.0.1:$((port + 8))" --store-quota 0
+	fills "$work/disk/node"
+	grep backlog.write "$work/disk/node.log"
+	end_alone
+	umount -l "$work/disk"
+}
+
+run_cases \
+	the_middle_of_a_long_queue_is_on_disk_and_not_in_the_snapshots \
+	nodes_restart_and_crash_while_a_producer_goes_on \
+	a_backup_has_the_whole_queue \
+	a_damaged_chunk_file_is_named_and_refused \
+	a_new_node_gets_the_queue_while_a_producer_goes_on \
+	the_queue_comes_back_in_order_and_the_files_go \
+	store_quota_counts_messages_on_disk \
+	a_full_disk_refuses_pushes_and_loses_nothing
