@@ -20,6 +20,7 @@
 
 #include "coordfs/cache.h"
 #include "coordfs/check.h"
+#include "coordfs/oneof.h"
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
 
@@ -104,16 +105,6 @@ static size_t varint_size(uint64_t v)
 	return ((size_t)(64 - __builtin_clzll(v | 1)) + 6) / 7;
 }
 
-static uint8_t *put_varint(uint8_t *p, uint64_t v)
-{
-	while (v >= 0x80) {
-		*p++ = (uint8_t)(v | 0x80);
-		v >>= 7;
-	}
-	*p++ = (uint8_t)v;
-	return p;
-}
-
 static uint8_t *put_tag(uint8_t *p, unsigned field, enum wire_type type)
 {
 	return put_varint(p, field << 3 | type);
@@ -171,11 +162,12 @@ static void frame_end(struct wire_buf *out, size_t body_len, const uint8_t *end)
 
 void wire_encode_frame(const Wire__Frame *frame, struct wire_buf *out)
 {
-	size_t len = wire__frame__get_packed_size(frame);
-	uint8_t *p = frame_begin(out, len);
+	/* All members of the union are pointers to messages. */
+	const ProtobufCMessage *body = (const ProtobufCMessage *)frame->raft;
+	size_t body_len = protobuf_c_message_get_packed_size(body);
+	size_t len = varint_size(frame->body_case << 3) + varint_size(body_len) + body_len;
 
-	p += wire__frame__pack(frame, p);
-	frame_end(out, len, p);
+	frame_end(out, len, oneof_pack(frame_begin(out, len), frame->body_case, body, body_len));
 }
 
 static size_t entry_size(const struct raft_entry *e)

@@ -96,11 +96,10 @@ static void removed(struct journal *j, struct known *k)
 	j->spare = k;
 }
 
-/* There is a new record at this offset. */
-static void know(struct journal *j, uint64_t at)
+/* There is a new record at this offset. `k`: the one that it replaces, or NULL. */
+static void know(struct journal *j, uint64_t at, struct known *k)
 {
 	const struct record *r = record_at(j, at);
-	struct known *k = find(j, r->kind, r->id);
 
 	if (r->len == 0) {
 		if (k != NULL) {
@@ -307,9 +306,10 @@ static bool make_room(struct journal *j, uint64_t size)
 
 void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *bytes, size_t len)
 {
+	struct known *k = find(j, kind, id);
 	struct record *r;
 
-	if (bytes == NULL && find(j, kind, id) == NULL) {
+	if (bytes == NULL && k == NULL) {
 		return;
 	}
 	compact_if_due(j);
@@ -322,7 +322,7 @@ void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *byte
 	if (bytes != NULL) {
 		memcpy(r->bytes, bytes, len);
 	}
-	know(j, j->end);
+	know(j, j->end, k);
 	ends_at(j, j->end + size_of(len));
 }
 
@@ -359,7 +359,7 @@ void journal_recover(struct journal *j)
 
 	while (at < end && end <= half_of(end) + HALF_BYTES && end - at >= sizeof(struct record) &&
 		size_of(record_at(j, at)->len) <= end - at) {
-		know(j, at);
+		know(j, at, find(j, record_at(j, at)->kind, record_at(j, at)->id));
 		at += size_of(record_at(j, at)->len);
 	}
 	if (at != end || head->n_holders > JOURNAL_HOLDERS_MAX ||

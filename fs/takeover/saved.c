@@ -7,6 +7,7 @@
 #include <linux/fuse.h>
 #include <utlist.h>
 
+#include "coordfs/oneof.h"
 #include "coordfs/util.h"
 #include "fs/takeover/journal.h"
 #include "fs/rooms.h"
@@ -15,12 +16,15 @@
 
 void save_record(const struct fs *fs, uint64_t id, const Saved__Record *record)
 {
-	size_t len = saved__record__get_packed_size(record);
+	/* All members of the union are pointers to messages. */
+	const ProtobufCMessage *member = (const ProtobufCMessage *)record->start;
+	size_t len = protobuf_c_message_get_packed_size(member);
 	uint8_t small[1024];
-	uint8_t *packed = len <= sizeof(small) ? small : xmalloc(len);
+	uint8_t *packed =
+		ONEOF_HEAD_MAX + len <= sizeof(small) ? small : xmalloc(ONEOF_HEAD_MAX + len);
 
 	journal_put(fs->o.journal, record->record_case, id, packed,
-		saved__record__pack(record, packed));
+		(size_t)(oneof_pack(packed, record->record_case, member, len) - packed));
 	if (packed != small) {
 		free(packed);
 	}

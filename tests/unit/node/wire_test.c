@@ -73,6 +73,21 @@ static int decode_raft_message(Wire__Raft *r)
 	return decode_message(&w);
 }
 
+/* The encoders must write what protobuf-c would write. */
+static void assert_as_protobuf(const struct wire_buf *b)
+{
+	const uint8_t *body = b->data + WIRE_FRAME_HEADER_BYTES;
+	size_t len = b->len - WIRE_FRAME_HEADER_BYTES;
+	Wire__Frame *w = wire__frame__unpack(NULL, len, body);
+	CLEANUP(freep) uint8_t *again = xmalloc(len);
+
+	assert_non_null(w);
+	assert_int_equal(wire__frame__get_packed_size(w), len);
+	assert_int_equal(wire__frame__pack(w, again), len);
+	assert_memory_equal(body, again, len);
+	wire__frame__free_unpacked(w, NULL);
+}
+
 /* A frame that is encoded, decoded and encoded again must have the same bytes. */
 static void assert_survives(const Wire__Frame *w)
 {
@@ -81,6 +96,7 @@ static void assert_survives(const Wire__Frame *w)
 	struct wire_frame *f = NULL;
 
 	wire_encode_frame(w, &first);
+	assert_as_protobuf(&first);
 	assert_int_equal(decode(&first, &f), 0);
 	assert_int_equal(wire_frame_body(f)->body_case, w->body_case);
 	wire_encode_frame(wire_frame_body(f), &second);
@@ -139,21 +155,6 @@ static void assert_msgs_equal(const struct raft_msg *a, const struct raft_msg *b
 	}
 	assert_entries_equal(a, b);
 	assert_configs_equal(a->config, b->config);
-}
-
-/* wire_encode_raft() must write what protobuf-c would write. */
-static void assert_as_protobuf(const struct wire_buf *b)
-{
-	struct wire_buf again = {0};
-	Wire__Frame *w = wire__frame__unpack(
-		NULL, b->len - WIRE_FRAME_HEADER_BYTES, b->data + WIRE_FRAME_HEADER_BYTES);
-
-	assert_non_null(w);
-	wire_encode_frame(w, &again);
-	assert_int_equal(b->len, again.len);
-	assert_memory_equal(b->data, again.data, b->len);
-	wire__frame__free_unpacked(w, NULL);
-	wire_buf_fini(&again);
 }
 
 static void assert_raft_survives(const struct raft_msg *msg)
