@@ -573,15 +573,24 @@ static bool queue_held_valid(const Wire__QueueHeld *w)
 	return true;
 }
 
+/* The numbers from `first` to `first` + `more`. */
+static bool run_valid(uint64_t first, uint32_t more)
+{
+	return first != 0 && more <= WIRE_RUN_MAX && first <= UINT64_MAX - more;
+}
+
 static bool queue_frame_valid(const Wire__Frame *w)
 {
 	switch ((int)w->body_case) {
 	case WIRE__FRAME__BODY_QUEUE_WANT:
 		return w->queue_want->epoch != 0 && w->queue_want->queue != 0 &&
-		       w->queue_want->pop != 0;
+		       run_valid(w->queue_want->pop, w->queue_want->more);
 	case WIRE__FRAME__BODY_QUEUE_GIVE:
 		return w->queue_give->epoch != 0 && w->queue_give->queue != 0 &&
-		       w->queue_give->pop != 0 && stored_valid(w->queue_give->stored) &&
+		       run_valid(w->queue_give->pop, w->queue_give->more) &&
+		       (w->queue_give->more == 0 ||
+			       run_valid(w->queue_give->id, w->queue_give->more)) &&
+		       stored_valid(w->queue_give->stored) &&
 		       (w->queue_give->id != 0) == (w->queue_give->attempt != 0);
 	case WIRE__FRAME__BODY_QUEUE_RETURN:
 		return w->queue_return->epoch != 0 && w->queue_return->queue != 0 &&

@@ -34,6 +34,8 @@
 #define WIRE_FORMAT_JOBS 6u
 /* Members that can apply it keep backlogs on disk. */
 #define WIRE_FORMAT_BACKLOG 6u
+/* Members of this format understand `more` in QueueWant and QueueGive. */
+#define WIRE_FORMAT_RUNS 6u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLIENTS
 
@@ -59,6 +61,9 @@ static inline ProtobufCBinaryData wire_name(const void *name, size_t len)
 		.op_case = WIRE__COMMAND__OP_##kind,                                               \
 		.field = (message)})
 
+/* Limit of `more` in QueueWant and QueueGive; arbitrary. */
+#define WIRE_RUN_MAX 1023u
+
 /* Growing buffer of bytes; zero-initialised is empty. */
 struct wire_buf {
 	uint8_t *data; /* owned */
@@ -74,7 +79,7 @@ void wire_buf_append(struct wire_buf *b, const void *data, size_t bytes);
 #define WIRE_BUF_TEXT_MAX 1023u
 void PRINTF_LIKE(2, 3) wire_buf_print(struct wire_buf *b, const char *fmt, ...);
 
-/* Append header and body of one frame to `out`. It must stay below WIRE_FRAME_BYTES_MAX. */
+/* Append one frame to `out`. It must have a body, and stay below WIRE_FRAME_BYTES_MAX. */
 void wire_encode_frame(const Wire__Frame *frame, struct wire_buf *out);
 /* The same for a message of raft, without building protobuf-c's structs for its entries. */
 void wire_encode_raft(const struct raft_msg *msg, struct wire_buf *out);

@@ -114,6 +114,7 @@ struct core_batch *core_pop_more(struct core *c, struct core_pop *first, size_t 
 	for (size_t i = 0; i < n; i++) {
 		b->parts[i] = (struct batch_part){.of = b};
 		b->parts[i].pop = core_queue_pop(c, first->queue, false, popped, &b->parts[i]);
+		b->parts[i].pop->first = first->number;
 	}
 	return b;
 }

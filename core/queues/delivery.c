@@ -111,14 +111,12 @@ static void count_wait(struct node *n, struct delivery *d, int by)
 	}
 }
 
-void delivery_enter(struct node *n, struct delivery *d)
+/* All of delivery_enter() but the hash by key. */
+static void enter(struct node *n, struct delivery *d)
 {
 	struct delivery **list = list_of(d);
 
 	DL_APPEND(*list, d);
-	if (has_key(d)) {
-		HASH_ADD(hh, n->queues->by_key, key, sizeof d->key, d);
-	}
 	if (has_id(d)) {
 		HASH_ADD(hh_id, n->queues->by_id, id, sizeof d->id, d);
 	}
@@ -131,14 +129,11 @@ void delivery_enter(struct node *n, struct delivery *d)
 	d->of->n_ended += d->state == DELIVERY_ENDED;
 }
 
-void delivery_leave(struct node *n, struct delivery *d)
+static void leave(struct node *n, struct delivery *d)
 {
 	struct delivery **list = list_of(d);
 
 	DL_DELETE(*list, d);
-	if (has_key(d)) {
-		HASH_DELETE(hh, n->queues->by_key, d);
-	}
 	if (has_id(d)) {
 		HASH_DELETE(hh_id, n->queues->by_id, d);
 	}
@@ -153,17 +148,34 @@ void delivery_leave(struct node *n, struct delivery *d)
 	d->voided = false;
 }
 
+void delivery_enter(struct node *n, struct delivery *d)
+{
+	enter(n, d);
+	if (has_key(d)) {
+		HASH_ADD(hh, n->queues->by_key, key, sizeof d->key, d);
+	}
+}
+
 void delivery_move(struct node *n, struct delivery *d, enum delivery_state to)
 {
-	delivery_leave(n, d);
+	const bool had_key = has_key(d);
+
+	leave(n, d);
 	d->state = to;
-	delivery_enter(n, d);
+	ASSERT(had_key || !has_key(d));
+	if (had_key && !has_key(d)) {
+		HASH_DELETE(hh, n->queues->by_key, d);
+	}
+	enter(n, d);
 }
 
 void delivery_forget(struct node *n, struct delivery *d)
 {
 	owned_mark_dirty(n, d->of); /* this may be the queue's last delivery */
-	delivery_leave(n, d);
+	leave(n, d);
+	if (has_key(d)) {
+		HASH_DELETE(hh, n->queues->by_key, d);
+	}
 	free(d);
 }
 

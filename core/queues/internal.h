@@ -407,9 +407,8 @@ void owned_mark_dirty(struct node *n, struct owned_queue *o);
 /* Make a delivery, which is on no list yet. */
 struct delivery *delivery_new(
 	struct node *n, uint64_t from, uint64_t pop, uint64_t queue, enum delivery_state state);
-/* Put the delivery on the list and into the hashes of its state, or take it off and out. */
+/* Put the delivery on the list and into the hashes of its state. */
 void delivery_enter(struct node *n, struct delivery *d);
-void delivery_leave(struct node *n, struct delivery *d);
 void delivery_move(struct node *n, struct delivery *d, enum delivery_state to);
 void delivery_forget(struct node *n, struct delivery *d);
 /* End the delivery, and give its message again before all later ones. */

@@ -43,8 +43,9 @@ static bool add_message(const struct node *n, Wire__QueueGive *w, Wire__StoredBy
 	return true;
 }
 
-/* A delivery that waits has no message: that tells its consumer that the queue is empty. */
-static void send_give(struct node *n, const struct delivery *d)
+/* A delivery that waits has no message: that tells its consumer that the queue is empty.
+ * `more`: as in QueueGive. */
+static void send_give(struct node *n, const struct delivery *d, uint32_t more)
 {
 	const struct view_peer *peer = sync_peer(n, d->key.node);
 	Wire__QueueGive w = WIRE__QUEUE_GIVE__INIT;
@@ -53,6 +54,7 @@ static void send_give(struct node *n, const struct delivery *d)
 	w.epoch = state_epoch(n->state);
 	w.queue = d->of->queue;
 	w.pop = d->key.pop;
+	w.more = more;
 	if (d->state == DELIVERY_FLIES) {
 		w.id = d->id;
 		w.attempt = d->attempt;
@@ -62,6 +64,43 @@ static void send_give(struct node *n, const struct delivery *d)
 		}
 	}
 	node_send_frame(n, d->key.node, WIRE_FRAME(QUEUE_GIVE, queue_give, &w));
+}
+
+/* Deliveries that were made one after the other, and share a frame. */
+struct run {
+	const struct delivery *first; /* borrowed; NULL: there is none */
+	uint32_t more;
+};
+
+static void run_end(struct node *n, struct run *run)
+{
+	if (run->first != NULL) {
+		send_give(n, run->first, run->more);
+	}
+}
+
+/* A client needs a frame for each message, with its bytes. */
+static bool takes_runs(const struct node *n, uint64_t node)
+{
+	const struct view_peer *peer = sync_peer(n, node);
+
+	return (peer == NULL || peer->client_session == 0) &&
+	       members_lacking(n, WIRE_FORMAT_RUNS) == 0;
+}
+
+static void run_add(struct node *n, struct run *run, const struct delivery *d)
+{
+	const struct delivery *first = run->first;
+
+	if (first != NULL && d->key.node == first->key.node &&
+		d->key.pop == first->key.pop + run->more + 1 &&
+		d->id == first->id + run->more + 1 && d->attempt == first->attempt &&
+		run->more < WIRE_RUN_MAX && (run->more > 0 || takes_runs(n, d->key.node))) {
+		run->more++;
+	} else {
+		run_end(n, run);
+		*run = (struct run){.first = d};
+	}
 }
 
 /* May the next message be held by a node that has not listed its pops? Not if the message came back
@@ -106,16 +145,13 @@ static void give(struct node *n, struct delivery *d, const struct message *m)
 	if (d->of->back != NULL) {
 		delivery_forget(n, d->of->back); /* the record of this message */
 	}
-	delivery_leave(n, d);
-	d->state = DELIVERY_FLIES;
 	d->id = m->id;
 	d->attempt = m->deliveries + 1;
 	d->since_ms = n->now_ms;
 	d->confirmed = d->key.node == n->o.raft.id;
-	delivery_enter(n, d);
+	delivery_move(n, d, DELIVERY_FLIES);
 	d->of->next_id = MAX(d->of->next_id, m->id + 1);
 	delivery_trace(n, d, "queue.give");
-	send_give(n, d);
 }
 
 enum who {
@@ -144,7 +180,7 @@ static void say_empty(struct node *n, struct owned_queue *o, enum who who)
 
 	DL_FOREACH_SAFE (o->waits, d, next) {
 		if (d->no_wait && (who == WHO_DOES_NOT_WAIT || d->ahead) && has_all_pushes(n, d)) {
-			send_give(n, d);
+			send_give(n, d, 0);
 			delivery_forget(n, d);
 		}
 	}
@@ -160,14 +196,20 @@ static bool is_paused(const struct node *n, const struct owned_queue *o)
 /* false: the next message may be held elsewhere, or it is not certain yet that there is none. */
 static bool serve(struct node *n, struct owned_queue *o)
 {
+	struct run run = {.first = NULL};
 	struct message m;
 
 	while (o->waits != NULL && !is_paused(n, o) && next_message(n, o, &m)) {
+		struct delivery *d = o->waits;
+
 		if (is_doubtful(n, o, &m)) {
+			run_end(n, &run);
 			return false;
 		}
-		give(n, o->waits, &m);
+		give(n, d, &m);
+		run_add(n, &run, d);
 	}
+	run_end(n, &run);
 	if (o->n_no_wait > 0) {
 		say_empty(n, o, WHO_DOES_NOT_WAIT);
 	}
@@ -325,21 +367,18 @@ static bool may_own(struct node *n, uint64_t from, uint64_t queue)
 		       state_queue_of_serial(n->state, queue) != NULL);
 }
 
-void owner_want(struct node *n, uint64_t from, const Wire__QueueWant *w)
+static void want_one(struct node *n, uint64_t from, const Wire__QueueWant *w, uint64_t pop)
 {
 	const struct view_peer *peer = sync_peer(n, from);
-	struct delivery *d = delivery_by_key(n, from, w->pop);
+	struct delivery *d = delivery_by_key(n, from, pop);
 
-	if (!may_own(n, from, w->queue)) {
-		return;
-	}
 	if (d != NULL && d->state == DELIVERY_FLIES && !d->voided) {
-		send_give(n, d); /* the frame was lost */
+		send_give(n, d, 0); /* the frame was lost */
 	}
 	if (d != NULL || (peer != NULL && peer->n_waits > CORE_POPS_MAX)) {
 		return; /* no node has more pops: see core_queue_pop() */
 	}
-	d = delivery_new(n, from, w->pop, w->queue, DELIVERY_WAITS);
+	d = delivery_new(n, from, pop, w->queue, DELIVERY_WAITS);
 	d->no_wait = w->no_wait;
 	d->reader = w->reader;
 	d->ahead = w->ahead;
@@ -351,6 +390,15 @@ void owner_want(struct node *n, uint64_t from, const Wire__QueueWant *w)
 	}
 	d->of->index = MAX(d->of->index, w->index);
 	owned_mark_dirty(n, d->of);
+}
+
+void owner_want(struct node *n, uint64_t from, const Wire__QueueWant *w)
+{
+	if (may_own(n, from, w->queue)) {
+		for (uint32_t i = 0; i <= w->more; i++) {
+			want_one(n, from, w, w->pop + i);
+		}
+	}
 }
 
 static void void_at(struct node *n, struct delivery *d, uint64_t index)
@@ -507,17 +555,12 @@ bool owner_doubts(const struct node *n, uint64_t node, uint64_t before_ms)
 static void acked(struct node *n, const struct queue_event *e)
 {
 	struct delivery *d = delivery_by_id(n, e->id);
-	struct delivery_key key;
-	bool flew;
 
-	if (d == NULL) {
-		return;
-	}
-	flew = d->state == DELIVERY_FLIES;
-	key = d->key;
-	delivery_forget(n, d);
-	if (flew) {
-		delivery_entomb(n, &key, e->queue->serial);
+	if (d != NULL && d->state == DELIVERY_FLIES && d->key.node != n->o.raft.id) {
+		d->void_at = state_index(n->state);
+		delivery_move(n, d, DELIVERY_OVER); /* see delivery_entomb() */
+	} else if (d != NULL) {
+		delivery_forget(n, d);
 	}
 }
 

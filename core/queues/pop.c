@@ -592,7 +592,9 @@ static void look_for_message(struct node *n, struct core_pop *p)
 			return;
 		}
 		p->state = POP_HELD;
-		keep(n, p);
+		if (p->first == 0) { /* else no program sees the message before pop_set_first() */
+			keep(n, p);
+		}
 		answer(n, p, ST_OK);
 	} else if (state_index(n->state) >= p->id >> QUEUE_ID_SHIFT) {
 		ask(n, p); /* it has left the queue, which the owner had not applied */
@@ -632,14 +634,10 @@ static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 	look_for_message(n, p);
 }
 
-void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w)
+static void given(struct node *n, const Wire__QueueGive *w)
 {
 	struct core_pop *p = find(n, w->pop);
 
-	if (!node_lives(n) ||
-		(queue_owner(n, w->queue) != from && !NODE_PLANTED(PLANT_QUEUE_OLD_VIEW))) {
-		return;
-	}
 	if (p == NULL || p->queue != w->queue || p->state == POP_OVER) {
 		if (w->id != 0) {
 			give_back(n, w->queue, w->pop, state_index(n->state));
@@ -649,16 +647,53 @@ void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w)
 	} /* else a duplicate */
 }
 
+void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w)
+{
+	Wire__QueueGive one = *w;
+
+	if (!node_lives(n) ||
+		(queue_owner(n, w->queue) != from && !NODE_PLANTED(PLANT_QUEUE_OLD_VIEW))) {
+		return;
+	}
+	for (uint32_t i = 0; i <= w->more; i++, one.pop++, one.id++) {
+		given(n, &one);
+	}
+}
+
 /* --- at the end of a turn ------------------------------------------------------------------- */
 
-static void send_want(struct node *n, struct core_pop *p)
+static void begin_want(struct node *n, struct core_pop *p)
 {
-	Wire__QueueWant w = WIRE__QUEUE_WANT__INIT;
-	Wire__QueueWorker worker;
-
 	work_done(n, p);
 	number(n, p);
 	p->state = POP_WANTS;
+}
+
+/* Would the QueueWant of `next` differ from that of `p` only by its number? */
+static bool wants_the_same(const struct core_pop *p, const struct core_pop *next)
+{
+	return next != NULL && next->state == POP_QUEUED && next->queue == p->queue &&
+	       next->reader == p->reader && next->wait == p->wait && next->ahead == p->ahead &&
+	       next->asked_ms == p->asked_ms && p->worker.name[0] == '\0' &&
+	       next->worker.name[0] == '\0';
+}
+
+/* Ask for `p`, and for the pops behind it that want the same. Returns the next pop with work. */
+static struct core_pop *send_want(struct node *n, struct core_pop *p)
+{
+	Wire__QueueWant w = WIRE__QUEUE_WANT__INIT;
+	struct core_pop *next = p->work_next;
+	Wire__QueueWorker worker;
+
+	begin_want(n, p);
+	while (wants_the_same(p, next) && w.more < WIRE_RUN_MAX &&
+		(w.more > 0 || members_lacking(n, WIRE_FORMAT_RUNS) == 0)) {
+		struct core_pop *same = next;
+
+		next = same->work_next;
+		begin_want(n, same);
+		w.more++;
+	}
 	w.epoch = state_epoch(n->state);
 	w.queue = p->queue;
 	w.pop = p->number;
@@ -670,6 +705,7 @@ static void send_want(struct node *n, struct core_pop *p)
 	w.worker = p->ahead ? NULL : pop_worker_to_wire(p, &worker);
 	sync_soon(n);
 	node_send_frame(n, queue_owner(n, p->queue), WIRE_FRAME(QUEUE_WANT, queue_want, &w));
+	return next;
 }
 
 void pops_return(struct node *n)
@@ -706,7 +742,7 @@ void pops_turn(struct node *n)
 		next = p->work_next;
 		if (p->state == POP_QUEUED && count_of(n->queues->failing, p->queue) == NULL &&
 			node_may_use(n, USE_QUEUE, p->queue)) {
-			send_want(n, p);
+			next = send_want(n, p);
 		} else if (p->state == POP_GIVEN) {
 			look_for_message(n, p);
 		}

@@ -31,10 +31,16 @@ void jobs_given(struct jobs *j, uint64_t id)
 void jobs_sent(struct sim_node *n, const uint8_t *body, size_t len)
 {
 	uint64_t field[WATCH_FIELDS];
+	Wire__Frame *f;
 
-	if (n->sim->jobs != NULL && watch_peek(WIRE__FRAME__BODY_QUEUE_GIVE, body, len, field)) {
-		jobs_given(n->sim->jobs, field[4]);
+	if (n->sim->jobs == NULL || !watch_peek(WIRE__FRAME__BODY_QUEUE_GIVE, body, len, field)) {
+		return;
 	}
+	f = wire__frame__unpack(NULL, len, body);
+	for (uint32_t i = 0; i <= f->queue_give->more; i++) {
+		jobs_given(n->sim->jobs, f->queue_give->id + i);
+	}
+	wire__frame__free_unpacked(f, NULL);
 }
 
 static bool was_given(const struct jobs *j, const struct job *job)

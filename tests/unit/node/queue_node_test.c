@@ -132,6 +132,52 @@ static void what_a_node_asks_for_first_it_gets_first(void **state)
 	assert_none(&b);
 }
 
+/* Take the three messages of one push and the one of the next push in one turn, and count the
+ * frames. */
+static void take_four(struct world *w, uint64_t id, size_t wants, size_t gives)
+{
+	const struct core_bytes messages[] = {{"m1", 2}, {"m2", 2}, {"m3", 2}, {"m4", 2}};
+	const struct core_push three = {.name = name_of(Q), .messages = messages, .n = 3};
+	uint64_t to = owner(w);
+	struct one o[ARRAY_SIZE(messages)] = {0};
+	struct one pushed = {0};
+
+	notice(w, id);
+	pushed.op = core_queue_push(core_at(w, id), &three, on_done, &pushed);
+	push(w, id, "m4");
+	keep(w, id, to, WIRE__FRAME__BODY_QUEUE_WANT);
+	keep(w, to, id, WIRE__FRAME__BODY_QUEUE_GIVE);
+	notice(w, id);
+	for (size_t i = 0; i < ARRAY_SIZE(o); i++) {
+		o[i].pop = core_queue_pop(core_at(w, id), serial(w, id), true, on_popped, &o[i]);
+	}
+	flush(w, id);
+	assert_int_equal(release(w, id, to), wants);
+	settle(w);
+	assert_int_equal(release(w, to, id), gives);
+	settle(w);
+	for (size_t i = 0; i < ARRAY_SIZE(o); i++) {
+		assert_has(w, id, &o[i], messages[i].data, 1);
+	}
+}
+
+static void pops_of_one_turn_share_their_frames(void **state)
+{
+	take_four(*state, consumer(*state, 0), 1, 2);
+}
+
+/* That member would see only the first pop of a frame. */
+static void pops_share_no_frame_while_a_member_has_an_older_release(void **state)
+{
+	struct world *w = *state;
+	uint64_t old = consumer(w, 0);
+
+	crash(w, old);
+	opens_as_older_release(w, old, leader_of(w), WIRE_FORMAT_TAKEOVER);
+	pass(w, 12000); /* until its session has ended */
+	take_four(w, consumer(w, old), 4, 4);
+}
+
 static void what_is_given_back_is_first_again(void **state)
 {
 	struct world *w = *state;
@@ -553,6 +599,8 @@ int main(void)
 		queue_test(who_does_not_wait_is_asked_for_anew_when_a_view_begins),
 		queue_test(what_is_asked_for_anew_keeps_its_order),
 		queue_test(what_a_node_asks_for_first_it_gets_first),
+		queue_test(pops_of_one_turn_share_their_frames),
+		queue_test(pops_share_no_frame_while_a_member_has_an_older_release),
 		queue_test(what_is_given_back_is_first_again),
 		queue_test(what_comes_back_is_given_in_its_order),
 		queue_test(what_has_failed_is_first_again_and_counts),

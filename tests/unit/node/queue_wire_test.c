@@ -67,6 +67,27 @@ static void a_message_is_given_with_its_attempt_or_not_at_all(void **state)
 	assert_int_equal(decode(&w), -EBADMSG);
 }
 
+static void a_run_has_limits(void **state)
+{
+	Wire__QueueWant want = WIRE__QUEUE_WANT__INIT;
+	Wire__QueueGive give = WIRE__QUEUE_GIVE__INIT;
+
+	(void)state;
+	want.epoch = want.queue = want.pop = give.epoch = give.queue = give.pop = 1;
+	want.more = give.more = WIRE_RUN_MAX;
+	assert_int_equal(decode(WIRE_FRAME(QUEUE_WANT, queue_want, &want)), 0);
+	want.more++;
+	assert_int_equal(decode(WIRE_FRAME(QUEUE_WANT, queue_want, &want)), -EBADMSG);
+	want.more = 1;
+	want.pop = UINT64_MAX;
+	assert_int_equal(decode(WIRE_FRAME(QUEUE_WANT, queue_want, &want)), -EBADMSG);
+	assert_int_equal(decode(WIRE_FRAME(QUEUE_GIVE, queue_give, &give)), -EBADMSG); /* no id */
+	give.id = give.attempt = 1;
+	assert_int_equal(decode(WIRE_FRAME(QUEUE_GIVE, queue_give, &give)), 0);
+	give.id = UINT64_MAX;
+	assert_int_equal(decode(WIRE_FRAME(QUEUE_GIVE, queue_give, &give)), -EBADMSG);
+}
+
 static void a_return_and_an_ask_name_their_view(void **state)
 {
 	Wire__Frame w = WIRE__FRAME__INIT;
@@ -162,6 +183,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_want_names_view_queue_and_pop),
 		cmocka_unit_test(a_message_is_given_with_its_attempt_or_not_at_all),
+		cmocka_unit_test(a_run_has_limits),
 		cmocka_unit_test(a_return_and_an_ask_name_their_view),
 		cmocka_unit_test(a_question_has_a_number),
 		cmocka_unit_test(a_list_has_no_pop_beyond_its_last),
