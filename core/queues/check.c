@@ -111,6 +111,21 @@ static void check_peer(const struct node *n, const struct view_peer *peer)
 	ASSERT(waits == peer->n_waits);
 }
 
+static void check_by_node(const struct node *n)
+{
+	const struct delivery *d;
+	size_t keys = 0;
+
+	for (const struct node_deliveries *of = n->queues->by_node; of != NULL; of = of->hh.next) {
+		ASSERT(of->list != NULL);
+		DL_FOREACH2 (of->list, d, node_next) {
+			ASSERT(delivery_by_key(n, of->node, d->key.pop) == d);
+			keys++;
+		}
+	}
+	ASSERT(keys == HASH_COUNT(n->queues->by_key));
+}
+
 static void check_owner(const struct node *n)
 {
 	const struct queues *q = n->queues;
@@ -131,6 +146,7 @@ static void check_owner(const struct node *n)
 	ASSERT(t.keys == HASH_COUNT(q->by_key));
 	ASSERT(t.ids == HASH_CNT(hh_id, q->by_id));
 	ASSERT(t.voided == q->n_voided);
+	check_by_node(n);
 	for (const struct view_peer *peer = q->peers; peer != NULL; peer = peer->hh.next) {
 		check_peer(n, peer);
 	}

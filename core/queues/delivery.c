@@ -19,6 +19,21 @@ struct delivery *delivery_by_key(const struct node *n, uint64_t node, uint64_t p
 	return d;
 }
 
+static struct node_deliveries *node_find(const struct node *n, uint64_t node)
+{
+	struct node_deliveries *of;
+
+	HASH_FIND(hh, n->queues->by_node, &node, sizeof node, of);
+	return of;
+}
+
+struct delivery *deliveries_of(const struct node *n, uint64_t node)
+{
+	const struct node_deliveries *of = node_find(n, node);
+
+	return of != NULL ? of->list : NULL;
+}
+
 struct delivery *delivery_by_id(const struct node *n, uint64_t id)
 {
 	struct delivery *d;
@@ -111,7 +126,32 @@ static void count_wait(struct node *n, struct delivery *d, int by)
 	}
 }
 
-/* All of delivery_enter() but the hash by key. */
+static void key_add(struct node *n, struct delivery *d)
+{
+	struct node_deliveries *of = node_find(n, d->key.node);
+
+	if (of == NULL) {
+		of = xcalloc(1, sizeof *of);
+		of->node = d->key.node;
+		HASH_ADD(hh, n->queues->by_node, node, sizeof of->node, of);
+	}
+	DL_APPEND2(of->list, d, node_prev, node_next);
+	HASH_ADD(hh, n->queues->by_key, key, sizeof d->key, d);
+}
+
+static void key_remove(struct node *n, struct delivery *d)
+{
+	struct node_deliveries *of = node_find(n, d->key.node);
+
+	HASH_DELETE(hh, n->queues->by_key, d);
+	DL_DELETE2(of->list, d, node_prev, node_next);
+	if (of->list == NULL) {
+		HASH_DEL(n->queues->by_node, of);
+		free(of);
+	}
+}
+
+/* All of delivery_enter() but key_add(). */
 static void enter(struct node *n, struct delivery *d)
 {
 	struct delivery **list = list_of(d);
@@ -152,7 +192,7 @@ void delivery_enter(struct node *n, struct delivery *d)
 {
 	enter(n, d);
 	if (has_key(d)) {
-		HASH_ADD(hh, n->queues->by_key, key, sizeof d->key, d);
+		key_add(n, d);
 	}
 }
 
@@ -164,7 +204,7 @@ void delivery_move(struct node *n, struct delivery *d, enum delivery_state to)
 	d->state = to;
 	ASSERT(had_key || !has_key(d));
 	if (had_key && !has_key(d)) {
-		HASH_DELETE(hh, n->queues->by_key, d);
+		key_remove(n, d);
 	}
 	enter(n, d);
 }
@@ -174,7 +214,7 @@ void delivery_forget(struct node *n, struct delivery *d)
 	owned_mark_dirty(n, d->of); /* this may be the queue's last delivery */
 	leave(n, d);
 	if (has_key(d)) {
-		HASH_DELETE(hh, n->queues->by_key, d);
+		key_remove(n, d);
 	}
 	free(d);
 }

@@ -195,10 +195,19 @@ struct delivery {
 	uint64_t since_ms;  /* FLIES: when this owner gave the message, or learned of it */
 	uint64_t said;      /* ENDED: epoch in which the failure was submitted; 0: never */
 	uint64_t listed;    /* serial of the consumer's last list with this delivery */
-	struct core_worker worker;    /* WAITS, FLIES; no name: unknown */
-	struct delivery *prev, *next; /* the list of its state in owned_queue */
-	UT_hash_handle hh;            /* by key: WAITS, FLIES, OVER */
-	UT_hash_handle hh_id;         /* by id: FLIES, ENDED, BACK */
+	struct core_worker worker;              /* WAITS, FLIES; no name: unknown */
+	struct delivery *prev, *next;           /* the list of its state in owned_queue */
+	struct delivery *node_prev, *node_next; /* node_deliveries->list */
+	UT_hash_handle hh;                      /* by key: WAITS, FLIES, OVER */
+	UT_hash_handle hh_id;                   /* by id: FLIES, ENDED, BACK */
+};
+
+/* The deliveries that have a key, of one consumers' node: a list of that node is compared with
+ * these, and not with those of a thousand other clients. */
+struct node_deliveries {
+	uint64_t node;
+	struct delivery *list; /* utlist by node_prev/node_next; borrowed; never empty */
+	UT_hash_handle hh;     /* queues->by_node */
 };
 
 struct owned_queue {
@@ -300,6 +309,7 @@ struct queues {
 	struct owned_queue *owned; /* uthash; owned */
 	struct owned_queue *dirty;
 	struct delivery *by_key;
+	struct node_deliveries *by_node; /* uthash; owned */
 	struct delivery *by_id;
 	size_t n_voided;
 	struct queue_timers *timers; /* uthash; owned */
@@ -397,6 +407,8 @@ void batch_inherit(struct node *n, struct core_pop *first);
 
 /* delivery.c */
 struct delivery *delivery_by_key(const struct node *n, uint64_t node, uint64_t pop);
+/* The first of the node's deliveries that have a key; `node_next` leads to the others. */
+struct delivery *deliveries_of(const struct node *n, uint64_t node);
 struct delivery *delivery_by_id(const struct node *n, uint64_t id);
 struct owned_queue *owned_find(const struct node *n, uint64_t queue);
 /* Find the owner's record of the queue, or make one. */

@@ -499,52 +499,26 @@ void owner_listed(
 	}
 }
 
-static void void_unlisted(
-	struct node *n, struct delivery *list, uint64_t from, const Wire__QueueHeld *held)
+void owner_listed_all(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 {
 	struct delivery *d, *next;
 
-	DL_FOREACH_SAFE (list, d, next) {
-		if (d->key.node == from && d->key.pop <= held->last_pop &&
-			d->listed != held->serial) {
+	DL_FOREACH_SAFE2 (deliveries_of(n, from), d, next, node_next) {
+		if (d->state == DELIVERY_OVER && d->void_at <= held->index) {
+			delivery_forget(n, d);
+		} else if (d->key.pop <= held->last_pop && d->listed != held->serial) {
 			void_at(n, d, held->index);
 		}
 	}
 }
 
-static void clear_tombs(
-	struct node *n, struct owned_queue *o, uint64_t from, const Wire__QueueHeld *held)
-{
-	struct delivery *d, *next;
-
-	DL_FOREACH_SAFE (o->tombs, d, next) {
-		if (d->key.node == from && d->void_at <= held->index) {
-			delivery_forget(n, d);
-		}
-	}
-}
-
-void owner_listed_all(struct node *n, uint64_t from, const Wire__QueueHeld *held)
-{
-	struct owned_queue *o, *next;
-
-	HASH_ITER (hh, n->queues->owned, o, next) {
-		void_unlisted(n, o->waits, from, held);
-		void_unlisted(n, o->flights, from, held);
-		clear_tombs(n, o, from, held);
-	}
-}
-
 bool owner_doubts(const struct node *n, uint64_t node, uint64_t before_ms)
 {
-	const struct owned_queue *o;
 	const struct delivery *d;
 
-	for (o = n->queues->owned; o != NULL; o = o->hh.next) {
-		DL_FOREACH (o->flights, d) {
-			if (d->key.node == node && !d->confirmed && d->since_ms < before_ms) {
-				return true;
-			}
+	DL_FOREACH2 (deliveries_of(n, node), d, node_next) {
+		if (d->state == DELIVERY_FLIES && !d->confirmed && d->since_ms < before_ms) {
+			return true;
 		}
 	}
 	return false;
@@ -645,36 +619,16 @@ static void end_delivery(struct node *n, struct delivery *d)
 	delivery_trace(n, d, "queue.ended");
 }
 
-static void forget_those_of(struct node *n, struct delivery *list, uint64_t node)
-{
-	struct delivery *d, *next;
-
-	DL_FOREACH_SAFE (list, d, next) {
-		if (d->key.node == node) {
-			delivery_forget(n, d);
-		}
-	}
-}
-
-static void session_gone(struct node *n, struct owned_queue *o, uint64_t node)
-{
-	struct delivery *d, *next;
-
-	forget_those_of(n, o->waits, node);
-	forget_those_of(n, o->tombs, node);
-	DL_FOREACH_SAFE (o->flights, d, next) {
-		if (d->key.node == node) {
-			end_delivery(n, d);
-		}
-	}
-}
-
 void owner_session_gone(struct node *n, uint64_t node)
 {
-	struct owned_queue *o, *next;
+	struct delivery *d, *next;
 
-	HASH_ITER (hh, n->queues->owned, o, next) {
-		session_gone(n, o, node);
+	DL_FOREACH_SAFE2 (deliveries_of(n, node), d, next, node_next) {
+		if (d->state == DELIVERY_FLIES) {
+			end_delivery(n, d);
+		} else {
+			delivery_forget(n, d);
+		}
 	}
 }
 
