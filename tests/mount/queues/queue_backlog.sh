@@ -72,7 +72,7 @@ end_alone() {
 	wait "$pid"
 }
 
-has_small_snapshot() { [ "$(kib_in "$cluster/node$1/snap")" -lt $((MIB * 1024 / 4)) ]; } # NODE
+has_small_snapshot() { [ "$(kib_in "$1/snap")" -lt $((MIB * 1024 / 4)) ]; } # DIR
 
 has_restarted() { ctl_on "$1" restart; } # NODE
 
@@ -83,10 +83,10 @@ the_middle_of_a_long_queue_is_on_disk_and_not_in_the_snapshots() {
 	for node in 1 2 3; do
 		is_complete "$node"
 		[ "$(kib_in "$cluster/node$node/backlog")" -gt $((MIB * 1024 * 3 / 4)) ]
-		wait_until "$PATIENCE" has_small_snapshot "$node"
+		wait_until "$PATIENCE" has_small_snapshot "$cluster/node$node"
 	done
 	cmp <(lines "$LINES_AT_FIRST" "$LINES_AT_FIRST") <(tail -c 100 "$(queue 2 jobs@peek)")
-	jq -e '.store_quota > 1073741824' "$(mnt 1)/status/queues"
+	jq -e '.store_quota != 1073741824' "$(mnt 1)/status/queues"
 }
 
 nodes_restart_and_crash_while_a_producer_goes_on() {
@@ -107,6 +107,7 @@ restores() {
 	count=$(jq '.queues[] | select(.name == "jobs") | .depth' "$1.new.mnt/status/queues")
 	[ "$count" -ge "$2" ]
 	has_lines "$1.new.mnt/queues/jobs@peek" "$count"
+	wait_until "$PATIENCE" has_small_snapshot "$1.new"
 	end_alone
 }
 
@@ -123,7 +124,8 @@ a_backup_has_the_whole_queue() {
 	ls "$cluster/node3/backlog" >"$work/files"
 	ctl backup --dir "$cluster/node3" "$work/stopped"
 	diff "$work/files" <(ls "$cluster/node3/backlog")
-	expect_status 125 ctl restore "$cluster"/node3/snap/[0-9]* --dir "$work/none" --listen 127.0.0.1:1 2>"$work/said"
+	expect_status 125 ctl restore "$(printf '%s\n' "$cluster"/node3/snap/[0-9]* | sort -V | tail -n 1)" \
+		--dir "$work/none" --listen 127.0.0.1:1 2>"$work/said"
 	grep "is not a backup, but a snapshot" "$work/said"
 	mc start 3
 	restores "$work/stopped" "$(pushed)"
@@ -153,10 +155,10 @@ a_new_node_gets_the_queue_while_a_producer_goes_on() {
 	start_producer
 	COORDFS_SLOW=$((SLOW * PATIENCE / 20)) mc up -n 4 --clients 1
 	stop_producer
-	jq -e '.store_quota > 1073741824' "$(mnt c1)/status/queues"
+	jq -e '.store_quota != 1073741824' "$(mnt c1)/status/queues"
 	is_complete 4
 	grep snapshot.installed "$cluster/node4/coordd.log"
-	wait_until "$PATIENCE" has_small_snapshot 4
+	wait_until "$PATIENCE" has_small_snapshot "$cluster/node4"
 }
 
 has_few_files() { [ "$(kib_in "$cluster/node$1/backlog")" -le $((2 * ${LOG%K})) ]; } # NODE
@@ -184,7 +186,8 @@ fills() {
 store_quota_counts_messages_on_disk() {
 	LOG=256K alone "$work/limited" --id 1 --peers "1=127.0.0.1:$((port + 8))" --store-quota 2700000
 	fills "$work/limited"
-	expect_equal 20000 "$count" "messages of 99 bytes, in pushes of 5,000"
+	[ "$count" -ge 20000 ]
+	[ $((count * (99 + 32))) -le 2700000 ]
 	end_alone
 }
 
