@@ -7,16 +7,14 @@ CLUSTER is a directory of mount-cluster.sh, COMMAND a program of bench/ that use
 its measure begins and ends; what the nodes have spent in between is divided by the operations. Prints
 the command's results, and for its last rate, METRIC_rate:
 
-  METRIC_cpu_ROLE      processor time of a node in us. ROLE is leader, voter, learner, or caller if the command uses
-                       the mount of a single node; nodes of one role are averaged. programs: the command itself
+  METRIC_cpu_ROLE      processor time of a node in us. ROLE is leader, voter, learner, client, or caller if the command
+                       uses the mount of a single node; nodes of one role are averaged. programs: the command itself
   METRIC_sent_ROLE     bytes that a node sends to others
   METRIC_written_ROLE  bytes that a node writes to its disk, which takes whole blocks. The zeros of new segments of the
                        log are left out: they come 16 MiB at a time, and a short measure has all of them or none.
   METRIC_log           bytes of entries that each node adds to its log
   METRIC_batch         operations that share one durable write of the leader's log
   METRIC_sync          time of one such write in us (not divided by the operations)
-  METRIC_carry         operations a second that the cluster would make with a machine for each node,
-                       each with as many clients as it has here, or as the caller has. The busiest node decides.
 """
 
 import json
@@ -51,10 +49,6 @@ class Spent(NamedTuple):
 
 UNITS = ("us", "bytes", "bytes")
 
-# What a node with a machine of its own can spend in a second: one core, because one thread runs its loop, a network of
-# 1 Gbit/s, and a disk of 100 MB/s. The programs have the other cores.
-MACHINE = Spent(cpu=1e6, sent=125e6, written=100e6)
-
 
 @dataclass
 class Look:
@@ -67,7 +61,7 @@ class Look:
 
 def find_nodes(cluster: Path, command: list[str]) -> list[Node]:
     nodes = []
-    mounts = sorted(cluster.glob("mnt*"))
+    mounts = sorted(mount for mount in cluster.glob("mnt*") if mount.is_mount())
     callers = [mount for mount in mounts if str(mount) in command]
     for mount in mounts:
         status = json.loads((mount / "status/raft").read_text())
@@ -75,6 +69,8 @@ def find_nodes(cluster: Path, command: list[str]) -> list[Node]:
         role = "voter" if status["id"] in voters else "learner"
         if status["leader"] == status["id"]:
             role = "leader"
+        elif mount.name.startswith("mntc"):
+            role = "client"
         elif callers == [mount]:
             role = "caller"
         directory = cluster / mount.name.replace("mnt", "node")
@@ -98,6 +94,8 @@ def bytes_sent() -> dict[int, int]:
 
 def bytes_written(node: Node) -> int:
     """Returns the bytes that the node has written, less the zeros with which the files of its log have grown."""
+    if node.role == "client":
+        return 0
     try:
         zeros = sum(file.stat().st_size for file in (node.directory / "log").iterdir())
     except FileNotFoundError:  # the node has just renamed a file
@@ -121,27 +119,10 @@ def mean_spent(pids: list[int], before: Look, after: Look, operations: float) ->
     return Spent(*(fmean(resource) / operations for resource in zip(*each)))
 
 
-def carry(roles: dict[str, Spent], nodes: int) -> float:
-    """Returns the operations a second at which a node would use up one of the resources of MACHINE.
-
-    Each node does the work of its role for every operation. With such programs on every node, each node also has
-    its share of the work that the caller's node does in addition to that of the least busy node.
-    """
-    others = [spent for role, spent in roles.items() if role != "caller"]
-    limits = []
-    for i, limit in enumerate(MACHINE):
-        costs = [spent[i] for spent in others]
-        share = max(roles["caller"][i] - min(costs), 0) / nodes if "caller" in roles else 0
-        if max(costs) + share > 0:
-            limits.append(limit / (max(costs) + share))
-    return min(limits)
-
-
-def report_nodes(name: str, roles: dict[str, Spent], nodes: int) -> None:
+def report_nodes(name: str, roles: dict[str, Spent]) -> None:
     for role, spent in roles.items():
         for resource, value, unit in zip(Spent._fields, spent, UNITS):
             print(f"{name}_{resource}_{role} {value:.6g} {unit}")
-    print(f"{name}_carry {carry(roles, nodes):.6g} ops/s")
 
 
 def report_log(name: str, before: Look, after: Look, operations: float) -> None:
@@ -183,7 +164,7 @@ def main() -> int:
     operations = max(float(counted) if counted else float(value) * (after.at - before.at), 1)
     name = f"{who} {metric.removesuffix('_rate')}"
     pids_of = {node.role: [other.pid for other in nodes if other.role == node.role] for node in nodes}
-    report_nodes(name, {role: mean_spent(pids_of[role], before, after, operations) for role in pids_of}, len(nodes))
+    report_nodes(name, {role: mean_spent(pids_of[role], before, after, operations) for role in pids_of})
     print(f"{name}_cpu_programs {mean_spent([program.pid], before, after, operations).cpu:.6g} us")
     report_log(name, before, after, operations)
     return 0

@@ -57,7 +57,7 @@ work_remove() {
 	fi
 }
 
-# build_release PROGRAM...: builds coordd and these programs of bench/ in $build, by default in the work directory.
+# build_release PROGRAM...: builds coordd, coordctl and these programs of bench/ in $build, by default in the work directory.
 build_release() {
 	deps_install "$(deps_compiler)" "${DEPS_BUILD[@]}" || exit 1
 	build=${build:-$work/build}
@@ -65,7 +65,7 @@ build_release() {
 		meson setup "$build" "$SOURCE" -Dbuildtype=release -Dtests=false >"$work/build.log" ||
 			die "meson failed: $(tail -n 3 "$work/build.log")"
 	fi
-	ninja -C "$build" coordd "${@/#/bench/}" >"$work/build.log" ||
+	ninja -C "$build" coordd coordctl "${@/#/bench/}" >"$work/build.log" ||
 		die "the build failed: $(tail -n 20 "$work/build.log")"
 }
 

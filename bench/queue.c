@@ -27,7 +27,8 @@ static struct {
 	unsigned n_queues;
 	char **places;
 	unsigned n_places;
-	atomic_bool go;
+	pthread_barrier_t opened; /* for all clients */
+	pthread_barrier_t go;     /* for the producers */
 	atomic_bool stop;
 	atomic_ullong put;
 	atomic_ullong taken;
@@ -46,8 +47,11 @@ struct client {
 
 static struct connection *open_queue(unsigned id, bool consumes)
 {
-	return queue_open(
+	struct connection *queue = queue_open(
 		bench.places[id % bench.n_places], bench.queues[id % bench.n_queues], consumes);
+
+	(void)pthread_barrier_wait(&bench.opened); /* fails only if it is not initialised */
+	return queue;
 }
 
 static void *produce(void *arg)
@@ -55,9 +59,7 @@ static void *produce(void *arg)
 	struct client *c = arg;
 	struct connection *queue = open_queue(c->id, false);
 
-	while (!atomic_load(&bench.go)) {
-		(void)usleep(LOOK_US);
-	}
+	(void)pthread_barrier_wait(&bench.go);
 	while (!atomic_load(&bench.stop)) {
 		uint64_t begin = bench_now_ns();
 
@@ -119,16 +121,20 @@ static void run(void)
 	uint64_t begin;
 	char end[32];
 
+	/* These fail only for a count of 0. */
+	(void)pthread_barrier_init(&bench.opened, NULL, bench.producers + bench.consumers + 1);
+	(void)pthread_barrier_init(&bench.go, NULL, bench.producers + 1);
 	for (unsigned i = 0; i < bench.consumers; i++) {
 		start(&clients[bench.producers + i], i, consume);
 	}
 	for (unsigned i = 0; i < bench.producers; i++) {
 		start(&clients[i], i, produce);
 	}
+	(void)pthread_barrier_wait(&bench.opened);
 	(void)usleep(SETTLE_US);
 	bench_mark("begin");
 	begin = bench_now_ns();
-	atomic_store(&bench.go, true);
+	(void)pthread_barrier_wait(&bench.go);
 	(void)usleep((useconds_t)(bench.seconds * 1e6));
 	atomic_store(&bench.stop, true);
 	for (unsigned i = 0; i < bench.producers; i++) {

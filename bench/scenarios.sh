@@ -10,6 +10,10 @@ set -euo pipefail
 
 # shellcheck source=bench/lib.sh
 . "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
+# shellcheck source=bench/growth.sh
+. "$SOURCE/bench/growth.sh"
+# shellcheck source=bench/quota.sh
+. "$SOURCE/bench/quota.sh"
 
 STEAL_LIMIT=5 # percent; with less, rates were as without steal, and with 40 they were halved
 
@@ -22,9 +26,10 @@ the charts of docs/benchmarks.md. If redis-server or etcd is installed, it is me
 should run meanwhile.
 
 options:
+  --growth        measure instead what more machines carry, each with a CPU quota; needs root, and cgroup v1 or v2
   --quick         one round of very short measures: does everything work? Keeps nothing without --docs
   --minutes N     make as many rounds as fit into N minutes, and at least one; default 10
-  --draw          measure nothing: draw the charts again from DIR/pictures/figures.txt
+  --draw          measure nothing: draw the charts again from DIR/pictures/*.txt
   --docs DIR      where DIR/pictures/ and the table in DIR/benchmarks.md are written; default docs
   --dir DIR       where the work directory is made, on a real disk; default /var/tmp
   --build DIR     build there, and keep it; default inside the work directory
@@ -35,7 +40,9 @@ TEXT
 
 # --- options ------------------------------------------------------------------------------------
 
-seconds=0.5 # of each measure
+seconds= # of each measure
+list_lines=200000
+growth=false
 minutes=10
 quick=false
 draw_only=false
@@ -46,7 +53,8 @@ port=7601
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
-		--quick) quick=true seconds=0.1 ;;
+		--quick) quick=true seconds=0.1 list_lines=2000 ;;
+		--growth) growth=true ;;
 		--draw) draw_only=true ;;
 		--help)
 			usage
@@ -71,11 +79,16 @@ parse() {
 	if [[ ! $port =~ ^[1-9][0-9]{3,4}$ ]] || [ "$port" -gt $((65536 - 64)) ]; then
 		die "--port must be a number from 1000 to $((65536 - 64))"
 	fi
+	if $growth; then
+		seconds=${seconds:-3} figures=growth.txt # slow machines need longer
+	else
+		seconds=${seconds:-0.5} figures=figures.txt
+	fi
 	if ! $quick || $draw_only; then
 		docs=${docs:-$SOURCE/docs}
 	fi
 	if $draw_only; then
-		[ -s "$docs/pictures/figures.txt" ] || die "there is no $docs/pictures/figures.txt: measure first, without --draw"
+		[ -s "$docs/pictures/$figures" ] || die "there is no $docs/pictures/$figures: measure first, without --draw"
 	else
 		check_disk "$base"
 	fi
@@ -90,8 +103,9 @@ began_ticks=
 cleanup() {
 	if $is_measuring && [ -s "$results" ]; then
 		note "the run has not ended, so the charts stay as they are; the figures so far:"
-		write_figures | awk -f "$SOURCE/bench/charts/table.awk" || true # the cluster must go down anyway
+		write_figures | grep _rate || true # the cluster must go down anyway
 	fi
+	quota_end || true
 	work_remove
 }
 
@@ -131,31 +145,18 @@ lock() {
 # queue record|cost WHO CLIENTS [OPTION...] PLACE...: runs CLIENTS producers and as many consumers
 queue() { "$1" "$build/bench/bench-queue$backend" -n "$2" -s "$seconds" -p "$3" -c "$3" "${@:4}"; }
 
-# values record|cost WHO [OPTION...] PLACE...
-values() { "$1" "$build/bench/bench-values$backend" -n "$2" -s "$seconds" "${@:3}"; }
+# values WHO [OPTION...] PLACE...
+values() { record "$build/bench/bench-values$backend" -n "$1" -s "$seconds" "${@:2}"; }
 
 # names N: prints the names of N queues, separated by commas
 names() { seq -s , -f 'bench-%g' "$1"; }
 
-# Measures separate locks, one contended lock, messages and values with N nodes, and the resources that the nodes spend.
-# The clients of `nodes-N` are spread over all nodes, and those of `caller-N` use one node. Values have no such measure:
-# their cost comes from being used on several nodes.
+# Measures separate locks, one contended lock and messages with N nodes on the same cores.
 scenario_nodes() {
-	local n=$1 caller leader
-
-	leader=$(jq .leader "${all[0]}/status/raft")
-	caller=${all[0]}
-	[ "$leader" != 1 ] || caller=${all[-1]} # not the leader, whose costs are those of all nodes' operations
-
-	progress "$n nodes: locks"
-	lock "nodes-$n" lock 1 "${all[@]}"
-	lock "nodes-$n" handover 8 "${all[@]}"
-	cost "$build/bench/bench-mount" lock -n "caller-$n" -s "$seconds" -c 16 "$caller"
-	progress "$n nodes: queues"
-	queue cost "nodes-$n" 16 -q "$(names 8)" "${all[@]}"
-	queue cost "caller-$n" 16 -q "$(names 8)" "$caller"
-	progress "$n nodes: values"
-	values cost "nodes-$n" "${all[@]}"
+	progress "$1 nodes"
+	lock "nodes-$1" lock 1 "${all[@]}"
+	lock "nodes-$1" handover 8 "${all[@]}"
+	queue record "nodes-$1" 16 -q "$(names 8)" "${all[@]}"
 }
 
 scenario_locks() {
@@ -190,6 +191,35 @@ scenario_push() {
 
 push() { record "$build/bench/bench-queue" -n "push-$1" -s "$seconds" -p 1 -c 0 -q "$2" "$work/cluster/mnt$3"; }
 
+# timed METRIC COMMAND...: prints the lines per second of a command that handles all lines of $work/list.
+timed() {
+	local began=$EPOCHREALTIME
+
+	"${@:2}" || return
+	awk -v metric="$1" -v began="$began" -v now="$EPOCHREALTIME" -v lines="$list_lines" \
+		'BEGIN { print "coordfs", metric "_rate", lines / (now - began), "msg/s" }'
+}
+
+list_by_cat() { cat "$work/list" >"${all[0]}/queues/list"; }
+
+list_by_coordctl() { "$build/coordctl" --socket "$work/cluster/node1/http.sock" queue push list <"$work/list"; }
+
+list_take() { cat "$1/queues/list@batch@drain" >"$work/taken"; }
+
+# Pushes a list of numbers at node 1 and takes it in batches: at the queue's owner, and at another node.
+scenario_lists() {
+	local owner
+
+	seq "$list_lines" >"$work/list"
+	record timed list_cat list_by_cat
+	owner=$(jq '.queues[] | select(.name == "list").owner' "${all[0]}/status/queues")
+	record timed list_take_owner list_take "${all[owner - 1]}"
+	cmp "$work/list" "$work/taken" || die "the owner has given out another list than was pushed"
+	record timed list_coordctl list_by_coordctl
+	record timed list_take list_take "${all[owner % 3]}"
+	cmp "$work/list" "$work/taken" || die "another node has given out another list than was pushed"
+}
+
 scenario_queues() {
 	local n
 
@@ -203,13 +233,15 @@ scenario_queues() {
 	done
 	progress "a push from each node"
 	scenario_push
+	progress "lists"
+	scenario_lists
 }
 
 # scenario_values WHO
 scenario_values() {
 	progress "values, $1"
 	record "$build/bench/bench-mount" read -n "$1" -s "$seconds" "${all[0]}"
-	values record "$1" -u "${all[@]}"
+	values "$1" -u "${all[@]}"
 }
 
 # peer_locks WHO
@@ -232,7 +264,7 @@ scenario_redis() {
 	for producers in 1 4 16 64; do
 		queue record "$1" "$producers" "${server_ports[@]}"
 	done
-	values record "$1" -u "${server_ports[@]}"
+	values "$1" -u "${server_ports[@]}"
 	servers_stop
 }
 
@@ -242,7 +274,7 @@ scenario_etcd() {
 	progress etcd
 	etcd_start $((port + 56))
 	peer_locks etcd
-	values record etcd "${server_ports[@]}"
+	values etcd "${server_ports[@]}"
 	servers_stop
 }
 
@@ -292,7 +324,11 @@ measure_all() {
 	while [ "$round" = 0 ] || { ! $quick && [ $((SECONDS + longest)) -lt $((60 * minutes)) ]; }; do
 		began=$SECONDS
 		round=$((round + 1))
-		measure_round
+		if $growth; then
+			growth_round
+		else
+			measure_round
+		fi
 		longest=$((SECONDS - began > longest ? SECONDS - began : longest))
 	done
 	is_measuring=false
@@ -328,17 +364,22 @@ main() {
 		work_make "$base"
 		docs=${docs:-$work/docs}
 		mkdir -p "$docs/pictures"
-		has_redis || note "Redis is left out; the package redis-server has it"
-		has_etcd || note "etcd is left out; the package etcd-server has it"
+		if $growth; then
+			quota_begin
+		else
+			has_redis || note "Redis is left out; the package redis-server has it"
+			has_etcd || note "etcd is left out; the package etcd-server has it"
+		fi
 		note "building"
 		build_release bench-{mount,values,queue,fuse-floor} bench-{locks,queue,values}-redis bench-{locks,values}-etcd
 		measure_all
-		write_figures >"$docs/pictures/figures.txt"
+		write_figures >"$docs/pictures/$figures"
 	fi
 	"$SOURCE/bench/charts/draw.sh" "$docs"
 	echo
-	"$SOURCE/bench/charts/shapes.py" "$docs/pictures/figures.txt" || true # a machine may well differ
-	$quick || warn_of_few_rounds "$docs/pictures/figures.txt"
+	! $growth || awk '$2 == "queue_rate"' "$docs/pictures/$figures"
+	"$SOURCE/bench/charts/shapes.py" "$docs/pictures/$figures" | grep -v '^left out' || true # a machine may well differ
+	$quick || warn_of_few_rounds "$docs/pictures/$figures"
 	[ "$failures" = 0 ] || die "$failures measures have failed, see above; the figures lack them"
 }
 

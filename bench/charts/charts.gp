@@ -77,33 +77,4 @@ set boxwidth 0.38
 mix(m) = sprintf("coordfs value_%s_12c_rate,nokcache value_%s_12c_rate,redis value_%s_12c_rate,redis-everysec value_%s_12c_rate", m, m, m, m)
 eval draw(bars(mix("mix"), -0.2, BLUE, "Zipf") . bars(mix("uniform"), 0.2, GREY, "uniform"))
 
-# --- growth -------------------------------------------------------------------------------------
-
-eval chart("growth", 2)
-
-set boxwidth 0.36
-role(resource, who, shift, colour) = bars(sprintf("caller-# queue_16p_%s_%s", resource, who), shift, colour, who)
-roles(r) = role(r, "caller", -0.57, BLUE) . role(r, "leader", -0.19, YELLOW) . role(r, "voter", 0.19, GREEN) . role(r, "learner", 0.57, PINK)
-
-eval panel("processor time of a node for one message")
-eval nodes(3)
-eval from_zero("%g us")
-eval draw(roles("cpu"))
-
-eval panel("bytes that a node sends for one message")
-eval nodes(3)
-eval from_zero("%g")
-eval draw(roles("sent"))
-
-eval panel("bytes that a node writes for one message")
-eval nodes(3)
-eval from_zero("%g")
-eval draw(roles("written"))
-
-eval panel("derived: calls per second, a machine for each node")
-eval nodes(1)
-eval rates(1e3, 1e6)
-eval draw(line("caller-# lock_16c_carry", BLUE, "a lock for each") . line("nodes-# value_mix_12c_carry", GREEN, "values") \
-	. line("caller-# queue_16p_carry", YELLOW, "messages") . dashed("nodes-# handover_8c_rate", PINK, "one lock (measured)"))
-
 unset multiplot

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# charts_test.sh - checks that the table and the captions of docs/benchmarks.md match docs/pictures/figures.txt, and
+# charts_test.sh - checks that the table and the captions of docs/benchmarks.md match docs/pictures/*.txt, and
 # that the charts can be drawn, also without other systems.
 
 set -euo pipefail
@@ -25,7 +25,7 @@ draw() {
 shapes() {
 	local rc=0
 
-	"$here/shapes.py" "$work/pictures/figures.txt" >"$work/shapes" || rc=$?
+	"$here/shapes.py" "$work"/pictures/*.txt >"$work/shapes" || rc=$?
 	[ "$rc" = "$1" ] || fail "shapes.py ends with $rc, not with $1: $(cat "$work/shapes")"
 }
 
@@ -36,7 +36,7 @@ printf '%s\n' '# a b' 'a lock_4c 2 us 1 3 5' 'a lock_16c 5 us 4 6 5' 'a lock_xc 
 
 mkdir "$work/pictures"
 cp "$docs/benchmarks.md" "$work"
-cp "$docs/pictures/figures.txt" "$work/pictures"
+cp "$docs"/pictures/*.txt "$work/pictures"
 draw
 cmp "$docs/benchmarks.md" "$work/benchmarks.md" || fail "the table is not that of the figures: run bench/scenarios.sh --draw"
 while read -r picture; do

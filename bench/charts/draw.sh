@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # draw.sh DOCS - draws charts of the results of bench/scenarios.sh.
 #
-# DOCS/pictures/figures.txt has the results as lines `WHO METRIC MEDIAN UNIT LEAST MOST ROUNDS`. The charts are written
-# to the same directory, and the table in DOCS/benchmarks.md is replaced.
+# DOCS/pictures/figures.txt and growth.txt have the results as lines `WHO METRIC MEDIAN UNIT LEAST MOST ROUNDS`; either may
+# be missing. The charts are written to the same directory, and the table in DOCS/benchmarks.md is replaced.
 
 set -euo pipefail
 
@@ -18,7 +18,11 @@ STYLE='<style>
 	@media (prefers-color-scheme: dark) { svg { color: #e6edf3; background: #0d1117 } }
 </style>'
 
-(cd "$out" && CHARTS=$here gnuplot "$here/parts.gp" "$here/charts.gp")
+# plot FIGURES SCRIPT
+plot() { [ ! -f "$out/$1" ] || (cd "$out" && CHARTS=$here FIGURES=$1 gnuplot "$here/parts.gp" "$here/$2"); }
+
+plot figures.txt charts.gp
+plot growth.txt growth.gp
 for picture in "$out"/*.svg; do
 	# parts.gp uses the colour #010203 as a placeholder for the colour of text.
 	sed -E -e "s/rgb\( *1, *2, *3\)/currentColor/g" -e 's/ color="black"//' \
@@ -26,6 +30,7 @@ for picture in "$out"/*.svg; do
 	mv "$picture.new" "$picture"
 done
 
+[ -f "$out/figures.txt" ] || exit 0
 table=$(awk -f "$here/table.awk" "$out/figures.txt")
 if [ -f "$1/benchmarks.md" ]; then
 	sed -i -e '/^<!-- table -->/r /dev/stdin' -e '/^<!-- table -->/,/^<!-- end -->/{//!d}' "$1/benchmarks.md" <<<"$table"

@@ -1,6 +1,6 @@
-# parts.gp - colours, axes and parts of plot commands for charts.gp.
+# parts.gp - colours, axes and parts of plot commands for charts.gp and growth.gp.
 #
-# gnuplot runs in the directory of figures.txt, and $CHARTS is the directory of this file.
+# gnuplot runs in the directory of the file $FIGURES, and $CHARTS is the directory of this file.
 
 # INK is a placeholder for the colour of text, which depends on the page. The other colours are readable on light and
 # dark pages.
@@ -15,7 +15,7 @@ GREY = "#8b949e"
 # --- figures ------------------------------------------------------------------------------------
 
 # A command that prints lines `X MEDIAN LEAST MOST`: see points.awk.
-selection(names) = sprintf('awk -v names="%s" -f "$CHARTS/points.awk" figures.txt | sort -n', names)
+selection(names) = sprintf('awk -v names="%s" -f "$CHARTS/points.awk" "$FIGURES" | sort -n', names)
 points(names) = "< " . selection(names)
 measured(names) = strlen(system(selection(names))) > 0
 

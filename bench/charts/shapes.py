@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """shapes.py - checks that a run of bench/scenarios.sh has the shapes that the captions of docs/benchmarks.md describe.
 
-usage: shapes.py FIGURES
+usage: shapes.py FIGURES...
 
 The figures of a machine differ from day to day, so each shape is a bound on the ratio of two medians of one run.
 Prints a line for each shape, with its ratios. The exit status is 1 if a shape is missed. A shape whose figures were not
@@ -61,7 +61,7 @@ SHAPES = [
           "coordfs queue_{}p_rate", "redis-everysec queue_{}p_rate", 0, 0.33, "1 4"),
     Shape("more queues do not help",
           "queues-{} queue_16p_rate", "queues-1 queue_16p_rate", 0.5, 1.25, "4 16"),
-    Shape("more nodes do not help queues",
+    Shape("more nodes on the same cores do not help queues",
           "nodes-{} queue_16p_rate", "nodes-1 queue_16p_rate", 0, 0.8, "3 5 7"),
     # values.svg
     Shape("a hit needs no daemon",
@@ -77,25 +77,20 @@ SHAPES = [
     Shape("values: about as many calls as Redis that is not durable",
           "coordfs value_{}_12c_rate", "redis-everysec value_{}_12c_rate", 0.5, 2, "mix uniform"),
     # growth.svg
-    Shape("a message costs its caller's node most",
-          "caller-{} queue_16p_cpu_caller", "caller-{} queue_16p_cpu_leader", 1, inf, "3 5 7"),
-    Shape("a learner works as much as a voter",
-          "caller-7 queue_16p_cpu_learner", "caller-7 queue_16p_cpu_voter", 0.8, 1.25),
-    Shape("every node writes as much as the leader",
-          "caller-7 queue_16p_written_{}", "caller-7 queue_16p_written_leader", 0.8, 1.25, "caller voter learner"),
-    Shape("the leader works more with more nodes",
-          "caller-7 queue_16p_{}_leader", "caller-3 queue_16p_{}_leader", 1.25, inf, "cpu sent"),
-    Shape("locks of one node grow",
-          "caller-{} lock_16c_carry", "caller-1 lock_16c_carry", 2, inf, "3 5 7"),
-    Shape("messages do not grow",
-          "caller-{} queue_16p_carry", "caller-1 queue_16p_carry", 0, 1.3, "3 5 7"),
-    Shape("values that change do not grow",
-          "nodes-{} value_mix_12c_carry", "nodes-1 value_mix_12c_carry", 0, 1, "3 5 7"),
+    Shape("three nodes carry more than one, but not in proportion",
+          "machines-3 queue_rate", "machines-1 queue_rate", 1.3, 3),
+    Shape("seven nodes carry more than three, but not in proportion",
+          "machines-7 queue_rate", "machines-3 queue_rate", 1.2, 2.3),
+    Shape("clients add to what three servers carry",
+          "clients-{} queue_rate", "clients-0 queue_rate", 1.2, inf, "4 8 12"),
+    Shape("the leader is the busiest machine",
+          "{} queue_cpu_leader", "{} queue_cpu_voter", 0.95, inf, "machines-7 clients-12"),
 ]
 
 
-def read_medians(path: Path) -> dict[str, float]:
-    rows = [line.split() for line in path.read_text().splitlines() if line.strip() and not line.startswith("#")]
+def read_medians(paths: list[str]) -> dict[str, float]:
+    lines = [line for path in paths for line in Path(path).read_text().splitlines()]
+    rows = [line.split() for line in lines if line.strip() and not line.startswith("#")]
     return {f"{who} {metric}": float(median) for who, metric, median, *_ in rows}
 
 
@@ -110,13 +105,13 @@ def judge(shape: Shape, medians: dict[str, float]) -> tuple[str, str]:
 
 
 def main() -> int:
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
         print(__doc__, file=sys.stderr)
         return 2
     try:
-        medians = read_medians(Path(sys.argv[1]))
+        medians = read_medians(sys.argv[1:])
     except (OSError, ValueError) as error:
-        print(f"shapes.py: {sys.argv[1]} is no figures.txt of bench/scenarios.sh: {error}", file=sys.stderr)
+        print(f"shapes.py: these are no figures of bench/scenarios.sh: {error}", file=sys.stderr)
         return 2
     missed = False
     for shape in SHAPES:

@@ -6,6 +6,8 @@
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=bench/peers/servers.sh
 . "$SOURCE/bench/peers/servers.sh"
+# shellcheck source=bench/quota.sh
+. "$SOURCE/bench/quota.sh"
 
 # wait_until drops what goes to stderr.
 die() { fail "$@" 2>&1; }
@@ -67,20 +69,23 @@ costs_are_counted_for_each_role() {
 	wait_until 30 every_role_has_worked
 	figure_is queue_2p2c_sent_leader 'x >= 100'
 	figure_is queue_2p2c_log 'x >= 100'
-	figure_is queue_2p2c_carry "x > 0 && x <= 1.001e6 / $(figure queue_2p2c_cpu_leader)"
 }
 
-the_busiest_node_decides_what_machines_carry() {
-	PYTHONPATH=$SOURCE/bench python3 -B - <<-'PYTHON'
-		from cost import Spent, carry
-		idle = Spent(0, 0, 0)
-		# Work that only the caller's node does is shared by all machines.
-		assert carry({"caller": Spent(20, 0, 0), "leader": idle, "voter": idle}, 5) == 250_000
-		# The leader has its own work, and a third of the caller's 30 us more than a voter's.
-		assert carry({"caller": Spent(50, 0, 0), "leader": Spent(30, 0, 0), "voter": Spent(20, 0, 0)}, 3) == 25_000
-		assert carry({"leader": Spent(1, 12_500, 0), "voter": idle}, 3) == 10_000
-		assert carry({"leader": Spent(1, 0, 0), "learner": Spent(1, 0, 20_000)}, 7) == 5_000
-	PYTHON
+a_quota_is_set_and_leaves_nothing_behind() {
+	local pid before group
+
+	(quota_begin && quota_end) 2>/dev/null || skip "no cgroup with a CPU quota can be made"
+	sleep 600 &
+	pid=$!
+	before=$(cat "/proc/$pid/cgroup")
+	quota_begin
+	quota_set 5 "$pid"
+	group=$(quota_cgroup_of "$pid")
+	(cd "$group" && { cat cpu.max 2>/dev/null || cat cpu.cfs_quota_us cpu.cfs_period_us; }) >"$work/quota" || true
+	quota_end
+	expect_equal "1000 20000" "$(xargs <"$work/quota")" "quota and period"
+	expect_equal "$before" "$(cat "/proc/$pid/cgroup")" "cgroups of the process afterwards"
+	[ ! -e "${group%/*}" ]
 }
 
 rounds_with_steal_are_left_out() {
@@ -156,6 +161,6 @@ clients_of_etcd_leave_what_they_should() {
 }
 
 run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role \
-	the_busiest_node_decides_what_machines_carry rounds_with_steal_are_left_out clients_of_redis_leave_what_they_should \
+	a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out clients_of_redis_leave_what_they_should \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
 	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should
