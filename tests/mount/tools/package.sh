@@ -59,7 +59,7 @@ it_installs_on_a_clean_system() {
 machine_up() { # NUMBER
 	mkdir -p "$cluster/node$1" "$root/etc/coordfs" "$root/var/lib/coordfs"
 	touch "$root/etc/hosts"
-	printf "$NET.%d n%d\n" 1 1 2 2 3 3 4 4 | sed "s/.* n$1$/127.0.1.1 n$1/" >"$work/hosts$1"
+	printf "$NET.%d n%d\n" 1 1 2 2 3 3 4 4 5 5 | sed "s/.* n$1$/127.0.1.1 n$1/" >"$work/hosts$1"
 	# shellcheck disable=SC2016 # the inner shell expands it
 	nsenter --net="/run/netns/$(host "$1")" unshare -m -p -f --kill-child bash -ec '
 		mount --rbind /dev "$1/dev"
@@ -110,8 +110,8 @@ need_machines() { [ -e "$work/machine4" ] || skip "there are no machines"; }
 three_commands_make_a_cluster_of_three() {
 	local i join began=$SECONDS
 	need_root
-	net_up 4 || skip "no network namespaces here"
-	for i in 1 2 3 4; do
+	net_up 5 || skip "no network namespaces here"
+	for i in 1 2 3 4 5; do
 		machine_up "$i"
 	done
 	join=$(on 1 coordctl init --address n1 | tail -n 1)
@@ -231,7 +231,10 @@ one_command_makes_a_client() {
 	on 4 $join
 	# shellcheck disable=SC2086
 	on 4 $join | grep "This machine is a client"
-	on 4 flock /mnt/coord/locks/build true
+	# shellcheck disable=SC2086
+	on 5 $join
+	on 4 sh -c 'echo hello >/mnt/coord/cache/greeting'
+	expect_equal hello "$(on 5 cat /mnt/coord/cache/greeting)" "a value on the other client"
 	on 4 coordctl restart
 	expect_equal "client client-token" "$(on 4 ls /etc/coordfs | xargs)" "settings"
 	refused "$(on 1 coordctl --json token | jq -r .token)" "this machine is a client"
@@ -257,11 +260,12 @@ one_command_changes_the_secret() {
 	expect_equal 1 "$(secrets | wc -l)" "secrets on the three machines"
 	expect_failure grep -F -e "$old" -e interrupted <(secrets)
 	wait_until 10 on 3 coordctl restart # it must prove itself again
-	on 3 flock -w $((20 * SLOW)) /mnt/coord/locks/build true
-	on 4 flock -w $((20 * SLOW)) /mnt/coord/locks/build true # the client
+	for i in 3 4 5; do
+		on "$i" flock -w $((20 * SLOW)) /mnt/coord/locks/build true
+	done
 }
 
-# As "After a loss" in docs/operations/backup.md says. Machine 4 is a client.
+# As "After a loss" in docs/operations/backup.md says. Machines 4 and 5 are clients.
 the_last_survivor_begins_a_new_cluster() {
 	local i join
 	need_machines
@@ -282,7 +286,11 @@ the_last_survivor_begins_a_new_cluster() {
 		on "$i" $join
 	done
 	wait_until 10 members '[.nodes[] | select(.live and .voter)] | length == 3'
-	expect_equal survives "$(on 3 head -n1 /mnt/coord/queues/last)" "message"
+	for i in 4 5; do
+		wait_until 30 on "$i" flock -w 5 /mnt/coord/locks/build true
+	done
+	expect_equal hello "$(on 4 cat /mnt/coord/cache/greeting)" "value"
+	expect_equal survives "$(on 5 head -n1 /mnt/coord/queues/last)" "message"
 }
 
 purging_it_leaves_nothing_but_data() {
