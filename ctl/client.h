@@ -62,6 +62,9 @@ void client_pause(struct client *c, int rc, const struct answer *a);
 bool client_reached(const struct client *c);
 /* Like client_ask(), but ends the process if there is no answer or its status is not 200. */
 struct answer client_must(struct client *c, const char *path, cJSON *body);
+/* The same for a report that lists something. It also ends if a client would list nothing only
+ * because it has no state yet. */
+struct answer client_report(struct client *c, const char *path);
 
 /* Ends the process if the asked daemon is a client mount: for commands that need the secret or the
  * membership of this machine. */

@@ -87,7 +87,7 @@ int ctl_clients(const struct ctl *ctl, int argc, char **argv)
 	if (argc > 2 || (argc == 2 && argv[1][0] == '-')) {
 		ctl_usage("clients [PATTERN]");
 	}
-	a = client_must(c, "/clients", NULL);
+	a = client_report(c, "/clients");
 	ctl_tell_cut(a.json, "clients");
 	list = cJSON_GetObjectItemCaseSensitive(a.json, "clients");
 	keep_matching(list, argc == 2 ? argv[1] : "");

@@ -61,7 +61,9 @@ int ctl_ca(const struct ctl *ctl, int argc, char **argv)
 		slash == NULL ? 0 : (int)(slash + 1 - ctl->socket), ctl->socket);
 	f = fopen(path, "re");
 	if (f == NULL) {
-		ctl_fail(CTL_FAILED, "%s: %s", path, strerror(errno));
+		ctl_fail(CTL_FAILED, "%s: %s%s", path, strerror(errno),
+			errno == ENOENT ? ": if this machine is a client, do this on a server"
+					: "");
 	}
 	while ((n = fread(text, 1, sizeof text, f)) > 0) {
 		(void)fwrite(text, 1, n, stdout); /* an error shows at the end */

@@ -155,7 +155,7 @@ int ctl_lock_list(const struct ctl *ctl, int argc, char **argv)
 	const cJSON *lock;
 
 	ctl_no_arguments(argc, argv);
-	a = client_must(c, "/lock/status", NULL);
+	a = client_report(c, "/lock/status");
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {

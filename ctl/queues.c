@@ -69,7 +69,7 @@ int ctl_queue_list(const struct ctl *ctl, int argc, char **argv)
 	struct answer a;
 
 	ctl_no_arguments(argc, argv);
-	a = client_must(c, "/queue/status", NULL);
+	a = client_report(c, "/queue/status");
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {

@@ -169,7 +169,7 @@ int ctl_status(const struct ctl *ctl, int argc, char **argv)
 static int list_members(const struct ctl *ctl, struct client *c)
 {
 	struct answer raft = client_must(c, "/raft/status", NULL);
-	struct answer nodes = client_must(c, "/nodes", NULL);
+	struct answer nodes = client_report(c, "/nodes");
 
 	if (ctl->json) {
 		(void)fputs(nodes.text, stdout);

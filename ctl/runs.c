@@ -167,7 +167,7 @@ int ctl_lock_runs(const struct ctl *ctl, int argc, char **argv)
 		table_add(&l.table, "%s", titles[i]);
 	}
 	root = ask(&l, "/cache/list", NULL);
-	l.locks = client_must(l.client, "/lock/status", NULL);
+	l.locks = client_report(l.client, "/lock/status");
 	cJSON_ArrayForEach(entry, cJSON_GetObjectItemCaseSensitive(root.json, "entries"))
 	{
 		if (strncmp(ctl_text(entry, "name"), RECORD_DIR, strlen(RECORD_DIR)) == 0 &&

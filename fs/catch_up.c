@@ -3,6 +3,7 @@
  */
 #include "fs/catch_up.h"
 
+#include <errno.h>
 #include <utlist.h>
 
 #include "coordfs/queue.h"
@@ -22,12 +23,22 @@ struct catch_up {
 	char name[];
 };
 
+bool catch_up_has_state(struct fs *fs)
+{
+	struct core_health health;
+
+	core_health(fs->o.core, &health);
+	return !health.no_state;
+}
+
 static void answer_request(struct catch_up *c)
 {
 	catch_up_fn *answer = TAKE(c->answer);
 
 	due_clear(&c->fs->timeouts, &c->limit);
-	if (answer != NULL) {
+	if (answer != NULL && !catch_up_has_state(c->fs)) {
+		(void)fuse_reply_err(c->call.req, ETIMEDOUT); /* the caller may be gone */
+	} else if (answer != NULL) {
 		answer(c->fs, &c->call);
 	}
 }
@@ -72,20 +83,27 @@ static struct catch_up *ask_leader(struct fs *fs, const char *name)
 
 void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer)
 {
+	const bool has_state = catch_up_has_state(fs);
 	struct catch_up *c;
 
-	if (fs->closing || fs->catch_ups.silent) {
+	if (has_state && (fs->closing || fs->catch_ups.silent)) {
 		if (!fs->closing && fs->catch_ups.all == NULL) {
 			(void)ask_leader(fs, NULL); /* only to learn when the leader is back */
 		}
 		answer(fs, call);
 		return;
 	}
+	if (fs->closing) {
+		(void)fuse_reply_err(call->req, ESHUTDOWN); /* the caller may be gone */
+		return;
+	}
 	c = ask_leader(fs, call->name);
 	c->answer = answer;
 	c->call = *call;
 	c->call.name = c->name;
-	due_set(&fs->timeouts, &c->limit, LIMIT_MS, on_limit);
+	if (has_state) { /* else the core's own limit ends the wait */
+		due_set(&fs->timeouts, &c->limit, LIMIT_MS, on_limit);
+	}
 }
 
 void catch_up_shutdown(struct fs *fs)

@@ -4,7 +4,8 @@
  *
  * That takes one round trip to the leader. Without a majority the request is still answered: after
  * half a second, from what the node knows. Later requests then do not wait at all, until the leader
- * has answered again.
+ * has answered again. A client that has no state yet would show an empty tree, so there the request
+ * waits as long as a change of a name does, and then fails.
  */
 #ifndef COORDFS_FS_CATCH_UP_H
 #define COORDFS_FS_CATCH_UP_H
@@ -27,7 +28,9 @@ struct catch_ups {
 	bool silent;          /* the leader has not answered in time, and not since */
 };
 
-/* Calls `answer` exactly once: at once, or from the loop. */
+/* false: this is a client that no server has answered yet. */
+bool catch_up_has_state(struct fs *fs);
+/* Calls `answer` once, at once or from the loop; without a state, fails the request instead. */
 void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer);
 /* Answers all requests that wait. */
 void catch_up_shutdown(struct fs *fs);

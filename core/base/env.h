@@ -110,6 +110,8 @@ struct env {
 	void (*server_send)(void *ctx, const void *frame, size_t len);
 	/* End the link, and dial another server. node_server_down() follows. */
 	void (*server_leave)(void *ctx, const char *why);
+	/* Why the last link or attempt has failed, as text that is safe to show. Borrowed. */
+	const char *(*server_fault)(void *ctx);
 
 	struct journal_env journal;
 

@@ -134,6 +134,11 @@ static void find_cluster(struct problems *p, const cJSON *nodes)
 	const struct node *n = p->node;
 	const cJSON *row;
 
+	if (n->o.client && n->link.server == 0) {
+		add(p, p->grave, "cluster", no_name, "this client reaches no server: %s",
+			n->env->server_fault(n->env->ctx));
+		return;
+	}
 	if (node_leader(n) == 0) {
 		add(p, p->grave, "cluster", no_name,
 			"no majority of the nodes answers: locks, messages and changes wait until "

@@ -148,7 +148,7 @@ bool reach_member(
 	*ret_trouble = (struct reach_trouble){0};
 	if (n->link.server == 0) {
 		ret_trouble->reason = "this client has no link to any server";
-		advise(ret_trouble, "read the log of coordd here: it must reach port % of a server",
+		advise(ret_trouble, "it needs a valid token, and must reach port % of a server",
 			s->addr);
 	}
 	return n->link.server != 0 && state_session_of_node(n->state, s->id) != NULL;

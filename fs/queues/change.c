@@ -137,7 +137,7 @@ static void change_done(void *arg, enum status st, uint64_t queue)
 {
 	struct queue_change *c = arg;
 
-	if (c->kind == CHANGE_LOOKUP) {
+	if (c->kind == CHANGE_LOOKUP && catch_up_has_state(c->fs)) {
 		queue_lookup(c->fs, c->req, c->name, true); /* also if the leader does not answer */
 		change_free(c);
 		return;

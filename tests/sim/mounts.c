@@ -326,6 +326,11 @@ static void env_server_leave(void *ctx, const char *why)
 	close_link(n, n->sim->mounts->server[n->id], why);
 }
 
+static const char *env_server_fault(void *ctx)
+{
+	return "the link is cut";
+}
+
 static void env_no_peers(void *ctx, const struct raft_config *config)
 {
 }
@@ -338,6 +343,7 @@ void mounts_env(struct sim_node *n)
 	if (n->options.client) {
 		n->env.server_send = env_server_send;
 		n->env.server_leave = env_server_leave;
+		n->env.server_fault = env_server_fault;
 		n->env.peers = env_no_peers;
 	}
 }

@@ -124,6 +124,13 @@ static void env_server_send(void *ctx, const void *frame, size_t len)
 	}
 }
 
+static const char *env_server_fault(void *ctx)
+{
+	const struct server *s = ctx;
+
+	return s->uplink != NULL ? uplink_fault(s->uplink) : "it is stopping";
+}
+
 static void env_server_leave(void *ctx, const char *why)
 {
 	const struct server *s = ctx;
@@ -221,6 +228,7 @@ void server_add_clients_to_env(struct server *s)
 	s->env.client_close = env_client_close;
 	s->env.server_send = env_server_send;
 	s->env.server_leave = env_server_leave;
+	s->env.server_fault = env_server_fault;
 	if (s->o.connect != NULL) {
 		s->env.peers = env_servers;
 	}

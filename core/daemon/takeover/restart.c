@@ -406,8 +406,9 @@ static void on_checked(uv_process_t *process, int64_t status, int signo)
 		return; /* cancelled */
 	}
 	if (status != 0 || signo != 0) {
-		end(r, "the installed coordd cannot take over from this one, as the log says. If "
-		       "it is of another release, stop the node, and start it");
+		end(r, "the installed coordd cannot take over from this one, as the log says. "
+		       "Correct what the log names; only for another release, stop the node, and "
+		       "start it");
 		return;
 	}
 	server_input(r->o.server);

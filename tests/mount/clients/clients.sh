@@ -122,7 +122,7 @@ what_needs_a_server_is_refused_on_a_client() {
 	local command
 
 	for command in "members remove 3" "backup $work/backup" token "token --client" "token list" "token revoke x" \
-		leave "secret rotate"; do
+		leave "secret rotate" ca; do
 		# shellcheck disable=SC2086 # several words
 		expect_status 125 ctl_on c1 $command 2>"$work/error"
 		grep "this machine is a client" "$work/error"
@@ -152,6 +152,7 @@ a_revoked_token_cuts_its_clients_off() {
 	flock -w $((TTL_S + 10 * SLOW)) "$(lock c1 revoked)" true
 	wait_until 5 is_gone "${process[holder]}"
 	wait_until 5 grep 'revoked' "$cluster/nodec8/coordd.log"
+	wait_until 5 jq -e '.problems[0].text | test("reaches no server.*revoked")' "$(mnt c8)/status/problems"
 	stop_by_hand c8
 	expect_failure grep leaked <(ctl token list)
 	is_refused c8 'unknown, revoked or expired' --client-token "$work/leaked"
@@ -183,6 +184,31 @@ other_tokens_are_refused_with_a_reason() {
 	COORDFS_CLIENT_TOKEN=$(cut -c -60 "$cluster/client-token") is_refused c6 'copy all of it'
 	is_refused c6 'this is no client token' --client-token "$cluster/secret"
 	is_refused c6 'a client needs --client-token'
+	is_refused c6 'takes a file' --client-token "$(cat "$cluster/client-token")"
+}
+
+# The directory knows the servers, but is told of another address now. Nothing listens there.
+a_client_without_a_server_shows_no_empty_tree() {
+	local name
+	local -a looks=()
+
+	start_by_hand c6 --client-token "$cluster/client-token"
+	stop_by_hand c6
+	by_hand c6 --client-token "$cluster/client-token" --connect "127.0.0.1:$((port + 7))" &
+	process[c6]=$!
+	wait_until 10 mountpoint -q "$(mnt c6)"
+	for name in cache queues locks cache/name queues/name locks/name; do
+		{ expect_failure ls "$(mnt c6)/$name" 2>&1; } >"$work/look${#looks[@]}" &
+		looks+=($!)
+	done
+	for name in "${!looks[@]}"; do
+		wait "${looks[name]}"
+		grep "timed out" "$work/look$name"
+	done
+	expect_status 125 ctl_on c6 queue list
+	expect_status 1 ctl_on c6 status >"$work/status"
+	grep "reaches no server: 127.0.0.1:$((port + 7)).*refused" "$work/status"
+	stop_by_hand c6
 }
 
 # --- failures -----------------------------------------------------------------------------------
@@ -269,6 +295,7 @@ run_cases \
 	a_revoked_token_cuts_its_clients_off \
 	a_token_is_replaced_without_a_loss \
 	other_tokens_are_refused_with_a_reason \
+	a_client_without_a_server_shows_no_empty_tree \
 	a_vanished_client_costs_only_what_it_held \
 	the_death_of_its_server_costs_a_client_nothing \
 	a_server_that_hangs_costs_a_client_nothing \

@@ -1,5 +1,8 @@
 /*
  * servers.c - the addresses at which a client mount looks for a server: see servers.h.
+ *
+ * DIR/servers has a line with the named servers, and then the list that was learned through them.
+ * With other named servers that list is void: they may be of another cluster.
  */
 #include "core/daemon/io/clients/servers.h"
 
@@ -70,10 +73,12 @@ static void replace_learned(struct servers *s, const char *list)
 
 void servers_init(struct servers *s, const char *dir, const char *list)
 {
-	char path[4096], saved[LIST_BYTES] = "";
+	char path[4096], saved[2 * LIST_BYTES] = "";
+	const size_t len = strlen(list);
 	FILE *f;
 
 	s->dir = dir;
+	s->named = list;
 	s->n = 0;
 	s->learned = NULL;
 	s->turn = (size_t)(XXH3_64bits(&(uint64_t){uv_hrtime()}, sizeof(uint64_t)) >> 40);
@@ -85,7 +90,8 @@ void servers_init(struct servers *s, const char *dir, const char *list)
 		saved[fread(saved, 1, sizeof saved - 1, f)] = '\0';
 		(void)fclose(f); /* only read from */
 	}
-	replace_learned(s, saved);
+	replace_learned(
+		s, strncmp(saved, list, len) == 0 && saved[len] == '\n' ? saved + len + 1 : "");
 }
 
 void servers_fini(struct servers *s)
@@ -96,7 +102,7 @@ void servers_fini(struct servers *s)
 
 void servers_learn(struct servers *s, const struct raft_config *config)
 {
-	char list[LIST_BYTES] = "", err[512];
+	char list[LIST_BYTES] = "", text[2 * LIST_BYTES], err[512];
 	char *end = list;
 
 	for (size_t i = 0; i < MIN(config->n, RAFT_SERVERS_MAX); i++) {
@@ -104,8 +110,9 @@ void servers_learn(struct servers *s, const struct raft_config *config)
 	}
 	if (config->n > 0 && strcmp(list, s->learned) != 0) {
 		replace_learned(s, list);
+		(void)snprintf(text, sizeof text, "%s\n%s", s->named, list);
 		/* If this fails, the next process knows the named servers only. */
-		(void)identity_store_text(s->dir, "servers", list, err, sizeof err);
+		(void)identity_store_text(s->dir, "servers", text, err, sizeof err);
 	}
 }
 

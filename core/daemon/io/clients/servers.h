@@ -17,11 +17,12 @@ struct server_addr {
 
 struct servers {
 	const char *dir;                             /* borrowed */
+	const char *named;                           /* borrowed */
 	struct server_addr at[2 * RAFT_SERVERS_MAX]; /* the named ones first */
 	size_t n_named;
 	size_t n;
 	size_t turn;   /* the place of the one that was dialled last */
-	char *learned; /* owned: the text of DIR/servers */
+	char *learned; /* owned: the list in DIR/servers */
 };
 
 /* Is this HOST[:PORT], or several with commas between them? */

@@ -36,6 +36,7 @@ struct uplink {
 	bool is_up;               /* events.up was called last, not events.down */
 	bool was_up;              /* ever */
 	uint64_t up_ms;
+	char fault[RAFT_ADDR_MAX + TRACE_NAME_BYTES(GREETING_REASON_MAX) + 2]; /* the last one */
 
 	/* Since the last healthy channel: */
 	size_t failures;
@@ -63,6 +64,7 @@ static void fail(struct uplink *u, const char *event, const char *reason, size_t
 	uint64_t pause_ms = u->refused_ms != 0 && u->was_up ? REFUSED_PAUSE_MS : PAUSE_MS;
 
 	(void)trace_name(quoted, reason, MIN(len, GREETING_REASON_MAX));
+	(void)snprintf(u->fault, sizeof u->fault, "%s: %s", u->addr, quoted);
 	if (u->is_up && now_ms(u) - u->up_ms >= HEALTHY_MS) {
 		u->failures = 0;
 		u->attempt_ms = ATTEMPT_MS;
@@ -117,6 +119,11 @@ void uplink_leave(struct uplink *u, const char *why)
 	}
 }
 
+const char *uplink_fault(const struct uplink *u)
+{
+	return u->fault[0] != '\0' ? u->fault : "none has answered yet";
+}
+
 void uplink_send(struct uplink *u, const void *frame, size_t len)
 {
 	if (u->is_up && u->channel != NULL && channel_queued(u->channel) + len > QUEUED_MAX) {
@@ -165,7 +172,7 @@ static void on_welcome(void *ctx, struct channel *c, const void *body, size_t le
 		refused(u, w);
 	} else if (w == NULL || !client_token_verify(&u->o.token.keys, binding, sizeof binding,
 					w->token_proof.data, w->token_proof.len)) {
-		fail_for(u, "it is no server of the cluster that has made the token");
+		fail_for(u, "it is no server of the token's cluster, or the token is mistyped");
 	} else {
 		(void)uv_timer_stop(&u->timer); /* cannot fail */
 		channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, u);

@@ -50,5 +50,7 @@ void uplink_send(struct uplink *u, const void *frame, size_t len);
 void uplink_flush(struct uplink *u);
 /* Changes to another server. `down` follows from the loop. */
 void uplink_leave(struct uplink *u, const char *why);
+/* The last failure, with the address of that server. Borrowed. */
+const char *uplink_fault(const struct uplink *u);
 
 #endif
