@@ -29,6 +29,10 @@ static void thin_out(struct ages *a)
 
 void ages_note(struct ages *a, uint64_t index, uint64_t unix_ms)
 {
+	/* The log is replayed with the times of the past. */
+	if (a->n == 1 && unix_ms != 0 && (a->at[0].unix_ms == 0 || unix_ms < a->at[0].unix_ms)) {
+		a->at[0].unix_ms = unix_ms;
+	}
 	while (unix_ms >= a->at[a->n - 1].unix_ms + a->every_ms) {
 		if (a->n < AGES_MAX) {
 			a->at[a->n].index = index;

@@ -5,7 +5,8 @@
  * node remembers the times of some entries: the further they reach back, the fewer.
  *
  * Pure. An entry before the beginning, such as one that only a snapshot has, gets the time of the
- * beginning: its message is at least so old.
+ * beginning, or that of the first entry after it if that is earlier: its message is at least so
+ * old.
  */
 #ifndef COORDFS_AGES_H
 #define COORDFS_AGES_H
@@ -24,7 +25,7 @@ struct ages {
 	} at[AGES_MAX];
 };
 
-/* Start, or start again, at this entry. */
+/* Start, or start again, at this entry. A time of 0 is unknown, here and in ages_note(). */
 void ages_begin(struct ages *a, uint64_t index, uint64_t unix_ms);
 /* An entry with messages was applied. Call this in the order of the log. */
 void ages_note(struct ages *a, uint64_t index, uint64_t unix_ms);

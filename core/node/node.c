@@ -368,7 +368,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	state_set_hooks(n->state, &n->own->hooks);
 	feed_restored(n);
 	view_changed(n);
-	ages_begin(&n->ages, state_index(n->state), state_unix_ms(n->state));
+	ages_begin(&n->ages, state_index(n->state), n->unix_ms);
 	news_restored(n);
 	if (!n->o.client) {
 		leader_role_changed(n);
@@ -587,7 +587,7 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	}
 	if (rc == 0) {
 		disk_queues_started(n);
-		ages_begin(&n->ages, state_index(n->state), state_unix_ms(n->state));
+		ages_begin(&n->ages, state_index(n->state), 0); /* see node_set_now() */
 		state_set_hooks(n->state, &n->own->hooks);
 		rc = n->o.client ? 0 : start_raft(n, start);
 	}
@@ -645,6 +645,9 @@ void core_listen(struct core *c, const struct core_listener *l)
 void node_set_now(struct node *n, uint64_t now_ms, uint64_t unix_ms)
 {
 	n->now_ms = MAX(n->now_ms, now_ms);
+	if (n->unix_ms == 0) {
+		ages_note(&n->ages, state_index(n->state), unix_ms);
+	}
 	n->unix_ms = unix_ms;
 	news_time(n);
 	lease_set_now(n);

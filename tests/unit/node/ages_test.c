@@ -61,9 +61,25 @@ static void a_clock_that_is_set_back_does_no_harm(void **state)
 	assert_int_equal(ages_time(&a, 4), 101000);
 }
 
+static void what_only_a_snapshot_has_is_as_old_as_the_first_known_time(void **state)
+{
+	static struct ages a;
+
+	(void)state;
+	ages_begin(&a, 5, 0);
+	ages_note(&a, 5, 900000); /* the start of the node */
+	ages_note(&a, 5, 0);
+	assert_int_equal(ages_time(&a, 3), 900000);
+	ages_note(&a, 6, 500000); /* its log is replayed */
+	ages_note(&a, 7, 600000);
+	assert_int_equal(ages_time(&a, 3), 500000);
+	assert_int_equal(ages_time(&a, 7), 600000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(what_only_a_snapshot_has_is_as_old_as_the_first_known_time),
 		cmocka_unit_test(a_time_is_right_to_the_second),
 		cmocka_unit_test(a_pause_makes_no_message_older),
 		cmocka_unit_test(a_clock_that_is_set_back_does_no_harm),

@@ -4,6 +4,8 @@
  */
 #include "tests/unit/node/queue_node_fixture.h"
 
+#include "core/base/base.h"
+
 static int setup(void **state)
 {
 	struct world *w;
@@ -120,6 +122,25 @@ static void a_push_goes_on_waiting_for_room(void **state)
 	assert_answer(&o, ST_OK);
 }
 
+static void messages_of_a_snapshot_are_no_older_than_they_are(void **state)
+{
+	struct world *w = *state;
+	const uint64_t late = owner(w);
+	const uint64_t before_ms = node_at(w, late)->unix_ms;
+	struct core_queue_info info;
+
+	push(w, 1, "m");
+	falls_behind(w, late);
+	gets_a_snapshot(w, late);
+	for (int i = 0; i < 2; i++) {
+		assert_true(core_queue_find(core_at(w, late), name_of(Q), &info));
+		assert_in_range(info.oldest_unix_ms, before_ms, node_at(w, late)->unix_ms);
+		crash(w, late);
+		restart(w, late);
+		a_while(w);
+	}
+}
+
 int main(void)
 {
 #define AT(test) cmocka_unit_test_setup_teardown(test, setup, teardown_nodes)
@@ -127,6 +148,7 @@ int main(void)
 		AT(an_owner_learns_what_was_acknowledged),
 		AT(an_owner_learns_what_has_failed),
 		AT(a_push_goes_on_waiting_for_room),
+		AT(messages_of_a_snapshot_are_no_older_than_they_are),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
