@@ -54,6 +54,8 @@ int fs_open(uv_loop_t *loop, const struct fs_options *o, struct fs **ret_fs, cha
 
 /* Unmount (lazily if busy), answer what still waits with ESHUTDOWN, then `closed`. */
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
+/* Only unmount, lazily: the process is about to end at once, and no other one will follow. */
+void fs_abandon(struct fs *fs);
 
 /* --- a successor takes the mount over: see docs/takeover.md ----------------------------------- */
 

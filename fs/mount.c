@@ -525,6 +525,13 @@ int mount_take_over(struct fs *fs, char *err, size_t err_size)
 	return rc;
 }
 
+void fs_abandon(struct fs *fs)
+{
+	if (is_our_mount(fs->o.mountpoint)) {
+		(void)detach(fs->o.mountpoint); /* if this fails, a stale mount stays */
+	}
+}
+
 void mount_close(struct fs *fs)
 {
 	if (fs->o.takeover && is_our_mount(fs->o.mountpoint)) {

@@ -21,6 +21,7 @@
 #include "core/daemon/io/ready.h"
 #include "core/daemon/io/server.h"
 #include "core/daemon/io/start.h"
+#include "core/daemon/takeover/journal_file.h"
 #include "core/daemon/takeover/predecessor.h"
 #include "core/daemon/takeover/restart.h"
 #include "fs/fs.h"
@@ -160,6 +161,17 @@ static void on_refused(void *ctx, const char *text)
 	}
 }
 
+/* server_events.condemned: no successor would clean up. The guard has the journal open. */
+static void on_condemned(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	if (d->fs != NULL) {
+		fs_abandon(d->fs);
+	}
+	journal_file_remove(d->options.server.dir);
+}
+
 static void on_fatal(void *ctx, const char *text)
 {
 	struct journal_head *head = journal_head(((struct daemon *)ctx)->inherited.journal);
@@ -250,6 +262,7 @@ static void start_server(struct daemon *d)
 	struct server_events events = {.ctx = d,
 		.claimed = on_claimed,
 		.fatal = on_fatal,
+		.condemned = on_condemned,
 		.refused = on_refused,
 		.stopped = on_stopped,
 		.flushed = on_flushed,

@@ -102,8 +102,16 @@ static void explain_silence(const struct node *n, struct reach_trouble *t)
 	const struct raft_server *self = raft_config_find(raft_config(n->raft), n->o.raft.id);
 
 	t->reason = "nothing comes from it";
-	advise(t, "read the log of coordd there: it must run, and reach port % of this node",
-		self == NULL ? "" : self->addr);
+	if (self == NULL) {
+		advise(t,
+			"this node has left or was removed, unless it is just joining: let it join "
+			"with an empty directory",
+			"");
+	} else {
+		advise(t,
+			"read the log of coordd there: it must run, and reach port % of this node",
+			self->addr);
+	}
 }
 
 /* A server that has no reason to send anything is reached as long as there is a connection: the

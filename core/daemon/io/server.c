@@ -249,6 +249,16 @@ static void on_renewed(void *ctx)
 	}
 }
 
+void server_condemn(void *arg)
+{
+	struct server *s = arg;
+
+	identity_condemn(s->o.dir, &s->identity, &s->o.trace);
+	if (s->events.condemned != NULL) {
+		s->events.condemned(s->events.ctx);
+	}
+}
+
 /* peers_events.is_copy */
 static void on_is_copy(void *ctx, uint64_t by)
 {
@@ -259,7 +269,7 @@ static void on_is_copy(void *ctx, uint64_t by)
 		"this is a copy of node %llu: node %llu reaches the original at its address. To "
 		"make this machine a new node, empty %s, and let it join",
 		(unsigned long long)s->identity.id, (unsigned long long)by, s->o.dir);
-	identity_condemn(s->o.dir, &s->identity, &s->o.trace);
+	server_condemn(s);
 	s->events.fatal(s->events.ctx, text);
 }
 

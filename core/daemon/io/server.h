@@ -46,6 +46,8 @@ struct server_events {
 	void *ctx;
 	/* The node cannot continue: end the process now, with `text` as the last line. */
 	void (*fatal)(void *ctx, const char *text);
+	/* Before `fatal`: no node will run in this directory again. May be NULL. */
+	void (*condemned)(void *ctx);
 	/* The servers refuse this client from its start: shut down, with `text` as the last line.
 	 */
 	void (*refused)(void *ctx, const char *text);

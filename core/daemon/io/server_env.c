@@ -171,13 +171,6 @@ static void env_fatal(void *ctx, const char *text)
 	s->events.fatal(s->events.ctx, text);
 }
 
-static void env_condemn(void *ctx)
-{
-	struct server *s = ctx;
-
-	identity_condemn(s->o.dir, &s->identity, &s->o.trace);
-}
-
 static void env_stopped(void *ctx)
 {
 	struct server *s = ctx;
@@ -210,7 +203,7 @@ void server_make_env(struct server *s)
 		.fault = env_fault,
 		.journal = s->o.journal,
 		.fatal = env_fatal,
-		.condemn = env_condemn,
+		.condemn = server_condemn,
 		.stopped = env_stopped,
 	};
 	if (s->o.store != NULL) {

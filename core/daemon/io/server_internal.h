@@ -56,6 +56,8 @@ struct server {
 
 /* Uses what the secret file has now. `arg` is the server. */
 void server_read_secret(void *arg);
+/* Refuse this directory from now on. The process must end. */
+void server_condemn(void *arg);
 /* server_rotate.c: answers POST /rotate. */
 void server_rotate(struct server *s, struct http_request *r);
 

@@ -86,7 +86,7 @@ bad_requests_are_refused_with_a_reason() {
 # The copy runs on this machine, at another port.
 a_copy_of_a_running_node_is_refused_and_named() {
 	local -a copy=(timeout $((60 * SLOW)) coordd --dir "$work/copy" --secret-file "$cluster/secret"
-		--listen "127.0.0.1:$((port + 8))" --http off)
+		--listen "127.0.0.1:$((port + 8))" --http off --mount "$work/copy.mnt")
 	mc stop 3
 	cp -a "$cluster/node3" "$work/copy"
 	mc start 3
@@ -94,6 +94,8 @@ a_copy_of_a_running_node_is_refused_and_named() {
 	wait_until 10 reaches_all 3
 	expect_status 3 "${copy[@]}" 2>"$work/said"
 	grep "this is a copy of node 3" "$work/said"
+	expect_failure grep -F "$work/copy.mnt" /proc/self/mountinfo
+	[ ! -L "$work/copy/journal" ]
 	grep -h "WARN peer.copy id=3 addr=127.0.0.1" "$cluster"/node[12]/coordd.log
 	expect_status 1 flock -n "$(lock 1 cloned)" true
 	expect_status 1 "${copy[@]}"
@@ -118,6 +120,7 @@ the_secret_is_changed_only_if_all_members_run() {
 	mc start 3
 	hold keeper 2 rotating
 	ctl secret rotate --secret-file "$cluster/secret" | grep "All 3 nodes have the new secret"
+	expect_failure grep 'http.denied.*path="/rotate"' "$cluster"/node*/coordd.log
 	expect_equal "401 404" "$(shows "$old") $(shows "$(cat "$cluster/secret")")" "status of the old and the new secret"
 	mc stop 3
 	mc start 3
@@ -145,6 +148,10 @@ the_leader_and_a_follower_leave_but_not_the_last_node() {
 	wait_until 20 flock -w "$SLOW" "$(lock "$last" left)" true
 	expect_status 125 ctl_on "$last" leave 2>"$work/said"
 	grep "last voter" "$work/said"
+	coordd --dir "$cluster/node$first" --secret-file "$cluster/secret" --http off 2>"$work/said" &
+	wait_until 20 grep 'node.removed\|was removed' "$work/said"
+	kill $! || true # it may have ended by itself
+	wait $! || true
 }
 
 run_cases \

@@ -141,6 +141,8 @@ bool http_is_local(const struct http_request *r);
 void http_peer_addr(const struct http_request *r, char *ret_addr, size_t size);
 /* Has the client shown a certificate of the present authority? */
 bool http_is_certified(const struct http_request *r);
+/* Or of the authority that there was when it connected? */
+bool http_was_certified(const struct http_request *r);
 /* NULL: plain HTTP. */
 gnutls_session_t http_tls(const struct http_request *r);
 

@@ -148,8 +148,12 @@ bool http_is_local(const struct http_request *r)
 
 bool http_is_certified(const struct http_request *r)
 {
-	return r->conn->tls != NULL && r->conn->certs == r->httpd->certs &&
-	       certs_verify(r->conn->tls);
+	return r->conn->certs == r->httpd->certs && http_was_certified(r);
+}
+
+bool http_was_certified(const struct http_request *r)
+{
+	return r->conn->tls != NULL && certs_verify(r->conn->tls);
 }
 
 gnutls_session_t http_tls(const struct http_request *r)

@@ -302,7 +302,11 @@ static bool on_begin(void *ctx, struct http_request *r)
 		answer_guest(p, r);
 	} else if (!http_is_certified(r) && !secret_among(p->secret, http_bearer(r))) {
 		http_answer_header(r, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer");
-		deny(p, r, &no_secret);
+		if (http_was_certified(r)) {
+			refuse(r, &no_secret); /* the keys have changed: it will connect again */
+		} else {
+			deny(p, r, &no_secret);
+		}
 	} else {
 		http_trust(r);
 		if (strcmp(http_path(r), "/peer") != 0) {
