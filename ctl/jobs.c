@@ -171,12 +171,26 @@ static void print_count(const struct ctl *ctl, const char *verb, uint64_t count)
 	}
 }
 
+/* Returns how many of the answer's `count` are not in the queue now. */
+static uint64_t tell_dropped(const struct answer *a, const char *queue)
+{
+	const unsigned long long n = (unsigned long long)ctl_number(a->json, "dropped");
+
+	if (n > 0) {
+		(void)fprintf(stderr,
+			"coordctl: %s: %llu %s dropped: the queue has a message with the same "
+			"key\n",
+			queue, n, n == 1 ? "dead letter was" : "dead letters were");
+	}
+	return n;
+}
+
 /* `words`: the queue, and at least one id. */
 static int move_some(const struct ctl *ctl, char **words, bool requeue)
 {
 	struct client *c = client_new(ctl->socket);
 	char **ids = words + 1;
-	uint64_t count = 0;
+	uint64_t count = 0, dropped = 0;
 	size_t n = 0;
 
 	for (; ids[n] != NULL; n++) {
@@ -187,11 +201,12 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 			body_with_ids(words[0], ids + i, MIN(n - i, CORE_MOVE_MAX)), words[0]);
 
 		count += answer_u64(&a, "count");
-		check_room(&a, words[0], count);
+		dropped += tell_dropped(&a, words[0]);
+		check_room(&a, words[0], count - dropped);
 		answer_fini(&a);
 	}
 	client_free(c);
-	print_count(ctl, requeue ? "requeued" : "removed", count);
+	print_count(ctl, requeue ? "requeued" : "removed", count - dropped);
 	if (count < n) {
 		(void)fflush(stdout); /* keeps the output in order */
 		(void)fprintf(stderr, "coordctl: %s: %zu of the ids %s\n", words[0],
@@ -217,7 +232,7 @@ int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
 	char **words = argc == 2 ? argv + 1 : operands(argc, argv); /* a name may begin with - */
 	struct answer a = {0};
 	struct client *c;
-	uint64_t count;
+	uint64_t count, dropped = 0;
 	int rc;
 
 	if (words[1] != NULL) {
@@ -230,10 +245,11 @@ int ctl_queue_requeue(const struct ctl *ctl, int argc, char **argv)
 	} else {
 		expect_done(c, rc, &a, words[0]);
 		count = answer_u64(&a, "count");
-		check_room(&a, words[0], count);
+		dropped = tell_dropped(&a, words[0]);
+		check_room(&a, words[0], count - dropped);
 	}
 	answer_fini(&a);
 	client_free(c);
-	print_count(ctl, "requeued", count);
+	print_count(ctl, "requeued", count - dropped);
 	return count > 0 ? CTL_OK : CTL_NO;
 }

@@ -130,7 +130,8 @@ uint64_t ctl_parse_seconds(const char *text, const char *option)
 		return (uint64_t)(seconds * 1000);
 	}
 	if (!units_parse(text, units_time, 0, (uint64_t)max_s * 1000, &ms)) {
-		ctl_usage("%s: '%s' is not a time, such as 5, 0.5, 500ms or 2m", option, text);
+		ctl_usage("%s: '%s' is not a time, such as 5, 0.5, 500ms, 2m, 3h or 1d", option,
+			text);
 	}
 	return ms;
 }

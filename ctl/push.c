@@ -179,6 +179,21 @@ static void add_input(struct pusher *p)
 	} while (byte != EOF);
 }
 
+/* So that workers and `queue wait` find the queue. A node of an older release refuses this. */
+static void make_queue(struct pusher *p)
+{
+	struct answer a = {0};
+	int rc = client_ask(p->client, "/queue/push", body_of(p, 0, 0), CLIENT_PATIENCE_MS, &a);
+
+	if (rc < 0) {
+		client_fail(p->client, rc);
+	}
+	if (a.status != 200 && a.status != 400) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
+	answer_fini(&a);
+}
+
 void push_run(
 	const struct ctl *ctl, const char *queue, const struct push_options *o, char **messages)
 {
@@ -191,21 +206,36 @@ void push_run(
 		add(&p, messages[i], strlen(messages[i]));
 	}
 	flush(&p);
+	if (p.pushed == 0) {
+		make_queue(&p);
+	}
 	client_free(p.client);
 }
 
 /* --- --at ------------------------------------------------------------------------------ */
 
-/* Parse HH:MM[:SS]. Returns the rest of the text, or NULL. */
-static const char *parse_clock(const char *text, struct tm *tm)
+#define AT_MAX 9972028800 /* 1 January 2286: about the node's limit */
+
+/* Parse HH:MM[:SS[.FRACTION]]. Returns the rest of the text, or NULL. */
+static const char *parse_clock(const char *text, struct tm *tm, uint64_t *ret_ms)
 {
 	const char *rest = strptime(text, "%H:%M", tm);
 
-	return rest != NULL && *rest == ':' ? strptime(rest, ":%S", tm) : rest;
+	if (rest == NULL || *rest != ':') {
+		return rest;
+	}
+	rest = strptime(rest, ":%S", tm);
+	if (rest != NULL && rest[0] == '.' && rest[1] >= '0' && rest[1] <= '9') {
+		*ret_ms = 0;
+		for (uint64_t unit = 100; *++rest >= '0' && *rest <= '9'; unit /= 10) {
+			*ret_ms += unit * (uint64_t)(*rest - '0');
+		}
+	}
+	return rest;
 }
 
 /* Parse YYYY-MM-DD[ HH:MM[:SS][ZONE]]. -1: it is none. */
-static time_t parse_date(const char *text)
+static time_t parse_date(const char *text, uint64_t *ret_ms)
 {
 	struct tm tm = {.tm_isdst = -1};
 	const char *rest = strptime(text, "%Y-%m-%d", &tm);
@@ -214,7 +244,7 @@ static time_t parse_date(const char *text)
 	time_t t;
 
 	if (rest != NULL && (*rest == ' ' || *rest == 'T')) {
-		rest = parse_clock(rest + 1, &tm);
+		rest = parse_clock(rest + 1, &tm, ret_ms);
 	}
 	if (rest != NULL && *rest == '\0') {
 		t = mktime(&tm);
@@ -227,7 +257,7 @@ static time_t parse_date(const char *text)
 }
 
 /* When the local time is next HH:MM[:SS]. -1: the text is no such time. */
-static time_t parse_next(const char *text)
+static time_t parse_next(const char *text, uint64_t *ret_ms)
 {
 	const time_t now = time(NULL);
 	time_t t = -1;
@@ -240,7 +270,7 @@ static time_t parse_next(const char *text)
 		tm.tm_mday += days;
 		tm.tm_sec = 0;
 		tm.tm_isdst = -1;
-		rest = parse_clock(text, &tm);
+		rest = parse_clock(text, &tm, ret_ms);
 		t = rest != NULL && *rest == '\0' ? mktime(&tm) : -1;
 	}
 	return t;
@@ -248,17 +278,21 @@ static time_t parse_next(const char *text)
 
 uint64_t push_parse_time(const char *text)
 {
+	uint64_t ms = 0;
 	time_t t;
 
 	if (text[0] == '@') {
 		t = (time_t)ctl_parse_number(text + 1, UINT32_MAX, "--at");
 	} else {
-		t = strchr(text, '-') != NULL ? parse_date(text) : parse_next(text);
+		t = strchr(text, '-') != NULL ? parse_date(text, &ms) : parse_next(text, &ms);
 	}
 	if (t < 0) {
 		ctl_usage("--at: '%s' is not a time, such as 18:30, '2030-01-31 06:00', "
 			  "2030-01-31T06:00:00Z or @1896069600",
 			text);
 	}
-	return MAX((uint64_t)t * 1000, 1);
+	if (t >= AT_MAX) {
+		ctl_usage("--at: '%s' is too late: the time must be before the year 2286", text);
+	}
+	return MAX((uint64_t)t * 1000 + ms, 1);
 }

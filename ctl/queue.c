@@ -172,6 +172,17 @@ static bool is_push_option(const char *word)
 	return false;
 }
 
+static void refuse_late_options(char **messages)
+{
+	for (; *messages != NULL && strcmp(*messages, "--") != 0; messages++) {
+		if (is_push_option(*messages)) {
+			ctl_usage("%s comes before the name of the queue; to push this very text, "
+				  "write -- before the first message",
+				*messages);
+		}
+	}
+}
+
 static int run(const struct ctl *ctl, int argc, char **argv,
 	int (*verb)(const struct ctl *ctl, struct queue_opts *q, char **rest))
 {
@@ -192,10 +203,8 @@ static int run(const struct ctl *ctl, int argc, char **argv,
 		ctl_usage(
 			"--whole comes before the name: 'queue push --whole NAME < FILE'; to push "
 			"this very text, write 'queue push NAME -- --whole'");
-	} else if (verb == run_push && *rest != NULL && is_push_option(*rest)) {
-		ctl_usage("%s comes before the name of the queue; to push this very text, write "
-			  "-- before it",
-			*rest);
+	} else if (verb == run_push && strcmp(argv[optind - 1], "--") != 0) {
+		refuse_late_options(rest);
 	}
 	if (verb != run_push && (q.push.at_unix_ms != 0 || q.push.key != NULL)) {
 		ctl_usage("--at and --unique are options of 'queue push'");

@@ -77,7 +77,7 @@ static void print_problems(const cJSON *report)
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
 	const double more = ctl_number(report, "total") - cJSON_GetArraySize(problems);
 	const cJSON *problem;
-	bool well = true; /* a standby always waits for the lock of its leader */
+	bool well = true; /* a standby always waits for its leader's lock, and a job may be long */
 
 	cJSON_ArrayForEach(problem, problems)
 	{
@@ -87,7 +87,8 @@ static void print_problems(const cJSON *report)
 		(void)printf("%c %s%s%s: %s\n", ctl_is(problem, "grave") ? '!' : '-',
 			ctl_text(problem, "kind"), named ? " " : "", named ? name : "",
 			ctl_text(problem, "text"));
-		well = well && strcmp(ctl_text(problem, "kind"), "lock") == 0;
+		well = well && (strcmp(ctl_text(problem, "kind"), "lock") == 0 ||
+				       strcmp(ctl_text(problem, "kind"), "job") == 0);
 		if (cJSON_HasObjectItem(problem, "worker")) {
 			print_worker(cJSON_GetObjectItemCaseSensitive(problem, "worker"));
 		}

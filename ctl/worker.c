@@ -208,8 +208,8 @@ static int report(const struct worker *w, const struct run_end *end)
 			queue, end->status, id);
 	} else if (end->outcome == RUN_LOST) {
 		(void)fprintf(stderr,
-			"coordctl: %s: message %s was lost, and the command was ended\n", queue,
-			id);
+			"coordctl: %s: message %s was lost or removed, and the command was ended\n",
+			queue, id);
 		return CTL_FAILED;
 	} else if (is_overdue(end)) {
 		(void)fprintf(stderr,

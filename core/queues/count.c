@@ -13,6 +13,8 @@
 /* For so long an answer is good enough for reports. */
 #define FRESH_MS 10000
 
+#define TELL_EVERY_MS 1000 /* that a worker is expected; arbitrary */
+
 struct core_count {
 	uint64_t number;
 	uint64_t queue;
@@ -20,6 +22,7 @@ struct core_count {
 	bool asked; /* the question was sent to the owner */
 	bool over;  /* only the callback is left to be called */
 	bool all_workers;
+	bool tells; /* it is no question: a worker is expected */
 	enum status status;
 	struct core_queue_counts counts;
 	struct core_queue_worker *workers; /* owned: those of `counts` */
@@ -49,6 +52,38 @@ struct core_count *core_queue_workers(
 
 	count->all_workers = true;
 	return count;
+}
+
+static struct expected_worker *expected_of(struct node *n, uint64_t queue)
+{
+	struct expected_worker *e;
+
+	HASH_FIND(hh, n->queues->expected, &queue, sizeof queue, e);
+	if (e == NULL) {
+		e = xcalloc(1, sizeof *e);
+		e->queue = queue;
+		HASH_ADD(hh, n->queues->expected, queue, sizeof e->queue, e);
+	}
+	return e;
+}
+
+void core_queue_expect_worker(struct core *c, uint64_t queue)
+{
+	struct node *n = node_of_core(c);
+	struct expected_worker *e = expected_of(n, queue);
+
+	if (n->now_ms >= e->tell_ms) {
+		e->tell_ms = n->now_ms + TELL_EVERY_MS;
+		core_queue_count(c, queue, NULL, NULL)->tells = true;
+	}
+}
+
+bool counts_expect_worker(const struct node *n, uint64_t queue)
+{
+	const struct expected_worker *e;
+
+	HASH_FIND(hh, n->queues->expected, &queue, sizeof queue, e);
+	return e != NULL && n->now_ms < e->until_ms;
 }
 
 void core_queue_count_forget(struct core *c, struct core_count *count)
@@ -91,8 +126,15 @@ static void remember(struct node *n, const struct core_count *count)
 
 static void forget(struct node *n, uint64_t before_ms)
 {
+	struct expected_worker *e, *next_e;
 	struct told_counts *told, *next;
 
+	HASH_ITER (hh, n->queues->expected, e, next_e) {
+		if (MAX(e->tell_ms, e->until_ms) <= before_ms) {
+			HASH_DEL(n->queues->expected, e);
+			free(e);
+		}
+	}
 	HASH_ITER (hh, n->queues->told, told, next) {
 		if (told->at_ms <= before_ms) {
 			HASH_DEL(n->queues->told, told);
@@ -112,7 +154,9 @@ static void ask(struct node *n, struct core_count *count)
 		w.queue = count->queue;
 		w.number = count->number;
 		w.all_workers = count->all_workers;
+		w.expected = count->tells;
 		count->asked = true;
+		count->over = count->tells;
 		node_send_frame(n, owner, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
 	}
 }
@@ -121,6 +165,13 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 {
 	struct core_count *count;
 
+	if (!w->answer && w->expected) {
+		if (state_queue_of_serial(n->state, w->queue) != NULL) {
+			expected_of(n, w->queue)->until_ms =
+				n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
+		}
+		return;
+	}
 	if (!w->answer) {
 		workers_answer(n, from, w);
 		return;

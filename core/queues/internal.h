@@ -277,6 +277,14 @@ struct told_counts {
 	UT_hash_handle hh;               /* queues->told */
 };
 
+/* A queue with a busy worker: see core_queue_expect_worker(). */
+struct expected_worker {
+	uint64_t queue;
+	uint64_t tell_ms;  /* on the worker's node: the owner is not told again before this time */
+	uint64_t until_ms; /* on the owner */
+	UT_hash_handle hh; /* queues->expected */
+};
+
 struct queues {
 	struct core_queue_op *ops; /* utlist; owned */
 	struct core_queue_op *op_answers;
@@ -315,9 +323,10 @@ struct queues {
 	struct queue_timers *timers; /* uthash; owned */
 	bool timers_known;           /* `timers` has all queues with delays that this node owns */
 
-	struct core_look *looks;   /* utlist; owned, until core_look_end() */
-	struct core_count *counts; /* utlist; owned: questions of front-ends */
-	struct told_counts *told;  /* uthash; owned: what other nodes have answered lately */
+	struct core_look *looks;          /* utlist; owned, until core_look_end() */
+	struct core_count *counts;        /* utlist; owned: questions of front-ends */
+	struct told_counts *told;         /* uthash; owned: what other nodes have answered lately */
+	struct expected_worker *expected; /* uthash; owned */
 	uint64_t last_count;
 	uint64_t last_look;
 
@@ -438,6 +447,7 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w);
 void counts_turn(struct node *n);
 void counts_tick(struct node *n);
 bool counts_answer(struct node *n); /* true: something was answered */
+bool counts_expect_worker(const struct node *n, uint64_t queue);
 /* What the owner has answered in the last seconds; NULL: nothing. */
 const struct told_counts *counts_told(const struct node *n, uint64_t queue);
 void counts_shutdown(struct node *n);

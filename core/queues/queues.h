@@ -48,11 +48,10 @@ bool queue_ops_store(const struct node *n, const struct stored_thing *thing);
 uint64_t queue_owner(const struct node *n, uint64_t queue); /* 0: no node is live */
 uint64_t queue_owner_by(const struct ring *r, uint64_t queue);
 void queue_describe(const struct node *n, const struct queue *q, struct core_queue_info *ret_info);
-/* Do messages wait, while all workers have had their present ones for `for_ms` at least? Then gets
- * the worker that has had one for longest. Other nodes than the owner know this only for some
- * seconds after core_queue_count(). */
-bool queue_is_stalled(const struct node *n, const struct queue *q, uint64_t for_ms,
-	struct core_queue_worker *ret_worker);
+/* Get the owner's counts and, if a message is in flight, the worker that has had one for longest.
+ * false: other nodes than the owner know these only for some seconds after core_queue_count(). */
+bool queue_known_counts(const struct node *n, uint64_t queue, struct core_queue_counts *ret_counts,
+	struct core_queue_worker *ret_slowest);
 /* The time when the oldest message was pushed, or a later one if that is not known. 0: the queue is
  * empty. */
 uint64_t queue_oldest_unix_ms(const struct node *n, const struct queue *q);

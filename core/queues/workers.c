@@ -65,7 +65,8 @@ void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker
 	const struct delivery *d;
 	size_t count = 0;
 
-	*ret_counts = (struct core_queue_counts){.workers = workers};
+	*ret_counts = (struct core_queue_counts){
+		.workers = workers, .expected = counts_expect_worker(n, queue)};
 	if (o == NULL) {
 		return;
 	}
@@ -104,6 +105,7 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 	w.in_flight = counts.in_flight;
 	w.consumers = counts.consumers;
 	w.newest_ms = counts.newest_ms;
+	w.expected = counts.expected;
 	w.workers = refs;
 	w.n_workers = counts.n_workers;
 	node_send_frame(n, to, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
@@ -124,25 +126,24 @@ struct core_queue_worker *workers_read(
 	*ret_counts = (struct core_queue_counts){.in_flight = w->in_flight,
 		.consumers = w->consumers,
 		.newest_ms = w->newest_ms,
+		.expected = w->expected,
 		.workers = workers,
 		.n_workers = count};
 	return workers;
 }
 
-bool queue_is_stalled(const struct node *n, const struct queue *q, uint64_t for_ms,
-	struct core_queue_worker *ret_worker)
+bool queue_known_counts(const struct node *n, uint64_t queue, struct core_queue_counts *ret_counts,
+	struct core_queue_worker *ret_slowest)
 {
-	const struct told_counts *told = counts_told(n, q->serial);
-	struct core_queue_counts counts;
+	const struct told_counts *told = counts_told(n, queue);
 
-	if (queue_owner(n, q->serial) == n->o.raft.id) {
-		owner_counts(n, q->serial, ret_worker, 1, &counts);
-	} else if (told != NULL) {
-		counts = told->counts;
-		*ret_worker = told->oldest;
-	} else {
-		return false;
+	if (queue_owner(n, queue) == n->o.raft.id && node_lives(n)) {
+		owner_counts(n, queue, ret_slowest, 1, ret_counts);
+		return true;
 	}
-	return counts.in_flight > 0 && counts.consumers == 0 && counts.newest_ms >= for_ms &&
-	       q->messages.depth > counts.in_flight + q->n_retrying;
+	if (told != NULL) {
+		*ret_counts = told->counts;
+		*ret_slowest = told->oldest;
+	}
+	return told != NULL;
 }

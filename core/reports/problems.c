@@ -199,32 +199,36 @@ static void add_text(cJSON *to, const char *field, const char *text)
 	(void)cJSON_AddRawToObject(to, field, quoted);
 }
 
-static void find_stall(
-	struct problems *p, const struct queue *q, const struct core_queue_info *info)
+/* A long job is critical only if it holds up others: all workers have one, and messages wait. */
+static void find_long_job(struct problems *p, const struct queue *q,
+	const struct core_queue_counts *counts, const struct core_queue_worker *w)
 {
 	const struct node *n = p->node;
-	char machine[STATE_HOST_MAX + 1];
-	struct core_queue_worker w;
-	uint64_t waiting;
+	const struct core_name name = {q->name, q->name_len};
+	const uint64_t waiting = q->messages.depth - MIN(counts->in_flight, q->messages.depth);
+	char machine[STATE_HOST_MAX + 1], job[STATE_HOST_MAX + 128];
 	cJSON *row;
 
-	if (!queue_is_stalled(n, q, n->o.worry_ms, &w)) {
+	if (w->age_ms < n->o.worry_ms) {
 		return;
 	}
-	waiting = info->depth - info->in_flight;
-	row = add(p, p->grave, "queue", info->name,
-		"nothing completes: %" PRIu64 " %s, and a worker on %s has had message %" PRIu64
-		" for %s",
-		waiting, waiting == 1 ? "message waits" : "messages wait",
-		machine_of(state_session_of_node(n->state, w.node), machine), w.id,
-		span_since(n, n->unix_ms - MIN(w.age_ms, n->unix_ms)).text);
-	if (row != NULL && w.worker.name[0] != '\0') {
+	(void)snprintf(job, sizeof job, "a worker on %s has had message %" PRIu64 " for %s",
+		machine_of(state_session_of_node(n->state, w->node), machine), w->id,
+		span_since(n, n->unix_ms - MIN(w->age_ms, n->unix_ms)).text);
+	if (counts->consumers == 0 && counts->newest_ms >= n->o.worry_ms &&
+		waiting > q->n_retrying && !q->attr.paused) {
+		row = add(p, p->grave, "queue", name, "nothing completes: %" PRIu64 " %s, and %s",
+			waiting, waiting == 1 ? "message waits" : "messages wait", job);
+	} else {
+		row = add(p, p->slight, "job", name, "%s", job);
+	}
+	if (row != NULL && w->worker.name[0] != '\0') {
 		cJSON *worker = cJSON_AddObjectToObject(row, "worker");
 
-		add_text(worker, "command", w.worker.name);
-		(void)cJSON_AddNumberToObject(worker, "pid", w.worker.pid);
-		if (w.worker.host[0] != '\0') {
-			add_text(worker, "host", w.worker.host);
+		add_text(worker, "command", w->worker.name);
+		(void)cJSON_AddNumberToObject(worker, "pid", w->worker.pid);
+		if (w->worker.host[0] != '\0') {
+			add_text(worker, "host", w->worker.host);
 		}
 	}
 }
@@ -232,6 +236,8 @@ static void find_stall(
 static void find_queue(struct problems *p, const struct queue *q)
 {
 	const struct node *n = p->node;
+	struct core_queue_worker slowest;
+	struct core_queue_counts counts;
 	struct core_queue_info info;
 
 	if (q->messages.depth > 0 && queue_is_dead_letters(q)) {
@@ -252,9 +258,13 @@ static void find_queue(struct problems *p, const struct queue *q)
 			"paused for %s, with %" PRIu64 " %s: coordctl queue resume lets it go on",
 			span_since(n, info.paused_unix_ms).text, info.depth,
 			info.depth == 1 ? "message" : "messages");
-	} else if (info.in_flight > 0) {
-		find_stall(p, q, &info);
-	} else if (info.counted && info.consumers == 0) {
+	}
+	if (!queue_known_counts(n, q->serial, &counts, &slowest)) {
+		return;
+	}
+	if (counts.in_flight > 0) {
+		find_long_job(p, q, &counts, &slowest);
+	} else if (counts.consumers == 0 && !counts.expected && !info.attr.paused) {
 		add(p, p->grave, "queue", info.name,
 			"nobody reads it: %" PRIu64 " %s, waiting for up to %s", info.depth,
 			info.depth == 1 ? "message" : "messages",

@@ -69,7 +69,7 @@ void delay_failed(
 	delayed = queue_beside(s, q, CORE_QUEUE_DELAYED);
 	(void)queue_message(q, failure->id, &m); /* it has just failed */
 	delay.id = queue_transfer(s, q, delayed, &m);
-	delay.delay_ms = MAX(delay_ms, backoff_ms(&q->attr, failure));
+	delay.delay_ms = delay_ms != 0 ? delay_ms : backoff_ms(&q->attr, failure);
 	retry_set(delayed, &delay);
 	queue_tell(s, &(struct queue_event){
 			      .kind = QUEUE_ARRIVED, .queue = delayed, .id = delay.id, .n = 1});

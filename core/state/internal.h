@@ -448,7 +448,7 @@ uint64_t queue_transfer(
 
 /* Link NAME@delayed, which is new or restored, and NAME. false: there is no NAME. */
 bool queue_link_delayed(struct state *s, struct queue *delayed);
-/* Delay the message that has just failed, as the queue's backoff and the consumer want. */
+/* Delay the message that has just failed, as the consumer wants, or else by the backoff. */
 void delay_failed(
 	struct state *s, struct queue *q, const struct queue_event *failure, uint64_t delay_ms);
 /* End the delays that the command names. */

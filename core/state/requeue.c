@@ -23,21 +23,21 @@ static void drop(struct state *s, struct queue *q, const struct message *m)
 	queue_tell(s, &e);
 }
 
-/* Returns false if the queue has no room. */
-static bool revive(struct state *s, struct queue *dead, struct queue *q, struct message *m)
+/* Returns what it adds to the result of the command; 0: the queue has no room. */
+static uint64_t revive(struct state *s, struct queue *dead, struct queue *q, struct message *m)
 {
 	const struct label *l = queue_label(dead, m->id);
 
 	if (l != NULL && label_of_key(q, (struct core_bytes){l->key, l->key_len}) != NULL) {
 		drop(s, dead, m); /* as a push with this key would be */
-		return true;
+		return 1 + CORE_MOVE_DROPPED;
 	}
 	if (q->attr.max_depth != 0 && queue_load(q) >= q->attr.max_depth) {
-		return false;
+		return 0;
 	}
 	m->deliveries = 0;
 	queue_requeue(s, dead, q, m);
-	return true;
+	return 1;
 }
 
 static enum status revive_first(
@@ -47,13 +47,15 @@ static enum status revive_first(
 	struct message m;
 	size_t bytes = 0;
 
-	while (dead != NULL && *ret_count < CORE_MOVE_MAX && bytes < REQUEUE_BYTES_MAX &&
-		queue_message_from(dead, 0, &m) && m.id <= up_to) {
-		if (!revive(s, dead, q, &m)) {
+	while (dead != NULL && *ret_count % CORE_MOVE_DROPPED < CORE_MOVE_MAX &&
+		bytes < REQUEUE_BYTES_MAX && queue_message_from(dead, 0, &m) && m.id <= up_to) {
+		const uint64_t count = revive(s, dead, q, &m);
+
+		if (count == 0) {
 			return *ret_count > 0 ? ST_OK : ST_FULL;
 		}
 		bytes += m.len;
-		++*ret_count;
+		*ret_count += count;
 	}
 	return ST_OK;
 }
@@ -91,6 +93,7 @@ enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *re
 	for (size_t i = 0; i < cmd->n_ids; i++) {
 		struct message m;
 		struct queue *in = locate(s, q, cmd->ids[i], &m);
+		uint64_t count = 1;
 
 		if (in == NULL || (cmd->requeue && in == q)) {
 			continue;
@@ -99,11 +102,11 @@ enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *re
 			drop(s, in, &m);
 		} else if (in == q->delayed) {
 			queue_requeue(s, in, q, &m);
-		} else if (!revive(s, in, q, &m)) {
-			full = true;
-			continue;
+		} else {
+			count = revive(s, in, q, &m);
 		}
-		++*ret_count;
+		full = full || count == 0;
+		*ret_count += count;
 	}
 	return full && *ret_count == 0 ? ST_FULL : ST_OK;
 }

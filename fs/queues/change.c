@@ -127,6 +127,9 @@ static void moved(void *arg, enum status st, uint64_t count)
 		c->core_op = core_queue_move(c->fs->o.core, &c->move, moved, c);
 		return;
 	}
+	if (st == ST_FULL) {
+		st = ST_NO_SPACE; /* setxattr(2) would turn EAGAIN into EOPNOTSUPP */
+	}
 	(void)fuse_reply_err(c->req, st == ST_OK && count < c->move.n
 					     ? ENOMSG
 					     : errno_of(st)); /* the caller may be gone */

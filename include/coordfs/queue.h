@@ -120,6 +120,7 @@ struct core_queue_counts {
 	uint64_t in_flight; /* messages in a consumer's hand */
 	uint64_t consumers; /* waiting for a message */
 	uint64_t newest_ms; /* age of the newest delivery in flight */
+	bool expected;      /* see core_queue_expect_worker() */
 	/* Borrowed for the callback. Those with a message come first, the oldest delivery first. */
 	const struct core_queue_worker *workers;
 	size_t n_workers;
@@ -128,6 +129,10 @@ struct core_queue_counts {
 struct core_count;
 
 typedef void core_count_fn(void *arg, enum status st, const struct core_queue_counts *counts);
+
+/* A worker of this queue is busy, perhaps with another queue, and will ask again. For a while,
+ * reports do not say that nobody reads the queue. */
+void core_queue_expect_worker(struct core *c, uint64_t queue);
 
 /* Ask the owner, on whichever node. ST_TIMEOUT after a second. */
 struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_fn *done, void *arg);
@@ -258,7 +263,8 @@ struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, u
 struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	const struct core_queue_attr *attr, uint32_t mask, core_queue_fn *done, void *arg);
 
-#define CORE_MOVE_MAX 4096u /* messages that one operation removes or requeues */
+#define CORE_MOVE_MAX 4096u                   /* messages that one operation removes or requeues */
+#define CORE_MOVE_DROPPED (UINT64_C(1) << 32) /* see core_queue_move() */
 
 struct core_move {
 	uint64_t queue;
@@ -272,7 +278,7 @@ struct core_move {
  * Remove messages, be they waiting, in flight, delayed or dead. With `requeue`, move dead or
  * delayed ones to the end of the queue instead; dead letters begin again without failures, and are
  * dropped if a message of the queue has their key. The result is the number of messages that were
- * found.
+ * found, plus CORE_MOVE_DROPPED for each of these that was dropped.
  *
  * ST_FULL     no dead letter was requeued, because the queue has reached max_depth
  * ST_TOO_OLD  a member of the cluster does not know this

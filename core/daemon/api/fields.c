@@ -226,6 +226,25 @@ static bool is_name(const char *name, const char *other, size_t other_len)
 	return strlen(name) == other_len && memcmp(name, other, other_len) == 0;
 }
 
+/* Is it what other job queues call the field? If that were ignored, a job would run too early, or
+ * twice. */
+static bool is_synonym(const char *given, size_t given_len, const char *meant, size_t meant_len)
+{
+	static const char *const pairs[][2] = {{"runat", "at"}, {"performat", "at"},
+		{"processat", "at"}, {"executeat", "at"}, {"scheduleat", "at"},
+		{"scheduledat", "at"}, {"startafter", "at"}, {"notbefore", "at"}, {"eta", "at"},
+		{"runin", "delay"}, {"performin", "delay"}, {"processin", "delay"},
+		{"countdown", "delay"}, {"singletonkey", "unique"}, {"deduplicationid", "unique"}};
+
+	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
+		if (is_name(pairs[i][0], given, given_len) &&
+			is_name(pairs[i][1], meant, meant_len)) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool is_known(const char *known, const char *name)
 {
 	for (const char *at = known; *at != '\0'; at += strspn(at, " ")) {
@@ -261,7 +280,9 @@ bool fields_misspelt(const struct fields *f, const char *known, struct misspelt 
 			const char *name = f->field[i].name;
 			size_t given_len = plain_name(given, name, strlen(name));
 
-			if (is_like(given, given_len, meant, meant_len) && !is_known(known, name)) {
+			if ((is_like(given, given_len, meant, meant_len) ||
+				    is_synonym(given, given_len, meant, meant_len)) &&
+				!is_known(known, name)) {
 				*ret_found = (struct misspelt){name, at, len};
 				return true;
 			}
@@ -280,9 +301,11 @@ bool field_is(const struct field *f, const char *text)
 
 bool field_ms(const struct field *f, uint64_t max_ms, uint64_t *ret_ms)
 {
-	double ms = f->number * 1000;
+	uint64_t whole = 0;
+	const bool is_number = f->kind == FIELD_NUMBER || field_u64(f, &whole);
+	const double ms = (f->kind == FIELD_NUMBER ? f->number : (double)whole) * 1000;
 
-	if (f->kind != FIELD_NUMBER || !(ms >= 0 && ms <= (double)max_ms)) {
+	if (!is_number || !(ms >= 0 && ms <= (double)max_ms)) {
 		return false;
 	}
 	*ret_ms = (uint64_t)ms;

@@ -181,6 +181,8 @@ bool api_worker(struct http_request *r, const struct fields *f, struct core_work
 /* The client has the message `m` of `pop` from now on, for the ttl of the lease. */
 struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queue,
 	const struct core_message *m, const struct core_pop_lease *lease);
+/* The client has asked for these queues, and so counts as their worker while it has the job. */
+void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n);
 size_t api_n_jobs(const struct api *a);
 void api_json_hold(const struct api_job *job, struct json *j);
 void api_queue_ack(struct api *a, struct http_request *r);

@@ -26,6 +26,7 @@ struct errand {
 	struct core_move move;
 	uint64_t *ids; /* owned: those of `move` */
 	uint64_t moved;
+	uint64_t dropped; /* of these */
 };
 
 static void errand_free(struct errand *e)
@@ -148,13 +149,17 @@ static void on_moved(void *arg, enum status st, uint64_t count)
 		refuse(e, st);
 		return;
 	}
-	e->moved += count;
+	e->moved += count % CORE_MOVE_DROPPED;
+	e->dropped += count / CORE_MOVE_DROPPED;
 	if (e->move.n == 0 && count > 0) {
 		e->op = core_queue_move(e->api->o.core, &e->move, on_moved, e);
 		return;
 	}
 	j = api_begin();
 	json_u64(&j, "count", e->moved);
+	if (e->dropped > 0) {
+		json_u64(&j, "dropped", e->dropped);
+	}
 	if (st == ST_FULL) {
 		json_bool(&j, "full", true);
 	}
@@ -186,8 +191,8 @@ static void begin_move(struct api *a, struct http_request *r, bool requeue)
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
 			"'queue_name' must be the queue that the dead letters go back to, without "
 			"@dead");
-	} else if ((requeue && fields_get(&f, "id") == NULL && fields_get(&f, "ids") == NULL) ||
-		   api_message_ids(r, &f, &e.ids, &e.move.n)) {
+	} else if ((requeue && f.n == 1) || api_message_ids(r, &f, &e.ids, &e.move.n)) {
+		/* All dead letters only without any other field, which may be meant as an id. */
 		errand_begin(&e);
 	}
 }

@@ -143,12 +143,13 @@ static void answer_messages(struct pop_request *p, size_t room)
 {
 	struct json j = api_begin();
 	struct core_queue_info info;
-	const struct api_job *first;
+	struct api_job *first;
 
 	if (p->count > 0) {
 		json_open(&j, "messages", '[');
 	}
 	first = hand_over(p, &j);
+	api_job_set_wanted(first, p->wanted.queues, p->wanted.n);
 	while (p->pop != NULL && --room > 0) {
 		(void)hand_over(p, &j);
 	}

@@ -84,6 +84,7 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 		return;
 	}
 	r = TAKE(p->request);
+	message = p->wanted.n > 0 ? message : 0; /* an empty list has only made the queue */
 	forget_wanted(&p->wanted);
 	p->duplicate = st == ST_EXISTS;
 	st = p->duplicate ? ST_OK : st;
@@ -224,6 +225,13 @@ static void push_submit(struct api_push *p)
 		push_free(p);
 		return;
 	}
+	if (push.n == 0) {
+		const struct core_queue_attr attr = {
+			.uid = push.uid, .gid = push.gid, .mode = push.mode};
+
+		p->op = core_queue_create(a->o.core, push.name, &attr, false, on_pushed, p);
+		return;
+	}
 	p->op = core_queue_push(a->o.core, &push, on_pushed, p);
 }
 
@@ -232,8 +240,8 @@ static const char *read_list(const struct field *list, bool base64, struct core_
 {
 	struct core_bytes *messages;
 
-	if (list->kind != FIELD_LIST || list->len == 0) {
-		return "'messages' must be a list of texts, and not empty";
+	if (list->kind != FIELD_LIST) {
+		return "'messages' must be a list of texts";
 	}
 	to->messages = messages = xcalloc(list->len, sizeof *messages);
 	for (const cJSON *e = list->list; e != NULL; e = e->next) {
@@ -261,8 +269,11 @@ static const char *read_schedule(const struct fields *f, struct core_push *to)
 	if (delay != NULL && !field_ms(delay, API_TIME_MAX_MS, &to->delay_ms)) {
 		return "'delay' must be a number of seconds";
 	}
-	if (at != NULL && (delay != NULL || !field_ms(at, AT_MAX_MS, &to->at_unix_ms))) {
-		return "'at' must be a Unix time in seconds, and does not go with 'delay'";
+	if (at != NULL && delay != NULL) {
+		return "'at' does not go with 'delay'";
+	}
+	if (at != NULL && !field_ms(at, AT_MAX_MS, &to->at_unix_ms)) {
+		return "'at' must be a Unix time in seconds, before the year 2286";
 	}
 	if (key != NULL) {
 		if (key->kind != FIELD_TEXT || key->len == 0 || key->len > CORE_KEY_MAX ||
@@ -315,7 +326,7 @@ void api_queue_push(struct api *a, struct http_request *r)
 		!read_push(r, &f, &wanted)) {
 		return;
 	}
-	id = fields_get(&f, "id");
+	id = wanted.n > 0 ? fields_get(&f, "id") : NULL;
 	if (id != NULL && (id->kind != FIELD_TEXT || id->len == 0)) {
 		api_refuse(
 			r, MHD_HTTP_BAD_REQUEST, "bad_field", "'id' must be a text, and not empty");

@@ -18,6 +18,8 @@ struct api_job {
 	uint64_t id;          /* public id of the message */
 	struct core_pop *pop; /* borrowed from the core */
 	struct core_pop_lease lease;
+	uint64_t *wanted; /* owned: all queues that the client has asked for, or NULL */
+	size_t n_wanted;
 	struct due due;    /* end of the ttl */
 	UT_hash_handle hh; /* api->jobs, by id */
 };
@@ -28,6 +30,7 @@ static void job_free(struct api_job *job)
 {
 	due_clear(&job->api->dues, &job->due);
 	HASH_DELETE(hh, job->api->jobs, job);
+	free(job->wanted);
 	free(job);
 }
 
@@ -74,6 +77,20 @@ struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queu
 	core_pop_set_lease(a->o.core, pop, lease);
 	due_set(&a->dues, &job->due, lease->ttl_ms, on_ttl_over);
 	return job;
+}
+
+static void expect_worker(const struct api_job *job)
+{
+	for (size_t i = 0; i < job->n_wanted; i++) {
+		core_queue_expect_worker(job->api->o.core, job->wanted[i]);
+	}
+}
+
+void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n)
+{
+	job->wanted = xmemdup(queues, n * sizeof *queues);
+	job->n_wanted = n;
+	expect_worker(job);
 }
 
 size_t api_n_jobs(const struct api *a)
@@ -326,6 +343,7 @@ void api_queue_renew(struct api *a, struct http_request *r)
 		core_pop_set_lease(a->o.core, job->pop, &job->lease);
 	}
 	due_set(&a->dues, &job->due, job->lease.ttl_ms, on_ttl_over);
+	expect_worker(job);
 	j = api_begin();
 	api_json_hold(job, &j);
 	api_answer(r, &j);

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
-const struct unit units_time[] = {
-	{"ms", 1}, {"s", 1000}, {"sec", 1000}, {"m", 60000}, {"min", 60000}, {"h", 3600000}, {0}};
+const struct unit units_time[] = {{"ms", 1}, {"s", 1000}, {"sec", 1000}, {"m", 60000},
+	{"min", 60000}, {"h", 3600000}, {"d", 86400000}, {0}};
 const struct unit units_size[] = {{"", 1}, {"B", 1}, {"K", 1u << 10}, {"KB", 1u << 10},
 	{"KiB", 1u << 10}, {"M", 1u << 20}, {"MB", 1u << 20}, {"MiB", 1u << 20}, {"G", 1u << 30},
 	{"GB", 1u << 30}, {"GiB", 1u << 30}, {"T", UINT64_C(1) << 40}, {"TB", UINT64_C(1) << 40},

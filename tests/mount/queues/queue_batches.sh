@@ -38,7 +38,7 @@ http_takes_batches() {
 
 a_bad_batch_pushes_nothing() {
 	local fields
-	for fields in '"messages":[]' '"messages":["a",1]' '"messages":[["a"]]' '"messages":["a"],"message":"b"' \
+	for fields in '"messages":["a",1]' '"messages":[["a"]]' '"messages":["a"],"message":"b"' \
 		'"messages":["a","b"],"unique":"k"' '"messages":["YQ==","?"],"encoding":"base64"'; do
 		answers 400 '.error == "bad_field"' post /queue/push "{\"queue_name\":\"bad\",$fields}"
 	done

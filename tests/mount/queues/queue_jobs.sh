@@ -33,6 +33,11 @@ a_delayed_job_comes_at_its_time_and_holds_up_no_other() {
 	ctl queue push --delay 1h later 'in an hour'
 	ctl queue push --at '2090-01-31T06:00:00+01:00' later 'in 2090'
 	ctl queue push --at 2020-01-01 later now
+	ctl queue push --at 2090-01-31T05:00:00.250Z exact x
+	ctl queue push --delay 2d exact y
+	answers 200 .id post /queue/push '{"queue_name":"exact","message":"z","delay":"3600"}'
+	ctl --json queue delayed exact |
+		jq -e '.messages | .[0].due == 3789522000.25 and ((.[1].due - now) / 3600 | round) == 48 and length == 3'
 	expect_equal now "$(cat "$(queue 2 later@peek)")" "what waits"
 	expect_equal $'in an hour\nin 2090' "$(cat "$(queue 2 later@delayed)")" "what is delayed"
 	expect_equal 2 "$(attr "$(queue 2 later)" delayed)" "the count"
@@ -81,7 +86,15 @@ bad_delays_and_keys_are_refused() {
 	expect_status 2 ctl queue push --at 2030-02-30 bad x
 	expect_status 2 ctl queue push --at tomorrow bad x
 	expect_status 2 ctl queue push --at 12:00 --delay 1 bad x
+	expect_status 2 ctl queue push --at '9999-12-31 23:59' bad x
 	expect_status 2 ctl queue push bad --delay 10m x
+	expect_status 2 ctl queue push bad x --delay 10m
+	expect_status 2 ctl queue push bad x y --unique=k
+	ctl queue push words -- x --at
+	ctl queue push -- words --at
+	ctl queue push words -d -- --at
+	expect_equal "x --at --at -d -- --at" "$(paste -s -d ' ' "$(queue 1 words@peek)")" "words behind --"
+	answers 400 '.error == "unknown_field"' post /queue/push '{"queue_name":"bad","message":"x","run_at":1900000000}'
 	expect_status 2 ctl queue push --unique k bad x y
 	expect_status 2 ctl queue push --unique k bad <<<$'x\ny'
 	expect_status 125 ctl queue push --unique '' bad x
@@ -115,6 +128,13 @@ a_failing_shell_worker_backs_off() {
 	done
 	is_later 600 "$begin"
 	wait_until 10 attr_is "$(queue 2 shaky)" died 1
+}
+
+the_delay_of_a_worker_replaces_the_backoff() {
+	ctl queue set --backoff 1h hurried
+	ctl queue push hurried job
+	expect_status 1 ctl queue run -1 -d 0.1 hurried -- false
+	expect_equal job "$(ctl queue pop -w $((10 * SLOW)) hurried)" "the retry"
 }
 
 a_worker_that_will_end_waits_for_retries_and_not_for_reminders() {
@@ -155,6 +175,8 @@ a_wait_ends_with_the_last_job_and_tells_of_deaths() {
 	local waiter before
 	in_new_dir
 	expect_status 125 ctl queue wait fanned
+	ctl queue push fanned </dev/null
+	ctl_on 2 queue wait fanned
 	ctl queue set --max-deliveries 1 fanned
 	ctl queue push --delay 0.3 fanned good
 	expect_status 124 ctl_on 2 queue wait -w 0.05 fanned
@@ -203,15 +225,35 @@ a_message_has_one_id() {
 	expect_equal 0 "$(attr "$(queue 1 single)" depth)" "the depth"
 }
 
+a_requeue_does_what_it_says() {
+	local fields
+	in_new_dir
+	ctl queue push --unique k revived first
+	ctl queue push revived second
+	ctl queue run -n --dead 1 revived -- false
+	for fields in '"message_id":"5"' '"id":null' '"ids":null'; do
+		answers 400 '.error == "bad_field"' post /queue/requeue "{\"queue_name\":\"revived\",$fields}"
+	done
+	ctl queue push --unique k revived again
+	expect_equal "1 messages" "$(ctl queue requeue revived 2>said)" "the answer"
+	grep "1 dead letter was dropped" said
+	expect_equal "again second" "$(paste -s -d ' ' "$(queue 1 revived@peek)")" "the queue"
+	expect_status 1 ctl queue run -1 --dead 1 revived -- false
+	ctl queue set --max-depth 1 revived
+	expect_failure set_attr "$(queue 1 revived)" requeue all 2>said
+	grep "No space left" said
+}
+
 removing_a_job_in_flight_ends_its_command() {
 	local id
 	in_new_dir
 	id=$(push_id cancelled job)
-	coordctl queue run -n --ttl "$SLOW" cancelled -- sh -c 'echo $$ >pid; exec sleep 1000' &
+	coordctl queue run -n --ttl "$SLOW" cancelled -- sh -c 'echo $$ >pid; exec sleep 1000' 2>said &
 	has_begun
 	ctl_on 2 queue remove cancelled "$id"
 	wait $!
 	is_gone "$(cat pid)"
+	grep "message $id was lost or removed" said
 }
 
 has_lines() { [ "$(wc -l <"$1")" = "$2" ]; } # FILE COUNT
@@ -265,12 +307,17 @@ a_hung_worker_is_named() {
 	local node reader
 	ctl queue push hung 1 2 3
 	ctl queue push stuck 1 2
-	coordctl queue run hung -- sleep 9999 &
+	ctl queue push behind 1
+	ctl queue push last 1
+	coordctl queue run hung/behind -- sleep 9999 &
+	coordctl queue run -j 2 last -- sleep 9999 &
 	bash -c 'exec <"$0"; read -r job; sleep 9999 </dev/null; :' "$(queue 2 stuck)" &
 	reader=$!
 	for node in 1 2 3; do
 		wait_until 20 status_has $node '^! queue hung: nothing completes: 2 messages wait' "worker is sleep, pid [0-9]*, on $(hostname)"
 		wait_until 20 status_has $node '^! queue stuck: nothing completes: 1 message waits' "worker is bash, pid $reader, on "
+		wait_until 20 status_has $node '^- job last: a worker on node 1 has had message' "worker is sleep, pid [0-9]*, on $(hostname)"
+		jq -e 'all(.problems[]; .name != "behind")' "$(mnt $node)/status/problems"
 	done
 	answers 200 '.workers | length == 1 and .[0].command == "bash" and .[0].age >= 1' \
 		post /queue/workers '{"queue_name":"stuck"}'
@@ -282,10 +329,12 @@ run_cases \
 	bad_delays_and_keys_are_refused \
 	a_key_is_in_a_queue_once \
 	a_failing_shell_worker_backs_off \
+	the_delay_of_a_worker_replaces_the_backoff \
 	a_worker_that_will_end_waits_for_retries_and_not_for_reminders \
 	a_paused_queue_takes_pushes_and_lets_jobs_finish \
 	a_wait_ends_with_the_last_job_and_tells_of_deaths \
 	a_message_has_one_id \
+	a_requeue_does_what_it_says \
 	removing_a_job_in_flight_ends_its_command \
 	parallel_workers_run_at_once_and_end_together \
 	the_first_queue_that_has_a_job_is_served \

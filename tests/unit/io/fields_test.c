@@ -106,14 +106,17 @@ static void times_are_seconds_within_a_range(void **state)
 	uint64_t ms;
 
 	(void)state;
-	assert_null(read_body(
-		&f, "{\"a\":1.5,\"b\":0,\"g\":60,\"c\":-1,\"d\":\"1\",\"e\":1e9,\"f\":1e999}"));
+	assert_null(read_body(&f,
+		"{\"a\":1.5,\"b\":0,\"g\":60,\"c\":-1,\"d\":\"1s\",\"e\":1e9,\"f\":1e999,"
+		"\"h\":\"61\",\"i\":\"5\"}"));
 	assert_true(field_ms(fields_get(&f, "a"), 60000, &ms));
 	assert_int_equal(ms, 1500);
 	assert_true(field_ms(fields_get(&f, "b"), 60000, &ms));
 	assert_int_equal(ms, 0);
 	assert_true(field_ms(fields_get(&f, "g"), 60000, &ms));
-	for (size_t i = 3; i < 7; i++) {
+	assert_true(field_ms(fields_get(&f, "i"), 60000, &ms));
+	assert_int_equal(ms, 5000);
+	for (size_t i = 3; i < 8; i++) {
 		assert_false(field_ms(&f.field[i], 60000, &ms));
 	}
 	cJSON_Delete(f.tree);

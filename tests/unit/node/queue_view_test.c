@@ -476,11 +476,32 @@ static void messages_that_nobody_reads_are_a_problem(void **state)
 	assert_false(reports(w, other, text));
 }
 
+static void a_queue_is_read_while_its_worker_is_busy_elsewhere(void **state)
+{
+	struct world *w = *state;
+	uint64_t other = consumer(w, 0);
+
+	push(w, 1, "m1");
+	pass(w, 100000);
+	notice(w, other);
+	core_queue_expect_worker(core_at(w, other), serial(w, other));
+	flush(w, other);
+	pass(w, 30000);
+	for (uint64_t id = 1; id <= 3; id++) {
+		assert_false(reports(w, id, "nobody reads it"));
+	}
+	pass(w, 100000);
+	for (uint64_t id = 1; id <= 3; id++) {
+		assert_true(reports(w, id, "nobody reads it"));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		queue_test(only_the_owner_has_the_figures_that_are_added_up),
 		queue_test(messages_that_nobody_reads_are_a_problem),
+		queue_test(a_queue_is_read_while_its_worker_is_busy_elsewhere),
 		queue_test(what_is_in_hand_stays_there_when_the_owner_dies),
 		queue_test(a_retry_delay_survives_the_death_of_the_owner),
 		queue_test(waits_survive_the_death_of_the_owner_in_their_order),

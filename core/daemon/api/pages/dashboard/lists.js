@@ -47,19 +47,19 @@ function showTable(id, heads, rows, hidden) {
 const places = {lock: '#locks', node: '#cluster'};
 
 /** @param {Problem} p */
-const place = (p) => (p.kind === 'queue' || p.kind === 'dead letters' ? queueLink(p.name || '') : places[p.kind]);
+const place = (p) => (['queue', 'job', 'dead letters'].includes(p.kind) ? queueLink(p.name || '') : places[p.kind]);
 
 /** @param {Problem} p */
 const title = (p) => {
 	const kind = p.kind[0].toUpperCase() + p.kind.slice(1);
-	return p.name == null ? kind : [p.kind === 'dead letters' ? `${kind} of ` : `${kind} `, name(p.name)];
+	return p.name == null ? kind : [p.kind === 'dead letters' || p.kind === 'job' ? `${kind} of ` : `${kind} `, name(p.name)];
 };
 
 /**
- * A standby waits for its leader's lock for as long as that lives, so a wait is no alarm.
+ * A standby waits for its leader's lock for as long as that lives, and a job may be long, so a wait for these is no alarm.
  * @param {Problem} p
  */
-const isWait = (p) => p.kind === 'lock';
+const isWait = (p) => p.kind === 'lock' || p.kind === 'job';
 
 /**
  * The number of problems that are alarms. Waits are last in the report, so it leaves these out first.
@@ -71,7 +71,8 @@ export const alarms = ({total, problems}) => (problems.some(isWait) ? problems.f
 export function showProblems({total, problems}) {
 	$('attention').hidden = total === 0;
 	$('attention').className = problems[0]?.grave ? 'grave' : problems.every(isWait) ? 'calm' : '';
-	$('h-attention').textContent = problems.every(isWait) ? 'Others wait' : 'Needs attention';
+	$('h-attention').textContent = !problems.every(isWait) ? 'Needs attention'
+		: problems.some((p) => p.kind === 'job') ? 'Takes long' : 'Others wait';
 	show('problems', problems.map((p) => el('li', {class: p.grave ? 'grave' : isWait(p) ? 'calm' : null},
 		place(p) ? el('a', {href: place(p), 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
 		': ', p.text, p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]])),

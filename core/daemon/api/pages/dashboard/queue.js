@@ -43,6 +43,7 @@ const button = (queue, m, verb, path, done) => el('button', {'data-key': `${verb
 	click: () => (verb !== 'Remove' || confirm(`Remove message ${m.id} for good?`)) && act(async () => {
 		const answer = await (await ask(path, {queue_name: queue, id: m.id})).json();
 		if (answer.full) return 'The queue has as many messages as it may have.';
+		if (answer.dropped) return `Message ${m.id} was dropped: the queue has a message with its key.`;
 		return answer.count ? `Message ${m.id} ${done}.` : `Message ${m.id} is not there any more.`;
 	})}, verb);
 
