@@ -316,7 +316,7 @@ static void a_server_must_prove_that_it_knows_the_token(void **state)
 	struct client *c = dial(0);
 
 	s->record.keys.own[0] ^= 1;
-	AWAIT(w.f, traced(&c->log, "no server of the cluster that has made the token") >= 1);
+	AWAIT(w.f, traced(&c->log, "no server of the token's cluster") >= 1);
 	assert_int_equal(c->ups, 0);
 }
 
