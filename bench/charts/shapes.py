@@ -83,6 +83,8 @@ SHAPES = [
           "machines-7 queue_rate", "machines-3 queue_rate", 1.2, 2.3),
     Shape("clients add to what three servers carry",
           "clients-{} queue_rate", "clients-0 queue_rate", 1.2, inf, "4 8 12"),
+    Shape("about eight busy clients saturate three servers",
+          "clients-12 queue_rate", "clients-8 queue_rate", 0.8, 1.2),
     Shape("the leader is the busiest machine",
           "{} queue_cpu_leader", "{} queue_cpu_voter", 0.95, inf, "machines-7 clients-12"),
 ]
