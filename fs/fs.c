@@ -146,6 +146,9 @@ static void end_serving(struct fs *fs)
 	fs_cache_shutdown(fs);
 	fs_reports_shutdown(fs);
 	fs_queues_shutdown(fs);
+	while (fs->snapshots != NULL) {
+		dir_snapshot_free(fs, fs->snapshots);
+	}
 	/* Before the unmount closes /dev/fuse. */
 	if (fs->poll.loop != NULL) {
 		uv_close((uv_handle_t *)&fs->poll, fs_handle_closed);

@@ -106,10 +106,13 @@ static void on_fs_closed(void *ctx)
 	close_api(d);
 }
 
+/* A node that was removed stops by itself. */
 static void on_stopped(void *ctx)
 {
 	struct daemon *d = ctx;
 
+	restart_cancel();
+	d->stopping = true;
 	if (d->fs != NULL) {
 		fs_close(d->fs, on_fs_closed, d);
 	} else {

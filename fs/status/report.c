@@ -314,6 +314,9 @@ void fs_reports_open(struct fs *fs)
 void fs_reports_shutdown(struct fs *fs)
 {
 	streams_shutdown(fs);
+	while (fs->report_state->texts != NULL) {
+		text_close(fs, fs->report_state->texts);
+	}
 	while (fs->report_state->inodes != NULL) {
 		inode_free(fs, fs->report_state->inodes);
 	}

@@ -235,8 +235,9 @@ the_installed_program_takes_over() {
 	drop holder
 }
 
-# A stop ends a restart that waits for a client, which does not read its large answer.
-a_node_can_be_stopped_meanwhile() {
+# The restart of node 1 waits for a client, which does not read its large answer.
+begin_a_restart_that_waits() {
+	rm -f "$work/reader" "$work/refusal1" "$work/refusal2"
 	head -c 1000000 /dev/zero >"$(mnt 1)/cache/unread"
 	python3 - "$cluster/node1/http.sock" >"$work/reader" <<-'PYTHON' &
 		import signal, socket, sys
@@ -250,10 +251,26 @@ a_node_can_be_stopped_meanwhile() {
 	ctl 1 restart 2>"$work/refusal1" &
 	ctl 1 restart 2>"$work/refusal2" &
 	wait_until 5 grep -q "under way already" "$work/refusal1" "$work/refusal2"
+}
+
+a_node_can_be_stopped_meanwhile() {
+	begin_a_restart_that_waits
 	mc stop 1
 	wait_until 5 grep -q "being stopped" "$work/refusal1" "$work/refusal2"
 	grep -q node.end "$cluster/node1/coordd.log" || fail "no clean end"
 	mc start 1
+}
+
+# A removed node stops by itself. The open directory and report must not leak then.
+a_node_can_be_removed_meanwhile() {
+	local pid
+	pid=$(node_pid 1)
+	exec 5<"$(mnt 1)/cache" 6<"$(mnt 1)/status/raft"
+	begin_a_restart_that_waits
+	ctl 2 members remove 1
+	wait_until 10 is_gone "$pid"
+	grep "being stopped" "$work/refusal1" "$work/refusal2"
+	exec 5<&- 6<&-
 }
 
 if [ -n "${COORDFS_OLDER:-}" ]; then
@@ -269,4 +286,5 @@ run_cases \
 	programs_under_load_notice_a_pause \
 	a_large_value_that_is_being_read_is_in_the_way \
 	the_installed_program_takes_over \
-	a_node_can_be_stopped_meanwhile
+	a_node_can_be_stopped_meanwhile \
+	a_node_can_be_removed_meanwhile
