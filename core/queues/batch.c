@@ -1,5 +1,5 @@
 /*
- * batch.c - takes further messages behind one that is in hand, and joins them to its pop.
+ * batch.c - takes further messages behind one that is in flight, and joins them to its pop.
  *
  * Each further message has a pop of its own that does not wait, so the owner knows nothing of
  * batches. All are asked for in one turn. When all are answered, those that fit are joined to the

@@ -1,6 +1,6 @@
 /*
  * xattr.c - extended attributes of a queue: its state, its limits, the message that a description
- * has in hand, and the delay and key of what it writes (see queue.h for how that description is
+ * has in flight, and the delay and key of what it writes (see queue.h for how that description is
  * found).
  *
  * Times are in seconds, with up to three decimals.

@@ -24,7 +24,7 @@ struct api_job {
 	UT_hash_handle hh; /* api->jobs, by id */
 };
 
-/* --- in hand --------------------------------------------------------------------------- */
+/* --- in flight ------------------------------------------------------------------------- */
 
 static void job_free(struct api_job *job)
 {
@@ -175,7 +175,7 @@ static bool is_callers(struct api *a, const struct http_request *r, const struct
 		(struct api_user){job->lease.uid, .anonymous = job->lease.anonymous});
 }
 
-/* Find the message in hand that the request names; NULL: the request was refused. With
+/* Find the message in flight that the request names; NULL: the request was refused. With
  * "deliveries", a late request cannot affect the next delivery of the same message. */
 static struct api_job *find_job(struct api *a, struct http_request *r, const struct fields *f)
 {

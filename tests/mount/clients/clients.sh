@@ -47,7 +47,7 @@ is_refused() {
 	rm -r "$cluster/node$1"
 }
 
-# take_job WHO NODE QUEUE: starts a worker that keeps the first job in its hand.
+# take_job WHO NODE QUEUE: starts a worker that keeps the first job in flight.
 take_job() {
 	wait_until 5 test -e "$(queue "$2" "$3")"
 	# shellcheck disable=SC2016 # the inner shell expands it
