@@ -53,7 +53,7 @@ struct server {
 	uv_tcp_t tcp;
 	char user[32]; /* the last user that has logged in */
 	char addr[32];
-	char named[64]; /* how a Sentinel names this server */
+	char named[96]; /* how a Sentinel names this server */
 	struct answer answers[ARRAY_SIZE(usual)];
 };
 
