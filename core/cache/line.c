@@ -468,6 +468,7 @@ bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
 {
 	struct node *n = node_of_core(c);
 	const struct value *v = state_value(n->state, file);
+	const struct cache_image *im = image_find(n, file);
 	struct cache_line *l = readable_line(n, v);
 
 	if (l == NULL || k->dropping || n->stopping) {
@@ -476,11 +477,11 @@ bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
 	if (k->cached) {
 		return k->line == l;
 	}
-	if (bytes_here(l, v) == NULL && image_find(n, file) == NULL) {
+	if (bytes_here(l, v) == NULL && im == NULL) {
 		return false; /* READs could not be answered while the kernel drops it */
 	}
-	if (v->hidden != 0 && v->hidden != n->lease.session) {
-		return false; /* removed with another node's session, without a recall */
+	if (v->hidden != 0 && (v->hidden != n->lease.session || im == NULL || !im->show)) {
+		return false; /* a restart of its creator's node removes it, without a recall */
 	}
 	k->cached = !core_cache_reads_through(c, file) && add_keep(n, l, k);
 	return k->cached;
