@@ -50,6 +50,7 @@ is_refused() {
 # take_job WHO NODE QUEUE: starts a worker that keeps the first job in flight.
 take_job() {
 	wait_until 5 test -e "$(queue "$2" "$3")"
+	rm -f "$work/$1" # the job of an earlier worker
 	# shellcheck disable=SC2016 # the inner shell expands it
 	bash -c 'read -r job; echo "$job"; exec sleep 600' <"$(queue "$2" "$3")" >"$work/$1" &
 	process[$1]=$!
