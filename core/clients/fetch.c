@@ -100,7 +100,7 @@ static void ask_store(struct node *n, struct client_link *l, uint64_t request,
 	struct link_fetch *f;
 
 	/* Twice the client's window: it does not wait for fetches that it has given up. */
-	if (l->n_fetches == 2 * STORE_REMOTE_FETCHES_MAX) {
+	if (l->n_fetches == (size_t)2 * STORE_REMOTE_FETCHES_MAX) {
 		link_close(n, l, "the client has too many requests that wait for the store");
 		return;
 	}

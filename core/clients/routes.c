@@ -14,7 +14,7 @@
 #include "core/plant.h"
 #include "core/queues/queues.h"
 
-#define ANNOUNCE_MS 1000
+#define ANNOUNCE_MS UINT64_C(1000)
 #define ROUTE_MS (3 * ANNOUNCE_MS) /* forget a route that no server has confirmed for so long */
 #define ANNOUNCE_MAX 1024          /* clients in one frame; arbitrary */
 
