@@ -560,7 +560,7 @@ static void undeliverable(struct node *n, struct core_pop *p)
 	n->queues->n_missing++;
 	DL_APPEND(n->queues->pops, had);
 	fail(n, had, MISSING_MS);
-	ask(n, p);
+	ask_row(n, p);
 }
 
 static void fetched(void *arg, uint8_t **bytes)
@@ -597,7 +597,7 @@ static void look_for_message(struct node *n, struct core_pop *p)
 		}
 		answer(n, p, ST_OK);
 	} else if (state_index(n->state) >= p->id >> QUEUE_ID_SHIFT) {
-		ask(n, p); /* it has left the queue, which the owner had not applied */
+		ask_row(n, p); /* it has left the queue, which the owner had not applied */
 	}
 }
 
@@ -734,6 +734,12 @@ void pops_turn(struct node *n)
 {
 	struct core_pop *p, *next;
 
+	/* First: a pop that asks again returns those behind it, and all must ask in their order. */
+	DL_FOREACH_SAFE2 (node_lives(n) ? n->queues->pop_work : NULL, p, next, work_next) {
+		if (p->state == POP_GIVEN) {
+			look_for_message(n, p);
+		}
+	}
 	pops_return(n);
 	if (!node_lives(n)) {
 		return;
@@ -743,8 +749,6 @@ void pops_turn(struct node *n)
 		if (p->state == POP_QUEUED && count_of(n->queues->failing, p->queue) == NULL &&
 			node_may_use(n, USE_QUEUE, p->queue)) {
 			next = send_want(n, p);
-		} else if (p->state == POP_GIVEN) {
-			look_for_message(n, p);
 		}
 	}
 	acks_turn(n);

@@ -333,6 +333,10 @@ show_failure() {
 		echo "  --- the last lines of $(basename "$(dirname "$log")")"
 		tail -n 25 "$log" | indent
 	done
+	if [ -s "$work/said" ]; then
+		echo "  --- what the last program said"
+		tail -n 25 "$work/said" | indent
+	fi
 	echo "  --- the last lines of the case"
 	tail -n 60 "$work/case.log" | indent
 }

@@ -413,9 +413,13 @@ void cluster_crash(struct sim_node *n, bool reboot)
 	net_node_gone(s, n->id);
 	mounts_node_gone(s, n->id);
 	if (reboot) {
+		int64_t booted_us = (int64_t)rng_between(&s->rng, 1000 * SIM_MS, 9000 * SIM_MS);
+
 		takeovers_forget(n);
-		n->clock_offset_us += (int64_t)rng_between(&s->rng, 1000 * SIM_MS, 9000 * SIM_MS) -
-				      (int64_t)node_clock_ms(n) * 1000;
+		/* A real client has a new number then: under one number, no clock goes back. */
+		if (!n->options.client) {
+			n->clock_offset_us += booted_us - (int64_t)node_clock_ms(n) * 1000;
+		}
 	}
 }
 

@@ -549,6 +549,7 @@ void jobs_turn(struct sim_node *n)
 	if (n->sim->jobs != NULL && n->node != NULL) {
 		if (!n->options.client) {
 			jobs_look(n);
+			jobs_given_to_clients(n);
 		}
 		jobs_check_hands(n);
 	}

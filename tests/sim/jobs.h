@@ -203,6 +203,7 @@ void jobs_check_pause(const struct sim_actor *a);
 
 /* A node answers a pop with this message. */
 void jobs_given(struct jobs *j, uint64_t id);
+void jobs_given_to_clients(const struct sim_node *n);
 /* A node sends a frame. */
 void jobs_sent(struct sim_node *n, const uint8_t *body, size_t len);
 /* A pop was answered: the queue is empty. */

@@ -54,24 +54,21 @@ static bool was_given(const struct jobs *j, const struct job *job)
 }
 
 /* An owner that knows no route to a client sends nothing, but has given the message. */
-static bool is_given_to_client(const struct sim *s, const struct job *job)
+void jobs_given_to_clients(const struct sim_node *n)
 {
-	for (uint64_t id = 1; s->mounts != NULL && id < s->next_id; id++) {
-		const struct node *n = s->nodes[id].node;
-		const struct delivery *d = n != NULL ? delivery_by_id(n, job->id) : NULL;
+	const struct delivery *d = n->sim->mounts != NULL ? n->node->queues->by_id : NULL;
 
-		if (d != NULL && mounts_has(s, d->key.node)) {
-			return true;
+	for (; d != NULL; d = d->hh_id.next) {
+		if (d->since_ms == n->node->now_ms && mounts_has(n->sim, d->key.node)) {
+			jobs_given(n->sim->jobs, d->id);
 		}
 	}
-	return false;
 }
 
 static bool is_free(const struct sim *s, const struct job *job, uint64_t queue)
 {
 	return s->store == NULL && job->present && job->home == queue && !job->delivered &&
-	       !job->moved && !job->erased && !was_given(s->jobs, job) &&
-	       !is_given_to_client(s, job);
+	       !job->moved && !job->erased && !was_given(s->jobs, job);
 }
 
 void jobs_found_none(const struct sim_actor *a)

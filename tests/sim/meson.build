@@ -93,5 +93,7 @@ test('sim_timeouts', sim, args: ['--timeouts', '--seeds', '1-18', '--jobs', '2']
 test('sim_mounts', sim, args: ['--mounts', '--seeds', '1-30', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_mounts_queues', sim, args: ['--mounts', '--queues', '--seeds', '31-50', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_mounts_values', sim, args: ['--mounts', '--values', '--stored', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
+# The first message of a reader that reads ahead was removed, and a later one passed the others.
+test('sim_removed_ahead', sim, args: ['--mounts', '--values', '--stored', '--seeds', '2366-2366'], suite: 'sim', timeout: 300)
 test('sim_backlog', sim, args: ['--backlog', '--queues', '--seeds', '1-25', '--jobs', '2'], suite: 'sim', timeout: 600)
 test('sim', sim, args: ['--seeds', '1-150', '--jobs', '2'], suite: 'sim', timeout: 600)
