@@ -65,10 +65,25 @@ void jobs_given_to_clients(const struct sim_node *n)
 	}
 }
 
+/* The same, in the turn that has not ended yet. */
+static bool is_given_to_client(const struct sim *s, const struct job *job)
+{
+	for (uint64_t id = 1; s->mounts != NULL && id < s->next_id; id++) {
+		const struct node *n = s->nodes[id].node;
+		const struct delivery *d = n != NULL ? delivery_by_id(n, job->id) : NULL;
+
+		if (d != NULL && mounts_has(s, d->key.node)) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool is_free(const struct sim *s, const struct job *job, uint64_t queue)
 {
 	return s->store == NULL && job->present && job->home == queue && !job->delivered &&
-	       !job->moved && !job->erased && !was_given(s->jobs, job);
+	       !job->moved && !job->erased && !was_given(s->jobs, job) &&
+	       !is_given_to_client(s, job);
 }
 
 void jobs_found_none(const struct sim_actor *a)
