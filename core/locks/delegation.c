@@ -113,6 +113,17 @@ static void save_return(struct node *n, const struct delegation *d)
 	free(w.claims);
 }
 
+/* The program goes on at once, so the next process must know of a deferred release, too. It has no
+ * number yet, and gets one above all that the log has. Returns that. */
+static uint64_t save_release(struct node *n, Wire__LockRelease *release)
+{
+	Wire__Command *command = WIRE_COMMAND(LOCK_RELEASE, lock_release, release);
+
+	command->seq = UINT64_MAX / 2 + ++n->locks->delegations.n_deferred;
+	node_save(n, JOURNAL_RELEASE, command->seq, &command->base);
+	return command->seq;
+}
+
 /* --- lists ------------------------------------------------------------------------------------ */
 
 static void list_leave(struct delegations *g, struct delegation *d)
@@ -300,8 +311,9 @@ static void go_on(struct node *n, struct core_name name, struct deferred *list)
 		if (f->op != NULL) {
 			f->op->deferred = NULL;
 			locks_op_start(n, f->op);
-		} else if (f->release) {
+		} else if (f->release != 0) {
 			locks_release(n, name, f->owner, f->range);
+			node_unsave(n, JOURNAL_RELEASE, f->release);
 		}
 		free(f);
 	}
@@ -396,13 +408,15 @@ bool delegation_takes_release(
 	struct node *n, struct core_name name, struct core_owner owner, struct core_range range)
 {
 	struct delegation *d = find(n, name.bytes, name.len);
-	Wire__LockRelease release = WIRE__LOCK_RELEASE__INIT;
+	Wire__LockRelease release = lock_release_to_wire(name, owner, range);
 
 	if (d == NULL || d->state == DELEGATION_RETURNING) {
 		return false;
 	}
 	if (d->state == DELEGATION_ASKED) {
-		defer(d, &(struct deferred){.release = true, .owner = owner, .range = range});
+		defer(d, &(struct deferred){.release = save_release(n, &release),
+				 .owner = owner,
+				 .range = range});
 		/* The release is submitted after the result of that acquire. */
 		locks_note_given_back(n, d->seq);
 		return true;
@@ -412,11 +426,6 @@ bool delegation_takes_release(
 		return false;
 	}
 	if (n->locks->delegations.table != NULL) {
-		release.name = wire_name(d->name, d->name_len);
-		release.owner = owner.id;
-		release.kind = lock_kind_to_wire(owner);
-		release.start = range.start;
-		release.end = range.end;
 		local_release(n->locks->delegations.table, &release, n->unix_ms);
 		settle(n, d);
 	}
@@ -430,7 +439,7 @@ bool delegation_defers_release(const struct node *n, const struct claim *c)
 	const struct deferred *f;
 
 	DL_FOREACH (d == NULL ? NULL : d->deferred, f) {
-		if (f->release && f->owner.kind == owner.kind && f->owner.id == owner.id) {
+		if (f->release != 0 && f->owner.kind == owner.kind && f->owner.id == owner.id) {
 			return true;
 		}
 	}
@@ -614,6 +623,8 @@ static void clear(struct node *n)
 		DL_FOREACH_SAFE (list, f, next_deferred) {
 			if (f->op != NULL) {
 				delegation_forget_op(f->op);
+			} else if (f->release != 0) {
+				node_unsave(n, JOURNAL_RELEASE, f->release);
 			}
 			free(f);
 		}

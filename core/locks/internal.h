@@ -175,7 +175,7 @@ enum delegation_state {
 /* A request for a lock that came while this node asks for the delegation. */
 struct deferred {
 	struct core_op *op; /* borrowed; NULL: a release, or the operation has ended meanwhile */
-	bool release;
+	uint64_t release;   /* of a release: the id of its record in the journal; else 0 */
 	struct core_owner owner; /* of a release */
 	struct core_range range;
 	struct deferred *prev, *next; /* delegation->deferred */
@@ -208,6 +208,7 @@ struct delegations {
 	size_t n_idle;
 	struct state *table; /* owned: the claims under them (state/local.h); NULL: no session */
 	struct recalls recalls;
+	uint64_t n_deferred; /* releases so far */
 };
 
 /* --- all of it -------------------------------------------------------------------------------- */
@@ -274,6 +275,8 @@ struct acquire_wire {
 
 void locks_acquire_to_wire(const struct core_op *op, struct acquire_wire *ret_wire);
 Wire__LockKind lock_kind_to_wire(struct core_owner owner);
+Wire__LockRelease lock_release_to_wire(
+	struct core_name name, struct core_owner owner, struct core_range range);
 
 /* --- handoff.c -------------------------------------------------------------------------------- */
 

@@ -37,6 +37,19 @@ Wire__LockKind lock_kind_to_wire(struct core_owner owner)
 	UNREACHABLE();
 }
 
+Wire__LockRelease lock_release_to_wire(
+	struct core_name name, struct core_owner owner, struct core_range range)
+{
+	Wire__LockRelease release = WIRE__LOCK_RELEASE__INIT;
+
+	release.name = wire_name(name.bytes, name.len);
+	release.owner = owner.id;
+	release.kind = lock_kind_to_wire(owner);
+	release.start = range.start;
+	release.end = range.end;
+	return release;
+}
+
 static Wire__LockCancel cancel_of(const struct core_op *op)
 {
 	Wire__LockCancel cancel = WIRE__LOCK_CANCEL__INIT;
@@ -420,7 +433,7 @@ void core_lock_give_up(struct core *c, struct core_op *op)
 void locks_release(
 	struct node *n, struct core_name name, struct core_owner owner, struct core_range range)
 {
-	Wire__LockRelease release = WIRE__LOCK_RELEASE__INIT;
+	Wire__LockRelease release = lock_release_to_wire(name, owner, range);
 	struct handoff_next next;
 	uint64_t seq;
 	bool handed;
@@ -428,11 +441,6 @@ void locks_release(
 	if (n->lease.session == 0 || delegation_takes_release(n, name, owner, range)) {
 		return; /* released here, or nothing can be held */
 	}
-	release.name = wire_name(name.bytes, name.len);
-	release.owner = owner.id;
-	release.kind = lock_kind_to_wire(owner);
-	release.start = range.start;
-	release.end = range.end;
 	handed = handoff_next(n, name, owner, &next);
 	release.next = handed ? &next.wire : NULL;
 	release.told = handoff_told(n, name, owner);

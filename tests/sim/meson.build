@@ -95,5 +95,7 @@ test('sim_mounts_queues', sim, args: ['--mounts', '--queues', '--seeds', '31-50'
 test('sim_mounts_values', sim, args: ['--mounts', '--values', '--stored', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
 # The first message of a reader that reads ahead was removed, and a later one passed the others.
 test('sim_removed_ahead', sim, args: ['--mounts', '--values', '--stored', '--seeds', '2366-2366'], suite: 'sim', timeout: 300)
+# A release waited for the answer to another request when its node was killed, and was lost.
+test('sim_deferred_release', sim, args: ['--mounts', '--takeovers', '--seeds', '3989-3989'], suite: 'sim', timeout: 300)
 test('sim_backlog', sim, args: ['--backlog', '--queues', '--seeds', '1-25', '--jobs', '2'], suite: 'sim', timeout: 600)
 test('sim', sim, args: ['--seeds', '1-150', '--jobs', '2'], suite: 'sim', timeout: 600)
