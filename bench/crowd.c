@@ -12,6 +12,7 @@
 #include "bench/samples.h"
 #include "core/daemon/io/log.h"
 #include "core/daemon/io/options.h"
+#include "tests/lib/journal_model.h"
 
 #define CLIENTS_MAX 10000
 #define STARTING_MAX 2 /* clients without a lease; arbitrary */
@@ -23,6 +24,7 @@
 struct client {
 	char *dir;
 	struct server *server;
+	struct journal_model journal;
 	uint64_t session; /* when all were ready */
 };
 
@@ -49,6 +51,7 @@ static void start(uv_loop_t *loop, struct client *c)
 		bench_fail(o.dir, "out of memory");
 	}
 	o.dir = c->dir;
+	o.journal = journal_model_env(&c->journal);
 	o.node.raft.heartbeat_ms = HEARTBEAT_MS;
 	o.trace = (struct tracer){.emit = log_event, .max = crowd.options.log_level};
 	if (server_open(loop, &o, &events, &c->server, err, sizeof err) < 0) {

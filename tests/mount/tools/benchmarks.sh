@@ -88,6 +88,13 @@ a_quota_is_set_and_leaves_nothing_behind() {
 	[ ! -e "${group%/*}" ]
 }
 
+a_crowd_is_as_many_clients() {
+	(umask 077 && "$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json token --client | jq -r .token >"$work/token")
+	"$BUILD/bench/bench-crowd" 5 --dir "$work/crowd" --connect "127.0.0.1:$port" --client-token "$work/token" >"$work/crowd.out" &
+	wait_until 30 grep -x ready "$work/crowd.out"
+	wait_until 10 jq -e '.total == 5' "$(mnt 1)/status/clients"
+}
+
 rounds_with_steal_are_left_out() {
 	printf 'a %s us %s\n' 'some 30' 0 'some 900' 40 'some 10' 5 'some 20' 1 'all 7' 30 'all 5' 20 >"$work/rounds"
 	# shellcheck disable=SC2016 # the inner shell expands it
@@ -161,6 +168,7 @@ clients_of_etcd_leave_what_they_should() {
 }
 
 run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role \
-	a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out clients_of_redis_leave_what_they_should \
+	a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out a_crowd_is_as_many_clients \
+	clients_of_redis_leave_what_they_should \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
 	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should
