@@ -76,6 +76,7 @@ static void on_look(uv_timer_t *timer)
 		crowd.ready = true;
 		(void)puts("ready");
 		(void)fflush(stdout);
+		uv_timer_set_repeat(timer, HEARTBEAT_MS); /* leave the cores to the servers */
 	}
 	for (; starting < STARTING_MAX && crowd.started < crowd.wanted; starting++) {
 		start(timer->loop, &crowd.clients[crowd.started++]);

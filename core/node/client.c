@@ -305,10 +305,15 @@ void client_tick(struct node *n)
 		return;
 	}
 	note_progress(n);
+	if (lease_is_idle(n) && n->link.synced &&
+		state_index(n->state) >= n->lease.own->committed) {
+		c->idle_ms = n->now_ms - MIN(n->now_ms, lease_interval_ms(n));
+	}
 	if ((node_lease_end(n) != 0 || n->taking_over) &&
-		n->now_ms > MAX(c->linked_ms, n->lease.heard_ms) + third_ms) {
+		n->now_ms > MAX(MAX(c->linked_ms, c->idle_ms), n->lease.heard_ms) + third_ms) {
 		leave(n, "the leader does not answer through this server");
-	} else if (n->now_ms > c->progress_ms + (MAX(third_ms, PATIENCE_MIN_MS) << c->doublings)) {
+	} else if (n->now_ms > MAX(c->progress_ms, c->idle_ms) +
+				       (MAX(third_ms, PATIENCE_MIN_MS) << c->doublings)) {
 		c->doublings = MIN(c->doublings + 1, DOUBLINGS_MAX);
 		leave(n, "this server is behind the others, or reaches no majority");
 	}

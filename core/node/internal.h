@@ -73,6 +73,7 @@ struct leader {
 	uint64_t term;     /* of all below; 0: this node does not lead */
 	uint64_t since_ms; /* the sessions' timers run from here at the earliest */
 	uint64_t tick_ms;
+	uint64_t due_ms;     /* no session has to be ended before; 0: not known */
 	uint64_t promote_ms; /* when learners were last looked at */
 	uint64_t read_id;
 	struct follower_session *sessions; /* uthash by session; owned */
@@ -183,6 +184,7 @@ struct client {
 	struct wire_buf batch;         /* the pieces of a batch so far */
 	uint64_t stamp;                /* of the last link */
 	uint64_t linked_ms;
+	uint64_t idle_ms; /* silence before this time is not the server's fault */
 	uint64_t tick_ms;
 	uint64_t progress_ms;
 	uint64_t goal;      /* the log was committed up to here */
@@ -256,6 +258,10 @@ void lease_disown(struct node *n, bool resumes);
 bool node_is_lost(const struct node *n);
 void node_set_lost(struct node *n, bool lost);
 void lease_tick(struct node *n);
+/* The time between two keep-alives, unless the lease is idle. */
+uint64_t lease_interval_ms(const struct node *n);
+/* Is this a client that has nothing to lose, and awaits no answer to a keep-alive? */
+bool lease_is_idle(const struct node *n);
 void lease_set_now(struct node *n);
 /* The stream to the leader is up again: what was sent before may be lost. */
 void lease_resend(struct node *n);

@@ -83,6 +83,7 @@ void leader_role_changed(struct node *n)
 	struct leader *l = &n->own->leader;
 	uint64_t term = raft_role(n->raft) == RAFT_LEADER ? raft_term(n->raft) : 0;
 
+	l->due_ms = 0;
 	if (term == l->term) {
 		return;
 	}
@@ -340,15 +341,30 @@ static void end_session(struct node *n, const struct session *s, struct follower
 	(void)submit_unsequenced(n, WIRE_COMMAND(SESSION_END, session_end, &end));
 }
 
+/* After this time, the session's end is proposed, or proposed again. */
+static uint64_t due_ms(
+	const struct node *n, const struct session *s, const struct follower_session *f)
+{
+	return f->ending ? f->ending_ms + END_RETRY_MS
+			 : MAX(f->seen_ms, n->own->leader.since_ms) + s->ttl_ms;
+}
+
+/* There may be thousands of sessions, so they are looked at only when the first one may be due. */
 static void end_silent_sessions(struct node *n)
 {
+	struct leader *l = &n->own->leader;
+
+	if (n->now_ms <= l->due_ms) {
+		return;
+	}
+	l->due_ms = UINT64_MAX;
 	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
 		struct follower_session *f = know(n, s);
-		bool silent = n->now_ms > MAX(f->seen_ms, n->own->leader.since_ms) + s->ttl_ms;
 
-		if (f->ending ? n->now_ms > f->ending_ms + END_RETRY_MS : silent) {
+		if (n->now_ms > due_ms(n, s, f)) {
 			end_session(n, s, f);
 		}
+		l->due_ms = MIN(l->due_ms, due_ms(n, s, f));
 	}
 }
 
@@ -386,6 +402,7 @@ void leader_session_event(struct node *n, const struct session *s, enum session_
 		f = know(n, s);
 		f->seen_ms = n->now_ms;
 		f->ending = false;
+		n->own->leader.due_ms = MIN(n->own->leader.due_ms, due_ms(n, s, f));
 		break;
 	case SESSION_CLOSED:
 	case SESSION_EXPIRED:

@@ -30,6 +30,9 @@
 
 /* Keep-alives per TTL: several may be lost, and a leader die, before the lease is in danger. */
 #define KEEP_ALIVES_PER_TTL 10
+/* Of a client that has nothing to lose: there may be thousands, and they cost their servers little
+ * else. */
+#define IDLE_KEEP_ALIVES_PER_TTL 4
 #define OPEN_RETRY_MS 300
 #define KEEP_ALIVE_MIN_MS 10
 /* Arbitrary: a process that ends at a signal takes some milliseconds. */
@@ -288,10 +291,25 @@ static void send_keep_alive(struct node *n)
 	node_send_frame(n, leader, WIRE_FRAME(KEEP_ALIVE, keep_alive, &ka));
 }
 
+uint64_t lease_interval_ms(const struct node *n)
+{
+	return MAX(n->o.ttl_ms / KEEP_ALIVES_PER_TTL, KEEP_ALIVE_MIN_MS);
+}
+
+bool lease_is_idle(const struct node *n)
+{
+	const struct session *s = n->o.client ? state_session(n->state, n->lease.session) : NULL;
+
+	return s != NULL && node_lives(n) && n->lease.own->answered == n->lease.own->serial &&
+	       !n->draining && s->n_claims == 0 && s->n_delegations == 0 &&
+	       !queues_have_in_flight(n) && !caches_dirty(n);
+}
+
 static void keep_alive_if_due(struct node *n)
 {
 	struct lease *l = &n->lease;
-	uint64_t every = MAX(n->o.ttl_ms / KEEP_ALIVES_PER_TTL, KEEP_ALIVE_MIN_MS);
+	uint64_t every =
+		lease_is_idle(n) ? n->o.ttl_ms / IDLE_KEEP_ALIVES_PER_TTL : lease_interval_ms(n);
 
 	if (l->own->asked > l->own->answered) {
 		every = MIN(

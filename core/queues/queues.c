@@ -132,6 +132,16 @@ void queues_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 	} /* else of another view: a node that is behind asks or lists again when it catches up */
 }
 
+bool queues_have_in_flight(const struct node *n)
+{
+	const struct core_pop *p = n->queues->pops;
+
+	while (p != NULL && p->state <= POP_WANTS) {
+		p = p->next;
+	}
+	return p != NULL || n->queues->endings != NULL;
+}
+
 void queues_tick(struct node *n)
 {
 	queue_ops_tick(n);

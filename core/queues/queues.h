@@ -35,6 +35,9 @@ void queues_shutdown(struct node *n);
 void queues_fini(struct node *n);
 void queues_check(const struct node *n);
 
+/* Does a reader of this node have a message, or is it about to get one? */
+bool queues_have_in_flight(const struct node *n);
+
 /* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
 const char *queues_drain_obstacle(const struct node *n, bool stopped);
 void queues_inherit_pops(struct node *n, Wire__SavedPop *const *pops, size_t count);

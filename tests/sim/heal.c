@@ -279,6 +279,7 @@ void heal_run(struct sim *s)
 	owners_let_go(s);
 	settle(s, "waits end", SETTLE_MS);
 	table_empties(s);
+	mounts_check_idle(s);
 	SIM_TRACE(s, 0, "heal", "events=%" PRIu64 " grants=%" PRIu64 " lost=%" PRIu64, s->n_events,
 		s->n_grants, s->n_lost);
 }

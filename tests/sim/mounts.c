@@ -430,6 +430,20 @@ void mounts_check_routes(struct sim *s)
 	}
 }
 
+void mounts_check_idle(struct sim *s)
+{
+	uint64_t links;
+
+	if (s->mounts == NULL) {
+		return;
+	}
+	links = s->mounts->last_link;
+	sim_run_until(s, s->now_us + s->profile.ttl_ms * SIM_MS);
+	if (s->mounts->last_link != links) {
+		sim_fail(s, "stability", "an idle client has left a server that works");
+	}
+}
+
 void mounts_free(struct sim *s)
 {
 	for (unsigned here = 1; s->mounts != NULL && here <= SIM_IDS_MAX; here++) {

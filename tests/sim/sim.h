@@ -264,6 +264,8 @@ void mounts_break(struct sim *s, uint64_t a, uint64_t b);
 void mounts_sent(struct sim_node *n, const uint8_t *body, size_t len);
 /* The network has been well for a while: a frame of each member must reach each client. */
 void mounts_check_routes(struct sim *s);
+/* Clients that hold nothing send fewer keep-alives, and must not blame their servers for it. */
+void mounts_check_idle(struct sim *s);
 void mounts_free(struct sim *s);
 
 /* --- the store (store.c) ------------------------------------------------------------- */
