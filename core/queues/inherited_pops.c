@@ -11,7 +11,7 @@
 
 /* --- the old process -------------------------------------------------------------------------- */
 
-static bool is_in_hand(const struct core_pop *p)
+static bool is_in_flight(const struct core_pop *p)
 {
 	return p->state == POP_HELD && !p->answering;
 }
@@ -28,7 +28,7 @@ const char *queues_drain_obstacle(const struct node *n, bool stopped)
 		}
 	}
 	DL_FOREACH (stopped ? q->pops : NULL, p) {
-		if (p->state > POP_WANTS && p->state != POP_LOST && !is_in_hand(p)) {
+		if (p->state > POP_WANTS && p->state != POP_LOST && !is_in_flight(p)) {
 			return "a message is on its way to a reader, or was not acknowledged yet";
 		}
 	}
@@ -63,7 +63,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 		to->lease->notice = p->lease.notice;
 		to->lease->tentative = p->lease.tentative;
 	}
-	/* Only a message that is still in hand needs the store's bytes. */
+	/* Only a message that is still in flight needs the store's bytes. */
 	if (p->bytes != NULL && core_pop_message(core_of_node(p->node), p, &m)) {
 		to->stored = true;
 		to->public_id = m.public_id;

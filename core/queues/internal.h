@@ -408,7 +408,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire);
 void pop_take_over(struct node *n, const Wire__SavedPop *from);
 void pops_fini(struct node *n);
 
-/* The pop, which is in hand, has been joined to the one with this number. */
+/* The pop, which is in flight, has been joined to the one with this number. */
 void pop_set_first(struct core_pop *p, uint64_t first);
 
 /* batch.c: join the pops that the former process had joined to `first`. */

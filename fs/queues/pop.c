@@ -577,7 +577,7 @@ bool queue_pop_settles(struct queue_handle *h)
 	return !queue_pop_has(h) || h->begun;
 }
 
-struct core_message queue_pop_in_hand(const struct queue_handle *h)
+struct core_message queue_pop_message(const struct queue_handle *h)
 {
 	struct core_message m = {.id = 0};
 

@@ -135,7 +135,7 @@ struct queue_handle {
 	unsigned pass;        /* messages to read before asking ahead again */
 	uint64_t answered_ns; /* uv_hrtime() of the last answer */
 	uint64_t idle_ms;     /* uv_now(): then unread messages go back */
-	uint64_t inherited;   /* message that the predecessor had in hand; 0: none */
+	uint64_t inherited;   /* message that the predecessor had in flight; 0: none */
 	uint32_t inherited_attempt;
 	bool inherited_in_parts; /* the new one makes `text` anew */
 	bool stocked;            /* on fs->queue_state->stocked */
@@ -279,7 +279,7 @@ void queue_pop_close(struct queue_handle *h);
  * message at this moment. */
 bool queue_pop_settles(struct queue_handle *h);
 /* The message that is being read, or was; its id is 0 if there is none. */
-struct core_message queue_pop_in_hand(const struct queue_handle *h);
+struct core_message queue_pop_message(const struct queue_handle *h);
 /* Takes over h->inherited. */
 void queue_pop_inherit(struct queue_handle *h);
 /* Is there a message in hand? */

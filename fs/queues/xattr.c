@@ -145,8 +145,8 @@ static int xattr_text(const struct queue_inode *q, enum queue_xattr x,
 		if (h == NULL) {
 			return -ENODATA;
 		}
-		value = x == XATTR_ID ? queue_pop_in_hand(h).public_id
-				      : queue_pop_in_hand(h).deliveries;
+		value = x == XATTR_ID ? queue_pop_message(h).public_id
+				      : queue_pop_message(h).deliveries;
 		break;
 	case XATTR_INFLIGHT: /* only the owner knows these */
 	case XATTR_CONSUMERS:

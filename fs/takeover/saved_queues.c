@@ -55,7 +55,7 @@ static void put_inode(struct fs *fs, const struct queue_inode *q)
 static void put_handle(struct fs *fs, const struct queue_handle *h)
 {
 	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
-	const struct core_message m = queue_pop_in_hand(h);
+	const struct core_message m = queue_pop_message(h);
 	Saved__Task reader = saved_task(&h->reader);
 
 	w.id = h->id;
@@ -151,7 +151,7 @@ int load_queue_inode(struct fs *fs, const Saved__QueueInode *w)
 	return 0;
 }
 
-static void read_hand(struct queue_handle *h, const Saved__QueueHandle *w)
+static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
 {
 	h->inherited = w->message;
 	h->inherited_attempt = w->attempt;
@@ -197,7 +197,7 @@ int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 	h->refused = w->refused;
 	h->written = w->written;
 	queue_closer_init(&h->closer);
-	read_hand(h, w);
+	read_message(h, w);
 	h->taken_from = w->taken_from;
 	h->taken_to = w->taken_to;
 	h->died = w->died;

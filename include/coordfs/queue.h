@@ -145,9 +145,9 @@ void core_queue_count_forget(struct core *c, struct core_count *count);
 struct core_message {
 	uint64_t id;           /* its place: ids ascend within a queue */
 	uint64_t public_id;    /* for users: the id that it got when it was pushed */
-	uint64_t due_unix_ms;  /* not in hand: when its delay ends; 0: it has none */
-	struct core_bytes key; /* not in hand: its unique key, or empty; borrowed as `data` is */
-	uint32_t deliveries;   /* in hand: with this one; otherwise: failed deliveries */
+	uint64_t due_unix_ms;  /* not in flight: when its delay ends; 0: it has none */
+	struct core_bytes key; /* not in flight: its unique key, or empty; borrowed as `data` is */
+	uint32_t deliveries;   /* in flight: with this one; otherwise: failed deliveries */
 	const void *data;      /* borrowed until the next call that changes anything */
 	size_t len;
 	bool over; /* in hand: this delivery has failed, and others may have the message */
@@ -359,8 +359,8 @@ typedef void core_batch_fn(void *arg);
 
 /*
  * Take up to `count` further messages that the queue has now, of up to `bytes` with a newline for
- * each, and join them to `first`, which is in hand. What ends or leaves `first` then does the same
- * to them, also in the next process. NULL: there are none, and `done` is not called.
+ * each, and join them to `first`, which is in flight. What ends or leaves `first` then does the
+ * same to them, also in the next process. NULL: there are none, and `done` is not called.
  */
 struct core_batch *core_pop_more(struct core *c, struct core_pop *first, size_t count, size_t bytes,
 	core_batch_fn *done, void *arg);
@@ -393,7 +393,7 @@ typedef void core_leased_pop_fn(
 /* After a takeover: passes each message that had a lease in the former process to `fn`. */
 void core_pops_leased(struct core *c, core_leased_pop_fn *fn, void *arg);
 
-/* After a takeover (core_listener.taken_over): the message that the former process had in hand.
+/* After a takeover (core_listener.taken_over): the message that the former process had in flight.
  * Call this from that callback, for each; the others have failed. `attempt`:
  * core_message.deliveries; 0: not known. NULL: its delivery was lost. */
 struct core_pop *core_pop_inherited(struct core *c, uint64_t id, uint32_t attempt);
@@ -411,7 +411,7 @@ void core_pop_ack(struct core *c, struct core_pop *pop);
  * longer of the two times instead. */
 void core_pop_fail(struct core *c, struct core_pop *pop, uint64_t delay_ms);
 /* The delivery has failed, and the message goes to the dead letters. false: a member of the cluster
- * does not know this, and the message stays in hand. */
+ * does not know this, and the message stays in flight. */
 bool core_pop_bury(struct core *c, struct core_pop *pop);
 /* The message was not delivered: it goes back to the head, and no failure is counted. */
 void core_pop_return(struct core *c, struct core_pop *pop);

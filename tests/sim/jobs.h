@@ -103,7 +103,7 @@ struct sim_actor {
 	uint64_t serial;      /* of the queue that was asked */
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
-	unsigned job;   /* in hand, if `pop` is set and `waits` is not */
+	unsigned job;   /* in flight, if `pop` is set and `waits` is not */
 	uint64_t place; /* id of that message */
 	bool fresh;     /* the job came in this turn; the turn's end checks it */
 	struct sim_ahead ahead[JOBS_AHEAD_MAX]; /* in the order of the requests */

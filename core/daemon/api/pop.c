@@ -70,7 +70,7 @@ static void refuse(struct pop_request *p, enum status st)
 }
 
 /* Refuses the request if it returns 0. */
-static size_t room_in_hands(const struct pop_request *p)
+static size_t room_in_flight(const struct pop_request *p)
 {
 	const size_t room = IN_HAND_MAX - MIN(api_n_jobs(p->api), IN_HAND_MAX);
 
@@ -167,7 +167,7 @@ static void answer_messages(struct pop_request *p, size_t room)
 static void on_messages(void *arg)
 {
 	struct pop_request *p = arg;
-	const size_t room = room_in_hands(p); /* other requests may have filled the limit since */
+	const size_t room = room_in_flight(p); /* other requests may have filled the limit since */
 	struct core_message m;
 
 	p->batch = NULL;
@@ -299,7 +299,7 @@ static void ask(struct pop_request *p)
 		p->op = core_queue_catch_up(p->api->o.core, on_caught_up, p);
 		return;
 	}
-	if (!find_queues(p) || room_in_hands(p) == 0) {
+	if (!find_queues(p) || room_in_flight(p) == 0) {
 		request_free(p);
 		return;
 	}
