@@ -45,6 +45,12 @@ static bool fetch(struct client *c, const char *part, bool last)
 	if (!written) {
 		ctl_fail(CTL_FAILED, "%s cannot be written: is the disk full?", part);
 	}
+	if (rc == -EIO && !again) {
+		ctl_fail(CTL_FAILED,
+			"the node has broken the backup off %d times: its log says why "
+			"(backup.failed), unless it has ended",
+			TRIES);
+	}
 	if (rc < 0 && !again) {
 		client_fail(c, rc);
 	}

@@ -26,6 +26,8 @@
 /* Periods that a snapshot is put off while a follower catches up, by its size. Arbitrary. */
 #define PUT_OFF_MIN 4
 #define PUT_OFF_MAX 16
+/* Consumed messages may take one part in so many of the free disk space. Arbitrary. */
+#define SCARCE_PARTS 16
 /* A disk without room for a snapshot will hardly have it a moment later. Arbitrary. */
 #define NO_ROOM_WAIT_MS 5000
 
@@ -142,8 +144,9 @@ static bool helps_backlog(const struct node *n)
 	const struct backlog_usage usage = backlog_usage(backlog_of(n));
 	const bool shrinks = n->own->compaction.unreferring && n->own->disk_queues.usable &&
 			     usage.unsaved >= 2 * n->o.snapshot_log_bytes;
+	const bool needs_room = n->disk_size != 0 && usage.idle_bytes > n->disk_free / SCARCE_PARTS;
 
-	return (usage.idle_bytes >= n->o.snapshot_log_bytes || shrinks) &&
+	return (usage.idle_bytes >= n->o.snapshot_log_bytes || needs_room || shrinks) &&
 	       state_index(n->state) > raft_snapshot_index(n->raft);
 }
 

@@ -96,6 +96,9 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 	}
 	if (r != NULL && st == ST_OK) {
 		answer_pushed(r, p);
+	} else if (r != NULL && st == ST_TOO_BIG && p->wanted.n > 1) {
+		api_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, status_name(st),
+			"the messages of one push may have 960 KiB together: push fewer at a time");
 	} else if (r != NULL) {
 		api_refuse_status(r, st);
 	}

@@ -140,6 +140,9 @@ a_damaged_chunk_file_is_named_and_refused() {
 	grep -F "$file: offset 0: the checksum of this chunk is wrong" "$work/said"
 	expect_failure compgen -G "$work/damaged*"
 	alone "$dir"
+	expect_status 125 coordctl --socket "$dir/http.sock" backup "$work/damaged" 2>"$work/said"
+	grep "backup.failed" "$work/said"
+	grep -F "$file: offset 0: the checksum of this chunk is wrong" "$dir.log" | grep backup.failed
 	expect_failure timeout $((PATIENCE * SLOW)) cat "$dir.mnt/queues/jobs@peek" >"$work/got"
 	expect_failure wait "$pid"
 	fusermount3 -uz "$dir.mnt" || true # the guard may have done that
@@ -202,6 +205,23 @@ a_full_disk_refuses_pushes_and_loses_nothing() {
 	umount -l "$work/disk"
 }
 
+has_no_files() { [ -z "$(ls "$1/backlog")" ]; } # DIR
+
+# The files are smaller than the log between two snapshots.
+a_small_disk_gets_the_room_of_consumed_messages_back() {
+	local dir=$work/small/node
+	[ "$(id -u)" = 0 ] || skip "needs root"
+	mkdir "$work/small"
+	mount -t tmpfs -o size=300m tmpfs "$work/small"
+	LOG=64M alone "$dir" --id 1 --peers "1=127.0.0.1:$((port + 8))"
+	head -c 40M /dev/zero | tr '\0' x | fold -w 65535 >"$dir.mnt/queues/jobs"
+	expect_failure has_no_files "$dir"
+	cat "$dir.mnt/queues/jobs@batch@drain" >/dev/null
+	wait_until 10 has_no_files "$dir"
+	end_alone
+	umount -l "$work/small"
+}
+
 run_cases \
 	the_middle_of_a_long_queue_is_on_disk_and_not_in_the_snapshots \
 	nodes_restart_and_crash_while_a_producer_goes_on \
@@ -210,4 +230,5 @@ run_cases \
 	a_new_node_gets_the_queue_while_a_producer_goes_on \
 	the_queue_comes_back_in_order_and_the_files_go \
 	store_quota_counts_messages_on_disk \
-	a_full_disk_refuses_pushes_and_loses_nothing
+	a_full_disk_refuses_pushes_and_loses_nothing \
+	a_small_disk_gets_the_room_of_consumed_messages_back

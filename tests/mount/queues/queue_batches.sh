@@ -44,6 +44,8 @@ a_bad_batch_pushes_nothing() {
 	done
 	seq 16385 | jq -R . | jq -cs '{queue_name: "bad", messages: .}' >"$work/long"
 	answers 400 '.message | test("16384")' post /queue/push "@$work/long"
+	jq -cn '{queue_name: "bad", messages: [range(1000) | "x" * 1000]}' >"$work/large"
+	answers 413 '.error == "too_big" and (.message | test("960 KiB together"))' post /queue/push "@$work/large"
 	[ ! -e "$(queue 1 bad)" ]
 }
 
