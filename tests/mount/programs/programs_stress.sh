@@ -33,7 +33,7 @@ file_of() {
 # $work/NODE-STRESSOR.ops.
 stress() {
 	local node=$1 kind=$3 dir=$work/$1-$3 lock file
-	lock=$(lock "$1" "$2")
+	lock=$(realpath -m "$(lock "$1" "$2")") # as strace sees it
 	shift 3
 
 	rm -rf "$dir" # left by a failed case
