@@ -309,9 +309,9 @@ a_hung_worker_is_named() {
 	ctl queue push stuck 1 2
 	ctl queue push behind 1
 	ctl queue push last 1
-	coordctl queue run hung/behind -- sleep 9999 &
-	coordctl queue run -j 2 last -- sleep 9999 &
-	bash -c 'exec <"$0"; read -r job; sleep 9999 </dev/null; :' "$(queue 2 stuck)" &
+	coordctl queue run hung/behind -- sleep 600 &
+	coordctl queue run -j 2 last -- sleep 600 &
+	bash -c 'exec <"$0"; read -r job; sleep 600 </dev/null; :' "$(queue 2 stuck)" &
 	reader=$!
 	for node in 1 2 3; do
 		wait_until 20 status_has $node '^! queue hung: nothing completes: 2 messages wait' "worker is sleep, pid [0-9]*, on $(hostname)"
@@ -321,6 +321,7 @@ a_hung_worker_is_named() {
 	done
 	answers 200 '.workers | length == 1 and .[0].command == "bash" and .[0].age >= 1' \
 		post /queue/workers '{"queue_name":"stuck"}'
+	pkill -P "$reader" # the end of the case kills only the shell
 }
 
 run_cases \
