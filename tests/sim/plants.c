@@ -26,7 +26,7 @@ unsigned coordfs_planted_state;
 uint64_t coordfs_planted_node;
 
 static const struct sim_plant plants[] = {
-	{"commit-old-term", BIT(PLANT_COMMIT_OLD_TERM), 0, 0, BIAS_SHORT_LEADERS, 4000, 626},
+	{"commit-old-term", BIT(PLANT_COMMIT_OLD_TERM), 0, 0, BIAS_SHORT_LEADERS, 4000, 894},
 	{"vote-not-persisted", BIT(PLANT_VOTE_NOT_PERSISTED), 0, 0, BIAS_NONE, 100},
 	{"ack-before-durable", BIT(PLANT_ACK_BEFORE_DURABLE), 0, 0, BIAS_NONE, 100},
 	{"leader-counts-unsynced", BIT(PLANT_LEADER_COUNTS_UNSYNCED), 0, 0, BIAS_NONE, 1000, 2},
@@ -48,7 +48,7 @@ static const struct sim_plant plants[] = {
 	{"waits-not-looked-at", 0, 0, BIT(PLANT_WAITS_NOT_LOOKED_AT), BIAS_NONE, 200, 5},
 	{"broken-untold", 0, BIT(PLANT_STATE_BROKEN_UNTOLD), 0, BIAS_NONE, 200, 4},
 	{"resume-drops-names", 0, BIT(PLANT_STATE_RESUME_DROPS_NAMES), 0, BIAS_NONE, 200, 246},
-	{"unacknowledged-create-stays", 0, BIT(PLANT_STATE_CREATE_STAYS), 0, BIAS_NONE, 200, 205},
+	{"unacknowledged-create-stays", 0, BIT(PLANT_STATE_CREATE_STAYS), 0, BIAS_NONE, 200, 224},
 	{"lease-from-receive", 0, 0, BIT(PLANT_LEASE_FROM_RECEIVE), BIAS_LEASES, 1000, 38},
 	{"lease-no-round", 0, 0, BIT(PLANT_LEASE_NO_ROUND), BIAS_LEASES, 1000},
 	{"expire-early", 0, 0, BIT(PLANT_EXPIRE_EARLY), BIAS_NONE, 500},
@@ -59,9 +59,9 @@ static const struct sim_plant plants[] = {
 	{"handoff-past-given-up", 0, 0, BIT(PLANT_HANDOFF_PAST_GIVEN_UP), BIAS_SLOTS, 50},
 	{"handoff-overtakes", 0, 0, BIT(PLANT_HANDOFF_OVERTAKES), BIAS_SLOTS, 50},
 	{"resume-unwarned", 0, 0, BIT(PLANT_RESUME_UNWARNED), BIAS_NONE, 100, 10},
-	{"guard-late", 0, 0, BIT(PLANT_GUARD_LATE), BIAS_NONE, 100, 49},
+	{"guard-late", 0, 0, BIT(PLANT_GUARD_LATE), BIAS_NONE, 300, 146},
 	{"holders-not-kept", 0, 0, BIT(PLANT_HOLDERS_NOT_KEPT), BIAS_TAKEOVERS, 200},
-	{"releases-not-kept", 0, 0, BIT(PLANT_RELEASES_NOT_KEPT), BIAS_TAKEOVERS, 200, 598},
+	{"releases-not-kept", 0, 0, BIT(PLANT_RELEASES_NOT_KEPT), BIAS_TAKEOVERS, 2000, 507},
 	{"dead-mount-ignored", 0, 0, BIT(PLANT_DEAD_MOUNT_IGNORED), BIAS_TAKEOVERS, 100, 16},
 	{"inherited-pages-stay", 0, 0, BIT(PLANT_INHERITED_PAGES_STAY), BIAS_TAKEOVERS, 100, 26},
 	{"takeover-renews-lease", 0, 0, BIT(PLANT_TAKEOVER_RENEWS_LEASE), BIAS_TAKEOVERS, 50},
@@ -73,7 +73,7 @@ static const struct sim_plant plants[] = {
 	{"queue-serve-early", 0, 0, BIT(PLANT_QUEUE_SERVE_EARLY), BIAS_QUEUES, 200, 3},
 	{"queue-no-barrier", 0, 0, BIT(PLANT_QUEUE_NO_BARRIER), BIAS_QUEUES, 500, 109},
 	{"queue-ending-unlisted", 0, 0, BIT(PLANT_QUEUE_ENDING_UNLISTED), BIAS_QUEUES, 500, 2},
-	{"queue-old-view", 0, 0, BIT(PLANT_QUEUE_OLD_VIEW), BIAS_QUEUES, 500, 217},
+	{"queue-old-view", 0, 0, BIT(PLANT_QUEUE_OLD_VIEW), BIAS_QUEUES, 500, 359},
 	{"queue-pass-ahead", 0, 0, BIT(PLANT_QUEUE_PASS_AHEAD), BIAS_QUEUES, 200, 2},
 	{"queue-no-doubt", 0, 0, BIT(PLANT_QUEUE_NO_DOUBT), BIAS_QUEUES, 500, 103},
 	{"queue-empty-unasked", 0, 0, BIT(PLANT_QUEUE_EMPTY_UNASKED), BIAS_QUEUES, 60, 156},

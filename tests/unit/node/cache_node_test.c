@@ -384,21 +384,22 @@ static void what_nobody_waits_for_any_more_is_not_left_hidden(void **state)
 	(void)create(w, 2, "x", true);
 }
 
-/* Otherwise a program could not map a file right after writing it. */
-static void the_kernel_may_keep_what_its_own_node_hides(void **state)
+/* Otherwise a program could not map a file right after writing it. Before that, readers elsewhere
+ * would see a restart of this node remove the value, while a dead mount still shows it. */
+static void the_kernel_may_keep_what_its_own_node_hides_and_has_written(void **state)
 {
 	struct world *w = *state;
 	uint64_t file = create(w, 1, "x", true);
 	struct core_keep mine = {0}, others = {0};
 	struct one o;
 
-	assert_true(core_cache_keep(core_at(w, 1), &mine, file));
-	core_cache_dropped(core_at(w, 1), &mine);
+	assert_false(core_cache_keep(core_at(w, 1), &mine, file));
 	read_begin(w, 2, "x", &o);
 	a_while(w);
 	assert_answer(&o, ST_OK);
 	assert_false(core_cache_keep(core_at(w, 2), &others, file));
 	put(w, 1, file, "seen");
+	assert_int_not_equal(state_value(node_state(node_at(w, 1)), file)->hidden, 0);
 	assert_true(core_cache_keep(core_at(w, 1), &mine, file));
 	core_cache_dropped(core_at(w, 1), &mine);
 }
@@ -731,7 +732,7 @@ int main(void)
 		cache_test(a_renamed_value_takes_no_older_version_along),
 		cache_test(a_hidden_value_is_listed_when_it_is_written),
 		cache_test(what_nobody_waits_for_any_more_is_not_left_hidden),
-		cache_test(the_kernel_may_keep_what_its_own_node_hides),
+		cache_test(the_kernel_may_keep_what_its_own_node_hides_and_has_written),
 		cache_test(a_value_goes_when_its_time_is_over),
 		cache_test(any_lost_frame_is_made_up_for),
 		cache_test(a_dead_nodes_lines_are_free_when_its_session_ends),
