@@ -136,10 +136,11 @@ backend= # ends the names of the clients' programs: empty for coordfs, -redis or
 
 # lock WHO MEASURE CLIENTS PLACE...
 lock() {
-	local program=bench-mount
+	# A lock that several nodes have just wanted is not delegated, so each measure has names of its own.
+	local -a program=("$build/bench/bench-mount" "$2" -p "$2")
 
-	[ -z "$backend" ] || program=bench-locks$backend
-	record "$build/bench/$program" "$2" -n "$1" -s "$seconds" -c "$3" "${@:4}"
+	[ -z "$backend" ] || program=("$build/bench/bench-locks$backend" "$2")
+	record "${program[@]}" -n "$1" -s "$seconds" -c "$3" "${@:4}"
 }
 
 # queue record|cost WHO CLIENTS [OPTION...] PLACE...: runs CLIENTS producers and as many consumers

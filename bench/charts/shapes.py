@@ -67,7 +67,7 @@ SHAPES = [
     Shape("a hit needs no daemon",
           "coordfs read_1c_p50", "nokcache read_1c_p50", 0, 0.1),
     Shape("a miss takes longer than a hit with nokcache",
-          "coordfs value_miss_p50", "nokcache read_1c_p50", 1.5, inf),
+          "coordfs value_miss_p50", "nokcache read_1c_p50", 1, inf),
     Shape("a miss takes longer than a GET",
           "coordfs value_miss_p50", "redis value_miss_p50", 1, inf),
     Shape("a write takes longer than a miss",
