@@ -197,7 +197,7 @@ static enum status answer_read(struct cached_op *op, enum status st, uint64_t fi
 
 static enum status read_run(struct cached_op *op)
 {
-	const struct core_data *data;
+	const struct core_data *data = NULL;
 	enum status st;
 
 	if (op->inode->of->lost || (op->h->lock != NULL && op->h->lock->lost)) {
