@@ -121,11 +121,17 @@ void commands_restored(struct node *n)
 	}
 }
 
+bool commands_are_answered(const struct node *n)
+{
+	return n->commands.sent == NULL && n->commands.decided == NULL;
+}
+
+/* Not ST_SHUTDOWN, which promises that nothing was done: the log may have the commands. */
 void commands_shutdown(struct node *n)
 {
 	commands_session_lost(n);
 	while (n->commands.sent != NULL) {
-		decide(n, n->commands.sent, ST_SHUTDOWN, 0);
+		decide(n, n->commands.sent, ST_TIMEOUT, 0);
 	}
 }
 

@@ -56,6 +56,7 @@ void commands_session_lost(struct node *n);
 /* This node's session has begun or ended in the log. */
 void commands_session_event(struct node *n);
 void commands_restored(struct node *n);
+bool commands_are_answered(const struct node *n);
 void commands_shutdown(struct node *n);
 bool commands_answer(struct node *n); /* true: something was answered */
 void commands_fini(struct node *n);

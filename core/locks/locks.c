@@ -766,6 +766,8 @@ void locks_shutdown(struct node *n)
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {
 		if (may_replace(n, op)) {
 			core_lock_give_up(core_of_node(n), op);
+		} else if (!op->acquire && op->state == OP_SUBMITTED) {
+			locks_finish(n, op, ST_TIMEOUT, 0); /* it may outlast the session */
 		} else {
 			locks_finish(n, op, ST_SHUTDOWN, 0);
 		}

@@ -666,6 +666,12 @@ static void end_session(struct node *n)
 	locks_shutdown(n); /* answer the rest, and take back answers that are void now */
 }
 
+/* Are all values written back, and do all callers have the results of their commands? */
+static bool may_end_session(const struct node *n)
+{
+	return caches_are_closed(n) && commands_are_answered(n);
+}
+
 void node_shutdown(struct node *n, uint32_t max_ms)
 {
 	n->stopping = true;
@@ -674,7 +680,7 @@ void node_shutdown(struct node *n, uint32_t max_ms)
 	takeover_shutdown(n);
 	locks_shutdown(n);
 	caches_shutdown(n);
-	if (caches_are_closed(n)) {
+	if (may_end_session(n)) {
 		end_session(n);
 	}
 }
@@ -708,7 +714,7 @@ void node_leave_leadership(struct node *n)
 /* The part of a shutdown's time that is kept for ending the session and leadership. */
 #define CLOSE_MS 1000
 
-/* Write cached values back, end the session, hand leadership over, stop. */
+/* Finish what is under way, end the session, hand leadership over, stop. */
 static void shutdown_tick(struct node *n)
 {
 	bool overdue = n->now_ms >= n->own->stop_ms;
@@ -716,7 +722,7 @@ static void shutdown_tick(struct node *n)
 	if (n->own->stopped) {
 		return;
 	}
-	if (n->lease.session != 0 && !caches_are_closed(n) &&
+	if (n->lease.session != 0 && !may_end_session(n) &&
 		n->now_ms + CLOSE_MS < n->own->stop_ms) {
 		return;
 	}

@@ -447,7 +447,7 @@ void queue_ops_shutdown(struct node *n)
 	struct core_queue_op *op, *tmp;
 
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
-		give_up(n, op, ST_SHUTDOWN);
+		give_up(n, op, op->command != NULL ? ST_TIMEOUT : ST_SHUTDOWN);
 	}
 }
 

@@ -45,6 +45,9 @@ static void op_free(struct cached_op *op)
 
 static int errno_for(const struct cached_op *op, enum status st)
 {
+	if (op->written && (st == ST_SHUTDOWN || op->cancelled == ESHUTDOWN)) {
+		return ETIMEDOUT; /* ESHUTDOWN promises that nothing was done */
+	}
 	if (st == ST_CANCELLED && op->cancelled != 0) {
 		return op->cancelled;
 	}

@@ -354,7 +354,7 @@ void queue_changes_shutdown(struct fs *fs)
 
 	DL_FOREACH_SAFE (fs->queue_state->changes, c, next) {
 		core_queue_forget(fs->o.core, c->core_op);
-		(void)fuse_reply_err(c->req, ESHUTDOWN); /* may still be committed */
+		(void)fuse_reply_err(c->req, ESHUTDOWN); /* the stopped core refused it */
 		change_free(c);
 	}
 }

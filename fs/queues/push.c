@@ -432,7 +432,7 @@ void queue_push_close(struct queue_handle *h)
 {
 	while (h->pushes != NULL) { /* only at the end of the mount */
 		core_queue_forget(h->fs->o.core, h->pushes->core_op);
-		(void)fuse_reply_err(h->pushes->req, ESHUTDOWN); /* may still be committed */
+		(void)fuse_reply_err(h->pushes->req, ESHUTDOWN); /* the stopped core refused it */
 		push_free(h->pushes);
 	}
 	if (tail_counts(h)) {
@@ -444,7 +444,7 @@ void queue_push_close(struct queue_handle *h)
 void queue_pushes_shutdown(struct fs *fs)
 {
 	while (fs->queue_state->pushes != NULL) {
-		trace_lost(fs, ST_SHUTDOWN); /* may still be committed */
+		trace_lost(fs, ST_SHUTDOWN);
 		core_queue_forget(fs->o.core, fs->queue_state->pushes->core_op);
 		push_free(fs->queue_state->pushes);
 	}

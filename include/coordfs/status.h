@@ -20,7 +20,7 @@ enum status {
 	ST_NO_SPACE,  /* a limit of the store is reached, or the disk is full: ENOSPC */
 	ST_STALE,     /* not executed: a command of an ended session or a former incarnation */
 	ST_DEADLOCK,  /* the caller would wait, in the end, for itself: EDEADLK */
-	ST_SHUTDOWN,  /* this node is stopping: ESHUTDOWN */
+	ST_SHUTDOWN,  /* not executed, as this node is stopping: ESHUTDOWN */
 	ST_NOT_FOUND, /* no such name: ENOENT */
 	ST_EXISTS,    /* the name exists: EEXIST */
 	ST_FULL,      /* the queue has its maximum of messages: EAGAIN */

@@ -81,9 +81,8 @@ static void done(void *arg, enum status st, uint64_t file)
 	struct linker *l = arg;
 
 	l->op = NULL;
-	/* These statuses do not say whether the change was made. */
-	l->unsure = st == ST_TIMEOUT || st == ST_SHUTDOWN ||
-		    (l->unsure && (l->only_looks || st == ST_TOO_OLD));
+	/* A timeout does not say whether the change was made. */
+	l->unsure = st == ST_TIMEOUT || (l->unsure && (l->only_looks || st == ST_TOO_OLD));
 	SIM_TRACE(l->sim, l->node, "link", "%s %" PRIu64, status_name(st), file);
 	sim_hash_u64(l->sim, l->node, st);
 	check(l);

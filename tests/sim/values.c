@@ -332,7 +332,7 @@ static void names_done(void *arg, enum status st, uint64_t file)
 	trace(u, status_name(st), file);
 	u->sim->values->truth[u->name].held_until_us = 0; /* a change of the name ends a hold */
 	u->sim->values->truth[u->to].held_until_us = 0;
-	if (st == ST_OK || st == ST_TIMEOUT || st == ST_LOST || st == ST_SHUTDOWN) {
+	if (st == ST_OK || st == ST_TIMEOUT || st == ST_LOST) {
 		values_names_changed(u, st == ST_OK, file);
 	}
 	u->version = 0;

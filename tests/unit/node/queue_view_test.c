@@ -252,6 +252,37 @@ static void what_is_acknowledged_before_a_clean_stop_is_done_with(void **state)
 	assert_int_equal(depth(w, leader_of(w)), 0);
 }
 
+static void a_clean_stop_waits_for_the_result_of_a_push(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = consumer(w, 0);
+	struct one sent, late;
+
+	push_begin(w, id, "m1", &sent);
+	node_shutdown(node_at(w, id), 3000);
+	push_begin(w, id, "m2", &late);
+	pass(w, 300);
+	assert_answer(&sent, ST_OK);
+	assert_answer(&late, ST_SHUTDOWN);
+	assert_true(w->boxes[id].stopped);
+	assert_int_equal(depth(w, leader_of(w)), 1);
+}
+
+/* ST_SHUTDOWN would promise that nothing was pushed. */
+static void a_push_without_a_result_at_a_clean_stop_has_timed_out(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = consumer(w, 0);
+	struct one sent;
+
+	keep(w, leader_of(w), id, WIRE__FRAME__BODY_RAFT);
+	push_begin(w, id, "m1", &sent);
+	node_shutdown(node_at(w, id), 1200);
+	pass(w, 400);
+	assert_answer(&sent, ST_TIMEOUT);
+	assert_int_equal(depth(w, leader_of(w)), 1);
+}
+
 /* The message has reached the node, but not yet the reader. */
 static void what_nobody_has_seen_before_a_clean_stop_has_not_failed(void **state)
 {
@@ -513,6 +544,8 @@ int main(void)
 		queue_test(a_node_that_lost_its_session_has_lost_its_message),
 		queue_test(a_wait_survives_the_loss_of_the_session),
 		queue_test(what_is_acknowledged_before_a_clean_stop_is_done_with),
+		queue_test(a_clean_stop_waits_for_the_result_of_a_push),
+		queue_test(a_push_without_a_result_at_a_clean_stop_has_timed_out),
 		queue_test(what_nobody_has_seen_before_a_clean_stop_has_not_failed),
 		queue_test(a_push_whose_session_was_lost_happens_once),
 		queue_test(a_push_that_was_in_time_is_not_pushed_again),
