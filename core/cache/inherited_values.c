@@ -23,7 +23,8 @@ const char *caches_drain_obstacle(const struct node *n, bool stopped)
 	const struct cache_image *im;
 	const struct core_cache_op *op;
 
-	if (n->caches->n_keeps > 0) {
+	/* The successor of a drained process takes for granted that the kernel has no pages. */
+	if (n->caches->n_keeps > 0 || n->caches->inherited_pages) {
 		return "the kernel has not dropped the cached values yet";
 	}
 	DL_FOREACH (n->caches->images, im) {

@@ -90,6 +90,7 @@ static void the_lock_is_kept_through_several_processes(void **state)
 		go_on(w, 2);
 		assert_waits(&other);
 	}
+	core_cache_emptied(core_at(w, 2));
 	replace_process(w, 2); /* and through one that could prepare for it */
 	assert_waits(&other);
 	unlock(w, 2, "x", 7);

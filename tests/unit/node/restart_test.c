@@ -331,6 +331,22 @@ static void a_node_that_hears_nothing_does_not_hand_over(void **state)
 		node_drain_obstacle(node_at(w, 2), true), "the cluster does not answer");
 }
 
+/* Otherwise no process would drop the pages that the killed one has left. */
+static void a_restart_waits_until_inherited_pages_are_dropped(void **state)
+{
+	struct world *w = *state;
+
+	w->boxes[2].mount_stays = true;
+	crash(w, 2);
+	restart(w, 2);
+	pass(w, 500);
+	node_drain(node_at(w, 2), true);
+	pass(w, 200);
+	assert_non_null(node_drain_obstacle(node_at(w, 2), true));
+	core_cache_emptied(core_at(w, 2));
+	assert_null(node_drain_obstacle(node_at(w, 2), true));
+}
+
 static void all_members_must_know_of_takeovers(void **state)
 {
 	struct world *w = *state;
@@ -447,6 +463,7 @@ int main(void)
 		TEST(one_node_alone_takes_over_from_itself),
 		TEST(a_node_that_does_not_hand_over_after_all_goes_on),
 		TEST(a_node_that_hears_nothing_does_not_hand_over),
+		TEST(a_restart_waits_until_inherited_pages_are_dropped),
 		TEST(all_members_must_know_of_takeovers),
 		TEST(after_a_restart_a_crash_is_a_crash),
 		TEST(a_message_in_hand_stays_there),
