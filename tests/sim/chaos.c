@@ -29,15 +29,12 @@ static size_t count_up(struct sim *s)
 	return n;
 }
 
-static struct sim_node *victim(struct sim *s)
+/* A node that is up, or NULL. */
+static struct sim_node *anyone(struct sim *s)
 {
-	struct sim_node *leader = cluster_leader(s);
 	size_t up = count_up(s);
 	uint64_t which;
 
-	if (leader != NULL && leader->presence == SIM_UP && rng_permille(&s->rng, 500)) {
-		return leader;
-	}
 	if (up == 0) {
 		return NULL;
 	}
@@ -47,6 +44,16 @@ static struct sim_node *victim(struct sim *s)
 			return &s->nodes[id];
 		}
 	}
+}
+
+static struct sim_node *victim(struct sim *s)
+{
+	struct sim_node *leader = cluster_leader(s);
+
+	if (leader != NULL && leader->presence == SIM_UP && rng_permille(&s->rng, 500)) {
+		return leader;
+	}
+	return anyone(s);
 }
 
 /* A node to stop. Usually a majority must stay up, because a cluster without one does nothing that
@@ -94,6 +101,12 @@ static void crash(struct sim_node *n)
 {
 	cluster_crash(n, rng_permille(&n->sim->rng, 300));
 	comes_back_later(n, fault_lasts(n->sim));
+}
+
+void chaos_kill(struct sim_node *n)
+{
+	cluster_crash(n, false);
+	comes_back_later(n, rng_magnitude(&n->sim->rng, 1, n->sim->profile.ttl_ms / 2) * SIM_MS);
 }
 
 void chaos_node_down(struct sim_node *n)
@@ -195,11 +208,11 @@ static void split(struct sim *s, uint64_t side)
 
 static void one_way(struct sim *s)
 {
-	uint64_t from = rng_between(&s->rng, 1, SIM_IDS_MAX);
-	uint64_t to = rng_between(&s->rng, 1, SIM_IDS_MAX);
+	const struct sim_node *from = anyone(s);
+	const struct sim_node *to = anyone(s);
 
 	if (from != to) {
-		cut_for(s, from, to, rng_permille(&s->rng, 500), fault_lasts(s));
+		cut_for(s, from->id, to->id, rng_permille(&s->rng, 500), fault_lasts(s));
 	}
 }
 
@@ -226,7 +239,7 @@ static void links_are_well(struct sim *s, struct sim_event *e)
 static void slow_links(struct sim *s, struct sim_node *n)
 {
 	uint32_t delay_us = (uint32_t)rng_magnitude(&s->rng, 1000, 1000 * s->profile.ttl_ms);
-	uint64_t only = rng_permille(&s->rng, 500) ? rng_between(&s->rng, 1, SIM_IDS_MAX) : 0;
+	uint64_t only = rng_permille(&s->rng, 500) ? anyone(s)->id : 0;
 
 	for (unsigned b = 1; b <= SIM_IDS_MAX; b++) {
 		if (only == 0 || only == b) {
@@ -401,23 +414,29 @@ static void change_membership(struct sim *s, struct sim_node *at)
 	}
 	id = config->servers[rng_below(&s->rng, config->n)].id;
 	if (count_voters(config) > 2 && s->nodes[id].presence != SIM_ABSENT) {
-		/* Only in this profile: other seeds keep their runs. */
-		bool demotes = s->options.bias == BIAS_MEMBERS && rng_permille(&s->rng, 300);
-
-		cluster_change(at, demotes ? RAFT_DEMOTE : RAFT_REMOVE, id);
+		cluster_change(at, rng_permille(&s->rng, 300) ? RAFT_DEMOTE : RAFT_REMOVE, id);
 	}
 }
 
 /* --- the seed ------------------------------------------------------------------------ */
 
-static void strike_node(struct sim *s, enum fault f)
+static struct sim_node *target_of(struct sim *s, enum fault f)
 {
 	bool deadly =
 		f == FAULT_CRASH || f == FAULT_PAUSE || f == FAULT_STOP || f == FAULT_FAILING_DISK;
-	struct sim_node *n = f == FAULT_STALE_LEADER ? cluster_leader(s)
-			     : deadly                ? expendable(s)
-						     : victim(s);
 
+	if (f == FAULT_STALE_LEADER) {
+		return cluster_leader(s);
+	}
+	if (s->options.bias == BIAS_SESSIONS && rng_permille(&s->rng, 600)) {
+		return &s->nodes[SIM_IDS_MAX - rng_below(&s->rng, s->profile.mounts)];
+	}
+	return deadly ? expendable(s) : victim(s);
+}
+
+void chaos_strike(struct sim *s, enum fault f, struct sim_node *n)
+{
+	n = n != NULL ? n : target_of(s, f);
 	if (n == NULL || n->stopping || n->presence != SIM_UP) {
 		return;
 	}
@@ -432,7 +451,8 @@ static void strike_node(struct sim *s, enum fault f)
 		pause_node(n);
 		break;
 	case FAULT_STOP:
-		(s->profile.takeovers ? takeovers_restart : cluster_stop)(n);
+		(sim_has(s, WITH_TAKEOVERS) && rng_permille(&s->rng, 800) ? takeovers_restart
+									  : cluster_stop)(n);
 		break;
 	case FAULT_ISOLATE:
 		split(s, UINT64_C(1) << n->id);
@@ -467,22 +487,6 @@ static void strike_node(struct sim *s, enum fault f)
 	}
 }
 
-static enum fault draw_fault(struct sim *s)
-{
-	unsigned total = 0;
-	uint64_t dice;
-	unsigned f;
-
-	for (f = 0; f < FAULTS; f++) {
-		total += s->profile.weight[f];
-	}
-	dice = rng_below(&s->rng, total);
-	for (f = 0; dice >= s->profile.weight[f]; f++) {
-		dice -= s->profile.weight[f];
-	}
-	return (enum fault)f;
-}
-
 static void fault_strikes(struct sim *s, struct sim_event *e)
 {
 	enum fault f;
@@ -493,7 +497,7 @@ static void fault_strikes(struct sim *s, struct sim_event *e)
 	}
 	sim_at(s, s->now_us + rng_between(&s->rng, 1, 2 * s->profile.fault_every_us), 0,
 		fault_strikes);
-	f = draw_fault(s);
+	f = (enum fault)rng_weighted(&s->rng, s->profile.weight, FAULTS);
 	if (f == FAULT_CRASH_ALL) {
 		crash_all(s);
 	} else if (f == FAULT_SPLIT) {
@@ -503,12 +507,15 @@ static void fault_strikes(struct sim *s, struct sim_event *e)
 	} else if (f == FAULT_BREAK) {
 		break_streams(s);
 	} else {
-		strike_node(s, f);
+		chaos_strike(s, f, NULL);
 	}
 }
 
 void chaos_start(struct sim *s)
 {
+	char features[256];
+
+	mix_draw(s);
 	profile_draw(s);
 	mounts_draw(s);
 	store_start(s);
@@ -516,11 +523,13 @@ void chaos_start(struct sim *s)
 	profile_draw_options(s);
 	jobs_start(s);
 	values_start(s);
+	mix_to_text(s->options.features, features, sizeof features);
 	SIM_TRACE(s, 0, "seed",
 		"seed=%" PRIu64 " nodes=%u clients=%u owners=%u locks=%u ttl_ms=%" PRIu32
-		" ordered=%d",
+		" ordered=%d bias=%d with=%s",
 		s->options.seed, s->profile.nodes, s->profile.clients_per_node,
-		s->profile.owners_per_node, s->profile.locks, s->profile.ttl_ms, s->net.ordered);
+		s->profile.owners_per_node, s->profile.locks, s->profile.ttl_ms, s->net.ordered,
+		(int)s->options.bias, features);
 	s->chaos = true;
 	for (unsigned id = 1; id <= s->profile.nodes; id++) {
 		cluster_start(&s->nodes[id]);

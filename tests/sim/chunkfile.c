@@ -48,7 +48,7 @@ void chunkfile_env(struct sim_node *n)
 {
 	struct rng own = {n->sim->options.seed ^ UINT64_C(0x6261636b6c6f67) ^ n->id << 56};
 
-	if (!n->sim->options.backlog) {
+	if (!sim_has(n->sim, WITH_BACKLOG)) {
 		return;
 	}
 	n->env.backlog = (struct backlog_env){.ctx = n,

@@ -395,7 +395,7 @@ static uint64_t ending_ms(const struct sim_node *n)
 
 uint64_t clients_end_ms(const struct sim_node *n)
 {
-	return n->journal.lease.guard_ms + (cluster_clocks_differ(n->sim) ? 0 : ending_ms(n));
+	return n->journal.lease.guard_ms + (sim_has(n->sim, WITH_DRIFT) ? 0 : ending_ms(n));
 }
 
 static void lives_on(struct sim_node *n, struct core_task task, unsigned lock, struct sim_grip grip,

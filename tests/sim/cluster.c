@@ -79,6 +79,7 @@ void turn_end(struct sim_node *n)
 	clients_check_owed(n);
 	jobs_turn(n);
 	values_turn(n);
+	moments_turn(n);
 	if (node_wants_turn(n->node)) {
 		sim_at(s, s->now_us + rng_between(&s->rng, 20, 500), n->id, another_turn);
 	}
@@ -190,6 +191,7 @@ static void env_init(struct sim_node *n)
 	};
 	n->env.trace =
 		(struct tracer){env_trace, n, sim_tracing(n->sim) ? TRACE_DEBUG : TRACE_ERROR};
+	moments_env(n);
 	mounts_env(n);
 	if (!n->options.client) {
 		disk_env(&n->env);
@@ -216,11 +218,6 @@ static void config_add(struct raft_config *c, uint64_t id, bool voter)
 	server_address(id, server->addr, sizeof server->addr);
 }
 
-bool cluster_clocks_differ(const struct sim *s)
-{
-	return s->options.seed % 3 == 0;
-}
-
 static void node_init(struct sim *s, uint64_t id)
 {
 	struct sim_node *n = &s->nodes[id];
@@ -238,7 +235,7 @@ static void node_init(struct sim *s, uint64_t id)
 	disk_init(&n->disk);
 	n->clock_offset_us = (int64_t)rng_between(&s->rng, 1000 * SIM_MS, 1000000 * SIM_MS);
 	n->drift_ppm = (int32_t)rng_between(&s->rng, 0, 20000) - 10000;
-	if (cluster_clocks_differ(s)) {
+	if (sim_has(s, WITH_DRIFT)) {
 		n->drift_ppm = n->drift_ppm * 9 / 2; /* clocks differ by 9 %; lease.c allows 10 */
 	}
 	n->wall_offset_ms = (int64_t)rng_between(&s->rng, 1, 1000000);
@@ -271,7 +268,7 @@ void cluster_fini(struct sim *s)
 		s->nodes[id].presence = SIM_ABSENT;
 		sim_unpark(&s->nodes[id]);
 		node_free(s->nodes[id].node);
-		takeovers_forget(&s->nodes[id]);
+		journal_model_clear(&s->nodes[id].journal);
 		disk_fini(&s->nodes[id].disk);
 		raft_config_fini(&s->nodes[id].boot);
 		s->nodes[id].node = NULL;
@@ -346,6 +343,8 @@ void cluster_start(struct sim_node *n)
 
 	ASSERT(n->presence == SIM_DOWN);
 	n->life++;
+	n->moments = 0;
+	n->had_session = false;
 	n->next_owner = n->takeover.waits ? n->next_owner : 1;
 	SIM_TRACE(s, n->id, "node.start",
 		"life=%" PRIu32 " term=%" PRIu64 " vote=%" PRIu64 " snapshot=%" PRIu64

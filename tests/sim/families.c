@@ -249,10 +249,13 @@ void families_node_up(struct sim_node *n)
 	for (size_t i = 0; i < s->n_families; i++) {
 		struct sim_family *f = &s->families[i];
 
-		if (f->node == n->id) {
+		if (f->node != n->id) {
+			continue;
+		}
+		if (file_of(f, 0)->owner == 0) { /* else it has lived through a takeover */
 			f->wanted = 0;
 			f->lives++;
-			family_moves(f);
 		}
+		family_moves(f);
 	}
 }

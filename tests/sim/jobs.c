@@ -442,15 +442,11 @@ static void draw_queues(struct jobs *j)
 
 void jobs_start(struct sim *s)
 {
-	struct rng rng = {s->options.seed * 3 + 1}; /* seeds without queues keep their runs */
-	bool wanted = s->options.bias == BIAS_QUEUES || s->options.bias == BIAS_STORE ||
-		      (s->options.bias != BIAS_VALUES && rng_permille(&rng, 400));
-
-	if (s->scripted || !wanted) {
+	if (!sim_has(s, WITH_QUEUES)) {
 		return;
 	}
 	s->jobs = xcalloc(1, sizeof *s->jobs);
-	s->jobs->rng = rng;
+	s->jobs->rng.state = s->options.seed * 3 + 1;
 	s->jobs->moves = (struct rng){s->options.seed * 7 + 5};
 	s->jobs->moving = rng_permille(&s->jobs->moves, 500);
 	draw_queues(s->jobs);

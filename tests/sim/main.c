@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -22,9 +23,9 @@
 
 #define JOBS_MAX 64
 #define TAIL_LINES 200
-#define LIST_MAX 1024
-#define PROFILE_OPTION 256   /* of profiles[0]: above all characters */
-#define SEED_SECONDS_MAX 120 /* processor time; a longer seed is in an endless loop */
+#define PLANT_SEEDS_MAX 20000 /* far more than any planted bug takes */
+#define PROFILE_OPTION 256    /* of profiles[0]: above all characters */
+#define SEED_SECONDS_MAX 120  /* processor time; a longer seed is in an endless loop */
 
 /* What one child reports to the parent, in shared memory. */
 struct slot {
@@ -51,9 +52,8 @@ struct run {
 	bool twice;
 	bool quiet;
 	enum sim_bias bias;
-	bool stored;
-	bool mounts;
-	bool backlog;
+	unsigned features;
+	bool exact;
 	size_t tail;
 	const struct sim_plant *plant;
 	struct board *board; /* borrowed: shared memory */
@@ -64,6 +64,7 @@ static const struct profile {
 	enum sim_bias bias;
 	const char *help;
 } profiles[] = {
+	{"plain", BIAS_PLAIN, "any faults, at any pace"},
 	{"ordered", BIAS_ORDER, "nested locks without a deadlock"},
 	{"values", BIAS_VALUES, "cached values, and sessions that end"},
 	{"queues", BIAS_QUEUES, "queues, and views that follow on each other"},
@@ -73,6 +74,7 @@ static const struct profile {
 	{"leases", BIAS_LEASES, "leaders that are cut off, and answers that are late"},
 	{"short-leaders", BIAS_SHORT_LEADERS, "leaders that come and go"},
 	{"takeovers", BIAS_TAKEOVERS, "killed and restarted processes, whose successors take over"},
+	{"sessions", BIAS_SESSIONS, "client mounts whose sessions end and resume"},
 	{"timeouts", BIAS_TIMEOUTS, "a log that is slower than requests are patient"},
 };
 
@@ -112,14 +114,6 @@ static void limit_time(time_t seconds)
 	(void)setitimer(ITIMER_PROF, &limit, NULL); /* cannot fail: timer and value are valid */
 }
 
-static enum sim_bias bias_of(const struct run *r)
-{
-	if (!r->stored) {
-		return r->bias;
-	}
-	return r->bias == BIAS_VALUES ? BIAS_STORED_VALUES : BIAS_STORE;
-}
-
 static struct sim *run_seed(const struct run *r, uint64_t seed, bool print, size_t tail)
 {
 	struct sim_options o = {
@@ -127,9 +121,9 @@ static struct sim *run_seed(const struct run *r, uint64_t seed, bool print, size
 		.chaos_ms = r->chaos_ms,
 		.print = print,
 		.tail = tail,
-		.bias = bias_of(r),
-		.mounts = r->mounts,
-		.backlog = r->backlog,
+		.bias = r->bias,
+		.features = r->features,
+		.exact = r->exact,
 		.failed = seed_failed,
 	};
 	struct sim *s = sim_new(&o);
@@ -219,14 +213,16 @@ static const char *name_of(enum sim_bias bias)
 static void print_replay(const struct run *r, uint64_t seed)
 {
 	const char *profile = name_of(r->bias);
+	char features[256];
 
+	mix_to_text(r->features, features, sizeof features);
 	(void)fprintf(stderr,
 		"sim: to see all of it: %s --seed %" PRIu64 " --seconds %" PRIu64
 		"%s%s%s%s%s%s%s --trace\n",
 		program_invocation_name, seed, r->chaos_ms / 1000, profile != NULL ? " --" : "",
-		profile != NULL ? profile : "", r->stored ? " --stored" : "",
-		r->mounts ? " --mounts" : "", r->backlog ? " --backlog" : "",
-		r->plant != NULL ? " --plant " : "", r->plant != NULL ? r->plant->name : "");
+		profile != NULL ? profile : "", r->features != 0 ? " --with " : "", features,
+		r->exact ? " --exact" : "", r->plant != NULL ? " --plant " : "",
+		r->plant != NULL ? r->plant->name : "");
 }
 
 /* Report a failed seed, and run it again with the end of its trace kept. */
@@ -362,10 +358,9 @@ static int run_traced(const struct run *r)
 static void choose_plant(struct run *r, const struct sim_plant *plant)
 {
 	r->plant = plant;
-	r->mounts = plant->mounts;
-	r->backlog = plant->backlog;
-	r->stored = plant->bias == BIAS_STORE || plant->bias == BIAS_STORED_VALUES;
-	r->bias = plant->bias == BIAS_STORED_VALUES ? BIAS_VALUES : plant->bias;
+	r->bias = plant->bias;
+	r->features = plant->features;
+	r->exact = true;
 }
 
 /* A seed that failed with the planted bug must be good without it: otherwise the real code has a
@@ -381,81 +376,64 @@ static bool is_good_without(const struct run *r, uint64_t seed)
 	return run_seeds(&without, &first) == 0;
 }
 
-/* Run the seeds for a third of their time first, because most planted bugs show early. */
-static bool catch_plant(struct run *r, uint64_t chaos_ms, struct slot *ret_first)
+static bool is_caught_by_seed(struct run *r)
 {
-	r->chaos_ms = chaos_ms / 3;
-	if (run_seeds(r, ret_first) > 0) {
-		return true;
+	struct slot first = {0};
+
+	if (run_seeds(r, &first) == 0) {
+		return false;
 	}
-	r->chaos_ms = chaos_ms;
-	return run_seeds(r, ret_first) > 0;
+	(void)printf("by \"%s\" in seed %" PRIu64 ", ", first.check, first.seed);
+	return is_good_without(r, first.seed);
 }
 
-/* Check that each planted bug is found within its number of seeds. */
+/* Returns the status from waitpid(2). */
+static int run_script(const char *path, const struct sim_plant *plant)
+{
+	int status = 0;
+	pid_t pid;
+
+	(void)fflush(NULL);
+	pid = fork();
+	if (pid == 0) {
+		(void)close(STDOUT_FILENO);
+		if (plant != NULL) {
+			(void)close(STDERR_FILENO); /* the failure is expected */
+		}
+		plant_switch_on(plant);
+		_exit(scenario_run(path, false));
+	}
+	ASSERT(pid > 0);
+	(void)waitpid(pid, &status, 0);
+	return status;
+}
+
+static bool is_caught_by_script(const struct sim_plant *plant)
+{
+	(void)printf("by %s, ", plant->scenario);
+	return run_script(plant->scenario, NULL) == 0 && run_script(plant->scenario, plant) != 0;
+}
+
+/* Check that each planted bug is found. */
 static int run_plants(struct run *r)
 {
 	size_t n;
 	const struct sim_plant *list = plant_list(&n);
 	int rc = n > 0 ? EXIT_SUCCESS : EXIT_FAILURE;
-	uint64_t chaos_ms = r->chaos_ms;
 
 	r->quiet = true;
-	for (size_t i = 0; i < n; i++) {
-		struct slot first = {0};
+	r->chaos_ms /= 3; /* many short runs show more bugs than a few long ones */
+	for (const struct sim_plant *p = list; p != list + n; p++) {
 		struct timespec start;
+		bool caught;
 
 		(void)clock_gettime(CLOCK_MONOTONIC, &start);
-		choose_plant(r, &list[i]);
-		r->first = list[i].first > 0 ? list[i].first : 1;
-		r->last = r->first + list[i].seeds - 1;
-		if (catch_plant(r, chaos_ms, &first)) {
-			(void)printf("planted %-24s caught by \"%s\" in seed %" PRIu64
-				     " of %" PRIu64 " s, %.1f s\n",
-				list[i].name, first.check, first.seed, r->chaos_ms / 1000,
-				seconds_since(&start));
-			if (!is_good_without(r, first.seed)) {
-				rc = EXIT_FAILURE;
-			}
-		} else {
-			(void)printf("planted %-24s NOT CAUGHT in %" PRIu64 " seeds, %.1f s\n",
-				list[i].name, list[i].seeds, seconds_since(&start));
-			rc = EXIT_FAILURE;
-		}
-		(void)fflush(stdout);
-	}
-	return rc;
-}
-
-/* Read a list of seeds, one in each line; `#` begins a comment. Returns -1 if the file cannot be
- * read. The file is closed before any fork(), because the exit of a child would move the shared
- * file offset. */
-static int read_list(const char *path, uint64_t *ret_seeds, size_t max)
-{
-	FILE *f = fopen(path, "re");
-	char line[256];
-	size_t n = 0;
-
-	if (f == NULL) {
-		(void)fprintf(stderr, "sim: %s: %s\n", path, strerror(errno));
-		return -1;
-	}
-	while (n < max && fgets(line, sizeof line, f) != NULL) {
-		n += sscanf(line, "%" SCNu64, &ret_seeds[n]) == 1;
-	}
-	(void)fclose(f);
-	return (int)n;
-}
-
-static int run_list(struct run *r, const char *path)
-{
-	uint64_t seeds[LIST_MAX];
-	int n = read_list(path, seeds, LIST_MAX);
-	int rc = n < 0 ? 2 : EXIT_SUCCESS;
-
-	for (int i = 0; i < n && rc == EXIT_SUCCESS; i++) {
-		r->first = r->last = seeds[i];
-		rc = run_all(r);
+		choose_plant(r, p);
+		(void)printf("planted %-27s ", p->name);
+		caught = p->scenario != NULL ? is_caught_by_script(p) : is_caught_by_seed(r);
+		(void)printf(
+			"%s, %.1f s\n", caught ? "caught" : "NOT CAUGHT", seconds_since(&start));
+		rc = caught ? rc : EXIT_FAILURE;
 	}
 	return rc;
 }
@@ -464,16 +442,25 @@ static int run_list(struct run *r, const char *path)
 
 static int usage(FILE *to)
 {
+	char features[256];
+
 	(void)fprintf(to,
-		"usage: %s --seeds FROM-TO [--jobs N] [--seconds N] [--keep-going] [--twice]\n"
-		"                            [--stored] [--mounts] [--backlog] [--PROFILE]\n"
-		"       %s --seed N [--seconds N] [--trace | --tail LINES] [--plant NAME]\n"
-		"       %s --list FILE       seeds that failed once, one a line\n"
-		"       %s --scenario FILE... [--trace]\n"
-		"       %s --planted         every planted bug must be caught (sim_planted)\n",
-		program_invocation_short_name, program_invocation_short_name,
-		program_invocation_short_name, program_invocation_short_name,
-		program_invocation_short_name);
+		"usage: sim --seeds FROM-TO [--jobs N] [--seconds N] [--keep-going] [--twice]\n"
+		"       sim --seed N [--seconds N] [--trace | --tail LINES] [--plant NAME]\n"
+		"       sim --scenario FILE... [--trace]\n"
+		"       sim_planted --planted [--seeds FROM-TO]     in tests/sim/scenarios/\n"
+		"A seed draws a profile and a mix of features, unless an option names one of\n"
+		"these profiles:\n");
+	for (size_t i = 0; i < ARRAY_SIZE(profiles); i++) {
+		(void)fprintf(to, "  --%-15s %s\n", profiles[i].name, profiles[i].help);
+	}
+	mix_to_text(UINT_MAX, features, sizeof features);
+	(void)fprintf(to,
+		"These options give all seeds a feature:\n"
+		"  --with NAME,...   %s\n"
+		"  --mounts, --stored, --backlog\n"
+		"  --exact           and no others than these and those of the profile\n",
+		features);
 	return to == stderr ? 2 : EXIT_SUCCESS;
 }
 
@@ -500,15 +487,13 @@ static bool parse_seeds(const char *arg, struct run *r)
 enum what {
 	RUN_NOTHING,
 	RUN_SEEDS,
-	RUN_LIST,
 	RUN_SCENARIOS,
 	RUN_PLANTS,
 };
 
-static bool parse_options(
-	int argc, char **argv, struct run *r, enum what *ret_what, const char **ret_list)
+static bool parse_options(int argc, char **argv, struct run *r, enum what *ret_what)
 {
-	struct option options[ARRAY_SIZE(profiles) + 16] = {
+	struct option options[ARRAY_SIZE(profiles) + 20] = {
 		{"seeds", required_argument, NULL, 's'},
 		{"seed", required_argument, NULL, 's'},
 		{"jobs", required_argument, NULL, 'j'},
@@ -519,8 +504,9 @@ static bool parse_options(
 		{"mounts", no_argument, NULL, 'M'},
 		{"backlog", no_argument, NULL, 'B'},
 		{"stored", no_argument, NULL, 'S'},
+		{"exact", no_argument, NULL, 'x'},
 		{"twice", no_argument, NULL, '2'},
-		{"list", required_argument, NULL, 'l'},
+		{"with", required_argument, NULL, 'w'},
 		{"scenario", no_argument, NULL, 'c'},
 		{"planted", no_argument, NULL, 'P'},
 		{"plant", required_argument, NULL, 'p'},
@@ -541,7 +527,7 @@ static bool parse_options(
 	while (ok && (o = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		switch (o) {
 		case 's':
-			*ret_what = RUN_SEEDS;
+			*ret_what = *ret_what == RUN_PLANTS ? RUN_PLANTS : RUN_SEEDS;
 			ok = parse_seeds(optarg, r);
 			break;
 		case 'j':
@@ -554,9 +540,8 @@ static bool parse_options(
 		case 'n':
 			r->tail = strtoul(optarg, NULL, 10);
 			break;
-		case 'l':
-			*ret_what = RUN_LIST;
-			*ret_list = optarg;
+		case 'w':
+			ok = mix_from_text(optarg, &r->features);
 			break;
 		case 'c':
 			*ret_what = RUN_SCENARIOS;
@@ -577,9 +562,9 @@ static bool parse_options(
 			if (o >= PROFILE_OPTION) {
 				r->bias = profiles[o - PROFILE_OPTION].bias;
 			}
-			r->stored |= o == 'S';
-			r->mounts |= o == 'M';
-			r->backlog |= o == 'B';
+			r->features |= (o == 'S' ? WITH_STORE : 0) | (o == 'M' ? WITH_MOUNTS : 0) |
+				       (o == 'B' ? WITH_BACKLOG : 0);
+			r->exact |= o == 'x';
 			r->twice |= o == '2';
 			ok = o != '?';
 			break;
@@ -590,14 +575,17 @@ static bool parse_options(
 
 int main(int argc, char **argv)
 {
-	struct run r = {.jobs = 1, .chaos_ms = 60000, .tail = TAIL_LINES};
+	struct run r = {.first = 1,
+		.last = PLANT_SEEDS_MAX,
+		.jobs = 1,
+		.chaos_ms = 60000,
+		.tail = TAIL_LINES};
 	enum what what = RUN_NOTHING;
-	const char *list = NULL;
 
 	if (argc == 2 && strcmp(argv[1], "--help") == 0) {
 		return usage(stdout);
 	}
-	if (!parse_options(argc, argv, &r, &what, &list)) {
+	if (!parse_options(argc, argv, &r, &what)) {
 		return usage(stderr);
 	}
 	(void)mallopt(M_MMAP_THRESHOLD, 1 << 30); /* keep freed memory for the next seed */
@@ -609,9 +597,8 @@ int main(int argc, char **argv)
 	switch (what) {
 	case RUN_SEEDS:
 		return r.trace ? run_traced(&r) : run_all(&r);
-	case RUN_LIST:
-		return run_list(&r, list);
 	case RUN_SCENARIOS:
+		plant_switch_on(r.plant);
 		return run_scenarios(argv + optind, r.trace);
 	case RUN_PLANTS:
 		return run_plants(&r);

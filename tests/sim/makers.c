@@ -283,7 +283,7 @@ void makers_node_up(struct sim_node *n)
 	struct sim *s = n->sim;
 	struct sim_maker *m = &s->makers[n->id];
 
-	if (s->scripted || !s->profile.makers) {
+	if (!sim_has(s, WITH_MAKERS)) {
 		return;
 	}
 	if (m->sim == NULL) {

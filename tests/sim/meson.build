@@ -5,7 +5,7 @@ sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c',
   'model.c', 'model_deadlock.c',
   'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'takeovers.c', 'values.c',
   'values_check.c', 'watch.c', 'world.c')
-sim_sources += files('chunkfile.c')
+sim_sources += files('chunkfile.c', 'mix.c', 'moments.c')
 sim_sources += lock_model + journal_model
 sim_speed = ['optimization=2']
 
@@ -27,13 +27,15 @@ if get_option('b_sanitize') == 'none'
   sim_planted = executable('sim_planted', sim_sources,
     include_directories: inc, dependencies: core_deps, override_options: sim_speed,
     c_args: strict_args + ['-DCOORDFS_PARANOID', '-DCOORDFS_PLANT'], link_with: sim_core_planted)
-  test('sim_planted', sim_planted, args: ['--planted'], suite: 'sim', timeout: 1800)
+  test('sim_planted', sim_planted, args: ['--planted'], suite: 'sim', timeout: 1800,
+    workdir: meson.current_source_dir() / 'scenarios')
 endif
 
 sim_scenarios = files(
   'scenarios/all_restart.txt',
   'scenarios/away_while_all_change.txt',
   'scenarios/change_replaced_by_another.txt',
+  'scenarios/change_undone.txt',
   'scenarios/clean_stop.txt',
   'scenarios/delegation_asked_without_waiting.txt',
   'scenarios/delegation_failover_during_return.txt',
@@ -46,6 +48,7 @@ sim_scenarios = files(
   'scenarios/delegation_timeout_before_the_return.txt',
   'scenarios/failed_sync_of_the_leader.txt',
   'scenarios/figure8.txt',
+  'scenarios/handoff_for_an_earlier_wait.txt',
   'scenarios/handoff_overtakes_release.txt',
   'scenarios/handoff_overtakes_release_election.txt',
   'scenarios/inherited_commands.txt',
@@ -68,34 +71,12 @@ sim_scenarios = files(
   'scenarios/slow_disk_of_the_leader.txt',
   'scenarios/snapshot_before_its_term.txt',
   'scenarios/snapshot_while_waiting.txt',
-  'scenarios/stop_without_a_goodbye.txt')
+  'scenarios/stop_without_a_goodbye.txt',
+  'scenarios/takeover_after_a_handoff.txt')
 
-# These seeds only find bugs that show often. After a change of the core, run thousands of seeds by hand, also
-# with the option for the changed part: sim --seeds 1000-9000 --jobs 2
+# Each seed draws its own profile and mix of features. These few only find bugs that show often. After a change
+# of the core, run thousands by hand, also with the profile for the changed part: sim --seeds 1000-9000 --jobs 2
 test('sim_scenarios', sim, args: ['--scenario', sim_scenarios], suite: 'sim', timeout: 120)
 test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', timeout: 300)
-# Nested locks in order: no deadlock may be reported. A million waits take 1,500 seeds.
-test('sim_ordered', sim, args: ['--ordered', '--seeds', '1-60', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_values', sim, args: ['--values', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 600)
-test('sim_queues', sim, args: ['--queues', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 600)
-# Seeds 471, 472 and 475 once found a value that its home had forgotten.
-test('sim_handovers', sim, args: ['--handovers', '--seeds', '471-500', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_stored', sim, args: ['--stored', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 600)
-test('sim_stored_values', sim, args: ['--values', '--stored', '--seeds', '61-105', '--jobs', '2'], suite: 'sim', timeout: 600)
-test('sim_seeds', sim, args: ['--list', files('seeds.txt')], suite: 'sim', timeout: 300)
-test('sim_stored_seeds', sim, args: ['--stored', '--list', files('seeds_stored.txt')], suite: 'sim', timeout: 300)
-test('sim_slots', sim, args: ['--slots', '--seeds', '1-22', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_members', sim, args: ['--members', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_takeovers', sim, args: ['--takeovers', '--seeds', '1-30', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_leases', sim, args: ['--leases', '--seeds', '1-15', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_short_leaders', sim, args: ['--short-leaders', '--seeds', '1-45', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_timeouts', sim, args: ['--timeouts', '--seeds', '1-18', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_mounts', sim, args: ['--mounts', '--seeds', '1-30', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_mounts_queues', sim, args: ['--mounts', '--queues', '--seeds', '31-50', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_mounts_values', sim, args: ['--mounts', '--values', '--stored', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
-# The first message of a reader that reads ahead was removed, and a later one passed the others.
-test('sim_removed_ahead', sim, args: ['--mounts', '--values', '--stored', '--seeds', '2366-2366'], suite: 'sim', timeout: 300)
-# A release waited for the answer to another request when its node was killed, and was lost.
-test('sim_deferred_release', sim, args: ['--mounts', '--takeovers', '--seeds', '3989-3989'], suite: 'sim', timeout: 300)
-test('sim_backlog', sim, args: ['--backlog', '--queues', '--seeds', '1-25', '--jobs', '2'], suite: 'sim', timeout: 600)
-test('sim', sim, args: ['--seeds', '1-150', '--jobs', '2'], suite: 'sim', timeout: 600)
+test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
+test('sim', sim, args: ['--seeds', '26-400', '--jobs', '2'], suite: 'sim', timeout: 900)

@@ -28,7 +28,7 @@ static void asked(struct sim_client *c)
 	struct sim *s = c->sim;
 
 	if (c->op != NULL && rng_permille(&s->rng, 250)) {
-		client_plan(c, rng_magnitude(&s->rng, 100, 4000 * SIM_MS));
+		client_plan(c, rng_magnitude(&s->rng, 100, s->profile.patience_us));
 	}
 }
 
@@ -97,7 +97,7 @@ static void client_acts(struct sim_client *c)
 		break;
 	case CLIENT_LOST:
 		/* The next process may have taken over the lock after the client was told. */
-		if (s->profile.takeovers || rng_permille(&s->rng, 700)) {
+		if (sim_has(s, WITH_TAKEOVERS) || rng_permille(&s->rng, 700)) {
 			client_close(c);
 		} else {
 			c->owner = 0; /* closed without a call: the node has nothing to release */

@@ -352,7 +352,7 @@ void mounts_env(struct sim_node *n)
 
 void mounts_draw(struct sim *s)
 {
-	if (!s->options.mounts) {
+	if (!sim_has(s, WITH_MOUNTS)) {
 		return;
 	}
 	s->mounts = xcalloc(1, sizeof *s->mounts);

@@ -2,6 +2,9 @@
  * plants.h - the known bugs that sim_planted can switch on in the core.
  *
  * One list, by name, of the bugs in core/raft/plant.h, core/state/plant.h and core/plant.h.
+ *
+ * Any change of the core changes what a seed does, so the list names no seeds. If many seeds pass
+ * before one shows a bug, make its moment more frequent (moments.c, profile.c), or write a script.
  */
 #ifndef COORDFS_SIM_PLANTS_H
 #define COORDFS_SIM_PLANTS_H
@@ -16,10 +19,8 @@ struct sim_plant {
 	unsigned raft, state; /* masks for the plant.h of these parts */
 	uint64_t node;        /* mask for core/plant.h */
 	enum sim_bias bias;   /* kind of run in which the bug shows */
-	uint64_t seeds;       /* number of seeds within which a check must fail */
-	uint64_t first;       /* first of these seeds, chosen to fail soon; 0: seed 1 */
-	bool mounts;          /* it shows only with client mounts */
-	bool backlog;         /* or with messages on disk */
+	unsigned features;    /* that it needs */
+	const char *scenario; /* or the script that shows the bug, for those that few seeds show */
 };
 
 /* Find a bug by name. NULL: no such bug, or a program without planted bugs. */

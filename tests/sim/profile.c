@@ -31,7 +31,6 @@ static void draw_profile(struct sim *s)
 	static const unsigned owners[] = {0, 0, 1, 1, 1, 1, 2};
 	static const unsigned families[] = {0, 0, 0, 1, 1, 2, 2};
 	static const uint32_t ttls[] = {1500, 2000, 3000, 5000};
-	struct rng ranges = {~s->options.seed}; /* seeds without ranges keep their runs */
 	struct sim_profile *p = &s->profile;
 
 	p->nodes = sizes[rng_below(&s->rng, ARRAY_SIZE(sizes))];
@@ -50,10 +49,14 @@ static void draw_profile(struct sim *s)
 	}
 	p->weight[FAULT_CRASH_ALL] = MIN(p->weight[FAULT_CRASH_ALL], 1);
 	p->weight[FAULT_BREAK] += 1; /* at least one kind of fault */
-	p->owners_per_node = owners[rng_below(&ranges, ARRAY_SIZE(owners))];
-	p->families_per_node = families[rng_below(&ranges, ARRAY_SIZE(families))];
-	p->ordered = p->owners_per_node == 0 && rng_permille(&ranges, 500);
-	p->makers = rng_permille(&ranges, 400);
+	p->owners_per_node = owners[rng_below(&s->rng, ARRAY_SIZE(owners))];
+	p->families_per_node = families[rng_below(&s->rng, ARRAY_SIZE(families))];
+	p->ordered = p->owners_per_node == 0 && rng_permille(&s->rng, 500);
+	p->patience_us = 4000 * SIM_MS;
+	while (sim_has(s, WITH_MOMENTS) && p->moments == 0) {
+		p->moments = (unsigned)rng_below(&s->rng, 1u << MOMENTS);
+		p->moments &= (unsigned)rng_below(&s->rng, 1u << MOMENTS);
+	}
 	name_locks(s);
 }
 
@@ -92,19 +95,17 @@ static void draw_limits(struct sim *s)
 	}
 }
 
-/* The generator is separate, so that all other numbers of a seed stay the same. */
 static void draw_delegation(struct sim *s)
 {
-	struct rng own = {s->options.seed ^ UINT64_C(0x64656c6567617465)};
-	uint32_t idle_ms = (uint32_t)rng_magnitude(&own, 20, 5000);
-	size_t idle_max = rng_magnitude(&own, 1, 16);
+	uint32_t idle_ms = (uint32_t)rng_magnitude(&s->rng, 20, 5000);
+	size_t idle_max = rng_magnitude(&s->rng, 1, 16);
 
-	s->profile.delegation = rng_permille(&own, 800);
+	s->profile.delegation = rng_permille(&s->rng, 800);
 	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
 		struct node_options *o = &s->nodes[id].options;
 
 		/* Nodes that do not ask for delegations must work with others that do. */
-		o->delegation = s->profile.delegation && rng_permille(&own, 900);
+		o->delegation = s->profile.delegation && rng_permille(&s->rng, 900);
 		o->delegation_idle_ms = idle_ms;
 		o->delegations_idle_max = idle_max;
 	}
@@ -116,7 +117,10 @@ static void bias(struct sim *s)
 	struct sim_profile *p = &s->profile;
 
 	switch (s->options.bias) {
-	case BIAS_NONE:
+	case BIAS_ANY:
+	case BIASES:
+		UNREACHABLE();
+	case BIAS_PLAIN:
 		return;
 	case BIAS_SHORT_LEADERS:
 		/* Leaders change quickly while single entries travel slowly (figure 8 of the Raft
@@ -141,7 +145,6 @@ static void bias(struct sim *s)
 		p->fault_every_us = p->ttl_ms * 4 * SIM_MS;
 		break;
 	case BIAS_VALUES:
-	case BIAS_STORED_VALUES:
 		/* Long enough for sessions to end while other nodes want their lines. */
 		p->owners_per_node = 0;
 		p->families_per_node = 0;
@@ -151,11 +154,6 @@ static void bias(struct sim *s)
 		p->fault_most_ms = 6000;
 		p->think_us = 60 * SIM_MS;
 		break;
-	case BIAS_STORE:
-		if (s->options.seed % 2 == 0) {
-			return; /* all faults, as drawn */
-		}
-		/* fall through */
 	case BIAS_QUEUES:
 		/* Views follow each other while many frames are on their way and some nodes lag
 		 * behind. */
@@ -186,7 +184,6 @@ static void bias(struct sim *s)
 		p->owners_per_node = 0;
 		p->families_per_node = 4;
 		p->ordered = true;
-		p->makers = false;
 		p->locks = 6;
 		p->think_us = 50 * SIM_MS;
 		p->hold_us = 100 * SIM_MS;
@@ -202,6 +199,7 @@ static void bias(struct sim *s)
 		p->locks = 1;
 		p->think_us = 2 * SIM_MS;
 		p->hold_us = 2 * SIM_MS;
+		p->patience_us = 50 * SIM_MS;
 		s->net.delay_us = 200;
 		s->net.spread_us = 20000;
 		s->net.ordered = false;
@@ -216,7 +214,6 @@ static void bias(struct sim *s)
 		p->families_per_node = 2;
 		p->ordered = true;
 		p->slots = true;
-		p->makers = false;
 		p->locks = 3;
 		p->think_us = 2 * SIM_MS;
 		p->hold_us = 2 * SIM_MS;
@@ -244,21 +241,36 @@ static void bias(struct sim *s)
 		p->weight[FAULT_ISOLATE] = 1;
 		p->weight[FAULT_SLOW_LINKS] = 1;
 		p->weight[FAULT_STOP] = 4; /* a planned restart */
-		p->takeovers = true;
-		p->makers = s->options.seed % 2 != 0;
 		p->nodes = 3;
-		p->clients_per_node = 3;
-		p->owners_per_node = 1;
+		p->clients_per_node = (unsigned)rng_between(&s->rng, 1, 3);
+		p->owners_per_node = (unsigned)rng_below(&s->rng, 2);
 		p->families_per_node = 0;
 		p->locks = s->options.seed % 2 == 0 ? 1 : 3;
 		p->fault_every_us = 300 * SIM_MS;
 		p->fault_most_ms = p->ttl_ms;
-		p->think_us = 10 * SIM_MS;
+		p->think_us = rng_magnitude(&s->rng, 10 * SIM_MS, 300 * SIM_MS);
 		p->hold_us = 20 * SIM_MS;
 		s->net.ordered = true; /* as in TCP */
 		s->net.loss_permille = 0;
 		s->net.doubling_permille = 0;
 		name_locks(s);
+		break;
+	case BIAS_SESSIONS:
+		/* The sessions of client mounts end and resume, while members go on writing. */
+		memset(p->weight, 0, sizeof p->weight);
+		p->weight[FAULT_CRASH] = 4;
+		p->weight[FAULT_STOP] = 2;
+		p->weight[FAULT_PAUSE] = 1;
+		p->weight[FAULT_ISOLATE] = 2;
+		p->weight[FAULT_SLOW_LINKS] = 1;
+		p->nodes = 3;
+		p->clients_per_node = 1;
+		p->owners_per_node = 0;
+		p->families_per_node = 0;
+		p->ttl_ms = 1500;
+		p->fault_every_us = 400 * SIM_MS;
+		p->fault_most_ms = 2500;
+		p->think_us = rng_magnitude(&s->rng, 50 * SIM_MS, 2000 * SIM_MS);
 		break;
 	case BIAS_TIMEOUTS:
 		/* Requests time out because the log is slow, while sessions live on. */

@@ -56,7 +56,7 @@ void refusals_refused(const struct sim_client *c)
 {
 	const struct sim *s = c->sim;
 
-	if (s->n_owners > 0 || s->profile.makers || s->scripted) {
+	if (s->n_owners > 0 || sim_has(s, WITH_MAKERS) || s->scripted) {
 		return; /* uses of these kinds of processes are not counted */
 	}
 	for (size_t i = 0; i < s->n_clients; i++) {

@@ -39,8 +39,7 @@ void restart_options(struct sim_node *n)
 	const struct sim *s = n->sim;
 	struct rng r = {s->options.seed ^ n->id << 56 ^ (uint64_t)n->life << 32};
 
-	/* No seed of seeds.txt is a multiple of 7, so these seeds keep their runs. */
-	if (s->scripted || s->options.seed % 7 != 0 || n->life == 1) {
+	if (!sim_has(s, WITH_NEW_OPTIONS) || n->life == 1) {
 		return;
 	}
 	draw_times(&r, &s->profile, &n->options);

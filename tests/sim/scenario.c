@@ -6,6 +6,7 @@
  *
  *     nodes 3, ttl 5000, timeo 30000, snapshot 2000, trailing 0    settings, before all commands
  *     delegation 500        setting: delegate locks, and return them after 500 ms without use
+ *     takeovers             setting: the mount outlives a crash, and the next process takes over
  *     roles
  *     cut L | F G           no frames between the two sides     cut L > F    one direction
  *     heal                  end all cuts and delays             delay L > F 800
@@ -620,7 +621,7 @@ static bool setting(struct script *x)
 	struct sim_profile *p = &x->sim->profile;
 	const char *c = x->word[0];
 	static const char *const names[] = {
-		"nodes", "ttl", "timeo", "snapshot", "trailing", "delegation"};
+		"nodes", "ttl", "timeo", "snapshot", "trailing", "takeovers", "delegation"};
 	size_t i = 0;
 
 	while (i < ARRAY_SIZE(names) && strcmp(names[i], c) != 0) {
@@ -647,6 +648,9 @@ static bool setting(struct script *x)
 		break;
 	case 4:
 		p->trailing = number(x, word(x, 1));
+		break;
+	case 5:
+		x->sim->options.features |= WITH_TAKEOVERS;
 		break;
 	default:
 		p->delegation = true;

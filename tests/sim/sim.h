@@ -19,8 +19,8 @@
  *   - a status that ends a request: refused() in owners.c, lock_answered() in clients.c;
  *   - something that must have ended after recovery: clients_are_well() and let_go() in heal.c;
  *   - a bug that the checks must find: a bit in one of the plant.h files, and a line in plants.c.
- * Draw the random numbers of a new feature from a generator of its own, so that the runs of
- * existing seeds do not change.
+ * A feature that only some runs have gets a bit in enum sim_feature, and a line in mix.c. Any
+ * change of the core changes what a seed does, so no test may depend on a certain seed.
  *
  *     world.c                  time, random numbers, the queue of events, the trace
  *     net.c                    streams between nodes
@@ -34,8 +34,8 @@
  *     makers.c                 users who lock by name
  *     reads.c                  checks that only a current leader answers keep-alives
  *     refusals.c               checks that a refused lock was taken
- *     profile.c                the cluster that a seed stands for
- *     chaos.c                  the faults that strike it
+ *     mix.c, profile.c         the features and the cluster that a seed stands for
+ *     chaos.c, moments.c       the faults that strike it: at any time, and at fragile moments
  *     restarts.c               options that change when a node restarts
  *     takeovers.c              planned restarts, and processes that take a mount over
  *     jobs.c, jobs_check.c, jobs_order.c    producers and consumers of queues: see jobs.h
@@ -98,6 +98,8 @@ uint64_t rng_between(struct rng *r, uint64_t low, uint64_t high);
 /* A number in low..high, in which each power of two is equally likely; low > 0. */
 uint64_t rng_magnitude(struct rng *r, uint64_t low, uint64_t high);
 bool rng_permille(struct rng *r, unsigned permille);
+/* An index into `weights`, of which at least one is not 0. */
+size_t rng_weighted(struct rng *r, const unsigned *weights, size_t n);
 
 /* --- events (world.c) ---------------------------------------------------------------- */
 
@@ -343,10 +345,14 @@ struct sim_node {
 	struct sim_uses known;
 	struct sim_takeover {
 		bool paused; /* a planned restart takes no more requests */
-		bool waits;  /* the mount waits for a process that takes over `session` */
-		uint64_t session;
+		bool waits;  /* the mount waits for a process that takes over from `life` */
+		uint32_t life;
 		uint64_t drained; /* as in struct predecessor */
 	} takeover;
+	uint64_t lease_end_ms;       /* as a process of the node last believed; 0: it had none */
+	uint64_t inherited_lease_ms; /* the same, when the present process started */
+	unsigned moments;            /* bits of enum moment that held after the last turn */
+	bool had_session;            /* after the last turn */
 	struct disk disk;
 	struct watch_node watch;
 
@@ -374,8 +380,6 @@ void cluster_join(struct sim *s, uint64_t id, const struct raft_config *config);
 void cluster_crash(struct sim_node *n, bool reboot);
 /* The node's process serves: start its users. */
 void cluster_wake(struct sim_node *n);
-/* Do the clocks of this run differ by nearly as much as a lease allows? */
-bool cluster_clocks_differ(const struct sim *s);
 void cluster_pause(struct sim_node *n);
 void cluster_resume(struct sim_node *n);
 /* Shut down cleanly. The node is DOWN when the shutdown is complete. */
@@ -685,68 +689,19 @@ void owner_mind_moves(struct sim_thread *t);
 void owner_mind_all_move(struct sim_owner *o);
 void owner_mind_node_up(struct sim_node *n);
 
-/* --- what a seed stands for (profile.c) ---------------------------------------------- */
+/* --- what a seed stands for (mix.c, profile.c) --------------------------------------- */
 
+/* Complete the profile and the features in the options. */
+void mix_draw(struct sim *s);
+/* A set of features is written as their names, with commas between them. */
+void mix_to_text(unsigned set, char *ret_text, size_t size);
+/* Adds to `set`. False: a name is unknown. */
+bool mix_from_text(const char *text, unsigned *set);
 void profile_draw(struct sim *s);
 /* The options of the nodes, which must exist. */
 void profile_draw_options(struct sim *s);
 
-/* --- faults (chaos.c) ---------------------------------------------------------------- */
-
-/* Draw the profile of the seed, then make and start the cluster. */
-void chaos_start(struct sim *s);
-void chaos_stop(struct sim *s);
-/* The process has ended by itself: its disk failed, or it was told to stop. */
-void chaos_node_down(struct sim_node *n);
-void chaos_membership_changed(
-	struct sim_node *at, const struct membership_change *change, int error);
-
-/* Change the options of a node that restarts, in some seeds (restarts.c). */
-void restart_options(struct sim_node *n);
-
-/* --- takeovers (takeovers.c) --------------------------------------------------------- */
-
-/* Begin a planned restart. */
-void takeovers_restart(struct sim_node *n);
-/* Call this after every turn of a node. */
-void takeovers_check_leases(const struct sim_node *at);
-/* The machine goes down, or the node is removed. */
-void takeovers_forget(struct sim_node *n);
-/* The process is being killed. False: no other one can take over. */
-bool takeovers_begin(struct sim_node *n);
-void takeovers_start(struct sim_node *n, struct predecessor *ret_predecessor);
-/* core_listener.taken_over */
-void takeovers_done(void *ctx);
-
-/* --- the simulator (world.c) --------------------------------------------------------- */
-
-enum sim_bias {
-	BIAS_NONE,
-	BIAS_SHORT_LEADERS,
-	BIAS_LEASES,
-	BIAS_QUEUES,
-	BIAS_VALUES,
-	BIAS_TIMEOUTS,
-	BIAS_HANDOVERS,
-	BIAS_ORDER,
-	BIAS_STORE,
-	BIAS_STORED_VALUES,
-	BIAS_SLOTS,
-	BIAS_MEMBERS,
-	BIAS_TAKEOVERS,
-};
-
-struct sim_options {
-	uint64_t seed;
-	uint64_t chaos_ms;
-	bool print;  /* print the trace as it grows */
-	size_t tail; /* last lines of the trace to print on failure */
-	enum sim_bias bias;
-	bool mounts;  /* with client mounts */
-	bool backlog; /* with messages on disk */
-	/* Called on failure, before the process ends. */
-	void (*failed)(const struct sim *s, const char *check, const char *text);
-};
+/* --- faults (chaos.c, moments.c) ----------------------------------------------------- */
 
 enum fault {
 	FAULT_CRASH,
@@ -767,22 +722,107 @@ enum fault {
 	FAULTS,
 };
 
+enum moment {
+	MOMENT_STARTED,
+	MOMENT_SESSION_OPENS,
+	MOMENT_SESSION_OPENED, /* also by a takeover */
+	MOMENT_SESSION_LOST,
+	MOMENT_LEADS,
+	MOMENTS,
+};
+
+/* Draw the profile of the seed, then make and start the cluster. */
+void chaos_start(struct sim *s);
+void chaos_stop(struct sim *s);
+/* Begin a fault of one node. `n` NULL: of any. */
+void chaos_strike(struct sim *s, enum fault f, struct sim_node *n);
+/* Kill the process of a node, and start the next one soon. */
+void chaos_kill(struct sim_node *n);
+void moments_env(struct sim_node *n);
+/* Call this after every turn of a node. */
+void moments_turn(struct sim_node *n);
+/* The process has ended by itself: its disk failed, or it was told to stop. */
+void chaos_node_down(struct sim_node *n);
+void chaos_membership_changed(
+	struct sim_node *at, const struct membership_change *change, int error);
+
+/* Change the options of a node that restarts, in some seeds (restarts.c). */
+void restart_options(struct sim_node *n);
+
+/* --- takeovers (takeovers.c) --------------------------------------------------------- */
+
+/* Begin a planned restart. */
+void takeovers_restart(struct sim_node *n);
+/* Call this after every turn of a node. */
+void takeovers_check_leases(struct sim_node *at);
+/* The machine goes down, or the node is removed. */
+void takeovers_forget(struct sim_node *n);
+/* The process is being killed. False: no other one can take over. */
+bool takeovers_begin(struct sim_node *n);
+void takeovers_start(struct sim_node *n, struct predecessor *ret_predecessor);
+/* core_listener.taken_over */
+void takeovers_done(void *ctx);
+
+/* --- the simulator (world.c) --------------------------------------------------------- */
+
+enum sim_bias {
+	BIAS_ANY, /* the seed decides */
+	BIAS_PLAIN,
+	BIAS_SHORT_LEADERS,
+	BIAS_LEASES,
+	BIAS_QUEUES,
+	BIAS_VALUES,
+	BIAS_TIMEOUTS,
+	BIAS_HANDOVERS,
+	BIAS_ORDER,
+	BIAS_SLOTS,
+	BIAS_MEMBERS,
+	BIAS_TAKEOVERS,
+	BIAS_SESSIONS,
+	BIASES,
+};
+
+enum sim_feature {
+	WITH_MOUNTS = 1 << 0,    /* client mounts */
+	WITH_TAKEOVERS = 1 << 1, /* the next process may take over from one that has ended */
+	WITH_QUEUES = 1 << 2,
+	WITH_VALUES = 1 << 3,
+	WITH_STORE = 1 << 4,       /* the bytes of messages and values are not in the log */
+	WITH_BACKLOG = 1 << 5,     /* messages on disk */
+	WITH_NEW_OPTIONS = 1 << 6, /* restarts.c */
+	WITH_DRIFT = 1 << 7,       /* clocks differ in rate by nearly as much as a lease allows */
+	WITH_MOMENTS = 1 << 8,     /* faults follow changes of a node's role (moments.c) */
+	WITH_KILLS = 1 << 9,       /* kills follow changes of a node's journal (moments.c) */
+	WITH_MAKERS = 1 << 10,     /* a user on each node locks by name */
+};
+
+struct sim_options {
+	uint64_t seed;
+	uint64_t chaos_ms;
+	bool print;  /* print the trace as it grows */
+	size_t tail; /* last lines of the trace to print on failure */
+	enum sim_bias bias;
+	unsigned features; /* enum sim_feature */
+	bool exact;        /* the seed adds no features */
+	/* Called on failure, before the process ends. */
+	void (*failed)(const struct sim *s, const char *check, const char *text);
+};
+
 /* The setup of a run. profile.c draws it from the seed; a script sets it. */
 struct sim_profile {
 	unsigned nodes;
 	unsigned mounts; /* client mounts, beside these */
 	unsigned clients_per_node;
 	unsigned owners_per_node;
-	bool makers; /* one for each node */
 	unsigned families_per_node;
-	bool ordered;   /* families take locks in the order of their numbers */
-	bool slots;     /* lock 0 is a mutex for the others */
-	bool takeovers; /* a process that was killed may be followed by one that takes over */
+	bool ordered; /* families take locks in the order of their numbers */
+	bool slots;   /* lock 0 is a mutex for the others */
 	unsigned locks;
 	uint32_t ttl_ms;
 	uint32_t timeo_ms;
 	uint64_t think_us;       /* longest pause between two operations of a client */
 	uint64_t hold_us;        /* longest hold, usually */
+	uint64_t patience_us;    /* longest wait for a flock that is interrupted */
 	uint64_t fault_every_us; /* mean time between faults */
 	uint64_t fault_most_ms;  /* longest duration of a fault, usually */
 	uint64_t turn_us;        /* inputs within this time are one turn of the node */
@@ -791,6 +831,7 @@ struct sim_profile {
 	bool delegation;
 	uint32_t delegation_idle_ms; /* in scripts */
 	unsigned weight[FAULTS];     /* how often each fault occurs */
+	unsigned moments;            /* bits of enum moment: faults follow these */
 };
 
 struct sim {
@@ -826,6 +867,7 @@ struct sim {
 		uint64_t forced;       /* holders up to this token were forced out, or will be */
 		struct sim_uses known; /* passed on by the nodes of former holders */
 	} locks[SIM_LOCKS_MAX];
+	uint64_t next_kill_us[JOURNAL_KINDS_END - JOURNAL_CORE_KINDS]; /* moments.c */
 	bool scripted;   /* a script controls the run, not chaos.c */
 	bool chaos;      /* faults and clients are active */
 	bool letting_go; /* clients give up their locks */
@@ -840,6 +882,11 @@ struct sim {
 	char **tail; /* owned ring of options.tail lines */
 	size_t tail_next;
 };
+
+static inline bool sim_has(const struct sim *s, enum sim_feature f)
+{
+	return (s->options.features & f) != 0;
+}
 
 struct sim *sim_new(const struct sim_options *o);
 void sim_free(struct sim *s);

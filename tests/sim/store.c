@@ -298,7 +298,7 @@ static void env_list(void *ctx, uint64_t cluster, bool first)
 
 void store_start(struct sim *s)
 {
-	if (s->options.bias != BIAS_STORE && s->options.bias != BIAS_STORED_VALUES) {
+	if (!sim_has(s, WITH_STORE)) {
 		return;
 	}
 	s->store = xcalloc(1, sizeof *s->store);

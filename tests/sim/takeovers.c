@@ -13,22 +13,37 @@
 
 #include <inttypes.h>
 
+#include "core/node/internal.h"
+
 #define DRAIN_POLL_US (2 * SIM_MS)
 #define DRAIN_POLLS 500 /* then the process is killed */
 
-void takeovers_forget(struct sim_node *n)
+/* Only the answer to a keep-alive extends a lease. Until a process has one, neither it nor its
+ * journal may believe in a longer lease than its predecessor had, and the process must not let the
+ * predecessor's holders wait for a takeover beyond that lease. */
+static void check_inherited_lease(struct sim_node *n)
 {
-	n->takeover = (struct sim_takeover){.waits = false};
-	n->n_holders = 0;
-	journal_model_clear(&n->journal);
-	values_machine_gone(n);
+	bool undecided = node_is_taking_over(n->node);
+	uint64_t end_ms = undecided ? node_clock_ms(n) + 1 : node_lease_end(n->node);
+
+	end_ms = MAX(end_ms, n->journal.lease.end_ms);
+	if (n->node->lease.own->answered == 0 && end_ms > n->inherited_lease_ms) {
+		sim_fail(n->sim, "inherited lease",
+			"node %" PRIu64 " relies on a lease until %" PRIu64
+			", and its predecessor's ends at %" PRIu64,
+			n->id, end_ms, n->inherited_lease_ms);
+	}
+	if (!undecided) {
+		n->lease_end_ms = node_lease_end(n->node);
+	}
 }
 
 /* The cluster must not end a session while any process of its node, living or not, has a lease. */
-void takeovers_check_leases(const struct sim_node *at)
+void takeovers_check_leases(struct sim_node *at)
 {
 	const struct state *st = node_state(at->node);
 
+	check_inherited_lease(at);
 	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
 		const struct sim_node *n = &at->sim->nodes[id];
 		const struct journal_lease *l = &n->journal.lease;
@@ -93,7 +108,7 @@ static void drain_polls(struct sim *s, struct sim_event *e)
 
 void takeovers_restart(struct sim_node *n)
 {
-	if (!n->takeover.waits) {
+	if (!n->takeover.waits && !n->node->draining) {
 		(void)turn_begin(n);
 		node_drain(n->node, true);
 		sim_at(n->sim, n->sim->now_us, n->id, drain_polls);
@@ -103,11 +118,20 @@ void takeovers_restart(struct sim_node *n)
 
 /* --- the end of the predecessor ------------------------------------------------------- */
 
+/* No process will take over: the programs that have waited for one end. */
+static void mount_ends(struct sim_node *n)
+{
+	n->takeover = (struct sim_takeover){.waits = false};
+	values_node_gone(n->sim, n->id, false);
+	clients_node_gone(n->sim, n->id);
+	owners_node_gone(n->sim, n->id);
+}
+
 static void guard_marks(struct sim *s, struct sim_event *e)
 {
 	struct sim_node *n = &s->nodes[e->a];
 
-	if (n->takeover.waits && n->takeover.session == e->b) {
+	if (n->takeover.waits && n->takeover.life == e->b) {
 		n->journal.lost = true;
 	}
 }
@@ -116,17 +140,26 @@ static void holders_have_ended(struct sim *s, struct sim_event *e)
 {
 	struct sim_node *n = &s->nodes[e->a];
 
-	if (n->takeover.waits && n->takeover.session == e->b) {
-		SIM_TRACE(s, n->id, "takeover.none", "session=%" PRIu64, n->takeover.session);
+	if (n->takeover.waits && n->takeover.life == e->b) {
+		SIM_TRACE(s, n->id, "takeover.none", "life=%" PRIu32, n->takeover.life);
 		clients_session_lost(n);
 		owners_session_lost(n);
 		if (n->presence == SIM_DOWN) {
-			n->takeover = (struct sim_takeover){.waits = false};
-			values_node_gone(s, n->id, false);
-			clients_node_gone(s, n->id);
-			owners_node_gone(s, n->id);
+			mount_ends(n);
 		}
 	}
+}
+
+void takeovers_forget(struct sim_node *n)
+{
+	if (n->takeover.waits) {
+		mount_ends(n);
+	}
+	n->takeover = (struct sim_takeover){.waits = false};
+	n->n_holders = 0;
+	n->lease_end_ms = 0;
+	journal_model_clear(&n->journal);
+	values_machine_gone(n);
 }
 
 static void at_clock(
@@ -139,7 +172,7 @@ static void at_clock(
 		run);
 
 	e->a = n->id;
-	e->b = n->takeover.session;
+	e->b = n->takeover.life;
 }
 
 bool takeovers_begin(struct sim_node *n)
@@ -148,13 +181,15 @@ bool takeovers_begin(struct sim_node *n)
 	if (n->takeover.waits) { /* killed again, before it had taken over */
 		return true;
 	}
-	if (!n->sim->profile.takeovers || n->dying || node_clock_ms(n) >= n->journal.lease.end_ms ||
-		(n->takeover.drained == 0 && rng_permille(&n->sim->rng, 200))) {
+	if (!sim_has(n->sim, WITH_TAKEOVERS) || n->dying ||
+		node_clock_ms(n) >= n->journal.lease.end_ms ||
+		(n->takeover.drained == 0 && !n->sim->scripted &&
+			rng_permille(&n->sim->rng, 200))) {
 		n->takeover.drained = 0;
 		return false;
 	}
 	n->takeover.waits = true;
-	n->takeover.session = n->journal.lease.session;
+	n->takeover.life = n->life;
 	at_clock(n, n->journal.lease.guard_ms, guard_marks);
 	at_clock(n, clients_end_ms(n), holders_have_ended);
 	return true;
@@ -168,6 +203,7 @@ void takeovers_start(struct sim_node *n, struct predecessor *ret_predecessor)
 		.drained = n->takeover.drained,
 		.holders = n->holders,
 		.n_holders = n->takeover.waits ? 0 : n->n_holders};
+	n->inherited_lease_ms = n->takeover.waits ? n->lease_end_ms : 0;
 	journal_model_read(&n->journal, ret_predecessor);
 }
 

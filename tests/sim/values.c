@@ -389,13 +389,8 @@ static void change_names(struct value_user *u)
 static enum user_deed draw_deed(struct rng *r)
 {
 	static const unsigned weights[DEED_MAX_] = {50, 15, 15, 5, 4, 8, 1, 2};
-	unsigned dice = (unsigned)rng_below(r, 100);
-	unsigned deed = 0;
 
-	while (dice >= weights[deed]) {
-		dice -= weights[deed++];
-	}
-	return (enum user_deed)deed;
+	return (enum user_deed)rng_weighted(r, weights, DEED_MAX_);
 }
 
 /* The value is complete: let other nodes see it. */
@@ -457,16 +452,11 @@ static void user_wakes(struct sim *s, struct sim_event *e)
 
 void values_start(struct sim *s)
 {
-	struct rng rng = {s->options.seed * 5 + 2}; /* seeds without values keep their runs */
-	bool wanted = s->options.bias == BIAS_VALUES || s->options.bias == BIAS_STORED_VALUES ||
-		      (s->options.bias == BIAS_TAKEOVERS && s->options.seed % 3 != 0) ||
-		      rng_permille(&rng, 400);
-
-	if (s->scripted || !wanted) {
+	if (!sim_has(s, WITH_VALUES)) {
 		return;
 	}
 	s->values = xcalloc(1, sizeof *s->values);
-	s->values->rng = rng;
+	s->values->rng.state = s->options.seed * 5 + 2;
 	s->values->made = xcalloc(VALUES_MADE, sizeof *s->values->made);
 	s->values->writeback_ms = (uint32_t)rng_magnitude(&s->values->rng, 100, 3000);
 	if (rng_permille(&s->values->rng, 100)) {

@@ -296,6 +296,26 @@ void values_kernel_seen(struct sim_node *n, unsigned name, const struct value_st
 	}
 }
 
+/* A node must refuse a write while its earlier ones are overdue, whether or not they get lost. */
+static void check_not_overdue(
+	const struct sim_node *n, const struct value_truth *t, const struct value_state *now)
+{
+	const uint64_t most_us = n->sim->values->writeback_ms * SIM_MS * 11 / 10 + SLACK_US;
+	const uint64_t saved = value_version(state_value(node_state(n->node), now->file));
+
+	for (size_t i = t->n - 1; i > 0 && n->sim->values->writeback_ms != 0; i--) {
+		const struct value_state *is = &t->history[i];
+
+		if (is->node != n->id || is->incarnation != now->incarnation || is->held ||
+			is->hidden || is->version <= saved || now->held) {
+			return;
+		}
+		if (now->at_us - is->at_us > most_us) {
+			fail(n->sim, n, t, now, "and makes that, but has not written back");
+		}
+	}
+}
+
 void values_made(struct sim_node *n, unsigned name, const struct value_state *before,
 	struct value_state state)
 {
@@ -314,6 +334,7 @@ void values_made(struct sim_node *n, unsigned name, const struct value_state *be
 	if (state.version <= truth_of(t)->version && state.file == truth_of(t)->file) {
 		fail(n->sim, n, t, &state, "which is no newer version than");
 	}
+	check_not_overdue(n, t, &state);
 	if (t->n == VALUES_HISTORY) { /* the older half has long been in main memory */
 		memmove(t->history, t->history + t->n / 2, t->n / 2 * sizeof *t->history);
 		t->n /= 2;

@@ -8,7 +8,8 @@
  *   log matching           entries with equal index and term are equal, and so are all before them
  *   leader completeness    a new leader has all entries that were committed in earlier terms
  *   state machine safety   nodes that have applied the same index have equal states
- *   commitment             all nodes agree for ever which entry is committed at an index
+ *   commitment             all nodes agree for ever which entry is committed at an index; a leader
+ *                          commits only up to entries of its own term
  *   one vote a term        also after crashes; and only a durable vote is sent
  *   acknowledgements       a node acknowledges only durable entries
  *   nothing goes back      term, commit index and applied index of a process never decrease
@@ -330,6 +331,10 @@ static void watch_leader(struct sim_node *n, const struct raft *r)
 	} else if (raft_last_index(r) < n->watch.last) {
 		sim_fail(n->sim, "leader append-only",
 			"the log of node %" PRIu64 ", which leads, has become shorter", n->id);
+	} else if (raft_commit(r) > n->watch.commit && raft_term_at(r, raft_commit(r)) != term) {
+		sim_fail(n->sim, "commitment", /* figure 8 of the Raft paper */
+			"node %" PRIu64 " commits entry %" PRIu64 " of an earlier term by itself",
+			n->id, raft_commit(r));
 	}
 }
 
@@ -552,6 +557,11 @@ bool watch_agree(struct sim *s)
 			sim_fail(s, "state machine safety",
 				"nodes %" PRIu64 " and %u differ at %" PRIu64, leader->id, id,
 				index);
+		}
+		if (!n->options.client && !same_config(raft_config(node_raft(n->node)),
+						  raft_config(node_raft(leader->node)))) {
+			sim_fail(s, "membership",
+				"node %u has the leader's log, but another configuration", id);
 		}
 	}
 	return true;

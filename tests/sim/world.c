@@ -58,6 +58,21 @@ bool rng_permille(struct rng *r, unsigned permille)
 	return rng_below(r, 1000) < permille;
 }
 
+size_t rng_weighted(struct rng *r, const unsigned *weights, size_t n)
+{
+	uint64_t dice = 0;
+	size_t i;
+
+	for (i = 0; i < n; i++) {
+		dice += weights[i];
+	}
+	dice = rng_below(r, dice);
+	for (i = 0; dice >= weights[i]; i++) {
+		dice -= weights[i];
+	}
+	return i;
+}
+
 /* --- the queue of events: a binary heap ----------------------------------------------------- */
 
 static bool comes_before(const struct sim_event *a, const struct sim_event *b)
