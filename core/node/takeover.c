@@ -90,6 +90,17 @@ static void discard_open_files(struct node *n)
 	}
 }
 
+/* These count however this process goes on. The cache keeps their records. */
+static void inherit_losses(struct node *n)
+{
+	struct inherited *losses = inherited(n, JOURNAL_LOSS);
+
+	for (size_t i = 0; i < losses->n; i++) {
+		caches_inherit_loss(n, losses->messages[i]);
+	}
+	inherited_fini(losses);
+}
+
 /* `session`: the live one; 0: the predecessor's is lost. */
 static void check_names(struct node *n, uint64_t session)
 {
@@ -112,6 +123,7 @@ void takeover_init(struct node *n, const struct predecessor *p)
 	}
 	t->unusable = t->unusable || bytes > OPEN_BYTES_MAX;
 	lease_inherit(n, p);
+	inherit_losses(n);
 	if (!p->takeover) {
 		discard_open_files(n);
 		return;
@@ -141,15 +153,9 @@ bool node_is_taking_over(const struct node *n)
 
 static void decided(struct node *n, const char *how)
 {
-	struct inherited *losses = inherited(n, JOURNAL_LOSS);
-
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.relay", "session=%" PRIu64 " how=%s",
 		n->own->takeover.from.session, how);
 	n->own->takeover.undecided = false;
-	for (size_t i = 0; i < losses->n; i++) {
-		caches_inherit_loss(n, losses->messages[i]);
-	}
-	inherited_fini(losses);
 	discard_open_files(n);
 }
 
