@@ -30,6 +30,7 @@ struct losses {
 	size_t n_locks; /* since lost_wake was last called */
 	struct signaller signaller;
 	uint64_t learned_ms; /* `signalled_ms` of the guard whose signals were skipped last */
+	bool warned;         /* that locks are refused for lack of room in the journal */
 };
 
 struct lock_state {

@@ -70,6 +70,21 @@ static void inos_of(struct fs *fs, const struct lock_handle *h, uint64_t ret_ino
 	ret_inos[1] = core_lock_info(fs->o.core, name, &info) ? info.file : 0;
 }
 
+bool lost_signal_reserve(struct fs *fs, bool *ret_reserved)
+{
+	*ret_reserved = fs->o.lost_signal != 0 && holders_reserve(fs->o.holders);
+	if (*ret_reserved || fs->o.lost_signal == 0) {
+		return true;
+	}
+	if (!fs->lock_state->losses.warned) {
+		fs->lock_state->losses.warned = true;
+		TRACE(&fs->o.trace, TRACE_WARN, "journal.full", "effect=\"%s\"",
+			"locks are refused, as the guard could not signal their holders. Make room "
+			"in /dev/shm");
+	}
+	return false;
+}
+
 void lost_signal_prepare(struct fs *fs, struct lock_handle *h)
 {
 	uint64_t inos[2];

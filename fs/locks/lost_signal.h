@@ -13,6 +13,9 @@
 struct fs;
 struct lock_handle;
 
+/* Call this before a lock is asked for. False: refuse it, as the guard could not signal its holder.
+ * *ret_reserved: call holders_unreserve() when the request has ended. */
+bool lost_signal_reserve(struct fs *fs, bool *ret_reserved);
 /* Saves in the journal that the handle holds a flock, or holds none. */
 void lost_signal_prepare(struct fs *fs, struct lock_handle *h);
 /* Announces that the flock of `h` is about to be lost. Call this for all that are lost together

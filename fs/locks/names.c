@@ -23,6 +23,7 @@
 #include "fs/locks/lost_signal.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
+#include "fs/takeover/holders.h"
 #include "fs/takeover/journal.h"
 
 enum name_op_kind {
@@ -45,6 +46,7 @@ struct name_op {
 	struct core_op *core_op; /* borrowed from the core */
 	struct interruption interruption;
 	bool shutdown;
+	bool reserved;            /* see lost_signal_reserve() */
 	uint32_t tid;             /* the thread that asks */
 	struct fuse_file_info fi; /* NAME_TAKE */
 	struct lock_inode *inode; /* counted as a lookup; that is changed or moved; or NULL */
@@ -61,6 +63,9 @@ static void op_free(struct name_op *op)
 {
 	if (op->inode != NULL) {
 		lock_inode_forget(op->fs, op->inode, 1);
+	}
+	if (op->reserved) {
+		holders_unreserve(op->fs->o.holders);
 	}
 	interruption_end(&op->interruption);
 	DL_DELETE(op->fs->lock_state->name_ops, op);
@@ -271,6 +276,17 @@ static uint64_t now_ns(void)
 	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
+/* False: the request is refused, and `op` is freed. */
+static bool reserve(struct name_op *op)
+{
+	if (lost_signal_reserve(op->fs, &op->reserved)) {
+		return true;
+	}
+	(void)fuse_reply_err(op->req, ENOSPC); /* nothing was asked */
+	op_free(op);
+	return false;
+}
+
 static void take(struct name_op *op, mode_t mode)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(op->req);
@@ -283,6 +299,9 @@ static void take(struct name_op *op, mode_t mode)
 			.mtime_ns = now_ns()},
 	};
 
+	if (!reserve(op)) {
+		return;
+	}
 	interruption_begin(op->fs, op->req, &op->interruption, op_interrupted);
 	task_of(op->tid, &request.task);
 	op->core_op = core_name_take(op->fs->o.core, &request, op_done, op);
@@ -334,6 +353,9 @@ static void link_names(struct name_op *op, struct core_name from)
 		.uid = fuse_req_ctx(op->req)->uid,
 	};
 
+	if (!reserve(op)) {
+		return;
+	}
 	task_of(op->tid, &request.task);
 	op->core_op = core_name_link(op->fs->o.core, &request, op_done, op);
 }

@@ -23,6 +23,8 @@
 #include "fs/interruption.h"
 #include "fs/status_errno.h"
 #include "fs/timeout.h"
+#include "fs/takeover/holders.h"
+#include "fs/locks/lost_signal.h"
 #include "fs/locks/names.h"
 #include "fs/locks/record.h"
 
@@ -55,6 +57,7 @@ struct lock_op {
 	enum lock_op_step step;
 	struct core_op *core_op; /* LOCK_OP_ASKED: borrowed from the core */
 	int cancel_errno;        /* the answer of a cancelled operation; 0: not cancelled */
+	bool reserved;           /* see lost_signal_reserve() */
 
 	struct core_owner owner; /* in the core */
 
@@ -83,6 +86,9 @@ static void op_free(struct lock_op *op)
 	interruption_end(&op->interruption);
 	timeout_end(op->fs, &op->timeout);
 	due_clear(&op->fs->timeouts, &op->slow);
+	if (op->reserved) {
+		holders_unreserve(op->fs->o.holders);
+	}
 	if (op->record != NULL) {
 		DL_DELETE(op->h->record_ops, op);
 		record_owner_put(op->fs, op->record);
@@ -393,6 +399,9 @@ static bool waits_behind(const struct lock_op *op)
 /* The kernel does not know the handle of an LOCK_OP_OPEN yet. */
 static void op_drop(struct lock_op *op)
 {
+	if (op->reserved) {
+		holders_unreserve(op->fs->o.holders);
+	}
 	if (op->kind == LOCK_OP_OPEN) {
 		lock_handle_close(op->fs, op->h);
 	}
@@ -411,6 +420,15 @@ static bool is_soon_decided(const struct lock_op *op)
 	       (op->kind == LOCK_OP_FLOCK && op->h->held != CORE_FREE);
 }
 
+/* Would a grant make a new holder? */
+static bool adds_holder(const struct lock_op *op)
+{
+	if (op->kind == LOCK_OP_RECORD) {
+		return op->record->holder_slot == 0;
+	}
+	return (op->kind == LOCK_OP_FLOCK || op->kind == LOCK_OP_OPEN) && op->h->holder_slot == 0;
+}
+
 static void op_start(struct lock_op *op)
 {
 	fuse_req_t req = op->req;
@@ -418,6 +436,11 @@ static void op_start(struct lock_op *op)
 	if (waits_behind(op)) {
 		(void)fuse_reply_err(req, EWOULDBLOCK); /* nothing was asked */
 		free(op);
+		return;
+	}
+	if (adds_holder(op) && !lost_signal_reserve(op->fs, &op->reserved)) {
+		(void)fuse_reply_err(req, ENOLCK); /* nothing was asked */
+		op_drop(op);
 		return;
 	}
 	if (is_soon_decided(op)) {

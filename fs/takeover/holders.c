@@ -24,6 +24,7 @@ struct holders {
 	struct journal *journal; /* borrowed */
 	struct slots free;
 	struct slots inherited;
+	uint32_t reserved;  /* for requests that may be granted */
 	struct name *names; /* uthash; owned */
 };
 
@@ -79,6 +80,28 @@ void holders_disown(struct holders *h)
 	while (h->inherited.n > 0) {
 		holders_remove(h, &h->inherited.at[--h->inherited.n]);
 	}
+}
+
+/* Each holder gets two slots: a successor adds all holders again before it frees their old ones. */
+bool holders_reserve(struct holders *h)
+{
+	const struct journal_head *head = journal_head(h->journal);
+	uint32_t used = head->n_holders - h->free.n - h->inherited.n + h->reserved + 1;
+
+	while (head->n_holders < MAX(used, MIN(2 * used, JOURNAL_HOLDERS_MAX))) {
+		if (!journal_add_holder(h->journal)) {
+			return false;
+		}
+		push(&h->free, head->n_holders);
+	}
+	h->reserved++;
+	return true;
+}
+
+void holders_unreserve(struct holders *h)
+{
+	ASSERT(h->reserved > 0);
+	h->reserved--;
 }
 
 static uint32_t save(struct holders *h, uint32_t slot, const struct journal_holder *holder)

@@ -18,8 +18,12 @@ void holders_free(struct holders *h);
 /* Removes the inherited holders: they were signalled, or this process has added them again. */
 void holders_disown(struct holders *h);
 
+/* Keeps room for one more holder, until holders_unreserve(). False: the journal is full. */
+bool holders_reserve(struct holders *h);
+void holders_unreserve(struct holders *h);
+
 /* Saves a holder in `slot`, the result of an earlier call, or in a new slot if that is 0. Returns
- * the slot; 0: the journal is full, and the holder is not guarded. `inos` may be NULL. */
+ * the slot; 0: no room was reserved, and the journal is full. `inos` may be NULL. */
 uint32_t holders_set(struct holders *h, uint32_t slot, const struct core_task *holder,
 	const struct core_task *opener, const uint64_t inos[2]);
 /* Frees *slot, if it is not 0, and sets it to 0. */

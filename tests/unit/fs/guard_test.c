@@ -93,6 +93,26 @@ static void a_free_slot_is_used_again(void **state)
 	assert_int_equal(f->shared->n_holders, 2);
 }
 
+/* A successor adds the holders again while their old slots are held. */
+static void room_for_a_holder_is_enough_for_a_successor(void **state)
+{
+	struct fixture *f = *state;
+	struct core_task task = {.pid = 1, .start = 1};
+	struct holders *next;
+	uint32_t slots;
+
+	assert_true(holders_reserve(f->table));
+	assert_true(holders_reserve(f->table));
+	slots = f->shared->n_holders;
+	assert_int_not_equal(hold(f, 0, &task), 0);
+	assert_int_not_equal(hold(f, 0, &task), 0);
+	next = holders_new(f->journal);
+	assert_int_not_equal(holders_set(next, 0, &task, &task, NULL), 0);
+	assert_int_not_equal(holders_set(next, 0, &task, &task, NULL), 0);
+	assert_int_equal(f->shared->n_holders, slots);
+	holders_free(next);
+}
+
 static void a_full_table_takes_no_holder(void **state)
 {
 	struct fixture *f = *state;
@@ -457,6 +477,7 @@ int main(int argc, char **argv)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		CASE(a_free_slot_is_used_again),
+		CASE(room_for_a_holder_is_enough_for_a_successor),
 		CASE(a_full_table_takes_no_holder),
 		CASE(a_lock_by_name_has_one_slot),
 		CASE(inherited_holders_stay_until_they_are_disowned),
