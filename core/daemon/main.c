@@ -236,7 +236,7 @@ static void on_flushed(void *ctx)
 	if (!d->stopping) {
 		api_turn(d->api);
 	}
-	inheritance_turn(&d->inherited);
+	inheritance_turn(&d->inherited, &d->options.server.trace);
 }
 
 /* Before anything is made: a bad file must leave nothing behind. */

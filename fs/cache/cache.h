@@ -224,6 +224,9 @@ void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode);
 /* --- takeover/saved_values.c: as in struct inode_ops ----------------------------------------- */
 
 void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
+/* Would a read at `off` continue a version that only a killed predecessor had? */
+bool cached_has_lost_version(
+	const struct cached_handle *h, const struct core_cache_info *now, uint64_t off);
 
 /* --- inode.c -------------------------------------------------------------------------------- */
 

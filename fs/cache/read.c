@@ -155,7 +155,10 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (st != ST_OK) {
 		return st;
 	}
-	if (off == 0 || off != h->next_off ||
+	if (cached_has_lost_version(h, &info, off)) {
+		return ST_LOST;
+	}
+	if (off == 0 || off != h->next_off || h->seen == NULL ||
 		!cached_reads_on(op->inode->of, &info, h->seen, off)) {
 		cached_sees(h, &info);
 	}

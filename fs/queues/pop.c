@@ -506,6 +506,10 @@ void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t o
 		(void)fuse_reply_buf(req, NULL, 0); /* the caller may be gone */
 		return;
 	}
+	if (h->lost) {
+		(void)fuse_reply_err(req, EIO); /* nothing was taken */
+		return;
+	}
 	if (fuse_req_interrupted(req)) {
 		(void)fuse_reply_err(req, EINTR); /* nothing was taken */
 		return;
@@ -596,6 +600,7 @@ void queue_pop_inherit(struct queue_handle *h)
 
 	h->inherited = 0;
 	if (pop == NULL) { /* another reader gets it */
+		h->lost = h->lost || (h->inherited_in_parts && !h->finished);
 		h->begun = h->finished = false;
 		return;
 	}
@@ -612,6 +617,11 @@ void queue_pop_inherit(struct queue_handle *h)
 
 		keep_text(h, &m);
 		h->text_at = MIN(at, h->text_len);
+	}
+	if (h->inherited_in_parts && (h->text == NULL || h->text_len != h->begun_len) &&
+		(!h->finished || takes_batches(h))) {
+		h->lost = true; /* a message is gone, so the reader's offset means other bytes */
+		h->finished = false;
 	}
 }
 

@@ -105,6 +105,7 @@ struct queue_handle {
 	int access;                 /* O_RDONLY, O_WRONLY, O_RDWR */
 	bool walks;   /* O_NOFOLLOW or O_NOATIME, as programs that read whole trees use */
 	bool packets; /* opened with O_DIRECT: see queue_is_packet() */
+	bool lost;    /* the rest of what it was reading has ended with the predecessor */
 
 	/* push.c */
 	char *tail; /* owned: written after the last newline */

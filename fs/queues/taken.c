@@ -199,7 +199,12 @@ void queue_taken_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t
 	size_t len = 0;
 	char *text;
 
-	if (t != NULL && at < t->at) { /* these messages have left: continue with the next */
+	if (h->lost && at < h->taken_to) {
+		(void)fuse_reply_err(req, EIO); /* nothing has changed */
+		return;
+	}
+	if (t != NULL && at < t->at &&
+		!h->lost) { /* these messages have left: continue with the next */
 		h->taken_from += t->at - at;
 		at = t->at;
 	}

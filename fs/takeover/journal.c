@@ -141,9 +141,10 @@ static int map(int fd, int rc, struct journal **ret_journal)
 
 int journal_create(int fd, struct journal **ret_journal)
 {
-	int rc = ftruncate(fd, 0) < 0 || ftruncate(fd, ALL_BYTES) < 0 ? -errno
-								      : allocate(fd, 0, HOLDERS);
+	int rc = ftruncate(fd, 0) < 0 || ftruncate(fd, ALL_BYTES) < 0 ? -errno : 0;
 
+	/* With the first holders: some hundred locks work even if the file system fills up. */
+	rc = rc < 0 ? rc : allocate(fd, 0, HOLDERS + STEP_BYTES);
 	rc = map(fd, rc, ret_journal);
 	if (rc == 0) {
 		(*ret_journal)->end = journal_head(*ret_journal)->end = FIRST;
@@ -238,23 +239,43 @@ static void end_transaction(struct journal *j)
 	ends_at(j, j->end);
 }
 
-void journal_commit_answer(struct journal *j, const struct iovec *iov, int count)
+static size_t length_of(const struct iovec *iov, int count)
 {
-	struct journal_head *head = journal_head(j);
 	size_t len = 0;
 
 	for (int i = 0; i < count; i++) {
-		if (iov[i].iov_len > sizeof(head->answer) - len) {
-			return;
-		}
-		if (iov[i].iov_len > 0) {
-			memcpy(head->answer + len, iov[i].iov_base, iov[i].iov_len);
-		}
 		len += iov[i].iov_len;
 	}
+	return len;
+}
+
+static void gather(uint8_t *to, const struct iovec *iov, int count)
+{
+	for (int i = 0; i < count; i++) {
+		if (iov[i].iov_len > 0) {
+			to = mempcpy(to, iov[i].iov_base, iov[i].iov_len);
+		}
+	}
+}
+
+bool journal_commit_answer(struct journal *j, const struct iovec *iov, int count)
+{
+	struct journal_head *head = journal_head(j);
+	size_t len = length_of(iov, count);
+
+	if (len > sizeof(head->answer)) {
+		return false;
+	}
+	gather(head->answer, iov, count);
 	head->answer_end = j->end;
 	__atomic_store_n(&head->answer_len, (uint32_t)len, __ATOMIC_RELEASE);
 	end_transaction(j);
+	return true;
+}
+
+bool journal_has_uncommitted(struct journal *j)
+{
+	return j->end != journal_head(j)->end;
 }
 
 /* Not while an answer is saved: `answer_end` would be in the wrong half. */
@@ -304,12 +325,13 @@ static bool make_room(struct journal *j, uint64_t size)
 	return true;
 }
 
-void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+void journal_putv(struct journal *j, uint32_t kind, uint64_t id, const struct iovec *iov, int count)
 {
 	struct known *k = find(j, kind, id);
+	size_t len = length_of(iov, count);
 	struct record *r;
 
-	if (bytes == NULL && k == NULL) {
+	if (len == 0 && k == NULL) {
 		return;
 	}
 	compact_if_due(j);
@@ -319,19 +341,34 @@ void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *byte
 	}
 	r = record_at(j, j->end);
 	*r = (struct record){.kind = kind, .len = (uint32_t)len, .id = id};
-	if (bytes != NULL) {
-		memcpy(r->bytes, bytes, len);
-	}
+	gather(r->bytes, iov, count);
 	know(j, j->end, k);
 	ends_at(j, j->end + size_of(len));
 }
 
-void journal_remove_below(struct journal *j, uint32_t end)
+void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+{
+	const struct iovec iov = {(void *)(uintptr_t)bytes, len}; /* only read */
+
+	journal_putv(j, kind, id, &iov, 1);
+}
+
+bool journal_has(const struct journal *j, uint32_t kind)
+{
+	const struct known *k = j->known;
+
+	while (k != NULL && k->key.kind != kind) {
+		k = k->hh.next;
+	}
+	return k != NULL;
+}
+
+void journal_remove_kinds(struct journal *j, uint32_t first, uint32_t end)
 {
 	struct known *k, *next;
 
 	HASH_ITER (hh, j->known, k, next) {
-		if (k->key.kind < end) {
+		if (k->key.kind >= first && k->key.kind < end) {
 			journal_put(j, (uint32_t)k->key.kind, k->key.id, NULL, 0);
 		}
 	}
@@ -345,7 +382,7 @@ void journal_clear_mount(struct journal *j, enum journal_mount mount)
 	head->drained = 0;
 	head->answer_len = 0;
 	memset(head->request, 0, sizeof(head->request));
-	journal_remove_below(j, JOURNAL_CORE_KINDS);
+	journal_remove_kinds(j, 0, JOURNAL_CORE_KINDS);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

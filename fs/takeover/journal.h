@@ -17,7 +17,7 @@
 #include "coordfs/core.h"
 #include "coordfs/journal.h"
 
-/* Longer requests, which only write(2) makes, and longer answers are not saved. */
+/* The head has no room for longer requests, which only write(2) makes, and longer answers. */
 #define JOURNAL_REQUEST_MAX 4096u
 #define JOURNAL_ANSWER_MAX 12032u
 /* Arbitrary, and more locks than the programs of a machine hold. */
@@ -96,16 +96,22 @@ struct journal_record *journal_read(
 	const struct journal *j, uint32_t first, uint32_t end, size_t *ret_n);
 /* Replaces the record; `bytes` NULL: removes it. */
 void journal_put(struct journal *j, uint32_t kind, uint64_t id, const void *bytes, size_t len);
-/* Removes all records whose kinds are below `end`. */
-void journal_remove_below(struct journal *j, uint32_t end);
+void journal_putv(
+	struct journal *j, uint32_t kind, uint64_t id, const struct iovec *iov, int count);
+/* Is there a record of this kind? Looks at all records. */
+bool journal_has(const struct journal *j, uint32_t kind);
+/* Removes all records with kinds from `first` to below `end`. */
+void journal_remove_kinds(struct journal *j, uint32_t first, uint32_t end);
 /* Removes all that the journal has about the mount. */
 void journal_clear_mount(struct journal *j, enum journal_mount mount);
 
 /* Begins a transaction: records that are put from here on count together, at journal_commit(). */
 void journal_begin(struct journal *j);
-/* Commits the transaction together with an answer to the kernel, which a successor would repeat. An
- * answer that is too long commits nothing: a successor would replay the request. */
-void journal_commit_answer(struct journal *j, const struct iovec *iov, int count);
+/* Commits the transaction together with an answer to the kernel, which a successor would repeat.
+ * False: the answer is too long, and nothing is committed. */
+bool journal_commit_answer(struct journal *j, const struct iovec *iov, int count);
+/* Does the open transaction have a record? */
+bool journal_has_uncommitted(struct journal *j);
 /* Also forgets that answer: the kernel has it. */
 void journal_commit(struct journal *j);
 

@@ -28,6 +28,9 @@ void pending_begin(struct pending_requests *l, const struct fuse_buf *buf)
 {
 	l->request = header_of(buf);
 	l->now = l->request->unique;
+	if (l->request->opcode == FUSE_SETATTR && buf->size <= sizeof(l->setattr)) {
+		l->request = memcpy(l->setattr, buf->mem, buf->size);
+	}
 }
 
 const struct fuse_in_header *pending_header(struct pending_requests *l, uint64_t unique)
@@ -73,7 +76,7 @@ const struct pending_request *pending_end(struct pending_requests *l, const stru
 		a = pending_interrupt(l, header);
 	} else if (l->now != 0 && header->opcode != FUSE_FORGET &&
 		   header->opcode != FUSE_BATCH_FORGET) {
-		a = pending_add(l, buf->mem, buf->size, false, l->since_ms);
+		a = pending_add(l, l->request, buf->size, false, l->since_ms);
 	}
 	l->now = 0;
 	l->since_ms = 0;

@@ -29,6 +29,8 @@ struct pending_requests {
 	uint64_t now; /* the request that is being delivered; 0: none, or it is answered */
 	const struct fuse_in_header *request; /* the same one; borrowed */
 	uint64_t since_ms; /* of the same one, if the predecessor has read it; otherwise 0 */
+	/* A copy of that request: libfuse removes FATTR_FH from the original. */
+	_Alignas(8) char setattr[256];
 };
 
 /* Call these before and after a request is delivered. */

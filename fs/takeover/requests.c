@@ -4,10 +4,12 @@
 #include "fs/takeover/requests.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <unistd.h>
 
 #include "coordfs/util.h"
+#include "fs/queues/queue.h"
 #include "fs/takeover/journal.h"
 #include "fs/rooms.h"
 
@@ -59,32 +61,33 @@ static uint64_t lock_owner_of(const struct fuse_in_header *h)
 	return h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW ? lock->owner : 0;
 }
 
+static bool is_for_queue(const struct fs *fs, const struct fuse_in_header *h)
+{
+	const struct inode *inode = ids_find(&fs->inodes, h->nodeid);
+
+	return inode != NULL && inode->ops == &queue_file_ops;
+}
+
 /* Is the request a write to a queue? Even if it waits or was refused, such a write decides what
  * happens to an incomplete line of its descriptor. */
 static bool is_push(const struct fs *fs, const struct fuse_in_header *h)
 {
-	const struct inode *inode =
-		h->opcode == FUSE_WRITE ? ids_find(&fs->inodes, h->nodeid) : NULL;
-
-	return inode != NULL && inode->ops == &queue_file_ops;
+	return h->opcode == FUSE_WRITE && is_for_queue(fs, h);
 }
 
 /* Does the request change an open description? */
 static bool changes_handle(const struct fs *fs, const struct fuse_in_header *h)
 {
-	const struct inode *inode;
-
 	switch (h->opcode) {
+	case FUSE_READ: /* takes a message, or binds the reader to a version */
 	case FUSE_WRITE:
 	case FUSE_FSYNC:
 	case FUSE_SETATTR:
 	case FUSE_SETLK:
 	case FUSE_SETLKW:
 		return true;
-	case FUSE_READ:  /* takes a message */
 	case FUSE_FLUSH: /* may push the last line of a file */
-		inode = ids_find(&fs->inodes, h->nodeid);
-		return inode != NULL && inode->ops == &queue_file_ops;
+		return is_for_queue(fs, h);
 	default:
 		return false;
 	}
@@ -93,9 +96,12 @@ static bool changes_handle(const struct fs *fs, const struct fuse_in_header *h)
 /* May the request be made a second time, if it had an effect before? */
 static bool is_repeatable(const struct fuse_in_header *h)
 {
+	const struct fuse_create_in *create = body_of(h);
+
 	switch (h->opcode) {
+	case FUSE_CREATE: /* without O_EXCL, it only opens a lock */
+		return h->nodeid == INO_LOCKS && (create->flags & O_EXCL) == 0;
 	case FUSE_WRITE:
-	case FUSE_CREATE:
 	case FUSE_MKNOD:
 	case FUSE_MKDIR:
 	case FUSE_SYMLINK:
@@ -188,6 +194,28 @@ static void save_changed(struct fs *fs, const struct fuse_in_header *h, const vo
 	}
 }
 
+static struct fuse_out_header error_answer(uint64_t unique, int error)
+{
+	return (struct fuse_out_header){
+		.len = sizeof(struct fuse_out_header), .error = -error, .unique = unique};
+}
+
+/* Commits the records of an answer that the head of the journal has no room for. The request must
+ * not be replayed: the kernel may have the answer, and the replay may find other bytes. */
+static void commit_long_answer(
+	struct fs *fs, const struct fuse_in_header *h, const struct iovec *iov, int count)
+{
+	struct journal *j = fs->o.journal;
+	struct fuse_out_header failure = error_answer(h->unique, EIO);
+
+	if (is_for_queue(fs, h)) { /* a read that is repeated after a failure would skip bytes */
+		journal_putv(j, SAVED_LONG_ANSWER, 0, iov, count);
+		journal_commit(j);
+	} else { /* a copy would slow down all reads of large values */
+		(void)journal_commit_answer(j, &(struct iovec){&failure, sizeof(failure)}, 1);
+	}
+}
+
 ssize_t requests_answer(struct fs *fs, int fd, const struct iovec *iov, int count)
 {
 	const struct fuse_out_header *out = iov[0].iov_base;
@@ -205,12 +233,17 @@ ssize_t requests_answer(struct fs *fs, int fd, const struct iovec *iov, int coun
 			is_push(fs, h))) {
 		save_changed(fs, h, count > 1 ? iov[1].iov_base : NULL);
 	}
-	journal_commit_answer(j, iov, count);
+	if (!journal_commit_answer(j, iov, count) && journal_has_uncommitted(j)) {
+		commit_long_answer(fs, h, iov, count);
+	}
 	n = writev(fd, iov, count);
 	rc = errno;
 	journal_put(j, SAVED__RECORD__RECORD_PENDING, out->unique, NULL, 0);
 	if (out->unique == fs->pending.now) {
 		requests_handled(fs);
+	}
+	if (out->len > JOURNAL_ANSWER_MAX) {
+		journal_put(j, SAVED_LONG_ANSWER, 0, NULL, 0);
 	}
 	journal_commit(j);
 	pending_answered(&fs->pending, out->unique);
@@ -222,7 +255,7 @@ ssize_t requests_answer(struct fs *fs, int fd, const struct iovec *iov, int coun
 
 static void answer_error(int mount_fd, uint64_t unique, int error)
 {
-	const struct fuse_out_header out = {.len = sizeof(out), .error = -error, .unique = unique};
+	const struct fuse_out_header out = error_answer(unique, error);
 
 	(void)!write(mount_fd, &out, sizeof(out)); /* the caller may be gone */
 }
@@ -245,13 +278,51 @@ static void wake_pollers(struct fs *fs)
 	}
 }
 
+/* Fails a request that may have had an effect. */
+static void fail_request(struct fs *fs, const struct fuse_in_header *h)
+{
+	struct queue_handle *writer = is_push(fs, h) ? ids_find(&fs->handles, handle_of(h)) : NULL;
+
+	if (writer != NULL) {
+		writer->cut = true; /* the beginning of a line must not become a message */
+		save_object(fs, h->nodeid, writer->id, 0);
+	}
+	answer_error(fs->o.fuse_fd, h->unique, EIO);
+	pending_answered(&fs->pending, h->unique); /* may free `h` */
+}
+
+/* Returns the number of the request that it answers; 0: there is no answer. */
+static uint64_t repeat_answer(struct fs *fs, const void *answer, size_t len)
+{
+	struct fuse_out_header out;
+
+	if (len < sizeof(out)) {
+		return 0;
+	}
+	memcpy(&out, answer, sizeof(out));
+	(void)!write(fs->o.fuse_fd, answer, len); /* the kernel may have it */
+	pending_answered(&fs->pending, out.unique);
+	return out.unique;
+}
+
+static uint64_t repeat_last_answer(struct fs *fs)
+{
+	const struct journal_head *head = journal_head(fs->o.journal);
+	size_t n;
+	CLEANUP(freep)
+	struct journal_record *record =
+		journal_read(fs->o.journal, SAVED_LONG_ANSWER, SAVED_LONG_ANSWER + 1, &n);
+
+	return n > 0 ? repeat_answer(fs, record->bytes, record->len)
+		     : repeat_answer(fs, head->answer, head->answer_len);
+}
+
 static void recover_request(struct fs *fs, const struct fuse_in_header *h)
 {
 	if (h->opcode == FUSE_INTERRUPT) {
 		(void)pending_interrupt(&fs->pending, h); /* it may be answered */
 	} else if (h->len > JOURNAL_REQUEST_MAX && h->opcode != FUSE_BATCH_FORGET) {
-		pending_answered(&fs->pending, h->unique);
-		answer_error(fs->o.fuse_fd, h->unique, EIO);
+		fail_request(fs, h);
 	} else if (h->opcode != FUSE_FORGET && h->opcode != FUSE_BATCH_FORGET &&
 		   pending_header(&fs->pending, h->unique) == NULL) {
 		(void)pending_add(&fs->pending, h, h->len, false, 0);
@@ -261,23 +332,17 @@ static void recover_request(struct fs *fs, const struct fuse_in_header *h)
 void requests_recover(struct fs *fs)
 {
 	const struct journal_head *head = journal_head(fs->o.journal);
-	const struct fuse_out_header *answer = (const void *)head->answer;
 	const struct fuse_in_header *request = (const void *)head->request;
-	bool answered = head->answer_len >= sizeof(*answer);
+	uint64_t answered = repeat_last_answer(fs);
 	struct pending_request *a, *next;
 
-	if (answered) {
-		(void)!write(fs->o.fuse_fd, answer, head->answer_len); /* the kernel may have it */
-		pending_answered(&fs->pending, answer->unique);
-	}
-	if (request->len >= sizeof(*request) && !(answered && answer->unique == request->unique)) {
+	if (request->len >= sizeof(*request) && request->unique != answered) {
 		recover_request(fs, request);
 	}
 	/* A drain ends only when no pending request has had an effect. */
 	HASH_ITER (hh, fs->pending.waiting, a, next) {
 		if (head->drained == 0 && !is_repeatable((const void *)a->request)) {
-			answer_error(fs->o.fuse_fd, a->unique, EIO);
-			pending_answered(&fs->pending, a->unique);
+			fail_request(fs, (const void *)a->request);
 		}
 	}
 	wake_pollers(fs);

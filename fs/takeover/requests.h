@@ -6,6 +6,8 @@
  *   answer:  the objects that it changes and the answer itself are committed -> written
  *
  * So the successor is left with at most one answer that the kernel may have or not, and repeats it.
+ * In place of a long piece of a value, it gives EIO. A long answer that changes nothing is not
+ * committed, and its request is replayed.
  */
 #ifndef COORDFS_FS_REQUESTS_H
 #define COORDFS_FS_REQUESTS_H

@@ -89,7 +89,7 @@ void save_all(struct fs *fs, bool drained)
 	head->inodes_end = fs->inodes.n;
 	head->handles_end = fs->handles.n;
 	journal_begin(fs->o.journal);
-	journal_remove_below(fs->o.journal, SAVED_POLLER);
+	journal_remove_kinds(fs->o.journal, 0, SAVED_POLLER);
 	put_start(fs);
 	if (drained) {
 		put_listings(fs);

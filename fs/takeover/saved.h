@@ -6,7 +6,7 @@
  * numbers (ids.h), which stay the same in the successor.
  *
  * Open listings, open reports and the bytes that programs are reading are saved only for a planned
- * restart. After a crash, the next read(2) of such a listing or report fails.
+ * restart. After a crash, a read(2) that needs them fails.
  */
 #ifndef COORDFS_FS_SAVED_H
 #define COORDFS_FS_SAVED_H
@@ -20,6 +20,8 @@
 /* A kind of record besides those of saved.proto: by the number of an open description, the number
  * with which a poll(2) of it is woken. */
 #define SAVED_POLLER 900u
+/* Another one: the answer that is being given, if the head of the journal has no room for it. */
+#define SAVED_LONG_ANSWER 901u
 
 void save_record(const struct fs *fs, uint64_t id, const Saved__Record *record);
 /* save_record() of one message: SAVE(fs, LOCK_INODE, lock_inode, id, &message). */

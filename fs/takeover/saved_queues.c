@@ -65,6 +65,7 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.walks = h->walks;
 	w.packets = h->packets;
 	w.drains = h->drains;
+	w.lost = h->lost;
 	w.tail = saved_bytes(h->tail, h->tail_len);
 	w.cut = h->cut;
 	w.refused = h->refused;
@@ -158,6 +159,8 @@ static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
 	h->begun = w->message != 0;
 	h->finished = h->begun && w->finished;
 	h->inherited_in_parts = w->in_parts;
+	h->lost = w->lost || h->inode->key.view == QUEUE_TAKEN ||
+		  (w->message == 0 && w->in_parts && !w->finished);
 	h->text_at = w->text_at;
 	h->begun_off = w->begun_off;
 	h->begun_len = w->begun_len;

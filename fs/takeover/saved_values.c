@@ -206,7 +206,7 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.seen = number_of(v, seen(h));
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
-	w.next_off = v != NULL ? h->next_off : 0;
+	w.next_off = h->next_off;
 	w.if_version = h->if_version;
 	w.if_refused = h->if_refused;
 	w.wrote = h->wrote;
@@ -377,6 +377,14 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->emptied = w->emptied;
 	cached_handle_add(h);
 	return 0;
+}
+
+/* A version whose write was lost is given out again, but not with the same time. */
+bool cached_has_lost_version(
+	const struct cached_handle *h, const struct core_cache_info *now, uint64_t off)
+{
+	return h->seen == NULL && off != 0 && off <= h->next_off &&
+	       (h->seen_version != now->version || h->seen_attr.mtime_ns != now->attr.mtime_ns);
 }
 
 /* Main memory may have the last changes through the handle nevertheless. */

@@ -119,7 +119,8 @@ static void start_anew(struct inheritance *i, const struct options *o)
 	journal_clear_mount(i->journal, JOURNAL_NO_MOUNT);
 	if (head->incomplete != 0) { /* an outdated record could end a lock that is in use */
 		head->incomplete = 0;
-		journal_remove_below(i->journal, UINT32_MAX);
+		journal_remove_kinds(i->journal, 0, JOURNAL_LOSS); /* losses do no such harm */
+		journal_remove_kinds(i->journal, JOURNAL_LOSS + 1, UINT32_MAX);
 	}
 	list_orphans(i);
 	format1_give_up(i->journal, i->dir);
@@ -181,8 +182,14 @@ void inheritance_taken_over(struct inheritance *i)
 }
 
 /* With the first lease, the predecessor's holders have kept their locks or were signalled. */
-void inheritance_turn(struct inheritance *i)
+void inheritance_turn(struct inheritance *i, const struct tracer *trace)
 {
+	if (!i->warned && journal_head(i->journal)->incomplete != 0) {
+		i->warned = true;
+		TRACE(trace, TRACE_WARN, "journal.full", "effect=\"%s\"",
+			"no coordd can take over the mount. Make room in /dev/shm, stop the node, "
+			"and start it");
+	}
 	if (!i->has_lease && journal_head(i->journal)->lease.end_ms != 0) {
 		i->has_lease = true;
 		release(i);
@@ -194,7 +201,8 @@ void inheritance_remove_if_unneeded(struct inheritance *i)
 {
 	const struct journal_head *head = i->journal != NULL ? journal_head(i->journal) : NULL;
 
-	if (head != NULL && head->lost != 0 && head->lease.guard_ms == 0 && head->n_holders == 0) {
+	if (head != NULL && head->lost != 0 && head->lease.guard_ms == 0 && head->n_holders == 0 &&
+		!journal_has(i->journal, JOURNAL_LOSS)) {
 		journal_file_remove(i->dir);
 	}
 }
@@ -204,7 +212,8 @@ void inheritance_close(struct inheritance *i)
 	if (!i->has_lease && !i->predecessor.takeover) {
 		guard_signal_now(i->journal); /* the predecessor's holders */
 	}
-	if (journal_head(i->journal)->lease.dead_pages_ms <= clock_boot_ms()) {
+	if (journal_head(i->journal)->lease.dead_pages_ms <= clock_boot_ms() &&
+		!journal_has(i->journal, JOURNAL_LOSS)) {
 		journal_file_remove(i->dir);
 	}
 	release(i);

@@ -18,6 +18,7 @@ struct inheritance {
 	int fuse_fd;                    /* with `predecessor.takeover` and a mount */
 	bool guard_has_mount;           /* without: see struct fs_options */
 	bool has_lease;                 /* this process has had one */
+	bool warned;                    /* that the journal is full */
 };
 
 /* For the node, which may use it after inheritance_find(). */
@@ -28,7 +29,7 @@ int inheritance_find(struct inheritance *i, const struct options *o);
 /* The node and its front-ends have taken over, or have signalled the holders. */
 void inheritance_taken_over(struct inheritance *i);
 /* Call this at the end of each turn after that, or if there is no takeover. */
-void inheritance_turn(struct inheritance *i);
+void inheritance_turn(struct inheritance *i, const struct tracer *trace);
 /* The process ends: removes the journal, unless a successor needs it. */
 void inheritance_remove_if_unneeded(struct inheritance *i);
 /* The same after a clean stop, which also frees everything. */

@@ -84,7 +84,8 @@ static void records_count_with_the_answer_that_tells_them(void **state)
 	journal_begin(l);
 	put(l, 1, 2, "told");
 	assert_left(l, "1.1=before ");
-	journal_commit_answer(l, &answer, 1);
+	assert_true(journal_commit_answer(l, &answer, 1));
+	assert_false(journal_has_uncommitted(l));
 	assert_int_equal(journal_head(l)->answer_len, 3);
 	assert_memory_equal(journal_head(l)->answer, "yes", 3);
 	assert_left(l, "1.1=before 1.2=told ");
@@ -93,7 +94,6 @@ static void records_count_with_the_answer_that_tells_them(void **state)
 	assert_left(l, "1.1=before 1.2=told ");
 }
 
-/* If the process is killed, the request is made again. */
 static void a_long_answer_is_not_kept(void **state)
 {
 	struct journal *l = *state;
@@ -102,7 +102,8 @@ static void a_long_answer_is_not_kept(void **state)
 
 	journal_begin(l);
 	put(l, 1, 2, "told");
-	journal_commit_answer(l, answer, 2);
+	assert_false(journal_commit_answer(l, answer, 2));
+	assert_true(journal_has_uncommitted(l));
 	assert_int_equal(journal_head(l)->answer_len, 0);
 	assert_left(l, "");
 	journal_commit(l);
