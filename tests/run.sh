@@ -30,6 +30,7 @@ environment:
   COORDFS_KILLS, COORDFS_WAITERS, COORDFS_DELEGATIONS
                     see tests/mount/cluster/leader_kill.sh, many_waiters.sh, delegation.sh
   COORDFS_CRASHES, COORDFS_RESTARTS   see tests/mount/cluster/kill_mounted.sh, restart_mounted.sh
+  COORDFS_SCENARIOS, COORDFS_STRIDE   see tests/mount/cluster/kill_steps.sh
   COORDFS_HANGS     see tests/mount/cluster/pause_node.sh
   COORDFS_CALLS, COORDFS_GRANTS, COORDFS_SEED   see tests/mount/locks/random_locks.sh
   COORDFS_SUITES    see tests/mount/programs/programs_npm.sh
@@ -253,12 +254,12 @@ mount_report() {
 }
 
 # Mount tests that run on both builds, because they depend on the time that things take, and those that run on the
-# first build only, because they install, start or measure it as users do. All others run on the second.
+# first build only, because they install, measure, or start it as users do or very often. All others run on the second.
 TIMED=" api_crowd cache_coherence delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers "
-INSTALLED=" benchmarks containers mount_cluster readme_tour "
+INSTALLED=" benchmarks containers kill_steps mount_cluster readme_tour "
 
 # The mount tests that take longest. They begin first, so that none of them runs alone at the end.
-LONGEST="containers package store_cache store_values cache_coherence cache_basic cache_random store_queues mount_cluster queue_workers"
+LONGEST="kill_steps containers package store_cache store_values cache_coherence cache_basic cache_random store_queues mount_cluster queue_workers"
 
 # mount_files NAME: prints the files of this test or folder, or of all tests if NAME is empty.
 mount_files() {

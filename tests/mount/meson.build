@@ -10,3 +10,5 @@ executable('mount_witness', 'cluster/witness.c', c_args: strict_args, include_di
 executable('mount_value_torture', 'cache/value_torture.c', c_args: strict_args, dependencies: dependency('threads'))
 executable('mount_value_clients', 'cache/value_clients.c', 'cache/value_history.c', c_args: strict_args,
   include_directories: inc, dependencies: dependency('threads'))
+shared_module('mount_kill_at', 'cluster/kill_at.c', c_args: strict_args, name_prefix: '',
+  override_options: ['b_sanitize=none'])

@@ -1,0 +1,82 @@
+/*
+ * kill_at.c - a library for LD_PRELOAD that kills coordd at a chosen step: kill_steps.sh.
+ *
+ * There is a step before and one after each request that coordd reads from /dev/fuse, and each
+ * answer or notification that it writes there. The file $COORDFS_KILL_AT has a number of 64 bits,
+ * which each step counts down. The step that takes it from 1 to 0 kills the process.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+static int64_t *steps_left;
+static dev_t fuse_device;
+
+__attribute__((constructor)) static void begin(void)
+{
+	const char *path = getenv("COORDFS_KILL_AT");
+	int fd = path != NULL ? open(path, O_RDWR | O_CLOEXEC) : -1;
+	struct stat st;
+
+	steps_left = mmap(NULL, sizeof(*steps_left), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	if (steps_left == MAP_FAILED || stat("/dev/fuse", &st) < 0) {
+		abort();
+	}
+	fuse_device = st.st_rdev;
+	(void)close(fd); /* the mapping stays */
+}
+
+static bool counts(int fd)
+{
+	struct stat st;
+
+	return steps_left != NULL && __atomic_load_n(steps_left, __ATOMIC_SEQ_CST) > 0 &&
+	       fstat(fd, &st) == 0 && S_ISCHR(st.st_mode) && st.st_rdev == fuse_device;
+}
+
+static void step(int fd)
+{
+	int saved = errno;
+
+	if (counts(fd) && __atomic_sub_fetch(steps_left, 1, __ATOMIC_SEQ_CST) == 0) {
+		(void)raise(SIGKILL); /* does not return */
+	}
+	errno = saved;
+}
+
+/* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): libc's names are reserved */
+
+ssize_t readv(int fd, const struct iovec *iov, int count)
+{
+	ssize_t n;
+
+	if (counts(fd) && poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 1) {
+		step(fd);
+	}
+	n = syscall(SYS_readv, fd, iov, count);
+	if (n > 0) {
+		step(fd);
+	}
+	return n;
+}
+
+ssize_t writev(int fd, const struct iovec *iov, int count)
+{
+	ssize_t n;
+
+	step(fd);
+	n = syscall(SYS_writev, fd, iov, count);
+	step(fd);
+	return n;
+}
+
+/* NOLINTEND(readability-inconsistent-declaration-parameter-name) */
