@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# slow_names.sh - nodes that know each other by name keep working while the name server is slow or silent.
+# slow_names.sh - nodes that know each other by name keep working while the name server is slow, silent or dead.
 #
 # The test has its own network and mount namespaces, with a name server of its own.
 
@@ -15,6 +15,9 @@ need_fuse
 ip link set lo up
 echo "nameserver 127.0.0.53" >"$work/resolv.conf"
 mount --bind "$work/resolv.conf" /etc/resolv.conf
+# With a source after dns, glibc says of a dead name server that there is no such name.
+echo "hosts: dns files" >"$work/nsswitch.conf"
+mount --bind "$work/nsswitch.conf" /etc/nsswitch.conf
 (umask 077 && head -c 24 /dev/urandom | base64 >"$work/secret")
 
 start_node() { # NODE
@@ -37,6 +40,7 @@ a_node_keeps_its_locks_without_the_name_server() {
 	trap 'stop_nodes || true; case_cleanup' EXIT
 	echo 0.7 >"$work/delay"
 	python3 "$SOURCE/tests/mount/cluster/name_server.py" "$work" &
+	process[names]=$!
 	wait_until 10 [ -e "$work/listens" ]
 	for node in 1 2 3; do
 		start_node "$node"
@@ -56,6 +60,12 @@ a_node_keeps_its_locks_without_the_name_server() {
 	expect_failure is_gone "${process[holder]}"
 	drop holder
 	within 5000 stop_nodes # no node waits for its lookups
+	drop names
+	for node in 1 2 3; do
+		start_node "$node"
+	done
+	wait_until 20 serves 2
+	stop_nodes
 	logs_are_clean
 }
 

@@ -112,8 +112,8 @@ static void print(const char *addr, const struct addrinfo *list, struct resolved
 	}
 }
 
-/* Only an answer replaces the known addresses: a list of addresses, or that there is no such
- * name. */
+/* Only other addresses replace the known ones. EAI_NONAME is no answer: glibc also returns it for a
+ * dead name server, if nsswitch.conf has a source after `dns`. */
 static void *look_up(void *arg)
 {
 	struct resolver *r = arg;
@@ -128,7 +128,7 @@ static void *look_up(void *arg)
 		freeaddrinfo(list);
 	}
 	(void)pthread_mutex_lock(&r->mutex); /* these cannot fail */
-	changed = (rc == 0 || rc == EAI_NONAME) && strcmp(found.text, r->known.text) != 0;
+	changed = rc == 0 && strcmp(found.text, r->known.text) != 0;
 	if (changed) {
 		r->known = found;
 	}

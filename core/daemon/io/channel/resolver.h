@@ -2,8 +2,8 @@
  * resolver.h - the addresses of a node's host name, which are known also while the name server is
  * slow or down.
  *
- * Each lookup runs to its end in a thread of its own, for which nothing waits. The last answer is
- * kept in DIR/address.ID for the next process.
+ * Each lookup runs to its end in a thread of its own, for which nothing waits. The last addresses
+ * that were found stay until others are found, and are kept in DIR/address.ID for the next process.
  */
 #ifndef COORDFS_IO_CHANNEL_RESOLVER_H
 #define COORDFS_IO_CHANNEL_RESOLVER_H
