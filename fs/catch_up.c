@@ -1,5 +1,5 @@
 /*
- * catch_up.c - see catch_up.h.
+ * catch_up.c - requests that wait until this node's memory is current: see catch_up.h.
  */
 #include "fs/catch_up.h"
 
@@ -8,113 +8,96 @@
 
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
-#include "fs/fs_internal.h"
+#include "fs/interruption.h"
+#include "fs/proc/task.h"
+#include "fs/status_errno.h"
+#include "fs/timeout.h"
 
-#define LIMIT_MS 500 /* arbitrary: a person who lists a directory does not wait longer */
-
-/* A question to the leader. It stays until the core answers, also if the request was answered. */
 struct catch_up {
 	struct fs *fs;
-	struct catch_up *prev, *next;  /* fs->catch_ups.all */
+	struct catch_up *prev, *next;  /* fs->catch_ups */
 	struct core_queue_op *core_op; /* borrowed from the core */
-	struct due limit;
-	catch_up_fn *answer; /* NULL: the request is answered */
+	struct interruption interruption;
+	struct timeout timeout;
+	catch_up_fn *answer;
 	struct catch_up_call call;
 	char name[];
 };
 
-bool catch_up_has_state(struct fs *fs)
+/* A node that stops is about to be cut off. */
+static void reply(
+	struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer, enum status st)
 {
-	struct core_health health;
+	struct core_health health = {.no_state = true};
 
-	core_health(fs->o.core, &health);
-	return !health.no_state;
-}
-
-static void answer_request(struct catch_up *c)
-{
-	catch_up_fn *answer = TAKE(c->answer);
-
-	due_clear(&c->fs->timeouts, &c->limit);
-	if (answer != NULL && !catch_up_has_state(c->fs)) {
-		(void)fuse_reply_err(c->call.req, ETIMEDOUT); /* the caller may be gone */
-	} else if (answer != NULL) {
-		answer(c->fs, &c->call);
+	if (st == ST_SHUTDOWN && !call->needs_majority) {
+		core_health(fs->o.core, &health);
+	}
+	if (st == ST_OK || !health.no_state) {
+		answer(fs, call);
+	} else {
+		(void)fuse_reply_err(call->req, errno_of(st)); /* the caller may be gone */
 	}
 }
 
-static void finish(struct catch_up *c)
-{
-	DL_DELETE(c->fs->catch_ups.all, c);
-	answer_request(c);
-	free(c);
-}
-
-static void on_caught_up(void *arg, enum status st, uint64_t result)
+/* core_queue_fn */
+static void finish(void *arg, enum status st, uint64_t result)
 {
 	struct catch_up *c = arg;
 
-	c->fs->catch_ups.silent = st != ST_OK;
-	finish(c);
+	DL_DELETE(c->fs->catch_ups, c);
+	fuse_req_interrupt_func(c->call.req, NULL, NULL); /* `answer` may keep the request */
+	interruption_end(&c->interruption);
+	timeout_end(c->fs, &c->timeout);
+	reply(c->fs, &c->call, c->answer, st);
+	free(c);
 }
 
-static void on_limit(struct due *due)
+static void give_up(struct catch_up *c, enum status st)
 {
-	struct catch_up *c = CONTAINER_OF(due, struct catch_up, limit);
-
-	c->fs->o.begin(c->fs->o.ctx);
-	c->fs->catch_ups.silent = true;
-	answer_request(c);
+	core_queue_forget(c->fs->o.core, c->core_op);
+	finish(c, st, 0);
 }
 
-static struct catch_up *ask_leader(struct fs *fs, const char *name)
+/* A program that survives the signal would take a failed stat(2) for a name that does not exist. */
+static void on_signal(struct interruption *i)
 {
-	size_t size = name != NULL ? strlen(name) + 1 : 0;
-	struct catch_up *c = xcalloc(1, sizeof(*c) + size);
-
-	if (name != NULL) {
-		memcpy(c->name, name, size);
+	if (task_is_killed(i->tid)) {
+		give_up(CONTAINER_OF(i, struct catch_up, interruption), ST_CANCELLED);
+	} else {
+		interruption_repeat(i);
 	}
-	c->fs = fs;
-	c->core_op = core_queue_catch_up(fs->o.core, on_caught_up, c);
-	DL_APPEND(fs->catch_ups.all, c);
-	return c;
+}
+
+static void on_overdue(struct timeout *t)
+{
+	give_up(CONTAINER_OF(t, struct catch_up, timeout), ST_TIMEOUT);
 }
 
 void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer)
 {
-	const bool has_state = catch_up_has_state(fs);
+	const size_t size = call->name != NULL ? strlen(call->name) + 1 : 0;
 	struct catch_up *c;
 
-	if (has_state && (fs->closing || fs->catch_ups.silent)) {
-		if (!fs->closing && fs->catch_ups.all == NULL) {
-			(void)ask_leader(fs, NULL); /* only to learn when the leader is back */
-		}
-		answer(fs, call);
-		return;
-	}
 	if (fs->closing) {
-		(void)fuse_reply_err(call->req, ESHUTDOWN); /* the caller may be gone */
+		reply(fs, call, answer, ST_SHUTDOWN);
 		return;
 	}
-	c = ask_leader(fs, call->name);
+	c = xcalloc(1, sizeof(*c) + size);
+	c->fs = fs;
 	c->answer = answer;
 	c->call = *call;
-	c->call.name = c->name;
-	if (has_state) { /* else the core's own limit ends the wait */
-		due_set(&fs->timeouts, &c->limit, LIMIT_MS, on_limit);
-	}
+	c->call.name = size > 0 ? memcpy(c->name, call->name, size) : NULL;
+	c->core_op = call->needs_majority ? core_queue_catch_up(fs->o.core, finish, c)
+					  : core_queue_catch_up_if_connected(fs->o.core, finish, c);
+	DL_APPEND(fs->catch_ups, c);
+	interruption_begin(fs, call->req, &c->interruption, on_signal);
+	timeout_begin(fs, &c->timeout, on_overdue);
 }
 
 void catch_up_shutdown(struct fs *fs)
 {
-	while (fs->catch_ups.all != NULL) {
-		struct catch_up *c = fs->catch_ups.all;
-
-		if (!core_queue_interrupt(
-			    fs->o.core, c->core_op)) { /* true: on_caught_up() has run */
-			core_queue_forget(fs->o.core, c->core_op);
-			finish(c);
-		}
+	while (fs->catch_ups != NULL) {
+		give_up(fs->catch_ups, ST_SHUTDOWN);
 	}
 }

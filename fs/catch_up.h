@@ -1,38 +1,34 @@
 /*
- * catch_up.h - delays a lookup or a listing until this node knows every name that any node knew
- * when the request came.
+ * catch_up.h - delays a request that is answered from memory, until this node has applied all that
+ * was committed when the request came.
  *
- * That takes one round trip to the leader. Without a majority the request is still answered: after
- * half a second, from what the node knows. Later requests then do not wait at all, until the leader
- * has answered again. A client that has no state yet would show an empty tree, so there the request
- * waits as long as a change of a name does, and then fails.
+ * That takes one round trip to the leader, and lasts through an election or a client's change of
+ * servers. If the node is cut off, the request fails with ETIMEDOUT, unless the manual promises an
+ * answer without a majority: see core_queue_catch_up_if_connected().
  */
 #ifndef COORDFS_FS_CATCH_UP_H
 #define COORDFS_FS_CATCH_UP_H
 
 #include "fs/inode.h"
 
+/* The arguments of the request. The kernel keeps its inodes and open files until the answer. */
 struct catch_up_call {
 	fuse_req_t req;
-	struct inode *dir;             /* borrowed: the kernel keeps it during the request */
-	const char *name;              /* of a lookup, or NULL; copied */
+	bool needs_majority;           /* fail if the node is cut off */
+	struct inode *dir;             /* borrowed: of a lookup or a listing */
+	struct inode *inode;           /* borrowed: of other requests */
+	const char *name;              /* of a lookup or an attribute, or NULL; copied */
 	struct dir_snapshot *snapshot; /* of a listing, or NULL */
+	struct fuse_file_info fi;      /* of an open or a read */
 	size_t size;
 	off_t off;
 };
 
 typedef void catch_up_fn(struct fs *fs, const struct catch_up_call *call);
 
-struct catch_ups {
-	struct catch_up *all; /* utlist; owned */
-	bool silent;          /* the leader has not answered in time, and not since */
-};
-
-/* false: this is a client that no server has answered yet. */
-bool catch_up_has_state(struct fs *fs);
-/* Calls `answer` once, at once or from the loop; without a state, fails the request instead. */
+/* Either calls `answer` once, or fails the request; at once or from the loop. */
 void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer);
-/* Answers all requests that wait. */
+/* Ends all requests that wait. */
 void catch_up_shutdown(struct fs *fs);
 
 #endif

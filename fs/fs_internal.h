@@ -62,7 +62,7 @@ struct fs {
 	void (*lock_waits)(struct fs *fs, uint32_t tid);
 
 	/* For the files of fs/ with these names. */
-	struct catch_ups catch_ups;
+	struct catch_up *catch_ups; /* utlist; owned */
 	struct busy_poll busy_poll;
 	struct dues interruptions;
 	struct notifier notifier;

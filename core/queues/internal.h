@@ -75,6 +75,7 @@ struct core_queue_op {
 	bool interrupted;     /* the caller was interrupted: the push does not wait for room */
 	bool certain;         /* a push that does not time out while the log may have it */
 	bool last;            /* a push that may still be retried beyond the limits */
+	bool if_connected;    /* with ASKS: core_queue_catch_up_if_connected() */
 	uint64_t queue;       /* with FULL: the queue that has no room */
 	uint64_t full_ms;     /* when the queue first had no room; 0: never */
 	uint64_t question;    /* with ASKS: number from node->ask_commit(); 0: not asked yet */
@@ -293,7 +294,7 @@ struct queues {
 	bool ops_queued;                   /* at least one may be QUEUED */
 	size_t n_full;                     /* ops in state FULL */
 	size_t n_asking;                   /* ops in state ASKS */
-	uint64_t unheard;                  /* a question that was not answered in time; or 0 */
+	uint64_t leaderless_ms;            /* since when no leader is known; 0: one is */
 	bool room;                         /* some queue may have room again */
 
 	struct core_pop *pops; /* utlist in order of asking; owned */

@@ -32,9 +32,8 @@
 #include "core/store/store.h"
 #include "core/plant.h"
 
-/* Arbitrary: the kernel may keep the directory locked meanwhile, for one program after the other.
- */
-#define UNHEARD_MS 200
+/* An election is shorter, and a person who lists a directory does not wait longer. Arbitrary. */
+#define LEADERLESS_MS 500
 #define BEYOND_MS 1000 /* arbitrary: long enough for other pushes to have their turns */
 
 /* The result of a command for which no operation waits any more. */
@@ -404,7 +403,6 @@ void queue_ops_session_lost(struct node *n)
 {
 	struct core_queue_op *op, *tmp;
 
-	n->queues->unheard = 0; /* the next session has questions of its own */
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
 		bool again = op->state == QUEUE_OP_STORES ||
 			     (op->command != NULL && NODE_PLANTED(PLANT_QUEUE_PUSH_TWICE));
@@ -420,9 +418,6 @@ void queue_ops_session_lost(struct node *n)
 
 static void time_is_over(struct node *n, struct core_queue_op *op)
 {
-	if (op->state == QUEUE_OP_ASKS && op->question != 0) {
-		n->queues->unheard = op->question;
-	}
 	if (op->state == QUEUE_OP_FULL) {
 		op->deadline_ms = UINT64_MAX;
 		queue_ops_room(n); /* from now on, less room may be enough for this push */
@@ -431,13 +426,42 @@ static void time_is_over(struct node *n, struct core_queue_op *op)
 	}
 }
 
+/* Has this node known no leader for `for_ms`, or been without a session for long? The silence of
+ * one server says nothing about the others, so a client hopes for as long as its lease lasts. */
+static bool is_cut_off(const struct node *n, uint64_t for_ms)
+{
+	const uint64_t since_ms = n->queues->leaderless_ms;
+
+	if (n->o.client && (node_lives(n) || n->taking_over)) {
+		return false;
+	}
+	return (since_ms != 0 && node_leader(n) == 0 && n->now_ms >= since_ms + for_ms) ||
+	       (!node_lives(n) && n->now_ms >= n->lease.lost_ms + CORE_NAME_TIMEO_MS);
+}
+
+static void stop_asking_if_cut_off(struct node *n, struct core_queue_op *op)
+{
+	if (op->if_connected && is_cut_off(n, LEADERLESS_MS)) {
+		finish(n, op, ST_OK, 0);
+	} else if (is_cut_off(n, CORE_NAME_TIMEO_MS)) {
+		finish(n, op, ST_TIMEOUT, 0);
+	}
+}
+
 void queue_ops_tick(struct node *n)
 {
 	struct core_queue_op *op, *tmp;
 
+	if (node_leader(n) != 0) {
+		n->queues->leaderless_ms = 0;
+	} else if (n->queues->leaderless_ms == 0) {
+		n->queues->leaderless_ms = n->now_ms;
+	}
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
 		if (n->now_ms >= op->deadline_ms) {
 			time_is_over(n, op);
+		} else if (op->state == QUEUE_OP_ASKS) {
+			stop_asking_if_cut_off(n, op);
 		}
 	}
 }
@@ -516,23 +540,36 @@ static struct core_queue_op *refuse(struct node *n, enum status st, core_queue_f
 	return op;
 }
 
-struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, void *arg)
+static struct core_queue_op *catch_up(
+	struct node *n, bool if_connected, core_queue_fn *done, void *arg)
 {
-	struct node *n = node_of_core(c);
 	struct core_queue_op *op;
-	uint64_t index;
 
 	if (n->stopping) {
 		return refuse(n, ST_SHUTDOWN, done, arg);
 	}
 	op = op_bare(n, done, arg);
 	op->state = QUEUE_OP_ASKS; /* the end of the turn asks */
-	op->deadline_ms = names_deadline(n);
-	if (n->queues->unheard != 0 && !n->told_commit(n, n->queues->unheard, &index)) {
-		op->deadline_ms = MIN(op->deadline_ms, n->now_ms + UNHEARD_MS);
-	}
+	op->if_connected = if_connected;
+	/* Whatever `timeo` is, a listing must not fail before the node counts as cut off. */
+	op->deadline_ms =
+		n->now_ms + MAX(n->o.timeo_ms, if_connected ? n->o.ttl_ms + CORE_NAME_TIMEO_MS : 0);
 	n->queues->n_asking++;
+	stop_asking_if_cut_off(n, op);
 	return op;
+}
+
+struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, void *arg)
+{
+	return catch_up(node_of_core(c), false, done, arg);
+}
+
+struct core_queue_op *core_queue_catch_up_if_connected(
+	struct core *c, core_queue_fn *done, void *arg)
+{
+	struct node *n = node_of_core(c);
+
+	return catch_up(n, !n->o.client || state_index(n->state) != 0, done, arg);
 }
 
 /* The entry must also have room for the tag and the length of each message: at most 5 bytes. */

@@ -72,33 +72,36 @@ static void answer_lookup(struct fs *fs, const struct catch_up_call *call)
 	}
 }
 
-static bool is_held_here(void *arg, const struct core_holder *holder)
-{
-	bool *ret_here = arg;
-
-	*ret_here = *ret_here || holder->here;
-	return !*ret_here;
-}
-
 /* Does the caller get the right result, even if memory is behind? */
 static bool may_lag(struct fs *fs, fuse_req_t req, struct core_name name)
 {
 	struct core_lock_info info;
 	bool exists = core_lock_info(fs->o.core, name, &info);
-	bool here = false;
 	int flags;
 
-	core_lock_holders(fs->o.core, name, is_held_here, &here);
-	if (here) {
+	if (lock_is_held_here(fs, name)) {
 		return true;
 	}
 	flags = task_open_flags((uint32_t)fuse_req_ctx(req)->pid);
 	return (flags & O_CREAT) != 0 && (!exists || ((flags & O_EXCL) == 0 && !info.directory));
 }
 
+/* A node that is cut off shows the locks that it knows, but does not deny that others exist. If
+ * the caller's system call is hidden, it may be the open(2) of a program that wants to wait for the
+ * lock, which must not fail. */
+static bool needs_majority(struct fs *fs, fuse_req_t req, struct core_name name)
+{
+	const uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
+	struct core_lock_info info;
+
+	/* The thread may not have been asleep yet when may_lag() looked at its flags. */
+	return !core_lock_info(fs->o.core, name, &info) &&
+	       task_call_of(tid).kind == TASK_CALL_OTHER && (task_open_flags(tid) & O_CREAT) == 0;
+}
+
 static void locks_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
 {
-	const struct catch_up_call call = {.req = req, .dir = dir, .name = name};
+	struct catch_up_call call = {.req = req, .dir = dir, .name = name};
 	struct core_name cname;
 	enum lock_face face;
 
@@ -106,6 +109,7 @@ static void locks_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const
 		may_lag(fs, req, cname)) {
 		answer_lookup(fs, &call);
 	} else {
+		call.needs_majority = needs_majority(fs, req, cname);
 		catch_up(fs, &call, answer_lookup);
 	}
 }
@@ -191,10 +195,7 @@ static void locks_rename(struct fs *fs, fuse_req_t req, struct inode *dir, const
  * succeeds, and the name goes when the lock is released. */
 static int unlink_errno(struct fs *fs, struct core_name name)
 {
-	bool here = false;
-
-	core_lock_holders(fs->o.core, name, is_held_here, &here);
-	return here ? 0 : EBUSY;
+	return lock_is_held_here(fs, name) ? 0 : EBUSY;
 }
 
 /* The kernel has checked that the name exists and has the right type. `gone` is the answer if it

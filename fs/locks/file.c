@@ -1,7 +1,7 @@
 /*
  * file.c - a lock's file: its value and attributes, and the views NAME@ex and NAME@sh.
  *
- * Everything but locking and writing is answered at once from memory. Direct I/O keeps the kernel
+ * Everything but locking and writing is answered from memory. Direct I/O keeps the kernel
  * from caching the value. The inode of a request may be one of several (inode.h); its handle
  * belongs to the lock's file in any case.
  */
@@ -89,11 +89,13 @@ static void begin_reading(struct fs *fs, struct lock_handle *h)
 
 /* A reader that has read offset 0 keeps getting that value until it has seen the end: `cat` never
  * mixes two values. Then it sees the present value. */
-static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off,
-	struct fuse_file_info *fi)
+static void answer_read(struct fs *fs, const struct catch_up_call *call)
 {
-	struct lock_handle *h = lock_handle_of(fi);
-	size_t from;
+	struct fuse_file_info fi = call->fi;
+	struct lock_handle *h = lock_handle_of(&fi);
+	fuse_req_t req = call->req;
+	size_t from, size = call->size;
+	off_t off = call->off;
 
 	if (h->lost) {
 		(void)fuse_reply_err(req, EIO); /* nothing has changed */
@@ -109,6 +111,21 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 		(void)fuse_reply_buf(req, NULL, 0); /* the caller may be gone, here and below */
 	} else {
 		(void)fuse_reply_buf(req, (const char *)h->read_value + from, size);
+	}
+}
+
+/* While a program of this node holds the lock, no other node can change the value. */
+static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off,
+	struct fuse_file_info *fi)
+{
+	const struct catch_up_call call = {.req = req, .fi = *fi, .size = size, .off = off};
+	const struct lock_handle *h = lock_handle_of(fi);
+
+	if (h->lost || (off > 0 && h->reading) ||
+		lock_is_held_here(fs, lock_inode_name(h->inode))) {
+		answer_read(fs, &call);
+	} else {
+		catch_up(fs, &call, answer_read);
 	}
 }
 

@@ -178,6 +178,22 @@ static bool is_file(const struct core_lock_info *info)
 	return info->by_name || info->permanent;
 }
 
+static bool find_here(void *arg, const struct core_holder *holder)
+{
+	bool *ret_here = arg;
+
+	*ret_here = *ret_here || holder->here;
+	return !*ret_here;
+}
+
+bool lock_is_held_here(struct fs *fs, struct core_name name)
+{
+	bool here = false;
+
+	core_lock_holders(fs->o.core, name, find_here, &here);
+	return here;
+}
+
 bool lock_is_file(struct fs *fs, struct core_name name)
 {
 	struct core_lock_info info;

@@ -98,6 +98,8 @@ void lock_getxattr(
 	struct fs *fs, fuse_req_t req, struct inode *inode, const char *name, size_t size);
 void lock_listxattr(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size);
 
+/* Does a program of this node hold the lock, or a range of it? */
+bool lock_is_held_here(struct fs *fs, struct core_name name);
 /* Is the lock a file in its own right, made by name or permanent? */
 bool lock_is_file(struct fs *fs, struct core_name name);
 void lock_inode_stat(struct fs *fs, const struct lock_inode *l, struct stat *ret_st);

@@ -56,26 +56,47 @@ static int xattr_text(enum lock_xattr x, const struct core_lock_info *info, char
 	return -ENODATA;
 }
 
-void lock_getxattr(
-	struct fs *fs, fuse_req_t req, struct inode *inode, const char *name, size_t size)
+static enum lock_xattr xattr_of(const char *name)
 {
-	struct core_lock_info info = {.mode = CORE_FREE};
-	struct core_lock_info now;
 	enum lock_xattr x = 0;
-	char text[32];
-	int len;
 
 	while (x < XATTR_MAX_ && strcmp(xattr_names[x], name) != 0) {
 		x++;
 	}
-	if (core_lock_info(fs->o.core, lock_inode_name(lock_inode_of(inode)), &now)) {
+	return x;
+}
+
+static void answer_getxattr(struct fs *fs, const struct catch_up_call *call)
+{
+	struct core_lock_info info = {.mode = CORE_FREE};
+	struct core_lock_info now;
+	char text[32];
+	int len;
+
+	if (core_lock_info(fs->o.core, lock_inode_name(lock_inode_of(call->inode)), &now)) {
 		info = now;
 	}
-	len = xattr_text(x, &info, text, sizeof(text));
+	len = xattr_text(xattr_of(call->name), &info, text, sizeof(text));
 	if (len < 0) {
-		(void)fuse_reply_err(req, -len); /* the caller may be gone */
+		(void)fuse_reply_err(call->req, -len); /* the caller may be gone */
 	} else {
-		xattr_reply(req, text, (size_t)len, size);
+		xattr_reply(call->req, text, (size_t)len, call->size);
+	}
+}
+
+/* fgetxattr(2) has no lookup that would catch up. A holder gets its token without a round trip. */
+void lock_getxattr(
+	struct fs *fs, fuse_req_t req, struct inode *inode, const char *name, size_t size)
+{
+	const struct catch_up_call call = {.req = req, .inode = inode, .name = name, .size = size};
+	const enum lock_xattr x = xattr_of(name);
+
+	if (x == XATTR_MAX_ ||
+		((x == XATTR_TOKEN || x == XATTR_MODE) &&
+			lock_is_held_here(fs, lock_inode_name(lock_inode_of(inode))))) {
+		answer_getxattr(fs, &call);
+	} else {
+		catch_up(fs, &call, answer_getxattr);
 	}
 }
 

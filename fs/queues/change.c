@@ -1,5 +1,5 @@
 /*
- * change.c - requests that create, remove, rename or look for a queue, or set its attributes.
+ * change.c - requests that create, remove or rename a queue, or set its attributes.
  *
  * Happy path: a request asks the core and is answered from its callback.
  *
@@ -12,13 +12,10 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/interruption.h"
-#include "fs/proc/task.h"
 #include "fs/status_errno.h"
 #include "fs/queues/queue.h"
 
 enum change_kind {
-	CHANGE_LOOKUP,
 	CHANGE_CREATE,
 	CHANGE_NAMES, /* remove, rename */
 	CHANGE_ATTR,
@@ -30,7 +27,6 @@ struct queue_change {
 	struct fs *fs;
 	struct queue_change *prev, *next; /* fs->queue_state->changes */
 	fuse_req_t req;
-	struct interruption interruption; /* CHANGE_LOOKUP */
 	enum change_kind kind;
 	struct core_queue_op *core_op; /* borrowed from the core */
 	struct fuse_file_info fi;      /* CHANGE_CREATE */
@@ -40,8 +36,7 @@ struct queue_change {
 	uint32_t mask;
 	struct core_move move; /* CHANGE_MOVE */
 	size_t name_len;
-	/* CHANGE_CREATE, CHANGE_NAMES; CHANGE_LOOKUP: a string, with the view */
-	char name[QUEUE_FILE_NAME_MAX + sizeof "@batch@drain"];
+	char name[QUEUE_FILE_NAME_MAX]; /* CHANGE_CREATE, CHANGE_NAMES */
 };
 
 static void change_free(struct queue_change *c)
@@ -49,7 +44,6 @@ static void change_free(struct queue_change *c)
 	if (c->inode != NULL) {
 		queue_inode_forget(c->fs, c->inode, 1);
 	}
-	interruption_end(&c->interruption);
 	DL_DELETE(c->fs->queue_state->changes, c);
 	free(c);
 }
@@ -140,11 +134,6 @@ static void change_done(void *arg, enum status st, uint64_t queue)
 {
 	struct queue_change *c = arg;
 
-	if (c->kind == CHANGE_LOOKUP && catch_up_has_state(c->fs)) {
-		queue_lookup(c->fs, c->req, c->name, true); /* also if the leader does not answer */
-		change_free(c);
-		return;
-	}
 	if (c->kind == CHANGE_CREATE && ((st == ST_EXISTS && (c->fi.flags & O_EXCL) == 0) ||
 						(st == ST_OK && is_of_dead(c)))) {
 		answer_existing(c);
@@ -172,17 +161,6 @@ static void change_interrupted(fuse_req_t req, void *data)
 	(void)core_queue_interrupt(c->fs->o.core, c->core_op);
 }
 
-static struct queue_change *add_change(struct fs *fs, fuse_req_t req, enum change_kind kind)
-{
-	struct queue_change *c = xcalloc(1, sizeof(*c));
-
-	c->fs = fs;
-	c->req = req;
-	c->kind = kind;
-	DL_APPEND(fs->queue_state->changes, c);
-	return c;
-}
-
 /* NULL: the request was interrupted already, and is answered. */
 static struct queue_change *change_new(struct fs *fs, fuse_req_t req, enum change_kind kind)
 {
@@ -192,7 +170,11 @@ static struct queue_change *change_new(struct fs *fs, fuse_req_t req, enum chang
 		(void)fuse_reply_err(req, EINTR); /* nothing was asked */
 		return NULL;
 	}
-	c = add_change(fs, req, kind);
+	c = xcalloc(1, sizeof(*c));
+	c->fs = fs;
+	c->req = req;
+	c->kind = kind;
+	DL_APPEND(fs->queue_state->changes, c);
 	fuse_req_interrupt_func(req, change_interrupted, c);
 	return c;
 }
@@ -201,24 +183,6 @@ static void name_is(struct queue_change *c, struct core_name name)
 {
 	memcpy(c->name, name.bytes, name.len);
 	c->name_len = name.len;
-}
-
-static void lookup_interrupted(struct interruption *i)
-{
-	struct queue_change *c = CONTAINER_OF(i, struct queue_change, interruption);
-
-	if (task_is_killed(i->tid)) { /* otherwise the caller would miss a queue that exists */
-		(void)core_queue_interrupt(c->fs->o.core, c->core_op);
-	}
-}
-
-void queue_change_lookup(struct fs *fs, fuse_req_t req, const char *name)
-{
-	struct queue_change *c = add_change(fs, req, CHANGE_LOOKUP);
-
-	memcpy(c->name, name, strlen(name) + 1);
-	c->core_op = core_queue_catch_up(fs->o.core, change_done, c);
-	interruption_begin(fs, req, &c->interruption, lookup_interrupted);
 }
 
 static void ask_create(struct queue_change *c)

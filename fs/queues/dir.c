@@ -98,21 +98,18 @@ static bool find(struct fs *fs, struct core_name name, uint64_t *ret_queue)
 	return core_queue_find(fs->o.core, name, &info);
 }
 
-void queue_lookup(struct fs *fs, fuse_req_t req, const char *name, bool caught_up)
+static void answer_lookup(struct fs *fs, const struct catch_up_call *call)
 {
+	fuse_req_t req = call->req;
 	struct fuse_entry_param entry = {.generation = 0};
 	struct queue_inode *q;
 	struct core_name cname;
 	enum queue_view view;
 	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 	uint64_t queue = 0;
-	int bad = name_parse(name, &cname, &view);
+	int bad = name_parse(call->name, &cname, &view);
 
 	if (bad == 0 && !find(fs, cname, &queue)) {
-		if (!caught_up) {
-			queue_change_lookup(fs, req, name);
-			return;
-		}
 		bad = ENOENT;
 	}
 	if (bad != 0) {
@@ -127,26 +124,26 @@ void queue_lookup(struct fs *fs, fuse_req_t req, const char *name, bool caught_u
 	}
 }
 
-static void answer_lookup(struct fs *fs, const struct catch_up_call *call)
-{
-	queue_lookup(fs, call->req, call->name, true);
-}
-
 /* Another node may have removed a queue that this node still knows. That does not matter to an open
- * with O_CREAT and without O_EXCL, because a writer makes the queue again. */
+ * with O_CREAT and without O_EXCL, because a writer makes the queue again. A node that is cut off
+ * shows the queues that it knows, but does not deny that others exist. */
 static void queues_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)
 {
-	const struct catch_up_call call = {.req = req, .dir = dir, .name = name};
+	struct catch_up_call call = {.req = req, .dir = dir, .name = name};
 	struct core_name cname;
 	enum queue_view view;
 	uint64_t queue;
 
-	if (name_parse(name, &cname, &view) == 0 && find(fs, cname, &queue) &&
-		(task_open_flags((uint32_t)fuse_req_ctx(req)->pid) & (O_CREAT | O_EXCL)) !=
-			O_CREAT) {
+	if (name_parse(name, &cname, &view) != 0) {
+		answer_lookup(fs, &call);
+		return;
+	}
+	call.needs_majority = !find(fs, cname, &queue);
+	if (call.needs_majority || (task_open_flags((uint32_t)fuse_req_ctx(req)->pid) &
+					   (O_CREAT | O_EXCL)) != O_CREAT) {
 		catch_up(fs, &call, answer_lookup);
 	} else {
-		queue_lookup(fs, req, name, false);
+		answer_lookup(fs, &call);
 	}
 }
 

@@ -23,6 +23,11 @@
 #include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 
+static bool walks(int flags)
+{
+	return (flags & (O_NOFOLLOW | O_NOATIME)) != 0;
+}
+
 struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int flags)
 {
 	struct queue_handle *h = xcalloc(1, sizeof(*h));
@@ -31,7 +36,7 @@ struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int 
 	h->fs = fs;
 	h->inode = q;
 	h->number = ++fs->queue_state->last_number;
-	h->walks = (flags & (O_NOFOLLOW | O_NOATIME)) != 0;
+	h->walks = walks(flags);
 	h->packets = (flags & O_DIRECT) != 0;
 	h->access = flags & O_ACCMODE;
 	h->pace = 1;
@@ -67,25 +72,25 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 	queue_inode_used(fs, q);
 }
 
-bool queue_handle_peeks(const struct queue_handle *h)
+static bool peeks(const struct fs *fs, uint64_t view, bool walker, int access)
 {
-	const uint64_t view = h->inode->key.view;
-
-	return h->fs->o.read_only || view == QUEUE_PEEK || view == QUEUE_TAKEN ||
+	return fs->o.read_only || view == QUEUE_PEEK || view == QUEUE_TAKEN ||
 	       view == QUEUE_DELAYED || view == QUEUE_WAIT ||
-	       (h->walks && h->access == O_RDONLY && view == QUEUE_FILE);
+	       (walker && access == O_RDONLY && view == QUEUE_FILE);
 }
 
-static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
+bool queue_handle_peeks(const struct queue_handle *h)
 {
-	struct queue_inode *q = queue_inode_of(inode);
-	struct queue_handle *h;
+	return peeks(h->fs, h->inode->key.view, h->walks, h->access);
+}
 
-	if (q->key.view != QUEUE_FILE && (fi->flags & O_ACCMODE) != O_RDONLY) {
-		(void)fuse_reply_err(req, EACCES); /* nothing was opened */
-		return;
-	}
-	h = queue_handle_new(fs, q, fi->flags);
+static void answer_open(struct fs *fs, const struct catch_up_call *call)
+{
+	struct queue_inode *q = queue_inode_of(call->inode);
+	struct fuse_file_info fi = call->fi;
+	fuse_req_t req = call->req;
+	struct queue_handle *h = queue_handle_new(fs, q, fi.flags);
+
 	if (q->key.view == QUEUE_TAKEN) {
 		queue_taken_open(h);
 	} else if (q->key.view == QUEUE_WAIT) {
@@ -95,10 +100,28 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 	} else if (h->access != O_WRONLY) {
 		queue_closers_heard(fs, (uint32_t)fuse_req_ctx(req)->pid);
 	}
-	fi->fh = h->id;
-	fi->direct_io = 1;
-	if (fuse_reply_open(req, fi) != 0) {
+	fi.fh = h->id;
+	fi.direct_io = 1;
+	if (fuse_reply_open(req, &fi) != 0) {
 		queue_handle_close(fs, h); /* interrupted: no RELEASE will come */
+	}
+}
+
+/* The open decides which messages a view shows. The lookup before it may have been answered without
+ * a majority, and there is none for /dev/fd/N. NAME@taken shows what only this node knows. */
+static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
+{
+	const struct catch_up_call call = {
+		.req = req, .needs_majority = true, .inode = inode, .fi = *fi};
+	const uint64_t view = queue_inode_of(inode)->key.view;
+	const int access = fi->flags & O_ACCMODE;
+
+	if (view != QUEUE_FILE && access != O_RDONLY) {
+		(void)fuse_reply_err(req, EACCES); /* nothing was opened */
+	} else if (view != QUEUE_TAKEN && peeks(fs, view, walks(fi->flags), access)) {
+		catch_up(fs, &call, answer_open);
+	} else {
+		answer_open(fs, &call);
 	}
 }
 
@@ -144,11 +167,19 @@ static void file_flush(
 	queue_push_flush(h, req);
 }
 
+static void read_dead_letters(struct fs *fs, const struct catch_up_call *call)
+{
+	struct fuse_file_info fi = call->fi;
+
+	queue_pop_read(queue_handle_of(&fi), call->req, call->size, call->off, fi.flags);
+}
+
 static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off,
 	struct fuse_file_info *fi)
 {
 	struct queue_handle *h = queue_handle_of(fi);
 	bool for_cache = fi->lock_owner == 0; /* for pages, not for read(2) */
+	struct core_queue_info info;
 
 	if (for_cache && !task_is_mapping((uint32_t)fuse_req_ctx(req)->pid)) {
 		(void)fuse_reply_err(req, EINVAL); /* nothing was taken */
@@ -160,6 +191,15 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 		queue_peek_map(h, req, size, off);
 	} else if (queue_handle_peeks(h)) {
 		queue_peek_read(h, req, size, off, fi->flags);
+	} else if (h->inode->key.queue == 0 && !queue_inode_info(fs, h->inode, &info)) {
+		/* No owner can be asked: this node knows of no dead letters so far. */
+		catch_up(fs,
+			&(struct catch_up_call){.req = req,
+				.needs_majority = true,
+				.fi = *fi,
+				.size = size,
+				.off = off},
+			read_dead_letters);
 	} else {
 		queue_pop_read(h, req, size, off, fi->flags);
 	}

@@ -220,17 +220,8 @@ void queue_inode_stat(struct fs *fs, struct queue_inode *q, struct stat *ret_st)
 /* st_ino of a queue's file in one of its views. */
 uint64_t queue_st_ino(uint64_t queue, enum queue_view view);
 
-/* --- dir.c ---------------------------------------------------------------------------------- */
-
-/* Answers `req`. `caught_up`: an unknown name does not exist; otherwise queue_change_lookup() asks
- * first. */
-void queue_lookup(struct fs *fs, fuse_req_t req, const char *name, bool caught_up);
-
 /* --- change.c: each answers `req` ----------------------------------------------------------- */
 
-/* Another node may have just created the queue: looks for it again when this node knows what all
- * nodes knew. */
-void queue_change_lookup(struct fs *fs, fuse_req_t req, const char *name);
 void queue_change_create(struct fs *fs, fuse_req_t req, struct core_name name, mode_t mode,
 	const struct fuse_file_info *fi);
 /* The kernel has checked the rights to `queue`, and not to a newer one of this name. */

@@ -2,7 +2,8 @@
  * wait.c - NAME@wait: read(2) waits until the queue has no message, be it waiting, delayed or in
  * flight. It then returns one line: how many messages have become dead letters since open(2).
  *
- * The lookup has caught up with the log, so messages that were pushed before the open count.
+ * Each read first catches up with the log, so all messages count that were pushed before it. While
+ * the node is cut off, the read goes on waiting.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,6 +22,10 @@ struct queue_wait {
 	struct queue_wait *prev, *next; /* h->waits */
 	fuse_req_t req;
 	size_t size;
+	bool blocks;
+	bool caught_up;
+	struct core_queue_op
+		*op; /* borrowed from the core: the catch-up that is under way, or NULL */
 	struct due poll;
 	struct timeout timeout;
 };
@@ -72,21 +77,48 @@ static void wait_end(struct queue_wait *w, int answer)
 	} else {
 		(void)fuse_reply_err(w->req, answer); /* the caller may be gone */
 	}
+	if (w->op != NULL) {
+		core_queue_forget(h->fs->o.core, w->op);
+	}
 	due_clear(&h->fs->queue_state->dues, &w->poll);
 	timeout_end(h->fs, &w->timeout);
 	DL_DELETE(h->waits, w);
 	free(w);
 }
 
+static void on_poll(struct due *d);
+
+static void poll_or_end(struct queue_wait *w)
+{
+	int answer = w->caught_up ? look(w->h) : EAGAIN;
+
+	if (answer == EAGAIN && w->blocks) {
+		due_set(&w->h->fs->queue_state->dues, &w->poll, POLL_MS, on_poll);
+	} else {
+		wait_end(w, answer);
+	}
+}
+
+/* core_queue_fn */
+static void on_caught_up(void *arg, enum status st, uint64_t result)
+{
+	struct queue_wait *w = arg;
+
+	w->op = NULL;
+	w->caught_up = st == ST_OK;
+	poll_or_end(w);
+}
+
 static void on_poll(struct due *d)
 {
 	struct queue_wait *w = CONTAINER_OF(d, struct queue_wait, poll);
-	int answer = look(w->h);
+	struct fs *fs = w->h->fs;
 
-	if (answer == EAGAIN) {
-		due_set(&w->h->fs->queue_state->dues, d, POLL_MS, on_poll);
+	if (w->caught_up) {
+		poll_or_end(w);
 	} else {
-		wait_end(w, answer);
+		fs->o.begin(fs->o.ctx);
+		w->op = core_queue_catch_up(fs->o.core, on_caught_up, w);
 	}
 }
 
@@ -102,24 +134,23 @@ static void wait_overdue(struct timeout *l)
 
 void queue_wait_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t off, int flags)
 {
-	int answer = look(h);
 	struct queue_wait *w;
 
-	if (answer == 0) {
+	if (h->peeked != NULL) {
 		reply(h, req, size, (size_t)off);
 		return;
 	}
-	if (answer != EAGAIN || (flags & O_NONBLOCK) != 0 || fuse_req_interrupted(req)) {
-		(void)fuse_reply_err(req,
-			fuse_req_interrupted(req) ? EINTR : answer); /* the caller may be gone */
+	if (fuse_req_interrupted(req)) {
+		(void)fuse_reply_err(req, EINTR); /* the caller may be gone */
 		return;
 	}
 	w = xcalloc(1, sizeof *w);
 	w->h = h;
 	w->req = req;
 	w->size = size;
+	w->blocks = (flags & O_NONBLOCK) == 0;
 	DL_APPEND(h->waits, w);
-	due_set(&h->fs->queue_state->dues, &w->poll, POLL_MS, on_poll);
+	w->op = core_queue_catch_up(h->fs->o.core, on_caught_up, w);
 	fuse_req_interrupt_func(req, wait_interrupted, w);
 	timeout_begin(h->fs, &w->timeout, wait_overdue);
 }

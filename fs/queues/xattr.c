@@ -243,11 +243,12 @@ static void get_taken_by(struct fs *fs, fuse_req_t req, uint64_t queue, size_t s
 	free(text);
 }
 
-void queue_getxattr(
-	struct fs *fs, fuse_req_t req, struct inode *inode, const char *name, size_t size)
+static void answer_getxattr(struct fs *fs, const struct catch_up_call *call)
 {
-	struct queue_inode *q = queue_inode_of(inode);
-	enum queue_xattr x = xattr_of(name);
+	struct queue_inode *q = queue_inode_of(call->inode);
+	enum queue_xattr x = xattr_of(call->name);
+	fuse_req_t req = call->req;
+	size_t size = call->size;
 	struct core_queue_info info;
 	char text[32];
 	int len = -ENODATA;
@@ -269,6 +270,20 @@ void queue_getxattr(
 		(void)fuse_reply_err(req, -len); /* the caller may be gone */
 	} else {
 		xattr_reply(req, text, (size_t)len, size);
+	}
+}
+
+/* fgetxattr(2) has no lookup that would catch up. */
+void queue_getxattr(
+	struct fs *fs, fuse_req_t req, struct inode *inode, const char *name, size_t size)
+{
+	const struct catch_up_call call = {.req = req, .inode = inode, .name = name, .size = size};
+	const enum queue_xattr x = xattr_of(name);
+
+	if (x < XATTR_LISTED_ && x != XATTR_INFLIGHT && x != XATTR_CONSUMERS) {
+		catch_up(fs, &call, answer_getxattr);
+	} else {
+		answer_getxattr(fs, &call);
 	}
 }
 

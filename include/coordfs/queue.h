@@ -286,8 +286,14 @@ struct core_move {
 struct core_queue_op *core_queue_move(
 	struct core *c, const struct core_move *move, core_queue_fn *done, void *arg);
 
-/* Waits until this node knows all queues that any node knew when this was called. */
+/* Waits until this node has applied all that was committed when this was called. ST_TIMEOUT after
+ * `timeo`, or when the node has been cut off for CORE_NAME_TIMEO_MS. A client does not count as cut
+ * off while its lease lasts: it may be changing its server. */
 struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, void *arg);
+/* The same for answers that are promised without a majority: ST_OK also when the node has been cut
+ * off for half a second, unless it is a client that has no state yet. */
+struct core_queue_op *core_queue_catch_up_if_connected(
+	struct core *c, core_queue_fn *done, void *arg);
 
 /* The caller was interrupted. true: the operation has not happened and will not; its callback was
  * called with ST_CANCELLED before this returns, and `op` is freed. false: it is submitted to the

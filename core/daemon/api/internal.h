@@ -91,6 +91,13 @@ bool api_takes_grant(const struct api *a, struct http_request *r, bool notice);
 /* Does this node see no majority? */
 bool api_is_cut_off(const struct api *a);
 
+typedef void api_answer_fn(struct api *a, struct http_request *r);
+
+/* Calls `answer`, which must change nothing, when this node's memory is current, or refuses the
+ * request. Without `needs_majority`, a node that is cut off calls `answer`, too. */
+void api_catch_up(
+	struct api *a, struct http_request *r, bool needs_majority, api_answer_fn *answer);
+
 /* --- reading requests (answer.c) ------------------------------------------------------- */
 
 /* Each function refuses the request if it returns false. */

@@ -157,7 +157,7 @@ static void on_client_gone(void *arg)
 	free(l);
 }
 
-void api_cache_list(struct api *a, struct http_request *r)
+static void begin_listing(struct api *a, struct http_request *r)
 {
 	struct listing want = {.api = a, .request = r};
 	const struct field *version;
@@ -181,7 +181,11 @@ void api_cache_list(struct api *a, struct http_request *r)
 	want.key.bytes = key;
 	want.until_ms = clock_boot_ms() + timeout_ms;
 	l = xmemdup(&want, sizeof want);
-	http_repeatable(r);
 	http_wait(r, on_client_gone, l);
 	list(l);
+}
+
+void api_cache_list(struct api *a, struct http_request *r)
+{
+	api_catch_up(a, r, false, begin_listing);
 }

@@ -110,7 +110,7 @@ static bool read_place(
 	return false;
 }
 
-void api_queue_peek(struct api *a, struct http_request *r)
+static void begin_peek(struct api *a, struct http_request *r)
 {
 	struct core_queue_info info;
 	struct core_name name;
@@ -145,4 +145,9 @@ void api_queue_peek(struct api *a, struct http_request *r)
 	json_open(&p->json, "messages", '[');
 	http_wait(r, on_client_gone, p);
 	p->look = core_queue_look(a->o.core, &p->listing, on_look, p);
+}
+
+void api_queue_peek(struct api *a, struct http_request *r)
+{
+	api_catch_up(a, r, true, begin_peek);
 }

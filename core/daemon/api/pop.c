@@ -242,8 +242,11 @@ static void on_due(struct due *d)
 	p->api->o.begin(p->api->o.ctx);
 	if ((over || !p->wanted.wait) && api_is_cut_off(p->api)) {
 		refuse(p, ST_TIMEOUT);
-	} else if (over) {
-		answer_none(p);
+	} else if (over) { /* only the owners know that there was no message, and not a lost frame
+			    */
+		stop_asking(p);
+		p->wanted.wait = false;
+		ask(p);
 	} else if (count_queues(p) > p->wanted.n) {
 		stop_asking(p);
 		ask(p);
@@ -266,8 +269,12 @@ static void on_caught_up(void *arg, enum status st, uint64_t result)
 	struct pop_request *p = arg;
 
 	p->op = NULL;
-	p->caught_up = true; /* also if the leader does not answer */
-	ask(p);
+	p->caught_up = true;
+	if (st != ST_OK && count_queues(p) == 0) {
+		refuse(p, st); /* not "there is no such queue" */
+	} else {
+		ask(p);
+	}
 }
 
 /* Refuses the request if it returns false. */

@@ -65,7 +65,8 @@ struct value_op {
 	uint32_t dir_mode; /* of directories that are made */
 	struct api_user user;
 	struct core_cache_attr dir; /* of the current directory */
-	struct core_cache_op *op;   /* borrowed from the core */
+	struct core_cache_op *op;   /* borrowed from the core, like the next */
+	struct core_queue_op *catching_up;
 };
 
 static void walk(struct value_op *v);
@@ -181,6 +182,9 @@ static void on_client_gone(void *arg)
 	v->api->o.begin(v->api->o.ctx);
 	if (v->op != NULL) {
 		core_cache_forget(v->api->o.core, v->op); /* it may still take effect */
+	}
+	if (v->catching_up != NULL) {
+		core_queue_forget(v->api->o.core, v->catching_up);
 	}
 	value_free(v);
 }
@@ -479,10 +483,28 @@ static struct value_op *value_begin(
 	return v;
 }
 
+/* core_queue_fn */
+static void on_caught_up(void *arg, enum status st, uint64_t result)
+{
+	struct value_op *v = arg;
+
+	v->catching_up = NULL;
+	if (st == ST_OK) {
+		walk(v);
+	} else {
+		refuse(v, st);
+	}
+}
+
+/* api_resolve() reads symbolic links from memory, without the right to them. */
 static void value_start(struct value_op *v)
 {
 	http_wait(v->request, on_client_gone, v);
-	walk(v);
+	if (v->follow) {
+		v->catching_up = core_queue_catch_up(v->api->o.core, on_caught_up, v);
+	} else {
+		walk(v);
+	}
 }
 
 /* `timeout` alone has no effect. Refuses the request if it returns false. */

@@ -568,7 +568,7 @@ static void a_new_queue_is_found_on_a_node_that_is_behind(void **state)
 	uint64_t leader = leader_of(w);
 	uint64_t behind = owner(w);
 	struct core_queue_info info;
-	struct one made = {0}, caught_up;
+	struct one made = {0}, listed = {0}, caught_up;
 
 	keep(w, leader, behind, WIRE__FRAME__BODY_RAFT);
 	notice(w, leader);
@@ -586,7 +586,11 @@ static void a_new_queue_is_found_on_a_node_that_is_behind(void **state)
 	assert_true(core_queue_find(core_at(w, behind), name_of("new"), &info));
 	isolate(w, behind);
 	catch_up(w, behind, &caught_up);
-	pass(w, CORE_NAME_TIMEO_MS + 100);
+	(void)core_queue_catch_up_if_connected(core_at(w, behind), on_done, &listed);
+	pass(w, CORE_NAME_TIMEO_MS / 2);
+	assert_answer(&listed, ST_OK);
+	assert_none(&caught_up);
+	pass(w, CORE_NAME_TIMEO_MS);
 	assert_answer(&caught_up, ST_TIMEOUT);
 }
 
