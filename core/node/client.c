@@ -25,6 +25,7 @@
  * makes none, in case it is the network that is slow. */
 #define PATIENCE_MIN_MS 1000
 #define DOUBLINGS_MAX 3
+#define SHORT_LOAD_MS 1000 /* a pause that is worth an even load on the servers; arbitrary */
 /* Of one batch: what a server collects at most, and the counts of a million queues. */
 #define BATCH_BYTES_MAX (512u << 20)
 
@@ -92,6 +93,12 @@ void node_server_down(struct node *n)
 	unlink_server(n);
 }
 
+bool node_may_change_server(const struct node *n)
+{
+	return node_lives(n) && n->link.synced && !n->stopping &&
+	       n->own->client.load_took_ms < SHORT_LOAD_MS;
+}
+
 /* --- the feed ------------------------------------------------------------------------------- */
 
 static void install(struct node *n, struct state *fresh)
@@ -120,6 +127,7 @@ static int load_snapshot(struct node *n, const Wire__Feed *w)
 		forget_partial(c);
 		n->link.synced = false;
 		c->loading = state_restore_new_thin(&n->o.limits);
+		c->loading_since_ms = n->now_ms;
 	}
 	rc = c->loading != NULL ? state_restore_feed(c->loading, w->data.data, w->data.len)
 				: -EBADMSG;
@@ -127,6 +135,7 @@ static int load_snapshot(struct node *n, const Wire__Feed *w)
 	if (rc < 0 || !w->last) {
 		return rc;
 	}
+	c->load_took_ms = n->now_ms - c->loading_since_ms;
 	rc = state_restore_end(TAKE(c->loading), &fresh);
 	if (rc == 0 && state_index(n->state) != 0 &&
 		state_cluster(fresh) != state_cluster(n->state)) {

@@ -184,7 +184,9 @@ struct client {
 	struct wire_buf batch;         /* the pieces of a batch so far */
 	uint64_t stamp;                /* of the last link */
 	uint64_t linked_ms;
-	uint64_t idle_ms; /* silence before this time is not the server's fault */
+	uint64_t loading_since_ms;
+	uint64_t load_took_ms; /* of the last snapshot */
+	uint64_t idle_ms;      /* silence before this time is not the server's fault */
 	uint64_t tick_ms;
 	uint64_t progress_ms;
 	uint64_t goal;      /* the log was committed up to here */

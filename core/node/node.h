@@ -77,6 +77,8 @@ void node_client_down(struct node *n, uint64_t client);
 void node_server_up(struct node *n, uint64_t server);
 void node_server_frame(struct node *n, const void *body, size_t len);
 void node_server_down(struct node *n);
+/* Would a change of servers be a short pause? Not if the last snapshot took long to arrive. */
+bool node_may_change_server(const struct node *n);
 
 /* `st`: ST_OK, ST_NO_SPACE. */
 void node_store_put_done(struct node *n, const struct stored_thing *thing, enum status st);

@@ -4,7 +4,7 @@ io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json
 io_sources += files('backup_dir.c', 'options_file.c', 'textfile.c')
 io_sources += files('client_token_load.c')
 io_sources += files('channel/channel.c', 'channel/resolver.c', 'channel/session.c')
-io_sources += files('clients/clients.c', 'clients/servers.c', 'clients/uplink.c', 'server_clients.c')
+io_sources += files('clients/clients.c', 'clients/dial.c', 'clients/servers.c', 'clients/uplink.c', 'server_clients.c')
 io_sources += files('httpd/certs.c', 'httpd/door.c', 'httpd/httpd.c', 'httpd/receive.c', 'httpd/request.c', 'httpd/takeover.c')
 io_sources += files('peers/ask.c', 'peers/forward.c', 'peers/guest.c', 'peers/invite.c', 'peers/one_way.c', 'peers/peer.c', 'peers/peers.c',
   'peers/port.c', 'peers/renewal.c', 'peers/tls.c')

@@ -108,6 +108,11 @@ static void on_server_down(void *ctx)
 	node_server_down(input(ctx));
 }
 
+static bool on_may_move(void *ctx)
+{
+	return node_may_change_server(((struct server *)ctx)->node);
+}
+
 static void on_refused(void *ctx, const char *text)
 {
 	const struct server *s = ctx;
@@ -203,6 +208,7 @@ int server_open_uplink(struct server *s, char *err, size_t err_size)
 		.up = on_server_up,
 		.frame = on_server_frame,
 		.down = on_server_down,
+		.may_move = on_may_move,
 		.refused = on_refused};
 	struct uplink_options o = {.dir = s->o.dir,
 		.servers = s->o.connect,

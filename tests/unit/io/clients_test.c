@@ -26,6 +26,8 @@ struct client {
 	uint64_t id;
 	uint64_t server; /* 0: none */
 	size_t ups, frames;
+	bool may_move;
+	size_t asked_to_move;
 	char refusal[512];
 };
 
@@ -119,6 +121,14 @@ static void client_down(void *ctx)
 	((struct client *)ctx)->server = 0;
 }
 
+static bool client_may_move(void *ctx)
+{
+	struct client *c = ctx;
+
+	c->asked_to_move++;
+	return c->may_move;
+}
+
 static void client_refused(void *ctx, const char *text)
 {
 	struct client *c = ctx;
@@ -127,20 +137,26 @@ static void client_refused(void *ctx, const char *text)
 }
 
 /* Starts client `i`, which is told of node 1 only. */
-static struct client *dial(uint8_t i)
+static struct client *dial_as(uint8_t i, uint8_t key)
 {
 	struct client *c = &w.clients[i];
 	const struct uplink_options o = {.dir = w.dir,
 		.servers = w.f->nodes[1].addr,
 		.token = w.token,
-		.key = {i},
+		.key = {key},
 		.trace = {.emit = node_traced, .ctx = &c->log, .max = TRACE_INFO}};
 
 	memset(c, 0, sizeof *c);
 	c->id = greeting_number(o.key);
 	c->uplink = uplink_new(&w.f->loop, &o,
-		&(struct uplink_events){c, client_up, client_frame, client_down, client_refused});
+		&(struct uplink_events){
+			c, client_up, client_frame, client_down, client_may_move, client_refused});
 	return c;
+}
+
+static struct client *dial(uint8_t i)
+{
+	return dial_as(i, i);
 }
 
 /* A client that has sent its Hello, which `spoil` may change, and reads only when it is told to.
@@ -256,6 +272,127 @@ static void a_client_gives_up_a_server_that_does_not_answer(void **state)
 	assert_int_equal(close(mute), 0);
 	(void)serve(1, &roomy);
 	AWAIT(w.f, c->server == 1);
+}
+
+/* Tells the client that the nodes up to `n` are the members. Returns its home. */
+static uint64_t learn(struct client *c, size_t n)
+{
+	struct raft_server members[NODES] = {0};
+	const struct raft_config config = {.servers = members, .n = n};
+	struct servers s;
+	uint64_t home;
+
+	for (size_t i = 0; i < n; i++) {
+		members[i].id = i + 1;
+		(void)snprintf(members[i].addr, RAFT_ADDR_MAX, "%s", w.f->nodes[i + 1].addr);
+	}
+	uplink_set_servers(c->uplink, &config);
+	servers_init(&s, w.dir, w.f->nodes[1].addr, c->id);
+	servers_learn(&s, &config);
+	home = servers_home(&s)->member;
+	servers_fini(&s);
+	return home;
+}
+
+/* The client dials the mute address first, because that worked last. If the machine stands still,
+ * the attempt runs out of time all the same, and the test is repeated. */
+static void a_client_does_not_wait_for_one_address_after_the_other(void **state)
+{
+	struct client *c = dial(0);
+	size_t before, tries = 0;
+	char err[256];
+
+	(void)serve(1, &roomy);
+	AWAIT(w.f, c->server == 1);
+	(void)learn(c, 2);
+	do {
+		const uint64_t last = c->server, other = 3 - last;
+		int mute;
+
+		assert_in_range(++tries, 1, 10);
+		before = traced(&c->log, "it does not answer");
+		(void)serve(other, &roomy);
+		halt(&w.servers[last]);
+		mute = listen_open(w.f->nodes[last].addr, err, sizeof err);
+		assert_true(mute >= 0);
+		AWAIT(w.f, c->server == other);
+		assert_int_equal(close(mute), 0);
+	} while (traced(&c->log, "it does not answer") > before);
+}
+
+static void a_client_moves_to_its_home_when_both_are_ready(void **state)
+{
+	struct client *c = NULL;
+	struct server *first = serve(1, &roomy), *home = serve(2, &roomy);
+	char path[128];
+
+	(void)snprintf(path, sizeof path, "%s/servers", w.dir);
+	for (uint8_t key = 0; c == NULL; key++) {
+		(void)unlink(path); /* the first client finds none */
+		c = dial_as(0, key);
+		AWAIT(w.f, c->server == 1);
+		if (learn(c, 2) != 2) {
+			uplink_close(c->uplink);
+			c = NULL;
+		}
+	}
+	AWAIT(w.f, c->asked_to_move >= 1);
+	home->cut_off = c->may_move = true;
+	AWAIT(w.f, traced(home->node, "no contact with the cluster") >= 1);
+	assert_int_equal(c->ups, 1);
+	home->cut_off = false;
+	AWAIT(w.f, c->server == 2 && first->downs == first->ups);
+	assert_int_equal(c->ups, 2);
+}
+
+/* A client that was told of a balancer, and has learned of the members a, b and c. */
+static void know_servers(struct servers *s, uint64_t client)
+{
+	struct raft_server members[] = {
+		{.id = 1, .addr = "a:1"}, {.id = 2, .addr = "b:1"}, {.id = 3, .addr = "c:1"}};
+
+	servers_init(s, w.dir, "balancer:1", client);
+	servers_learn(s, &(struct raft_config){.servers = members, .n = ARRAY_SIZE(members)});
+}
+
+static void what_worked_last_is_dialled_first_and_what_was_given_up_last(void **state)
+{
+	const struct server_addr *order[SERVERS_MAX];
+	struct servers s;
+
+	know_servers(&s, 7);
+	servers_order(&s, "", 1000, order);
+	assert_ptr_equal(order[0], servers_home(&s));
+	servers_order(&s, "balancer:1", 1000, order);
+	assert_string_equal(order[0]->addr, "balancer:1");
+	servers_avoid(&s, "b:1", 1000);
+	servers_avoid(&s, "a:1", 2000);
+	servers_order(&s, "a:1", 2000, order);
+	assert_string_equal(order[0]->addr, "c:1");
+	assert_string_equal(order[2]->addr, "b:1");
+	assert_string_equal(order[3]->addr, "a:1");
+	servers_order(&s, "a:1", 100000, order);
+	assert_string_equal(order[0]->addr, "a:1");
+	servers_fini(&s);
+}
+
+static void clients_spread_evenly_also_over_the_servers_that_remain(void **state)
+{
+	size_t moves[4][4] = {0};
+
+	for (uint64_t client = 1; client <= 1200; client++) {
+		const struct server_addr *order[SERVERS_MAX];
+		struct servers s;
+
+		know_servers(&s, client);
+		servers_order(&s, "", 1000, order);
+		moves[order[0]->member][order[1]->member]++;
+		servers_fini(&s);
+	}
+	for (size_t home = 1; home <= 3; home++) {
+		assert_in_range(moves[home][home % 3 + 1], 160, 240);
+		assert_in_range(moves[home % 3 + 1][home], 160, 240);
+	}
 }
 
 static void a_new_channel_of_a_client_replaces_its_old_one(void **state)
@@ -472,6 +609,10 @@ int main(void)
 		IN_WORLD(frames_go_both_ways_under_the_number_of_the_client),
 		IN_WORLD(a_client_goes_on_with_a_server_that_it_has_learned_of),
 		IN_WORLD(a_client_gives_up_a_server_that_does_not_answer),
+		IN_WORLD(a_client_does_not_wait_for_one_address_after_the_other),
+		IN_WORLD(a_client_moves_to_its_home_when_both_are_ready),
+		IN_WORLD(what_worked_last_is_dialled_first_and_what_was_given_up_last),
+		IN_WORLD(clients_spread_evenly_also_over_the_servers_that_remain),
 		IN_WORLD(a_new_channel_of_a_client_replaces_its_old_one),
 		IN_WORLD(a_wrong_proof_is_refused),
 		IN_WORLD(a_server_must_prove_that_it_knows_the_token),

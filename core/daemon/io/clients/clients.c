@@ -210,7 +210,7 @@ const char *clients_accept(
 	uint64_t id;
 
 	*ret_status = MHD_HTTP_SERVICE_UNAVAILABLE;
-	if (keys == NULL && !all->events.is_current(all->events.ctx)) {
+	if ((keys == NULL || hello->moves) && !all->events.is_current(all->events.ctx)) {
 		return "the server has no contact with the cluster";
 	}
 	channel_binding(c, binding, sizeof binding);

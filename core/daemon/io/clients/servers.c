@@ -7,24 +7,36 @@
 #include "core/daemon/io/clients/servers.h"
 
 #include <stdio.h>
-#include <uv.h>
 #include <xxhash.h>
 
 #include "coordfs/util.h"
 #include "core/daemon/io/identity.h"
 
 #define DEFAULT_PORT ":7101"
+/* Arbitrary: a server that admits clients and serves none delays each of them once in this time. */
+#define AVOID_MS 30000u
 #define LIST_BYTES (RAFT_SERVERS_MAX * RAFT_ADDR_MAX + 1)
 
-static void add(struct servers *s, const char addr[RAFT_ADDR_MAX])
+static struct server_addr *find(struct servers *s, const char *addr)
 {
 	for (size_t i = 0; i < s->n; i++) {
 		if (strcmp(s->at[i].addr, addr) == 0) {
-			return;
+			return &s->at[i];
 		}
 	}
-	memcpy(s->at[s->n].addr, addr, RAFT_ADDR_MAX);
-	s->at[s->n++].resolver = resolver_new(s->dir, XXH3_64bits(addr, strlen(addr)), addr);
+	return NULL;
+}
+
+static void add(struct servers *s, const char addr[RAFT_ADDR_MAX])
+{
+	const size_t len = strlen(addr);
+
+	if (find(s, addr) == NULL) {
+		s->at[s->n] = (struct server_addr){
+			.resolver = resolver_new(s->dir, XXH3_64bits(addr, len), addr),
+			.rank = XXH3_64bits_withSeed(addr, len, s->client)};
+		memcpy(s->at[s->n++].addr, addr, RAFT_ADDR_MAX);
+	}
 }
 
 /* Adds addresses to `s`, unless that is NULL, up to the first wrong one. false: there is one. */
@@ -71,7 +83,7 @@ static void replace_learned(struct servers *s, const char *list)
 	(void)add_list(s, list); /* the named servers tell of the others again */
 }
 
-void servers_init(struct servers *s, const char *dir, const char *list)
+void servers_init(struct servers *s, const char *dir, const char *list, uint64_t client)
 {
 	char path[4096], saved[2 * LIST_BYTES] = "";
 	const size_t len = strlen(list);
@@ -81,7 +93,7 @@ void servers_init(struct servers *s, const char *dir, const char *list)
 	s->named = list;
 	s->n = 0;
 	s->learned = NULL;
-	s->turn = (size_t)(XXH3_64bits(&(uint64_t){uv_hrtime()}, sizeof(uint64_t)) >> 40);
+	s->client = client;
 	(void)add_list(s, list); /* it is valid */
 	s->n_named = s->n;
 	(void)snprintf(path, sizeof path, "%s/servers", dir);
@@ -100,6 +112,20 @@ void servers_fini(struct servers *s)
 	free(s->learned);
 }
 
+static void note_members(struct servers *s, const struct raft_config *config)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		s->at[i].member = 0;
+	}
+	for (size_t i = 0; i < config->n; i++) {
+		struct server_addr *a = find(s, config->servers[i].addr);
+
+		if (a != NULL) {
+			a->member = config->servers[i].id;
+		}
+	}
+}
+
 void servers_learn(struct servers *s, const struct raft_config *config)
 {
 	char list[LIST_BYTES] = "", text[2 * LIST_BYTES], err[512];
@@ -114,10 +140,63 @@ void servers_learn(struct servers *s, const struct raft_config *config)
 		/* If this fails, the next process knows the named servers only. */
 		(void)identity_store_text(s->dir, "servers", text, err, sizeof err);
 	}
+	note_members(s, config);
 }
 
-const struct server_addr *servers_next(struct servers *s)
+/* --- the order --------------------------------------------------------------------------- */
+
+void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms)
 {
-	s->turn = (s->turn + 1) % s->n;
-	return &s->at[s->turn];
+	struct server_addr *a = find(s, addr);
+
+	if (a != NULL) {
+		a->avoided_until_ms = now_ms + AVOID_MS;
+	}
+}
+
+bool servers_avoids(const struct server_addr *a, uint64_t now_ms)
+{
+	return now_ms < a->avoided_until_ms;
+}
+
+/* Avoided addresses take turns, the one that was given up first at the front. */
+static uint64_t group_of(const struct server_addr *a, const char *last, uint64_t now_ms)
+{
+	if (servers_avoids(a, now_ms)) {
+		return a->avoided_until_ms;
+	}
+	return strcmp(a->addr, last) == 0 ? 0 : a->member != 0 ? 1 : 2;
+}
+
+static bool comes_before(
+	const struct server_addr *a, const struct server_addr *b, const char *last, uint64_t now_ms)
+{
+	const uint64_t of_a = group_of(a, last, now_ms), of_b = group_of(b, last, now_ms);
+
+	return of_a != of_b ? of_a < of_b : a->rank < b->rank;
+}
+
+void servers_order(const struct servers *s, const char *last, uint64_t now_ms,
+	const struct server_addr *ret_order[SERVERS_MAX])
+{
+	for (size_t i = 0; i < s->n; i++) {
+		size_t to = i;
+
+		for (; to > 0 && comes_before(&s->at[i], ret_order[to - 1], last, now_ms); to--) {
+			ret_order[to] = ret_order[to - 1];
+		}
+		ret_order[to] = &s->at[i];
+	}
+}
+
+const struct server_addr *servers_home(const struct servers *s)
+{
+	const struct server_addr *home = NULL;
+
+	for (const struct server_addr *a = s->at; a < s->at + s->n; a++) {
+		if (a->member != 0 && (home == NULL || a->rank < home->rank)) {
+			home = a;
+		}
+	}
+	return home;
 }

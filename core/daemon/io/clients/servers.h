@@ -3,6 +3,10 @@
  *
  * Those that the user has named always stay, because the members' own addresses may not be
  * reachable from here. The others are from the last configuration, and kept in DIR/servers.
+ *
+ * Each client ranks the addresses by a hash with its own number (rendezvous hashing). The member
+ * that ranks first is its home. So clients spread evenly, also over the servers that remain when
+ * some are down, without knowing of each other.
  */
 #ifndef COORDFS_IO_CLIENTS_SERVERS_H
 #define COORDFS_IO_CLIENTS_SERVERS_H
@@ -10,28 +14,41 @@
 #include "core/daemon/io/channel/resolver.h"
 #include "core/raft/raft.h"
 
+#define SERVERS_MAX (2 * RAFT_SERVERS_MAX)
+
 struct server_addr {
 	char addr[RAFT_ADDR_MAX];
 	struct resolver *resolver; /* one reference */
+	uint64_t rank;             /* the lowest is dialled first */
+	uint64_t member;           /* whose own address this is; 0: unknown */
+	uint64_t avoided_until_ms;
 };
 
 struct servers {
-	const char *dir;                             /* borrowed */
-	const char *named;                           /* borrowed */
-	struct server_addr at[2 * RAFT_SERVERS_MAX]; /* the named ones first */
+	const char *dir;                    /* borrowed */
+	const char *named;                  /* borrowed */
+	struct server_addr at[SERVERS_MAX]; /* the named ones first */
 	size_t n_named;
 	size_t n;
-	size_t turn;   /* the place of the one that was dialled last */
-	char *learned; /* owned: the list in DIR/servers */
+	uint64_t client; /* its number */
+	char *learned;   /* owned: the list in DIR/servers */
 };
 
 /* Is this HOST[:PORT], or several with commas between them? */
 bool servers_valid(const char *list);
 /* `list` must be valid. */
-void servers_init(struct servers *s, const char *dir, const char *list);
+void servers_init(struct servers *s, const char *dir, const char *list, uint64_t client);
 void servers_fini(struct servers *s);
 void servers_learn(struct servers *s, const struct raft_config *config);
-/* Each in turn, from a random one on. Borrowed until servers_learn(). */
-const struct server_addr *servers_next(struct servers *s);
+/* The server at this address was of no use: others come first for some time. */
+void servers_avoid(struct servers *s, const char *addr, uint64_t now_ms);
+bool servers_avoids(const struct server_addr *a, uint64_t now_ms);
+
+/* The results are borrowed until servers_learn(). */
+/* Gets all `s->n` addresses: `last`, members, others, and those that are avoided. */
+void servers_order(const struct servers *s, const char *last, uint64_t now_ms,
+	const struct server_addr *ret_order[SERVERS_MAX]);
+/* NULL: no member is known yet. */
+const struct server_addr *servers_home(const struct servers *s);
 
 #endif

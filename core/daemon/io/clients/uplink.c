@@ -7,12 +7,11 @@
 #include <stdio.h>
 
 #include "coordfs/util.h"
+#include "core/daemon/io/clients/dial.h"
 #include "core/daemon/io/clients/greeting.h"
-#include "core/daemon/io/clients/servers.h"
-#include "core/daemon/io/channel/channel.h"
 #include "core/wire.h"
 
-/* Well within a lease. It grows while servers are slow, as when many clients dial at once. */
+/* Well within a lease. It grows on a slow network, and when many clients dial at once. */
 #define ATTEMPT_MS 1000u
 #define ATTEMPT_MAX_MS 8000u
 /* After all servers have failed, at most. Clients choose at random, so that they spread. */
@@ -22,26 +21,38 @@
 #define HEALTHY_MS 1000u
 /* A server may not have applied a new token yet. */
 #define REFUSED_MS 2000u
+/* Between two attempts to move home, at most; it doubles from the first to the second. */
+#define MOVE_PAUSE_MS 1000u
+#define MOVE_PAUSE_MAX_MS 8000u
+/* The home may take twice as long to admit the client as its server did, and this. So a client does
+ * not move from a server next to it to one at another site. */
+#define MOVE_SLACK_MS 100u
 #define QUEUED_MAX (64u << 20) /* as between nodes */
 
 struct uplink {
 	struct uplink_options o;
 	struct uplink_events events;
-	struct certs *certs; /* none: the token proves both sides */
 	struct servers servers;
-	uv_timer_t timer; /* ends an attempt, or begins the next one */
+	struct dial *dial; /* owned */
+	uv_timer_t timer;  /* begins the next round of `dial` */
 
-	struct channel *channel;  /* owned; NULL: between two attempts */
-	char addr[RAFT_ADDR_MAX]; /* of `channel` */
-	bool is_up;               /* events.up was called last, not events.down */
-	bool was_up;              /* ever */
-	uint64_t up_ms;
+	struct channel *channel; /* owned; NULL: no server has this client */
+	bool is_up;              /* events.up was called last, not events.down */
 	char fault[RAFT_ADDR_MAX + TRACE_NAME_BYTES(GREETING_REASON_MAX) + 2]; /* the last one */
+
+	/* Of `channel`, or of the last one: */
+	char addr[RAFT_ADDR_MAX]; /* empty: there was none */
+	uint64_t server;
+	uint64_t up_ms;
+	uint64_t took_ms; /* from dialling to being admitted */
+	uint64_t move_pause_ms;
 
 	/* Since the last healthy channel: */
 	size_t failures;
-	uint32_t attempt_ms;
-	uint64_t refused_ms; /* the first refusal of the token; 0: none */
+	size_t short_lived; /* channels */
+	uint64_t attempt_ms;
+	uint64_t refused_ms;              /* the first refusal of the token; 0: none */
+	char refused_addr[RAFT_ADDR_MAX]; /* of a refusal of the token in this round, or empty */
 	bool warned;
 };
 
@@ -58,29 +69,38 @@ static void wake(struct uplink *u, uint64_t in_ms)
 }
 
 /* Logs the first failure of each server, and warns once when all have failed. */
-static void fail(struct uplink *u, const char *event, const char *reason, size_t len)
+static void note_failure(
+	struct uplink *u, const char *event, const char *addr, const char *reason, size_t len)
 {
 	char quoted[TRACE_NAME_BYTES(GREETING_REASON_MAX)];
-	uint64_t pause_ms = u->refused_ms != 0 && u->was_up ? REFUSED_PAUSE_MS : PAUSE_MS;
 
 	(void)trace_name(quoted, reason, MIN(len, GREETING_REASON_MAX));
-	(void)snprintf(u->fault, sizeof u->fault, "%s: %s", u->addr, quoted);
-	if (u->is_up && now_ms(u) - u->up_ms >= HEALTHY_MS) {
-		u->failures = 0;
-		u->attempt_ms = ATTEMPT_MS;
-		u->warned = false;
-	}
+	(void)snprintf(u->fault, sizeof u->fault, "%s: %s", addr, quoted);
 	u->failures++;
 	TRACE(&u->o.trace, u->is_up || u->failures <= u->servers.n ? TRACE_INFO : TRACE_DEBUG,
-		event, "addr=%s reason=%s", u->addr, quoted);
+		event, "addr=%s reason=%s", addr, quoted);
 	if (u->failures > u->servers.n && !u->warned) {
 		u->warned = true;
 		TRACE(&u->o.trace, TRACE_WARN, "server.not_reached",
-			"text=\"no server admits this client, retrying\" addr=%s reason=%s",
-			u->addr, quoted);
+			"text=\"no server admits this client, retrying\" addr=%s reason=%s", addr,
+			quoted);
 	}
+}
+
+/* Ends the channel. A server whose channels keep ending at once must not be dialled first. */
+static void fail(struct uplink *u, const char *event, const char *reason, size_t len)
+{
+	if (now_ms(u) - u->up_ms >= HEALTHY_MS) {
+		u->failures = u->short_lived = 0;
+		u->attempt_ms = MIN(MAX(2 * u->took_ms, ATTEMPT_MS), ATTEMPT_MAX_MS);
+		u->warned = false;
+	} else if (++u->short_lived > 2) {
+		servers_avoid(&u->servers, u->addr, now_ms(u));
+	}
+	note_failure(u, event, u->addr, reason, len);
 	channel_close(TAKE(u->channel));
-	wake(u, !u->is_up && u->failures % u->servers.n == 0 ? uv_hrtime() % pause_ms : 0);
+	dial_cancel(u->dial); /* an attempt to move */
+	wake(u, 0);
 }
 
 static void fail_for(struct uplink *u, const char *reason)
@@ -106,7 +126,7 @@ static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const 
 {
 	struct uplink *u = ctx;
 
-	fail_for(u, u->is_up && fault == PEER_BREAKS_OFF
+	fail_for(u, fault == PEER_BREAKS_OFF
 			    ? "it has closed the connection: it has stopped, or this client has "
 			      "read too slowly"
 			    : reason);
@@ -114,7 +134,8 @@ static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const 
 
 void uplink_leave(struct uplink *u, const char *why)
 {
-	if (u->is_up && u->channel != NULL) {
+	if (u->channel != NULL) {
+		servers_avoid(&u->servers, u->addr, now_ms(u));
 		fail_for(u, why);
 	}
 }
@@ -126,107 +147,130 @@ const char *uplink_fault(const struct uplink *u)
 
 void uplink_send(struct uplink *u, const void *frame, size_t len)
 {
-	if (u->is_up && u->channel != NULL && channel_queued(u->channel) + len > QUEUED_MAX) {
+	if (u->channel != NULL && channel_queued(u->channel) + len > QUEUED_MAX) {
 		fail_for(u, "too many bytes wait for it");
-	} else if (u->is_up && u->channel != NULL) {
+	} else if (u->channel != NULL) {
 		channel_send(u->channel, frame, len);
 	}
 }
 
 void uplink_flush(struct uplink *u)
 {
-	if (u->is_up && u->channel != NULL) {
+	if (u->channel != NULL) {
 		channel_flush(u->channel);
 	}
 }
 
 /* --- dialling ---------------------------------------------------------------------------- */
 
-static void refused(struct uplink *u, const Channel__Welcome *w)
+/* NULL: the client is at home, or should not go there now. */
+static const struct server_addr *home_to_move_to(const struct uplink *u)
 {
+	const struct server_addr *home = servers_home(&u->servers);
+
+	return home != NULL && home->member != u->server && strcmp(home->addr, u->addr) != 0 &&
+			       !servers_avoids(home, now_ms(u)) && u->events.may_move(u->events.ctx)
+		       ? home
+		       : NULL;
+}
+
+/* The time is random, so that not all clients of a server come back at once. */
+static void move_later(struct uplink *u)
+{
+	wake(u, u->move_pause_ms / 2 + uv_hrtime() % (u->move_pause_ms / 2));
+	u->move_pause_ms = MIN(2 * u->move_pause_ms, MOVE_PAUSE_MAX_MS);
+}
+
+static void report_down(struct uplink *u)
+{
+	if (u->is_up) {
+		u->is_up = false;
+		u->events.down(u->events.ctx);
+	}
+}
+
+static void on_admitted(
+	void *ctx, struct channel *c, const char *addr, uint64_t server, uint64_t took_ms)
+{
+	static const struct channel_events events = {.frame = on_frame, .ended = on_ended};
+	struct uplink *u = ctx;
+
+	if (u->channel != NULL) {
+		TRACE(&u->o.trace, TRACE_INFO, "server.down",
+			"addr=%s reason=\"this client moves, to spread the load\"", u->addr);
+		channel_flush(u->channel);
+		channel_close(TAKE(u->channel));
+		report_down(u);
+	}
+	channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, u);
+	u->channel = c;
+	u->is_up = true;
+	(void)snprintf(u->addr, sizeof u->addr, "%s", addr);
+	u->server = server;
+	u->up_ms = now_ms(u);
+	u->took_ms = took_ms;
+	u->refused_ms = 0;
+	u->move_pause_ms = MOVE_PAUSE_MS;
+	move_later(u);
+	TRACE(&u->o.trace, TRACE_INFO, "server.up", "id=%" PRIu64 " addr=%s", server, addr);
+	u->events.up(u->events.ctx, server);
+}
+
+static void on_failed(void *ctx, const char *addr, unsigned status, const char *reason)
+{
+	struct uplink *u = ctx;
+
+	if (u->channel != NULL) {
+		return; /* only an attempt to move */
+	}
+	if (status == MHD_HTTP_FORBIDDEN) {
+		u->refused_ms = u->refused_ms != 0 ? u->refused_ms : now_ms(u);
+		(void)snprintf(u->refused_addr, sizeof u->refused_addr, "%s", addr);
+	}
+	note_failure(
+		u, status != 0 ? "server.refused" : "server.down", addr, reason, strlen(reason));
+}
+
+static void on_round_over(void *ctx, bool slow)
+{
+	struct uplink *u = ctx;
+	const bool was_up = u->addr[0] != '\0';
 	char text[RAFT_ADDR_MAX + 128];
 
-	if (w->status == MHD_HTTP_FORBIDDEN && u->refused_ms == 0) {
-		u->refused_ms = now_ms(u);
+	if (u->channel != NULL) {
+		move_later(u);
+		return;
 	}
-	fail(u, "server.refused", w->reason, strlen(w->reason));
-	if (w->status == MHD_HTTP_FORBIDDEN && !u->was_up && u->failures >= u->servers.n &&
-		now_ms(u) - u->refused_ms >= REFUSED_MS) {
+	u->attempt_ms = slow ? MIN(2 * u->attempt_ms, ATTEMPT_MAX_MS) : u->attempt_ms;
+	wake(u, uv_hrtime() % (u->refused_ms != 0 && was_up ? REFUSED_PAUSE_MS : PAUSE_MS));
+	if (u->refused_addr[0] != '\0' && !was_up && now_ms(u) - u->refused_ms >= REFUSED_MS) {
 		(void)snprintf(text, sizeof text,
 			"%s refuses the token: it is unknown, revoked or expired: make a new one "
 			"with 'coordctl token --client'",
-			u->addr);
+			u->refused_addr);
 		u->events.refused(u->events.ctx, text);
 	}
 }
 
-static void on_welcome(void *ctx, struct channel *c, const void *body, size_t len)
-{
-	static const struct channel_events events = {.frame = on_frame, .ended = on_ended};
-	struct uplink *u = ctx;
-	Channel__Welcome *w = channel__welcome__unpack(NULL, len, body);
-	uint8_t binding[GREETING_BINDING_BYTES];
-
-	channel_binding(c, binding, sizeof binding);
-	if (w != NULL && w->status != MHD_HTTP_OK) {
-		refused(u, w);
-	} else if (w == NULL || !client_token_verify(&u->o.token.keys, binding, sizeof binding,
-					w->token_proof.data, w->token_proof.len)) {
-		fail_for(u, "it is no server of the token's cluster, or the token is mistyped");
-	} else {
-		(void)uv_timer_stop(&u->timer); /* cannot fail */
-		channel_admit(c, WIRE_FRAME_BYTES_MAX, &events, u);
-		u->is_up = u->was_up = true;
-		u->up_ms = now_ms(u);
-		u->refused_ms = 0;
-		TRACE(&u->o.trace, TRACE_INFO, "server.up", "id=%" PRIu64 " addr=%s", w->id,
-			u->addr);
-		u->events.up(u->events.ctx, w->id);
-	}
-	channel__welcome__free_unpacked(w, NULL);
-}
-
-static void on_opened(void *ctx, struct channel *c)
-{
-	struct uplink *u = ctx;
-	uint8_t binding[GREETING_BINDING_BYTES];
-	struct client_token token;
-	struct greeting g;
-	char ignored[512]; /* the former token stays in use */
-
-	if (!channel_is_framed(c)) {
-		fail_for(u, "this is not the port of a node, or its release has no client mounts");
-		return;
-	}
-	if (u->o.token_file != NULL &&
-		client_token_load(u->o.token_file, &token, ignored, sizeof ignored) == 0) {
-		u->o.token = token;
-	}
-	channel_binding(c, binding, sizeof binding);
-	greeting_make(&g, &u->o.token, u->o.key, binding);
-	channel_send_message(c, &g.hello.base);
-}
-
 static void on_timer(uv_timer_t *timer)
 {
-	static const struct channel_events events = {on_opened, on_welcome, on_ended};
 	struct uplink *u = timer->data;
-	const struct server_addr *next;
+	const struct server_addr *order[SERVERS_MAX];
 
-	if (u->channel != NULL) {
-		if (u->failures >= u->servers.n) {
-			u->attempt_ms = MIN(2 * u->attempt_ms, ATTEMPT_MAX_MS);
-		}
-		fail_for(u, "it does not answer");
-		return;
-	}
-	next = servers_next(&u->servers);
-	memcpy(u->addr, next->addr, sizeof u->addr);
-	u->channel = channel_dial(timer->loop, next->resolver, u->certs, &events, u);
-	wake(u, u->attempt_ms);
-	if (u->is_up) {
-		u->is_up = false;
-		u->events.down(u->events.ctx);
+	if (u->channel == NULL) {
+		u->refused_addr[0] = '\0';
+		servers_order(&u->servers, u->addr, now_ms(u), order);
+		dial_begin(u->dial,
+			&(struct dial_round){
+				.order = order, .n = u->servers.n, .attempt_ms = u->attempt_ms});
+		report_down(u);
+	} else if ((order[0] = home_to_move_to(u)) != NULL) {
+		dial_begin(u->dial, &(struct dial_round){.order = order,
+					    .n = 1,
+					    .attempt_ms = 2 * u->took_ms + MOVE_SLACK_MS,
+					    .moves = true});
+	} else {
+		move_later(u); /* the members may change */
 	}
 }
 
@@ -241,13 +285,13 @@ struct uplink *uplink_new(
 	uv_loop_t *loop, const struct uplink_options *o, const struct uplink_events *events)
 {
 	struct uplink *u = xcalloc(1, sizeof *u);
-	int rc = certs_new(&(struct httpd_tls){0}, &u->certs);
 
-	ASSERT(rc == 0); /* fails only without memory, like xmalloc() */
 	u->o = *o;
 	u->events = *events;
 	u->attempt_ms = ATTEMPT_MS;
-	servers_init(&u->servers, o->dir, o->servers);
+	servers_init(&u->servers, o->dir, o->servers, greeting_number(o->key));
+	u->dial = dial_new(
+		loop, &u->o, &(struct dial_events){u, on_admitted, on_failed, on_round_over});
 	(void)uv_timer_init(loop, &u->timer); /* cannot fail */
 	u->timer.data = u;
 	wake(u, 0);
@@ -259,7 +303,6 @@ static void on_closed(uv_handle_t *timer)
 	struct uplink *u = timer->data;
 
 	servers_fini(&u->servers);
-	certs_unref(u->certs);
 	free(u);
 }
 
@@ -268,6 +311,7 @@ void uplink_close(struct uplink *u)
 	if (u != NULL) {
 		uplink_flush(u);
 		channel_close(u->channel);
+		dial_close(u->dial);
 		uv_close((uv_handle_t *)&u->timer, on_closed);
 	}
 }

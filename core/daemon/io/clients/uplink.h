@@ -1,10 +1,12 @@
 /*
  * uplink.h - a client mount's channel to one of the servers.
  *
- * Happy path: dial a server that is chosen at random, exchange proofs (greeting.h), `up`, frames.
- * Failures: `down` if it was up, and the next server is dialled at once. A pause follows only when
- * all have failed. The servers are those that the user has named, and those of the cluster's last
- * known configuration, which DIR/servers keeps for the next process.
+ * Happy path: dial (dial.h) the addresses in their order (servers.h), `up`, frames.
+ * Failures: `down` if it was up, and the client dials again at once, first the address that worked
+ * last. A pause follows only when all have failed.
+ *
+ * A client that is not with its home dials that from time to time, and moves when it is admitted:
+ * `down`, `up`. Otherwise the server that was restarted last would stay without clients.
  */
 #ifndef COORDFS_IO_CLIENTS_UPLINK_H
 #define COORDFS_IO_CLIENTS_UPLINK_H
@@ -23,6 +25,8 @@ struct uplink_events {
 	void (*up)(void *ctx, uint64_t server);
 	void (*frame)(void *ctx, const void *body, size_t len);
 	void (*down)(void *ctx);
+	/* Would a change of servers be a short pause now? */
+	bool (*may_move)(void *ctx);
 	/* No server has ever admitted this process, and they keep refusing its token. It goes on
 	 * dialling. */
 	void (*refused)(void *ctx, const char *text);

@@ -1,0 +1,220 @@
+/*
+ * dial.c - dials servers side by side, and greets the first that answers: see dial.h.
+ */
+#include "core/daemon/io/clients/dial.h"
+
+#include <microhttpd.h>
+
+#include "coordfs/util.h"
+#include "core/daemon/io/clients/greeting.h"
+
+#define HEAD_START_MS 200u /* of the first address; RFC 8305 suggests 100 to 250 */
+#define CHECK_MS 25u
+
+struct attempt {
+	struct dial *dial; /* borrowed */
+	char addr[RAFT_ADDR_MAX];
+	struct resolver *resolver; /* one reference */
+	uint64_t delay_ms;         /* after the round has begun, unless all before it have failed */
+	struct channel *channel;   /* owned; NULL: not dialled, or failed */
+	uint64_t began_ms;
+	bool failed;
+};
+
+struct dial {
+	struct uplink_options *o; /* borrowed */
+	struct dial_events events;
+	struct certs *certs; /* none: the token proves both sides */
+	uv_timer_t timer;
+
+	/* The round: */
+	struct attempt *attempts; /* owned */
+	size_t n;
+	const struct attempt *greeted; /* has sent the Hello; NULL: none */
+	uint64_t began_ms;
+	uint64_t attempt_ms;
+	bool moves;
+	bool slow;
+};
+
+static void on_timer(uv_timer_t *timer);
+
+static uint64_t now_ms(const struct dial *d)
+{
+	return uv_now(d->timer.loop);
+}
+
+static void check_now(struct dial *d)
+{
+	(void)uv_timer_start(&d->timer, on_timer, 0, CHECK_MS); /* cannot fail: it is not closing */
+}
+
+static void fail(struct attempt *a, unsigned status, const char *reason)
+{
+	struct dial *d = a->dial;
+
+	a->failed = true;
+	d->greeted = d->greeted == a ? NULL : d->greeted;
+	d->events.failed(d->events.ctx, a->addr, status, reason);
+	channel_close(TAKE(a->channel));
+	check_now(d);
+}
+
+/* --- the greeting ------------------------------------------------------------------------ */
+
+static void on_opened(void *ctx, struct channel *c)
+{
+	struct attempt *a = ctx;
+	struct dial *d = a->dial;
+	uint8_t binding[GREETING_BINDING_BYTES];
+	struct client_token token;
+	struct greeting g;
+	char ignored[512]; /* the former token stays in use */
+
+	if (!channel_is_framed(c)) {
+		fail(a, 0, "this is not the port of a node, or its release has no client mounts");
+		return;
+	}
+	for (size_t i = 0; i < d->n; i++) {
+		if (&d->attempts[i] != a) { /* it is dialled again if this server refuses */
+			channel_close(TAKE(d->attempts[i].channel));
+		}
+	}
+	d->greeted = a;
+	if (d->o->token_file != NULL &&
+		client_token_load(d->o->token_file, &token, ignored, sizeof ignored) == 0) {
+		d->o->token = token;
+	}
+	channel_binding(c, binding, sizeof binding);
+	greeting_make(&g, &d->o->token, d->o->key, binding);
+	g.hello.moves = d->moves;
+	channel_send_message(c, &g.hello.base);
+}
+
+static void on_welcome(void *ctx, struct channel *c, const void *body, size_t len)
+{
+	struct attempt *a = ctx;
+	struct dial *d = a->dial;
+	Channel__Welcome *w = channel__welcome__unpack(NULL, len, body);
+	uint8_t binding[GREETING_BINDING_BYTES];
+
+	channel_binding(c, binding, sizeof binding);
+	if (w != NULL && w->status != MHD_HTTP_OK) {
+		fail(a, w->status, w->reason);
+	} else if (w == NULL || !client_token_verify(&d->o->token.keys, binding, sizeof binding,
+					w->token_proof.data, w->token_proof.len)) {
+		fail(a, 0, "it is no server of the token's cluster, or the token is mistyped");
+	} else {
+		const struct attempt won = *a;
+
+		a->channel = NULL;
+		dial_cancel(d);
+		d->events.admitted(d->events.ctx, c, won.addr, w->id, now_ms(d) - won.began_ms);
+	}
+	channel__welcome__free_unpacked(w, NULL);
+}
+
+static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const char *reason)
+{
+	fail(ctx, 0, reason);
+}
+
+/* --- the round --------------------------------------------------------------------------- */
+
+/* Returns whether any attempt is still under way. */
+static bool end_overdue(struct dial *d)
+{
+	bool any = false;
+
+	for (struct attempt *a = d->attempts; a < d->attempts + d->n; a++) {
+		if (a->channel != NULL && now_ms(d) - a->began_ms >= d->attempt_ms) {
+			d->slow = true;
+			fail(a, 0, "it does not answer");
+		}
+		any = any || a->channel != NULL;
+	}
+	return any;
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	static const struct channel_events events = {on_opened, on_welcome, on_ended};
+	struct dial *d = timer->data;
+	bool busy = end_overdue(d);
+
+	for (struct attempt *a = d->attempts; a < d->attempts + d->n && d->greeted == NULL; a++) {
+		if (!a->failed && a->channel == NULL &&
+			(!busy || now_ms(d) - d->began_ms >= a->delay_ms)) {
+			a->channel = channel_dial(timer->loop, a->resolver, d->certs, &events, a);
+			a->began_ms = now_ms(d);
+			busy = true;
+		}
+	}
+	if (!busy) {
+		dial_cancel(d);
+		d->events.over(d->events.ctx, d->slow);
+	}
+}
+
+void dial_begin(struct dial *d, const struct dial_round *round)
+{
+	dial_cancel(d);
+	d->attempts = xcalloc(round->n, sizeof *d->attempts);
+	d->n = round->n;
+	d->began_ms = now_ms(d);
+	d->attempt_ms = round->attempt_ms;
+	d->moves = round->moves;
+	d->slow = false;
+	for (size_t i = 0; i < d->n; i++) {
+		const struct server_addr *to = round->order[i];
+		struct attempt *a = &d->attempts[i];
+
+		a->dial = d;
+		memcpy(a->addr, to->addr, sizeof a->addr);
+		a->resolver = resolver_ref(to->resolver);
+		/* A near server that is of no use must not win against a distant one. */
+		a->delay_ms = servers_avoids(to, now_ms(d)) ? d->attempt_ms / 2 : HEAD_START_MS;
+	}
+	check_now(d);
+}
+
+void dial_cancel(struct dial *d)
+{
+	for (size_t i = 0; i < d->n; i++) {
+		channel_close(d->attempts[i].channel);
+		resolver_unref(d->attempts[i].resolver);
+	}
+	free(TAKE(d->attempts));
+	d->n = 0;
+	d->greeted = NULL;
+	(void)uv_timer_stop(&d->timer); /* cannot fail */
+}
+
+/* --- life -------------------------------------------------------------------------------- */
+
+struct dial *dial_new(uv_loop_t *loop, struct uplink_options *o, const struct dial_events *events)
+{
+	struct dial *d = xcalloc(1, sizeof *d);
+	int rc = certs_new(&(struct httpd_tls){0}, &d->certs);
+
+	ASSERT(rc == 0); /* fails only without memory, like xmalloc() */
+	d->o = o;
+	d->events = *events;
+	(void)uv_timer_init(loop, &d->timer); /* cannot fail */
+	d->timer.data = d;
+	return d;
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+	struct dial *d = timer->data;
+
+	certs_unref(d->certs);
+	free(d);
+}
+
+void dial_close(struct dial *d)
+{
+	dial_cancel(d);
+	uv_close((uv_handle_t *)&d->timer, on_closed);
+}

@@ -1,0 +1,46 @@
+/*
+ * dial.h - a client mount's attempts to be admitted by one of several servers.
+ *
+ * Happy path: the first address is dialled, both sides exchange proofs (greeting.h), `admitted`.
+ * If that takes longer than a moment, the other addresses are dialled too, as in RFC 8305. Only the
+ * first channel that is open gets a Hello: two addresses may lead to one server, where the second
+ * channel would replace the first.
+ * Failures: `failed` for each address, after which the next one is dialled at once; then `over`.
+ */
+#ifndef COORDFS_IO_CLIENTS_DIAL_H
+#define COORDFS_IO_CLIENTS_DIAL_H
+
+#include "core/daemon/io/channel/channel.h"
+#include "core/daemon/io/clients/servers.h"
+#include "core/daemon/io/clients/uplink.h"
+
+struct dial;
+
+/* Called from the loop. After `admitted` and `over`, the round has ended. */
+struct dial_events {
+	void *ctx;
+	/* Takes `c`, and must call channel_admit(). */
+	void (*admitted)(
+		void *ctx, struct channel *c, const char *addr, uint64_t server, uint64_t took_ms);
+	/* `status` is that of the server's refusal, as in HTTP; 0: it has not answered so far. */
+	void (*failed)(void *ctx, const char *addr, unsigned status, const char *reason);
+	/* `slow`: an attempt has run out of time. */
+	void (*over)(void *ctx, bool slow);
+};
+
+struct dial_round {
+	const struct server_addr *const *order; /* copied */
+	size_t n;                               /* at least 1 */
+	uint64_t attempt_ms;                    /* the time limit for each address */
+	bool moves;                             /* the client has a server, and wants another one */
+};
+
+/* `o` is borrowed for good. */
+struct dial *dial_new(uv_loop_t *loop, struct uplink_options *o, const struct dial_events *events);
+/* No event follows. */
+void dial_close(struct dial *d);
+/* Ends the round that is under way, if there is one. */
+void dial_begin(struct dial *d, const struct dial_round *round);
+void dial_cancel(struct dial *d);
+
+#endif
