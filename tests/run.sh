@@ -4,7 +4,8 @@
 # There are two builds, both with warnings as errors: an optimised one with gcc, as users get it, and one
 # with clang, ASan, UBSan and the costly assertions. Unit tests and fuzz corpora run on both. Hundreds of
 # simulations run on the first build, and some on the second. Mount tests run on the second build, some of them
-# smaller; those that depend on time also run on the first, and those that install coordfs run there only. The
+# smaller; those that depend on time also run on the first, and those that install coordfs run there only. So does
+# a third of the tests of locks, queues, values and programs with their mounts on clients; the commit decides which. The
 # linters run once; clang-tidy, the slowest, does so beside the mount tests.
 
 set -euo pipefail
@@ -37,7 +38,9 @@ environment:
   COORDFS_VALUES, COORDFS_VALUES_S, COORDFS_CLIENTS   see tests/mount/cache/cache_basic.sh, cache_coherence.sh
   COORDFS_BACKLOG_MIB  see tests/mount/queues/queue_backlog.sh
   COORDFS_LOAD_S    see tests/mount/store/store_load.sh, store_cluster.sh
-  COORDFS_ON_CLIENTS  1: the tests of locks, queues, cache and programs run on client mounts
+  COORDFS_ON_CLIENTS  1: the test NAME of locks, queues, cache or programs runs on client mounts
+  COORDFS_THIRD     0, 1, 2 or all: which of these tests the suite repeats on client mounts (default: the commit
+                    decides); 'tests/run.sh mount on_clients' runs only the repetitions
   COORDFS_FARM_*    see tests/mount/clients/farm.sh
   COORDFS_CONTAINERS  see tests/mount/cluster/containers.sh
 TEXT
@@ -205,17 +208,20 @@ sweep() {
 	done
 }
 
-# mount_test SLOT BUILD FILE: runs one test in the directory of its slot. Its output and status go to files there.
+# mount_test SLOT BUILD FILE [clients]: runs one test in the directory of its slot. Its output and status go to files there.
 mount_test() {
 	local dir=$scratch/mount$1 slow=$((4 * ((JOBS + PROCESSORS - 1) / PROCESSORS))) rc=0 began=$SECONDS
 	local -a sizes=()
 
 	if is_sanitized "$2"; then
 		slow=$((slow + 2))
+	fi
+	if is_sanitized "$2" || [ -n "${4:-}" ]; then
 		sizes=(COORDFS_KILLS="${COORDFS_KILLS:-3}" COORDFS_WAITERS="${COORDFS_WAITERS:-2000}"
 			COORDFS_DELEGATIONS="${COORDFS_DELEGATIONS:-2000}"
 			COORDFS_SUITES="${COORDFS_SUITES:-check release sync}")
 	fi
+	[ -z "${4:-}" ] || sizes+=(COORDFS_ON_CLIENTS=1)
 	slow=${COORDFS_SLOW:-$slow}
 	env COORDFS_BUILD="$2" COORDFS_SLOW="$slow" COORDFS_SLOT=$((${COORDFS_SLOT:-0} + $1)) TMPDIR="$dir" \
 		${sizes[@]+"${sizes[@]}"} timeout -k 10 $((600 * slow)) "$3" </dev/null >"$dir.out" 2>&1 || rc=$?
@@ -230,17 +236,18 @@ mount_label() {
 	esac
 }
 
-# mount_report SLOT BUILD FILE: prints the results of a mount test. A status other than 0 without a failed case
+# mount_report SLOT BUILD FILE [clients]: prints the results of a mount test. A status other than 0 without a failed case
 # also counts as a failure.
 mount_report() {
 	local dir=$scratch/mount$1 name line rc took before=$failed
-	name=$(basename "$3" .sh)
+	local on=${4:+clients_}
+	name=$on$(basename "$3" .sh)
 
 	while IFS= read -r line; do
 		case $line in
-		"ok "*) ok "$(mount_label "${line#ok }" "$2")" ;;
-		"not ok "*) not_ok "$(mount_label "${line#not ok }" "$2")" ;;
-		"skip "*) skip "$(mount_label "${line#skip }" "$2")" ;;
+		"ok "*) ok "$(mount_label "$on${line#ok }" "$2")" ;;
+		"not ok "*) not_ok "$(mount_label "$on${line#not ok }" "$2")" ;;
+		"skip "*) skip "$(mount_label "$on${line#skip }" "$2")" ;;
 		*) echo "$line" ;;
 		esac
 	done <"$dir.out"
@@ -278,6 +285,20 @@ mount_files() {
 	done
 }
 
+# Prints the files of the tests that are repeated on client mounts. Sources without git choose by their changelog.
+client_files() {
+	local third=${COORDFS_THIRD:-} file i=0
+
+	if [ -z "$third" ]; then
+		third=$({ git rev-parse HEAD 2>/dev/null || cat CHANGELOG.md; } | cksum | awk '{print $1 % 3}')
+	fi
+	for file in tests/mount/{cache,queues,locks,programs}/*.sh; do
+		if [ "$third" = all ] || [ "$third" = $((i++ % 3)) ]; then
+			echo "$file"
+		fi
+	done
+}
+
 # is_left_out BUILD FILE NAME: is this test skipped on this build? No test is if there is only one build, or if the
 # user has asked for this test.
 is_left_out() {
@@ -297,24 +318,20 @@ run_mount() {
 	for ((slot = 0; slot < JOBS; slot++)); do
 		free+=("$slot")
 	done
-	for file in $(mount_files "$1"); do
+	if [ "${#builds[@]}" != 0 ] && [[ $1 == @(|on_clients) ]]; then
+		for file in $(client_files); do
+			mount_start "${builds[0]}" "$file" clients
+		done
+	fi
+	for file in $([ "$1" = on_clients ] || mount_files "$1"); do
 		if [ ! -e "$file" ]; then
 			not_ok "mount: no such test, $file"
 			continue
 		fi
 		for build in ${builds[@]+"${builds[@]}"}; do
-			if is_left_out "$build" "$file" "$1"; then
-				continue
+			if ! is_left_out "$build" "$file" "$1"; then
+				mount_start "$build" "$file"
 			fi
-			if [ "${#free[@]}" = 0 ]; then
-				mount_wait
-			fi
-			slot=${free[-1]}
-			unset 'free[-1]'
-			mkdir "$scratch/mount$slot"
-			chmod a+x "$scratch/mount$slot"
-			mount_test "$slot" "$build" "$file" &
-			test[$!]="$slot $build $file"
 		done
 	done
 	while [ "${#test[@]}" != 0 ]; do
@@ -322,10 +339,23 @@ run_mount() {
 	done
 }
 
+# mount_start BUILD FILE [clients]: starts a test for run_mount, as soon as a slot is free.
+mount_start() {
+	if [ "${#free[@]}" = 0 ]; then
+		mount_wait
+	fi
+	slot=${free[-1]}
+	unset 'free[-1]'
+	mkdir "$scratch/mount$slot"
+	chmod a+x "$scratch/mount$slot"
+	mount_test "$slot" "$@" &
+	test[$!]="$slot $*"
+}
+
 # Waits until one of run_mount's tests has ended, and reports it.
 mount_wait() {
 	wait -n -p pid "${!test[@]}" || true # its status is in a file
-	# shellcheck disable=SC2086 # three words
+	# shellcheck disable=SC2086 # several words
 	mount_report ${test[$pid]}
 	free+=("${test[$pid]%% *}")
 	unset "test[$pid]"
@@ -494,6 +524,10 @@ main() {
 		exit 2
 		;;
 	esac
+	if [[ ${COORDFS_THIRD:-} != @(|0|1|2|all) ]]; then
+		echo "COORDFS_THIRD must be 0, 1, 2 or all" >&2
+		exit 2
+	fi
 	if [ -n "${COORDFS_BUILD:-}" ]; then
 		builds=("$COORDFS_BUILD")
 	else
