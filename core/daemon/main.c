@@ -212,7 +212,6 @@ static void start_api(struct daemon *d);
 static void end_take_over(struct daemon *d)
 {
 	start_api(d);
-	restart_hurry(false);
 	server_input(d->server);
 	node_takeover_end(server_node(d->server));
 	if (d->inherited.process != NULL && d->inherited.process->api != NULL) {

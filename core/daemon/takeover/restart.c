@@ -84,6 +84,17 @@ static Wire__SavedProcess *read_memory(int fd)
 	return w;
 }
 
+/* A predecessor of 0.2.0 passes real-time priority on. libuv spins while it waits for one of its
+ * ordinary threads, which on a single processor would then never run. */
+static void drop_real_time(void)
+{
+	if (sched_getscheduler(0) == (SCHED_RR | SCHED_RESET_ON_FORK)) {
+		/* Ordinary users may not clear SCHED_RESET_ON_FORK. Then this cannot fail. */
+		(void)sched_setscheduler(
+			0, SCHED_OTHER | SCHED_RESET_ON_FORK, &(struct sched_param){0});
+	}
+}
+
 Wire__SavedProcess *restart_inherit(char **ret_program)
 {
 	const char *text = getenv(ENVIRONMENT);
@@ -95,6 +106,7 @@ Wire__SavedProcess *restart_inherit(char **ret_program)
 		return NULL;
 	}
 	(void)unsetenv(ENVIRONMENT); /* cannot fail for this name */
+	drop_real_time();
 	w = read_memory(fd);
 	(void)close(fd); /* only read from */
 	for (size_t i = 0; w != NULL && i < w->n_sockets; i++) {
@@ -178,21 +190,6 @@ static int write_memory(const Wire__SavedProcess *w)
 	(void)wire__saved_process__pack(w, data); /* returns `len` */
 	(void)munmap(data, len);                  /* cannot fail */
 	return fd;
-}
-
-/* The policy stays when the program is replaced, and new threads do not inherit it. Ordinary users
- * may not clear SCHED_RESET_ON_FORK, so it stays as well. */
-void restart_hurry(bool on)
-{
-	const struct sched_param priority = {.sched_priority = on ? 1 : 0};
-	int hurried = SCHED_RR | SCHED_RESET_ON_FORK;
-	int policy = sched_getscheduler(0);
-
-	/* Somebody may have chosen another one. */
-	if (on ? (policy & ~SCHED_RESET_ON_FORK) == SCHED_OTHER : policy == hurried) {
-		(void)sched_setscheduler(
-			0, on ? hurried : SCHED_OTHER | SCHED_RESET_ON_FORK, &priority);
-	}
 }
 
 static void block_signals(bool block)
@@ -303,7 +300,6 @@ static void move(struct restart *r, enum restart_step to)
 
 static void stop(struct restart *r, bool stop)
 {
-	restart_hurry(stop);
 	api_pause(r->o.api, stop);
 	if (r->o.fs != NULL) {
 		fs_pause(r->o.fs, stop);

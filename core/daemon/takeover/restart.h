@@ -43,9 +43,6 @@ Wire__SavedProcess *restart_inherit(char **ret_program);
 /* Call this when the process handles SIGTERM, SIGINT and SIGHUP: the predecessor has blocked them.
  */
 void restart_unblock_signals(void);
-/* While programs wait for this process or the next one, it runs before others on a busy machine.
- * Ordinary users may not do that: then it has no effect. */
-void restart_hurry(bool on);
 /* `done` is called once: with a text that says why not, or with NULL just before the process is
  * replaced. */
 void restart_begin(const struct restart_options *o, const char *program,

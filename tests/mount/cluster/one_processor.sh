@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# one_processor.sh - coordd is replaced on a machine with one processor. libuv spins while it waits for one of its own
+# threads, so the event loop must not have real-time priority.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+
+cluster_up 1 --ttl $((5 * SLOW))s
+
+restart() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart; }
+
+# 0.2.0 leaves that priority to its successor.
+a_successor_drops_real_time_priority() {
+	chrt --reset-on-fork --rr -p 1 "$(node_pid 1)" || skip "no right to real-time priority"
+	restart
+	chrt -p "$(node_pid 1)" | grep SCHED_OTHER
+}
+
+restarts_keep_a_lock() {
+	taskset -a -c -p "$(taskset -c -p $$ | sed 's/.*[ ,-]//')" "$(node_pid 1)"
+	hold holder 1 kept
+	for _ in 1 2 3; do
+		restart
+		expect_status 1 flock -n "$(lock 1 kept)" true
+	done
+	expect_failure is_gone "${process[holder]}"
+	expect_failure grep ' session.lost ' "$cluster/node1/coordd.log"
+}
+
+# With one processor, the first case would make the predecessor spin.
+if [ "$(nproc)" -gt 1 ]; then
+	run_cases a_successor_drops_real_time_priority restarts_keep_a_lock
+else
+	run_cases restarts_keep_a_lock
+fi
