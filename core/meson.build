@@ -25,7 +25,7 @@ core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c',
 core_sources += files('node/tokens.c')
 core_sources += files('base/quota.c', 'node/disk_queues.c')
 core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c')
-core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
+core_sources += files('reports/events.c', 'reports/kernel.c', 'reports/keys.c', 'reports/metrics.c', 'reports/news.c',
   'reports/past.c', 'reports/problems.c', 'reports/reach.c', 'reports/report.c', 'reports/took.c')
 subdir('raft')
 subdir('state')

@@ -71,6 +71,7 @@ struct node {
 	uint64_t disk_free; /* bytes; `disk_size` 0: not known yet */
 	uint64_t disk_size;
 	struct disk_quota disk_quota;
+	bool kernel_lacks[CORE_KERNEL_MAX_];
 	bool failed; /* env->fatal was called: send nothing any more */
 	bool stopping;
 	bool draining; /* a new process is about to take over: keep nothing that only this one knows

@@ -13,6 +13,7 @@
 #include "core/json.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
+#include "core/reports/kernel.h"
 #include "core/store/store.h"
 
 /* Locks, and queues, that are examined: there may be a million. */
@@ -181,6 +182,22 @@ static void find_room(struct problems *p)
 	}
 }
 
+/* --- this machine -------------------------------------------------------------------------- */
+
+static void find_kernel(struct problems *p)
+{
+	for (enum core_kernel_feature f = 0; f < CORE_KERNEL_MAX_; f++) {
+		const struct kernel_warning *w = kernel_warning(f);
+		cJSON *row = p->node->kernel_lacks[f]
+				     ? add(p, p->grave, "kernel", no_name, "%s", w->text)
+				     : NULL;
+
+		if (row != NULL) {
+			(void)cJSON_AddStringToObject(row, "advice", w->advice);
+		}
+	}
+}
+
 /* --- queues -------------------------------------------------------------------------------- */
 
 /* Has the first message waited for long? Nobody is meant to read dead letters, or delayed
@@ -336,6 +353,7 @@ void problems_report(const struct node *n, const cJSON *nodes, cJSON *root)
 
 	find_cluster(&p, nodes);
 	find_room(&p);
+	find_kernel(&p);
 	find_queues(&p);
 	find_locks(&p);
 	while ((row = cJSON_DetachItemFromArray(p.slight, 0)) != NULL) {

@@ -14,6 +14,7 @@
 #include "fs/locks/names.h"
 #include "fs/locks/op.h"
 #include "fs/locks/record.h"
+#include "fs/proc/descendants.h"
 #include "fs/proc/task.h"
 
 /* --- lost ----------------------------------------------------------------------------------- */
@@ -193,6 +194,9 @@ void fs_locks_open(struct fs *fs, struct core_listener *l)
 	fs_add_handle(fs, (uv_handle_t *)&s->lost_wake);
 	s->losses.signaller.signo = fs->o.lost_signal;
 	fs->lock_state = s;
+	if (fs->o.lost_signal != 0 && !descendants_can_be_found()) {
+		core_kernel_lacks(fs->o.core, CORE_KERNEL_DESCENDANTS);
+	}
 	l->session_lost = on_session_lost;
 	l->orphan = on_orphan;
 	l->name_lost = name_lost;

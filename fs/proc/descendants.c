@@ -9,6 +9,7 @@
 #include "fs/proc/descendants.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -81,6 +82,22 @@ static int by_number(const void *a, const void *b)
 	const uint64_t *x = a, *y = b;
 
 	return (*x > *y) - (*x < *y);
+}
+
+bool descendants_can_be_found(void)
+{
+	int fd = open("/proc/thread-self/children", O_RDONLY | O_CLOEXEC);
+	struct proc_file file;
+	char name[16];
+	bool can;
+
+	if (fd < 0) {
+		return false;
+	}
+	(void)snprintf(name, sizeof(name), "%d", fd);
+	can = proc_read_file((uint32_t)getpid(), name, &file);
+	(void)close(fd); /* was not used */
+	return can;
 }
 
 void descendants_expect(struct descendants *h, uint64_t st_ino)

@@ -30,6 +30,8 @@ struct descendants {
 	size_t n_seen; /* by descendants_next() */
 };
 
+/* Does /proc have what the search reads? Linux 5.14 is the first that shows open inodes. */
+bool descendants_can_be_found(void);
 /* Adds the file of a lost lock. Call this for all of them first. */
 void descendants_expect(struct descendants *h, uint64_t st_ino);
 /* Lists the descendants of a holder. Must come before the holder's signal, as nobody finds them

@@ -19,7 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -144,6 +143,14 @@ bool task_is_privileged(uint32_t tid)
 	const char *set = status_field(tid, "\nCapEff:\t", text, sizeof(text));
 
 	return set == NULL || strtoull(set, NULL, 16) != 0;
+}
+
+bool proc_leader_has_ended(uint32_t pid)
+{
+	char text[1024];
+	const char *state = status_field(pid, "\nState:\t", text, sizeof(text));
+
+	return state != NULL && *state == 'Z';
 }
 
 bool task_has_group(uint32_t tid, uint32_t group)
@@ -301,8 +308,7 @@ static bool shows_status(uint32_t tid)
 	return readlink(path, to, sizeof(to)) >= 0 || errno != EACCES;
 }
 
-/* `status` is as wait(2) returns it. */
-static enum task_end end_of_status(unsigned long status)
+enum task_end proc_end_of_status(unsigned long status)
 {
 	if (WTERMSIG(status) != 0) {
 		return TASK_KILLED;
@@ -311,96 +317,33 @@ static enum task_end end_of_status(unsigned long status)
 }
 
 /* A thread closes its files after its exit status is set, and before it is a zombie. */
-static enum task_end read_end(uint32_t tid)
+enum task_end proc_read_end(uint32_t tid, const char *file)
 {
-	char file[32];
 	char text[1024];
 	struct proc_stat st;
 	enum task_end end;
 
-	(void)snprintf(file, sizeof(file), "task/%" PRIu32 "/stat", tid);
 	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !parse_stat(tid, text, &st) ||
 		(st.flags & PF_EXITING) == 0) {
 		return TASK_GOES_ON;
 	}
-	end = end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
+	end = proc_end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
 	return end == TASK_SUCCEEDS && !shows_status(tid) ? TASK_ENDS : end;
 }
 
 enum task_end task_end_of(uint32_t tid)
 {
-	return tid != 0 && closes_in_exit(tid) ? read_end(tid) : TASK_GOES_ON;
+	char file[32];
+
+	(void)snprintf(file, sizeof(file), "task/%" PRIu32 "/stat", tid);
+	return tid != 0 && closes_in_exit(tid) ? proc_read_end(tid, file) : TASK_GOES_ON;
 }
 
-struct end_look {
-	uint32_t pid;
-	enum task_end end;
-};
-
-static void look_end(void *arg)
+bool proc_has_ended(int pidfd)
 {
-	struct end_look *e = arg;
-
-	e->end = read_end(e->pid);
-}
-
-/* `fd`: a pidfd */
-static bool has_ended(int fd)
-{
-	struct pollfd p = {.fd = fd, .events = POLLIN};
+	struct pollfd p = {.fd = pidfd, .events = POLLIN};
 
 	return poll(&p, 1, 0) != 0;
-}
-
-static enum task_end end_seen(int fd, uint32_t pid)
-{
-	struct end_look e = {.pid = pid, .end = TASK_GOES_ON};
-
-	/* If this fails, the process is in an execve(2), and goes on with another program, or this
-	 * machine is busy. */
-	if (!timed_call_copy(look_end, &e, sizeof(e)) && has_ended(fd)) {
-		return TASK_ENDS;
-	}
-	return e.end;
-}
-
-int task_watch(uint32_t tid, uint32_t *ret_pid)
-{
-	*ret_pid = tid == 0 ? 0 : task_process(tid);
-	return *ret_pid == 0 ? -1 : (int)syscall(SYS_pidfd_open, *ret_pid, 0);
-}
-
-/* From linux/pidfd.h, since 6.13, with the exit status since 6.15: newer than the headers we build
- * with. */
-struct pidfd_info {
-	uint64_t mask;
-	uint64_t cgroupid;
-	uint32_t ids[11];
-	int32_t exit_code;
-};
-
-#define PIDFD_INFO_EXIT (UINT64_C(1) << 3)
-#define PIDFD_GET_INFO _IOWR(0xff, 11, struct pidfd_info)
-
-static enum task_end end_told_by(int fd)
-{
-	struct pidfd_info info = {.mask = PIDFD_INFO_EXIT};
-
-	if (ioctl(fd, PIDFD_GET_INFO, &info) < 0 || (info.mask & PIDFD_INFO_EXIT) == 0) {
-		return TASK_GOES_ON;
-	}
-	return end_of_status((unsigned long)info.exit_code);
-}
-
-/* The exit status can be read from the zombie until the parent has waited for it, and from the
- * descriptor after that. */
-enum task_end task_watched_end(int fd, uint32_t pid)
-{
-	enum task_end end = end_told_by(fd);
-
-	end = end == TASK_GOES_ON ? end_seen(fd, pid) : end;
-	return end == TASK_GOES_ON ? end_told_by(fd)
-				   : end; /* the parent may have waited just now */
 }
 
 bool task_is_busy(uint32_t pid)
@@ -488,7 +431,7 @@ bool task_signal(const struct core_task *task, int signo, bool *ret_sure)
 	if (fd < 0) {
 		return false;
 	}
-	if (!has_ended(fd)) {
+	if (!proc_has_ended(fd)) {
 		seen = timed_call_copy(look_at_stat, &st, sizeof(st));
 		sent = (!seen || task_same(&st.task, task)) &&
 		       syscall(SYS_pidfd_send_signal, fd, signal_that_ends(task->pid, signo), NULL,

@@ -62,13 +62,6 @@ bool task_is_privileged(uint32_t tid);
 /* Has the thread started processes that were not waited for yet? false also if nothing is known. */
 bool task_has_children(uint32_t tid);
 
-/* Returns a descriptor that becomes readable when the thread's process ends; the caller closes it.
- * -1: there is none. */
-int task_watch(uint32_t tid, uint32_t *ret_pid);
-/* How the process that `fd` watches has ended. TASK_GOES_ON: it has not ended, or its status is
- * lost, as kernels before 6.15 forget it when the parent has read it. TASK_ENDS: also if it has
- * ended and could not be looked at in time. */
-enum task_end task_watched_end(int fd, uint32_t pid);
 /* Does any thread of the process run, or sleep only for a short time? False if all sleep in system
  * calls that may take long. */
 bool task_is_busy(uint32_t pid);

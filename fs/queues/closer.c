@@ -12,11 +12,13 @@
  *           --ended with another status, or by a signal--------------------------> has failed
  *
  * A process that is not asleep after JUDGE_MS may be waiting for a processor, and is given that
- * time again. Where the kernel does not show how a process ends, it may do so when the parent has
- * read the status, so the message stays in hand until then. An unknown end counts as a failure.
+ * time again, and so is a process whose exit status is on its way (fs/proc/exits.h). A status that
+ * never comes counts as a failure. But if this machine has no source for the status of a reaped
+ * process, a process that closed the file before its exit counts as successful: otherwise head(1)
+ * would consume nothing. The log and status/problems then say so.
  * Writing to queues proves nothing: a trap of the shell may do that on the way to `exit 1`.
  */
-#include <unistd.h>
+#include <inttypes.h>
 #include <utlist.h>
 
 #include "coordfs/util.h"
@@ -30,6 +32,7 @@
 /* Each verdict needs a file descriptor. At the limit, the oldest is decided early. More than the
  * workers of one machine need. */
 #define VERDICTS_MAX 4096
+#define WARN_EVERY_MS 60000 /* arbitrary */
 
 struct queue_verdict {
 	struct fs *fs;
@@ -47,15 +50,12 @@ struct queue_verdict {
 
 void queue_closer_init(struct queue_closer *c)
 {
-	*c = (struct queue_closer){.end = TASK_GOES_ON, .watch = -1};
+	*c = (struct queue_closer){.end = TASK_GOES_ON};
 }
 
 void queue_closer_fini(struct queue_closer *c)
 {
-	if (c->watch >= 0) {
-		(void)close(c->watch); /* only a pidfd */
-		c->watch = -1;
-	}
+	exit_watch_free(TAKE(c->watch));
 }
 
 static bool is_known(enum task_end end)
@@ -63,21 +63,19 @@ static bool is_known(enum task_end end)
 	return end != TASK_GOES_ON && end != TASK_ENDS;
 }
 
-void queue_closer_is(struct queue_closer *c, uint32_t tid, bool watch)
+void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool watch)
 {
 	queue_closer_fini(c);
 	c->end = task_end_of(tid);
 	if (!is_known(c->end) && watch) {
-		c->watch = task_watch(tid, &c->pid);
+		c->watch = exit_watch_new(fs->queue_state->exits, tid);
+		c->pid = c->watch != NULL ? c->watch->pid : 0;
 	}
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-	struct queue_verdict *v = handle->data;
-
-	queue_closer_fini(&v->closer);
-	free(v);
+	free(handle->data);
 }
 
 static void decide(struct fs *fs, enum task_end end, uint64_t queue, const struct core_task *reader,
@@ -96,18 +94,39 @@ static void verdict_is(struct queue_verdict *v, enum task_end end)
 	unsave_verdict(v->fs, v->message);
 	decide(v->fs, end, v->queue, &v->reader, TAKE(v->pop));
 	uv_close((uv_handle_t *)&v->poll, on_closed);
+	queue_closer_fini(&v->closer); /* uv_close() has stopped polling */
+}
+
+static void warn_of_lost_status(const struct queue_verdict *v)
+{
+	struct fs *fs = v->fs;
+
+	if (uv_now(fs->loop) >= fs->queue_state->warn_ms) {
+		fs->queue_state->warn_ms = uv_now(fs->loop) + WARN_EVERY_MS;
+		TRACE(&fs->o.trace, TRACE_WARN, "queue.exit_status_lost",
+			"message=%" PRIu64 " pid=%" PRIu32
+			" text=\"the job counts as done although its worker may have failed: see "
+			"coordctl status\"",
+			v->message, v->closer.pid);
+	}
 }
 
 /* The end of the process as far as it is known now. Never returns less than it did before. */
 static enum task_end end_now(struct queue_verdict *v)
 {
-	enum task_end end = task_watched_end(v->closer.watch, v->closer.pid);
+	enum task_end end;
 
-	if (v->closer.end == TASK_ENDS && end == TASK_GOES_ON) {
-		return TASK_FAILS; /* it has ended, and its status is lost */
+	if (!exit_watch_end(v->closer.watch, &end)) {
+		if (v->closer.end == TASK_ENDS) {
+			return TASK_FAILS;
+		}
+		warn_of_lost_status(v);
+		return TASK_SUCCEEDS;
 	}
-	v->closer.end = end;
-	return end;
+	if (end != TASK_GOES_ON) {
+		v->closer.end = end;
+	}
+	return v->closer.end;
 }
 
 static void verdict_now(struct queue_verdict *v)
@@ -174,7 +193,7 @@ static struct queue_verdict *verdict_new(struct queue_handle *h)
 	struct queue_closer *c = &h->closer;
 	struct queue_verdict *v = xcalloc(1, sizeof(*v));
 
-	if (uv_poll_init(fs->loop, &v->poll, c->watch) < 0) {
+	if (uv_poll_init(fs->loop, &v->poll, c->watch->pidfd) < 0) {
 		free(v);
 		return NULL;
 	}
@@ -183,7 +202,7 @@ static struct queue_verdict *verdict_new(struct queue_handle *h)
 	v->queue = h->inode->key.queue;
 	v->reader = h->reader;
 	v->closer = *c;
-	c->watch = -1;
+	c->watch = NULL;
 	(void)uv_poll_start(&v->poll, UV_READABLE, on_ended); /* if it fails, the timer decides */
 	return v;
 }
@@ -223,7 +242,7 @@ int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w)
 	v->message = w->message;
 	v->attempt = w->attempt;
 	v->reader = saved_task_of(w->reader);
-	v->closer = (struct queue_closer){.end = w->closer_end, .pid = w->closer_pid, .watch = -1};
+	v->closer = (struct queue_closer){.end = w->closer_end, .pid = w->closer_pid};
 	v->times = w->times;
 	DL_APPEND(fs->queue_state->inherited, v);
 	return 0;
@@ -233,10 +252,9 @@ int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w)
  */
 static void watch_inherited(struct fs *fs, struct queue_verdict *v)
 {
-	uint32_t pid;
-
-	v->closer.watch = task_watch(v->closer.pid, &pid);
-	if (v->closer.watch < 0 || uv_poll_init(fs->loop, &v->poll, v->closer.watch) < 0) {
+	v->closer.watch = exit_watch_new(fs->queue_state->exits, v->closer.pid);
+	if (v->closer.watch == NULL ||
+		uv_poll_init(fs->loop, &v->poll, v->closer.watch->pidfd) < 0) {
 		decide(fs, TASK_FAILS, v->queue, &v->reader, v->pop);
 		queue_closer_fini(&v->closer);
 		free(v);
@@ -275,7 +293,7 @@ void queue_closer_judge(struct queue_handle *h, struct core_pop *pop)
 	struct core_message m;
 	int n;
 
-	if (!is_known(c->end) && c->watch >= 0 && !fs->closing) {
+	if (!is_known(c->end) && c->watch != NULL && !fs->closing) {
 		DL_COUNT(fs->queue_state->verdicts, v, n);
 		if (n >= VERDICTS_MAX) {
 			verdict_now(fs->queue_state->verdicts);
@@ -310,9 +328,47 @@ void queue_closers_heard(struct fs *fs, uint32_t tid)
 	}
 }
 
+/* --- begin, end ----------------------------------------------------------------------------- */
+
+/* libuv stops polling when the socket reports that its buffer has overflowed. */
+static void on_exits(uv_poll_t *poll, int status, int events)
+{
+	struct fs *fs = poll->data;
+
+	exits_read(fs->queue_state->exits);
+	if (status < 0) {
+		(void)uv_poll_start(poll, UV_READABLE, on_exits); /* it has worked before */
+	}
+}
+
+void queue_closers_open(struct fs *fs)
+{
+	struct queue_state *s = fs->queue_state;
+	int rc;
+
+	fs_add_timer(fs, &s->judge);
+	s->exits = exits_new(EXITS_PIDFD);
+	if (exits_source(s->exits) == EXITS_ZOMBIES && !fs->o.read_only) {
+		core_kernel_lacks(fs->o.core, CORE_KERNEL_EXIT_STATUS);
+	}
+	if (exits_fd(s->exits) >= 0) {
+		rc = uv_poll_init(fs->loop, &s->exits_poll, exits_fd(s->exits));
+		ASSERT(rc == 0); /* fails only without memory: see xmalloc() */
+		fs_add_handle(fs, (uv_handle_t *)&s->exits_poll);
+		(void)uv_poll_start(&s->exits_poll, UV_READABLE, on_exits); /* cannot fail */
+	}
+}
+
 void queue_closers_shutdown(struct fs *fs)
 {
-	while (fs->queue_state->verdicts != NULL) {
-		verdict_now(fs->queue_state->verdicts);
+	struct queue_state *s = fs->queue_state;
+
+	while (s->verdicts != NULL) {
+		verdict_now(s->verdicts);
 	}
+	if (exits_fd(s->exits) >= 0) {
+		uv_close((uv_handle_t *)&s->exits_poll, fs_handle_closed);
+	}
+	exits_free(TAKE(s->exits));
+	uv_close((uv_handle_t *)&s->judge, fs_handle_closed);
 }

@@ -159,7 +159,7 @@ static void file_flush(
 	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 
 	if (queue_pop_has(h) || h->tail_len > 0) {
-		queue_closer_is(&h->closer, tid, h->finished);
+		queue_closer_is(fs, &h->closer, tid, h->finished);
 	}
 	if (queue_pop_has(h)) {
 		note_reader(h, tid);
@@ -252,11 +252,11 @@ void fs_queues_open(struct fs *fs, struct core_listener *l)
 {
 	struct queue_state *s = xcalloc(1, sizeof(*s));
 
-	fs_add_timer(fs, &s->judge);
 	fs_add_timer(fs, &s->stock);
 	dues_init(&s->dues, fs->loop);
 	fs_add_handle(fs, (uv_handle_t *)&s->dues.timer);
 	fs->queue_state = s;
+	queue_closers_open(fs);
 	l->queue_changed = queue_room_changed;
 }
 
@@ -279,7 +279,6 @@ void fs_queues_shutdown(struct fs *fs)
 	DL_FOREACH_SAFE (s->inodes, q, next) {
 		queue_inode_forget(fs, q, q->nlookup);
 	}
-	uv_close((uv_handle_t *)&s->judge, fs_handle_closed);
 	uv_close((uv_handle_t *)&s->stock, fs_handle_closed);
 	dues_close(&s->dues, fs_handle_closed);
 }

@@ -28,6 +28,7 @@
 
 #include "coordfs/queue.h"
 #include "fs/rooms.h"
+#include "fs/proc/exits.h"
 #include "fs/proc/task.h"
 
 #define QUEUE_FILE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD - 1)
@@ -87,8 +88,8 @@ struct queue_wait;
 /* The last process that closed a file. */
 struct queue_closer {
 	enum task_end end;
-	uint32_t pid; /* of a process that is watched */
-	int watch;    /* -1, or owned: see task_watch() */
+	uint32_t pid;             /* of a process that is watched */
+	struct exit_watch *watch; /* owned; or NULL */
 };
 
 /* An open file description. */
@@ -169,6 +170,9 @@ struct queue_state {
 	struct queue_verdict *verdicts;   /* utlist; pending, oldest first */
 	struct queue_verdict *inherited;  /* utlist; of the predecessor, not pending yet */
 	uv_timer_t judge;                 /* runs for the first of `verdicts` */
+	struct exits *exits;              /* owned */
+	uv_poll_t exits_poll;             /* of exits_fd(), if there is one */
+	uint64_t warn_ms;                 /* uv_now(): the next lost exit status may be logged */
 	struct queue_handle *stocked;     /* utlist; those with messages that were fetched ahead */
 	uv_timer_t stock;                 /* runs while `stocked` is not empty */
 	struct taken_queue *taken;        /* uthash by queue */
@@ -297,12 +301,13 @@ void queue_room_changed(void *ctx, uint64_t queue);
 void queue_closer_init(struct queue_closer *c);
 void queue_closer_fini(struct queue_closer *c);
 /* Notes how the thread that closes the file ends. `watch`: if it goes on, watch its process. */
-void queue_closer_is(struct queue_closer *c, uint32_t tid, bool watch);
+void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool watch);
 /* Decides about a message that was read to its end through a closed description. Takes `pop` and
  * the watch of h->closer. */
 void queue_closer_judge(struct queue_handle *h, struct core_pop *pop);
 /* The thread opens a queue for reading: acknowledges the message that it read before. */
 void queue_closers_heard(struct fs *fs, uint32_t tid);
+void queue_closers_open(struct fs *fs);
 void queue_closers_shutdown(struct fs *fs);
 /* A new process takes over the pending verdicts. */
 void queue_closers_save(struct fs *fs);

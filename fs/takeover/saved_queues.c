@@ -81,7 +81,7 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.reader = &reader;
 	w.reader_failed = h->reader_failed;
 	w.closer_end = h->closer.end;
-	w.closer_pid = h->closer.watch >= 0 ? h->closer.pid : 0;
+	w.closer_pid = h->closer.watch != NULL ? h->closer.pid : 0;
 	w.taken_from = h->taken_from;
 	w.taken_to = h->taken_to;
 	w.died = h->died;
@@ -169,8 +169,9 @@ static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
 	h->reader_failed = w->reader_failed;
 	h->closer.end = w->closer_end;
 	if (w->closer_pid != 0) {
-		h->closer.watch = task_watch(w->closer_pid, &h->closer.pid);
-		if (h->closer.watch < 0) {
+		h->closer.pid = w->closer_pid;
+		h->closer.watch = exit_watch_new(h->fs->queue_state->exits, w->closer_pid);
+		if (h->closer.watch == NULL) {
 			h->closer.end = TASK_FAILS; /* it has ended, and its status is lost */
 		}
 	}

@@ -103,6 +103,7 @@ unit_tests = [
   ['io/wal_damage', 'io'],
   ['io/wal_power', 'io', [], ['io/power.c']],
   ['fs/busy_poll', 'fs'],
+  ['fs/exits', 'fs'],
   ['fs/flock_local', 'core'],
   ['fs/guard', 'fs'],
   ['fs/guard_socket', 'fs'],

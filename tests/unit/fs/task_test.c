@@ -25,6 +25,7 @@
 
 #include "coordfs/util.h"
 #include "fs/status_errno.h"
+#include "fs/proc/exits.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
@@ -238,7 +239,7 @@ static void a_zombie_hears_nothing(void **state)
 /* --- how processes end ----------------------------------------------------------------------- */
 
 /* Start a child that will end with `status`, as wait(2) reports it. */
-static pid_t start_ending(int status, int *ret_fd, uint32_t *ret_pid)
+static pid_t start_ending(int status)
 {
 	int go[2];
 	pid_t pid;
@@ -255,10 +256,6 @@ static pid_t start_ending(int status, int *ret_fd, uint32_t *ret_pid)
 		}
 		_exit(WEXITSTATUS(status));
 	}
-	*ret_fd = task_watch((uint32_t)pid, ret_pid);
-	assert_true(*ret_fd >= 0);
-	assert_int_equal(*ret_pid, pid);
-	assert_int_equal(task_watched_end(*ret_fd, *ret_pid), TASK_GOES_ON);
 	assert_int_equal(task_end_of((uint32_t)pid), TASK_GOES_ON);
 	assert_int_equal(write(go[1], "", 1), 1);
 	(void)close(go[0]);
@@ -270,27 +267,33 @@ static pid_t start_ending(int status, int *ret_fd, uint32_t *ret_pid)
  * an opener would never be told that his lock is lost. Must run before any look. */
 static void what_cannot_be_looked_at_is_not_guessed(void **state)
 {
+	struct exits *exits = exits_new(EXITS_ZOMBIES);
 	struct core_task task, seen;
+	struct exit_watch *watch;
+	enum task_end end;
 	siginfo_t info;
 	uint32_t known;
 	pid_t pid;
-	int fd;
 
 	(void)state;
 	timed_call_limit(LOOK_MS, 0);
-	pid = start_ending(1 << 8, &fd, &known);
+	pid = start_ending(1 << 8);
+	known = (uint32_t)pid;
+	watch = exit_watch_new(exits, known);
 	task_of(known, &task);
 	assert_true(task_lives(&task));
 	assert_false(task_of_since(known, UINT64_MAX, &seen));
 	assert_true(task_shares(known, "/", "shared", 0));
 	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
-	assert_int_equal(task_watched_end(fd, known), TASK_ENDS);
+	assert_true(exit_watch_end(watch, &end));
+	assert_int_equal(end, TASK_ENDS);
 	timed_call_limit(LOOK_MS, 16);
 	assert_int_equal(waitpid(pid, NULL, 0), pid);
-	(void)close(fd);
+	exit_watch_free(watch);
+	exits_free(exits);
 }
 
-static void an_end_is_known_before_and_after_the_parent_asks(void **state)
+static void an_end_is_known_before_the_parent_asks(void **state)
 {
 	static const struct {
 		int status;
@@ -301,18 +304,11 @@ static void an_end_is_known_before_and_after_the_parent_asks(void **state)
 
 	(void)state;
 	for (i = 0; i < ARRAY_SIZE(ends); i++) {
-		uint32_t known;
-		int fd;
-		pid_t pid = start_ending(ends[i].status, &fd, &known);
-		enum task_end end;
+		pid_t pid = start_ending(ends[i].status);
 
 		assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
 		assert_int_equal(task_end_of((uint32_t)pid), ends[i].end);
-		assert_int_equal(task_watched_end(fd, known), ends[i].end);
 		assert_int_equal(waitpid(pid, NULL, 0), pid);
-		end = task_watched_end(fd, known);
-		assert_true(end == ends[i].end || end == TASK_GOES_ON); /* an older kernel */
-		(void)close(fd);
 	}
 	assert_int_equal(task_end_of(0), TASK_GOES_ON);
 }
@@ -341,21 +337,18 @@ static void *look_without_ptrace(void *arg)
 static void an_end_that_is_not_shown_is_no_success(void **state)
 {
 	siginfo_t info;
-	uint32_t known;
 	pthread_t thread;
 	pid_t pid;
-	int fd;
 
 	(void)state;
 	if (geteuid() != 0) {
 		skip(); /* this user may see its children anyway */
 	}
-	pid = start_ending(1 << 8, &fd, &known);
+	pid = start_ending(1 << 8);
 	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
 	assert_int_equal(pthread_create(&thread, NULL, look_without_ptrace, &pid), 0);
 	assert_int_equal(pthread_join(thread, NULL), 0);
 	assert_int_equal(waitpid(pid, NULL, 0), pid);
-	(void)close(fd);
 }
 
 static void who_is_killed_is_so_before_it_ends(void **state)
@@ -778,7 +771,7 @@ int main(void)
 		cmocka_unit_test(children_descend_and_strangers_do_not),
 		cmocka_unit_test(a_signal_reaches_the_process_and_no_later_one),
 		cmocka_unit_test(a_zombie_hears_nothing),
-		cmocka_unit_test(an_end_is_known_before_and_after_the_parent_asks),
+		cmocka_unit_test(an_end_is_known_before_the_parent_asks),
 		cmocka_unit_test(an_end_that_is_not_shown_is_no_success),
 		cmocka_unit_test(who_is_killed_is_so_before_it_ends),
 		cmocka_unit_test(an_ancestors_open_file_is_found),

@@ -197,6 +197,18 @@ static bool reports(struct world *w, enum core_report which, const char *text)
 	return strstr(report, text) != NULL;
 }
 
+static void a_missing_feature_of_the_kernel_is_a_problem(void **state)
+{
+	struct world *w = world_new(1);
+
+	(void)state;
+	core_kernel_lacks(core_at(w, 1), CORE_KERNEL_DESCENDANTS);
+	assert_true(reports(w, CORE_REPORT_PROBLEMS, "\"kind\":\"kernel\",\"grave\":true"));
+	assert_true(reports(w, CORE_REPORT_PROBLEMS, "\"advice\":\"use Linux 5.14 or later"));
+	assert_false(reports(w, CORE_REPORT_PROBLEMS, "exit status"));
+	world_free(w);
+}
+
 /* The page was green while a deploy waited, a node was dead and a disk was full. */
 static void what_people_should_look_at_is_reported(void **state)
 {
@@ -236,6 +248,7 @@ int main(void)
 		cmocka_unit_test(a_missing_member_is_told_once_with_the_next_step),
 		cmocka_unit_test(a_member_that_comes_and_goes_is_no_news),
 		cmocka_unit_test(lists_of_nodes_that_differ_are_told),
+		cmocka_unit_test(a_missing_feature_of_the_kernel_is_a_problem),
 		cmocka_unit_test(what_people_should_look_at_is_reported),
 	};
 
