@@ -16,11 +16,14 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 usage() {
 	cat <<'TEXT'
-usage: tests/run.sh [unit|sim|fuzz|mount|lint|all] [NAME]
+usage: tests/run.sh [unit|sim|fuzz|mount|kernel|lint|all] [NAME]
 
 Installs what is missing, builds, runs the tests (all of them without an argument; NAME picks one of
 its kind) and prints a line for each: ok, not ok or skip. Ends with the names of the failed tests,
 "N passed, N failed", and status 0 if none failed. What a test said is shown if it fails.
+
+"kernel" runs mount tests under Debian's kernel package in QEMU: without NAME, those of locks, queues,
+values and takeover, which takes hours. "all" runs a few of them, as the mount test debian_kernel.
 
 environment:
   COORDFS_BUILD     test this build directory as it is: install, configure and build nothing
@@ -28,6 +31,9 @@ environment:
   COORDFS_JOBS      so many mount tests run at a time (default: two more than there are processors, at most 32)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: 4 for each test that shares a
                     processor, under sanitizers 2 more)
+  COORDFS_CASES     mount tests run only the cases whose names match this regular expression
+  COORDFS_KERNEL    see tests/kernel/vm.sh
+  COORDFS_EXITS     see tests/mount/queues/queue_exits.sh
   COORDFS_KILLS, COORDFS_WAITERS, COORDFS_DELEGATIONS
                     see tests/mount/cluster/leader_kill.sh, many_waiters.sh, delegation.sh
   COORDFS_CRASHES, COORDFS_RESTARTS   see tests/mount/cluster/kill_mounted.sh, restart_mounted.sh
@@ -263,10 +269,10 @@ mount_report() {
 # Mount tests that run on both builds, because they depend on the time that things take, and those that run on the
 # first build only, because they install, measure, or start it as users do or very often. All others run on the second.
 TIMED=" api_crowd cache_coherence delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers "
-INSTALLED=" benchmarks containers kill_steps mount_cluster readme_tour "
+INSTALLED=" benchmarks containers debian_kernel kill_steps mount_cluster readme_tour "
 
 # The mount tests that take longest. They begin first, so that none of them runs alone at the end.
-LONGEST="kill_steps containers package store_cache store_values cache_coherence cache_basic cache_random store_queues mount_cluster queue_workers"
+LONGEST="debian_kernel kill_steps containers package store_cache store_values cache_coherence cache_basic cache_random store_queues mount_cluster queue_workers"
 
 # mount_files NAME: prints the files of this test or folder, or of all tests if NAME is empty.
 mount_files() {
@@ -359,6 +365,17 @@ mount_wait() {
 	mount_report ${test[$pid]}
 	free+=("${test[$pid]%% *}")
 	unset "test[$pid]"
+}
+
+# --- kernel -------------------------------------------------------------------------------------
+
+TAKEOVER="api_takeover guard kill_mounted one_processor restart_mounted restart_resume"
+
+# run_kernel NAME: runs this script again in the virtual machine. That run prints the results and the summary.
+run_kernel() {
+	local names=${1:-$TAKEOVER $(basename -s .sh tests/mount/{locks,queues,cache}/*.sh)}
+
+	COORDFS_BUILD=${builds[0]} COORDFS_JOBS=${COORDFS_JOBS:-1} tests/kernel/vm.sh tests/run.sh mount "$names"
 }
 
 # --- lint ---------------------------------------------------------------------------------------
@@ -518,7 +535,7 @@ main() {
 		usage
 		exit 0
 		;;
-	unit | sim | fuzz | mount | lint | all) ;;
+	unit | sim | fuzz | mount | kernel | lint | all) ;;
 	*)
 		usage >&2
 		exit 2
@@ -533,11 +550,15 @@ main() {
 	else
 		# shellcheck disable=SC2046 # an empty result must give no argument
 		deps_install $(deps_compiler) $(deps_node) "${DEPS_BUILD[@]}" "${DEPS_TEST[@]}" || exit 1
-		if [ "$kind" = lint ]; then
-			make_builds gcc # for clang-tidy
+		if [ "$kind" = lint ] || [ "$kind" = kernel ]; then
+			make_builds gcc # lint needs it for clang-tidy
 		else
 			make_builds gcc asan
 		fi
+	fi
+	if [ "$kind" = kernel ] && [ "$failed" = 0 ]; then
+		run_kernel "$name"
+		return
 	fi
 	run "$kind" "$name"
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"

@@ -24,6 +24,7 @@ DEPS_TEST=(
 	stress-ng fio strace sqlite3 xfsprogs btrfs-progs lockfile-progs procmail liblockfile-bin
 	redis-server rsync
 	gnuplot-nox
+	qemu-system-x86 kmod xz-utils
 	build-essential dpkg-dev debhelper lintian mmdebstrap
 )
 

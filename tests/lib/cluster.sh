@@ -10,6 +10,7 @@
 #   COORDFS_SLOW   factor for all time limits (default 1; more under sanitizers)
 #   COORDFS_STORE  where messages and values are, as for mount-cluster.sh --store (default: in the log)
 #   COORDFS_ON_CLIENTS  1: the mounts of the test are client mounts; see on_clients.sh
+#   COORDFS_CASES  only the cases whose names match this regular expression run (default: all)
 #   COORDFS_SLOT   must differ between tests that run at the same time, which choose ports by it (default 0)
 
 set -euo pipefail
@@ -427,7 +428,7 @@ run_cases() {
 	local name
 
 	for name in "$@"; do
-		run_case "$name"
+		[[ ! $name =~ ${COORDFS_CASES:-.} ]] || run_case "$name"
 	done
 	if [ -e "$cluster/config" ]; then
 		run_case the_cluster_goes_down_and_leaves_nothing

@@ -1,0 +1,55 @@
+#!/bin/busybox sh
+# shellcheck shell=dash
+# init.sh - the first process of the machine that vm.sh starts: makes the files of the host its root, runs /command,
+# and ends the machine.
+
+set -e
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin HOME=/root
+
+if [ "${1:-}" != run ]; then
+	/bin/busybox --install -s /bin
+	for module in /modules/*; do
+		insmod "$module"
+	done
+	mkdir /host /changes /machine
+	mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=524288 host /host
+	mount -t tmpfs -o size=80% changes /changes
+	mkdir /changes/files /changes/work
+	mount -t overlay -o lowerdir=/host,upperdir=/changes/files,workdir=/changes/work machine /machine
+	mount -t tmpfs run /machine/run
+	cp /init /command /host-modules /machine/run
+	exec switch_root /machine /bin/sh /run/init run
+fi
+
+mount -t proc proc /proc
+mount -t sysfs sysfs /sys
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t devtmpfs dev /dev
+mkdir -p /dev/pts /dev/shm /run/tmp /lib/modules
+mount -t devpts devpts /dev/pts
+mount -t tmpfs shm /dev/shm
+mount -t tmpfs -o size=80% tmp /run/tmp
+mount --bind "$(cat /run/host-modules)" /lib/modules
+ln -s /proc/self/fd /dev/fd
+ln -s fd/0 /dev/stdin
+ln -s fd/1 /dev/stdout
+ln -s fd/2 /dev/stderr
+modprobe -a fuse loop
+chmod 666 /dev/fuse
+mount -t fusectl fusectl /sys/fs/fuse/connections
+hostname localhost
+ip link set lo up
+
+# Through a pipe, as programs behave in another way on a terminal. stty waits until the output has been sent.
+exec 3>/dev/ttyS1 4>/dev/ttyS2
+stty -F /dev/ttyS1 raw
+mkfifo /run/output
+cat /run/output >&3 &
+status=0
+TMPDIR=/run/tmp setsid bash /run/command </dev/null >/run/output 2>&1 3>&- 4>&- || status=$?
+kill -KILL $(pgrep -v -P 0,2 | grep -v -x $!) 2>/dev/null || true
+wait $!
+echo "$status" >&4
+stty -F /dev/ttyS1 raw
+stty -F /dev/ttyS2 raw
+reboot -f
