@@ -373,9 +373,9 @@ TAKEOVER="api_takeover guard kill_mounted one_processor restart_mounted restart_
 
 # run_kernel NAME: runs this script again in the virtual machine. That run prints the results and the summary.
 run_kernel() {
-	local names=${1:-$TAKEOVER $(basename -s .sh tests/mount/{locks,queues,cache}/*.sh)}
+	local tests=${1:-$TAKEOVER $(basename -s .sh tests/mount/{locks,queues,cache}/*.sh)}
 
-	COORDFS_BUILD=${builds[0]} COORDFS_JOBS=${COORDFS_JOBS:-1} tests/kernel/vm.sh tests/run.sh mount "$names"
+	COORDFS_BUILD=${builds[0]} COORDFS_JOBS=${COORDFS_JOBS:-1} tests/kernel/vm.sh tests/run.sh mount "$tests"
 }
 
 # --- lint ---------------------------------------------------------------------------------------

@@ -40,16 +40,14 @@ mount -t fusectl fusectl /sys/fs/fuse/connections
 hostname localhost
 ip link set lo up
 
-# Through a pipe, as programs behave in another way on a terminal. stty waits until the output has been sent.
-exec 3>/dev/ttyS1 4>/dev/ttyS2
+# The output goes through a file, as programs behave in another way on a terminal.
 stty -F /dev/ttyS1 raw
-mkfifo /run/output
-cat /run/output >&3 &
-status=0
-TMPDIR=/run/tmp setsid bash /run/command </dev/null >/run/output 2>&1 3>&- 4>&- || status=$?
-kill -KILL $(pgrep -v -P 0,2 | grep -v -x $!) 2>/dev/null || true
-wait $!
-echo "$status" >&4
-stty -F /dev/ttyS1 raw
-stty -F /dev/ttyS2 raw
-reboot -f
+touch /run/output
+(
+	set +e
+	TMPDIR=/run/tmp setsid bash /run/command </dev/null >>/run/output 2>&1
+	echo $? >/run/status
+) &
+tail -n +1 -s 0.2 -f --pid=$! /run/output >/dev/ttyS1
+cat /run/status >/dev/ttyS2 # closing a port waits until all has been sent
+busybox reboot -f

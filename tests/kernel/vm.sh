@@ -100,4 +100,4 @@ if ! grep -q '^[0-9]' "$work/status"; then
 	echo "the virtual machine has stopped before the command ended" >&2
 	exit 125
 fi
-exit "$(tr -d '\r' <"$work/status")"
+(exit "$(tr -d '\r' <"$work/status")")
