@@ -21,7 +21,7 @@ core_sources += files('queues/ack.c', 'queues/check.c', 'queues/count.c', 'queue
 core_sources += files('queues/batch.c', 'queues/timers.c', 'queues/workers.c')
 core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
   'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/inherited_values.c', 'cache/sync.c',
-  'cache/value.c')
+  'cache/idle.c', 'cache/loan.c', 'cache/stalls.c', 'cache/value.c')
 core_sources += files('node/tokens.c')
 core_sources += files('base/quota.c', 'node/disk_queues.c')
 core_sources += files('store/remote.c', 'store/store.c', 'store/sweep.c')

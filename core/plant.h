@@ -35,9 +35,11 @@ enum node_plant {
 	PLANT_CACHE_NO_BARRIER,    /* a node uses a line before it has applied others' writes */
 	PLANT_CACHE_KERNEL_UNTOLD, /* a value changes while the kernel keeps its old pages */
 	PLANT_CACHE_TWO_WRITERS,   /* a home grants a line before other nodes have returned it */
-	PLANT_CACHE_SERVE_EARLY, /* a new home grants lines before it knows which nodes have any */
-	PLANT_CACHE_OUTLIVES,    /* a node keeps its lines when it loses its session */
-	PLANT_CACHE_UNBOUNDED,   /* writes continue although none reaches main memory */
+	PLANT_CACHE_SERVE_EARLY,  /* a new home grants lines before it knows which nodes have any */
+	PLANT_CACHE_LOAN_IGNORED, /* a home lets a node write while others have the line on loan */
+	PLANT_CACHE_LENT_WRITTEN, /* a home lends a line that a node may change */
+	PLANT_CACHE_OUTLIVES,     /* a node keeps its lines when it loses its session */
+	PLANT_CACHE_UNBOUNDED,    /* writes continue although none reaches main memory */
 	PLANT_CACHE_COPY_FORGOTTEN, /* a node that gives a line away drops its unsaved change */
 	PLANT_CACHE_TOLD_UNWRITTEN, /* a view begins before main memory has all known changes */
 	PLANT_QUEUE_DUE_EARLY,      /* a new owner ends all delays at once */

@@ -265,6 +265,8 @@ void wire_wrap(const Wire__Frame *frame, uint64_t applied, Wire__Routed *w)
 	w->index = applied;
 	if (frame->body_case == WIRE__FRAME__BODY_CACHE_GRANT) {
 		w->index = MAX(applied, frame->cache_grant->index);
+	} else if (frame->body_case == WIRE__FRAME__BODY_CACHE_LOAN) {
+		w->index = MAX(applied, frame->cache_loan->grant->index);
 	}
 	w->frame.data = xmalloc(wire__frame__get_packed_size(frame));
 	w->frame.len = wire__frame__pack(frame, w->frame.data);
@@ -273,7 +275,7 @@ void wire_wrap(const Wire__Frame *frame, uint64_t applied, Wire__Routed *w)
 bool wire_is_of_view(const Wire__Frame *f)
 {
 	return f->body_case >= WIRE__FRAME__BODY_QUEUE_WANT &&
-	       f->body_case <= WIRE__FRAME__BODY_CACHE_HELD;
+	       f->body_case <= WIRE__FRAME__BODY_CACHE_STALL;
 }
 
 bool wire_is_for_clients(const Wire__Frame *f)
@@ -289,6 +291,8 @@ bool wire_is_for_clients(const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CACHE_GRANT:
 	case WIRE__FRAME__BODY_CACHE_RECALL:
 	case WIRE__FRAME__BODY_CACHE_ASK:
+	case WIRE__FRAME__BODY_CACHE_LOAN:
+	case WIRE__FRAME__BODY_CACHE_STALL:
 		return true;
 	default:
 		return false;
@@ -612,14 +616,22 @@ static bool cache_value_valid(const Wire__CacheValue *w)
 				    w->data.len <= CORE_DATA_PIECE);
 }
 
+static bool cache_grant_valid(const Wire__CacheGrant *w)
+{
+	return w != NULL && w->epoch != 0 && w->number != 0 && cache_value_valid(w->value);
+}
+
 static bool cache_frame_valid(const Wire__Frame *w)
 {
 	switch ((int)w->body_case) {
 	case WIRE__FRAME__BODY_CACHE_WANT:
 		return w->cache_want->epoch != 0 && w->cache_want->number != 0;
 	case WIRE__FRAME__BODY_CACHE_GRANT:
-		return w->cache_grant->epoch != 0 && w->cache_grant->number != 0 &&
-		       cache_value_valid(w->cache_grant->value);
+		return cache_grant_valid(w->cache_grant);
+	case WIRE__FRAME__BODY_CACHE_LOAN:
+		return cache_grant_valid(w->cache_loan->grant);
+	case WIRE__FRAME__BODY_CACHE_STALL:
+		return w->cache_stall->node != 0;
 	case WIRE__FRAME__BODY_CACHE_RECALL:
 		return w->cache_recall->epoch != 0 && w->cache_recall->number != 0;
 	case WIRE__FRAME__BODY_CACHE_RETURN:
@@ -694,6 +706,8 @@ static int decode_body(struct wire_frame *f)
 	case WIRE__FRAME__BODY_CACHE_RETURN:
 	case WIRE__FRAME__BODY_CACHE_ASK:
 	case WIRE__FRAME__BODY_CACHE_HELD:
+	case WIRE__FRAME__BODY_CACHE_LOAN:
+	case WIRE__FRAME__BODY_CACHE_STALL:
 		valid = cache_frame_valid(w);
 		break;
 	case WIRE__FRAME__BODY_ROUTED:

@@ -47,6 +47,7 @@ environment:
   COORDFS_ON_CLIENTS  1: the test NAME of locks, queues, cache or programs runs on client mounts
   COORDFS_THIRD     0, 1, 2 or all: which of these tests the suite repeats on client mounts (default: the commit
                     decides); 'tests/run.sh mount on_clients' runs only the repetitions
+  COORDFS_VANISH_S  see tests/mount/clients/vanishing_readers.sh
   COORDFS_FARM_*    see tests/mount/clients/farm.sh
   COORDFS_CONTAINERS  see tests/mount/cluster/containers.sh
 TEXT

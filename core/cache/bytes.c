@@ -7,7 +7,8 @@
  *
  * When main memory has a value that this node has written, its bytes become a copy. A copy is freed
  * with its line, and the state has only places in the store: so the limit for lines bounds all
- * memory that values take.
+ * memory that values take. A large copy stays when a loan ends or an idle line is given back: the
+ * next read uses it if the version is still the same.
  *
  * Pieces are fetched only while the line is here, so the value cannot change meanwhile: a piece
  * that the store does not have is lost, not late.
@@ -24,6 +25,7 @@
 #define FETCHES_MAX 256u /* for one value at a time: a megabyte */
 /* For how long a line stays here for a fetch without progress; arbitrary. */
 #define PATIENCE_MS 1000
+#define SET_ASIDE_MIN_BYTES 16384u /* smaller copies are soon fetched again; arbitrary */
 
 struct piece_fetch {
 	struct cache_copy *copy; /* borrowed */
@@ -226,6 +228,13 @@ void bytes_forget(struct cache_line *l)
 	if (l->copy != NULL) {
 		forget_fetches(l->copy);
 		copy_free(TAKE(l->copy));
+	}
+}
+
+void bytes_set_aside(struct cache_line *l)
+{
+	if (l->copy != NULL && (!is_whole(l->copy) || l->bytes < SET_ASIDE_MIN_BYTES)) {
+		bytes_forget(l);
 	}
 }
 

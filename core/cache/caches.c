@@ -40,6 +40,7 @@ void caches_view_changed(struct node *n)
 {
 	cache_sync_view_changed(n);
 	images_view_changed(n);
+	loans_end(n); /* the new homes do not know of them */
 	lines_view_changed(n);
 	ops_view_changed(n);
 }
@@ -61,6 +62,7 @@ void caches_session_lost(struct node *n)
 	}
 	ops_session_lost(n); /* first, because operations have pinned lines */
 	images_session_lost(n);
+	loans_end(n);
 	lines_session_lost(n);
 }
 
@@ -88,6 +90,11 @@ void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 		cache_sync_ask(n, from);
 	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_HELD && f->cache_held->epoch == epoch) {
 		cache_sync_held(n, from, f->cache_held);
+	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_LOAN &&
+		   f->cache_loan->grant->epoch == epoch) {
+		loan_received(n, f->cache_loan);
+	} else if (f->body_case == WIRE__FRAME__BODY_CACHE_STALL) {
+		stall_reported(n, f->cache_stall);
 	}
 }
 
@@ -115,6 +122,8 @@ static void expire(struct node *n)
 void caches_tick(struct node *n)
 {
 	images_tick(n);
+	loans_tick(n);
+	idle_lines_tick(n);
 	ops_tick(n);
 	home_tick(n);
 	cache_sync_tick(n);

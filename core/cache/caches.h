@@ -34,6 +34,21 @@ bool caches_are_closed(const struct node *n);
 bool caches_dirty(const struct node *n);
 void caches_fini(struct node *n);
 
+/* Requests for a line have long been waiting for a node that does not give it back. */
+struct cache_stall {
+	uint64_t node; /* 0: the entry is free */
+	uint64_t line;
+	uint64_t waited_ms;
+	uint64_t heard_ms; /* when the line's home said so */
+};
+
+#define CACHE_STALLS_MAX 16u /* nodes; arbitrary */
+
+/* Copy the stalls that last, one for each node. Returns their number. */
+size_t caches_stalls(const struct node *n, struct cache_stall ret_stalls[CACHE_STALLS_MAX]);
+/* The value or directory of a line, if it is among the first `limit` of the state; or NULL. */
+const struct value *caches_value_of_line(const struct node *n, uint64_t line, size_t limit);
+
 /* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
 void caches_drain(struct node *n);
 const char *caches_drain_obstacle(const struct node *n, bool stopped);

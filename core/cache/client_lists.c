@@ -108,7 +108,7 @@ void client_lists_restored(struct node *n)
 	}
 }
 
-bool client_lists_cover(const struct node *n, uint64_t line)
+uint64_t client_lists_lack(const struct node *n, uint64_t line)
 {
 	const struct cache_client *c;
 
@@ -116,10 +116,10 @@ bool client_lists_cover(const struct node *n, uint64_t line)
 		const struct session *s = state_session_of_node(n->state, c->node);
 
 		if (c->awaited && (s == NULL || uses_have(s->uses, USE_LINE, line))) {
-			return false;
+			return c->node;
 		}
 	}
-	return true;
+	return 0;
 }
 
 bool client_lists_admit(struct node *n, uint64_t from)

@@ -6,6 +6,9 @@
  * returned the line. If the session of a holder ends first, a new view begins, and the home starts
  * over with the lists of the live nodes (sync.c).
  *
+ * While a writer waits for a reader that does not answer, the value cannot change, and the home
+ * lends the line to other readers (loan.c). It extends loans only while that reader is in the way.
+ *
  * A line that has neither holders, requests nor a value needs no entry here.
  */
 #include <utlist.h>
@@ -15,6 +18,12 @@
 
 #define RECALL_RETRY_MS                                                                            \
 	200 /* the frame was lost, or the return takes long: asking again costs little */
+/* Lend a line when a recall has taken so long. A holder nearby answers sooner; arbitrary. */
+#define LEND_AFTER_MS 50
+#define LOAN_MAX_MS 2000 /* for a round trip of almost a second */
+/* After a loan, the borrower has this long to notice and to empty mappings of the value. Reads by
+ * system calls do not rely on it. Arbitrary. */
+#define UNMAP_MS 50
 
 static struct home_line *find(const struct node *n, uint64_t key)
 {
@@ -31,6 +40,7 @@ static struct home_line *get(struct node *n, uint64_t key)
 	if (h == NULL) {
 		h = xcalloc(1, sizeof *h);
 		h->key = key;
+		h->lent_ms = n->caches->lent_ms;
 		HASH_ADD(hh, n->caches->home, key, sizeof h->key, h);
 	}
 	return h;
@@ -62,6 +72,7 @@ static void set_holder(struct home_line *h, uint64_t node, uint64_t number, bool
 
 static void remove_request(struct node *n, struct home_line *h, struct home_request *r)
 {
+	h->since_ms = r == h->requests ? n->now_ms : h->since_ms;
 	DL_DELETE(h->requests, r);
 	if (h->requests == NULL) {
 		DL_DELETE(n->caches->busy, h);
@@ -114,6 +125,7 @@ static void line_free(struct node *n, struct home_line *h)
 		DL_DELETE2(n->caches->home_work, h, work_prev, work_next);
 	}
 	n->caches->barrier = MAX(n->caches->barrier, h->index);
+	n->caches->lent_ms = MAX(n->caches->lent_ms, h->lent_ms);
 	drop_value(n, h);
 	HASH_DEL(n->caches->home, h);
 	free(h->holders);
@@ -127,27 +139,42 @@ void home_clear(struct node *n)
 	HASH_ITER (hh, n->caches->home, h, next) {
 		line_free(n, h);
 	}
+	n->caches->lent_ms = 0; /* a borrower ends its loans before it lists its lines */
 }
 
 /* --- frames out ------------------------------------------------------------------------------ */
 
-static void send_grant(struct node *n, struct home_line *h, const struct home_holder *to)
-{
-	Wire__CacheGrant w = WIRE__CACHE_GRANT__INIT;
+/* A grant, with the memory that it points to. */
+struct packed_grant {
+	Wire__CacheGrant w;
 	Wire__CacheValue value;
 	Wire__ValueAttr attr;
+};
+
+static void pack_grant(
+	struct node *n, struct home_line *h, uint64_t number, struct packed_grant *ret_grant)
+{
+	Wire__CacheGrant *w = &ret_grant->w;
 
 	look_at_value(n, h);
-	w.epoch = n->caches->epoch;
-	w.line = h->key;
-	w.number = to->number;
-	w.exclusive = to->exclusive;
-	w.index = MAX(h->index, n->caches->barrier);
+	wire__cache_grant__init(w);
+	w->epoch = n->caches->epoch;
+	w->line = h->key;
+	w->number = number;
+	w->index = MAX(h->index, n->caches->barrier);
 	if (h->value.data != NULL) {
-		cache_value_to_wire(&h->value, &value, &attr);
-		w.value = &value;
+		cache_value_to_wire(&h->value, &ret_grant->value, &ret_grant->attr);
+		w->value = &ret_grant->value;
 	}
-	node_send_frame(n, to->node, WIRE_FRAME(CACHE_GRANT, cache_grant, &w));
+}
+
+static void send_grant(struct node *n, struct home_line *h, const struct home_holder *to)
+{
+	struct packed_grant g;
+
+	pack_grant(n, h, to->number, &g);
+	g.w.exclusive = to->exclusive;
+	node_send_frame(n, to->node, WIRE_FRAME(CACHE_GRANT, cache_grant, &g.w));
 }
 
 static void send_recall(
@@ -167,6 +194,91 @@ static void send_recall(
 	node_send_frame(n, from->node, WIRE_FRAME(CACHE_RECALL, cache_recall, &w));
 }
 
+/* --- waits for a silent node ------------------------------------------------------------------ */
+
+static bool is_in_way(const struct home_holder *o, const struct home_request *r)
+{
+	return o->node != r->node && (r->change || o->exclusive);
+}
+
+/* A holder for which the first request waits; 0: none. */
+static uint64_t holder_in_way(const struct home_line *h)
+{
+	for (size_t i = 0; i < h->n_holders; i++) {
+		if (is_in_way(&h->holders[i], h->requests)) {
+			return h->holders[i].node;
+		}
+	}
+	return 0;
+}
+
+static bool knows_holders(const struct node *n, const struct home_line *h)
+{
+	return n->caches->rebuilt && client_lists_lack(n, h->key) == 0;
+}
+
+/* Has a writer been waiting for a while, and is it certain that no node can change the value? */
+static bool may_lend(const struct node *n, const struct home_line *h)
+{
+	for (size_t i = 0; i < h->n_holders; i++) {
+		if (h->holders[i].exclusive && !NODE_PLANTED(PLANT_CACHE_LENT_WRITTEN)) {
+			return false;
+		}
+	}
+	return h->requests != NULL && h->requests->change &&
+	       n->now_ms >= h->since_ms + LEND_AFTER_MS && knows_holders(n, h);
+}
+
+/* The writer waits for the loan too, so a short wait gets a short loan. The borrower counts from
+ * before this moment, and its clock may be slower by a tenth. */
+static void lend(struct node *n, struct home_line *h, uint64_t to, const Wire__CacheWant *want)
+{
+	Wire__CacheLoan w = WIRE__CACHE_LOAN__INIT;
+	struct packed_grant g;
+
+	if (holder_in_way(h) != 0) {
+		uint64_t ms = MIN(MIN(want->loan_ms, LOAN_MAX_MS), 2 * (n->now_ms - h->since_ms));
+
+		h->lent_ms = MAX(h->lent_ms, n->now_ms + ms + UNMAP_MS);
+	}
+	if (h->lent_ms <= n->now_ms + UNMAP_MS) {
+		return;
+	}
+	pack_grant(n, h, want->number, &g);
+	w.grant = &g.w;
+	w.sent_ms = want->sent_ms;
+	w.loan_ms = (uint32_t)(h->lent_ms - UNMAP_MS - n->now_ms) * 9 / 10;
+	node_send_frame(n, to, WIRE_FRAME(CACHE_LOAN, cache_loan, &w));
+}
+
+/* Readers have loans meanwhile. If one of them vanished and then got the line, the writers behind
+ * it would have to wait for its session, too. */
+static void put_writers_first(struct home_line *h)
+{
+	struct home_request *readers = NULL;
+	struct home_request *r, *next;
+
+	DL_FOREACH_SAFE (h->requests, r, next) {
+		if (!r->change) {
+			DL_DELETE(h->requests, r);
+			DL_APPEND(readers, r);
+		}
+	}
+	DL_CONCAT(h->requests, readers);
+}
+
+static void busy_tick(struct node *n, struct home_line *h)
+{
+	uint64_t unlisted = client_lists_lack(n, h->key);
+
+	if (may_lend(n, h)) {
+		put_writers_first(h);
+	}
+	if (n->caches->rebuilt) { /* else a member is silent, which reports show anyway */
+		stall_report(n, h, unlisted != 0 ? unlisted : holder_in_way(h));
+	}
+}
+
 /* --- grants and recalls ----------------------------------------------------------------------- */
 
 static void queue(struct node *n, struct home_line *h)
@@ -177,17 +289,23 @@ static void queue(struct node *n, struct home_line *h)
 	}
 }
 
-/* Recall the line from all holders in the way of the request. true: there are none. */
+static bool is_lent(const struct node *n, const struct home_line *h)
+{
+	return n->now_ms < h->lent_ms && !NODE_PLANTED(PLANT_CACHE_LOAN_IGNORED);
+}
+
+/* Recall the line from all holders in the way of the request. true: neither they nor loans are in
+ * the way. */
 static bool clear_way(struct node *n, struct home_line *h, const struct home_request *r)
 {
-	bool clear = true;
+	bool clear = !r->change || !is_lent(n, h);
 
 	/* Backwards: a recall from this node itself may return the line at once, and the last
 	 * holder then takes its place in the array. */
 	for (size_t i = h->n_holders; i > 0; i--) {
 		struct home_holder *o = &h->holders[i - 1];
 
-		if (o->node != r->node && (r->change || o->exclusive)) {
+		if (is_in_way(o, r)) {
 			clear = false;
 			send_recall(n, h, o, !r->change);
 		}
@@ -200,7 +318,7 @@ static void grant(struct node *n, struct home_line *h, struct home_request *r)
 	uint64_t node = r->node;
 	bool alone = h->n_holders == 0 || (h->n_holders == 1 && h->holders[0].node == node);
 
-	set_holder(h, node, r->number, r->change || alone);
+	set_holder(h, node, r->number, r->change || (alone && !r->shares && !is_lent(n, h)));
 	remove_request(n, h, r);
 	n->caches->counters.granted++;
 	send_grant(n, h, holder_of(h, node));
@@ -208,8 +326,7 @@ static void grant(struct node *n, struct home_line *h, struct home_request *r)
 
 static void step(struct node *n, struct home_line *h)
 {
-	while (n->caches->rebuilt && h->requests != NULL && client_lists_cover(n, h->key) &&
-		clear_way(n, h, h->requests)) {
+	while (h->requests != NULL && knows_holders(n, h) && clear_way(n, h, h->requests)) {
 		grant(n, h, h->requests);
 	}
 	/* Keep a value that was returned with the line for the next grant, until main memory has
@@ -241,6 +358,7 @@ void home_tick(struct node *n)
 		}
 	}
 	DL_FOREACH (n->caches->busy, h) {
+		busy_tick(n, h);
 		queue(n, h); /* recalls again */
 	}
 }
@@ -274,6 +392,7 @@ void home_want(struct node *n, uint64_t from, const Wire__CacheWant *w)
 		r = xcalloc(1, sizeof *r);
 		if (h->requests == NULL) {
 			DL_APPEND(n->caches->busy, h);
+			h->since_ms = n->now_ms;
 		}
 		DL_APPEND(h->requests, r);
 		r->node = from;
@@ -281,8 +400,12 @@ void home_want(struct node *n, uint64_t from, const Wire__CacheWant *w)
 	if (w->number > r->number) {
 		r->number = w->number;
 		r->change = w->change;
+		r->shares = w->shares;
 	}
 	queue(n, h);
+	if (w->loan_ms != 0 && may_lend(n, h)) {
+		lend(n, h, from, w);
+	}
 }
 
 void home_returned(struct node *n, uint64_t from, const Wire__CacheReturn *w)

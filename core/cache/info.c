@@ -15,6 +15,9 @@ enum core_cache_state core_cache_state(struct core *c, uint64_t file)
 	if (l == NULL || !line_reads(n, l)) {
 		return CORE_CACHE_INVALID;
 	}
+	if (l->loan.until_ms != 0) {
+		return CORE_CACHE_SHARED;
+	}
 	return l->held == CORE_CACHE_EXCLUSIVE && image_find(n, file) != NULL ? CORE_CACHE_MODIFIED
 									      : l->held;
 }

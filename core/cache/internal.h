@@ -6,6 +6,9 @@
  *   op.c      operations that wait: for a line, a sync, a change of names
  *   keys.c    the lines that a change of names needs
  *   line.c    lines that this node has, asks for, and gives back
+ *   loan.c    lines that this node may read for a moment, while a writer waits for a silent node
+ *   idle.c    a client gives back the rights that it does not use
+ *   stalls.c  long waits for a silent node, for reports
  *   hold.c    values that are held back from other nodes
  *   losses.c  values that have lost bytes
  *   image.c   changes that main memory lacks, and their write-back
@@ -29,7 +32,8 @@
  *
  * This is coherent, because
  *   - a home grants a line to one node alone, or to several that only read, and recalls it before
- *     it grants it to others;
+ *     it grants it to others. It lends a line only while no node has it alone, and grants it to one
+ *     alone only when all loans are over;
  *   - a node that returns a line says up to which index main memory is complete, and adds the value
  *     that it lacks. Both go with each grant, and the next holder uses the line when it has applied
  *     the log up to that index;
@@ -59,8 +63,16 @@
 enum cache_recall {
 	RECALL_NOT,
 	RECALL_SHARE, /* another node wants to read: keep the line for reading */
-	RECALL_EVICT, /* give the line back to make room */
+	RECALL_EVICT, /* give the line back to make room, or because it is not used */
 	RECALL_ALL,   /* another node wants to change the value: give the line back */
+};
+
+/* The right to read a line that is not held, until a time: loan.c. */
+struct cache_loan {
+	uint64_t until_ms;              /* 0: there is no loan */
+	uint32_t length_ms;             /* of the last one */
+	uint32_t trip_ms;               /* how long the last one took to arrive */
+	struct cache_line *prev, *next; /* caches->borrowed */
 };
 
 struct cache_line {
@@ -73,6 +85,9 @@ struct cache_line {
 	bool want_change;
 	uint64_t asked_ms;
 	uint32_t retry_ms; /* after `asked_ms` */
+	uint64_t used_ms;
+	uint64_t changed_ms; /* the last change here, or the grant for one; 0: none */
+	struct cache_loan loan;
 	enum cache_recall recall;
 	bool served;   /* used since the grant: may be given back */
 	bool was_read; /* read since the grant */
@@ -191,6 +206,7 @@ struct core_cache_op {
 	struct cache_line *line;   /* borrowed: WAITS, READY, WATCHES */
 	struct cache_image *image; /* borrowed: SYNCS */
 	uint64_t revision;         /* SYNCS: the revision that main memory must reach */
+	uint64_t since_ms;
 	uint64_t deadline_ms;
 	enum status status;
 	uint64_t result;
@@ -221,6 +237,7 @@ struct home_request {
 	uint64_t node;
 	uint64_t number;
 	bool change;
+	bool shares; /* as in CacheWant */
 	struct home_request *prev, *next;
 };
 
@@ -230,6 +247,9 @@ struct home_line {
 	size_t n_holders;
 	size_t cap;
 	struct home_request *requests; /* utlist, oldest first; owned */
+	uint64_t since_ms;             /* when the first request became the first */
+	uint64_t reported_ms;          /* when its wait was last reported: stalls.c */
+	uint64_t lent_ms;              /* nodes may have it on loan until then */
 	uint64_t index;                /* main memory is complete here, except for `value` */
 	struct cache_value value;      /* data NULL: main memory lacks nothing */
 	bool queued;                   /* on caches->home_work */
@@ -256,8 +276,10 @@ struct cache_counters {
 struct caches {
 	struct cache_line *lines; /* utlist; owned */
 	struct cache_line *lines_by_key;
-	struct cache_line *work; /* utlist: to be looked at in this turn */
-	struct cache_line *late; /* utlist: to be looked at when more of the log is applied */
+	struct cache_line *work;     /* utlist: to be looked at in this turn */
+	struct cache_line *late;     /* utlist: to be looked at when more of the log is applied */
+	struct cache_line *borrowed; /* utlist by loan.prev/loan.next */
+	uint64_t sweep_ms;           /* when to look for idle lines again */
 	size_t n_lines;
 	size_t n_keeps; /* in all lines */
 	uint64_t bytes;
@@ -283,6 +305,8 @@ struct caches {
 	struct home_line *home_work; /* utlist: to be looked at in this turn */
 	struct home_line *home_values;
 	uint64_t barrier; /* the same as home_line.index, for lines that nobody holds */
+	uint64_t lent_ms; /* the same for home_line.lent_ms */
+	struct cache_stall stalls[CACHE_STALLS_MAX];
 
 	uint64_t epoch; /* the view of the home's side */
 	uint64_t held;  /* number of all rights that are older than the view */
@@ -327,9 +351,34 @@ void lines_shutdown(struct node *n);
 void lines_late(struct node *n);
 void lines_turn(struct node *n);
 void lines_evict(struct node *n);
-/* No answer has come for a while: ask again. */
-void line_retry(struct node *n, struct cache_line *l);
+/* Send the pending request again. */
+void line_ask_again(struct node *n, struct cache_line *l);
+/* Take the index and the value of a grant or a loan. */
+void line_received(struct node *n, struct cache_line *l, const Wire__CacheGrant *w);
+/* The right to read the line has ended without a recall, so other nodes may change it already. */
+void line_lapsed(struct node *n, struct cache_line *l);
+/* Does an operation wait to change the line's value (`change`), or to read it? */
+bool line_is_wanted(const struct cache_line *l, bool change);
+/* Is the line held, and does nothing rely on it or wait for it? */
+bool line_is_spare(const struct cache_line *l);
 void lines_fini(struct node *n);
+
+/* loan.c */
+/* Ask for a loan in the request, if programs here want to read. */
+void loan_ask(const struct node *n, const struct cache_line *l, Wire__CacheWant *w);
+void loan_received(struct node *n, const Wire__CacheLoan *w);
+/* The line was granted: its right takes the place of the loan, if there is one. */
+void loan_replace(struct node *n, struct cache_line *l);
+void loans_end(struct node *n);
+void loans_tick(struct node *n);
+
+/* idle.c */
+void idle_lines_tick(struct node *n);
+
+/* stalls.c */
+/* The first request for the line waits for `node`: report that if it has lasted long. */
+void stall_report(struct node *n, struct home_line *h, uint64_t node);
+void stall_reported(struct node *n, const Wire__CacheStall *w);
 
 /* value.c */
 /* Has this node not applied the creation of the value yet? Then the value may well exist. */
@@ -412,6 +461,9 @@ void bytes_follow(struct node *n, struct cache_line *l);
 /* All callers that waited for lost bytes were answered: the next request tries again. */
 void bytes_told(struct cache_line *l);
 void bytes_forget(struct cache_line *l);
+/* The node loses the line, but the value may well stay the same: keep bytes that are costly to
+ * fetch again, as long as they count against `cache_size`. */
+void bytes_set_aside(struct cache_line *l);
 /* Are the bytes of this removed file being fetched? ret_key: the line to wait for. */
 bool bytes_are_left(const struct node *n, uint64_t file, uint64_t *ret_key);
 void bytes_turn(struct node *n);
@@ -441,6 +493,8 @@ void losses_fini(struct node *n);
 /* op.c */
 /* Serve the operations that can use the line now. */
 void ops_serve(struct node *n, struct cache_line *l);
+/* Does the first operation that waits for the line look for a name that no value has? */
+bool ops_miss_name(const struct node *n, const struct cache_line *l);
 void op_synced(struct node *n, struct core_cache_op *op, enum status st);
 /* What the line covers was changed here, or may be changed elsewhere from now on: tell those who
  * watch it. */
@@ -471,8 +525,8 @@ void home_clear(struct node *n);
 void client_lists_view_changed(struct node *n);
 /* A snapshot has replaced the state within the same view. */
 void client_lists_restored(struct node *n);
-/* Have all clients that may have the line from an earlier view listed their lines? */
-bool client_lists_cover(const struct node *n, uint64_t line);
+/* A client that may have the line from an earlier view, and has not listed its lines; 0: none. */
+uint64_t client_lists_lack(const struct node *n, uint64_t line);
 /* May this home take requests and returns from the node? */
 bool client_lists_admit(struct node *n, uint64_t from);
 void client_lists_take(struct node *n, const struct session *from, const Wire__CacheHeld *w);

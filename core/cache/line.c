@@ -33,6 +33,7 @@ struct cache_line *line_get(struct node *n, uint64_t key)
 		l->key = key;
 		l->index = state_index(n->state); /* this node may have written the value before */
 		l->bytes = CACHE_LINE_OVERHEAD;
+		l->used_ms = n->now_ms;
 		HASH_ADD(hh, n->caches->lines_by_key, key, sizeof l->key, l);
 		DL_APPEND(n->caches->lines, l);
 		n->caches->n_lines++;
@@ -73,12 +74,14 @@ void line_used(struct node *n, struct cache_line *l, uint64_t bytes)
 		DL_DELETE(n->caches->lines, l);
 		DL_APPEND(n->caches->lines, l);
 	}
+	l->used_ms = n->now_ms;
 	set_bytes(n, l, CACHE_LINE_OVERHEAD + bytes);
 }
 
 bool line_reads(const struct node *n, const struct cache_line *l)
 {
-	return l->held != CORE_CACHE_INVALID && !l->unsure && node_lives(n) &&
+	return (l->held != CORE_CACHE_INVALID || n->now_ms < l->loan.until_ms) && !l->unsure &&
+	       node_lives(n) &&
 	       (state_index(n->state) >= l->index || NODE_PLANTED(PLANT_CACHE_NO_BARRIER));
 }
 
@@ -106,8 +109,19 @@ static void ask(struct node *n, struct cache_line *l, bool change)
 	w.line = l->key;
 	w.number = l->want;
 	w.change = change;
+	/* Readers must wait for a silent node that has a line alone, as it may have written. A name
+	 * that is missing is likely to be created next. */
+	w.shares = n->o.client && !ops_miss_name(n, l);
+	loan_ask(n, l, &w);
 	if (home != 0) {
 		node_send_frame(n, home, WIRE_FRAME(CACHE_WANT, cache_want, &w));
+	}
+}
+
+void line_ask_again(struct node *n, struct cache_line *l)
+{
+	if (l->want != 0 && node_lives(n)) {
+		ask(n, l, l->want_change);
 	}
 }
 
@@ -136,6 +150,15 @@ static void give_back(struct node *n, uint64_t key, uint64_t number, bool share,
 
 /* --- frames from the home --------------------------------------------------------------------- */
 
+void line_received(struct node *n, struct cache_line *l, const Wire__CacheGrant *w)
+{
+	l->index = MAX(l->index, w->index);
+	if (w->value != NULL) {
+		image_received(n, l, w->value);
+	}
+	line_queue(n, l);
+}
+
 void line_granted(struct node *n, const Wire__CacheGrant *w)
 {
 	struct cache_line *l = line_find(n, w->line);
@@ -143,18 +166,16 @@ void line_granted(struct node *n, const Wire__CacheGrant *w)
 	if (l == NULL || l->want != w->number || n->lease.session == 0) {
 		return; /* the home learns that when it recalls the line */
 	}
+	loan_replace(n, l);
 	l->want = 0;
 	l->held = w->exclusive ? CORE_CACHE_EXCLUSIVE : CORE_CACHE_SHARED;
 	l->number = w->number;
-	l->index = MAX(l->index, w->index);
+	l->changed_ms = l->want_change ? n->now_ms : 0;
 	l->recall = RECALL_NOT;
 	l->leaving = false;
 	l->served = false;
 	l->was_read = false;
-	if (w->value != NULL) {
-		image_received(n, l, w->value);
-	}
-	line_queue(n, l);
+	line_received(n, l, w);
 }
 
 void line_recalled(struct node *n, const Wire__CacheRecall *w)
@@ -207,6 +228,16 @@ static bool drop_keeps(struct node *n, struct cache_line *l)
 	return l->keeps == NULL;
 }
 
+void line_lapsed(struct node *n, struct cache_line *l)
+{
+	l->unsure = l->keeps != NULL;
+	l->retry_ms = RETRY_FIRST_MS;
+	bytes_set_aside(l);
+	ops_watched(n, l);
+	(void)drop_keeps(n, l); /* the line is `unsure` until the kernel has dropped them */
+	line_queue(n, l);
+}
+
 static void count_recall(struct node *n, const struct cache_line *l)
 {
 	struct cache_counters *count = &n->caches->counters;
@@ -220,6 +251,7 @@ static void leave(struct node *n, struct cache_line *l)
 {
 	bool share = l->recall == RECALL_SHARE;
 	bool again = l->recall == RECALL_ALL && l->was_read && l->want == 0 && !n->stopping;
+	bool unchanged = l->recall == RECALL_EVICT;
 	const struct cache_image *along;
 
 	l->leaving = true;
@@ -232,7 +264,7 @@ static void leave(struct node *n, struct cache_line *l)
 	l->recall = RECALL_NOT;
 	l->leaving = false;
 	if (!share) {
-		bytes_forget(l);
+		(unchanged ? bytes_set_aside : bytes_forget)(l);
 		ops_watched(n, l);
 	}
 	give_back(n, l->key, l->number, share, l->index, along);
@@ -250,29 +282,40 @@ static bool is_idle(const struct cache_line *l)
 {
 	return l->held == CORE_CACHE_INVALID && l->want == 0 && l->waits == NULL &&
 	       l->watches == NULL && l->n_answering == 0 && l->keeps == NULL && l->pinned == NULL &&
-	       l->images == NULL;
+	       l->images == NULL && l->copy == NULL && l->loan.until_ms == 0;
 }
 
-/* Does a waiting operation want to change something? */
-static bool wants_change(const struct cache_line *l)
+bool line_is_wanted(const struct cache_line *l, bool change)
 {
 	const struct core_cache_op *op;
 
 	DL_FOREACH2 (l->waits, op, wait_next) {
-		if (op->change) {
+		if (op->change == change) {
 			return true;
 		}
 	}
 	return false;
 }
 
+/* This node has the line for a change, which waits until the kernel has dropped its pages. */
+static bool is_about_to_change(const struct cache_line *l)
+{
+	return l->held == CORE_CACHE_EXCLUSIVE && line_is_wanted(l, true);
+}
+
 /* An operation waits, and this node's right to the line is not enough for it. */
 static void ask_for_more(struct node *n, struct cache_line *l)
 {
-	bool change = wants_change(l);
+	bool change = line_is_wanted(l, true);
 
-	if (l->leaving || l->unsure || !node_lives(n) ||
-		(l->want != 0 && l->want_change >= change)) {
+	if (l->want != 0 && l->want_change >= change) {
+		if (n->now_ms >= l->asked_ms + l->retry_ms) {
+			l->retry_ms = MIN(2 * l->retry_ms, RETRY_MS);
+			line_ask_again(n, l);
+		}
+		return;
+	}
+	if (l->leaving || l->unsure || !node_lives(n)) {
 		return;
 	}
 	if (change && l->held == CORE_CACHE_EXCLUSIVE) {
@@ -287,7 +330,7 @@ static void ask_for_more(struct node *n, struct cache_line *l)
  * ever. */
 static bool is_due_a_change(const struct cache_line *l)
 {
-	return l->held == CORE_CACHE_EXCLUSIVE && !l->served && l->keeps != NULL && wants_change(l);
+	return !l->served && l->keeps != NULL && is_about_to_change(l);
 }
 
 /* The line was granted for a read, and the bytes are being fetched. */
@@ -300,8 +343,8 @@ static void line_step(struct node *n, struct cache_line *l)
 {
 	bool held_back = images_are_held(l);
 
-	if (l->held != CORE_CACHE_INVALID && state_index(n->state) < l->index &&
-		!NODE_PLANTED(PLANT_CACHE_NO_BARRIER)) {
+	if ((l->held != CORE_CACHE_INVALID || l->loan.until_ms != 0) &&
+		state_index(n->state) < l->index && !NODE_PLANTED(PLANT_CACHE_NO_BARRIER)) {
 		l->queued = true;
 		DL_APPEND2(n->caches->late, l, work_prev, work_next);
 		return;
@@ -343,20 +386,11 @@ void lines_turn(struct node *n)
 	}
 }
 
-void line_retry(struct node *n, struct cache_line *l)
-{
-	if (l->want != 0 && n->now_ms >= l->asked_ms + l->retry_ms && node_lives(n)) {
-		l->retry_ms = MIN(2 * l->retry_ms, RETRY_MS);
-		ask(n, l, l->want_change);
-	}
-	line_queue(n, l);
-}
-
 /* --- eviction --------------------------------------------------------------------------------- */
 
 #define EVICT_PER_TURN 256 /* arbitrary: a turn stays short */
 
-static bool is_evictable(const struct cache_line *l)
+bool line_is_spare(const struct cache_line *l)
 {
 	return l->held != CORE_CACHE_INVALID && l->recall == RECALL_NOT && l->waits == NULL &&
 	       l->watches == NULL && l->want == 0 && l->n_answering == 0 && l->pinned == NULL;
@@ -372,8 +406,13 @@ void lines_evict(struct node *n)
 		if (n->caches->bytes <= n->o.cache_size && n->caches->n_lines <= CACHE_LINES_MAX) {
 			return;
 		}
-		if (is_evictable(l)) {
+		if (line_is_spare(l)) {
 			l->recall = RECALL_EVICT;
+			set_bytes(n, l, 0);
+			line_queue(n, l);
+		} else if (l->held == CORE_CACHE_INVALID && l->want == 0 && l->copy != NULL &&
+			   l->loan.until_ms == 0) {
+			bytes_forget(l); /* they were set aside */
 			set_bytes(n, l, 0);
 			line_queue(n, l);
 		} else if (l->watches != NULL) { /* else thousands of them would hide the others */
@@ -410,11 +449,8 @@ void lines_session_lost(struct node *n)
 		l->want = 0;
 		l->recall = RECALL_NOT;
 		l->leaving = false;
-		l->unsure = l->keeps != NULL;
 		bytes_forget(l);
-		ops_watched(n, l);
-		(void)drop_keeps(n, l); /* the line is `unsure` until the kernel has dropped them */
-		line_queue(n, l);
+		line_lapsed(n, l);
 	}
 }
 
@@ -448,14 +484,14 @@ static struct cache_line *readable_line(const struct node *n, const struct value
 	return l != NULL && line_reads(n, l) ? l : NULL;
 }
 
-/* Callers that wait to change the value go first. */
+/* Callers that wait to change the value go first, unless they still wait for other nodes. */
 static bool add_keep(struct node *n, struct cache_line *l, struct core_keep *k)
 {
 	if (k->line != NULL) {
 		return k->line == l; /* the kernel will drop it before anything changes */
 	}
-	if (l->pinned != NULL ||
-		(l != n->caches->answering && (l->recall >= RECALL_EVICT || wants_change(l)))) {
+	if (l->pinned != NULL || (l != n->caches->answering &&
+					 (l->recall >= RECALL_EVICT || is_about_to_change(l)))) {
 		return false;
 	}
 	k->line = l;
@@ -494,6 +530,15 @@ bool core_cache_track(struct core *c, struct core_keep *k, uint64_t file)
 
 	/* A process that is about to end must get rid of all that it tracks. */
 	return l != NULL && (n->stopping || n->draining || add_keep(n, l, k));
+}
+
+bool core_cache_is_on_loan(struct core *c, uint64_t file)
+{
+	struct node *n = node_of_core(c);
+	const struct cache_line *l =
+		n->caches->borrowed != NULL ? readable_line(n, state_value(n->state, file)) : NULL;
+
+	return l != NULL && l->loan.until_ms != 0;
 }
 
 bool core_cache_is_left(struct core *c)

@@ -22,6 +22,7 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
+#include "core/store/store.h"
 
 /* Shortest time between two log lines about refused links; arbitrary. */
 #define LACKS_EVERY_MS 10000
@@ -116,6 +117,7 @@ static struct core_cache_op *op_new(struct node *n, core_cache_fn *done, void *a
 
 	op->node = n;
 	op->state = CACHE_OP_FLIES; /* on no list yet */
+	op->since_ms = n->now_ms;
 	op->deadline_ms = n->now_ms + n->o.timeo_ms;
 	op->done = done;
 	op->arg = arg;
@@ -138,6 +140,11 @@ static uint64_t key_of(const struct node *n, const struct core_cache_op *op)
 	const struct value *v = value_of(n, op);
 
 	return v != NULL && v->dir != NULL ? cache_key_of(v) : op->keys.of[0];
+}
+
+bool ops_miss_name(const struct node *n, const struct cache_line *l)
+{
+	return l->waits != NULL && l->waits->dir != 0 && value_of(n, l->waits) == NULL;
 }
 
 /* Wait for the file or name in `op`. `key`: of the line that decides if there is no such value. */
@@ -234,6 +241,7 @@ static void pin(struct node *n, struct core_cache_op *op)
 
 	detach(n, op);
 	l->pinned = op;
+	l->used_ms = l->changed_ms = n->now_ms;
 	op->state = CACHE_OP_FLIES; /* or will soon */
 	op->n_pins++;
 	if (op->n_pins < op->keys.n) {
@@ -243,7 +251,7 @@ static void pin(struct node *n, struct core_cache_op *op)
 
 /* Serve the waiting operations. Those behind one that waits to change the value, or its name, wait
  * as well: the kernel must drop its pages before a change, and steady readers would put that off
- * for ever. */
+ * for ever. But they pass a change that still waits for other nodes. */
 void ops_serve(struct node *n, struct cache_line *l)
 {
 	struct core_cache_op *op, *next;
@@ -251,7 +259,8 @@ void ops_serve(struct node *n, struct cache_line *l)
 	enum status st;
 
 	DL_FOREACH_SAFE2 (l->waits, op, next, wait_next) {
-		if (l->pinned != NULL || (!can_use(n, op) && op->change)) {
+		if (l->pinned != NULL ||
+			(op->change && l->held == CORE_CACHE_EXCLUSIVE && !can_use(n, op))) {
 			return;
 		}
 		if (!can_use(n, op)) {
@@ -801,15 +810,48 @@ static void time_is_up(struct node *n, struct core_cache_op *op)
 	}
 }
 
+/* Does the operation wait for a line that other nodes have to give, itself or behind a change of
+ * names? */
+static bool waits_for_others(const struct core_cache_op *op)
+{
+	while (op->state == CACHE_OP_WAITS && op->line->pinned != NULL) {
+		op = op->line->pinned; /* it waits for a higher key, if for any */
+	}
+	return op->state == CACHE_OP_WAITS && op->line->want != 0 &&
+	       (op->change || op->line->held == CORE_CACHE_INVALID);
+}
+
+/* A node gives its lines back, or its session ends. Both take a majority, and a store that works.
+ */
+bool core_cache_waits_for_node(const struct core_cache_op *op)
+{
+	const struct node *n = op->node;
+
+	return waits_for_others(op) && node_lives(n) && node_leader(n) != 0 &&
+	       store_fault(n) == NULL;
+}
+
+/* Time that is spent waiting for one node does not count. The first half of the time limit counts
+ * anyway, because the node needs a moment to notice that the majority is gone. */
+static void extend_deadline(const struct node *n, struct core_cache_op *op)
+{
+	uint64_t limit_ms = op->packed != NULL ? names_deadline(n) - n->now_ms : n->o.timeo_ms;
+
+	if (n->now_ms >= op->since_ms + limit_ms / 2 && core_cache_waits_for_node(op)) {
+		op->deadline_ms = n->now_ms + limit_ms;
+	}
+}
+
 void ops_tick(struct node *n)
 {
 	struct core_cache_op *op, *next;
 
 	DL_FOREACH_SAFE (n->caches->ops, op, next) {
+		extend_deadline(n, op);
 		if (n->now_ms >= op->deadline_ms) {
 			time_is_up(n, op);
 		} else if (op->state == CACHE_OP_WAITS) {
-			line_retry(n, op->line);
+			line_queue(n, op->line); /* asks again */
 		}
 	}
 }

@@ -317,6 +317,7 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	}
 	value_describe(v, l, im, &is);
 	l->file = file;
+	l->changed_ms = n->now_ms;
 	line_used(n, l, is.size);
 	if (ret_info != NULL) {
 		*ret_info = is;

@@ -439,6 +439,8 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CACHE_RETURN:
 	case WIRE__FRAME__BODY_CACHE_ASK:
 	case WIRE__FRAME__BODY_CACHE_HELD:
+	case WIRE__FRAME__BODY_CACHE_LOAN:
+	case WIRE__FRAME__BODY_CACHE_STALL:
 		caches_frame(n, from, f);
 		break;
 	case WIRE__FRAME__BODY_ROUTED:

@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "core/cache/caches.h"
 #include "core/json.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
@@ -65,9 +66,9 @@ struct span {
 	char text[32];
 };
 
-static struct span span_since(const struct node *n, uint64_t unix_ms)
+static struct span span_of(uint64_t ms)
 {
-	uint64_t s = n->unix_ms > unix_ms ? (n->unix_ms - unix_ms) / 1000 : 0;
+	uint64_t s = ms / 1000;
 	struct span span;
 
 	if (s < 120) {
@@ -80,6 +81,11 @@ static struct span span_since(const struct node *n, uint64_t unix_ms)
 		(void)snprintf(span.text, sizeof span.text, "%" PRIu64 " days", s / 86400);
 	}
 	return span;
+}
+
+static struct span span_since(const struct node *n, uint64_t unix_ms)
+{
+	return span_of(n->unix_ms > unix_ms ? n->unix_ms - unix_ms : 0);
 }
 
 static bool is_long_ago(const struct node *n, uint64_t unix_ms)
@@ -343,6 +349,35 @@ static void find_locks(struct problems *p)
 	}
 }
 
+/* --- values -------------------------------------------------------------------------------- */
+
+static void find_stall(struct problems *p, const struct cache_stall *stall)
+{
+	const struct node *n = p->node;
+	const struct session *s = state_session_of_node(n->state, stall->node);
+	const struct value *v = caches_value_of_line(n, stall->line, EXAMINED_MAX);
+	char machine[STATE_HOST_MAX + 1], number[32] = "";
+
+	if (s->client) {
+		(void)snprintf(number, sizeof number, " (client %" PRIu64 ")", s->node);
+	}
+	add(p, p->grave, "value", v != NULL ? value_name(v) : no_name,
+		"programs have waited for %s until %s%s gives up its cached copy: they go on when "
+		"that machine answers, or after its --ttl of %s",
+		span_of(stall->waited_ms).text, machine_of(s, machine), number,
+		span_of(s->ttl_ms).text);
+}
+
+static void find_stalls(struct problems *p)
+{
+	struct cache_stall stalls[CACHE_STALLS_MAX];
+	size_t count = caches_stalls(p->node, stalls);
+
+	for (size_t i = 0; i < count; i++) {
+		find_stall(p, &stalls[i]);
+	}
+}
+
 /* --- report -------------------------------------------------------------------------------- */
 
 void problems_report(const struct node *n, const cJSON *nodes, cJSON *root)
@@ -354,6 +389,7 @@ void problems_report(const struct node *n, const cJSON *nodes, cJSON *root)
 	find_cluster(&p, nodes);
 	find_room(&p);
 	find_kernel(&p);
+	find_stalls(&p);
 	find_queues(&p);
 	find_locks(&p);
 	while ((row = cJSON_DetachItemFromArray(p.slight, 0)) != NULL) {

@@ -2,8 +2,8 @@
  * dir.c - cache/ and the directories in it: names, and what changes them.
  *
  * Every node has all names in memory. The kernel looks each name up at each path walk, so it
- * never uses one that another node has removed. A change of names waits for the
- * cluster, for three seconds at most, as the kernel keeps the directory locked meanwhile. A program
+ * never uses one that another node has removed. A change of names waits for a
+ * majority for three seconds at most, as the kernel keeps the directory locked meanwhile. A program
  * can go on using an open file that was renamed or removed.
  */
 #include <errno.h>

@@ -197,12 +197,16 @@ static void let_go_of_dir(struct cached_op *op)
 }
 
 /* A directory can be listed without the cluster, but not while the kernel locks it for another
- * request. */
-static bool keeps_dir_too_long(const struct cached_op *op)
+ * request. A wait for one silent node does not count, as in the core. */
+static bool keeps_dir_too_long(struct cached_op *op)
 {
 	const struct fs *fs = op->fs;
 	uint64_t timeo_ms = fs->cached_state->stuck_ms != 0 ? STUCK_TIMEO_MS : CORE_NAME_TIMEO_MS;
 
+	if (op->since_ms + timeo_ms / 2 <= uv_now(fs->loop) &&
+		core_cache_waits_for_node(op->core_op)) {
+		op->since_ms = uv_now(fs->loop);
+	}
 	return op->locks_dir && op->since_ms + timeo_ms <= uv_now(fs->loop);
 }
 

@@ -83,7 +83,8 @@ static enum status cached_page(struct cached_op *op, const struct core_data **re
 		st == ST_OK && (c->of->gone || core_cache_keep(op->fs->o.core, &c->keep, op->file));
 
 	if (st == ST_WAITING && invalidating) {
-		if (c->recalled || c->view == NULL) {
+		if (c->view == NULL ||
+			(c->recalled && core_cache_lease_end_ms(op->fs->o.core) == 0)) {
 			return ST_LOST; /* with the session */
 		}
 		op->stale_page = true;

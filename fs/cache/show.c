@@ -262,7 +262,8 @@ double cached_timeout(
 
 	if (op->uncached || c->version != info->version || c->of->gone || cached_is_shrinking(c) ||
 		is_being_emptied(c) || fs->o.no_kernel_cache || core_cache_is_left(fs->o.core) ||
-		!core_cache_keep(fs->o.core, &c->keep, c->of->file)) {
+		!core_cache_keep(fs->o.core, &c->keep, c->of->file) ||
+		core_cache_is_on_loan(fs->o.core, c->of->file)) {
 		return 0;
 	}
 	c->cached_until_ms = core_cache_lease_end_ms(fs->o.core);

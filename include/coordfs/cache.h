@@ -200,7 +200,7 @@ typedef void core_cache_fn(void *arg, enum status st, uint64_t file);
  * ST_OK         repeat the call that said ST_WAITING, also if there is no value of that name
  * ST_NOT_FOUND  the file has no name any more
  * ST_LOST       the store does not have all its bytes
- * ST_TIMEOUT    not within `timeo`
+ * ST_TIMEOUT    not within `timeo`; but see core_cache_waits_for_node()
  * ST_SHUTDOWN   this node is stopping
  */
 struct core_cache_op *core_cache_want(struct core *c, uint64_t dir, struct core_name name,
@@ -308,6 +308,9 @@ typedef enum status core_cache_may_fn(void *arg);
 /* Call this right after one of the functions above. `may` gets the argument of its callback. */
 void core_cache_ask_first(struct core_cache_op *op, core_cache_may_fn *may);
 
+/* Does the operation wait for another node's right to a value, while the cluster works? Such a wait
+ * has no time limit: it ends with the session of a silent node at the latest. */
+bool core_cache_waits_for_node(const struct core_cache_op *op);
 /* Does the operation still wait to begin? Another process can then do it in its place. */
 bool core_cache_has_not_begun(const struct core_cache_op *op);
 /* The caller was interrupted. true: the operation has not happened and will not; its callback was
@@ -353,6 +356,10 @@ bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file);
  * that is on its way must be cancelled then. false: wait with core_cache_want_file(), and repeat.
  */
 bool core_cache_track(struct core *c, struct core_keep *k, uint64_t file);
+/* May this node read the value only for a moment, while a writer waits for a silent node? Then give
+ * attributes a timeout of 0, even if the file is kept. When the loan ends, cache_drop is called as
+ * for a lost session; but a READ that follows an earlier answer must not fail. */
+bool core_cache_is_on_loan(struct core *c, uint64_t file);
 /* A new process is about to take over, and the kernel must have dropped all by then: it should keep
  * no more than it must. */
 bool core_cache_is_left(struct core *c);

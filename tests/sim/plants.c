@@ -101,6 +101,8 @@ static const struct sim_plant plants[] = {
 	{"cache-kernel-untold", 0, 0, BIT(PLANT_CACHE_KERNEL_UNTOLD), BIAS_VALUES},
 	{"cache-two-writers", 0, 0, BIT(PLANT_CACHE_TWO_WRITERS), BIAS_VALUES},
 	{"cache-serve-early", 0, 0, BIT(PLANT_CACHE_SERVE_EARLY), BIAS_VALUES},
+	{"cache-loan-ignored", 0, 0, BIT(PLANT_CACHE_LOAN_IGNORED), BIAS_VALUES},
+	{"cache-lent-written", 0, 0, BIT(PLANT_CACHE_LENT_WRITTEN), BIAS_VALUES},
 	{"cache-unbounded", 0, 0, BIT(PLANT_CACHE_UNBOUNDED), BIAS_VALUES},
 	{"cache-copy-forgotten", 0, 0, BIT(PLANT_CACHE_COPY_FORGOTTEN), BIAS_VALUES},
 	{"cache-told-unwritten", 0, 0, BIT(PLANT_CACHE_TOLD_UNWRITTEN), BIAS_VALUES},

@@ -123,7 +123,9 @@ static void page_filled(struct value_user *u, const struct value_state *got)
 		p->cached = true;
 		p->again = p->keep.dropping;
 		p->state = *got;
-		p->until_ms = core_cache_lease_end_ms(core_of(u));
+		p->until_ms = core_cache_is_on_loan(core_of(u), got->file)
+				      ? 0
+				      : core_cache_lease_end_ms(core_of(u));
 	}
 }
 

@@ -628,6 +628,7 @@ static void who_can_keep_nothing_waits_behind_the_change(void **state)
 	assert_true(core_cache_keep(c, &first, file));
 	write_begin(w, 1, file, "new", &change, &writer);
 	assert_true(core_cache_keep(c, &first, file));
+	a_while(w); /* the other nodes give the line back */
 	assert_false(core_cache_keep(c, &second, file));
 	reader.op = core_cache_want_file(c, file, false, on_done, &reader);
 	a_while(w);
