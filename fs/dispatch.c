@@ -54,6 +54,9 @@ static void expect_more(fuse_req_t req)
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	expect_more(req);
+	if (parent == INO_ROOT && notifier_takes_lookup(&fs_of(req)->notifier, req, name)) {
+		return;
+	}
 	took_begin(fs_of(req), req, TOOK_NAME);
 	DISPATCH(req, parent, lookup, ENOTDIR, name);
 }

@@ -4,10 +4,15 @@
 #include "fs/notifier.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
 #include <utlist.h>
 
 #include "coordfs/util.h"
 #include "fs/fs_internal.h"
+#include "fs/own_stat.h"
 
 static struct notifier_job *take_first(struct notifier_job **list)
 {
@@ -17,24 +22,70 @@ static struct notifier_job *take_first(struct notifier_job **list)
 	return job;
 }
 
-/* Storing a byte at the end is the only way to give the kernel a size that it cannot ignore. */
-static void invalidate(struct fuse_session *se, struct notifier_job *job)
+static struct notifier_job *swap_looks_up(struct notifier *n, struct notifier_job *job)
+{
+	struct notifier_job *before;
+
+	uv_mutex_lock(&n->mutex);
+	before = n->looks_up;
+	n->looks_up = job;
+	uv_mutex_unlock(&n->mutex);
+	return before;
+}
+
+static int set_size(struct notifier *n, struct notifier_job *job)
+{
+	char path[PATH_MAX + sizeof(n->name)];
+	int rc;
+
+	(void)snprintf(path, sizeof(path), "%s/%s", n->fs->o.mountpoint, n->name); /* fits */
+	(void)swap_looks_up(n, job); /* there was none */
+	rc = own_stat_check_size(path, job->size);
+	(void)swap_looks_up(n, NULL); /* is still there only after an error */
+	return rc;
+}
+
+bool notifier_takes_lookup(struct notifier *n, fuse_req_t req, const char *name)
+{
+	struct notifier_job *job = strcmp(name, n->name) == 0 ? swap_looks_up(n, NULL) : NULL;
+
+	if (job != NULL) {
+		job->lookup(n->fs, job, req);
+	}
+	return job != NULL;
+}
+
+/* The kernel cannot ignore a byte that is stored behind the end. */
+static void raise_size(struct fuse_session *se, struct notifier_job *job)
 {
 	struct fuse_bufvec byte = FUSE_BUFVEC_INIT(1);
 
-	job->missed = fuse_lowlevel_notify_inval_inode(se, job->ino, 0, 0) == -ENOENT;
-	if (job->grow_to != 0) {
-		byte.buf[0].mem = &job->last_byte;
-		/* Both fail only if the kernel has closed the file and forgotten the inode. */
-		(void)fuse_lowlevel_notify_store(se, job->ino, (off_t)job->grow_to - 1, &byte, 0);
-		(void)fuse_lowlevel_notify_inval_inode(se, job->ino, 0, 0);
+	byte.buf[0].mem = &job->last_byte;
+	/* Both fail only if the kernel has closed the file and forgotten the inode. */
+	(void)fuse_lowlevel_notify_store(se, job->ino, (off_t)job->size - 1, &byte, 0);
+	(void)fuse_lowlevel_notify_inval_inode(se, job->ino, 0, 0);
+}
+
+/* The invalidation comes first: the kernel then ignores all answers with another size. */
+static void invalidate(struct notifier *n, struct notifier_job *job)
+{
+	job->missed = fuse_lowlevel_notify_inval_inode(n->fs->se, job->ino, 0, 0) == -ENOENT;
+	job->size_error = 0;
+	if (job->sizing == NOTIFIER_RAISE_SIZE) {
+		raise_size(n->fs->se, job);
+	} else if (job->sizing == NOTIFIER_SET_SIZE) {
+		job->size_error = set_size(n, job);
 	}
 }
 
 static void run(void *arg)
 {
 	struct notifier *n = arg;
+	sigset_t all;
 
+	/* No handler may run in the process of own_stat.c. Neither call can fail. */
+	(void)sigfillset(&all);
+	(void)pthread_sigmask(SIG_BLOCK, &all, NULL);
 	uv_mutex_lock(&n->mutex);
 	while (!n->stopping) {
 		struct notifier_job *job;
@@ -46,7 +97,7 @@ static void run(void *arg)
 		job = take_first(&n->todo);
 		n->busy = true;
 		uv_mutex_unlock(&n->mutex);
-		invalidate(n->fs->se, job);
+		invalidate(n, job);
 		uv_mutex_lock(&n->mutex);
 		n->busy = false;
 		DL_APPEND(n->done, job);
@@ -74,11 +125,14 @@ static void on_wake(uv_async_t *wake)
 
 int notifier_open(struct notifier *n, struct fs *fs)
 {
-	int rc = uv_async_init(fs->loop, &n->wake, on_wake);
+	uint64_t random;
+	int rc = uv_random(NULL, NULL, &random, sizeof(random), 0, NULL);
 
+	rc = rc < 0 ? rc : uv_async_init(fs->loop, &n->wake, on_wake);
 	if (rc < 0) {
 		return rc;
 	}
+	(void)snprintf(n->name, sizeof(n->name), ".size-%016" PRIx64, random); /* fits */
 	n->fs = fs;
 	n->wake.data = fs;
 	/* As little as memory may these be missing: see xmalloc(). */

@@ -1,9 +1,10 @@
 /*
- * notifier.h - the thread that tells the kernel to drop what it keeps of an inode.
+ * notifier.h - the thread that tells the kernel to drop what it keeps of an inode, and sets the
+ * inode's size.
  *
  * That call returns when no page of the inode is locked, and a page is locked while the kernel
  * waits for its bytes from us: so it cannot be made from the loop. The thread touches nothing but
- * its list of jobs and the session's descriptor.
+ * its list of jobs, the session's descriptor and the mount point.
  */
 #ifndef COORDFS_FS_NOTIFIER_H
 #define COORDFS_FS_NOTIFIER_H
@@ -16,12 +17,22 @@
 
 struct fs;
 
+enum notifier_sizing {
+	NOTIFIER_KEEP_SIZE,
+	NOTIFIER_RAISE_SIZE, /* the kernel's size is not larger: store the last byte */
+	NOTIFIER_SET_SIZE,   /* by a lookup: own_stat.h */
+};
+
 /* Part of what it is about, and stays where it is until it is `done`. */
 struct notifier_job {
 	fuse_ino_t ino;
-	uint64_t grow_to;  /* not 0: also raise the kernel's size to this */
-	uint8_t last_byte; /* of the file, with `grow_to` */
+	enum notifier_sizing sizing;
+	uint64_t size;
+	uint8_t last_byte; /* of the file, for NOTIFIER_RAISE_SIZE */
 	bool missed;       /* result: the kernel does not have the inode, or not yet */
+	int size_error;    /* result: as of own_stat_check_size() */
+	/* For NOTIFIER_SET_SIZE, from the loop: answers the lookup with the inode and `size`. */
+	void (*lookup)(struct fs *fs, struct notifier_job *job, fuse_req_t req);
 	void (*done)(struct fs *fs, struct notifier_job *job); /* from the loop */
 	struct notifier_job *prev, *next;                      /* private */
 };
@@ -30,10 +41,12 @@ struct notifier {
 	struct fs *fs;
 	uv_async_t wake;
 	uv_thread_t thread;
+	char name[24];    /* that the thread looks up in the root: random, and so nobody else's */
 	uv_mutex_t mutex; /* for all below */
 	uv_cond_t cond;
 	struct notifier_job *todo; /* utlist, oldest first */
 	struct notifier_job *done;
+	struct notifier_job *looks_up; /* its lookup is expected */
 	bool busy;
 	bool stopping;
 };
@@ -42,6 +55,8 @@ struct notifier {
 int notifier_open(struct notifier *n, struct fs *fs);
 /* All pages and attributes of job->ino. */
 void notifier_push(struct notifier *n, struct notifier_job *job);
+/* Answers a lookup in the root, if it is the thread's. */
+bool notifier_takes_lookup(struct notifier *n, fuse_req_t req, const char *name);
 /* From the loop: nothing is to be dropped, and nothing will be before the next notifier_push(). */
 bool notifier_is_idle(struct notifier *n);
 /* What is not done by now never will be. False: the thread still waits for the kernel, which may

@@ -7,10 +7,12 @@
  *    link.c         mkdir(2), link(2), symlink(2), mknod(2), readlink(2)
  *    inode.c        inodes, and values that have lost their name
  *    show.c         what the kernel is told of a value
+ *    size.c         keeps the size in the kernel's inode right
  *    invalidate.c   makes the kernel drop what it was told
  *    page_readers.c descriptors that read from the kernel's page cache
  *    op.c           requests that wait until the node has the value
  *    file.c, read.c open, close and read of a value
+ *    position.c     whether a read continues in the version that it began with
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
@@ -43,6 +45,7 @@
 
 struct cached_handle;
 struct cached_op;
+struct cached_reader;
 
 /* A value or directory for which the kernel has inodes. */
 struct cached_file {
@@ -89,14 +92,19 @@ struct cached_inode {
 	uint32_t former_uid; /* the owner before attr.uid, whom the kernel may still believe in */
 	uint64_t size;
 	uint64_t version;
-	struct core_data *view; /* owned: the bytes, while there are readers; or NULL */
-	uint32_t view_tid;      /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
-	uint64_t least_size, most_size; /* the kernel's size is certainly between these */
-	bool has_pages;                 /* the kernel may have pages, */
-	uint64_t page_version;          /* of this version */
-	uint64_t cached_until_ms;       /* clock_boot_ms(): when the kernel's attributes expire */
+	struct core_data *view;   /* owned: the bytes, while there are readers; or NULL */
+	uint32_t view_tid;        /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
+	bool has_pages;           /* the kernel may have pages, */
+	uint64_t page_version;    /* of this version */
+	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
 
-	struct callers callers; /* that read pages, or were told a smaller size */
+	/* size.c */
+	uint64_t least_size, most_size; /* the kernel's size is certainly between these */
+	bool has_late_size;             /* the answer to a change may still set it */
+	uint64_t late_size;             /* to this */
+	int size_error;                 /* of the notifier, while the parked requests run again */
+
+	struct callers callers; /* that read pages */
 	bool newly_read;        /* a page reader has opened it since the last recall */
 
 	/* invalidate.c */
@@ -129,7 +137,12 @@ struct cached_handle {
 	struct core_data *seen; /* owned, or NULL */
 	uint64_t seen_version;
 	struct core_cache_attr seen_attr;
-	uint64_t next_off;
+	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
+
+	/* position.c */
+	uint64_t last_off, next_off;  /* where its last read began and ended; next_off 0: none */
+	struct cached_reader *reader; /* a reference, or NULL */
+	uint64_t reader_locks;        /* reader->n_locks at that read */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */
@@ -157,6 +170,8 @@ struct cached_state {
 	uv_timer_t check;          /* runs while one of `ops` may have to be given up */
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
+	struct cached_reader *readers; /* uthash */
+	bool warned_of_size;
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
@@ -179,10 +194,10 @@ static inline bool cached_may_be_named(const struct cached_inode *c)
 	return c->unconfirmed && c->handles == NULL;
 }
 
-/* Was the kernel told of a smaller size that it may not have taken yet? */
-static inline bool cached_is_shrinking(const struct cached_inode *c)
+/* Does the kernel have the size that it was told last, whatever becomes of the answers? */
+static inline bool cached_size_is_certain(const struct cached_inode *c)
 {
-	return c->most_size > c->size;
+	return c->least_size == c->size && c->most_size == c->size;
 }
 
 /* --- dir.c ---------------------------------------------------------------------------------- */
@@ -267,9 +282,8 @@ bool cached_is_known(
 enum status cached_show(struct cached_op *op, struct cached_inode *c, struct core_cache_info *info);
 /* The same without waiting, for attributes that the kernel must not cache. */
 void cached_show_at_once(struct cached_inode *c, struct core_cache_info *info);
-/* A program here has changed the value through `c`. `end`: of a write(2), by the kernel's
- * offset; otherwise 0. */
-void cached_show_change(struct cached_inode *c, const struct core_cache_info *now, uint64_t end);
+/* A program here has changed the value. */
+void cached_show_change(struct cached_inode *c, const struct core_cache_info *now);
 void cached_stat(struct cached_inode *c, const struct core_cache_info *info, struct stat *ret_st);
 /* For how many seconds the kernel may cache the attributes that cached_show() has prepared. */
 double cached_timeout(
@@ -279,12 +293,31 @@ void cached_answered(struct cached_inode *c, double timeout);
 /* Has another node replaced the bytes that a reader of the inode is using? */
 bool cached_is_replaced(const struct cached_inode *c, const struct core_cache_info *info);
 
+/* --- size.c --------------------------------------------------------------------------------- */
+
+/* The kernel gets an answer with this size, which it may ignore. */
+void cached_size_may_be(struct cached_inode *c, uint64_t size);
+/* The kernel gets the answer to setattr(2), which it uses whenever the caller runs. */
+void cached_size_set_late(struct cached_inode *c, uint64_t size);
+/* The kernel sets this size before the caller's truncation returns. */
+void cached_size_truncated(struct cached_inode *c, uint64_t size);
+/* The kernel raises its size to `end` before the caller's write(2) returns. */
+void cached_size_written(struct cached_inode *c, uint64_t end);
+/* Makes the kernel's size certain for a caller that relies on it. Results as of cached_show(). */
+enum status cached_size_prepare(
+	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info);
+/* notifier_job.lookup */
+void cached_size_lookup(struct fs *fs, struct notifier_job *job, fuse_req_t req);
+/* The notifier has done the inode's job. */
+void cached_size_done(struct cached_inode *c);
+
 /* --- invalidate.c --------------------------------------------------------------------------- */
 
-/* Makes the kernel drop pages and attributes, and ignore the answers that are on their way. With
- * `grown`, also raises its size to that of `grown`; the inode must be idle then. */
-void cached_invalidate(struct cached_inode *c, const struct core_cache_info *grown);
-/* The same for attributes only, from the loop. false: use cached_invalidate(). */
+/* Makes the kernel drop pages and attributes, and ignore the answers that are on their way. */
+void cached_invalidate(struct cached_inode *c);
+/* The same for a request, which waits for it. The inode must be idle. Returns ST_WAITING. */
+enum status cached_invalidate_for(struct cached_op *op, struct cached_inode *c);
+/* Drops attributes only, from the loop. false: use cached_invalidate(). */
 bool cached_invalidate_attributes(struct cached_inode *c);
 /* Gives the core's keep back, if that needs no waiting. */
 bool cached_drop_at_once(struct cached_inode *c);
@@ -299,10 +332,21 @@ void cached_invalidated(struct fs *fs, struct notifier_job *job);
 /* Must the descriptor finish an older version, if it has begun to read that? */
 bool page_reader_is_behind(const struct cached_handle *h, const struct core_cache_info *info);
 bool page_readers_are_behind(const struct cached_inode *c, const struct core_cache_info *info);
-/* Replaces `info` by the older version if the caller is in the middle of that. `ret_next_off`:
- * where the caller will read on; 0: it has finished. ST_WAITING: see cached_show(). */
-enum status page_reader_choose(
-	struct cached_op *op, struct core_cache_info *info, uint64_t *ret_next_off);
+/* Replaces `info` by the older version if the caller is in the middle of that, and then sets the
+ * offsets of its read; `ret_next_off` 0: it has finished. ST_WAITING: see cached_show(). ST_STALE:
+ * the older version cannot be shown. */
+enum status page_reader_choose(struct cached_op *op, struct core_cache_info *info,
+	uint64_t *ret_off, uint64_t *ret_next_off);
+
+/* --- position.c ----------------------------------------------------------------------------- */
+
+/* The thread reads from `off` to `next_off`; 0: it has seen the end, or has not begun. */
+void cached_position_set(struct cached_handle *h, uint32_t tid, uint64_t off, uint64_t next_off);
+/* Does a read at `off` belong to the version h->seen? */
+bool cached_position_continues(const struct cached_handle *h, uint32_t tid, uint64_t off);
+void cached_position_close(struct cached_handle *h);
+/* As fs->lock_asked. */
+void cached_lock_asked(struct fs *fs, uint32_t tid);
 
 /* --- op.c ----------------------------------------------------------------------------------- */
 

@@ -240,7 +240,8 @@ static void reply_created(struct cached_op *op, struct core_cache_info *info, bo
 		cached_opened_empty(fs, h);
 	}
 	c->unconfirmed = false;
-	cached_show_change(c, info, 0);
+	cached_show_change(c, info);
+	cached_size_truncated(c, info->size);
 	cached_stat(c, info, &entry.attr);
 	op->fi.fh = h->id;
 	op->fi.direct_io = 1;

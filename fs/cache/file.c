@@ -34,7 +34,7 @@ void cached_handle_add(struct cached_handle *h)
 	c->readers += !h->writes;
 	c->page_readers += h->pages;
 	if (h->pages) {
-		(void)callers_add(&c->callers, h->opener_tid);
+		callers_add(&c->callers, h->opener_tid);
 	}
 }
 
@@ -71,6 +71,7 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 		c->view_tid = 0;
 	}
 	DL_DELETE(c->handles, h);
+	cached_position_close(h);
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
 	unsave_handle(fs, h->id);
@@ -112,7 +113,7 @@ static bool is_for_pages(const struct cached_op *op, const struct core_cache_inf
 
 	return !is_changing(fs, c->of, info->size) && info->size <= CACHED_PAGE_MAX &&
 	       !is_writer(op->fi.flags) && (op->fi.flags & O_DIRECT) == 0 && !c->of->gone &&
-	       c->version == info->version && !fs->o.no_kernel_cache &&
+	       c->version == info->version && cached_size_is_certain(c) && !fs->o.no_kernel_cache &&
 	       !core_cache_is_left(fs->o.core) && is_traceable(op);
 }
 
@@ -131,6 +132,10 @@ static void opened(struct cached_op *op, const struct core_cache_info *info)
 	h->was_version = op->was_version;
 	if ((op->fi.flags & O_TRUNC) != 0) {
 		cached_opened_empty(fs, h);
+		cached_size_truncated(c, 0);
+	}
+	if (pages) {
+		cached_position_set(h, h->opener_tid, 0, 0);
 	}
 	if (!h->writes) {
 		cached_sees(h, info);

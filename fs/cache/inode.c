@@ -67,6 +67,7 @@ struct cached_inode *cached_inode_new(
 	c->inode.st_ino = cached_st_ino(file);
 	c->of = f;
 	c->fs = fs;
+	c->job.lookup = cached_size_lookup;
 	c->job.done = cached_invalidated;
 	name_is(c, dir, name);
 	DL_APPEND(f->inodes, c);
@@ -310,6 +311,7 @@ void fs_cache_open(struct fs *fs, struct core_listener *l)
 	fs->cached_state = xcalloc(1, sizeof(*fs->cached_state));
 	fs_add_timer(fs, &fs->cached_state->check);
 	fs->lock_waits = cached_lock_waits;
+	fs->lock_asked = cached_lock_asked;
 	l->cache_drop = cached_recall;
 	l->cache_lost = on_lost;
 	l->cache_gone = on_gone;

@@ -17,8 +17,8 @@
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
 
-/* A recall lets running threads finish their calls for so long at most: those that were told a
- * smaller size, and programs such as cat(1) that have just opened the value. Arbitrary. */
+/* A recall lets programs such as cat(1), which have just opened the value and hold no lock, finish
+ * for so long at most. Arbitrary. */
 #define FINISH_MS 100
 
 static void start(struct cached_inode *c, enum cached_invalidation kind)
@@ -30,19 +30,21 @@ static void start(struct cached_inode *c, enum cached_invalidation kind)
 	cached_ops_unlock(c->fs, c);
 }
 
-void cached_invalidate(struct cached_inode *c, const struct core_cache_info *grown)
+void cached_invalidate(struct cached_inode *c)
 {
-	if (grown != NULL) {
-		ASSERT(c->invalidation == CACHED_IDLE);
-		c->job.grow_to = grown->size;
-		(void)core_data_read(
-			grown->data, grown->size - 1, &c->job.last_byte, 1); /* it is there */
-	}
 	if (c->invalidation == CACHED_IDLE) {
 		start(c, CACHED_REFRESHING);
 	} else {
 		c->again = true;
 	}
+}
+
+enum status cached_invalidate_for(struct cached_op *op, struct cached_inode *c)
+{
+	ASSERT(c->invalidation == CACHED_IDLE);
+	start(c, CACHED_REFRESHING);
+	op->prepared = true;
+	return cached_op_park(op, c);
 }
 
 /* This call waits for no page, but during an unmount it could wait behind the notifier's. */
@@ -86,14 +88,6 @@ static void on_poll(struct due *due)
 	cached_reader_finished(c);
 }
 
-/* Is it enough to wait until the callers have their answers? See show.c. */
-static bool needs_no_invalidation(const struct cached_inode *c)
-{
-	return cached_is_shrinking(c) && !c->keep.cached && !c->has_pages && !c->callers.unseen;
-}
-
-static void become_idle(struct fs *fs, struct cached_inode *c);
-
 void cached_reader_finished(struct cached_inode *c)
 {
 	struct fs *fs = c->fs;
@@ -102,8 +96,7 @@ void cached_reader_finished(struct cached_inode *c)
 	if (c->invalidation != CACHED_READERS_FINISH) {
 		return;
 	}
-	busy = (c->newly_read || cached_is_shrinking(c)) &&
-	       callers_are_busy(&c->callers, 0, uv_now(fs->loop));
+	busy = c->newly_read && callers_are_busy(&c->callers, 0, uv_now(fs->loop));
 	if (busy && uv_now(fs->loop) < c->recalled_ms + FINISH_MS &&
 		core_cache_lease_end_ms(fs->o.core) != 0) {
 		due_set(&fs->timeouts, &c->poll, 1, on_poll);
@@ -111,18 +104,12 @@ void cached_reader_finished(struct cached_inode *c)
 	}
 	due_clear(&fs->timeouts, &c->poll);
 	c->newly_read = false;
-	if (busy || c->again || !needs_no_invalidation(c)) {
-		start(c, CACHED_RECALLING);
-		return;
-	}
-	end_recall(fs, c);
-	become_idle(fs, c);
+	start(c, CACHED_RECALLING);
 }
 
 static void begin_recall(struct cached_inode *c)
 {
-	if (c->recalled && c->invalidation == CACHED_IDLE &&
-		(cached_is_shrinking(c) || !cached_drop_at_once(c))) {
+	if (c->recalled && c->invalidation == CACHED_IDLE && !cached_drop_at_once(c)) {
 		c->invalidation = CACHED_READERS_FINISH;
 		c->recalled_ms = uv_now(c->fs->loop);
 		callers_reset(&c->callers);
@@ -135,6 +122,7 @@ static void become_idle(struct fs *fs, struct cached_inode *c)
 	c->invalidation = CACHED_IDLE;
 	c->nlookup++; /* keeps the inode while requests run */
 	cached_ops_unpark(c);
+	c->size_error = 0;
 	begin_recall(c);
 	cached_inode_forget(fs, c, 1);
 }
@@ -159,7 +147,7 @@ void cached_invalidated(struct fs *fs, struct notifier_job *job)
 {
 	struct cached_inode *c = CONTAINER_OF(job, struct cached_inode, job);
 
-	job->grow_to = 0;
+	cached_size_done(c);
 	callers_reset(&c->callers);
 	if (must_repeat(c)) {
 		start(c, c->invalidation);

@@ -6,9 +6,14 @@
  * cache the kernel only asks for the size, and says neither where the thread reads nor when it has
  * finished. /proc shows both. file.c gives the page cache only to threads that can be seen there,
  * and not to readers of a value whose size keeps changing.
+ *
+ * This serves readers without a lock. The holder of a lock never depends on it.
  */
+#include <utlist.h>
+
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
+#include "fs/locks/locks.h"
 #include "fs/proc/syscall.h"
 
 /* A writer's lseek(2) must never see an old size, so none is shown while the inode has writers. */
@@ -29,8 +34,22 @@ bool page_readers_are_behind(const struct cached_inode *c, const struct core_cac
 	return h != NULL;
 }
 
-enum status page_reader_choose(
-	struct cached_op *op, struct core_cache_info *info, uint64_t *ret_next_off)
+/* May a program that holds a lock be using the present size, through another descriptor? Nothing
+ * shows for certain that it has finished, so the kernel's size cannot go back. */
+static bool is_size_in_use(const struct cached_op *op, const struct core_cache_info *now)
+{
+	const struct cached_handle *h;
+
+	DL_FOREACH (locks_are_held(op->fs) ? op->inode->handles : NULL, h) {
+		if (h != op->h && h->told_size == 1 + now->size) {
+			return true;
+		}
+	}
+	return false;
+}
+
+enum status page_reader_choose(struct cached_op *op, struct core_cache_info *info,
+	uint64_t *ret_off, uint64_t *ret_next_off)
 {
 	const struct cached_handle *h = op->h;
 	struct task_call call;
@@ -43,10 +62,14 @@ enum status page_reader_choose(
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
-	if (call.pos == 0 || (h->next_off != 0 && h->next_off != call.pos) ||
+	if (!cached_position_continues(h, cached_op_tid(op), call.pos) ||
 		!cached_reads_on(h->inode->of, info, h->seen, call.pos)) {
 		return ST_OK;
 	}
+	if (is_size_in_use(op, info)) { /* both versions may end here */
+		return call.pos >= MAX(info->size, core_data_size(h->seen)) ? ST_OK : ST_STALE;
+	}
+	*ret_off = call.pos;
 	info->data = h->seen;
 	info->size = core_data_size(h->seen);
 	info->attr.mtime_ns = h->seen_attr.mtime_ns;

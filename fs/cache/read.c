@@ -44,6 +44,7 @@ static enum status give_page(struct cached_inode *c, const struct core_data *dat
 {
 	c->has_pages = true;
 	c->page_version = version;
+	c->least_size = MIN(c->least_size, core_data_size(data)); /* a short page lowers it */
 	*ret_data = data;
 	return ST_OK;
 }
@@ -70,6 +71,20 @@ static enum status needs_view(
 	return ST_OK;
 }
 
+/* The node has given the value away, and cannot wait for it. The caller began to read before that,
+ * so it gets what the kernel was told, and the page is dropped again. */
+static enum status give_stale_page(struct cached_op *op, const struct core_data **ret_data)
+{
+	struct cached_inode *c = op->inode;
+	const struct core_data *data = c->view != NULL ? c->view : op->h->seen;
+
+	if (data == NULL || core_cache_lease_end_ms(op->fs->o.core) == 0) {
+		return ST_LOST;
+	}
+	op->stale_page = true;
+	return give_page(c, data, c->version, ret_data);
+}
+
 /* Reads a page that the kernel shows without asking again, until the core recalls it. A request for
  * a page never waits for an invalidation, because the invalidation waits for the page. */
 static enum status cached_page(struct cached_op *op, const struct core_data **ret_data)
@@ -83,12 +98,7 @@ static enum status cached_page(struct cached_op *op, const struct core_data **re
 		st == ST_OK && (c->of->gone || core_cache_keep(op->fs->o.core, &c->keep, op->file));
 
 	if (st == ST_WAITING && invalidating) {
-		if (c->view == NULL ||
-			(c->recalled && core_cache_lease_end_ms(op->fs->o.core) == 0)) {
-			return ST_LOST; /* with the session */
-		}
-		op->stale_page = true;
-		return give_page(c, c->view, c->version, ret_data);
+		return give_stale_page(op, ret_data);
 	}
 	if (st == ST_OK && !kept && c->invalidation == CACHED_IDLE) {
 		if (core_cache_reads_through(op->fs->o.core, op->file)) {
@@ -120,7 +130,7 @@ static enum status page_data(struct cached_op *op, const struct core_data **ret_
 	if (c->page_readers >
 		0) { /* with cached attributes, this is the first we hear of the thread */
 		callers_remove(&c->callers, tid);
-		(void)callers_add(&c->callers, tid);
+		callers_add(&c->callers, tid);
 	}
 	if (c->page_readers > 0 || c->view == NULL) {
 		return cached_page(op, ret_data);
@@ -140,7 +150,7 @@ bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *
 static enum status reader_data(struct cached_op *op, const struct core_data **ret_data)
 {
 	struct cached_handle *h = op->h;
-	uint64_t off = (uint64_t)op->off;
+	uint64_t off = (uint64_t)op->off, size;
 	struct core_cache_info info;
 	enum status st = cached_file_info(op->fs, op->inode->of, &info);
 
@@ -159,12 +169,12 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (cached_has_lost_version(h, &info, off)) {
 		return ST_LOST;
 	}
-	if (off == 0 || off != h->next_off || h->seen == NULL ||
+	if (!cached_position_continues(h, cached_op_tid(op), off) ||
 		!cached_reads_on(op->inode->of, &info, h->seen, off)) {
 		cached_sees(h, &info);
 	}
-	h->next_off = off < core_data_size(h->seen) ? off + op->size : 0;
-	h->next_off = MIN(h->next_off, core_data_size(h->seen));
+	size = core_data_size(h->seen);
+	cached_position_set(h, cached_op_tid(op), off, off < size ? MIN(off + op->size, size) : 0);
 	*ret_data = h->seen;
 	return ST_OK;
 }
@@ -219,7 +229,7 @@ static enum status read_run(struct cached_op *op)
 		reply_data(op->req, data, (uint64_t)op->off, op->size);
 	}
 	if (st == ST_OK && op->stale_page) {
-		cached_invalidate(op->inode, NULL);
+		cached_invalidate(op->inode);
 	}
 	return st;
 }

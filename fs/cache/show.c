@@ -2,23 +2,15 @@
  * show.c - what the kernel is told of a value: its attributes, and which version its size and its
  * pages stand for.
  *
- * lseek(SEEK_END) and reads of pages use the size in the kernel's inode, not the answer that the
- * caller got. The kernel silently ignores an answer if anything has touched the inode since the
- * request was made, and it uses an answer however late the caller runs. So:
- *
- *   - the core tracks every answer, cached or not. The invalidation before the next change makes
- *     the kernel ignore the answers that are still on their way;
- *   - a larger size is stored into the kernel (notifier.h) before a caller relies on it;
- *   - a smaller size cannot be forced on the kernel. Until the kernel has certainly taken it,
- *     nothing is cached, and a recall waits for the callers instead of invalidating their answers.
+ * The core tracks every answer, cached or not. The invalidation before the next change makes the
+ * kernel ignore the answers that are still on their way. So no caller may depend on the kernel
+ * using its answer: size and pages are made right first, and the caller is answered after that.
  */
 #include <utlist.h>
 
 #include "coordfs/clock.h"
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/takeover/saved.h"
-#include "fs/proc/syscall.h"
 
 #define BLOCK_BYTES (1 << 17) /* st_blksize, which programs use as their buffer size; arbitrary */
 
@@ -41,21 +33,10 @@ bool cached_is_replaced(const struct cached_inode *c, const struct core_cache_in
 	       (c->readers > c->page_readers && view_is_replaced(c, info));
 }
 
-static void may_reach(struct cached_inode *c, uint64_t size)
+static void note_caller(const struct cached_op *op, struct cached_inode *c)
 {
-	if (size > c->most_size) {
-		c->most_size = size;
-		save_object(c->fs, c->inode.id, 0, 0);
-	}
-}
-
-/* The first answer to a thread may be for a request from before the last invalidation. The second
- * one is not, and the kernel has taken it when the thread asks a third time. */
-static void count_answer(const struct cached_op *op, struct cached_inode *c)
-{
-	if ((c->page_readers > 0 || cached_is_shrinking(c)) && (op->attrs || op->lookup) &&
-		callers_add(&c->callers, cached_op_tid(op)) >= 2) {
-		c->least_size = c->most_size = c->size;
+	if (c->page_readers > 0 && (op->attrs || op->lookup || op->to_set != 0)) {
+		callers_add(&c->callers, cached_op_tid(op));
 	}
 }
 
@@ -69,9 +50,8 @@ static void set_version(
 	if (c->size != info->size) {
 		callers_reset(&c->callers);
 	}
-	may_reach(c, info->size);
+	cached_size_may_be(c, info->size);
 	c->size = info->size;
-	c->least_size = MIN(c->least_size, info->size);
 	c->version = info->version;
 }
 
@@ -83,38 +63,19 @@ static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
 	       c->view_tid != cached_op_tid(op) && (op->sized || cached_invalidate_attributes(c));
 }
 
-/* Storing a size makes the kernel ignore the answers that are on their way, so a size that is too
- * large would stay. A short page corrects that for a read, but nothing does for lseek(2). */
-static bool may_store(const struct cached_op *op, const struct cached_inode *c)
-{
-	if (!cached_is_shrinking(c)) {
-		return true;
-	}
-	return op->h == NULL
-		       ? c->writers == 0
-		       : op->h->pages && task_call_of(cached_op_tid(op)).kind != TASK_CALL_OTHER;
-}
-
 /* Makes the kernel's pages and size fit the version that it is about to be told. */
 static enum status prepare_kernel(struct cached_op *op, struct cached_inode *c,
 	const struct core_cache_info *info, bool sized)
 {
-	bool grows = sized && info->size > c->least_size && may_store(op, c);
+	enum status st = sized ? cached_size_prepare(op, c, info) : ST_OK;
 
-	if (grows && info->data == NULL) {
-		op->no_bytes = false;
-		return ST_WAITING;
+	if (st == ST_OK && c->has_pages && c->page_version != info->version) {
+		return cached_invalidate_for(op, c);
 	}
-	if (!grows && (!c->has_pages || c->page_version == info->version)) {
-		return ST_OK;
-	}
-	cached_invalidate(c, grows ? info : NULL);
-	c->least_size = grows ? info->size : c->least_size;
-	op->prepared = true;
-	return cached_op_park(op, c);
+	return st;
 }
 
-/* The kernel's size must not change under a thread that is reading a page. */
+/* A thread that holds no lock may be reading a page. The kernel's size must not change under it. */
 static bool waits_for_readers(const struct cached_op *op, struct cached_inode *c,
 	const struct core_cache_info *now, const struct core_cache_info *shown)
 {
@@ -131,7 +92,7 @@ static void page_readers_see(const struct cached_inode *c, const struct core_cac
 	DL_FOREACH (c->page_readers > 0 && now->data != NULL ? c->handles : NULL, h) {
 		if (h->pages && h->seen != now->data && !page_reader_is_behind(h, now)) {
 			cached_sees(h, now);
-			h->next_off = 0;
+			cached_position_set(h, h->opener_tid, 0, 0);
 		}
 	}
 }
@@ -140,7 +101,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 {
 	const struct core_cache_info now = *info;
 	bool replaced = view_is_replaced(c, info);
-	uint64_t next_off = 0;
+	uint64_t off = 0, next_off = 0;
 	enum status st;
 
 	if (c->invalidation != CACHED_IDLE) {
@@ -158,7 +119,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	if (replaced && keeps_view(op, c)) {
 		return ST_OK;
 	}
-	st = page_reader_choose(op, info, &next_off);
+	st = page_reader_choose(op, info, &off, &next_off);
 	if (st != ST_OK) {
 		return st;
 	}
@@ -168,18 +129,22 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	}
 	c->view_tid = replaced ? 0 : c->view_tid;
 	set_version(c, info, c->readers == 0 ? NULL : info->data != NULL ? info->data : c->view);
-	st = prepare_kernel(op, c, info, op->sized || replaced);
+	/* The answer to setattr(2) sets the size by itself. */
+	st = prepare_kernel(op, c, info, op->sized || (replaced && op->to_set == 0));
 	if (st != ST_OK) {
 		return st;
 	}
+	if (op->h != NULL) {
+		op->h->told_size = 1 + info->size;
+	}
 	if (op->h != NULL && op->h->pages) {
-		op->h->next_off = next_off;
+		cached_position_set(op->h, cached_op_tid(op), off, next_off);
 		if (next_off == 0 && now.data != NULL) {
 			cached_sees(op->h, &now);
 		}
 	}
 	page_readers_see(c, &now);
-	count_answer(op, c);
+	note_caller(op, c);
 	op->uncached = info->data != now.data || page_readers_are_behind(c, &now);
 	return ST_OK;
 }
@@ -193,15 +158,14 @@ void cached_show_at_once(struct cached_inode *c, struct core_cache_info *info)
 	}
 }
 
-void cached_show_change(struct cached_inode *c, const struct core_cache_info *now, uint64_t end)
+void cached_show_change(struct cached_inode *c, const struct core_cache_info *now)
 {
 	/* A reference makes the next write copy the list of pieces: keep one only for pages. */
-	set_version(c, now, c->has_pages && c->readers > 0 ? now->data : NULL);
-	c->least_size = MAX(c->least_size, MIN(end, now->size)); /* the kernel does that */
-	may_reach(c, end);
-	c->most_size = end == 0 ? now->size : c->most_size;
+	bool needs_view = c->page_readers > 0 || (c->has_pages && c->readers > 0);
+
+	set_version(c, now, needs_view ? now->data : NULL);
 	if (c->has_pages) {
-		cached_invalidate(c, NULL);
+		cached_invalidate(c);
 	}
 }
 
@@ -260,8 +224,9 @@ double cached_timeout(
 	struct fs *fs = op->fs;
 	uint64_t left_ms;
 
-	if (op->uncached || c->version != info->version || c->of->gone || cached_is_shrinking(c) ||
-		is_being_emptied(c) || fs->o.no_kernel_cache || core_cache_is_left(fs->o.core) ||
+	if (op->uncached || c->version != info->version || c->of->gone ||
+		(c->handles != NULL && !cached_size_is_certain(c)) || is_being_emptied(c) ||
+		fs->o.no_kernel_cache || core_cache_is_left(fs->o.core) ||
 		!core_cache_keep(fs->o.core, &c->keep, c->of->file) ||
 		core_cache_is_on_loan(fs->o.core, c->of->file)) {
 		return 0;
@@ -278,6 +243,6 @@ void cached_answered(struct cached_inode *c, double timeout)
 {
 	if (timeout > 0 && timeout * 1000 > (double)lease_left_ms(c->fs) &&
 		!cached_invalidate_attributes(c)) {
-		cached_invalidate(c, NULL);
+		cached_invalidate(c);
 	}
 }

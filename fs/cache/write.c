@@ -65,7 +65,7 @@ static void show_gone(const struct cached_file *f, struct core_cache_info *now)
 	now->data = f->data;
 	now->size = core_data_size(f->data);
 	DL_FOREACH (f->inodes, c) {
-		cached_show_change(c, now, 0);
+		cached_show_change(c, now);
 	}
 }
 
@@ -136,7 +136,7 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 		return ST_LOST; /* another program may hold the lock by now */
 	}
 	if (c->invalidation != CACHED_IDLE) {
-		return cached_op_park(op, c); /* that may still raise the kernel's size */
+		return cached_op_park(op, c); /* that may still set the kernel's size */
 	}
 	if (would_mix(op, change)) {
 		return ST_LOST;
@@ -160,7 +160,7 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 	}
 	note_written(c->of, change, here, &now);
 	if (changes_bytes(change)) {
-		cached_show_change(c, &now, change->len > 0 ? (uint64_t)op->off + change->len : 0);
+		cached_show_change(c, &now);
 	}
 	if (op->h != NULL) {
 		count_write(op->h, now.version);
@@ -234,6 +234,7 @@ static enum status write_done(struct cached_op *op, enum status st, uint64_t fil
 {
 	(void)file;
 	if (st == ST_OK) {
+		cached_size_written(op->inode, (uint64_t)op->off + op->size);
 		(void)fuse_reply_write(op->req, op->size); /* written, even if the caller is gone */
 	} else if (st == ST_LOST) {
 		op->h->lost = false; /* this answer reports it */

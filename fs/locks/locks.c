@@ -44,6 +44,13 @@ static void on_session_lost(void *ctx)
 	locks_lost_soon(fs);
 }
 
+bool locks_are_held(const struct fs *fs)
+{
+	const struct lock_state *s = fs->lock_state;
+
+	return s->holding != NULL || s->recording != NULL || holders_have_names(fs->o.holders);
+}
+
 static void on_name_held(void *ctx, uint64_t token, const struct core_task *task)
 {
 	holders_set_name(((struct fs *)ctx)->o.holders, token, task);

@@ -49,6 +49,8 @@ struct lock_state {
 	uv_async_t lost_wake; /* answers requests and notifies pollers of lost handles */
 };
 
+/* Does any program hold a lock through this mount? */
+bool locks_are_held(const struct fs *fs);
 /* A forced release took what `owner` has of the lock. */
 void locks_broken(struct fs *fs, struct core_name name, struct core_owner owner);
 /* Call this after locks were lost: lost_wake then runs soon, outside any request. */

@@ -303,6 +303,7 @@ static void take(struct name_op *op, mode_t mode)
 		return;
 	}
 	interruption_begin(op->fs, op->req, &op->interruption, op_interrupted);
+	op->fs->lock_asked(op->fs, op->tid);
 	task_of(op->tid, &request.task);
 	op->core_op = core_name_take(op->fs->o.core, &request, op_done, op);
 }
@@ -356,6 +357,7 @@ static void link_names(struct name_op *op, struct core_name from)
 	if (!reserve(op)) {
 		return;
 	}
+	op->fs->lock_asked(op->fs, op->tid);
 	task_of(op->tid, &request.task);
 	op->core_op = core_name_link(op->fs->o.core, &request, op_done, op);
 }

@@ -13,7 +13,6 @@
 
 struct caller {
 	uint32_t tid;
-	unsigned answers;
 	bool finished;
 	uint64_t cpu_ns;   /* when it was first seen runnable; 0: not yet */
 	uint64_t sleep_ms; /* since then it was seen in uninterruptible sleep; 0: not */
@@ -54,17 +53,13 @@ static struct caller *append(struct callers *s)
 	return &s->all[s->n++];
 }
 
-unsigned callers_add(struct callers *s, uint32_t tid)
+void callers_add(struct callers *s, uint32_t tid)
 {
 	struct caller *t = find(s, tid);
-	unsigned before = t != NULL ? t->answers : 0;
 
-	if (tid == 0) {
-		s->unseen = true;
-		return 0;
+	if (tid != 0) { /* 0: of another pid namespace */
+		*(t != NULL ? t : append(s)) = (struct caller){.tid = tid};
 	}
-	*(t != NULL ? t : append(s)) = (struct caller){.tid = tid, .answers = before + 1};
-	return before;
 }
 
 void callers_remove(struct callers *s, uint32_t tid)

@@ -15,11 +15,10 @@
 struct callers {
 	struct caller *all; /* owned */
 	size_t n;
-	bool unseen; /* a thread of another pid namespace was answered */
 };
 
-/* The thread gets an answer. Returns how many it has had before, since the last reset. */
-unsigned callers_add(struct callers *s, uint32_t tid);
+/* The thread gets an answer. */
+void callers_add(struct callers *s, uint32_t tid);
 void callers_remove(struct callers *s, uint32_t tid);
 /* Keeps the threads, and forgets all that is known about them. */
 void callers_reset(struct callers *s);

@@ -153,6 +153,11 @@ void holders_set_name(struct holders *h, uint64_t token, const struct core_task 
 	}
 }
 
+bool holders_have_names(const struct holders *h)
+{
+	return h->names != NULL;
+}
+
 static void remove_name(struct holders *h, struct name *name)
 {
 	HASH_DEL(h->names, name);

@@ -31,6 +31,7 @@ void holders_remove(struct holders *h, uint32_t *slot);
 
 /* The same for a lock that the node holds by name, known by the token of its grant. */
 void holders_set_name(struct holders *h, uint64_t token, const struct core_task *maker);
+bool holders_have_names(const struct holders *h);
 /* 0: removes all of them. */
 void holders_remove_name(struct holders *h, uint64_t token);
 

@@ -183,6 +183,7 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.name = saved_bytes(c->name, c->name_len);
 	w.nlookup = c->nlookup;
 	w.size = c->most_size;
+	w.late_size = c->has_late_size ? 1 + c->late_size : 0;
 	w.view = number_of(v, c->view);
 	w.attr = &attr;
 	w.version = c->version;
@@ -330,6 +331,8 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	ids_put(&fs->inodes, w->id, &c->inode);
 	c->nlookup = w->nlookup;
 	c->most_size = w->size;
+	c->has_late_size = w->late_size != 0;
+	c->late_size = w->late_size - c->has_late_size;
 	c->size = w->size <= CORE_VALUE_MAX ? w->size : 0;
 	c->view = bytes_of(fs, w->view);
 	c->attr = read_attr(w->attr);

@@ -96,6 +96,53 @@ def who_reads_on_sees_one_value():
             assert os.pread(f.fileno(), 99, 0) == b"short"
 
 
+def lock_path(name):
+    return here(f"../../locks/{os.path.basename(HERE)}-{name}")
+
+
+def a_seek_keeps_the_version_only_inside_the_last_read():
+    def take_a_lock():
+        with open(lock_path("seek"), "ab") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+
+    cases = [(15, None, b"o"), (20, None, b"o"), (10, None, b"n"), (0, None, b"n"), (15, take_a_lock, b"n")]
+    for i, (offset, before, want) in enumerate(cases):
+        write(there(f"seek{i}"), b"o" * 5000)
+        with open(here(f"seek{i}"), "rb", buffering=0) as f:
+            f.read(10)
+            f.read(10)
+            write(there(f"seek{i}"), b"n" * 6000)
+            if before:
+                before()
+            f.seek(offset)
+            assert f.read(1) == want, (offset, before)
+
+
+def an_old_size_is_never_shown_beside_the_holder_of_a_lock():
+    """Two descriptors share the kernel's size. With direct I/O, the slow reader does not need it."""
+    write(there("two"), b"the old one")
+    with open(here("two"), "rb", buffering=0) as slow, open(here("two"), "rb", buffering=0) as holder:
+        assert slow.read(3) == b"the"
+        write(there("two"), b"another value")
+        assert os.pread(holder.fileno(), 99, 0) == b"another value"
+        assert slow.read(4) == b" old"
+        fcntl.flock(holder, fcntl.LOCK_SH)
+        assert holder.read(99) == b"another value"
+        try:
+            assert slow.read(99) == b" one" and not is_in_page_cache(slow)
+        except OSError as e:
+            assert e.errno == errno.ESTALE
+        assert os.pread(slow.fileno(), 99, 0) == b"another value"
+
+
+def is_in_page_cache(f):
+    try:
+        mmap.mmap(f.fileno(), 1, flags=mmap.MAP_SHARED, prot=mmap.PROT_READ).close()
+    except OSError:
+        return False
+    return True
+
+
 def new_attributes_do_not_mix_two_values():
     def set_both_times():
         os.utime(there("large"), (1, 1))

@@ -1,0 +1,138 @@
+/*
+ * size.c - keeps the size in the kernel's inode right.
+ *
+ * lseek(SEEK_END) and reads of pages use that size, not the answer that the caller got. The kernel
+ * ignores an answer if anything has touched the inode since the request was made, and otherwise
+ * uses it however late the caller runs. So no caller depends on its own answer: such a request
+ * waits until the kernel certainly has the size. After that, an invalidation at any moment does no
+ * harm. tests/unit/fs/kernel_cache_model.c checks this design.
+ *
+ * The inode notes between which bounds the kernel's size is, counting the answers that are still
+ * on their way. The notifier stores a larger size, and sets a smaller one by a lookup.
+ */
+#include <errno.h>
+
+#include "coordfs/util.h"
+#include "fs/cache/cache.h"
+#include "fs/takeover/saved.h"
+
+void cached_size_may_be(struct cached_inode *c, uint64_t size)
+{
+	c->least_size = MIN(c->least_size, size);
+	if (size > c->most_size) {
+		c->most_size = size;
+		save_object(c->fs, c->inode.id, 0, 0);
+	}
+}
+
+void cached_size_truncated(struct cached_inode *c, uint64_t size)
+{
+	c->least_size = c->most_size = size;
+}
+
+/* --- answers that the kernel never ignores -------------------------------------------------- */
+
+/* The kernel uses the answer to a change even after the notifier has set the size. Until then the
+ * caller has the inode's lock, so the next request that is made with that lock proves the use. */
+static void count_late_size(struct cached_inode *c, bool has_inode_lock)
+{
+	if (c->has_late_size) {
+		cached_size_may_be(c, c->late_size);
+		c->has_late_size = !has_inode_lock;
+	}
+}
+
+void cached_size_set_late(struct cached_inode *c, uint64_t size)
+{
+	cached_size_may_be(c, size);
+	c->late_size = size;
+	c->has_late_size = true;
+	save_object(c->fs, c->inode.id, 0, 0);
+}
+
+void cached_size_written(struct cached_inode *c, uint64_t end)
+{
+	count_late_size(c, true);
+	if (end > c->size) { /* for O_APPEND, the kernel counts from an older size */
+		cached_size_set_late(c, end);
+	}
+	c->least_size = MAX(c->least_size, MIN(end, c->size));
+}
+
+/* --- the notifier's part -------------------------------------------------------------------- */
+
+/* A descriptor with direct I/O asks for attributes only in lseek(2). */
+static bool is_seek(const struct cached_op *op)
+{
+	return op->attrs && op->h != NULL && !op->h->pages;
+}
+
+enum status cached_size_prepare(
+	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
+{
+	if (!op->prepared) {
+		count_late_size(c, is_seek(op));
+	}
+	if (cached_size_is_certain(c)) {
+		return ST_OK;
+	}
+	if (c->size_error == -EBUSY) { /* a truncation is under way, and has to go first */
+		op->prepared = false;
+		op->sleeps_ms = 1;
+		return ST_WAITING;
+	}
+	if (c->size_error != 0) { /* other calls take the size from their answer */
+		return op->h != NULL ? ST_LOST : ST_OK;
+	}
+	if (c->most_size > c->size) {
+		c->job.sizing = NOTIFIER_SET_SIZE;
+	} else if (info->data != NULL) {
+		c->job.sizing = NOTIFIER_RAISE_SIZE;
+		(void)core_data_read(info->data, c->size - 1, &c->job.last_byte, 1); /* is there */
+	} else {
+		op->no_bytes = false;
+		return ST_WAITING;
+	}
+	c->job.size = c->size;
+	return cached_invalidate_for(op, c);
+}
+
+void cached_size_lookup(struct fs *fs, struct notifier_job *job, fuse_req_t req)
+{
+	struct cached_inode *c = CONTAINER_OF(job, struct cached_inode, job);
+	struct fuse_entry_param entry = {.ino = c->inode.id};
+	struct core_cache_info info;
+
+	if (cached_file_info(fs, c->of, &info) != ST_OK) {
+		info = (struct core_cache_info){.attr = c->attr};
+	}
+	info.size = job->size;
+	cached_stat(c, &info, &entry.attr);
+	c->nlookup++;
+	if (fuse_reply_entry(req, &entry) != 0) {
+		cached_inode_forget(fs, c, 1); /* the kernel has not counted the lookup */
+	}
+}
+
+void cached_size_done(struct cached_inode *c)
+{
+	struct fs *fs = c->fs;
+	bool failed;
+
+	if (c->job.sizing == NOTIFIER_KEEP_SIZE) {
+		return;
+	}
+	c->job.sizing = NOTIFIER_KEEP_SIZE;
+	c->size_error = c->job.size_error;
+	if (c->size_error == 0 && c->job.size == c->size) {
+		c->least_size = c->most_size = c->size;
+	}
+	failed = c->size_error != 0 && c->size_error != -EBUSY;
+	if (failed && !fs->cached_state->warned_of_size) {
+		fs->cached_state->warned_of_size = true;
+		TRACE(&fs->o.trace, TRACE_WARN, "fs.unreachable",
+			"path=%s error=\"%s\" text=\"calls on values that have become shorter fail "
+			"until coordd can start a process and find its mount at this path\"",
+			fs->o.mountpoint, strerror(-c->size_error));
+	}
+}

@@ -1,0 +1,43 @@
+/*
+ * own_stat.c - see own_stat.h.
+ */
+#include "fs/own_stat.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* Shows what the kernel has in the inode, without a request for attributes. */
+static int stat_cached(const char *path, struct statx *ret_st)
+{
+	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW, STATX_SIZE, ret_st);
+}
+
+/* Shares the daemon's memory, so it makes only system calls. It may outlive the daemon, and must
+ * not keep the daemon's locks and sockets. */
+static _Noreturn __attribute__((noinline)) void child_run(const char *path, uint64_t size)
+{
+	struct statx st, none;
+
+	if (close_range(0, ~0u, 0) < 0 || stat_cached(path, &st) < 0) {
+		_exit(errno);
+	}
+	(void)stat_cached(path, &none); /* is meant to fail */
+	_exit(st.stx_size == size ? 0 : EBUSY);
+}
+
+int own_stat_check_size(const char *path, uint64_t size)
+{
+	int status;
+	pid_t pid = vfork(); /* fork(2) would take time for each page of the daemon */
+
+	if (pid == 0) {
+		child_run(path, size);
+	}
+	if (pid < 0 || waitpid(pid, &status, 0) != pid) {
+		return -errno;
+	}
+	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EBUSY;
+}
