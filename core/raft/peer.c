@@ -18,7 +18,8 @@ struct peer *raft_peer_find(const struct raft *r, uint64_t id)
 
 bool raft_peer_is_alive(const struct raft *r, const struct peer *p)
 {
-	return r->now_ms - MAX(p->heard_ms, r->elected_ms) < r->o.election_timeout_ms;
+	return r->now_ms - MAX(MAX(p->heard_ms, p->busy_ms), r->elected_ms) <
+	       r->o.election_timeout_ms;
 }
 
 void raft_peer_probe(struct raft *r, struct peer *p, uint64_t next)
@@ -27,6 +28,7 @@ void raft_peer_probe(struct raft *r, struct peer *p, uint64_t next)
 	p->next = MAX(next, p->match + 1);
 	p->probing = false;
 	p->n_inflight = 0;
+	p->inflight_bytes = 0;
 	p->chunk = CHUNK_IDLE;
 	p->snap_index = 0;
 }
@@ -40,6 +42,7 @@ static void peer_start(struct raft *r, struct peer *p)
 	p->commit_sent = 0;
 	p->round_sent = 0;
 	p->round_acked = 0;
+	p->resent_round = 0;
 	p->heard_ms = 0;
 	p->has_room = false;
 	raft_peer_probe(r, p, rlog_last(&r->log) + 1);

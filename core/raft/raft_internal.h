@@ -42,7 +42,7 @@
  * The leader's knowledge of another server.
  *
  *   PROBE      looking for the place where the logs agree, one message at a time
- *   REPLICATE  entries flow, up to inflight_max messages ahead of the answers
+ *   REPLICATE  entries flow, up to a limit of messages and bytes ahead of the answers
  *   SNAPSHOT   the next entry it needs is compacted away: the snapshot is being sent
  */
 enum peer_state {
@@ -64,6 +64,12 @@ enum chunk_state {
 	CHUNK_SENT,
 };
 
+/* The entries of one message. */
+struct batch {
+	uint64_t last; /* index */
+	size_t bytes;
+};
+
 struct peer {
 	uint64_t id;
 	bool voter;
@@ -82,16 +88,19 @@ struct peer {
 	uint64_t commit_sent;
 	uint64_t round_sent;
 	uint64_t round_acked;
+	uint64_t resent_round; /* first round after the last refusal that counted */
 	uint64_t heard_ms;
-	bool has_room; /* its last answer of this term reported free disk space */
-	bool probing;  /* PROBE: a probe is unanswered */
+	uint64_t busy_ms; /* see raft_peer_busy() */
+	bool has_room;    /* its last answer of this term reported free disk space */
+	bool probing;     /* PROBE: a probe is unanswered */
 	uint64_t probe_ms;
-	uint64_t progress_ms; /* REPLICATE: when `match` last rose, or the flow began */
+	uint64_t progress_ms; /* REPLICATE: of the last rise of `match`, or check for a loss */
 
-	/* REPLICATE: last index of each unanswered message, a ring of inflight_max. */
-	uint64_t *inflight; /* owned */
+	/* REPLICATE: the unanswered messages, a ring of inflight_max. */
+	struct batch *inflight; /* owned */
 	size_t inflight_head;
 	size_t n_inflight;
+	size_t inflight_bytes;
 
 	enum chunk_state chunk;
 	uint64_t snap_index; /* 0: none chosen */

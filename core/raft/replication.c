@@ -5,13 +5,19 @@
  * logs agree; it starts at `next`. The other is a heartbeat, a ReadIndex round or a new commit
  * index; it starts at `match`, where the logs are known to agree, so it is never refused.
  *
- * Messages may be lost: entries that stay unanswered for two heartbeats are sent again, beginning
- * with a probe.
+ * Entries may be lost, but on a slow link they are only late. So no timer sends them again. When
+ * they stay unanswered for two heartbeats, an empty request follows them, which the follower
+ * refuses if any are missing. A heartbeat may overtake entries on the way; that request may not.
  */
 #include "core/raft/raft_internal.h"
 
 /* Upper bound of an entry's bytes in a message besides its payload: tags, lengths, numbers. */
 #define ENTRY_OVERHEAD 40u
+/* So many bytes of entries delay nothing even on a slow link: 30 ms at 1 Mbit/s. */
+#define FEW_BYTES (4u << 10)
+/* Bytes stand in for messages for so many election timeouts, and no longer: they may be the last
+ * ones of a leader that has stepped down. Arbitrary. */
+#define BUSY_TIMEOUTS 4
 
 /* --- sending ----------------------------------------------------------------------------- */
 
@@ -33,55 +39,69 @@ static void send_append(struct raft *r, struct peer *p, uint64_t prev, size_t n)
 	};
 
 	p->commit_sent = r->commit;
-	p->round_sent = r->round;
+	if (prev + n <= p->match || p->inflight_bytes <= FEW_BYTES) {
+		p->round_sent = r->round; /* else a heartbeat brings the round sooner */
+	}
 	r->env.send(r->env.ctx, &m);
 }
 
-static size_t batch_from(const struct raft *r, uint64_t next)
+/* The entries from `next` on that fit into one message. */
+static struct batch batch_from(const struct raft *r, uint64_t next)
 {
-	uint64_t last = raft_due(r);
-	size_t bytes = 0;
-	size_t n = 0;
+	struct batch b = {.last = next - 1};
 
-	while (next + n <= last && n < r->o.append_entries_max) {
-		bytes += (*rlog_at(&r->log, next + n))->len + ENTRY_OVERHEAD;
-		if (n > 0 && bytes > r->o.append_bytes_max) {
+	while (b.last < raft_due(r) && b.last + 1 - next < r->o.append_entries_max) {
+		size_t bytes = b.bytes + (*rlog_at(&r->log, b.last + 1))->len + ENTRY_OVERHEAD;
+
+		if (b.bytes > 0 && bytes > r->o.append_bytes_max) {
 			break;
 		}
-		n++;
+		b = (struct batch){b.last + 1, bytes};
 	}
-	return n;
+	return b;
 }
 
-/* A probe to a peer that does not answer carries no entries: they would only pile up. */
+/* A probe may be refused or repeated, so it carries entries only if they are few. */
 static void send_probe(struct raft *r, struct peer *p)
 {
-	size_t n = raft_peer_is_alive(r, p) ? batch_from(r, p->next) : 0;
+	struct batch b = batch_from(r, p->next);
+	bool carries = raft_peer_is_alive(r, p) && b.bytes <= FEW_BYTES;
 
 	p->probing = true;
 	p->probe_ms = r->now_ms;
-	send_append(r, p, p->next - 1, n);
+	send_append(r, p, p->next - 1, carries ? b.last + 1 - p->next : 0);
 }
 
 static void send_batch(struct raft *r, struct peer *p)
 {
-	size_t n = batch_from(r, p->next);
+	struct batch b = batch_from(r, p->next);
 	size_t slot = (p->inflight_head + p->n_inflight) % r->o.inflight_max;
 
 	if (p->n_inflight == 0) {
 		p->progress_ms = r->now_ms;
 	}
-	send_append(r, p, p->next - 1, n);
-	p->next += n;
-	p->inflight[slot] = p->next - 1;
+	p->inflight[slot] = b;
 	p->n_inflight++;
+	p->inflight_bytes += b.bytes;
+	send_append(r, p, p->next - 1, b.last + 1 - p->next);
+	p->next = b.last + 1;
 }
 
-/* Returns whether an APPEND_REQ was sent: it carries the round and the commit index, too. */
-static bool send_entries(struct raft *r, struct peer *p)
+static void send_window(struct raft *r, struct peer *p)
 {
-	bool sent = false;
+	while (p->next <= raft_due(r) && p->n_inflight < r->o.inflight_max &&
+		p->inflight_bytes < r->o.inflight_bytes_max && raft_peer_is_alive(r, p)) {
+		send_batch(r, p);
+	}
+	if (r->heartbeat_due && p->n_inflight > 0 &&
+		r->now_ms - p->progress_ms >= 2 * (uint64_t)r->o.heartbeat_ms) {
+		p->progress_ms = r->now_ms;
+		send_append(r, p, p->next - 1, 0);
+	}
+}
 
+static void send_entries(struct raft *r, struct peer *p)
+{
 	if (p->state != PEER_SNAPSHOT && p->next <= r->log.prev_index) {
 		raft_peer_start_snapshot(r, p);
 	}
@@ -89,20 +109,15 @@ static bool send_entries(struct raft *r, struct peer *p)
 	case PEER_PROBE:
 		if (!p->probing) {
 			send_probe(r, p);
-			sent = true;
 		}
 		break;
 	case PEER_REPLICATE:
-		while (p->next <= raft_due(r) && p->n_inflight < r->o.inflight_max) {
-			send_batch(r, p);
-			sent = true;
-		}
+		send_window(r, p);
 		break;
 	case PEER_SNAPSHOT:
 		raft_send_snapshot(r, p);
 		break;
 	}
-	return sent;
 }
 
 static void send_word(struct raft *r, struct peer *p)
@@ -126,9 +141,8 @@ void raft_replicate(struct raft *r)
 		r->round_wanted = false;
 	}
 	for (size_t i = 0; i < r->n_peers; i++) {
-		if (!send_entries(r, &r->peers[i])) {
-			send_word(r, &r->peers[i]);
-		}
+		send_entries(r, &r->peers[i]);
+		send_word(r, &r->peers[i]);
 	}
 	r->heartbeat_due = false;
 	raft_peers_see_off(r);
@@ -136,25 +150,10 @@ void raft_replicate(struct raft *r)
 
 /* --- time -------------------------------------------------------------------------------- */
 
-/* Entries are under way, but `match` has not risen for two heartbeats; or the peer does not
- * answer. */
-static bool has_stalled(const struct raft *r, const struct peer *p)
-{
-	return (p->n_inflight > 0 &&
-		       r->now_ms - p->progress_ms >= 2 * (uint64_t)r->o.heartbeat_ms) ||
-	       !raft_peer_is_alive(r, p);
-}
-
 static void peer_tick(struct raft *r, struct peer *p)
 {
 	if (p->state == PEER_PROBE && r->now_ms - p->probe_ms >= r->o.heartbeat_ms) {
 		p->probing = false;
-	}
-	if (p->state == PEER_REPLICATE && has_stalled(r, p)) {
-		TRACE(&r->o.trace, TRACE_DEBUG, "raft.resend",
-			"id=%" PRIu64 " to=%" PRIu64 " match=%" PRIu64 " next=%" PRIu64, r->o.id,
-			p->id, p->match, p->next);
-		raft_peer_probe(r, p, p->match + 1);
 	}
 }
 
@@ -180,6 +179,19 @@ void raft_peer_up(struct raft *r, uint64_t id)
 	r->ack_due |= r->role != RAFT_LEADER && r->leader == id;
 }
 
+void raft_peer_busy(struct raft *r, uint64_t id, uint64_t now_ms)
+{
+	uint64_t grace_ms = BUSY_TIMEOUTS * (uint64_t)r->o.election_timeout_ms;
+	struct peer *p = raft_peer_find(r, id);
+
+	raft_clock(r, now_ms);
+	if (r->role == RAFT_LEADER && p != NULL && r->now_ms - p->heard_ms < grace_ms) {
+		p->busy_ms = r->now_ms;
+	} else if (r->leader == id && r->now_ms - r->contact_ms < grace_ms) {
+		raft_reset_election_timer(r);
+	}
+}
+
 /* --- answers ----------------------------------------------------------------------------- */
 
 static void on_match(struct raft *r, struct peer *p, uint64_t match)
@@ -189,7 +201,8 @@ static void on_match(struct raft *r, struct peer *p, uint64_t match)
 		p->progress_ms = r->now_ms;
 		p->next = MAX(p->next, match + 1);
 	}
-	while (p->n_inflight > 0 && p->inflight[p->inflight_head] <= p->match) {
+	while (p->n_inflight > 0 && p->inflight[p->inflight_head].last <= p->match) {
+		p->inflight_bytes -= p->inflight[p->inflight_head].bytes;
 		p->inflight_head = (p->inflight_head + 1) % r->o.inflight_max;
 		p->n_inflight--;
 	}
@@ -207,14 +220,17 @@ static void on_refused(struct raft *r, struct peer *p, const struct raft_msg *m)
 	uint64_t agree = rlog_last_at_most(&r->log, m->index, m->log_term);
 
 	/* Ignore a late refusal: the peer has acknowledged more since, or an earlier place was
-	 * tried. */
-	if (p->state == PEER_SNAPSHOT || agree + 1 >= p->next || m->index < p->match) {
+	 * tried, or the entries were sent again after it. */
+	if (p->state == PEER_SNAPSHOT || agree + 1 >= p->next || m->index < p->match ||
+		(p->state == PEER_REPLICATE && m->round < p->resent_round)) {
 		return;
 	}
 	TRACE(&r->o.trace, TRACE_DEBUG, "raft.refused",
 		"id=%" PRIu64 " by=%" PRIu64 " next=%" PRIu64 " agree=%" PRIu64, r->o.id, p->id,
 		p->next, agree);
 	raft_peer_probe(r, p, agree + 1);
+	p->resent_round = r->round + 1;
+	r->round_wanted = true; /* so that later refusals can be told from earlier ones */
 }
 
 void raft_on_append_resp(struct raft *r, const struct raft_msg *m)

@@ -482,6 +482,65 @@ static void a_long_wrong_tail_costs_few_messages(void **state)
 	assert_in_range(f->sent[2][RAFT_APPEND_REQ], 1, 20);
 }
 
+/* The follower's disk is slow, and then its answers do not come at all. */
+static void late_entries_are_not_sent_again(void **state)
+{
+	struct fixture *f = *state;
+
+	elect(f, 1);
+	hold_disk(f, 3);
+	forget_sent(f);
+	(void)propose(f, 1, "x");
+	pass(f, 2000);
+	f->cut[3][1] = true;
+	pass(f, 2000);
+	assert_int_equal(f->entries_sent, 2);
+}
+
+static void bytes_in_flight_have_a_limit(void **state)
+{
+	struct fixture *f = *state;
+
+	f->options.append_entries_max = 1;
+	f->options.inflight_bytes_max = 100; /* an entry counts 41 or 42 */
+	for (uint64_t id = 1; id <= 3; id++) {
+		restart(f, id);
+	}
+	elect(f, 1);
+	forget_sent(f);
+	for (int i = 0; i < 20; i++) {
+		(void)propose(f, 1, "x");
+	}
+	flush(f, 1);
+	assert_int_equal(f->entries_sent, 2 * 3);
+	settle(f);
+	assert_all_applied(f, 21);
+}
+
+static void only_bulk_data_moves(struct fixture *f, uint64_t ms)
+{
+	isolate(f, 1);
+	for (; ms > 0; ms -= 100) {
+		for (uint64_t id = 2; id <= 3; id++) {
+			raft_peer_busy(raft_of(f, 1), id, f->now);
+			raft_peer_busy(raft_of(f, id), 1, f->now);
+		}
+		pass(f, 100);
+	}
+}
+
+static void moving_bytes_put_off_an_election_for_a_while(void **state)
+{
+	struct fixture *f = *state;
+
+	elect(f, 1);
+	only_bulk_data_moves(f, 1000);
+	assert_int_equal(leader_of(f), 1);
+	assert_int_equal(raft_leader(raft_of(f, 2)), 1);
+	only_bulk_data_moves(f, 3000);
+	assert_in_range(leader_of(f), 2, 3);
+}
+
 static void a_dead_follower_is_sent_no_entries(void **state)
 {
 	struct fixture *f = *state;
@@ -669,6 +728,9 @@ int main(void)
 		T(messages_in_the_wrong_order_do_no_harm),
 		T(a_follower_with_another_tail_is_overwritten),
 		T(a_long_wrong_tail_costs_few_messages),
+		T(late_entries_are_not_sent_again),
+		T(bytes_in_flight_have_a_limit),
+		T(moving_bytes_put_off_an_election_for_a_while),
 		T(a_dead_follower_is_sent_no_entries),
 		T(word_of_a_commit_is_not_answered),
 		T(impossible_messages_change_nothing),
