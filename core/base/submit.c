@@ -2,9 +2,13 @@
  * submit.c - the commands of this node on their way into the log.
  *
  * Each command of the session has a sequence number; commands take effect in that order, each once.
- * A command stays queued until this node has applied it. If a frame is lost, or a leader dies with
+ * A command stays queued until this node has applied it. If a channel ends, or a leader dies with
  * the command, this node sends all commands again from the oldest one: the leader skips those that
  * are in its log, and the state machine those that it has applied.
+ *
+ * Commands that are merely late are not sent again, as they may be large and the link slow. A
+ * Propose that the leader must refuse follows them, and the refusal names the first one that it
+ * lacks.
  */
 #include <utlist.h>
 
@@ -298,21 +302,49 @@ void submit_refused(struct node *n, uint64_t from, const Wire__Refused *refused,
 	}
 	DL_FOREACH (s->queue, p) {
 		if (p->seq >= refused->next_seq) {
-			s->unsent = p;
+			if (p->serial <=
+				refused->serial) { /* else it was sent after that Propose */
+				s->unsent = p;
+			}
 			return;
 		}
 	}
+}
+
+static void send_propose(struct node *n, uint64_t leader, Wire__Propose *propose)
+{
+	propose->session = n->lease.session;
+	propose->incarnation = n->lease.incarnation;
+	propose->term = node_term(n);
+	propose->serial = ++n->submit->serial;
+	node_send_frame(n, leader, WIRE_FRAME(PROPOSE, propose, propose));
+}
+
+/* Ask which command the leader wants next. Leaders of all releases answer a gap in the numbers with
+ * that, and do not look at the command behind the gap. */
+static void check_for_loss(struct node *n)
+{
+	struct submit *s = n->submit;
+	ProtobufCBinaryData placeholder = wire_name("", 1);
+	Wire__Propose propose = WIRE__PROPOSE__INIT;
+
+	s->held = s->retry = s->no_space = false;
+	s->progress_ms = n->now_ms;
+	propose.first_seq = UINT64_MAX;
+	propose.commands = &placeholder;
+	propose.n_commands = 1;
+	send_propose(n, node_leader(n), &propose);
 }
 
 void submit_tick(struct node *n)
 {
 	struct submit *s = n->submit;
 
-	if (s->queue != NULL && (s->held || s->unsent != s->queue) &&
+	if (s->queue != NULL && node_leader(n) != 0 && (s->held || s->unsent != s->queue) &&
 		(s->retry || n->now_ms >= s->progress_ms + RESEND_MS)) {
-		TRACE(&n->o.raft.trace, TRACE_DEBUG, "submit.resend", "first=%" PRIu64,
+		TRACE(&n->o.raft.trace, TRACE_DEBUG, "submit.check", "first=%" PRIu64,
 			s->queue->seq);
-		submit_resend(n);
+		check_for_loss(n);
 	}
 }
 
@@ -332,6 +364,7 @@ static void take_batch(struct submit *s, ProtobufCBinaryData *commands, Wire__Pr
 		propose->n_commands++;
 		propose->patient = propose->patient && p->patient;
 		bytes += p->len;
+		p->serial = s->serial + 1;
 		p = p->next;
 	}
 	s->unsent = p;
@@ -342,12 +375,8 @@ static void send_batch(struct node *n, uint64_t leader)
 	ProtobufCBinaryData commands[PROPOSE_COMMANDS_MAX];
 	Wire__Propose propose = WIRE__PROPOSE__INIT;
 
-	propose.session = n->lease.session;
-	propose.incarnation = n->lease.incarnation;
-	propose.term = node_term(n);
-	propose.serial = ++n->submit->serial;
 	take_batch(n->submit, commands, &propose);
-	node_send_frame(n, leader, WIRE_FRAME(PROPOSE, propose, &propose));
+	send_propose(n, leader, &propose);
 }
 
 /* Send nothing of a session before its opening is on this node's disk: see lease.c. */

@@ -21,6 +21,7 @@ struct pending {
 	struct pending **ref; /* borrowed: set to NULL when this is freed; or NULL */
 	uint8_t *command;     /* owned, packed */
 	size_t len;
+	uint64_t serial;             /* of the last Propose that had it; 0: none */
 	bool patient;                /* not urgent: see submit_patient() */
 	bool saved;                  /* see submit_journal() */
 	struct pending *prev, *next; /* submit->queue */
