@@ -194,6 +194,7 @@ struct delivery {
 	uint64_t question;  /* WAITS: number from node->ask_commit(), before the answer "empty" */
 	uint64_t committed; /* answer to `question`, a log index; 0: none yet */
 	uint64_t since_ms;  /* FLIES: when this owner gave the message, or learned of it */
+	uint64_t sent_ms;   /* FLIES: when the last QueueGive left */
 	uint64_t said;      /* ENDED: epoch in which the failure was submitted; 0: never */
 	uint64_t listed;    /* serial of the consumer's last list with this delivery */
 	struct core_worker worker;              /* WAITS, FLIES; no name: unknown */
@@ -525,7 +526,8 @@ void sync_view_changed(struct node *n);
 /* This node's pops have changed: list them to their owners soon. */
 void sync_soon(struct node *n);
 /* List to `to` all pops of queues that it owns, even if there are none. */
-void sync_list_to(struct node *n, uint64_t to);
+/* `asked_ms`: as in QueueHeld. */
+void sync_list_to(struct node *n, uint64_t to, uint64_t asked_ms);
 /* Has the node listed its pops in this view? Before that, messages that it returned in the former
  * view may still count as in flight here, and a new request of it would be given later ones. */
 bool sync_has_listed(struct node *n, uint64_t node);

@@ -147,7 +147,7 @@ static void give(struct node *n, struct delivery *d, const struct message *m)
 	}
 	d->id = m->id;
 	d->attempt = m->deliveries + 1;
-	d->since_ms = n->now_ms;
+	d->since_ms = d->sent_ms = n->now_ms;
 	d->confirmed = d->key.node == n->o.raft.id;
 	delivery_move(n, d, DELIVERY_FLIES);
 	d->of->next_id = MAX(d->of->next_id, m->id + 1);
@@ -374,6 +374,7 @@ static void want_one(struct node *n, uint64_t from, const Wire__QueueWant *w, ui
 
 	if (d != NULL && d->state == DELIVERY_FLIES && !d->voided) {
 		send_give(n, d, 0); /* the frame was lost */
+		d->sent_ms = n->now_ms;
 	}
 	if (d != NULL || (peer != NULL && peer->n_waits > CORE_POPS_MAX)) {
 		return; /* no node has more pops: see core_queue_pop() */
@@ -468,6 +469,17 @@ static void adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w, ui
 	delivery_trace(n, d, "queue.adopt");
 }
 
+/* May the message be on its way to a client whose list lacks it? It has all its bytes with it, so
+ * it is sent again only after a known loss, or if a QueueAsk that followed it has arrived. */
+static bool may_be_on_its_way(
+	const struct node *n, const struct delivery *d, const Wire__QueueHeld *held)
+{
+	const struct view_peer *peer = d != NULL ? sync_peer(n, d->key.node) : NULL;
+
+	return peer != NULL && peer->client_session != 0 && peer->serial != 0 && !peer->unsure &&
+	       d->state == DELIVERY_FLIES && held->tells_asked && held->asked_ms <= d->sent_ms;
+}
+
 void owner_listed(
 	struct node *n, uint64_t from, const Wire__QueueHeldPop *w, const Wire__QueueHeld *held)
 {
@@ -477,7 +489,7 @@ void owner_listed(
 	if (!may_own(n, from, w->queue)) {
 		return;
 	}
-	if (w->id == 0) {
+	if (w->id == 0 && !may_be_on_its_way(n, d, held)) {
 		want.queue = w->queue;
 		want.pop = w->pop;
 		want.waited_ms = w->waited_ms;

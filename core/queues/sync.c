@@ -55,7 +55,7 @@ static void list_pop(const struct node *n, struct core_pop *p, Wire__QueueHeldPo
 	}
 }
 
-void sync_list_to(struct node *n, uint64_t to)
+void sync_list_to(struct node *n, uint64_t to, uint64_t asked_ms)
 {
 	Wire__QueueHeld held = WIRE__QUEUE_HELD__INIT;
 	Wire__QueueHeldPop *pops = xcalloc(n->queues->n_pops, sizeof *pops);
@@ -85,6 +85,8 @@ void sync_list_to(struct node *n, uint64_t to)
 	held.index = state_index(n->state);
 	held.last_pop = n->queues->last_pop;
 	held.pops = refs;
+	held.tells_asked = true;
+	held.asked_ms = asked_ms;
 	node_send_frame(n, to, WIRE_FRAME(QUEUE_HELD, queue_held, &held));
 	free(workers);
 	free(refs);
@@ -95,10 +97,10 @@ static void list_to_all(struct node *n)
 {
 	for (const struct view_peer *peer = n->queues->peers; peer != NULL; peer = peer->hh.next) {
 		if (peer->client_session == 0) {
-			sync_list_to(n, peer->node);
+			sync_list_to(n, peer->node, 0);
 		}
 	}
-	sync_list_to(n, n->o.raft.id);
+	sync_list_to(n, n->o.raft.id, 0);
 }
 
 void sync_soon(struct node *n)
@@ -248,7 +250,7 @@ static void ask(struct node *n, struct view_peer *peer)
 {
 	Wire__QueueAsk w = WIRE__QUEUE_ASK__INIT;
 
-	peer->asked_ms = n->now_ms;
+	peer->asked_ms = w.asked_ms = n->now_ms;
 	w.epoch = state_epoch(n->state);
 	node_send_frame(n, peer->node, WIRE_FRAME(QUEUE_ASK, queue_ask, &w));
 }
@@ -338,7 +340,7 @@ void queues_peer_up(struct node *n, uint64_t node)
 	struct view_peer *peer = sync_peer(n, node);
 
 	if (peer != NULL && n->lease.session != 0) {
-		sync_list_to(n, node);
+		sync_list_to(n, node, 0);
 		ask(n, peer);
 	}
 }
