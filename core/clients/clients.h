@@ -4,7 +4,7 @@
  * A client mount (core/node/client.c) has a link to one member, its server. The server feeds it
  * the log without messages and bytes, forwards frames between the client and all other nodes, and
  * gives it the bytes of values. The log knows nothing of links, so a client may change servers at
- * any time: it keeps its session, and starts from a new snapshot.
+ * any time: it keeps its session, and gets what it has missed, or a new snapshot.
  */
 #ifndef COORDFS_CLIENTS_H
 #define COORDFS_CLIENTS_H
@@ -41,6 +41,8 @@ void feed_queue_event(struct node *n, const struct queue_event *e);
 void feed_concerns(struct node *n, const struct session *s);
 /* The same for all clients. */
 void feed_concerns_all(struct node *n);
+/* The entry that is being applied ends this session. */
+void feed_session_ended(struct node *n, const struct session *s);
 void feed_members_changed(struct node *n);
 /* A snapshot has replaced the state. */
 void feed_restored(struct node *n);

@@ -92,7 +92,7 @@ void feed_end(struct node *n, struct client_link *l)
 void feed_restored(struct node *n)
 {
 	join_abandon(n);
-	feed_forget_queues(n);
+	history_clear(n);
 	feed_members_changed(n);
 	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
 		if (is_fed(l)) {
@@ -120,6 +120,7 @@ static void send_batch(struct node *n, struct client_link *l)
 	const struct thin_totals now = totals_of(n);
 	Wire__Feed w = WIRE__FEED__INIT;
 
+	w.resumes = l->resumes;
 	put_counts(n, l);
 	thin_put_end(n->state,
 		&(struct thin_totals){now.pushed - l->totals.pushed, now.done - l->totals.done},
@@ -132,7 +133,7 @@ static void send_batch(struct node *n, struct client_link *l)
 		link_send(n, l, WIRE_FRAME(FEED, feed, &w));
 	}
 	l->batch.len = 0;
-	l->has_news = false;
+	l->has_news = l->resumes = false;
 	if (l->batch.cap > LINK_PIECE_BYTES) {
 		wire_buf_fini(&l->batch);
 	}
@@ -142,6 +143,15 @@ static void send_batch(struct node *n, struct client_link *l)
 	if (l->wanted <= l->index) {
 		want_nothing(n, l);
 	}
+}
+
+void feed_resume(struct node *n, struct client_link *l)
+{
+	feed_begin(n, l);
+	l->index = l->had_index;
+	l->resumes = true;
+	set_waits_for_room(n, l, true); /* only its former server knew */
+	send_batch(n, l);
 }
 
 void feed_flush(struct node *n, struct client_link *l, uint64_t index)
@@ -188,8 +198,15 @@ static void add(struct node *n, struct client_link *l, bool is_news)
 	}
 }
 
+static void add_to_one(struct node *n, uint64_t client)
+{
+	history_add(n, client, &n->clients->record);
+	add(n, link_find(n, client), true);
+}
+
 static void add_to_all(struct node *n, bool is_news)
 {
+	history_add(n, 0, &n->clients->record);
 	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
 		add(n, l, is_news);
 	}
@@ -202,20 +219,30 @@ static bool opens_new_client(const Wire__Command *c)
 	       c->session_open->replaces == 0;
 }
 
+static bool is_client(const struct node *n, uint64_t node)
+{
+	const struct session *s = state_session_of_node(n->state, node);
+
+	return s != NULL && s->client;
+}
+
 void feed_applied(struct node *n, const struct applied_command *c)
 {
 	struct client_link *sender = link_find(n, c->node);
 
+	if (!history_is_kept(n)) {
+		return;
+	}
 	n->clients->record.len = 0;
-	if (n->clients->links != NULL && thin_has_command(n->state, c)) {
+	if (thin_has_command(n->state, c)) {
 		if (!NODE_PLANTED(PLANT_CLIENT_MISSES_BREAK) ||
 			c->command->op_case != WIRE__COMMAND__OP_LOCK_BREAK) {
 			thin_put_command(n->state, c, &n->clients->record);
 		}
 		add_to_all(n, !opens_new_client(c->command));
-	} else if (is_fed(sender)) {
+	} else if (is_client(n, c->node)) {
 		thin_put_result(n->state, c, &n->clients->record);
-		add(n, sender, true);
+		add_to_one(n, c->node);
 	}
 	if (is_fed(sender)) {
 		set_waits_for_room(n, sender, c->status == ST_FULL);
@@ -263,7 +290,7 @@ void feed_queue_event(struct node *n, const struct queue_event *e)
 	struct client_link *l;
 	uint64_t client;
 
-	if (n->clients->links == NULL) {
+	if (!history_is_kept(n)) {
 		return;
 	}
 	note_change(n, e);
@@ -271,9 +298,9 @@ void feed_queue_event(struct node *n, const struct queue_event *e)
 	if (thin_has_event(n->state, e, &client)) {
 		thin_put_event(n->state, e, &n->clients->record);
 		add_to_all(n, true);
-	} else if (is_fed(l = link_find(n, client))) {
+	} else if (is_client(n, client)) {
 		thin_put_event(n->state, e, &n->clients->record);
-		add(n, l, true);
+		add_to_one(n, client);
 	}
 	for (l = n->clients->links;
 		l != NULL && n->clients->n_waiting_for_room > 0 && e->kind != QUEUE_PUSHED;

@@ -1,17 +1,19 @@
 /*
  * internal.h - the structs of a server's part in client mounts, and what its files call.
  *
- *   link.c    links of this server's clients, and which frames they may send
- *   routes.c  which server has which client; forwards frames
- *   join.c    a thin snapshot for each new link
- *   feed.c    what follows the snapshot, in batches
- *   fetch.c   bytes of values, and of messages in the store
+ *   link.c     links of this server's clients, and which frames they may send
+ *   routes.c   which server has which client; forwards frames
+ *   join.c     a thin snapshot for each new link, or what its client has missed
+ *   feed.c     what follows the snapshot, in batches
+ *   history.c  the latest records of the feed
+ *   fetch.c    bytes of values, and of messages in the store
  *
  *   NEW --hello--> WAITS --snapshot begun--> LOADS --all of it sent--> FED
  *                    ^                         |                        |
  *                    +------- this server has installed a snapshot -----+
  *
- * Any state leads to CLOSED. A turn costs nothing for a link that gets nothing in it.
+ * A link goes from WAITS straight to FED if the history has all that its client lacks. Any state
+ * leads to CLOSED. A turn costs nothing for a link that gets nothing in it.
  */
 #ifndef COORDFS_CLIENTS_INTERNAL_H
 #define COORDFS_CLIENTS_INTERNAL_H
@@ -39,6 +41,9 @@ struct client_link {
 	uint64_t client;
 	enum link_state state;
 	uint64_t stamp;
+	uint64_t had_index;       /* WAITS: as in ClientHello */
+	uint64_t had_incarnation; /* likewise */
+	bool resumes;             /* the next batch is the first, and no snapshot came before it */
 
 	uint64_t question;              /* WAITS: from node->ask_commit(); 0: not asked yet */
 	uint64_t asked_in;              /* the incarnation of this server that has asked */
@@ -64,6 +69,15 @@ struct client_link {
 	UT_hash_handle hh;                         /* clients->links */
 };
 
+struct history {
+	bool begun;
+	uint64_t since; /* the buffers have the records of all later entries */
+	struct wire_buf older;
+	uint64_t older_last; /* index of its last record */
+	struct wire_buf newer;
+	uint64_t until_ms;
+};
+
 struct clients {
 	struct client_link *links; /* uthash; owned */
 	struct client_link *joining;
@@ -82,6 +96,7 @@ struct clients {
 	struct changed_queue *changed; /* uthash; owned: queues whose counts have changed */
 	struct changed_queue *latest;  /* utlist: the same, the last change first */
 	struct wire_buf record;        /* scratch */
+	struct history history;
 
 	struct gone_value *gone; /* uthash, oldest first; owned */
 };
@@ -113,12 +128,24 @@ void join_abandon(struct node *n);
 /* feed.c */
 /* The link gets a snapshot of the state as it is now. */
 void feed_begin(struct node *n, struct client_link *l);
+/* Send the batch that history_collect() has made, in the place of a snapshot. */
+void feed_resume(struct node *n, struct client_link *l);
 void feed_end(struct node *n, struct client_link *l);
 /* Send the batch now, and another one when this server has applied `index`. */
 void feed_flush(struct node *n, struct client_link *l, uint64_t index);
 void feed_tick(struct node *n, struct client_link *l);
 void feed_turn(struct node *n);
 void feed_forget_queues(struct node *n);
+
+/* history.c */
+/* Must this server make records of the feed? Begins or drops the history accordingly. */
+bool history_is_kept(struct node *n);
+/* `client` 0: the record is for all. */
+void history_add(struct node *n, uint64_t client, const struct wire_buf *record);
+/* Fill the link's batch with what its client has missed. false: the client needs a snapshot. */
+bool history_collect(struct node *n, struct client_link *l);
+/* Also forgets which queues have changed. */
+void history_clear(struct node *n);
 
 /* fetch.c */
 void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w);

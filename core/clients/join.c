@@ -1,7 +1,7 @@
 /*
- * join.c - gives each new link a thin snapshot.
+ * join.c - gives each new link a thin snapshot, or only what its client has missed.
  *
- * The snapshot has all that was committed when the link began: the server asks the leader for that
+ * Either has all that was committed when the link began: the server asks the leader for that
  * index. So a client's state never goes back, and a new process of a client finds all that its
  * predecessor can have seen, through whichever server.
  *
@@ -63,6 +63,17 @@ static bool is_ready(struct node *n, struct client_link *l)
 	return l->committed != 0 && state_index(n->state) >= l->committed;
 }
 
+/* A link that cannot resume waits for a snapshot. */
+static void try_to_resume(struct node *n, struct client_link *l)
+{
+	if (history_collect(n, l)) {
+		join_end(n, l);
+		l->state = LINK_FED;
+		feed_resume(n, l);
+	}
+	l->had_incarnation = 0;
+}
+
 static void begin_snapshot(struct node *n)
 {
 	struct clients *c = n->clients;
@@ -78,6 +89,7 @@ static void begin_snapshot(struct node *n)
 			c->snapshot->refs = 1;
 		}
 		l->state = LINK_LOADS;
+		l->had_incarnation = 0;
 		l->snapshot = c->snapshot;
 		l->snapshot->refs++;
 		l->sent = 0;
@@ -113,6 +125,11 @@ void join_turn(struct node *n)
 	struct clients *c = n->clients;
 	struct client_link *l, *next;
 
+	DL_FOREACH_SAFE2 (c->joining, l, next, join_next) {
+		if (l->had_incarnation != 0 && is_ready(n, l)) {
+			try_to_resume(n, l);
+		}
+	}
 	if (c->taking == NULL) {
 		begin_snapshot(n);
 	}

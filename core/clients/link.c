@@ -97,9 +97,6 @@ void link_down(struct node *n, uint64_t client)
 	stop(n, l);
 	HASH_DEL(n->clients->links, l);
 	free(l);
-	if (n->clients->links == NULL) {
-		feed_forget_queues(n);
-	}
 }
 
 void clients_fini(struct node *n)
@@ -108,6 +105,7 @@ void clients_fini(struct node *n)
 		link_down(n, n->clients->links->client);
 	}
 	join_abandon(n);
+	history_clear(n);
 	routes_fini(n);
 	fetch_drop_gone(n, UINT64_MAX);
 	wire_buf_fini(&n->clients->record);
@@ -216,6 +214,8 @@ static void release_keep_alive(struct node *n, struct client_link *l)
 static void hello(struct node *n, struct client_link *l, const Wire__ClientHello *w)
 {
 	l->stamp = w->stamp;
+	l->had_index = w->index;
+	l->had_incarnation = w->incarnation;
 	join_begin(n, l);
 	link_send_view(n, l, true);
 	routes_announce(n, l);

@@ -5,6 +5,8 @@
  *      ^               |                         |
  *      +---------------+------- down ------------+
  *
+ * In the place of the snapshot, a server may send a batch with all that the client has missed.
+ *
  * The client has a session and a lease of its own, and all other parts of the node work as on a
  * member. Their frames go through the server (core/clients/). Keep-alives need only a link, not the
  * snapshot, so a change of servers does not endanger the lease.
@@ -76,6 +78,7 @@ bool client_route(struct node *n, uint64_t to, const Wire__Frame *frame)
 void node_server_up(struct node *n, uint64_t server)
 {
 	struct client *c = &n->own->client;
+	const struct session *s = state_session_of_node(n->state, n->o.raft.id);
 	Wire__ClientHello w = WIRE__CLIENT_HELLO__INIT;
 
 	unlink_server(n);
@@ -84,8 +87,15 @@ void node_server_up(struct node *n, uint64_t server)
 		n->lease.end_ms = n->now_ms + n->o.ttl_ms;
 	}
 	c->linked_ms = c->progress_ms = n->now_ms;
+	w.index = state_index(n->state);
+	w.incarnation = s != NULL && !c->torn ? s->incarnation : 0;
 	c->stamp = w.stamp = MAX(c->stamp + 1, n->now_ms);
 	node_send_to_server(n, WIRE_FRAME(CLIENT_HELLO, client_hello, &w));
+}
+
+void node_server_busy(struct node *n)
+{
+	n->own->client.progress_ms = n->now_ms;
 }
 
 void node_server_down(struct node *n)
@@ -101,18 +111,22 @@ bool node_may_change_server(const struct node *n)
 
 /* --- the feed ------------------------------------------------------------------------------- */
 
+static void set_synced(struct node *n)
+{
+	n->link.synced = true;
+	n->own->client.progress_ms = n->now_ms;
+	store_remote_restart(n);
+	queues_server_synced(n);
+}
+
 static void install(struct node *n, struct state *fresh)
 {
-	struct client *c = &n->own->client;
-
 	if (state_index(n->state) == 0) {
 		n->lease.own->log_end = state_index(fresh); /* all that a predecessor has seen */
 		news_applies(n, UINT64_MAX);
 	}
-	n->link.synced = true;
-	c->progress_ms = n->now_ms;
-	store_remote_restart(n);
-	queues_server_synced(n);
+	n->own->client.torn = false;
+	set_synced(n);
 	node_replace_state(n, fresh);
 	lease_tick(n); /* programs may wait for the session */
 }
@@ -159,9 +173,12 @@ static int apply_batch(struct node *n, const Wire__Feed *w)
 	struct thin_totals totals = {0};
 	int rc;
 
-	if (!n->link.synced || w->first != (c->batch.len == 0) ||
+	if (n->link.synced == w->resumes || w->first != (c->batch.len == 0) ||
 		c->batch.len + w->data.len > BATCH_BYTES_MAX) {
 		return -EBADMSG;
+	}
+	if (w->resumes && w->last) {
+		set_synced(n);
 	}
 	if (w->first && w->last) {
 		rc = thin_apply(n->state, w->data.data, w->data.len, &totals);
@@ -173,6 +190,7 @@ static int apply_batch(struct node *n, const Wire__Feed *w)
 		rc = thin_apply(n->state, c->batch.data, c->batch.len, &totals);
 		wire_buf_fini(&c->batch);
 	}
+	c->torn = rc < 0;
 	n->messages_pushed += totals.pushed;
 	n->messages_done += totals.done;
 	return rc;

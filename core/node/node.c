@@ -268,6 +268,9 @@ static void on_session(void *ctx, const struct session *s, enum session_event wh
 		feed_concerns_all(n);
 	}
 	feed_concerns(n, s);
+	if (what == SESSION_CLOSED || what == SESSION_EXPIRED) {
+		feed_session_ended(n, s);
+	}
 	news_session(n, s, what);
 	leader_session_event(n, s, what);
 	lease_session_event(n, s, what);

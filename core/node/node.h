@@ -52,6 +52,8 @@ bool node_wants_turn(const struct node *n);
 void node_frame(struct node *n, uint64_t from, const void *body, size_t len);
 /* The stream to a peer is up (again): earlier frames may be lost. */
 void node_peer_up(struct node *n, uint64_t id);
+/* A long transfer from or to that node has moved on. */
+void node_peer_busy(struct node *n, uint64_t id);
 void node_log_durable(struct node *n, uint64_t gen, uint64_t index);
 void node_vote_durable(struct node *n, uint64_t term, uint64_t vote);
 void node_log_reset(struct node *n, uint64_t index);
@@ -76,6 +78,8 @@ void node_client_down(struct node *n, uint64_t client);
 /* On a client: the other end of such a link. */
 void node_server_up(struct node *n, uint64_t server);
 void node_server_frame(struct node *n, const void *body, size_t len);
+/* Bytes have arrived that the feed may be waiting behind. */
+void node_server_busy(struct node *n);
 void node_server_down(struct node *n);
 /* Would a change of servers be a short pause? Not if the last snapshot took long to arrive. */
 bool node_may_change_server(const struct node *n);

@@ -14,6 +14,7 @@ static struct {
 	size_t queued; /* what env->client_queued() says */
 	size_t frames; /* sent to the client */
 	size_t snapshots;
+	size_t resumed; /* batches in the place of a snapshot */
 	const char *closed;
 	uint64_t seq;
 } client_end;
@@ -29,6 +30,7 @@ static void env_client_send(void *ctx, uint64_t client, const void *frame, size_
 	f = wire_frame_body(decoded);
 	client_end.snapshots +=
 		f->body_case == WIRE__FRAME__BODY_FEED && f->feed->snapshot && f->feed->last;
+	client_end.resumed += f->body_case == WIRE__FRAME__BODY_FEED && f->feed->resumes;
 	client_end.frames++;
 	wire_frame_free(decoded);
 }
@@ -117,14 +119,21 @@ static void link_up(struct world *w)
 	node_client_up(node_at(w, client_end.server), CLIENT);
 }
 
-static void connect_client(struct world *w)
+static void connect_with(struct world *w, uint64_t index, uint64_t incarnation)
 {
 	Wire__ClientHello hello = WIRE__CLIENT_HELLO__INIT;
 
 	link_up(w);
 	hello.stamp = ++client_end.seq;
+	hello.index = index;
+	hello.incarnation = incarnation;
 	send_frame(w, WIRE_FRAME(CLIENT_HELLO, client_hello, &hello));
 	a_while(w);
+}
+
+static void connect_client(struct world *w)
+{
+	connect_with(w, 0, 0);
 }
 
 /* Node 1 leads, and node 2 is the client's server. */
@@ -393,6 +402,69 @@ static void a_queue_waits_for_a_vanished_client_that_used_it(void **state)
 	assert_in_range(waits_after_a_client_vanished(w, serial(w, 1)), TTL_MS / 2, TTL_MS + 500);
 }
 
+/* --- reconnecting --------------------------------------------------------------------------- */
+
+static bool resumes(struct world *w, uint64_t index, uint64_t incarnation)
+{
+	client_end.snapshots = client_end.resumed = 0;
+	connect_with(w, index, incarnation);
+	assert_int_not_equal(client_end.snapshots > 0, client_end.resumed > 0);
+	return client_end.resumed > 0;
+}
+
+/* Returns the index of the opening, which is also the incarnation. */
+static uint64_t open_own_session(struct world *w)
+{
+	open_session(w, CLIENT, true);
+	a_while(w);
+	return session_of(w, CLIENT)->incarnation;
+}
+
+static void a_client_resumes_also_after_its_session_has_ended(void **state)
+{
+	struct world *w = *state;
+	uint64_t opened = open_own_session(w);
+
+	push(w, 1, "job");
+	assert_true(resumes(w, opened, opened));
+	node_client_down(node_at(w, 2), CLIENT);
+	pass(w, 2 * TTL_MS);
+	assert_null(session_of(w, CLIENT));
+	assert_true(resumes(w, opened, opened));
+}
+
+/* As after a restore from a backup. */
+static void a_client_of_another_log_gets_a_snapshot(void **state)
+{
+	struct world *w = *state;
+	uint64_t opened = open_own_session(w);
+
+	assert_false(resumes(w, opened, opened - 1));
+	assert_false(resumes(w, opened + 1000, opened));
+}
+
+static void a_client_that_has_missed_too_much_gets_a_snapshot(void **state)
+{
+	struct world *w = *state;
+	uint64_t opened = open_own_session(w), index = 0;
+	char value[4000] = "";
+	struct ask ask;
+
+	memset(value, 'v', sizeof value - 1);
+	node_client_down(node_at(w, 2), CLIENT);
+	lock(w, 1, "x", 7, EX, &ask);
+	settle(w);
+	for (int i = 0; i < 1100; i++) { /* more than the history has room for */
+		index = state_index(node_state(node_at(w, 2)));
+		set_value(w, 1, "x", 7, value, &ask);
+		settle(w);
+		assert_answer(&ask, ST_OK);
+	}
+	assert_false(resumes(w, opened, opened));
+	assert_false(resumes(w, index - 100, opened)); /* a snapshot is smaller */
+	assert_true(resumes(w, index, opened));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -411,6 +483,9 @@ int main(void)
 		TEST(a_client_that_does_not_read_is_cut_off),
 		TEST(a_vanished_client_delays_no_queue_that_it_did_not_use),
 		TEST(a_queue_waits_for_a_vanished_client_that_used_it),
+		TEST(a_client_resumes_also_after_its_session_has_ended),
+		TEST(a_client_of_another_log_gets_a_snapshot),
+		TEST(a_client_that_has_missed_too_much_gets_a_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
