@@ -101,7 +101,7 @@ struct env {
 	/* --- on a member: the links of its clients, which are reliable until they end --- */
 	/* Send one whole frame, which is copied. */
 	void (*client_send)(void *ctx, uint64_t client, const void *frame, size_t len);
-	/* Bytes that wait to be written to the link. */
+	/* Bytes that a frame of the ordered lane (core/lane.h) would wait behind. */
 	size_t (*client_queued)(void *ctx, uint64_t client);
 	/* Tell the client why, and end the link. node_client_down() follows. */
 	void (*client_close)(void *ctx, uint64_t client, const char *why);

@@ -868,6 +868,11 @@ void node_peer_up(struct node *n, uint64_t id)
 	}
 }
 
+void node_peer_busy(struct node *n, uint64_t id)
+{
+	raft_peer_busy(n->raft, id, n->now_ms);
+}
+
 void node_leader_reached(struct node *n)
 {
 	submit_resend(n);

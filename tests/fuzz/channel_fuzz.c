@@ -1,6 +1,6 @@
 /*
  * channel_fuzz.c - fuzzes what a stranger's bytes reach on a channel: the cutting into frames, the
- * Hello with a client's proofs, and the Welcome.
+ * Hello with a client's proofs, and the Welcome. Also what an admitted client's reach: the lanes.
  *
  * The first byte of the input is the size of the pieces in which the rest arrives, which must not
  * change the frames. No input proves a token.
@@ -10,7 +10,7 @@
 #include <nettle/eddsa.h>
 
 #include "coordfs/util.h"
-#include "core/daemon/io/channel/frames.h"
+#include "core/daemon/io/channel/lanes.h"
 #include "core/daemon/io/clients/greeting.h"
 
 #define FRAME_BYTES_MAX 512u
@@ -39,6 +39,37 @@ static bool decode(void *all, const void *body, size_t len)
 	return collect(all, body, len);
 }
 
+static bool classify(void *arg, const void *body, size_t len)
+{
+	ASSERT(lane_of(body, len) <= LANE_URGENT);
+	return true;
+}
+
+static bool through_lanes(void *lanes, const void *body, size_t len)
+{
+	struct fifo out = {0};
+	enum lanes_input input = lanes_receive(lanes, body, len, 1000, &out, classify, NULL);
+
+	fifo_fini(&out);
+	return input != LANES_BROKEN;
+}
+
+/* Marks are on their way, so that the input can echo them. */
+static void feed_lanes(const uint8_t *data, size_t size)
+{
+	static const uint8_t frame[1u << 16];
+	struct frames frames = {.bytes_max = FRAME_BYTES_MAX};
+	struct lanes lanes = {0};
+	struct fifo out = {0};
+
+	lanes_send(&lanes, frame, sizeof frame, 0, &out);
+	(void)frames_feed(&frames, data, size, through_lanes, &lanes); /* either result is fine */
+	ASSERT(lanes.echoed <= lanes.marked && lanes.marked <= lanes.sent);
+	lanes_fini(&lanes);
+	fifo_fini(&frames.partial);
+	fifo_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct frames whole = {.bytes_max = FRAME_BYTES_MAX}, pieces = whole;
@@ -48,6 +79,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size == 0) {
 		return 0;
 	}
+	feed_lanes(data + 1, size - 1);
 	for (size_t at = 1; at < size && rc == 0; at += data[0] + 1u) {
 		rc = frames_feed(
 			&pieces, data + at, MIN(size - at, data[0] + 1u), collect, &from_pieces);

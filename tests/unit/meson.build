@@ -89,6 +89,7 @@ unit_tests = [
   ['io/fields', 'api'],
   ['io/identity', 'io'],
   ['io/journal_file', 'daemon', [], ['../../core/daemon/takeover/journal_file.c']],
+  ['io/lanes', 'io'],
   ['io/listen', 'io'],
   ['io/clients', 'io'],
   ['io/invite', 'io'],

@@ -13,8 +13,10 @@ io_sources += files('peers/rivals.c', 'server_rotate.c')
 io_sources += files('snapshots/file.c', 'snapshots/own.c', 'snapshots/peer.c', 'snapshots/snapshots.c')
 io_sources += files('backup_backlog.c', 'snapshots/chunk_files.c', 'snapshots/chunk_jobs.c', 'snapshots/export.c')
 io_sources += files('wal/file.c', 'wal/format.c', 'wal/keeper.c', 'wal/recover.c', 'wal/wal.c', 'wal/writer.c')
+# Pure, and also part of the simulator.
+io_lanes = files('channel/frames.c', 'channel/lanes.c')
 # What reads the words of others, for the fuzzer.
-io_readers = files('channel/frames.c', 'client_token.c', 'clients/greeting.c', 'identity.c', 'redis/text.c')
+io_readers = io_lanes + files('client_token.c', 'clients/greeting.c', 'identity.c', 'redis/text.c')
 io_reader_deps = [dep_cjson, dep_hiredis, dep_nettle, dep_curves]
 hello_pb = custom_target('hello.pb-c',
   input: 'channel/hello.proto',

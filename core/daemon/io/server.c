@@ -97,6 +97,14 @@ static void on_up(void *ctx, uint64_t id)
 	node_peer_up(s->node, id);
 }
 
+static void on_busy(void *ctx, uint64_t id)
+{
+	struct server *s = ctx;
+
+	server_input(s);
+	node_peer_busy(s->node, id);
+}
+
 static void on_begin(void *ctx)
 {
 	server_input(ctx);
@@ -309,6 +317,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		.admit = on_admit,
 		.frame = on_frame,
 		.up = on_up,
+		.busy = on_busy,
 		.request = on_request,
 		.renewed = on_renewed,
 		.is_copy = on_is_copy,

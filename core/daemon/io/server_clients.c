@@ -103,6 +103,11 @@ static void on_server_frame(void *ctx, const void *body, size_t len)
 	node_server_frame(input(ctx), body, len);
 }
 
+static void on_server_busy(void *ctx)
+{
+	node_server_busy(input(ctx));
+}
+
 static void on_server_down(void *ctx)
 {
 	node_server_down(input(ctx));
@@ -207,6 +212,7 @@ int server_open_uplink(struct server *s, char *err, size_t err_size)
 	const struct uplink_events events = {.ctx = s,
 		.up = on_server_up,
 		.frame = on_server_frame,
+		.busy = on_server_busy,
 		.down = on_server_down,
 		.may_move = on_may_move,
 		.refused = on_refused};

@@ -149,8 +149,8 @@ static struct client *dial_as(uint8_t i, uint8_t key)
 	memset(c, 0, sizeof *c);
 	c->id = greeting_number(o.key);
 	c->uplink = uplink_new(&w.f->loop, &o,
-		&(struct uplink_events){
-			c, client_up, client_frame, client_down, client_may_move, client_refused});
+		&(struct uplink_events){c, client_up, client_frame, NULL, client_down,
+			client_may_move, client_refused});
 	return c;
 }
 

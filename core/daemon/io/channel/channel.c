@@ -12,8 +12,9 @@
 /* A channel waits so long for a lookup if it knows an address already. Arbitrary. */
 #define LOOKUP_MS 100
 #define LOOKUP_POLL_MS 5
-/* Linux retransmits a lost SYN after 1 s: a new attempt is sooner. */
-#define CONNECT_MS 500
+/* Above the longest round trip that the manual names, and below the second after which Linux
+ * retransmits a lost SYN. */
+#define CONNECT_MS 900
 /* From connected to admitted. Long, because a stopped process answers when it continues. */
 #define ADMIT_MS 10000
 #define DELAY_MS 1000 /* see channel_delay() */
@@ -21,7 +22,10 @@
 /* Stalls are counted in checks, not in time: this process may have stood still itself. */
 #define CHECK_MS 100
 #define ACK_STALL_CHECKS 8    /* unacknowledged bytes and no ack: the network is cut */
-#define WRITE_STALL_CHECKS 20 /* the kernel accepts no more bytes: the other side does not read */
+#define ACK_STALL_TRIPS 4     /* round trips on top of that, for TCP to repair a loss */
+#define WRITE_STALL_CHECKS 20 /* the queue does not move: the other side does not read */
+/* Less than this may wait for the window of the lanes, as it might in the kernel's buffers. */
+#define WRITE_STALL_BYTES (2u << 20)
 
 #define STRANGER_FRAME_BYTES 4096u
 #define READ_BYTES (64u << 10) /* in one wake-up, so that other handles get their turn */
@@ -155,17 +159,21 @@ static void connect_ended(struct channel *c)
 
 /* --- reading and writing ----------------------------------------------------------------- */
 
-void channel_send(struct channel *c, const void *whole_frames, size_t len)
+void channel_send(struct channel *c, const void *data, size_t len)
 {
-	fifo_append(&c->plain, whole_frames, len);
+	if (c->has_lanes) {
+		lanes_send(&c->lanes, data, len, now_ms(c), &c->plain);
+	} else {
+		fifo_append(&c->plain, data, len);
+	}
 }
 
 void channel_send_body(struct channel *c, const void *body, size_t len)
 {
 	uint32_t header = htole32((uint32_t)len);
 
-	channel_send(c, &header, sizeof header);
-	channel_send(c, body, len);
+	fifo_append(&c->plain, &header, sizeof header);
+	fifo_append(&c->plain, body, len);
 }
 
 void channel_send_message(struct channel *c, const ProtobufCMessage *message)
@@ -175,14 +183,25 @@ void channel_send_message(struct channel *c, const ProtobufCMessage *message)
 	channel_send_body(c, body, protobuf_c_message_pack(message, body));
 }
 
-size_t channel_queued(const struct channel *c)
+/* Bytes that wait only for the kernel. */
+static size_t unwritten(const struct channel *c)
 {
 	return c->plain.len + c->cipher.len;
 }
 
+size_t channel_queued(const struct channel *c)
+{
+	return unwritten(c) + lanes_waiting(&c->lanes);
+}
+
+size_t channel_queued_in_order(const struct channel *c)
+{
+	return unwritten(c) + c->lanes.waiting[LANE_ORDERED].len;
+}
+
 size_t channel_buffered(const struct channel *c)
 {
-	return channel_queued(c) + c->frames.partial.len;
+	return channel_queued(c) + c->frames.partial.len + lanes_incomplete(&c->lanes);
 }
 
 static void write_queue(struct channel *c)
@@ -190,7 +209,7 @@ static void write_queue(struct channel *c)
 	if (!uv_is_active((uv_handle_t *)&c->timer)) {
 		check_every(c, CHECK_MS);
 	}
-	for (int i = 0; i < FLUSH_WRITES_MAX && channel_queued(c) > 0; i++) {
+	for (int i = 0; i < FLUSH_WRITES_MAX && unwritten(c) > 0; i++) {
 		ssize_t n = -1;
 
 		errno = EPROTO;
@@ -206,9 +225,11 @@ static void write_queue(struct channel *c)
 			break;
 		}
 		fifo_drop(&c->cipher, (size_t)n);
-		c->n_unwritten = 0;
+		if (lanes_waiting(&c->lanes) == 0) { /* else these were urgent frames, or echoes */
+			c->n_unwritten = 0;
+		}
 	}
-	poll_for(c, channel_queued(c) > 0 ? UV_READABLE | UV_WRITABLE : UV_READABLE);
+	poll_for(c, unwritten(c) > 0 ? UV_READABLE | UV_WRITABLE : UV_READABLE);
 }
 
 void channel_flush(struct channel *c)
@@ -237,6 +258,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 	do {
 		n = recv(c->fd, data, sizeof data, 0);
 		if (n > 0) {
+			c->n_unwritten =
+				c->has_lanes ? 0 : c->n_unwritten; /* the other side runs */
 			session_feed(c, data, (size_t)n);
 		} else if (n == 0 || errno != EAGAIN || status < 0) {
 			int error = n < 0 ? errno : c->write_error;
@@ -253,16 +276,15 @@ static void check_connection(struct channel *c)
 {
 	struct tcp_info tcp = {0};
 	socklen_t len = sizeof tcp;
-	bool acked;
+	bool acked, waits = unwritten(c) > 0 || channel_queued(c) >= WRITE_STALL_BYTES;
 
 	(void)getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &tcp, &len); /* cannot fail */
 	acked = tcp.tcpi_last_ack_recv < CHECK_MS;
 	/* A full receive window does not count here: it leaves nothing unacknowledged. */
 	c->n_unacked = tcp.tcpi_unacked == 0 || acked ? 0 : c->n_unacked + 1;
 	/* On a slow network, the kernel's buffer can take long to have room again. */
-	c->n_unwritten =
-		channel_queued(c) == 0 || (tcp.tcpi_unacked > 0 && acked) ? 0 : c->n_unwritten + 1;
-	if (c->n_unacked >= ACK_STALL_CHECKS) {
+	c->n_unwritten = !waits || (tcp.tcpi_unacked > 0 && acked) ? 0 : c->n_unwritten + 1;
+	if (c->n_unacked >= ACK_STALL_CHECKS + ACK_STALL_TRIPS * (tcp.tcpi_rtt / 1000) / CHECK_MS) {
 		channel_end(c, PEER_TIMED_OUT, "what was sent is not acknowledged");
 	} else if (c->n_unwritten >= WRITE_STALL_CHECKS) {
 		channel_end(c, PEER_MUTE, "it does not read");
@@ -341,6 +363,11 @@ void channel_admit(
 	c->ctx = ctx;
 }
 
+void channel_use_lanes(struct channel *c)
+{
+	c->has_lanes = true;
+}
+
 const char *channel_addr(const struct channel *c)
 {
 	return c->addr;
@@ -356,6 +383,7 @@ static void on_closed(uv_handle_t *timer)
 	certs_unref(c->certs);
 	resolver_unref(c->resolver);
 	fifo_fini(&c->frames.partial);
+	lanes_fini(&c->lanes);
 	fifo_fini(&c->plain);
 	fifo_fini(&c->cipher);
 	free(c);

@@ -7,9 +7,9 @@
  *
  * Happy path: RESOLVING, CONNECTING (both only for the side that dials), HANDSHAKE, OPEN.
  * Failures: `ended` is called once, from the loop, and the channel is gone. Frames that were under
- * way are lost; those that have arrived are a prefix of those that were sent. A stalled connection
- * is ended long before TCP would end it: after a partition heals the nodes must talk again soon,
- * and by then TCP's own retransmissions are seconds apart.
+ * way are lost; in each lane, those that have arrived are a prefix of those sent. A stalled
+ * connection is ended long before TCP would end it: after a partition heals the nodes must talk
+ * again soon, and by then TCP's own retransmissions are seconds apart.
  *
  * Channels share a port with HTTP. They are told apart by the protocol that the dialler names in
  * its ClientHello (ALPN, RFC 7301).
@@ -35,6 +35,9 @@ struct channel_events {
 	/* The channel is closed when this returns. After PEER_OTHER_FORMAT, which is a frame of a
 	 * wrong length, a last frame can still be sent. */
 	void (*ended)(void *ctx, struct channel *c, enum peer_fault fault, const char *reason);
+	/* A long transfer has moved on, in either direction. `ordered`: a piece of the ordered lane
+	 * has arrived. NULL: not wanted. */
+	void (*busy)(void *ctx, struct channel *c, bool ordered);
 };
 
 /* Connects to the first address of `to` that answers. If `certs` has an authority, the other side
@@ -51,16 +54,21 @@ struct channel *channel_accept(uv_loop_t *loop, int fd, struct certs *certs,
  * sends further events to `events`. */
 void channel_admit(
 	struct channel *c, size_t frame_bytes_max, const struct channel_events *events, void *ctx);
+/* Both sides have agreed to use lanes.h for all further frames. */
+void channel_use_lanes(struct channel *c);
 /* Drops what the kernel has not taken yet. No event follows. Accepts NULL. */
 void channel_close(struct channel *c);
 
-/* Once it is open. These three copy into a queue without a limit: see channel_queued(). */
-void channel_send(struct channel *c, const void *whole_frames, size_t len);
+/* Once it is open. These three copy into a queue without a limit: see channel_queued(). Only the
+ * first one uses the lanes, and then takes one whole frame. */
+void channel_send(struct channel *c, const void *data, size_t len);
 void channel_send_body(struct channel *c, const void *body, size_t len);
 void channel_send_message(struct channel *c, const ProtobufCMessage *message);
 /* Writes the queue now, and later what the kernel has no room for. Calls no event. */
 void channel_flush(struct channel *c);
 size_t channel_queued(const struct channel *c);
+/* The part of the queue that a frame of the ordered lane would wait behind. */
+size_t channel_queued_in_order(const struct channel *c);
 /* The queue, and what has arrived of an incomplete frame. */
 size_t channel_buffered(const struct channel *c);
 

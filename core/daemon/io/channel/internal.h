@@ -11,7 +11,7 @@
 
 #include "coordfs/util.h"
 #include "core/daemon/io/channel/channel.h"
-#include "core/daemon/io/channel/frames.h"
+#include "core/daemon/io/channel/lanes.h"
 
 #define RECORD_BYTES (16u << 10) /* of TLS, at most (RFC 8446, 5.1) */
 
@@ -31,7 +31,7 @@ struct channel {
 	uv_timer_t timer;     /* stands still while an admitted channel has nothing under way */
 	uint64_t since_ms;    /* when the lookup, the attempt to connect, or the connection began */
 	unsigned n_unacked;   /* checks in a row that found bytes without an ack */
-	unsigned n_unwritten; /* checks since the kernel last took any of the waiting bytes */
+	unsigned n_unwritten; /* checks since any of the waiting bytes last moved */
 
 	struct resolver *resolver; /* one reference; NULL: the other side has dialled */
 	size_t n_tried;            /* of its addresses */
@@ -47,6 +47,9 @@ struct channel {
 	const uint8_t *input; /* received bytes that GnuTLS has not read yet; borrowed */
 	size_t input_len;
 	struct frames frames;
+	bool has_lanes;
+	struct lanes lanes;
+	bool flush_due;     /* the lanes have answered the input that is being read */
 	struct fifo plain;  /* not encrypted yet */
 	struct fifo cipher; /* not written yet */
 };

@@ -127,6 +127,28 @@ static bool deliver(void *arg, const void *body, size_t len)
 	return c->state != CHANNEL_CLOSED;
 }
 
+static bool take_frame(void *arg, const void *body, size_t len)
+{
+	struct channel *c = arg;
+	enum lanes_input input;
+
+	if (!c->has_lanes) {
+		return deliver(c, body, len);
+	}
+	input = lanes_receive(&c->lanes, body, len, uv_now(c->timer.loop), &c->plain, deliver, c);
+	if (c->state == CHANNEL_CLOSED || input == LANES_FRAME) {
+		return c->state != CHANNEL_CLOSED;
+	}
+	c->flush_due |= input == LANES_MARK || input == LANES_ECHO;
+	if (input == LANES_BROKEN) {
+		channel_end(c, PEER_OTHER_FORMAT,
+			"the length of a frame is out of range, or an echo is false");
+	} else if (c->events->busy != NULL) {
+		c->events->busy(c->ctx, c, input == LANES_ORDERED);
+	}
+	return c->state != CHANNEL_CLOSED;
+}
+
 static int read_record(struct channel *c)
 {
 	uint8_t data[RECORD_BYTES];
@@ -136,7 +158,7 @@ static int read_record(struct channel *c)
 		channel_end(c, PEER_BREAKS_OFF, "it has closed the connection");
 	} else if (n > 0 && !c->framed) {
 		(void)deliver(c, data, (size_t)n); /* the caller looks at the state */
-	} else if (n > 0 && frames_feed(&c->frames, data, (size_t)n, deliver, c) < 0) {
+	} else if (n > 0 && frames_feed(&c->frames, data, (size_t)n, take_frame, c) < 0) {
 		channel_end(c, PEER_OTHER_FORMAT, "the length of a frame is out of range");
 	}
 	return (int)MIN(n, 0);
@@ -154,6 +176,10 @@ void session_feed(struct channel *c, const uint8_t *data, size_t len)
 			fail(c, rc);
 		}
 	} while (c->state != CHANNEL_CLOSED && c->input_len > 0);
+	if (c->flush_due) {
+		c->flush_due = false;
+		channel_flush(c);
+	}
 }
 
 bool session_encrypt(struct channel *c)

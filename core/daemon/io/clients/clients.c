@@ -144,7 +144,7 @@ size_t clients_queued(const struct clients *all, uint64_t id)
 {
 	const struct client *c = find_open(all, id);
 
-	return c != NULL ? channel_queued(c->channel) : SIZE_MAX / 2;
+	return c != NULL ? channel_queued_in_order(c->channel) : SIZE_MAX / 2;
 }
 
 void clients_flush(struct clients *all)
@@ -227,8 +227,12 @@ const char *clients_accept(
 	welcome.status = MHD_HTTP_OK;
 	welcome.id = all->server_id;
 	welcome.token_proof = wire_name(proof, sizeof proof);
+	welcome.lanes = hello->lanes;
 	channel_send_message(c, &welcome.base);
 	channel_flush(c);
+	if (welcome.lanes) {
+		channel_use_lanes(c);
+	}
 	admit(all, c, id, hello->token);
 	return NULL;
 }

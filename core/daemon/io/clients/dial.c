@@ -109,6 +109,9 @@ static void on_welcome(void *ctx, struct channel *c, const void *body, size_t le
 
 		a->channel = NULL;
 		dial_cancel(d);
+		if (w->lanes) {
+			channel_use_lanes(c);
+		}
 		d->events.admitted(d->events.ctx, c, won.addr, w->id, now_ms(d) - won.began_ms);
 	}
 	channel__welcome__free_unpacked(w, NULL);
@@ -138,7 +141,8 @@ static bool end_overdue(struct dial *d)
 
 static void on_timer(uv_timer_t *timer)
 {
-	static const struct channel_events events = {on_opened, on_welcome, on_ended};
+	static const struct channel_events events = {
+		.opened = on_opened, .frame = on_welcome, .ended = on_ended};
 	struct dial *d = timer->data;
 	bool busy = end_overdue(d);
 

@@ -40,6 +40,7 @@ void greeting_make(struct greeting *g, const struct client_token *token,
 	client_token_sign(&token->keys, binding, GREETING_BINDING_BYTES, g->token_proof);
 	channel__hello__init(&g->hello);
 	g->hello.format = WIRE_FORMAT;
+	g->hello.lanes = true;
 	g->hello.token = token->id;
 	g->hello.token_proof = wire_name(g->token_proof, sizeof g->token_proof);
 	g->hello.key = wire_name(g->key, sizeof g->key);

@@ -121,6 +121,15 @@ static void on_frame(void *ctx, struct channel *c, const void *body, size_t len)
 	}
 }
 
+static void on_busy(void *ctx, struct channel *c, bool ordered)
+{
+	const struct uplink *u = ctx;
+
+	if (ordered && u->events.busy != NULL) {
+		u->events.busy(u->events.ctx);
+	}
+}
+
 /* A server cannot tell a client why it cuts it off while other bytes wait for that client. */
 static void on_ended(void *ctx, struct channel *c, enum peer_fault fault, const char *reason)
 {
@@ -192,7 +201,8 @@ static void report_down(struct uplink *u)
 static void on_admitted(
 	void *ctx, struct channel *c, const char *addr, uint64_t server, uint64_t took_ms)
 {
-	static const struct channel_events events = {.frame = on_frame, .ended = on_ended};
+	static const struct channel_events events = {
+		.frame = on_frame, .ended = on_ended, .busy = on_busy};
 	struct uplink *u = ctx;
 
 	if (u->channel != NULL) {

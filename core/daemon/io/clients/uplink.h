@@ -24,6 +24,8 @@ struct uplink_events {
 	void *ctx;
 	void (*up)(void *ctx, uint64_t server);
 	void (*frame)(void *ctx, const void *body, size_t len);
+	/* A piece of the ordered lane has arrived, which the feed shares. NULL: not wanted. */
+	void (*busy)(void *ctx);
 	void (*down)(void *ctx);
 	/* Would a change of servers be a short pause now? */
 	bool (*may_move)(void *ctx);

@@ -48,7 +48,8 @@ static void on_frame(void *ctx, struct channel *c, const void *body, size_t len)
 
 static void on_opened(void *ctx, struct channel *c);
 
-static const struct channel_events events = {on_opened, on_frame, on_ended};
+static const struct channel_events events = {
+	.opened = on_opened, .frame = on_frame, .ended = on_ended};
 
 static void on_opened(void *ctx, struct channel *c)
 {

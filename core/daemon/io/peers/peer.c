@@ -101,9 +101,19 @@ static void on_frame(void *ctx, struct channel *c, const void *body, size_t len)
 	}
 }
 
+static void on_busy(void *ctx, struct channel *c, bool ordered)
+{
+	const struct peer *o = ctx;
+
+	if (!o->peers->closing && o->peers->events.busy != NULL) {
+		o->peers->events.busy(o->peers->events.ctx, o->id);
+	}
+}
+
 static void adopt(struct peer *o, struct channel *c, uint64_t via, uint64_t process)
 {
-	static const struct channel_events events = {.frame = on_frame, .ended = on_ended};
+	static const struct channel_events events = {
+		.frame = on_frame, .ended = on_ended, .busy = on_busy};
 
 	if (process != o->process) {
 		memset(o->rivals, 0, sizeof o->rivals); /* they were rivals of another process */
@@ -155,8 +165,12 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 	welcome.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
 	welcome.abandoned = o->attempt;
 	welcome.process = o->peers->process;
+	welcome.lanes = hello->lanes;
 	channel_send_message(c, &welcome.base);
 	channel_flush(c);
+	if (welcome.lanes) {
+		channel_use_lanes(c);
+	}
 	o->peers->was_dialled = true;
 	adopt(o, c, hello->via, hello->process);
 }
@@ -272,6 +286,7 @@ static void on_dial_opened(void *ctx, struct channel *c)
 	hello.to = o->id;
 	hello.via = o->dial_via;
 	hello.process = o->peers->process;
+	hello.lanes = true;
 	hello.attempt = o->attempt = uv_hrtime();
 	if (channel_is_framed(c)) {
 		o->greeted = true;
@@ -302,6 +317,9 @@ static void on_dial_answered(void *ctx, struct channel *c, const void *body, siz
 		o->abandoned = w != NULL ? w->abandoned : 0;
 		if (w != NULL && o->dial_via == 0) {
 			rivals_judge(o, w->process);
+		}
+		if (w != NULL && w->lanes) {
+			channel_use_lanes(c);
 		}
 		adopt(o, TAKE(o->dial), o->dial_via, w != NULL ? w->process : 0);
 	}

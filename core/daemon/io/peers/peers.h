@@ -36,6 +36,8 @@ struct peers_events {
 	/* There is a new channel to the peer: frames sent from now on arrive, those of an earlier
 	 * channel may not have. */
 	void (*up)(void *ctx, uint64_t id);
+	/* A long transfer from or to the peer has moved on. NULL: not wanted. */
+	void (*busy)(void *ctx, uint64_t id);
 	/* An authenticated request other than POST /peer, with its whole body (at most 1 MiB; a
 	 * larger one gets 413). Answer now or later, but not after peers_close(). */
 	void (*request)(void *ctx, struct http_request *r);

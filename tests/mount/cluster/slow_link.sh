@@ -1,0 +1,118 @@
+#!/usr/bin/env bash
+# slow_link.sh - behind a slow link, a node and a client get and send each byte once, and keep their locks.
+#
+# Nodes 1 to 3 are near each other. Node 4, and later client 5, run on a machine behind slow_cable.py.
+#
+#   COORDFS_LINK     "KBIT/S ROUND-TRIP-MS" (default "2000 20"; the manual's limits are "1000 600")
+#   COORDFS_LINK_MB  of each transfer (default 1)
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/net.sh
+. "$(dirname "$0")/../../lib/net.sh"
+
+read -r KBIT TRIP_MS <<<"${COORDFS_LINK:-2000 20}"
+MB=${COORDFS_LINK_MB:-1}
+BYTES=$((MB * 1000000))
+LIMIT_S=$((20 + 2 * BYTES * 8 / (KBIT * 1000)))
+
+[ -c /dev/net/tun ] || skip_all "no /dev/net/tun"
+net_cluster_up --ttl 10s --timeo ${LIMIT_S}s --election-timeout 2s
+
+echo "$KBIT $TRIP_MS" >"$work/link"
+ip netns add "$(host 9)"
+nsenter --net="/run/netns/$(host 0)" "$SOURCE/tests/mount/cluster/slow_cable.py" port9 eth0 "$work/link" >"$work/cable" &
+cable=$!
+disown
+trap 'kill "$cable"; net_cluster_down' EXIT
+wait_until 10 grep -q ready "$work/cable"
+ip -n "$(host 0)" link set eth0 netns "$(host 9)"
+ip -n "$(host 0)" link set port9 master br0 up
+ip -n "$(host 9)" addr add "$NET.9/24" dev eth0
+ip -n "$(host 9)" link set eth0 up
+ip -n "$(host 9)" link set lo up
+
+crossed() { ip -n "$(host 0)" -s -j link show port9 | jq ".[0].stats64.$1.bytes"; } # tx: to the far machine; rx: from it
+
+# costs_at_most BYTES tx|rx COMMAND...: what crosses the link counts with the headers of TCP, IP and Ethernet.
+costs_at_most() {
+	local before bytes began=$SECONDS
+	before=$(crossed "$2")
+	"${@:3}"
+	bytes=$(($(crossed "$2") - before))
+	note "$3: $bytes bytes in $((SECONDS - began)) s"
+	[ "$bytes" -le "$1" ] || fail "$bytes bytes have crossed the link, more than $1: ${*:3}"
+}
+
+once() { costs_at_most $((BYTES * 13 / 10)) "$@"; }
+
+start_far() { # NODE OPTION...
+	mkdir -p "$(mnt "$1")"
+	net_run "$cluster/node$1" 9 --mount "$(mnt "$1")" "${@:2}"
+	wait_until "$LIMIT_S" grep -q session.live "$cluster/node$1/coordd.log"
+}
+
+jobs_of_500_kb() { for ((i = 0; i < 2 * MB; i++)); do printf '%0499999d\n' "$i"; done; }
+
+has_all_jobs() { [ "$(jq ".queues[] | select(.name == \"$2\") | .depth" "$(mnt "$1")/status/queues")" = $((2 * MB)) ]; } # NODE QUEUE
+
+push() { # NODE QUEUE NODE-THAT-WAITS
+	jobs_of_500_kb | dd of="$(queue "$1" "$2")" bs=500000 iflag=fullblock status=none
+	wait_until "$LIMIT_S" has_all_jobs "$3" "$2"
+}
+
+nothing_was_lost() { # NODE
+	expect_status 1 grep -P 'session.lost|peer.down|server.down(?!.*to spread the load)' "$cluster/node$1/coordd.log"
+	expect_status 1 flock -n "$(lock 1 "far$1")" true
+}
+
+a_node_joins_and_follows() {
+	push 1 before 1
+	once tx start_far 4 --join "$NET.1:$NET_PORT" --listen "$NET.9:$NET_PORT" --secret-file "$work/secret"
+	hold a 4 far4
+	once tx push 1 near 4
+	nothing_was_lost 4
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" members remove 4
+	net_stop_all 4
+}
+
+read_value() { cmp "$(mnt 5)/cache/large" "$work/large"; }
+
+pop_jobs() { head -n $((2 * MB)) "$(queue 5 far)" | cmp - <(jobs_of_500_kb); }
+
+a_client_reads_pushes_and_pops() {
+	(umask 077 && "$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json token --client | jq -r .token >"$work/token")
+	start_far 5 --connect "$NET.1:$NET_PORT" --client-token "$work/token"
+	hold a 5 far5
+	head -c "$BYTES" /dev/urandom | tee "$work/large" >"$(mnt 1)/cache/large"
+	once tx read_value
+	once rx push 5 far 1
+	once tx pop_jobs
+	nothing_was_lost 5
+}
+
+reconnect() {
+	local server
+	server=$(raft 5 .server)
+	net_stop_all "$server"
+	mkdir "$(mnt $((server % 3 + 1)))/cache/missed"
+	wait_until "$LIMIT_S" [ -d "$(mnt 5)/cache/missed" ]
+	net_start "$server"
+	wait_until 30 serves "$server"
+}
+
+# A snapshot has 200 KB of names.
+a_client_that_changes_servers_gets_only_what_it_missed() {
+	hold a 5 far5
+	seq -f "$(mnt 1)/cache/%0200g" 1000 | xargs -P 8 -n 125 mkdir
+	wait_until "$LIMIT_S" [ -d "$(mnt 5)/cache/$(printf %0200d 1000)" ]
+	follow events 5
+	costs_at_most 100000 tx reconnect
+	wait_until 10 saw events '.event == "session.ended"'
+	expect_status 1 saw events '.event == "node.restored"'
+	expect_status 1 grep session.lost "$cluster/node5/coordd.log"
+	net_stop_all 5
+}
+
+run_cases a_node_joins_and_follows a_client_reads_pushes_and_pops a_client_that_changes_servers_gets_only_what_it_missed \
+	the_nodes_stop_cleanly
