@@ -4,6 +4,7 @@
  * Faults begin at random times and last for random times, from far below a heartbeat to well beyond
  * the TTL of a session, so they overlap. Half of them hit the leader.
  */
+#include "tests/sim/bandwidth.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/values.h"
@@ -521,6 +522,7 @@ void chaos_start(struct sim *s)
 	store_start(s);
 	cluster_init(s, s->profile.nodes);
 	profile_draw_options(s);
+	bandwidth_draw(s);
 	jobs_start(s);
 	values_start(s);
 	mix_to_text(s->options.features, features, sizeof features);

@@ -6,6 +6,7 @@ sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c',
   'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'takeovers.c', 'values.c',
   'values_check.c', 'watch.c', 'world.c')
 sim_sources += files('chunkfile.c', 'mix.c', 'moments.c')
+sim_sources += files('bandwidth.c') + io_lanes
 sim_sources += lock_model + journal_model
 sim_speed = ['optimization=2']
 
@@ -69,6 +70,9 @@ sim_scenarios = files(
   'scenarios/set_back_and_all_restart.txt',
   'scenarios/set_back_under_a_leader.txt',
   'scenarios/slow_disk_of_the_leader.txt',
+  'scenarios/slow_link_follower.txt',
+  'scenarios/slow_link_leader.txt',
+  'scenarios/slow_link_snapshot.txt',
   'scenarios/snapshot_before_its_term.txt',
   'scenarios/snapshot_while_waiting.txt',
   'scenarios/stop_without_a_goodbye.txt',

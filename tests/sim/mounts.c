@@ -6,6 +6,7 @@
  * what is sent, and the link loses nothing until it breaks. Its delays and cuts are those of the
  * streams between the two ids (net.c). Each end learns of a break only when word of it gets there.
  */
+#include "tests/sim/bandwidth.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 
@@ -280,13 +281,21 @@ void mounts_sent(struct sim_node *n, const uint8_t *body, size_t len)
 	}
 }
 
+static void send_on(struct sim *s, const struct hop *hop, const void *body, size_t len)
+{
+	if (end_of(s, hop->from, hop->to)->link == hop->connection) {
+		put(s, hop->from, hop->to, SEGMENT_FRAME, body, len);
+	}
+}
+
 static void send_frame(struct sim_node *n, uint64_t to, const void *frame, size_t len)
 {
 	const uint8_t *body = (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES;
 
 	sim_hash(n->sim, frame, len);
 	mounts_sent(n, body, len - WIRE_FRAME_HEADER_BYTES);
-	put(n->sim, n->id, to, SEGMENT_FRAME, body, len - WIRE_FRAME_HEADER_BYTES);
+	bandwidth_send(n->sim, &(struct hop){n->id, to, end_of(n->sim, n->id, to)->link, send_on},
+		frame, len);
 }
 
 static void env_client_send(void *ctx, uint64_t client, const void *frame, size_t len)
@@ -298,7 +307,8 @@ static size_t env_client_queued(void *ctx, uint64_t client)
 {
 	const struct sim_node *n = ctx;
 
-	return end_of(n->sim, n->id, client)->sent_bytes * n->sim->mounts->window_scale;
+	return end_of(n->sim, n->id, client)->sent_bytes * n->sim->mounts->window_scale +
+	       bandwidth_waiting(n->sim, n->id, client);
 }
 
 static void env_client_close(void *ctx, uint64_t client, const char *why)

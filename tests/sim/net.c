@@ -16,6 +16,7 @@
 #include <utlist.h>
 
 #include "core/wire.h"
+#include "tests/sim/bandwidth.h"
 
 #define RECONNECT_LEAST_US (20 * SIM_MS)
 #define RECONNECT_MOST_US (500 * SIM_MS)
@@ -48,6 +49,7 @@ void net_fini(struct sim *s)
 	for (unsigned from = 1; from <= SIM_IDS_MAX; from++) {
 		for (unsigned to = 1; to <= SIM_IDS_MAX; to++) {
 			drop_held(&s->net.link[from][to]);
+			bandwidth_free(s, from, to);
 		}
 	}
 }
@@ -109,12 +111,29 @@ static const char *frame_name(unsigned field)
 	return field < ARRAY_SIZE(names) ? names[field] : "?";
 }
 
+static void send_on(struct sim *s, const struct hop *hop, const void *body, size_t len)
+{
+	const struct link *l = &s->net.link[hop->from][hop->to];
+	void *copy;
+
+	if (l->gen != hop->connection ||
+		(s->net.loss_permille > 0 && rng_permille(&s->rng, s->net.loss_permille)) ||
+		(l->cut && !l->hold)) {
+		return;
+	}
+	copy = xmemdup(body, len); /* a cut that holds frames holds them at arrival */
+	put_on_the_wire(s, hop->from, hop->to, &copy, len, false);
+	if (s->net.doubling_permille > 0 && rng_permille(&s->rng, s->net.doubling_permille)) {
+		copy = xmemdup(body, len);
+		put_on_the_wire(s, hop->from, hop->to, &copy, len, false);
+	}
+}
+
 void net_send(struct sim *s, uint64_t from, uint64_t to, const void *frame, size_t len)
 {
 	const uint8_t *body = (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES;
 	size_t body_len = len - WIRE_FRAME_HEADER_BYTES;
 	struct link *l;
-	void *copy;
 
 	ASSERT(len > WIRE_FRAME_HEADER_BYTES);
 	sim_hash(s, frame, len);
@@ -126,18 +145,7 @@ void net_send(struct sim *s, uint64_t from, uint64_t to, const void *frame, size
 		SIM_TRACE(s, from, "net.send", "to=%" PRIu64 " %s bytes=%zu%s", to,
 			frame_name(body[0] >> 3), body_len, l->cut ? " into a cut" : "");
 	}
-	if (s->net.loss_permille > 0 && rng_permille(&s->rng, s->net.loss_permille)) {
-		return;
-	}
-	if (l->cut && !l->hold) {
-		return;
-	}
-	copy = xmemdup(body, body_len); /* a cut that holds frames holds them at arrival */
-	put_on_the_wire(s, from, to, &copy, body_len, false);
-	if (s->net.doubling_permille > 0 && rng_permille(&s->rng, s->net.doubling_permille)) {
-		copy = xmemdup(body, body_len);
-		put_on_the_wire(s, from, to, &copy, body_len, false);
-	}
+	bandwidth_send(s, &(struct hop){from, to, l->gen, send_on}, frame, len);
 }
 
 /* --- streams ------------------------------------------------------------------------- */
@@ -273,6 +281,7 @@ void net_heal_all(struct sim *s)
 	for (unsigned from = 1; from <= SIM_IDS_MAX; from++) {
 		for (unsigned to = 1; to <= SIM_IDS_MAX; to++) {
 			net_heal(s, from, to);
+			bandwidth_set(s, from, to, 0);
 			s->net.link[from][to].delay_us = s->net.delay_us;
 			s->net.link[from][to].spread_us = s->net.spread_us;
 		}

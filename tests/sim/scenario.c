@@ -10,6 +10,8 @@
  *     roles
  *     cut L | F G           no frames between the two sides     cut L > F    one direction
  *     heal                  end all cuts and delays             delay L > F 800
+ *     link F 1000 300       all links of F get 1000 kbit/s and a delay of 300 ms, both ways
+ *     push at=1 count=5 bytes=900000       so many pushes of one message each
  *     crash 1   reboot 1   restart 1   pause 1   resume 1   stop 1 (cleanly)
  *     disk 1 300 (ms for a sync)   disk 1 fails
  *     add at=1 id=4   remove at=1 id=2    request a change; then `await 5000 answered 1`
@@ -36,6 +38,8 @@
  *     telling 1             node 1 must still notify lock holders that the log did not know
  *     leader 1   leader none   led (there is a leader that is ready)
  *     session 1   same-session 1 (as remembered)   snapshot 1 (has taken or received one)
+ *     pushed 1 5            node 1 has applied the pushes of so many messages
+ *     used L > F 5000       at most so many bytes went that way since `link`
  *     member 4   answered 1   up 1   agree
  *
  * All checks of runs with faults apply. Each script also ends like these runs: everything is
@@ -47,6 +51,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
+
+#include "tests/sim/bandwidth.h"
 
 #define WORDS_MAX 24
 #define OWNERS_MAX SIM_CLIENTS_MAX
@@ -322,11 +328,20 @@ static bool node_condition(const struct script *x, size_t i)
 	if (word_is(x, i, "up")) {
 		return n->presence == SIM_UP;
 	}
+	if (word_is(x, i, "used")) {
+		return bandwidth_used(x->sim, n->id, node_at(x, i + 3)->id) <=
+		       number(x, word(x, i + 4));
+	}
 	if (word_is(x, i, "telling")) {
 		return n->n_owed > 0;
 	}
 	if (!cluster_runs(n)) {
 		return false;
+	}
+	if (word_is(x, i, "pushed")) {
+		const struct queue *q = state_queue(node_state(n->node), "q", 1);
+
+		return q != NULL && q->messages.depth == number(x, word(x, i + 2));
 	}
 	if (word_is(x, i, "session")) {
 		return node_lease_end(n->node) > 0;
@@ -441,6 +456,42 @@ static void delay(struct script *x)
 	l->delay_us = (uint32_t)(number(x, word(x, 4)) * SIM_MS);
 }
 
+static void limit_links(struct script *x)
+{
+	uint64_t id = node_id(x, word(x, 1));
+
+	for (unsigned other = 1; other <= SIM_IDS_MAX; other++) {
+		bandwidth_set(x->sim, id, other, number(x, word(x, 2)));
+		bandwidth_set(x->sim, other, id, number(x, word(x, 2)));
+		x->sim->net.link[id][other].delay_us = x->sim->net.link[other][id].delay_us =
+			(uint32_t)(number(x, word(x, 3)) * SIM_MS);
+	}
+}
+
+static void pushed(void *sim, enum status st, uint64_t result)
+{
+	if (st != ST_OK) {
+		sim_fail(sim, "expectation", "a push has ended with %s", status_name(st));
+	}
+}
+
+static void push(struct script *x)
+{
+	struct sim_node *n = cluster_node(x->sim, node_id(x, must_be_named(x, "at")));
+	size_t len = number(x, must_be_named(x, "bytes"));
+	CLEANUP(freep) void *zeros = xcalloc(1, len);
+	const struct core_push request = {.name = {"q", 1},
+		.messages = &(struct core_bytes){zeros, len},
+		.n = 1,
+		.certain = true};
+
+	(void)turn_begin(n);
+	for (uint64_t i = number(x, must_be_named(x, "count")); i > 0; i--) {
+		(void)core_queue_push(node_core(n->node), &request, pushed, x->sim);
+	}
+	turn_end(n);
+}
+
 static void disk(struct script *x)
 {
 	struct disk *d = &node_at(x, 1)->disk;
@@ -502,6 +553,10 @@ static bool node_command(struct script *x)
 		join(x);
 	} else if (strcmp(c, "disk") == 0) {
 		disk(x);
+	} else if (strcmp(c, "link") == 0) {
+		limit_links(x);
+	} else if (strcmp(c, "push") == 0) {
+		push(x);
 	} else if (strcmp(c, "copy") == 0) {
 		disk_copy(&node_at(x, 1)->disk, &x->copy[node_at(x, 1)->id]);
 	} else if (strcmp(c, "setback") == 0) {

@@ -227,7 +227,8 @@ struct link {
 	bool hold; /* frames sent into a cut arrive when it heals, as in TCP; else they are lost */
 	uint64_t last_us; /* arrival of the last frame, to keep the stream's order */
 	uint32_t delay_us, spread_us;
-	struct held_frame *held; /* utlist */
+	struct held_frame *held;       /* utlist */
+	struct bottleneck *bottleneck; /* owned; NULL: it has never had a bandwidth (bandwidth.h) */
 };
 
 struct net {
