@@ -19,6 +19,7 @@
 
 /* How long to wait before a message whose bytes are missing is given again; arbitrary. */
 #define MISSING_MS 1000
+#define PREFETCH_MEAN_BYTES_MAX (64u << 10) /* of a queue's messages, on a client; arbitrary */
 
 static struct core_pop *find(struct node *n, uint64_t number)
 {
@@ -273,6 +274,14 @@ static enum status refusal(const struct node *n, uint64_t queue)
 	return q == NULL || q->of != NULL ? ST_NOT_FOUND : ST_OK;
 }
 
+/* A client is sent the bytes of a message again if it gives the message back unread. */
+static bool is_too_large_to_prefetch(const struct node *n, uint64_t queue)
+{
+	const struct queue *q = n->o.client ? state_queue_of_serial(n->state, queue) : NULL;
+
+	return q != NULL && q->messages.bytes > q->messages.depth * PREFETCH_MEAN_BYTES_MAX;
+}
+
 struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader,
 	enum core_pop_how how, core_pop_fn *done, void *arg)
 {
@@ -292,6 +301,9 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 	n->queues->n_no_wait += !p->wait;
 	DL_APPEND(n->queues->pops, p);
 	st = refusal(n, queue);
+	if (st == ST_OK && how == CORE_POP_AHEAD && is_too_large_to_prefetch(n, queue)) {
+		st = ST_BUSY;
+	}
 	if (st != ST_OK) {
 		over(n, p, st);
 	} else {

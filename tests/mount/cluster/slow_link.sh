@@ -61,8 +61,10 @@ push() { # NODE QUEUE NODE-THAT-WAITS
 	wait_until "$LIMIT_S" has_all_jobs "$3" "$2"
 }
 
+# Over a long round trip, a client's first attempts to reach a server take too long.
 nothing_was_lost() { # NODE
-	expect_status 1 grep -P 'session.lost|peer.down|server.down(?!.*to spread the load)' "$cluster/node$1/coordd.log"
+	sed -n '/session.live/,$p' "$cluster/node$1/coordd.log" >"$work/said"
+	expect_status 1 grep -P 'session.lost|peer.down|server.down(?!.*to spread the load)' "$work/said"
 	expect_status 1 flock -n "$(lock 1 "far$1")" true
 }
 
