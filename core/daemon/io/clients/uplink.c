@@ -172,13 +172,16 @@ void uplink_flush(struct uplink *u)
 
 /* --- dialling ---------------------------------------------------------------------------- */
 
-/* NULL: the client is at home, or should not go there now. */
+/* NULL: the client is at home, or should not go there now. A frame that is half sent or half
+ * received would be sent again. */
 static const struct server_addr *home_to_move_to(const struct uplink *u)
 {
 	const struct server_addr *home = servers_home(&u->servers);
 
 	return home != NULL && home->member != u->server && strcmp(home->addr, u->addr) != 0 &&
-			       !servers_avoids(home, now_ms(u)) && u->events.may_move(u->events.ctx)
+			       !servers_avoids(home, now_ms(u)) &&
+			       channel_buffered(u->channel) == 0 &&
+			       u->events.may_move(u->events.ctx)
 		       ? home
 		       : NULL;
 }
