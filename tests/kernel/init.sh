@@ -40,11 +40,20 @@ mount -t fusectl fusectl /sys/fs/fuse/connections
 hostname localhost
 ip link set lo up
 
+# Each open of a file of the host asks the host. Copies in memory of what all programs open halve the time of a test.
+set +e
+{
+	find /etc/ld.so.cache /usr/lib/locale/C.utf8 /usr/lib/*/gconv/gconv-modules.cache /usr/share/locale/locale.alias -type f
+	for name in bash dash env cat grep sleep timeout jq flock getfattr awk sed rm dirname; do
+		command -v "$name"
+	done
+	ldd /usr/bin/bash /usr/bin/grep /usr/bin/jq /usr/bin/curl | grep -o '/[^ :]*' | sort -u
+} 2>/dev/null | xargs touch -a -c
+
 # The output goes through a file, as programs behave in another way on a terminal.
 stty -F /dev/ttyS1 raw
 touch /run/output
 (
-	set +e
 	TMPDIR=/run/tmp setsid bash /run/command </dev/null >>/run/output 2>&1
 	echo $? >/run/status
 ) &

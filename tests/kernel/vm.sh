@@ -91,7 +91,7 @@ qemu-system-x86_64 -accel tcg -icount shift=0 -cpu qemu64 -m 3G -nodefaults -nic
 	-serial "file:$work/console" -serial stdio -serial "file:$work/status" \
 	-virtfs local,path=/,mount_tag=host,readonly=on,security_model=none,multidevs=remap \
 	-kernel "$kernel/image" -initrd "$work/initrd" \
-	-append "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 cryptomgr.notests no_timer_check lpj=1000000 tsc_early_khz=1000000" </dev/null &
+	-append "console=ttyS0 quiet panic=-1 mitigations=off norandmaps init_on_alloc=0 cryptomgr.notests no_timer_check lpj=1000000 tsc_early_khz=1000000" </dev/null &
 qemu=$!
 wait "$qemu"
 qemu=""
