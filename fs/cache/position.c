@@ -79,10 +79,13 @@ bool cached_position_continues(const struct cached_handle *h, uint32_t tid, uint
 	if (h->seen == NULL) {
 		return false;
 	}
-	if (end ==
-		0) { /* reads from the page cache are not reported: they may have been anywhere */
+	/* Reads from the page cache are not reported: they may have been anywhere. */
+	if (end == 0) {
 		begin = 0;
 		end = h->pages ? core_data_size(h->seen) : 0;
 	}
-	return off != 0 && (off == end || (off > begin && off < end && !may_have_locked(h, tid)));
+	if (off == end && begin < end) {
+		return true;
+	}
+	return off != 0 && (off == end || (off > begin && off < end)) && !may_have_locked(h, tid);
 }

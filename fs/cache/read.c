@@ -151,6 +151,7 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 {
 	struct cached_handle *h = op->h;
 	uint64_t off = (uint64_t)op->off, size;
+	bool goes_on;
 	struct core_cache_info info;
 	enum status st = cached_file_info(op->fs, op->inode->of, &info);
 
@@ -174,7 +175,10 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 		cached_sees(h, &info);
 	}
 	size = core_data_size(h->seen);
-	cached_position_set(h, cached_op_tid(op), off, off < size ? MIN(off + op->size, size) : 0);
+	/* The version lasts for two reads at its end. Old kernels read directly for sendfile(2),
+	 * which hides the first end of file from a program that it has given bytes. */
+	goes_on = off < size || (off == size && h->last_off < off && h->next_off == off);
+	cached_position_set(h, cached_op_tid(op), off, goes_on ? MIN(off + op->size, size) : 0);
 	*ret_data = h->seen;
 	return ST_OK;
 }

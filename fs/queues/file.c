@@ -8,8 +8,9 @@
  *
  * sendfile(2), splice(2) and copy_file_range(2) read through the page cache. They would take a
  * message for each page, stop after the first, and keep bytes that nobody reads. So they fail with
- * EINVAL, upon which programs use read and write. A private mmap(2) cannot be refused, and an error
- * would kill the program by SIGBUS. So a mapping shows the messages and takes none.
+ * EINVAL, upon which programs use read and write. (Linux 6.1 reads directly for them, as for
+ * read(2).) A private mmap(2) cannot be refused, and an error would kill the program by SIGBUS. So
+ * a mapping shows the messages and takes none.
  *
  * Reading takes nothing on a read-only mount. Nor does it for programs that read whole trees (grep
  * -r, tar, cp -r, backups), recognised by O_NOFOLLOW or O_NOATIME; shells and workers use neither.

@@ -71,6 +71,15 @@ def a_copy_by_sendfile_is_of_one_value():
     assert not emptied or max(took) > 0.8  # after a second, others see that the writer has emptied the value
 
 
+def the_end_of_a_replaced_value_is_reported_twice():
+    # These are the reads of sendfile(2) under Linux 6.1, where the program sees only the second end.
+    write(there("v"), b"0" * 5000)
+    with open(here("v"), "rb", buffering=0) as f:
+        assert f.read(9000) == b"0" * 5000
+        write(there("v"), b"1" * 5003)
+        assert [f.read(9) for _ in range(3)] == [b"", b"", b"111"]
+
+
 def a_mapping_stays_what_it_was():
     write(there("v"), b"old" * LARGE)
     with open(here("v"), "rb") as f:

@@ -31,8 +31,8 @@ what_the_kernel_would_copy_is_moved_whole() {
 	seq 5 >"$from"
 	python3 - "$from" "$to" <<-'PYTHON'
 		import errno, os, shutil, sys
-		with open(sys.argv[1]) as source, open(sys.argv[2], "w") as to:
-		    try:
+		with open(sys.argv[1] + "@drain") as source, open(sys.argv[2], "w") as to:
+		    try:  # Linux 6.1 reads as for read(2), and so would wait at an empty queue
 		        os.sendfile(to.fileno(), source.fileno(), 0, 4096)
 		    except OSError as e:
 		        assert e.errno == errno.EINVAL, e
