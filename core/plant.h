@@ -42,17 +42,19 @@ enum node_plant {
 	PLANT_CACHE_UNBOUNDED,    /* writes continue although none reaches main memory */
 	PLANT_CACHE_COPY_FORGOTTEN, /* a node that gives a line away drops its unsaved change */
 	PLANT_CACHE_TOLD_UNWRITTEN, /* a view begins before main memory has all known changes */
-	PLANT_QUEUE_DUE_EARLY,      /* a new owner ends all delays at once */
-	PLANT_QUEUE_DUE_NEVER,      /* a new owner does not look for delays */
-	PLANT_QUEUE_PAUSE_IGNORED,  /* the owner of a paused queue gives out messages */
-	PLANT_STORE_UNWAITED,       /* the log gets a push before the store has its bytes */
-	PLANT_STORE_GIVEN_UP,       /* bytes of a push are dropped when no caller waits for it */
-	PLANT_STORE_SWEPT_EARLY,    /* bytes of a push are swept before the log has the push */
-	PLANT_HANDOFF_TO_ANOTHER,   /* a late handoff ends a later wait of the same owner */
-	PLANT_CONFIG_UNREADY,       /* the leader changes the membership before it is ready */
-	PLANT_SNAPSHOT_CONFIG,      /* a snapshot has a configuration that is not committed */
-	PLANT_RESUME_UNWARNED,      /* a process resumes a session before it warns former holders */
-	PLANT_HANDOFF_OVERTAKES,    /* a lock is handed on before earlier releases are applied */
+	PLANT_CLOCK_OF_LEADER,      /* the cluster's clock follows the leader's wall clock */
+	PLANT_CLOCK_STEP_COUNTS, /* a step of the cluster's clock counts as time that has passed */
+	PLANT_QUEUE_DUE_EARLY,   /* a new owner ends all delays at once */
+	PLANT_QUEUE_DUE_NEVER,   /* a new owner does not look for delays */
+	PLANT_QUEUE_PAUSE_IGNORED, /* the owner of a paused queue gives out messages */
+	PLANT_STORE_UNWAITED,      /* the log gets a push before the store has its bytes */
+	PLANT_STORE_GIVEN_UP,      /* bytes of a push are dropped when no caller waits for it */
+	PLANT_STORE_SWEPT_EARLY,   /* bytes of a push are swept before the log has the push */
+	PLANT_HANDOFF_TO_ANOTHER,  /* a late handoff ends a later wait of the same owner */
+	PLANT_CONFIG_UNREADY,      /* the leader changes the membership before it is ready */
+	PLANT_SNAPSHOT_CONFIG,     /* a snapshot has a configuration that is not committed */
+	PLANT_RESUME_UNWARNED,     /* a process resumes a session before it warns former holders */
+	PLANT_HANDOFF_OVERTAKES,   /* a lock is handed on before earlier releases are applied */
 	PLANT_HANDOFF_PAST_GIVEN_UP,  /* a lock is handed on before earlier cancels are applied */
 	PLANT_GUARD_LATE,             /* the guard counts the whole TTL from the keep-alive */
 	PLANT_HOLDERS_NOT_KEPT,       /* a killed process leaves no holders of delegated locks */

@@ -652,6 +652,30 @@ static bool frame_unknown(const Wire__Frame *w)
 	return w->base.n_unknown_fields > 0;
 }
 
+/* Some 35,000 years. Sums of a few such times do not overflow. */
+#define TIME_MAX_MS (INT64_C(1) << 50)
+
+static bool span_valid(int64_t ms)
+{
+	return ms > -TIME_MAX_MS && ms < TIME_MAX_MS;
+}
+
+static bool time_valid(const Wire__ClusterTime *w)
+{
+	return w == NULL ||
+	       (w->unix_ms < TIME_MAX_MS && w->error_ms < TIME_MAX_MS && span_valid(w->stepped_ms));
+}
+
+static bool keep_alive_ack_valid(const Wire__KeepAliveAck *w)
+{
+	for (size_t i = 0; i < w->n_wrong_clocks; i++) {
+		if (!span_valid(w->wrong_clocks[i]->ahead_ms)) {
+			return false;
+		}
+	}
+	return w->session != 0 && time_valid(w->time) && w->n_wrong_clocks <= WIRE_WRONG_CLOCKS_MAX;
+}
+
 static int decode_body(struct wire_frame *f)
 {
 	const Wire__Frame *w = f->body;
@@ -670,10 +694,17 @@ static int decode_body(struct wire_frame *f)
 		valid = true; /* any of its numbers may be 0: unknown */
 		break;
 	case WIRE__FRAME__BODY_KEEP_ALIVE:
-		valid = w->keep_alive->session != 0;
+		valid = w->keep_alive->session != 0 && span_valid(w->keep_alive->clock_ahead_ms);
 		break;
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
-		valid = w->keep_alive_ack->session != 0;
+		valid = keep_alive_ack_valid(w->keep_alive_ack);
+		break;
+	case WIRE__FRAME__BODY_CLOCK_PROBE:
+		valid = w->clock_probe->term != 0;
+		break;
+	case WIRE__FRAME__BODY_CLOCK_ANSWER:
+		valid = w->clock_answer->term != 0 && w->clock_answer->wall_ms < TIME_MAX_MS &&
+			time_valid(w->clock_answer->time);
 		break;
 	case WIRE__FRAME__BODY_MEMBER_CHANGE:
 		valid = member_change_valid(w->member_change);

@@ -36,8 +36,10 @@
 #define WIRE_FORMAT_BACKLOG 6u
 /* Members of this format understand `more` in QueueWant and QueueGive. */
 #define WIRE_FORMAT_RUNS 6u
+/* Of steps of the cluster's clock. */
+#define WIRE_FORMAT_CLOCK 7u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLIENTS
+#define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLOCK
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)
@@ -63,6 +65,9 @@ static inline ProtobufCBinaryData wire_name(const void *name, size_t len)
 
 /* Limit of `more` in QueueWant and QueueGive; arbitrary. */
 #define WIRE_RUN_MAX 1023u
+
+/* Limit of the wrong clocks that a KeepAliveAck lists; arbitrary. */
+#define WIRE_WRONG_CLOCKS_MAX 16u
 
 /* Growing buffer of bytes; zero-initialised is empty. */
 struct wire_buf {

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "ctl/client.h"
+#include "ctl/cluster_time.h"
 #include "ctl/ctl.h"
 #include "ctl/machine.h"
 #include "ctl/token.h"
@@ -153,7 +154,8 @@ static void print_token(const struct ctl *ctl, struct client *c, const struct gi
 		tls_init(&tls, secret, NULL, err, sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
-	invite_make(&tls, (uint32_t)((uint64_t)time(NULL) + given->ttl_ms / 1000), token);
+	cluster_time_need(c);
+	invite_make(&tls, (uint32_t)(cluster_time_ms() / 1000 + given->ttl_ms / 1000), token);
 	(void)printf(
 		ctl->json ? "{\"through\":\"%s\",\"token\":\"%s\"}\n" : "coordctl join %s %s\n",
 		addr, token);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "ctl/cluster_time.h"
 #include "ctl/ctl.h"
 #include "ctl/grant.h"
 #include "ctl/once.h"
@@ -162,6 +163,7 @@ int ctl_lock_run(const struct ctl *ctl, int argc, char **argv)
 	struct grant *g = &l.grant;
 	struct client *c;
 
+	(void)cluster_time_began_ms(); /* the period of --once-per is that of this moment */
 	parse(argc, argv, &l);
 	if (optind >= argc) {
 		ctl_usage("which lock?");

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
+#include "ctl/cluster_time.h"
 #include "ctl/ctl.h"
 #include "ctl/record.h"
 #include "ctl/signals.h"
@@ -130,7 +130,8 @@ static void describe(const struct once *o, const char *result, struct record *r)
  * being done until then. */
 static bool counts(const struct once *o, int64_t start)
 {
-	return start >= o->period.start && start <= time(NULL) + o->period.length_s;
+	return start >= o->period.start &&
+	       start <= (int64_t)(cluster_time_ms() / 1000) + o->period.length_s;
 }
 
 static bool forbids_retry(const struct once *o, const char *result)
@@ -161,15 +162,16 @@ static enum once_verdict judge(const struct once *o, const struct record *r)
 	return ONCE_TRIED;
 }
 
-static uint64_t ask_node(struct client *c)
+/* Learn the number of the node, and the period. */
+static enum step ask_node(struct once *o, struct client *c)
 {
 	struct answer a = {0};
-	uint64_t node;
+	const bool known = cluster_time_ask(c, &a);
 
-	(void)client_ask(c, "/raft/status", NULL, REPORT_MAX_MS, &a); /* otherwise it is unknown */
-	node = (uint64_t)ctl_number(a.json, "id");
+	o->node = (uint64_t)ctl_number(a.json, "id");
+	period_place(&o->period, (int64_t)(cluster_time_began_ms() / 1000));
 	answer_fini(&a);
-	return node;
+	return known ? STEP_DONE : STEP_AGAIN;
 }
 
 static enum step try_begin(
@@ -185,7 +187,7 @@ static enum step try_begin(
 	if (*ret_verdict != ONCE_RUNS) {
 		return STEP_DONE;
 	}
-	o->began_unix_ms = clock_unix_ms();
+	o->began_unix_ms = cluster_time_ms();
 	o->began_ms = ctl_now_ms();
 	describe(o, RECORD_RUNNING, &r);
 	return store(o, c, until_ms, &r);
@@ -209,10 +211,12 @@ enum once_verdict once_begin(struct once *o, struct client *c, const struct gran
 	enum once_verdict verdict = ONCE_REFUSED;
 
 	o->grant = g;
-	o->node = ask_node(c);
 	while (signals_pending_stop() == 0 && ctl_now_ms() < until_ms && renew(o, c, until_ms)) {
-		enum step step = try_begin(o, c, until_ms, &verdict);
+		enum step step = ask_node(o, c);
 
+		if (step == STEP_DONE) {
+			step = try_begin(o, c, until_ms, &verdict);
+		}
 		if (step != STEP_AGAIN) {
 			return step == STEP_DONE ? verdict : ONCE_REFUSED;
 		}
@@ -254,7 +258,7 @@ static const char *result_of(const struct run_end *end)
 
 static void mark_done(const struct once *o, struct record *r)
 {
-	const time_t now = time(NULL);
+	const time_t now = (time_t)(cluster_time_ms() / 1000);
 	char host[65], when[32];
 	struct tm tm;
 

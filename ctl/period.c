@@ -78,7 +78,11 @@ bool period_parse(struct period *ret_period, const char *text)
 		return false;
 	}
 	ret_period->length_s = (int64_t)length_s;
-	ret_period->start = start_of(ret_period->length_s, time(NULL));
 	name(ret_period);
 	return true;
+}
+
+void period_place(struct period *p, int64_t unix_s)
+{
+	p->start = start_of(p->length_s, unix_s);
 }

@@ -1,5 +1,5 @@
 /*
- * period.h - the periods of --once-per, by the clock and time zone of this machine.
+ * period.h - the periods of --once-per, in the time zone of this machine.
  *
  * A week begins on Monday. Periods of up to a day are counted from midnight, as cron(8) counts its
  * steps, so the last one of a day may be shorter. When the clocks are put back, a period that an
@@ -14,10 +14,12 @@
 struct period {
 	char name[16]; /* the same for all spellings: "hour" for 60m, "2h" for 120m; "": none */
 	int64_t length_s;
-	int64_t start; /* of the period in which period_parse() was called; Unix time */
+	int64_t start; /* Unix time; see period_place() */
 };
 
 /* false: there is no such period. */
 bool period_parse(struct period *ret_period, const char *text);
+/* Make it the period that has this Unix time. */
+void period_place(struct period *p, int64_t unix_s);
 
 #endif

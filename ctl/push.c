@@ -12,6 +12,7 @@
 
 #include "core/daemon/api/base64.h"
 #include "coordfs/queue.h"
+#include "ctl/cluster_time.h"
 #include "ctl/input.h"
 #include "ctl/message.h"
 
@@ -194,11 +195,22 @@ static void make_queue(struct pusher *p)
 	answer_fini(&a);
 }
 
+static bool is_time_of_day(const char *text)
+{
+	return text[0] != '@' && strchr(text, '-') == NULL;
+}
+
 void push_run(
 	const struct ctl *ctl, const char *queue, const struct push_options *o, char **messages)
 {
-	struct pusher p = {.ctl = ctl, .o = o, .queue = queue, .client = client_new(ctl->socket)};
+	struct push_options own = *o;
+	struct pusher p = {
+		.ctl = ctl, .o = &own, .queue = queue, .client = client_new(ctl->socket)};
 
+	if (o->at != NULL && is_time_of_day(o->at)) { /* which day that is depends on the clock */
+		cluster_time_need(p.client);
+		own.at_unix_ms = push_parse_time(o->at);
+	}
 	if (*messages == NULL) {
 		add_input(&p);
 	}
@@ -259,7 +271,7 @@ static time_t parse_date(const char *text, uint64_t *ret_ms)
 /* When the local time is next HH:MM[:SS]. -1: the text is no such time. */
 static time_t parse_next(const char *text, uint64_t *ret_ms)
 {
-	const time_t now = time(NULL);
+	const time_t now = (time_t)(cluster_time_ms() / 1000);
 	time_t t = -1;
 
 	for (int days = 0; days < 2 && t < now; days++) {
@@ -284,7 +296,7 @@ uint64_t push_parse_time(const char *text)
 	if (text[0] == '@') {
 		t = (time_t)ctl_parse_number(text + 1, UINT32_MAX, "--at");
 	} else {
-		t = strchr(text, '-') != NULL ? parse_date(text, &ms) : parse_next(text, &ms);
+		t = is_time_of_day(text) ? parse_next(text, &ms) : parse_date(text, &ms);
 	}
 	if (t < 0) {
 		ctl_usage("--at: '%s' is not a time, such as 18:30, '2030-01-31 06:00', "

@@ -10,6 +10,7 @@ struct push_options {
 	bool whole;          /* the input is one message, not one per line */
 	uint64_t delay_ms;   /* 0: none */
 	uint64_t at_unix_ms; /* 0: none */
+	const char *at;      /* as it was typed */
 	const char *key;     /* NULL: none */
 };
 

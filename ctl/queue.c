@@ -147,6 +147,7 @@ static void parse(int argc, char **argv, struct queue_opts *q)
 			}
 			break;
 		case 'a':
+			q->push.at = optarg;
 			q->push.at_unix_ms = push_parse_time(optarg);
 			break;
 		case 'u':

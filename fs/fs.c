@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "coordfs/cluster_time.h"
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
 #include "fs/takeover/journal.h"
@@ -110,6 +111,22 @@ static void fs_free(struct fs *fs)
 	ids_fini(&fs->handles);
 	free((char *)fs->o.mountpoint);
 	free(fs);
+}
+
+uint64_t fs_now_ns(const struct fs *fs)
+{
+	struct timespec wall;
+
+	(void)clock_gettime(CLOCK_REALTIME, &wall); /* cannot fail */
+	return (uint64_t)wall.tv_sec * 1000000000 + (uint64_t)wall.tv_nsec -
+	       (uint64_t)core_time(fs->o.core).ahead_ms * 1000000;
+}
+
+struct timespec fs_now(const struct fs *fs)
+{
+	const uint64_t ns = fs_now_ns(fs);
+
+	return (struct timespec){(time_t)(ns / 1000000000), (long)(ns % 1000000000)};
 }
 
 void fs_add_handle(struct fs *fs, uv_handle_t *handle)

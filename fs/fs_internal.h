@@ -101,6 +101,10 @@ void fs_handle_closed(uv_handle_t *handle);
 /* The same of a timer, which is initialised here. */
 void fs_add_timer(struct fs *fs, uv_timer_t *timer);
 
+/* The cluster's time, for the times of files. */
+struct timespec fs_now(const struct fs *fs);
+uint64_t fs_now_ns(const struct fs *fs);
+
 /* Delivers a request of the kernel. */
 void fs_deliver(struct fs *fs, const struct fuse_buf *request);
 

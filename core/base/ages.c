@@ -9,8 +9,22 @@ void ages_begin(struct ages *a, uint64_t index, uint64_t unix_ms)
 {
 	a->every_ms = EVERY_MS;
 	a->n = 1;
+	a->guessed = false;
 	a->at[0].index = index;
 	a->at[0].unix_ms = unix_ms;
+}
+
+void ages_guess(struct ages *a, uint64_t index, uint64_t unix_ms)
+{
+	ages_begin(a, index, unix_ms);
+	a->guessed = true;
+}
+
+void ages_confirm(struct ages *a, uint64_t unix_ms)
+{
+	if (a->guessed && unix_ms != 0) {
+		ages_begin(a, a->at[0].index, unix_ms);
+	}
 }
 
 /* Double the distances. A time after a long pause stays, as the one before it would be wrong. */
@@ -29,6 +43,7 @@ static void thin_out(struct ages *a)
 
 void ages_note(struct ages *a, uint64_t index, uint64_t unix_ms)
 {
+	ages_confirm(a, unix_ms);
 	/* The log is replayed with the times of the past. */
 	if (a->n == 1 && unix_ms != 0 && (a->at[0].unix_ms == 0 || unix_ms < a->at[0].unix_ms)) {
 		a->at[0].unix_ms = unix_ms;

@@ -7,6 +7,7 @@
 #ifndef COORDFS_BASE_H
 #define COORDFS_BASE_H
 
+#include "core/base/cluster_clock.h"
 #include "core/base/command.h"
 #include "core/base/env.h"
 #include "core/base/options.h"
@@ -56,7 +57,8 @@ struct node {
 	struct own_uses uses;    /* of a client */
 	struct state *state;     /* owned */
 	uint64_t now_ms;
-	uint64_t unix_ms;
+	uint64_t unix_ms; /* of `clock` */
+	struct cluster_clock clock;
 	uint64_t random; /* state of the generator */
 	struct lease lease;
 	struct ring ring;         /* of the live sessions */

@@ -19,6 +19,7 @@ enum journal_kind {
 	JOURNAL_CREATE,  /* SavedCreate, by `seq`: core/locks/creates.c */
 	JOURNAL_NAME,    /* SavedName of a lock whose maker relies on it, by its token */
 	JOURNAL_HANDOFF, /* LockNext of a holder that the log still has waiting, by its owner */
+	JOURNAL_CLOCK,   /* SavedClock; its id is 0 */
 	JOURNAL_KINDS_END,
 };
 

@@ -63,6 +63,7 @@ static void pack(
 	command->incarnation = n->lease.incarnation;
 	command->seq = p->seq;
 	command->unix_ms = n->unix_ms;
+	command->stepped_ms = n->clock.stepped_ms;
 	command->seen = state_index(n->state);
 	len = wire__command__get_packed_size(command);
 	p->command = xmalloc(len + op_len);
@@ -166,6 +167,7 @@ bool submit_unsequenced(struct node *n, Wire__Command *command)
 	}
 	command->format = MAX(command->format, WIRE_FORMAT);
 	command->unix_ms = n->unix_ms;
+	command->stepped_ms = n->clock.stepped_ms;
 	data.data = xmalloc(wire__command__get_packed_size(command));
 	data.len = wire__command__pack(command, data.data);
 	propose.n_commands = 1;

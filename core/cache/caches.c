@@ -112,7 +112,7 @@ static void expire(struct node *n)
 			return;
 		}
 		first = first != NULL ? first : v;
-		if (n->unix_ms >= v->changed_unix_ms + v->attr.ttl_ms &&
+		if (log_time_steady(cluster_clock_now(n)) >= v->changed_unix_ms + v->attr.ttl_ms &&
 			cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
 			op_expire(n, v);
 		}
@@ -127,7 +127,7 @@ void caches_tick(struct node *n)
 	ops_tick(n);
 	home_tick(n);
 	cache_sync_tick(n);
-	if (!n->stopping) {
+	if (!n->stopping && cluster_clock_is_known(n)) {
 		expire(n);
 	}
 }

@@ -62,6 +62,7 @@ void contacts_say(struct node *n, uint64_t to)
 	}
 	contact.addr = (char *)(uintptr_t)self->addr; /* packed, not written to */
 	contact.applied = raft_applied(n->raft);
+	contact.answers_probes = true;
 	contact.voters = voters;
 	contact.n_voters = voters_at(n, contact.applied, voters);
 	node_send_frame(n, to, WIRE_FRAME(CONTACT, contact, &contact));

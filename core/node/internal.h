@@ -8,6 +8,7 @@
 
 #include "core/base/base.h"
 #include "core/node/node.h"
+#include "core/node/timekeeper.h"
 
 /* --- lease: this node's session ------------------------------------------------------------- */
 
@@ -201,6 +202,7 @@ struct node_own {
 	struct state_hooks hooks;
 	struct lease_own lease;
 	struct leader leader;
+	struct timekeeper timekeeper;
 	struct client client;
 	struct compaction compaction;
 	struct disk_queues disk_queues;

@@ -120,12 +120,13 @@ static bool is_of(const struct node *n, uint64_t from, const struct state_origin
 
 /* Check a peer's command: one that cannot be applied would stop every node. */
 static int vet(const struct node *n, uint64_t from, const ProtobufCBinaryData *command,
-	const struct state_origin *said)
+	const struct state_origin *said, struct log_time *ret_time)
 {
 	struct state_origin is = {0};
 	int rc;
 
 	if (from == n->o.raft.id) {
+		*ret_time = cluster_clock_now(n);
 		return 0;
 	}
 	rc = state_vet(command->data, command->len, &is);
@@ -137,24 +138,37 @@ static int vet(const struct node *n, uint64_t from, const ProtobufCBinaryData *c
 			"from=%" PRIu64 " error=%d text=\"is that node of another release?\"", from,
 			-rc);
 	}
+	*ret_time = is.time;
+	return rc;
+}
+
+static int propose(struct node *n, const ProtobufCBinaryData *command, bool patient)
+{
+	struct state_origin is;
+	uint64_t index; /* not needed: the result is seen when the entry is applied */
+	int rc;
+
+	rc = patient ? raft_propose_patient(n->raft, command->data, command->len, &index)
+		     : raft_propose(n->raft, command->data, command->len, &index);
+	if (rc == -ENOSPC && state_vet(command->data, command->len, &is) == 0 && is.gives_back) {
+		rc = raft_propose_reserved(n->raft, command->data, command->len, &index);
+	}
 	return rc;
 }
 
 static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *command,
 	const struct state_origin *said, bool patient)
 {
-	struct state_origin is;
-	uint64_t index; /* not needed: the result is seen when the entry is applied */
-	int rc = vet(n, from, command, said);
+	ProtobufCBinaryData restamped;
+	struct log_time time;
+	int rc = vet(n, from, command, said, &time);
 
 	if (rc < 0) {
 		return rc;
 	}
-	rc = patient ? raft_propose_patient(n->raft, command->data, command->len, &index)
-		     : raft_propose(n->raft, command->data, command->len, &index);
-	if (rc == -ENOSPC && state_vet(command->data, command->len, &is) == 0 && is.gives_back) {
-		rc = raft_propose_reserved(n->raft, command->data, command->len, &index);
-	}
+	restamped = timekeeper_restamp(n, command, time);
+	rc = propose(n, restamped.data != NULL ? &restamped : command, patient);
+	free(restamped.data);
 	return rc;
 }
 
@@ -212,7 +226,7 @@ void leader_propose(struct node *n, uint64_t from, const Wire__Propose *p)
 {
 	const struct session *s;
 
-	if (!node_leads(n)) {
+	if (!node_leads(n) || !timekeeper_is_settled(n)) {
 		refuse(n, from, p, 0, false);
 		return;
 	}
@@ -235,12 +249,22 @@ void leader_propose(struct node *n, uint64_t from, const Wire__Propose *p)
 static void answer(struct node *n, const struct keep_alive *k, bool gone)
 {
 	Wire__KeepAliveAck ack = WIRE__KEEP_ALIVE_ACK__INIT;
+	Wire__WrongClock wrong[WIRE_WRONG_CLOCKS_MAX], *list[WIRE_WRONG_CLOCKS_MAX];
+	Wire__ClusterTime time;
 
 	ack.session = k->session;
 	ack.incarnation = k->incarnation;
 	ack.serial = k->serial;
 	ack.gone = gone;
 	ack.index = state_index(n->state);
+	ack.time = cluster_clock_to_wire(n, &time);
+	ack.wrong_clocks = list;
+	ack.n_wrong_clocks = n->clock.n_wrong;
+	for (size_t i = 0; i < n->clock.n_wrong; i++) {
+		wire__wrong_clock__init(list[i] = &wrong[i]);
+		wrong[i].node = n->clock.wrong[i].node;
+		wrong[i].ahead_ms = n->clock.wrong[i].ahead_ms;
+	}
 	node_send_frame(n, k->from, WIRE_FRAME(KEEP_ALIVE_ACK, keep_alive_ack, &ack));
 }
 
@@ -263,6 +287,7 @@ void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka)
 			return;
 		}
 		f->seen_ms = n->now_ms;
+		timekeeper_note_wrong(n, s, ka->clock_ahead_ms);
 	}
 	k = xcalloc(1, sizeof *k);
 	k->read_id = ++n->own->leader.read_id;
@@ -308,7 +333,7 @@ void leader_answer(struct node *n)
 		const struct session *s;
 		const struct follower_session *f;
 
-		if (!k->confirmed) {
+		if (!k->confirmed || !timekeeper_is_settled(n)) {
 			continue;
 		}
 		DL_DELETE(n->own->leader.keep_alives, k);

@@ -288,6 +288,7 @@ static void send_keep_alive(struct node *n)
 	ka.session = l->session;
 	ka.incarnation = l->incarnation;
 	ka.serial = l->own->serial;
+	ka.clock_ahead_ms = cluster_clock_wrong_ms(n);
 	node_send_frame(n, leader, WIRE_FRAME(KEEP_ALIVE, keep_alive, &ka));
 }
 
@@ -477,6 +478,9 @@ void lease_ack(struct node *n, const Wire__KeepAliveAck *ack)
 		return; /* too old to remember when it was sent */
 	}
 	from = l->own->serial_sent_ms[ack->serial % LEASE_SERIALS];
+	if (ack->serial > l->own->answered && !node_leads(n)) {
+		cluster_clock_ack(n, ack, from);
+	}
 	if (NODE_PLANTED(PLANT_LEASE_FROM_RECEIVE)) {
 		from = n->now_ms;
 	}

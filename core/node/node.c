@@ -361,6 +361,12 @@ void node_forgot(struct node *n, const char *what)
 	node_fatal(n, text, -EUCLEAN);
 }
 
+static void begin_ages(struct node *n)
+{
+	(cluster_clock_is_known(n) ? ages_begin : ages_guess)(
+		&n->ages, state_index(n->state), n->unix_ms);
+}
+
 void node_replace_state(struct node *n, struct state *fresh)
 {
 	uint64_t session = n->lease.session;
@@ -371,7 +377,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	state_set_hooks(n->state, &n->own->hooks);
 	feed_restored(n);
 	view_changed(n);
-	ages_begin(&n->ages, state_index(n->state), n->unix_ms);
+	begin_ages(n);
 	news_restored(n);
 	if (!n->o.client) {
 		leader_role_changed(n);
@@ -421,6 +427,13 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 		break;
 	case WIRE__FRAME__BODY_CONTACT:
 		contacts_frame(n, from, f->contact);
+		timekeeper_contact_frame(n, from, f->contact);
+		break;
+	case WIRE__FRAME__BODY_CLOCK_PROBE:
+		timekeeper_probe_frame(n, from, f->clock_probe);
+		break;
+	case WIRE__FRAME__BODY_CLOCK_ANSWER:
+		timekeeper_answer_frame(n, from, f->clock_answer);
 		break;
 	case WIRE__FRAME__BODY_LOCK_REVOKE:
 		leased_frame(n, f->lock_revoke);
@@ -619,6 +632,7 @@ void node_free(struct node *n)
 	store_fini(n);
 	lease_fini(n);
 	leader_fini(n);
+	timekeeper_fini(n);
 	compaction_fini(n);
 	members_fini(n);
 	contacts_fini(n);
@@ -649,11 +663,13 @@ void core_listen(struct core *c, const struct core_listener *l)
 
 void node_set_now(struct node *n, uint64_t now_ms, uint64_t unix_ms)
 {
+	const bool first = n->unix_ms == 0;
+
 	n->now_ms = MAX(n->now_ms, now_ms);
-	if (n->unix_ms == 0) {
-		ages_note(&n->ages, state_index(n->state), unix_ms);
+	cluster_clock_read(n, unix_ms);
+	if (first) {
+		begin_ages(n);
 	}
-	n->unix_ms = unix_ms;
 	news_time(n);
 	lease_set_now(n);
 	takeover_set_now(n);
@@ -756,7 +772,9 @@ void node_tick(struct node *n)
 	} else {
 		raft_tick(n->raft, n->now_ms);
 		leader_tick(n);
+		timekeeper_tick(n);
 	}
+	cluster_clock_tick(n);
 	lease_tick(n);
 	submit_tick(n);
 	locks_tick(n);
@@ -791,6 +809,7 @@ void node_flush(struct node *n)
 			client_flush(n);
 		} else {
 			raft_flush(n->raft, n->now_ms);
+			timekeeper_turn(n);
 		}
 		handoff_turn(n);
 		lease_leader_changed(n);

@@ -31,7 +31,8 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 void node_free(struct node *n);
 struct core *node_core(struct node *n);
 
-/* Give CLOCK_BOOTTIME in ms, and the wall clock for reports. This may end the lease. */
+/* Give CLOCK_BOOTTIME in ms, and the machine's wall clock, which may be wrong. This may end the
+ * lease. */
 void node_set_now(struct node *n, uint64_t now_ms, uint64_t unix_ms);
 /* Call it at least every heartbeat / 4. */
 void node_tick(struct node *n);

@@ -35,6 +35,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
 	[JOURNAL_CREATE - JOURNAL_CORE_KINDS] = &wire__saved_create__descriptor,
 	[JOURNAL_NAME - JOURNAL_CORE_KINDS] = &wire__saved_name__descriptor,
 	[JOURNAL_HANDOFF - JOURNAL_CORE_KINDS] = &wire__lock_next__descriptor,
+	[JOURNAL_CLOCK - JOURNAL_CORE_KINDS] = &wire__saved_clock__descriptor,
 };
 
 static struct inherited *inherited(const struct node *n, uint32_t kind)
@@ -112,6 +113,17 @@ static void check_names(struct node *n, uint64_t session)
 	discard(n, JOURNAL_NAME);
 }
 
+/* The record stays in the journal until this process replaces it. */
+static void inherit_clock(struct node *n)
+{
+	struct inherited *clocks = inherited(n, JOURNAL_CLOCK);
+
+	if (clocks->n > 0) {
+		cluster_clock_inherit(n, clocks->messages[0]);
+	}
+	inherited_fini(clocks);
+}
+
 void takeover_init(struct node *n, const struct predecessor *p)
 {
 	struct takeover *t = &n->own->takeover;
@@ -122,6 +134,7 @@ void takeover_init(struct node *n, const struct predecessor *p)
 		bytes += r->kind == JOURNAL_RETURN || r->kind == JOURNAL_RELEASE ? r->len : 0;
 	}
 	t->unusable = t->unusable || bytes > OPEN_BYTES_MAX;
+	inherit_clock(n);
 	lease_inherit(n, p);
 	inherit_losses(n);
 	if (!p->takeover) {

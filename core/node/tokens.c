@@ -15,7 +15,10 @@ const struct core_token *core_token_find(struct core *c, uint64_t id)
 	const struct node *n = node_of_core(c);
 	const struct core_token *t = state_token(n->state, id);
 
-	return t != NULL && !token_has_expired(t, n->unix_ms) ? t : NULL;
+	if (t == NULL || (t->expires_unix_ms != 0 && !cluster_clock_is_known(n))) {
+		return NULL;
+	}
+	return token_has_expired(t, n->unix_ms) ? NULL : t;
 }
 
 const struct core_token *core_token_after(struct core *c, const struct core_token *t)
@@ -36,7 +39,7 @@ static enum status propose(struct node *n, Wire__Command *command, core_token_fn
 	CLEANUP(freep) void *packed = NULL;
 	struct token_change *change;
 
-	if (n->stopping || !node_lives(n)) {
+	if (n->stopping || !node_lives(n) || !cluster_clock_is_known(n)) {
 		return n->stopping ? ST_SHUTDOWN : ST_LOST;
 	}
 	if (members_lacking(n, WIRE_FORMAT_CLIENTS) != 0) {

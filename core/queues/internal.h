@@ -324,6 +324,7 @@ struct queues {
 	size_t n_voided;
 	struct queue_timers *timers; /* uthash; owned */
 	bool timers_known;           /* `timers` has all queues with delays that this node owns */
+	uint64_t timers_jumps;       /* of the cluster's clock, when the timers were made */
 
 	struct core_look *looks;          /* utlist; owned, until core_look_end() */
 	struct core_count *counts;        /* utlist; owned: questions of front-ends */

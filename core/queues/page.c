@@ -25,7 +25,8 @@ static uint64_t first_id(const struct queue *q, const struct core_listing *l, si
 	UNREACHABLE();
 }
 
-static void add(struct page *page, const struct queue *q, const struct message *m)
+static void add(
+	struct page *page, const struct node *n, const struct queue *q, const struct message *m)
 {
 	const struct label *l = queue_label(q, m->id);
 	const struct retry *r = queue_retry(q, m->id);
@@ -41,8 +42,11 @@ static void add(struct page *page, const struct queue *q, const struct message *
 		w->public_id = l->public_id;
 	}
 	if (r != NULL) {
-		w->due_unix_ms =
-			r->failed_unix_ms + MIN(r->delay_ms, UINT64_MAX - r->failed_unix_ms);
+		const uint64_t from_ms = r->failed_unix_ms != 0
+						 ? r->failed_unix_ms + (uint64_t)n->clock.stepped_ms
+						 : 0;
+
+		w->due_unix_ms = from_ms + MIN(r->delay_ms, UINT64_MAX - from_ms);
 	}
 	if (is_stored(&m->stored)) {
 		w->stored = &to->stored;
@@ -72,7 +76,7 @@ void page_init(struct page *page, const struct node *n, const struct core_listin
 			w->more = true;
 			return;
 		}
-		add(page, q, &m);
+		add(page, n, q, &m);
 		len += m.len + 1;
 		w->next_id = m.id + 1;
 	}

@@ -5,9 +5,9 @@
  * each, however many there are. When a timer is due, a command ends the delay on all nodes
  * (state/delay.c). The owner of NAME also looks after NAME@delayed.
  *
- * The owner's wall clock counts. A delay that begins while this node is the owner runs from when
- * this node applies it. A new owner has only the time of the node that sent the command: so
- * differences between clocks matter only then, and never make it wait longer than the whole delay.
+ * The cluster's clock counts. A delay that begins while this node is the owner runs from when this
+ * node applies it. For a new owner, and after a jump of that clock, a delay runs from the time in
+ * its command.
  *
  * A command is lost only with its session, and then the timers are made again from the state. A
  * timer whose message has gone stays until it is due, or until the heap would have to grow.
@@ -132,6 +132,12 @@ static void start(const struct node *n, struct queue_timers *t, const struct que
 			   .attempt = r->attempt});
 }
 
+static uint64_t left_of(const struct node *n, const struct retry *r)
+{
+	return retry_left_ms(
+		r, r->failed_unix_ms != 0 ? log_time_steady(cluster_clock_now(n)) : n->unix_ms);
+}
+
 void timers_event(struct node *n, const struct queue_event *e)
 {
 	const struct queue *q = e->queue;
@@ -149,8 +155,7 @@ void timers_event(struct node *n, const struct queue_event *e)
 	for (uint64_t i = 0; i < count; i++) {
 		const struct retry *r = queue_retry(q, e->id + i);
 
-		start(n, t, q, r,
-			r->failed_unix_ms != 0 ? r->delay_ms : retry_left_ms(r, n->unix_ms));
+		start(n, t, q, r, r->failed_unix_ms != 0 ? r->delay_ms : left_of(n, r));
 	}
 }
 
@@ -166,9 +171,7 @@ static void adopt(struct node *n)
 		}
 		t = timers_new(n, q->serial);
 		for (const struct retry *r = q->retries; r != NULL; r = r->hh.next) {
-			start(n, t, q, r,
-				NODE_PLANTED(PLANT_QUEUE_DUE_EARLY) ? 0
-								    : retry_left_ms(r, n->unix_ms));
+			start(n, t, q, r, NODE_PLANTED(PLANT_QUEUE_DUE_EARLY) ? 0 : left_of(n, r));
 		}
 	}
 	n->queues->timers_known = true;
@@ -203,8 +206,12 @@ void timers_tick(struct node *n)
 {
 	struct queue_timers *t, *next;
 
-	if (!node_lives(n) || n->stopping) {
+	if (!node_lives(n) || n->stopping || !cluster_clock_is_known(n)) {
 		return;
+	}
+	if (n->queues->timers_jumps != n->clock.jumps) {
+		n->queues->timers_jumps = n->clock.jumps;
+		timers_forget_all(n);
 	}
 	if (!n->queues->timers_known) {
 		adopt(n);

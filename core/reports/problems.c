@@ -160,6 +160,36 @@ static void find_cluster(struct problems *p, const cJSON *nodes)
 	}
 }
 
+static void find_clock(struct problems *p, struct wrong_clock w)
+{
+	const struct session *s = state_session_of_node(p->node->state, w.node);
+	char machine[STATE_HOST_MAX + 1];
+	cJSON *row;
+
+	if (s == NULL || w.ahead_ms == 0) {
+		return;
+	}
+	row = add(p, p->slight, "clock", no_name, "%s is %s %s the cluster's time",
+		machine_of(s, machine), span_of((uint64_t)imaxabs(w.ahead_ms) + 500).text,
+		w.ahead_ms > 0 ? "ahead of" : "behind");
+	if (row != NULL) {
+		(void)cJSON_AddStringToObject(row, "advice", "run NTP on that machine");
+	}
+}
+
+/* The leader's list may be full, so this node speaks for itself. */
+static void find_clocks(struct problems *p)
+{
+	const struct node *n = p->node;
+
+	find_clock(p, (struct wrong_clock){n->o.raft.id, cluster_clock_wrong_ms(n)});
+	for (size_t i = 0; i < n->clock.n_wrong; i++) {
+		if (n->clock.wrong[i].node != n->o.raft.id) {
+			find_clock(p, n->clock.wrong[i]);
+		}
+	}
+}
+
 /* --- room ---------------------------------------------------------------------------------- */
 
 static void find_room(struct problems *p)
@@ -387,6 +417,7 @@ void problems_report(const struct node *n, const cJSON *nodes, cJSON *root)
 	cJSON *row;
 
 	find_cluster(&p, nodes);
+	find_clocks(&p);
 	find_room(&p);
 	find_kernel(&p);
 	find_stalls(&p);

@@ -142,6 +142,7 @@ static void report_raft(const struct node *n, cJSON *root)
 	(n->o.client ? report_link : report_log)(n, root);
 	add_u64(root, "session", n->lease.session);
 	add_u64(root, "lease_ms", lease_left_ms(n));
+	add_u64(root, "time", cluster_clock_is_known(n) ? n->unix_ms : 0);
 	(void)cJSON_AddBoolToObject(root, "low_space", n->low_space);
 	if (n->disk_size != 0) {
 		add_u64(root, "disk_free", n->disk_free);

@@ -56,7 +56,7 @@ void delay_failed(
 	struct state *s, struct queue *q, const struct queue_event *failure, uint64_t delay_ms)
 {
 	struct retry delay = {.id = failure->id,
-		.failed_unix_ms = MAX(s->unix_ms, 1),
+		.failed_unix_ms = MAX(steady_ms(s), 1),
 		.delay_ms = delay_ms,
 		.attempt = failure->attempt};
 	struct queue *delayed;

@@ -292,7 +292,8 @@ static uint64_t digest(const struct state *s, bool thin)
 	add(&h, s->index);
 	add(&h, s->epoch);
 	add(&h, s->cluster);
-	add(&h, s->format);
+	add(&h, thin ? thin_format(s) : s->format);
+	add(&h, thin ? 0 : (uint64_t)s->stepped_ms);
 	add(&h, s->member_max);
 	add(&h, thin ? 0 : digest_tokens(s));
 	add(&h, thin ? 0 : digest_members(s));

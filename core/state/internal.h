@@ -173,6 +173,7 @@ struct state {
 	/* These describe the command being applied. */
 	const Wire__Command *command; /* borrowed */
 	uint64_t unix_ms;
+	int64_t stepped_ms;
 	uint32_t n_pushed;  /* messages pushed: the low part of the next id */
 	uint32_t n_granted; /* grants of one lock: the low part of the next token */
 
@@ -771,6 +772,19 @@ static inline void lock_touch(struct state *s, struct lock *l)
 	if (s->thin_snap != NULL && l->thin_mark != s->thin_mark) {
 		snapshot_put_lock(s->thin_snap, l, &s->thin_snap->forced);
 	}
+}
+
+/* The steady time of the command being applied. */
+static inline uint64_t steady_ms(const struct state *s)
+{
+	return log_time_steady(state_time(s));
+}
+
+/* The format that clients must know. They measure no delays and times to live, so those of older
+ * releases can go on after a step of the clock. */
+static inline uint32_t thin_format(const struct state *s)
+{
+	return MIN(s->format, WIRE_FORMAT_CLIENTS);
 }
 
 #endif

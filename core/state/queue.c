@@ -311,7 +311,7 @@ static struct retry delay_of(const struct state *s, const Wire__QueuePush *cmd)
 	if (cmd->at_unix_ms > s->unix_ms) {
 		return (struct retry){.delay_ms = cmd->at_unix_ms};
 	}
-	return (struct retry){.failed_unix_ms = MAX(s->unix_ms, 1), .delay_ms = cmd->delay_ms};
+	return (struct retry){.failed_unix_ms = MAX(steady_ms(s), 1), .delay_ms = cmd->delay_ms};
 }
 
 /* Only a main queue takes a delay or a key, and nobody pushes to NAME@delayed. */

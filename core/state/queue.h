@@ -110,7 +110,7 @@ struct messages {
  * NAME@delayed, only the owner acts on a delay, so nodes of older releases agree on all else. */
 struct retry {
 	uint64_t id;
-	uint64_t failed_unix_ms; /* or when it was pushed; 0: `delay_ms` is a Unix time */
+	uint64_t failed_unix_ms; /* or of its push, in steady time; 0: `delay_ms` is a Unix time */
 	uint64_t delay_ms;       /* not 0 */
 	uint32_t attempt;        /* failed deliveries of the message */
 	UT_hash_handle hh;       /* queue->retries */

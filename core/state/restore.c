@@ -109,6 +109,8 @@ static int restore_header(struct state_restore *r, const Wire__SnapHeader *w)
 	r->state->queues_created = w->queues_created;
 	r->state->cluster = w->cluster;
 	r->state->number_max = w->number_max;
+	r->state->unix_ms = w->unix_ms;
+	r->state->stepped_ms = w->stepped_ms;
 	r->state->store_bytes = r->state->thin ? w->message_bytes : 0;
 	return 0;
 }

@@ -42,17 +42,30 @@ void snapshot_put(struct state_snapshot *snap, const Wire__SnapRecord *record, s
 	snap->records++;
 }
 
+/* Only such a member has a use for the time of the last command. */
+static bool has_member_with_clock(const struct state *s)
+{
+	const struct member *m = s->members;
+
+	while (m != NULL && m->applies < WIRE_FORMAT_CLOCK) {
+		m = m->hh.next;
+	}
+	return m != NULL;
+}
+
 static void put_header(struct state_snapshot *snap, const struct state *s)
 {
 	Wire__SnapHeader w = WIRE__SNAP_HEADER__INIT;
 
-	w.format = s->format;
+	w.format = snap->thin ? thin_format(s) : s->format;
 	w.index = s->index;
 	w.epoch = s->epoch;
 	w.locks_created = s->locks_created;
 	w.queues_created = s->queues_created;
 	w.cluster = s->cluster;
 	w.number_max = s->number_max;
+	w.unix_ms = has_member_with_clock(s) ? s->unix_ms : 0;
+	w.stepped_ms = s->stepped_ms;
 	w.message_bytes = snap->thin ? s->store_bytes : 0;
 	snapshot_put(snap, SNAP_RECORD(HEADER, header, &w), &snap->forced);
 }

@@ -193,6 +193,8 @@ enum status command_carry_out(
 		return session_use(of, cmd->session_use->kind, cmd->session_use->key);
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 		return session_owns_nothing(s, of);
+	case WIRE__COMMAND__OP_CLOCK_STEP:
+		return ST_OK;
 	case WIRE__COMMAND__OP_SESSION_OPEN:
 	case WIRE__COMMAND__OP_SESSION_END:
 	case WIRE__COMMAND__OP__NOT_SET:
@@ -247,6 +249,7 @@ void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 	s->command = cmd;
 	s->index = index;
 	s->unix_ms = cmd->unix_ms;
+	s->stepped_ms = cmd->stepped_ms;
 	/* A plain push does not count: older releases can read the state that it leaves. */
 	if (cmd->op_case != WIRE__COMMAND__OP_QUEUE_PUSH || cmd->format >= WIRE_FORMAT_JOBS) {
 		s->format = MAX(s->format, cmd->format);
@@ -292,6 +295,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP_SESSION_USE: /* a client needs it to empty a queue */
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
+	case WIRE__COMMAND__OP_CLOCK_STEP:
 		return true;
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
 		return cmd->queue_push->n_messages == 0 &&
@@ -319,11 +323,13 @@ static bool gives_back(const Wire__Command *cmd)
 
 static struct state_origin origin_of(const Wire__Command *cmd)
 {
-	struct state_origin o = {.gives_back = gives_back(cmd)};
+	struct state_origin o = {
+		.gives_back = gives_back(cmd), .time = {cmd->unix_ms, cmd->stepped_ms}};
 
 	/* Clients have no store. */
 	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
-			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE;
+			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
+			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP;
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		o.for_clients = cmd->session_open->client;
 		o.for_members = !o.for_clients;
@@ -413,6 +419,11 @@ uint64_t state_cluster(const struct state *s)
 uint64_t state_unix_ms(const struct state *s)
 {
 	return s->unix_ms;
+}
+
+struct log_time state_time(const struct state *s)
+{
+	return (struct log_time){s->unix_ms, s->stepped_ms};
 }
 
 const struct session *state_session(const struct state *s, uint64_t id)

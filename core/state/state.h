@@ -222,6 +222,19 @@ void state_set_hooks(struct state *s, const struct state_hooks *hooks);
  * -EPROTO       a newer format than this program knows; the node stops and reports that
  */
 int state_apply(struct state *s, uint64_t index, const void *command, size_t len);
+/* A time of the cluster's clock. */
+struct log_time {
+	uint64_t unix_ms;
+	int64_t stepped_ms; /* by how much that clock has been set forward, in all */
+};
+
+/* The *steady* time, which a step of the clock does not change. Delays and times to live are
+ * measured in it. Until the first step, it is the Unix time. */
+static inline uint64_t log_time_steady(struct log_time t)
+{
+	return t.unix_ms - (uint64_t)t.stepped_ms;
+}
+
 /* The sender that a command names, and what the log must know of it. */
 struct state_origin {
 	uint64_t session; /* the sender or, with SessionEnd, the session to end; 0: SessionOpen */
@@ -235,6 +248,7 @@ struct state_origin {
 	bool gives_back;
 	bool for_members; /* a client must not send it */
 	bool for_clients; /* a member must not send it */
+	struct log_time time;
 };
 
 /* Check whether state_apply() would accept the command; returns the same errors. A command that it
@@ -253,6 +267,7 @@ uint32_t state_format(const struct state *s);
 uint64_t state_cluster(const struct state *s);
 /* The time in the command being applied, or in the last one. */
 uint64_t state_unix_ms(const struct state *s);
+struct log_time state_time(const struct state *s);
 
 const struct session *state_session(const struct state *s, uint64_t id);
 const struct session *state_session_of_node(const struct state *s, uint64_t node);

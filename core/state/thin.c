@@ -69,8 +69,14 @@ void thin_put_command(const struct state *s, const struct applied_command *c, st
 {
 	Wire__FeedRecord record = WIRE__FEED_RECORD__INIT;
 	Wire__Command command = *c->command;
+	Wire__ValueRemove removal;
 	Wire__ValueWrite write;
 
+	if (command.op_case == WIRE__COMMAND__OP_VALUE_REMOVE) {
+		removal = *command.value_remove;
+		removal.expired = false; /* the server has checked that: see thin_format() */
+		command.value_remove = &removal;
+	}
 	if (command.op_case == WIRE__COMMAND__OP_VALUE_WRITE) {
 		write = *command.value_write;
 		write.begin = true;
@@ -145,7 +151,7 @@ void thin_put_end(const struct state *s, const struct thin_totals *totals, struc
 	Wire__FeedBatch w = WIRE__FEED_BATCH__INIT;
 
 	w.index = s->index;
-	w.format = s->format;
+	w.format = thin_format(s);
 	w.message_bytes = s->store_bytes;
 	w.pushed = totals->pushed;
 	w.done = totals->done;

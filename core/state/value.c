@@ -117,7 +117,7 @@ static enum status create(
 	v = value_new(s, s->index, cmd->directory);
 	v->version = v->revision = s->index << VALUE_VERSION_SHIFT;
 	v->written = s->index;
-	v->changed_unix_ms = s->unix_ms;
+	v->changed_unix_ms = steady_ms(s);
 	value_set_attr(s, v, attr_of(s, cmd->attr));
 	value_link(s, v, dir, name, s->index);
 	if (cmd->symlink.len > 0 && !cmd->directory) {
@@ -171,8 +171,8 @@ static enum status removal_refusal(const struct value *v, bool directory)
 
 static bool has_expired(const struct state *s, const struct value *v)
 {
-	return v->attr.ttl_ms != 0 && s->unix_ms >= v->changed_unix_ms &&
-	       s->unix_ms - v->changed_unix_ms >= v->attr.ttl_ms;
+	return v->attr.ttl_ms != 0 && steady_ms(s) >= v->changed_unix_ms &&
+	       steady_ms(s) - v->changed_unix_ms >= v->attr.ttl_ms;
 }
 
 static enum status remove_value(struct state *s, const Wire__ValueRemove *cmd, uint64_t *ret_file)
@@ -357,7 +357,7 @@ static void take_data(
 	v->version = cmd->version;
 	v->revision = cmd->revision;
 	v->written = s->index;
-	v->changed_unix_ms = s->unix_ms;
+	v->changed_unix_ms = steady_ms(s);
 	value_set_attr(s, v, attr_of(s, cmd->attr));
 	if (cmd->show) {
 		value_show(s, v);

@@ -59,12 +59,12 @@ struct value {
 	uint32_t n_further; /* number of further names */
 	uint64_t names;     /* not 0: this is only a further name of that value */
 	struct core_cache_attr attr;
-	uint64_t version;  /* grows with each change of its bytes */
-	uint64_t revision; /* grows with each change of a value, attributes included */
-	uint64_t written;  /* index of the entry that wrote the value, or of a later one */
-	uint64_t changed_unix_ms;
-	uint64_t hidden;        /* its creator's session until it is written to; else 0 */
-	struct core_data *data; /* owned; NULL of a directory and of a further name */
+	uint64_t version;         /* grows with each change of its bytes */
+	uint64_t revision;        /* grows with each change of a value, attributes included */
+	uint64_t written;         /* index of the entry that wrote the value, or of a later one */
+	uint64_t changed_unix_ms; /* a steady time: see struct log_time */
+	uint64_t hidden;          /* its creator's session until it is written to; else 0 */
+	struct core_data *data;   /* owned; NULL of a directory and of a further name */
 	/* private to state/ from here on, up to the name */
 	struct core_data *draft;       /* owned; NULL: none */
 	uint64_t draft_of;             /* a session */

@@ -88,7 +88,7 @@ static enum status set_value(struct cached_op *op)
 	struct core_cache_info now;
 	enum status st = ST_OK;
 
-	change.set = cached_attr_of(&op->attr, op->to_set, &change.attr);
+	change.set = cached_attr_of(op, &change.attr);
 	change.resize = (op->to_set & FUSE_SET_ATTR_SIZE) != 0;
 	change.size = (uint64_t)op->attr.st_size;
 	/* The writer is about to fill the value. */

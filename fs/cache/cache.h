@@ -259,9 +259,8 @@ enum status cached_file_info(
  * op->named: the name belongs to another value. Answer this, and the kernel looks it up again. */
 enum status cached_op_info(const struct cached_op *op, struct core_cache_info *ret_info);
 uint64_t cached_st_ino(uint64_t file);
-uint64_t cached_now_ns(void);
 /* Translates the request of setattr(2). Returns flags of enum core_cache_set. */
-unsigned cached_attr_of(const struct stat *attr, int to_set, struct core_cache_attr *ret_attr);
+unsigned cached_attr_of(const struct cached_op *op, struct core_cache_attr *ret_attr);
 
 struct cached_file *cached_file_find(struct fs *fs, uint64_t file); /* NULL: there is none */
 /* Finds or makes the file. The caller gives it an inode. */

@@ -201,7 +201,7 @@ struct core_cache_op *cached_ask_create(struct cached_op *op)
 		.attr = {.mode = op->attr.st_mode & CORE_MODE_MAX,
 			.uid = ctx->uid,
 			.gid = ctx->gid,
-			.mtime_ns = cached_now_ns()},
+			.mtime_ns = fs_now_ns(op->fs)},
 	};
 
 	inherit(op, &request.attr);
@@ -462,7 +462,7 @@ static enum status may_set_attr(void *arg)
 static struct core_cache_op *ask_set_attr(struct cached_op *op)
 {
 	struct core_cache_attr attr;
-	unsigned set = cached_attr_of(&op->attr, op->to_set, &attr);
+	unsigned set = cached_attr_of(op, &attr);
 	struct core_cache_op *asked =
 		core_cache_set_attr(op->fs->o.core, op->file, set, &attr, cached_op_answer, op);
 
@@ -475,7 +475,7 @@ static struct core_cache_op *ask_set_attr(struct cached_op *op)
 static enum status attr_set(struct cached_op *op, enum status st, uint64_t file)
 {
 	struct core_cache_attr attr;
-	unsigned set = cached_attr_of(&op->attr, op->to_set, &attr);
+	unsigned set = cached_attr_of(op, &attr);
 
 	(void)file;
 	if (st == ST_NOT_FOUND) { /* as in getattr_run() */
@@ -489,7 +489,7 @@ static enum status setattr_run(struct cached_op *op)
 {
 	struct core_cache_attr attr;
 
-	if (cached_attr_of(&op->attr, op->to_set, &attr) == 0) {
+	if (cached_attr_of(op, &attr) == 0) {
 		return getattr_run(op);
 	}
 	op->ask = ask_set_attr;

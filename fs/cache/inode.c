@@ -17,14 +17,6 @@ uint64_t cached_st_ino(uint64_t file)
 	return UINT64_C(1) << 61 | file;
 }
 
-uint64_t cached_now_ns(void)
-{
-	struct timespec now;
-
-	(void)clock_gettime(CLOCK_REALTIME, &now); /* cannot fail */
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 /* --- files and their inodes ----------------------------------------------------------------- */
 
 struct cached_file *cached_file_find(struct fs *fs, uint64_t file)
@@ -258,16 +250,18 @@ enum status cached_op_info(const struct cached_op *op, struct core_cache_info *r
 }
 
 /* Times before 1970 become 1970. */
-static uint64_t ns_of(const struct timespec *t, bool now)
+static uint64_t ns_of(const struct fs *fs, const struct timespec *t, bool now)
 {
 	if (now) {
-		return cached_now_ns();
+		return fs_now_ns(fs);
 	}
 	return t->tv_sec < 0 ? 1 : MAX((uint64_t)t->tv_sec * 1000000000 + (uint64_t)t->tv_nsec, 1);
 }
 
-unsigned cached_attr_of(const struct stat *attr, int to_set, struct core_cache_attr *ret_attr)
+unsigned cached_attr_of(const struct cached_op *op, struct core_cache_attr *ret_attr)
 {
+	const struct stat *attr = &op->attr;
+	const int to_set = op->to_set;
 	unsigned set = 0;
 
 	set |= (to_set & FUSE_SET_ATTR_MODE) != 0 ? CORE_CACHE_SET_MODE : 0;
@@ -277,11 +271,13 @@ unsigned cached_attr_of(const struct stat *attr, int to_set, struct core_cache_a
 		.mode = attr->st_mode & CORE_MODE_MAX, .uid = attr->st_uid, .gid = attr->st_gid};
 	if ((to_set & (FUSE_SET_ATTR_MTIME | FUSE_SET_ATTR_MTIME_NOW)) != 0) {
 		set |= CORE_CACHE_SET_MTIME;
-		ret_attr->mtime_ns = ns_of(&attr->st_mtim, (to_set & FUSE_SET_ATTR_MTIME_NOW) != 0);
+		ret_attr->mtime_ns =
+			ns_of(op->fs, &attr->st_mtim, (to_set & FUSE_SET_ATTR_MTIME_NOW) != 0);
 	}
 	if ((to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_ATIME_NOW)) != 0) {
 		set |= CORE_CACHE_SET_ATIME;
-		ret_attr->atime_ns = ns_of(&attr->st_atim, (to_set & FUSE_SET_ATTR_ATIME_NOW) != 0);
+		ret_attr->atime_ns =
+			ns_of(op->fs, &attr->st_atim, (to_set & FUSE_SET_ATTR_ATIME_NOW) != 0);
 	}
 	return set;
 }

@@ -93,7 +93,7 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 		return ST_TOO_BIG;
 	}
 	if (changes_bytes(change)) {
-		f->attr.mtime_ns = cached_now_ns();
+		f->attr.mtime_ns = fs_now_ns(op->fs);
 		show_gone(f, &info);
 	}
 	core_cache_attr_set(&f->attr, change->set, &change->attr);

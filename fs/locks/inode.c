@@ -102,7 +102,7 @@ struct lock_inode *lock_inode_get(
 	if (l == NULL) {
 		l = lock_inode_new(fs, face, name, user);
 		l->inode.id = ids_new(&fs->inodes, &l->inode);
-		(void)clock_gettime(CLOCK_REALTIME, &l->created); /* cannot fail */
+		l->created = fs_now(fs);
 	}
 	l->nlookup++;
 	return l;

@@ -268,14 +268,6 @@ static void op_interrupted(struct interruption *i)
 	core_lock_give_up(op->fs->o.core, op->core_op); /* op_done() will be called */
 }
 
-static uint64_t now_ns(void)
-{
-	struct timespec now;
-
-	(void)clock_gettime(CLOCK_REALTIME, &now); /* cannot fail */
-	return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 /* False: the request is refused, and `op` is freed. */
 static bool reserve(struct name_op *op)
 {
@@ -296,7 +288,7 @@ static void take(struct name_op *op, mode_t mode)
 		.attr = {.mode = mode & CORE_MODE_MAX,
 			.uid = ctx->uid,
 			.gid = ctx->gid,
-			.mtime_ns = now_ns()},
+			.mtime_ns = fs_now_ns(op->fs)},
 	};
 
 	if (!reserve(op)) {
@@ -437,8 +429,8 @@ static unsigned what_to_set(int to_set)
 }
 
 /* The attributes that stat(2) shows, with the changes. */
-static struct core_attr attr_after(
-	const struct stat *now, const struct stat *attr, int to_set, unsigned set)
+static struct core_attr attr_after(const struct fs *fs, const struct stat *now,
+	const struct stat *attr, int to_set, unsigned set)
 {
 	bool given = (to_set & FUSE_SET_ATTR_MTIME_NOW) == 0 && (set & CORE_SET_MTIME) != 0;
 
@@ -447,7 +439,7 @@ static struct core_attr attr_after(
 			CORE_MODE_MAX,
 		.uid = (set & CORE_SET_UID) != 0 ? attr->st_uid : now->st_uid,
 		.gid = (set & CORE_SET_GID) != 0 ? attr->st_gid : now->st_gid,
-		.mtime_ns = given ? to_ns(attr->st_mtim) : now_ns(),
+		.mtime_ns = given ? to_ns(attr->st_mtim) : fs_now_ns(fs),
 	};
 }
 
@@ -464,7 +456,7 @@ void name_set_attr(
 	if (!lock_is_file(fs, lock_inode_name(l))) {
 		now.st_gid = fuse_req_ctx(req)->gid; /* as if the caller created the file */
 	}
-	after = attr_after(&now, attr, to_set, set);
+	after = attr_after(fs, &now, attr, to_set, set);
 	if ((set & ~(unsigned)CORE_SET_MTIME) != 0 && uid != 0 && uid != now.st_uid) {
 		(void)fuse_reply_err(
 			req, EPERM); /* the kernel has checked this, but by older attributes */

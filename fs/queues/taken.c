@@ -98,7 +98,7 @@ static struct taken *taken_new(
 {
 	struct taken *t = xmalloc(sizeof(*t) + m->len + 1);
 
-	*t = (struct taken){.at_ms = uv_now(fs->loop), .when = time(NULL), .pid = by->pid};
+	*t = (struct taken){.at_ms = uv_now(fs->loop), .when = fs_now(fs).tv_sec, .pid = by->pid};
 	memcpy(t->command, by->command, sizeof(t->command));
 	t->len = m->len + 1;
 	if (m->len > 0) {

@@ -237,7 +237,7 @@ static void on_wake(void *arg)
 {
 	struct stream *s = arg;
 
-	(void)clock_gettime(CLOCK_REALTIME, &s->inode->of->made); /* cannot fail */
+	s->inode->of->made = fs_now(s->fs);
 	answer_reads(s);
 	poke(s);
 }

@@ -130,7 +130,7 @@ static struct report_text *text_open(struct fs *fs, struct report *r)
 	DL_APPEND(fs->report_state->texts, t);
 	r->last = t;
 	r->len = t->len;
-	(void)clock_gettime(CLOCK_REALTIME, &r->made); /* cannot fail */
+	r->made = fs_now(fs);
 	fs->report_state->bytes += t->len;
 	return t;
 }

@@ -30,8 +30,8 @@ struct core_token {
 /* Letters, digits, '.', '_' and '-', with a letter or digit first. */
 bool core_token_name_is_valid(const char *name);
 
-/* The token that lets a client in now; NULL: it is unknown, revoked or expired. Tokens are borrowed
- * until the node's next input. */
+/* The token that lets a client in now; NULL: it is unknown, revoked or expired, or it expires and
+ * the node does not know the time yet. Tokens are borrowed until the node's next input. */
 const struct core_token *core_token_find(struct core *c, uint64_t id);
 /* The token that was made after `t`, expired or not. `t` NULL: the oldest. NULL: there is none. */
 const struct core_token *core_token_after(struct core *c, const struct core_token *t);

@@ -26,11 +26,6 @@ uint64_t node_clock_ms(const struct sim_node *n)
 	return (uint64_t)((n->clock_offset_us + now_us + now_us * n->drift_ppm / 1000000) / 1000);
 }
 
-static uint64_t node_wall_ms(const struct sim_node *n)
-{
-	return (uint64_t)((int64_t)(n->sim->now_us / 1000) + n->wall_offset_ms);
-}
-
 /* --- turns --------------------------------------------------------------------------- */
 
 static void another_turn(struct sim *s, struct sim_event *e)
@@ -44,7 +39,7 @@ bool turn_begin(struct sim_node *n)
 	ASSERT(n->presence == SIM_UP);
 	ASSERT(!n->in_turn);
 	n->in_turn = true;
-	node_set_now(n->node, node_clock_ms(n), node_wall_ms(n));
+	node_set_now(n->node, node_clock_ms(n), wall_clock_ms(n));
 	return !n->dying;
 }
 
@@ -74,6 +69,7 @@ void turn_end(struct sim_node *n)
 		return;
 	}
 	watch_turn(n);
+	wall_clocks_check(n);
 	takeovers_check_leases(n);
 	n->n_holders = node_lease_end(n->node) != 0 ? 0 : n->n_holders;
 	clients_check_owed(n);
@@ -238,7 +234,6 @@ static void node_init(struct sim *s, uint64_t id)
 	if (sim_has(s, WITH_DRIFT)) {
 		n->drift_ppm = n->drift_ppm * 9 / 2; /* clocks differ by 9 %; lease.c allows 10 */
 	}
-	n->wall_offset_ms = (int64_t)rng_between(&s->rng, 1, 1000000);
 	env_init(n);
 }
 

@@ -14,12 +14,6 @@ void jobs_schedule_start(struct sim *s)
 
 	j->plans = (struct rng){s->options.seed * 11 + 3};
 	j->scheduled = rng_permille(&j->plans, 500);
-	/* With clocks that are minutes apart, a new owner may rightly end nearly any delay. */
-	if (j->scheduled && rng_permille(&j->plans, 800)) {
-		for (size_t i = 0; i < ARRAY_SIZE(s->nodes); i++) {
-			s->nodes[i].wall_offset_ms = 1 + s->nodes[i].wall_offset_ms % 20;
-		}
-	}
 	for (unsigned i = 0; i < j->n_queues && j->scheduled; i++) {
 		struct job_queue *q = &j->queues[i];
 
@@ -32,17 +26,6 @@ void jobs_schedule_start(struct sim *s)
 }
 
 /* --- what producers do ---------------------------------------------------------------------- */
-
-/* By how much the clock of a queue's owner may be ahead of this node's. */
-static uint64_t lead_ms(const struct sim *s, uint64_t node)
-{
-	int64_t most = 0;
-
-	for (size_t i = 0; i < ARRAY_SIZE(s->nodes); i++) {
-		most = MAX(most, s->nodes[i].wall_offset_ms);
-	}
-	return (uint64_t)(most - s->nodes[node].wall_offset_ms);
-}
 
 void jobs_schedule_push(struct sim_actor *a, struct core_push *push)
 {
@@ -59,9 +42,8 @@ void jobs_schedule_push(struct sim_actor *a, struct core_push *push)
 	if (rng_permille(&j->plans, 400)) {
 		push->delay_ms = rng_between(&j->plans, 1, DELAY_MAX_MS);
 	}
-	for (unsigned i = 0; i < a->n && push->delay_ms > lead_ms(a->sim, a->node); i++) {
-		jobs[i].not_before_us =
-			a->asked_us + (push->delay_ms - lead_ms(a->sim, a->node)) * SIM_MS;
+	for (unsigned i = 0; i < a->n && push->delay_ms != 0; i++) {
+		jobs[i].not_before_us = a->asked_us + push->delay_ms * SIM_MS;
 	}
 }
 
@@ -197,7 +179,7 @@ void jobs_check_time(const struct sim_actor *a, const struct job *job, const str
 {
 	const struct jobs *j = a->sim->jobs;
 
-	if (a->sim->now_us < job->not_before_us) {
+	if (a->sim->now_us + wall_clocks_slack_us(a->sim) < job->not_before_us) {
 		sim_fail(a->sim, "delay", "job %u is delivered %" PRIu64 " us before its time",
 			index_of(j, job), job->not_before_us - a->sim->now_us);
 	}

@@ -7,6 +7,7 @@ sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c',
   'values_check.c', 'watch.c', 'world.c')
 sim_sources += files('chunkfile.c', 'mix.c', 'moments.c')
 sim_sources += files('bandwidth.c') + io_lanes
+sim_sources += files('wall_clocks.c')
 sim_sources += lock_model + journal_model
 sim_speed = ['optimization=2']
 

@@ -472,6 +472,7 @@ static void apply(struct model *m, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_LINK:
 	case WIRE__COMMAND__OP_SESSION_USE:
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
+	case WIRE__COMMAND__OP_CLOCK_STEP:
 		(void)is_next(m, cmd); /* no effect on locks, but on the sequence */
 		return;
 	case WIRE__COMMAND__OP_LOCK_BREAK:

@@ -28,6 +28,7 @@
  *     disk.c, snapfile.c       a node's log, vote and snapshots on disk
  *     chunkfile.c              its backlog on disk, in some runs
  *     cluster.c                the processes of the nodes and their clocks; struct env
+ *     wall_clocks.c            wall clocks that are wrong and jump; checks of the cluster's time
  *     clients.c, minds.c       open files that use flock(2); when they do what
  *     families.c               processes that lock several files one after the other
  *     owners.c, owner_minds.c  owners of byte ranges; when they do what
@@ -61,6 +62,7 @@
 #include "tests/lib/chunk_model.h"
 #include "tests/lib/journal_model.h"
 #include "tests/lib/lock_model.h"
+#include "tests/sim/wall_clocks.h"
 
 #define SIM_IDS_MAX 10      /* ids 1..10: up to five at first, the others join */
 #define SIM_CLIENTS_MAX 128 /* arbitrary */
@@ -360,7 +362,7 @@ struct sim_node {
 	/* CLOCK_BOOTTIME = offset + virtual time, faster by drift_ppm */
 	int64_t clock_offset_us;
 	int32_t drift_ppm;
-	int64_t wall_offset_ms;
+	struct wall_clock wall;
 };
 
 /* Does the node take no requests now: it ends, or has not taken over yet? */
@@ -844,7 +846,8 @@ struct sim {
 	struct sim_heap heap;
 	struct net net;
 	struct sim_node nodes[SIM_IDS_MAX + 1]; /* by id */
-	uint64_t next_id;                       /* next id that was never used */
+	struct wall_clocks wall_clocks;
+	uint64_t next_id; /* next id that was never used */
 	struct sim_client clients[SIM_CLIENTS_MAX];
 	size_t n_clients;
 	struct sim_owner owners[SIM_OWNERS_MAX];

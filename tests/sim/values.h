@@ -38,7 +38,7 @@ struct value_state {
 	uint64_t file; /* 0: the name does not exist */
 	uint64_t version;
 	bool hidden;
-	bool expires;
+	uint64_t ttl_ms;
 	bool held;     /* made while the value was held back */
 	uint32_t head; /* first word of a large value; else 0 */
 	unsigned n;

@@ -31,7 +31,7 @@ void values_state(const struct core_cache_info *info, struct value_state *ret_st
 		ret_state->file = info->file;
 		ret_state->version = info->version;
 		ret_state->hidden = info->hidden;
-		ret_state->expires = info->attr.ttl_ms != 0;
+		ret_state->ttl_ms = info->attr.ttl_ms;
 		ret_state->n = (unsigned)((info->size - at) / sizeof ret_state->words[0]);
 		(void)core_data_read(info->data, at, ret_state->words, sizeof ret_state->words);
 		if (at > 0) {
@@ -230,16 +230,31 @@ static bool was_hidden(const struct value_truth *t)
 	       (t->hidden == file && t->shown != file);
 }
 
+/* Has the time to live of any state run out? The age of the first one is not known. */
+static bool has_outlived(const struct sim *s, const struct value_truth *t)
+{
+	for (size_t i = 0; i < t->n; i++) {
+		const struct value_state *was = &t->history[i];
+
+		if (was->ttl_ms != 0 && (i == 0 || was->at_us + was->ttl_ms * SIM_MS <=
+							   s->now_us + wall_clocks_slack_us(s))) {
+			return true;
+		}
+	}
+	return false;
+}
+
 /* May the value have expired? The last state that cannot be lost must have a time to live, or be
  * unknown. */
 static bool may_have_expired(const struct sim_node *reader, const struct value_truth *t)
 {
 	size_t i = t->n;
 
-	while (i > 1 && !t->history[i - 1].expires && could_be_lost(reader, &t->history[i - 1])) {
+	while (i > 1 && t->history[i - 1].ttl_ms == 0 &&
+		could_be_lost(reader, &t->history[i - 1])) {
 		i--;
 	}
-	return t->history[i - 1].expires ||
+	return (t->history[i - 1].ttl_ms != 0 && has_outlived(reader->sim, t)) ||
 	       (i == 1 && t->blurred && could_be_lost(reader, &t->history[0]));
 }
 

@@ -9,7 +9,7 @@
 #include <microhttpd.h>
 #include <uthash.h>
 
-#include "coordfs/clock.h"
+#include "coordfs/cluster_time.h"
 #include "core/daemon/api/base64.h"
 #include "core/daemon/api/internal.h"
 #include "core/daemon/api/pushed.h"
@@ -25,6 +25,7 @@ struct api_push {
 	uint64_t message;             /* id of the message; 0: in progress */
 	struct due due;               /* timeout of the wait, or end of PUSH_KEPT_MS */
 	XXH128_hash_t key;            /* hash of queue and id; valid if `named` */
+	uint64_t inherited_ms;        /* steady time of a push to an earlier process; else 0 */
 	bool named;
 	bool retried;   /* after the queue had turned out to be another one */
 	bool duplicate; /* `message` had the key already */
@@ -91,8 +92,8 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 	p->message = message;
 	due_clear(&p->api->dues, &p->due);
 	if (st == ST_OK && p->named && p->api->pushed != NULL) {
-		pushed_put(
-			p->api->pushed, &(struct pushed_record){p->key, message, clock_unix_ms()});
+		pushed_put(p->api->pushed, &(struct pushed_record){p->key, message,
+						   core_time(p->api->o.core).steady_ms});
 	}
 	if (r != NULL && st == ST_OK) {
 		answer_pushed(r, p);
@@ -339,6 +340,18 @@ void api_queue_push(struct api *a, struct http_request *r)
 		key = key_of(wanted.name, id, api_user(a, r));
 		HASH_FIND(hh, a->pushes, &key, sizeof key, p);
 	}
+	if (p != NULL && p->inherited_ms != 0) {
+		const struct core_time now = core_time(a->o.core);
+
+		if (!now.known) {
+			api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, status_name(ST_LOST),
+				"this node has not reached a majority since its start: try again");
+			return;
+		}
+		if (now.steady_ms >= p->inherited_ms + PUSH_KEPT_MS) {
+			push_free(TAKE(p));
+		}
+	}
 	if (p == NULL) {
 		p = push_new(a, id != NULL ? &key : NULL);
 		push_wait(p, r, &wanted);
@@ -352,7 +365,6 @@ void api_queue_push(struct api *a, struct http_request *r)
 
 void api_pushes_open(struct api *a)
 {
-	uint64_t now_ms = clock_unix_ms();
 	struct pushed_record record;
 	uint64_t cursor = 0;
 	int rc = pushed_open(a->o.dir, &a->pushed);
@@ -364,16 +376,16 @@ void api_pushes_open(struct api *a)
 			strerror(-rc));
 		return;
 	}
+	/* The node may not know the time yet, so the age of a push is judged when it is repeated.
+	 */
 	while (pushed_next(a->pushed, &cursor, &record)) {
-		uint64_t age_ms =
-			now_ms - MIN(now_ms, record.unix_ms); /* the clock may have been set back */
+		struct api_push *p;
 
-		if (age_ms < PUSH_KEPT_MS) {
-			struct api_push *p = push_new(a, &record.key);
-
-			p->message = record.message;
-			push_keep(p, PUSH_KEPT_MS - age_ms);
-		}
+		HASH_FIND(hh, a->pushes, &record.key, sizeof record.key, p);
+		p = p != NULL ? p : push_new(a, &record.key);
+		p->message = record.message;
+		p->inherited_ms = record.steady_ms;
+		push_keep(p, PUSH_KEPT_MS);
 	}
 }
 

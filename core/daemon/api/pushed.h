@@ -16,7 +16,7 @@
 struct pushed_record {
 	XXH128_hash_t key;
 	uint64_t message;
-	uint64_t unix_ms;
+	uint64_t steady_ms; /* as in struct core_time */
 };
 
 struct pushed;

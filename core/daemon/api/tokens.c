@@ -5,6 +5,7 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
+#include "coordfs/cluster_time.h"
 #include "core/daemon/api/internal.h"
 #include "core/daemon/io/client_token.h"
 #include "core/daemon/io/start.h"
@@ -113,9 +114,9 @@ static bool read_name(
 }
 
 /* Refuses the request if it returns false. */
-static bool read_ttl(struct http_request *r, const struct field *ttl, struct core_token *ret_token)
+static bool read_ttl(struct api *a, struct http_request *r, const struct field *ttl,
+	struct core_token *ret_token)
 {
-	uv_timeval64_t now;
 	uint64_t ms;
 
 	if (!field_ms(ttl, TTL_MAX_MS, &ms) || ms < 1000) {
@@ -124,9 +125,7 @@ static bool read_ttl(struct http_request *r, const struct field *ttl, struct cor
 			"expire");
 		return false;
 	}
-	(void)uv_gettimeofday(&now); /* fails only for NULL */
-	ret_token->expires_unix_ms =
-		(uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_usec / 1000 + ms;
+	ret_token->expires_unix_ms = core_time(a->o.core).unix_ms + ms;
 	return true;
 }
 
@@ -143,7 +142,7 @@ void api_token_create(struct api *a, struct http_request *r)
 	name = fields_get(&f, "name");
 	ttl = fields_get(&f, "ttl");
 	if ((name != NULL && !read_name(r, name, &t.token)) ||
-		(ttl != NULL && !read_ttl(r, ttl, &t.token))) {
+		(ttl != NULL && !read_ttl(a, r, ttl, &t.token))) {
 		return;
 	}
 	if (start_draw(random, sizeof random) < 0) {
@@ -185,7 +184,8 @@ void api_token_list(struct api *a, struct http_request *r)
 		json_string(&j, "name", t->name);
 		json_u64(&j, "created", t->created_unix_ms);
 		put_expiry(&j, t);
-		json_bool(&j, "expired", core_token_find(a->o.core, t->id) == NULL);
+		json_bool(&j, "expired",
+			core_time(a->o.core).known && core_token_find(a->o.core, t->id) == NULL);
 		json_close(&j, '}');
 	}
 	json_close(&j, ']');

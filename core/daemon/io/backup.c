@@ -119,6 +119,7 @@ static void end_sessions(struct state *s)
 		command.session_end = &end;
 		command.format = WIRE_FORMAT;
 		command.unix_ms = state_unix_ms(s);
+		command.stepped_ms = state_time(s).stepped_ms;
 		ASSERT(wire__command__get_packed_size(&command) <= sizeof packed);
 		rc = state_apply(
 			s, state_index(s) + 1, packed, wire__command__pack(&command, packed));

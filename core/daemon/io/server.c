@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "coordfs/clock.h"
+#include "coordfs/cluster_time.h"
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
 #include "core/daemon/io/clients/clients.h"
@@ -267,6 +268,16 @@ void server_condemn(void *arg)
 	}
 }
 
+/* peers_events.unix_ms */
+static uint64_t on_unix_ms(void *ctx)
+{
+	struct core_time now;
+
+	server_input(ctx);
+	now = core_time(node_core(server_node(ctx)));
+	return now.known ? now.unix_ms : 0;
+}
+
 /* peers_events.is_copy */
 static void on_is_copy(void *ctx, uint64_t by)
 {
@@ -321,6 +332,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		.request = on_request,
 		.renewed = on_renewed,
 		.is_copy = on_is_copy,
+		.unix_ms = on_unix_ms,
 	};
 	struct peers_options o = {
 		.id = s->identity.id,

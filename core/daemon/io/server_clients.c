@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "coordfs/cluster_time.h"
 #include "core/daemon/io/clients/clients.h"
 #include "core/daemon/io/clients/uplink.h"
 #include "core/daemon/io/start.h"
@@ -26,7 +27,9 @@ static const struct token_keys *on_keys(void *ctx, uint64_t id)
 
 static bool on_is_current(void *ctx)
 {
-	return node_lease_end(((struct server *)ctx)->node) != 0;
+	struct node *n = ((struct server *)ctx)->node;
+
+	return node_lease_end(n) != 0 && core_time(node_core(n)).known;
 }
 
 /* Marks the turn, and returns the node. */

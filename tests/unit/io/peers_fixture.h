@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "coordfs/util.h"
+#include "coordfs/clock.h"
 #include "core/daemon/io/hello.pb-c.h"
 #include "core/daemon/io/peers/peers.h"
 #include "core/wire.h"
@@ -184,13 +185,19 @@ static inline int free_port(void)
 	return ntohs(a.sin_port);
 }
 
+static inline uint64_t node_unix_ms(void *ctx)
+{
+	return clock_unix_ms();
+}
+
 static inline struct peers_events node_events(struct node *n)
 {
 	return (struct peers_events){.ctx = n,
 		.admit = node_admit,
 		.frame = node_got_frame,
 		.up = node_up,
-		.request = node_request};
+		.request = node_request,
+		.unix_ms = node_unix_ms};
 }
 
 /* `addr`: where others are told to reach the node; NULL: where it listens. */

@@ -427,7 +427,7 @@ void sleep_ms(struct world *w, uint64_t ms)
 
 void notice(struct world *w, uint64_t id)
 {
-	node_set_now(node_at(w, id), w->now, w->now);
+	node_set_now(node_at(w, id), w->now, w->now + w->boxes[id].wall_ahead_ms);
 }
 
 void tick(struct world *w, uint64_t id)

@@ -34,6 +34,7 @@ struct box {
 	struct node *node; /* NULL: down */
 	struct env env;
 	uint8_t uuid[16];
+	int64_t wall_ahead_ms; /* of its wall clock */
 	struct raft_config boot;
 	struct raft_config streams; /* servers that env->peers() keeps streams to */
 

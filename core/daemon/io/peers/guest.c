@@ -2,7 +2,6 @@
  * guest.c - answers machines that have a token instead of the cluster's secret: see invite.h.
  */
 #include <microhttpd.h>
-#include <time.h>
 
 #include "core/daemon/io/peers/internal.h"
 #include "core/daemon/io/peers/invite.h"
@@ -17,6 +16,9 @@ static const struct refusal bad_tokens[] = {
 	[INVITE_EXPIRED] = {MHD_HTTP_FORBIDDEN, "bad_token",
 		"the token has expired: run 'coordctl token' on a node for a new one"},
 };
+
+static const struct refusal no_time = {MHD_HTTP_SERVICE_UNAVAILABLE, "no_majority",
+	"this node has not reached a majority since its start: try again, or ask another node"};
 
 /* The cluster that the guest asks for; NULL: it asks for the secret. */
 static const char *cluster_in(const char *path)
@@ -38,7 +40,12 @@ const struct refusal *guest_ask(
 	enum invite_fault fault;
 
 	if (cluster == NULL) {
-		fault = invite_check(&p->tls, token, (uint64_t)time(NULL));
+		const uint64_t now_ms = p->events.unix_ms(p->events.ctx);
+
+		fault = invite_check(&p->tls, token, now_ms / 1000);
+		if (fault == INVITE_GOOD && now_ms == 0) {
+			return &no_time;
+		}
 	} else {
 		fault = strcmp(cluster, p->tls.cluster) == 0 ? INVITE_GOOD : INVITE_FOREIGN;
 	}

@@ -46,6 +46,8 @@ struct peers_events {
 	/* Node `by` has found another process at this node's address: this one is a copy. NULL:
 	 * not wanted. */
 	void (*is_copy)(void *ctx, uint64_t by);
+	/* The cluster's time, by which invitations expire; 0: it is not known yet. */
+	uint64_t (*unix_ms)(void *ctx);
 };
 
 struct peers_options {

@@ -4,7 +4,7 @@
 // the node, in core/reports/problems.c.
 import {ask} from './ask.js';
 import {showNodes, showRaft, showRing} from './cluster.js';
-import {$, count, machine, show} from './dom.js';
+import {$, count, machine, setTime, show} from './dom.js';
 import {filterEvents, follow} from './events.js';
 import {alarms, filterLists, showLocks, showProblems, showQueues} from './lists.js';
 import {showPeriodic} from './periodic.js';
@@ -37,6 +37,7 @@ async function refresh() {
 	const clients = nodes.clients > 0 && searched() ? await findClients(searched()) : null;
 	const n = alarms(problems);
 
+	setTime(raft.time);
 	document.title = `${n ? `(${n}) ` : ''}coordfs · ${machine({node: raft.id})}`;
 	if (n) state(problems.problems[0].grave ? 'bad' : 'warm', `${count(n, 'thing needs', 'things need')} attention`);
 	else if (problems.problems.some((/** @type {any} */ p) => p.kind === 'job')) state('calm', 'Look at what takes long');

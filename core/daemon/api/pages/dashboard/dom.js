@@ -67,8 +67,18 @@ export const number = (n) => n.toLocaleString('en');
 /** @param {number} n @param {string} one @param {string} many */
 export const count = (n, one, many) => `${number(n)} ${n === 1 ? one : many}`;
 
+let ahead = 0; // of the cluster's clock, against the browser's
+
+/** @param {number} time the cluster's Unix time in ms; 0: the node does not know it */
+export function setTime(time) {
+	if (time) ahead = time - Date.now();
+}
+
+/** The cluster's Unix time in ms. */
+export const clusterTime = () => Date.now() + ahead;
+
 /** @param {number} since Unix time in ms */
-export const age = (since) => span(Date.now() - since);
+export const age = (since) => span(clusterTime() - since);
 
 /** @param {number} ms */
 export function span(ms) {

@@ -2,7 +2,7 @@
 //
 // The node decides who may see the messages: /queue/peek needs the right to read the queue.
 import {act, ask, requeue} from './ask.js';
-import {$, axesChart, count, el, machine, name, number, shorten, show, span, visible} from './dom.js';
+import {$, axesChart, clusterTime, count, el, machine, name, number, shorten, show, span, visible} from './dom.js';
 
 const LISTED = 20; // messages of each kind
 const BODY_CHARACTERS = 400;
@@ -132,7 +132,7 @@ export async function showQueue(queue) {
 	showMessages('waiting-jobs', {...waiting, messages: messages.filter((m) => !inFlight.has(m.id))},
 		Math.max(0, q.depth - (q.in_hand || 0)), (m) => [message(m), buttons(queue, m)]);
 	showMessages('delayed-jobs', delayed, q.delayed,
-		(m) => [message(m, el('small', {}, `due in ${span(m.due * 1000 - Date.now())}`)), buttons(queue, m, 'Run now')]);
+		(m) => [message(m, el('small', {}, `due in ${span(m.due * 1000 - clusterTime())}`)), buttons(queue, m, 'Run now')]);
 	showMessages('dead-letters', dead, nDead,
 		(m) => [message(m, m.why && el('small', {class: 'bad'}, name(m.why))), buttons(queue, m, 'Retry')]);
 	$('retry-all').hidden = nDead < 2;
