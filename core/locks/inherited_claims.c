@@ -85,13 +85,15 @@ bool locks_inherit_claim(struct node *n, struct core_op *op)
 	const struct claim *c = op_is_record(op)
 					? record_of(n, op)
 					: state_claim(n->state, n->lease.session, op->owner.id);
+	const struct handoff *handed;
 
 	if (op->ret_test != NULL || c == NULL || c->shared != op->shared) {
 		return false;
 	}
 	op->seq = c->seq; /* for giving it back, if the caller is interrupted */
-	if (c->token != 0) {
-		locks_finish(n, op, ST_OK, c->token);
+	handed = handoff_of(n, c);
+	if (handed != NULL || c->token != 0) {
+		locks_finish(n, op, ST_OK, handed != NULL ? handed->token : c->token);
 		return true;
 	}
 	if (op_is_record(op)) {
