@@ -285,7 +285,6 @@ static void fail_request(struct fs *fs, const struct fuse_in_header *h)
 
 	if (writer != NULL) {
 		writer->cut = true; /* the beginning of a line must not become a message */
-		save_object(fs, h->nodeid, writer->id, 0);
 	}
 	answer_error(fs->o.fuse_fd, h->unique, EIO);
 	pending_answered(&fs->pending, h->unique); /* may free `h` */
