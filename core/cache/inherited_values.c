@@ -58,6 +58,9 @@ bool core_cache_has(struct core *c, uint64_t file, uint64_t version)
 {
 	const struct value *v = state_value(node_of_core(c)->state, file);
 
+	if (version == UINT64_MAX) {
+		return v != NULL && !losses_have(node_of_core(c), file);
+	}
 	return v != NULL && value_version(v) >= version;
 }
 

@@ -482,6 +482,8 @@ void losses_add(struct node *n, uint64_t file, uint64_t revision);
 /* Call this when the changes that main memory lacks are others: they are lost if this process is
  * killed. */
 void losses_journal(const struct node *n, uint64_t file);
+/* Has the value lost a change, and no rename was refused for that yet? */
+bool losses_have(const struct node *n, uint64_t file);
 /* The value is about to be changed; `whole`: all its bytes. */
 void losses_changed(struct node *n, uint64_t file, bool whole);
 /* Would the command give a new name to a value that has lost bytes? The caller must report it:

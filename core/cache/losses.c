@@ -66,6 +66,13 @@ static bool is_lost(const struct node *n, const struct cache_loss *l)
 	return v != NULL && MAX(v->revision, im != NULL ? im->is.revision : 0) < l->revision;
 }
 
+bool losses_have(const struct node *n, uint64_t file)
+{
+	const struct cache_loss *l = find(n, file);
+
+	return l != NULL && is_lost(n, l);
+}
+
 void losses_changed(struct node *n, uint64_t file, bool whole)
 {
 	struct cache_loss *l = find(n, file);
@@ -81,7 +88,7 @@ void losses_changed(struct node *n, uint64_t file, bool whole)
 static bool take(struct node *n, uint64_t file)
 {
 	struct cache_loss *l = find(n, file);
-	bool lost = l != NULL && is_lost(n, l);
+	bool lost = losses_have(n, file);
 
 	if (l != NULL) {
 		forget(n, l);

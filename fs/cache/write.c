@@ -109,6 +109,21 @@ static void count_write(struct cached_handle *h, uint64_t version)
 	h->wrote_version = version;
 }
 
+/* The kernel names no descriptor for fchmod(2) and the like. So the change counts for all that can
+ * write, and their fsync(2) reports its loss. */
+static void count_for_writers(struct cached_inode *c)
+{
+	struct cached_handle *h;
+
+	DL_FOREACH (c->handles, h) {
+		if (h->writes) {
+			h->wrote++;
+			h->wrote_version = UINT64_MAX; /* see core_cache_has() */
+			cached_save(c->fs, &c->inode, h, 0);
+		}
+	}
+}
+
 /* What the handle has written before is lost, and this would go between the value's old bytes, or
  * behind them although the handle has removed them. The caller is told once, as by fsync(2). */
 static bool would_mix(const struct cached_op *op, const struct core_cache_change *change)
@@ -164,6 +179,8 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 	}
 	if (op->h != NULL) {
 		count_write(op->h, now.version);
+	} else {
+		count_for_writers(c);
 	}
 	return ST_OK;
 }

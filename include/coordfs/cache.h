@@ -369,7 +369,8 @@ void core_cache_dropped(struct core *c, struct core_keep *k);
 /* The kernel keeps nothing any more of what a former process has told it: call this once after
  * core_listener.taken_over. Until then, no node changes a value that this one may have had. */
 void core_cache_emptied(struct core *c);
-/* Does main memory have this version of the value, or a later one? */
+/* Does main memory have this version of the value, or a later one? UINT64_MAX: all changes that
+ * this node has made to it, also of attributes, which make no new version. */
 bool core_cache_has(struct core *c, uint64_t file, uint64_t version);
 /* The end of this node's lease, by clock_boot_ms(): until then, answers are valid without asking
  * again. 0: no lease. */

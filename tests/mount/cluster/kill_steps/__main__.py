@@ -35,8 +35,8 @@ def kill_at_each_step(scenario, stride, counts, *where):
         if r.is_wrong:
             break
         r = run(scenario, step, *where)
-        counts.update({"kills": r.was_killed, "with an error": r.has_failed})
-    counts.update({"scenarios": 1, "wrong": r.is_wrong})
+        counts.update({"kills": int(r.was_killed), "with an error": int(r.has_failed)})
+    counts.update({"scenarios": 1, "wrong": int(r.is_wrong)})
 
 
 def main(group, stride, steps_file, here, there):

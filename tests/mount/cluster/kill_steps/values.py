@@ -136,15 +136,24 @@ def a_condition_stays_with_its_descriptor(r):
     same(b"new", get(there))
 
 
-def attributes_are_set(r):
+def is_changed_and_synced(r, change, argument, size_and_mode):
     here, there = value_with(r, b"some bytes")
     fd = r.open(here, os.O_WRONLY)
+    os.fchmod(fd, 0o644)
+    os.fsync(fd)
     with r.kill():
-        os.ftruncate(fd, 4)
-        os.fchmod(fd, 0o600)
+        change(fd, argument)
         synced = r.may_fail(os.fsync, fd) is not FAILED
     if synced:
-        same((4, 0o600), (os.stat(there).st_size, stat.S_IMODE(os.stat(there).st_mode)))
+        same(size_and_mode, (os.stat(there).st_size, stat.S_IMODE(os.stat(there).st_mode)))
+
+
+def a_value_is_truncated(r):
+    is_changed_and_synced(r, os.ftruncate, 4, (4, 0o644))
+
+
+def a_mode_is_set(r):
+    is_changed_and_synced(r, os.fchmod, 0o600, (10, 0o600))
 
 
 def names_are_made_and_removed(r):
@@ -181,7 +190,8 @@ SCENARIOS = [
     records_are_appended_once,
     mv_publishes_all_bytes_or_none,
     a_condition_stays_with_its_descriptor,
-    attributes_are_set,
+    a_value_is_truncated,
+    a_mode_is_set,
     names_are_made_and_removed,
     a_directory_is_made_and_removed,
 ]
