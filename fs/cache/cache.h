@@ -137,6 +137,7 @@ struct cached_handle {
 	struct core_data *seen; /* owned, or NULL */
 	uint64_t seen_version;
 	struct core_cache_attr seen_attr;
+	bool view_lost; /* with a killed predecessor: pages can be only those of `seen_version` */
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
 
 	/* position.c */

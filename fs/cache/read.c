@@ -31,12 +31,17 @@ static void reply_data(fuse_req_t req, const struct core_data *data, uint64_t of
 
 void cached_sees(struct cached_handle *h, const struct core_cache_info *info)
 {
+	bool unsaved = h->pages && h->seen != NULL && h->seen != info->data;
+
 	if (h->seen != info->data) {
 		core_data_unref(h->seen);
 		h->seen = core_data_ref(info->data);
 	}
 	h->seen_version = info->version;
 	h->seen_attr = info->attr;
+	if (unsaved) { /* no request may follow */
+		cached_save(h->inode->fs, &h->inode->inode, h, 0);
+	}
 }
 
 static enum status give_page(struct cached_inode *c, const struct core_data *data, uint64_t version,
@@ -189,7 +194,11 @@ static enum status data_of(struct cached_op *op, const struct core_data **ret_da
 	enum status st;
 
 	if (op->pages) {
-		return page_data(op, ret_data);
+		st = page_data(op, ret_data);
+		return st == ST_OK && op->h->view_lost &&
+				       op->inode->page_version != op->h->seen_version
+			       ? ST_LOST
+			       : st;
 	}
 	if (!op->h->writes) {
 		return reader_data(op, ret_data);

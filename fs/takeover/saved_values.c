@@ -3,8 +3,8 @@
  *
  * After a drain, the core has written all changes back, and the kernel keeps no pages and
  * attributes of values. The journal then also gets the versions that programs are reading, each
- * once. After a crash, it has only names and open descriptions, and the successor has the kernel
- * drop its pages.
+ * once. After a crash, it has only names, open descriptions and the small values that these are
+ * reading, and the successor has the kernel drop its pages.
  */
 #include "fs/takeover/saved.h"
 
@@ -17,6 +17,8 @@
 
 /* Copying more would hold up the programs for too long. Arbitrary. */
 #define BYTES_MAX (64u << 20)
+/* A descriptor is saved with the version that it reads, if that has at most so many bytes. */
+#define SMALL_MAX 4096u
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -196,6 +198,7 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 {
 	Saved__ValueHandle w = SAVED__VALUE_HANDLE__INIT;
 	Saved__ValueAttr attr = attr_of(&h->seen_attr);
+	uint8_t small[SMALL_MAX];
 
 	w.id = h->id;
 	w.inode = h->inode->inode.id;
@@ -205,6 +208,10 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.opened_at = h->opened_at;
 	w.lock = h->lock != NULL ? h->lock->id : 0;
 	w.seen = number_of(v, seen(h));
+	if (w.seen == 0 && seen(h) != NULL && core_data_size(h->seen) <= sizeof(small)) {
+		w.seen_small = saved_bytes(small, core_data_read(h->seen, 0, small, sizeof(small)));
+	}
+	w.view_lost = h->view_lost;
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
 	w.next_off = h->next_off;
@@ -363,6 +370,12 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->opened_at = w->opened_at;
 	h->lock = ids_find(&fs->handles, w->lock);
 	h->seen = bytes_of(fs, w->seen);
+	if (w->seen_small.len > 0 && w->seen_small.len <= SMALL_MAX && h->seen == NULL) {
+		h->seen = core_data_new();
+		(void)core_data_write(
+			&h->seen, 0, w->seen_small.data, w->seen_small.len); /* it is not too big */
+	}
+	h->view_lost = w->view_lost;
 	h->seen_version = w->seen_version;
 	h->seen_attr = read_attr(w->seen_attr);
 	h->next_off = w->next_off;
@@ -408,6 +421,7 @@ static void take_over_from_killed(struct fs *fs)
 		DL_FOREACH (f->inodes, c) {
 			DL_FOREACH (c->handles, h) {
 				note_loss(fs, h);
+				h->view_lost = !h->writes && !h->pages;
 			}
 			if (c->type == S_IFREG) {
 				fs->cached_state->n_inherited_pages++;

@@ -50,6 +50,15 @@ def a_large_value_is_rewritten_under_its_reader(r):
     is_rewritten_under_its_reader(r, LARGE, 20000)
 
 
+def a_direct_reader_keeps_a_small_value(r):
+    here, there = value_with(r, text(b"a", SMALL))
+    fd = r.open(here, os.O_RDONLY | os.O_DIRECT)
+    got = os.read(fd, 2000)
+    put(there, text(b"b", SMALL + 500))
+    with r.kill():
+        r.read_on(fd, 2000, text(b"a", SMALL), got, errors=())
+
+
 def a_value_is_replaced_under_its_reader(r):
     here, there = value_with(r, text(b"a", LARGE))
     put(there + ".new", text(b"b", LARGE))
@@ -80,6 +89,33 @@ def a_shared_mapping_follows_its_value(r):
             os.write(writer, text(b"b", SMALL))
             assert r.may_fail(copy_of, mapping, errors=(errno.EFAULT,)) in (text(b"b", SMALL), FAILED)
         same(text(b"b", SMALL), copy_of(mapping))
+
+
+def a_private_mapping_shows_one_version(r):
+    size = 300000  # more than the kernel reads ahead
+    here, there = value_with(r, text(b"a", size))
+    with mmap.mmap(r.open(here, os.O_RDONLY), size, mmap.MAP_PRIVATE, mmap.PROT_READ) as mapping:
+        same(text(b"a", 100), mapping[:100])
+        put(there, text(b"b", size))
+        with r.kill():
+            got = r.may_fail(copy_of, mapping, errors=(errno.EFAULT,))
+    if got is not FAILED:
+        same(text(b"a", size), got)
+    os.unlink(there)
+
+
+def sendfile_sends_one_version(r):
+    here, there = value_with(r, text(b"a", LARGE))
+    fd = r.open(here, os.O_RDONLY)
+    with open(os.memfd_create("sent"), "r+b", 0) as out:
+        with r.kill():
+            failed = r.may_fail(os.sendfile, out.fileno(), fd, None, 4096) is FAILED
+            put(there, text(b"b", LARGE))
+            while not failed and (n := r.may_fail(os.sendfile, out.fileno(), fd, None, LARGE)):
+                failed = n is FAILED
+        got = os.pread(out.fileno(), 2 * LARGE, 0)
+    same(text(b"a", LARGE)[: len(got) if failed else LARGE], got)
+    os.unlink(there)
 
 
 def writes(r, fd, data):
@@ -182,9 +218,12 @@ SCENARIOS = [
     a_small_value_is_read,
     a_large_value_is_read,
     a_large_value_is_rewritten_under_its_reader,
+    a_direct_reader_keeps_a_small_value,
     a_value_is_replaced_under_its_reader,
     a_reader_follows_a_growing_value,
     a_shared_mapping_follows_its_value,
+    a_private_mapping_shows_one_version,
+    sendfile_sends_one_version,
     a_small_value_is_written,
     a_large_value_is_written,
     records_are_appended_once,
