@@ -38,6 +38,20 @@ static void check_inherited_lease(struct sim_node *n)
 	}
 }
 
+/* A successor with a shorter TTL must not shorten the leader's timer under the inherited lease. */
+static void check_session(const struct sim_node *n, const struct session *s)
+{
+	const struct journal_lease *l = &n->journal.lease;
+	uint64_t rest_ms = l->end_ms - node_clock_ms(n);
+
+	if (s == NULL || s->ttl_ms < rest_ms) {
+		sim_fail(n->sim, "lease",
+			"node %" PRIu64 " has %" PRIu64 " ms of a lease, but session %" PRIu64
+			" %s",
+			n->id, rest_ms, l->session, s == NULL ? "has ended" : "has a shorter TTL");
+	}
+}
+
 /* The cluster must not end a session while any process of its node, living or not, has a lease. */
 void takeovers_check_leases(struct sim_node *at)
 {
@@ -49,11 +63,8 @@ void takeovers_check_leases(struct sim_node *at)
 		const struct journal_lease *l = &n->journal.lease;
 
 		if (node_clock_ms(n) < l->end_ms && state_index(st) > l->incarnation &&
-			state_session(st, l->session) == NULL && !n->set_back) {
-			sim_fail(at->sim, "lease",
-				"session %" PRIu64 " of node %u has ended %" PRIu64
-				" ms before its lease",
-				l->session, id, l->end_ms - node_clock_ms(n));
+			!n->set_back) {
+			check_session(n, state_session(st, l->session));
 		}
 	}
 }

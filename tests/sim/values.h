@@ -133,7 +133,7 @@ struct values {
 	struct linker linkers[SIM_IDS_MAX + 1];
 	struct value_page pages[SIM_IDS_MAX + 1][VALUES_NAMES];
 	struct value_state *made; /* owned; ring of VALUES_MADE states */
-	uint64_t looked;          /* index up to which the store was checked */
+	uint64_t looked;          /* index of the newest state that was checked */
 	uint32_t last_word;
 	uint64_t n_reads, n_kernel_reads, n_writes, n_lost;
 	bool ending;

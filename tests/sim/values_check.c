@@ -5,6 +5,8 @@
 
 #include <inttypes.h>
 
+#include "core/cache/internal.h"
+
 #define SLACK_US (80 * SIM_MS) /* for ticks, and for clocks that are off by 1 % */
 
 uint64_t values_incarnation(const struct sim_node *n)
@@ -488,18 +490,44 @@ void values_check_lines(const struct sim_node *n)
 	}
 }
 
+static bool kernel_shows(const struct value_page *p)
+{
+	uint64_t until_ms = MAX(p->inherited.until_ms, p->dead.until_ms);
+
+	return MAX(until_ms, p->cached ? p->until_ms : 0) > node_clock_ms(p->of);
+}
+
+/* In a new membership epoch, a home waits only for the clients whose sessions use the line. So a
+ * session must use each name that its machine's kernel still shows, from whichever process. */
+static void check_uses(const struct sim_node *n)
+{
+	for (uint64_t id = SIM_IDS_MAX; mounts_has(n->sim, id); id--) {
+		const struct session *s = state_session_of_node(node_state(n->node), id);
+
+		for (unsigned name = 0; name < VALUES_NAMES; name++) {
+			const char *text = n->sim->values->truth[name].name;
+
+			if (kernel_shows(&n->sim->values->pages[id][name]) &&
+				(s == NULL ||
+					!uses_have(s->uses, USE_LINE,
+						cache_key(values_dir(n, name),
+							(struct core_name){text, strlen(text)})))) {
+				sim_fail(n->sim, "uses",
+					"the kernel of client %" PRIu64
+					" shows %s, which no session of it uses",
+					id, text);
+			}
+		}
+	}
+}
+
 /* Check that the store has all bytes to which the newest state refers. */
 static void check_stored(const struct sim_node *n)
 {
 	const struct state *st = node_state(n->node);
-	const struct value *v;
 
-	if (n->sim->store == NULL || n->options.client ||
-		state_index(st) <= n->sim->values->looked) {
-		return;
-	}
-	n->sim->values->looked = state_index(st);
-	for (v = state_values(st); v != NULL; v = v->next) {
+	for (const struct value *v = state_values(st); v != NULL && n->sim->store != NULL;
+		v = v->next) {
 		if (v->data != NULL) {
 			core_data_unref(store_value(n->sim, st, v));
 		}
@@ -508,7 +536,11 @@ static void check_stored(const struct sim_node *n)
 
 void values_check_main(const struct sim_node *n)
 {
-	check_stored(n);
+	if (!n->options.client && state_index(node_state(n->node)) > n->sim->values->looked) {
+		n->sim->values->looked = state_index(node_state(n->node));
+		check_stored(n);
+		check_uses(n);
+	}
 	for (unsigned name = 0; name < VALUES_NAMES; name++) {
 		struct value_truth *t = &n->sim->values->truth[name];
 		const struct value *v = state_value(node_state(n->node), truth_of(t)->file);
