@@ -394,7 +394,7 @@ void cluster_crash(struct sim_node *n, bool reboot)
 		clients_node_gone(s, n->id);
 		owners_node_gone(s, n->id);
 	}
-	jobs_node_gone(s, n->id);
+	jobs_node_gone(s, n->id, mount_stays);
 	values_node_gone(s, n->id, mount_stays);
 	makers_node_gone(s, n->id, reboot);
 	n->presence = SIM_DOWN;

@@ -518,15 +518,22 @@ void jobs_node_up(struct sim_node *n)
 	}
 }
 
-void jobs_node_gone(struct sim *s, uint64_t node)
+void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 {
 	struct jobs *j = s->jobs;
 
 	for (unsigned i = 0; j != NULL && i < j->n_actors; i++) {
 		struct sim_actor *a = &j->actors[i];
+		struct core_message m;
 
 		if (a->node != node) {
 			continue;
+		}
+		if (!mount_stays) {
+			a->kept = 0;
+		} else if (a->pop != NULL && !a->waits &&
+			   core_pop_message(actor_core(a), a->pop, &m)) {
+			a->kept = m.deliveries;
 		}
 		if (a->n > 0) {
 			jobs_answered(a, ST_LOST, 0);
@@ -537,6 +544,23 @@ void jobs_node_gone(struct sim *s, uint64_t node)
 		memset(a->ahead, 0, sizeof a->ahead);
 		a->waits = false;
 		a->plan++;
+	}
+}
+
+void jobs_taken_over(struct sim_node *n)
+{
+	struct jobs *j = n->sim->jobs;
+
+	for (unsigned i = 0; j != NULL && i < j->n_actors; i++) {
+		struct sim_actor *a = &j->actors[i];
+
+		if (a->node != n->id || a->kept == 0) {
+			continue;
+		}
+		a->pop = core_pop_inherited(actor_core(a), a->place, a->kept);
+		a->kept = 0;
+		trace(a, a->pop != NULL ? "keeps" : "has lost", a->job, 0);
+		jobs_check_kept(a);
 	}
 }
 

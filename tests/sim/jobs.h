@@ -15,6 +15,7 @@
  *     After that it is delivered to no consumer.
  *   - A message is in the hand of one consumer at a time, unless a session has ended. It is not
  *     delivered again once it was acknowledged in a session that still lives.
+ *   - A consumer keeps its message when the next process of its node takes over.
  *   - A message is delivered no more often than its queue allows.
  *   - A sole consumer gets new messages in the order of the queue.
  *   - No consumer gets a message while another one has fetched an earlier one ahead.
@@ -106,6 +107,7 @@ struct sim_actor {
 	unsigned job;   /* in flight, if `pop` is set and `waits` is not */
 	uint64_t place; /* id of that message */
 	bool fresh;     /* the job came in this turn; the turn's end checks it */
+	uint32_t kept;  /* the job waits for a takeover: the number of its delivery; else 0 */
 	struct sim_ahead ahead[JOBS_AHEAD_MAX]; /* in the order of the requests */
 };
 
@@ -161,7 +163,9 @@ void jobs_start(struct sim *s);
 void jobs_stop(struct sim *s);
 void jobs_free(struct sim *s);
 void jobs_node_up(struct sim_node *n);
-void jobs_node_gone(struct sim *s, uint64_t node);
+/* `mount_stays`: consumers keep their jobs for the next process. */
+void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays);
+void jobs_taken_over(struct sim_node *n);
 /* Call this after every turn of a node. */
 void jobs_turn(struct sim_node *n);
 /* True if all jobs were pushed, delivered and acknowledged. If not, `why` gets a sentence. */
@@ -174,6 +178,8 @@ void jobs_answered(struct sim_actor *a, enum status st, uint64_t id);
 /* Check a delivery. Returns the index of the job. */
 unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m);
 void jobs_acked(struct sim_actor *a);
+/* The consumer has asked the next process of its node for its job. */
+void jobs_check_kept(const struct sim_actor *a);
 /* Check that no other consumer has the jobs that consumers of this node got in this turn. */
 void jobs_check_hands(struct sim_node *n);
 void jobs_check_end(struct sim *s);

@@ -348,6 +348,33 @@ unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m)
 	return index;
 }
 
+/* Does the consumer work on the job, perhaps while its node has no process? */
+static bool works_on(struct sim_actor *a, unsigned job)
+{
+	const struct sim_node *n = &a->sim->nodes[a->node];
+
+	if (a->produces || a->job != job) {
+		return false;
+	}
+	if (a->kept != 0) {
+		return !n->journal.lost && node_clock_ms(n) < n->journal.lease.end_ms;
+	}
+	return a->pop != NULL && !a->waits && cluster_runs(n) && relies_on(a, &a->pop);
+}
+
+void jobs_check_kept(const struct sim_actor *a)
+{
+	const struct jobs *j = a->sim->jobs;
+	const struct job *job = &j->jobs[a->job];
+
+	if (a->pop == NULL && node_lease_end(a->sim->nodes[a->node].node) != 0 && job->present &&
+		!job->erased && j->queues[a->queue].attr.timeout_ms == 0) {
+		sim_fail(a->sim, "takeover",
+			"node %" PRIu64 " has taken over without job %u of consumer %u", a->node,
+			a->job, a->index);
+	}
+}
+
 static void check_one_hand(struct sim_actor *a)
 {
 	struct sim *s = a->sim;
@@ -356,9 +383,7 @@ static void check_one_hand(struct sim_actor *a)
 	for (unsigned i = 0; i < s->jobs->n_actors; i++) {
 		struct sim_actor *other = &s->jobs->actors[i];
 
-		if (other == a || other->produces || other->pop == NULL || other->waits ||
-			other->job != job || !cluster_runs(&s->nodes[other->node]) ||
-			!relies_on(other, &other->pop)) {
+		if (other == a || !works_on(other, job)) {
 			continue;
 		}
 		sim_fail(s, "one hand",

@@ -117,7 +117,8 @@ void jobs_look_at_pauses(struct jobs *j, const struct state *st)
 {
 	j->n_pauses = 0;
 	for (const struct queue *q = state_queues(st); q != NULL; q = q->next) {
-		if (q->attr.paused) {
+		/* A pause is known by its time, so the log's time must have moved on since. */
+		if (q->attr.paused && q->paused_unix_ms < state_unix_ms(st)) {
 			ASSERT(j->n_pauses < JOBS_PAUSES_MAX);
 			j->pauses[j->n_pauses++] = (struct job_pause){q->serial, q->paused_unix_ms};
 		}

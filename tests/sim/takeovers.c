@@ -5,9 +5,11 @@
  * over
  *                                   \--the lease ends--> the guard signals them, and the mount ends
  *
- * Clients that were asking ask again when the successor has the session. All other users of the
- * node end with the predecessor. Sometimes the guard is killed too, and the mount dies.
+ * Clients that were asking ask again when the successor has the session, and consumers keep their
+ * jobs. All other users of the node end with the predecessor. Sometimes the guard is killed too,
+ * and the mount dies.
  */
+#include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/values.h"
 
@@ -134,6 +136,7 @@ static void mount_ends(struct sim_node *n)
 {
 	n->takeover = (struct sim_takeover){.waits = false};
 	values_node_gone(n->sim, n->id, false);
+	jobs_node_gone(n->sim, n->id, false);
 	clients_node_gone(n->sim, n->id);
 	owners_node_gone(n->sim, n->id);
 }
@@ -256,6 +259,7 @@ void takeovers_done(void *ctx)
 	clients_ask_again(n);
 	owners_ask_again(n);
 	core_locks_here(node_core(n->node), release_rest, n);
+	jobs_taken_over(n);
 	core_pops_return_rest(node_core(n->node));
 	cluster_wake(n);
 }
