@@ -257,6 +257,18 @@ static void slow_link(struct sim *s, uint64_t from, uint64_t to, uint64_t delay_
 	sim_at(s, s->now_us + us, 0, links_are_well)->a = from;
 }
 
+/* A node gets the log late, but keeps its lease and talks to the others as fast as ever. */
+static void lag(struct sim *s)
+{
+	const struct sim_node *leader = cluster_leader(s);
+	const struct sim_node *n = anyone(s);
+
+	if (leader != NULL && n != leader) {
+		slow_link(s, leader->id, n->id, rng_between(&s->rng, 20, 300) * SIM_MS,
+			rng_between(&s->rng, 1, 2 * (uint64_t)s->profile.ttl_ms) * SIM_MS);
+	}
+}
+
 /* From now on, the leader and its companion reach no other node. */
 static void make_stale(struct sim *s, uint64_t leader, uint64_t companion)
 {
@@ -438,7 +450,7 @@ static struct sim_node *target_of(struct sim *s, enum fault f)
 void chaos_strike(struct sim *s, enum fault f, struct sim_node *n)
 {
 	n = n != NULL ? n : target_of(s, f);
-	if (n == NULL || n->stopping || n->presence != SIM_UP) {
+	if (n == NULL || (n->stopping && f != FAULT_CRASH) || n->presence != SIM_UP) {
 		return;
 	}
 	if (n->options.client && (f == FAULT_LOW_SPACE || f == FAULT_MEMBERSHIP)) {
@@ -478,6 +490,9 @@ void chaos_strike(struct sim *s, enum fault f, struct sim_node *n)
 		break;
 	case FAULT_LATE_ANSWERS:
 		late_answers(s, n);
+		break;
+	case FAULT_LAG:
+		lag(s);
 		break;
 	case FAULT_CRASH_ALL:
 	case FAULT_SPLIT:

@@ -1,9 +1,10 @@
 /*
  * moments.c - faults that strike a node when it is most fragile.
  *
- * That is for some milliseconds after the node has taken over, opened or lost a session, or become
- * the leader, and while only its journal knows of a change. Faults at random times seldom hit these
- * moments. So a seed picks some kinds of moments, and often follows one by a fault.
+ * That is for some milliseconds after the node has taken over, opened or lost a session, become
+ * the leader or begun to stop, and while only its journal knows of a change. Faults at random times
+ * seldom hit these moments. So a seed picks some kinds of moments, and often follows one by a
+ * fault.
  */
 #include "tests/sim/sim.h"
 
@@ -28,6 +29,8 @@ static bool is_at(const struct sim_node *n, enum moment m)
 		return n->had_session && node_session(n->node) == 0;
 	case MOMENT_LEADS:
 		return !n->options.client && raft_role(node_raft(n->node)) == RAFT_LEADER;
+	case MOMENT_LEAVES:
+		return n->stopping || n->node->draining;
 	case MOMENTS:
 		break;
 	}
@@ -38,7 +41,7 @@ static bool is_at(const struct sim_node *n, enum moment m)
 static void strikes(struct sim *s, struct sim_event *e)
 {
 	static const enum fault faults[] = {FAULT_CRASH, FAULT_CRASH, FAULT_STOP, FAULT_STOP,
-		FAULT_PAUSE, FAULT_ISOLATE, FAULT_ISOLATE, FAULT_SLOW_LINKS};
+		FAULT_PAUSE, FAULT_ISOLATE, FAULT_ISOLATE, FAULT_SLOW_LINKS, FAULT_LAG};
 	enum fault f = faults[rng_below(&s->rng, ARRAY_SIZE(faults))];
 
 	if (s->chaos) {

@@ -163,6 +163,7 @@ static void bias(struct sim *s)
 		p->weight[FAULT_STOP] = 3;
 		p->weight[FAULT_ISOLATE] = 2;
 		p->weight[FAULT_SLOW_LINKS] = 6;
+		p->weight[FAULT_LAG] = 4;
 		p->nodes = s->options.seed % 2 == 0 ? 3 : 5;
 		p->owners_per_node = 0;
 		p->families_per_node = 0;
@@ -259,7 +260,8 @@ static void bias(struct sim *s)
 		/* The sessions of client mounts end and resume, while members go on writing. */
 		memset(p->weight, 0, sizeof p->weight);
 		p->weight[FAULT_CRASH] = 4;
-		p->weight[FAULT_STOP] = 2;
+		p->weight[FAULT_STOP] = 4;
+		p->weight[FAULT_LAG] = 4;
 		p->weight[FAULT_PAUSE] = 1;
 		p->weight[FAULT_ISOLATE] = 2;
 		p->weight[FAULT_SLOW_LINKS] = 1;

@@ -722,6 +722,7 @@ enum fault {
 	FAULT_MEMBERSHIP,
 	FAULT_STALE_LEADER,
 	FAULT_LATE_ANSWERS,
+	FAULT_LAG,
 	FAULTS,
 };
 
@@ -731,6 +732,7 @@ enum moment {
 	MOMENT_SESSION_OPENED, /* also by a takeover */
 	MOMENT_SESSION_LOST,
 	MOMENT_LEADS,
+	MOMENT_LEAVES, /* by a clean stop or a planned restart */
 	MOMENTS,
 };
 

@@ -95,8 +95,9 @@ void values_drop(void *ctx, struct core_keep *k)
 	struct sim_node *n = ctx;
 	struct sim *s = n->sim;
 	struct value_page *p = CONTAINER_OF(k, struct value_page, keep);
+	uint64_t most_us = (node_is_closed(n) ? 300 : 5) * SIM_MS; /* it drops all pages then */
 
-	sim_at(s, s->now_us + rng_magnitude(&s->values->rng, 5, 5000), n->id, page_drops)->a =
+	sim_at(s, s->now_us + rng_magnitude(&s->values->rng, 5, most_us), n->id, page_drops)->a =
 		p->name;
 }
 
