@@ -107,6 +107,8 @@ static void env_send(void *ctx, uint64_t to, const void *frame, size_t len)
 
 	watch_frame(n, to, (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES,
 		len - WIRE_FRAME_HEADER_BYTES);
+	values_sent(n, to, (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES,
+		len - WIRE_FRAME_HEADER_BYTES);
 	jobs_sent(
 		n, (const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES, len - WIRE_FRAME_HEADER_BYTES);
 	mounts_sent(

@@ -1,8 +1,8 @@
 /*
  * moments.c - faults that strike a node when it is most fragile.
  *
- * That is for some milliseconds after the node has taken over, opened or lost a session, become
- * the leader or begun to stop, and while only its journal knows of a change. Faults at random times
+ * That is for some milliseconds after the node has taken over, opened or lost a session, become the
+ * leader or begun to stop, and while only its journal knows of a change. Faults at random times
  * seldom hit these moments. So a seed picks some kinds of moments, and often follows one by a
  * fault.
  */
@@ -68,7 +68,7 @@ void moments_turn(struct sim_node *n)
 	}
 }
 
-/* --- records of the journal ----------------------------------------------------------- */
+/* --- changes of the journal ----------------------------------------------------------- */
 
 static void kills(struct sim *s, struct sim_event *e)
 {
@@ -77,15 +77,13 @@ static void kills(struct sim *s, struct sim_event *e)
 	}
 }
 
-/* A record is saved or removed. Each kind has its own pause, or the frequent kinds would take all
- * kills. */
-static void journal_put(void *ctx, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+/* Each kind of change has its own pause, or the frequent kinds would take all kills. */
+static void journal_changed(struct journal_model *journal, uint32_t kind)
 {
-	struct sim_node *n = CONTAINER_OF(ctx, struct sim_node, journal);
+	struct sim_node *n = CONTAINER_OF(journal, struct sim_node, journal);
 	struct sim *s = n->sim;
 	uint64_t *next_us = &s->next_kill_us[kind - JOURNAL_CORE_KINDS];
 
-	journal_model_env(ctx).put(ctx, kind, id, bytes, len);
 	if (s->now_us >= *next_us) {
 		*next_us = s->now_us + rng_below(&s->rng, 4 * s->profile.ttl_ms * SIM_MS);
 		sim_at(s, s->now_us + rng_magnitude(&s->rng, 10, KILL_DELAY_MOST_US), 0, kills)->a =
@@ -93,9 +91,24 @@ static void journal_put(void *ctx, uint32_t kind, uint64_t id, const void *bytes
 	}
 }
 
+static void journal_put(void *ctx, uint32_t kind, uint64_t id, const void *bytes, size_t len)
+{
+	journal_model_env(ctx).put(ctx, kind, id, bytes, len);
+	journal_changed(ctx, kind);
+}
+
+static void journal_set_lost(void *ctx, bool lost)
+{
+	journal_model_env(ctx).set_lost(ctx, lost);
+	if (lost) {
+		journal_changed(ctx, JOURNAL_KINDS_END);
+	}
+}
+
 void moments_env(struct sim_node *n)
 {
 	if (sim_has(n->sim, WITH_KILLS)) {
 		n->env.journal.put = journal_put;
+		n->env.journal.set_lost = journal_set_lost;
 	}
 }

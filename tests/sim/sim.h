@@ -873,7 +873,7 @@ struct sim {
 		uint64_t forced;       /* holders up to this token were forced out, or will be */
 		struct sim_uses known; /* passed on by the nodes of former holders */
 	} locks[SIM_LOCKS_MAX];
-	uint64_t next_kill_us[JOURNAL_KINDS_END - JOURNAL_CORE_KINDS]; /* moments.c */
+	uint64_t next_kill_us[JOURNAL_KINDS_END - JOURNAL_CORE_KINDS + 1]; /* moments.c */
 	bool scripted;   /* a script controls the run, not chaos.c */
 	bool chaos;      /* faults and clients are active */
 	bool letting_go; /* clients give up their locks */

@@ -47,6 +47,7 @@ struct value_state {
 	uint64_t node;
 	uint64_t incarnation;
 	uint64_t at_us;
+	uint64_t saved;                 /* index of its write-back; 0: not known */
 	uint64_t seen[SIM_IDS_MAX + 1]; /* by each node: its incarnation; 0: not seen */
 };
 
@@ -186,6 +187,8 @@ void values_names_changed(struct value_user *u, bool ok, uint64_t file);
 void values_check_lines(const struct sim_node *n);
 /* Record what the node has applied: this is in main memory, and must not be lost. */
 void values_check_main(const struct sim_node *n);
+/* The node sends a frame to another member. */
+void values_sent(const struct sim_node *n, uint64_t to, const uint8_t *body, size_t len);
 void values_check_end(struct sim *s);
 
 #endif

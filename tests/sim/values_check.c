@@ -490,6 +490,44 @@ void values_check_lines(const struct sim_node *n)
 	}
 }
 
+static uint64_t key_of(const struct sim_node *n, unsigned name)
+{
+	const char *text = n->sim->values->truth[name].name;
+
+	return cache_key(values_dir(n, name), (struct core_name){text, strlen(text)});
+}
+
+/* A grant must make its receiver wait for the last write of a session that has ended. Reads show a
+ * fault here only if the receiver happens to lag. */
+static void check_grant(const struct sim_node *home, uint64_t to, const Wire__CacheGrant *w)
+{
+	for (unsigned name = 0; name < VALUES_NAMES && w->value == NULL; name++) {
+		struct value_truth *t = &home->sim->values->truth[name];
+		const struct value_state *is = truth_of(t);
+
+		if (w->index < is->saved && is->saved <= state_index(node_state(home->node)) &&
+			key_of(home, name) == w->line && is->node != to && is->seen[to] == 0 &&
+			has_ended(home, is->node, is->incarnation)) {
+			sim_fail(home->sim, "grants",
+				"node %" PRIu64 " may read %s at index %" PRIu64
+				", before its write at %" PRIu64,
+				to, t->name, w->index, is->saved);
+		}
+	}
+}
+
+void values_sent(const struct sim_node *n, uint64_t to, const uint8_t *body, size_t len)
+{
+	struct wire_frame *frame = NULL;
+	uint64_t field[WATCH_FIELDS];
+
+	if (n->sim->values != NULL && watch_peek(WIRE__FRAME__BODY_CACHE_GRANT, body, len, field)) {
+		ASSERT(wire_decode_frame(body, len, &frame) == 0);
+		check_grant(n, to, wire_frame_body(frame)->cache_grant);
+		wire_frame_free(frame);
+	}
+}
+
 static bool kernel_shows(const struct value_page *p)
 {
 	uint64_t until_ms = MAX(p->inherited.until_ms, p->dead.until_ms);
@@ -505,17 +543,12 @@ static void check_uses(const struct sim_node *n)
 		const struct session *s = state_session_of_node(node_state(n->node), id);
 
 		for (unsigned name = 0; name < VALUES_NAMES; name++) {
-			const char *text = n->sim->values->truth[name].name;
-
 			if (kernel_shows(&n->sim->values->pages[id][name]) &&
-				(s == NULL ||
-					!uses_have(s->uses, USE_LINE,
-						cache_key(values_dir(n, name),
-							(struct core_name){text, strlen(text)})))) {
+				(s == NULL || !uses_have(s->uses, USE_LINE, key_of(n, name)))) {
 				sim_fail(n->sim, "uses",
 					"the kernel of client %" PRIu64
-					" shows %s, which no session of it uses",
-					id, text);
+					" shows value%u, which no session of it uses",
+					id, name);
 			}
 		}
 	}
@@ -536,7 +569,10 @@ static void check_stored(const struct sim_node *n)
 
 void values_check_main(const struct sim_node *n)
 {
-	if (!n->options.client && state_index(node_state(n->node)) > n->sim->values->looked) {
+	bool is_newest =
+		!n->options.client && state_index(node_state(n->node)) > n->sim->values->looked;
+
+	if (is_newest) {
 		n->sim->values->looked = state_index(node_state(n->node));
 		check_stored(n);
 		check_uses(n);
@@ -545,6 +581,10 @@ void values_check_main(const struct sim_node *n)
 		struct value_truth *t = &n->sim->values->truth[name];
 		const struct value *v = state_value(node_state(n->node), truth_of(t)->file);
 
+		if (v != NULL && t->n > 1 && v->version == truth_of(t)->version &&
+			truth_of(t)->saved == 0 && is_newest) {
+			truth_of(t)->saved = v->written;
+		}
 		if (v != NULL && v->hidden != 0) {
 			t->hidden = v->file;
 		} else if (v != NULL) {
