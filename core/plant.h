@@ -69,6 +69,9 @@ enum node_plant {
 	PLANT_DEAD_MOUNT_IGNORED,     /* values change while a dead mount still shows them */
 	PLANT_INHERITED_PAGES_STAY,  /* values change before the kernel has dropped the old pages */
 	PLANT_TAKEOVER_RENEWS_LEASE, /* a successor counts a new lease from its takeover */
+	PLANT_RESTART_LEAVES_PAGES,  /* a drain does not wait for the drop of inherited pages */
+	PLANT_TAKEOVER_SHORTENS_TTL, /* a successor's shorter TTL counts at once */
+	PLANT_CLIENT_USES_OUTLIVE,   /* a client counts on the uses of its ended session */
 	PLANT_BREAK_WHILE_DOWN,      /* no successor signals the maker of a lock that was broken */
 	PLANT_SNAPSHOT_BEFORE_CHUNKS, /* a snapshot is durable before its chunk files */
 };

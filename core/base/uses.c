@@ -24,6 +24,9 @@ bool node_may_use(struct node *n, enum use_kind kind, uint64_t key)
 	if (!n->o.client) {
 		return true;
 	}
+	if (NODE_PLANTED(PLANT_CLIENT_USES_OUTLIVE) && u->seq == 0) {
+		u->incarnation = n->lease.incarnation;
+	}
 	if (u->incarnation != n->lease.incarnation) {
 		*u = (struct own_uses){.incarnation = n->lease.incarnation};
 	}

@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
+#include "core/plant.h"
 
 void caches_drain(struct node *n)
 {
@@ -24,7 +25,8 @@ const char *caches_drain_obstacle(const struct node *n, bool stopped)
 	const struct core_cache_op *op;
 
 	/* The successor of a drained process takes for granted that the kernel has no pages. */
-	if (n->caches->n_keeps > 0 || n->caches->inherited_pages) {
+	if (n->caches->n_keeps > 0 ||
+		(n->caches->inherited_pages && !NODE_PLANTED(PLANT_RESTART_LEAVES_PAGES))) {
 		return "the kernel has not dropped the cached values yet";
 	}
 	DL_FOREACH (n->caches->images, im) {

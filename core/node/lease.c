@@ -234,7 +234,8 @@ static void send_open(struct node *n)
 	open.replaces = l->predecessor = live == NULL ? 0 : live->incarnation;
 	open.uuid.data = n->o.uuid;
 	open.uuid.len = sizeof n->o.uuid;
-	if (live != NULL && (l->own->resume || caches_have_old_pages(n))) {
+	if (live != NULL && (l->own->resume || caches_have_old_pages(n)) &&
+		!NODE_PLANTED(PLANT_TAKEOVER_SHORTENS_TTL)) {
 		/* A lease that is taken over relies on the former TTL, and so do clients of the
 		 * HTTP API, and the pages of a dead mount. */
 		open.ttl_ms = MAX(open.ttl_ms, live->ttl_ms);

@@ -80,6 +80,20 @@ static void successor_starts(struct sim *s, struct sim_event *e)
 	}
 }
 
+static void check_drained(const struct sim_node *n)
+{
+	struct sim *s = n->sim;
+
+	if (node_has_unsaved_values(n->node)) {
+		sim_fail(s, "drain", "node %" PRIu64 " has values to write back", n->id);
+	}
+	for (unsigned i = 0; s->values != NULL && i < VALUES_NAMES; i++) {
+		if (s->values->pages[n->id][i].inherited.until_ms > node_clock_ms(n)) {
+			sim_fail(s, "drain", "node %" PRIu64 " leaves inherited pages", n->id);
+		}
+	}
+}
+
 static void replace_process(struct sim *s, struct sim_event *e)
 {
 	struct sim_node *n = &s->nodes[e->a];
@@ -90,9 +104,7 @@ static void replace_process(struct sim *s, struct sim_event *e)
 	}
 	if (node_drain_obstacle(n->node, true) == NULL) {
 		n->takeover.drained = state_index(node_state(n->node));
-		if (node_has_unsaved_values(n->node)) {
-			sim_fail(s, "drain", "node %" PRIu64 " has values to write back", n->id);
-		}
+		check_drained(n);
 	}
 	SIM_TRACE(s, n->id, "node.restart", "drained=%" PRIu64, n->takeover.drained);
 	cluster_crash(n, false);

@@ -140,6 +140,28 @@ static void kill_holder(struct world *w, struct ask *ret_other)
 	kill_node(w, 2);
 }
 
+/* The release waits in the process for the answer to its request for the delegation. */
+static void a_deferred_release_is_made_again(void **state)
+{
+	const struct core_range mine = {0, 9}, others = {20, 29};
+	struct world *w = *state;
+	struct ask first, second, again_by_other;
+
+	keep(w, 1, 2, WIRE__FRAME__BODY_RAFT);
+	lock_range(w, 3, "x", 9, EX, others, &first);
+	pass(w, 50);
+	lock_range(w, 2, "x", 7, EX, mine, &second);
+	pass(w, 100);
+	assert_waits(&second);
+	unlock_range(w, 2, "x", 7, mine);
+	kill_node(w, 2);
+	(void)release(w, 1, 2);
+	go_on(w, 2);
+	lock_range(w, 3, "x", 9, EX, mine, &again_by_other);
+	pass(w, 100);
+	assert_answer(&again_by_other, ST_OK);
+}
+
 static void the_lease_runs_out_between_the_processes(void **state)
 {
 	struct world *w = *state;
@@ -322,6 +344,7 @@ int main(void)
 		TEST(holders_and_waiters_go_on),
 		TEST(the_lock_is_kept_through_several_processes),
 		TEST(a_release_that_the_log_does_not_have_is_made_again),
+		TEST(a_deferred_release_is_made_again),
 		TEST(the_lease_runs_out_between_the_processes),
 		TEST(a_shorter_ttl_does_not_outdate_the_lease),
 		TEST(with_an_older_member_the_holders_are_told),

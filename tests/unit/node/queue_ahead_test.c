@@ -168,6 +168,31 @@ static void a_new_owner_knows_who_is_ahead(void **state)
 	assert_has(w, id, &b, "m2", 1);
 }
 
+static void a_reader_whose_next_message_is_removed_keeps_the_order(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = consumer(w, 0);
+	uint64_t from = owner(w);
+	struct one a[2], removal = {0};
+	struct core_move move = {.queue = serial(w, id), .n = 1};
+	uint64_t first;
+
+	push_all(w);
+	first = first_message(w, id, move.queue).public_id;
+	keep(w, from, id, WIRE__FRAME__BODY_QUEUE_GIVE);
+	read_as(w, id, 1, CORE_POP_WAITS, &a[0]);
+	read_as(w, id, 1, CORE_POP_AHEAD, &a[1]);
+	settle(w);
+	move.ids = &first;
+	removal.op = core_queue_move(core_at(w, id), &move, on_done, &removal);
+	flush(w, id);
+	a_while(w);
+	assert_answer(&removal, ST_OK);
+	assert_int_not_equal(release(w, from, id), 0);
+	a_while(w);
+	assert_has(w, id, &a[0], "m2", 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -178,6 +203,7 @@ int main(void)
 		queue_test(who_polls_is_not_passed),
 		queue_test(nobody_is_ahead_of_nothing),
 		queue_test(a_new_owner_knows_who_is_ahead),
+		queue_test(a_reader_whose_next_message_is_removed_keeps_the_order),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
