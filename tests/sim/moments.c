@@ -49,6 +49,24 @@ static void strikes(struct sim *s, struct sim_event *e)
 	}
 }
 
+static void restarts(struct sim *s, struct sim_event *e)
+{
+	if (s->chaos) {
+		chaos_strike(s, FAULT_STOP, &s->nodes[e->a]);
+	}
+}
+
+/* The process has yet to clean up after the killed one, for example the kernel's pages. */
+void moments_follows_a_kill(const struct sim_node *n)
+{
+	struct sim *s = n->sim;
+
+	if (sim_has(s, WITH_MOMENTS) && rng_permille(&s->rng, 400)) {
+		sim_at(s, s->now_us + rng_magnitude(&s->rng, 100, DELAY_MOST_US), 0, restarts)->a =
+			n->id;
+	}
+}
+
 void moments_turn(struct sim_node *n)
 {
 	struct sim *s = n->sim;

@@ -744,6 +744,8 @@ void chaos_strike(struct sim *s, enum fault f, struct sim_node *n);
 /* Kill the process of a node, and start the next one soon. */
 void chaos_kill(struct sim_node *n);
 void moments_env(struct sim_node *n);
+/* The node's process has taken over from one that was killed. */
+void moments_follows_a_kill(const struct sim_node *n);
 /* Call this after every turn of a node. */
 void moments_turn(struct sim_node *n);
 /* The process has ended by itself: its disk failed, or it was told to stop. */

@@ -266,6 +266,7 @@ void takeovers_done(void *ctx)
 	SIM_TRACE(n->sim, n->id, "takeover.done", "lost=%d", n->journal.lost);
 	if (n->takeover.drained == 0) {
 		values_taken_over(n);
+		moments_follows_a_kill(n);
 	}
 	n->takeover = (struct sim_takeover){.waits = false};
 	clients_ask_again(n);
