@@ -93,7 +93,7 @@ static const struct sim_plant plants[] = {
 	{"queue-no-doubt", 0, 0, BIT(PLANT_QUEUE_NO_DOUBT), BIAS_QUEUES},
 	{"queue-empty-unasked", 0, 0, BIT(PLANT_QUEUE_EMPTY_UNASKED), BIAS_QUEUES},
 	{"clock-of-leader", 0, 0, BIT(PLANT_CLOCK_OF_LEADER), BIAS_QUEUES},
-	{"clock-step-counts", 0, 0, BIT(PLANT_CLOCK_STEP_COUNTS), BIAS_QUEUES},
+	{"clock-step-counts", 0, 0, BIT(PLANT_CLOCK_STEP_COUNTS), BIAS_PLAIN},
 	{"queue-due-early", 0, 0, BIT(PLANT_QUEUE_DUE_EARLY), BIAS_QUEUES},
 	{"queue-due-never", 0, 0, BIT(PLANT_QUEUE_DUE_NEVER), BIAS_QUEUES},
 	{"queue-pause-ignored", 0, 0, BIT(PLANT_QUEUE_PAUSE_IGNORED), BIAS_QUEUES},
