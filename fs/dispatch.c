@@ -11,6 +11,7 @@
 
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
+#include "fs/cache/late_size.h"
 #include "fs/mount.h"
 #include "fs/takeover/saved.h"
 #include "fs/rooms.h"
@@ -54,7 +55,8 @@ static void expect_more(fuse_req_t req)
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	expect_more(req);
-	if (parent == INO_ROOT && notifier_takes_lookup(&fs_of(req)->notifier, req, name)) {
+	if (parent == INO_ROOT && (notifier_takes_lookup(&fs_of(req)->notifier, req, name) ||
+					  late_size_takes_lookup(fs_of(req), req, name))) {
 		return;
 	}
 	took_begin(fs_of(req), req, TOOK_NAME);
@@ -359,6 +361,7 @@ static void on_setxattr(
 
 static void on_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
+	late_size_inode_locked(fs_of(req), ino);
 	(void)fuse_reply_err(req, xattr_refusal(name));
 }
 

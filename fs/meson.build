@@ -22,6 +22,7 @@ fs_sources = files(
   'cache/if_version.c',
   'cache/inode.c',
   'cache/invalidate.c',
+  'cache/late_size.c',
   'cache/link.c',
   'cache/lock.c',
   'cache/op.c',

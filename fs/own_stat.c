@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 /* Shows what the kernel has in the inode, without a request for attributes. */
@@ -40,4 +41,28 @@ int own_stat_check_size(const char *path, uint64_t size)
 		return -errno;
 	}
 	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EBUSY;
+}
+
+/* As child_run(). For a name in "system.", the kernel checks no permission. */
+static _Noreturn __attribute__((noinline)) void child_lock(const char *path)
+{
+	struct statx none;
+
+	if (close_range(0, ~0u, 0) == 0) { /* both calls are meant to fail */
+		(void)lremovexattr(path, "system.coordfs");
+		(void)stat_cached(path, &none);
+	}
+	_exit(0);
+}
+
+void own_stat_lock_inode(const char *path)
+{
+	pid_t pid = vfork();
+
+	if (pid == 0) {
+		child_lock(path);
+	}
+	if (pid > 0) {
+		(void)waitpid(pid, NULL, 0); /* no signal interrupts it */
+	}
 }

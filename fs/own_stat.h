@@ -22,5 +22,8 @@
  * -errno   no process could be started, or `path` does not lead to the mount
  */
 int own_stat_check_size(const char *path, uint64_t size);
+/* The same lookups, but the first one is for removexattr(2), which takes the lock of the inode. The
+ * loop learns of success by that request. */
+void own_stat_lock_inode(const char *path);
 
 #endif

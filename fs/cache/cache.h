@@ -8,6 +8,7 @@
  *    inode.c        inodes, and values that have lost their name
  *    show.c         what the kernel is told of a value
  *    size.c         keeps the size in the kernel's inode right
+ *    late_size.c    finds out when the kernel has used the answer to a change
  *    invalidate.c   makes the kernel drop what it was told
  *    page_readers.c descriptors that read from the kernel's page cache
  *    op.c           requests that wait until the node has the value
@@ -102,6 +103,9 @@ struct cached_inode {
 	uint64_t least_size, most_size; /* the kernel's size is certainly between these */
 	bool has_late_size;             /* the answer to a change may still set it */
 	uint64_t late_size;             /* to this */
+	bool late_is_over;              /* it has set it, which the bounds do not count yet */
+	bool late_is_checked;           /* a child was started to find that out: late_size.c */
+	uint64_t late_token;            /* in the name that the child will look up; 0: none */
 	int size_error;                 /* of the notifier, while the parked requests run again */
 
 	struct callers callers; /* that read pages */
@@ -199,6 +203,12 @@ static inline bool cached_may_be_named(const struct cached_inode *c)
 static inline bool cached_size_is_certain(const struct cached_inode *c)
 {
 	return c->least_size == c->size && c->most_size == c->size;
+}
+
+/* May the answer to a change still give the kernel another size than it was told last? */
+static inline bool cached_size_may_go_back(const struct cached_inode *c)
+{
+	return c->has_late_size && !c->late_is_over && c->late_size != c->size;
 }
 
 /* --- dir.c ---------------------------------------------------------------------------------- */
@@ -306,6 +316,8 @@ void cached_size_written(struct cached_inode *c, uint64_t end);
 /* Makes the kernel's size certain for a caller that relies on it. Results as of cached_show(). */
 enum status cached_size_prepare(
 	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info);
+/* Answers the lookup of a child of coordd with the inode and `size`. */
+void cached_size_reply_entry(struct cached_inode *c, fuse_req_t req, uint64_t size);
 /* notifier_job.lookup */
 void cached_size_lookup(struct fs *fs, struct notifier_job *job, fuse_req_t req);
 /* The notifier has done the inode's job. */
@@ -377,7 +389,7 @@ struct cached_op {
 	bool sized;     /* the caller relies on the kernel's size, not only on the answer */
 	bool prepared;  /* cached_show() has had the kernel invalidated for it */
 	bool uncached;  /* the kernel must not cache the answer: readers need two versions */
-	unsigned looks; /* at a thread that was still running */
+	unsigned looks; /* at a thread that was still running, or for the end of a late size */
 	bool written;   /* a write(2) whose bytes are in the value already */
 
 	bool locks_dir; /* the kernel locks the directory until the answer */

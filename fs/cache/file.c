@@ -12,6 +12,7 @@
 #include "coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/cache/cache.h"
+#include "fs/cache/late_size.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/record.h"
 #include "fs/proc/syscall.h"
@@ -35,6 +36,7 @@ void cached_handle_add(struct cached_handle *h)
 	c->page_readers += h->pages;
 	if (h->pages) {
 		callers_add(&c->callers, h->opener_tid);
+		late_size_check(c);
 	}
 }
 
@@ -113,7 +115,8 @@ static bool is_for_pages(const struct cached_op *op, const struct core_cache_inf
 
 	return !is_changing(fs, c->of, info->size) && info->size <= CACHED_PAGE_MAX &&
 	       !is_writer(op->fi.flags) && (op->fi.flags & O_DIRECT) == 0 && !c->of->gone &&
-	       c->version == info->version && cached_size_is_certain(c) && !fs->o.no_kernel_cache &&
+	       c->version == info->version && cached_size_is_certain(c) &&
+	       !cached_size_may_go_back(c) && !fs->o.no_kernel_cache &&
 	       !core_cache_is_left(fs->o.core) && is_traceable(op);
 }
 

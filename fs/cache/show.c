@@ -225,8 +225,8 @@ double cached_timeout(
 	uint64_t left_ms;
 
 	if (op->uncached || c->version != info->version || c->of->gone ||
-		(c->handles != NULL && !cached_size_is_certain(c)) || is_being_emptied(c) ||
-		fs->o.no_kernel_cache || core_cache_is_left(fs->o.core) ||
+		(c->handles != NULL && !cached_size_is_certain(c)) || cached_size_may_go_back(c) ||
+		is_being_emptied(c) || fs->o.no_kernel_cache || core_cache_is_left(fs->o.core) ||
 		!core_cache_keep(fs->o.core, &c->keep, c->of->file) ||
 		core_cache_is_on_loan(fs->o.core, c->of->file)) {
 		return 0;

@@ -14,7 +14,10 @@
 
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
+#include "fs/cache/late_size.h"
 #include "fs/takeover/saved.h"
+
+#define LATE_WAIT_MS 2000 /* see wait_for_late_size(); arbitrary */
 
 void cached_size_may_be(struct cached_inode *c, uint64_t size)
 {
@@ -47,7 +50,24 @@ void cached_size_set_late(struct cached_inode *c, uint64_t size)
 	cached_size_may_be(c, size);
 	c->late_size = size;
 	c->has_late_size = true;
+	c->late_is_over = false;
 	save_object(c->fs, c->inode.id, 0, 0);
+	if (c->page_readers > 0) {
+		late_size_check(c);
+	}
+}
+
+/* The caller may be lseek(2), which has the lock that the check needs, and looks like read(2). So
+ * the check begins as soon as there are both a late size and page readers, and this wait ends. */
+static enum status wait_for_late_size(struct cached_op *op, struct cached_inode *c)
+{
+	if (op->looks++ >= LATE_WAIT_MS) {
+		c->late_is_checked = false;
+		return ST_STALE;
+	}
+	op->prepared = false;
+	op->sleeps_ms = 1;
+	return ST_WAITING;
 }
 
 void cached_size_written(struct cached_inode *c, uint64_t end)
@@ -70,8 +90,14 @@ static bool is_seek(const struct cached_op *op)
 enum status cached_size_prepare(
 	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
 {
-	if (!op->prepared) {
-		count_late_size(c, is_seek(op));
+	if (!op->prepared || c->late_is_over) {
+		count_late_size(c, is_seek(op) || c->late_is_over);
+	}
+	if (cached_size_may_go_back(c)) {
+		late_size_check(c);
+		if (op->h != NULL && op->h->pages) {
+			return wait_for_late_size(op, c);
+		}
 	}
 	if (cached_size_is_certain(c)) {
 		return ST_OK;
@@ -97,21 +123,26 @@ enum status cached_size_prepare(
 	return cached_invalidate_for(op, c);
 }
 
-void cached_size_lookup(struct fs *fs, struct notifier_job *job, fuse_req_t req)
+void cached_size_reply_entry(struct cached_inode *c, fuse_req_t req, uint64_t size)
 {
-	struct cached_inode *c = CONTAINER_OF(job, struct cached_inode, job);
+	struct fs *fs = c->fs;
 	struct fuse_entry_param entry = {.ino = c->inode.id};
 	struct core_cache_info info;
 
 	if (cached_file_info(fs, c->of, &info) != ST_OK) {
 		info = (struct core_cache_info){.attr = c->attr};
 	}
-	info.size = job->size;
+	info.size = size;
 	cached_stat(c, &info, &entry.attr);
 	c->nlookup++;
 	if (fuse_reply_entry(req, &entry) != 0) {
 		cached_inode_forget(fs, c, 1); /* the kernel has not counted the lookup */
 	}
+}
+
+void cached_size_lookup(struct fs *fs, struct notifier_job *job, fuse_req_t req)
+{
+	cached_size_reply_entry(CONTAINER_OF(job, struct cached_inode, job), req, job->size);
 }
 
 void cached_size_done(struct cached_inode *c)

@@ -83,7 +83,41 @@ a_size_that_cannot_be_set_is_an_error() {
 	expect_equal 2 "$(end_of 3)" "the size"
 }
 
+read_of() { python3 -c 'import os, sys; print(os.pread(int(sys.argv[1]), 99, 0).decode())' "$1"; } # FD
+
+an_open_value_is_read_after_a_change_of_attributes() {
+	local text
+
+	for text in s much-longer; do
+		printf first >"$(value 2 "touched-$text")"
+		exec 3<"$(value 1 "touched-$text")"
+		expect_equal first "$(read_of 3)" "the first value"
+		touch "$(value 1 "touched-$text")"
+		chmod 600 "$(value 1 "touched-$text")"
+		printf %s $text >"$(value 2 "touched-$text")"
+		expect_equal $text "$(read_of 3)" "the new value"
+		expect_equal ${#text} "$(end_of 3)" "the new size"
+	done
+}
+
+# The child of coordd cannot reach the mount, so nothing proves that chmod(2) is over.
+a_size_that_may_go_back_is_an_error() {
+	local rc=0
+
+	[ "$(id -u)" = 0 ] || skip "not root"
+	printf first >"$(value 2 unproven)"
+	exec 3<"$(value 1 unproven)"
+	mount -t tmpfs cover "$(mnt 1)"
+	{ chmod 600 /dev/fd/3 && printf much-longer >"$(value 2 unproven)" && read_of 3; } 2>"$work/error" || rc=$?
+	umount "$(mnt 1)"
+	expect_equal 1 $rc "status"
+	grep 'Stale file handle' "$work/error"
+	expect_equal much-longer "$(read_of 3)" "the new value"
+}
+
 run_cases \
+	an_open_value_is_read_after_a_change_of_attributes \
+	a_size_that_may_go_back_is_an_error \
 	the_holder_of_a_lock_gets_the_true_size \
 	a_loop_of_bash_reads_one_value \
 	a_kill_while_a_size_is_set_does_no_harm \

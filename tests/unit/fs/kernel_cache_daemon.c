@@ -32,6 +32,7 @@ static void count_late_size(struct daemon *d, bool has_inode_lock)
 	if (d->late_size != 0) {
 		size_may_be(d, d->late_size - 1);
 		d->late_size = has_inode_lock ? 0 : d->late_size;
+		d->late_is_over = false;
 	}
 }
 
@@ -39,6 +40,12 @@ static void set_late_size(const struct scenario *sc, struct daemon *d, uint8_t s
 {
 	size_may_be(d, size);
 	d->late_size = sc->ignores_late_sizes || sc->trusts_answers ? 0 : 1 + size;
+	d->late_is_over = false;
+}
+
+static bool size_may_go_back(const struct daemon *d)
+{
+	return d->late_size != 0 && !d->late_is_over && d->late_size - 1 != d->size;
 }
 
 /* --- the notifier --------------------------------------------------------------------------- */
@@ -152,13 +159,24 @@ static enum sizing sizing_for(const struct scenario *sc, struct daemon *d, const
 
 		return may_store && d->size > d->least_size ? SIZING_RAISE : SIZING_KEEP;
 	}
-	if (p->step != STEP_PREPARED) {
-		count_late_size(d, p->call == CALL_SEEK);
+	if (p->step != STEP_PREPARED || d->late_is_over) {
+		count_late_size(d, p->call == CALL_SEEK || d->late_is_over);
 	}
 	if (size_is_certain(d)) {
 		return SIZING_KEEP;
 	}
 	return d->most_size > d->size ? SIZING_SET : SIZING_RAISE;
+}
+
+/* wait_for_late_size(). A read that gives up does no harm, so only lseek(2) does here. */
+static const char *wait_for_late_size(struct program *p)
+{
+	if (p->call == CALL_PAGE_SEEK) {
+		*p = (struct program){.step = STEP_IDLE};
+		return "gets ESTALE";
+	}
+	p->step = STEP_ASKS;
+	return "waits for a late size";
 }
 
 /* cached_show(), cached_timeout() */
@@ -171,6 +189,10 @@ static const char *show(const struct scenario *sc, struct world *w, struct progr
 	}
 	d->has_line = d->tracked = true;
 	set_version(d, w->value);
+	if (size_may_go_back(d) && (p->call == CALL_READ || p->call == CALL_PAGE_SEEK) &&
+		!sc->reads_before_late_size) {
+		return wait_for_late_size(p);
+	}
 	d->sizing = sizing_for(sc, d, p);
 	if (d->sizing != SIZING_KEEP || (d->has_pages && d->page_version != w->value)) {
 		invalidate(d, CAUSE_PREPARATION);
@@ -180,7 +202,8 @@ static const char *show(const struct scenario *sc, struct world *w, struct progr
 	if (p->call == CALL_TOUCH) {
 		set_late_size(sc, d, d->size);
 	} else if (!d->recalled) {
-		p->may_cache = sc->trusts_answers ? d->most_size <= d->size : size_is_certain(d);
+		p->may_cache = sc->trusts_answers ? d->most_size <= d->size
+						  : size_is_certain(d) && !size_may_go_back(d);
 		d->cached = d->cached || p->may_cache;
 	}
 	p->step = STEP_ANSWERED;
@@ -254,6 +277,12 @@ static const char *serve(const struct scenario *sc, struct world *w, struct prog
 	if (p->step != STEP_ASKS && p->step != STEP_PREPARED) {
 		return NULL;
 	}
+	if (p->call == CALL_CHECK) { /* late_size_takes_lookup() */
+		size_may_be(&w->d, w->d.size);
+		p->step = STEP_ANSWERED;
+		p->size = w->d.size;
+		return "is answered at once";
+	}
 	return p->call >= CALL_TRUNCATE ? change(sc, w, p) : show(sc, w, p);
 }
 
@@ -315,6 +344,11 @@ void daemon_steps(struct search *s, const struct world *w)
 	step_if(s, &next, -1, work(&next));
 	next = *w;
 	step_if(s, &next, -1, recall(sc, &next));
+	if (w->d.late_size != 0 && !w->d.late_is_over && !kernel_inode_is_locked(w)) {
+		next = *w;
+		next.d.late_is_over = true; /* late_size_inode_locked() */
+		search_step(s, &next, -1, "sees that its child has the inode's lock");
+	}
 	other_node_steps(s, w);
 	if (sc->kills) {
 		kill_daemon(s, w);

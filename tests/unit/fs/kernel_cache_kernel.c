@@ -10,7 +10,8 @@
 
 static bool locks_inode(const struct program *p)
 {
-	return p->step != STEP_IDLE && p->call != CALL_READ && p->call != CALL_STAT;
+	return p->step != STEP_IDLE && p->call != CALL_READ && p->call != CALL_STAT &&
+	       p->call != CALL_CHECK;
 }
 
 static bool locks_page(const struct program *p)
@@ -42,6 +43,11 @@ static bool any(const struct world *w, bool (*is)(const struct program *p))
 bool kernel_page_is_locked(const struct world *w)
 {
 	return any(w, locks_page);
+}
+
+bool kernel_inode_is_locked(const struct world *w)
+{
+	return any(w, locks_inode);
 }
 
 void kernel_touch(struct world *w, int who, enum cause cause)
@@ -81,7 +87,7 @@ static bool begin(struct world *w, struct program *p, enum call call)
 	if (locks_inode(&asks) && any(w, locks_inode)) {
 		return false;
 	}
-	asks.step = w->k.has_attrs && !is_change(&asks) ? STEP_USES_SIZE : STEP_ASKS;
+	asks.step = w->k.has_attrs && call <= CALL_STAT ? STEP_USES_SIZE : STEP_ASKS;
 	asks.size = call == CALL_APPEND ? MIN(w->k.size + 1, LARGEST) : 0;
 	asks.step = call == CALL_UNLINK ? STEP_ANSWERED : asks.step;
 	*p = asks;
@@ -184,8 +190,8 @@ static const char *advance(struct search *s, struct world *w, int i)
 static void start_calls(struct search *s, const struct world *w, int i)
 {
 	static const char *const names[CALLS] = {"calls lseek", "calls lseek with the page cache",
-		"calls pread", "calls fstat", "calls unlink", "calls utimensat", "calls ftruncate",
-		"appends"};
+		"calls pread", "calls fstat", "looks the inode up", "calls unlink",
+		"calls utimensat", "calls ftruncate", "appends"};
 
 	if (i == HOLDER && w->d.recalled && !search_scenario(s)->idle_recalls) {
 		return;

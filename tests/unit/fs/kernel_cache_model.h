@@ -39,6 +39,7 @@ enum call {
 	CALL_PAGE_SEEK, /* the same on a descriptor that uses the page cache */
 	CALL_READ,      /* pread(2) of the whole value from the page cache */
 	CALL_STAT,      /* fstat(2), or a lookup */
+	CALL_CHECK,     /* the lookup of the child of late_size.c */
 	CALL_UNLINK,    /* of another name of the value */
 	CALL_TOUCH,     /* utimensat(2) or chmod(2) */
 	CALL_TRUNCATE,
@@ -103,6 +104,7 @@ struct daemon {
 	uint8_t has_line, tracked, cached, recalled;
 	uint8_t view, size, least_size, most_size;
 	uint8_t late_size; /* 1 + the size; 0: none */
+	uint8_t late_is_over;
 	uint8_t has_pages, page_version;
 	uint8_t job, job_cause, sizing, refused, again;
 };
@@ -129,7 +131,8 @@ struct scenario {
 
 	/* Parts of the design that are left out. */
 	bool ignores_late_sizes;
-	bool ignores_result; /* of its own lookup */
+	bool reads_before_late_size; /* page readers do not wait until it is over */
+	bool ignores_result;         /* of its own lookup */
 };
 
 struct search;
@@ -158,6 +161,7 @@ void kernel_steps(struct search *s, const struct world *w);
 /* Raises the attribute version of the inode. `who`: the program that does it, or -1. */
 void kernel_touch(struct world *w, int who, enum cause cause);
 bool kernel_page_is_locked(const struct world *w);
+bool kernel_inode_is_locked(const struct world *w);
 
 void daemon_steps(struct search *s, const struct world *w);
 

@@ -2,8 +2,7 @@
  * kernel_cache_test.c - the holder of a lock gets the true size and bytes of a value, in every
  * order of events: see kernel_cache_model.h.
  *
- * With COORDFS_MODEL=all, the test of three programs has more calls, and kills. That takes a
- * minute and a few gigabytes.
+ * With COORDFS_MODEL=all, the test of three programs has more calls, and kills.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,6 +17,7 @@
 #define SEEK BIT(CALL_SEEK)
 #define READ BIT(CALL_READ)
 #define STAT BIT(CALL_STAT)
+#define CHECK BIT(CALL_CHECK)
 #define UNLINK BIT(CALL_UNLINK)
 #define TOUCH BIT(CALL_TOUCH)
 #define CHANGE (BIT(CALL_TRUNCATE) | BIT(CALL_APPEND))
@@ -108,10 +108,18 @@ static void a_seek_is_right_beside_a_change_of_attributes(void **state)
 	holds((struct scenario){.calls = {SEEK, TOUCH, READ}, .idle_recalls = true, .kills = true});
 }
 
-/* The limit that docs/decisions/0014 names. */
-static void a_late_change_of_attributes_can_cut_a_read_from_the_page_cache(void **state)
+static void a_read_is_right_beside_a_change_of_attributes(void **state)
 {
-	breaks((struct scenario){.calls = {READ, TOUCH}}, CAUSE_NONE);
+	holds((struct scenario){
+		.calls = {READ | BIT(CALL_PAGE_SEEK), TOUCH}, .idle_recalls = true, .kills = true});
+	holds((struct scenario){.calls = {SEEK | READ | CHANGE, TOUCH | CHECK}});
+	holds((struct scenario){.calls = {READ, TOUCH, STAT}});
+}
+
+static void a_read_must_wait_for_a_late_size(void **state)
+{
+	breaks((struct scenario){.calls = {READ, TOUCH}, .reads_before_late_size = true},
+		CAUSE_NONE);
 }
 
 static void late_sizes_must_be_counted(void **state)
@@ -139,7 +147,8 @@ int main(void)
 		cmocka_unit_test(the_rule_holds_beside_two_programs),
 		cmocka_unit_test(the_rule_holds_across_a_kill),
 		cmocka_unit_test(a_seek_is_right_beside_a_change_of_attributes),
-		cmocka_unit_test(a_late_change_of_attributes_can_cut_a_read_from_the_page_cache),
+		cmocka_unit_test(a_read_is_right_beside_a_change_of_attributes),
+		cmocka_unit_test(a_read_must_wait_for_a_late_size),
 		cmocka_unit_test(late_sizes_must_be_counted),
 		cmocka_unit_test(the_result_of_the_lookup_must_be_checked),
 	};
