@@ -218,6 +218,21 @@ static void a_routed_frame_has_the_lane_of_its_content(void **state)
 	assert_int_equal(c.got[0], WIRE__FRAME__BODY_ROUTED);
 }
 
+/* Otherwise leases would wait behind the data after an election. */
+static void clock_probes_overtake_other_frames(void **state)
+{
+	Wire__ClockProbe probe = WIRE__CLOCK_PROBE__INIT;
+	Wire__ClockAnswer answer = WIRE__CLOCK_ANSWER__INIT;
+
+	probe.term = answer.term = 1;
+	send_feed(MEGABYTE);
+	send_frame(WIRE_FRAME(CLOCK_PROBE, clock_probe, &probe));
+	send_frame(WIRE_FRAME(CLOCK_ANSWER, clock_answer, &answer));
+	(void)run(10000, UINT64_MAX);
+	assert_int_equal(c.got[0], WIRE__FRAME__BODY_CLOCK_PROBE);
+	assert_int_equal(c.got[1], WIRE__FRAME__BODY_CLOCK_ANSWER);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -231,6 +246,7 @@ int main(void)
 		TEST(false_echoes_and_pieces_break_the_connection),
 		TEST(only_a_heartbeat_overtakes_entries),
 		TEST(a_routed_frame_has_the_lane_of_its_content),
+		TEST(clock_probes_overtake_other_frames),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
