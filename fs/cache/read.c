@@ -83,7 +83,8 @@ static enum status give_stale_page(struct cached_op *op, const struct core_data 
 	struct cached_inode *c = op->inode;
 	const struct core_data *data = c->view != NULL ? c->view : op->h->seen;
 
-	if (data == NULL || core_cache_lease_end_ms(op->fs->o.core) == 0) {
+	/* After a kill, the caller may have begun later. */
+	if (data == NULL || c->inherited_pages || core_cache_lease_end_ms(op->fs->o.core) == 0) {
 		return ST_LOST;
 	}
 	op->stale_page = true;

@@ -1,6 +1,7 @@
 """Values: a reader gets one version or an error, and a writer learns of each write that is lost."""
 
 import errno
+import fcntl
 import mmap
 import os
 import stat
@@ -78,6 +79,17 @@ def a_reader_follows_a_growing_value(r):
     with r.kill():
         os.write(log, b"more")
         r.read_on(fd, LARGE, b"more", errors=())
+
+
+def a_holder_sees_the_true_size(r):
+    here, there = value_with(r, text(b"a", SMALL))
+    fd = r.open(here, os.O_RDWR)
+    same(text(b"a", SMALL), get(here))
+    with r.kill():
+        put(there, b"short")
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        same(5, os.lseek(fd, 0, os.SEEK_END))
+        same(b"short", os.pread(fd, SMALL, 0))
 
 
 def a_shared_mapping_follows_its_value(r):
@@ -221,6 +233,7 @@ SCENARIOS = [
     a_direct_reader_keeps_a_small_value,
     a_value_is_replaced_under_its_reader,
     a_reader_follows_a_growing_value,
+    a_holder_sees_the_true_size,
     a_shared_mapping_follows_its_value,
     a_private_mapping_shows_one_version,
     sendfile_sends_one_version,
