@@ -33,11 +33,18 @@ link_clients() {
 	done
 }
 
+# Not by mount-cluster.sh: on a busy machine, two calls of it would use up much of the lease of a node that waits meanwhile.
+signal_both() { kill "-$1" "$(node_pid "$2")" "$(node_pid "-server$2")"; } # SIGNAL NODE
+
+is_paused() { grep -q '^State:.T' "/proc/$(node_pid "$1")/status"; } # NODE
+
 mc() {
 	case $1:${2:-} in
 	up:-n) on_servers up --coordd "$work/bin/coordd" --clients "$3" "${@:2}" ;;
 	start:*) on_servers start "$2" && on_servers start "c$2" ;;
-	stop:* | restart:* | kill:* | pause:* | resume:*) on_servers "$1" "c$2" && on_servers "$1" "$2" ;;
+	pause:*) signal_both STOP "$2" && wait_until 5 is_paused "$2" && wait_until 5 is_paused "-server$2" ;;
+	resume:*) signal_both CONT "$2" ;;
+	stop:* | restart:* | kill:*) on_servers "$1" "c$2" && on_servers "$1" "$2" ;;
 	*) on_servers "$@" ;;
 	esac && link_clients
 }

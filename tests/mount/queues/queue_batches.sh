@@ -8,7 +8,7 @@
 # shellcheck source=tests/lib/ctl.sh
 . "$(dirname "$0")/../../lib/ctl.sh"
 
-cluster_up 3
+cluster_up 3 --ttl $((5 * SLOW))s # node 1 is killed, and must be back within its lease
 
 post() { api 1 "$1" --unix-socket "$cluster/node1/http.sock" -d "$2"; } # PATH BODY
 
