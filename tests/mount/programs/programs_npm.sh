@@ -10,6 +10,11 @@
 #
 #   COORDFS_SUITES  the test files to run (default all)
 
+# On clients, cluster.sh moves the test to a network that reaches no registry.
+if [ -n "${COORDFS_ON_CLIENTS:-}" ] && [ -z "${COORDFS_NETWORK_OF:-}" ]; then
+	COORDFS_ON_CLIENTS='' "$0" --install-only || exit
+fi
+
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
 
@@ -75,6 +80,7 @@ not_installed() {
 
 { install_packages && fetch_source; } >"$work/install.log" 2>&1 ||
 	not_installed "proper-lockfile and its tests are there"
+[ "${1:-}" != --install-only ] || exit 0
 
 cluster_up 3
 
