@@ -54,17 +54,26 @@ static enum status give_page(struct cached_inode *c, const struct core_data *dat
 	return ST_OK;
 }
 
+/* The bytes whose size the kernel was told. After a kill, only the descriptor has them. */
+static const struct core_data *told_bytes(
+	const struct cached_op *op, const struct core_cache_info *now)
+{
+	const struct cached_inode *c = op->inode;
+
+	return c->view == NULL && page_reader_is_behind(op->h, now) ? op->h->seen : c->view;
+}
+
 /* The value has changed since the kernel was told its size. A thread that reads would get the new
  * bytes cut off at the old size, so it gets the old ones: it began when they were the value. A
  * mapping has no size, and needs the present bytes. */
 static enum status needs_view(
 	struct cached_op *op, const struct core_cache_info *now, bool *ret_old)
 {
-	const struct cached_inode *c = op->inode;
+	const struct core_data *told = told_bytes(op, now);
 	enum task_call_kind kind;
 
 	*ret_old = false;
-	if (c->view == NULL || core_data_size(c->view) == now->size) {
+	if (told == NULL || core_data_size(told) == now->size) {
 		return ST_OK;
 	}
 	kind = task_page_call(cached_op_tid(op));
@@ -117,7 +126,8 @@ static enum status cached_page(struct cached_op *op, const struct core_data **re
 		return st;
 	}
 	if (op->stale_page) {
-		return give_page(c, c->view, c->version, ret_data);
+		return give_page(c, told_bytes(op, &info),
+			c->view != NULL ? c->version : op->h->seen_version, ret_data);
 	}
 	op->stale_page = !kept && invalidating;
 	if (op->h->pages && !page_reader_is_behind(op->h, &info)) {

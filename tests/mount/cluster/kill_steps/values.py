@@ -47,6 +47,10 @@ def is_rewritten_under_its_reader(r, size, piece):
     os.unlink(there)
 
 
+def a_small_value_is_rewritten_under_its_reader(r):
+    is_rewritten_under_its_reader(r, SMALL, 2000)
+
+
 def a_large_value_is_rewritten_under_its_reader(r):
     is_rewritten_under_its_reader(r, LARGE, 20000)
 
@@ -229,6 +233,7 @@ def a_directory_is_made_and_removed(r):
 SCENARIOS = [
     a_small_value_is_read,
     a_large_value_is_read,
+    a_small_value_is_rewritten_under_its_reader,
     a_large_value_is_rewritten_under_its_reader,
     a_direct_reader_keeps_a_small_value,
     a_value_is_replaced_under_its_reader,
