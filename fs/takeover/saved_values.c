@@ -53,11 +53,17 @@ static uint64_t number_of(struct versions *v, const struct core_data *data)
 	return known->number;
 }
 
+/* Has the reader begun, and not seen the end yet? */
+static bool is_within_version(const struct cached_handle *h)
+{
+	return h->next_off > h->last_off;
+}
+
 /* A reader at the beginning of the value, or at its end, will get the present version. Where a
  * page reader is, only the kernel knows. */
 static const struct core_data *seen(const struct cached_handle *h)
 {
-	return h->next_off != 0 || h->pages || h->inode->of->gone ? h->seen : NULL;
+	return is_within_version(h) || h->pages || h->inode->of->gone ? h->seen : NULL;
 }
 
 static void versions_find(const struct fs *fs, struct versions *v)
@@ -214,7 +220,7 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.view_lost = h->view_lost;
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
-	w.next_off = h->next_off;
+	w.next_off = is_within_version(h) ? h->next_off : 0;
 	w.if_version = h->if_version;
 	w.if_refused = h->if_refused;
 	w.wrote = h->wrote;
