@@ -84,15 +84,23 @@ def can_be_killed(writer):
         return stat.read().rpartition(")")[2].split()[0] == "S"
 
 
+def peek_times_out(path):
+    try:
+        open(path + "@peek", "rb").close()
+    except TimeoutError:
+        return True
+    return False
+
+
 def main(path):
     writers = start_all(path)
     for name, writer in writers.items():
         check(name + " writes", comes_true(lambda: writes(writer)))
     for name, writer in writers.items():
         check(name + " sleeps so that it can be killed", can_be_killed(writer))
-    if not os.environ.get("COORDFS_ON_CLIENTS"):  # a client has no messages to look at
-        with open(path + "@peek", "rb") as peek:
-            check("who looks is not held up", peek.read() == b"before\n")
+    if not os.environ.get("COORDFS_ON_CLIENTS"):  # a client waits for another server
+        check("a look fails for lack of a majority", peek_times_out(path))
+        check("the look has not waited for the writers", all(writes(writer) for writer in writers.values()))
     for name, writer in reversed(writers.items()):
         writer.kill()
         check(name + " is killed while others write", comes_true(lambda: writer.poll() is not None))
