@@ -129,7 +129,9 @@ void takeover_init(struct node *n, const struct predecessor *p)
 	struct takeover *t = &n->own->takeover;
 	size_t bytes = 0;
 
-	for (const struct journal_record *r = p->records; r != p->records + p->n_records; r++) {
+	for (size_t i = 0; i < p->n_records; i++) {
+		const struct journal_record *r = &p->records[i];
+
 		t->unusable = !inherit(n, r) || t->unusable;
 		bytes += r->kind == JOURNAL_RETURN || r->kind == JOURNAL_RELEASE ? r->len : 0;
 	}
