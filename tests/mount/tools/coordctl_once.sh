@@ -57,8 +57,8 @@ periods_have_one_name_and_begin_on_time() {
 a_day_with_two_midnights_begins_at_the_first() {
 	local west=$((${TZ#DAY})) today=$(($(date +%-j) - 1)) midnight
 	midnight=$(date -d 0:00 +%s)
-	[ "$today" != 0 ] || skip "the rule of the zone needs a day before this one"
-	TZ="STD${west}DST,$((today - 1))/0,$today/1" daily twice true
+	[ "$today" -ge 2 ] || skip "the rule of the zone needs two days before this one"
+	TZ="STD${west}DST,$((today - 2))/0,$today/1" daily twice true
 	expect_equal $((midnight - 3600)) "$(field twice period)" "the start"
 }
 
