@@ -14,11 +14,16 @@
 
 static void draw_times(struct rng *r, const struct sim_profile *p, struct node_options *o)
 {
+	const uint32_t was_ms = o->writeback_ms;
+
 	o->raft.election_timeout_ms = (uint32_t)rng_between(r, 200, 400);
 	o->raft.heartbeat_ms = (uint32_t)rng_between(r, 50, 100);
 	o->ttl_ms = (uint32_t)rng_between(r, 3 * (uint64_t)o->raft.election_timeout_ms, p->ttl_ms);
 	o->timeo_ms = (uint32_t)rng_magnitude(r, 100, 2 * (uint64_t)p->timeo_ms);
-	o->writeback_ms = (uint32_t)rng_between(r, o->writeback_ms / 2, o->writeback_ms);
+	o->writeback_ms = (uint32_t)rng_between(r, was_ms / 2, was_ms);
+	if (o->writeback_ms == 0 && was_ms != 0) {
+		o->writeback_ms = 1; /* 0 is another mode, in which the users sync every change */
+	}
 }
 
 static void draw_sizes(struct rng *r, struct node_options *o)
