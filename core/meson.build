@@ -11,7 +11,8 @@ core_sources = files('json.c', 'lane.c', 'ring.c', 'status.c', 'trace.c', 'wire.
 core_sources += files('base/ages.c', 'base/base.c', 'base/command.c', 'base/submit.c', 'base/uses.c')
 core_sources += files('clients/feed.c', 'clients/fetch.c', 'clients/history.c', 'clients/join.c', 'clients/link.c', 'clients/routes.c')
 core_sources += files('node/admission.c', 'node/client.c', 'node/compaction.c', 'node/contacts.c', 'node/leader.c',
-  'node/lease.c', 'node/drain.c', 'node/members.c', 'node/node.c', 'node/takeover.c', 'node/view.c')
+  'node/lease.c', 'node/drain.c', 'node/hooks.c', 'node/members.c', 'node/node.c', 'node/shutdown.c',
+  'node/takeover.c', 'node/view.c')
 core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c',
   'locks/locks.c', 'locks/lookup.c', 'locks/names.c', 'locks/overdue.c', 'locks/recalls.c', 'locks/inherited_claims.c',
   'locks/leased.c', 'locks/creates.c')

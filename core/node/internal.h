@@ -255,6 +255,12 @@ void node_forgot(struct node *n, const char *what);
 void node_replace_state(struct node *n, struct state *fresh);
 /* Frames between this node and the leader may have been lost. */
 void node_leader_reached(struct node *n);
+
+/* hooks.c */
+void hooks_init(struct node *n);
+
+/* shutdown.c */
+void shutdown_tick(struct node *n);
 /* Does this node lead, and is there another voter? */
 bool node_leads_others(const struct node *n);
 /* If this node leads, hand leadership over. Call this repeatedly. */

@@ -538,9 +538,9 @@ void sync_soon(struct node *n);
 void sync_list_to(struct node *n, uint64_t to, uint64_t asked_ms);
 /* Has the node listed its pops in this view? Before that, messages that it returned in the former
  * view may still count as in flight here, and a new request of it would be given later ones. */
+bool sync_has_listed(struct node *n, uint64_t node);
 /* An owner has answered a pop in this view. */
 void sync_given(struct node *n, uint64_t owner);
-bool sync_has_listed(struct node *n, uint64_t node);
 /* Does this node know all that is in flight of the queue? */
 bool sync_knows(const struct node *n, uint64_t queue);
 /* The session of a client has changed, or a snapshot has hidden whether it has. */
