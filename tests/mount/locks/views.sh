@@ -120,6 +120,21 @@ a_lost_lock_answers_eio() {
 	expect_equal "EIO 18" "$(cat "$work/lost")" "read, and POLLERR|POLLHUP"
 }
 
+a_write_shows_that_the_token_is_that_of_the_next_holder() {
+	local own
+	exec 9>"$(lock 1 leader)@ex"
+	own=$(token 1 leader)
+	echo "first" >&9
+	"$BUILD/coordctl" --socket "$cluster/node2/http.sock" lock break leader
+	hold b 2 leader 9>&-
+	wait_until 5 test -e "$(lock 1 leader)"
+	[ "$(token 1 leader)" -gt "$own" ]
+	expect_failure sh -c 'echo second >&9'
+	expect_failure python3 -c 'import os; os.fsync(9)'
+	exec 9>&-
+	drop b
+}
+
 run_cases \
 	opening_takes_the_lock_and_closing_gives_it_back \
 	readers_share \
@@ -129,4 +144,5 @@ run_cases \
 	interrupts_and_grants_may_cross \
 	the_holder_writes_its_value \
 	views_are_not_listed_and_are_as_files \
-	a_lost_lock_answers_eio
+	a_lost_lock_answers_eio \
+	a_write_shows_that_the_token_is_that_of_the_next_holder
