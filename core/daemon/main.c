@@ -279,6 +279,7 @@ static void on_claimed(void *ctx, struct server_options *o)
 {
 	struct daemon *d = ctx;
 
+	parent_report(PARENT_STARTS);
 	if (inheritance_find(&d->inherited, &d->options) < 0) {
 		die("there is no memory for the journal");
 	}
@@ -297,6 +298,10 @@ static void start_server(struct daemon *d)
 		.renewed = on_renewed};
 	char err[1024] = "cannot start";
 
+	if (d->options.server.join != NULL) {
+		parent_report(
+			PARENT_PAUSES); /* until on_claimed(); a join has its own time limits */
+	}
 	d->options.server.journal = inheritance_env(&d->inherited);
 	if (server_open(&d->loop, &d->options.server, &events, &d->server, err, sizeof err) < 0) {
 		die(err);

@@ -16,10 +16,11 @@
 #define PARENT_ENVIRONMENT "COORDFS_SUPERVISOR"
 
 enum parent_kind {
-	PARENT_PAUSES = 1, /* the loop ends, for a planned restart or for good */
+	PARENT_PAUSES = 1, /* coordd ends, or joins a cluster: silence is no hang */
 	PARENT_GUARD,      /* the supervisor is to be the guard */
 	PARENT_READY,      /* the tree is mounted, and the loop begins */
 	PARENT_ALIVE,      /* the loop runs */
+	PARENT_STARTS,     /* a planned restart begins, or the start goes on after a join */
 };
 
 struct parent_message {

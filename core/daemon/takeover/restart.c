@@ -219,7 +219,7 @@ static void replace_process(struct restart *r, int fd)
 	/* A signal that comes while nobody handles it would end the process. */
 	block_signals(true);
 	(void)fflush(stderr);
-	parent_report(PARENT_PAUSES);
+	parent_report(PARENT_STARTS);
 	(void)fcntl(parent_fd(), F_SETFD, 0); /* these two fail if there is no supervisor */
 	(void)execv(r->program, r->o.argv);
 	rc = errno;

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "coordfs/clock.h"
@@ -29,6 +30,12 @@
 /* Silence is counted in periods that this process has seen pass. So coordd is not killed after
  * both were frozen, or after the machine has slept. */
 #define HANG_PERIODS 4
+/* A start has no loop that could report, and may read data for minutes. So it is silent only while
+ * it uses no processor time. The period in which it stops does not count, so it has one less. */
+#define START_PERIODS (HANG_PERIODS - 1)
+/* Each start that is killed doubles the periods of the next one, because a slow disk or name server
+ * looks like a hang. The limit is arbitrary. */
+#define START_PERIODS_MAX (START_PERIODS << 8)
 /* The time between two starts doubles while coordd does not get ready. Arbitrary. */
 #define START_GAP_MS 100
 #define START_GAP_MAX_MS 5000
@@ -60,6 +67,9 @@ struct supervisor {
 	int link;           /* -1: closed */
 	uint64_t period_ms; /* end of the present period of silence; UINT64_MAX: not watched */
 	int silent_periods;
+	int start_periods; /* after which a start hangs */
+	bool starting;     /* the child's loop does not run yet */
+	uint64_t cpu_ns;   /* of a child that starts, at the end of the last period */
 	uint64_t started_ms;
 	uint64_t gap_ms;
 	char cause[64]; /* why the last child has ended; empty: there was none */
@@ -125,6 +135,13 @@ static _Noreturn void run_child(const struct supervisor *s, int link)
 	_exit(1);
 }
 
+static void begin_silence(struct supervisor *s, bool starting)
+{
+	s->starting = starting;
+	s->silent_periods = 0;
+	s->period_ms = clock_boot_ms() + supervisor_alive_ms(s->o);
+}
+
 /* Without memory or descriptors, this is tried again after the gap. */
 static void start_child(struct supervisor *s)
 {
@@ -145,7 +162,7 @@ static void start_child(struct supervisor *s)
 		return;
 	}
 	s->link = pair[0];
-	s->silent_periods = 0;
+	begin_silence(s, true);
 	s->step = SUPERVISOR_RUNS;
 }
 
@@ -167,10 +184,12 @@ static void take_message(struct supervisor *s, const struct parent_message *m)
 		ready_tell("READY=1", !s->was_ready);
 		s->was_ready = true;
 		s->gap_ms = START_GAP_MS;
+		s->start_periods = START_PERIODS;
 	}
-	s->silent_periods = 0;
-	s->period_ms =
-		m->kind == PARENT_PAUSES ? UINT64_MAX : clock_boot_ms() + supervisor_alive_ms(s->o);
+	begin_silence(s, m->kind == PARENT_STARTS);
+	if (m->kind == PARENT_PAUSES) {
+		s->period_ms = UINT64_MAX;
+	}
 }
 
 static void read_link(struct supervisor *s)
@@ -186,13 +205,34 @@ static void read_link(struct supervisor *s)
 	}
 }
 
+/* Has the child used the processor since the last call? */
+static bool has_worked(struct supervisor *s)
+{
+	const uint64_t before_ns = s->cpu_ns;
+	struct timespec used;
+	clockid_t clock;
+
+	if (clock_getcpuclockid(s->child, &clock) != 0 || clock_gettime(clock, &used) < 0) {
+		return true; /* unknown */
+	}
+	s->cpu_ns = (uint64_t)used.tv_sec * 1000000000 + (uint64_t)used.tv_nsec;
+	return s->cpu_ns != before_ns;
+}
+
+static bool hangs(const struct supervisor *s)
+{
+	return s->silent_periods >= (s->starting ? s->start_periods : HANG_PERIODS);
+}
+
 static void count_silence(struct supervisor *s)
 {
 	if (clock_boot_ms() < s->period_ms) {
 		return;
 	}
 	s->period_ms = clock_boot_ms() + supervisor_alive_ms(s->o);
-	if (++s->silent_periods == HANG_PERIODS) {
+	s->silent_periods = s->starting && has_worked(s) ? 0 : s->silent_periods + 1;
+	if (hangs(s)) {
+		s->period_ms = UINT64_MAX;
 		(void)kill(s->child, SIGKILL); /* cannot fail for a child */
 	}
 }
@@ -210,9 +250,13 @@ static void end(struct supervisor *s, int status)
 
 static void start_again(struct supervisor *s, int status)
 {
-	if (s->silent_periods >= HANG_PERIODS) {
-		(void)snprintf(s->cause, sizeof s->cause, "coordd has hung for %" PRIu64 " ms",
-			HANG_PERIODS * supervisor_alive_ms(s->o));
+	if (hangs(s)) {
+		(void)snprintf(s->cause, sizeof s->cause, "coordd has hung for %" PRIu64 " ms%s",
+			(uint64_t)s->silent_periods * supervisor_alive_ms(s->o),
+			s->starting ? " in its start" : "");
+		if (s->starting) {
+			s->start_periods = MIN(2 * s->start_periods, START_PERIODS_MAX);
+		}
 	} else if (WIFSIGNALED(status)) {
 		(void)snprintf(s->cause, sizeof s->cause, "coordd was killed by signal %d",
 			WTERMSIG(status));
@@ -323,6 +367,7 @@ int supervisor_main(const struct options *o)
 		.standby = {.dir = o->server.dir, .trace = o->server.trace, .warned = true},
 		.link = -1,
 		.period_ms = UINT64_MAX,
+		.start_periods = START_PERIODS,
 	};
 
 	if (s.program == NULL) {

@@ -82,6 +82,49 @@ a_killed_or_hung_coordd_is_replaced_and_locks_stay() {
 	told holder signal
 }
 
+# with_starts CODE...: each of the next starts of $work/coordd runs one piece of shell code before coordd.
+with_starts() {
+	printf '%s\n' "$@" >"$work/starts"
+	cat >"$work/script" <<-END
+		#!/usr/bin/env bash
+		if [[ \$* != *--takes-over* ]]; then
+			code=\$(head -n 1 "$work/starts")
+			sed -i 1d "$work/starts"
+			eval "\$code"
+		fi
+		exec "$COORDFS_COORDD" "\$@"
+	END
+	chmod +x "$work/script"
+	mv "$work/script" "$work/coordd"
+}
+
+a_coordd_that_hangs_in_a_planned_restart_is_replaced_and_locks_stay() {
+	local pid
+	begin
+	install "$COORDFS_COORDD" "$work/coordd"
+	supervised "$work/coordd" "${client[@]:1}" --supervise --ttl $((4 + 2 * SLOW))s
+	hold holder c restarted -r
+	pid=$(node_pid c)
+	with_starts 'exec sleep 600'
+	"$BUILD/coordctl" --socket "$dir/http.sock" restart || true # it may give up before the supervisor does
+	wait_until 20 is_replaced "$pid"
+	is_kept holder restarted
+	ends_well "$first"
+}
+
+# With this TTL, a start hangs after 1.5 to 2 s. The first start works for longer before it hangs, and the second one waits for longer.
+a_start_that_works_or_is_slow_is_no_hang() {
+	begin
+	install "$COORDFS_COORDD" "$work/coordd"
+	supervised "$work/coordd" "${client[@]:1}" --supervise --ttl 4s
+	: >"$dir/coordd.log"
+	with_starts "for _ in {1..11}; do sleep 0.2; done; : >'$work/worked'; exec sleep 600" 'sleep 2.1'
+	signal_coordd KILL
+	[ -e "$work/worked" ]
+	expect_equal "1500 ms" "$(grep -o '[0-9]* ms in its start' "$dir/coordd.log" | cut -d ' ' -f 1,2)" "hangs"
+	ends_well "$first"
+}
+
 # The next coordd cannot read its token.
 holders_are_signalled_when_no_coordd_starts() {
 	begin
@@ -214,6 +257,8 @@ the_bare_mount_point_takes_no_files() {
 
 run_cases \
 	a_killed_or_hung_coordd_is_replaced_and_locks_stay \
+	a_coordd_that_hangs_in_a_planned_restart_is_replaced_and_locks_stay \
+	a_start_that_works_or_is_slow_is_no_hang \
 	holders_are_signalled_when_no_coordd_starts \
 	coordd_gets_a_guard_when_its_supervisor_is_killed \
 	another_container_takes_the_mount_over \
