@@ -451,7 +451,7 @@ void machine_forget_node(void)
 		"systemctl", "--quiet", "disable", "--now", "coordd", NULL};
 	static const char *const wipe[] = {"sh", "-c",
 		"cd " MACHINE_DIR " && rm -rf log snap backlog vote mark reserve snap-reserve "
-		"journal leases pushes lock "
+		"journal leases pushes lock mount-point "
 		"address.* authority.pem browser-authority.pem identity " MACHINE_SECRET,
 		NULL};
 

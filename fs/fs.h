@@ -53,8 +53,10 @@ struct fs_options {
 int fs_open(uv_loop_t *loop, const struct fs_options *o, struct fs **ret_fs, char *err,
 	size_t err_size);
 
-/* Does for a mount point without a tree what `protect` does, for a start that may fail earlier. */
-void fs_protect_mount_point(const char *mountpoint);
+/* Does for a mount point without a tree what `protect` does, for a start that may fail earlier.
+ * True: this call has protected it, which fs_unprotect_mount_point() undoes. */
+bool fs_protect_mount_point(const char *mountpoint);
+void fs_unprotect_mount_point(const char *mountpoint);
 
 /* Unmount (lazily if busy), answer what still waits with ESHUTDOWN, then `closed`. */
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);

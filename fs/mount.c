@@ -67,8 +67,8 @@ static const char *name_of_source(const char *source)
 	return strpbrk(source, ",\\") != NULL ? "coordfs" : source;
 }
 
-/* Is the topmost mount on `path` one of our type, and from this source? NULL: from any. */
-static bool is_mount_of(const char *path, const char *from)
+/* Is the topmost mount on `path` of this type, and from this source? NULL: from any. */
+static bool is_mount(const char *path, const char *of_type, const char *from)
 {
 	FILE *f = fopen("/proc/self/mountinfo", "re");
 	CLEANUP(freep) char *line = NULL;
@@ -91,7 +91,7 @@ static bool is_mount_of(const char *path, const char *from)
 		unescape(at);
 		unescape(source);
 		if (strcmp(at, path) == 0) {
-			ours = strcmp(type, FS_TYPE) == 0 &&
+			ours = strcmp(type, of_type) == 0 &&
 			       (from == NULL || strcmp(source, name_of_source(from)) == 0);
 		}
 	}
@@ -101,7 +101,7 @@ static bool is_mount_of(const char *path, const char *from)
 
 static bool is_our_mount(const char *path)
 {
-	return is_mount_of(path, NULL);
+	return is_mount(path, FS_TYPE, NULL);
 }
 
 /* Resolves the path's parent, and appends the last component without touching what is mounted
@@ -229,8 +229,9 @@ static int remove_stale(struct fs *fs, const char *path, char *err, size_t err_s
 	for (i = 0; i < MAX_STALE && is_our_mount(path); i++) {
 		/* This process has the directory to itself, so its predecessor has ended. Its guard
 		 * may keep the mount for a moment, which then answers nothing. */
-		rc = is_mount_of(path, fs->o.source) && fs->o.guard_has_mount ? -ENOTCONN
-									      : ask_daemon(path);
+		rc = is_mount(path, FS_TYPE, fs->o.source) && fs->o.guard_has_mount
+			     ? -ENOTCONN
+			     : ask_daemon(path);
 		if (rc != -ENOTCONN) {
 			(void)snprintf(err, err_size,
 				"%s is mounted by another coordd%s: stop that one, or choose "
@@ -434,19 +435,32 @@ bool fs_is_mounted(const char *mountpoint, const char *source)
 {
 	CLEANUP(freep) char *path = NULL;
 
-	return absolute_path(mountpoint, &path) == 0 && is_mount_of(path, source);
+	return absolute_path(mountpoint, &path) == 0 && is_mount(path, FS_TYPE, source);
 }
 
-void fs_protect_mount_point(const char *mountpoint)
+/* mount_open() reports any failure. */
+bool fs_protect_mount_point(const char *mountpoint)
 {
 	CLEANUP(freep) char *path = NULL;
 
-	/* mount_open() reports any failure. */
-	if (below_parent(mountpoint, &path) == 0 && !is_our_mount(path)) {
-		(void)mkdir(path, 0755);
-		if (mount_point_check_empty(path, NULL, 0) == 0) {
-			(void)mount_point_protect(path);
-		}
+	if (below_parent(mountpoint, &path) < 0 || is_our_mount(path)) {
+		return false;
+	}
+	(void)mkdir(path, 0755);
+	return mount_point_check_empty(path, NULL, 0) == 0 && mount_point_protect(path) > 0;
+}
+
+void fs_unprotect_mount_point(const char *mountpoint)
+{
+	CLEANUP(freep) char *path = NULL;
+
+	if (absolute_path(mountpoint, &path) < 0 || is_our_mount(path)) {
+		return; /* another coordd has mounted meanwhile */
+	}
+	if (is_mount(path, "tmpfs", MOUNT_POINT_SOURCE)) {
+		(void)umount2(path, MNT_DETACH); /* this process could mount it */
+	} else {
+		mount_point_make_mutable(path);
 	}
 }
 

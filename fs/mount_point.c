@@ -41,7 +41,7 @@ int mount_point_check_empty(const char *path, char *err, size_t err_size)
 	return rc;
 }
 
-static bool make_immutable(const char *path)
+static bool set_immutable(const char *path, bool on)
 {
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int flags = 0;
@@ -51,7 +51,8 @@ static bool make_immutable(const char *path)
 		return false;
 	}
 	done = ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 &&
-	       ioctl(fd, FS_IOC_SETFLAGS, &(int){flags | FS_IMMUTABLE_FL}) == 0;
+	       ioctl(fd, FS_IOC_SETFLAGS,
+		       &(int){on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL}) == 0;
 	(void)close(fd); /* was only read */
 	return done;
 }
@@ -61,10 +62,17 @@ static bool make_immutable(const char *path)
 int mount_point_protect(const char *path)
 {
 	const unsigned long flags = MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
-	bool was = access(path, W_OK) < 0 && (errno == EROFS || errno == EPERM);
 
-	if (was || make_immutable(path)) {
+	if (access(path, W_OK) < 0 && (errno == EROFS || errno == EPERM)) {
 		return 0;
 	}
-	return mount("coordfs-unmounted", path, "tmpfs", flags, "mode=0755") < 0 ? -errno : 0;
+	if (set_immutable(path, true)) {
+		return 1;
+	}
+	return mount(MOUNT_POINT_SOURCE, path, "tmpfs", flags, "mode=0755") < 0 ? -errno : 1;
+}
+
+void mount_point_make_mutable(const char *path)
+{
+	(void)set_immutable(path, false); /* the manual says how to do it by hand */
 }

@@ -7,10 +7,14 @@
 
 #include <stddef.h>
 
+#define MOUNT_POINT_SOURCE "coordfs-unmounted" /* of the tmpfs that may protect it */
+
 /* -ENOTEMPTY, or another -errno, with one sentence in `err`. */
 int mount_point_check_empty(const char *path, char *err, size_t err_size);
 /* Makes an empty directory refuse files, also those of root and after this process has ended.
- * -errno: this process may neither make it immutable nor mount. */
+ * 1: done; 0: it refused them before; -errno: this process may neither make it immutable nor mount.
+ */
 int mount_point_protect(const char *path);
+void mount_point_make_mutable(const char *path);
 
 #endif

@@ -19,6 +19,7 @@
 #include "core/daemon/api/api.h"
 #include "core/daemon/io/client_token.h"
 #include "core/daemon/io/log.h"
+#include "core/daemon/io/mount_record.h"
 #include "core/daemon/io/options.h"
 #include "core/daemon/io/ready.h"
 #include "core/daemon/io/resources.h"
@@ -60,7 +61,8 @@ struct daemon {
 	struct fs *fs;
 	struct api *api;
 	bool stopping;
-	char *refusal; /* owned: why the servers refuse this client; NULL: they do not */
+	bool first_mount; /* this process has written the record of mount_record.h */
+	char *refusal;    /* owned: why the servers refuse this client; NULL: they do not */
 };
 
 static struct daemon daemon_state;
@@ -431,6 +433,8 @@ static void start_fs(struct daemon *d)
 			o.journal, JOURNAL_MOUNT_UNSAVED); /* lest the next one fail, too */
 		die(err);
 	}
+	d->first_mount =
+		o.protect && mount_record_store(d->options.server.dir, o.mountpoint, &o.trace);
 }
 
 /* A failure is only logged: on a full disk, the log has space in reserve, and the cluster needs
@@ -538,22 +542,32 @@ static bool can_take_over(struct daemon *d)
 	return d->options.takes_over <= TAKEOVER_FORMAT;
 }
 
-static int supervise(struct daemon *d)
+static int run_supervisor(struct daemon *d)
 {
 	char err[1024];
 
-	if (d->options.mountpoint != NULL) {
-		fs_protect_mount_point(d->options.mountpoint);
-	}
 	if (d->options.take_over && options_have_guard(&d->options)) {
 		if (!can_take_over(d)) {
 			return 1;
 		}
 		if (handover_ask(&d->options, err, sizeof err) < 0) {
-			end_now(err, 1);
+			log_last(err);
+			return 1;
 		}
 	}
 	return supervisor_main(&d->options);
+}
+
+static int supervise(struct daemon *d)
+{
+	const char *mountpoint = d->options.mountpoint;
+	const bool has_protected = mountpoint != NULL && fs_protect_mount_point(mountpoint);
+	const int status = run_supervisor(d);
+
+	if (status != 0 && has_protected && !mount_record_is(d->options.server.dir, mountpoint)) {
+		fs_unprotect_mount_point(mountpoint);
+	}
+	return status;
 }
 
 int main(int argc, char **argv)
@@ -616,6 +630,9 @@ int main(int argc, char **argv)
 	inheritance_close(&d->inherited);
 	remove_pid(d);
 	if (d->refusal != NULL) {
+		if (d->first_mount && !d->inherited.has_lease) {
+			mount_record_remove(d->options.server.dir);
+		}
 		die(d->refusal);
 	}
 	TRACE(&d->options.server.trace, TRACE_INFO, "node.end", "dir=%s", d->options.server.dir);

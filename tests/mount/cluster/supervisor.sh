@@ -255,6 +255,26 @@ the_bare_mount_point_takes_no_files() {
 	refuses_files
 }
 
+# The start fails before the mount, or after it, when the server refuses the token.
+a_failed_start_leaves_a_new_mount_point_writable() {
+	local new=$work/shared/new right revoked
+	begin
+	revoked=$("$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json token --client --name revoked | jq -r .token)
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" token revoke revoked
+	for right in +linux_immutable -linux_immutable; do
+		set -- setpriv --bounding-set $right "${client[@]}" --supervise --mount "$new"
+		expect_status 1 "$@" --client-token "$work/missing"
+		rmdir "$new"
+	done
+	COORDFS_CLIENT_TOKEN=$revoked expect_status 1 "$@" --dir "$work/refused" 2>"$work/said"
+	grep fs.mounted "$work/said"
+	rmdir "$new"
+	mkdir "$new"
+	mount -t tmpfs -o ro coordfs-unmounted "$new" # as another node has left it
+	expect_status 1 "$@" --client-token "$work/missing"
+	expect_failure touch "$new/local"
+}
+
 run_cases \
 	a_killed_or_hung_coordd_is_replaced_and_locks_stay \
 	a_coordd_that_hangs_in_a_planned_restart_is_replaced_and_locks_stay \
@@ -264,4 +284,5 @@ run_cases \
 	another_container_takes_the_mount_over \
 	a_successor_that_does_not_fit_is_refused \
 	a_stand_by_signals_for_a_whole_container \
-	the_bare_mount_point_takes_no_files
+	the_bare_mount_point_takes_no_files \
+	a_failed_start_leaves_a_new_mount_point_writable

@@ -1,0 +1,52 @@
+/*
+ * mount_record.c - reads and writes DIR/mount-point: see mount_record.h.
+ */
+#include "core/daemon/io/mount_record.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "core/daemon/io/identity.h"
+
+#define NAME "mount-point"
+
+bool mount_record_is(const char *dir, const char *mountpoint)
+{
+	char path[PATH_MAX], text[PATH_MAX] = "";
+	bool same;
+	int fd;
+
+	(void)snprintf(path, sizeof path, "%s/" NAME, dir);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0) {
+		return false;
+	}
+	same = read(fd, text, sizeof text - 1) > 0 && strcmp(text, mountpoint) == 0;
+	(void)close(fd); /* was only read */
+	return same;
+}
+
+bool mount_record_store(const char *dir, const char *mountpoint, const struct tracer *trace)
+{
+	char err[512];
+
+	if (mount_record_is(dir, mountpoint)) {
+		return false;
+	}
+	if (identity_store_text(dir, NAME, mountpoint, err, sizeof err) < 0) {
+		TRACE(trace, TRACE_WARN, "mount.not_recorded", "text=\"%s\"", err);
+		return false;
+	}
+	return true;
+}
+
+void mount_record_remove(const char *dir)
+{
+	char path[PATH_MAX];
+
+	(void)snprintf(path, sizeof path, "%s/" NAME, dir);
+	(void)unlink(path); /* if this fails, the mount point stays protected */
+}
