@@ -83,8 +83,9 @@ static void print_nodes(const cJSON *nodes, const cJSON *raft)
 static void print_worker(const cJSON *worker)
 {
 	CLEANUP(freep) char *command = table_text(ctl_text(worker, "command"), true);
-	CLEANUP(freep) char *host = table_name(ctl_text(worker, "host"));
-	const bool has_host = cJSON_HasObjectItem(worker, "host");
+	const char *field = cJSON_HasObjectItem(worker, "pod") ? "pod" : "host";
+	CLEANUP(freep) char *host = table_name(ctl_text(worker, field));
+	const bool has_host = cJSON_HasObjectItem(worker, field);
 
 	(void)printf("  The worker is %s, pid %.0f%s%s.\n", command, ctl_number(worker, "pid"),
 		has_host ? ", on " : "", has_host ? host : "");

@@ -18,6 +18,7 @@ static void to_wire(const struct core_worker *worker, Wire__QueueWorker *w)
 	w->pid = worker->pid;
 	w->name = (char *)(uintptr_t)worker->name; /* only read */
 	w->host = (char *)(uintptr_t)worker->host;
+	w->pod = (char *)(uintptr_t)worker->pod;
 }
 
 static void from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker)
@@ -25,6 +26,7 @@ static void from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker
 	ret_worker->pid = w->pid;
 	(void)snprintf(ret_worker->name, sizeof ret_worker->name, "%s", w->name);
 	(void)snprintf(ret_worker->host, sizeof ret_worker->host, "%s", w->host);
+	(void)snprintf(ret_worker->pod, sizeof ret_worker->pod, "%s", w->pod);
 }
 
 Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorker *w)

@@ -42,6 +42,9 @@ static void add_worker(cJSON *to, const struct core_worker *w)
 	if (w->host[0] != '\0') {
 		add_bytes(worker, "host", w->host, strlen(w->host));
 	}
+	if (w->pod[0] != '\0') {
+		add_bytes(worker, "pod", w->pod, strlen(w->pod));
+	}
 }
 
 static cJSON *json_of(const struct problem *p)

@@ -27,6 +27,7 @@
 #include <utlist.h>
 
 #include "coordfs/util.h"
+#include "fs/proc/pod.h"
 #include "fs/status_errno.h"
 #include "fs/timeout.h"
 #include "fs/queues/queue.h"
@@ -164,9 +165,13 @@ static bool takes_batches(const struct queue_handle *h)
 static void name_reader(const struct queue_handle *h, struct core_pop *pop)
 {
 	struct core_worker worker = {.pid = h->reader.pid};
+	const char *pod = pod_of(&h->reader);
 
 	_Static_assert(sizeof worker.name >= sizeof h->reader.command, "the name fits");
 	memcpy(worker.name, h->reader.command, sizeof h->reader.command);
+	if (pod != NULL) {
+		memcpy(worker.pod, pod, strlen(pod)); /* at most CORE_POD_MAX */
+	}
 	core_pop_set_worker(pop, &worker);
 }
 

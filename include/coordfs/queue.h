@@ -74,7 +74,8 @@ uint64_t core_queue_last_dead(struct core *c, uint64_t queue);
 struct core_worker {
 	uint32_t pid; /* 0: unknown */
 	char name[32];
-	char host[65]; /* empty: that of its node */
+	char host[65];              /* empty: that of its node */
+	char pod[CORE_POD_MAX + 1]; /* empty: none */
 };
 
 struct core_queue_worker {

@@ -178,7 +178,7 @@ void api_locks_close(struct api *a);
 
 void api_queue_pop(struct api *a, struct http_request *r);
 /* Read "worker", "worker_pid" and "worker_host". */
-struct core_worker api_worker(struct http_request *r, const struct fields *f);
+struct core_worker api_worker(struct api *a, struct http_request *r, const struct fields *f);
 /* The client has the message `m` of `pop` from now on, for the ttl of the lease. */
 struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queue,
 	const struct core_message *m, const struct core_pop_lease *lease);

@@ -229,6 +229,9 @@ static void json_worker(struct json *j, const struct core_queue_worker *w)
 	if (w->worker.host[0] != '\0') {
 		json_bytes(j, "host", w->worker.host, strlen(w->worker.host));
 	}
+	if (w->worker.pod[0] != '\0') {
+		json_bytes(j, "pod", w->worker.pod, strlen(w->worker.pod));
+	}
 	if (w->id != 0) {
 		api_json_id(j, "id", w->id);
 	}

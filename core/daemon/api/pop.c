@@ -333,7 +333,7 @@ static void copy_text(const struct field *from, char *to, size_t size)
 	to[len] = '\0';
 }
 
-struct core_worker api_worker(struct http_request *r, const struct fields *f)
+struct core_worker api_worker(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct field *host = fields_get(f, "worker_host");
 	struct core_worker w = {
@@ -342,7 +342,11 @@ struct core_worker api_worker(struct http_request *r, const struct fields *f)
 
 	copy_text(fields_get(f, "worker"), w.name, sizeof w.name);
 	copy_text(host, w.host, sizeof w.host);
-	if (host == NULL && !http_peer(r, &peer) && !http_is_local(r)) {
+	if (http_peer(r, &peer)) {
+		const char *pod = a->o.pod_of(&(struct core_task){.pid = peer.pid});
+
+		(void)snprintf(w.pod, sizeof w.pod, "%s", pod != NULL ? pod : "");
+	} else if (host == NULL && !http_is_local(r)) {
 		http_peer_addr(r, w.host, sizeof w.host);
 	}
 	return w;
@@ -399,7 +403,7 @@ void api_queue_pop(struct api *a, struct http_request *r)
 	want.lease.notice = fields_value(&f, "notice");
 	want.lease.tentative = fields_value(&f, "tentative");
 	want.lease.ttl_ms = fields_value(&f, "ttl");
-	want.wanted.worker = api_worker(r, &f);
+	want.wanted.worker = api_worker(a, r, &f);
 	want.wanted.wait = timeout_ms > 0;
 	want.wanted.waited_ms = http_waited_ms(r);
 	want.end_ms = uv_now(a->dues.loop) + timeout_ms;

@@ -325,7 +325,7 @@ void api_queue_renew(struct api *a, struct http_request *r)
 	if (!api_fields(a, r, &f)) {
 		return;
 	}
-	worker = api_worker(r, &f);
+	worker = api_worker(a, r, &f);
 	ttl_ms = fields_value(&f, "ttl");
 	job = find_job(a, r, &f);
 	if (job == NULL) {

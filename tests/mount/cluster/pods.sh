@@ -8,7 +8,7 @@
 # shellcheck source=tests/lib/api.sh
 . "$(dirname "$0")/../../lib/api.sh"
 
-cluster_up 3 --ttl $((5 * SLOW))s
+cluster_up 3 --ttl $((5 * SLOW))s --worry-after 1s
 
 need_namespaces() { unshare -mnupf true || skip "no namespaces here"; }
 
@@ -89,6 +89,31 @@ fcntl.lockf(f, fcntl.LOCK_EX, 9); fcntl.lockf(f, fcntl.LOCK_UN, 3, 3); time.slee
 	expect_failure grep 'cannot see' "$work/said"
 }
 
+# workers_are NODE PODS: of the queue "jobs", each with a job.
+workers_are() {
+	api "$1" /queue/workers -d '{"queue_name":"jobs"}' | head -n 1 | jq -e --argjson pods "$2" '[.workers[] | select(.id).pod] | sort == $pods'
+}
+
+names_a_worker() { { ctl status || true; } | grep 'The worker is .*, on worker-[12]'; } # the status is not 0 with a problem
+
+reports_name_the_pod_of_a_worker() {
+	local node
+	need_namespaces
+	in_new_dir
+	client_up
+	seq 3 >"$(queue 1 jobs)"
+	wait_until 10 test -e shared/tree/queues/jobs
+	in_pod worker-1 bash -c 'exec <shared/tree/queues/jobs; read -r job; exec sleep 600' &
+	wait_until 10 workers_are 1 '["worker-1"]'
+	in_pod worker-2 coordctl queue run jobs -- sleep 600 &
+	wait_until 10 workers_are 1 '["worker-1", "worker-2"]'
+	coordctl queue run jobs -- sleep 600 &
+	for node in 1 2 3; do
+		wait_until 10 workers_are $node '[null, "worker-1", "worker-2"]'
+	done
+	wait_until 20 names_a_worker
+}
+
 a_client_reads_a_new_token_from_its_secret_volume() {
 	in_new_dir
 	secret_volume keys token "$(new_token old)"
@@ -167,6 +192,7 @@ a_node_with_an_empty_directory_replaces_its_former_self() {
 run_cases \
 	a_node_is_ready_only_if_another_voter_may_stop \
 	coordctl_in_a_pod_finds_its_node_and_reports_name_the_pod \
+	reports_name_the_pod_of_a_worker \
 	a_client_reads_a_new_token_from_its_secret_volume \
 	a_daemon_that_cannot_see_its_callers_says_so \
 	so_does_a_daemon_with_the_proc_of_another_namespace \

@@ -89,7 +89,8 @@ function showWorkers(answer, messages) {
 		return;
 	}
 	show('workers', table([['Worker', 'text'], ['Current job', 'text'], ['For', 'num']], workers.map((w) => [
-		[name(w.command || 'a program'), w.pid ? ` ${w.pid}` : '', el('small', {}, el('bdi', {}, machine(w)))],
+		[name(w.command || 'a program'), w.pid ? ` ${w.pid}` : '', w.pod ? [' in ', name(w.pod)] : '',
+			el('small', {}, el('bdi', {}, machine(w)))],
 		w.id == null ? el('span', {class: 'quiet'}, 'waits for one') : messages.has(w.id) ? message(messages.get(w.id)) : `id ${w.id}`,
 		span(w.age * 1000)])),
 	answer.total > workers.length && el('p', {class: 'quiet'}, `and ${number(answer.total - workers.length)} more`));
