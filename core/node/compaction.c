@@ -59,6 +59,9 @@ static void begin(struct node *n)
 	size_t config_len;
 	uint64_t index;
 
+	if (refers && members_lacking(n, WIRE_FORMAT_REPAIR) == 0) {
+		damage_let_travel(backlog_of(n));
+	}
 	if (backlog_of(n) != NULL) {
 		backlog_snapshot_begins(backlog_of(n), state_index(n->state), refers);
 	}
@@ -290,7 +293,8 @@ uint64_t core_snapshot_take(struct core *c)
 	if (!n->own->compaction.asked) {
 		scrub_snapshot(n);
 	}
-	return MAX(index, n->damage.snapshot ? raft_snapshot_index(n->raft) + 1 : 0);
+	return MAX(
+		index, n->own->compaction.renew_index != 0 ? raft_snapshot_index(n->raft) + 1 : 0);
 }
 
 void node_snap_written(struct node *n, size_t buffered)
@@ -439,9 +443,12 @@ static void install(struct node *n, struct state *fresh)
 		n->own->leader.since_ms = n->now_ms; /* for sessions that it has not seen open */
 	}
 	renewed(n, index);
-	repair_set_stalled(n, false);
+	stall_installed(n);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.installed", "index=%" PRIu64, index);
 	node_replace_state(n, fresh);
+	if (backlog_usage(backlog_of(n)).damaged > 0) {
+		compaction_renew(n); /* this snapshot may lack messages: it is not for a backup */
+	}
 }
 
 static void load_slice(struct node *n)

@@ -22,7 +22,7 @@ void drain_tick(struct node *n)
 	}
 	locks_drain(n);
 	caches_drain(n);
-	node_leave_leadership(n);
+	node_leave_leadership(n, 0);
 }
 
 /* Some commands wait for an urgent one, for up to a tick of the leader: submit one. */

@@ -228,6 +228,7 @@ struct node_own {
 	struct compaction compaction;
 	struct disk_queues disk_queues;
 	struct repair repair;
+	struct stall stall;
 	struct snapshot_fetch snapshot_fetch;
 	struct scrub scrub;
 	struct member_request *member_requests; /* utlist; owned */
@@ -264,7 +265,7 @@ void shutdown_tick(struct node *n);
 /* Does this node lead, and is there another voter? */
 bool node_leads_others(const struct node *n);
 /* If this node leads, hand leadership over. Call this repeatedly. */
-void node_leave_leadership(struct node *n);
+void node_leave_leadership(struct node *n, uint64_t to); /* `to` as for raft_transfer() */
 
 /* drain.c */
 void drain_tick(struct node *n);

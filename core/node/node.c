@@ -71,6 +71,10 @@ static void on_apply(void *ctx, const struct raft_entry *e)
 		raft_apply_later(n->raft); /* a snapshot is about to replace the state */
 		return;
 	}
+	if (stall_holds_back(n, e)) {
+		raft_apply_later(n->raft);
+		return;
+	}
 	news_applies(n, e->index);
 	switch (e->kind) {
 	case RAFT_COMMAND:
@@ -86,7 +90,7 @@ static void on_apply(void *ctx, const struct raft_entry *e)
 		state_skip(n->state, e->index);
 		break;
 	}
-	repair_set_stalled(n, rc == -EAGAIN);
+	stall_applied(n, rc == -EAGAIN);
 	if (rc == -EAGAIN) {
 		raft_apply_later(n->raft);
 		return;
@@ -315,6 +319,7 @@ void node_options_default(struct node_options *o)
 	o->cache_size = UINT64_C(256) << 20;
 	o->writeback_ms = 1000;
 	o->worry_ms = 120000;
+	o->salvage = true;
 	o->check_ms = 12 * 3600000;
 	o->version = "";
 	o->host = "";
@@ -539,6 +544,7 @@ void node_flush(struct node *n)
 	}
 	if (!n->failed) {
 		repair_turn(n);
+		stall_turn(n);
 		disk_queues_turn(n);
 		compaction_turn(n);
 		clients_turn(n);

@@ -9,10 +9,6 @@
 #include "core/node/internal.h"
 #include "core/queues/queues.h"
 
-/* Election timeouts after which a stalled node no longer counts as a possible copy: it may wait for
- * the snapshot of the node that asks. Arbitrary. */
-#define HOPELESS_STALL 5
-
 static struct backlog *backlog_of(const struct node *n)
 {
 	return n->own->disk_queues.backlog;
@@ -24,25 +20,6 @@ static void trace_chunk(
 	TRACE(&n->o.raft.trace, level, event,
 		"queue=%" PRIu64 " first=%" PRIu64 " last=%" PRIu64 " messages=%" PRIu64,
 		chunk->queue, chunk->first_id, chunk->last_id, chunk->count);
-}
-
-void repair_set_stalled(struct node *n, bool stalled)
-{
-	struct repair *r = &n->own->repair;
-
-	if (stalled && !n->damage.stalled) {
-		n->damage.stalled_ms = n->now_ms;
-		r->ahead = 0;
-		r->failed = false;
-	}
-	n->damage.stalled = stalled;
-}
-
-static bool has_stalled_for(const struct node *n, uint64_t election_timeouts)
-{
-	return n->damage.stalled &&
-	       n->now_ms >=
-		       n->damage.stalled_ms + election_timeouts * n->o.raft.election_timeout_ms;
 }
 
 /* --- asking --------------------------------------------------------------------------------- */
@@ -65,7 +42,8 @@ static void round_begin(struct node *n, struct repair_round *round, const struct
 	if (try_record(n, chunk, NULL, 0)) {
 		return;
 	}
-	*round = (struct repair_round){.chunk = *chunk, .end_ms = n->now_ms + n->o.ttl_ms};
+	*round = (struct repair_round){
+		.chunk = *chunk, .end_ms = n->now_ms + n->o.ttl_ms, .verdict.state = DAMAGE_LOST};
 	w.queue = chunk->queue;
 	w.first_id = chunk->first_id;
 	w.last_id = chunk->last_id;
@@ -78,7 +56,7 @@ static void round_begin(struct node *n, struct repair_round *round, const struct
 			continue;
 		}
 		if (n->env->silent_ms(n->env->ctx, s->id) == UINT64_MAX) {
-			round->hopeful = round->hopeful || s->voter;
+			round->verdict.state = DAMAGE_ASKED;
 		} else {
 			round->awaited[round->n_awaited++] = s->id;
 		}
@@ -93,38 +71,59 @@ static bool is_voter(const struct node *n, uint64_t id)
 	return s != NULL && s->voter;
 }
 
-/* The chunk is lost only if each voter has said that it has no copy. */
+static bool is_same(const struct damage *a, const struct damage *b)
+{
+	return a->count != 0 && a->queue == b->queue && a->first_id == b->first_id;
+}
+
+/* The chunk is lost only if each member has said that it has no copy. */
 static void round_failed(struct node *n, struct repair_round *round)
 {
-	bool lost = !round->hopeful;
+	struct repair_verdict *v = &round->verdict;
 
-	for (size_t i = 0; i < round->n_awaited; i++) {
-		lost = lost && !is_voter(n, round->awaited[i]);
-	}
-	if (damage_set_lost(backlog_of(n), &round->chunk, lost) && lost) {
+	v->state = round->n_awaited > 0 ? DAMAGE_ASKED : v->state;
+	if (damage_set_state(backlog_of(n), &round->chunk, &v->state) && v->state == DAMAGE_LOST) {
 		trace_chunk(n, TRACE_ERROR, "backlog.lost", &round->chunk);
+		compaction_renew(n); /* so that other nodes can get a snapshot */
+		n->own->repair.again_ms = 0;
 	}
-	n->own->repair.failed = true;
+	if (is_same(&n->own->stall.chunk, &round->chunk)) {
+		n->own->stall.verdict = *v;
+	}
 	round->chunk.count = 0;
 }
 
-/* A member that is behind will have the messages later, unless it needs a snapshot first. */
-static bool may_have_copy(const struct node *n, const Wire__ChunkOffer *w)
+/* How far can the chunk be given up, for this member? If the member is behind, it will have the
+ * messages later, unless it needs a snapshot first. */
+static enum damage_state judge(const struct node *n, const Wire__ChunkOffer *w)
 {
-	return !w->damaged && (w->last_index >= state_index(n->state) ||
-				      raft_term_at(n->raft, w->last_index + 1) != 0);
+	if (w->damaged) {
+		return w->repairing ? DAMAGE_REFUSED : DAMAGE_LOST;
+	}
+	return w->last_index >= state_index(n->state) ||
+			       raft_term_at(n->raft, w->last_index + 1) != 0
+		       ? DAMAGE_ASKED
+		       : DAMAGE_LOST;
 }
 
+/* A stalled learner is no way out: only a voter can begin a salvage. */
 static void note_refusal(
 	struct node *n, struct repair_round *round, uint64_t from, const Wire__ChunkOffer *w)
 {
+	struct repair_verdict *v = &round->verdict;
+
 	for (size_t i = 0; i < round->n_awaited; i++) {
-		if (round->awaited[i] == from) {
-			round->awaited[i] = round->awaited[--round->n_awaited];
-			round->hopeful =
-				round->hopeful || (is_voter(n, from) && may_have_copy(n, w));
-			return;
+		if (round->awaited[i] != from) {
+			continue;
 		}
+		round->awaited[i] = round->awaited[--round->n_awaited];
+		v->state = MIN(v->state, judge(n, w));
+		if (w->index > MAX(state_index(n->state), v->ahead_index) &&
+			(!w->stalled || is_voter(n, from))) {
+			v->ahead = from;
+			v->ahead_index = w->index;
+		}
+		return;
 	}
 }
 
@@ -138,16 +137,30 @@ static void offered(struct node *n, uint64_t from, const Wire__ChunkOffer *w)
 		(w->record.len > 0 && try_record(n, &chunk, w->record.data, w->record.len))) {
 		return;
 	}
-	if (w->index > MAX(state_index(n->state), r->ahead != 0 ? r->ahead_index : 0)) {
-		r->ahead = from;
-		r->ahead_index = w->index;
-	}
 	for (size_t i = 0; i < REPAIR_ROUNDS; i++) {
-		if (r->rounds[i].chunk.queue == w->queue &&
-			r->rounds[i].chunk.first_id == w->first_id) {
+		if (is_same(&r->rounds[i].chunk, &chunk)) {
 			note_refusal(n, &r->rounds[i], from, w);
 		}
 	}
+}
+
+/* The chunk that stalls the node need not wait until it is its turn. */
+static bool take_urgent(struct node *n, struct damage *ret_chunk)
+{
+	struct stall *s = &n->own->stall;
+
+	*ret_chunk = s->chunk;
+	if (s->chunk.count == 0 || n->now_ms < s->ask_ms ||
+		!damage_remains(backlog_of(n), ret_chunk)) {
+		return false;
+	}
+	for (size_t i = 0; i < REPAIR_ROUNDS; i++) {
+		if (is_same(&n->own->repair.rounds[i].chunk, ret_chunk)) {
+			return false;
+		}
+	}
+	s->ask_ms = n->now_ms + n->o.raft.election_timeout_ms;
+	return true;
 }
 
 static void run_rounds(struct node *n)
@@ -166,28 +179,16 @@ static void run_rounds(struct node *n)
 			(round->n_awaited == 0 || n->now_ms >= round->end_ms)) {
 			round_failed(n, round);
 		}
-		if (round->chunk.count == 0 && damage_next(backlog_of(n), again, &chunk)) {
+		if (round->chunk.count != 0) {
+			continue;
+		}
+		if (take_urgent(n, &chunk)) {
+			round_begin(n, round, &chunk);
+		} else if (damage_next(backlog_of(n), again, &chunk)) {
 			r->again_ms = n->now_ms + n->o.raft.election_timeout_ms;
 			again = again && i + 1 < backlog_usage(backlog_of(n)).damaged;
 			round_begin(n, round, &chunk);
 		}
-	}
-}
-
-/* A stalled leader answers no keep-alives, so it must not lead for long. The next one may be
- * stalled too, and each leads for a while, so that entries and snapshots still get around. */
-static void end_stall(struct node *n)
-{
-	struct repair *r = &n->own->repair;
-
-	if (has_stalled_for(n, 1) &&
-		n->now_ms >= n->own->leader.since_ms + n->o.raft.election_timeout_ms) {
-		node_leave_leadership(n);
-	}
-	if (r->failed && r->ahead != 0) {
-		snapshot_fetch_begin(n, r->ahead);
-		r->ahead = 0;
-		r->failed = false;
 	}
 }
 
@@ -202,9 +203,6 @@ void repair_turn(struct node *n)
 		run_rounds(n);
 		usage = backlog_usage(backlog_of(n));
 	}
-	if (n->damage.stalled) {
-		end_stall(n);
-	}
 	n->damage.chunks = usage.damaged;
 	n->damage.lost = usage.lost;
 }
@@ -216,13 +214,16 @@ static void wanted(struct node *n, uint64_t from, const Wire__ChunkWant *w)
 	const struct damage chunk = {w->queue, w->first_id, w->last_id, w->count};
 	Wire__ChunkOffer offer = WIRE__CHUNK_OFFER__INIT;
 	struct wire_buf record = {0};
+	const enum damage_copy copy = damage_offer(n->state, &chunk, w->index, &record);
+	const bool stuck = stall_needs_snapshot(n);
 
 	offer.queue = w->queue;
 	offer.first_id = w->first_id;
 	offer.index = state_index(n->state);
 	offer.last_index = raft_last_index(n->raft);
-	offer.damaged = !damage_offer(n->state, &chunk, w->index, &record) ||
-			has_stalled_for(n, HOPELESS_STALL);
+	offer.damaged = copy != COPY_READABLE || (stuck && offer.index < w->index);
+	offer.repairing = copy == COPY_REPAIRING && !stuck;
+	offer.stalled = n->damage.stalled;
 	offer.record = wire_name(record.data, record.len);
 	node_send_to_member(n, from, WIRE_FRAME(CHUNK_OFFER, chunk_offer, &offer));
 	wire_buf_fini(&record);

@@ -3,10 +3,11 @@
  *
  *   scrub.c           finds damage before anybody needs the data
  *   repair.c          fetches the messages of damaged chunks from the other members
+ *   stall.c           decides what to do if the log needs messages that are not repaired
  *   snapshot_fetch.c  fetches a whole snapshot if the log needs messages that nobody has any more
  *
- * None of this involves Raft or the leader. The node goes on voting and storing entries; it only
- * stops applying them at one that needs a damaged chunk, and is then *stalled*.
+ * A repair involves neither Raft nor the leader. The node goes on voting and storing entries; it
+ * only stops applying them at one that needs a damaged chunk, and is then *stalled*.
  */
 #ifndef COORDFS_NODE_REPAIR_H
 #define COORDFS_NODE_REPAIR_H
@@ -18,28 +19,52 @@
 
 #define REPAIR_ROUNDS 4 /* chunks that are asked for at a time; arbitrary */
 
+/* What the members have said of a chunk that they could not repair. */
+struct repair_verdict {
+	enum damage_state state;
+	uint64_t ahead; /* of the members that are ahead, the one that has applied most; 0: none */
+	uint64_t ahead_index;
+};
+
 /* One chunk is asked of all members. */
 struct repair_round {
 	struct damage chunk; /* `count` 0: the round is over */
 	uint64_t end_ms;
 	uint64_t awaited[RAFT_SERVERS_MAX];
 	size_t n_awaited;
-	bool hopeful; /* a voter has answered that may have a copy later */
+	struct repair_verdict verdict; /* by the answers so far */
 };
 
 struct repair {
 	struct repair_round rounds[REPAIR_ROUNDS];
 	uint64_t again_ms; /* no chunk is asked for a second time before */
-	uint64_t ahead;    /* of the members that could not help, the one that has applied most; 0:
-			      none is ahead */
-	uint64_t ahead_index;
-	bool failed; /* a round has, since the node is stalled */
 };
 
-/* Call it for each attempt to apply an entry. */
-void repair_set_stalled(struct node *n, bool stalled);
 void repair_turn(struct node *n);
 void repair_frame(struct node *n, uint64_t from, const Wire__Frame *f);
+
+/* --- stall.c -------------------------------------------------------------------------------- */
+
+struct stall {
+	struct damage chunk;           /* that the next entry needs; `count` 0: none */
+	uint64_t ask_ms;               /* it is asked for again then, ahead of all others */
+	struct repair_verdict verdict; /* of its last round */
+	uint64_t searched;             /* the log up to here, for a salvage entry */
+	uint64_t salvager;             /* the node that the entry at `searched` names; 0: none */
+	uint64_t salvaged_index;       /* of the last salvage entry that this process has applied */
+};
+
+/* Call it before each attempt to apply an entry. Returns true if the entry must wait. */
+bool stall_holds_back(struct node *n, const struct raft_entry *e);
+/* Call it after each attempt. `stalled`: the entry needs a damaged chunk. */
+void stall_applied(struct node *n, bool stalled);
+/* Call it when a snapshot replaces the state. */
+void stall_installed(struct node *n);
+void stall_turn(struct node *n);
+/* Is the node stalled, with no repair in sight? */
+bool stall_needs_snapshot(const struct node *n);
+/* Only a snapshot that covers more than this index helps the stalled node. */
+uint64_t stall_fetches_after(const struct node *n);
 
 /* --- snapshot_fetch.c ----------------------------------------------------------------------- */
 

@@ -51,13 +51,13 @@ bool node_leads_others(const struct node *n)
 	return !n->o.client && raft_role(n->raft) == RAFT_LEADER && !is_alone(n);
 }
 
-void node_leave_leadership(struct node *n)
+void node_leave_leadership(struct node *n, uint64_t to)
 {
 	if (node_leads_others(n) &&
 		(n->own->handed_over_ms == 0 ||
 			n->now_ms > n->own->handed_over_ms + n->o.raft.election_timeout_ms)) {
 		n->own->handed_over_ms = n->now_ms;
-		(void)raft_transfer(n->raft, 0, n->now_ms); /* the next tick tries again */
+		(void)raft_transfer(n->raft, to, n->now_ms); /* the next tick tries again */
 	}
 }
 
@@ -85,7 +85,7 @@ void shutdown_tick(struct node *n)
 		return;
 	}
 	if (!overdue && node_leads_others(n)) {
-		node_leave_leadership(n);
+		node_leave_leadership(n, 0);
 		return;
 	}
 	n->own->stopped = true;

@@ -25,7 +25,7 @@ static void ask(struct node *n)
 
 	f->again_ms =
 		n->now_ms + MAX(n->o.raft.election_timeout_ms, (n->now_ms - f->progress_ms) / 2);
-	w.after = state_index(n->state);
+	w.after = stall_fetches_after(n);
 	w.index = f->index;
 	w.offset = f->offset;
 	node_send_to_member(n, f->from, WIRE_FRAME(SNAPSHOT_WANT, snapshot_want, &w));

@@ -68,6 +68,12 @@ uint64_t raft_term_at(const struct raft *r, uint64_t index)
 	return rlog_term(&r->log, index);
 }
 
+const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index)
+{
+	return index > r->log.prev_index && index <= raft_last_index(r) ? *rlog_at(&r->log, index)
+									: NULL;
+}
+
 size_t raft_log_bytes(const struct raft *r)
 {
 	return r->log.bytes;

@@ -240,6 +240,22 @@ static void find_long_job(const struct problems *p, const struct queue *q,
 	}
 }
 
+static void add_lost(const struct problems *p, const struct queue *q, const struct damage *lost)
+{
+	const struct problem found = of_queue(PROBLEM_MESSAGES_LOST, q);
+	const char *effect = q->of == NULL ? ": the queue stops there" : "";
+
+	if (lost->count == 1) {
+		add(p, found, "no node can read message %" PRIu64 "%s",
+			queue_public_id(q, lost->first_id), effect);
+	} else {
+		add(p, found,
+			"no node can read the %" PRIu64 " messages from %" PRIu64 " to %" PRIu64
+			"%s",
+			lost->count, lost->first_id, lost->last_id, effect);
+	}
+}
+
 static void find_queue(const struct problems *p, const struct queue *q)
 {
 	const struct node *n = p->node;
@@ -250,11 +266,7 @@ static void find_queue(const struct problems *p, const struct queue *q)
 	struct damage lost;
 
 	if (damage_first_lost(q, &lost)) {
-		add(p, of_queue(PROBLEM_MESSAGES_LOST, q),
-			"no node can read the %" PRIu64 " messages from %" PRIu64 " to %" PRIu64
-			"%s",
-			lost.count, lost.first_id, lost.last_id,
-			q->of == NULL ? ": the queue stops there" : "");
+		add_lost(p, q, &lost);
 	}
 	if (depth > 0 && queue_is_dead_letters(q)) {
 		struct problem found = of_queue(PROBLEM_DEAD_LETTERS, q);

@@ -4,6 +4,7 @@
 #include "core/state/backlog_internal.h"
 
 #include "core/state/plant.h"
+#include "core/state/salvage.h"
 
 /* Arbitrary: each snapshot writes this much again, so it is a small part of the log between two. */
 #define MEMORY_BYTES_MAX (8u << 20)
@@ -68,6 +69,7 @@ void backlog_free(struct backlog *b)
 	if (b == NULL) {
 		return;
 	}
+	salvage_end(b);
 	f = b->files;
 	HASH_CLEAR(hh, b->files); /* leaves the elements linked */
 	while (f != NULL) {
@@ -152,7 +154,7 @@ static void count_copy(struct backlog *b, const struct message_chunk *c)
 void backlog_adopt(struct message_chunk *c)
 {
 	struct backlog *b = c->queue->backlog;
-	const char *fault = backlog_enter(b, c->copy);
+	const char *fault = c->copy->place.file != 0 ? backlog_enter(b, c->copy) : "lost";
 
 	count_copy(b, c);
 	if (fault != NULL) {
@@ -167,32 +169,37 @@ bool backlog_read(struct message_chunk *c, uint8_t *to)
 	if (chunk_is_damaged(c)) {
 		return false;
 	}
-	fault = chunk_place_read(&c->queue->backlog->env, &c->copy->place, to);
+	fault = chunk_copy_read(c, &c->queue->backlog->env, to);
 	if (fault != NULL) {
 		damage_found(c, fault);
 	}
 	return fault == NULL;
 }
 
-bool backlog_load(struct message_chunk *c)
+static void load(struct message_chunk *c)
 {
 	const uint32_t len = c->copy->place.len;
-	CLEANUP(freep) uint8_t *record = NULL;
+	CLEANUP(freep) uint8_t *record = xmalloc(len);
 
+	if (!backlog_read(c, record)) {
+		return;
+	}
+	if (chunk_from_record(c, record, len)) {
+		backlog_used(c);
+	} else {
+		damage_found(c, "not the chunk that the snapshot names");
+	}
+}
+
+bool backlog_load(struct message_chunk *c)
+{
+	if (!chunk_is_damaged(c)) {
+		load(c);
+	}
 	if (chunk_is_damaged(c)) {
 		damage_hurry(c);
-		return false;
 	}
-	record = xmalloc(len);
-	if (!backlog_read(c, record)) {
-		return false;
-	}
-	if (!chunk_from_record(c, record, len)) {
-		damage_found(c, "not the chunk that the snapshot names");
-		return false;
-	}
-	backlog_used(c);
-	return true;
+	return c->slots != NULL;
 }
 
 void backlog_take_back(struct message_chunk *c)

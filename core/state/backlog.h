@@ -47,6 +47,7 @@ struct backlog_env {
 	void (*punch)(void *ctx, uint64_t file, uint64_t offset, uint64_t len);
 	/* A chunk was found to be unreadable. */
 	void (*damaged)(void *ctx, uint64_t file, uint64_t offset, const char *why);
+	bool passes_lost; /* backlog_expand() copies the record of a lost chunk, for another node */
 };
 
 /* Where the record of a chunk is. */

@@ -78,6 +78,9 @@ void backlog_retire(const struct message_chunk *c, const struct chunk_copy *copy
 	struct backlog *b = c->queue->backlog;
 	struct backlog_file *f = copy->file;
 
+	if (f == NULL) {
+		return;
+	}
 	if (f->n_retired == f->retired_cap) {
 		f->retired_cap = MAX(2 * f->retired_cap, 16);
 		f->retired = xrealloc(f->retired, f->retired_cap * sizeof *f->retired);
@@ -244,7 +247,7 @@ void backlog_tidy(struct message_chunk *c)
 	const struct chunk_copy from = *c->copy;
 	CLEANUP(freep) uint8_t *record = NULL;
 
-	if (!from.file->sparse || b->usage.refused) {
+	if (from.file == NULL || !from.file->sparse || b->usage.refused) {
 		return;
 	}
 	record = xmalloc(from.place.len);

@@ -5,6 +5,7 @@
  *   backlog_files.c  the chunk files: appending, compacting, removing
  *   damage.c         chunks that cannot be read, and their repair
  *   chunk_offer.c    finds the messages of another node's damaged chunk
+ *   salvage.c        applies commands to messages that are lost
  */
 #ifndef COORDFS_STATE_BACKLOG_INTERNAL_H
 #define COORDFS_STATE_BACKLOG_INTERNAL_H
@@ -60,11 +61,15 @@ struct backlog {
 	unsigned holds;
 	uint64_t keep_after;
 	bool scarce;
-	uint64_t index;                   /* of the entry that was applied last */
-	uint64_t begun_index, done_index; /* of snapshots */
-	uint64_t moved;                   /* sum of all additions to usage.bytes by writes */
-	uint64_t moved_begun, moved_done; /* of these: what such a snapshot refers to */
-	bool unrepaired;                  /* since the last snapshot began */
+	uint64_t index;                     /* of the entry that was applied last */
+	uint64_t begun_index, done_index;   /* of snapshots */
+	uint64_t moved;                     /* sum of all additions to usage.bytes by writes */
+	uint64_t moved_begun, moved_done;   /* of these: what such a snapshot refers to */
+	bool unrepaired;                    /* since the last snapshot began */
+	struct damage missed;               /* see damage_last_missed() */
+	bool lost_travels;                  /* see damage_let_travel() */
+	bool salvaging, assumes;            /* see salvage_begin() and salvage_assume() */
+	struct lost_message *lost_messages; /* owned; uthash: those that the salvage has met */
 };
 
 /* --- backlog.c ---------------------------------------------------------------------------- */
@@ -86,7 +91,7 @@ bool backlog_is_wasteful(const struct backlog *b);
 /* --- damage.c ----------------------------------------------------------------------------- */
 
 void damage_found(struct message_chunk *c, const char *why);
-/* Somebody waits for this damaged chunk. */
+/* Somebody needs this damaged chunk. */
 void damage_hurry(struct message_chunk *c);
 /* Call before a damaged chunk is repaired or freed. */
 void damage_clear(struct message_chunk *c);

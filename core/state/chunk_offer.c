@@ -13,14 +13,12 @@
  */
 #include "core/state/backlog_internal.h"
 
-#include "core/state/damage.h"
-
 struct offer {
 	const struct damage *wanted;
 	struct message list[QUEUE_CHUNK_MESSAGES]; /* by id; their `data` is owned */
 	size_t n;
 	size_t bytes;
-	bool unreadable; /* the state has some of the messages in a damaged chunk */
+	enum damage_copy copy; /* the worst of the chunks that have some of the messages */
 };
 
 static bool is_complete(const struct offer *o)
@@ -56,6 +54,18 @@ static void add_retired(struct offer *o, const struct backlog *b, const struct r
 	}
 }
 
+/* A node that can repair a chunk that has all wanted messages can help the asking node, too. */
+static enum damage_copy judge_damaged(const struct message_chunk *c, const struct damage *wanted)
+{
+	const bool has_all =
+		chunk_first_id(c) <= wanted->first_id && chunk_last_id(c) >= wanted->last_id;
+
+	if (c->copy->denied) {
+		return COPY_READABLE;
+	}
+	return !has_all && c->copy->damage < DAMAGE_REFUSED ? COPY_REPAIRING : COPY_UNREADABLE;
+}
+
 static void add_live(struct offer *o, const struct queue *q)
 {
 	const struct messages *m = &q->messages;
@@ -66,7 +76,7 @@ static void add_live(struct offer *o, const struct queue *q)
 		struct message_chunk *c = chunk_at(m, i);
 
 		if (!chunk_need(c)) {
-			o->unreadable = true;
+			o->copy = MAX(o->copy, judge_damaged(c, o->wanted));
 			continue;
 		}
 		for (uint32_t k = 0; k < c->n; k++) {
@@ -109,7 +119,8 @@ static struct retired_chunk *find_retired(
 	return found;
 }
 
-bool damage_offer(struct state *s, const struct damage *chunk, uint64_t index, struct wire_buf *out)
+enum damage_copy damage_offer(
+	struct state *s, const struct damage *chunk, uint64_t index, struct wire_buf *out)
 {
 	const struct queue *q = queue_of_serial(s, chunk->queue);
 	struct offer o = {.wanted = chunk};
@@ -134,5 +145,5 @@ bool damage_offer(struct state *s, const struct damage *chunk, uint64_t index, s
 	for (size_t i = 0; i < o.n; i++) {
 		free((void *)(uintptr_t)o.list[i].data);
 	}
-	return !o.unreadable;
+	return o.copy;
 }

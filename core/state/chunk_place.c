@@ -27,39 +27,50 @@ const char *chunk_read_error(int rc)
 	return rc == -ENODATA ? "the file ends within this chunk" : strerror(-rc);
 }
 
-const char *chunk_place_read(
-	const struct backlog_env *env, const struct chunk_place *p, uint8_t *to)
+static const char *read_place(
+	const struct backlog_env *env, const struct chunk_place *p, uint8_t *to, int *ret_error)
 {
-	int rc = env->read(env->ctx, p->file, p->offset, to, p->len);
-
-	if (rc < 0) {
-		return chunk_read_error(rc);
+	*ret_error = 0;
+	if (p->file == 0) {
+		return "these messages are lost";
+	}
+	*ret_error = env->read(env->ctx, p->file, p->offset, to, p->len);
+	if (*ret_error < 0) {
+		return chunk_read_error(*ret_error);
 	}
 	return XXH3_64bits(to, p->len) == p->check ? NULL : "the checksum of this chunk is wrong";
 }
 
-static bool unpack_place(const uint8_t *body, size_t len, struct chunk_place *ret_place)
+const char *chunk_place_read(
+	const struct backlog_env *env, const struct chunk_place *p, uint8_t *to)
 {
-	struct scratch scratch;
-	const Wire__SnapRecord *w;
-	bool good;
+	int rc;
 
-	scratch_init(&scratch);
-	w = wire__snap_record__unpack(&scratch.allocator, len, body);
-	good = w != NULL && w->record_case == WIRE__SNAP_RECORD__RECORD_CHUNK &&
-	       chunk_place_from_wire(w->chunk, ret_place);
-	scratch_fini(&scratch);
-	return good;
+	return read_place(env, p, to, &rc);
 }
 
-static int expand_place(
-	const struct backlog_env *env, const uint8_t *body, size_t len, struct wire_buf *out)
+const char *chunk_copy_read(struct message_chunk *c, const struct backlog_env *env, uint8_t *to)
+{
+	int rc;
+	const char *fault = read_place(env, &c->copy->place, to, &rc);
+
+	c->copy->denied =
+		rc == -EMFILE || rc == -ENFILE || rc == -ENOMEM || rc == -EACCES || rc == -EPERM;
+	return fault;
+}
+
+static int expand_chunk(const struct backlog_env *env, Wire__SnapRecord *w, struct wire_buf *out)
 {
 	struct chunk_place place;
 	const char *fault;
 
-	if (!unpack_place(body, len, &place)) {
+	if (!chunk_place_from_wire(w->chunk, &place)) {
 		return -EBADMSG;
+	}
+	if (w->chunk->lost && env->passes_lost) {
+		w->chunk->file = w->chunk->offset = 0;
+		snapshot_pack(w, out);
+		return 0;
 	}
 	fault = chunk_place_read(env, &place, wire_buf_reserve(out, place.len));
 	if (fault != NULL) {
@@ -68,6 +79,22 @@ static int expand_place(
 	}
 	out->len += place.len;
 	return 0;
+}
+
+static int expand_place(
+	const struct backlog_env *env, const uint8_t *body, size_t len, struct wire_buf *out)
+{
+	struct scratch scratch;
+	Wire__SnapRecord *w;
+	int rc = -EBADMSG;
+
+	scratch_init(&scratch);
+	w = wire__snap_record__unpack(&scratch.allocator, len, body);
+	if (w != NULL && w->record_case == WIRE__SNAP_RECORD__RECORD_CHUNK) {
+		rc = expand_chunk(env, w, out);
+	}
+	scratch_fini(&scratch);
+	return rc;
 }
 
 int backlog_expand(const struct backlog_env *env, const uint8_t *data, size_t len,

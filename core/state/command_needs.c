@@ -6,7 +6,6 @@
  */
 #include "core/state/internal.h"
 
-#include "core/state/damage.h"
 #include "core/state/plant.h"
 #include "core/state/scratch.h"
 
@@ -31,6 +30,11 @@ static bool has_public_ids(const struct queue *q, const uint64_t *ids, size_t n)
 	return all;
 }
 
+static bool has_chunk(struct message_chunk *c)
+{
+	return chunk_is_assumed(c) || chunk_need(c);
+}
+
 /* The first dead letters, as far as one command may requeue them. */
 static bool has_first(const struct queue *dead, uint64_t up_to)
 {
@@ -40,7 +44,7 @@ static bool has_first(const struct queue *dead, uint64_t up_to)
 	for (size_t i = 0; i < m->n && count < CORE_MOVE_MAX && bytes < REQUEUE_BYTES_MAX &&
 			   chunk_first_id(chunk_at(m, i)) <= up_to;
 		i++) {
-		if (!chunk_need(chunk_at(m, i))) {
+		if (!has_chunk(chunk_at(m, i))) {
 			return false;
 		}
 		count += chunk_at(m, i)->n;
@@ -57,7 +61,7 @@ static bool has_edges(const struct queue *q, uint64_t first_id, uint64_t last_id
 	for (size_t i = messages_chunk_from(m, first_id);
 		i < m->n && chunk_first_id(chunk_at(m, i)) <= last_id; i++) {
 		if (!chunk_is_within(chunk_at(m, i), first_id, last_id) &&
-			!chunk_need(chunk_at(m, i))) {
+			!has_chunk(chunk_at(m, i))) {
 			return false;
 		}
 	}
@@ -83,7 +87,7 @@ static bool has_moved(const struct state *s, const Wire__QueueMove *w)
 	       has_public_ids(dead, w->ids, w->n_ids);
 }
 
-bool command_read_needs(const struct state *s, const Wire__Command *cmd)
+static bool has_needs(const struct state *s, const Wire__Command *cmd)
 {
 	const struct queue *q;
 
@@ -101,6 +105,16 @@ bool command_read_needs(const struct state *s, const Wire__Command *cmd)
 	default:
 		return true;
 	}
+}
+
+bool command_read_needs(const struct state *s, const Wire__Command *cmd)
+{
+	bool has;
+
+	(void)salvage_assume(s->backlog, true);
+	has = has_needs(s, cmd);
+	(void)salvage_assume(s->backlog, false);
+	return has;
 }
 
 /* --- on the leader ------------------------------------------------------------------------ */

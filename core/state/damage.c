@@ -5,7 +5,6 @@
  */
 #include "core/state/backlog_internal.h"
 
-#include "core/state/damage.h"
 #include "core/state/plant.h"
 
 static struct message_chunk **list_of(struct backlog *b)
@@ -28,37 +27,13 @@ static bool rewrite(struct message_chunk *c)
 	CLEANUP(freep) struct chunk_copy *made = chunk_to_record(c, &record);
 	const bool same = made->place.len == p->len && made->place.check == p->check;
 
-	if (same && !b->env.rewrite(b->env.ctx, p->file, p->offset, record.data, record.len)) {
+	if (same && (p->file == 0 || !b->env.rewrite(b->env.ctx, p->file, p->offset, record.data,
+					     record.len))) {
 		backlog_forget(c);
 		b->unrepaired = true;
 	}
 	wire_buf_fini(&record);
 	return same || STATE_PLANTED(PLANT_STATE_REPAIR_UNCHECKED);
-}
-
-void damage_found(struct message_chunk *c, const char *why)
-{
-	struct backlog *b = c->queue->backlog;
-
-	b->env.damaged(b->env.ctx, c->copy->place.file, c->copy->place.offset, why);
-	b->current = b->current == c->copy->file ? NULL : b->current;
-	if (c->slots != NULL) {
-		(void)rewrite(c); /* these messages were read from that place */
-		backlog_used(c);
-		return;
-	}
-	c->copy->damage = DAMAGE_NEW;
-	c->list = CHUNKS_DAMAGED;
-	DL_PREPEND(*list_of(b), c);
-	b->usage.damaged++;
-}
-
-void damage_hurry(struct message_chunk *c)
-{
-	if (c->copy->damage == DAMAGE_NEW) {
-		DL_DELETE(*list_of(c->queue->backlog), c);
-		DL_PREPEND(*list_of(c->queue->backlog), c);
-	}
 }
 
 static void set_state(struct message_chunk *c, enum damage_state to)
@@ -68,6 +43,61 @@ static void set_state(struct message_chunk *c, enum damage_state to)
 	c->queue->backlog->usage.lost += (uint64_t)change;
 	c->queue->n_lost_chunks += (uint64_t)change;
 	c->copy->damage = to;
+}
+
+/* A salvage has changed the chunk, so no record fits it. */
+static bool is_beyond_repair(const struct message_chunk *c)
+{
+	return c->copy->place.file == 0 && c->copy->place.check == 0;
+}
+
+void damage_found(struct message_chunk *c, const char *why)
+{
+	struct backlog *b = c->queue->backlog;
+
+	if (c->copy->file != NULL) {
+		b->env.damaged(b->env.ctx, c->copy->place.file, c->copy->place.offset, why);
+		b->current = b->current == c->copy->file ? NULL : b->current;
+	}
+	if (c->slots != NULL) {
+		(void)rewrite(c); /* these messages were read from that place */
+		backlog_used(c);
+		return;
+	}
+	c->list = CHUNKS_DAMAGED;
+	b->usage.damaged++;
+	if (is_beyond_repair(c)) {
+		set_state(c, DAMAGE_LOST);
+		DL_APPEND(*list_of(b), c);
+	} else {
+		set_state(c, DAMAGE_NEW);
+		DL_PREPEND(*list_of(b), c);
+	}
+}
+
+void damage_hurry(struct message_chunk *c)
+{
+	c->queue->backlog->missed = describe(c);
+	if (c->copy->damage == DAMAGE_NEW) {
+		DL_DELETE(*list_of(c->queue->backlog), c);
+		DL_PREPEND(*list_of(c->queue->backlog), c);
+	}
+}
+
+struct damage damage_last_missed(const struct backlog *b)
+{
+	return b->missed;
+}
+
+void damage_let_travel(struct backlog *b)
+{
+	b->lost_travels = true;
+}
+
+bool chunk_travels_as_lost(const struct message_chunk *c)
+{
+	return c->copy->place.file == 0 ||
+	       (c->copy->damage == DAMAGE_LOST && c->queue->backlog->lost_travels);
 }
 
 void damage_clear(struct message_chunk *c)
@@ -131,7 +161,7 @@ bool damage_repair(struct backlog *b, const struct damage *chunk, const uint8_t 
 	if (len == 0) {
 		len = c->copy->place.len;
 		record = own = xmalloc(len);
-		if (chunk_place_read(&b->env, &c->copy->place, own) != NULL) {
+		if (chunk_copy_read(c, &b->env, own) != NULL) {
 			return false;
 		}
 	}
@@ -149,14 +179,20 @@ bool damage_repair(struct backlog *b, const struct damage *chunk, const uint8_t 
 	return true;
 }
 
-bool damage_set_lost(struct backlog *b, const struct damage *chunk, bool lost)
+bool damage_set_state(struct backlog *b, const struct damage *chunk, enum damage_state *state)
 {
 	struct message_chunk *c = find(b, chunk);
 
-	if (c == NULL || lost == (c->copy->damage == DAMAGE_LOST)) {
+	if (c == NULL) {
 		return false;
 	}
-	set_state(c, lost ? DAMAGE_LOST : DAMAGE_ASKED);
+	if (c->copy->denied) {
+		*state = DAMAGE_ASKED;
+	}
+	if (*state == c->copy->damage || is_beyond_repair(c)) {
+		return false;
+	}
+	set_state(c, *state);
 	return true;
 }
 

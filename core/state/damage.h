@@ -1,8 +1,8 @@
 /*
  * damage.h - chunks of a backlog (backlog.h) that cannot be read, and their repair.
  *
- *              read fails          damage_next()           damage_set_lost()
- *   ON DISK  ------------->  NEW  -------------->  ASKED  <---------------->  LOST
+ *              read fails          damage_next()           damage_set_state()
+ *   ON DISK  ------------->  NEW  -------------->  ASKED  <---------------->  REFUSED, LOST
  *      ^                      |                      |                         |
  *      +--------------------- +--- damage_repair() --+-------------------------+
  *
@@ -20,6 +20,14 @@
 struct queue;
 struct state;
 
+enum damage_state {
+	DAMAGE_NONE,
+	DAMAGE_NEW,
+	DAMAGE_ASKED,
+	DAMAGE_REFUSED, /* no member has a copy now, but one of them may repair its own */
+	DAMAGE_LOST,
+};
+
 /* Consecutive messages of a queue. */
 struct damage {
 	uint64_t queue;
@@ -36,14 +44,25 @@ bool damage_remains(const struct backlog *b, struct damage *chunk);
  * repaired the chunk. */
 bool damage_repair(
 	struct backlog *b, const struct damage *chunk, const uint8_t *record, size_t len);
-/* Returns true if that has changed anything. */
-bool damage_set_lost(struct backlog *b, const struct damage *chunk, bool lost);
+/* `*state` is ASKED or worse; it becomes ASKED if this node was only denied its own copy, as for
+ * lack of descriptors. Returns true if the chunk's state has changed. */
+bool damage_set_state(struct backlog *b, const struct damage *chunk, enum damage_state *state);
+/* The damaged chunk that was needed last, such as by a command that could not be applied. */
+struct damage damage_last_missed(const struct backlog *b);
+/* All members can restore a snapshot that has lost chunks in the place of their messages. */
+void damage_let_travel(struct backlog *b);
 /* Get the first lost messages of a queue. Returns false if it has none. */
 bool damage_first_lost(const struct queue *q, struct damage *ret_lost);
 
+enum damage_copy {
+	COPY_READABLE,  /* now or later, as far as this node has the messages */
+	COPY_REPAIRING, /* a node that cannot help the asking one may repair this copy */
+	COPY_UNREADABLE,
+};
+
 /* Append a record with the messages that another node lacks to `out`, as they probably were when
- * that node had applied `index`; or nothing. Returns false if they are damaged here, too. */
-bool damage_offer(
+ * that node had applied `index`; or nothing. */
+enum damage_copy damage_offer(
 	struct state *s, const struct damage *chunk, uint64_t index, struct wire_buf *out);
 
 /* Somebody else could not read this place: check the chunk. Returns false if no chunk is there any

@@ -49,6 +49,7 @@
 #include <utlist.h>
 
 #include "core/ring.h"
+#include "core/state/damage.h"
 #include "core/state/data.h"
 #include "core/state/state.h"
 
@@ -550,25 +551,20 @@ bool command_read_needs(const struct state *s, const Wire__Command *cmd);
 
 /* Returns false if no chunk can have that place. */
 bool chunk_place_from_wire(const Wire__SnapChunk *w, struct chunk_place *ret_place);
+/* chunk_place_read() for a chunk that has a copy; it sets `denied`. */
+const char *chunk_copy_read(struct message_chunk *c, const struct backlog_env *env, uint8_t *to);
 /* An error of env->read(), for people. */
 const char *chunk_read_error(int rc);
 
 /* --- backlog.c, backlog_files.c ----------------------------------------------------------- */
 
-/* See damage.h. */
-enum damage_state {
-	DAMAGE_NONE,
-	DAMAGE_NEW,
-	DAMAGE_ASKED,
-	DAMAGE_LOST,
-};
-
 /* What the state knows of a chunk on disk, besides its counts. */
 struct chunk_copy {
 	struct chunk_place place;
-	struct backlog_file *file; /* borrowed */
+	struct backlog_file *file; /* borrowed; NULL: the chunk came as lost, and has no place */
 	uint64_t first_id;
 	enum damage_state damage;
+	bool denied;   /* the last read failed for a reason that says nothing about the bytes */
 	uint32_t span; /* from the first id to the last one */
 	uint32_t n_noted;
 	uint32_t noted[]; /* the same for each message that has a delay or a label */
@@ -602,6 +598,25 @@ static inline bool chunk_need(struct message_chunk *c)
 {
 	return c->slots != NULL || backlog_load(c);
 }
+
+/* May snapshots for other nodes leave this chunk's messages out? */
+bool chunk_travels_as_lost(const struct message_chunk *c);
+
+/* --- salvage.c ---------------------------------------------------------------------------- */
+
+/* Show lost messages, as to a command, or hide them, as from readers. Returns the former setting.
+ * Without a salvage they stay hidden. Accepts NULL. */
+bool salvage_assume(struct backlog *b, bool on);
+/* Is the chunk lost, and are its messages shown? The next three are for such chunks. */
+bool chunk_is_assumed(const struct message_chunk *c);
+/* `id` is not beyond the chunk's range. Returns false if that message is known not to exist. */
+bool lost_message_get(const struct message_chunk *c, uint64_t id, struct message *ret_message);
+/* After the last one, the chunk can only be freed. */
+void lost_message_remove(struct message_chunk *c, const struct message *m);
+/* Returns false if that is known not to be the next attempt. */
+bool lost_message_count_failure(struct message_chunk *c, const struct message *m, uint32_t attempt);
+/* Make an empty chunk that of one lost message. */
+void lost_message_fill(struct message_chunk *c, const struct message *m);
 
 /* --- listing.c ---------------------------------------------------------------------------- */
 

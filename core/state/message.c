@@ -175,11 +175,23 @@ struct message chunk_message(const struct message_chunk *c, uint32_t i)
 	return m;
 }
 
+/* Chunk `i` if a salvage assumes its messages; else NULL. */
+static struct message_chunk *assumed_at(const struct messages *m, size_t i)
+{
+	return i < m->n && chunk_is_damaged(chunk_at(m, i)) && chunk_is_assumed(chunk_at(m, i))
+		       ? chunk_at(m, i)
+		       : NULL;
+}
+
 bool queue_message_from(const struct queue *q, uint64_t id, struct message *ret_message)
 {
 	const struct messages *m = &q->messages;
 	size_t i = messages_chunk_from(m, id);
+	const struct message_chunk *lost = assumed_at(m, i);
 
+	if (lost != NULL) {
+		return id <= lost->base && lost_message_get(lost, lost->base, ret_message);
+	}
 	if (i == m->n || !chunk_need(chunk_at(m, i))) {
 		return false;
 	}
@@ -210,21 +222,29 @@ static struct message_chunk *locate(
 	return chunk_id(c, *ret_slot) == id ? c : NULL;
 }
 
+/* After locate() has failed at chunk `at`: is it a lost message that a salvage assumes? */
+static bool locate_lost(
+	const struct messages *m, size_t at, uint64_t id, struct message *ret_message)
+{
+	return assumed_at(m, at) != NULL && lost_message_get(chunk_at(m, at), id, ret_message);
+}
+
 bool queue_message(const struct queue *q, uint64_t id, struct message *ret_message)
 {
 	size_t at;
 	uint32_t i;
 	const struct message_chunk *c = locate(&q->messages, id, &at, &i);
 
-	if (c != NULL) {
-		*ret_message = chunk_message(c, i);
+	if (c == NULL) {
+		return locate_lost(&q->messages, at, id, ret_message);
 	}
-	return c != NULL;
+	*ret_message = chunk_message(c, i);
+	return true;
 }
 
 static bool is_readable_at(const struct messages *m, size_t i)
 {
-	return i == m->n || chunk_need(chunk_at(m, i));
+	return i == m->n || assumed_at(m, i) != NULL || chunk_need(chunk_at(m, i));
 }
 
 bool queue_is_readable(const struct queue *q, uint64_t id)
@@ -356,7 +376,7 @@ void message_append(struct state *s, struct queue *q, const struct message *from
 	struct message_chunk *c = m->n > 0 ? chunk_at(m, m->n - 1) : NULL;
 
 	ASSERT(c == NULL || chunk_last_id(c) < from->id);
-	if (c == NULL || !chunk_has_room(c, from)) {
+	if (c == NULL || from->lost || !chunk_has_room(c, from)) {
 		struct message_chunk *before = c;
 
 		c = chunk_new(s, q);
@@ -366,7 +386,11 @@ void message_append(struct state *s, struct queue *q, const struct message *from
 		}
 	}
 	chunk_touch(s, q, c);
-	chunk_push(c, from);
+	if (from->lost) {
+		lost_message_fill(c, from);
+	} else {
+		chunk_push(c, from);
+	}
 	backlog_used(c);
 	count(s, q, from->len);
 }
@@ -566,23 +590,44 @@ static void join_with_next(struct state *s, struct queue *q, size_t i)
 	backlog_used(c);
 }
 
+static void uncount(struct state *s, struct queue *q, uint64_t id, size_t len)
+{
+	retry_clear(q, id);
+	label_clear(s, q, id);
+	q->messages.depth--;
+	q->messages.bytes -= len;
+	s->store_bytes -= len + QUEUE_MESSAGE_OVERHEAD;
+}
+
+static bool remove_lost(struct state *s, struct queue *q, size_t at, uint64_t id)
+{
+	struct messages *m = &q->messages;
+	struct message lost;
+
+	if (!locate_lost(m, at, id, &lost)) {
+		return false;
+	}
+	chunk_save(s, q, chunk_at(m, at));
+	uncount(s, q, id, lost.len);
+	lost_message_remove(chunk_at(m, at), &lost);
+	if (chunk_at(m, at)->n == 0) {
+		row_remove(m, at);
+	}
+	return true;
+}
+
 bool message_remove(struct state *s, struct queue *q, uint64_t id)
 {
 	struct messages *m = &q->messages;
 	size_t at;
-	uint32_t i, len;
+	uint32_t i;
 	struct message_chunk *c = locate(m, id, &at, &i);
 
 	if (c == NULL) {
-		return false;
+		return remove_lost(s, q, at, id);
 	}
 	chunk_touch(s, q, c);
-	retry_clear(q, id);
-	label_clear(s, q, id);
-	len = chunk_slot(c, i)->len;
-	m->depth--;
-	m->bytes -= len;
-	s->store_bytes -= len + QUEUE_MESSAGE_OVERHEAD;
+	uncount(s, q, id, chunk_slot(c, i)->len);
 	chunk_remove(c, i);
 	if (c->n == 0) {
 		row_remove(m, at);
@@ -637,7 +682,12 @@ bool message_count_failure(struct state *s, struct queue *q, uint64_t id, uint32
 	size_t at;
 	uint32_t i;
 	struct message_chunk *c = locate(&q->messages, id, &at, &i);
+	struct message lost;
 
+	if (c == NULL && locate_lost(&q->messages, at, id, &lost)) {
+		chunk_save(s, q, chunk_at(&q->messages, at));
+		return lost_message_count_failure(chunk_at(&q->messages, at), &lost, attempt);
+	}
 	if (c == NULL || attempt == 0 || chunk_slot(c, i)->deliveries != attempt - 1) {
 		return false;
 	}
@@ -648,7 +698,13 @@ bool message_count_failure(struct state *s, struct queue *q, uint64_t id, uint32
 
 void message_touch(struct state *s, struct queue *q, uint64_t id)
 {
-	chunk_touch(s, q, chunk_at(&q->messages, messages_chunk_from(&q->messages, id)));
+	struct message_chunk *c = chunk_at(&q->messages, messages_chunk_from(&q->messages, id));
+
+	if (chunk_is_assumed(c)) {
+		chunk_save(s, q, c);
+	} else {
+		chunk_touch(s, q, c);
+	}
 }
 
 /* --- what is always true ------------------------------------------------------------------ */

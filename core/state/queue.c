@@ -8,7 +8,10 @@
 void queue_tell(const struct state *s, const struct queue_event *e)
 {
 	if (s->hooks.queue != NULL) {
+		const bool assumed = salvage_assume(s->backlog, false);
+
 		s->hooks.queue(s->hooks.ctx, e);
+		(void)salvage_assume(s->backlog, assumed);
 	}
 }
 
@@ -512,7 +515,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 	return ST_OK;
 }
 
-enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_token)
+static enum status dispatch(struct state *s, const Wire__Command *cmd, uint64_t *ret_token)
 {
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_PUSH) {
 		return push(s, cmd->queue_push,
@@ -538,4 +541,14 @@ enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret
 	}
 	ASSERT(cmd->op_case == WIRE__COMMAND__OP_QUEUE_SET_ATTR);
 	return set_attr(s, cmd->queue_set_attr);
+}
+
+enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_token)
+{
+	enum status st;
+
+	(void)salvage_assume(s->backlog, true);
+	st = dispatch(s, cmd, ret_token);
+	(void)salvage_assume(s->backlog, false);
+	return st;
 }

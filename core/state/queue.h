@@ -61,6 +61,7 @@
 struct message {
 	uint64_t id;
 	uint32_t deliveries; /* failed deliveries */
+	bool lost;           /* it has no bytes: only commands of a salvage see such a message */
 	const uint8_t *data; /* NULL if the bytes are in the store */
 	size_t len;
 	struct stored stored; /* their place in the store, if they are there */

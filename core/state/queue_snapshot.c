@@ -240,6 +240,7 @@ static void pack_place(const struct message_chunk *c, struct wire_buf *out)
 	w.count = c->n;
 	w.live = c->live;
 	w.held = c->held;
+	w.lost = chunk_travels_as_lost(c);
 	w.notes = &noted;
 	snapshot_pack(SNAP_RECORD(CHUNK, chunk, &w), out);
 }

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 
+#include "core/state/salvage.h"
 #include "core/state/scratch.h"
 
 void state_limits_default(struct state_limits *l)
@@ -377,6 +378,10 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 	int rc;
 
 	ASSERT(index > s->index);
+	if (salvage_entry_node(command, len) != 0) {
+		state_skip(s, index);
+		return 0;
+	}
 	scratch_init(&scratch);
 	cmd = wire__command__unpack(&scratch.allocator, len, command);
 	rc = command_check(cmd);

@@ -92,7 +92,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: the node applies nothing, as the log needs messages that are damaged on its disk"
-          description: "Next step: start all nodes. If none has the messages, put the files of backlog/ back, or restore the result of `coordctl backup --dir DIR --salvage`."
+          description: "Next step: start all members, and check that coordd may read backlog/. If no member has the messages, the nodes go on without them."
       - alert: CoordfsMessagesLost
         expr: max without (instance) (coordfs_problem{problem="messages_lost"})
         for: 0s

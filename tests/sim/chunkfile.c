@@ -172,6 +172,7 @@ void chunkfile_env(struct sim_node *n)
 		.read = env_read,
 		.remove = env_remove,
 		.damaged = env_damaged};
+	n->options.salvage = false; /* the checks know no loss: the files come back instead */
 	n->options.backlog.chunk_messages = (uint32_t)rng_between(&own, 1, 3);
 	n->options.backlog.memory_bytes = rng_magnitude(&own, 1, 200);
 	n->options.backlog.file_bytes = (uint32_t)rng_magnitude(&own, 20, 2000);

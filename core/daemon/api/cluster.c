@@ -179,7 +179,8 @@ static bool answer_export(struct api *a, struct http_request *r, struct snap_id 
 	struct download d = {.api = a, .request = r, .index = id.index};
 	char text[512];
 
-	if (snap_export_open(a->o.dir, id, &d.export, (struct snap_err){text, sizeof text}) < 0) {
+	if (snap_export_open(a->o.dir, id, false, &d.export, (struct snap_err){text, sizeof text}) <
+		0) {
 		note_failure(a, text);
 		(void)core_snapshot_damaged(a->o.core, id.index, 0, 0); /* for the next attempt */
 		return false;

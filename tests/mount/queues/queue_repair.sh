@@ -79,6 +79,8 @@ lives() { cat "$cluster"/node[123]/coordd.pid && sessions_of 1 | jq -c 'map([.no
 
 has_problem() { jq -e "any(.problems[]; $2)" "$1/status/problems"; } # MOUNT FILTER
 
+depth_of() { jq ".queues[] | select(.name == \"$2\") | .depth" "$1/status/queues"; } # MOUNT QUEUE
+
 has_no_damage() { ! has_problem "$1" '.kind == "damage" or .kind == "lost messages"'; } # MOUNT
 
 readers_of_all_nodes_get_all_messages_and_the_directories_end_up_whole() {
@@ -136,19 +138,30 @@ the_background_check_finds_damage_and_replaces_a_snapshot() {
 }
 
 # The log acknowledges messages of a file that is gone.
-a_node_that_nobody_can_help_is_stalled_until_its_files_are_back() {
-	local dir=$work/alone
+a_node_that_nobody_can_help_waits_for_its_files_and_then_goes_on() {
+	local dir=$work/alone depth
 	LOG=1G alone "$dir"
 	coordctl --socket "$dir/http.sock" backup "$work/salvaged"
 	dd if="$dir.mnt/queues/jobs@batch" bs=200K count=4 status=none >/dev/null
+	coordctl --socket "$dir/http.sock" queue push other job
+	depth=$(depth_of "$dir.mnt" jobs)
 	end_alone
 	mv "$dir/backlog" "$dir.files"
-	start_alone "$dir"
+	cp -a --sparse=always "$dir" "$dir.bare"
+	start_alone "$dir" --ttl 1h
 	wait_until "$PATIENCE" has_problem "$dir.mnt" '.problem == "stalled"'
 	cp "$dir.files"/* "$dir/backlog"
-	wait_until "$PATIENCE" coordctl --socket "$dir/http.sock" queue push other job
+	wait_until "$PATIENCE" coordctl --socket "$dir/http.sock" queue push other next
 	end_alone
 	rm -r "$dir" "$dir.files" "$work/salvaged"
+	mv "$dir.bare" "$dir"
+	start_alone "$dir" --ttl $((1 + SLOW / 2))s
+	wait_until "$PATIENCE" coordctl --socket "$dir/http.sock" queue push other next
+	grep backlog.salvaged "$dir.log"
+	expect_equal "job next" "$(xargs <"$dir.mnt/queues/other@peek")" "the other queue"
+	expect_equal "$depth" "$(depth_of "$dir.mnt" jobs)" "the messages that are left"
+	end_alone
+	rm -r "$dir"
 }
 
 a_node_starts_without_its_files_and_gets_them_back() {
@@ -217,8 +230,60 @@ without_a_copy_the_queue_stops_until_the_messages_are_skipped() {
 	expect_equal $((LINES_AT_FIRST / 4 - count)) "$(sort -n -u "$work/got" | wc -l)" "lines"
 	[ "$count" -le 512 ]
 	for node in 1 2 3; do
-		wait_until "$PATIENCE" has_no_damage "$(mnt "$node")"
+		goes "$node" messages_lost
+		goes "$node" damage
 	done
+}
+
+# The leader may not have found all damage yet.
+skips_all() {
+	ctl_on 1 --json queue skip jobs >>"$work/skipped" || [ $? = 1 ]
+	[ "$(jq -s 'map(.skipped) | add' "$work/skipped")" -gt 256 ] && has_no_damage "$(mnt 1)"
+}
+
+# The nodes start from snapshots of different ages. Their logs acknowledge a part of a lost chunk, and move one
+# of its messages to the dead letters; they do not need the second lost chunk.
+the_cluster_goes_on_if_the_log_needs_lost_messages() {
+	local node count
+	fill $((LINES_AT_FIRST / 4))
+	for node in 1 2 3; do
+		ctl_on "$node" backup "$work/backup"
+		rm "$work/backup"
+		echo "$node" >"$(queue "$node" other)"
+	done
+	dd if="$(queue 1 jobs@batch)" bs=100000 count=3 status=none >"$work/got"
+	ctl_on 1 queue set jobs --max-deliveries 1
+	# shellcheck disable=SC2016 # the worker expands it
+	expect_failure sh -c 'exec <"$0"; read -r _; exit 1' "$(queue 1 jobs)"
+	wait_until "$PATIENCE" test -s "$(queue 1 jobs@dead)"
+	echo last >"$(queue 1 other)"
+	all_have_caught_up
+	for node in 1 2 3; do
+		mc stop "$node"
+		spoil_line "$(dir_of "$node")" 3001
+		spoil_line "$(dir_of "$node")" 9000
+	done
+	mc start 1
+	"$SOURCE/mount-cluster.sh" start 2 --dir "$cluster" & # it would wait for the session of the node
+	appears 1 stalled 'damage: on node 1 and node 2, the node applies nothing'
+	appears 1 no_session 'cluster: the asked node has no session'
+	kill $!
+	does_not_report 1 messages_lost # node 3 may have them
+	mc up
+	goes 1 stalled
+	goes 1 no_session
+	for node in 1 2 3; do
+		wait_until "$PATIENCE" flock -n "$(lock "$node" works)" true
+		expect_equal "1 2 3 last" "$(xargs <"$(queue "$node" other@peek)")" "the other queue"
+		appears "$node" messages_lost 'lost messages jobs: no node can read the'
+	done
+	expect_equal 1 "$(cat "$cluster"/node[123]/coordd.log | grep -c backlog.salvaged)" "salvages"
+	appears 1 messages_lost 'lost messages jobs@dead: no node can read message'
+	wait_until "$PATIENCE" skips_all
+	count=$(jq -s 'map(.skipped) | add' "$work/skipped")
+	cat "$(queue 2 jobs@batch@drain)" >>"$work/got"
+	expect_equal $((LINES_AT_FIRST / 4 - count)) "$(sort -n -u "$work/got" | wc -l)" "lines"
+	[ "$count" -le 1024 ]
 }
 
 # A node that starts has only the log behind its snapshot.
@@ -236,14 +301,36 @@ a_new_node_joins_through_a_damaged_leader() {
 	has_lines "$(queue 4 jobs@peek)" $((LINES_AT_FIRST / 4))
 }
 
+# Node 4, which has no vote, has the only good copy.
+nothing_is_lost_while_a_member_is_away() {
+	local node reader
+	ctl_on 1 members demote 4
+	mc stop 4
+	for node in 1 2 3; do
+		spoil_line "$(dir_of "$node")" 12000
+	done
+	cat "$(queue 1 jobs@peek)" >"$work/got" &
+	reader=$!
+	appears 1 damage 'damage: on .*node 1'
+	appears 1 damage 'damage: on .*node 2'
+	appears 1 damage 'damage: on .*node 3'
+	expect_status 1 ctl_on 1 queue skip jobs
+	does_not_report 1 messages_lost
+	mc start 4
+	wait "$reader"
+	has_lines "$work/got" $((LINES_AT_FIRST / 4))
+}
+
 run_cases \
 	readers_of_all_nodes_get_all_messages_and_the_directories_end_up_whole \
 	a_backup_waits_for_the_repair \
 	a_backup_of_a_directory_saves_what_is_readable \
 	the_background_check_finds_damage_and_replaces_a_snapshot \
-	a_node_that_nobody_can_help_is_stalled_until_its_files_are_back \
+	a_node_that_nobody_can_help_waits_for_its_files_and_then_goes_on \
 	a_node_starts_without_its_files_and_gets_them_back \
 	a_worker_gets_all_messages_in_order \
 	a_node_fetches_a_snapshot_if_the_others_have_consumed_the_messages \
 	without_a_copy_the_queue_stops_until_the_messages_are_skipped \
-	a_new_node_joins_through_a_damaged_leader
+	the_cluster_goes_on_if_the_log_needs_lost_messages \
+	a_new_node_joins_through_a_damaged_leader \
+	nothing_is_lost_while_a_member_is_away

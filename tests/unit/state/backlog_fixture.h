@@ -18,6 +18,7 @@ struct disk_fixture {
 	struct backlog *backlog;
 	struct wire_buf newest; /* the durable snapshot */
 	bool full;
+	int read_error;
 	unsigned reads;
 	uint64_t punched; /* bytes */
 	char damage[128];
@@ -39,7 +40,8 @@ static inline int env_read(void *ctx, uint64_t file, uint64_t offset, void *to, 
 	struct disk_fixture *d = ctx;
 
 	d->reads++;
-	return chunk_model_read_damaged(&d->files, file, offset, to, len);
+	return d->read_error < 0 ? d->read_error
+				 : chunk_model_read_damaged(&d->files, file, offset, to, len);
 }
 
 static inline bool env_rewrite(
@@ -80,7 +82,7 @@ static inline int disk_setup(void **state)
 
 	d->f = fixture_new(NULL, 1);
 	d->env = (struct backlog_env){
-		d, env_write, env_rewrite, env_read, env_remove, env_punch, env_damaged};
+		d, env_write, env_rewrite, env_read, env_remove, env_punch, env_damaged, false};
 	d->backlog = backlog_new(&limits, &d->env, NULL, 0);
 	state_set_backlog(d->f->state, d->backlog);
 	*state = d;

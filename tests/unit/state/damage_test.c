@@ -3,7 +3,10 @@
  */
 #include "tests/unit/state/backlog_fixture.h"
 
+#include <xxhash.h>
+
 #include "core/state/damage.h"
+#include "core/state/salvage.h"
 
 /* Two nodes that have applied the same 100 pushes to the queue `q`. */
 struct pair {
@@ -43,6 +46,11 @@ static struct damage damage(struct disk_fixture *d)
 	assert_string_equal(d->damage, "2 at 0: the checksum of this chunk is wrong");
 	assert_true(damage_next(d->backlog, false, &chunk));
 	return chunk;
+}
+
+static bool set_lost(struct disk_fixture *d, const struct damage *chunk)
+{
+	return damage_set_state(d->backlog, chunk, &(enum damage_state){DAMAGE_LOST});
 }
 
 static bool repair(struct pair *p, const struct damage *chunk)
@@ -239,13 +247,208 @@ static void a_skip_removes_only_lost_messages_and_the_same_on_all_nodes(void **s
 	assert_int_equal(try_move(p->theirs->f, &op, leader), 0);
 	assert_int_equal(try_move(p->ours->f, &op, leader), 0);
 	assert_int_equal(queue_named(p->ours->f, "q")->messages.depth, 100);
-	assert_true(damage_set_lost(p->ours->backlog, &chunk, true));
+	assert_true(set_lost(p->ours, &chunk));
 	assert_int_equal(try_move(p->theirs->f, &op, leader), 0);
 	assert_int_equal(try_move(p->ours->f, &op, leader), 0);
 	assert_int_equal(queue_named(p->ours->f, "q")->messages.depth, 96);
 	assert_int_equal(backlog_usage(p->ours->backlog).lost, 0);
 	assert_whole(p->ours);
 	assert_int_equal(state_digest(p->ours->f->state), state_digest(p->theirs->f->state));
+}
+
+static enum damage_copy copy_of(struct disk_fixture *d, const struct damage *chunk)
+{
+	struct wire_buf record = {0};
+	const enum damage_copy copy = damage_offer(d->f->state, chunk, 0, &record);
+
+	wire_buf_fini(&record);
+	return copy;
+}
+
+static void a_node_with_other_damage_is_a_hope_until_it_has_asked_the_others(void **state)
+{
+	struct pair *p = *state;
+	const struct damage theirs = damage(p->theirs);
+	struct damage wanted = theirs;
+
+	assert_int_equal(copy_of(p->theirs, &wanted), COPY_UNREADABLE);
+	wanted.last_id += 1 << QUEUE_ID_SHIFT;
+	wanted.count++;
+	assert_int_equal(copy_of(p->theirs, &wanted), COPY_REPAIRING);
+	assert_true(damage_set_state(
+		p->theirs->backlog, &theirs, &(enum damage_state){DAMAGE_REFUSED}));
+	assert_int_equal(copy_of(p->theirs, &wanted), COPY_UNREADABLE);
+}
+
+static void messages_are_not_lost_for_lack_of_descriptors(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	struct damage chunk;
+
+	d->read_error = -EMFILE;
+	damage_search(d->f->state);
+	assert_true(damage_next(d->backlog, false, &chunk));
+	assert_false(set_lost(d, &chunk));
+	assert_int_equal(copy_of(d, &chunk), COPY_READABLE);
+	d->read_error = 0;
+	assert_true(damage_repair(d->backlog, &chunk, NULL, 0));
+}
+
+/* --- salvage -------------------------------------------------------------------------------- */
+
+static void lose_file(struct disk_fixture *d, uint64_t file)
+{
+	struct model_file *f = chunk_model_find(&d->files, file);
+	struct damage chunk;
+
+	chunk_model_damage(f, 0, f->bytes.len);
+	damage_search(d->f->state);
+	while (damage_next(d->backlog, false, &chunk)) {
+		assert_true(set_lost(d, &chunk));
+	}
+}
+
+static const char *const places[] = {"q", "q@delayed", "q@dead"};
+
+/* Both have the same queues and counts, and each message of ours is the same or lost. */
+static void assert_alike(const struct state *ours, const struct state *theirs)
+{
+	assert_int_equal(state_store_bytes(ours), state_store_bytes(theirs));
+	for (const struct queue *t = state_queues(theirs); t != NULL; t = t->next) {
+		const struct queue *q = state_queue_of_serial(ours, t->serial);
+		struct message m = {0}, own;
+
+		assert_string_equal(q->name, t->name);
+		assert_int_equal(q->messages.depth, t->messages.depth);
+		assert_int_equal(q->n_retrying, t->n_retrying);
+		while (queue_message_from(t, m.id + 1, &m)) {
+			assert_int_equal(queue_public_id(q, m.id), queue_public_id(t, m.id));
+			if (queue_is_readable(q, m.id)) {
+				assert_true(queue_message(q, m.id, &own));
+				assert_int_equal(own.deliveries, m.deliveries);
+				assert_memory_equal(own.data, m.data, m.len);
+			}
+		}
+	}
+}
+
+/* Acknowledge, fail, release or requeue a message; `choice` says which. */
+static void act_on(struct state_fixture *f, const char *name, struct message m, uint32_t choice)
+{
+	Wire__Command cmd = command_of(f, NODE);
+	Wire__QueueAck done = WIRE__QUEUE_ACK__INIT;
+	Wire__QueueFail failure = WIRE__QUEUE_FAIL__INIT;
+	Wire__QueueMove move = WIRE__QUEUE_MOVE__INIT;
+	uint32_t attempt = m.deliveries + 1;
+
+	cmd.format = WIRE_FORMAT_JOBS;
+	done.queue = failure.queue = serial_of(f, name);
+	done.ids = done.due = failure.ids = &m.id;
+	done.due_attempts = &m.deliveries;
+	done.n_due = done.n_due_attempts = queue_retry(queue_named(f, name), m.id) != NULL;
+	done.n_ids = !done.n_due;
+	failure.attempts = &attempt;
+	failure.n_ids = failure.n_attempts = 1;
+	failure.dead = choice % 8 == 0;
+	failure.delay_ms = choice % 8 == 1 ? 5 : 0;
+	move.queue = serial_of(f, "q");
+	move.requeue = true;
+	move.up_to = m.id;
+	if (name == places[2]) {
+		cmd.op_case = WIRE__COMMAND__OP_QUEUE_MOVE;
+		cmd.queue_move = &move;
+	} else if (done.n_due == 0 && choice % 8 < 4) {
+		cmd.op_case = WIRE__COMMAND__OP_QUEUE_FAIL;
+		cmd.queue_fail = &failure;
+	} else {
+		cmd.op_case = WIRE__COMMAND__OP_QUEUE_ACK;
+		cmd.queue_ack = &done;
+	}
+	apply(f, &cmd);
+}
+
+static void set_backoff(struct state_fixture *f)
+{
+	Wire__Command cmd = command_of(f, NODE);
+	Wire__QueueSetAttr op = WIRE__QUEUE_SET_ATTR__INIT;
+
+	op.queue = serial_of(f, "q");
+	op.mask = CORE_QUEUE_SET_BACKOFF;
+	op.backoff_ms = 10;
+	cmd.format = WIRE_FORMAT_JOBS;
+	cmd.op_case = WIRE__COMMAND__OP_QUEUE_SET_ATTR;
+	cmd.queue_set_attr = &op;
+	apply(f, &cmd);
+}
+
+/* What another node restores from the newest snapshot is alike, too. */
+static void assert_travels(struct pair *p)
+{
+	struct backlog_env env = p->ours->env;
+	struct wire_buf whole = {0};
+	struct disk_fixture *third;
+
+	assert_int_equal(
+		chunk_model_expand(&env, p->ours->newest.data, p->ours->newest.len, &whole) == 0,
+		backlog_usage(p->ours->backlog).lost == 0);
+	env.passes_lost = true;
+	whole.len = 0;
+	assert_int_equal(
+		chunk_model_expand(&env, p->ours->newest.data, p->ours->newest.len, &whole), 0);
+	(void)disk_setup((void **)&third);
+	assert_int_equal(restart_from(third, &whole), 0);
+	state_check(third->f->state);
+	assert_alike(third->f->state, p->theirs->f->state);
+	(void)disk_teardown((void **)&third);
+	wire_buf_fini(&whole);
+}
+
+static void a_salvage_changes_nothing_but_the_lost_messages(void **state)
+{
+	struct pair *p = *state;
+
+	lose_file(p->ours, 1);
+	lose_file(p->ours, 3);
+	damage_let_travel(p->ours->backlog);
+	salvage_begin(p->ours->backlog);
+	for (uint32_t step = 1; queue_named(p->theirs->f, "q")->messages.depth > 0; step++) {
+		const uint64_t dice = XXH3_64bits(&step, sizeof step);
+		const char *name = places[dice % 8 < 3 ? dice % 8 : 0];
+		const struct queue *q = queue_named(p->theirs->f, name);
+		struct message m = {0};
+
+		for (uint64_t i = 0; q != NULL && i <= (dice >> 8) % 7; i++) {
+			(void)queue_message_from(q, m.id + 1, &m); /* else the last one will do */
+		}
+		for (uint64_t i = 0; m.id != 0 && i <= ((dice >> 16) % 4 == 0); i++) {
+			act_on(p->theirs->f, name, m, (uint32_t)(dice >> 32));
+			act_on(p->ours->f, name, m, (uint32_t)(dice >> 32));
+		}
+		if (step == 60) {
+			set_backoff(p->ours->f);
+			set_backoff(p->theirs->f);
+		}
+		state_check(p->ours->f->state);
+		assert_alike(p->ours->f->state, p->theirs->f->state);
+		if (step % 10 == 0) {
+			snapshot(p->theirs);
+			snapshot(p->ours);
+			assert_travels(p);
+		}
+	}
+}
+
+static void a_salvage_entry_names_its_node_and_changes_nothing(void **state)
+{
+	struct state_fixture *f = ((struct pair *)*state)->ours->f;
+	const uint64_t unix_ms = state_unix_ms(f->state);
+	uint8_t entry[SALVAGE_ENTRY_BYTES];
+	const size_t len = salvage_entry_pack(UINT64_MAX, entry);
+
+	assert_int_equal(salvage_entry_node(entry, len), UINT64_MAX);
+	assert_int_equal(salvage_entry_node(entry, len - 1), 0);
+	assert_int_equal(apply_bytes(f, entry, len), 0);
+	assert_int_equal(state_unix_ms(f->state), unix_ms);
 }
 
 #define PAIR_TEST(test) cmocka_unit_test_setup_teardown(test, pair_setup, pair_teardown)
@@ -263,6 +466,10 @@ int main(void)
 		PAIR_TEST(a_chunk_that_cannot_be_written_again_stays_in_memory),
 		PAIR_TEST(a_snapshot_with_all_messages_says_that_it_lacks_some),
 		PAIR_TEST(a_skip_removes_only_lost_messages_and_the_same_on_all_nodes),
+		PAIR_TEST(a_node_with_other_damage_is_a_hope_until_it_has_asked_the_others),
+		PAIR_TEST(messages_are_not_lost_for_lack_of_descriptors),
+		PAIR_TEST(a_salvage_changes_nothing_but_the_lost_messages),
+		PAIR_TEST(a_salvage_entry_names_its_node_and_changes_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

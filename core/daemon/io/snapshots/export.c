@@ -23,6 +23,7 @@ struct snap_export {
 	struct snap_file file; /* writes to `out`, which has its last bytes */
 	struct wire_buf out;
 	bool ended;
+	bool for_node;
 };
 
 static int env_read(void *ctx, uint64_t file, uint64_t offset, void *to, size_t len)
@@ -104,7 +105,8 @@ static int read_more(struct snap_export *x)
 
 static int step(struct snap_export *x)
 {
-	const struct backlog_env env = {.ctx = x, .read = env_read, .damaged = env_damaged};
+	const struct backlog_env env = {
+		.ctx = x, .read = env_read, .damaged = env_damaged, .passes_lost = x->for_node};
 	size_t taken = 0;
 	int rc = 0;
 
@@ -151,13 +153,14 @@ int snap_export_read(struct snap_export *x, uint64_t offset, size_t max,
 	return 0;
 }
 
-int snap_export_open(
-	const char *dir, struct snap_id id, struct snap_export **ret_export, struct snap_err err)
+int snap_export_open(const char *dir, struct snap_id id, bool for_node,
+	struct snap_export **ret_export, struct snap_err err)
 {
 	struct snap_export *x = xcalloc(1, sizeof *x);
 	int rc;
 
 	x->id = id;
+	x->for_node = for_node;
 	x->err = err;
 	x->dir.fd = -1;
 	rc = chunk_files_init(&x->chunks, dir, err);

@@ -20,9 +20,10 @@ struct snap_piece {
 	uint64_t file, offset; /* after -EAGAIN: of the damaged chunk */
 };
 
-/* `dir` is the node's directory. The snapshot may be removed afterwards, its chunk files not. */
-int snap_export_open(
-	const char *dir, struct snap_id id, struct snap_export **ret_export, struct snap_err err);
+/* `dir` is the node's directory. The snapshot may be removed afterwards, its chunk files not.
+ * `for_node`: lost chunks are passed on as such, which a backup must not do. */
+int snap_export_open(const char *dir, struct snap_id id, bool for_node,
+	struct snap_export **ret_export, struct snap_err err);
 /*
  * Get up to `max` bytes. A later offset than that of the last call is cheap; an earlier one starts
  * over. After an error other than -EAGAIN, the export can only be closed.

@@ -256,7 +256,9 @@ static int read_export(struct read_job *r)
 {
 	const struct snap_err err = snap_job_err(&r->job);
 	const struct snap_piece *piece = &r->piece;
-	int rc = r->export != NULL ? 0 : snap_export_open(r->job.s->parent, r->id, &r->export, err);
+	int rc = r->export != NULL
+			 ? 0
+			 : snap_export_open(r->job.s->parent, r->id, true, &r->export, err);
 
 	if (rc == 0) {
 		rc = snap_export_read(r->export, r->offset, r->max, &r->piece, err);

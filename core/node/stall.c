@@ -1,0 +1,200 @@
+/*
+ * stall.c - the ways out for a node whose next entry needs a damaged chunk: see repair.h.
+ *
+ * If the chunk is not repaired, the node fetches the snapshot of a member that is ahead. If no
+ * voter is ahead and the chunk is lost, no node can apply the entry as it is. The leader then
+ * appends a *salvage entry* that names itself. When that is committed, the named node applies the
+ * entries before it without the lost messages (core/state/salvage.h), and writes a snapshot.
+ *
+ * All replicas have the same state behind a salvage entry, because
+ *   - no other node applies that entry: each of them fetches a snapshot that covers it;
+ *   - the named node applies nothing behind it until its snapshot is durable;
+ *   - a leader appends none while its log has one that it has not applied.
+ */
+#include "core/node/internal.h"
+#include "core/state/salvage.h"
+
+/* A node with a session waits for one part in so many of --ttl before a salvage. Arbitrary. */
+#define WAIT_PARTS 4
+
+static struct backlog *backlog_of(const struct node *n)
+{
+	return n->own->disk_queues.backlog;
+}
+
+static void set_stalled(struct node *n, bool stalled)
+{
+	struct stall *s = &n->own->stall;
+
+	if (stalled && !n->damage.stalled) {
+		n->damage.stalled_ms = n->now_ms;
+	}
+	if (!stalled) {
+		s->chunk.count = 0;
+		s->verdict = (struct repair_verdict){0};
+	}
+	n->damage.stalled = stalled;
+}
+
+static uint64_t salvager_of(const struct raft_entry *e)
+{
+	return e != NULL && e->kind == RAFT_COMMAND ? salvage_entry_node(e->data, e->len) : 0;
+}
+
+bool stall_holds_back(struct node *n, const struct raft_entry *e)
+{
+	struct stall *s = &n->own->stall;
+	const uint64_t salvager = salvager_of(e);
+
+	if (s->salvaged_index > raft_snapshot_index(n->raft)) {
+		return true;
+	}
+	if (salvager == n->o.raft.id) {
+		s->salvaged_index = e->index;
+		n->own->compaction.asked = true;
+		salvage_end(backlog_of(n));
+		TRACE(&n->o.raft.trace, TRACE_WARN, "backlog.salvaged", "index=%" PRIu64, e->index);
+	} else if (salvager != 0) {
+		s->chunk.count = 0;
+		set_stalled(n, true);
+		return true;
+	}
+	return false;
+}
+
+void stall_applied(struct node *n, bool stalled)
+{
+	struct stall *s = &n->own->stall;
+
+	if (stalled) {
+		const struct damage chunk = damage_last_missed(backlog_of(n));
+
+		if (s->chunk.count == 0 || chunk.first_id != s->chunk.first_id) {
+			s->chunk = chunk;
+			s->ask_ms = 0;
+			s->verdict = (struct repair_verdict){0};
+		}
+	}
+	set_stalled(n, stalled);
+}
+
+void stall_installed(struct node *n)
+{
+	if (backlog_of(n) != NULL) {
+		salvage_end(backlog_of(n));
+	}
+	set_stalled(n, false);
+}
+
+bool stall_needs_snapshot(const struct node *n)
+{
+	const struct stall *s = &n->own->stall;
+
+	return n->damage.stalled &&
+	       (s->chunk.count == 0 || s->verdict.ahead != 0 || s->verdict.state == DAMAGE_LOST);
+}
+
+uint64_t stall_fetches_after(const struct node *n)
+{
+	const struct stall *s = &n->own->stall;
+
+	return s->salvager != 0 && s->salvager != n->o.raft.id
+		       ? MAX(s->searched, state_index(n->state) + 1) - 1
+		       : state_index(n->state);
+}
+
+/* Look for the first salvage entry that is committed, and not applied. */
+static void search_log(struct node *n)
+{
+	struct stall *s = &n->own->stall;
+
+	if (s->searched <= state_index(n->state)) {
+		s->searched = state_index(n->state);
+		s->salvager = 0;
+	}
+	while (s->salvager == 0 && s->searched < raft_commit(n->raft)) {
+		s->salvager = salvager_of(raft_entry_at(n->raft, ++s->searched));
+	}
+}
+
+/* A salvage cannot be undone, so it waits for files to come back; but not until leases end. */
+static bool may_salvage(const struct node *n)
+{
+	const struct stall *s = &n->own->stall;
+	const uint64_t wait_ms = node_lives(n) ? n->o.ttl_ms / WAIT_PARTS : n->o.ttl_ms;
+
+	return n->o.salvage && s->salvager == 0 && s->verdict.state == DAMAGE_LOST &&
+	       s->verdict.ahead == 0 && n->now_ms >= n->damage.stalled_ms + wait_ms &&
+	       members_lacking(n, WIRE_FORMAT_REPAIR) == 0;
+}
+
+static void propose_salvage(struct node *n)
+{
+	uint8_t entry[SALVAGE_ENTRY_BYTES];
+	uint64_t index = n->own->stall.searched;
+
+	while (index < raft_last_index(n->raft)) {
+		if (salvager_of(raft_entry_at(n->raft, ++index)) != 0) {
+			return;
+		}
+	}
+	(void)raft_propose_reserved(n->raft, entry, salvage_entry_pack(n->o.raft.id, entry),
+		&index); /* the next turn tries again */
+}
+
+/* 0: no member is known to have a snapshot that would help. */
+static uint64_t snapshot_source(const struct node *n)
+{
+	const struct stall *s = &n->own->stall;
+	const uint64_t leader = node_leader(n);
+
+	if (s->salvager == 0 || s->salvager == n->o.raft.id) {
+		return s->verdict.ahead;
+	}
+	if (n->env->silent_ms(n->env->ctx, s->salvager) != UINT64_MAX) {
+		return s->salvager;
+	}
+	return leader != n->o.raft.id ? leader : 0;
+}
+
+/* A stalled leader answers no keep-alives, so it must not lead for long. The next one may be
+ * stalled too, and each leads for a while, so that entries and snapshots still get around. */
+static void hand_over(struct node *n)
+{
+	const struct stall *s = &n->own->stall;
+	const uint64_t since_ms = MAX(n->damage.stalled_ms, n->own->leader.since_ms);
+
+	if (n->now_ms >= since_ms + n->o.raft.election_timeout_ms) {
+		const struct raft_server *ahead =
+			raft_config_find(raft_config(n->raft), snapshot_source(n));
+		const bool last_resort = s->verdict.state == DAMAGE_LOST && s->verdict.ahead == 0;
+
+		if (ahead != NULL && ahead->voter) {
+			node_leave_leadership(n, ahead->id);
+		} else if (!last_resort || !n->o.salvage) {
+			node_leave_leadership(n, 0);
+		}
+	}
+}
+
+void stall_turn(struct node *n)
+{
+	if (!n->damage.stalled) {
+		return;
+	}
+	search_log(n);
+	if (n->own->stall.salvager == n->o.raft.id) {
+		salvage_begin(backlog_of(n));
+	}
+	if (snapshot_source(n) != 0) {
+		snapshot_fetch_begin(n, snapshot_source(n));
+	}
+	if (raft_role(n->raft) != RAFT_LEADER) {
+		return;
+	}
+	if (may_salvage(n)) {
+		propose_salvage(n);
+	} else {
+		hand_over(n);
+	}
+}
