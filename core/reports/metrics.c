@@ -21,11 +21,11 @@
 #include "core/store/store.h"
 
 #define QUEUES_MAX 1000u /* queues that are shown: the oldest ones */
-/* Claims among which the longest hold and wait are searched, in the order of their requests. A
- * later request is held for longer only if all of the first ones had to wait. */
+/* Claims among which the longest hold is searched, in the order of their requests. A later request
+ * is held for longer only if all of the first ones had to wait. */
 #define HOLDS_MAX 200u
-#define WAITS_MAX 10000u
-#define CASES_MAX 100u /* of one problem */
+#define WAITS_MAX 10000u /* the same for the longest wait */
+#define CASES_MAX 100u   /* of one problem */
 
 /* The metrics that have no labels. NAN: not known. */
 struct figures {
@@ -115,14 +115,29 @@ static double seconds_since(const struct node *n, uint64_t since_unix_ms)
 	return n->unix_ms > since_unix_ms ? (double)(n->unix_ms - since_unix_ms) / 1000 : 0;
 }
 
-static uint64_t oldest_unix_ms(const struct session *s, bool held, unsigned limit)
+static uint64_t oldest_hold_unix_ms(const struct session *s)
 {
 	const struct claim *c = s == NULL ? NULL : s->claims;
 	uint64_t unix_ms = UINT64_MAX;
 
-	for (unsigned i = 0; i < limit && c != NULL; i++, c = c->session_next) {
-		if ((c->token != 0) == held) {
+	for (unsigned i = 0; i < HOLDS_MAX && c != NULL; i++, c = c->session_next) {
+		if (c->token != 0) {
 			unix_ms = MIN(unix_ms, c->since_unix_ms);
+		}
+	}
+	return unix_ms;
+}
+
+static uint64_t oldest_wait_unix_ms(const struct state *state, const struct session *s)
+{
+	const struct lock *l = s == NULL ? NULL : state_awaited_locks(state);
+	uint64_t unix_ms = UINT64_MAX;
+
+	for (unsigned seen = 0; seen < WAITS_MAX && l != NULL; l = l->awaited_next) {
+		for (const struct claim *c = l->waiters; seen < WAITS_MAX && c != NULL;
+			c = c->next) {
+			unix_ms = c->session == s->id ? MIN(unix_ms, c->since_unix_ms) : unix_ms;
+			seen++;
 		}
 	}
 	return unix_ms;
@@ -134,14 +149,13 @@ static void measure_locks(const struct node *n, struct figures *f)
 	const struct state *table = delegation_table(n);
 	const struct session *own = state_session_of_node(n->state, n->o.raft.id);
 	const struct session *local = table == NULL ? NULL : state_sessions(table);
-	const uint64_t logged_unix_ms = oldest_unix_ms(own, true, HOLDS_MAX);
-	const uint64_t local_unix_ms = oldest_unix_ms(local, true, HOLDS_MAX);
+	const uint64_t logged_unix_ms = oldest_hold_unix_ms(own);
+	const uint64_t local_unix_ms = oldest_hold_unix_ms(local);
 
 	f->locks = (double)state_n_locks(n->state);
 	f->waiters = (double)state_n_waiters(n->state);
 	f->longest_hold = seconds_since(n, MIN(logged_unix_ms, local_unix_ms));
-	f->longest_wait =
-		f->waiters == 0 ? 0 : seconds_since(n, oldest_unix_ms(own, false, WAITS_MAX));
+	f->longest_wait = seconds_since(n, oldest_wait_unix_ms(n->state, own));
 }
 
 /* A client has no log: it knows only committed entries, and keeps none. */

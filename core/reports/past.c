@@ -37,17 +37,6 @@ void past_init(struct node *n)
 
 /* --- samples ------------------------------------------------------------------------------ */
 
-static uint32_t count_waits(const struct node *n)
-{
-	const struct lock *l = state_locks(n->state);
-	size_t waits = 0;
-
-	for (size_t i = 0; i < EXAMINED_MAX && l != NULL; i++, l = l->next) {
-		waits += l->n_waiters;
-	}
-	return (uint32_t)MIN(waits, UINT32_MAX);
-}
-
 static void find_queues(const struct node *n, struct past *p)
 {
 	const struct queue *q = state_queues(n->state);
@@ -71,7 +60,7 @@ static void sample(const struct node *n, struct past *p)
 	struct queue_past *known, *next;
 
 	find_queues(n, p);
-	p->waits[at] = count_waits(n);
+	p->waits[at] = (uint32_t)MIN(state_n_waiters(n->state), UINT32_MAX);
 	p->unix_ms = n->unix_ms;
 	p->taken++;
 	HASH_ITER (hh, p->queues, known, next) {

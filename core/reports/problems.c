@@ -341,15 +341,13 @@ static void add_lock_wait(const struct problems *p, const struct lock *l)
 static void find_locks(struct problems *p)
 {
 	const struct node *n = p->node;
-	const struct lock *l = state_locks(n->state);
-	size_t unseen = state_n_waiters(n->state);
+	const struct lock *l = state_awaited_locks(n->state);
 
 	if (state_n_locks(n->state) >= n->o.limits.locks_max - n->o.limits.locks_max / 10) {
 		add_plain(p, 0, PROBLEM_LOCK_TABLE, "");
 	}
-	for (size_t i = 0; i < EXAMINED_MAX && l != NULL && unseen > 0; i++, l = l->next) {
-		unseen -= MIN(unseen, l->n_waiters);
-		if (l->waiters != NULL && is_long_ago(n, l->waiters->since_unix_ms)) {
+	for (size_t i = 0; i < EXAMINED_MAX && l != NULL; i++, l = l->awaited_next) {
+		if (is_long_ago(n, l->waiters->since_unix_ms)) {
 			add_lock_wait(p, l);
 		}
 	}

@@ -215,6 +215,11 @@ static size_t check_locks(const struct state *s)
 	}
 	ASSERT(n_quiet == s->n_quiet);
 	ASSERT(n_waiters == s->n_waiters);
+	DL_FOREACH2 (s->awaited, l, awaited_next) {
+		ASSERT(l->n_waiters > 0);
+		n_waiters -= l->n_waiters;
+	}
+	ASSERT(n_waiters == 0);
 	check_links(s, n_links);
 	ASSERT(n_locks == s->n_locks);
 	ASSERT(HASH_COUNT(s->locks_by_name) == n_locks);

@@ -72,8 +72,7 @@ static void decide(struct state *s, struct lock *l, struct claim *c)
 static struct claim *set_aside(struct state *s, struct lock *l)
 {
 	lock_touch(s, l);
-	s->n_waiters -= l->n_waiters;
-	l->n_waiters = 0;
+	lock_count_waiters(s, l, 0);
 	return TAKE(l->waiters);
 }
 
@@ -159,8 +158,7 @@ enum status delegation_return(
 			claim_free(s, l->holders);
 		}
 		l->waiters = asked;
-		l->n_waiters = n_asked;
-		s->n_waiters += n_asked;
+		lock_count_waiters(s, l, n_asked);
 		return ST_DENIED; /* invalid holders: the sender keeps the delegation */
 	}
 	tell_returned(s, l);

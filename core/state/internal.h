@@ -145,8 +145,9 @@ struct state {
 	struct lock *locks; /* owned; utlist, ordered by serial */
 	struct lock *locks_by_name;
 	size_t n_locks;
-	size_t n_quiet;   /* delegated, without waiters */
-	size_t n_waiters; /* of all locks */
+	size_t n_quiet;       /* delegated, without waiters */
+	size_t n_waiters;     /* of all locks */
+	struct lock *awaited; /* utlist: the locks with waiters */
 	uint64_t locks_created;
 	struct claim *claims;     /* of flock owners, by (session, owner); owned by their locks */
 	struct sleeper *sleepers; /* uthash; owned */
@@ -430,6 +431,8 @@ void claim_delete(struct claim *c);
 /* Remove the claim from the hash and from the lock's list, but not from its session's. */
 void claim_unlink(struct state *s, struct claim *c);
 void claim_to_waiters(struct state *s, struct claim *c);
+/* Call it after each change of l->waiters. */
+void lock_count_waiters(struct state *s, struct lock *l, size_t n);
 void claim_to_holders(struct claim *c, uint64_t token);
 /* Let the claim answer a newer command: it becomes the last of its session's claims. */
 void claim_renew(struct claim *c, uint64_t seq);

@@ -92,8 +92,7 @@ void grant_waiter(struct state *s, struct lock *l, struct claim *c)
 {
 	lock_touch(s, l);
 	DL_DELETE(l->waiters, c);
-	l->n_waiters--;
-	s->n_waiters--;
+	lock_count_waiters(s, l, l->n_waiters - 1);
 	c->no_wait = false;
 	c->since_unix_ms = s->unix_ms;
 	blocked_clear(s, c);

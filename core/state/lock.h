@@ -188,6 +188,7 @@ struct lock {
 	size_t value_len;
 	struct lock_file *file;   /* owned; NULL: neither held by name nor permanent */
 	struct lock *prev, *next; /* all locks, in order of creation */
+	struct lock *awaited_prev, *awaited_next; /* those with waiters: state_awaited_locks() */
 	uint64_t serial;          /* number of locks created up to this one; never 0 */
 	struct session *delegate; /* the session that the lock is delegated to, or NULL */
 	uint64_t delegation;      /* index of the entry that delegated it */

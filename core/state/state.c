@@ -492,6 +492,11 @@ size_t state_n_waiters(const struct state *s)
 	return s->n_waiters;
 }
 
+const struct lock *state_awaited_locks(const struct state *s)
+{
+	return s->awaited;
+}
+
 const struct claim *state_claim(const struct state *s, uint64_t session, uint64_t owner)
 {
 	return claim_find(s, session, owner);

@@ -296,6 +296,8 @@ size_t state_n_locks(const struct state *s);
 size_t state_n_quiet(const struct state *s);
 /* Requests that wait, for any lock. */
 size_t state_n_waiters(const struct state *s);
+/* The first lock that has waiters; `awaited_next` has the others, in no order that nodes share. */
+const struct lock *state_awaited_locks(const struct state *s);
 /*
  * The first lock, in order of creation, whose serial is above `serial`; NULL: none. For listings
  * that go on while locks are created and freed: each step passes the serial that the previous step

@@ -208,8 +208,7 @@ void claim_unlink(struct state *s, struct claim *c)
 		l->left = c->token;
 	} else {
 		DL_DELETE(l->waiters, c);
-		l->n_waiters--;
-		s->n_waiters--;
+		lock_count_waiters(s, l, l->n_waiters - 1);
 		s->n_quiet += l->delegate != NULL && l->n_waiters == 0;
 	}
 }
@@ -237,8 +236,18 @@ void claim_to_waiters(struct state *s, struct claim *c)
 	ASSERT(c->token == 0);
 	s->n_quiet -= l->delegate != NULL && l->n_waiters == 0;
 	DL_APPEND(l->waiters, c);
-	l->n_waiters++;
-	s->n_waiters++;
+	lock_count_waiters(s, l, l->n_waiters + 1);
+}
+
+void lock_count_waiters(struct state *s, struct lock *l, size_t n)
+{
+	if (l->n_waiters == 0 && n > 0) {
+		DL_APPEND2(s->awaited, l, awaited_prev, awaited_next);
+	} else if (l->n_waiters > 0 && n == 0) {
+		DL_DELETE2(s->awaited, l, awaited_prev, awaited_next);
+	}
+	s->n_waiters = s->n_waiters - l->n_waiters + n;
+	l->n_waiters = n;
 }
 
 void claim_to_holders(struct claim *c, uint64_t token)
