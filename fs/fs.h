@@ -43,6 +43,7 @@ struct fs_options {
 	bool takeover;        /* go on with the mount that the journal has, */
 	int fuse_fd;          /* whose /dev/fuse this is */
 	bool guard_has_mount; /* the predecessor's mount answers nothing until its guard ends */
+	uint32_t ttl_ms;      /* of sessions: a guard keeps a mount for no longer */
 };
 
 /*

@@ -199,19 +199,20 @@ static bool ends_within(pid_t pid, int limit_ms)
  * answer, as if stopped. statfs(2) is never answered from a cache. It may block for ever, so
  * another process calls it.
  */
-static int ask_daemon(const char *path)
+static int ask_daemon(const char *path, uint32_t patience_ms)
 {
 	struct statvfs st;
 	int status;
 	pid_t pid = fork();
 
 	if (pid == 0) {
-		_exit(statvfs(path, &st) < 0 && errno == ENOTCONN);
+		/* ECONNABORTED: it has ended during the call. */
+		_exit(statvfs(path, &st) < 0 && (errno == ENOTCONN || errno == ECONNABORTED));
 	}
 	if (pid < 0) {
 		return -errno;
 	}
-	if (!ends_within(pid, MOUNT_ANSWERS_MS)) {
+	if (!ends_within(pid, (int)(MOUNT_ANSWERS_MS + patience_ms))) {
 		(void)kill(pid, SIGKILL); /* takes effect when the daemon answers: do not wait */
 		return -ETIMEDOUT;
 	}
@@ -227,11 +228,14 @@ static int remove_stale(struct fs *fs, const char *path, char *err, size_t err_s
 	int i, rc;
 
 	for (i = 0; i < MAX_STALE && is_our_mount(path); i++) {
+		const bool own = is_mount(path, FS_TYPE, fs->o.source);
+
 		/* This process has the directory to itself, so its predecessor has ended. Its guard
-		 * may keep the mount for a moment, which then answers nothing. */
-		rc = is_mount(path, FS_TYPE, fs->o.source) && fs->o.guard_has_mount
-			     ? -ENOTCONN
-			     : ask_daemon(path);
+		 * may keep the mount for a moment, which then answers nothing. If the directory was
+		 * wiped, the guard cannot be reached, and signals its holders when their lease
+		 * ends. */
+		rc = own && fs->o.guard_has_mount ? -ENOTCONN
+						  : ask_daemon(path, own ? fs->o.ttl_ms : 0);
 		if (rc != -ENOTCONN) {
 			(void)snprintf(err, err_size,
 				"%s is mounted by another coordd%s: stop that one, or choose "
@@ -547,7 +551,7 @@ void mount_close(struct fs *fs)
 	fuse_session_destroy(TAKE(fs->se));
 	free(TAKE(fs->buf.mem));
 	/* libfuse does not unmount if the connection was aborted. */
-	if (is_our_mount(fs->o.mountpoint) && ask_daemon(fs->o.mountpoint) == -ENOTCONN) {
+	if (is_our_mount(fs->o.mountpoint) && ask_daemon(fs->o.mountpoint, 0) == -ENOTCONN) {
 		(void)detach(fs->o.mountpoint); /* if this fails, the next start does it */
 	}
 }

@@ -413,6 +413,7 @@ static void start_fs(struct daemon *d)
 		.takeover = d->inherited.predecessor.takeover,
 		.fuse_fd = d->inherited.fuse_fd,
 		.guard_has_mount = d->inherited.guard_has_mount,
+		.ttl_ms = d->options.server.node.ttl_ms,
 		.trace = d->options.server.trace,
 		.took = d->took,
 		.ctx = d,

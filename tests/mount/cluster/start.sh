@@ -325,6 +325,29 @@ a_mount_point_whose_daemon_is_stopped_is_refused() {
 	ends_well
 }
 
+# The guard keeps the mount until the lease is over, and its socket is gone with the directory. The TTL is longer than
+# the five seconds that coordd waits for the mount of another directory.
+a_killed_node_whose_directory_is_wiped_gets_its_mount_point() {
+	local holder
+	mkdir -p "$work/mnt"
+	start_in "$work/wiped" --mount "$work/mnt" --ttl 9s --http off
+	wait_until 10 mountpoint -q "$work/mnt"
+	flock -F "$work/mnt/locks/held" sleep 600 &
+	holder=$!
+	wait_until 10 grep -qx sleep "/proc/$holder/comm"
+	kill -KILL "$pid"
+	wait_until 10 is_gone "$pid"
+	rm -r "$work/wiped"
+	start_in "$work/wiped" --mount "$work/mnt" --ttl 9s --http off
+	wait_until 20 grep -qE 'fs.stale_unmounted|another coordd' "$work/said"
+	said fs.stale_unmounted
+	wait_until 10 leads
+	flock "$work/mnt/locks/held" true
+	wait_until 1 is_gone "$holder"
+	kill -TERM "$pid"
+	ends_well
+}
+
 signals_in_a_row_end_it_once() {
 	local signal
 	for signal in INT HUP; do
@@ -384,5 +407,6 @@ run_cases \
 	a_restore_that_finds_no_room_leaves_nothing \
 	a_start_may_be_ended_at_any_moment \
 	a_mount_point_whose_daemon_is_stopped_is_refused \
+	a_killed_node_whose_directory_is_wiped_gets_its_mount_point \
 	signals_in_a_row_end_it_once \
 	a_hangup_is_nothing_under_nohup
