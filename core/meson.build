@@ -1,8 +1,11 @@
 protoc_c = find_program('protoc-c')
+wire_proto = custom_target('wire.proto',
+  input: ['input/wire_settings.py', '../include/coordfs/queue_settings.h', 'wire.proto'],
+  output: 'wire.proto', capture: true, command: [find_program('python3'), '@INPUT@'])
 wire_pb = custom_target('wire.pb-c',
-  input: 'wire.proto',
+  input: wire_proto,
   output: ['wire.pb-c.c', 'wire.pb-c.h'],
-  command: [protoc_c, '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
+  command: [protoc_c, '--proto_path=@OUTDIR@', '--c_out=@OUTDIR@', '@INPUT@'])
 # For everything that includes wire.h: the generated header is made first.
 dep_wire = declare_dependency(sources: wire_pb[1], dependencies: dep_protobuf)
 

@@ -5,7 +5,7 @@
 
 #include "coordfs/util.h"
 
-#define ROW(id, bit, name, type, member, range, otherwise, format, help)                           \
+#define ROW(id, bit, name, type, member, range, otherwise, format, fields, help)                   \
 	{name, bit, range, otherwise, help},
 #define GET(id, bit, name, type, member, ...)                                                      \
 	case bit:                                                                                  \

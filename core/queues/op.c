@@ -748,7 +748,7 @@ struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, u
 		op_new(node_of_core(c), WIRE_COMMAND(QUEUE_RENAME, queue_rename, &w), done, arg));
 }
 
-#define NEED_FORMAT(id, bit, name, type, member, range, otherwise, format, help)                   \
+#define NEED_FORMAT(id, bit, name, type, member, range, otherwise, format, fields, help)           \
 	needed = MAX(needed, (mask & (bit)) != 0 ? (format) : 0u);
 
 /* The command format that a change of these settings needs. */

@@ -2,15 +2,16 @@
  * queue_settings.h - the table of the settings of a queue.
  *
  * Everything but a setting's effect follows from its row: the member of `struct core_queue_attr`,
- * its way through the log and snapshots, the attribute user.coordfs.NAME, the field of /queue/set
- * and of the report of queues, and the option of `coordctl queue set`.
+ * its fields in the log and in snapshots, the attribute user.coordfs.NAME, the field of /queue/set
+ * and of the report of queues, both also in /openapi.json, and the option of `coordctl queue set`.
  *
  *   ID        gives CORE_QUEUE_SET_ID, the bit in the mask of a change
  *   bit       is stored in logs; 8, 16 and 32 are taken by the owner and mode
- *   member    also the name of its field in QueueSetAttr and SnapQueue of wire.proto
  *   default   a new setting's member is 0 by default, as in older snapshots and on older nodes;
  *             so a flag that is on by default has a member for the opposite
  *   format    the command format that all members must know; 0: any
+ *   FIELDS    the stored numbers of the member in QueueSetAttr and SnapQueue of wire.proto;
+ *             core/input/wire_settings.py reads them from the first line of the row
  */
 #ifndef COORDFS_QUEUE_SETTINGS_H
 #define COORDFS_QUEUE_SETTINGS_H
@@ -18,21 +19,21 @@
 #include "coordfs/ranges.h"
 
 /* clang-format off */
-/*	ID, bit, name, type, member, range, default, format, help */
+/*	ID, bit, name, type, member, range, default, format, fields, help */
 #define QUEUE_SETTINGS(ROW) \
-	ROW(MAX_DELIVERIES, 1, "max_deliveries", uint32_t, max_deliveries, RANGE_COUNT(UINT32_MAX), 5, 0, \
+	ROW(MAX_DELIVERIES, 1, "max_deliveries", uint32_t, max_deliveries, RANGE_COUNT(UINT32_MAX), 5, 0, FIELDS(3, 3), \
 		"failed deliveries until a message is a dead letter; 0: no limit") \
-	ROW(TIMEOUT, 2, "timeout", uint64_t, timeout_ms, RANGE_SECONDS, 0, 0, \
+	ROW(TIMEOUT, 2, "timeout", uint64_t, timeout_ms, RANGE_SECONDS, 0, 0, FIELDS(4, 4), \
 		"how long a message may be in flight; 0: no limit") \
-	ROW(MAX_DEPTH, 4, "max_depth", uint64_t, max_depth, RANGE_COUNT(JSON_WHOLE_MAX), 0, 0, \
+	ROW(MAX_DEPTH, 4, "max_depth", uint64_t, max_depth, RANGE_COUNT(JSON_WHOLE_MAX), 0, 0, FIELDS(5, 5), \
 		"how many messages the queue may have; 0: no limit") \
-	ROW(FORGETS, 64, "keep_taken", bool, forgets, RANGE_FLAG, 1, WIRE_FORMAT_TAKEOVER, \
+	ROW(FORGETS, 64, "keep_taken", bool, forgets, RANGE_FLAG, 1, WIRE_FORMAT_TAKEOVER, FIELDS(9, 10), \
 		"keep copies of the messages taken on a mount in NAME@taken") \
-	ROW(BACKOFF, 128, "backoff", uint64_t, backoff_ms, RANGE_SECONDS, 0, WIRE_FORMAT_JOBS, \
+	ROW(BACKOFF, 128, "backoff", uint64_t, backoff_ms, RANGE_SECONDS, 0, WIRE_FORMAT_JOBS, FIELDS(40, 40), \
 		"the delay after a first failure; it doubles with each further one") \
-	ROW(MAX_BACKOFF, 256, "max_backoff", uint64_t, max_backoff_ms, RANGE_SECONDS, 0, WIRE_FORMAT_JOBS, \
+	ROW(MAX_BACKOFF, 256, "max_backoff", uint64_t, max_backoff_ms, RANGE_SECONDS, 0, WIRE_FORMAT_JOBS, FIELDS(41, 41), \
 		"the limit of the backoff; 0: an hour") \
-	ROW(PAUSED, 512, "paused", bool, paused, RANGE_FLAG, 0, WIRE_FORMAT_JOBS, \
+	ROW(PAUSED, 512, "paused", bool, paused, RANGE_FLAG, 0, WIRE_FORMAT_JOBS, FIELDS(42, 42), \
 		"give out no message")
 /* clang-format on */
 

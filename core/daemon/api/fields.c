@@ -7,6 +7,9 @@
 #include <unistr.h>
 
 #include "coordfs/util.h"
+#include "core/daemon/api/rules.h"
+
+#define LISTS_MAX 3u /* in one request; arbitrary */
 
 bool utf8_valid(const char *text, size_t len)
 {
@@ -33,7 +36,6 @@ static bool has_nul(const char *json, size_t len)
 	return memchr(json, '\0', len) != NULL;
 }
 
-static const char *const list_names[] = {"messages", "ids", "queue_names"};
 static const char not_flat[] = "values must be texts, numbers, true, false or null";
 
 /* Check the size and nesting before parsing: 2 MiB of brackets would block the node for a tenth of
@@ -58,7 +60,7 @@ static const char *look_for_more(const char *json, size_t len)
 			commas[listed] += json[i] == ',';
 		}
 	}
-	if (opened > 1 || lists > ARRAY_SIZE(list_names)) {
+	if (opened > 1 || lists > LISTS_MAX) {
 		return not_flat;
 	}
 	if (commas[true] >= FIELDS_LISTED_MAX) {
@@ -92,16 +94,6 @@ struct field field_of(const cJSON *element)
 	return f;
 }
 
-static bool may_be_list(const char *name)
-{
-	for (size_t i = 0; i < ARRAY_SIZE(list_names); i++) {
-		if (strcmp(list_names[i], name) == 0) {
-			return true;
-		}
-	}
-	return false;
-}
-
 static const char *add_field(struct fields *to, const cJSON *from)
 {
 	const struct field f = field_of(from);
@@ -109,7 +101,7 @@ static const char *add_field(struct fields *to, const cJSON *from)
 	if (to->n == FIELDS_MAX) {
 		return "the JSON object has too many members";
 	}
-	if (f.kind == FIELD_LIST && !may_be_list(f.name)) {
+	if (f.kind == FIELD_LIST && !route_fields_have_list(f.name)) {
 		return not_flat;
 	}
 	for (size_t i = 0; i < to->n; i++) {

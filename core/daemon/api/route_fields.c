@@ -51,7 +51,7 @@
 	{"dir_mode", ANY_TEXT, "the permissions of new directories, such as \"1777\""}, \
 	{"ttl", NUMBER(RANGE_VALUE_TTL), "the time without a change that removes the value; 0: none"}, \
 	{"sync", FLAG, "answer when the value is on the disks of a majority"}
-#define SETTING(id, bit, name, type, member, range, otherwise, format, help) \
+#define SETTING(id, bit, name, type, member, range, otherwise, format, fields, help) \
 	{name, RULE_NUMBER, range, NULL, help},
 
 const struct route_fields route_fields[] = {
@@ -128,4 +128,16 @@ const struct field_rule *route_fields_of(const char *path)
 	}
 	ASSERT(route->path != NULL);
 	return route->rules;
+}
+
+bool route_fields_have_list(const char *name)
+{
+	for (const struct route_fields *route = route_fields; route->path != NULL; route++) {
+		for (const struct field_rule *rule = route->rules; rule->name != NULL; rule++) {
+			if (rule->kind == RULE_LIST && strcmp(rule->name, name) == 0) {
+				return true;
+			}
+		}
+	}
+	return false;
 }

@@ -38,6 +38,8 @@ extern const struct route_fields route_fields[];
 
 /* The path must be in the table. */
 const struct field_rule *route_fields_of(const char *path);
+/* Does any route have a list of this name? */
+bool route_fields_have_list(const char *name);
 
 /* Find a member that looks like a missing one of the rules: "tll" or "ttl_ms" for "ttl", "lockId"
  * for "lock_id". Returns the name that is meant, or NULL. */
