@@ -22,25 +22,23 @@ struct node_options {
 	enum deadlock_mode deadlock;
 	struct state_limits limits;
 	uint8_t uuid[16];            /* of the data directory */
-	uint32_t ttl_ms;             /* of the session; default 5000 */
-	uint32_t timeo_ms;           /* time limit of operations that have one; default 30000 */
-	uint64_t snapshot_log_bytes; /* take a snapshot when the log in memory is larger; default 64
-					MiB */
+	uint32_t ttl_ms;             /* of the session */
+	uint32_t timeo_ms;           /* time limit of operations that have one */
+	uint64_t snapshot_log_bytes; /* take a snapshot when the log in memory is larger */
 	size_t snapshot_slice_bytes; /* written per turn while taking one; default 8 KiB */
-	bool delegation;             /* ask for delegations of locks (delegation.c); default true */
+	bool delegation;             /* ask for delegations of locks (delegation.c) */
 	size_t delegations_idle_max; /* free locks that stay delegated; default 65536 */
 	uint32_t delegation_idle_ms; /* and for how long at most; default 10000 */
 	uint32_t voters_wanted;  /* learners are promoted while there are fewer voters; default 5 */
-	uint32_t weight;         /* this node's share in the ring, 0..RING_WEIGHT_MAX; default 1 */
+	uint32_t weight;         /* this node's share in the ring, 0..RING_WEIGHT_MAX */
 	uint64_t store_quota;    /* this node stores nothing beyond so many bytes; 0: no limit */
 	bool quota_follows_disk; /* see quota.h; default true */
-	uint32_t store_inline;   /* up to this average message size, a push bypasses the store;
-				    default 32 */
+	uint32_t store_inline;   /* up to this average message size, a push bypasses the store */
 	uint32_t store_sweep_ms; /* between two searches for garbage in the store; default 1 h */
-	uint64_t cache_size;     /* bytes of cached values; default 256 MiB */
-	uint32_t writeback_ms;   /* longest delay of a value's write-back; default 1000 */
-	uint32_t worry_ms;       /* status/problems has what waits for longer; default 2 min */
-	uint32_t check_ms;       /* between two checks of backlog and snapshot; default 12 h */
+	uint64_t cache_size;     /* bytes of cached values */
+	uint32_t writeback_ms;   /* longest delay of a value's write-back */
+	uint32_t worry_ms;       /* status/problems has what waits for longer */
+	uint32_t check_ms;       /* between two checks of backlog and snapshot */
 	bool salvage;            /* see core/node/stall.c; default true */
 	struct backlog_limits backlog; /* default, all 0: as fits snapshot_log_bytes */
 	const char *version;

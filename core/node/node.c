@@ -15,6 +15,7 @@
 #include "core/clients/clients.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
+#include "core/node/option_rows.h"
 #include "core/queues/queues.h"
 #include "core/reports/conditions.h"
 #include "core/reports/news.h"
@@ -298,29 +299,33 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 
 /* --- life ----------------------------------------------------------------------------------- */
 
+static uint64_t default_of(enum quantity_type type, const char *text)
+{
+	uint64_t value = 0;
+	const bool valid =
+		quantity_parse(&(struct quantity){type, 0, UINT64_MAX}, text, &value, NULL);
+
+	ASSERT(valid);
+	return value;
+}
+
+#define SET_DEFAULT(name, member, type, min, max, otherwise, ...)                                  \
+	o->member = (__typeof__(o->member))default_of(QUANTITY_##type, otherwise);
+
 void node_options_default(struct node_options *o)
 {
 	memset(o, 0, sizeof *o);
 	raft_options_default(&o->raft);
 	state_limits_default(&o->limits);
-	o->ttl_ms = 5000;
-	o->timeo_ms = 30000;
-	o->snapshot_log_bytes = 64u << 20;
+	NODE_OPTIONS(SET_DEFAULT)
 	o->snapshot_slice_bytes = 8u << 10;
-	o->delegation = true;
 	o->delegations_idle_max = 65536;
 	o->delegation_idle_ms = 10000;
 	o->voters_wanted = 5;
-	o->weight = 1;
 	o->store_quota = UINT64_C(1) << 30;
 	o->quota_follows_disk = true;
-	o->store_inline = 32;
 	o->store_sweep_ms = 3600000;
-	o->cache_size = UINT64_C(256) << 20;
-	o->writeback_ms = 1000;
-	o->worry_ms = 120000;
 	o->salvage = true;
-	o->check_ms = 12 * 3600000;
 	o->version = "";
 	o->host = "";
 }

@@ -27,6 +27,7 @@
 #define RANGE_LEASE      {QUANTITY_SECONDS, 100, DAY_MS}
 #define RANGE_VALUE_TTL  {QUANTITY_SECONDS, 0, (UINT64_C(1) << 32) * SECOND_MS}
 #define RANGE_TOKEN_TTL  {QUANTITY_SECONDS, SECOND_MS, LONGEST_MS}
+#define RANGE_PORT       {QUANTITY_COUNT, 1, UINT16_MAX}
 /* Holders of a counting lock. Arbitrary: a client that waits has as many claims. */
 #define SLOTS_MAX        64u
 #define RANGE_SLOTS      {QUANTITY_COUNT, 1, SLOTS_MAX}

@@ -3,12 +3,12 @@
  */
 #include "core/daemon/io/http_json.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "coordfs/check.h"
+#include "coordfs/ranges.h"
 #include "core/json.h"
 
 void http_answer_json(struct http_request *r, int status, cJSON *body)
@@ -68,12 +68,9 @@ uint64_t http_json_digits(const cJSON *item)
 	const char *text = cJSON_GetStringValue(item);
 	uint64_t value;
 
-	if (text == NULL || text[strspn(text, "0123456789")] != '\0') {
-		return 0;
-	}
-	errno = 0;
-	value = strtoull(text, NULL, 10);
-	return errno == 0 ? value : 0;
+	return text != NULL && quantity_parse(&(struct quantity)RANGE_ID, text, &value, NULL)
+		       ? value
+		       : 0;
 }
 
 void http_explain(const char *node, int status, const char *body, char *err, size_t err_size)

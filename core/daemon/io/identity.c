@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "coordfs/ranges.h"
 #include "coordfs/util.h"
 
 #define IDENTITY_BYTES_MAX (64u << 10)
@@ -40,15 +41,10 @@ static bool host_is_valid(const char *host, size_t len)
 bool identity_addr_valid(const char *addr)
 {
 	const char *colon = strrchr(addr, ':');
-	char *end = NULL;
-	unsigned long port;
 
-	if (colon == NULL || strlen(addr) >= RAFT_ADDR_MAX || colon[1] < '0' || colon[1] > '9' ||
-		!host_is_valid(addr, (size_t)(colon - addr))) {
-		return false;
-	}
-	port = strtoul(colon + 1, &end, 10);
-	return *end == '\0' && port >= 1 && port <= 65535;
+	return colon != NULL && strlen(addr) < RAFT_ADDR_MAX &&
+	       host_is_valid(addr, (size_t)(colon - addr)) &&
+	       quantity_parse(&(struct quantity)RANGE_PORT, colon + 1, &(uint64_t){0}, NULL);
 }
 
 bool identity_addr_reachable(const char *addr)

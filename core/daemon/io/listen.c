@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "coordfs/ranges.h"
 #include "coordfs/util.h"
 #include "core/raft/raft.h"
 
@@ -72,11 +73,10 @@ void listen_each(void (*fn)(void *arg, const char *at, int fd), void *arg)
 int listen_split(const char *text, char *ret_host, size_t host_size, const char **ret_port)
 {
 	const char *colon = strrchr(text, ':');
-	char *end;
-	long port;
 	size_t len;
 
-	if (colon == NULL || colon == text || colon[1] < '0' || colon[1] > '9') {
+	if (colon == NULL || colon == text ||
+		!quantity_parse(&(struct quantity)RANGE_PORT, colon + 1, &(uint64_t){0}, NULL)) {
 		return -EINVAL;
 	}
 	len = (size_t)(colon - text);
@@ -90,8 +90,7 @@ int listen_split(const char *text, char *ret_host, size_t host_size, const char 
 	memcpy(ret_host, text, len);
 	ret_host[len] = '\0';
 	*ret_port = colon + 1;
-	port = strtol(colon + 1, &end, 10); /* LONG_MAX if it overflows */
-	return *end == '\0' && port > 0 && port <= UINT16_MAX ? 0 : -EINVAL;
+	return 0;
 }
 
 /* Errors are ignored: the sockets work without these options. Accepted sockets inherit them. */

@@ -13,11 +13,10 @@
 #include "core/daemon/io/identity.h"
 #include "core/daemon/io/options_file.h"
 #include "core/daemon/io/redis/text.h"
-#include "core/ring.h"
+#include "core/node/option_rows.h"
 
 /* Leaves room in a path of 4096 bytes for the files in the directory. */
 #define DIR_BYTES_MAX 3840
-#define SIZE_BYTES_MAX (UINT64_C(1) << 40) /* arbitrary */
 
 /* --- values that are no number, choice or plain text ------------------------------------------ */
 
@@ -104,6 +103,13 @@ static bool is_misplaced(void *into, const char *value)
 #define SERVERS "a list HOST[:PORT],... (an IPv6 address in brackets)"
 
 /* clang-format off */
+#define VALUE_DURATION "TIME"
+#define VALUE_SIZE "SIZE"
+#define VALUE_COUNT "N"
+#define NODE_ROW(name, member, kind, least, most, usual, ...) \
+	{name, 0, VALUE_##kind, .field = AT(server.node.member), .range.type = QUANTITY_##kind, \
+		.range.min = (least), .range.max = (most), .otherwise = usual, .help = __VA_ARGS__},
+
 static const struct cli_option table[] = {
 	{"dir", 0, "DIR", "data directory, made if missing", AT(server.dir)},
 	{"secret-file", 0, "FILE", "the cluster's secret: one line, at least 16 bytes",
@@ -143,17 +149,10 @@ static const struct cli_option table[] = {
 		AT(http.certificate)},
 	{"http-key", 0, "FILE", "the key of --http-cert", AT(http.key)},
 
-	{.help = "Sessions and locks:"},
-	{"ttl", 0, "TIME", "session TTL: how long a silent node keeps its locks",
-		AT(server.node.ttl_ms), {QUANTITY_DURATION, 500, HOUR_MS}, .otherwise = "5s"},
-	{"timeo", 0, "TIME", "limit for operations that need the cluster",
-		AT(server.node.timeo_ms), {QUANTITY_DURATION, 100, HOUR_MS}, .otherwise = "30s"},
-	{"election-timeout", 0, "TIME", "silence of a leader before an election, at least",
-		AT(server.node.raft.election_timeout_ms), {QUANTITY_DURATION, 50, MINUTE_MS},
-		.otherwise = "300ms"},
-	{"heartbeat", 0, "TIME", "between two heartbeats of a leader",
-		AT(server.node.raft.heartbeat_ms), {QUANTITY_DURATION, 5, 10 * SECOND_MS},
-		.otherwise = "100ms"},
+	{.help = "Times and sizes:"},
+	NODE_OPTIONS(NODE_ROW)
+
+	{.help = "Locks:"},
 	{"lost-signal", 0, "NAME", "for holders of lost locks",
 		AT(lost_signal), .choices = signals, .otherwise = "TERM"},
 	{"deadlock", 0, "WHAT", "for a request that would wait for itself",
@@ -162,17 +161,9 @@ static const struct cli_option table[] = {
 		AT(server.node.delegation), .choices = on_off, .otherwise = "on"},
 
 	{.help = "Messages and values:"},
-	{"weight", 0, "N", "share of queues and cached values that this node looks after",
-		AT(server.node.weight), {QUANTITY_COUNT, 0, RING_WEIGHT_MAX}, .otherwise = "1"},
-	{"cache-size", 0, "SIZE", "bytes of values that this node may have cached",
-		AT(server.node.cache_size), {QUANTITY_SIZE, 1u << 20, SIZE_BYTES_MAX},
-		.otherwise = "256M", .abbreviation = "c"},
-	{"writeback", 0, "TIME", "a changed value is on a majority of disks by then; 0: at once",
-		AT(server.node.writeback_ms), {QUANTITY_DURATION, 100, HOUR_MS, true},
-		.otherwise = "1s"},
 	{"store-quota", 0, "SIZE", "limit for their bytes; 0: none (default: 1G in memory, and half "
 		"of the free disk for long queues)",
-		AT(server.node.store_quota), {QUANTITY_SIZE, 0, SIZE_BYTES_MAX}, .take = take_quota},
+		AT(server.node.store_quota), {QUANTITY_SIZE, 0, OPTION_BYTES_MAX}, .take = take_quota},
 	{"store", 0, "URL", "keep them in Redis, such as redis://HOST:PORT; the same on every node",
 		AT(server.store), .take = is_store,
 		.expected = "redis://HOST:PORT[,HOST:PORT...] or "
@@ -185,17 +176,8 @@ static const struct cli_option table[] = {
 	{"store-user", 0, "NAME", "with the password; without it, the store's default user",
 		AT(server.store_user)},
 	{"store-password", 0, "FILE", "one line, at least 16 bytes", AT(server.store_password_file)},
-	{"store-inline", 0, "SIZE", "messages of up to this size do not go to the store",
-		AT(server.node.store_inline), {QUANTITY_SIZE, 0, 1u << 20}, .otherwise = "32"},
 
 	{.help = "The process:"},
-	{"snapshot-log", 0, "SIZE", "take a snapshot each time the log has grown by this much",
-		AT(server.node.snapshot_log_bytes), {QUANTITY_SIZE, 1u << 16, SIZE_BYTES_MAX},
-		.otherwise = "64M"},
-	{"check-every", 0, "TIME", "read backlog and snapshot in the background, to find damage",
-		AT(server.node.check_ms), {QUANTITY_DURATION, SECOND_MS, DAY_MS}, .otherwise = "12h"},
-	{"worry-after", 0, "TIME", "report lock requests and messages that have waited for longer",
-		AT(server.node.worry_ms), {QUANTITY_DURATION, SECOND_MS, DAY_MS}, .otherwise = "2m"},
 	{"log-level", 0, "LEVEL", "what the log shows",
 		AT(log_level), .choices = levels, .otherwise = "info"},
 	{"options-file", 0, "FILE", "more options, in a line COORDD_OPTIONS=...",
