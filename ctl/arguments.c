@@ -80,9 +80,13 @@ static void read_name(struct arguments *a, struct ctl *ctl)
 	if (!extend_name(a)) {
 		refuse_verb(a->name, *a->cli.words);
 	}
+	if (a->own != NULL) { /* as in: token --client list */
+		ctl_usage("'--%s' is not an option here", a->own->name);
+	}
 	(void)extend_name(a); /* a name may have only one word */
 	a->command = command_find(a->name);
 	if (a->command != NULL) {
+		ctl->command = a->command->name;
 		a->cli.options = a->command->options;
 		a->cli.shared = commands_shared;
 		cli_defaults(a->command->options, ctl);
@@ -102,16 +106,29 @@ static void read_dashes(struct arguments *a)
 static void read_operand(struct arguments *a, struct ctl *ctl)
 {
 	const enum command_rest rest = a->command->rest;
+	const struct cli_option *last = a->cli.last;
 
-	if (rest == REST_MESSAGES && !a->options_ended && a->cli.last != NULL &&
-		(strcmp(a->cli.last->name, "at") == 0 || strcmp(a->cli.last->name, "delay") == 0)) {
+	if (a->n_operands == 0 && !a->options_ended && last != NULL && last->value != NULL &&
+		strcmp(last->value, "TIME") == 0) {
+		ctl->open_option = last->name;
 		ctl->open_time = a->cli.value;
 	}
 	ctl->operands[a->n_operands++] = *a->cli.words++;
 	if (rest != REST_OPERANDS && a->n_operands == 1 && next_is(a, "--")) {
 		read_dashes(a);
+		ctl->open_time = rest == REST_PROGRAM ? NULL : ctl->open_time;
 	}
 	a->options_ended |= rest == REST_MESSAGES || (rest == REST_PROGRAM && a->n_operands > 1);
+}
+
+static bool is_shared(const struct cli_option *option)
+{
+	const struct cli_option *o = commands_shared;
+
+	while (o->name != NULL && o != option) {
+		o++;
+	}
+	return o == option;
 }
 
 bool arguments_read(struct arguments *a, char **words, struct ctl *ctl)
@@ -125,13 +142,15 @@ bool arguments_read(struct arguments *a, char **words, struct ctl *ctl)
 	ctl->operands = xcalloc(n + 1, sizeof *ctl->operands); /* until the process ends */
 	ctl->timeout_ms = ctl->dead = CTL_UNSET;
 	commands_init(ctl);
-	a->cli = (struct cli){.options = commands_shared, .into = ctl, .words = words};
+	a->cli = (struct cli){
+		.options = commands_shared, .into = ctl, .words = words, .takes_empty = true};
 	while (valid && *a->cli.words != NULL && !ctl->help && !ctl->version) {
 		if (!a->options_ended && next_is(a, "--")) {
 			read_dashes(a);
 		} else if (!a->options_ended && cli_is_option(*a->cli.words)) {
 			valid = cli_read(&a->cli);
-		} else if (a->command == NULL) {
+			a->own = is_shared(a->cli.last) ? a->own : a->cli.last;
+		} else if (a->command == NULL || next_verb(&(struct verbs){commands}, a->name)) {
 			read_name(a, ctl);
 		} else {
 			read_operand(a, ctl);
@@ -197,9 +216,20 @@ static void check_messages(const struct command *c, char **messages)
 	if (suspect != NULL) {
 		(void)fprintf(stderr,
 			"coordctl: %s: warning: '%s' is taken as a message. Options come before "
-			"the "
-			"name of the queue; -- after the name turns this warning off\n",
+			"the name of the queue; -- after the name turns this warning off\n",
 			c->name, suspect);
+	}
+}
+
+/* The node would speak of an empty name, or of a slash. The status is that of its refusal. */
+static void refuse_path(const struct command *c, const char *name)
+{
+	const char *slash = strrchr(name, '/');
+
+	if (name[0] == '/' || strncmp(name, "./", 2) == 0 || strncmp(name, "../", 3) == 0) {
+		ctl_fail(CTL_FAILED, "%s: NAME: '%s' is a path: give only the name of the %s%s%s",
+			c->name, name, c->names == NAMES_LOCK ? "lock" : "queue",
+			slash[1] != '\0' ? ", " : "", slash + 1);
 	}
 }
 
@@ -208,10 +238,10 @@ void arguments_check(const struct arguments *a, const struct ctl *ctl)
 	if (a->command == NULL) {
 		refuse_verb(a->name, NULL);
 	}
-	if (a->n_operands > 0 && next_verb(&(struct verbs){commands}, a->name)) {
-		refuse_verb(a->name, ctl->operands[0]);
-	}
 	check_count(a->command, ctl->operands);
+	if (a->command->names == NAMES_LOCK || a->command->names == NAMES_QUEUE) {
+		refuse_path(a->command, ctl->operands[0]);
+	}
 	if (a->command->rest == REST_MESSAGES && !a->has_dashes) {
 		check_messages(a->command, ctl->operands + 1);
 	}

@@ -10,6 +10,7 @@ struct arguments {
 	struct cli cli;
 	char name[64];                 /* of the command or the group; "": none is named */
 	const struct command *command; /* NULL: `name` is no whole command */
+	const struct cli_option *own;  /* the last option that is not shared; NULL: none */
 	size_t n_operands;
 	bool options_ended; /* further words are operands */
 	bool has_dashes;    /* "--" has ended the options */

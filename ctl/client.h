@@ -14,11 +14,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "coordfs/ranges.h"
+
 /* How much longer than the requested waiting time an answer may take: a node without a cluster
  * refuses after its --timeo, 30 s by default. */
 #define CLIENT_PATIENCE_MS 60000u
-#define REPORT_MAX_MS 10000u  /* arbitrary: a node answers reports from memory */
-#define WAIT_MAX_MS 86400000u /* one day: the node's limit for one request */
+#define REPORT_MAX_MS 10000u /* arbitrary: a node answers reports from memory */
+#define WAIT_MAX_MS ((struct quantity)RANGE_WAIT).max
 
 struct client;
 

@@ -56,10 +56,10 @@ static bool is_period(void *into, const char *value)
 #define RANGE_STATUS {QUANTITY_COUNT, 0, 255}
 #define ROW_ADDRESS {"address", 0, "HOST[:PORT]", "where other machines reach this one", AT(address)}
 #define ROW_TOKEN_TTL(help) \
-	{"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_TOKEN_TTL, .otherwise = "30m", .take = take_ttl}
+	{"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_SECONDS, .otherwise = "30m", .take = take_ttl}
 #define ROW_LEASE(what) \
 	{"ttl", 0, "TIME", "how long the node keeps the " what " when coordctl is silent", \
-		AT(ttl_ms), RANGE_LEASE, .otherwise = "10s"}
+		AT(ttl_ms), RANGE_LEASE, .otherwise = "10s", .wider = RANGE_SECONDS}
 #define ROW_NONBLOCK(help) \
 	{"nonblock", 'n', NULL, help, AT(timeout_ms), .clears = true, .abbreviation = "n"}
 #define ROW_TIMEOUT(help) {"timeout", 'w', "TIME", help, AT(timeout_ms), RANGE_SECONDS}
@@ -126,7 +126,7 @@ static const struct cli_option lock_run_options[] = {
 
 static const struct cli_option lock_break_options[] = {
 	{"token", 0, "TOKEN", "only from holders whose token is at most this",
-		AT(token), RANGE_TOKEN},
+		AT(token), RANGE_TOKEN, .wider = RANGE_ID},
 	{0},
 };
 
@@ -135,8 +135,7 @@ static const struct cli_option push_options[] = {
 	{"delay", 'd', "TIME", "the messages join the queue after this long, such as 10m",
 		AT(delay_ms), RANGE_SECONDS},
 	{"at", 0, "TIME", "or at this time, such as 18:30 or '2030-01-31 06:00'", AT(at)},
-	{"unique", 0, "KEY", "add nothing while the queue has a message with this key",
-		AT(unique), .may_be_empty = true}, /* the node judges keys */
+	{"unique", 0, "KEY", "add nothing while the queue has a message with this key", AT(unique)},
 	{0},
 };
 
@@ -210,10 +209,14 @@ const struct command commands[] = {
 	{"status", "", "is the cluster well? nodes, leader, and how much there is", ctl_status},
 	{"members", "", "the nodes of the cluster", ctl_members},
 	{"members list", "", "the same as 'members'", ctl_members},
-	{"members add", "HOST:PORT", "add a node by hand", ctl_members_add},
-	{"members promote", "NODE", "make a learner a voter", ctl_members_promote},
-	{"members demote", "NODE", "make a voter a learner", ctl_members_demote},
-	{"members remove", "NODE", "remove a node for good", ctl_members_remove},
+	{"members add", "HOST:PORT", "add a node by hand",
+		ctl_members_change, .any_name = true},
+	{"members promote", "NODE", "make a learner a voter",
+		ctl_members_change, .any_name = true},
+	{"members demote", "NODE", "make a voter a learner",
+		ctl_members_change, .any_name = true},
+	{"members remove", "NODE", "remove a node for good",
+		ctl_members_change, .any_name = true},
 	{"clients", "[PATTERN]", "the client mounts, or those whose host name matches", ctl_clients},
 	{"restart", "", "replace the node's coordd by the installed one; the mount and locks stay",
 		ctl_restart},

@@ -34,7 +34,8 @@ struct ctl {
 	const char *socket; /* the node's socket, or its URL */
 	bool json;          /* output for programs */
 	bool help, version;
-	char **operands; /* the words that are no options; ends with NULL */
+	const char *command; /* such as "queue push" */
+	char **operands;     /* the words that are no options; ends with NULL */
 
 	const char *address, *secret_file, *name, *dir, *at, *unique, *once_per, *token;
 	uint64_t timeout_ms, dead; /* or CTL_UNSET */
@@ -42,11 +43,13 @@ struct ctl {
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
 	uint64_t settings[QUEUE_SETTINGS_N]; /* of `queue set`; or CTL_UNSET */
-	/* The text of --at or --delay, if the next word is the name of the queue and may belong to
-	 * it. */
-	const char *open_time;
+	/* The name and the value of an option, if that is a time and the next word is the first
+	 * operand, which may belong to it. */
+	const char *open_option, *open_time;
 };
 
+/* Exit without freeing memory. */
+_Noreturn void ctl_end(int status);
 /* Print "coordctl: …" and exit. */
 _Noreturn void PRINTF_LIKE(2, 3) ctl_fail(enum ctl_exit status, const char *fmt, ...);
 /* Say how far the command has come: a later ctl_fail() prints this as a second line. */
@@ -97,10 +100,7 @@ int ctl_token_list(const struct ctl *ctl);
 int ctl_token_revoke(const struct ctl *ctl);
 int ctl_status(const struct ctl *ctl);
 int ctl_members(const struct ctl *ctl);
-int ctl_members_add(const struct ctl *ctl);
-int ctl_members_promote(const struct ctl *ctl);
-int ctl_members_demote(const struct ctl *ctl);
-int ctl_members_remove(const struct ctl *ctl);
+int ctl_members_change(const struct ctl *ctl);
 int ctl_clients(const struct ctl *ctl);
 int ctl_restart(const struct ctl *ctl);
 int ctl_events(const struct ctl *ctl);

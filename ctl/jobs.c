@@ -7,12 +7,16 @@
 #include "coordfs/ranges.h"
 #include "ctl/ctl.h"
 #include "ctl/message.h"
+#include "ctl/missing.h"
 
 /* Ends the process unless the status is 200. */
-static void expect_done(const struct client *c, int rc, const struct answer *a, const char *queue)
+static void expect_done(struct client *c, int rc, const struct answer *a, const char *queue)
 {
 	if (rc < 0) {
 		client_fail(c, rc);
+	}
+	if (a->status == 404 && missing_tell(c, queue)) {
+		ctl_end(CTL_FAILED);
 	}
 	if (a->status != 200) {
 		ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(a));
@@ -219,6 +223,9 @@ int ctl_queue_requeue(const struct ctl *ctl)
 		count = answer_u64(&a, "count");
 		dropped = tell_dropped(&a, words[0]);
 		check_room(&a, words[0], count - dropped);
+	}
+	if (count == 0) {
+		(void)missing_tell(c, words[0]); /* the status is the same */
 	}
 	answer_fini(&a);
 	client_free(c);

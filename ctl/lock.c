@@ -11,12 +11,12 @@
 #include "ctl/run.h"
 #include "ctl/signals.h"
 #include "ctl/slots.h"
+#include "ctl/when.h"
 
 struct locked_run {
 	struct grant grant;
 	struct once once;
-	uint64_t max_time_ms; /* 0: no limit */
-	bool no_retry;
+	const struct ctl *ctl;
 };
 
 /* run_hold.settle */
@@ -68,7 +68,7 @@ static int run_locked(struct locked_run *l, struct client *c, char **command)
 		.input = STDIN_FILENO,
 		.error = STDERR_FILENO,
 		.hold = &hold,
-		.max_time_ms = l->max_time_ms});
+		.max_time_ms = l->ctl->max_time_ms});
 	cJSON_Delete(body);
 	signals_resume();
 	return exit_status(l, &end);
@@ -80,7 +80,7 @@ static int run_once(struct locked_run *l, struct client *c, char **command)
 	const struct grant *g = &l->grant;
 	enum once_verdict verdict;
 
-	l->once.retry = l->no_retry          ? ONCE_RETRY_NEVER
+	l->once.retry = l->ctl->no_retry     ? ONCE_RETRY_NEVER
 			: g->timeout_ms == 0 ? ONCE_RETRY_CUT_SHORT
 					     : ONCE_RETRY_ALWAYS;
 	verdict = once_begin(&l->once, c, g);
@@ -94,8 +94,7 @@ static int run_once(struct locked_run *l, struct client *c, char **command)
 
 int ctl_lock_run(const struct ctl *ctl)
 {
-	struct locked_run l = {.max_time_ms = ctl->max_time_ms,
-		.no_retry = ctl->no_retry,
+	struct locked_run l = {.ctl = ctl,
 		.grant = {.name = ctl->operands[0],
 			.shared = ctl->shared,
 			.max = ctl->max,
@@ -113,9 +112,10 @@ int ctl_lock_run(const struct ctl *ctl)
 	if (once_is_set(&l.once) + (g->max > 0) + g->shared > 1) {
 		ctl_usage("--shared, --max and --once-per exclude each other");
 	}
-	if (l.no_retry && !once_is_set(&l.once)) {
+	if (ctl->no_retry && !once_is_set(&l.once)) {
 		ctl_usage("--no-retry needs --once-per");
 	}
+	when_check_program(ctl);
 	grant_choose_client(g, command[0]);
 	c = client_new(ctl->socket);
 	if (g->max > 0) {

@@ -21,8 +21,7 @@ static char progress[128];
 
 /* --- shared by all commands ------------------------------------------------------------ */
 
-/* Exit without freeing memory. */
-static _Noreturn void end(int status)
+void ctl_end(int status)
 {
 	if (fflush(stdout) != 0 && status == CTL_OK) {
 		(void)fprintf(
@@ -45,7 +44,7 @@ void ctl_fail(enum ctl_exit status, const char *fmt, ...)
 	if (progress[0] != '\0') {
 		(void)fprintf(stderr, "coordctl: %s\n", progress);
 	}
-	end(status);
+	ctl_end(status);
 }
 
 void ctl_progress(const char *fmt, ...)
@@ -67,7 +66,7 @@ void ctl_usage(const char *fmt, ...)
 	(void)vfprintf(stderr, fmt, ap);
 	va_end(ap);
 	(void)fprintf(stderr, "\nTry 'coordctl %s%s--help'.\n", name, name[0] != '\0' ? " " : "");
-	end(CTL_USAGE);
+	ctl_end(CTL_USAGE);
 }
 
 int ctl_need(int result)
@@ -151,23 +150,26 @@ int main(int argc, char **argv)
 	(void)setlocale(LC_CTYPE, "C.UTF-8"); /* reports are UTF-8, whatever the locale */
 	if (argc > 1 && strcmp(argv[1], "--complete") == 0) {
 		arguments_complete(argv + 2, &ctl);
-		end(CTL_OK);
+		ctl_end(CTL_OK);
 	}
 	if (!arguments_read(&arguments, argv + MIN(argc, 1), &ctl)) {
+		if (arguments.cli.too_far) { /* the status of a request that a node refuses */
+			ctl_fail(CTL_FAILED, "%s: %s", arguments.name, arguments.cli.error);
+		}
 		ctl_usage("%s", arguments.cli.error);
 	}
 	if (ctl.help) {
 		commands_help(arguments.name);
-		end(CTL_OK);
+		ctl_end(CTL_OK);
 	}
 	if (ctl.version) {
 		(void)printf("coordctl %s (%s)\n", COORDFS_VERSION, coordfs_commit);
-		end(CTL_OK);
+		ctl_end(CTL_OK);
 	}
 	arguments_check(&arguments, &ctl);
 	if (!arguments.command->offline) { /* the others wait for children of their own */
 		signals_act_as_init();
 		ctl.socket = ctl.socket != NULL ? ctl.socket : ctl_find_socket();
 	}
-	end(arguments.command->run(&ctl));
+	ctl_end(arguments.command->run(&ctl));
 }

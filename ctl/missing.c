@@ -40,13 +40,13 @@ static const char *similar_name(const cJSON *report, const char *queue)
 	return found;
 }
 
-void missing_tell(struct client *c, const char *queue)
+bool missing_tell(struct client *c, const char *queue)
 {
 	CLEANUP(answer_fini) struct answer a = {0};
 	const char *similar;
 
 	if (!missing_queue(c, queue)) {
-		return;
+		return false;
 	}
 	/* Without an answer, no name is similar. */
 	(void)client_ask(c, "/queue/status", NULL, CLIENT_PATIENCE_MS, &a);
@@ -59,4 +59,5 @@ void missing_tell(struct client *c, const char *queue)
 	} else {
 		(void)fprintf(stderr, "coordctl: %s: there is no such queue\n", queue);
 	}
+	return true;
 }

@@ -8,7 +8,8 @@
 
 /* false also if the node cannot tell. */
 bool missing_queue(struct client *c, const char *queue);
-/* If the queue is missing, say so on standard error, and name a similar one. */
-void missing_tell(struct client *c, const char *queue);
+/* If the queue is missing, say so on standard error, and name a similar one. Returns whether
+ * it is missing. */
+bool missing_tell(struct client *c, const char *queue);
 
 #endif

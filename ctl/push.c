@@ -4,14 +4,13 @@
  * A batch is pushed whole or not at all. If the node refuses it, its messages are sent one by one:
  * so a list fills a queue up to its limit.
  */
-#include "ctl/push.h"
-
 #include <errno.h>
 #include <stdio.h>
 
 #include "core/daemon/api/base64.h"
 #include "coordfs/quantity.h"
 #include "coordfs/queue.h"
+#include "ctl/ctl.h"
 #include "ctl/input.h"
 #include "ctl/message.h"
 #include "ctl/when.h"
@@ -22,8 +21,7 @@
 
 struct pusher {
 	const struct ctl *ctl;
-	const struct push_options *o;
-	const char *queue;
+	uint64_t at_unix_ms; /* 0: none */
 	struct client *client;
 	size_t pushed;
 	char *texts[BATCH_MESSAGES]; /* owned: the messages of the batch, in base64 */
@@ -35,7 +33,7 @@ struct pusher {
 
 static cJSON *body_of(const struct pusher *p, size_t from, size_t n)
 {
-	cJSON *body = message_queue(p->queue);
+	cJSON *body = message_queue(p->ctl->operands[0]);
 	cJSON *list;
 
 	(void)cJSON_AddStringToObject(body, "encoding", "base64");
@@ -43,14 +41,14 @@ static cJSON *body_of(const struct pusher *p, size_t from, size_t n)
 	for (size_t i = from; i < from + n; i++) {
 		(void)cJSON_AddItemToArray(list, cJSON_CreateStringReference(p->texts[i]));
 	}
-	if (p->o->delay_ms != 0) {
-		message_add_seconds(body, "delay", p->o->delay_ms);
+	if (p->ctl->delay_ms != 0) {
+		message_add_seconds(body, "delay", p->ctl->delay_ms);
 	}
-	if (p->o->at_unix_ms != 0) {
-		message_add_seconds(body, "at", p->o->at_unix_ms);
+	if (p->at_unix_ms != 0) {
+		message_add_seconds(body, "at", p->at_unix_ms);
 	}
-	if (p->o->key != NULL) {
-		(void)cJSON_AddStringToObject(body, "unique", p->o->key);
+	if (p->ctl->unique != NULL) {
+		(void)cJSON_AddStringToObject(body, "unique", p->ctl->unique);
 	}
 	return body;
 }
@@ -107,7 +105,7 @@ static void flush(struct pusher *p)
 
 static void add(struct pusher *p, const char *data, size_t len)
 {
-	if (p->o->key != NULL && p->n > 0) {
+	if (p->ctl->unique != NULL && p->n > 0) {
 		ctl_usage(
 			"--unique is for one message; with --whole, all of standard input is one");
 	}
@@ -127,7 +125,7 @@ static void add(struct pusher *p, const char *data, size_t len)
 /* A program may write a line now and then, which must not wait for the next one. */
 static int next_byte(struct pusher *p, struct input *in)
 {
-	if (p->n > 0 && p->o->key == NULL && !input_is_ready(in)) {
+	if (p->n > 0 && p->ctl->unique == NULL && !input_is_ready(in)) {
 		flush(p);
 	}
 	return input_getc(in);
@@ -136,7 +134,7 @@ static int next_byte(struct pusher *p, struct input *in)
 /* Add each line as a message, or the whole input as one. Lines may end with CR LF. */
 static void add_input(struct pusher *p)
 {
-	const bool whole = p->o->whole;
+	const bool whole = p->ctl->whole;
 	size_t size = CORE_MESSAGE_MAX + 2; /* room for a carriage return, or for a byte too many */
 	CLEANUP(freep) char *data = xmalloc(size);
 	CLEANUP(input_fini) struct input in = {.size = size};
@@ -165,34 +163,17 @@ static void add_input(struct pusher *p)
 	} while (byte != EOF);
 }
 
-/* So that workers and `queue wait` find the queue. */
-static void make_queue(struct pusher *p)
+int ctl_queue_push(const struct ctl *ctl)
 {
-	struct answer a = {0};
-	int rc = client_ask(p->client, "/queue/push", body_of(p, 0, 0), CLIENT_PATIENCE_MS, &a);
+	struct pusher p = {.ctl = ctl, .client = client_new(ctl->socket)};
+	char **messages = ctl->operands + 1;
 
-	if (rc < 0) {
-		client_fail(p->client, rc);
+	if (ctl->delay_ms != 0 && ctl->at != NULL) {
+		ctl_usage("--at does not go with --delay");
 	}
-	if (a.status != 200) {
-		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
-	}
-	answer_fini(&a);
-}
-
-void push_run(
-	const struct ctl *ctl, const char *queue, const struct push_options *o, char **messages)
-{
-	struct push_options own = *o;
-	struct pusher p = {
-		.ctl = ctl, .o = &own, .queue = queue, .client = client_new(ctl->socket)};
-
-	if (ctl->open_time != NULL) {
-		when_refuse_unquoted(
-			p.client, o->at == ctl->open_time, ctl->open_time, ctl->operands);
-	}
-	if (o->at != NULL) {
-		own.at_unix_ms = when_parse(p.client, o->at);
+	when_check_queue(ctl, p.client);
+	if (ctl->at != NULL) {
+		p.at_unix_ms = when_parse(p.client, ctl->at);
 	}
 	if (*messages == NULL) {
 		add_input(&p);
@@ -201,8 +182,11 @@ void push_run(
 		add(&p, messages[i], strlen(messages[i]));
 	}
 	flush(&p);
-	if (p.pushed == 0) {
-		make_queue(&p);
+	if (p.pushed == 0) { /* so that workers and `queue wait` find the queue */
+		struct answer a = client_must(p.client, "/queue/push", body_of(&p, 0, 0));
+
+		answer_fini(&a);
 	}
 	client_free(p.client);
+	return CTL_OK;
 }

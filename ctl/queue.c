@@ -1,5 +1,5 @@
 /*
- * queue.c - coordctl queue push, pop, run.
+ * queue.c - coordctl queue pop and run.
  */
 #include <stdio.h>
 
@@ -8,7 +8,7 @@
 #include "ctl/message.h"
 #include "ctl/missing.h"
 #include "ctl/pool.h"
-#include "ctl/push.h"
+#include "ctl/when.h"
 #include "ctl/worker.h"
 #include "coordfs/queue.h"
 
@@ -18,19 +18,7 @@ static struct message_request request_of(const struct ctl *ctl)
 		.queue = ctl->operands[0], .timeout_ms = ctl->timeout_ms, .ttl_ms = ctl->ttl_ms};
 }
 
-/* --- push, pop ------------------------------------------------------------------------- */
-
-int ctl_queue_push(const struct ctl *ctl)
-{
-	const struct push_options o = {
-		.whole = ctl->whole, .delay_ms = ctl->delay_ms, .at = ctl->at, .key = ctl->unique};
-
-	if (o.delay_ms != 0 && o.at != NULL) {
-		ctl_usage("--at does not go with --delay");
-	}
-	push_run(ctl, ctl->operands[0], &o, ctl->operands + 1);
-	return CTL_OK;
-}
+/* --- pop ------------------------------------------------------------------------------- */
 
 static void print_message(const struct ctl *ctl, const struct message *m)
 {
@@ -58,6 +46,7 @@ int ctl_queue_pop(const struct ctl *ctl)
 	struct answer a;
 
 	if (message_pop(c, &request, &m) != MESSAGE_TAKEN) {
+		(void)missing_tell(c, request.queue); /* the status is the same */
 		return CTL_NO;
 	}
 	print_message(ctl, &m);
@@ -76,26 +65,21 @@ int ctl_queue_pop(const struct ctl *ctl)
 int ctl_queue_run(const struct ctl *ctl)
 {
 	const struct message_request request = request_of(ctl);
-	const struct worker_options o = {.delay_ms = ctl->delay_ms,
-		.max_time_ms = ctl->max_time_ms,
-		.grace_ms = ctl->grace_ms,
-		.dead = ctl->dead != CTL_UNSET ? (int)ctl->dead : WORKER_NO_STATUS,
-		.once = ctl->once,
-		.line = ctl->line};
 	int status;
 
 	if (ctl->jobs > 1 && ctl->once) {
 		ctl_usage("--jobs does not go with --once");
 	}
+	when_check_program(ctl);
 	if (ctl->jobs <= 1) {
-		status = worker_run(client_new(ctl->socket), &request, &o, ctl->operands + 1);
+		status = worker_run(ctl, &request);
 	} else if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &status)) {
-		return worker_run(client_new(ctl->socket), &request, &o, ctl->operands + 1);
+		return worker_run(ctl, &request);
 	}
 	if (ctl->timeout_ms == 0 && status <= CTL_NO) {
 		struct client *c = client_new(ctl->socket);
 
-		missing_tell(c, request.queue);
+		(void)missing_tell(c, request.queue); /* the status is the same */
 		client_free(c);
 	}
 	return status;

@@ -1,5 +1,5 @@
 /*
- * queues.c - coordctl queue list, peek, dead, delayed, set: looks after queues, and takes no work.
+ * queues.c - coordctl queue list, peek, dead, delayed, set: commands that take no message.
  */
 #include <stdio.h>
 
@@ -9,6 +9,7 @@
 #include "ctl/message.h"
 #include "ctl/missing.h"
 #include "ctl/table.h"
+#include "ctl/when.h"
 #include "coordfs/queue.h"
 
 struct dead_name {
@@ -212,7 +213,7 @@ static int show(const struct ctl *ctl, const struct listing *l)
 		table_print(&t);
 	}
 	if (shown == 0) {
-		missing_tell(c, l->of != NULL ? l->of : l->queue);
+		(void)missing_tell(c, l->of != NULL ? l->of : l->queue);
 	}
 	if (shown == l->count) {
 		tell_more(c, l, after, shown);
@@ -266,6 +267,7 @@ int ctl_queue_set(const struct ctl *ctl)
 	if (cJSON_GetArraySize(body) == 1) {
 		ctl_usage("an option is missing, which says what to set");
 	}
+	when_check_queue(ctl, c);
 	a = client_must(c, "/queue/set", body);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);

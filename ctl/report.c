@@ -29,7 +29,7 @@ enum report {
 	QUEUES,
 	CACHE,
 	VERSION,
-	PROBLEMS, /* nodes of 0.1.0 have none */
+	PROBLEMS,
 	REPORTS
 };
 
@@ -152,7 +152,7 @@ static void print_status(const struct answer *a)
 
 static void print_reports(const struct answer *a)
 {
-	for (size_t i = 0; i < REPORTS && a[i].status == 200; i++) {
+	for (size_t i = 0; i < REPORTS; i++) {
 		(void)printf("%s\"%s\":%.*s", i == 0 ? "{" : ",", reports[i],
 			(int)strcspn(a[i].text, "\n"), a[i].text);
 	}
@@ -166,9 +166,8 @@ int ctl_status(const struct ctl *ctl)
 	bool well;
 
 	for (size_t i = 0; i < REPORTS; i++) {
-		a[i] = i == PROBLEMS ? (struct answer){0} : client_must(c, paths[i], NULL);
+		a[i] = client_must(c, paths[i], NULL);
 	}
-	(void)client_ask(c, paths[PROBLEMS], NULL, REPORT_MAX_MS, &a[PROBLEMS]);
 	if (ctl->json) {
 		print_reports(a);
 	} else {
@@ -201,10 +200,10 @@ int ctl_members(const struct ctl *ctl)
 	return CTL_OK;
 }
 
-static int change_members(const struct ctl *ctl, const char *op)
+int ctl_members_change(const struct ctl *ctl)
 {
 	struct client *c = client_new(ctl->socket);
-	const char *whom = ctl->operands[0];
+	const char *op = ctl->command + strlen("members "), *whom = ctl->operands[0];
 	cJSON *body = cJSON_CreateObject();
 	struct answer a;
 
@@ -220,26 +219,6 @@ static int change_members(const struct ctl *ctl, const char *op)
 	answer_fini(&a);
 	client_free(c);
 	return CTL_OK;
-}
-
-int ctl_members_add(const struct ctl *ctl)
-{
-	return change_members(ctl, "add");
-}
-
-int ctl_members_promote(const struct ctl *ctl)
-{
-	return change_members(ctl, "promote");
-}
-
-int ctl_members_demote(const struct ctl *ctl)
-{
-	return change_members(ctl, "demote");
-}
-
-int ctl_members_remove(const struct ctl *ctl)
-{
-	return change_members(ctl, "remove");
 }
 
 /* --- restart --------------------------------------------------------------------------- */

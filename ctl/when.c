@@ -5,12 +5,13 @@
 #include "ctl/when.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "coordfs/ranges.h"
 #include "ctl/cluster_time.h"
-#include "ctl/ctl.h"
 #include "ctl/missing.h"
 
 #define LONG_PAST_MS HOUR_MS /* arbitrary: more than a script takes from `date` to its push */
@@ -96,25 +97,78 @@ static bool is_duration(const char *text)
 	return quantity_parse(&any, lower, &ms, NULL);
 }
 
-void when_refuse_unquoted(struct client *c, bool is_at, const char *text, char *const *words)
-{
-	char joined[256];
-	size_t len = (size_t)snprintf(joined, sizeof joined, "%s", text), meant = 0;
+/* The time before the operands, with those of them that continue it. */
+struct meant {
+	char text[256];
+	size_t words; /* 0: no operand continues it */
+};
 
+static struct meant meant_time(const struct ctl *ctl)
+{
+	char *const *words = ctl->operands;
+	struct meant meant = {""}, all = {""};
+	size_t len;
+
+	if (ctl->open_time == NULL) {
+		return meant;
+	}
 	tzset();
-	for (size_t i = 0;
-		i < WORDS_MAX && words[i] != NULL && len + strlen(words[i]) + 1 < sizeof joined;
-		i++) {
-		len += (size_t)snprintf(joined + len, sizeof joined - len, " %s", words[i]);
+	len = (size_t)snprintf(all.text, sizeof all.text, "%s", ctl->open_time);
+	while (all.words < WORDS_MAX && *words != NULL &&
+		len + strlen(*words) + 1 < sizeof all.text) {
+		len += (size_t)snprintf(all.text + len, sizeof all.text - len, " %s", *words++);
+		all.words++;
 		/* A later word may be a message that is a time itself. */
-		if (is_at ? is_time(joined, i == 0 ? words[0] : "-") : is_duration(joined)) {
-			meant = len;
+		if (ctl->open_time == ctl->at
+				? is_time(all.text, all.words == 1 ? ctl->operands[0] : "-")
+				: is_duration(all.text)) {
+			meant = all;
 		}
 	}
-	if (meant > 0 && missing_queue(c, words[0])) {
-		ctl_usage("'%s' continues the time before it, and there is no such queue: write %s "
-			  "'%.*s', "
-			  "or -- before the name to create the queue",
-			words[0], is_at ? "--at" : "--delay", (int)meant, joined);
+	return meant;
+}
+
+void when_check_queue(const struct ctl *ctl, struct client *c)
+{
+	const struct meant meant = meant_time(ctl);
+
+	if (meant.words > 0 && missing_queue(c, ctl->operands[0])) {
+		ctl_usage("'%s' continues the time before it, and there is no such queue: write "
+			  "--%s '%s', or -- before the name to create the queue",
+			ctl->operands[0], ctl->open_option, meant.text);
 	}
+}
+
+/* Might execvp(3) find it? */
+static bool is_program(const char *word)
+{
+	const char *path = getenv("PATH");
+	CLEANUP(freep) char *dirs = xstrdup(path != NULL ? path : "/bin:/usr/bin");
+	bool found = strchr(word, '/') != NULL;
+	char file[PATH_MAX];
+
+	for (char *rest = dirs, *dir; !found && (dir = strsep(&rest, ":")) != NULL;) {
+		(void)snprintf(file, sizeof file, "%s/%s", dir[0] != '\0' ? dir : ".", word);
+		found = access(file, X_OK) == 0;
+	}
+	return found;
+}
+
+void when_check_program(const struct ctl *ctl)
+{
+	const struct meant meant = meant_time(ctl);
+	char *const *rest = ctl->operands + meant.words;
+
+	if (meant.words == 0 || rest[0] == NULL || rest[1] == NULL) {
+		return; /* the other reading lacks a NAME or a COMMAND */
+	}
+	if (!is_program(ctl->operands[1])) {
+		ctl_usage("'%s' continues the time before it, and there is no program '%s': write "
+			  "--%s '%s'",
+			ctl->operands[0], ctl->operands[1], ctl->open_option, meant.text);
+	}
+	(void)fprintf(stderr,
+		"coordctl: %s: warning: '%s' is taken as the NAME. Write --%s '%s' if it belongs "
+		"to the time; -- after the name turns this warning off\n",
+		ctl->command, ctl->operands[0], ctl->open_option, meant.text);
 }

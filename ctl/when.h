@@ -1,16 +1,20 @@
 /*
- * when.h - the --at and --delay of `queue push`.
+ * when.h - --at, and times that lack their quotes.
  */
 #ifndef COORDFS_CTL_WHEN_H
 #define COORDFS_CTL_WHEN_H
 
 #include "ctl/client.h"
+#include "ctl/ctl.h"
 
 /* Parse the value of --at into Unix milliseconds, not 0, and warn if that is long past. */
 uint64_t when_parse(struct client *c, const char *text);
 
-/* End the process if the queue `words[0]` does not exist, and its name continues `text`, the value
- * of --at or --delay that stands before it. `words` ends with NULL. */
-void when_refuse_unquoted(struct client *c, bool is_at, const char *text, char *const *words);
+/* For commands that create a queue: end the process if the queue does not exist, and its name
+ * continues the time before it. */
+void when_check_queue(const struct ctl *ctl, struct client *c);
+/* For commands that run a program: if their NAME continues the time before it, end the process or,
+ * if the next word is a program all the same, warn. */
+void when_check_program(const struct ctl *ctl);
 
 #endif

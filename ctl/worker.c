@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "ctl/ctl.h"
 #include "ctl/failure.h"
 #include "ctl/message.h"
 #include "ctl/run.h"
@@ -25,7 +24,7 @@
 #define LOOK_MS 1000u /* how often a worker that will end looks whether there is work left */
 
 struct worker {
-	const struct worker_options *o;
+	const struct ctl *ctl;
 	struct message_request request;
 	struct client *client;
 	char **command;
@@ -48,7 +47,7 @@ static enum verdict judge(const struct worker *w, const struct run_end *end)
 {
 	switch (end->outcome) {
 	case RUN_EXITED:
-		if (end->status == 0 || end->status == w->o->dead) {
+		if (end->status == 0 || (uint64_t)end->status == w->ctl->dead) {
 			return end->status == 0 ? VERDICT_DONE : VERDICT_DEAD;
 		}
 		return end->status == CTL_NOT_RUN || end->status == CTL_NOT_FOUND
@@ -105,8 +104,8 @@ static bool fail(const struct worker *w, struct client *c)
 {
 	cJSON *body = message_hold(&w->message);
 
-	(void)cJSON_AddNumberToObject(body, "delay", (double)w->o->delay_ms / 1000);
-	if (message_tell(c, "/queue/nack", body) || w->o->delay_ms == 0) {
+	(void)cJSON_AddNumberToObject(body, "delay", (double)w->ctl->delay_ms / 1000);
+	if (message_tell(c, "/queue/nack", body) || w->ctl->delay_ms == 0) {
 		return true;
 	}
 	(void)fprintf(stderr,
@@ -163,11 +162,11 @@ static struct run_end run_job(struct worker *w)
 		.settle = settle,
 		.arg = w};
 	const struct run run = {.argv = w->command,
-		.input = run_input(w->message.data, w->message.len, w->o->line),
+		.input = run_input(w->message.data, w->message.len, w->ctl->line),
 		.error = stderr_copy_fd(w->errors),
 		.hold = &hold,
-		.max_time_ms = w->o->max_time_ms,
-		.grace_ms = w->o->grace_ms};
+		.max_time_ms = w->ctl->max_time_ms,
+		.grace_ms = w->ctl->grace_ms};
 	struct run_end end;
 
 	message_add_worker(body, w->command[0]);
@@ -212,11 +211,10 @@ static int report(const struct worker *w, const struct run_end *end)
 /* A queue with a message that waits for its retry is not empty. false: the worker ends. */
 static bool take(struct worker *w)
 {
-	const struct worker_options *o = w->o;
 	struct message_request request = w->request;
 	enum message_result result = message_pop(w->client, &request, &w->message);
 
-	if (result == MESSAGE_DELAYED && !o->once) {
+	if (result == MESSAGE_DELAYED && !w->ctl->once) {
 		(void)fprintf(stderr, "coordctl: %s: waiting for a retry\n", w->request.queue);
 		request.timeout_ms = MAX(w->request.timeout_ms, LOOK_MS);
 		while (result == MESSAGE_DELAYED) {
@@ -244,17 +242,16 @@ static void pause_after_failures(const struct worker *w)
 	}
 }
 
-int worker_run(struct client *c, const struct message_request *request,
-	const struct worker_options *o, char **command)
+int worker_run(const struct ctl *ctl, const struct message_request *request)
 {
-	struct worker w = {.o = o,
+	struct worker w = {.ctl = ctl,
 		.request = *request,
-		.client = c,
-		.command = command,
+		.client = client_new(ctl->socket),
+		.command = ctl->operands + 1,
 		.errors = stderr_copy_begin()};
 	int status = CTL_OK;
 
-	w.request.command = command[0];
+	w.request.command = w.command[0];
 	while (take(&w)) {
 		struct run_end end;
 		enum verdict verdict;
@@ -266,7 +263,7 @@ int worker_run(struct client *c, const struct message_request *request,
 		job_status = report(&w, &end);
 		signals_resume();
 		if (end.stop_signal != 0 || verdict == VERDICT_BAD_WORKER ||
-			(o->once && end.outcome != RUN_NOT_HELD)) {
+			(ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
 		}
 		status = end.unsettled && verdict == VERDICT_FAILED ? CTL_FAILED : status;
@@ -275,5 +272,5 @@ int worker_run(struct client *c, const struct message_request *request,
 			pause_after_failures(&w);
 		}
 	}
-	return o->once ? CTL_NO : status;
+	return ctl->once ? CTL_NO : status;
 }

@@ -160,10 +160,12 @@ const char *scan_duration(const char *text, bool is_seconds, uint64_t *ret_ms)
 
 static const char *read_duration(const struct quantity *q, const char *text, uint64_t *ret_ms)
 {
-	const char *rest = text;
+	const char *rest;
 	char plain[64];
 	struct term t;
 
+	text += text[0] == '+';
+	rest = text;
 	/* Programs print seconds such as 1e-05 or 3E+1. */
 	if (q->type == QUANTITY_SECONDS && strpbrk(text, "eE") != NULL &&
 		strspn(text, DIGITS ".") > 0 && text[strspn(text, DIGITS ".eE+-")] == '\0') {

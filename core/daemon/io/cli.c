@@ -76,9 +76,6 @@ static bool parse(const struct cli_option *o, void *into, const char *value, str
 	} else if (o->range.max != 0 && !quantity_parse(&o->range, value, &number, &error)) {
 		append(ret_error, "%s", error.text);
 		return false;
-	} else if (value[0] == '\0' && !o->may_be_empty) {
-		append(ret_error, "must not be empty");
-		return false;
 	}
 	store(o->field, into, value, number);
 	return true;
@@ -169,7 +166,12 @@ static bool take(struct cli *c, const char *attached)
 	}
 	c->value = attached != NULL ? attached : *c->words++;
 	if (!parse(o, c->into, c->value, &error)) {
+		c->too_far = o->wider.max != 0 &&
+			     quantity_parse(&o->wider, c->value, &(uint64_t){0}, NULL);
 		return fail(c, "%s: '%.400s' %s", name.at, c->value, error.at);
+	}
+	if (c->value[0] == '\0' && o->field.is_text && !c->takes_empty) {
+		return fail(c, "%s: '' must not be empty", name.at);
 	}
 	return o->take == NULL || o->take(c->into, c->value) ||
 	       fail(c, "%s: '%.400s' must be %s", name.at, c->value, o->expected);

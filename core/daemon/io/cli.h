@@ -30,7 +30,8 @@ struct cli_option {
 	const struct cli_choice *choices; /* ends with {0}; NULL: the value is no choice */
 	const char *otherwise;            /* the default, as it would be typed; NULL: none */
 	bool clears;                      /* an option without a value stores 0, and not 1 */
-	bool may_be_empty;
+	/* A value in this range, but not in `range`, is refused with `too_far` set; max 0: none. */
+	struct quantity wider;
 	/* Called with each value that was typed. false: the value "must be `expected`". */
 	bool (*take)(void *into, const char *value);
 	const char *expected;
@@ -49,11 +50,13 @@ struct cli {
 	const struct cli_option *options;
 	const struct cli_option *shared; /* further options, never abbreviated; NULL: none */
 	void *into;
-	char **words; /* not read yet; ends with NULL */
+	char **words;     /* not read yet; ends with NULL */
+	bool takes_empty; /* a text may be empty */
 
 	const struct cli_option *last; /* the option that was read last, and its value */
 	const char *value;
 	char error[1024];
+	bool too_far; /* with `error`: see `wider` */
 };
 
 /* "-" and "--" are no options. */

@@ -57,7 +57,11 @@ def schema_of(row):
 
 
 def check_openapi():
-    document = json.loads((SOURCE / "core/daemon/api/pages/openapi.json").read_text())
+    connection.request("GET", "/openapi.json")
+    document = json.load(connection.getresponse())
+    reported = document["components"]["schemas"]["Queues"]["properties"]["queues"]["items"]["properties"]
+    for name in {name + "_ms" * is_ms(row) for name, row in SETTINGS.items()} - set(reported):
+        yield f"the report of queues in openapi.json lacks {name}"
     bodies = {path: item["post"]["requestBody"]["content"]["application/json"]["schema"]
               for path, item in document["paths"].items() if "requestBody" in item.get("post", {})}
     for path in set(bodies) ^ set(ROUTES):
@@ -176,8 +180,9 @@ def by_coordctl(words):
         command = ["coordctl"] + [word.replace("VALUE", text).replace("NAME", name) for word in words.split()]
         done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, stdin=subprocess.DEVNULL)
         # A command may fail for other reasons: the shortest ttl ends soon, and nobody holds the lock to break.
-        assert (done.returncode == 2) == ("must be" in done.stderr), done
-        return done.returncode != 2
+        refused = "must be" in done.stderr
+        assert done.returncode in (2, 125) if refused else done.returncode != 2, done
+        return not refused
     return way
 
 

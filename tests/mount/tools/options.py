@@ -115,7 +115,8 @@ def item_differs(head, body, command, row):
 def compare(text, commands):
     """Yields the differences between a part of a manual page and the tables of the commands that it is about."""
     for command, rows in commands.items():
-        for flag in flags_of(rows) - flags_in(text):
+        # The settings of a queue are listed in coordfs.5, which api_tables.py checks.
+        for flag in flags_of(rows) - flags_in(text) if command != "coordctl queue set" else []:
             yield f"{command}: the manual lacks -{flag}"
     for head, body in re.findall(r"^\.It (Fl .*)\n((?:(?!\.It|\.El).*\n)*)", text, re.M):
         for flag in flags_in(head):
@@ -174,10 +175,10 @@ def check_limits(command, row, folder):
     unit = "ms" if "duration" in kind else ""
     within = [word for value in (least, most) for way in ways(command, row, f"{value}{unit}", folder) for word in way]
     beyond = [way for value in (least - 1, most + 1) for way in ways(command, row, f"{value}{unit}", folder)]
-    for words, status in [(within, 0)] + [(way, 2) for way in beyond]:
+    for words, statuses in [(within, [0])] + [(way, [2, 125]) for way in beyond]:
         done = run(command, *words, "--version")
-        if done.returncode != status:
-            yield f"{command} --{row.name}: the status of {words} is not {status}. {done.stderr}"
+        if done.returncode not in statuses or ("must be" in done.stderr) != (words is not within):
+            yield f"{command} --{row.name}: the wrong verdict on {words}. {done.stderr}"
 
 
 def limits():

@@ -43,8 +43,28 @@ an_option_that_a_command_does_not_use_is_refused() {
 	refused "queue pop: '--delay' is not an option here" queue pop --delay 1h unused
 	refused "queue run: '--whole' is not an option here" queue run --whole unused true
 	refused "token list: '--client' is not an option here" token list --client
+	refused "token list: '--client' is not an option here" token --client --json list
 	refused "token: --secret-file does not go with --client" token --client --secret-file file
 	[ ! -e "$(queue 1 unused)" ]
+}
+
+# 0.2.0 left these values to the node, or took them.
+released_exit_statuses_stay() {
+	local ttl
+	ctl queue push kept job
+	for ttl in 0 0.05 2d; do
+		expect_status 125 ctl lock run --ttl $ttl name -- true
+		expect_status 125 ctl queue pop --ttl $ttl kept
+		expect_status 125 ctl queue run -1 --ttl $ttl kept -- true
+	done
+	refused "lock run: --ttl: 'soon' must be a number of seconds or a duration from 100ms" lock run --ttl soon name true
+	expect_status 125 ctl lock break --token 0 name
+	ctl token --ttl 0 --secret-file "$cluster/secret" | grep '^coordctl join '
+	expect_status 125 ctl token --client --ttl 0
+	expect_status 125 ctl token --client --name ''
+	expect_status 125 ctl members remove -1
+	ctl --ca '' --token-file '' lock run -w +1 name -- true
+	coordd -o '' --version
 }
 
 messages() { ctl queue peek "$1" --json | jq -r '.messages[].message' | paste -s -d ' '; } # QUEUE
@@ -66,6 +86,7 @@ options_stand_anywhere_but_in_messages_and_programs() {
 	local words
 	ctl queue push --json anywhere job | jq -e .id
 	ctl status --json | jq -e .locks
+	ctl token --json list | jq -e .tokens
 	ctl queue pop anywhere -nw5 --json | jq -e .id
 	for words in "" queue "queue pop name" "lock run -n" "lock run name" "watch key" "members add" "queue requeue"; do
 		# shellcheck disable=SC2086 # several words
@@ -121,6 +142,7 @@ run_cases \
 	released_abbreviations_keep_their_meaning \
 	an_error_names_the_command_the_argument_and_what_is_expected \
 	an_option_that_a_command_does_not_use_is_refused \
+	released_exit_statuses_stay \
 	a_message_that_looks_like_an_option_gets_a_warning \
 	options_stand_anywhere_but_in_messages_and_programs \
 	the_last_of_two_options_counts \

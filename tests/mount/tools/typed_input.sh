@@ -63,10 +63,27 @@ a_time_without_quotes_makes_no_queue() {
 	says 2 "--at '18:30 EST'" coordctl queue push --at 18:30 EST mails job
 	says 2 "--delay '10 minutes'" coordctl queue push --delay 10 minutes mails job
 	says 2 "--delay '1h 30 min'" coordctl queue push -d 1h 30 min mails job
+	says 2 "--timeout '10 minutes'" coordctl queue set --timeout 10 minutes
 	expect_equal "$before" "$(ls "$(mnt 1)/queues")" "queues"
 	is_silent 0 coordctl queue push --at 2090-01-31T06:00+01:00 JOBS 06:00
 	is_silent 0 coordctl queue push --delay 10 -- minutes job
 	is_silent 0 coordctl queue push --delay 10 minutes job # now the queue exists
+}
+
+# shellcheck disable=SC2016 # the command expands it
+a_time_without_quotes_names_no_lock() {
+	says 2 "--timeout '1 min'" coordctl lock run -w 1 min nightly true
+	says 2 "--max-time '1h 30 min'" coordctl lock run --max-time 1h 30 min nightly -- true
+	says 2 "--grace '1 min'" coordctl queue run -n --grace 1 min nightly true
+	says 0 "warning: 'min' is taken as the NAME" coordctl lock run -w 1 min sh -c '[ "$COORDFS_LOCK" = min ]'
+	is_silent 0 coordctl lock run -w 1 min -- sleep 0
+	is_silent 0 coordctl lock run -w 1 -- min sleep 0
+	is_silent 0 coordctl lock run -w 1 min true
+}
+
+a_path_is_no_name() {
+	says 125 "is a path: give only the name of the queue, mails" coordctl queue pop -n "$(queue 1 mails)"
+	says 125 "is a path: give only the name of the lock, build" coordctl lock run ./build -- true
 }
 
 a_list_may_end_its_lines_with_cr() {
@@ -81,9 +98,15 @@ a_list_may_end_its_lines_with_cr() {
 a_missing_queue_is_named_with_a_similar_one() {
 	local verb
 	ctl queue push thumbnails </dev/null
-	for verb in peek dead delayed; do
+	# shellcheck disable=SC2086 # several words
+	for verb in peek dead delayed requeue 'pop -n'; do
 		says 1 "thumbnials: there is no such queue; did you mean 'thumbnails'?" coordctl queue $verb thumbnials
 		is_silent 1 coordctl queue $verb thumbnails
+	done
+	for verb in wait pause resume; do
+		says 125 "did you mean 'thumbnails'?" coordctl queue $verb thumbnials
+		expect_equal 1 "$(wc -l <"$work/said")" "lines of the error"
+		is_silent 0 coordctl queue $verb thumbnails
 	done
 	says 0 "did you mean 'thumbnails'?" coordctl queue run -n Thumb true
 	says 0 'there is no such queue' coordctl queue run -n --jobs 3 other true
@@ -96,5 +119,7 @@ run_cases \
 	each_way_in_takes_the_same_forms \
 	a_doubtful_time_is_refused_or_gets_a_warning \
 	a_time_without_quotes_makes_no_queue \
+	a_time_without_quotes_names_no_lock \
+	a_path_is_no_name \
 	a_list_may_end_its_lines_with_cr \
 	a_missing_queue_is_named_with_a_similar_one

@@ -31,6 +31,7 @@ static void durations_are_read_as_go_and_systemd_take_them(void **state)
 {
 	assert_value(&seconds, "5", 5000);
 	assert_value(&seconds, ".5", 500);
+	assert_value(&seconds, "+5s", 5000);
 	assert_value(&seconds, "1h0m0s", HOUR_MS);
 	assert_value(&seconds, "1H30M", 90 * MINUTE_MS);
 	assert_value(&seconds, " 1.5 hours\n", 90 * MINUTE_MS);
@@ -55,7 +56,7 @@ static void durations_are_rounded_but_never_to_zero(void **state)
 
 static void unclear_durations_are_refused(void **state)
 {
-	static const char *const bad[] = {"", " ", "5x", "5 s s", "-5s", "+5s", ".s", "1,5s",
+	static const char *const bad[] = {"", " ", "5x", "5 s s", "-5s", "++5s", ".s", "1,5s",
 		"1.5.2s", "0x10s", "1e", "1e999", "inf", "nan", "s", "1:30", "1 2",
 		"99999999999999999999s", "18446744073709551616ns", "18446744073709551615ns 2ns",
 		"1000000000.001"};
