@@ -11,7 +11,7 @@
  *
  * First, each thing that a message or a piece of a value refers to gets a mark; until the sweep
  * ends, so does each that is pushed, written, or moved to the dead letters. Then the store lists
- * what it has. This node drops the things that it looks after and that have no mark, unless a
+ * what it has. This node drops the objects that it owns and that have no mark, unless a
  * command on its way refers to them. That is safe: whatever the state has referred to since the
  * sweep began has a mark. A thing without one will never be referred to once its session has ended,
  * or this node has no command under way for it.

@@ -213,7 +213,7 @@ void api_queue_push(struct api *a, struct http_request *r);
 void api_pushes_open(struct api *a);
 void api_pushes_close(struct api *a);
 
-/* --- looking after locks and queues (manage.c, peek.c, jobs.c) --------------------------- */
+/* --- managing locks and queues (manage.c, peek.c, jobs.c) -------------------------------- */
 
 void api_lock_break(struct api *a, struct http_request *r);
 void api_queue_set(struct api *a, struct http_request *r);

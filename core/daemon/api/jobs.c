@@ -1,5 +1,5 @@
 /*
- * jobs.c - looks after the messages of a queue: waits until there are none, removes and requeues
+ * jobs.c - manages the messages of a queue: waits until there are none, removes and requeues
  * single ones, and lists the workers.
  *
  * Each request first waits until this node knows what all nodes knew when the request came. So it

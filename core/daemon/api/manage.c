@@ -1,5 +1,5 @@
 /*
- * manage.c - for people who look after locks and queues: forced release, the list of queues, and
+ * manage.c - for operators of locks and queues: forced release, the list of queues, and
  * their limits.
  */
 #include <microhttpd.h>

@@ -28,7 +28,7 @@ coordd_is_stopped() {
 	start
 }
 
-# It looks after queues, has a worker, and has written to cache/. Its guard and its journal are lost with it.
+# It owns queues, has a worker, and has written to cache/. Its guard and its journal are lost with it.
 the_leader_dies() {
 	local dead other
 	dead=$(leader 1)

@@ -3,7 +3,7 @@
 #
 # Where npm or its registry is not to be had they are empty, and /docs is a plain page that says so. The
 # version is one, and what npm brings is checked against its sum: what is served runs in the browsers
-# of those who look after a cluster.
+# of a cluster's operators.
 set -eu
 
 VERSION=5.36.0

@@ -1,4 +1,4 @@
-// cluster.js - the nodes, and which queues each looks after.
+// cluster.js - the nodes, and which queues each owns.
 import {$, age, colour, count, el, name, number, show, size, svg} from './dom.js';
 
 /**
