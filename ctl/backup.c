@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,6 +17,24 @@
 #include "core/daemon/io/identity.h"
 
 #define TRIES 3 /* a busy node may replace its snapshot while it is being read */
+
+/* End the process. The node cannot see a failure at the destination, so it is told. `c` NULL: the
+ * backup is of a directory. */
+static _Noreturn void PRINTF_LIKE(2, 3) fail(struct client *c, const char *format, ...)
+{
+	struct answer answer = {0};
+	char text[2 * PATH_MAX];
+	va_list args;
+
+	va_start(args, format);
+	(void)vsnprintf(text, sizeof text, format, args);
+	va_end(args);
+	if (c != NULL) { /* the node may be gone, or of an older release */
+		(void)client_ask(c, "/backup/failed", cJSON_CreateObject(), REPORT_MAX_MS, &answer);
+		answer_fini(&answer);
+	}
+	ctl_fail(CTL_FAILED, "%s", text);
+}
 
 static bool on_piece(void *arg, const char *data, size_t len)
 {
@@ -32,7 +52,7 @@ static bool fetch(struct client *c, const char *part, bool last)
 	int rc;
 
 	if (f == NULL) {
-		ctl_fail(CTL_FAILED, "%s: %s", part, strerror(errno));
+		fail(c, "%s: %s", part, strerror(errno));
 	}
 	rc = client_read(c, "/backup", on_piece, f, &refusal);
 	written = ferror(f) == 0 && fflush(f) == 0 && fsync(fd) == 0;
@@ -42,7 +62,7 @@ static bool fetch(struct client *c, const char *part, bool last)
 		(void)unlink(part); /* incomplete */
 	}
 	if (!written) {
-		ctl_fail(CTL_FAILED, "%s cannot be written: is the disk full?", part);
+		fail(c, "%s cannot be written: is the disk full?", part);
 	}
 	if (rc == -EIO && !again) {
 		ctl_fail(CTL_FAILED,
@@ -61,26 +81,26 @@ static bool fetch(struct client *c, const char *part, bool last)
 }
 
 /* Create a temporary file beside `file`, with a unique name: two backups may run at once. */
-static char *make_part(const char *file)
+static char *make_part(struct client *c, const char *file)
 {
 	char *part = xcalloc(1, strlen(file) + sizeof ".XXXXXX");
 	struct stat st;
 	int fd;
 
 	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode)) {
-		ctl_fail(CTL_FAILED, "%s is no file: it will not be replaced", file);
+		fail(c, "%s is no file: it will not be replaced", file);
 	}
 	(void)sprintf(part, "%s.XXXXXX", file);
 	fd = mkostemp(part, O_CLOEXEC);
 	if (fd < 0) {
-		ctl_fail(CTL_FAILED, "%s cannot be made: %s", file, strerror(errno));
+		fail(c, "%s cannot be made: %s", file, strerror(errno));
 	}
 	(void)close(fd); /* nothing was written to it */
 	return part;
 }
 
 /* Rename the backup to its final name, and make that durable. */
-static void publish(const char *part, const char *file)
+static void publish(struct client *c, const char *part, const char *file)
 {
 	CLEANUP(freep) char *copy = xstrdup(file);
 	int dir = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -89,7 +109,7 @@ static void publish(const char *part, const char *file)
 		int error = errno;
 
 		(void)unlink(part); /* fails if it was renamed already */
-		ctl_fail(CTL_FAILED, "%s: %s", file, strerror(error));
+		fail(c, "%s: %s", file, strerror(error));
 	}
 	(void)close(dir); /* already synced */
 }
@@ -98,7 +118,6 @@ static void fetch_backup(struct client *c, const char *part)
 {
 	for (int i = 1; !fetch(c, part, i == TRIES); i++) {
 	}
-	client_free(c);
 }
 
 static void on_left_out(void *arg, const struct backup_gap *gap)
@@ -130,7 +149,7 @@ int ctl_backup(const struct ctl *ctl)
 
 		c = client_new(found != NULL ? found : ctl->socket);
 	}
-	part = make_part(file);
+	part = make_part(c, file);
 	if (c != NULL) {
 		fetch_backup(c, part);
 	}
@@ -138,9 +157,10 @@ int ctl_backup(const struct ctl *ctl)
 				    sizeof err) < 0) ||
 		backup_check(part, &id, err, sizeof err) < 0 || stat(part, &st) < 0) {
 		(void)unlink(part); /* not usable */
-		ctl_fail(CTL_FAILED, "%s", err);
+		fail(c, "%s", err);
 	}
-	publish(part, file);
+	publish(c, part, file);
+	client_free(c);
 	(void)printf(ctl->json ? "{\"index\":%llu,\"bytes\":%llu}\n"
 			       : "all up to entry %llu of the log, %llu bytes\n",
 		(unsigned long long)id.index, (unsigned long long)st.st_size);

@@ -131,7 +131,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"a certificate is at the end of its validity",
 		"put a new certificate and its key into the files"},
 	[PROBLEM_TOKEN_EXPIRES] = {"token_expires", "token", "token", PROBLEM_WARNING, SEEN_BY_ALL,
-		"CoordfsTokenExpires", "0s", "expires soon",
+		"CoordfsTokenExpires", "0s", "expires soon, or has expired",
 		"give its clients a new token (`coordctl token --client`), and revoke this one"},
 	[PROBLEM_VALUE_BLOCKED] = {"value_blocked", "value", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsValueBlocked", "0s",

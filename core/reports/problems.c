@@ -189,12 +189,13 @@ static void find_tokens(const struct problems *p)
 	const struct core_token *t = NULL;
 
 	while ((t = state_token_after(n->state, t)) != NULL) {
-		if (t->expires_unix_ms > n->unix_ms &&
-			t->expires_unix_ms - n->unix_ms < EXPIRY_WARNING_MS) {
-			add(p,
-				(struct problem){.what = PROBLEM_TOKEN_EXPIRES,
-					.name = {t->name, strlen(t->name)}},
-				"expires in %s: then its clients are refused",
+		const struct problem found = {
+			.what = PROBLEM_TOKEN_EXPIRES, .name = {t->name, strlen(t->name)}};
+
+		if (token_has_expired(t, n->unix_ms)) {
+			add(p, found, "has expired: its clients are refused");
+		} else if (token_has_expired(t, n->unix_ms + EXPIRY_WARNING_MS)) {
+			add(p, found, "expires in %s: then its clients are refused",
 				span_of(t->expires_unix_ms - n->unix_ms).text);
 		}
 	}

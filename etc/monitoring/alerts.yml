@@ -217,7 +217,7 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: "token {{ $labels.token }}: expires soon"
+          summary: "token {{ $labels.token }}: expires soon, or has expired"
           description: "Next step: give its clients a new token (`coordctl token --client`), and revoke this one."
       - alert: CoordfsValueBlocked
         expr: max without (instance) (coordfs_problem{problem="value_blocked"})

@@ -204,6 +204,7 @@ static const struct route routes[] = {
 	{"/members", "POST", api_members, ROLE_ADMIN, true},
 	{"/restart", "POST", api_restart, ROLE_ADMIN, true},
 	{"/backup", "GET", api_backup, ROLE_ADMIN, true},
+	{"/backup/failed", "POST", api_backup_failed, ROLE_ADMIN, true},
 	{"/token/create", "POST", api_token_create, ROLE_ADMIN, true},
 	{"/token/revoke", "POST", api_token_revoke, ROLE_ADMIN, true},
 	{"/token/list", "GET", api_token_list, ROLE_ADMIN, false},
@@ -316,8 +317,8 @@ static bool is_admitted(const struct api *a, struct http_request *r, const struc
 static bool needs_server(const struct route *route)
 {
 	return route->answer == api_members || route->answer == api_backup ||
-	       route->answer == api_token_create || route->answer == api_token_revoke ||
-	       route->answer == api_token_list;
+	       route->answer == api_backup_failed || route->answer == api_token_create ||
+	       route->answer == api_token_revoke || route->answer == api_token_list;
 }
 
 /* httpd_events.begin */

@@ -105,7 +105,7 @@ struct download {
 	uint64_t offset;
 	uint64_t waited_ms; /* for the repair of the next chunk */
 	struct due due;
-	bool done;
+	bool done, failed;
 };
 
 static void note_failure(const struct api *a, const char *text)
@@ -152,6 +152,7 @@ static size_t download_read(void *arg, char *to, size_t max)
 	}
 	if (rc < 0) {
 		note_failure(d->api, text);
+		d->failed = true;
 		return HTTP_STREAM_BROKEN;
 	}
 	d->waited_ms = 0;
@@ -168,6 +169,9 @@ static void download_ended(void *arg)
 {
 	struct download *d = arg;
 
+	if (!d->done && !d->failed) {
+		note_failure(d->api, "its download was broken off");
+	}
 	due_clear(&d->api->dues, &d->due);
 	core_snapshot_hold(d->api->o.core, false);
 	snap_export_close(d->export);
@@ -245,6 +249,7 @@ static void on_reader_gone(void *arg)
 {
 	struct backup *b = arg;
 
+	note_failure(b->api, "its download was broken off");
 	due_clear(&b->api->dues, &b->due);
 	free(b);
 }
@@ -271,4 +276,16 @@ void api_backup(struct api *a, struct http_request *r)
 	b->index = core_snapshot_take(a->o.core);
 	http_wait(r, on_reader_gone, b);
 	due_set(&a->dues, &b->due, 0, on_look);
+}
+
+void api_backup_failed(struct api *a, struct http_request *r)
+{
+	struct json j;
+
+	if (api_is_operator(a, r)) {
+		note_failure(a, "it was not saved at its destination");
+		j = api_begin();
+		json_bool(&j, "reported", true);
+		api_answer(r, &j);
+	}
 }

@@ -143,6 +143,7 @@ http_forbids_what_files_forbid() {
 	may no POST /lock/break '{"lock_id":"free"}'
 	may no POST /restart ''
 	may no GET /backup ''
+	may no POST /backup/failed ''
 	may no POST /token/create '{}'
 	may no POST /token/revoke '{"name":"farm"}'
 	may no GET /token/list ''
