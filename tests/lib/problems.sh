@@ -6,7 +6,14 @@
 # shellcheck disable=SC2034 # for the tests
 if [ -n "${COORDFS_ON_CLIENTS:-}" ]; then WITNESS=1; else WITNESS=2; fi
 
-status_on() { "$BUILD/coordctl" --socket "$cluster/node$1/http.sock" "${@:2}" status || [ $? = 1 ]; } # NODE [OPTION]
+# A NODE is a machine of the cluster, or the directory of one that the test has started itself.
+socket_of() { if [[ $1 == /* ]]; then echo "$1/http.sock"; else echo "$cluster/node$1/http.sock"; fi; } # NODE
+
+status_on() { "$BUILD/coordctl" --socket "$(socket_of "$1")" "${@:2}" status || [ $? = 1 ]; } # NODE [OPTION]
+
+report_on() { # NODE NAME
+	if [[ $1 == /* ]]; then curl -sf --unix-socket "$(socket_of "$1")" "http://localhost/$2"; else cat "$(mnt "$1")/status/$2"; fi
+}
 
 # reports NODE PROBLEM PATTERN: does the node's status have a line of this problem that matches, followed by a next step, and
 # is the problem among its metrics?
@@ -15,12 +22,12 @@ reports() {
 	status=$(status_on "$1") &&
 		grep -A 2 -E -e "^[!-] $3" <<<"$status" | grep '^  Next step: .' >/dev/null &&
 		! grep -qx 'All is well.' <<<"$status" &&
-		grep -q "^coordfs_problem{problem=\"$2\".*} 1$" "$(mnt "$1")/status/metrics"
+		report_on "$1" metrics | grep "^coordfs_problem{problem=\"$2\".*} 1$" >/dev/null
 }
 
 does_not_report() { # NODE PROBLEM
-	jq -e "all(.problems[]; .problem != \"$2\")" "$(mnt "$1")/status/problems" >/dev/null &&
-		! grep -q "^coordfs_problem{problem=\"$2\"" "$(mnt "$1")/status/metrics"
+	report_on "$1" problems | jq -e "all(.problems[]; .problem != \"$2\")" >/dev/null &&
+		! report_on "$1" metrics | grep "^coordfs_problem{problem=\"$2\"" >/dev/null
 }
 
 appears() { wait_until 20 reports "$@"; } # NODE PROBLEM PATTERN

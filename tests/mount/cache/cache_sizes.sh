@@ -10,7 +10,7 @@
 
 LONG_S=${COORDFS_VALUES_S:-3}
 
-cluster_up 3 --ttl $((10 * SLOW))s # the session outlives a kill
+cluster_up 3 --worry-after $((2 + SLOW))s --ttl $((10 * SLOW))s # the session outlives a kill
 
 value() { echo "$cluster/mnt$1/cache/$2"; } # NODE NAME
 
@@ -84,6 +84,7 @@ a_size_that_cannot_be_set_is_an_error() {
 	grep fs.unreachable "$cluster/node1/coordd.log"
 	appears "$WITNESS" mount_moved 'machine: on .*, coordd cannot reach its own mount'
 	expect_equal 2 "$(end_of 3)" "the size"
+	goes "$WITNESS" mount_moved
 }
 
 read_of() { python3 -c 'import os, sys; print(os.pread(int(sys.argv[1]), 99, 0).decode())' "$1"; } # FD

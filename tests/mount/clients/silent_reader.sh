@@ -59,7 +59,7 @@ changes_wait_while_others_read_and_the_status_names_the_client() {
 	for node in 1 2 3 c2; do
 		wait_until 20 blames $node "$id"
 	done
-	reports 1 value_blocked value
+	appears 1 value_blocked value
 	for node in 1 2 3 c2; do
 		reads $node a/moved old
 		reads $node b/removed old
@@ -77,6 +77,7 @@ changes_wait_while_others_read_and_the_status_names_the_client() {
 		reads $node c/link old
 		expect_failure test -e "$(value $node b/removed)"
 	done
+	goes 1 value_blocked
 	wait_until 10 is_well 2
 }
 

@@ -40,6 +40,7 @@ a_node_that_reads_the_log_is_not_dead_and_can_leave() {
 	expect_failure shows 3 dead
 	ctl_on 3 leave
 	speed_up
+	goes 1 catching_up
 	becomes_well 1
 }
 

@@ -82,6 +82,7 @@ with_a_full_dev_shm_each_holder_is_signalled_or_refused() {
 	wait_until 10 is_gone "${process[last]}"
 	rm /dev/shm/filler
 	mc start 1
+	goes 2 journal_full
 }
 
 run_cases \

@@ -144,12 +144,13 @@ wrong_clocks_are_named() {
 		wait_until 10 says "$machine" "- clock: node 1 is 60 min behind the cluster's time"
 		wait_until 10 says "$machine" "- clock: $host is 24 h behind the cluster's time"
 	done
-	reports 2 clock 'clock: node 1 '
+	appears 2 clock 'clock: node 1 '
 	logs 1 'clock.wrong node=1 ahead_ms=-3[56]'
 	logs c1 'clock.wrong node=[0-9]* ahead_ms=-86[34]'
 	cat "$cluster"/node[123]/coordd.log | grep -F "host=\"$host\"" | grep clock.wrong
 	set_clock 1 0
 	set_clock c1 0
+	goes 2 clock
 	wait_until 10 says 2 'All is well.'
 	logs 1 'clock.right'
 	set_clock c1 -$DAY

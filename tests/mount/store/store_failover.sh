@@ -193,10 +193,11 @@ a_new_certificate_and_password_are_used_without_a_restart() {
 	wait_until 20 grep -q store.unreached "$work/tls.log"
 	cp "$work/node.pem" "$work/own.pem"
 	wait_until 20 grep -q 'store.credentials.*must be a certificate and its key' "$work/tls.log"
-	curl -s --unix-socket "$COORDFS_SOCKET" http://localhost/problems | grep store_credentials_refused
+	appears "$work/tls" store_credentials_refused 'credentials: on node 1, .*for the store are refused'
 	cp "$work/node.key" "$work/own.key"
 	echo "$password" >"$work/password"
 	wait_until 20 grep -q store.up "$work/tls.log"
+	goes "$work/tls" store_credentials_refused
 	stop_node
 }
 

@@ -11,7 +11,7 @@ command -v redis-server >/dev/null || skip_all "no redis-server"
 export COORDFS_STORE=redis
 
 # Some cases wait until --timeo is over; the others must finish before.
-cluster_up 3 --timeo $((2 + SLOW / 2))s
+cluster_up 3 --worry-after $((2 + SLOW))s --timeo $((2 + SLOW / 2))s
 
 redis() { redis-cli -h 127.0.0.1 -p $((port - 1)) "$@"; }
 
@@ -103,6 +103,7 @@ what_it_has_lost_is_seen_among_the_dead_letters() {
 	appears 1 store_missing 'store: on .*not found in Redis'
 	redis hset "$key" 0 "$value"
 	expect_equal lost "$(cat "$(queue 1 gone@dead)")" "what was found again"
+	goes 1 store_missing
 }
 
 # A reader of @peek continues where it was when the server is back.

@@ -26,6 +26,7 @@ coordd_is_stopped() {
 	mc stop 2
 	appears 1 member_dead 'node 2: connection refused'
 	start
+	goes 1 member_dead
 }
 
 # It owns queues, has a worker, and has written to cache/. Its guard and its journal are lost with it.
@@ -56,7 +57,12 @@ a_majority_is_gone_and_then_all_nodes() {
 	mc kill 3
 	appears 1 no_majority 'cluster: no majority'
 	appears 1 member_unreachable 'node [23]: connection refused'
+	start
+	goes 1 no_majority
+	goes 1 member_unreachable
 	mc kill 1
+	mc kill 2
+	mc kill 3
 	start
 }
 

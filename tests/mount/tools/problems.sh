@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # problems.sh - causes problems on one machine, sees them in the status and the metrics of another one, mends them, and sees them go.
 #
-# Tests that cause the other problems anyway make the same checks: look for `appears`. failures.sh has those of the members.
+# Tests that cause a problem anyway, such as those of Redis and of damage, make the same checks. The first case fails if a row of
+# the table has none.
 
 if [ "$(id -u)" = 0 ] && [ "${COORDFS_MOUNT_NAMESPACE:-}" = "" ]; then
 	COORDFS_MOUNT_NAMESPACE=1 exec unshare --mount "$0" "$@"
@@ -33,6 +34,18 @@ SCRIPT
 chmod +x "$work/bin/coordd"
 export COORDFS_COORDD=$work/bin/coordd
 
+# problem_table_test.c compares the manual with the table. health_test.c has the two problems that a mount test cannot cause:
+# they need 15 million locks, and a newer release.
+each_problem_appears_and_goes_in_a_test() {
+	local problem file problems
+	# shellcheck disable=SC2016 # the quotes of Markdown
+	problems=$(sed -n 's/^| `\([a-z_]*\)` |.*/\1/p' "$SOURCE/docs/operations/problems.md" | grep -v -x -e lock_table -e unknown)
+	for problem in $problems; do
+		file=$(grep -r -l -E "^\s*appears \S+ $problem " "$SOURCE/tests/mount") || fail "no test causes $problem"
+		xargs -d '\n' grep -l -E "^\s*goes \S+ $problem\$" <<<"$file" || fail "no test sees $problem go"
+	done
+}
+
 a_certificate_that_expires() {
 	certify 2 3
 	appears 1 certificate_expires 'credentials: on node 2, .*--http-cert expires in [23] days'
@@ -49,14 +62,18 @@ files_that_are_refused() {
 	appears 1 secret_refused 'credentials: on node 2, .*secret'
 	certify 2 90
 	cat "$cluster/secret" >"$work/2.secret"
-	becomes_well 1
+	goes 1 credentials_refused
+	goes 1 secret_refused
 }
 
 a_token_that_expires() {
 	ctl_on 2 token --client --name later --ttl 30d
 	ctl_on 2 token --client --name soon --ttl 3d
 	appears 1 token_expires 'token soon: expires in [23] days'
+	ctl_on 2 token --client --name over --ttl 1s
+	appears 1 token_expires 'token over: has expired: its clients are refused'
 	ctl token revoke soon
+	ctl token revoke over
 	goes 1 token_expires
 }
 
@@ -70,6 +87,8 @@ a_guard_that_cannot_start() {
 	appears 1 no_guard 'machine: on .*, the guard cannot be started.*Too many open files'
 	appears 2 no_descriptors 'machine: on .*too many open files'
 	prlimit --pid "$pid" --nofile="$((limit)):"
+	goes 1 no_guard
+	goes 2 no_descriptors
 	becomes_well 1
 }
 
@@ -101,6 +120,11 @@ queues_and_locks_that_wait() {
 	drop holder
 	ctl queue resume paused
 	cat "$(queue 3 unread@drain)" "$(queue 3 paused@drain)" "$(queue 3 failing@dead@drain)"
+	goes 1 queue_stuck
+	goes 1 queue_paused
+	goes 1 dead_letters
+	goes 1 long_job
+	goes 1 lock_wait
 	becomes_well 1
 }
 
@@ -118,12 +142,56 @@ a_disk_that_fills_and_fails_a_backup() {
 	goes 1 snapshot_failed
 	reports 1 backup_failed 'backup: '
 	ctl_on 3 backup "$work/backup"
+	goes 1 backup_failed
+	goes 1 disk_full
+	goes 1 disk_filling
 	becomes_well 1
 }
 
+a_backup_that_fails_at_its_destination() {
+	local file
+	mkdir "$work/full"
+	mount -t tmpfs -o size=4K none "$work/full"
+	expect_failure cp /dev/zero "$work/full/rest"
+	for file in full/backup missing/backup; do
+		expect_status 125 ctl_on 2 backup "$work/$file"
+		appears 1 backup_failed 'backup: on node 2, .*not saved at its destination'
+		ctl_on 2 backup "$work/backup"
+		goes 1 backup_failed
+	done
+	umount "$work/full"
+}
+
+# run_client [COMMAND...]: runs a further client by way of this command.
+run_client() {
+	mkdir -p "$work/client.mnt"
+	exec "$@" "$BUILD/coordd" --dir "$work/client" --mount "$work/client.mnt" --connect "127.0.0.1:$port" \
+		--client-token "$work/token" --http off 2>>"$work/client.log"
+}
+
+# In a pid namespace, /proc of the outer one is of no use to coordd.
+a_kernel_that_hides_processes() {
+	ctl token --client --name further >"$work/token"
+	run_client unshare --pid --fork --kill-child=TERM "$TOOLS/mount_no_exit_statuses" &
+	appears 1 unseen_callers 'kernel: on .*cannot see a program in /proc'
+	appears 1 no_descendants 'kernel: on .*cannot find the processes'
+	appears 1 no_exit_status 'kernel: on .*cannot learn the exit status'
+	kill "$(pgrep -P $!)"
+	wait $!
+	goes 1 unseen_callers
+	goes 1 no_descendants
+	goes 1 no_exit_status
+	ctl token revoke further
+}
+
 a_client_without_a_server() {
-	ctl token revoke "$(ctl --json token list | jq -r '.tokens[0].name')"
+	local node
+	for node in 1 2 3; do
+		mc stop "$node"
+	done
 	appears c1 no_server 'cluster: this client reaches no server'
+	mc up
+	goes c1 no_server
 }
 
 a_clients_directory_is_refused_as_that_of_a_node() {
@@ -152,6 +220,7 @@ cluster_up 3 --worry-after 1s --store-quota 1000000
 mc up --clients 1 >>"$work/up.log" 2>&1
 wait_until 30 has_its_files
 run_cases \
+	each_problem_appears_and_goes_in_a_test \
 	a_certificate_that_expires \
 	files_that_are_refused \
 	a_token_that_expires \
@@ -159,6 +228,8 @@ run_cases \
 	a_quota_that_is_reached \
 	queues_and_locks_that_wait \
 	a_disk_that_fills_and_fails_a_backup \
+	a_backup_that_fails_at_its_destination \
+	a_kernel_that_hides_processes \
 	a_client_without_a_server \
 	a_clients_directory_is_refused_as_that_of_a_node \
 	the_disk_is_left

@@ -169,6 +169,26 @@ static void the_longest_hold_and_wait_are_those_of_the_node(void **state)
 	assert_true(says(w, 3, CORE_REPORT_METRICS, "\ncoordfs_lock_longest_wait_seconds 20."));
 }
 
+static void a_scrape_looks_only_at_locks_with_waiters(void **state)
+{
+	struct world *w = *state;
+	struct ask held[3], waits;
+	const struct lock *l;
+
+	lock(w, 2, "a", 1, EX, &held[0]);
+	lock(w, 2, "b", 2, EX, &held[1]);
+	lock(w, 2, "c", 3, EX, &held[2]);
+	lock(w, 3, "b", 4, EX, &waits);
+	pass(w, w->options.worry_ms + 1000);
+	l = state_awaited_locks(node_state(node_at(w, 1)));
+	assert_string_equal(l->name, "b");
+	assert_null(l->awaited_next);
+	assert_true(has(w, 1, PROBLEM_LOCK_WAIT));
+	unlock(w, 2, "b", 2);
+	pass(w, 1000);
+	assert_null(state_awaited_locks(node_state(node_at(w, 1))));
+}
+
 static size_t json_allocations;
 
 static void *count_allocation(size_t bytes)
@@ -201,6 +221,7 @@ int main(void)
 		health_test(a_node_whose_keep_alives_are_not_answered_has_no_session),
 		health_test(a_table_of_locks_that_fills_is_reported),
 		health_test(the_longest_hold_and_wait_are_those_of_the_node),
+		health_test(a_scrape_looks_only_at_locks_with_waiters),
 		health_test(a_scrape_builds_no_report),
 	};
 
