@@ -213,9 +213,13 @@ static void nudge(struct node *n)
 	}
 }
 
+/* A snapshot that is under way may have the same fault. */
 void compaction_renew(struct node *n)
 {
-	n->own->compaction.renew_index = raft_snapshot_index(n->raft);
+	struct compaction *c = &n->own->compaction;
+
+	c->renew_index =
+		MAX(raft_snapshot_index(n->raft), c->taking != NULL || c->finishing ? c->index : 0);
 }
 
 /* The newest snapshot has this index now. */
