@@ -182,6 +182,7 @@ other_tokens_are_refused_with_a_reason() {
 	new_token "$work/short" --name short --ttl 1
 	wait_until 5 eval 'ctl token list | grep "^short .*(expired)"'
 	is_refused c6 'unknown, revoked or expired' --client-token "$work/short"
+	ctl token revoke short
 	COORDFS_CLIENT_TOKEN=$(cut -c -60 "$cluster/client-token") is_refused c6 'copy all of it'
 	is_refused c6 'this is no client token' --client-token "$cluster/secret"
 	is_refused c6 'a client needs --client-token'

@@ -166,28 +166,37 @@ a_backup_that_fails_at_its_destination() {
 run_client() {
 	mkdir -p "$work/client.mnt"
 	exec "$@" "$BUILD/coordd" --dir "$work/client" --mount "$work/client.mnt" --connect "127.0.0.1:$port" \
-		--client-token "$work/token" --http off 2>>"$work/client.log"
+		--client-token "$work/token" --http off
 }
 
 # In a pid namespace, /proc of the outer one is of no use to coordd.
 a_kernel_that_hides_processes() {
-	ctl token --client --name further >"$work/token"
+	! status_on 1 | grep "^! kernel" || skip "this kernel does so anyway"
+	(umask 077 && ctl --json token --client --name further | jq -r .token >"$work/token")
 	run_client unshare --pid --fork --kill-child=TERM "$TOOLS/mount_no_exit_statuses" &
 	appears 1 unseen_callers 'kernel: on .*cannot see a program in /proc'
 	appears 1 no_descendants 'kernel: on .*cannot find the processes'
 	appears 1 no_exit_status 'kernel: on .*cannot learn the exit status'
 	kill "$(pgrep -P $!)"
 	wait $!
+}
+
+# The nodes forget the problems of the former process after 10 seconds, so other cases come in between.
+the_same_client_outside_the_namespace() {
+	[ -e "$work/token" ] || skip "it has not run"
+	run_client &
+	wait_until 20 coordctl --socket "$work/client/http.sock" queue list
 	goes 1 unseen_callers
 	goes 1 no_descendants
 	goes 1 no_exit_status
-	ctl token revoke further
+	kill $!
+	wait $!
 }
 
 a_client_without_a_server() {
 	local node
 	for node in 1 2 3; do
-		mc stop "$node"
+		mc kill "$node"
 	done
 	appears c1 no_server 'cluster: this client reaches no server'
 	mc up
@@ -221,6 +230,7 @@ mc up --clients 1 >>"$work/up.log" 2>&1
 wait_until 30 has_its_files
 run_cases \
 	each_problem_appears_and_goes_in_a_test \
+	a_kernel_that_hides_processes \
 	a_certificate_that_expires \
 	files_that_are_refused \
 	a_token_that_expires \
@@ -229,7 +239,7 @@ run_cases \
 	queues_and_locks_that_wait \
 	a_disk_that_fills_and_fails_a_backup \
 	a_backup_that_fails_at_its_destination \
-	a_kernel_that_hides_processes \
+	the_same_client_outside_the_namespace \
 	a_client_without_a_server \
 	a_clients_directory_is_refused_as_that_of_a_node \
 	the_disk_is_left
