@@ -7,7 +7,7 @@
 #
 #   COORDFS_CONTAINERS  1: install an engine if there is none; 0: skip this test. By default, an engine is
 #                       installed only on systems without systemd, which would keep it running
-#   COORDFS_PODMAN      1: build the image with podman, too
+#   COORDFS_PODMAN      1: build and run the image with podman, too
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -92,9 +92,10 @@ base_image() {
 
 compose() { docker-compose -f "$SOURCE/docker/docker-compose.yml" "$@"; }
 
+# Builds without optimisation, to save time: the other tests cover the programs themselves.
 image() {
-	echo 'services: {n1: {build: {network: host}}}' >"$work/network.yml"
-	compose -f "$work/network.yml" build
+	echo 'services: {n1: {build: {network: host, args: {BUILDTYPE: plain}}}}' >"$work/build.yml"
+	compose -f "$work/build.yml" build
 }
 
 container() { docker ps -aq --filter "label=com.docker.compose.service=n$1"; } # NODE
@@ -341,15 +342,27 @@ an_application_keeps_its_lock_until_the_whole_client_is_killed() {
 }
 
 # podman ignores some instructions that Docker obeys.
-podman_builds_the_image() {
-	local -a podman=(podman --root "$work/data/podman" --runroot "$work/data/podman.run" --tmpdir "$work/data/podman.tmp"
-		--cgroup-manager cgroupfs --events-backend none)
+podman_builds_and_runs_the_image() {
 	[ "${COORDFS_PODMAN:-}" = 1 ] || skip "a second build takes long: COORDFS_PODMAN=1"
 	deps_install podman
+	mkdir -p "$DOCKER_CONFIG"
+	echo '{}' >"$DOCKER_CONFIG/config.json" # podman demands it
+	runroot=$(mktemp -d /run/coordfs-podman.XXXXXX) # podman allows 50 characters
+	podman=(podman --root "$work/data/podman" --runroot "$runroot" --tmpdir "$runroot/tmp" --cgroup-manager cgroupfs
+		--events-backend none)
+	trap '"${podman[@]}" rm -afv || true; rm -rf "$runroot"' EXIT
 	docker save debian:bookworm-slim | "${podman[@]}" load
 	"${podman[@]}" tag debian:bookworm-slim docker.io/library/debian:bookworm-slim
 	(cd "$SOURCE" && "${podman[@]}" build --pull-never --network host -f docker/Dockerfile.node -t coordfs-node .)
 	expect_equal 900:900 "$("${podman[@]}" image inspect -f '{{.Config.User}}' coordfs-node)" "user"
+
+	# The rights are those of the manual. podman's own limits would need CAP_SYS_RESOURCE.
+	"${podman[@]}" run -d --name alone --pull never --network none --ulimit nofile=4096 --ulimit nproc=4096 \
+		--user root --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined \
+		-e NODE_ID=1 -e PEERS=1=127.0.0.1:7101 -e MOUNT=/mnt/coord coordfs-node
+	wait_until 60 "${podman[@]}" exec alone flock -w 5 "$LOCKS/build" true
+	"${podman[@]}" stop -t $((15 * SLOW)) alone
+	expect_equal 0 "$("${podman[@]}" inspect -f '{{.State.ExitCode}}' alone)" "exit status"
 }
 
 nothing_is_left_of_them() {
@@ -380,5 +393,5 @@ run_cases \
 	without_fuse_there_is_http \
 	where_fuse_is_for_everybody_the_daemon_need_not_be_root \
 	an_application_keeps_its_lock_until_the_whole_client_is_killed \
-	podman_builds_the_image \
+	podman_builds_and_runs_the_image \
 	nothing_is_left_of_them
