@@ -152,7 +152,9 @@ struct jobs {
 	uint64_t *given;        /* owned: ids of messages that nodes have sent to other nodes */
 	size_t n_given;
 	uint64_t looked; /* index of the last look at the queues */
-	uint64_t look;   /* hash of what the last look has found */
+	/* Of a state with damage: the store may lack the bytes of older states. */
+	uint64_t unreadable;
+	uint64_t look; /* hash of what the last look has found */
 	uint64_t looks;
 	uint64_t n_deliveries;
 	bool ending; /* the faults have stopped: consumers empty the queues */

@@ -206,7 +206,11 @@ void jobs_look(struct sim_node *n)
 	struct jobs *j = s->jobs;
 	const struct state *st = node_state(n->node);
 
-	if (state_index(st) <= j->looked || !chunkfile_is_readable(n)) {
+	if (state_index(st) <= j->looked || state_index(st) < j->unreadable) {
+		return;
+	}
+	if (!chunkfile_is_readable(n)) {
+		j->unreadable = s->store != NULL ? state_index(st) : 0;
 		return;
 	}
 	note_removals(j, st);

@@ -85,4 +85,3 @@ test('sim_scenarios', sim, args: ['--scenario', sim_scenarios], suite: 'sim', ti
 test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', timeout: 300)
 test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
 test('sim', sim, args: ['--seeds', '26-400', '--jobs', '2'], suite: 'sim', timeout: 900)
-test('sim_damage', sim, args: ['--queues', '--with', 'backlog,damage', '--seeds', '1-8'], suite: 'sim', timeout: 300)

@@ -26,7 +26,7 @@ static const struct {
 	{WITH_MOMENTS, "moments", 500, 0},
 	{WITH_KILLS, "kills", 300, 0},
 	{WITH_MAKERS, "makers", 400, 400},
-	{WITH_DAMAGE, "damage", 0, 0},
+	{WITH_DAMAGE, "damage", 500, 0},
 };
 
 static const struct {
@@ -72,6 +72,9 @@ void mix_draw(struct sim *s)
 		if (rng_permille(&r, mixed ? features[i].mixed : features[i].named)) {
 			o->features |= features[i].feature & ~profiles[o->bias].bars;
 		}
+	}
+	if ((o->features & WITH_BACKLOG) == 0) {
+		o->features &= ~(unsigned)WITH_DAMAGE; /* it would only switch checks off */
 	}
 }
 
