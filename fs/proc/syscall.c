@@ -10,12 +10,15 @@
 #include <sched.h>
 #include <stdio.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include "coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
 #define YIELDS_MAX 3 /* to a thread that has woken us, and is about to sleep; arbitrary */
+#define NAPS_MAX 100 /* for the same, if its call fails otherwise; arbitrary */
+#define NAP_US 100
 
 struct call {
 	long number; /* -1: a page fault */
@@ -153,7 +156,12 @@ bool task_opens_to_share(uint32_t tid)
 	struct call call;
 	int flags;
 
-	if (read_call(tid, &call) == TASK_CALL_OTHER && flags_of(&call, &flags)) {
+	/* The thread waits for our answer, so it is about to sleep. If we have taken its processor,
+	 * the scheduler may ignore a yield. */
+	for (int naps = 0; read_call(tid, &call) == TASK_CALL_RUNNING && naps < NAPS_MAX; naps++) {
+		(void)usleep(NAP_US); /* a shorter nap does as well */
+	}
+	if (flags_of(&call, &flags)) {
 		return (flags & O_CLOEXEC) == 0;
 	}
 	/* The flags of openat2(2) are in memory, and flock(1) does not use it. */

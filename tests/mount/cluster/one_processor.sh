@@ -27,9 +27,17 @@ restarts_keep_a_lock() {
 	expect_failure grep ' session.lost ' "$cluster/node1/coordd.log"
 }
 
+# coordd looks at the call of the program, which has not gone to sleep yet if coordd has taken its processor.
+a_directory_among_the_locks_can_be_opened() {
+	mkdir "$(lock 1 directory)"
+	taskset -c "$(taskset -c -p "$(node_pid 1)" | sed 's/.*[ ,-]//')" python3 -c 'import os, sys
+for _ in range(300):
+    os.close(os.open(sys.argv[1], os.O_RDONLY))' "$(lock 1 directory)"
+}
+
 # With one processor, the first case would make the predecessor spin.
 if [ "$(nproc)" -gt 1 ]; then
-	run_cases a_successor_drops_real_time_priority restarts_keep_a_lock
+	run_cases a_successor_drops_real_time_priority restarts_keep_a_lock a_directory_among_the_locks_can_be_opened
 else
-	run_cases restarts_keep_a_lock
+	run_cases restarts_keep_a_lock a_directory_among_the_locks_can_be_opened
 fi
