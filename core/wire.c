@@ -555,7 +555,8 @@ static bool stored_valid(const Wire__StoredBytes *w)
 static bool looked_valid(const Wire__Looked *w)
 {
 	for (size_t i = 0; i < w->n_messages; i++) {
-		if (!stored_valid(w->messages[i]->stored)) {
+		if (!stored_valid(w->messages[i]->stored) ||
+			w->messages[i]->reason.len > CORE_REASON_MAX) {
 			return false;
 		}
 	}
@@ -766,7 +767,7 @@ static int decode_body(struct wire_frame *f)
 		valid = stored_valid(w->fetch->stored);
 		break;
 	case WIRE__FRAME__BODY_LOOK:
-		valid = w->look->start <= CORE_LIST_AT_OFFSET;
+		valid = w->look->start <= CORE_LIST_PUBLIC_IDS;
 		break;
 	case WIRE__FRAME__BODY_LOOKED:
 		valid = looked_valid(w->looked);

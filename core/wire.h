@@ -38,9 +38,12 @@
 #define WIRE_FORMAT_RUNS 6u
 /* Of steps of the cluster's clock. */
 #define WIRE_FORMAT_CLOCK 7u
-/* The newest format that this program reads. */
 /* A QueueMove that skips lost messages. */
 #define WIRE_FORMAT_REPAIR 7u
+/* Of the reasons of failures, keys that are freed, and dead letters that a requeue keeps. Members
+ * of this format also know the listings by due time and by public id. */
+#define WIRE_FORMAT_REASONS 7u
+/* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLOCK
 
 /* Bytes that are packed, and not written to. */

@@ -4,6 +4,9 @@
  * Each further message has a pop of its own that does not wait, so the owner knows nothing of
  * batches. All are asked for in one turn. When all are answered, those that fit are joined to the
  * first, and the others go back uncounted.
+ *
+ * A batch fails as a whole, although perhaps only one message is at fault. So that failure is never
+ * the last one of a message, and from then on each of them is delivered alone.
  */
 #include <utlist.h>
 
@@ -41,6 +44,14 @@ static void give_up(struct core_batch *b, size_t i)
 	}
 }
 
+static bool goes_alone(const struct core_pop *p)
+{
+	const struct queue *q = state_queue_of_serial(p->node->state, p->queue);
+
+	return q != NULL && !queue_is_dead_letters(q) &&
+	       (p->attempt > 1 || q->attr.max_deliveries == 1);
+}
+
 /* Returns the number of parts that it has dealt with. */
 static size_t join(struct core_batch *b)
 {
@@ -54,7 +65,7 @@ static size_t join(struct core_batch *b)
 		if (p == NULL) {
 			continue;
 		}
-		if (!core_pop_message(b->core, p, &m) || m.len >= b->bytes) {
+		if (!core_pop_message(b->core, p, &m) || m.len >= b->bytes || goes_alone(p)) {
 			break;
 		}
 		b->bytes -= m.len + 1;
@@ -99,7 +110,7 @@ struct core_batch *core_pop_more(struct core *c, struct core_pop *first, size_t 
 	const size_t n = MIN(count, estimate(node_of_core(c), first->queue, bytes));
 	struct core_batch *b;
 
-	if (n == 0 || bytes == 0) {
+	if (n == 0 || bytes == 0 || goes_alone(first)) {
 		return NULL;
 	}
 	core_pop_keep(c, first); /* or the owner would make the others wait for it */

@@ -22,7 +22,8 @@ struct core_count {
 	bool asked; /* the question was sent to the owner */
 	bool over;  /* only the callback is left to be called */
 	bool all_workers;
-	bool tells; /* it is no question: a worker is expected */
+	uint64_t public_id; /* 0: the question is not about one message */
+	bool tells;         /* it is no question: a worker is expected */
 	enum status status;
 	struct core_queue_counts counts;
 	struct core_queue_worker *workers; /* owned: those of `counts` */
@@ -51,6 +52,15 @@ struct core_count *core_queue_workers(
 	struct core_count *count = core_queue_count(c, queue, done, arg);
 
 	count->all_workers = true;
+	return count;
+}
+
+struct core_count *core_queue_worker_of(
+	struct core *c, uint64_t queue, uint64_t public_id, core_count_fn *done, void *arg)
+{
+	struct core_count *count = core_queue_workers(c, queue, done, arg);
+
+	count->public_id = public_id;
 	return count;
 }
 
@@ -154,6 +164,7 @@ static void ask(struct node *n, struct core_count *count)
 		w.queue = count->queue;
 		w.number = count->number;
 		w.all_workers = count->all_workers;
+		w.public_id = count->public_id;
 		w.expected = count->tells;
 		count->asked = true;
 		count->over = count->tells;
@@ -179,7 +190,9 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 	DL_SEARCH_SCALAR(n->queues->counts, count, number, w->number);
 	if (count != NULL && !count->over) {
 		count->workers = workers_read(w, &count->counts);
-		remember(n, count);
+		if (count->public_id == 0) {
+			remember(n, count);
+		}
 		over(count, ST_OK);
 	}
 }

@@ -105,18 +105,20 @@ bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *r
 	return true;
 }
 
+bool core_queue_dead_letters(struct core *c, uint64_t queue, struct core_queue_info *ret_info)
+{
+	const struct state *s = node_of_core(c)->state;
+	const struct queue *q = state_queue_of_serial(s, queue);
+	const struct queue *dead = q != NULL ? queue_dead_letters(s, q) : NULL;
+
+	return dead != NULL && core_queue_info(c, dead->serial, ret_info);
+}
+
 uint64_t core_queue_last_dead(struct core *c, uint64_t queue)
 {
-	const struct queue *q = state_queue_of_serial(node_of_core(c)->state, queue);
-	char name[QUEUE_NAME_MAX + sizeof CORE_QUEUE_DEAD];
 	struct core_queue_info dead;
 
-	if (q == NULL) {
-		return 0;
-	}
-	memcpy(name, q->name, q->name_len);
-	memcpy(name + q->name_len, CORE_QUEUE_DEAD, sizeof CORE_QUEUE_DEAD);
-	return core_queue_find(c, (struct core_name){name, strlen(name)}, &dead) ? dead.last_id : 0;
+	return core_queue_dead_letters(c, queue, &dead) ? dead.last_id : 0;
 }
 
 void core_data_usage(struct core *c, struct core_data_usage *ret_usage)

@@ -52,6 +52,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	to->done = p->state == POP_ENDING;
 	to->failed = p->state == POP_FAILING;
 	to->delay_ms = p->delay_ms;
+	to->reason = wire_name(p->reason.data, p->reason.len);
 	to->first = p->first;
 	to->given_ms = p->given_ms;
 	if (p->lease.ttl_ms != 0) {
@@ -62,6 +63,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 		to->lease->anonymous = p->lease.anonymous;
 		to->lease->notice = p->lease.notice;
 		to->lease->tentative = p->lease.tentative;
+		to->lease->queue_name_hash = p->lease.queue_name_hash;
 	}
 	/* Only a message that is still in flight needs the store's bytes. */
 	if (p->bytes != NULL && core_pop_message(core_of_node(p->node), p, &m)) {
@@ -139,6 +141,7 @@ void queues_takeover_end(struct node *n)
 
 	DL_FOREACH_SAFE (n->queues->pops, p, next) {
 		if (p->orphan) {
+			core_pop_blame(p, "has ended while coordd was restarted");
 			core_pop_fail(core_of_node(n), p, 0);
 		}
 	}

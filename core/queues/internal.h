@@ -128,6 +128,7 @@ struct core_pop {
 	uint64_t id; /* of the message, from GIVEN on */
 	uint64_t given_ms;
 	uint64_t delay_ms;           /* FAILING: before the next delivery */
+	struct wire_buf reason;      /* of its failure */
 	struct core_pop_lease lease; /* ttl_ms 0: it has none */
 	struct core_worker worker;   /* no name: unknown */
 	struct core_pop *joined;     /* borrowed: the next pop of its batch, or NULL */
@@ -197,6 +198,7 @@ struct delivery {
 	uint64_t committed; /* answer to `question`, a log index; 0: none yet */
 	uint64_t since_ms;  /* FLIES: when this owner gave the message, or learned of it */
 	uint64_t sent_ms;   /* FLIES: when the last QueueGive left */
+	bool overdue;       /* ENDED: by the queue's timeout; otherwise with its session */
 	uint64_t said;      /* ENDED: epoch in which the failure was submitted; 0: never */
 	uint64_t listed;    /* serial of the consumer's last list with this delivery */
 	struct core_worker worker;              /* WAITS, FLIES; no name: unknown */
@@ -219,6 +221,7 @@ struct owned_queue {
 	bool ready;               /* deliveries of former views are known, too */
 	bool unreconciled;        /* deliveries are to be compared with damaged messages */
 	bool dirty;               /* on queues->dirty: the turn must look at this queue */
+	uint64_t starting;        /* the last message whose key a command of this node frees */
 	uint64_t next_id;         /* each message below this id has a delivery or a delay */
 	uint64_t index;           /* serve nobody before this log index: consumers had applied it */
 	struct delivery *waits;   /* utlist, longest wait first; owned */
@@ -473,7 +476,9 @@ void timers_forget_all(struct node *n);
 /* Returns `w`, which borrows from the pop, or NULL if the pop's worker is unknown. */
 Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorker *w);
 /* Accepts NULL. */
-void delivery_set_worker(struct delivery *d, const Wire__QueueWorker *w);
+/* Append "NAME on HOST " and `what`, as far as these are known: less than CORE_REASON_MAX bytes. */
+void worker_blame(const struct core_worker *worker, const char *what, struct wire_buf *out);
+void delivery_set_worker(const struct node *n, struct delivery *d, const Wire__QueueWorker *w);
 /* What this node knows as the owner. Fills up to `most` of `workers`. */
 void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker *workers,
 	size_t most, struct core_queue_counts *ret_counts);
@@ -526,6 +531,9 @@ void owner_restored(struct node *n);
 void owner_forget_all(struct node *n);
 void owner_tick(struct node *n);
 void owner_turn(struct node *n);
+/* ended.c: submit the failures of the ENDED deliveries; again in each view, as commands of former
+ * views are void. */
+void ended_submit(struct node *n, struct owned_queue *o);
 /* Was the node given a message before `before_ms` that it has not listed yet? */
 bool owner_doubts(const struct node *n, uint64_t node, uint64_t before_ms);
 

@@ -15,7 +15,7 @@ struct look_part {
 	struct core_look *look;    /* borrowed */
 	struct store_fetch *fetch; /* NULL: answered */
 	uint8_t *bytes;            /* owned; NULL: the store does not have them */
-	void *key;                 /* owned */
+	void *key, *reason;        /* owned */
 };
 
 struct core_look {
@@ -56,10 +56,15 @@ static void add(struct core_look *look, const Wire__LookedMessage *w)
 		.public_id = w->public_id,
 		.deliveries = w->deliveries,
 		.due_unix_ms = w->due_unix_ms,
+		.dead = w->dead,
 		.len = w->stored != NULL ? w->stored->len : w->data.len};
 	if (w->key.len > 0) {
 		part->key = xmemdup(w->key.data, w->key.len);
 		shown->key = (struct core_bytes){part->key, w->key.len};
+	}
+	if (w->reason.len > 0) {
+		part->reason = xmemdup(w->reason.data, w->reason.len);
+		shown->reason = (struct core_bytes){part->reason, w->reason.len};
 	}
 	if (w->stored == NULL) {
 		part->bytes = xmemdup(w->data.data, w->data.len);
@@ -95,6 +100,7 @@ static void ask_server(struct node *n, const struct core_look *look)
 	w.until = look->listing.until;
 	w.count = look->listing.count;
 	w.bytes = look->listing.bytes;
+	w.no_data = look->listing.no_data;
 	if (n->link.synced) {
 		node_send_to_server(n, WIRE_FRAME(LOOK, look, &w));
 	}
@@ -140,6 +146,23 @@ static void begin(struct node *n, struct core_look *look)
 	page_fini(&page);
 }
 
+/* A server of an older release would close the link. Returns false if the look has failed. */
+static bool fit_older_server(const struct node *n, struct core_look *look)
+{
+	const struct queue *q = state_queue_of_serial(n->state, look->listing.queue);
+
+	if (look->listing.start == CORE_LIST_PUBLIC_IDS) {
+		look->status = ST_TOO_OLD;
+		return false;
+	}
+	if (look->listing.start == CORE_LIST_BY_DUE) {
+		look->listing.start = CORE_LIST_AFTER_PUBLIC_ID;
+		look->listing.queue = q != NULL && q->delayed != NULL ? q->delayed->serial : 0;
+		look->listing.until = UINT64_MAX;
+	}
+	return true;
+}
+
 struct core_look *core_queue_look(
 	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg)
 {
@@ -152,6 +175,10 @@ struct core_look *core_queue_look(
 	look->arg = arg;
 	DL_APPEND(n->queues->looks, look);
 	look->listing = *listing;
+	if (n->o.client && members_lacking(n, WIRE_FORMAT_REASONS) != 0 &&
+		!fit_older_server(n, look)) {
+		return look;
+	}
 	look->request = n->o.client ? ++n->queues->last_look : 0;
 	look->n_missing = 1;
 	begin(n, look);
@@ -203,6 +230,7 @@ static void look_free(struct node *n, struct core_look *look)
 	for (size_t i = 0; i < look->n; i++) {
 		free(look->parts[i].bytes);
 		free(look->parts[i].key);
+		free(look->parts[i].reason);
 	}
 	free(look->parts);
 	free(look->messages);

@@ -795,6 +795,10 @@ struct core_queue_op *core_queue_move(
 	if (members_lacking(n, command->format) != 0) {
 		return refuse(n, ST_TOO_OLD, done, arg);
 	}
+	if (move->requeue && members_lacking(n, WIRE_FORMAT_REASONS) == 0) {
+		command->format = WIRE_FORMAT_REASONS;
+		w.keep = true;
+	}
 	w.queue = move->queue;
 	w.skip = move->skip;
 	w.requeue = move->requeue;

@@ -20,8 +20,6 @@
 #include "core/plant.h"
 #include "core/store/store.h"
 
-#define FAILURES_MAX 1024 /* in one command; arbitrary */
-
 /* --- giving --------------------------------------------------------------------------------- */
 
 /* A client has no messages of its own. false: the message has left the queue. */
@@ -204,8 +202,33 @@ static bool is_paused(const struct node *n, const struct owned_queue *o)
 	return q != NULL && q->attr.paused && !NODE_PLANTED(PLANT_QUEUE_PAUSE_IGNORED);
 }
 
-/* false: the next message may be held elsewhere or is damaged, or it is not certain yet that there
- * is none. */
+static bool must_free_key(
+	const struct node *n, const struct owned_queue *o, const struct message *m)
+{
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+
+	return q->attr.frees_keys && label_key(queue_label(q, m->id)).len > 0;
+}
+
+/* The message waits until the log has freed its key, as its job may push a successor at once. */
+static void free_key(struct node *n, struct owned_queue *o, const struct message *m)
+{
+	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_ACK, queue_ack, &w);
+
+	say_empty(n, o, WHO_READS_AHEAD);
+	if (o->waits != NULL && o->starting != m->id) {
+		o->starting = m->id;
+		command->format = WIRE_FORMAT_REASONS;
+		w.queue = o->queue;
+		w.starting = &o->starting;
+		w.n_starting = 1;
+		(void)submit_command(n, command, NULL); /* each turn looks at the state again */
+	}
+}
+
+/* false: the next message may be held elsewhere, is damaged or has its key yet, or it is not
+ * certain yet that there is none. */
 static bool serve(struct node *n, struct owned_queue *o)
 {
 	struct run run = {.first = NULL};
@@ -216,6 +239,11 @@ static bool serve(struct node *n, struct owned_queue *o)
 
 		if (is_doubtful(n, o, &m)) {
 			run_end(n, &run);
+			return false;
+		}
+		if (must_free_key(n, o, &m)) {
+			run_end(n, &run);
+			free_key(n, o, &m);
 			return false;
 		}
 		give(n, d, &m);
@@ -305,49 +333,6 @@ static void put_back_voided(struct node *n)
 	}
 }
 
-static void submit_failures(
-	struct node *n, struct owned_queue *o, uint64_t *ids, uint32_t *attempts, size_t count)
-{
-	Wire__QueueFail w = WIRE__QUEUE_FAIL__INIT;
-	Wire__Command *command = WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w);
-
-	for (size_t i = 0; i < count; i++) {
-		command->format = MAX(command->format, failure_format(n, o->queue, attempts[i]));
-	}
-	w.queue = o->queue;
-	w.epoch = state_epoch(n->state);
-	w.ids = ids;
-	w.n_ids = count;
-	w.attempts = attempts;
-	w.n_attempts = count;
-	(void)submit_command(n, command, NULL); /* the result comes as an event, as on all nodes */
-}
-
-/* Submit failures again in each view: commands of former views are void. */
-static void say_ended(struct node *n, struct owned_queue *o)
-{
-	uint64_t ids[FAILURES_MAX];
-	uint32_t attempts[FAILURES_MAX];
-	struct delivery *d;
-	size_t count = 0;
-
-	DL_FOREACH (o->resting, d) {
-		if (d->said == state_epoch(n->state)) {
-			continue;
-		}
-		d->said = state_epoch(n->state);
-		ids[count] = d->id;
-		attempts[count++] = d->attempt;
-		if (count == FAILURES_MAX) {
-			submit_failures(n, o, ids, attempts, count);
-			count = 0;
-		}
-	}
-	if (count > 0) {
-		submit_failures(n, o, ids, attempts, count);
-	}
-}
-
 void owner_turn(struct node *n)
 {
 	struct owned_queue *o, *next;
@@ -358,7 +343,7 @@ void owner_turn(struct node *n)
 	put_back_voided(n);
 	DL_FOREACH_SAFE2 (n->queues->dirty, o, next, dirty_next) {
 		if (o->n_ended > 0) {
-			say_ended(n, o);
+			ended_submit(n, o);
 		}
 		if (o->waits != NULL &&
 			(waits_for_who_is_ahead(n, o) || !may_serve(n, o) || !serve(n, o))) {
@@ -399,7 +384,7 @@ static void want_one(struct node *n, uint64_t from, const Wire__QueueWant *w, ui
 	d->no_wait = w->no_wait;
 	d->reader = w->reader;
 	d->ahead = w->ahead;
-	delivery_set_worker(d, w->worker);
+	delivery_set_worker(n, d, w->worker);
 	d->asked_ms = n->now_ms - MIN(w->waited_ms, n->now_ms);
 	delivery_enter(n, d);
 	if (d->of->ready || n->queues->overdue) { /* else thousands come, and are sorted later */
@@ -518,7 +503,7 @@ void owner_listed(
 		adopt(n, from, w, held->serial);
 	}
 	if (d != NULL) {
-		delivery_set_worker(d, w->worker);
+		delivery_set_worker(n, d, w->worker);
 		d->listed = held->serial;
 		d->confirmed |= w->id != 0 && w->id == d->id;
 		if (w->id != 0 && !w->ahead) {
@@ -645,8 +630,9 @@ void owner_event(struct node *n, const struct queue_event *e)
 /* --- deliveries that end without their consumer --------------------------------------------- */
 
 /* The delivery has failed. Its message goes back when the log has that. */
-static void end_delivery(struct node *n, struct delivery *d)
+static void end_delivery(struct node *n, struct delivery *d, bool overdue)
 {
+	d->overdue = overdue;
 	delivery_move(n, d, DELIVERY_ENDED);
 	owned_mark_dirty(n, d->of);
 	delivery_trace(n, d, "queue.ended");
@@ -658,7 +644,7 @@ void owner_session_gone(struct node *n, uint64_t node)
 
 	DL_FOREACH_SAFE2 (deliveries_of(n, node), d, next, node_next) {
 		if (d->state == DELIVERY_FLIES) {
-			end_delivery(n, d);
+			end_delivery(n, d, false);
 		} else {
 			delivery_forget(n, d);
 		}
@@ -672,7 +658,7 @@ static void end_overdue(struct node *n, struct owned_queue *o)
 
 	while (q != NULL && q->attr.timeout_ms != 0 && o->ready && (d = o->flights) != NULL &&
 		n->now_ms - d->since_ms >= q->attr.timeout_ms) {
-		end_delivery(n, d);
+		end_delivery(n, d, true);
 	}
 }
 

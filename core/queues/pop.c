@@ -115,6 +115,7 @@ void pop_free(struct node *n, struct core_pop *p)
 	n->queues->n_pops--;
 	n->queues->n_no_wait -= !p->wait;
 	n->queues->n_missing -= p->missing;
+	wire_buf_fini(&p->reason);
 	free(p);
 }
 
@@ -364,6 +365,13 @@ bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_me
 	return true;
 }
 
+bool core_pop_is_removed(struct core *c, const struct core_pop *pop)
+{
+	struct message m;
+
+	return pop->state == POP_HELD && !pop->unread && !pop_message(node_of_core(c), pop, &m);
+}
+
 static void assert_in_hand(const struct core_pop *p)
 {
 	ASSERT(p->state == POP_HELD || p->state == POP_LOST);
@@ -450,9 +458,15 @@ static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 {
 	Wire__QueueFail w = WIRE__QUEUE_FAIL__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w);
+	ProtobufCBinaryData reason = wire_name(p->reason.data, p->reason.len);
 	struct core_pop *ends = NULL;
 
 	command->format = p->buried ? WIRE_FORMAT_JOBS : failure_format(n, p->queue, p->attempt);
+	if (reason.len > 0 && members_lacking(n, WIRE_FORMAT_REASONS) == 0) {
+		command->format = WIRE_FORMAT_REASONS;
+		w.reasons = &reason;
+		w.n_reasons = 1;
+	}
 	w.dead = p->buried;
 	w.queue = p->queue;
 	w.ids = &p->id;
@@ -541,7 +555,8 @@ void pop_take_over(struct node *n, const Wire__SavedPop *from)
 			.uid = from->lease->uid,
 			.anonymous = from->lease->anonymous,
 			.notice = from->lease->notice,
-			.tentative = from->lease->tentative};
+			.tentative = from->lease->tentative,
+			.queue_name_hash = from->lease->queue_name_hash};
 	}
 	if (from->stored) {
 		p->bytes = xmemdup(from->data.data, from->data.len);
@@ -557,6 +572,7 @@ void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	if (from->done) {
 		core_pop_ack(core_of_node(n), p);
 	} else if (from->failed) {
+		core_pop_set_reason(p, (struct core_bytes){from->reason.data, from->reason.len});
 		fail(n, p, from->delay_ms);
 	}
 }
@@ -582,6 +598,7 @@ static void undeliverable(struct node *n, struct core_pop *p)
 	n->queues->n_pops++;
 	n->queues->n_missing++;
 	DL_APPEND(n->queues->pops, had);
+	core_pop_blame(had, "has not found the message in Redis");
 	fail(n, had, MISSING_MS);
 	ask_row(n, p);
 }

@@ -38,26 +38,68 @@ Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorke
 	return w;
 }
 
-void delivery_set_worker(struct delivery *d, const Wire__QueueWorker *w)
+static void add_host(const struct node *n, uint64_t node, struct core_worker *worker)
+{
+	const struct session *s =
+		worker->host[0] == '\0' ? state_session_of_node(n->state, node) : NULL;
+
+	if (s != NULL) {
+		worker->host[sizeof worker->host - 1] = '\0';
+		memcpy(worker->host, s->host, MIN(strlen(s->host) + 1, sizeof worker->host - 1));
+	}
+}
+
+/* The host is taken now: it goes with the session, and the reason of that failure needs it. */
+void delivery_set_worker(const struct node *n, struct delivery *d, const Wire__QueueWorker *w)
 {
 	if (w != NULL) {
 		from_wire(w, &d->worker);
+		add_host(n, d->key.node, &d->worker);
 	}
+}
+
+void worker_blame(const struct core_worker *worker, const char *what, struct wire_buf *out)
+{
+	wire_buf_print(out, "%s%s%s%s%s %s", worker->name[0] != '\0' ? worker->name : "a worker",
+		worker->pod[0] != '\0' ? " in " : "", worker->pod,
+		worker->host[0] != '\0' ? " on " : "", worker->host, what);
+}
+
+void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
+{
+	const uint8_t *text = reason.data;
+	size_t len = MIN(reason.len, CORE_REASON_MAX);
+
+	while (len < reason.len && len > 0 && (text[len] & 0xc0) == 0x80) {
+		len--; /* between two characters */
+	}
+	for (; pop != NULL; pop = pop->joined) {
+		pop->reason.len = 0;
+		wire_buf_append(&pop->reason, text, len);
+	}
+}
+
+void core_pop_blame(struct core_pop *pop, const char *what)
+{
+	struct core_worker worker = pop->worker;
+	struct wire_buf text = {0};
+
+	add_host(pop->node, pop->node->o.raft.id, &worker);
+	worker_blame(&worker, what, &text);
+	core_pop_set_reason(pop, (struct core_bytes){text.data, text.len});
+	wire_buf_fini(&text);
 }
 
 static void describe(const struct node *n, const struct delivery *d, struct core_queue_worker *to)
 {
 	const struct queue *q = state_queue_of_serial(n->state, d->of->queue);
-	const struct session *s = state_session_of_node(n->state, d->key.node);
 	const bool flies = d->state == DELIVERY_FLIES;
 
 	*to = (struct core_queue_worker){.worker = d->worker,
 		.node = d->key.node,
 		.id = flies && q != NULL ? queue_public_id(q, d->id) : d->id,
 		.age_ms = n->now_ms - (flies ? d->since_ms : d->asked_ms)};
-	if (to->worker.host[0] == '\0' && s != NULL) {
-		(void)snprintf(to->worker.host, sizeof to->worker.host, "%s", s->host);
-	}
+	add_host(n, d->key.node, &to->worker);
 }
 
 void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker *workers,
@@ -84,6 +126,21 @@ void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker
 	ret_counts->n_workers = count;
 }
 
+/* Returns their number, 0 or 1. */
+static size_t workers_of_message(const struct node *n, const Wire__QueueCounts *question,
+	struct core_queue_worker *ret_worker)
+{
+	const struct queue *q = state_queue_of_serial(n->state, question->queue);
+	const struct delivery *d =
+		q != NULL ? delivery_by_id(n, queue_id_of(q, question->public_id)) : NULL;
+
+	if (d == NULL || d->state != DELIVERY_FLIES || d->of->queue != question->queue) {
+		return 0;
+	}
+	describe(n, d, ret_worker);
+	return 1;
+}
+
 void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *question)
 {
 	struct core_queue_worker workers[CORE_QUEUE_WORKERS_MAX];
@@ -94,6 +151,9 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 
 	owner_counts(n, question->queue, workers,
 		question->all_workers ? CORE_QUEUE_WORKERS_MAX : 1, &counts);
+	if (question->public_id != 0) {
+		counts.n_workers = workers_of_message(n, question, workers);
+	}
 	for (size_t i = 0; i < counts.n_workers; i++) {
 		to_wire(&workers[i].worker, &rows[i]);
 		rows[i].node = workers[i].node;

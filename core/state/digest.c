@@ -137,7 +137,7 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 		}
 		if (label != NULL) {
 			add(h, label->public_id);
-			add_bytes(h, label->key, label->key_len);
+			add_bytes(h, label->key, label->key_len + (size_t)label->reason_len);
 		}
 		if (is_stored(&m.stored)) {
 			add_stored(h, &m.stored);

@@ -20,7 +20,7 @@
  *   backlog_internal.h, chunk_place.c  chunks of messages on disk
  *   command_needs.c  reads the chunks that a command needs
  *   delay.c     NAME@delayed: backoff, and the end of delays
- *   label.c     public ids and unique keys of messages
+ *   label.c     public ids, unique keys and reasons of failures
  *   requeue.c   removes and requeues messages by their public ids
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
@@ -441,8 +441,6 @@ void claim_renew(struct claim *c, uint64_t seq);
 
 enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_token);
 void queue_tell(const struct state *s, const struct queue_event *e);
-/* NULL: the queue has no dead letters. */
-struct queue *queue_dead_letters(const struct state *s, const struct queue *q);
 /* Find or make the queue whose name is that of `q` with this suffix. */
 struct queue *queue_beside(struct state *s, struct queue *q, const char *suffix);
 /* Move `m`, a message of `from`, to the end of `to`, with its label and m->deliveries. Returns its
@@ -462,9 +460,15 @@ void delays_end(struct state *s, struct queue *q, const Wire__QueueAck *cmd);
 
 /* --- label.c ------------------------------------------------------------------------------ */
 
-/* Give a label to a message that has none. Call chunk_touch() before these two. */
-void label_set(
-	struct state *s, struct queue *q, uint64_t id, uint64_t public_id, struct core_bytes key);
+struct label_texts {
+	struct core_bytes key, reason;
+};
+
+/* Give a label to a message that has none. Call chunk_touch() before these three. */
+void label_set(struct state *s, struct queue *q, uint64_t id, uint64_t public_id,
+	struct label_texts texts);
+/* Replace the texts, which may be those of the present label. */
+void label_change(struct state *s, struct queue *q, uint64_t id, struct label_texts texts);
 void label_clear(struct state *s, struct queue *q, uint64_t id);
 /* The label with this key, in the queue or among its delayed messages. NULL: there is none. */
 const struct label *label_of_key(const struct queue *q, struct core_bytes key);

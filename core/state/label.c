@@ -1,5 +1,5 @@
 /*
- * label.c - public ids and unique keys of messages.
+ * label.c - public ids and unique keys of messages, and why their last deliveries have failed.
  *
  * Most messages have no label: their public id is their id, and they have no key. A dead letter
  * keeps its key for a requeue, but the key is free meanwhile.
@@ -72,21 +72,29 @@ static bool holds_key(const struct queue *q, const struct label *l)
 
 static uint64_t bytes_of(const struct label *l)
 {
-	return QUEUE_LABEL_OVERHEAD + l->key_len;
+	return QUEUE_LABEL_OVERHEAD + l->key_len + l->reason_len;
 }
 
-void label_set(
-	struct state *s, struct queue *q, uint64_t id, uint64_t public_id, struct core_bytes key)
+static struct label *label_new(uint64_t id, uint64_t public_id, struct label_texts t)
 {
-	struct label *l = xcalloc(1, sizeof *l + key.len);
+	struct label *l = xcalloc(1, sizeof *l + t.key.len + t.reason.len);
 
-	ASSERT(key.len <= CORE_KEY_MAX);
+	ASSERT(t.key.len <= CORE_KEY_MAX && t.reason.len <= CORE_REASON_MAX);
 	l->id = id;
 	l->public_id = public_id;
-	l->key_len = (uint8_t)key.len;
-	if (key.len > 0) {
-		memcpy(l->key, key.data, key.len);
+	l->key_len = (uint8_t)t.key.len;
+	l->reason_len = (uint16_t)t.reason.len;
+	if (t.key.len > 0) {
+		memcpy(l->key, t.key.data, t.key.len);
 	}
+	if (t.reason.len > 0) {
+		memcpy(l->key + t.key.len, t.reason.data, t.reason.len);
+	}
+	return l;
+}
+
+static void add(struct state *s, struct queue *q, struct label *l)
+{
 	HASH_ADD(hh, q->labels, id, sizeof l->id, l);
 	HASH_ADD(hh_public, q->labels_by_public_id, public_id, sizeof l->public_id, l);
 	if (holds_key(q, l)) {
@@ -95,6 +103,24 @@ void label_set(
 	}
 	q->label_bytes += bytes_of(l);
 	s->store_bytes += bytes_of(l);
+}
+
+void label_set(
+	struct state *s, struct queue *q, uint64_t id, uint64_t public_id, struct label_texts texts)
+{
+	add(s, q, label_new(id, public_id, texts));
+}
+
+void label_change(struct state *s, struct queue *q, uint64_t id, struct label_texts texts)
+{
+	const uint64_t public_id = queue_public_id(q, id);
+	const bool needed = public_id != id || texts.key.len + texts.reason.len > 0;
+	struct label *l = needed ? label_new(id, public_id, texts) : NULL;
+
+	label_clear(s, q, id);
+	if (l != NULL) {
+		add(s, q, l);
+	}
 }
 
 void label_clear(struct state *s, struct queue *q, uint64_t id)
@@ -140,8 +166,7 @@ void labels_check(const struct queue *q)
 
 		ASSERT(there || !queue_is_readable(q, l->id));
 		ASSERT(l->public_id <= l->id);
-		ASSERT(l->hh_key.tbl == NULL ||
-			find_key(q, (struct core_bytes){l->key, l->key_len}) == l);
+		ASSERT(l->hh_key.tbl == NULL || find_key(q, label_key(l)) == l);
 		bytes += bytes_of(l);
 	}
 	ASSERT(bytes == q->label_bytes);

@@ -359,17 +359,16 @@ uint64_t queue_transfer(
 	struct state *s, struct queue *from, struct queue *to, const struct message *m)
 {
 	const struct label *l = queue_label(from, m->id);
-	struct core_bytes key = {NULL, 0};
+	const struct label_texts texts = {
+		label_key(STATE_PLANTED(PLANT_STATE_KEY_STAYS_BEHIND) ? NULL : l),
+		label_reason(m->deliveries > 0 ? l : NULL)};
 	struct message moved = *m;
 
-	if (l != NULL && !STATE_PLANTED(PLANT_STATE_KEY_STAYS_BEHIND)) {
-		key = (struct core_bytes){l->key, l->key_len};
-	}
 	moved.id = next_id(s);
 	append(s, to, &moved);
 	/* Before that format, a member may be of a release that keeps no labels. */
 	if (s->format >= WIRE_FORMAT_JOBS) {
-		label_set(s, to, moved.id, l != NULL ? l->public_id : m->id, key);
+		label_set(s, to, moved.id, l != NULL ? l->public_id : m->id, texts);
 	}
 	(void)message_remove(s, from, m->id); /* cannot fail */
 	return moved.id;
@@ -428,7 +427,7 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 		}
 	}
 	if (cmd->key.len > 0) {
-		label_set(s, q, e.id, e.id, key_of(cmd));
+		label_set(s, q, e.id, e.id, (struct label_texts){.key = key_of(cmd)});
 	}
 	*ret_id = e.id;
 	queue_tell(s, &e);
@@ -436,6 +435,18 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 }
 
 /* --- done with ---------------------------------------------------------------------------- */
+
+static void free_keys(struct state *s, struct queue *q, const Wire__QueueAck *cmd)
+{
+	for (size_t i = 0; i < cmd->n_starting; i++) {
+		const struct label *l = queue_label(q, cmd->starting[i]);
+
+		if (label_key(l).len > 0) {
+			message_touch(s, q, l->id);
+			label_change(s, q, l->id, (struct label_texts){.reason = label_reason(l)});
+		}
+	}
+}
 
 static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 {
@@ -457,6 +468,7 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 		}
 	}
 	delays_end(s, q, cmd);
+	free_keys(s, q, cmd);
 	return ST_OK;
 }
 
@@ -479,6 +491,21 @@ static bool is_dead(const struct queue *q, const Wire__QueueFail *cmd, uint32_t 
 {
 	return (cmd->dead || (q->attr.max_deliveries != 0 && failures >= q->attr.max_deliveries)) &&
 	       is_main(q) && !STATE_PLANTED(PLANT_STATE_NO_DEAD_LETTERS);
+}
+
+/* A failure without a reason removes the reason of the one before. */
+static void set_reason(struct state *s, struct queue *q, const Wire__QueueFail *cmd, size_t i)
+{
+	const struct label *l = queue_label(q, cmd->ids[i]);
+	struct label_texts texts = {.key = label_key(l)};
+
+	if (i < cmd->n_reasons) {
+		texts.reason = (struct core_bytes){
+			cmd->reasons[i].data, MIN(cmd->reasons[i].len, CORE_REASON_MAX)};
+	}
+	if (texts.reason.len + label_reason(l).len > 0) {
+		label_change(s, q, cmd->ids[i], texts);
+	}
 }
 
 static enum status fail(struct state *s, const Wire__QueueFail *cmd)
@@ -505,6 +532,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		if (!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
 		}
+		set_reason(s, q, cmd, i);
 		if (e.dead) {
 			bury(s, q, e.id);
 		} else {

@@ -53,7 +53,7 @@
 #define QUEUE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DELAYED - 1)
 /* Overhead of a message that counts against the quota of the store. */
 #define QUEUE_MESSAGE_OVERHEAD 32u
-#define QUEUE_LABEL_OVERHEAD 200u /* the same for a label, without its key */
+#define QUEUE_LABEL_OVERHEAD 200u /* the same for a label, without its key and reason */
 #define QUEUE_CHUNK_MESSAGES 256u
 #define QUEUE_CHUNK_BYTES (64u << 10)
 
@@ -119,16 +119,29 @@ struct retry {
 	UT_hash_handle hh;       /* queue->retries */
 };
 
-/* Of a message that has moved, or that has a key. */
+/* Of a message that has moved, that has a key, or whose delivery has failed for a known reason. */
 struct label {
 	uint64_t id;
 	uint64_t public_id;
 	UT_hash_handle hh;        /* queue->labels */
 	UT_hash_handle hh_public; /* queue->labels_by_public_id */
 	UT_hash_handle hh_key;    /* queue->labels_by_key */
+	uint16_t reason_len;
 	uint8_t key_len;
-	uint8_t key[];
+	uint8_t key[]; /* and then the reason */
 };
+
+/* These two accept NULL. */
+static inline struct core_bytes label_key(const struct label *l)
+{
+	return l != NULL ? (struct core_bytes){l->key, l->key_len} : (struct core_bytes){NULL, 0};
+}
+
+static inline struct core_bytes label_reason(const struct label *l)
+{
+	return l != NULL ? (struct core_bytes){l->key + l->key_len, l->reason_len}
+			 : (struct core_bytes){NULL, 0};
+}
 
 struct queue {
 	uint64_t serial; /* number of queues created up to this one; never 0 */
@@ -170,6 +183,11 @@ bool queue_is_dead_letters(const struct queue *q);
 bool queue_name_is_delayed(const void *name, size_t len);
 /* The messages that count against max_depth: delayed ones too. */
 uint64_t queue_load(const struct queue *q);
+
+struct state;
+
+/* NULL: the queue has no dead letters. */
+struct queue *queue_dead_letters(const struct state *s, const struct queue *q);
 
 /* NULL: the message has no label. */
 const struct label *queue_label(const struct queue *q, uint64_t id);

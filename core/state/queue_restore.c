@@ -141,18 +141,22 @@ static bool restore_delays(struct queue *q, const Wire__SnapMessages *w, const s
 static bool restore_labels(
 	struct state *s, struct queue *q, const Wire__SnapMessages *w, const struct message *list)
 {
-	if (w->n_public_ids != w->n_keys || (w->n_keys != 0 && w->n_keys != w->n_steps)) {
+	if (w->n_public_ids != w->n_keys || (w->n_keys != 0 && w->n_keys != w->n_steps) ||
+		(w->n_reasons != 0 && w->n_reasons != w->n_keys)) {
 		return false;
 	}
 	for (size_t i = 0; i < w->n_keys; i++) {
-		const struct core_bytes key = {w->keys[i].data, w->keys[i].len};
+		struct label_texts texts = {.key = {w->keys[i].data, w->keys[i].len}};
 
-		if (w->public_ids[i] > list[i].id || key.len > CORE_KEY_MAX ||
-			label_of_key(q, key) != NULL) {
+		if (w->n_reasons > 0) {
+			texts.reason = (struct core_bytes){w->reasons[i].data, w->reasons[i].len};
+		}
+		if (w->public_ids[i] > list[i].id || texts.key.len > CORE_KEY_MAX ||
+			texts.reason.len > CORE_REASON_MAX || label_of_key(q, texts.key) != NULL) {
 			return false;
 		}
 		if (w->public_ids[i] != 0) {
-			label_set(s, q, list[i].id, w->public_ids[i], key);
+			label_set(s, q, list[i].id, w->public_ids[i], texts);
 		}
 	}
 	return true;

@@ -105,6 +105,7 @@ struct notes {
 	uint64_t delays_ms[QUEUE_CHUNK_MESSAGES];
 	uint64_t public_ids[QUEUE_CHUNK_MESSAGES];
 	ProtobufCBinaryData keys[QUEUE_CHUNK_MESSAGES];
+	ProtobufCBinaryData reasons[QUEUE_CHUNK_MESSAGES];
 };
 
 static void put_delays(const struct queue *q, struct notes *notes, Wire__SnapMessages *ret_w)
@@ -131,9 +132,12 @@ static void put_labels(const struct queue *q, struct notes *notes, Wire__SnapMes
 		const struct label *l = queue_label(q, notes->ids[i]);
 
 		notes->public_ids[i] = l != NULL ? l->public_id : 0;
-		notes->keys[i] = l != NULL ? wire_name(l->key, l->key_len) : wire_name(NULL, 0);
+		notes->keys[i] = wire_name(label_key(l).data, label_key(l).len);
+		notes->reasons[i] = wire_name(label_reason(l).data, label_reason(l).len);
 		any = any || l != NULL;
+		ret_w->n_reasons = notes->reasons[i].len > 0 ? notes->n : ret_w->n_reasons;
 	}
+	ret_w->reasons = notes->reasons;
 	ret_w->public_ids = notes->public_ids;
 	ret_w->keys = notes->keys;
 	ret_w->n_public_ids = ret_w->n_keys = any ? notes->n : 0;

@@ -20,14 +20,29 @@ static void drop(struct state *s, struct queue *q, const struct message *m)
 	queue_tell(s, &e);
 }
 
-/* Returns what it adds to the result of the command; 0: the queue has no room. */
-static uint64_t revive(struct state *s, struct queue *dead, struct queue *q, struct message *m)
+/* Move the dead letter behind the others, so that a requeue of all passes it only once. */
+static void keep_dead(struct state *s, struct queue *dead, const struct message *m)
 {
-	const struct label *l = queue_label(dead, m->id);
+	CLEANUP(freep) void *data = m->data != NULL ? xmemdup(m->data, m->len) : NULL;
+	struct message copy = *m; /* its chunk may grow */
 
-	if (l != NULL && label_of_key(q, (struct core_bytes){l->key, l->key_len}) != NULL) {
-		drop(s, dead, m); /* as a push with this key would be */
-		return 1 + CORE_MOVE_DROPPED;
+	copy.data = data;
+	queue_requeue(s, dead, dead, &copy);
+}
+
+/* Returns what it adds to the result of the command; 0: the queue has no room. */
+static uint64_t revive(
+	struct state *s, struct queue *q, struct message *m, const Wire__QueueMove *cmd)
+{
+	struct queue *dead = queue_dead_letters(s, q);
+
+	if (label_of_key(q, label_key(queue_label(dead, m->id))) != NULL) {
+		if (!cmd->keep) {
+			drop(s, dead, m);
+		} else if (cmd->n_ids == 0) {
+			keep_dead(s, dead, m);
+		}
+		return 1 + (cmd->keep ? CORE_MOVE_KEPT : CORE_MOVE_DROPPED);
 	}
 	if (q->attr.max_depth != 0 && queue_load(q) >= q->attr.max_depth) {
 		return 0;
@@ -38,15 +53,16 @@ static uint64_t revive(struct state *s, struct queue *dead, struct queue *q, str
 }
 
 static enum status revive_first(
-	struct state *s, struct queue *q, uint64_t up_to, uint64_t *ret_count)
+	struct state *s, struct queue *q, const Wire__QueueMove *cmd, uint64_t *ret_count)
 {
 	struct queue *dead = queue_dead_letters(s, q);
 	struct message m;
 	size_t bytes = 0;
 
 	while (dead != NULL && *ret_count % CORE_MOVE_DROPPED < CORE_MOVE_MAX &&
-		bytes < REQUEUE_BYTES_MAX && queue_message_from(dead, 0, &m) && m.id <= up_to) {
-		const uint64_t count = revive(s, dead, q, &m);
+		bytes < REQUEUE_BYTES_MAX && queue_message_from(dead, 0, &m) &&
+		m.id <= MIN(cmd->up_to, (s->index << QUEUE_ID_SHIFT) - 1)) {
+		const uint64_t count = revive(s, q, &m, cmd);
 
 		if (count == 0) {
 			return *ret_count > 0 ? ST_OK : ST_FULL;
@@ -101,7 +117,7 @@ enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *re
 		return ST_TOO_BIG;
 	}
 	if (cmd->requeue && cmd->n_ids == 0) {
-		return revive_first(s, q, cmd->up_to, ret_count);
+		return revive_first(s, q, cmd, ret_count);
 	}
 	for (size_t i = 0; i < cmd->n_ids; i++) {
 		struct message m;
@@ -116,7 +132,7 @@ enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *re
 		} else if (in == q->delayed) {
 			queue_requeue(s, in, q, &m);
 		} else {
-			count = revive(s, in, q, &m);
+			count = revive(s, q, &m, cmd);
 		}
 		full = full || count == 0;
 		*ret_count += count;

@@ -34,6 +34,7 @@ struct queue_change {
 	struct queue_inode *inode;   /* CHANGE_ATTR: counted as a lookup */
 	struct core_queue_attr attr; /* CHANGE_ATTR */
 	uint32_t mask;
+	bool kept;             /* a dead letter was not requeued, as its key is taken */
 	struct core_move move; /* CHANGE_MOVE */
 	size_t name_len;
 	char name[QUEUE_FILE_NAME_MAX]; /* CHANGE_CREATE, CHANGE_NAMES */
@@ -117,11 +118,14 @@ static void moved(void *arg, enum status st, uint64_t count)
 {
 	struct queue_change *c = arg;
 
+	c->kept = c->kept || (st == ST_OK && count >= CORE_MOVE_KEPT);
 	if (st == ST_OK && c->move.n == 0 && count > 0) {
 		c->core_op = core_queue_move(c->fs->o.core, &c->move, moved, c);
 		return;
 	}
-	if (st == ST_FULL) {
+	if (st == ST_OK && c->kept) {
+		st = ST_EXISTS;
+	} else if (st == ST_FULL) {
 		st = ST_NO_SPACE; /* setxattr(2) would turn EAGAIN into EOPNOTSUPP */
 	}
 	(void)fuse_reply_err(c->req, st == ST_OK && count < c->move.n
@@ -297,11 +301,34 @@ void queue_change_limit(struct fs *fs, fuse_req_t req, struct queue_inode *q,
 	}
 }
 
+/* The kernel has only checked the right to write. */
+static bool may_read(struct fs *fs, fuse_req_t req, struct queue_inode *q)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	struct core_queue_info now;
+
+	if (ctx->uid == 0 || !queue_inode_info(fs, q, &now)) {
+		return true;
+	}
+	if (ctx->uid == now.attr.uid) {
+		return (now.attr.mode & S_IRUSR) != 0;
+	}
+	return (now.attr.mode &
+		       (ctx->gid == now.attr.gid || task_has_group((uint32_t)ctx->pid, now.attr.gid)
+				       ? S_IRGRP
+				       : S_IROTH)) != 0;
+}
+
 void queue_change_move(
 	struct fs *fs, fuse_req_t req, struct queue_inode *q, bool requeue, uint64_t id)
 {
-	struct queue_change *c = change_new(fs, req, CHANGE_MOVE);
+	struct queue_change *c;
 
+	if (!requeue && !may_read(fs, req, q)) {
+		(void)fuse_reply_err(req, EACCES); /* nothing has changed */
+		return;
+	}
+	c = change_new(fs, req, CHANGE_MOVE);
 	if (c == NULL) {
 		return;
 	}

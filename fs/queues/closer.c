@@ -83,6 +83,7 @@ static void decide(struct fs *fs, enum task_end end, uint64_t queue, const struc
 	struct core_pop *pop)
 {
 	if (end != TASK_GOES_ON && end != TASK_SUCCEEDS) {
+		core_pop_blame(pop, end == TASK_KILLED ? "was killed" : "has exited with an error");
 		core_pop_fail(fs->o.core, pop, 0);
 	} else {
 		queue_taken_ack(fs, queue, reader, pop);

@@ -134,8 +134,9 @@ static void return_stock(struct queue_handle *h)
 	}
 }
 
-static void first_fails(struct queue_handle *h, uint64_t delay_ms)
+static void first_fails(struct queue_handle *h, uint64_t delay_ms, const char *what)
 {
+	core_pop_blame(h->items->pop, what);
 	core_pop_fail(h->fs->o.core, h->items->pop, delay_ms);
 	item_free(h->items);
 }
@@ -151,7 +152,7 @@ bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms)
 		return false;
 	}
 	return_stock(h); /* the failed message must not be read after newer ones */
-	first_fails(h, delay_ms);
+	first_fails(h, delay_ms, "has set user.coordfs.nack");
 	queue_poke(h); /* return_stock() has returned what poll(2) waits for */
 	return true;
 }
@@ -654,7 +655,10 @@ void queue_pop_close(struct queue_handle *h)
 		queue_closer_judge(h, h->items->pop);
 		item_free(h->items);
 	} else if (h->items != NULL) {
-		first_fails(h, 0);
+		first_fails(h, 0,
+			h->fs->closing          ? "was interrupted by the end of the mount"
+			: h->reader_failed != 0 ? "has failed or was killed"
+						: "has not read the message to its end");
 	}
 	unstock(h);
 }

@@ -19,7 +19,8 @@
 /* The suffix of the queue in which delayed messages wait. It is not listed, and nobody can push to
  * it or pop from it. */
 #define CORE_QUEUE_DELAYED "@delayed"
-#define CORE_KEY_MAX 255u /* bytes of a unique key */
+#define CORE_KEY_MAX 255u    /* bytes of a unique key */
+#define CORE_REASON_MAX 320u /* bytes that say why a delivery has failed; arbitrary */
 /* The bytes of one message, and of all messages of one push. With its header and name, a push is
  * one entry of the log, which can have 1 MiB. */
 #define CORE_MESSAGE_MAX (960u << 10)
@@ -67,6 +68,8 @@ bool core_queue_info(struct core *c, uint64_t queue, struct core_queue_info *ret
 /* List all queues in order of creation. `cursor` starts at 0 and is advanced. false: the end. */
 bool core_queue_next(struct core *c, uint64_t *cursor, struct core_queue_info *ret_info);
 
+/* false: the queue has never had a dead letter. */
+bool core_queue_dead_letters(struct core *c, uint64_t queue, struct core_queue_info *ret_info);
 /* The id of the queue's newest dead letter; 0: there is none. */
 uint64_t core_queue_last_dead(struct core *c, uint64_t queue);
 
@@ -111,6 +114,9 @@ struct core_count *core_queue_count(struct core *c, uint64_t queue, core_count_f
 /* The same, with up to CORE_QUEUE_WORKERS_MAX workers instead of one. */
 struct core_count *core_queue_workers(
 	struct core *c, uint64_t queue, core_count_fn *done, void *arg);
+/* The same, with the worker that has this message, if any. Older owners name other workers too. */
+struct core_count *core_queue_worker_of(
+	struct core *c, uint64_t queue, uint64_t public_id, core_count_fn *done, void *arg);
 /* The callback will not be called. */
 void core_queue_count_forget(struct core *c, struct core_count *count);
 
@@ -119,8 +125,10 @@ struct core_message {
 	uint64_t public_id;    /* for users: the id that it got when it was pushed */
 	uint64_t due_unix_ms;  /* not in flight: when its delay ends; 0: it has none */
 	struct core_bytes key; /* not in flight: its unique key, or empty; borrowed as `data` is */
-	uint32_t deliveries;   /* in flight: with this one; otherwise: failed deliveries */
-	const void *data;      /* borrowed until the next call that changes anything */
+	struct core_bytes reason; /* the same: why its last delivery has failed */
+	bool dead;                /* not in flight: it is a dead letter */
+	uint32_t deliveries;      /* in flight: with this one; otherwise: failed deliveries */
+	const void *data;         /* borrowed until the next call that changes anything */
 	size_t len;
 	bool over; /* in hand: this delivery has failed, and others may have the message */
 };
@@ -134,18 +142,25 @@ struct core_listing {
 		CORE_LIST_AFTER_PUBLIC_ID,
 		/* At this offset in the text of the queue, in which each message is a line. */
 		CORE_LIST_AT_OFFSET,
+		/* The delayed messages and pending retries, the one that is due first at the top;
+		 * behind the one with this public id, if that is among them. `until` is ignored. */
+		CORE_LIST_BY_DUE,
+		/* The messages with the public ids `from` to `until`, also if they are delayed or
+		 * dead. The page ends with the first one that is no dead letter. */
+		CORE_LIST_PUBLIC_IDS,
 	} start;
 	uint64_t from;
 	uint64_t until; /* the largest id */
 	size_t count;
 	size_t bytes; /* with a newline for each message; the first message may have more */
+	bool no_data; /* the messages may come empty */
 };
 
 struct core_page {
 	const struct core_message *messages; /* without those that the store has lost */
 	size_t n;
 	size_t at;        /* CORE_LIST_AT_OFFSET: the place in the first message */
-	uint64_t next_id; /* from which the listing goes on */
+	uint64_t next_id; /* from which the listing goes on; by due time: behind the one before */
 	bool more;        /* it has stopped before `count`, `bytes` and the end */
 };
 
@@ -158,6 +173,8 @@ typedef void core_look_fn(void *arg, enum status st);
  *
  * ST_TIMEOUT  the store has not answered for `timeo`
  * ST_LOST     this node has no store, but the node that pushed the messages had
+ * ST_TOO_OLD  CORE_LIST_PUBLIC_IDS on a client, while a member does not know it. CORE_LIST_BY_DUE
+ *             then gives NAME@delayed in the order of ids
  */
 struct core_look *core_queue_look(
 	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg);
@@ -237,6 +254,7 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 
 #define CORE_MOVE_MAX 4096u                   /* messages that one operation removes or requeues */
 #define CORE_MOVE_DROPPED (UINT64_C(1) << 32) /* see core_queue_move() */
+#define CORE_MOVE_KEPT (UINT64_C(1) << 48)
 
 struct core_move {
 	uint64_t queue;
@@ -249,15 +267,31 @@ struct core_move {
 
 /*
  * Remove messages, be they waiting, in flight, delayed or dead. With `requeue`, move dead or
- * delayed ones to the end of the queue instead; dead letters begin again without failures, and are
- * dropped if a message of the queue has their key. The result is the number of messages that were
- * found, plus CORE_MOVE_DROPPED for each of these that was dropped.
+ * delayed ones to the end of the queue instead; dead letters begin again without failures. One
+ * whose key is taken stays a dead letter, or is dropped while a member is older than that rule. The
+ * result is the number of messages that were found, plus CORE_MOVE_KEPT or CORE_MOVE_DROPPED for
+ * each of those.
  *
  * ST_FULL     no dead letter was requeued, because the queue has reached max_depth
  * ST_TOO_OLD  a member of the cluster does not know this
  */
 struct core_queue_op *core_queue_move(
 	struct core *c, const struct core_move *move, core_queue_fn *done, void *arg);
+
+enum core_purge_what {
+	CORE_PURGE_ALL, /* what waits, is delayed or is in flight */
+	CORE_PURGE_DELAYED,
+	CORE_PURGE_DEAD,
+};
+
+struct core_purge;
+
+/* Remove messages that this node knows to be pushed, or dead, by now; some hundred at a time. The
+ * result is their number, also after an error of core_queue_look() or core_queue_move(). */
+struct core_purge *core_queue_purge(
+	struct core *c, uint64_t queue, enum core_purge_what what, core_queue_fn *done, void *arg);
+/* Stop half way: the callback will not be called. */
+void core_purge_forget(struct core_purge *purge);
 
 /* Waits until this node has applied all that was committed when this was called. ST_TIMEOUT after
  * `timeo`, or when the node has been cut off for CORE_NAME_TIMEO_MS. A client does not count as cut
@@ -332,6 +366,9 @@ void core_pop_keep(struct core *c, struct core_pop *pop);
  * fetched ahead also goes back with a message before it. */
 bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_message *ret_message);
 
+/* After core_pop_message() has failed: has the message left its queue, so that nobody gets it? */
+bool core_pop_is_removed(struct core *c, const struct core_pop *pop);
+
 struct core_batch;
 
 typedef void core_batch_fn(void *arg);
@@ -340,6 +377,8 @@ typedef void core_batch_fn(void *arg);
  * Take up to `count` further messages that the queue has now, of up to `bytes` with a newline for
  * each, and join them to `first`, which is in flight. What ends or leaves `first` then does the
  * same to them, also in the next process. NULL: there are none, and `done` is not called.
+ *
+ * A message that has failed before, or that one failure would make a dead letter, is in no batch.
  */
 struct core_batch *core_pop_more(struct core *c, struct core_pop *first, size_t count, size_t bytes,
 	core_batch_fn *done, void *arg);
@@ -360,8 +399,9 @@ struct core_pop_lease {
 	uint64_t ttl_ms; /* not 0 */
 	uint32_t uid;
 	bool anonymous;
-	bool notice;    /* the client wants notice before the node stops */
-	bool tentative; /* the client has not confirmed that it got the message */
+	bool notice;              /* the client wants notice before the node stops */
+	bool tentative;           /* the client has not confirmed that it got the message */
+	uint64_t queue_name_hash; /* of the name under which it has asked; 0: unknown */
 };
 
 void core_pop_set_lease(struct core *c, struct core_pop *pop, const struct core_pop_lease *lease);
@@ -385,6 +425,10 @@ void core_pops_return_rest(struct core *c);
 void core_pop_leave(struct core *c, struct core_pop *pop);
 /* Acknowledge the message: it leaves the queue. Returns at once and is committed later. */
 void core_pop_ack(struct core *c, struct core_pop *pop);
+/* Before core_pop_fail() or core_pop_bury(): say why. The text is cut to CORE_REASON_MAX. */
+void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason);
+/* The same with a sentence that begins with the worker and its machine, and ends with `what`. */
+void core_pop_blame(struct core_pop *pop, const char *what);
 /* The delivery has failed, and is counted. The message goes back to its place at the head after
  * `delay_ms`, or to the dead letters. In a queue with a backoff, it waits in NAME@delayed for the
  * longer of the two times instead. */

@@ -34,7 +34,9 @@
 	ROW(MAX_BACKOFF, 256, "max_backoff", uint64_t, max_backoff_ms, RANGE_SECONDS, 0, WIRE_FORMAT_JOBS, FIELDS(41, 41), \
 		"the limit of the backoff; 0: an hour") \
 	ROW(PAUSED, 512, "paused", bool, paused, RANGE_FLAG, 0, WIRE_FORMAT_JOBS, FIELDS(42, 42), \
-		"give out no message")
+		"give out no message") \
+	ROW(FREES_KEYS, 1024, "free_key", bool, frees_keys, RANGE_FLAG, 0, WIRE_FORMAT_REASONS, FIELDS(45, 45), \
+		"free the unique key of a message when its job starts")
 /* clang-format on */
 
 #define QUEUE_SETTING_MEMBER(id, bit, name, type, member, ...) type member;

@@ -58,7 +58,7 @@ static void plan(struct sim_actor *a, uint64_t in_us)
 	}
 }
 
-static void go_on(struct sim_actor *a)
+void jobs_go_on(struct sim_actor *a)
 {
 	struct jobs *j = a->sim->jobs;
 	uint64_t most = j->ending ? 5 * SIM_MS : a->sim->profile.think_us;
@@ -81,7 +81,7 @@ static void command_done(void *arg, enum status st, uint64_t result)
 		jobs_answered(a, st, result);
 		a->n = 0;
 	}
-	go_on(a);
+	jobs_go_on(a);
 }
 
 static void push(struct sim_actor *a, uint64_t queue)
@@ -121,7 +121,7 @@ static bool is_as_wanted(const struct core_queue_attr *is, const struct core_que
 {
 	return is->max_deliveries == wanted->max_deliveries &&
 	       is->timeout_ms == wanted->timeout_ms && is->max_depth == wanted->max_depth &&
-	       is->backoff_ms == wanted->backoff_ms;
+	       is->backoff_ms == wanted->backoff_ms && is->frees_keys == wanted->frees_keys;
 }
 
 /* Rename the queue, give it its first name again, or remove it. */
@@ -139,7 +139,7 @@ static void move_queue(struct sim_actor *a)
 		j->n_removals++;
 		a->op = core_queue_remove(actor_core(a), name(from), 0, command_done, a);
 	} else {
-		go_on(a);
+		jobs_go_on(a);
 	}
 	trace(a, dice >= 2 ? "renames" : "removes", dice % 2, 0);
 }
@@ -158,6 +158,7 @@ static void produce(struct sim_actor *a)
 		a->op = core_queue_set_attr(c, info.queue, &queue_of(a)->attr,
 			CORE_QUEUE_SET_MAX_DELIVERIES | CORE_QUEUE_SET_TIMEOUT |
 				CORE_QUEUE_SET_MAX_DEPTH |
+				(queue_of(a)->attr.frees_keys ? CORE_QUEUE_SET_FREES_KEYS : 0) |
 				(queue_of(a)->attr.backoff_ms != 0
 						? CORE_QUEUE_SET_BACKOFF |
 							  CORE_QUEUE_SET_MAX_BACKOFF
@@ -165,8 +166,10 @@ static void produce(struct sim_actor *a)
 			command_done, a);
 	} else if ((a->op = jobs_meddle(a, &info, command_done)) != NULL) {
 		trace(a, "meddles", info.queue, 0);
+	} else if (jobs_purge(a, &info)) {
+		trace(a, "purges", info.queue, a->purges_all);
 	} else if (info.depth + info.delayed > JOBS_DEPTH_MAX) {
-		go_on(a);
+		jobs_go_on(a);
 	} else {
 		jobs_check_depth(a, &info);
 		push(a, info.queue);
@@ -197,7 +200,7 @@ static void producer_loses_patience(struct sim_actor *a)
 		leave_push(a);
 		jobs_answered(a, ST_LOST, 0);
 		a->n = 0;
-		go_on(a);
+		jobs_go_on(a);
 	}
 }
 
@@ -290,7 +293,7 @@ static void popped(void *arg, enum status st)
 			jobs_found_none(a);
 		}
 		return_ahead(a);
-		go_on(a);
+		jobs_go_on(a);
 		return;
 	}
 	has_message(a);
@@ -305,7 +308,7 @@ static void has_message(struct sim_actor *a)
 		core_pop_return(actor_core(a), TAKE(a->pop));
 		trace(a, "vanished", 0, 0);
 		return_ahead(a);
-		go_on(a);
+		jobs_go_on(a);
 		return;
 	}
 	a->job = jobs_delivered(a, &m);
@@ -347,7 +350,7 @@ static void consume(struct sim_actor *a)
 	struct core_queue_info info;
 
 	if (!find_queue(a, &info)) {
-		go_on(a);
+		jobs_go_on(a);
 		return;
 	}
 	jobs_resume(a, &info);
@@ -382,13 +385,14 @@ static void end_job(struct sim_actor *a)
 		core_pop_ack(actor_core(a), pop);
 	} else if (dice < 88) {
 		trace(a, "fails", a->job, 0);
+		jobs_give_reason(a, pop, a->job);
 		core_pop_fail(actor_core(a), pop, rng_permille(&j->rng, 300) ? 500 : 0);
 	} else {
 		trace(a, "returns", a->job, 0);
 		core_pop_return(actor_core(a), pop);
 	}
 	if (!take_from_ahead(a)) {
-		go_on(a);
+		jobs_go_on(a);
 	}
 }
 
@@ -396,6 +400,9 @@ static void end_job(struct sim_actor *a)
 
 static void actor_acts(struct sim_actor *a)
 {
+	if (a->purge != NULL || a->batches) {
+		return;
+	}
 	if (a->produces && a->op != NULL) {
 		producer_loses_patience(a);
 	} else if (a->produces) {
@@ -406,7 +413,7 @@ static void actor_acts(struct sim_actor *a)
 		consume(a);
 	} else if (a->waits) {
 		core_pop_interrupt(actor_core(a), a->pop);
-	} else {
+	} else if (!jobs_take_batch(a)) {
 		end_job(a);
 	}
 }
@@ -451,6 +458,7 @@ void jobs_start(struct sim *s)
 	s->jobs->moving = rng_permille(&s->jobs->moves, 500);
 	draw_queues(s->jobs);
 	jobs_schedule_start(s);
+	jobs_fates_start(s);
 }
 
 void jobs_free(struct sim *s)
@@ -513,7 +521,7 @@ void jobs_node_up(struct sim_node *n)
 	for (unsigned i = 0; i < j->n_actors; i++) {
 		if (j->actors[i].node == n->id) {
 			j->actors[i].up_us = n->sim->now_us;
-			go_on(&j->actors[i]);
+			jobs_go_on(&j->actors[i]);
 		}
 	}
 }
@@ -538,6 +546,10 @@ void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 		if (a->n > 0) {
 			jobs_answered(a, ST_LOST, 0);
 		}
+		if (a->purge != NULL) {
+			core_purge_forget(TAKE(a->purge));
+		}
+		a->batches = false;
 		a->op = NULL;
 		a->n = 0;
 		a->pop = NULL;
@@ -587,7 +599,7 @@ void jobs_stop(struct sim *s)
 		struct sim_actor *a = &s->jobs->actors[i];
 
 		if (a->op == NULL && (a->pop == NULL || !a->waits)) {
-			go_on(a);
+			jobs_go_on(a);
 		}
 	}
 }
@@ -620,7 +632,7 @@ static void attend(struct sim *s)
 			a = actor_new(s, leader->id, false, i);
 		}
 		a->node = leader->id;
-		go_on(a);
+		jobs_go_on(a);
 	}
 }
 
@@ -641,7 +653,7 @@ bool jobs_are_done(struct sim *s, char *why, size_t size)
 	}
 	attend(s);
 	for (unsigned i = 0; i < j->n_actors; i++) {
-		if (j->actors[i].op != NULL) {
+		if (j->actors[i].op != NULL || j->actors[i].purge != NULL) {
 			(void)snprintf(why, size, "producer %u has no answer", i);
 			return false;
 		}

@@ -5,6 +5,7 @@
  *     jobs_check.c  checks of single messages
  *     jobs_order.c  checks that the answers to clients fit one order of all calls
  *     jobs_schedule.c  delays, keys, pauses and removals of single messages, and their checks
+ *     jobs_fates.c  reasons of failures, batches, purges and freed keys, and their checks
  *
  * A job is one message. A table records for each job what its producer was told, its id in the
  * queue, and which consumer has it in hand. The queues are checked whenever a node has applied more
@@ -24,6 +25,9 @@
  *   - A message keeps its public id when it is delayed, and is not delivered before its time.
  *   - No two messages of a queue have the same key, and a push is dropped only for such a message.
  *   - A message that was pushed during a pause is not delivered during that pause.
+ *   - A message that has failed has the reason of its own last failure.
+ *   - A message is in a batch only if it has not failed, and one failure does not bury it.
+ *   - A purge removes the messages from before its beginning, and no later one.
  *   - Once the faults have stopped and consumers continue, the queues become empty.
  */
 #ifndef COORDFS_SIM_JOBS_H
@@ -64,6 +68,8 @@ struct job {
 	bool moved; /* it is or was in NAME@delayed, so `id` is not its place */
 	bool erased; /* its removal was asked for */
 	uint8_t key; /* 0: none */
+	bool key_is_free;
+	bool needs_reason; /* it has failed after all members were known to keep reasons */
 	uint64_t not_before_us;
 	uint64_t paused_unix_ms; /* of the pause in which it was pushed; 0: none */
 	uint64_t dead_id;
@@ -99,11 +105,14 @@ struct sim_actor {
 	struct core_queue_op *op; /* borrowed: under way */
 	unsigned first;           /* first job of this push */
 	unsigned n;               /* jobs of this push; 0: another command is under way */
+	struct core_purge *purge; /* owned: under way, of the queue `serial` up to the id `place` */
+	bool purges_all;
 
 	/* Only for consumers. */
 	uint64_t serial;      /* of the queue that was asked */
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
+	bool batches;   /* it waits for further messages behind that of `pop` */
 	unsigned job;   /* in flight, if `pop` is set and `waits` is not */
 	uint64_t place; /* id of that message */
 	bool fresh;     /* the job came in this turn; the turn's end checks it */
@@ -123,6 +132,7 @@ struct jobs {
 	struct rng moves; /* for moves of whole queues; only used if `moving` */
 	bool moving;
 	struct rng plans; /* for jobs_schedule.c */
+	struct rng fates; /* for jobs_fates.c */
 	bool scheduled;   /* this seed uses what that file has */
 	struct job_pause {
 		uint64_t queue;
@@ -173,10 +183,14 @@ void jobs_turn(struct sim_node *n);
 /* True if all jobs were pushed, delivered and acknowledged. If not, `why` gets a sentence. */
 bool jobs_are_done(struct sim *s, char *why, size_t size);
 
+/* The actor has ended a step. */
+void jobs_go_on(struct sim_actor *a);
+
 /* --- jobs_check.c --------------------------------------------------------------------------- */
 
 void jobs_look(struct sim_node *n);
 void jobs_answered(struct sim_actor *a, enum status st, uint64_t id);
+unsigned jobs_index_of(struct sim *s, const struct core_message *m);
 /* Check a delivery. Returns the index of the job. */
 unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m);
 void jobs_acked(struct sim_actor *a);
@@ -206,6 +220,20 @@ void jobs_check_duplicate(const struct sim_actor *a, uint64_t id);
 void jobs_check_time(
 	const struct sim_actor *a, const struct job *job, const struct core_message *m);
 void jobs_check_pause(const struct sim_actor *a);
+
+/* --- jobs_fates.c --------------------------------------------------------------------------- */
+
+void jobs_fates_start(struct sim *s);
+/* Before the consumer fails the message. */
+void jobs_give_reason(const struct sim_actor *a, struct core_pop *pop, unsigned job);
+/* A look has found the job as this message. */
+void jobs_check_reason(struct sim *s, unsigned job, const struct queue *q, const struct message *m);
+void jobs_note_key(struct job *job, const struct queue *q, const struct message *m);
+/* The consumer has got the job. */
+void jobs_check_key_is_free(const struct sim_actor *a, const struct job *job);
+/* Perhaps begin to take further messages, or to purge the queue. They end with jobs_go_on(). */
+bool jobs_take_batch(struct sim_actor *a);
+bool jobs_purge(struct sim_actor *a, const struct core_queue_info *info);
 
 /* --- jobs_order.c --------------------------------------------------------------------------- */
 

@@ -28,6 +28,11 @@ static unsigned index_of(const struct sim *s, const struct job *job)
 	return (unsigned)(job - s->jobs->jobs);
 }
 
+unsigned jobs_index_of(struct sim *s, const struct core_message *m)
+{
+	return index_of(s, job_of(s, m->data, m->len));
+}
+
 /* Check that the messages of one producer are in its order, except those of abandoned pushes, and
  * that the messages of one push are side by side. */
 static void check_place(struct sim *s, const struct job *job)
@@ -126,6 +131,8 @@ static void look_at_queue(struct sim *s, const struct state *st, const struct qu
 	while (queue_message_from(q, m.id + 1, &m)) {
 		struct job *job = job_of(s, store_bytes(s, st, &m), m.len);
 
+		jobs_check_reason(s, index_of(s, job), q, &m);
+		jobs_note_key(job, q, &m);
 		if (dead) {
 			seen_dead(s, job, &m);
 			continue;
@@ -337,6 +344,7 @@ unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m)
 	check_delivery(a, job, index, m);
 	jobs_check_first(a, job);
 	jobs_check_time(a, job, m);
+	jobs_check_key_is_free(a, job);
 	if (q->newest_of != a->serial) {
 		q->newest_of = a->serial;
 		q->newest = 0;

@@ -143,7 +143,8 @@ void jobs_check_keys(struct sim *s)
 	for (unsigned i = j->oldest; i < j->n_jobs; i++) {
 		const struct job *job = &j->jobs[i];
 
-		if (!job->present || job->key == 0) {
+		if (!job->present || job->key == 0 ||
+			(job->key_is_free && j->queues[job->queue].attr.frees_keys)) {
 			continue;
 		}
 		for (unsigned k = 0; k < n; k++) {

@@ -27,6 +27,7 @@ static const struct {
 	{WITH_KILLS, "kills", 300, 0},
 	{WITH_MAKERS, "makers", 400, 400},
 	{WITH_DAMAGE, "damage", 500, 0},
+	{WITH_FATES, "fates", 0, 0},
 };
 
 static const struct {

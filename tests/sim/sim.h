@@ -812,6 +812,7 @@ enum sim_feature {
 	WITH_KILLS = 1 << 9,       /* kills follow changes of a node's journal (moments.c) */
 	WITH_MAKERS = 1 << 10,     /* a user on each node locks by name */
 	WITH_DAMAGE = 1 << 11,     /* of the messages on disk, if there are any */
+	WITH_FATES = 1 << 12,      /* of jobs (jobs_fates.c) */
 };
 
 struct sim_options {

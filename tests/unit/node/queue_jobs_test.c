@@ -177,9 +177,9 @@ static void a_requeue_respects_keys_and_the_depth(void **state)
 	take_and_fail(w);
 	assert_int_equal(push_job(w, "c", KEY("k"), .delay_ms = 60000).status, ST_OK);
 	assert_int_equal(push_job(w, "d", .delay_ms = 0).status, ST_FULL);
-	assert_int_equal(move(w, true, 0).result, 1 + CORE_MOVE_DROPPED); /* "a", for "c" */
+	assert_int_equal(move(w, true, 0).result, 1 + CORE_MOVE_KEPT); /* "a", for "c" */
 	assert_int_equal(move(w, true, 0).status, ST_FULL);
-	assert_int_equal(info_of(w, Q "@dead").depth, 1);
+	assert_int_equal(info_of(w, Q "@dead").depth, 2);
 	assert_int_equal(depth(w, 1), 0);
 }
 
