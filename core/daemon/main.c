@@ -362,6 +362,7 @@ static void start_api(struct daemon *d)
 		.tls = server_tls(d->server),
 		.timeo_ms = d->options.server.node.timeo_ms,
 		.is_client = d->options.server.connect != NULL,
+		.read_only = d->options.read_only,
 		.journal = inheritance_api_journal(&d->inherited),
 		.survives_kill = options_have_guard(&d->options),
 		.core = node_core(server_node(d->server)),

@@ -19,7 +19,7 @@ struct json api_begin(void)
 	return j;
 }
 
-static void send_json(struct http_request *r, unsigned status, struct json *json)
+void api_answer_with(struct http_request *r, unsigned status, struct json *json)
 {
 	json_close(json, '}');
 	wire_buf_append(&json->text, "\n", 1);
@@ -29,7 +29,7 @@ static void send_json(struct http_request *r, unsigned status, struct json *json
 
 void api_answer(struct http_request *r, struct json *json)
 {
-	send_json(r, MHD_HTTP_OK, json);
+	api_answer_with(r, MHD_HTTP_OK, json);
 }
 
 void api_refuse(struct http_request *r, unsigned status, const char *error, const char *message)
@@ -38,7 +38,7 @@ void api_refuse(struct http_request *r, unsigned status, const char *error, cons
 
 	json_string(&j, "error", error);
 	json_string(&j, "message", message);
-	send_json(r, status, &j);
+	api_answer_with(r, status, &j);
 }
 
 void api_refuse_status(struct http_request *r, enum status st)

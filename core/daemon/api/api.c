@@ -192,6 +192,8 @@ static const struct route routes[] = {
 	{"/queue/remove", "POST", api_queue_remove, ROLE_ADMIN, true},
 	{"/queue/requeue", "POST", api_queue_requeue, ROLE_ADMIN, true},
 	{"/queue/skip", "POST", api_queue_skip, ROLE_ADMIN, true},
+	{"/queue/purge", "POST", api_queue_purge, ROLE_ADMIN, true},
+	{"/queue/show", "POST", api_queue_show, ROLE_READ, true},
 	{"/queue/workers", "POST", api_queue_workers, ROLE_READ, true},
 	{"/queue/status", "GET", api_queue_status, ROLE_READ, false},
 	{"/cache/read", "POST", api_cache_read, ROLE_READ, true},
@@ -344,6 +346,12 @@ static bool on_begin(void *ctx, struct http_request *r)
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_a_server",
 			"this machine is a client: do this on a server, which 'coordctl members' "
 			"lists");
+		return true;
+	}
+	if (((const struct api *)ctx)->o.read_only && route->role >= ROLE_WORK &&
+		!api_is_privileged(api_user(ctx, r))) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "read_only",
+			"this machine has mounted the tree read-only (-o ro): use another one");
 		return true;
 	}
 	/* Ordinary users cannot keep operators out. */

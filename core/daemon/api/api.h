@@ -37,6 +37,7 @@ struct api_options {
 	struct httpd_tls tls; /* the node's certificate; borrowed until the next api_set_tls() */
 	uint64_t timeo_ms;    /* how long a request may wait for the cluster */
 	bool is_client;       /* a client mount, which has no data to back up */
+	bool read_only;       /* the mount is: only privileged users change anything */
 	bool survives_kill; /* messages in hand stay if this process is killed and started again */
 	struct core *core;
 	struct api_journal journal;

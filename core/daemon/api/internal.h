@@ -76,6 +76,8 @@ void api_refuse_status(struct http_request *r, enum status st);
 /* Send the object that api_begin() opened; frees its text. */
 struct json api_begin(void);
 void api_answer(struct http_request *r, struct json *json);
+/* The same with another status than 200. */
+void api_answer_with(struct http_request *r, unsigned status, struct json *json);
 /* Write a message as a string if it is valid text and `base64` is not set; otherwise in base64,
  * with an "encoding" member. */
 void api_json_message(struct json *j, const char *key, const void *bytes, size_t len, bool base64);
@@ -176,6 +178,7 @@ void api_locks_close(struct api *a);
 
 /* --- queues (pop.c, queues.c) ---------------------------------------------------------- */
 
+uint64_t api_queue_name_hash(struct core_name name);
 void api_queue_pop(struct api *a, struct http_request *r);
 /* Read "worker", "worker_pid" and "worker_host". */
 struct core_worker api_worker(struct api *a, struct http_request *r, const struct fields *f);
@@ -222,6 +225,10 @@ void api_queue_wait(struct api *a, struct http_request *r);
 void api_queue_remove(struct api *a, struct http_request *r);
 void api_queue_requeue(struct api *a, struct http_request *r);
 void api_queue_skip(struct api *a, struct http_request *r);
+void api_queue_purge(struct api *a, struct http_request *r);
+void api_queue_show(struct api *a, struct http_request *r);
+/* Write the members of a message that is shown without being taken. */
+void api_json_listed(struct json *j, const struct core_message *m, bool base64);
 void api_queue_workers(struct api *a, struct http_request *r);
 void api_queue_status(struct api *a, struct http_request *r);
 

@@ -28,40 +28,55 @@ static void peek_free(struct peek *p)
 	free(p);
 }
 
-static void add(struct peek *p, const struct core_message *m)
+void api_json_listed(struct json *j, const struct core_message *m, bool base64)
 {
 	char hash[17];
 
 	(void)snprintf(
 		hash, sizeof hash, "%016llx", (unsigned long long)XXH3_64bits(m->data, m->len));
-	json_open(&p->json, NULL, '{');
-	api_json_message(&p->json, "message", m->data, m->len, p->base64);
-	api_json_id(&p->json, "id", m->public_id);
-	json_u64(&p->json, "deliveries", m->deliveries);
-	json_string(&p->json, "hash", hash);
+	api_json_message(j, "message", m->data, m->len, base64);
+	api_json_id(j, "id", m->public_id);
+	json_u64(j, "deliveries", m->deliveries);
+	json_string(j, "hash", hash);
 	if (m->due_unix_ms != 0) {
-		json_seconds(&p->json, "due", m->due_unix_ms);
+		json_seconds(j, "due", m->due_unix_ms);
 	}
 	if (m->key.len > 0) {
-		json_bytes(&p->json, "unique", m->key.data, m->key.len);
+		json_bytes(j, "unique", m->key.data, m->key.len);
 	}
+	if (m->reason.len > 0) {
+		json_bytes(j, "reason", m->reason.data, m->reason.len);
+	}
+}
+
+static void add(struct peek *p, const struct core_message *m)
+{
+	json_open(&p->json, NULL, '{');
+	api_json_listed(&p->json, m, p->base64);
 	json_close(&p->json, '}');
 	p->bytes += m->len + 1;
 	p->listing.count--;
 }
 
+/* A listing by due time goes on behind a public id, and any other at an id. */
+static bool is_by_due(const struct peek *p)
+{
+	return p->listing.start == CORE_LIST_BY_DUE;
+}
+
 /* Returns whether the answer is complete. */
 static bool fill(struct peek *p, const struct core_page *page)
 {
-	p->listing.start = CORE_LIST_FROM_ID;
-	for (size_t i = 0; i < page->n; i++) {
-		if (p->bytes > 0 && p->bytes + page->messages[i].len >= BYTES_MAX) {
-			p->listing.from = page->messages[i].id;
+	p->listing.start = is_by_due(p) ? CORE_LIST_BY_DUE : CORE_LIST_FROM_ID;
+	for (const struct core_message *m = page->messages; m < page->messages + page->n; m++) {
+		if (p->bytes > 0 && p->bytes + m->len >= BYTES_MAX) {
+			p->listing.from = is_by_due(p) ? p->listing.from : m->id;
 			return true;
 		}
-		add(p, &page->messages[i]);
+		add(p, m);
+		p->listing.from = m->public_id;
 	}
-	p->listing.from = page->next_id;
+	p->listing.from = page->next_id - is_by_due(p);
 	p->listing.bytes = BYTES_MAX - p->bytes;
 	return !page->more;
 }
@@ -76,7 +91,7 @@ static void on_look(void *arg, enum status st)
 		peek_free(p);
 	} else if (fill(p, core_look_page(p->look))) {
 		json_close(&p->json, ']');
-		api_json_id(&p->json, "next", p->listing.from - 1);
+		api_json_id(&p->json, "next", p->listing.from - !is_by_due(p));
 		api_answer(p->request, &p->json); /* frees the text */
 		peek_free(p);
 	} else {
@@ -110,9 +125,8 @@ static void begin_peek(struct api *a, struct http_request *r)
 	p = xcalloc(1, sizeof *p);
 	p->api = a;
 	p->request = r;
-	p->listing = (struct core_listing){
-		.queue = fields_value(&f, "delayed") ? info.delayed_queue : info.queue,
-		.start = CORE_LIST_AFTER_PUBLIC_ID,
+	p->listing = (struct core_listing){.queue = info.queue,
+		.start = fields_value(&f, "delayed") ? CORE_LIST_BY_DUE : CORE_LIST_AFTER_PUBLIC_ID,
 		.from = fields_value(&f, "after"),
 		.until = UINT64_MAX,
 		.count = (size_t)fields_value(&f, "count"),

@@ -4,7 +4,7 @@
  * Happy path: find the queues, if need be after catching up with the log; get a message from the
  * first that has one (choice.c); for a batch, get further ones of that queue; answer. The client
  * then has the messages (queues.c). Failures: after a timeout, a refusal or the client's leaving,
- * messages go back uncounted.
+ * messages go back uncounted. A wait follows the names: it leaves a queue that is renamed.
  */
 #include <microhttpd.h>
 
@@ -15,7 +15,7 @@
  * the mount can always get some. */
 #define IN_HAND_MAX (CORE_POPS_MAX / 8)
 #define BATCH_BYTES_MAX (1u << 20) /* of the messages behind the first one */
-#define MISSING_MS 500u /* how often a wait looks for those of its queues that do not exist */
+#define NAMES_MS 500u /* how often a wait looks whether its names mean other queues by now */
 
 struct pop_request {
 	struct api *api;                           /* borrowed */
@@ -83,13 +83,14 @@ static size_t room_in_flight(const struct pop_request *p)
 
 /* --- answers --------------------------------------------------------------------------- */
 
-/* Add up `retrying` and `retried` of the queues. */
+/* Add up `retrying` and `retried` of the queues that are not paused. */
 static struct core_queue_info count_retries(const struct pop_request *p)
 {
 	struct core_queue_info sum = {.retrying = 0}, info;
 
 	for (size_t i = 0; i < p->wanted.n; i++) {
-		if (core_queue_info(p->api->o.core, p->wanted.queues[i], &info)) {
+		if (core_queue_info(p->api->o.core, p->wanted.queues[i], &info) &&
+			!info.attr.paused) {
 			sum.retrying += info.retrying;
 			sum.retried += info.retried;
 		}
@@ -142,9 +143,11 @@ static struct api_job *hand_over(struct pop_request *p, struct json *j)
 static void answer_messages(struct pop_request *p, size_t room)
 {
 	struct json j = api_begin();
-	struct core_queue_info info;
+	struct core_queue_info info = {.queue = 0};
 	struct api_job *first;
 
+	(void)core_queue_info(p->api->o.core, p->queue, &info); /* it has the first message */
+	p->lease.queue_name_hash = api_queue_name_hash(info.name);
 	if (p->count > 0) {
 		json_open(&j, "messages", '[');
 	}
@@ -156,21 +159,44 @@ static void answer_messages(struct pop_request *p, size_t room)
 	if (p->count > 0) {
 		json_close(&j, ']');
 	}
-	if (p->tells_queue && core_queue_info(p->api->o.core, p->queue, &info)) {
+	if (p->tells_queue) {
 		json_bytes(&j, "queue_name", info.name.bytes, info.name.len);
 	}
 	api_json_hold(first, &j);
 	api_answer(p->request, &j);
 }
 
+static void ask(struct pop_request *p);
+
+/* Do the names still mean the queues that were asked? */
+static bool has_same_queues(const struct pop_request *p)
+{
+	struct core_queue_info info;
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n_names; i++) {
+		if (core_queue_find(p->api->o.core, p->names[i], &info) &&
+			(n == p->wanted.n || p->wanted.queues[n++] != info.queue)) {
+			return false;
+		}
+	}
+	return n == p->wanted.n;
+}
+
 /* core_batch_fn */
 static void on_messages(void *arg)
 {
 	struct pop_request *p = arg;
-	const size_t room = room_in_flight(p); /* other requests may have filled the limit since */
 	struct core_message m;
+	size_t room;
 
 	p->batch = NULL;
+	if (!has_same_queues(p)) {
+		core_pop_return(p->api->o.core, TAKE(p->pop));
+		ask(p);
+		return;
+	}
+	room = room_in_flight(p); /* other requests may have filled the limit since */
 	if (room == 0) {
 		/* The request is refused. */
 	} else if (!core_pop_message(p->api->o.core, p->pop, &m)) { /* its delivery was just lost */
@@ -209,8 +235,6 @@ static void on_chosen(void *arg, enum status st, struct core_pop *pop, uint64_t 
 
 /* --- waiting --------------------------------------------------------------------------- */
 
-static void ask(struct pop_request *p);
-
 static size_t count_queues(const struct pop_request *p)
 {
 	struct core_queue_info info;
@@ -229,8 +253,7 @@ static void set_due(struct pop_request *p)
 	const uint64_t now_ms = uv_now(p->api->dues.loop);
 	uint64_t in_ms = p->wanted.wait ? p->end_ms - MIN(now_ms, p->end_ms) : API_UNASKED_WAIT_MS;
 
-	due_set(&p->api->dues, &p->due, p->wanted.n < p->n_names ? MIN(in_ms, MISSING_MS) : in_ms,
-		on_due);
+	due_set(&p->api->dues, &p->due, p->wanted.wait ? MIN(in_ms, NAMES_MS) : in_ms, on_due);
 }
 
 /* A client that does not want to wait must not wait for a majority either. */
@@ -247,7 +270,7 @@ static void on_due(struct due *d)
 		stop_asking(p);
 		p->wanted.wait = false;
 		ask(p);
-	} else if (count_queues(p) > p->wanted.n) {
+	} else if (!has_same_queues(p)) {
 		stop_asking(p);
 		ask(p);
 	} else {

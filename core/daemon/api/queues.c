@@ -8,6 +8,7 @@
  */
 #include <microhttpd.h>
 #include <uthash.h>
+#include <xxhash.h>
 
 #include "core/daemon/api/internal.h"
 
@@ -58,6 +59,7 @@ static void on_ttl_over(struct due *d)
 	if (job->lease.tentative) {
 		core_pop_return(job->api->o.core, job->pop);
 	} else {
+		core_pop_blame(job->pop, "has not renewed its lease in time");
 		core_pop_fail(job->api->o.core, job->pop, 0);
 	}
 	job_free(job);
@@ -149,23 +151,58 @@ bool api_message_ids(
 	return true;
 }
 
-/* Find a message that a client has, of the queue with this name. NULL: there is none. */
-static struct api_job *job_of(
-	struct api *a, struct core_name name, uint64_t id, struct core_message *ret_message)
+uint64_t api_queue_name_hash(struct core_name name)
+{
+	return XXH3_64bits(name.bytes, name.len);
+}
+
+/* A renamed queue is also known by the name that it had when the message was taken. */
+static bool is_of_queue(const struct api_job *job, struct core_name name)
 {
 	struct core_queue_info info;
-	struct api_job *job;
 
-	HASH_FIND(hh, a->jobs, &id, sizeof id, job);
-	while (job != NULL &&
-		(!core_pop_message(a->o.core, job->pop, ret_message) || ret_message->over)) {
-		core_pop_return(a->o.core, job->pop); /* the delivery was lost, or took too long */
-		job_free(job);
-		HASH_FIND(hh, a->jobs, &id, sizeof id, job); /* there may be a later one */
+	return job->lease.queue_name_hash == api_queue_name_hash(name) ||
+	       (core_queue_find(job->api->o.core, name, &info) && info.queue == job->queue);
+}
+
+struct found_job {
+	struct api_job *job; /* NULL: no client has the message */
+	struct core_message message;
+	bool removed; /* without a job: the message has left its queue while a client had it */
+};
+
+/* Find a message that a client has, of the queue with this name. */
+static struct found_job job_of(struct api *a, struct core_name name, uint64_t id)
+{
+	struct found_job f = {.removed = false};
+
+	HASH_FIND(hh, a->jobs, &id, sizeof id, f.job);
+	while (f.job != NULL &&
+		(!core_pop_message(a->o.core, f.job->pop, &f.message) || f.message.over)) {
+		f.removed = core_pop_is_removed(a->o.core, f.job->pop);
+		core_pop_return(a->o.core, f.job->pop); /* it was lost, or took too long */
+		job_free(f.job);
+		HASH_FIND(hh, a->jobs, &id, sizeof id, f.job); /* there may be a later one */
 	}
-	return job != NULL && core_queue_find(a->o.core, name, &info) && info.queue == job->queue
-		       ? job
-		       : NULL;
+	if (f.job != NULL) {
+		f.removed = false;
+		f.job = is_of_queue(f.job, name) ? f.job : NULL;
+	}
+	return f;
+}
+
+static void refuse_not_held(struct http_request *r, bool removed)
+{
+	struct json j = api_begin();
+
+	json_string(&j, "error", "not_held");
+	json_string(&j, "message",
+		removed ? "the message was removed from its queue"
+			: "the message is not in flight on this node: its lease may have ended");
+	if (removed) {
+		json_bool(&j, "removed", true);
+	}
+	api_answer_with(r, MHD_HTTP_CONFLICT, &j);
 }
 
 static bool is_callers(struct api *a, const struct http_request *r, const struct api_job *job)
@@ -180,9 +217,8 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 {
 	const struct field *id = fields_get(f, "id");
 	const struct field *deliveries = fields_get(f, "deliveries");
-	struct core_message m;
 	struct core_name name;
-	struct api_job *job;
+	struct found_job found;
 
 	if (!api_queue_name(r, f, &name)) {
 		return NULL;
@@ -191,18 +227,18 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", "'id' must be that of a message");
 		return NULL;
 	}
-	job = job_of(a, name, id->value, &m);
-	if (job == NULL || (deliveries != NULL && deliveries->value != m.deliveries)) {
-		api_refuse(r, MHD_HTTP_CONFLICT, "not_held",
-			"the message is in nobody's hand at this node: its time may be over");
+	found = job_of(a, name, id->value);
+	if (found.job == NULL ||
+		(deliveries != NULL && deliveries->value != found.message.deliveries)) {
+		refuse_not_held(r, found.removed);
 		return NULL;
 	}
-	if (!is_callers(a, r, job)) {
+	if (!is_callers(a, r, found.job)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
 			"a client of another user has this message in flight");
 		return NULL;
 	}
-	return job;
+	return found.job;
 }
 
 /* Acknowledge the messages that the client has, and name the others. */
@@ -219,8 +255,7 @@ static void ack_list(struct api *a, struct http_request *r, const struct fields 
 	j = api_begin();
 	json_open(&j, "not_held", '[');
 	for (size_t i = 0; i < n; i++) {
-		struct core_message m;
-		struct api_job *job = job_of(a, name, ids[i], &m);
+		struct api_job *job = job_of(a, name, ids[i]).job;
 
 		if (job == NULL || !is_callers(a, r, job)) {
 			api_json_id(&j, NULL, ids[i]);
@@ -263,6 +298,17 @@ void api_queue_ack(struct api *a, struct http_request *r)
 	}
 }
 
+static void set_reason(const struct api_job *job, const struct fields *f)
+{
+	const struct field *reason = fields_get(f, "reason");
+
+	if (reason != NULL && reason->len > 0) {
+		core_pop_set_reason(job->pop, (struct core_bytes){reason->text, reason->len});
+	} else {
+		core_pop_blame(job->pop, "has reported a failure without a reason");
+	}
+}
+
 void api_queue_nack(struct api *a, struct http_request *r)
 {
 	struct api_job *job;
@@ -285,6 +331,7 @@ void api_queue_nack(struct api *a, struct http_request *r)
 		return;
 	}
 	if (failed) {
+		set_reason(job, &f);
 		core_pop_fail(a->o.core, job->pop, delay_ms);
 	} else {
 		core_pop_return(a->o.core, job->pop);
@@ -305,6 +352,7 @@ void api_queue_bury(struct api *a, struct http_request *r)
 	if (job == NULL) {
 		return;
 	}
+	set_reason(job, &f);
 	if (!core_pop_bury(a->o.core, job->pop)) {
 		api_refuse_status(r, ST_TOO_OLD);
 		return;

@@ -37,6 +37,7 @@
 #define MESSAGE_ID(needed) {"id", NUMBER(RANGE_ID), "the id of a message", .required = (needed)}
 #define MESSAGE_IDS {"ids", LIST(1, CORE_MOVE_MAX), "several ids in the place of 'id'"}
 #define DELIVERIES {"deliveries", NUMBER(RANGE_ID), "as the pop has answered"}
+#define REASON {"reason", ANY_TEXT, "why the job has failed; its first 320 bytes are kept"}
 #define WORKER \
 	{"worker", ANY_TEXT, "the program, for reports"}, \
 	{"worker_pid", NUMBER(RANGE_COUNT(UINT32_MAX)), "its process id"}, \
@@ -79,8 +80,8 @@ const struct route_fields route_fields[] = {
 		{"delayed", FLAG, "count the messages that wait for their retry"},
 		WORKER),
 	ROUTE("/queue/ack", QUEUE, MESSAGE_ID(false), MESSAGE_IDS, DELIVERIES),
-	ROUTE("/queue/bury", QUEUE, MESSAGE_ID(true), DELIVERIES),
-	ROUTE("/queue/nack", QUEUE, MESSAGE_ID(true), DELIVERIES,
+	ROUTE("/queue/bury", QUEUE, MESSAGE_ID(true), DELIVERIES, REASON),
+	ROUTE("/queue/nack", QUEUE, MESSAGE_ID(true), DELIVERIES, REASON,
 		{"delay", NUMBER(RANGE_SECONDS), "the time until the next delivery"},
 		{"failed", FLAG, "count a failure", .otherwise = true}),
 	ROUTE("/queue/renew", QUEUE, MESSAGE_ID(true), DELIVERIES, LEASE(0), WORKER),
@@ -88,10 +89,15 @@ const struct route_fields route_fields[] = {
 		{"after", NUMBER(RANGE_ID), "begin behind the message with this id"},
 		{"count", NUMBER(RANGE_PEEK_COUNT), "list up to so many", .otherwise = PEEK_COUNT_DEFAULT},
 		ENCODING,
-		{"delayed", FLAG, "list the delayed messages instead"}),
+		{"delayed", FLAG, "list the delayed messages instead, the next one first"}),
 	ROUTE("/queue/remove", QUEUE, MESSAGE_ID(false), MESSAGE_IDS),
 	ROUTE("/queue/requeue", QUEUE, MESSAGE_ID(false), MESSAGE_IDS),
-	ROUTE("/queue/wait", QUEUE, TIMEOUT(0)),
+	ROUTE("/queue/wait", QUEUE, TIMEOUT(0),
+		{"first_id", NUMBER(RANGE_ID), "wait only for this message"},
+		{"last_id", NUMBER(RANGE_ID), "and for those up to this one, of the same push"}),
+	ROUTE("/queue/show", QUEUE, MESSAGE_ID(true), ENCODING),
+	ROUTE("/queue/purge", QUEUE,
+		{"only", CHOICE("dead", "delayed"), "remove these messages instead of the queue's"}),
 	ROUTE("/queue/skip", QUEUE),
 	ROUTE("/queue/workers", QUEUE),
 	ROUTE("/queue/set", QUEUE_SETTINGS(SETTING) QUEUE),

@@ -21,6 +21,8 @@ UNSEEN = {
     ("/queue/remove", "409"),
     ("/queue/requeue", "409"),
     ("/queue/skip", "409"),
+    ("/queue/show", "409"),
+    ("/queue/wait", "409"),
     ("/events", "503"),
     ("/cache/add", "507"),
 }

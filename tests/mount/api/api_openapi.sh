@@ -10,7 +10,8 @@ posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack
 	/queue/peek /queue/set /cache/read /cache/write /cache/add /cache/list /lock/break /members)
 reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /clients /version /problems /past /cache/status /metrics '/events?kept=1')
 pages=(/openapi.json /docs /)
-posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers)
+posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
+	/queue/show /queue/purge)
 operators=(/backup /token/list) # paths for operators, besides /members
 
 # ask PORT: sends the requests on standard input, and checks the answers.
@@ -69,8 +70,10 @@ good_requests_are_answered_as_it_says() {
 		["GET", "/readyz", 200]
 	JSON
 	each GET 200 '' '{}' "${reports[@]}" "${pages[@]}" | ask $((port + 16))
-	each POST 200 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers} | ask $((port + 16))
-	each POST 404 '{"queue_name":"none","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers} | ask $((port + 16))
+	each POST 200 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
+	each POST 404 '{"queue_name":"none","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
+	each POST 200 '{"queue_name":"q","only":"dead"}' '{}' /queue/purge | ask $((port + 16))
+	each POST 404 '{"queue_name":"none"}' '{}' /queue/purge | ask $((port + 16))
 	each POST 409 '{"queue_name":"q","id":"1"}' '{}' /queue/bury | ask $((port + 16))
 	each POST 200 '{"queue_name":"q","count":2}' '{}' /queue/pop | ask $((port + 16))
 	local verb id
@@ -170,7 +173,8 @@ without_a_majority_it_is_503() {
 		["POST", "/cache/add", 503, "{\"key\":\"new\"}"]
 		["POST", "/cache/read", 503, "{\"key\":\"a/b\"}"]
 	JSON
-	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers} | ask $((port + 16))
+	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
+	each POST 503 '{"queue_name":"q"}' '{}' /queue/purge | ask $((port + 16))
 	mc up
 }
 

@@ -80,6 +80,13 @@ http_forbids_what_files_forbid() {
 	may yes POST /queue/requeue '{"queue_name":"open"}' 'setfattr -n user.coordfs.requeue -v all queues/open'
 	may no POST /queue/requeue '{"queue_name":"readable"}' 'setfattr -n user.coordfs.requeue -v all queues/readable'
 	may no POST /queue/skip '{"queue_name":"readable"}'
+	may no POST /queue/purge '{"queue_name":"readable"}'
+	may yes POST /queue/show '{"queue_name":"readable","id":"1"}'
+	may no POST /queue/show '{"queue_name":"private","id":"1"}'
+	as_root /queue/push '{"queue_name":"inbox","message":"x"}' >"$work/pushed"
+	chmod 622 "$(queue 1 inbox)"
+	may no POST /queue/purge '{"queue_name":"inbox"}'
+	may no POST /queue/remove '{"queue_name":"inbox","id":"1"}' "setfattr -n user.coordfs.remove -v $(jq -r .id "$work/pushed") queues/inbox"
 	may no POST /queue/peek '{"queue_name":"private","delayed":true}' 'cat queues/private@delayed'
 	may yes POST /queue/wait '{"queue_name":"private"}' # status/queues has these counts, too
 	may yes POST /queue/workers '{"queue_name":"private"}'

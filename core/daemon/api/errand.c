@@ -1,0 +1,77 @@
+/*
+ * errand.c - catches up, finds the queue of a request, and ends what the request has under way.
+ */
+#include "core/daemon/api/errand.h"
+
+#include <microhttpd.h>
+
+/* A change may still take effect. */
+static void errand_free(struct errand *e)
+{
+	struct core *core = e->api->o.core;
+
+	due_clear(&e->api->dues, &e->due);
+	if (e->op != NULL) {
+		core_queue_forget(core, e->op);
+	}
+	if (e->count != NULL) {
+		core_queue_count_forget(core, e->count);
+	}
+	if (e->look != NULL) {
+		core_look_end(core, e->look);
+	}
+	if (e->purge != NULL) {
+		core_purge_forget(e->purge);
+	}
+	free(e);
+}
+
+void errand_refuse(struct errand *e, enum status st)
+{
+	if (st == ST_NOT_FOUND) {
+		api_refuse(e->request, MHD_HTTP_NOT_FOUND, "not_found",
+			"there is no queue of that name");
+	} else {
+		api_refuse_status(e->request, st);
+	}
+	errand_free(e);
+}
+
+void errand_answer(struct errand *e, struct json *j)
+{
+	api_answer(e->request, j);
+	errand_free(e);
+}
+
+static void on_client_gone(void *arg)
+{
+	struct errand *e = arg;
+
+	e->api->o.begin(e->api->o.ctx);
+	errand_free(e);
+}
+
+/* core_queue_fn */
+static void on_caught_up(void *arg, enum status st, uint64_t result)
+{
+	struct errand *e = arg;
+	struct core_queue_info info;
+
+	e->op = NULL;
+	if (st != ST_OK || !core_queue_find(e->api->o.core, e->name, &info)) {
+		errand_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
+	} else if (!api_queue_may(e->api, e->request, &info, e->rights)) {
+		errand_free(e);
+	} else {
+		e->queue = info.queue;
+		e->begin(e, &info);
+	}
+}
+
+void errand_begin(const struct errand *wanted, size_t size)
+{
+	struct errand *e = xmemdup(wanted, size);
+
+	http_wait(e->request, on_client_gone, e);
+	e->op = core_queue_catch_up(e->api->o.core, on_caught_up, e);
+}

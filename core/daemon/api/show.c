@@ -1,0 +1,154 @@
+/*
+ * show.c - /queue/show and /queue/workers: where a message is, and who works on a queue.
+ *
+ * The state has the message, and only the owner of the queue knows whether it is in flight.
+ */
+#include "core/daemon/api/errand.h"
+
+static void json_worker(struct json *j, const char *name, const struct core_queue_worker *w)
+{
+	json_open(j, name, '{');
+	json_u64(j, "node", w->node);
+	if (w->worker.name[0] != '\0') {
+		json_bytes(j, "command", w->worker.name, strlen(w->worker.name));
+		json_u64(j, "pid", w->worker.pid);
+	}
+	if (w->worker.host[0] != '\0') {
+		json_bytes(j, "host", w->worker.host, strlen(w->worker.host));
+	}
+	if (w->worker.pod[0] != '\0') {
+		json_bytes(j, "pod", w->worker.pod, strlen(w->worker.pod));
+	}
+	if (w->id != 0) {
+		api_json_id(j, "id", w->id);
+	}
+	json_seconds(j, "age", w->age_ms);
+	json_close(j, '}');
+}
+
+/* --- workers --------------------------------------------------------------------------- */
+
+/* core_count_fn */
+static void on_workers(void *arg, enum status st, const struct core_queue_counts *counts)
+{
+	struct errand *e = arg;
+	struct json j;
+
+	e->count = NULL;
+	if (st != ST_OK) {
+		errand_refuse(e, st);
+		return;
+	}
+	j = api_begin();
+	json_u64(&j, "total", counts->in_flight + counts->consumers);
+	json_open(&j, "workers", '[');
+	for (size_t i = 0; i < counts->n_workers; i++) {
+		json_worker(&j, NULL, &counts->workers[i]);
+	}
+	json_close(&j, ']');
+	errand_answer(e, &j);
+}
+
+static void ask_owner(struct errand *e, const struct core_queue_info *info)
+{
+	e->count = core_queue_workers(e->api->o.core, info->queue, on_workers, e);
+}
+
+void api_queue_workers(struct api *a, struct http_request *r)
+{
+	struct errand e = {.api = a, .request = r, .begin = ask_owner};
+	struct fields f;
+
+	if (api_fields(a, r, &f) && api_queue_name(r, &f, &e.name)) {
+		http_repeatable(r);
+		errand_begin(&e, sizeof e);
+	}
+}
+
+/* --- one message ----------------------------------------------------------------------- */
+
+struct show {
+	struct errand errand;
+	uint64_t id;
+	bool base64;
+};
+
+/* `worker`: NULL if the message is not in flight. */
+static void answer_message(struct show *s, const struct core_queue_worker *worker)
+{
+	const struct core_message *m = core_look_page(s->errand.look)->messages;
+	const char *resting = m->dead ? "dead" : m->due_unix_ms != 0 ? "delayed" : "waiting";
+	struct json j = api_begin();
+
+	json_string(&j, "state", worker != NULL ? "in_flight" : resting);
+	api_json_listed(&j, m, s->base64);
+	if (worker != NULL) {
+		json_worker(&j, "worker", worker);
+	}
+	errand_answer(&s->errand, &j);
+}
+
+/* core_count_fn */
+static void on_worker(void *arg, enum status st, const struct core_queue_counts *counts)
+{
+	struct show *s = arg;
+	size_t i = 0;
+
+	s->errand.count = NULL;
+	if (st != ST_OK) {
+		errand_refuse(&s->errand, st);
+		return;
+	}
+	while (i < counts->n_workers && counts->workers[i].id != s->id) {
+		i++;
+	}
+	answer_message(s, i < counts->n_workers ? &counts->workers[i] : NULL);
+}
+
+/* core_look_fn */
+static void on_message(void *arg, enum status st)
+{
+	struct show *s = arg;
+	struct errand *e = &s->errand;
+	const struct core_page *page = core_look_page(e->look);
+	struct json j;
+
+	if (st != ST_OK || (page->n == 0 && page->more)) {
+		errand_refuse(e, st != ST_OK ? st : ST_LOST); /* the store lacks its bytes */
+	} else if (page->n == 0) {
+		j = api_begin();
+		json_string(&j, "state", "gone");
+		api_json_id(&j, "id", s->id);
+		errand_answer(e, &j);
+	} else if (page->messages->dead || page->messages->due_unix_ms != 0) {
+		answer_message(s, NULL);
+	} else {
+		e->count = core_queue_worker_of(e->api->o.core, e->queue, s->id, on_worker, s);
+	}
+}
+
+static void look_for_message(struct errand *e, const struct core_queue_info *info)
+{
+	struct show *s = CONTAINER_OF(e, struct show, errand);
+	const struct core_listing listing = {.queue = e->queue,
+		.start = CORE_LIST_PUBLIC_IDS,
+		.from = s->id,
+		.until = s->id,
+		.count = 1};
+
+	e->look = core_queue_look(e->api->o.core, &listing, on_message, s);
+}
+
+void api_queue_show(struct api *a, struct http_request *r)
+{
+	struct show s = {
+		.errand = {.api = a, .request = r, .rights = 04, .begin = look_for_message}};
+	struct fields f;
+
+	if (api_fields(a, r, &f) && api_queue_name(r, &f, &s.errand.name)) {
+		s.id = fields_value(&f, "id");
+		s.base64 = fields_value(&f, "encoding");
+		http_repeatable(r);
+		errand_begin(&s.errand, sizeof s);
+	}
+}

@@ -1,0 +1,152 @@
+/*
+ * wait.c - /queue/wait: waits until a queue is empty, or until the messages of one push are done
+ * or dead.
+ */
+#include <microhttpd.h>
+
+#include "core/daemon/api/errand.h"
+
+#define POLL_MS 25u /* how often a wait looks again; arbitrary */
+
+struct wait {
+	struct errand errand;
+	uint64_t end_ms; /* uv_now() */
+	/* With "first_id": the messages from `next` on are not known to have ended. */
+	uint64_t next, until;
+	uint64_t died;
+};
+
+static bool is_over(const struct wait *w)
+{
+	return uv_now(w->errand.api->dues.loop) >= w->end_ms;
+}
+
+static struct json begin_answer(const struct wait *w, uint64_t left, uint64_t died)
+{
+	struct json j = api_begin();
+
+	json_bool(&j, "empty", left == 0);
+	json_u64(&j, "left", left);
+	json_u64(&j, "died", died);
+	api_json_id(&j, "serial", w->errand.queue);
+	return j;
+}
+
+/* --- for a queue ----------------------------------------------------------------------- */
+
+static void on_queue_due(struct due *d);
+
+static void look_at_queue(struct errand *e, const struct core_queue_info *info)
+{
+	struct wait *w = CONTAINER_OF(e, struct wait, errand);
+	const uint64_t left = info->depth + info->delayed;
+	struct core_queue_info dead;
+	struct json j;
+
+	if (left > 0 && !is_over(w)) {
+		due_set(&e->api->dues, &e->due, POLL_MS, on_queue_due);
+		return;
+	}
+	j = begin_answer(w, left, info->died);
+	json_u64(&j, "dead",
+		core_queue_dead_letters(e->api->o.core, e->queue, &dead) ? dead.depth : 0);
+	errand_answer(e, &j);
+}
+
+static void on_queue_due(struct due *d)
+{
+	struct errand *e = CONTAINER_OF(d, struct errand, due);
+	struct core_queue_info info;
+
+	if (core_queue_info(e->api->o.core, e->queue, &info)) {
+		look_at_queue(e, &info);
+	} else {
+		errand_refuse(e, ST_NOT_FOUND);
+	}
+}
+
+/* --- for messages ---------------------------------------------------------------------- */
+
+static void on_page(void *arg, enum status st);
+
+static void look_at_messages(struct errand *e, const struct core_queue_info *info)
+{
+	struct wait *w = CONTAINER_OF(e, struct wait, errand);
+	const struct core_listing listing = {.queue = e->queue,
+		.start = CORE_LIST_PUBLIC_IDS,
+		.from = w->next,
+		.until = w->until,
+		.count = SIZE_MAX,
+		.bytes = SIZE_MAX,
+		.no_data = true};
+
+	e->look = core_queue_look(e->api->o.core, &listing, on_page, w);
+}
+
+static void on_messages_due(struct due *d)
+{
+	struct errand *e = CONTAINER_OF(d, struct errand, due);
+
+	e->api->o.begin(e->api->o.ctx);
+	look_at_messages(e, NULL);
+}
+
+/* Returns true if the message `w->next` has not ended. */
+static bool pass_ended(struct wait *w, const struct core_page *page)
+{
+	for (const struct core_message *m = page->messages; m < page->messages + page->n; m++) {
+		if (!m->dead) {
+			w->next = m->public_id;
+			return true;
+		}
+		w->died++;
+	}
+	w->next = page->next_id;
+	return false;
+}
+
+/* core_look_fn. The messages of a removed queue are gone, but not done. */
+static void on_page(void *arg, enum status st)
+{
+	struct wait *w = arg;
+	struct errand *e = &w->errand;
+	struct core_queue_info info;
+	struct json j;
+	bool pending;
+
+	if (st != ST_OK || !core_queue_info(e->api->o.core, e->queue, &info)) {
+		errand_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
+		return;
+	}
+	pending = pass_ended(w, core_look_page(e->look));
+	core_look_end(e->api->o.core, TAKE(e->look));
+	if (w->next <= w->until && !(pending && is_over(w))) {
+		due_set(&e->api->dues, &e->due, pending ? POLL_MS : 0, on_messages_due);
+		return;
+	}
+	j = begin_answer(w, w->until + 1 - w->next, w->died);
+	errand_answer(e, &j);
+}
+
+void api_queue_wait(struct api *a, struct http_request *r)
+{
+	struct wait w = {.errand = {.api = a, .request = r, .begin = look_at_queue}};
+	struct fields f;
+
+	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &w.errand.name)) {
+		return;
+	}
+	w.next = fields_value(&f, "first_id");
+	w.until = fields_get(&f, "last_id") != NULL ? fields_value(&f, "last_id") : w.next;
+	if (w.until - w.next >= CORE_PUSH_MESSAGES_MAX || w.until == UINT64_MAX) {
+		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
+			"'first_id' and 'last_id' must be those of one push");
+		return;
+	}
+	if (fields_get(&f, "first_id") != NULL) {
+		w.errand.begin = look_at_messages;
+	}
+	w.end_ms = uv_now(a->dues.loop) + api_timeout(r, &f);
+	http_repeatable(r);
+	errand_begin(&w.errand, sizeof w);
+}
