@@ -131,11 +131,13 @@ static const struct cli_option lock_break_options[] = {
 };
 
 static const struct cli_option push_options[] = {
-	{"whole", 0, NULL, "standard input is one message", AT(whole)},
+	{"whole", 0, NULL, "standard input is one message", AT(whole), .abbreviation = "w"},
 	{"delay", 'd', "TIME", "the messages join the queue after this long, such as 10m",
 		AT(delay_ms), RANGE_SECONDS},
 	{"at", 0, "TIME", "or at this time, such as 18:30 or '2030-01-31 06:00'", AT(at)},
 	{"unique", 0, "KEY", "add nothing while the queue has a message with this key", AT(unique)},
+	{"wait", 0, NULL, "wait until these jobs are done; exit with 1 if one has died", AT(wait)},
+	ROW_TIMEOUT("with --wait: exit with 124 after this long"),
 	{0},
 };
 
@@ -170,6 +172,12 @@ static const struct cli_option peek_options[] = {
 };
 
 static const struct cli_option wait_options[] = {ROW_TIMEOUT("exit with 124 after this long"), {0}};
+
+static const struct cli_option purge_options[] = {
+	{"dead", 0, NULL, "remove the dead letters instead", AT(only_dead)},
+	{"delayed", 0, NULL, "remove only delayed messages and pending retries", AT(only_delayed)},
+	{0},
+};
 
 static struct cli_option set_options[QUEUE_SETTINGS_N + 1]; /* see commands_init() */
 
@@ -239,13 +247,17 @@ const struct command commands[] = {
 		ctl_queue_peek, peek_options, NAMES_QUEUE},
 	{"queue dead", "NAME", "show the dead letters: messages that failed too often",
 		ctl_queue_dead, peek_options, NAMES_QUEUE},
-	{"queue delayed", "NAME", "show the messages that wait for their time",
+	{"queue delayed", "NAME", "show the messages that wait for their time, the next one first",
 		ctl_queue_delayed, peek_options, NAMES_QUEUE},
+	{"queue show", "NAME ID", "show where a message is, and why it has failed",
+		ctl_queue_show, NULL, NAMES_QUEUE},
 	{"queue requeue", "NAME [ID...]",
 		"put the dead letters back into their queue, or these dead or delayed messages",
 		ctl_queue_requeue, NULL, NAMES_QUEUE, .any_name = true},
 	{"queue remove", "NAME ID...", "remove messages: waiting, in flight, delayed or dead",
 		ctl_queue_remove, NULL, NAMES_QUEUE},
+	{"queue purge", "NAME", "remove all messages but the dead letters; the settings stay",
+		ctl_queue_purge, purge_options, NAMES_QUEUE},
 	{"queue skip", "NAME", "give up the messages that no node can read from its disk",
 		ctl_queue_skip, NULL, NAMES_QUEUE},
 	{"queue pause", "NAME", "give out no more messages; pushes go on",

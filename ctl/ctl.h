@@ -42,6 +42,7 @@ struct ctl {
 	uint64_t ttl_ms, delay_ms, max_time_ms, grace_ms, count;
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
+	bool wait, only_dead, only_delayed;
 	uint64_t settings[QUEUE_SETTINGS_N]; /* of `queue set`; or CTL_UNSET */
 	/* The name and the value of an option, if that is a time and the next word is the first
 	 * operand, which may belong to it. */
@@ -118,6 +119,8 @@ int ctl_queue_pause(const struct ctl *ctl);
 int ctl_queue_resume(const struct ctl *ctl);
 int ctl_queue_wait(const struct ctl *ctl);
 int ctl_queue_remove(const struct ctl *ctl);
+int ctl_queue_purge(const struct ctl *ctl);
+int ctl_queue_show(const struct ctl *ctl);
 int ctl_queue_skip(const struct ctl *ctl);
 int ctl_queue_dead(const struct ctl *ctl);
 int ctl_queue_requeue(const struct ctl *ctl);

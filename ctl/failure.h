@@ -1,22 +1,16 @@
 /*
- * failure.h - why a command has failed with a message.
+ * failure.h - finds the reasons of failures that coordctl 0.2.0 has stored.
  *
- * A message that becomes a dead letter gets another id, so the reason is kept under a hash of the
- * bytes: the value cache/queue-failures/QUEUE/NUMBER has the hash and the reason of the last
- * failure for a week. NUMBER is a part of the hash, so a queue has a limited number of these
- * values, and a message can replace the reason of another one.
+ * It kept them for a week in cache/queue-failures/QUEUE/NUMBER, where NUMBER is a part of a hash of
+ * the message's bytes. So two messages with the same bytes share a reason.
  */
 #ifndef COORDFS_CTL_FAILURE_H
 #define COORDFS_CTL_FAILURE_H
 
 #include "ctl/client.h"
-#include "ctl/message.h"
 
-/* `what`: such as "exit status 3". `line`: the last one that the command has written to standard
- * error. If this fails, the reason is not known later. */
-void failure_record(struct client *c, const char *queue, const struct message *m, const char *what,
-	const char *line);
-/* Returns the reason, without newline, which the caller frees; "" if it is not known. */
-char *failure_find(struct client *c, const char *queue, const char *data, size_t len);
+/* `message`: a dead letter, as /queue/peek shows it. If it has no "reason", it gets the stored one.
+ */
+void failure_add_reason(struct client *c, const char *queue, cJSON *message);
 
 #endif

@@ -1,35 +1,12 @@
 /*
- * jobs.c - coordctl queue pause, resume, wait, remove, requeue and skip.
+ * jobs.c - coordctl queue pause, resume, remove, requeue, purge and skip.
  */
 #include <stdio.h>
 
 #include "coordfs/queue.h"
-#include "coordfs/ranges.h"
 #include "ctl/ctl.h"
 #include "ctl/message.h"
 #include "ctl/missing.h"
-
-/* Ends the process unless the status is 200. */
-static void expect_done(struct client *c, int rc, const struct answer *a, const char *queue)
-{
-	if (rc < 0) {
-		client_fail(c, rc);
-	}
-	if (a->status == 404 && missing_tell(c, queue)) {
-		ctl_end(CTL_FAILED);
-	}
-	if (a->status != 200) {
-		ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(a));
-	}
-}
-
-static struct answer ask(struct client *c, const char *path, cJSON *body, const char *queue)
-{
-	struct answer a = {0};
-
-	expect_done(c, client_ask(c, path, body, CLIENT_PATIENCE_MS, &a), &a, queue);
-	return a;
-}
 
 /* --- pause, resume --------------------------------------------------------------------- */
 
@@ -41,10 +18,10 @@ static int set_paused(const struct ctl *ctl, bool paused)
 	struct answer a;
 
 	/* Otherwise a wrong name would make a queue, and the one that was meant would go on. */
-	a = ask(c, "/queue/wait", message_queue(queue), queue);
+	a = message_ask(c, "/queue/wait", message_queue(queue), queue);
 	answer_fini(&a);
 	(void)cJSON_AddBoolToObject(body, "paused", paused);
-	a = ask(c, "/queue/set", body, queue);
+	a = message_ask(c, "/queue/set", body, queue);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	}
@@ -61,58 +38,6 @@ int ctl_queue_pause(const struct ctl *ctl)
 int ctl_queue_resume(const struct ctl *ctl)
 {
 	return set_paused(ctl, false);
-}
-
-/* --- wait ------------------------------------------------------------------------------ */
-
-/* Wait until the queue is empty or it is `end_ms`, also while the node restarts. Updates `a`. */
-static void wait_until(struct client *c, const char *queue, uint64_t end_ms, struct answer *a)
-{
-	while (!ctl_is(a->json, "empty") && ctl_now_ms() < end_ms) {
-		const uint64_t wait_ms = MIN(end_ms - MIN(ctl_now_ms(), end_ms), WAIT_MAX_MS);
-		cJSON *body = message_queue(queue);
-		struct answer next = {0};
-		int rc;
-
-		(void)cJSON_AddNumberToObject(body, "timeout", (double)wait_ms / 1000);
-		rc = client_ask(c, "/queue/wait", body, client_limit(wait_ms), &next);
-		if ((rc < 0 || next.status == 503) && ctl_now_ms() < end_ms) {
-			client_pause(c, rc, &next);
-			answer_fini(&next);
-			continue;
-		}
-		expect_done(c, rc, &next, queue);
-		answer_fini(a);
-		*a = next;
-	}
-}
-
-int ctl_queue_wait(const struct ctl *ctl)
-{
-	struct client *c = client_new(ctl->socket);
-	const char *queue = ctl->operands[0];
-	const uint64_t end_ms =
-		ctl->timeout_ms == CTL_UNSET ? UINT64_MAX : ctl_now_ms() + ctl->timeout_ms;
-	unsigned long long before, died, left;
-	struct answer a;
-
-	a = ask(c, "/queue/wait", message_queue(queue), queue);
-	before = answer_u64(&a, "died");
-	wait_until(c, queue, end_ms, &a);
-	died = MAX(answer_u64(&a, "died"), before) - before;
-	left = answer_u64(&a, "left");
-	answer_fini(&a);
-	client_free(c);
-	if (ctl->json) {
-		(void)printf("{\"left\":%llu,\"died\":%llu}\n", left, died);
-	} else if (left > 0) {
-		(void)fprintf(stderr, "coordctl: %s: %llu %s not done yet\n", queue, left,
-			left == 1 ? "message is" : "messages are");
-	} else if (died > 0) {
-		(void)fprintf(stderr, "coordctl: %s: %llu %s died: see 'coordctl queue dead'\n",
-			queue, died, died == 1 ? "message has" : "messages have");
-	}
-	return left > 0 ? CTL_OVERTIME : died > 0 ? CTL_NO : CTL_OK;
 }
 
 /* --- remove, requeue ------------------------------------------------------------------- */
@@ -164,36 +89,48 @@ static uint64_t tell_dropped(const struct answer *a, const char *queue)
 	return n;
 }
 
+/* Returns their number. */
+static uint64_t tell_kept(const struct answer *a, const char *queue)
+{
+	const unsigned long long n = (unsigned long long)ctl_number(a->json, "kept");
+
+	if (n > 0) {
+		(void)fprintf(stderr,
+			"coordctl: %s: %llu %s: the queue has a message with the same key. Requeue "
+			"again when that is done, or use 'coordctl queue remove'\n",
+			queue, n,
+			n == 1 ? "message stays a dead letter" : "messages stay dead letters");
+	}
+	return n;
+}
+
 /* `words`: the queue, and at least one id. */
 static int move_some(const struct ctl *ctl, char **words, bool requeue)
 {
 	struct client *c = client_new(ctl->socket);
 	char **ids = words + 1;
-	uint64_t count = 0, dropped = 0;
+	uint64_t count = 0, dropped = 0, kept = 0;
 	size_t n = 0;
 
 	for (; ids[n] != NULL; n++) {
-		struct quantity_error error;
-
-		if (!quantity_parse(&(struct quantity)RANGE_ID, ids[n], &(uint64_t){0}, &error)) {
-			ctl_usage("ID: '%s' %s", ids[n], error.text);
-		}
+		message_check_id(ids[n]);
 	}
 	for (size_t i = 0; i < n; i += CORE_MOVE_MAX) {
-		struct answer a = ask(c, requeue ? "/queue/requeue" : "/queue/remove",
+		struct answer a = message_ask(c, requeue ? "/queue/requeue" : "/queue/remove",
 			body_with_ids(words[0], ids + i, MIN(n - i, CORE_MOVE_MAX)), words[0]);
 
 		count += answer_u64(&a, "count");
 		dropped += tell_dropped(&a, words[0]);
+		kept += tell_kept(&a, words[0]);
 		check_room(&a, words[0], count - dropped);
 		answer_fini(&a);
 	}
 	client_free(c);
 	print_count(ctl, requeue ? "requeued" : "removed", count - dropped);
-	if (count < n) {
+	if (count + kept < n) {
 		(void)fflush(stdout); /* keeps the output in order */
 		(void)fprintf(stderr, "coordctl: %s: %zu of the ids %s\n", words[0],
-			n - (size_t)count,
+			n - (size_t)(count + kept),
 			requeue ? "are of no dead or delayed message, or the queue is full"
 				: "are of no message");
 	}
@@ -210,7 +147,7 @@ int ctl_queue_requeue(const struct ctl *ctl)
 	char **words = ctl->operands;
 	struct answer a = {0};
 	struct client *c;
-	uint64_t count = 0, dropped = 0;
+	uint64_t count = 0, dropped = 0, kept = 0;
 	int rc;
 
 	if (words[1] != NULL) {
@@ -219,9 +156,10 @@ int ctl_queue_requeue(const struct ctl *ctl)
 	c = client_new(ctl->socket);
 	rc = client_ask(c, "/queue/requeue", message_queue(words[0]), 0, &a);
 	if (rc < 0 || a.status != 404) { /* a queue that does not exist has no dead letters */
-		expect_done(c, rc, &a, words[0]);
+		message_expect_done(c, rc, &a, words[0]);
 		count = answer_u64(&a, "count");
 		dropped = tell_dropped(&a, words[0]);
+		kept = tell_kept(&a, words[0]);
 		check_room(&a, words[0], count - dropped);
 	}
 	if (count == 0) {
@@ -230,7 +168,32 @@ int ctl_queue_requeue(const struct ctl *ctl)
 	answer_fini(&a);
 	client_free(c);
 	print_count(ctl, "requeued", count - dropped);
-	return count > 0 ? CTL_OK : CTL_NO;
+	return count > 0 && kept == 0 ? CTL_OK : CTL_NO;
+}
+
+/* --- purge, skip ----------------------------------------------------------------------- */
+
+int ctl_queue_purge(const struct ctl *ctl)
+{
+	const char *queue = ctl->operands[0];
+	struct answer a = {0};
+	struct client *c;
+	cJSON *body;
+
+	if (ctl->only_dead && ctl->only_delayed) {
+		ctl_usage("--dead does not go with --delayed");
+	}
+	c = client_new(ctl->socket);
+	body = message_queue(queue);
+	if (ctl->only_dead || ctl->only_delayed) {
+		(void)cJSON_AddStringToObject(body, "only", ctl->only_dead ? "dead" : "delayed");
+	}
+	/* A long queue takes its time. */
+	message_expect_done(c, client_ask(c, "/queue/purge", body, 0, &a), &a, queue);
+	print_count(ctl, "removed", answer_u64(&a, "count"));
+	answer_fini(&a);
+	client_free(c);
+	return CTL_OK;
 }
 
 int ctl_queue_skip(const struct ctl *ctl)
@@ -240,7 +203,7 @@ int ctl_queue_skip(const struct ctl *ctl)
 	struct answer a;
 	uint64_t count;
 
-	a = ask(c, "/queue/skip", message_queue(queue), queue);
+	a = message_ask(c, "/queue/skip", message_queue(queue), queue);
 	count = answer_u64(&a, "count");
 	answer_fini(&a);
 	client_free(c);

@@ -42,8 +42,7 @@
 #include "ctl/signals.h"
 #include "ctl/witness.h"
 
-#define KILL_AFTER_MS 5000u   /* from SIGTERM to SIGKILL, if the hold lasts; arbitrary */
-#define KILLED_AFTER_MS 2000u /* the same when coordctl was killed: somebody is in a hurry */
+#define KILLED_AFTER_MS 2000u /* KILL_AFTER_MS if coordctl was killed: somebody is in a hurry */
 #define KILL_AGAIN_MS 50u     /* a process may have forked while the list was taken */
 /* A sender that signals all processes does so one by one. The keeper waits so long for the witness
  * to get the signal too, and believes a witness for so long. A slower sender has its signal

@@ -147,7 +147,8 @@ static bool renew(struct lease *l, struct client *c, uint64_t limit_ms)
 		wait_for_restart(l);
 		break;
 	case LOST:
-		l->deadlines.lease = (struct deadline){0, 0};
+		l->deadlines.lease = (struct deadline){
+			0, ctl_is(a.json, "removed") ? ctl_now_ms() + KILL_AFTER_MS : 0};
 		break;
 	}
 	(void)pthread_mutex_unlock(&l->mutex);

@@ -10,7 +10,8 @@
  *
  * A request without an answer is repeated until then. If coordd is found dead or starting, it may
  * be back in time with the hold, so the signals wait until the last tenth of the lease. If the node
- * has revoked the hold, SIGTERM comes at once.
+ * has revoked the hold, SIGTERM comes at once. So it does for a message that was removed, but
+ * nobody else can get that, so SIGKILL can wait.
  *
  * A queue's timeout is a second limit, which no renewal extends.
  */
@@ -22,6 +23,7 @@
 #include "ctl/client.h"
 
 #define LEASE_NEVER UINT64_MAX
+#define KILL_AFTER_MS 5000u /* from SIGTERM to SIGKILL, if the hold lasts; arbitrary */
 
 /* The request that renews a hold. */
 struct lease_request {

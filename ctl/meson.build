@@ -4,3 +4,4 @@ ctl_sources = files(
   'message.c', 'once.c', 'period.c', 'queue.c', 'queues.c', 'record.c', 'report.c', 'rotate.c', 'run.c', 'runs.c',
   'signals.c', 'slots.c', 'spawn.c', 'stderr.c', 'table.c', 'terminal.c', 'token.c', 'watch.c', 'witness.c', 'worker.c')
 ctl_sources += files('arguments.c', 'cluster_time.c', 'jobs.c', 'pool.c', 'progress.c', 'push.c', 'when.c', 'missing.c')
+ctl_sources += files('intake.c', 'show.c', 'wait.c')

@@ -9,6 +9,7 @@
 #include "core/daemon/api/base64.h"
 #include "ctl/ctl.h"
 #include "ctl/lease.h"
+#include "ctl/missing.h"
 
 static void read_message(const struct answer *a, const char *queue, struct message *ret_message)
 {
@@ -158,6 +159,36 @@ cJSON *message_hold(const struct message *m)
 	return body;
 }
 
+void message_expect_done(struct client *c, int rc, const struct answer *a, const char *queue)
+{
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (a->status == 404 && missing_tell(c, queue)) {
+		ctl_end(CTL_FAILED);
+	}
+	if (a->status != 200) {
+		ctl_fail(CTL_FAILED, "%s: %s", queue, answer_message(a));
+	}
+}
+
+struct answer message_ask(struct client *c, const char *path, cJSON *body, const char *queue)
+{
+	struct answer a = {0};
+
+	message_expect_done(c, client_ask(c, path, body, CLIENT_PATIENCE_MS, &a), &a, queue);
+	return a;
+}
+
+void message_check_id(const char *word)
+{
+	struct quantity_error error;
+
+	if (!quantity_parse(&(struct quantity)RANGE_ID, word, &(uint64_t){0}, &error)) {
+		ctl_usage("ID: '%s' %s", word, error.text);
+	}
+}
+
 bool message_tell(struct client *c, const char *path, cJSON *body)
 {
 	struct answer a = lease_send(c, path, body, MESSAGE_END_MAX_MS);
@@ -175,7 +206,7 @@ void message_return(struct client *c, const struct message *m)
 	(void)message_tell(c, "/queue/nack", body);
 }
 
-static bool is_empty(struct client *c, const char *queue)
+bool message_none_left(struct client *c, const char *queue)
 {
 	cJSON *body = message_queue(queue);
 	struct answer a = {0};
@@ -187,19 +218,5 @@ static bool is_empty(struct client *c, const char *queue)
 	       (a.status == 200 && cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(
 					   a.json, "messages")) == 0);
 	answer_fini(&a);
-	return none;
-}
-
-bool message_none_left(struct client *c, const char *queues)
-{
-	cJSON *names = names_of(queues);
-	const cJSON *name = names->child;
-	bool none;
-
-	while (name != NULL && is_empty(c, name->valuestring)) {
-		name = name->next;
-	}
-	none = name == NULL;
-	cJSON_Delete(names);
 	return none;
 }

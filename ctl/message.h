@@ -37,8 +37,8 @@ enum message_result message_pop(
 /* Give the message back without counting a failure. If the node is not told, the message comes
  * again when its lease ends. */
 void message_return(struct client *c, const struct message *m);
-/* Does the node say that these queues have no message at all? */
-bool message_none_left(struct client *c, const char *queues);
+/* Does the node say that this queue has no message at all? */
+bool message_none_left(struct client *c, const char *queue);
 
 /* --- bodies of requests ---------------------------------------------------------------- */
 
@@ -49,6 +49,13 @@ cJSON *message_hold(const struct message *m);
 void message_add_worker(cJSON *body, const char *command);
 void message_add_seconds(cJSON *body, const char *field, uint64_t ms);
 
+/* End the process unless the word is the id of a message. */
+void message_check_id(const char *word);
+
+/* End the process unless the request about this queue has got the status 200. */
+void message_expect_done(struct client *c, int rc, const struct answer *a, const char *queue);
+/* Send such a request, and expect that. */
+struct answer message_ask(struct client *c, const char *path, cJSON *body, const char *queue);
 /* Send the request; false: it was refused, or the node has not answered for some seconds. */
 bool message_tell(struct client *c, const char *path, cJSON *body);
 

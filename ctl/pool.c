@@ -8,6 +8,7 @@
 #include "ctl/pool.h"
 
 #include <poll.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -16,11 +17,14 @@
 #include "ctl/signals.h"
 
 struct pool {
+	struct pool_shared *shared;
 	pid_t workers[POOL_MAX]; /* 0: it has ended */
 	unsigned n;
 	unsigned n_running;
 	bool stopping; /* the workers were asked to end */
-	int status;
+	int status;    /* the first one that is not 0, of a worker that has exited */
+	bool exited;   /* any worker has */
+	int signal;    /* that has ended a worker without a job, as it was asked to; 0: none */
 };
 
 static void signal_all(struct pool *p, int sig)
@@ -33,6 +37,22 @@ static void signal_all(struct pool *p, int sig)
 	}
 }
 
+static void note_end(struct pool *p, unsigned i, int status)
+{
+	p->workers[i] = 0;
+	p->n_running--;
+	p->shared->busy[i] = false;
+	if (WIFSIGNALED(status) && p->stopping && signal_stops(WTERMSIG(status))) {
+		p->signal = WTERMSIG(status);
+		return;
+	}
+	p->exited = true;
+	if (p->status == 0) {
+		p->status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+		p->shared->ending = p->status != 0;
+	}
+}
+
 /* As PID 1, this process also has other children. */
 static void reap(struct pool *p)
 {
@@ -41,14 +61,8 @@ static void reap(struct pool *p)
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
 		for (unsigned i = 0; i < p->n; i++) {
-			if (p->workers[i] != pid) {
-				continue;
-			}
-			p->workers[i] = 0;
-			p->n_running--;
-			if (p->status == 0) {
-				p->status = WIFEXITED(status) ? WEXITSTATUS(status)
-							      : 128 + WTERMSIG(status);
+			if (p->workers[i] == pid) {
+				note_end(p, i, status);
 			}
 		}
 	}
@@ -78,12 +92,40 @@ static void attend(struct pool *p, bool together)
 	(void)close(signals.fd); /* only read from */
 }
 
-bool pool_fork(unsigned n, bool together, int *ret_status)
+bool pool_others_are_busy(const struct pool_member *m)
+{
+	for (unsigned i = 0; i < m->shared->n; i++) {
+		if (i != m->index && m->shared->busy[i]) {
+			return true;
+		}
+	}
+	return false;
+}
+
+static struct pool_shared *shared_new(unsigned n)
+{
+	struct pool_shared *s =
+		mmap(NULL, sizeof *s, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+
+	NEED_MEMORY(s != MAP_FAILED);
+	ASSERT(n <= POOL_MAX);
+	s->n = n;
+	for (unsigned i = 0; i < n; i++) {
+		s->busy[i] = true;
+	}
+	return s;
+}
+
+bool pool_fork(unsigned n, bool together, struct pool_member *ret_member, int *ret_status)
 {
 	const pid_t parent = getpid();
-	struct pool p = {.n = n, .n_running = n};
+	struct pool p = {.shared = shared_new(n), .n = n, .n_running = n};
 
-	ASSERT(n <= POOL_MAX);
+	*ret_member = (struct pool_member){.shared = p.shared};
+	signals_survive_user();
+	if (n == 1) {
+		return true;
+	}
 	signals_defer();
 	for (unsigned i = 0; i < n; i++) {
 		p.workers[i] = ctl_need(fork());
@@ -95,10 +137,11 @@ bool pool_fork(unsigned n, bool together, int *ret_status)
 		if (getppid() != parent) {
 			_exit(CTL_FAILED);
 		}
+		ret_member->index = i;
 		signals_resume();
 		return true;
 	}
 	attend(&p, together);
-	*ret_status = p.status;
+	*ret_status = p.exited ? p.status : 128 + p.signal;
 	return false;
 }

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "core/daemon/api/base64.h"
 #include "coordfs/quantity.h"
@@ -13,6 +14,7 @@
 #include "ctl/ctl.h"
 #include "ctl/input.h"
 #include "ctl/message.h"
+#include "ctl/wait.h"
 #include "ctl/when.h"
 
 /* Limits of a batch, well within those of a request and of a push. */
@@ -27,6 +29,8 @@ struct pusher {
 	char *texts[BATCH_MESSAGES]; /* owned: the messages of the batch, in base64 */
 	size_t n;
 	size_t bytes;
+	struct id_range *ranges; /* owned; with --wait, of what was pushed */
+	size_t n_ranges;
 };
 
 /* --- requests -------------------------------------------------------------------------- */
@@ -53,15 +57,33 @@ static cJSON *body_of(const struct pusher *p, size_t from, size_t n)
 	return body;
 }
 
-static void print_ids(const struct answer *a, size_t n)
+static void print_ids(const struct answer *a, unsigned long long first, size_t n)
 {
-	const unsigned long long first = strtoull(ctl_text(a->json, "id"), NULL, 10);
-
 	if (n == 1) {
 		(void)fputs(a->text, stdout);
 	}
 	for (size_t i = 0; i < n && n > 1; i++) {
 		(void)printf("{\"id\":\"%llu\"}\n", first + i);
+	}
+}
+
+/* With a key that was taken, the id is that of the message that has the key. */
+static void note_pushed(struct pusher *p, const struct answer *a, size_t n)
+{
+	const unsigned long long first = strtoull(ctl_text(a->json, "id"), NULL, 10);
+
+	p->pushed += n;
+	ctl_progress("messages pushed before this: %zu", p->pushed);
+	if (p->ctl->json) {
+		print_ids(a, first, n);
+	} else if (ctl_is(a->json, "duplicate") && isatty(STDERR_FILENO)) {
+		(void)fprintf(stderr,
+			"coordctl: %s: nothing was added: message %llu has this key\n",
+			p->ctl->operands[0], first);
+	}
+	if (p->ctl->wait) {
+		p->ranges = xrealloc(p->ranges, (p->n_ranges + 1) * sizeof *p->ranges);
+		p->ranges[p->n_ranges++] = (struct id_range){first, first + n - 1};
 	}
 }
 
@@ -81,11 +103,7 @@ static bool send_some(struct pusher *p, size_t from, size_t n)
 	if (a.status != 200) {
 		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
 	}
-	p->pushed += n;
-	ctl_progress("messages pushed before this: %zu", p->pushed);
-	if (p->ctl->json) {
-		print_ids(&a, n);
-	}
+	note_pushed(p, &a, n);
 	answer_fini(&a);
 	return true;
 }
@@ -167,7 +185,11 @@ int ctl_queue_push(const struct ctl *ctl)
 {
 	struct pusher p = {.ctl = ctl, .client = client_new(ctl->socket)};
 	char **messages = ctl->operands + 1;
+	int status = CTL_OK;
 
+	if (ctl->timeout_ms != CTL_UNSET && !ctl->wait) {
+		ctl_usage("--timeout needs --wait");
+	}
 	if (ctl->delay_ms != 0 && ctl->at != NULL) {
 		ctl_usage("--at does not go with --delay");
 	}
@@ -187,6 +209,11 @@ int ctl_queue_push(const struct ctl *ctl)
 
 		answer_fini(&a);
 	}
+	if (ctl->wait) {
+		(void)fflush(stdout); /* the ids, for a program that watches */
+		status = wait_for_pushed(ctl, p.client, p.ranges, p.n_ranges);
+	}
+	free(p.ranges);
 	client_free(p.client);
-	return CTL_OK;
+	return status;
 }

@@ -65,16 +65,18 @@ int ctl_queue_pop(const struct ctl *ctl)
 int ctl_queue_run(const struct ctl *ctl)
 {
 	const struct message_request request = request_of(ctl);
+	struct pool_member member;
 	int status;
 
 	if (ctl->jobs > 1 && ctl->once) {
 		ctl_usage("--jobs does not go with --once");
 	}
 	when_check_program(ctl);
-	if (ctl->jobs <= 1) {
-		status = worker_run(ctl, &request);
-	} else if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &status)) {
-		return worker_run(ctl, &request);
+	if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &member, &status)) {
+		status = worker_run(ctl, &request, &member);
+		if (ctl->jobs > 1) {
+			return status;
+		}
 	}
 	if (ctl->timeout_ms == 0 && status <= CTL_NO) {
 		struct client *c = client_new(ctl->socket);

@@ -113,6 +113,18 @@ static cJSON *peek_body(const struct listing *l, const char *after, uint64_t cou
 	return body;
 }
 
+static void add_reason(struct table *t, cJSON *message, struct client *c, const char *queue)
+{
+	CLEANUP(freep) char *shown = NULL;
+	const char *why;
+
+	failure_add_reason(c, queue, message);
+	why = ctl_text(message, "reason");
+	shown = table_text(why, true);
+	table_add(t, "%s", why[0] != '\0' ? shown : "-");
+	(void)cJSON_AddStringToObject(message, "why", why);
+}
+
 /* Add the bytes of the message to a row, and why it has failed or when it is due. */
 static void add_message(struct table *t, cJSON *message, struct client *c, const struct listing *l)
 {
@@ -135,11 +147,7 @@ static void add_message(struct table *t, cJSON *message, struct client *c, const
 		table_add_text(t, text);
 	}
 	if (l->of != NULL) {
-		CLEANUP(freep) char *why = failure_find(c, l->of, data, len);
-		CLEANUP(freep) char *shown = table_text(why, true);
-
-		table_add(t, "%s", why[0] != '\0' ? shown : "-");
-		(void)cJSON_AddStringToObject(message, "why", why);
+		add_reason(t, message, c, l->of);
 	}
 }
 

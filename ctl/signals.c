@@ -56,6 +56,22 @@ void signals_act_as_init(void)
 	reap_from_now_on();
 }
 
+static void on_user(int sig)
+{
+}
+
+/* A handler, since commands would inherit SIG_IGN. */
+void signals_survive_user(void)
+{
+	static const int user[] = {SIGUSR1, SIGUSR2};
+
+	for (size_t i = 0; i < ARRAY_SIZE(user); i++) {
+		if (!is_ignored(user[i])) {
+			(void)signal(user[i], on_user);
+		}
+	}
+}
+
 void signals_defer(void)
 {
 	if (deferred.on) {

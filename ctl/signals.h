@@ -18,6 +18,9 @@ bool signal_stops(int sig);
  * action here, and reap orphans. */
 void signals_act_as_init(void);
 
+/* SIGUSR1 and SIGUSR2 are for the command: do not end on them while there is none. */
+void signals_survive_user(void);
+
 /* Block SIGCHLD and the signals that are passed on to commands. May be repeated. */
 void signals_defer(void);
 /* Let deferred signals take effect, which may end the process. From here on, children that end are

@@ -2,35 +2,27 @@
  * worker.c - takes messages, runs their jobs, and tells the node what has become of each.
  *
  * Only a failure of the job counts against its message. What is wrong with the worker does not: a
- * stop, a lost hold, a command that cannot be started. A worker cannot tell whether a job that
- * fails is at fault itself, so it pauses after consecutive failures, and leaves the messages to
- * other workers meanwhile.
+ * stop, a lost hold, a command that cannot be started. For the cases between, see intake.h.
  */
 #include "ctl/worker.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "ctl/failure.h"
+#include "ctl/intake.h"
 #include "ctl/message.h"
 #include "ctl/run.h"
 #include "ctl/signals.h"
 #include "ctl/stderr.h"
 #include "coordfs/queue.h"
 
-#define PAUSE_FIRST_MS 200u /* after the second failure in a row; doubles with each further one */
-#define PAUSE_MAX_MS 30000u
-#define LOOK_MS 1000u /* how often a worker that will end looks whether there is work left */
-
 struct worker {
 	const struct ctl *ctl;
-	struct message_request request;
-	struct client *client;
+	struct intake intake;
 	char **command;
 	struct stderr_copy *errors; /* of the commands */
 	struct message message;
-	unsigned failures; /* in a row */
+	bool at_fault; /* intake_is_at_fault() when the job began */
 };
 
 /* --- what becomes of a message --------------------------------------------------------- */
@@ -40,6 +32,7 @@ enum verdict {
 	VERDICT_DEAD,       /* to the dead letters at once */
 	VERDICT_FAILED,     /* back after the delay, and counted */
 	VERDICT_RETURNED,   /* back at once, and not counted */
+	VERDICT_SUSPECT,    /* the same, and the worker passes it over */
 	VERDICT_BAD_WORKER, /* the same, and the worker ends */
 };
 
@@ -50,8 +43,8 @@ static enum verdict judge(const struct worker *w, const struct run_end *end)
 		if (end->status == 0 || (uint64_t)end->status == w->ctl->dead) {
 			return end->status == 0 ? VERDICT_DONE : VERDICT_DEAD;
 		}
-		return end->status == CTL_NOT_RUN || end->status == CTL_NOT_FOUND
-			       ? VERDICT_BAD_WORKER
+		return (end->status == CTL_NOT_RUN || end->status == CTL_NOT_FOUND) && !w->at_fault
+			       ? VERDICT_SUSPECT
 			       : VERDICT_FAILED;
 	case RUN_NOT_STARTED:
 		return VERDICT_BAD_WORKER;
@@ -73,10 +66,11 @@ static bool is_overdue(const struct run_end *end)
 	return end->outcome == RUN_TIMEOUT || end->outcome == RUN_MAX_TIME;
 }
 
-/* This comes before the node is told: the message may be a dead letter afterwards. */
-static void record_reason(const struct worker *w, struct client *c, const struct run_end *end)
+/* The body of a request that says why the job has failed. */
+static cJSON *failure_of(const struct worker *w, const struct run_end *end)
 {
-	char line[STDERR_LINE_MAX + 1], what[32];
+	char line[STDERR_LINE_MAX + 1], what[32], host[65] = "", text[CORE_REASON_MAX + 1];
+	cJSON *body = message_hold(&w->message);
 
 	if (is_overdue(end)) {
 		(void)snprintf(what, sizeof what, "timeout%s",
@@ -85,7 +79,11 @@ static void record_reason(const struct worker *w, struct client *c, const struct
 		(void)snprintf(what, sizeof what, "exit status %d", end->status);
 	}
 	stderr_copy_last(w->errors, line);
-	failure_record(c, w->message.queue, &w->message, what, line);
+	(void)gethostname(host, sizeof host - 1); /* otherwise it is missing */
+	(void)snprintf(
+		text, sizeof text, "%s on %s%s%s", what, host, line[0] != '\0' ? ": " : "", line);
+	(void)cJSON_AddStringToObject(body, "reason", text);
+	return body;
 }
 
 static bool acknowledge(const struct worker *w, struct client *c)
@@ -93,16 +91,16 @@ static bool acknowledge(const struct worker *w, struct client *c)
 	return message_tell(c, "/queue/ack", message_hold(&w->message));
 }
 
-static bool bury(const struct worker *w, struct client *c)
+static bool bury(const struct worker *w, struct client *c, const struct run_end *end)
 {
-	return message_tell(c, "/queue/bury", message_hold(&w->message));
+	return message_tell(c, "/queue/bury", failure_of(w, end));
 }
 
 /* If the node is not told, the message comes again when its lease ends, and so without the delay.
  */
-static bool fail(const struct worker *w, struct client *c)
+static bool fail(const struct worker *w, struct client *c, const struct run_end *end)
 {
-	cJSON *body = message_hold(&w->message);
+	cJSON *body = failure_of(w, end);
 
 	(void)cJSON_AddNumberToObject(body, "delay", (double)w->ctl->delay_ms / 1000);
 	if (message_tell(c, "/queue/nack", body) || w->ctl->delay_ms == 0) {
@@ -121,17 +119,14 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 	const struct worker *w = arg;
 	const enum verdict verdict = judge(w, end);
 
-	if (verdict == VERDICT_RETURNED || verdict == VERDICT_BAD_WORKER) {
+	if (verdict >= VERDICT_RETURNED) {
 		message_return(c, &w->message);
 		return true;
 	}
-	if (verdict != VERDICT_DONE) {
-		record_reason(w, c, end);
-	}
 	if (verdict == VERDICT_FAILED) {
-		return fail(w, c);
+		return fail(w, c, end);
 	}
-	if (verdict == VERDICT_DONE ? acknowledge(w, c) : bury(w, c)) {
+	if (verdict == VERDICT_DONE ? acknowledge(w, c) : bury(w, c, end)) {
 		return true;
 	}
 	(void)fprintf(stderr,
@@ -157,8 +152,8 @@ static void export_message(const struct worker *w)
 static struct run_end run_job(struct worker *w)
 {
 	cJSON *body = message_hold(&w->message);
-	const struct run_hold hold = {.client = w->client,
-		.renewal = {"/queue/renew", body, w->request.ttl_ms, .is_message = true},
+	const struct run_hold hold = {.client = w->intake.client,
+		.renewal = {"/queue/renew", body, w->intake.request.ttl_ms, .is_message = true},
 		.settle = settle,
 		.arg = w};
 	const struct run run = {.argv = w->command,
@@ -170,6 +165,7 @@ static struct run_end run_job(struct worker *w)
 	struct run_end end;
 
 	message_add_worker(body, w->command[0]);
+	w->at_fault = intake_is_at_fault(&w->intake, &w->message);
 	export_message(w);
 	stderr_copy_reset(w->errors);
 	end = run_command(&run);
@@ -185,12 +181,12 @@ static int report(const struct worker *w, const struct run_end *end)
 {
 	const char *queue = w->message.queue, *id = w->message.id;
 
-	if (judge(w, end) == VERDICT_BAD_WORKER) {
+	if (judge(w, end) == VERDICT_SUSPECT) {
 		(void)fprintf(stderr,
-			"coordctl: %s: the command cannot be started (exit status %d): message %s "
-			"goes "
-			"back, and this worker ends\n",
-			queue, end->status, id);
+			"coordctl: %s: message %s has exited with %d, and goes back. That counts "
+			"as "
+			"a failure only after another job has succeeded here\n",
+			queue, id, end->status);
 	} else if (end->outcome == RUN_LOST) {
 		(void)fprintf(stderr,
 			"coordctl: %s: message %s was lost or removed, and the command was ended\n",
@@ -206,71 +202,62 @@ static int report(const struct worker *w, const struct run_end *end)
 	return end->unsettled || end->outcome == RUN_KILLED ? CTL_FAILED : end->status;
 }
 
-/* --- between jobs ---------------------------------------------------------------------- */
+/* --- one after the other --------------------------------------------------------------- */
 
-/* A queue with a message that waits for its retry is not empty. false: the worker ends. */
-static bool take(struct worker *w)
+static int give_up(const struct worker *w, int status)
 {
-	struct message_request request = w->request;
-	enum message_result result = message_pop(w->client, &request, &w->message);
-
-	if (result == MESSAGE_DELAYED && !w->ctl->once) {
-		(void)fprintf(stderr, "coordctl: %s: waiting for a retry\n", w->request.queue);
-		request.timeout_ms = MAX(w->request.timeout_ms, LOOK_MS);
-		while (result == MESSAGE_DELAYED) {
-			result = message_pop(w->client, &request, &w->message);
-		}
-	}
-	return result == MESSAGE_TAKEN;
+	(void)fprintf(stderr,
+		"coordctl: %s: the command cannot be started (exit status %d): message %s goes "
+		"back, and this worker ends\n",
+		w->message.queue, status, w->message.id);
+	return status;
 }
 
-static void pause_after_failures(const struct worker *w)
+/* Returns false if the worker cannot run jobs. */
+static bool learn_from(struct worker *w, enum verdict verdict)
 {
-	const unsigned pause_ms = MIN(PAUSE_FIRST_MS << MIN(w->failures - 2, 16), PAUSE_MAX_MS);
-
-	if (pause_ms > LOOK_MS) {
-		(void)fprintf(stderr,
-			"coordctl: %s: %u jobs in a row have failed: pausing for %g s\n",
-			w->request.queue, w->failures, pause_ms / 1000.0);
+	if (verdict == VERDICT_DONE) {
+		intake_succeeded(&w->intake);
 	}
-	for (unsigned ms = 0; ms < pause_ms; ms += LOOK_MS) {
-		(void)poll(NULL, 0, (int)MIN(pause_ms - ms, LOOK_MS));
-		if (w->request.timeout_ms != UINT64_MAX &&
-			message_none_left(w->client, w->request.queue)) {
-			return;
-		}
-	}
+	intake_ended(&w->intake, &w->message, verdict == VERDICT_FAILED);
+	return verdict == VERDICT_SUSPECT ? intake_suspect(&w->intake, &w->message)
+					  : verdict != VERDICT_BAD_WORKER;
 }
 
-int worker_run(const struct ctl *ctl, const struct message_request *request)
+int worker_run(const struct ctl *ctl, const struct message_request *request,
+	const struct pool_member *pool)
 {
 	struct worker w = {.ctl = ctl,
-		.request = *request,
-		.client = client_new(ctl->socket),
+		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
 		.command = ctl->operands + 1,
 		.errors = stderr_copy_begin()};
-	int status = CTL_OK;
+	int status = CTL_OK, suspect_status = CTL_NOT_FOUND;
+	enum intake_result result;
 
-	w.request.command = w.command[0];
-	while (take(&w)) {
+	w.intake.request.command = w.command[0];
+	while ((result = intake_take(&w.intake, &w.message)) == INTAKE_TAKEN) {
 		struct run_end end;
 		enum verdict verdict;
 		int job_status;
+		bool works;
 
 		signals_defer();
 		end = run_job(&w);
 		verdict = judge(&w, &end);
 		job_status = report(&w, &end);
+		works = learn_from(&w, verdict);
 		signals_resume();
-		if (end.stop_signal != 0 || verdict == VERDICT_BAD_WORKER ||
-			(ctl->once && end.outcome != RUN_NOT_HELD)) {
+		if (!works) {
+			return give_up(&w, job_status);
+		}
+		if (end.stop_signal != 0 || (ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
 		}
 		status = end.unsettled && verdict == VERDICT_FAILED ? CTL_FAILED : status;
-		w.failures = verdict == VERDICT_FAILED ? w.failures + 1 : 0;
-		if (w.failures > 1) {
-			pause_after_failures(&w);
-		}
+		suspect_status = verdict == VERDICT_SUSPECT ? end.status : suspect_status;
+	}
+	if (result == INTAKE_SUSPECTS) {
+		return give_up(&w, suspect_status);
 	}
 	return ctl->once ? CTL_NO : status;
 }

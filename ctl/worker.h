@@ -6,8 +6,10 @@
 
 #include "ctl/ctl.h"
 #include "ctl/message.h"
+#include "ctl/pool.h"
 
 /* Returns the exit status of coordctl. */
-int worker_run(const struct ctl *ctl, const struct message_request *request);
+int worker_run(const struct ctl *ctl, const struct message_request *request,
+	const struct pool_member *pool);
 
 #endif

@@ -78,7 +78,9 @@ a_read_has_whole_lines_which_fail_together() {
 	expect_equal "aa bb" "$(one_read 8 <&3)" "the first read"
 	setfattr -n user.coordfs.nack -v 0 /dev/fd/3
 	wait_until 10 failures_are lines "1 1 0 0 0"
-	expect_equal "aa bb cc" "$(one_read 12 <&3)" "the second read"
+	expect_equal "aa" "$(one_read 12 <&3)" "the first line that has failed"
+	expect_equal "bb" "$(one_read 12 <&3)" "the second one"
+	expect_equal "cc" "$(one_read 12 <&3)" "the next read"
 	expect_equal "dddddddd" "$(one_read 8 <&3)" "a line that does not fit"
 	expect_equal "dddd" "$(one_read 8 <&3)" "the rest of that line"
 	exec 3<&-

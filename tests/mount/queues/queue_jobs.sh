@@ -37,7 +37,7 @@ a_delayed_job_comes_at_its_time_and_holds_up_no_other() {
 	ctl queue push --delay 2d exact y
 	answers 200 .id post /queue/push '{"queue_name":"exact","message":"z","delay":"3600"}'
 	ctl --json queue delayed exact |
-		jq -e '.messages | .[0].due == 3789522000.25 and ((.[1].due - now) / 3600 | round) == 48 and length == 3'
+		jq -e '.messages | .[2].due == 3789522000.25 and ((.[1].due - now) / 3600 | round) == 48 and length == 3'
 	expect_equal now "$(cat "$(queue 2 later@peek)")" "what waits"
 	expect_equal $'in an hour\nin 2090' "$(cat "$(queue 2 later@delayed)")" "what is delayed"
 	expect_equal 2 "$(attr "$(queue 2 later)" delayed)" "the count"
@@ -235,8 +235,12 @@ a_requeue_does_what_it_says() {
 		answers 400 '.error == "bad_field"' post /queue/requeue "{\"queue_name\":\"revived\",$fields}"
 	done
 	ctl queue push --unique k revived again
-	expect_equal "1 messages" "$(ctl queue requeue revived 2>said)" "the answer"
-	grep "1 dead letter was dropped" said
+	expect_status 1 ctl queue requeue revived >said 2>&1
+	grep "^1 messages" said
+	grep "1 message stays a dead letter" said
+	expect_failure set_attr "$(queue 1 revived)" requeue all 2>said
+	grep "File exists" said
+	expect_equal first "$(cat "$(queue 1 revived@dead@peek)")" "the dead letters"
 	expect_equal "again second" "$(paste -s -d ' ' "$(queue 1 revived@peek)")" "the queue"
 	expect_status 1 ctl queue run -1 --dead 1 revived -- false
 	ctl queue set --max-depth 1 revived

@@ -378,18 +378,12 @@ why() { # MESSAGE, which may have failed several times
 
 why_is() { [ "$(why "$1")" = "exit status $2" ]; } # MESSAGE WHY
 
-# fails COMMAND STATUS [TEXT]: a worker runs the shell command, and fails with this status and these last words. They are
-# lost if the cluster does not take them within a second; then the next worker fails in the same way.
+# fails COMMAND STATUS [TEXT]: a worker runs the shell command, and fails with this status and these last words.
 fails() {
-	for _ in {1..3}; do
-		ctl 1 queue push why "$1"
-		# shellcheck disable=SC2016 # the inner shell expands it
-		expect_status "$2" ctl 2 queue run -1 why -- sh -c 'eval "$COORDFS_MESSAGE"'
-		if comes_true 2000 why_is "$1" "$2 on $(uname -n)${3:+: $3}"; then
-			return
-		fi
-	done
-	fail "the reason is not told: $1"
+	ctl 1 queue push why "$1"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	expect_status "$2" ctl 2 queue run -1 why -- sh -c 'eval "$COORDFS_MESSAGE"'
+	wait_until 10 why_is "$1" "$2 on $(uname -n)${3:+: $3}"
 }
 
 # The second command must not get the last words of the first.
@@ -401,7 +395,6 @@ half_and_whole_fail() {
 }
 
 dead_letters_say_why() {
-	local value last
 	ctl 1 queue set --max-deliveries 1 why
 	fails 'echo one >&2; printf "no ü\r\n\n" >&2; exit 3' 3 "no ü" 2>"$work/why"
 	grep -a "^no ü" "$work/why"
@@ -410,16 +403,6 @@ dead_letters_say_why() {
 	wait_until 10 half_and_whole_fail
 	fails 'printf "%0300d" 0 >&2; false' 1 "$(printf %0199d 0)"
 	ctl 3 queue dead why | grep -E '^[0-9]+ +1 +7 +"kill \$\$" +exit status 143 on '
-	expect_equal 600 "$(stat -c %a "$(mnt 1)"/cache/queue-failures/why/* | sort -u)" "the mode"
-
-	# There are 1024 names, and another message may have the same one.
-	expect_failure grep -vE '^[0-3][0-9a-f]{2}$' <(ls "$(mnt 1)/cache/queue-failures/why")
-	# shellcheck disable=SC2016 # that is the message
-	last='kill $$'
-	for value in "$(mnt 1)"/cache/queue-failures/why/*; do
-		echo "0123456789abcdef exit status 9" >"$value"
-	done
-	expect_equal "" "$(why "$last")" "the reason of another message"
 }
 
 it_says_first_which_node_to_choose() {
