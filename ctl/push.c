@@ -181,10 +181,19 @@ static void add_input(struct pusher *p)
 	} while (byte != EOF);
 }
 
+/* So that workers and waits find the queue. */
+static void make_queue(struct pusher *p)
+{
+	struct answer a = client_must(p->client, "/queue/push", body_of(p, 0, 0));
+
+	answer_fini(&a);
+}
+
 int ctl_queue_push(const struct ctl *ctl)
 {
 	struct pusher p = {.ctl = ctl, .client = client_new(ctl->socket)};
 	char **messages = ctl->operands + 1;
+	uint64_t serial = 0;
 	int status = CTL_OK;
 
 	if (ctl->timeout_ms != CTL_UNSET && !ctl->wait) {
@@ -197,6 +206,10 @@ int ctl_queue_push(const struct ctl *ctl)
 	if (ctl->at != NULL) {
 		p.at_unix_ms = when_parse(p.client, ctl->at);
 	}
+	if (ctl->wait) {
+		make_queue(&p);
+		serial = wait_serial_of(p.client, ctl->operands[0]);
+	}
 	if (*messages == NULL) {
 		add_input(&p);
 	}
@@ -204,14 +217,12 @@ int ctl_queue_push(const struct ctl *ctl)
 		add(&p, messages[i], strlen(messages[i]));
 	}
 	flush(&p);
-	if (p.pushed == 0) { /* so that workers and `queue wait` find the queue */
-		struct answer a = client_must(p.client, "/queue/push", body_of(&p, 0, 0));
-
-		answer_fini(&a);
+	if (p.pushed == 0) {
+		make_queue(&p);
 	}
 	if (ctl->wait) {
 		(void)fflush(stdout); /* the ids, for a program that watches */
-		status = wait_for_pushed(ctl, p.client, p.ranges, p.n_ranges);
+		status = wait_for_pushed(ctl, p.client, serial, p.ranges, p.n_ranges);
 	}
 	free(p.ranges);
 	client_free(p.client);

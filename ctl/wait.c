@@ -11,7 +11,6 @@ struct wait {
 	struct client *client;
 	const char *queue;
 	uint64_t end_ms;
-	uint64_t serial; /* of the queue that a push went to; 0: not known yet */
 };
 
 static struct wait wait_of(const struct ctl *ctl, struct client *c)
@@ -25,12 +24,11 @@ static void add_id(cJSON *body, const char *field, uint64_t id)
 	(void)cJSON_AddStringToObject(body, field, quantity_print_plain(QUANTITY_COUNT, id).text);
 }
 
-/* Ask until the node answers, and let it wait until `until_ms`. `range`: NULL for the whole queue.
- */
-static struct answer ask(const struct wait *w, const struct id_range *range, uint64_t until_ms)
+/* Ask until the node answers. `range`: NULL for the whole queue. */
+static struct answer ask(const struct wait *w, const struct id_range *range)
 {
 	for (;;) {
-		const uint64_t wait_ms = MIN(until_ms - MIN(ctl_now_ms(), until_ms), WAIT_MAX_MS);
+		const uint64_t wait_ms = MIN(w->end_ms - MIN(ctl_now_ms(), w->end_ms), WAIT_MAX_MS);
 		cJSON *body = message_queue(w->queue);
 		struct answer a = {0};
 		int rc;
@@ -95,7 +93,7 @@ int ctl_queue_wait(const struct ctl *ctl)
 	warn_of_dead(w.queue, (unsigned long long)ctl_number(a.json, "dead"));
 	while (goes_on(&w, &a)) {
 		answer_fini(&a);
-		a = ask(&w, NULL, w.end_ms);
+		a = ask(&w, NULL);
 	}
 	status = report(ctl, answer_u64(&a, "left"), MAX(answer_u64(&a, "died"), before) - before);
 	answer_fini(&a);
@@ -105,26 +103,26 @@ int ctl_queue_wait(const struct ctl *ctl)
 
 /* --- for a push ------------------------------------------------------------------------ */
 
-/* Another queue of that name would not have the messages, as if they were done. */
-static void check_queue(struct wait *w, const struct answer *a)
+static uint64_t serial_in(const struct answer *a)
 {
-	const uint64_t serial = strtoull(ctl_text(a->json, "serial"), NULL, 10);
-
-	if (serial == 0) {
-		ctl_fail(CTL_FAILED, "--wait needs a newer coordd: run 'coordctl restart'");
-	}
-	if (w->serial != 0 && serial != w->serial) {
-		ctl_fail(CTL_FAILED,
-			"%s: the queue was renamed or removed, so the fate of the jobs is unknown",
-			w->queue);
-	}
-	w->serial = serial;
+	return strtoull(ctl_text(a->json, "serial"), NULL, 10);
 }
 
-int wait_for_pushed(
-	const struct ctl *ctl, struct client *c, const struct id_range *ranges, size_t n)
+uint64_t wait_serial_of(struct client *c, const char *queue)
 {
-	struct wait w = wait_of(ctl, c);
+	CLEANUP(answer_fini)
+	struct answer a = message_ask(c, "/queue/wait", message_queue(queue), queue);
+
+	if (serial_in(&a) == 0) {
+		ctl_fail(CTL_FAILED, "--wait needs a newer coordd: run 'coordctl restart'");
+	}
+	return serial_in(&a);
+}
+
+int wait_for_pushed(const struct ctl *ctl, struct client *c, uint64_t serial,
+	const struct id_range *ranges, size_t n)
+{
+	const struct wait w = wait_of(ctl, c);
 	uint64_t left = 0, died = 0;
 
 	for (const struct id_range *range = ranges; range < ranges + n; range++) {
@@ -132,8 +130,14 @@ int wait_for_pushed(
 
 		do {
 			answer_fini(&a);
-			a = ask(&w, range, w.serial != 0 ? w.end_ms : 0);
-			check_queue(&w, &a);
+			a = ask(&w, range);
+			/* Another queue would not have the messages, as if they were done. */
+			if (serial_in(&a) != serial) {
+				ctl_fail(CTL_FAILED,
+					"%s: the queue was renamed or removed, so the fate of the "
+					"jobs is unknown",
+					w.queue);
+			}
 		} while (goes_on(&w, &a));
 		left += answer_u64(&a, "left");
 		died += answer_u64(&a, "died");

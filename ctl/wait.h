@@ -12,8 +12,10 @@ struct id_range {
 	uint64_t first, last;
 };
 
+/* Call it before the push, for a queue that exists. */
+uint64_t wait_serial_of(struct client *c, const char *queue);
 /* Returns the exit status. */
-int wait_for_pushed(
-	const struct ctl *ctl, struct client *c, const struct id_range *ranges, size_t n);
+int wait_for_pushed(const struct ctl *ctl, struct client *c, uint64_t serial,
+	const struct id_range *ranges, size_t n);
 
 #endif

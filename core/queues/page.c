@@ -254,7 +254,8 @@ void page_init(struct page *page, const struct node *n, const struct core_listin
 		fill_by_id(&f, q);
 		return;
 	}
-	page->wire.next_id = l->from + 1;
+	/* A client may not know yet that the queue is removed: its messages must not seem done. */
+	page->wire.next_id = l->from + (l->start == CORE_LIST_BY_DUE);
 	if (q != NULL) {
 		(l->start == CORE_LIST_BY_DUE ? fill_by_due : fill_by_public_id)(&f, q);
 	}

@@ -91,9 +91,12 @@ static void on_messages_due(struct due *d)
 	look_at_messages(e, NULL);
 }
 
-/* Returns true if the message `w->next` has not ended. */
+/* Returns true if the message `w->next` has not ended, or if the page tells nothing. */
 static bool pass_ended(struct wait *w, const struct core_page *page)
 {
+	if (page->next_id == w->next) {
+		return true;
+	}
 	for (const struct core_message *m = page->messages; m < page->messages + page->n; m++) {
 		if (!m->dead) {
 			w->next = m->public_id;

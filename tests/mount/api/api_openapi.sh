@@ -91,7 +91,7 @@ bad_requests_are_refused_as_it_says() {
 	each POST 403 '{}' '{"Host":"evil.example"}' "${posts[@]}" | ask $((port + 16))
 	each POST 413 '' '{"Content-Length":"3000000"}' "${posts[@]}" | ask $((port + 16))
 	# The second node has its own quota, of 0 bytes.
-	large=$(head -c 2000 /dev/zero | tr '\0' x)
+	large=$(head -c 3000 /dev/zero | tr '\0' x)
 	each POST 507 "{\"queue_name\":\"q\",\"message\":\"$large\"}" '{}' /queue/push | ask $((port + 16))
 	each POST 507 "{\"key\":\"large\",\"value\":\"$large\"}" '{}' /cache/write | ask $((port + 16))
 	setfattr -n user.coordfs.max_depth -v 1 "$(mnt 1)/queues/q"
@@ -248,7 +248,7 @@ the_alerts_are_of_these_metrics() {
 nothing_else_is_promised() { ask $((port + 16)) --all; }
 
 python3 -c 'import jsonschema' 2>/dev/null || skip_all "no python3-jsonschema"
-cluster_up 3 --store-quota 1900 --timeo $((2 + SLOW / 2))s
+cluster_up 3 --store-quota 2900 --timeo $((2 + SLOW / 2))s
 run_cases \
 	good_requests_are_answered_as_it_says \
 	bad_requests_are_refused_as_it_says \

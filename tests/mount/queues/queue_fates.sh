@@ -160,6 +160,7 @@ a_push_waits_for_its_own_jobs() {
 	expect_status 2 ctl queue push -w 1 own true
 	expect_status 124 ctl queue push --wait -w 0.1 own true
 	coordctl queue run -j 2 own -- sh &
+	ctl queue push --wait --unique k own true
 	expect_status 1 ctl_on 2 queue push --wait own 'touch a' false 'touch b' 2>said
 	grep '1 message has died' said
 	ls a b
