@@ -7,6 +7,7 @@
 #include "core/node/internal.h"
 #include "core/queues/queues.h"
 #include "core/reports/news.h"
+#include "core/reports/past.h"
 #include "core/store/store.h"
 
 /* Tell the operation that waits for the result. */
@@ -201,6 +202,7 @@ static void on_queue(void *ctx, const struct queue_event *e)
 	ages_note(&n->ages, state_index(n->state), state_unix_ms(n->state));
 	queues_event(n, e);
 	news_queue(n, e);
+	past_queue_event(n, e);
 	feed_queue_event(n, e);
 }
 

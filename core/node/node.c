@@ -189,6 +189,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 	view_changed(n);
 	begin_ages(n);
 	news_restored(n);
+	past_restored(n);
 	if (!n->o.client) {
 		leader_role_changed(n);
 	}

@@ -1,7 +1,9 @@
 /*
- * past.c - see past.h.
+ * past.c - samples the last hour of queues and locks, for the charts of the dashboard.
  *
- * Samples are taken of queues that have messages, up to QUEUES_MAX of them: 400 KB in all.
+ * A sample of a queue has its depth, and what became of its jobs until the next sample. These
+ * counts are differences of the queue's counters, so a job that succeeds costs nothing here.
+ * Up to QUEUES_MAX queues that are in use have samples: 1.4 MB in all.
  */
 #include "core/reports/past.h"
 
@@ -15,11 +17,26 @@
 /* Locks, and queues, that are looked at for one sample. There may be a million. */
 #define EXAMINED_MAX 10000u
 
+struct job_counts {
+	uint64_t done;
+	uint64_t failed; /* deliveries, including those that made a dead letter */
+	uint64_t died;
+};
+
+struct queue_samples {
+	uint64_t used; /* past->taken when the queue was last in use */
+	uint32_t depths[SAMPLES];
+	uint32_t done[SAMPLES];
+	uint32_t failed[SAMPLES];
+	uint32_t died[SAMPLES];
+};
+
 struct queue_past {
 	uint64_t queue;
-	uint64_t used; /* past->taken when it had messages last */
-	uint32_t depths[SAMPLES];
-	UT_hash_handle hh; /* past->queues */
+	uint64_t done, died;           /* the queue's counters at the last sample */
+	uint64_t failed;               /* deliveries since the last sample */
+	struct queue_samples *samples; /* owned; NULL: all are 0 */
+	UT_hash_handle hh;             /* past->queues */
 };
 
 struct past {
@@ -28,6 +45,11 @@ struct past {
 	uint64_t taken;   /* samples so far; number i is at i % SAMPLES */
 	uint32_t waits[SAMPLES];
 	struct queue_past *queues; /* uthash; owned */
+	size_t n_sampled;          /* queues with samples */
+	/* false while the counters change for other reasons than new jobs: the node replays its
+	 * log, or has another state. */
+	bool counting;
+	bool saw_all; /* the last sample examined all queues, so an unknown queue is a new one */
 };
 
 void past_init(struct node *n)
@@ -35,51 +57,157 @@ void past_init(struct node *n)
 	n->past = xcalloc(1, sizeof *n->past);
 }
 
-/* --- samples ------------------------------------------------------------------------------ */
+static uint32_t clamped(uint64_t count)
+{
+	return (uint32_t)MIN(count, UINT32_MAX);
+}
 
-static void find_queues(const struct node *n, struct past *p)
+/* --- counts of jobs ----------------------------------------------------------------------- */
+
+static struct queue_past *find(const struct past *p, const struct queue *q)
+{
+	struct queue_past *known;
+
+	HASH_FIND(hh, p->queues, &q->serial, sizeof q->serial, known);
+	return known;
+}
+
+/* Returns NULL if there are too many queues. */
+static struct queue_past *find_or_add(struct past *p, const struct queue *q)
+{
+	struct queue_past *known = find(p, q);
+
+	if (known == NULL && HASH_COUNT(p->queues) < EXAMINED_MAX) {
+		known = xcalloc(1, sizeof *known);
+		known->queue = q->serial;
+		known->done = p->saw_all ? 0 : q->n_done;
+		known->died = p->saw_all ? 0 : q->n_died;
+		HASH_ADD(hh, p->queues, queue, sizeof known->queue, known);
+	}
+	return known;
+}
+
+static struct job_counts since_sample(const struct past *p, const struct queue *q)
+{
+	static const struct queue_past new_queue;
+	const struct queue_past *known = find(p, q);
+
+	if (!p->counting || (known == NULL && !p->saw_all)) {
+		return (struct job_counts){0};
+	}
+	known = known != NULL ? known : &new_queue;
+	return (struct job_counts){.done = q->n_done - MIN(known->done, q->n_done),
+		.failed = known->failed,
+		.died = q->n_died - MIN(known->died, q->n_died)};
+}
+
+static bool has_any(struct job_counts c)
+{
+	return c.done > 0 || c.failed > 0 || c.died > 0;
+}
+
+void past_queue_event(struct node *n, const struct queue_event *e)
+{
+	struct queue_past *known = e->kind == QUEUE_FAILED ? find_or_add(n->past, e->queue) : NULL;
+
+	if (known != NULL) {
+		known->failed++;
+	}
+}
+
+void past_restored(struct node *n)
+{
+	n->past->counting = false;
+}
+
+/* Count the jobs of each queue from now on. */
+static void restart_counts(const struct node *n, struct past *p)
 {
 	const struct queue *q = state_queues(n->state);
 
 	for (size_t i = 0; i < EXAMINED_MAX && q != NULL; i++, q = q->next) {
-		struct queue_past *known;
+		struct queue_past *known = find_or_add(p, q);
 
-		HASH_FIND(hh, p->queues, &q->serial, sizeof q->serial, known);
-		if (known == NULL && q->messages.depth > 0 && q->of == NULL &&
-			HASH_COUNT(p->queues) < QUEUES_MAX) {
-			known = xcalloc(1, sizeof *known);
-			known->queue = q->serial;
-			HASH_ADD(hh, p->queues, queue, sizeof known->queue, known);
+		if (known != NULL) {
+			known->done = q->n_done;
+			known->died = q->n_died;
+			known->failed = 0;
 		}
+	}
+	p->saw_all = q == NULL;
+}
+
+/* --- samples ------------------------------------------------------------------------------ */
+
+static void drop_samples(struct past *p, struct queue_past *known)
+{
+	p->n_sampled -= known->samples != NULL;
+	free(TAKE(known->samples));
+}
+
+static void forget(struct past *p, struct queue_past *known)
+{
+	drop_samples(p, known);
+	HASH_DEL(p->queues, known);
+	free(known);
+}
+
+/* Put the counts into the last sample, and begin the next one with the depth. */
+static void sample_queue(struct past *p, struct queue_past *known, const struct queue *q)
+{
+	const size_t last = (p->taken + SAMPLES - 1) % SAMPLES;
+	const struct job_counts counts = since_sample(p, q);
+	const bool used = q->of == NULL && (q->messages.depth > 0 || has_any(counts));
+	struct queue_samples *s;
+
+	if (known->samples == NULL && used && p->n_sampled < QUEUES_MAX) {
+		known->samples = xcalloc(1, sizeof *known->samples);
+		p->n_sampled++;
+	}
+	s = known->samples;
+	if (s == NULL) {
+		return;
+	}
+	s->done[last] = clamped(counts.done);
+	s->failed[last] = clamped(counts.failed);
+	s->died[last] = clamped(counts.died);
+	s->depths[p->taken % SAMPLES] = clamped(q->messages.depth);
+	s->used = used ? p->taken : s->used;
+	if (p->taken - s->used >= SAMPLES) {
+		drop_samples(p, known);
 	}
 }
 
 static void sample(const struct node *n, struct past *p)
 {
-	const size_t at = p->taken % SAMPLES;
+	const struct queue *q = state_queues(n->state);
 	struct queue_past *known, *next;
 
-	find_queues(n, p);
-	p->waits[at] = (uint32_t)MIN(state_n_waiters(n->state), UINT32_MAX);
-	p->unix_ms = n->unix_ms;
-	p->taken++;
 	HASH_ITER (hh, p->queues, known, next) {
-		const struct queue *q = state_queue_of_serial(n->state, known->queue);
-		uint64_t depth = q == NULL ? 0 : q->messages.depth;
-
-		known->depths[at] = (uint32_t)MIN(depth, UINT32_MAX);
-		known->used = depth > 0 ? p->taken : known->used;
-		if (q == NULL || p->taken - known->used >= SAMPLES) {
-			HASH_DEL(p->queues, known);
-			free(known);
+		if (state_queue_of_serial(n->state, known->queue) == NULL) {
+			forget(p, known);
 		}
 	}
+	for (size_t i = 0; i < EXAMINED_MAX && q != NULL; i++, q = q->next) {
+		known = find_or_add(p, q);
+		if (known != NULL) {
+			sample_queue(p, known, q);
+		}
+	}
+	restart_counts(n, p);
+	p->waits[p->taken % SAMPLES] = clamped(state_n_waiters(n->state));
+	p->unix_ms = n->unix_ms;
+	p->taken++;
 }
 
 void past_tick(struct node *n)
 {
 	struct past *p = n->past;
 
+	if (!p->counting && n->lease.state == LEASE_LIVE) {
+		restart_counts(n, p);
+		p->counting = true;
+	}
 	if (n->now_ms >= p->due_ms) {
 		p->due_ms = n->now_ms + SAMPLE_EVERY_MS;
 		sample(n, p);
@@ -88,31 +216,57 @@ void past_tick(struct node *n)
 
 /* --- report ------------------------------------------------------------------------------- */
 
-static void add_samples(const struct past *p, cJSON *to, const char *name, const uint32_t *samples)
+/* `latest` takes the place of the last sample. */
+static void add_samples(
+	const struct past *p, cJSON *to, const char *name, const uint32_t *samples, uint64_t latest)
 {
 	cJSON *list = cJSON_AddArrayToObject(to, name);
 
 	for (uint64_t i = p->taken - MIN(p->taken, SAMPLES); i < p->taken; i++) {
-		(void)cJSON_AddItemToArray(list, cJSON_CreateNumber(samples[i % SAMPLES]));
+		(void)cJSON_AddItemToArray(
+			list, cJSON_CreateNumber(
+				      i + 1 < p->taken ? samples[i % SAMPLES] : (double)latest));
 	}
+}
+
+/* Returns whether it has added a row for a queue that has no samples yet. */
+static bool add_queue(const struct node *n, cJSON *list, const struct queue *q, bool has_room)
+{
+	static const struct queue_samples zeros;
+	const struct past *p = n->past;
+	const struct queue_past *known = find(p, q);
+	const struct queue_samples *s = known != NULL && known->samples ? known->samples : &zeros;
+	const struct job_counts counts = since_sample(p, q);
+	cJSON *row;
+
+	if (s == &zeros && !(has_room && has_any(counts))) {
+		return false;
+	}
+	row = cJSON_CreateObject();
+	(void)cJSON_AddNumberToObject(row, "id", (double)q->serial);
+	add_samples(p, row, "depths", s->depths, s->depths[(p->taken - 1) % SAMPLES]);
+	add_samples(p, row, "done", s->done, counts.done);
+	add_samples(p, row, "died", s->died, counts.died);
+	if (!n->o.client) { /* a client is not told of each failure */
+		add_samples(p, row, "failed", s->failed, counts.failed);
+	}
+	(void)cJSON_AddItemToArray(list, row);
+	return s == &zeros;
 }
 
 void past_report(const struct node *n, cJSON *root)
 {
 	const struct past *p = n->past;
-	const struct queue_past *known;
+	const struct queue *q = state_queues(n->state);
+	size_t rows = p->n_sampled;
 	cJSON *list;
 
 	(void)cJSON_AddNumberToObject(root, "every_ms", SAMPLE_EVERY_MS);
 	(void)cJSON_AddNumberToObject(root, "last", (double)p->unix_ms);
-	add_samples(p, root, "waits", p->waits);
+	add_samples(p, root, "waits", p->waits, p->waits[(p->taken - 1) % SAMPLES]);
 	list = cJSON_AddArrayToObject(root, "queues");
-	for (known = p->queues; known != NULL; known = known->hh.next) {
-		cJSON *row = cJSON_CreateObject();
-
-		(void)cJSON_AddNumberToObject(row, "id", (double)known->queue);
-		add_samples(p, row, "depths", known->depths);
-		(void)cJSON_AddItemToArray(list, row);
+	for (size_t i = 0; i < EXAMINED_MAX && q != NULL; i++, q = q->next) {
+		rows += add_queue(n, list, q, rows < QUEUES_MAX);
 	}
 }
 
@@ -121,8 +275,7 @@ void past_fini(struct node *n)
 	struct queue_past *known, *next;
 
 	HASH_ITER (hh, n->past->queues, known, next) {
-		HASH_DEL(n->past->queues, known);
-		free(known);
+		forget(n->past, known);
 	}
 	free(n->past);
 }

@@ -13,7 +13,12 @@ void past_init(struct node *n);
 void past_tick(struct node *n);
 void past_fini(struct node *n);
 
-/* The samples: how many messages each queue had, and how many requests waited for locks. */
+void past_queue_event(struct node *n, const struct queue_event *e);
+/* The node has a new state, whose counters do not continue those of the old one. */
+void past_restored(struct node *n);
+
+/* The samples: how many messages each queue had, how many of its jobs were done or failed, and how
+ * many requests waited for locks. */
 void past_report(const struct node *n, cJSON *root);
 
 #endif

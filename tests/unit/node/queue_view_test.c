@@ -486,6 +486,37 @@ static void only_the_owner_has_the_figures_that_are_added_up(void **state)
 	free(text);
 }
 
+static bool past_has(struct world *w, uint64_t id, const char *text)
+{
+	CLEANUP(freep) char *past = core_report(core_at(w, id), CORE_REPORT_PAST);
+
+	return strstr(past, text) != NULL;
+}
+
+/* The queue is empty at each sample. A node that replays its log must not count old jobs again. */
+static void the_last_hour_has_jobs_done_and_failed(void **state)
+{
+	struct world *w = *state;
+	struct one o;
+
+	pass(w, 20000);
+	push(w, 1, "m1");
+	pop(w, 1, &o);
+	a_while(w);
+	failed(w, 1, &o, 0);
+	pop(w, 1, &o);
+	a_while(w);
+	ack(w, 1, &o);
+	a_while(w);
+	assert_true(past_has(w, 2, "\"done\":[1,1],\"died\":[0,0],\"failed\":[0,1]"));
+	pass(w, 20000);
+	assert_true(past_has(w, 2, "\"done\":[1,1,0],\"died\":[0,0,0],\"failed\":[0,1,0]"));
+	crash(w, 3);
+	restart(w, 3);
+	pass(w, 30000);
+	assert_true(past_has(w, 3, "\"queues\":[]"));
+}
+
 /* Everybody looked at a green page while 5000 messages had no reader. */
 static void messages_that_nobody_reads_are_a_problem(void **state)
 {
@@ -531,6 +562,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		queue_test(only_the_owner_has_the_figures_that_are_added_up),
+		queue_test(the_last_hour_has_jobs_done_and_failed),
 		queue_test(messages_that_nobody_reads_are_a_problem),
 		queue_test(a_queue_is_read_while_its_worker_is_busy_elsewhere),
 		queue_test(what_is_in_hand_stays_there_when_the_owner_dies),
