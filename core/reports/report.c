@@ -468,6 +468,7 @@ static void report_queues(const struct node *n, cJSON *root)
 		row = cJSON_CreateObject();
 		queue_describe(n, q, &info);
 		report_queue(row, &info);
+		add_u64(row, "retrying", q->n_retrying);
 		(void)cJSON_AddItemToArray(list, row);
 	}
 }

@@ -61,13 +61,32 @@ a_queue_that_nobody_reads_needs_attention() {
 	rm "$(queue 1 jobs)"
 }
 
-dead_letters_need_attention() {
-	ctl queue set --max-deliveries 1 mails
-	ctl queue push mails one two
-	ctl queue run -n mails -- false || true
-	ctl queue run -n mails -- false || true
+post() { curl -fsS --unix-socket "$cluster/node1/http.sock" "http://node$1" -d "$2"; } # PATH BODY
+
+# Makes all messages of "mails" dead letters, with one curl. JQ gives the reason of a message.
+bury_mails() { # JQ
+	post /queue/pop '{"queue_name":"mails","count":4096,"ttl":600,"timeout":60}' |
+		jq -r --arg url "$(url 1)/queue/bury" --arg auth "Authorization: Bearer $TOKEN" ".messages[] |
+			({queue_name: \"mails\", id} + ($1) | tojson | tojson) as \$body |
+			\"next\nurl = \(\$url)\nheader = \(\$auth | tojson)\ndata = \(\$body)\"" |
+		tail -n +2 | curl -fsS -K - >/dev/null
+}
+
+# The first has its reason where 0.2.0 has put it. The second has a key that another job has taken since.
+four_hundred_dead_letters_are_paged_searched_and_retried() {
+	local hash
+	touch "$(queue 1 mails)"
+	ctl queue push mails@dead reminder
+	hash=$(post /queue/peek '{"queue_name":"mails@dead"}' | jq -r '.messages[0].hash')
+	mkdir -p "$(mnt 1)/cache/queue-failures/mails"
+	echo "$hash exit status 9 on old-host" >"$(mnt 1)/cache/queue-failures/mails/$(printf %03x $((0x${hash: -3} % 1024)))"
+	ctl queue push --unique weekly mails newsletter
+	seq -f '{"to":"customer%g@example.org","template":"invoice"}' 3 400 | ctl queue push mails
+	bury_mails '{reason: (if .message | test("customer387@") then "550 <b>mailbox</b> is full" else "connection refused" end)}'
+	ctl queue push --unique weekly mails 'next newsletter'
+	post /queue/nack "$(post /queue/pop '{"queue_name":"mails","timeout":60}' | jq '{queue_name: "mails", id, delay: 3600}')"
 	shows letters
-	expect_equal 2 "$(ctl --json queue list | jq '.queues[] | select(.name == "mails").depth')" "what was sent again"
+	expect_equal "" "$(cat "$(queue 1 mails@peek)" "$(queue 1 mails@dead@peek)")" "what the purges have left"
 	rm "$(queue 1 mails)"
 }
 
@@ -84,10 +103,10 @@ a_queue_has_a_page_of_its_own() {
 	ctl lock run --once-per day nightly-report -- sh -c 'exit 3' || true
 	touch "$(queue 1 $long)"
 	ctl queue set --max-deliveries 1 --backoff 10s thumbnails
-	ctl queue push thumbnails broken.png '<img src=x onerror=alert(1)>' panorama.tiff harbour.jpg garden.jpg
+	ctl queue push thumbnails meadow.jpg broken.png '<img src=x onerror=alert(1)>' panorama.tiff harbour.jpg garden.jpg
 	ctl queue push --delay 3590 --unique sunset thumbnails sunset.jpg
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue run thumbnails -- \
-		sh -c '[ "$COORDFS_MESSAGE" != panorama.tiff ] || sleep 9999; echo "not an image" >&2; exit 1' &
+		sh -c 'case $COORDFS_MESSAGE in meadow*) exit 0 ;; panorama*) sleep 9999 ;; esac; echo "not an image" >&2; exit 1' &
 	shows jobs
 	expect_equal "panorama.tiff harbour.jpg garden.jpg broken.png" "$(paste -s -d ' ' "$(queue 1 thumbnails@peek)")" "the queue"
 	kill $!
@@ -105,6 +124,13 @@ a_lost_majority_is_seen() {
 	mc up
 }
 
+without_a_token_the_page_says_what_is_missing() {
+	mc stop 1
+	mc up -- --worry-after 1s
+	ctl queue push mails welcome
+	TOKEN='' shows anonymous
+}
+
 echo "$TOKEN" >"$work/token"
 chmod 600 "$work/token"
 cluster_up 3 --worry-after 1s --http-token "$work/token"
@@ -112,8 +138,9 @@ run_cases \
 	all_is_well \
 	a_lock_that_others_wait_for_is_no_alarm \
 	a_queue_that_nobody_reads_needs_attention \
-	dead_letters_need_attention \
+	four_hundred_dead_letters_are_paged_searched_and_retried \
 	a_queue_has_a_page_of_its_own \
 	it_is_used_by_keyboard \
 	clients_are_a_count_with_a_search \
-	a_lost_majority_is_seen
+	a_lost_majority_is_seen \
+	without_a_token_the_page_says_what_is_missing

@@ -3,15 +3,13 @@
 'use strict';
 
 const {chromium} = require('playwright-core');
+const {answers, press, shows} = require('./verbs.js');
+const letters = require('./letters.js');
 const [url, what, picture] = process.argv.slice(2);
 const LIMIT_MS = 30000 * (process.env.COORDFS_SLOW || 1);
 
 const LONG_NAME = 'invoices-for-customers-in-the-northern-region';
 const sizes = {desk: {width: 1200, height: 800}, phone: {width: 390, height: 800}};
-
-async function shows(page, selector, text) {
-	await page.locator(selector, {hasText: text}).first().waitFor();
-}
 
 async function isAbove(page, upper, lower) {
 	const [a, b] = await Promise.all([upper, lower].map((id) => page.locator(id).boundingBox()));
@@ -50,9 +48,11 @@ const looks = {
 		await shows(page, '#queue-list tr', /jobs.*5,000.*nobody/);
 		if (page.viewportSize().width < 760) await isAbove(page, '#queues', '#locks');
 	},
-	async letters(page) {
-		await shows(page, '#problems li', 'Dead letters of mails: 2 messages have failed');
-		await shows(page, '#queue-list tr', 'mails@dead');
+	letters: letters.look,
+	async anonymous(page) {
+		await shows(page, '#no-token', /no token.*buttons.*reasons.*--http-token/s);
+		await page.locator('#queue-list a', {hasText: 'mails'}).click();
+		await answers(page, page.getByRole('button', {name: 'Pause mails'}), 'without a token');
 	},
 	async jobs(page) {
 		await shows(page, '#problems li', /Queue thumbnails: nothing completes.*The worker is sh \d+ on /);
@@ -63,10 +63,18 @@ const looks = {
 		await page.locator('#queue-list a', {hasText: /^thumbnails$/}).click();
 		await shows(page, '.axes', '60 min ago');
 		await shows(page, '#workers tr', /sh \d+.*node 1.*panorama\.tiff/);
-		await shows(page, '#waiting-jobs tr', 'harbour.jpg');
-		await shows(page, '#delayed-jobs tr', /sunset\.jpg.*due in \d+ min.*key sunset/);
-		await shows(page, '#dead-letters tr', /broken\.png.*exit status 1 on .*: not an image/);
-		await shows(page, '#dead-letters tr', '<img src=x onerror=alert(1)>');
+		await press(page, 'link', /^Queued/);
+		await shows(page, '#jobs tr', /panorama\.tiff.*in flight/);
+		await shows(page, '#jobs tr', 'harbour.jpg');
+		await page.locator('#workers a').click();
+		await shows(page, '#job', /in flight for .*sh \d+ on .*node 1.*panorama\.tiff/s);
+		await press(page, 'button', 'Close');
+		await press(page, 'link', /^Delayed/);
+		await shows(page, '#jobs tr', /sunset\.jpg.*due in \d+ min.*key sunset/);
+		await press(page, 'link', /^Dead letters/);
+		await shows(page, '#jobs tr', /broken\.png.*exit status 1.*: not an image/);
+		await shows(page, '#jobs tr', '<img src=x onerror=alert(1)>');
+		await shows(page, '.legend', /2 died.*1 done/);
 	},
 	async majority(page) {
 		await shows(page, '#problems li', 'no majority of the nodes answers');
@@ -94,22 +102,20 @@ const looks = {
 const deeds = {
 	async jobs(page) {
 		page.on('dialog', (dialog) => dialog.accept());
-		await page.locator('#dead-letters tr', {hasText: 'broken.png'}).getByRole('button', {name: 'Retry'}).click();
-		await shows(page, '#waiting-jobs tr', 'broken.png');
-		await page.locator('#dead-letters tr', {hasText: '<img'}).getByRole('button', {name: 'Remove'}).click();
-		await shows(page, '#dead-letters', 'There are none');
+		await answers(page, page.locator('#jobs tr', {hasText: '<img'}).getByRole('button', {name: 'Remove'}), 'is removed');
+		await page.locator('#jobs tr', {hasText: 'broken.png'}).getByRole('link').click();
+		await page.locator('#job').getByRole('button', {name: 'Retry'}).click();
+		await shows(page, '#job', /State\s*waiting.*is in the queue again/s);
+		await page.keyboard.press('Escape');
+		await shows(page, '#jobs', 'There are no dead letters');
 		await page.getByRole('link', {name: 'All queues'}).click();
 		await shows(page, '#queue-list tr', 'thumbnails');
 	},
 	async blocked(page) {
 		page.on('dialog', (dialog) => dialog.accept());
-		await page.getByRole('button', {name: 'Break the lock deploy'}).click();
-		await shows(page, '#said', 'The lock is free');
+		await answers(page, page.getByRole('button', {name: 'Break the lock deploy'}), 'The lock is free');
 	},
-	async letters(page) {
-		await page.getByRole('button', {name: 'Requeue: mails@dead'}).click();
-		await shows(page, '#said', '2 messages are in the queue again');
-	},
+	letters: letters.act,
 };
 
 async function look(browser, size, colorScheme) {
@@ -122,14 +128,16 @@ async function look(browser, size, colorScheme) {
 		if (!/^(data:|blob:)/.test(request.url()) && !request.url().startsWith(new URL(url).origin)) wrong.push(request.url());
 	});
 	await page.goto(url, {waitUntil: 'commit'});
-	await page.locator('#token').fill(process.env.TOKEN);
-	await page.keyboard.press('Enter');
+	if (process.env.TOKEN) {
+		await page.locator('#token').fill(process.env.TOKEN);
+		await page.keyboard.press('Enter');
+	}
 	await looks[what](page);
 	const wide = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 	if (wide > 0) wrong.push(`${wide} pixels too wide`);
-	if (wrong.length) throw new Error(`${size}, ${colorScheme}: ${wrong.join('; ')}`);
 	if (what !== 'keyboard') await page.screenshot({path: `${picture}-${what}-${size}.png`, fullPage: true});
 	if (size === 'phone' && deeds[what]) await deeds[what](page);
+	if (wrong.length) throw new Error(`${size}, ${colorScheme}: ${wrong.join('; ')}`);
 	await page.close();
 }
 
@@ -138,7 +146,7 @@ async function look(browser, size, colorScheme) {
 	const browser = await chromium.launch({executablePath: process.env.CHROMIUM, args, timeout: LIMIT_MS});
 	try {
 		await look(browser, 'desk', what === 'majority' ? 'dark' : 'light');
-		if (what !== 'keyboard') await look(browser, 'phone', what === 'majority' ? 'light' : 'dark');
+		if (what !== 'keyboard' && what !== 'anonymous') await look(browser, 'phone', what === 'majority' ? 'light' : 'dark');
 	} finally {
 		await browser.close();
 	}

@@ -1,55 +1,54 @@
 // ask.js - requests to this node, with the token if there is one.
-import {$, count} from './dom.js';
+import {$} from './dom.js';
 
 let token = sessionStorage.getItem('token');
+let changing = false; // the reader wants to enter another token
 
-/** Whoever has shown a token may break locks and send dead letters round. */
-export const isOperator = () => token != null;
+export const hasToken = () => token != null;
+
+/** The node has answered with an error. */
+export class Refusal extends Error {
+	/** @param {number} status @param {string} message */
+	constructor(status, message) {
+		super(message);
+		this.status = status;
+	}
+}
+
+/** @param {unknown} error @param {number} status */
+export const isRefusal = (error, status) => error instanceof Refusal && error.status === status;
+
+/**
+ * Why a request has failed, as the end of a sentence.
+ * @param {unknown} error
+ */
+export const explain = (error) => (isRefusal(error, 403) && !hasToken()
+	? 'without a token, this page may do only what all users may do' : /** @type {Error} */ (error).message);
 
 /** @param {string} path @param {object} [body] @returns {Promise<Response>} */
 export async function ask(path, body) {
 	const answer = await fetch(path, {cache: 'no-store', method: body ? 'POST' : 'GET', body: body && JSON.stringify(body),
 		headers: token ? {Authorization: `Bearer ${token}`} : {}});
-	$('login').hidden = answer.status !== 401;
-	if (answer.status === 401) throw new Error('token');
-	if (!answer.ok) throw new Error((await answer.json().catch(() => ({}))).message || `HTTP ${answer.status}`);
+	$('login').hidden = answer.status !== 401 && !changing;
+	$('no-token').hidden = answer.status === 401 || hasToken();
+	$('change-token').hidden = !hasToken();
+	if (answer.status === 401) throw new Refusal(401, 'a token is needed');
+	if (!answer.ok) throw new Refusal(answer.status, (await answer.json().catch(() => ({}))).message || `HTTP ${answer.status}`);
 	return answer;
 }
+
+/** @param {string} path @param {object} [body] @returns {Promise<any>} */
+export const askJson = async (path, body) => (await ask(path, body)).json();
 
 $('login').addEventListener('submit', (event) => {
 	event.preventDefault();
 	token = /** @type {HTMLInputElement} */ ($('token')).value;
 	sessionStorage.setItem('token', token);
+	changing = false;
 });
 
-// --- what operators do ----------------------------------------------------------------------------
-
-/** @param {string} text */
-export function say(text) {
-	$('said').textContent = text;
-}
-
-/**
- * Carry out a request of the user, and say how it went.
- * @param {() => Promise<string>} work
- */
-export async function act(work) {
-	try {
-		say(await work());
-	} catch (error) {
-		say(`That did not work: ${/** @type {Error} */ (error).message}`);
-	}
-}
-
-/** @param {string} lock @param {number} token of its newest holder */
-export async function breakLock(lock, token) {
-	// A larger number may have lost digits: without it, all holders lose the lock.
-	await ask('/lock/break', {lock_id: lock, ...(Number.isSafeInteger(token) ? {token: String(token)} : {})});
-	return 'The lock is free, or has gone to the next waiter.';
-}
-
-/** @param {string} queue whose dead letters go back */
-export async function requeue(queue) {
-	const answer = await (await ask('/queue/requeue', {queue_name: queue})).json();
-	return `${count(answer.count, 'message is', 'messages are')} in the queue again.${answer.full ? ' It has no room for the others.' : ''}`;
-}
+$('change-token').addEventListener('click', () => {
+	changing = !changing;
+	$('login').hidden = !changing;
+	/** @type {HTMLInputElement} */ ($('token')).select();
+});

@@ -2,13 +2,16 @@
 //
 // Reports are asked for while somebody looks at the page; events come as a stream. What needs attention is decided by
 // the node, in core/reports/problems.c.
-import {ask} from './ask.js';
+import {clearAnswers} from './act.js';
+import {ask, isRefusal} from './ask.js';
 import {showNodes, showRaft, showRing} from './cluster.js';
-import {$, count, machine, setTime, show} from './dom.js';
+import {$, count, machine, setTime} from './dom.js';
 import {filterEvents, follow} from './events.js';
+import {showJob} from './job.js';
 import {alarms, filterLists, showLocks, showProblems, showQueues} from './lists.js';
 import {showPeriodic} from './periodic.js';
-import {openQueue, showQueue} from './queue.js';
+import {closeQueue, showQueue} from './queue.js';
+import {opened} from './route.js';
 import {showWaits} from './waits.js';
 
 const EVERY_MS = 1000;
@@ -65,7 +68,7 @@ async function keep(work) {
 				document.body.classList.remove('stale');
 			} catch (error) {
 				document.body.classList.add('stale');
-				state('bad', /** @type {Error} */ (error).message === 'token' ? 'A token is needed' : 'This node does not answer. What is shown is old');
+				state('bad', isRefusal(error, 401) ? 'A token is needed' : 'This node does not answer. What is shown is old');
 			}
 		}
 		await pause(EVERY_MS);
@@ -89,22 +92,23 @@ async function keepApart(work, ms) {
 	}
 }
 
-async function refreshQueue() {
-	const queue = openQueue();
-	if (queue != null) await showQueue(queue);
-}
+const refreshQueue = async () => { await Promise.all([showQueue(), showJob()]); };
+
+/** @type {string | null} */
+let shownQueue = null;
 
 function route() {
-	const open = openQueue() != null;
-	$('main').hidden = $('find').hidden = open;
-	$('queue-page').hidden = !open;
-	show('h-queue');
-	show('queue-overview');
-	for (const part of document.querySelectorAll('#queue-page .part')) /** @type {HTMLElement} */ (part).hidden = true;
-	if (open) refreshQueue().then(() => $('h-queue').focus(), () => {});
+	const queue = opened('queue'), changed = queue !== shownQueue;
+	shownQueue = queue;
+	$('main').hidden = $('find').hidden = queue != null;
+	$('queue-page').hidden = queue == null;
+	clearAnswers();
+	if (changed) closeQueue();
+	refreshQueue().then(() => changed && $('h-queue').focus(), () => {});
 }
 
 addEventListener('hashchange', route);
+document.addEventListener('acted', () => (shownQueue == null ? refresh() : refreshQueue()).catch(() => {}));
 route();
 keep(refresh);
 keepApart(refreshQueue, EVERY_MS);

@@ -35,7 +35,7 @@ export const svg = (tag, attributes = {}, ...children) =>
 
 /**
  * Replace what is in an element, unless it looks the same: a reader keeps its place. The focus stays on the button
- * with the same `data-key`.
+ * with the same `data-key`, or else goes to the element.
  * @param {string} id @param {Part[]} children
  */
 export function show(id, ...children) {
@@ -43,8 +43,18 @@ export function show(id, ...children) {
 	if (old.childNodes.length === now.childNodes.length && [...old.childNodes].every((c, i) => c.isEqualNode(now.childNodes[i]))) return;
 	const key = old.contains(document.activeElement) ? /** @type {HTMLElement} */ (document.activeElement).dataset.key : null;
 	old.replaceChildren(...now.childNodes);
-	if (key) /** @type {HTMLElement | undefined} */ ([...old.querySelectorAll('[data-key]')].find((e) => /** @type {HTMLElement} */ (e).dataset.key === key))?.focus();
+	if (!key) return;
+	const same = [.../** @type {NodeListOf<HTMLElement>} */ (old.querySelectorAll('[data-key]'))].find((e) => e.dataset.key === key);
+	if (!same) old.tabIndex = -1;
+	(same || old).focus({preventScroll: true});
 }
+
+/** @param {Part} text @param {string} [example] */
+export const empty = (text, example) => el('p', {class: 'empty'}, text, example && el('code', {}, example));
+
+/** @param {[string, Part][]} pairs a term and its value; those without a value are left out */
+export const facts = (pairs) =>
+	el('dl', {class: 'facts'}, pairs.map(([term, value]) => value && el('div', {}, el('dt', {}, term), el('dd', {}, value))));
 
 // --- text ---------------------------------------------------------------------------------------
 
@@ -107,33 +117,4 @@ export const who = (claim) => visible(claim.command || 'a program') + (claim.pid
 export function machine({node, host}) {
 	if (node >= 2 ** 32) return visible(host || 'a client');
 	return host ? `${visible(host)} (node ${node})` : `node ${node}`;
-}
-
-// --- charts -------------------------------------------------------------------------------------
-
-/**
- * The last hour, up to now.
- * @param {number[]} samples one each `every` ms, oldest first @param {number} every
- * @param {string} what such as "messages in jobs"
- */
-export function chart(samples, every, what) {
-	const W = 120, H = 30, slots = Math.max(3600000 / every, samples.length - 1);
-	const top = Math.max(1, ...samples);
-	const points = samples.map((d, i) => `${(W - (samples.length - 1 - i) / slots * W).toFixed(1)} ${(H - 2 - d / top * (H - 4)).toFixed(1)}`);
-	const label = `${what} in the last hour: now ${number(samples[samples.length - 1])}, at most ${number(top)}`;
-	return svg('svg', {class: 'chart', viewBox: `0 0 ${W} ${H}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': label},
-		svg('title', {}, label), svg('path', {class: 'base', d: `M0 ${H - 1}H${W}`}),
-		svg('path', {class: 'area', d: `M${points[0].split(' ')[0]} ${H - 2}L${points.join('L')}V${H - 2}Z`}),
-		svg('path', {d: `M${points.join('L')}`}));
-}
-
-/**
- * The same, large and with axes.
- * @param {number[]} samples @param {number} every @param {string} what
- */
-export function axesChart(samples, every, what) {
-	/** @param {string} kind @param {string[]} labels */
-	const axis = (kind, labels) => el('div', {class: kind, 'aria-hidden': 'true'}, labels.map((text) => el('span', {}, text)));
-	return el('div', {class: 'axes'}, axis('y', [number(Math.max(1, ...samples)), '0']), chart(samples, every, what),
-		axis('x', ['60 min ago', '30 min ago', 'now']));
 }

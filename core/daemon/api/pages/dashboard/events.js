@@ -1,6 +1,7 @@
 // events.js - events as sentences, as they happen.
 import {ask} from './ask.js';
 import {$, count, el, machine, name, who} from './dom.js';
+import {queueLink} from './route.js';
 
 const KEPT = 200;
 
@@ -21,7 +22,7 @@ const sentences = {
 		(e.cycle || []).map((/** @type {any} */ c, /** @type {number} */ i) => [i > 0 && ', ', el('bdi', {}, who(c)), ' for ', name(c.lock)])],
 	'value.changed': (e) => ['The value ', name(e.key), ' has changed'],
 	'value.removed': (e) => ['The value ', name(e.key), ' was removed'],
-	'queue.dead_letter': (e) => [`Message ${e.id} of `, name(e.queue), ` has failed ${count(e.deliveries, 'time', 'times')}, and is a dead letter`],
+	'queue.dead_letter': (e) => [el('a', {href: queueLink(e.queue, 'dead', String(e.id))}, `Job ${e.id}`), ' of ', name(e.queue), ` has failed ${count(e.deliveries, 'time', 'times')}, and is a dead letter`],
 	'queue.handover': (e) => ['The messages of ', name(e.queue), ` come from node ${e.to} now`],
 	'leader.changed': (e) => (e.leader ? `Node ${e.leader} leads, in term ${e.term}` : 'There is no leader'),
 	'session.open': (e) => `Node ${e.node} ${e.resumed ? 'is back, and goes on with its locks' : 'takes part'}`,

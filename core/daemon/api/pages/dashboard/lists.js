@@ -1,45 +1,24 @@
 // lists.js - what needs attention, queues and locks: first what is stuck, then the largest.
-import {act, breakLock, isOperator, requeue} from './ask.js';
-import {$, age, chart, colour, count, el, machine, name, number, show, visible, who} from './dom.js';
-import {queueLink} from './queue.js';
+import {breakButton} from './act.js';
+import {hasToken} from './ask.js';
+import {chart} from './charts.js';
+import {$, age, colour, count, el, empty, machine, name, number, show, visible, who} from './dom.js';
+import {queueLink} from './route.js';
+import {rewindTables, showTable} from './table.js';
 
-const ROWS = 12; // until the reader asks for all
-
-/** @typedef {import('./dom.js').Part} Part */
 /** @typedef {{kind: string, grave: boolean, name?: string, text: string, advice: string, worker?: any}} Problem */
 
 /** The text that names must contain, in lower case. */
 let find = '';
-/** @type {Set<string>} lists that are shown in full */
-const full = new Set();
 
 /** @param {string} text */
 export function filterLists(text) {
 	find = text;
+	rewindTables();
 }
-
-/** @param {string} text @param {string} [example] */
-const empty = (text, example) => el('p', {class: 'empty'}, text, example && el('code', {}, example));
 
 /** @param {number} id @param {string} [host] */
 const dot = (id, host) => el('span', {class: 'dot', node: id, title: machine({node: id, host}), style: `--node:${colour(id)}`});
-
-/**
- * @param {string} id of the element @param {[string, string?][]} heads title and class of each column
- * @param {Element[]} rows @param {number} hidden rows that the report does not have
- */
-function showTable(id, heads, rows, hidden) {
-	const all = full.has(id), rest = rows.length - ROWS;
-	const toggle = () => {
-		if (!full.delete(id)) full.add(id);
-		showTable(id, heads, rows, hidden);
-	};
-	show(id, el('table', {}, el('thead', {}, el('tr', {}, heads.map(([text, kind]) => el('th', {class: kind, scope: 'col'}, text)))),
-		el('tbody', {}, all ? rows : rows.slice(0, ROWS))),
-	rest > 0 && el('button', {class: 'more', 'data-key': 'more', 'aria-expanded': String(all), click: toggle},
-		all ? 'Show fewer' : `Show ${number(rest)} more`),
-	hidden > 0 && el('p', {class: 'quiet'}, `and ${number(hidden)} more, which the report does not have`));
-}
 
 // --- what needs attention -------------------------------------------------------------------------
 
@@ -47,7 +26,7 @@ function showTable(id, heads, rows, hidden) {
 const places = {lock: '#locks', node: '#cluster'};
 
 /** @param {Problem} p */
-const place = (p) => (['queue', 'job', 'dead letters'].includes(p.kind) ? queueLink(p.name || '') : places[p.kind]);
+const place = (p) => (['queue', 'job', 'dead letters'].includes(p.kind) ? queueLink(p.name || '', p.kind === 'dead letters' ? 'dead' : 'queued') : places[p.kind]);
 
 /** @param {Problem} p */
 const title = (p) => {
@@ -95,16 +74,21 @@ function showRates({pushed, done}) {
 	$('queue-rates').textContent = `${rate(pushed, before.pushed)} messages a second come, ${rate(done, before.done)} are done`;
 }
 
-/** @param {string} queue */
-const isDead = (queue) => queue.endsWith('@dead');
+/**
+ * Make the dead letters a field of their queue. If that queue is gone, they get an empty one.
+ * @param {any[]} rows of the report @returns {any[]}
+ */
+function withDeadLetters(rows) {
+	const queues = new Map(rows.filter((q) => !q.name.endsWith('@dead')).map((q) => [q.name, {...q, dead: 0}]));
+	for (const letters of rows.filter((q) => q.name.endsWith('@dead') && q.depth > 0)) {
+		const queue = letters.name.slice(0, -'@dead'.length);
+		queues.set(queue, {name: queue, depth: 0, in_hand: 0, readers: 0, ...queues.get(queue), dead: letters.depth});
+	}
+	return [...queues.values()];
+}
 
 /** @param {any} q @param {boolean} stuck */
 function readers(q, stuck) {
-	if (isDead(q.name)) {
-		return isOperator() && q.depth > 0
-			? el('button', {'data-key': q.name, 'aria-label': `Requeue: ${visible(q.name)}`, click: () => act(() => requeue(q.name.slice(0, -'@dead'.length)))}, 'Requeue')
-			: '–';
-	}
 	if (q.paused) return el('span', {class: 'waiting'}, 'paused');
 	if (q.readers == null) return el('span', {title: `node ${q.owner} does not answer`}, '?');
 	if (q.in_hand && !q.readers) return 'busy';
@@ -116,28 +100,31 @@ function readers(q, stuck) {
 export function showQueues(report, problems, past) {
 	const stuck = new Set(problems.filter((p) => p.kind === 'queue').map((p) => p.name));
 	const depths = new Map(past.queues.map((/** @type {any} */ q) => [q.id, q.depths]));
-	/** @type {any[]} */
-	const queues = report.queues.filter((/** @type {any} */ q) => q.name.toLowerCase().includes(find));
+	const all = withDeadLetters(report.queues), missing = report.total - report.queues.length;
+	const queues = all.filter((q) => q.name.toLowerCase().includes(find));
 	/** @param {any} q */
-	const rank = (q) => (stuck.has(q.name) ? 2 : isDead(q.name) && q.depth ? 1 : 0);
+	const rank = (q) => (stuck.has(q.name) ? 2 : q.dead ? 1 : 0);
 
 	showRates(report);
-	$('n-queues').textContent = report.total ? number(report.total) : '';
+	$('n-queues').textContent = all.length ? number(all.length + missing) : '';
 	if (!queues.length) {
-		show('queue-list', report.total ? empty('No queue has this name.')
+		show('queue-list', all.length ? empty('No queue has this name.')
 			: empty('There are no queues.', `curl -d '{"queue_name":"jobs","message":"hello"}' ${location.origin}/queue/push`));
 		return;
 	}
 	queues.sort((a, b) => rank(b) - rank(a) || b.depth - a.depth);
-	showTable('queue-list', [['Queue', 'name'], ['Messages', 'num'], ['In flight', 'num optional'], ['Readers', 'num'], ['Oldest', 'num'], ['Last hour', 'num optional']],
-		queues.map((q) => el('tr', {class: rank(q) ? 'stuck' : null},
+	showTable('queue-list', [['Queue', 'name'], ['Messages', 'num'], ['In flight', 'num optional'], ['Dead', 'num'], ['Readers', 'num'],
+		['Oldest', 'num optional'], ['Last hour', 'num optional']], queues,
+		(q) => el('tr', {class: rank(q) ? 'stuck' : null},
 			el('td', {class: 'text'}, el('a', {href: queueLink(q.name), 'data-key': `open ${q.name}`}, name(q.name))),
 			el('td', {class: 'num'}, number(q.depth), q.delayed > 0 && el('small', {}, `+ ${number(q.delayed)} delayed`)),
 			el('td', {class: 'num optional'}, q.in_hand == null ? '?' : number(q.in_hand)),
+			el('td', {class: 'num quiet'}, q.dead ? el('a', {class: 'bad', href: queueLink(q.name, 'dead'), 'data-key': `dead ${q.name}`,
+				'aria-label': `${count(q.dead, 'dead letter', 'dead letters')} of ${visible(q.name)}`}, number(q.dead)) : '–'),
 			el('td', {class: 'num'}, readers(q, stuck.has(q.name))),
-			el('td', {class: 'num quiet'}, q.oldest ? age(q.oldest) : '–'),
-			el('td', {class: 'num optional'}, chart([...(depths.get(q.id) || [0]), q.depth], past.every_ms, `Messages in ${visible(q.name)}`)))),
-		report.total - report.queues.length);
+			el('td', {class: 'num quiet optional'}, q.oldest ? age(q.oldest) : '–'),
+			el('td', {class: 'num optional'}, chart([...(depths.get(q.id) || [0]), q.depth], past.every_ms, `Messages in ${visible(q.name)}`))),
+		missing);
 }
 
 // --- locks ------------------------------------------------------------------------------------------
@@ -150,13 +137,6 @@ function holder(l) {
 		l.n_holders > 1 && el('span', {class: 'quiet'}, ` and ${l.n_holders - 1} more`)];
 }
 
-/** @param {any} l */
-function breaker(l) {
-	const question = `Break the lock ${visible(l.name)}? Its program may go on for a moment while the next one begins.`;
-	return el('button', {'data-key': l.name, 'data-token': l.token, 'aria-label': `Break the lock ${visible(l.name)}`,
-		click: () => confirm(question) && act(() => breakLock(l.name, l.token))}, 'Break');
-}
-
 /** @param {any} report @param {Problem[]} problems @param {any} past */
 export function showLocks(report, problems, past) {
 	const stuck = new Set(problems.filter((p) => p.kind === 'lock').map((p) => p.name));
@@ -165,6 +145,7 @@ export function showLocks(report, problems, past) {
 	const locks = used.filter((l) => [l.name, ...l.holders.map(who)].some((text) => text.toLowerCase().includes(find)));
 	const waits = used.reduce((n, l) => n + l.n_waiters, 0);
 
+	$('locks').classList.toggle('idle', !used.length);
 	$('n-locks').textContent = used.length ? number(report.total) : '';
 	show('lock-waits', past.waits.some(Boolean) || waits ? [chart([...past.waits, waits], past.every_ms, 'Waits for locks'),
 		` ${waits ? `${count(waits, 'program waits', 'programs wait')}` : 'Nobody waits now'}`] : '');
@@ -173,12 +154,12 @@ export function showLocks(report, problems, past) {
 		return;
 	}
 	locks.sort((a, b) => Number(stuck.has(b.name)) - Number(stuck.has(a.name)) || b.n_waiters - a.n_waiters);
-	showTable('lock-list', [['Lock', 'name'], ['Held by', 'holder'], ['For', 'num optional'], ['Waiting', 'num'], ...(isOperator() ? /** @type {[string, string][]} */ ([['', 'num']]) : [])],
-		locks.map((l) => el('tr', {class: stuck.has(l.name) ? 'stuck' : null},
+	showTable('lock-list', [['Lock', 'name'], ['Held by', 'holder'], ['For', 'num optional'], ['Waiting', 'num'], ...(hasToken() ? /** @type {[string, string][]} */ ([['', 'num']]) : [])],
+		locks, (l) => el('tr', {class: stuck.has(l.name) ? 'stuck' : null},
 			el('td', {class: 'text'}, name(l.name)),
 			el('td', {class: 'text'}, holder(l)),
 			el('td', {class: 'num quiet optional'}, l.holders[0] ? age(l.holders[0].since) : ''),
 			el('td', {class: l.n_waiters ? 'num waiting' : 'num quiet'}, l.n_waiters ? number(l.n_waiters) : '–'),
-			isOperator() && el('td', {class: 'num'}, l.n_holders > 0 && breaker(l)))),
+			hasToken() && el('td', {class: 'num'}, l.n_holders > 0 && breakButton(l))),
 		report.total - report.locks.length);
 }

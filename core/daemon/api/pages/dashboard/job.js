@@ -1,0 +1,47 @@
+// job.js - the details of one job, in a dialog over the page of its queue. It follows the job from state to state.
+import {jobButtons} from './act.js';
+import {askJson, explain} from './ask.js';
+import {$, clusterTime, el, empty, facts, machine, name, number, show, span, visible, who} from './dom.js';
+import {findOldReason} from './listing.js';
+import {LISTS, reason} from './messages.js';
+import {opened, queueLink} from './route.js';
+
+const dialog = /** @type {HTMLDialogElement} */ ($('job'));
+
+/** @type {Record<string, (job: any) => import('./dom.js').Part>} */
+const states = {
+	waiting: () => 'waiting',
+	delayed: ({due}) => `delayed until ${new Date(due * 1000).toLocaleString('en-GB')}, in ${span(due * 1000 - clusterTime())}`,
+	in_flight: ({worker: w}) => ['in flight', w && [` for ${span(w.age * 1000)}: `, el('bdi', {}, who(w)), ' on ', el('bdi', {}, machine(w))]],
+	dead: () => el('span', {class: 'bad'}, 'dead'),
+	gone: () => 'gone: it is done, was removed, or was never in this queue',
+};
+
+/** @param {any} job */
+const details = (job) => [
+	facts([['State', states[job.state](job)], ['Failures', job.deliveries != null && number(job.deliveries)],
+		['Last error', reason(job)], ['Key', job.unique != null && name(job.unique)], ['Encoding', job.encoding]]),
+	job.message != null && el('pre', {tabindex: 0, 'data-key': 'body', role: 'group', 'aria-label': 'Body'}, job.message.split('\n').map(visible).join('\n'))];
+
+/** Open, refresh or close the dialog, as the address says. */
+export async function showJob() {
+	const queue = opened('queue'), id = opened('job');
+	if (queue == null || id == null) {
+		dialog.close();
+		return;
+	}
+	const job = await askJson('/queue/show', {queue_name: queue, id}).catch((error) => ({error}));
+	if (job.state === 'dead') await findOldReason(queue, job);
+	if (queue !== opened('queue') || id !== opened('job')) return;
+	show('h-job', 'Job ', name(id));
+	show('job-details', job.error ? empty(`The job is not shown: ${explain(job.error)}.`) : details(job));
+	show('job-buttons', job.message != null && jobButtons(queue, id, LISTS[job.state]?.retry));
+	if (!dialog.open && $('login').hidden) dialog.showModal();
+}
+
+function close() {
+	if (opened('job') != null) location.replace(queueLink(opened('queue') || '', opened('list')));
+}
+
+dialog.addEventListener('close', close);
+$('job-close').addEventListener('click', close);

@@ -1,0 +1,9 @@
+// route.js - what is open, as the address says it: #queue=NAME&list=dead&job=ID.
+
+/** @param {'queue' | 'list' | 'job'} part @returns {string | null} */
+export const opened = (part) => new URLSearchParams(location.hash.slice(1)).get(part);
+
+/** @param {string} queue or its dead letters @param {string | null} [list] @param {string} [job] */
+export function queueLink(queue, list = queue.endsWith('@dead') ? 'dead' : null, job = undefined) {
+	return `#${new URLSearchParams({queue: queue.replace(/@dead$/, ''), ...(list && {list}), ...(job && {job})})}`;
+}
