@@ -53,13 +53,24 @@ static bool was_given(const struct jobs *j, const struct job *job)
 	return job->delivered;
 }
 
-/* An owner that knows no route to a client sends nothing, but has given the message. */
+/* An owner that knows no route to a client sends nothing, but has given the message. Nor does a
+ * consumer see the parts of a batch before that is whole. */
+static bool is_unseen(const struct sim *s, const struct delivery *d)
+{
+	return sim_has(s, WITH_FATES) || mounts_has(s, d->key.node);
+}
+
+static bool has_unseen(const struct sim *s)
+{
+	return sim_has(s, WITH_FATES) || s->mounts != NULL;
+}
+
 void jobs_given_to_clients(const struct sim_node *n)
 {
-	const struct delivery *d = n->sim->mounts != NULL ? n->node->queues->by_id : NULL;
+	const struct delivery *d = has_unseen(n->sim) ? n->node->queues->by_id : NULL;
 
 	for (; d != NULL; d = d->hh_id.next) {
-		if (d->since_ms == n->node->now_ms && mounts_has(n->sim, d->key.node)) {
+		if (d->since_ms == n->node->now_ms && is_unseen(n->sim, d)) {
 			jobs_given(n->sim->jobs, d->id);
 		}
 	}
@@ -68,11 +79,11 @@ void jobs_given_to_clients(const struct sim_node *n)
 /* The same, in the turn that has not ended yet. */
 static bool is_given_to_client(const struct sim *s, const struct job *job)
 {
-	for (uint64_t id = 1; s->mounts != NULL && id < s->next_id; id++) {
+	for (uint64_t id = 1; has_unseen(s) && id < s->next_id; id++) {
 		const struct node *n = s->nodes[id].node;
 		const struct delivery *d = n != NULL ? delivery_by_id(n, job->id) : NULL;
 
-		if (d != NULL && mounts_has(s, d->key.node)) {
+		if (d != NULL && is_unseen(s, d)) {
 			return true;
 		}
 	}
