@@ -104,7 +104,9 @@ static void push(struct sim_actor *a, uint64_t queue)
 		j->jobs[j->n_jobs] = (struct job){.producer = a->index,
 			.queue = a->queue,
 			.batch = a->first,
-			.after = j->newest_answer};
+			.after = j->newest_answer,
+			.needs_reason = state_format(node_state(a->sim->nodes[a->node].node)) >=
+					WIRE_FORMAT_REASONS};
 		words[i] = j->n_jobs++;
 		messages[i] = (struct core_bytes){&words[i], sizeof words[i]};
 	}

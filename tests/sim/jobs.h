@@ -69,7 +69,7 @@ struct job {
 	bool erased; /* its removal was asked for */
 	uint8_t key; /* 0: none */
 	bool key_is_free;
-	bool needs_reason; /* it has failed after all members were known to keep reasons */
+	bool needs_reason; /* it was pushed after all members were known to keep reasons */
 	uint64_t not_before_us;
 	uint64_t paused_unix_ms; /* of the pause in which it was pushed; 0: none */
 	uint64_t dead_id;

@@ -46,9 +46,6 @@ void jobs_give_reason(const struct sim_actor *a, struct core_pop *pop, unsigned 
 	struct core_message m;
 
 	if (sim_has(a->sim, WITH_FATES) && core_pop_message(core_of(a), pop, &m)) {
-		a->sim->jobs->jobs[job].needs_reason |=
-			state_format(node_state(a->sim->nodes[a->node].node)) >=
-			WIRE_FORMAT_REASONS;
 		core_pop_set_reason(pop, reason_of(job, m.deliveries, text));
 	} else if (sim_has(a->sim, WITH_FATES)) {
 		core_pop_blame(pop, "has lost the message");
