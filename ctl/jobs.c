@@ -210,7 +210,10 @@ int ctl_queue_skip(const struct ctl *ctl)
 	print_count(ctl, "skipped", count);
 	if (count == 0) {
 		(void)fflush(stdout); /* keeps the output in order */
-		(void)fprintf(stderr, "coordctl: %s: no messages are known to be lost\n", queue);
+		(void)fprintf(stderr,
+			"coordctl: %s: no messages are known to be lost; only all members together "
+			"can know that\n",
+			queue);
 	}
 	return count > 0 ? CTL_OK : CTL_NO;
 }

@@ -173,6 +173,14 @@ a_node_starts_without_its_files_and_gets_them_back() {
 	has_lines "$(queue 2 jobs@peek)" "$LINES_AT_FIRST"
 }
 
+a_running_node_makes_its_directory_again() {
+	rm -r "$(dir_of 2)/backlog"
+	has_lines "$(queue 2 jobs@peek)" "$LINES_AT_FIRST"
+	wait_until "$PATIENCE" has_no_damage "$(mnt 2)"
+	[ "$(kib_in "$(dir_of 2)/backlog")" -gt $((MIB * 1024 / 2)) ]
+	ctl_on 2 queue push other job
+}
+
 a_worker_gets_all_messages_in_order() {
 	local before
 	before=$(lives)
@@ -328,6 +336,7 @@ run_cases \
 	the_background_check_finds_damage_and_replaces_a_snapshot \
 	a_node_that_nobody_can_help_waits_for_its_files_and_then_goes_on \
 	a_node_starts_without_its_files_and_gets_them_back \
+	a_running_node_makes_its_directory_again \
 	a_worker_gets_all_messages_in_order \
 	a_node_fetches_a_snapshot_if_the_others_have_consumed_the_messages \
 	without_a_copy_the_queue_stops_until_the_messages_are_skipped \

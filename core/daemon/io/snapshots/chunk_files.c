@@ -93,8 +93,8 @@ static int open_to_write(struct chunk_files *f, uint64_t file, bool make)
 		has_name(batch->files[batch->n - 1].fd)) {
 		return batch->files[batch->n - 1].fd;
 	}
-	fd = openat(
-		f->dir.fd, name_of(file).text, O_WRONLY | O_CLOEXEC | (make ? O_CREAT : 0), 0600);
+	fd = make ? snap_dir_create(&f->dir, name_of(file).text, O_WRONLY)
+		  : openat(f->dir.fd, name_of(file).text, O_WRONLY | O_CLOEXEC);
 	if (fd < 0) {
 		return -errno;
 	}

@@ -131,6 +131,32 @@ int snap_dir_open(
 	return ret_dir->fd >= 0 ? 0 : snap_error(ret_dir, ".", "open", -errno, err);
 }
 
+/* The descriptor keeps its number, as other threads use it. */
+static bool make_again(const struct snap_dir *dir)
+{
+	bool made;
+	int fd;
+
+	(void)mkdir(dir->path, 0700); /* otherwise open() fails, or somebody else has made it */
+	fd = open(dir->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0) {
+		return false;
+	}
+	made = dup3(fd, dir->fd, O_CLOEXEC) >= 0;
+	(void)close(fd); /* read only */
+	return made;
+}
+
+int snap_dir_create(const struct snap_dir *dir, const char *name, int flags)
+{
+	const int fd = openat(dir->fd, name, flags | O_CREAT | O_CLOEXEC, 0600);
+
+	if (fd >= 0 || errno != ENOENT || !make_again(dir)) {
+		return fd;
+	}
+	return openat(dir->fd, name, flags | O_CREAT | O_CLOEXEC, 0600);
+}
+
 void snap_dir_close(struct snap_dir *dir)
 {
 	if (dir->fd >= 0) {

@@ -47,6 +47,8 @@ struct snap_err {
  * after an error. */
 int snap_dir_open(
 	const char *parent, const char *name, struct snap_dir *ret_dir, struct snap_err err);
+/* As openat(2) with O_CREAT. Makes the directory again if it was removed; the caller syncs that. */
+int snap_dir_create(const struct snap_dir *dir, const char *name, int flags);
 void snap_dir_close(struct snap_dir *dir);
 /* Call `each` for every name in the directory. */
 int snap_dir_list(const struct snap_dir *dir, void (*each)(void *ctx, const char *name), void *ctx,
