@@ -127,6 +127,29 @@ static bool has_hope(const struct intake *in)
 	       (in->request.timeout_ms == UINT64_MAX && in->pool.shared->n_done > 0);
 }
 
+/* No other job is there to show that this worker works. If one has succeeded before, a lone suspect
+ * is at fault; but only one between two successes, as a tool may have gone. */
+static bool blame_lone_suspect(const struct intake *in)
+{
+	struct pool_shared *shared = in->pool.shared;
+	const uint64_t n_done = shared->n_done;
+	struct suspect *lone = NULL;
+	size_t n = 0;
+
+	for (struct suspect *s = shared->suspects; s < shared->suspects + POOL_SUSPECTS; s++) {
+		if (s->id != 0 && s->n_done == n_done) {
+			lone = s;
+			n++;
+		}
+	}
+	if (n != 1 || shared->blamed == n_done || pool_others_are_busy(&in->pool)) {
+		return false;
+	}
+	shared->blamed = n_done;
+	lone->n_done = n_done - 1;
+	return true;
+}
+
 /* `*m` is a suspect. Hold suspects until the queues give another message, which replaces `*m`.
  * Returns false if none has come within `wait_ms`. */
 static bool pass_over(
@@ -209,7 +232,8 @@ static bool ask(struct intake *in, struct search *s, const struct open_queues *o
 			return true;
 		}
 		*ret_result = INTAKE_SUSPECTS;
-		return !pausing && !waits_for_pool(in, s) && !has_hope(in);
+		return !blame_lone_suspect(in) && !pausing && !waits_for_pool(in, s) &&
+		       !has_hope(in);
 	}
 	if (result == MESSAGE_TAKEN) {
 		return true;

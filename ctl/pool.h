@@ -16,6 +16,7 @@ struct pool_shared {
 	unsigned n;
 	_Atomic bool ending;     /* a worker has failed: the others take no further job */
 	_Atomic uint64_t n_done; /* jobs that have succeeded */
+	_Atomic uint64_t blamed; /* `n_done` when a lone suspect was last taken to be at fault */
 	/* The worker has a job, or has not found its queues empty since the last one. */
 	_Atomic bool busy[POOL_MAX];
 	/* Messages whose command has exited with 126 or 127, and `n_done` at that time. */

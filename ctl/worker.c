@@ -183,9 +183,8 @@ static int report(const struct worker *w, const struct run_end *end)
 
 	if (judge(w, end) == VERDICT_SUSPECT) {
 		(void)fprintf(stderr,
-			"coordctl: %s: message %s has exited with %d, and goes back. That counts "
-			"as "
-			"a failure only after another job has succeeded here\n",
+			"coordctl: %s: message %s has exited with %d, and goes back. That is a "
+			"failure only if other jobs succeed here\n",
 			queue, id, end->status);
 	} else if (end->outcome == RUN_LOST) {
 		(void)fprintf(stderr,

@@ -115,15 +115,16 @@ static void on_page(void *arg, enum status st)
 	struct errand *e = &w->errand;
 	struct core_queue_info info;
 	struct json j;
-	bool pending;
+	bool pending, renamed;
 
 	if (st != ST_OK || !core_queue_info(e->api->o.core, e->queue, &info)) {
 		errand_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
 		return;
 	}
 	pending = pass_ended(w, core_look_page(e->look));
+	renamed = !core_queue_find(e->api->o.core, e->name, &info) || info.queue != e->queue;
 	core_look_end(e->api->o.core, TAKE(e->look));
-	if (w->next <= w->until && !(pending && is_over(w))) {
+	if (w->next <= w->until && !(pending && (renamed || is_over(w)))) {
 		due_set(&e->api->dues, &e->due, pending ? POLL_MS : 0, on_messages_due);
 		return;
 	}

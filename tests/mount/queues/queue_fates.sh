@@ -40,6 +40,19 @@ a_mistyped_line_becomes_a_dead_letter_and_the_others_run() {
 	done
 }
 
+the_last_job_of_a_worker_that_has_worked_can_die() {
+	in_new_dir
+	ctl queue set --max-deliveries 2 last
+	coordctl queue run -j 3 last -- sh &
+	ctl queue push --wait last true
+	expect_status 1 ctl queue push --wait -w $((20 * SLOW)) last ecoh
+	# The tool may have gone since, so no second job dies before another success.
+	expect_status 124 ctl queue push --wait -w 1 last 'ecoh again'
+	texts_are dead last ecoh
+	ctl queue push last true
+	wait_until 20 texts_are dead last "ecoh ecoh again"
+}
+
 a_worker_without_the_tool_buries_nothing() {
 	ctl queue set --max-deliveries 1 tool
 	seq 12 | ctl queue push tool
@@ -178,6 +191,11 @@ a_push_does_not_take_a_removed_queue_for_done() {
 	rm "$(queue 2 doomed)"
 	expect_status 125 wait $!
 	grep doomed said
+	coordctl queue push --wait away job 2>said &
+	wait_until 10 attr_is away depth 1
+	mv "$(queue 2 away)" "$(queue 2 away.old)"
+	expect_status 125 wait $!
+	grep away said
 }
 
 a_job_is_shown_wherever_it_is() {
@@ -316,6 +334,7 @@ a_push_waits_through_a_restart_and_a_failover() {
 
 run_cases \
 	a_mistyped_line_becomes_a_dead_letter_and_the_others_run \
+	the_last_job_of_a_worker_that_has_worked_can_die \
 	a_worker_without_the_tool_buries_nothing \
 	only_the_bad_line_of_a_batch_dies \
 	failures_in_one_queue_do_not_delay_another \
