@@ -313,23 +313,25 @@ a_job_can_schedule_its_successor() {
 	lines_are ran "1 2 3 4"
 }
 
-# Node 3 is killed, and stays away.
+# Node 3 is killed, and stays away. If it owned the queue, nobody would know that it had the message.
 a_push_waits_through_a_restart_and_a_failover() {
-	local pusher
+	local pusher name=through
 	in_new_dir
-	ctl queue set --max-deliveries 1 through
-	coordctl queue push --wait through lost good 2>said &
+	until ctl_on 2 queue set --max-deliveries 1 $name && attr_is $name owner 2; do
+		name+=x
+	done
+	coordctl queue push --wait $name lost good 2>said &
 	pusher=$!
-	wait_until 10 attr_is through depth 2
-	api 3 /queue/pop --unix-socket "$cluster/node3/http.sock" -d '{"queue_name":"through","ttl":3600,"worker":"far"}'
+	wait_until 10 attr_is $name depth 2
 	ctl restart
+	api 3 /queue/pop --unix-socket "$cluster/node3/http.sock" -d "{\"queue_name\":\"$name\",\"ttl\":3600,\"worker\":\"far\"}"
 	mc kill 3
-	wait_until 60 attr_is through died 1
+	wait_until 60 attr_is $name died 1
 	kill -0 $pusher
-	ctl queue pop through
+	ctl queue pop $name
 	expect_status 1 wait $pusher
 	grep '1 message has died' said
-	ctl queue dead through | grep 'far on .* has vanished'
+	ctl queue dead $name | grep 'far on .* has vanished'
 }
 
 run_cases \

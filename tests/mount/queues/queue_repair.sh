@@ -178,7 +178,7 @@ a_running_node_makes_its_directory_again() {
 	has_lines "$(queue 2 jobs@peek)" "$LINES_AT_FIRST"
 	wait_until "$PATIENCE" has_no_damage "$(mnt 2)"
 	[ "$(kib_in "$(dir_of 2)/backlog")" -gt $((MIB * 1024 / 2)) ]
-	ctl_on 2 queue push other job
+	ctl_on 2 queue push again job
 }
 
 a_worker_gets_all_messages_in_order() {
