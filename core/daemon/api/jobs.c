@@ -151,19 +151,20 @@ static void purge(struct errand *e, const struct core_queue_info *info)
 
 void api_queue_purge(struct api *a, struct http_request *r)
 {
-	static const enum core_purge_what only[] = {CORE_PURGE_DEAD, CORE_PURGE_DELAYED};
+	static const enum core_purge_what only[] = {
+		CORE_PURGE_ALL, CORE_PURGE_DEAD, CORE_PURGE_DELAYED};
 	struct purging p = {.errand = {.api = a, .request = r, .rights = 06, .begin = purge}};
 	struct fields f;
 
 	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &p.errand.name)) {
 		return;
 	}
-	if (fields_get(&f, "only") != NULL) {
-		p.what = only[fields_value(&f, "only")];
-	} else if (f.n > 1) { /* such as "dead": true, which must not empty the queue itself */
+	/* Such as "dead": true or an id, which must not empty the queue. */
+	if (f.n > 1u + (fields_get(&f, "only") != NULL)) {
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
-			"the only field besides 'queue_name' is 'only', which is dead or delayed");
+			"the only field besides 'queue_name' is 'only': pending, dead or delayed");
 		return;
 	}
+	p.what = only[fields_value(&f, "only")];
 	errand_begin(&p.errand, sizeof p);
 }

@@ -97,7 +97,7 @@ const struct route_fields route_fields[] = {
 		{"last_id", NUMBER(RANGE_ID), "and for those up to this one, of the same push"}),
 	ROUTE("/queue/show", QUEUE, MESSAGE_ID(true), ENCODING),
 	ROUTE("/queue/purge", QUEUE,
-		{"only", CHOICE("dead", "delayed"), "remove these messages instead of the queue's"}),
+		{"only", CHOICE("pending", "dead", "delayed"), "which messages; pending: all but the dead"}),
 	ROUTE("/queue/skip", QUEUE),
 	ROUTE("/queue/workers", QUEUE),
 	ROUTE("/queue/set", QUEUE_SETTINGS(SETTING) QUEUE),

@@ -135,20 +135,23 @@ static void on_page(void *arg, enum status st)
 void api_queue_wait(struct api *a, struct http_request *r)
 {
 	struct wait w = {.errand = {.api = a, .request = r, .begin = look_at_queue}};
+	const struct field *first, *last;
 	struct fields f;
 
 	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &w.errand.name)) {
 		return;
 	}
-	w.next = fields_value(&f, "first_id");
-	w.until = fields_get(&f, "last_id") != NULL ? fields_value(&f, "last_id") : w.next;
-	if (w.until - w.next >= CORE_PUSH_MESSAGES_MAX || w.until == UINT64_MAX) {
+	first = fields_get(&f, "first_id");
+	last = fields_get(&f, "last_id");
+	if (first != NULL || last != NULL) { /* no message has the largest id */
+		w.errand.begin = look_at_messages;
+		w.next = MIN((first != NULL ? first : last)->value, UINT64_MAX - 1);
+		w.until = MIN((last != NULL ? last : first)->value, UINT64_MAX - 1);
+	}
+	if (w.until - w.next >= CORE_PUSH_MESSAGES_MAX) {
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
 			"'first_id' and 'last_id' must be those of one push");
 		return;
-	}
-	if (fields_get(&f, "first_id") != NULL) {
-		w.errand.begin = look_at_messages;
 	}
 	w.end_ms = uv_now(a->dues.loop) + api_timeout(r, &f);
 	http_repeatable(r);
