@@ -6,12 +6,12 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/errand.h"
+#include "core/daemon/api/queue_request.h"
 
 /* --- remove, requeue, skip ------------------------------------------------------------- */
 
 struct moving {
-	struct errand errand;
+	struct queue_request base;
 	struct core_move move;
 	uint64_t found;
 	uint64_t dropped, kept; /* of these */
@@ -29,12 +29,12 @@ static void add_if_any(struct json *j, const char *name, uint64_t count)
 static void on_moved(void *arg, enum status st, uint64_t count)
 {
 	struct moving *m = arg;
-	struct errand *e = &m->errand;
+	struct queue_request *e = &m->base;
 	struct json j;
 
 	e->op = NULL;
 	if (st != ST_OK && st != ST_FULL) {
-		errand_refuse(e, st);
+		queue_request_refuse(e, st);
 		return;
 	}
 	m->found += count % CORE_MOVE_DROPPED;
@@ -51,12 +51,12 @@ static void on_moved(void *arg, enum status st, uint64_t count)
 	if (st == ST_FULL) {
 		json_bool(&j, "full", true);
 	}
-	errand_answer(e, &j);
+	queue_request_answer(e, &j);
 }
 
-static void move(struct errand *e, const struct core_queue_info *info)
+static void move(struct queue_request *e, const struct core_queue_info *info)
 {
-	struct moving *m = CONTAINER_OF(e, struct moving, errand);
+	struct moving *m = CONTAINER_OF(e, struct moving, base);
 
 	m->move.queue = e->queue;
 	m->move.ids = m->ids;
@@ -65,24 +65,24 @@ static void move(struct errand *e, const struct core_queue_info *info)
 	e->op = core_queue_move(e->api->o.core, &m->move, on_moved, m);
 }
 
-static void begin_move(struct errand e, struct core_move how)
+static void begin_move(struct queue_request e, struct core_move how)
 {
 	const size_t size = sizeof(struct moving) + how.n * sizeof *how.ids;
 	CLEANUP(freep) struct moving *m = xcalloc(1, size);
 
-	m->errand = e;
-	m->errand.rights = how.requeue ? 02 : 06;
-	m->errand.begin = move;
+	m->base = e;
+	m->base.rights = how.requeue ? 02 : 06;
+	m->base.begin = move;
 	m->move = how;
 	for (size_t i = 0; i < how.n; i++) {
 		m->ids[i] = how.ids[i];
 	}
-	errand_begin(&m->errand, size);
+	queue_request_begin(&m->base, size);
 }
 
 static void move_named(struct api *a, struct http_request *r, bool requeue)
 {
-	struct errand e = {.api = a, .request = r};
+	struct queue_request e = {.api = a, .request = r};
 	CLEANUP(freep) uint64_t *ids = NULL;
 	struct fields f;
 	size_t n = 0;
@@ -112,7 +112,7 @@ void api_queue_requeue(struct api *a, struct http_request *r)
 
 void api_queue_skip(struct api *a, struct http_request *r)
 {
-	struct errand e = {.api = a, .request = r};
+	struct queue_request e = {.api = a, .request = r};
 	struct fields f;
 
 	if (api_fields(a, r, &f) && api_queue_name(r, &f, &e.name)) {
@@ -123,40 +123,40 @@ void api_queue_skip(struct api *a, struct http_request *r)
 /* --- purge ----------------------------------------------------------------------------- */
 
 struct purging {
-	struct errand errand;
+	struct queue_request base;
 	enum core_purge_what what;
 };
 
 /* core_queue_fn */
 static void on_purged(void *arg, enum status st, uint64_t count)
 {
-	struct errand *e = arg;
+	struct queue_request *e = arg;
 	struct json j;
 
 	e->purge = NULL;
 	if (st != ST_OK) {
-		errand_refuse(e, st);
+		queue_request_refuse(e, st);
 		return;
 	}
 	j = api_begin();
 	json_u64(&j, "count", count);
-	errand_answer(e, &j);
+	queue_request_answer(e, &j);
 }
 
-static void purge(struct errand *e, const struct core_queue_info *info)
+static void purge(struct queue_request *e, const struct core_queue_info *info)
 {
 	e->purge = core_queue_purge(e->api->o.core, e->queue,
-		CONTAINER_OF(e, struct purging, errand)->what, on_purged, e);
+		CONTAINER_OF(e, struct purging, base)->what, on_purged, e);
 }
 
 void api_queue_purge(struct api *a, struct http_request *r)
 {
 	static const enum core_purge_what only[] = {
 		CORE_PURGE_ALL, CORE_PURGE_DEAD, CORE_PURGE_DELAYED};
-	struct purging p = {.errand = {.api = a, .request = r, .rights = 06, .begin = purge}};
+	struct purging p = {.base = {.api = a, .request = r, .rights = 06, .begin = purge}};
 	struct fields f;
 
-	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &p.errand.name)) {
+	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &p.base.name)) {
 		return;
 	}
 	/* Such as "dead": true or an id, which must not empty the queue. */
@@ -166,5 +166,5 @@ void api_queue_purge(struct api *a, struct http_request *r)
 		return;
 	}
 	p.what = only[fields_value(&f, "only")];
-	errand_begin(&p.errand, sizeof p);
+	queue_request_begin(&p.base, sizeof p);
 }

@@ -3,7 +3,7 @@
  *
  * The state has the message, and only the owner of the queue knows whether it is in flight.
  */
-#include "core/daemon/api/errand.h"
+#include "core/daemon/api/queue_request.h"
 
 static void json_worker(struct json *j, const char *name, const struct core_queue_worker *w)
 {
@@ -31,12 +31,12 @@ static void json_worker(struct json *j, const char *name, const struct core_queu
 /* core_count_fn */
 static void on_workers(void *arg, enum status st, const struct core_queue_counts *counts)
 {
-	struct errand *e = arg;
+	struct queue_request *e = arg;
 	struct json j;
 
 	e->count = NULL;
 	if (st != ST_OK) {
-		errand_refuse(e, st);
+		queue_request_refuse(e, st);
 		return;
 	}
 	j = api_begin();
@@ -46,29 +46,29 @@ static void on_workers(void *arg, enum status st, const struct core_queue_counts
 		json_worker(&j, NULL, &counts->workers[i]);
 	}
 	json_close(&j, ']');
-	errand_answer(e, &j);
+	queue_request_answer(e, &j);
 }
 
-static void ask_owner(struct errand *e, const struct core_queue_info *info)
+static void ask_owner(struct queue_request *e, const struct core_queue_info *info)
 {
 	e->count = core_queue_workers(e->api->o.core, info->queue, on_workers, e);
 }
 
 void api_queue_workers(struct api *a, struct http_request *r)
 {
-	struct errand e = {.api = a, .request = r, .begin = ask_owner};
+	struct queue_request e = {.api = a, .request = r, .begin = ask_owner};
 	struct fields f;
 
 	if (api_fields(a, r, &f) && api_queue_name(r, &f, &e.name)) {
 		http_repeatable(r);
-		errand_begin(&e, sizeof e);
+		queue_request_begin(&e, sizeof e);
 	}
 }
 
 /* --- one message ----------------------------------------------------------------------- */
 
 struct show {
-	struct errand errand;
+	struct queue_request base;
 	uint64_t id;
 	bool base64;
 };
@@ -76,7 +76,7 @@ struct show {
 /* `worker`: NULL if the message is not in flight. */
 static void answer_message(struct show *s, const struct core_queue_worker *worker)
 {
-	const struct core_message *m = core_look_page(s->errand.look)->messages;
+	const struct core_message *m = core_look_page(s->base.look)->messages;
 	const char *resting = m->dead ? "dead" : m->due_unix_ms != 0 ? "delayed" : "waiting";
 	struct json j = api_begin();
 
@@ -85,7 +85,7 @@ static void answer_message(struct show *s, const struct core_queue_worker *worke
 	if (worker != NULL) {
 		json_worker(&j, "worker", worker);
 	}
-	errand_answer(&s->errand, &j);
+	queue_request_answer(&s->base, &j);
 }
 
 /* core_count_fn */
@@ -94,9 +94,9 @@ static void on_worker(void *arg, enum status st, const struct core_queue_counts 
 	struct show *s = arg;
 	size_t i = 0;
 
-	s->errand.count = NULL;
+	s->base.count = NULL;
 	if (st != ST_OK) {
-		errand_refuse(&s->errand, st);
+		queue_request_refuse(&s->base, st);
 		return;
 	}
 	while (i < counts->n_workers && counts->workers[i].id != s->id) {
@@ -109,17 +109,17 @@ static void on_worker(void *arg, enum status st, const struct core_queue_counts 
 static void on_message(void *arg, enum status st)
 {
 	struct show *s = arg;
-	struct errand *e = &s->errand;
+	struct queue_request *e = &s->base;
 	const struct core_page *page = core_look_page(e->look);
 	struct json j;
 
 	if (st != ST_OK || (page->n == 0 && page->more)) {
-		errand_refuse(e, st != ST_OK ? st : ST_LOST); /* the store lacks its bytes */
+		queue_request_refuse(e, st != ST_OK ? st : ST_LOST); /* the store lacks its bytes */
 	} else if (page->n == 0) {
 		j = api_begin();
 		json_string(&j, "state", "gone");
 		api_json_id(&j, "id", s->id);
-		errand_answer(e, &j);
+		queue_request_answer(e, &j);
 	} else if (page->messages->dead || page->messages->due_unix_ms != 0) {
 		answer_message(s, NULL);
 	} else {
@@ -127,9 +127,9 @@ static void on_message(void *arg, enum status st)
 	}
 }
 
-static void look_for_message(struct errand *e, const struct core_queue_info *info)
+static void look_for_message(struct queue_request *e, const struct core_queue_info *info)
 {
-	struct show *s = CONTAINER_OF(e, struct show, errand);
+	struct show *s = CONTAINER_OF(e, struct show, base);
 	const struct core_listing listing = {.queue = e->queue,
 		.start = CORE_LIST_PUBLIC_IDS,
 		.from = s->id,
@@ -141,14 +141,13 @@ static void look_for_message(struct errand *e, const struct core_queue_info *inf
 
 void api_queue_show(struct api *a, struct http_request *r)
 {
-	struct show s = {
-		.errand = {.api = a, .request = r, .rights = 04, .begin = look_for_message}};
+	struct show s = {.base = {.api = a, .request = r, .rights = 04, .begin = look_for_message}};
 	struct fields f;
 
-	if (api_fields(a, r, &f) && api_queue_name(r, &f, &s.errand.name)) {
+	if (api_fields(a, r, &f) && api_queue_name(r, &f, &s.base.name)) {
 		s.id = fields_value(&f, "id");
 		s.base64 = fields_value(&f, "encoding");
 		http_repeatable(r);
-		errand_begin(&s.errand, sizeof s);
+		queue_request_begin(&s.base, sizeof s);
 	}
 }

@@ -4,12 +4,12 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/errand.h"
+#include "core/daemon/api/queue_request.h"
 
 #define POLL_MS 25u /* how often a wait looks again; arbitrary */
 
 struct wait {
-	struct errand errand;
+	struct queue_request base;
 	uint64_t end_ms; /* uv_now() */
 	/* With "first_id": the messages from `next` on are not known to have ended. */
 	uint64_t next, until;
@@ -18,7 +18,7 @@ struct wait {
 
 static bool is_over(const struct wait *w)
 {
-	return uv_now(w->errand.api->dues.loop) >= w->end_ms;
+	return uv_now(w->base.api->dues.loop) >= w->end_ms;
 }
 
 static struct json begin_answer(const struct wait *w, uint64_t left, uint64_t died)
@@ -28,7 +28,7 @@ static struct json begin_answer(const struct wait *w, uint64_t left, uint64_t di
 	json_bool(&j, "empty", left == 0);
 	json_u64(&j, "left", left);
 	json_u64(&j, "died", died);
-	api_json_id(&j, "serial", w->errand.queue);
+	api_json_id(&j, "serial", w->base.queue);
 	return j;
 }
 
@@ -36,9 +36,9 @@ static struct json begin_answer(const struct wait *w, uint64_t left, uint64_t di
 
 static void on_queue_due(struct due *d);
 
-static void look_at_queue(struct errand *e, const struct core_queue_info *info)
+static void look_at_queue(struct queue_request *e, const struct core_queue_info *info)
 {
-	struct wait *w = CONTAINER_OF(e, struct wait, errand);
+	struct wait *w = CONTAINER_OF(e, struct wait, base);
 	const uint64_t left = info->depth + info->delayed;
 	struct core_queue_info dead;
 	struct json j;
@@ -50,18 +50,18 @@ static void look_at_queue(struct errand *e, const struct core_queue_info *info)
 	j = begin_answer(w, left, info->died);
 	json_u64(&j, "dead",
 		core_queue_dead_letters(e->api->o.core, e->queue, &dead) ? dead.depth : 0);
-	errand_answer(e, &j);
+	queue_request_answer(e, &j);
 }
 
 static void on_queue_due(struct due *d)
 {
-	struct errand *e = CONTAINER_OF(d, struct errand, due);
+	struct queue_request *e = CONTAINER_OF(d, struct queue_request, due);
 	struct core_queue_info info;
 
 	if (core_queue_info(e->api->o.core, e->queue, &info)) {
 		look_at_queue(e, &info);
 	} else {
-		errand_refuse(e, ST_NOT_FOUND);
+		queue_request_refuse(e, ST_NOT_FOUND);
 	}
 }
 
@@ -69,9 +69,9 @@ static void on_queue_due(struct due *d)
 
 static void on_page(void *arg, enum status st);
 
-static void look_at_messages(struct errand *e, const struct core_queue_info *info)
+static void look_at_messages(struct queue_request *e, const struct core_queue_info *info)
 {
-	struct wait *w = CONTAINER_OF(e, struct wait, errand);
+	struct wait *w = CONTAINER_OF(e, struct wait, base);
 	const struct core_listing listing = {.queue = e->queue,
 		.start = CORE_LIST_PUBLIC_IDS,
 		.from = w->next,
@@ -85,7 +85,7 @@ static void look_at_messages(struct errand *e, const struct core_queue_info *inf
 
 static void on_messages_due(struct due *d)
 {
-	struct errand *e = CONTAINER_OF(d, struct errand, due);
+	struct queue_request *e = CONTAINER_OF(d, struct queue_request, due);
 
 	e->api->o.begin(e->api->o.ctx);
 	look_at_messages(e, NULL);
@@ -112,13 +112,13 @@ static bool pass_ended(struct wait *w, const struct core_page *page)
 static void on_page(void *arg, enum status st)
 {
 	struct wait *w = arg;
-	struct errand *e = &w->errand;
+	struct queue_request *e = &w->base;
 	struct core_queue_info info;
 	struct json j;
 	bool pending, renamed;
 
 	if (st != ST_OK || !core_queue_info(e->api->o.core, e->queue, &info)) {
-		errand_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
+		queue_request_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
 		return;
 	}
 	pending = pass_ended(w, core_look_page(e->look));
@@ -129,22 +129,22 @@ static void on_page(void *arg, enum status st)
 		return;
 	}
 	j = begin_answer(w, w->until + 1 - w->next, w->died);
-	errand_answer(e, &j);
+	queue_request_answer(e, &j);
 }
 
 void api_queue_wait(struct api *a, struct http_request *r)
 {
-	struct wait w = {.errand = {.api = a, .request = r, .begin = look_at_queue}};
+	struct wait w = {.base = {.api = a, .request = r, .begin = look_at_queue}};
 	const struct field *first, *last;
 	struct fields f;
 
-	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &w.errand.name)) {
+	if (!api_fields(a, r, &f) || !api_queue_name(r, &f, &w.base.name)) {
 		return;
 	}
 	first = fields_get(&f, "first_id");
 	last = fields_get(&f, "last_id");
 	if (first != NULL || last != NULL) { /* no message has the largest id */
-		w.errand.begin = look_at_messages;
+		w.base.begin = look_at_messages;
 		w.next = MIN((first != NULL ? first : last)->value, UINT64_MAX - 1);
 		w.until = MIN((last != NULL ? last : first)->value, UINT64_MAX - 1);
 	}
@@ -155,5 +155,5 @@ void api_queue_wait(struct api *a, struct http_request *r)
 	}
 	w.end_ms = uv_now(a->dues.loop) + api_timeout(r, &f);
 	http_repeatable(r);
-	errand_begin(&w.errand, sizeof w);
+	queue_request_begin(&w.base, sizeof w);
 }

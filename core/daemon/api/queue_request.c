@@ -1,12 +1,13 @@
 /*
- * errand.c - catches up, finds the queue of a request, and ends what the request has under way.
+ * queue_request.c - catches up, finds the queue of a request, and ends what the request has under
+ * way.
  */
-#include "core/daemon/api/errand.h"
+#include "core/daemon/api/queue_request.h"
 
 #include <microhttpd.h>
 
 /* A change may still take effect. */
-static void errand_free(struct errand *e)
+static void queue_request_free(struct queue_request *e)
 {
 	struct core *core = e->api->o.core;
 
@@ -26,7 +27,7 @@ static void errand_free(struct errand *e)
 	free(e);
 }
 
-void errand_refuse(struct errand *e, enum status st)
+void queue_request_refuse(struct queue_request *e, enum status st)
 {
 	if (st == ST_NOT_FOUND) {
 		api_refuse(e->request, MHD_HTTP_NOT_FOUND, "not_found",
@@ -34,43 +35,43 @@ void errand_refuse(struct errand *e, enum status st)
 	} else {
 		api_refuse_status(e->request, st);
 	}
-	errand_free(e);
+	queue_request_free(e);
 }
 
-void errand_answer(struct errand *e, struct json *j)
+void queue_request_answer(struct queue_request *e, struct json *j)
 {
 	api_answer(e->request, j);
-	errand_free(e);
+	queue_request_free(e);
 }
 
 static void on_client_gone(void *arg)
 {
-	struct errand *e = arg;
+	struct queue_request *e = arg;
 
 	e->api->o.begin(e->api->o.ctx);
-	errand_free(e);
+	queue_request_free(e);
 }
 
 /* core_queue_fn */
 static void on_caught_up(void *arg, enum status st, uint64_t result)
 {
-	struct errand *e = arg;
+	struct queue_request *e = arg;
 	struct core_queue_info info;
 
 	e->op = NULL;
 	if (st != ST_OK || !core_queue_find(e->api->o.core, e->name, &info)) {
-		errand_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
+		queue_request_refuse(e, st != ST_OK ? st : ST_NOT_FOUND);
 	} else if (!api_queue_may(e->api, e->request, &info, e->rights)) {
-		errand_free(e);
+		queue_request_free(e);
 	} else {
 		e->queue = info.queue;
 		e->begin(e, &info);
 	}
 }
 
-void errand_begin(const struct errand *wanted, size_t size)
+void queue_request_begin(const struct queue_request *wanted, size_t size)
 {
-	struct errand *e = xmemdup(wanted, size);
+	struct queue_request *e = xmemdup(wanted, size);
 
 	http_wait(e->request, on_client_gone, e);
 	e->op = core_queue_catch_up(e->api->o.core, on_caught_up, e);

@@ -1,0 +1,33 @@
+/*
+ * queue_request.h - a request about one queue, which begins when this node knows what all nodes
+ * knew when the request came. So it finds a queue that was just made, and a message that was just
+ * pushed.
+ */
+#ifndef COORDFS_API_QUEUE_REQUEST_H
+#define COORDFS_API_QUEUE_REQUEST_H
+
+#include "core/daemon/api/internal.h"
+
+/* The first member of a struct that has the rest of the request. */
+struct queue_request {
+	struct api *api;              /* borrowed */
+	struct http_request *request; /* borrowed */
+	struct core_name name;        /* borrowed from the request */
+	uint32_t rights;              /* that the mode of the queue must give */
+	void (*begin)(struct queue_request *e, const struct core_queue_info *info);
+	uint64_t queue;
+	/* What is under way, or NULL. It is given up when the request ends. */
+	struct core_queue_op *op;
+	struct core_count *count;
+	struct core_look *look;
+	struct core_purge *purge;
+	struct due due;
+};
+
+/* Takes a copy of the `size` bytes of the struct that begins with `wanted`. */
+void queue_request_begin(const struct queue_request *wanted, size_t size);
+/* These two end the request. */
+void queue_request_answer(struct queue_request *e, struct json *j);
+void queue_request_refuse(struct queue_request *e, enum status st);
+
+#endif
