@@ -86,21 +86,23 @@ static uint64_t id_of(const struct message *m)
 	return strtoull(m->id, NULL, 10);
 }
 
-static struct suspect *slot_of(const struct intake *in, const struct message *m)
+static struct suspect *slot_of(const struct intake *in, uint64_t id)
 {
-	return &in->pool.shared->suspects[id_of(m) % POOL_SUSPECTS];
+	return &in->pool.shared->suspects[id % POOL_SUSPECTS];
 }
 
 bool intake_is_at_fault(const struct intake *in, const struct message *m)
 {
-	const struct suspect *s = slot_of(in, m);
+	const struct suspect *s = slot_of(in, id_of(m));
 
 	return s->id == id_of(m) && s->n_done < in->pool.shared->n_done;
 }
 
-static bool is_passed_over(const struct intake *in, const struct message *m)
+static bool is_passed_over(const struct intake *in, uint64_t id)
 {
-	return slot_of(in, m)->id == id_of(m) && !intake_is_at_fault(in, m);
+	const struct suspect *s = slot_of(in, id);
+
+	return s->id == id && s->n_done >= in->pool.shared->n_done;
 }
 
 void intake_succeeded(struct intake *in)
@@ -111,7 +113,7 @@ void intake_succeeded(struct intake *in)
 bool intake_suspect(struct intake *in, const struct message *m)
 {
 	const uint64_t n_done = in->pool.shared->n_done;
-	struct suspect *s = slot_of(in, m);
+	struct suspect *s = slot_of(in, id_of(m));
 
 	s->n_done = n_done;
 	s->id = id_of(m);
@@ -121,7 +123,7 @@ bool intake_suspect(struct intake *in, const struct message *m)
 }
 
 /* May a job yet succeed that shows that this worker works? */
-static bool has_hope(const struct intake *in)
+static bool expects_success(const struct intake *in)
 {
 	return pool_others_are_busy(&in->pool) ||
 	       (in->request.timeout_ms == UINT64_MAX && in->pool.shared->n_done > 0);
@@ -129,7 +131,7 @@ static bool has_hope(const struct intake *in)
 
 /* No other job is there to show that this worker works. If one has succeeded before, a lone suspect
  * is at fault; but only one between two successes, as a tool may have gone. */
-static bool blame_lone_suspect(const struct intake *in)
+static void blame_lone_suspect(const struct intake *in)
 {
 	struct pool_shared *shared = in->pool.shared;
 	const uint64_t n_done = shared->n_done;
@@ -142,12 +144,11 @@ static bool blame_lone_suspect(const struct intake *in)
 			n++;
 		}
 	}
-	if (n != 1 || shared->blamed == n_done || pool_others_are_busy(&in->pool)) {
-		return false;
+	if (n == 1 && shared->blamed != n_done && !pool_others_are_busy(&in->pool)) {
+		lone->n_done =
+			n_done - 1; /* first: a worker that sees `blamed` must see this too */
+		shared->blamed = n_done;
 	}
-	shared->blamed = n_done;
-	lone->n_done = n_done - 1;
-	return true;
 }
 
 /* `*m` is a suspect. Hold suspects until the queues give another message, which replaces `*m`.
@@ -160,7 +161,7 @@ static bool pass_over(
 	size_t n = 0;
 
 	request.timeout_ms = wait_ms;
-	while (taken && is_passed_over(in, m) && n < ARRAY_SIZE(held)) {
+	while (taken && is_passed_over(in, id_of(m)) && n < ARRAY_SIZE(held)) {
 		held[n++] = *m;
 		taken = message_pop(in->client, &request, m) == MESSAGE_TAKEN;
 	}
@@ -227,13 +228,19 @@ static bool ask(struct intake *in, struct search *s, const struct open_queues *o
 	request.timeout_ms = pausing ? MIN(open->pause_ms, LOOK_MS) : MAX(left_ms, s->wait_ms);
 	result = message_pop(in->client, &request, ret_message);
 	*ret_result = INTAKE_TAKEN;
-	if (result == MESSAGE_TAKEN && is_passed_over(in, ret_message)) {
-		if (pass_over(in, request, has_hope(in) ? pool_look_ms(in) : 0, ret_message)) {
+	if (result == MESSAGE_TAKEN && is_passed_over(in, id_of(ret_message))) {
+		const uint64_t id = id_of(ret_message);
+		bool ends;
+
+		if (pass_over(
+			    in, request, expects_success(in) ? pool_look_ms(in) : 0, ret_message)) {
 			return true;
 		}
 		*ret_result = INTAKE_SUSPECTS;
-		return !blame_lone_suspect(in) && !pausing && !waits_for_pool(in, s) &&
-		       !has_hope(in);
+		ends = !pausing && !waits_for_pool(in, s) && !expects_success(in);
+		/* Only now, as a job of another worker may have succeeded up to here. */
+		blame_lone_suspect(in);
+		return ends && is_passed_over(in, id);
 	}
 	if (result == MESSAGE_TAKEN) {
 		return true;

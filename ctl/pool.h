@@ -11,7 +11,7 @@
 #define POOL_MAX 1024u
 #define POOL_SUSPECTS 251u /* arbitrary; a prime */
 
-/* In memory that all workers share. Only `n_done` has several writers at once. */
+/* In memory that all workers share. There is no lock, so the order of accesses matters. */
 struct pool_shared {
 	unsigned n;
 	_Atomic bool ending;     /* a worker has failed: the others take no further job */
