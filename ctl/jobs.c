@@ -75,31 +75,20 @@ static void print_count(const struct ctl *ctl, const char *verb, uint64_t count)
 	}
 }
 
-/* Returns how many of the answer's `count` are not in the queue now. */
-static uint64_t tell_dropped(const struct answer *a, const char *queue)
+#define FATE_KEPT "not requeued. Try again when that is done, or use 'coordctl queue remove'"
+#define FATE_DROPPED "dropped" /* while a node has release 0.2.0 */
+
+/* Say what has become of the dead letters in this field of the answer. Returns their number. */
+static uint64_t tell_key_taken(
+	const struct answer *a, const char *queue, const char *field, const char *fate)
 {
-	const unsigned long long n = (unsigned long long)ctl_number(a->json, "dropped");
+	const unsigned long long n = (unsigned long long)ctl_number(a->json, field);
 
 	if (n > 0) {
 		(void)fprintf(stderr,
-			"coordctl: %s: %llu %s dropped: the queue has a message with the same "
-			"key\n",
-			queue, n, n == 1 ? "dead letter was" : "dead letters were");
-	}
-	return n;
-}
-
-/* Returns their number. */
-static uint64_t tell_kept(const struct answer *a, const char *queue)
-{
-	const unsigned long long n = (unsigned long long)ctl_number(a->json, "kept");
-
-	if (n > 0) {
-		(void)fprintf(stderr,
-			"coordctl: %s: %llu %s: the queue has a message with the same key. Requeue "
-			"again when that is done, or use 'coordctl queue remove'\n",
-			queue, n,
-			n == 1 ? "message stays a dead letter" : "messages stay dead letters");
+			"coordctl: %s: the queue has a message with the same key as %llu dead "
+			"letter%s: %s\n",
+			queue, n, n == 1 ? "" : "s", fate);
 	}
 	return n;
 }
@@ -120,8 +109,8 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 			body_with_ids(words[0], ids + i, MIN(n - i, CORE_MOVE_MAX)), words[0]);
 
 		count += answer_u64(&a, "count");
-		dropped += tell_dropped(&a, words[0]);
-		kept += tell_kept(&a, words[0]);
+		dropped += tell_key_taken(&a, words[0], "dropped", FATE_DROPPED);
+		kept += tell_key_taken(&a, words[0], "kept", FATE_KEPT);
 		check_room(&a, words[0], count - dropped);
 		answer_fini(&a);
 	}
@@ -158,8 +147,8 @@ int ctl_queue_requeue(const struct ctl *ctl)
 	if (rc < 0 || a.status != 404) { /* a queue that does not exist has no dead letters */
 		message_expect_done(c, rc, &a, words[0]);
 		count = answer_u64(&a, "count");
-		dropped = tell_dropped(&a, words[0]);
-		kept = tell_kept(&a, words[0]);
+		dropped = tell_key_taken(&a, words[0], "dropped", FATE_DROPPED);
+		kept = tell_key_taken(&a, words[0], "kept", FATE_KEPT);
 		check_room(&a, words[0], count - dropped);
 	}
 	if (count == 0) {

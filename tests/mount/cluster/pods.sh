@@ -44,7 +44,7 @@ client_up() {
 # in_pod NAME COMMAND...: runs the command where it sees the client's tree, but no node's directory or port.
 in_pod() {
 	# shellcheck disable=SC2016 # for the inner shell
-	unshare -mnu sh -ec 'hostname "$0"; mount -t tmpfs tmpfs dir; unset COORDFS_SOCKET
+	setpriv --pdeathsig KILL unshare -mnu sh -ec 'hostname "$0"; mount -t tmpfs tmpfs dir; unset COORDFS_SOCKET
 		findmnt -rn -t fuse.coordfs -o TARGET | grep -v -x -F "$PWD/shared/tree" | xargs -r -n 1 umount -lc || true
 		exec "$@"' "$@"
 }

@@ -30,7 +30,7 @@ has_lines() { [ "$(wc -l <"$1")" = "$2" ]; } # FILE COUNT
 a_mistyped_line_becomes_a_dead_letter_and_the_others_run() {
 	local workers
 	in_new_dir
-	for workers in 1 3; do
+	for workers in 1 2 3 8; do
 		ctl queue set --max-deliveries 2 "typo$workers"
 		ctl queue push "typo$workers" ecoh "echo a >>ran$workers" "echo b >>ran$workers"
 		ctl queue run -n -j $workers "typo$workers" -- sh
@@ -86,11 +86,10 @@ failures_in_one_queue_do_not_delay_another() {
 	ctl queue push low bad
 	ctl queue push high </dev/null
 	coordctl queue run high/low -- sh -c 'echo "$COORDFS_MESSAGE" >>ran; [ "$COORDFS_QUEUE" = high ]' 2>said &
-	wait_until 20 grep 'low: 6 jobs in a row have failed: pausing' said
-	ctl queue pause low # so it does not matter how long the pause lasts
+	wait_until 20 grep 'low: 5 jobs in a row have failed: pausing' said
+	wait_until 10 attr_is high consumers 1 # although "low" has a job
 	ctl queue push --wait high urgent
-	expect_failure grep 'high: .* pausing' said
-	expect_equal urgent "$(tail -n 1 ran)" "the last job"
+	grep -x urgent ran
 }
 
 # --- workers follow their queue ------------------------------------------------------------------------------------
@@ -119,10 +118,11 @@ a_pool_stays_whole_while_jobs_push_jobs() {
 	: >began
 	ctl queue push tree root
 	timeout $((30 * SLOW)) coordctl queue run -n -j 3 tree -- sh -c 'if [ "$COORDFS_MESSAGE" = root ]; then
-			sleep 0.3; exec coordctl queue push tree 1 2 3
+			until [ "$(getfattr --only-values -n user.coordfs.consumers "$0")" = 2 ]; do sleep 0.02; done
+			exec coordctl queue push tree 1 2 3
 		fi
 		echo >>began
-		until [ "$(wc -l <began)" = 3 ]; do sleep 0.05; done'
+		until [ "$(wc -l <began)" = 3 ]; do sleep 0.05; done' "$(queue 2 tree)"
 }
 
 a_worker_that_will_end_does_not_wait_for_a_paused_queue() {

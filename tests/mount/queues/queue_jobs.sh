@@ -237,7 +237,7 @@ a_requeue_does_what_it_says() {
 	ctl queue push --unique k revived again
 	expect_status 1 ctl queue requeue revived >said 2>&1
 	grep "^1 messages" said
-	grep "1 message stays a dead letter" said
+	grep "same key as 1 dead letter: not requeued" said
 	expect_failure set_attr "$(queue 1 revived)" requeue all 2>said
 	grep "File exists" said
 	expect_equal first "$(cat "$(queue 1 revived@dead@peek)")" "the dead letters"
