@@ -7,7 +7,7 @@
 
 cluster_up 3
 
-seq -f 'line %g' 20000 >"$work/big"
+seq -f 'line %g of a file that fills several buffers' 4500 >"$work/big"
 printf 'one\ntwo words\nthree' >"$work/open_end" # the last line is not terminated
 printf 'one\ntwo words\nthree\n' >"$work/three"
 
