@@ -60,13 +60,18 @@ now_ms() {
 	echo $((now / 1000))
 }
 
-comes_true() { # MS COMMAND...
-	local end=$(($(now_ms) + $1))
+# comes_true MS COMMAND...: repeats the command until it succeeds, for at most MS milliseconds. In a long wait, a costly
+# command is repeated less often: jq alone takes 50 ms to start, and would keep a processor busy.
+comes_true() {
+	local poll_limit=$(($1 * 1000)) poll_first=${EPOCHREALTIME/[.,]/} poll_last poll_now poll_pause # microseconds
 	shift
 
-	until "$@"; do
-		[ "$(now_ms)" -lt "$end" ] || return 1
-		sleep 0.02
+	until poll_last=${EPOCHREALTIME/[.,]/} && "$@"; do
+		poll_now=${EPOCHREALTIME/[.,]/}
+		((poll_now - poll_first < poll_limit)) || return 1
+		poll_pause=$((2 * (poll_now - poll_last)))
+		((poll_pause <= (poll_now - poll_first) / 5)) || poll_pause=$(((poll_now - poll_first) / 5))
+		sleep $((poll_pause < 20000 ? 20000 : poll_pause > 200000 ? 200000 : poll_pause))e-6
 	done
 }
 
