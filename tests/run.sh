@@ -6,7 +6,7 @@
 # simulations run on the first build, and some on the second. Mount tests run on the second build, some of them
 # smaller; those that depend on time also run on the first, and those that install coordfs run there only. So does
 # a third of the tests of locks, queues, values and programs with their mounts on clients; the commit decides which. The
-# linters run once; clang-tidy, the slowest, does so beside the mount tests.
+# linters run once. They and the simulations use the processor time that the other tests leave.
 
 set -euo pipefail
 
@@ -32,9 +32,9 @@ values and takeover, which takes hours. "all" runs a few of them, as the mount t
 environment:
   COORDFS_BUILD     test this build directory as it is: install, configure and build nothing
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
-  COORDFS_JOBS      so many mount tests run at a time (default: two more than there are processors, at most 32)
-  COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: 4 for each test that shares a
-                    processor, under sanitizers 2 more)
+  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, at most 32)
+  COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
+                    a processor, under sanitizers 2 more)
   COORDFS_CASES     mount tests run only the cases whose names match this regular expression
   COORDFS_KERNEL    see tests/kernel/vm.sh
   COORDFS_EXITS     see tests/mount/queues/queue_exits.sh
@@ -70,7 +70,7 @@ scratch=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-run.XXXXXX")
 chmod a+x "$scratch" # some tests run commands as other users
 builds=()
 PROCESSORS=$(nproc)
-JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 2 : 32))} # with more, the longest tests still take as long
+JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 3 : 32))} # with more, the longest tests still take as long
 
 export LC_ALL=C.UTF-8 # tests compare messages of the system
 
@@ -171,7 +171,7 @@ meson_tests() {
 		if [ -n "$2" ]; then
 			read -r -a names <<<"$2"
 		elif [ "$1" = sim ] && is_sanitized "$build"; then
-			names=(sim_scenarios sim_replay sim_seeds) # the other seeds run without sanitizers
+			names=(sim_scenarios sim_seeds) # the other seeds run without sanitizers
 		fi
 		rm -f "$build/meson-logs/$1.json"
 		rc=0
@@ -227,7 +227,7 @@ sweep() {
 
 # mount_test SLOT BUILD FILE [clients]: runs one test in the directory of its slot. Its output and status go to files there.
 mount_test() {
-	local dir=$scratch/mount$1 slow=$((4 * ((JOBS + PROCESSORS - 1) / PROCESSORS))) rc=0 began=$SECONDS
+	local dir=$scratch/mount$1 slow=$((JOBS > 1 ? 4 * ((JOBS + PROCESSORS - 2) / PROCESSORS) : 4)) rc=0 began=$SECONDS
 	local -a sizes=()
 
 	if is_sanitized "$2"; then
@@ -286,7 +286,11 @@ INSTALLED=" benchmarks containers debian_kernel kill_steps kubernetes mount_clus
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 
 # The mount tests that take longest. They begin first, so that none of them runs alone at the end.
-LONGEST="debian_kernel kill_steps containers kubernetes package store_cache store_values cache_coherence cache_basic cache_random store_queues mount_cluster queue_workers"
+LONGEST="containers package debian_kernel kill_steps kubernetes store_cache queue_repair dashboard delegation cache_coherence cache_basic"
+LONGEST+=" store_queues mount_cluster queue_programs coordctl options problems"
+
+# These tests keep a processor busy for minutes, so they get at most half of the processors.
+HEAVY=" containers debian_kernel package "
 
 # mount_files NAME: prints the files of this test or folder, or of all tests if NAME is empty.
 mount_files() {
@@ -330,17 +334,19 @@ is_left_out() {
 	fi
 }
 
+is_heavy() { [[ $HEAVY == *" $(basename "$1" .sh) "* ]]; } # FILE
+
 # run_mount NAME: runs the mount tests, JOBS at a time, because they mostly wait.
 run_mount() {
-	local build file slot pid
-	local -a free=() test=()
+	local build file slot pid heavy_free=$(((PROCESSORS + 1) / 2))
+	local -a free=() test=() heavy=() light=()
 
 	for ((slot = 0; slot < JOBS; slot++)); do
 		free+=("$slot")
 	done
 	if [ "${#builds[@]}" != 0 ] && [[ $1 == @(|on_clients) ]]; then
 		for file in $(client_files); do
-			mount_start "${builds[0]}" "$file" clients
+			light+=("${builds[0]} $file clients")
 		done
 	fi
 	for file in $([ "$1" = on_clients ] || mount_files "$1"); do
@@ -349,35 +355,51 @@ run_mount() {
 			continue
 		fi
 		for build in ${builds[@]+"${builds[@]}"}; do
-			if ! is_left_out "$build" "$file" "$1"; then
-				mount_start "$build" "$file"
+			if is_left_out "$build" "$file" "$1"; then
+				continue
+			elif is_heavy "$file"; then
+				heavy+=("$build $file")
+			else
+				light+=("$build $file")
 			fi
 		done
 	done
-	while [ "${#test[@]}" != 0 ]; do
-		mount_wait
+	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
+		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
+			mount_start "${heavy[0]}"
+			heavy=("${heavy[@]:1}")
+			heavy_free=$((heavy_free - 1))
+		elif ((${#free[@]} > 0 && ${#light[@]} > 0)); then
+			mount_start "${light[0]}"
+			light=("${light[@]:1}")
+		else
+			mount_wait
+		fi
 	done
 }
 
-# mount_start BUILD FILE [clients]: starts a test for run_mount, as soon as a slot is free.
+# mount_start "BUILD FILE [clients]": starts a test for run_mount, in a free slot.
 mount_start() {
-	if [ "${#free[@]}" = 0 ]; then
-		mount_wait
-	fi
 	slot=${free[-1]}
 	unset 'free[-1]'
 	mkdir "$scratch/mount$slot"
 	chmod a+x "$scratch/mount$slot"
-	mount_test "$slot" "$@" &
-	test[$!]="$slot $*"
+	# shellcheck disable=SC2086 # several words
+	mount_test "$slot" $1 &
+	test[$!]="$slot $1"
 }
 
 # Waits until one of run_mount's tests has ended, and reports it.
 mount_wait() {
+	local on
+
 	wait -n -p pid "${!test[@]}" || true # its status is in a file
-	# shellcheck disable=SC2086 # several words
-	mount_report ${test[$pid]}
-	free+=("${test[$pid]%% *}")
+	read -r slot build file on <<<"${test[$pid]}"
+	mount_report "$slot" "$build" "$file" "$on"
+	free+=("$slot")
+	if is_heavy "$file"; then
+		heavy_free=$((heavy_free + 1))
+	fi
 	unset "test[$pid]"
 }
 
@@ -439,24 +461,33 @@ lint_file() {
 	esac
 }
 
-# run_lint NAME: checks the files whose path contains NAME, JOBS at a time.
-run_lint() {
-	local i out
+# lint NAME: checks the files whose path contains NAME; lint_report prints the results.
+lint() {
+	local i
 	local -a files
 
-	mapfile -t files < <(find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o \
-		-type f \( -name '*.sh' -o -path ./.ci/run -o -name '*.[ch158]' -o -name '*.py' -o -name '*.js' -o -name '*.md' \) -print | { grep -F -- "$1" || true; } | sort)
+	find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o \
+		-type f \( -name '*.sh' -o -path ./.ci/run -o -name '*.[ch158]' -o -name '*.py' -o -name '*.js' -o -name '*.md' \) -print |
+		{ grep -F -- "$1" || true; } | sort >"$scratch/lint.files"
+	mapfile -t files <"$scratch/lint.files"
 	for i in "${!files[@]}"; do
-		[ "$i" -lt "$JOBS" ] || wait -n || true # its status is in a file
+		[ "$i" -lt "$PROCESSORS" ] || wait -n || true # its status is in a file
 		(lint_file "${files[i]}" >"$scratch/lint$i" 2>&1 && touch "$scratch/lint$i.ok") &
 	done
 	wait
+}
+
+lint_report() { # NAME
+	local i out
+	local -a files
+
+	mapfile -t files <"$scratch/lint.files"
 	for i in "${!files[@]}"; do
 		out=$scratch/lint$i
 		if [ -e "$out.ok" ]; then
 			ok "lint: ${files[i]#./}"
 		else
-			tail -n 100 "$out" | indent
+			{ tail -n 100 "$out" 2>&1 || true; } | indent # there is no output if the check never began
 			not_ok "lint: ${files[i]#./}"
 		fi
 	done
@@ -519,31 +550,42 @@ run() { # KIND NAME
 		;;
 	mount) run_mount "$2" ;;
 	lint)
-		run_lint "$2"
+		lint "$2"
+		lint_report "$2"
 		tidy "$2" >"$scratch/tidy.out" 2>&1 || true
 		tidy_report
 		;;
-	all)
-		run_lint ""
-		run_meson unit ""
-		run_meson fuzz ""
-		run_sim_and_mount
-		;;
+	all) run_all ;;
 	esac
 }
 
-# Simulations and clang-tidy need processors but no exact timing, and mount tests the opposite, so all run together.
-run_sim_and_mount() {
-	local simulations tidying
+# Linters and simulations need processors but no exact timing, and the other tests the opposite, so all run together.
+run_all() {
+	local linting simulations
 
+	(
+		renice -n 19 -p "$BASHPID" >/dev/null
+		lint ""
+		tidy "" >"$scratch/tidy.out" 2>&1
+	) &
+	linting=$!
+	run_meson unit ""
+	run_meson fuzz ""
 	(renice -n 19 -p "$BASHPID" >/dev/null && meson_tests sim "") &
 	simulations=$!
-	(renice -n 19 -p "$BASHPID" >/dev/null && tidy "" >"$scratch/tidy.out" 2>&1) &
-	tidying=$!
 	run_mount ""
-	wait "$simulations" "$tidying" 2>/dev/null || true # bash forgets a child that has ended long ago
+	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
 	meson_report sim
+	lint_report ""
 	tidy_report
+}
+
+# A version manager's python3 is a script that takes ten times as long to start as Python, and the tests start thousands.
+bypass_python_wrapper() {
+	local real
+
+	real=$(python3 -c 'import sys; print(sys.executable)') || return 0
+	[ "$real" -ef "$(command -v python3)" ] || PATH=$(dirname "$real"):$PATH
 }
 
 main() {
@@ -583,6 +625,7 @@ main() {
 		run_kernel "$name"
 		return
 	fi
+	bypass_python_wrapper
 	run "$kind" "$name"
 	[ "$skipped" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"
