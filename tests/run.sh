@@ -41,6 +41,7 @@ environment:
   COORDFS_KILLS, COORDFS_WAITERS, COORDFS_DELEGATIONS
                     see tests/mount/cluster/leader_kill.sh, many_waiters.sh, delegation.sh
   COORDFS_CRASHES, COORDFS_RESTARTS   see tests/mount/cluster/kill_mounted.sh, restart_mounted.sh
+  COORDFS_OLDER     see tests/mount/cluster/upgrade.sh
   COORDFS_SCENARIOS, COORDFS_STRIDE   see tests/mount/cluster/kill_steps.sh
   COORDFS_LINK, COORDFS_LINK_MB   see tests/mount/cluster/slow_link.sh
   COORDFS_CATCH_UP_S  see tests/mount/cluster/catching_up.sh
@@ -280,7 +281,7 @@ mount_report() {
 # Mount tests that run on both builds, because they depend on the time that things take, and those that run on the
 # first build only, because they install, measure, or start it as users do or very often. All others run on the second.
 TIMED=" api_crowd cache_coherence cache_pages delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers "
-INSTALLED=" benchmarks containers debian_kernel kill_steps kubernetes mount_cluster readme_tour "
+INSTALLED=" benchmarks containers debian_kernel kill_steps kubernetes mount_cluster readme_tour upgrade "
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
@@ -290,7 +291,7 @@ LONGEST="containers package debian_kernel kill_steps kubernetes store_cache queu
 LONGEST+=" store_queues mount_cluster queue_programs coordctl options problems"
 
 # These tests keep a processor busy for minutes, so they get at most half of the processors.
-HEAVY=" containers debian_kernel package "
+HEAVY=" containers debian_kernel package upgrade "
 
 # mount_files NAME: prints the files of this test or folder, or of all tests if NAME is empty.
 mount_files() {

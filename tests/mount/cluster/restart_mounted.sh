@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # restart_mounted.sh - `coordctl restart` replaces a node's coordd while the mount stays: programs notice a pause.
 #
-#   COORDFS_RESTARTS  restarts under load (default 3)
+#   COORDFS_RESTARTS  restarts under load (default 3, which is the least)
 #   COORDFS_OTHER     build directory of another commit: nodes change from this build to that one, and back
-#   COORDFS_OLDER     build directory of an older release: only tests a rolling upgrade from that one, under load
+#   COORDFS_OLDER     build directory of an older release: only tests the upgrade from that one; see upgrade.sh
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -138,6 +138,7 @@ a_reader_that_waits_goes_on() {
 install_build() {
 	cp "$1/coordd" "$work/coordd.new"
 	mv "$work/coordd.new" "$work/coordd"
+	cp "$1/coordctl" "$work/"
 }
 
 # Programs would wait for the copy of such a value, so they are not even stopped.
@@ -165,41 +166,40 @@ sits_in_the_mount() { # NODE
 # Node 2 may hear a moment later that the last writer has released its lock.
 rows() { sqlite3 -cmd ".timeout $((10000 * SLOW))" "$(mnt 2)/cache/db/rows" "select * from rows" | sort; }
 
-# The nodes are restarted in turn, with programs at work on all of them.
-programs_under_load_notice_a_pause() {
-	local i worst=0 restarts=${COORDFS_RESTARTS:-3}
-	local -a load=() sits=()
+has_worked_since() { [ "$(wc -l <"$work/stop.pushed")" -gt $(($1 + 20)) ]; } # JOBS PUSHED
+
+# under_load COMMAND MACHINE...: runs the command, which restarts all nodes, with programs at work on these machines.
+under_load() {
+	local i worst=0 command=$1
+	local -A load=() sits=()
+	shift
 	echo 0 >"$(mnt 1)/cache/counter"
 	mkdir "$(mnt 1)/cache/db" # a listing waits for new files, such as SQLite's journals
 	sqlite3 "$(mnt 1)/cache/db/rows" 'create table rows (node, count)'
 	touch "$(queue 1 jobs)"
 	hold long 1 long
-	for i in 1 2 3; do
+	for i in "$@"; do
 		wait_until 5 [ -e "$(queue "$i" jobs)" ]
 		wait_until 5 [ -e "$(mnt "$i")/cache/db/rows" ]
 		wait_until 5 [ -e "$(lock "$i" long)" ]
 		grab "waits$i" "$i" long
+		wait_until 5 waiters_are 1 long $((${#load[@]} + 1)) # they get the lock in this order
 		follow "stream$i" "$i"
 		sits_in_the_mount "$i" &
-		sits+=($!)
+		sits[$i]=$!
 		"$SOURCE/tests/mount/cluster/replaced_load.py" "$(mnt "$i")" "$i" "$work/stop" >"$work/load$i" &
-		load+=($!)
+		load[$i]=$!
 		(while read -r job; do echo "$job" >>"$work/taken"; done <"$(queue "$i" jobs)") &
 	done
 	wait_until 10 [ -s "$work/stop.pushed" ]
-	for ((i = 0; i < restarts; i++)); do
-		if [ -n "${COORDFS_OTHER:-}" ]; then
-			install_build "$( ((i / 3 % 2)) && echo "$BUILD" || echo "$COORDFS_OTHER")"
-		fi
-		replace $((i % 3 + 1))
-	done
+	"$command"
 	touch "$work/stop"
-	for i in 1 2 3; do
-		wait "${load[$((i - 1))]}" || fail "a call failed on node $i"
-		wait "${sits[$((i - 1))]}" || fail "a name was missing on node $i"
+	for i in "$@"; do
+		wait "${load[$i]}" || fail "a call failed on node $i"
+		wait "${sits[$i]}" || fail "a name was missing on node $i"
 		worst=$(($(cat "$work/load$i") > worst ? $(cat "$work/load$i") : worst))
 		has_not "waits$i"
-		wait_until 5 saw "stream$i" ".event == \"session.open\" and .node == $(((restarts - 1) % 3 + 1))"
+		wait_until 5 saw "stream$i" '.event == "session.open" and .node == 3'
 		saw "stream$i" '.event == "session.open" and .locks_lost > 0' && fail "locks were lost"
 	done
 	note "longest call: $worst ms"
@@ -208,12 +208,24 @@ programs_under_load_notice_a_pause() {
 	expect_equal "" "$(sort "$work/taken" "$work/stop.pushed" | uniq -c | awk '$1 != 2')" "messages lost or doubled"
 	is_gone "${process[long]}" && fail "the holder was signalled"
 	drop long
-	for i in 1 2 3; do
+	for i in "$@"; do
 		wait_until 5 has "waits$i"
 		drop "waits$i"
 	done
 	expect_equal "" "$(comm -23 <(sort "$work/stop.rows") <(rows))" "rows that are lost"
 }
+
+restart_in_turn() {
+	local i
+	for ((i = 0; i < ${COORDFS_RESTARTS:-3}; i++)); do
+		if [ -n "${COORDFS_OTHER:-}" ]; then
+			install_build "$( ((i / 3 % 2)) && echo "$BUILD" || echo "$COORDFS_OTHER")"
+		fi
+		replace $((i % 3 + 1))
+	done
+}
+
+programs_under_load_notice_a_pause() { under_load restart_in_turn 1 2 3; }
 
 # The installed program takes over, and one that cannot is refused before anything is stopped.
 the_installed_program_takes_over() {
@@ -275,19 +287,31 @@ a_node_can_be_removed_meanwhile() {
 	exec 5<&- 6<&-
 }
 
-# The older release has the lease in DIR/leases. The log has only the ttl with which the lock was taken.
-a_renewed_lease_outlives_the_upgrade() {
+# A new client works with old servers first, and an old client with new servers last.
+upgrade_in_turn() {
+	local i
+	install_build "$BUILD"
+	for i in c1 1 2 3 c2; do
+		expect_failure cmp -s "$BUILD/coordd" "/proc/$(node_pid "$i")/exe"
+		replace "$i"
+		cmp "$BUILD/coordd" "/proc/$(node_pid "$i")/exe"
+		wait_until 20 has_worked_since "$(wc -l <"$work/stop.pushed")"
+	done
+}
+
+# 0.2.0 has the lease of an HTTP client in DIR/leases. The log has only the ttl with which the lock was taken.
+servers_and_clients_lose_no_lock_and_no_job() {
+	mc up --clients 2
 	answers 200 .granted acquire 1 upgraded c '"ttl":20'
-	answers 200 .ttl api 1 /lock/renew -d '{"client_id":"c","ttl":500}'
+	answers 200 .ttl api 1 /lock/renew -d '{"client_id":"c","ttl":3000}'
+	under_load upgrade_in_turn 1 2 3 c1 c2
 	replace 1
-	replace 1
-	answers 200 '.ttl == 500 and .locks[0].lock_id == "upgraded"' api 1 /lock/renew -d '{"client_id":"c"}'
+	answers 200 '.ttl == 3000 and .locks[0].lock_id == "upgraded"' api 1 /lock/renew -d '{"client_id":"c"}'
 	[ ! -e "$cluster/node1/leases" ]
 }
 
 if [ -n "${COORDFS_OLDER:-}" ]; then
-	install_build "$BUILD"
-	run_cases a_renewed_lease_outlives_the_upgrade programs_under_load_notice_a_pause
+	run_cases servers_and_clients_lose_no_lock_and_no_job
 	exit
 fi
 run_cases \
