@@ -124,6 +124,14 @@ expect_equal() { # WANT GOT WHAT
 	[ "$1" = "$2" ] || fail "$3: wanted '$1', got '$2'"
 }
 
+# expect_no_output WHAT COMMAND...: the command succeeds, and prints nothing. "$(COMMAND)" is also empty if it fails.
+expect_no_output() {
+	local output
+
+	output=$("${@:2}") || fail "$1: exit status $?: ${*:2}"
+	expect_equal "" "$output" "$1"
+}
+
 # --- the cluster --------------------------------------------------------------------------------
 
 mc() {

@@ -45,7 +45,7 @@ only_the_exclusive_holder_writes() {
 	grep -q 'not permitted' "$work/error"
 	expect_failure write_to "$(lock 1 writing)" intruder
 	wait_until 5 test -e "$(lock 3 writing)"
-	expect_equal "" "$(cat "$(lock 3 writing)")" "the value"
+	expect_no_output "the value" cat "$(lock 3 writing)"
 	drop a
 	exec 9>"$(lock 1 writing)"
 	flock -s 9
@@ -71,7 +71,7 @@ the_value_goes_when_the_lock_becomes_free() {
 	echo mine >&9
 	flock -u 9
 	hold b 2 gone
-	expect_equal "" "$(cat "$(lock 2 gone)")" "value for the next holder"
+	expect_no_output "value for the next holder" cat "$(lock 2 gone)"
 	wait_until 5 reads 1 gone ""
 	drop b
 	exec 9>&-

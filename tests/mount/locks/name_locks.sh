@@ -43,7 +43,7 @@ a_directory_is_made_once() {
 	expect_failure mkdir "$(lock 1 dir)"
 	expect_failure mkdir "$(lock 2 dir)"
 	expect_failure make "$(lock 3 dir)"
-	expect_equal "" "$(ls -A "$(lock 3 dir)")" "what is in it"
+	expect_no_output "what is in it" ls -A "$(lock 3 dir)"
 	expect_failure touch "$(lock 1 dir)/file"
 	expect_failure rm "$(lock 1 dir)"
 	[ "$(lock_report 3 dir | jq -r '.type + " " + .holders[0].kind')" = "directory name" ]
@@ -61,7 +61,7 @@ a_directory_is_no_file_to_lock() {
 	wait_until 5 test -d "$(lock 2 directory)"
 	expect_status 66 flock "$(lock 2 directory)" true 2>"$work/out"
 	grep -q 'Is a directory' "$work/out"
-	expect_equal "" "$(ls -A "$(lock 2 directory)")" "what is in it"
+	expect_no_output "what is in it" ls -A "$(lock 2 directory)"
 	python3 -c 'import shutil, sys; shutil.rmtree(sys.argv[1])' "$(lock 1 directory)"
 }
 
@@ -141,7 +141,7 @@ its_user_writes_the_value_and_nobody_else() {
 	truncate -s 2 "$(lock 1 value)"
 	expect_equal "of" "$(cat "$(lock 1 value)")" "the value"
 	python3 -c 'import os, sys; os.truncate(sys.argv[1], 0)' "$(lock 1 value)"
-	expect_equal "" "$(cat "$(lock 1 value)")" "the value"
+	expect_no_output "the value" cat "$(lock 1 value)"
 	rm "$(lock 1 value)"
 }
 
@@ -291,9 +291,10 @@ nothing_hangs_without_a_majority() {
 # A process is killed at a random moment of mkdir. Either the lock exists afterwards, or another process can create it
 # at once.
 a_killed_making_leaves_nothing() {
-	python3 - "$(lock 1 killed)" >>"$work/notes" <<-'PYTHON'
+	python3 - "$(lock 1 killed)" "$SEED" >>"$work/notes" <<-'PYTHON'
 		import os, random, signal, sys, time
 		name = sys.argv[1]
+		random.seed(sys.argv[2])
 		made = 0
 		for i in range(200):
 		    ready, begin = os.pipe()
@@ -383,7 +384,7 @@ dotlockfile_works() {
 	expect_failure dotlockfile -r 0 -l "$(lock 2 dot)"
 	dotlockfile -u "$(lock 1 dot)"
 	wait_until 5 is_gone_everywhere dot
-	expect_equal "" "$(ls -A "$(mnt 1)/locks")" "what is left"
+	expect_no_output "what is left" ls -A "$(mnt 1)/locks"
 }
 
 lockfile_of_procmail_works() {
@@ -394,7 +395,7 @@ lockfile_of_procmail_works() {
 	wait_until 5 lockfile -1 -r 1 "$(lock 2 mail.lock)"
 	rm -f "$(lock 2 mail.lock)"
 	wait_until 5 is_gone_everywhere mail.lock
-	expect_equal "" "$(ls -A "$(mnt 1)/locks")" "what is left"
+	expect_no_output "what is left" ls -A "$(mnt 1)/locks"
 }
 
 # npm's proper-lockfile makes a directory, sets its times, expects to read them back to the millisecond, and removes it.

@@ -27,7 +27,7 @@ lines_come_out_in_order_elsewhere() {
 	a=$(head -n1 "$(queue 3 order)")
 	read -r b <"$(queue 1 order)"
 	expect_equal "first second third" "$a $b $(cat "$(queue 2 order@drain)")" "lines"
-	expect_equal "" "$(cat "$(queue 3 order@drain)")" "an empty queue"
+	expect_no_output "an empty queue" cat "$(queue 3 order@drain)"
 }
 
 # For a fast reader, the node reads ahead, but this must not change the order if another reader takes messages, too.
@@ -230,14 +230,14 @@ what_fails_too_often_is_a_dead_letter() {
 	setfattr -n user.coordfs.max_deliveries -v 2 "$file"
 	for i in 1 2; do
 		wait_until 5 rest_is 1 dying "bad good "
-		expect_equal "" "$(cat "$file@dead")" "dead letters"
+		expect_no_output "dead letters" cat "$file@dead"
 		expect_status 1 sh -c "read -r job <'$file'; exit 1"
 	done
 	wait_until 5 rest_is 1 dying "good "
 	wait_until 5 rest_is 2 dying@dead "bad "
 	cat "$file@dead" >"$file"
 	expect_equal "good bad " "$(rest 1 dying)" "after the redrive"
-	expect_equal "" "$(cat "$file@dead")" "dead letters"
+	expect_no_output "dead letters" cat "$file@dead"
 }
 
 a_message_can_be_refused_for_a_while() {
@@ -309,10 +309,10 @@ what_was_taken_by_mistake_can_be_put_back() {
 	expect_equal 10 "$(stat -c %s "$file@taken")" "size"
 	by=$(getfattr --absolute-names --only-values -n user.coordfs.taken_by "$file@taken")
 	[[ $by =~ ^20[-0-9]*T[:0-9]*Z\ wc\[[0-9]+\]\ 5$ ]] || fail "taken by $by"
-	expect_equal "" "$(cat "$(queue 2 mistake@taken)")" "what another node has kept"
+	expect_no_output "what another node has kept" cat "$(queue 2 mistake@taken)"
 	cat "$file@taken" >"$file"
 	rm "$file@taken"
-	expect_equal "" "$(cat "$file@taken")" "what is kept after rm"
+	expect_no_output "what is kept after rm" cat "$file@taken"
 	expect_equal "1 2 3 4 5" "$(sort "$file@drain" | xargs)" "messages"
 	wait_until 5 eval "[ \$(wc -l <'$file@taken') = 5 ]"
 	expect_failure cp /etc/passwd "$file@taken" 2>/dev/null
@@ -321,7 +321,7 @@ what_was_taken_by_mistake_can_be_put_back() {
 	echo secret >"$file"
 	expect_equal secret "$(cat "$file@drain")" "message"
 	wait_until 5 rest_is 1 mistake ""
-	expect_equal "" "$(cat "$file@taken")" "what is kept if that is switched off"
+	expect_no_output "what is kept if that is switched off" cat "$file@taken"
 }
 
 # Programs such as ffmpeg and ssh read their standard input, and must not take jobs from it. Tests the loop from

@@ -58,7 +58,7 @@ who_had_the_name_before_reads_and_writes_nothing() {
 	touch "$work/go"
 	wait $! || true # its status is that of its last command
 	expect_equal "" "$(cat "$work/got")" "what somebody else has seen"
-	expect_equal "" "$(cat "$(queue 1 taken@drain)")" "what somebody else has written"
+	expect_no_output "what somebody else has written" cat "$(queue 1 taken@drain)"
 	expect_equal secret "$(cat "$(queue 1 taken@dead)")" "dead letters"
 }
 

@@ -37,7 +37,7 @@ keeps_failed_jobs() {
 	done >"$work/done"
 	wait_until 10 has_no_job_in_flight "$file"
 	expect_equal "$(seq "$COUNT")" "$(sort -n "$work/done")" "jobs that were done"
-	expect_equal "" "$(cat "$file@peek")" "jobs that are left"
+	expect_no_output "jobs that are left" cat "$file@peek"
 }
 
 need_statuses() {
@@ -109,7 +109,7 @@ head_consumes_and_is_logged() { # QUEUE LOG
 	echo job >"$1"
 	expect_equal job "$(head -n1 "$1")" "the job"
 	wait_until 10 has_no_job_in_flight "$1"
-	expect_equal "" "$(cat "$1@peek")" "jobs that are left"
+	expect_no_output "jobs that are left" cat "$1@peek"
 	grep ' WARN .*queue.exit_status_lost message=[1-9]' "$2"
 }
 

@@ -54,7 +54,7 @@ a_delayed_job_comes_at_its_time_and_holds_up_no_other() {
 	expect_equal 2 "$(wc -l <"$(queue 2 renamed@delayed)")" "delayed jobs of the renamed queue"
 	rm "$(queue 1 renamed)"
 	touch "$(queue 1 renamed)"
-	expect_equal "" "$(cat "$(queue 1 renamed@delayed)")" "delayed jobs of a new queue"
+	expect_no_output "delayed jobs of a new queue" cat "$(queue 1 renamed@delayed)"
 }
 
 a_descriptor_has_a_delay_and_a_key_of_its_own() {

@@ -179,7 +179,7 @@ a_line_too_long_for_a_buffer_comes_in_parts() {
 	head -n1 "$file" | cmp - "$work/long"
 	cat "$work/long" "$work/long" | tr -d '\n' >"$work/longer"
 	expect_failure dd if="$work/longer" of="$file" bs=1400000 status=none
-	expect_equal "" "$(cat "$file@drain")" "what is left"
+	expect_no_output "what is left" cat "$file@drain"
 }
 
 run_cases \

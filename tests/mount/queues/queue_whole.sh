@@ -52,7 +52,7 @@ dead_letters_all_go_round_again() {
 	done
 	cat "$file@dead" >"$file"
 	expect_equal "4 5 1 2 3 " "$(rest 1 dying)" "after the redrive"
-	expect_equal "" "$(cat "$file@dead")" "dead letters"
+	expect_no_output "dead letters" cat "$file@dead"
 }
 
 half_a_line_is_no_message_if_the_rest_was_refused() {
@@ -203,7 +203,7 @@ who_reads_the_whole_tree_ends_and_takes_nothing() {
 assert os.read(os.open(sys.argv[1], os.O_RDONLY | os.O_NOATIME), 100) == b"1\n2\n3\n"
 ' "$(queue 2 walked)"
 	expect_equal "1 2 3 " "$(rest 1 walked)" "what is left"
-	expect_equal "" "$(cat "$(queue 1 walked@dead)")" "dead letters"
+	expect_no_output "dead letters" cat "$(queue 1 walked@dead)"
 }
 
 # Programs that restore a copy also set the owner, mode and times of the directory queues/.
