@@ -88,7 +88,8 @@ static char *make_part(struct client *c, const char *file)
 	int fd;
 
 	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode)) {
-		fail(c, "%s is no file: it will not be replaced", file);
+		fail(c, "%s is not a regular file, and will not be replaced: choose another name",
+			file);
 	}
 	(void)sprintf(part, "%s.XXXXXX", file);
 	fd = mkostemp(part, O_CLOEXEC);

@@ -133,7 +133,9 @@ const char *answer_message(const struct answer *a)
 	const char *text =
 		cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "message"));
 
-	return text != NULL ? text : "the node's answer is not understood";
+	return text != NULL ? text
+			    : "the node's answer is not understood: use the same release of "
+			      "coordctl and coordd";
 }
 
 /* --- requests -------------------------------------------------------------------------- */
@@ -499,9 +501,9 @@ static _Noreturn void fail_far(const struct client *c, int error)
 	switch (error) {
 	case -EKEYREJECTED:
 		ctl_fail(CTL_FAILED,
-			"%s does not prove itself: --ca needs what 'coordctl ca' prints on a node, "
-			"and "
-			"the URL a name or address of its certificate",
+			"%s does not prove itself: --ca needs the certificate that 'coordctl ca' "
+			"prints on a node, and the URL needs a name or address that is in the "
+			"node's certificate",
 			c->socket);
 	case -ENOKEY:
 		ctl_fail(
@@ -530,7 +532,8 @@ void client_fail(const struct client *c, int error)
 		ctl_fail(CTL_FAILED, "the node at %s has died: start coordd again", c->socket);
 	case -EACCES:
 		ctl_fail(CTL_FAILED,
-			"%s is closed to you: all directories on its path must let you pass",
+			"%s is closed to you: you need search permission (x) for all directories "
+			"on its path",
 			c->socket);
 	default:
 		ctl_fail(CTL_FAILED, "the node at %s does not answer: %s", c->socket,

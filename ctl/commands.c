@@ -54,7 +54,7 @@ static bool is_period(void *into, const char *value)
 
 /* clang-format off */
 #define RANGE_STATUS {QUANTITY_COUNT, 0, 255}
-#define ROW_ADDRESS {"address", 0, "HOST[:PORT]", "where other machines reach this one", AT(address)}
+#define ROW_ADDRESS {"address", 0, "HOST[:PORT]", "the address at which other machines reach this one", AT(address)}
 #define ROW_TOKEN_TTL(help) \
 	{"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_SECONDS, .otherwise = "30m", .take = take_ttl}
 #define ROW_LEASE(what) \
@@ -66,16 +66,14 @@ static bool is_period(void *into, const char *value)
 #define ROW_MAX_TIME(help) {"max-time", 0, "TIME", help, AT(max_time_ms), RANGE_SECONDS}
 
 const struct cli_option commands_shared[] = {
-	{"socket", 0, "FILE", "of the node, DIR/http.sock; also COORDFS_SOCKET. Without it: of the "
-		"node that runs on this machine", AT(socket)},
-	{"url", 0, "URL", "of a node's HTTP API, such as https://n1:8081; also COORDFS_URL. With "
-		"several, repeated or with commas: the first healthy node", .take = take_url},
-	{"ca", 0, "FILE", "with --url: what 'coordctl ca' prints on a node; also COORDFS_CA",
+	{"socket", 0, "FILE", "the socket of the node, DIR/http.sock; also COORDFS_SOCKET. Default: the node on this machine", AT(socket)},
+	{"url", 0, "URL", "the address of a node's HTTP API, such as https://n1:8081; also COORDFS_URL. Of several, repeated or with commas, the first healthy one is used", .take = take_url},
+	{"ca", 0, "FILE", "with --url: the certificate that 'coordctl ca' prints on a node; also COORDFS_CA",
 		.take = take_ca},
-	{"token-file", 0, "FILE", "with --url: has the token, in one line; also COORDFS_TOKEN_FILE",
+	{"token-file", 0, "FILE", "with --url: the file with the HTTP token; also COORDFS_TOKEN_FILE",
 		.take = take_token_file},
-	{"json", 0, NULL, "answers for programs", AT(json)},
-	{"help", 'h', NULL, "print the help; after a command, its own", AT(help)},
+	{"json", 0, NULL, "print JSON, for programs", AT(json)},
+	{"help", 'h', NULL, "print this help, or that of the command", AT(help)},
 	{"version", 0, NULL, "print the version and the commit", AT(version)},
 	{0},
 };
@@ -87,9 +85,9 @@ static const struct cli_option init_options[] = {
 };
 
 static const struct cli_option join_options[] = {
-	{"client", 0, NULL, "a client, as workers should be; HOST may be a list", AT(client)},
+	{"client", 0, NULL, "join as a client, as workers should; HOST may be a list", AT(client)},
 	ROW_ADDRESS,
-	{"learner", 0, NULL, "the node has no vote", AT(learner)},
+	{"learner", 0, NULL, "join without a vote", AT(learner)},
 	{0},
 };
 
@@ -111,21 +109,20 @@ static const struct cli_option lock_run_options[] = {
 	ROW_TIMEOUT("do not wait for longer than this"),
 	{"conflict-exit-code", 'E', "STATUS", "the exit status if others have the lock",
 		AT(conflict), RANGE_STATUS, .otherwise = "1"},
-	{"max", 0, "N", "so many may hold the lock at the same time",
+	{"max", 0, "N", "let up to N commands hold the lock at the same time",
 		AT(max), RANGE_SLOTS, .abbreviation = "m"},
 	ROW_MAX_TIME("end the command when it has run for this long"),
-	{"once-per", 0, "PERIOD", "only if the command has not succeeded in this period yet, on any "
-		"node: minute, hour, day, week, or such as 15m, 6h", AT(once_per), .take = is_period,
+	{"once-per", 0, "PERIOD", "run the command only if it has not succeeded in this period yet, on any node: minute, hour, day, week, or a time such as 15m", AT(once_per), .take = is_period,
 		.expected = "minute, hour, day, week, or a time of up to a day such as 15m or 6h"},
-	{"no-retry", 0, NULL, "with --once-per: not if it has begun in this period", AT(no_retry)},
-	{"shared", 's', NULL, "share the lock with others that do the same", AT(shared)},
-	{"exclusive", 'x', NULL, "do not share it, which is the default", AT(shared), .clears = true},
+	{"no-retry", 0, NULL, "with --once-per: do not repeat a command that has begun in this period", AT(no_retry)},
+	{"shared", 's', NULL, "take a shared lock", AT(shared)},
+	{"exclusive", 'x', NULL, "take an exclusive lock, which is the default", AT(shared), .clears = true},
 	ROW_LEASE("lock"),
 	{0},
 };
 
 static const struct cli_option lock_break_options[] = {
-	{"token", 0, "TOKEN", "only from holders whose token is at most this",
+	{"token", 0, "TOKEN", "break only holders whose fencing token is at most this",
 		AT(token), RANGE_TOKEN, .wider = RANGE_ID},
 	{0},
 };
@@ -134,7 +131,7 @@ static const struct cli_option push_options[] = {
 	{"whole", 0, NULL, "standard input is one message", AT(whole), .abbreviation = "w"},
 	{"delay", 'd', "TIME", "the messages join the queue after this long, such as 10m",
 		AT(delay_ms), RANGE_SECONDS},
-	{"at", 0, "TIME", "or at this time, such as 18:30 or '2030-01-31 06:00'", AT(at)},
+	{"at", 0, "TIME", "the messages join the queue at this time, such as 18:30 or '2030-01-31 06:00'", AT(at)},
 	{"unique", 0, "KEY", "add nothing while the queue has a message with this key", AT(unique)},
 	{"wait", 0, NULL, "wait until these jobs are done; exit with 1 if one has died", AT(wait)},
 	ROW_TIMEOUT("with --wait: exit with 124 after this long"),
@@ -195,7 +192,7 @@ static const struct cli_option backup_options[] = {
 
 static const struct cli_option restore_options[] = {
 	{"dir", 0, "DIR", "the new data directory (needed)", AT(dir)},
-	{"listen", 0, "HOST:PORT", "where the other nodes will reach it (needed)", AT(address)},
+	{"listen", 0, "HOST:PORT", "the address at which other nodes will reach the new one (needed)", AT(address)},
 	{0},
 };
 
@@ -214,8 +211,8 @@ const struct command commands[] = {
 		ctl_leave},
 	{"secret rotate", "", "give all nodes a new secret while they run",
 		ctl_secret_rotate, rotate_options},
-	{"status", "", "is the cluster well? nodes, leader, and how much there is", ctl_status},
-	{"members", "", "the nodes of the cluster", ctl_members},
+	{"status", "", "show the problems, the nodes, the leader, and the numbers of locks, queues and values", ctl_status},
+	{"members", "", "list the nodes of the cluster", ctl_members},
 	{"members list", "", "the same as 'members'", ctl_members},
 	{"members add", "HOST:PORT", "add a node by hand",
 		ctl_members_change, .any_name = true},
@@ -225,17 +222,17 @@ const struct command commands[] = {
 		ctl_members_change, .any_name = true},
 	{"members remove", "NODE", "remove a node for good",
 		ctl_members_change, .any_name = true},
-	{"clients", "[PATTERN]", "the client mounts, or those whose host name matches", ctl_clients},
+	{"clients", "[PATTERN]", "list the client mounts, or those whose host name matches", ctl_clients},
 	{"restart", "", "replace the node's coordd by the installed one; the mount and locks stay",
 		ctl_restart},
-	{"events", "", "what happens, as it happens", ctl_events},
-	{"lock list", "", "the locks, and who has them", ctl_lock_list},
-	{"lock run", "NAME -- COMMAND...", "run a command while it has the lock",
+	{"events", "", "print the events of the cluster as they happen", ctl_events},
+	{"lock list", "", "list the locks and their holders", ctl_lock_list},
+	{"lock run", "NAME -- COMMAND...", "take the lock, run a command, and release the lock",
 		ctl_lock_run, lock_run_options, NAMES_LOCK, REST_PROGRAM},
-	{"lock runs", "", "the last run of each job of --once-per", ctl_lock_runs},
-	{"lock break", "NAME", "take the lock away from all who have it",
+	{"lock runs", "", "list the last run of each job of --once-per", ctl_lock_runs},
+	{"lock break", "NAME", "take the lock away from all its holders",
 		ctl_lock_break, lock_break_options, NAMES_LOCK},
-	{"queue list", "", "the queues, with their messages, readers and limits", ctl_queue_list},
+	{"queue list", "", "list the queues, with their messages, readers and limits", ctl_queue_list},
 	{"queue push", "NAME [MESSAGE...]", "push messages, or each line of standard input",
 		ctl_queue_push, push_options, NAMES_QUEUE, REST_MESSAGES},
 	{"queue pop", "NAME", "take the oldest message and print it",
@@ -260,9 +257,9 @@ const struct command commands[] = {
 		ctl_queue_purge, purge_options, NAMES_QUEUE},
 	{"queue skip", "NAME", "give up the messages that no node can read from its disk",
 		ctl_queue_skip, NULL, NAMES_QUEUE},
-	{"queue pause", "NAME", "give out no more messages; pushes go on",
+	{"queue pause", "NAME", "stop delivering messages; pushes are still accepted",
 		ctl_queue_pause, NULL, NAMES_QUEUE},
-	{"queue resume", "NAME", "end the pause", ctl_queue_resume, NULL, NAMES_QUEUE},
+	{"queue resume", "NAME", "deliver messages again", ctl_queue_resume, NULL, NAMES_QUEUE},
 	{"queue wait", "NAME", "wait until all messages are done; exit with 1 if one has died",
 		ctl_queue_wait, wait_options, NAMES_QUEUE},
 	{"queue set", "NAME", "change the settings of a queue",
@@ -270,7 +267,7 @@ const struct command commands[] = {
 	{"watch", "KEY [-- COMMAND...]",
 		"print the value or directory cache/KEY, or run a command, each time it has changed",
 		ctl_watch, watch_options, .rest = REST_PROGRAM},
-	{"backup", "FILE", "save all that the cluster has, as of now",
+	{"backup", "FILE", "save all queues, values and permanent locks in a file",
 		ctl_backup, backup_options, NAMES_FILE, .offline = true},
 	{"ca", "", "print the certificate by which clients recognise the nodes: for curl --cacert",
 		ctl_ca},

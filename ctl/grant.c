@@ -22,7 +22,7 @@ void grant_choose_client(struct grant *g, const char *command)
 	uint64_t random = 0;
 
 	if (getrandom(&random, sizeof random, 0) != sizeof random) {
-		ctl_fail(CTL_FAILED, "there are no random numbers");
+		ctl_fail(CTL_FAILED, "the system gives no random numbers: getrandom(2) has failed");
 	}
 	(void)snprintf(g->client, sizeof g->client, "%.*s %ld %0*llx", COMMAND_BYTES,
 		slash != NULL ? slash + 1 : command, (long)getpid(), RANDOM_DIGITS,

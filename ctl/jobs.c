@@ -59,9 +59,8 @@ static void check_room(const struct answer *a, const char *queue, uint64_t befor
 				"messages requeued before this: %llu", (unsigned long long)before);
 		}
 		ctl_fail(CTL_FAILED,
-			"%s: the rest stays with the dead letters: the queue has as many messages "
-			"as "
-			"it may have",
+			"%s: the rest stays with the dead letters, because the queue is full: wait "
+			"for its workers, or raise --max-depth",
 			queue);
 	}
 }

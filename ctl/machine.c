@@ -98,7 +98,7 @@ void machine_draw_secret(char ret_text[MACHINE_SECRET_CHARS + 1])
 	uint8_t random[MACHINE_SECRET_CHARS / 4 * 3]; /* base64 without padding */
 
 	if (start_draw(random, sizeof random) < 0) {
-		ctl_fail(CTL_FAILED, "there are no random numbers");
+		ctl_fail(CTL_FAILED, "the system gives no random numbers: getrandom(2) has failed");
 	}
 	base64_encode(ret_text, random, sizeof random);
 	ret_text[MACHINE_SECRET_CHARS] = '\0';

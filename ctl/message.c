@@ -18,12 +18,14 @@ static void read_message(const struct answer *a, const char *queue, struct messa
 	struct message m = {.deliveries = (unsigned)answer_u64(a, "deliveries")};
 
 	if (!cJSON_IsString(text) || id == NULL) {
-		ctl_fail(CTL_FAILED, "the node's answer is not understood");
+		ctl_fail(CTL_FAILED, "the node's answer is not understood: use the same release of "
+				     "coordctl and coordd");
 	}
 	m.data = xstrdup(text->valuestring);
 	m.len = strlen(m.data);
 	if (cJSON_HasObjectItem(a->json, "encoding") && !base64_decode(m.data, m.len, &m.len)) {
-		ctl_fail(CTL_FAILED, "the node's answer is not understood");
+		ctl_fail(CTL_FAILED, "the node's answer is not understood: use the same release of "
+				     "coordctl and coordd");
 	}
 	(void)snprintf(m.id, sizeof m.id, "%s", id);
 	(void)snprintf(m.queue, sizeof m.queue, "%s",

@@ -131,7 +131,9 @@ static void add(struct pusher *p, const char *data, size_t len)
 		flush(p);
 	}
 	if (len > CORE_MESSAGE_MAX) {
-		ctl_fail(CTL_FAILED, "a message may have %u KiB", CORE_MESSAGE_MAX >> 10);
+		ctl_fail(CTL_FAILED,
+			"a message may have %u KiB at most: split it, or keep its data in cache/",
+			CORE_MESSAGE_MAX >> 10);
 	}
 	p->texts[p->n] = xcalloc(1, BASE64_LEN(len) + 1);
 	base64_encode(p->texts[p->n++], data, len);

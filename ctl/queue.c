@@ -52,7 +52,8 @@ int ctl_queue_pop(const struct ctl *ctl)
 	print_message(ctl, &m);
 	if (fflush(stdout) != 0) {
 		message_return(c, &m);
-		ctl_fail(CTL_FAILED, "the message went back: it cannot be written");
+		ctl_fail(CTL_FAILED, "the message went back to its queue, because standard output "
+				     "cannot be written");
 	}
 	a = client_must(c, "/queue/ack", message_hold(&m));
 	answer_fini(&a);

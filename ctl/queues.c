@@ -273,7 +273,7 @@ int ctl_queue_set(const struct ctl *ctl)
 		}
 	}
 	if (cJSON_GetArraySize(body) == 1) {
-		ctl_usage("an option is missing, which says what to set");
+		ctl_usage("an option is missing: name a setting, such as --max-depth 1000");
 	}
 	when_check_queue(ctl, c);
 	a = client_must(c, "/queue/set", body);

@@ -138,7 +138,7 @@ static void step(struct rotation *r, const char *speak, const char *also)
 	}
 	now = client_must(r->client, "/nodes", NULL);
 	if (highest_id(&now) > highest_id(&r->nodes)) {
-		ctl_fail(CTL_FAILED, "a node has joined meanwhile");
+		ctl_fail(CTL_FAILED, "a node has joined meanwhile: repeat the command");
 	}
 	answer_fini(&now);
 }

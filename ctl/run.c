@@ -122,7 +122,8 @@ static void stand_in(const struct keeper_setup *s)
 	struct keeper_report *report = s->report;
 
 	if (report->progress == KEEPER_SUPERVISES) {
-		(void)fprintf(stderr, "coordctl: its keeper was killed, and so is the command\n");
+		(void)fprintf(
+			stderr, "coordctl: its keeper was killed, so the command is killed too\n");
 		if (report->group != 0) {
 			kill_orphans(s);
 		}

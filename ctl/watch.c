@@ -143,7 +143,8 @@ static char *value_of(const struct answer *a, size_t *ret_len)
 	*ret_len = text == NULL ? 0 : strlen(text);
 	if (text != NULL && cJSON_HasObjectItem(a->json, "encoding") &&
 		!base64_decode(text, *ret_len, ret_len)) {
-		ctl_fail(CTL_FAILED, "the node's answer is not understood");
+		ctl_fail(CTL_FAILED, "the node's answer is not understood: use the same release of "
+				     "coordctl and coordd");
 	}
 	return text;
 }

@@ -130,7 +130,7 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 		return true;
 	}
 	(void)fprintf(stderr,
-		"coordctl: %s: the node does not know that message %s is done with: it may come "
+		"coordctl: %s: the node has not confirmed the result of message %s: it may come "
 		"again\n",
 		w->message.queue, w->message.id);
 	return false;

@@ -343,7 +343,7 @@ static void on_handover(void *ctx, void (*refused)(void *arg, const char *text),
 	struct daemon *d = ctx;
 
 	if (d->api == NULL) {
-		refused(arg, "it is still taking over itself. Try again");
+		refused(arg, "this coordd is still taking over from its predecessor. Try again");
 	} else {
 		begin_restart(d, NULL, refused, arg);
 	}

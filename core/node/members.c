@@ -40,15 +40,16 @@ static const char *explain(int error)
 	case 0:
 		return "done";
 	case EBUSY:
-		return "another change is under way";
+		return "another change of the members is under way: try again";
 	case EEXIST:
-		return "it is there already";
+		return "the node is a member already";
 	case ENOENT:
-		return "there is no such node";
+		return "there is no such node: 'coordctl members' lists them";
 	case ENOBUFS:
-		return "there are as many nodes or voters as there may be";
+		return "the cluster has reached its limit of 64 nodes or 7 voters: remove or "
+		       "demote one first";
 	case EPROTO:
-		return "the learner has not caught up yet";
+		return "the learner has not caught up yet: try again later";
 	case EPERM:
 		return "the last voter cannot be removed or demoted";
 	case ETIMEDOUT:
@@ -181,7 +182,7 @@ static void advance(struct node *n, struct member_request *r)
 			make_change(n, r);
 		}
 	} else if (r->done == NULL) {
-		answer(n, r, EAGAIN, "this node does not lead any more");
+		answer(n, r, EAGAIN, "this node is no longer the leader: try again");
 	} else if (leader != 0 && leader != n->o.raft.id &&
 		   (r->asked != leader || n->now_ms >= r->asked_ms + ASK_AGAIN_MS)) {
 		r->index = 0;

@@ -20,13 +20,13 @@
 	ROW("timeo", timeo_ms, DURATION, 100, HOUR_MS, "30s", \
 		"limit for operations that need the cluster") \
 	ROW("election-timeout", raft.election_timeout_ms, DURATION, 50, MINUTE_MS, "300ms", \
-		"silence of a leader before an election, at least") \
+		"how long a leader must be silent before an election") \
 	ROW("heartbeat", raft.heartbeat_ms, DURATION, 5, 10 * SECOND_MS, "100ms", \
-		"between two heartbeats of a leader") \
+		"the interval between a leader's heartbeats") \
 	ROW("writeback", writeback_ms, DURATION, 100, HOUR_MS, "1s", \
-		"a changed value is on a majority of disks by then; 0: at once", .range.or_zero = true) \
+		"how soon a changed value is on a majority of disks; 0: at once", .range.or_zero = true) \
 	ROW("check-every", check_ms, DURATION, SECOND_MS, DAY_MS, "12h", \
-		"read backlog and snapshot in the background, to find damage") \
+		"how often to check backlog and snapshot for damage") \
 	ROW("worry-after", worry_ms, DURATION, SECOND_MS, DAY_MS, "2m", \
 		"report lock requests and messages that have waited for longer") \
 	ROW("cache-size", cache_size, SIZE, 1u << 20, OPTION_BYTES_MAX, "256M", \

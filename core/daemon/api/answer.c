@@ -47,23 +47,30 @@ void api_refuse_status(struct http_request *r, enum status st)
 		unsigned status;
 		const char *message;
 	} refusals[ST_MAX_] = {
-		[ST_TIMEOUT] = {503, "the cluster does not answer: it may have happened or not"},
+		[ST_TIMEOUT] = {503, "the cluster does not answer, and the request may have taken "
+				     "effect: check that before you repeat it"},
 		[ST_LOST] = {503, "this node has just lost its session: ask again"},
 		[ST_STALE] = {503, "this node has just lost its session: ask again"},
-		[ST_SHUTDOWN] = {503, "this node is stopping"},
-		[ST_CANCELLED] = {503, "this node is stopping"},
-		[ST_NO_SPACE] = {507, "a limit of the store is reached, or a disk is full"},
-		[ST_TOO_BIG] = {413, "it is larger than a message may be"},
-		[ST_DENIED] = {400, "there can be nothing of that name"},
-		[ST_NOT_FOUND] = {404, "there is none of that name"},
-		[ST_EXISTS] = {409, "there is one of that name already"},
-		[ST_BUSY] = {409, "somebody else has it"},
-		[ST_IS_DIR] = {409, "it is a directory"},
+		[ST_SHUTDOWN] = {503, "this node is stopping: ask another one"},
+		[ST_CANCELLED] = {503, "this node is stopping: ask another one"},
+		[ST_NO_SPACE] = {507, "a limit of the store is reached, or a disk is full: "
+				      "'coordctl status' says which"},
+		[ST_TOO_BIG] = {413, "the message or value is too large: split it"},
+		[ST_DENIED] = {400, "this name cannot be used for this request: check the key or "
+				    "the queue's name"},
+		[ST_NOT_FOUND] = {404, "the key or queue was not found"},
+		[ST_EXISTS] = {409, "the key or queue exists already"},
+		[ST_BUSY] = {409, "the lock, queue or value is busy: try again later"},
+		[ST_IS_DIR] = {409,
+			"the key is a directory, not a value: list it with /cache/list"},
 		[ST_NOT_DIR] = {409, "a part of the key is a value, not a directory"},
-		[ST_FULL] = {409, "the queue has as many messages as it may have"},
+		[ST_FULL] = {409,
+			"the queue is full: wait for its workers, or raise its max_depth"},
 		[ST_DAMAGED] = {503, "these messages are damaged on disk: see coordctl status"},
-		[ST_TOO_OLD] = {409, "a member of the cluster runs an older release"},
-		[ST_DEADLOCK] = {409, "it would wait, in the end, for itself"},
+		[ST_TOO_OLD] = {409,
+			"a member of the cluster runs an older release: upgrade all nodes first"},
+		[ST_DEADLOCK] = {409,
+			"the request would deadlock: release the other locks, and try again"},
 	};
 
 	ASSERT(st < ST_MAX_);
@@ -198,7 +205,7 @@ static bool refuse_name(struct http_request *r, const char *field, const struct 
 
 	if (name == NULL || strpbrk(name->text, "/@") == NULL) {
 		return refuse_field(
-			r, field, "a text of 1 to 255 bytes without a NUL, and not . or ..");
+			r, field, "a string of 1 to 255 bytes without a NUL, and not . or ..");
 	}
 	memcpy(other, name->text, name->len);
 	for (size_t i = 0; i < name->len; i++) {
@@ -256,7 +263,7 @@ bool api_bytes(struct http_request *r, const struct fields *f, const char *field
 	const struct field *text = fields_get(f, field);
 
 	if (text == NULL) {
-		return refuse_field(r, field, "a text");
+		return refuse_field(r, field, "a string");
 	}
 	*ret_bytes = (struct core_bytes){.data = text->text, .len = text->len};
 	/* Decoding in place is safe: the text belongs to the request and is read only once. */
@@ -290,7 +297,7 @@ bool api_key(struct http_request *r, const struct fields *f, const char **ret_ke
 
 	if (!is_key(key->text, key->len)) {
 		return refuse_field(r, "key",
-			"a text: a name of 1 to 255 bytes, or several with slashes between them");
+			"a string: a name of 1 to 255 bytes, or several with slashes between them");
 	}
 	*ret_key = key->text;
 	*ret_len = key->len;

@@ -103,7 +103,8 @@ static void get_health(struct api *a, struct http_request *r)
 	}
 	if (!health.session) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
-			"this node has no session: it can hold nothing now");
+			"this node has no session, so it cannot grant locks or messages: ask "
+			"again, or ask another node");
 		return;
 	}
 	j = api_begin();
@@ -357,7 +358,7 @@ static bool on_begin(void *ctx, struct http_request *r)
 	/* Ordinary users cannot keep operators out. */
 	if (route->is_slow && http_is_crowded(r, api_is_privileged(api_user(ctx, r)))) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "busy",
-			"too many requests wait at this node: ask again, or another one");
+			"too many requests wait at this node: ask again, or ask another node");
 		return true;
 	}
 	return false;
@@ -470,7 +471,7 @@ static int open_tcp(struct api *a, char *err, size_t err_size)
 	fd = listen_open(addr, err, err_size);
 	if (fd == -EADDRINUSE && a->o.addr == NULL) {
 		TRACE(&a->o.trace, TRACE_WARN, "api.no_port",
-			"text=\"%s; HTTP is to be had at the socket only (see --http)\"", err);
+			"text=\"%s; the HTTP API is served only at the socket (see --http)\"", err);
 		return 0;
 	}
 	if (fd < 0) {

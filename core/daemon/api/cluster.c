@@ -266,7 +266,7 @@ void api_backup(struct api *a, struct http_request *r)
 	if (health.lease_ms == 0) {
 		note_failure(a, "the node had no contact with the cluster");
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
-			"this node has no contact with the cluster: what it has may be old. If the "
+			"this node has no contact with the cluster, so its data may be old. If the "
 			"majority is lost for good, stop coordd and use 'coordctl backup --dir'");
 		return;
 	}

@@ -36,7 +36,7 @@ static bool has_nul(const char *json, size_t len)
 	return memchr(json, '\0', len) != NULL;
 }
 
-static const char not_flat[] = "values must be texts, numbers, true, false or null";
+static const char not_flat[] = "values must be strings, numbers, true, false or null";
 
 /* Check the size and nesting before parsing: 2 MiB of brackets would block the node for a tenth of
  * a second. */
@@ -64,7 +64,7 @@ static const char *look_for_more(const char *json, size_t len)
 		return not_flat;
 	}
 	if (commas[true] >= FIELDS_LISTED_MAX) {
-		return "a list may have 16384 elements";
+		return "a list may have at most 16384 elements";
 	}
 	return commas[false] < FIELDS_MAX ? NULL : "the JSON object has too many members";
 }
@@ -128,7 +128,7 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 		return json_error_at(ret_fields->error, "the body must be UTF-8", json, end);
 	}
 	if (has_nul(json, len)) {
-		return "a NUL has no place in a text: send it with \"encoding\": \"base64\"";
+		return "a string must not contain a NUL: send it with \"encoding\": \"base64\"";
 	}
 	wrong = look_for_more(json, len);
 	if (wrong != NULL) {
@@ -146,8 +146,8 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 		end++;
 	}
 	if (end != json + len) {
-		return json_error_at(
-			ret_fields->error, "something follows the JSON object", json, end);
+		return json_error_at(ret_fields->error,
+			"the body has more data after the JSON object", json, end);
 	}
 	cJSON_ArrayForEach(member, ret_fields->tree)
 	{

@@ -103,7 +103,7 @@ static bool go_down(struct resolution *s, struct core_name name)
 		!api_may(s->api, s->request, (struct api_owner){info.attr.uid, info.attr.gid},
 			info.attr.mode, 01)) {
 		api_refuse(s->request, MHD_HTTP_FORBIDDEN, "forbidden",
-			"a directory of the key is closed to you");
+			"you have no permission for a directory of the key");
 		return false;
 	}
 	if (p->len > 0) { /* the text has room: it is no longer than what was read of `rest` */

@@ -100,7 +100,7 @@ static uint64_t find_dir(const struct listing *l)
 			"there is no directory of that name");
 	} else if (!may_read(l, path.dir)) {
 		api_refuse(l->request, MHD_HTTP_FORBIDDEN, "forbidden",
-			"the directory is closed to you");
+			"you have no permission to list the directory");
 		return 0;
 	}
 	return path.dir;

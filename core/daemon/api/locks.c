@@ -192,16 +192,16 @@ static bool knows_holds(struct api *a, struct http_request *r)
 	orphans_adopt(a);
 	if (!a->adopted) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_session",
-			"this node has just begun, and does not know yet what the client holds: "
-			"ask again");
+			"this node has just started, and does not know yet which locks the client "
+			"holds: ask again");
 	}
 	return a->adopted;
 }
 
 static bool refuse_foreign(struct http_request *r)
 {
-	api_refuse(
-		r, MHD_HTTP_FORBIDDEN, "forbidden", "a client of another user has this client_id");
+	api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden",
+		"a client of another user has this client_id: choose another one");
 	return false;
 }
 
@@ -499,7 +499,8 @@ void api_lock_acquire(struct api *a, struct http_request *r)
 	hold_begin(h, r, &want);
 	if (h->of != NULL) {
 		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
-			"this client waits for the lock, as one of several places");
+			"this client already waits for the lock as a slot of a lock with 'max': "
+			"end that request first");
 	} else if (h->op == NULL && !orphans_have_wait(a, want.client, h->owner) &&
 		   hold_is_held(h)) {
 		answer_again(r, h, &want);
@@ -510,7 +511,7 @@ void api_lock_acquire(struct api *a, struct http_request *r)
 		hold_wait(h, r, MAX(want.timeout_ms, 1));
 	} else {
 		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
-			"this client waits for the lock in the other mode");
+			"this client waits for the lock in the other mode: end that request first");
 	}
 }
 
@@ -596,7 +597,8 @@ void api_lock_renew(struct api *a, struct http_request *r)
 	orphans_claim(a, id);
 	c = client_find(a, id);
 	if (c == NULL) {
-		refuse_not_held(r, "this client holds nothing through this node");
+		refuse_not_held(r,
+			"this client holds no lock through this node: its lease may have expired");
 		return;
 	}
 	client_set(c, c->user, fields_value(&f, "ttl"));

@@ -201,7 +201,8 @@ void places_acquire(struct api *a, struct http_request *r, const struct api_clie
 		choice_wait(h->of, r, MAX(want->timeout_ms, 1));
 	} else if (h->op != NULL) {
 		api_refuse(r, MHD_HTTP_CONFLICT, "waiting",
-			"this client waits for one of the places alone");
+			"this client already waits for one of the slots, without 'max': end that "
+			"request first");
 	} else {
 		hold_answer(r, h, true);
 	}

@@ -76,7 +76,8 @@ static size_t room_in_flight(const struct pop_request *p)
 
 	if (room == 0) {
 		api_refuse(p->request, MHD_HTTP_INSUFFICIENT_STORAGE, "in_hand",
-			"clients of this node have too many messages in flight");
+			"clients of this node have too many messages in flight: acknowledge some, "
+			"or ask another node");
 	}
 	return room;
 }

@@ -248,7 +248,7 @@ static const char *read_list(const struct field *list, bool base64, struct core_
 		struct field text = field_of(e);
 
 		if (text.kind != FIELD_TEXT) {
-			return "'messages' must be a list of texts";
+			return "'messages' must be a list of strings";
 		}
 		/* In place, as in api_bytes(). */
 		if (base64 && !base64_decode((char *)(uintptr_t)text.text, text.len, &text.len)) {
@@ -273,7 +273,7 @@ static const char *read_schedule(const struct fields *f, struct core_push *to)
 	}
 	if (key != NULL) {
 		if (to->n > 1) {
-			return "'unique' is for one message";
+			return "'unique' is for one message: push each in a request of its own";
 		}
 		to->key = (struct core_bytes){key->text, key->len};
 	}

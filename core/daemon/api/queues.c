@@ -142,8 +142,8 @@ bool api_message_ids(
 	}
 	if (!good) {
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
-			"either 'id' must be that of a message, or 'ids' a list of 1 to 4096 of "
-			"these");
+			"either 'id' must be the id of a message, or 'ids' a list of 1 to 4096 "
+			"ids");
 		return false;
 	}
 	*ret_ids = TAKE(numbers);
@@ -224,7 +224,8 @@ static struct api_job *find_job(struct api *a, struct http_request *r, const str
 		return NULL;
 	}
 	if (id == NULL) {
-		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", "'id' must be that of a message");
+		api_refuse(
+			r, MHD_HTTP_BAD_REQUEST, "bad_field", "'id' must be the id of a message");
 		return NULL;
 	}
 	found = job_of(a, name, id->value);
@@ -323,7 +324,7 @@ void api_queue_nack(struct api *a, struct http_request *r)
 	failed = fields_value(&f, "failed");
 	if (!failed && delay_ms > 0) {
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field",
-			"'delay' goes with a failure only: leave it out, or 'failed'");
+			"'delay' applies only to a failure: leave out either 'delay' or 'failed'");
 		return;
 	}
 	job = find_job(a, r, &f);

@@ -65,7 +65,7 @@ const struct route_fields route_fields[] = {
 		{"token", NUMBER(RANGE_TOKEN), "the largest token of the holders that lose the lock"}),
 	ROUTE("/queue/push", QUEUE,
 		{"message", ANY_TEXT, "the message"},
-		{"messages", LIST(0, FIELDS_LISTED_MAX), "several texts in the place of 'message'"},
+		{"messages", LIST(0, FIELDS_LISTED_MAX), "several strings in the place of 'message'"},
 		ENCODING,
 		{"id", TEXT(1, UINT64_MAX), "lets the node recognise a repeated push"},
 		{"delay", NUMBER(RANGE_SECONDS), "the time until the messages join the queue"},

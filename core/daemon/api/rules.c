@@ -189,7 +189,7 @@ static bool read_length(const struct field_rule *rule, struct field *f, struct q
 		return true;
 	}
 	(void)snprintf(
-		e->text, sizeof e->text, "must be a text%s", q->min > 0 ? ", and not empty" : "");
+		e->text, sizeof e->text, "must be a string%s", q->min > 0 ? ", and not empty" : "");
 	if (q->max != UINT64_MAX) {
 		(void)snprintf(e->text, sizeof e->text,
 			"must be a %s of %" PRIu64 " to %" PRIu64 " %s", is_list ? "list" : "text",
@@ -210,7 +210,7 @@ static bool read_field(const struct field_rule *rule, struct field *f, uint64_t 
 		}
 		if (rule->range.max == UINT64_MAX && f->number > WHOLE_MAX) {
 			*e = (struct quantity_error){
-				"must be sent as a text, since it is above 2^53"};
+				"must be sent as a string, since it is above 2^53"};
 			return false;
 		}
 		return field_quantity(f, &rule->range, now_unix_ms, &f->value, e);

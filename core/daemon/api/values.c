@@ -84,7 +84,8 @@ static void value_free(struct value_op *v)
 static void refuse(struct value_op *v, enum status st)
 {
 	if (st == ST_STALE) {
-		api_refuse(v->request, MHD_HTTP_CONFLICT, "stale", "the value has another version");
+		api_refuse(v->request, MHD_HTTP_CONFLICT, "stale",
+			"the value has another version: read it again");
 	} else {
 		api_refuse_status(v->request, st);
 	}
@@ -385,7 +386,7 @@ static void at_value(struct value_op *v, uint64_t dir, struct core_name name, en
 		refuse(v, ST_IS_DIR);
 	} else if (there && info->symlink) {
 		api_refuse(v->request, MHD_HTTP_CONFLICT, "symlink",
-			"it is a symbolic link, which only a mount follows");
+			"the key is a symbolic link: use its target, or read it with 'follow'");
 		value_free(v);
 	} else if (there && !writes) {
 		read_value(v, dir, name, info);

@@ -93,8 +93,8 @@ static int load(const char *file, struct backup_backlog *backlog, struct state *
 	}
 	if (rc < 0 && err.text[0] == '\0') {
 		(void)snprintf(err.text, err.size, "%s: %s", file,
-			rc == -EPROTO ? "written by a newer release"
-				      : "its content is not understood");
+			rc == -EPROTO ? "written by a newer release: use that release"
+				      : "its content is damaged or has an unknown format");
 	}
 	return rc;
 }
@@ -243,7 +243,8 @@ static int write_dir(const char *dir, struct state *s, struct backup_backlog *ba
 		return rc;
 	}
 	if (getrandom(i->uuid, sizeof i->uuid, 0) != sizeof i->uuid) {
-		(void)snprintf(err.text, err.size, "there are no random numbers");
+		(void)snprintf(err.text, err.size,
+			"the system gives no random numbers: getrandom(2) has failed");
 		return -EIO;
 	}
 	rc = write_snapshot(dir, s, backlog->first_new != 0, term, &i->servers, err);

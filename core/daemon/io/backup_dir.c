@@ -34,7 +34,8 @@ static int refuse(const struct stopped *n, int rc, const char *cause)
 static int refuse_content(const struct stopped *n, int rc)
 {
 	return refuse(n, rc,
-		rc == -EPROTO ? "written by a newer release" : "its content is not understood");
+		rc == -EPROTO ? "written by a newer release: use that release"
+			      : "its content is damaged or has an unknown format");
 }
 
 /* Keep coordd out, as it keeps out a second one. Returns the descriptor that holds the lock. */

@@ -96,7 +96,7 @@ static void answer_status(struct http_request *r, enum status st)
 	if (st == ST_OK) {
 		http_answer_json(r, 200, cJSON_CreateObject());
 	} else if (st == ST_DENIED) {
-		http_answer_error(r, 404, "ENOENT", "nobody holds it");
+		http_answer_error(r, 404, "ENOENT", "nobody holds this lock");
 	} else if (st == ST_SHUTDOWN) {
 		http_answer_error(r, 503, "ESHUTDOWN", "this node is stopping");
 	} else if (st == ST_LOST || st == ST_STALE) {
@@ -168,7 +168,7 @@ void locks_http_request(struct node *n, struct dues *dues, void (*begin)(void *c
 	} else if (name.len == 0 || name.len > CORE_NAME_MAX) {
 		http_answer_error(r, 400, "EINVAL", "'name' must be the name of a lock");
 	} else if (token != NULL && http_json_digits(token) == 0) {
-		http_answer_error(r, 400, "EINVAL", "'token' must be a text of digits");
+		http_answer_error(r, 400, "EINVAL", "'token' must be a string of digits");
 	} else {
 		/* As uid 0: a client with the cluster's secret may release any lock. */
 		locks_http_break(&port, r, name, http_json_digits(token), 0);

@@ -356,7 +356,7 @@ static void prepare(struct restart *r, uint64_t now_ms)
 		stop(r, true);
 		move(r, RESTART_PAUSES);
 	} else if (now_ms >= r->until_ms) {
-		end(r, text != NULL ? text : "there was no quiet moment");
+		end(r, text != NULL ? text : "the node was too busy. Try again");
 	}
 }
 

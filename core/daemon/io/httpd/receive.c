@@ -15,9 +15,9 @@
 
 static const struct refusal too_big = {MHD_HTTP_CONTENT_TOO_LARGE, "too_large", NULL};
 static const struct refusal two_lengths = {
-	MHD_HTTP_BAD_REQUEST, "bad_request", "it has more than one Content-Length"};
-static const struct refusal too_many = {
-	MHD_HTTP_SERVICE_UNAVAILABLE, "busy", "too many large requests at once: ask again"};
+	MHD_HTTP_BAD_REQUEST, "bad_request", "the request has more than one Content-Length"};
+static const struct refusal too_many = {MHD_HTTP_SERVICE_UNAVAILABLE, "busy",
+	"this node has too many large requests at once: ask again"};
 static const struct refusal stopping = {
 	MHD_HTTP_SERVICE_UNAVAILABLE, "shutdown", "this node is stopping"};
 

@@ -242,7 +242,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 	}
 	while (l->reader != NULL) {
 		if (redisReaderGetReply(l->reader, &reply) != REDIS_OK) {
-			lose(l, "it speaks something else");
+			lose(l, "the server does not speak the Redis protocol");
 			return;
 		}
 		if (reply == NULL) {

@@ -51,7 +51,7 @@ export function showProblems({total, problems}) {
 	$('attention').hidden = total === 0;
 	$('attention').className = problems[0]?.grave ? 'grave' : problems.every(isWait) ? 'calm' : '';
 	$('h-attention').textContent = !problems.every(isWait) ? 'Needs attention'
-		: problems.some((p) => p.kind === 'job') ? 'Takes long' : 'Others wait';
+		: problems.some((p) => p.kind === 'job') ? 'Long-running jobs' : 'Programs wait for locks';
 	show('problems', problems.map((p) => el('li', {class: p.grave ? 'grave' : isWait(p) ? 'calm' : null},
 		place(p) ? el('a', {href: place(p), 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
 		': ', p.text, p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]],
@@ -71,7 +71,7 @@ function showRates({pushed, done}) {
 	$('queue-rates').hidden = !before || (pushed === before.pushed && done === before.done);
 	if (!before) return;
 	const rate = (/** @type {number} */ now, /** @type {number} */ then) => Math.max(0, (now - then) * 1000 / (at - before.at)).toFixed(1);
-	$('queue-rates').textContent = `${rate(pushed, before.pushed)} messages a second come, ${rate(done, before.done)} are done`;
+	$('queue-rates').textContent = `${rate(pushed, before.pushed)} messages pushed and ${rate(done, before.done)} done per second`;
 }
 
 /**
