@@ -149,14 +149,23 @@ static void the_manual_lists_the_problems(void **state)
 static void the_manual_lists_the_metrics(void **state)
 {
 	static const char manual[] = SOURCE_DIR "/docs/operations/monitoring.md";
+	CLEANUP(freep) char *text = read_file(manual);
+	const char *table = strstr(text, "| subject | metrics |");
 	const struct metric_declared *m;
-	size_t count = 0;
+	size_t count = 0, backticks = 0;
 
 	for (; (m = metrics_declared(count)) != NULL; count++) {
-		assert_in_file(manual, "\n| `%s` | %s | %s | %s |\n", m->name, m->labels, m->type,
-			m->help);
+		if (m->labels[0] == '\0') {
+			assert_in_file(manual, " `%s`", m->name);
+		} else {
+			assert_in_file(manual, " `%s` (%s)", m->name, m->labels);
+		}
 	}
-	assert_int_equal(rows_below(manual, "| metric | labels |"), count);
+	assert_non_null(table);
+	for (const char *c = table, *end = strstr(table, "\n\n"); c < end; c++) {
+		backticks += *c == '`';
+	}
+	assert_int_equal(backticks, 2 * count);
 }
 
 int main(void)
