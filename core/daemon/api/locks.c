@@ -404,7 +404,8 @@ void hold_ask(struct hold *h, const struct http_request *r, const struct acquire
 	struct http_peer peer;
 
 	if (http_peer(r, &peer)) {
-		request.pod = h->api->o.pod_of(&(struct core_task){.pid = peer.pid});
+		request.pod = h->api->o.pod_of(
+			&(struct core_task){.pid = peer.pid, .start = peer.seen_ns});
 	}
 	hold_name_task(&request.task, want->client);
 	request.opener = request.task;

@@ -367,7 +367,8 @@ struct core_worker api_worker(struct api *a, struct http_request *r, const struc
 	copy_text(fields_get(f, "worker"), w.name, sizeof w.name);
 	copy_text(host, w.host, sizeof w.host);
 	if (http_peer(r, &peer)) {
-		const char *pod = a->o.pod_of(&(struct core_task){.pid = peer.pid});
+		const char *pod =
+			a->o.pod_of(&(struct core_task){.pid = peer.pid, .start = peer.seen_ns});
 
 		(void)snprintf(w.pod, sizeof w.pod, "%s", pod != NULL ? pod : "");
 	} else if (host == NULL && !http_is_local(r)) {

@@ -130,6 +130,9 @@ struct http_peer {
 	uint32_t uid;
 	uint32_t gid;
 	uint32_t pid; /* that has connected; 0: of another pid namespace */
+	/* When the connection was first looked at. This tells the process from others that had its
+	 * pid, as a start time would. */
+	uint64_t seen_ns;
 };
 
 /* false: not a Unix socket. */

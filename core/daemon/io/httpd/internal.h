@@ -25,6 +25,12 @@
 
 /* --- connections (door.c) -------------------------------------------------------------- */
 
+enum conn_peer {
+	CONN_PEER_UNKNOWN, /* ask the kernel */
+	CONN_PEER_NONE,    /* not a Unix socket */
+	CONN_PEER_KNOWN,
+};
+
 struct conn {
 	struct httpd *httpd; /* borrowed */
 	int fd;
@@ -37,6 +43,8 @@ struct conn {
 	bool served;      /* a request was completed */
 	bool left_behind; /* see http_left_behind() */
 	uint64_t since_ms;
+	enum conn_peer peer_state;
+	struct http_peer peer;
 	struct http_request *request;     /* borrowed; NULL: between two requests */
 	struct conn *all_prev, *all_next; /* httpd->conns */
 	struct conn *prev, *next;         /* on httpd->quiet, while `quiet` is set */

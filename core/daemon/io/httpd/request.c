@@ -71,21 +71,32 @@ bool http_is_crowded(const struct http_request *r, bool urgent)
 	       h->limits.conns_max - 2 * h->limits.quiet_max - (urgent ? 32 : 64);
 }
 
-bool http_peer(const struct http_request *r, struct http_peer *ret_peer)
+static enum conn_peer ask_for_peer(int fd, struct http_peer *ret_peer)
 {
 	struct ucred peer;
 	socklen_t len = sizeof peer;
 	int domain = 0;
 	socklen_t domain_len = sizeof domain;
-	int fd = r->conn->fd;
 
 	if (getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &domain_len) < 0 || domain != AF_UNIX ||
 		getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0) {
-		return false;
+		return CONN_PEER_NONE;
 	}
-	*ret_peer = (struct http_peer){peer.uid, peer.gid, (uint32_t)peer.pid};
-	return peer.pid !=
-	       getpid(); /* a stand-in of takeover.c must not have this process's rights */
+	*ret_peer = (struct http_peer){peer.uid, peer.gid, (uint32_t)peer.pid, uv_hrtime()};
+	/* A stand-in of takeover.c must not have this process's rights, and its client follows. */
+	return peer.pid == getpid() ? CONN_PEER_UNKNOWN : CONN_PEER_KNOWN;
+}
+
+/* The credentials of a socket are those at its connect(2), so the kernel is asked once. */
+bool http_peer(const struct http_request *r, struct http_peer *ret_peer)
+{
+	struct conn *c = r->conn;
+
+	if (c->peer_state == CONN_PEER_UNKNOWN) {
+		c->peer_state = ask_for_peer(c->fd, &c->peer);
+	}
+	*ret_peer = c->peer;
+	return c->peer_state == CONN_PEER_KNOWN;
 }
 
 bool http_peer_has_group(const struct http_request *r, uint32_t gid)
