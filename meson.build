@@ -37,23 +37,23 @@ strict_args = ['-Wconversion', '-Wno-sign-conversion']
 subdir('core')
 subdir('fs')
 subdir('etc')
+subdir('ctl')
 
 coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predecessor.c',
   'core/daemon/takeover/journal_file.c',
   'core/daemon/takeover/handover.c', 'core/daemon/takeover/standby.c',
   'core/daemon/takeover/supervisor.c',
-  'core/daemon/takeover/restart.c', saved_pb[1], commit_c,
+  'core/daemon/takeover/restart.c', ctl_in_coordd, saved_pb[1], commit_c,
   include_directories: inc,
-  link_with: [lib_fs, lib_api, lib_io, lib_core],
+  link_with: [lib_ctl, lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash, dep_hiredis],
   install: true)
 
-# The command line's client: linked with what it needs of these, and no loop.
-subdir('ctl')
-coordctl = executable('coordctl', ctl_sources, commit_c,
+# Each shared library adds to the time of every call: tests/mount/tools/coordctl.sh counts them.
+coordctl = executable('coordctl', 'ctl/coordctl.c', commit_c,
   include_directories: inc,
-  link_with: [lib_api, lib_io, lib_core],
-  dependencies: [dep_curl, dep_cjson, dep_uv, dep_wire, dep_xxhash, dependency('threads')] + api_reader_deps,
+  link_with: [lib_ctl, lib_api, lib_io, lib_core],
+  dependencies: [dep_cjson, dependency('threads'), dependency('dl')],
   install: true)
 install_man('docs/coordctl.1', 'docs/coordfs.5', 'docs/coordd.8', 'docs/mount.coordfs.8')
 foreach program : ['coordctl', 'coordd']

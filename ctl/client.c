@@ -3,9 +3,7 @@
  */
 #include "ctl/client.h"
 
-#include <curl/curl.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
@@ -13,6 +11,7 @@
 
 #include "core/daemon/io/credentials.h"
 #include "ctl/ctl.h"
+#include "ctl/transport.h"
 
 #define ANSWER_MAX (64u << 20) /* arbitrary: far above the size of a report */
 #define AGAIN_MS 200u          /* between requests to a node that is temporarily unavailable */
@@ -30,12 +29,12 @@ struct client {
 	const char *socket;  /* of `nodes`: was asked last */
 	const char *granter; /* of `nodes`: has granted a lock or message last; NULL: none */
 	bool is_url;
-	CURL *curl;
-	CURL *probe; /* for /healthz; NULL: not needed yet */
-	struct curl_slist *headers;
-	bool reached;       /* a node has accepted a request */
-	uint64_t probe_ms;  /* when to ask for the health of a node at which a request waits */
-	uint64_t outage_ms; /* since when the cluster is out of reach; 0: it is not */
+	struct transport *transport;
+	struct transport *probe; /* for /healthz; NULL: not needed yet */
+	char *token;             /* owned; NULL: none */
+	bool reached;            /* a node has accepted a request */
+	uint64_t probe_ms;       /* when to ask for the health of a node at which a request waits */
+	uint64_t outage_ms;      /* since when the cluster is out of reach; 0: it is not */
 	bool outage_told;
 };
 
@@ -46,18 +45,22 @@ struct reading {
 	void *arg;
 	char *text;
 	size_t len;
+	unsigned status;
+	bool unsent; /* the node cannot have got the request */
 };
 
-static void add_token(struct client *c, const char *file)
+static void read_token(struct client *c, const char *file)
 {
-	CLEANUP(freep) char *token = NULL;
-	char line[4096], err[1024];
+	char err[1024];
 
-	if (credentials_first_token(file, &token, err, sizeof err) < 0) {
+	if (credentials_first_token(file, &c->token, err, sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
-	(void)snprintf(line, sizeof line, "Authorization: Bearer %s", token);
-	c->headers = curl_slist_append(c->headers, line);
+}
+
+static struct transport *new_transport(const struct client *c)
+{
+	return c->is_url ? transport_url_new() : transport_socket_new();
 }
 
 static bool is_url(const char *text)
@@ -88,11 +91,9 @@ struct client *client_new(const char *socket)
 	c->list = xstrdup(socket);
 	c->is_url = is_url(socket);
 	split_nodes(c);
-	c->curl = curl_easy_init();
-	NEED_MEMORY(c->curl != NULL);
-	c->headers = curl_slist_append(NULL, "Expect:");
+	c->transport = new_transport(c);
 	if (c->is_url && getenv(CTL_TOKEN) != NULL) {
-		add_token(c, getenv(CTL_TOKEN));
+		read_token(c, getenv(CTL_TOKEN));
 	}
 	return c;
 }
@@ -100,9 +101,11 @@ struct client *client_new(const char *socket)
 void client_free(struct client *c)
 {
 	if (c != NULL) {
-		curl_easy_cleanup(c->curl);
-		curl_easy_cleanup(c->probe);
-		curl_slist_free_all(c->headers);
+		c->transport->destroy(c->transport);
+		if (c->probe != NULL) {
+			c->probe->destroy(c->probe);
+		}
+		free(c->token);
 		free(c->nodes);
 		free(c->list);
 		free(c);
@@ -140,79 +143,28 @@ const char *answer_message(const struct answer *a)
 
 /* --- requests -------------------------------------------------------------------------- */
 
-static size_t on_data(char *data, size_t size, size_t n, void *arg)
+static bool on_data(struct transfer *t, const char *data, size_t n)
 {
-	struct reading *r = arg;
-	long status = 0;
+	struct reading *r = t->arg;
 
-	(void)curl_easy_getinfo(r->client->curl, CURLINFO_RESPONSE_CODE, &status);
-	if (r->piece != NULL && status == 200) {
-		return r->piece(r->arg, data, n) ? n : 0;
+	if (r->piece != NULL && t->status == 200) {
+		return r->piece(r->arg, data, n);
 	}
 	if (n > ANSWER_MAX - r->len) {
-		return 0;
+		return false;
 	}
 	r->text = xrealloc(r->text, r->len + n + 1);
 	memcpy(r->text + r->len, data, n);
 	r->len += n;
 	r->text[r->len] = '\0';
-	return n;
+	return true;
 }
 
-/* CURLOPT_XFERINFOFUNCTION: called about once a second */
-static int on_second(void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
+static bool on_second(struct transfer *t)
 {
-	const struct reading *r = arg;
+	const struct reading *r = t->arg;
 
-	return !r->piece(r->arg, NULL, 0);
-}
-
-/* A command run by coordctl must not inherit this connection, which may have root's rights. */
-static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
-{
-	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
-}
-
-static int errno_of(struct client *c, CURLcode code)
-{
-	long error = 0;
-
-	switch ((int)code) {
-	case CURLE_OPERATION_TIMEDOUT:
-		return -ETIMEDOUT;
-	case CURLE_COULDNT_RESOLVE_HOST:
-		return -EADDRNOTAVAIL;
-	case CURLE_PEER_FAILED_VERIFICATION:
-		return -EKEYREJECTED;
-	case CURLE_SSL_CACERT_BADFILE:
-		return -ENOKEY;
-	default:
-		break;
-	}
-	(void)curl_easy_getinfo(c->curl, CURLINFO_OS_ERRNO, &error);
-	return code == CURLE_COULDNT_CONNECT && error != 0 ? -(int)error : -EIO;
-}
-
-/* These options fail only without memory. */
-static void aim(
-	const struct client *c, CURL *curl, const char *node, const char *path, uint64_t limit_ms)
-{
-	char url[512];
-
-	(void)snprintf(url, sizeof url, "%.*s%s",
-		c->is_url ? (int)strcspn(node + 8, "/") + 8 : INT_MAX,
-		c->is_url ? node : "http://localhost", path);
-	curl_easy_reset(curl);
-	(void)curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, c->is_url ? NULL : node);
-	if (c->is_url && getenv(CTL_CA) != NULL) {
-		(void)curl_easy_setopt(curl, CURLOPT_CAINFO, getenv(CTL_CA));
-	}
-	(void)curl_easy_setopt(curl, CURLOPT_URL, url);
-	(void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
-	(void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-	(void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, c->headers);
-	(void)curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, on_socket);
-	(void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)limit_ms);
+	return r->piece(r->arg, NULL, 0);
 }
 
 /* --- choosing a node, and outages ------------------------------------------------------ */
@@ -225,19 +177,19 @@ enum health {
 
 static enum health health_of(struct client *c, const char *node)
 {
-	long status = 0;
+	struct transfer t = {.node = node,
+		.path = "/healthz",
+		.head_only = true,
+		.token = c->token,
+		.limit_ms = PROBE_MAX_MS};
 
 	if (c->probe == NULL) {
-		c->probe = curl_easy_init();
-		NEED_MEMORY(c->probe != NULL);
+		c->probe = new_transport(c);
 	}
-	aim(c, c->probe, node, "/healthz", PROBE_MAX_MS);
-	(void)curl_easy_setopt(c->probe, CURLOPT_NOBODY, 1L);
-	if (curl_easy_perform(c->probe) != CURLE_OK) {
+	if (c->probe->perform(c->probe, &t) < 0) {
 		return SILENT;
 	}
-	(void)curl_easy_getinfo(c->probe, CURLINFO_RESPONSE_CODE, &status);
-	return status == 200 ? HEALTHY : CUT_OFF;
+	return t.status == 200 ? HEALTHY : CUT_OFF;
 }
 
 /* Choose the first of the healthiest nodes, counted from the present one. */
@@ -284,16 +236,17 @@ static void tell_outage(struct client *c, enum health health)
 	}
 }
 
-/* CURLOPT_XFERINFOFUNCTION of a request that waits. A node that hangs or is cut off keeps the
- * connection open, so ask it for its health. Ends the request if another node is healthy. */
-static int on_waiting(void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
+/* transfer.on_second of a request that waits. A node that hangs or is cut off keeps the connection
+ * open, so ask it for its health. Ends the request if another node is healthy. */
+static bool on_waiting(struct transfer *t)
 {
-	struct client *c = arg;
+	const struct reading *r = t->arg;
+	struct client *c = r->client;
 	uint64_t asked_ms = ctl_now_ms();
 	enum health health;
 
-	if (asked_ms < c->probe_ms || now > 0) {
-		return 0;
+	if (asked_ms < c->probe_ms || r->len > 0) {
+		return true;
 	}
 	health = health_of(c, c->socket);
 	c->probe_ms = ctl_now_ms() + (health == HEALTHY ? PROBE_EVERY_MS : PROBE_EVERY_MS / 4);
@@ -303,11 +256,11 @@ static int on_waiting(void *arg, curl_off_t total, curl_off_t now, curl_off_t up
 		c->next = (c->next + 1) % c->n_nodes; /* this one was just asked */
 		if (c->n_nodes > 1 && choose(c) == HEALTHY) {
 			end_outage(c);
-			return c->nodes[c->next] != c->socket;
+			return c->nodes[c->next] == c->socket;
 		}
 		tell_outage(c, health);
 	}
-	return 0;
+	return true;
 }
 
 void client_pause(struct client *c, int rc, const struct answer *a)
@@ -325,37 +278,30 @@ const char *client_node(const struct client *c)
 
 /* --- sending --------------------------------------------------------------------------- */
 
-static bool is_unsent(CURLcode code)
-{
-	return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
-	       code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
-}
-
-static CURLcode send_to(struct client *c, const char *node, const char *path, const char *body,
+static int send_to(struct client *c, const char *node, const char *path, const char *body,
 	uint64_t limit_ms, struct reading *r)
 {
-	CURLcode code;
+	struct transfer t = {.node = node,
+		.path = path,
+		.body = body,
+		.token = c->token,
+		.limit_ms = limit_ms,
+		.on_data = on_data,
+		.arg = r};
+	int rc;
 
 	c->socket = node;
-	aim(c, c->curl, node, path, limit_ms);
-	(void)curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_data);
-	(void)curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, r);
-	if (body != NULL) {
-		(void)curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, body);
-	}
 	if (r->piece != NULL) {
-		(void)curl_easy_setopt(c->curl, CURLOPT_NOPROGRESS, 0L);
-		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFOFUNCTION, on_second);
-		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFODATA, r);
+		t.on_second = on_second;
 	} else if (limit_ms == 0 || limit_ms > CLIENT_PATIENCE_MS) {
 		c->probe_ms = ctl_now_ms() + PROBE_EVERY_MS / 4;
-		(void)curl_easy_setopt(c->curl, CURLOPT_NOPROGRESS, 0L);
-		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFOFUNCTION, on_waiting);
-		(void)curl_easy_setopt(c->curl, CURLOPT_XFERINFODATA, c);
+		t.on_second = on_waiting;
 	}
-	code = curl_easy_perform(c->curl);
-	c->reached |= !is_unsent(code);
-	return code;
+	rc = c->transport->perform(c->transport, &t);
+	r->status = t.status;
+	r->unsent = t.unsent;
+	c->reached |= !t.unsent;
+	return rc;
 }
 
 static bool is_about_a_grant(const char *path)
@@ -384,8 +330,7 @@ static bool has_pid_file(const char *socket)
 static int ask_granter(
 	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
 {
-	CURLcode code = send_to(c, client_node(c), path, body, limit_ms, r);
-	int rc = code == CURLE_OK ? 0 : errno_of(c, code);
+	int rc = send_to(c, client_node(c), path, body, limit_ms, r);
 
 	return rc == -ENOENT && has_pid_file(c->socket) ? -ECONNREFUSED : rc;
 }
@@ -393,23 +338,21 @@ static int ask_granter(
 static int ask_any(
 	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
 {
-	long status = 0;
-	CURLcode code;
+	int rc;
 
 	if (c->n_nodes > 1 && !c->chosen) {
 		(void)choose(c);
 	}
-	code = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
-	if (c->n_nodes > 1 && is_unsent(code) && choose(c) != SILENT) {
-		code = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+	rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+	if (c->n_nodes > 1 && r->unsent && choose(c) != SILENT) {
+		rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
 	}
-	(void)curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
-	if (code != CURLE_OK || status == 503) {
+	if (rc < 0 || r->status == 503) {
 		c->chosen = false;
-		return code == CURLE_OK ? 0 : errno_of(c, code);
+		return rc;
 	}
 	end_outage(c);
-	if (status == 200 &&
+	if (r->status == 200 &&
 		(strcmp(path, "/lock/acquire") == 0 || strcmp(path, "/queue/pop") == 0)) {
 		c->granter = c->socket;
 	}
@@ -424,12 +367,9 @@ static int perform(
 	return (is_about_a_grant(path) ? ask_granter : ask_any)(c, path, body, limit_ms, r);
 }
 
-static void take_answer(struct client *c, struct reading *r, struct answer *ret_answer)
+static void take_answer(struct reading *r, struct answer *ret_answer)
 {
-	long status = 0;
-
-	(void)curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
-	*ret_answer = (struct answer){.status = (unsigned)status, .json = cJSON_Parse(r->text)};
+	*ret_answer = (struct answer){.status = r->status, .json = cJSON_Parse(r->text)};
 	ret_answer->text = TAKE(r->text);
 }
 
@@ -448,7 +388,7 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 	cJSON_Delete(body);
 	rc = perform(c, path, text, limit_ms, &r);
 	if (rc == 0) {
-		take_answer(c, &r, ret_answer);
+		take_answer(&r, ret_answer);
 	}
 	free(r.text);
 	return rc;
@@ -481,7 +421,7 @@ int client_read(struct client *c, const char *path,
 	int rc = perform(c, path, NULL, 0, &r);
 
 	if (rc == 0) {
-		take_answer(c, &r, ret_refusal);
+		take_answer(&r, ret_refusal);
 	}
 	free(r.text);
 	return rc;
@@ -489,10 +429,7 @@ int client_read(struct client *c, const char *path,
 
 int client_fd(struct client *c)
 {
-	curl_socket_t fd = CURL_SOCKET_BAD;
-
-	(void)curl_easy_getinfo(c->curl, CURLINFO_ACTIVESOCKET, &fd);
-	return fd;
+	return c->transport->fd(c->transport);
 }
 
 /* For a node that is reached over the network. */

@@ -12,6 +12,7 @@
 #include "coordfs/version.h"
 #include "ctl/arguments.h"
 #include "ctl/ctl.h"
+#include "ctl/main.h"
 #include "ctl/signals.h"
 
 /* Error messages name the command. */
@@ -141,7 +142,7 @@ static void open_standard(void)
 	(void)close(fd); /* nothing was written to it */
 }
 
-int main(int argc, char **argv)
+void ctl_main(int argc, char **argv)
 {
 	const char *url = getenv("COORDFS_URL");
 	struct ctl ctl = {.socket = url != NULL ? url : getenv("COORDFS_SOCKET")};

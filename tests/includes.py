@@ -26,7 +26,7 @@ BELOW = {
     "core/daemon/io": PURE,
     "core/daemon/api": ["core", "core/reports", "core/daemon/io"],
     "fs": [],
-    "core/daemon": PURE + ["core/daemon/io", "core/daemon/api", "fs"],
+    "core/daemon": PURE + ["core/daemon/io", "core/daemon/api", "fs", "ctl"],
     "ctl": ["core", "core/daemon/io", "core/daemon/api"],
 }
 

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,6 +32,7 @@
 #include "core/daemon/takeover/restart.h"
 #include "core/daemon/takeover/standby.h"
 #include "core/daemon/takeover/supervisor.h"
+#include "ctl/main.h"
 #include "fs/fs.h"
 #include "fs/proc/pod.h"
 #include "fs/takeover/guard.h"
@@ -579,6 +581,10 @@ int main(int argc, char **argv)
 
 	if (strcmp(argv[0], GUARD_NAME) == 0) {
 		return guard_main(argc, argv);
+	}
+	if (argc > 1 && strcmp(argv[1], CTL_IN_COORDD) == 0) {
+		(void)prctl(PR_SET_NAME, "coordctl"); /* so that `pgrep coordd` finds only nodes */
+		ctl_main(argc - 1, argv + 1);
 	}
 	rc = options_parse(argc, argv, &d->options);
 	if (rc >= 0) {

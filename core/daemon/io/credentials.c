@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <strings.h>
 
 #include "coordfs/util.h"
 #include "core/daemon/io/httpd/httpd.h"
@@ -13,13 +12,6 @@
 #include "core/daemon/io/textfile.h"
 
 #define TOKEN_BYTES_MIN 16
-
-static const char *const roles[ROLES] = {"none", "read", "work", "admin"};
-
-const char *role_name(enum api_role role)
-{
-	return roles[role];
-}
 
 static void add_token(struct credentials *c, enum api_role role, const char *token)
 {
@@ -31,22 +23,6 @@ static void add_token(struct credentials *c, enum api_role role, const char *tok
 		former != NULL ? "\n" : "", token);
 	free(former);
 	c->tokens[role] = all;
-}
-
-/* The role that a line begins with, if a blank follows. `ret_token`: the rest of the line. */
-static enum api_role split_line(const char *line, const char **ret_token)
-{
-	size_t word = strcspn(line, TEXTFILE_BLANKS);
-
-	*ret_token = line;
-	for (enum api_role role = ROLE_READ; role < ROLES; role++) {
-		if (line[word] != '\0' && strlen(roles[role]) == word &&
-			strncasecmp(line, roles[role], word) == 0) {
-			*ret_token = line + word + strspn(line + word, TEXTFILE_BLANKS);
-			return role;
-		}
-	}
-	return ROLE_NONE;
 }
 
 static bool is_token(const char *text)
@@ -72,7 +48,7 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 
 	while (rc == 0 && (line = textfile_line(&f)) != NULL) {
 		const struct textfile here = f;
-		enum api_role role = split_line(line, &token);
+		enum api_role role = role_of_line(line, &token);
 
 		if (role != ROLE_NONE && is_token(token)) {
 			add_token(c, role, token);
@@ -88,24 +64,6 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 		n++;
 	}
 	return rc == 0 && n == 0 ? textfile_refuse_empty(&f) : rc;
-}
-
-int credentials_first_token(const char *file, char **ret_token, char *err, size_t err_size)
-{
-	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
-	const char *line, *token;
-	int rc = textfile_read(&f, 0);
-
-	if (rc < 0) {
-		return rc;
-	}
-	line = textfile_line(&f);
-	if (line == NULL) {
-		return textfile_refuse_empty(&f);
-	}
-	(void)split_line(line, &token); /* the node knows the role */
-	*ret_token = xstrdup(token);
-	return 0;
 }
 
 static int read_pem(const char *what, const char *file, unsigned closed_to, char **ret_text,

@@ -43,6 +43,8 @@ void credentials_fini(struct credentials *c);
 int credentials_first_token(const char *file, char **ret_token, char *err, size_t err_size);
 
 const char *role_name(enum api_role role);
+/* The role that a line begins with, if a blank follows. `ret_token`: the rest of the line. */
+enum api_role role_of_line(const char *line, const char **ret_token);
 /* The role of the token that a client has shown. NULL: none. */
 enum api_role credentials_role(const struct credentials *c, const char *token);
 

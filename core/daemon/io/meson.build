@@ -1,6 +1,6 @@
 io_sources = files('backup.c', 'commits.c', 'credentials.c', 'due.c', 'http_json.c', 'mapped.c', 'listen.c', 'locks_http.c', 'log.c',
   'members_http.c', 'options.c', 'ready.c', 'resources.c', 'secret.c', 'server.c', 'server_disk.c', 'server_env.c', 'space.c', 'start.c', 'changes.c')
-io_sources += files('backup_dir.c', 'cli.c', 'options_file.c', 'textfile.c')
+io_sources += files('backup_dir.c', 'cli.c', 'options_file.c', 'roles.c', 'textfile.c')
 io_sources += files('client_token_load.c', 'mount_record.c')
 io_sources += files('channel/channel.c', 'channel/resolver.c', 'channel/session.c')
 io_sources += files('clients/clients.c', 'clients/dial.c', 'clients/servers.c', 'clients/uplink.c', 'server_clients.c')

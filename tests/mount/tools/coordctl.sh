@@ -405,6 +405,24 @@ dead_letters_say_why() {
 	ctl 3 queue dead why | grep -E '^[0-9]+ +1 +7 +"kill \$\$" +exit status 143 on '
 }
 
+# These libraries, and those that they need, took most of the time of a call.
+a_call_at_the_socket_loads_no_library_for_the_network() {
+	LD_DEBUG=files ctl 1 lock run light -- true 2>"$work/loaded"
+	grep 'file=libcjson' "$work/loaded"
+	expect_status 1 grep -E 'file=lib(curl|gnutls|microhttpd|uv|protobuf)' "$work/loaded"
+}
+
+a_copy_without_coordd_says_what_it_needs() {
+	local -a alone=("$work/alone/coordctl" --socket "$cluster/node1/http.sock")
+
+	install -D "$BUILD/coordctl" "$work/alone/coordctl"
+	PATH=/nowhere "${alone[@]}" queue push alone x
+	expect_status 125 env PATH=/nowhere "${alone[@]}" backup "$work/alone/backup" 2>"$work/said"
+	grep '^coordctl: backup needs coordd' "$work/said"
+	PATH=$BUILD "${alone[@]}" backup "$work/alone/backup"
+	[ -s "$work/alone/backup" ]
+}
+
 it_says_first_which_node_to_choose() {
 	expect_status 125 env -u COORDFS_SOCKET "$BUILD/coordctl" status 2>"$work/which"
 	grep '^coordctl: choose a node with --socket' "$work/which"
@@ -694,6 +712,8 @@ run_cases \
 	dead_letters_go_round \
 	dead_letters_say_why \
 	it_says_first_which_node_to_choose \
+	a_call_at_the_socket_loads_no_library_for_the_network \
+	a_copy_without_coordd_says_what_it_needs \
 	exit_codes_decide_about_messages \
 	who_is_killed_gives_its_message_back \
 	who_has_slept_too_long_has_lost_its_message \

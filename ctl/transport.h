@@ -1,0 +1,51 @@
+/*
+ * transport.h - carries one HTTP request at a time to a node, and keeps the connection for the
+ * next one.
+ *
+ * A node's Unix socket has a transport of its own, because loading libcurl takes several times as
+ * long as a whole call of coordctl. libcurl is loaded only for a URL.
+ */
+#ifndef COORDFS_CTL_TRANSPORT_H
+#define COORDFS_CTL_TRANSPORT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct transfer {
+	const char *node; /* the path of a socket, or a URL */
+	const char *path;
+	const char *body;  /* NULL: a GET */
+	bool head_only;    /* a HEAD instead */
+	const char *token; /* NULL: none. Only for a URL */
+	uint64_t limit_ms; /* 0: none */
+	/* Both return false to end the transfer. The second is called about once a second, and may
+	 * be NULL. */
+	bool (*on_data)(struct transfer *t, const char *data, size_t len);
+	bool (*on_second)(struct transfer *t);
+	void *arg;
+
+	unsigned status; /* of the answer, set before on_data(); 0: none has come */
+	bool unsent;     /* the node cannot have got the request */
+};
+
+struct transport {
+	/* Returns 0, or
+	 * -ETIMEDOUT      `limit_ms` is over
+	 * -EADDRNOTAVAIL  there is no such host
+	 * -EKEYREJECTED   the node's certificate is not accepted
+	 * -ENOKEY         the file of the authority cannot be read
+	 * -EIO            the connection broke, or a callback has ended the transfer
+	 * or the error of connect(2). */
+	int (*perform)(struct transport *self, struct transfer *t);
+	/* The connection that is kept; -1: none. */
+	int (*fd)(struct transport *self);
+	void (*destroy)(struct transport *self);
+};
+
+/* All transfers of this transport must name the same socket. */
+struct transport *transport_socket_new(void);
+/* Ends the process if libcurl cannot be loaded. */
+struct transport *transport_url_new(void);
+
+#endif

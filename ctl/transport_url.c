@@ -1,0 +1,203 @@
+/*
+ * transport_url.c - requests over the network, by libcurl, which is loaded at its first use.
+ */
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+#include "ctl/transport.h"
+
+#define LIBCURL "libcurl.so.4"
+
+struct url_transport {
+	struct transport transport;
+	CURL *easy;
+	struct transfer *transfer; /* borrowed during perform() */
+};
+
+/* --- the library ----------------------------------------------------------------------- */
+
+static struct {
+	CURL *(*init)(void);
+	void (*reset)(CURL *easy);
+	CURLcode (*setopt)(CURL *easy, CURLoption option, ...);
+	CURLcode (*perform)(CURL *easy);
+	CURLcode (*getinfo)(CURL *easy, CURLINFO info, ...);
+	void (*cleanup)(CURL *easy);
+	struct curl_slist *(*append)(struct curl_slist *list, const char *text);
+	void (*free_list)(struct curl_slist *list);
+} curl;
+
+static void *need_loaded(void *result)
+{
+	if (result == NULL) {
+		ctl_fail(CTL_FAILED, "--url needs libcurl, so install it: %s", dlerror());
+	}
+	return result;
+}
+
+/* The cast makes the compiler compare each member with the declaration in curl.h. */
+#define FUNCTION(library, name) ((__typeof__(&(name)))need_loaded(dlsym(library, #name)))
+
+static void load(void)
+{
+	void *library = need_loaded(dlopen(LIBCURL, RTLD_LAZY));
+
+	curl.init = FUNCTION(library, curl_easy_init);
+	curl.reset = FUNCTION(library, curl_easy_reset);
+	curl.setopt = FUNCTION(library, curl_easy_setopt);
+	curl.perform = FUNCTION(library, curl_easy_perform);
+	curl.getinfo = FUNCTION(library, curl_easy_getinfo);
+	curl.cleanup = FUNCTION(library, curl_easy_cleanup);
+	curl.append = FUNCTION(library, curl_slist_append);
+	curl.free_list = FUNCTION(library, curl_slist_free_all);
+}
+
+/* --- a transfer ------------------------------------------------------------------------ */
+
+static void note_status(const struct url_transport *u)
+{
+	long status = 0;
+
+	(void)curl.getinfo(u->easy, CURLINFO_RESPONSE_CODE, &status);
+	u->transfer->status = (unsigned)status;
+}
+
+/* CURLOPT_WRITEFUNCTION */
+static size_t on_data(char *data, size_t size, size_t n, void *arg)
+{
+	const struct url_transport *u = arg;
+
+	note_status(u);
+	return u->transfer->on_data(u->transfer, data, n) ? n : 0;
+}
+
+/* CURLOPT_XFERINFOFUNCTION */
+static int on_progress(
+	void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
+{
+	struct transfer *t = arg;
+
+	return !t->on_second(t);
+}
+
+/* A command run by coordctl must not inherit this connection, which may have root's rights. */
+static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
+static int errno_of(CURL *easy, CURLcode code)
+{
+	long error = 0;
+
+	switch ((int)code) {
+	case CURLE_OK:
+		return 0;
+	case CURLE_OPERATION_TIMEDOUT:
+		return -ETIMEDOUT;
+	case CURLE_COULDNT_RESOLVE_HOST:
+		return -EADDRNOTAVAIL;
+	case CURLE_PEER_FAILED_VERIFICATION:
+		return -EKEYREJECTED;
+	case CURLE_SSL_CACERT_BADFILE:
+		return -ENOKEY;
+	default:
+		break;
+	}
+	(void)curl.getinfo(easy, CURLINFO_OS_ERRNO, &error);
+	return code == CURLE_COULDNT_CONNECT && error != 0 ? -(int)error : -EIO;
+}
+
+static struct curl_slist *headers_of(const struct transfer *t)
+{
+	struct curl_slist *headers = curl.append(NULL, "Expect:");
+	char line[4096];
+
+	if (t->token != NULL) {
+		(void)snprintf(line, sizeof line, "Authorization: Bearer %s", t->token);
+		headers = curl.append(headers, line);
+	}
+	NEED_MEMORY(headers != NULL);
+	return headers;
+}
+
+/* These options fail only without memory. libcurl reads each number as a long. */
+static void set_options(struct url_transport *u, struct curl_slist *headers)
+{
+	struct transfer *t = u->transfer;
+	char url[512];
+
+	(void)snprintf(
+		url, sizeof url, "%.*s%s", (int)strcspn(t->node + 8, "/") + 8, t->node, t->path);
+	curl.reset(u->easy);
+	if (getenv(CTL_CA) != NULL) {
+		(void)curl.setopt(u->easy, CURLOPT_CAINFO, getenv(CTL_CA));
+	}
+	(void)curl.setopt(u->easy, CURLOPT_URL, url);
+	(void)curl.setopt(u->easy, CURLOPT_PROXY, "");
+	(void)curl.setopt(u->easy, CURLOPT_NOSIGNAL, 1L);
+	(void)curl.setopt(u->easy, CURLOPT_HTTPHEADER, headers);
+	(void)curl.setopt(u->easy, CURLOPT_SOCKOPTFUNCTION, on_socket);
+	(void)curl.setopt(u->easy, CURLOPT_TIMEOUT_MS, (long)t->limit_ms);
+	(void)curl.setopt(u->easy, CURLOPT_NOBODY, (long)t->head_only);
+	(void)curl.setopt(u->easy, CURLOPT_WRITEFUNCTION, on_data);
+	(void)curl.setopt(u->easy, CURLOPT_WRITEDATA, u);
+	if (t->body != NULL) {
+		(void)curl.setopt(u->easy, CURLOPT_POSTFIELDS, t->body);
+	}
+	if (t->on_second != NULL) {
+		(void)curl.setopt(u->easy, CURLOPT_NOPROGRESS, 0L);
+		(void)curl.setopt(u->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
+		(void)curl.setopt(u->easy, CURLOPT_XFERINFODATA, t);
+	}
+}
+
+static int perform(struct transport *self, struct transfer *t)
+{
+	struct url_transport *u = CONTAINER_OF(self, struct url_transport, transport);
+	struct curl_slist *headers = headers_of(t);
+	CURLcode code;
+
+	u->transfer = t;
+	set_options(u, headers);
+	code = curl.perform(u->easy);
+	note_status(u);
+	t->unsent = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+		    code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+	curl.free_list(headers);
+	return errno_of(u->easy, code);
+}
+
+static int fd_of(struct transport *self)
+{
+	const struct url_transport *u = CONTAINER_OF(self, struct url_transport, transport);
+	curl_socket_t fd = CURL_SOCKET_BAD;
+
+	(void)curl.getinfo(u->easy, CURLINFO_ACTIVESOCKET, &fd);
+	return fd;
+}
+
+static void destroy(struct transport *self)
+{
+	struct url_transport *u = CONTAINER_OF(self, struct url_transport, transport);
+
+	curl.cleanup(u->easy);
+	free(u);
+}
+
+struct transport *transport_url_new(void)
+{
+	static pthread_once_t loaded = PTHREAD_ONCE_INIT;
+	struct url_transport *u = xcalloc(1, sizeof *u);
+
+	(void)pthread_once(&loaded, load); /* cannot fail */
+	u->transport = (struct transport){perform, fd_of, destroy};
+	u->easy = curl.init();
+	NEED_MEMORY(u->easy != NULL);
+	return &u->transport;
+}
