@@ -15,7 +15,7 @@
 #include "bench/samples.h"
 
 #define CLIENTS_MAX 1024
-#define QUEUES_MAX 64
+#define QUEUES_MAX 128
 #define SETTLE_US 300000 /* time for the readers to start waiting */
 #define LOOK_US 200
 

@@ -106,6 +106,7 @@ cleanup() {
 		write_figures | grep _rate || true # the cluster must go down anyway
 	fi
 	quota_end || true
+	end_clusters || true
 	work_remove
 }
 
@@ -373,6 +374,7 @@ main() {
 		fi
 		note "building"
 		build_release bench-{mount,values,queue,fuse-floor} bench-{locks,queue,values}-redis bench-{locks,values}-etcd
+		! $growth || quota_keep_awake
 		measure_all
 		write_figures >"$docs/pictures/$figures"
 	fi

@@ -6,10 +6,16 @@ clients = "set xlabel 'clients of 3 servers'; set xtics (0, 4, 8, 12); set xrang
 rate(who) = line(who . "-# queue_rate", BLUE, "") . above(who . "-# queue_rate", 0, "count")
 role(who, name, shift, colour) = bars(sprintf("%s-# queue_cpu_%s", who, name), shift, colour, name)
 
+# A cluster has three nodes.
+THREES = "clusters-# queue_rate"
+threes = part(THREES, sprintf("(3 * $1):2 with linespoints lw 2 pt 7 ps 0.5 lc rgb '%s' title '1 to 4 clusters of three'", GREEN))
+threes = threes . part(THREES, sprintf("(3 * $1):3:(0):($4 - $3) with vectors heads size screen 0.003,90 fixed lw 1.2 lc rgb '%s' notitle", GREEN))
+threes = threes . part(THREES, "(3 * $1):4:($1 > 1 ? count($2) : '') with labels offset -1,0.7 font ',12' textcolor rgb INK notitle")
+
 eval panel("messages per second, by nodes")
-eval nodes(1)
+set xlabel 'nodes'; set xtics (1, 3, 5, 6, 7, 9, 12); set xrange [0:13]
 eval from_zero("%g")
-eval draw(rate("machines"))
+eval draw(line("machines-# queue_rate", BLUE, "one cluster") . below("machines-# queue_rate", 0.3, "count") . threes)
 
 eval panel("messages per second, by clients")
 eval clients
