@@ -33,6 +33,7 @@ fs_sources = files(
   'cache/rights.c',
   'cache/show.c',
   'cache/size.c',
+  'cache/stat_ahead.c',
   'cache/write.c',
   'cache/xattr.c',
   'locks/call.c',

@@ -3,6 +3,7 @@
  * files share.
  *
  *    dir.c          directories: lookup and listing; create, remove, rename
+ *    stat_ahead.c   asks for the values of a listing before programs look them up
  *    rights.c       what the kernel cannot check
  *    link.c         mkdir(2), link(2), symlink(2), mknod(2), readlink(2)
  *    inode.c        inodes, and values that have lost their name
@@ -168,6 +169,16 @@ struct cached_handle {
 	uint64_t was_version;
 };
 
+#define CACHED_LISTINGS 16 /* that are remembered; arbitrary */
+
+/* The last listing of a directory: see stat_ahead.c. */
+struct cached_listing {
+	uint64_t dir;     /* 0: none */
+	uint64_t cursor;  /* of core_cache_next(): the names before it were asked for */
+	uint64_t last_ms; /* uv_now() of the listing, or of the last of `misses` */
+	unsigned misses;  /* lookups that have had to wait since */
+};
+
 struct cached_state {
 	struct cached_file *files; /* uthash */
 	struct cached_op *ops;     /* utlist; waiting */
@@ -175,6 +186,7 @@ struct cached_state {
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
 	struct cached_reader *readers; /* uthash */
+	struct cached_listing listings[CACHED_LISTINGS];
 	bool warned_of_size;
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
@@ -217,6 +229,12 @@ uint64_t cached_dir_file(const struct fs *fs, struct inode *dir);
 struct core_cache_op *cached_ask_create(struct cached_op *op);
 /* Answers with an entry for the value, or returns what cached_show() does. */
 enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *info);
+
+/* --- stat_ahead.c --------------------------------------------------------------------------- */
+
+void cached_note_listing(struct fs *fs, uint64_t dir);
+/* A lookup of a name that the directory has must wait for other nodes. */
+void cached_stat_ahead(struct fs *fs, uint64_t dir);
 
 /* --- rights.c ------------------------------------------------------------------------------- */
 
@@ -394,6 +412,7 @@ struct cached_op {
 	bool locks_dir; /* the kernel locks the directory until the answer */
 	bool late;      /* with `locks_dir`: has waited too long */
 	bool lookup;
+	bool missed;          /* a lookup that cached_stat_ahead() was told of */
 	bool opens;           /* creates a value and opens it */
 	bool caught_up;       /* a lookup that has waited for catch_up() */
 	bool named;           /* about the name of `inode`, which is unconfirmed */

@@ -99,6 +99,7 @@ static enum status lookup_dir(struct cached_op *op, struct core_cache_info *info
 		return cached_reply_entry(op, info);
 	}
 	memcpy(name, op->name.bytes, op->name.len);
+	cached_stat_ahead(op->fs, op->dir);
 	catch_up(op->fs, &call, lookup_caught_up);
 	return ST_OK;
 }
@@ -109,6 +110,10 @@ static enum status lookup_run(struct cached_op *op)
 	enum status st = core_cache_find(op->fs->o.core, op->dir, op->name, &info);
 
 	st = cached_is_enough(op, st, &info);
+	if (st == ST_WAITING && info.file != 0 && !op->missed) {
+		op->missed = true;
+		cached_stat_ahead(op->fs, op->dir);
+	}
 	if (st == ST_OK && info.hidden) {
 		return ST_NOT_FOUND; /* another program is just creating it */
 	}
@@ -164,6 +169,7 @@ static void dir_list(struct fs *fs, struct inode *dir, struct dir_snapshot *l)
 	struct core_cache_entry entry;
 	uint64_t cursor = 0;
 
+	cached_note_listing(fs, cached_dir_file(fs, dir));
 	dir_snapshot_add(l, "..", parent_st_ino(fs, dir), S_IFDIR);
 	while (core_cache_next(fs->o.core, cached_dir_file(fs, dir), &cursor, &entry)) {
 		memcpy(text, entry.name.bytes, entry.name.len);

@@ -95,6 +95,32 @@ a_client_reads_pushes_and_pops() {
 	nothing_was_lost 5
 }
 
+lines_asked() { jq .counters.misses "$(mnt 5)/status/cache"; }
+
+has_asked() { [ "$(lines_asked)" -ge "$1" ]; }
+
+# Each lookup would take round trips of its own. The line of the directory's name, and then of one value, come first.
+a_few_lookups_after_a_listing_fetch_the_other_names() {
+	local dir before began
+	dir=$(mnt 5)/cache/listed
+	mkdir "$(mnt 1)/cache/listed"
+	seq 50 | split -l 1 -d - "$(mnt 1)/cache/listed/"
+	before=$(lines_asked)
+	expect_equal 50 "$(echo "$dir"/* | wc -w)" "names"
+	[ -s "$dir/00" ]
+	expect_status 1 has_asked $((before + 50))
+	echo "$dir"/* >/dev/null
+	stat "$dir"/0[12] >/dev/null
+	wait_until "$LIMIT_S" has_asked $((before + 50))
+	echo longer >"$(mnt 1)/cache/listed/49"
+	expect_equal 7 "$(stat -c %s "$dir/49")" "size of a value that was fetched ahead, and then changed"
+	cp -r "$(mnt 1)/cache/listed" "$(mnt 1)/cache/unread"
+	sync "$(mnt 1)"/cache/unread/*
+	began=$(now_ms)
+	expect_equal 50 "$(LC_ALL=C command ls -l "$(mnt 5)/cache/unread" | awk '$5 > 0' | wc -l)" "values in ls -l"
+	note "ls -l of 50 values: $(($(now_ms) - began)) ms"
+}
+
 small_jobs() { seq -f %0999g $((BYTES / 2000)); }
 
 # A reader that has to wait for a processor gives jobs back, and gets them again. So the best of three tries counts.
@@ -178,5 +204,6 @@ a_client_that_restarts_keeps_its_locks() {
 	net_stop_all 5
 }
 
-run_cases a_node_joins_and_follows a_client_reads_pushes_and_pops many_small_jobs_cross_once \
+run_cases a_node_joins_and_follows a_client_reads_pushes_and_pops \
+	a_few_lookups_after_a_listing_fetch_the_other_names many_small_jobs_cross_once \
 	a_lock_passes_the_pushes_of_its_machine a_client_that_changes_servers_gets_only_what_it_missed a_client_that_restarts_keeps_its_locks the_nodes_stop_cleanly
