@@ -121,6 +121,7 @@ static void expire(struct node *n)
 
 void caches_tick(struct node *n)
 {
+	images_write_deferred(n);
 	images_tick(n);
 	loans_tick(n);
 	idle_lines_tick(n);

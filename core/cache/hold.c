@@ -10,6 +10,8 @@
 
 #include "core/cache/internal.h"
 
+#define SERIES_MS 20 /* between two new values of a series; arbitrary */
+
 void image_hold(struct node *n, struct cache_image *im)
 {
 	if (im->held_until_ms != 0) {
@@ -21,6 +23,34 @@ void image_hold(struct node *n, struct cache_image *im)
 	}
 	im->held_since_ms = n->now_ms;
 	im->held_until_ms = n->now_ms + CORE_CACHE_HOLD_MS;
+}
+
+void images_write_deferred(struct node *n)
+{
+	struct cache_image *im =
+		n->caches->deferred != 0 ? image_find(n, n->caches->deferred) : NULL;
+
+	n->caches->deferred = 0;
+	if (im != NULL) {
+		image_write(n, im);
+	}
+}
+
+/* A new value is written soon, as it would be removed with the session. But in a series of new
+ * values, that write would keep the disks busy when the next creation comes. So it then shares the
+ * commit of that creation, or goes at the next tick. Listings have the name already, and a node
+ * that wants the value recalls its line, which writes it at once. */
+static void write_new(struct node *n, struct cache_image *im)
+{
+	struct caches *c = n->caches;
+
+	images_write_deferred(n);
+	if (c->last_new_ms != 0 && n->now_ms < c->last_new_ms + SERIES_MS) {
+		c->deferred = im->is.file;
+	} else {
+		image_write(n, im);
+	}
+	c->last_new_ms = n->now_ms;
 }
 
 void image_release(struct node *n, struct cache_image *im)
@@ -38,7 +68,7 @@ void image_release(struct node *n, struct cache_image *im)
 		images_due(n, im->since_ms);
 	}
 	if (im->hidden) {
-		image_write(n, im); /* makes it visible in directory listings soon */
+		write_new(n, im);
 	}
 	ops_watched(n, im->line);
 	line_queue(n, im->line);

@@ -295,6 +295,8 @@ struct caches {
 	struct cache_loss *losses;   /* uthash; owned */
 	uint64_t grown;              /* growth of main memory by all images, at least */
 	uint64_t due_ms;             /* refuse changes after this time: a write-back is overdue */
+	uint64_t last_new_ms;        /* when a new value was last released; 0: never */
+	uint64_t deferred;           /* a new value that is not written yet: hold.c; 0: none */
 	uint64_t full_ms;            /* until then, the store counts as full */
 
 	struct core_cache_op *ops; /* utlist; owned */
@@ -443,6 +445,8 @@ void cache_value_set(struct cache_value *to, const Wire__CacheValue *from);
 /* hold.c */
 void image_hold(struct node *n, struct cache_image *im);
 void image_release(struct node *n, struct cache_image *im);
+/* Write the new value that waits for the next change of names, if there is one. */
+void images_write_deferred(struct node *n);
 /* Is a value of the line held back? Then the line stays here. */
 bool images_are_held(const struct cache_line *l);
 /* Does main memory still lack the value from before the hold? */

@@ -531,6 +531,7 @@ void op_pinned_step(struct node *n, struct core_cache_op *op)
 		return;
 	}
 	op->submitted = true;
+	images_write_deferred(n);
 	command_send(n, NULL, op->packed, op->len, name_result, op);
 }
 
