@@ -27,6 +27,8 @@ STOP_LIMIT_S=$((15 * SLOW))  # arbitrary; a clean shutdown hands leadership over
 MAX_NODES=32      # arbitrary
 MAX_CLIENTS=1000  # arbitrary
 HTTP_ABOVE=980    # gives 8081 for the default --port
+FIRST_PORT=7101
+PORT_STEP=40 # between clusters: room for MAX_NODES and a store
 
 usage() {
 	cat <<'TEXT'
@@ -55,7 +57,8 @@ options, before or after the verb:
   -n NODES         number of nodes (up; default 3)
   --clients COUNT  number of client mounts; fewer than before stops the rest (up; default 0)
   --dir DIR        where it all lives (default ./cluster)
-  --port PORT      node N listens on 127.0.0.1, port PORT+N-1 (until a node has started; default 7101)
+  --port PORT      node N listens on 127.0.0.1, port PORT+N-1 (until a node has started; default
+                   7101, or the first of 7141, 7181 ... that no other cluster or program uses)
   --http-port PORT clients reach node N's HTTP API on 127.0.0.1, port PORT+N-1 (default: 980 above
                    the nodes' own, so 8081)
   --store WHAT     where messages and values are kept: redis starts a server of the cluster's own, on
@@ -258,6 +261,34 @@ is_new() {
 	done
 }
 
+# ports_are_unused PORT: can this cluster begin at PORT? A cluster in a directory beside this one keeps its ports while it
+# is down.
+ports_are_unused() {
+	local i
+
+	if grep -qsx "port=$1" "$dir"/../*/config || port_answers $(($1 - 1)); then
+		return 1
+	fi
+	for ((i = 0; i < nodes; i++)); do
+		if port_answers $(($1 + i)) || { [ -z "$opt_http_port" ] && port_answers $(($1 + HTTP_ABOVE + i)); }; then
+			return 1
+		fi
+	done
+}
+
+# Prints the first port for a new cluster.
+unused_port() {
+	local first
+
+	for ((first = FIRST_PORT; first + PORT_STEP <= FIRST_PORT + HTTP_ABOVE; first += PORT_STEP)); do
+		if ports_are_unused $first; then
+			say $first
+			return 0
+		fi
+	done
+	die "the usual ports from $FIRST_PORT on are taken; choose others with --port"
+}
+
 # Merges the options of this `up` with the saved settings. The nodes' own ports, the store and the number of founders
 # are fixed once a node has started.
 config_merge() {
@@ -265,7 +296,8 @@ config_merge() {
 		[ "$nodes" != 0 ] || nodes=3
 		nodes=${opt_nodes:-$nodes}
 		founders=$nodes
-		port=${opt_port:-${port:-${COORDFS_PORT:-7101}}}
+		port=${opt_port:-${port:-${COORDFS_PORT:-}}}
+		port=${port:-$(unused_port)}
 		store=${opt_store:-$store}
 	fi
 	if [ -n "$opt_store" ] && [ "$opt_store" != "$store" ]; then

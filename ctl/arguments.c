@@ -259,7 +259,7 @@ static bool is_printable(const char *name)
 
 static void offer_names(const struct ctl *ctl, bool of_locks, const char *begun)
 {
-	struct client *c = client_new(ctl->socket != NULL ? ctl->socket : ctl_find_socket());
+	struct client *c = client_new(ctl->socket != NULL ? ctl->socket : ctl_find_socket(ctl));
 	struct answer a = {0};
 	const cJSON *row;
 

@@ -146,7 +146,7 @@ int ctl_backup(const struct ctl *ctl)
 	}
 	signals_act_as_init();
 	if (dir == NULL) {
-		CLEANUP(freep) char *found = ctl->socket == NULL ? ctl_find_socket() : NULL;
+		CLEANUP(freep) char *found = ctl->socket == NULL ? ctl_find_socket(ctl) : NULL;
 
 		c = client_new(found != NULL ? found : ctl->socket);
 	}

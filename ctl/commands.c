@@ -25,6 +25,18 @@ static bool take_url(void *into, const char *url)
 	return true;
 }
 
+/* The last of --socket, --url and --cluster counts. */
+static bool take_cluster(void *into, const char *cluster)
+{
+	((struct ctl *)into)->socket = NULL;
+	return true;
+}
+
+static bool is_cluster_name(void *into, const char *name)
+{
+	return places_is_name(name);
+}
+
 static bool take_ca(void *into, const char *file)
 {
 	(void)setenv(CTL_CA, file, 1); /* fails only without memory */
@@ -67,9 +79,10 @@ static bool is_period(void *into, const char *value)
 
 const struct cli_option commands_shared[] = {
 	{"socket", 0, "FILE", "the socket of the node, DIR/http.sock; also COORDFS_SOCKET. Default: the node on this machine", AT(socket)},
+	{"cluster", 0, "NAME", "the cluster that 'join --name' has added, or the one at a mount point such as /mnt/coord; also COORDFS_CLUSTER", AT(cluster), .take = take_cluster},
 	{"url", 0, "URL", "the address of a node's HTTP API, such as https://n1:8081; also COORDFS_URL. Of several, repeated or with commas, the first healthy one is used", .take = take_url},
 	{"ca", 0, "FILE", "with --url: the certificate that 'coordctl ca' prints on a node; also COORDFS_CA",
-		.take = take_ca},
+		.take = take_ca, .abbreviation = "c"},
 	{"token-file", 0, "FILE", "with --url: the file with the HTTP token; also COORDFS_TOKEN_FILE",
 		.take = take_token_file},
 	{"json", 0, NULL, "print JSON, for programs", AT(json)},
@@ -86,6 +99,8 @@ static const struct cli_option init_options[] = {
 
 static const struct cli_option join_options[] = {
 	{"client", 0, NULL, "join as a client, as workers should; HOST may be a list", AT(client)},
+	{"name", 0, "NAME", "with --client: add a further cluster, at " MACHINE_MOUNT "-NAME",
+		AT(name), .take = is_cluster_name, .expected = PLACES_NAME_RULE},
 	ROW_ADDRESS,
 	{"learner", 0, NULL, "join without a vote", AT(learner)},
 	{0},

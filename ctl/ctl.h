@@ -31,8 +31,9 @@ enum ctl_exit {
 
 /* The command line. The rows of commands.c say which option sets which member. */
 struct ctl {
-	const char *socket; /* the node's socket, or its URL */
-	bool json;          /* output for programs */
+	const char *socket;  /* the node's socket, or its URL */
+	const char *cluster; /* a name or a mount point; counts only without `socket` */
+	bool json;           /* output for programs */
 	bool help, version;
 	const char *command; /* such as "queue push" */
 	char **operands;     /* the words that are no options; ends with NULL */
@@ -66,9 +67,9 @@ int ctl_need(int result);
  * pipeline wait only for the command. */
 void ctl_leave_pipes(void);
 
-/* The socket of the only node on this machine; ends the process if there is none, or more than
- * one. */
-char *ctl_find_socket(void);
+/* The socket of the cluster that --cluster or COORDFS_CLUSTER names, or else of the only node on
+ * this machine. Ends the process if there is none, or more than one. */
+char *ctl_find_socket(const struct ctl *ctl);
 
 /* With --url, these variables have the names of two files: the certificate of the authority that
  * the node must prove itself by, and the token. Commands that coordctl runs inherit them. */

@@ -1,12 +1,13 @@
 /*
- * find.c - finds the node to use if no socket is given: the only one running on this machine.
- * Prints its authority.
+ * find.c - finds the node to use if no socket is given: that of a cluster's name or mount point,
+ * or the only one running on this machine. Prints its authority.
  *
  * The kernel lists all listening Unix sockets. A node's socket is called http.sock, and the node's
  * identity, or that of a client mount, is in the same directory. A container sees neither that list
  * nor that directory, but it may see a tree, and the socket MOUNT.sock beside it (coordd --socket).
  */
 #include <errno.h>
+#include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -14,6 +15,7 @@
 
 #include "core/daemon/api/api.h"
 #include "ctl/ctl.h"
+#include "ctl/places.h"
 
 #define SOCKETS_SHOWN 8 /* in the error message */
 
@@ -78,12 +80,20 @@ struct found {
 	char *paths[SOCKETS_SHOWN]; /* owned */
 	size_t n;
 	int rank;
+	bool has_named; /* a client of `join --name` was passed over */
 };
 
+/* A cluster with a name is never the default. Otherwise, while the usual node is down, commands
+ * would take locks in a cluster where they exclude nobody. */
 static void consider(struct found *f, const char *path)
 {
 	const int rank = rank_of(path);
+	CLEANUP(freep) char *real = realpath(path, NULL);
 
+	if (strstr(real != NULL ? real : path, PLACES_NAMED_DIR "/") != NULL) {
+		f->has_named = true;
+		return;
+	}
 	while (rank > f->rank && f->n > 0) {
 		free(f->paths[--f->n]);
 	}
@@ -145,7 +155,70 @@ static void find_beside_mounts(struct found *f)
 	}
 }
 
-char *ctl_find_socket(void)
+/* --- a cluster that is asked for ------------------------------------------------------- */
+
+static char *socket_of_name(const char *name)
+{
+	struct places places;
+
+	if (!places_is_name(name)) {
+		ctl_usage("--cluster: '%s' is neither a name nor a path with a slash", name);
+	}
+	places = places_of(name);
+	if (access(places.dir, F_OK) < 0 && errno == ENOENT) {
+		ctl_fail(CTL_FAILED,
+			"this machine has no cluster of the name %s: add it with 'coordctl join "
+			"--client --name %s', or give a mount point, such as ./%s",
+			name, name, name);
+	}
+	return xstrdup(places.socket);
+}
+
+/* Other users may be able to put a socket beside a mount, as in /tmp. */
+static bool is_socket_of(const char *path, const struct mntent *m)
+{
+	const char *user = hasmntopt(m, "user_id");
+	struct stat st;
+
+	return stat(path, &st) == 0 && S_ISSOCK(st.st_mode) && user != NULL &&
+	       st.st_uid == strtoul(user + strlen("user_id="), NULL, 10);
+}
+
+/* The source of a mount is its node's directory. In a container, that path may be another node's,
+ * so the socket beside the mount comes first. Of several mounts at one place, the last is on top.
+ */
+static char *socket_of_mount(const char *given)
+{
+	CLEANUP(freep) char *real = realpath(given, NULL);
+	const char *point = real != NULL ? real : given; /* the mount of a dead node has errors */
+	FILE *mounts = setmntent("/proc/self/mounts", "re");
+	const struct mntent *m;
+	char path[PATH_MAX] = "";
+
+	while (mounts != NULL && (m = getmntent(mounts)) != NULL) {
+		if (strcmp(m->mnt_type, "fuse.coordfs") != 0 || strcmp(m->mnt_dir, point) != 0) {
+			continue;
+		}
+		(void)snprintf(path, sizeof path, "%s" API_SOCKET_BESIDE, point);
+		if (!is_socket_of(path, m) && m->mnt_fsname[0] == '/') {
+			(void)snprintf(path, sizeof path, "%s/" API_SOCKET, m->mnt_fsname);
+		}
+	}
+	if (mounts != NULL) {
+		(void)endmntent(mounts); /* always returns 1 */
+	}
+	if (path[0] == '\0') {
+		ctl_fail(CTL_FAILED,
+			"no tree is mounted at %s: 'findmnt -t fuse.coordfs' lists the mount "
+			"points",
+			given);
+	}
+	return xstrdup(path);
+}
+
+/* --- the choice ------------------------------------------------------------------------ */
+
+static char *only_socket(void)
 {
 	struct found f = {0};
 
@@ -154,6 +227,11 @@ char *ctl_find_socket(void)
 	if (f.n == 1) {
 		return f.paths[0];
 	}
+	if (f.n == 0 && f.has_named) {
+		ctl_fail(CTL_FAILED,
+			"only clusters with a name run on this machine: choose one with "
+			"--cluster NAME ('ls " PLACES_NAMED_DIR "'), or start coordd");
+	}
 	if (f.n == 0) {
 		ctl_fail(CTL_FAILED,
 			"start coordd, or name the socket of a node with --socket DIR/http.sock: "
@@ -161,7 +239,8 @@ char *ctl_find_socket(void)
 	}
 	qsort(f.paths, f.n, sizeof f.paths[0], by_path);
 	(void)fprintf(stderr,
-		"coordctl: choose a node with --socket FILE, or once and for all with\n"
+		"coordctl: choose a node with --socket FILE or --cluster MOUNT, or once and for "
+		"all with\n"
 		"  export COORDFS_SOCKET=%s\n"
 		"These run on this machine:\n",
 		f.paths[0]);
@@ -169,4 +248,14 @@ char *ctl_find_socket(void)
 		(void)fprintf(stderr, "  %s\n", f.paths[i]);
 	}
 	exit(CTL_FAILED);
+}
+
+char *ctl_find_socket(const struct ctl *ctl)
+{
+	const char *cluster = ctl->cluster != NULL ? ctl->cluster : getenv("COORDFS_CLUSTER");
+
+	if (cluster == NULL) {
+		return only_socket();
+	}
+	return strchr(cluster, '/') != NULL ? socket_of_mount(cluster) : socket_of_name(cluster);
 }

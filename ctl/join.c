@@ -158,9 +158,14 @@ static void make_first_node(const char *secret, const char *address)
 
 int ctl_init(const struct ctl *ctl)
 {
+	const struct places places = places_of(NULL);
 	struct client *c = client_new(MACHINE_SOCKET);
 	CLEANUP(freep) char *secret = NULL;
 
+	if (ctl->cluster != NULL) {
+		ctl_usage("--cluster does not go with init: a machine can be a node of only one "
+			  "cluster");
+	}
 	machine_claim(false);
 	secret = machine_secret();
 	if (!machine_has_node()) {
@@ -173,7 +178,7 @@ int ctl_init(const struct ctl *ctl)
 		machine_draw_secret(text);
 		machine_keep_secret(text);
 	}
-	machine_start();
+	machine_start(&places);
 	check_address(c, ctl->address, "If it has no data yet");
 	if (!ctl->json) {
 		print_node(ctl, c);
@@ -228,6 +233,7 @@ static void join(const struct ctl *ctl, const char *through, const char *token)
 
 static void join_as_node(const struct ctl *ctl, const char *host, const char *token)
 {
+	const struct places places = places_of(NULL);
 	struct client *c = client_new(MACHINE_SOCKET);
 	CLEANUP(freep) char *secret = machine_secret();
 	char through[RAFT_ADDR_MAX];
@@ -242,7 +248,7 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 			" has a node, but " MACHINE_SECRET " is missing. Put its secret "
 			"back; or move " MACHINE_DIR " away, to join as a new node");
 	}
-	machine_start();
+	machine_start(&places);
 	check_address(c, ctl->address,
 		"To give it another one, remove it on another node with 'coordctl members remove'");
 	print_node(ctl, c);
@@ -255,15 +261,22 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 /* A client that runs reads the new token when it next connects. */
 static void join_as_client(const struct ctl *ctl, const char *servers, const char *token)
 {
+	const struct places places = places_of(ctl->name);
 	const char *wrong = client_token_parse(token, &(struct client_token){0});
 
 	if (wrong != NULL) {
 		ctl_fail(CTL_FAILED, "%s", wrong);
 	}
-	machine_make_client(servers, token);
-	machine_start();
-	(void)puts(ctl->json ? "{\"client\":true}"
-			     : "This machine is a client, and has the tree at " MACHINE_MOUNT ".");
+	machine_make_client(&places, servers, token);
+	machine_start(&places);
+	if (ctl->json) {
+		(void)puts("{\"client\":true}");
+		return;
+	}
+	(void)printf("This machine is a client, and has the tree at %s.\n", places.mount);
+	if (ctl->name != NULL) {
+		(void)printf("To reach this cluster, use 'coordctl --cluster %s'.\n", ctl->name);
+	}
 }
 
 int ctl_join(const struct ctl *ctl)
@@ -273,9 +286,19 @@ int ctl_join(const struct ctl *ctl)
 	if (ctl->client && (ctl->learner || ctl->address != NULL)) {
 		ctl_usage("%s does not go with --client", ctl->learner ? "--learner" : "--address");
 	}
+	if (ctl->name != NULL && !ctl->client) {
+		ctl_usage("--name needs --client: a machine can be a node of only one cluster");
+	}
+	if (ctl->cluster != NULL) {
+		ctl_usage("--cluster chooses a cluster that is there: use --name to add one");
+	}
 	token = xstrdup(ctl->operands[1]);
 	memset(ctl->operands[1], '-', strlen(token)); /* other users can see it */
-	machine_claim(ctl->client);
+	if (ctl->name != NULL) {
+		machine_need_root();
+	} else {
+		machine_claim(ctl->client);
+	}
 	if (ctl->client) {
 		join_as_client(ctl, ctl->operands[0], token);
 	} else {

@@ -24,7 +24,6 @@
 #include "core/daemon/io/start.h"
 #include "ctl/progress.h"
 
-#define CONFIG_DIR "/etc/coordfs"
 #define MOUNT_HELPER "/sbin/mount.coordfs" /* where mount(8) looks */
 #define PORT "7101"
 #define LIVE_MAX_MS 60000        /* without progress: a new node may be loading a large snapshot */
@@ -38,16 +37,21 @@ static bool is_client(void)
 	return access(CLIENT_OPTIONS_FILE, F_OK) == 0;
 }
 
-void machine_claim(bool as_client)
+void machine_need_root(void)
 {
 	if (geteuid() != 0) {
 		ctl_fail(CTL_FAILED, "only root can set up this machine: use sudo");
 	}
+}
+
+void machine_claim(bool as_client)
+{
+	machine_need_root();
 	if (as_client && machine_has_node()) {
 		ctl_fail(CTL_FAILED,
 			"this machine is a node of a cluster. To make it a client: remove it with "
 			"'coordctl members remove', stop coordd, and delete " MACHINE_SECRET
-			" and " MACHINE_DIR);
+			" and " MACHINE_DIR ". To add a client of a further cluster, use --name");
 	}
 	if (!as_client && is_client()) {
 		ctl_fail(CTL_FAILED,
@@ -112,9 +116,9 @@ static void keep_line(const char *path, const char *text)
 	char err[1024];
 
 	(void)snprintf(line, size, "%s\n", text);
-	if (identity_make_dir(CONFIG_DIR, err, sizeof err) < 0 ||
-		identity_store_text(CONFIG_DIR, strrchr(path, '/') + 1, line, err, sizeof err) <
-			0) {
+	if (identity_make_dir(MACHINE_CONFIG_DIR, err, sizeof err) < 0 ||
+		identity_store_text(
+			MACHINE_CONFIG_DIR, strrchr(path, '/') + 1, line, err, sizeof err) < 0) {
 		ctl_fail(CTL_FAILED, "%s", err);
 	}
 }
@@ -308,16 +312,38 @@ static void check_servers(const char *servers)
 	}
 }
 
-void machine_make_client(const char *servers, const char *token)
+/* All users must be able to pass the directories, to reach the client's socket. */
+static void make_named_places(const struct places *p)
 {
-	static const char format[] = "--connect %s --client-token " MACHINE_CLIENT_TOKEN;
-	CLEANUP(freep) char *options = xmalloc(sizeof format + strlen(servers));
+	char err[1024];
 
+	if (identity_make_dir(PLACES_NAMED_DIR, err, sizeof err) < 0) {
+		ctl_fail(CTL_FAILED, "%s", err);
+	}
+	if (chmod(PLACES_NAMED_DIR, 0755) < 0) {
+		ctl_fail(CTL_FAILED, PLACES_NAMED_DIR ": %s", strerror(errno));
+	}
+	if (access(p->options, F_OK) != 0) {
+		keep_line(p->options, "# Options of coordd for this cluster, such as: --ttl 10s");
+	}
+}
+
+void machine_make_client(const struct places *p, const char *servers, const char *token)
+{
+	CLEANUP(freep) char *options = NULL;
+	/* The usual port for HTTP belongs to the cluster without a name. */
+	const int len = asprintf(&options, "--connect %s --client-token %s%s", servers,
+		p->client_token, p->name != NULL ? " --http off" : "");
+
+	NEED_MEMORY(len >= 0);
 	check_servers(servers);
-	check_options();
-	(void)sprintf(options, format, servers);
-	keep_line(MACHINE_CLIENT_TOKEN, token);
-	keep_line(CLIENT_OPTIONS_FILE, options);
+	if (p->name != NULL) {
+		make_named_places(p);
+	} else {
+		check_options();
+	}
+	keep_line(p->client_token, token);
+	keep_line(p->client_options, options);
 }
 
 /* --- start ----------------------------------------------------------------------------- */
@@ -369,65 +395,64 @@ static bool has_systemd(void)
 	return access("/run/systemd/system", F_OK) == 0; /* as sd_booted(3) */
 }
 
-static void start_unit(void)
+/* Under most prefixes systemd does not look for units. It links one that is given by path. */
+static void start_unit(const struct places *p)
 {
-	static const char *const is_known[] = {
-		"sh", "-c", "systemctl cat coordd >/dev/null 2>&1", NULL};
+	const char *const is_known[] = {
+		"sh", "-c", "systemctl cat \"$0\" >/dev/null 2>&1", p->unit, NULL};
+	const char *file = p->name != NULL ? "lib/systemd/system/coordd@.service"
+					   : "lib/systemd/system/coordd.service";
 	char path[PATH_MAX];
-	/* Under most prefixes systemd does not look for units. It links one that is given by path.
-	 */
-	bool by_path =
-		run(is_known) != 0 && find_installed("lib/systemd/system/coordd.service", path);
-	const char *const enable[] = {
-		"systemctl", "--quiet", "enable", "--now", by_path ? path : "coordd", NULL};
+	const bool by_path = run(is_known) != 0 && find_installed(file, path);
+	const char *const link_template[] = {"systemctl", "--quiet", "link", path, NULL};
+	const char *const enable[] = {"systemctl", "--quiet", "enable", "--now",
+		by_path && p->name == NULL ? path : p->unit, NULL};
 
-	if (run(enable) != 0) {
-		ctl_fail(
-			CTL_FAILED, "coordd does not start: 'journalctl -u coordd' has the reason");
+	if ((by_path && p->name != NULL && run(link_template) != 0) || run(enable) != 0) {
+		ctl_fail(CTL_FAILED, "coordd does not start: 'journalctl -u %s' has the reason",
+			p->unit);
 	}
 }
 
-/* As coordd.service does, for machines without systemd. */
-static void start_mount(void)
+/* As the unit does, for machines without systemd. */
+static void start_mount(const struct places *p, bool client)
 {
-	const char *options = is_client() ? "options-file=" CLIENT_OPTIONS_FILE
-					    ",options-file=" OPTIONS_FILE
-					  : "options-file=" OPTIONS_FILE;
-	char path[PATH_MAX];
+	char path[PATH_MAX], options[256];
 	const char *helper = find_installed("sbin/mount.coordfs", path) ? path : MOUNT_HELPER;
 
-	if (run((const char *const[]){helper, MACHINE_DIR, MACHINE_MOUNT, "-o", options, NULL}) !=
-		0) {
-		ctl_fail(CTL_FAILED,
-			"coordd does not start: " MACHINE_DIR "/coordd.log has the reason");
+	(void)snprintf(options, sizeof options, "options-file=%s%s%s",
+		client ? p->client_options : "", client ? ",options-file=" : "", p->options);
+	if (run((const char *const[]){helper, p->dir, p->mount, "-o", options, NULL}) != 0) {
+		ctl_fail(CTL_FAILED, "coordd does not start: %s/coordd.log has the reason", p->dir);
 	}
 	(void)fprintf(stderr,
 		"There is no systemd here. To start the node when the machine starts, add this "
-		"line "
-		"to /etc/fstab:\n  " MACHINE_DIR " " MACHINE_MOUNT " coordfs _netdev,%s 0 0\n",
-		options);
+		"line to /etc/fstab:\n  %s %s coordfs _netdev,%s 0 0\n",
+		p->dir, p->mount, options);
 	if (access(MOUNT_HELPER, F_OK) != 0) {
 		(void)fprintf(stderr, "and run:\n  ln -s %s " MOUNT_HELPER "\n", helper);
 	}
 }
 
-void machine_start(void)
+void machine_start(const struct places *p)
 {
-	struct client *c = client_new(MACHINE_SOCKET);
+	struct client *c = client_new(p->socket);
+	const bool client = p->name != NULL || is_client();
 	const uint64_t begun_ms = ctl_now_ms();
 	struct start_watch w = {.moved_ms = begun_ms};
 
 	if (has_systemd()) {
-		start_unit();
+		start_unit(p);
 	} else if (!is_live(c, &w)) {
-		start_mount();
+		start_mount(p, client);
 	}
 	while (!is_live(c, &w)) {
-		if (is_client() && ctl_now_ms() - begun_ms > CLIENT_LIVE_MAX_MS) {
+		if (client && ctl_now_ms() - begun_ms > CLIENT_LIVE_MAX_MS) {
 			ctl_fail(CTL_FAILED,
 				"no server lets this client in. Are the addresses right, and does "
 				"'coordctl token list' on a server show the token? The log says "
-				"more: 'journalctl -u coordd', or " MACHINE_DIR "/coordd.log");
+				"more: 'journalctl -u %s', or %s/coordd.log",
+				p->unit, p->dir);
 		}
 		if (ctl_now_ms() - w.moved_ms > LIVE_MAX_MS) {
 			ctl_fail(CTL_FAILED,

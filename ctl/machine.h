@@ -11,6 +11,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "ctl/places.h"
+
+#define MACHINE_CONFIG_DIR "/etc/coordfs"
 #define MACHINE_SECRET "/etc/coordfs/secret"
 #define MACHINE_SECRET_CHARS 44u /* of a new one */
 #define MACHINE_CLIENT_TOKEN "/etc/coordfs/client-token"
@@ -20,7 +23,8 @@
 
 /* Each of these functions ends the process if something is wrong, and says what to do. */
 
-/* Only root can set up a machine, and a machine is a node or a client, not both. */
+void machine_need_root(void);
+/* The same; and at the usual places, a machine is a node or a client, not both. */
 void machine_claim(bool as_client);
 /* Does this machine have a node already, running or not? */
 bool machine_has_node(void);
@@ -43,10 +47,10 @@ void machine_with_port(const char *given, char *ret_addr, size_t size);
  * the cluster of the node at `join`. `learner`: the node is to have no vote. */
 void machine_make_node(const char *addr, const char *join, const char *secret, bool learner);
 /* Write the token and the options of a client. `servers`: HOST[:PORT], with commas between them. */
-void machine_make_client(const char *servers, const char *token);
+void machine_make_client(const struct places *p, const char *servers, const char *token);
 /* Start the node, and enable its unit, unless it runs. Returns when the tree is mounted and the
  * node is live. */
-void machine_start(void);
+void machine_start(const struct places *p);
 /* The node was removed and has ended: disable its unit, and delete its data and the secret. */
 void machine_forget_node(void);
 

@@ -1,7 +1,9 @@
 commit_c = vcs_tag(input: 'commit.c.in', output: 'commit.c', command: [find_program('commit.sh')])
-configure_file(input: 'coordd.service.in', output: 'coordd.service',
-  configuration: {'bindir': get_option('prefix') / get_option('bindir')},
-  install: true, install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system')
+foreach unit : ['coordd.service', 'coordd@.service']
+  configure_file(input: unit + '.in', output: unit,
+    configuration: {'bindir': get_option('prefix') / get_option('bindir')},
+    install: true, install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system')
+endforeach
 install_data('monitoring/alerts.yml', install_dir: get_option('datadir') / 'coordfs')
 # mount(8) looks for mount.coordfs in /sbin.
 install_data('mount.coordfs.sh', rename: 'mount.coordfs',

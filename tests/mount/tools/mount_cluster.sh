@@ -257,6 +257,26 @@ a_taken_port_leaves_the_choice_of_another() {
 	expect_status 1 mc2 up --port $((port + 8))
 }
 
+# In a network of its own, where the default ports are free. The first cluster is down when the third one starts.
+further_clusters_find_ports_of_their_own() {
+	[ "$(id -u)" = 0 ] || skip "not root"
+	mkdir -p "$work/several/far"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	env -u COORDFS_PORT unshare -m -n -p -f --kill-child --mount-proc bash -exc '
+		ip link set lo up
+		cd "$1"
+		"$2" up -n 1 --dir a
+		"$2" up -n 1 --dir far/b
+		"$2" down --dir a
+		"$2" up -n 1 --dir c
+		"$3" --cluster far/b/mnt1 queue push only-here x
+		[ -e far/b/mnt1/queues/only-here ]
+		[ ! -e c/mnt1/queues/only-here ]
+		"$2" down --dir far/b
+		"$2" down --dir c' bash "$work/several" "$SOURCE/mount-cluster.sh" "$BUILD/coordctl"
+	expect_equal "7101 7141 7181" "$(sed -n 's/^port=//p' "$work"/several/{a,far/b,c}/config | xargs)" "ports"
+}
+
 # The next call must complete the work of the killed one.
 a_call_may_be_killed_at_any_moment() {
 	local limit
@@ -309,6 +329,7 @@ run_cases \
 	a_grown_cluster_goes_down_and_comes_up \
 	a_removed_node_is_named_and_joins_again_without_its_directory \
 	a_taken_port_leaves_the_choice_of_another \
+	further_clusters_find_ports_of_their_own \
 	a_call_may_be_killed_at_any_moment \
 	a_process_inside_a_mount_does_not_hold_up_down \
 	the_name_of_a_directory_may_look_like_an_option

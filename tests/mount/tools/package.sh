@@ -51,6 +51,7 @@ it_installs_on_a_clean_system() {
 	expect_equal "" "$(in_root sh -c 'command -v gcc || true')" "a compiler"
 	in_root coordd --version
 	test -e "$root/lib/systemd/system/coordd.service"
+	test -e "$root/lib/systemd/system/coordd@.service"
 	test -x "$root/sbin/mount.coordfs"
 }
 

@@ -82,8 +82,8 @@ the_unit_is_as_systemd_wants_it() {
 	expect_equal "" "$(grep coordd.service "$work/said" || true)" "what systemd says"
 }
 
-# Runs a systemd of its own, with the unit, and with services as docs/operations/service.md has them.
-kills_of_coordd_end_no_service_and_no_lock() {
+# on_own_machine SCRIPT ARGUMENT...: runs a script of service/, which starts a systemd of its own.
+on_own_machine() {
 	local group rc=0
 	[ "$(id -u)" = 0 ] || skip "not root"
 	[ -x /lib/systemd/systemd ] || skip "no systemd"
@@ -93,11 +93,20 @@ kills_of_coordd_end_no_service_and_no_lock() {
 	(
 		echo $BASHPID >"$group/cgroup.procs"
 		exec timeout -s KILL $((60 * SLOW)) unshare -m -n -p -C -f --kill-child --mount-proc \
-			bash -eux "$SOURCE/tests/mount/tools/service/kills.sh" "$SOURCE" "$BUILD" $((5 * SLOW))s
+			bash -eux "$SOURCE/tests/mount/tools/service/$1" "${@:2}"
 	) || rc=$?
 	wait_until 10 find "$group" -depth -type d -exec rmdir {} +
 	[ "$rc" != 77 ] || skip "systemd cannot run here"
 	expect_equal 0 "$rc" "exit status"
+}
+
+# With the unit, and with services as docs/operations/service.md has them.
+kills_of_coordd_end_no_service_and_no_lock() { on_own_machine kills.sh "$SOURCE" "$BUILD" $((5 * SLOW))s; }
+
+one_command_adds_a_second_cluster() {
+	meson install -C "$BUILD" --no-rebuild --quiet --destdir "$work/installed"
+	mkdir "$work/scratch"
+	on_own_machine named.sh "$(dirname "$(dirname "$(find "$work/installed" -path "*/bin/coordctl")")")" "$work/scratch"
 }
 
 # Runs in its own network namespace, where no name server answers, and with its own /etc/hosts.
@@ -168,6 +177,7 @@ run_cases \
 	init_works_under_any_prefix \
 	the_unit_is_as_systemd_wants_it \
 	kills_of_coordd_end_no_service_and_no_lock \
+	one_command_adds_a_second_cluster \
 	a_name_that_is_not_known_yet_is_asked_for_again \
 	the_journal_gets_priorities \
 	who_starts_it_is_told_when_it_is_ready
