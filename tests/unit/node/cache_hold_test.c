@@ -158,6 +158,55 @@ static void a_clean_shutdown_writes_it(void **state)
 	assert_value(w, "x", "last words");
 }
 
+/* Close two new values at the same moment. The second one is not written yet. */
+static void close_a_series(struct world *w)
+{
+	const uint64_t first = create(w, 1, "first", true), second = create(w, 1, "second", true);
+
+	write_half(w, 1, first, "one");
+	write_half(w, 1, second, "two");
+	is_done(w, 1, first);
+	is_done(w, 1, second);
+}
+
+static void the_last_value_of_a_series_is_written_at_the_next_tick(void **state)
+{
+	struct world *w = *state;
+
+	close_a_series(w);
+	a_while(w);
+	crash(w, 1);
+	pass(w, 8000);
+	assert_value(w, "first", "one");
+	assert_value(w, "second", "two");
+}
+
+static void the_last_value_of_a_series_is_listed_and_read_at_once(void **state)
+{
+	struct world *w = *state;
+	struct core_cache_entry entry;
+	uint64_t cursor = 0;
+	unsigned names = 0;
+
+	close_a_series(w);
+	while (core_cache_next(core_at(w, 2), CORE_CACHE_ROOT, &cursor, &entry)) {
+		names++;
+	}
+	assert_int_equal(names, 2);
+	assert_value(w, "second", "two");
+}
+
+static void the_last_value_of_a_series_can_be_removed(void **state)
+{
+	struct world *w = *state;
+
+	close_a_series(w);
+	remove_name(w, 1, "second");
+	pass(w, 1000);
+	assert_value(w, "first", "one");
+	assert_value(w, "second", "-");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -169,6 +218,9 @@ int main(void)
 		cache_test(a_sync_makes_main_memory_have_it),
 		cache_test(a_renamed_value_is_seen_at_once),
 		cache_test(a_clean_shutdown_writes_it),
+		cache_test(the_last_value_of_a_series_is_written_at_the_next_tick),
+		cache_test(the_last_value_of_a_series_is_listed_and_read_at_once),
+		cache_test(the_last_value_of_a_series_can_be_removed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
