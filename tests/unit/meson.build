@@ -88,6 +88,7 @@ unit_tests = [
   ['node/trace', 'core'],
   ['node/wire', 'core', ['-Wl,--wrap=malloc']],
   ['input/quantity', 'core'],
+  ['input/rights', 'core'],
   ['input/time', 'core'],
   ['io/chunk_files', 'io', snapshots_wrap + ['-Wl,--wrap=fdatasync']],
   ['io/client_token', 'io'],
