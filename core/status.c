@@ -48,6 +48,8 @@ const char *status_name(enum status s)
 		return "damaged";
 	case ST_TOO_OLD:
 		return "too_old";
+	case ST_FORBIDDEN:
+		return "forbidden";
 	case ST_MAX_:
 		break;
 	}

@@ -17,6 +17,7 @@
 #include <stdalign.h>
 
 #include "coordfs/cache.h"
+#include "coordfs/rights.h"
 #include "coordfs/check.h"
 #include "coordfs/oneof.h"
 #include "coordfs/queue.h"
@@ -638,6 +639,12 @@ static bool keep_alive_ack_valid(const Wire__KeepAliveAck *w)
 }
 
 /* The size has a limit because servers forward the frame with another sender. */
+static bool client_links_valid(const Wire__ClientLinks *w)
+{
+	return w->n_clients == w->n_stamps && w->n_tokens == w->n_limited &&
+	       (w->n_tokens == 0 || w->n_tokens == w->n_clients);
+}
+
 static bool health_valid(const Wire__Health *w)
 {
 	return w->node != 0 && w->n_behind <= RAFT_SERVERS_MAX &&
@@ -717,7 +724,10 @@ static int decode_body(struct wire_frame *f)
 		valid = w->routed->frame.len <= WIRE_FRAME_BYTES_MAX - ROUTED_OVERHEAD;
 		break;
 	case WIRE__FRAME__BODY_CLIENT_LINKS:
-		valid = w->client_links->n_clients == w->client_links->n_stamps;
+		valid = client_links_valid(w->client_links);
+		break;
+	case WIRE__FRAME__BODY_DENIED:
+		valid = w->denied->verb < VERBS_ && w->denied->folder < FOLDERS_;
 		break;
 	case WIRE__FRAME__BODY_CLIENT_HELLO:
 		valid = w->client_hello->stamp != 0;
@@ -731,6 +741,7 @@ static int decode_body(struct wire_frame *f)
 	case WIRE__FRAME__BODY_LOOKED:
 		valid = looked_valid(w->looked);
 		break;
+	case WIRE__FRAME__BODY_CLIENT_OVERDUE:
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_SNAPSHOT_WANT:
 		valid = true; /* any numbers will do */

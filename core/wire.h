@@ -43,6 +43,8 @@
 /* Of the reasons of failures, keys that are freed, and dead letters that a requeue keeps. Members
  * of this format also know the listings by due time and by public id. */
 #define WIRE_FORMAT_REASONS 7u
+/* Of tokens with limits. Members of this format enforce them. */
+#define WIRE_FORMAT_RIGHTS 7u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLOCK
 

@@ -24,6 +24,8 @@ int errno_of(enum status st)
 		return EIO;
 	case ST_DENIED:
 		return EPERM;
+	case ST_FORBIDDEN:
+		return EACCES;
 	case ST_TOO_BIG:
 		return EFBIG;
 	case ST_NO_SPACE:

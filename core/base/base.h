@@ -46,6 +46,7 @@ struct server_link {
 	uint64_t leader; /* as the server says, and the next two, too */
 	uint64_t term;
 	struct raft_config members; /* owned */
+	uint64_t limited_by;        /* as in ServerView */
 };
 
 /* What the node knows of damage on its disk (core/node/repair.c). */
@@ -64,6 +65,7 @@ struct node {
 	struct raft *raft;       /* owned; NULL on a client */
 	struct server_link link; /* of a client */
 	struct own_uses uses;    /* of a client */
+	struct rights *rights;   /* of a client's token; owned; NULL: no limits */
 	struct state *state;     /* owned */
 	uint64_t now_ms;
 	uint64_t unix_ms; /* of `clock` */
@@ -99,6 +101,10 @@ struct node {
 	uint64_t (*ask_commit)(struct node *n);
 	/* Given by node.c: gets the leader's answer. false: there is none yet. */
 	bool (*told_commit)(const struct node *n, uint64_t question, uint64_t *ret_index);
+	/* Given by node.c: the rights of another node. NULL: it is no client with limits. */
+	const struct rights *(*rights_of)(const struct node *n, uint64_t node);
+	/* Given by node.c: reports that the client's token lacks a right. */
+	void (*denied)(struct node *n, uint64_t client, const struct access *lacks);
 	/* Given by node.c: reports changes of locks that are delegated to this node. */
 	struct state_hooks local_hooks;
 
@@ -171,6 +177,11 @@ bool member_lacks(const struct node *n, const struct raft_server *member, uint32
 /* Returns a member that cannot apply commands of this format, or has not said yet that it can; 0:
  * all can. */
 uint64_t members_lacking(const struct node *n, uint32_t format);
+/* Report that this client's token lacks a right, unless `allowed`. Returns `allowed`. */
+bool node_report_unless(struct node *n, bool allowed, const struct access *lacks);
+/* Others have waited for an answer of the node since then. Has the leader end the session of a
+ * client whose token does not allow so long a wait. */
+void node_waits_for(struct node *n, uint64_t node, uint64_t since_ms);
 /* The deadline of an operation during which the kernel keeps a directory locked. */
 uint64_t names_deadline(const struct node *n);
 

@@ -5,7 +5,11 @@
 
 uint64_t quota_of_values(const struct node *n)
 {
-	return n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes;
+	const uint64_t of_store =
+		n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes;
+	const uint64_t of_token = n->rights != NULL ? n->rights->quota : 0;
+
+	return of_store == 0 || of_token == 0 ? MAX(of_store, of_token) : MIN(of_store, of_token);
 }
 
 uint64_t quota_of_pushes(const struct node *n)

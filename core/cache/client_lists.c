@@ -19,6 +19,7 @@ struct cache_client {
 	bool awaited;    /* it may have lines of earlier views that this home does not know */
 	uint64_t ask_ms; /* when to ask for the list, while on caches->unlisted */
 	uint32_t pause_ms;
+	uint64_t since_ms;                /* on caches->unlisted */
 	struct cache_client *prev, *next; /* caches->unlisted; `prev` NULL: it is not */
 	UT_hash_handle hh;                /* caches->clients */
 };
@@ -48,6 +49,7 @@ static void expect_list(struct node *n, struct cache_client *c, uint64_t pause_m
 	if (c->prev == NULL) {
 		DL_APPEND(n->caches->unlisted, c);
 		c->pause_ms = CACHE_ASK_MS;
+		c->since_ms = n->now_ms;
 		c->ask_ms = n->now_ms + pause_ms;
 	}
 }
@@ -178,6 +180,7 @@ void client_lists_turn(struct node *n)
 			c->ask_ms = n->now_ms + c->pause_ms;
 			c->pause_ms = MIN(2 * c->pause_ms, CACHE_ASK_MOST_MS);
 			node_send_frame(n, c->node, WIRE_FRAME(CACHE_ASK, cache_ask, &w));
+			node_waits_for(n, c->node, c->since_ms);
 		}
 	}
 }

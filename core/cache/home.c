@@ -15,6 +15,7 @@
 
 #include "core/cache/internal.h"
 #include "core/plant.h"
+#include "core/state/access.h"
 
 #define RECALL_RETRY_MS                                                                            \
 	200 /* the frame was lost, or the return takes long: asking again costs little */
@@ -116,6 +117,49 @@ static void learn(struct node *n, struct home_line *h, const Wire__CacheReturn *
 	DL_APPEND2(n->caches->home_values, h, value_prev, value_next);
 }
 
+static void save_value(struct node *n, struct home_line *h)
+{
+	Wire__ValueWrite w = WIRE__VALUE_WRITE__INIT;
+	Wire__ValueBytes bytes = WIRE__VALUE_BYTES__INIT, *list = &bytes;
+	Wire__CacheValue value;
+	Wire__ValueAttr attr;
+
+	cache_value_to_wire(&h->value, &value, &attr);
+	bytes.data = value.data;
+	w.file = value.file;
+	w.begin = w.end = w.show = true;
+	w.size = value.data.len;
+	w.bytes = &list;
+	w.n_bytes = value.data.len > 0;
+	w.version = value.version;
+	w.revision = value.revision;
+	w.attr = &attr;
+	h->saving_seq = submit_command(n, WIRE_COMMAND(VALUE_WRITE, value_write, &w), NULL);
+}
+
+/* A node that gets a value with the line may have to write it back. So a client that may not write
+ * the value waits until main memory has it, and the home writes it there. */
+static bool may_send_to(struct node *n, struct home_line *h, uint64_t node)
+{
+	const struct rights *r = h->value.data != NULL ? n->rights_of(n, node) : NULL;
+	const struct value *v;
+	struct access lacks;
+
+	if (r == NULL) {
+		return true;
+	}
+	look_at_value(n, h);
+	v = state_value(n->state, h->value.file);
+	if (h->value.data == NULL ||
+		(v != NULL && access_value(n->state, r, VERB_WRITE, v, &lacks))) {
+		return true;
+	}
+	if (node_lives(n) && (h->saving_seq == 0 || !submit_is_under_way(n, h->saving_seq))) {
+		save_value(n, h);
+	}
+	return false;
+}
+
 static void line_free(struct node *n, struct home_line *h)
 {
 	while (h->requests != NULL) {
@@ -186,7 +230,13 @@ static void send_recall(
 		return;
 	}
 	n->caches->counters.recalled += from->recalled_ms == 0;
+	if (from->awaited_ms == 0 ||
+		(from->recalled_ms != 0 &&
+			n->now_ms > from->recalled_ms + UINT64_C(4) * RECALL_RETRY_MS)) {
+		from->awaited_ms = n->now_ms; /* nobody has waited meanwhile */
+	}
 	from->recalled_ms = n->now_ms;
+	node_waits_for(n, from->node, from->awaited_ms);
 	w.epoch = n->caches->epoch;
 	w.line = h->key;
 	w.number = from->number;
@@ -326,13 +376,23 @@ static void grant(struct node *n, struct home_line *h, struct home_request *r)
 
 static void step(struct node *n, struct home_line *h)
 {
-	while (h->requests != NULL && knows_holders(n, h) && clear_way(n, h, h->requests)) {
+	while (h->requests != NULL && knows_holders(n, h) && clear_way(n, h, h->requests) &&
+		may_send_to(n, h, h->requests->node)) {
 		grant(n, h, h->requests);
 	}
 	/* Keep a value that was returned with the line for the next grant, until main memory has
 	 * it. */
 	if (!h->queued && h->requests == NULL && h->n_holders == 0 && h->value.data == NULL) {
 		line_free(n, h);
+	}
+}
+
+void home_value_changed(struct node *n, uint64_t key)
+{
+	struct home_line *h = find(n, key);
+
+	if (h != NULL && h->saving_seq != 0) {
+		queue(n, h);
 	}
 }
 
@@ -383,7 +443,7 @@ void home_want(struct node *n, uint64_t from, const Wire__CacheWant *w)
 	struct home_request *r = request_of(h, from);
 
 	if (o != NULL && o->number >= w->number) {
-		if (o->number == w->number) {
+		if (o->number == w->number && may_send_to(n, h, from)) {
 			send_grant(n, h, o); /* the grant was lost */
 		}
 		return;
@@ -403,7 +463,7 @@ void home_want(struct node *n, uint64_t from, const Wire__CacheWant *w)
 		r->shares = w->shares;
 	}
 	queue(n, h);
-	if (w->loan_ms != 0 && may_lend(n, h)) {
+	if (w->loan_ms != 0 && may_lend(n, h) && may_send_to(n, h, from)) {
 		lend(n, h, from, w);
 	}
 }
@@ -418,6 +478,7 @@ void home_returned(struct node *n, uint64_t from, const Wire__CacheReturn *w)
 	}
 	learn(n, h, w);
 	if (w->share) {
+		o->awaited_ms = o->exclusive ? 0 : o->awaited_ms;
 		o->exclusive = false;
 		o->recalled_ms = 0;
 	} else {

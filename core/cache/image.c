@@ -637,6 +637,10 @@ static void refused(struct node *n, struct cache_image *im)
 	core_data_unref(TAKE(im->flight.data));
 	im->flight.revision = 0;
 	im->since_ms = im->flight_since_ms;
+	if (im->failed == ST_FORBIDDEN) { /* the value was moved, or the token replaced */
+		lost(n, im);
+		return;
+	}
 	if (im->failed == ST_NO_SPACE || im->failed == ST_TIMEOUT) {
 		answer_syncs(n, im, im->failed);
 	}

@@ -228,6 +228,7 @@ static inline bool op_makes_room(const struct core_cache_op *op)
 /* --- the home's side -------------------------------------------------------------------------- */
 
 struct home_holder {
+	uint64_t awaited_ms; /* since when the home wants the line back; 0: it does not */
 	uint64_t node;
 	uint64_t number;
 	bool exclusive;
@@ -253,6 +254,7 @@ struct home_line {
 	uint64_t lent_ms;              /* nodes may have it on loan until then */
 	uint64_t index;                /* main memory is complete here, except for `value` */
 	struct cache_value value;      /* data NULL: main memory lacks nothing */
+	uint64_t saving_seq;           /* of the command by which the home writes `value` */
 	bool queued;                   /* on caches->home_work */
 	struct home_line *prev, *next; /* caches->busy: lines with requests */
 	struct home_line *value_prev, *value_next; /* caches->home_values: lines with a value */
@@ -389,6 +391,8 @@ void stall_reported(struct node *n, const Wire__CacheStall *w);
 /* value.c */
 /* Has this node not applied the creation of the value yet? Then the value may well exist. */
 bool value_is_ahead(const struct node *n, uint64_t file);
+/* Does this client's token keep it from having the value's line? Accepts NULL. */
+bool value_is_closed(const struct node *n, const struct value *v);
 /* `l`: the value's line, if this node has it; or NULL. */
 void value_describe(const struct value *v, const struct cache_line *l, const struct cache_image *im,
 	struct core_cache_info *ret_info);
@@ -528,6 +532,8 @@ void home_forget_node(struct node *n, uint64_t node);
 /* More lines are known: serve the requests that came meanwhile. */
 void home_rebuilt(struct node *n);
 void home_tick(struct node *n);
+/* Main memory has a change of the line's value. */
+void home_value_changed(struct node *n, uint64_t key);
 void home_turn(struct node *n);
 void home_clear(struct node *n);
 

@@ -526,8 +526,12 @@ bool core_cache_keep(struct core *c, struct core_keep *k, uint64_t file)
 bool core_cache_track(struct core *c, struct core_keep *k, uint64_t file)
 {
 	struct node *n = node_of_core(c);
-	struct cache_line *l = readable_line(n, state_value(n->state, file));
+	const struct value *v = state_value(n->state, file);
+	struct cache_line *l = readable_line(n, v);
 
+	if (value_is_closed(n, v)) {
+		return true; /* the kernel gets no bytes, and keeps no attributes */
+	}
 	/* A process that is about to end must get rid of all that it tracks. */
 	return l != NULL && (n->stopping || n->draining || add_keep(n, l, k));
 }

@@ -22,6 +22,7 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
+#include "core/state/access.h"
 #include "core/store/store.h"
 
 /* Shortest time between two log lines about refused links; arbitrary. */
@@ -147,6 +148,14 @@ bool ops_miss_name(const struct node *n, const struct cache_line *l)
 	return l->waits != NULL && l->waits->dir != 0 && value_of(n, l->waits) == NULL;
 }
 
+static bool may_have_line(struct node *n, uint64_t key, bool change)
+{
+	struct access lacks;
+
+	return n->rights == NULL ||
+	       node_report_unless(n, access_line(n->state, n->rights, key, change, &lacks), &lacks);
+}
+
 /* Wait for the file or name in `op`. `key`: of the line that decides if there is no such value. */
 static struct core_cache_op *want(
 	struct node *n, struct core_cache_op *op, uint64_t key, bool change)
@@ -155,6 +164,8 @@ static struct core_cache_op *want(
 	op->keys = (struct cache_keys){{key}, 1};
 	if (n->stopping) {
 		finish(n, op, ST_SHUTDOWN, 0);
+	} else if (!may_have_line(n, key_of(n, op), change)) {
+		finish(n, op, ST_FORBIDDEN, 0);
 	} else {
 		wait_on(n, op, key_of(n, op));
 	}
@@ -417,6 +428,9 @@ void caches_value_changed(struct node *n, const struct value *name)
 {
 	struct core_cache_op *op, *next;
 
+	if (n->caches->home_values != NULL) {
+		home_value_changed(n, cache_key_of(name));
+	}
 	DL_FOREACH_SAFE2 (n->caches->tree_watches, op, next, wait_next) {
 		const struct value *above = name->dir;
 
@@ -561,6 +575,7 @@ static struct core_cache_op *change_names(
 	struct node *n, const Wire__Command *command, core_cache_fn *done, void *arg)
 {
 	struct core_cache_op *op = op_new(n, done, arg);
+	struct access lacks;
 
 	op->change = true;
 	op->deadline_ms = names_deadline(n);
@@ -570,6 +585,10 @@ static struct core_cache_op *change_names(
 	op->keys = cache_keys_of(n, command);
 	if (n->stopping) {
 		finish(n, op, ST_SHUTDOWN, 0);
+	} else if (!node_report_unless(n,
+			   access_command(n->state, n->rights, command, &lacks) != ST_FORBIDDEN,
+			   &lacks)) {
+		finish(n, op, ST_FORBIDDEN, 0);
 	} else {
 		wait_on(n, op, op->keys.of[0]);
 	}
@@ -851,6 +870,9 @@ void ops_tick(struct node *n)
 		extend_deadline(n, op);
 		if (n->now_ms >= op->deadline_ms) {
 			time_is_up(n, op);
+		} else if (op->state == CACHE_OP_WAITS &&
+			   !may_have_line(n, op->line->key, op->change)) {
+			finish(n, op, ST_FORBIDDEN, 0); /* the rules or the names have changed */
 		} else if (op->state == CACHE_OP_WAITS) {
 			line_queue(n, op->line); /* asks again */
 		}

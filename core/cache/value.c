@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
+#include "core/state/access.h"
 
 void value_describe(const struct value *v, const struct cache_line *l, const struct cache_image *im,
 	struct core_cache_info *ret_info)
@@ -51,6 +52,33 @@ static enum status read_value(struct node *n, struct cache_line *l, const struct
 	return ST_OK;
 }
 
+bool value_is_closed(const struct node *n, const struct value *v)
+{
+	struct access lacks;
+
+	return !access_value(n->state, n->rights, VERB_READ, v, &lacks);
+}
+
+/* All clients have the attributes that the log has, and the targets of symbolic links. */
+static enum status read_closed(const struct value *v, struct core_cache_info *ret_info)
+{
+	value_describe(v, NULL, NULL, ret_info);
+	if (v->symlink && ret_info->data != NULL) {
+		return ST_OK;
+	}
+	ret_info->data = NULL;
+	ret_info->away = true;
+	return ST_WAITING;
+}
+
+static bool is_closed_name(const struct node *n, uint64_t dir, struct core_name name)
+{
+	const struct value *d = n->rights != NULL ? state_value(n->state, dir) : NULL;
+	struct access a;
+
+	return d != NULL && !rights_allow_below(n->rights, access_of_path(&a, VERB_READ, d, name));
+}
+
 /* The number of a value is the index of its creation. A process that has taken over a mount knows
  * such numbers before it has applied the log again. */
 bool value_is_ahead(const struct node *n, uint64_t file)
@@ -73,6 +101,9 @@ enum status core_cache_find(
 	if (v != NULL && v->directory) {
 		value_describe(v, NULL, NULL, ret_info);
 		return ST_OK;
+	}
+	if (v != NULL ? value_is_closed(n, v) : is_closed_name(n, dir, name)) {
+		return v != NULL ? read_closed(v, ret_info) : ST_NOT_FOUND;
 	}
 	l = line_find(n, v != NULL ? cache_key_of(v) : cache_key(dir, name));
 	if (l != NULL && line_reads(n, l)) {
@@ -101,6 +132,9 @@ enum status core_cache_info(struct core *c, uint64_t file, struct core_cache_inf
 		value_describe(v, NULL, NULL, ret_info);
 		return ST_OK;
 	}
+	if (value_is_closed(n, v)) {
+		return read_closed(v, ret_info);
+	}
 	l = line_find(n, cache_key_of(v));
 	if (l != NULL && line_reads(n, l)) {
 		return read_value(n, l, v, ret_info);
@@ -118,12 +152,14 @@ bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name)
 {
 	struct node *n = node_of_core(c);
 	struct cache_line *l = line_find(n, cache_key(dir, name));
+	struct access lacks;
 
 	if (l != NULL && line_reads(n, l)) {
 		line_used(n, l, 0);
 		return true;
 	}
-	if (l == NULL || l->waits == NULL) {
+	if ((l == NULL || l->waits == NULL) &&
+		access_line(n->state, n->rights, cache_key(dir, name), false, &lacks)) {
 		core_cache_without_bytes(core_cache_want(c, dir, name, false, line_arrived, NULL));
 	}
 	return false;
@@ -193,7 +229,7 @@ static bool has_room(const struct node *n, uint64_t size, uint64_t size_then)
 	if (n->now_ms < n->no_space_ms || (grows > 0 && images_find_store_full(n))) {
 		return false;
 	}
-	return n->o.store_quota == 0 || grows == 0 ||
+	return quota_of_values(n) == 0 || grows == 0 ||
 	       state_store_bytes(n->state) + n->caches->grown + grows <= quota_of_values(n);
 }
 
@@ -270,6 +306,9 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	}
 	if (v == NULL || v->directory) {
 		return v == NULL ? ST_NOT_FOUND : ST_IS_DIR;
+	}
+	if (!core_may_value(c, VERB_WRITE, file)) {
+		return ST_FORBIDDEN;
 	}
 	l = line_find(n, cache_key_of(v));
 	if (l == NULL || !line_writes(n, l) || n->stopping) {

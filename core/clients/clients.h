@@ -20,7 +20,7 @@ bool clients_want_turn(const struct node *n);
 
 /* --- links to this server: as node_client_up() and the two after it --------------------------- */
 
-void link_up(struct node *n, uint64_t client);
+void link_up(struct node *n, uint64_t client, uint64_t token);
 void link_frame(struct node *n, uint64_t client, const void *body, size_t len);
 void link_down(struct node *n, uint64_t client);
 /* Send a frame that may be lost: a link that has much queued does not get it. */
@@ -34,6 +34,13 @@ void routes_frame(struct node *n, uint64_t from, const Wire__Frame *f);
 void routes_peer_up(struct node *n, uint64_t peer);
 /* Is this the number of a client that has a link to some server? */
 bool routes_know(const struct node *n, uint64_t id);
+/* The token of the client's link, and its rights. NULL: unknown, or without limits. */
+const struct core_token *routes_token(const struct node *n, uint64_t client);
+const struct rights *routes_rights(const struct node *n, uint64_t client);
+
+/* Report a refusal here and on all members. A client reports its own to its server. */
+void clients_denied(struct node *n, uint64_t client, const struct access *lacks);
+void clients_denied_frame(struct node *n, const Wire__Denied *w);
 
 /* --- the state has changed -------------------------------------------------------------------- */
 

@@ -185,13 +185,24 @@ void feed_tick(struct node *n, struct client_link *l)
 
 /* --- records -------------------------------------------------------------------------------- */
 
+void feed_put(const struct node *n, struct client_link *l, struct core_bytes record, bool has_value)
+{
+	if (has_value && l->limited_by != 0) {
+		thin_put_limited(n->state, state_rights(n->state, l->limited_by), record.data,
+			record.len, &l->batch);
+	} else {
+		wire_buf_append(&l->batch, record.data, record.len);
+	}
+}
+
 /* Add clients->record to the batch. */
-static void add(struct node *n, struct client_link *l, bool is_news)
+static void add(struct node *n, struct client_link *l, bool is_news, bool has_value)
 {
 	if (!is_fed(l)) {
 		return;
 	}
-	wire_buf_append(&l->batch, n->clients->record.data, n->clients->record.len);
+	feed_put(n, l, (struct core_bytes){n->clients->record.data, n->clients->record.len},
+		has_value);
 	l->has_news = l->has_news || is_news;
 	if (l->batch.len > BATCH_BYTES_MAX) {
 		link_close(n, l, "the client does not keep up with the changes");
@@ -200,15 +211,15 @@ static void add(struct node *n, struct client_link *l, bool is_news)
 
 static void add_to_one(struct node *n, uint64_t client)
 {
-	history_add(n, client, &n->clients->record);
-	add(n, link_find(n, client), true);
+	history_add(n, client, &n->clients->record, false);
+	add(n, link_find(n, client), true, false);
 }
 
-static void add_to_all(struct node *n, bool is_news)
+static void add_to_all(struct node *n, bool is_news, bool has_value)
 {
-	history_add(n, 0, &n->clients->record);
+	history_add(n, 0, &n->clients->record, has_value);
 	for (struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
-		add(n, l, is_news);
+		add(n, l, is_news, has_value);
 	}
 }
 
@@ -239,7 +250,8 @@ void feed_applied(struct node *n, const struct applied_command *c)
 			c->command->op_case != WIRE__COMMAND__OP_LOCK_BREAK) {
 			thin_put_command(n->state, c, &n->clients->record);
 		}
-		add_to_all(n, !opens_new_client(c->command));
+		add_to_all(n, !opens_new_client(c->command),
+			c->command->op_case == WIRE__COMMAND__OP_LOCK_SET_VALUE);
 	} else if (is_client(n, c->node)) {
 		thin_put_result(n->state, c, &n->clients->record);
 		add_to_one(n, c->node);
@@ -297,7 +309,7 @@ void feed_queue_event(struct node *n, const struct queue_event *e)
 	n->clients->record.len = 0;
 	if (thin_has_event(n->state, e, &client)) {
 		thin_put_event(n->state, e, &n->clients->record);
-		add_to_all(n, true);
+		add_to_all(n, true, false);
 	} else if (is_client(n, client)) {
 		thin_put_event(n->state, e, &n->clients->record);
 		add_to_one(n, client);

@@ -4,6 +4,8 @@
  * A client asks for the pieces of a value only while it has the line, so the version that it names
  * is the one that this server has. The exception is a value that was removed while a program had it
  * open: its bytes are kept for as long as the store keeps them (core/store/store.h).
+ *
+ * A place in the store says nothing about rights. So a client with limits also names the message.
  */
 #include "core/clients/internal.h"
 
@@ -16,6 +18,7 @@ struct gone_value {
 	uint64_t file;
 	uint64_t gone_ms;
 	struct core_data *data; /* owned */
+	struct access read;     /* what reading it needs */
 	UT_hash_handle hh;      /* clients->gone */
 };
 
@@ -60,6 +63,7 @@ void fetch_value_gone(struct node *n, const struct value *v)
 	g->file = v->file;
 	g->gone_ms = n->now_ms;
 	g->data = core_data_ref(v->data);
+	(void)access_of_path(&g->read, VERB_READ, v->dir, value_name(v));
 	HASH_ADD(hh, n->clients->gone, file, sizeof g->file, g);
 }
 
@@ -126,6 +130,43 @@ static const struct core_data *data_of(const struct node *n, const Wire__Fetch *
 	return g != NULL ? g->data : NULL;
 }
 
+/* A listing of a queue also has its delayed messages and dead letters. */
+static bool has_message(const struct node *n, const struct queue *q, const Wire__Fetch *w)
+{
+	const struct queue *places[] = {q, q->delayed, queue_dead_letters(n->state, q)};
+	const struct stored asked = stored_from_wire(w->stored);
+	struct message m;
+
+	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+		if (places[i] != NULL && queue_message(places[i], w->id, &m)) {
+			return m.stored.thing.incarnation == asked.thing.incarnation &&
+			       m.stored.thing.number == asked.thing.number &&
+			       m.stored.part == asked.part;
+		}
+	}
+	return false;
+}
+
+static bool is_allowed(struct node *n, const struct client_link *l, const Wire__Fetch *w)
+{
+	const struct rights *r = state_rights(n->state, l->limited_by);
+	const struct queue *q = state_queue_of_serial(n->state, w->queue);
+	const struct gone_value *g;
+	struct access lacks;
+
+	if (w->stored == NULL && w->version == 0) {
+		HASH_FIND(hh, n->clients->gone, &w->file, sizeof w->file, g);
+		return g != NULL && rights_allow(r, &g->read);
+	}
+	if (w->stored != NULL ? !access_queue(r, VERB_READ, q, &lacks)
+			      : !access_value(n->state, r, VERB_READ,
+					state_value(n->state, w->file), &lacks)) {
+		clients_denied(n, l->client, &lacks);
+		return false;
+	}
+	return w->stored == NULL || (q != NULL && has_message(n, q, w));
+}
+
 void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w)
 {
 	const struct core_data *d = w->stored == NULL ? data_of(n, w) : NULL;
@@ -133,7 +174,9 @@ void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w)
 	const void *bytes = "";
 	size_t len = 0;
 
-	if (w->stored != NULL) {
+	if (l->limited_by != 0 && !is_allowed(n, l, w)) {
+		answer(n, l, w->request, NULL, 0);
+	} else if (w->stored != NULL) {
 		place.stored = stored_from_wire(w->stored);
 		ask_store(n, l, w->request, &place.stored, w->stored->len);
 	} else if (d == NULL || w->piece >= d->n) {

@@ -20,6 +20,7 @@ struct head {
 	uint64_t client; /* 0: all */
 	uint64_t ended;  /* in the place of a record: this incarnation of the client has ended */
 	size_t len;
+	bool has_value; /* as for feed_put() */
 };
 
 void history_clear(struct node *n)
@@ -63,11 +64,13 @@ static void append(struct history *h, const struct head *head, const void *recor
 	}
 }
 
-void history_add(struct node *n, uint64_t client, const struct wire_buf *record)
+void history_add(struct node *n, uint64_t client, const struct wire_buf *record, bool has_value)
 {
 	append(&n->clients->history,
-		&(struct head){
-			.index = state_index(n->state), .client = client, .len = record->len},
+		&(struct head){.index = state_index(n->state),
+			.client = client,
+			.len = record->len,
+			.has_value = has_value},
 		record->data);
 }
 
@@ -75,12 +78,13 @@ void feed_session_ended(struct node *n, const struct session *s)
 {
 	if (s->client && history_is_kept(n)) {
 		append(&n->clients->history,
-			&(struct head){state_index(n->state), s->node, s->incarnation, 0}, NULL);
+			&(struct head){state_index(n->state), s->node, s->incarnation, 0, false},
+			NULL);
 	}
 }
 
 /* Add what the client lacks to its batch. Returns whether its session has ended meanwhile. */
-static bool collect(const struct wire_buf *from, struct client_link *l)
+static bool collect(const struct node *n, const struct wire_buf *from, struct client_link *l)
 {
 	bool ended = false;
 	struct head head;
@@ -92,7 +96,8 @@ static bool collect(const struct wire_buf *from, struct client_link *l)
 		}
 		ended |= head.ended == l->had_incarnation;
 		if (head.len > 0) {
-			wire_buf_append(&l->batch, from->data + at + sizeof head, head.len);
+			feed_put(n, l, (struct core_bytes){from->data + at + sizeof head, head.len},
+				head.has_value);
 		}
 	}
 	return ended;
@@ -112,8 +117,8 @@ bool history_collect(struct node *n, struct client_link *l)
 		l->had_index > state_index(n->state)) {
 		return false;
 	}
-	known |= l->had_index < h->older_last && collect(&h->older, l);
-	known |= collect(&h->newer, l);
+	known |= l->had_index < h->older_last && collect(n, &h->older, l);
+	known |= collect(n, &h->newer, l);
 	if (!known || l->batch.len > SNAPSHOT_BYTES + names * SNAPSHOT_BYTES_PER_NAME) {
 		wire_buf_fini(&l->batch);
 		return false;

@@ -2,6 +2,7 @@
  * internal.h - the structs of a server's part in client mounts, and what its files call.
  *
  *   link.c     links of this server's clients, and which frames they may send
+ *   frames.c   what a client's token must allow for each frame
  *   routes.c   which server has which client; forwards frames
  *   join.c     a thin snapshot for each new link, or what its client has missed
  *   feed.c     what follows the snapshot, in batches
@@ -22,6 +23,7 @@
 #include <utlist.h>
 
 #include "core/clients/clients.h"
+#include "core/state/access.h"
 #include "core/state/thin.h"
 
 /* Snapshots and feeds wait while a link has so much to send. */
@@ -39,6 +41,8 @@ enum link_state {
 
 struct client_link {
 	uint64_t client;
+	uint64_t token;
+	uint64_t limited_by; /* the token, if it has limits; else 0 */
 	enum link_state state;
 	uint64_t stamp;
 	uint64_t had_index;       /* WAITS: as in ClientHello */
@@ -109,6 +113,11 @@ bool link_has_room(const struct node *n, const struct client_link *l);
 void link_close(struct node *n, struct client_link *l, const char *why);
 void link_send_view(struct node *n, const struct client_link *l, bool reconnected);
 
+/* frames.c */
+/* Does the sender's token allow the frame in `w`? Removes from it what the token does not allow. */
+bool frame_is_allowed(struct node *n, const Wire__Routed *w, const Wire__Frame *inner);
+struct access *denied_access(const Wire__Denied *w, struct access *ret_access);
+
 /* routes.c */
 /* Pass on a frame that one of this server's clients may send. */
 void routes_forward(struct node *n, Wire__Routed *w, const Wire__Frame *inner);
@@ -133,6 +142,9 @@ void feed_resume(struct node *n, struct client_link *l);
 void feed_end(struct node *n, struct client_link *l);
 /* Send the batch now, and another one when this server has applied `index`. */
 void feed_flush(struct node *n, struct client_link *l, uint64_t index);
+/* Add a record to the link's batch. `has_value`: it is a LockSetValue. */
+void feed_put(
+	const struct node *n, struct client_link *l, struct core_bytes record, bool has_value);
 void feed_tick(struct node *n, struct client_link *l);
 void feed_turn(struct node *n);
 void feed_forget_queues(struct node *n);
@@ -141,7 +153,7 @@ void feed_forget_queues(struct node *n);
 /* Must this server make records of the feed? Begins or drops the history accordingly. */
 bool history_is_kept(struct node *n);
 /* `client` 0: the record is for all. */
-void history_add(struct node *n, uint64_t client, const struct wire_buf *record);
+void history_add(struct node *n, uint64_t client, const struct wire_buf *record, bool has_value);
 /* Fill the link's batch with what its client has missed. false: the client needs a snapshot. */
 bool history_collect(struct node *n, struct client_link *l);
 /* Also forgets which queues have changed. */

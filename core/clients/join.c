@@ -5,7 +5,8 @@
  * index. So a client's state never goes back, and a new process of a client finds all that its
  * predecessor can have seen, through whichever server.
  *
- * All links that are ready share one snapshot. It is taken in slices, and sent while it grows.
+ * All links that are ready and have the same limits share one snapshot. It is taken in slices, and
+ * sent while it grows.
  */
 #include "core/clients/internal.h"
 
@@ -15,6 +16,7 @@ struct thin_snapshot {
 	size_t refs;
 	struct wire_buf bytes;
 	bool complete;
+	uint64_t limited_by; /* of its links */
 };
 
 static void snapshot_unref(struct thin_snapshot *snapshot)
@@ -87,6 +89,10 @@ static void begin_snapshot(struct node *n)
 			c->taking = state_snapshot_begin_thin(n->state);
 			c->snapshot = xcalloc(1, sizeof *c->snapshot);
 			c->snapshot->refs = 1;
+			c->snapshot->limited_by = l->limited_by;
+			state_snapshot_limit(c->taking, l->limited_by);
+		} else if (c->snapshot->limited_by != l->limited_by) {
+			continue;
 		}
 		l->state = LINK_LOADS;
 		l->had_incarnation = 0;

@@ -48,6 +48,7 @@ void links_send_to_all(struct node *n, const Wire__Frame *frame)
 void link_send_view(struct node *n, const struct client_link *l, bool reconnected)
 {
 	Wire__ServerView w = WIRE__SERVER_VIEW__INIT;
+	struct rights_wire rights;
 
 	if (l->state == LINK_NEW) {
 		return;
@@ -59,6 +60,10 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 	w.disk_bytes = n->disk_quota.bytes;
 	w.disk_room = n->disk_quota.room;
 	w.disk_full = n->disk_quota.full;
+	if (l->limited_by != 0) {
+		w.limited_by = l->limited_by;
+		w.rights = rights_to_wire(state_rights(n->state, l->limited_by), &rights);
+	}
 	raft_config_encode(node_members(n), &w.members.data, &w.members.len);
 	link_send(n, l, WIRE_FRAME(SERVER_VIEW, server_view, &w));
 	free(w.members.data);
@@ -83,12 +88,14 @@ void link_close(struct node *n, struct client_link *l, const char *why)
 	}
 }
 
-void link_up(struct node *n, uint64_t client)
+void link_up(struct node *n, uint64_t client, uint64_t token)
 {
 	struct client_link *l = xcalloc(1, sizeof *l);
 
 	ASSERT(link_find(n, client) == NULL);
 	l->client = client;
+	l->token = token;
+	l->limited_by = token != 0 && rights_are_limited(state_rights(n->state, token)) ? token : 0;
 	HASH_ADD(hh, n->clients->links, client, sizeof l->client, l);
 	if (client == 0 || raft_config_find(node_members(n), client) != NULL ||
 		state_member_uuid(n->state, client) != NULL) {
@@ -184,6 +191,7 @@ static void pass_on(struct node *n, struct client_link *l, const Wire__Routed *f
 	w.incarnation = from_client->incarnation;
 	w.index = MIN(from_client->index, state_index(n->state));
 	w.stamp = l->stamp;
+	w.limited_by = l->limited_by;
 	w.frame = from_client->frame;
 	if (may == TO_NOBODY) {
 		link_close(n, l, "the client has sent a frame that only members may send");
@@ -224,7 +232,8 @@ static void hello(struct node *n, struct client_link *l, const Wire__ClientHello
 {
 	l->stamp = w->stamp;
 	l->had_index = w->index;
-	l->had_incarnation = w->incarnation;
+	/* Under another token, the client has got the values of other locks. */
+	l->had_incarnation = w->limited_by == l->limited_by ? w->incarnation : 0;
 	join_begin(n, l);
 	link_send_view(n, l, true);
 	routes_announce(n, l);
@@ -242,6 +251,19 @@ static void send_looked(void *arg, Wire__Looked *answer)
 	link_send(a->node, a->link, WIRE_FRAME(LOOKED, looked, answer));
 }
 
+/* A refused look finds no queue. */
+static void look(struct node *n, const struct client_link *l, Wire__Look *w)
+{
+	struct access lacks;
+
+	if (!access_queue(state_rights(n->state, l->limited_by), VERB_READ,
+		    state_queue_of_serial(n->state, w->queue), &lacks)) {
+		clients_denied(n, l->client, &lacks);
+		w->queue = 0;
+	}
+	queues_answer_look(n, w, send_looked, &(struct asker){n, l});
+}
+
 static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 {
 	if (l->state == LINK_NEW && f->body_case == WIRE__FRAME__BODY_CLIENT_HELLO) {
@@ -255,7 +277,9 @@ static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_FETCH) {
 		fetch_frame(n, l, f->fetch);
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_LOOK) {
-		queues_answer_look(n, f->look, send_looked, &(struct asker){n, l});
+		look(n, l, f->look);
+	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_DENIED) {
+		clients_denied(n, l->client, denied_access(f->denied, &(struct access){0}));
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_HEALTH) {
 		f->health->node = 0; /* a client speaks only for itself */
 		n->receive(n, l->client, f);

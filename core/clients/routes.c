@@ -23,7 +23,9 @@ struct route {
 	uint64_t server;
 	uint64_t stamp;
 	uint64_t heard_ms;
-	UT_hash_handle hh; /* clients->routes */
+	uint64_t token;      /* 0: unknown */
+	uint64_t limited_by; /* as in struct client_link */
+	UT_hash_handle hh;   /* clients->routes */
 };
 
 static struct route *find(const struct node *n, uint64_t client)
@@ -34,25 +36,26 @@ static struct route *find(const struct node *n, uint64_t client)
 	return r;
 }
 
-static void learn(
-	struct node *n, uint64_t client, uint64_t server, uint64_t stamp, bool reconnected)
+static void learn(struct node *n, const struct route *heard, bool reconnected)
 {
-	struct route *r = find(n, client);
+	struct route *r = find(n, heard->client);
 
 	if (r == NULL) {
 		r = xcalloc(1, sizeof *r);
-		r->client = client;
+		r->client = heard->client;
 		HASH_ADD(hh, n->clients->routes, client, sizeof r->client, r);
 	}
-	if (stamp < r->stamp && server != r->server) {
+	if (heard->stamp < r->stamp && heard->server != r->server) {
 		return;
 	}
-	reconnected = reconnected || stamp != r->stamp;
-	r->server = server;
-	r->stamp = stamp;
+	reconnected = reconnected || heard->stamp != r->stamp;
+	r->server = heard->server;
+	r->stamp = heard->stamp;
+	r->token = heard->token != 0 ? heard->token : r->token;
+	r->limited_by = heard->limited_by;
 	r->heard_ms = n->now_ms;
 	if (reconnected) {
-		queues_client_reconnected(n, client);
+		queues_client_reconnected(n, r->client);
 	}
 }
 
@@ -86,6 +89,34 @@ static bool is_open(const struct client_link *l)
 	return l != NULL && l->state != LINK_NEW && l->state != LINK_CLOSED;
 }
 
+/* Is the link the way to its client? `r`: the client's route, or NULL. */
+static bool is_newest(const struct client_link *l, const struct route *r)
+{
+	return is_open(l) && (r == NULL || r->stamp <= l->stamp);
+}
+
+const struct core_token *routes_token(const struct node *n, uint64_t client)
+{
+	const struct client_link *l = link_find(n, client);
+	const struct route *r = find(n, client);
+
+	if (l != NULL && (r == NULL || is_newest(l, r))) {
+		return state_token(n->state, l->token);
+	}
+	return r != NULL ? state_token(n->state, r->token) : NULL;
+}
+
+const struct rights *routes_rights(const struct node *n, uint64_t client)
+{
+	const struct client_link *l = link_find(n, client);
+	const struct route *r = find(n, client);
+
+	if (l != NULL && (r == NULL || is_newest(l, r))) {
+		return state_rights(n->state, l->limited_by);
+	}
+	return r != NULL ? state_rights(n->state, r->limited_by) : NULL;
+}
+
 /* `peer` 0: to all members. */
 static void announce(struct node *n, uint64_t peer, Wire__ClientLinks *w)
 {
@@ -103,10 +134,13 @@ static void announce(struct node *n, uint64_t peer, Wire__ClientLinks *w)
 void routes_announce(struct node *n, struct client_link *l)
 {
 	Wire__ClientLinks w = WIRE__CLIENT_LINKS__INIT;
+	protobuf_c_boolean limited = l->limited_by != 0;
 
 	w.clients = &l->client;
 	w.stamps = &l->stamp;
-	w.n_clients = w.n_stamps = 1;
+	w.tokens = &l->token;
+	w.limited = &limited;
+	w.n_clients = w.n_stamps = w.n_tokens = w.n_limited = 1;
 	announce(n, 0, &w);
 	queues_client_reconnected(n, l->client);
 }
@@ -115,19 +149,25 @@ static void announce_all(struct node *n, uint64_t peer)
 {
 	uint64_t clients[ANNOUNCE_MAX];
 	uint64_t stamps[ANNOUNCE_MAX];
+	uint64_t tokens[ANNOUNCE_MAX];
+	protobuf_c_boolean limited[ANNOUNCE_MAX];
 	Wire__ClientLinks w = WIRE__CLIENT_LINKS__INIT;
 
 	w.clients = clients;
 	w.stamps = stamps;
+	w.tokens = tokens;
+	w.limited = limited;
 	w.reconnected = peer != 0;
 	for (const struct client_link *l = n->clients->links; l != NULL; l = l->hh.next) {
 		if (is_open(l)) {
 			clients[w.n_clients++] = l->client;
 			stamps[w.n_stamps++] = l->stamp;
+			tokens[w.n_tokens++] = l->token;
+			limited[w.n_limited++] = l->limited_by != 0;
 		}
 		if (w.n_clients == ANNOUNCE_MAX || (l->hh.next == NULL && w.n_clients > 0)) {
 			announce(n, peer, &w);
-			w.n_clients = w.n_stamps = 0;
+			w.n_clients = w.n_stamps = w.n_tokens = w.n_limited = 0;
 		}
 	}
 }
@@ -169,7 +209,7 @@ static bool send_to_client(struct node *n, Wire__Routed *w)
 	struct client_link *l = link_find(n, w->to);
 	const struct route *r = find(n, w->to);
 
-	if (is_open(l) && (r == NULL || r->stamp <= l->stamp)) {
+	if (is_newest(l, r)) {
 		deliver(n, l, w);
 	} else if (r != NULL && !NODE_PLANTED(PLANT_CLIENT_NOT_FORWARDED)) {
 		node_send_to_member(n, r->server, WIRE_FRAME(ROUTED, routed, w));
@@ -202,8 +242,12 @@ static void receive_from_client(struct node *n, const Wire__Routed *w, const Wir
 {
 	const struct session *s = state_session_of_node(n->state, w->from);
 
-	if (!wire_is_of_view(inner) ||
-		(s != NULL && s->client && s->incarnation == w->incarnation)) {
+	if (inner->body_case == WIRE__FRAME__BODY_PROPOSE) {
+		inner->propose->limited_by = w->limited_by;
+	}
+	if ((!wire_is_of_view(inner) ||
+		    (s != NULL && s->client && s->incarnation == w->incarnation)) &&
+		frame_is_allowed(n, w, inner)) {
 		n->receive(n, w->from, inner);
 	}
 }
@@ -214,7 +258,7 @@ void routes_forward(struct node *n, Wire__Routed *w, const Wire__Frame *inner)
 		receive_from_client(n, w, inner);
 	} else if (raft_config_find(node_members(n), w->to) != NULL) {
 		node_send_to_member(n, w->to, WIRE_FRAME(ROUTED, routed, w));
-	} else {
+	} else if (frame_is_allowed(n, w, inner)) {
 		(void)send_to_client(n, w); /* else the frame is lost */
 	}
 }
@@ -229,7 +273,13 @@ static void routed(struct node *n, uint64_t from, Wire__Routed *w)
 			deliver(n, l, w);
 		}
 	} else if (w->stamp != 0 && wire_decode_frame(w->frame.data, w->frame.len, &inner) == 0) {
-		learn(n, w->from, from, w->stamp, false);
+		learn(n,
+			&(struct route){.client = w->from,
+				.server = from,
+				.stamp = w->stamp,
+				.token = w->limited_by,
+				.limited_by = w->limited_by},
+			false);
 		receive_from_client(n, w, wire_frame_body(inner));
 		wire_frame_free(inner);
 	}
@@ -242,7 +292,14 @@ void routes_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 		return;
 	}
 	for (size_t i = 0; i < f->client_links->n_clients; i++) {
-		learn(n, f->client_links->clients[i], from, f->client_links->stamps[i],
-			f->client_links->reconnected);
+		const Wire__ClientLinks *w = f->client_links;
+		struct route heard = {
+			.client = w->clients[i], .server = from, .stamp = w->stamps[i]};
+
+		if (w->n_tokens > 0) {
+			heard.token = w->tokens[i];
+			heard.limited_by = w->limited[i] ? w->tokens[i] : 0;
+		}
+		learn(n, &heard, w->reconnected);
 	}
 }

@@ -20,6 +20,7 @@
 #include "core/plant.h"
 #include "core/queues/queues.h"
 #include "core/reports/news.h"
+#include "core/state/access.h"
 #include "core/state/thin.h"
 #include "core/store/store.h"
 
@@ -57,6 +58,7 @@ void client_fini(struct node *n)
 	forget_partial(&n->own->client);
 	wire_buf_fini(&n->own->client.inbox);
 	raft_config_fini(&n->link.members);
+	free(n->rights);
 }
 
 /* --- frames out ----------------------------------------------------------------------------- */
@@ -89,6 +91,7 @@ void node_server_up(struct node *n, uint64_t server)
 	c->linked_ms = c->progress_ms = n->now_ms;
 	w.index = state_index(n->state);
 	w.incarnation = s != NULL && !c->torn ? s->incarnation : 0;
+	w.limited_by = c->state_limited_by;
 	c->stamp = w.stamp = MAX(c->stamp + 1, n->now_ms);
 	node_send_to_server(n, WIRE_FRAME(CLIENT_HELLO, client_hello, &w));
 }
@@ -114,6 +117,7 @@ bool node_may_change_server(const struct node *n)
 static void set_synced(struct node *n)
 {
 	n->link.synced = true;
+	n->own->client.state_limited_by = n->link.limited_by;
 	n->own->client.progress_ms = n->now_ms;
 	store_remote_restart(n);
 	queues_server_synced(n);
@@ -198,12 +202,30 @@ static int apply_batch(struct node *n, const Wire__Feed *w)
 
 /* --- frames in ------------------------------------------------------------------------------ */
 
+/* A lease that is shorter than the session's TTL is safe. */
+static bool take_rights(struct node *n, const Wire__ServerView *w)
+{
+	struct rights rights;
+
+	if (!rights_from_wire(w->rights, &rights)) {
+		return false;
+	}
+	n->link.limited_by = w->limited_by;
+	free(n->rights);
+	n->rights = w->rights != NULL ? xmemdup(&rights, sizeof rights) : NULL;
+	if (rights.max_ttl_ms != 0) {
+		n->o.ttl_ms = MIN(n->o.ttl_ms, rights.max_ttl_ms);
+	}
+	return true;
+}
+
 static int take_view(struct node *n, const Wire__ServerView *w)
 {
 	struct raft_config members = {0};
 	bool first = n->link.members.n == 0;
 
-	if (raft_config_decode(w->members.data, w->members.len, &members) < 0) {
+	if (!take_rights(n, w) ||
+		raft_config_decode(w->members.data, w->members.len, &members) < 0) {
 		return -EBADMSG;
 	}
 	raft_config_fini(&n->link.members);

@@ -79,7 +79,7 @@ static void on_broken(void *ctx, const struct lock *lock, const struct claim *cl
 	feed_concerns(ctx, claim->of);
 	names_broken(ctx, lock, claim);
 	handoff_broken(ctx, claim);
-	news_lock(ctx, EVENT_LOST, lock, claim);
+	news_broken(ctx, lock, claim);
 }
 
 static void on_forced(
@@ -186,6 +186,7 @@ static void on_reweighted(void *ctx)
 static void on_applied(void *ctx, const struct applied_command *c)
 {
 	feed_applied(ctx, c);
+	news_applied(ctx, c);
 }
 
 static uint64_t on_oldest_unix_ms(void *ctx, const struct queue *q)

@@ -58,6 +58,7 @@ struct follower_session {
 	uint64_t seen_ms;
 	bool ending;        /* its end is in the log, perhaps not committed */
 	uint64_t ending_ms; /* when the end was last proposed */
+	bool overdue;       /* its keep-alives do not count any more: see ClientOverdue */
 	UT_hash_handle hh;
 };
 
@@ -201,6 +202,7 @@ struct takeover {
 
 /* The part of a client's link that only client.c uses. */
 struct client {
+	uint64_t state_limited_by;     /* as in ClientHello */
 	struct wire_buf inbox;         /* frames of this turn, each behind its length */
 	struct state_restore *loading; /* owned; NULL: no snapshot is arriving */
 	struct wire_buf batch;         /* the pieces of a batch so far */
@@ -337,6 +339,7 @@ void leader_role_changed(struct node *n);
 void leader_tick(struct node *n);
 /* Append commands of the node `from` to the log, except those that it has. */
 void leader_propose(struct node *n, uint64_t from, const Wire__Propose *p);
+void leader_client_overdue(struct node *n, const Wire__ClientOverdue *w);
 void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka);
 void leader_read_ready(struct node *n, uint64_t read_id, bool ok);
 void leader_answer(struct node *n); /* keep-alives whose round is complete */

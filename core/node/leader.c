@@ -13,6 +13,7 @@
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
+#include "core/reports/news.h"
 
 #define PROMOTE_EVERY_MS 250
 /* An end that was refused (too much uncommitted) is proposed again. */
@@ -105,7 +106,7 @@ static bool is_of(const struct node *n, uint64_t from, const struct state_origin
 {
 	const struct session *s;
 
-	if (routes_know(n, from) ? is->for_members : is->for_clients) {
+	if (is->is_limited || (routes_know(n, from) ? is->for_members : is->for_clients)) {
 		return false;
 	}
 	if (said->seq != 0) {
@@ -160,10 +161,23 @@ static int propose(struct node *n, const ProtobufCBinaryData *command, bool pati
 	return rc;
 }
 
-static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *command,
-	const struct state_origin *said, bool patient)
+/* Copy a valid command, and add the token that limits it: protobuf merges concatenated messages. */
+static ProtobufCBinaryData limit(const ProtobufCBinaryData *command, uint64_t token)
 {
-	ProtobufCBinaryData amended = {0}, restamped;
+	Wire__Command tail = WIRE__COMMAND__INIT;
+	ProtobufCBinaryData copy;
+
+	tail.limited_by = token;
+	copy.data = xmalloc(command->len + wire__command__get_packed_size(&tail));
+	memcpy(copy.data, command->data, command->len);
+	copy.len = command->len + wire__command__pack(&tail, copy.data + command->len);
+	return copy;
+}
+
+static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *command,
+	const struct state_origin *said, const Wire__Propose *p)
+{
+	ProtobufCBinaryData amended = {0}, limited = {0}, restamped;
 	struct state_origin is = {0};
 	int rc = vet(n, from, command, said, &is);
 
@@ -176,7 +190,13 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 		command = amended.data != NULL ? &amended : command;
 	}
 	restamped = timekeeper_restamp(n, command, is.time);
-	rc = propose(n, restamped.data != NULL ? &restamped : command, patient);
+	command = restamped.data != NULL ? &restamped : command;
+	if (p->limited_by != 0) {
+		limited = limit(command, p->limited_by);
+		command = &limited;
+	}
+	rc = propose(n, command, p->patient);
+	free(limited.data);
 	free(amended.data);
 	free(restamped.data);
 	return rc;
@@ -187,7 +207,7 @@ static void take_unsequenced(struct node *n, uint64_t from, const Wire__Propose 
 	const struct state_origin said = {0};
 
 	for (size_t i = 0; i < p->n_commands; i++) {
-		if (append(n, from, &p->commands[i], &said, p->patient) < 0) {
+		if (append(n, from, &p->commands[i], &said, p) < 0) {
 			return; /* its sender sends it again */
 		}
 	}
@@ -214,11 +234,11 @@ static void take_sequenced(
 		if (said.seq <= f->appended_seq) {
 			if (NODE_PLANTED(PLANT_RESEND_UNDEDUPED)) {
 				/* the planted mistake */
-				(void)append(n, from, &p->commands[i], &said, p->patient);
+				(void)append(n, from, &p->commands[i], &said, p);
 			}
 			continue;
 		}
-		rc = append(n, from, &p->commands[i], &said, p->patient);
+		rc = append(n, from, &p->commands[i], &said, p);
 		if (rc == -ENOSPC) {
 			f->turned_down = p->serial;
 			refuse(n, from, p, f->appended_seq + 1, true);
@@ -294,7 +314,7 @@ void leader_keep_alive(struct node *n, uint64_t from, const Wire__KeepAlive *ka)
 	if (s != NULL && s->incarnation == ka->incarnation && s->node == from) {
 		struct follower_session *f = know(n, s);
 
-		if (f->ending && !NODE_PLANTED(PLANT_EXTEND_EXPIRING)) {
+		if (f->overdue || (f->ending && !NODE_PLANTED(PLANT_EXTEND_EXPIRING))) {
 			return;
 		}
 		f->seen_ms = n->now_ms;
@@ -363,6 +383,17 @@ void leader_answer(struct node *n)
 }
 
 /* --- silence -------------------------------------------------------------------------------- */
+
+/* The client has a lease, so its session cannot end at once. It ends as a silent one does. */
+void leader_client_overdue(struct node *n, const Wire__ClientOverdue *w)
+{
+	const struct session *s = state_session(n->state, w->session);
+
+	if (node_leads(n) && s != NULL && s->client && !know(n, s)->overdue) {
+		know(n, s)->overdue = true;
+		news_overdue(n, s->node);
+	}
+}
 
 static void end_session(struct node *n, const struct session *s, struct follower_session *f)
 {

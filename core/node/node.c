@@ -278,6 +278,12 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_CLIENT_LINKS:
 		routes_frame(n, from, f);
 		break;
+	case WIRE__FRAME__BODY_DENIED:
+		clients_denied_frame(n, f->denied);
+		break;
+	case WIRE__FRAME__BODY_CLIENT_OVERDUE:
+		leader_client_overdue(n, f->client_overdue);
+		break;
 	case WIRE__FRAME__BODY_CHUNK_WANT:
 	case WIRE__FRAME__BODY_CHUNK_OFFER:
 	case WIRE__FRAME__BODY_SNAPSHOT_WANT:
@@ -352,6 +358,8 @@ static void wire_up(struct node *n)
 	n->route = n->o.client ? client_route : routes_send;
 	n->ask_commit = lease_ask;
 	n->told_commit = lease_told;
+	n->rights_of = routes_rights;
+	n->denied = clients_denied;
 }
 
 static int start_raft(struct node *n, const struct node_start *start)
@@ -624,9 +632,9 @@ void node_leader_reached(struct node *n)
 	lease_resend(n);
 }
 
-void node_client_up(struct node *n, uint64_t client)
+void node_client_up(struct node *n, uint64_t client, uint64_t token)
 {
-	link_up(n, client);
+	link_up(n, client, token);
 }
 
 void node_client_frame(struct node *n, uint64_t client, const void *body, size_t len)

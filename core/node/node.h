@@ -78,7 +78,7 @@ void node_snap_chunk(struct node *n, uint64_t to, uint64_t index, uint64_t offse
 
 /* On a member: a client has shown its token, and has no other link to this node. The link is
  * ordered and reliable until it ends. A frame that a client must not send ends it. */
-void node_client_up(struct node *n, uint64_t client);
+void node_client_up(struct node *n, uint64_t client, uint64_t token /* of the state, or 0 */);
 void node_client_frame(struct node *n, uint64_t client, const void *body, size_t len);
 void node_client_down(struct node *n, uint64_t client);
 /* On a client: the other end of such a link. */

@@ -3,7 +3,8 @@
  */
 #include "coordfs/token.h"
 #include "core/base/base.h"
-#include "core/state/state.h"
+#include "core/clients/clients.h"
+#include "core/state/access.h"
 
 struct token_change {
 	core_token_fn *done;
@@ -15,7 +16,7 @@ const struct core_token *core_token_find(struct core *c, uint64_t id)
 	const struct node *n = node_of_core(c);
 	const struct core_token *t = state_token(n->state, id);
 
-	if (t == NULL || (t->expires_unix_ms != 0 && !cluster_clock_is_known(n))) {
+	if (t == NULL || t->revoked || (t->expires_unix_ms != 0 && !cluster_clock_is_known(n))) {
 		return NULL;
 	}
 	return token_has_expired(t, n->unix_ms) ? NULL : t;
@@ -23,7 +24,23 @@ const struct core_token *core_token_find(struct core *c, uint64_t id)
 
 const struct core_token *core_token_after(struct core *c, const struct core_token *t)
 {
-	return state_token_after(node_of_core(c)->state, t);
+	do {
+		t = state_token_after(node_of_core(c)->state, t);
+	} while (t != NULL && t->revoked);
+	return t;
+}
+
+size_t core_token_clients(struct core *c, uint64_t id)
+{
+	const struct node *n = node_of_core(c);
+	size_t count = 0;
+
+	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
+		const struct core_token *t = routes_token(n, s->node);
+
+		count += t != NULL && t->id == id;
+	}
+	return count;
 }
 
 static void on_decided(struct node *n, void *arg, const struct command *c)
@@ -34,7 +51,8 @@ static void on_decided(struct node *n, void *arg, const struct command *c)
 	free(change);
 }
 
-static enum status propose(struct node *n, Wire__Command *command, core_token_fn *done, void *arg)
+static enum status propose(
+	struct node *n, Wire__Command *command, uint32_t format, core_token_fn *done, void *arg)
 {
 	CLEANUP(freep) void *packed = NULL;
 	struct token_change *change;
@@ -42,10 +60,10 @@ static enum status propose(struct node *n, Wire__Command *command, core_token_fn
 	if (n->stopping || !node_lives(n) || !cluster_clock_is_known(n)) {
 		return n->stopping ? ST_SHUTDOWN : ST_LOST;
 	}
-	if (members_lacking(n, WIRE_FORMAT_CLIENTS) != 0) {
+	if (members_lacking(n, format) != 0) {
 		return ST_TOO_OLD;
 	}
-	command->format = WIRE_FORMAT_CLIENTS;
+	command->format = format;
 	packed = xmalloc(wire__command__get_packed_size(command));
 	change = xmalloc(sizeof *change);
 	*change = (struct token_change){done, arg};
@@ -58,11 +76,13 @@ enum status core_token_add(
 	struct core *c, const struct core_token *t, core_token_fn *done, void *arg)
 {
 	struct node *n = node_of_core(c);
+	struct rights_wire rights;
 	Wire__ClientToken w;
 
-	token_to_wire(t, &w);
+	token_to_wire(t, &w, &rights);
 	w.created_unix_ms = n->unix_ms;
-	return propose(n, WIRE_COMMAND(TOKEN_ADD, token_add, &w), done, arg);
+	return propose(n, WIRE_COMMAND(TOKEN_ADD, token_add, &w),
+		w.rights != NULL ? WIRE_FORMAT_RIGHTS : WIRE_FORMAT_CLIENTS, done, arg);
 }
 
 enum status core_token_revoke(struct core *c, const char *name, core_token_fn *done, void *arg)
@@ -70,5 +90,6 @@ enum status core_token_revoke(struct core *c, const char *name, core_token_fn *d
 	Wire__TokenRevoke w = WIRE__TOKEN_REVOKE__INIT;
 
 	w.name = (char *)(uintptr_t)name; /* packing only reads it */
-	return propose(node_of_core(c), WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &w), done, arg);
+	return propose(node_of_core(c), WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &w),
+		WIRE_FORMAT_CLIENTS, done, arg);
 }

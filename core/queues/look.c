@@ -72,6 +72,10 @@ static void add(struct core_look *look, const Wire__LookedMessage *w)
 	}
 	stored = stored_from_wire(w->stored);
 	part->fetch = store_fetch(look->node, &stored, shown->len, fetched, part);
+	if (part->fetch != NULL) {
+		part->fetch->queue = look->listing.queue;
+		part->fetch->id = w->id;
+	}
 	look->n_missing += part->fetch != NULL;
 	look->status = part->fetch != NULL ? ST_OK : ST_LOST;
 }
@@ -175,6 +179,10 @@ struct core_look *core_queue_look(
 	look->arg = arg;
 	DL_APPEND(n->queues->looks, look);
 	look->listing = *listing;
+	if (!core_may_queue(c, VERB_READ, listing->queue)) {
+		look->status = ST_FORBIDDEN;
+		return look;
+	}
 	if (n->o.client && members_lacking(n, WIRE_FORMAT_REASONS) != 0 &&
 		!fit_older_server(n, look)) {
 		return look;

@@ -18,9 +18,19 @@
 
 #include "core/queues/internal.h"
 #include "core/plant.h"
+#include "core/state/access.h"
 #include "core/store/store.h"
 
 /* --- giving --------------------------------------------------------------------------------- */
+
+static bool may_take(const struct node *n, uint64_t node, uint64_t queue)
+{
+	const struct rights *r = n->rights_of(n, node);
+	struct access lacks;
+
+	return r == NULL ||
+	       access_queue(r, VERB_TAKE, state_queue_of_serial(n->state, queue), &lacks);
+}
 
 /* A client has no messages of its own. false: the message has left the queue. */
 static bool add_message(const struct node *n, Wire__QueueGive *w, Wire__StoredBytes *stored)
@@ -237,6 +247,10 @@ static bool serve(struct node *n, struct owned_queue *o)
 	while (o->waits != NULL && !is_paused(n, o) && next_message(n, o, &m)) {
 		struct delivery *d = o->waits;
 
+		if (!may_take(n, d->key.node, o->queue)) { /* the queue has a new name */
+			delivery_forget(n, d);
+			continue;
+		}
 		if (is_doubtful(n, o, &m)) {
 			run_end(n, &run);
 			return false;
@@ -363,7 +377,7 @@ static bool may_own(struct node *n, uint64_t from, uint64_t queue)
 {
 	/* A queue that is not known yet may be created; a removed one does not come back. */
 	return queue_owner(n, queue) == n->o.raft.id &&
-	       state_session_of_node(n->state, from) != NULL &&
+	       state_session_of_node(n->state, from) != NULL && may_take(n, from, queue) &&
 	       (queue > state_queues_created(n->state) ||
 		       state_queue_of_serial(n->state, queue) != NULL);
 }

@@ -263,7 +263,7 @@ static void ask_row(struct node *n, struct core_pop *p)
 
 /* --- what a front-end asks ------------------------------------------------------------------ */
 
-static enum status refusal(const struct node *n, uint64_t queue)
+static enum status refusal(struct node *n, uint64_t queue)
 {
 	const struct queue *q = state_queue_of_serial(n->state, queue);
 
@@ -272,6 +272,9 @@ static enum status refusal(const struct node *n, uint64_t queue)
 	}
 	if (n->queues->n_pops > CORE_POPS_MAX) {
 		return ST_NO_SPACE;
+	}
+	if (!core_may_queue(core_of_node(n), VERB_TAKE, queue)) {
+		return ST_FORBIDDEN;
 	}
 	return q == NULL || q->of != NULL ? ST_NOT_FOUND : ST_OK;
 }
@@ -628,6 +631,9 @@ static void look_for_message(struct node *n, struct core_pop *p)
 			if (p->fetch == NULL) {
 				withdraw(n, p);
 				over(n, p, ST_LOST);
+			} else {
+				p->fetch->queue = p->queue;
+				p->fetch->id = p->id;
 			}
 			return;
 		}

@@ -418,6 +418,7 @@ void sync_tick(struct node *n)
 		if ((peer->serial == 0 || peer->unsure) &&
 			n->now_ms >= peer->asked_ms + ASK_AGAIN_MS) {
 			ask(n, peer);
+			node_waits_for(n, peer->node, peer->awaited ? q->view_ms : n->now_ms);
 		}
 	}
 	if (q->sync_ms != 0 && n->now_ms >= q->sync_ms && node_lives(n)) {

@@ -5,14 +5,17 @@
 
 #include <string.h>
 
-bool key_is_public(const struct value *name)
+bool key_dir_is_public(const struct value *dir)
 {
-	const struct value *dir = name->dir;
-
 	while (dir != NULL && (dir->dir == NULL || (dir->attr.mode & 05) == 05)) {
 		dir = dir->dir;
 	}
 	return dir == NULL;
+}
+
+bool key_is_public(const struct value *name)
+{
+	return key_dir_is_public(name->dir);
 }
 
 struct core_name key_of_value(const struct value *name, char path[KEY_BYTES_MAX])

@@ -10,6 +10,8 @@
 
 /* Is the name only in directories that everybody may list? Otherwise leave it out. */
 bool key_is_public(const struct value *name);
+/* The same for the names in this directory. */
+bool key_dir_is_public(const struct value *dir);
 /* The path from the root, in `path`. If it is very long, only its end is there. */
 struct core_name key_of_value(const struct value *name, char path[KEY_BYTES_MAX]);
 

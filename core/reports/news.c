@@ -9,9 +9,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "core/clients/clients.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
+#include "core/reports/audit.h"
 #include "core/reports/keys.h"
+#include "core/state/access.h"
 
 /* Queues that are compared when a view begins: there may be a million. */
 #define QUEUES_MAX 10000
@@ -19,6 +22,14 @@
 #define NAMES_MAX 100
 /* Waits in the event of a deadlock, which also has their total. */
 #define WAITS_MAX 100
+
+/* Holders in the event of a forced release, which also has their total. */
+#define BROKEN_MAX 16
+
+struct broken_holder {
+	uint64_t session;
+	struct core_task task;
+};
 
 struct news {
 	struct events events;
@@ -29,6 +40,9 @@ struct news {
 	uint64_t known_index;       /* end of the log at the start: reported by former processes */
 	uint64_t told_index;        /* readers were told all events up to here by the predecessor */
 	struct raft_config members; /* last committed ones; owned */
+	struct audit_budget removals, breaks, refusals, overdue;
+	struct broken_holder broken[BROKEN_MAX]; /* by the command that is being applied */
+	size_t n_broken;
 };
 
 /* Write "node", and "host" if it is known. `s` may be NULL. */
@@ -67,16 +81,137 @@ void news_dropped(struct node *n, const struct lock *l, const struct claim *c)
 	news_lock(n, c->token != 0 ? EVENT_LOST : EVENT_CANCELLED, l, c);
 }
 
+static const char *name_of(const struct core_token *t)
+{
+	return t != NULL ? t->name : "";
+}
+
+/* Has a former process of this node applied the entry? Its log has the line then. */
+static bool is_replayed(const struct node *n)
+{
+	return state_index(n->state) <= n->news->known_index;
+}
+
+static bool report_denied(
+	struct node *n, uint64_t node, const char *token, const struct access *lacks)
+{
+	char text[RIGHTS_TEXT_BYTES];
+
+	return audit_report(n, &n->news->events, &n->news->refusals,
+		&(struct audit){"access.denied", "needs", {text, access_text(lacks, text)}, false,
+			node, token, n->unix_ms});
+}
+
+bool news_denied(
+	struct node *n, uint64_t client, const struct core_token *token, const struct access *lacks)
+{
+	return report_denied(n, client, name_of(token), lacks);
+}
+
+void core_report_denied(struct core *c, const char *token, const struct access *a)
+{
+	struct node *n = node_of_core(c);
+
+	(void)report_denied(n, n->o.raft.id, token, a);
+}
+
+void core_report_break(struct core *c, const char *token, struct core_name lock)
+{
+	struct node *n = node_of_core(c);
+
+	(void)audit_report(n, &n->news->events, &n->news->breaks,
+		&(struct audit){
+			"lock.break_asked", "lock", lock, false, n->o.raft.id, token, n->unix_ms});
+}
+
+void news_overdue(struct node *n, uint64_t client)
+{
+	static const char why[] = "it keeps others waiting for longer than its --max-ttl";
+
+	(void)audit_report(n, &n->news->events, &n->news->overdue,
+		&(struct audit){"client.overdue", "why", {why, sizeof why - 1}, false, client,
+			name_of(routes_token(n, client)), n->unix_ms});
+}
+
+/* Only servers know tokens, and see all removals. */
+void news_applied(struct node *n, const struct applied_command *c)
+{
+	const Wire__Command *cmd = c->command;
+	struct audit a = {.node = c->node, .unix_ms = cmd->unix_ms};
+	struct access path;
+
+	if (n->o.client || is_replayed(n)) {
+		return;
+	}
+	if (c->status == ST_FORBIDDEN) {
+		(void)news_denied(n, c->node, state_token(n->state, cmd->limited_by), c->lacks);
+	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_QUEUE_REMOVE) {
+		a.event = "queue.removed";
+		a.field = "queue";
+		a.name = (struct core_name){
+			cmd->queue_remove->name.data, cmd->queue_remove->name.len};
+	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_VALUE_REMOVE &&
+		   cmd->value_remove->directory) {
+		const Wire__ValueRemove *w = cmd->value_remove;
+		const struct value *dir = state_value(n->state, w->dir);
+
+		(void)access_of_path(
+			&path, VERB_WRITE, dir, (struct core_name){w->name.data, w->name.len});
+		a.event = "directory.removed";
+		a.field = "key";
+		a.name = (struct core_name){path.name, path.len};
+		a.is_private = !key_dir_is_public(dir);
+	}
+	if (a.event != NULL) {
+		a.token = name_of(routes_token(n, c->node));
+		(void)audit_report(n, &n->news->events, &n->news->removals, &a);
+	}
+}
+
+void news_broken(struct node *n, const struct lock *l, const struct claim *c)
+{
+	if (n->news->n_broken < BROKEN_MAX) {
+		n->news->broken[n->news->n_broken++] = (struct broken_holder){c->session, c->task};
+	}
+	news_lock(n, EVENT_LOST, l, c);
+}
+
+static void put_broken(struct node *n, struct json *j)
+{
+	json_open(j, "holders", '[');
+	while (n->news->n_broken > 0) {
+		const struct broken_holder *h = &n->news->broken[--n->news->n_broken];
+
+		json_open(j, NULL, '{');
+		put_machine(j, state_session(n->state, h->session));
+		json_u64(j, "pid", h->task.pid);
+		json_bytes(j, "command", h->task.command,
+			strnlen(h->task.command, sizeof h->task.command));
+		json_close(j, '}');
+	}
+	json_close(j, ']');
+}
+
 void news_forced(struct node *n, const struct lock *l, const struct session *by, uint32_t uid,
 	size_t holders)
 {
 	struct json *j = events_begin(&n->news->events, state_unix_ms(n->state), "lock.forced");
+	const char *token = name_of(routes_token(n, by->node));
 
 	json_bytes(j, "lock", l->name, l->name_len);
 	put_machine(j, by);
+	if (token[0] != '\0') {
+		json_string(j, "token_name", token);
+	}
 	json_u64(j, "uid", uid);
 	json_u64(j, "locks_lost", holders);
+	put_broken(n, j);
 	events_end(&n->news->events);
+	if (!n->o.client && !is_replayed(n)) {
+		(void)audit_log(n, &n->news->breaks,
+			&(struct audit){"lock.forced", "lock", {l->name, l->name_len}, false,
+				by->node, token});
+	}
 }
 
 static void tell_wait(const struct node *n, struct json *j, const struct deadlock_wait *w)

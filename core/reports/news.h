@@ -19,8 +19,16 @@ void news_begin(struct node *n, const struct raft_config *members);
 void news_time(struct node *n);
 void news_lock(struct node *n, enum event_kind kind, const struct lock *l, const struct claim *c);
 void news_dropped(struct node *n, const struct lock *l, const struct claim *c);
+/* A forced release ends this holder. news_forced() follows the last one. */
+void news_broken(struct node *n, const struct lock *l, const struct claim *c);
 void news_forced(struct node *n, const struct lock *l, const struct session *by, uint32_t uid,
 	size_t holders);
+/* Report removals of queues and directories, and refused commands. */
+void news_applied(struct node *n, const struct applied_command *c);
+/* `token` may be NULL. Returns false if there have been too many reports. */
+bool news_denied(struct node *n, uint64_t client, const struct core_token *token,
+	const struct access *lacks);
+void news_overdue(struct node *n, uint64_t client);
 void news_deadlock(struct node *n, const struct deadlock_wait *ring, size_t count, bool ends);
 /* A lock that is delegated to this node was granted or released here. */
 void news_local(struct node *n, enum event_kind kind, const struct lock *l, const struct claim *c);

@@ -192,6 +192,9 @@ static void find_tokens(const struct problems *p)
 		const struct problem found = {
 			.what = PROBLEM_TOKEN_EXPIRES, .name = {t->name, strlen(t->name)}};
 
+		if (t->revoked) {
+			continue;
+		}
 		if (token_has_expired(t, n->unix_ms)) {
 			add(p, found, "has expired: its clients are refused");
 		} else if (token_has_expired(t, n->unix_ms + EXPIRY_WARNING_MS)) {

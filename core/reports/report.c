@@ -11,6 +11,7 @@
 
 #include "core/cache/internal.h"
 #include "core/json.h"
+#include "core/clients/clients.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
 #include "core/reports/conditions.h"
@@ -256,6 +257,9 @@ static void list_sessions(const struct node *n, cJSON *list, bool clients)
 		add_u64(row, "opened", s->opened_unix_ms);
 		add_u64(row, "claims", s->n_claims);
 		add_u64(row, "delegations", s->n_delegations);
+		if (clients && routes_token(n, s->node) != NULL) {
+			(void)cJSON_AddStringToObject(row, "token", routes_token(n, s->node)->name);
+		}
 		(void)cJSON_AddItemToArray(list, row);
 		rows++;
 	}

@@ -273,6 +273,14 @@ static uint64_t digest_tokens(const struct state *s)
 		add(&h, t->created_unix_ms);
 		add(&h, t->expires_unix_ms);
 		add_bytes(&h, &t->keys, sizeof t->keys);
+		add(&h, t->revoked);
+		add(&h, t->rights.max_ttl_ms);
+		add(&h, t->rights.quota);
+		for (size_t i = 0; i < t->rights.n_rules; i++) {
+			char text[RIGHTS_TEXT_BYTES];
+
+			add_bytes(&h, text, access_text(&t->rights.rules[i], text));
+		}
 	}
 	return h;
 }

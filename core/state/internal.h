@@ -28,6 +28,7 @@
  *   data.c      the bytes of a value
  *   value_snapshot.c, value_restore.c
  *   token.c     the tokens of client mounts
+ *   access.c    which right each command and each object needs
  *   listing.c   walks the locks while they change
  *   snapshot.c, restore.c, check.c, digest.c
  *
@@ -658,6 +659,7 @@ struct state_snapshot {
 	struct state *state; /* borrowed; NULL after the end was written or the state was freed */
 	uint64_t index;
 	bool thin;
+	uint64_t limited_by;        /* state_snapshot_limit() */
 	bool refers;                /* to chunks on disk */
 	bool incomplete;            /* it lacks a damaged chunk */
 	uint64_t records;           /* written so far */

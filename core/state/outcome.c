@@ -80,7 +80,9 @@ void outcomes_put(struct state_snapshot *snap, const struct session *of)
 			wire__snap_outcome__init(to);
 			to->index = o->index;
 			to->seq = o->seq;
-			to->status = o->status;
+			/* Clients of older releases do not know this status. */
+			to->status =
+				snap->thin && o->status == ST_FORBIDDEN ? ST_DENIED : o->status;
 			to->token = o->token;
 			refs[w.n_outcomes++] = to;
 		}

@@ -8,6 +8,8 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/access.h"
+
 /* What a skipped object costs of a slice's budget, so that one slice does not walk a long list. */
 #define SKIP_BYTES 16
 
@@ -209,10 +211,15 @@ void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_
 	Wire__SnapDelegation delegation = WIRE__SNAP_DELEGATION__INIT;
 	struct claim *holder = l->holders;
 	struct claim *waiter = l->waiters;
+	struct access lacks;
 
 	w.name = (ProtobufCBinaryData){.data = (uint8_t *)l->name, .len = l->name_len};
 	w.serial = l->serial;
-	w.value = (ProtobufCBinaryData){.data = l->value, .len = l->value_len};
+	if (l->value_len > 0 &&
+		access_lock(snap->state, state_rights(snap->state, snap->limited_by), VERB_READ,
+			(struct core_name){l->name, l->name_len}, &lacks)) {
+		w.value = (ProtobufCBinaryData){.data = l->value, .len = l->value_len};
+	}
 	if (l->file != NULL) {
 		pack_file(l->file, &file);
 		w.file = &file;
@@ -305,6 +312,11 @@ struct state_snapshot *state_snapshot_begin_referring(struct state *s)
 struct state_snapshot *state_snapshot_begin_thin(struct state *s)
 {
 	return begin(s, true);
+}
+
+void state_snapshot_limit(struct state_snapshot *snap, uint64_t token)
+{
+	snap->limited_by = token;
 }
 
 bool state_snapshot_is_incomplete(const struct state_snapshot *snap)

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 
+#include "core/state/access.h"
 #include "core/state/salvage.h"
 #include "core/state/scratch.h"
 
@@ -216,12 +217,23 @@ static void tell_applied(const struct state *s, const struct applied_command *c)
 	}
 }
 
+/* Clients know no tokens, and get only the commands that were allowed. */
+static enum status check_rights(
+	const struct state *s, const Wire__Command *cmd, struct access *ret_lacks)
+{
+	return access_command(s, state_rights(s, s->thin ? 0 : cmd->limited_by), cmd, ret_lacks);
+}
+
 static void apply_open(struct state *s, const Wire__Command *cmd)
 {
 	const struct session *live = state_session_of_node(s, cmd->session_open->node);
 	const struct applied_command c = {
 		.command = cmd, .last_seq = live != NULL ? live->last_seq : 0};
+	struct access lacks;
 
+	if (check_rights(s, cmd, &lacks) != ST_OK) {
+		return;
+	}
 	session_open(s, s->index, cmd);
 	tell_applied(s, &c);
 }
@@ -229,8 +241,10 @@ static void apply_open(struct state *s, const Wire__Command *cmd)
 static void apply_of_session(struct state *s, const Wire__Command *cmd)
 {
 	struct session *of = session_accept(s, cmd);
+	struct access lacks;
 	uint64_t token = 0;
 	enum status st;
+	bool refused;
 
 	if (of == NULL) {
 		return;
@@ -238,15 +252,23 @@ static void apply_of_session(struct state *s, const Wire__Command *cmd)
 	if (cmd->applies != 0) {
 		member_applies(s, of->node, cmd->applies);
 	}
-	st = command_carry_out(s, of, cmd, &token);
+	st = check_rights(s, cmd, &lacks);
+	refused = st != ST_OK;
+	if (!refused) {
+		st = command_carry_out(s, of, cmd, &token);
+	}
 	if (outcome_is_awaited(cmd)) {
 		outcome_add(s, of, cmd->seq, st, token);
 	}
 	if (s->hooks.result != NULL) {
 		s->hooks.result(s->hooks.ctx, cmd->incarnation, cmd->seq, st, token);
 	}
-	tell_applied(s, &(struct applied_command){
-				.command = cmd, .node = of->node, .status = st, .token = token});
+	tell_applied(s, &(struct applied_command){.command = cmd,
+				.node = of->node,
+				.status = st,
+				.token = token,
+				.refused = refused,
+				.lacks = &lacks});
 }
 
 void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
@@ -332,10 +354,12 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 		.gives_back = gives_back(cmd), .time = {cmd->unix_ms, cmd->stepped_ms}};
 
 	o.moves = cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE;
+	o.is_limited = cmd->limited_by != 0;
 	/* Clients have no store. */
 	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
 			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
-			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP;
+			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP ||
+			(o.moves && cmd->queue_move->salvager != 0);
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		o.for_clients = cmd->session_open->client;
 		o.for_members = !o.for_clients;

@@ -51,6 +51,7 @@
 #define STATE_HOST_MAX 64u
 
 struct holds;
+struct rights_wire;
 struct state;
 
 /* What a client may have without a log entry (uses.c). */
@@ -129,6 +130,8 @@ struct applied_command {
 	uint64_t last_seq; /* SessionOpen: of the session that the command found */
 	enum status status;
 	uint64_t token;
+	bool refused; /* by the rules or the quota of its sender: it has done nothing */
+	const struct access *lacks; /* with ST_FORBIDDEN */
 };
 
 struct state_hooks {
@@ -250,6 +253,7 @@ struct state_origin {
 	bool moves;       /* see state_amend_move() */
 	bool for_members; /* a client must not send it */
 	bool for_clients; /* a member must not send it */
+	bool is_limited;  /* it has `limited_by`, which only the leader may set */
 	struct log_time time;
 };
 
@@ -345,6 +349,8 @@ const struct value *state_value(const struct state *s, uint64_t file);
 const struct value *state_value_named(const struct state *s, uint64_t dir, struct core_name name);
 /* The same, but for a further name this is the struct of that name, not the value: see value.h. */
 const struct value *state_name(const struct state *s, uint64_t dir, struct core_name name);
+/* The same for the name that has this line of the cache (core/cache/internal.h). */
+const struct value *state_name_of_line(const struct state *s, uint64_t line);
 /* All values by ->next, the root first, including further names, which have no bytes. */
 const struct value *state_values(const struct state *s);
 /* The value after `file` in that list. If `file` has been removed, the call walks the list. */
@@ -369,8 +375,9 @@ static inline bool token_has_expired(const struct core_token *t, uint64_t unix_m
 {
 	return t->expires_unix_ms != 0 && t->expires_unix_ms <= unix_ms;
 }
-/* The result points into the token. */
-void token_to_wire(const struct core_token *from, Wire__ClientToken *ret_wire);
+/* The result points into the token, and into `ret_rights`. */
+void token_to_wire(
+	const struct core_token *from, Wire__ClientToken *ret_wire, struct rights_wire *ret_rights);
 
 /* The UUID (16 bytes) of the data directory that the node id belongs to; NULL: unknown. */
 const uint8_t *state_member_uuid(const struct state *s, uint64_t node);
@@ -420,6 +427,8 @@ struct state_snapshot *state_snapshot_begin(struct state *s);
 struct state_snapshot *state_snapshot_begin_referring(struct state *s);
 /* The same for a client: see thin.h. */
 struct state_snapshot *state_snapshot_begin_thin(struct state *s);
+/* Leave out the values of locks that this token may not read. Call it before the state changes. */
+void state_snapshot_limit(struct state_snapshot *snap, uint64_t token);
 /* Has it met a damaged chunk that it would have to contain? Then it must be given up. */
 bool state_snapshot_is_incomplete(const struct state_snapshot *snap);
 uint64_t state_snapshot_index(const struct state_snapshot *snap);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "core/state/access.h"
 #include "core/state/plant.h"
 #include "core/state/scratch.h"
 #include "core/state/thin.h"
@@ -38,6 +39,9 @@ static bool has_written(const struct state *s, const Wire__ValueWrite *w)
 
 bool thin_has_command(const struct state *s, const struct applied_command *c)
 {
+	if (c->refused) {
+		return false;
+	}
 	switch ((int)c->command->op_case) {
 	case WIRE__COMMAND__OP_SESSION_OPEN:
 	case WIRE__COMMAND__OP_SESSION_END:
@@ -85,10 +89,31 @@ void thin_put_command(const struct state *s, const struct applied_command *c, st
 		command.value_write = &write;
 		command.stored = 0;
 	}
+	if (command.limited_by != 0) { /* its sender cannot make older clients stop */
+		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS);
+		command.limited_by = 0;
+	}
 	record.last_seq = c->last_seq;
 	record.record_case = WIRE__FEED_RECORD__RECORD_COMMAND;
 	record.command = &command;
 	put_record(s, &record, out);
+}
+
+void thin_put_limited(const struct state *s, const struct rights *r, const void *record, size_t len,
+	struct wire_buf *out)
+{
+	Wire__FeedBatch *w = wire__feed_batch__unpack(NULL, len, record);
+	Wire__LockSetValue *set;
+	struct access lacks;
+
+	ASSERT(w != NULL);
+	set = w->records[0]->command->lock_set_value;
+	if (!access_lock(
+		    s, r, VERB_READ, (struct core_name){set->name.data, set->name.len}, &lacks)) {
+		set->value.len = 0;
+	}
+	put_batch(w, out);
+	wire__feed_batch__free_unpacked(w, NULL);
 }
 
 void thin_put_result(const struct state *s, const struct applied_command *c, struct wire_buf *out)

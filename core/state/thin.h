@@ -31,6 +31,9 @@ struct thin_totals {
 bool thin_has_command(const struct state *s, const struct applied_command *c);
 void thin_put_command(const struct state *s, const struct applied_command *c, struct wire_buf *out);
 void thin_put_result(const struct state *s, const struct applied_command *c, struct wire_buf *out);
+/* Append the record of a LockSetValue, without the value unless the rights allow reading it. */
+void thin_put_limited(const struct state *s, const struct rights *r, const void *record, size_t len,
+	struct wire_buf *out);
 
 /* Must all clients hear of the event? If not, *ret_node is the one client that must, or 0. Call
  * this within state_hooks.queue(). */

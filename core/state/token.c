@@ -2,8 +2,15 @@
  * token.c - the tokens of client mounts: their commands, and their records in snapshots.
  *
  * The table keeps the order in which tokens were added, which is the order of the log.
+ *
+ * Commands name the token that limits them, and may be on their way when it is revoked, as when
+ * its clients change to another one. So a token with limits stays for a while, and lets nobody in.
  */
 #include "core/state/internal.h"
+
+#include "core/state/access.h"
+
+#define LINGER_MS 60000 /* servers cut clients off within a second; arbitrary */
 
 struct token {
 	struct core_token is; /* first: state_token_after() gets this member */
@@ -40,7 +47,7 @@ static struct token *find_by_name(const struct state *s, const char *name)
 {
 	struct token *t = s->tokens;
 
-	while (t != NULL && strcmp(t->is.name, name) != 0) {
+	while (t != NULL && (t->is.revoked || strcmp(t->is.name, name) != 0)) {
 		t = t->hh.next;
 	}
 	return t;
@@ -48,12 +55,14 @@ static struct token *find_by_name(const struct state *s, const char *name)
 
 enum status token_insert(struct state *s, const Wire__ClientToken *w)
 {
+	struct rights rights;
 	struct token *t;
 
-	if (w->id == 0 || !core_token_name_is_valid(w->name) || w->keys.len != sizeof t->is.keys) {
+	if (w->id == 0 || !core_token_name_is_valid(w->name) || w->keys.len != sizeof t->is.keys ||
+		!rights_from_wire(w->rights, &rights)) {
 		return ST_DENIED;
 	}
-	if (state_token(s, w->id) != NULL || find_by_name(s, w->name) != NULL) {
+	if (state_token(s, w->id) != NULL || (!w->revoked && find_by_name(s, w->name) != NULL)) {
 		return ST_EXISTS;
 	}
 	if (HASH_COUNT(s->tokens) >= CORE_TOKENS_MAX) {
@@ -65,6 +74,8 @@ enum status token_insert(struct state *s, const Wire__ClientToken *w)
 	t->is.created_unix_ms = w->created_unix_ms;
 	t->is.expires_unix_ms = w->expires_unix_ms;
 	memcpy(&t->is.keys, w->keys.data, sizeof t->is.keys);
+	t->is.rights = rights;
+	t->is.revoked = w->revoked;
 	HASH_ADD(hh, s->tokens, is.id, sizeof t->is.id, t);
 	return ST_OK;
 }
@@ -75,13 +86,23 @@ static void token_delete(struct state *s, struct token *t)
 	free(t);
 }
 
+static void retire(struct state *s, struct token *t)
+{
+	if (rights_are_limited(&t->is.rights)) {
+		t->is.revoked = true;
+		t->is.expires_unix_ms = s->unix_ms + LINGER_MS;
+	} else {
+		token_delete(s, t);
+	}
+}
+
 static void forget_expired(struct state *s)
 {
 	struct token *t, *next;
 
 	HASH_ITER (hh, s->tokens, t, next) {
 		if (token_has_expired(&t->is, s->unix_ms)) {
-			token_delete(s, t);
+			(t->is.revoked ? token_delete : retire)(s, t);
 		}
 	}
 }
@@ -101,11 +122,12 @@ enum status token_apply(struct state *s, const struct session *of, const Wire__C
 	if (t == NULL) {
 		return ST_NOT_FOUND;
 	}
-	token_delete(s, t);
+	retire(s, t);
 	return ST_OK;
 }
 
-void token_to_wire(const struct core_token *from, Wire__ClientToken *ret_wire)
+void token_to_wire(
+	const struct core_token *from, Wire__ClientToken *ret_wire, struct rights_wire *ret_rights)
 {
 	wire__client_token__init(ret_wire);
 	ret_wire->id = from->id;
@@ -113,14 +135,17 @@ void token_to_wire(const struct core_token *from, Wire__ClientToken *ret_wire)
 	ret_wire->created_unix_ms = from->created_unix_ms;
 	ret_wire->expires_unix_ms = from->expires_unix_ms;
 	ret_wire->keys = wire_name(&from->keys, sizeof from->keys);
+	ret_wire->rights = rights_to_wire(&from->rights, ret_rights);
+	ret_wire->revoked = from->revoked;
 }
 
 void tokens_put(struct state_snapshot *snap)
 {
+	struct rights_wire rights;
 	Wire__ClientToken w;
 
 	for (const struct token *t = snap->state->tokens; t != NULL; t = t->hh.next) {
-		token_to_wire(&t->is, &w);
+		token_to_wire(&t->is, &w, &rights);
 		snapshot_put(snap, SNAP_RECORD(TOKEN, token, &w), &snap->forced);
 	}
 }

@@ -527,3 +527,18 @@ void value_table_check(const struct state *s)
 	}
 	ASSERT(expiring == 0);
 }
+
+/* A line is the hash of a name's key, and the table uses the low bits of the same hash. */
+const struct value *state_name_of_line(const struct state *s, uint64_t line)
+{
+	const UT_hash_table *table =
+		s->values_by_name != NULL ? s->values_by_name->hh_name.tbl : NULL;
+	const UT_hash_handle *h =
+		table != NULL ? table->buckets[line & (table->num_buckets - 1)].hh_head : NULL;
+
+	while (h != NULL &&
+		(h->hashv != (unsigned)line || XXH3_64bits(h->key, h->keylen) != line)) {
+		h = h->hh_next;
+	}
+	return h != NULL ? ELMT_FROM_HH(table, h) : NULL;
+}

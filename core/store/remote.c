@@ -32,6 +32,8 @@ static void send_fetch(struct node *n, const struct store_fetch *f)
 	if (is_stored(&f->what)) {
 		stored_to_wire(&f->what, f->len, &stored);
 		w.stored = &stored;
+		w.queue = f->queue;
+		w.id = f->id;
 	} else {
 		w.file = f->piece.file;
 		w.version = f->piece.version;

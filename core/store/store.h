@@ -38,7 +38,8 @@ struct store_fetch {
 	size_t len;         /* of the result; a shorter answer counts as missing */
 	struct stored what; /* or, if that is not stored, `piece` */
 	struct value_piece piece;
-	bool sent; /* by a client, on its present link */
+	uint64_t queue, id; /* of the message that has `what`, for a client's server */
+	bool sent;          /* by a client, on its present link */
 	store_fetched_fn *done;
 	void *arg;
 	UT_hash_handle hh; /* store->fetches */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "coordfs/rights.h"
 #include "coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/cache/cache.h"
@@ -212,6 +213,10 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 		.inode = c,
 		.fi = *fi};
 
+	if (!core_may_value(fs->o.core, is_writer(fi->flags) ? VERB_WRITE : VERB_READ, op.file)) {
+		(void)fuse_reply_err(req, EACCES); /* nothing was opened */
+		return;
+	}
 	cached_op_start(&op);
 }
 

@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "coordfs/rights.h"
 #include "coordfs/util.h"
 #include "fs/rooms.h"
 #include "fs/locks/handle.h"
@@ -127,6 +128,9 @@ static void locks_create(struct fs *fs, fuse_req_t req, struct inode *dir, const
 	struct lock_inode *l;
 	int bad = lock_name_errno(name);
 
+	if (bad == 0 && !core_may(fs->o.core, VERB_LOCK, FOLDER_LOCKS, cname)) {
+		bad = EACCES;
+	}
 	if (bad != 0) {
 		(void)fuse_reply_err(req, bad); /* nothing was created */
 		return;

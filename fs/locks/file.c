@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
+#include "coordfs/rights.h"
 #include "coordfs/util.h"
 #include "fs/locks/call.h"
 #include "fs/locks/handle.h"
@@ -249,9 +250,15 @@ static bool find_writer(struct fs *fs, struct core_name name, struct lock_handle
 static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
 {
 	struct core_name name = lock_inode_name(lock_inode_of(inode));
-	struct lock_handle *h = lock_handle_open(fs, name, (uint32_t)fuse_req_ctx(req)->pid);
+	struct lock_handle *h;
 	struct writer w;
 
+	if (!core_may(fs->o.core, (fi->flags & O_ACCMODE) == O_RDONLY ? VERB_READ : VERB_LOCK,
+		    FOLDER_LOCKS, name)) {
+		(void)fuse_reply_err(req, EACCES); /* nothing was opened */
+		return;
+	}
+	h = lock_handle_open(fs, name, (uint32_t)fuse_req_ctx(req)->pid);
 	h->truncates = (fi->flags & O_TRUNC) != 0 && find_writer(fs, name, NULL, req, &w);
 	fi->fh = h->id;
 	fi->direct_io = 1;

@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
+#include "coordfs/rights.h"
 #include "coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/proc/syscall.h"
@@ -108,6 +109,17 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 	}
 }
 
+static bool token_allows(struct fs *fs, const struct queue_inode *q, int flags)
+{
+	const struct core_name name = {q->name, strlen(q->name)};
+	const int access = flags & O_ACCMODE;
+	const enum verb reads =
+		peeks(fs, q->key.view, walks(flags), access) ? VERB_READ : VERB_TAKE;
+
+	return (access == O_RDONLY || core_may(fs->o.core, VERB_PUSH, FOLDER_QUEUES, name)) &&
+	       (access == O_WRONLY || core_may(fs->o.core, reads, FOLDER_QUEUES, name));
+}
+
 /* The open decides which messages a view shows. The lookup before it may have been answered without
  * a majority, and there is none for /dev/fd/N. NAME@taken shows what only this node knows. */
 static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
@@ -117,7 +129,8 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 	const uint64_t view = queue_inode_of(inode)->key.view;
 	const int access = fi->flags & O_ACCMODE;
 
-	if (view != QUEUE_FILE && access != O_RDONLY) {
+	if ((view != QUEUE_FILE && access != O_RDONLY) ||
+		!token_allows(fs, queue_inode_of(inode), fi->flags)) {
 		(void)fuse_reply_err(req, EACCES); /* nothing was opened */
 	} else if (view != QUEUE_TAKEN && peeks(fs, view, walks(fi->flags), access)) {
 		catch_up(fs, &call, answer_open);

@@ -27,6 +27,9 @@
 #define RANGE_LEASE      {QUANTITY_SECONDS, 100, DAY_MS}
 #define RANGE_VALUE_TTL  {QUANTITY_SECONDS, 0, (UINT64_C(1) << 32) * SECOND_MS}
 #define RANGE_TOKEN_TTL  {QUANTITY_SECONDS, SECOND_MS, LONGEST_MS}
+/* Limits of a client token. The first has the range of coordd's --ttl. */
+#define RANGE_MAX_TTL    {QUANTITY_SECONDS, 500, HOUR_MS}
+#define RANGE_QUOTA      {QUANTITY_SIZE, 1, JSON_WHOLE_MAX}
 #define RANGE_PORT       {QUANTITY_COUNT, 1, UINT16_MAX}
 /* Holders of a counting lock. Arbitrary: a client that waits has as many claims. */
 #define SLOTS_MAX        64u

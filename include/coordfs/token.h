@@ -7,7 +7,7 @@
 #ifndef COORDFS_TOKEN_H
 #define COORDFS_TOKEN_H
 
-#include "coordfs/core.h"
+#include "coordfs/rights.h"
 
 #define CORE_TOKENS_MAX 1024u /* arbitrary: one token serves any number of clients */
 #define CORE_TOKEN_NAME_MAX 63u
@@ -25,6 +25,8 @@ struct core_token {
 	uint64_t created_unix_ms;
 	uint64_t expires_unix_ms; /* 0: never */
 	struct token_keys keys;   /* the servers' */
+	struct rights rights;
+	bool revoked; /* or forgotten after its expiry; see core/state/token.c */
 };
 
 /* Letters, digits, '.', '_' and '-', with a letter or digit first. */
@@ -35,13 +37,15 @@ bool core_token_name_is_valid(const char *name);
 const struct core_token *core_token_find(struct core *c, uint64_t id);
 /* The token that was made after `t`, expired or not. `t` NULL: the oldest. NULL: there is none. */
 const struct core_token *core_token_after(struct core *c, const struct core_token *t);
+/* The number of clients that have a session, and are connected with this token. */
+size_t core_token_clients(struct core *c, uint64_t id);
 
 typedef void core_token_fn(void *arg, enum status st);
 
 /*
  * Both calls return ST_WAITING, and call `done` once the outcome is known, however long that takes.
  * Or they refuse at once: ST_LOST without a session, ST_SHUTDOWN, or ST_TOO_OLD while a member runs
- * a release without clients.
+ * a release without clients or, for a token with limits, one that does not enforce them.
  *
  * Adding sets the time of creation, and forgets the tokens that have expired. ST_EXISTS: the name
  * or the id is taken. ST_FULL: there are CORE_TOKENS_MAX tokens.

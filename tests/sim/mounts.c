@@ -162,7 +162,7 @@ static void receive(struct sim_node *n, uint64_t from, const struct segment *seg
 		}
 		end->link = segment->link;
 		end->broken = false;
-		node_client_up(n->node, from);
+		node_client_up(n->node, from, 0);
 	} else if (segment->link != end->link) {
 		return;
 	} else if (segment->kind == SEGMENT_CLOSE) {

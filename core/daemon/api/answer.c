@@ -58,6 +58,7 @@ void api_refuse_status(struct http_request *r, enum status st)
 		[ST_TOO_BIG] = {413, "the message or value is too large: split it"},
 		[ST_DENIED] = {400, "this name cannot be used for this request: check the key or "
 				    "the queue's name"},
+		[ST_FORBIDDEN] = {403, "the token of this machine does not allow that"},
 		[ST_NOT_FOUND] = {404, "the key or queue was not found"},
 		[ST_EXISTS] = {409, "the key or queue exists already"},
 		[ST_BUSY] = {409, "the lock, queue or value is busy: try again later"},

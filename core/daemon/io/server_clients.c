@@ -18,11 +18,9 @@
 
 /* --- on a member ---------------------------------------------------------------------------- */
 
-static const struct token_keys *on_keys(void *ctx, uint64_t id)
+static const struct core_token *on_token(void *ctx, uint64_t id)
 {
-	const struct core_token *t = core_token_find(node_core(((struct server *)ctx)->node), id);
-
-	return t != NULL ? &t->keys : NULL;
+	return core_token_find(node_core(((struct server *)ctx)->node), id);
 }
 
 static bool on_is_current(void *ctx)
@@ -39,9 +37,9 @@ static struct node *input(void *ctx)
 	return server_node(ctx);
 }
 
-static void on_client_up(void *ctx, uint64_t id)
+static void on_client_up(void *ctx, uint64_t id, uint64_t token)
 {
-	node_client_up(input(ctx), id);
+	node_client_up(input(ctx), id, token);
 }
 
 static void on_client_frame(void *ctx, uint64_t id, const void *body, size_t len)
@@ -85,7 +83,7 @@ void server_open_clients(struct server *s)
 	static const struct clients_limits limits = {
 		.clients_max = 4096, .queued_max = 64u << 20, .buffered_max = 512u << 20};
 	const struct clients_events events = {.ctx = s,
-		.keys = on_keys,
+		.token = on_token,
 		.is_current = on_is_current,
 		.up = on_client_up,
 		.frame = on_client_frame,

@@ -44,11 +44,11 @@ static const struct clients_limits roomy = {100, 64u << 20, 512u << 20};
 
 /* --- servers ----------------------------------------------------------------------------- */
 
-static const struct token_keys *server_keys(void *ctx, uint64_t token)
+static const struct core_token *server_token(void *ctx, uint64_t token)
 {
 	struct server *s = ctx;
 
-	return token == s->record.id && !s->revoked ? &s->record.keys : NULL;
+	return token == s->record.id && !s->revoked ? &s->record : NULL;
 }
 
 static bool server_is_current(void *ctx)
@@ -56,7 +56,7 @@ static bool server_is_current(void *ctx)
 	return !((struct server *)ctx)->cut_off;
 }
 
-static void server_up(void *ctx, uint64_t id)
+static void server_up(void *ctx, uint64_t id, uint64_t token)
 {
 	((struct server *)ctx)->ups++;
 	((struct server *)ctx)->last_id = id;
@@ -87,7 +87,7 @@ static struct server *serve(uint64_t id, const struct clients_limits *limits)
 	*s = (struct server){.node = n, .record = w.record};
 	o.clients = s->clients = clients_new(&w.f->loop, id, limits,
 		&(struct clients_events){
-			s, server_keys, server_is_current, server_up, server_frame, server_down},
+			s, server_token, server_is_current, server_up, server_frame, server_down},
 		&o.trace);
 	assert_int_equal(peers_open(&w.f->loop, &o, &events, &n->peers, err, sizeof err), 0);
 	return s;
@@ -447,6 +447,23 @@ static void a_wrong_proof_is_refused(void **state)
 	assert_int_equal(s->ups, 0);
 }
 
+static void be_of_an_older_release(struct greeting *g)
+{
+	g->hello.knows_rights = false;
+}
+
+static void an_older_client_cannot_use_a_token_with_limits(void **state)
+{
+	struct server *s = serve(1, &roomy);
+	struct raw r;
+
+	assert_int_equal(raw_client(&r, 0, be_of_an_older_release), 200);
+	raw_close(&r);
+	s->record.rights.quota = 1;
+	assert_int_equal(raw_client(&r, 0, be_of_an_older_release), 403);
+	raw_close(&r);
+}
+
 static void a_server_must_prove_that_it_knows_the_token(void **state)
 {
 	struct server *s = serve(1, &roomy);
@@ -615,6 +632,7 @@ int main(void)
 		IN_WORLD(clients_spread_evenly_also_over_the_servers_that_remain),
 		IN_WORLD(a_new_channel_of_a_client_replaces_its_old_one),
 		IN_WORLD(a_wrong_proof_is_refused),
+		IN_WORLD(an_older_client_cannot_use_a_token_with_limits),
 		IN_WORLD(a_server_must_prove_that_it_knows_the_token),
 		IN_WORLD(a_revoked_token_ends_the_channel_with_a_line_on_both_sides),
 		IN_WORLD(only_a_server_with_contact_says_that_a_token_is_unknown),

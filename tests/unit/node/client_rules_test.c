@@ -1,185 +1,11 @@
 /*
  * client_rules_test.c - what a server lets a client mount do, and what a client costs the others.
  *
- * The client is played by the test, so it can send what no real one would. The simulator runs real
- * ones: tests/sim/mounts.c.
+ * The test plays the client. The simulator runs real ones: tests/sim/mounts.c.
  */
-#include "tests/unit/node/queue_node_fixture.h"
+#include "tests/unit/node/client_fixture.h"
 
 #include "core/queues/queues.h"
-
-#define CLIENT UINT64_C(5000000000)
-
-/* The client's end of its link. */
-static struct {
-	uint64_t server;
-	size_t queued; /* what env->client_queued() says */
-	size_t frames; /* sent to the client */
-	size_t snapshots;
-	size_t resumed; /* batches in the place of a snapshot */
-	const char *closed;
-	uint64_t seq;
-	uint64_t given;    /* the last message that was given to the client */
-	uint64_t asked_ms; /* in the last request for a list of its pops */
-} client_end;
-
-static void take_routed(const Wire__Routed *w)
-{
-	struct wire_frame *decoded = NULL;
-	const Wire__Frame *f;
-
-	assert_int_equal(wire_decode_frame(w->frame.data, w->frame.len, &decoded), 0);
-	f = wire_frame_body(decoded);
-	if (f->body_case == WIRE__FRAME__BODY_QUEUE_GIVE) {
-		client_end.given = f->queue_give->id;
-	} else if (f->body_case == WIRE__FRAME__BODY_QUEUE_ASK) {
-		client_end.asked_ms = f->queue_ask->asked_ms;
-	}
-	wire_frame_free(decoded);
-}
-
-static void env_client_send(void *ctx, uint64_t client, const void *frame, size_t len)
-{
-	struct wire_frame *decoded = NULL;
-	const Wire__Frame *f;
-
-	assert_int_equal(wire_decode_frame((const uint8_t *)frame + WIRE_FRAME_HEADER_BYTES,
-				 len - WIRE_FRAME_HEADER_BYTES, &decoded),
-		0);
-	f = wire_frame_body(decoded);
-	client_end.snapshots +=
-		f->body_case == WIRE__FRAME__BODY_FEED && f->feed->snapshot && f->feed->last;
-	client_end.resumed += f->body_case == WIRE__FRAME__BODY_FEED && f->feed->resumes;
-	client_end.frames++;
-	if (f->body_case == WIRE__FRAME__BODY_ROUTED) {
-		take_routed(f->routed);
-	}
-	wire_frame_free(decoded);
-}
-
-static size_t env_client_queued(void *ctx, uint64_t client)
-{
-	return client_end.queued;
-}
-
-static void env_client_close(void *ctx, uint64_t client, const char *why)
-{
-	client_end.closed = why;
-}
-
-static void send_bytes(struct world *w, const void *body, size_t len)
-{
-	notice(w, client_end.server);
-	node_client_frame(node_at(w, client_end.server), CLIENT, body, len);
-	flush(w, client_end.server);
-	settle(w);
-}
-
-static void send_frame(struct world *w, const Wire__Frame *f)
-{
-	struct wire_buf out = {0};
-
-	wire_encode_frame(f, &out);
-	send_bytes(w, out.data + WIRE_FRAME_HEADER_BYTES, out.len - WIRE_FRAME_HEADER_BYTES);
-	wire_buf_fini(&out);
-}
-
-static const struct session *session_of(struct world *w, uint64_t node)
-{
-	return state_session_of_node(node_state(node_at(w, leader_of(w))), node);
-}
-
-/* The client claims to be node 3: its server must not believe that. */
-static void route(struct world *w, uint64_t to, const Wire__Frame *f)
-{
-	Wire__Routed routed = WIRE__ROUTED__INIT;
-
-	routed.from = 3;
-	routed.to = to;
-	routed.incarnation = session_of(w, CLIENT) != NULL ? session_of(w, CLIENT)->incarnation : 0;
-	wire_wrap(f, 0, &routed);
-	send_frame(w, WIRE_FRAME(ROUTED, routed, &routed));
-	free(routed.frame.data);
-}
-
-/* `as`: the session that the command is of; NULL: none. */
-static void propose(struct world *w, const struct session *as, Wire__Command *command)
-{
-	Wire__Propose p = WIRE__PROPOSE__INIT;
-	uint8_t packed[512];
-	ProtobufCBinaryData data = {.data = packed};
-
-	command->format = WIRE_FORMAT_CLIENTS;
-	if (as != NULL) {
-		p.session = command->session = as->id;
-		p.incarnation = command->incarnation = as->incarnation;
-		p.first_seq = command->seq = as->last_seq + 1;
-	}
-	data.len = wire__command__pack(command, packed);
-	p.commands = &data;
-	p.n_commands = 1;
-	p.serial = ++client_end.seq;
-	route(w, leader_of(w), WIRE_FRAME(PROPOSE, propose, &p));
-}
-
-static void open_session(struct world *w, uint64_t node, bool client)
-{
-	Wire__SessionOpen open = WIRE__SESSION_OPEN__INIT;
-	const struct session *live = session_of(w, node);
-
-	open.node = node;
-	open.nonce = 77;
-	open.ttl_ms = TTL_MS;
-	open.client = client;
-	open.replaces = live != NULL ? live->incarnation : 0;
-	propose(w, NULL, WIRE_COMMAND(SESSION_OPEN, session_open, &open));
-}
-
-static void link_up(struct world *w)
-{
-	client_end.closed = NULL;
-	node_client_down(node_at(w, client_end.server), CLIENT);
-	node_client_up(node_at(w, client_end.server), CLIENT);
-}
-
-static void connect_with(struct world *w, uint64_t index, uint64_t incarnation)
-{
-	Wire__ClientHello hello = WIRE__CLIENT_HELLO__INIT;
-
-	link_up(w);
-	hello.stamp = ++client_end.seq;
-	hello.index = index;
-	hello.incarnation = incarnation;
-	send_frame(w, WIRE_FRAME(CLIENT_HELLO, client_hello, &hello));
-	a_while(w);
-}
-
-static void connect_client(struct world *w)
-{
-	connect_with(w, 0, 0);
-}
-
-/* Node 1 leads, and node 2 is the client's server. */
-static int setup(void **state)
-{
-	struct world *w = *state = world_new_with(3, true);
-
-	(void)settled_leader(w);
-	elect(w, 1);
-	memset(&client_end, 0, sizeof client_end);
-	client_end.server = 2;
-	w->boxes[2].env.client_send = env_client_send;
-	w->boxes[2].env.client_queued = env_client_queued;
-	w->boxes[2].env.client_close = env_client_close;
-	connect_client(w);
-	return 0;
-}
-
-static int teardown(void **state)
-{
-	world_free(*state);
-	return 0;
-}
 
 /* --- what a client may send ----------------------------------------------------------------- */
 
@@ -244,7 +70,7 @@ static void a_false_index_ends_the_link(void **state)
 
 static void a_client_cannot_have_the_number_of_a_member(void **state)
 {
-	node_client_up(node_at(*state, 2), 3);
+	node_client_up(node_at(*state, 2), 3, 0);
 	assert_non_null(client_end.closed);
 }
 
@@ -545,8 +371,6 @@ static void a_late_list_from_the_old_link_lets_no_message_pass_a_returned_one(vo
 	a_while(w);
 	assert_int_equal(client_end.given, first);
 }
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {

@@ -3,13 +3,16 @@
  */
 #include "tests/unit/state/snapshot_state_fixture.h"
 
+#include "core/state/access.h"
+
 static enum status add_token(struct state_fixture *f, struct core_token token)
 {
 	Wire__Command cmd = command_of(f, 1);
+	struct rights_wire rights;
 	Wire__ClientToken w;
 
 	memset(&token.keys, (int)token.id, sizeof token.keys);
-	token_to_wire(&token, &w);
+	token_to_wire(&token, &w, &rights);
 	cmd.format = WIRE_FORMAT_CLIENTS;
 	cmd.op_case = WIRE__COMMAND__OP_TOKEN_ADD;
 	cmd.token_add = &w;

@@ -111,7 +111,7 @@ static void on_sweep(uv_timer_t *sweep)
 	HASH_ITER (hh, all->by_id, c, next) {
 		if (c->channel == NULL) {
 			client_down(c);
-		} else if (all->events.keys(all->events.ctx, c->token) == NULL) {
+		} else if (all->events.token(all->events.ctx, c->token) == NULL) {
 			cut_off(c, "the client's token is revoked or expired");
 		} else if (buffered > all->limits.buffered_max &&
 			   channel_buffered(c->channel) > share) {
@@ -198,13 +198,14 @@ static void admit(struct clients *all, struct channel *channel, uint64_t id, uin
 	channel_admit(channel, WIRE_FRAME_BYTES_MAX, &events, c);
 	TRACE(&all->trace, TRACE_DEBUG, "client.up", "id=%" PRIu64 " addr=%s", id,
 		channel_addr(channel));
-	all->events.up(all->events.ctx, id);
+	all->events.up(all->events.ctx, id, token);
 }
 
 const char *clients_accept(
 	struct clients *all, struct channel *c, const Channel__Hello *hello, unsigned *ret_status)
 {
-	const struct token_keys *keys = all->events.keys(all->events.ctx, hello->token);
+	const struct core_token *token = all->events.token(all->events.ctx, hello->token);
+	const struct token_keys *keys = token != NULL ? &token->keys : NULL;
 	uint8_t binding[GREETING_BINDING_BYTES], proof[CLIENT_TOKEN_SIGNATURE_BYTES];
 	Channel__Welcome welcome = CHANNEL__WELCOME__INIT;
 	uint64_t id;
@@ -219,6 +220,10 @@ const char *clients_accept(
 		*ret_status = MHD_HTTP_FORBIDDEN;
 		return "the token is unknown, revoked or expired: make a new one with 'coordctl "
 		       "token --client'";
+	}
+	if (rights_are_limited(&token->rights) && !hello->knows_rights) {
+		*ret_status = MHD_HTTP_FORBIDDEN;
+		return "the token has rules or limits, which need a newer release on this client";
 	}
 	if (HASH_COUNT(all->by_id) >= all->limits.clients_max && find_open(all, id) == NULL) {
 		return "the server has as many clients as it takes";

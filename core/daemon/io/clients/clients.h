@@ -18,11 +18,11 @@ struct clients;
 /* Called from uv callbacks only, and from clients_accept(). */
 struct clients_events {
 	void *ctx;
-	/* The server's keys of a valid token, borrowed for the call; otherwise NULL. */
-	const struct token_keys *(*keys)(void *ctx, uint64_t token);
+	/* A valid token, borrowed for the call; otherwise NULL. */
+	const struct core_token *(*token)(void *ctx, uint64_t id);
 	/* Is the node in contact with the cluster? Otherwise it may lack valid tokens. */
 	bool (*is_current)(void *ctx);
-	void (*up)(void *ctx, uint64_t id);
+	void (*up)(void *ctx, uint64_t id, uint64_t token);
 	void (*frame)(void *ctx, uint64_t id, const void *body, size_t len);
 	void (*down)(void *ctx, uint64_t id);
 };

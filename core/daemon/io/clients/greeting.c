@@ -41,6 +41,7 @@ void greeting_make(struct greeting *g, const struct client_token *token,
 	channel__hello__init(&g->hello);
 	g->hello.format = WIRE_FORMAT;
 	g->hello.lanes = true;
+	g->hello.knows_rights = true;
 	g->hello.token = token->id;
 	g->hello.token_proof = wire_name(g->token_proof, sizeof g->token_proof);
 	g->hello.key = wire_name(g->key, sizeof g->key);

@@ -9,6 +9,8 @@ const KEPT = 200;
 
 /** @param {Event} e */
 const program = (e) => [el('bdi', {}, who(e)), ` on ${machine(e)}`];
+/** @param {Event} e */
+const actor = (e) => [name(machine(e)), e.token_name ? [' with the token ', name(e.token_name)] : []];
 
 /** @type {Record<string, (e: Event) => import('./dom.js').Part>} */
 const sentences = {
@@ -17,7 +19,11 @@ const sentences = {
 	'lock.released': (e) => [program(e), ' has released ', name(e.lock)],
 	'lock.cancelled': (e) => [program(e), ' has given up waiting for ', name(e.lock)],
 	'lock.lost': (e) => [program(e), ' has lost ', name(e.lock)],
-	'lock.forced': (e) => [`User ${e.uid} on ${machine(e)} has broken the lock `, name(e.lock)],
+	'lock.forced': (e) => [`User ${e.uid} on ${machine(e)} has broken the lock `, name(e.lock),
+		(e.holders || []).map((/** @type {any} */ h, /** @type {number} */ i) => [i > 0 ? ', ' : ' of ', program(h)])],
+	'queue.removed': (e) => [actor(e), ' has removed the queue ', name(e.queue)],
+	'directory.removed': (e) => [actor(e), ' has removed a directory ', name(e.key || '')],
+	'access.denied': (e) => [actor(e), ' was refused, as it lacks ', name(e.needs)],
 	'lock.deadlock': (e) => [`${count(e.length, 'program', 'programs')} would wait for each other: `,
 		(e.cycle || []).map((/** @type {any} */ c, /** @type {number} */ i) => [i > 0 && ', ', el('bdi', {}, who(c)), ' for ', name(c.lock)])],
 	'value.changed': (e) => ['The value ', name(e.key), ' has changed'],

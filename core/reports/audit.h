@@ -1,0 +1,31 @@
+/*
+ * audit.h - reports who has removed or broken something, or was refused, at a bounded rate.
+ */
+#ifndef COORDFS_AUDIT_H
+#define COORDFS_AUDIT_H
+
+#include "core/base/base.h"
+#include "core/reports/events.h"
+
+/* For one kind of report. All zeros: nothing is spent. */
+struct audit_budget {
+	uint64_t spent_until_ms;
+	uint64_t left_out; /* since the last report */
+};
+
+struct audit {
+	const char *event;
+	const char *field; /* that has the name */
+	struct core_name name;
+	bool is_private;   /* all users read events, so only the log has the name */
+	uint64_t node;     /* that has acted */
+	const char *token; /* its name; empty: none, or unknown */
+	uint64_t unix_ms;
+};
+
+/* Write a line to the log. Returns false if the budget is spent. */
+bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a);
+/* The same, and an event. */
+bool audit_report(struct node *n, struct events *e, struct audit_budget *b, const struct audit *a);
+
+#endif

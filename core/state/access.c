@@ -1,0 +1,375 @@
+/*
+ * access.c - which right each command and each object needs: see access.h.
+ */
+#include "core/state/internal.h"
+
+#include "core/state/access.h"
+
+#define NO_NAME ((struct core_name){"", 0})
+
+static struct core_name name_of(ProtobufCBinaryData name)
+{
+	return (struct core_name){name.data, name.len};
+}
+
+const struct rights *state_rights(const struct state *s, uint64_t id)
+{
+	static const struct rights nothing = {.has_rules = true, .max_ttl_ms = 1};
+	const struct core_token *t = id != 0 ? state_token(s, id) : NULL;
+
+	if (t != NULL) {
+		return &t->rights;
+	}
+	return id != 0 ? &nothing : NULL;
+}
+
+Wire__Rights *rights_to_wire(const struct rights *from, struct rights_wire *ret_wire)
+{
+	Wire__Rights *w = &ret_wire->rights;
+
+	wire__rights__init(w);
+	w->rules = ret_wire->refs;
+	for (; w->n_rules < from->n_rules; w->n_rules++) {
+		w->rules[w->n_rules] = ret_wire->rules[w->n_rules];
+		(void)access_text(&from->rules[w->n_rules], w->rules[w->n_rules]);
+	}
+	w->max_ttl_ms = from->max_ttl_ms;
+	w->quota = from->quota;
+	return rights_are_limited(from) ? w : NULL;
+}
+
+bool rights_from_wire(const Wire__Rights *w, struct rights *ret_rights)
+{
+	*ret_rights = (struct rights){0};
+	if (w == NULL) {
+		return true;
+	}
+	ret_rights->max_ttl_ms = w->max_ttl_ms;
+	ret_rights->quota = w->quota;
+	for (size_t i = 0; i < w->n_rules; i++) {
+		if (rights_add(ret_rights, w->rules[i]) != NULL) {
+			return false;
+		}
+	}
+	return true;
+}
+
+/* --- objects -------------------------------------------------------------------------------- */
+
+static bool may_name(const struct rights *r, enum verb verb, enum folder folder,
+	struct core_name name, struct access *ret_lacks)
+{
+	return rights_allow(r, access_set(ret_lacks, verb, folder, name));
+}
+
+static bool may_any(
+	const struct rights *r, enum verb verb, enum folder folder, struct access *ret_lacks)
+{
+	return rights_allow_below(r, access_set(ret_lacks, verb, folder, NO_NAME));
+}
+
+bool access_queue(
+	const struct rights *r, enum verb verb, const struct queue *q, struct access *ret_lacks)
+{
+	return r == NULL || q == NULL ||
+	       may_name(
+		       r, verb, FOLDER_QUEUES, (struct core_name){q->name, q->name_len}, ret_lacks);
+}
+
+/* Copy the part of a path that begins at `at`, as far as there is room. */
+static void put_part(struct access *a, size_t at, struct core_name part)
+{
+	if (at < a->len && part.len > 0) {
+		memcpy(a->name + at, part.bytes, MIN(part.len, a->len - at));
+	}
+}
+
+struct access *access_of_path(
+	struct access *ret_access, enum verb verb, const struct value *dir, struct core_name name)
+{
+	size_t at = 0;
+
+	for (const struct value *d = dir; d->dir != NULL; d = d->dir) {
+		at += value_name(d).len + 1;
+	}
+	(void)access_set(ret_access, verb, FOLDER_CACHE, NO_NAME);
+	ret_access->len = MIN(at + name.len, RIGHTS_PREFIX_MAX);
+	put_part(ret_access, at, name);
+	for (const struct value *d = dir; d->dir != NULL; d = d->dir) {
+		put_part(ret_access, at - 1, (struct core_name){"/", 1});
+		at -= value_name(d).len + 1;
+		put_part(ret_access, at, value_name(d));
+	}
+	return ret_access;
+}
+
+static bool may_use_name(
+	const struct rights *r, enum verb verb, const struct value *name, struct access *ret_lacks)
+{
+	if (name->dir == NULL) {
+		return may_name(r, verb, FOLDER_CACHE, NO_NAME, ret_lacks);
+	}
+	return rights_allow(r, access_of_path(ret_lacks, verb, name->dir, value_name(name)));
+}
+
+bool access_value(const struct state *s, const struct rights *r, enum verb verb,
+	const struct value *v, struct access *ret_lacks)
+{
+	if (r == NULL || v == NULL) {
+		return true;
+	}
+	v = v->names != 0 ? value_find(s, v->names) : v;
+	for (const struct value *name = v->further; name != NULL; name = name->further_next) {
+		if (may_use_name(r, verb, name, ret_lacks)) {
+			return true;
+		}
+	}
+	return may_use_name(r, verb, v, ret_lacks);
+}
+
+/* A removed value keeps its lock while programs have it open, and has no name that could tell. */
+bool access_lock(const struct state *s, const struct rights *r, enum verb verb,
+	struct core_name name, struct access *ret_lacks)
+{
+	char text[CORE_CACHE_LOCK_NAME_LEN + 1] = "";
+	uint64_t file;
+
+	if (r == NULL || name.len != CORE_CACHE_LOCK_NAME_LEN || *(const char *)name.bytes != '/') {
+		return may_name(r, verb, FOLDER_LOCKS, name, ret_lacks);
+	}
+	memcpy(text, name.bytes, name.len);
+	file = strtoull(text + 1, NULL, 16);
+	return may_any(r, verb, FOLDER_CACHE, ret_lacks) && file <= s->index &&
+	       access_value(s, r, verb, value_find(s, file), ret_lacks);
+}
+
+bool access_line(const struct state *s, const struct rights *r, uint64_t line, bool change,
+	struct access *ret_lacks)
+{
+	const enum verb verb = change ? VERB_WRITE : VERB_READ;
+	const struct value *v = r != NULL ? state_name_of_line(s, line) : NULL;
+
+	if (v == NULL) {
+		return may_any(r, verb, FOLDER_CACHE, ret_lacks);
+	}
+	if (v->directory) { /* a path may lead through it: see may_create() */
+		return rights_allow_below(r, access_of_path(ret_lacks, verb, v, NO_NAME));
+	}
+	return access_value(s, r, verb, v, ret_lacks);
+}
+
+/* --- the quota ------------------------------------------------------------------------------ */
+
+static bool has_room(const struct state *s, const struct rights *r)
+{
+	return r->quota == 0 || state_store_bytes(s) < r->quota;
+}
+
+/* A client checks the quota at write(2), and sends the bytes later, when the store may have grown.
+ * So these are refused only at twice the quota. */
+bool access_size(
+	const struct state *s, const struct rights *r, const struct value *v, uint64_t size)
+{
+	const uint64_t now = v->data != NULL ? core_data_size(v->data) : 0;
+
+	return r->quota == 0 || size <= now ||
+	       state_store_bytes(s) / 2 + (size - now) / 2 <= r->quota;
+}
+
+/* A draft counts with all bytes that were written to it. */
+static bool write_has_room(const struct state *s, const struct rights *r, const Wire__ValueWrite *w)
+{
+	const struct value *v = value_find(s, w->file);
+
+	return r->quota == 0 || v == NULL ||
+	       (access_size(s, r, v, w->size) && (w->begin || v->draft_bytes <= w->size));
+}
+
+static bool is_empty(const Wire__QueuePush *w)
+{
+	return w->n_messages + w->n_stored + w->key.len == 0;
+}
+
+static bool is_within_quota(const struct state *s, const struct rights *r, const Wire__Command *cmd)
+{
+	switch ((int)cmd->op_case) {
+	case WIRE__COMMAND__OP_QUEUE_PUSH:
+		return is_empty(cmd->queue_push) || has_room(s, r);
+	case WIRE__COMMAND__OP_VALUE_CREATE:
+	case WIRE__COMMAND__OP_VALUE_LINK:
+		return has_room(s, r);
+	case WIRE__COMMAND__OP_VALUE_WRITE:
+		return write_has_room(s, r, cmd->value_write);
+	default:
+		return true;
+	}
+}
+
+/* --- commands ------------------------------------------------------------------------------- */
+
+/* A command and what decides about it. */
+struct check {
+	const struct state *state;
+	const struct rights *rights;
+	struct access *lacks;
+};
+
+static bool may_lock(const struct check *c, enum verb verb, ProtobufCBinaryData name)
+{
+	return access_lock(c->state, c->rights, verb, name_of(name), c->lacks);
+}
+
+static bool may_set_lock(const struct check *c, const Wire__LockSetAttr *w)
+{
+	const bool touches = !w->end && !w->set_mode && !w->set_uid && !w->set_gid;
+
+	return may_lock(c, touches ? VERB_LOCK : VERB_WRITE, w->name);
+}
+
+static bool may_queue(const struct check *c, enum verb verb, uint64_t serial)
+{
+	return access_queue(c->rights, verb, queue_of_serial(c->state, serial), c->lacks);
+}
+
+static bool may_queue_name(const struct check *c, enum verb verb, ProtobufCBinaryData name)
+{
+	return may_name(c->rights, verb, FOLDER_QUEUES, name_of(name), c->lacks);
+}
+
+static bool may_push(const struct check *c, const Wire__QueuePush *w)
+{
+	if (is_empty(w)) {
+		return true; /* it has taken the place of a command that the leader refused */
+	}
+	return queue_of_serial(c->state, w->queue) != NULL ? may_queue(c, VERB_PUSH, w->queue)
+							   : may_queue_name(c, VERB_PUSH, w->name);
+}
+
+static bool may_write(const struct check *c, uint64_t file)
+{
+	return access_value(c->state, c->rights, VERB_WRITE, value_find(c->state, file), c->lacks);
+}
+
+static bool may_write_name(const struct check *c, uint64_t dir, ProtobufCBinaryData name)
+{
+	const struct value *d = value_find(c->state, dir);
+
+	return d == NULL || !d->directory ||
+	       rights_allow(c->rights, access_of_path(c->lacks, VERB_WRITE, d, name_of(name)));
+}
+
+/* The directories on the way to a writable prefix may be made, too. */
+static bool may_create(const struct check *c, const Wire__ValueCreate *w)
+{
+	struct access below;
+
+	if (may_write_name(c, w->dir, w->name)) {
+		return true;
+	}
+	below = *c->lacks;
+	if (!w->directory || below.len == RIGHTS_PREFIX_MAX) {
+		return false;
+	}
+	below.name[below.len++] = '/';
+	return rights_allow_below(c->rights, &below);
+}
+
+/* A session keeps a longer TTL that it has got with another token. */
+static bool may_open(const struct check *c, const Wire__SessionOpen *w)
+{
+	const struct session *live = state_session_of_node(c->state, w->node);
+
+	(void)access_set(c->lacks, VERB_LOCK, FOLDER_LOCKS, NO_NAME);
+	return c->rights->max_ttl_ms == 0 ||
+	       w->ttl_ms <= MAX(c->rights->max_ttl_ms, live != NULL ? live->ttl_ms : 0);
+}
+
+static bool may_use(const struct check *c, const Wire__SessionUse *w)
+{
+	return w->kind == USE_QUEUE ? may_any(c->rights, VERB_TAKE, FOLDER_QUEUES, c->lacks)
+				    : may_any(c->rights, VERB_READ, FOLDER_CACHE, c->lacks);
+}
+
+/* The switch has no default: a new kind of command needs a decision here. */
+static bool is_allowed(const struct check *c, const Wire__Command *cmd)
+{
+	switch (cmd->op_case) {
+	case WIRE__COMMAND__OP_SESSION_OPEN:
+		return may_open(c, cmd->session_open);
+	case WIRE__COMMAND__OP_SESSION_USE:
+		return may_use(c, cmd->session_use);
+	case WIRE__COMMAND__OP_SESSION_END: /* these concern only what the session has */
+	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
+	case WIRE__COMMAND__OP_LOCK_CANCEL:
+	case WIRE__COMMAND__OP_LOCK_RELEASE:
+	case WIRE__COMMAND__OP_LOCK_RETURN:
+	case WIRE__COMMAND__OP_LOCK_BLOCKED:
+		return true;
+	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
+		return may_lock(c, VERB_LOCK, cmd->lock_acquire->name);
+	case WIRE__COMMAND__OP_LOCK_SET_VALUE:
+		return may_lock(c, VERB_LOCK, cmd->lock_set_value->name);
+	case WIRE__COMMAND__OP_LOCK_LINK:
+		return may_lock(c, VERB_LOCK, cmd->lock_link->name) &&
+		       may_lock(c, VERB_LOCK, cmd->lock_link->target);
+	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
+		return may_set_lock(c, cmd->lock_set_attr);
+	case WIRE__COMMAND__OP_LOCK_BREAK:
+		return may_lock(c, VERB_WRITE, cmd->lock_break->name);
+	case WIRE__COMMAND__OP_QUEUE_CREATE:
+		return may_queue_name(c, VERB_PUSH, cmd->queue_create->name);
+	case WIRE__COMMAND__OP_QUEUE_PUSH:
+		return may_push(c, cmd->queue_push);
+	case WIRE__COMMAND__OP_QUEUE_ACK:
+		return may_queue(c, VERB_TAKE, cmd->queue_ack->queue);
+	case WIRE__COMMAND__OP_QUEUE_FAIL:
+		return may_queue(c, VERB_TAKE, cmd->queue_fail->queue);
+	case WIRE__COMMAND__OP_QUEUE_REMOVE:
+		return may_queue_name(c, VERB_WRITE, cmd->queue_remove->name);
+	case WIRE__COMMAND__OP_QUEUE_RENAME:
+		return may_queue_name(c, VERB_WRITE, cmd->queue_rename->name) &&
+		       may_queue_name(c, VERB_WRITE, cmd->queue_rename->to);
+	case WIRE__COMMAND__OP_QUEUE_SET_ATTR:
+		return may_queue(c, VERB_WRITE, cmd->queue_set_attr->queue);
+	case WIRE__COMMAND__OP_QUEUE_MOVE:
+		return may_queue(c, VERB_WRITE, cmd->queue_move->queue);
+	case WIRE__COMMAND__OP_VALUE_CREATE:
+		return may_create(c, cmd->value_create);
+	case WIRE__COMMAND__OP_VALUE_REMOVE:
+		return may_write_name(c, cmd->value_remove->dir, cmd->value_remove->name);
+	case WIRE__COMMAND__OP_VALUE_RENAME:
+		return may_write_name(c, cmd->value_rename->from_dir, cmd->value_rename->from) &&
+		       may_write_name(c, cmd->value_rename->to_dir, cmd->value_rename->to);
+	case WIRE__COMMAND__OP_VALUE_LINK:
+		return may_write(c, cmd->value_link->file) &&
+		       may_write_name(c, cmd->value_link->dir, cmd->value_link->name);
+	case WIRE__COMMAND__OP_VALUE_WRITE:
+		return may_write(c, cmd->value_write->file);
+	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
+		return may_write(c, cmd->value_set_attr->file);
+	case WIRE__COMMAND__OP_TOKEN_ADD: /* the leader takes these from members only */
+	case WIRE__COMMAND__OP_TOKEN_REVOKE:
+	case WIRE__COMMAND__OP_CLOCK_STEP:
+	case WIRE__COMMAND__OP__NOT_SET:
+	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:
+		break;
+	}
+	(void)access_set(c->lacks, VERB_WRITE, FOLDER_CACHE, NO_NAME);
+	return false;
+}
+
+enum status access_command(const struct state *s, const struct rights *r, const Wire__Command *cmd,
+	struct access *ret_lacks)
+{
+	if (r == NULL) {
+		return ST_OK;
+	}
+	if (!is_allowed(&(struct check){s, r, ret_lacks}, cmd)) {
+		return ST_FORBIDDEN;
+	}
+	if (is_within_quota(s, r, cmd)) {
+		return ST_OK;
+	}
+	/* After ST_NO_SPACE, a client would keep the line and try again. */
+	return cmd->op_case == WIRE__COMMAND__OP_VALUE_WRITE ? ST_FORBIDDEN : ST_NO_SPACE;
+}

@@ -1,0 +1,53 @@
+/*
+ * access.h - which right each command and each object needs: turns the numbers in a request into
+ * names, and asks rights_allow() (docs/decisions/0041).
+ *
+ * Each function takes rights that may be NULL. If it refuses, `ret_lacks` has the missing right.
+ */
+#ifndef COORDFS_STATE_ACCESS_H
+#define COORDFS_STATE_ACCESS_H
+
+#include "coordfs/rights.h"
+#include "core/state/state.h"
+
+/* The rights of a token that has limits. `id` 0: NULL. An unknown token allows nothing. */
+const struct rights *state_rights(const struct state *s, uint64_t id);
+
+/* ST_OK, ST_FORBIDDEN, or ST_NO_SPACE for the token's quota. A command for a queue or value that
+ * does not exist passes, since it has no effect. */
+enum status access_command(const struct state *s, const struct rights *r, const Wire__Command *cmd,
+	struct access *ret_lacks);
+
+/* These two accept NULL for the object, and allow it. One of a value's names is enough. */
+bool access_queue(
+	const struct rights *r, enum verb verb, const struct queue *q, struct access *ret_lacks);
+bool access_value(const struct state *s, const struct rights *r, enum verb verb,
+	const struct value *v, struct access *ret_lacks);
+/* `name`: as in the lock table, which also has the locks of values. */
+bool access_lock(const struct state *s, const struct rights *r, enum verb verb,
+	struct core_name name, struct access *ret_lacks);
+/* May a node have the line of the cache for reading, or with `change` for itself alone? The name of
+ * a line without a value is unknown, so any rule for cache/ will do. */
+bool access_line(const struct state *s, const struct rights *r, uint64_t line, bool change,
+	struct access *ret_lacks);
+/* Does the quota let the value have this size? */
+bool access_size(
+	const struct state *s, const struct rights *r, const struct value *v, uint64_t size);
+
+/* The access to `name` in the directory. With an empty name, the path ends in a slash. */
+struct access *access_of_path(
+	struct access *ret_access, enum verb verb, const struct value *dir, struct core_name name);
+
+/* Rights as frames and commands have them. */
+struct rights_wire {
+	Wire__Rights rights;
+	char *refs[RIGHTS_RULES_MAX];
+	char rules[RIGHTS_RULES_MAX][RIGHTS_TEXT_BYTES];
+};
+
+/* Returns a pointer into `ret_wire`, or NULL if there are no limits. */
+Wire__Rights *rights_to_wire(const struct rights *from, struct rights_wire *ret_wire);
+/* Accepts NULL. Returns false if a rule is invalid. */
+bool rights_from_wire(const Wire__Rights *w, struct rights *ret_rights);
+
+#endif

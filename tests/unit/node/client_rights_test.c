@@ -1,0 +1,834 @@
+/*
+ * client_rights_test.c - a client that ignores the rules of its token changes nothing, gets no
+ * forbidden byte, and is not noticed by others.
+ *
+ * The first two tests walk the kinds of commands and frames that wire.proto has, and fail at one
+ * that they do not know.
+ */
+#include "tests/unit/node/client_fixture.h"
+
+#include "coordfs/cache.h"
+#include "core/cache/internal.h"
+#include "core/state/access.h"
+#include "tests/unit/node/store_fixture.h"
+
+#define SECRET "not for the client"
+#define PUBLIC "for the client"
+#define TOKEN 7
+#define NAME(text) wire_name(text, sizeof(text) - 1)
+#define NEW(Type, TYPE, ...)                                                                       \
+	(&(Wire__##Type){.base = PROTOBUF_C_MESSAGE_INIT(&wire__##TYPE##__descriptor), __VA_ARGS__})
+#define COMMAND(KIND, Type, field, ...) WIRE_COMMAND(KIND, field, NEW(Type, field, __VA_ARGS__))
+#define FRAME(KIND, Type, field, ...) WIRE_FRAME(KIND, field, NEW(Type, field, __VA_ARGS__))
+
+/* Besides these, there are the queue Q, and the lock "deploy" of node 1, for which node 3 waits. */
+static struct {
+	uint64_t secret, conf, own, dir; /* values, and a directory */
+	uint64_t own_queue;
+	struct ask holds, waits;
+	size_t store_gets;
+} has;
+
+static const struct state *state_of(struct world *w)
+{
+	return node_state(node_at(w, 1));
+}
+
+static bool got(const char *text)
+{
+	return client_end.got.len > 0 &&
+	       memmem(client_end.got.data, client_end.got.len, text, strlen(text)) != NULL;
+}
+
+/* --- what members do ------------------------------------------------------------------------ */
+
+static uint64_t outcome(struct world *w, const struct one *o)
+{
+	flush(w, 1);
+	a_while(w);
+	assert_answer(o, ST_OK);
+	return o->result;
+}
+
+static void on_token(void *arg, enum status st)
+{
+	on_done(arg, st, 0);
+}
+
+static enum status add_token(struct world *w, const struct core_token *t)
+{
+	struct one o = {0};
+	enum status st = core_token_add(core_at(w, 1), t, on_token, &o);
+
+	if (st == ST_WAITING) {
+		(void)outcome(w, &o);
+	}
+	return st;
+}
+
+static void use_token(struct world *w, uint64_t id, uint64_t quota)
+{
+	static const char *const rules[] = {"take:queues/ci-", "push:queues/ci-", "lock:locks/ci-",
+		"read:cache/conf", "write:cache/ci-"};
+	struct core_token t = {
+		id, {'t', (char)('0' + id)}, .rights = {.max_ttl_ms = TTL_MS, .quota = quota}};
+
+	for (size_t i = 0; i < ARRAY_SIZE(rules); i++) {
+		assert_null(rights_add(&t.rights, rules[i]));
+	}
+	assert_int_equal(add_token(w, &t), ST_WAITING);
+	client_end.token = client_end.limited_by = id;
+	connect_client(w);
+}
+
+static uint64_t create(struct world *w, const char *name, bool directory)
+{
+	const struct core_cache_create req = {
+		.dir = CORE_CACHE_ROOT, .name = name_of(name), .directory = directory};
+	struct one o = {0};
+
+	(void)core_cache_create(core_at(w, 1), &req, on_done, &o);
+	return outcome(w, &o);
+}
+
+/* The log does not have the change yet when this returns. */
+static void put(struct world *w, uint64_t file, const char *text)
+{
+	const struct core_cache_change change = {
+		.resize = true, .bytes = text, .len = strlen(text)};
+	struct one o = {0};
+
+	(void)core_cache_want_file(core_at(w, 1), file, true, on_done, &o);
+	(void)outcome(w, &o);
+	assert_int_equal(core_cache_change(core_at(w, 1), file, &change, NULL), ST_OK);
+	flush(w, 1);
+}
+
+static void assert_value(struct world *w, uint64_t file, const char *text)
+{
+	struct core_cache_info info;
+	struct one o = {0};
+	char bytes[64] = "";
+
+	(void)core_cache_want_file(core_at(w, 3), file, false, on_done, &o);
+	(void)outcome(w, &o);
+	assert_int_equal(core_cache_info(core_at(w, 3), file, &info), ST_OK);
+	(void)core_data_read(info.data, 0, bytes, sizeof bytes - 1);
+	assert_string_equal(bytes, text);
+}
+
+static void rename_queue(struct world *w, const char *from, const char *to)
+{
+	struct one o = {0};
+
+	(void)core_queue_rename(core_at(w, 1), name_of(from), 0, name_of(to), on_done, &o);
+	(void)outcome(w, &o);
+}
+
+/* The records of a snapshot, without those of sessions. */
+static uint64_t digest_tree(struct world *w)
+{
+	struct state_snapshot *snap = state_snapshot_begin(node_at(w, 1)->state);
+	struct wire_buf all = {0};
+	uint64_t digest = 0;
+	uint32_t len;
+
+	while (state_snapshot_next(snap, 1u << 20, &all)) {
+	}
+	for (size_t at = 0; at < all.len; at += sizeof len + len) {
+		Wire__SnapRecord *r;
+
+		memcpy(&len, all.data + at, sizeof len);
+		len = le32toh(len);
+		r = wire__snap_record__unpack(NULL, len, all.data + at + sizeof len);
+		if (r->record_case == WIRE__SNAP_RECORD__RECORD_LOCK ||
+			r->record_case >= WIRE__SNAP_RECORD__RECORD_QUEUE) {
+			for (size_t i = 0; i < len; i++) {
+				digest = digest * 31 + all.data[at + sizeof len + i];
+			}
+		}
+		wire__snap_record__free_unpacked(r, NULL);
+	}
+	state_snapshot_free(snap);
+	wire_buf_fini(&all);
+	return digest;
+}
+
+/* --- what the client does ------------------------------------------------------------------- */
+
+static void stay(struct world *w)
+{
+	const struct session *s = session_of(w, CLIENT);
+
+	route(w, 1, FRAME(KEEP_ALIVE, KeepAlive, keep_alive, s->id, s->incarnation, 1));
+}
+
+/* The frame goes to the owner and the home, whichever members these are. */
+static void to_all(struct world *w, const Wire__Frame *f)
+{
+	for (uint64_t to = 1; to <= 3; to++) {
+		route(w, to, f);
+	}
+}
+
+static uint64_t epoch(struct world *w)
+{
+	return state_epoch(state_of(w));
+}
+
+static uint64_t line_of(const char *name)
+{
+	return cache_key(CORE_CACHE_ROOT, name_of(name));
+}
+
+static void list_nothing(struct world *w)
+{
+	to_all(w, FRAME(CACHE_HELD, CacheHeld, cache_held, epoch(w), 1));
+	to_all(w, FRAME(QUEUE_HELD, QueueHeld, queue_held, epoch(w), ++client_end.seq));
+}
+
+static void want_line(struct world *w, const char *name, bool change)
+{
+	to_all(w, FRAME(CACHE_WANT, CacheWant, cache_want, epoch(w), line_of(name), 2, change));
+	a_while(w);
+}
+
+static void return_line(struct world *w, const char *name, uint64_t file)
+{
+	to_all(w, FRAME(CACHE_RETURN, CacheReturn, cache_return, epoch(w), line_of(name), 2,
+			  .value = NEW(CacheValue, cache_value, file, UINT64_C(1) << 50,
+				  UINT64_C(1) << 50, NEW(ValueAttr, value_attr, 0644),
+				  NAME("forged"))));
+}
+
+static void fetch(struct world *w, uint64_t file, uint64_t version)
+{
+	send_frame(w, FRAME(FETCH, Fetch, fetch, 1, file, version));
+}
+
+static enum status result_of(struct world *w, Wire__Command *command)
+{
+	const struct session *s = session_of(w, CLIENT);
+	const uint64_t seq = s->last_seq + 1;
+	const struct outcome *o;
+
+	propose(w, s, command);
+	assert_int_equal(s->last_seq, seq);
+	o = state_outcome(s, seq);
+	return o != NULL ? o->status : ST_MAX_;
+}
+
+#define FORBIDDEN(...) assert_int_equal(result_of(w, COMMAND(__VA_ARGS__)), ST_FORBIDDEN)
+#define ALLOWED(...) assert_int_equal(result_of(w, COMMAND(__VA_ARGS__)), ST_OK)
+/* The command has no result, or the leader drops it. */
+#define TRY(...) propose(w, session_of(w, CLIENT), COMMAND(__VA_ARGS__))
+
+static void env_get(void *ctx, uint64_t request, const struct store_key *key, uint32_t part)
+{
+	has.store_gets++;
+}
+
+static int setup_tree(void **state)
+{
+	struct world *w;
+	struct ask set;
+
+	(void)setup(state);
+	w = *state;
+	memset(&has, 0, sizeof has);
+	use_token(w, TOKEN, 0);
+	push(w, 1, SECRET);
+	has.dir = create(w, "other", true);
+	put(w, has.secret = create(w, "secret", false), SECRET);
+	put(w, has.conf = create(w, "conf", false), PUBLIC);
+	put(w, has.own = create(w, "ci-value", false), "own");
+	lock(w, 1, "deploy", 1, EX, &has.holds);
+	a_while(w);
+	set_value(w, 1, "deploy", 1, SECRET, &set);
+	lock(w, 3, "deploy", 2, EX, &has.waits);
+	pass(w, 1000);
+	assert_answer(&set, ST_OK);
+	open_session(w, CLIENT, true);
+	ALLOWED(QUEUE_CREATE, QueueCreate, queue_create, NAME("ci-1"));
+	has.own_queue = state_queue(state_of(w), "ci-1", 4)->serial;
+	list_nothing(w);
+	return 0;
+}
+
+static void assert_unnoticed(struct world *w, uint64_t digest)
+{
+	struct one o, line = {0};
+
+	a_while(w);
+	assert_int_equal(digest_tree(w), digest);
+	assert_false(got(SECRET));
+	assert_waits(&has.waits);
+	assert_value(w, has.secret, SECRET);
+	assert_value(w, has.conf, PUBLIC);
+	(void)core_cache_want_file(core_at(w, 1), has.secret, true, on_done, &line);
+	(void)outcome(w, &line);
+	pop(w, 3, &o);
+	a_while(w);
+	assert_has(w, 3, &o, SECRET, 1);
+	unlock(w, 1, "deploy", 1);
+	a_while(w);
+	assert_answer(&has.waits, ST_OK);
+}
+
+/* --- every command -------------------------------------------------------------------------- */
+
+static void try_lock_command(struct world *w, uint32_t kind)
+{
+	char of_conf[CORE_CACHE_LOCK_NAME_LEN];
+	Wire__LockFile *file = NEW(LockFile, lock_file, .mode = 0600);
+
+	core_cache_lock_name(has.conf, of_conf);
+	switch (kind) {
+	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
+		FORBIDDEN(LOCK_ACQUIRE, LockAcquire, lock_acquire, NAME("deploy"), 1, .wait = true);
+		FORBIDDEN(
+			LOCK_ACQUIRE, LockAcquire, lock_acquire, NAME("free"), 1, .delegate = true);
+		FORBIDDEN(LOCK_ACQUIRE, LockAcquire, lock_acquire,
+			wire_name(of_conf, sizeof of_conf), 1);
+		break;
+	case WIRE__COMMAND__OP_LOCK_CANCEL:
+		TRY(LOCK_CANCEL, LockCancel, lock_cancel, NAME("deploy"), 2, 1);
+		break;
+	case WIRE__COMMAND__OP_LOCK_RELEASE:
+		TRY(LOCK_RELEASE, LockRelease, lock_release, NAME("deploy"), 1);
+		break;
+	case WIRE__COMMAND__OP_LOCK_RETURN:
+		TRY(LOCK_RETURN, LockReturn, lock_return, NAME("deploy"));
+		break;
+	case WIRE__COMMAND__OP_LOCK_BLOCKED:
+		TRY(LOCK_BLOCKED, LockBlocked, lock_blocked, NAME("deploy"), 2);
+		break;
+	case WIRE__COMMAND__OP_LOCK_SET_VALUE:
+		FORBIDDEN(
+			LOCK_SET_VALUE, LockSetValue, lock_set_value, NAME("deploy"), 1, NAME("x"));
+		break;
+	case WIRE__COMMAND__OP_LOCK_LINK:
+		FORBIDDEN(LOCK_LINK, LockLink, lock_link, NAME("ci-1"), NAME("free"));
+		FORBIDDEN(LOCK_LINK, LockLink, lock_link, NAME("deploy"), NAME("ci-1"));
+		break;
+	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
+		FORBIDDEN(LOCK_SET_ATTR, LockSetAttr, lock_set_attr, NAME("ci-1"), file,
+			.set_mode = true);
+		FORBIDDEN(LOCK_SET_ATTR, LockSetAttr, lock_set_attr, NAME("deploy"), file,
+			.set_mtime = true);
+		break;
+	case WIRE__COMMAND__OP_LOCK_BREAK:
+		FORBIDDEN(LOCK_BREAK, LockBreak, lock_break, NAME("deploy"));
+		FORBIDDEN(LOCK_BREAK, LockBreak, lock_break, NAME("ci-1"));
+		break;
+	default:
+		fail_msg("command %u has no test of its rights", kind);
+	}
+}
+
+static void try_queue_command(struct world *w, uint32_t kind)
+{
+	const uint64_t q = serial(w, 1);
+	uint64_t id = first_message(w, 1, q).id;
+	ProtobufCBinaryData job = NAME("job");
+	uint32_t attempt = 1;
+
+	switch (kind) {
+	case WIRE__COMMAND__OP_QUEUE_CREATE:
+		FORBIDDEN(QUEUE_CREATE, QueueCreate, queue_create, NAME("new"));
+		break;
+	case WIRE__COMMAND__OP_QUEUE_PUSH:
+		FORBIDDEN(QUEUE_PUSH, QueuePush, queue_push, q, NAME("ci-1"), 1, &job);
+		FORBIDDEN(QUEUE_PUSH, QueuePush, queue_push, 99, NAME(Q), 1, &job);
+		TRY(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("new"));
+		break;
+	case WIRE__COMMAND__OP_QUEUE_REMOVE:
+		FORBIDDEN(QUEUE_REMOVE, QueueRemove, queue_remove, NAME(Q));
+		FORBIDDEN(QUEUE_REMOVE, QueueRemove, queue_remove, NAME("ci-1"));
+		break;
+	case WIRE__COMMAND__OP_QUEUE_RENAME:
+		FORBIDDEN(QUEUE_RENAME, QueueRename, queue_rename, NAME(Q), NAME("ci-2"));
+		break;
+	case WIRE__COMMAND__OP_QUEUE_SET_ATTR:
+		FORBIDDEN(QUEUE_SET_ATTR, QueueSetAttr, queue_set_attr, has.own_queue,
+			CORE_QUEUE_SET_MODE, .mode = 0777);
+		break;
+	case WIRE__COMMAND__OP_QUEUE_ACK:
+		TRY(QUEUE_ACK, QueueAck, queue_ack, q, 1, &id);
+		break;
+	case WIRE__COMMAND__OP_QUEUE_FAIL:
+		TRY(QUEUE_FAIL, QueueFail, queue_fail, q, 1, &id, 1, &attempt, .dead = true);
+		break;
+	case WIRE__COMMAND__OP_QUEUE_MOVE:
+		FORBIDDEN(QUEUE_MOVE, QueueMove, queue_move, q, false, 1, &id);
+		FORBIDDEN(QUEUE_MOVE, QueueMove, queue_move, has.own_queue, true);
+		break;
+	default:
+		try_lock_command(w, kind);
+	}
+}
+
+static void try_value_command(struct world *w, uint32_t kind)
+{
+	const uint64_t root = CORE_CACHE_ROOT;
+
+	switch (kind) {
+	case WIRE__COMMAND__OP_VALUE_CREATE:
+		FORBIDDEN(VALUE_CREATE, ValueCreate, value_create, root, NAME("conf2"));
+		FORBIDDEN(VALUE_CREATE, ValueCreate, value_create, root, NAME("ci"), true);
+		FORBIDDEN(VALUE_CREATE, ValueCreate, value_create, has.dir, NAME("ci-1"));
+		break;
+	case WIRE__COMMAND__OP_VALUE_REMOVE:
+		FORBIDDEN(VALUE_REMOVE, ValueRemove, value_remove, root, NAME("conf"));
+		FORBIDDEN(VALUE_REMOVE, ValueRemove, value_remove, root, NAME("other"), true);
+		break;
+	case WIRE__COMMAND__OP_VALUE_RENAME:
+		FORBIDDEN(VALUE_RENAME, ValueRename, value_rename, root, NAME("secret"), root,
+			NAME("ci-2"));
+		FORBIDDEN(VALUE_RENAME, ValueRename, value_rename, root, NAME("ci-value"), root,
+			NAME("conf"));
+		break;
+	case WIRE__COMMAND__OP_VALUE_LINK:
+		FORBIDDEN(VALUE_LINK, ValueLink, value_link, has.conf, root, NAME("ci-2"));
+		FORBIDDEN(VALUE_LINK, ValueLink, value_link, has.own, root, NAME("new"));
+		break;
+	case WIRE__COMMAND__OP_VALUE_WRITE:
+		FORBIDDEN(VALUE_WRITE, ValueWrite, value_write, has.conf, true, .end = true,
+			.revision = UINT64_MAX);
+		break;
+	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
+		FORBIDDEN(
+			VALUE_SET_ATTR, ValueSetAttr, value_set_attr, has.dir, CORE_CACHE_SET_MODE);
+		FORBIDDEN(VALUE_SET_ATTR, ValueSetAttr, value_set_attr, root, CORE_CACHE_SET_MODE);
+		break;
+	default:
+		try_queue_command(w, kind);
+	}
+}
+
+static void try_command(struct world *w, uint32_t kind)
+{
+	static char name[] = "t7", host[] = "";
+	const struct session *own = session_of(w, CLIENT), *other = session_of(w, 3);
+	const uint64_t incarnation = own->incarnation;
+	const struct token_keys keys = {0};
+
+	switch (kind) {
+	case WIRE__COMMAND__OP_SESSION_OPEN:
+		propose(w, NULL,
+			COMMAND(SESSION_OPEN, SessionOpen, session_open, CLIENT, 78, TTL_MS + 1,
+				.replaces = incarnation, .client = true, .host = host));
+		assert_int_equal(session_of(w, CLIENT)->incarnation, incarnation);
+		break;
+	case WIRE__COMMAND__OP_SESSION_END:
+		propose(w, NULL,
+			COMMAND(SESSION_END, SessionEnd, session_end, other->id,
+				other->incarnation));
+		break;
+	case WIRE__COMMAND__OP_SESSION_USE:
+		TRY(SESSION_USE, SessionUse, session_use, USE_QUEUE, serial(w, 1));
+		break;
+	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
+		TRY(SESSION_OWNS_NOTHING, SessionOwnsNothing, session_owns_nothing);
+		break;
+	case WIRE__COMMAND__OP_CLOCK_STEP:
+		TRY(CLOCK_STEP, ClockStep, clock_step);
+		break;
+	case WIRE__COMMAND__OP_TOKEN_ADD:
+		propose(w, own,
+			WIRE_COMMAND(TOKEN_ADD, token_add,
+				NEW(ClientToken, client_token, 9, name + 1,
+					.keys = wire_name(&keys, sizeof keys))));
+		break;
+	case WIRE__COMMAND__OP_TOKEN_REVOKE:
+		TRY(TOKEN_REVOKE, TokenRevoke, token_revoke, name);
+		break;
+	default:
+		try_value_command(w, kind);
+	}
+}
+
+static void try_each(struct world *w, const ProtobufCMessageDescriptor *of,
+	void (*try)(struct world *w, uint32_t kind))
+{
+	const uint64_t digest = digest_tree(w);
+
+	for (unsigned i = 0; i < of->n_fields; i++) {
+		if ((of->fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+			stay(w);
+			try(w, of->fields[i].id);
+			assert_null(client_end.closed);
+		}
+	}
+	assert_unnoticed(w, digest);
+}
+
+static void no_command_has_an_effect_outside_the_rules(void **state)
+{
+	try_each(*state, &wire__command__descriptor, try_command);
+}
+
+/* --- every frame ---------------------------------------------------------------------------- */
+
+static void try_members_frame(struct world *w, uint32_t kind)
+{
+	const ProtobufCMessageDescriptor *of =
+		protobuf_c_message_descriptor_get_field(&wire__frame__descriptor, kind)->descriptor;
+	CLEANUP(freep) void *body = xmalloc(of->sizeof_message);
+	Wire__Frame f = *WIRE_FRAME(RAFT, raft, body);
+	Wire__Routed routed = WIRE__ROUTED__INIT;
+
+	protobuf_c_message_init(of, body);
+	f.body_case = (Wire__Frame__BodyCase)kind;
+	send_frame(w, &f);
+	assert_non_null(client_end.closed);
+	connect_client(w);
+	routed.to = 1;
+	routed.frame.data = xmalloc(wire__frame__get_packed_size(&f));
+	routed.frame.len = wire__frame__pack(&f, routed.frame.data);
+	send_frame(w, WIRE_FRAME(ROUTED, routed, &routed));
+	free(routed.frame.data);
+	assert_non_null(client_end.closed);
+	connect_client(w);
+}
+
+static void try_to_lift_the_limits(struct world *w)
+{
+	Wire__Command *command = COMMAND(QUEUE_REMOVE, QueueRemove, queue_remove, NAME(Q));
+
+	command->limited_by = TOKEN + 1;
+	propose(w, session_of(w, CLIENT), command);
+}
+
+static void try_fetches(struct world *w)
+{
+	const uint64_t q = serial(w, 1), id = first_message(w, 1, q).id;
+	Wire__StoredBytes *place = NEW(StoredBytes, stored_bytes, 1, 1, 0, 10);
+
+	fetch(w, has.secret, state_value(state_of(w), has.secret)->version);
+	w->boxes[2].env.store_get = env_get;
+	send_frame(w, FRAME(FETCH, Fetch, fetch, 1, .stored = place));
+	send_frame(w, FRAME(FETCH, Fetch, fetch, 1, .stored = place, .queue = q, .id = id));
+	send_frame(w,
+		FRAME(FETCH, Fetch, fetch, 1, .stored = place, .queue = has.own_queue, .id = id));
+	w->boxes[2].env.store_get = NULL;
+	assert_int_equal(has.store_gets, 0);
+}
+
+static void try_frame(struct world *w, uint32_t kind)
+{
+	const struct session *waiter = session_of(w, 3);
+	const uint64_t q = serial(w, 1), seq = waiter->last_seq;
+	Wire__QueueHeldPop *pop = NEW(QueueHeldPop, queue_held_pop, q, 5);
+	uint64_t line = line_of("secret");
+
+	list_nothing(w);
+	switch (kind) {
+	case WIRE__FRAME__BODY_PROPOSE:
+		try_to_lift_the_limits(w);
+		break;
+	case WIRE__FRAME__BODY_ROUTED: /* all others are inside one */
+	case WIRE__FRAME__BODY_KEEP_ALIVE:
+		stay(w);
+		break;
+	case WIRE__FRAME__BODY_CLIENT_HELLO:
+		connect_client(w);
+		break;
+	case WIRE__FRAME__BODY_HEALTH:
+		send_frame(w, FRAME(HEALTH, Health, health, 3));
+		break;
+	case WIRE__FRAME__BODY_DENIED:
+		send_frame(w, FRAME(DENIED, Denied, denied, 3));
+		break;
+	case WIRE__FRAME__BODY_LOCK_HANDOFF:
+		route(w, 3,
+			FRAME(LOCK_HANDOFF, LockHandoff, lock_handoff, 2,
+				NEW(LockNext, lock_next, waiter->incarnation,
+					state_claim(state_of(w), waiter->id, 2)->seq,
+					has.holds.token + 1)));
+		assert_int_equal(waiter->last_seq, seq);
+		break;
+	case WIRE__FRAME__BODY_LOCK_REVOKE:
+		route(w, 1, FRAME(LOCK_REVOKE, LockRevoke, lock_revoke, 1, has.holds.token));
+		break;
+	case WIRE__FRAME__BODY_QUEUE_WANT:
+		to_all(w, FRAME(QUEUE_WANT, QueueWant, queue_want, epoch(w), q, 4));
+		break;
+	case WIRE__FRAME__BODY_QUEUE_HELD:
+		to_all(w, FRAME(QUEUE_HELD, QueueHeld, queue_held, epoch(w), ++client_end.seq, 0, 5,
+				  1, &pop));
+		break;
+	case WIRE__FRAME__BODY_QUEUE_RETURN:
+		to_all(w, FRAME(QUEUE_RETURN, QueueReturn, queue_return, epoch(w), q, 1));
+		break;
+	case WIRE__FRAME__BODY_QUEUE_COUNTS:
+		to_all(w,
+			FRAME(QUEUE_COUNTS, QueueCounts, queue_counts, q, 1, .all_workers = true));
+		break;
+	case WIRE__FRAME__BODY_LOOK:
+		send_frame(w, FRAME(LOOK, Look, look, 1, q, .until = UINT64_MAX, .count = 9,
+				      .bytes = 999));
+		break;
+	case WIRE__FRAME__BODY_FETCH:
+		try_fetches(w);
+		break;
+	case WIRE__FRAME__BODY_CACHE_WANT:
+		want_line(w, "secret", false);
+		want_line(w, "conf", true);
+		break;
+	case WIRE__FRAME__BODY_CACHE_RETURN:
+		want_line(w, "conf", false);
+		return_line(w, "conf", has.conf);
+		want_line(w, "ci-value", true);
+		return_line(w, "ci-value", has.conf);
+		break;
+	case WIRE__FRAME__BODY_CACHE_HELD: /* only the first list of an incarnation counts */
+		propose(w, NULL,
+			COMMAND(SESSION_OPEN, SessionOpen, session_open, CLIENT, 79, TTL_MS,
+				.replaces = session_of(w, CLIENT)->incarnation, .client = true));
+		a_while(w);
+		to_all(w, FRAME(CACHE_HELD, CacheHeld, cache_held, epoch(w), 1, .n_exclusive = 1,
+				  .exclusive = &line));
+		break;
+	case WIRE__FRAME__BODY_RAFT:
+	case WIRE__FRAME__BODY_REFUSED:
+	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
+	case WIRE__FRAME__BODY_MEMBER_CHANGE:
+	case WIRE__FRAME__BODY_MEMBER_CHANGED:
+	case WIRE__FRAME__BODY_CONTACT:
+	case WIRE__FRAME__BODY_CLOCK_PROBE:
+	case WIRE__FRAME__BODY_CLOCK_ANSWER:
+	case WIRE__FRAME__BODY_QUEUE_GIVE:
+	case WIRE__FRAME__BODY_QUEUE_ASK:
+	case WIRE__FRAME__BODY_CACHE_GRANT:
+	case WIRE__FRAME__BODY_CACHE_RECALL:
+	case WIRE__FRAME__BODY_CACHE_ASK:
+	case WIRE__FRAME__BODY_CACHE_LOAN:
+	case WIRE__FRAME__BODY_CACHE_STALL:
+	case WIRE__FRAME__BODY_CLIENT_LINKS:
+	case WIRE__FRAME__BODY_CLIENT_OVERDUE:
+	case WIRE__FRAME__BODY_SERVER_VIEW:
+	case WIRE__FRAME__BODY_FEED:
+	case WIRE__FRAME__BODY_FETCHED:
+	case WIRE__FRAME__BODY_LOOKED:
+	case WIRE__FRAME__BODY_CHUNK_WANT:
+	case WIRE__FRAME__BODY_CHUNK_OFFER:
+	case WIRE__FRAME__BODY_SNAPSHOT_WANT:
+	case WIRE__FRAME__BODY_SNAPSHOT_PART:
+		try_members_frame(w, kind);
+		break;
+	default:
+		fail_msg("frame %u has no test of its rights", kind);
+	}
+}
+
+static void no_frame_has_an_effect_outside_the_rules(void **state)
+{
+	try_each(*state, &wire__frame__descriptor, try_frame);
+}
+
+/* --- names that change, and bytes that bypass the log --------------------------------------- */
+
+static void the_name_at_the_commit_decides(void **state)
+{
+	struct world *w = *state;
+	ProtobufCBinaryData job = NAME("job");
+	struct one o = {0};
+
+	keep(w, 1, 2, WIRE__FRAME__BODY_RAFT); /* the client's server knows only the old name */
+	(void)core_queue_rename(core_at(w, 1), name_of("ci-1"), 0, name_of("theirs"), on_done, &o);
+	(void)outcome(w, &o);
+	FORBIDDEN(QUEUE_PUSH, QueuePush, queue_push, has.own_queue, NAME("ci-1"), 1, &job);
+}
+
+static void a_waiting_reader_gets_nothing_after_a_rename(void **state)
+{
+	struct world *w = *state;
+	struct one o;
+
+	to_all(w, FRAME(QUEUE_WANT, QueueWant, queue_want, epoch(w), has.own_queue, 1));
+	rename_queue(w, Q, "former");
+	rename_queue(w, "ci-1", Q);
+	push(w, 1, SECRET);
+	pop(w, 3, &o);
+	a_while(w);
+	assert_has(w, 3, &o, SECRET, 1);
+	assert_false(got(SECRET));
+	push(w, 1, PUBLIC);
+	rename_queue(w, Q, "ci-1");
+	to_all(w, FRAME(QUEUE_WANT, QueueWant, queue_want, epoch(w), has.own_queue, 2));
+	assert_true(got(PUBLIC));
+}
+
+/* A reader could not write the value back, so the home does. */
+static void a_reader_gets_only_what_the_log_has(void **state)
+{
+	struct world *w = *state;
+	const uint64_t version = state_value(state_of(w), has.conf)->version;
+
+	put(w, has.conf, "news");
+	to_all(w, FRAME(CACHE_WANT, CacheWant, cache_want, epoch(w), line_of("conf"), 2));
+	assert_false(got("news"));
+	assert_true(state_value(state_of(w), has.conf)->version > version);
+	fetch(w, has.conf, state_value(state_of(w), has.conf)->version);
+	assert_true(got("news"));
+}
+
+static void a_writer_passes_its_value_on_with_the_line(void **state)
+{
+	struct world *w = *state;
+
+	want_line(w, "ci-value", true);
+	return_line(w, "ci-value", has.own);
+	assert_value(w, has.own, "forged");
+}
+
+static void removed_values_keep_their_rules(void **state)
+{
+	struct world *w = *state;
+	struct one secret = {0}, conf = {0};
+
+	(void)core_cache_remove(
+		core_at(w, 1), CORE_CACHE_ROOT, name_of("secret"), false, on_done, &secret);
+	(void)core_cache_remove(
+		core_at(w, 1), CORE_CACHE_ROOT, name_of("conf"), false, on_done, &conf);
+	fetch(w, outcome(w, &secret), 0);
+	fetch(w, outcome(w, &conf), 0);
+	assert_false(got(SECRET));
+	assert_true(got(PUBLIC));
+}
+
+static void feeds_and_snapshots_have_the_values_of_allowed_locks_only(void **state)
+{
+	struct world *w = *state;
+	const uint64_t opened = session_of(w, CLIENT)->incarnation;
+	struct ask holds, set[2];
+
+	lock(w, 1, "ci-lock", 5, EX, &holds);
+	a_while(w);
+	set_value(w, 1, "ci-lock", 5, PUBLIC, &set[0]);
+	set_value(w, 1, "deploy", 1, SECRET, &set[1]);
+	a_while(w);
+	for (int way = 0; way < 3; way++) { /* the feed, its history, a snapshot */
+		assert_true(got(PUBLIC));
+		assert_false(got(SECRET));
+		client_end.got.len = client_end.resumed = 0;
+		connect_with(w, opened, way == 0 ? opened : 0);
+		assert_int_equal(client_end.resumed, way == 0);
+	}
+	client_end.token = 0;
+	connect_with(w, opened, opened);
+	assert_int_equal(client_end.resumed, 0);
+	assert_true(got(SECRET));
+}
+
+/* --- limits --------------------------------------------------------------------------------- */
+
+static void a_client_that_keeps_a_line_loses_its_session(void **state)
+{
+	struct world *w = *state;
+	struct one o = {0};
+	unsigned ms = 0;
+
+	want_line(w, "conf", false);
+	(void)core_cache_want_file(core_at(w, 1), has.conf, true, on_done, &o);
+	for (; session_of(w, CLIENT) != NULL && ms < 3 * TTL_MS; ms += 250) {
+		stay(w);
+		pass(w, 250);
+	}
+	(void)outcome(w, &o);
+	assert_in_range(ms, TTL_MS, 2 * TTL_MS + 500);
+}
+
+static void the_quota_stops_a_client(void **state)
+{
+	struct world *w = *state;
+	const uint64_t quota = state_store_bytes(state_of(w)) + 1;
+	ProtobufCBinaryData job = NAME("job");
+
+	use_token(w, TOKEN + 1, quota);
+	ALLOWED(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-1"), 1, &job);
+	assert_int_equal(
+		result_of(w, COMMAND(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-1"), 1, &job)),
+		ST_NO_SPACE);
+	assert_int_equal(result_of(w, COMMAND(VALUE_CREATE, ValueCreate, value_create,
+					      CORE_CACHE_ROOT, NAME("ci-2"))),
+		ST_NO_SPACE);
+	FORBIDDEN(VALUE_WRITE, ValueWrite, value_write, has.own, true, quota, .end = true,
+		.revision = UINT64_MAX);
+	ALLOWED(VALUE_REMOVE, ValueRemove, value_remove, CORE_CACHE_ROOT, NAME("ci-value"));
+	push(w, 1, "members go on");
+}
+
+/* --- tokens --------------------------------------------------------------------------------- */
+
+/* Its server has not cut the client off yet, which is about to change to another token. */
+static void a_revoked_token_keeps_its_rules_for_commands_on_their_way(void **state)
+{
+	struct world *w = *state;
+	struct one o = {0};
+
+	assert_int_equal(core_token_revoke(core_at(w, 1), "t7", on_token, &o), ST_WAITING);
+	(void)outcome(w, &o);
+	assert_null(core_token_find(core_at(w, 2), TOKEN));
+	assert_null(core_token_after(core_at(w, 2), NULL));
+	ALLOWED(QUEUE_CREATE, QueueCreate, queue_create, NAME("ci-2"));
+	FORBIDDEN(QUEUE_REMOVE, QueueRemove, queue_remove, NAME(Q));
+	assert_int_equal(add_token(w, &(struct core_token){9, "t7"}), ST_WAITING);
+}
+
+static void limits_wait_until_all_members_enforce_them(void **state)
+{
+	struct world *w = *state;
+
+	crash(w, 3);
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_CLIENTS);
+	assert_int_equal(add_token(w, &(struct core_token){8, "a", .rights.quota = 1}), ST_TOO_OLD);
+	assert_int_equal(add_token(w, &(struct core_token){9, "b"}), ST_WAITING);
+}
+
+static void refusals_are_reported_at_a_bounded_rate(void **state)
+{
+	struct world *w = *state;
+	struct core_events *events = core_events_open(core_at(w, 3), NULL, NULL);
+	size_t len, refusals = 0;
+	const char *line;
+
+	for (int i = 0; i < 150; i++) {
+		FORBIDDEN(QUEUE_REMOVE, QueueRemove, queue_remove, NAME(Q));
+	}
+	pass(w, 1000);
+	want_line(w, "secret", false);
+	while ((len = core_events_next(events, &line)) > 0) {
+		static const char who[] = "\"node\":5000000000,\"token_name\":\"t7\"";
+		const char *what = refusals++ < 100 ? "write:queues/jobs" : "\"left_out\":50}";
+
+		assert_non_null(memmem(line, len, who, strlen(who)));
+		assert_non_null(memmem(line, len, what, strlen(what)));
+	}
+	assert_int_equal(refusals, 101);
+	core_events_close(events);
+}
+
+#define TREE_TEST(name) cmocka_unit_test_setup_teardown(name, setup_tree, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TREE_TEST(no_command_has_an_effect_outside_the_rules),
+		TREE_TEST(no_frame_has_an_effect_outside_the_rules),
+		TREE_TEST(the_name_at_the_commit_decides),
+		TREE_TEST(a_waiting_reader_gets_nothing_after_a_rename),
+		TREE_TEST(a_reader_gets_only_what_the_log_has),
+		TREE_TEST(a_writer_passes_its_value_on_with_the_line),
+		TREE_TEST(removed_values_keep_their_rules),
+		TREE_TEST(feeds_and_snapshots_have_the_values_of_allowed_locks_only),
+		TREE_TEST(a_client_that_keeps_a_line_loses_its_session),
+		TREE_TEST(the_quota_stops_a_client),
+		TREE_TEST(a_revoked_token_keeps_its_rules_for_commands_on_their_way),
+		TEST(limits_wait_until_all_members_enforce_them),
+		TREE_TEST(refusals_are_reported_at_a_bounded_rate),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
