@@ -168,7 +168,7 @@ bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields
 	if (wrong != NULL) {
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
 	}
-	return wrong == NULL;
+	return wrong == NULL && api_rules_allow_fields(a, r, ret_fields);
 }
 
 /* Refuse a request because of one field. */

@@ -343,6 +343,9 @@ static bool on_begin(void *ctx, struct http_request *r)
 			"this path takes another method: see the header Allow");
 		return true;
 	}
+	if (!api_rules_allow_path(ctx, r, route->role)) {
+		return true;
+	}
 	if (((const struct api *)ctx)->o.is_client && needs_server(route)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_a_server",
 			"this machine is a client: do this on a server, which 'coordctl members' "

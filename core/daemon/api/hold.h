@@ -93,7 +93,8 @@ struct core_name hold_name(const struct hold *h);
 /* Collect them, once, as soon as there is a session. */
 void orphans_adopt(struct api *a);
 /* May `user` speak for this client, as far as its orphans are concerned? */
-bool orphans_allow(struct api *a, struct core_name client, struct api_user user);
+bool orphans_allow(
+	struct api *a, struct core_name client, struct api_user user, const struct rights *rights);
 /* Return the client's orphaned locks to it. */
 void orphans_claim(struct api *a, struct core_name client);
 /* Has the predecessor left an unanswered request of this owner? */

@@ -139,6 +139,17 @@ enum api_role api_role(const struct api *a, const struct http_request *r);
 /* Refuses the request if it returns false. */
 bool api_needs(const struct api *a, struct http_request *r, enum api_role role);
 
+/* The next three check the rules of the caller's token, and on a client mount those of the
+ * machine's token. They refuse the request if they return false. */
+bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum folder folder,
+	struct core_name name);
+/* Check the names in a request whose fields are valid. */
+bool api_rules_allow_fields(struct api *a, struct http_request *r, const struct fields *f);
+/* Check a path that needs this role. A token with rules is no operator's. */
+bool api_rules_allow_path(struct api *a, struct http_request *r, enum api_role role);
+/* NULL: the caller has no token with rules. */
+const struct limited_token *api_limits(const struct api *a, const struct http_request *r);
+
 struct api_user {
 	uint32_t uid;
 	uint32_t gid;

@@ -205,16 +205,33 @@ static bool refuse_foreign(struct http_request *r)
 	return false;
 }
 
+/* A request sets the lease of all locks of its client. */
+static bool rules_allow_holds(struct api *a, struct http_request *r, const struct api_client *c)
+{
+	for (const struct hold *h = c != NULL && api_limits(a, r) != NULL ? c->holds : NULL;
+		h != NULL; h = h->hh.next) {
+		if (!api_rules_allow(a, r, VERB_LOCK, FOLDER_LOCKS,
+			    (struct core_name){h->name, h->name_len})) {
+			return false;
+		}
+	}
+	return true;
+}
+
 /* Refuses the request if it returns false: client names are not secret, so they prove no rights. */
 static bool may_speak_for(struct api *a, struct http_request *r, struct core_name client)
 {
 	const struct api_user user = api_user(a, r);
+	const struct limited_token *token = api_limits(a, r);
 	const struct api_client *c;
 
 	orphans_adopt(a);
 	c = client_find(a, client);
-	return ((c == NULL || api_acts_for(user, c->user)) && orphans_allow(a, client, user)) ||
-	       refuse_foreign(r);
+	if ((c != NULL && !api_acts_for(user, c->user)) ||
+		!orphans_allow(a, client, user, token != NULL ? &token->rights : NULL)) {
+		return refuse_foreign(r);
+	}
+	return rules_allow_holds(a, r, c);
 }
 
 /* The same for an acquire that comes before the node knows its clients' locks. */

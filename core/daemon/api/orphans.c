@@ -192,13 +192,19 @@ void api_locks_open(struct api *a)
 
 /* --- requests of their clients --------------------------------------------------------- */
 
-bool orphans_allow(struct api *a, struct core_name client, struct api_user user)
+bool orphans_allow(
+	struct api *a, struct core_name client, struct api_user user, const struct rights *rights)
 {
 	const struct api_orphan *o;
+	struct access need;
 
 	DL_FOREACH (orphans_like(a, client), o) {
 		/* The log does not tell an anonymous client from the user nobody. */
-		if (!(o->waits && user.uid == o->user.uid) && !api_acts_for(user, o->user) &&
+		const bool is_own =
+			(o->waits && user.uid == o->user.uid) || api_acts_for(user, o->user);
+
+		if (!(is_own && rights_allow(rights,
+					access_set(&need, VERB_LOCK, FOLDER_LOCKS, name_of(o)))) &&
 			hold_owner(client, name_of(o)) == o->owner) {
 			return false;
 		}

@@ -39,6 +39,126 @@ bool api_needs(const struct api *a, struct http_request *r, enum api_role role)
 	return false;
 }
 
+/* --- rules of tokens ------------------------------------------------------------------- */
+
+/* What each path needs for the names in its request. A token with rules can use no other path,
+ * except those of reports: names are visible to all. */
+static const struct path_need {
+	const char *path;
+	enum verb verb;
+	enum folder folder; /* FOLDERS_: the handler checks names, or shows nothing else */
+} path_needs[] = {
+	{"/lock/acquire", VERB_LOCK, FOLDER_LOCKS},
+	{"/lock/release", VERB_LOCK, FOLDER_LOCKS},
+	{"/lock/renew", VERB_LOCK, FOLDERS_},
+	{"/lock/break", VERB_WRITE, FOLDER_LOCKS},
+	{"/queue/push", VERB_PUSH, FOLDER_QUEUES},
+	{"/queue/pop", VERB_TAKE, FOLDER_QUEUES},
+	{"/queue/ack", VERB_TAKE, FOLDER_QUEUES},
+	{"/queue/nack", VERB_TAKE, FOLDER_QUEUES},
+	{"/queue/bury", VERB_TAKE, FOLDER_QUEUES},
+	{"/queue/renew", VERB_TAKE, FOLDER_QUEUES},
+	{"/queue/peek", VERB_READ, FOLDER_QUEUES},
+	{"/queue/wait", VERB_READ, FOLDER_QUEUES},
+	{"/queue/show", VERB_READ, FOLDER_QUEUES},
+	{"/queue/workers", VERB_READ, FOLDERS_},
+	{"/queue/set", VERB_WRITE, FOLDER_QUEUES},
+	{"/queue/remove", VERB_WRITE, FOLDER_QUEUES},
+	{"/queue/requeue", VERB_WRITE, FOLDER_QUEUES},
+	{"/queue/skip", VERB_WRITE, FOLDER_QUEUES},
+	{"/queue/purge", VERB_WRITE, FOLDER_QUEUES},
+	{"/cache/read", VERB_READ, FOLDERS_}, /* after symbolic links */
+	{"/cache/list", VERB_READ, FOLDERS_},
+	{"/cache/write", VERB_WRITE, FOLDER_CACHE},
+	{"/cache/add", VERB_WRITE, FOLDER_CACHE},
+};
+
+static const struct path_need *need_of(const struct http_request *r)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(path_needs); i++) {
+		if (strcmp(path_needs[i].path, http_path(r)) == 0) {
+			return &path_needs[i];
+		}
+	}
+	return NULL;
+}
+
+const struct limited_token *api_limits(const struct api *a, const struct http_request *r)
+{
+	struct http_peer peer;
+
+	return a->credentials.n_limited == 0 || http_peer(r, &peer)
+		       ? NULL
+		       : credentials_limits(&a->credentials, http_bearer(r));
+}
+
+bool api_rules_allow_path(struct api *a, struct http_request *r, enum api_role role)
+{
+	if (api_limits(a, r) == NULL || need_of(r) != NULL ||
+		(role <= ROLE_READ && strcmp(http_method(r), "POST") != 0)) {
+		return true;
+	}
+	api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden", "this takes a token without rules");
+	return false;
+}
+
+bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum folder folder,
+	struct core_name name)
+{
+	const struct limited_token *token = api_limits(a, r);
+	char text[RIGHTS_TEXT_BYTES], message[RIGHTS_TEXT_BYTES + 64];
+	const char *whose = "your token";
+	struct access need;
+	size_t len;
+
+	if (!rights_allow(
+		    token != NULL ? &token->rights : NULL, access_set(&need, verb, folder, name))) {
+		core_report_denied(a->o.core, token->name, &need);
+	} else if (core_may(a->o.core, verb, folder, name)) {
+		return true;
+	} else {
+		whose = "the token of this machine";
+	}
+	for (len = access_text(&need, text); !utf8_valid(text, len);) {
+		len--; /* a long name is cut */
+	}
+	(void)snprintf(
+		message, sizeof message, "%s has no rule that allows %.*s", whose, (int)len, text);
+	api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden", message);
+	return false;
+}
+
+/* The handler refuses a name that is missing, or no text. */
+static bool allows_field(struct api *a, struct http_request *r, const struct path_need *need,
+	const struct field *name)
+{
+	return name == NULL || name->kind != FIELD_TEXT ||
+	       api_rules_allow(
+		       a, r, need->verb, need->folder, (struct core_name){name->text, name->len});
+}
+
+bool api_rules_allow_fields(struct api *a, struct http_request *r, const struct fields *f)
+{
+	static const char *const names[FOLDERS_] = {
+		[FOLDER_QUEUES] = "queue_name", [FOLDER_LOCKS] = "lock_id", [FOLDER_CACHE] = "key"};
+	const struct path_need *need =
+		a->o.is_client || a->credentials.n_limited > 0 ? need_of(r) : NULL;
+	const struct field *list;
+
+	if (need == NULL || need->folder == FOLDERS_) {
+		return true;
+	}
+	list = strcmp(need->path, "/queue/pop") == 0 ? fields_get(f, "queue_names") : NULL;
+	for (const cJSON *e = list != NULL ? list->list : NULL; e != NULL; e = e->next) {
+		const struct field name = field_of(e);
+
+		if (!allows_field(a, r, need, &name)) {
+			return false;
+		}
+	}
+	return allows_field(a, r, need, fields_get(f, names[need->folder]));
+}
+
 /* --- users ----------------------------------------------------------------------------- */
 
 struct api_user api_user(const struct api *a, const struct http_request *r)

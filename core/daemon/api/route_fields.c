@@ -6,6 +6,7 @@
  * with the rows.
  */
 #include "coordfs/queue.h"
+#include "coordfs/rights.h"
 #include "coordfs/util.h"
 #include "core/daemon/api/choice.h"
 #include "core/daemon/api/rules.h"
@@ -118,7 +119,10 @@ const struct route_fields route_fields[] = {
 		{"id", NUMBER(RANGE_ID), "the number of the node to change"}),
 	ROUTE("/token/create",
 		{"name", ANY_TEXT, "the name of the token"},
-		{"ttl", NUMBER(RANGE_TOKEN_TTL), "the time until the token expires"}),
+		{"ttl", NUMBER(RANGE_TOKEN_TTL), "the time until the token expires"},
+		{"allow", LIST(1, RIGHTS_RULES_MAX), "rules such as \"take:queues/ci-\""},
+		{"max_ttl", NUMBER(RANGE_MAX_TTL), "the longest --ttl of its clients"},
+		{"quota", NUMBER({QUANTITY_COUNT, 1, JSON_WHOLE_MAX}), "a limit of the store in bytes"}),
 	ROUTE("/token/revoke",
 		{"name", ANY_TEXT, "the name of the token", .required = true}),
 	{0},

@@ -19,10 +19,25 @@ struct token_request {
 	char text[CLIENT_TOKEN_CHARS + 1]; /* "": the request revokes */
 };
 
-static void put_expiry(struct json *j, const struct core_token *t)
+static void put_limits(struct json *j, const struct core_token *t)
 {
+	char text[RIGHTS_TEXT_BYTES];
+
 	if (t->expires_unix_ms != 0) {
 		json_u64(j, "expires", t->expires_unix_ms);
+	}
+	if (t->rights.has_rules) {
+		json_open(j, "allow", '[');
+		for (size_t i = 0; i < t->rights.n_rules; i++) {
+			json_bytes(j, NULL, text, access_text(&t->rights.rules[i], text));
+		}
+		json_close(j, ']');
+	}
+	if (t->rights.max_ttl_ms != 0) {
+		json_seconds(j, "max_ttl", t->rights.max_ttl_ms);
+	}
+	if (t->rights.quota != 0) {
+		json_u64(j, "quota", t->rights.quota);
 	}
 }
 
@@ -35,7 +50,7 @@ static void answer(const struct token_request *t, enum status st)
 		json_string(&j, "name", t->token.name);
 		if (t->text[0] != '\0') {
 			json_string(&j, "token", t->text);
-			put_expiry(&j, &t->token);
+			put_limits(&j, &t->token);
 		}
 		api_answer(t->request, &j);
 	} else if (st == ST_FULL) {
@@ -45,6 +60,10 @@ static void answer(const struct token_request *t, enum status st)
 	} else if (st == ST_EXISTS) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
 			"a client token has this name already: revoke it, or choose another name");
+	} else if (st == ST_TOO_OLD && rights_are_limited(&t->token.rights)) {
+		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
+			"a member runs an older release, which would not enforce rules and limits: "
+			"upgrade all members first");
 	} else if (st == ST_NOT_FOUND) {
 		api_refuse(t->request, MHD_HTTP_NOT_FOUND, status_name(st),
 			"no client token has this name: 'coordctl token list' has the names");
@@ -111,6 +130,26 @@ static bool read_name(
 	return true;
 }
 
+/* Refuses the request if it returns false. */
+static bool read_rights(struct http_request *r, const struct fields *f, struct rights *ret_rights)
+{
+	const struct field *allow = fields_get(f, "allow");
+
+	for (const cJSON *e = allow != NULL ? allow->list : NULL; e != NULL; e = e->next) {
+		const struct field rule = field_of(e);
+		const char *wrong =
+			rights_add(ret_rights, rule.kind == FIELD_TEXT ? rule.text : "");
+
+		if (wrong != NULL) {
+			api_refuse(r, MHD_HTTP_BAD_REQUEST, "bad_field", wrong);
+			return false;
+		}
+	}
+	ret_rights->max_ttl_ms = (uint32_t)fields_value(f, "max_ttl");
+	ret_rights->quota = fields_value(f, "quota");
+	return true;
+}
+
 void api_token_create(struct api *a, struct http_request *r)
 {
 	uint8_t random[CLIENT_TOKEN_RANDOM_BYTES];
@@ -123,7 +162,8 @@ void api_token_create(struct api *a, struct http_request *r)
 	}
 	name = fields_get(&f, "name");
 	ttl = fields_get(&f, "ttl");
-	if (name != NULL && !read_name(r, name, &t.token)) {
+	if ((name != NULL && !read_name(r, name, &t.token)) ||
+		!read_rights(r, &f, &t.token.rights)) {
 		return;
 	}
 	t.token.expires_unix_ms = ttl != NULL ? core_time(a->o.core).unix_ms + ttl->value : 0;
@@ -165,7 +205,8 @@ void api_token_list(struct api *a, struct http_request *r)
 		json_open(&j, NULL, '{');
 		json_string(&j, "name", t->name);
 		json_u64(&j, "created", t->created_unix_ms);
-		put_expiry(&j, t);
+		put_limits(&j, t);
+		json_u64(&j, "clients", core_token_clients(a->o.core, t->id));
 		json_bool(&j, "expired",
 			core_time(a->o.core).known && core_token_find(a->o.core, t->id) == NULL);
 		json_close(&j, '}');

@@ -443,6 +443,11 @@ static void walk(struct value_op *v)
 		at = path.text;
 		end = at + path.len;
 	}
+	if (v->what == VALUE_READ && !api_rules_allow(v->api, v->request, VERB_READ, FOLDER_CACHE,
+					     (struct core_name){at, (size_t)(end - at)})) {
+		value_free(v);
+		return;
+	}
 	v->dir = (struct core_cache_attr){.mode = S_ISVTX | 0777}; /* the root is like /tmp */
 	for (;;) {
 		const char *slash = memchr(at, '/', (size_t)(end - at));

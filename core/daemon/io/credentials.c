@@ -39,6 +39,45 @@ static bool is_phrase(const char *line)
 	       !is_token(second + strspn(second, TEXTFILE_BLANKS));
 }
 
+/* The rules of all lines with the same token count together. */
+static struct rights *rights_of(
+	struct credentials *c, const char *token, enum api_role role, size_t number)
+{
+	struct limited_token *t;
+
+	for (size_t i = 0; i < c->n_limited; i++) {
+		if (strcmp(c->limited[i].text, token) == 0) {
+			return &c->limited[i].rights;
+		}
+	}
+	c->limited = xrealloc(c->limited, ++c->n_limited * sizeof *c->limited);
+	t = &c->limited[c->n_limited - 1];
+	*t = (struct limited_token){.text = xstrdup(token)};
+	(void)snprintf(t->name, sizeof t->name, "http-%s-%zu", role_name(role), number);
+	return &t->rights;
+}
+
+static bool begins_with_token(const char *text)
+{
+	return strcspn(text, TEXTFILE_BLANKS) >= TOKEN_BYTES_MIN;
+}
+
+/* Add "TOKEN RULE...". Returns NULL, or what is wrong with a rule. */
+static const char *add_line(
+	struct credentials *c, enum api_role role, const char *text, size_t number)
+{
+	CLEANUP(freep) char *words = xstrdup(text);
+	const char *wrong = NULL, *rule;
+	char *rest;
+	const char *token = strtok_r(words, TEXTFILE_BLANKS, &rest);
+
+	add_token(c, role, token);
+	while (wrong == NULL && (rule = strtok_r(NULL, TEXTFILE_BLANKS, &rest)) != NULL) {
+		wrong = rights_add(rights_of(c, token, role, number), rule);
+	}
+	return wrong;
+}
+
 static int read_tokens(struct credentials *c, const char *file, char *err, size_t err_size)
 {
 	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
@@ -50,8 +89,13 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 		const struct textfile here = f;
 		enum api_role role = role_of_line(line, &token);
 
-		if (role != ROLE_NONE && is_token(token)) {
-			add_token(c, role, token);
+		if (role != ROLE_NONE && begins_with_token(token)) {
+			const char *wrong = add_line(c, role, token, n + 1);
+
+			rc = wrong == NULL ? 0
+					   : textfile_refuse(&here,
+						     "must be ROLE TOKEN, and then only rules: %s",
+						     wrong);
 		} else if (role == ROLE_NONE && n == 0 && is_phrase(line) &&
 			   textfile_line(&f) == NULL) {
 			add_token(c, ROLE_ADMIN, line);
@@ -124,6 +168,10 @@ void credentials_fini(struct credentials *c)
 	for (size_t i = 0; i < ROLES; i++) {
 		free(c->tokens[i]);
 	}
+	for (size_t i = 0; i < c->n_limited; i++) {
+		free(c->limited[i].text);
+	}
+	free(c->limited);
 	free(c->certificate);
 	free(c->key);
 	*c = (struct credentials){0};
@@ -137,6 +185,16 @@ enum api_role credentials_role(const struct credentials *c, const char *token)
 		if (c->tokens[role] != NULL && secret_among(c->tokens[role], token)) {
 			found = role;
 		}
+	}
+	return found;
+}
+
+const struct limited_token *credentials_limits(const struct credentials *c, const char *token)
+{
+	const struct limited_token *found = NULL;
+
+	for (size_t i = 0; i < c->n_limited; i++) {
+		found = secret_among(c->limited[i].text, token) ? &c->limited[i] : found;
 	}
 	return found;
 }

@@ -7,12 +7,15 @@
  *   work    locks, queues, and changes of values
  *   admin   members, backups, forced release of locks, limits of queues, dead letters
  *
- * A file of one line without a role has a token with all rights.
+ * Rules (coordfs/rights.h) may follow the token, and narrow its role. A file of one line without a
+ * role has a token with all rights.
  */
 #ifndef COORDFS_API_CREDENTIALS_H
 #define COORDFS_API_CREDENTIALS_H
 
 #include <stddef.h>
+
+#include "coordfs/rights.h"
 
 enum api_role {
 	ROLE_NONE,
@@ -28,11 +31,19 @@ struct credentials_files {
 	const char *key;         /* of `certificate` */
 };
 
+struct limited_token {
+	char *text;    /* owned */
+	char name[32]; /* for reports: the role, and the number of the token in the file */
+	struct rights rights;
+};
+
 /* Each text is owned. */
 struct credentials {
 	char *tokens[ROLES]; /* with newlines between them; NULL: none of this role */
 	char *certificate;   /* in PEM, like `key` */
 	char *key;
+	struct limited_token *limited; /* owned: those of `tokens` that have rules */
+	size_t n_limited;
 };
 
 /* Returns 0 or a negative errno, with one sentence in `err`. */
@@ -47,5 +58,7 @@ const char *role_name(enum api_role role);
 enum api_role role_of_line(const char *line, const char **ret_token);
 /* The role of the token that a client has shown. NULL: none. */
 enum api_role credentials_role(const struct credentials *c, const char *token);
+/* NULL: the token has no rules. */
+const struct limited_token *credentials_limits(const struct credentials *c, const char *token);
 
 #endif

@@ -35,6 +35,7 @@ int credentials_first_token(const char *file, char **ret_token, char *err, size_
 	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
 	const char *line, *token;
 	int rc = textfile_read(&f, 0);
+	bool has_role;
 
 	if (rc < 0) {
 		return rc;
@@ -43,7 +44,10 @@ int credentials_first_token(const char *file, char **ret_token, char *err, size_
 	if (line == NULL) {
 		return textfile_refuse_empty(&f);
 	}
-	(void)role_of_line(line, &token); /* the node knows the role */
+	has_role = role_of_line(line, &token) != ROLE_NONE; /* the node knows it, and the rules */
 	*ret_token = xstrdup(token);
+	if (has_role) {
+		(*ret_token)[strcspn(token, TEXTFILE_BLANKS)] = '\0';
+	}
 	return 0;
 }
