@@ -490,13 +490,19 @@ struct answer client_report(struct client *c, const char *path)
 	return client_must(c, path, NULL);
 }
 
-void client_need_server(struct client *c)
+bool client_is_at_client_mount(struct client *c)
 {
 	struct answer a = client_must(c, "/raft/status", NULL);
+	const bool is_client = ctl_is_client(ctl_number(a.json, "id"));
 
-	if (ctl_is_client(ctl_number(a.json, "id"))) {
+	answer_fini(&a);
+	return is_client;
+}
+
+void client_need_server(struct client *c)
+{
+	if (client_is_at_client_mount(c)) {
 		ctl_fail(CTL_FAILED, "this machine is a client: do this on a server, which "
 				     "'coordctl members' lists");
 	}
-	answer_fini(&a);
 }

@@ -71,6 +71,7 @@ struct answer client_report(struct client *c, const char *path);
 /* Ends the process if the asked daemon is a client mount: for commands that need the secret or the
  * membership of this machine. */
 void client_need_server(struct client *c);
+bool client_is_at_client_mount(struct client *c);
 
 /* Send a GET and pass each piece of the answer to `piece` as it arrives, if the status is 200.
  * `piece` returns whether to continue; it is also called every second without data while nothing

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "ctl/client.h"
 #include "ctl/cluster_time.h"
@@ -262,10 +263,15 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 static void join_as_client(const struct ctl *ctl, const char *servers, const char *token)
 {
 	const struct places places = places_of(ctl->name);
-	const char *wrong = client_token_parse(token, &(struct client_token){0});
+	struct client_token parsed;
+	const char *wrong = client_token_parse(token, &parsed);
 
 	if (wrong != NULL) {
 		ctl_fail(CTL_FAILED, "%s", wrong);
+	}
+	machine_check_servers(servers);
+	if (access(places.client_token, F_OK) == 0) {
+		token_check(servers, &parsed);
 	}
 	machine_make_client(&places, servers, token);
 	machine_start(&places);

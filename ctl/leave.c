@@ -110,7 +110,10 @@ int ctl_leave(const struct ctl *ctl)
 	uint64_t id;
 	int daemon;
 
-	client_need_server(c);
+	if (client_is_at_client_mount(c)) {
+		ctl_fail(CTL_FAILED,
+			"this machine is a client, and no member: to remove it, stop its coordd");
+	}
 	id = check_others(c);
 	daemon = open_daemon(c);
 	body = cJSON_CreateObject();

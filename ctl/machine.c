@@ -296,7 +296,7 @@ void machine_make_node(const char *addr, const char *join, const char *secret, b
 
 /* --- a client -------------------------------------------------------------------------- */
 
-static void check_servers(const char *servers)
+void machine_check_servers(const char *servers)
 {
 	CLEANUP(freep) char *list = xstrdup(servers);
 	char addr[RAFT_ADDR_MAX];
@@ -336,7 +336,6 @@ void machine_make_client(const struct places *p, const char *servers, const char
 		p->client_token, p->name != NULL ? " --http off" : "");
 
 	NEED_MEMORY(len >= 0);
-	check_servers(servers);
 	if (p->name != NULL) {
 		make_named_places(p);
 	} else {

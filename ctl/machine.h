@@ -46,7 +46,9 @@ void machine_with_port(const char *given, char *ret_addr, size_t size);
 /* Make the directory of the node. `join` NULL: it is the first node of a new cluster; else it joins
  * the cluster of the node at `join`. `learner`: the node is to have no vote. */
 void machine_make_node(const char *addr, const char *join, const char *secret, bool learner);
-/* Write the token and the options of a client. `servers`: HOST[:PORT], with commas between them. */
+/* `servers` must be HOST[:PORT], with commas between them. */
+void machine_check_servers(const char *servers);
+/* Write the token and the options of a client. */
 void machine_make_client(const struct places *p, const char *servers, const char *token);
 /* Start the node, and enable its unit, unless it runs. Returns when the tree is mounted and the
  * node is live. */

@@ -11,4 +11,4 @@ lib_ctl = static_library('ctl', ctl_sources, ctl_readers, 'transport_socket.c', 
   include_directories: inc,
   dependencies: [dep_cjson, dep_wire, dep_curl.partial_dependency(compile_args: true)])
 # The commands that only coordd contains: see coordctl.c.
-ctl_in_coordd = files('backup.c', 'join.c', 'leave.c', 'machine.c', 'rotate.c')
+ctl_in_coordd = files('backup.c', 'join.c', 'leave.c', 'machine.c', 'rotate.c', 'token_check.c')

@@ -4,6 +4,7 @@
 #ifndef COORDFS_CTL_TOKEN_H
 #define COORDFS_CTL_TOKEN_H
 
+#include "core/daemon/io/client_token.h"
 #include "ctl/client.h"
 #include "ctl/ctl.h"
 
@@ -11,5 +12,7 @@
  * one. `ttl_ms` NULL: the token does not expire. */
 void token_create(
 	const struct ctl *ctl, struct client *c, const char *name, const uint64_t *ttl_ms);
+/* Returns only if one of the servers accepts the token (token_check.c). */
+void token_check(const char *servers, const struct client_token *token);
 
 #endif

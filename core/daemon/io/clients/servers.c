@@ -96,6 +96,9 @@ void servers_init(struct servers *s, const char *dir, const char *list, uint64_t
 	s->client = client;
 	(void)add_list(s, list); /* it is valid */
 	s->n_named = s->n;
+	if (dir == NULL) {
+		return;
+	}
 	(void)snprintf(path, sizeof path, "%s/servers", dir);
 	f = fopen(path, "re");
 	if (f != NULL) {

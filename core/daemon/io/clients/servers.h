@@ -36,7 +36,7 @@ struct servers {
 
 /* Is this HOST[:PORT], or several with commas between them? */
 bool servers_valid(const char *list);
-/* `list` must be valid. */
+/* `list` must be valid. `dir` NULL: only these addresses, and servers_learn() is not called. */
 void servers_init(struct servers *s, const char *dir, const char *list, uint64_t client);
 void servers_fini(struct servers *s);
 void servers_learn(struct servers *s, const struct raft_config *config);
