@@ -51,7 +51,7 @@ static int by_host(const void *a, const void *b)
 
 static void print_table(const cJSON *list)
 {
-	static const char *const titles[] = {"HOST", "SINCE", "LOCKS", "NUMBER"};
+	static const char *const titles[] = {"HOST", "SINCE", "LOCKS", "NUMBER", "TOKEN"};
 	struct table t = {.columns = ARRAY_SIZE(titles)};
 	const cJSON **rows = xcalloc((size_t)cJSON_GetArraySize(list) + 1, sizeof(cJSON *));
 	const cJSON *row;
@@ -72,6 +72,8 @@ static void print_table(const cJSON *list)
 		table_add(&t, "%s", table_time(ctl_number(row, "opened"), since));
 		table_add(&t, "%.0f", ctl_number(row, "claims") + ctl_number(row, "delegations"));
 		table_add(&t, "%.0f", ctl_number(row, "node"));
+		table_add_text(
+			&t, cJSON_HasObjectItem(row, "token") ? ctl_text(row, "token") : "-");
 	}
 	table_print(&t);
 	free(rows);

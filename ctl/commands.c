@@ -55,6 +55,18 @@ static bool take_ttl(void *into, const char *value)
 	return true;
 }
 
+static bool take_rule(void *into, const char *rule)
+{
+	struct ctl *ctl = into;
+	size_t n = 0;
+
+	while (ctl->allow[n] != NULL) {
+		n++;
+	}
+	ctl->allow[n] = n < RIGHTS_RULES_MAX ? rule : NULL;
+	return n < RIGHTS_RULES_MAX;
+}
+
 static bool is_period(void *into, const char *value)
 {
 	return period_parse(&(struct period){0}, value);
@@ -110,6 +122,10 @@ static const struct cli_option token_options[] = {
 	{"client", 0, NULL, "the machines become clients: for workers, any number", AT(client)},
 	{"name", 0, "NAME", "of a client token, for list and revoke", AT(name)},
 	ROW_TOKEN_TTL("how long it can be used; a client token has no limit without this"),
+	{"allow", 0, "RULE", "clients may do only this, such as take:queues/ci-; can be repeated",
+		.take = take_rule, .expected = "one of at most 32 rules"},
+	{"max-ttl", 0, "TIME", "how long a client may keep others waiting", AT(max_ttl_ms), RANGE_MAX_TTL},
+	{"quota", 0, "SIZE", "clients add nothing while the cluster stores so much", AT(quota), RANGE_QUOTA},
 	{"secret-file", 0, "FILE", "of the node, if it is not " MACHINE_SECRET, AT(secret_file)},
 	{0},
 };

@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "coordfs/queue_settings.h"
+#include "coordfs/rights.h"
 #include "coordfs/util.h"
 
 enum ctl_exit {
@@ -41,6 +42,8 @@ struct ctl {
 	const char *address, *secret_file, *name, *dir, *at, *unique, *once_per, *token;
 	uint64_t timeout_ms, dead; /* or CTL_UNSET */
 	uint64_t ttl_ms, delay_ms, max_time_ms, grace_ms, count;
+	uint64_t max_ttl_ms, quota;              /* of a client token, as is the next */
+	const char *allow[RIGHTS_RULES_MAX + 1]; /* ends with NULL */
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
 	bool wait, only_dead, only_delayed;

@@ -124,6 +124,9 @@ int ctl_token(const struct ctl *ctl)
 	if (ctl->name != NULL && !ctl->client) {
 		ctl_usage("--name needs --client");
 	}
+	if (token_has_limits(ctl) && !ctl->client) {
+		ctl_usage("--allow, --max-ttl and --quota need --client");
+	}
 	if (ctl->secret_file != NULL && ctl->client) {
 		ctl_usage("--secret-file does not go with --client");
 	}

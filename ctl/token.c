@@ -25,6 +25,54 @@ static void list_voters(struct client *c, struct wire_buf *ret_list)
 	answer_fini(&a);
 }
 
+bool token_has_limits(const struct ctl *ctl)
+{
+	return ctl->allow[0] != NULL || ctl->max_ttl_ms != 0 || ctl->quota != 0;
+}
+
+static void add_limits(const struct ctl *ctl, cJSON *body)
+{
+	cJSON *allow = ctl->allow[0] != NULL ? cJSON_AddArrayToObject(body, "allow") : NULL;
+	struct rights rights = {0};
+
+	for (const char *const *rule = ctl->allow; *rule != NULL; rule++) {
+		const char *wrong = rights_add(&rights, *rule);
+
+		if (wrong != NULL) {
+			ctl_usage("--allow '%s': %s", *rule, wrong);
+		}
+		(void)cJSON_AddItemToArray(allow, cJSON_CreateString(*rule));
+	}
+	if (ctl->max_ttl_ms != 0) {
+		(void)cJSON_AddNumberToObject(body, "max_ttl", (double)ctl->max_ttl_ms / 1000);
+	}
+	if (ctl->quota != 0) {
+		(void)cJSON_AddNumberToObject(body, "quota", (double)ctl->quota);
+	}
+}
+
+static struct answer ask_to_revoke(struct client *c, const char *name)
+{
+	cJSON *body = cJSON_CreateObject();
+
+	(void)cJSON_AddStringToObject(body, "name", name);
+	return client_must(c, "/token/revoke", body);
+}
+
+/* An older release ignores the limits, and makes a token with all rights. */
+static void check_limits(struct client *c, const cJSON *made)
+{
+	struct answer a;
+
+	if (!cJSON_HasObjectItem(made, "allow") && !cJSON_HasObjectItem(made, "max_ttl") &&
+		!cJSON_HasObjectItem(made, "quota")) {
+		a = ask_to_revoke(c, ctl_text(made, "name"));
+		answer_fini(&a);
+		ctl_fail(CTL_FAILED, "this node runs an older release, which would not enforce "
+				     "rules and limits: upgrade all members first");
+	}
+}
+
 void token_create(const struct ctl *ctl, struct client *c, const char *name, const uint64_t *ttl_ms)
 {
 	CLEANUP(wire_buf_fini) struct wire_buf voters = {0};
@@ -32,6 +80,7 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 	CLEANUP(freep) char *text = NULL;
 	struct answer a;
 
+	add_limits(ctl, body);
 	list_voters(c, &voters);
 	if (name != NULL) {
 		(void)cJSON_AddStringToObject(body, "name", name);
@@ -40,6 +89,9 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 		(void)cJSON_AddNumberToObject(body, "ttl", (double)*ttl_ms / 1000);
 	}
 	a = client_must(c, "/token/create", body);
+	if (token_has_limits(ctl)) {
+		check_limits(c, a.json);
+	}
 	if (ctl->json) {
 		(void)cJSON_AddStringToObject(a.json, "connect", (const char *)voters.data);
 		text = cJSON_PrintUnformatted(a.json);
@@ -51,15 +103,48 @@ void token_create(const struct ctl *ctl, struct client *c, const char *name, con
 	answer_fini(&a);
 }
 
+/* Each further right has a row of its own. */
+static void add_right(struct table *t, const char *text)
+{
+	while (t->n % t->columns != t->columns - 1) {
+		table_add(t, "%s", "");
+	}
+	table_add_text(t, text);
+}
+
+static void add_rights(struct table *t, const cJSON *token)
+{
+	const cJSON *allow = cJSON_GetObjectItemCaseSensitive(token, "allow"), *rule;
+	char text[64];
+
+	if (allow == NULL) {
+		add_right(t, "all");
+	}
+	cJSON_ArrayForEach(rule, allow)
+	{
+		add_right(t, cJSON_IsString(rule) ? rule->valuestring : "");
+	}
+	if (ctl_number(token, "max_ttl") != 0) {
+		(void)snprintf(text, sizeof text, "max-ttl=%gs", ctl_number(token, "max_ttl"));
+		add_right(t, text);
+	}
+	if (ctl_number(token, "quota") != 0) {
+		(void)snprintf(text, sizeof text, "quota=%.0f", ctl_number(token, "quota"));
+		add_right(t, text);
+	}
+}
+
 static void print_tokens(const cJSON *tokens)
 {
-	struct table t = {.columns = 3};
+	struct table t = {.columns = 5};
 	const cJSON *token;
 	char time[32];
 
 	table_add(&t, "NAME");
 	table_add(&t, "CREATED");
 	table_add(&t, "EXPIRES");
+	table_add(&t, "CLIENTS");
+	table_add(&t, "RIGHTS");
 	cJSON_ArrayForEach(token, tokens)
 	{
 		const double expires = ctl_number(token, "expires");
@@ -68,6 +153,12 @@ static void print_tokens(const cJSON *tokens)
 		table_add(&t, "%s", table_time(ctl_number(token, "created"), time));
 		table_add(&t, "%s%s", expires == 0 ? "never" : table_time(expires, time),
 			ctl_is(token, "expired") ? " (expired)" : "");
+		if (cJSON_HasObjectItem(token, "clients")) {
+			table_add(&t, "%.0f", ctl_number(token, "clients"));
+		} else {
+			table_add(&t, "-"); /* an older release */
+		}
+		add_rights(&t, token);
 	}
 	table_print(&t);
 }
@@ -91,11 +182,8 @@ int ctl_token_revoke(const struct ctl *ctl)
 {
 	struct client *c = client_new(ctl->socket);
 	const char *name = ctl->operands[0];
-	cJSON *body = cJSON_CreateObject();
-	struct answer a;
+	struct answer a = ask_to_revoke(c, name);
 
-	(void)cJSON_AddStringToObject(body, "name", name);
-	a = client_must(c, "/token/revoke", body);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {

@@ -12,6 +12,8 @@
  * one. `ttl_ms` NULL: the token does not expire. */
 void token_create(
 	const struct ctl *ctl, struct client *c, const char *name, const uint64_t *ttl_ms);
+/* Was --allow, --max-ttl or --quota given? */
+bool token_has_limits(const struct ctl *ctl);
 /* Returns only if one of the servers accepts the token (token_check.c). */
 void token_check(const char *servers, const struct client_token *token);
 

@@ -128,6 +128,8 @@ what_needs_a_server_is_refused_on_a_client() {
 		expect_status 125 ctl_on c1 $command 2>"$work/error"
 		grep "this machine is a client" "$work/error"
 	done
+	expect_status 125 ctl_on c1 leave 2>"$work/error"
+	expect_failure grep server "$work/error" # there, the command would remove that server
 	expect_equal 3 "$(ctl_on c1 --json members | jq '.nodes | length')" "members"
 }
 

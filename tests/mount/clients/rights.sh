@@ -1,0 +1,268 @@
+#!/usr/bin/env bash
+# rights.sh - tokens with rules: what root can do on a real client, and a program with a token of the HTTP API.
+# tests/unit/node/client_rights_test.c has the client that ignores its rules.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+[ "$(id -u)" = 0 ] || skip_all "needs root, whom no file mode stops"
+
+TTL_S=$((3 + SLOW / 2))
+RULES=(take:queues/ci- push:queues/ci-builds push:queues/results lock:locks/ci- read:cache/conf/ write:cache/ci/)
+SECRET="not for workers"
+
+(umask 077 && cat >"$work/http-token") <<-TOKENS
+	work the-token-of-a-worker ${RULES[*]}
+	admin the-token-of-a-foreman write:locks/ci-
+	admin the-token-without-rules
+TOKENS
+cluster_up 3 --ttl ${TTL_S}s --http-token "$work/http-token"
+server=$(mnt 1) worker=$(mnt c1)
+
+new_token() { (umask 077 && ctl --json token --client --name "$1" "${@:2}" | jq -r .token >"$work/$1"); } # NAME OPTION...
+
+has_lease() { [ "$(raft "$1" .lease_ms)" -gt 0 ]; } # CLIENT
+
+start_client() { # CLIENT TOKEN-FILE [PORT]
+	mkdir -p "$cluster/node$1"
+	"$COORDFS_COORDD" --dir "$cluster/node$1" --mount "$(mnt "$1")" --ttl 10m --connect "127.0.0.1:${3:-$port}" \
+		--client-token "$2" 2>>"$cluster/node$1/coordd.log" &
+	process[$1]=$!
+	wait_until 10 has_lease "$1"
+}
+
+stop_client() {
+	kill "${process[$1]}"
+	wait "${process[$1]}"
+}
+
+denied() { # SHELL-COMMAND, in the tree of c1
+	(cd "$worker" && expect_failure timeout $((10 * SLOW)) bash -c "$1" 2>"$work/error")
+	grep 'Permission denied' "$work/error" || fail "$1: $(cat "$work/error")"
+}
+
+new_token ci --max-ttl ${TTL_S}s "${RULES[@]/#/--allow=}"
+mkdir "$server"/cache/{conf,other}
+echo setting >"$server/cache/conf/app"
+echo "$SECRET" | tee "$server"/cache/{secret,other/secret} >"$server/queues/deploys"
+ln -s ../secret "$server/cache/conf/link"
+
+a_farm_works() {
+	start_client c1 "$work/ci"
+	start_client c2 "$work/ci"
+	printf '%s\n' arm64 amd64 >"$worker/queues/ci-builds"
+	# shellcheck disable=SC2016 # the job expands it
+	ctl_on c2 queue run -n --line ci-builds -- sh -c 'read -r arch; echo "$arch" >"$0"' "$(queue c2 results)"
+	expect_equal "arm64 amd64" "$(xargs <"$server/queues/results@drain")" "the results"
+	flock "$worker/locks/ci-1" sh -c "echo mine >$worker/locks/ci-1 && cat $worker/locks/ci-1" | grep mine
+	mkdir "$worker/locks/ci-2"
+	rmdir "$worker/locks/ci-2"
+	mkdir -p "$worker/cache/ci/a" "$(mnt c2)/cache/ci/a"
+	echo built >"$worker/cache/ci/a/new"
+	mv "$worker/cache/ci/a/new" "$worker/cache/ci/out"
+	for node in c2 1; do
+		expect_equal built "$(cat "$(mnt $node)/cache/ci/out")" "the value on $node"
+	done
+	for setting in one two setting; do
+		echo $setting >"$server/cache/conf/app"
+		expect_equal $setting "$(cat "$worker/cache/conf/app")" "the setting"
+	done
+	# shellcheck disable=SC2016 # eval expands it
+	wait_until 5 eval 'ctl token list | xargs | grep " ci .* never 2 ${RULES[*]} max-ttl=${TTL_S}s$"'
+	expect_equal "TOKEN ci ci" "$(ctl clients | awk '{ print $NF }' | xargs)" "the tokens of the clients"
+	ctl --json clients | jq -e "all(.clients[]; .ttl_ms == ${TTL_S}000)"
+	stop_client c2
+	stop_client c1
+}
+
+root_gets_eacces_at_open() {
+	start_client c1 "$work/ci"
+	hold holder 1 deploy
+	echo "$SECRET" >"$server/queues/results"
+	echo own >"$worker/cache/ci/out"
+	for file in queues/deploys{,@peek,@drain} queues/results{,@peek} locks/deploy{,@ex} cache/{secret,other/secret,conf/link}; do
+		denied ": <$file"
+	done
+	for file in queues/{deploys,new,ci-new} locks/{deploy,new} cache/{secret,new,conf/app,conf/new}; do
+		denied ": >>$file"
+	done
+	denied "flock -n cache/conf/app true"
+	denied "mkdir locks/new"
+	denied "mkdir cache/new"
+	denied "chmod 777 cache/conf/app"
+	denied "chmod 777 cache/ci"
+	denied "mv queues/ci-builds queues/ci-other"
+	denied "mv cache/conf/app cache/ci/"
+	denied "mv cache/ci/out cache/conf/"
+	denied "ln cache/conf/app cache/ci/link"
+	denied "ln -s ../secret cache/ci/link && cat cache/ci/link"
+	for command in "queue pop -n deploys" "queue push deploys x" "queue purge ci-builds" "lock break deploy" "lock run -n new -- true"; do
+		# shellcheck disable=SC2086 # several words
+		expect_status 125 ctl_on c1 $command 2>"$work/error"
+		grep 'the token of this machine has no rule that allows' "$work/error"
+	done
+	expect_equal $((${#SECRET} + 1)) "$(stat -c %s "$worker/cache/secret")" "the size, which all see"
+	wait_until 5 grep "access.denied needs=\"read:cache/secret\" .* host=\"$(hostname)\" token=\"ci\"" "$cluster/node2/coordd.log"
+	stop_client c1
+}
+
+tree() { (cd "$server" && find cache queues ! -path 'cache/ci/*' -printf '%p %m\n' | sort && cat cache/secret queues/deploys@peek); }
+
+tar_and_rm_touch_only_what_the_token_allows() {
+	local before
+
+	start_client c1 "$work/ci"
+	hold holder 1 deploy
+	follow reader 2
+	mkdir -p "$worker/cache/ci/dir"
+	echo "made by a worker" >"$worker/cache/ci/dir/file"
+	before=$(tree)
+	expect_failure tar -C "$worker" --exclude status/events -cf "$work/all.tar" . 2>"$work/tar.log"
+	expect_failure grep -a "$SECRET" "$work/all.tar"
+	grep -a -q "made by a worker" "$work/all.tar"
+	expect_failure rm -rf "$worker"/* 2>"$work/rm.log"
+	expect_equal "$before" "$(tree)" "the tree"
+	expect_equal "" "$(ls "$server/cache/ci")" "what the worker may remove"
+	expect_status 1 flock -n "$(lock 2 deploy)" true
+	wait_until 5 saw reader ".event == \"directory.removed\" and .key == \"ci/dir\" and .token_name == \"ci\" and .host == \"$(hostname)\""
+	stop_client c1
+}
+
+removals_and_broken_locks_name_the_token() {
+	new_token foreman --allow write:queues/old --allow write:locks/stuck
+	start_client c1 "$work/foreman"
+	follow reader 2
+	hold holder 3 stuck
+	touch "$worker/queues/old"
+	rm "$worker/queues/old"
+	ctl_on c1 lock break stuck
+	wait_until 5 saw reader '.event == "queue.removed" and .queue == "old" and .token_name == "foreman"'
+	wait_until 5 saw reader '.event == "lock.forced" and .token_name == "foreman" and .holders[0].node == 3'
+	grep 'queue.removed queue="old" .* token="foreman"' "$cluster/node2/coordd.log"
+	grep 'lock.forced lock="stuck" .* token="foreman"' "$cluster/node2/coordd.log"
+	stop_client c1
+}
+
+a_quota_gives_enospc() {
+	new_token small --quota 64k
+	start_client c1 "$work/small"
+	expect_failure dd if=/dev/zero of="$worker/cache/big" bs=4k count=32 2>"$work/error"
+	grep 'No space left' "$work/error"
+	rm "$worker/cache/big"
+	stop_client c1
+}
+
+wrong_rules_make_no_token() {
+	expect_status 2 ctl token --client --name wrong --allow 'take:queues/ci-*'
+	expect_status 2 ctl token --allow take:queues/ci-
+	for allow in '[]' '[1]' '["take:cache/"]' '"take:queues/"'; do
+		asks 400 without-rules /token/create "{\"name\":\"wrong\",\"allow\":$allow}"
+	done
+	expect_failure grep wrong <(ctl token list)
+}
+
+asks() { # STATUS TOKEN PATH [BODY]
+	local status
+
+	status=$(api 1 "$3" -H "Authorization: Bearer the-token-$2" ${4:+-d "$4"} -o "$work/answer")
+	expect_equal "$1" "$status" "$*: $(cat "$work/answer")"
+}
+
+http_tokens_have_the_same_rules() {
+	local path
+
+	asks 200 of-a-worker /queue/push '{"queue_name":"ci-builds","message":"x"}'
+	asks 200 of-a-worker /queue/pop '{"queue_name":"ci-builds"}'
+	asks 200 of-a-worker /queue/ack "{\"queue_name\":\"ci-builds\",\"id\":$(jq .id "$work/answer")}"
+	asks 200 of-a-worker /cache/write '{"key":"ci/http","value":"x"}'
+	asks 200 of-a-worker /cache/read '{"key":"conf/app"}'
+	asks 200 of-a-worker /lock/acquire '{"lock_id":"ci-http","client_id":"worker"}'
+	asks 200 of-a-worker /nodes
+	asks 403 of-a-worker /lock/break '{"lock_id":"ci-http"}'
+	asks 200 of-a-foreman /lock/break '{"lock_id":"ci-http"}'
+	grep 'lock.break_asked lock="ci-http" .* token="http-admin-2"' "$cluster/node1/coordd.log"
+
+	asks 200 without-rules /lock/acquire '{"lock_id":"deploy","client_id":"deployer"}'
+	asks 403 of-a-worker /lock/acquire '{"lock_id":"ci-1","client_id":"deployer","ttl":0.1}'
+	asks 403 of-a-worker /cache/read '{"key":"conf/link","follow":true}'
+	asks 403 of-a-worker /queue/pop '{"queue_names":["ci-builds","deploys"]}'
+	asks 403 of-a-foreman /token/list
+	asks 403 of-a-foreman /backup
+	# All but these two, which show only names. So a new path needs a decision.
+	for path in $(api 1 /openapi.json | head -n -1 | jq -r '.paths | to_entries[] | select(.value.post) | .key' |
+		grep -v -x -e /cache/list -e /queue/workers); do
+		asks 403 of-a-foreman "$path" "$(body_for "$path")"
+	done
+	asks 200 without-rules /lock/release '{"lock_id":"deploy","client_id":"deployer"}'
+	grep 'access.denied needs="read:cache/secret" .* token="http-work-1"' "$cluster/node1/coordd.log"
+	head -n 1 "$work/http-token" >"$work/first"
+	ctl --url "$(url 1)" --token-file "$work/first" queue push results x
+}
+
+body_for() {
+	case $1 in
+	/lock/*) echo '{"lock_id":"deploy","client_id":"deployer"}' ;;
+	/queue/push) echo '{"queue_name":"deploys","message":"x"}' ;;
+	/queue/*) echo '{"queue_name":"deploys","id":"1"}' ;;
+	*) echo '{"key":"secret","value":"x"}' ;;
+	esac
+}
+
+rules_hold() {
+	wait_until 20 grep -x setting "$worker/cache/conf/app"
+	denied ": <cache/secret"
+	denied "rm queues/deploys"
+}
+
+rules_survive_restarts_and_a_restore() {
+	start_client c1 "$work/ci"
+	ctl backup "$work/backup" # node 1 then starts from a snapshot
+	ctl restart
+	ctl_on c1 restart
+	rules_hold
+	expect_equal "${RULES[*]}" "$(ctl --json token list | jq -r '.tokens[0].allow | join(" ")')" "the rules"
+	stop_client c1
+
+	ctl restore "$work/backup" --dir "$work/restored" --listen "127.0.0.1:$((port + 8))"
+	"$COORDFS_COORDD" --dir "$work/restored" --secret-file "$cluster/secret" --http off 2>"$work/restored.log" &
+	process[restored]=$!
+	wait_until 20 coordctl --socket "$work/restored/http.sock" status
+	start_client c1 "$work/ci" $((port + 8))
+	rules_hold
+	stop_client c1
+	stop_client restored
+}
+
+# The command changes /etc, so it runs in a mount namespace with an empty one.
+join_keeps_the_token_unless_a_server_accepts_the_new_one() {
+	local token
+
+	unshare -m true || skip "no mount namespaces here"
+	new_token revoked
+	ctl token revoke revoked
+	for token in "$(cat "$work/revoked")" "$(sed 's/A\(...\)$/B\1/; t; s/.\(...\)$/A\1/' "$work/ci")"; do
+		# shellcheck disable=SC2016 # the inner shell expands them
+		unshare -m bash -ec '
+			for dir in /etc /var/lib /mnt /run; do mount -t tmpfs none $dir; done
+			mkdir /etc/coordfs
+			cp -p "$2" /etc/coordfs/client-token
+			! coordctl join --client "$0" "$1" 2>&1
+			cmp "$2" /etc/coordfs/client-token' "127.0.0.1:$port" "$token" "$work/ci" >"$work/said"
+		grep 'this client keeps its token' "$work/said"
+	done
+}
+
+run_cases \
+	a_farm_works \
+	root_gets_eacces_at_open \
+	tar_and_rm_touch_only_what_the_token_allows \
+	removals_and_broken_locks_name_the_token \
+	a_quota_gives_enospc \
+	wrong_rules_make_no_token \
+	http_tokens_have_the_same_rules \
+	join_keeps_the_token_unless_a_server_accepts_the_new_one \
+	rules_survive_restarts_and_a_restore
