@@ -15,6 +15,7 @@ Builds coordfs, brings up three servers and measures. Prints medians over the ro
   crowd   processor time of the servers for an idle client, and for a message without and with the idle clients
   start   time until a new client has a lock, and its memory, beside 500 MiB of messages and values
   local   a delegated lock and a cached read, on a server and on a client
+  rules   processor time of the servers for a message of a client, without and with ten rules
   vanish  queue calls of 10 clients, while another one vanishes each second
 
 options:
@@ -34,7 +35,7 @@ CROWD_MAX=125 # clients in one process, which must serve all of them within a th
 clients=1000
 rounds=3
 seconds=5
-only=crowd,start,local,vanish
+only=crowd,rules,start,local,vanish
 port=7301
 base=/var/tmp
 children=() # the crowds, or the client whose start is measured
@@ -55,7 +56,7 @@ parse() {
 		esac
 		shift 2
 	done
-	[[ ,$only =~ ^(,(crowd|start|local|vanish))+$ ]] || die "--only takes some of crowd,start,local,vanish"
+	[[ ,$only =~ ^(,(crowd|rules|start|local|vanish))+$ ]] || die "--only takes some of crowd,rules,start,local,vanish"
 	check_disk "$base"
 }
 
@@ -93,6 +94,10 @@ await() {
 
 now_us() { echo "${EPOCHREALTIME/./}"; }
 
+new_token() { # FILE OPTION...
+	(umask 077 && "$build/coordctl" --socket "$work/cluster/node1/http.sock" --json token --client "${@:2}" | jq -r .token >"$1")
+}
+
 # --- crowd --------------------------------------------------------------------------------------
 
 # Prints a line for each server: its processor time, and the time, in us.
@@ -112,9 +117,9 @@ measure_idle() { # WHO
 		END { print who, "idle_cpu_all", all, "%"; print who, "idle_cpu_busiest", most, "%" }'
 }
 
-measure_messages() { # WHO
+measure_messages() { # WHO MOUNT...
 	"$SOURCE/bench/cost.py" "$work/cluster" "$build/bench/bench-queue" -n "$1" -s "$seconds" -p 16 -c 16 \
-		-q "bench$RANDOM" "$work"/cluster/mnt? | grep -E '16c_(rate|cpu_leader|cpu_voter) '
+		-q "bench$RANDOM" "${@:2}" | grep -E '16c_(rate|cpu_leader|cpu_voter) '
 }
 
 has_no_clients() { jq -e '.total == 0' "$work/cluster/mnt1/status/clients" >/dev/null || ! sleep 0.5; }
@@ -126,7 +131,7 @@ round_crowd() {
 
 	await has_no_clients
 	record measure_idle alone
-	record measure_messages alone
+	record measure_messages alone "$work"/cluster/mnt?
 	mkdir "$work/crowd"
 	: >"$work/child.log"
 	for ((rest = clients; rest > 0; rest -= CROWD_MAX)); do
@@ -136,7 +141,7 @@ round_crowd() {
 	done
 	await crowds_are_ready
 	record measure_idle crowd
-	record measure_messages crowd
+	record measure_messages crowd "$work"/cluster/mnt?
 	children_check
 	children_stop
 	rm -r "$work/crowd"
@@ -153,9 +158,9 @@ fill() {
 	sync "$mount"/cache/full-*
 }
 
-client_start() {
+client_start() { # [OPTION...]
 	mkdir -p "$work/client"
-	setsid "$build/coordd" --dir "$work/client-data" --mount "$work/client" "${connect[@]}" >"$work/child.log" 2>&1 &
+	setsid "$build/coordd" --dir "$work/client-data" --mount "$work/client" "${connect[@]}" "$@" >"$work/child.log" 2>&1 &
 	children=($!)
 	await flock "$work/client/locks/ready" true
 }
@@ -182,6 +187,19 @@ round_local() {
 		record measure_local "$measure" server "$work/cluster/mnt1"
 		record measure_local "$measure" client "$work/client"
 	done
+	children_stop
+}
+
+# --- rules --------------------------------------------------------------------------------------
+
+# The rule that allows the messages is the last one.
+round_rules() {
+	[ -e "$work/ruled" ] || new_token "$work/ruled" --allow=write:queues/other{1..8} --allow lock:locks/ --allow write:queues/bench
+	client_start
+	record measure_messages plain "$work/client"
+	children_stop
+	client_start --client-token "$work/ruled"
+	record measure_messages ruled "$work/client"
 	children_stop
 }
 
@@ -217,6 +235,9 @@ report() {
 				idle_us = added("idle_cpu_busiest") * 1e4 / m["crowd queue_16p16c_rate"]
 				printf "       of a message, %.3g us are what the clients cost without messages, too\n", idle_us
 			}
+			if (busiest("plain") > 0) {
+				target("a message at the busiest server, with ten rules by none", busiest("ruled") / busiest("plain"), 1.05)
+			}
 			if ("client ready" in m) {
 				target("start of a client, ms", m["client ready"], 1000)
 				target("its memory, MB", m["client memory"], 30)
@@ -234,7 +255,7 @@ build_release bench-crowd bench-mount bench-queue
 ninja -C "$build" coordctl >"$work/build.log" || die "the build failed: $(tail -n 20 "$work/build.log")"
 # The servers share their cores with all clients: no election must follow from that.
 cluster up --port "$port" --http-port $((port + 3)) --coordd "$build/coordd" -- --election-timeout 1500ms >/dev/null
-(umask 077 && "$build/coordctl" --socket "$work/cluster/node1/http.sock" --json token --client | jq -r .token >"$work/token")
+new_token "$work/token"
 connect=(--connect "127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))" --client-token "$work/token")
 for part in ${only//,/ }; do
 	for ((round = 1; round <= rounds; round++)); do
