@@ -143,13 +143,10 @@ make_builds() {
 
 # report_meson BUILD LOG: prints the results from meson's log, which has one JSON object for each test.
 report_meson() {
-	local test label result
+	local label result test
 
-	while IFS= read -r test; do
-		label=$(jq -r '"\(.name | sub("^[^:]*:"; "") | sub(" / "; ": ")) (\(.duration * 10 | round / 10) s"' \
-			<<<"$test")
+	while IFS=$'\t' read -r label result test; do
 		label+=", $1)"
-		result=$(jq -r .result <<<"$test")
 		case $result in
 		OK) ok "$label" ;;
 		SKIP) skip "$label: $(jq -r '.stdout // ""' <<<"$test" | tail -n 1)" ;;
@@ -158,7 +155,7 @@ report_meson() {
 			not_ok "$label: $result"
 			;;
 		esac
-	done < <(jq -c . "$2")
+	done < <(jq -r '"\(.name | sub("^[^:]*:"; "") | sub(" / "; ": ")) (\(.duration * 10 | round / 10) s\t\(.result)\t\(tojson)"' "$2")
 }
 
 # meson_tests SUITE NAME: runs the tests on every build; meson_report prints the results. The time limits are

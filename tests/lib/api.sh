@@ -20,6 +20,7 @@ answers() {
 
 	answer=$("$@")
 	expect_equal "$want" "$(tail -n 1 <<<"$answer")" "status of $*: $answer"
+	[ "$answer" != "$want" ] || fail "no body: $*" # jq -e succeeds without input
 	head -n -1 <<<"$answer" | jq -e "$filter" || fail "not $filter: $answer"
 }
 

@@ -217,31 +217,26 @@ leader() { # NODE THAT IS ASKED
 # id_of NODE: prints the number by which reports and events call the node.
 id_of() { echo "$1"; }
 
-sessions_of() { timeout $((5 * SLOW)) jq .sessions "$cluster/mnt$1/status/sessions"; } # NODE THAT IS ASKED
+# sessions_of NODE [FILTER]: prints the sessions that the node lists, or what jq's FILTER makes of them.
+sessions_of() { timeout $((5 * SLOW)) jq -e ".sessions | ${2:-.}" "$cluster/mnt$1/status/sessions"; }
 
 # Does the first node still list a session of the second?
-has_session() { sessions_of "$1" | jq -e "any(.node == $(id_of "$2"))"; } # NODE THAT IS ASKED, NODE
+has_session() { sessions_of "$1" "any(.node == $(id_of "$2"))"; } # NODE THAT IS ASKED, NODE
 
-has_no_session() { sessions_of "$1" | jq -e "all(.node != $(id_of "$2"))"; } # NODE THAT IS ASKED, NODE
+has_no_session() { sessions_of "$1" "all(.node != $(id_of "$2"))"; } # NODE THAT IS ASKED, NODE
 
-# lock_report NODE NAME: prints the lock's entry in status/locks, or an empty one if it has none.
+# lock_report NODE NAME [FILTER]: prints the lock's entry in status/locks, or an empty one if it has none.
 lock_report() {
 	jq -c --arg name "$2" \
-		'[.locks[] | select(.name == $name)] + [{n_holders: 0, n_waiters: 0}] | .[0]' \
+		'[.locks[] | select(.name == $name)] + [{n_holders: 0, n_waiters: 0}] | .[0] | '"${3:-.}" \
 		"$cluster/mnt$1/status/locks"
 }
 
-holders_are() { # NODE NAME COUNT
-	[ "$(lock_report "$1" "$2" | jq .n_holders)" = "$3" ]
-}
+holders_are() { [ "$(lock_report "$1" "$2" .n_holders)" = "$3" ]; } # NODE NAME COUNT
 
-waiters_are() { # NODE NAME COUNT
-	[ "$(lock_report "$1" "$2" | jq .n_waiters)" = "$3" ]
-}
+waiters_are() { [ "$(lock_report "$1" "$2" .n_waiters)" = "$3" ]; } # NODE NAME COUNT
 
-is_free() { # NODE NAME
-	holders_are "$1" "$2" 0 && waiters_are "$1" "$2" 0
-}
+is_free() { [ "$(lock_report "$1" "$2" '[.n_holders, .n_waiters]')" = '[0,0]' ]; } # NODE NAME
 
 # is_taken_or_lost NODE NAME WHO: WHO has the lock, unless its node has stood still for as long as its lease. Then WHO was
 # told, and ends.

@@ -52,4 +52,4 @@ mc() {
 # From the log: a client cannot be asked while it is paused or dead.
 id_of() { sed -n 's/.* client\.start id=\([0-9]*\).*/\1/p' "$cluster/node$1/coordd.log" | tail -n 1; }
 
-sessions_of() { timeout $((5 * SLOW)) jq .clients "$cluster/mnt$1/status/clients"; }
+sessions_of() { timeout $((5 * SLOW)) jq -e ".clients | ${2:-.}" "$cluster/mnt$1/status/clients"; }
