@@ -158,7 +158,7 @@ report_meson() {
 	done < <(jq -r '"\(.name | sub("^[^:]*:"; "") | sub(" / "; ": ")) (\(.duration * 10 | round / 10) s\t\(.result)\t\(tojson)"' "$2")
 }
 
-# meson_tests SUITE NAME: runs the tests on every build; meson_report prints the results. The time limits are
+# meson_tests SUITE NAME [OPTION...]: runs the tests on every build; meson_report prints the results. The time limits are
 # only for tests that hang: on a busy machine any test may take many times as long as usual.
 meson_tests() {
 	local build rc
@@ -171,24 +171,25 @@ meson_tests() {
 		elif [ "$1" = sim ] && is_sanitized "$build"; then
 			names=(sim_scenarios sim_seeds) # the other seeds run without sanitizers
 		fi
-		rm -f "$build/meson-logs/$1.json"
+		rm -f "$build/meson-logs/$1"*.json # meson appends the name of a wrapper
 		rc=0
-		meson test -C "$build" --no-rebuild --suite "$1" --logbase "$1" --timeout-multiplier 20 \
+		meson test -C "$build" --no-rebuild --suite "$1" --logbase "$1" --timeout-multiplier 20 "${@:3}" \
 			${names[@]+"${names[@]}"} >"$scratch/$1-${build//\//_}.out" 2>&1 || rc=$?
 		echo "$rc" >"$scratch/$1-${build//\//_}.rc"
 	done
 }
 
 meson_report() { # SUITE
-	local build before out
+	local build before out log
 
 	for build in ${builds[@]+"${builds[@]}"}; do
 		out=$scratch/$1-${build//\//_}
 		before=$failed
-		if [ -s "$out.rc" ] && [ -s "$build/meson-logs/$1.json" ]; then
-			report_meson "$build" "$build/meson-logs/$1.json"
+		log=$(echo "$build/meson-logs/$1"*.json)
+		if [ -s "$out.rc" ] && [ -s "$log" ]; then
+			report_meson "$build" "$log"
 		fi
-		if [ "$(cat "$out.rc" 2>/dev/null)" != 0 ] && [ "$failed" = "$before" ]; then
+		if [ "$failed" = "$before" ] && { [ "$(cat "$out.rc" 2>/dev/null)" != 0 ] || [ ! -s "$log" ]; }; then
 			tail -n 100 "$out.out" | indent
 			not_ok "$1: meson test did not run all tests ($build)"
 		fi
@@ -207,12 +208,10 @@ sweep() {
 	local cmdline pid target
 	local -a targets
 
-	for cmdline in /proc/[0-9]*/cmdline; do
-		if grep -q -s -z -F "$1/" "$cmdline"; then
-			pid=${cmdline#/proc/}
-			kill -KILL "${pid%/cmdline}" 2>/dev/null || true # it may have ended already
-		fi
-	done
+	while read -r cmdline; do
+		pid=${cmdline#/proc/}
+		kill -KILL "${pid%/cmdline}" 2>/dev/null || true # it may have ended already
+	done < <(grep -l -s -z -F -f <(echo "$1/") -- /proc/[0-9]*/cmdline)
 	# The list is read before the first unmount, which changes it.
 	mapfile -t targets < <(awk '{print $5}' /proc/self/mountinfo)
 	for target in ${targets[@]+"${targets[@]}"}; do
@@ -569,7 +568,7 @@ run_all() {
 	linting=$!
 	run_meson unit ""
 	run_meson fuzz ""
-	(renice -n 19 -p "$BASHPID" >/dev/null && meson_tests sim "") &
+	(renice -n 19 -p "$BASHPID" >/dev/null && meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh") &
 	simulations=$!
 	run_mount ""
 	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
@@ -578,12 +577,13 @@ run_all() {
 	tidy_report
 }
 
-# A version manager's python3 is a script that takes ten times as long to start as Python, and the tests start thousands.
-bypass_python_wrapper() {
-	local real
-
-	real=$(python3 -c 'import sys; print(sys.executable)') || return 0
-	[ "$real" -ef "$(command -v python3)" ] || PATH=$(dirname "$real"):$PATH
+# The modules that the tests need are installed for the system's Python. A version manager's python3 also takes several
+# times as long to start, and the tests start thousands.
+use_system_python() {
+	[ -x /usr/bin/python3 ] && [ ! /usr/bin/python3 -ef "$(command -v python3)" ] || return 0
+	mkdir -m 755 "$scratch/bin"
+	ln -s /usr/bin/python3 "$scratch/bin/"
+	PATH=$scratch/bin:$PATH
 }
 
 main() {
@@ -623,7 +623,7 @@ main() {
 		run_kernel "$name"
 		return
 	fi
-	bypass_python_wrapper
+	use_system_python
 	run "$kind" "$name"
 	[ "$skipped" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"
