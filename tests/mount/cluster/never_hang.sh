@@ -131,12 +131,19 @@ with_the_others_stopped_nothing_hangs() {
 # The waiter has the lock if the node stood still for as long as its lease.
 waits_or_has() { waiters_are "$1" patient 1 || has b; } # NODE
 
-# A wait that began while there was a majority has no time limit, even if leader or session are lost meanwhile.
-a_blocked_wait_survives_the_loss_of_the_majority() {
+b_waits_for_a() {
 	hold a 1 patient -p -r
 	grab b 1 patient
 	wait_until 5 waits_or_has 1
-	has_not b || skip "too slow a machine: node 1 stood still"
+	has b || return 0
+	drop b
+	drop a
+	return 1
+}
+
+# A wait that began while there was a majority has no time limit, even if leader or session are lost meanwhile.
+a_blocked_wait_survives_the_loss_of_the_majority() {
+	b_waits_for_a || b_waits_for_a || b_waits_for_a || fail "node 1 has lost its lease three times"
 	mc kill 2
 	mc kill 3
 	wait_until 10 told a error
