@@ -195,6 +195,17 @@ lock() { echo "$cluster/mnt$1/locks/$2"; } # NODE NAME
 
 queue() { echo "$cluster/mnt$1/queues/$2"; } # NODE NAME
 
+# Nodes that were killed leave their journals in /dev/shm. cleanup removes those that this function has noted.
+note_journals() { # DIR...
+	find "$@" -xdev -name journal -lname '/dev/shm/coordfs-*' -printf '%l\n' >>"$work/journals" 2>/dev/null || true
+}
+
+# wipe DIR...: removes directories that may hold the data of killed nodes.
+wipe() {
+	note_journals "$@"
+	rm -r "$@"
+}
+
 node_pid() { cat "$cluster/node$1/coordd.pid"; }
 
 guards() { pgrep -f -x "coordd-guard $(realpath -m "$cluster/node$1") .*"; } # NODE
@@ -429,8 +440,8 @@ cleanup() {
 		# A failure is ignored here: run.sh removes what is left.
 		"$SOURCE/mount-cluster.sh" down --dir "$(dirname "$config")" >/dev/null 2>&1 || true
 	done
-	# Nodes that were killed leave their journals in /dev/shm.
-	find "$work" -xdev -name journal -lname '/dev/shm/coordfs-*' -printf '%l\0' 2>/dev/null | xargs -0 rm -f || true
+	note_journals "$work"
+	xargs -a "$work/journals" rm -f || true
 	rm -rf --one-file-system "$work" 2>/dev/null || {
 		# A supervisor leaves its mount point immutable.
 		find "$work" -xdev -type d -exec chattr -f -i {} + || true

@@ -104,7 +104,7 @@ what_is_synced_outlives_its_node_and_disk() {
 	write_with "$(value 1 synced)" lost '0' # last: the node must not lose it before it is killed
 	expect_equal lost "$(cat "$(value 1 synced)")" "before the crash, at the writer's node"
 	mc kill 1
-	rm -r "$cluster/node1"
+	wipe "$cluster/node1"
 	wait_until 20 reads 2 synced safe
 	wait_until 20 reads 3 synced safe
 	reads 2 sync 'with each write'

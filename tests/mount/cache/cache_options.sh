@@ -72,7 +72,7 @@ a_write_outlives_its_node_when_it_has_returned() {
 	echo second >>"$(value 1 through)"
 	mc kill 1
 	exec {other}>&-
-	rm -r "$cluster/node1"
+	wipe "$cluster/node1"
 	wait_until 20 timeout $((10 * SLOW)) cat "$(value 2 through)"
 	expect_equal $'first\nsecond' "$(cat "$(value 2 through)")" "what is left"
 }

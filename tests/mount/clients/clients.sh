@@ -44,7 +44,7 @@ is_refused() {
 	wait_until 20 is_gone $!
 	expect_failure wait $!
 	grep "$2" "$cluster/node$1/coordd.log"
-	rm -r "$cluster/node$1"
+	wipe "$cluster/node$1"
 }
 
 # take_job WHO NODE QUEUE: starts a worker that keeps the first job in flight.

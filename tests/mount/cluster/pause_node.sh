@@ -210,6 +210,7 @@ the_maker_of_a_lock_by_name_is_told() {
 the_disk_is_left() {
 	mc down
 	logs_are_clean
+	note_journals "$cluster"
 	! mountpoint "$cluster/node1" || wait_until 5 umount "$cluster/node1" # the end of a process may still hold it
 }
 

@@ -10,6 +10,13 @@
 # shellcheck source=tests/lib/ctl.sh
 . "$SOURCE/tests/lib/ctl.sh"
 
+# A node without a free descriptor cannot remove its journal.
+if [ -z "${COORDFS_OWN_SHM:-}" ] && unshare -m true 2>/dev/null; then
+	cleanup
+	COORDFS_OWN_SHM=1 exec unshare -m "$0" "$@"
+fi
+[ -z "${COORDFS_OWN_SHM:-}" ] || mount -t tmpfs tmpfs /dev/shm
+
 need_fuse
 port=$(free_port)
 mkdir "$cluster"

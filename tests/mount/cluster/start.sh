@@ -292,7 +292,7 @@ a_start_may_be_ended_at_any_moment() {
 	local i signal rc
 	for i in $(seq 0 39); do
 		for signal in TERM KILL; do
-			[ $((i % 8)) != 0 ] || rm -rf "$work/ended"
+			[ $((i % 8)) != 0 ] || [ ! -e "$work/ended" ] || wipe "$work/ended"
 			start_in "$work/ended"
 			sleep "0.0$((i * 2 / 10))$((i * 2 % 10))"
 			kill "-$signal" "$pid"
@@ -337,7 +337,7 @@ a_killed_node_whose_directory_is_wiped_gets_its_mount_point() {
 	wait_until 10 grep -qx sleep "/proc/$holder/comm"
 	kill -KILL "$pid"
 	wait_until 10 is_gone "$pid"
-	rm -r "$work/wiped"
+	wipe "$work/wiped"
 	start_in "$work/wiped" --mount "$work/mnt" --ttl 9s --http off
 	wait_until 20 grep -qE 'fs.stale_unmounted|another coordd' "$work/said"
 	said fs.stale_unmounted

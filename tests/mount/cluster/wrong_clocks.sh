@@ -268,7 +268,7 @@ the_only_server_keeps_durations() {
 	local off
 	mc down
 	logs_are_clean
-	rm -r "$cluster" "$work"/clocks/*
+	wipe "$cluster" "$work"/clocks/*
 	cluster_up 1 --ttl $((4 + SLOW))s
 	mc up --clients 1
 	begin_long 1 c1

@@ -153,7 +153,7 @@ a_node_that_nobody_can_help_waits_for_its_files_and_then_goes_on() {
 	cp "$dir.files"/* "$dir/backlog"
 	wait_until "$PATIENCE" coordctl --socket "$dir/http.sock" queue push other next
 	end_alone
-	rm -r "$dir" "$dir.files" "$work/salvaged"
+	wipe "$dir" "$dir.files" "$work/salvaged"
 	mv "$dir.bare" "$dir"
 	start_alone "$dir" --ttl $((1 + SLOW / 2))s
 	wait_until "$PATIENCE" coordctl --socket "$dir/http.sock" queue push other next
@@ -161,7 +161,7 @@ a_node_that_nobody_can_help_waits_for_its_files_and_then_goes_on() {
 	expect_equal "job next" "$(xargs <"$dir.mnt/queues/other@peek")" "the other queue"
 	expect_equal "$depth" "$(depth_of "$dir.mnt" jobs)" "the messages that are left"
 	end_alone
-	rm -r "$dir"
+	wipe "$dir"
 }
 
 a_node_starts_without_its_files_and_gets_them_back() {

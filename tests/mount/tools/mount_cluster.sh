@@ -226,7 +226,7 @@ a_removed_node_is_named_and_joins_again_without_its_directory() {
 		wait_until 20 node_is_dead $node
 		within 30000 expect_status 1 mc2 up 2>"$work/error"
 		grep -F "node $node was removed from the cluster" "$work/error"
-		rm -r "$work/second/node$node"
+		wipe "$work/second/node$node"
 		mc2 up
 	done
 	wait_until 10 ids2_are '[1,3,5,6]'

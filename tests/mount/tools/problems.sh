@@ -214,6 +214,7 @@ a_clients_directory_is_refused_as_that_of_a_node() {
 the_disk_is_left() {
 	mc down
 	logs_are_clean
+	note_journals "$cluster"
 	wait_until 5 umount "$cluster/node3"
 }
 
