@@ -1,23 +1,16 @@
 #!/usr/bin/env bash
 # package.sh - builds the Debian package, installs it in a minimal system, sets up a cluster of several machines with it,
 # and removes it.
-#
-# A machine is a set of namespaces: it has a network interface, processes and files of its own, and shares the
-# installed programs with the others.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=tests/lib/net.sh
 . "$(dirname "$0")/../../lib/net.sh"
+# shellcheck source=tests/lib/machines.sh
+. "$(dirname "$0")/../../lib/machines.sh"
 
 need_fuse
 [ "$(id -u)" = 0 ] || skip_all "not root"
-root=$work/root
-
-in_root() {
-	chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
-		${http_proxy:+http_proxy="$http_proxy"} "$@"
-}
 
 need_root() { [ -x "$root/usr/bin/coordd" ] || skip "the package is not installed"; }
 
@@ -43,11 +36,8 @@ lintian_finds_no_error() {
 }
 
 it_installs_on_a_clean_system() {
-	mmdebstrap --quiet --variant=apt --skip=cleanup/apt --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
-		bookworm "$root" 2>"$work/clean.log" || skip "no clean system can be made: $(tail -n 1 "$work/clean.log")"
-	cp "$work"/coordfs_*.deb "$root/coordfs.deb"
-	cp /etc/resolv.conf "$root/etc/"
-	in_root apt-get install -y --no-install-recommends ./coordfs.deb
+	make_system
+	install_package "$work"/coordfs_*.deb
 	expect_equal "" "$(in_root sh -c 'command -v gcc || true')" "a compiler"
 	in_root coordd --version
 	test -e "$root/lib/systemd/system/coordd.service"
@@ -55,52 +45,7 @@ it_installs_on_a_clean_system() {
 	test -x "$root/sbin/mount.coordfs"
 }
 
-# --- machines -----------------------------------------------------------------------------------
-
-# Starts a machine with an empty disk, which is $cluster/nodeN outside. It is called nN, and has the address 127.0.1.1 for
-# this name, as Debian's installer writes it.
-machine_up() { # NUMBER
-	mkdir -p "$cluster/node$1" "$root/etc/coordfs" "$root/var/lib/coordfs"
-	touch "$root/etc/hosts"
-	printf "$NET.%d n%d\n" 1 1 2 2 3 3 4 4 5 5 | sed "s/.* n$1$/127.0.1.1 n$1/" >"$work/hosts$1"
-	# shellcheck disable=SC2016 # the inner shell expands it
-	nsenter --net="/run/netns/$(host "$1")" unshare -m -p -f --kill-child bash -ec '
-		mount --rbind /dev "$1/dev"
-		mount -t proc proc "$1/proc"
-		mount -t tmpfs none "$1/etc/coordfs"
-		mount -t tmpfs none "$1/mnt"
-		mount --bind "$2" "$1/var/lib/coordfs"
-		mount --bind "$3" "$1/etc/hosts"
-		touch "$1/mnt/is_up"
-		exec chroot "$1" sleep infinity' bash "$root" "$cluster/node$1" "$work/hosts$1" &
-	echo $! >"$work/machine$1"
-	disown # so that case_cleanup does not kill it
-	wait_until 20 on "$1" test -e /mnt/is_up
-}
-
-# Runs a command on a machine.
-on() { # NUMBER COMMAND...
-	local pid
-	pid=$(pgrep -P "$(cat "$work/machine$1")")
-	shift
-	nsenter -t "$pid" -n -m -p -r -w env -i PATH=/usr/sbin:/usr/bin HOME=/root "$@"
-}
-
-machine_down() { # NUMBER
-	kill -KILL "$(cat "$work/machine$1")" || true # it may not have started; all its processes end with it
-	wait_until 10 is_gone "$(cat "$work/machine$1")"
-	rm "$work/machine$1"
-}
-
-machines_down() {
-	local machine
-	for machine in "$work"/machine*; do
-		[ ! -e "$machine" ] || machine_down "${machine#"$work/machine"}"
-	done
-	net_down
-	cleanup
-}
-trap machines_down EXIT
+trap 'machines_down; cleanup' EXIT
 
 members() { # FILTER: of jq, for the list of nodes as machine 1 has it
 	on 1 coordctl --json members | jq -e -c "$1"
@@ -205,7 +150,7 @@ a_learner_joins_and_leaves() {
 a_lost_machine_is_replaced() {
 	need_machines
 	machine_down 3
-	rm -r "$cluster/node3"
+	wipe "$cluster/node3"
 	machine_up 3
 	on 1 coordctl members remove 3
 	# shellcheck disable=SC2046 # it is a command
@@ -218,7 +163,7 @@ a_lost_machine_is_replaced() {
 no_second_cluster_begins_when_a_disk_is_missing() {
 	need_machines
 	machine_down 4
-	rm -r "$cluster/node4"
+	wipe "$cluster/node4"
 	machine_up 4
 	on 4 sh -c 'umask 077; echo the-secret-of-this-cluster >/etc/coordfs/secret'
 	expect_failure on 4 coordctl init 2>"$work/refused"
@@ -280,7 +225,7 @@ the_last_survivor_begins_a_new_cluster() {
 	wait_until 10 on 1 grep -q survives /mnt/coord/queues/last@peek
 	for i in 2 3; do
 		machine_down "$i"
-		rm -r "$cluster/node$i"
+		wipe "$cluster/node$i"
 		machine_up "$i"
 	done
 	on 1 umount -l /mnt/coord
