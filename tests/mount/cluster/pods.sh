@@ -34,6 +34,7 @@ new_token() { ctl --json token --client --name "$1" | jq -r .token; } # NAME
 client_up() {
 	mkdir -p shared
 	[ -e keys ] || secret_volume keys token "$(new_token "${PWD##*.}")"
+	: >"$work/said" # the wait below must not find the log of the last coordd
 	"$@" coordd --dir "$PWD/dir" --connect "127.0.0.1:$port" --client-token keys/token --mount "$PWD/shared/tree" \
 		--socket "$PWD/shared/tree.sock" --ttl $((5 * SLOW))s 2>"$work/said" &
 	client=$!
@@ -159,6 +160,7 @@ a_secret_volume_is_read_again_but_not_rotated() {
 		expect_status 1 "${node[@]}"
 		chgrp "$(id -g)" keys/secret
 	fi
+	: >"$work/said" # the wait below must not find the log of the last coordd
 	"${node[@]}" 2>"$work/said" &
 	wait_until 20 grep -q session.live "$work/said"
 	expect_status 125 coordctl --socket dir/http.sock secret rotate --secret-file keys/secret 2>refusal
