@@ -81,16 +81,10 @@ def check_openapi():
 
 
 def check_manual():
-    listed = set()
-    page = (SOURCE / "docs/http-api.md").read_text()
-    for paths, fields in re.findall(r"^\| (`POST [^|]*)\| (`[^|]*)\|", page, re.M):
-        paths = set(re.findall(r"/[a-z/]+", paths)) & set(ROUTES)
-        listed |= paths
-        names = set(re.findall(r"`(\w+)`", fields)) | (set(SETTINGS) if "settings of" in fields else set())
-        for name in names ^ {name for path in paths for name in ROUTES[path]}:
-            yield f"{paths} {name} is only in one of http-api.md and the table"
-    for path in set(ROUTES) - listed:
-        yield f"{path} is not in http-api.md"
+    rows = re.findall(r"^\| `(?:POST|GET) [^|]*", (SOURCE / "docs/http-api.md").read_text(), re.M)
+    described = json.loads((SOURCE / "core/daemon/api/pages/openapi.json").read_text())["paths"]
+    for path in set(re.findall(r"/[a-z/]*", " ".join(rows))) ^ (set(described) - {"/docs", "/openapi.json"}):
+        yield f"{path} is only in one of http-api.md and openapi.json"
     section = (SOURCE / "docs/coordfs.5").read_text().partition(".Ss Settings\n")[2].partition("\n.El")[0]
     items = dict(re.findall(r"\.It Va user\.coordfs\.(\w+) Ta (.*?)(?= \.It |$)", section.replace("\n", " ")))
     for name in set(items) ^ set(SETTINGS):
