@@ -20,6 +20,7 @@ dpkg-checkbuilddeps || die "packages are missing: apt-get build-dep ."
 
 sed -i "0,/^  version: '.*',/s//  version: '$version',/" meson.build
 sed -i "0,/^    \"version\": \".*\",/s//    \"version\": \"$version\",/" core/daemon/api/pages/openapi.json
+sed -i "s/^version: .*/version: $version/" etc/kubernetes/chart/Chart.yaml
 sed -i "s/^## Next release\$/## $version/" CHANGELOG.md
 {
 	printf 'coordfs (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n' "$version"
