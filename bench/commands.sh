@@ -16,6 +16,7 @@ are installed.
 
   calls   one call of coordctl --version, queue push and lock run; beside echo, flock and etcdctl lock
   jobs    queue run -- true, with one worker and with four; beside xargs, a loop on the mount, and parallel
+  http    pop and ack over one connection, and the processor time that each node spends on them
   unpack  tar unpacks 200 small files into cache/; beside a local disk
 
 options:
@@ -36,7 +37,7 @@ PARALLEL_SHARE=10 # parallel gets a tenth of the jobs, and etcdctl a tenth of th
 rounds=5
 calls=100
 jobs=2000
-only=calls,jobs,unpack
+only=calls,jobs,http,unpack
 port=7401
 base=/var/tmp
 
@@ -56,7 +57,7 @@ parse() {
 		esac
 		shift 2
 	done
-	[[ ,$only =~ ^(,(calls|jobs|unpack))+$ ]] || die "--only takes some of calls,jobs,unpack"
+	[[ ,$only =~ ^(,(calls|jobs|http|unpack))+$ ]] || die "--only takes some of calls,jobs,http,unpack"
 	check_disk "$base"
 }
 
@@ -122,6 +123,11 @@ round_jobs() {
 		fi
 	done
 	record rate_of_queue read-loop read_loop
+}
+
+round_http() {
+	seq "$jobs" >"$tree/queues/http"
+	record "$SOURCE/bench/cost.py" "$work/cluster" "$SOURCE/bench/http_jobs.py" "$COORDFS_SOCKET" http
 }
 
 # --- unpack -------------------------------------------------------------------------------------
