@@ -32,6 +32,35 @@ measure_machines() {
 	quota_lift
 }
 
+# pass_lists: each machine pushes a list to a queue of its own, and then takes it in batches.
+pass_lists() {
+	local i
+	local -a pids=()
+
+	for i in "${!all[@]}"; do
+		{
+			cat "$work/list" >"${all[i]}/queues/list$i" &&
+				cmp "$work/list" <(cat "${all[i]}/queues/list$i@batch@drain")
+		} &
+		pids+=($!)
+	done
+	for i in "${pids[@]}"; do
+		wait "$i" || return
+	done
+}
+
+# Measures the running cluster under quotas, with messages of the same size as in the other measures, but in lists.
+measure_lists() {
+	local each=$((list_lines / 20))
+	local list_lines=$((each * ${#all[@]})) # timed() divides this by the time
+
+	progress lists
+	seq -f %099g "$each" >"$work/list"
+	limit_machines
+	record timed lists pass_lists
+	quota_lift
+}
+
 # measure_clusters N: measures the first N clusters of three together, by one program and so by one clock. Its callers
 # take the mounts and the queues in turn, so in this order each cluster has $QUEUES queues of its own.
 measure_clusters() {
@@ -66,6 +95,7 @@ growth_round() {
 	for n in 1 3 5 7; do
 		grow "$n"
 		measure_machines "machines-$n"
+		[ "$n" != 3 ] || measure_lists
 	done
 	end_cluster
 	for n in 0 4 8 12; do

@@ -380,7 +380,7 @@ main() {
 	fi
 	"$SOURCE/bench/charts/draw.sh" "$docs"
 	echo
-	! $growth || awk '$2 == "queue_rate"' "$docs/pictures/$figures"
+	! $growth || awk '$2 ~ /^(queue|lists)_rate$/' "$docs/pictures/$figures"
 	"$SOURCE/bench/charts/shapes.py" "$docs/pictures/$figures" | grep -v '^left out' || true # a machine may well differ
 	$quick || warn_of_few_rounds "$docs/pictures/$figures"
 	[ "$failures" = 0 ] || die "$failures measures have failed, see above; the figures lack them"
