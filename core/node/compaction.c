@@ -67,6 +67,7 @@ static void begin(struct node *n)
 	}
 	c->taking = (refers ? state_snapshot_begin_referring : state_snapshot_begin)(n->state);
 	c->asked = false;
+	c->faults_begun = c->faults;
 	c->begun_ms = n->now_ms;
 	c->bytes = 0;
 	c->unreferring = !refers;
@@ -180,11 +181,16 @@ static bool helps_backlog(const struct node *n)
 	       (saves_room && n->now_ms >= n->own->compaction.rest_ms);
 }
 
+static bool is_faulty(const struct compaction *c)
+{
+	return c->faults_done != c->faults;
+}
+
 static bool is_due(const struct node *n)
 {
 	const struct compaction *c = &n->own->compaction;
 
-	return c->asked || c->renew_index != 0 ||
+	return c->asked || is_faulty(c) ||
 	       ((c->bytes_since >= c->due_bytes || helps_backlog(n)) &&
 		       c->bytes_since >= put_off_bytes(n));
 }
@@ -199,7 +205,7 @@ static bool may_begin(const struct node *n)
 	       raft_term_at(n->raft, state_index(n->state)) != 0;
 }
 
-/* A snapshot needs a larger index than the newest one: submit a command without effect. */
+/* Only a snapshot with a larger index frees files: submit a command without effect. */
 static void nudge(struct node *n)
 {
 	struct compaction *c = &n->own->compaction;
@@ -216,19 +222,14 @@ static void nudge(struct node *n)
 /* A snapshot that is under way may have the same fault. */
 void compaction_renew(struct node *n)
 {
-	struct compaction *c = &n->own->compaction;
-
-	c->renew_index =
-		MAX(raft_snapshot_index(n->raft), c->taking != NULL || c->finishing ? c->index : 0);
+	n->own->compaction.faults++;
 }
 
-/* The newest snapshot has this index now. */
-static void renewed(struct node *n, uint64_t index)
+/* The newest snapshot has none of the first `faults`. */
+static void renewed(struct node *n, uint64_t faults)
 {
-	if (index > n->own->compaction.renew_index) {
-		n->own->compaction.renew_index = 0;
-		n->damage.snapshot = false;
-	}
+	n->own->compaction.faults_done = faults;
+	n->damage.snapshot = n->damage.snapshot && is_faulty(&n->own->compaction);
 }
 
 /* Tell the leader that its snapshot did not fit when there may be room again, as it starts over at
@@ -272,7 +273,8 @@ void compaction_turn(struct node *n)
 	if (!may_begin(n)) {
 		return;
 	}
-	if (state_index(n->state) > raft_snapshot_index(n->raft)) {
+	/* A faulty one is replaced at the same index, as the next commit may need it. */
+	if (state_index(n->state) > raft_snapshot_index(n->raft) || is_faulty(c)) {
 		begin(n);
 	} else {
 		nudge(n);
@@ -285,7 +287,7 @@ void core_snapshot_newest(struct core *c, struct core_snapshot *ret_newest)
 	uint64_t index = raft_snapshot_index(n->raft);
 
 	*ret_newest = (struct core_snapshot){index, index == 0 ? 0 : raft_term_at(n->raft, index),
-		n->now_ms < n->own->compaction.no_room_ms};
+		n->now_ms < n->own->compaction.no_room_ms, is_faulty(&n->own->compaction)};
 }
 
 uint64_t core_snapshot_take(struct core *c)
@@ -297,8 +299,7 @@ uint64_t core_snapshot_take(struct core *c)
 	if (!n->own->compaction.asked) {
 		scrub_snapshot(n);
 	}
-	return MAX(
-		index, n->own->compaction.renew_index != 0 ? raft_snapshot_index(n->raft) + 1 : 0);
+	return index;
 }
 
 void node_snap_written(struct node *n, size_t buffered)
@@ -335,13 +336,15 @@ void node_snap_done(struct node *n, uint64_t index)
 		c->finishing = false;
 		c->rest_ms = n->now_ms + MAX(REST_TIMES * (n->now_ms - c->begun_ms), REST_MS_MIN);
 	}
-	if (index <= raft_snapshot_index(n->raft)) {
+	if (index < raft_snapshot_index(n->raft)) {
 		return; /* the leader's has overtaken it */
 	}
 	if (backlog_of(n) != NULL) {
 		backlog_snapshot_done(backlog_of(n), index);
 	}
-	renewed(n, index);
+	if (index == c->index) {
+		renewed(n, c->faults_begun);
+	}
 	first = raft_snapshot_taken(n->raft, index);
 	n->env->log_compact(n->env->ctx, first);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.done", "index=%" PRIu64 " log_from=%" PRIu64,
@@ -446,7 +449,7 @@ static void install(struct node *n, struct state *fresh)
 		n->env->log_compact(n->env->ctx, raft_snapshot_taken(n->raft, index));
 		n->own->leader.since_ms = n->now_ms; /* for sessions that it has not seen open */
 	}
-	renewed(n, index);
+	renewed(n, c->faults);
 	stall_installed(n);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.installed", "index=%" PRIu64, index);
 	node_replace_state(n, fresh);

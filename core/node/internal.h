@@ -93,7 +93,9 @@ struct compaction {
 	uint64_t bytes_since;  /* of log entries applied since the last snapshot was begun */
 	uint64_t due_bytes;    /* begin the next snapshot at so many */
 	bool asked;            /* begin one as soon as possible */
-	uint64_t renew_index;  /* begin one as soon as it covers more than this index; 0: no need */
+	uint64_t faults;       /* calls of compaction_renew() */
+	uint64_t faults_begun; /* those before the snapshot begun last */
+	uint64_t faults_done;  /* those before the newest snapshot was begun, or received */
 	uint64_t begun_ms;     /* of the snapshot begun last */
 	uint64_t rest_ms;      /* no snapshot only to save room before this time */
 	uint64_t damaged_ms;   /* the last one has met a damaged chunk: no other before this time */

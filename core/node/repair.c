@@ -64,13 +64,6 @@ static void round_begin(struct node *n, struct repair_round *round, const struct
 	}
 }
 
-static bool is_voter(const struct node *n, uint64_t id)
-{
-	const struct raft_server *s = raft_config_find(raft_config(n->raft), id);
-
-	return s != NULL && s->voter;
-}
-
 static bool is_same(const struct damage *a, const struct damage *b)
 {
 	return a->count != 0 && a->queue == b->queue && a->first_id == b->first_id;
@@ -106,7 +99,6 @@ static enum damage_state judge(const struct node *n, const Wire__ChunkOffer *w)
 		       : DAMAGE_LOST;
 }
 
-/* A stalled learner is no way out: only a voter can begin a salvage. */
 static void note_refusal(
 	struct node *n, struct repair_round *round, uint64_t from, const Wire__ChunkOffer *w)
 {
@@ -118,8 +110,7 @@ static void note_refusal(
 		}
 		round->awaited[i] = round->awaited[--round->n_awaited];
 		v->state = MIN(v->state, judge(n, w));
-		if (w->index > MAX(state_index(n->state), v->ahead_index) &&
-			(!w->stalled || is_voter(n, from))) {
+		if (w->index > MAX(state_index(n->state), v->ahead_index)) {
 			v->ahead = from;
 			v->ahead_index = w->index;
 		}
@@ -223,7 +214,6 @@ static void wanted(struct node *n, uint64_t from, const Wire__ChunkWant *w)
 	offer.last_index = raft_last_index(n->raft);
 	offer.damaged = copy != COPY_READABLE || (stuck && offer.index < w->index);
 	offer.repairing = copy == COPY_REPAIRING && !stuck;
-	offer.stalled = n->damage.stalled;
 	offer.record = wire_name(record.data, record.len);
 	node_send_to_member(n, from, WIRE_FRAME(CHUNK_OFFER, chunk_offer, &offer));
 	wire_buf_fini(&record);

@@ -443,6 +443,7 @@ struct core_snapshot {
 	uint64_t index; /* last index of the log that it covers; 0: there is no snapshot */
 	uint64_t term;
 	bool no_room; /* the disk had none for the next one */
+	bool faulty;  /* it is about to be replaced, perhaps at the same index */
 };
 
 void core_snapshot_newest(struct core *c, struct core_snapshot *ret_newest);

@@ -229,15 +229,17 @@ static void on_look(struct due *d)
 {
 	struct backup *b = CONTAINER_OF(d, struct backup, due);
 	struct core_snapshot newest;
+	bool waits;
 
 	core_snapshot_newest(b->api->o.core, &newest);
-	if (newest.index < b->index && newest.no_room) {
+	waits = newest.index < b->index || newest.faulty;
+	if (waits && newest.no_room) {
 		note_failure(b->api, "its snapshot does not fit on the disk");
 		api_refuse_status(b->request, ST_NO_SPACE);
 		free(b);
 		return;
 	}
-	if (newest.index < b->index) {
+	if (waits) {
 		due_set(&b->api->dues, d, LOOK_EVERY_MS, on_look);
 		return;
 	}

@@ -64,7 +64,8 @@ struct snapshots {
 	struct snap_dir dir;
 	struct snap_backlog backlog;
 	struct snap_id newest;
-	bool newest_checked;         /* this process has verified the whole file */
+	uint64_t generation; /* grows when a file becomes the newest, also at the same index */
+	bool newest_checked; /* this process has verified the whole file */
 	struct snap_reader *loading; /* owned; NULL: no snapshot is being loaded */
 
 	struct snap_own *owns;        /* owned; the first is being written, the last appended to */

@@ -5,8 +5,9 @@
  * last chunk, the job reads the whole file back before it syncs and renames it. If a chunk does not
  * follow the bytes received so far, the answer names the offset that is missing, so that the leader
  * resumes there. The same snapshot has different bytes on different nodes, so a transfer cannot
- * continue with another leader. A damaged file is dropped and requested again from offset 0. A file
- * that does not fit on the disk is dropped, and the node decides when to ask again.
+ * continue with another leader. A damaged file is dropped and requested again from offset 0; so is
+ * one that the sender has replaced meanwhile at the same index. A file that does not fit on the
+ * disk is dropped, and the node decides when to ask again.
  *
  * Sending: each read opens the file by its name, so no state must be kept up to date when a newer
  * file replaces it. If the file is unlinked by the end of the read, the read is stale. A snapshot
@@ -243,6 +244,7 @@ struct read_job {
 	struct snap_export *export; /* owned; NULL: none is open */
 	uint64_t to;
 	struct snap_id id;
+	uint64_t generation;
 	bool is_newest;
 	uint64_t offset;
 	size_t max;
@@ -324,7 +326,7 @@ static void read_done(struct snap_job *j)
 
 	s->n_reads--;
 	if (r->export != NULL && (j->error == 0 || j->error == -EAGAIN) &&
-		r->id.index == s->newest.index) {
+		r->generation == s->generation) {
 		transfer_keep(s, r->to, TAKE(r->export));
 	}
 	snap_export_close(r->export);
@@ -362,6 +364,7 @@ void snapshots_read(struct snapshots *s, uint64_t to, uint64_t index, uint64_t o
 	r = xcalloc(1, sizeof *r);
 	r->to = to;
 	r->id = (struct snap_id){.index = index, .term = s->newest.term};
+	r->generation = s->generation;
 	r->is_newest = index == s->newest.index && index != 0;
 	r->export = r->is_newest ? transfer_take(s, to) : NULL;
 	r->offset = offset;

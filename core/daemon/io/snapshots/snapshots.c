@@ -140,6 +140,7 @@ void snap_adopt(struct snapshots *s, struct snap_id id, bool checked)
 		return;
 	}
 	s->newest = id;
+	s->generation++;
 	s->newest_checked = checked;
 	snap_transfers_end(s);
 	TRACE(&s->trace, TRACE_INFO, "snapshot.newest", "index=%" PRIu64 " term=%" PRIu64, id.index,
