@@ -7,12 +7,14 @@
  *
  * In runs with damage, bytes go wrong on any node, also while it is down. The file keeps the right
  * bytes beneath the damage, for the checks. Damage on several nodes may leave no copy of a message:
- * a node that reports that gets its files back when the faults have stopped.
+ * a node that reports that gets its files back when the faults have stopped, unless the run is
+ * one with losses.
  */
 #include "tests/sim/sim.h"
 
 #include <inttypes.h>
 
+#include "core/base/base.h"
 #include "core/state/damage.h"
 
 static bool env_write(void *ctx, uint64_t file, uint64_t offset, const void *data, size_t len)
@@ -85,7 +87,10 @@ static void env_damaged(void *ctx, uint64_t file, uint64_t offset, const char *w
 
 void chunkfile_expand(struct sim_node *n, const uint8_t *payload, size_t len, struct wire_buf *out)
 {
-	const struct backlog_env env = {.ctx = n, .read = read_beneath, .damaged = fail_damaged};
+	const struct backlog_env env = {.ctx = n,
+		.read = read_beneath,
+		.damaged = fail_damaged,
+		.passes_lost = sim_has(n->sim, WITH_LOSSES)};
 
 	ASSERT(chunk_model_expand(&env, payload, len, out) == 0);
 }
@@ -97,7 +102,10 @@ static void report_damaged(void *ctx, uint64_t file, uint64_t offset, const char
 
 bool chunkfile_can_export(struct sim_node *n, const uint8_t *payload, size_t len)
 {
-	const struct backlog_env env = {.ctx = n, .read = env_read, .damaged = report_damaged};
+	const struct backlog_env env = {.ctx = n,
+		.read = env_read,
+		.damaged = report_damaged,
+		.passes_lost = sim_has(n->sim, WITH_LOSSES)};
 	struct wire_buf out = {0};
 	const bool can =
 		!sim_has(n->sim, WITH_DAMAGE) || chunk_model_expand(&env, payload, len, &out) == 0;
@@ -123,11 +131,37 @@ bool chunkfile_is_readable(const struct sim_node *n)
 
 void chunkfile_mend_lost(struct sim_node *n)
 {
+	if (sim_has(n->sim, WITH_LOSSES)) {
+		return;
+	}
 	for (size_t i = 0; cluster_runs(n) && i < n->disk.chunks.n && usage_of(n).lost > 0; i++) {
 		struct wire_buf *flips = &n->disk.chunks.files[i].flips;
 
 		if (flips->len > 0) {
 			memset(flips->data, 0, flips->len);
+		}
+	}
+}
+
+/* Lost messages cannot be skipped while a voter has never said that it knows how. */
+static bool may_strike(struct sim *s)
+{
+	const struct sim_node *leader = cluster_leader(s);
+
+	return !sim_has(s, WITH_LOSSES) ||
+	       (leader != NULL && members_lacking(leader->node, WIRE_FORMAT_REPAIR) == 0);
+}
+
+static void damage_all_copies(struct sim *s)
+{
+	SIM_TRACE(s, 0, "chunk.strike", "%s", "all files");
+	for (uint64_t id = 1; id < s->next_id; id++) {
+		const struct chunk_model *m = &s->nodes[id].disk.chunks;
+
+		for (struct model_file *f = m->files; f < m->files + m->n; f++) {
+			if (f->bytes.len > 0) {
+				chunk_model_damage(f, 0, f->bytes.len);
+			}
 		}
 	}
 }
@@ -142,7 +176,10 @@ static void damage_strikes(struct sim *s, struct sim_event *e)
 	if (!s->chaos) {
 		return;
 	}
-	if (f != NULL && f->bytes.len > 0) {
+	f = may_strike(s) ? f : NULL;
+	if (sim_has(s, WITH_LOSSES) && f != NULL && rng_permille(&s->rng, 100)) {
+		damage_all_copies(s);
+	} else if (f != NULL && f->bytes.len > 0) {
 		const bool all = rng_permille(&s->rng, 400);
 
 		SIM_TRACE(s, n->id, "chunk.strike", "file=%" PRIu64 " all=%d", f->number, all);
@@ -172,7 +209,7 @@ void chunkfile_env(struct sim_node *n)
 		.read = env_read,
 		.remove = env_remove,
 		.damaged = env_damaged};
-	n->options.salvage = false; /* the checks know no loss: the files come back instead */
+	n->options.salvage = sim_has(n->sim, WITH_LOSSES); /* else the files come back */
 	n->options.backlog.chunk_messages = (uint32_t)rng_between(&own, 1, 3);
 	n->options.backlog.memory_bytes = rng_magnitude(&own, 1, 200);
 	n->options.backlog.file_bytes = (uint32_t)rng_magnitude(&own, 20, 2000);

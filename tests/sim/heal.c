@@ -56,6 +56,7 @@ static void repair(struct sim *s)
 			cluster_forget(n);
 		}
 	}
+	jobs_skip_lost(s);
 }
 
 static bool nodes_are_well(struct sim *s, char *why, size_t size)

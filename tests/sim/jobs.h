@@ -6,6 +6,7 @@
  *     jobs_order.c  checks that the answers to clients fit one order of all calls
  *     jobs_schedule.c  delays, keys, pauses and removals of single messages, and their checks
  *     jobs_fates.c  reasons of failures, batches, purges and freed keys, and their checks
+ *     jobs_losses.c  messages that no node can read
  *
  * A job is one message. A table records for each job what its producer was told, its id in the
  * queue, and which consumer has it in hand. The queues are checked whenever a node has applied more
@@ -28,12 +29,14 @@
  *   - A message that has failed has the reason of its own last failure.
  *   - A message is in a batch only if it has not failed, and one failure does not bury it.
  *   - A purge removes the messages from before its beginning, and no later one.
+ *   - No more messages are missing than were skipped.
  *   - Once the faults have stopped and consumers continue, the queues become empty.
  */
 #ifndef COORDFS_SIM_JOBS_H
 #define COORDFS_SIM_JOBS_H
 
 #include "coordfs/queue.h"
+#include "core/state/damage.h"
 #include "tests/sim/sim.h"
 
 #define JOBS_MAX 4000
@@ -66,8 +69,9 @@ struct job {
 	bool removed;     /* together with its queue */
 	bool left;  /* its producer gave up the push, which may have been on its way to the store */
 	bool moved; /* it is or was in NAME@delayed, so `id` is not its place */
-	bool erased; /* its removal was asked for */
-	uint8_t key; /* 0: none */
+	bool erased;  /* its removal was asked for */
+	bool skipped; /* it is missing, and counts as one of the lost messages */
+	uint8_t key;  /* 0: none */
 	bool key_is_free;
 	bool needs_reason; /* it was pushed after all members were known to keep reasons */
 	uint64_t not_before_us;
@@ -167,7 +171,12 @@ struct jobs {
 	uint64_t look; /* hash of what the last look has found */
 	uint64_t looks;
 	uint64_t n_deliveries;
-	bool ending; /* the faults have stopped: consumers empty the queues */
+	uint64_t n_skipped;        /* less the jobs that count as skipped */
+	uint64_t skipped_at;       /* index of the last skip */
+	struct damage asked;       /* to be skipped last */
+	uint64_t unanswered;       /* first id of the last skip, if it has failed */
+	struct sim_node *skipping; /* borrowed: a skip of this node is under way */
+	bool ending;               /* the faults have stopped: consumers empty the queues */
 };
 
 /* Create the producers and consumers, if the seed has any. */
@@ -234,6 +243,13 @@ void jobs_check_key_is_free(const struct sim_actor *a, const struct job *job);
 /* Perhaps begin to take further messages, or to purge the queue. They end with jobs_go_on(). */
 bool jobs_take_batch(struct sim_actor *a);
 bool jobs_purge(struct sim_actor *a, const struct core_queue_info *info);
+
+/* --- jobs_losses.c -------------------------------------------------------------------------- */
+
+/* Ask the leader to skip the first lost messages that it knows. */
+void jobs_skip_lost(struct sim *s);
+/* The job is missing. false: more jobs are missing than were skipped. */
+bool jobs_count_as_skipped(struct jobs *j, struct job *job);
 
 /* --- jobs_order.c --------------------------------------------------------------------------- */
 

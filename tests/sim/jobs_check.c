@@ -159,7 +159,8 @@ static void check_gone(struct sim *s, const struct state *st, struct job *job)
 	job->gone_us = s->now_us;
 	job->removed = job->erased ||
 		       (s->jobs->n_removals > 0 && state_queue_of_serial(st, job->home) == NULL);
-	if (!job->acked && job->dead_id == 0 && !job->removed) {
+	if (!job->acked && job->dead_id == 0 && !job->removed &&
+		!jobs_count_as_skipped(s->jobs, job)) {
 		sim_fail(s, "nothing is lost", "job %u has gone, and nobody has acknowledged it",
 			index_of(s, job));
 	}
@@ -216,8 +217,13 @@ void jobs_look(struct sim_node *n)
 	if (state_index(st) <= j->looked || state_index(st) < j->unreadable) {
 		return;
 	}
+	if (j->skipping != NULL) {
+		j->n_pauses = 0; /* they may end unseen, here and below */
+		return;
+	}
 	if (!chunkfile_is_readable(n)) {
 		j->unreadable = s->store != NULL ? state_index(st) : 0;
+		j->n_pauses = 0;
 		return;
 	}
 	note_removals(j, st);
@@ -489,18 +495,19 @@ void jobs_check_end(struct sim *s)
 	struct jobs *j = s->jobs;
 
 	for (unsigned i = 0; i < j->n_jobs; i++) {
-		const struct job *job = &j->jobs[i];
+		struct job *job = &j->jobs[i];
 		/* There is no look at a node that has damage. */
 		const bool unseen =
 			sim_has(s, WITH_DAMAGE) && (job->delivered || job->acked || job->erased);
 
 		if (job->fate == FATE_ACKNOWLEDGED && job->id == 0 && !unseen &&
-			!is_in_a_gap(j, job->answer)) {
+			!is_in_a_gap(j, job->answer) && !jobs_count_as_skipped(j, job)) {
 			sim_fail(s, "nothing is lost",
 				"job %u was acknowledged, and never was there", i);
 		}
 		/* Failed deliveries count, too, even if the consumer did not see them. */
-		if (job->id != 0 && !job->delivered && job->dead_id == 0 && !job->removed) {
+		if (job->id != 0 && !job->delivered && job->dead_id == 0 && !job->removed &&
+			!jobs_count_as_skipped(j, job)) {
 			sim_fail(s, "delivered", "job %u was never delivered", i);
 		}
 	}

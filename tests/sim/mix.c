@@ -28,6 +28,7 @@ static const struct {
 	{WITH_MAKERS, "makers", 400, 400},
 	{WITH_DAMAGE, "damage", 500, 0},
 	{WITH_FATES, "fates", 0, 0},
+	{WITH_LOSSES, "losses", 0, 0},
 };
 
 static const struct {
@@ -73,6 +74,9 @@ void mix_draw(struct sim *s)
 		if (rng_permille(&r, mixed ? features[i].mixed : features[i].named)) {
 			o->features |= features[i].feature & ~profiles[o->bias].bars;
 		}
+	}
+	if ((o->features & WITH_LOSSES) != 0) {
+		o->features |= WITH_BACKLOG | WITH_DAMAGE;
 	}
 	if ((o->features & WITH_BACKLOG) == 0) {
 		o->features &= ~(unsigned)WITH_DAMAGE; /* it would only switch checks off */

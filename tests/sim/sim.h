@@ -164,6 +164,7 @@ struct disk {
 	uint64_t term, vote;
 	struct snap_file newest;
 	struct wire_buf exported; /* the same with its chunks, for other nodes */
+	uint64_t rewritten;       /* last index at which a snapshot has replaced another one */
 	struct chunk_model chunks;
 	struct node_owner owners[SIM_IDS_MAX];
 	size_t n_owners;
@@ -813,6 +814,7 @@ enum sim_feature {
 	WITH_MAKERS = 1 << 10,     /* a user on each node locks by name */
 	WITH_DAMAGE = 1 << 11,     /* of the messages on disk, if there are any */
 	WITH_FATES = 1 << 12,      /* of jobs (jobs_fates.c) */
+	WITH_LOSSES = 1 << 13,     /* damage of all copies, for good (jobs_losses.c) */
 };
 
 struct sim_options {

@@ -72,7 +72,8 @@ static void becomes_newest(struct sim_node *n, struct snap_file *f)
 {
 	struct disk *d = &n->disk;
 
-	if (f->index > d->newest.index) {
+	if (f->index >= d->newest.index) {
+		d->rewritten = f->index == d->newest.index ? f->index : d->rewritten;
 		snap_file_clear(&d->newest);
 		d->newest = *f;
 		*f = (struct snap_file){0};
@@ -253,6 +254,17 @@ struct chunk {
 	uint8_t data[];
 };
 
+/* Stands for the checksum of the file: the sender may have replaced it during the transfer. */
+static bool is_mixed(const struct snap_file *got, const struct disk *sender)
+{
+	const bool exported = sender->exported.len > 0;
+
+	return got->index <= sender->rewritten &&
+	       (got->len != (exported ? sender->exported.len : sender->newest.len) ||
+		       memcmp(got->bytes, exported ? sender->exported.data : sender->newest.bytes,
+			       got->len) != 0);
+}
+
 static void chunk_is_kept(struct sim *s, struct sim_event *e)
 {
 	struct sim_node *n = &s->nodes[e->node];
@@ -279,6 +291,11 @@ static void chunk_is_kept(struct sim *s, struct sim_event *e)
 		return;
 	}
 	file_append(&d->received, c->data, c->len);
+	if (c->done && is_mixed(&d->received, &s->nodes[c->from].disk)) {
+		snap_file_clear(&d->received);
+		node_snap_received(n->node, c->from, c->index, 0, false);
+		return;
+	}
 	if (c->done) {
 		struct raft_config config;
 
