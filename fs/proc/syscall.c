@@ -45,6 +45,14 @@ static enum task_call_kind read_call(uint32_t tid, struct call *ret_call)
 	return TASK_CALL_UNKNOWN;
 }
 
+/* A thread that waits for our answer is about to sleep. If we have taken its processor, the
+ * scheduler may ignore a yield. false: enough naps were taken. */
+static bool nap(int *naps)
+{
+	(void)usleep(NAP_US); /* a shorter nap does as well */
+	return ++*naps < NAPS_MAX;
+}
+
 /* --- reads ---------------------------------------------------------------------------------- */
 
 static enum task_call_kind kind_of(uint32_t tid, struct call *ret_call)
@@ -107,7 +115,13 @@ enum task_call_kind task_page_call(uint32_t tid)
 
 bool task_is_mapping(uint32_t tid)
 {
-	return task_page_call(tid) == TASK_CALL_OTHER;
+	enum task_call_kind kind;
+	int naps = 0;
+
+	do {
+		kind = task_page_call(tid);
+	} while (kind == TASK_CALL_RUNNING && nap(&naps));
+	return kind == TASK_CALL_OTHER;
 }
 
 /* --- opens ---------------------------------------------------------------------------------- */
@@ -154,12 +168,9 @@ int task_open_flags(uint32_t tid)
 bool task_opens_to_share(uint32_t tid)
 {
 	struct call call;
-	int flags;
+	int flags, naps = 0;
 
-	/* The thread waits for our answer, so it is about to sleep. If we have taken its processor,
-	 * the scheduler may ignore a yield. */
-	for (int naps = 0; read_call(tid, &call) == TASK_CALL_RUNNING && naps < NAPS_MAX; naps++) {
-		(void)usleep(NAP_US); /* a shorter nap does as well */
+	while (read_call(tid, &call) == TASK_CALL_RUNNING && nap(&naps)) {
 	}
 	if (flags_of(&call, &flags)) {
 		return (flags & O_CLOEXEC) == 0;

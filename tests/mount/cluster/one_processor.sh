@@ -35,9 +35,17 @@ for _ in range(300):
     os.close(os.open(sys.argv[1], os.O_RDONLY))' "$(lock 1 directory)"
 }
 
+a_queue_can_be_mapped() {
+	seq 2000 >"$(queue 1 mapped)"
+	taskset -c "$(taskset -c -p "$(node_pid 1)" | sed 's/.*[ ,-]//')" python3 -c 'import mmap, sys
+for _ in range(100):
+    with open(sys.argv[1], "rb") as queue, mmap.mmap(queue.fileno(), 8192, mmap.MAP_PRIVATE, mmap.PROT_READ) as text:
+        assert text[:4] == b"1\n2\n"' "$(queue 1 mapped)"
+}
+
+cases=(restarts_keep_a_lock a_directory_among_the_locks_can_be_opened a_queue_can_be_mapped)
 # With one processor, the first case would make the predecessor spin.
 if [ "$(nproc)" -gt 1 ]; then
-	run_cases a_successor_drops_real_time_priority restarts_keep_a_lock a_directory_among_the_locks_can_be_opened
-else
-	run_cases restarts_keep_a_lock a_directory_among_the_locks_can_be_opened
+	cases=(a_successor_drops_real_time_priority "${cases[@]}")
 fi
+run_cases "${cases[@]}"

@@ -55,10 +55,7 @@ def opened_at_once(path):
 
 
 def start(command, out=subprocess.DEVNULL):
-    writer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=out, stderr=subprocess.DEVNULL)
-    writer.stdin.write(b"one\n")
-    writer.stdin.close()
-    return writer
+    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=out, stderr=subprocess.DEVNULL)
 
 
 def start_all(path):
@@ -94,6 +91,10 @@ def peek_times_out(path):
 
 def main(path):
     writers = start_all(path)
+    # Each child closes its copies of our descriptors, and older kernels let that wait for a write through them.
+    for writer in writers.values():
+        writer.stdin.write(b"one\n")
+        writer.stdin.close()
     for name, writer in writers.items():
         check(name + " writes", comes_true(lambda: writes(writer)))
     for name, writer in writers.items():
