@@ -149,6 +149,8 @@ the_chart_passes_helm_lint() {
 	helm lint --strict $CHART
 	helm lint --strict $CHART --set servers.replicas=5,existingSecret=mine,claims=null
 	expect_failure helm template $CHART --set servers.replicas=4
+	expect_failure helm template $CHART --set server.replicas=5
+	expect_failure helm template $CHART --set clients.option=--ttl=10s
 	[ "$(wc -w <$PAGE)" -le 900 ] || fail "$PAGE has more than 900 words"
 }
 
