@@ -21,6 +21,8 @@ static void print_worker(const cJSON *worker)
 	(void)printf("in flight for %.1f s", ctl_number(worker, "age"));
 	if (cJSON_HasObjectItem(worker, "command")) {
 		print_text(": ", ctl_text(worker, "command"));
+	}
+	if (ctl_number(worker, "pid") != 0) {
 		(void)printf(" %.0f", ctl_number(worker, "pid"));
 	}
 	if (cJSON_HasObjectItem(worker, "pod")) {

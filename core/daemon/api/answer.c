@@ -209,12 +209,18 @@ static bool refuse_name(struct http_request *r, const char *field, const struct 
 			r, field, "a string of 1 to 255 bytes without a NUL, and not . or ..");
 	}
 	memcpy(other, name->text, name->len);
-	for (size_t i = 0; i < name->len; i++) {
-		if (other[i] == '/' || other[i] == '@') {
-			other[i] = '-';
+	other[name->len] = '\0';
+	for (char *at = other; *at != '\0'; at++) {
+		/* Commands and routes take the queue of such messages. */
+		if (at > other && (strcmp(at, CORE_QUEUE_DELAYED) == 0 ||
+					  strcmp(at, CORE_QUEUE_DEAD CORE_QUEUE_DEAD) == 0)) {
+			*at = '\0';
+			break;
+		}
+		if (*at == '/' || *at == '@') {
+			*at = '-';
 		}
 	}
-	other[name->len] = '\0';
 	(void)snprintf(wanted, sizeof wanted,
 		"the name of a file, without a slash or an @ that stands for a view: use '%s'",
 		other);

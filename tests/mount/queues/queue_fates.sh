@@ -285,6 +285,7 @@ a_purge_keeps_the_settings() {
 	answers 400 '.error != null' post /queue/purge '{"queue_name":"purged","dead":true}'
 	expect_status 2 ctl queue purge --dead --delayed purged
 	expect_status 125 ctl queue purge purgd
+	answers 400 ".message | endswith(\"use 'purged'\")" post /queue/purge '{"queue_name":"purged@delayed"}'
 	expect_equal "2 messages" "$(ctl_on 2 queue purge --delayed purged)" "delayed messages"
 	ctl queue push --delay 1h --unique k purged delayed
 	post /queue/pop '{"queue_name":"purged"}'
