@@ -33,6 +33,7 @@ struct client {
 	struct transport *probe; /* for /healthz; NULL: not needed yet */
 	char *token;             /* owned; NULL: none */
 	bool reached;            /* a node has accepted a request */
+	bool unanswered;         /* the last request has failed, but the node may have got it */
 	uint64_t probe_ms;       /* when to ask for the health of a node at which a request waits */
 	uint64_t outage_ms;      /* since when the cluster is out of reach; 0: it is not */
 	bool outage_told;
@@ -335,6 +336,15 @@ static int ask_granter(
 	return rc == -ENOENT && has_pid_file(c->socket) ? -ECONNREFUSED : rc;
 }
 
+/* The node has not got the request, and may be about to be started again. Whoever has got a lock or
+ * a message has deadlines, and repeats requests by itself. */
+static bool waits_for_restart(struct client *c, int rc, const struct reading *r)
+{
+	return !c->is_url && c->granter == NULL && r->unsent &&
+	       (rc == -ECONNREFUSED || (rc == -ENOENT && has_pid_file(c->socket))) &&
+	       !is_outage(c, ctl_now_ms()) && poll(NULL, 0, AGAIN_MS) == 0;
+}
+
 static int ask_any(
 	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
 {
@@ -343,7 +353,9 @@ static int ask_any(
 	if (c->n_nodes > 1 && !c->chosen) {
 		(void)choose(c);
 	}
-	rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+	do {
+		rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+	} while (body != NULL && waits_for_restart(c, rc, r));
 	if (c->n_nodes > 1 && r->unsent && choose(c) != SILENT) {
 		rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
 	}
@@ -387,11 +399,17 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 
 	cJSON_Delete(body);
 	rc = perform(c, path, text, limit_ms, &r);
+	c->unanswered = rc < 0 && !r.unsent;
 	if (rc == 0) {
 		take_answer(&r, ret_answer);
 	}
 	free(r.text);
 	return rc;
+}
+
+bool client_unanswered(const struct client *c)
+{
+	return c->unanswered;
 }
 
 bool client_reached(const struct client *c)

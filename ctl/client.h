@@ -59,6 +59,8 @@ const char *client_node(const struct client *c);
  * longer than CLIENT_PATIENCE_MS does the same. */
 void client_pause(struct client *c, int rc, const struct answer *a);
 
+/* May the node have got the request for which client_ask() has just failed? */
+bool client_unanswered(const struct client *c);
 /* Has the node accepted any request of this client? If so, it may be restarting, and waiting for it
  * makes sense. */
 bool client_reached(const struct client *c);

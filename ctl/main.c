@@ -18,7 +18,7 @@
 /* Error messages name the command. */
 static struct arguments arguments;
 /* Also for error messages: see ctl_progress(). */
-static char progress[128];
+static char progress[256];
 
 /* --- shared by all commands ------------------------------------------------------------ */
 

@@ -93,6 +93,12 @@ static bool send_some(struct pusher *p, size_t from, size_t n)
 	struct answer a = {0};
 	int rc = client_ask(p->client, "/queue/push", body_of(p, from, n), CLIENT_PATIENCE_MS, &a);
 
+	if (rc < 0 && client_unanswered(p->client)) {
+		ctl_progress(
+			"messages pushed before this: %zu; the next %zu may have been pushed too, "
+			"or not: 'coordctl queue peek' shows those that still wait",
+			p->pushed, n);
+	}
 	if (rc < 0) {
 		client_fail(p->client, rc);
 	}

@@ -30,6 +30,7 @@ struct exchange {
 	char *request; /* owned */
 	size_t len, sent;
 	struct response response;
+	bool begun;         /* any byte was sent, on any connection */
 	bool received;      /* any byte */
 	bool closed;        /* by the node */
 	uint64_t end_ms;    /* UINT64_MAX: no limit */
@@ -94,6 +95,7 @@ static void send_some(int fd, struct exchange *x)
 
 	if (n >= 0) {
 		x->sent += (size_t)n;
+		x->begun = true;
 	} else if (errno != EAGAIN) {
 		x->sent = x->len;
 		(void)shutdown(fd, SHUT_WR); /* fails if the connection is gone */
@@ -165,7 +167,7 @@ static int try_once(struct socket_transport *s, struct exchange *x)
 {
 	int rc = s->fd >= 0 ? 0 : dial(s, x);
 
-	x->transfer->unsent = rc < 0;
+	x->transfer->unsent = rc < 0 && !x->begun;
 	x->response = (struct response){.head_only = x->transfer->head_only};
 	if (rc == 0) {
 		rc = converse(s->fd, x);

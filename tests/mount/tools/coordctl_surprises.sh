@@ -26,6 +26,20 @@ a_push_says_how_far_it_came() {
 	grep 'messages pushed before this: 1$' "$work/said"
 }
 
+# As between a kill of coordd and its next start.
+a_push_waits_for_a_node_that_is_started_again() {
+	strace -o /dev/null -e inject=connect:error=ECONNREFUSED:when=1 coordctl queue push again once
+	expect_equal once "$(messages again)" "the messages"
+	expect_status 125 strace -o /dev/null -e inject=connect:error=ECONNREFUSED coordctl queue push again never 2>"$work/said"
+	grep 'has died' "$work/said"
+	expect_failure grep 'may have been pushed' "$work/said"
+}
+
+a_push_without_an_answer_says_so() {
+	expect_status 125 strace -o /dev/null -e inject=recvfrom:error=ECONNRESET coordctl queue push unanswered a b 2>"$work/said"
+	grep 'the next 2 may have been pushed' "$work/said"
+}
+
 a_requeue_says_how_far_it_came() {
 	ctl queue set --max-depth 2 round
 	ctl queue push round@dead a b c
@@ -49,5 +63,7 @@ cluster_up 1
 run_cases \
 	whole_behind_the_name_is_refused \
 	a_push_says_how_far_it_came \
+	a_push_waits_for_a_node_that_is_started_again \
+	a_push_without_an_answer_says_so \
 	a_requeue_says_how_far_it_came \
 	a_listing_that_is_cut_says_so
