@@ -103,7 +103,7 @@ static void begin(struct linker *l)
 	const struct value *v = state_value_named(
 		node_state(l->sim->nodes[l->node].node), CORE_CACHE_ROOT, rename.from);
 
-	l->only_looks = rng_permille(&l->rng, 200);
+	l->only_looks = rng_permille(&l->rng, 200) || rules_only_read(l->sim, l->node);
 	if (l->only_looks) { /* ask for the lines that the name depends on */
 		l->op = core_cache_want(c, CORE_CACHE_ROOT, create.name, false, done, l);
 		return;

@@ -6,8 +6,8 @@ sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c',
   'net.c', 'owner_minds.c', 'owners.c', 'plants.c', 'profile.c', 'reads.c', 'refusals.c', 'restarts.c', 'scenario.c', 'snapfile.c', 'store.c', 'takeovers.c', 'values.c',
   'values_check.c', 'watch.c', 'world.c')
 sim_sources += files('chunkfile.c', 'mix.c', 'moments.c')
-sim_sources += files('bandwidth.c') + io_lanes
 sim_sources += files('jobs_fates.c', 'jobs_losses.c', 'wall_clocks.c')
+sim_sources += files('bandwidth.c', 'rules.c') + io_lanes
 sim_sources += lock_model + journal_model
 sim_speed = ['optimization=2']
 
@@ -87,3 +87,4 @@ test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', 
 test('sim', sim, args: ['--seeds', '26-400', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
 test('sim_fates', sim, args: ['--queues', '--with', 'fates', '--seeds', '1-12'], suite: 'sim', timeout: 300)
+test('sim_rules', sim, args: ['--values', '--with', 'mounts,rules', '--seeds', '1-4'], suite: 'sim', timeout: 300)

@@ -29,6 +29,7 @@ static const struct {
 	{WITH_DAMAGE, "damage", 500, 0},
 	{WITH_FATES, "fates", 0, 0},
 	{WITH_LOSSES, "losses", 0, 0},
+	{WITH_RULES, "rules", 0, 0},
 };
 
 static const struct {

@@ -473,6 +473,7 @@ static void apply(struct model *m, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_SESSION_USE:
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
+	case WIRE__COMMAND__OP_TOKEN_ADD:
 		(void)is_next(m, cmd); /* no effect on locks, but on the sequence */
 		return;
 	case WIRE__COMMAND__OP_LOCK_BREAK:
@@ -487,7 +488,6 @@ static void apply(struct model *m, const Wire__Command *cmd)
 		return;
 	case WIRE__COMMAND__OP_LOCK_LINK:
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
-	case WIRE__COMMAND__OP_TOKEN_ADD:
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP__NOT_SET:
 	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:

@@ -116,7 +116,7 @@ static void dial(struct sim *s, struct sim_event *e)
 		return;
 	}
 	if (s->nodes[to].presence != SIM_UP || s->net.link[n->id][to].cut ||
-		s->net.link[to][n->id].cut) {
+		s->net.link[to][n->id].cut || !rules_admit(s, to, n->id)) {
 		dial_later(n);
 		return;
 	}
@@ -162,7 +162,7 @@ static void receive(struct sim_node *n, uint64_t from, const struct segment *seg
 		}
 		end->link = segment->link;
 		end->broken = false;
-		node_client_up(n->node, from, 0);
+		node_client_up(n->node, from, rules_token(n->sim, from));
 	} else if (segment->link != end->link) {
 		return;
 	} else if (segment->kind == SEGMENT_CLOSE) {

@@ -283,6 +283,15 @@ void mounts_check_routes(struct sim *s);
 void mounts_check_idle(struct sim *s);
 void mounts_free(struct sim *s);
 
+/* --- their tokens (rules.c) ---------------------------------------------------------- */
+
+/* 0: the node has no token with rules. */
+uint64_t rules_token(const struct sim *s, uint64_t id);
+/* May the node only read values? */
+bool rules_only_read(const struct sim *s, uint64_t id);
+/* Does the server know the client's token? Otherwise it is asked to make that token. */
+bool rules_admit(struct sim *s, uint64_t server, uint64_t client);
+
 /* --- the store (store.c) ------------------------------------------------------------- */
 
 /* Create the store, if the run has one. Call this before the nodes are made. */
@@ -815,6 +824,7 @@ enum sim_feature {
 	WITH_DAMAGE = 1 << 11,     /* of the messages on disk, if there are any */
 	WITH_FATES = 1 << 12,      /* of jobs (jobs_fates.c) */
 	WITH_LOSSES = 1 << 13,     /* damage of all copies, for good (jobs_losses.c) */
+	WITH_RULES = 1 << 14,      /* in the tokens of client mounts (rules.c) */
 };
 
 struct sim_options {

@@ -414,7 +414,7 @@ static void begin(struct value_user *u)
 	if (rng_permille(r, 700)) {
 		release(u);
 	}
-	u->deed = draw_deed(r);
+	u->deed = rules_only_read(u->sim, u->node) ? DEED_READ : draw_deed(r);
 	u->name = (unsigned)rng_below(r, VALUES_NAMES);
 	u->to = (unsigned)rng_below(r, VALUES_NAMES);
 	if (dir_of(u, u->name) == 0 || dir_of(u, u->to) == 0) {
