@@ -287,6 +287,26 @@ a_node_can_be_removed_meanwhile() {
 	exec 5<&- 6<&-
 }
 
+# An old member would ignore them, whichever member is asked.
+rules_are_refused() {
+	local i limit
+	for i in 1 3; do
+		for limit in --allow=read:cache/ --quota=1M; do
+			expect_status 125 ctl $i token --client --name ruled $limit 2>"$work/refusal"
+			grep "would not enforce rules" "$work/refusal"
+		done
+	done
+	expect_failure grep ruled <(ctl 3 token list)
+}
+
+# The old client c2 has a token without rules, and goes on.
+rules_are_for_new_clients() {
+	(umask 077 && ctl 3 --json token --client --name ruled --allow read:cache/ | jq -er .token >"$work/ruled")
+	expect_failure timeout $((10 * SLOW)) "$COORDFS_OLDER/coordd" --dir "$work/old" --connect "127.0.0.1:$port" \
+		--client-token "$work/ruled" 2>"$work/refusal"
+	grep "need a newer release" "$work/refusal"
+}
+
 # A new client works with old servers first, and an old client with new servers last.
 upgrade_in_turn() {
 	local i
@@ -295,6 +315,10 @@ upgrade_in_turn() {
 		expect_failure cmp -s "$BUILD/coordd" "/proc/$(node_pid "$i")/exe"
 		replace "$i"
 		cmp "$BUILD/coordd" "/proc/$(node_pid "$i")/exe"
+		case $i in
+		c1 | 2) rules_are_refused ;;
+		3) rules_are_for_new_clients ;;
+		esac
 		wait_until 20 has_worked_since "$(wc -l <"$work/stop.pushed")"
 	done
 }
