@@ -25,11 +25,6 @@ void cached_note_listing(struct fs *fs, uint64_t dir)
 	*listing_of(fs, dir) = (struct cached_listing){.dir = dir, .last_ms = uv_now(fs->loop)};
 }
 
-/* core_cache_fn. The lookup finds the line, or asks for it again. */
-static void on_line(void *arg, enum status st, uint64_t file)
-{
-}
-
 void cached_stat_ahead(struct fs *fs, uint64_t dir)
 {
 	struct cached_listing *l = listing_of(fs, dir);
@@ -45,7 +40,6 @@ void cached_stat_ahead(struct fs *fs, uint64_t dir)
 		return;
 	}
 	for (int i = 0; i < NAMES_AHEAD && core_cache_next(core, dir, &l->cursor, &entry); i++) {
-		core_cache_without_bytes(
-			core_cache_want(core, dir, entry.name, false, on_line, NULL));
+		(void)core_cache_is_current(core, dir, entry.name); /* else it asks for the line */
 	}
 }

@@ -27,7 +27,17 @@ new_token() { (umask 077 && ctl --json token --client --name "$1" "${@:2}" | jq 
 
 has_lease() { [ "$(raft "$1" .lease_ms)" -gt 0 ]; } # CLIENT
 
+# After SIGKILL, the guard of a client would keep its mount.
+stop_clients() {
+	local name
+
+	for name in c1 c2; do
+		[ -z "${process[$name]:-}" ] || stop_client $name || true # it may have ended
+	done
+}
+
 start_client() { # CLIENT TOKEN-FILE [PORT]
+	trap 'stop_clients; case_cleanup' EXIT
 	mkdir -p "$cluster/node$1"
 	"$COORDFS_COORDD" --dir "$cluster/node$1" --mount "$(mnt "$1")" --ttl 10m --connect "127.0.0.1:${3:-$port}" \
 		--client-token "$2" 2>>"$cluster/node$1/coordd.log" &
@@ -36,8 +46,11 @@ start_client() { # CLIENT TOKEN-FILE [PORT]
 }
 
 stop_client() {
-	kill "${process[$1]}"
-	wait "${process[$1]}"
+	local pid=${process[$1]}
+
+	unset "process[$1]"
+	kill "$pid"
+	wait "$pid"
 }
 
 denied() { # SHELL-COMMAND, in the tree of c1
@@ -108,6 +121,17 @@ root_gets_eacces_at_open() {
 	expect_equal $((${#SECRET} + 1)) "$(stat -c %s "$worker/cache/secret")" "the size, which all see"
 	wait_until 5 grep "access.denied needs=\"read:cache/secret\" .* host=\"$(hostname)\" token=\"ci\"" "$cluster/node2/coordd.log"
 	stop_client c1
+}
+
+# Names are visible, and the values that a listing fetches ahead are no program's request.
+a_long_listing_is_no_refusal() {
+	mkdir "$server/cache/conf/many"
+	touch "$server"/cache/conf/many/{open{1..4},shut}
+	new_token lister --allow read:cache/conf/many/open
+	start_client c2 "$work/lister"
+	expect_equal 5 "$(find "$(mnt c2)/cache/conf/many" -type f -size 0 | wc -l)" "the values"
+	expect_failure grep access.denied "$cluster/nodec2/coordd.log"
+	stop_client c2
 }
 
 tree() { (cd "$server" && find cache queues ! -path 'cache/ci/*' -printf '%p %m\n' | sort && cat cache/secret queues/deploys@peek); }
@@ -259,6 +283,7 @@ join_keeps_the_token_unless_a_server_accepts_the_new_one() {
 run_cases \
 	a_farm_works \
 	root_gets_eacces_at_open \
+	a_long_listing_is_no_refusal \
 	tar_and_rm_touch_only_what_the_token_allows \
 	removals_and_broken_locks_name_the_token \
 	a_quota_gives_enospc \
