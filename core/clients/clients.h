@@ -37,10 +37,8 @@ bool routes_know(const struct node *n, uint64_t id);
 /* The token of the client's link, and its rights. NULL: unknown, or without limits. */
 const struct core_token *routes_token(const struct node *n, uint64_t client);
 const struct rights *routes_rights(const struct node *n, uint64_t client);
-
-/* Report a refusal here and on all members. A client reports its own to its server. */
-void clients_denied(struct node *n, uint64_t client, const struct access *lacks);
-void clients_denied_frame(struct node *n, const Wire__Denied *w);
+/* The right that the frame names. Returns `ret_access`. */
+struct access *denied_access(const Wire__Denied *w, struct access *ret_access);
 
 /* --- the state has changed -------------------------------------------------------------------- */
 

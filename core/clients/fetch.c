@@ -161,7 +161,7 @@ static bool is_allowed(struct node *n, const struct client_link *l, const Wire__
 	if (w->stored != NULL ? !access_queue(r, VERB_READ, q, &lacks)
 			      : !access_value(n->state, r, VERB_READ,
 					state_value(n->state, w->file), &lacks)) {
-		clients_denied(n, l->client, &lacks);
+		n->denied(n, l->client, &lacks);
 		return false;
 	}
 	return w->stored == NULL || (q != NULL && has_message(n, q, w));

@@ -7,8 +7,6 @@
  */
 #include "core/clients/internal.h"
 
-#include "core/reports/news.h"
-
 struct check {
 	const struct state *state;
 	const struct rights *rights;
@@ -164,45 +162,13 @@ bool frame_is_allowed(struct node *n, const Wire__Routed *w, const Wire__Frame *
 		return true;
 	}
 	if (!c.is_behind) {
-		clients_denied(n, w->from, &c.lacks);
+		n->denied(n, w->from, &c.lacks);
 	}
 	return false;
-}
-
-/* --- reports -------------------------------------------------------------------------------- */
-
-void clients_denied(struct node *n, uint64_t client, const struct access *lacks)
-{
-	const struct raft_config *members = node_members(n);
-	Wire__Denied w = WIRE__DENIED__INIT;
-
-	if (!news_denied(n, client, routes_token(n, client), lacks)) {
-		return;
-	}
-	w.node = client;
-	w.verb = lacks->verb;
-	w.folder = lacks->folder;
-	w.name = wire_name(lacks->name, lacks->len);
-	if (n->o.client) {
-		node_send_to_server(n, WIRE_FRAME(DENIED, denied, &w));
-		return;
-	}
-	for (size_t i = 0; i < members->n; i++) {
-		if (members->servers[i].id != n->o.raft.id) {
-			node_send_frame(n, members->servers[i].id, WIRE_FRAME(DENIED, denied, &w));
-		}
-	}
 }
 
 struct access *denied_access(const Wire__Denied *w, struct access *ret_access)
 {
 	return access_set(ret_access, (enum verb)w->verb, (enum folder)w->folder,
 		(struct core_name){w->name.data, w->name.len});
-}
-
-void clients_denied_frame(struct node *n, const Wire__Denied *w)
-{
-	struct access lacks;
-
-	(void)news_denied(n, w->node, routes_token(n, w->node), denied_access(w, &lacks));
 }

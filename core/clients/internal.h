@@ -116,7 +116,6 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 /* frames.c */
 /* Does the sender's token allow the frame in `w`? Removes from it what the token does not allow. */
 bool frame_is_allowed(struct node *n, const Wire__Routed *w, const Wire__Frame *inner);
-struct access *denied_access(const Wire__Denied *w, struct access *ret_access);
 
 /* routes.c */
 /* Pass on a frame that one of this server's clients may send. */

@@ -258,7 +258,7 @@ static void look(struct node *n, const struct client_link *l, Wire__Look *w)
 
 	if (!access_queue(state_rights(n->state, l->limited_by), VERB_READ,
 		    state_queue_of_serial(n->state, w->queue), &lacks)) {
-		clients_denied(n, l->client, &lacks);
+		n->denied(n, l->client, &lacks);
 		w->queue = 0;
 	}
 	queues_answer_look(n, w, send_looked, &(struct asker){n, l});
@@ -279,7 +279,7 @@ static void receive(struct node *n, struct client_link *l, const Wire__Frame *f)
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_LOOK) {
 		look(n, l, f->look);
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_DENIED) {
-		clients_denied(n, l->client, denied_access(f->denied, &(struct access){0}));
+		n->denied(n, l->client, denied_access(f->denied, &(struct access){0}));
 	} else if (l->state != LINK_NEW && f->body_case == WIRE__FRAME__BODY_HEALTH) {
 		f->health->node = 0; /* a client speaks only for itself */
 		n->receive(n, l->client, f);

@@ -396,4 +396,9 @@ void view_changed(struct node *n);
 /* Give up this node's share of the ring, if it wants none. */
 void view_tick(struct node *n);
 
+/* denied.c */
+/* Report a refusal here and on all members. A client reports its own to its server. */
+void denied_report(struct node *n, uint64_t client, const struct access *lacks);
+void denied_frame(struct node *n, const Wire__Denied *w);
+
 #endif

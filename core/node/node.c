@@ -279,7 +279,7 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 		routes_frame(n, from, f);
 		break;
 	case WIRE__FRAME__BODY_DENIED:
-		clients_denied_frame(n, f->denied);
+		denied_frame(n, f->denied);
 		break;
 	case WIRE__FRAME__BODY_CLIENT_OVERDUE:
 		leader_client_overdue(n, f->client_overdue);
@@ -359,7 +359,7 @@ static void wire_up(struct node *n)
 	n->ask_commit = lease_ask;
 	n->told_commit = lease_told;
 	n->rights_of = routes_rights;
-	n->denied = clients_denied;
+	n->denied = denied_report;
 }
 
 static int start_raft(struct node *n, const struct node_start *start)
