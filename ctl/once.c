@@ -49,7 +49,7 @@ static enum step step_of(const struct once *o, const struct answer *a, const cha
 	}
 	(void)fprintf(stderr, "coordctl: cache/" RECORD_DIR "%s/%s cannot be %s: %s\n",
 		o->period.name, o->grant->name, verb, answer_message(a));
-	if (a->status == 403) {
+	if (a->status == 403 && strcmp(ctl_text(a->json, "error"), "no_rule") != 0) {
 		(void)fprintf(stderr,
 			"coordctl: if another user has a job of this name, choose another name; "
 			"otherwise let root run 'chmod 1777' on cache/" RECORD_DIR "%s\n",

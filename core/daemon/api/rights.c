@@ -124,7 +124,7 @@ bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum
 	}
 	(void)snprintf(
 		message, sizeof message, "%s has no rule that allows %.*s", whose, (int)len, text);
-	api_refuse(r, MHD_HTTP_FORBIDDEN, "forbidden", message);
+	api_refuse(r, MHD_HTTP_FORBIDDEN, "no_rule", message);
 	return false;
 }
 

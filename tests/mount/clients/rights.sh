@@ -118,6 +118,9 @@ root_gets_eacces_at_open() {
 		expect_status 125 ctl_on c1 $command 2>"$work/error"
 		grep 'the token of this machine has no rule that allows' "$work/error"
 	done
+	expect_status 125 ctl_on c1 lock run --once-per day ci-daily -- true 2>"$work/error"
+	grep 'no rule that allows read:cache/once-per-day/ci-daily' "$work/error"
+	expect_failure grep chmod "$work/error"
 	expect_equal $((${#SECRET} + 1)) "$(stat -c %s "$worker/cache/secret")" "the size, which all see"
 	wait_until 5 grep "access.denied needs=\"read:cache/secret\" .* host=\"$(hostname)\" token=\"ci\"" "$cluster/node2/coordd.log"
 	stop_client c1
@@ -168,6 +171,13 @@ removals_and_broken_locks_name_the_token() {
 	wait_until 5 saw reader '.event == "lock.forced" and .token_name == "foreman" and .holders[0].node == 3'
 	grep 'queue.removed queue="old" .* token="foreman"' "$cluster/node2/coordd.log"
 	grep 'lock.forced lock="stuck" .* token="foreman"' "$cluster/node2/coordd.log"
+	stop_client c1
+}
+
+a_daily_job_needs_its_record() {
+	new_token daily --allow lock:locks/daily --allow write:cache/once-per-day/daily
+	start_client c1 "$work/daily"
+	expect_equal ran "$(ctl_on c1 lock run --once-per day daily -- echo ran)" "the output"
 	stop_client c1
 }
 
@@ -286,6 +296,7 @@ run_cases \
 	a_long_listing_is_no_refusal \
 	tar_and_rm_touch_only_what_the_token_allows \
 	removals_and_broken_locks_name_the_token \
+	a_daily_job_needs_its_record \
 	a_quota_gives_enospc \
 	wrong_rules_make_no_token \
 	http_tokens_have_the_same_rules \
