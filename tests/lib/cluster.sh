@@ -414,7 +414,7 @@ run_case() {
 
 # Sanitizers and assertions write to the logs of the nodes.
 logs_are_clean() {
-	! grep -E -h -A 30 'ERROR: .*Sanitizer|runtime error:|assertion failed' "$cluster"/node*/coordd.log
+	! grep -E -h -A 30 'ERROR: .*Sanitizer|WARNING: ThreadSanitizer|runtime error:|assertion failed' "$cluster"/node*/coordd.log
 }
 
 nothing_is_left() {
