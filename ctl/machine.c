@@ -12,6 +12,7 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -378,14 +379,16 @@ static bool is_live(struct client *c, struct start_watch *w)
 	return live;
 }
 
-/* The path of an installed file, such as "sbin/mount.coordfs", under the prefix of this program.
- * false: it is not there. */
+/* The path of an installed file, such as "sbin/mount.coordfs", under the prefix of coordctl. That
+ * has executed the coordd beside it, which may be a link to another place. false: it is not there.
+ */
 static bool find_installed(const char *name, char ret_path[PATH_MAX])
 {
-	CLEANUP(freep) char *self = realpath("/proc/self/exe", NULL);
+	CLEANUP(freep) char *executed = xstrdup((const char *)getauxval(AT_EXECFN));
+	CLEANUP(freep) char *bin = realpath(dirname(executed), NULL);
 
-	return self != NULL &&
-	       snprintf(ret_path, PATH_MAX, "%s/%s", dirname(dirname(self)), name) < PATH_MAX &&
+	return bin != NULL &&
+	       snprintf(ret_path, PATH_MAX, "%s/%s", dirname(bin), name) < PATH_MAX &&
 	       access(ret_path, F_OK) == 0;
 }
 
