@@ -91,7 +91,7 @@ worker() { # MACHINE SCRIPT
 	workers+=($!)
 }
 
-is_held() { on 1 coordctl lock list | grep "^$1 "; } # LOCK
+is_held() { on 1 coordctl lock list | grep " $1\$"; } # LOCK
 
 load_begins() { # MACHINE
 	worker "$1" 'exec flock "locks/by-flock-$1" sleep infinity'
