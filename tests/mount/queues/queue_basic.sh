@@ -341,7 +341,26 @@ work_that_reads_its_input_takes_no_job() {
 	expect_equal "1 2 3 4 5" "$(xargs <"$work/jobs")" "jobs that were worked on"
 }
 
+# Each node finds no queue, and asks for one. All but the first then have to open the queue that exists.
+writers_that_make_a_queue_at_once_share_it() {
+	local i node pid
+	local -a writers
+	for i in {1..10}; do
+		writers=()
+		for node in 1 2 3; do
+			echo "$node" >"$(queue "$node" "made$i")" &
+			writers+=($!)
+		done
+		for pid in "${writers[@]}"; do
+			wait "$pid"
+		done
+		expect_equal "1 2 3" "$(sort "$(queue 1 "made$i@peek")" | xargs)" "messages"
+		rm "$(queue 1 "made$i")"
+	done
+}
+
 run_cases \
+	writers_that_make_a_queue_at_once_share_it \
 	what_was_taken_by_mistake_can_be_put_back \
 	work_that_reads_its_input_takes_no_job \
 	every_node_knows_how_much_goes_on \

@@ -149,10 +149,23 @@ a_signal_during_close_loses_no_half_line() {
 	expect_equal interrupted "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 closed)")" "the message"
 }
 
+# A client has no connection to Redis: its server fetches the bytes.
+a_client_gets_messages_and_values_from_the_store() {
+	mc up --clients 1
+	seq 100 >"$(queue 1 fetched)"
+	expect_equal "$(seq 100)" "$(cat "$(queue c1 fetched@peek)")" "what a look shows"
+	expect_equal "$(seq 100)" "$(cat "$(queue c1 fetched@drain)")" "what is taken"
+	seq 50000 >"$(mnt 1)/cache/fetched"
+	sync "$(mnt 1)/cache/fetched"
+	cmp <(seq 50000) "$(mnt c1)/cache/fetched"
+	rm "$(queue 1 fetched)" "$(mnt 1)/cache/fetched"
+}
+
 run_cases \
 	messages_are_kept_there_and_go_when_they_are_done_with \
 	a_server_that_is_away_is_waited_for \
 	who_waits_for_the_store_has_not_failed \
 	a_look_leaves_nothing_out \
 	a_signal_during_close_loses_no_half_line \
-	what_it_has_lost_is_seen_among_the_dead_letters
+	what_it_has_lost_is_seen_among_the_dead_letters \
+	a_client_gets_messages_and_values_from_the_store
