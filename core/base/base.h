@@ -103,6 +103,8 @@ struct node {
 	bool (*told_commit)(const struct node *n, uint64_t question, uint64_t *ret_index);
 	/* Given by node.c: the rights of another node. NULL: it is no client with limits. */
 	const struct rights *(*rights_of)(const struct node *n, uint64_t node);
+	/* Given by node.c: the token of a client's link. NULL: unknown. */
+	const struct core_token *(*token_of)(const struct node *n, uint64_t client);
 	/* Given by node.c: reports that the client's token lacks a right. */
 	void (*denied)(struct node *n, uint64_t client, const struct access *lacks);
 	/* Given by node.c: reports changes of locks that are delegated to this node. */

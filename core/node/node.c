@@ -359,6 +359,7 @@ static void wire_up(struct node *n)
 	n->ask_commit = lease_ask;
 	n->told_commit = lease_told;
 	n->rights_of = routes_rights;
+	n->token_of = routes_token;
 	n->denied = denied_report;
 }
 

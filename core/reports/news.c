@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "core/clients/clients.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
 #include "core/reports/audit.h"
@@ -130,7 +129,7 @@ void news_overdue(struct node *n, uint64_t client)
 
 	(void)audit_report(n, &n->news->events, &n->news->overdue,
 		&(struct audit){"client.overdue", "why", {why, sizeof why - 1}, false, client,
-			name_of(routes_token(n, client)), n->unix_ms});
+			name_of(n->token_of(n, client)), n->unix_ms});
 }
 
 /* Only servers know tokens, and see all removals. */
@@ -163,7 +162,7 @@ void news_applied(struct node *n, const struct applied_command *c)
 		a.is_private = !key_dir_is_public(dir);
 	}
 	if (a.event != NULL) {
-		a.token = name_of(routes_token(n, c->node));
+		a.token = name_of(n->token_of(n, c->node));
 		(void)audit_report(n, &n->news->events, &n->news->removals, &a);
 	}
 }
@@ -196,7 +195,7 @@ void news_forced(struct node *n, const struct lock *l, const struct session *by,
 	size_t holders)
 {
 	struct json *j = events_begin(&n->news->events, state_unix_ms(n->state), "lock.forced");
-	const char *token = name_of(routes_token(n, by->node));
+	const char *token = name_of(n->token_of(n, by->node));
 
 	json_bytes(j, "lock", l->name, l->name_len);
 	put_machine(j, by);

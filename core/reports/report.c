@@ -11,7 +11,6 @@
 
 #include "core/cache/internal.h"
 #include "core/json.h"
-#include "core/clients/clients.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
 #include "core/reports/conditions.h"
@@ -257,8 +256,8 @@ static void list_sessions(const struct node *n, cJSON *list, bool clients)
 		add_u64(row, "opened", s->opened_unix_ms);
 		add_u64(row, "claims", s->n_claims);
 		add_u64(row, "delegations", s->n_delegations);
-		if (clients && routes_token(n, s->node) != NULL) {
-			(void)cJSON_AddStringToObject(row, "token", routes_token(n, s->node)->name);
+		if (clients && n->token_of(n, s->node) != NULL) {
+			(void)cJSON_AddStringToObject(row, "token", n->token_of(n, s->node)->name);
 		}
 		(void)cJSON_AddItemToArray(list, row);
 		rows++;
