@@ -14,7 +14,7 @@ import tempfile
 Row = collections.namedtuple("Row", "letter name value default")
 
 DURATIONS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000}
-SIZES = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
+SIZES = {"": 1, "B": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 
 # The long options that each release has added. A prefix that meant one of them must go on meaning it.
 RELEASED = {
