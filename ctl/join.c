@@ -274,7 +274,7 @@ static void join_as_client(const struct ctl *ctl, const char *servers, const cha
 	}
 	machine_check_servers(servers);
 	if (access(places.client_token, F_OK) == 0) {
-		token_check(servers, &parsed);
+		token_check(&places, servers, &parsed);
 	}
 	machine_make_client(&places, servers, token);
 	machine_start(&places);

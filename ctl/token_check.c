@@ -64,7 +64,7 @@ static void dial_all(uv_loop_t *loop, struct uplink_options *o, struct check *ch
 	(void)uv_run(loop, UV_RUN_NOWAIT); /* closes the handles */
 }
 
-void token_check(const char *servers, const struct client_token *token)
+static struct check try_token(const char *servers, const struct client_token *token)
 {
 	struct uplink_options o = {.servers = servers, .token = *token};
 	struct check check = {0};
@@ -78,9 +78,46 @@ void token_check(const char *servers, const struct client_token *token)
 		uv_sleep(PAUSE_MS);
 		dial_all(uv_default_loop(), &o, &check);
 	}
+	return check;
+}
+
+/* The servers that the last `join` has written down. NULL: none. The caller frees the text. */
+static char *former_servers(const struct places *p)
+{
+	FILE *f = fopen(p->client_options, "re");
+	char *list = NULL;
+
+	if (f == NULL) {
+		return NULL;
+	}
+	if (fscanf(f, "--connect %ms", &list) == 1 && !servers_valid(list)) {
+		free(TAKE(list));
+	}
+	(void)fclose(f); /* only read from */
+	return list;
+}
+
+void token_check(const struct places *p, const char *servers, const struct client_token *token)
+{
+	CLEANUP(freep) char *former = former_servers(p);
+	struct check check = try_token(servers, token);
+
 	if (!check.admitted) {
 		ctl_fail(CTL_FAILED,
 			"this client keeps its token, as no server accepts the new one. %s",
 			check.fault);
+	}
+	if (former == NULL || strcmp(former, servers) == 0) {
+		return;
+	}
+	check = try_token(former, token);
+	if (check.refused && !check.admitted) {
+		ctl_fail(CTL_FAILED,
+			"this client keeps its token, as the new one is of another cluster than "
+			"%s. "
+			"To add that cluster, give it a name of its own with --name. To move "
+			"there, "
+			"first stop the client, and delete %s",
+			former, p->client_token);
 	}
 }
