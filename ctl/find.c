@@ -60,6 +60,9 @@ int ctl_ca(const struct ctl *ctl)
 	FILE *f;
 	size_t n;
 
+	if (strstr(ctl->socket, "://") != NULL) {
+		ctl_usage("--url does not go with ca: run this command on a server");
+	}
 	(void)snprintf(path, sizeof path, "%.*sauthority.pem",
 		slash == NULL ? 0 : (int)(slash + 1 - ctl->socket), ctl->socket);
 	f = fopen(path, "re");
