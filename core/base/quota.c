@@ -3,13 +3,16 @@
  */
 #include "core/base/base.h"
 
-uint64_t quota_of_values(const struct node *n)
+static uint64_t within_token(const struct node *n, uint64_t of_store)
 {
-	const uint64_t of_store =
-		n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes;
 	const uint64_t of_token = n->rights != NULL ? n->rights->quota : 0;
 
 	return of_store == 0 || of_token == 0 ? MAX(of_store, of_token) : MIN(of_store, of_token);
+}
+
+uint64_t quota_of_values(const struct node *n)
+{
+	return within_token(n, n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes);
 }
 
 uint64_t quota_of_pushes(const struct node *n)
@@ -19,7 +22,7 @@ uint64_t quota_of_pushes(const struct node *n)
 	return d->full ? 1 : quota_of_values(n);
 }
 
-uint64_t quota_reported(const struct node *n)
+static uint64_t reported_of_store(const struct node *n)
 {
 	const struct disk_quota *d = &n->disk_quota;
 	const uint64_t bytes = state_store_bytes(n->state);
@@ -34,4 +37,9 @@ uint64_t quota_reported(const struct node *n)
 	of_memory = (double)(bytes - d->bytes) / (double)n->o.store_quota;
 	of_disk = (double)d->bytes / (double)MAX(d->room, 1);
 	return MAX((uint64_t)((double)bytes / MAX(of_memory, of_disk)), 1);
+}
+
+uint64_t quota_reported(const struct node *n)
+{
+	return within_token(n, reported_of_store(n));
 }

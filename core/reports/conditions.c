@@ -134,14 +134,17 @@ static void refresh_quota(struct node *n)
 {
 	const uint64_t bytes = state_store_bytes(n->state);
 	const uint64_t quota = quota_reported(n);
-	const bool near =
-		!n->o.client && quota > 0 && bytes >= quota - quota / 100 * (100 - QUOTA_PERCENT);
+	const bool of_token = n->rights != NULL && n->rights->quota == quota;
+	const bool near = (!n->o.client || of_token) && quota > 0 &&
+			  bytes >= quota - quota / 100 * (100 - QUOTA_PERCENT);
+	const char *limit =
+		quota != n->o.store_quota ? "--store-quota, and the disk" : "--store-quota";
 	char text[DETAIL_BYTES];
 
 	(void)snprintf(text, sizeof text,
 		"they take %" PRIu64 " MiB, and with %" PRIu64
-		" MiB (--store-quota%s), nothing more is accepted",
-		bytes >> 20, quota >> 20, quota != n->o.store_quota ? ", and the disk" : "");
+		" MiB (%s), nothing more is accepted",
+		bytes >> 20, quota >> 20, of_token ? "--quota of the client's token" : limit);
 	put(n, PROBLEM_QUOTA, near ? text : NULL);
 }
 

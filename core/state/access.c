@@ -106,8 +106,9 @@ struct access *access_of_path(
 static bool may_use_name(
 	const struct rights *r, enum verb verb, const struct value *name, struct access *ret_lacks)
 {
-	if (name->dir == NULL) {
-		return may_name(r, verb, FOLDER_CACHE, NO_NAME, ret_lacks);
+	/* "ci/" covers the attributes of that directory, which rsync and tar set. */
+	if (name->directory || name->dir == NULL) {
+		return rights_allow(r, access_of_path(ret_lacks, verb, name, NO_NAME));
 	}
 	return rights_allow(r, access_of_path(ret_lacks, verb, name->dir, value_name(name)));
 }

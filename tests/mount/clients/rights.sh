@@ -75,6 +75,7 @@ a_farm_works() {
 	mkdir "$worker/locks/ci-2"
 	rmdir "$worker/locks/ci-2"
 	mkdir -p "$worker/cache/ci/a" "$(mnt c2)/cache/ci/a"
+	touch "$worker/cache/ci" # as rsync and tar do
 	echo built >"$worker/cache/ci/a/new"
 	mv "$worker/cache/ci/a/new" "$worker/cache/ci/out"
 	for node in c2 1; do
@@ -107,7 +108,7 @@ root_gets_eacces_at_open() {
 	denied "mkdir locks/new"
 	denied "mkdir cache/new"
 	denied "chmod 777 cache/conf/app"
-	denied "chmod 777 cache/ci"
+	denied "chmod 777 cache/conf"
 	denied "mv queues/ci-builds queues/ci-other"
 	denied "mv cache/conf/app cache/ci/"
 	denied "mv cache/ci/out cache/conf/"
@@ -181,12 +182,17 @@ a_daily_job_needs_its_record() {
 	stop_client c1
 }
 
+says_that_the_quota_is_reached() { grep "quota of the client's token" <(ctl status); }
+
 a_quota_gives_enospc() {
 	new_token small --quota 64k
 	start_client c1 "$work/small"
 	expect_failure dd if=/dev/zero of="$worker/cache/big" bs=4k count=32 2>"$work/error"
 	grep 'No space left' "$work/error"
-	rm "$worker/cache/big"
+	head -c 64k /dev/zero >"$server/cache/filler"
+	wait_until 20 says_that_the_quota_is_reached
+	expect_equal 64 "$(df -k --output=size "$worker" | tail -n 1 | xargs)" "the size of the tree"
+	rm "$worker/cache/big" "$server/cache/filler"
 	stop_client c1
 }
 
@@ -290,6 +296,26 @@ join_keeps_the_token_unless_a_server_accepts_the_new_one() {
 	done
 }
 
+join_refuses_the_token_of_another_cluster() {
+	local other=127.0.0.1:$((port + 8))
+
+	unshare -m true || skip "no mount namespaces here"
+	"$COORDFS_COORDD" --id 1 --peers "1=$other" --dir "$work/other" --secret-file "$cluster/secret" --http off 2>"$work/other.log" &
+	process[other]=$!
+	wait_until 20 coordctl --socket "$work/other/http.sock" status
+	# shellcheck disable=SC2016 # the inner shell expands them
+	unshare -m bash -ec '
+		for dir in /etc /var/lib /mnt /run; do mount -t tmpfs none $dir; done
+		mkdir /etc/coordfs
+		cp -p "$2" /etc/coordfs/client-token
+		echo "--connect $3 --client-token /etc/coordfs/client-token" >/etc/coordfs/client
+		coordctl join --client "$0" "$1" 2>&1 && exit 1
+		cmp "$2" /etc/coordfs/client-token' "$other" \
+		"$(coordctl --socket "$work/other/http.sock" --json token --client | jq -r .token)" "$work/ci" "127.0.0.1:$port" >"$work/said"
+	grep 'of another cluster .* --name' "$work/said"
+	stop_client other
+}
+
 run_cases \
 	a_farm_works \
 	root_gets_eacces_at_open \
@@ -301,4 +327,5 @@ run_cases \
 	wrong_rules_make_no_token \
 	http_tokens_have_the_same_rules \
 	join_keeps_the_token_unless_a_server_accepts_the_new_one \
+	join_refuses_the_token_of_another_cluster \
 	rules_survive_restarts_and_a_restore
