@@ -290,7 +290,7 @@ join_keeps_the_token_unless_a_server_accepts_the_new_one() {
 			for dir in /etc /var/lib /mnt /run; do mount -t tmpfs none $dir; done
 			mkdir /etc/coordfs
 			cp -p "$2" /etc/coordfs/client-token
-			! coordctl join --client "$0" "$1" 2>&1
+			if coordctl join --client "$0" "$1" 2>&1; then exit 1; fi
 			cmp "$2" /etc/coordfs/client-token' "127.0.0.1:$port" "$token" "$work/ci" >"$work/said"
 		grep 'this client keeps its token' "$work/said"
 	done
