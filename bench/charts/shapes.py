@@ -85,6 +85,10 @@ SHAPES = [
           "clients-{} queue_rate", "clients-0 queue_rate", 1.2, inf, "4 8 12"),
     Shape("about eight busy clients saturate three servers",
           "clients-12 queue_rate", "clients-8 queue_rate", 0.8, 1.2),
+    Shape("lists carry several times as much",
+          "coordfs lists_rate", "machines-3 queue_rate", 5, inf),
+    Shape("four clusters carry about four times as much as one",
+          "clusters-4 queue_rate", "clusters-1 queue_rate", 3.5, 4.5),
     Shape("the leader is the busiest machine",
           "{} queue_cpu_leader", "{} queue_cpu_voter", 0.95, inf, "machines-7 clients-12"),
 ]
