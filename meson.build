@@ -46,7 +46,7 @@ coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predec
   'core/daemon/takeover/restart.c', ctl_in_coordd, saved_pb[1], commit_c,
   include_directories: inc,
   link_with: [lib_ctl, lib_fs, lib_api, lib_io, lib_core],
-  dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_xxhash, dep_hiredis],
+  dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_hello, dep_xxhash, dep_hiredis],
   install: true)
 
 # Each shared library adds to the time of every call: tests/mount/tools/coordctl.sh counts them.
