@@ -113,6 +113,18 @@ static int errno_of(CURL *easy, CURLcode code)
 	return code == CURLE_COULDNT_CONNECT && error != 0 ? -(int)error : -EIO;
 }
 
+/* If a kept connection breaks, libcurl sends the request again on a new one. So a failure to
+ * connect does not show that nothing was sent. */
+static bool is_unsent(CURL *easy, CURLcode code)
+{
+	long sent_bytes = 0;
+
+	(void)curl.getinfo(easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
+	return sent_bytes == 0 &&
+	       (code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+		       code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE);
+}
+
 static struct curl_slist *headers_of(const struct transfer *t)
 {
 	struct curl_slist *headers = curl.append(NULL, "Expect:");
@@ -167,8 +179,7 @@ static int perform(struct transport *self, struct transfer *t)
 	set_options(u, headers);
 	code = curl.perform(u->easy);
 	note_status(u);
-	t->unsent = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
-		    code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+	t->unsent = is_unsent(u->easy, code);
 	curl.free_list(headers);
 	return errno_of(u->easy, code);
 }

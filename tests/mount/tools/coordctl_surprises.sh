@@ -3,6 +3,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$(dirname "$0")/../../lib/api.sh"
 # shellcheck source=tests/lib/ctl.sh
 . "$(dirname "$0")/../../lib/ctl.sh"
 
@@ -40,6 +42,17 @@ a_push_without_an_answer_says_so() {
 	grep 'the next 2 may have been pushed' "$work/said"
 }
 
+# libcurl sends a request again if a kept connection breaks, and reports only that the second connection was refused.
+a_push_that_a_dead_node_has_got_goes_to_no_other() {
+	in_new_dir
+	python3 "$SOURCE/tests/mount/tools/dying_node.py" url &
+	wait_until 10 test -s url
+	seq 8193 >lines # one more than a request takes
+	expect_status 125 coordctl --url "$(cat url),$(url 1)" queue push twice <lines 2>said
+	grep 'may have been pushed' said
+	expect_status 1 ctl queue peek twice
+}
+
 a_requeue_says_how_far_it_came() {
 	ctl queue set --max-depth 2 round
 	ctl queue push round@dead a b c
@@ -65,5 +78,6 @@ run_cases \
 	a_push_says_how_far_it_came \
 	a_push_waits_for_a_node_that_is_started_again \
 	a_push_without_an_answer_says_so \
+	a_push_that_a_dead_node_has_got_goes_to_no_other \
 	a_requeue_says_how_far_it_came \
 	a_listing_that_is_cut_says_so
