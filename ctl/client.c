@@ -336,8 +336,10 @@ static int ask_granter(
 	return rc == -ENOENT && has_pid_file(c->socket) ? -ECONNREFUSED : rc;
 }
 
-/* The node has not got the request, and may be about to be started again. Whoever has got a lock or
- * a message has deadlines, and repeats requests by itself. */
+/* Pause and return true if the request should be repeated because coordd may be restarting: it was
+ * killed, so it has not got the request, and OUTAGE_MS have not passed yet. A client that has been
+ * granted a lock or a message never pauses here: its caller has deadlines, and retries by itself.
+ */
 static bool waits_for_restart(struct client *c, int rc, const struct reading *r)
 {
 	return !c->is_url && c->granter == NULL && r->unsent &&
