@@ -40,26 +40,6 @@ port=7301
 base=/var/tmp
 children=() # the crowds, or the client whose start is measured
 
-parse() {
-	while [ $# -gt 0 ]; do
-		[ "$1" != --help ] || { usage && exit 0; }
-		[ $# -ge 2 ] || die "$1 is not an option or lacks its value; see --help"
-		case $1 in
-		--clients | --rounds | --seconds | --port)
-			[[ $2 =~ ^[1-9][0-9]{0,4}$ ]] || die "$1 takes a number, not '$2'"
-			printf -v "${1#--}" %s "$2"
-			;;
-		--only) only=$2 ;;
-		--dir) base=$2 ;;
-		--build) build=$(readlink -f "$2") ;;
-		*) die "$1 is not an option; see --help" ;;
-		esac
-		shift 2
-	done
-	[[ ,$only =~ ^(,(crowd|rules|start|local|vanish))+$ ]] || die "--only takes some of crowd,rules,start,local,vanish"
-	check_disk "$base"
-}
-
 children_check() {
 	local pid
 
@@ -249,7 +229,7 @@ report() {
 		}'
 }
 
-parse "$@"
+parse_options "clients|rounds|seconds|port" "$@"
 work_make "$base"
 build_release bench-crowd bench-mount bench-queue
 ninja -C "$build" coordctl >"$work/build.log" || die "the build failed: $(tail -n 20 "$work/build.log")"

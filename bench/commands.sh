@@ -41,26 +41,6 @@ only=calls,jobs,http,unpack
 port=7401
 base=/var/tmp
 
-parse() {
-	while [ $# -gt 0 ]; do
-		[ "$1" != --help ] || { usage && exit 0; }
-		[ $# -ge 2 ] || die "$1 is not an option or lacks its value; see --help"
-		case $1 in
-		--rounds | --calls | --jobs | --port)
-			[[ $2 =~ ^[1-9][0-9]{0,4}$ ]] || die "$1 takes a number, not '$2'"
-			printf -v "${1#--}" %s "$2"
-			;;
-		--only) only=$2 ;;
-		--dir) base=$2 ;;
-		--build) build=$(readlink -f "$2") ;;
-		*) die "$1 is not an option; see --help" ;;
-		esac
-		shift 2
-	done
-	[[ ,$only =~ ^(,(calls|jobs|http|unpack))+$ ]] || die "--only takes some of calls,jobs,http,unpack"
-	check_disk "$base"
-}
-
 cleanup() { work_remove; }
 
 # --- calls --------------------------------------------------------------------------------------
@@ -169,7 +149,7 @@ ratios() {
 main() {
 	local round part
 
-	parse "$@"
+	parse_options "rounds|calls|jobs|port" "$@"
 	work_make "$base"
 	note "building"
 	# shellcheck disable=SC2119 # no program of bench/ is needed

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# lib.sh - functions that run.sh and scenarios.sh share: build, work directory with a cluster, results.
+# lib.sh - functions that the scripts of bench/ share: options, build, work directory with a cluster, results.
 #
 # A result is a line `WHO METRIC VALUE UNIT`. Each round appends its lines to $results (see record()), and medians()
 # summarises them.
@@ -27,6 +27,31 @@ die() {
 }
 
 note() { printf '# %s\n' "$*" >&2; }
+
+# parse_options NUMBERS ARGUMENT...: sets $only, $base, $build, and the variable of each option that NUMBERS names, as
+# in "rounds|port". $only must list all parts before the call. The caller defines the function usage.
+parse_options() {
+	local numbers=$1 parts=$only
+
+	shift
+	while [ $# -gt 0 ]; do
+		[ "$1" != --help ] || { usage && exit 0; }
+		[ $# -ge 2 ] || die "$1 is not an option or lacks its value; see --help"
+		case $1 in
+		--only) only=$2 ;;
+		--dir) base=$2 ;;
+		--build) build=$(readlink -f "$2") ;;
+		*)
+			[[ $1 =~ ^--($numbers)$ ]] || die "$1 is not an option; see --help"
+			[[ $2 =~ ^[1-9][0-9]{0,4}$ ]] || die "$1 takes a number, not '$2'"
+			printf -v "${1#--}" %s "$2"
+			;;
+		esac
+		shift 2
+	done
+	[[ ,$only =~ ^(,(${parts//,/|}))+$ ]] || die "--only takes some of $parts"
+	check_disk "$base"
+}
 
 # --- work directory -----------------------------------------------------------------------------
 
