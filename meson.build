@@ -54,6 +54,7 @@ coordctl = executable('coordctl', 'ctl/coordctl.c', commit_c,
   include_directories: inc,
   link_with: [lib_ctl, lib_api, lib_io, lib_core],
   dependencies: [dep_cjson, dependency('threads'), dependency('dl')],
+  link_args: '-Wl,-z,now', # otherwise each forked process looks up the same symbols again
   install: true)
 install_man('docs/coordctl.1', 'docs/coordfs.5', 'docs/coordd.8', 'docs/mount.coordfs.8')
 foreach program : ['coordctl', 'coordd']

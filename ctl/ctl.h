@@ -66,6 +66,9 @@ _Noreturn void PRINTF_LIKE(1, 2) ctl_usage(const char *fmt, ...);
  * the call has failed. */
 int ctl_need(int result);
 
+/* Zeroed memory that this process shares with the children that it forks later. */
+void *ctl_shared(size_t bytes);
+
 /* In a helper process: let go of standard input and output, so that the other programs of a
  * pipeline wait only for the command. */
 void ctl_leave_pipes(void);

@@ -20,7 +20,8 @@
  * --grace, and the death of coordctl.
  *
  * Always true:
- *   - the lease is renewed in every state, and the hold is given back only in ENDED;
+ *   - after BRIEF_MS, the lease is renewed in every state;
+ *   - the hold is given back only in ENDED;
  *   - "no descendant is left" is the kernel's word: waitpid(2) fails with ECHILD in a subreaper;
  *   - only a command that ends by itself may leave processes behind;
  *   - the keeper waits for nothing but poll(2) until ENDED: not for the node, nor for coordctl.
@@ -39,6 +40,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
+#include "ctl/series.h"
 #include "ctl/signals.h"
 #include "ctl/witness.h"
 
@@ -49,6 +51,10 @@
  * repeated; no promise about the hold depends on these times. */
 #define WITNESS_WAIT_MS 100u
 #define WITNESS_VALID_MS 1000u
+/* A command that ends so soon needs no thread for its lease, and its keeper can take the next one.
+ * Beside a longer command, a new keeper costs little. */
+#define BRIEF_MS 10u
+#define SERIES_MS 1000u /* for so long, a keeper takes further commands; arbitrary */
 
 enum state {
 	RUNNING,
@@ -74,7 +80,8 @@ struct keeper {
 	bool got_term;  /* the descendants have got SIGTERM */
 	bool deaf_told; /* those that ignore the stop signal have */
 	int timer;
-	uint64_t max_time_ms; /* these three are deadlines by ctl_now_ms(), or LEASE_NEVER */
+	uint64_t brief_ms; /* these four are deadlines by ctl_now_ms(), or LEASE_NEVER */
+	uint64_t max_time_ms;
 	uint64_t grace_ms;
 	uint64_t kill_ms;
 	struct witness witness;
@@ -87,10 +94,10 @@ struct keeper {
  * there is no /proc to find the rest of the group in. */
 static void signal_group(const struct keeper *k, int sig)
 {
-	const struct keeper_report *r = k->setup->report;
+	const struct keeper_command *c = &k->setup->report->command;
 
-	if (k->command != 0 || (r->proc_group == 0 && r->group != 0)) {
-		(void)kill(-r->group, sig); /* fails if the group is empty */
+	if (k->command != 0 || (c->proc_group == 0 && c->group != 0)) {
+		(void)kill(-c->group, sig); /* fails if the group is empty */
 	}
 }
 
@@ -106,7 +113,7 @@ static void signal_descendants(const struct keeper *k, struct descendants which,
 static void signal_all(struct keeper *k, int sig)
 {
 	const struct descendants others = {
-		.except_group = k->command != 0 ? k->setup->report->proc_group : 0};
+		.except_group = k->command != 0 ? k->setup->report->command.proc_group : 0};
 	struct process_list *list;
 
 	witness_dismiss(&k->witness);
@@ -121,7 +128,7 @@ static void signal_all(struct keeper *k, int sig)
 static void signal_outside_group(const struct keeper *k, int sig)
 {
 	signal_descendants(
-		k, (struct descendants){.except_group = k->setup->report->proc_group}, sig);
+		k, (struct descendants){.except_group = k->setup->report->command.proc_group}, sig);
 }
 
 /* --- transitions ----------------------------------------------------------------------- */
@@ -155,7 +162,7 @@ static void kill_all(struct keeper *k, uint64_t now_ms)
 {
 	k->state = KILLING;
 	k->kill_ms = now_ms + KILL_AGAIN_MS;
-	cgroup_kill(&k->setup->cgroup);
+	cgroup_kill(&k->setup->job.cgroup);
 	signal_group(k, SIGKILL); /* before the time that it takes to read /proc */
 	signal_all(k, SIGKILL);
 }
@@ -283,7 +290,7 @@ static void notice_keyboard(struct keeper *k)
 {
 	const int sig = k->end->status - 128;
 
-	if (k->state == RUNNING && k->setup->terminal.fd >= 0 &&
+	if (k->state == RUNNING && k->setup->job.terminal.fd >= 0 &&
 		(sig == SIGINT || sig == SIGQUIT) && k->witness.seen_ms[sig] != 0) {
 		pass_on_stop(k, sig, true, false);
 	}
@@ -313,7 +320,7 @@ static uint64_t enforce(struct keeper *k)
 {
 	const struct deadline never = {LEASE_NEVER, LEASE_NEVER};
 	const struct lease_deadlines hold = k->setup->run->hold != NULL
-						    ? lease_deadlines(&k->setup->lease)
+						    ? lease_deadlines(&k->setup->job.lease)
 						    : (struct lease_deadlines){never, never};
 	const uint64_t now_ms = ctl_now_ms();
 	const struct {
@@ -348,7 +355,7 @@ static void sleep_until(const struct keeper *k, uint64_t at_ms)
 	const struct keeper_setup *s = k->setup;
 	struct itimerspec at = {{0, 0}, {0, 0}};
 	struct pollfd fds[] = {{k->timer, POLLIN, 0}, {s->signals, POLLIN, 0},
-		{k->orphaned ? -1 : s->link, POLLIN, 0}, {s->lease.changed, POLLIN, 0}};
+		{k->orphaned ? -1 : s->link, POLLIN, 0}, {s->job.lease.changed, POLLIN, 0}};
 	eventfd_t count;
 
 	if (at_ms != LEASE_NEVER) {
@@ -357,10 +364,23 @@ static void sleep_until(const struct keeper *k, uint64_t at_ms)
 	}
 	(void)timerfd_settime(k->timer, TFD_TIMER_ABSTIME, &at, NULL); /* the time is valid */
 	(void)poll(fds, ARRAY_SIZE(fds), -1);                          /* if it fails, look again */
-	(void)eventfd_read(s->lease.changed, &count);                  /* fails if nothing has */
+	(void)eventfd_read(s->job.lease.changed, &count);              /* fails if nothing has */
 }
 
 /* --- the process ----------------------------------------------------------------------- */
+
+/* Once the command is no longer brief, begin to renew its lease, and close the pipes that only a
+ * next command would need. */
+static void dedicate(struct keeper *k)
+{
+	if (ctl_now_ms() >= k->brief_ms) {
+		k->brief_ms = LEASE_NEVER;
+		ctl_leave_pipes();
+		if (k->setup->run->hold != NULL) {
+			lease_keep(&k->setup->job.lease);
+		}
+	}
+}
 
 static void supervise(struct keeper *k)
 {
@@ -377,10 +397,11 @@ static void supervise(struct keeper *k)
 			return;
 		}
 		next_ms = MIN(next_ms, enforce(k));
+		dedicate(k);
 		if (k->command != 0 && k->state < KILLING) {
 			witness_start(&k->witness, k->command);
 		}
-		sleep_until(k, next_ms);
+		sleep_until(k, MIN(next_ms, k->brief_ms));
 	}
 }
 
@@ -408,35 +429,58 @@ static void start(struct keeper *k)
 		return;
 	}
 	k->max_time_ms = run->max_time_ms != 0 ? ctl_now_ms() + run->max_time_ms : LEASE_NEVER;
-	ctl_leave_pipes();
+	k->brief_ms = ctl_now_ms() + BRIEF_MS;
 	if (run->hold != NULL) {
-		lease_keep(&k->setup->lease);
+		k->brief_ms = MIN(k->brief_ms, k->setup->job.lease.renew_ms);
 	}
+}
+
+/* Supervise the command of `setup->job`. Returns whether the keeper is fit for another one. */
+static bool keep(struct keeper_setup *setup, int timer)
+{
+	struct keeper_command *command = &setup->report->command;
+	struct keeper k = {.setup = setup,
+		.end = &command->end,
+		.timer = timer,
+		.brief_ms = LEASE_NEVER,
+		.max_time_ms = LEASE_NEVER,
+		.grace_ms = LEASE_NEVER,
+		.kill_ms = LEASE_NEVER};
+
+	start(&k);
+	supervise(&k);
+	if (command->not_started && k.end->outcome == RUN_EXITED) {
+		k.end->outcome = RUN_NOT_STARTED;
+	}
+	cgroup_remove(&setup->job.cgroup);
+	return k.brief_ms != LEASE_NEVER && k.childless && k.end->outcome == RUN_EXITED &&
+	       k.end->status == 0 && k.end->stop_signal == 0;
 }
 
 void keeper_main(struct keeper_setup *setup)
 {
 	const struct run_hold *hold = setup->run->hold;
+	const uint64_t until_ms = ctl_now_ms() + SERIES_MS;
+	const int timer = ctl_need(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC));
 	struct keeper_report *report = setup->report;
-	struct keeper k = {.setup = setup,
-		.end = &report->end,
-		.timer = ctl_need(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)),
-		.max_time_ms = LEASE_NEVER,
-		.grace_ms = LEASE_NEVER,
-		.kill_ms = LEASE_NEVER};
+	struct run_end *end = &report->command.end;
+	struct client *c = NULL;
+	bool stays;
 
 	stand_apart();
 	report->keeper = process_self();
-	start(&k);
-	supervise(&k);
-	if (report->not_started && k.end->outcome == RUN_EXITED) {
-		k.end->outcome = RUN_NOT_STARTED;
-	}
-	cgroup_remove(&setup->cgroup);
-	report->progress = KEEPER_SETTLES;
-	if (hold != NULL) {
-		k.end->unsettled = !hold->settle(hold->arg, client_new(setup->lease.node), k.end);
-	}
+	do {
+		stays = keep(setup, timer) && setup->run->series != NULL;
+		report->progress = KEEPER_SETTLES;
+		if (!stays) {
+			ctl_leave_pipes();
+			client_free(TAKE(c)); /* its connection may have been idle for long */
+		}
+		if (hold != NULL) {
+			c = c != NULL ? c : client_new(setup->job.lease.node);
+			end->unsettled = !hold->settle(hold->arg, c, end);
+		}
+	} while (stays && !end->unsettled && series_await(setup, until_ms));
 	report->progress = KEEPER_DONE;
 	_exit(0);
 }

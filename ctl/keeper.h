@@ -12,29 +12,44 @@
 enum keeper_progress {
 	KEEPER_SUPERVISES,
 	KEEPER_SETTLES, /* the command is over, and `end` says how */
+	KEEPER_WAITS,   /* the hold is settled, and the keeper can take another command: series.h */
 	KEEPER_DONE,
 };
 
-/* Shared memory that the keeper and the new command write. coordctl reads it after the keeper has
- * ended, or has reported a stop. */
-struct keeper_report {
-	struct process_id keeper;
-	pid_t group;      /* of the command; 0: not started */
+struct keeper_command {
+	pid_t group;      /* 0: not started */
 	pid_t proc_group; /* the same, as /proc numbers it */
 	bool not_started; /* execvp() has failed */
-	enum keeper_progress progress;
 	struct run_end end;
 };
+
+/* Shared memory that the keeper and the new command write. coordctl reads it after the keeper has
+ * ended, or has sent something. */
+struct keeper_report {
+	struct process_id keeper;
+	const char *node; /* to which a waiting keeper is connected */
+	_Atomic enum keeper_progress progress;
+	struct keeper_command command;
+};
+
+/* What coordctl prepares anew for each command. */
+struct keeper_job {
+	int input;
+	struct lease lease; /* if there is a hold */
+	struct cgroup cgroup;
+	struct terminal terminal;
+};
+
+#define KEEPER_LINK_DONE 0 /* from the keeper: its progress has become KEEPER_WAITS */
 
 struct keeper_setup {
 	const struct run *run;
 	struct keeper_report *report;
-	struct lease lease; /* if there is a hold */
-	struct cgroup cgroup;
-	struct terminal terminal;
+	struct keeper_job job;
 	int signals; /* from signals_open() */
-	/* A socket between the two. Each byte is the number of a signal: one that coordctl has got,
-	 * or one that has stopped the command. The keeper sees its end when coordctl is killed. */
+	/* A socket between the two. A packet of one byte is KEEPER_LINK_DONE, or the number of a
+	 * signal: one that coordctl has got, or one that has stopped the command. A longer packet
+	 * is the next job. The keeper sees the socket's end when coordctl is killed. */
 	int link;
 };
 

@@ -128,8 +128,8 @@ static bool renew(struct lease *l, struct client *c, uint64_t limit_ms)
 {
 	const uint64_t asked_ms = ctl_now_ms();
 	struct answer a = {0};
-	int error = client_ask(
-		c, l->request.path, cJSON_Duplicate(l->request.body, true), limit_ms, &a);
+	int error =
+		client_ask(c, l->request.path, l->request.new_body(l->request.arg), limit_ms, &a);
 	enum renewal result = judge(l, error, &a);
 
 	l->error = error;

@@ -28,9 +28,10 @@
 /* The request that renews a hold. */
 struct lease_request {
 	const char *path;
-	const cJSON *body; /* borrowed */
-	uint64_t ttl_ms;   /* after so long without a request, the node has given up the hold */
-	bool is_message;   /* otherwise a lock */
+	cJSON *(*new_body)(const void *arg);
+	const void *arg;
+	uint64_t ttl_ms; /* after so long without a request, the node has given up the hold */
+	bool is_message; /* otherwise a lock */
 };
 
 /* When to send the signals, by ctl_now_ms(). */

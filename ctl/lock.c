@@ -50,12 +50,17 @@ static int exit_status(const struct locked_run *l, const struct run_end *end)
 	return end->unsettled || end->outcome == RUN_KILLED ? CTL_FAILED : end->status;
 }
 
+/* lease_request.new_body */
+static cJSON *renewal_body(const void *grant)
+{
+	return grant_body(grant);
+}
+
 static int run_locked(struct locked_run *l, struct client *c, char **command)
 {
 	const struct grant *g = &l->grant;
-	cJSON *body = grant_body(g);
 	const struct run_hold hold = {.client = c,
-		.renewal = {.path = "/lock/renew", .body = body, .ttl_ms = g->ttl_ms},
+		.renewal = {"/lock/renew", renewal_body, g, g->ttl_ms},
 		.settle = settle,
 		.arg = l};
 	struct run_end end;
@@ -69,7 +74,6 @@ static int run_locked(struct locked_run *l, struct client *c, char **command)
 		.error = STDERR_FILENO,
 		.hold = &hold,
 		.max_time_ms = l->ctl->max_time_ms});
-	cJSON_Delete(body);
 	signals_resume();
 	return exit_status(l, &end);
 }

@@ -6,6 +6,7 @@
 #include <locale.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -76,6 +77,14 @@ int ctl_need(int result)
 		ctl_fail(CTL_FAILED, "cannot start a process: %s", strerror(errno));
 	}
 	return result;
+}
+
+void *ctl_shared(size_t bytes)
+{
+	void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+
+	NEED_MEMORY(memory != MAP_FAILED);
+	return memory;
 }
 
 void ctl_leave_pipes(void)

@@ -60,7 +60,7 @@ void message_add_seconds(cJSON *body, const char *field, uint64_t ms)
 	(void)cJSON_AddNumberToObject(body, field, ms == 0 ? 0 : ((double)ms + 0.1) / 1000);
 }
 
-void message_add_worker(cJSON *body, const char *command)
+void message_add_worker(cJSON *body, pid_t pid, const char *command)
 {
 	const char *slash = strrchr(command, '/');
 	CLEANUP(freep) char *name = xstrdup(slash != NULL ? slash + 1 : command);
@@ -70,7 +70,7 @@ void message_add_worker(cJSON *body, const char *command)
 	if (mbstowcs(NULL, name, 0) != (size_t)-1) { /* a request must be UTF-8 */
 		(void)cJSON_AddStringToObject(body, "worker", name);
 	}
-	(void)cJSON_AddNumberToObject(body, "worker_pid", getpid());
+	(void)cJSON_AddNumberToObject(body, "worker_pid", pid);
 	(void)cJSON_AddStringToObject(body, "worker_host", host);
 }
 
@@ -82,7 +82,8 @@ static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
 	if (several) {
 		(void)cJSON_AddItemToObject(body, "queue_names", names_of(request->queue));
 	}
-	message_add_worker(body, request->command != NULL ? request->command : "coordctl");
+	message_add_worker(
+		body, getpid(), request->command != NULL ? request->command : "coordctl");
 	(void)cJSON_AddNumberToObject(body, "timeout", (double)MIN(wait_ms, WAIT_MAX_MS) / 1000);
 	(void)cJSON_AddNumberToObject(body, "ttl", (double)request->ttl_ms / 1000);
 	if (request->command != NULL) {

@@ -4,6 +4,8 @@
 #ifndef COORDFS_CTL_MESSAGE_H
 #define COORDFS_CTL_MESSAGE_H
 
+#include <sys/types.h>
+
 #include "coordfs/queue.h"
 #include "ctl/client.h"
 
@@ -45,8 +47,8 @@ bool message_none_left(struct client *c, const char *queue);
 cJSON *message_queue(const char *queue);
 /* About a message that this process has in hand. */
 cJSON *message_hold(const struct message *m);
-/* Say which process and command this is, for reports. */
-void message_add_worker(cJSON *body, const char *command);
+/* Say which process and command the worker is, for reports. */
+void message_add_worker(cJSON *body, pid_t pid, const char *command);
 void message_add_seconds(cJSON *body, const char *field, uint64_t ms);
 
 /* End the process unless the word is the id of a message. */

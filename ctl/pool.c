@@ -8,7 +8,6 @@
 #include "ctl/pool.h"
 
 #include <poll.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -104,10 +103,8 @@ bool pool_others_are_busy(const struct pool_member *m)
 
 static struct pool_shared *shared_new(unsigned n)
 {
-	struct pool_shared *s =
-		mmap(NULL, sizeof *s, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct pool_shared *s = ctl_shared(sizeof *s);
 
-	NEED_MEMORY(s != MAP_FAILED);
 	ASSERT(n <= POOL_MAX);
 	s->n = n;
 	for (unsigned i = 0; i < n; i++) {

@@ -15,6 +15,7 @@
 
 #include "ctl/ctl.h"
 #include "ctl/keeper.h"
+#include "ctl/series.h"
 #include "ctl/signals.h"
 
 #define VARIABLE_MAX (100u << 10) /* the kernel limits one variable to 128 KiB */
@@ -33,13 +34,12 @@ int run_input(const char *data, size_t len, bool line)
 	return fd;
 }
 
-void run_export(const char *name, const char *data, size_t len)
+void run_export_input(const char *name, size_t len)
 {
-	(void)unsetenv(name);
-	if (data != NULL && len <= VARIABLE_MAX && memchr(data, '\0', len) == NULL) {
-		CLEANUP(freep) char *text = xcalloc(1, len + 1);
+	CLEANUP(freep) char *text = len <= VARIABLE_MAX ? xcalloc(1, len + 1) : NULL;
 
-		memcpy(text, data, len);
+	(void)unsetenv(name);
+	if (text != NULL && pread(STDIN_FILENO, text, len, 0) >= 0 && strlen(text) == len) {
 		(void)setenv(name, text, 1); /* fails only without memory */
 	}
 }
@@ -64,7 +64,8 @@ static bool reap(pid_t keeper)
 	return ended;
 }
 
-/* Returns the last signal that has asked coordctl to end, or 0. */
+/* Wait until the keeper has ended, or waits for another command. Returns the last signal that has
+ * asked coordctl to end, or 0. */
 static int attend(struct keeper_setup *s, pid_t keeper)
 {
 	struct pollfd fds[] = {{s->signals, POLLIN, 0}, {s->link, POLLIN, 0}};
@@ -79,10 +80,12 @@ static int attend(struct keeper_setup *s, pid_t keeper)
 			/* If this fails, the keeper has ended. */
 			(void)send(s->link, &byte, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 		}
-		if (recv(s->link, &byte, 1, MSG_DONTWAIT) == 1) {
-			terminal_on_stopped(&s->terminal, s->report->group, byte);
-		} else if (fds[1].revents != 0) {
-			fds[1].fd = -1; /* the keeper is ending */
+		if (recv(s->link, &byte, 1, MSG_DONTWAIT) != 1) {
+			fds[1].fd = fds[1].revents != 0 ? -1 : fds[1].fd; /* the keeper is ending */
+		} else if (byte == KEEPER_LINK_DONE) {
+			break;
+		} else {
+			terminal_on_stopped(&s->job.terminal, s->report->command.group, byte);
 		}
 	}
 	return stop_signal;
@@ -104,8 +107,8 @@ static void kill_orphans(const struct keeper_setup *s)
 	const struct descendants orphans = {.since = s->report->keeper};
 	size_t left;
 
-	(void)kill(-s->report->group, SIGKILL);
-	cgroup_kill(&s->cgroup);
+	(void)kill(-s->report->command.group, SIGKILL);
+	cgroup_kill(&s->job.cgroup);
 	do {
 		struct process_list *list = descendants_find(&orphans);
 
@@ -124,41 +127,62 @@ static void stand_in(const struct keeper_setup *s)
 	if (report->progress == KEEPER_SUPERVISES) {
 		(void)fprintf(
 			stderr, "coordctl: its keeper was killed, so the command is killed too\n");
-		if (report->group != 0) {
+		if (report->command.group != 0) {
 			kill_orphans(s);
 		}
-		cgroup_remove(&s->cgroup);
-		report->end = (struct run_end){.outcome = RUN_KILLED, .status = 128 + SIGKILL};
+		cgroup_remove(&s->job.cgroup);
+		report->command.end =
+			(struct run_end){.outcome = RUN_KILLED, .status = 128 + SIGKILL};
 	}
-	settle_here(s->run, &report->end);
+	settle_here(s->run, &report->command.end);
 }
 
 /* --- one run --------------------------------------------------------------------------- */
 
-static struct run_end run_with_keeper(struct keeper_setup *s)
+static void start_keeper(struct keeper_setup *s, struct run_series *series)
 {
-	struct run_end end;
-	int link[2], stop_signal;
+	int link[2];
 	pid_t keeper;
 
-	s->report = mmap(
-		NULL, sizeof *s->report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	NEED_MEMORY(s->report != MAP_FAILED);
-	(void)ctl_need(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link));
+	s->report = ctl_shared(sizeof *s->report);
+	(void)ctl_need(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, link));
 	keeper = ctl_need(fork());
 	s->link = link[keeper == 0];
 	(void)close(link[keeper != 0]);
 	if (keeper == 0) {
 		keeper_main(s);
 	}
-	stop_signal = attend(s, keeper);
-	if (s->report->progress != KEEPER_DONE) {
+	*series = (struct run_series){s->report, keeper, s->link};
+}
+
+static void forget_keeper(struct run_series *series)
+{
+	(void)close(series->link);
+	(void)munmap(TAKE(series->report), sizeof *series->report);
+}
+
+static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series *series)
+{
+	struct run_end end;
+	int stop_signal;
+
+	s->report = series->report;
+	s->link = series->link;
+	if (series->report != NULL && !series_hand_over(s)) {
+		forget_keeper(series);
+	}
+	if (series->report == NULL) {
+		start_keeper(s, series);
+	}
+	stop_signal = attend(s, series->keeper);
+	if (s->report->progress < KEEPER_WAITS) {
 		stand_in(s);
 	}
-	end = s->report->end;
+	end = s->report->command.end;
 	end.stop_signal = stop_signal != 0 ? stop_signal : end.stop_signal;
-	(void)close(s->link);
-	(void)munmap(s->report, sizeof *s->report);
+	if (s->report->progress != KEEPER_WAITS) {
+		forget_keeper(series);
+	}
 	return end;
 }
 
@@ -176,23 +200,23 @@ static struct run_end refrain(const struct run *run)
 
 struct run_end run_command(const struct run *run)
 {
-	struct keeper_setup s = {.run = run, .lease.changed = -1};
+	struct keeper_setup s = {.run = run, .job = {run->input, .lease.changed = -1}};
 	const struct run_hold *hold = run->hold;
 	struct run_end end;
 
 	signals_defer();
-	if ((hold != NULL && !lease_init(&s.lease, &hold->renewal, hold->client)) ||
+	if ((hold != NULL && !lease_init(&s.job.lease, &hold->renewal, hold->client)) ||
 		signals_pending_stop() != 0) {
 		return refrain(run);
 	}
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	s.signals = signals_open();
-	cgroup_init(&s.cgroup);
+	cgroup_init(&s.job.cgroup);
 	/* With a grace period, Ctrl-C must come to coordctl and not to the command. */
-	terminal_open(&s.terminal, run->grace_ms == 0);
-	end = run_with_keeper(&s);
-	terminal_close(&s.terminal, end.status);
-	cgroup_fini(&s.cgroup);
+	terminal_open(&s.job.terminal, run->grace_ms == 0);
+	end = run_with_keeper(&s, run->series != NULL ? run->series : &(struct run_series){0});
+	terminal_close(&s.job.terminal, end.status);
+	cgroup_fini(&s.job.cgroup);
 	(void)close(s.signals);
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 0);
 	return end;

@@ -15,6 +15,7 @@
  * If coordctl is stopped, the keeper goes on. If coordctl is killed, the keeper ends the command.
  * If the keeper is killed, coordctl, which is a subreaper too, inherits the processes and kills
  * them. If both are killed, the kernel kills the command; for its descendants, see cgroup.h.
+ * Brief commands of a worker share a keeper: see series.h.
  */
 #ifndef COORDFS_CTL_RUN_H
 #define COORDFS_CTL_RUN_H
@@ -48,11 +49,24 @@ struct run_hold {
 	void *arg;
 };
 
+/* The keeper of a series of commands: see series.h. Initialise with zeros. The runs of a series
+ * have a hold, and must be alike except for `input` and for what their callbacks find in memory
+ * from ctl_shared(). */
+struct run_series {
+	struct keeper_report *report; /* NULL: there is no keeper */
+	pid_t keeper;
+	int link;
+};
+
 struct run {
 	char **argv;
 	int input; /* standard input and standard error of the command */
 	int error;
+	/* Called in the command's process before execvp(), to set variables; may be NULL. */
+	void (*prepare)(const void *arg);
+	const void *arg;
 	const struct run_hold *hold; /* NULL: none */
+	struct run_series *series;   /* NULL: the keeper ends with this command */
 	uint64_t max_time_ms;        /* 0: no limit */
 	uint64_t grace_ms; /* how long the command may go on when coordctl is asked to end */
 };
@@ -62,7 +76,8 @@ struct run_end run_command(const struct run *run);
 
 /* A file for `run.input` with these bytes, and a newline after them if `line` is set. */
 int run_input(const char *data, size_t len, bool line);
-/* Put the bytes into an environment variable if they fit one; otherwise remove the variable. */
-void run_export(const char *name, const char *data, size_t len);
+/* For `run.prepare`: put the first `len` bytes of that file into an environment variable if they
+ * fit one; otherwise remove the variable. */
+void run_export_input(const char *name, size_t len);
 
 #endif

@@ -14,7 +14,7 @@
 
 static void report_failure(const struct keeper_setup *s, int error)
 {
-	s->report->not_started = true;
+	s->report->command.not_started = true;
 	(void)fprintf(stderr, "coordctl: cannot run %s: %s\n", s->run->argv[0], strerror(error));
 }
 
@@ -28,12 +28,15 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 	if (getppid() != keeper) {
 		_exit(CTL_FAILED);
 	}
-	terminal_enter(&s->terminal);
-	s->report->proc_group = process_self().pid;
-	s->report->group = getpid();
+	terminal_enter(&s->job.terminal);
+	s->report->command.proc_group = process_self().pid;
+	s->report->command.group = getpid();
 	(void)close(ready); /* not only at execvp(), which may hang on a file system */
 	signals_restore();
-	if (dup2(run->input, STDIN_FILENO) >= 0 && dup2(run->error, STDERR_FILENO) >= 0) {
+	if (dup2(s->job.input, STDIN_FILENO) >= 0 && dup2(run->error, STDERR_FILENO) >= 0) {
+		if (run->prepare != NULL) {
+			run->prepare(run->arg);
+		}
 		(void)execvp(run->argv[0], run->argv);
 	}
 	error = errno;
@@ -52,7 +55,7 @@ static pid_t try_spawn(const struct keeper_setup *s)
 	if (pipe2(ready, O_CLOEXEC) < 0) {
 		return -errno;
 	}
-	pid = cgroup_fork(&s->cgroup);
+	pid = cgroup_fork(&s->job.cgroup);
 	if (pid == 0) {
 		be_command(s, keeper, ready[1]);
 	}
@@ -60,7 +63,7 @@ static pid_t try_spawn(const struct keeper_setup *s)
 	(void)close(ready[1]);
 	(void)!read(ready[0], &byte, 1); /* returns at the end of the pipe */
 	(void)close(ready[0]);
-	if (pid > 0 && s->report->group == 0) {
+	if (pid > 0 && s->report->command.group == 0) {
 		(void)waitpid(pid, NULL, 0);
 		return -ECHILD;
 	}
@@ -73,9 +76,9 @@ pid_t keeper_spawn(struct keeper_setup *setup)
 
 	/* A sandbox may forbid clone3(2), and some kernels kill the child at once if cgroup.kill
 	 * was ever used on the cgroup of its parent. */
-	if (pid < 0 && setup->cgroup.parent >= 0) {
-		cgroup_remove(&setup->cgroup);
-		cgroup_fini(&setup->cgroup);
+	if (pid < 0 && setup->job.cgroup.parent >= 0) {
+		cgroup_remove(&setup->job.cgroup);
+		cgroup_fini(&setup->job.cgroup);
 		pid = try_spawn(setup);
 	}
 	if (pid < 0) {

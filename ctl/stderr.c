@@ -10,7 +10,6 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -117,9 +116,7 @@ struct stderr_copy *stderr_copy_begin(void)
 	if (isatty(STDERR_FILENO)) {
 		return s;
 	}
-	s->shared = mmap(
-		NULL, sizeof *s->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	NEED_MEMORY(s->shared != MAP_FAILED);
+	s->shared = ctl_shared(sizeof *s->shared);
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));
 	pid = ctl_need(fork());
 	if (pid == 0) {

@@ -168,20 +168,35 @@ static void print_value(const struct watch *w, const struct answer *a)
 	}
 }
 
+struct variables {
+	const char *key;
+	const char *version;
+	size_t value_len; /* of the input; SIZE_MAX: there is no value */
+};
+
+/* run.prepare */
+static void export_variables(const void *arg)
+{
+	const struct variables *v = arg;
+
+	(void)setenv("COORDFS_KEY", v->key, 1); /* fails only without memory */
+	(void)setenv("COORDFS_VERSION", v->version, 1);
+	run_export_input("COORDFS_VALUE", v->value_len);
+}
+
 /* Returns the command's exit status. Ends the process if the command cannot be run, or if coordctl
  * was asked to end. */
 static int run(const struct watch *w, const struct sight *s, const char *input, size_t len)
 {
+	const size_t value_len = len - (len > 0 && input[len - 1] == '\n'); /* as $(cat) would */
 	const struct run run = {.argv = w->command,
 		.input = run_input(input != NULL ? input : "", len, false),
-		.error = STDERR_FILENO};
-	struct run_end end;
+		.error = STDERR_FILENO,
+		.prepare = export_variables,
+		.arg = &(struct variables){
+			w->key, s->version, s->directory || input == NULL ? SIZE_MAX : value_len}};
+	const struct run_end end = run_command(&run);
 
-	(void)setenv("COORDFS_KEY", w->key, 1); /* fails only without memory */
-	(void)setenv("COORDFS_VERSION", s->version, 1);
-	run_export("COORDFS_VALUE", s->directory ? NULL : input,
-		len - (len > 0 && input[len - 1] == '\n')); /* as $(cat) would */
-	end = run_command(&run);
 	(void)close(run.input); /* only read from */
 	if (end.stop_signal != 0) {
 		(void)raise(end.stop_signal); /* as between two commands */

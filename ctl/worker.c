@@ -16,13 +16,16 @@
 #include "ctl/stderr.h"
 #include "coordfs/queue.h"
 
+/* In shared memory, because a keeper may be older than the message that it settles. */
 struct worker {
 	const struct ctl *ctl;
+	pid_t pid;
 	struct intake intake;
 	char **command;
 	struct stderr_copy *errors; /* of the commands */
-	struct message message;
-	bool at_fault; /* intake_is_at_fault() when the job began */
+	struct run_series series;
+	struct message message; /* a keeper cannot use its `data` */
+	bool at_fault;          /* intake_is_at_fault() when the job began */
 };
 
 /* --- what becomes of a message --------------------------------------------------------- */
@@ -138,41 +141,53 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 
 /* --- one job --------------------------------------------------------------------------- */
 
-static void export_message(const struct worker *w)
+/* run.prepare */
+static void export_message(const void *arg)
 {
+	const struct message *m = &((const struct worker *)arg)->message;
 	char deliveries[16];
 
-	(void)snprintf(deliveries, sizeof deliveries, "%u", w->message.deliveries);
-	(void)setenv("COORDFS_QUEUE", w->message.queue, 1); /* fails only without memory */
-	(void)setenv("COORDFS_ID", w->message.id, 1);
+	(void)snprintf(deliveries, sizeof deliveries, "%u", m->deliveries);
+	(void)setenv("COORDFS_QUEUE", m->queue, 1); /* fails only without memory */
+	(void)setenv("COORDFS_ID", m->id, 1);
 	(void)setenv("COORDFS_DELIVERIES", deliveries, 1);
-	run_export("COORDFS_MESSAGE", w->message.data, w->message.len);
+	run_export_input("COORDFS_MESSAGE", m->len);
+}
+
+/* lease_request.new_body */
+static cJSON *renewal_body(const void *arg)
+{
+	const struct worker *w = arg;
+	cJSON *body = message_hold(&w->message);
+
+	message_add_worker(body, w->pid, w->command[0]);
+	return body;
 }
 
 static struct run_end run_job(struct worker *w)
 {
-	cJSON *body = message_hold(&w->message);
 	const struct run_hold hold = {.client = w->intake.client,
-		.renewal = {"/queue/renew", body, w->intake.request.ttl_ms, .is_message = true},
+		.renewal = {"/queue/renew", renewal_body, w, w->intake.request.ttl_ms,
+			.is_message = true},
 		.settle = settle,
 		.arg = w};
 	const struct run run = {.argv = w->command,
 		.input = run_input(w->message.data, w->message.len, w->ctl->line),
 		.error = stderr_copy_fd(w->errors),
+		.prepare = export_message,
+		.arg = w,
 		.hold = &hold,
+		.series = &w->series,
 		.max_time_ms = w->ctl->max_time_ms,
 		.grace_ms = w->ctl->grace_ms};
 	struct run_end end;
 
-	message_add_worker(body, w->command[0]);
+	free(TAKE(w->message.data));
 	w->at_fault = intake_is_at_fault(&w->intake, &w->message);
-	export_message(w);
 	stderr_copy_reset(w->errors);
 	end = run_command(&run);
 	stderr_copy_settle(w->errors);
 	(void)close(run.input); /* only read from */
-	cJSON_Delete(body);
-	free(TAKE(w->message.data));
 	return end;
 }
 
@@ -226,28 +241,30 @@ static bool learn_from(struct worker *w, enum verdict verdict)
 int worker_run(const struct ctl *ctl, const struct message_request *request,
 	const struct pool_member *pool)
 {
-	struct worker w = {.ctl = ctl,
-		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
-		.command = ctl->operands + 1,
-		.errors = stderr_copy_begin()};
+	struct worker *w = ctl_shared(sizeof *w);
 	int status = CTL_OK, suspect_status = CTL_NOT_FOUND;
 	enum intake_result result;
 
-	w.intake.request.command = w.command[0];
-	while ((result = intake_take(&w.intake, &w.message)) == INTAKE_TAKEN) {
+	*w = (struct worker){.ctl = ctl,
+		.pid = getpid(),
+		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
+		.command = ctl->operands + 1,
+		.errors = stderr_copy_begin()};
+	w->intake.request.command = w->command[0];
+	while ((result = intake_take(&w->intake, &w->message)) == INTAKE_TAKEN) {
 		struct run_end end;
 		enum verdict verdict;
 		int job_status;
 		bool works;
 
 		signals_defer();
-		end = run_job(&w);
-		verdict = judge(&w, &end);
-		job_status = report(&w, &end);
-		works = learn_from(&w, verdict);
+		end = run_job(w);
+		verdict = judge(w, &end);
+		job_status = report(w, &end);
+		works = learn_from(w, verdict);
 		signals_resume();
 		if (!works) {
-			return give_up(&w, job_status);
+			return give_up(w, job_status);
 		}
 		if (end.stop_signal != 0 || (ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
@@ -256,7 +273,7 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 		suspect_status = verdict == VERDICT_SUSPECT ? end.status : suspect_status;
 	}
 	if (result == INTAKE_SUSPECTS) {
-		return give_up(&w, suspect_status);
+		return give_up(w, suspect_status);
 	}
 	return ctl->once ? CTL_NO : status;
 }

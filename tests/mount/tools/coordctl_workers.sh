@@ -93,6 +93,60 @@ a_dead_letter_says_timeout() {
 	wait_until 10 why late '^timeout (--max-time) on '
 }
 
+# after_brief_jobs QUEUE OPTION...: starts a worker, whose messages are commands, and sets $runner. Its keeper has most
+# likely had other jobs when it gets the next one.
+after_brief_jobs() {
+	in_new_dir
+	ctl queue push "$1" : : : : :
+	coordctl queue run "${@:2}" "$1" -- sh &
+	runner=$!
+}
+
+brief_jobs_share_a_keeper() {
+	seq 20 | ctl queue push brief
+	ctl queue run -n --line brief -- sh -c 'read -r input; echo "$PPID $input $COORDFS_MESSAGE"' >ran
+	cut -d ' ' -f 2- ran | diff - <(paste -d ' ' <(seq 20) <(seq 20)) || fail "a job has got another message"
+	[ -n "$(cut -d ' ' -f 1 ran | uniq -d)" ]
+}
+
+brief_jobs_share_a_keeper_but_no_message() {
+	in_new_dir
+	wait_until 20 brief_jobs_share_a_keeper
+}
+
+the_end_of_a_job_spares_the_daemon_of_the_one_before() {
+	after_brief_jobs daemon
+	ctl queue push daemon 'sleep 1000 & echo $! >daemon' 'echo $$ >pid; sleep 1000'
+	has_begun
+	kill "$runner"
+	expect_status 143 wait "$runner"
+	expect_failure is_gone "$(cat daemon)"
+	kill "$(cat daemon)"
+}
+
+a_killed_keeper_takes_a_later_job_along() {
+	after_brief_jobs later
+	ctl queue set --max-deliveries 1 later
+	ctl queue push later "echo \$PPID >keeper; ${STUBBORN[2]}"
+	has_begun
+	kill -KILL "$(cat keeper)"
+	wait_until 10 why later '^exit status 137 '
+	is_gone "$(cat pid)"
+	kill "$runner"
+}
+
+a_signal_for_a_waiting_keeper_harms_no_job() {
+	local sig
+	after_brief_jobs waiting
+	for sig in USR1 STOP KILL; do
+		ctl queue push --wait waiting 'echo $PPID >keeper'
+		kill -s $sig "$(cat keeper)" || true # it may have ended
+		ctl queue push --wait waiting 'sleep 0.2; echo $COORDFS_DELIVERIES >>ran' # a signal is passed on after 0.1 s
+	done
+	lines_are ran "1 1 1"
+	kill "$runner"
+}
+
 cluster_up 2 --ttl 20s
 run_cases \
 	a_command_that_cannot_start_ends_the_worker \
@@ -103,4 +157,8 @@ run_cases \
 	a_pending_retry_is_waited_for \
 	line_appends_a_newline \
 	a_job_ends_before_the_timeout_of_its_queue \
-	a_dead_letter_says_timeout
+	a_dead_letter_says_timeout \
+	brief_jobs_share_a_keeper_but_no_message \
+	the_end_of_a_job_spares_the_daemon_of_the_one_before \
+	a_killed_keeper_takes_a_later_job_along \
+	a_signal_for_a_waiting_keeper_harms_no_job
