@@ -84,12 +84,26 @@ static bool is_of(const struct cache_copy *c, const struct value *v)
 	return c != NULL && c->file == v->file && c->version == v->version;
 }
 
-const struct core_data *bytes_here(const struct cache_line *l, const struct value *v)
+static const struct core_data *in_state_or_copy(const struct cache_line *l, const struct value *v)
 {
 	if (v->data->n_away == 0) {
 		return v->data;
 	}
 	return l != NULL && is_of(l->copy, v) && is_whole(l->copy) ? l->copy->data : NULL;
+}
+
+/* An image that another node has written to main memory becomes a copy only at the next tick. */
+const struct core_data *bytes_here(const struct cache_line *l, const struct value *v)
+{
+	const struct core_data *data = in_state_or_copy(l, v);
+	const struct cache_image *im;
+
+	DL_FOREACH2 (data == NULL && l != NULL ? l->images : NULL, im, line_next) {
+		if (im->is.file == v->file && im->is.version == v->version) {
+			return im->is.data;
+		}
+	}
+	return data;
 }
 
 /* --- fetches -------------------------------------------------------------------------------- */
@@ -201,7 +215,7 @@ void bytes_keep(
 	struct node *n, struct cache_line *l, const struct value *v, const struct cache_value *is)
 {
 	if (l->held != CORE_CACHE_INVALID && is->version == v->version &&
-		bytes_here(l, v) == NULL) {
+		in_state_or_copy(l, v) == NULL) {
 		(void)copy_of_line(n, l, v, is->data);
 	}
 }

@@ -107,13 +107,15 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	if (c->invalidation != CACHED_IDLE) {
 		return cached_op_park(op, c);
 	}
+	/* The bytes come before the core tracks the inode: a recall cannot wait for them, and would
+	 * answer a request for a page with the older view. */
+	if (info->data == NULL && c->readers > 0 && c->version != info->version) {
+		op->no_bytes = false;
+		return ST_WAITING;
+	}
 	/* A request for which the kernel was prepared goes before a recall, or it would starve. */
 	if (!c->of->gone && ((c->recalled && !op->prepared) ||
 				    !core_cache_track(op->fs->o.core, &c->keep, c->of->file))) {
-		return ST_WAITING;
-	}
-	if (info->data == NULL && c->readers > 0 && c->version != info->version) {
-		op->no_bytes = false;
 		return ST_WAITING;
 	}
 	if (replaced && keeps_view(op, c)) {

@@ -180,6 +180,13 @@ a_full_store_lets_every_value_be_removed() {
 	rm -r "$(value 2 full)"
 }
 
+# Node 2 has the line of a new version, but not yet its bytes, when the line is recalled again.
+a_mapping_waits_for_bytes_and_shows_no_older_ones() {
+	trap 'kill -CONT "$(redis_pid)"; case_cleanup' EXIT
+	timeout $((60 * SLOW)) "$SOURCE/tests/mount/store/mapped_away.py" "$(mnt 1)" "$(mnt 2)" "$(redis_pid)"
+	rm "$(mnt 1)"/cache/mapped*
+}
+
 lists() { find "$cluster/mnt$1/cache" -name "$2" | grep -q .; } # NODE NAME
 
 # Listing a directory with sizes must not fetch the content of the files.
@@ -202,6 +209,7 @@ run_cases \
 	more_than_the_nodes_have_memory_for \
 	a_server_that_is_away_is_waited_for \
 	sizes_are_known_without_the_bytes \
+	a_mapping_waits_for_bytes_and_shows_no_older_ones \
 	a_truncation_with_a_wrong_version_is_undone \
 	a_full_store_lets_every_value_be_removed \
 	what_is_synced_outlives_the_server_and_the_nodes \

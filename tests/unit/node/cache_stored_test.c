@@ -1,5 +1,5 @@
 /*
- * cache_stored_test.c - values whose bytes are in a store, which is full.
+ * cache_stored_test.c - values whose bytes are in a store, which may be full.
  */
 #include "tests/unit/node/cache_node_fixture.h"
 #include "tests/unit/node/store_fixture.h"
@@ -51,14 +51,14 @@ static int setup_full(void **state)
 	return 0;
 }
 
-static void answer_put(struct world *w, uint64_t id)
+static void answer_put(struct world *w, uint64_t id, enum status st)
 {
 	struct stored_thing put = put_by[id];
 
 	if (w->boxes[id].node != NULL && put.number != 0) {
 		put_by[id].number = 0;
 		notice(w, id);
-		node_store_put_done(node_at(w, id), &put, ST_NO_SPACE);
+		node_store_put_done(node_at(w, id), &put, st);
 		flush(w, id);
 	}
 }
@@ -69,7 +69,7 @@ static void pass_full(struct world *w, uint32_t ms)
 	for (uint32_t t = 0; t < ms; t += 10) {
 		pass(w, 10);
 		for (uint64_t id = 1; id <= 3; id++) {
-			answer_put(w, id);
+			answer_put(w, id, ST_NO_SPACE);
 		}
 	}
 }
@@ -146,6 +146,29 @@ static void a_full_store_does_not_hold_up_a_new_view(void **state)
 	assert_answer(&o, ST_NO_SPACE);
 }
 
+/* The kernel may ask for a page at any moment, also while it drops the value for a recall. Such a
+ * request cannot wait for the store. */
+static void bytes_that_came_with_the_line_stay_when_the_log_has_them(void **state)
+{
+	struct world *w = *state;
+	uint64_t file = create(w, 1, "x", false);
+	struct core_cache_info info;
+	struct one o;
+
+	put(w, 1, file, LONG);
+	read_begin(w, 2, "x", &o);
+	a_while(w);
+	assert_string_equal(o.text, LONG);
+	sync_begin(w, 1, file, &o);
+	answer_put(w, 1, ST_OK);
+	settle(w);
+	assert_answer(&o, ST_OK);
+	assert_int_equal(core_cache_info(core_at(w, 2), file, &info), ST_OK);
+	assert_int_equal(core_data_size(info.data), strlen(LONG));
+	a_while(w);
+	assert_int_equal(core_cache_info(core_at(w, 2), file, &info), ST_OK);
+}
+
 #define full_test(test) cmocka_unit_test_setup_teardown(test, setup_full, teardown)
 
 int main(void)
@@ -153,6 +176,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		full_test(a_value_whose_bytes_were_refused_can_be_removed),
 		full_test(a_full_store_does_not_hold_up_a_new_view),
+		full_test(bytes_that_came_with_the_line_stay_when_the_log_has_them),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
