@@ -31,7 +31,7 @@ void images_write_deferred(struct node *n)
 		n->caches->deferred != 0 ? image_find(n, n->caches->deferred) : NULL;
 
 	n->caches->deferred = 0;
-	if (im != NULL) {
+	if (im != NULL && im->hidden) { /* else it was written meanwhile, and changed again */
 		image_write(n, im);
 	}
 }

@@ -158,8 +158,8 @@ static void a_clean_shutdown_writes_it(void **state)
 	assert_value(w, "x", "last words");
 }
 
-/* Close two new values at the same moment. The second one is not written yet. */
-static void close_a_series(struct world *w)
+/* Close two new values at the same moment. Returns the second one, which is not written yet. */
+static uint64_t close_a_series(struct world *w)
 {
 	const uint64_t first = create(w, 1, "first", true), second = create(w, 1, "second", true);
 
@@ -167,6 +167,7 @@ static void close_a_series(struct world *w)
 	write_half(w, 1, second, "two");
 	is_done(w, 1, first);
 	is_done(w, 1, second);
+	return second;
 }
 
 static void the_last_value_of_a_series_is_written_at_the_next_tick(void **state)
@@ -179,6 +180,20 @@ static void the_last_value_of_a_series_is_written_at_the_next_tick(void **state)
 	pass(w, 8000);
 	assert_value(w, "first", "one");
 	assert_value(w, "second", "two");
+}
+
+static void a_change_after_a_sync_is_no_part_of_the_series(void **state)
+{
+	struct world *w = *state;
+	uint64_t second = close_a_series(w);
+	struct one o;
+
+	sync_begin(w, 1, second, &o);
+	settle(w);
+	assert_answer(&o, ST_OK);
+	put(w, 1, second, "later");
+	a_while(w);
+	assert_int_equal(core_cache_state(core_at(w, 1), second), CORE_CACHE_MODIFIED);
 }
 
 static void the_last_value_of_a_series_is_listed_and_read_at_once(void **state)
@@ -219,6 +234,7 @@ int main(void)
 		cache_test(a_renamed_value_is_seen_at_once),
 		cache_test(a_clean_shutdown_writes_it),
 		cache_test(the_last_value_of_a_series_is_written_at_the_next_tick),
+		cache_test(a_change_after_a_sync_is_no_part_of_the_series),
 		cache_test(the_last_value_of_a_series_is_listed_and_read_at_once),
 		cache_test(the_last_value_of_a_series_can_be_removed),
 	};
