@@ -78,6 +78,8 @@ def what_the_kernel_has_allowed_may_be_forbidden_by_now():
 
     for name in ("first", "second", "third"):
         assert end(start(ANN, lambda path=f"{here}/{name}": write(path, "hers"))) == 0
+        with open(f"{here}/{name}") as value:
+            os.fsync(value)  # otherwise it may be lost with the session of the stopped node
     ready, stopped = os.pipe(), os.pipe()
     anns = [start(ANN, lambda: take(lambda: os.remove(f"{here}/first"))),
             start(ANN, lambda: take(lambda: os.rename(f"{here}/second", f"{here}/mine"))),
