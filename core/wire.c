@@ -638,13 +638,13 @@ static bool keep_alive_ack_valid(const Wire__KeepAliveAck *w)
 	return w->session != 0 && time_valid(w->time) && w->n_wrong_clocks <= WIRE_WRONG_CLOCKS_MAX;
 }
 
-/* The size has a limit because servers forward the frame with another sender. */
 static bool client_links_valid(const Wire__ClientLinks *w)
 {
 	return w->n_clients == w->n_stamps && w->n_tokens == w->n_limited &&
 	       (w->n_tokens == 0 || w->n_tokens == w->n_clients);
 }
 
+/* The size has a limit because servers forward the frame with another sender. */
 static bool health_valid(const Wire__Health *w)
 {
 	return w->node != 0 && w->n_behind <= RAFT_SERVERS_MAX &&
