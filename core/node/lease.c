@@ -586,7 +586,7 @@ void lease_dropped(struct node *n, const struct claim *claim)
 	orphan_add(&n->lease.own->orphans, &claim->task, &claim->opener);
 }
 
-#define LOST_LIFE "what it did in a former life"
+#define LOST_LIFE "what it did before this start"
 
 void lease_result(struct node *n, uint64_t incarnation)
 {

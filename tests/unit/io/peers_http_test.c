@@ -356,7 +356,7 @@ static void a_node_with_another_secret_is_not_asked(void **state)
 	assert_int_equal(uv_queue_work(&f->loop, &a.work, ask_runs, ask_ran), 0);
 	AWAIT(f, a.done && traced(n, "http.denied") == 1);
 	assert_int_equal(a.rc, -EACCES);
-	assert_non_null(strstr(a.err, "its secret is another one"));
+	assert_non_null(strstr(a.err, "it has another secret"));
 	assert_int_equal(n->n_requests, 0);
 }
 

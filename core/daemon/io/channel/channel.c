@@ -285,7 +285,7 @@ static void check_connection(struct channel *c)
 	/* On a slow network, the kernel's buffer can take long to have room again. */
 	c->n_unwritten = !waits || (tcp.tcpi_unacked > 0 && acked) ? 0 : c->n_unwritten + 1;
 	if (c->n_unacked >= ACK_STALL_CHECKS + ACK_STALL_TRIPS * (tcp.tcpi_rtt / 1000) / CHECK_MS) {
-		channel_end(c, PEER_TIMED_OUT, "what was sent is not acknowledged");
+		channel_end(c, PEER_TIMED_OUT, "its machine acknowledges no packets");
 	} else if (c->n_unwritten >= WRITE_STALL_CHECKS) {
 		channel_end(c, PEER_MUTE, "it does not read");
 	} else if (!c->admitted && now_ms(c) - c->since_ms >= ADMIT_MS) {

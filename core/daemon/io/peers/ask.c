@@ -139,7 +139,7 @@ static CURLcode ask_perform(
 static const char *tls_reason(CURLcode code)
 {
 	if (code == CURLE_PEER_FAILED_VERIFICATION) {
-		return "its secret is another one";
+		return "it has another secret";
 	}
 	return code == CURLE_SSL_CONNECT_ERROR
 		       ? "it does not speak TLS: ask a node of this release, or upgrade that one"

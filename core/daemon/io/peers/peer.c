@@ -195,11 +195,11 @@ static void refused(struct peer *o, unsigned status)
 		enum peer_fault fault;
 		const char *reason;
 	} known[] = {
-		{401, PEER_OTHER_SECRET, "its secret is another one"},
+		{401, PEER_OTHER_SECRET, "it has another secret"},
 		{409, PEER_NOT_ADMITTED,
 			"it does not admit this node (removed, or another data directory)"},
 		{426, PEER_OTHER_FORMAT, "it speaks another format"},
-		{0, PEER_NO_NODE, "it answers as no node of ours does"},
+		{0, PEER_NO_NODE, "another program answers there"},
 	};
 	size_t i = 0;
 
