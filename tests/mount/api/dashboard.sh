@@ -25,6 +25,13 @@ if ! cmp -s "$SOURCE/tests/mount/api/dashboard/package.json" "$packages/package.
 fi
 mkdir -p "$BUILD/pictures"
 
+# Chromium aborts its requests when an interface comes or goes, as with each container that another test starts.
+if [ -z "${COORDFS_OWN_NETWORK:-}" ] && unshare -n ip link set lo up 2>/dev/null; then
+	cleanup
+	COORDFS_OWN_NETWORK=1 exec unshare -n "$0" "$@"
+fi
+[ -z "${COORDFS_OWN_NETWORK:-}" ] || ip link set lo up
+
 shows() { # STATE
 	NODE_PATH=$packages/node_modules timeout $((120 * SLOW)) \
 		node "$SOURCE/tests/mount/api/dashboard/look.js" "$(url 1)/" "$1" "$BUILD/pictures/dashboard"

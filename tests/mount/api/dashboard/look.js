@@ -124,6 +124,7 @@ async function look(browser, size, colorScheme) {
 
 	page.setDefaultTimeout(LIMIT_MS);
 	page.on('pageerror', (error) => wrong.push(error.message));
+	page.on('requestfailed', (request) => console.error(`${request.url()}: ${request.failure().errorText}`));
 	page.on('request', (request) => {
 		if (!/^(data:|blob:)/.test(request.url()) && !request.url().startsWith(new URL(url).origin)) wrong.push(request.url());
 	});

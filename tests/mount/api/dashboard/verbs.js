@@ -4,7 +4,10 @@
 const NEAR = 40; // pixels between a button and its answer
 
 async function shows(page, selector, text) {
-	await page.locator(selector, {hasText: text}).first().waitFor();
+	await page.locator(selector, {hasText: text}).first().waitFor().catch(async () => {
+		const found = await page.locator(`#state, ${selector}`).allInnerTexts();
+		throw new Error(`${selector} does not show ${text}: ${JSON.stringify(found.slice(0, 10))}`);
+	});
 }
 
 const press = (page, role, name) => page.getByRole(role, {name}).click();
