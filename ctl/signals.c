@@ -94,6 +94,19 @@ void signals_restore(void)
 	(void)sigprocmask(SIG_SETMASK, &deferred.mask_before, NULL);
 }
 
+void signals_reset(void)
+{
+	sigset_t none;
+
+	for (size_t i = 0; i < ARRAY_SIZE(passed_on); i++) {
+		if (sigismember(&deferred.set, passed_on[i]) == 1) {
+			(void)signal(passed_on[i], SIG_DFL);
+		}
+	}
+	(void)sigemptyset(&none);
+	(void)sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
 void signals_resume(void)
 {
 	ASSERT(deferred.on);

@@ -28,6 +28,8 @@ void signals_defer(void);
 void signals_resume(void);
 /* In a new process that is about to run a command: restore the mask that coordctl has inherited. */
 void signals_restore(void);
+/* In a new process that is about to run a helper: remove coordctl's handlers, and block nothing. */
+void signals_reset(void);
 
 /* A deferred signal that asks coordctl to end; 0: none. It stays pending. */
 int signals_pending_stop(void);

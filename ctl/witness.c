@@ -4,7 +4,6 @@
 #include "ctl/witness.h"
 
 #include <fcntl.h>
-#include <spawn.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -12,28 +11,32 @@
 #include "ctl/ctl.h"
 #include "ctl/signals.h"
 
-/* Returns the pid, or 0. The calls that prepare the start fail only without memory. */
-static pid_t spawn_cat(int input, pid_t group)
+/* A signal that has come by now waits in the mask, and then ends or stops this process. */
+static _Noreturn void be_cat(int input, pid_t group)
 {
 	char name[] = "cat";
 	char *const argv[] = {name, NULL}, *const no_variables[] = {NULL};
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t none;
-	pid_t pid;
-	int error;
 
-	(void)sigemptyset(&none);
-	(void)posix_spawnattr_init(&attr);
-	(void)posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-	(void)posix_spawnattr_setpgroup(&attr, group);
-	(void)posix_spawnattr_setsigmask(&attr, &none);
-	(void)posix_spawn_file_actions_init(&files);
-	(void)posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-	error = posix_spawn(&pid, "/bin/cat", &files, &attr, argv, no_variables);
-	(void)posix_spawn_file_actions_destroy(&files);
-	(void)posix_spawnattr_destroy(&attr);
-	return error == 0 ? pid : 0;
+	if (setpgid(0, group) == 0 && dup2(input, STDIN_FILENO) >= 0) {
+		signals_reset();
+		(void)execve("/bin/cat", argv, no_variables);
+	}
+	_exit(CTL_NOT_RUN);
+}
+
+/* Returns the pid, or 0. Not posix_spawn(), which waits for the exec: a signal that stopped the
+ * group before that would stop the keeper, too. */
+static pid_t spawn_cat(int input, pid_t group)
+{
+	const pid_t pid = fork();
+
+	if (pid == 0) {
+		be_cat(input, group);
+	}
+	if (pid > 0) {
+		(void)setpgid(pid, group); /* fails if the child was faster */
+	}
+	return pid > 0 ? pid : 0;
 }
 
 void witness_start(struct witness *w, pid_t group)
