@@ -161,6 +161,14 @@ static void forget_keeper(struct run_series *series)
 	(void)munmap(TAKE(series->report), sizeof *series->report);
 }
 
+void run_series_end(struct run_series *series)
+{
+	if (series->report != NULL) {
+		forget_keeper(series);
+		(void)waitpid(series->keeper, NULL, WUNTRACED); /* fails if it is reaped */
+	}
+}
+
 static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series *series)
 {
 	struct run_end end;
@@ -212,8 +220,9 @@ struct run_end run_command(const struct run *run)
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	s.signals = signals_open();
 	cgroup_init(&s.job.cgroup);
-	/* With a grace period, Ctrl-C must come to coordctl and not to the command. */
-	terminal_open(&s.job.terminal, run->grace_ms == 0);
+	/* Ctrl-C must come to coordctl if there is a grace period, and in a series, where the
+	 * command may have ended already. */
+	terminal_open(&s.job.terminal, run->grace_ms == 0 && run->series == NULL);
 	end = run_with_keeper(&s, run->series != NULL ? run->series : &(struct run_series){0});
 	terminal_close(&s.job.terminal, end.status);
 	cgroup_fini(&s.job.cgroup);

@@ -74,6 +74,9 @@ struct run {
 /* Signals are deferred when this returns: see signals.h. */
 struct run_end run_command(const struct run *run);
 
+/* End the keeper that waits for a next command, if there is one. */
+void run_series_end(struct run_series *series);
+
 /* A file for `run.input` with these bytes, and a newline after them if `line` is set. */
 int run_input(const char *data, size_t len, bool line);
 /* For `run.prepare`: put the first `len` bytes of that file into an environment variable if they

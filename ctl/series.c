@@ -114,8 +114,11 @@ bool series_await(struct keeper_setup *s, uint64_t until_ms)
 	if (send(s->link, &done, 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1) {
 		(void)poll(&link, 1, (int)(until_ms - now_ms)); /* the progress tells the result */
 	}
-	if (end_wait(s->report, KEEPER_DONE) || !receive_job(s->link, &s->job)) {
+	if (end_wait(s->report, KEEPER_DONE)) {
 		return false;
+	}
+	if (!receive_job(s->link, &s->job)) {
+		_exit(CTL_FAILED); /* as if killed: coordctl must not take the job for done */
 	}
 	while (signals_read(s->signals) != 0) { /* these were sent while there was no command */
 	}

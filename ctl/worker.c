@@ -177,7 +177,7 @@ static struct run_end run_job(struct worker *w)
 		.prepare = export_message,
 		.arg = w,
 		.hold = &hold,
-		.series = &w->series,
+		.series = w->ctl->once ? NULL : &w->series,
 		.max_time_ms = w->ctl->max_time_ms,
 		.grace_ms = w->ctl->grace_ms};
 	struct run_end end;
@@ -238,19 +238,12 @@ static bool learn_from(struct worker *w, enum verdict verdict)
 					  : verdict != VERDICT_BAD_WORKER;
 }
 
-int worker_run(const struct ctl *ctl, const struct message_request *request,
-	const struct pool_member *pool)
+/* Returns the exit status of coordctl. */
+static int work(struct worker *w)
 {
-	struct worker *w = ctl_shared(sizeof *w);
 	int status = CTL_OK, suspect_status = CTL_NOT_FOUND;
 	enum intake_result result;
 
-	*w = (struct worker){.ctl = ctl,
-		.pid = getpid(),
-		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
-		.command = ctl->operands + 1,
-		.errors = stderr_copy_begin()};
-	w->intake.request.command = w->command[0];
 	while ((result = intake_take(&w->intake, &w->message)) == INTAKE_TAKEN) {
 		struct run_end end;
 		enum verdict verdict;
@@ -266,7 +259,7 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 		if (!works) {
 			return give_up(w, job_status);
 		}
-		if (end.stop_signal != 0 || (ctl->once && end.outcome != RUN_NOT_HELD)) {
+		if (end.stop_signal != 0 || (w->ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
 		}
 		status = end.unsettled && verdict == VERDICT_FAILED ? CTL_FAILED : status;
@@ -275,5 +268,22 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 	if (result == INTAKE_SUSPECTS) {
 		return give_up(w, suspect_status);
 	}
-	return ctl->once ? CTL_NO : status;
+	return w->ctl->once ? CTL_NO : status;
+}
+
+int worker_run(const struct ctl *ctl, const struct message_request *request,
+	const struct pool_member *pool)
+{
+	struct worker *w = ctl_shared(sizeof *w);
+	int status;
+
+	*w = (struct worker){.ctl = ctl,
+		.pid = getpid(),
+		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
+		.command = ctl->operands + 1,
+		.errors = stderr_copy_begin()};
+	w->intake.request.command = w->command[0];
+	status = work(w);
+	run_series_end(&w->series);
+	return status;
 }

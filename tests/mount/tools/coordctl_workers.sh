@@ -147,6 +147,31 @@ a_signal_for_a_waiting_keeper_harms_no_job() {
 	kill "$runner"
 }
 
+# The keeper starts its witness in the job's group, and must not wait for it there.
+a_job_that_stops_its_own_group_stops_no_keeper() {
+	seq 60 | ctl queue push stopping
+	timeout -k 1 $((30 * SLOW)) "$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue run -n stopping -- \
+		sh -c 'trap "" TSTP; i=0; while [ $((i += 1)) -lt 1000 ]; do kill -TSTP 0; done'
+}
+
+one_ctrl_c_ends_a_worker_with_brief_jobs() {
+	seq 2000 | ctl queue push typed
+	timeout $((30 * SLOW)) python3 "$SOURCE/tests/mount/tools/terminal.py" worker \
+		"$BUILD/coordctl --socket $cluster/node1/http.sock queue run typed --" ""
+}
+
+# Its parent stands for the first process of a container that reaps no orphans.
+a_worker_that_ends_leaves_no_keeper() {
+	seq 20 | ctl queue push last
+	python3 - "$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue run -n last -- true <<-'PYTHON'
+		import ctypes, os, subprocess, sys
+		assert ctypes.CDLL(None).prctl(36, 1) == 0  # PR_SET_CHILD_SUBREAPER
+		subprocess.run(sys.argv[1:], check=True)
+		for child in open(f"/proc/self/task/{os.getpid()}/children").read().split():
+		    assert "keeper" not in open(f"/proc/{child}/comm").read()
+	PYTHON
+}
+
 cluster_up 2 --ttl 20s
 run_cases \
 	a_command_that_cannot_start_ends_the_worker \
@@ -161,4 +186,7 @@ run_cases \
 	brief_jobs_share_a_keeper_but_no_message \
 	the_end_of_a_job_spares_the_daemon_of_the_one_before \
 	a_killed_keeper_takes_a_later_job_along \
-	a_signal_for_a_waiting_keeper_harms_no_job
+	a_signal_for_a_waiting_keeper_harms_no_job \
+	a_job_that_stops_its_own_group_stops_no_keeper \
+	one_ctrl_c_ends_a_worker_with_brief_jobs \
+	a_worker_that_ends_leaves_no_keeper

@@ -83,4 +83,23 @@ def alone(run, elsewhere):
     assert t.wait() == 0
 
 
-{"job": job, "pipeline": pipeline, "alone": alone}[sys.argv[1]](*sys.argv[2:])
+def worker(run, elsewhere):
+    """RUN is a worker with many brief jobs. One Ctrl-C ends it, whenever it comes. ELSEWHERE is not used."""
+    t = shell()
+    for _ in range(8):
+        t.type(run + " echo a job\n")
+        t.expect("a job")
+        t.type("\x03")
+        t.expect("next:$")
+    t.type(run + " sh -c 'echo begun; read -r line </dev/tty; echo got $line'\n")
+    t.expect("begun")
+    t.type("this\n")
+    t.expect("got this")
+    t.expect("begun")
+    t.type("\x03")
+    t.expect("next:$")
+    t.type("exit\n")
+    t.wait()
+
+
+{"worker": worker, "job": job, "pipeline": pipeline, "alone": alone}[sys.argv[1]](*sys.argv[2:])
