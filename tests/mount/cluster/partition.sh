@@ -7,7 +7,7 @@
 # shellcheck source=tests/lib/net.sh
 . "$(dirname "$0")/../../lib/net.sh"
 
-TTL_MS=2000
+TTL_MS=$((2000 + 250 * SLOW)) # other tests can keep the disk busy for seconds
 net_cluster_up --ttl ${TTL_MS}ms
 
 # ask FROM TO SCHEME PATH [CURL-OPTION...]: sends a request from the machine of one node to another node, or to itself;
