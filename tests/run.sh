@@ -4,9 +4,9 @@
 # There are two builds, both with warnings as errors: an optimised one with gcc, as users get it, and one
 # with clang, ASan, UBSan and the costly assertions. Unit tests and fuzz corpora run on both. Hundreds of
 # simulations run on the first build, and some on the second. Mount tests run on the second build, some of them
-# smaller; those that depend on time also run on the first, and those that install coordfs run there only. So does
-# a third of the tests of locks, queues, values and programs with their mounts on clients; the commit decides which. The
-# linters run once. They and the simulations use the processor time that the other tests leave.
+# smaller; those that depend on time or install coordfs run on the first instead. So does a third of the tests of locks,
+# queues, values and programs with their mounts on clients; the commit decides which. The linters run once. They and the
+# simulations use the processor time that the other tests leave.
 
 set -euo pipefail
 
@@ -274,8 +274,8 @@ mount_report() {
 	rm -rf --one-file-system "$dir" "$dir.out" "$dir.rc" || true # the directory of all tests goes at the end
 }
 
-# Mount tests that run on both builds, because they depend on the time that things take, and those that run on the
-# first build only, because they install, measure, or start it as users do or very often. All others run on the second.
+# Mount tests that run on the first build, because they depend on the time that things take, or because they install,
+# measure, or start it as users do or very often. All others run on the second. A test that is asked for by name runs on both.
 TIMED=" api_crowd cache_coherence cache_pages delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers "
 INSTALLED=" benchmarks containers debian_kernel kill_steps kubernetes mount_cluster readme_tour upgrade "
 
@@ -286,8 +286,8 @@ QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 LONGEST="containers package debian_kernel kill_steps kubernetes store_cache queue_repair dashboard delegation cache_coherence cache_basic"
 LONGEST+=" store_queues mount_cluster queue_programs coordctl options problems"
 
-# These tests keep a processor busy for minutes, so they get at most half of the processors.
-HEAVY=" containers debian_kernel package upgrade "
+# These tests build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
+HEAVY=" containers package upgrade "
 
 # mount_files NAME: prints the files of this test or folder, or of all tests if NAME is empty.
 mount_files() {
@@ -325,7 +325,7 @@ client_files() {
 is_left_out() {
 	[ -z "$3" ] && [ "${#builds[@]}" -gt 1 ] || return 1
 	if is_sanitized "$1"; then
-		[[ $INSTALLED == *" $(basename "$2" .sh) "* ]]
+		[[ $TIMED$INSTALLED == *" $(basename "$2" .sh) "* ]]
 	else
 		[[ $TIMED$INSTALLED != *" $(basename "$2" .sh) "* ]]
 	fi
@@ -341,11 +341,6 @@ run_mount() {
 	for ((slot = 0; slot < JOBS; slot++)); do
 		free+=("$slot")
 	done
-	if [ "${#builds[@]}" != 0 ] && [[ $1 == @(|on_clients) ]]; then
-		for file in $(client_files); do
-			light+=("${builds[0]} $file clients")
-		done
-	fi
 	for file in $([ "$1" = on_clients ] || mount_files "$1"); do
 		if [ ! -e "$file" ]; then
 			not_ok "mount: no such test, $file"
@@ -361,6 +356,11 @@ run_mount() {
 			fi
 		done
 	done
+	if [ "${#builds[@]}" != 0 ] && [[ $1 == @(|on_clients) ]]; then
+		for file in $(client_files); do
+			light+=("${builds[0]} $file clients")
+		done
+	fi
 	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
 		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
 			mount_start "${heavy[0]}"
