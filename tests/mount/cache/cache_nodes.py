@@ -280,10 +280,14 @@ def what_is_written_within_a_second_is_not_seen_half_done():
             write(there("v"), old)
         else:
             os.unlink(there("v"))
+        # A later child would close its copy of the descriptor, which with --writeback 0 shows the value.
+        reader = subprocess.Popen(["sh", "-c", 'echo; read -r _; exec cat "$0"', here("v")], bufsize=0,
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        reader.stdout.read(1)
         began = time.monotonic()
         with open(there("v"), "wb", buffering=0) as f:
             f.write(b"half")
-            reader = subprocess.Popen(["cat", here("v")], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+            reader.stdin.write(b"\n")
             f.write(b" and half")
             in_time = time.monotonic() - began < 0.8
         assert reader.communicate()[0] == b"half and half" or not in_time
