@@ -26,6 +26,7 @@ fs_sources = files(
   'cache/late_size.c',
   'cache/link.c',
   'cache/lock.c',
+  'cache/moved_dir.c',
   'cache/op.c',
   'cache/page_readers.c',
   'cache/position.c',

@@ -3,6 +3,7 @@
  * files share.
  *
  *    dir.c          directories: lookup and listing; create, remove, rename
+ *    moved_dir.c    directories that get another parent
  *    stat_ahead.c   asks for the values of a listing before programs look them up
  *    rights.c       what the kernel cannot check
  *    link.c         mkdir(2), link(2), symlink(2), mknod(2), readlink(2)
@@ -88,6 +89,11 @@ struct cached_inode {
 	size_t name_len;
 	char *name;       /* owned */
 	bool unconfirmed; /* that lookup was answered from old knowledge: the name may be gone */
+
+	/* A directory: moved_dir.c. */
+	uint64_t parent;         /* id of the inode in which it was looked up last; 0: unknown */
+	bool may_not_have_moved; /* the kernel may still have it in the parent before, */
+	uint32_t moved_for_tid;  /* until this thread uses it */
 
 	/* What the kernel was told last: show.c. */
 	struct core_cache_attr attr;
@@ -229,6 +235,16 @@ uint64_t cached_dir_file(const struct fs *fs, struct inode *dir);
 struct core_cache_op *cached_ask_create(struct cached_op *op);
 /* Answers with an entry for the value, or returns what cached_show() does. */
 enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *info);
+
+/* --- moved_dir.c ---------------------------------------------------------------------------- */
+
+/* The request is answered with an entry for the directory. */
+void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c);
+/* The request asks for its attributes, as the kernel does before it uses a directory that has
+ * moved. */
+void cached_dir_used(const struct cached_op *op, struct cached_inode *c);
+/* The rename(2) has succeeded, so the kernel moves the names itself. */
+void cached_dirs_renamed(const struct cached_op *op);
 
 /* --- stat_ahead.c --------------------------------------------------------------------------- */
 
@@ -416,10 +432,11 @@ struct cached_op {
 	bool opens;           /* creates a value and opens it */
 	bool caught_up;       /* a lookup that has waited for catch_up() */
 	bool named;           /* about the name of `inode`, which is unconfirmed */
-	struct inode *parent; /* of a lookup */
+	struct inode *parent; /* of `name`, in a lookup, mkdir(2) or rename(2) */
 	uint64_t file;        /* the value; 0: `name` in `dir` */
 	uint64_t dir;
 	struct core_name name;
+	struct inode *new_parent;
 	uint64_t new_dir;
 	struct core_name new_name;
 	struct cached_inode *inode;

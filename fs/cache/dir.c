@@ -38,9 +38,11 @@ static struct core_name name_of(const char *name)
 static void reply_entry(struct cached_op *op, struct cached_inode *c,
 	const struct core_cache_info *info, double timeout)
 {
-	struct fuse_entry_param entry = {
-		.ino = c->inode.id, .attr_timeout = info->directory ? DIR_ATTR_TIMEOUT_S : timeout};
+	struct fuse_entry_param entry = {.ino = c->inode.id, .attr_timeout = timeout};
 
+	if (info->directory && !c->may_not_have_moved) {
+		entry.attr_timeout = DIR_ATTR_TIMEOUT_S;
+	}
 	cached_stat(c, info, &entry.attr);
 	if (fuse_reply_entry(op->req, &entry) != 0) {
 		cached_inode_forget(op->fs, c, 1); /* the kernel does not know the inode */
@@ -394,14 +396,24 @@ static struct core_cache_op *ask_rename(struct cached_op *op)
 	return asked;
 }
 
+static enum status renamed(struct cached_op *op, enum status st, uint64_t file)
+{
+	if (st == ST_OK) {
+		cached_dirs_renamed(op);
+	}
+	return names_changed(op, st, file);
+}
+
 static void dir_rename(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
 	struct inode *new_dir, const char *new_name, unsigned flags)
 {
 	struct cached_op op = {.fs = fs,
 		.req = req,
 		.ask = ask_rename,
-		.decided = names_changed,
+		.decided = renamed,
 		.locks_dir = true,
+		.parent = dir,
+		.new_parent = new_dir,
 		.dir = cached_dir_file(fs, dir),
 		.name = name_of(name),
 		.new_name = name_of(new_name),
@@ -451,6 +463,7 @@ static void dir_getattr(struct fs *fs, fuse_req_t req, struct inode *dir)
 		return;
 	}
 	op.inode = cached_inode_of(dir);
+	cached_dir_used(&op, op.inode);
 	cached_op_start(&op);
 }
 

@@ -91,7 +91,7 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 	struct cached_file *f = cached_file_get(fs, info->file);
 	struct cached_inode *c = f->current;
 
-	if (c != NULL && cached_is_replaced(c, info)) {
+	if (c != NULL && (c->may_not_have_moved || cached_is_replaced(c, info))) {
 		f->current = NULL;
 		save_object(fs, TAKE(c)->inode.id, 0, 0);
 	}
@@ -107,6 +107,9 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 		f->current = c;
 	} else if (!is_called(c, op->dir, op->name)) {
 		name_is(c, op->dir, op->name);
+	}
+	if (info->directory) {
+		cached_dir_looked_up(op, c);
 	}
 	c->nlookup++;
 	return c;

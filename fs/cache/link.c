@@ -42,6 +42,7 @@ static void start_make(struct fs *fs, fuse_req_t req, struct inode *dir, const c
 		.ask = cached_ask_create,
 		.decided = made,
 		.locks_dir = true,
+		.parent = dir,
 		.dir = cached_dir_file(fs, dir),
 		.name = {name, strlen(name)},
 		.data = to,

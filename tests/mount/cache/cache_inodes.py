@@ -205,6 +205,56 @@ def a_moved_directory_has_its_new_parent():
     os.close(fd)
 
 
+def a_directory_is_moved_on_from_where_another_node_has_put_it():
+    for name in "todo/job/part", "doing", "done":
+        os.makedirs(here(name))
+    os.rename(there("todo/job"), there("doing/job"))
+    os.rename(here("doing/job"), here("done/job"))
+    os.rename(here("done/job/part"), here("done/part"))
+    assert sorted(os.listdir(here("done"))) == ["job", "part"]
+
+
+def a_moved_directory_is_found_while_others_are_renamed():
+    def shuttle():
+        while not stop.is_set():
+            os.rename(here("left/other"), here("right/other"))
+            os.rename(here("right/other"), here("left/other"))
+
+    for name in "left/other", "right", "side0/sought", "side1":
+        os.makedirs(here(name))
+    number = os.stat(here("side0/sought")).st_ino
+    stop = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        shuttling = pool.submit(shuttle)
+        try:
+            for i in range(ROUNDS):
+                os.rename(there(f"side{i % 2}/sought"), there(f"side{1 - i % 2}/sought"))
+                assert os.stat(here(f"side{1 - i % 2}/sought")).st_ino == number
+        finally:
+            stop.set()
+        shuttling.result()
+
+
+def a_moved_directory_stays_open_under_its_new_path():
+    def path_of(fd):
+        return os.readlink(f"/proc/self/fd/{fd}")
+
+    for name in "1/a", "2/b", "3":
+        os.makedirs(here(name))
+    a, b = os.open(here("1/a"), os.O_PATH), os.open(here("2/b"), os.O_PATH)
+    at_cwd, exchange = -100, 2
+    assert LIBC.renameat2(at_cwd, here("1/a").encode(), at_cwd, here("2/b").encode(), exchange) == 0
+    for name in ["1/a", "2/b"] * 2:
+        assert errno_of(os.readlink, here(name)) == errno.EINVAL  # a lookup, and nothing else
+    assert (path_of(a), path_of(b)) == (os.path.realpath(here("2/b")), os.path.realpath(here("1/a")))
+    os.rename(there("2/b"), there("3/a"))
+    for _ in range(2):
+        os.stat(here("3/a"))
+    assert path_of(a) == os.path.realpath(here("3/a"))
+    os.close(a)
+    os.close(b)
+
+
 def ctime_follows_every_change():
     write(here("timed"), b"x")
     changes = [
