@@ -166,13 +166,19 @@ def unless_it_waits(mode):
     return fcntl.LOCK_UN if mode == "UN" else getattr(fcntl, "LOCK_" + mode) | fcntl.LOCK_NB
 
 
+def is_shared(fd):
+    """The kernel locks directories only on its own node."""
+    return not stat.S_ISDIR(os.fstat(fds[fd]).st_mode)
+
+
 def flock(fd, mode):
-    if not stat.S_ISDIR(os.fstat(fds[fd]).st_mode):  # the kernel locks directories only on its own node
+    if is_shared(fd):
         fcntl.flock(fds[fd], unless_it_waits(mode))
 
 
 def lockf(fd, mode, size, start):
-    fcntl.lockf(fds[fd], unless_it_waits(mode), size, start)
+    if is_shared(fd):
+        fcntl.lockf(fds[fd], unless_it_waits(mode), size, start)
 
 
 def getlk(fd, mode, size, start):
