@@ -34,6 +34,7 @@ struct client {
 	char *token;             /* owned; NULL: none */
 	bool reached;            /* a node has accepted a request */
 	bool unanswered;         /* the last request has failed, but the node may have got it */
+	bool repeated;           /* the node may have got it twice */
 	uint64_t probe_ms;       /* when to ask for the health of a node at which a request waits */
 	uint64_t outage_ms;      /* since when the cluster is out of reach; 0: it is not */
 	bool outage_told;
@@ -301,6 +302,7 @@ static int send_to(struct client *c, const char *node, const char *path, const c
 	rc = c->transport->perform(c->transport, &t);
 	r->status = t.status;
 	r->unsent = t.unsent;
+	c->repeated = t.repeated;
 	c->reached |= !t.unsent;
 	return rc;
 }
@@ -412,6 +414,11 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 bool client_unanswered(const struct client *c)
 {
 	return c->unanswered;
+}
+
+bool client_repeated(const struct client *c)
+{
+	return c->repeated;
 }
 
 bool client_reached(const struct client *c)

@@ -61,6 +61,8 @@ void client_pause(struct client *c, int rc, const struct answer *a);
 
 /* May the node have got the request for which client_ask() has just failed? */
 bool client_unanswered(const struct client *c);
+/* Was the last request sent again because its connection broke? The node may have got both. */
+bool client_repeated(const struct client *c);
 /* Has the node accepted any request of this client? If so, it may be restarting, and waiting for it
  * makes sense. */
 bool client_reached(const struct client *c);

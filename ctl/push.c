@@ -102,6 +102,13 @@ static bool send_some(struct pusher *p, size_t from, size_t n)
 	if (rc < 0) {
 		client_fail(p->client, rc);
 	}
+	if (client_repeated(p->client)) {
+		(void)fprintf(stderr,
+			"coordctl: %s: the connection broke, so the %zu messages after the first "
+			"%zu "
+			"may have been pushed twice\n",
+			p->ctl->operands[0], n, p->pushed);
+	}
 	if (n > 1 && (a.status == 400 || a.status == 409 || a.status == 413 || a.status == 507)) {
 		answer_fini(&a);
 		return false;

@@ -27,6 +27,7 @@ struct transfer {
 
 	unsigned status; /* of the answer, set before on_data(); 0: none has come */
 	bool unsent;     /* the node cannot have got the request */
+	bool repeated;   /* a connection broke, so the node may have got the request twice */
 };
 
 struct transport {

@@ -192,6 +192,7 @@ static int perform(struct transport *self, struct transfer *t)
 	x.len = print_request(t, &x.request);
 	rc = try_once(s, &x);
 	if (was_kept && x.closed && !x.received) {
+		t->repeated = x.begun;
 		rc = try_once(s, &x);
 	}
 	free(x.request);

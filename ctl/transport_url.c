@@ -85,9 +85,20 @@ static int on_progress(
 	return !t->on_second(t);
 }
 
+static bool has_sent(CURL *easy)
+{
+	long sent_bytes = 0;
+
+	(void)curl.getinfo(easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
+	return sent_bytes > 0;
+}
+
 /* A command run by coordctl must not inherit this connection, which may have root's rights. */
 static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
+	const struct url_transport *u = arg;
+
+	u->transfer->repeated = has_sent(u->easy);
 	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }
 
@@ -117,10 +128,7 @@ static int errno_of(CURL *easy, CURLcode code)
  * connect does not show that nothing was sent. */
 static bool is_unsent(CURL *easy, CURLcode code)
 {
-	long sent_bytes = 0;
-
-	(void)curl.getinfo(easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
-	return sent_bytes == 0 &&
+	return !has_sent(easy) &&
 	       (code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
 		       code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE);
 }
@@ -155,6 +163,7 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)curl.setopt(u->easy, CURLOPT_NOSIGNAL, 1L);
 	(void)curl.setopt(u->easy, CURLOPT_HTTPHEADER, headers);
 	(void)curl.setopt(u->easy, CURLOPT_SOCKOPTFUNCTION, on_socket);
+	(void)curl.setopt(u->easy, CURLOPT_SOCKOPTDATA, u);
 	(void)curl.setopt(u->easy, CURLOPT_TIMEOUT_MS, (long)t->limit_ms);
 	(void)curl.setopt(u->easy, CURLOPT_NOBODY, (long)t->head_only);
 	(void)curl.setopt(u->easy, CURLOPT_WRITEFUNCTION, on_data);

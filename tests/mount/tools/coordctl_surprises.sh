@@ -53,6 +53,22 @@ a_push_that_a_dead_node_has_got_goes_to_no_other() {
 	expect_status 1 ctl queue peek twice
 }
 
+a_push_that_is_sent_again_says_so() {
+	local way
+	in_new_dir
+	python3 "$SOURCE/tests/mount/tools/dying_node.py" url --comes-back &
+	python3 "$SOURCE/tests/mount/tools/dying_node.py" socket ./node.sock --comes-back &
+	seq 8194 >lines
+	for way in url socket; do
+		wait_until 10 test -s $way
+		coordctl "--$way" "$(cat $way)" queue push again <lines 2>said
+		grep 'the 2 messages after the first 8192 may have been pushed twice' said
+	done
+	coordctl --url "$(url 1)" queue push once <lines 2>said
+	coordctl queue push once <lines 2>>said
+	expect_equal "" "$(cat said)" "the warnings"
+}
+
 a_requeue_says_how_far_it_came() {
 	ctl queue set --max-depth 2 round
 	ctl queue push round@dead a b c
@@ -79,5 +95,6 @@ run_cases \
 	a_push_waits_for_a_node_that_is_started_again \
 	a_push_without_an_answer_says_so \
 	a_push_that_a_dead_node_has_got_goes_to_no_other \
+	a_push_that_is_sent_again_says_so \
 	a_requeue_says_how_far_it_came \
 	a_listing_that_is_cut_says_so
