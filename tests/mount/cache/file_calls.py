@@ -68,6 +68,11 @@ def pread(fd, size, offset):
     return os.pread(fds[fd], size, offset)
 
 
+def pread_anew(fd, size, offset):
+    os.pread(fds[fd], 1, 0)
+    return pread(fd, size, offset)
+
+
 def write(fd, letter, size):
     written = os.write(fds[fd], some_bytes(letter, size))
     end_of_append(fd)

@@ -60,7 +60,9 @@ FLAGS = ["CREAT", "CREAT|EXCL", "CREAT|TRUNC", "CREAT|APPEND", "TRUNC", "APPEND"
 class Chooser:
     """Chooses random calls that fit the files in the local directory and the open descriptors."""
 
-    def __init__(self, seed, local, without):
+    def __init__(self, seed, local, without, mounts):
+        self.mounts = mounts
+        self.may_read_on = set()  # descriptors that have read, or share their position
         self.rng = rng = random.Random(seed)
         self.fds = [[] for _ in range(PROCESSES)]
         self.new = map("f{}".format, itertools.count(1))
@@ -164,11 +166,21 @@ class Chooser:
             return process, call, *first, next(self.new)
         if call == "open":
             first = (next(self.new),)
-        return process, call, *first, *calls[call][1]()
+        return self.without_old_values(process, call, *first, *calls[call][1]())
+
+    def without_old_values(self, process, call, *arguments):
+        """Avoid the calls that coordfs.5 allows to show a value that another node has replaced."""
+        if self.mounts > 1 and call == "pread" and arguments[0] in self.may_read_on:
+            call = "pread_anew"
+        if self.mounts > 1 and call in ("sendfile", "mapped") and process >= self.mounts:
+            return process, "fstat", arguments[0]  # the first process of this mount may be using the old pages
+        return process, call, *arguments
 
     def happened(self, step, result):
         process, call, *arguments = step
         fds = self.fds[process]
+        if call in ("read_anew", "pread", "sendfile", "dup"):
+            self.may_read_on.update(arguments if call == "dup" else arguments[:1])
         if call in ("open", "dup") and result is None:
             fds.append(arguments[-1] if call == "dup" else arguments[0])
         elif call == "close":
@@ -240,7 +252,7 @@ def first_difference(steps, dirs):
 def random_steps(seed, dirs, without):
     steps = []
     with Comparison(dirs) as both:
-        chooser = Chooser(seed, both.local, without)
+        chooser = Chooser(seed, both.local, without, len(dirs))
         while len(steps) < STEPS:
             steps.append(chooser.choose() if len(steps) < STEPS - 1 else (0, "tree"))
             want, got = both.step(*steps[-1])
