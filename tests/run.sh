@@ -276,8 +276,8 @@ mount_report() {
 
 # Mount tests that run on the first build, because they depend on the time that things take, or because they install,
 # measure, or start it as users do or very often. All others run on the second. A test that is asked for by name runs on both.
-TIMED=" api_crowd cache_coherence cache_pages delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers "
-INSTALLED=" benchmarks containers debian_kernel kill_steps kubernetes mount_cluster readme_tour upgrade "
+UNSANITIZED=" api_crowd cache_coherence cache_pages delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers"
+UNSANITIZED+=" benchmarks containers debian_kernel kill_steps kubernetes mount_cluster readme_tour upgrade "
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
@@ -325,9 +325,9 @@ client_files() {
 is_left_out() {
 	[ -z "$3" ] && [ "${#builds[@]}" -gt 1 ] || return 1
 	if is_sanitized "$1"; then
-		[[ $TIMED$INSTALLED == *" $(basename "$2" .sh) "* ]]
+		[[ $UNSANITIZED == *" $(basename "$2" .sh) "* ]]
 	else
-		[[ $TIMED$INSTALLED != *" $(basename "$2" .sh) "* ]]
+		[[ $UNSANITIZED != *" $(basename "$2" .sh) "* ]]
 	fi
 }
 
