@@ -175,7 +175,8 @@ struct cached_handle {
 	uint64_t was_version;
 };
 
-#define CACHED_LISTINGS 16 /* that are remembered; arbitrary */
+#define CACHED_LISTINGS 16      /* that are remembered; arbitrary */
+#define CACHED_UNMOVED_DIRS 251 /* likewise */
 
 /* The last listing of a directory: see stat_ahead.c. */
 struct cached_listing {
@@ -193,6 +194,7 @@ struct cached_state {
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
 	struct cached_reader *readers; /* uthash */
 	struct cached_listing listings[CACHED_LISTINGS];
+	uint64_t unmoved_dirs[CACHED_UNMOVED_DIRS]; /* that the kernel may have refused to move */
 	bool warned_of_size;
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
@@ -238,6 +240,8 @@ enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *inf
 
 /* --- moved_dir.c ---------------------------------------------------------------------------- */
 
+/* Must the directory get another inode than `c` for the name of the request? */
+bool cached_dir_needs_inode(const struct cached_op *op, const struct cached_inode *c);
 /* The request is answered with an entry for the directory. */
 void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c);
 /* The request asks for its attributes, as the kernel does before it uses a directory that has

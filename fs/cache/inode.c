@@ -91,7 +91,8 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 	struct cached_file *f = cached_file_get(fs, info->file);
 	struct cached_inode *c = f->current;
 
-	if (c != NULL && (c->may_not_have_moved || cached_is_replaced(c, info))) {
+	if (c != NULL &&
+		(info->directory ? cached_dir_needs_inode(op, c) : cached_is_replaced(c, info))) {
 		f->current = NULL;
 		save_object(fs, TAKE(c)->inode.id, 0, 0);
 	}

@@ -7,23 +7,42 @@
  * (__d_unalias() in fs/dcache.c). It then repeats the call once, and fails with ESTALE.
  *
  * FUSE does not tell whether the name was moved. So if the kernel looks the directory up again
- * before the caller has used it, it gets a new inode, which it always accepts.
+ * before the caller has used it, it gets a new inode, which it always accepts. From then on it gets
+ * one for each new parent, as the directory may move again during the repeated call.
  */
 #include <stdio.h>
 
 #include "fs/cache/cache.h"
 
+/* The kernel may forget all inodes of the directory before it repeats the call. */
+static uint64_t *unmoved_slot(struct fs *fs, const struct cached_inode *c)
+{
+	return &fs->cached_state->unmoved_dirs[c->of->file % CACHED_UNMOVED_DIRS];
+}
+
+bool cached_dir_needs_inode(const struct cached_op *op, const struct cached_inode *c)
+{
+	return c->may_not_have_moved ||
+	       (c->parent != op->parent->id && *unmoved_slot(op->fs, c) == c->of->file);
+}
+
 void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c)
 {
-	c->may_not_have_moved = c->parent != 0 && c->parent != op->parent->id;
-	c->moved_for_tid = cached_op_tid(op);
+	if (c->parent != 0 && c->parent != op->parent->id) {
+		c->may_not_have_moved = true;
+		c->moved_for_tid = cached_op_tid(op);
+		*unmoved_slot(op->fs, c) = c->of->file;
+	}
 	c->parent = op->parent->id;
 }
 
 void cached_dir_used(const struct cached_op *op, struct cached_inode *c)
 {
-	if (c->moved_for_tid == cached_op_tid(op)) {
+	if (c->may_not_have_moved && c->moved_for_tid == cached_op_tid(op)) {
 		c->may_not_have_moved = false;
+		if (*unmoved_slot(op->fs, c) == c->of->file) {
+			*unmoved_slot(op->fs, c) = 0;
+		}
 	}
 }
 

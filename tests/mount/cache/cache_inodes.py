@@ -12,6 +12,7 @@ import ctypes
 import errno
 import fcntl
 import os
+import random
 import select
 import shutil
 import struct
@@ -233,6 +234,22 @@ def a_moved_directory_is_found_while_others_are_renamed():
         finally:
             stop.set()
         shuttling.result()
+
+
+def nodes_race_to_move_a_directory():
+    def move_on(path, seed):
+        moves = 0
+        for i in random.Random(seed).choices(range(3), k=20 * ROUNDS):
+            with contextlib.suppress(FileNotFoundError):
+                os.rename(path(f"stage{i}/job"), path(f"stage{(i + 1) % 3}/job"))
+                moves += 1
+        return moves
+
+    for name in "stage0/job", "stage1", "stage2":
+        os.makedirs(here(name))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        moves = sum(pool.map(move_on, (here, there) * 2, range(4)))
+    assert os.listdir(here(f"stage{moves % 3}")) == ["job"]
 
 
 def a_moved_directory_stays_open_under_its_new_path():
