@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/daemon/io/credentials.h"
@@ -273,6 +274,11 @@ void client_pause(struct client *c, int rc, const struct answer *a)
 	(void)poll(NULL, 0, AGAIN_MS);
 }
 
+bool client_may_be_restarting(struct client *c, int rc)
+{
+	return rc != -ETIMEDOUT && !is_outage(c, ctl_now_ms());
+}
+
 const char *client_node(const struct client *c)
 {
 	return c->granter != NULL ? c->granter : c->socket;
@@ -483,8 +489,17 @@ static _Noreturn void fail_far(const struct client *c, int error)
 
 void client_fail(const struct client *c, int error)
 {
+	struct stat st;
+
 	if (c->is_url) {
 		fail_far(c, error);
+	}
+	if (error == -ECONNREFUSED && stat(c->socket, &st) == 0 && !S_ISSOCK(st.st_mode)) {
+		ctl_fail(CTL_FAILED,
+			"%s is no socket: give --socket a node's DIR/http.sock, or --cluster a "
+			"mount "
+			"point",
+			c->socket);
 	}
 	switch (error) {
 	case -ENOENT:

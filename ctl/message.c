@@ -95,17 +95,27 @@ static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
 }
 
 /* A person who types team/job may mean one queue. */
-static void tell_of_slashes(const char *queues)
+static void tell_missing_once(struct client *c, const char *queues)
 {
 	static bool told;
 
 	if (!told && strchr(queues, '/') != NULL) {
-		told = true;
 		(void)fprintf(stderr,
 			"coordctl: %s: a slash separates the names of queues, and none of these "
 			"exists yet\n",
 			queues);
+	} else if (!told) {
+		(void)missing_tell(c, queues); /* it may have been made meanwhile */
 	}
+	told = true;
+}
+
+/* A worker outlasts a restart of its node, even if it does not wait for messages. */
+static bool tries_again(
+	struct client *c, const struct message_request *request, int rc, uint64_t left_ms)
+{
+	return client_reached(c) &&
+	       (left_ms > 0 || (request->command != NULL && client_may_be_restarting(c, rc)));
 }
 
 enum message_result message_pop(
@@ -129,14 +139,14 @@ enum message_result message_pop(
 			answer_fini(&a);
 			return MESSAGE_TAKEN;
 		}
-		if (rc < 0 && (!client_reached(c) || left_ms == 0)) {
+		if (rc < 0 && !tries_again(c, request, rc, left_ms)) {
 			client_fail(c, rc);
 		}
 		if (rc == 0 && !none && (a.status != 503 || left_ms == 0)) {
 			ctl_fail(CTL_FAILED, "%s: %s", request->queue, answer_message(&a));
 		}
-		if (none && a.status == 404) {
-			tell_of_slashes(request->queue);
+		if (none && a.status == 404 && !request->quiet) {
+			tell_missing_once(c, request->queue);
 		}
 		if (none && left_ms == 0) {
 			const bool delayed = ctl_number(a.json, "delayed") > 0;

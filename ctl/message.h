@@ -24,6 +24,7 @@ struct message_request {
 	uint64_t timeout_ms; /* UINT64_MAX: no limit */
 	uint64_t ttl_ms;
 	const char *command; /* of a job, for which the supervisor will hold the message; or NULL */
+	bool quiet;          /* another worker of the pool says that the queue is missing */
 };
 
 enum message_result {

@@ -6,7 +6,6 @@
 #include "core/daemon/api/base64.h"
 #include "ctl/ctl.h"
 #include "ctl/message.h"
-#include "ctl/missing.h"
 #include "ctl/pool.h"
 #include "ctl/when.h"
 #include "ctl/worker.h"
@@ -46,7 +45,6 @@ int ctl_queue_pop(const struct ctl *ctl)
 	struct answer a;
 
 	if (message_pop(c, &request, &m) != MESSAGE_TAKEN) {
-		(void)missing_tell(c, request.queue); /* the status is the same */
 		return CTL_NO;
 	}
 	print_message(ctl, &m);
@@ -75,15 +73,6 @@ int ctl_queue_run(const struct ctl *ctl)
 	when_check_program(ctl);
 	if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &member, &status)) {
 		status = worker_run(ctl, &request, &member);
-		if (ctl->jobs > 1) {
-			return status;
-		}
-	}
-	if (ctl->timeout_ms == 0 && status <= CTL_NO) {
-		struct client *c = client_new(ctl->socket);
-
-		(void)missing_tell(c, request.queue); /* the status is the same */
-		client_free(c);
 	}
 	return status;
 }

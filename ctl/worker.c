@@ -283,6 +283,7 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 		.command = ctl->operands + 1,
 		.errors = stderr_copy_begin()};
 	w->intake.request.command = w->command[0];
+	w->intake.request.quiet = pool->index > 0;
 	status = work(w);
 	run_series_end(&w->series);
 	return status;

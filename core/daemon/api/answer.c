@@ -198,6 +198,14 @@ static bool is_file_name(const char *name, size_t len)
 	       !(name[0] == '.' && (len == 1 || (len == 2 && name[1] == '.')));
 }
 
+/* locks/build means the lock build. */
+static const char *without_folder(const char *name)
+{
+	return strncmp(name, "locks/", 6) == 0 || strncmp(name, "queues/", 7) == 0
+		       ? strchr(name, '/') + 1
+		       : name;
+}
+
 /* People type names such as team/job: say which name to use instead. */
 static bool refuse_name(struct http_request *r, const char *field, const struct field *name)
 {
@@ -208,8 +216,7 @@ static bool refuse_name(struct http_request *r, const char *field, const struct 
 		return refuse_field(
 			r, field, "a string of 1 to 255 bytes without a NUL, and not . or ..");
 	}
-	memcpy(other, name->text, name->len);
-	other[name->len] = '\0';
+	(void)snprintf(other, sizeof other, "%s", without_folder(name->text));
 	for (char *at = other; *at != '\0'; at++) {
 		/* Commands and routes take the queue of such messages. */
 		if (at > other && (strcmp(at, CORE_QUEUE_DELAYED) == 0 ||

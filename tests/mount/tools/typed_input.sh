@@ -84,6 +84,9 @@ a_time_without_quotes_names_no_lock() {
 a_path_is_no_name() {
 	says 125 "is a path: give only the name of the queue, mails" coordctl queue pop -n "$(queue 1 mails)"
 	says 125 "is a path: give only the name of the lock, build" coordctl lock run ./build -- true
+	says 125 "use 'build'" coordctl lock run locks/build -- true
+	says 125 "use 'mails'" coordctl queue push queues/mails job
+	says 125 "$(mnt 1) is no socket" coordctl --socket "$(mnt 1)" lock list
 }
 
 a_list_may_end_its_lines_with_cr() {
@@ -112,6 +115,11 @@ a_missing_queue_is_named_with_a_similar_one() {
 	says 0 'there is no such queue' coordctl queue run -n --jobs 3 other true
 	expect_equal "coordctl: other: there is no such queue" "$(cat "$work/said")" "the message of three workers"
 	is_silent 0 coordctl queue run -n thumbnails true
+	coordctl queue run --jobs 3 thumbnials true 2>"$work/waiting" &
+	wait_until 10 grep "did you mean 'thumbnails'?" "$work/waiting"
+	ctl queue push --wait thumbnials job
+	kill $!
+	expect_equal 1 "$(wc -l <"$work/waiting")" "lines of workers that wait"
 }
 
 cluster_up 1
