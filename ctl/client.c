@@ -496,9 +496,8 @@ void client_fail(const struct client *c, int error)
 	}
 	if (error == -ECONNREFUSED && stat(c->socket, &st) == 0 && !S_ISSOCK(st.st_mode)) {
 		ctl_fail(CTL_FAILED,
-			"%s is no socket: give --socket a node's DIR/http.sock, or --cluster a "
-			"mount "
-			"point",
+			"%s is no socket: give --socket a node's DIR/http.sock, "
+			"or --cluster a mount point",
 			c->socket);
 	}
 	switch (error) {

@@ -58,8 +58,7 @@ const char *client_node(const struct client *c);
  * of reach for a while, says so on standard error, once for each outage. A request that waits for
  * longer than CLIENT_PATIENCE_MS does the same. */
 void client_pause(struct client *c, int rc, const struct answer *a);
-/* A request has just failed with `rc`. Has the node been away for no longer than a restart takes?
- */
+/* After a request has failed with `rc`: is the node away for no longer than a restart takes? */
 bool client_may_be_restarting(struct client *c, int rc);
 
 /* May the node have got the request for which client_ask() has just failed? */

@@ -104,10 +104,9 @@ static bool send_some(struct pusher *p, size_t from, size_t n)
 	}
 	if (client_repeated(p->client)) {
 		(void)fprintf(stderr,
-			"coordctl: %s: the connection broke, so the %zu messages after the first "
-			"%zu "
+			"coordctl: %s: the connection broke, so messages %zu to %zu of this push "
 			"may have been pushed twice\n",
-			p->ctl->operands[0], n, p->pushed);
+			p->ctl->operands[0], p->pushed + 1, p->pushed + n);
 	}
 	if (n > 1 && (a.status == 400 || a.status == 409 || a.status == 413 || a.status == 507)) {
 		answer_fini(&a);

@@ -201,9 +201,10 @@ static bool is_file_name(const char *name, size_t len)
 /* locks/build means the lock build. */
 static const char *without_folder(const char *name)
 {
-	return strncmp(name, "locks/", 6) == 0 || strncmp(name, "queues/", 7) == 0
-		       ? strchr(name, '/') + 1
-		       : name;
+	const bool has_folder = strncmp(name, "locks/", 6) == 0 || strncmp(name, "queues/", 7) == 0;
+	const char *rest = has_folder ? strchr(name, '/') + 1 : name;
+
+	return *rest != '\0' ? rest : name;
 }
 
 /* People type names such as team/job: say which name to use instead. */

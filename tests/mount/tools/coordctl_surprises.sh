@@ -68,7 +68,7 @@ a_push_that_is_sent_again_says_so() {
 	for way in url socket; do
 		wait_until 10 test -s $way
 		coordctl "--$way" "$(cat $way)" queue push again <lines 2>said
-		grep 'the 2 messages after the first 8192 may have been pushed twice' said
+		grep 'messages 8193 to 8194 of this push may have been pushed twice' said
 	done
 	coordctl --url "$(url 1)" queue push once <lines 2>said
 	coordctl queue push once <lines 2>>said
