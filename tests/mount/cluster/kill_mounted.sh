@@ -186,6 +186,7 @@ programs_under_load_go_on() {
 		wait_until 5 [ -e "$(queue "$i" jobs)" ]
 		wait_until 5 [ -e "$(mnt "$i")/cache/db/rows" ]
 		grab "waits$i" "$i" long
+		wait_until 5 waiters_are 1 long "$i" # they get the lock in this order
 		"$SOURCE/tests/mount/cluster/replaced_load.py" "$(mnt "$i")" "$i" "$work/stop" killed \
 			>"$work/load$i" 2>"$work/failed$i" &
 		load+=($!)
