@@ -92,13 +92,22 @@ void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct 
 		req, l->buf + start, MIN(size, l->used - start)); /* the caller may be gone */
 }
 
-struct dir_snapshot *dir_snapshot_new(struct fs *fs)
+struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir)
 {
 	struct dir_snapshot *l = xcalloc(1, sizeof(*l));
 
 	l->id = ids_new(&fs->handles, l);
+	l->inode_id = dir->id;
 	DL_APPEND(fs->snapshots, l);
 	return l;
+}
+
+bool dir_is_open(const struct fs *fs, const struct inode *dir)
+{
+	const struct dir_snapshot *l;
+
+	DL_SEARCH_SCALAR(fs->snapshots, l, inode_id, dir->id);
+	return l != NULL;
 }
 
 void dir_snapshot_free(struct fs *fs, struct dir_snapshot *l)

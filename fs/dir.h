@@ -71,6 +71,7 @@ void dir_listing_reply(struct dir_listing *l);
 struct dir_snapshot {
 	uint64_t id;                      /* in fs->handles */
 	struct dir_snapshot *prev, *next; /* fs->snapshots */
+	uint64_t inode_id;                /* of the directory; 0: opened under the predecessor */
 	fuse_req_t req;
 	char *buf; /* owned */
 	size_t size;
@@ -84,7 +85,9 @@ void dir_snapshot_add(struct dir_snapshot *l, const char *name, uint64_t st_ino,
 /* Answers a READDIR. */
 void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct dir_snapshot *l,
 	size_t size, off_t off);
-struct dir_snapshot *dir_snapshot_new(struct fs *fs);
+struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir);
+/* Has a program opened the directory under this process, and not closed it? */
+bool dir_is_open(const struct fs *fs, const struct inode *dir);
 /* Accepts NULL. */
 void dir_snapshot_free(struct fs *fs, struct dir_snapshot *l);
 

@@ -221,7 +221,7 @@ static void on_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		(void)fuse_reply_err(req, bad); /* nothing was opened */
 		return;
 	}
-	l = inode->ops->list != NULL ? dir_snapshot_new(fs) : NULL;
+	l = inode->ops->list != NULL ? dir_snapshot_new(fs, inode) : NULL;
 	fi->fh = l != NULL ? l->id : 0;
 	if (fuse_reply_open(req, fi) != 0) {
 		dir_snapshot_free(fs, l); /* interrupted: no RELEASEDIR will come */

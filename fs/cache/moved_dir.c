@@ -9,10 +9,14 @@
  * FUSE does not tell whether the name was moved. So if the kernel looks the directory up again
  * before the caller has used it, it gets a new inode, which it always accepts. From then on it gets
  * one for each new parent, as the directory may move again during the repeated call.
+ *
+ * A directory that may be open keeps its inode, even if a call then fails: it may be locked, and
+ * the kernel keeps such a lock with the inode.
  */
 #include <stdio.h>
 
 #include "fs/cache/cache.h"
+#include "fs/dir.h"
 
 /* The kernel may forget all inodes of the directory before it repeats the call. */
 static uint64_t *unmoved_slot(struct fs *fs, const struct cached_inode *c)
@@ -22,8 +26,11 @@ static uint64_t *unmoved_slot(struct fs *fs, const struct cached_inode *c)
 
 bool cached_dir_needs_inode(const struct cached_op *op, const struct cached_inode *c)
 {
-	return c->may_not_have_moved ||
-	       (c->parent != op->parent->id && *unmoved_slot(op->fs, c) == c->of->file);
+	const bool may_be_refused =
+		c->may_not_have_moved ||
+		(c->parent != op->parent->id && *unmoved_slot(op->fs, c) == c->of->file);
+
+	return may_be_refused && !c->is_inherited && !dir_is_open(op->fs, &c->inode);
 }
 
 void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c)

@@ -188,7 +188,6 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.file = c->of->file;
 	w.type = c->type;
 	w.dir = c->dir;
-	w.parent = c->parent;
 	w.name = saved_bytes(c->name, c->name_len);
 	w.nlookup = c->nlookup;
 	w.size = c->most_size;
@@ -344,7 +343,7 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	c->inode.id = c->job.ino = w->id;
 	ids_put(&fs->inodes, w->id, &c->inode);
 	c->nlookup = w->nlookup;
-	c->parent = w->parent;
+	c->is_inherited = true;
 	c->most_size = w->size;
 	c->has_late_size = w->late_size != 0;
 	c->late_size = w->late_size - c->has_late_size;

@@ -272,6 +272,20 @@ def a_moved_directory_stays_open_under_its_new_path():
     os.close(b)
 
 
+def a_moved_directory_stays_locked():
+    for name in "before/locked", "after":
+        os.makedirs(here(name))
+    holder = os.open(here("before/locked"), os.O_RDONLY)
+    fcntl.flock(holder, fcntl.LOCK_EX)
+    os.rename(there("before/locked"), there("after/locked"))
+    for _ in range(2):
+        assert errno_of(os.readlink, here("after/locked")) == errno.EINVAL
+    other = os.open(here("after/locked"), os.O_RDONLY)
+    assert errno_of(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB) == errno.EWOULDBLOCK
+    os.close(other)
+    os.close(holder)
+
+
 def ctime_follows_every_change():
     write(here("timed"), b"x")
     changes = [

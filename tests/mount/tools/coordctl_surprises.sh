@@ -37,7 +37,7 @@ a_push_waits_for_a_node_that_is_started_again() {
 	expect_failure grep 'may have been pushed' "$work/said"
 }
 
-a_worker_that_does_not_wait_for_jobs_waits_for_such_a_node() {
+a_worker_with_n_outlasts_a_broken_connection() {
 	ctl queue push idle </dev/null
 	strace -o /dev/null -e inject=recvfrom:error=ECONNRESET:when=1 coordctl queue run -n idle -- true
 	expect_status 125 strace -o /dev/null -e inject=recvfrom:error=ECONNRESET coordctl queue run -n idle -- true
@@ -99,7 +99,7 @@ run_cases \
 	whole_behind_the_name_is_refused \
 	a_push_says_how_far_it_came \
 	a_push_waits_for_a_node_that_is_started_again \
-	a_worker_that_does_not_wait_for_jobs_waits_for_such_a_node \
+	a_worker_with_n_outlasts_a_broken_connection \
 	a_push_without_an_answer_says_so \
 	a_push_that_a_dead_node_has_got_goes_to_no_other \
 	a_push_that_is_sent_again_says_so \
