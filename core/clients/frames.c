@@ -10,21 +10,41 @@
 struct check {
 	const struct state *state;
 	const struct rights *rights;
-	uint64_t to;
+	uint64_t from, to;
 	struct access lacks; /* the right that was missing */
 	bool is_behind;      /* this node cannot tell yet */
 };
 
+static const struct claim *receivers_claim(const struct check *c, uint64_t owner)
+{
+	const struct session *s = state_session_of_node(c->state, c->to);
+
+	return s != NULL ? state_claim(c->state, s->id, owner) : NULL;
+}
+
 /* The frame is about a claim of its receiver. If that has ended, the frame has no use. */
 static bool may_use_claim(struct check *c, enum verb verb, uint64_t owner)
 {
-	const struct session *s = state_session_of_node(c->state, c->to);
-	const struct claim *claim = s != NULL ? state_claim(c->state, s->id, owner) : NULL;
+	const struct claim *claim = receivers_claim(c, owner);
 
 	c->is_behind = claim == NULL;
 	return claim != NULL &&
 	       access_lock(c->state, c->rights, verb,
 		       (struct core_name){claim->lock->name, claim->lock->name_len}, &c->lacks);
+}
+
+/* A handoff that the table does not confirm may be early or late. The log grants the lock then. */
+static bool may_hand_over(struct check *c, const Wire__LockHandoff *w)
+{
+	const struct claim *holder;
+
+	if (!may_use_claim(c, VERB_LOCK, w->owner)) {
+		return false;
+	}
+	holder = receivers_claim(c, w->owner)->lock->holders;
+	c->is_behind =
+		holder == NULL || holder->of->node != c->from || !access_handoff(holder, w->next);
+	return !c->is_behind;
 }
 
 static bool may_take(struct check *c, uint64_t queue)
@@ -95,7 +115,7 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_KEEP_ALIVE:
 		return true;
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
-		return may_use_claim(c, VERB_LOCK, f->lock_handoff->owner);
+		return may_hand_over(c, f->lock_handoff);
 	case WIRE__FRAME__BODY_LOCK_REVOKE:
 		return may_use_claim(c, VERB_WRITE, f->lock_revoke->owner);
 	case WIRE__FRAME__BODY_QUEUE_WANT:
@@ -156,6 +176,7 @@ bool frame_is_allowed(struct node *n, const Wire__Routed *w, const Wire__Frame *
 	}
 	c.state = n->state;
 	c.rights = state_rights(n->state, w->limited_by);
+	c.from = w->from;
 	c.to = w->to;
 	c.is_behind = false;
 	if (is_allowed(&c, inner)) {

@@ -205,11 +205,6 @@ uint64_t handoff_token(const struct node *n, const struct core_op *op, uint64_t 
 
 /* --- handing it on -------------------------------------------------------------------------- */
 
-static bool is_plain(const struct claim *c)
-{
-	return !c->record && !c->shared && c->lease_ms == 0 && !c->no_wait && !c->test;
-}
-
 /*
  * Has this node given anything back that the log does not know yet? Then it hands no lock over:
  *   - the next holder may rely on it that all that the former holder released before is free;
@@ -256,14 +251,15 @@ static const struct claim *true_holder(
 			? NULL
 			: state_claim(n->state, n->lease.session, owner.id);
 
-	if (c == NULL || c->lock != state_lock(n->state, name.bytes, name.len) || !is_plain(c) ||
-		c->lock->delegate != NULL || c->lock->value_len > 0) {
+	if (c == NULL || c->lock != state_lock(n->state, name.bytes, name.len) ||
+		!claim_is_plain(c) || c->lock->delegate != NULL || c->lock->value_len > 0) {
 		return NULL;
 	}
 	if (c->token != 0) {
 		return is_released(n, c) ? NULL : c;
 	}
-	return handoff_of(n, c) != NULL ? c : NULL;
+	/* A client with limits must be the holder in the table: see access_handoff(). */
+	return n->rights == NULL && handoff_of(n, c) != NULL ? c : NULL;
 }
 
 bool handoff_next(const struct node *n, struct core_name name, struct core_owner owner,
@@ -279,7 +275,8 @@ bool handoff_next(const struct node *n, struct core_name name, struct core_owner
 	}
 	next = c->token != 0 ? c->lock->waiters : c->next;
 	token = MAX(c->token, h == NULL ? 0 : h->token) + 1;
-	if (next == NULL || !is_plain(next) || (token & ((1u << LOCK_TOKEN_SHIFT) - 1)) == 0) {
+	if (next == NULL || !claim_is_plain(next) ||
+		(token & ((1u << LOCK_TOKEN_SHIFT) - 1)) == 0) {
 		return false;
 	}
 	ret_next->from = c->seq;

@@ -159,6 +159,14 @@ bool access_line(const struct state *s, const struct rights *r, uint64_t line, b
 	return access_value(s, r, verb, v, ret_lacks);
 }
 
+bool access_handoff(const struct claim *from, const Wire__LockNext *to)
+{
+	const struct claim *next = from->lock->waiters;
+
+	return from->token != 0 && claim_is_plain(from) && next != NULL && claim_is_plain(next) &&
+	       next->of->incarnation == to->incarnation && next->seq == to->seq;
+}
+
 /* --- the quota ------------------------------------------------------------------------------ */
 
 static bool has_room(const struct state *s, const struct rights *r)

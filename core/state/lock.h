@@ -208,6 +208,12 @@ struct lock {
 	char name[];      /* readers must use name_len, though a NUL follows */
 };
 
+/* Can a claim of this kind hand a lock over, or be handed one? */
+static inline bool claim_is_plain(const struct claim *c)
+{
+	return !c->record && !c->shared && c->lease_ms == 0 && !c->no_wait && !c->test;
+}
+
 /* Do the claims exclude each other? */
 bool claims_conflict(const struct claim *a, const struct claim *b);
 /* Is the lock held, and by shared claims only? */

@@ -76,6 +76,7 @@ unit_tests = [
   ['node/queue_restored', 'core', [], node_world],
   ['node/queue_stored', 'core', [], node_world],
   ['node/client_rules', 'core', [], node_world],
+  ['node/client_isolation', 'core', [], node_world],
   ['node/client_rights', 'core', [], node_world],
   ['node/queue_view', 'core', [], node_world],
   ['node/queue_wire', 'core'],
