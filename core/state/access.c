@@ -164,7 +164,9 @@ bool access_handoff(const struct claim *from, const Wire__LockNext *to)
 	const struct claim *next = from->lock->waiters;
 
 	return from->token != 0 && claim_is_plain(from) && next != NULL && claim_is_plain(next) &&
-	       next->of->incarnation == to->incarnation && next->seq == to->seq;
+	       next->of->incarnation == to->incarnation && next->seq == to->seq &&
+	       to->token == from->token + 1 &&
+	       to->token >> LOCK_TOKEN_SHIFT == from->token >> LOCK_TOKEN_SHIFT;
 }
 
 /* --- the quota ------------------------------------------------------------------------------ */

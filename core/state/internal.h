@@ -285,6 +285,10 @@ enum status lock_acquire(struct state *s, struct session *of, uint64_t seq,
 bool lock_waits(const struct state *s, const struct session *of, const Wire__LockAcquire *cmd);
 enum status lock_cancel(
 	struct state *s, struct session *of, const struct lock_ref *ref, uint64_t acquire_seq);
+/* Remove a handoff that a client with limits may not make, so that the next holder gets a new
+ * token. This changes the command, which clients get afterwards: they do not know its sender's
+ * limits. */
+void lock_limit_release(const struct state *s, const struct session *of, Wire__LockRelease *cmd);
 enum status lock_release(struct state *s, struct session *of, const struct lock_ref *ref,
 	const Wire__LockRelease *cmd);
 enum status lock_set_value(struct state *s, struct session *of, const struct lock_ref *ref,

@@ -9,6 +9,7 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/access.h"
 #include "core/state/plant.h"
 
 /* Is this the name of a cached value's own lock? See core_cache_lock_name(). */
@@ -383,6 +384,15 @@ static void keep_promise(struct state *s, const struct claim *c, const Wire__Loc
 		next->seq == to->seq) {
 		lock_touch(s, c->lock);
 		next->promised = to->token;
+	}
+}
+
+void lock_limit_release(const struct state *s, const struct session *of, Wire__LockRelease *cmd)
+{
+	const struct claim *c = claim_find(s, of->id, cmd->owner);
+
+	if (cmd->next != NULL && (c == NULL || !access_handoff(c, cmd->next))) {
+		cmd->next = NULL;
 	}
 }
 

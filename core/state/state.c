@@ -159,6 +159,9 @@ enum status command_carry_out(
 		return lock_cancel(
 			s, of, LOCK_REF(cmd->lock_cancel), cmd->lock_cancel->acquire_seq);
 	case WIRE__COMMAND__OP_LOCK_RELEASE:
+		if (s->command->limited_by != 0) { /* `cmd` may be inside a SessionOpen */
+			lock_limit_release(s, of, cmd->lock_release);
+		}
 		return lock_release(s, of,
 			LOCK_REF(cmd->lock_release,
 				.range = {cmd->lock_release->start, cmd->lock_release->end}),

@@ -79,11 +79,76 @@ static void a_shared_holder_hands_no_lock_over(void **state)
 	assert_answer(&waits, ST_OK);
 }
 
+static void a_holder_hands_over_only_the_next_fencing_token(void **state)
+{
+	struct world *w = *state;
+	Wire__LockNext next, forged;
+	struct ask waits;
+
+	client_locks(w, false);
+	next = forged = add_waiter(w, &waits);
+	forged.token = UINT64_MAX;
+	send_handoff(w, &forged);
+	assert_waits(&waits);
+	send_handoff(w, &next);
+	assert_answer(&waits, ST_OK);
+	TRY(LOCK_RELEASE, LockRelease, lock_release, NAME(LOCK), 1, .next = &next);
+	assert_int_equal(state_lock(state_of(w), LOCK, strlen(LOCK))->holders->token, next.token);
+}
+
+/* Clients apply the release too, so their feed must lack the forged token. */
+static void assert_token_is_from_the_log(
+	struct world *w, const struct ask *ask, Wire__LockNext *forged)
+{
+	uint8_t packed[64];
+	const size_t len = wire__lock_next__pack(forged, packed);
+
+	a_while(w);
+	assert_answer(ask, ST_OK);
+	assert_true(ask->token >> LOCK_TOKEN_SHIFT <= state_index(state_of(w)));
+	assert_null(memmem(client_end.got.data, client_end.got.len, packed, len));
+}
+
+static void a_release_cannot_choose_the_fencing_token(void **state)
+{
+	struct world *w = *state;
+	Wire__LockNext next;
+	struct ask waits;
+
+	client_locks(w, false);
+	next = add_waiter(w, &waits);
+	next.token = UINT64_MAX;
+	TRY(LOCK_RELEASE, LockRelease, lock_release, NAME(LOCK), 1, .next = &next);
+	assert_token_is_from_the_log(w, &waits, &next);
+}
+
+static void a_takeover_cannot_choose_the_fencing_token(void **state)
+{
+	struct world *w = *state;
+	Wire__LockNext next;
+	Wire__Command *release =
+		COMMAND(LOCK_RELEASE, LockRelease, lock_release, NAME(LOCK), 1, .next = &next);
+	struct ask waits;
+
+	client_locks(w, false);
+	next = add_waiter(w, &waits);
+	next.token = UINT64_MAX;
+	release->seq = session_of(w, CLIENT)->last_seq + 1;
+	propose(w, NULL,
+		COMMAND(SESSION_OPEN, SessionOpen, session_open, CLIENT, 78, TTL_MS, .resume = true,
+			.replaces = session_of(w, CLIENT)->incarnation, .takeover = true,
+			.client = true, .n_released = 1, .released = &release));
+	assert_token_is_from_the_log(w, &waits, &next);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		LIMITED_TEST(a_waiter_hands_no_lock_over),
 		LIMITED_TEST(a_shared_holder_hands_no_lock_over),
+		LIMITED_TEST(a_holder_hands_over_only_the_next_fencing_token),
+		LIMITED_TEST(a_release_cannot_choose_the_fencing_token),
+		LIMITED_TEST(a_takeover_cannot_choose_the_fencing_token),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
