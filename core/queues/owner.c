@@ -454,6 +454,17 @@ void owner_return(struct node *n, uint64_t from, const Wire__QueueReturn *w)
 	}
 }
 
+/* Deliveries are found by id alone, so one with the id of another queue's message would cancel or
+ * block that message's delivery. This node has applied the pushes of all former views. */
+static bool may_be_in_queue(const struct node *n, const struct queue *q, uint64_t id)
+{
+	const struct delivery *d = delivery_by_id(n, id);
+	struct message m;
+
+	return q != NULL && (d == NULL || d->of->queue == q->serial) &&
+	       (queue_message(q, id, &m) || !queue_is_readable(q, id));
+}
+
 /* A consumer holds a message that this owner has no delivery of. If the owner still learns what is
  * in flight, record the delivery. Otherwise it has given the delivery up: ignore the pop. */
 static void adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w, uint64_t serial)
@@ -465,6 +476,9 @@ static void adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w, ui
 
 	if (q != NULL && queue_message(q, w->id, &m) && m.deliveries >= w->attempt) {
 		return; /* the log has ended it */
+	}
+	if (n->rights_of(n, from) != NULL && !may_be_in_queue(n, q, w->id)) {
+		return;
 	}
 	if (owned_get(n, w->queue)->ready || (other != NULL && other->attempt >= w->attempt)) {
 		return;

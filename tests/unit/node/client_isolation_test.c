@@ -141,6 +141,63 @@ static void a_takeover_cannot_choose_the_fencing_token(void **state)
 	assert_token_is_from_the_log(w, &waits, &next);
 }
 
+/* --- new views ------------------------------------------------------------------------------ */
+
+static void begin_view(struct world *w)
+{
+	crash(w, 3);
+	restart(w, 3);
+	(void)settled_leader(w);
+	pass(w, 1000); /* the server announces its clients */
+}
+
+/* Make a queue of the client that has the same owner as Q. */
+static uint64_t own_queue_beside_q(struct world *w)
+{
+	const struct node *n = node_at(w, 1);
+	char name[] = "ci-a";
+	uint64_t queue;
+
+	do {
+		ALLOWED(QUEUE_CREATE, QueueCreate, queue_create, NAME(name));
+		queue = state_queues_created(state_of(w));
+		name[3]++;
+	} while (queue_owner(n, queue) != queue_owner(n, serial(w, 1)));
+	return queue;
+}
+
+/* In a new view, the client lists the first message of Q as one of its own queue. */
+static void list_foreign_message(struct world *w)
+{
+	const uint64_t own = own_queue_beside_q(w);
+	Wire__QueueHeldPop *pop =
+		NEW(QueueHeldPop, queue_held_pop, own, 1, first_message(w, 1, serial(w, 1)).id, 9);
+
+	TRY(SESSION_USE, SessionUse, session_use, USE_QUEUE, own);
+	begin_view(w);
+	to_all(w, FRAME(QUEUE_HELD, QueueHeld, queue_held, epoch(w), ++client_end.seq, 0, 1, 1,
+			  &pop));
+}
+
+static void a_list_cancels_no_delivery_of_another_queue(void **state)
+{
+	struct world *w = *state;
+	struct one first, second;
+
+	push(w, 1, "first");
+	push(w, 1, "second");
+	pop(w, 1, &first);
+	a_while(w);
+	list_foreign_message(w);
+	pop(w, 2, &second);
+	a_while(w);
+	assert_has(w, 2, &second, "second", 1);
+	give_back(w, 1, &first);
+	pop(w, 1, &first);
+	a_while(w);
+	assert_has(w, 1, &first, "first", 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -149,6 +206,7 @@ int main(void)
 		LIMITED_TEST(a_holder_hands_over_only_the_next_fencing_token),
 		LIMITED_TEST(a_release_cannot_choose_the_fencing_token),
 		LIMITED_TEST(a_takeover_cannot_choose_the_fencing_token),
+		LIMITED_TEST(a_list_cancels_no_delivery_of_another_queue),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
