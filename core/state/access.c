@@ -216,6 +216,42 @@ static bool is_within_quota(const struct state *s, const struct rights *r, const
 	}
 }
 
+/* --- the share of each table ---------------------------------------------------------------- */
+
+static bool lock_fits(const struct state *s, ProtobufCBinaryData name)
+{
+	return s->n_locks < s->limits.locks_max / 2 || lock_find(s, name.data, name.len) != NULL;
+}
+
+/* A quarter, as each queue may later get two more, for dead and for delayed messages. */
+static bool queue_fits(const struct state *s, ProtobufCBinaryData name)
+{
+	return s->n_queues < s->limits.queues_max / 4 || queue_find(s, name.data, name.len) != NULL;
+}
+
+/* Clients with rules may fill a part of each table. The rest is kept for other callers. */
+static bool is_within_share(const struct state *s, const Wire__Command *cmd)
+{
+	switch ((int)cmd->op_case) {
+	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
+		return lock_fits(s, cmd->lock_acquire->name);
+	case WIRE__COMMAND__OP_LOCK_LINK:
+		return lock_fits(s, cmd->lock_link->target);
+	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
+		return lock_fits(s, cmd->lock_set_attr->name);
+	case WIRE__COMMAND__OP_QUEUE_CREATE:
+		return queue_fits(s, cmd->queue_create->name);
+	case WIRE__COMMAND__OP_QUEUE_PUSH:
+		return queue_fits(s, cmd->queue_push->name) || is_empty(cmd->queue_push) ||
+		       queue_of_serial(s, cmd->queue_push->queue) != NULL;
+	case WIRE__COMMAND__OP_VALUE_CREATE:
+	case WIRE__COMMAND__OP_VALUE_LINK:
+		return s->n_values < s->limits.values_max / 2;
+	default:
+		return true;
+	}
+}
+
 /* --- commands ------------------------------------------------------------------------------- */
 
 /* A command and what decides about it. */
@@ -379,7 +415,7 @@ enum status access_command(const struct state *s, const struct rights *r, const 
 	if (!is_allowed(&(struct check){s, r, ret_lacks}, cmd)) {
 		return ST_FORBIDDEN;
 	}
-	if (is_within_quota(s, r, cmd)) {
+	if (is_within_quota(s, r, cmd) && (!r->has_rules || is_within_share(s, cmd))) {
 		return ST_OK;
 	}
 	/* After ST_NO_SPACE, a client would keep the line and try again. */

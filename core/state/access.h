@@ -13,8 +13,8 @@
 /* The rights of a token that has limits. `id` 0: NULL. An unknown token allows nothing. */
 const struct rights *state_rights(const struct state *s, uint64_t id);
 
-/* ST_OK, ST_FORBIDDEN, or ST_NO_SPACE for the token's quota. A command for a queue or value that
- * does not exist passes, since it has no effect. */
+/* ST_OK, ST_FORBIDDEN, or ST_NO_SPACE for the token's quota or its share of a table. A command for
+ * a queue or value that does not exist passes, since it has no effect. */
 enum status access_command(const struct state *s, const struct rights *r, const Wire__Command *cmd,
 	struct access *ret_lacks);
 

@@ -227,6 +227,58 @@ static void a_silent_client_delays_only_values_that_it_may_read(void **state)
 	(void)outcome(w, &allowed);
 }
 
+/* --- tables --------------------------------------------------------------------------------- */
+
+#define NO_SPACE(...) assert_int_equal(result_of(w, COMMAND(__VA_ARGS__)), ST_NO_SPACE)
+
+static void shrink_tables(struct world *w, size_t size)
+{
+	for (uint64_t id = 1; id <= 3; id++) {
+		struct state_limits *l = &node_at(w, id)->state->limits;
+
+		l->queues_max = l->locks_max = l->values_max = size;
+	}
+}
+
+static void a_client_cannot_fill_the_table_of_queues(void **state)
+{
+	struct world *w = *state;
+	ProtobufCBinaryData job = NAME("job");
+
+	shrink_tables(w, 4);
+	ALLOWED(QUEUE_CREATE, QueueCreate, queue_create, NAME("ci-1"));
+	NO_SPACE(QUEUE_CREATE, QueueCreate, queue_create, NAME("ci-2"));
+	NO_SPACE(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-2"), 1, &job);
+	ALLOWED(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-1"), 1, &job);
+	push(w, 1, "members go on");
+}
+
+static void a_client_cannot_fill_the_table_of_locks(void **state)
+{
+	struct world *w = *state;
+	struct ask holds;
+
+	shrink_tables(w, 2);
+	ALLOWED(LOCK_ACQUIRE, LockAcquire, lock_acquire, NAME("ci-1"), 1, true);
+	NO_SPACE(LOCK_ACQUIRE, LockAcquire, lock_acquire, NAME("ci-2"), 2);
+	NO_SPACE(LOCK_LINK, LockLink, lock_link, NAME("ci-1"), NAME("ci-2"));
+	NO_SPACE(LOCK_SET_ATTR, LockSetAttr, lock_set_attr, NAME("ci-2"), NEW(LockFile, lock_file));
+	ALLOWED(LOCK_ACQUIRE, LockAcquire, lock_acquire, NAME("ci-1"), 2, true);
+	lock(w, 1, "deploy", 1, EX, &holds);
+	a_while(w);
+	assert_answer(&holds, ST_OK);
+}
+
+static void a_client_cannot_fill_the_table_of_values(void **state)
+{
+	struct world *w = *state;
+
+	shrink_tables(w, 2 * (state_of(w)->n_values + 1));
+	ALLOWED(VALUE_CREATE, ValueCreate, value_create, CORE_CACHE_ROOT, NAME("ci-1"));
+	NO_SPACE(VALUE_CREATE, ValueCreate, value_create, CORE_CACHE_ROOT, NAME("ci-2"));
+	(void)create(w, "other", false);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -238,6 +290,9 @@ int main(void)
 		LIMITED_TEST(a_list_cancels_no_delivery_of_another_queue),
 		LIMITED_TEST(a_silent_client_delays_no_forbidden_queue),
 		LIMITED_TEST(a_silent_client_delays_only_values_that_it_may_read),
+		LIMITED_TEST(a_client_cannot_fill_the_table_of_queues),
+		LIMITED_TEST(a_client_cannot_fill_the_table_of_locks),
+		LIMITED_TEST(a_client_cannot_fill_the_table_of_values),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
