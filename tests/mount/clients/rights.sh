@@ -96,6 +96,7 @@ a_farm_works() {
 root_gets_eacces_at_open() {
 	start_client c1 "$work/ci"
 	hold holder 1 deploy
+	wait_until 10 test -e "$worker/locks/deploy"
 	echo "$SECRET" >"$server/queues/results"
 	echo own >"$worker/cache/ci/out"
 	for file in queues/deploys{,@peek,@drain} queues/results{,@peek} locks/deploy{,@ex} cache/{secret,other/secret,conf/link}; do
