@@ -12,8 +12,8 @@
 #define PAUSE_MAX_MS 30000u
 #define LOOK_MS 1000u /* the longest wait of a worker that has to look at something again */
 #define POOL_LOOK_MS                                                                               \
-	100u             /* the same while it waits for the end of its pool; longer in large ones */
-#define SUSPECTS_MAX 10u /* in a row; arbitrary */
+	100u /* the same while it waits for the end of its pool; longer in large ones */
+#define PROMPT_DELIVERIES 10u /* of a message at fault, before it causes pauses; arbitrary */
 
 /* --- pauses ---------------------------------------------------------------------------- */
 
@@ -33,6 +33,10 @@ void intake_ended(struct intake *in, const struct message *m, bool failed)
 	struct intake_queue *q = queue_named(in, m->queue);
 	unsigned pause_ms;
 
+	/* A pause would only hold up the jobs behind it. But a queue may allow endless attempts. */
+	if (failed && intake_is_at_fault(in, m) && m->deliveries <= PROMPT_DELIVERIES) {
+		return;
+	}
 	if (q == NULL && failed && in->n_queues < ARRAY_SIZE(in->queues)) {
 		q = &in->queues[in->n_queues++];
 		memcpy(q->name, m->queue, sizeof q->name);
@@ -86,23 +90,32 @@ static uint64_t id_of(const struct message *m)
 	return strtoull(m->id, NULL, 10);
 }
 
-static struct suspect *slot_of(const struct intake *in, uint64_t id)
+/* NULL: the message is no suspect. */
+static struct suspect *find_suspect(const struct intake *in, uint64_t id)
 {
-	return &in->pool.shared->suspects[id % POOL_SUSPECTS];
+	struct pool_shared *shared = in->pool.shared;
+	const uint64_t n = shared->n_suspects;
+
+	for (size_t i = 0; i < MIN(n, POOL_SUSPECTS); i++) {
+		if (shared->suspects[i].id == id) {
+			return &shared->suspects[i];
+		}
+	}
+	return NULL;
 }
 
 bool intake_is_at_fault(const struct intake *in, const struct message *m)
 {
-	const struct suspect *s = slot_of(in, id_of(m));
+	const struct suspect *s = find_suspect(in, id_of(m));
 
-	return s->id == id_of(m) && s->n_done < in->pool.shared->n_done;
+	return s != NULL && s->n_done < in->pool.shared->n_done;
 }
 
 static bool is_passed_over(const struct intake *in, uint64_t id)
 {
-	const struct suspect *s = slot_of(in, id);
+	const struct suspect *s = find_suspect(in, id);
 
-	return s->id == id && s->n_done >= in->pool.shared->n_done;
+	return s != NULL && s->n_done >= in->pool.shared->n_done;
 }
 
 void intake_succeeded(struct intake *in)
@@ -112,14 +125,19 @@ void intake_succeeded(struct intake *in)
 
 bool intake_suspect(struct intake *in, const struct message *m)
 {
-	const uint64_t n_done = in->pool.shared->n_done;
-	struct suspect *s = slot_of(in, id_of(m));
+	struct pool_shared *shared = in->pool.shared;
+	const uint64_t n_done = shared->n_done;
+	struct suspect *s = find_suspect(in, id_of(m));
 
+	if (s == NULL) {
+		s = &shared->suspects[shared->n_suspects++ % POOL_SUSPECTS];
+		if (s->id != 0 && s->n_done == n_done) {
+			return false; /* no job has succeeded since the oldest suspect */
+		}
+	}
 	s->n_done = n_done;
 	s->id = id_of(m);
-	in->n_suspects = n_done == in->n_done ? in->n_suspects + 1 : 1;
-	in->n_done = n_done;
-	return !in->once && in->n_suspects < SUSPECTS_MAX;
+	return !in->once;
 }
 
 /* May a job yet succeed that shows that this worker works? */
@@ -152,23 +170,31 @@ static void blame_lone_suspect(const struct intake *in)
 }
 
 /* `*m` is a suspect. Hold suspects until the queues give another message, which replaces `*m`.
- * Returns false if none has come within `wait_ms`. */
+ * Returns false if none has come within `wait_ms`. It stops early enough to return all suspects
+ * before their leases end, and before the timeout of a queue, which would count as a failure. */
 static bool pass_over(
 	struct intake *in, struct message_request request, uint64_t wait_ms, struct message *m)
 {
-	struct message held[SUSPECTS_MAX];
-	bool taken = true;
+	CLEANUP(freep) struct message *held = xmalloc(POOL_SUSPECTS * sizeof *held);
+	const uint64_t began_ms = ctl_now_ms();
+	uint64_t end_ms = UINT64_MAX, now_ms;
+	bool taken;
 	size_t n = 0;
 
-	request.timeout_ms = wait_ms;
-	while (taken && is_passed_over(in, id_of(m)) && n < ARRAY_SIZE(held)) {
+	do {
+		now_ms = ctl_now_ms();
+		end_ms = MIN(end_ms, now_ms + m->hold_ms / 4);
+		free(TAKE(m->data));
 		held[n++] = *m;
-		taken = message_pop(in->client, &request, m) == MESSAGE_TAKEN;
-	}
+		request.timeout_ms = MIN(wait_ms, end_ms - MIN(now_ms, end_ms));
+		taken = n < POOL_SUSPECTS && now_ms <= end_ms &&
+			message_pop(in->client, &request, m) == MESSAGE_TAKEN;
+	} while (taken && is_passed_over(in, id_of(m)));
 	while (n > 0) {
 		message_return(in->client, &held[--n]);
-		free(held[n].data);
 	}
+	/* Returning the suspects has taken about as long as taking them. */
+	in->resume_ms = ctl_now_ms() + 2 * (now_ms - began_ms);
 	return taken;
 }
 
@@ -264,8 +290,11 @@ enum intake_result intake_take(struct intake *in, struct message *ret_message)
 	}
 	while (!decided && !in->pool.shared->ending) {
 		const struct open_queues open = find_open(in);
+		const uint64_t now_ms = ctl_now_ms();
 
-		if (open.names == NULL) {
+		if (now_ms < in->resume_ms) {
+			(void)poll(NULL, 0, (int)MIN(in->resume_ms - now_ms, LOOK_MS));
+		} else if (open.names == NULL) {
 			(void)poll(NULL, 0, (int)MIN(open.pause_ms, LOOK_MS));
 		} else {
 			decided = ask(in, &s, &open, ret_message, &result);

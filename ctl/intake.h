@@ -7,6 +7,9 @@
  * Nor can it tell whether the status 126 or 127 means a mistyped job or a tool that this machine
  * lacks. Such a message is a *suspect*: it goes back uncounted, and the worker passes it over. Once
  * another job has succeeded, the worker is known to work, and the suspect's failures count.
+ *
+ * To reach the job behind the suspects, the worker has to take them all. It returns them before
+ * that job begins, and leaves them to other workers for as long as it has had them.
  */
 #ifndef COORDFS_CTL_INTAKE_H
 #define COORDFS_CTL_INTAKE_H
@@ -25,9 +28,8 @@ struct intake {
 		unsigned failures;  /* in a row */
 		uint64_t resume_ms; /* ctl_now_ms() at which its pause ends */
 	} queues[CHOICE_QUEUES_MAX];
-	size_t n_queues;     /* that have had a failure */
-	unsigned n_suspects; /* since a job has succeeded */
-	uint64_t n_done;     /* of the pool, when the first of these was found */
+	size_t n_queues;    /* that have had a failure */
+	uint64_t resume_ms; /* ctl_now_ms() until which it leaves the suspects to other workers */
 };
 
 enum intake_result {

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #define POOL_MAX 1024u
-#define POOL_SUSPECTS 251u /* arbitrary; a prime */
+#define POOL_SUSPECTS 1000u /* well below the messages that a node lets its clients have */
 
 /* In memory that all workers share. There is no lock, so the order of accesses matters. */
 struct pool_shared {
@@ -19,6 +19,7 @@ struct pool_shared {
 	_Atomic uint64_t blamed; /* `n_done` when a lone suspect was last taken to be at fault */
 	/* The worker has a job, or has not found its queues empty since the last one. */
 	_Atomic bool busy[POOL_MAX];
+	_Atomic uint64_t n_suspects; /* ever; a new one replaces the oldest */
 	/* Messages whose command has exited with 126 or 127, and `n_done` at that time. */
 	struct suspect {
 		_Atomic uint64_t id;

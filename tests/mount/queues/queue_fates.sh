@@ -40,6 +40,20 @@ a_mistyped_line_becomes_a_dead_letter_and_the_others_run() {
 	done
 }
 
+many_mistyped_lines_in_a_row_hold_up_no_other() {
+	in_new_dir
+	ctl queue set --max-deliveries 2 typos
+	seq -f 'ecoh %g' 40 | ctl queue push typos
+	ctl queue push typos 'echo a >>ran' 'echo b >>ran'
+	timeout $((20 * SLOW)) coordctl queue run -n typos -- sh
+	lines_are ran "a b"
+	wait_until 10 attr_is typos died 40
+	ctl queue requeue typos
+	ctl queue push typos true
+	coordctl queue run -j 3 typos -- sh &
+	wait_until 20 eval 'ctl queue push --wait -w $((20 * SLOW)) typos true && attr_is typos died 80'
+}
+
 the_last_job_of_a_worker_that_has_worked_can_die() {
 	in_new_dir
 	ctl queue set --max-deliveries 2 last
@@ -59,6 +73,17 @@ a_worker_without_the_tool_buries_nothing() {
 	expect_status 127 ctl queue run tool -- sh -c no-such-tool
 	expect_status 127 ctl queue run -j 3 tool -- sh -c no-such-tool
 	ctl --json queue peek tool | jq -e '.messages | length == 12 and all(.deliveries == 0)'
+}
+
+a_worker_without_the_tool_leaves_the_jobs_to_others() {
+	in_new_dir
+	ctl queue set --max-deliveries 1 shared
+	seq 60 | ctl queue push shared
+	coordctl queue run shared -- sh -c 'touch "tried$COORDFS_MESSAGE"; no-such-tool' &
+	wait_until 20 test -e tried20
+	coordctl queue run shared -- sh -c 'echo >>ran' &
+	ctl queue wait -w $((20 * SLOW)) shared
+	has_lines ran 60
 }
 
 only_the_bad_line_of_a_batch_dies() {
@@ -337,8 +362,10 @@ a_push_waits_through_a_restart_and_a_failover() {
 
 run_cases \
 	a_mistyped_line_becomes_a_dead_letter_and_the_others_run \
+	many_mistyped_lines_in_a_row_hold_up_no_other \
 	the_last_job_of_a_worker_that_has_worked_can_die \
 	a_worker_without_the_tool_buries_nothing \
+	a_worker_without_the_tool_leaves_the_jobs_to_others \
 	only_the_bad_line_of_a_batch_dies \
 	failures_in_one_queue_do_not_delay_another \
 	workers_follow_the_name_and_jobs_their_queue \
