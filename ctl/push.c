@@ -207,7 +207,7 @@ int ctl_queue_push(const struct ctl *ctl)
 {
 	struct pusher p = {.ctl = ctl, .client = client_new(ctl->socket)};
 	char **messages = ctl->operands + 1;
-	uint64_t serial = 0;
+	struct wait_mark before = {0};
 	int status = CTL_OK;
 
 	if (ctl->timeout_ms != CTL_UNSET && !ctl->wait) {
@@ -222,7 +222,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	if (ctl->wait) {
 		make_queue(&p);
-		serial = wait_serial_of(p.client, ctl->operands[0]);
+		before = wait_mark_of(p.client, ctl->operands[0]);
 	}
 	if (*messages == NULL) {
 		add_input(&p);
@@ -236,7 +236,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	if (ctl->wait) {
 		(void)fflush(stdout); /* the ids, for a program that watches */
-		status = wait_for_pushed(ctl, p.client, serial, p.ranges, p.n_ranges);
+		status = wait_for_pushed(ctl, p.client, &before, p.ranges, p.n_ranges);
 	}
 	free(p.ranges);
 	client_free(p.client);

@@ -24,11 +24,12 @@ static void add_id(cJSON *body, const char *field, uint64_t id)
 	(void)cJSON_AddStringToObject(body, field, quantity_print_plain(QUANTITY_COUNT, id).text);
 }
 
-/* Ask until the node answers. `range`: NULL for the whole queue. */
-static struct answer ask(const struct wait *w, const struct id_range *range)
+/* Ask until the node answers. `range`: NULL for the whole queue. `max_ms`: how long the node may
+ * wait. */
+static struct answer ask(const struct wait *w, const struct id_range *range, uint64_t max_ms)
 {
 	for (;;) {
-		const uint64_t wait_ms = MIN(w->end_ms - MIN(ctl_now_ms(), w->end_ms), WAIT_MAX_MS);
+		const uint64_t wait_ms = MIN(w->end_ms - MIN(ctl_now_ms(), w->end_ms), max_ms);
 		cJSON *body = message_queue(w->queue);
 		struct answer a = {0};
 		int rc;
@@ -93,7 +94,7 @@ int ctl_queue_wait(const struct ctl *ctl)
 	warn_of_dead(w.queue, (unsigned long long)ctl_number(a.json, "dead"));
 	while (goes_on(&w, &a)) {
 		answer_fini(&a);
-		a = ask(&w, NULL);
+		a = ask(&w, NULL, WAIT_MAX_MS);
 	}
 	status = report(ctl, answer_u64(&a, "left"), MAX(answer_u64(&a, "died"), before) - before);
 	answer_fini(&a);
@@ -108,7 +109,12 @@ static uint64_t serial_in(const struct answer *a)
 	return strtoull(ctl_text(a->json, "serial"), NULL, 10);
 }
 
-uint64_t wait_serial_of(struct client *c, const char *queue)
+static struct wait_mark mark_in(const struct answer *a)
+{
+	return (struct wait_mark){serial_in(a), answer_u64(a, "died"), answer_u64(a, "dead")};
+}
+
+struct wait_mark wait_mark_of(struct client *c, const char *queue)
 {
 	CLEANUP(answer_fini)
 	struct answer a = message_ask(c, "/queue/wait", message_queue(queue), queue);
@@ -116,10 +122,36 @@ uint64_t wait_serial_of(struct client *c, const char *queue)
 	if (serial_in(&a) == 0) {
 		ctl_fail(CTL_FAILED, "--wait needs a newer coordd: run 'coordctl restart'");
 	}
-	return serial_in(&a);
+	return mark_in(&a);
 }
 
-int wait_for_pushed(const struct ctl *ctl, struct client *c, uint64_t serial,
+/* Another queue would not have the messages, as if they were done. */
+static void expect_same_queue(const struct wait *w, const struct answer *a, uint64_t serial)
+{
+	if (serial_in(a) != serial) {
+		ctl_fail(CTL_FAILED,
+			"%s: the queue was renamed or removed, so the fate of the jobs is unknown",
+			w->queue);
+	}
+}
+
+/* A dead letter that was removed leaves no trace but the count of deaths. So jobs that are gone
+ * are known to be done only if each death since the push still has its dead letter. */
+static void expect_no_hidden_death(const struct wait *w, const struct wait_mark *before)
+{
+	CLEANUP(answer_fini) struct answer a = ask(w, NULL, 0);
+	const struct wait_mark now = mark_in(&a);
+
+	expect_same_queue(w, &a, before->serial);
+	if (now.died > before->died && now.dead < before->dead + (now.died - before->died)) {
+		ctl_fail(CTL_FAILED,
+			"%s: the jobs have ended, but one may have died: the queue has had a death "
+			"meanwhile, and dead letters were removed or requeued",
+			w->queue);
+	}
+}
+
+int wait_for_pushed(const struct ctl *ctl, struct client *c, const struct wait_mark *before,
 	const struct id_range *ranges, size_t n)
 {
 	const struct wait w = wait_of(ctl, c);
@@ -130,18 +162,15 @@ int wait_for_pushed(const struct ctl *ctl, struct client *c, uint64_t serial,
 
 		do {
 			answer_fini(&a);
-			a = ask(&w, range);
-			/* Another queue would not have the messages, as if they were done. */
-			if (serial_in(&a) != serial) {
-				ctl_fail(CTL_FAILED,
-					"%s: the queue was renamed or removed, so the fate of the "
-					"jobs is unknown",
-					w.queue);
-			}
+			a = ask(&w, range, WAIT_MAX_MS);
+			expect_same_queue(&w, &a, before->serial);
 		} while (goes_on(&w, &a));
 		left += answer_u64(&a, "left");
 		died += answer_u64(&a, "died");
 		answer_fini(&a);
+	}
+	if (n > 0 && left == 0 && died == 0) {
+		expect_no_hidden_death(&w, before);
 	}
 	return report(ctl, left, died);
 }

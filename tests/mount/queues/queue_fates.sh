@@ -209,6 +209,31 @@ a_push_waits_for_its_own_jobs() {
 	grep '1 message has died before this wait' said
 }
 
+a_push_does_not_take_a_removed_dead_letter_for_done() {
+	local pusher removal
+	for removal in "pop hidden@dead" "purge --dead hidden"; do
+		in_new_dir
+		coordctl queue push --wait hidden slow bad 2>said &
+		pusher=$!
+		coordctl queue run -1 hidden -- sh "$work/stubborn" &
+		has_begun
+		expect_status 1 ctl queue run -1 --dead 1 hidden -- false
+		wait_until 10 texts_are dead hidden bad
+		# shellcheck disable=SC2086 # several words
+		ctl queue $removal
+		wait_until 10 texts_are dead hidden ""
+		touch go
+		expect_status 125 wait $pusher
+		grep 'dead letters were removed' said
+	done
+	# The dead letter of another push leaves no doubt while it is there.
+	ctl queue push hidden false
+	coordctl queue push --wait hidden true &
+	wait_until 10 attr_is hidden depth 2
+	ctl queue run -n --dead 1 hidden -- sh
+	wait $!
+}
+
 a_push_does_not_take_a_removed_queue_for_done() {
 	in_new_dir
 	coordctl queue push --wait doomed job 2>said &
@@ -374,6 +399,7 @@ run_cases \
 	a_pool_takes_signals_as_one_worker_does \
 	a_removed_job_has_time_to_clean_up \
 	a_push_waits_for_its_own_jobs \
+	a_push_does_not_take_a_removed_dead_letter_for_done \
 	a_push_does_not_take_a_removed_queue_for_done \
 	a_job_is_shown_wherever_it_is \
 	each_message_has_its_own_reason \
