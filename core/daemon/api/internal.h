@@ -199,6 +199,9 @@ struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queu
 /* The client has asked for these queues, and so counts as their worker while it has the job. */
 void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n);
 size_t api_n_jobs(const struct api *a);
+/* Count the messages that the predecessor may have failed to send. Unless a client confirms them,
+ * they go back when their leases end. */
+size_t api_n_unconfirmed(const struct api *a, uint64_t queue);
 void api_json_hold(const struct api_job *job, struct json *j);
 void api_queue_ack(struct api *a, struct http_request *r);
 void api_queue_nack(struct api *a, struct http_request *r);

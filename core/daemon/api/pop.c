@@ -17,6 +17,11 @@
 #define BATCH_BYTES_MAX (1u << 20) /* of the messages behind the first one */
 #define NAMES_MS 500u /* how often a wait looks whether its names mean other queues by now */
 
+struct retries {
+	uint64_t retrying, retried; /* as in core_queue_info */
+	uint64_t unconfirmed;       /* api_n_unconfirmed() */
+};
+
 struct pop_request {
 	struct api *api;                           /* borrowed */
 	struct http_request *request;              /* borrowed */
@@ -30,7 +35,7 @@ struct pop_request {
 	uint64_t end_ms; /* uv_now() at which the wait ends */
 	bool caught_up;
 	struct choice_request wanted;
-	uint64_t retried; /* of these queues, when they were found */
+	struct retries before; /* of these queues, when they were found */
 	struct due due;
 	/* At most one of these is under way. */
 	struct core_queue_op *op;
@@ -84,16 +89,18 @@ static size_t room_in_flight(const struct pop_request *p)
 
 /* --- answers --------------------------------------------------------------------------- */
 
-/* Add up `retrying` and `retried` of the queues that are not paused. */
-static struct core_queue_info count_retries(const struct pop_request *p)
+/* Add up the retries of the queues that are not paused. */
+static struct retries count_retries(const struct pop_request *p)
 {
-	struct core_queue_info sum = {.retrying = 0}, info;
+	struct retries sum = {0};
+	struct core_queue_info info;
 
 	for (size_t i = 0; i < p->wanted.n; i++) {
 		if (core_queue_info(p->api->o.core, p->wanted.queues[i], &info) &&
 			!info.attr.paused) {
 			sum.retrying += info.retrying;
 			sum.retried += info.retried;
+			sum.unconfirmed += api_n_unconfirmed(p->api, info.queue);
 		}
 	}
 	return sum;
@@ -101,7 +108,7 @@ static struct core_queue_info count_retries(const struct pop_request *p)
 
 static void answer_none(struct pop_request *p)
 {
-	const struct core_queue_info now = count_retries(p);
+	const struct retries now = count_retries(p);
 	struct json j = api_begin();
 
 	if (p->count > 0) {
@@ -111,7 +118,9 @@ static void answer_none(struct pop_request *p)
 		json_null(&j, "message");
 	}
 	if (p->tells_delayed) { /* a delay may have ended just after the owner has answered */
-		json_u64(&j, "delayed", now.retrying + now.retried - MIN(p->retried, now.retried));
+		json_u64(&j, "delayed",
+			now.retrying + now.retried - MIN(p->before.retried, now.retried) +
+				p->before.unconfirmed);
 	}
 	api_answer(p->request, &j);
 	request_free(p);
@@ -334,7 +343,7 @@ static void ask(struct pop_request *p)
 		request_free(p);
 		return;
 	}
-	p->retried = count_retries(p).retried;
+	p->before = count_retries(p);
 	set_due(p);
 	p->choice = choice_begin(p->api->o.core, &p->wanted, on_chosen, p);
 }

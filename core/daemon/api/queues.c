@@ -21,6 +21,7 @@ struct api_job {
 	struct core_pop_lease lease;
 	uint64_t *wanted; /* owned: all queues that the client has asked for, or NULL */
 	size_t n_wanted;
+	bool inherited;    /* from the predecessor; such jobs are the first of api->jobs */
 	struct due due;    /* end of the ttl */
 	UT_hash_handle hh; /* api->jobs, by id */
 };
@@ -98,6 +99,17 @@ void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n)
 size_t api_n_jobs(const struct api *a)
 {
 	return HASH_COUNT(a->jobs);
+}
+
+size_t api_n_unconfirmed(const struct api *a, uint64_t queue)
+{
+	size_t n = 0;
+
+	for (const struct api_job *job = a->jobs; job != NULL && job->inherited;
+		job = job->hh.next) {
+		n += job->queue == queue && job->lease.tentative;
+	}
+	return n;
 }
 
 bool api_queue_may(
@@ -405,7 +417,7 @@ static void take_over(
 	struct core_message m;
 
 	if (core_pop_message(a->o.core, pop, &m)) {
-		(void)api_job_begin(a, pop, queue, &m, lease);
+		api_job_begin(a, pop, queue, &m, lease)->inherited = true;
 	} else { /* its delivery was lost */
 		core_pop_return(a->o.core, pop);
 	}

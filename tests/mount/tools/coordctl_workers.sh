@@ -68,6 +68,15 @@ a_pending_retry_is_waited_for() {
 	expect_status 2 ctl queue run -n -d 32y retry true
 }
 
+# The request of curl stands for one of the worker whose answer the kill has cut off.
+a_message_on_its_way_at_a_kill_is_waited_for() {
+	ctl queue push cut job
+	curl -sf --unix-socket "$COORDFS_SOCKET" http://localhost/queue/pop -d '{"queue_name":"cut","tentative":true,"ttl":3}'
+	mc kill 1
+	mc start 1
+	expect_equal 1 "$(ctl queue run -n cut -- printenv COORDFS_DELIVERIES)" "deliveries"
+}
+
 line_appends_a_newline() {
 	ctl queue push line a b
 	expect_equal 61 "$(ctl queue run -1 line -- xxd -p)" "the input"
@@ -180,6 +189,7 @@ run_cases \
 	with_grace_the_job_is_finished \
 	the_grace_has_an_end \
 	a_pending_retry_is_waited_for \
+	a_message_on_its_way_at_a_kill_is_waited_for \
 	line_appends_a_newline \
 	a_job_ends_before_the_timeout_of_its_queue \
 	a_dead_letter_says_timeout \
