@@ -235,7 +235,8 @@ static void tell_outage(struct client *c, enum health health)
 		(void)fprintf(stderr,
 			"coordctl: cannot reach the cluster, and waits: the node at %s %s\n",
 			c->socket,
-			health == SILENT ? "does not answer" : "has no contact with a majority");
+			health == SILENT ? "does not answer"
+					 : "is not ready: 'coordctl status' says why");
 	}
 }
 

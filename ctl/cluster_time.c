@@ -67,6 +67,6 @@ void cluster_time_need(struct client *c)
 		}
 		(void)poll(NULL, 0, AGAIN_MS);
 	}
-	ctl_fail(CTL_FAILED, "the node does not know the time, because it has not reached a "
-			     "majority since its start: see 'coordctl status'");
+	ctl_fail(CTL_FAILED, "the node does not know the time, because it has not reached the "
+			     "cluster since its start: see 'coordctl status'");
 }

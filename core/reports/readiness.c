@@ -41,7 +41,7 @@ const char *core_why_unready(struct core *c)
 		return "this node is stopping";
 	}
 	if (node_leader(n) == 0) {
-		return "no leader is known: this node sees no majority of the cluster";
+		return "no leader is known: 'coordctl status' says why";
 	}
 	if (!node_lives(n)) {
 		return "this node has no session";

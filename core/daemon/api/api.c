@@ -98,7 +98,7 @@ static void get_health(struct api *a, struct http_request *r)
 	core_health(a->o.core, &health);
 	if (health.leader == 0) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_leader",
-			"no leader is known: this node sees no majority of the cluster");
+			"no leader is known: 'coordctl status' says why");
 		return;
 	}
 	if (!health.session) {

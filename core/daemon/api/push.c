@@ -330,7 +330,7 @@ void api_queue_push(struct api *a, struct http_request *r)
 
 		if (!now.known) {
 			api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, status_name(ST_LOST),
-				"this node has not reached a majority since its start: try again");
+				"this node has not reached the cluster since its start: try again");
 			return;
 		}
 		if (now.steady_ms >= p->inherited_ms + PUSH_KEPT_MS) {

@@ -156,6 +156,13 @@ a_revoked_token_cuts_its_clients_off() {
 	wait_until 5 is_gone "${process[holder]}"
 	wait_until 5 grep 'revoked' "$cluster/nodec8/coordd.log"
 	wait_until 5 jq -e '.problems[0].text | test("reaches no server.*revoked")' "$(mnt c8)/status/problems"
+	"$BUILD/coordctl" --socket "$cluster/nodec8/http.sock" lock run revoked -- true 2>"$work/waits" &
+	wait_until 10 grep 'cannot reach the cluster' "$work/waits"
+	kill $!
+	grep "'coordctl status' says why" "$work/waits"
+	grep revoked <(ctl_on c8 status)
+	curl -s --unix-socket "$cluster/nodec8/http.sock" http://localhost/{healthz,readyz} >>"$work/waits"
+	expect_failure grep majority "$work/waits"
 	stop_by_hand c8
 	expect_failure grep leaked <(ctl token list)
 	is_refused c8 'unknown, revoked or expired' --client-token "$work/leaked"
