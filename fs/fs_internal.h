@@ -60,8 +60,6 @@ struct fs {
 	 * waits for a lock or is refused one, because the holder may wait for such a value. */
 	size_t n_holds;
 	void (*lock_waits)(struct fs *fs, uint32_t tid);
-	/* locks/ calls this when a thread asks for a lock, and then expects present values. */
-	void (*lock_asked)(struct fs *fs, uint32_t tid);
 
 	/* For the files of fs/ with these names. */
 	struct catch_up *catch_ups; /* utlist; owned */

@@ -48,7 +48,6 @@
 
 struct cached_handle;
 struct cached_op;
-struct cached_reader;
 
 /* A value or directory for which the kernel has inodes. */
 struct cached_file {
@@ -152,9 +151,9 @@ struct cached_handle {
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
 
 	/* position.c */
-	uint64_t last_off, next_off;  /* where its last read began and ended; next_off 0: none */
-	struct cached_reader *reader; /* a reference, or NULL */
-	uint64_t reader_locks;        /* reader->n_locks at that read */
+	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
+	uint32_t last_tid;           /* the thread of that read */
+	uint64_t last_grant;         /* holders_last_grant() at that read */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */
@@ -193,7 +192,6 @@ struct cached_state {
 	uv_timer_t check;          /* runs while one of `ops` may have to be given up */
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
-	struct cached_reader *readers; /* uthash */
 	struct cached_listing listings[CACHED_LISTINGS];
 	uint64_t unmoved_dirs[CACHED_UNMOVED_DIRS]; /* that the kernel may have refused to move */
 	bool warned_of_size;
@@ -394,9 +392,6 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 void cached_position_set(struct cached_handle *h, uint32_t tid, uint64_t off, uint64_t next_off);
 /* Does a read at `off` belong to the version h->seen? */
 bool cached_position_continues(const struct cached_handle *h, uint32_t tid, uint64_t off);
-void cached_position_close(struct cached_handle *h);
-/* As fs->lock_asked. */
-void cached_lock_asked(struct fs *fs, uint32_t tid);
 
 /* --- op.c ----------------------------------------------------------------------------------- */
 

@@ -74,7 +74,6 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 		c->view_tid = 0;
 	}
 	DL_DELETE(c->handles, h);
-	cached_position_close(h);
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
 	unsave_handle(fs, h->id);

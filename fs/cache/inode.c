@@ -311,7 +311,6 @@ void fs_cache_open(struct fs *fs, struct core_listener *l)
 	fs->cached_state = xcalloc(1, sizeof(*fs->cached_state));
 	fs_add_timer(fs, &fs->cached_state->check);
 	fs->lock_waits = cached_lock_waits;
-	fs->lock_asked = cached_lock_asked;
 	l->cache_drop = cached_recall;
 	l->cache_lost = on_lost;
 	l->cache_gone = on_gone;

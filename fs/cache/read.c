@@ -186,7 +186,7 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (cached_has_lost_version(h, &info, off)) {
 		return ST_LOST;
 	}
-	if (!cached_position_continues(h, cached_op_tid(op), off) ||
+	if (h->seen == info.data || !cached_position_continues(h, cached_op_tid(op), off) ||
 		!cached_reads_on(op->inode->of, &info, h->seen, off)) {
 		cached_sees(h, &info);
 	}

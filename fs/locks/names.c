@@ -296,7 +296,6 @@ static void take(struct name_op *op, mode_t mode)
 		return;
 	}
 	interruption_begin(op->fs, op->req, &op->interruption, op_interrupted);
-	op->fs->lock_asked(op->fs, op->tid);
 	fs_caller(op->fs, op->tid, &request.task);
 	request.pod = pod_of(&request.task);
 	op->core_op = core_name_take(op->fs->o.core, &request, op_done, op);
@@ -351,7 +350,6 @@ static void link_names(struct name_op *op, struct core_name from)
 	if (!reserve(op)) {
 		return;
 	}
-	op->fs->lock_asked(op->fs, op->tid);
 	fs_caller(op->fs, op->tid, &request.task);
 	request.pod = pod_of(&request.task);
 	op->core_op = core_name_link(op->fs->o.core, &request, op_done, op);

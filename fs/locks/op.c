@@ -282,7 +282,6 @@ static void ask_lock(struct lock_op *op)
 
 	op->had = h->held;
 	h->known = h->known || op->kind == LOCK_OP_FLOCK || op->kind == LOCK_OP_OPEN;
-	op->fs->lock_asked(op->fs, (uint32_t)fuse_req_ctx(op->req)->pid);
 	op->core_op = core_lock(op->fs->o.core, &request, op_done, op);
 }
 

@@ -26,6 +26,8 @@ struct holders {
 	struct slots inherited;
 	uint32_t reserved;  /* for requests that may be granted */
 	struct name *names; /* uthash; owned */
+	uint64_t last_grant;
+	uint64_t *grants; /* owned: the grant of each slot, by its number; 0: free or inherited */
 };
 
 static void push(struct slots *s, uint32_t slot)
@@ -53,6 +55,7 @@ struct holders *holders_new(struct journal *j)
 	struct holders *h = xcalloc(1, sizeof(*h));
 
 	h->journal = j;
+	h->grants = xcalloc(JOURNAL_HOLDERS_MAX + 1, sizeof(*h->grants));
 	for (uint32_t slot = journal_head(j)->n_holders; slot > 0; slot--) {
 		push(holder_at(h, slot)->held != 0 ? &h->inherited : &h->free, slot);
 	}
@@ -70,6 +73,7 @@ void holders_free(struct holders *h)
 		HASH_DEL(h->names, name);
 		free(name);
 	}
+	free(h->grants);
 	free(h->free.at);
 	free(h->inherited.at);
 	free(h);
@@ -115,6 +119,7 @@ static uint32_t save(struct holders *h, uint32_t slot, const struct journal_hold
 		mark(holder_at(h, slot), 0);
 		*holder_at(h, slot) = *holder;
 		mark(holder_at(h, slot), 1);
+		h->grants[slot] = ++h->last_grant;
 	}
 	return slot;
 }
@@ -134,6 +139,7 @@ void holders_remove(struct holders *h, uint32_t *slot)
 {
 	if (*slot != 0) {
 		mark(holder_at(h, *slot), 0);
+		h->grants[*slot] = 0;
 		push(&h->free, *slot);
 		*slot = 0;
 	}
@@ -177,4 +183,20 @@ void holders_remove_name(struct holders *h, uint64_t token)
 			remove_name(h, name);
 		}
 	}
+}
+
+uint64_t holders_last_grant(const struct holders *h)
+{
+	return h->last_grant;
+}
+
+const struct journal_holder *holders_next(
+	const struct holders *h, uint64_t after_grant, uint32_t *slot)
+{
+	while (h->last_grant > after_grant && *slot < journal_head(h->journal)->n_holders) {
+		if (h->grants[++*slot] > after_grant) {
+			return holder_at(h, *slot);
+		}
+	}
+	return NULL;
 }

@@ -35,4 +35,10 @@ bool holders_have_names(const struct holders *h);
 /* 0: removes all of them. */
 void holders_remove_name(struct holders *h, uint64_t token);
 
+/* Each holder that is saved gets a larger number. Returns the last one. */
+uint64_t holders_last_grant(const struct holders *h);
+/* Walks the holders with numbers above `after_grant`. `*slot` is 0 at first. NULL: the end. */
+const struct journal_holder *holders_next(
+	const struct holders *h, uint64_t after_grant, uint32_t *slot);
+
 #endif

@@ -11,6 +11,7 @@ import concurrent.futures
 import contextlib
 import errno
 import fcntl
+import itertools
 import mmap
 import os
 import shutil
@@ -109,22 +110,62 @@ def lock_path(name):
     return here(f"../../locks/{os.path.basename(HERE)}-{name}")
 
 
-def a_seek_keeps_the_version_only_inside_the_last_read():
-    def take_a_lock():
-        with open(lock_path("seek"), "ab") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+def reader_of_a_replaced_value(name, size=5000):
+    """Returns an open file whose last read was from offset 10 to 20."""
+    write(there(name), b"o" * size)
+    f = open(here(name), "rb", buffering=0)
+    f.read(10)
+    f.read(10)
+    write(there(name), b"n" * (size + 1000))
+    return f
 
-    cases = [(15, None, b"o"), (20, None, b"o"), (10, None, b"n"), (0, None, b"n"), (15, take_a_lock, b"n")]
-    for i, (offset, before, want) in enumerate(cases):
-        write(there(f"seek{i}"), b"o" * 5000)
-        with open(here(f"seek{i}"), "rb", buffering=0) as f:
-            f.read(10)
-            f.read(10)
-            write(there(f"seek{i}"), b"n" * 6000)
-            if before:
-                before()
+
+def a_seek_keeps_the_version_only_inside_the_last_read():
+    for offset, want in (15, b"o"), (20, b"o"), (10, b"n"), (0, b"n"):
+        with reader_of_a_replaced_value(f"seek{offset}") as f:
             f.seek(offset)
-            assert f.read(1) == want, (offset, before)
+            assert f.read(1) == want, offset
+
+
+def in_a_thread(call, *arguments):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        return pool.submit(call, *arguments).result()
+
+
+def a_reader_that_takes_a_lock_gets_the_present_value():
+    ways = {
+        "flock": lambda lock: fcntl.flock(lock, fcntl.LOCK_EX),
+        "fcntl": lambda lock: fcntl.lockf(lock, fcntl.LOCK_EX),
+        "thread": lambda lock: in_a_thread(fcntl.flock, lock, fcntl.LOCK_EX),
+        "child": lambda lock: subprocess.run(["flock", "0"], stdin=lock, check=True),
+    }
+    for way, size, offset in itertools.product(ways, (100, 5000), (15, 20)):
+        with reader_of_a_replaced_value(f"{way}{size}-{offset}", size) as f, open(lock_path("own"), "ab") as lock:
+            ways[way](lock)
+            assert os.pread(f.fileno(), 1, offset) == b"n", (way, size, offset)
+    with reader_of_a_replaced_value("inherited") as f:
+        assert subprocess.check_output(["flock", lock_path("own"), "head", "-c1"], stdin=f) == b"n"
+    with reader_of_a_replaced_value("by-name") as f:
+        os.mkdir(lock_path("name"))
+        got = f.read(1)
+        os.rmdir(lock_path("name"))
+        assert got == b"n"
+
+
+def another_program_with_a_lock(path):
+    """The program ends with the `with` statement."""
+    other = subprocess.Popen(["flock", "-s", path, "-c", "echo; cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    assert other.stdout.readline()
+    return other
+
+
+def released_locks_and_those_of_others_leave_a_reader_its_version():
+    with reader_of_a_replaced_value("released") as f, open(lock_path("released"), "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        fcntl.flock(lock, fcntl.LOCK_UN)
+        assert f.read(1) == b"o"
+    with reader_of_a_replaced_value("beside") as f, another_program_with_a_lock(lock_path("other")):
+        assert in_a_thread(os.pread, f.fileno(), 1, 15) == b"o"
 
 
 def an_old_size_is_never_shown_beside_the_holder_of_a_lock():
@@ -135,13 +176,13 @@ def an_old_size_is_never_shown_beside_the_holder_of_a_lock():
         write(there("two"), b"another value")
         assert os.pread(holder.fileno(), 99, 0) == b"another value"
         assert slow.read(4) == b" old"
-        fcntl.flock(holder, fcntl.LOCK_SH)
-        assert holder.read(99) == b"another value"
-        try:
-            assert slow.read(99) == b" one" and not is_in_page_cache(slow)
-        except OSError as e:
-            assert e.errno == errno.ESTALE
-        assert os.pread(slow.fileno(), 99, 0) == b"another value"
+        with another_program_with_a_lock(here("two")):
+            assert holder.read(99) == b"another value"
+            try:
+                assert slow.read(99) == b" one" and not is_in_page_cache(slow)
+            except OSError as e:
+                assert e.errno == errno.ESTALE
+            assert os.pread(slow.fileno(), 99, 0) == b"another value"
 
 
 def is_in_page_cache(f):
