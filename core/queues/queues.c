@@ -37,6 +37,9 @@ void queues_event(struct node *n, const struct queue_event *e)
 		pops_failed(n, e);
 	} else if (e->kind == QUEUE_LEFT && n->o.client) {
 		pops_removed(n, e);
+	} else if (e->kind == QUEUE_CHANGED && e->n > 0 && !n->o.client) {
+		TRACE(&n->o.raft.trace, TRACE_WARN, "backlog.skipped",
+			"queue=%" PRIu64 " messages=%" PRIu64, e->queue->serial, (uint64_t)e->n);
 	}
 	if (e->kind != QUEUE_PUSHED && e->kind != QUEUE_CREATED) {
 		queue_ops_room(n);

@@ -168,6 +168,9 @@ static void env_trace(void *ctx, enum trace_level level, const char *event, cons
 	struct sim_node *n = ctx;
 
 	sim_trace(n->sim, n->id, event, "%s", kv);
+	if (level == TRACE_WARN && strcmp(event, "backlog.skipped") == 0) {
+		jobs_skipped(n, strtoull(strrchr(kv, '=') + 1, NULL, 10));
+	}
 	if (level == TRACE_ERROR && strcmp(event, "store.missing") == 0) {
 		sim_fail(
 			n->sim, "store", "node %" PRIu64 " says that there is none: %s", n->id, kv);
@@ -188,7 +191,7 @@ static void env_init(struct sim_node *n)
 		.stopped = env_stopped,
 	};
 	n->env.trace =
-		(struct tracer){env_trace, n, sim_tracing(n->sim) ? TRACE_DEBUG : TRACE_ERROR};
+		(struct tracer){env_trace, n, sim_tracing(n->sim) ? TRACE_DEBUG : TRACE_WARN};
 	moments_env(n);
 	mounts_env(n);
 	if (!n->options.client) {

@@ -532,6 +532,9 @@ void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 {
 	struct jobs *j = s->jobs;
 
+	if (j != NULL && j->skipping == node) {
+		j->skipping = 0;
+	}
 	for (unsigned i = 0; j != NULL && i < j->n_actors; i++) {
 		struct sim_actor *a = &j->actors[i];
 		struct core_message m;

@@ -171,12 +171,10 @@ struct jobs {
 	uint64_t look; /* hash of what the last look has found */
 	uint64_t looks;
 	uint64_t n_deliveries;
-	uint64_t n_skipped;        /* less the jobs that count as skipped */
-	uint64_t skipped_at;       /* index of the last skip */
-	struct damage asked;       /* to be skipped last */
-	uint64_t unanswered;       /* first id of the last skip, if it has failed */
-	struct sim_node *skipping; /* borrowed: a skip of this node is under way */
-	bool ending;               /* the faults have stopped: consumers empty the queues */
+	uint64_t n_skipped;  /* less the jobs that count as skipped */
+	uint64_t skipped_at; /* index of the last skip */
+	uint64_t skipping;   /* the node that has a skip under way; 0: none */
+	bool ending;         /* the faults have stopped: consumers empty the queues */
 };
 
 /* Create the producers and consumers, if the seed has any. */
@@ -248,6 +246,8 @@ bool jobs_purge(struct sim_actor *a, const struct core_queue_info *info);
 
 /* Ask the leader to skip the first lost messages that it knows. */
 void jobs_skip_lost(struct sim *s);
+/* The node applies a skip of so many messages. */
+void jobs_skipped(const struct sim_node *n, uint64_t count);
 /* The job is missing. false: more jobs are missing than were skipped. */
 bool jobs_count_as_skipped(struct jobs *j, struct job *job);
 

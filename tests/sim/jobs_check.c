@@ -217,13 +217,9 @@ void jobs_look(struct sim_node *n)
 	if (state_index(st) <= j->looked || state_index(st) < j->unreadable) {
 		return;
 	}
-	if (j->skipping != NULL) {
-		j->n_pauses = 0; /* they may end unseen, here and below */
-		return;
-	}
 	if (!chunkfile_is_readable(n)) {
 		j->unreadable = s->store != NULL ? state_index(st) : 0;
-		j->n_pauses = 0;
+		j->n_pauses = 0; /* they may end unseen */
 		return;
 	}
 	note_removals(j, st);

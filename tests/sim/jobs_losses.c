@@ -6,17 +6,21 @@
  */
 #include "tests/sim/jobs.h"
 
-/* core_queue_fn */
-static void on_skipped(void *arg, enum status st, uint64_t count)
+void jobs_skipped(const struct sim_node *n, uint64_t count)
 {
-	struct jobs *j = arg;
+	struct jobs *j = n->sim->jobs;
+	const uint64_t index = state_index(node_state(n->node));
 
-	/* Without an answer it may have happened, but only once. */
-	j->n_skipped += st == ST_OK                          ? count
-			: j->asked.first_id != j->unanswered ? j->asked.count
-							     : 0;
-	j->unanswered = st == ST_OK ? 0 : j->asked.first_id;
-	j->skipped_at = state_index(node_state(TAKE(j->skipping)->node));
+	if (index > j->skipped_at) { /* the first node that applies this entry */
+		j->skipped_at = index;
+		j->n_skipped += count;
+	}
+}
+
+/* core_queue_fn */
+static void on_answer(void *arg, enum status st, uint64_t count)
+{
+	((struct jobs *)arg)->skipping = 0;
 }
 
 /* Stalled nodes cannot remove a member, so one that never ran is started. */
@@ -43,23 +47,24 @@ void jobs_skip_lost(struct sim *s)
 	struct sim_node *leader = cluster_leader(s);
 	struct jobs *j = s->jobs;
 	const struct queue *q;
+	struct damage lost;
 
-	if (j == NULL || j->skipping != NULL || !sim_has(s, WITH_LOSSES) || leader == NULL ||
+	if (j == NULL || j->skipping != 0 || !sim_has(s, WITH_LOSSES) || leader == NULL ||
 		leader->presence != SIM_UP) {
 		return;
 	}
 	see_to_absent_members(leader);
 	q = state_queues(node_state(leader->node));
-	while (q != NULL && !damage_first_lost(q, &j->asked)) {
+	while (q != NULL && !damage_first_lost(q, &lost)) {
 		q = q->next;
 	}
 	if (q == NULL) {
 		return;
 	}
-	j->skipping = leader;
+	j->skipping = leader->id;
 	(void)turn_begin(leader);
 	(void)core_queue_move(node_core(leader->node),
-		&(struct core_move){.queue = q->serial, .skip = true}, on_skipped, j);
+		&(struct core_move){.queue = q->serial, .skip = true}, on_answer, j);
 	turn_end(leader);
 }
 

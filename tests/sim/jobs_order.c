@@ -93,9 +93,8 @@ static bool is_given_to_client(const struct sim *s, const struct job *job)
 static bool is_free(const struct sim *s, const struct job *job, uint64_t queue)
 {
 	return s->store == NULL && job->present && job->home == queue && !job->delivered &&
-	       !job->moved && !job->erased && s->jobs->skipping == NULL &&
-	       s->jobs->looked >= s->jobs->skipped_at && !was_given(s->jobs, job) &&
-	       !is_given_to_client(s, job);
+	       !job->moved && !job->erased && s->jobs->looked >= s->jobs->skipped_at &&
+	       !was_given(s->jobs, job) && !is_given_to_client(s, job);
 }
 
 void jobs_found_none(const struct sim_actor *a)
