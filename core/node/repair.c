@@ -86,17 +86,19 @@ static void round_failed(struct node *n, struct repair_round *round)
 	round->chunk.count = 0;
 }
 
-/* How far can the chunk be given up, for this member? If the member is behind, it will have the
- * messages later, unless it needs a snapshot first. */
+/* How far can the chunk be given up, for this member? A member that is behind, or repairs its own
+ * copy, may have the messages later. But one that needs a snapshot first must not be waited for,
+ * because no snapshot can be sent while the chunk is neither repaired nor lost. */
 static enum damage_state judge(const struct node *n, const Wire__ChunkOffer *w)
 {
+	if (w->last_index < state_index(n->state) &&
+		raft_entry_at(n->raft, w->last_index + 1) == NULL) {
+		return DAMAGE_LOST;
+	}
 	if (w->damaged) {
 		return w->repairing ? DAMAGE_REFUSED : DAMAGE_LOST;
 	}
-	return w->last_index >= state_index(n->state) ||
-			       raft_term_at(n->raft, w->last_index + 1) != 0
-		       ? DAMAGE_ASKED
-		       : DAMAGE_LOST;
+	return DAMAGE_ASKED;
 }
 
 static void note_refusal(

@@ -44,11 +44,16 @@ static bool may_fetch(const struct node *n)
 	       n->now_ms >= MAX(n->own->snapshot_fetch.yield_ms, n->own->compaction.no_room_ms);
 }
 
+static bool is_connected(const struct node *n, uint64_t member)
+{
+	return n->env->silent_ms(n->env->ctx, member) != UINT64_MAX;
+}
+
 void snapshot_fetch_begin(struct node *n, uint64_t from)
 {
 	struct snapshot_fetch *f = &n->own->snapshot_fetch;
 
-	if (f->from == 0 && may_fetch(n)) {
+	if (f->from == 0 && may_fetch(n) && is_connected(n, from)) {
 		TRACE(&n->o.raft.trace, TRACE_WARN, "snapshot.fetch",
 			"from=%" PRIu64 " applied=%" PRIu64, from, state_index(n->state));
 		f->from = from;
@@ -65,7 +70,7 @@ void snapshot_fetch_tick(struct node *n)
 	if (f->from == 0 || f->writing) {
 		return;
 	}
-	if (may_fetch(n) && !silent && n->env->silent_ms(n->env->ctx, f->from) != UINT64_MAX) {
+	if (may_fetch(n) && !silent && is_connected(n, f->from)) {
 		if (n->now_ms >= f->again_ms) {
 			ask(n);
 		}

@@ -86,5 +86,8 @@ test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', time
 test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
 test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
+foreach seed : ['326', '456'] # a member that needs a snapshot has a damaged copy, too
+  test('sim_losses_' + seed, sim, args: ['--with', 'queues,losses', '--seed', seed], suite: 'sim', timeout: 300)
+endforeach
 test('sim_fates', sim, args: ['--queues', '--with', 'fates', '--seeds', '1-12'], suite: 'sim', timeout: 300)
 test('sim_rules', sim, args: ['--values', '--with', 'mounts,rules', '--seeds', '1-4'], suite: 'sim', timeout: 300)
