@@ -449,6 +449,10 @@ static void install(struct node *n, struct state *fresh)
 		n->env->log_compact(n->env->ctx, raft_snapshot_taken(n->raft, index));
 		n->own->leader.since_ms = n->now_ms; /* for sessions that it has not seen open */
 	}
+	/* A node that joins may never apply the entry that has added it. */
+	if (raft_config_find(raft_config_at(n->raft, index), n->o.raft.id) != NULL) {
+		n->own->member_seen = true;
+	}
 	renewed(n, c->faults);
 	stall_installed(n);
 	TRACE(&n->o.raft.trace, TRACE_INFO, "snapshot.installed", "index=%" PRIu64, index);

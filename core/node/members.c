@@ -11,6 +11,7 @@
 
 #include "core/node/internal.h"
 #include "core/plant.h"
+#include "core/reports/conditions.h"
 
 #define ASK_AGAIN_MS 500
 /* The time that a removed node has to end its session; after that, the cluster ends it. */
@@ -92,6 +93,21 @@ static bool is_former(const struct node *n, uint64_t id)
 	       raft_config_find(raft_config(n->raft), id) == NULL;
 }
 
+/* This node may have the only snapshot that lets such a member go on: see stall.c. */
+static bool another_is_stalled(const struct node *n)
+{
+	const struct raft_config *config = raft_config(n->raft);
+
+	for (size_t i = 0; i < config->n; i++) {
+		const uint64_t id = config->servers[i].id;
+
+		if (id != n->o.raft.id && conditions_detail(n, id, PROBLEM_STALLED) != NULL) {
+			return true;
+		}
+	}
+	return false;
+}
+
 static void make_change(struct node *n, struct member_request *r)
 {
 	const struct raft_config *committed = raft_config_at(n->raft, raft_commit(n->raft));
@@ -119,6 +135,12 @@ static void make_change(struct node *n, struct member_request *r)
 	}
 	if (r->change == RAFT_ADD_LEARNER && is_former(n, r->id)) {
 		answer(n, r, EEXIST, "the number of a removed node is not used again");
+		return;
+	}
+	if (r->change == RAFT_REMOVE && r->id == n->o.raft.id && another_is_stalled(n)) {
+		answer(n, r, EPERM,
+			"another node is stalled by damage, and may need this node's data: see "
+			"'coordctl status'");
 		return;
 	}
 	rc = raft_change_config(n->raft, r->change, r->id, r->addr);

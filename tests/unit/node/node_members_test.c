@@ -6,6 +6,7 @@
 
 #include <errno.h>
 
+#include "core/reports/conditions.h"
 #include "core/wire.h"
 
 static int setup(void **state)
@@ -286,6 +287,34 @@ static void leader_removes_itself_and_answers(void **state)
 	assert_changed(&there, 0);
 }
 
+static void report_stalled(struct world *w, uint64_t id, bool stalled)
+{
+	Wire__Condition condition = WIRE__CONDITION__INIT, *list = &condition;
+	Wire__Health health = WIRE__HEALTH__INIT;
+	char name[] = "stalled";
+
+	condition.name = name;
+	health.node = id;
+	health.conditions = &list;
+	health.n_conditions = stalled;
+	conditions_from_wire(node_at(w, 1), &health, UINT64_MAX);
+}
+
+static void leader_stays_while_another_member_is_stalled(void **state)
+{
+	struct world *w = *state;
+	struct change c;
+
+	report_stalled(w, 3, true);
+	ask(w, 1, RAFT_REMOVE, 1, NULL, &c);
+	pass(w, 500);
+	assert_changed(&c, EPERM);
+	report_stalled(w, 3, false);
+	ask(w, 1, RAFT_REMOVE, 1, NULL, &c);
+	pass(w, 2000);
+	assert_changed(&c, 0);
+}
+
 static void demoted_node_has_no_vote_until_it_is_promoted(void **state)
 {
 	struct world *w = *state;
@@ -316,6 +345,47 @@ static void node_can_be_demoted_before_it_starts(void **state)
 	pass(w, 5000);
 	assert_int_not_equal(node_session(node_at(w, 4)), 0);
 	assert_false(server_at(w, 1, 4)->voter);
+}
+
+static void lock_often(struct world *w)
+{
+	for (unsigned i = 1; i <= 300; i++) {
+		struct ask a;
+
+		lock(w, 1, "x", i, EX, &a);
+		settle(w);
+		assert_answer(&a, ST_OK);
+		unlock(w, 1, "x", i);
+		settle(w);
+	}
+	pass(w, 500);
+}
+
+/* It applies no entry that names it. Its log must not grow for ever all the same. */
+static void node_that_joins_by_a_snapshot_takes_its_own(void **state)
+{
+	struct world *w = *state;
+	uint64_t installed;
+	struct change c;
+
+	w->options.snapshot_log_bytes = 5000;
+	w->options.raft.trailing_entries = 10;
+	for (uint64_t id = 1; id <= 3; id++) {
+		crash(w, id);
+		restart(w, id);
+	}
+	(void)settled_leader(w);
+	assert_int_equal(add(w, 1, "node4:7100"), 4);
+	ask(w, 1, RAFT_DEMOTE, 4, NULL, &c);
+	pass(w, 2 * TTL_MS);
+	assert_changed(&c, 0);
+	lock_often(w);
+	join(w, 4);
+	pass(w, 5000);
+	installed = raft_snapshot_index(node_raft(node_at(w, 4)));
+	assert_int_not_equal(installed, 0);
+	lock_often(w);
+	assert_true(raft_snapshot_index(node_raft(node_at(w, 4))) > installed);
 }
 
 static void leader_demotes_itself_and_the_last_voter_stays(void **state)
@@ -559,8 +629,10 @@ int main(void)
 		AT(change_goes_on_under_the_next_leader),
 		AT(answer_to_a_former_process_is_not_taken_for_ours),
 		AT(leader_removes_itself_and_answers),
+		AT(leader_stays_while_another_member_is_stalled),
 		AT(demoted_node_has_no_vote_until_it_is_promoted),
 		AT(node_can_be_demoted_before_it_starts),
+		AT(node_that_joins_by_a_snapshot_takes_its_own),
 		AT(leader_demotes_itself_and_the_last_voter_stays),
 		AT(removing_once_more_is_no_error),
 		AT(answer_to_a_removal_may_be_lost),
