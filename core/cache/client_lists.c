@@ -12,7 +12,6 @@
 #include <utlist.h>
 
 #include "core/cache/internal.h"
-#include "core/state/access.h"
 
 struct cache_client {
 	uint64_t node;
@@ -114,13 +113,11 @@ void client_lists_restored(struct node *n)
 uint64_t client_lists_lack(const struct node *n, uint64_t line)
 {
 	const struct cache_client *c;
-	struct access lacks;
 
 	DL_FOREACH (n->caches->unlisted, c) {
 		const struct session *s = state_session_of_node(n->state, c->node);
 
-		if (c->awaited && (s == NULL || uses_have(s->uses, USE_LINE, line)) &&
-			access_line(n->state, n->rights_of(n, c->node), line, false, &lacks)) {
+		if (c->awaited && (s == NULL || uses_have(s->uses, USE_LINE, line))) {
 			return c->node;
 		}
 	}

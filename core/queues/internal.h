@@ -534,8 +534,6 @@ void owner_turn(struct node *n);
 /* ended.c: submit the failures of the ENDED deliveries; again in each view, as commands of former
  * views are void. */
 void ended_submit(struct node *n, struct owned_queue *o);
-/* Does the node's token, as far as it is known here, allow taking from the queue? */
-bool consumer_may_take(const struct node *n, uint64_t node, uint64_t queue);
 /* Was the node given a message before `before_ms` that it has not listed yet? */
 bool owner_doubts(const struct node *n, uint64_t node, uint64_t before_ms);
 

@@ -23,7 +23,7 @@
 
 /* --- giving --------------------------------------------------------------------------------- */
 
-bool consumer_may_take(const struct node *n, uint64_t node, uint64_t queue)
+static bool may_take(const struct node *n, uint64_t node, uint64_t queue)
 {
 	const struct rights *r = n->rights_of(n, node);
 	struct access lacks;
@@ -247,7 +247,7 @@ static bool serve(struct node *n, struct owned_queue *o)
 	while (o->waits != NULL && !is_paused(n, o) && next_message(n, o, &m)) {
 		struct delivery *d = o->waits;
 
-		if (!consumer_may_take(n, d->key.node, o->queue)) { /* the queue has a new name */
+		if (!may_take(n, d->key.node, o->queue)) { /* the queue has a new name */
 			delivery_forget(n, d);
 			continue;
 		}
@@ -377,7 +377,7 @@ static bool may_own(struct node *n, uint64_t from, uint64_t queue)
 {
 	/* A queue that is not known yet may be created; a removed one does not come back. */
 	return queue_owner(n, queue) == n->o.raft.id &&
-	       state_session_of_node(n->state, from) != NULL && consumer_may_take(n, from, queue) &&
+	       state_session_of_node(n->state, from) != NULL && may_take(n, from, queue) &&
 	       (queue > state_queues_created(n->state) ||
 		       state_queue_of_serial(n->state, queue) != NULL);
 }

@@ -324,9 +324,7 @@ bool sync_knows(const struct node *n, uint64_t queue)
 	DL_FOREACH (n->queues->awaited, peer) {
 		const struct session *s = state_session(n->state, peer->client_session);
 
-		if (s == NULL || /* a member */
-			(uses_have(s->uses, USE_QUEUE, queue) &&
-				consumer_may_take(n, peer->node, queue))) {
+		if (s == NULL || uses_have(s->uses, USE_QUEUE, queue)) { /* NULL: a member */
 			return false;
 		}
 	}

@@ -331,7 +331,6 @@ static bool may_open(const struct check *c, const Wire__SessionOpen *w)
 	       w->ttl_ms <= MAX(c->rights->max_ttl_ms, live != NULL ? live->ttl_ms : 0);
 }
 
-/* The key may stand for all, or get another name. So owners and homes check it when they wait. */
 static bool may_use(const struct check *c, const Wire__SessionUse *w)
 {
 	return w->kind == USE_QUEUE ? may_any(c->rights, VERB_TAKE, FOLDER_QUEUES, c->lacks)

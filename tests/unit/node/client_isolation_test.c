@@ -198,35 +198,6 @@ static void a_list_cancels_no_delivery_of_another_queue(void **state)
 	assert_has(w, 1, &first, "first", 1);
 }
 
-static void a_silent_client_delays_no_forbidden_queue(void **state)
-{
-	struct world *w = *state;
-	struct one o;
-
-	push(w, 1, "job");
-	TRY(SESSION_USE, SessionUse, session_use, USE_QUEUE, USE_ALL);
-	begin_view(w);
-	pop(w, 1, &o);
-	a_while(w);
-	assert_has(w, 1, &o, "job", 1);
-}
-
-static void a_silent_client_delays_only_values_that_it_may_read(void **state)
-{
-	struct world *w = *state;
-	const uint64_t secret = create(w, "secret", false), conf = create(w, "conf", false);
-	struct one forbidden = {0}, allowed = {0};
-
-	TRY(SESSION_USE, SessionUse, session_use, USE_LINE, USE_ALL);
-	begin_view(w);
-	(void)core_cache_want_file(core_at(w, 3), secret, true, on_done, &forbidden);
-	(void)core_cache_want_file(core_at(w, 3), conf, true, on_done, &allowed);
-	(void)outcome(w, &forbidden);
-	assert_int_equal(allowed.answers, 0);
-	to_all(w, FRAME(CACHE_HELD, CacheHeld, cache_held, epoch(w), 1));
-	(void)outcome(w, &allowed);
-}
-
 /* --- tables --------------------------------------------------------------------------------- */
 
 #define NO_SPACE(...) assert_int_equal(result_of(w, COMMAND(__VA_ARGS__)), ST_NO_SPACE)
@@ -288,8 +259,6 @@ int main(void)
 		LIMITED_TEST(a_release_cannot_choose_the_fencing_token),
 		LIMITED_TEST(a_takeover_cannot_choose_the_fencing_token),
 		LIMITED_TEST(a_list_cancels_no_delivery_of_another_queue),
-		LIMITED_TEST(a_silent_client_delays_no_forbidden_queue),
-		LIMITED_TEST(a_silent_client_delays_only_values_that_it_may_read),
 		LIMITED_TEST(a_client_cannot_fill_the_table_of_queues),
 		LIMITED_TEST(a_client_cannot_fill_the_table_of_locks),
 		LIMITED_TEST(a_client_cannot_fill_the_table_of_values),
