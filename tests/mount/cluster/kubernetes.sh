@@ -58,7 +58,7 @@ make_images() {
 		exec 7<"/coord/witness-$lock" 8>>"/coord/tree/cache/$HOSTNAME"
 		flock -n 7 || echo "two holders of $lock: $HOSTNAME" >/coord/history
 		echo "holds $lock $HOSTNAME" >/coord/history
-		while sleep 0.2 7<&-; do echo >&8; done
+		while sleep 0.2 7<&-; do echo >&8 || echo "failed write of $HOSTNAME" >/coord/history; done
 	END
 	cat >/run/image/usr/bin/handle-job <<-'END'
 		#!/usr/bin/bash
@@ -92,6 +92,8 @@ produce() {
 		i=$((i + 1))
 		if echo $i >"${shared[b]}/tree/queues/jobs"; then
 			echo $i >>"$work/pushed"
+		else
+			echo "failed push of $i" >>"$work/history"
 		fi
 		sleep 0.15
 	done
@@ -118,7 +120,7 @@ has_grown() { [ "$(size_of "$1")" -gt "$2" ]; } # POD SIZE
 
 # Everything that the loss of a lock or of an open file would change.
 fingerprint() {
-	grep -v '^done' "$work/history"
+	grep -v -e '^done' -e '^failed' "$work/history"
 	kubectl get pods -A -l app -o json | jq -c '.items[] | [.metadata.name, (.status.containerStatuses[] | .restartCount, .state)]'
 }
 
@@ -131,7 +133,11 @@ settle() {
 	eventually 60 is_contended leader
 	eventually 60 is_contended flock
 	fingerprint >"$work/before"
+	failed_calls >"$work/failed"
 }
+
+# A kill of coordd may fail a call. A rollout must not.
+failed_calls() { sed -n '/^failed/p' "$work/history"; }
 
 nothing_was_lost() {
 	local lock
@@ -206,6 +212,7 @@ a_rollout_of_the_servers_loses_nothing() {
 	documented 'restart statefulset'
 	documented 'status statefulset' "$LIMIT"
 	nothing_was_lost
+	diff "$work/failed" <(failed_calls)
 }
 
 clients_are() { [ "$(kubectl -n coordfs get pods -l 'app.kubernetes.io/component in (client, b)' -o name | wc -l)" = "$1" ]; }
@@ -220,6 +227,7 @@ a_rollout_of_the_clients_loses_nothing() {
 	eventually 60 clients_are 2
 	is_gone "$before"
 	nothing_was_lost
+	diff "$work/failed" <(failed_calls)
 }
 
 has_other_pid() { [ -s "$1" ] && [ "$(cat "$1")" != "$2" ]; } # FILE PID
