@@ -91,14 +91,16 @@ static void round_failed(struct node *n, struct repair_round *round)
  * because no snapshot can be sent while the chunk is neither repaired nor lost. */
 static enum damage_state judge(const struct node *n, const Wire__ChunkOffer *w)
 {
-	if (w->last_index < state_index(n->state) &&
-		raft_entry_at(n->raft, w->last_index + 1) == NULL) {
+	const bool behind = w->last_index < state_index(n->state);
+
+	if (behind && raft_entry_at(n->raft, w->last_index + 1) == NULL) {
 		return DAMAGE_LOST;
 	}
 	if (w->damaged) {
 		return w->repairing ? DAMAGE_REFUSED : DAMAGE_LOST;
 	}
-	return DAMAGE_ASKED;
+	/* Others wait for a chunk that is ASKED here, but the leader's log may be shorter. */
+	return behind ? DAMAGE_REFUSED : DAMAGE_ASKED;
 }
 
 static void note_refusal(

@@ -24,7 +24,7 @@ enum damage_state {
 	DAMAGE_NONE,
 	DAMAGE_NEW,
 	DAMAGE_ASKED,
-	DAMAGE_REFUSED, /* no member has a copy now, but one of them may repair its own */
+	DAMAGE_REFUSED, /* no member has a copy now, but one may catch up or repair its own */
 	DAMAGE_LOST,
 };
 

@@ -86,7 +86,7 @@ test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', time
 test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
 test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
-foreach seed : ['326', '456'] # a member that needs a snapshot has a damaged copy, too
+foreach seed : ['33', '326', '456'] # a member needs a snapshot while no copy is left
   test('sim_losses_' + seed, sim, args: ['--with', 'queues,losses', '--seed', seed], suite: 'sim', timeout: 300)
 endforeach
 test('sim_fates', sim, args: ['--queues', '--with', 'fates', '--seeds', '1-12'], suite: 'sim', timeout: 300)
