@@ -190,10 +190,10 @@ void takeover_ack(struct node *n, const Wire__KeepAliveAck *ack)
 
 	if (!t->undecided || ack->session != t->from.session ||
 		ack->incarnation != t->from.incarnation || ack->ttl_ms == 0 ||
-		sent_ms > n->now_ms) {
+		sent_ms > n->now_ms || sent_ms < n->lease.heard_ms) {
 		return;
 	}
-	n->lease.heard_ms = MAX(n->lease.heard_ms, sent_ms);
+	n->lease.heard_ms = sent_ms;
 	t->from.end_ms = MAX(t->from.end_ms, sent_ms + lease_length_ms(ack->ttl_ms));
 	saved->end_ms = t->from.end_ms;
 	saved->guard_ms = lease_guard_ms(n, saved->end_ms);
