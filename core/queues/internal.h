@@ -247,7 +247,6 @@ struct view_peer {
 	uint64_t serial; /* of its last list in this view and incarnation; 0: none yet */
 	bool unsure;     /* frames of a client were lost since that list */
 	uint64_t unsure_since_ms;
-	uint64_t giving_ms; /* until then, this owner counts as giving messages to this node */
 	uint64_t asked_ms;
 	size_t n_waits; /* its consumers that wait at this owner */
 	struct view_peer *prev, *next;
@@ -541,14 +540,12 @@ bool owner_doubts(const struct node *n, uint64_t node, uint64_t before_ms);
 void sync_view_changed(struct node *n);
 /* This node's pops have changed: list them to their owners soon. */
 void sync_soon(struct node *n);
-/* List to `to` all pops of queues that it owns, even if there are none. */
-/* `asked_ms`: as in QueueHeld. */
-void sync_list_to(struct node *n, uint64_t to, uint64_t asked_ms);
+void sync_asked(struct node *n, uint64_t from, const Wire__QueueAsk *w);
 /* Has the node listed its pops in this view? Before that, messages that it returned in the former
  * view may still count as in flight here, and a new request of it would be given later ones. */
 bool sync_has_listed(struct node *n, uint64_t node);
-/* An owner has answered a pop in this view. */
-void sync_given(struct node *n, uint64_t owner);
+/* If `w` answers a probe whose pop still has no answer, ask the owner anew. */
+void sync_counted(struct node *n, uint64_t from, const Wire__QueueCounts *w);
 /* Does this node know all that is in flight of the queue? */
 bool sync_knows(const struct node *n, uint64_t queue);
 /* The session of a client has changed, or a snapshot has hidden whether it has. */

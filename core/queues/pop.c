@@ -701,7 +701,6 @@ void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w)
 		(queue_owner(n, w->queue) != from && !NODE_PLANTED(PLANT_QUEUE_OLD_VIEW))) {
 		return;
 	}
-	sync_given(n, from);
 	for (uint32_t i = 0; i <= w->more; i++, one.pop++, one.id++) {
 		given(n, &one);
 	}

@@ -127,11 +127,12 @@ void queues_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 		   f->queue_return->epoch == epoch) {
 		owner_return(n, from, f->queue_return);
 	} else if (f->body_case == WIRE__FRAME__BODY_QUEUE_ASK && f->queue_ask->epoch == epoch) {
-		sync_list_to(n, from, f->queue_ask->asked_ms);
+		sync_asked(n, from, f->queue_ask);
 	} else if (f->body_case == WIRE__FRAME__BODY_QUEUE_HELD && f->queue_held->epoch == epoch) {
 		sync_held(n, from, f->queue_held);
 	} else if (f->body_case == WIRE__FRAME__BODY_QUEUE_COUNTS) {
 		counts_frame(n, from, f->queue_counts);
+		sync_counted(n, from, f->queue_counts);
 	} /* else of another view: a node that is behind asks or lists again when it catches up */
 }
 

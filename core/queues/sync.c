@@ -14,6 +14,10 @@
  *
  * Clients: a queue waits only for the lists of those that use it (core/state/uses.c). A client's
  * session begins no view, so an owner expects a new list from each incarnation by itself.
+ *
+ * A full list cancels the requests that do not wait. Their answers carry whole messages to a
+ * client, which takes any time on a slow link. So a client's routine lists end before the first
+ * such request, and a probe finds out whether that request or its answer was lost.
  */
 #include <utlist.h>
 
@@ -29,6 +33,8 @@
 #define SYNC_MAX_MS 8000
 #define AUDIT_MS 2000
 #define NAMED_MAX 1024u /* pops of a list that name their workers: all would not fit a frame */
+/* Sets the numbers of probes apart from those of count.c. */
+#define PROBE_BIT (UINT64_C(1) << 63)
 
 /* --- lists ---------------------------------------------------------------------------------- */
 
@@ -55,21 +61,20 @@ static void list_pop(const struct node *n, struct core_pop *p, Wire__QueueHeldPo
 	}
 }
 
-/* The number before that of the first request which does not wait and has no answer yet. */
-static uint64_t last_settled_pop(const struct node *n, uint64_t owner)
+/* The first request to this owner that does not wait and has no answer yet, or NULL. */
+static const struct core_pop *first_unanswered(const struct node *n, uint64_t owner)
 {
-	uint64_t last = n->queues->last_pop;
-
 	for (const struct core_pop *p = n->queues->pops_by_number; p != NULL; p = p->hh.next) {
 		if (!p->wait && p->state == POP_WANTS && queue_owner(n, p->queue) == owner) {
-			last = MIN(last, p->number - 1);
+			return p;
 		}
 	}
-	return last;
+	return NULL;
 }
 
-/* `partial`: the list says nothing about pops from that request on. */
-static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, bool partial)
+/* List to `to` the pops of queues that it owns, even if there are none. `asked_ms`: as in
+ * QueueHeld. The list says nothing about pops from `end` on; NULL: it is a full list. */
+static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, const struct core_pop *end)
 {
 	Wire__QueueHeld held = WIRE__QUEUE_HELD__INIT;
 	Wire__QueueHeldPop *pops = xcalloc(n->queues->n_pops, sizeof *pops);
@@ -79,10 +84,11 @@ static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, bool partial
 
 	/* Requests that do not wait are not listed, but made again under new numbers: the owner may
 	 * have answered them, which no log entry shows, and would take them for open ones. */
-	if (!partial) {
+	if (end == NULL) {
 		pops_ask_anew(n, to);
 	}
-	held.last_pop = partial ? last_settled_pop(n, to) : n->queues->last_pop;
+	held.partial = end != NULL;
+	held.last_pop = end != NULL ? end->number - 1 : n->queues->last_pop;
 	/* Without a live lease, this node holds nothing: the list is empty. */
 	for (p = node_lives(n) ? n->queues->pops_by_number : NULL; p != NULL; p = p->hh.next) {
 		if (is_listed(p) && p->number <= held.last_pop && queue_owner(n, p->queue) == to) {
@@ -109,19 +115,42 @@ static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, bool partial
 	free(pops);
 }
 
-void sync_list_to(struct node *n, uint64_t to, uint64_t asked_ms)
+/* Owners of all releases answer a QueueCounts, and that answer passes no QueueGive. */
+static void probe(struct node *n, uint64_t owner, const struct core_pop *p)
 {
-	list_to(n, to, asked_ms, false);
+	Wire__QueueCounts w = WIRE__QUEUE_COUNTS__INIT;
+
+	w.queue = p->queue;
+	w.number = PROBE_BIT | p->number;
+	node_send_frame(n, owner, WIRE_FRAME(QUEUE_COUNTS, queue_counts, &w));
 }
 
-/* While messages arrive at a client, more are on their way. If it asked for those anew, they would
- * be sent again, and on a slow link for ever. */
-void sync_given(struct node *n, uint64_t owner)
+void sync_counted(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 {
-	struct view_peer *peer = n->o.client ? sync_peer(n, owner) : NULL;
+	const struct core_pop *p = n->o.client ? first_unanswered(n, from) : NULL;
 
-	if (peer != NULL) {
-		peer->giving_ms = n->now_ms + SYNC_MS;
+	if (p != NULL && w->number == (PROBE_BIT | p->number)) {
+		list_to(n, from, 0, NULL);
+	}
+}
+
+static void list_routinely(struct node *n, uint64_t to, uint64_t asked_ms)
+{
+	const struct core_pop *end =
+		n->o.client && !n->queues->view_new ? first_unanswered(n, to) : NULL;
+
+	list_to(n, to, asked_ms, end);
+	if (end != NULL) {
+		probe(n, to, end);
+	}
+}
+
+void sync_asked(struct node *n, uint64_t from, const Wire__QueueAsk *w)
+{
+	if (w->routine) {
+		list_routinely(n, from, w->asked_ms);
+	} else {
+		list_to(n, from, w->asked_ms, NULL);
 	}
 }
 
@@ -129,10 +158,10 @@ static void list_to_all(struct node *n)
 {
 	for (const struct view_peer *peer = n->queues->peers; peer != NULL; peer = peer->hh.next) {
 		if (peer->client_session == 0) {
-			list_to(n, peer->node, 0, n->now_ms < peer->giving_ms);
+			list_routinely(n, peer->node, 0);
 		}
 	}
-	sync_list_to(n, n->o.raft.id, 0);
+	list_to(n, n->o.raft.id, 0, NULL);
 }
 
 void sync_soon(struct node *n)
@@ -251,7 +280,7 @@ static void renew_peers(struct node *n)
 
 	sync_restored(n);
 	HASH_ITER (hh, n->queues->peers, peer, next) {
-		peer->serial = peer->giving_ms = 0;
+		peer->serial = 0;
 		if (state_session_of_node(n->state, peer->node) == NULL) {
 			peer_free(n, peer);
 		}
@@ -283,6 +312,7 @@ static void ask(struct node *n, struct view_peer *peer)
 	Wire__QueueAsk w = WIRE__QUEUE_ASK__INIT;
 
 	peer->asked_ms = w.asked_ms = n->now_ms;
+	w.routine = peer->client_session != 0 && sync_has_listed(n, peer->node);
 	w.epoch = state_epoch(n->state);
 	node_send_frame(n, peer->node, WIRE_FRAME(QUEUE_ASK, queue_ask, &w));
 }
@@ -294,6 +324,9 @@ void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 
 	if (peer != NULL ? held->serial <= peer->serial : from != n->o.raft.id) {
 		return;
+	}
+	if (held->partial && !sync_has_listed(n, from)) {
+		return; /* requests may have been dropped: sync_tick() asks for a full list */
 	}
 	for (size_t i = 0; i < held->n_pops; i++) {
 		owner_listed(n, from, held->pops[i], held);
@@ -373,7 +406,7 @@ void queues_peer_up(struct node *n, uint64_t node)
 	struct view_peer *peer = sync_peer(n, node);
 
 	if (peer != NULL && n->lease.session != 0) {
-		sync_list_to(n, node, 0);
+		list_to(n, node, 0, NULL);
 		ask(n, peer);
 	}
 }

@@ -95,6 +95,20 @@ a_client_reads_pushes_and_pops() {
 	nothing_was_lost 5
 }
 
+# The second reader's job is on its way when the owner's requests for a list arrive.
+pop_without_waiting() {
+	"$BUILD/coordctl" --socket "$cluster/node5/http.sock" queue pop -n large >"$work/popped" &
+	dd if="$(queue 5 large)@drain" of="$work/drained" bs=1M count=1 status=none
+	wait $!
+	expect_equal 1200000 "$(cat "$work/popped" "$work/drained" | wc -c)" "bytes of both jobs"
+}
+
+large_jobs_cross_once_to_readers_that_do_not_wait() {
+	printf '%0599999d\n' 1 2 | dd of="$(queue 1 large)" bs=600000 iflag=fullblock status=none
+	wait_until "$LIMIT_S" [ -s "$(queue 5 large)" ]
+	costs_at_most 1560000 tx pop_without_waiting
+}
+
 lines_asked() { jq .counters.misses "$(mnt 5)/status/cache"; }
 
 has_asked() { [ "$(lines_asked)" -ge "$1" ]; }
@@ -204,6 +218,6 @@ a_client_that_restarts_keeps_its_locks() {
 	net_stop_all 5
 }
 
-run_cases a_node_joins_and_follows a_client_reads_pushes_and_pops \
+run_cases a_node_joins_and_follows a_client_reads_pushes_and_pops large_jobs_cross_once_to_readers_that_do_not_wait \
 	a_few_lookups_after_a_listing_fetch_the_other_names many_small_jobs_cross_once \
 	a_lock_passes_the_pushes_of_its_machine a_client_that_changes_servers_gets_only_what_it_missed a_client_that_restarts_keeps_its_locks the_nodes_stop_cleanly
