@@ -122,8 +122,8 @@ static void refresh_damage(struct node *n)
 
 	(void)snprintf(text, sizeof text, "%" PRIu64 " %s in backlog/%s%s", d->chunks,
 		d->chunks == 1 ? "place" : "places", d->snapshot ? ", and the snapshot" : "",
-		d->lost > 0 ? "; no node has a copy: the status of a server names the queue, and "
-			      "what to do"
+		d->lost > 0 ? "; " DETAIL_NO_COPY
+			      ": the status of a server names the queue, and what to do"
 			    : "");
 	put(n, PROBLEM_DAMAGE, d->chunks > 0 ? text : d->snapshot ? "the snapshot" : NULL);
 	put(n, PROBLEM_STALLED, d->stalled && n->now_ms >= d->stalled_ms + STALL_MS ? "" : NULL);

@@ -13,6 +13,9 @@
 /* A certificate or a token is reported for so long before it expires: time to renew it by hand. */
 #define EXPIRY_WARNING_MS (UINT64_C(14) * 24 * 3600 * 1000)
 
+/* In the detail of PROBLEM_DAMAGE, also from other machines: the damage cannot be repaired. */
+#define DETAIL_NO_COPY "no node has a copy"
+
 void conditions_init(struct node *n);
 void conditions_fini(struct node *n);
 /* Bring the conditions up to date that follow from the node's state, or that end with time. */

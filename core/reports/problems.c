@@ -45,8 +45,14 @@ static void PRINTF_LIKE(3, 4)
 /* Add a problem with the summary of the table. Also a condition_fn. */
 static void add_plain(void *arg, uint64_t machine, enum core_problem what, const char *detail)
 {
-	add(arg, (struct problem){.what = what, .node = machine}, "%s%s%s",
-		problem_row(what)->summary, detail[0] != '\0' ? ": " : "", detail);
+	struct problem found = {.what = what, .node = machine};
+
+	if (what == PROBLEM_DAMAGE && strstr(detail, DETAIL_NO_COPY) != NULL) {
+		found.advice = "restore or skip the lost messages, which coordd cannot repair. "
+			       "Then check that disk";
+	}
+	add(arg, found, "%s%s%s", problem_row(what)->summary, detail[0] != '\0' ? ": " : "",
+		detail);
 }
 
 static struct span span_since(const struct node *n, uint64_t unix_ms)
@@ -248,8 +254,14 @@ static void add_lost(const struct problems *p, const struct queue *q, const stru
 {
 	const struct problem found = of_queue(PROBLEM_MESSAGES_LOST, q);
 	const char *effect = q->of == NULL ? ": the queue stops there" : "";
+	const uint64_t total = damage_count_lost(q);
 
-	if (lost->count == 1) {
+	if (total > lost->count) {
+		add(p, found,
+			"no node can read the %" PRIu64 " messages in several places, the first of "
+			"which is %" PRIu64 "%s",
+			total, lost->first_id, effect);
+	} else if (lost->count == 1) {
 		add(p, found, "no node can read message %" PRIu64 "%s",
 			queue_public_id(q, lost->first_id), effect);
 	} else {

@@ -227,6 +227,18 @@ bool damage_first_lost(const struct queue *q, struct damage *ret_lost)
 	return true;
 }
 
+uint64_t damage_count_lost(const struct queue *q)
+{
+	uint64_t count = 0;
+
+	for (size_t i = 0; i < q->messages.n; i++) {
+		const struct message_chunk *c = chunk_at(&q->messages, i);
+
+		count += is_at_least(c, DAMAGE_LOST) ? describe(c).count : 0;
+	}
+	return count;
+}
+
 /* --- searching ---------------------------------------------------------------------------- */
 
 static struct message_chunk *next_on_disk(const struct state *s, struct backlog_cursor *at)

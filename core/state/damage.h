@@ -53,6 +53,8 @@ struct damage damage_last_missed(const struct backlog *b);
 void damage_let_travel(struct backlog *b);
 /* Get the first lost messages of a queue. Returns false if it has none. */
 bool damage_first_lost(const struct queue *q, struct damage *ret_lost);
+/* Count all lost messages of a queue. Readable ones may lie between them. */
+uint64_t damage_count_lost(const struct queue *q);
 
 enum damage_copy {
 	COPY_READABLE,  /* now or later, as far as this node has the messages */

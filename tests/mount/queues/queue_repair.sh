@@ -228,6 +228,7 @@ without_a_copy_the_queue_stops_until_the_messages_are_skipped() {
 	wait_until "$PATIENCE" has_read 8000
 	status_on 3 >"$work/said"
 	grep "coordctl queue skip" "$work/said"
+	grep "Next step: restore or skip the lost messages" "$work/said"
 	first=$(sed -n 's/.* messages from \([0-9]*\) to .*/\1/p' "$work/said")
 	expect_status 125 ctl_on 1 queue remove jobs "$first"
 	expect_status 125 ctl_on 1 backup "$work/backup"

@@ -308,6 +308,19 @@ static void lose_file(struct disk_fixture *d, uint64_t file)
 	}
 }
 
+static void lost_messages_are_counted_in_all_places(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	const struct queue *q = queue_named(d->f, "q");
+	struct damage first;
+
+	lose_file(d, 1);
+	lose_file(d, 3);
+	assert_true(damage_first_lost(q, &first));
+	assert_true(damage_count_lost(q) > first.count);
+	assert_int_equal(damage_count_lost(q), 4 * q->n_lost_chunks);
+}
+
 static const char *const places[] = {"q", "q@delayed", "q@dead"};
 
 /* Both have the same queues and counts, and each message of ours is the same or lost. */
@@ -468,6 +481,7 @@ int main(void)
 		PAIR_TEST(a_skip_removes_only_lost_messages_and_the_same_on_all_nodes),
 		PAIR_TEST(a_node_with_other_damage_is_a_hope_until_it_has_asked_the_others),
 		PAIR_TEST(messages_are_not_lost_for_lack_of_descriptors),
+		PAIR_TEST(lost_messages_are_counted_in_all_places),
 		PAIR_TEST(a_salvage_changes_nothing_but_the_lost_messages),
 		PAIR_TEST(a_salvage_entry_names_its_node_and_changes_nothing),
 	};
