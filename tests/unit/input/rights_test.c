@@ -67,6 +67,16 @@ static void wrong_rules_are_refused(void **state)
 	assert_false(rights_are_limited(&r));
 }
 
+static void two_rules_in_one_are_refused_unless_a_token_has_them(void **state)
+{
+	struct rights r = {0};
+
+	assert_non_null(rights_add(&r, "read:cache/a/,write:cache/b/"));
+	assert_non_null(rights_add(&r, "read:cache/a,b, take:queues/"));
+	assert_null(rights_add(&r, "read:cache/a,b write,"));
+	assert_null(rights_add_stored(&r, "read:cache/a/,write:cache/b/"));
+}
+
 static void rules_have_limits_and_keep_their_text(void **state)
 {
 	char rule[RIGHTS_TEXT_BYTES + 1] = "write:queues/", text[RIGHTS_TEXT_BYTES];
@@ -89,6 +99,7 @@ int main(void)
 		cmocka_unit_test(a_rule_covers_the_names_that_begin_with_its_prefix),
 		cmocka_unit_test(verbs_include_others),
 		cmocka_unit_test(wrong_rules_are_refused),
+		cmocka_unit_test(two_rules_in_one_are_refused_unless_a_token_has_them),
 		cmocka_unit_test(rules_have_limits_and_keep_their_text),
 	};
 
