@@ -238,6 +238,9 @@ void arguments_check(const struct arguments *a, const struct ctl *ctl)
 	if (a->command == NULL) {
 		refuse_verb(a->name, NULL);
 	}
+	if (ctl->cluster != NULL && ctl->socket != NULL) {
+		ctl_usage("--cluster does not go with --socket or --url: give only one of them");
+	}
 	check_count(a->command, ctl->operands);
 	if (a->command->names == NAMES_LOCK || a->command->names == NAMES_QUEUE) {
 		refuse_path(a->command, ctl->operands[0]);

@@ -25,10 +25,14 @@ static bool take_url(void *into, const char *url)
 	return true;
 }
 
-/* The last of --socket, --url and --cluster counts. */
+/* --cluster overrides COORDFS_SOCKET and COORDFS_URL. */
 static bool take_cluster(void *into, const char *cluster)
 {
-	((struct ctl *)into)->socket = NULL;
+	struct ctl *ctl = into;
+
+	if (ctl->socket == ctl->env_socket) {
+		ctl->socket = NULL;
+	}
 	return true;
 }
 

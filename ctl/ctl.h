@@ -32,9 +32,10 @@ enum ctl_exit {
 
 /* The command line. The rows of commands.c say which option sets which member. */
 struct ctl {
-	const char *socket;  /* the node's socket, or its URL */
-	const char *cluster; /* a name or a mount point; counts only without `socket` */
-	bool json;           /* output for programs */
+	const char *socket;     /* the node's socket, or its URL */
+	const char *cluster;    /* a name or a mount point */
+	const char *env_socket; /* `socket` before the options: from the environment */
+	bool json;              /* output for programs */
 	bool help, version;
 	const char *command; /* such as "queue push" */
 	char **operands;     /* the words that are no options; ends with NULL */

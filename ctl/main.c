@@ -154,7 +154,8 @@ static void open_standard(void)
 void ctl_main(int argc, char **argv)
 {
 	const char *url = getenv("COORDFS_URL");
-	struct ctl ctl = {.socket = url != NULL ? url : getenv("COORDFS_SOCKET")};
+	const char *node = url != NULL ? url : getenv("COORDFS_SOCKET");
+	struct ctl ctl = {.socket = node, .env_socket = node};
 
 	open_standard();
 	(void)setlocale(LC_CTYPE, "C.UTF-8"); /* reports are UTF-8, whatever the locale */

@@ -62,6 +62,9 @@ a_command_has_the_lock_while_it_runs() {
 	expect_status 127 ctl 1 lock run held -- "$work/none"
 	expect_status 126 ctl 1 lock run held -- "$work"
 	expect_status 2 ctl 1 lock run held
+	expect_status 2 "$BUILD/coordctl" --socket "$work/none" --cluster "$(mnt 2)" lock run held true
+	expect_status 2 "$BUILD/coordctl" --cluster "$(mnt 2)" --socket "$work/none" lock run held true
+	COORDFS_SOCKET=$work/none "$BUILD/coordctl" --cluster "$(mnt 2)" lock run held true
 }
 
 who_is_in_the_way_is_respected() {
