@@ -37,7 +37,8 @@ enum exits_source exits_source(const struct exits *e);
 int exits_fd(const struct exits *e);
 void exits_read(struct exits *e);
 
-/* Watches the process of a thread. NULL: the process is gone, or cannot be seen. */
+/* Watches the process of a thread. NULL: the process is gone or cannot be seen, or resources are
+ * lacking; unless `tid` is 0, errno is that of pidfd_open(2). */
 struct exit_watch *exit_watch_new(struct exits *e, uint32_t tid);
 void exit_watch_free(struct exit_watch *w);
 /* How the process ends. TASK_ENDS: its status may be known later. Returns false if the process has

@@ -362,15 +362,22 @@ bool proc_has_ended(int pidfd)
 	return poll(&p, 1, 0) != 0;
 }
 
+static bool is_shortage(int error)
+{
+	return error == EMFILE || error == ENFILE || error == ENOMEM;
+}
+
 bool task_is_busy(uint32_t pid)
 {
 	char path[32], text[1024];
 	const struct dirent *entry;
-	bool busy = false;
+	bool busy;
 	DIR *threads;
 
 	(void)snprintf(path, sizeof(path), "/proc/%" PRIu32 "/task", pid);
+	errno = 0;
 	threads = opendir(path);
+	busy = threads == NULL && is_shortage(errno);
 	for (int i = 0;
 		threads != NULL && !busy && i < THREADS_MAX && (entry = readdir(threads)) != NULL;
 		i++) {
@@ -378,7 +385,7 @@ bool task_is_busy(uint32_t pid)
 		const char *state =
 			tid == 0 ? NULL : status_field(tid, "\nState:\t", text, sizeof(text));
 
-		busy = state != NULL && (*state == 'R' || *state == 'D');
+		busy = state != NULL ? *state == 'R' || *state == 'D' : is_shortage(errno);
 	}
 	if (threads != NULL) {
 		(void)closedir(threads); /* was only read */

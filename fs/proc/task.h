@@ -67,7 +67,7 @@ bool task_is_privileged(uint32_t tid);
 bool task_has_children(uint32_t tid);
 
 /* Does any thread of the process run, or sleep only for a short time? False if all sleep in system
- * calls that may take long. */
+ * calls that may take long. True also if descriptors or memory are lacking to find out. */
 bool task_is_busy(uint32_t pid);
 /* Has the thread been sent a signal that certainly ends it? */
 bool task_is_killed(uint32_t tid);

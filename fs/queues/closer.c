@@ -16,8 +16,10 @@
  * never comes counts as a failure. But if this machine has no source for the status of a reaped
  * process, a process that closed the file before its exit counts as successful: otherwise head(1)
  * would consume nothing. The log and status/problems then say so.
- * Writing to queues proves nothing: a trap of the shell may do that on the way to `exit 1`.
+ * The message also fails if the process cannot be watched for lack of resources, or for long
+ * enough. Writing to queues proves nothing: a trap of the shell may do that on the way to `exit 1`.
  */
+#include <errno.h>
 #include <inttypes.h>
 #include <utlist.h>
 
@@ -64,6 +66,13 @@ static bool is_known(enum task_end end)
 	return end != TASK_GOES_ON && end != TASK_ENDS;
 }
 
+/* After exit_watch_new() has failed: is the cause permanent? Then the process counts as successful,
+ * or no such reader could finish a message. */
+static bool is_never_watched(uint32_t tid)
+{
+	return errno == ENOSYS || errno == EPERM || task_is_hidden(tid);
+}
+
 void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool watch)
 {
 	queue_closer_fini(c);
@@ -71,6 +80,9 @@ void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool w
 	if (!is_known(c->end) && watch) {
 		c->watch = exit_watch_new(fs->queue_state->exits, tid);
 		c->pid = c->watch != NULL ? c->watch->pid : 0;
+		if (c->watch == NULL && !is_never_watched(tid)) {
+			c->end = TASK_ENDS;
+		}
 	}
 }
 
@@ -83,7 +95,10 @@ static void decide(struct fs *fs, enum task_end end, uint64_t queue, const struc
 	struct core_pop *pop)
 {
 	if (end != TASK_GOES_ON && end != TASK_SUCCEEDS) {
-		core_pop_blame(pop, end == TASK_KILLED ? "was killed" : "has exited with an error");
+		core_pop_blame(pop, end == TASK_KILLED ? "was killed"
+				    : end == TASK_ENDS
+					    ? "may have failed: its exit status is unknown"
+					    : "has exited with an error");
 		core_pop_fail(fs->o.core, pop, 0);
 	} else {
 		queue_taken_ack(fs, queue, reader, pop);
@@ -131,9 +146,12 @@ static enum task_end end_now(struct queue_verdict *v)
 	return v->closer.end;
 }
 
+/* Decides early. A process that still runs may be on its way to `exit 1`. */
 static void verdict_now(struct queue_verdict *v)
 {
-	verdict_is(v, end_now(v));
+	const enum task_end end = end_now(v);
+
+	verdict_is(v, end == TASK_GOES_ON ? TASK_ENDS : end);
 }
 
 static void on_ended(uv_poll_t *poll, int status, int events)
@@ -303,7 +321,8 @@ void queue_closer_judge(struct queue_handle *h, struct core_pop *pop)
 		v = verdict_new(h);
 	}
 	if (v == NULL) {
-		decide(fs, c->end, h->inode->key.queue, &h->reader, pop);
+		decide(fs, c->watch != NULL ? TASK_ENDS : c->end, h->inode->key.queue, &h->reader,
+			pop);
 		return;
 	}
 	v->pop = pop;

@@ -157,8 +157,11 @@ static void note_reader(struct queue_handle *h, uint32_t tid)
 		return; /* the usual case */
 	}
 	(void)task_of_since(tid, UINT64_MAX, &closer); /* false: it may close in an execve(2) */
+	if (closer.pid == 0 && task_process(tid) == h->reader.pid) {
+		closer = h->reader; /* /proc cannot be read now */
+	}
 	if (h->closer.end >= TASK_ENDS && closer.pid == h->reader.pid) {
-		h->reader_failed = closer.start;
+		h->reader_failed = MAX(closer.start, 1); /* also if its start is unknown */
 	} else if (closer.start != 0 &&
 		   (closer.start < h->reader_failed ||
 			   (closer.start == h->reader_failed && closer.pid < h->reader.pid))) {

@@ -73,6 +73,45 @@ perl_loses_no_job() {
 	keeps_failed_jobs perl perl -e '{ open(my $jobs, "<", $ARGV[0]); $_ = <$jobs>; $ARGV[1] eq "true" or die; print }'
 }
 
+has_job_again() { # QUEUE
+	wait_until 10 has_no_job_in_flight "$1"
+	expect_equal job "$(cat "$1@peek")" "the job of the failed worker"
+}
+
+# limit_files NUMBER: sets the limit of coordd for open files, and prints the former one.
+limit_files() {
+	prlimit --pid "$(node_pid 1)" --nofile --output SOFT --noheadings --raw
+	prlimit --pid "$(node_pid 1)" --nofile="$1":
+}
+
+# The second worker leaves a child, which succeeds when coordd has descriptors again.
+a_job_goes_back_if_coordd_has_no_descriptor_to_watch_its_worker() {
+	local limit
+	echo job | tee "$(queue 1 unwatched)" >"$(queue 1 inherited)"
+	mkfifo "$work/go"
+	limit=$(limit_files 3)
+	expect_status 1 dash -c "$LOOP" "$(queue 1 unwatched)" false
+	# shellcheck disable=SC2016 # the worker expands it
+	expect_status 1 bash -c 'exec 3<"$0"; read -r -u 3 _; cat "$1" & exit 1' "$(queue 1 inherited)" "$work/go"
+	limit_files "$limit"
+	: >"$work/go"
+	has_job_again "$(queue 1 unwatched)"
+	has_job_again "$(queue 1 inherited)"
+}
+
+# The worker stops coordd after its close, and never sleeps.
+a_job_goes_back_if_coordd_stops_before_its_worker_exits() {
+	local pid
+	pid=$(node_pid 1)
+	echo job >"$(queue 1 stopped)"
+	# shellcheck disable=SC2016 # the worker expands it
+	expect_status 1 bash -c 'read -r _ <"$0"; : >>"$0"; kill "$1"; while [ -e "/proc/$1/fd/2" ]; do :; done; exit 1' \
+		"$(queue 1 stopped)" "$pid"
+	wait_until 10 is_gone "$pid"
+	mc up
+	has_job_again "$(queue 1 stopped)"
+}
+
 # The kernel reports exits only to the first network namespace.
 a_node_in_a_network_namespace_loses_no_job() {
 	[ "$(id -u)" = 0 ] || skip "needs root, for a network namespace"
@@ -114,8 +153,9 @@ head_consumes_and_is_logged() { # QUEUE LOG
 }
 
 cases=(the_loop_of_the_readme_loses_no_job_in_bash the_loop_of_the_readme_loses_no_job_in_dash bash_e_loses_no_job
-	python_loses_no_job perl_loses_no_job)
+	python_loses_no_job perl_loses_no_job a_job_goes_back_if_coordd_has_no_descriptor_to_watch_its_worker)
 # The other cases start the node in their own way, which has no effect on a client.
-[ -n "${COORDFS_ON_CLIENTS:-}" ] || cases+=(a_node_in_a_network_namespace_loses_no_job
+[ -n "${COORDFS_ON_CLIENTS:-}" ] || cases+=(a_job_goes_back_if_coordd_stops_before_its_worker_exits
+	a_node_in_a_network_namespace_loses_no_job
 	without_exit_statuses_the_node_warns_and_the_safe_forms_lose_no_job)
 run_cases "${cases[@]}"
