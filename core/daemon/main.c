@@ -39,9 +39,6 @@
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/parent.h"
 
-/* Exit status of a node that cannot go on. The unit does not start it again: after a failed write
- * or fsync, the kernel may show data that is not on the disk. */
-#define EXIT_GAVE_UP 3
 /* A clean end takes a commit and an election; without a majority it must end all the same. */
 #define SHUTDOWN_MAX_MS 3000
 #define BEING_STOPPED "the node is being stopped"

@@ -30,6 +30,9 @@
 #define TAKEOVER_FORMAT 3u
 #define TAKEOVER_FORMAT_OLDEST 3u /* that this program takes over from: 0.2.0 */
 
+/* Exit status of a node that cannot go on. The unit does not start it again: after a failed write
+ * or fsync, the kernel may show data that is not on the disk. */
+#define EXIT_GAVE_UP 3
 /* The exit status after a handover, which only the supervisor sees. */
 #define EXIT_HANDED_OVER 4
 

@@ -261,9 +261,16 @@ static void start_again(struct supervisor *s, int status)
 		(void)snprintf(s->cause, sizeof s->cause, "coordd was killed by signal %d",
 			WTERMSIG(status));
 	} else {
-		(void)snprintf(s->cause, sizeof s->cause, "coordd has failed");
+		(void)snprintf(s->cause, sizeof s->cause, "coordd has failed with status %d",
+			WEXITSTATUS(status));
 	}
 	s->step = SUPERVISOR_STARTS;
+}
+
+/* A clean stop, a wrong command line, or a node that must not run again. */
+static bool is_deliberate(int code)
+{
+	return code == 0 || code == 2 || code == EXIT_GAVE_UP;
 }
 
 /* `status`: of waitpid(2). */
@@ -272,6 +279,9 @@ static void child_ended(struct supervisor *s, int status)
 	const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 	/* A program that crashes in its first start will do so again. */
 	const bool killed = WIFSIGNALED(status) && (s->was_ready || WTERMSIG(status) == SIGKILL);
+	/* The status need not be coordd's own: the loader exits with 127 while a library is
+	 * missing. */
+	const bool failed = s->was_ready ? !is_deliberate(code) : code == 1;
 
 	read_link(s);
 	close_link(s);
@@ -286,7 +296,7 @@ static void child_ended(struct supervisor *s, int status)
 		bool stays = !s->stopping && (code == EXIT_HANDED_OVER || s->o->take_over);
 
 		s->step = stays ? SUPERVISOR_STANDS_BY : SUPERVISOR_ENDS;
-	} else if (!s->stopping && (killed || (code == 1 && s->guard.journal != NULL))) {
+	} else if (!s->stopping && (killed || (failed && s->guard.journal != NULL))) {
 		start_again(s, status);
 	} else {
 		end(s, code == 128 + SIGTERM ? 0 : code);

@@ -125,6 +125,21 @@ a_start_that_works_or_is_slow_is_no_hang() {
 	ends_well "$first"
 }
 
+# 127 is the status of the loader while an upgrade replaces a library.
+a_failed_start_is_repeated_unless_coordd_has_given_up() {
+	begin
+	install "$COORDFS_COORDD" "$work/coordd"
+	supervised "$work/coordd" "${client[@]:1}" --supervise
+	hold holder c upgraded -r
+	with_starts 'exit 127' 'exit 126'
+	signal_coordd KILL
+	is_kept holder upgraded
+	with_starts 'exit 3'
+	kill_coordd
+	wait_until 10 told holder signal
+	expect_status 3 wait "$first"
+}
+
 # The next coordd cannot read its token.
 holders_are_signalled_when_no_coordd_starts() {
 	begin
@@ -279,6 +294,7 @@ run_cases \
 	a_killed_or_hung_coordd_is_replaced_and_locks_stay \
 	a_coordd_that_hangs_in_a_planned_restart_is_replaced_and_locks_stay \
 	a_start_that_works_or_is_slow_is_no_hang \
+	a_failed_start_is_repeated_unless_coordd_has_given_up \
 	holders_are_signalled_when_no_coordd_starts \
 	coordd_gets_a_guard_when_its_supervisor_is_killed \
 	another_container_takes_the_mount_over \
