@@ -12,6 +12,7 @@
  * before its stream is accepted, because a founding member votes and acknowledges before any log
  * has its session.
  */
+#include "coordfs/problem.h"
 #include "core/node/internal.h"
 
 static struct owner *find(struct node *n, uint64_t id)
@@ -60,11 +61,15 @@ void admission_learn(struct node *n, const struct node_start *start)
 static bool remember(struct node *n, struct owner *o)
 {
 	int rc = o->saved ? 0 : n->env->save_owner(n->env->ctx, &o->is);
+	char text[128];
 
 	o->saved = rc == 0;
 	if (rc < 0) {
 		TRACE(&n->o.raft.trace, TRACE_ERROR, "node.not_remembered",
 			"id=%" PRIu64 " error=%d", o->is.id, -rc);
+		(void)snprintf(text, sizeof text, "%s; node %" PRIu64 " is not admitted",
+			strerror(-rc), o->is.id);
+		core_problem_occurred(core_of_node(n), PROBLEM_WRITE_FAILED, text);
 	}
 	return o->saved;
 }

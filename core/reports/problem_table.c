@@ -43,6 +43,14 @@ static const struct problem_row rows[PROBLEMS_] = {
 		SEEN_BY_MACHINE, "CoordfsSnapshotFailed", "1m",
 		"a snapshot does not fit on the disk",
 		"make room on that disk: coordd tries again by itself"},
+	[PROBLEM_WRITE_FAILED] = {"write_failed", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
+		"CoordfsWriteFailed", "0s", "coordd cannot write below --dir",
+		"check that disk for room, free inodes, permissions and errors: coordd tries again "
+		"by itself"},
+	[PROBLEM_SNAPSHOT_REFUSED] = {"snapshot_refused", "damage", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsSnapshotRefused", "5m", "a snapshot has arrived damaged",
+		"wait, as coordd asks for it again. If the problem stays, check the disks of both "
+		"nodes"},
 	[PROBLEM_DAMAGE] = {"damage", "damage", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsDamage", "0s", "data on the disk is damaged",
 		"keep all nodes running, as coordd repairs it from the others. Then check that "

@@ -79,6 +79,20 @@ groups:
         annotations:
           summary: "node {{ $labels.node }}: a snapshot does not fit on the disk"
           description: "Next step: make room on that disk: coordd tries again by itself."
+      - alert: CoordfsWriteFailed
+        expr: max without (instance) (coordfs_problem{problem="write_failed"})
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: "node {{ $labels.node }}: coordd cannot write below --dir"
+          description: "Next step: check that disk for room, free inodes, permissions and errors: coordd tries again by itself."
+      - alert: CoordfsSnapshotRefused
+        expr: max without (instance) (coordfs_problem{problem="snapshot_refused"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: a snapshot has arrived damaged"
+          description: "Next step: wait, as coordd asks for it again. If the problem stays, check the disks of both nodes."
       - alert: CoordfsDamage
         expr: max without (instance) (coordfs_problem{problem="damage"})
         for: 0s

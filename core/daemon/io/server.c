@@ -205,6 +205,22 @@ static void on_space(void *ctx, uint64_t free_bytes, uint64_t bytes)
 	node_disk_space(((struct server *)ctx)->node, free_bytes, bytes);
 }
 
+static void report_faults(struct core *c, struct snap_faults faults)
+{
+	char text[128];
+
+	if (faults.write_errno != 0) {
+		(void)snprintf(text, sizeof text, "backlog/: %s; pushes fail",
+			strerror(faults.write_errno));
+		core_problem_occurred(c, PROBLEM_WRITE_FAILED, text);
+	}
+	if (faults.damaged_from != 0) {
+		(void)snprintf(
+			text, sizeof text, "node %" PRIu64 " has sent it", faults.damaged_from);
+		core_problem_occurred(c, PROBLEM_SNAPSHOT_REFUSED, text);
+	}
+}
+
 /* Report the problems of which only io/ knows. */
 static void check_machine(struct server *s)
 {
@@ -220,6 +236,9 @@ static void check_machine(struct server *s)
 		core_problem_set(c, PROBLEM_STORE_UNSAFE, unsafe);
 	} else {
 		core_problem_clear(c, PROBLEM_STORE_UNSAFE);
+	}
+	if (s->snapshots != NULL) {
+		report_faults(c, snapshots_take_faults(s->snapshots));
 	}
 	if (!resources_allow_descriptor()) {
 		core_problem_occurred(c, PROBLEM_NO_DESCRIPTORS, NULL);

@@ -7,6 +7,8 @@
 . "$(dirname "$0")/../../lib/ctl.sh"
 # shellcheck source=tests/lib/backlog.sh
 . "$(dirname "$0")/../../lib/backlog.sh"
+# shellcheck source=tests/lib/problems.sh
+. "$(dirname "$0")/../../lib/problems.sh"
 
 cluster_up 3 --snapshot-log "$LOG" --ttl $((5 * SLOW))s
 
@@ -150,6 +152,22 @@ a_full_disk_refuses_pushes_and_loses_nothing() {
 	umount -l "$work/disk"
 }
 
+a_backlog_that_cannot_be_written_is_a_problem() {
+	local dir=$work/immutable
+	LOG=256K alone "$dir" --id 1 --peers "1=127.0.0.1:$((port + 8))" --worry-after 3s
+	trap 'chattr -i "$work/immutable/backlog" || true; case_cleanup' EXIT
+	if ! chattr +i "$dir/backlog"; then
+		end_alone
+		skip "cannot make a directory immutable"
+	fi
+	expect_failure push_lines "$dir.mnt/queues/jobs" 1 1000000
+	appears "$dir" write_failed 'disk: on node 1, .*backlog/: Operation not permitted'
+	chattr -i "$dir/backlog"
+	goes "$dir" write_failed
+	push_lines "$dir.mnt/queues/jobs" 1 1
+	end_alone
+}
+
 has_no_files() { [ -z "$(ls "$1/backlog")" ]; } # DIR
 
 # The files are smaller than the log between two snapshots.
@@ -201,5 +219,6 @@ run_cases \
 	the_queue_comes_back_in_order_and_the_files_go \
 	store_quota_counts_messages_on_disk \
 	a_full_disk_refuses_pushes_and_loses_nothing \
+	a_backlog_that_cannot_be_written_is_a_problem \
 	a_small_disk_gets_the_room_of_consumed_messages_back \
 	emptying_a_queue_gives_room_back_on_a_disk_that_another_program_has_filled

@@ -256,6 +256,8 @@ static void a_file_that_arrives_damaged_is_asked_for_again(void **state)
 	assert_false(f->theirs.installed);
 	assert_int_equal(f->theirs.n_failed, 0);
 	assert_int_equal(count_files(&f->theirs), 0);
+	assert_int_equal(snapshots_take_faults(f->theirs.s).damaged_from, 1);
+	assert_int_equal(snapshots_take_faults(f->theirs.s).damaged_from, 0);
 
 	file[len / 2] ^= 1;
 	send_chunk(&f->theirs, 1, 51, 0, file, len, true); /* not what the leader names */

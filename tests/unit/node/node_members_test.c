@@ -610,6 +610,7 @@ static void who_cannot_be_remembered_is_not_let_in(void **state)
 	w->boxes[1].owners_fail = true;
 	restart(w, 1);
 	assert_false(node_admits(node_at(w, 1), 3, w->boxes[3].uuid));
+	assert_non_null(conditions_detail(node_at(w, 1), 1, PROBLEM_WRITE_FAILED));
 	w->boxes[1].owners_fail = false;
 	assert_true(node_admits(node_at(w, 1), 3, w->boxes[3].uuid));
 }

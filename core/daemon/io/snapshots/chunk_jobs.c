@@ -58,6 +58,9 @@ static bool env_write(void *ctx, uint64_t file, uint64_t offset, const void *dat
 		TRACE(&s->trace, TRACE_ERROR, "backlog.write",
 			"error=\"%s\", messages stay in memory", text);
 	}
+	if (rc < 0) {
+		s->faults.write_errno = -rc;
+	}
 	b->refusing = rc < 0;
 	b->written += rc == 0 ? len : 0;
 	snap_backlog_run(s);

@@ -63,6 +63,7 @@ struct snapshots {
 	char *parent; /* owned: the node's directory */
 	struct snap_dir dir;
 	struct snap_backlog backlog;
+	struct snap_faults faults;
 	struct snap_id newest;
 	uint64_t generation; /* grows when a file becomes the newest, also at the same index */
 	bool newest_checked; /* this process has verified the whole file */

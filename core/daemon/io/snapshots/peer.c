@@ -120,6 +120,7 @@ static void chunk_answer(struct snapshots *s, const struct snap_chunk *c)
 	if (c->damaged) {
 		TRACE(&s->trace, TRACE_ERROR, "snapshot.refused", "from=%" PRIu64 " error=\"%s\"",
 			c->from, c->job.text);
+		s->faults.damaged_from = c->from;
 	}
 	if (done) {
 		next = c->offset + c->len;

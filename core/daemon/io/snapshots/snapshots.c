@@ -349,6 +349,14 @@ static void last_done(struct snap_job *j)
 	closed(ctx);
 }
 
+struct snap_faults snapshots_take_faults(struct snapshots *s)
+{
+	const struct snap_faults faults = s->faults;
+
+	s->faults = (struct snap_faults){0};
+	return faults;
+}
+
 void snapshots_close(struct snapshots *s, void (*closed)(void *ctx), void *ctx)
 {
 	ASSERT(!s->closing);

@@ -100,6 +100,15 @@ void snapshots_reserve(struct snapshots *s, uint64_t bytes);
 void snapshots_check_chunks(struct snapshots *s, const struct chunk_place *places, size_t n);
 void snapshots_check(struct snapshots *s, bool first);
 
+/* Failures after which the node goes on. 0: there was none. */
+struct snap_faults {
+	int write_errno;       /* of a chunk file */
+	uint64_t damaged_from; /* the sender of a snapshot that was refused */
+};
+
+/* Returns the failures since the last call. */
+struct snap_faults snapshots_take_faults(struct snapshots *s);
+
 /* The chunk files. */
 struct backlog_env snapshots_backlog_env(struct snapshots *s);
 /* Those that were there at the start. */
