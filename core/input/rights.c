@@ -82,12 +82,29 @@ static const char *prefix_fault(enum folder folder, const char *prefix)
 	return has_odd_part(prefix) ? "the prefix of a rule has no '//', './' and '../'" : NULL;
 }
 
-const char *rights_add_stored(struct rights *r, const char *rule)
+static bool has_second_rule(const char *rule)
+{
+	while ((rule = strpbrk(rule, ", ")) != NULL) {
+		rule++;
+		for (enum verb verb = 0; verb < VERBS_; verb++) {
+			if (skip(&rule, verbs[verb].text)) {
+				return true;
+			}
+		}
+	}
+	return false;
+}
+
+const char *rights_add(struct rights *r, const char *rule)
 {
 	enum verb verb = 0;
 	enum folder folder = 0;
 	const char *wrong;
 
+	if (has_second_rule(rule)) {
+		return "give each rule by itself, as in --allow read:cache/a/ --allow "
+		       "write:cache/b/";
+	}
 	while (verb < VERBS_ && !skip(&rule, verbs[verb].text)) {
 		verb++;
 	}
@@ -109,28 +126,6 @@ const char *rights_add_stored(struct rights *r, const char *rule)
 		r->has_rules = true;
 	}
 	return wrong;
-}
-
-static bool has_second_rule(const char *rule)
-{
-	while ((rule = strpbrk(rule, ", ")) != NULL) {
-		rule++;
-		for (enum verb verb = 0; verb < VERBS_; verb++) {
-			if (skip(&rule, verbs[verb].text)) {
-				return true;
-			}
-		}
-	}
-	return false;
-}
-
-const char *rights_add(struct rights *r, const char *rule)
-{
-	if (has_second_rule(rule)) {
-		return "give each rule by itself, as in --allow read:cache/a/ --allow "
-		       "write:cache/b/";
-	}
-	return rights_add_stored(r, rule);
 }
 
 /* --- deciding ------------------------------------------------------------------------------- */

@@ -47,7 +47,7 @@ bool rights_from_wire(const Wire__Rights *w, struct rights *ret_rights)
 	ret_rights->max_ttl_ms = w->max_ttl_ms;
 	ret_rights->quota = w->quota;
 	for (size_t i = 0; i < w->n_rules; i++) {
-		if (rights_add_stored(ret_rights, w->rules[i]) != NULL) {
+		if (rights_add(ret_rights, w->rules[i]) != NULL) {
 			return false;
 		}
 	}

@@ -56,8 +56,6 @@ static inline bool rights_are_limited(const struct rights *r)
 
 /* Add a rule such as "take:queues/ci-". Returns NULL, or a sentence that says what is wrong. */
 const char *rights_add(struct rights *r, const char *rule);
-/* The same for a rule of an existing token, which stays valid if it looks like several rules. */
-const char *rights_add_stored(struct rights *r, const char *rule);
 
 bool rights_allow(const struct rights *r, const struct access *a);
 /* Does a rule with the verb cover anything whose name begins with that of `a`? */

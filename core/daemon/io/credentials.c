@@ -73,7 +73,7 @@ static const char *add_line(
 
 	add_token(c, role, token);
 	while (wrong == NULL && (rule = strtok_r(NULL, TEXTFILE_BLANKS, &rest)) != NULL) {
-		wrong = rights_add_stored(rights_of(c, token, role, number), rule);
+		wrong = rights_add(rights_of(c, token, role, number), rule);
 	}
 	return wrong;
 }

@@ -74,7 +74,6 @@ static void two_rules_in_one_are_refused_unless_a_token_has_them(void **state)
 	assert_non_null(rights_add(&r, "read:cache/a/,write:cache/b/"));
 	assert_non_null(rights_add(&r, "read:cache/a,b, take:queues/"));
 	assert_null(rights_add(&r, "read:cache/a,b write,"));
-	assert_null(rights_add_stored(&r, "read:cache/a/,write:cache/b/"));
 }
 
 static void rules_have_limits_and_keep_their_text(void **state)
