@@ -138,6 +138,8 @@ a_failed_start_is_repeated_unless_coordd_has_given_up() {
 	kill_coordd
 	wait_until 10 told holder signal
 	expect_status 3 wait "$first"
+	supervised "${client[@]}" --supervise # ends the session, whose long TTL would delay the next case
+	ends_well "$first"
 }
 
 # The next coordd cannot read its token.
