@@ -2,6 +2,7 @@
 # cache_basic.sh - values behave as programs expect of files: changes appear as a whole, and are the same on all nodes.
 #
 #   COORDFS_VALUES=2000 tests/mount/cache/cache_basic.sh   more copies, commits and transactions; default 40
+#   COORDFS_INODES=NAME                                   only this case of cache_inodes.py
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -29,7 +30,7 @@ names_are_as_on_a_local_disk() {
 
 a_value_is_one_inode_with_exact_names() {
 	mkdir "$(value 1 inodes)"
-	"$SOURCE/tests/mount/cache/cache_inodes.py" "$(value 1 inodes)" "$(value 2 inodes)"
+	"$SOURCE/tests/mount/cache/cache_inodes.py" "$(value 1 inodes)" "$(value 2 inodes)" ${COORDFS_INODES:+"$COORDFS_INODES"}
 }
 
 what_one_node_writes_all_see() {

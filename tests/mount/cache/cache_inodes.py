@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """cache_inodes.py - what the kernel keeps for an inode works for a value, and no answer about a name is out of date.
 
-usage: cache_inodes.py HERE THERE
+usage: cache_inodes.py HERE THERE [CASE]
 
 HERE and THERE are the same empty directory directly in cache/, through the mounts of two nodes.
 """
@@ -346,7 +346,7 @@ def conditional_writers_of_one_node_lose_no_update():
 
 
 def main():
-    for f in list(globals().values()):
+    for f in [globals()[name] for name in sys.argv[3:] or globals()]:
         if callable(f) and getattr(f, "__module__", "") == "__main__" and f.__code__.co_argcount == 0:
             if f is not main:
                 print(f.__name__, flush=True)

@@ -10,6 +10,7 @@ if [ "${1:-}" = inside ]; then
 	failed=0
 	COORDFS_CASES=the_readme_works tests/mount/tools/readme_tour.sh || failed=1
 	COORDFS_CASES=loses_no_job COORDFS_EXITS=3 tests/mount/queues/queue_exits.sh || failed=1
+	COORDFS_CASES=is_one_inode COORDFS_INODES=descriptors_that_stay_open_read_whole_values tests/mount/cache/cache_basic.sh || failed=1
 	tests/mount/cluster/one_processor.sh || failed=1
 	exit "$failed"
 fi
