@@ -330,6 +330,16 @@ static void begin_restart(
 	}
 }
 
+static void on_lock_client(void *ctx, uint64_t owner, uint32_t pid)
+{
+	holders_set_client(((struct daemon *)ctx)->inherited.holders, owner, pid);
+}
+
+static void on_lock_ended(void *ctx, uint64_t owner)
+{
+	holders_remove_client(((struct daemon *)ctx)->inherited.holders, owner);
+}
+
 /* api_options.restart */
 static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), void *arg)
 {
@@ -369,6 +379,8 @@ static void start_api(struct daemon *d)
 		.ctx = d,
 		.begin = on_begin,
 		.pod_of = pod_of,
+		.lock_client = on_lock_client,
+		.lock_ended = on_lock_ended,
 		.restart = on_restart,
 		.inherited = d->inherited.process != NULL ? d->inherited.process->api : NULL,
 	};

@@ -16,6 +16,8 @@
  *    op.c           requests that wait until the node has the value
  *    file.c, read.c open, close and read of a value
  *    position.c     whether a read continues in the version that it began with
+ *    reader_locks.c whether a reader holds a new lock
+ *    copies.c       sendfile(2) and its like, for the holder of a lock
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
@@ -44,6 +46,11 @@
  * one piece, so it never mixes two versions. */
 #define CACHED_PAGE_MAX 4096u
 
+/* At a thread that asks for a page: one that only starts read-ahead never sleeps. Arbitrary. */
+#define CACHED_LOOKS_MAX 50
+
+#define CACHED_TOLD_ANY_SIZE UINT64_MAX /* cached_handle.told_size: a predecessor has answered */
+
 #define WRITTEN_VERSION (UINT64_C(1) << 63)
 
 struct cached_handle;
@@ -65,6 +72,12 @@ struct cached_file {
 	uint64_t opened_size;   /* 1 + the size at the last open; 0: none. See is_changing() */
 	uint64_t resized_ms[2]; /* uv_now(): the last two opens that found a new size */
 	UT_hash_handle hh;      /* fs->cached_state->files */
+};
+
+/* The last moment at which a version was known to be the present one. Later locks count as new. */
+struct cached_moment {
+	uint64_t grant; /* holders_last_grant() */
+	uint32_t tid;   /* the thread that got the version */
 };
 
 enum cached_invalidation {
@@ -100,7 +113,8 @@ struct cached_inode {
 	uint32_t former_uid; /* the owner before attr.uid, whom the kernel may still believe in */
 	uint64_t size;
 	uint64_t version;
-	struct core_data *view;   /* owned: the bytes, while there are readers; or NULL */
+	struct cached_moment shown; /* of `version` */
+	struct core_data *view;     /* owned: the bytes, while there are readers; or NULL */
 	uint32_t view_tid;        /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
 	bool has_pages;           /* the kernel may have pages, */
 	uint64_t page_version;    /* of this version */
@@ -147,13 +161,12 @@ struct cached_handle {
 	struct core_data *seen; /* owned, or NULL */
 	uint64_t seen_version;
 	struct core_cache_attr seen_attr;
+	struct cached_moment seen_at;
 	bool view_lost; /* with a killed predecessor: pages can be only those of `seen_version` */
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
 
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
-	uint32_t last_tid;           /* the thread of that read */
-	uint64_t last_grant;         /* holders_last_grant() at that read */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */
@@ -388,10 +401,33 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 
 /* --- position.c ----------------------------------------------------------------------------- */
 
-/* The thread reads from `off` to `next_off`; 0: it has seen the end, or has not begun. */
-void cached_position_set(struct cached_handle *h, uint32_t tid, uint64_t off, uint64_t next_off);
-/* Does a read at `off` belong to the version h->seen? */
-bool cached_position_continues(const struct cached_handle *h, uint32_t tid, uint64_t off);
+/* The handle reads from `off` to `next_off`; 0: it has seen the end, or has not begun. */
+void cached_position_set(struct cached_handle *h, uint64_t off, uint64_t next_off);
+/* Does the thread's read at `off` get h->seen instead of `now`? ST_STALE: it must get neither. */
+enum status cached_position_choose(const struct cached_handle *h, uint32_t tid,
+	const struct core_cache_info *now, uint64_t off, bool *ret_old);
+
+/* --- reader_locks.c ------------------------------------------------------------------------- */
+
+/* Of several locks, the highest value counts. */
+enum cached_holding {
+	CACHED_HOLDS_NONE,
+	CACHED_MAY_HOLD_LOCK,
+	CACHED_HOLDS_LOCK,
+};
+
+struct cached_moment cached_moment_now(const struct fs *fs, uint32_t tid);
+/* Does a thread that asks hold a lock that was granted after `since`? */
+enum cached_holding cached_reader_holds(
+	const struct fs *fs, uint32_t tid, const struct cached_moment *since);
+
+/* --- copies.c ------------------------------------------------------------------------------- */
+
+/* For a request for a page. ST_STALE: it must fail. ST_WAITING: return that from `run`. */
+enum status cached_copy_check(struct cached_op *op);
+/* The kernel keeps a replaced version for another thread. Has it drop the pages if the caller may
+ * hold a new lock, so that a copy by the caller is checked. Results as of cached_show(). */
+enum status cached_copy_prepare(struct cached_op *op, struct cached_inode *c);
 
 /* --- op.c ----------------------------------------------------------------------------------- */
 
@@ -507,8 +543,8 @@ struct cached_handle *cached_handle_new(
 void cached_handle_add(struct cached_handle *h);
 /* `shutdown`: the handle's lock is closed already. */
 void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown);
-/* The handle reads this version from now on. */
-void cached_sees(struct cached_handle *h, const struct core_cache_info *info);
+/* The handle reads this version, which is the present one, from now on. `tid`: its reader. */
+void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_info *info);
 void cached_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off,
 	struct fuse_file_info *fi);
 /* A program that has read `was` up to `off` reads on. Must it get the rest of `was`? Yes if another

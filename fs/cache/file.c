@@ -137,11 +137,8 @@ static void opened(struct cached_op *op, const struct core_cache_info *info)
 		cached_opened_empty(fs, h);
 		cached_size_truncated(c, 0);
 	}
-	if (pages) {
-		cached_position_set(h, h->opener_tid, 0, 0);
-	}
 	if (!h->writes) {
-		cached_sees(h, info);
+		cached_sees(h, h->opener_tid, info);
 		c->view = c->view != NULL ? c->view : core_data_ref(info->data);
 	}
 	if (fuse_reply_open(op->req, &op->fi) != 0) {

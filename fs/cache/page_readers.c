@@ -7,7 +7,8 @@
  * finished. /proc shows both. file.c gives the page cache only to threads that can be seen there,
  * and not to readers of a value whose size keeps changing.
  *
- * This serves readers without a lock. The holder of a lock never depends on it.
+ * This serves readers without a lock. If /proc shows no position, the reader gets the present
+ * value.
  */
 #include <utlist.h>
 
@@ -41,7 +42,8 @@ static bool is_size_in_use(const struct cached_op *op, const struct core_cache_i
 	const struct cached_handle *h;
 
 	DL_FOREACH (locks_are_held(op->fs) ? op->inode->handles : NULL, h) {
-		if (h != op->h && h->told_size == 1 + now->size) {
+		if (h != op->h &&
+			(h->told_size == 1 + now->size || h->told_size == CACHED_TOLD_ANY_SIZE)) {
 			return true;
 		}
 	}
@@ -53,6 +55,8 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 {
 	const struct cached_handle *h = op->h;
 	struct task_call call;
+	enum status st;
+	bool old;
 
 	if (h == NULL || !page_reader_is_behind(h, info)) {
 		return ST_OK;
@@ -62,9 +66,9 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
-	if (!cached_position_continues(h, cached_op_tid(op), call.pos) ||
-		!cached_reads_on(h->inode->of, info, h->seen, call.pos)) {
-		return ST_OK;
+	st = cached_position_choose(h, cached_op_tid(op), info, call.pos, &old);
+	if (st != ST_OK || !old) {
+		return st;
 	}
 	if (is_size_in_use(op, info)) { /* both versions may end here */
 		return call.pos >= MAX(info->size, core_data_size(h->seen)) ? ST_OK : ST_STALE;

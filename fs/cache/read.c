@@ -6,7 +6,6 @@
 #include "fs/locks/handle.h"
 #include "fs/proc/syscall.h"
 
-#define LOOKS_MAX 50 /* a thread that only starts read-ahead never sleeps; arbitrary */
 /* For 1 MiB, the largest read(2) that the kernel passes on, and some reserve. */
 #define SPANS_MAX 258
 
@@ -29,7 +28,7 @@ static void reply_data(fuse_req_t req, const struct core_data *data, uint64_t of
 	(void)fuse_reply_iov(req, iov, n); /* the caller may be gone */
 }
 
-void cached_sees(struct cached_handle *h, const struct core_cache_info *info)
+void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_info *info)
 {
 	bool unsaved = h->pages && h->seen != NULL && h->seen != info->data;
 
@@ -39,6 +38,7 @@ void cached_sees(struct cached_handle *h, const struct core_cache_info *info)
 	}
 	h->seen_version = info->version;
 	h->seen_attr = info->attr;
+	h->seen_at = cached_moment_now(h->inode->fs, tid);
 	if (unsaved) { /* no request may follow */
 		cached_save(h->inode->fs, &h->inode->inode, h, 0);
 	}
@@ -77,7 +77,7 @@ static enum status needs_view(
 		return ST_OK;
 	}
 	kind = task_page_call(cached_op_tid(op));
-	if (kind == TASK_CALL_RUNNING && op->looks++ < LOOKS_MAX) {
+	if (kind == TASK_CALL_RUNNING && op->looks++ < CACHED_LOOKS_MAX) {
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
@@ -131,7 +131,8 @@ static enum status cached_page(struct cached_op *op, const struct core_data **re
 	}
 	op->stale_page = !kept && invalidating;
 	if (op->h->pages && !page_reader_is_behind(op->h, &info)) {
-		cached_sees(op->h, &info); /* kept for the reader if the value is removed */
+		/* The reader keeps it if the value is removed. */
+		cached_sees(op->h, cached_op_tid(op), &info);
 	}
 	return give_page(c, info.data, info.version, ret_data);
 }
@@ -167,7 +168,7 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 {
 	struct cached_handle *h = op->h;
 	uint64_t off = (uint64_t)op->off, size;
-	bool goes_on;
+	bool goes_on, old;
 	struct core_cache_info info;
 	enum status st = cached_file_info(op->fs, op->inode->of, &info);
 
@@ -186,15 +187,18 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (cached_has_lost_version(h, &info, off)) {
 		return ST_LOST;
 	}
-	if (h->seen == info.data || !cached_position_continues(h, cached_op_tid(op), off) ||
-		!cached_reads_on(op->inode->of, &info, h->seen, off)) {
-		cached_sees(h, &info);
+	st = cached_position_choose(h, cached_op_tid(op), &info, off, &old);
+	if (st != ST_OK) {
+		return st;
+	}
+	if (!old) {
+		cached_sees(h, cached_op_tid(op), &info);
 	}
 	size = core_data_size(h->seen);
 	/* The version lasts for two reads at its end. Old kernels read directly for sendfile(2),
 	 * which hides the first end of file from a program that it has given bytes. */
 	goes_on = off < size || (off == size && h->last_off < off && h->next_off == off);
-	cached_position_set(h, cached_op_tid(op), off, goes_on ? MIN(off + op->size, size) : 0);
+	cached_position_set(h, off, goes_on ? MIN(off + op->size, size) : 0);
 	*ret_data = h->seen;
 	return ST_OK;
 }
@@ -205,7 +209,8 @@ static enum status data_of(struct cached_op *op, const struct core_data **ret_da
 	enum status st;
 
 	if (op->pages) {
-		st = page_data(op, ret_data);
+		st = cached_copy_check(op);
+		st = st == ST_OK ? page_data(op, ret_data) : st;
 		return st == ST_OK && op->h->view_lost &&
 				       op->inode->page_version != op->h->seen_version
 			       ? ST_LOST

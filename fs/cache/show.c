@@ -91,8 +91,8 @@ static void page_readers_see(const struct cached_inode *c, const struct core_cac
 
 	DL_FOREACH (c->page_readers > 0 && now->data != NULL ? c->handles : NULL, h) {
 		if (h->pages && h->seen != now->data && !page_reader_is_behind(h, now)) {
-			cached_sees(h, now);
-			cached_position_set(h, h->opener_tid, 0, 0);
+			cached_sees(h, h->opener_tid, now);
+			cached_position_set(h, 0, 0);
 		}
 	}
 }
@@ -119,7 +119,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 		return ST_WAITING;
 	}
 	if (replaced && keeps_view(op, c)) {
-		return ST_OK;
+		return op->attrs ? cached_copy_prepare(op, c) : ST_OK;
 	}
 	st = page_reader_choose(op, info, &off, &next_off);
 	if (st != ST_OK) {
@@ -136,13 +136,16 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	if (st != ST_OK) {
 		return st;
 	}
+	if (info->data == now.data) {
+		c->shown = cached_moment_now(op->fs, cached_op_tid(op));
+	}
 	if (op->h != NULL) {
 		op->h->told_size = 1 + info->size;
 	}
 	if (op->h != NULL && op->h->pages) {
-		cached_position_set(op->h, cached_op_tid(op), off, next_off);
+		cached_position_set(op->h, off, next_off);
 		if (next_off == 0 && now.data != NULL) {
-			cached_sees(op->h, &now);
+			cached_sees(op->h, cached_op_tid(op), &now);
 		}
 	}
 	page_readers_see(c, &now);

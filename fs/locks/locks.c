@@ -45,11 +45,20 @@ static void on_session_lost(void *ctx)
 	locks_lost_soon(fs);
 }
 
+/* A waiter counts too, because a handover reaches it before the log has the grant. */
+static void note_http_lock(void *found, const struct core_leased_lock *lock)
+{
+	*(bool *)found = true;
+}
+
 bool locks_are_held(const struct fs *fs)
 {
 	const struct lock_state *s = fs->lock_state;
+	bool found =
+		s->holding != NULL || s->recording != NULL || holders_have_names(fs->o.holders);
 
-	return s->holding != NULL || s->recording != NULL || holders_have_names(fs->o.holders);
+	core_locks_leased(fs->o.core, note_http_lock, &found);
+	return found;
 }
 
 static void on_name_held(void *ctx, uint64_t token, const struct core_task *task)

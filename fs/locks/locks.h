@@ -49,7 +49,7 @@ struct lock_state {
 	uv_async_t lost_wake; /* answers requests and notifies pollers of lost handles */
 };
 
-/* Does any program hold a lock through this mount? */
+/* May any program hold a lock through this node? */
 bool locks_are_held(const struct fs *fs);
 /* A forced release took what `owner` has of the lock. */
 void locks_broken(struct fs *fs, struct core_name name, struct core_owner owner);

@@ -3,6 +3,7 @@
  * that may be looked at.
  */
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -16,9 +17,8 @@
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
-/* All requests of the mount wait while these are read. As many as a process may usually have, and
- * the entries "." and "..". */
-#define MAX_DESCRIPTORS 1026
+/* All requests of the mount wait while these are read. Two more for the entries "." and "..". */
+#define MAX_DESCRIPTORS (TASK_FILES_MAX + 2)
 
 static bool ends_with(const char *text, size_t len, const char *end)
 {
@@ -87,15 +87,45 @@ static bool is_wanted(uint32_t pid, int dir_fd, const char *fd, const struct wan
 	return len > 0 && is_called(path, (size_t)len, w);
 }
 
-static bool has_open(uint32_t pid, const struct wanted *w)
+static DIR *open_fds(uint32_t pid)
 {
 	char path[32];
-	const struct dirent *entry;
-	bool found = false;
-	DIR *fds;
 
 	(void)snprintf(path, sizeof(path), "/proc/%" PRIu32 "/fd", pid);
-	fds = opendir(path);
+	return opendir(path);
+}
+
+void task_files_of(uint32_t tid, struct task_files *ret_files)
+{
+	DIR *fds = open_fds(tid);
+	const struct dirent *entry;
+	struct proc_file file;
+
+	ret_files->n = 0;
+	ret_files->is_complete = fds != NULL;
+	while (ret_files->is_complete && (entry = readdir(fds)) != NULL) {
+		if (entry->d_name[0] == '.') {
+			continue;
+		}
+		if (ret_files->n < TASK_FILES_MAX && proc_read_file(tid, entry->d_name, &file)) {
+			ret_files->inos[ret_files->n++] = file.ino;
+		} else { /* unless another thread has just closed the descriptor */
+			ret_files->is_complete = faccessat(dirfd(fds), entry->d_name, F_OK,
+							 AT_SYMLINK_NOFOLLOW) < 0 &&
+						 errno == ENOENT;
+		}
+	}
+	if (fds != NULL) {
+		(void)closedir(fds); /* was only read */
+	}
+}
+
+static bool has_open(uint32_t pid, const struct wanted *w)
+{
+	const struct dirent *entry;
+	bool found = false;
+	DIR *fds = open_fds(pid);
+
 	for (int i = 0; fds != NULL && !found && i < MAX_DESCRIPTORS && (entry = readdir(fds));
 		i++) {
 		found = is_wanted(pid, dirfd(fds), entry->d_name, w);
@@ -119,7 +149,7 @@ static void look_shares(void *arg)
 	uint32_t pid = s->pid;
 	struct proc_stat st;
 
-	for (int i = 0; i < MAX_ANCESTORS && !s->found && pid != 0 && proc_read_stat(pid, &st);
+	for (int i = 0; i < TASK_ANCESTORS_MAX && !s->found && pid != 0 && proc_read_stat(pid, &st);
 		i++) {
 		s->found = has_open(pid, &s->wanted);
 		pid = st.ppid;

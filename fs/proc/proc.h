@@ -9,8 +9,6 @@
 
 #include "fs/proc/task.h"
 
-#define MAX_ANCESTORS 64 /* arbitrary; far deeper than any real chain of shells */
-
 /* From the thread's stat file. */
 struct proc_stat {
 	struct core_task task;

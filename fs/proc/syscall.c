@@ -66,10 +66,11 @@ static enum task_call_kind kind_of(uint32_t tid, struct call *ret_call)
 	case SYS_pread64:
 	case SYS_preadv:
 	case SYS_preadv2:
+		return TASK_CALL_PREAD;
 	case SYS_sendfile:
 	case SYS_splice:
 	case SYS_copy_file_range:
-		return TASK_CALL_COPY;
+		return TASK_CALL_SPLICE;
 	default:
 		return kind;
 	}

@@ -12,7 +12,8 @@ enum task_call_kind {
 	TASK_CALL_UNKNOWN,
 	TASK_CALL_RUNNING, /* the thread has not gone to sleep yet: look again */
 	TASK_CALL_READ,    /* reads at the position of the descriptor */
-	TASK_CALL_COPY,    /* reads at an offset that it names, or copies to another file */
+	TASK_CALL_PREAD,   /* reads at an offset that it names */
+	TASK_CALL_SPLICE,  /* copies to another file */
 	TASK_CALL_OTHER,   /* any other call, or a page fault */
 };
 

@@ -284,7 +284,7 @@ static void look_descends(void *arg)
 	uint32_t pid = d->pid;
 	struct proc_stat st;
 
-	for (int i = 0; i < MAX_ANCESTORS && !d->found && pid != 0 && proc_read_stat(pid, &st);
+	for (int i = 0; i < TASK_ANCESTORS_MAX && !d->found && pid != 0 && proc_read_stat(pid, &st);
 		i++) {
 		d->found = task_same(&st.task, &d->a) || task_same(&st.task, &d->b);
 		pid = st.ppid;
@@ -304,6 +304,32 @@ bool task_descends(uint32_t tid, const struct core_task *a, const struct core_ta
 	}
 	d.pid = st.ppid;
 	return timed_call_copy(look_descends, &d, sizeof(d)) && d.found;
+}
+
+static void look_at_ancestry(void *arg)
+{
+	struct task_ancestry *a = arg;
+	struct proc_stat st;
+
+	task_of(a->self.tid, &a->self);
+	if (a->self.start == 0 || !proc_read_stat(a->self.tid, &st)) {
+		return;
+	}
+	while (st.ppid != 0) {
+		if (a->n == TASK_ANCESTORS_MAX || !proc_read_stat(st.ppid, &st)) {
+			return;
+		}
+		a->ancestors[a->n++] = st.task;
+	}
+	a->is_complete = true;
+}
+
+void task_ancestry_of(uint32_t tid, struct task_ancestry *ret_ancestry)
+{
+	*ret_ancestry = (struct task_ancestry){.self.tid = tid};
+	if (tid != 0) { /* after a failure, it stays incomplete */
+		(void)timed_call_copy(look_at_ancestry, ret_ancestry, sizeof(*ret_ancestry));
+	}
 }
 
 /* --- how it ends ---------------------------------------------------------------------------- */
@@ -409,12 +435,24 @@ bool task_is_killed(uint32_t tid)
 	       (has_signal(text, "\nSigPnd:", SIGKILL) || has_signal(text, "\nShdPnd:", SIGKILL));
 }
 
-bool task_lives(const struct core_task *task)
+static bool lives(const struct core_task *task, bool if_unknown)
 {
 	struct proc_stat st = {.task.pid = task->pid};
 
-	return !timed_call_copy(look_at_stat, &st, sizeof(st)) ||
-	       (task_same(&st.task, task) && !proc_is_dead(&st));
+	if (!timed_call_copy(look_at_stat, &st, sizeof(st))) {
+		return if_unknown;
+	}
+	return task_same(&st.task, task) && !proc_is_dead(&st);
+}
+
+bool task_lives(const struct core_task *task)
+{
+	return lives(task, true);
+}
+
+bool task_is_seen_alive(const struct core_task *task)
+{
+	return lives(task, false);
 }
 
 /* The first process of a pid namespace ignores signals with the default action, except for SIGKILL

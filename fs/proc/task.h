@@ -36,6 +36,18 @@ bool task_same(const struct core_task *a, const struct core_task *b);
  * Follows at most 64 parents. */
 bool task_descends(uint32_t tid, const struct core_task *a, const struct core_task *b);
 
+#define TASK_ANCESTORS_MAX 64 /* arbitrary; far deeper than any real chain of shells */
+
+struct task_ancestry {
+	struct core_task self;                          /* as task_of() gives it */
+	struct core_task ancestors[TASK_ANCESTORS_MAX]; /* the parent first */
+	size_t n;
+	bool is_complete; /* up to the first process of this pid namespace */
+};
+
+/* The process of any thread, and its ancestors. */
+void task_ancestry_of(uint32_t tid, struct task_ancestry *ret_ancestry);
+
 /*
  * Finds the threads that cannot go on while `asker` is blocked: its own, and those that wait for
  * its process to end or, further up, for the process of such a thread. Includes only threads that
@@ -77,6 +89,19 @@ bool task_is_killed(uint32_t tid);
  * descriptors of each process. */
 bool task_shares(uint32_t tid, const char *dir, const char *name, uint64_t ino);
 
+#define TASK_FILES_MAX 1024 /* as many as a process may usually have */
+
+struct task_files {
+	uint64_t inos[TASK_FILES_MAX];
+	size_t n;
+	bool is_complete; /* false: there are more, or /proc does not show all */
+};
+
+/* The inode numbers of the open files of any thread. */
+void task_files_of(uint32_t tid, struct task_files *ret_files);
+
+/* As task_lives(), but false if the process cannot be looked at in time. */
+bool task_is_seen_alive(const struct core_task *task);
 /* Does the process still exist, and is it no zombie? true also if it cannot be looked at in time.
  */
 bool task_lives(const struct core_task *task);

@@ -6,10 +6,17 @@
 #include <uthash.h>
 
 #include "coordfs/util.h"
+#include "fs/proc/task.h"
 
 struct name {
 	uint64_t token;
 	uint32_t slot;
+	UT_hash_handle hh;
+};
+
+struct client {
+	uint64_t owner;
+	struct holders_client is;
 	UT_hash_handle hh;
 };
 
@@ -24,8 +31,9 @@ struct holders {
 	struct journal *journal; /* borrowed */
 	struct slots free;
 	struct slots inherited;
-	uint32_t reserved;  /* for requests that may be granted */
-	struct name *names; /* uthash; owned */
+	uint32_t reserved;      /* for requests that may be granted */
+	struct name *names;     /* uthash; owned */
+	struct client *clients; /* uthash; owned */
 	uint64_t last_grant;
 	uint64_t *grants; /* owned: the grant of each slot, by its number; 0: free or inherited */
 };
@@ -72,6 +80,9 @@ void holders_free(struct holders *h)
 	HASH_ITER (hh, h->names, name, next) {
 		HASH_DEL(h->names, name);
 		free(name);
+	}
+	while (h->clients != NULL) {
+		holders_remove_client(h, h->clients->owner);
 	}
 	free(h->grants);
 	free(h->free.at);
@@ -183,6 +194,43 @@ void holders_remove_name(struct holders *h, uint64_t token)
 			remove_name(h, name);
 		}
 	}
+}
+
+static struct client *client_of(const struct holders *h, uint64_t owner)
+{
+	struct client *c;
+
+	HASH_FIND(hh, h->clients, &owner, sizeof(owner), c);
+	return c;
+}
+
+void holders_set_client(struct holders *h, uint64_t owner, uint32_t pid)
+{
+	struct client *c = client_of(h, owner);
+
+	if (c == NULL) {
+		c = xcalloc(1, sizeof(*c));
+		c->owner = owner;
+		HASH_ADD(hh, h->clients, owner, sizeof(owner), c);
+	}
+	c->is = (struct holders_client){++h->last_grant, pid, task_clock()};
+}
+
+void holders_remove_client(struct holders *h, uint64_t owner)
+{
+	struct client *c = client_of(h, owner);
+
+	if (c != NULL) {
+		HASH_DEL(h->clients, c);
+		free(c);
+	}
+}
+
+struct holders_client holders_client(const struct holders *h, uint64_t owner)
+{
+	const struct client *c = client_of(h, owner);
+
+	return c != NULL ? c->is : (struct holders_client){.grant = UINT64_MAX};
 }
 
 uint64_t holders_last_grant(const struct holders *h)

@@ -35,6 +35,18 @@ bool holders_have_names(const struct holders *h);
 /* 0: removes all of them. */
 void holders_remove_name(struct holders *h, uint64_t token);
 
+/* The process that has asked for a lock over HTTP. It gets no signal, so the journal lacks it. */
+struct holders_client {
+	uint64_t grant;   /* as holders_last_grant(); UINT64_MAX: unknown, as after a takeover */
+	uint32_t pid;     /* 0: unknown */
+	uint64_t seen_at; /* a task_clock() at which it had this pid */
+};
+
+/* `owner`: as in struct core_leased_lock. */
+void holders_set_client(struct holders *h, uint64_t owner, uint32_t pid);
+void holders_remove_client(struct holders *h, uint64_t owner);
+struct holders_client holders_client(const struct holders *h, uint64_t owner);
+
 /* Each holder that is saved gets a larger number. Returns the last one. */
 uint64_t holders_last_grant(const struct holders *h);
 /* Walks the holders with numbers above `after_grant`. `*slot` is 0 at first. NULL: the end. */

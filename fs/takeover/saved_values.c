@@ -382,6 +382,7 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 			&h->seen, 0, w->seen_small.data, w->seen_small.len); /* it is not too big */
 	}
 	h->view_lost = w->view_lost;
+	h->told_size = CACHED_TOLD_ANY_SIZE;
 	h->seen_version = w->seen_version;
 	h->seen_attr = read_attr(w->seen_attr);
 	h->next_off = w->next_off;

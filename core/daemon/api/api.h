@@ -45,6 +45,9 @@ struct api_options {
 	void *ctx;
 	void (*begin)(void *ctx); /* called before each input: updates the core's time */
 	const char *(*pod_of)(const struct core_task *task); /* see fs/proc/pod.h */
+	/* A process asks for a lock, or is told of its grant. `pid` 0: it is unknown. */
+	void (*lock_client)(void *ctx, uint64_t owner, uint32_t pid);
+	void (*lock_ended)(void *ctx, uint64_t owner);
 	const Wire__SavedApi *inherited; /* from the predecessor, borrowed; NULL: nothing */
 	/* Replace this process by a new one. `done` is called once, with a text that says why not,
 	 * or with NULL just before that happens. */

@@ -66,6 +66,7 @@ void hold_free(struct hold *h)
 	if (h->api->adopted) { /* else a record is the predecessor's, and still needed */
 		leases_remove(h->api->leases, h->owner);
 	}
+	h->api->o.lock_ended(h->api->o.ctx, h->owner);
 	due_clear(&h->api->dues, &h->limit);
 	HASH_DELETE(hh, c->holds, h);
 	free(h);
@@ -270,11 +271,20 @@ static uint64_t notice_left_ms(struct hold *h)
 		h->notice ? api_stops_in_ms(a) : UINT64_MAX);
 }
 
+/* The client may also read values on the mount, and then relies on its lock. */
+static void report_client(const struct hold *h, const struct http_request *r)
+{
+	struct http_peer peer;
+
+	h->api->o.lock_client(h->api->o.ctx, h->owner, http_peer(r, &peer) ? peer.pid : 0);
+}
+
 void hold_answer(struct http_request *r, struct hold *h, bool place)
 {
 	struct json j = api_begin();
 
 	hold_record(h); /* before the client can know */
+	report_client(h, r);
 	json_bool(&j, "granted", true);
 	if (place) {
 		json_text(&j, "lock_id", h->name, h->name_len);
@@ -430,6 +440,7 @@ void hold_ask(struct hold *h, const struct http_request *r, const struct acquire
 	h->shared = want->shared;
 	h->notice = want->notice;
 	h->is_new = h->api->adopted;
+	report_client(h, r);
 	h->op = core_lock(h->api->o.core, &request, on_lock, h);
 }
 

@@ -184,6 +184,44 @@ static void children_descend_and_strangers_do_not(void **state)
 	end_child(b);
 }
 
+static void an_ancestry_is_complete_only_if_all_is_seen(void **state)
+{
+	struct task_ancestry ancestry;
+	struct core_task self;
+	pid_t child = start_child(NULL, NULL);
+
+	task_of((uint32_t)getpid(), &self);
+	task_ancestry_of((uint32_t)child, &ancestry);
+	assert_true(ancestry.is_complete);
+	assert_int_equal(ancestry.self.pid, child);
+	assert_true(task_same(&ancestry.ancestors[0], &self));
+	assert_true(task_is_seen_alive(&ancestry.self));
+	end_child(child);
+	assert_false(task_is_seen_alive(&ancestry.self));
+	task_ancestry_of(0, &ancestry);
+	assert_false(ancestry.is_complete);
+}
+
+static void a_list_of_files_is_complete_only_if_all_is_seen(void **state)
+{
+	struct task_files files;
+	struct stat st;
+	size_t found = 0;
+	int fds[2];
+
+	assert_int_equal(pipe(fds), 0);
+	assert_int_equal(fstat(fds[0], &st), 0);
+	task_files_of((uint32_t)getpid(), &files);
+	assert_true(files.is_complete);
+	for (size_t i = 0; i < files.n; i++) {
+		found += files.inos[i] == st.st_ino;
+	}
+	assert_int_equal(found, 2);
+	assert_int_equal(close(fds[0]) | close(fds[1]), 0);
+	task_files_of(0, &files);
+	assert_false(files.is_complete);
+}
+
 static void a_signal_reaches_the_process_and_no_later_one(void **state)
 {
 	struct core_task task, impostor;
@@ -768,6 +806,8 @@ int main(void)
 		cmocka_unit_test(what_cannot_be_seen_equals_nothing),
 		cmocka_unit_test(who_started_later_is_somebody_else),
 		cmocka_unit_test(groups_are_known),
+		cmocka_unit_test(an_ancestry_is_complete_only_if_all_is_seen),
+		cmocka_unit_test(a_list_of_files_is_complete_only_if_all_is_seen),
 		cmocka_unit_test(children_descend_and_strangers_do_not),
 		cmocka_unit_test(a_signal_reaches_the_process_and_no_later_one),
 		cmocka_unit_test(a_zombie_hears_nothing),

@@ -1,0 +1,55 @@
+/*
+ * copies.c - sendfile(2), splice(2) and copy_file_range(2) by the holder of a lock.
+ *
+ * For these calls the kernel asks for no attributes, also with direct I/O. It copies from the
+ * version whose size it was told last, and a request for a page is too late to change that. So
+ * the request fails if the caller has taken a lock since, and that version is out of date.
+ */
+#include "fs/cache/cache.h"
+#include "fs/proc/syscall.h"
+
+static bool may_hold_lock(const struct cached_op *op, const struct cached_inode *c)
+{
+	return cached_reader_holds(op->fs, cached_op_tid(op), &c->shown) != CACHED_HOLDS_NONE;
+}
+
+/* Without a view, and for page readers at the same size, read.c gives the present bytes. */
+static bool is_out_of_date(const struct cached_inode *c, const struct core_cache_info *now)
+{
+	if (c->view == NULL) {
+		return now->size > c->size;
+	}
+	return now->size != core_data_size(c->view) ||
+	       (c->page_readers == 0 && !core_data_same(c->view, now->data, now->size));
+}
+
+enum status cached_copy_check(struct cached_op *op)
+{
+	const struct cached_inode *c = op->inode;
+	struct core_cache_info now;
+	enum status st = cached_file_info(op->fs, c->of, &now);
+	bool may_wait = st == ST_WAITING && c->invalidation == CACHED_IDLE;
+	enum task_call_kind kind;
+
+	if (st == ST_OK ? now.version == c->version : !may_wait) {
+		return ST_OK;
+	}
+	if (!may_hold_lock(op, c) || (st == ST_OK && !is_out_of_date(c, &now))) {
+		return ST_OK;
+	}
+	kind = task_page_call(cached_op_tid(op));
+	if (kind == TASK_CALL_RUNNING && op->looks++ < CACHED_LOOKS_MAX) {
+		op->sleeps_ms = 1;
+		return ST_WAITING;
+	}
+	if (kind != TASK_CALL_SPLICE) {
+		return ST_OK; /* a mapping keeps its version, and an error would kill its program */
+	}
+	return may_wait ? ST_WAITING : ST_STALE;
+}
+
+enum status cached_copy_prepare(struct cached_op *op, struct cached_inode *c)
+{
+	return c->has_pages && !op->prepared && may_hold_lock(op, c) ? cached_invalidate_for(op, c)
+								     : ST_OK;
+}
