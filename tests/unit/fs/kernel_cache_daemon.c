@@ -179,29 +179,83 @@ static const char *wait_for_late_size(struct program *p)
 	return "waits for a late size";
 }
 
+/* page_reader_is_behind() */
+static bool is_behind(const struct world *w, int i)
+{
+	return w->d.seen[i] != 0 && size_of(w->d.seen[i] - 1) != size_of(w->value);
+}
+
+/* page_reader_choose(), cached_position_choose(). NO_VALUE: the read fails. A program without a
+ * lock is taken for one here, as an error would harm the holder less. */
+static uint8_t choose(const struct scenario *sc, const struct world *w, int i)
+{
+	bool is_locked = w->p[HOLDER].step != STEP_IDLE && sc->lock != LOCK_NOT_COUNTED;
+	uint8_t told_size = w->d.told_size;
+
+	if (w->p[i].call != CALL_READ_ON || !is_behind(w, i)) {
+		return w->value;
+	}
+	if (i == HOLDER && is_locked) {
+		return sc->lock == LOCK_OF_KNOWN_PROCESS ? w->value : NO_VALUE;
+	}
+	if (is_locked && (told_size == 1 + size_of(w->value) || told_size == TOLD_ANY_SIZE)) {
+		return NO_VALUE; /* is_size_in_use() */
+	}
+	return w->d.seen[i] - 1;
+}
+
+/* The end of cached_show(). Returns whether a reader is behind. */
+static bool note_answer(const struct scenario *sc, struct world *w, int who)
+{
+	bool has_descriptor = w->p[who].call <= CALL_READ, any_behind = false;
+
+	for (int i = 0; i < PROGRAMS; i++) {
+		if ((sc->calls[i] & BIT(CALL_READ_ON)) == 0) {
+			continue;
+		}
+		if (!is_behind(w, i) ||
+			(i == who && is_read(w->p[i].call) && w->d.view == w->value)) {
+			w->d.seen[i] = 1 + w->value;
+		}
+		if (who == HOLDER && has_descriptor) {
+			w->d.told_size = 1 + w->d.size;
+		}
+		any_behind = any_behind || is_behind(w, i);
+	}
+	return any_behind;
+}
+
 /* cached_show(), cached_timeout() */
 static const char *show(const struct scenario *sc, struct world *w, struct program *p)
 {
 	struct daemon *d = &w->d;
+	const int i = (int)(p - w->p);
+	const uint8_t shown = choose(sc, w, i);
+	bool any_behind;
 
 	if (d->job != JOB_NONE || (d->recalled && p->step != STEP_PREPARED)) {
 		return NULL;
 	}
 	d->has_line = d->tracked = true;
-	set_version(d, w->value);
-	if (size_may_go_back(d) && (p->call == CALL_READ || p->call == CALL_PAGE_SEEK) &&
+	if (shown == NO_VALUE) {
+		*p = (struct program){.step = STEP_IDLE};
+		return "gets ESTALE";
+	}
+	set_version(d, shown);
+	if (size_may_go_back(d) && (is_read(p->call) || p->call == CALL_PAGE_SEEK) &&
 		!sc->reads_before_late_size) {
 		return wait_for_late_size(p);
 	}
 	d->sizing = sizing_for(sc, d, p);
-	if (d->sizing != SIZING_KEEP || (d->has_pages && d->page_version != w->value)) {
+	if (d->sizing != SIZING_KEEP || (d->has_pages && d->page_version != shown)) {
 		invalidate(d, CAUSE_PREPARATION);
 		p->step = STEP_PREPARED;
 		return "waits for the notifier";
 	}
+	any_behind = note_answer(sc, w, i);
 	if (p->call == CALL_TOUCH) {
 		set_late_size(sc, d, d->size);
-	} else if (!d->recalled) {
+	} else if (!d->recalled && !any_behind) {
 		p->may_cache = sc->trusts_answers ? d->most_size <= d->size
 						  : size_is_certain(d) && !size_may_go_back(d);
 		d->cached = d->cached || p->may_cache;
@@ -316,6 +370,10 @@ static void kill_daemon(struct search *s, const struct world *w)
 		.size = w->d.most_size,
 		.most_size = w->d.most_size,
 		.late_size = w->d.late_size};
+	memcpy(next.d.seen, w->d.seen, sizeof(next.d.seen));
+	if (w->d.told_size != 0 && !search_scenario(s)->forgets_told_size) {
+		next.d.told_size = TOLD_ANY_SIZE;
+	}
 	invalidate(&next.d, CAUSE_TAKEOVER);
 	next.p[OWN_STAT] = (struct program){.step = STEP_IDLE}; /* its answer is overtaken now */
 	for (int i = 0; i < PROGRAMS; i++) {

@@ -10,7 +10,7 @@
 
 static bool locks_inode(const struct program *p)
 {
-	return p->step != STEP_IDLE && p->call != CALL_READ && p->call != CALL_STAT &&
+	return p->step != STEP_IDLE && !is_read(p->call) && p->call != CALL_STAT &&
 	       p->call != CALL_CHECK;
 }
 
@@ -149,7 +149,7 @@ static const char *use_size(struct search *s, struct world *w, int i)
 {
 	const struct program *p = &w->p[i];
 
-	if (p->call == CALL_READ) {
+	if (is_read(p->call)) {
 		return find_page(s, w, i);
 	}
 	if (i == OWN_STAT) {
@@ -190,7 +190,7 @@ static const char *advance(struct search *s, struct world *w, int i)
 static void start_calls(struct search *s, const struct world *w, int i)
 {
 	static const char *const names[CALLS] = {"calls lseek", "calls lseek with the page cache",
-		"calls pread", "calls fstat", "looks the inode up", "calls unlink",
+		"reads on", "calls pread", "calls fstat", "looks the inode up", "calls unlink",
 		"calls utimensat", "calls ftruncate", "appends"};
 
 	if (i == HOLDER && w->d.recalled && !search_scenario(s)->idle_recalls) {

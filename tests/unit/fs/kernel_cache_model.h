@@ -5,7 +5,7 @@
  * The first program takes a lock, makes one call, and unlocks. One or two other programs make calls
  * without the lock. Another node replaces the value while the lock is free. All of them go on for
  * ever, and any of them may pause between any two steps. The rule: the holder of the lock gets the
- * true size and bytes.
+ * true size and bytes, or an error.
  *
  *    kernel_cache_kernel.c   the calls, as Linux makes them
  *    kernel_cache_daemon.c   fs/cache/, the other node, and a kill
@@ -37,6 +37,7 @@ static inline uint8_t size_of(uint8_t value)
 enum call {
 	CALL_SEEK,      /* lseek(SEEK_END), on a descriptor with direct I/O */
 	CALL_PAGE_SEEK, /* the same on a descriptor that uses the page cache */
+	CALL_READ_ON,   /* read(2) from the page cache, in the middle of a version */
 	CALL_READ,      /* pread(2) of the whole value from the page cache */
 	CALL_STAT,      /* fstat(2), or a lookup */
 	CALL_CHECK,     /* the lookup of the child of late_size.c */
@@ -46,6 +47,11 @@ enum call {
 	CALL_APPEND,
 	CALLS,
 };
+
+static inline bool is_read(uint8_t call)
+{
+	return call == CALL_READ || call == CALL_READ_ON;
+}
 
 enum step {
 	STEP_IDLE,
@@ -106,6 +112,8 @@ struct daemon {
 	uint8_t late_size; /* 1 + the size; 0: none */
 	uint8_t late_is_over;
 	uint8_t has_pages, page_version;
+	uint8_t seen[PROGRAMS]; /* of the descriptors for CALL_READ_ON: 1 + the value; 0: none */
+	uint8_t told_size;      /* of the holder's descriptor */
 	uint8_t job, job_cause, sizing, refused, again;
 };
 
@@ -118,11 +126,21 @@ struct world {
 	struct program p[PROGRAMS + 1];
 };
 
+#define TOLD_ANY_SIZE UINT8_MAX
+
+/* What the daemon knows of the holder's lock. */
+enum lock_kind {
+	LOCK_OF_KNOWN_PROCESS,
+	LOCK_OF_UNKNOWN_PROCESS, /* taken by mkdir(1), over HTTP, or hidden from /proc */
+	LOCK_NOT_COUNTED,        /* not part of the design */
+};
+
 struct scenario {
 	unsigned calls[PROGRAMS]; /* BIT(enum call) */
 	bool idle_recalls;        /* the line may go at any time: another node sets a time, or it is
 				     evicted */
 	bool kills;
+	enum lock_kind lock;
 
 	/* The other design: callers rely on their own answers for a smaller size. A recall then
 	 * waits until they have used them, and does not invalidate unless the kernel has pages. */
@@ -132,6 +150,7 @@ struct scenario {
 	/* Parts of the design that are left out. */
 	bool ignores_late_sizes;
 	bool reads_before_late_size; /* page readers do not wait until it is over */
+	bool forgets_told_size;      /* in a takeover */
 	bool ignores_result;         /* of its own lookup */
 };
 

@@ -16,6 +16,7 @@
 
 #define SEEK BIT(CALL_SEEK)
 #define READ BIT(CALL_READ)
+#define READ_ON BIT(CALL_READ_ON)
 #define STAT BIT(CALL_STAT)
 #define CHECK BIT(CALL_CHECK)
 #define UNLINK BIT(CALL_UNLINK)
@@ -135,6 +136,36 @@ static void the_result_of_the_lookup_must_be_checked(void **state)
 	breaks((struct scenario){.calls = {READ, UNLINK}, .ignores_result = true}, CAUSE_NONE);
 }
 
+/* --- readers in the middle of an older version ------------------------------------------------ */
+
+static void a_holder_never_reads_on_in_an_old_version(void **state)
+{
+	for (enum lock_kind lock = 0; lock < LOCK_NOT_COUNTED; lock++) {
+		holds((struct scenario){.calls = {READ_ON | READ | SEEK, READ_ON | READ},
+			.idle_recalls = true,
+			.lock = lock});
+	}
+}
+
+static void the_rule_holds_beside_a_slow_reader_across_a_kill(void **state)
+{
+	holds((struct scenario){.calls = {SEEK | READ, READ_ON}, .kills = true});
+}
+
+static void every_kind_of_lock_must_be_counted(void **state)
+{
+	breaks((struct scenario){.calls = {READ_ON}, .lock = LOCK_NOT_COUNTED}, CAUSE_NONE);
+	breaks((struct scenario){.calls = {SEEK, READ_ON}, .lock = LOCK_NOT_COUNTED}, CAUSE_NONE);
+}
+
+static void a_successor_must_assume_that_any_size_is_in_use(void **state)
+{
+	breaks(
+		(struct scenario){
+			.calls = {SEEK, READ_ON}, .kills = true, .forgets_told_size = true},
+		CAUSE_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -151,6 +182,10 @@ int main(void)
 		cmocka_unit_test(a_read_must_wait_for_a_late_size),
 		cmocka_unit_test(late_sizes_must_be_counted),
 		cmocka_unit_test(the_result_of_the_lookup_must_be_checked),
+		cmocka_unit_test(a_holder_never_reads_on_in_an_old_version),
+		cmocka_unit_test(the_rule_holds_beside_a_slow_reader_across_a_kill),
+		cmocka_unit_test(every_kind_of_lock_must_be_counted),
+		cmocka_unit_test(a_successor_must_assume_that_any_size_is_in_use),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
