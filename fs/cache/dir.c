@@ -83,10 +83,11 @@ static enum status lookup_late(struct cached_op *op, struct core_cache_info *kno
 	return ST_OK;
 }
 
-/* Has the lookup waited for too long, or can it not succeed because this node has no lease? */
+/* Has the lookup waited for too long, or has this node no lease but an old answer? */
 static bool is_late(const struct cached_op *op, const struct core_cache_info *known)
 {
-	return op->late || (known->file != 0 && core_cache_lease_end_ms(op->fs->o.core) == 0);
+	return op->late ||
+	       (known->file != 0 && !known->hidden && core_cache_lease_end_ms(op->fs->o.core) == 0);
 }
 
 static void lookup_caught_up(struct fs *fs, const struct catch_up_call *call);

@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# cache_no_lease.sh - lookups on a node that has no lease, as in the first moments of a client.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+
+[ -z "${COORDFS_ON_CLIENTS:-}" ] || skip_all "it pauses only servers"
+
+cluster_up 3 --ttl 2s
+
+# The node knows the name, but not whether the creator has finished. It has no old answer to give, and must wait.
+the_lookup_of_a_value_that_is_being_created_waits() {
+	local rc=0 creator reader third
+
+	creator=$(leader 1)
+	reader=$((creator % 3 + 1))
+	third=$((reader % 3 + 1))
+	python3 -c 'import signal, sys; f = open(sys.argv[1], "w"); print(flush=True); signal.pause()' "$(mnt "$creator")/cache/new" >"$work/opened" &
+	wait_until 20 test -s "$work/opened"
+	flock "$(lock "$reader" applied)" true # comes after the creation in the log
+	kill -STOP "$(node_pid "$creator")" "$(node_pid "$third")"
+	wait_until 20 grep -q ' session\.lost ' "$cluster/node$reader/coordd.log"
+	timeout 1 stat "$(mnt "$reader")/cache/new" || rc=$?
+	kill -CONT "$(node_pid "$creator")" "$(node_pid "$third")"
+	[ $rc != 0 ] || skip "the value was published before its node was stopped"
+	expect_equal 124 $rc "status of a lookup that should still be waiting"
+}
+
+run_cases the_lookup_of_a_value_that_is_being_created_waits
