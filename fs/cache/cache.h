@@ -167,6 +167,7 @@ struct cached_handle {
 
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
+	bool warned_of_lock;         /* the log says that a read has failed */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */
@@ -403,9 +404,9 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 
 /* The handle reads from `off` to `next_off`; 0: it has seen the end, or has not begun. */
 void cached_position_set(struct cached_handle *h, uint64_t off, uint64_t next_off);
-/* Does the thread's read at `off` get h->seen instead of `now`? ST_STALE: it must get neither. */
-enum status cached_position_choose(const struct cached_handle *h, uint32_t tid,
-	const struct core_cache_info *now, uint64_t off, bool *ret_old);
+/* Does the request's read at `off` get h->seen instead of `now`? ST_STALE: it must get neither. */
+enum status cached_position_choose(
+	const struct cached_op *op, const struct core_cache_info *now, uint64_t off, bool *ret_old);
 
 /* --- reader_locks.c ------------------------------------------------------------------------- */
 
@@ -417,9 +418,9 @@ enum cached_holding {
 };
 
 struct cached_moment cached_moment_now(const struct fs *fs, uint32_t tid);
-/* Does a thread that asks hold a lock that was granted after `since`? */
+/* Does the caller hold a lock that was granted after `since`? */
 enum cached_holding cached_reader_holds(
-	const struct fs *fs, uint32_t tid, const struct cached_moment *since);
+	const struct cached_op *op, const struct cached_moment *since);
 
 /* --- copies.c ------------------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
 
 static bool may_hold_lock(const struct cached_op *op, const struct cached_inode *c)
 {
-	return cached_reader_holds(op->fs, cached_op_tid(op), &c->shown) != CACHED_HOLDS_NONE;
+	return cached_reader_holds(op, &c->shown) != CACHED_HOLDS_NONE;
 }
 
 /* Without a view, and for page readers at the same size, read.c gives the present bytes. */

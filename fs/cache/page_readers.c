@@ -66,7 +66,7 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
-	st = cached_position_choose(h, cached_op_tid(op), info, call.pos, &old);
+	st = cached_position_choose(op, info, call.pos, &old);
 	if (st != ST_OK || !old) {
 		return st;
 	}

@@ -7,6 +7,8 @@
  * new lock, because that program expects the present value. If it is unknown whether the reader
  * holds one, either version may be wrong, and the read fails.
  */
+#include <inttypes.h>
+
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
 
@@ -28,9 +30,24 @@ static bool continues(const struct cached_handle *h, uint64_t off)
 	return off != 0 && (off == end || (off > begin && off < end));
 }
 
-enum status cached_position_choose(const struct cached_handle *h, uint32_t tid,
-	const struct core_cache_info *now, uint64_t off, bool *ret_old)
+/* Some programs, such as dash, take a failed read for the end of the file. */
+static void warn_of_lock(const struct cached_op *op)
 {
+	if (!op->h->warned_of_lock) {
+		op->h->warned_of_lock = true;
+		TRACE(&op->fs->o.trace, TRACE_WARN, "fs.stale_read",
+			"pid=%" PRIu32
+			" text=\"a read has failed, because another node has rewritten the "
+			"value and the reader may hold a new lock. Open the file after locking, or "
+			"replace the value with mv\"",
+			cached_op_tid(op));
+	}
+}
+
+enum status cached_position_choose(
+	const struct cached_op *op, const struct core_cache_info *now, uint64_t off, bool *ret_old)
+{
+	const struct cached_handle *h = op->h;
 	enum cached_holding holding;
 
 	*ret_old = false;
@@ -38,8 +55,9 @@ enum status cached_position_choose(const struct cached_handle *h, uint32_t tid,
 		!cached_reads_on(h->inode->of, now, h->seen, off)) {
 		return ST_OK;
 	}
-	holding = cached_reader_holds(h->inode->fs, tid, &h->seen_at);
+	holding = cached_reader_holds(op, &h->seen_at);
 	if (holding == CACHED_MAY_HOLD_LOCK && off < MAX(now->size, core_data_size(h->seen))) {
+		warn_of_lock(op);
 		return ST_STALE;
 	}
 	*ret_old = holding != CACHED_HOLDS_LOCK;

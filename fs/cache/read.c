@@ -187,7 +187,7 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (cached_has_lost_version(h, &info, off)) {
 		return ST_LOST;
 	}
-	st = cached_position_choose(h, cached_op_tid(op), &info, off, &old);
+	st = cached_position_choose(op, &info, off, &old);
 	if (st != ST_OK) {
 		return st;
 	}

@@ -13,6 +13,7 @@
 struct reader {
 	const struct fs *fs;
 	uint32_t tid;
+	uint32_t opener_tid; /* of the value's descriptor; 0: unknown */
 	const struct cached_moment *since;
 	enum cached_holding holding; /* the highest of the locks so far */
 
@@ -49,6 +50,19 @@ static bool is_ancestor(const struct reader *r, const struct core_task *task)
 	return false;
 }
 
+/* Has the reader got the value's descriptor from a process that is not its ancestor? Then it may
+ * have got a lock in the same way, as a daemon does from the script that starts it. */
+static bool is_detached(const struct reader *r)
+{
+	const uint32_t opener = task_process(r->opener_tid);
+	bool found = opener == r->ancestry.self.pid;
+
+	for (size_t i = 0; i < r->ancestry.n && !found; i++) {
+		found = opener == r->ancestry.ancestors[i].pid;
+	}
+	return !found;
+}
+
 /* Does the reader have the file of the lock open? */
 static enum cached_holding holding_by_file(const struct reader *r, const uint64_t inos[2])
 {
@@ -79,6 +93,9 @@ static enum cached_holding holding_of(const struct reader *r, const struct journ
 	}
 	if (!lock->by_name && by_file == CACHED_HOLDS_NONE) {
 		return CACHED_HOLDS_NONE;
+	}
+	if (by_file != CACHED_HOLDS_NONE && is_detached(r)) {
+		return CACHED_MAY_HOLD_LOCK;
 	}
 	return task_is_seen_alive(&lock->holder) || task_is_seen_alive(&lock->opener)
 		       ? CACHED_HOLDS_NONE
@@ -122,10 +139,14 @@ struct cached_moment cached_moment_now(const struct fs *fs, uint32_t tid)
 }
 
 enum cached_holding cached_reader_holds(
-	const struct fs *fs, uint32_t tid, const struct cached_moment *since)
+	const struct cached_op *op, const struct cached_moment *since)
 {
+	const struct fs *fs = op->fs;
 	const struct journal_holder *lock;
-	struct reader r = {.fs = fs, .tid = tid, .since = since};
+	struct reader r = {.fs = fs,
+		.tid = cached_op_tid(op),
+		.opener_tid = op->h != NULL ? op->h->opener_tid : 0,
+		.since = since};
 	uint32_t slot = 0;
 
 	while ((lock = holders_next(fs->o.holders, since->grant, &slot)) != NULL) {

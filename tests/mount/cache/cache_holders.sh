@@ -97,6 +97,7 @@ by_port() {
 
 a_read_fails_if_the_holder_is_unknown() {
 	in_the_middle by_mkdir
+	expect_equal 2 "$(grep -c 'WARN fs.stale_read' "$cluster/node1/coordd.log")" "warnings, one for each descriptor"
 	in_the_middle by_socket
 	[ -n "${COORDFS_ON_CLIENTS:-}" ] || in_the_middle by_port # the ports of clients are in other networks
 }
@@ -156,7 +157,23 @@ by_orphan() {
 	flock "$(lock 1 "$name")" true
 }
 
-an_orphan_gets_no_old_bytes() { in_the_middle by_orphan; }
+# This shell has opened the file of the lock, and goes on.
+by_daemon() {
+	mkfifo "$work/to-$name" "$work/from-$name"
+	exec 9>"$(lock 1 "$name")"
+	flock 9
+	# shellcheck disable=SC2016 # for the other shell
+	setsid -f bash -c 'read -r _ <"$0"; next_line >"$1"' "$work/to-$name" "$work/from-$name"
+	exec 9>&-
+	echo >"$work/to-$name"
+	expect_equal "$STALE" "$(<"$work/from-$name")" "for the daemon"
+	flock "$(lock 1 "$name")" true
+}
+
+an_orphan_gets_no_old_bytes() {
+	in_the_middle by_orphan
+	in_the_middle by_daemon
+}
 
 beside_others() {
 	beside flock "$(lock 1 "$name")"
@@ -165,8 +182,11 @@ beside_others() {
 	beside ctl_on 1 lock run "$name"
 	next_is old-0003 "beside lock run"
 	end_of_other
+	beside flock "$(value 1 "$name")"
+	next_is old-0004 "beside a lock on the value"
+	end_of_other
 	beside python3 -c 'import os, sys; os.mkdir(sys.argv[1]); os.execvp("sh", sys.argv[2:])' "$(lock 1 "$name")"
-	next_is old-0004 "beside a program that has called mkdir(2)"
+	next_is old-0005 "beside a program that has called mkdir(2)"
 	end_of_other
 	rmdir "$(lock 1 "$name")"
 }

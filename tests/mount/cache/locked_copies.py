@@ -12,11 +12,14 @@ import fcntl
 import itertools
 import mmap
 import os
+import re
 import sys
 
 HERE, THERE, LOCK = sys.argv[1:4]
 NUMBERS = itertools.count()
 MOST = 60000
+READS_DIRECTLY = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 5)
+SIZES = (100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000)  # old and new
 
 
 def through_a_pipe(copy):
@@ -37,7 +40,8 @@ def by_splice(f):
 
 def by_copy_file_range(f):
     with open(HERE + "-copy", "w+b") as copy:
-        os.copy_file_range(f.fileno(), copy.fileno(), MOST, 0)
+        while os.copy_file_range(f.fileno(), copy.fileno(), MOST, copy.tell()):
+            pass  # under Linux 6.1, the first call ends at the old size
         return os.pread(copy.fileno(), MOST, 0)
 
 
@@ -60,19 +64,21 @@ def locked():
     return lock
 
 
-def expect_true_or_stale(copy, f, new):
+def expect_true_or_stale(copy, f, new, old_size):
     try:
         got = copy(f)
     except OSError as e:
         assert e.errno == errno.ESTALE, e
     else:
-        assert got == new, (copy.__name__, f.mode, len(new), len(got), got[:1])
+        # Linux 6.1 reads the present bytes directly for a descriptor that may write, up to the size that it knows.
+        is_cut = READS_DIRECTLY and copy is by_copy_file_range and f.mode != "rb" and got == new[:old_size]
+        assert got == new or is_cut, (copy.__name__, f.mode, len(new), len(got), got[:1])
 
 
 def a_holder_copies_no_old_bytes(copy, old, new):
     for mode in "rb", "r+b":
         with open_and_replace(old, new, mode) as f, locked():
-            expect_true_or_stale(copy, f, new)
+            expect_true_or_stale(copy, f, new, len(old))
             assert os.fstat(f.fileno()).st_size == len(new)
             assert copy(f) == new
 
@@ -82,7 +88,7 @@ def not_even_from_the_pages_of_another_reader(copy, old, new):
         other.submit(copy, f).result()
         with locked():
             assert os.fstat(f.fileno()).st_size == len(new)
-            expect_true_or_stale(copy, f, new)
+            expect_true_or_stale(copy, f, new, len(old))
 
 
 def a_mapping_outlives_a_lock():
@@ -95,8 +101,7 @@ def a_mapping_outlives_a_lock():
                 assert m[:] == b"o" * 9000
 
 
-for way, (before, after) in itertools.product((by_sendfile, by_splice, by_copy_file_range),
-                                              ((100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000))):
+for way, (before, after) in itertools.product((by_sendfile, by_splice, by_copy_file_range), SIZES):
     a_holder_copies_no_old_bytes(way, b"o" * before, b"n" * after)
     not_even_from_the_pages_of_another_reader(way, b"o" * before, b"n" * after)
 a_mapping_outlives_a_lock()
