@@ -127,6 +127,12 @@ by_subshell() {
 	exec 9>&-
 }
 
+by_inherited_file() {
+	flock 9
+	next_is new-0002 "in a subshell that has begun the value"
+	flock -u 9
+}
+
 # A read by this shell comes between the grant and the read of the holder.
 by_child_that_shares() {
 	mkfifo "$work/to-$name" "$work/from-$name"
@@ -144,6 +150,9 @@ a_known_holder_gets_the_present_value() {
 	in_the_middle by_own_request
 	in_the_middle by_subshell
 	in_the_middle by_child_that_shares
+	exec 9>"$(lock 1 inherited)"
+	(in_the_middle by_inherited_file)
+	exec 9>&-
 }
 
 # flock(1) and its command have ended, and a process that they started keeps the lock.
@@ -197,6 +206,25 @@ beside_another_worker() {
 	next_is old-0002 "with the file of another program's lock open"
 	end_of_other
 	exec 9>&-
+}
+
+beside_the_parent() {
+	touch "$work/reads-$lines"
+	wait_until 20 test -e "$work/locked-$lines"
+	next_is old-0002 "in a child that is older than its parent's lock"
+}
+
+a_parents_later_lock_leaves_the_version() {
+	local size
+
+	in_the_middle beside_the_parent &
+	for size in 6 2000; do
+		wait_until 20 test -e "$work/reads-$size"
+		exec 9>"$(lock 1 parent)"
+		flock 9
+		touch "$work/locked-$size"
+	done
+	wait $!
 }
 
 other_programs_locks_leave_the_version() {
@@ -286,6 +314,7 @@ run_cases \
 	a_known_holder_gets_the_present_value \
 	an_orphan_gets_no_old_bytes \
 	other_programs_locks_leave_the_version \
+	a_parents_later_lock_leaves_the_version \
 	older_locks_leave_the_version \
 	the_size_does_not_go_back_under_a_holder \
 	a_holder_copies_no_old_bytes \
