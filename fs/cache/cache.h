@@ -164,10 +164,11 @@ struct cached_handle {
 	struct cached_moment seen_at;
 	bool view_lost; /* with a killed predecessor: pages can be only those of `seen_version` */
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
+	bool has_got_pages; /* from this daemon, not from a predecessor */
 
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
-	bool warned_of_lock;         /* the log says that a read has failed */
+	bool warned_of_lock;         /* the log says that a read has failed, or got an old page */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */

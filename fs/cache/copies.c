@@ -4,7 +4,12 @@
  * For these calls the kernel asks for no attributes, also with direct I/O. It copies from the
  * version whose size it was told last, and a request for a page is too late to change that. So
  * the request fails if the caller has taken a lock since, and that version is out of date.
+ *
+ * A private mapping makes the same requests, and an error would kill its program. It keeps its
+ * version, with a warning.
  */
+#include <inttypes.h>
+
 #include "fs/cache/cache.h"
 #include "fs/proc/syscall.h"
 
@@ -21,6 +26,27 @@ static bool is_out_of_date(const struct cached_inode *c, const struct core_cache
 	}
 	return now->size != core_data_size(c->view) ||
 	       (c->page_readers == 0 && !core_data_same(c->view, now->data, now->size));
+}
+
+/* If /proc does not show the call, only a descriptor that has been read may have a mapping in use.
+ * The loader reads a program or a library before it maps it. */
+static bool counts_as_copy(const struct cached_handle *h, enum task_call_kind kind)
+{
+	bool is_read = h->pages || h->has_got_pages || h->last_off != 0 || h->next_off != 0;
+
+	return kind == TASK_CALL_SPLICE || (kind == TASK_CALL_UNKNOWN && !is_read);
+}
+
+static void warn_of_old_page(const struct cached_op *op)
+{
+	if (!op->h->warned_of_lock) {
+		op->h->warned_of_lock = true;
+		TRACE(&op->fs->o.trace, TRACE_WARN, "fs.old_page",
+			"pid=%" PRIu32
+			" text=\"a program that may hold a new lock maps or copies a value that "
+			"may be out of date. Open the file after locking\"",
+			cached_op_tid(op));
+	}
 }
 
 enum status cached_copy_check(struct cached_op *op)
@@ -42,10 +68,13 @@ enum status cached_copy_check(struct cached_op *op)
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
-	if (kind != TASK_CALL_SPLICE) {
-		return ST_OK; /* a mapping keeps its version, and an error would kill its program */
+	if (counts_as_copy(op->h, kind)) {
+		return may_wait ? ST_WAITING : ST_STALE;
 	}
-	return may_wait ? ST_WAITING : ST_STALE;
+	if (c->page_readers == 0) {
+		warn_of_old_page(op);
+	}
+	return ST_OK;
 }
 
 enum status cached_copy_prepare(struct cached_op *op, struct cached_inode *c)

@@ -282,7 +282,7 @@ the_size_does_not_go_back_under_a_holder() {
 }
 
 a_holder_copies_no_old_bytes() {
-	"$SOURCE/tests/mount/cache/locked_copies.py" "$(value 1 copied)" "$(value 2 copied)" "$(lock 1 copied)"
+	"$SOURCE/tests/mount/cache/locked_copies.py" "$(value 1 copied)" "$(value 2 copied)" "$(lock 1 copied)" "$cluster/node1/coordd.log"
 }
 
 # With the lock on its own descriptor, the reader is known without /proc.
@@ -302,9 +302,11 @@ a_daemon_that_sees_no_callers_gives_no_wrong_bytes() {
 	(umask 077 && ctl_on "${COORDFS_ON_CLIENTS:+-server}1" --json token --client | jq -r .token >"$work/token")
 	mkdir "$reads_in"
 	unshare --pid --fork --kill-child=TERM "$BUILD/coordd" --dir "$work/client" \
-		--mount "$reads_in" --connect "127.0.0.1:$port" --client-token "$work/token" --http off &
+		--mount "$reads_in" --connect "127.0.0.1:$port" --client-token "$work/token" --http off 2>"$work/client.log" &
 	wait_until 20 test -d "$reads_in/cache"
 	(in_the_middle unseen_reader)
+	"$SOURCE/tests/mount/cache/locked_copies.py" "$reads_in/cache/unseen" "$(value 2 unseen)" "$reads_in/locks/unseen" \
+		"$work/client.log" unseen
 	kill "$(pgrep -P $!)"
 	wait $!
 }

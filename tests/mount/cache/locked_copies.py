@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """locked_copies.py - copies values by sendfile(2) and its like, from descriptors that are older than the lock.
 
-usage: locked_copies.py HERE THERE LOCK
+usage: locked_copies.py HERE THERE LOCK LOG [unseen]
 
-HERE and THERE are the same name in cache/, through the mounts of two nodes.
+HERE and THERE are the same name in cache/, through the mounts of two nodes. LOG is that of the first node.
+unseen: its /proc does not show this program.
 """
 
 import concurrent.futures
@@ -15,7 +16,8 @@ import os
 import re
 import sys
 
-HERE, THERE, LOCK = sys.argv[1:4]
+HERE, THERE, LOCK, LOG = sys.argv[1:5]
+UNSEEN = sys.argv[5:] == ["unseen"]
 NUMBERS = itertools.count()
 MOST = 60000
 READS_DIRECTLY = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 5)
@@ -91,14 +93,33 @@ def not_even_from_the_pages_of_another_reader(copy, old, new):
             expect_true_or_stale(copy, f, new, len(old))
 
 
-def a_mapping_outlives_a_lock():
+def warnings():
+    with open(LOG, "rb") as log:
+        return log.read().count(b"WARN fs.old_page")
+
+
+def mapped_under_a_lock(begin):
+    """Returns what a mapping of a rewritten value shows, and the number of warnings about it."""
+    earlier = warnings()
     with open_and_replace(b"o" * 9000, b"o" * 9000) as f:
         os.fstat(f.fileno())
         with mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVATE, prot=mmap.PROT_READ) as m:
+            begin(f, m)
             with open(THERE + f.name[len(HERE):], "wb") as other:
                 other.write(b"n" * 9000)
             with locked():
-                assert m[:] == b"o" * 9000
+                try:
+                    got = through_a_pipe(lambda into: os.write(into, m))
+                except OSError as e:
+                    got = e.errno  # outside a call, this would be SIGBUS
+    return got, warnings() - earlier
+
+
+def a_mapping_outlives_a_lock():
+    kept = b"o" * 9000, 1
+    assert mapped_under_a_lock(lambda f, m: m[0]) == kept
+    assert mapped_under_a_lock(lambda f, m: f.read(832)) == kept  # as the loader does
+    assert mapped_under_a_lock(lambda f, m: None) == ((errno.EFAULT, 0) if UNSEEN else kept)
 
 
 for way, (before, after) in itertools.product((by_sendfile, by_splice, by_copy_file_range), SIZES):
