@@ -10,11 +10,11 @@ static void reply_attr(struct cached_op *op, const struct core_cache_info *info,
 {
 	struct stat st;
 
-	if ((op->to_set & FUSE_SET_ATTR_SIZE) != 0) {
-		cached_size_truncated(op->inode, info->size);
-	}
 	if (!op->attrs) {
 		cached_size_set_late(op->inode, info->size);
+	}
+	if ((op->to_set & FUSE_SET_ATTR_SIZE) != 0) {
+		cached_size_truncated(op->inode, info->size);
 	}
 	cached_stat(op->inode, info, &st);
 	(void)fuse_reply_attr(op->req, &st, timeout); /* the caller may be gone */

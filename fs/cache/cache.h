@@ -118,6 +118,7 @@ struct cached_inode {
 	uint32_t view_tid;        /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
 	bool has_pages;           /* the kernel may have pages, */
 	uint64_t page_version;    /* of this version */
+	uint64_t told_size;       /* as in a handle, for a holder's open(2) or fstat(2) */
 	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
 
 	/* size.c */
@@ -400,6 +401,9 @@ bool page_readers_are_behind(const struct cached_inode *c, const struct core_cac
  * the older version cannot be shown. */
 enum status page_reader_choose(struct cached_op *op, struct core_cache_info *info,
 	uint64_t *ret_off, uint64_t *ret_next_off);
+/* The request gets c->size. No reader may set that back under the holder of a lock. */
+void page_readers_note_size(
+	const struct cached_op *op, struct cached_inode *c, const struct core_cache_info *now);
 
 /* --- position.c ----------------------------------------------------------------------------- */
 
@@ -425,6 +429,10 @@ enum cached_holding cached_reader_holds(
 
 /* --- copies.c ------------------------------------------------------------------------------- */
 
+/* May the holder of a lock copy next, while the kernel's size may be wrong? */
+bool cached_copy_needs_size(const struct cached_inode *c);
+/* For a direct read. Results as of cached_show(). */
+enum status cached_copy_raise_size(struct cached_op *op);
 /* For a request for a page. ST_STALE: it must fail. ST_WAITING: return that from `run`. */
 enum status cached_copy_check(struct cached_op *op);
 /* The kernel keeps a replaced version for another thread. Has it drop the pages if the caller may

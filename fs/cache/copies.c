@@ -1,9 +1,10 @@
 /*
  * copies.c - sendfile(2), splice(2) and copy_file_range(2) by the holder of a lock.
  *
- * For these calls the kernel asks for no attributes, also with direct I/O. It copies from the
- * version whose size it was told last, and a request for a page is too late to change that. So
- * the request fails if the caller has taken a lock since, and that version is out of date.
+ * For these calls the kernel asks for no attributes, also with direct I/O. So while a lock is held,
+ * open(2) and fstat(2) wait until the kernel certainly has the size. The kernel copies from the
+ * version whose size it was told last, and a request for a page is too late to change that. So the
+ * request fails if the caller has taken a lock since, and that version is out of date.
  *
  * A private mapping makes the same requests, and an error would kill its program. It keeps its
  * version, with a warning.
@@ -11,11 +12,35 @@
 #include <inttypes.h>
 
 #include "fs/cache/cache.h"
+#include "fs/locks/locks.h"
 #include "fs/proc/syscall.h"
 
 static bool may_hold_lock(const struct cached_op *op, const struct cached_inode *c)
 {
 	return cached_reader_holds(op, &c->shown) != CACHED_HOLDS_NONE;
+}
+
+bool cached_copy_needs_size(const struct cached_inode *c)
+{
+	return (!cached_size_is_certain(c) || (c->has_late_size && c->late_size != c->size)) &&
+	       locks_are_held(c->fs);
+}
+
+/* Before Linux 6.5, copy_file_range(2) makes direct reads, but only up to the kernel's size. The
+ * program's next call finds the rest, if the size is raised during the last of them. */
+enum status cached_copy_raise_size(struct cached_op *op)
+{
+	struct cached_inode *c = op->inode;
+	const uint64_t end = (uint64_t)op->off + op->size;
+	struct core_cache_info now;
+
+	if (end < c->least_size || end > c->most_size ||
+		cached_file_info(op->fs, c->of, &now) != ST_OK || end >= now.size ||
+		!may_hold_lock(op, c)) {
+		return ST_OK;
+	}
+	op->sized = true;
+	return cached_show(op, c, &now);
 }
 
 /* Without a view, and for page readers at the same size, read.c gives the present bytes. */

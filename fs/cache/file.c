@@ -15,6 +15,7 @@
 #include "fs/cache/cache.h"
 #include "fs/cache/late_size.h"
 #include "fs/locks/handle.h"
+#include "fs/locks/locks.h"
 #include "fs/locks/record.h"
 #include "fs/proc/syscall.h"
 
@@ -158,6 +159,15 @@ static enum status empty(struct cached_op *op, const struct core_cache_info *inf
 	return cached_change(op, &change);
 }
 
+/* The kernel may have ignored the size in the answer to the lookup. */
+static bool writer_needs_size(const struct cached_op *op, const struct core_cache_info *info)
+{
+	const struct cached_inode *c = op->inode;
+
+	return (op->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDWR &&
+	       (c->size != info->size ? locks_are_held(op->fs) : cached_copy_needs_size(c));
+}
+
 static enum status open_run(struct cached_op *op);
 
 /* O_TRUNC fetches the bytes from the store, so that if_version can put them back. A value whose
@@ -184,7 +194,7 @@ static enum status open_run(struct cached_op *op)
 	if (st == ST_OK && !cached_may_access(op, &info, how)) {
 		return ST_STALE;
 	}
-	if (st == ST_OK && !is_writer(flags)) {
+	if (st == ST_OK && (!is_writer(flags) || writer_needs_size(op, &info))) {
 		st = cached_show(op, op->inode, &info);
 	} else if (st == ST_OK && (flags & O_TRUNC) != 0) {
 		st = empty(op, &info);

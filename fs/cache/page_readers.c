@@ -35,6 +35,19 @@ bool page_readers_are_behind(const struct cached_inode *c, const struct core_cac
 	return h != NULL;
 }
 
+void page_readers_note_size(
+	const struct cached_op *op, struct cached_inode *c, const struct core_cache_info *now)
+{
+	static const struct cached_moment ever;
+
+	if (op->h != NULL) {
+		op->h->told_size = 1 + c->size;
+	} else if (page_readers_are_behind(c, now) &&
+		   cached_reader_holds(op, &ever) != CACHED_HOLDS_NONE) {
+		c->told_size = 1 + c->size;
+	}
+}
+
 /* May a program that holds a lock be using the present size, through another descriptor? Nothing
  * shows for certain that it has finished, so the kernel's size cannot go back. */
 static bool is_size_in_use(const struct cached_op *op, const struct core_cache_info *now)
@@ -43,7 +56,8 @@ static bool is_size_in_use(const struct cached_op *op, const struct core_cache_i
 
 	DL_FOREACH (locks_are_held(op->fs) ? op->inode->handles : NULL, h) {
 		if (h != op->h &&
-			(h->told_size == 1 + now->size || h->told_size == CACHED_TOLD_ANY_SIZE)) {
+			(h->told_size == 1 + now->size || h->told_size == CACHED_TOLD_ANY_SIZE ||
+				op->inode->told_size == 1 + now->size)) {
 			return true;
 		}
 	}

@@ -217,6 +217,10 @@ static enum status data_of(struct cached_op *op, const struct core_data **ret_da
 			       ? ST_LOST
 			       : st;
 	}
+	st = cached_copy_raise_size(op);
+	if (st != ST_OK) {
+		return st;
+	}
 	if (!op->h->writes) {
 		return reader_data(op, ret_data);
 	}

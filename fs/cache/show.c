@@ -132,16 +132,16 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	c->view_tid = replaced ? 0 : c->view_tid;
 	set_version(c, info, c->readers == 0 ? NULL : info->data != NULL ? info->data : c->view);
 	/* The answer to setattr(2) sets the size by itself. */
-	st = prepare_kernel(op, c, info, op->sized || (replaced && op->to_set == 0));
+	st = prepare_kernel(op, c, info,
+		op->sized || (replaced && op->to_set == 0) ||
+			(op->attrs && c->handles != NULL && cached_copy_needs_size(c)));
 	if (st != ST_OK) {
 		return st;
 	}
 	if (info->data == now.data) {
 		c->shown = cached_moment_now(op->fs, cached_op_tid(op));
 	}
-	if (op->h != NULL) {
-		op->h->told_size = 1 + info->size;
-	}
+	page_readers_note_size(op, c, &now);
 	if (op->h != NULL && op->h->pages) {
 		cached_position_set(op->h, off, next_off);
 		if (next_off == 0 && now.data != NULL) {

@@ -48,6 +48,7 @@ static void count_late_size(struct cached_inode *c, bool has_inode_lock)
 
 void cached_size_set_late(struct cached_inode *c, uint64_t size)
 {
+	count_late_size(c, true);
 	cached_size_may_be(c, size);
 	c->late_size = size;
 	c->has_late_size = true;
@@ -88,6 +89,13 @@ static bool is_seek(const struct cached_op *op)
 	return op->attrs && op->h != NULL && !op->h->pages;
 }
 
+/* An open(2) may be followed by sendfile(2). So may fstat(2), but the kernel makes the same request
+ * with the inode's lock, which the check needs. */
+static bool waits_for_late_size(const struct cached_op *op, const struct cached_inode *c)
+{
+	return op->h != NULL ? op->h->pages : op->sized && cached_copy_needs_size(c);
+}
+
 enum status cached_size_prepare(
 	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
 {
@@ -96,7 +104,7 @@ enum status cached_size_prepare(
 	}
 	if (cached_size_may_go_back(c)) {
 		late_size_check(c);
-		if (op->h != NULL && op->h->pages) {
+		if (waits_for_late_size(op, c)) {
 			return wait_for_late_size(op, c);
 		}
 	}
@@ -111,7 +119,8 @@ enum status cached_size_prepare(
 	if (c->size_error != 0) { /* other calls take the size from their answer */
 		return op->h != NULL ? ST_LOST : ST_OK;
 	}
-	if (c->most_size > c->size) {
+	/* Unlike a descriptor's own call, stat(2) and a writer's open(2) fetch no bytes. */
+	if (c->most_size > c->size || (info->data == NULL && op->h == NULL)) {
 		c->job.sizing = NOTIFIER_SET_SIZE;
 	} else if (info->data != NULL) {
 		c->job.sizing = NOTIFIER_RAISE_SIZE;

@@ -259,8 +259,8 @@ a_lock_counts_after_a_takeover() {
 }
 
 # The lock is older than the slow reader's version, and so is not its own. The kernel has one size for both descriptors.
-size_is_kept() { # FUNCTION
-	local lines=6 name=size-$1
+size_is_kept() { # FUNCTION [SIZE_IN_PYTHON]
+	local lines=6 name=size-$1-$#
 
 	seq -f 'old-%04g' $lines >"$(value 2 "$name")"
 	http acquire
@@ -268,7 +268,7 @@ size_is_kept() { # FUNCTION
 		next_is old-0001 "the first line"
 		python3 -c 'import mmap; mmap.mmap(3, 1, prot=mmap.PROT_READ)' || skip "the value is not in the page cache"
 		replace
-		expect_equal 63 "$(python3 -c 'import os; print(os.lseek(4, 0, os.SEEK_END))')" "the size"
+		expect_equal 63 "$(python3 -c "import os; print(${2:-os.lseek(4, 0, os.SEEK_END)})")" "the size"
 		"$1"
 		next_is "$STALE" "while the new size may be in use"
 		http release
@@ -278,6 +278,7 @@ size_is_kept() { # FUNCTION
 
 the_size_does_not_go_back_under_a_holder() {
 	size_is_kept true
+	size_is_kept true 'os.fstat(4).st_size'
 	size_is_kept restart_node
 }
 

@@ -13,14 +13,12 @@ import fcntl
 import itertools
 import mmap
 import os
-import re
 import sys
 
 HERE, THERE, LOCK, LOG = sys.argv[1:5]
 UNSEEN = sys.argv[5:] == ["unseen"]
 NUMBERS = itertools.count()
 MOST = 60000
-READS_DIRECTLY = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 5)
 SIZES = (100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000)  # old and new
 
 
@@ -66,21 +64,19 @@ def locked():
     return lock
 
 
-def expect_true_or_stale(copy, f, new, old_size):
+def expect_true_or_stale(copy, f, new):
     try:
         got = copy(f)
     except OSError as e:
         assert e.errno == errno.ESTALE, e
     else:
-        # Linux 6.1 reads the present bytes directly for a descriptor that may write, up to the size that it knows.
-        is_cut = READS_DIRECTLY and copy is by_copy_file_range and f.mode != "rb" and got == new[:old_size]
-        assert got == new or is_cut, (copy.__name__, f.mode, len(new), len(got), got[:1])
+        assert got == new, (copy.__name__, f.mode, len(new), len(got), got[:1])
 
 
 def a_holder_copies_no_old_bytes(copy, old, new):
     for mode in "rb", "r+b":
         with open_and_replace(old, new, mode) as f, locked():
-            expect_true_or_stale(copy, f, new, len(old))
+            expect_true_or_stale(copy, f, new)
             assert os.fstat(f.fileno()).st_size == len(new)
             assert copy(f) == new
 
@@ -90,7 +86,7 @@ def not_even_from_the_pages_of_another_reader(copy, old, new):
         other.submit(copy, f).result()
         with locked():
             assert os.fstat(f.fileno()).st_size == len(new)
-            expect_true_or_stale(copy, f, new, len(old))
+            expect_true_or_stale(copy, f, new)
 
 
 def warnings():

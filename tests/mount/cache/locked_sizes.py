@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""locked_sizes.py - the holder of a lock gets the true size and bytes of a value that another node keeps shortening.
+"""locked_sizes.py - the holder of a lock gets the true size and bytes of a value that another node keeps resizing.
 
 usage: locked_sizes.py HERE THERE SECONDS
 
@@ -12,6 +12,7 @@ import multiprocessing
 import os
 import random
 import sys
+import tempfile
 import time
 
 HERE, THERE, SECONDS = *sys.argv[1:3], float(sys.argv[3])
@@ -24,21 +25,49 @@ def shorten(fd):
     fcntl.flock(fd, fcntl.LOCK_UN)
 
 
+def lengthen(fd):
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    os.write(fd, RECORD)
+    fcntl.flock(fd, fcntl.LOCK_UN)
+
+
 def read(fd):
     os.pread(fd, 4096, 0)
 
 
+def copy(fd):
+    with tempfile.TemporaryFile() as f:
+        while os.sendfile(f.fileno(), fd, f.tell(), 1 << 20):
+            pass
+        return os.pread(f.fileno(), 1 << 20, 0)
+
+
+def stat_and_copy(fd):
+    os.fstat(fd)
+    return copy(fd)
+
+
+def open_and_copy():
+    fd = os.open(HERE, os.O_RDWR)  # the built-in open() would call fstat(2)
+    try:
+        return copy(fd)
+    finally:
+        os.close(fd)
+
+
 def append(writer, reader):
-    """Each of the two descriptors is sometimes the first one to ask."""
+    """Each of the descriptors is sometimes the first one to ask."""
     calls = {
         "seek": lambda: os.lseek(writer, 0, os.SEEK_END),
         "seek with pages": lambda: os.lseek(reader, 0, os.SEEK_END),
         "read": lambda: os.pread(reader, 1 << 20, 0),
+        "stat and copy": lambda: stat_and_copy(writer),
+        "open and copy": open_and_copy,
     }
     fcntl.flock(writer, fcntl.LOCK_EX)
     got = {name: calls[name]() for name in random.sample(sorted(calls), len(calls))}
     value = os.pread(writer, 1 << 20, 0)
-    assert got == {"seek": len(value), "seek with pages": len(value), "read": value}, (got, value)
+    assert got == {name: len(value) if name.startswith("seek") else value for name in calls}, (got, value)
     os.write(writer, RECORD)
     fcntl.flock(writer, fcntl.LOCK_UN)
 
@@ -60,6 +89,7 @@ def main():
             (read, HERE, os.O_RDONLY),
             (os.fstat, HERE, os.O_RDONLY),
             (shorten, THERE, os.O_RDWR),
+            (lengthen, THERE, os.O_WRONLY | os.O_APPEND),
             (os.utime, THERE, os.O_RDWR),
         ]
     ]

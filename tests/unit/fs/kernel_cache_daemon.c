@@ -148,10 +148,14 @@ static const char *recall(const struct scenario *sc, struct world *w)
 
 /* --- requests ------------------------------------------------------------------------------- */
 
-/* cached_size_prepare() */
-static enum sizing sizing_for(const struct scenario *sc, struct daemon *d, const struct program *p)
+/* needs_size(), cached_size_prepare() */
+static enum sizing sizing_for(const struct scenario *sc, struct world *w, const struct program *p)
 {
-	if (p->call > CALL_READ) {
+	struct daemon *d = &w->d;
+	bool may_copy =
+		w->p[HOLDER].step != STEP_IDLE && !sc->stat_leaves_size && !sc->trusts_answers;
+
+	if (p->call > (may_copy ? CALL_STAT : CALL_READ)) {
 		return SIZING_KEEP;
 	}
 	if (sc->trusts_answers) {
@@ -166,6 +170,14 @@ static enum sizing sizing_for(const struct scenario *sc, struct daemon *d, const
 		return SIZING_KEEP;
 	}
 	return d->most_size > d->size ? SIZING_SET : SIZING_RAISE;
+}
+
+static bool waits_for_late_size(const struct scenario *sc, const struct program *p)
+{
+	bool opens = p->call == CALL_COPY && sc->opens_to_copy;
+
+	return (is_read(p->call) || p->call == CALL_PAGE_SEEK || opens) &&
+	       !sc->reads_before_late_size;
 }
 
 /* wait_for_late_size(). A read that gives up does no harm, so only lseek(2) does here. */
@@ -207,7 +219,7 @@ static uint8_t choose(const struct scenario *sc, const struct world *w, int i)
 /* The end of cached_show(). Returns whether a reader is behind. */
 static bool note_answer(const struct scenario *sc, struct world *w, int who)
 {
-	bool has_descriptor = w->p[who].call <= CALL_READ, any_behind = false;
+	bool uses_size = w->p[who].call <= CALL_COPY, any_behind = false;
 
 	for (int i = 0; i < PROGRAMS; i++) {
 		if ((sc->calls[i] & BIT(CALL_READ_ON)) == 0) {
@@ -217,7 +229,7 @@ static bool note_answer(const struct scenario *sc, struct world *w, int who)
 			(i == who && is_read(w->p[i].call) && w->d.view == w->value)) {
 			w->d.seen[i] = 1 + w->value;
 		}
-		if (who == HOLDER && has_descriptor) {
+		if (who == HOLDER && uses_size) {
 			w->d.told_size = 1 + w->d.size;
 		}
 		any_behind = any_behind || is_behind(w, i);
@@ -242,11 +254,10 @@ static const char *show(const struct scenario *sc, struct world *w, struct progr
 		return "gets ESTALE";
 	}
 	set_version(d, shown);
-	if (size_may_go_back(d) && (is_read(p->call) || p->call == CALL_PAGE_SEEK) &&
-		!sc->reads_before_late_size) {
+	if (size_may_go_back(d) && waits_for_late_size(sc, p)) {
 		return wait_for_late_size(p);
 	}
-	d->sizing = sizing_for(sc, d, p);
+	d->sizing = sizing_for(sc, w, p);
 	if (d->sizing != SIZING_KEEP || (d->has_pages && d->page_version != shown)) {
 		invalidate(d, CAUSE_PREPARATION);
 		p->step = STEP_PREPARED;
@@ -254,6 +265,7 @@ static const char *show(const struct scenario *sc, struct world *w, struct progr
 	}
 	any_behind = note_answer(sc, w, i);
 	if (p->call == CALL_TOUCH) {
+		count_late_size(d, true);
 		set_late_size(sc, d, d->size);
 	} else if (!d->recalled && !any_behind) {
 		p->may_cache = sc->trusts_answers ? d->most_size <= d->size

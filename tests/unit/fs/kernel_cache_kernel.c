@@ -8,9 +8,14 @@
 
 #include "coordfs/util.h"
 
+static bool uses_page(const struct program *p)
+{
+	return is_read(p->call) || p->call == CALL_COPY;
+}
+
 static bool locks_inode(const struct program *p)
 {
-	return p->step != STEP_IDLE && !is_read(p->call) && p->call != CALL_STAT &&
+	return p->step != STEP_IDLE && !uses_page(p) && p->call != CALL_STAT &&
 	       p->call != CALL_CHECK;
 }
 
@@ -113,7 +118,7 @@ static const char *use_answer(struct world *w, int i)
 	return "uses its answer";
 }
 
-/* filemap_read() */
+/* filemap_read(), filemap_splice_read() */
 static const char *find_page(struct search *s, struct world *w, int i)
 {
 	struct program *p = &w->p[i];
@@ -149,7 +154,7 @@ static const char *use_size(struct search *s, struct world *w, int i)
 {
 	const struct program *p = &w->p[i];
 
-	if (is_read(p->call)) {
+	if (uses_page(p)) {
 		return find_page(s, w, i);
 	}
 	if (i == OWN_STAT) {
@@ -190,8 +195,9 @@ static const char *advance(struct search *s, struct world *w, int i)
 static void start_calls(struct search *s, const struct world *w, int i)
 {
 	static const char *const names[CALLS] = {"calls lseek", "calls lseek with the page cache",
-		"reads on", "calls pread", "calls fstat", "looks the inode up", "calls unlink",
-		"calls utimensat", "calls ftruncate", "appends"};
+		"reads on", "calls pread", "calls fstat and sendfile", "calls fstat",
+		"looks the inode up", "calls unlink", "calls utimensat", "calls ftruncate",
+		"appends"};
 
 	if (i == HOLDER && w->d.recalled && !search_scenario(s)->idle_recalls) {
 		return;

@@ -39,6 +39,7 @@ enum call {
 	CALL_PAGE_SEEK, /* the same on a descriptor that uses the page cache */
 	CALL_READ_ON,   /* read(2) from the page cache, in the middle of a version */
 	CALL_READ,      /* pread(2) of the whole value from the page cache */
+	CALL_COPY,      /* fstat(2) or open(2), then sendfile(2) of the whole value */
 	CALL_STAT,      /* fstat(2), or a lookup */
 	CALL_CHECK,     /* the lookup of the child of late_size.c */
 	CALL_UNLINK,    /* of another name of the value */
@@ -113,7 +114,7 @@ struct daemon {
 	uint8_t late_is_over;
 	uint8_t has_pages, page_version;
 	uint8_t seen[PROGRAMS]; /* of the descriptors for CALL_READ_ON: 1 + the value; 0: none */
-	uint8_t told_size;      /* of the holder's descriptor */
+	uint8_t told_size;      /* to the holder */
 	uint8_t job, job_cause, sizing, refused, again;
 };
 
@@ -140,6 +141,7 @@ struct scenario {
 	bool idle_recalls;        /* the line may go at any time: another node sets a time, or it is
 				     evicted */
 	bool kills;
+	bool opens_to_copy; /* CALL_COPY begins with open(2) */
 	enum lock_kind lock;
 
 	/* The other design: callers rely on their own answers for a smaller size. A recall then
@@ -151,6 +153,7 @@ struct scenario {
 	bool ignores_late_sizes;
 	bool reads_before_late_size; /* page readers do not wait until it is over */
 	bool forgets_told_size;      /* in a takeover */
+	bool stat_leaves_size;       /* also while a lock is held */
 	bool ignores_result;         /* of its own lookup */
 };
 

@@ -17,6 +17,7 @@
 #define SEEK BIT(CALL_SEEK)
 #define READ BIT(CALL_READ)
 #define READ_ON BIT(CALL_READ_ON)
+#define COPY BIT(CALL_COPY)
 #define STAT BIT(CALL_STAT)
 #define CHECK BIT(CALL_CHECK)
 #define UNLINK BIT(CALL_UNLINK)
@@ -136,6 +137,29 @@ static void the_result_of_the_lookup_must_be_checked(void **state)
 	breaks((struct scenario){.calls = {READ, UNLINK}, .ignores_result = true}, CAUSE_NONE);
 }
 
+static void a_copy_is_right_after_fstat(void **state)
+{
+	holds((struct scenario){
+		.calls = {COPY | CHANGE, LOOK | COPY | UNLINK}, .idle_recalls = true});
+	holds((struct scenario){.calls = {COPY, READ, STAT}});
+	holds((struct scenario){.calls = {COPY | CHANGE, READ}, .kills = true});
+	holds((struct scenario){.calls = {COPY, READ_ON}});
+}
+
+static void a_copy_after_open_is_right_beside_a_change_of_attributes(void **state)
+{
+	struct scenario sc = {.calls = {COPY, TOUCH, STAT}, .opens_to_copy = true};
+
+	holds(sc);
+	sc.reads_before_late_size = true;
+	breaks(sc, CAUSE_NONE);
+}
+
+static void fstat_must_set_the_size_for_a_copy(void **state)
+{
+	breaks((struct scenario){.calls = {COPY, READ}, .stat_leaves_size = true}, CAUSE_NONE);
+}
+
 /* --- readers in the middle of an older version ------------------------------------------------ */
 
 static void a_holder_never_reads_on_in_an_old_version(void **state)
@@ -182,6 +206,9 @@ int main(void)
 		cmocka_unit_test(a_read_must_wait_for_a_late_size),
 		cmocka_unit_test(late_sizes_must_be_counted),
 		cmocka_unit_test(the_result_of_the_lookup_must_be_checked),
+		cmocka_unit_test(a_copy_is_right_after_fstat),
+		cmocka_unit_test(a_copy_after_open_is_right_beside_a_change_of_attributes),
+		cmocka_unit_test(fstat_must_set_the_size_for_a_copy),
 		cmocka_unit_test(a_holder_never_reads_on_in_an_old_version),
 		cmocka_unit_test(the_rule_holds_beside_a_slow_reader_across_a_kill),
 		cmocka_unit_test(every_kind_of_lock_must_be_counted),
