@@ -326,6 +326,7 @@ uint64_t cached_st_ino(uint64_t file);
 unsigned cached_attr_of(const struct cached_op *op, struct core_cache_attr *ret_attr);
 
 struct cached_file *cached_file_find(struct fs *fs, uint64_t file); /* NULL: there is none */
+bool cached_file_is_open(const struct cached_file *f);
 /* Finds or makes the file. The caller gives it an inode. */
 struct cached_file *cached_file_get(struct fs *fs, uint64_t file);
 /* Makes an inode that has no number yet. */

@@ -179,7 +179,7 @@ static void keep_last_value(
 	f->attr = *attr;
 }
 
-static bool has_handles(const struct cached_file *f)
+bool cached_file_is_open(const struct cached_file *f)
 {
 	const struct cached_inode *c = f->inodes;
 
@@ -203,7 +203,7 @@ static bool file_gone(struct fs *fs, uint64_t file, const struct core_cache_info
 	h = newest_seen(f);
 	if (last != NULL && last->data == NULL) {
 		if (h == NULL || h->seen_version < last->version) {
-			return has_handles(f) || last->size <= FETCHED_MAX;
+			return cached_file_is_open(f) || last->size <= FETCHED_MAX;
 		}
 		last = NULL; /* a handle here has it */
 	}

@@ -66,6 +66,13 @@ static const struct core_data *seen(const struct cached_handle *h)
 	return is_within_version(h) || h->pages || h->inode->of->gone ? h->seen : NULL;
 }
 
+/* The kernel may remember a removed value for ever. If a program is just opening it, the successor
+ * answers ESTALE, and the kernel looks the name up again. */
+static const struct core_data *removed_bytes(const struct cached_file *f)
+{
+	return cached_file_is_open(f) ? f->data : NULL;
+}
+
 static void versions_find(const struct fs *fs, struct versions *v)
 {
 	const struct cached_file *f;
@@ -73,7 +80,7 @@ static void versions_find(const struct fs *fs, struct versions *v)
 	const struct cached_handle *h;
 
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
-		(void)number_of(v, f->data); /* numbers are asked for again below */
+		(void)number_of(v, removed_bytes(f)); /* numbers are asked for again below */
 		DL_FOREACH (f->inodes, c) {
 			(void)number_of(v, c->view);
 			DL_FOREACH (c->handles, h) {
@@ -174,7 +181,7 @@ static void put_file(struct fs *fs, const struct cached_file *f, struct versions
 	w.written_here = f->written_here;
 	w.gone = f->gone;
 	w.lost = f->lost;
-	w.bytes = number_of(v, f->data);
+	w.bytes = number_of(v, removed_bytes(f));
 	w.attr = &attr;
 	SAVE(fs, VALUE_FILE, value_file, w.file, &w);
 }

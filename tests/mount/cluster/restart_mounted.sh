@@ -154,6 +154,24 @@ a_large_value_that_is_being_read_is_in_the_way() {
 	rm "$(mnt 1)/cache/large"
 }
 
+# The kernel of node 1 still knows the inodes.
+values_that_nobody_has_open_are_not_in_the_way() {
+	local name
+
+	for name in removed moved rewritten; do
+		truncate -s 65M "$(mnt 2)/cache/$name"
+		head -c 1 "$(mnt 1)/cache/$name" >"$work/out"
+	done
+	rm "$(mnt 2)/cache/removed"
+	echo new >"$(mnt 2)/cache/moved.new"
+	mv "$(mnt 2)/cache/moved.new" "$(mnt 2)/cache/moved"
+	echo new >"$(mnt 2)/cache/rewritten"
+	replace 1
+	expect_failure cat "$(mnt 1)/cache/removed"
+	expect_equal "new new" "$(cat "$(mnt 1)"/cache/{moved,rewritten} | xargs)" "the values"
+	rm "$(mnt 1)"/cache/{moved,rewritten}
+}
+
 # Copies the names in the working directory until the test stops it.
 sits_in_the_mount() { # NODE
 	cd "$(mnt "$1")/cache"
@@ -345,6 +363,7 @@ run_cases \
 	a_reader_that_waits_goes_on \
 	programs_under_load_notice_a_pause \
 	a_large_value_that_is_being_read_is_in_the_way \
+	values_that_nobody_has_open_are_not_in_the_way \
 	the_installed_program_takes_over \
 	a_node_can_be_stopped_meanwhile \
 	a_node_can_be_removed_meanwhile
