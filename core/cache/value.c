@@ -143,6 +143,19 @@ enum status core_cache_info(struct core *c, uint64_t file, struct core_cache_inf
 	return ST_WAITING;
 }
 
+bool core_cache_peek(struct core *c, uint64_t file, struct core_cache_info *ret_info)
+{
+	struct node *n = node_of_core(c);
+	const struct value *v = state_value(n->state, file);
+	const struct cache_line *l = v != NULL ? line_find(n, cache_key_of(v)) : NULL;
+
+	if (l == NULL || !line_reads(n, l) || value_is_closed(n, v)) {
+		return false;
+	}
+	value_describe(v, l, l->images != NULL ? image_find(n, file) : NULL, ret_info);
+	return true;
+}
+
 static void line_arrived(void *arg, enum status st, uint64_t file)
 {
 	/* The next core_cache_is_current() finds the line, or asks again. */

@@ -15,6 +15,7 @@ enum op_state {
 	OP_SUBMITTED, /* its command is on its way into the log, or in it with the result unknown */
 	OP_WAITING,   /* it waits in the lock table */
 	OP_CANCELLING, /* the same, and its cancel is on its way into the log */
+	OP_DELAYED,    /* granted; the answer waits for the front-end (delayed_grants.c) */
 	OP_DONE,       /* on the list of answers */
 };
 
@@ -65,6 +66,7 @@ struct core_op {
 	struct deferred *deferred;      /* borrowed: OP_QUEUED behind a question (delegation.c) */
 	bool local;                     /* granted under a delegation */
 	uint64_t local_seq;             /* with `local`: for the undo; 0: nothing has changed */
+	uint64_t delay;                 /* core_grant.id, until the grant is answered; 0: none */
 	uint64_t deadline_ms;
 	struct core_task task;
 	struct core_task opener;
@@ -222,6 +224,8 @@ struct locks {
 	struct core_op *seen;     /* likewise */
 	uint64_t undone_seq;      /* the last command that gives something back to the log */
 	uint64_t due_ms;          /* before that, no operation reaches its deadline */
+	uint64_t last_delay;      /* the last core_grant.id */
+	size_t n_delayed;         /* operations that have one */
 	struct handoffs handoffs;
 	struct creates creates;
 	struct delegations delegations;
@@ -281,6 +285,15 @@ void locks_task_to_wire(const struct core_op *op, Wire__Task *ret_wire);
 Wire__LockKind lock_kind_to_wire(struct core_owner owner);
 Wire__LockRelease lock_release_to_wire(
 	struct core_name name, struct core_owner owner, struct core_range range);
+
+/* --- delayed_grants.c ------------------------------------------------------------------------- */
+
+/* The operation is about to be answered. True: it is a grant, and is OP_DELAYED now. */
+bool delayed_begin(struct node *n, struct core_op *op);
+/* The operation ends, or starts anew. */
+void delayed_end(struct node *n, struct core_op *op);
+/* A forced release has taken this claim of ours. */
+void delayed_broken(struct node *n, const struct claim *c);
 
 /* --- handoff.c -------------------------------------------------------------------------------- */
 

@@ -235,6 +235,7 @@ static void op_unlink(struct node *n, struct core_op *op)
 	blocked_end(n, op);
 	delegation_forget_op(op);
 	locks_uncount(n, op);
+	delayed_end(n, op);
 	if (op->state == OP_DONE) {
 		DL_DELETE(n->locks->answers, op);
 	} else {
@@ -287,8 +288,10 @@ bool locks_answer(struct node *n)
 	DL_COUNT(n->locks->answers, op, waiting);
 	any = waiting > 0;
 	for (; waiting > 0 && (op = n->locks->answers) != NULL; waiting--) {
-		op_unlink(n, op);
-		answer(n, op);
+		if (!delayed_begin(n, op)) {
+			op_unlink(n, op);
+			answer(n, op);
+		}
 	}
 	return any;
 }
@@ -730,7 +733,6 @@ static void recall_answers(struct node *n)
 		if (op->acquire && op->status == ST_OK) {
 			DL_DELETE(n->locks->answers, op);
 			op->state = OP_QUEUED;
-			op->local = false;
 			DL_APPEND(n->locks->all, op);
 			locks_set_deadline(n, op, op->deadline_ms);
 		}
@@ -747,6 +749,8 @@ void locks_session_lost(struct node *n)
 	recall_answers(n);
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {
 		op->seq = 0;
+		op->local = false;
+		delayed_end(n, op);
 		blocked_end(n, op);
 		if (op->owner.kind != CORE_FLOCK) {
 			locks_uncount(n, op);
@@ -781,7 +785,7 @@ void locks_shutdown(struct node *n)
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {
 		if (may_replace(n, op)) {
 			core_lock_give_up(core_of_node(n), op);
-		} else if (!op->acquire && op->state == OP_SUBMITTED) {
+		} else if (!op->acquire && (op->state == OP_SUBMITTED || op->state == OP_DELAYED)) {
 			locks_finish(n, op, ST_TIMEOUT, 0); /* it may outlast the session */
 		} else {
 			locks_finish(n, op, ST_SHUTDOWN, 0);

@@ -445,6 +445,7 @@ void names_broken(struct node *n, const struct lock *l, const struct claim *c)
 		return;
 	}
 	take_back_answer(n, c);
+	delayed_broken(n, c);
 	if (c->name) {
 		tell_lost(n, l, c);
 	} else if (n->listener.broken != NULL) {
@@ -507,7 +508,7 @@ static bool is_asked_for(const struct node *n, const struct session *now, const 
 	DL_FOREACH (n->locks->all, op) {
 		const struct outcome *o;
 
-		if (!is_about(op, c) || op->seq == 0) {
+		if (!is_about(op, c) || op->seq == 0 || op->state == OP_DELAYED) {
 			continue;
 		}
 		o = state_outcome(now, op->seq); /* looks through a list */

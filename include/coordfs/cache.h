@@ -101,6 +101,9 @@ struct core_cache_info {
 enum status core_cache_find(
 	struct core *c, uint64_t dir, struct core_name name, struct core_cache_info *ret_info);
 enum status core_cache_info(struct core *c, uint64_t file, struct core_cache_info *ret_info);
+/* Is `ret_info` certainly the present value? It may lack the bytes. This does not count as a use.
+ */
+bool core_cache_peek(struct core *c, uint64_t file, struct core_cache_info *ret_info);
 
 /* Is local memory certainly up to date about this name? If not, the node asks for the name's line
  * in the background, so that a later call returns true. */

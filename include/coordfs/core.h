@@ -146,6 +146,18 @@ void core_interrupt(struct core *c, struct core_op *op);
  */
 void core_lock_give_up(struct core *c, struct core_op *op);
 
+/* For core_listener.prepare_grant. */
+struct core_grant {
+	uint64_t id;
+	struct core_task task; /* the caller */
+	uint64_t leased_to;    /* the owner, if the request has a `lease_ms`; otherwise 0 */
+};
+
+/* The grant may be answered now. Does nothing if its operation has ended or started anew. */
+void core_grant_prepared(struct core *c, uint64_t id);
+/* Was core_listener.prepare_grant called for a grant that is not answered yet? */
+bool core_grants_are_delayed(struct core *c);
+
 /* Release what the owner holds: for CORE_RECORD, in `range`; otherwise `range` is unused. Does
  * nothing if the owner holds nothing. This returns at once and the release is committed later, but
  * before all later requests of this node. Waits of a CORE_RECORD owner go on. While an operation of
@@ -371,6 +383,9 @@ struct core_listener {
 	 * This function is then called again with the bytes. Until then core_cache_info() says
 	 * ST_WAITING, or ST_NOT_FOUND if they are lost. */
 	bool (*cache_gone)(void *ctx, const struct core_cache_info *last);
+	/* A lock of any kind is granted, and its caller is about to be told. false: that waits for
+	 * core_grant_prepared(). The operation can still be interrupted, time out or start anew. */
+	bool (*prepare_grant)(void *ctx, const struct core_grant *grant);
 	/* The former process has handed over to this one, whose front-end knows all that it had
 	 * open. From here on the session goes on, or it is lost, and session_lost was called. The
 	 * front-end now asks again for all that the former one was asked for and has not answered.

@@ -527,9 +527,28 @@ static void name_lost(void *ctx, struct core_name name, const struct core_task *
 	makers_name_lost(ctx, name);
 }
 
+static void grant_prepared(struct sim *s, struct sim_event *e)
+{
+	core_grant_prepared(node_core(s->nodes[e->node].node), e->a);
+}
+
+/* The mount refreshes the values that the new holder has open. */
+static bool prepare_grant(void *ctx, const struct core_grant *grant)
+{
+	const struct sim_node *n = ctx;
+	struct sim *s = n->sim;
+
+	if (!sim_has(s, WITH_SLOW_GRANTS) || rng_permille(&s->rng, 500)) {
+		return true;
+	}
+	sim_at(s, s->now_us + rng_magnitude(&s->rng, 5, 300 * SIM_MS), n->id, grant_prepared)->a =
+		grant->id;
+	return false;
+}
+
 void clients_listener(struct sim_node *n, struct core_listener *ret_listener)
 {
 	*ret_listener = (struct core_listener){n, session_lost, orphan, .name_lost = name_lost,
 		.blocked = blocked, .cache_drop = values_drop, .cache_gone = values_gone,
-		.taken_over = takeovers_done};
+		.prepare_grant = prepare_grant, .taken_over = takeovers_done};
 }

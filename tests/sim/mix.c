@@ -30,6 +30,7 @@ static const struct {
 	{WITH_FATES, "fates", 0, 0},
 	{WITH_LOSSES, "losses", 0, 0},
 	{WITH_RULES, "rules", 0, 0},
+	{WITH_SLOW_GRANTS, "slow-grants", 0, 0},
 };
 
 static const struct {

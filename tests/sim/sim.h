@@ -814,17 +814,18 @@ enum sim_feature {
 	WITH_TAKEOVERS = 1 << 1, /* the next process may take over from one that has ended */
 	WITH_QUEUES = 1 << 2,
 	WITH_VALUES = 1 << 3,
-	WITH_STORE = 1 << 4,       /* the bytes of messages and values are not in the log */
-	WITH_BACKLOG = 1 << 5,     /* messages on disk */
-	WITH_NEW_OPTIONS = 1 << 6, /* restarts.c */
-	WITH_DRIFT = 1 << 7,       /* clocks differ in rate by nearly as much as a lease allows */
-	WITH_MOMENTS = 1 << 8,     /* faults follow changes of a node's role (moments.c) */
-	WITH_KILLS = 1 << 9,       /* kills follow changes of a node's journal (moments.c) */
-	WITH_MAKERS = 1 << 10,     /* a user on each node locks by name */
-	WITH_DAMAGE = 1 << 11,     /* of the messages on disk, if there are any */
-	WITH_FATES = 1 << 12,      /* of jobs (jobs_fates.c) */
-	WITH_LOSSES = 1 << 13,     /* damage of all copies, for good (jobs_losses.c) */
-	WITH_RULES = 1 << 14,      /* in the tokens of client mounts (rules.c) */
+	WITH_STORE = 1 << 4,        /* the bytes of messages and values are not in the log */
+	WITH_BACKLOG = 1 << 5,      /* messages on disk */
+	WITH_NEW_OPTIONS = 1 << 6,  /* restarts.c */
+	WITH_DRIFT = 1 << 7,        /* clocks differ in rate by nearly as much as a lease allows */
+	WITH_MOMENTS = 1 << 8,      /* faults follow changes of a node's role (moments.c) */
+	WITH_KILLS = 1 << 9,        /* kills follow changes of a node's journal (moments.c) */
+	WITH_MAKERS = 1 << 10,      /* a user on each node locks by name */
+	WITH_DAMAGE = 1 << 11,      /* of the messages on disk, if there are any */
+	WITH_FATES = 1 << 12,       /* of jobs (jobs_fates.c) */
+	WITH_LOSSES = 1 << 13,      /* damage of all copies, for good (jobs_losses.c) */
+	WITH_RULES = 1 << 14,       /* in the tokens of client mounts (rules.c) */
+	WITH_SLOW_GRANTS = 1 << 15, /* front-ends delay grants (clients.c) */
 };
 
 struct sim_options {

@@ -61,6 +61,7 @@ unit_tests = [
   ['node/handoff_node', 'core', [], node_world],
   ['node/health', 'core', [], node_world],
   ['node/killed', 'core', [], node_world],
+  ['node/delayed_grants', 'core', [], node_world],
   ['node/name_node', 'core', [], node_world],
   ['node/node', 'core', [], node_world],
   ['node/node_events', 'core', [], node_world],
