@@ -17,7 +17,8 @@
  *    file.c, read.c open, close and read of a value
  *    position.c     whether a read continues in the version that it began with
  *    reader_locks.c whether a reader holds a new lock
- *    copies.c       sendfile(2) and its like, for the holder of a lock
+ *    grants.c       refreshes the open values of a program that gets a lock
+ *    copies.c       sendfile(2) and its like, if a value changes after that
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
@@ -53,6 +54,7 @@
 
 #define WRITTEN_VERSION (UINT64_C(1) << 63)
 
+struct cached_grant;
 struct cached_handle;
 struct cached_op;
 
@@ -93,11 +95,12 @@ struct cached_inode {
 	struct cached_file *of; /* borrowed: lives while it has inodes */
 	struct cached_inode *prev, *next;
 	uint64_t nlookup;
-	struct cached_handle *handles; /* utlist; owned */
-	unsigned writers;              /* handles that may write */
-	unsigned readers;              /* the other handles */
-	unsigned page_readers;         /* readers that use the page cache */
-	uint64_t dir;                  /* the name by which it was looked up last */
+	struct cached_handle *handles;              /* utlist; owned */
+	struct cached_inode *open_prev, *open_next; /* cached_state->open */
+	unsigned writers;                           /* handles that may write */
+	unsigned readers;                           /* the other handles */
+	unsigned page_readers;                      /* readers that use the page cache */
+	uint64_t dir;                               /* the name by which it was looked up last */
 	size_t name_len;
 	char *name;       /* owned */
 	bool unconfirmed; /* that lookup was answered from old knowledge: the name may be gone */
@@ -115,10 +118,12 @@ struct cached_inode {
 	uint64_t version;
 	struct cached_moment shown; /* of `version` */
 	struct core_data *view;     /* owned: the bytes, while there are readers; or NULL */
-	uint32_t view_tid;        /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
-	bool has_pages;           /* the kernel may have pages, */
-	uint64_t page_version;    /* of this version */
-	uint64_t told_size;       /* as in a handle, for a holder's open(2) or fstat(2) */
+	uint32_t view_tid;     /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
+	bool has_pages;        /* the kernel may have pages, */
+	uint64_t page_version; /* of this version */
+	uint64_t told_size;    /* as in a handle, for a grant, or a holder's open(2) or fstat(2) */
+	bool is_refreshed;     /* for a grant, while page readers were behind */
+	bool warned_of_grant;  /* the log says that it could not be refreshed */
 	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
 
 	/* size.c */
@@ -152,7 +157,9 @@ struct cached_handle {
 	struct cached_inode *inode;        /* borrowed: lives while it has handles */
 	struct cached_handle *prev, *next; /* inode->handles */
 	bool writes;
-	bool pages; /* read(2) uses the kernel's page cache */
+	bool write_only;
+	bool executes; /* opened by execve(2) */
+	bool pages;    /* read(2) uses the kernel's page cache */
 	uint32_t opener_tid;
 	uint64_t opened_at;       /* task_clock() */
 	struct lock_handle *lock; /* owned; NULL: no lock was asked for */
@@ -165,7 +172,6 @@ struct cached_handle {
 	struct cached_moment seen_at;
 	bool view_lost; /* with a killed predecessor: pages can be only those of `seen_version` */
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
-	bool has_got_pages; /* from this daemon, not from a predecessor */
 
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
@@ -204,6 +210,7 @@ struct cached_listing {
 
 struct cached_state {
 	struct cached_file *files; /* uthash */
+	struct cached_inode *open; /* utlist (open_prev, open_next): those with handles */
 	struct cached_op *ops;     /* utlist; waiting */
 	uv_timer_t check;          /* runs while one of `ops` may have to be given up */
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
@@ -237,6 +244,12 @@ static inline bool cached_may_be_named(const struct cached_inode *c)
 static inline bool cached_size_is_certain(const struct cached_inode *c)
 {
 	return c->least_size == c->size && c->most_size == c->size;
+}
+
+/* May the kernel have another size than it was told last, now or after the answer to a change? */
+static inline bool cached_size_may_differ(const struct cached_inode *c)
+{
+	return !cached_size_is_certain(c) || (c->has_late_size && c->late_size != c->size);
 }
 
 /* May the answer to a change still give the kernel another size than it was told last? */
@@ -428,12 +441,19 @@ struct cached_moment cached_moment_now(const struct fs *fs, uint32_t tid);
 enum cached_holding cached_reader_holds(
 	const struct cached_op *op, const struct cached_moment *since);
 
+/* --- grants.c --------------------------------------------------------------------------------- */
+
+/* core_listener.prepare_grant */
+bool cached_prepare_grant(void *fs, const struct core_grant *grant);
+/* The request that has a `grant` has ended. */
+void cached_grant_refreshed(struct cached_op *op, enum status st);
+/* The holder of a lock may have the inode open, which is out of date because of the request. */
+void cached_grant_warn(const struct cached_op *op, enum status st);
+
 /* --- copies.c ------------------------------------------------------------------------------- */
 
 /* May the holder of a lock copy next, while the kernel's size may be wrong? */
 bool cached_copy_needs_size(const struct cached_inode *c);
-/* For a direct read. Results as of cached_show(). */
-enum status cached_copy_raise_size(struct cached_op *op);
 /* For a request for a page. ST_STALE: it must fail. ST_WAITING: return that from `run`. */
 enum status cached_copy_check(struct cached_op *op);
 /* The kernel keeps a replaced version for another thread. Has it drop the pages if the caller may
@@ -456,7 +476,10 @@ typedef enum status cached_decided_fn(struct cached_op *op, enum status st, uint
 
 struct cached_op {
 	struct fs *fs;
-	fuse_req_t req;                           /* NULL: nobody waits */
+	fuse_req_t req;             /* NULL: nobody waits, or `grant` does */
+	struct cached_grant *grant; /* borrowed; then `inode` becomes NULL when it is closed */
+	bool yields;                /* with `grant`: page readers may set the size back */
+	uint32_t grant_tid;         /* who gets the lock; 0: unknown */
 	enum status (*run)(struct cached_op *op); /* NULL: the request begins with `ask` */
 	struct core_cache_op *(*ask)(struct cached_op *op); /* NULL: asks for the value */
 	cached_decided_fn *decided;
@@ -526,6 +549,8 @@ void cached_op_start(struct cached_op *op);
 void cached_op_answer(void *op, enum status st, uint64_t file);
 /* Call this before the kernel is told to drop the inode's pages: answers requests that lock one. */
 void cached_ops_unlock(struct fs *fs, struct cached_inode *c);
+/* The inode has no handle any more: no grant waits for it. */
+void cached_ops_closed(struct fs *fs, const struct cached_inode *c);
 /* For `run`: waits until the invalidation of the inode is over. Returns ST_WAITING. */
 enum status cached_op_park(struct cached_op *op, struct cached_inode *c);
 void cached_ops_unpark(struct cached_inode *c);
@@ -533,7 +558,8 @@ void cached_ops_shutdown(struct fs *fs);
 
 static inline uint32_t cached_op_tid(const struct cached_op *op)
 {
-	return (uint32_t)fuse_req_ctx(op->req)->pid; /* 0: of another pid namespace */
+	/* 0: of another pid namespace */
+	return op->grant != NULL ? op->grant_tid : (uint32_t)fuse_req_ctx(op->req)->pid;
 }
 
 /* Turns ST_WAITING into ST_OK if only the bytes are missing and the request does not need them. */

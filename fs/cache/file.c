@@ -32,6 +32,9 @@ void cached_handle_add(struct cached_handle *h)
 {
 	struct cached_inode *c = h->inode;
 
+	if (c->handles == NULL) {
+		DL_APPEND2(c->fs->cached_state->open, c, open_prev, open_next);
+	}
 	DL_APPEND(c->handles, h);
 	c->writers += h->writes;
 	c->readers += !h->writes;
@@ -50,6 +53,8 @@ struct cached_handle *cached_handle_new(
 	h->id = ids_new(&fs->handles, h);
 	h->inode = c;
 	h->writes = is_writer(flags);
+	h->write_only = (flags & O_ACCMODE) == O_WRONLY;
+	h->executes = (flags & OPEN_FOR_EXEC) != 0;
 	h->pages = pages;
 	h->opener_tid = tid;
 	h->opened_at = task_clock();
@@ -75,6 +80,10 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 		c->view_tid = 0;
 	}
 	DL_DELETE(c->handles, h);
+	if (c->handles == NULL) {
+		DL_DELETE2(fs->cached_state->open, c, open_prev, open_next);
+		cached_ops_closed(fs, c);
+	}
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
 	unsave_handle(fs, h->id);

@@ -314,6 +314,7 @@ void fs_cache_open(struct fs *fs, struct core_listener *l)
 	l->cache_drop = cached_recall;
 	l->cache_lost = on_lost;
 	l->cache_gone = on_gone;
+	l->prepare_grant = cached_prepare_grant;
 }
 
 void fs_cache_shutdown(struct fs *fs)

@@ -54,9 +54,11 @@ static int errno_for(const struct cached_op *op, enum status st)
 	return st == ST_STALE ? ESTALE : errno_of(st);
 }
 
-static void refuse(const struct cached_op *op, enum status st)
+static void refuse(struct cached_op *op, enum status st)
 {
-	if (op->req != NULL) {
+	if (op->grant != NULL) {
+		cached_grant_refreshed(op, st);
+	} else if (op->req != NULL) {
 		(void)fuse_reply_err(op->req, errno_for(op, st)); /* the caller may be gone */
 	}
 }
@@ -334,6 +336,18 @@ void cached_ops_unlock(struct fs *fs, struct cached_inode *c)
 
 	DL_FOREACH_SAFE (fs->cached_state->ops, op, next) {
 		if (op->pages && op->inode == c) {
+			run_again(op);
+		}
+	}
+}
+
+void cached_ops_closed(struct fs *fs, const struct cached_inode *c)
+{
+	struct cached_op *op, *next;
+
+	DL_FOREACH_SAFE (fs->cached_state->ops, op, next) {
+		if (op->grant != NULL && op->inode == c) {
+			op->inode = NULL;
 			run_again(op);
 		}
 	}

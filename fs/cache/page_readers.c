@@ -42,9 +42,12 @@ void page_readers_note_size(
 
 	if (op->h != NULL) {
 		op->h->told_size = 1 + c->size;
-	} else if (page_readers_are_behind(c, now) &&
-		   cached_reader_holds(op, &ever) != CACHED_HOLDS_NONE) {
-		c->told_size = 1 + c->size;
+	} else if (page_readers_are_behind(c, now)) {
+		c->is_refreshed = c->is_refreshed || op->grant != NULL;
+		if (op->grant != NULL ? !op->yields
+				      : cached_reader_holds(op, &ever) != CACHED_HOLDS_NONE) {
+			c->told_size = 1 + c->size;
+		}
 	}
 }
 
@@ -86,6 +89,9 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 	}
 	if (is_size_in_use(op, info)) { /* both versions may end here */
 		return call.pos >= MAX(info->size, core_data_size(h->seen)) ? ST_OK : ST_STALE;
+	}
+	if (op->inode->is_refreshed && locks_are_held(op->fs)) {
+		cached_grant_warn(op, ST_STALE);
 	}
 	*ret_off = call.pos;
 	info->data = h->seen;

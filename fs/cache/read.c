@@ -211,15 +211,10 @@ static enum status data_of(struct cached_op *op, const struct core_data **ret_da
 	if (op->pages) {
 		st = cached_copy_check(op);
 		st = st == ST_OK ? page_data(op, ret_data) : st;
-		op->h->has_got_pages = op->h->has_got_pages || st == ST_OK;
 		return st == ST_OK && op->h->view_lost &&
 				       op->inode->page_version != op->h->seen_version
 			       ? ST_LOST
 			       : st;
-	}
-	st = cached_copy_raise_size(op);
-	if (st != ST_OK) {
-		return st;
 	}
 	if (!op->h->writes) {
 		return reader_data(op, ret_data);

@@ -54,13 +54,7 @@ static bool is_ancestor(const struct reader *r, const struct core_task *task)
  * have got a lock in the same way, as a daemon does from the script that starts it. */
 static bool is_detached(const struct reader *r)
 {
-	const uint32_t opener = task_process(r->opener_tid);
-	bool found = opener == r->ancestry.self.pid;
-
-	for (size_t i = 0; i < r->ancestry.n && !found; i++) {
-		found = opener == r->ancestry.ancestors[i].pid;
-	}
-	return !found;
+	return !task_ancestry_includes(&r->ancestry, task_process(r->opener_tid));
 }
 
 /* Does the reader have the file of the lock open? */
@@ -69,10 +63,9 @@ static enum cached_holding holding_by_file(const struct reader *r, const uint64_
 	if (inos[0] == 0) {
 		return CACHED_HOLDS_NONE; /* no process inherits this kind of lock */
 	}
-	for (size_t i = 0; i < r->files.n; i++) {
-		if (r->files.inos[i] == inos[0] || (inos[1] != 0 && r->files.inos[i] == inos[1])) {
-			return CACHED_HOLDS_LOCK;
-		}
+	if (task_files_include(&r->files, inos[0]) ||
+		(inos[1] != 0 && task_files_include(&r->files, inos[1]))) {
+		return CACHED_HOLDS_LOCK;
 	}
 	return r->files.is_complete ? CACHED_HOLDS_NONE : CACHED_MAY_HOLD_LOCK;
 }

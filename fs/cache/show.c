@@ -56,9 +56,17 @@ static void set_version(
 }
 
 /* Another thread copies the replaced version, or has mapped it: the kernel's size and pages must
- * stay. fstat(2) still returns the new attributes, because it takes them from the answer. */
+ * stay. fstat(2) still returns the new attributes, because it takes them from the answer. Only a
+ * running program goes before a new holder of a lock, as no local disk would let its bytes change.
+ */
 static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
 {
+	if (op->grant != NULL) {
+		const struct cached_handle *h;
+
+		DL_SEARCH_SCALAR(c->handles, h, executes, true);
+		return h != NULL;
+	}
 	return op->h == NULL && c->writers == 0 && c->view_tid != 0 &&
 	       c->view_tid != cached_op_tid(op) && (op->sized || cached_invalidate_attributes(c));
 }

@@ -91,7 +91,7 @@ static bool is_seek(const struct cached_op *op)
 
 /* An open(2) may be followed by sendfile(2). So may fstat(2), but the kernel makes the same request
  * with the inode's lock, which the check needs. */
-static bool waits_for_late_size(const struct cached_op *op, const struct cached_inode *c)
+static bool relies_on_size(const struct cached_op *op, const struct cached_inode *c)
 {
 	return op->h != NULL ? op->h->pages : op->sized && cached_copy_needs_size(c);
 }
@@ -104,7 +104,7 @@ enum status cached_size_prepare(
 	}
 	if (cached_size_may_go_back(c)) {
 		late_size_check(c);
-		if (waits_for_late_size(op, c)) {
+		if (relies_on_size(op, c)) {
 			return wait_for_late_size(op, c);
 		}
 	}

@@ -54,8 +54,8 @@ static void note_http_lock(void *found, const struct core_leased_lock *lock)
 bool locks_are_held(const struct fs *fs)
 {
 	const struct lock_state *s = fs->lock_state;
-	bool found =
-		s->holding != NULL || s->recording != NULL || holders_have_names(fs->o.holders);
+	bool found = s->holding != NULL || s->recording != NULL ||
+		     holders_have_names(fs->o.holders) || core_grants_are_delayed(fs->o.core);
 
 	core_locks_leased(fs->o.core, note_http_lock, &found);
 	return found;

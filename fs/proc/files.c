@@ -58,6 +58,7 @@ bool proc_read_file(uint32_t pid, const char *fd, struct proc_file *ret_file)
 		(ino = strstr(text, "\nino:")) == NULL) {
 		return false;
 	}
+	ret_file->pos = strtoull(text + strlen("pos:"), NULL, 10); /* the first line */
 	ret_file->mount = strtoull(mount + strlen("\nmnt_id:"), NULL, 10);
 	ret_file->ino = strtoull(ino + strlen("\nino:"), NULL, 10);
 	return true;
@@ -108,6 +109,7 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 			continue;
 		}
 		if (ret_files->n < TASK_FILES_MAX && proc_read_file(tid, entry->d_name, &file)) {
+			ret_files->at_start[ret_files->n] = file.pos == 0;
 			ret_files->inos[ret_files->n++] = file.ino;
 		} else { /* unless another thread has just closed the descriptor */
 			ret_files->is_complete = faccessat(dirfd(fds), entry->d_name, F_OK,
@@ -118,6 +120,16 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 	if (fds != NULL) {
 		(void)closedir(fds); /* was only read */
 	}
+}
+
+bool task_files_include(const struct task_files *files, uint64_t ino)
+{
+	bool found = false;
+
+	for (size_t i = 0; i < files->n && !found; i++) {
+		found = files->inos[i] == ino;
+	}
+	return found;
 }
 
 static bool has_open(uint32_t pid, const struct wanted *w)

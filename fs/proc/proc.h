@@ -45,6 +45,7 @@ bool proc_leader_has_ended(uint32_t pid);
 struct proc_file {
 	uint64_t mount;
 	uint64_t ino;
+	uint64_t pos;
 };
 
 /* `fd`: a name in /proc/PID/fd. False: the process has no such file, or does not show it. */

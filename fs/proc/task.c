@@ -332,6 +332,16 @@ void task_ancestry_of(uint32_t tid, struct task_ancestry *ret_ancestry)
 	}
 }
 
+bool task_ancestry_includes(const struct task_ancestry *a, uint32_t pid)
+{
+	bool found = pid == a->self.pid;
+
+	for (size_t i = 0; i < a->n && !found; i++) {
+		found = pid == a->ancestors[i].pid;
+	}
+	return found;
+}
+
 /* --- how it ends ---------------------------------------------------------------------------- */
 
 /* From include/linux/sched.h, as no header for programs has it. In /proc for twenty years.

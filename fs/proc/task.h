@@ -47,6 +47,8 @@ struct task_ancestry {
 
 /* The process of any thread, and its ancestors. */
 void task_ancestry_of(uint32_t tid, struct task_ancestry *ret_ancestry);
+/* Is `pid` that of the process or of an ancestor? */
+bool task_ancestry_includes(const struct task_ancestry *a, uint32_t pid);
 
 /*
  * Finds the threads that cannot go on while `asker` is blocked: its own, and those that wait for
@@ -93,12 +95,14 @@ bool task_shares(uint32_t tid, const char *dir, const char *name, uint64_t ino);
 
 struct task_files {
 	uint64_t inos[TASK_FILES_MAX];
+	bool at_start[TASK_FILES_MAX]; /* the offset of the descriptor is 0 */
 	size_t n;
 	bool is_complete; /* false: there are more, or /proc does not show all */
 };
 
 /* The inode numbers of the open files of any thread. */
 void task_files_of(uint32_t tid, struct task_files *ret_files);
+bool task_files_include(const struct task_files *files, uint64_t ino);
 
 /* As task_lives(), but false if the process cannot be looked at in time. */
 bool task_is_seen_alive(const struct core_task *task);

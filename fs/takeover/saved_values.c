@@ -216,6 +216,8 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.id = h->id;
 	w.inode = h->inode->inode.id;
 	w.writes = h->writes;
+	w.write_only = h->write_only;
+	w.executes = h->executes;
 	w.pages = h->pages;
 	w.opener_tid = h->opener_tid;
 	w.opened_at = h->opened_at;
@@ -378,6 +380,8 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	ids_put(&fs->handles, h->id, h);
 	h->inode = cached_inode_of(inode);
 	h->writes = w->writes;
+	h->write_only = w->write_only;
+	h->executes = w->executes;
 	h->pages = w->pages;
 	h->opener_tid = w->opener_tid;
 	h->opened_at = w->opened_at;

@@ -282,6 +282,33 @@ the_size_does_not_go_back_under_a_holder() {
 	size_is_kept restart_node
 }
 
+# beside_a_loop LINES: a holder inherits another descriptor of the value, of which LINES were read.
+beside_a_loop() {
+	local lines=6 name=loop-$1
+
+	seq -f 'old-%04g' $lines >"$(value 2 "$name")"
+	{
+		next_is old-0001 "the first line"
+		python3 -c 'import mmap; mmap.mmap(3, 1, prot=mmap.PROT_READ)' || skip "the value is not in the page cache"
+		[ "$1" = 0 ] || read -r -u 4 _
+		replace
+		beside flock "$(lock 1 "$name")"
+		next_line >"$work/next"
+		end_of_other
+	} 3<"$(value 1 "$name")" 4<"$(value 1 "$name")"
+}
+
+the_size_stays_after_a_grant_unless_the_holder_is_the_job_of_a_loop() {
+	local earlier
+
+	beside_a_loop 0
+	expect_equal "$STALE" "$(<"$work/next")" "beside a holder that may copy"
+	earlier=$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log" || true)
+	beside_a_loop 1
+	expect_equal old-0002 "$(<"$work/next")" "beside the job of another loop"
+	expect_equal $((earlier + 1)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings"
+}
+
 a_holder_copies_no_old_bytes() {
 	"$SOURCE/tests/mount/cache/locked_copies.py" "$(value 1 copied)" "$(value 2 copied)" "$(lock 1 copied)" "$cluster/node1/coordd.log"
 }
@@ -320,6 +347,7 @@ run_cases \
 	a_parents_later_lock_leaves_the_version \
 	older_locks_leave_the_version \
 	the_size_does_not_go_back_under_a_holder \
+	the_size_stays_after_a_grant_unless_the_holder_is_the_job_of_a_loop \
 	a_holder_copies_no_old_bytes \
 	a_daemon_that_sees_no_callers_gives_no_wrong_bytes \
 	a_lock_counts_after_a_takeover

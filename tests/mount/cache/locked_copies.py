@@ -8,85 +8,62 @@ unseen: its /proc does not show this program.
 """
 
 import concurrent.futures
+import contextlib
+import ctypes
 import errno
 import fcntl
 import itertools
 import mmap
 import os
+import subprocess
 import sys
 
 HERE, THERE, LOCK, LOG = sys.argv[1:5]
 UNSEEN = sys.argv[5:] == ["unseen"]
 NUMBERS = itertools.count()
 MOST = 60000
-SIZES = (100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000)  # old and new
+SIZES = (0, 100), (100, 0), (100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000)  # old and new
 
 
 def through_a_pipe(copy):
     out, into = os.pipe()
-    copy(into)
-    os.close(into)
     with open(out, "rb") as f:
+        try:
+            copy(into)
+        finally:
+            os.close(into)
         return f.read()
 
 
-def by_sendfile(f):
-    return through_a_pipe(lambda into: os.sendfile(into, f.fileno(), 0, MOST))
+def by_sendfile(f, start=0):
+    return through_a_pipe(lambda into: os.sendfile(into, f.fileno(), start, MOST))
 
 
-def by_splice(f):
-    return through_a_pipe(lambda into: os.splice(f.fileno(), into, MOST, offset_src=0))
+def by_splice(f, start=0):
+    return through_a_pipe(lambda into: os.splice(f.fileno(), into, MOST, offset_src=start))
 
 
-def by_copy_file_range(f):
+def by_copy_file_range(f, start=0):
     with open(HERE + "-copy", "w+b") as copy:
-        while os.copy_file_range(f.fileno(), copy.fileno(), MOST, copy.tell()):
-            pass  # under Linux 6.1, the first call ends at the old size
+        os.copy_file_range(f.fileno(), copy.fileno(), MOST, start)
         return os.pread(copy.fileno(), MOST, 0)
 
 
-def open_and_replace(old, new, mode="rb"):
+def rewrite(f, data, mode="wb"):
+    with open(THERE + f.name[len(HERE):], mode) as other:
+        other.write(data)
+
+
+def opened(old, mode="rb"):
     suffix = str(next(NUMBERS))
-
-    def write(data):
-        with open(THERE + suffix, "wb") as f:
-            f.write(data)
-
-    write(old)
-    f = open(HERE + suffix, mode, buffering=0)
-    write(new)
-    return f
+    with open(THERE + suffix, "wb") as f:
+        f.write(old)
+    return open(HERE + suffix, mode, buffering=0)
 
 
-def locked():
-    lock = open(LOCK, "ab")
-    fcntl.flock(lock, fcntl.LOCK_EX)
-    return lock
-
-
-def expect_true_or_stale(copy, f, new):
-    try:
-        got = copy(f)
-    except OSError as e:
-        assert e.errno == errno.ESTALE, e
-    else:
-        assert got == new, (copy.__name__, f.mode, len(new), len(got), got[:1])
-
-
-def a_holder_copies_no_old_bytes(copy, old, new):
-    for mode in "rb", "r+b":
-        with open_and_replace(old, new, mode) as f, locked():
-            expect_true_or_stale(copy, f, new)
-            assert os.fstat(f.fileno()).st_size == len(new)
-            assert copy(f) == new
-
-
-def not_even_from_the_pages_of_another_reader(copy, old, new):
-    with open_and_replace(old, new) as f, concurrent.futures.ThreadPoolExecutor(1) as other:
-        other.submit(copy, f).result()
-        with locked():
-            assert os.fstat(f.fileno()).st_size == len(new)
-            expect_true_or_stale(copy, f, new)
+def in_another_thread(function, *arguments):
+    with concurrent.futures.ThreadPoolExecutor(1) as other:
+        return other.submit(function, *arguments).result()
 
 
 def warnings():
@@ -94,31 +71,114 @@ def warnings():
         return log.read().count(b"WARN fs.old_page")
 
 
-def mapped_under_a_lock(begin):
-    """Returns what a mapping of a rewritten value shows, and the number of warnings about it."""
-    earlier = warnings()
-    with open_and_replace(b"o" * 9000, b"o" * 9000) as f:
-        os.fstat(f.fileno())
-        with mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVATE, prot=mmap.PROT_READ) as m:
-            begin(f, m)
-            with open(THERE + f.name[len(HERE):], "wb") as other:
-                other.write(b"n" * 9000)
+@contextlib.contextmanager
+def locked(_=None):
+    with open(LOCK, "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@contextlib.contextmanager
+def locked_on_the_value(f):
+    fcntl.flock(f, fcntl.LOCK_SH)
+    yield
+
+
+@contextlib.contextmanager
+def locked_by_range(_):
+    with open(LOCK, "ab") as lock:
+        fcntl.lockf(lock, fcntl.LOCK_EX, 1, 5)
+        yield
+
+
+@contextlib.contextmanager
+def locked_by_view(_):
+    with open(LOCK + "@ex", "rb"):
+        yield
+
+
+@contextlib.contextmanager
+def locked_by_name(_):
+    with open(LOCK + "-name", "xb"):
+        yield
+    os.unlink(LOCK + "-name")
+
+
+@contextlib.contextmanager
+def locked_by_a_child(_):
+    """mkdir(1) inherits no descriptor of the value."""
+    subprocess.run(["mkdir", LOCK + "-dir"], check=True)
+    yield
+    os.rmdir(LOCK + "-dir")
+
+
+def a_holder_copies_the_true_bytes(copy, old, new):
+    for mode in "rb", "r+b":
+        with opened(old, mode) as f:
+            rewrite(f, new)
             with locked():
-                try:
-                    got = through_a_pipe(lambda into: os.write(into, m))
-                except OSError as e:
-                    got = e.errno  # outside a call, this would be SIGBUS
+                assert copy(f) == new, (copy.__name__, mode, len(old), len(new))
+
+
+def also_beside_the_pages_of_another_reader(copy, old, new):
+    with opened(old) as f, open(f.name, "rb") as others:
+        rewrite(f, new)
+        in_another_thread(copy, others)
+        os.stat(f.name)  # the name gets another inode
+        with locked():
+            assert copy(f) == new, (copy.__name__, len(old), len(new))
+
+
+def also_at_the_old_end(copy, lock):
+    with opened(b"o" * 9000) as f:
+        assert len(copy(f)) == 9000
+        rewrite(f, b"more", "ab")
+        with lock(f):
+            assert copy(f, 9000) == b"more", (copy.__name__, lock.__name__)
+
+
+def a_change_during_the_lock_needs_fstat(copy, old, new):
+    for mode in "rb", "r+b":
+        with opened(old, mode) as f, locked():
+            rewrite(f, new)
+            earlier = warnings()
+            try:
+                got = copy(f)
+            except OSError as e:
+                assert e.errno == errno.ESTALE, e
+            else:  # Linux 6.1 makes direct reads for copy_file_range(2), up to the old size
+                assert got in (new, new[:len(old)]) or (UNSEEN and warnings() > earlier), (copy.__name__, mode, len(got))
+            assert os.fstat(f.fileno()).st_size == len(new)
+            assert copy(f) == new
+
+
+def mapped_under_a_lock(keeps_descriptor):
+    """Returns what a mapping of a rewritten value shows, and the number of warnings about it."""
+    libc = ctypes.CDLL(None)  # the module mmap would keep a descriptor
+    libc.mmap.restype = ctypes.c_void_p
+    size, earlier = ctypes.c_size_t(9000), warnings()
+    with opened(b"o" * 9000) as f:
+        at = libc.mmap(None, size, mmap.PROT_READ, mmap.MAP_PRIVATE, f.fileno(), ctypes.c_long(0))
+        assert ctypes.string_at(at, 1) == b"o"
+        if not keeps_descriptor:
+            f.close()
+        rewrite(f, b"n" * 9000)
+        with locked():
+            got = ctypes.string_at(at, 9000)
+    libc.munmap(ctypes.c_void_p(at), size)
     return got, warnings() - earlier
 
 
-def a_mapping_outlives_a_lock():
-    kept = b"o" * 9000, 1
-    assert mapped_under_a_lock(lambda f, m: m[0]) == kept
-    assert mapped_under_a_lock(lambda f, m: f.read(832)) == kept  # as the loader does
-    assert mapped_under_a_lock(lambda f, m: None) == ((errno.EFAULT, 0) if UNSEEN else kept)
+def a_mapping_follows_its_descriptor():
+    assert mapped_under_a_lock(True) == (b"n" * 9000, 0)
+    assert mapped_under_a_lock(False) == ((b"n" * 9000, 0) if UNSEEN else (b"o" * 9000, 1))  # as of a library
 
 
-for way, (before, after) in itertools.product((by_sendfile, by_splice, by_copy_file_range), SIZES):
-    a_holder_copies_no_old_bytes(way, b"o" * before, b"n" * after)
-    not_even_from_the_pages_of_another_reader(way, b"o" * before, b"n" * after)
-a_mapping_outlives_a_lock()
+for way in by_sendfile, by_splice, by_copy_file_range:
+    for before, after in SIZES:
+        a_holder_copies_the_true_bytes(way, b"o" * before, b"n" * after)
+        also_beside_the_pages_of_another_reader(way, b"o" * before, b"n" * after)
+        a_change_during_the_lock_needs_fstat(way, b"o" * before, b"n" * after)
+    for kind in locked, locked_on_the_value, locked_by_range, locked_by_view, locked_by_name, locked_by_a_child:
+        also_at_the_old_end(way, kind)
+a_mapping_follows_its_descriptor()

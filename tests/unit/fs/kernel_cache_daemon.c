@@ -172,11 +172,11 @@ static enum sizing sizing_for(const struct scenario *sc, struct world *w, const 
 	return d->most_size > d->size ? SIZING_SET : SIZING_RAISE;
 }
 
-static bool waits_for_late_size(const struct scenario *sc, const struct program *p)
+static bool relies_on_size(const struct scenario *sc, const struct program *p)
 {
-	bool opens = p->call == CALL_COPY && sc->opens_to_copy;
+	bool copies = p->call == CALL_COPY && sc->copies_after != AFTER_FSTAT;
 
-	return (is_read(p->call) || p->call == CALL_PAGE_SEEK || opens) &&
+	return (is_read(p->call) || p->call == CALL_PAGE_SEEK || copies) &&
 	       !sc->reads_before_late_size;
 }
 
@@ -254,7 +254,7 @@ static const char *show(const struct scenario *sc, struct world *w, struct progr
 		return "gets ESTALE";
 	}
 	set_version(d, shown);
-	if (size_may_go_back(d) && waits_for_late_size(sc, p)) {
+	if (size_may_go_back(d) && relies_on_size(sc, p)) {
 		return wait_for_late_size(p);
 	}
 	d->sizing = sizing_for(sc, w, p);
@@ -264,6 +264,10 @@ static const char *show(const struct scenario *sc, struct world *w, struct progr
 		return "waits for the notifier";
 	}
 	any_behind = note_answer(sc, w, i);
+	if (p->call == CALL_COPY && sc->copies_after == AFTER_GRANT) { /* refresh_run() */
+		*p = (struct program){.call = CALL_COPY, .step = STEP_USES_SIZE};
+		return "is granted the lock";
+	}
 	if (p->call == CALL_TOUCH) {
 		count_late_size(d, true);
 		set_late_size(sc, d, d->size);

@@ -85,7 +85,7 @@ static void finish(struct search *s, struct world *w, int i, bool is_right)
 }
 
 /* fuse_file_llseek(), fuse_update_attributes() */
-static bool begin(struct world *w, struct program *p, enum call call)
+static bool begin(const struct scenario *sc, struct world *w, int i, enum call call)
 {
 	struct program asks = {.call = call, .step = STEP_ASKS};
 
@@ -95,7 +95,12 @@ static bool begin(struct world *w, struct program *p, enum call call)
 	asks.step = w->k.has_attrs && call <= CALL_STAT ? STEP_USES_SIZE : STEP_ASKS;
 	asks.size = call == CALL_APPEND ? MIN(w->k.size + 1, LARGEST) : 0;
 	asks.step = call == CALL_UNLINK ? STEP_ANSWERED : asks.step;
-	*p = asks;
+	if (call == CALL_COPY && sc->copies_after >= AFTER_GRANT) {
+		bool waits = i == HOLDER && sc->copies_after == AFTER_GRANT;
+
+		asks.step = waits ? STEP_ASKS : STEP_USES_SIZE;
+	}
+	w->p[i] = asks;
 	return true;
 }
 
@@ -195,9 +200,8 @@ static const char *advance(struct search *s, struct world *w, int i)
 static void start_calls(struct search *s, const struct world *w, int i)
 {
 	static const char *const names[CALLS] = {"calls lseek", "calls lseek with the page cache",
-		"reads on", "calls pread", "calls fstat and sendfile", "calls fstat",
-		"looks the inode up", "calls unlink", "calls utimensat", "calls ftruncate",
-		"appends"};
+		"reads on", "calls pread", "begins to copy", "calls fstat", "looks the inode up",
+		"calls unlink", "calls utimensat", "calls ftruncate", "appends"};
 
 	if (i == HOLDER && w->d.recalled && !search_scenario(s)->idle_recalls) {
 		return;
@@ -207,7 +211,7 @@ static void start_calls(struct search *s, const struct world *w, int i)
 		struct world next = *w;
 
 		if ((search_scenario(s)->calls[i] & BIT(call)) != 0 &&
-			begin(&next, &next.p[i], call)) {
+			begin(search_scenario(s), &next, i, call)) {
 			search_event(s, &next, i, names[call]);
 		}
 	}

@@ -39,7 +39,7 @@ enum call {
 	CALL_PAGE_SEEK, /* the same on a descriptor that uses the page cache */
 	CALL_READ_ON,   /* read(2) from the page cache, in the middle of a version */
 	CALL_READ,      /* pread(2) of the whole value from the page cache */
-	CALL_COPY,      /* fstat(2) or open(2), then sendfile(2) of the whole value */
+	CALL_COPY,      /* sendfile(2) of the whole value, after what scenario.copies_after says */
 	CALL_STAT,      /* fstat(2), or a lookup */
 	CALL_CHECK,     /* the lookup of the child of late_size.c */
 	CALL_UNLINK,    /* of another name of the value */
@@ -136,12 +136,19 @@ enum lock_kind {
 	LOCK_NOT_COUNTED,        /* not part of the design */
 };
 
+enum copy_start {
+	AFTER_FSTAT,
+	AFTER_OPEN,
+	AFTER_GRANT,   /* for the holder; other programs make no request before their copies */
+	AFTER_NOTHING, /* not part of the design: a grant does not wait for the kernel */
+};
+
 struct scenario {
 	unsigned calls[PROGRAMS]; /* BIT(enum call) */
 	bool idle_recalls;        /* the line may go at any time: another node sets a time, or it is
 				     evicted */
 	bool kills;
-	bool opens_to_copy; /* CALL_COPY begins with open(2) */
+	enum copy_start copies_after;
 	enum lock_kind lock;
 
 	/* The other design: callers rely on their own answers for a smaller size. A recall then

@@ -148,7 +148,7 @@ static void a_copy_is_right_after_fstat(void **state)
 
 static void a_copy_after_open_is_right_beside_a_change_of_attributes(void **state)
 {
-	struct scenario sc = {.calls = {COPY, TOUCH, STAT}, .opens_to_copy = true};
+	struct scenario sc = {.calls = {COPY, TOUCH, STAT}, .copies_after = AFTER_OPEN};
 
 	holds(sc);
 	sc.reads_before_late_size = true;
@@ -158,6 +158,27 @@ static void a_copy_after_open_is_right_beside_a_change_of_attributes(void **stat
 static void fstat_must_set_the_size_for_a_copy(void **state)
 {
 	breaks((struct scenario){.calls = {COPY, READ}, .stat_leaves_size = true}, CAUSE_NONE);
+}
+
+static void a_copy_is_right_after_a_grant(void **state)
+{
+	holds((struct scenario){.calls = {COPY | CHANGE, LOOK | COPY | UNLINK},
+		.idle_recalls = true,
+		.copies_after = AFTER_GRANT});
+	holds((struct scenario){.calls = {COPY, TOUCH, COPY | STAT}, .copies_after = AFTER_GRANT});
+	holds((struct scenario){
+		.calls = {COPY | CHANGE, READ | COPY}, .kills = true, .copies_after = AFTER_GRANT});
+	holds((struct scenario){
+		.calls = {COPY, READ_ON}, .kills = true, .copies_after = AFTER_GRANT});
+}
+
+static void a_grant_must_wait_for_the_kernel(void **state)
+{
+	breaks((struct scenario){.calls = {COPY}, .copies_after = AFTER_NOTHING}, CAUSE_NONE);
+	breaks((struct scenario){.calls = {COPY, TOUCH},
+		       .copies_after = AFTER_GRANT,
+		       .reads_before_late_size = true},
+		CAUSE_NONE);
 }
 
 /* --- readers in the middle of an older version ------------------------------------------------ */
@@ -209,6 +230,8 @@ int main(void)
 		cmocka_unit_test(a_copy_is_right_after_fstat),
 		cmocka_unit_test(a_copy_after_open_is_right_beside_a_change_of_attributes),
 		cmocka_unit_test(fstat_must_set_the_size_for_a_copy),
+		cmocka_unit_test(a_copy_is_right_after_a_grant),
+		cmocka_unit_test(a_grant_must_wait_for_the_kernel),
 		cmocka_unit_test(a_holder_never_reads_on_in_an_old_version),
 		cmocka_unit_test(the_rule_holds_beside_a_slow_reader_across_a_kill),
 		cmocka_unit_test(every_kind_of_lock_must_be_counted),

@@ -1,0 +1,180 @@
+#!/usr/bin/env bash
+# cache_grants.sh - a grant waits until the kernel has the present state of the values that the new holder has open,
+# and for nothing else.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+cluster_up 3 --ttl $((10 * SLOW))s # the session outlives a kill
+
+value() { echo "$cluster/mnt$1/cache/$2"; } # NODE NAME
+
+# Copies its standard input by sendfile(2). Python would call fstat(2) on descriptor 0, but not on this one.
+COPY=(python3 -c 'import os; os.sendfile(1, 3, 0, 100000)')
+
+# outdated FUNCTION [ARGUMENT...]: calls it with descriptor 3 of the value $name on node 1. The value was empty, and node 2
+# has written "new" into it.
+outdated() {
+	local name
+
+	name=$(mktemp -u "$1-XXXXXX")
+	: >"$(value 2 "$name")"
+	{
+		echo new >"$(value 2 "$name")"
+		"$@"
+	} 3<"$(value 1 "$name")"
+}
+
+copies_new() { expect_equal new "$("$@" "${COPY[@]}")" "the copy under $1"; } # [COMMAND...]
+
+by_flock() { copies_new flock "$(lock 1 "$name")"; }
+
+by_lock_run() { copies_new ctl_on 1 lock run "$name"; }
+
+at_socket() { # VERB
+	curl -s -w '%{http_code}\n' --unix-socket "$cluster/node1/http.sock" "http://node/lock/$1" \
+		-d "{\"lock_id\":\"$name\",\"client_id\":\"me\"}" 3<&-
+}
+
+by_socket() {
+	answers 200 .granted at_socket acquire
+	copies_new env
+	answers 200 .released at_socket release
+}
+
+by_port() {
+	answers 200 .granted acquire 1 "$name" remote
+	copies_new env
+	answers 200 .released release 1 "$name" remote
+}
+
+by_second_name() { # COMMAND
+	(set -C && : >"$(lock 1 "$name.tmp")")
+	echo newer >"$(value 2 "$name")"
+	"$1" "$(lock 1 "$name.tmp")" "$(lock 1 "$name")"
+	expect_equal newer "$("${COPY[@]}")" "the copy after $1"
+	rm -f "$(lock 1 "$name.tmp")" "$(lock 1 "$name")"
+}
+
+# Its opener is not among the ancestors of the holder.
+by_daemon() {
+	setsid -f flock "$(lock 1 "$name")" "${COPY[@]}" >"$work/copy"
+	wait_until 20 grep -x new "$work/copy"
+}
+
+after() { # FUNCTION
+	(exec 3<&- && "$1")
+	by_flock
+}
+
+restart_node() { ctl_on 1 restart; }
+
+kill_node() { mc kill 1 && mc start 1; }
+
+each_way_to_lock_refreshes_the_value() {
+	outdated by_flock
+	outdated by_lock_run
+	outdated by_socket
+	[ -n "${COORDFS_ON_CLIENTS:-}" ] || outdated by_port # the ports of clients are in other networks
+	outdated by_second_name ln
+	outdated by_second_name mv
+	outdated by_daemon
+	outdated after restart_node
+	outdated after kill_node
+}
+
+a_running_program_keeps_its_bytes() {
+	cp "$(command -v cat)" "$(value 2 program)"
+	mkfifo "$work/in" "$work/out"
+	"$(value 1 program)" <"$work/in" >"$work/out" &
+	exec 4>"$work/in" 5<"$work/out" 3<"$(value 1 program)"
+	echo first >&4
+	read -r _ <&5
+	head -c 100 /dev/zero >"$(value 2 program)"
+	flock "$(lock 1 program)" true
+	grep 'WARN fs.not_refreshed' "$cluster/node1/coordd.log"
+	echo second >&4
+	exec 4>&-
+	expect_equal second "$(cat <&5)" "the output"
+	wait $!
+}
+
+# The holder has a newer inode of the same value.
+another_programs_copy_keeps_its_version() {
+	seq -f 'old-%04g' 2000 >"$(value 2 copied)"
+	mkfifo "$work/to" "$work/from"
+	python3 -c '
+import os, sys
+f = os.open(sys.argv[1], os.O_RDONLY)
+os.sendfile(1, f, 0, 9)
+input()
+os.sendfile(1, f, 9000, 9)' "$(value 1 copied)" <"$work/to" >"$work/from" &
+	exec 4>"$work/to" 5<"$work/from"
+	read -r _ <&5
+	seq -f 'new-%04g' 2001 >"$(value 2 copied)"
+	flock "$(lock 1 copied)" true
+	flock "$(value 1 copied)" true
+	echo >&4
+	expect_equal old-1001 "$(cat <&5)" "the rest of the copy"
+	wait $!
+}
+
+has_a_copy() { jq -e --arg key "$2" 'any(.cached[]; .key == $key and .state != "I")' "$(mnt "$1")/status/cache"; } # NODE NAME
+
+# while_the_writer_is_silent NAME: only node 3 has the value, which is open here to read (3) and to append (4).
+while_the_writer_is_silent() {
+	[ -n "${COORDFS_ON_CLIENTS:-}" ] || [ "$(leader 1)" != 3 ] || ctl_on 3 restart
+	touch "$(value 3 "$1")"
+	exec 3<"$(value 1 "$1")" 4>>"$(value 1 "$1")"
+	echo old >"$(value 3 "$1")"
+	wait_until 20 has_a_copy 1 "$1" # a node asks again for a value that it has read, but only once
+	echo new >"$(value 3 "$1")"
+	mc pause 3
+}
+
+a_holder_can_give_up_waiting_for_a_value() {
+	while_the_writer_is_silent given-up
+	expect_status 1 flock -w 0.5 "$(lock 1 silent)" true
+	flock -w 20 "$(lock 2 silent)" true 3<&- 4>&-
+	expect_failure mkdir "$(lock 1 silent)" 2>"$work/error"
+	grep 'Connection timed out' "$work/error"
+	wait_until 20 is_free 2 silent
+	mc resume 3
+	copies_new flock "$(lock 1 silent)"
+}
+
+a_waiting_grant_survives_a_kill() {
+	while_the_writer_is_silent killed
+	flock "$(lock 1 killed)" "${COPY[@]}" >"$work/copy" &
+	exec 3<&- 4>&-
+	wait_until 20 holders_are 2 killed 1
+	mc kill 1
+	mc resume 3
+	mc start 1
+	wait $!
+	expect_equal new "$(<"$work/copy")" "the copy"
+}
+
+other_programs_values_and_logs_delay_no_grant() {
+	: >"$(value 3 of-others)"
+	sleep infinity <"$(value 1 of-others)" &
+	wait_until 20 grep -x sleep "/proc/$!/comm"
+	while_the_writer_is_silent of-others
+	exec 3<&-
+	flock "$(lock 1 other)" true
+	has_session 1 3 # so the grant has not waited for its end
+	mc resume 3
+	kill $!
+}
+
+run_cases \
+	each_way_to_lock_refreshes_the_value \
+	a_running_program_keeps_its_bytes \
+	another_programs_copy_keeps_its_version \
+	a_holder_can_give_up_waiting_for_a_value \
+	a_waiting_grant_survives_a_kill \
+	other_programs_values_and_logs_delay_no_grant
