@@ -5,8 +5,10 @@
  *   DONE --the front-end needs time--> DELAYED --core_grant_prepared()--> DONE --> answered
  *
  * The owner holds the lock meanwhile, but its operation is not over: interrupts, time limits and
- * the loss of the session treat it as any other one that the log has.
+ * the loss of the session treat it as any other one that the log has. Only a range or a rename
+ * cannot be given back. When its time is up, it is answered unprepared, with a warning.
  */
+#include <inttypes.h>
 #include <utlist.h>
 
 #include "core/locks/internal.h"
@@ -34,6 +36,29 @@ bool delayed_begin(struct node *n, struct core_op *op)
 	op->state = OP_DELAYED;
 	DL_APPEND(n->locks->all, op);
 	locks_set_deadline(n, op, op->deadline_ms);
+	if (op->giving_up) {
+		delayed_give_up(n, op);
+	}
+	return true;
+}
+
+/* Most signals are harmless, and most front-ends are ready in a moment. */
+void delayed_give_up(struct node *n, struct core_op *op)
+{
+	locks_set_deadline(n, op, n->now_ms + CORE_NAME_TIMEO_MS);
+}
+
+bool delayed_time_out(struct node *n, struct core_op *op)
+{
+	if (op->state != OP_DELAYED || (op->acquire && !op_is_record(op))) {
+		return false;
+	}
+	TRACE(&n->o.raft.trace, TRACE_WARN, "lock.not_refreshed",
+		"pid=%" PRIu32
+		" text=\"a grant cannot wait any longer for the values that its holder "
+		"has open, which could copy or map old bytes\"",
+		op->task.pid);
+	locks_finish(n, op, ST_OK, op->token);
 	return true;
 }
 
@@ -45,7 +70,7 @@ void delayed_end(struct node *n, struct core_op *op)
 
 static bool has_got(const struct core_op *op, const struct claim *c)
 {
-	return op->state == OP_DELAYED && op->acquire && op->owner.id == c->owner &&
+	return op->state == OP_DELAYED && op->owner.id == c->owner &&
 	       (op->owner.kind != CORE_FLOCK) == c->record && op->name_len == c->lock->name_len &&
 	       memcmp(op->name, c->lock->name, op->name_len) == 0;
 }

@@ -290,6 +290,10 @@ Wire__LockRelease lock_release_to_wire(
 
 /* The operation is about to be answered. True: it is a grant, and is OP_DELAYED now. */
 bool delayed_begin(struct node *n, struct core_op *op);
+/* The caller of a delayed range does not want to wait any more. */
+void delayed_give_up(struct node *n, struct core_op *op);
+/* The operation's time is up. True: it is a grant that cannot be given back, and is answered. */
+bool delayed_time_out(struct node *n, struct core_op *op);
 /* The operation ends, or starts anew. */
 void delayed_end(struct node *n, struct core_op *op);
 /* A forced release has taken this claim of ours. */

@@ -440,6 +440,9 @@ void core_lock_give_up(struct core *c, struct core_op *op)
 		return;
 	}
 	ASSERT(op_is_record(op));
+	if (op->state == OP_DELAYED && !op->giving_up) {
+		delayed_give_up(n, op);
+	}
 	op->giving_up = op->acquire; /* the log soon says whether a value is set */
 	if (op->state == OP_QUEUED) {
 		locks_finish(n, op, ST_CANCELLED, 0);

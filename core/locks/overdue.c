@@ -62,6 +62,9 @@ static void give_range_back(struct node *n, struct core_op *op)
 
 static void time_out(struct node *n, struct core_op *op)
 {
+	if (delayed_time_out(n, op)) {
+		return;
+	}
 	if (!may_time_out(n, op)) {
 		if (op->state == OP_WAITING) {
 			op->overdue = true;
@@ -84,7 +87,7 @@ static void end_overdue(struct node *n)
 
 	n->locks->due_ms = UINT64_MAX;
 	DL_FOREACH_SAFE (n->locks->all, op, tmp) {
-		if (op->wait) {
+		if (op->wait && !(op->state == OP_DELAYED && op->giving_up)) {
 			continue;
 		}
 		n->locks->due_ms = MIN(n->locks->due_ms, op->deadline_ms);

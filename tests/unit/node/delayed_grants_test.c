@@ -117,10 +117,32 @@ static void a_range_stays_granted_if_it_is_given_up(void **state)
 	struct ask ask;
 
 	lock_range(w, 2, "x", 1, EX, CORE_RANGE_WHOLE, &ask);
+	pass(w, 3 * TTL_MS);
+	give_up(w, 2, &ask);
+	pass(w, CORE_NAME_TIMEO_MS / 2);
 	assert_delayed(w, &ask);
 	give_up(w, 2, &ask);
-	assert_delayed(w, &ask);
+	pass(w, CORE_NAME_TIMEO_MS / 2 + 100);
+	assert_answer(&ask, ST_OK);
+	assert_lock(w, "x", 1, 0);
+}
+
+static void rename_to_x(struct world *w, struct ask *ret_ask)
+{
+	take_name(w, 2, "tmp", ret_ask);
+	settle(w);
 	prepared(w, last_id);
+	link_name(w, 2, "tmp", "x", true, ret_ask);
+}
+
+static void a_rename_that_is_done_does_not_time_out(void **state)
+{
+	struct world *w = *state;
+	struct ask ask;
+
+	rename_to_x(w, &ask);
+	assert_delayed(w, &ask);
+	pass(w, CORE_NAME_TIMEO_MS + 100);
 	assert_answer(&ask, ST_OK);
 }
 
@@ -167,11 +189,13 @@ static void a_grant_that_is_released_by_force_is_never_told(void **state)
 	struct world *w = *state;
 	struct ask ask, force;
 
-	for (int kind = 0; kind < 3; kind++) {
+	for (int kind = 0; kind < 4; kind++) {
 		if (kind == 0) {
 			lock(w, 2, "x", 1, EX, &ask);
 		} else if (kind == 1) {
 			lock_range(w, 2, "x", 2, EX, CORE_RANGE_WHOLE, &ask);
+		} else if (kind == 2) {
+			rename_to_x(w, &ask);
 		} else {
 			take_name(w, 2, "x", &ask);
 		}
@@ -208,6 +232,7 @@ int main(void)
 		TEST(refusals_and_tests_do_not_wait),
 		TEST(an_interrupt_gives_the_lock_back),
 		TEST(a_range_stays_granted_if_it_is_given_up),
+		TEST(a_rename_that_is_done_does_not_time_out),
 		TEST(a_lock_by_name_keeps_its_time_limit),
 		TEST(a_grant_of_a_lost_session_is_never_told),
 		TEST(a_grant_that_is_released_by_force_is_never_told),
