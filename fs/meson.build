@@ -21,6 +21,7 @@ fs_sources = files(
   'cache/copies.c',
   'cache/dir.c',
   'cache/file.c',
+  'cache/grantee.c',
   'cache/grants.c',
   'cache/if_version.c',
   'cache/inode.c',

@@ -18,6 +18,7 @@
  *    position.c     whether a read continues in the version that it began with
  *    reader_locks.c whether a reader holds a new lock
  *    grants.c       refreshes the open values of a program that gets a lock
+ *    grantee.c      which values these are
  *    copies.c       sendfile(2) and its like, if a value changes after that
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
@@ -232,6 +233,12 @@ static inline struct cached_inode *cached_inode_of(struct inode *inode)
 static inline struct cached_handle *cached_handle_of(const struct fuse_file_info *fi)
 {
 	return (struct cached_handle *)(uintptr_t)fi->fh;
+}
+
+/* Can a program copy from it, or map it? */
+static inline bool cached_handle_reads(const struct cached_handle *h)
+{
+	return !h->write_only && !h->executes;
 }
 
 /* Must a request without a handle check the name? With open descriptors it may be about one. */
@@ -478,8 +485,8 @@ struct cached_op {
 	struct fs *fs;
 	fuse_req_t req;             /* NULL: nobody waits, or `grant` does */
 	struct cached_grant *grant; /* borrowed; then `inode` becomes NULL when it is closed */
-	bool yields;                /* with `grant`: page readers may set the size back */
-	uint32_t grant_tid;         /* who gets the lock; 0: unknown */
+	bool yields;        /* with `grant`: page readers may set the size back, as a loop must */
+	uint32_t grant_tid; /* who gets the lock; 0: unknown */
 	enum status (*run)(struct cached_op *op); /* NULL: the request begins with `ask` */
 	struct core_cache_op *(*ask)(struct cached_op *op); /* NULL: asks for the value */
 	cached_decided_fn *decided;

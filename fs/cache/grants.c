@@ -4,28 +4,17 @@
  *
  * sendfile(2), splice(2) and mappings make no request at the end of the old size, or for a page
  * that the kernel has. So coordd could neither correct nor refuse them later.
- *
- * /proc only spares the values of other programs: if it hides the holder, all open values count.
  */
 #include <inttypes.h>
 #include <utlist.h>
 
 #include "coordfs/util.h"
-#include "fs/cache/cache.h"
+#include "fs/cache/grantee.h"
 #include "fs/takeover/holders.h"
 
 struct cached_grant {
 	uint64_t id;   /* of struct core_grant */
 	unsigned refs; /* one for each refresh, and one while they are started */
-};
-
-/* --- which inodes ----------------------------------------------------------------------------- */
-
-struct holder {
-	uint32_t tid; /* 0: unknown */
-	bool is_read; /* the rest, which is read for the first inode that is out of date */
-	struct task_files files;
-	struct task_ancestry ancestry;
 };
 
 static bool is_out_of_date(const struct cached_inode *c)
@@ -41,96 +30,15 @@ static bool is_out_of_date(const struct cached_inode *c)
 	       page_readers_are_behind(c, &now);
 }
 
-static bool is_readable(const struct cached_handle *h)
-{
-	return !h->write_only && !h->executes;
-}
-
 static bool has_readable(const struct cached_inode *c)
 {
 	const struct cached_handle *h = c->handles;
 
-	while (h != NULL && !is_readable(h)) {
+	while (h != NULL && !cached_handle_reads(h)) {
 		h = h->next;
 	}
 	return h != NULL;
 }
-
-static bool is_opened_by_family(const struct holder *who, const struct cached_handle *h)
-{
-	return task_ancestry_includes(&who->ancestry, task_process(h->opener_tid));
-}
-
-/* mkdir(1) and curl(1) take a lock for their parent, and need not inherit its descriptors. */
-static bool opener_has_descriptor(const struct holder *who, const struct cached_handle *h)
-{
-	const uint32_t opener = task_process(h->opener_tid);
-	struct task_files files;
-
-	if (opener == who->ancestry.self.pid) {
-		return false; /* the caller has looked */
-	}
-	task_files_of(opener, &files);
-	return !files.is_complete || task_files_include(&files, h->inode->inode.st_ino);
-}
-
-static bool family_has_opened(const struct holder *who, const struct cached_file *f)
-{
-	const struct cached_inode *c;
-	const struct cached_handle *h;
-
-	DL_FOREACH (f->inodes, c) {
-		DL_FOREACH (c->handles, h) {
-			if (is_opened_by_family(who, h)) {
-				return true;
-			}
-		}
-	}
-	return false;
-}
-
-/* /proc shows only which values the holder has open. Of their handles, those count that it or an
- * ancestor has opened, or all if there is none: a daemon outlives the script that starts it. */
-static bool may_have_open(struct holder *who, const struct cached_inode *c)
-{
-	const struct cached_handle *h;
-	bool has_value;
-
-	if (!who->is_read) {
-		who->is_read = true;
-		task_files_of(who->tid, &who->files);
-		task_ancestry_of(who->tid, &who->ancestry);
-	}
-	if (!who->files.is_complete || !who->ancestry.is_complete) {
-		return true;
-	}
-	has_value = task_files_include(&who->files, c->inode.st_ino);
-	DL_FOREACH (c->handles, h) {
-		if (is_readable(h) && is_opened_by_family(who, h) &&
-			(has_value || opener_has_descriptor(who, h))) {
-			return true;
-		}
-	}
-	return has_value && !family_has_opened(who, c->of);
-}
-
-/* Has the holder only inherited descriptors that another program has begun to read, as a job of
- * `while read` does? The loop goes on in its version, and so must other loops on the same inode. */
-static bool joins_a_reader(const struct holder *who, const struct cached_inode *c)
-{
-	const struct cached_handle *h;
-	bool joins = who->files.is_complete && task_files_include(&who->files, c->inode.st_ino);
-
-	for (size_t i = 0; i < who->files.n; i++) {
-		joins = joins && !(who->files.inos[i] == c->inode.st_ino && who->files.at_start[i]);
-	}
-	DL_FOREACH (c->handles, h) {
-		joins = joins && task_process(h->opener_tid) != who->ancestry.self.pid;
-	}
-	return joins;
-}
-
-/* --- refreshing them -------------------------------------------------------------------------- */
 
 void cached_grant_warn(const struct cached_op *op, enum status st)
 {
@@ -150,6 +58,9 @@ void cached_grant_refreshed(struct cached_op *op, enum status st)
 
 	if (st != ST_OK && op->inode != NULL) {
 		cached_grant_warn(op, st);
+	} else if (op->inode != NULL &&
+		   !op->inode->is_refreshed) { /* or once for each job of a loop */
+		op->inode->warned_of_grant = false;
 	}
 	if (--g->refs == 0) {
 		core_grant_prepared(op->fs->o.core, g->id);
@@ -177,12 +88,13 @@ static enum status refresh_run(struct cached_op *op)
 	return st;
 }
 
-static void refresh(struct cached_grant *g, const struct holder *who, struct cached_inode *c)
+static void refresh(
+	struct cached_grant *g, const struct grantee *who, uint32_t tid, struct cached_inode *c)
 {
 	struct cached_op op = {.fs = c->fs,
 		.grant = g,
-		.grant_tid = who->tid,
-		.yields = c->page_readers > 0 && joins_a_reader(who, c),
+		.grant_tid = tid,
+		.yields = c->page_readers > 0 && grantee_joins_a_reader(who, c),
 		.run = refresh_run,
 		.no_bytes = true,
 		.sized = true,
@@ -196,22 +108,26 @@ static void refresh(struct cached_grant *g, const struct holder *who, struct cac
 bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 {
 	struct fs *fs = ctx;
+	const uint32_t tid = grant->leased_to != 0
+				     ? holders_client(fs->o.holders, grant->leased_to).pid
+				     : grant->task.tid;
 	struct cached_grant *g = NULL;
+	struct grantee *who = NULL;
 	struct cached_inode *c;
-	struct holder who;
 
-	who.is_read = false;
-	who.tid = grant->leased_to != 0 ? holders_client(fs->o.holders, grant->leased_to).pid
-					: grant->task.tid;
 	DL_FOREACH2 (fs->cached_state->open, c, open_next) {
-		if (!is_out_of_date(c) || !has_readable(c) || !may_have_open(&who, c)) {
+		if (!is_out_of_date(c) || !has_readable(c)) {
 			continue;
 		}
-		if (g == NULL) {
+		if (who == NULL) {
+			who = grantee_new(tid);
 			g = xmemdup(&(struct cached_grant){.id = grant->id, .refs = 1}, sizeof(*g));
 		}
-		refresh(g, &who, c);
+		if (grantee_may_read(who, c)) {
+			refresh(g, who, tid, c);
+		}
 	}
+	grantee_free(who);
 	if (g != NULL && --g->refs > 0) {
 		return false;
 	}

@@ -63,9 +63,12 @@ static enum cached_holding holding_by_file(const struct reader *r, const uint64_
 	if (inos[0] == 0) {
 		return CACHED_HOLDS_NONE; /* no process inherits this kind of lock */
 	}
-	if (task_files_include(&r->files, inos[0]) ||
-		(inos[1] != 0 && task_files_include(&r->files, inos[1]))) {
-		return CACHED_HOLDS_LOCK;
+	for (size_t i = 0; i < r->files.n; i++) {
+		const uint64_t ino = r->files.all[i].ino;
+
+		if (ino == inos[0] || (inos[1] != 0 && ino == inos[1])) {
+			return CACHED_HOLDS_LOCK;
+		}
 	}
 	return r->files.is_complete ? CACHED_HOLDS_NONE : CACHED_MAY_HOLD_LOCK;
 }

@@ -48,17 +48,19 @@ static bool is_called(const char *path, size_t len, const struct wanted *w)
 /* Does not use stat(2), which would ask the file system that waits for us. */
 bool proc_read_file(uint32_t pid, const char *fd, struct proc_file *ret_file)
 {
-	const char *mount, *ino;
+	const char *flags, *mount, *ino;
 	char file[32];
 	char text[256];
 
 	(void)snprintf(file, sizeof(file), "fdinfo/%.16s", fd);
 	if (proc_read(pid, file, text, sizeof(text)) <= 0 ||
+		(flags = strstr(text, "\nflags:")) == NULL ||
 		(mount = strstr(text, "\nmnt_id:")) == NULL ||
 		(ino = strstr(text, "\nino:")) == NULL) {
 		return false;
 	}
 	ret_file->pos = strtoull(text + strlen("pos:"), NULL, 10); /* the first line */
+	ret_file->flags = strtoul(flags + strlen("\nflags:"), NULL, 8);
 	ret_file->mount = strtoull(mount + strlen("\nmnt_id:"), NULL, 10);
 	ret_file->ino = strtoull(ino + strlen("\nino:"), NULL, 10);
 	return true;
@@ -109,8 +111,9 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 			continue;
 		}
 		if (ret_files->n < TASK_FILES_MAX && proc_read_file(tid, entry->d_name, &file)) {
-			ret_files->at_start[ret_files->n] = file.pos == 0;
-			ret_files->inos[ret_files->n++] = file.ino;
+			ret_files->all[ret_files->n++] = (struct task_file){.ino = file.ino,
+				.reads = (file.flags & O_ACCMODE) != O_WRONLY,
+				.at_start = file.pos == 0};
 		} else { /* unless another thread has just closed the descriptor */
 			ret_files->is_complete = faccessat(dirfd(fds), entry->d_name, F_OK,
 							 AT_SYMLINK_NOFOLLOW) < 0 &&
@@ -120,16 +123,6 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 	if (fds != NULL) {
 		(void)closedir(fds); /* was only read */
 	}
-}
-
-bool task_files_include(const struct task_files *files, uint64_t ino)
-{
-	bool found = false;
-
-	for (size_t i = 0; i < files->n && !found; i++) {
-		found = files->inos[i] == ino;
-	}
-	return found;
 }
 
 static bool has_open(uint32_t pid, const struct wanted *w)

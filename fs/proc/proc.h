@@ -46,6 +46,7 @@ struct proc_file {
 	uint64_t mount;
 	uint64_t ino;
 	uint64_t pos;
+	unsigned long flags; /* as of open(2) */
 };
 
 /* `fd`: a name in /proc/PID/fd. False: the process has no such file, or does not show it. */

@@ -93,16 +93,20 @@ bool task_shares(uint32_t tid, const char *dir, const char *name, uint64_t ino);
 
 #define TASK_FILES_MAX 1024 /* as many as a process may usually have */
 
+struct task_file {
+	uint64_t ino;
+	bool reads;
+	bool at_start; /* its offset is 0 */
+};
+
 struct task_files {
-	uint64_t inos[TASK_FILES_MAX];
-	bool at_start[TASK_FILES_MAX]; /* the offset of the descriptor is 0 */
+	struct task_file all[TASK_FILES_MAX];
 	size_t n;
 	bool is_complete; /* false: there are more, or /proc does not show all */
 };
 
-/* The inode numbers of the open files of any thread. */
+/* The open files of any thread. */
 void task_files_of(uint32_t tid, struct task_files *ret_files);
-bool task_files_include(const struct task_files *files, uint64_t ino);
 
 /* As task_lives(), but false if the process cannot be looked at in time. */
 bool task_is_seen_alive(const struct core_task *task);

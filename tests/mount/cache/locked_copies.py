@@ -129,6 +129,13 @@ def also_beside_the_pages_of_another_reader(copy, old, new):
             assert copy(f) == new, (copy.__name__, len(old), len(new))
 
 
+def also_if_its_opener_has_ended(lock):
+    with in_another_thread(opened, b"old") as f:
+        rewrite(f, b"newer")
+        with open(f.name, "rb") as later, lock(later):
+            assert by_sendfile(f) == b"newer", lock.__name__
+
+
 def also_at_the_old_end(copy, lock):
     with opened(b"o" * 9000) as f:
         assert len(copy(f)) == 9000
@@ -182,3 +189,5 @@ for way in by_sendfile, by_splice, by_copy_file_range:
     for kind in locked, locked_on_the_value, locked_by_range, locked_by_view, locked_by_name, locked_by_a_child:
         also_at_the_old_end(way, kind)
 a_mapping_follows_its_descriptor()
+also_if_its_opener_has_ended(locked)
+also_if_its_opener_has_ended(locked_by_a_child)
