@@ -112,14 +112,14 @@ import os, sys
 f = os.open(sys.argv[1], os.O_RDONLY)
 os.sendfile(1, f, 0, 9)
 input()
-os.sendfile(1, f, 9000, 9)' "$(value 1 copied)" <"$work/to" >"$work/from" &
+os.sendfile(1, f, 9, 9)' "$(value 1 copied)" <"$work/to" >"$work/from" &
 	exec 4>"$work/to" 5<"$work/from"
 	read -r _ <&5
 	seq -f 'new-%04g' 2001 >"$(value 2 copied)"
 	flock "$(lock 1 copied)" true
 	flock "$(value 1 copied)" true
 	echo >&4
-	expect_equal old-1001 "$(cat <&5)" "the rest of the copy"
+	expect_equal old-0002 "$(cat <&5)" "the rest of the copy"
 	wait $!
 }
 
