@@ -336,7 +336,7 @@ founders_list() {
 close_descriptors() {
 	local fd
 
-	for fd in "/proc/$BASHPID/fd"/*; do
+	for fd in /proc/self/fd/*; do
 		fd=${fd##*/}
 		if [ "$fd" -gt 2 ] && [ "$fd" != 255 ]; then
 			eval "exec $fd>&-"
