@@ -21,8 +21,10 @@ static bool is_grant(const struct core_op *op)
 
 bool delayed_begin(struct node *n, struct core_op *op)
 {
-	struct core_grant grant = {
-		.task = op->task, .leased_to = op->lease_ms != 0 ? op->owner.id : 0};
+	struct core_grant grant = {.task = op->task,
+		.opener = op->opener,
+		.may_be_for_other = op->naming != NULL || (op->lease_ms != 0 && !op->notice),
+		.leased_to = op->lease_ms != 0 ? op->owner.id : 0};
 
 	if (!is_grant(op) || op->delay != 0 || n->listener.prepare_grant == NULL) {
 		return false;

@@ -124,7 +124,7 @@ struct cached_inode {
 	uint64_t page_version; /* of this version */
 	uint64_t told_size;    /* as in a handle, for a grant, or a holder's open(2) or fstat(2) */
 	bool is_refreshed;     /* for a grant, while page readers were behind */
-	bool warned_of_grant;  /* the log says that it could not be refreshed */
+	uint64_t warned_tid; /* 1 + the thread for whose grant the last refresh has failed, or 0 */
 	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
 
 	/* size.c */
@@ -177,6 +177,7 @@ struct cached_handle {
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
 	bool warned_of_lock;         /* the log says that a read has failed, or got an old page */
+	bool has_overridden;         /* the log says that it has undone the refresh for a grant */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */
@@ -430,6 +431,8 @@ void page_readers_note_size(
 
 /* The handle reads from `off` to `next_off`; 0: it has seen the end, or has not begun. */
 void cached_position_set(struct cached_handle *h, uint64_t off, uint64_t next_off);
+/* The read must get neither version. Logs that, and returns ST_STALE. */
+enum status cached_position_refuse(const struct cached_op *op);
 /* Does the request's read at `off` get h->seen instead of `now`? ST_STALE: it must get neither. */
 enum status cached_position_choose(
 	const struct cached_op *op, const struct core_cache_info *now, uint64_t off, bool *ret_old);
@@ -454,8 +457,8 @@ enum cached_holding cached_reader_holds(
 bool cached_prepare_grant(void *fs, const struct core_grant *grant);
 /* The request that has a `grant` has ended. */
 void cached_grant_refreshed(struct cached_op *op, enum status st);
-/* The holder of a lock may have the inode open, which is out of date because of the request. */
-void cached_grant_warn(const struct cached_op *op, enum status st);
+/* The request of a page reader sets the size back, perhaps under the holder of a lock. */
+void cached_grant_overridden(const struct cached_op *op);
 
 /* --- copies.c ------------------------------------------------------------------------------- */
 

@@ -13,15 +13,17 @@
 #include "coordfs/util.h"
 
 struct grantee {
+	const struct core_grant *grant;
 	struct task_files files;
 	struct task_ancestry ancestry;
 	struct task_files *of_ancestors[TASK_ANCESTORS_MAX]; /* owned; NULL: not read yet */
 };
 
-struct grantee *grantee_new(uint32_t tid)
+struct grantee *grantee_new(const struct core_grant *grant, uint32_t tid)
 {
 	struct grantee *who = xmalloc(sizeof(*who));
 
+	who->grant = grant;
 	task_files_of(tid, &who->files);
 	task_ancestry_of(tid, &who->ancestry);
 	memset(who->of_ancestors, 0, sizeof(who->of_ancestors));
@@ -109,6 +111,23 @@ static bool ancestor_may_read(struct grantee *who, const struct cached_handle *h
 	return i < who->ancestry.n && may_be_among(files_of_ancestor(who, i), h->inode);
 }
 
+/* `flock 9` takes a lock for the processes through which it has inherited the lock's file. */
+static bool sharer_may_read(struct grantee *who, const struct cached_inode *c)
+{
+	size_t opener = 0;
+
+	while (opener < who->ancestry.n &&
+		!task_same(&who->ancestry.ancestors[opener], &who->grant->opener)) {
+		opener++;
+	}
+	for (size_t i = 0; opener < who->ancestry.n && i <= opener; i++) {
+		if (may_be_among(files_of_ancestor(who, i), c)) {
+			return is_the_inode(who, c);
+		}
+	}
+	return false;
+}
+
 bool grantee_may_read(struct grantee *who, const struct cached_inode *c)
 {
 	const struct cached_handle *h;
@@ -116,6 +135,9 @@ bool grantee_may_read(struct grantee *who, const struct cached_inode *c)
 	if (!who->files.is_complete || !who->ancestry.is_complete ||
 		(may_be_among(&who->files, c) && is_the_inode(who, c))) {
 		return true;
+	}
+	if (!who->grant->may_be_for_other) {
+		return sharer_may_read(who, c);
 	}
 	DL_FOREACH (c->handles, h) {
 		if (cached_handle_reads(h) && ancestor_may_read(who, h)) {

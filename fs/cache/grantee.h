@@ -10,8 +10,8 @@
 
 struct grantee;
 
-/* `tid`: the thread that has asked for the lock; 0: unknown. Reads /proc. */
-struct grantee *grantee_new(uint32_t tid);
+/* Borrows `grant`. `tid`: the thread that has asked for it; 0: unknown. Reads /proc. */
+struct grantee *grantee_new(const struct core_grant *grant, uint32_t tid);
 /* Accepts NULL. */
 void grantee_free(struct grantee *who);
 

@@ -10,6 +10,7 @@
 
 #include "coordfs/util.h"
 #include "fs/cache/grantee.h"
+#include "fs/locks/locks.h"
 #include "fs/takeover/holders.h"
 
 struct cached_grant {
@@ -40,27 +41,34 @@ static bool has_readable(const struct cached_inode *c)
 	return h != NULL;
 }
 
-void cached_grant_warn(const struct cached_op *op, enum status st)
+static void warn(const struct cached_op *op, enum status st)
 {
-	if (!op->inode->warned_of_grant) {
-		op->inode->warned_of_grant = true;
-		TRACE(&op->fs->o.trace, TRACE_WARN, "fs.not_refreshed",
-			"pid=%" PRIu32
-			" status=%s text=\"the holder of a lock could copy or map old bytes of a "
-			"value that it has open. Open the file after locking\"",
-			cached_op_tid(op), status_name(st));
+	TRACE(&op->fs->o.trace, TRACE_WARN, "fs.not_refreshed",
+		"pid=%" PRIu32
+		" status=%s text=\"the holder of a lock could copy or map old bytes of a "
+		"value that it has open. Open the file after locking\"",
+		cached_op_tid(op), status_name(st));
+}
+
+void cached_grant_overridden(const struct cached_op *op)
+{
+	if (op->inode->is_refreshed && !op->h->has_overridden && locks_are_held(op->fs)) {
+		op->h->has_overridden = true;
+		warn(op, ST_STALE);
 	}
 }
 
+/* Each new holder gets a warning, but a thread that takes locks in a loop only one. */
 void cached_grant_refreshed(struct cached_op *op, enum status st)
 {
 	struct cached_grant *g = op->grant;
+	struct cached_inode *c = op->inode;
 
-	if (st != ST_OK && op->inode != NULL) {
-		cached_grant_warn(op, st);
-	} else if (op->inode != NULL &&
-		   !op->inode->is_refreshed) { /* or once for each job of a loop */
-		op->inode->warned_of_grant = false;
+	if (c != NULL) {
+		if (st != ST_OK && c->warned_tid != 1 + (uint64_t)op->grant_tid) {
+			warn(op, st);
+		}
+		c->warned_tid = st != ST_OK ? 1 + (uint64_t)op->grant_tid : 0;
 	}
 	if (--g->refs == 0) {
 		core_grant_prepared(op->fs->o.core, g->id);
@@ -120,7 +128,7 @@ bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 			continue;
 		}
 		if (who == NULL) {
-			who = grantee_new(tid);
+			who = grantee_new(grant, tid);
 			g = xmemdup(&(struct cached_grant){.id = grant->id, .refs = 1}, sizeof(*g));
 		}
 		if (grantee_may_read(who, c)) {

@@ -88,11 +88,11 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 		return st;
 	}
 	if (is_size_in_use(op, info)) { /* both versions may end here */
-		return call.pos >= MAX(info->size, core_data_size(h->seen)) ? ST_OK : ST_STALE;
+		return call.pos >= MAX(info->size, core_data_size(h->seen))
+			       ? ST_OK
+			       : cached_position_refuse(op);
 	}
-	if (op->inode->is_refreshed && locks_are_held(op->fs)) {
-		cached_grant_warn(op, ST_STALE);
-	}
+	cached_grant_overridden(op);
 	*ret_off = call.pos;
 	info->data = h->seen;
 	info->size = core_data_size(h->seen);

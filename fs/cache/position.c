@@ -31,17 +31,18 @@ static bool continues(const struct cached_handle *h, uint64_t off)
 }
 
 /* Some programs, such as dash, take a failed read for the end of the file. */
-static void warn_of_lock(const struct cached_op *op)
+enum status cached_position_refuse(const struct cached_op *op)
 {
 	if (!op->h->warned_of_lock) {
 		op->h->warned_of_lock = true;
 		TRACE(&op->fs->o.trace, TRACE_WARN, "fs.stale_read",
 			"pid=%" PRIu32
 			" text=\"a read has failed, because another node has rewritten the "
-			"value and the reader may hold a new lock. Open the file after locking, or "
-			"replace the value with mv\"",
+			"value and the holder of a lock may need the new one. Open the file after "
+			"locking, or replace the value with mv\"",
 			cached_op_tid(op));
 	}
+	return ST_STALE;
 }
 
 enum status cached_position_choose(
@@ -57,8 +58,7 @@ enum status cached_position_choose(
 	}
 	holding = cached_reader_holds(op, &h->seen_at);
 	if (holding == CACHED_MAY_HOLD_LOCK && off < MAX(now->size, core_data_size(h->seen))) {
-		warn_of_lock(op);
-		return ST_STALE;
+		return cached_position_refuse(op);
 	}
 	*ret_old = holding != CACHED_HOLDS_LOCK;
 	return ST_OK;

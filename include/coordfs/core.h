@@ -149,8 +149,12 @@ void core_lock_give_up(struct core *c, struct core_op *op);
 /* For core_listener.prepare_grant. */
 struct core_grant {
 	uint64_t id;
-	struct core_task task; /* the caller */
-	uint64_t leased_to;    /* the owner, if the request has a `lease_ms`; otherwise 0 */
+	struct core_task task;   /* the caller */
+	struct core_task opener; /* as in struct core_lock_request */
+	/* The lock outlives its caller, which may take it for a script: by name, or leased without
+	 * `notice`. */
+	bool may_be_for_other;
+	uint64_t leased_to; /* the owner, if the request has a `lease_ms`; otherwise 0 */
 };
 
 /* The grant may be answered now. Does nothing if its operation has ended or started anew. */

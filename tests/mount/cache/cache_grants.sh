@@ -33,6 +33,13 @@ copies_new() { expect_equal new "$("$@" "${COPY[@]}")" "the copy under $1"; } # 
 
 by_flock() { copies_new flock "$(lock 1 "$name")"; }
 
+by_flock_for_this_shell() {
+	exec 9>"$(lock 1 "$name")"
+	flock 9 3<&-
+	copies_new env
+	exec 9>&-
+}
+
 by_lock_run() { copies_new ctl_on 1 lock run "$name"; }
 
 at_socket() { # VERB
@@ -77,6 +84,7 @@ kill_node() { mc kill 1 && mc start 1; }
 
 each_way_to_lock_refreshes_the_value() {
 	outdated by_flock
+	outdated by_flock_for_this_shell
 	outdated by_lock_run
 	outdated by_socket
 	[ -n "${COORDFS_ON_CLIENTS:-}" ] || outdated by_port # the ports of clients are in other networks
@@ -96,7 +104,8 @@ a_running_program_keeps_its_bytes() {
 	read -r _ <&5
 	head -c 100 /dev/zero >"$(value 2 program)"
 	flock "$(lock 1 program)" true
-	grep 'WARN fs.not_refreshed' "$cluster/node1/coordd.log"
+	flock "$(lock 1 program)" true
+	expect_equal 2 "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings, one for each holder"
 	echo second >&4
 	exec 4>&-
 	expect_equal second "$(cat <&5)" "the output"
@@ -164,8 +173,11 @@ other_programs_values_and_logs_delay_no_grant() {
 	sleep infinity <"$(value 1 of-others)" &
 	wait_until 20 grep -x sleep "/proc/$!/comm"
 	while_the_writer_is_silent of-others
+	flock "$(lock 1 other)" true 3<&-
+	ctl_on 1 lock run other true 3<&-
 	exec 3<&-
-	flock "$(lock 1 other)" true
+	mkdir "$(lock 1 other)"
+	rmdir "$(lock 1 other)"
 	has_session 1 3 # so the grant has not waited for its end
 	mc resume 3
 	kill $!

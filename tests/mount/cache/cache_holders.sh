@@ -282,9 +282,9 @@ the_size_does_not_go_back_under_a_holder() {
 	size_is_kept restart_node
 }
 
-# beside_a_loop LINES: a holder inherits another descriptor of the value, of which LINES were read.
+# beside_a_loop LINES [COMMAND...]: a holder inherits another descriptor of the value, of which LINES were read.
 beside_a_loop() {
-	local lines=6 name=loop-$1
+	local lines=6 name=loop-$1-$#
 
 	seq -f 'old-%04g' $lines >"$(value 2 "$name")"
 	{
@@ -292,7 +292,7 @@ beside_a_loop() {
 		python3 -c 'import mmap; mmap.mmap(3, 1, prot=mmap.PROT_READ)' || skip "the value is not in the page cache"
 		[ "$1" = 0 ] || read -r -u 4 _
 		replace
-		beside flock "$(lock 1 "$name")"
+		beside "${@:2}" flock "$(lock 1 "$name")"
 		next_line >"$work/next"
 		end_of_other
 	} 3<"$(value 1 "$name")" 4<"$(value 1 "$name")"
@@ -301,9 +301,14 @@ beside_a_loop() {
 the_size_stays_after_a_grant_unless_the_holder_is_the_job_of_a_loop() {
 	local earlier
 
+	earlier=$(grep -c 'WARN fs.stale_read' "$cluster/node1/coordd.log" || true)
 	beside_a_loop 0
+	expect_equal $((earlier + 1)) "$(grep -c 'WARN fs.stale_read' "$cluster/node1/coordd.log")" "warnings of the error"
 	expect_equal "$STALE" "$(<"$work/next")" "beside a holder that may copy"
 	earlier=$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log" || true)
+	# shellcheck disable=SC2016 # for the other shell
+	beside_a_loop 0 sh -c 'exec "$@" 4<&-' -
+	expect_equal old-0002 "$(<"$work/next")" "beside a holder that has closed the value"
 	beside_a_loop 1
 	expect_equal old-0002 "$(<"$work/next")" "beside the job of another loop"
 	expect_equal $((earlier + 1)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings"
