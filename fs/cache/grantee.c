@@ -14,19 +14,20 @@
 
 struct grantee {
 	const struct core_grant *grant;
+	uint32_t tid;
 	struct task_files files;
+	bool has_ancestry; /* most grants do not need it */
 	struct task_ancestry ancestry;
 	struct task_files *of_ancestors[TASK_ANCESTORS_MAX]; /* owned; NULL: not read yet */
 };
 
 struct grantee *grantee_new(const struct core_grant *grant, uint32_t tid)
 {
-	struct grantee *who = xmalloc(sizeof(*who));
+	struct grantee *who = xcalloc(1, sizeof(*who));
 
 	who->grant = grant;
+	who->tid = tid;
 	task_files_of(tid, &who->files);
-	task_ancestry_of(tid, &who->ancestry);
-	memset(who->of_ancestors, 0, sizeof(who->of_ancestors));
 	return who;
 }
 
@@ -128,12 +129,28 @@ static bool sharer_may_read(struct grantee *who, const struct cached_inode *c)
 	return false;
 }
 
+static bool is_for_itself(const struct core_grant *grant)
+{
+	return !grant->may_be_for_other &&
+	       (grant->leased_to != 0 || task_same(&grant->task, &grant->opener));
+}
+
 bool grantee_may_read(struct grantee *who, const struct cached_inode *c)
 {
+	const bool has_value = may_be_among(&who->files, c);
 	const struct cached_handle *h;
 
-	if (!who->files.is_complete || !who->ancestry.is_complete ||
-		(may_be_among(&who->files, c) && is_the_inode(who, c))) {
+	if (!who->files.is_complete) {
+		return true;
+	}
+	if (!has_value && is_for_itself(who->grant)) {
+		return false;
+	}
+	if (!who->has_ancestry) {
+		who->has_ancestry = true;
+		task_ancestry_of(who->tid, &who->ancestry);
+	}
+	if (!who->ancestry.is_complete || (has_value && is_the_inode(who, c))) {
 		return true;
 	}
 	if (!who->grant->may_be_for_other) {

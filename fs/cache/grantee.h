@@ -16,8 +16,8 @@ struct grantee *grantee_new(const struct core_grant *grant, uint32_t tid);
 void grantee_free(struct grantee *who);
 
 bool grantee_may_read(struct grantee *who, const struct cached_inode *c);
-/* Has it only inherited descriptors that another program has begun to read, as the job of a
- * `while read` loop does? */
+/* After that: has it only inherited descriptors that another program has begun to read, as the job
+ * of a `while read` loop does? */
 bool grantee_joins_a_reader(const struct grantee *who, const struct cached_inode *c);
 
 #endif
