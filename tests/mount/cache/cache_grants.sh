@@ -138,7 +138,8 @@ has_a_copy() { jq -e --arg key "$2" 'any(.cached[]; .key == $key and .state != "
 while_the_writer_is_silent() {
 	[ -n "${COORDFS_ON_CLIENTS:-}" ] || [ "$(leader 1)" != 3 ] || ctl_on 3 restart
 	touch "$(value 3 "$1")"
-	exec 3<"$(value 1 "$1")" 4>>"$(value 1 "$1")"
+	exec 3<"$(value 1 "$1")"
+	exec 4>>"$(value 1 "$1")"
 	echo old >"$(value 3 "$1")"
 	wait_until 20 has_a_copy 1 "$1" # a node asks again for a value that it has read, but only once
 	echo new >"$(value 3 "$1")"
@@ -170,6 +171,7 @@ a_waiting_grant_survives_a_kill() {
 
 other_programs_values_and_logs_delay_no_grant() {
 	: >"$(value 3 of-others)"
+	# shellcheck disable=SC2217 # it only keeps the value open
 	sleep infinity <"$(value 1 of-others)" &
 	wait_until 20 grep -x sleep "/proc/$!/comm"
 	while_the_writer_is_silent of-others

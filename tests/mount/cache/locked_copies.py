@@ -22,7 +22,8 @@ HERE, THERE, LOCK, LOG = sys.argv[1:5]
 UNSEEN = sys.argv[5:] == ["unseen"]
 NUMBERS = itertools.count()
 MOST = 60000
-SIZES = (0, 100), (100, 0), (100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000)  # old and new
+# Old and new.
+SIZES = (0, 100), (100, 0), (100, 100), (100, 200), (200, 100), (9000, 9000), (9000, 12000), (12000, 9000)
 
 
 def through_a_pipe(copy):
@@ -154,7 +155,8 @@ def a_change_during_the_lock_needs_fstat(copy, old, new):
             except OSError as e:
                 assert e.errno == errno.ESTALE, e
             else:  # Linux 6.1 makes direct reads for copy_file_range(2), up to the old size
-                assert got in (new, new[:len(old)]) or (UNSEEN and warnings() > earlier), (copy.__name__, mode, len(got))
+                is_warned = UNSEEN and warnings() > earlier
+                assert got in (new, new[:len(old)]) or is_warned, (copy.__name__, mode, len(got))
             assert os.fstat(f.fileno()).st_size == len(new)
             assert copy(f) == new
 
