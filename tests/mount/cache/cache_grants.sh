@@ -143,7 +143,8 @@ while_the_writer_is_silent() {
 	echo old >"$(value 3 "$1")"
 	wait_until 20 has_a_copy 1 "$1" # a node asks again for a value that it has read, but only once
 	echo new >"$(value 3 "$1")"
-	mc pause 3
+	kill -STOP "$(node_pid 3)" # on clients, `mc pause` would also stop a server, perhaps that of another mount
+	wait_until 20 grep '^State:.T' "/proc/$(node_pid 3)/status"
 }
 
 a_holder_can_give_up_waiting_for_a_value() {
@@ -153,7 +154,7 @@ a_holder_can_give_up_waiting_for_a_value() {
 	expect_failure mkdir "$(lock 1 silent)" 2>"$work/error"
 	grep 'Connection timed out' "$work/error"
 	wait_until 20 is_free 2 silent
-	mc resume 3
+	kill -CONT "$(node_pid 3)"
 	copies_new flock "$(lock 1 silent)"
 }
 
@@ -163,7 +164,7 @@ a_waiting_grant_survives_a_kill() {
 	exec 3<&- 4>&-
 	wait_until 20 holders_are 2 killed 1
 	mc kill 1
-	mc resume 3
+	kill -CONT "$(node_pid 3)"
 	mc start 1
 	wait $!
 	expect_equal new "$(<"$work/copy")" "the copy"
@@ -181,7 +182,7 @@ other_programs_values_and_logs_delay_no_grant() {
 	mkdir "$(lock 1 other)"
 	rmdir "$(lock 1 other)"
 	has_session 1 3 # so the grant has not waited for its end
-	mc resume 3
+	kill -CONT "$(node_pid 3)"
 	kill $!
 }
 
