@@ -23,6 +23,7 @@ a_process_of_another_user_is_no_guard() {
 	rm "$work/alone"
 	mkdir "$work/alone"
 	for mount in "" "$work/mnt"; do
+		: >"$work/alone.log" # else the wait may find the line of the last round, before coordd takes signals
 		"$COORDFS_COORDD" --dir "$work/alone" --secret-file "$cluster/secret" --http off --id 1 \
 			--peers "1=127.0.0.1:$((port + 10))" ${mount:+--mount "$mount"} 2>"$work/alone.log" &
 		pid=$!
