@@ -177,7 +177,7 @@ struct cached_handle {
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
 	bool warned_of_lock;         /* the log says that a read has failed, or got an old page */
-	bool has_overridden;         /* the log says that it has undone the refresh for a grant */
+	bool warned_of_size;         /* the log says that it has undone the refresh for a grant */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */
@@ -458,7 +458,7 @@ bool cached_prepare_grant(void *fs, const struct core_grant *grant);
 /* The request that has a `grant` has ended. */
 void cached_grant_refreshed(struct cached_op *op, enum status st);
 /* The request of a page reader sets the size back, perhaps under the holder of a lock. */
-void cached_grant_overridden(const struct cached_op *op);
+void cached_grant_warn_of_old_size(const struct cached_op *op);
 
 /* --- copies.c ------------------------------------------------------------------------------- */
 
@@ -488,8 +488,8 @@ struct cached_op {
 	struct fs *fs;
 	fuse_req_t req;             /* NULL: nobody waits, or `grant` does */
 	struct cached_grant *grant; /* borrowed; then `inode` becomes NULL when it is closed */
-	bool yields;        /* with `grant`: page readers may set the size back, as a loop must */
-	uint32_t grant_tid; /* who gets the lock; 0: unknown */
+	bool allows_old_size; /* with `grant`: page readers may set the size back, as a loop must */
+	uint32_t grant_tid;   /* who gets the lock; 0: unknown */
 	enum status (*run)(struct cached_op *op); /* NULL: the request begins with `ask` */
 	struct core_cache_op *(*ask)(struct cached_op *op); /* NULL: asks for the value */
 	cached_decided_fn *decided;

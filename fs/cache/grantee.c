@@ -74,8 +74,9 @@ static bool may_be_of_family(const struct grantee *who, const struct cached_inod
 	return false;
 }
 
-/* Without such an inode, the descriptor is from another process: a daemon has left its script. */
-static bool is_the_inode(const struct grantee *who, const struct cached_inode *c)
+/* May the grantee's descriptor of the value belong to this inode? If neither it nor an ancestor has
+ * opened any of the inodes, as when a daemon has left its script, it may belong to each. */
+static bool may_be_its_inode(const struct grantee *who, const struct cached_inode *c)
 {
 	const struct cached_inode *other = c->of->inodes;
 
@@ -123,7 +124,7 @@ static bool sharer_may_read(struct grantee *who, const struct cached_inode *c)
 	}
 	for (size_t i = 0; opener < who->ancestry.n && i <= opener; i++) {
 		if (may_be_among(files_of_ancestor(who, i), c)) {
-			return is_the_inode(who, c);
+			return may_be_its_inode(who, c);
 		}
 	}
 	return false;
@@ -150,7 +151,7 @@ bool grantee_may_read(struct grantee *who, const struct cached_inode *c)
 		who->has_ancestry = true;
 		task_ancestry_of(who->tid, &who->ancestry);
 	}
-	if (!who->ancestry.is_complete || (has_value && is_the_inode(who, c))) {
+	if (!who->ancestry.is_complete || (has_value && may_be_its_inode(who, c))) {
 		return true;
 	}
 	if (!who->grant->may_be_for_other) {

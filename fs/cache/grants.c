@@ -50,10 +50,10 @@ static void warn(const struct cached_op *op, enum status st)
 		cached_op_tid(op), status_name(st));
 }
 
-void cached_grant_overridden(const struct cached_op *op)
+void cached_grant_warn_of_old_size(const struct cached_op *op)
 {
-	if (op->inode->is_refreshed && !op->h->has_overridden && locks_are_held(op->fs)) {
-		op->h->has_overridden = true;
+	if (op->inode->is_refreshed && !op->h->warned_of_size && locks_are_held(op->fs)) {
+		op->h->warned_of_size = true;
 		warn(op, ST_STALE);
 	}
 }
@@ -102,7 +102,7 @@ static void refresh(
 	struct cached_op op = {.fs = c->fs,
 		.grant = g,
 		.grant_tid = tid,
-		.yields = c->page_readers > 0 && grantee_joins_a_reader(who, c),
+		.allows_old_size = c->page_readers > 0 && grantee_joins_a_reader(who, c),
 		.run = refresh_run,
 		.no_bytes = true,
 		.sized = true,

@@ -44,7 +44,7 @@ void page_readers_note_size(
 		op->h->told_size = 1 + c->size;
 	} else if (page_readers_are_behind(c, now)) {
 		c->is_refreshed = c->is_refreshed || op->grant != NULL;
-		if (op->grant != NULL ? !op->yields
+		if (op->grant != NULL ? !op->allows_old_size
 				      : cached_reader_holds(op, &ever) != CACHED_HOLDS_NONE) {
 			c->told_size = 1 + c->size;
 		}
@@ -92,7 +92,7 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 			       ? ST_OK
 			       : cached_position_refuse(op);
 	}
-	cached_grant_overridden(op);
+	cached_grant_warn_of_old_size(op);
 	*ret_off = call.pos;
 	info->data = h->seen;
 	info->size = core_data_size(h->seen);

@@ -154,9 +154,10 @@ def a_change_during_the_lock_needs_fstat(copy, old, new):
                 got = copy(f)
             except OSError as e:
                 assert e.errno == errno.ESTALE, e
-            else:  # Linux 6.1 makes direct reads for copy_file_range(2), up to the old size
+            else:  # no page is needed of an empty value, and Linux 6.1 reads directly for copy_file_range(2)
+                is_cut = (not old or copy is by_copy_file_range) and got == new[:len(old)]
                 is_warned = UNSEEN and warnings() > earlier
-                assert got in (new, new[:len(old)]) or is_warned, (copy.__name__, mode, len(got))
+                assert got == new or is_cut or is_warned, (copy.__name__, mode, len(got))
             assert os.fstat(f.fileno()).st_size == len(new)
             assert copy(f) == new
 
