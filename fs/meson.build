@@ -29,6 +29,7 @@ fs_sources = files(
   'cache/late_size.c',
   'cache/link.c',
   'cache/lock.c',
+  'cache/lock_file.c',
   'cache/moved_dir.c',
   'cache/op.c',
   'cache/page_readers.c',

@@ -22,7 +22,7 @@ static bool is_grant(const struct core_op *op)
 bool delayed_begin(struct node *n, struct core_op *op)
 {
 	struct core_grant grant = {.task = op->task,
-		.opener = op->opener,
+		.description = op->description,
 		.may_be_for_other = op->naming != NULL || (op->lease_ms != 0 && !op->notice),
 		.leased_to = op->lease_ms != 0 ? op->owner.id : 0};
 

@@ -71,13 +71,14 @@ struct core_op {
 	struct core_task task;
 	struct core_task opener;
 	uint32_t uid;
-	uint32_t lease_ms;  /* as in struct core_lock_request */
-	uint64_t from_name; /* likewise */
-	uint8_t slots;      /* likewise */
-	bool notice;        /* likewise */
-	char *client;       /* owned; of an acquire for a client, else NULL */
-	char *pod;          /* owned; as in struct core_lock_request */
-	uint8_t *value;     /* owned */
+	uint32_t lease_ms;    /* as in struct core_lock_request */
+	uint64_t from_name;   /* likewise */
+	uint64_t description; /* likewise */
+	uint8_t slots;        /* likewise */
+	bool notice;          /* likewise */
+	char *client;         /* owned; of an acquire for a client, else NULL */
+	char *pod;            /* owned; as in struct core_lock_request */
+	uint8_t *value;       /* owned */
 	size_t value_len;
 	struct naming *naming; /* owned; of an operation of names.c, else NULL */
 	void (*submit)(struct node *n, struct core_op *op);

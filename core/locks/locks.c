@@ -334,6 +334,7 @@ struct core_op *core_lock(
 	op->wait = req->wait;
 	locks_op_set_task(op, &req->task, req->pod);
 	op->opener = req->opener;
+	op->description = req->description;
 	op->uid = req->uid;
 	op->lease_ms = req->lease_ms;
 	op->slots = req->slots;

@@ -19,7 +19,8 @@
  *    reader_locks.c whether a reader holds a new lock
  *    grants.c       refreshes the open values of a program that gets a lock
  *    grantee.c      which values these are
- *    copies.c       sendfile(2) and its like, if a value changes after that
+ *    lock_file.c    whether a process shares a lock, or competes for it
+ *    copies.c       sendfile(2) and its like, if a value changes after a grant
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
@@ -58,6 +59,7 @@
 struct cached_grant;
 struct cached_handle;
 struct cached_op;
+struct lock_handle;
 
 /* A value or directory for which the kernel has inodes. */
 struct cached_file {
@@ -451,6 +453,15 @@ struct cached_moment cached_moment_now(const struct fs *fs, uint32_t tid);
 enum cached_holding cached_reader_holds(
 	const struct cached_op *op, const struct cached_moment *since);
 
+/* --- lock_file.c ---------------------------------------------------------------------------- */
+
+bool cached_has_lock_file(
+	struct fs *fs, const struct lock_handle *lock, const struct task_files *files);
+/* Has the process or an ancestor, other than the opener of `lock`, opened that file? If not, a
+ * process that has it open may share `lock`. */
+bool cached_has_own_lock_file(
+	const struct fs *fs, const struct lock_handle *lock, const struct task_ancestry *a);
+
 /* --- grants.c --------------------------------------------------------------------------------- */
 
 /* core_listener.prepare_grant */
@@ -467,7 +478,8 @@ bool cached_copy_needs_size(const struct cached_inode *c);
 /* For a request for a page. ST_STALE: it must fail. ST_WAITING: return that from `run`. */
 enum status cached_copy_check(struct cached_op *op);
 /* The kernel keeps a replaced version for another thread. Has it drop the pages if the caller may
- * hold a new lock, so that a copy by the caller is checked. Results as of cached_show(). */
+ * hold a new lock or gets one, so that a copy by the caller is checked. Results as of
+ * cached_show(). */
 enum status cached_copy_prepare(struct cached_op *op, struct cached_inode *c);
 
 /* --- op.c ----------------------------------------------------------------------------------- */
@@ -488,8 +500,8 @@ struct cached_op {
 	struct fs *fs;
 	fuse_req_t req;             /* NULL: nobody waits, or `grant` does */
 	struct cached_grant *grant; /* borrowed; then `inode` becomes NULL when it is closed */
-	bool allows_old_size; /* with `grant`: page readers may set the size back, as a loop must */
-	uint32_t grant_tid;   /* who gets the lock; 0: unknown */
+	bool yields;        /* with `grant`: a read or a copy that has begun keeps the old size */
+	uint32_t grant_tid; /* who gets the lock; 0: unknown */
 	enum status (*run)(struct cached_op *op); /* NULL: the request begins with `ask` */
 	struct core_cache_op *(*ask)(struct cached_op *op); /* NULL: asks for the value */
 	cached_decided_fn *decided;

@@ -78,6 +78,7 @@ enum status cached_copy_check(struct cached_op *op)
 
 enum status cached_copy_prepare(struct cached_op *op, struct cached_inode *c)
 {
-	return c->has_pages && !op->prepared && may_hold_lock(op, c) ? cached_invalidate_for(op, c)
-								     : ST_OK;
+	return c->has_pages && !op->prepared && (op->grant != NULL || may_hold_lock(op, c))
+		       ? cached_invalidate_for(op, c)
+		       : ST_OK;
 }

@@ -1,23 +1,32 @@
 /*
- * grantee.h - which inodes the program that gets a lock may have open for reading.
+ * grantee.h - which inodes the processes that get a lock may have open for reading.
  *
- * /proc only spares the values of other programs: if it hides the grantee, all open values count.
+ * These are the caller, and the processes that share the lock's open file description with it. A
+ * lock without a description may be for any process of the script that has run mkdir(1) or curl(1).
+ *
+ * /proc only spares the values of other programs: if it hides the caller, all open values count.
  */
 #ifndef COORDFS_FS_GRANTEE_H
 #define COORDFS_FS_GRANTEE_H
 
 #include "fs/cache/cache.h"
 
+/* Of several processes, the highest value counts. */
+enum grantee_use {
+	GRANTEE_DOES_NOT_READ,
+	/* The descriptor may be another program's, or is also that of a `while read` loop. */
+	GRANTEE_MAY_READ,
+	GRANTEE_READS,
+};
+
 struct grantee;
 
-/* Borrows `grant`. `tid`: the thread that has asked for it; 0: unknown. Reads /proc. */
-struct grantee *grantee_new(const struct core_grant *grant, uint32_t tid);
+/* Borrows `grant`. `tid`: the thread that has asked for it; 0: unknown. */
+struct grantee *grantee_new(struct fs *fs, const struct core_grant *grant, uint32_t tid);
 /* Accepts NULL. */
 void grantee_free(struct grantee *who);
 
-bool grantee_may_read(struct grantee *who, const struct cached_inode *c);
-/* After that: has it only inherited descriptors that another program has begun to read, as the job
- * of a `while read` loop does? */
-bool grantee_joins_a_reader(const struct grantee *who, const struct cached_inode *c);
+/* Reads /proc. */
+enum grantee_use grantee_use_of(struct grantee *who, const struct cached_inode *c);
 
 #endif

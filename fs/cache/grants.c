@@ -87,7 +87,8 @@ static enum status refresh_run(struct cached_op *op)
 	} else if (st == ST_OK) {
 		st = cached_show(op, c, &info);
 		if (st == ST_OK && (c->version != info.version || !cached_size_is_certain(c))) {
-			st = ST_STALE; /* a program runs from it, or the notifier has failed */
+			st = ST_STALE; /* the kernel keeps the old version, or the notifier has
+					  failed */
 		}
 	}
 	if (st == ST_OK) {
@@ -96,13 +97,12 @@ static enum status refresh_run(struct cached_op *op)
 	return st;
 }
 
-static void refresh(
-	struct cached_grant *g, const struct grantee *who, uint32_t tid, struct cached_inode *c)
+static void refresh(struct cached_grant *g, uint32_t tid, struct cached_inode *c, bool yields)
 {
 	struct cached_op op = {.fs = c->fs,
 		.grant = g,
 		.grant_tid = tid,
-		.allows_old_size = c->page_readers > 0 && grantee_joins_a_reader(who, c),
+		.yields = yields,
 		.run = refresh_run,
 		.no_bytes = true,
 		.sized = true,
@@ -124,15 +124,18 @@ bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 	struct cached_inode *c;
 
 	DL_FOREACH2 (fs->cached_state->open, c, open_next) {
+		enum grantee_use use;
+
 		if (!is_out_of_date(c) || !has_readable(c)) {
 			continue;
 		}
 		if (who == NULL) {
-			who = grantee_new(grant, tid);
+			who = grantee_new(fs, grant, tid);
 			g = xmemdup(&(struct cached_grant){.id = grant->id, .refs = 1}, sizeof(*g));
 		}
-		if (grantee_may_read(who, c)) {
-			refresh(g, who, tid, c);
+		use = grantee_use_of(who, c);
+		if (use != GRANTEE_DOES_NOT_READ) {
+			refresh(g, tid, c, use == GRANTEE_MAY_READ);
 		}
 	}
 	grantee_free(who);

@@ -44,7 +44,7 @@ void page_readers_note_size(
 		op->h->told_size = 1 + c->size;
 	} else if (page_readers_are_behind(c, now)) {
 		c->is_refreshed = c->is_refreshed || op->grant != NULL;
-		if (op->grant != NULL ? !op->allows_old_size
+		if (op->grant != NULL ? !op->yields
 				      : cached_reader_holds(op, &ever) != CACHED_HOLDS_NONE) {
 			c->told_size = 1 + c->size;
 		}

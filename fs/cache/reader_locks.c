@@ -6,12 +6,16 @@
  * curl(1) take it for a script, and end. So a lock of another thread may be the reader's, unless
  * /proc shows whose it is. The less /proc shows, the more reads fail, but none gets other bytes.
  */
+#include <utlist.h>
+
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
+#include "fs/locks/locks.h"
+#include "fs/locks/record.h"
 #include "fs/takeover/holders.h"
 
 struct reader {
-	const struct fs *fs;
+	struct fs *fs;
 	uint32_t tid;
 	uint32_t opener_tid; /* of the value's descriptor; 0: unknown */
 	const struct cached_moment *since;
@@ -112,6 +116,34 @@ static void count_lock(
 	}
 }
 
+static void count_description(struct reader *r, const struct lock_handle *lock, uint32_t slot)
+{
+	if (r->holding == CACHED_HOLDS_NONE &&
+		holders_grant(r->fs->o.holders, slot) > r->since->grant &&
+		cached_has_lock_file(r->fs, lock, &r->files) &&
+		!cached_has_own_lock_file(r->fs, lock, &r->ancestry)) {
+		r->holding = CACHED_MAY_HOLD_LOCK;
+	}
+}
+
+/* A daemon may share a description without being a descendant of its opener. Ranges belong to the
+ * description or to the process, and FUSE does not tell which. */
+static void count_descriptions(struct reader *r)
+{
+	const struct lock_handle *h;
+	const struct record_owner *o;
+	const struct record_use *use;
+
+	DL_FOREACH2 (r->fs->lock_state->holding, h, hold_next) {
+		count_description(r, h, h->holder_slot);
+	}
+	DL_FOREACH2 (r->fs->lock_state->recording, o, hold_next) {
+		DL_FOREACH2 (o->uses, use, owner_next) {
+			count_description(r, use->h, o->holder_slot);
+		}
+	}
+}
+
 /* A client that asks for notice stays to get it, and runs the holder itself, as `coordctl lock run`
  * does. Any other client may have asked on behalf of the reader. */
 static void count_http_lock(void *arg, const struct core_leased_lock *leased)
@@ -137,7 +169,7 @@ struct cached_moment cached_moment_now(const struct fs *fs, uint32_t tid)
 enum cached_holding cached_reader_holds(
 	const struct cached_op *op, const struct cached_moment *since)
 {
-	const struct fs *fs = op->fs;
+	struct fs *fs = op->fs;
 	const struct journal_holder *lock;
 	struct reader r = {.fs = fs,
 		.tid = cached_op_tid(op),
@@ -147,6 +179,9 @@ enum cached_holding cached_reader_holds(
 
 	while ((lock = holders_next(fs->o.holders, since->grant, &slot)) != NULL) {
 		count_lock(&r, lock, CACHED_HOLDS_NONE);
+	}
+	if (r.is_read) {
+		count_descriptions(&r);
 	}
 	core_locks_leased(fs->o.core, count_http_lock, &r);
 	return r.holding;

@@ -57,7 +57,8 @@ static void set_version(
 
 /* Another thread copies the replaced version, or has mapped it: the kernel's size and pages must
  * stay. fstat(2) still returns the new attributes, because it takes them from the answer. Only a
- * running program goes before a new holder of a lock, as no local disk would let its bytes change.
+ * running program goes before a certain holder of a new lock, as no local disk would let its bytes
+ * change.
  */
 static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
 {
@@ -65,7 +66,7 @@ static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
 		const struct cached_handle *h;
 
 		DL_SEARCH_SCALAR(c->handles, h, executes, true);
-		return h != NULL;
+		return h != NULL || (op->yields && c->writers == 0 && c->view_tid != 0);
 	}
 	return op->h == NULL && c->writers == 0 && c->view_tid != 0 &&
 	       c->view_tid != cached_op_tid(op) && (op->sized || cached_invalidate_attributes(c));
@@ -127,7 +128,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 		return ST_WAITING;
 	}
 	if (replaced && keeps_view(op, c)) {
-		return op->attrs ? cached_copy_prepare(op, c) : ST_OK;
+		return op->attrs || op->grant != NULL ? cached_copy_prepare(op, c) : ST_OK;
 	}
 	st = page_reader_choose(op, info, &off, &next_off);
 	if (st != ST_OK) {

@@ -143,6 +143,15 @@ void lock_handle_tasks(struct fs *fs, struct lock_handle *h, uint32_t tid)
 	(void)lock_handle_opener(h);
 }
 
+void lock_handle_inos(struct fs *fs, const struct lock_handle *h, uint64_t ret_inos[2])
+{
+	struct core_name name = lock_inode_name(h->inode);
+	struct core_lock_info info;
+
+	ret_inos[0] = h->value_ino != 0 ? h->value_ino : lock_st_ino(name, NULL);
+	ret_inos[1] = core_lock_info(fs->o.core, name, &info) ? info.file : 0;
+}
+
 const struct core_task *lock_handle_opener(struct lock_handle *h)
 {
 	if (!h->opener_known) {

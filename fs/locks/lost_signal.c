@@ -61,16 +61,6 @@ void lost_signal_send(struct fs *fs, const struct core_task *holder, const struc
 	}
 }
 
-/* The numbers that stat(2) may show for the file of the lock; 0: there is no second one. */
-static void inos_of(struct fs *fs, const struct lock_handle *h, uint64_t ret_inos[2])
-{
-	struct core_name name = lock_inode_name(h->inode);
-	struct core_lock_info info;
-
-	ret_inos[0] = h->value_ino != 0 ? h->value_ino : lock_st_ino(name, NULL);
-	ret_inos[1] = core_lock_info(fs->o.core, name, &info) ? info.file : 0;
-}
-
 bool lost_signal_reserve(struct fs *fs, bool *ret_reserved)
 {
 	*ret_reserved = fs->o.lost_signal != 0 && holders_reserve(fs->o.holders);
@@ -94,7 +84,7 @@ void lost_signal_prepare(struct fs *fs, struct lock_handle *h)
 	if (h->held == CORE_FREE) {
 		holders_remove(fs->o.holders, &h->holder_slot);
 	} else {
-		inos_of(fs, h, inos);
+		lock_handle_inos(fs, h, inos);
 		h->holder_slot =
 			holders_set(fs->o.holders, h->holder_slot, &h->holder, &h->opener, inos);
 	}
@@ -105,7 +95,7 @@ void lost_signal_expect(struct fs *fs, const struct lock_handle *h)
 	uint64_t inos[2];
 
 	if (fs->o.lost_signal != 0) {
-		inos_of(fs, h, inos);
+		lock_handle_inos(fs, h, inos);
 		signaller_expect(&fs->lock_state->losses.signaller, inos);
 	}
 }

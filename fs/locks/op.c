@@ -275,6 +275,7 @@ static void ask_lock(struct lock_op *op)
 		.wait = op->wait,
 		.task = op->asker,
 		.opener = h->opener,
+		.description = h->id,
 		.pod = pod_of(&op->asker),
 		.uid = fuse_req_ctx(op->req)->uid,
 		.from_name = op->kind != LOCK_OP_TEST ? h->made : 0,

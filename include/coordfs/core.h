@@ -103,6 +103,7 @@ struct core_lock_request {
 	struct core_conflict *ret_test;
 	struct core_task task;   /* the caller */
 	struct core_task opener; /* the process that opened the file */
+	uint64_t description;    /* the front-end's number for the open file; 0: there is none */
 	const char *pod;         /* of the caller, for reports; NULL: none */
 	uint32_t uid;
 	/* Not 0, for a CORE_FLOCK owner: the owner is not an open file description but a client of
@@ -149,8 +150,8 @@ void core_lock_give_up(struct core *c, struct core_op *op);
 /* For core_listener.prepare_grant. */
 struct core_grant {
 	uint64_t id;
-	struct core_task task;   /* the caller */
-	struct core_task opener; /* as in struct core_lock_request */
+	struct core_task task; /* the caller */
+	uint64_t description;  /* as in struct core_lock_request */
 	/* The lock outlives its caller, which may take it for a script: by name, or leased without
 	 * `notice`. */
 	bool may_be_for_other;

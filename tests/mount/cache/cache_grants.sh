@@ -95,7 +95,15 @@ each_way_to_lock_refreshes_the_value() {
 	outdated after kill_node
 }
 
+a_process_that_shares_the_lock_gets_no_old_bytes() {
+	"$SOURCE/tests/mount/cache/lock_sharers.py" "$(value 1 shared)" "$(value 2 shared)" "$(lock 1 shared)" \
+		"$cluster/node1/coordd.log"
+}
+
 a_running_program_keeps_its_bytes() {
+	local earlier
+
+	earlier=$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log" || true)
 	cp "$(command -v cat)" "$(value 2 program)"
 	mkfifo "$work/in" "$work/out"
 	"$(value 1 program)" <"$work/in" >"$work/out" &
@@ -105,7 +113,7 @@ a_running_program_keeps_its_bytes() {
 	head -c 100 /dev/zero >"$(value 2 program)"
 	flock "$(lock 1 program)" true
 	flock "$(lock 1 program)" true
-	expect_equal 2 "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings, one for each holder"
+	expect_equal $((earlier + 2)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings, one for each holder"
 	echo second >&4
 	exec 4>&-
 	expect_equal second "$(cat <&5)" "the output"
@@ -173,7 +181,7 @@ a_waiting_grant_survives_a_kill() {
 other_programs_values_and_logs_delay_no_grant() {
 	: >"$(value 3 of-others)"
 	# shellcheck disable=SC2217 # it only keeps the value open
-	sleep infinity <"$(value 1 of-others)" &
+	setsid sleep infinity <"$(value 1 of-others)" &
 	wait_until 20 grep -x sleep "/proc/$!/comm"
 	while_the_writer_is_silent of-others
 	flock "$(lock 1 other)" true 3<&-
@@ -188,6 +196,7 @@ other_programs_values_and_logs_delay_no_grant() {
 
 run_cases \
 	each_way_to_lock_refreshes_the_value \
+	a_process_that_shares_the_lock_gets_no_old_bytes \
 	a_running_program_keeps_its_bytes \
 	another_programs_copy_keeps_its_version \
 	a_holder_can_give_up_waiting_for_a_value \

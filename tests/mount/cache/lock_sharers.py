@@ -1,0 +1,265 @@
+#!/usr/bin/env python3
+"""lock_sharers.py - a process shares a lock that another one takes later, and alone has a value open.
+
+usage: lock_sharers.py HERE THERE LOCK LOG
+
+HERE and THERE are the same name in cache/, through the mounts of two nodes. LOG is that of the first node.
+"""
+
+import contextlib
+import errno
+import fcntl
+import itertools
+import os
+import socket
+import struct
+import subprocess
+import sys
+import traceback
+
+NUMBERS = itertools.count()
+
+
+def lines(word, count):
+    return b"".join(b"%s-%04d\n" % (word, i) for i in range(count))
+
+
+def start(function, *arguments):
+    pid = os.fork()
+    if pid == 0:
+        try:
+            function(*arguments)
+        except BaseException:
+            traceback.print_exc()
+            os._exit(1)
+        os._exit(0)
+    return pid
+
+
+def run(function, *arguments):
+    assert os.waitpid(start(function, *arguments), 0)[1] == 0
+
+
+class Round:
+    """A value, a lock, and a connection between the process that locks and the one that reads."""
+
+    def __init__(self, old, new, begin, go_on):
+        number = str(next(NUMBERS))
+        self.here, self.there, self.lock = (path + number for path in sys.argv[1:4])
+        self.new, self.begin, self.go_on = new, begin, go_on
+        self.locker, self.reader = socket.socketpair()
+        self.write(old)
+
+    def write(self, data):
+        with open(self.there, "wb") as f:
+            f.write(data)
+
+    def open_value(self):
+        return os.open(self.here, os.O_RDONLY)
+
+    def open_lock(self):
+        return os.open(self.lock, os.O_RDWR | os.O_CREAT)
+
+    def read(self, value=None):
+        self.locker.close()
+        value = self.open_value() if value is None else value
+        self.begin(value)
+        self.reader.send(b".")
+        self.reader.recv(1)
+        try:
+            got = self.go_on(value)
+        except OSError as e:
+            got = errno.errorcode[e.errno].encode()
+        self.reader.send(b"." + got)
+
+    def result_under(self, lock):
+        self.reader.close()
+        assert self.locker.recv(1) == b"."
+        self.write(self.new)
+        with lock:
+            self.locker.send(b".")
+            return self.locker.recv(100)[1:]
+
+
+def copy(value, offset=0):
+    out, into = os.pipe()
+    return os.read(out, os.sendfile(into, value, offset, 9))
+
+
+def copy_on(value):
+    return copy(value, 9000)
+
+
+def read_line(value):
+    return os.read(value, 9)
+
+
+# --- how the lock is taken ---
+
+
+@contextlib.contextmanager
+def by_flock(_, fd):
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    yield
+
+
+@contextlib.contextmanager
+def by_flock_9(_, fd):
+    subprocess.run(["flock", str(fd)], pass_fds=[fd], check=True)
+    yield
+
+
+@contextlib.contextmanager
+def by_description_lock(_, fd):
+    fcntl.fcntl(fd, fcntl.F_OFD_SETLKW, struct.pack("hhqqi", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0))
+    yield
+
+
+@contextlib.contextmanager
+def by_mkdir(r, _):
+    subprocess.run(["timeout", "600", "mkdir", r.lock + "-dir"], check=True)  # in a process group of its own
+    yield
+    os.rmdir(r.lock + "-dir")
+
+
+# --- who reads. Each returns the descriptor of the lock's file. ---
+
+
+def a_child(r):
+    fd = r.open_lock()
+    start(r.read)
+    return fd
+
+
+def a_grandchild(r):
+    fd = r.open_lock()
+    start(run, r.read)
+    return fd
+
+
+def a_child_with_this_descriptor(r):
+    value, fd = r.open_value(), r.open_lock()
+    start(r.read, value)
+    os.close(value)
+    return fd
+
+
+def a_child_with_a_descriptor_of_its_grandparent(r, siblings=0):
+    value = r.open_value()
+    pid = os.fork()
+    if pid != 0:
+        r.reader.close()
+        os._exit(os.waitpid(pid, 0)[1] != 0)
+    fd = r.open_lock()
+    out, into = os.pipe()  # they end with this process
+    for _ in range(siblings):
+        start(lambda: (os.close(value), os.close(into), os.read(out, 1)))
+    start(r.read, value)
+    os.close(value)
+    return fd
+
+
+def the_last_of_many_children(r):
+    return a_child_with_a_descriptor_of_its_grandparent(r, 70)
+
+
+def an_orphan(r):
+    fd = r.open_lock()
+    run(start, r.read)
+    return fd
+
+
+def an_orphan_with_this_descriptor(r):
+    value, fd = r.open_value(), r.open_lock()
+    run(start, r.read, value)
+    os.close(value)
+    return fd
+
+
+def an_orphan_with_a_descriptor_of_its_parent(r):
+    fd = r.open_lock()
+    run(lambda: start(r.read, r.open_value()))
+    return fd
+
+
+def a_child_if_the_opener_of_the_lock_has_ended(r):
+    mine, other = socket.socketpair()
+
+    def opener():
+        socket.send_fds(other, [b"."], [r.open_lock()])
+
+    run(opener)
+    fd = socket.recv_fds(mine, 1, 1)[1][0]
+    start(r.read)
+    return fd
+
+
+def an_orphan_that_has_opened_the_lock_itself(r):
+    run(start, lambda: (r.open_lock(), r.read()))
+    return r.open_lock()
+
+
+def a_child_without_the_lock(r):
+    start(r.read)
+    return r.open_lock()
+
+
+def warnings():
+    with open(sys.argv[4], "rb") as log:
+        return log.read().count(b"WARN fs.not_refreshed")
+
+
+def check(who, how, round_arguments, allowed):
+    r = Round(*round_arguments)
+    got = r.result_under(how(r, who(r)))
+    assert got in allowed, (who.__name__, how.__name__, r.go_on.__name__, len(r.new), got)
+
+
+def expect(who, how, round_arguments, *allowed):
+    next(NUMBERS)  # the child takes its own number
+    run(check, who, how, round_arguments, allowed)
+
+
+def a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one(r):
+    mine, other = socket.socketpair()
+
+    def sender():
+        mine.close()
+        socket.send_fds(other, [b"."], [r.open_value()])
+        other.recv(1)
+
+    start(sender)
+    value = socket.recv_fds(mine, 1, 1)[1][0]
+    r.write(r.new)
+    newer = r.open_value()
+    with by_flock(r, r.open_lock()):
+        assert copy(value, 18000) == copy(newer, 18000) == b"new-2000\n"
+
+
+EMPTY = b"", lines(b"new", 1), bool, copy
+BEGUN = [(lines(b"old", count), lines(b"new", count + 1), read_line, read_line) for count in (6, 2000)]
+SHARERS = (a_child, a_grandchild, a_child_with_this_descriptor, a_child_with_a_descriptor_of_its_grandparent, an_orphan,
+           an_orphan_with_this_descriptor, an_orphan_with_a_descriptor_of_its_parent,
+           a_child_if_the_opener_of_the_lock_has_ended)
+
+for sharer, way in itertools.product(SHARERS, (by_flock, by_flock_9, by_description_lock, by_mkdir)):
+    expect(sharer, way, EMPTY, b"new-0000\n")
+    for begun in BEGUN:
+        expect(sharer, way, begun, b"new-0001\n", b"ESTALE")
+for stranger, way in itertools.product((an_orphan_that_has_opened_the_lock_itself, a_child_without_the_lock),
+                                       (by_flock, by_flock_9, by_description_lock)):
+    for begun in BEGUN:
+        expect(stranger, way, begun, b"old-0001\n")
+expect(the_last_of_many_children, by_flock, EMPTY, b"new-0000\n")
+
+COPY_BEGUN = lines(b"old", 2000), lines(b"new", 2001), copy, copy_on
+earlier = warnings()
+expect(a_child, by_flock, COPY_BEGUN, b"new-1000\n")
+expect(an_orphan, by_flock, COPY_BEGUN, b"new-1000\n")
+expect(an_orphan_that_has_opened_the_lock_itself, by_flock, COPY_BEGUN, b"old-1000\n")
+assert warnings() == earlier
+expect(a_child, by_mkdir, COPY_BEGUN, b"ESTALE")  # either version may be wrong
+expect(an_orphan_with_a_descriptor_of_its_parent, by_flock, COPY_BEGUN, b"ESTALE")
+assert warnings() == earlier + 2
+
+run(a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one, Round(*BEGUN[1]))
