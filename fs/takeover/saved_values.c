@@ -432,6 +432,11 @@ static void take_over_from_killed(struct fs *fs)
 	struct cached_inode *c;
 	struct cached_handle *h;
 
+	/* A request for a page fails until the old pages are dropped. Without attributes, read(2)
+	 * asks for these first, and that request can wait. */
+	DL_FOREACH2 (fs->cached_state->open, c, open_next) {
+		(void)cached_invalidate_attributes(c); /* fails if the kernel has none */
+	}
 	HASH_ITER (hh, fs->cached_state->files, f, next) {
 		DL_FOREACH (f->inodes, c) {
 			DL_FOREACH (c->handles, h) {

@@ -4,6 +4,9 @@
  * There is a step before and one after each request that coordd reads from /dev/fuse, and each
  * answer or notification that it writes there. The file $COORDFS_KILL_AT has a number of 64 bits,
  * which each step counts down. The step that takes it from 1 to 0 kills the process.
+ *
+ * In every other process, the thread that has the kernel drop pages begins late, as on a busy
+ * machine.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +20,8 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+#define LATE_US 50000 /* longer than most scenarios take */
 
 static int64_t *steps_left;
 static dev_t fuse_device;
@@ -35,12 +40,29 @@ __attribute__((constructor)) static void begin(void)
 	(void)close(fd); /* the mapping stays */
 }
 
-static bool counts(int fd)
+static bool is_fuse(int fd)
 {
 	struct stat st;
 
+	return fstat(fd, &st) == 0 && S_ISCHR(st.st_mode) && st.st_rdev == fuse_device;
+}
+
+static bool counts(int fd)
+{
 	return steps_left != NULL && __atomic_load_n(steps_left, __ATOMIC_SEQ_CST) > 0 &&
-	       fstat(fd, &st) == 0 && S_ISCHR(st.st_mode) && st.st_rdev == fuse_device;
+	       is_fuse(fd);
+}
+
+static void begin_late(int fd)
+{
+	static _Thread_local bool has_begun;
+
+	if (!has_begun && is_fuse(fd)) {
+		has_begun = true;
+		if (gettid() != getpid() && getpid() % 2 == 0) {
+			(void)usleep(LATE_US); /* any time will do */
+		}
+	}
 }
 
 static void step(int fd)
@@ -73,6 +95,7 @@ ssize_t writev(int fd, const struct iovec *iov, int count)
 {
 	ssize_t n;
 
+	begin_late(fd);
 	step(fd);
 	n = syscall(SYS_writev, fd, iov, count);
 	step(fd);
