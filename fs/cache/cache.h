@@ -161,9 +161,12 @@ struct cached_handle {
 	struct cached_handle *prev, *next; /* inode->handles */
 	bool writes;
 	bool write_only;
-	bool executes; /* opened by execve(2) */
-	bool pages;    /* read(2) uses the kernel's page cache */
+	bool executes;    /* opened by execve(2) */
+	bool pages;       /* read(2) uses the kernel's page cache */
+	bool was_flushed; /* as in struct lock_handle */
 	uint32_t opener_tid;
+	pid_t opener_session;     /* -1: unknown */
+	uint64_t stranger_to;     /* lock_handle.owner of a description that the opener never had */
 	uint64_t opened_at;       /* task_clock() */
 	struct lock_handle *lock; /* owned; NULL: no lock was asked for */
 
@@ -455,12 +458,12 @@ enum cached_holding cached_reader_holds(
 
 /* --- lock_file.c ---------------------------------------------------------------------------- */
 
-bool cached_has_lock_file(
+/* How many of the descriptors have the file of the lock, by any description? */
+size_t cached_count_lock_files(
 	struct fs *fs, const struct lock_handle *lock, const struct task_files *files);
-/* Has the process or an ancestor, other than the opener of `lock`, opened that file? If not, a
- * process that has it open may share `lock`. */
-bool cached_has_own_lock_file(
-	const struct fs *fs, const struct lock_handle *lock, const struct task_ancestry *a);
+/* May one of the descriptors of a process belong to the description `lock`? */
+bool cached_may_share_lock(struct fs *fs, const struct lock_handle *lock,
+	const struct task_files *files, const struct task_ancestry *a);
 
 /* --- grants.c --------------------------------------------------------------------------------- */
 
@@ -500,8 +503,8 @@ struct cached_op {
 	struct fs *fs;
 	fuse_req_t req;             /* NULL: nobody waits, or `grant` does */
 	struct cached_grant *grant; /* borrowed; then `inode` becomes NULL when it is closed */
-	bool yields;        /* with `grant`: a read or a copy that has begun keeps the old size */
-	uint32_t grant_tid; /* who gets the lock; 0: unknown */
+	bool yields; /* with `grant`: a page reader, or a copy that has begun, keeps the old size */
+	uint32_t grant_tid;                       /* who gets the lock; 0: unknown */
 	enum status (*run)(struct cached_op *op); /* NULL: the request begins with `ask` */
 	struct core_cache_op *(*ask)(struct cached_op *op); /* NULL: asks for the value */
 	cached_decided_fn *decided;

@@ -36,6 +36,7 @@ void cached_handle_add(struct cached_handle *h)
 		DL_APPEND2(c->fs->cached_state->open, c, open_prev, open_next);
 	}
 	DL_APPEND(c->handles, h);
+	h->opener_session = h->opener_tid != 0 ? getsid((pid_t)h->opener_tid) : -1;
 	c->writers += h->writes;
 	c->readers += !h->writes;
 	c->page_readers += h->pages;
@@ -253,6 +254,7 @@ static void file_flush(
 	callers_remove(&h->inode->callers, (uint32_t)fuse_req_ctx(req)->pid);
 	cached_reader_finished(h->inode);
 	end_record_locks(fs, h->inode->of->file, fi->lock_owner);
+	h->was_flushed = true;
 	if (h->lock != NULL) {
 		lock_handle_flushed(fs, h->lock, (uint32_t)fuse_req_ctx(req)->pid);
 	}

@@ -11,20 +11,18 @@
 
 #include "fs/cache/cache.h"
 
-/* Of several processes, the highest value counts. */
 enum grantee_use {
 	GRANTEE_DOES_NOT_READ,
-	/* The descriptor may be another program's, or is also that of a `while read` loop. */
+	/* The descriptor may be that of a process that shares the lock, or of another program. Or
+	 * the caller shares it with a `while read` loop. */
 	GRANTEE_MAY_READ,
-	GRANTEE_READS,
+	GRANTEE_READS, /* the caller has it */
 };
 
 struct grantee;
 
-/* Borrows `grant`. `tid`: the thread that has asked for it; 0: unknown. */
+/* Borrows `grant`. `tid`: the thread that has asked for it; 0: unknown. free() the result. */
 struct grantee *grantee_new(struct fs *fs, const struct core_grant *grant, uint32_t tid);
-/* Accepts NULL. */
-void grantee_free(struct grantee *who);
 
 /* Reads /proc. */
 enum grantee_use grantee_use_of(struct grantee *who, const struct cached_inode *c);

@@ -18,6 +18,16 @@ struct cached_grant {
 	unsigned refs; /* one for each refresh, and one while they are started */
 };
 
+static bool has_lost_view(const struct cached_inode *c, const struct core_cache_info *now)
+{
+	const struct cached_handle *h = c->handles;
+
+	while (h != NULL && !(h->view_lost && h->seen_version != now->version)) {
+		h = h->next;
+	}
+	return h != NULL;
+}
+
 static bool is_out_of_date(const struct cached_inode *c)
 {
 	struct core_cache_info now;
@@ -28,7 +38,7 @@ static bool is_out_of_date(const struct cached_inode *c)
 	}
 	return c->invalidation != CACHED_IDLE || c->version != now.version || c->size != now.size ||
 	       cached_size_may_differ(c) || (c->has_pages && c->page_version != now.version) ||
-	       page_readers_are_behind(c, &now);
+	       page_readers_are_behind(c, &now) || has_lost_view(c, &now);
 }
 
 static bool has_readable(const struct cached_inode *c)
@@ -58,21 +68,34 @@ void cached_grant_warn_of_old_size(const struct cached_op *op)
 	}
 }
 
-/* Each new holder gets a warning, but a thread that takes locks in a loop only one. */
+/* Each new holder gets a warning, but a thread that takes locks in a loop only one. So does a copy
+ * that may be another program's: it outlasts many locks. */
 void cached_grant_refreshed(struct cached_op *op, enum status st)
 {
 	struct cached_grant *g = op->grant;
 	struct cached_inode *c = op->inode;
 
 	if (c != NULL) {
-		if (st != ST_OK && c->warned_tid != 1 + (uint64_t)op->grant_tid) {
+		const uint64_t tid = 1 + (uint64_t)op->grant_tid;
+
+		if (st != ST_OK && c->warned_tid != tid && (c->warned_tid == 0 || !op->yields)) {
 			warn(op, st);
 		}
-		c->warned_tid = st != ST_OK ? 1 + (uint64_t)op->grant_tid : 0;
+		c->warned_tid = st != ST_OK ? tid : 0;
 	}
 	if (--g->refs == 0) {
 		core_grant_prepared(op->fs->o.core, g->id);
 		free(g);
+	}
+}
+
+/* Without a kill, the holder's copy would go on in the new version too. */
+static void give_up_lost_views(struct cached_inode *c)
+{
+	struct cached_handle *h;
+
+	DL_FOREACH (c->handles, h) {
+		h->view_lost = false;
 	}
 }
 
@@ -89,6 +112,9 @@ static enum status refresh_run(struct cached_op *op)
 		if (st == ST_OK && (c->version != info.version || !cached_size_is_certain(c))) {
 			st = ST_STALE; /* the kernel keeps the old version, or the notifier has
 					  failed */
+		}
+		if (st == ST_OK && !op->yields) {
+			give_up_lost_views(c);
 		}
 	}
 	if (st == ST_OK) {
@@ -138,7 +164,7 @@ bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 			refresh(g, tid, c, use == GRANTEE_MAY_READ);
 		}
 	}
-	grantee_free(who);
+	free(who);
 	if (g != NULL && --g->refs > 0) {
 		return false;
 	}

@@ -2,27 +2,27 @@
  * lock_file.c - whether a process shares the open file description that holds a lock.
  *
  * /proc shows that it has the lock's file open, but not by which description (docs/decisions/0022).
- * The openers of the file's other descriptions tell a process that shares the lock from one that
- * competes for it.
+ * A process only competes for the lock if it, or an ancestor other than the lock's opener, has
+ * opened a description for each of its descriptors.
  */
 #include <utlist.h>
 
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 
-bool cached_has_lock_file(
+size_t cached_count_lock_files(
 	struct fs *fs, const struct lock_handle *lock, const struct task_files *files)
 {
 	uint64_t inos[2];
-	bool found = false;
+	size_t n = 0;
 
 	lock_handle_inos(fs, lock, inos);
-	for (size_t i = 0; i < files->n && !found; i++) {
+	for (size_t i = 0; i < files->n; i++) {
 		const uint64_t ino = files->all[i].ino;
 
-		found = ino == inos[0] || (inos[1] != 0 && ino == inos[1]);
+		n += ino == inos[0] || (inos[1] != 0 && ino == inos[1]);
 	}
-	return found;
+	return n;
 }
 
 static bool is_own(
@@ -33,28 +33,37 @@ static bool is_own(
 	return opener != lock->opener.pid && task_ancestry_includes(a, opener);
 }
 
-static bool has_own_of_value(
-	const struct cached_inode *c, const struct lock_handle *lock, const struct task_ancestry *a)
-{
-	const struct cached_handle *h = c->inode.st_ino == lock->value_ino ? c->handles : NULL;
-
-	while (h != NULL && !is_own(h->opener_tid, lock, a)) {
-		h = h->next;
-	}
-	return h != NULL;
-}
-
-bool cached_has_own_lock_file(
+static size_t own_of_value(
 	const struct fs *fs, const struct lock_handle *lock, const struct task_ancestry *a)
 {
-	const struct cached_inode *c = lock->value_ino != 0 ? fs->cached_state->open : NULL;
-	const struct lock_handle *h = lock->inode->handles;
+	const struct cached_inode *c;
+	const struct cached_handle *h;
+	size_t n = 0;
 
-	while (c != NULL && !has_own_of_value(c, lock, a)) {
-		c = c->open_next;
+	DL_FOREACH2 (fs->cached_state->open, c, open_next) {
+		DL_FOREACH (c->inode.st_ino == lock->value_ino ? c->handles : NULL, h) {
+			n += is_own(h->opener_tid, lock, a);
+		}
 	}
-	while (h != NULL && !is_own(h->opener_tid, lock, a)) {
-		h = h->next;
+	return n;
+}
+
+static size_t own_of_lock(const struct lock_handle *lock, const struct task_ancestry *a)
+{
+	const struct lock_handle *h;
+	size_t n = 0;
+
+	DL_FOREACH (lock->inode->handles, h) {
+		n += is_own(h->opener_tid, lock, a);
 	}
-	return c != NULL || h != NULL;
+	return n;
+}
+
+bool cached_may_share_lock(struct fs *fs, const struct lock_handle *lock,
+	const struct task_files *files, const struct task_ancestry *a)
+{
+	const size_t n = cached_count_lock_files(fs, lock, files);
+
+	return n > 0 &&
+	       n > (lock->value_ino != 0 ? own_of_value(fs, lock, a) : own_of_lock(lock, a));
 }

@@ -120,8 +120,7 @@ static void count_description(struct reader *r, const struct lock_handle *lock, 
 {
 	if (r->holding == CACHED_HOLDS_NONE &&
 		holders_grant(r->fs->o.holders, slot) > r->since->grant &&
-		cached_has_lock_file(r->fs, lock, &r->files) &&
-		!cached_has_own_lock_file(r->fs, lock, &r->ancestry)) {
+		cached_may_share_lock(r->fs, lock, &r->files, &r->ancestry)) {
 		r->holding = CACHED_MAY_HOLD_LOCK;
 	}
 }

@@ -95,6 +95,21 @@ each_way_to_lock_refreshes_the_value() {
 	outdated after kill_node
 }
 
+# Without a lock the copy fails, as the killed process may have begun it.
+a_holder_can_copy_a_large_value_after_a_kill() {
+	local look
+
+	for look in true 'stat -L /dev/fd/3'; do
+		seq 2000 >"$(value 2 large)"
+		exec 3<"$(value 1 large)"
+		(exec 3<&- && kill_node)
+		echo new >"$(value 2 large)"
+		$look
+		copies_new flock "$(lock 1 large)"
+		exec 3<&-
+	done
+}
+
 a_process_that_shares_the_lock_gets_no_old_bytes() {
 	"$SOURCE/tests/mount/cache/lock_sharers.py" "$(value 1 shared)" "$(value 2 shared)" "$(lock 1 shared)" \
 		"$cluster/node1/coordd.log"
@@ -196,6 +211,7 @@ other_programs_values_and_logs_delay_no_grant() {
 
 run_cases \
 	each_way_to_lock_refreshes_the_value \
+	a_holder_can_copy_a_large_value_after_a_kill \
 	a_process_that_shares_the_lock_gets_no_old_bytes \
 	a_running_program_keeps_its_bytes \
 	another_programs_copy_keeps_its_version \

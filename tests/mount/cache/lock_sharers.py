@@ -11,6 +11,7 @@ import errno
 import fcntl
 import itertools
 import os
+import resource
 import socket
 import struct
 import subprocess
@@ -144,23 +145,39 @@ def a_child_with_this_descriptor(r):
     return fd
 
 
-def a_child_with_a_descriptor_of_its_grandparent(r, siblings=0):
-    value = r.open_value()
+def go_on_in_a_child(r, *closed_in_parent):
     pid = os.fork()
     if pid != 0:
         r.reader.close()
+        for fd in closed_in_parent:
+            os.close(fd)
         os._exit(os.waitpid(pid, 0)[1] != 0)
+
+
+def a_child_with_a_descriptor_of_its_grandparent(r):
+    value = r.open_value()
+    go_on_in_a_child(r)
     fd = r.open_lock()
-    out, into = os.pipe()  # they end with this process
-    for _ in range(siblings):
-        start(lambda: (os.close(value), os.close(into), os.read(out, 1)))
     start(r.read, value)
     os.close(value)
     return fd
 
 
-def the_last_of_many_children(r):
-    return a_child_with_a_descriptor_of_its_grandparent(r, 70)
+def an_orphan_with_a_descriptor_of_its_grandparent(r):
+    value = r.open_value()
+    go_on_in_a_child(r)
+    fd = r.open_lock()
+    run(start, r.read, value)
+    os.close(value)
+    return fd
+
+
+def a_sibling(r):
+    fd, value = r.open_lock(), r.open_value()
+    start(r.read, value)
+    os.close(value)
+    go_on_in_a_child(r, fd)
+    return fd
 
 
 def an_orphan(r):
@@ -182,6 +199,18 @@ def an_orphan_with_a_descriptor_of_its_parent(r):
     return fd
 
 
+def a_daemon(r):
+    fd = r.open_lock()
+    run(lambda: (os.setsid(), start(r.read)))
+    return fd
+
+
+def an_orphan_that_has_also_opened_the_lock(r):
+    fd = r.open_lock()
+    run(start, lambda: (r.open_lock(), r.read()))
+    return fd
+
+
 def a_child_if_the_opener_of_the_lock_has_ended(r):
     mine, other = socket.socketpair()
 
@@ -197,6 +226,30 @@ def a_child_if_the_opener_of_the_lock_has_ended(r):
 def an_orphan_that_has_opened_the_lock_itself(r):
     run(start, lambda: (r.open_lock(), r.read()))
     return r.open_lock()
+
+
+def a_daemon_without_the_lock(r):
+    fd = r.open_lock()
+    run(lambda: (os.close(fd), os.setsid(), start(r.read, r.open_value())))
+    return fd
+
+
+def a_daemon_beside_a_child_with_many_files(r):
+    fd = a_daemon_without_the_lock(r)
+    mine, other = socket.socketpair()
+
+    def child():
+        mine.close()
+        resource.setrlimit(resource.RLIMIT_NOFILE, (2000, 2000))
+        for _ in range(1100):
+            os.dup(fd)
+        other.send(b".")
+        other.recv(1)
+
+    start(child)
+    mine.recv(1)
+    mine.detach()  # the child ends with this process
+    return fd
 
 
 def a_child_without_the_lock(r):
@@ -238,28 +291,28 @@ def a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one(r):
 
 EMPTY = b"", lines(b"new", 1), bool, copy
 BEGUN = [(lines(b"old", count), lines(b"new", count + 1), read_line, read_line) for count in (6, 2000)]
-SHARERS = (a_child, a_grandchild, a_child_with_this_descriptor, a_child_with_a_descriptor_of_its_grandparent, an_orphan,
-           an_orphan_with_this_descriptor, an_orphan_with_a_descriptor_of_its_parent,
-           a_child_if_the_opener_of_the_lock_has_ended)
+COPY_BEGUN = lines(b"old", 2000), lines(b"new", 2001), copy, copy_on
+SHARERS = (a_child, a_grandchild, a_sibling, a_child_with_this_descriptor, a_child_with_a_descriptor_of_its_grandparent,
+           a_child_if_the_opener_of_the_lock_has_ended, an_orphan, an_orphan_with_this_descriptor,
+           an_orphan_with_a_descriptor_of_its_parent, an_orphan_with_a_descriptor_of_its_grandparent,
+           an_orphan_that_has_also_opened_the_lock)
+BY_DESCRIPTOR = by_flock, by_flock_9, by_description_lock
 
-for sharer, way in itertools.product(SHARERS, (by_flock, by_flock_9, by_description_lock, by_mkdir)):
+for sharer, way in [*itertools.product((*SHARERS, a_daemon), BY_DESCRIPTOR), *itertools.product(SHARERS, [by_mkdir])]:
     expect(sharer, way, EMPTY, b"new-0000\n")
     for begun in BEGUN:
         expect(sharer, way, begun, b"new-0001\n", b"ESTALE")
-for stranger, way in itertools.product((an_orphan_that_has_opened_the_lock_itself, a_child_without_the_lock),
-                                       (by_flock, by_flock_9, by_description_lock)):
+    earlier = warnings()
+    expect(sharer, way, COPY_BEGUN, b"ESTALE")  # it may be another program's, so either version may be wrong
+    assert warnings() == earlier + 1
+
+DAEMONS = a_daemon_without_the_lock, a_daemon_beside_a_child_with_many_files
+for stranger, way in itertools.product(
+        (an_orphan_that_has_opened_the_lock_itself, a_child_without_the_lock, *DAEMONS), BY_DESCRIPTOR):
+    earlier = warnings()
     for begun in BEGUN:
         expect(stranger, way, begun, b"old-0001\n")
-expect(the_last_of_many_children, by_flock, EMPTY, b"new-0000\n")
-
-COPY_BEGUN = lines(b"old", 2000), lines(b"new", 2001), copy, copy_on
-earlier = warnings()
-expect(a_child, by_flock, COPY_BEGUN, b"new-1000\n")
-expect(an_orphan, by_flock, COPY_BEGUN, b"new-1000\n")
-expect(an_orphan_that_has_opened_the_lock_itself, by_flock, COPY_BEGUN, b"old-1000\n")
-assert warnings() == earlier
-expect(a_child, by_mkdir, COPY_BEGUN, b"ESTALE")  # either version may be wrong
-expect(an_orphan_with_a_descriptor_of_its_parent, by_flock, COPY_BEGUN, b"ESTALE")
-assert warnings() == earlier + 2
+    expect(stranger, way, COPY_BEGUN, b"old-1000\n")
+    assert stranger not in DAEMONS or warnings() == earlier
 
 run(a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one, Round(*BEGUN[1]))
