@@ -2,7 +2,8 @@
  * count.c - how many messages of a queue are in flight, and how many consumers wait.
  *
  * Only the queue's owner knows. Happy path: ask the owner, and pass its answer to the caller.
- * Failures: no question is repeated; without an answer in PATIENCE_MS, it ends with ST_TIMEOUT.
+ * Failures: a question is repeated on a new connection to the owner. Without an answer in
+ * PATIENCE_MS, it ends with ST_TIMEOUT.
  */
 #include <utlist.h>
 
@@ -194,6 +195,15 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 			remember(n, count);
 		}
 		over(count, ST_OK);
+	}
+}
+
+void counts_peer_up(struct node *n, uint64_t node)
+{
+	struct core_count *count;
+
+	DL_FOREACH (n->queues->counts, count) {
+		count->asked = count->asked && queue_owner(n, count->queue) != node;
 	}
 }
 

@@ -455,6 +455,7 @@ void delivery_entomb(struct node *n, const struct delivery_key *key, uint64_t qu
 
 /* count.c */
 void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w);
+void counts_peer_up(struct node *n, uint64_t node);
 void counts_turn(struct node *n);
 void counts_tick(struct node *n);
 bool counts_answer(struct node *n); /* true: something was answered */

@@ -409,6 +409,7 @@ void queues_peer_up(struct node *n, uint64_t node)
 		list_to(n, node, 0, NULL);
 		ask(n, peer);
 	}
+	counts_peer_up(n, node);
 }
 
 /* A member's list is the first frame on its new stream. A client's frames may come before it knows

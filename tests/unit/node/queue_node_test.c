@@ -551,6 +551,24 @@ static void an_owner_that_does_not_answer_is_not_waited_for(void **state)
 	assert_int_equal(forgotten.answers, 0);
 }
 
+static void a_lost_question_is_repeated_on_a_new_connection(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = consumer(w, 0);
+	struct counted c = {0};
+
+	keep(w, id, owner(w), WIRE__FRAME__BODY_QUEUE_COUNTS);
+	notice(w, id);
+	(void)core_queue_count(core_at(w, id), serial(w, id), on_counted, &c);
+	flush(w, id);
+	lose(w, id, owner(w));
+	node_peer_up(node_at(w, id), owner(w));
+	flush(w, id);
+	(void)release(w, id, owner(w));
+	a_while(w);
+	assert_answer(&c, ST_OK);
+}
+
 static void catch_up(struct world *w, uint64_t id, struct one *ret_one)
 {
 	*ret_one = (struct one){0};
@@ -623,6 +641,7 @@ int main(void)
 		queue_test(who_asks_after_a_failure_gets_what_has_failed),
 		queue_test(the_owner_is_asked_how_much_goes_on),
 		queue_test(an_owner_that_does_not_answer_is_not_waited_for),
+		queue_test(a_lost_question_is_repeated_on_a_new_connection),
 		queue_test(a_new_queue_is_found_on_a_node_that_is_behind),
 	};
 
