@@ -184,7 +184,8 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (st != ST_OK) {
 		return st;
 	}
-	if (cached_has_lost_version(h, &info, off)) {
+	if (cached_has_lost_version(h, &info, off) &&
+		cached_reader_holds(op, &h->seen_at) != CACHED_HOLDS_LOCK) {
 		return ST_LOST;
 	}
 	st = cached_position_choose(op, &info, off, &old);

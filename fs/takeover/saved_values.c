@@ -443,6 +443,9 @@ static void take_over_from_killed(struct fs *fs)
 			DL_FOREACH (c->handles, h) {
 				note_loss(fs, h);
 				h->view_lost = !h->writes && !h->pages;
+				if (h->seen == NULL) { /* only a later lock ends the lost version */
+					h->seen_at = cached_moment_now(fs, h->opener_tid);
+				}
 			}
 			if (c->type == S_IFREG) {
 				fs->cached_state->n_inherited_pages++;

@@ -110,6 +110,16 @@ a_holder_can_copy_a_large_value_after_a_kill() {
 	done
 }
 
+a_holder_reads_on_in_a_large_value_after_a_kill() {
+	seq 2000 >"$(value 2 log)"
+	exec 3<"$(value 1 log)"
+	read -r _ <&3
+	(exec 3<&- && kill_node)
+	echo more >>"$(value 2 log)"
+	expect_failure head -n 1 <&3
+	expect_equal "$(seq 2 2000 && echo more)" "$(flock "$(lock 1 log)" dd status=none <&3)" "the rest"
+}
+
 a_process_that_shares_the_lock_gets_no_old_bytes() {
 	"$SOURCE/tests/mount/cache/lock_sharers.py" "$(value 1 shared)" "$(value 2 shared)" "$(lock 1 shared)" \
 		"$cluster/node1/coordd.log"
@@ -212,6 +222,7 @@ other_programs_values_and_logs_delay_no_grant() {
 run_cases \
 	each_way_to_lock_refreshes_the_value \
 	a_holder_can_copy_a_large_value_after_a_kill \
+	a_holder_reads_on_in_a_large_value_after_a_kill \
 	a_process_that_shares_the_lock_gets_no_old_bytes \
 	a_running_program_keeps_its_bytes \
 	another_programs_copy_keeps_its_version \
