@@ -166,7 +166,7 @@ struct cached_handle {
 	bool was_flushed; /* as in struct lock_handle */
 	uint32_t opener_tid;
 	pid_t opener_session;     /* -1: unknown */
-	uint64_t stranger_to;     /* lock_handle.owner of a description that the opener never had */
+	uint64_t stranger_to;     /* lock_handle.owner of a description that the opener lacks */
 	uint64_t opened_at;       /* task_clock() */
 	struct lock_handle *lock; /* owned; NULL: no lock was asked for */
 
@@ -229,6 +229,7 @@ struct cached_state {
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
 	size_t n_inherited_pages; /* inodes with `inherited_pages` */
+	uint64_t takeover_grant;  /* holders_last_grant() at the takeover */
 };
 
 static inline struct cached_inode *cached_inode_of(struct inode *inode)

@@ -23,13 +23,24 @@ struct grantee {
 	const struct core_grant *grant;
 	const struct lock_handle *lock; /* NULL: the lock has no description */
 	uint32_t tid;
+	bool may_be_shared; /* another process than the caller may have the description */
 	struct task_files files;
+	uint32_t script; /* the ancestor whose files were read last; 0: none */
+	struct task_files script_files;
 	bool has_ancestry; /* most grants do not need it */
 	struct task_ancestry ancestry;
 	uint32_t strangers[OPENERS_MAX]; /* processes that lack the lock's file */
 	size_t n_strangers;
 	size_t n_openers; /* that were read */
 };
+
+/* A process that has been left by its parent cannot be found, but that parent has closed a
+ * descriptor. */
+static bool may_be_shared(const struct lock_handle *lock, const struct core_task *caller)
+{
+	return !task_same(caller, &lock->opener) || lock->was_flushed ||
+	       caller->tid != caller->pid || task_has_children(caller->tid);
+}
 
 struct grantee *grantee_new(struct fs *fs, const struct core_grant *grant, uint32_t tid)
 {
@@ -39,6 +50,7 @@ struct grantee *grantee_new(struct fs *fs, const struct core_grant *grant, uint3
 	who->grant = grant;
 	who->lock = ids_get(&fs->handles, grant->description);
 	who->tid = tid;
+	who->may_be_shared = who->lock != NULL && may_be_shared(who->lock, &grant->task);
 	task_files_of(tid, &who->files);
 	return who;
 }
@@ -64,7 +76,7 @@ static bool may_be_of_family(struct grantee *who, const struct cached_handle *h)
 	       task_ancestry_includes(ancestry_of(who), task_process(h->opener_tid));
 }
 
-/* --- the caller ----------------------------------------------------------------------------- */
+/* --- the caller and its script -------------------------------------------------------------- */
 
 static size_t family_handles(struct grantee *who, const struct cached_inode *c)
 {
@@ -90,26 +102,27 @@ static bool may_be_its_inode(struct grantee *who, const struct cached_inode *c, 
 	return n > opened || family_handles(who, c) > 0;
 }
 
-static bool has_opened(struct grantee *who, const struct cached_inode *c)
+static bool has_opened(uint32_t pid, const struct cached_inode *c)
 {
 	const struct cached_handle *h = c->handles;
 
-	while (h != NULL && task_process(h->opener_tid) != ancestry_of(who)->self.pid) {
+	while (h != NULL && task_process(h->opener_tid) != pid) {
 		h = h->next;
 	}
 	return h != NULL;
 }
 
-static enum grantee_use use_by_caller(struct grantee *who, const struct cached_inode *c)
+static enum grantee_use use_by(struct grantee *who, uint32_t tid, const struct task_files *files,
+	const struct cached_inode *c)
 {
 	bool at_start = false;
 	size_t n = 0;
 
-	if (!who->files.is_complete) {
+	if (!files->is_complete) {
 		return GRANTEE_READS;
 	}
-	for (size_t i = 0; i < who->files.n; i++) {
-		const struct task_file *file = &who->files.all[i];
+	for (size_t i = 0; i < files->n; i++) {
+		const struct task_file *file = &files->all[i];
 
 		if (file->reads && file->ino == c->inode.st_ino) {
 			at_start = at_start || file->at_start;
@@ -120,8 +133,46 @@ static enum grantee_use use_by_caller(struct grantee *who, const struct cached_i
 		return GRANTEE_DOES_NOT_READ;
 	}
 	/* The job of a loop only inherits a descriptor that the loop has begun to read. */
-	return c->page_readers > 0 && !at_start && !has_opened(who, c) ? GRANTEE_MAY_READ
-								       : GRANTEE_READS;
+	return c->page_readers > 0 && !at_start && !has_opened(task_process(tid), c)
+		       ? GRANTEE_MAY_READ
+		       : GRANTEE_READS;
+}
+
+/* The ancestor for which flock(1), mkdir(1) or curl(1) takes the lock. 0: there is none. */
+static uint32_t script_of(struct grantee *who, const struct cached_inode *c)
+{
+	const struct task_ancestry *a;
+
+	if (who->lock != NULL ? task_same(&who->grant->task, &who->lock->opener)
+			      : !who->grant->may_be_for_other) {
+		return 0;
+	}
+	a = ancestry_of(who);
+	for (size_t i = 0; i < a->n; i++) {
+		if (who->lock != NULL ? task_same(&a->ancestors[i], &who->lock->opener)
+				      : has_opened(a->ancestors[i].pid, c)) {
+			return a->ancestors[i].pid;
+		}
+	}
+	return who->lock == NULL && a->n > 0 ? a->ancestors[0].pid : 0;
+}
+
+/* The caller need not inherit the descriptors of its script. */
+static enum grantee_use use_by_script(struct grantee *who, const struct cached_inode *c)
+{
+	const uint32_t script = script_of(who, c);
+
+	if (script == 0) {
+		return GRANTEE_DOES_NOT_READ;
+	}
+	if (script != who->script) {
+		if (who->n_openers++ >= OPENERS_MAX) {
+			return GRANTEE_MAY_READ;
+		}
+		who->script = script;
+		task_files_of(script, &who->script_files);
+	}
+	return use_by(who, script, &who->script_files, c);
 }
 
 /* --- other processes ------------------------------------------------------------------------ */
@@ -137,14 +188,6 @@ static bool may_be_of_session(struct grantee *who, const struct cached_handle *h
 		found = getsid((pid_t)a->ancestors[i].pid) == session;
 	}
 	return found;
-}
-
-/* May another process than the caller have the lock's description? One that has been left by its
- * parent cannot be found, but that parent has closed a descriptor. */
-static bool may_be_shared(const struct grantee *who)
-{
-	return !task_same(&who->grant->task, &who->lock->opener) || who->lock->was_flushed ||
-	       task_has_children(who->tid);
 }
 
 static bool may_have_lock_file(struct grantee *who, uint32_t pid)
@@ -175,7 +218,7 @@ static bool may_have_reached_sharer(struct grantee *who, struct cached_handle *h
 	const bool is_gone = opener_is_gone(h);
 	uint32_t pid;
 
-	if (may_be_shared(who) && may_be_of_family(who, h) && may_be_of_session(who, h)) {
+	if (who->may_be_shared && may_be_of_family(who, h) && may_be_of_session(who, h)) {
 		return true;
 	}
 	if (h->opened_at < who->lock->opened_at || h->stranger_to == who->lock->owner) {
@@ -186,7 +229,7 @@ static bool may_have_reached_sharer(struct grantee *who, struct cached_handle *h
 		may_have_lock_file(who, pid)) {
 		return true;
 	}
-	h->stranger_to = who->lock->owner; /* nothing is inherited later */
+	h->stranger_to = who->lock->owner; /* it cannot inherit one later */
 	return false;
 }
 
@@ -198,9 +241,10 @@ static bool other_may_read(struct grantee *who, struct cached_handle *h)
 
 enum grantee_use grantee_use_of(struct grantee *who, const struct cached_inode *c)
 {
-	enum grantee_use use = use_by_caller(who, c);
+	enum grantee_use use = use_by(who, who->tid, &who->files, c);
 	struct cached_handle *h;
 
+	use = use == GRANTEE_DOES_NOT_READ ? use_by_script(who, c) : use;
 	for (h = c->handles; h != NULL && use == GRANTEE_DOES_NOT_READ; h = h->next) {
 		if (cached_handle_reads(h) && other_may_read(who, h)) {
 			use = GRANTEE_MAY_READ;

@@ -16,7 +16,7 @@ enum grantee_use {
 	/* The descriptor may be that of a process that shares the lock, or of another program. Or
 	 * the caller shares it with a `while read` loop. */
 	GRANTEE_MAY_READ,
-	GRANTEE_READS, /* the caller has it */
+	GRANTEE_READS, /* the caller has it, or the script for which it takes the lock */
 };
 
 struct grantee;

@@ -163,6 +163,15 @@ bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *
 	       !core_data_same(was, info->data, off);
 }
 
+/* The reader itself may have begun the lost version, so the lock of an ancestor is not enough. */
+static bool has_locked_since_takeover(const struct cached_op *op)
+{
+	const struct cached_moment takeover = {
+		.grant = op->fs->cached_state->takeover_grant, .tid = cached_op_tid(op)};
+
+	return cached_reader_holds(op, &takeover) == CACHED_HOLDS_LOCK;
+}
+
 /* The present value, or the older one that cached_reads_on() demands. */
 static enum status reader_data(struct cached_op *op, const struct core_data **ret_data)
 {
@@ -184,8 +193,7 @@ static enum status reader_data(struct cached_op *op, const struct core_data **re
 	if (st != ST_OK) {
 		return st;
 	}
-	if (cached_has_lost_version(h, &info, off) &&
-		cached_reader_holds(op, &h->seen_at) != CACHED_HOLDS_LOCK) {
+	if (cached_has_lost_version(h, &info, off) && !has_locked_since_takeover(op)) {
 		return ST_LOST;
 	}
 	st = cached_position_choose(op, &info, off, &old);

@@ -14,6 +14,7 @@
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
+#include "fs/takeover/holders.h"
 
 /* Copying more would hold up the programs for too long. Arbitrary. */
 #define BYTES_MAX (64u << 20)
@@ -443,9 +444,6 @@ static void take_over_from_killed(struct fs *fs)
 			DL_FOREACH (c->handles, h) {
 				note_loss(fs, h);
 				h->view_lost = !h->writes && !h->pages;
-				if (h->seen == NULL) { /* only a later lock ends the lost version */
-					h->seen_at = cached_moment_now(fs, h->opener_tid);
-				}
 			}
 			if (c->type == S_IFREG) {
 				fs->cached_state->n_inherited_pages++;
@@ -467,6 +465,7 @@ void fs_cache_taken_over(struct fs *fs, bool drained)
 		core_data_unref(s->inherited[--s->n_inherited]);
 	}
 	free(TAKE(s->inherited));
+	s->takeover_grant = holders_last_grant(fs->o.holders);
 	if (!drained) {
 		take_over_from_killed(fs);
 	}

@@ -117,6 +117,11 @@ a_holder_reads_on_in_a_large_value_after_a_kill() {
 	(exec 3<&- && kill_node)
 	echo more >>"$(value 2 log)"
 	expect_failure head -n 1 <&3
+	expect_failure flock --close "$(lock 1 log)" head -n 1 <&3 # as the older child of any holder
+	exec 9>"$(lock 1 older)"
+	flock 9
+	restart_node 3<&- 9>&-
+	expect_failure head -n 1 <&3 # the lock may be older than the lost version
 	expect_equal "$(seq 2 2000 && echo more)" "$(flock "$(lock 1 log)" dd status=none <&3)" "the rest"
 }
 

@@ -9,6 +9,7 @@ HERE and THERE are the same name in cache/, through the mounts of two nodes. LOG
 import contextlib
 import errno
 import fcntl
+import functools
 import itertools
 import os
 import resource
@@ -117,8 +118,8 @@ def by_description_lock(_, fd):
 
 
 @contextlib.contextmanager
-def by_mkdir(r, _):
-    subprocess.run(["timeout", "600", "mkdir", r.lock + "-dir"], check=True)  # in a process group of its own
+def by_mkdir(r, _, before=("timeout", "600")):  # in a process group of its own
+    subprocess.run([*before, "mkdir", r.lock + "-dir"], check=True)
     yield
     os.rmdir(r.lock + "-dir")
 
@@ -289,6 +290,32 @@ def a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one(r):
         assert copy(value, 18000) == copy(newer, 18000) == b"new-2000\n"
 
 
+def a_script_copies_after_each_lock(r, how):
+    """Its commands do not inherit the value."""
+    value, fd = r.open_value(), r.open_lock()
+    for word in b"one", b"two":
+        r.write(lines(word, 2000))
+        with how(r, fd):
+            assert copy(value) == word + b"-0000\n"
+        fcntl.flock(fd, fcntl.LOCK_UN)
+
+
+def a_daemon_copies_the_value_of_its_starter(r, how):
+    value = r.open_value()
+
+    def daemon():
+        r.locker.close()
+        r.reader.recv(1)
+        with how(r, r.open_lock()):
+            r.reader.send(b"." + copy(value))
+
+    run(lambda: (os.setsid(), start(daemon)))
+    r.reader.close()
+    r.write(r.new)
+    r.locker.send(b".")
+    assert r.locker.recv(100) == b".new-0000\n"
+
+
 EMPTY = b"", lines(b"new", 1), bool, copy
 BEGUN = [(lines(b"old", count), lines(b"new", count + 1), read_line, read_line) for count in (6, 2000)]
 COPY_BEGUN = lines(b"old", 2000), lines(b"new", 2001), copy, copy_on
@@ -302,9 +329,11 @@ for sharer, way in [*itertools.product((*SHARERS, a_daemon), BY_DESCRIPTOR), *it
     expect(sharer, way, EMPTY, b"new-0000\n")
     for begun in BEGUN:
         expect(sharer, way, begun, b"new-0001\n", b"ESTALE")
+    # The copy may be another program's, so either version may be wrong. But the script of mkdir is a holder.
+    script_has_it = way is by_mkdir and sharer.__name__.endswith("of_its_grandparent")
     earlier = warnings()
-    expect(sharer, way, COPY_BEGUN, b"ESTALE")  # it may be another program's, so either version may be wrong
-    assert warnings() == earlier + 1
+    expect(sharer, way, COPY_BEGUN, b"new-1000\n" if script_has_it else b"ESTALE")
+    assert warnings() == earlier + (not script_has_it)
 
 DAEMONS = a_daemon_without_the_lock, a_daemon_beside_a_child_with_many_files
 for stranger, way in itertools.product(
@@ -316,3 +345,7 @@ for stranger, way in itertools.product(
     assert stranger not in DAEMONS or warnings() == earlier
 
 run(a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one, Round(*BEGUN[1]))
+for way in by_flock_9, by_mkdir:
+    run(a_script_copies_after_each_lock, Round(*COPY_BEGUN), way)
+for way in by_flock_9, functools.partial(by_mkdir, before=()):
+    run(a_daemon_copies_the_value_of_its_starter, Round(*EMPTY), way)
