@@ -110,8 +110,7 @@ static enum status refresh_run(struct cached_op *op)
 	} else if (st == ST_OK) {
 		st = cached_show(op, c, &info);
 		if (st == ST_OK && (c->version != info.version || !cached_size_is_certain(c))) {
-			st = ST_STALE; /* the kernel keeps the old version, or the notifier has
-					  failed */
+			st = ST_STALE; /* the old version stays, or the notifier has failed */
 		}
 		if (st == ST_OK && !op->yields) {
 			give_up_lost_views(c);

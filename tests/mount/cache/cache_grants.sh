@@ -95,7 +95,7 @@ each_way_to_lock_refreshes_the_value() {
 	outdated after kill_node
 }
 
-# Without a lock the copy fails, as the killed process may have begun it.
+# The new process does not know whether a copy of the old value has begun.
 a_holder_can_copy_a_large_value_after_a_kill() {
 	local look
 
