@@ -12,6 +12,7 @@ import fcntl
 import functools
 import itertools
 import os
+import re
 import resource
 import socket
 import struct
@@ -319,6 +320,9 @@ def a_daemon_copies_the_value_of_its_starter(r, how):
 EMPTY = b"", lines(b"new", 1), bool, copy
 BEGUN = [(lines(b"old", count), lines(b"new", count + 1), read_line, read_line) for count in (6, 2000)]
 COPY_BEGUN = lines(b"old", 2000), lines(b"new", 2001), copy, copy_on
+COPY_BEGUN_NEAR = *COPY_BEGUN[:3], lambda value: copy(value, 9)
+# Before Linux 6.5, sendfile(2) of a large value reads as read(2) does, and a jump leads to the new version.
+COPIES_PAGES = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5)
 SHARERS = (a_child, a_grandchild, a_sibling, a_child_with_this_descriptor, a_child_with_a_descriptor_of_its_grandparent,
            a_child_if_the_opener_of_the_lock_has_ended, an_orphan, an_orphan_with_this_descriptor,
            an_orphan_with_a_descriptor_of_its_parent, an_orphan_with_a_descriptor_of_its_grandparent,
@@ -329,6 +333,9 @@ for sharer, way in [*itertools.product((*SHARERS, a_daemon), BY_DESCRIPTOR), *it
     expect(sharer, way, EMPTY, b"new-0000\n")
     for begun in BEGUN:
         expect(sharer, way, begun, b"new-0001\n", b"ESTALE")
+    if not COPIES_PAGES:
+        expect(sharer, way, COPY_BEGUN_NEAR, b"new-0001\n", b"ESTALE")
+        continue
     # The copy may be another program's, so either version may be wrong. But the script of mkdir is a holder.
     script_has_it = way is by_mkdir and sharer.__name__.endswith("of_its_grandparent")
     earlier = warnings()
@@ -341,7 +348,9 @@ for stranger, way in itertools.product(
     earlier = warnings()
     for begun in BEGUN:
         expect(stranger, way, begun, b"old-0001\n")
-    expect(stranger, way, COPY_BEGUN, b"old-1000\n")
+    expect(stranger, way, COPY_BEGUN_NEAR, b"old-0001\n")
+    if COPIES_PAGES:
+        expect(stranger, way, COPY_BEGUN, b"old-1000\n")
     assert stranger not in DAEMONS or warnings() == earlier
 
 run(a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one, Round(*BEGUN[1]))
