@@ -15,7 +15,8 @@
 #include "coordfs/util.h"
 #include "fs/locks/handle.h"
 
-/* Whose files are read for one grant, while all requests of the mount wait. Arbitrary. */
+/* A grant reads the open files of at most so many processes besides the caller, because all
+ * requests of the mount wait meanwhile. Arbitrary. */
 #define OPENERS_MAX 4
 
 struct grantee {

@@ -60,7 +60,7 @@ static void begin_late(int fd)
 	if (!has_begun && is_fuse(fd)) {
 		has_begun = true;
 		if (gettid() != getpid() && getpid() % 2 == 0) {
-			(void)usleep(LATE_US); /* any time will do */
+			(void)usleep(LATE_US); /* the delay is the injected fault */
 		}
 	}
 }
