@@ -39,6 +39,7 @@ fs_sources = files(
   'cache/rights.c',
   'cache/show.c',
   'cache/size.c',
+  'cache/stale_warnings.c',
   'cache/stat_ahead.c',
   'cache/write.c',
   'cache/xattr.c',

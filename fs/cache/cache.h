@@ -17,10 +17,11 @@
  *    file.c, read.c open, close and read of a value
  *    position.c     whether a read continues in the version that it began with
  *    reader_locks.c whether a reader holds a new lock
- *    grants.c       refreshes the open values of a program that gets a lock
- *    grantee.c      which values these are
+ *    grants.c       refreshes the open values before a program gets a lock
+ *    grantee.c      which of them are that program's
  *    lock_file.c    whether a process shares a lock, or competes for it
  *    copies.c       sendfile(2) and its like, if a value changes after a grant
+ *    stale_warnings.c warns where neither can help
  *    write.c        changes of a value, fsync(2)
  *    if_version.c   conditional writes
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
@@ -72,6 +73,7 @@ struct cached_file {
 	uint64_t written_here;
 	bool gone; /* it has no name any more; `data` and `attr` are all that is left */
 	bool lost; /* gone with the session of this node, before others had it */
+	bool warned_of_recall;
 	struct core_data *data; /* owned; NULL: unknown */
 	struct core_cache_attr attr;
 	uint64_t opened_size;   /* 1 + the size at the last open; 0: none. See is_changing() */
@@ -126,6 +128,7 @@ struct cached_inode {
 	uint64_t page_version; /* of this version */
 	uint64_t told_size;    /* as in a handle, for a grant, or a holder's open(2) or fstat(2) */
 	bool is_refreshed;     /* for a grant, while page readers were behind */
+	bool refresh_is_late;  /* a grant has gone on without a refresh that is still under way */
 	uint64_t warned_tid; /* 1 + the thread for whose grant the last refresh has failed, or 0 */
 	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
 
@@ -161,12 +164,9 @@ struct cached_handle {
 	struct cached_handle *prev, *next; /* inode->handles */
 	bool writes;
 	bool write_only;
-	bool executes;    /* opened by execve(2) */
-	bool pages;       /* read(2) uses the kernel's page cache */
-	bool was_flushed; /* as in struct lock_handle */
+	bool executes; /* opened by execve(2) */
+	bool pages;    /* read(2) uses the kernel's page cache */
 	uint32_t opener_tid;
-	pid_t opener_session;     /* -1: unknown */
-	uint64_t stranger_to;     /* lock_handle.owner of a description that the opener lacks */
 	uint64_t opened_at;       /* task_clock() */
 	struct lock_handle *lock; /* owned; NULL: no lock was asked for */
 
@@ -215,6 +215,12 @@ struct cached_listing {
 	unsigned misses;  /* lookups that have had to wait since */
 };
 
+/* stale_warnings.c counts an event. */
+struct cached_warnings {
+	uint64_t until_ms; /* uv_now() */
+	uint64_t n;
+};
+
 struct cached_state {
 	struct cached_file *files; /* uthash */
 	struct cached_inode *open; /* utlist (open_prev, open_next): those with handles */
@@ -225,6 +231,7 @@ struct cached_state {
 	struct cached_listing listings[CACHED_LISTINGS];
 	uint64_t unmoved_dirs[CACHED_UNMOVED_DIRS]; /* that the kernel may have refused to move */
 	bool warned_of_size;
+	struct cached_warnings not_refreshed, recalled_under_lock;
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
@@ -246,6 +253,16 @@ static inline struct cached_handle *cached_handle_of(const struct fuse_file_info
 static inline bool cached_handle_reads(const struct cached_handle *h)
 {
 	return !h->write_only && !h->executes;
+}
+
+static inline bool cached_has_readable(const struct cached_inode *c)
+{
+	const struct cached_handle *h = c->handles;
+
+	while (h != NULL && !cached_handle_reads(h)) {
+		h = h->next;
+	}
+	return h != NULL;
 }
 
 /* Must a request without a handle check the name? With open descriptors it may be about one. */
@@ -459,9 +476,6 @@ enum cached_holding cached_reader_holds(
 
 /* --- lock_file.c ---------------------------------------------------------------------------- */
 
-/* How many of the descriptors have the file of the lock, by any description? */
-size_t cached_count_lock_files(
-	struct fs *fs, const struct lock_handle *lock, const struct task_files *files);
 /* May one of the descriptors of a process belong to the description `lock`? */
 bool cached_may_share_lock(struct fs *fs, const struct lock_handle *lock,
 	const struct task_files *files, const struct task_ancestry *a);
@@ -472,8 +486,15 @@ bool cached_may_share_lock(struct fs *fs, const struct lock_handle *lock,
 bool cached_prepare_grant(void *fs, const struct core_grant *grant);
 /* The request that has a `grant` has ended. */
 void cached_grant_refreshed(struct cached_op *op, enum status st);
+
+/* --- stale_warnings.c ----------------------------------------------------------------------- */
+
+/* The refresh for a grant has failed, or is late. */
+void cached_warn_not_refreshed(const struct cached_op *op, enum status st);
 /* The request of a page reader sets the size back, perhaps under the holder of a lock. */
-void cached_grant_warn_of_old_size(const struct cached_op *op);
+void cached_warn_of_old_size(const struct cached_op *op);
+/* The kernel has dropped what it had of the inode, but keeps its size. */
+void cached_warn_of_recall(struct cached_inode *c);
 
 /* --- copies.c ------------------------------------------------------------------------------- */
 
@@ -504,7 +525,9 @@ struct cached_op {
 	struct fs *fs;
 	fuse_req_t req;             /* NULL: nobody waits, or `grant` does */
 	struct cached_grant *grant; /* borrowed; then `inode` becomes NULL when it is closed */
-	bool yields; /* with `grant`: a page reader, or a copy that has begun, keeps the old size */
+	/* With `grant`: the inode may be another program's. A page reader, or a copy that has
+	 * begun, keeps the old size, and the grant waits only briefly. */
+	bool yields;
 	uint32_t grant_tid;                       /* who gets the lock; 0: unknown */
 	enum status (*run)(struct cached_op *op); /* NULL: the request begins with `ask` */
 	struct core_cache_op *(*ask)(struct cached_op *op); /* NULL: asks for the value */
@@ -522,7 +545,7 @@ struct cached_op {
 	bool written;   /* a write(2) whose bytes are in the value already */
 
 	bool locks_dir; /* the kernel locks the directory until the answer */
-	bool late;      /* with `locks_dir`: has waited too long */
+	bool late;      /* with `locks_dir` or `yields`: has waited too long */
 	bool lookup;
 	bool missed;          /* a lookup that cached_stat_ahead() was told of */
 	bool opens;           /* creates a value and opens it */

@@ -36,7 +36,6 @@ void cached_handle_add(struct cached_handle *h)
 		DL_APPEND2(c->fs->cached_state->open, c, open_prev, open_next);
 	}
 	DL_APPEND(c->handles, h);
-	h->opener_session = h->opener_tid != 0 ? getsid((pid_t)h->opener_tid) : -1;
 	c->writers += h->writes;
 	c->readers += !h->writes;
 	c->page_readers += h->pages;
@@ -84,6 +83,7 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 	if (c->handles == NULL) {
 		DL_DELETE2(fs->cached_state->open, c, open_prev, open_next);
 		cached_ops_closed(fs, c);
+		c->refresh_is_late = false;
 	}
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
@@ -170,12 +170,9 @@ static enum status empty(struct cached_op *op, const struct core_cache_info *inf
 }
 
 /* The kernel may have ignored the size in the answer to the lookup. */
-static bool writer_needs_size(const struct cached_op *op, const struct core_cache_info *info)
+static bool writer_needs_size(const struct cached_op *op)
 {
-	const struct cached_inode *c = op->inode;
-
-	return (op->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDWR &&
-	       (c->size != info->size ? locks_are_held(op->fs) : cached_copy_needs_size(c));
+	return (op->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDWR && locks_are_held(op->fs);
 }
 
 static enum status open_run(struct cached_op *op);
@@ -204,7 +201,7 @@ static enum status open_run(struct cached_op *op)
 	if (st == ST_OK && !cached_may_access(op, &info, how)) {
 		return ST_STALE;
 	}
-	if (st == ST_OK && (!is_writer(flags) || writer_needs_size(op, &info))) {
+	if (st == ST_OK && (!is_writer(flags) || writer_needs_size(op))) {
 		st = cached_show(op, op->inode, &info);
 	} else if (st == ST_OK && (flags & O_TRUNC) != 0) {
 		st = empty(op, &info);
@@ -254,7 +251,6 @@ static void file_flush(
 	callers_remove(&h->inode->callers, (uint32_t)fuse_req_ctx(req)->pid);
 	cached_reader_finished(h->inode);
 	end_record_locks(fs, h->inode->of->file, fi->lock_owner);
-	h->was_flushed = true;
 	if (h->lock != NULL) {
 		lock_handle_flushed(fs, h->lock, (uint32_t)fuse_req_ctx(req)->pid);
 	}

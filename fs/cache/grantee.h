@@ -1,23 +1,15 @@
 /*
- * grantee.h - which inodes the processes that get a lock may have open for reading.
+ * grantee.h - which inodes the caller of a lock has open for reading, or the script for which it
+ * takes the lock.
  *
- * These are the caller, and the processes that share the lock's open file description with it. A
- * lock without a description may be for any process of the script that has run mkdir(1) or curl(1).
- *
- * /proc only spares the values of other programs: if it hides the caller, all open values count.
+ * Other processes can share the lock too, so grants.c refreshes all open inodes. This only tells
+ * for which of them a grant waits without a limit, and goes before a copy that has begun. If /proc
+ * hides the caller, all inodes count.
  */
 #ifndef COORDFS_FS_GRANTEE_H
 #define COORDFS_FS_GRANTEE_H
 
 #include "fs/cache/cache.h"
-
-enum grantee_use {
-	GRANTEE_DOES_NOT_READ,
-	/* The descriptor may be that of a process that shares the lock, or of another program. Or
-	 * the caller shares it with a `while read` loop. */
-	GRANTEE_MAY_READ,
-	GRANTEE_READS, /* the caller has it, or the script for which it takes the lock */
-};
 
 struct grantee;
 
@@ -25,6 +17,6 @@ struct grantee;
 struct grantee *grantee_new(struct fs *fs, const struct core_grant *grant, uint32_t tid);
 
 /* Reads /proc. */
-enum grantee_use grantee_use_of(struct grantee *who, const struct cached_inode *c);
+bool grantee_reads(struct grantee *who, const struct cached_inode *c);
 
 #endif

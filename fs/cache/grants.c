@@ -1,21 +1,27 @@
 /*
- * grants.c - before a program gets a lock, the kernel gets the present size of the values that the
- * program has open, and drops their old pages.
+ * grants.c - before a program gets a lock, the kernel gets the present size of the values that are
+ * open for reading, and drops their old pages.
  *
  * sendfile(2), splice(2) and mappings make no request at the end of the old size, or for a page
  * that the kernel has. So coordd could neither correct nor refuse them later.
+ *
+ * Any process may come to share a lock or a descriptor, so the values of other programs count too.
+ * But their writers may be slow or silent: after OTHERS_WAIT_MS the grant goes on, with a warning.
  */
-#include <inttypes.h>
 #include <utlist.h>
 
 #include "coordfs/util.h"
 #include "fs/cache/grantee.h"
-#include "fs/locks/locks.h"
 #include "fs/takeover/holders.h"
 
+#define OTHERS_WAIT_MS 1000 /* a few round trips on a slow link, and below CORE_NAME_TIMEO_MS */
+
 struct cached_grant {
-	uint64_t id;   /* of struct core_grant */
-	unsigned refs; /* one for each refresh, and one while they are started */
+	struct fs *fs;
+	uint64_t id;    /* of struct core_grant */
+	unsigned refs;  /* one for each refresh, and one while they are started */
+	unsigned late;  /* those of them for which the grant waits no longer */
+	struct due due; /* fs->timeouts */
 };
 
 static bool has_lost_view(const struct cached_inode *c, const struct core_cache_info *now)
@@ -36,55 +42,62 @@ static bool is_out_of_date(const struct cached_inode *c)
 			: !core_cache_peek(c->fs->o.core, c->of->file, &now)) {
 		return !c->of->gone; /* nothing more is known of a value that is gone */
 	}
+	if (c->keep.line == NULL && !c->of->gone) {
+		return true; /* no recall would tell of the next change */
+	}
 	return c->invalidation != CACHED_IDLE || c->version != now.version || c->size != now.size ||
 	       cached_size_may_differ(c) || (c->has_pages && c->page_version != now.version) ||
 	       page_readers_are_behind(c, &now) || has_lost_view(c, &now);
 }
 
-static bool has_readable(const struct cached_inode *c)
-{
-	const struct cached_handle *h = c->handles;
-
-	while (h != NULL && !cached_handle_reads(h)) {
-		h = h->next;
-	}
-	return h != NULL;
-}
-
-static void warn(const struct cached_op *op, enum status st)
-{
-	TRACE(&op->fs->o.trace, TRACE_WARN, "fs.not_refreshed",
-		"pid=%" PRIu32
-		" status=%s text=\"the holder of a lock could copy or map old bytes of a "
-		"value that it has open. Open the file after locking\"",
-		cached_op_tid(op), status_name(st));
-}
-
-void cached_grant_warn_of_old_size(const struct cached_op *op)
-{
-	if (op->inode->is_refreshed && !op->h->warned_of_size && locks_are_held(op->fs)) {
-		op->h->warned_of_size = true;
-		warn(op, ST_STALE);
-	}
-}
-
-/* Each new holder gets a warning, but a thread that takes locks in a loop only one. So does a copy
+/* Each new holder gets a warning, but a thread that takes locks in a loop only one. So does a value
  * that may be another program's: it outlasts many locks. */
+static void note_result(const struct cached_op *op, enum status st)
+{
+	struct cached_inode *c = op->inode;
+	const uint64_t tid = 1 + (uint64_t)op->grant_tid;
+
+	if (st != ST_OK && c->warned_tid != tid && (c->warned_tid == 0 || !op->yields)) {
+		cached_warn_not_refreshed(op, st);
+	}
+	c->warned_tid = st != ST_OK ? tid : 0;
+}
+
+static void on_others_late(struct due *due)
+{
+	struct cached_grant *g = CONTAINER_OF(due, struct cached_grant, due);
+	struct cached_op *op;
+
+	g->fs->o.begin(g->fs->o.ctx);
+	DL_FOREACH (g->fs->cached_state->ops, op) {
+		if (op->grant == g && op->yields) {
+			op->late = true;
+			g->late++;
+			if (op->inode != NULL) {
+				op->inode->refresh_is_late = true;
+				note_result(op, ST_TIMEOUT);
+			}
+		}
+	}
+	if (g->late == g->refs) {
+		core_grant_prepared(g->fs->o.core, g->id);
+	}
+}
+
 void cached_grant_refreshed(struct cached_op *op, enum status st)
 {
 	struct cached_grant *g = op->grant;
-	struct cached_inode *c = op->inode;
 
-	if (c != NULL) {
-		const uint64_t tid = 1 + (uint64_t)op->grant_tid;
-
-		if (st != ST_OK && c->warned_tid != tid && (c->warned_tid == 0 || !op->yields)) {
-			warn(op, st);
-		}
-		c->warned_tid = st != ST_OK ? tid : 0;
+	if (op->inode != NULL) {
+		op->inode->refresh_is_late = false;
+		note_result(op, st);
 	}
-	if (--g->refs == 0) {
-		core_grant_prepared(op->fs->o.core, g->id);
+	g->late -= op->late;
+	if (--g->refs == g->late) {
+		core_grant_prepared(g->fs->o.core, g->id);
+	}
+	if (g->refs == 0) {
+		due_clear(&g->fs->timeouts, &g->due);
 		free(g);
 	}
 }
@@ -149,22 +162,24 @@ bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 	struct cached_inode *c;
 
 	DL_FOREACH2 (fs->cached_state->open, c, open_next) {
-		enum grantee_use use;
+		bool yields;
 
-		if (!is_out_of_date(c) || !has_readable(c)) {
+		if (!is_out_of_date(c) || !cached_has_readable(c)) {
 			continue;
 		}
 		if (who == NULL) {
 			who = grantee_new(fs, grant, tid);
-			g = xmemdup(&(struct cached_grant){.id = grant->id, .refs = 1}, sizeof(*g));
+			g = xcalloc(1, sizeof(*g));
+			*g = (struct cached_grant){.fs = fs, .id = grant->id, .refs = 1};
 		}
-		use = grantee_use_of(who, c);
-		if (use != GRANTEE_DOES_NOT_READ) {
-			refresh(g, tid, c, use == GRANTEE_MAY_READ);
+		yields = !grantee_reads(who, c);
+		if (!yields || !c->refresh_is_late) {
+			refresh(g, tid, c, yields);
 		}
 	}
 	free(who);
 	if (g != NULL && --g->refs > 0) {
+		due_set(&fs->timeouts, &g->due, OTHERS_WAIT_MS, on_others_late);
 		return false;
 	}
 	free(g);

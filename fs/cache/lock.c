@@ -27,7 +27,6 @@ static struct lock_handle *lock_handle_for(struct fs *fs, struct cached_handle *
 		h->lock = lock_handle_open(
 			fs, (struct core_name){.bytes = text, .len = sizeof(text)}, h->opener_tid);
 		h->lock->opened_at = h->opened_at;
-		h->lock->was_flushed = h->was_flushed;
 		h->lock->value_ino = h->inode->inode.st_ino;
 	}
 	return h->lock;

@@ -10,7 +10,8 @@
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 
-size_t cached_count_lock_files(
+/* By any description. */
+static size_t count_lock_files(
 	struct fs *fs, const struct lock_handle *lock, const struct task_files *files)
 {
 	uint64_t inos[2];
@@ -62,7 +63,7 @@ static size_t own_of_lock(const struct lock_handle *lock, const struct task_ance
 bool cached_may_share_lock(struct fs *fs, const struct lock_handle *lock,
 	const struct task_files *files, const struct task_ancestry *a)
 {
-	const size_t n = cached_count_lock_files(fs, lock, files);
+	const size_t n = count_lock_files(fs, lock, files);
 
 	return n > 0 &&
 	       n > (lock->value_ino != 0 ? own_of_value(fs, lock, a) : own_of_lock(lock, a));

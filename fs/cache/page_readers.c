@@ -92,7 +92,7 @@ enum status page_reader_choose(struct cached_op *op, struct core_cache_info *inf
 			       ? ST_OK
 			       : cached_position_refuse(op);
 	}
-	cached_grant_warn_of_old_size(op);
+	cached_warn_of_old_size(op);
 	*ret_off = call.pos;
 	info->data = h->seen;
 	info->size = core_data_size(h->seen);

@@ -107,7 +107,6 @@ void lock_handle_save(struct fs *fs, struct lock_handle *h)
  * lock. */
 void lock_handle_flushed(struct fs *fs, struct lock_handle *h, uint32_t tid)
 {
-	h->was_flushed = true;
 	if (h->held != CORE_FREE && !h->inherited && tid != 0 &&
 		(tid == h->opener.pid || (h->by_other && task_has_children(tid)))) {
 		h->inherited = true;

@@ -33,7 +33,6 @@ struct lock_handle {
 	struct fuse_pollhandle *poller; /* owned; notified of loss and contention; or NULL */
 	enum core_lock_mode held;
 	bool inherited;       /* its opener closed a descriptor while it held a lock */
-	bool was_flushed;     /* a process has closed a descriptor of it, or may have */
 	bool by_other;        /* another process than the opener asked for the held lock */
 	bool known;           /* the core may know of a lock or a request of it */
 	uint32_t holder_slot; /* of the flock, in takeover/holders.h; 0: none */

@@ -217,7 +217,6 @@ int load_lock_handle(struct fs *fs, const Saved__LockHandle *w)
 	h->value_ino = w->value_ino;
 	h->made = w->made;
 	h->truncates = w->truncates;
-	h->was_flushed = true;
 	h->opener_tid = w->opener_tid;
 	h->opened_at = w->opened_at;
 	h->opener_known = w->opener != NULL;

@@ -384,7 +384,6 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->write_only = w->write_only;
 	h->executes = w->executes;
 	h->pages = w->pages;
-	h->was_flushed = true;
 	h->opener_tid = w->opener_tid;
 	h->opened_at = w->opened_at;
 	h->lock = ids_find(&fs->handles, w->lock);

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# cache_grants.sh - a grant waits until the kernel has the present state of the values that the new holder has open,
-# and for nothing else.
+# cache_grants.sh - a grant waits until the kernel has the present state of the values that are open for reading. For
+# those of other programs, it waits only briefly.
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -208,7 +208,10 @@ a_waiting_grant_survives_a_kill() {
 	expect_equal new "$(<"$work/copy")" "the copy"
 }
 
-other_programs_values_and_logs_delay_no_grant() {
+a_silent_writer_of_other_programs_values_blocks_no_grant() {
+	local earlier
+
+	earlier=$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log" || true)
 	: >"$(value 3 of-others)"
 	# shellcheck disable=SC2217 # it only keeps the value open
 	setsid sleep infinity <"$(value 1 of-others)" &
@@ -219,9 +222,26 @@ other_programs_values_and_logs_delay_no_grant() {
 	exec 3<&-
 	mkdir "$(lock 1 other)"
 	rmdir "$(lock 1 other)"
-	has_session 1 3 # so the grant has not waited for its end
+	for _ in $(seq $((20 * SLOW))); do flock "$(lock 1 other)" true; done
+	has_session 1 3 # so no grant has waited for its end, and most have not waited for a second
+	expect_equal $((earlier + 1)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings"
 	kill -CONT "$(node_pid 3)"
 	kill $!
+}
+
+warnings_do_not_fill_the_log() {
+	local i earlier
+
+	restart_node # begins to count anew
+	mkdir "$(lock 1 held)"
+	earlier=$(grep -c 'WARN fs.recalled_under_lock' "$cluster/node1/coordd.log" || true)
+	for i in $(seq 510); do
+		echo old >"$(value 2 "many-$i")"
+		echo new 3<"$(value 1 "many-$i")" >"$(value 2 "many-$i")"
+	done
+	rmdir "$(lock 1 held)"
+	expect_equal $((earlier + 500)) "$(grep -c 'WARN fs.recalled_under_lock' "$cluster/node1/coordd.log")" "warnings"
+	expect_equal 1 "$(grep -c 'WARN fs.log_limit event=fs.recalled_under_lock' "$cluster/node1/coordd.log")" "notices"
 }
 
 run_cases \
@@ -233,4 +253,5 @@ run_cases \
 	another_programs_copy_keeps_its_version \
 	a_holder_can_give_up_waiting_for_a_value \
 	a_waiting_grant_survives_a_kill \
-	other_programs_values_and_logs_delay_no_grant
+	a_silent_writer_of_other_programs_values_blocks_no_grant \
+	warnings_do_not_fill_the_log

@@ -311,7 +311,7 @@ the_size_stays_after_a_grant_unless_the_holder_is_the_job_of_a_loop() {
 	expect_equal old-0002 "$(<"$work/next")" "beside a holder that has closed the value"
 	beside_a_loop 1
 	expect_equal old-0002 "$(<"$work/next")" "beside the job of another loop"
-	expect_equal $((earlier + 1)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings"
+	expect_equal $((earlier + 2)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings, one for each loop"
 }
 
 a_holder_copies_no_old_bytes() {

@@ -51,6 +51,7 @@ class Round:
         self.here, self.there, self.lock = (path + number for path in sys.argv[1:4])
         self.new, self.begin, self.go_on = new, begin, go_on
         self.locker, self.reader = socket.socketpair()
+        self.sends_lock = False
         self.write(old)
 
     def write(self, data):
@@ -68,19 +69,19 @@ class Round:
         value = self.open_value() if value is None else value
         self.begin(value)
         self.reader.send(b".")
-        self.reader.recv(1)
+        socket.recv_fds(self.reader, 1, 1)
         try:
             got = self.go_on(value)
         except OSError as e:
             got = errno.errorcode[e.errno].encode()
         self.reader.send(b"." + got)
 
-    def result_under(self, lock):
+    def result_under(self, how, fd):
         self.reader.close()
         assert self.locker.recv(1) == b"."
         self.write(self.new)
-        with lock:
-            self.locker.send(b".")
+        with how(self, fd):
+            socket.send_fds(self.locker, [b"."], [fd] * self.sends_lock)
             return self.locker.recv(100)[1:]
 
 
@@ -213,6 +214,26 @@ def an_orphan_that_has_also_opened_the_lock(r):
     return fd
 
 
+def a_daemon_whose_parent_has_closed_the_lock(r):
+    fd = r.open_lock()
+
+    def parent():
+        os.setsid()
+        pid = start(r.read, r.open_value())
+        os.close(fd)
+        os.waitpid(pid, 0)
+
+    run(start, parent)
+    return fd
+
+
+def a_daemon_that_gets_the_lock_through_a_socket(r):
+    """It gets it when the lock is granted already."""
+    r.sends_lock = True
+    run(lambda: (os.setsid(), start(r.read)))
+    return r.open_lock()
+
+
 def a_child_if_the_opener_of_the_lock_has_ended(r):
     mine, other = socket.socketpair()
 
@@ -266,13 +287,29 @@ def warnings():
 
 def check(who, how, round_arguments, allowed):
     r = Round(*round_arguments)
-    got = r.result_under(how(r, who(r)))
+    got = r.result_under(how, who(r))
     assert got in allowed, (who.__name__, how.__name__, r.go_on.__name__, len(r.new), got)
 
 
 def expect(who, how, round_arguments, *allowed):
     next(NUMBERS)  # the child takes its own number
     run(check, who, how, round_arguments, allowed)
+
+
+def a_descriptor_from_a_socket_is_refreshed_if_it_comes_after_the_grant(r):
+    def sender():
+        value = r.open_value()
+        r.reader.send(b".")
+        r.reader.recv(1)
+        socket.send_fds(r.reader, [b"."], [value])
+
+    run(lambda: (os.setsid(), start(sender)))
+    r.reader.close()
+    assert r.locker.recv(1) == b"."
+    r.write(r.new)
+    with by_flock(r, r.open_lock()):
+        r.locker.send(b".")
+        assert copy(socket.recv_fds(r.locker, 1, 1)[1][0]) == b"new-0000\n"
 
 
 def a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one(r):
@@ -326,10 +363,10 @@ COPIES_PAGES = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6
 SHARERS = (a_child, a_grandchild, a_sibling, a_child_with_this_descriptor, a_child_with_a_descriptor_of_its_grandparent,
            a_child_if_the_opener_of_the_lock_has_ended, an_orphan, an_orphan_with_this_descriptor,
            an_orphan_with_a_descriptor_of_its_parent, an_orphan_with_a_descriptor_of_its_grandparent,
-           an_orphan_that_has_also_opened_the_lock)
+           an_orphan_that_has_also_opened_the_lock, a_daemon, a_daemon_whose_parent_has_closed_the_lock)
 BY_DESCRIPTOR = by_flock, by_flock_9, by_description_lock
 
-for sharer, way in [*itertools.product((*SHARERS, a_daemon), BY_DESCRIPTOR), *itertools.product(SHARERS, [by_mkdir])]:
+for sharer, way in itertools.product(SHARERS, (*BY_DESCRIPTOR, by_mkdir)):
     expect(sharer, way, EMPTY, b"new-0000\n")
     for begun in BEGUN:
         expect(sharer, way, begun, b"new-0001\n", b"ESTALE")
@@ -342,17 +379,22 @@ for sharer, way in [*itertools.product((*SHARERS, a_daemon), BY_DESCRIPTOR), *it
     expect(sharer, way, COPY_BEGUN, b"new-1000\n" if script_has_it else b"ESTALE")
     assert warnings() == earlier + (not script_has_it)
 
-DAEMONS = a_daemon_without_the_lock, a_daemon_beside_a_child_with_many_files
-for stranger, way in itertools.product(
-        (an_orphan_that_has_opened_the_lock_itself, a_child_without_the_lock, *DAEMONS), BY_DESCRIPTOR):
+for way in BY_DESCRIPTOR:
+    expect(a_daemon_that_gets_the_lock_through_a_socket, way, EMPTY, b"new-0000\n")
+
+STRANGERS = (an_orphan_that_has_opened_the_lock_itself, a_child_without_the_lock, a_daemon_without_the_lock,
+             a_daemon_beside_a_child_with_many_files)
+for stranger, way in itertools.product(STRANGERS, BY_DESCRIPTOR):
     earlier = warnings()
-    for begun in BEGUN:
-        expect(stranger, way, begun, b"old-0001\n")
+    expect(stranger, way, BEGUN[1], b"old-0001\n")
+    assert warnings() == earlier
+    expect(stranger, way, BEGUN[0], b"old-0001\n")
     expect(stranger, way, COPY_BEGUN_NEAR, b"old-0001\n")
     if COPIES_PAGES:
         expect(stranger, way, COPY_BEGUN, b"old-1000\n")
-    assert stranger not in DAEMONS or warnings() == earlier
+    assert warnings() <= earlier + 3  # one for each value whose old size had to stay
 
+run(a_descriptor_from_a_socket_is_refreshed_if_it_comes_after_the_grant, Round(*EMPTY))
 run(a_descriptor_from_a_socket_is_refreshed_beside_a_newer_one, Round(*BEGUN[1]))
 for way in by_flock_9, by_mkdir:
     run(a_script_copies_after_each_lock, Round(*COPY_BEGUN), way)

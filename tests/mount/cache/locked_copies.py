@@ -67,9 +67,13 @@ def in_another_thread(function, *arguments):
         return other.submit(function, *arguments).result()
 
 
-def warnings():
+def warnings(event="fs.old_page"):
     with open(LOG, "rb") as log:
-        return log.read().count(b"WARN fs.old_page")
+        return log.read().count(b"WARN " + event.encode())
+
+
+def warnings_of_changes(f):
+    return warnings(f'fs.recalled_under_lock name="{os.path.basename(f.name)}"')
 
 
 @contextlib.contextmanager
@@ -149,6 +153,7 @@ def a_change_during_the_lock_needs_fstat(copy, old, new):
     for mode in "rb", "r+b":
         with opened(old, mode) as f, locked():
             rewrite(f, new)
+            assert warnings_of_changes(f) == 1
             earlier = warnings()
             try:
                 got = copy(f)
@@ -160,6 +165,18 @@ def a_change_during_the_lock_needs_fstat(copy, old, new):
                 assert got == new or is_cut or is_warned, (copy.__name__, mode, len(got))
             assert os.fstat(f.fileno()).st_size == len(new)
             assert copy(f) == new
+
+
+def only_a_change_of_an_open_value_during_a_lock_is_logged():
+    with opened(b"first") as f, opened(b"first", "wb") as log:
+        rewrite(f, b"before the lock")
+        with locked():
+            rewrite(log, b"not open for reading")
+            assert (warnings_of_changes(f), warnings_of_changes(log)) == (0, 0)
+            for data in b"during the lock", b"again":
+                rewrite(f, data)
+                assert os.fstat(f.fileno()).st_size == len(data)
+            assert warnings_of_changes(f) == 1
 
 
 def mapped_under_a_lock(keeps_descriptor):
@@ -184,6 +201,7 @@ def a_mapping_follows_its_descriptor():
     assert mapped_under_a_lock(False) == ((b"n" * 9000, 0) if UNSEEN else (b"o" * 9000, 1))  # as of a library
 
 
+only_a_change_of_an_open_value_during_a_lock_is_logged()
 for way in by_sendfile, by_splice, by_copy_file_range:
     for before, after in SIZES:
         a_holder_copies_the_true_bytes(way, b"o" * before, b"n" * after)

@@ -1,0 +1,68 @@
+/*
+ * stale_warnings.c - warns that the kernel's size or pages of an open value may be out of date
+ * while a lock is held.
+ *
+ * No request shows whether the holder then copies or maps the value. So most of these warnings
+ * concern nobody, and a busy node would fill its disk with them.
+ */
+#include <inttypes.h>
+
+#include "fs/cache/cache.h"
+#include "fs/locks/locks.h"
+
+#define WARNINGS_MAX 500 /* of each event in an hour; arbitrary */
+#define HOUR_MS 3600000
+
+static bool may_warn(struct fs *fs, struct cached_warnings *w, const char *event)
+{
+	if (uv_now(fs->loop) >= w->until_ms) {
+		*w = (struct cached_warnings){.until_ms = uv_now(fs->loop) + HOUR_MS};
+	}
+	if (w->n++ == WARNINGS_MAX) {
+		TRACE(&fs->o.trace, TRACE_WARN, "fs.log_limit",
+			"event=%s text=\"further warnings of this kind are left out for up to an "
+			"hour\"",
+			event);
+	}
+	return w->n <= WARNINGS_MAX;
+}
+
+void cached_warn_not_refreshed(const struct cached_op *op, enum status st)
+{
+	static const char event[] = "fs.not_refreshed";
+	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
+
+	if (may_warn(op->fs, &op->fs->cached_state->not_refreshed, event)) {
+		TRACE(&op->fs->o.trace, TRACE_WARN, event,
+			"name=%s pid=%" PRIu32
+			" status=%s text=\"if the holder of a lock has this value open, it could "
+			"copy or map old bytes. Open the file after locking\"",
+			trace_name(name, op->inode->name, op->inode->name_len), cached_op_tid(op),
+			status_name(st));
+	}
+}
+
+void cached_warn_of_old_size(const struct cached_op *op)
+{
+	if (op->inode->is_refreshed && !op->h->warned_of_size && locks_are_held(op->fs)) {
+		op->h->warned_of_size = true;
+		cached_warn_not_refreshed(op, ST_STALE);
+	}
+}
+
+void cached_warn_of_recall(struct cached_inode *c)
+{
+	static const char event[] = "fs.recalled_under_lock";
+	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
+
+	if (!c->of->warned_of_recall && cached_has_readable(c) && locks_are_held(c->fs) &&
+		may_warn(c->fs, &c->fs->cached_state->recalled_under_lock, event)) {
+		c->of->warned_of_recall = true;
+		TRACE(&c->fs->o.trace, TRACE_WARN, event,
+			"name=%s text=\"other nodes can change this open value while a lock is "
+			"held. "
+			"A holder that uses sendfile, splice or copy_file_range must call fstat "
+			"first. read is not affected\"",
+			trace_name(name, c->name, c->name_len));
+	}
+}
