@@ -84,15 +84,16 @@ bool name_is_like(const char *given, const char *meant)
 	return is_like(a.text, a.len, b.text, b.len);
 }
 
-/* Is it what other job queues call the field? If that were ignored, a job would run too early, or
- * twice. */
+/* Is it what other job queues, or the mount, call the field? If that were ignored, a job would run
+ * too early or twice, or a write would undo another. */
 static bool is_synonym(const char *given, const char *meant)
 {
 	static const char *const pairs[][2] = {{"runat", "at"}, {"performat", "at"},
 		{"processat", "at"}, {"executeat", "at"}, {"scheduleat", "at"},
 		{"scheduledat", "at"}, {"startafter", "at"}, {"notbefore", "at"}, {"eta", "at"},
 		{"runin", "delay"}, {"performin", "delay"}, {"processin", "delay"},
-		{"countdown", "delay"}, {"singletonkey", "unique"}, {"deduplicationid", "unique"}};
+		{"countdown", "delay"}, {"singletonkey", "unique"}, {"deduplicationid", "unique"},
+		{"ifversion", "version"}, {"expectedversion", "version"}};
 	struct plain_name plain;
 
 	make_plain(given, &plain);

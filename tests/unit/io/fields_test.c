@@ -189,6 +189,8 @@ static void misspelt_names_are_found(void **state)
 	assert_means("{\"time-out\":5}", path, "timeout");
 	assert_means("{\"a\":1,\"lockId\":5}", path, "lock_id");
 	assert_means("{\"Id\":5}", "/queue/push", "id");
+	assert_means("{\"if_version\":5}", "/cache/write", "version");
+	assert_means("{\"expectedVersion\":5}", "/cache/write", "version");
 }
 
 /* Programs that work must go on working: they may send fields of their own, or the same object to
