@@ -73,9 +73,10 @@ struct cached_file {
 	uint64_t written_here;
 	bool gone; /* it has no name any more; `data` and `attr` are all that is left */
 	bool lost; /* gone with the session of this node, before others had it */
-	bool warned_of_recall;
 	struct core_data *data; /* owned; NULL: unknown */
 	struct core_cache_attr attr;
+	/* uv_now(): when stale_warnings.c may name it again, for each event. */
+	uint64_t not_refreshed_ms, recalled_under_lock_ms;
 	uint64_t opened_size;   /* 1 + the size at the last open; 0: none. See is_changing() */
 	uint64_t resized_ms[2]; /* uv_now(): the last two opens that found a new size */
 	UT_hash_handle hh;      /* fs->cached_state->files */
@@ -123,14 +124,19 @@ struct cached_inode {
 	uint64_t version;
 	struct cached_moment shown; /* of `version` */
 	struct core_data *view;     /* owned: the bytes, while there are readers; or NULL */
-	uint32_t view_tid;     /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
-	bool has_pages;        /* the kernel may have pages, */
+	uint32_t view_tid; /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
+	bool view_is_used; /* a reader may have read or mapped pages of it, even without a request
+			    */
+	bool has_pages;    /* the kernel may have pages, */
 	uint64_t page_version; /* of this version */
 	uint64_t told_size;    /* as in a handle, for a grant, or a holder's open(2) or fstat(2) */
 	bool is_refreshed;     /* for a grant, while page readers were behind */
-	bool refresh_is_late;  /* a grant has gone on without a refresh that is still under way */
-	uint64_t warned_tid; /* 1 + the thread for whose grant the last refresh has failed, or 0 */
 	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
+
+	/* grants.c, stale_warnings.c */
+	uint64_t spared_until_ms; /* uv_now(): no grant of another program refreshes it before */
+	uint64_t warned_tid; /* 1 + the thread for whose grant the last refresh has failed, or 0 */
+	bool warned_of_recall; /* since it was opened */
 
 	/* size.c */
 	uint64_t least_size, most_size; /* the kernel's size is certainly between these */
@@ -489,8 +495,8 @@ void cached_grant_refreshed(struct cached_op *op, enum status st);
 
 /* --- stale_warnings.c ----------------------------------------------------------------------- */
 
-/* The refresh for a grant has failed, or is late. */
-void cached_warn_not_refreshed(const struct cached_op *op, enum status st);
+/* The refresh for a grant has failed, or is late. false: the warning is left out. */
+bool cached_warn_not_refreshed(const struct cached_op *op, enum status st);
 /* The request of a page reader sets the size back, perhaps under the holder of a lock. */
 void cached_warn_of_old_size(const struct cached_op *op);
 /* The kernel has dropped what it had of the inode, but keeps its size. */

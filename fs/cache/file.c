@@ -36,6 +36,7 @@ void cached_handle_add(struct cached_handle *h)
 		DL_APPEND2(c->fs->cached_state->open, c, open_prev, open_next);
 	}
 	DL_APPEND(c->handles, h);
+	c->view_is_used = c->readers > 0 ? c->view_is_used : c->has_pages;
 	c->writers += h->writes;
 	c->readers += !h->writes;
 	c->page_readers += h->pages;
@@ -83,7 +84,8 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 	if (c->handles == NULL) {
 		DL_DELETE2(fs->cached_state->open, c, open_prev, open_next);
 		cached_ops_closed(fs, c);
-		c->refresh_is_late = false;
+		c->spared_until_ms = 0;
+		c->warned_of_recall = false;
 	}
 	core_data_unref(h->seen);
 	core_data_unref(h->was);

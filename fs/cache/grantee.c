@@ -108,7 +108,7 @@ static enum use use_by(struct grantee *who, uint32_t tid, const struct task_file
 	size_t n = 0;
 
 	if (!files->is_complete) {
-		return READS;
+		return family_handles(who, c) > 0 ? READS : DOES_NOT_READ;
 	}
 	for (size_t i = 0; i < files->n; i++) {
 		const struct task_file *file = &files->all[i];

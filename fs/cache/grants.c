@@ -15,13 +15,19 @@
 #include "fs/takeover/holders.h"
 
 #define OTHERS_WAIT_MS 1000 /* a few round trips on a slow link, and below CORE_NAME_TIMEO_MS */
+/* A slow fetch also delays the writers of the value. So if the refresh of another program's value
+ * has failed or taken SLOW_MS, grants leave it out for SPARED_TIMES as long, with a warning.
+ * Arbitrary. */
+#define SLOW_MS 200
+#define SPARED_TIMES 100
 
 struct cached_grant {
 	struct fs *fs;
-	uint64_t id;    /* of struct core_grant */
-	unsigned refs;  /* one for each refresh, and one while they are started */
-	unsigned late;  /* those of them for which the grant waits no longer */
-	struct due due; /* fs->timeouts */
+	uint64_t id;       /* of struct core_grant */
+	unsigned refs;     /* one for each refresh, and one while they are started */
+	unsigned late;     /* those of them for which the grant waits no longer */
+	uint64_t since_ms; /* uv_now() */
+	struct due due;    /* fs->timeouts */
 };
 
 static bool has_lost_view(const struct cached_inode *c, const struct core_cache_info *now)
@@ -50,17 +56,19 @@ static bool is_out_of_date(const struct cached_inode *c)
 	       page_readers_are_behind(c, &now) || has_lost_view(c, &now);
 }
 
-/* Each new holder gets a warning, but a thread that takes locks in a loop only one. So does a value
- * that may be another program's: it outlasts many locks. */
+/* Each new holder gets a warning, but a thread that takes locks in a loop only one. A value that
+ * may be another program's outlasts many locks, and gets one until its next recall. */
 static void note_result(const struct cached_op *op, enum status st)
 {
 	struct cached_inode *c = op->inode;
 	const uint64_t tid = 1 + (uint64_t)op->grant_tid;
 
-	if (st != ST_OK && c->warned_tid != tid && (c->warned_tid == 0 || !op->yields)) {
-		cached_warn_not_refreshed(op, st);
+	if (st == ST_OK) {
+		c->warned_tid = 0;
+	} else if (c->warned_tid != tid && (c->warned_tid == 0 || !op->yields) &&
+		   cached_warn_not_refreshed(op, st)) {
+		c->warned_tid = tid;
 	}
-	c->warned_tid = st != ST_OK ? tid : 0;
 }
 
 static void on_others_late(struct due *due)
@@ -74,7 +82,7 @@ static void on_others_late(struct due *due)
 			op->late = true;
 			g->late++;
 			if (op->inode != NULL) {
-				op->inode->refresh_is_late = true;
+				op->inode->spared_until_ms = UINT64_MAX;
 				note_result(op, ST_TIMEOUT);
 			}
 		}
@@ -87,9 +95,14 @@ static void on_others_late(struct due *due)
 void cached_grant_refreshed(struct cached_op *op, enum status st)
 {
 	struct cached_grant *g = op->grant;
+	const uint64_t now_ms = uv_now(g->fs->loop);
 
 	if (op->inode != NULL) {
-		op->inode->refresh_is_late = false;
+		const uint64_t took_ms = now_ms - g->since_ms;
+
+		if (op->yields && (st != ST_OK || took_ms >= SLOW_MS)) {
+			op->inode->spared_until_ms = now_ms + SPARED_TIMES * MAX(took_ms, SLOW_MS);
+		}
 		note_result(op, st);
 	}
 	g->late -= op->late;
@@ -147,6 +160,10 @@ static void refresh(struct cached_grant *g, uint32_t tid, struct cached_inode *c
 		.file = c->of->file,
 		.inode = c};
 
+	if (yields && uv_now(c->fs->loop) < c->spared_until_ms) {
+		note_result(&op, ST_TIMEOUT);
+		return;
+	}
 	g->refs++;
 	cached_op_start(&op);
 }
@@ -162,20 +179,16 @@ bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 	struct cached_inode *c;
 
 	DL_FOREACH2 (fs->cached_state->open, c, open_next) {
-		bool yields;
-
 		if (!is_out_of_date(c) || !cached_has_readable(c)) {
 			continue;
 		}
 		if (who == NULL) {
 			who = grantee_new(fs, grant, tid);
 			g = xcalloc(1, sizeof(*g));
-			*g = (struct cached_grant){.fs = fs, .id = grant->id, .refs = 1};
+			*g = (struct cached_grant){
+				.fs = fs, .id = grant->id, .refs = 1, .since_ms = uv_now(fs->loop)};
 		}
-		yields = !grantee_reads(who, c);
-		if (!yields || !c->refresh_is_late) {
-			refresh(g, tid, c, yields);
-		}
+		refresh(g, tid, c, !grantee_reads(who, c));
 	}
 	free(who);
 	if (g != NULL && --g->refs > 0) {

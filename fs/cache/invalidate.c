@@ -61,6 +61,7 @@ static void end_recall(struct fs *fs, struct cached_inode *c)
 	if (c->page_readers == 0) {
 		callers_clear(&c->callers);
 	}
+	c->warned_tid = 0;
 	cached_warn_of_recall(c);
 	core_cache_dropped(fs->o.core, &c->keep);
 	if (c->inherited_pages) {

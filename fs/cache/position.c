@@ -33,14 +33,16 @@ static bool continues(const struct cached_handle *h, uint64_t off)
 /* Some programs, such as dash, take a failed read for the end of the file. */
 enum status cached_position_refuse(const struct cached_op *op)
 {
+	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
+
 	if (!op->h->warned_of_lock) {
 		op->h->warned_of_lock = true;
 		TRACE(&op->fs->o.trace, TRACE_WARN, "fs.stale_read",
-			"pid=%" PRIu32
+			"name=%s pid=%" PRIu32
 			" text=\"a read has failed, because another node has rewritten the "
 			"value and the holder of a lock may need the new one. Open the file after "
 			"locking, or replace the value with mv\"",
-			cached_op_tid(op));
+			trace_name(name, op->inode->name, op->inode->name_len), cached_op_tid(op));
 	}
 	return ST_STALE;
 }

@@ -47,7 +47,7 @@ void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_
 static enum status give_page(struct cached_inode *c, const struct core_data *data, uint64_t version,
 	const struct core_data **ret_data)
 {
-	c->has_pages = true;
+	c->has_pages = c->view_is_used = true;
 	c->page_version = version;
 	c->least_size = MIN(c->least_size, core_data_size(data)); /* a short page lowers it */
 	*ret_data = data;

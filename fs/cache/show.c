@@ -58,15 +58,16 @@ static void set_version(
 /* Another thread copies the replaced version, or has mapped it: the kernel's size and pages must
  * stay. fstat(2) still returns the new attributes, because it takes them from the answer. Only a
  * running program goes before a certain holder of a new lock, as no local disk would let its bytes
- * change.
+ * change. Beside page readers, only the size would tell the versions apart: see read.c.
  */
-static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
+static bool keeps_view(const struct cached_op *op, struct cached_inode *c, uint64_t new_size)
 {
 	if (op->grant != NULL) {
 		const struct cached_handle *h;
 
 		DL_SEARCH_SCALAR(c->handles, h, executes, true);
-		return h != NULL || (op->yields && c->writers == 0 && c->view_tid != 0);
+		return h != NULL || (op->yields && c->view_is_used &&
+					    (c->page_readers == 0 || new_size != c->size));
 	}
 	return op->h == NULL && c->writers == 0 && c->view_tid != 0 &&
 	       c->view_tid != cached_op_tid(op) && (op->sized || cached_invalidate_attributes(c));
@@ -127,7 +128,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 				    !core_cache_track(op->fs->o.core, &c->keep, c->of->file))) {
 		return ST_WAITING;
 	}
-	if (replaced && keeps_view(op, c)) {
+	if (replaced && keeps_view(op, c, info->size)) {
 		return op->attrs || op->grant != NULL ? cached_copy_prepare(op, c) : ST_OK;
 	}
 	st = page_reader_choose(op, info, &off, &next_off);
@@ -138,7 +139,10 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
-	c->view_tid = replaced ? 0 : c->view_tid;
+	if (replaced) {
+		c->view_tid = 0;
+		c->view_is_used = false;
+	}
 	set_version(c, info, c->readers == 0 ? NULL : info->data != NULL ? info->data : c->view);
 	/* The answer to setattr(2) sets the size by itself. */
 	st = prepare_kernel(op, c, info,

@@ -12,11 +12,19 @@
 
 #define WARNINGS_MAX 500 /* of each event in an hour; arbitrary */
 #define HOUR_MS 3600000
+#define REPEAT_MS 600000 /* or one busy value would use them up; arbitrary */
 
-static bool may_warn(struct fs *fs, struct cached_warnings *w, const char *event)
+/* `repeat_ms`: when the value may be named again. */
+static bool may_warn(
+	struct fs *fs, struct cached_warnings *w, const char *event, uint64_t *repeat_ms)
 {
-	if (uv_now(fs->loop) >= w->until_ms) {
-		*w = (struct cached_warnings){.until_ms = uv_now(fs->loop) + HOUR_MS};
+	const uint64_t now_ms = uv_now(fs->loop);
+
+	if (now_ms < *repeat_ms) {
+		return false;
+	}
+	if (now_ms >= w->until_ms) {
+		*w = (struct cached_warnings){.until_ms = now_ms + HOUR_MS};
 	}
 	if (w->n++ == WARNINGS_MAX) {
 		TRACE(&fs->o.trace, TRACE_WARN, "fs.log_limit",
@@ -24,29 +32,37 @@ static bool may_warn(struct fs *fs, struct cached_warnings *w, const char *event
 			"hour\"",
 			event);
 	}
+	*repeat_ms = now_ms + REPEAT_MS;
 	return w->n <= WARNINGS_MAX;
 }
 
-void cached_warn_not_refreshed(const struct cached_op *op, enum status st)
+bool cached_warn_not_refreshed(const struct cached_op *op, enum status st)
 {
 	static const char event[] = "fs.not_refreshed";
+	const struct cached_inode *c = op->inode;
 	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
 
-	if (may_warn(op->fs, &op->fs->cached_state->not_refreshed, event)) {
-		TRACE(&op->fs->o.trace, TRACE_WARN, event,
-			"name=%s pid=%" PRIu32
-			" status=%s text=\"if the holder of a lock has this value open, it could "
-			"copy or map old bytes. Open the file after locking\"",
-			trace_name(name, op->inode->name, op->inode->name_len), cached_op_tid(op),
-			status_name(st));
+	if (op->grant != NULL && !op->yields) {
+		c->of->not_refreshed_ms = 0; /* the holder certainly has the value open */
 	}
+	if (!may_warn(op->fs, &op->fs->cached_state->not_refreshed, event,
+		    &c->of->not_refreshed_ms)) {
+		return false;
+	}
+	TRACE(&op->fs->o.trace, TRACE_WARN, event,
+		"name=%s pid=%" PRIu32
+		" status=%s text=\"%s. If the holder of a lock has it open, sendfile or a mapping "
+		"could give old bytes. Open the file after locking\"",
+		trace_name(name, c->name, c->name_len), cached_op_tid(op), status_name(st),
+		st == ST_STALE ? "the kernel still has an old version of this value"
+			       : "this value was not fetched in time");
+	return true;
 }
 
 void cached_warn_of_old_size(const struct cached_op *op)
 {
 	if (op->inode->is_refreshed && !op->h->warned_of_size && locks_are_held(op->fs)) {
-		op->h->warned_of_size = true;
-		cached_warn_not_refreshed(op, ST_STALE);
+		op->h->warned_of_size = cached_warn_not_refreshed(op, ST_STALE);
 	}
 }
 
@@ -55,14 +71,14 @@ void cached_warn_of_recall(struct cached_inode *c)
 	static const char event[] = "fs.recalled_under_lock";
 	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
 
-	if (!c->of->warned_of_recall && cached_has_readable(c) && locks_are_held(c->fs) &&
-		may_warn(c->fs, &c->fs->cached_state->recalled_under_lock, event)) {
-		c->of->warned_of_recall = true;
+	if (!c->warned_of_recall && cached_has_readable(c) && locks_are_held(c->fs) &&
+		may_warn(c->fs, &c->fs->cached_state->recalled_under_lock, event,
+			&c->of->recalled_under_lock_ms)) {
+		c->warned_of_recall = true;
 		TRACE(&c->fs->o.trace, TRACE_WARN, event,
 			"name=%s text=\"other nodes can change this open value while a lock is "
-			"held. "
-			"A holder that uses sendfile, splice or copy_file_range must call fstat "
-			"first. read is not affected\"",
+			"held. A holder that uses sendfile, splice or copy_file_range must call "
+			"fstat first. read is not affected\"",
 			trace_name(name, c->name, c->name_len));
 	}
 }

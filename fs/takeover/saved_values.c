@@ -116,7 +116,9 @@ const char *fs_restart_refusal(const struct fs *fs)
  * again. It may wait for a second while a program on another node is writing a new value. */
 static bool can_wait(const struct cached_op *op)
 {
-	if (op->req == NULL || op->change || (op->locks_dir && !op->lookup)) {
+	const bool is_late_refresh = op->grant != NULL && op->late; /* nobody waits for it */
+
+	if ((op->req == NULL && !is_late_refresh) || op->change || (op->locks_dir && !op->lookup)) {
 		return false;
 	}
 	return op->core_op != NULL && core_cache_has_not_begun(op->core_op);

@@ -170,6 +170,11 @@ os.sendfile(1, f, 9, 9)' "$(value 1 copied)" <"$work/to" >"$work/from" &
 	wait $!
 }
 
+copies_and_mappings_without_a_lock_keep_their_version() {
+	"$SOURCE/tests/mount/cache/lock_free_copies.py" "$(value 1 unlocked)" "$(value 2 unlocked)" "$(lock 1 unrelated)" \
+		"$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart
+}
+
 has_a_copy() { jq -e --arg key "$2" 'any(.cached[]; .key == $key and .state != "I")' "$(mnt "$1")/status/cache"; } # NODE NAME
 
 # while_the_writer_is_silent NAME: only node 3 has the value, which is open here to read (3) and to append (4).
@@ -220,13 +225,38 @@ a_silent_writer_of_other_programs_values_blocks_no_grant() {
 	flock "$(lock 1 other)" true 3<&-
 	ctl_on 1 lock run other true 3<&-
 	exec 3<&-
+	# More descriptors than coordd reads.
+	(ulimit -n 2000 && for _ in $(seq 1100); do exec {_}</dev/null; done && flock "$(lock 1 other)" true)
 	mkdir "$(lock 1 other)"
 	rmdir "$(lock 1 other)"
 	for _ in $(seq $((20 * SLOW))); do flock "$(lock 1 other)" true; done
-	has_session 1 3 # so no grant has waited for its end, and most have not waited for a second
 	expect_equal $((earlier + 1)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings"
+	restart_node 4>&-
+	has_session 1 3 # so nothing has waited for its end, and most grants have not waited for a second
 	kill -CONT "$(node_pid 3)"
 	kill $!
+}
+
+a_slow_writer_of_other_programs_values_delays_only_one_grant() {
+	local other
+
+	: >"$(value 3 slow)"
+	# shellcheck disable=SC2217 # it only keeps the value open
+	setsid sleep infinity <"$(value 1 slow)" &
+	other=$!
+	wait_until 20 grep -x sleep "/proc/$other/comm"
+	while_the_writer_is_silent slow
+	exec 3<&- 4>&-
+	flock "$(lock 1 slow)" true &
+	wait_until 20 holders_are 2 slow 1
+	sleep 0.5 # the writer's delay
+	kill -CONT "$(node_pid 3)"
+	wait $!
+	wait_until 20 has_a_copy 1 slow
+	echo newer >"$(value 3 slow)"
+	flock "$(lock 1 slow)" true
+	expect_equal 1 "$(grep -c 'WARN fs.not_refreshed name="slow"' "$cluster/node1/coordd.log")" "warnings"
+	kill "$other"
 }
 
 warnings_do_not_fill_the_log() {
@@ -251,7 +281,9 @@ run_cases \
 	a_process_that_shares_the_lock_gets_no_old_bytes \
 	a_running_program_keeps_its_bytes \
 	another_programs_copy_keeps_its_version \
+	copies_and_mappings_without_a_lock_keep_their_version \
 	a_holder_can_give_up_waiting_for_a_value \
 	a_waiting_grant_survives_a_kill \
 	a_silent_writer_of_other_programs_values_blocks_no_grant \
+	a_slow_writer_of_other_programs_values_delays_only_one_grant \
 	warnings_do_not_fill_the_log

@@ -177,6 +177,9 @@ def only_a_change_of_an_open_value_during_a_lock_is_logged():
                 rewrite(f, data)
                 assert os.fstat(f.fileno()).st_size == len(data)
             assert warnings_of_changes(f) == 1
+    with locked(), open(f.name, "rb"):  # a busy value must not use up the warnings of the others
+        rewrite(f, b"later")
+        assert warnings_of_changes(f) == 1
 
 
 def mapped_under_a_lock(keeps_descriptor):
