@@ -136,7 +136,6 @@ struct cached_inode {
 	/* grants.c, stale_warnings.c */
 	uint64_t spared_until_ms; /* uv_now(): no grant of another program refreshes it before */
 	uint64_t warned_tid; /* 1 + the thread for whose grant the last refresh has failed, or 0 */
-	bool warned_of_recall; /* since it was opened */
 
 	/* size.c */
 	uint64_t least_size, most_size; /* the kernel's size is certainly between these */
@@ -499,8 +498,11 @@ void cached_grant_refreshed(struct cached_op *op, enum status st);
 bool cached_warn_not_refreshed(const struct cached_op *op, enum status st);
 /* The request of a page reader sets the size back, perhaps under the holder of a lock. */
 void cached_warn_of_old_size(const struct cached_op *op);
-/* The kernel has dropped what it had of the inode, but keeps its size. */
+/* The core has recalled the inode. The kernel has dropped what it had, but keeps its size. */
 void cached_warn_of_recall(struct cached_inode *c);
+/* A change by this node has ended the core's tracking. Begins it anew if a recall would be logged.
+ */
+void cached_track_for_warning(struct cached_inode *c);
 
 /* --- copies.c ------------------------------------------------------------------------------- */
 

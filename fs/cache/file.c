@@ -85,7 +85,6 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 		DL_DELETE2(fs->cached_state->open, c, open_prev, open_next);
 		cached_ops_closed(fs, c);
 		c->spared_until_ms = 0;
-		c->warned_of_recall = false;
 	}
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
@@ -149,6 +148,7 @@ static void opened(struct cached_op *op, const struct core_cache_info *info)
 	if ((op->fi.flags & O_TRUNC) != 0) {
 		cached_opened_empty(fs, h);
 		cached_size_truncated(c, 0);
+		cached_track_for_warning(c);
 	}
 	if (!h->writes) {
 		cached_sees(h, h->opener_tid, info);

@@ -16,7 +16,7 @@
 
 #define OTHERS_WAIT_MS 1000 /* a few round trips on a slow link, and below CORE_NAME_TIMEO_MS */
 /* A slow fetch also delays the writers of the value. So if the refresh of another program's value
- * has failed or taken SLOW_MS, grants leave it out for SPARED_TIMES as long, with a warning.
+ * has taken SLOW_MS, grants leave it out for SPARED_TIMES as long, with a warning.
  * Arbitrary. */
 #define SLOW_MS 200
 #define SPARED_TIMES 100
@@ -100,8 +100,8 @@ void cached_grant_refreshed(struct cached_op *op, enum status st)
 	if (op->inode != NULL) {
 		const uint64_t took_ms = now_ms - g->since_ms;
 
-		if (op->yields && (st != ST_OK || took_ms >= SLOW_MS)) {
-			op->inode->spared_until_ms = now_ms + SPARED_TIMES * MAX(took_ms, SLOW_MS);
+		if (op->yields && took_ms >= SLOW_MS) {
+			op->inode->spared_until_ms = now_ms + SPARED_TIMES * took_ms;
 		}
 		note_result(op, st);
 	}

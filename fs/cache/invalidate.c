@@ -57,12 +57,14 @@ bool cached_invalidate_attributes(struct cached_inode *c)
 
 static void end_recall(struct fs *fs, struct cached_inode *c)
 {
+	if (c->recalled) {
+		cached_warn_of_recall(c);
+	}
 	c->recalled = false;
 	if (c->page_readers == 0) {
 		callers_clear(&c->callers);
 	}
 	c->warned_tid = 0;
-	cached_warn_of_recall(c);
 	core_cache_dropped(fs->o.core, &c->keep);
 	if (c->inherited_pages) {
 		c->inherited_pages = false;

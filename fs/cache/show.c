@@ -55,19 +55,32 @@ static void set_version(
 	c->version = info->version;
 }
 
+/* Would the new version reach a copy or a mapping that may have begun in the old one? Beside page
+ * readers, only the size tells the versions apart. Without a view, as after a kill, a request for a
+ * page gets the reader's own bytes or fails, but none is made beyond the kernel's size. See read.c.
+ */
+static bool would_reach_copy(const struct cached_inode *c, const struct core_cache_info *info)
+{
+	if (c->view == NULL) {
+		return c->readers > 0 && c->version != info->version &&
+		       (info->size < c->size || page_readers_are_behind(c, info));
+	}
+	return c->view_is_used && (c->page_readers == 0 || info->size != c->size) &&
+	       view_is_replaced(c, info);
+}
+
 /* Another thread copies the replaced version, or has mapped it: the kernel's size and pages must
  * stay. fstat(2) still returns the new attributes, because it takes them from the answer. Only a
  * running program goes before a certain holder of a new lock, as no local disk would let its bytes
- * change. Beside page readers, only the size would tell the versions apart: see read.c.
+ * change.
  */
-static bool keeps_view(const struct cached_op *op, struct cached_inode *c, uint64_t new_size)
+static bool keeps_view(const struct cached_op *op, struct cached_inode *c)
 {
 	if (op->grant != NULL) {
 		const struct cached_handle *h;
 
 		DL_SEARCH_SCALAR(c->handles, h, executes, true);
-		return h != NULL || (op->yields && c->view_is_used &&
-					    (c->page_readers == 0 || new_size != c->size));
+		return h != NULL;
 	}
 	return op->h == NULL && c->writers == 0 && c->view_tid != 0 &&
 	       c->view_tid != cached_op_tid(op) && (op->sized || cached_invalidate_attributes(c));
@@ -128,7 +141,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 				    !core_cache_track(op->fs->o.core, &c->keep, c->of->file))) {
 		return ST_WAITING;
 	}
-	if (replaced && keeps_view(op, c, info->size)) {
+	if ((replaced && keeps_view(op, c)) || (op->yields && would_reach_copy(c, info))) {
 		return op->attrs || op->grant != NULL ? cached_copy_prepare(op, c) : ST_OK;
 	}
 	st = page_reader_choose(op, info, &off, &next_off);
@@ -141,7 +154,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	}
 	if (replaced) {
 		c->view_tid = 0;
-		c->view_is_used = false;
+		c->view_is_used = c->has_pages && c->page_version == info->version;
 	}
 	set_version(c, info, c->readers == 0 ? NULL : info->data != NULL ? info->data : c->view);
 	/* The answer to setattr(2) sets the size by itself. */

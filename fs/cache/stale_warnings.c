@@ -12,9 +12,9 @@
 
 #define WARNINGS_MAX 500 /* of each event in an hour; arbitrary */
 #define HOUR_MS 3600000
-#define REPEAT_MS 600000 /* or one busy value would use them up; arbitrary */
 
-/* `repeat_ms`: when the value may be named again. */
+/* `repeat_ms`: when the value may be named again, so that a busy one does not use the warnings up.
+ */
 static bool may_warn(
 	struct fs *fs, struct cached_warnings *w, const char *event, uint64_t *repeat_ms)
 {
@@ -32,7 +32,7 @@ static bool may_warn(
 			"hour\"",
 			event);
 	}
-	*repeat_ms = now_ms + REPEAT_MS;
+	*repeat_ms = now_ms + HOUR_MS;
 	return w->n <= WARNINGS_MAX;
 }
 
@@ -66,19 +66,42 @@ void cached_warn_of_old_size(const struct cached_op *op)
 	}
 }
 
+static bool may_be_copied_under_lock(const struct cached_inode *c)
+{
+	return cached_has_readable(c) && locks_are_held(c->fs);
+}
+
+/* Such a change gives the kernel the new size. */
+static bool is_about_to_change_here(const struct cached_inode *c)
+{
+	const struct cached_op *op = c->fs->cached_state->ops;
+
+	while (op != NULL && !(op->change && op->inode == c)) {
+		op = op->next;
+	}
+	return op != NULL;
+}
+
 void cached_warn_of_recall(struct cached_inode *c)
 {
 	static const char event[] = "fs.recalled_under_lock";
 	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
 
-	if (!c->warned_of_recall && cached_has_readable(c) && locks_are_held(c->fs) &&
+	if (may_be_copied_under_lock(c) && !is_about_to_change_here(c) &&
 		may_warn(c->fs, &c->fs->cached_state->recalled_under_lock, event,
 			&c->of->recalled_under_lock_ms)) {
-		c->warned_of_recall = true;
 		TRACE(&c->fs->o.trace, TRACE_WARN, event,
 			"name=%s text=\"other nodes can change this open value while a lock is "
 			"held. A holder that uses sendfile, splice or copy_file_range must call "
 			"fstat first. read is not affected\"",
 			trace_name(name, c->name, c->name_len));
+	}
+}
+
+void cached_track_for_warning(struct cached_inode *c)
+{
+	if (!c->of->gone && may_be_copied_under_lock(c) &&
+		!core_cache_track(c->fs->o.core, &c->keep, c->of->file)) {
+		cached_warn_of_recall(c);
 	}
 }

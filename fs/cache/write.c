@@ -167,6 +167,9 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 	if (st == ST_NOT_FOUND) {
 		return change_gone(op, change);
 	}
+	if (st != ST_WAITING) {
+		cached_track_for_warning(c);
+	}
 	if (condition != NULL && (st == ST_OK || st == ST_STALE)) {
 		cached_condition_used(op, condition, st);
 	}

@@ -172,7 +172,7 @@ os.sendfile(1, f, 9, 9)' "$(value 1 copied)" <"$work/to" >"$work/from" &
 
 copies_and_mappings_without_a_lock_keep_their_version() {
 	"$SOURCE/tests/mount/cache/lock_free_copies.py" "$(value 1 unlocked)" "$(value 2 unlocked)" "$(lock 1 unrelated)" \
-		"$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart
+		"$SOURCE/mount-cluster.sh" "$cluster"
 }
 
 has_a_copy() { jq -e --arg key "$2" 'any(.cached[]; .key == $key and .state != "I")' "$(mnt "$1")/status/cache"; } # NODE NAME

@@ -1,20 +1,25 @@
 #!/usr/bin/env python3
 """lock_free_copies.py - the grant of another program's lock leaves a copy or a mapping its version.
 
-usage: lock_free_copies.py HERE THERE LOCK RESTART...
+usage: lock_free_copies.py HERE THERE LOCK CONTROL CLUSTER
 
-HERE and THERE are the same name in cache/, through the mounts of two nodes. RESTART restarts the first node.
+HERE and THERE are the same name in cache/, through the mounts of nodes 1 and 2. CONTROL is mount-cluster.sh, and CLUSTER
+its directory.
 """
 
+import errno
 import itertools
 import mmap
 import os
 import subprocess
 import sys
 
-HERE, THERE, LOCK, *RESTART = sys.argv[1:]
+HERE, THERE, LOCK, CONTROL, CLUSTER = sys.argv[1:]
 NUMBERS = itertools.count()
 LARGE, SMALL, BEGUN = 40000, 2000, 1000
+CONTROLLER = subprocess.Popen(
+    ["sh", "-c", 'while read -r verbs; do for v in $verbs; do "$0" $v 1 --dir "$1" >&2 </dev/null; done; echo $?; done',
+     CONTROL, CLUSTER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def copy(fd, count):
@@ -57,8 +62,15 @@ def beside_a_writer(name):
     os.open(HERE + name, os.O_WRONLY | os.O_APPEND)
 
 
+def control(*verbs):
+    """By a process that has no descriptor of the mount, whose close would wait for coordd."""
+    CONTROLLER.stdin.write(" ".join(verbs) + "\n")
+    CONTROLLER.stdin.flush()
+    assert CONTROLLER.stdout.readline() == "0\n"
+
+
 def across_a_restart(_):
-    subprocess.run(RESTART, check=True)
+    control("restart")
 
 
 def a_copy_goes_on(size, before=nothing, meanwhile=nothing):
@@ -70,6 +82,20 @@ def a_copy_goes_on(size, before=nothing, meanwhile=nothing):
         rewrite_and_lock(name, size + 500)
         got += copy(f.fileno(), size - BEGUN)
     assert got == b"o" * size, (size, before.__name__, meanwhile.__name__, got.count(b"o"), got.count(b"n"))
+
+
+def a_copy_goes_on_or_fails_after_a_kill(size, new_size):
+    name = new_value(size)
+    with open(HERE + name, "rb", buffering=0) as f:
+        got = copy(f.fileno(), BEGUN)
+        control("kill", "start")
+        rewrite_and_lock(name, new_size)
+        try:
+            got += copy(f.fileno(), size - BEGUN)
+        except OSError as e:
+            assert e.errno == errno.EIO, e
+        else:
+            assert got == b"o" * size, (size, new_size, got.count(b"o"), got.count(b"n"))
 
 
 def a_mapping_stays(meanwhile):
@@ -86,3 +112,6 @@ a_copy_goes_on(SMALL)
 for event in nothing, beside_a_writer, across_a_restart:
     a_copy_goes_on(LARGE, meanwhile=event)
     a_mapping_stays(event)
+for sizes in (SMALL, SMALL + 500), (SMALL, 500), (LARGE, LARGE + 500), (LARGE, 500):
+    a_copy_goes_on_or_fails_after_a_kill(*sizes)
+CONTROLLER.communicate()

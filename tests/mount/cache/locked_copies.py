@@ -182,6 +182,17 @@ def only_a_change_of_an_open_value_during_a_lock_is_logged():
         assert warnings_of_changes(f) == 1
 
 
+def the_holders_own_writes_are_not_logged_and_hide_no_change(mode, old):
+    with locked(), opened(old, mode) as f:
+        for _ in range(3):
+            f.read(1)
+            f.write(b"own")
+        os.fsync(f.fileno())
+        assert warnings_of_changes(f) == 0
+        rewrite(f, b"another node's")
+        assert warnings_of_changes(f) == 1, (mode, len(old))
+
+
 def mapped_under_a_lock(keeps_descriptor):
     """Returns what a mapping of a rewritten value shows, and the number of warnings about it."""
     libc = ctypes.CDLL(None)  # the module mmap would keep a descriptor
@@ -205,6 +216,8 @@ def a_mapping_follows_its_descriptor():
 
 
 only_a_change_of_an_open_value_during_a_lock_is_logged()
+for arguments in itertools.product(("r+b", "w+b", "a+b"), (b"small", b"o" * 9000)):
+    the_holders_own_writes_are_not_logged_and_hide_no_change(*arguments)
 for way in by_sendfile, by_splice, by_copy_file_range:
     for before, after in SIZES:
         a_holder_copies_the_true_bytes(way, b"o" * before, b"n" * after)
