@@ -124,10 +124,9 @@ struct cached_inode {
 	uint64_t version;
 	struct cached_moment shown; /* of `version` */
 	struct core_data *view;     /* owned: the bytes, while there are readers; or NULL */
-	uint32_t view_tid; /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
-	bool view_is_used; /* a reader may have read or mapped pages of it, even without a request
-			    */
-	bool has_pages;    /* the kernel may have pages, */
+	uint32_t view_tid;     /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
+	bool view_is_used;     /* a reader may have used pages of it, even without a request */
+	bool has_pages;        /* the kernel may have pages, */
 	uint64_t page_version; /* of this version */
 	uint64_t told_size;    /* as in a handle, for a grant, or a holder's open(2) or fstat(2) */
 	bool is_refreshed;     /* for a grant, while page readers were behind */
@@ -500,8 +499,7 @@ bool cached_warn_not_refreshed(const struct cached_op *op, enum status st);
 void cached_warn_of_old_size(const struct cached_op *op);
 /* The core has recalled the inode. The kernel has dropped what it had, but keeps its size. */
 void cached_warn_of_recall(struct cached_inode *c);
-/* A change by this node has ended the core's tracking. Begins it anew if a recall would be logged.
- */
+/* A change by this node has ended the core's tracking. Begins it anew if a recall matters. */
 void cached_track_for_warning(struct cached_inode *c);
 
 /* --- copies.c ------------------------------------------------------------------------------- */

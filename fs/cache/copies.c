@@ -38,13 +38,15 @@ static bool is_out_of_date(const struct cached_inode *c, const struct core_cache
 
 static void warn_of_old_page(const struct cached_op *op)
 {
+	char name[TRACE_NAME_BYTES(CORE_NAME_MAX)];
+
 	if (!op->h->warned_of_lock) {
 		op->h->warned_of_lock = true;
 		TRACE(&op->fs->o.trace, TRACE_WARN, "fs.old_page",
-			"pid=%" PRIu32
+			"name=%s pid=%" PRIu32
 			" text=\"a program that may hold a new lock maps or copies a value that "
 			"may be out of date. Open the file after locking\"",
-			cached_op_tid(op));
+			trace_name(name, op->inode->name, op->inode->name_len), cached_op_tid(op));
 	}
 }
 

@@ -13,8 +13,7 @@
 #define WARNINGS_MAX 500 /* of each event in an hour; arbitrary */
 #define HOUR_MS 3600000
 
-/* `repeat_ms`: when the value may be named again, so that a busy one does not use the warnings up.
- */
+/* `repeat_ms`: when the value may be named again. A busy one must not use the warnings up. */
 static bool may_warn(
 	struct fs *fs, struct cached_warnings *w, const char *event, uint64_t *repeat_ms)
 {

@@ -3,8 +3,8 @@
 
 usage: lock_free_copies.py HERE THERE LOCK CONTROL CLUSTER
 
-HERE and THERE are the same name in cache/, through the mounts of nodes 1 and 2. CONTROL is mount-cluster.sh, and CLUSTER
-its directory.
+HERE and THERE are the same name in cache/, through the mounts of nodes 1 and 2. CONTROL is mount-cluster.sh, and
+CLUSTER its directory.
 """
 
 import errno
