@@ -11,12 +11,15 @@ import errno
 import itertools
 import mmap
 import os
+import re
 import subprocess
 import sys
 
 HERE, THERE, LOCK, CONTROL, CLUSTER = sys.argv[1:]
 NUMBERS = itertools.count()
 LARGE, SMALL, BEGUN = 40000, 2000, 1000
+# Before Linux 6.5, sendfile(2) asks for the size of a small value, and so goes on in the new one without any grant.
+COPIES_PAGES = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5)
 CONTROLLER = subprocess.Popen(
     ["sh", "-c", 'while read -r verbs; do for v in $verbs; do "$0" $v 1 --dir "$1" >&2 </dev/null; done; echo $?; done',
      CONTROL, CLUSTER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -108,10 +111,12 @@ def a_mapping_stays(meanwhile):
 
 
 a_copy_goes_on(LARGE, before=after_an_earlier_copy)
-a_copy_goes_on(SMALL)
 for event in nothing, beside_a_writer, across_a_restart:
     a_copy_goes_on(LARGE, meanwhile=event)
     a_mapping_stays(event)
-for sizes in (SMALL, SMALL + 500), (SMALL, 500), (LARGE, LARGE + 500), (LARGE, 500):
-    a_copy_goes_on_or_fails_after_a_kill(*sizes)
+if COPIES_PAGES:
+    a_copy_goes_on(SMALL)
+for old_size in (SMALL, LARGE) if COPIES_PAGES else (LARGE,):
+    a_copy_goes_on_or_fails_after_a_kill(old_size, old_size + 500)
+    a_copy_goes_on_or_fails_after_a_kill(old_size, 500)
 CONTROLLER.communicate()
