@@ -171,8 +171,17 @@ os.sendfile(1, f, 9, 9)' "$(value 1 copied)" <"$work/to" >"$work/from" &
 }
 
 copies_and_mappings_without_a_lock_keep_their_version() {
+	local action
+
+	mkfifo "$work/done" "$work/actions"
 	"$SOURCE/tests/mount/cache/lock_free_copies.py" "$(value 1 unlocked)" "$(value 2 unlocked)" "$(lock 1 unrelated)" \
-		"$SOURCE/mount-cluster.sh" "$cluster"
+		<"$work/done" >"$work/actions" &
+	exec 4>"$work/done" 5<"$work/actions"
+	while read -r -u 5 action; do
+		"$action" 4>&- 5<&-
+		echo >&4
+	done
+	wait $!
 }
 
 has_a_copy() { jq -e --arg key "$2" 'any(.cached[]; .key == $key and .state != "I")' "$(mnt "$1")/status/cache"; } # NODE NAME

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """lock_free_copies.py - the grant of another program's lock leaves a copy or a mapping its version.
 
-usage: lock_free_copies.py HERE THERE LOCK CONTROL CLUSTER
+usage: lock_free_copies.py HERE THERE LOCK
 
-HERE and THERE are the same name in cache/, through the mounts of nodes 1 and 2. CONTROL is mount-cluster.sh, and
-CLUSTER its directory.
+HERE and THERE are the same name in cache/, through the mounts of nodes 1 and 2. To have node 1 restarted or killed,
+it prints restart_node or kill_node, and waits for a line.
 """
 
 import errno
@@ -15,14 +15,11 @@ import re
 import subprocess
 import sys
 
-HERE, THERE, LOCK, CONTROL, CLUSTER = sys.argv[1:]
+HERE, THERE, LOCK = sys.argv[1:]
 NUMBERS = itertools.count()
 LARGE, SMALL, BEGUN = 40000, 2000, 1000
 # Before Linux 6.5, sendfile(2) asks for the size of a small value, and so goes on in the new one without any grant.
 COPIES_PAGES = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5)
-CONTROLLER = subprocess.Popen(
-    ["sh", "-c", 'while read -r verbs; do for v in $verbs; do "$0" $v 1 --dir "$1" >&2 </dev/null; done; echo $?; done',
-     CONTROL, CLUSTER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def copy(fd, count):
@@ -65,15 +62,13 @@ def beside_a_writer(name):
     os.open(HERE + name, os.O_WRONLY | os.O_APPEND)
 
 
-def control(*verbs):
-    """By a process that has no descriptor of the mount, whose close would wait for coordd."""
-    CONTROLLER.stdin.write(" ".join(verbs) + "\n")
-    CONTROLLER.stdin.flush()
-    assert CONTROLLER.stdout.readline() == "0\n"
+def ask_caller(action):
+    print(action, flush=True)
+    input()
 
 
 def across_a_restart(_):
-    control("restart")
+    ask_caller("restart_node")
 
 
 def a_copy_goes_on(size, before=nothing, meanwhile=nothing):
@@ -91,7 +86,7 @@ def a_copy_goes_on_or_fails_after_a_kill(size, new_size):
     name = new_value(size)
     with open(HERE + name, "rb", buffering=0) as f:
         got = copy(f.fileno(), BEGUN)
-        control("kill", "start")
+        ask_caller("kill_node")
         rewrite_and_lock(name, new_size)
         try:
             got += copy(f.fileno(), size - BEGUN)
@@ -119,4 +114,3 @@ if COPIES_PAGES:
 for old_size in (SMALL, LARGE) if COPIES_PAGES else (LARGE,):
     a_copy_goes_on_or_fails_after_a_kill(old_size, old_size + 500)
     a_copy_goes_on_or_fails_after_a_kill(old_size, 500)
-CONTROLLER.communicate()
