@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <utlist.h>
 
 static void *more(void *list, size_t n, size_t bytes)
 {
@@ -68,27 +67,29 @@ void history_fini(struct history *h)
 
 /* --- one value ------------------------------------------------------------------------------ */
 
+#define OPEN_MAX 512   /* operations at a time: one for each client, and some that have failed */
+#define PRINTED_MAX 60 /* operations before a contradiction */
+
 struct write {
 	const struct event *e;
-	struct write *of;    /* log only: the record right before this one */
-	bool was;            /* this write has taken effect */
-	bool lost;           /* it was undone, because its node was in trouble */
-	bool safe;           /* it cannot be lost: it was synced, or seen on another node */
-	uint64_t since;      /* if `was`: when it took effect */
-	uint64_t until;      /* if `was`: when it was replaced; UINT64_MAX: it is the value */
-	uint64_t read;       /* when the last read of this write began */
-	size_t n_reads;      /* number of reads of this write, which follow `e` in the array */
-	size_t to_come;      /* number of these reads that have not begun */
-	uint64_t covers;     /* earliest end of the safe writes that took effect right before */
-	struct write *below; /* the value before this write */
-	struct write *prev, *next; /* value->open */
+	struct write *of; /* log only: the record right before this one */
+	bool is_read;
+	bool is_shared;     /* it is read on another node */
+	uint64_t last_read; /* when the last read of this write began */
 };
 
 struct op {
 	const struct event *e;
-	struct write *w;        /* the write that was made or read */
-	struct op *prev, *next; /* value->late */
-	bool late;
+	struct write *w; /* the write that was made or read */
+	size_t slot;     /* index of value->open, while it is there */
+};
+
+/* The result of one order in which the operations so far can have taken effect. */
+struct order {
+	const struct write *top;       /* the current value */
+	const struct write *kept;      /* the value after `trouble` */
+	const struct trouble *trouble; /* loses the writes after `kept`; NULL: there are none */
+	bool done[OPEN_MAX];           /* value->open[i] has taken effect */
 };
 
 struct value {
@@ -96,9 +97,10 @@ struct value {
 	bool log;
 	struct write *writes; /* owned; sorted by number */
 	size_t n;
-	struct write *top;  /* the current value */
-	struct write *open; /* utlist: writes that have begun, but not taken effect */
-	struct op *late;    /* utlist: reads that began after their write was replaced */
+	const struct op *open[OPEN_MAX]; /* begun, and not done in every order; NULL: free */
+	size_t n_slots;                  /* the rest of `open` was never used */
+	struct order *orders;            /* owned */
+	size_t n_orders;
 	uint64_t now;
 };
 
@@ -108,20 +110,18 @@ struct moment {
 	struct op *op;
 };
 
-static bool impossible(const struct event *e, const char *why, const struct write *w)
+static void print_event(const struct event *e)
 {
 	(void)fprintf(stderr,
-		"value %u: %s of %" PRIu64 ".%" PRIu64 " on node %u, %" PRIu64 " to %" PRIu64
-		": %s",
-		e->key, e->write ? "write" : "read", e->number >> 32, e->number & UINT32_MAX,
-		e->node, e->begin, e->end, why);
-	if (w != NULL) {
-		(void)fprintf(stderr,
-			" %" PRIu64 ".%" PRIu64 " on node %u, %" PRIu64 " to %" PRIu64 "%s",
-			w->e->number >> 32, w->e->number & UINT32_MAX, w->e->node, w->e->begin,
-			w->e->end, w->safe ? ", safe" : "");
-	}
-	(void)fprintf(stderr, "\n");
+		"%s of %" PRIu64 ".%" PRIu64 " on node %u, %" PRIu64 " to %" PRIu64 "%s\n",
+		e->write ? "write" : "read", e->number >> 32, e->number & UINT32_MAX, e->node,
+		e->begin, e->end, e->synced ? ", synced" : "");
+}
+
+static bool impossible(const struct event *e, const char *why)
+{
+	(void)fprintf(stderr, "value %u: %s: ", e->key, why);
+	print_event(e);
 	return false;
 }
 
@@ -151,221 +151,217 @@ static bool may_lose(const struct history *h, const struct trouble *t, const str
 	       (e->end == UINT64_MAX || e->end + h->writeback >= t->begin);
 }
 
-/* Can this trouble have undone all writes after `w`? */
-static bool explains(const struct value *v, const struct trouble *t, const struct write *w)
+/* Returns the first trouble from number `i` on that may lose `e`, or h->n_troubles. */
+static size_t next_trouble(const struct history *h, size_t i, const struct event *e)
 {
-	const struct write *lost = v->top;
-
-	while (lost != NULL && lost != w && t->begin <= v->now && !lost->safe &&
-		lost->read <= t->end && lost->covers >= t->begin && may_lose(v->h, t, lost->e)) {
-		lost = lost->below;
+	while (i < h->n_troubles && !may_lose(h, &h->troubles[i], e)) {
+		i++;
 	}
-	return lost == w;
+	return i;
 }
 
-/* Without troubles there is no array, and adding to a null pointer is undefined. */
-static const struct trouble *troubles_end(const struct history *h)
+/* Counts a lost write for its trouble, unless there are several that may have lost it. */
+static void note_loss(struct history *h, const struct event *e)
 {
-	return h->n_troubles == 0 ? h->troubles : h->troubles + h->n_troubles;
-}
+	const size_t i = next_trouble(h, 0, e);
 
-static void note_loss(struct trouble *t, const struct event *e)
-{
-	if (e->end != UINT64_MAX) {
+	if (i < h->n_troubles && next_trouble(h, i + 1, e) == h->n_troubles) {
+		struct trouble *t = &h->troubles[i];
+
 		t->first_end = e->end < t->first_end ? e->end : t->first_end;
 		t->last_begin = e->begin > t->last_begin ? e->begin : t->last_begin;
 	}
 }
 
-static void comes_to_pass(struct value *v, struct write *w)
+/* A write is lost in every order if an earlier one is read after it. */
+static void note_losses(const struct value *v)
 {
-	DL_DELETE(v->open, w);
-	w->was = true;
-	w->since = v->now;
-	w->until = v->now;
-}
+	const struct write *w, *earlier;
 
-/* Undo all writes after `w`, if a trouble explains their loss. */
-static bool go_back(struct value *v, struct write *w)
-{
-	struct trouble *t = v->h->troubles;
-	const struct trouble *end = troubles_end(v->h);
-	struct write *open, *next;
-
-	while (t < end && !explains(v, t, w)) {
-		t++;
-	}
-	if (t == end) {
-		return false;
-	}
-	for (; v->top != w; v->top = v->top->below) {
-		note_loss(t, v->top->e);
-		v->top->lost = true;
-		v->top->until = v->now;
-	}
-	DL_FOREACH_SAFE (v->open, open, next) {
-		if (!v->log && open->to_come == 0 && may_lose(v->h, t, open->e)) {
-			comes_to_pass(v, open);
+	for (w = v->writes; w < v->writes + v->n; w++) {
+		if (next_trouble(v->h, 0, w->e) == v->h->n_troubles) {
+			continue;
 		}
-	}
-	w->until = UINT64_MAX;
-	w->safe = true; /* otherwise it would have been lost too */
-	return true;
-}
-
-/* --- writes take effect ----------------------------------------------------------------------- */
-
-/* Let the open writes that no later read has seen take effect right before `w`. */
-static void cover(struct value *v, struct write *w)
-{
-	struct write *open, *next;
-
-	DL_FOREACH_SAFE (v->open, open, next) {
-		if (open != w && open->to_come == 0) {
-			comes_to_pass(v, open);
-			if (open->e->synced || open->e->node != w->e->node) {
-				w->covers = open->e->end < w->covers ? open->e->end : w->covers;
+		for (earlier = v->writes; earlier < v->writes + v->n; earlier++) {
+			if (earlier->e->end < w->e->begin && earlier->last_read > w->e->end) {
+				note_loss(v->h, w->e);
 			}
 		}
 	}
 }
 
-static void put(struct value *v, struct write *w)
+/* --- orders ----------------------------------------------------------------------------------- */
+
+/* Can `w` be lost in `t`? Any write can be kept, for which `t` is NULL. */
+static bool fits(const struct value *v, const struct write *w, const struct trouble *t)
 {
-	comes_to_pass(v, w);
-	if (v->top != NULL) {
-		v->top->until = v->now;
-	}
-	w->until = UINT64_MAX;
-	w->below = v->top;
-	v->top = w;
+	return t == NULL || (may_lose(v->h, t, w->e) && !w->is_shared && w->last_read <= t->end);
 }
 
-/* Returns when the next read of `w` begins. */
-static uint64_t next_read(const struct value *v, const struct write *w)
+static bool is_read_later(const struct value *v, const struct write *w)
 {
-	uint64_t next = UINT64_MAX;
+	return w != NULL && w->last_read > v->now;
+}
+
+/* Reads change nothing, so each takes effect as soon as it can. */
+static void set_top(const struct value *v, struct order *o, const struct write *w)
+{
 	size_t i;
 
-	for (i = 1; i <= w->n_reads; i++) {
-		if (w->e[i].begin > v->now && w->e[i].begin < next) {
-			next = w->e[i].begin;
-		}
+	o->top = w;
+	for (i = 0; i < v->n_slots; i++) {
+		const struct op *op = v->open[i];
+
+		o->done[i] |= op != NULL && op->w == w;
 	}
-	return next;
 }
 
-/* Did `w` take effect before the current value? Yes, if the current value may be lost later, and is
- * read again before `w` is. */
-static bool came_before(const struct value *v, const struct write *w, uint64_t since)
+static void add_order(struct value *v, const struct order *o)
 {
-	const struct history *h = v->h;
-	const struct write *top = v->top;
-	size_t i = 0;
+	size_t i;
 
-	if (top == NULL || top->to_come == 0 || top->since < since || top->since < w->read) {
-		return false;
+	for (i = 0; i < v->n_orders; i++) {
+		const struct order *has = &v->orders[i];
+
+		if (has->top == o->top && has->kept == o->kept && has->trouble == o->trouble &&
+			memcmp(has->done, o->done, v->n_slots) == 0) {
+			return;
+		}
 	}
-	while (i < h->n_troubles && !may_lose(h, &h->troubles[i], top->e)) {
-		i++;
-	}
-	return i < h->n_troubles && next_read(v, top) < next_read(v, w);
+	v->orders = more(v->orders, v->n_orders, sizeof(*o));
+	v->orders[v->n_orders++] = *o;
 }
 
-static void put_below(struct value *v, struct write *w)
+/* Adds the order in which `w` comes next and is lost in `t`, if there is one. NULL: it is kept. */
+static void add_write(
+	struct value *v, const struct order *from, const struct write *w, const struct trouble *t)
 {
-	comes_to_pass(v, w);
-	w->until = v->top->since;
-	w->below = v->top->below;
-	v->top->below = w;
+	const bool replaces_top = t == NULL || from->trouble != NULL;
+	struct order o = *from;
+	size_t i;
+
+	if (!fits(v, w, t) || (o.trouble != NULL && o.trouble != t) ||
+		(replaces_top ? is_read_later(v, o.top) : o.top == NULL)) {
+		return;
+	}
+	o.trouble = t;
+	o.kept = t == NULL ? w : o.kept;
+	/* Open writes that no later read needs go right before `w`. That rules nothing out, and
+	 * spares the search all their orders. */
+	for (i = 0; !v->log && i < v->n_slots; i++) {
+		const struct op *op = v->open[i];
+
+		if (op != NULL && op->e->write && !o.done[i] && !is_read_later(v, op->w) &&
+			fits(v, op->w, t)) {
+			set_top(v, &o, op->w);
+		}
+	}
+	set_top(v, &o, w);
+	add_order(v, &o);
 }
 
-/* Let `w` take effect in a log, after all records that precede it. */
-static bool put_behind(struct value *v, struct write *w)
+/* Adds all orders that have one more write or loss than `o`. That is a copy, as v->orders moves. */
+static void add_next_steps(struct value *v, struct order o)
 {
-	while (!w->was) {
-		struct write *first = w;
+	size_t i, t;
 
-		while (first->of != NULL && !first->of->was) {
-			first = first->of;
-		}
-		if (first->e->begin > v->now) {
-			return impossible(w->e, "behind what was appended later,", first);
-		}
-		if (v->top != first->of && !go_back(v, first->of)) {
-			return impossible(first->e, "not behind", v->top);
-		}
-		put(v, first);
-	}
-	return true;
-}
+	for (i = 0; i < v->n_slots; i++) {
+		const struct op *op = v->open[i];
 
-/* An answer shows that `w` took effect, at `since` or later: let it do so now, if it has not. */
-static bool must_have_been(struct value *v, struct write *w, uint64_t since)
-{
-	struct op *r;
-
-	if (w->was || v->log) {
-		return put_behind(v, w);
-	}
-	if (came_before(v, w, since)) {
-		put_below(v, w);
-		return true;
-	}
-	/* Reads under way may have seen a loss, which must be undone before `w` takes effect. */
-	DL_FOREACH (v->late, r) {
-		if (r->w->until < r->e->begin) {
-			(void)go_back(v, r->w); /* if this fails, ends() reports the read */
+		if (op != NULL && op->e->write && !o.done[i] && (!v->log || op->w->of == o.top)) {
+			add_write(v, &o, op->w, NULL);
+			for (t = 0; t < v->h->n_troubles; t++) {
+				add_write(v, &o, op->w, &v->h->troubles[t]);
+			}
 		}
 	}
-	if (w->was) {
-		return true; /* go_back() has let it take effect */
+	if (o.trouble != NULL && o.trouble->begin <= v->now && !is_read_later(v, o.top)) {
+		o.trouble = NULL;
+		set_top(v, &o, o.kept);
+		add_order(v, &o);
 	}
-	cover(v, w);
-	put(v, w);
-	return true;
 }
 
 /* --- moments ---------------------------------------------------------------------------------- */
 
-static void begins(struct value *v, struct op *op)
+static bool is_done_in_all(const struct value *v, size_t slot)
 {
-	struct write *w = op->w;
+	size_t i = 0;
 
-	if (op->e->write) {
-		DL_APPEND(v->open, w);
-		return;
+	while (i < v->n_orders && v->orders[i].done[slot]) {
+		i++;
 	}
-	w->to_come--;
-	w->read = v->now;
-	op->late = w->was && w != v->top;
-	if (op->late) {
-		DL_APPEND(v->late, op);
-	}
+	return i == v->n_orders;
 }
 
-static bool ends(struct value *v, struct op *op)
+static bool begins(struct value *v, struct op *op)
 {
-	const struct event *e = op->e;
-	struct write *w = op->w;
+	size_t i;
 
-	if (op->late) {
-		DL_DELETE(v->late, op);
+	while (op->slot < v->n_slots && v->open[op->slot] != NULL) {
+		op->slot++;
 	}
-	if (w->e->begin > v->now) {
-		return impossible(e, "later is written", w);
+	if (op->slot == OPEN_MAX) {
+		return impossible(op->e, "too many operations at a time");
 	}
-	if (!must_have_been(v, w, e->begin)) {
-		return false;
+	v->n_slots += op->slot == v->n_slots;
+	v->open[op->slot] = op;
+	for (i = 0; i < v->n_orders; i++) {
+		v->orders[i].done[op->slot] = op->w == v->orders[i].top;
 	}
-	if (e->write) {
+	return true;
+}
+
+/* Extends each order until `op` has taken effect in it, and drops those where it cannot. */
+static bool ends(struct value *v, const struct op *op)
+{
+	size_t left = 0;
+	size_t i;
+
+	if (v->open[op->slot] != op) {
 		return true;
 	}
-	if (w->until < e->begin && !go_back(v, w)) {
-		return impossible(e, "the value is", v->top);
+	for (i = 0; i < v->n_orders; i++) {
+		if (!v->orders[i].done[op->slot]) {
+			add_next_steps(v, v->orders[i]);
+		}
 	}
-	w->safe = w->safe || e->node != w->e->node;
-	return !w->lost || !w->safe || impossible(e, "seen by others, and lost:", w);
+	for (i = 0; i < v->n_orders; i++) {
+		if (v->orders[i].done[op->slot]) {
+			v->orders[left++] = v->orders[i];
+		}
+	}
+	v->n_orders = left;
+	for (i = 0; i < v->n_slots; i++) {
+		v->open[i] = is_done_in_all(v, i) ? NULL : v->open[i];
+	}
+	return left > 0 || impossible(op->e, "fits into no order");
+}
+
+/* A run cannot be repeated, so this is all that remains of it. */
+static void print_before(const struct value *v, const struct moment *moments, size_t last)
+{
+	const struct history *h = v->h;
+	size_t i = last;
+	size_t n = 0;
+
+	while (i > 0 && n < PRINTED_MAX) {
+		n += !moments[--i].end;
+	}
+	for (; i <= last; i++) {
+		const struct op *op = moments[i].op;
+
+		if (!moments[i].end) {
+			print_event(op->e);
+		}
+		if (!moments[i].end && is_read_later(v, op->w)) {
+			(void)fprintf(stderr, "  last read at %" PRIu64 "\n", op->w->last_read);
+		}
+	}
+	for (i = 0; i < h->n_troubles; i++) {
+		(void)fprintf(stderr, "trouble on node %u, %" PRIu64 " to %" PRIu64 "\n",
+			h->troubles[i].node, h->troubles[i].begin, h->troubles[i].end);
+	}
 }
 
 static int compare_moments(const void *a, const void *b)
@@ -390,14 +386,15 @@ static bool check_moments(struct value *v, struct op *ops, size_t n)
 		moments[2 * i + 1] = (struct moment){ops[i].e->end, true, &ops[i]};
 	}
 	qsort(moments, 2 * n, sizeof(*moments), compare_moments);
+	add_order(v, &(struct order){0});
 	for (i = 0; ok && i < 2 * n && moments[i].at != UINT64_MAX; i++) {
 		v->now = moments[i].at;
-		if (moments[i].end) {
-			ok = ends(v, moments[i].op);
-		} else {
-			begins(v, moments[i].op);
-		}
+		ok = moments[i].end ? ends(v, moments[i].op) : begins(v, moments[i].op);
 	}
+	if (!ok) {
+		print_before(v, moments, i - 1);
+	}
+	free(v->orders);
 	free(moments);
 	return ok;
 }
@@ -442,21 +439,17 @@ static bool find_places(struct value *v)
  * may have ended between the append and the trouble. */
 static bool is_excused(struct value *v, const struct op *ops, size_t n, const struct write *w)
 {
-	struct trouble *t = v->h->troubles;
-	const struct trouble *end = troubles_end(v->h);
+	const size_t t = next_trouble(v->h, 0, w->e);
 	size_t i;
 
-	while (t < end && !may_lose(v->h, t, w->e)) {
-		t++;
+	if (t == v->h->n_troubles) {
+		return impossible(w->e, "lost");
 	}
-	if (t == end) {
-		return impossible(w->e, "lost", NULL);
-	}
-	note_loss(t, w->e);
+	note_loss(v->h, w->e);
 	for (i = 0; i < n; i++) {
-		if (!ops[i].e->write && ops[i].e->begin > w->e->end && ops[i].e->end < t->begin) {
-			return impossible(
-				w->e, "lost before there was trouble, as there was", ops[i].w);
+		if (!ops[i].e->write && ops[i].e->begin > w->e->end &&
+			ops[i].e->end < v->h->troubles[t].begin) {
+			return impossible(w->e, "lost before there was trouble");
 		}
 	}
 	return true;
@@ -488,13 +481,13 @@ static bool find_writes(struct value *v, struct op *ops, const struct event *fro
 	for (i = 0; i < n; i++) {
 		if (from[i].write) {
 			w = &v->writes[v->n++];
-			*w = (struct write){
-				.e = &from[i], .safe = from[i].synced, .covers = UINT64_MAX};
+			*w = (struct write){.e = &from[i]};
 		} else if (w == NULL || w->e->number != from[i].number) {
-			return impossible(&from[i], "nobody has written it", NULL);
+			return impossible(&from[i], "nobody has written it");
 		} else {
-			w->n_reads++;
-			w->to_come++;
+			w->is_read = true;
+			w->is_shared |= from[i].node != w->e->node;
+			w->last_read = from[i].begin > w->last_read ? from[i].begin : w->last_read;
 		}
 		ops[i] = (struct op){.e = &from[i], .w = w};
 	}
@@ -510,7 +503,7 @@ static size_t leave_out(struct value *v, struct op *ops, size_t n, bool *ret_ok)
 
 	for (i = 0; i < n; i++) {
 		const struct write *w = ops[i].w;
-		bool unseen = v->log ? w->of == NULL && w->e->number != 0 : w->to_come == 0;
+		bool unseen = v->log ? w->of == NULL && w->e->number != 0 : !w->is_read;
 
 		if (!unseen || (!v->log && w->e->end != UINT64_MAX)) {
 			ops[left++] = ops[i];
@@ -530,6 +523,7 @@ static bool check_value(struct history *h, bool log, const struct event *from, s
 	if (ok) {
 		n = leave_out(&v, ops, n, &ok);
 		ok = check_moments(&v, ops, n) && ok;
+		note_losses(&v);
 	}
 	free(ops);
 	free(v.writes);

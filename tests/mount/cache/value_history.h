@@ -3,16 +3,15 @@
  * that they can have happened one after the other.
  *
  * Each write has a unique number, which shows what write a read has seen. The checker goes through
- * the events of a value in order of time. It lets a write take effect as late as possible: when the
- * write, or a read of it, is answered. Writes that are not read any more take effect right before
- * that. So the checker never has to choose between orders: if this one fails, all others do.
+ * the events of a value in order of time, and keeps all orders that explain the answers so far.
+ * When an operation is answered, it extends each order by open operations until that one has taken
+ * effect (Lowe, "Testing for linearizability", 2017). If no order is left, the history is wrong.
  *
  * A log is a value that clients change only by appending records. Readers report which record came
  * right before each other record, so the last record identifies the whole content.
  *
  * A node that dies or loses its session also loses the writes that it had answered, but not yet
- * written back. The value is then what it was before them. The checker undoes such writes, the
- * latest first, when a read or an append shows that they are lost. It allows this only for writes
+ * written back. The value is then what it was before them. The checker allows this only for writes
  * of that node that were answered at most `writeback` before the trouble, and were neither synced
  * nor read on another node. A lost write must never be read again.
  */

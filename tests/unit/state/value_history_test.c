@@ -249,8 +249,8 @@ static void a_read_under_way_sees_a_loss_that_takes_the_next_write(void **state)
 	syncs(h, 1, 1, 10, 20);
 	writes(h, 1, 2, 30, 40);
 	trouble(h, 1, 45, 100);
-	reads(h, 2, 1, 50, 120);
-	writes(h, 1, 3, 60, 110);
+	reads(h, 2, 1, 48, 120);
+	writes(h, 1, 3, 50, 110);
 	reads(h, 2, 1, 130, 140);
 	assert_possible(h);
 }
@@ -263,6 +263,26 @@ static void what_is_left_may_have_been_answered_after_what_was_lost(void **state
 	trouble(*state, 1, 50, 70);
 	reads(*state, 2, 1, 71, 72);
 	assert_possible(*state);
+}
+
+/* The read on node 2 begins before the one on node 1, and takes effect after it. */
+static void a_waiting_read_sees_what_is_left_of_concurrent_writes(void **state)
+{
+	writes(*state, 1, 1, 40, 44);
+	writes(*state, 1, 2, 41, 46);
+	trouble(*state, 1, 50, 70);
+	reads(*state, 2, 1, 52, 71);
+	reads(*state, 1, 2, 53, 54);
+	assert_possible(*state);
+}
+
+static void a_waiting_read_does_not_see_what_is_lost(void **state)
+{
+	writes(*state, 1, 1, 40, 44);
+	trouble(*state, 1, 50, 70);
+	reads(*state, 2, 1, 52, 75);
+	reads(*state, 3, 0, 53, 71);
+	assert_impossible(*state);
 }
 
 static void a_log_goes_on_where_a_loss_has_left_it(void **state)
@@ -296,6 +316,15 @@ static void no_more_is_lost_than_of_so_long(void **state)
 	assert_impossible(*state);
 }
 
+static void no_more_of_a_value_is_lost_than_of_so_long(void **state)
+{
+	writes(*state, 1, 1, 45, 46);
+	writes(*state, 1, 2, 58, 59);
+	trouble(*state, 1, 50, 70);
+	reads(*state, 3, 0, 80, 81);
+	assert_impossible(*state);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -320,9 +349,12 @@ int main(void)
 		TEST(a_read_under_way_sees_a_loss_before_the_next_write),
 		TEST(a_read_under_way_sees_a_loss_that_takes_the_next_write),
 		TEST(what_is_left_may_have_been_answered_after_what_was_lost),
+		TEST(a_waiting_read_sees_what_is_left_of_concurrent_writes),
+		TEST(a_waiting_read_does_not_see_what_is_lost),
 		TEST(a_log_goes_on_where_a_loss_has_left_it),
 		TEST(an_old_record_is_not_lost),
 		TEST(no_more_is_lost_than_of_so_long),
+		TEST(no_more_of_a_value_is_lost_than_of_so_long),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
