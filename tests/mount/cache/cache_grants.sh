@@ -185,6 +185,7 @@ copies_and_mappings_without_a_lock_keep_their_version() {
 }
 
 has_a_copy() { jq -e --arg key "$2" 'any(.cached[]; .key == $key and .state != "I")' "$(mnt "$1")/status/cache"; } # NODE NAME
+has_no_copy() { [ "$(has_a_copy "$@")" = false ]; }
 
 # while_the_writer_is_silent NAME: only node 3 has the value, which is open here to read (3) and to append (4).
 while_the_writer_is_silent() {
@@ -263,7 +264,10 @@ a_slow_writer_of_other_programs_values_delays_only_one_grant() {
 	wait $!
 	wait_until 20 has_a_copy 1 slow
 	echo newer >"$(value 3 slow)"
+	wait_until 20 has_a_copy 1 slow # it asks again once
+	echo newest >"$(value 3 slow)"
 	flock "$(lock 1 slow)" true
+	wait_until 20 has_no_copy 1 slow # so this grant has not fetched it
 	expect_equal 1 "$(grep -c 'WARN fs.not_refreshed name="slow"' "$cluster/node1/coordd.log")" "warnings"
 	kill "$other"
 }
