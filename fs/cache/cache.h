@@ -186,7 +186,6 @@ struct cached_handle {
 	/* position.c */
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
 	bool warned_of_lock;         /* the log says that a read has failed, or got an old page */
-	bool warned_of_size;         /* the log says that it has undone the refresh for a grant */
 
 	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
 	uint32_t if_tid;     /* the thread that has set it */

@@ -56,8 +56,7 @@ static bool is_out_of_date(const struct cached_inode *c)
 	       page_readers_are_behind(c, &now) || has_lost_view(c, &now);
 }
 
-/* Each new holder gets a warning, but a thread that takes locks in a loop only one. A value that
- * may be another program's outlasts many locks, and gets one until its next recall. */
+/* A thread that takes locks in a loop gets one warning until the value's next recall. */
 static void note_result(const struct cached_op *op, enum status st)
 {
 	struct cached_inode *c = op->inode;
@@ -65,8 +64,7 @@ static void note_result(const struct cached_op *op, enum status st)
 
 	if (st == ST_OK) {
 		c->warned_tid = 0;
-	} else if (c->warned_tid != tid && (c->warned_tid == 0 || !op->yields) &&
-		   cached_warn_not_refreshed(op, st)) {
+	} else if (c->warned_tid != tid && cached_warn_not_refreshed(op, st)) {
 		c->warned_tid = tid;
 	}
 }

@@ -60,8 +60,8 @@ bool cached_warn_not_refreshed(const struct cached_op *op, enum status st)
 
 void cached_warn_of_old_size(const struct cached_op *op)
 {
-	if (op->inode->is_refreshed && !op->h->warned_of_size && locks_are_held(op->fs)) {
-		op->h->warned_of_size = cached_warn_not_refreshed(op, ST_STALE);
+	if (op->inode->is_refreshed && locks_are_held(op->fs)) {
+		(void)cached_warn_not_refreshed(op, ST_STALE); /* it limits repetitions itself */
 	}
 }
 
