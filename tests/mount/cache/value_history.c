@@ -73,6 +73,7 @@ void history_fini(struct history *h)
 struct write {
 	const struct event *e;
 	struct write *of; /* log only: the record right before this one */
+	bool stays;       /* log only: it is in the log at the end */
 	bool is_read;
 	bool is_shared;     /* it is read on another node */
 	uint64_t last_read; /* when the last read of this write began */
@@ -102,6 +103,7 @@ struct value {
 	struct order *orders;            /* owned */
 	size_t n_orders;
 	uint64_t now;
+	uint64_t last_read; /* the latest of all writes that an answer has shown so far */
 };
 
 struct moment {
@@ -173,19 +175,17 @@ static void note_loss(struct history *h, const struct event *e)
 	}
 }
 
-/* A write is lost in every order if an earlier one is read after it. */
-static void note_losses(const struct value *v)
+/* Records are lost if they do not lead to the last one. */
+static void note_lost_records(const struct value *v, const struct write *last)
 {
-	const struct write *w, *earlier;
+	size_t i;
 
-	for (w = v->writes; w < v->writes + v->n; w++) {
-		if (next_trouble(v->h, 0, w->e) == v->h->n_troubles) {
-			continue;
-		}
-		for (earlier = v->writes; earlier < v->writes + v->n; earlier++) {
-			if (earlier->e->end < w->e->begin && earlier->last_read > w->e->end) {
-				note_loss(v->h, w->e);
-			}
+	for (; last != NULL; last = last->of) {
+		v->writes[last - v->writes].stays = true;
+	}
+	for (i = 0; i < v->n; i++) {
+		if (!v->writes[i].stays && v->writes[i].e->end != UINT64_MAX) {
+			note_loss(v->h, v->writes[i].e);
 		}
 	}
 }
@@ -237,13 +237,14 @@ static void add_write(
 	struct value *v, const struct order *from, const struct write *w, const struct trouble *t)
 {
 	const bool replaces_top = t == NULL || from->trouble != NULL;
-	struct order o = *from;
+	struct order o;
 	size_t i;
 
-	if (!fits(v, w, t) || (o.trouble != NULL && o.trouble != t) ||
-		(replaces_top ? is_read_later(v, o.top) : o.top == NULL)) {
+	if (!fits(v, w, t) || (from->trouble != NULL && from->trouble != t) ||
+		(replaces_top ? is_read_later(v, from->top) : from->top == NULL)) {
 		return;
 	}
+	o = *from;
 	o.trouble = t;
 	o.kept = t == NULL ? w : o.kept;
 	/* Open writes that no later read needs go right before `w`. That rules nothing out, and
@@ -304,6 +305,9 @@ static bool begins(struct value *v, struct op *op)
 	if (op->slot == OPEN_MAX) {
 		return impossible(op->e, "too many operations at a time");
 	}
+	if (op->e->write && v->last_read > op->e->end) {
+		note_loss(v->h, op->e); /* an earlier write is read after this one */
+	}
 	v->n_slots += op->slot == v->n_slots;
 	v->open[op->slot] = op;
 	for (i = 0; i < v->n_orders; i++) {
@@ -318,6 +322,7 @@ static bool ends(struct value *v, const struct op *op)
 	size_t left = 0;
 	size_t i;
 
+	v->last_read = op->w->last_read > v->last_read ? op->w->last_read : v->last_read;
 	if (v->open[op->slot] != op) {
 		return true;
 	}
@@ -393,6 +398,8 @@ static bool check_moments(struct value *v, struct op *ops, size_t n)
 	}
 	if (!ok) {
 		print_before(v, moments, i - 1);
+	} else if (v->log) {
+		note_lost_records(v, v->orders[0].top);
 	}
 	free(v->orders);
 	free(moments);
@@ -445,7 +452,6 @@ static bool is_excused(struct value *v, const struct op *ops, size_t n, const st
 	if (t == v->h->n_troubles) {
 		return impossible(w->e, "lost");
 	}
-	note_loss(v->h, w->e);
 	for (i = 0; i < n; i++) {
 		if (!ops[i].e->write && ops[i].e->begin > w->e->end &&
 			ops[i].e->end < v->h->troubles[t].begin) {
@@ -523,7 +529,6 @@ static bool check_value(struct history *h, bool log, const struct event *from, s
 	if (ok) {
 		n = leave_out(&v, ops, n, &ok);
 		ok = check_moments(&v, ops, n) && ok;
-		note_losses(&v);
 	}
 	free(ops);
 	free(v.writes);

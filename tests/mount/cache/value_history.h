@@ -13,7 +13,8 @@
  * A node that dies or loses its session also loses the writes that it had answered, but not yet
  * written back. The value is then what it was before them. The checker allows this only for writes
  * of that node that were answered at most `writeback` before the trouble, and were neither synced
- * nor read on another node. A lost write must never be read again.
+ * nor read on another node. A lost write must never be read again. The writes that one trouble
+ * has certainly lost must not be more than `writeback` apart.
  */
 #ifndef COORDFS_TESTS_VALUE_HISTORY_H
 #define COORDFS_TESTS_VALUE_HISTORY_H
@@ -43,7 +44,7 @@ struct trouble {
 	unsigned node;
 	uint64_t begin;
 	uint64_t end;                   /* UINT64_MAX: the trouble goes on */
-	uint64_t first_end, last_begin; /* of the lost answered writes; set by the checker */
+	uint64_t first_end, last_begin; /* of the certainly lost writes; set by the checker */
 };
 
 struct history {

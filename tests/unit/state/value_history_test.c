@@ -318,10 +318,24 @@ static void no_more_is_lost_than_of_so_long(void **state)
 
 static void no_more_of_a_value_is_lost_than_of_so_long(void **state)
 {
-	writes(*state, 1, 1, 45, 46);
-	writes(*state, 1, 2, 58, 59);
+	writes(*state, 1, 1, 30, UINT64_MAX);
+	reads(*state, 1, 1, 32, 33);
+	writes(*state, 1, 2, 45, 46);
+	writes(*state, 1, 3, 58, 59);
 	trouble(*state, 1, 50, 70);
-	reads(*state, 3, 0, 80, 81);
+	reads(*state, 3, 1, 80, 81);
+	assert_impossible(*state);
+}
+
+static void no_more_is_lost_of_records_that_were_read(void **state)
+{
+	appends(*state, 1, 1, 45, 46);
+	appends(*state, 1, 2, 58, 59);
+	sees(*state, 1, 2, 1, 60);
+	history_add_behind(*state, 1, 0);
+	trouble(*state, 1, 50, 70);
+	appends(*state, 2, 3, 80, 81);
+	sees(*state, 2, 3, 0, 82);
 	assert_impossible(*state);
 }
 
@@ -355,6 +369,7 @@ int main(void)
 		TEST(an_old_record_is_not_lost),
 		TEST(no_more_is_lost_than_of_so_long),
 		TEST(no_more_of_a_value_is_lost_than_of_so_long),
+		TEST(no_more_is_lost_of_records_that_were_read),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
