@@ -84,6 +84,13 @@ hesitates() {
 	wait $tracer || true # ignore its status: it was killed
 }
 
+# After a cut, a node may reach another through the third for a while. Trouble for the third would then end all sessions.
+has_direct_links() { # NODE
+	[ -n "${COORDFS_ON_CLIENTS:-}" ] ||
+		awk '$3 ~ /^peer\.(up|down)$/ { last[$4] = $NF } END { for (id in last) if (last[id] != "via=0") exit 1 }' \
+			"$cluster/node$1/coordd.log"
+}
+
 uptime_s() { cut -d' ' -f1 /proc/uptime; }
 
 # Causes troubles until the file `enough` exists. For mount_value_clients -t, notes when each began and ended.
@@ -99,6 +106,7 @@ trouble() {
 		"${kinds[i % 4]}" $node $((node % 3 + 1))
 		uptime_s >>"$work/when"
 		wait_until 20 serves $node
+		wait_until 20 has_direct_links $node
 		echo "${kinds[i % 4]}" >>"$work/troubles"
 	done
 }
