@@ -71,6 +71,9 @@ struct cached_file {
 	 * set the time since, the version with WRITTEN_VERSION. The version alone does not serve,
 	 * as it also grows when names change. */
 	uint64_t written_here;
+	/* The newest version in use here that another node had replaced before this mount changed
+	 * the bytes again; 0: none. */
+	uint64_t replaced_version;
 	bool gone; /* it has no name any more; `data` and `attr` are all that is left */
 	bool lost; /* gone with the session of this node, before others had it */
 	struct core_data *data; /* owned; NULL: unknown */
@@ -640,9 +643,11 @@ void cached_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size
 	struct fuse_file_info *fi);
 /* A program that has read `was` up to `off` reads on. Must it get the rest of `was`? Yes if another
  * node has changed what it has read, so that it never mixes two values. Changes by this node are
- * seen at once, as on a local disk. */
+ * seen at once, as on a local disk, unless they follow such a change. `version`: of `was`. */
 bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
-	const struct core_data *was, uint64_t off);
+	const struct core_data *was, uint64_t version, uint64_t off);
+/* Call this before this mount changes the bytes, which hides who has changed them before. */
+void cached_note_replaced(struct cached_file *f, const struct core_cache_info *before);
 
 /* --- write.c -------------------------------------------------------------------------------- */
 

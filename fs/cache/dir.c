@@ -286,6 +286,7 @@ static enum status created_run(struct cached_op *op)
 	}
 	empties = info.hidden || (op->fi.flags & O_TRUNC) != 0;
 	if (!info.hidden && empties) {
+		cached_note_replaced(cached_file_find(op->fs, op->file), &info);
 		core_data_unref(op->was);
 		op->was = core_data_ref(info.data);
 		op->was_version = info.version;

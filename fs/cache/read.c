@@ -1,6 +1,8 @@
 /*
  * read.c - read(2) of a value with direct I/O, and the pages that the kernel reads.
  */
+#include <utlist.h>
+
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
@@ -157,10 +159,37 @@ static enum status page_data(struct cached_op *op, const struct core_data **ret_
 }
 
 bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
-	const struct core_data *was, uint64_t off)
+	const struct core_data *was, uint64_t version, uint64_t off)
 {
-	return was != info->data && !cached_is_written_here(f, info) &&
+	const bool replaced = version != 0 && version <= f->replaced_version; /* 0: it is gone */
+
+	return was != info->data && (replaced || !cached_is_written_here(f, info)) &&
 	       !core_data_same(was, info->data, off);
+}
+
+static void note_if_replaced(struct cached_file *f, const struct core_cache_info *before,
+	const struct core_data *was, uint64_t version)
+{
+	if (was != NULL && version > f->replaced_version && version != before->version &&
+		(before->data == NULL || !core_data_same(was, before->data, core_data_size(was)))) {
+		f->replaced_version = version;
+	}
+}
+
+void cached_note_replaced(struct cached_file *f, const struct core_cache_info *before)
+{
+	const struct cached_inode *c;
+	const struct cached_handle *h;
+
+	if (f == NULL || cached_is_written_here(f, before)) {
+		return;
+	}
+	DL_FOREACH (f->inodes, c) {
+		note_if_replaced(f, before, c->view, c->version);
+		DL_FOREACH (c->handles, h) {
+			note_if_replaced(f, before, h->seen, h->seen_version);
+		}
+	}
 }
 
 /* The reader itself may have begun the lost version, so the lock of an ancestor is not enough. */

@@ -24,7 +24,7 @@
 static bool view_is_replaced(const struct cached_inode *c, const struct core_cache_info *info)
 {
 	return c->view != NULL && info->data != NULL && c->version != info->version &&
-	       cached_reads_on(c->of, info, c->view, core_data_size(c->view));
+	       cached_reads_on(c->of, info, c->view, c->version, core_data_size(c->view));
 }
 
 bool cached_is_replaced(const struct cached_inode *c, const struct core_cache_info *info)

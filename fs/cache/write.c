@@ -85,6 +85,7 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 	if (change->if_version != 0) {
 		return ST_STALE;
 	}
+	cached_note_replaced(f, &info);
 	if (change->resize && core_data_resize(&f->data, change->size) < 0) {
 		return ST_TOO_BIG;
 	}
@@ -160,6 +161,9 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 						cached_is_written_here(c->of, &now));
 	change->if_version = condition != NULL ? condition->if_version : 0;
 	if (!c->of->gone) {
+		if (core_cache_peek(op->fs->o.core, op->file, &now)) { /* else the change waits */
+			cached_note_replaced(c->of, &now);
+		}
 		(void)cached_drop_at_once(
 			c); /* otherwise the core recalls it, and the change waits */
 		st = core_cache_change(op->fs->o.core, op->file, change, &now);

@@ -182,6 +182,7 @@ static void put_file(struct fs *fs, const struct cached_file *f, struct versions
 
 	w.file = f->file;
 	w.written_here = f->written_here;
+	w.replaced_version = f->replaced_version;
 	w.gone = f->gone;
 	w.lost = f->lost;
 	w.bytes = number_of(v, removed_bytes(f));
@@ -336,6 +337,7 @@ int load_value_file(struct fs *fs, const Saved__ValueFile *w)
 	struct cached_file *f = cached_file_get(fs, w->file);
 
 	f->written_here = w->written_here;
+	f->replaced_version = w->replaced_version;
 	f->gone = w->gone;
 	f->lost = w->lost;
 	f->data = bytes_of(fs, w->bytes);

@@ -47,6 +47,30 @@ the_writer_is_told_of_a_loss_once() {
 	wait_until 20 reads 1 cut first
 }
 
+a_reader_does_not_mix_lost_and_later_records() {
+	write_with "$(value 1 records)" one, 'os.fsync(f)'
+	printf lost, >>"$(value 1 records)"
+	mkfifo "$work/on"
+	python3 - "$(value 1 records)" "$work/on" <<-'PYTHON' &
+		import os, sys
+		f = os.open(sys.argv[1], os.O_RDONLY)
+		head = os.read(f, 99)
+		open(sys.argv[2], "w").close()
+		open(sys.argv[2]).close()
+		got = head + os.read(f, 99)
+		assert got == b"one,lost,", got
+	PYTHON
+	: <"$work/on"
+	mc pause 1
+	wait_until 20 reads 2 records one,
+	mc resume 1
+	wait_until 20 reads 1 records one,
+	printf two, >>"$(value 2 records)"
+	printf three, >>"$(value 1 records)"
+	: >"$work/on"
+	wait $!
+}
+
 # The other nodes have not seen the new value yet, so it is lost with the session, and the writer gets an error. One
 # second after its creation, they would have seen it.
 the_writer_of_a_new_value_is_told_that_it_went_with_the_session() {
@@ -113,6 +137,7 @@ what_is_synced_outlives_its_node_and_disk() {
 
 run_cases \
 	the_writer_is_told_of_a_loss_once \
+	a_reader_does_not_mix_lost_and_later_records \
 	the_writer_of_a_new_value_is_told_that_it_went_with_the_session \
 	a_value_that_is_being_written_is_the_old_one_after_a_crash \
 	what_is_synced_outlives_its_node_and_disk

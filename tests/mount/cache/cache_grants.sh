@@ -144,6 +144,8 @@ a_running_program_keeps_its_bytes() {
 	flock "$(lock 1 program)" true
 	flock "$(lock 1 program)" true
 	expect_equal $((earlier + 2)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings, one for each holder"
+	echo more >>"$(value 1 program)"
+	flock "$(lock 1 program)" true
 	echo second >&4
 	exec 4>&-
 	expect_equal second "$(cat <&5)" "the output"

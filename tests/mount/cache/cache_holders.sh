@@ -258,6 +258,14 @@ a_lock_counts_after_a_takeover() {
 	in_the_middle across_a_takeover kill_node
 }
 
+across_a_change_here_and_a_restart() {
+	echo more >>"$(value 1 "$name")"
+	restart_node
+	next_is old-0002 "after the restart"
+}
+
+a_reader_keeps_its_version_after_a_change_here_and_a_restart() { in_the_middle across_a_change_here_and_a_restart; }
+
 # The lock is older than the slow reader's version, and so is not its own. The kernel has one size for both descriptors.
 size_is_kept() { # FUNCTION [SIZE_IN_PYTHON]
 	local lines=6 name=size-$1-$#
@@ -355,4 +363,5 @@ run_cases \
 	the_size_stays_after_a_grant_unless_the_holder_is_the_job_of_a_loop \
 	a_holder_copies_no_old_bytes \
 	a_daemon_that_sees_no_callers_gives_no_wrong_bytes \
-	a_lock_counts_after_a_takeover
+	a_lock_counts_after_a_takeover \
+	a_reader_keeps_its_version_after_a_change_here_and_a_restart

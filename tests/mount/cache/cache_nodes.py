@@ -106,6 +106,28 @@ def who_reads_on_sees_one_value():
             assert os.pread(f.fileno(), 99, 0) == b"short"
 
 
+def append(path, data):
+    with open(path, "ab") as f:
+        f.write(data)
+
+
+def a_later_change_here_does_not_hide_a_replacement():
+    for size in 100, 5000, LARGE:
+        for change in append, write:
+            name = f"hidden-{size}-{change.__name__}"
+            write(there(name), b"o" * size)
+            with open(here(name), "rb", buffering=0) as f:
+                head = f.read(10)
+                write(there(name), b"n" * (size + 50))
+                change(here(name), b"c" * (size + 70))
+                assert head + f.read() == b"o" * size, name
+                assert os.pread(f.fileno(), 3 * LARGE, 0) == read(there(name)), name
+                f.seek(0)
+                f.read(10)
+                write(here(name), b"x" * 20)
+                assert f.read() == b"x" * 10, name  # as on a local disk
+
+
 def lock_path(name):
     return here(f"../../locks/{os.path.basename(HERE)}-{name}")
 
