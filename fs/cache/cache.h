@@ -71,9 +71,6 @@ struct cached_file {
 	 * set the time since, the version with WRITTEN_VERSION. The version alone does not serve,
 	 * as it also grows when names change. */
 	uint64_t written_here;
-	/* The newest version in use here that another node had replaced before this mount changed
-	 * the bytes again; 0: none. */
-	uint64_t replaced_version;
 	bool gone; /* it has no name any more; `data` and `attr` are all that is left */
 	bool lost; /* gone with the session of this node, before others had it */
 	struct core_data *data; /* owned; NULL: unknown */
@@ -128,6 +125,7 @@ struct cached_inode {
 	struct cached_moment shown; /* of `version` */
 	struct core_data *view;     /* owned: the bytes, while there are readers; or NULL */
 	uint32_t view_tid;     /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
+	bool view_is_old;      /* as seen_is_old in a handle */
 	bool view_is_used;     /* a reader may have used pages of it, even without a request */
 	bool has_pages;        /* the kernel may have pages, */
 	uint64_t page_version; /* of this version */
@@ -183,7 +181,8 @@ struct cached_handle {
 	uint64_t seen_version;
 	struct core_cache_attr seen_attr;
 	struct cached_moment seen_at;
-	bool view_lost; /* with a killed predecessor: pages can be only those of `seen_version` */
+	bool seen_is_old; /* set by cached_note_replaced() */
+	bool view_lost;   /* with a killed predecessor: pages can be only those of `seen_version` */
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
 
 	/* position.c */
@@ -643,10 +642,11 @@ void cached_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size
 	struct fuse_file_info *fi);
 /* A program that has read `was` up to `off` reads on. Must it get the rest of `was`? Yes if another
  * node has changed what it has read, so that it never mixes two values. Changes by this node are
- * seen at once, as on a local disk, unless they follow such a change. `version`: of `was`. */
+ * seen at once, as on a local disk, unless they follow such a change. `is_old`: they do. */
 bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
-	const struct core_data *was, uint64_t version, uint64_t off);
-/* Call this before this mount changes the bytes, which hides who has changed them before. */
+	const struct core_data *was, bool is_old, uint64_t off);
+/* Marks the versions in use that another node has replaced, or that are lost. Call this before
+ * this mount changes the bytes, which hides who has changed them before. */
 void cached_note_replaced(struct cached_file *f, const struct core_cache_info *before);
 
 /* --- write.c -------------------------------------------------------------------------------- */
@@ -678,6 +678,8 @@ void cached_fsync(struct fs *fs, fuse_req_t req, struct inode *inode, struct fus
 
 /* For fsetxattr(2) of user.coordfs.if_version. ST_DENIED: the caller has no writing descriptor. */
 enum status cached_if_version(struct cached_op *op, uint64_t version);
+/* The value has changed again, so no earlier open with O_TRUNC can be undone any more. */
+void cached_keep_truncations(const struct cached_file *f);
 /* The handle whose condition applies to the request, or NULL. */
 struct cached_handle *cached_condition_of(const struct cached_op *op);
 /* The request has met the condition of that handle (ST_OK), or has not (ST_STALE). */

@@ -70,6 +70,18 @@ static enum status undo_truncation(struct cached_op *op, struct cached_handle *h
 	return st;
 }
 
+void cached_keep_truncations(const struct cached_file *f)
+{
+	const struct cached_inode *c;
+	struct cached_handle *h;
+
+	DL_FOREACH (f->inodes, c) {
+		DL_FOREACH (c->writers > 0 ? c->handles : NULL, h) {
+			core_data_unref(TAKE(h->was));
+		}
+	}
+}
+
 /* `certain`: the caller means this descriptor. Otherwise an older condition stays until it is used.
  */
 static enum status set_condition(

@@ -55,7 +55,7 @@ enum status cached_position_choose(
 
 	*ret_old = false;
 	if (h->seen == NULL || !continues(h, off) ||
-		!cached_reads_on(h->inode->of, now, h->seen, h->seen_version, off)) {
+		!cached_reads_on(h->inode->of, now, h->seen, h->seen_is_old, off)) {
 		return ST_OK;
 	}
 	holding = cached_reader_holds(op, &h->seen_at);

@@ -38,6 +38,7 @@ void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_
 		core_data_unref(h->seen);
 		h->seen = core_data_ref(info->data);
 	}
+	h->seen_is_old = false;
 	h->seen_version = info->version;
 	h->seen_attr = info->attr;
 	h->seen_at = cached_moment_now(h->inode->fs, tid);
@@ -159,35 +160,37 @@ static enum status page_data(struct cached_op *op, const struct core_data **ret_
 }
 
 bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
-	const struct core_data *was, uint64_t version, uint64_t off)
+	const struct core_data *was, bool is_old, uint64_t off)
 {
-	const bool replaced = version != 0 && version <= f->replaced_version; /* 0: it is gone */
-
-	return was != info->data && (replaced || !cached_is_written_here(f, info)) &&
+	return was != info->data && (is_old || !cached_is_written_here(f, info)) &&
 	       !core_data_same(was, info->data, off);
 }
 
-static void note_if_replaced(struct cached_file *f, const struct core_cache_info *before,
-	const struct core_data *was, uint64_t version)
+/* Without the present bytes, an append looks like a replacement. */
+static bool is_replaced(
+	const struct core_data *was, uint64_t version, const struct core_cache_info *now)
 {
-	if (was != NULL && version > f->replaced_version && version != before->version &&
-		(before->data == NULL || !core_data_same(was, before->data, core_data_size(was)))) {
-		f->replaced_version = version;
+	if (was == NULL || was == now->data) {
+		return false;
 	}
+	return now->data != NULL ? !core_data_same(was, now->data, core_data_size(was))
+				 : version != now->version;
 }
 
 void cached_note_replaced(struct cached_file *f, const struct core_cache_info *before)
 {
-	const struct cached_inode *c;
-	const struct cached_handle *h;
+	struct cached_inode *c;
+	struct cached_handle *h;
 
 	if (f == NULL || cached_is_written_here(f, before)) {
 		return;
 	}
+	cached_keep_truncations(f);
 	DL_FOREACH (f->inodes, c) {
-		note_if_replaced(f, before, c->view, c->version);
+		c->view_is_old = c->view_is_old || is_replaced(c->view, c->version, before);
 		DL_FOREACH (c->handles, h) {
-			note_if_replaced(f, before, h->seen, h->seen_version);
+			h->seen_is_old =
+				h->seen_is_old || is_replaced(h->seen, h->seen_version, before);
 		}
 	}
 }

@@ -1,9 +1,10 @@
 /*
  * write.c - changes of a value: its bytes, size and attributes; fsync(2).
  *
- * A change is made in place, and all programs of this node see it at once. A program that creates
- * or empties a value also holds it back from other nodes until it closes, syncs or locks the value,
- * or waits for any lock: core_cache_release().
+ * A change is made in place, and all programs of this node see it at once, unless they read on in
+ * a version that another node has replaced. A program that creates or empties a value also holds it
+ * back from other nodes until it closes, syncs or locks the value, or waits for any lock:
+ * core_cache_release().
  */
 #include <fcntl.h>
 #include <utlist.h>
@@ -58,14 +59,17 @@ static void note_written(struct cached_file *f, const struct core_cache_change *
 }
 
 /* The core does not know the value any more, so it does not recall the kernel's pages. */
-static void show_gone(const struct cached_file *f, struct core_cache_info *now)
+static void show_gone(const struct cached_inode *changed, struct core_cache_info *now)
 {
+	const struct cached_file *f = changed->of;
 	struct cached_inode *c;
 
 	now->data = f->data;
 	now->size = core_data_size(f->data);
 	DL_FOREACH (f->inodes, c) {
-		cached_show_change(c, now);
+		if (c == changed || !c->view_is_old) {
+			cached_show_change(c, now);
+		}
 	}
 }
 
@@ -95,7 +99,7 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 	}
 	if (changes_bytes(change)) {
 		f->attr.mtime_ns = fs_now_ns(op->fs);
-		show_gone(f, &info);
+		show_gone(op->inode, &info);
 	}
 	core_cache_attr_set(&f->attr, change->set, &change->attr);
 	info.attr = f->attr;
@@ -161,7 +165,9 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 						cached_is_written_here(c->of, &now));
 	change->if_version = condition != NULL ? condition->if_version : 0;
 	if (!c->of->gone) {
-		if (core_cache_peek(op->fs->o.core, op->file, &now)) { /* else the change waits */
+		/* Without the bytes, any change but emptying waits and comes again. */
+		if (changes_bytes(change) && core_cache_peek(op->fs->o.core, op->file, &now) &&
+			(now.data != NULL || (change->resize && change->size == 0))) {
 			cached_note_replaced(c->of, &now);
 		}
 		(void)cached_drop_at_once(
@@ -183,6 +189,10 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 	note_written(c->of, change, here, &now);
 	if (changes_bytes(change)) {
 		cached_show_change(c, &now);
+	}
+	/* Of two programs that have only opened it with O_TRUNC, one must be able to succeed. */
+	if (changes_bytes(change) && (op->h != NULL || op->to_set != 0)) {
+		cached_keep_truncations(c->of);
 	}
 	if (op->h != NULL) {
 		count_write(op->h, now.version);

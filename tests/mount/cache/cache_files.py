@@ -235,6 +235,19 @@ def a_version_can_be_asked_for_after_the_value_was_emptied():
         assert not os.path.exists("v") or read("v") == b"2"
 
 
+def a_write_after_the_value_was_emptied_is_neither_ignored_nor_undone():
+    for is_right in True, False:
+        write("v", b"1")
+        version = os.getxattr("v", "user.coordfs.version")
+        fd = os.open("v", os.O_WRONLY | os.O_TRUNC)
+        with open("v", "ab") as other:
+            other.write(b"2")
+        os.setxattr(fd, "user.coordfs.if_version", version if is_right else b"1")
+        refused(errno.ESTALE, os.write, fd, b"3")
+        os.close(fd)
+        assert read("v") == b"2"
+
+
 def a_version_is_asked_for_by_one_descriptor():
     write("v", b"1")
     refused(errno.EPERM, os.setxattr, "v", "user.coordfs.if_version", b"1")

@@ -144,8 +144,11 @@ a_running_program_keeps_its_bytes() {
 	flock "$(lock 1 program)" true
 	flock "$(lock 1 program)" true
 	expect_equal $((earlier + 2)) "$(grep -c 'WARN fs.not_refreshed' "$cluster/node1/coordd.log")" "warnings, one for each holder"
-	echo more >>"$(value 1 program)"
+	exec 6>>"$(value 1 program)"
+	echo more >&6
 	flock "$(lock 1 program)" true
+	rm "$(value 1 program)"
+	echo more >&6
 	echo second >&4
 	exec 4>&-
 	expect_equal second "$(cat <&5)" "the output"

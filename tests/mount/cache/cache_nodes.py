@@ -128,6 +128,15 @@ def a_later_change_here_does_not_hide_a_replacement():
                 assert f.read() == b"x" * 10, name  # as on a local disk
 
 
+def a_truncation_is_not_undone_after_a_write_of_another_node():
+    write(here("undone"), b"old")
+    with open(here("undone"), "wb", buffering=0) as f:
+        append(there("undone"), b"theirs")  # waits for a second
+        write(here("undone"), b"")
+        os.setxattr(f.fileno(), "user.coordfs.if_version", b"1")
+    assert read(there("undone")) == b""
+
+
 def lock_path(name):
     return here(f"../../locks/{os.path.basename(HERE)}-{name}")
 
