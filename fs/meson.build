@@ -32,6 +32,7 @@ fs_sources = files(
   'cache/lock_file.c',
   'cache/moved_dir.c',
   'cache/op.c',
+  'cache/own_changes.c',
   'cache/page_readers.c',
   'cache/position.c',
   'cache/read.c',

@@ -125,13 +125,16 @@ struct cached_inode {
 	struct cached_moment shown; /* of `version` */
 	struct core_data *view;     /* owned: the bytes, while there are readers; or NULL */
 	uint32_t view_tid;     /* has read pages of `view`; 0: no thread, UINT32_MAX: several */
-	bool view_is_old;      /* as seen_is_old in a handle */
 	bool view_is_used;     /* a reader may have used pages of it, even without a request */
 	bool has_pages;        /* the kernel may have pages, */
 	uint64_t page_version; /* of this version */
 	uint64_t told_size;    /* as in a handle, for a grant, or a holder's open(2) or fstat(2) */
 	bool is_refreshed;     /* for a grant, while page readers were behind */
 	uint64_t cached_until_ms; /* clock_boot_ms(): when the kernel's attributes expire */
+
+	/* own_changes.c */
+	uint64_t own_version; /* 1 + a version that only this mount has made of `view`; 0: none */
+	bool follows;         /* no other node had replaced `view` before the last change */
 
 	/* grants.c, stale_warnings.c */
 	uint64_t spared_until_ms; /* uv_now(): no grant of another program refreshes it before */
@@ -181,8 +184,8 @@ struct cached_handle {
 	uint64_t seen_version;
 	struct core_cache_attr seen_attr;
 	struct cached_moment seen_at;
-	bool seen_is_old; /* set by cached_note_replaced() */
-	bool view_lost;   /* with a killed predecessor: pages can be only those of `seen_version` */
+	bool follows;   /* the change that is under way moves it on: own_changes.c */
+	bool view_lost; /* with a killed predecessor: pages can be only those of `seen_version` */
 	uint64_t told_size; /* 1 + the size for which it has asked last; 0: it has not asked */
 
 	/* position.c */
@@ -641,16 +644,21 @@ void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_
 void cached_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off,
 	struct fuse_file_info *fi);
 /* A program that has read `was` up to `off` reads on. Must it get the rest of `was`? Yes if another
- * node has changed what it has read, so that it never mixes two values. Changes by this node are
- * seen at once, as on a local disk, unless they follow such a change. `is_old`: they do. */
-bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
-	const struct core_data *was, bool is_old, uint64_t off);
-/* Marks the versions in use that another node has replaced, or that are lost. Call this before
- * this mount changes the bytes, which hides who has changed them before. */
-void cached_note_replaced(struct cached_file *f, const struct core_cache_info *before);
+ * node has changed what it has read, so that it never mixes two values. See own_changes.c. */
+bool cached_reads_on(const struct core_cache_info *info, const struct core_data *was, uint64_t off);
+
+/* --- own_changes.c -------------------------------------------------------------------------- */
+
+/* As core_cache_change(), and moves the readers on this node to the new version. */
+enum status cached_own_change(struct fs *fs, uint64_t file, const struct core_cache_change *change,
+	struct core_cache_info *ret_now);
+/* The two halves of that, for a value that is gone. Nothing else may run between them. */
+void cached_own_change_begins(struct cached_file *f, const struct core_cache_info *before);
+void cached_own_change_ends(struct cached_file *f, const struct core_cache_info *now);
 
 /* --- write.c -------------------------------------------------------------------------------- */
 
+bool cached_changes_bytes(const struct core_cache_change *change);
 /* Has this mount, and no other node, changed the bytes last? */
 bool cached_is_written_here(const struct cached_file *f, const struct core_cache_info *info);
 /* Changes the value of the request, if its descriptor may. */

@@ -286,13 +286,12 @@ static enum status created_run(struct cached_op *op)
 	}
 	empties = info.hidden || (op->fi.flags & O_TRUNC) != 0;
 	if (!info.hidden && empties) {
-		cached_note_replaced(cached_file_find(op->fs, op->file), &info);
 		core_data_unref(op->was);
 		op->was = core_data_ref(info.data);
 		op->was_version = info.version;
 		empty.clears_setid = fuse_req_ctx(op->req)->uid != 0;
 	}
-	st = empties ? core_cache_change(core, op->file, &empty, &info) : ST_OK;
+	st = empties ? cached_own_change(op->fs, op->file, &empty, &info) : ST_OK;
 	if (st == ST_OK) {
 		op->made = 0;
 		reply_created(op, &info, empties);

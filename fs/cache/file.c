@@ -78,7 +78,6 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 	c->page_readers -= h->pages;
 	if (c->readers == 0) {
 		core_data_unref(TAKE(c->view));
-		c->view_is_old = false;
 		c->view_tid = 0;
 	}
 	DL_DELETE(c->handles, h);

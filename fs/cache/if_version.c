@@ -62,8 +62,8 @@ static enum status undo_truncation(struct cached_op *op, struct cached_handle *h
 		h->if_version = info.version;
 		return ST_OK;
 	}
-	st = core_cache_change(
-		op->fs->o.core, op->file, &(struct core_cache_change){.data = h->was}, NULL);
+	st = cached_own_change(
+		op->fs, op->file, &(struct core_cache_change){.data = h->was}, &info);
 	if (st == ST_OK) {
 		core_data_unref(TAKE(h->was));
 	}

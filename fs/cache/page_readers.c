@@ -22,8 +22,7 @@ bool page_reader_is_behind(const struct cached_handle *h, const struct core_cach
 {
 	return h->pages && h->seen != NULL && info->data != NULL && h->inode->writers == 0 &&
 	       core_data_size(h->seen) != info->size &&
-	       cached_reads_on(
-		       h->inode->of, info, h->seen, h->seen_is_old, core_data_size(h->seen));
+	       cached_reads_on(info, h->seen, core_data_size(h->seen));
 }
 
 bool page_readers_are_behind(const struct cached_inode *c, const struct core_cache_info *info)

@@ -54,8 +54,7 @@ enum status cached_position_choose(
 	enum cached_holding holding;
 
 	*ret_old = false;
-	if (h->seen == NULL || !continues(h, off) ||
-		!cached_reads_on(h->inode->of, now, h->seen, h->seen_is_old, off)) {
+	if (h->seen == NULL || !continues(h, off) || !cached_reads_on(now, h->seen, off)) {
 		return ST_OK;
 	}
 	holding = cached_reader_holds(op, &h->seen_at);

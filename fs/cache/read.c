@@ -1,8 +1,6 @@
 /*
  * read.c - read(2) of a value with direct I/O, and the pages that the kernel reads.
  */
-#include <utlist.h>
-
 #include "coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
@@ -38,7 +36,6 @@ void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_
 		core_data_unref(h->seen);
 		h->seen = core_data_ref(info->data);
 	}
-	h->seen_is_old = false;
 	h->seen_version = info->version;
 	h->seen_attr = info->attr;
 	h->seen_at = cached_moment_now(h->inode->fs, tid);
@@ -159,40 +156,9 @@ static enum status page_data(struct cached_op *op, const struct core_data **ret_
 	return give_page(c, c->view, c->version, ret_data);
 }
 
-bool cached_reads_on(const struct cached_file *f, const struct core_cache_info *info,
-	const struct core_data *was, bool is_old, uint64_t off)
+bool cached_reads_on(const struct core_cache_info *info, const struct core_data *was, uint64_t off)
 {
-	return was != info->data && (is_old || !cached_is_written_here(f, info)) &&
-	       !core_data_same(was, info->data, off);
-}
-
-/* Without the present bytes, an append looks like a replacement. */
-static bool is_replaced(
-	const struct core_data *was, uint64_t version, const struct core_cache_info *now)
-{
-	if (was == NULL || was == now->data) {
-		return false;
-	}
-	return now->data != NULL ? !core_data_same(was, now->data, core_data_size(was))
-				 : version != now->version;
-}
-
-void cached_note_replaced(struct cached_file *f, const struct core_cache_info *before)
-{
-	struct cached_inode *c;
-	struct cached_handle *h;
-
-	if (f == NULL || cached_is_written_here(f, before)) {
-		return;
-	}
-	cached_keep_truncations(f);
-	DL_FOREACH (f->inodes, c) {
-		c->view_is_old = c->view_is_old || is_replaced(c->view, c->version, before);
-		DL_FOREACH (c->handles, h) {
-			h->seen_is_old =
-				h->seen_is_old || is_replaced(h->seen, h->seen_version, before);
-		}
-	}
+	return was != info->data && !core_data_same(was, info->data, off);
 }
 
 /* The reader itself may have begun the lost version, so the lock of an ancestor is not enough. */

@@ -20,11 +20,12 @@
 
 /* --- versions ------------------------------------------------------------------------------- */
 
-/* Appended bytes replace nothing, and nor do changes by this node alone. */
+/* Appended bytes replace nothing, and changes by this node are seen as on a local disk. */
 static bool view_is_replaced(const struct cached_inode *c, const struct core_cache_info *info)
 {
 	return c->view != NULL && info->data != NULL && c->version != info->version &&
-	       cached_reads_on(c->of, info, c->view, c->view_is_old, core_data_size(c->view));
+	       c->own_version != 1 + info->version &&
+	       cached_reads_on(info, c->view, core_data_size(c->view));
 }
 
 bool cached_is_replaced(const struct cached_inode *c, const struct core_cache_info *info)
@@ -46,7 +47,7 @@ static void set_version(
 	if (c->view != view) {
 		core_data_unref(c->view);
 		c->view = view != NULL ? core_data_ref(view) : NULL;
-		c->view_is_old = false;
+		c->own_version = 0;
 	}
 	if (c->size != info->size) {
 		callers_reset(&c->callers);
@@ -158,7 +159,6 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 		c->view_is_used = c->has_pages && c->page_version == info->version;
 	}
 	set_version(c, info, c->readers == 0 ? NULL : info->data != NULL ? info->data : c->view);
-	c->view_is_old |= info->data != now.data; /* it is that of a page reader */
 	/* The answer to setattr(2) sets the size by itself. */
 	st = prepare_kernel(op, c, info,
 		op->sized || (replaced && op->to_set == 0) ||

@@ -35,9 +35,9 @@ enum status cached_answer_change(struct cached_op *op, cached_decided_fn *answer
 
 /* --- changes -------------------------------------------------------------------------------- */
 
-static bool changes_bytes(const struct core_cache_change *change)
+bool cached_changes_bytes(const struct core_cache_change *change)
 {
-	return change->bytes != NULL || change->resize;
+	return change->bytes != NULL || change->resize || change->data != NULL;
 }
 
 bool cached_is_written_here(const struct cached_file *f, const struct core_cache_info *info)
@@ -53,24 +53,44 @@ static void note_written(struct cached_file *f, const struct core_cache_change *
 {
 	if ((change->set & CORE_CACHE_SET_MTIME) != 0) {
 		f->written_here = here ? WRITTEN_VERSION | now->version : 0;
-	} else if (changes_bytes(change)) {
+	} else if (cached_changes_bytes(change)) {
 		f->written_here = now->attr.mtime_ns;
 	}
 }
 
 /* The core does not know the value any more, so it does not recall the kernel's pages. */
-static void show_gone(const struct cached_inode *changed, struct core_cache_info *now)
+static void show_gone(const struct cached_inode *changed, const struct core_cache_info *now)
 {
-	const struct cached_file *f = changed->of;
 	struct cached_inode *c;
 
-	now->data = f->data;
-	now->size = core_data_size(f->data);
-	DL_FOREACH (f->inodes, c) {
-		if (c == changed || !c->view_is_old) {
+	DL_FOREACH (changed->of->inodes, c) {
+		if (c == changed || c->follows) {
 			cached_show_change(c, now);
 		}
 	}
+}
+
+/* Updates `info`. false: the value would be too large. */
+static bool change_gone_bytes(
+	struct cached_op *op, const struct core_cache_change *change, struct core_cache_info *info)
+{
+	struct cached_file *f = op->inode->of;
+	const uint64_t offset = change->offset == CORE_CACHE_APPEND ? info->size : change->offset;
+	bool ok;
+
+	cached_own_change_begins(f, info);
+	ok = change->resize ? core_data_resize(&f->data, change->size) == 0
+			    : change->len == 0 || core_data_write(&f->data, offset, change->bytes,
+							  change->len) == 0;
+	f->attr.mtime_ns = ok ? fs_now_ns(op->fs) : f->attr.mtime_ns;
+	info->attr = f->attr;
+	info->data = f->data;
+	info->size = core_data_size(f->data);
+	cached_own_change_ends(f, info);
+	if (ok) {
+		show_gone(op->inode, info);
+	}
+	return ok;
 }
 
 /* Without a name, the value is this node's alone. */
@@ -79,27 +99,17 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 	struct cached_file *f = op->inode->of;
 	struct core_cache_info info;
 	enum status st = f->lost ? ST_LOST : cached_file_info(op->fs, f, &info);
-	uint64_t offset = change->offset;
 	bool here;
 
 	if (st != ST_OK) {
 		return st;
 	}
-	here = changes_bytes(change) || cached_is_written_here(f, &info);
+	here = cached_changes_bytes(change) || cached_is_written_here(f, &info);
 	if (change->if_version != 0) {
 		return ST_STALE;
 	}
-	cached_note_replaced(f, &info);
-	if (change->resize && core_data_resize(&f->data, change->size) < 0) {
+	if (cached_changes_bytes(change) && !change_gone_bytes(op, change, &info)) {
 		return ST_TOO_BIG;
-	}
-	offset = offset == CORE_CACHE_APPEND ? core_data_size(f->data) : offset;
-	if (change->len > 0 && core_data_write(&f->data, offset, change->bytes, change->len) < 0) {
-		return ST_TOO_BIG;
-	}
-	if (changes_bytes(change)) {
-		f->attr.mtime_ns = fs_now_ns(op->fs);
-		show_gone(op->inode, &info);
 	}
 	core_cache_attr_set(&f->attr, change->set, &change->attr);
 	info.attr = f->attr;
@@ -147,7 +157,8 @@ static bool would_mix(const struct cached_op *op, const struct core_cache_change
 enum status cached_change(struct cached_op *op, struct core_cache_change *change)
 {
 	struct cached_inode *c = op->inode;
-	struct cached_handle *condition = changes_bytes(change) ? cached_condition_of(op) : NULL;
+	struct cached_handle *condition =
+		cached_changes_bytes(change) ? cached_condition_of(op) : NULL;
 	struct core_cache_info now;
 	enum status st = ST_NOT_FOUND;
 	bool here;
@@ -161,18 +172,14 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 	if (would_mix(op, change)) {
 		return ST_LOST;
 	}
-	here = changes_bytes(change) || (core_cache_info(op->fs->o.core, op->file, &now) == ST_OK &&
-						cached_is_written_here(c->of, &now));
+	here = cached_changes_bytes(change) ||
+	       (core_cache_info(op->fs->o.core, op->file, &now) == ST_OK &&
+		       cached_is_written_here(c->of, &now));
 	change->if_version = condition != NULL ? condition->if_version : 0;
 	if (!c->of->gone) {
-		/* Without the bytes, any change but emptying waits and comes again. */
-		if (changes_bytes(change) && core_cache_peek(op->fs->o.core, op->file, &now) &&
-			(now.data != NULL || (change->resize && change->size == 0))) {
-			cached_note_replaced(c->of, &now);
-		}
 		(void)cached_drop_at_once(
 			c); /* otherwise the core recalls it, and the change waits */
-		st = core_cache_change(op->fs->o.core, op->file, change, &now);
+		st = cached_own_change(op->fs, op->file, change, &now);
 	}
 	if (st == ST_NOT_FOUND) {
 		return change_gone(op, change);
@@ -187,11 +194,11 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 		return st;
 	}
 	note_written(c->of, change, here, &now);
-	if (changes_bytes(change)) {
+	if (cached_changes_bytes(change)) {
 		cached_show_change(c, &now);
 	}
 	/* Of two programs that have only opened it with O_TRUNC, one must be able to succeed. */
-	if (changes_bytes(change) && (op->h != NULL || op->to_set != 0)) {
+	if (cached_changes_bytes(change) && (op->h != NULL || op->to_set != 0)) {
 		cached_keep_truncations(c->of);
 	}
 	if (op->h != NULL) {

@@ -203,7 +203,6 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.size = c->most_size;
 	w.late_size = c->has_late_size ? 1 + c->late_size : 0;
 	w.view = number_of(v, c->view);
-	w.view_is_old = w.view != 0 && c->view_is_old;
 	w.attr = &attr;
 	w.version = c->version;
 	w.unconfirmed = c->unconfirmed;
@@ -230,7 +229,6 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	if (w.seen == 0 && seen(h) != NULL && core_data_size(h->seen) <= sizeof(small)) {
 		w.seen_small = saved_bytes(small, core_data_read(h->seen, 0, small, sizeof(small)));
 	}
-	w.seen_is_old = h->seen_is_old;
 	w.view_lost = h->view_lost;
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
@@ -363,7 +361,6 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	c->late_size = w->late_size - c->has_late_size;
 	c->size = w->size <= CORE_VALUE_MAX ? w->size : 0;
 	c->view = bytes_of(fs, w->view);
-	c->view_is_old = w->view_is_old;
 	c->attr = read_attr(w->attr);
 	c->former_uid = c->attr.uid;
 	c->version = w->version;
@@ -398,7 +395,6 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 		(void)core_data_write(
 			&h->seen, 0, w->seen_small.data, w->seen_small.len); /* it is not too big */
 	}
-	h->seen_is_old = w->seen_is_old;
 	h->view_lost = w->view_lost;
 	h->told_size = CACHED_TOLD_ANY_SIZE;
 	h->seen_version = w->seen_version;

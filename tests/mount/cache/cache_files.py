@@ -248,6 +248,15 @@ def a_write_after_the_value_was_emptied_is_neither_ignored_nor_undone():
         assert read("v") == b"2"
 
 
+def a_reader_goes_on_after_a_refused_replacement():
+    write("v", b"1" * 5000)
+    with open("v", "rb", buffering=0) as reader:
+        head = reader.read(10)
+        with open("v", "wb") as writer:
+            os.setxattr(writer.fileno(), "user.coordfs.if_version", b"1")
+        assert head + reader.read(9000) == b"1" * 5000
+
+
 def a_version_is_asked_for_by_one_descriptor():
     write("v", b"1")
     refused(errno.EPERM, os.setxattr, "v", "user.coordfs.if_version", b"1")

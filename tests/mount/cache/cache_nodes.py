@@ -128,6 +128,32 @@ def a_later_change_here_does_not_hide_a_replacement():
                 assert f.read() == b"x" * 10, name  # as on a local disk
 
 
+def a_later_change_of_attributes_does_not_hide_a_write_here():
+    for size in 100, 5000:
+        for i, change in enumerate((os.utime, lambda v: os.link(v, v + "-link"), os.unlink)):
+            for side in here, there:
+                name = f"shown-{size}-{i}-{side.__name__}"
+                write(here(name), b"o" * size)
+                with open(here(name), "rb", buffering=0) as f:
+                    fcntl.flock(f, fcntl.LOCK_EX)
+                    f.read(10)
+                    write(here(name), b"n" * 50)
+                    os.utime(here(name), (1, 1))
+                    change(side(name))
+                    assert f.read() == b"n" * 40, name
+
+
+def a_replacement_is_noticed_whatever_its_time():
+    write(here("same-time"), b"o" * 5000)
+    with open(here("same-time"), "rb", buffering=0) as f:
+        head = f.read(10)
+        append(here("same-time"), b"mine")
+        time_ns = os.stat(here("same-time")).st_mtime_ns
+        write(there("same-time"), b"n" * 6000)
+        os.utime(there("same-time"), ns=(time_ns, time_ns))
+        assert head + f.read() == b"o" * 5000 + b"mine"
+
+
 def a_truncation_is_not_undone_after_a_write_of_another_node():
     write(here("undone"), b"old")
     with open(here("undone"), "wb", buffering=0) as f:
