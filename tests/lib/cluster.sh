@@ -422,6 +422,7 @@ nothing_is_left() {
 		fail "mounts are left"
 	fi
 	if grep -l -s -z -F "$work/cluster/node" /proc/[0-9]*/cmdline; then
+		pgrep -a -f "$work/cluster/node" || true # they may have ended by now
 		fail "processes are left"
 	fi
 }
