@@ -134,7 +134,7 @@ struct cached_inode {
 
 	/* own_changes.c */
 	uint64_t own_version; /* 1 + a version that only this mount has made of `view`; 0: none */
-	bool follows;         /* no other node had replaced `view` before the last change */
+	bool follows;         /* `view` was up to date before the last change by this mount */
 
 	/* grants.c, stale_warnings.c */
 	uint64_t spared_until_ms; /* uv_now(): no grant of another program refreshes it before */
@@ -165,6 +165,12 @@ struct cached_inode {
 	struct fs *fs;            /* borrowed */
 };
 
+enum cached_seen {
+	CACHED_SEEN_READ,     /* by the descriptor itself */
+	CACHED_SEEN_MOVED,    /* a change by this node has made it, and it was not read yet */
+	CACHED_SEEN_REPLACED, /* by another node, as a change by this one has found */
+};
+
 /* An open file description. */
 struct cached_handle {
 	uint64_t id;                       /* in fs->handles */
@@ -178,9 +184,10 @@ struct cached_handle {
 	uint64_t opened_at;       /* task_clock() */
 	struct lock_handle *lock; /* owned; NULL: no lock was asked for */
 
-	/* The version that a reader gets until it has seen the end or seeks. Also what it keeps if
-	 * the value is removed. */
+	/* The version that a reader gets until it has seen the end, seeks, or is moved by
+	 * own_changes.c. Also what it keeps if the value is removed. */
 	struct core_data *seen; /* owned, or NULL */
+	enum cached_seen seen_is;
 	uint64_t seen_version;
 	struct core_cache_attr seen_attr;
 	struct cached_moment seen_at;
@@ -354,7 +361,7 @@ void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode);
 /* --- takeover/saved_values.c: as in struct inode_ops ----------------------------------------- */
 
 void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
-/* Would a read at `off` continue a version that only a killed predecessor had? */
+/* Would a read at `off` continue a version that is lost, or that only a killed predecessor had? */
 bool cached_has_lost_version(
 	const struct cached_handle *h, const struct core_cache_info *now, uint64_t off);
 
@@ -649,12 +656,15 @@ bool cached_reads_on(const struct core_cache_info *info, const struct core_data 
 
 /* --- own_changes.c -------------------------------------------------------------------------- */
 
-/* As core_cache_change(), and moves the readers on this node to the new version. */
+/* Changes the value, and moves the readers on this node to the new version. */
 enum status cached_own_change(struct fs *fs, uint64_t file, const struct core_cache_change *change,
 	struct core_cache_info *ret_now);
-/* The two halves of that, for a value that is gone. Nothing else may run between them. */
-void cached_own_change_begins(struct cached_file *f, const struct core_cache_info *before);
-void cached_own_change_ends(struct cached_file *f, const struct core_cache_info *now);
+/* Call these around a change that the core does not make. Nothing else may run between them. */
+void cached_own_change_begins(struct cached_file *f, const struct core_cache_change *change,
+	const struct core_cache_info *before);
+void cached_own_change_ends(struct cached_file *f, const struct core_cache_info *now, bool done);
+/* A reader that was moved to a lost version has none any more: see cached_has_lost_version(). */
+void cached_own_change_lost(struct cached_handle *h);
 
 /* --- write.c -------------------------------------------------------------------------------- */
 

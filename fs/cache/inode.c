@@ -295,6 +295,7 @@ static void on_lost(void *ctx, uint64_t file)
 	DL_FOREACH (f == NULL ? NULL : f->inodes, c) {
 		DL_FOREACH (c->handles, h) {
 			h->lost = h->lost || h->wrote > h->synced;
+			cached_own_change_lost(h);
 		}
 	}
 }

@@ -36,6 +36,7 @@ void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_
 		core_data_unref(h->seen);
 		h->seen = core_data_ref(info->data);
 	}
+	h->seen_is = CACHED_SEEN_READ;
 	h->seen_version = info->version;
 	h->seen_attr = info->attr;
 	h->seen_at = cached_moment_now(h->inode->fs, tid);

@@ -78,7 +78,7 @@ static bool change_gone_bytes(
 	const uint64_t offset = change->offset == CORE_CACHE_APPEND ? info->size : change->offset;
 	bool ok;
 
-	cached_own_change_begins(f, info);
+	cached_own_change_begins(f, change, info);
 	ok = change->resize ? core_data_resize(&f->data, change->size) == 0
 			    : change->len == 0 || core_data_write(&f->data, offset, change->bytes,
 							  change->len) == 0;
@@ -86,7 +86,7 @@ static bool change_gone_bytes(
 	info->attr = f->attr;
 	info->data = f->data;
 	info->size = core_data_size(f->data);
-	cached_own_change_ends(f, info);
+	cached_own_change_ends(f, info, ok);
 	if (ok) {
 		show_gone(op->inode, info);
 	}

@@ -71,6 +71,31 @@ a_reader_does_not_mix_lost_and_later_records() {
 	wait $!
 }
 
+a_reader_does_not_go_on_in_a_lost_write() {
+	write_with "$(value 1 undone)" "$(printf %05000d 0)" 'os.fsync(f)'
+	mkfifo "$work/further"
+	python3 - "$(value 1 undone)" "$work/further" <<-'PYTHON' &
+		import errno, os, sys
+		f = os.open(sys.argv[1], os.O_RDONLY)
+		os.read(f, 10)
+		os.write(os.open(sys.argv[1], os.O_WRONLY), b"1" * 5000)
+		open(sys.argv[2], "w").close()
+		open(sys.argv[2]).close()
+		try:
+		    sys.exit(f"not told: {os.read(f, 10)}")
+		except OSError as e:
+		    assert e.errno == errno.EIO, e
+		assert os.pread(f, 10, 0) == b"0" * 10
+	PYTHON
+	: <"$work/further"
+	mc pause 1
+	wait_until 20 reads 2 undone "$(printf %05000d 0)"
+	mc resume 1
+	wait_until 20 reads 1 undone "$(printf %05000d 0)"
+	: >"$work/further"
+	wait $!
+}
+
 # The other nodes have not seen the new value yet, so it is lost with the session, and the writer gets an error. One
 # second after its creation, they would have seen it.
 the_writer_of_a_new_value_is_told_that_it_went_with_the_session() {
@@ -138,6 +163,7 @@ what_is_synced_outlives_its_node_and_disk() {
 run_cases \
 	the_writer_is_told_of_a_loss_once \
 	a_reader_does_not_mix_lost_and_later_records \
+	a_reader_does_not_go_on_in_a_lost_write \
 	the_writer_of_a_new_value_is_told_that_it_went_with_the_session \
 	a_value_that_is_being_written_is_the_old_one_after_a_crash \
 	what_is_synced_outlives_its_node_and_disk

@@ -151,7 +151,7 @@ def a_replacement_is_noticed_whatever_its_time():
         time_ns = os.stat(here("same-time")).st_mtime_ns
         write(there("same-time"), b"n" * 6000)
         os.utime(there("same-time"), ns=(time_ns, time_ns))
-        assert head + f.read() == b"o" * 5000 + b"mine"
+        assert head + f.read() == b"o" * 5000
 
 
 def a_truncation_is_not_undone_after_a_write_of_another_node():
