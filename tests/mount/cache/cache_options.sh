@@ -64,7 +64,7 @@ an_emptied_value_is_shown_when_it_is_written() {
 	wait $!
 }
 
-has_no_guard() { ! guards "$1"; } # NODE
+has_no_process() { ! pgrep -f "$work/cluster/nodec?$1( |$)"; } # NODE: on clients, also its server
 
 # Must be the last case: node 1 does not come back.
 a_write_outlives_its_node_when_it_has_returned() {
@@ -77,7 +77,7 @@ a_write_outlives_its_node_when_it_has_returned() {
 	wipe "$cluster/node1"
 	wait_until 20 timeout $((10 * SLOW)) cat "$(value 2 through)"
 	expect_equal $'first\nsecond' "$(cat "$(value 2 through)")" "what is left"
-	wait_until 30 has_no_guard 1 # it ends with the lease; without its directory, `down` cannot find it
+	wait_until 30 has_no_process 1 # its guard ends with the lease; without its directory, `down` cannot find it
 }
 
 # Skip this case with a store: cache_basic.sh runs the same programs.
