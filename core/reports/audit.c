@@ -1,6 +1,6 @@
 /*
  * audit.c - events and log lines that name the machine and the token behind a removal, a broken
- * lock or a refusal.
+ * lock or a refusal, and the reader that may have lost messages.
  *
  * A script can cause thousands of each, so each kind has a budget. The next report after a gap has
  * the number of those that were left out.
@@ -8,6 +8,7 @@
 #include "core/reports/audit.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* Reports of one kind: so many at once, and then one in each period. Arbitrary. */
 #define BURST 100u
@@ -78,4 +79,41 @@ bool audit_report(struct node *n, struct events *e, struct audit_budget *b, cons
 	}
 	events_end(e);
 	return true;
+}
+
+void audit_burst(struct node *n, struct events *e, struct audit_budget *b, uint64_t queue,
+	const struct core_task *reader, uint64_t count)
+{
+	const struct queue *q = state_queue_of_serial(n->state, queue);
+	char taken[CORE_NAME_MAX + sizeof "@taken"] = "",
+					  command[TRACE_NAME_BYTES(CORE_COMMAND_MAX)];
+	char name[TRACE_NAME_BYTES(sizeof taken)], copies[TRACE_NAME_BYTES(sizeof taken)];
+	struct json *j;
+
+	/* People read dead letters to remove them. */
+	if (q == NULL || memchr(q->name, '@', q->name_len) != NULL || !spend(n, b)) {
+		return;
+	}
+	if (!q->attr.forgets) {
+		(void)snprintf(taken, sizeof taken, "%.*s@taken", (int)q->name_len, q->name);
+	}
+	TRACE(&n->o.raft.trace, TRACE_WARN, "queue.reader_failed",
+		"queue=%s command=%s pid=%" PRIu32 " count=%" PRIu64 " copies=%s left_out=%" PRIu64
+		" text=\"the program has failed after it took these messages in a row. They count "
+		"as "
+		"done, also those that were still in its buffer%s\"",
+		trace_name(name, q->name, q->name_len),
+		trace_name(command, reader->command, strlen(reader->command)), reader->pid, count,
+		trace_name(copies, taken, strlen(taken)), b->left_out,
+		q->attr.forgets ? "" : ". This machine keeps copies for ten minutes");
+	j = events_begin(e, n->unix_ms, "queue.reader_failed");
+	json_bytes(j, "queue", q->name, q->name_len);
+	json_u64(j, "pid", reader->pid);
+	json_bytes(j, "command", reader->command, strlen(reader->command));
+	json_u64(j, "count", count);
+	if (!q->attr.forgets) {
+		json_bytes(j, "copies", taken, strlen(taken));
+	}
+	events_end(e);
+	b->left_out = 0;
 }

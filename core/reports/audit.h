@@ -1,5 +1,5 @@
 /*
- * audit.h - reports who has removed or broken something, or was refused, at a bounded rate.
+ * audit.h - reports who has removed, broken or lost something, or was refused, at a bounded rate.
  */
 #ifndef COORDFS_AUDIT_H
 #define COORDFS_AUDIT_H
@@ -27,5 +27,8 @@ struct audit {
 bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a);
 /* The same, and an event. */
 bool audit_report(struct node *n, struct events *e, struct audit_budget *b, const struct audit *a);
+/* For core_report_burst(): a warning in the log, and an event. */
+void audit_burst(struct node *n, struct events *e, struct audit_budget *b, uint64_t queue,
+	const struct core_task *reader, uint64_t count);
 
 #endif

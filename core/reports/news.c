@@ -39,7 +39,7 @@ struct news {
 	uint64_t known_index;       /* end of the log at the start: reported by former processes */
 	uint64_t told_index;        /* readers were told all events up to here by the predecessor */
 	struct raft_config members; /* last committed ones; owned */
-	struct audit_budget removals, breaks, refusals, overdue;
+	struct audit_budget removals, breaks, refusals, overdue, bursts;
 	struct broken_holder broken[BROKEN_MAX]; /* by the command that is being applied */
 	size_t n_broken;
 };
@@ -407,6 +407,14 @@ void news_queue(struct node *n, const struct queue_event *e)
 	json_u64(j, "id", e->public_id);
 	json_u64(j, "deliveries", e->attempt);
 	events_end(&n->news->events);
+}
+
+void core_report_burst(
+	struct core *c, uint64_t queue, const struct core_task *reader, uint64_t count)
+{
+	struct node *n = node_of_core(c);
+
+	audit_burst(n, &n->news->events, &n->news->bursts, queue, reader, count);
 }
 
 void news_value(struct node *n, const struct value *name, bool gone)

@@ -178,11 +178,14 @@ static bool ancestors_share(uint32_t parent, const char *dir, const char *name)
 	return found;
 }
 
-/* `dir` must be a literal, as the other thread may still read it when this has returned. */
-bool task_shares(uint32_t tid, const char *dir, const char *name, uint64_t ino)
+bool task_has_open(uint32_t tid, uint64_t ino)
 {
-	const struct wanted w = {.by_number = true, .ino = ino};
-	uint32_t pid = tid == 0 ? 0 : task_process(tid);
+	return tid != 0 &&
+	       has_open(task_process(tid), &(struct wanted){.by_number = true, .ino = ino});
+}
 
-	return pid != 0 && (has_open(pid, &w) || ancestors_share(proc_parent(pid), dir, name));
+/* `dir` must be a literal, as the other thread may still read it when this has returned. */
+bool task_ancestor_has_open(uint32_t tid, const char *dir, const char *name)
+{
+	return tid != 0 && ancestors_share(proc_parent(task_process(tid)), dir, name);
 }

@@ -6,11 +6,10 @@
  * files on another thread. The loop's thread reads them only for a thread that waits for our
  * answer: an execve(2) of another thread of that process cannot get so far before we have answered,
  * and its own one has got so far only if the thread asks to close a file, for which
- * closes_in_exit() looks. The other files of a process can be read at any time.
+ * task_end_of() looks. The other files of a process can be read at any time.
  */
 #include "fs/proc/task.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -27,8 +26,6 @@
 #include "coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
-
-#define THREADS_MAX 256 /* that are looked at; arbitrary */
 
 ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 {
@@ -105,15 +102,6 @@ static void look_at_stat(void *arg)
 	if (!proc_read_stat(st->task.pid, st)) {
 		st->task.pid = 0;
 	}
-}
-
-/* Does a thread that waits for our answer to its close(2) close the file in _exit(2)? Its process
- * then has no memory any more. */
-static bool closes_in_exit(uint32_t tid)
-{
-	char text[128];
-
-	return proc_read(tid, "statm", text, sizeof(text)) > 0 && strtoul(text, NULL, 10) == 0;
 }
 
 bool proc_has_children(uint32_t pid, uint32_t tid)
@@ -369,26 +357,38 @@ enum task_end proc_end_of_status(unsigned long status)
 }
 
 /* A thread closes its files after its exit status is set, and before it is a zombie. */
-enum task_end proc_read_end(uint32_t tid, const char *file)
+static enum task_end read_end(uint32_t tid, const char *file, enum task_end if_unread)
 {
 	char text[1024];
 	struct proc_stat st;
 	enum task_end end;
 
-	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !parse_stat(tid, text, &st) ||
-		(st.flags & PF_EXITING) == 0) {
+	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !parse_stat(tid, text, &st)) {
+		return if_unread;
+	}
+	if ((st.flags & PF_EXITING) == 0) {
 		return TASK_GOES_ON;
 	}
 	end = proc_end_of_status(strtoul(strrchr(text, ' '), NULL, 10)); /* the last field */
 	return end == TASK_SUCCEEDS && !shows_status(tid) ? TASK_ENDS : end;
 }
 
+enum task_end proc_read_end(uint32_t tid, const char *file)
+{
+	return read_end(tid, file, TASK_GOES_ON);
+}
+
+/* A thread that closes a file in _exit(2) belongs to a process that has no memory any more. */
 enum task_end task_end_of(uint32_t tid)
 {
 	char file[32];
+	char text[128];
 
+	if (tid == 0 || proc_read(tid, "statm", text, sizeof(text)) <= 0) {
+		return TASK_ENDS;
+	}
 	(void)snprintf(file, sizeof(file), "task/%" PRIu32 "/stat", tid);
-	return tid != 0 && closes_in_exit(tid) ? proc_read_end(tid, file) : TASK_GOES_ON;
+	return strtoul(text, NULL, 10) == 0 ? read_end(tid, file, TASK_ENDS) : TASK_GOES_ON;
 }
 
 bool proc_has_ended(int pidfd)
@@ -396,37 +396,6 @@ bool proc_has_ended(int pidfd)
 	struct pollfd p = {.fd = pidfd, .events = POLLIN};
 
 	return poll(&p, 1, 0) != 0;
-}
-
-static bool is_shortage(int error)
-{
-	return error == EMFILE || error == ENFILE || error == ENOMEM;
-}
-
-bool task_is_busy(uint32_t pid)
-{
-	char path[32], text[1024];
-	const struct dirent *entry;
-	bool busy;
-	DIR *threads;
-
-	(void)snprintf(path, sizeof(path), "/proc/%" PRIu32 "/task", pid);
-	errno = 0;
-	threads = opendir(path);
-	busy = threads == NULL && is_shortage(errno);
-	for (int i = 0;
-		threads != NULL && !busy && i < THREADS_MAX && (entry = readdir(threads)) != NULL;
-		i++) {
-		uint32_t tid = (uint32_t)strtoul(entry->d_name, NULL, 10);
-		const char *state =
-			tid == 0 ? NULL : status_field(tid, "\nState:\t", text, sizeof(text));
-
-		busy = state != NULL ? *state == 'R' || *state == 'D' : is_shortage(errno);
-	}
-	if (threads != NULL) {
-		(void)closedir(threads); /* was only read */
-	}
-	return busy;
 }
 
 static bool has_signal(const char *status, const char *field, int signo)

@@ -61,9 +61,9 @@ size_t task_blocked(const struct core_task *asker, struct core_blocked *ret_task
 /* How a thread that asks to close a file continues. The order counts: from TASK_ENDS on, it may
  * have failed. */
 enum task_end {
-	TASK_GOES_ON, /* it goes on, or nothing is known */
+	TASK_GOES_ON, /* it goes on */
 	TASK_SUCCEEDS,
-	TASK_ENDS,   /* it ends, and the kernel does not show how */
+	TASK_ENDS,   /* the kernel does not show how it ends, or does not show the thread */
 	TASK_FAILS,  /* it exits with a status other than 0 */
 	TASK_KILLED, /* a signal ends it */
 };
@@ -80,16 +80,14 @@ bool task_is_privileged(uint32_t tid);
 /* Has the thread started processes that were not waited for yet? false also if nothing is known. */
 bool task_has_children(uint32_t tid);
 
-/* Does any thread of the process run, or sleep only for a short time? False if all sleep in system
- * calls that may take long. True also if descriptors or memory are lacking to find out. */
-bool task_is_busy(uint32_t pid);
 /* Has the thread been sent a signal that certainly ends it? */
 bool task_is_killed(uint32_t tid);
-/* Does the process of the thread `tid` have the file `ino` open for writing? Or does an ancestor of
- * the process have a file open for writing that is called `name`, in a directory called `dir`
- * ("/…/", a literal)? true also if an ancestor cannot be looked at in time. Looks at the first 1024
- * descriptors of each process. */
-bool task_shares(uint32_t tid, const char *dir, const char *name, uint64_t ino);
+/* Does the process of a thread that asks have the file `ino` open for writing? Looks at its first
+ * 1024 descriptors. */
+bool task_has_open(uint32_t tid, uint64_t ino);
+/* The same of its ancestors, and of a file that is called `name`, in a directory called `dir`
+ * ("/…/", a literal). true also if an ancestor cannot be looked at in time. */
+bool task_ancestor_has_open(uint32_t tid, const char *dir, const char *name);
 
 #define TASK_FILES_MAX 1024 /* as many as a process may usually have */
 

@@ -42,7 +42,6 @@ struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int 
 	h->packets = (flags & O_DIRECT) != 0;
 	h->access = flags & O_ACCMODE;
 	h->pace = 1;
-	queue_closer_init(&h->closer);
 	/* Reading dead letters ends when there are no more, as people want to see what there is. */
 	h->drains = q->key.view == QUEUE_DRAIN || q->key.view == QUEUE_BATCH_DRAIN ||
 		    strchr(q->name, '@') != NULL;
@@ -61,7 +60,7 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 	queue_wait_close(h);
 	queue_peek_close(h);
 	queue_push_close(h);
-	queue_closer_fini(&h->closer);
+	queue_burst_close(h);
 	DL_DELETE(q->handles, h);
 	unsave_handle(fs, h->id);
 	ids_free(&fs->handles, h->id);
@@ -100,7 +99,7 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 	} else if (queue_handle_peeks(h)) {
 		queue_peek_open(h);
 	} else if (h->access != O_WRONLY) {
-		queue_closers_heard(fs, (uint32_t)fuse_req_ctx(req)->pid);
+		queue_closers_reopen(fs, (uint32_t)fuse_req_ctx(req)->pid);
 	}
 	fi.fh = h->id;
 	fi.direct_io = 1;
@@ -146,41 +145,14 @@ static void file_release(
 	(void)fuse_reply_err(req, 0); /* nobody waits for it */
 }
 
-/* Notes whether the reader of the message in hand has failed. Then the message fails, even if
- * children of the reader close the file later and succeed. But a process that is older than the
- * reader, and closes the file after it, may have handled the failure and decides instead. */
-static void note_reader(struct queue_handle *h, uint32_t tid)
-{
-	struct core_task closer;
-
-	if (h->reader_failed == 0 && h->closer.end < TASK_ENDS) {
-		return; /* the usual case */
-	}
-	(void)task_of_since(tid, UINT64_MAX, &closer); /* false: it may close in an execve(2) */
-	if (closer.pid == 0 && task_process(tid) == h->reader.pid) {
-		closer = h->reader; /* /proc cannot be read now */
-	}
-	if (h->closer.end >= TASK_ENDS && closer.pid == h->reader.pid) {
-		h->reader_failed = MAX(closer.start, 1); /* also if its start is unknown */
-	} else if (closer.start != 0 &&
-		   (closer.start < h->reader_failed ||
-			   (closer.start == h->reader_failed && closer.pid < h->reader.pid))) {
-		h->reader_failed = 0;
-	}
-}
-
 static void file_flush(
 	struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
 {
 	struct queue_handle *h = queue_handle_of(fi);
 	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 
-	if (queue_pop_has(h) || h->tail_len > 0) {
-		queue_closer_is(fs, &h->closer, tid, h->finished);
-	}
-	if (queue_pop_has(h)) {
-		note_reader(h, tid);
-	}
+	queue_pop_flush(h, tid);
+	queue_burst_flush(h, tid);
 	queue_push_flush(h, req);
 }
 
@@ -208,6 +180,8 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 		queue_peek_map(h, req, size, off);
 	} else if (queue_handle_peeks(h)) {
 		queue_peek_read(h, req, size, off, fi->flags);
+	} else if (queue_read_is_before_end(h, off, fi->flags)) {
+		(void)fuse_reply_buf(req, NULL, 0); /* the caller may be gone */
 	} else if (h->inode->key.queue == 0 && !queue_inode_info(fs, h->inode, &info)) {
 		/* No owner can be asked: this node knows of no dead letters so far. */
 		catch_up(fs,
@@ -222,14 +196,6 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 	}
 }
 
-static void file_getattr(struct fs *fs, fuse_req_t req, struct inode *inode)
-{
-	struct stat st;
-
-	queue_inode_stat(fs, queue_inode_of(inode), &st);
-	(void)fuse_reply_attr(req, &st, 0); /* the caller may be gone */
-}
-
 /* The queue alone determines size and times, so O_TRUNC, truncate(2) and touch(1) change
  * nothing. */
 static void file_setattr(struct fs *fs, fuse_req_t req, struct inode *inode, struct stat *attr,
@@ -238,7 +204,7 @@ static void file_setattr(struct fs *fs, fuse_req_t req, struct inode *inode, str
 	if ((to_set & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) != 0) {
 		queue_change_attr(fs, req, queue_inode_of(inode), attr, to_set);
 	} else {
-		file_getattr(fs, req, inode);
+		queue_getattr(fs, req, inode);
 	}
 }
 
@@ -248,7 +214,8 @@ static void file_forget(struct fs *fs, struct inode *inode, uint64_t nlookup)
 }
 
 const struct inode_ops queue_file_ops = {
-	.getattr = file_getattr,
+	.getattr = queue_getattr,
+	.getattr_open = queue_seek_end,
 	.forget = file_forget,
 	.save = queue_save,
 	.setattr = file_setattr,

@@ -6,9 +6,9 @@
  *      +---- nack, lost, reader gone -------+---- the next read: acknowledged ----+
  *
  * A reader that asks for another message has finished the previous one. If the reader fails or is
- * killed, the message fails, even if its children have the file open for longer and succeed.
- * Otherwise the process that closes the file last decides (closer.c). A message that was read in
- * part fails, and one that nobody has seen goes back uncounted.
+ * killed, the message fails, whatever other processes do with the file. After the last close,
+ * deferred_ack.c decides. A message that was read in part fails, and one that nobody has seen goes
+ * back uncounted.
  *
  * A reader that asks again quickly is given messages ahead of its reads, to save round trips
  * between nodes. Only the sole reader of a queue may have such a stock, and others wait while there
@@ -260,6 +260,13 @@ static void note_answer(struct queue_handle *h)
 	h->answered_ns = now_ns;
 }
 
+static void forget_closers(struct queue_handle *h)
+{
+	queue_closer_reset(&h->reader_closer);
+	queue_closer_reset(&h->other_closer);
+	h->reader_is_last = false;
+}
+
 static void give(struct queue_handle *h, struct queue_read *r)
 {
 	uint32_t tid = (uint32_t)fuse_req_ctx(r->req)->pid;
@@ -268,7 +275,7 @@ static void give(struct queue_handle *h, struct queue_read *r)
 	if (tid != h->reader.tid) {
 		task_of(tid, &h->reader);
 	}
-	h->reader_failed = 0;
+	forget_closers(h);
 	if (!h->begun) {
 		name_reader(h, h->items->pop);
 		h->begun_off = r->off;
@@ -405,6 +412,7 @@ static void first_is_done(struct queue_handle *h)
 	} else if (!takes_batches(h)) {
 		h->pace = MAX(MIN(MIN(2 * h->pace, PACE_MAX), PACE_NS / took_ns), 1);
 	}
+	queue_burst_count(h, took_ns);
 	queue_taken_ack(h->fs, h->inode->key.queue, &h->reader, h->items->pop);
 	item_free(h->items);
 	if (h->items != NULL && h->n_items <= h->pace / 2) {
@@ -457,6 +465,13 @@ static void ask_batch(struct queue_handle *h, const struct queue_read *r)
 	}
 }
 
+/* Does another process ask for the next message after the reader of this one has failed? */
+static bool reader_has_failed(struct queue_handle *h, const struct queue_read *r)
+{
+	return h->finished && (uint32_t)fuse_req_ctx(r->req)->pid != h->reader.tid &&
+	       queue_closer_end(&h->reader_closer) >= TASK_ENDS;
+}
+
 static void serve(struct queue_handle *h)
 {
 	struct queue_read *r;
@@ -473,6 +488,9 @@ static void serve(struct queue_handle *h)
 			return;
 		} else if (takes_batches(h) && !h->batched && !h->begun) {
 			ask_batch(h, r);
+		} else if (reader_has_failed(h, r)) {
+			return_stock(h); /* the failed message must not be read after newer ones */
+			first_fails(h, 0, queue_failure_text(h->reader_closer.end));
 		} else if (is_done_with(h, r)) {
 			first_is_done(h);
 		} else {
@@ -638,10 +656,13 @@ void queue_pop_inherit(struct queue_handle *h)
 
 /* --- the end -------------------------------------------------------------------------------- */
 
-/* Was the reader itself the last to close the file, and is its exit status still unknown? */
-static bool closer_may_succeed(const struct queue_handle *h)
+void queue_pop_flush(struct queue_handle *h, uint32_t tid)
 {
-	return h->closer.end == TASK_ENDS && h->closer.pid == h->reader.pid;
+	if (queue_pop_has(h)) {
+		h->reader_is_last = task_process(tid) == h->reader.pid;
+		queue_closer_is(h->fs, h->reader_is_last ? &h->reader_closer : &h->other_closer,
+			tid, h->finished);
+	}
 }
 
 void queue_pop_close(struct queue_handle *h)
@@ -651,14 +672,16 @@ void queue_pop_close(struct queue_handle *h)
 	}
 	return_stock(h);
 	/* At the end of the mount the reader may still be working. */
-	if (h->finished && (h->reader_failed == 0 || closer_may_succeed(h)) && !h->fs->closing) {
-		queue_closer_judge(h, h->items->pop);
+	if (h->finished && !h->fs->closing) {
+		queue_ack_defer(h, h->items->pop);
 		item_free(h->items);
 	} else if (h->items != NULL) {
 		first_fails(h, 0,
-			h->fs->closing          ? "was interrupted by the end of the mount"
-			: h->reader_failed != 0 ? "has failed or was killed"
-						: "has not read the message to its end");
+			h->fs->closing ? "was interrupted by the end of the mount"
+			: h->reader_closer.end >= TASK_ENDS
+				? queue_failure_text(h->reader_closer.end)
+				: "has not read the message to its end");
 	}
+	forget_closers(h);
 	unstock(h);
 }

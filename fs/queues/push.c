@@ -13,8 +13,8 @@
  * for room. A push on its way is decided within `timeo`, and EINTR would make the program write it
  * twice. So only a killed caller gets EINTR at once.
  *
- * When the description is closed, its tail becomes a message, unless the writer was killed or its
- * continuation was refused. The kernel reports every close(2), also when other descriptors remain,
+ * When the description is closed, its tail becomes a message, unless tail.c takes it for half a
+ * line. The kernel reports every close(2), also when other descriptors remain,
  * and reports the last one (RELEASE) only when nobody waits for the result. So a close after which
  * nobody seems to have the file open pushes the tail and returns the result. RELEASE pushes what is
  * left.
@@ -47,8 +47,9 @@ struct queue_push {
 	fuse_req_t req; /* not for PUSH_LAST */
 	struct core_queue_op *core_op;
 	struct timeout timeout;
-	size_t taken; /* PUSH_WRITE: bytes of the answer */
-	char *tail;   /* owned; PUSH_WRITE: the new tail; PUSH_FLUSH: the message */
+	size_t taken;   /* PUSH_WRITE: bytes of the answer */
+	bool has_lines; /* PUSH_WRITE: it does not only wait for room */
+	char *tail;     /* owned; PUSH_WRITE: the text after its lines; PUSH_FLUSH: the message */
 	size_t tail_len;
 };
 
@@ -85,15 +86,15 @@ static bool batch_add(struct batch *b, const char *data, size_t len)
 /* Adds a line that begins with the tail. */
 static bool batch_join(struct batch *b, const struct queue_handle *h, const char *data, size_t len)
 {
-	if (!core_push_fits(1, h->tail_len + len)) {
+	if (!core_push_fits(1, h->tail.len + len)) {
 		return false;
 	}
-	b->joined = xmalloc(h->tail_len + len);
-	memcpy(b->joined, h->tail, h->tail_len);
+	b->joined = xmalloc(h->tail.len + len);
+	memcpy(b->joined, h->tail.text, h->tail.len);
 	if (len > 0) {
-		memcpy(b->joined + h->tail_len, data, len);
+		memcpy(b->joined + h->tail.len, data, len);
 	}
-	return batch_add(b, b->joined, h->tail_len + len);
+	return batch_add(b, b->joined, h->tail.len + len);
 }
 
 /* Adds as many complete lines as one push can take. */
@@ -105,7 +106,7 @@ static void batch_lines(
 	while ((end = memchr(data + b->taken, '\n', size - b->taken)) != NULL) {
 		const char *line = data + b->taken;
 		size_t len = (size_t)(end - line);
-		bool fits = b->n == 0 && h->tail_len > 0 ? batch_join(b, h, line, len)
+		bool fits = b->n == 0 && h->tail.len > 0 ? batch_join(b, h, line, len)
 							 : batch_add(b, line, len);
 
 		if (!fits) {
@@ -113,25 +114,6 @@ static void batch_lines(
 		}
 		b->taken += len + 1;
 	}
-}
-
-/* --- the tail ------------------------------------------------------------------------------- */
-
-static void tail_clear(struct queue_handle *h)
-{
-	free(TAKE(h->tail));
-	h->tail_len = h->tail_cap = 0;
-}
-
-/* The caller has checked the size. */
-static void tail_append(struct queue_handle *h, const char *data, size_t size)
-{
-	if (h->tail_cap - h->tail_len < size) {
-		h->tail_cap = MAX(2 * h->tail_cap, h->tail_len + size);
-		h->tail = xrealloc(h->tail, h->tail_cap);
-	}
-	memcpy(h->tail + h->tail_len, data, size);
-	h->tail_len += size;
 }
 
 /* --- a push --------------------------------------------------------------------------------- */
@@ -148,22 +130,19 @@ static void push_free(struct queue_push *p)
 	free(p);
 }
 
-static void tail_take(struct queue_handle *h, struct queue_push *p)
-{
-	tail_clear(h);
-	h->tail = TAKE(p->tail);
-	h->tail_len = h->tail_cap = p->tail_len;
-}
-
 static void write_done(struct queue_push *p, enum status st)
 {
-	p->h->cut = st != ST_OK;
+	p->h->tail.cut = st != ST_OK;
 	if (st != ST_OK) {
 		/* Nothing was pushed, but after ST_TIMEOUT and ST_LOST that is not certain. */
 		(void)fuse_reply_err(p->req, errno_of(st));
 		return;
 	}
-	tail_take(p->h, p);
+	if (p->has_lines) {
+		queue_tail_clear(&p->h->tail); /* it was the beginning of the first line */
+		p->h->tail.follows_lines = true;
+	}
+	queue_tail_append(&p->h->tail, (uint32_t)fuse_req_ctx(p->req)->pid, p->tail, p->tail_len);
 	(void)fuse_reply_write(p->req, p->taken); /* committed, even if the caller is gone */
 }
 
@@ -214,7 +193,7 @@ static void push_interrupted(fuse_req_t req, void *data)
 	if (task_is_killed((uint32_t)fuse_req_ctx(req)->pid)) {
 		core_queue_forget(p->fs->o.core, p->core_op);
 		if (p->kind == PUSH_WRITE) {
-			tail_clear(p->h); /* it was part of that write */
+			queue_tail_clear(&p->h->tail); /* it was part of that write */
 		}
 		(void)fuse_reply_err(req, EINTR); /* the caller is being killed */
 		push_free(p);
@@ -293,6 +272,7 @@ static void write_packet(
 	p = push_new(h, req, PUSH_WRITE);
 	if (p != NULL) {
 		p->taken = size;
+		p->has_lines = true;
 		push_ask(p, h, &message, 1, (flags & O_NONBLOCK) == 0);
 	}
 }
@@ -308,6 +288,7 @@ static void write_lines(struct queue_handle *h, fuse_req_t req, const struct bat
 		return;
 	}
 	p->taken = b->taken;
+	p->has_lines = true;
 	if (rest_len > 0 && memchr(rest, '\n', rest_len) == NULL && core_push_fits(1, rest_len)) {
 		p->tail = xmemdup(rest, rest_len);
 		p->tail_len = rest_len;
@@ -326,8 +307,8 @@ static void write_half(
 	struct queue_push *p;
 
 	if (!full && (h->fs->queue_state->pushes == NULL || !waits)) {
-		tail_append(h, data, size);
-		h->cut = false;
+		queue_tail_append(&h->tail, (uint32_t)fuse_req_ctx(req)->pid, data, size);
+		h->tail.cut = false;
 		(void)fuse_reply_write(req, size); /* the caller may be gone */
 		return;
 	}
@@ -338,12 +319,8 @@ static void write_half(
 	p = push_new(h, req, PUSH_WRITE);
 	if (p != NULL) {
 		p->taken = size;
-		p->tail_len = h->tail_len + size;
-		p->tail = xmalloc(p->tail_len);
-		if (h->tail_len > 0) {
-			memcpy(p->tail, h->tail, h->tail_len);
-		}
-		memcpy(p->tail + h->tail_len, data, size);
+		p->tail_len = size;
+		p->tail = xmemdup(data, size);
 		push_ask(p, h, NULL, 0, true);
 	}
 }
@@ -380,16 +357,16 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 		return;
 	}
 	h->refused = 0;
-	h->cut = true; /* until this write succeeds */
+	h->tail.cut = true; /* until this write succeeds */
 	batch_lines(&b, h, data, size);
 	if (h->inode->schedule.key_len > 0 && b.n > 0 && (b.n > 1 || b.taken < size)) {
 		(void)fuse_reply_err(req, EINVAL); /* a key is for one line; nothing was taken */
 	} else if (b.n > 0) {
 		write_lines(h, req, &b, data, size, fi->flags);
-	} else if (memchr(data, '\n', size) == NULL && core_push_fits(1, h->tail_len + size)) {
+	} else if (memchr(data, '\n', size) == NULL && core_push_fits(1, h->tail.len + size)) {
 		write_half(h, req, data, size, fi->flags);
 	} else {
-		tail_clear(h); /* the line is too long for a message */
+		queue_tail_clear(&h->tail); /* the line is too long for a message */
 		refuse_rest(h, req, data, size);
 		(void)fuse_reply_err(req, EFBIG); /* nothing was taken */
 	}
@@ -402,29 +379,40 @@ static void push_last(struct queue_handle *h, const char *tail, size_t len)
 	push_ask(push_new(h, NULL, PUSH_LAST), h, &(struct core_bytes){tail, len}, 1, true);
 }
 
-/* Does the unterminated last line become a message? */
-static bool tail_counts(const struct queue_handle *h)
+/* Do the writer of the tail, the thread that closes the file, and its ancestors all seem to have no
+ * further descriptor of the file? */
+static bool is_last_close(struct queue_handle *h, uint32_t tid, bool by_writer)
 {
-	return h->tail_len > 0 && !h->cut && h->closer.end != TASK_KILLED;
+	const bool has_open = task_has_open(tid, h->inode->inode.st_ino);
+
+	if (by_writer) {
+		h->tail.writer_has_left = !has_open;
+	}
+	return h->tail.writer_has_left && !has_open &&
+	       !task_ancestor_has_open(tid, "/queues/", h->inode->name);
 }
 
 void queue_push_flush(struct queue_handle *h, fuse_req_t req)
 {
-	const struct core_bytes tail = {h->tail, h->tail_len};
+	const uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
+	const bool by_writer = h->tail.len > 0 && queue_tail_note_close(h, tid);
 	struct queue_push *p;
 
-	if (!tail_counts(h) || h->pushes != NULL ||
-		task_shares((uint32_t)fuse_req_ctx(req)->pid, "/queues/", h->inode->name,
-			h->inode->inode.st_ino)) {
+	if (h->tail.len == 0 || h->tail.cut || h->pushes != NULL ||
+		!is_last_close(h, tid, by_writer)) {
 		(void)fuse_reply_err(req, 0); /* the caller may be gone */
+		return;
+	}
+	if (!queue_tail_finish(h)) {
+		(void)fuse_reply_err(req, EIO); /* the log has it, too */
 		return;
 	}
 	p = push_new(h, req, PUSH_FLUSH);
 	if (p != NULL) {
-		push_ask(p, h, &tail, 1, false);
-		p->tail_len = h->tail_len; /* others may write a new tail meanwhile */
-		p->tail = TAKE(h->tail);
-		h->tail_len = h->tail_cap = 0;
+		push_ask(p, h, &(struct core_bytes){h->tail.text, h->tail.len}, 1, false);
+		p->tail_len = h->tail.len; /* others may write a new tail meanwhile */
+		p->tail = TAKE(h->tail.text);
+		queue_tail_clear(&h->tail);
 	}
 }
 
@@ -435,10 +423,10 @@ void queue_push_close(struct queue_handle *h)
 		(void)fuse_reply_err(h->pushes->req, ESHUTDOWN); /* the stopped core refused it */
 		push_free(h->pushes);
 	}
-	if (tail_counts(h)) {
-		push_last(h, h->tail, h->tail_len);
+	if (h->tail.len > 0 && !h->tail.cut && queue_tail_finish(h)) {
+		push_last(h, h->tail.text, h->tail.len);
 	}
-	tail_clear(h);
+	queue_tail_clear(&h->tail);
 }
 
 void queue_pushes_shutdown(struct fs *fs)

@@ -6,9 +6,13 @@
  *    change.c  requests that create, remove or rename a queue, or set its attributes
  *    file.c    open, close and stat of a queue's file
  *    push.c    write(2)
+ *    tail.c    the text after the last newline that was written
  *    pop.c     read(2) that takes messages
  *    poll.c    poll(2)
- *    closer.c  decides about a message by how the process that closed the file ended
+ *    size.c    the size that a reader sees
+ *    closer.c  finds out how a process ends that has closed the file
+ *    deferred_ack.c  decides by that about the last message that was read
+ *    burst.c   reports by that a reader that may have lost messages in its buffer
  *    peek.c    read(2) that takes nothing
  *    taken.c   NAME@taken: the messages taken last
  *    wait.c    NAME@wait: read(2) that waits until the queue is empty
@@ -32,6 +36,7 @@
 #include "fs/proc/task.h"
 
 #define QUEUE_FILE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD - 1)
+#define QUEUE_TAKEN_MS 600000 /* for so long NAME@taken keeps a message; arbitrary */
 
 enum queue_view {
 	QUEUE_FILE,
@@ -85,11 +90,32 @@ struct queue_push;
 struct queue_peek;
 struct queue_wait;
 
-/* The last process that closed a file. */
+/* A process that has closed a file. Zeros: none. */
 struct queue_closer {
 	enum task_end end;
+	bool status_lost;         /* `end` is TASK_SUCCEEDS only for lack of a source of statuses */
 	uint32_t pid;             /* of a process that is watched */
 	struct exit_watch *watch; /* owned; or NULL */
+};
+
+/* Messages that a reader has taken in a row, many of them too quickly to work on them. */
+struct queue_burst {
+	uint64_t taken;
+	uint64_t quick;
+	uint64_t last_ms;           /* uv_now() of the last quick read */
+	struct queue_closer closer; /* the reader */
+};
+
+/* The text after the last newline that was written to a description. */
+struct queue_tail {
+	char *text; /* owned */
+	size_t len;
+	size_t cap;
+	bool cut;                /* its continuation was refused */
+	bool follows_lines;      /* the description has pushed whole lines */
+	struct core_task writer; /* the process that wrote its end */
+	bool writer_is_done;     /* the writer was seen to close the file, and not in a failure */
+	bool writer_has_left;    /* it had no further descriptor of the file after that close */
 };
 
 /* An open file description. */
@@ -98,21 +124,19 @@ struct queue_handle {
 	struct fs *fs;
 	struct queue_inode *inode;        /* borrowed: lives while it has handles */
 	struct queue_handle *prev, *next; /* inode->handles */
-	uint64_t number;            /* identifies the reader; never used again by this mount */
-	struct queue_closer closer; /* who closed it last */
-	struct core_task reader;    /* the process that has the message in hand */
-	uint64_t reader_failed;     /* start time of a reader that has ended and may have failed; 0:
-				       none */
-	int access;                 /* O_RDONLY, O_WRONLY, O_RDWR */
+	uint64_t number;         /* identifies the reader; never used again by this mount */
+	struct core_task reader; /* the process that has the message in flight */
+	/* Since that message was read: the reader's last close, and the last one of another
+	 * process. */
+	struct queue_closer reader_closer, other_closer;
+	bool reader_is_last;
+	int access;   /* O_RDONLY, O_WRONLY, O_RDWR */
 	bool walks;   /* O_NOFOLLOW or O_NOATIME, as programs that read whole trees use */
 	bool packets; /* opened with O_DIRECT: see queue_is_packet() */
 	bool lost;    /* the rest of what it was reading has ended with the predecessor */
 
 	/* push.c */
-	char *tail; /* owned: written after the last newline */
-	size_t tail_len;
-	size_t tail_cap;
-	bool cut;         /* the continuation of `tail` was refused */
+	struct queue_tail tail;
 	uint32_t refused; /* process whose overlong line is refused up to its end; 0: none */
 	struct queue_push *pushes; /* utlist; under way in the core */
 
@@ -144,6 +168,9 @@ struct queue_handle {
 	struct queue_handle *stock_prev, *stock_next;
 	struct fuse_pollhandle *poller; /* owned */
 
+	struct queue_burst burst; /* burst.c */
+	bool follows;             /* size.c: the reader has sought the end before its first read */
+
 	/* taken.c */
 	uint64_t taken_from; /* range of the text that is shown */
 	uint64_t taken_to;
@@ -162,24 +189,24 @@ struct queue_handle {
 };
 
 struct queue_state {
-	struct queue_inode *inodes;       /* utlist; all */
-	struct queue_inode *free_inodes;  /* uthash; those that a lookup may return */
-	struct queue_question *questions; /* utlist; asked of the queues' owners */
-	struct queue_change *changes;     /* utlist; under way */
-	struct queue_push *pushes;        /* utlist; last lines of closed descriptions */
-	struct queue_verdict *verdicts;   /* utlist; pending, oldest first */
-	struct queue_verdict *inherited;  /* utlist; of the predecessor, not pending yet */
-	uv_timer_t judge;                 /* runs for the first of `verdicts` */
-	struct exits *exits;              /* owned */
-	uv_poll_t exits_poll;             /* of exits_fd(), if there is one */
-	uint64_t warn_ms;                 /* uv_now(): the next lost exit status may be logged */
-	struct queue_handle *stocked;     /* utlist; those with messages that were fetched ahead */
-	uv_timer_t stock;                 /* runs while `stocked` is not empty */
-	struct taken_queue *taken;        /* uthash by queue */
-	size_t taken_bytes;               /* of all messages in `taken` */
-	struct dues dues;                 /* of taken.c and wait.c */
-	size_t write_pollers;             /* descriptions that poll for room */
-	uint64_t last_number;             /* the last queue_handle.number */
+	struct queue_inode *inodes;               /* utlist; all */
+	struct queue_inode *free_inodes;          /* uthash; those that a lookup may return */
+	struct queue_question *questions;         /* utlist; asked of the queues' owners */
+	struct queue_change *changes;             /* utlist; under way */
+	struct queue_push *pushes;                /* utlist; last lines of closed descriptions */
+	struct queue_deferred_ack *deferred_acks; /* utlist */
+	struct queue_exit_wait *exit_waits;       /* utlist; oldest first */
+	size_t n_exit_waits;
+	struct exits *exits;          /* owned */
+	uv_poll_t exits_poll;         /* of exits_fd(), if there is one */
+	uint64_t warn_ms;             /* uv_now(): the next lost exit status may be logged */
+	struct queue_handle *stocked; /* utlist; those with messages that were fetched ahead */
+	uv_timer_t stock;             /* runs while `stocked` is not empty */
+	struct taken_queue *taken;    /* uthash by queue */
+	size_t taken_bytes;           /* of all messages in `taken` */
+	struct dues dues;             /* of closer.c, taken.c and wait.c */
+	size_t write_pollers;         /* descriptions that poll for room */
+	uint64_t last_number;         /* the last queue_handle.number */
 };
 
 static inline struct queue_inode *queue_inode_of(struct inode *inode)
@@ -267,9 +294,22 @@ void queue_push_flush(struct queue_handle *h, fuse_req_t req);
 void queue_push_close(struct queue_handle *h);
 void queue_pushes_shutdown(struct fs *fs);
 
+/* --- tail.c --------------------------------------------------------------------------------- */
+
+void queue_tail_clear(struct queue_tail *t);
+/* Thread `tid` has written these bytes. The caller has checked the size. */
+void queue_tail_append(struct queue_tail *t, uint32_t tid, const char *data, size_t size);
+/* Thread `tid` closes the file. Drops the tail if that thread's process wrote it and has failed.
+ * Returns whether the process wrote it. */
+bool queue_tail_note_close(struct queue_handle *h, uint32_t tid);
+/* Nobody will continue the tail. Drops it, and returns false, if it may be half a line. */
+bool queue_tail_finish(struct queue_handle *h);
+
 /* --- pop.c ---------------------------------------------------------------------------------- */
 
 void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t off, int flags);
+/* Thread `tid` closes one descriptor. */
+void queue_pop_flush(struct queue_handle *h, uint32_t tid);
 void queue_pop_close(struct queue_handle *h);
 /* A new process takes over: gives back what nobody has begun to read. false: there is such a
  * message at this moment. */
@@ -298,20 +338,49 @@ void queue_room_changed(void *ctx, uint64_t queue);
 
 /* --- closer.c ------------------------------------------------------------------------------- */
 
-void queue_closer_init(struct queue_closer *c);
-void queue_closer_fini(struct queue_closer *c);
+void queue_closer_reset(struct queue_closer *c);
+/* Returns `*c` with its watch, and leaves none. */
+struct queue_closer queue_closer_take(struct queue_closer *c);
 /* Notes how the thread that closes the file ends. `watch`: if it goes on, watch its process. */
 void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool watch);
-/* Decides about a message that was read to its end through a closed description. Takes `pop` and
- * the watch of h->closer. */
-void queue_closer_judge(struct queue_handle *h, struct core_pop *pop);
-/* The thread opens a queue for reading: acknowledges the message that it read before. */
-void queue_closers_heard(struct fs *fs, uint32_t tid);
+/* Sets `*c` as the predecessor has saved it. `pid` 0: nobody was watched. */
+void queue_closer_inherit(struct fs *fs, struct queue_closer *c, uint32_t pid, enum task_end end);
+/* Updates c->end to what is known now, and returns it. */
+enum task_end queue_closer_end(struct queue_closer *c);
+/* Calls `done` later, when c->end is final: TASK_GOES_ON after `limit_ms`, or when the process
+ * opens a queue to take messages. `c` is borrowed until then. false: c->end is final already. */
+bool queue_closer_await(struct fs *fs, struct queue_closer *c, uint64_t limit_ms,
+	void (*done)(void *arg), void *arg);
+/* The thread opens a queue to take messages: ends the waits for its process. */
+void queue_closers_reopen(struct fs *fs, uint32_t tid);
 void queue_closers_open(struct fs *fs);
 void queue_closers_shutdown(struct fs *fs);
-/* A new process takes over the pending verdicts. */
-void queue_closers_save(struct fs *fs);
-void queue_closers_taken_over(struct fs *fs);
+
+/* --- deferred_ack.c ------------------------------------------------------------------------- */
+
+/* Decides, now or later, about a message that was read to its end through a closed description.
+ * Takes `pop`, and the closers of `h`. */
+void queue_ack_defer(struct queue_handle *h, struct core_pop *pop);
+/* For core_pop_blame(), of a process that ends with TASK_ENDS or worse. */
+const char *queue_failure_text(enum task_end end);
+void queue_deferred_acks_save(struct fs *fs);
+void queue_deferred_acks_taken_over(struct fs *fs);
+
+/* --- burst.c -------------------------------------------------------------------------------- */
+
+/* The reader asks for the next message, `took_ns` after it got the last one. */
+void queue_burst_count(struct queue_handle *h, uint64_t took_ns);
+/* Thread `tid` closes one descriptor. */
+void queue_burst_flush(struct queue_handle *h, uint32_t tid);
+void queue_burst_close(struct queue_handle *h);
+
+/* --- size.c --------------------------------------------------------------------------------- */
+
+void queue_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);
+/* For inode_ops.getattr_open: with direct I/O, the kernel names a descriptor only for lseek(2). */
+void queue_seek_end(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi);
+/* Does `tail -f` look for old lines with this read? Then it must find the end of the file. */
+bool queue_read_is_before_end(const struct queue_handle *h, off_t off, int flags);
 
 /* --- peek.c --------------------------------------------------------------------------------- */
 

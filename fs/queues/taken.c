@@ -2,9 +2,9 @@
  * taken.c - NAME@taken: the messages that programs on this node have taken last, to undo that.
  *
  * wc(1), less(1) and editors take messages as any worker does, and people try them first. So an
- * acknowledged message stays in this node's memory for KEPT_MS, as long as there is room, and `cat
- * NAME@taken > NAME` pushes it again. Nothing of this is in the log: other nodes do not have it,
- * nor does the next process.
+ * acknowledged message stays in this node's memory for QUEUE_TAKEN_MS, as long as there is room,
+ * and `cat NAME@taken > NAME` pushes it again. Nothing of this is in the log: other nodes do not
+ * have it, nor does the next process.
  *
  * All messages ever kept of a queue form one text, and each message knows its offset in it. So a
  * reader can continue where it stopped although the oldest messages leave.
@@ -18,7 +18,6 @@
 #include "fs/queues/queue.h"
 
 /* Limits of one queue, and of all together. Arbitrary. */
-#define KEPT_MS 600000
 #define KEPT_MAX 65536
 #define KEPT_BYTES_MAX (4u << 20)
 #define ALL_BYTES_MAX (64u << 20)
@@ -83,13 +82,14 @@ static void on_due(struct due *d)
 	struct taken_queue *q = CONTAINER_OF(d, struct taken_queue, due);
 	uint64_t now_ms = uv_now(q->fs->loop);
 
-	while (q->list != NULL && now_ms - q->list->at_ms >= KEPT_MS) {
+	while (q->list != NULL && now_ms - q->list->at_ms >= QUEUE_TAKEN_MS) {
 		drop_first(q);
 	}
 	if (q->list == NULL) {
 		queue_free(q);
 	} else {
-		due_set(&q->fs->queue_state->dues, d, KEPT_MS - (now_ms - q->list->at_ms), on_due);
+		due_set(&q->fs->queue_state->dues, d, QUEUE_TAKEN_MS - (now_ms - q->list->at_ms),
+			on_due);
 	}
 }
 
@@ -118,7 +118,7 @@ static void keep(struct fs *fs, uint64_t queue, struct taken *t)
 		q->fs = fs;
 		q->queue = queue;
 		HASH_ADD(hh, fs->queue_state->taken, queue, sizeof(q->queue), q);
-		due_set(&fs->queue_state->dues, &q->due, KEPT_MS, on_due);
+		due_set(&fs->queue_state->dues, &q->due, QUEUE_TAKEN_MS, on_due);
 	} else {
 		t->at = q->list->prev->at + q->list->prev->len;
 	}

@@ -56,7 +56,8 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 {
 	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
 	const struct core_message m = queue_pop_message(h);
-	Saved__Task reader = saved_task(&h->reader);
+	const struct queue_closer *last = h->reader_is_last ? &h->reader_closer : &h->other_closer;
+	Saved__Task reader = saved_task(&h->reader), writer = saved_task(&h->tail.writer);
 
 	w.id = h->id;
 	w.inode = h->inode->inode.id;
@@ -66,8 +67,12 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.packets = h->packets;
 	w.drains = h->drains;
 	w.lost = h->lost;
-	w.tail = saved_bytes(h->tail, h->tail_len);
-	w.cut = h->cut;
+	w.follows = h->follows;
+	w.tail = saved_bytes(h->tail.text, h->tail.len);
+	w.cut = h->tail.cut;
+	w.follows_lines = h->tail.follows_lines;
+	w.writer = h->tail.len > 0 ? &writer : NULL;
+	w.writer_is_done = h->tail.writer_is_done;
 	w.refused = h->refused;
 	w.written = h->written;
 	w.message = m.id;
@@ -79,9 +84,9 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.begun_len = h->begun_len;
 	w.read_off = h->read_off;
 	w.reader = &reader;
-	w.reader_failed = h->reader_failed;
-	w.closer_end = h->closer.end;
-	w.closer_pid = h->closer.watch != NULL ? h->closer.pid : 0;
+	w.reader_failed = h->reader_closer.end > TASK_ENDS;
+	w.closer_end = last->end;
+	w.closer_pid = last->watch != NULL ? last->pid : 0;
 	w.taken_from = h->taken_from;
 	w.taken_to = h->taken_to;
 	w.died = h->died;
@@ -115,7 +120,7 @@ void fs_queues_save(struct fs *fs)
 			put_handle(fs, h);
 		}
 	}
-	queue_closers_save(fs);
+	queue_deferred_acks_save(fs);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -166,15 +171,19 @@ static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
 	h->begun_len = w->begun_len;
 	h->read_off = w->read_off;
 	h->reader = saved_task_of(w->reader);
-	h->reader_failed = w->reader_failed;
-	h->closer.end = w->closer_end;
-	if (w->closer_pid != 0) {
-		h->closer.pid = w->closer_pid;
-		h->closer.watch = exit_watch_new(h->fs->queue_state->exits, w->closer_pid);
-		if (h->closer.watch == NULL) {
-			h->closer.end = TASK_FAILS; /* it has ended, and its status is lost */
-		}
-	}
+	h->reader_closer.end = w->reader_failed != 0 ? TASK_FAILS : TASK_GOES_ON;
+	queue_closer_inherit(h->fs, &h->other_closer, w->closer_pid, w->closer_end);
+}
+
+static void read_tail(struct queue_tail *t, const Saved__QueueHandle *w)
+{
+	t->len = t->cap = w->tail.len;
+	t->text = w->tail.len > 0 ? xmemdup(w->tail.data, w->tail.len) : NULL;
+	/* A record of 0.3.0 names no writer, and tells only how the last closer has ended. */
+	t->cut = w->cut || (w->writer == NULL && t->len > 0 && w->closer_end == TASK_KILLED);
+	t->follows_lines = w->follows_lines;
+	t->writer = saved_task_of(w->writer);
+	t->writer_is_done = w->writer_is_done;
 }
 
 int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
@@ -195,12 +204,10 @@ int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 	h->packets = w->packets;
 	h->drains = w->drains;
 	h->pace = 1;
-	h->tail_len = h->tail_cap = w->tail.len;
-	h->tail = w->tail.len > 0 ? xmemdup(w->tail.data, w->tail.len) : NULL;
-	h->cut = w->cut;
+	h->follows = w->follows;
+	read_tail(&h->tail, w);
 	h->refused = w->refused;
 	h->written = w->written;
-	queue_closer_init(&h->closer);
 	read_message(h, w);
 	h->taken_from = w->taken_from;
 	h->taken_to = w->taken_to;
@@ -228,5 +235,5 @@ void fs_queues_taken_over(struct fs *fs)
 			}
 		}
 	}
-	queue_closers_taken_over(fs);
+	queue_deferred_acks_taken_over(fs);
 }

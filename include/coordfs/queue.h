@@ -420,6 +420,10 @@ struct core_pop *core_pop_inherited(struct core *c, uint64_t id, uint32_t attemp
  * have no lease. Call this before anybody asks for others, as these come first. */
 void core_pops_return_rest(struct core *c);
 
+/* Report that a reader has failed after it took `count` messages of the queue in a row. */
+void core_report_burst(
+	struct core *c, uint64_t queue, const struct core_task *reader, uint64_t count);
+
 /* The reader has closed the file, and will probably soon acknowledge the message: core_queue_info()
  * counts it as leaving. It stays in hand. */
 void core_pop_leave(struct core *c, struct core_pop *pop);

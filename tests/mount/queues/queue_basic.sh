@@ -156,27 +156,17 @@ who_fails_puts_back_and_who_succeeds_does_not() {
 	done
 }
 
-# A failed job goes back to its queue, even if the worker pushes to another queue before it exits. The node waits 100 ms
-# for that push. On a busy machine it takes longer, and the job counts as done.
+# A failed job goes back to its queue, even if the worker pushes to another queue before it exits.
 # shellcheck disable=SC2016 # the inner shell expands it
 who_fails_may_say_so_in_a_queue() {
-	local shell begin took left
+	local shell
 	for shell in bash dash; do
-		for _ in {1..5}; do
-			echo hard >"$(queue 1 told)"
-			begin=$(now_ms)
-			expect_status 1 "$shell" -c 'trap "echo failed >>\"$2\"" EXIT
-				while read -r job; do exit 1; done <"$1"' -- "$(queue 1 told)" "$(queue 1 failures)"
-			took=$(($(now_ms) - begin))
-			expect_equal "failed " "$(rest 1 failures)" "what it said"
-			wait_until 5 attribute_is 1 told inflight 0
-			left=$(rest 1 told)
-			if [ -n "$left" ] || [ "$took" -lt 100 ]; then
-				break
-			fi
-		done
-		[ -n "$left" ] || [ "$took" -lt 100 ] || skip "too slow a machine: the worker took $took ms"
-		expect_equal "hard " "$left" "what is left"
+		echo hard >"$(queue 1 told)"
+		expect_status 1 "$shell" -c 'trap "echo failed >>\"$2\"" EXIT
+			while read -r job; do exit 1; done <"$1"' -- "$(queue 1 told)" "$(queue 1 failures)"
+		expect_equal "failed " "$(rest 1 failures)" "what it said"
+		wait_until 5 attribute_is 1 told inflight 0
+		expect_equal "hard " "$(rest 1 told)" "what is left"
 	done
 }
 
@@ -329,7 +319,7 @@ what_was_taken_by_mistake_can_be_put_back() {
 work_that_reads_its_input_takes_no_job() {
 	local loop
 	[ -e "$SOURCE/README.md" ] || skip "no README.md"
-	loop=$(grep -m 1 '^while read -r job' "$SOURCE/README.md")
+	loop=$(sed -n '/^( exec </,/done )$/p' "$SOURCE/README.md")
 	seq 5 >"$(queue 1 greedy)"
 	# shellcheck disable=SC2317 # the loop calls it
 	work() {
@@ -337,7 +327,7 @@ work_that_reads_its_input_takes_no_job() {
 		echo "$1"
 	}
 	export -f work
-	timeout $((20 * SLOW)) bash -c "${loop%<*} <$(queue 1 greedy@drain)" >"$work/jobs"
+	timeout $((20 * SLOW)) bash -c "${loop/cluster\/mnt2\/queues\/jobs/$(queue 1 greedy)}" >"$work/jobs"
 	expect_equal "1 2 3 4 5" "$(xargs <"$work/jobs")" "jobs that were worked on"
 }
 

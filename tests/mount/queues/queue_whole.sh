@@ -122,8 +122,6 @@ sys.stdin.readline()
 subprocess.Popen(["sleep", "0.5"])
 sys.exit(1)'
 	wait_until 10 comes_back killed "c "
-	a_handled_failure_counts_as_done "$file" || a_handled_failure_counts_as_done "$file" ||
-		fail "a handled failure came back twice"
 	# During execve(2), the node cannot look at the process before it has closed the file.
 	echo e >"$file"
 	within 20000 python3 -c 'import os, sys
@@ -140,15 +138,6 @@ os.execv("/bin/true", ["true"])' "$file"
 nothing_is_in_hand() { [ "$(getfattr --absolute-names -n user.coordfs.inflight --only-values "$1")" = 0 ]; } # FILE
 
 comes_back() { nothing_is_in_hand "$(queue 1 "$1")" && [ "$(rest 2 "$1")" = "$2" ]; } # NAME TEXT
-
-# The failed process has inherited the file from a shell that continues and succeeds. On a busy machine, the node may
-# not always see that.
-a_handled_failure_counts_as_done() { # FILE
-	echo d >"$1"
-	# shellcheck disable=SC2016 # the inner shell expands it
-	bash -c 'exec 3<"$1"; sh -c "read -r job; exit 1" <&3; exec 3<&-; sleep 0.3' -- "$1"
-	comes_true $((10000 * SLOW)) nothing_is_in_hand "$1" && [ -z "$(cat "$1@drain")" ]
-}
 
 # A reader finishes a message after its time is up, when another reader already has it, and then fails.
 who_is_too_late_finishes_nothing() {
@@ -235,9 +224,13 @@ a_mapping_shows_the_messages_and_takes_none() {
 	for view in mapped mapped@peek; do
 		first=$(head -n 1 "$work/lines")
 		python3 - "$(queue 2 "$view")" "$work/lines" "$(queue 1 mapped)" "$first" <<-'PYTHON'
-			import mmap, os, sys
+			import ctypes, mmap, os, sys
 			fd = os.open(sys.argv[1], os.O_RDONLY)
-			text = mmap.mmap(fd, os.fstat(fd).st_size, mmap.MAP_PRIVATE, mmap.PROT_READ)
+			size = os.stat(sys.argv[1]).st_size  # fstat(2) may say 0, and the module mmap would believe it
+			libc = ctypes.CDLL(None)
+			libc.mmap.restype = ctypes.c_void_p
+			at = libc.mmap(None, ctypes.c_size_t(size), mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long(0))
+			text = (ctypes.c_char * size).from_address(at)
 			lines = open(sys.argv[2], "rb").read()
 			assert text[:10000] == lines[:10000]
 			with open(sys.argv[3]) as worker:

@@ -321,7 +321,7 @@ static void what_cannot_be_looked_at_is_not_guessed(void **state)
 	task_of(known, &task);
 	assert_true(task_lives(&task));
 	assert_false(task_of_since(known, UINT64_MAX, &seen));
-	assert_true(task_shares(known, "/", "shared", 0));
+	assert_true(task_ancestor_has_open(known, "/", "shared"));
 	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
 	assert_true(exit_watch_end(watch, &end));
 	assert_int_equal(end, TASK_ENDS);
@@ -348,7 +348,7 @@ static void an_end_is_known_before_the_parent_asks(void **state)
 		assert_int_equal(task_end_of((uint32_t)pid), ends[i].end);
 		assert_int_equal(waitpid(pid, NULL, 0), pid);
 	}
-	assert_int_equal(task_end_of(0), TASK_GOES_ON);
+	assert_int_equal(task_end_of(0), TASK_ENDS);
 }
 
 /* Drop CAP_SYS_PTRACE, for this thread only. */
@@ -410,13 +410,13 @@ static void an_ancestors_open_file_is_found(void **state)
 	assert_non_null(mkdtemp(dir));
 	(void)snprintf(path, sizeof(path), "%s/shared", dir);
 	pid = start_child(NULL, NULL);
-	assert_false(task_shares((uint32_t)pid, "/", "shared", 0));
+	assert_false(task_ancestor_has_open((uint32_t)pid, "/", "shared"));
 	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	assert_true(fd >= 0);
-	assert_true(task_shares((uint32_t)pid, "/", "shared", 0));
-	assert_false(task_shares((uint32_t)pid, "/elsewhere/", "shared", 0));
+	assert_true(task_ancestor_has_open((uint32_t)pid, "/", "shared"));
+	assert_false(task_ancestor_has_open((uint32_t)pid, "/elsewhere/", "shared"));
 	assert_int_equal(unlink(path), 0);
-	assert_true(task_shares((uint32_t)pid, "/", "shared", 0));
+	assert_true(task_ancestor_has_open((uint32_t)pid, "/", "shared"));
 	(void)close(fd);
 	assert_int_equal(rmdir(dir), 0);
 	end_child(pid);
@@ -442,10 +442,10 @@ static void only_the_first_descriptors_are_looked_at(void **state)
 	}
 	assert_int_equal(dup3(fd, 1000, O_CLOEXEC), 1000);
 	assert_int_equal(dup3(fd + 1, fd, O_CLOEXEC), fd);
-	assert_true(task_shares((uint32_t)pid, "/tmp/", name, 0));
+	assert_true(task_ancestor_has_open((uint32_t)pid, "/tmp/", name));
 	assert_int_equal(dup3(1000, 1050, O_CLOEXEC), 1050);
 	assert_int_equal(dup3(fd, 1000, O_CLOEXEC), 1000);
-	assert_false(task_shares((uint32_t)pid, "/tmp/", name, 0));
+	assert_false(task_ancestor_has_open((uint32_t)pid, "/tmp/", name));
 	assert_int_equal(close_range((unsigned)fd, 1050, 0), 0);
 	assert_int_equal(unlink(path), 0);
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
