@@ -18,6 +18,7 @@ DEPS_BUILD=(
 DEPS_TEST=(
 	clang libclang-rt-14-dev clang-format clang-tidy shellcheck flake8 mypy eslint node-typescript man-db groff-base
 	util-linux python3 python3-jsonschema perl golang-go iproute2 iptables openssl
+	default-jdk-headless ruby php-cli gawk mawk
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker
 	dash zsh fish bash-completion busybox
 	chromium

@@ -10,6 +10,20 @@ printed() { # LANGUAGE
 	awk -v fence="\`\`\`$1" '$0 == fence { on = 1; next } /^```/ { on = 0 } on' "$SOURCE/docs/languages.md"
 }
 
+has_jobs() { [ "$(cat "$(queue 3 files@peek)")" = "$1" ]; } # LINES
+
+gives_a_failed_job_back() { # PID
+	local jobs
+
+	jobs=$(echo "$work/missing" && seq 20)
+	echo "$jobs" >"$(queue 2 files)"
+	wait_until 10 is_gone "$1"
+	expect_status 1 wait "$1"
+	wait_until 10 has_jobs "$jobs"
+	expect_equal "$jobs" "$(timeout $((10 * SLOW)) head -n 21 "$(queue 3 files)" | sort -n)" "the jobs that are delivered again"
+	rm "$(queue 3 files)"
+}
+
 # takes_a_lock_a_value_and_jobs COMMAND...: runs the program on node 1, and watches it from the other nodes.
 takes_a_lock_a_value_and_jobs() {
 	local program token
@@ -33,11 +47,17 @@ takes_a_lock_a_value_and_jobs() {
 	expect_equal 7 "$(event said release 2)" "the value that the program has read"
 	expect_equal 7 "$(cat "$(mnt 3)/cache/release")" "the value on another node"
 
-	echo "$work/missing" >"$(queue 2 files)"
-	wait_until 10 is_gone "$program"
-	expect_status 1 wait "$program"
-	expect_equal "$work/missing" "$(timeout $((10 * SLOW)) head -n 1 "$(queue 3 files)")" "the job that went back"
-	rm "$(queue 3 files)"
+	gives_a_failed_job_back "$program"
+}
+
+# takes_jobs COMMAND...: the same for a program that is only a worker.
+takes_jobs() {
+	(cd "$(mnt 1)" && exec "$@") >"$work/said" &
+	wait_until 30 test -e "$(queue 2 files)"
+	printf 123 >"$work/three"
+	echo "$work/three" >"$(queue 2 files)"
+	wait_until 10 told said "size 3"
+	gives_a_failed_job_back $!
 }
 
 the_python_program_works_as_printed() {
@@ -59,6 +79,17 @@ the_c_program_works_as_printed() {
 	takes_a_lock_a_value_and_jobs "$work/example-c"
 }
 
+the_java_worker_works_as_printed() {
+	printed java >"$work/Worker.java"
+	javac -Xlint -Werror "$work/Worker.java"
+	takes_jobs java -XX:-UsePerfData -cp "$work" Worker
+}
+
+the_node_worker_works_as_printed() {
+	printed js >"$work/example.js"
+	takes_jobs node "$work/example.js"
+}
+
 # The reason for the fsync in the programs.
 fsync_fails_if_the_token_is_that_of_another_holder() {
 	trap '' TERM # the signal for the lost lock
@@ -74,4 +105,4 @@ fsync_fails_if_the_token_is_that_of_another_holder() {
 has_token() { [ "$(token "$1" "$2")" = "$3" ]; } # NODE NAME TOKEN
 
 run_cases the_python_program_works_as_printed the_go_program_works_as_printed the_c_program_works_as_printed \
-	fsync_fails_if_the_token_is_that_of_another_holder
+	the_java_worker_works_as_printed the_node_worker_works_as_printed fsync_fails_if_the_token_is_that_of_another_holder
