@@ -180,8 +180,6 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 		queue_peek_map(h, req, size, off);
 	} else if (queue_handle_peeks(h)) {
 		queue_peek_read(h, req, size, off, fi->flags);
-	} else if (queue_read_is_before_end(h, off, fi->flags)) {
-		(void)fuse_reply_buf(req, NULL, 0); /* the caller may be gone */
 	} else if (h->inode->key.queue == 0 && !queue_inode_info(fs, h->inode, &info)) {
 		/* No owner can be asked: this node knows of no dead letters so far. */
 		catch_up(fs,
@@ -191,7 +189,7 @@ static void file_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t
 				.size = size,
 				.off = off},
 			read_dead_letters);
-	} else {
+	} else if (!queue_read_old_lines(h, req, off)) {
 		queue_pop_read(h, req, size, off, fi->flags);
 	}
 }

@@ -169,7 +169,10 @@ struct queue_handle {
 	struct fuse_pollhandle *poller; /* owned */
 
 	struct queue_burst burst; /* burst.c */
-	bool follows;             /* size.c: the reader has sought the end before its first read */
+
+	/* size.c */
+	bool follows;   /* the reader has sought the end before its first read */
+	bool has_grown; /* and has asked for the size since */
 
 	/* taken.c */
 	uint64_t taken_from; /* range of the text that is shown */
@@ -379,8 +382,8 @@ void queue_burst_close(struct queue_handle *h);
 void queue_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);
 /* For inode_ops.getattr_open: with direct I/O, the kernel names a descriptor only for lseek(2). */
 void queue_seek_end(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi);
-/* Does `tail -f` look for old lines with this read? Then it must find the end of the file. */
-bool queue_read_is_before_end(const struct queue_handle *h, off_t off, int flags);
+/* Answers a read by which tail(1) looks for old lines. false: it is another read. */
+bool queue_read_old_lines(struct queue_handle *h, fuse_req_t req, off_t off);
 
 /* --- peek.c --------------------------------------------------------------------------------- */
 

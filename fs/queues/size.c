@@ -5,9 +5,10 @@
  * programs stop at the size, in the middle of a message. The name keeps the size of the messages,
  * as a lookup never returns an inode that is open (queue.h).
  *
- * GNU's `tail -f` would never print anything of such a file: it reads it to its end first. It is
- * recognised by its seek to the end before the first read, and gets a file that is not empty, has
- * nothing before that end, and then grows by the messages that wait.
+ * `tail -f` would never print anything of such a file: it reads it to its end first. It is
+ * recognised by its seek to the end before the first read, and gets an ordinary growing file. That
+ * file has one byte, in which tail finds no old lines. From tail's next fstat(2) on, it has grown
+ * by the messages that wait, and reads do not wait for more.
  */
 #include <utlist.h>
 
@@ -20,9 +21,9 @@ static bool takes(const struct queue_handle *h)
 	return h->access != O_WRONLY && !queue_handle_peeks(h);
 }
 
-static const struct queue_handle *taker_of(const struct queue_inode *q)
+static struct queue_handle *taker_of(const struct queue_inode *q)
 {
-	const struct queue_handle *h;
+	struct queue_handle *h;
 
 	DL_FOREACH (q->handles, h) {
 		if (takes(h)) {
@@ -51,12 +52,17 @@ void queue_getattr(struct fs *fs, fuse_req_t req, struct inode *inode)
 {
 	struct queue_inode *q = queue_inode_of(inode);
 	const struct stat told = {.st_uid = q->uid, .st_gid = q->gid, .st_mode = S_IFREG | q->mode};
-	const struct queue_handle *h = taker_of(q);
+	struct queue_handle *h = taker_of(q);
 	struct stat st;
 
 	queue_inode_stat(fs, q, &st);
-	if (h == NULL || h->follows) {
-		answer(req, &st, st.st_size + (h != NULL ? read_end(h) : 0));
+	if (h == NULL) {
+		answer(req, &st, st.st_size);
+		return;
+	}
+	if (h->follows) {
+		h->has_grown = true;
+		answer(req, &st, read_end(h) + st.st_size);
 		return;
 	}
 	/* The kernel itself must keep the size of the lookup: at a size of 0, sendfile(2) and
@@ -82,7 +88,12 @@ void queue_seek_end(struct fs *fs, fuse_req_t req, struct inode *inode, struct f
 	answer(req, &st, h->follows ? read_end(h) : takes(h) ? 0 : st.st_size);
 }
 
-bool queue_read_is_before_end(const struct queue_handle *h, off_t off, int flags)
+bool queue_read_old_lines(struct queue_handle *h, fuse_req_t req, off_t off)
 {
-	return h->follows && off == 0 && (flags & O_NONBLOCK) == 0;
+	if (!h->follows || h->has_grown || off != 0) {
+		return false;
+	}
+	h->drains = true;
+	(void)fuse_reply_buf(req, NULL, 0); /* the caller may be gone */
+	return true;
 }

@@ -59,7 +59,11 @@ tail_f_prints_every_message() {
 		wait_until 10 grep -q newer "$work/tail"
 		expect_equal "$(seq "$old" && echo new && echo newer)" "$(cat "$work/tail")" "what tail has printed"
 		kill $!
+		wait $! || true # it was killed
 	done
+	seq 3 >"$file"
+	busybox tail -f "$file" >"$work/tail" &
+	wait_until 10 lines_are "$work/tail" "1 2 3"
 	seq 20 >"$(queue 1 last)"
 	expect_no_output "tail without -f" tail "$(queue 1 last)"
 	expect_equal "19 20" "$(tail -n 2 "$(queue 1 last@drain)" | xargs)" "the end of a drained queue"
