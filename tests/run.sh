@@ -51,7 +51,6 @@ environment:
   COORDFS_VALUES, COORDFS_VALUES_S, COORDFS_CLIENTS   see tests/mount/cache/cache_basic.sh, cache_coherence.sh
   COORDFS_BACKLOG_MIB  see tests/lib/backlog.sh
   COORDFS_LOAD_S    see tests/mount/store/store_load.sh, store_cluster.sh
-  COORDFS_MODEL     see tests/unit/fs/kernel_cache_test.c
   COORDFS_ON_CLIENTS  1: the test NAME of locks, queues, cache or programs runs on client mounts
   COORDFS_THIRD     0, 1, 2 or all: which of these tests the suite repeats on client mounts (default: the commit
                     decides); 'tests/run.sh mount on_clients' runs only the repetitions

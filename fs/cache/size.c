@@ -5,7 +5,7 @@
  * ignores an answer if anything has touched the inode since the request was made, and otherwise
  * uses it however late the caller runs. So no caller depends on its own answer: such a request
  * waits until the kernel certainly has the size. After that, an invalidation at any moment does no
- * harm. tests/unit/fs/kernel_cache_model.c checks this design.
+ * harm.
  *
  * The inode notes between which bounds the kernel's size is, counting the answers that are still
  * on their way. The notifier stores a larger size, and sets a smaller one by a lookup.

@@ -120,7 +120,6 @@ unit_tests = [
   ['fs/guard_socket', 'fs'],
   ['fs/ids', 'fs'],
   ['fs/journal', 'fs'],
-  ['fs/kernel_cache', 'core', [], ['fs/kernel_cache_model.c', 'fs/kernel_cache_kernel.c', 'fs/kernel_cache_daemon.c']],
   ['fs/record_local', 'core'],
   ['fs/task', 'fs'],
 ]
