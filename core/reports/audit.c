@@ -99,9 +99,9 @@ void audit_burst(struct node *n, struct events *e, struct audit_budget *b, uint6
 	}
 	TRACE(&n->o.raft.trace, TRACE_WARN, "queue.reader_failed",
 		"queue=%s command=%s pid=%" PRIu32 " count=%" PRIu64 " copies=%s left_out=%" PRIu64
-		" text=\"the program has failed after it took these messages in a row. They count "
-		"as "
-		"done, also those that were still in its buffer%s\"",
+		" text=\"the program has failed or was killed after it took these messages in "
+		"quick succession. They count as done: if it reads ahead into a buffer or a pipe, "
+		"some jobs were not%s\"",
 		trace_name(name, q->name, q->name_len),
 		trace_name(command, reader->command, strlen(reader->command)), reader->pid, count,
 		trace_name(copies, taken, strlen(taken)), b->left_out,

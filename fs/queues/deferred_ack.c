@@ -25,6 +25,7 @@ struct queue_deferred_ack {
 	uint64_t message; /* its id; 0: its delivery was lost */
 	uint32_t attempt;
 	struct core_task reader;
+	uint64_t until_ms; /* uv_now(): then processes that live count as going on */
 	struct queue_closer awaited;
 	struct queue_closer then; /* the reader, while `awaited` is another process */
 };
@@ -39,7 +40,8 @@ static void save(const struct queue_deferred_ack *a)
 	w.reader = &reader;
 	w.closer_pid = a->awaited.pid;
 	w.closer_end = a->awaited.end;
-	w.reader_awaited = a->then.watch != NULL && a->then.end != TASK_SUCCEEDS;
+	w.reader_pid = a->then.pid;
+	w.reader_end = a->then.end;
 	w.attempt = a->attempt;
 	SAVE(a->fs, QUEUE_VERDICT, queue_verdict, w.message, &w);
 }
@@ -67,20 +69,13 @@ static void warn_of_lost_status(const struct queue_deferred_ack *a)
 	}
 }
 
-/* The wait must not itself let the message reach the queue's timeout. */
-static uint64_t wait_limit_ms(const struct queue_deferred_ack *a)
-{
-	uint64_t left_ms;
-
-	return core_pop_time_left(a->fs->o.core, a->pop, &left_ms) ? MIN(EXIT_MS, left_ms / 2)
-								   : EXIT_MS;
-}
-
 static void awaited_is_over(void *arg);
 
 static void await(struct queue_deferred_ack *a)
 {
-	if (queue_closer_await(a->fs, &a->awaited, wait_limit_ms(a), awaited_is_over, a)) {
+	const uint64_t left_ms = a->until_ms - MIN(a->until_ms, uv_now(a->fs->loop));
+
+	if (queue_closer_await(a->fs, &a->awaited, left_ms, awaited_is_over, a)) {
 		core_pop_leave(a->fs->o.core, a->pop);
 		save(a);
 	} else {
@@ -125,6 +120,7 @@ void queue_ack_defer(struct queue_handle *h, struct core_pop *pop)
 	a->pop = pop;
 	a->queue = h->inode->key.queue;
 	a->reader = h->reader;
+	a->until_ms = uv_now(h->fs->loop) + EXIT_MS;
 	if (core_pop_message(h->fs->o.core, pop, &m)) {
 		a->message = m.id;
 		a->attempt = m.deliveries;
@@ -160,7 +156,7 @@ int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w)
 	a->attempt = w->attempt;
 	a->reader = saved_task_of(w->reader);
 	a->awaited = (struct queue_closer){.end = w->closer_end, .pid = w->closer_pid};
-	a->then.pid = w->reader_awaited ? a->reader.pid : 0;
+	a->then = (struct queue_closer){.end = w->reader_end, .pid = w->reader_pid};
 	DL_APPEND(fs->queue_state->deferred_acks, a);
 	return 0;
 }
@@ -175,7 +171,8 @@ void queue_deferred_acks_taken_over(struct fs *fs)
 			ack_free(a); /* its delivery was lost */
 		} else {
 			queue_closer_inherit(fs, &a->awaited, a->awaited.pid, a->awaited.end);
-			queue_closer_inherit(fs, &a->then, a->then.pid, TASK_GOES_ON);
+			queue_closer_inherit(fs, &a->then, a->then.pid, a->then.end);
+			a->until_ms = uv_now(fs->loop) + EXIT_MS;
 			await(a);
 		}
 	}

@@ -345,6 +345,7 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 {
 	struct queue_handle *h = queue_handle_of(fi);
 	CLEANUP(batch_fini) struct batch b = {.n = 0};
+	size_t skipped;
 
 	if (queue_is_packet(h, fi->flags)) {
 		write_packet(h, req, data, size, fi->flags);
@@ -357,6 +358,11 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 		return;
 	}
 	h->refused = 0;
+	skipped = queue_tail_skip(&h->tail, data, size);
+	if (skipped > 0) {
+		(void)fuse_reply_write(req, skipped); /* the caller may be gone */
+		return;
+	}
 	h->tail.cut = true; /* until this write succeeds */
 	batch_lines(&b, h, data, size);
 	if (h->inode->schedule.key_len > 0 && b.n > 0 && (b.n > 1 || b.taken < size)) {

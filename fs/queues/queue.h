@@ -11,8 +11,8 @@
  *    poll.c    poll(2)
  *    size.c    the size that a reader sees
  *    closer.c  finds out how a process ends that has closed the file
- *    deferred_ack.c  decides by that about the last message that was read
- *    burst.c   reports by that a reader that may have lost messages in its buffer
+ *    deferred_ack.c  acknowledges or fails the last message, when its reader has ended
+ *    burst.c   reports a failed reader that may have lost messages in its buffer
  *    peek.c    read(2) that takes nothing
  *    taken.c   NAME@taken: the messages taken last
  *    wait.c    NAME@wait: read(2) that waits until the queue is empty
@@ -111,11 +111,13 @@ struct queue_tail {
 	char *text; /* owned */
 	size_t len;
 	size_t cap;
-	bool cut;                /* its continuation was refused */
-	bool follows_lines;      /* the description has pushed whole lines */
-	struct core_task writer; /* the process that wrote its end */
-	bool writer_is_done;     /* the writer was seen to close the file, and not in a failure */
-	bool writer_has_left;    /* it had no further descriptor of the file after that close */
+	bool cut;                 /* its continuation was refused */
+	bool follows_lines;       /* the description has pushed whole lines */
+	struct core_task writer;  /* the process that wrote its end */
+	bool is_mixed;            /* another process wrote its beginning */
+	bool skips;               /* it was dropped, and so is the rest of its line */
+	enum task_end writer_end; /* at the writer's last close; before that, TASK_ENDS */
+	bool writer_has_left;     /* the writer had no further descriptor of the file then */
 };
 
 /* An open file description. */
@@ -302,8 +304,10 @@ void queue_pushes_shutdown(struct fs *fs);
 void queue_tail_clear(struct queue_tail *t);
 /* Thread `tid` has written these bytes. The caller has checked the size. */
 void queue_tail_append(struct queue_tail *t, uint32_t tid, const char *data, size_t size);
-/* Thread `tid` closes the file. Drops the tail if that thread's process wrote it and has failed.
- * Returns whether the process wrote it. */
+/* Returns how many of these written bytes belong to a line that was dropped. */
+size_t queue_tail_skip(struct queue_tail *t, const char *data, size_t size);
+/* Thread `tid` closes the file. Returns whether its process wrote the tail, and drops the tail if
+ * that process is being killed. */
 bool queue_tail_note_close(struct queue_handle *h, uint32_t tid);
 /* Nobody will continue the tail. Drops it, and returns false, if it may be half a line. */
 bool queue_tail_finish(struct queue_handle *h);

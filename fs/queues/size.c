@@ -67,8 +67,8 @@ void queue_getattr(struct fs *fs, fuse_req_t req, struct inode *inode)
 	}
 	/* The kernel itself must keep the size of the lookup: at a size of 0, sendfile(2) and
 	 * splice(2) report the end of the file without asking us. After an invalidation it gives
-	 * the answer to the caller and does not store it. So a change of the rights needs an answer
-	 * without one. */
+	 * the answer to the caller and does not store it. But the kernel must store
+	 * a new owner or mode. */
 	if (st.st_uid == told.st_uid && st.st_gid == told.st_gid && st.st_mode == told.st_mode) {
 		(void)fuse_lowlevel_notify_inval_inode(fs->se, inode->id, -1, 0); /* never waits */
 	}

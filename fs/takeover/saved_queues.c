@@ -72,7 +72,9 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.cut = h->tail.cut;
 	w.follows_lines = h->tail.follows_lines;
 	w.writer = h->tail.len > 0 ? &writer : NULL;
-	w.writer_is_done = h->tail.writer_is_done;
+	w.writer_end = h->tail.writer_end;
+	w.is_mixed = h->tail.is_mixed;
+	w.skips = h->tail.skips;
 	w.refused = h->refused;
 	w.written = h->written;
 	w.message = m.id;
@@ -85,8 +87,11 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.read_off = h->read_off;
 	w.reader = &reader;
 	w.reader_failed = h->reader_closer.end > TASK_ENDS;
+	w.reader_end = h->reader_closer.end;
+	w.reader_pid = h->reader_closer.pid;
+	w.reader_is_last = h->reader_is_last;
 	w.closer_end = last->end;
-	w.closer_pid = last->watch != NULL ? last->pid : 0;
+	w.closer_pid = last->pid;
 	w.taken_from = h->taken_from;
 	w.taken_to = h->taken_to;
 	w.died = h->died;
@@ -117,6 +122,7 @@ void fs_queues_save(struct fs *fs)
 	DL_FOREACH (fs->queue_state->inodes, q) {
 		put_inode(fs, q);
 		DL_FOREACH (q->handles, h) {
+			(void)queue_closer_end(&h->reader_closer); /* the successor cannot ask */
 			put_handle(fs, h);
 		}
 	}
@@ -171,8 +177,12 @@ static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
 	h->begun_len = w->begun_len;
 	h->read_off = w->read_off;
 	h->reader = saved_task_of(w->reader);
-	h->reader_closer.end = w->reader_failed != 0 ? TASK_FAILS : TASK_GOES_ON;
-	queue_closer_inherit(h->fs, &h->other_closer, w->closer_pid, w->closer_end);
+	h->reader_is_last = w->reader_is_last;
+	queue_closer_inherit(h->fs, &h->reader_closer, w->reader_pid,
+		w->reader_failed != 0 ? MAX(w->reader_end, TASK_FAILS) : w->reader_end);
+	if (!h->reader_is_last) {
+		queue_closer_inherit(h->fs, &h->other_closer, w->closer_pid, w->closer_end);
+	}
 }
 
 static void read_tail(struct queue_tail *t, const Saved__QueueHandle *w)
@@ -183,7 +193,9 @@ static void read_tail(struct queue_tail *t, const Saved__QueueHandle *w)
 	t->cut = w->cut || (w->writer == NULL && t->len > 0 && w->closer_end == TASK_KILLED);
 	t->follows_lines = w->follows_lines;
 	t->writer = saved_task_of(w->writer);
-	t->writer_is_done = w->writer_is_done;
+	t->writer_end = w->writer_end;
+	t->is_mixed = w->is_mixed;
+	t->skips = w->skips;
 }
 
 int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)

@@ -282,6 +282,7 @@ every_node_knows_how_much_goes_on() {
 	done
 	expect_equal 1 "$(getfattr -n user.coordfs.deliveries --only-values -L /dev/fd/9)" "deliveries"
 	exec 9<&-
+	: <"$(queue 1 known)" # this shell goes on
 	wait_until 5 attribute_is 2 known depth 2
 }
 

@@ -84,6 +84,7 @@ a_read_has_whole_lines_which_fail_together() {
 	expect_equal "dddddddd" "$(one_read 8 <&3)" "a line that does not fit"
 	expect_equal "dddd" "$(one_read 8 <&3)" "the rest of that line"
 	exec 3<&-
+	: <"$(queue 2 lines)" # this shell goes on
 	wait_until 10 failures_are lines 0
 }
 

@@ -90,12 +90,20 @@ a_closed_message_is_done_when_its_reader_opens_a_queue_again() {
 	wait_until 5 is_left again 2
 }
 
-a_closed_message_is_done_before_the_timeout_of_its_queue() {
-	ctl queue set --timeout 4s --max-deliveries 1 timed
+a_closed_message_is_not_done_early_for_the_timeout_of_its_queue() {
+	ctl queue set --timeout 1s timed
 	echo job >"$(queue 1 timed)"
-	read -r _ <"$(queue 1 timed)"
-	wait_until 10 is_left timed ""
-	expect_no_output "dead letters" cat "$(queue 1 timed@dead)"
+	expect_status 1 bash -c 'trap "sleep 0.8" EXIT; while read -r _; do exit 1; done <"$0"' "$(queue 1 timed)"
+	wait_until 5 is_left timed job
+}
+
+# The reader closes the file before the restart, and the shell that has opened it closes it afterwards.
+a_reader_is_watched_across_a_restart() {
+	echo job >"$(queue 1 watched)"
+	dash -c 'sh -c "read -r _; exec <&-; coordctl restart; exit 1" <"$0"; true' "$(queue 1 watched)"
+	wait_until 5 is_left watched job
+	dash -c 'exec <"$0"; head -n 1; coordctl restart' "$(queue 1 watched)"
+	wait_until 5 is_left watched ""
 }
 
 a_slow_exit_is_seen_across_a_restart() {
@@ -179,6 +187,10 @@ half_a_line_is_dropped_whoever_closes_last() {
 	done
 	dash -c '{ perl -e "$1"; echo next; } >"$0"' "$(queue 1 next)" "$HALF"' kill 9, $$'
 	is_left next "one two next"
+	dash -c '{ echo one; printf "rm /"; sh -c "printf a; kill -9 \$\$"; echo /tmp; echo two; } >"$0"' "$(queue 1 mixed)"
+	is_left mixed "one two"
+	dash -c '{ echo one; printf "rm /"; sh -c "printf a; exit 1"; echo /tmp; } >"$0"' "$(queue 1 continued)"
+	is_left continued "one rm /a/tmp"
 	dash -c 'perl -e "$1" >"$0"; true' "$(queue 1 only)" '$| = 1; print "hal"; kill 9, $$'
 	wait_until 5 is_dropped only perl
 	is_left only ""
@@ -234,7 +246,8 @@ half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown() {
 
 run_cases only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
 	a_closed_message_is_done_after_five_seconds a_closed_message_is_done_when_its_reader_opens_a_queue_again \
-	a_closed_message_is_done_before_the_timeout_of_its_queue a_slow_exit_is_seen_across_a_restart \
+	a_closed_message_is_not_done_early_for_the_timeout_of_its_queue a_reader_is_watched_across_a_restart \
+	a_slow_exit_is_seen_across_a_restart \
 	the_failure_of_a_reader_counts_whoever_closes_last a_reader_that_fails_after_a_burst_is_reported \
 	a_healthy_worker_is_not_reported half_a_line_is_dropped_whoever_closes_last a_last_line_without_a_newline_is_a_job \
 	the_close_of_another_process_cuts_no_line a_writer_is_judged_after_a_restart \
