@@ -34,6 +34,7 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		.retrying = q->n_retrying,
 		.retried = q->n_retried,
 		.died = q->n_died,
+		.removed = q->n_removed,
 		.paused_unix_ms = q->paused_unix_ms,
 		.owner = queue_owner(n, q->serial),
 	};
@@ -42,6 +43,7 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 		ret_info->delayed_queue = q->delayed->serial;
 		ret_info->delayed = q->delayed->messages.depth;
 		ret_info->retrying += q->delayed->n_retrying;
+		ret_info->removed += q->delayed->n_removed;
 	}
 	if (l != NULL) {
 		/* Some may have gone: after the queue's timeout, another consumer got them. */

@@ -87,7 +87,12 @@ static void take_page(struct core_look *look, const Wire__Looked *w)
 	look->again = false;
 	look->messages = xmalloc(w->n_messages * sizeof *look->messages);
 	look->parts = xmalloc(w->n_messages * sizeof *look->parts);
-	look->page = (struct core_page){.at = w->at, .next_id = w->next_id, .more = w->more};
+	look->page = (struct core_page){.at = w->at,
+		.next_id = w->next_id,
+		.more = w->more,
+		.tells_fates = w->tells_fates,
+		.removed = w->removed,
+		.unknown = w->unknown};
 	for (size_t i = 0; i < w->n_messages && look->status == ST_OK; i++) {
 		add(look, w->messages[i]);
 	}

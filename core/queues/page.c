@@ -203,6 +203,7 @@ static void fill_by_due(struct filling *f, const struct queue *q)
 static bool add_known_as(struct filling *f, const struct queue *q, uint64_t public_id)
 {
 	const struct queue *places[] = {q, q->delayed, queue_dead_letters(f->node->state, q)};
+	enum queue_fate fate;
 	struct message m;
 
 	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
@@ -218,6 +219,9 @@ static bool add_known_as(struct filling *f, const struct queue *q, uint64_t publ
 			return false;
 		}
 	}
+	fate = queue_fate_of(q, public_id);
+	f->page->wire.removed += fate == QUEUE_FATE_REMOVED;
+	f->page->wire.unknown += fate == QUEUE_FATE_UNKNOWN;
 	f->page->wire.next_id++;
 	return true;
 }
@@ -256,6 +260,7 @@ void page_init(struct page *page, const struct node *n, const struct core_listin
 	}
 	/* A client may not know yet that the queue is removed: its messages must not seem done. */
 	page->wire.next_id = l->from + (l->start == CORE_LIST_BY_DUE);
+	page->wire.tells_fates = l->start == CORE_LIST_PUBLIC_IDS;
 	if (q != NULL) {
 		(l->start == CORE_LIST_BY_DUE ? fill_by_due : fill_by_public_id)(&f, q);
 	}

@@ -118,6 +118,12 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 	QUEUE_SETTINGS(ADD_SETTING)
 	add(h, q->paused_unix_ms);
 	add(h, q->n_died);
+	add(h, q->n_removed);
+	add(h, thin ? 0 : q->removals.known_from);
+	for (size_t i = 0; i < q->removals.n && !thin; i++) {
+		add(h, q->removals.ranges[i].first);
+		add(h, q->removals.ranges[i].last);
+	}
 	add(h, q->attr.uid);
 	add(h, q->attr.gid);
 	add(h, q->attr.mode);

@@ -480,6 +480,19 @@ const struct label *label_of_key(const struct queue *q, struct core_bytes key);
 void labels_fini(struct queue *q);
 void labels_check(const struct queue *q);
 
+/* --- removals.c --------------------------------------------------------------------------- */
+
+/* Call before the message leaves `place`, which is NAME, NAME@delayed or NAME@dead. */
+void removals_add(struct state *s, const struct queue *place, uint64_t id);
+/* Call before all dead letters leave their queue. */
+void removals_add_dead(struct state *s, struct queue *dead);
+/* Messages with unknown public ids, none above `last_id`, have left `place`. */
+void removals_doubt(struct state *s, const struct queue *place, uint64_t last_id);
+/* The caller frees `bounds`. */
+void removals_to_wire(const struct removals *r, Wire__SnapRemovals *ret_w);
+/* `w` may be NULL. Returns false if the record is inconsistent. */
+bool removals_restore(const struct state *s, struct removals *r, const Wire__SnapRemovals *w);
+
 /* --- requeue.c ---------------------------------------------------------------------------- */
 
 enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *ret_count);

@@ -4,4 +4,4 @@ core_sources += files(
   'record.c', 'requeue.c', 'restore.c', 'retry.c', 'scratch.c', 'session.c', 'snapshot.c', 'state.c', 'table.c', 'thin.c',
   'token.c', 'uses.c', 'value.c', 'value_restore.c', 'value_snapshot.c', 'value_table.c')
 core_sources += files('backlog.c', 'backlog_files.c', 'chunk_offer.c', 'chunk_place.c', 'command_needs.c', 'damage.c', 'salvage.c')
-core_sources += files('access.c')
+core_sources += files('access.c', 'removals.c')

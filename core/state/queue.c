@@ -157,6 +157,9 @@ static enum status remove_queue(struct state *s, const Wire__QueueRemove *cmd)
 	if (q == NULL) {
 		return ST_NOT_FOUND;
 	}
+	if (queue_is_dead_letters(q)) {
+		removals_add_dead(s, q);
+	}
 	if (dead != NULL) {
 		tell_of(s, dead, QUEUE_REMOVED);
 		queue_remove(s, dead);
@@ -195,6 +198,9 @@ static enum status rename_queue(struct state *s, const Wire__QueueRename *cmd)
 	}
 	if (other != NULL) {
 		return other == q ? ST_OK : ST_EXISTS;
+	}
+	if (queue_is_dead_letters(q)) {
+		removals_add_dead(s, q);
 	}
 	give_name(s, q, cmd->to.data, cmd->to.len);
 	if (dead != NULL &&
@@ -462,6 +468,9 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 		if (queue_message(q, e.id, &m) &&
 			(i >= cmd->n_attempts || cmd->attempts[i] > m.deliveries)) {
 			e.stored = m.stored;
+			if (queue_is_dead_letters(q)) {
+				removals_add(s, q, e.id);
+			}
 			(void)message_remove(s, q, e.id); /* cannot fail */
 			q->n_done++;
 			queue_tell(s, &e);

@@ -143,6 +143,18 @@ static inline struct core_bytes label_reason(const struct label *l)
 			 : (struct core_bytes){NULL, 0};
 }
 
+#define REMOVALS_MAX 8192u /* ranges, of which a queue always keeps half; arbitrary: 128 KiB */
+
+/* The public ids of messages that have left without being done: see removals.c. */
+struct removals {
+	struct removed_range {
+		uint64_t first, last;
+	} * ranges; /* owned; ascending, with gaps between them */
+	size_t n;
+	size_t cap;
+	uint64_t known_from; /* the ranges may lack lower ids */
+};
+
 struct queue {
 	uint64_t serial; /* number of queues created up to this one; never 0 */
 	struct core_queue_attr attr;
@@ -157,9 +169,11 @@ struct queue {
 	uint64_t n_keys;      /* in labels_by_key */
 	uint64_t label_bytes; /* what the labels count against the quota */
 	uint64_t n_died; /* messages moved to the dead letters; older releases do not count them */
-	uint64_t paused_unix_ms; /* with attr.paused: since when */
-	struct queue *delayed;   /* borrowed: NAME@delayed, or NULL */
-	struct queue *of;        /* borrowed: of NAME@delayed, NAME; else NULL */
+	uint64_t n_removed; /* messages that users have removed; older releases do not count them */
+	struct removals removals; /* also for NAME@delayed and NAME@dead; none in a thin state */
+	uint64_t paused_unix_ms;  /* with attr.paused: since when */
+	struct queue *delayed;    /* borrowed: NAME@delayed, or NULL */
+	struct queue *of;         /* borrowed: of NAME@delayed, NAME; else NULL */
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
 	/* In a thin state, `messages` has only its counts, and these say the rest. */
@@ -196,6 +210,15 @@ uint64_t queue_public_id(const struct queue *q, uint64_t id);
 uint64_t queue_id_of(const struct queue *q, uint64_t public_id);
 /* Get the message with this public id. Returns false if there is none. */
 bool queue_message_known_as(const struct queue *q, uint64_t public_id, struct message *ret_message);
+
+enum queue_fate {
+	QUEUE_FATE_DONE, /* or it was never in this queue */
+	QUEUE_FATE_REMOVED,
+	QUEUE_FATE_UNKNOWN,
+};
+
+/* How a message has ended that is not in the queue, nor delayed or dead. */
+enum queue_fate queue_fate_of(const struct queue *q, uint64_t public_id);
 
 /* Get the message with this id or, from queue_message_from(), the first with this id or a later
  * one. Returns false if there is none, or if it is in a damaged chunk (backlog.h). */

@@ -26,6 +26,7 @@ void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
 	q->changed_unix_ms = w->changed_unix_ms;
 	q->paused_unix_ms = w->paused_unix_ms;
 	q->n_died = w->died;
+	q->n_removed = w->removed;
 	if (s->thin && w->summary != NULL) {
 		read_summary(q, w->summary);
 	}
@@ -34,6 +35,7 @@ void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
 int queue_restore(struct state *s, const Wire__SnapQueue *w)
 {
 	const struct core_queue_attr none = {0};
+	struct queue *q;
 
 	if (w->serial == 0 || w->serial > s->queues_created || w->mode > 07777 ||
 		!(queue_name_is_valid(w->name.data, w->name.len) ||
@@ -42,8 +44,9 @@ int queue_restore(struct state *s, const Wire__SnapQueue *w)
 		queue_of_serial(s, w->serial) != NULL) {
 		return -EBADMSG;
 	}
-	queue_from_wire(s, queue_new(s, w->name.data, w->name.len, w->serial, &none), w);
-	return 0;
+	q = queue_new(s, w->name.data, w->name.len, w->serial, &none);
+	queue_from_wire(s, q, w);
+	return s->thin || removals_restore(s, &q->removals, w->removals) ? 0 : -EBADMSG;
 }
 
 /* Read messages in the format of older snapshots. Returns false if there are too many. */

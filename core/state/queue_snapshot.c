@@ -33,6 +33,7 @@ void queue_to_wire(
 	QUEUE_SETTINGS_COPY(w, &q->attr);
 	w->paused_unix_ms = q->paused_unix_ms;
 	w->died = q->n_died;
+	w->removed = q->n_removed;
 	w->uid = q->attr.uid;
 	w->gid = q->attr.gid;
 	w->mode = q->attr.mode;
@@ -45,10 +46,16 @@ void queue_to_wire(
 
 void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wire_buf *out)
 {
+	Wire__SnapRemovals removals = WIRE__SNAP_REMOVALS__INIT;
 	struct queue_wire w;
 
 	queue_to_wire(snap->state, q, snap->thin, &w);
+	if (!snap->thin) {
+		removals_to_wire(&q->removals, &removals);
+		w.queue.removals = &removals;
+	}
 	snapshot_put(snap, SNAP_RECORD(QUEUE, queue, &w.queue), out);
+	free(removals.bounds);
 	SNAP_DONE(snap, q);
 }
 

@@ -79,6 +79,7 @@ static void queue_free(struct queue *q)
 	messages_fini(&q->messages);
 	retries_fini(q);
 	labels_fini(q);
+	free(q->removals.ranges);
 	free(q->name);
 	free(q);
 }

@@ -16,7 +16,9 @@ static void drop(struct state *s, struct queue *q, const struct message *m)
 	const struct queue_event e = {
 		.kind = QUEUE_LEFT, .queue = q, .id = m->id, .stored = m->stored};
 
+	removals_add(s, q, m->id);
 	(void)message_remove(s, q, m->id); /* cannot fail */
+	q->n_removed++;
 	queue_tell(s, &e);
 }
 
@@ -95,6 +97,8 @@ static uint64_t skip(struct state *s, struct queue *q, const Wire__QueueMove *cm
 	const uint64_t count = messages_remove_range(s, q, cmd->skip_from, cmd->up_to);
 
 	if (count > 0) {
+		removals_doubt(s, q, cmd->up_to);
+		q->n_removed += count;
 		queue_tell(s, &(struct queue_event){.kind = QUEUE_CHANGED, .queue = q, .n = count});
 	}
 	return count;

@@ -50,6 +50,7 @@ struct core_queue_info {
 	uint64_t retrying;      /* messages, here or there, that have failed and wait for a retry */
 	uint64_t retried;       /* such waits that have ended since this node started */
 	uint64_t died;          /* messages that have ever become dead letters */
+	uint64_t removed;       /* messages, here or there, that users have ever removed */
 	uint64_t paused_unix_ms; /* with attr.paused: since when */
 	uint64_t changed_unix_ms;
 	uint64_t oldest_unix_ms; /* when the oldest message was pushed, or later; 0: none */
@@ -162,6 +163,10 @@ struct core_page {
 	size_t at;        /* CORE_LIST_AT_OFFSET: the place in the first message */
 	uint64_t next_id; /* from which the listing goes on; by due time: behind the one before */
 	bool more;        /* it has stopped before `count`, `bytes` and the end */
+	/* CORE_LIST_PUBLIC_IDS: of the gone messages before `next_id`, those that were not done,
+	 * and those whose fate the queue has forgotten. A client's older server does not tell. */
+	bool tells_fates;
+	uint64_t removed, unknown;
 };
 
 struct core_look;
@@ -287,7 +292,8 @@ enum core_purge_what {
 struct core_purge;
 
 /* Remove messages that this node knows to be pushed, or dead, by now; some hundred at a time. The
- * result is their number, also after an error of core_queue_look() or core_queue_move(). */
+ * result is their number, also after an error of core_queue_look() or core_queue_move(). The
+ * servers report the purge as an event, also if it is stopped half way. */
 struct core_purge *core_queue_purge(
 	struct core *c, uint64_t queue, enum core_purge_what what, core_queue_fn *done, void *arg);
 /* Stop half way: the callback will not be called. */

@@ -148,6 +148,19 @@ static void look_at_queue(struct sim *s, const struct state *st, const struct qu
 	}
 }
 
+/* Check what the queue would tell the sender of a job that is gone. A job may have died, and
+ * have been purged, between two looks. */
+static void check_fate(struct sim *s, const struct queue *q, const struct job *job)
+{
+	const enum queue_fate fate = queue_fate_of(q, job->id);
+
+	if ((fate == QUEUE_FATE_DONE && !job->acked) ||
+		(fate == QUEUE_FATE_REMOVED && !job->erased && q->n_died == 0)) {
+		sim_fail(s, "fate", "job %u wrongly counts as %s", index_of(s, job),
+			fate == QUEUE_FATE_DONE ? "done" : "removed");
+	}
+}
+
 /* If the job has left its queue, check that it was acknowledged, is dead, or went with its
  * queue. */
 static void check_gone(struct sim *s, const struct state *st, struct job *job)
@@ -163,6 +176,9 @@ static void check_gone(struct sim *s, const struct state *st, struct job *job)
 		!jobs_count_as_skipped(s->jobs, job)) {
 		sim_fail(s, "nothing is lost", "job %u has gone, and nobody has acknowledged it",
 			index_of(s, job));
+	}
+	if (job->dead_id == 0 && state_queue_of_serial(st, job->home) != NULL) {
+		check_fate(s, state_queue_of_serial(st, job->home), job);
 	}
 }
 

@@ -169,7 +169,9 @@ static void on_purged(void *arg, enum status st, uint64_t count)
 		return;
 	}
 	a->purge = NULL;
-	jobs_look(&a->sim->nodes[a->node]);
+	if (!a->sim->nodes[a->node].options.client) { /* a client has no messages to look at */
+		jobs_look(&a->sim->nodes[a->node]);
+	}
 	for (unsigned i = j->oldest; i < j->n_jobs && st == ST_OK && a->purges_all; i++) {
 		const struct job *job = &j->jobs[i];
 

@@ -34,6 +34,7 @@ unit_tests = [
   ['state/name_lock', 'core'],
   ['state/queue', 'core'],
   ['state/queue_snapshot', 'core'],
+  ['state/removals', 'core'],
   ['state/record_lock', 'core'],
   ['state/record_model', 'core'],
   ['state/session', 'core'],

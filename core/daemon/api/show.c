@@ -119,6 +119,9 @@ static void on_message(void *arg, enum status st)
 		j = api_begin();
 		json_string(&j, "state", "gone");
 		api_json_id(&j, "id", s->id);
+		if (page->removed > 0) {
+			json_bool(&j, "removed", true);
+		}
 		queue_request_answer(e, &j);
 	} else if (page->messages->dead || page->messages->due_unix_ms != 0) {
 		answer_message(s, NULL);

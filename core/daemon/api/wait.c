@@ -1,6 +1,6 @@
 /*
- * wait.c - /queue/wait: waits until a queue is empty, or until the messages of one push are done
- * or dead.
+ * wait.c - /queue/wait: waits until a queue is empty, or until the messages of one push are done,
+ * dead or removed.
  */
 #include <microhttpd.h>
 
@@ -13,7 +13,8 @@ struct wait {
 	uint64_t end_ms; /* uv_now() */
 	/* With "first_id": the messages from `next` on are not known to have ended. */
 	uint64_t next, until;
-	uint64_t died;
+	uint64_t died, removed, unknown;
+	bool untold; /* an older server has not told the last two */
 };
 
 static bool is_over(const struct wait *w)
@@ -50,6 +51,10 @@ static void look_at_queue(struct queue_request *e, const struct core_queue_info 
 	j = begin_answer(w, left, info->died);
 	json_u64(&j, "dead",
 		core_queue_dead_letters(e->api->o.core, e->queue, &dead) ? dead.depth : 0);
+	json_u64(&j, "removed", info->removed);
+	if (info->attr.max_depth != 0) {
+		json_u64(&j, "room", info->attr.max_depth - MIN(left, info->attr.max_depth));
+	}
 	queue_request_answer(e, &j);
 }
 
@@ -97,6 +102,9 @@ static bool pass_ended(struct wait *w, const struct core_page *page)
 	if (page->next_id == w->next) {
 		return true;
 	}
+	w->removed += page->removed;
+	w->unknown += page->unknown;
+	w->untold = w->untold || !page->tells_fates;
 	for (const struct core_message *m = page->messages; m < page->messages + page->n; m++) {
 		if (!m->dead) {
 			w->next = m->public_id;
@@ -129,6 +137,10 @@ static void on_page(void *arg, enum status st)
 		return;
 	}
 	j = begin_answer(w, w->until + 1 - w->next, w->died);
+	if (!w->untold) {
+		json_u64(&j, "removed", w->removed);
+		json_u64(&j, "unknown", w->unknown);
+	}
 	queue_request_answer(e, &j);
 }
 

@@ -251,6 +251,8 @@ static void a_skip_removes_only_lost_messages_and_the_same_on_all_nodes(void **s
 	assert_int_equal(try_move(p->theirs->f, &op, leader), 0);
 	assert_int_equal(try_move(p->ours->f, &op, leader), 0);
 	assert_int_equal(queue_named(p->ours->f, "q")->messages.depth, 96);
+	assert_int_equal(
+		queue_fate_of(queue_named(p->ours->f, "q"), chunk.last_id), QUEUE_FATE_UNKNOWN);
 	assert_int_equal(backlog_usage(p->ours->backlog).lost, 0);
 	assert_whole(p->ours);
 	assert_int_equal(state_digest(p->ours->f->state), state_digest(p->theirs->f->state));
