@@ -22,6 +22,7 @@ struct core_purge {
 	bool more;  /* the listing has further pages */
 	bool found; /* this round has found a message */
 	uint64_t removed;
+	size_t removing;          /* messages that `op` names */
 	struct core_look *look;   /* owned; NULL while `op` is under way */
 	struct core_queue_op *op; /* borrowed */
 	core_queue_fn *done;
@@ -33,8 +34,28 @@ static uint64_t last_id(const struct node *n)
 	return ((state_index(n->state) + 1) << QUEUE_ID_SHIFT) - 1;
 }
 
+/* Only this node knows that its removals were one purge: tell all servers, for their events. */
+static void report(const struct core_purge *p, bool complete)
+{
+	Wire__QueuePurged purged = WIRE__QUEUE_PURGED__INIT;
+	Wire__QueueMove w = WIRE__QUEUE_MOVE__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_MOVE, queue_move, &w);
+
+	purged.messages = p->removed + (p->op != NULL ? p->removing : 0);
+	purged.only_delayed = p->what == CORE_PURGE_DELAYED;
+	purged.only_dead = p->what == CORE_PURGE_DEAD;
+	w.queue = p->queue;
+	w.purged = &purged;
+	command->format = WIRE_FORMAT_JOBS;
+	if ((complete || purged.messages > 0) && node_lives(p->node) &&
+		members_lacking(p->node, command->format) == 0) {
+		(void)submit_command(p->node, command, NULL); /* nothing waits for the result */
+	}
+}
+
 static void finish(struct core_purge *p, enum status st)
 {
+	report(p, st == ST_OK);
 	p->done(p->arg, st, p->removed);
 	free(p);
 }
@@ -105,6 +126,7 @@ static bool remove_page(struct core_purge *p, const struct core_page *page)
 	p->listing.from = page->next_id - (p->listing.start == CORE_LIST_BY_DUE);
 	if (move.n > 0) {
 		p->found = true;
+		p->removing = move.n;
 		p->op = core_queue_move(core_of_node(p->node), &move, on_removed, p);
 	}
 	return move.n > 0;
@@ -141,6 +163,7 @@ struct core_purge *core_queue_purge(
 
 void core_purge_forget(struct core_purge *p)
 {
+	report(p, false);
 	if (p->look != NULL) {
 		core_look_end(core_of_node(p->node), p->look);
 	}

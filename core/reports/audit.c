@@ -37,11 +37,16 @@ static void log_line(struct node *n, const struct audit *a, const struct audit_b
 {
 	char name[TRACE_NAME_BYTES(RIGHTS_TEXT_BYTES)], host[TRACE_NAME_BYTES(STATE_HOST_MAX)];
 	const char *machine = host_of(n, a->node);
+	char purged[64] = "";
 
+	if (a->only != NULL) {
+		(void)snprintf(purged, sizeof purged, " messages=%" PRIu64 " only=%s", a->messages,
+			a->only);
+	}
 	TRACE(&n->o.raft.trace, TRACE_INFO, a->event,
-		"%s=%s node=%" PRIu64 " host=%s token=\"%s\" left_out=%" PRIu64, a->field,
-		trace_name(name, a->name.bytes, MIN(a->name.len, RIGHTS_TEXT_BYTES)), a->node,
-		trace_name(host, machine, strlen(machine)), a->token, b->left_out);
+		"%s=%s%s node=%" PRIu64 " host=%s token=\"%s\" left_out=%" PRIu64, a->field,
+		trace_name(name, a->name.bytes, MIN(a->name.len, RIGHTS_TEXT_BYTES)), purged,
+		a->node, trace_name(host, machine, strlen(machine)), a->token, b->left_out);
 }
 
 bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a)
@@ -66,6 +71,10 @@ bool audit_report(struct node *n, struct events *e, struct audit_budget *b, cons
 	j = events_begin(e, a->unix_ms, a->event);
 	if (!a->is_private) {
 		json_bytes(j, a->field, a->name.bytes, a->name.len);
+	}
+	if (a->only != NULL) {
+		json_u64(j, "messages", a->messages);
+		json_string(j, "only", a->only);
 	}
 	json_u64(j, "node", a->node);
 	if (host[0] != '\0') {

@@ -21,6 +21,8 @@ struct audit {
 	uint64_t node;     /* that has acted */
 	const char *token; /* its name; empty: none, or unknown */
 	uint64_t unix_ms;
+	const char *only;  /* of a purge: the kind of its messages; else NULL */
+	uint64_t messages; /* of a purge */
 };
 
 /* Write a line to the log. Returns false if the budget is spent. */

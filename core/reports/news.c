@@ -39,7 +39,7 @@ struct news {
 	uint64_t known_index;       /* end of the log at the start: reported by former processes */
 	uint64_t told_index;        /* readers were told all events up to here by the predecessor */
 	struct raft_config members; /* last committed ones; owned */
-	struct audit_budget removals, breaks, refusals, overdue, bursts;
+	struct audit_budget removals, purges, breaks, refusals, overdue, bursts;
 	struct broken_holder broken[BROKEN_MAX]; /* by the command that is being applied */
 	size_t n_broken;
 };
@@ -132,6 +132,19 @@ void news_overdue(struct node *n, uint64_t client)
 			name_of(n->token_of(n, client)), n->unix_ms});
 }
 
+static void tell_purged(struct node *n, const Wire__QueueMove *w, struct audit a)
+{
+	const struct queue *q = state_queue_of_serial(n->state, w->queue);
+
+	a.event = "queue.purged";
+	a.field = "queue";
+	a.name = (struct core_name){q->name, q->name_len};
+	a.messages = w->purged->messages;
+	a.only = w->purged->only_dead ? "dead" : w->purged->only_delayed ? "delayed" : "pending";
+	a.token = name_of(n->token_of(n, a.node));
+	(void)audit_report(n, &n->news->events, &n->news->purges, &a);
+}
+
 /* Only servers know tokens, and see all removals. */
 void news_applied(struct node *n, const struct applied_command *c)
 {
@@ -144,6 +157,9 @@ void news_applied(struct node *n, const struct applied_command *c)
 	}
 	if (c->status == ST_FORBIDDEN) {
 		(void)news_denied(n, c->node, state_token(n->state, cmd->limited_by), c->lacks);
+	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE &&
+		   cmd->queue_move->purged != NULL) {
+		tell_purged(n, cmd->queue_move, a);
 	} else if (c->status == ST_OK && cmd->op_case == WIRE__COMMAND__OP_QUEUE_REMOVE) {
 		a.event = "queue.removed";
 		a.field = "queue";

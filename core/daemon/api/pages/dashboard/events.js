@@ -22,6 +22,7 @@ const sentences = {
 	'lock.forced': (e) => [`User ${e.uid} on ${machine(e)} has broken the lock `, name(e.lock),
 		(e.holders || []).map((/** @type {any} */ h, /** @type {number} */ i) => [i > 0 ? ', ' : ' of ', program(h)])],
 	'queue.removed': (e) => [actor(e), ' has removed the queue ', name(e.queue)],
+	'queue.purged': (e) => [actor(e), ` has purged ${count(e.messages, `${e.only} message`, `${e.only} messages`)} from `, name(e.queue)],
 	'directory.removed': (e) => [actor(e), ' has removed a directory ', name(e.key || '')],
 	'access.denied': (e) => [actor(e), ' was refused, as it lacks ', name(e.needs)],
 	'lock.deadlock': (e) => [`${count(e.length, 'program', 'programs')} would wait for each other: `,
