@@ -168,7 +168,7 @@ static const struct cli_option push_options[] = {
 		AT(delay_ms), RANGE_SECONDS},
 	{"at", 0, "TIME", "the messages join the queue at this time, such as 18:30 or '2030-01-31 06:00'", AT(at)},
 	{"unique", 0, "KEY", "add nothing while the queue has a message with this key", AT(unique)},
-	{"wait", 0, NULL, "wait until these jobs are done; exit with 1 if one has died", AT(wait)},
+	{"wait", 0, NULL, "wait for room, then for these jobs; fail unless all are done", AT(wait)},
 	ROW_TIMEOUT("with --wait: exit with 124 after this long"),
 	{0},
 };
@@ -295,7 +295,7 @@ const struct command commands[] = {
 	{"queue pause", "NAME", "stop delivering messages; pushes are still accepted",
 		ctl_queue_pause, NULL, NAMES_QUEUE},
 	{"queue resume", "NAME", "deliver messages again", ctl_queue_resume, NULL, NAMES_QUEUE},
-	{"queue wait", "NAME", "wait until all messages are done; exit with 1 if one has died",
+	{"queue wait", "NAME", "wait until no message is left; exit with 1 if one has died",
 		ctl_queue_wait, wait_options, NAMES_QUEUE},
 	{"queue set", "NAME", "change the settings of a queue",
 		ctl_queue_set, set_options, NAMES_QUEUE},

@@ -2,7 +2,8 @@
  * push.c - coordctl queue push: sends the messages that are at hand in one request.
  *
  * A batch is pushed whole or not at all. If the node refuses it, its messages are sent one by one:
- * so a list fills a queue up to its limit.
+ * so a list fills a queue up to its limit. With --wait, a full queue gets as many as it has room
+ * for, until it has them all. Only messages that were refused are sent again.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -29,7 +30,11 @@ struct pusher {
 	char *texts[BATCH_MESSAGES]; /* owned: the messages of the batch, in base64 */
 	size_t n;
 	size_t bytes;
-	struct id_range *ranges; /* owned; with --wait, of what was pushed */
+	bool warned_of_blank;
+	/* With --wait. */
+	struct wait_mark before;
+	uint64_t wait_ms;        /* what is left of --timeout */
+	struct id_range *ranges; /* owned: of what was pushed */
 	size_t n_ranges;
 };
 
@@ -87,10 +92,11 @@ static void note_pushed(struct pusher *p, const struct answer *a, size_t n)
 	}
 }
 
-/* false: the node has refused these messages, of which there are several. */
-static bool send_some(struct pusher *p, size_t from, size_t n)
+/* Returns 0 if the messages were pushed. If the node has refused them, returns how many to try at a
+ * time, or ends the process. */
+static size_t send_some(struct pusher *p, size_t from, size_t n)
 {
-	struct answer a = {0};
+	CLEANUP(answer_fini) struct answer a = {0};
 	int rc = client_ask(p->client, "/queue/push", body_of(p, from, n), CLIENT_PATIENCE_MS, &a);
 
 	if (rc < 0 && client_unanswered(p->client)) {
@@ -108,23 +114,30 @@ static bool send_some(struct pusher *p, size_t from, size_t n)
 			"may have been pushed twice\n",
 			p->ctl->operands[0], p->pushed + 1, p->pushed + n);
 	}
+	if (p->ctl->wait && a.status == 409 && strcmp(ctl_text(a.json, "error"), "full") == 0) {
+		(void)fflush(stdout); /* the ids, for a program that watches */
+		return wait_for_room(p->ctl, p->client, &p->before, &p->wait_ms);
+	}
 	if (n > 1 && (a.status == 400 || a.status == 409 || a.status == 413 || a.status == 507)) {
-		answer_fini(&a);
-		return false;
+		return 1;
 	}
 	if (a.status != 200) {
 		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
 	}
 	note_pushed(p, &a, n);
-	answer_fini(&a);
-	return true;
+	return 0;
 }
 
 static void flush(struct pusher *p)
 {
-	if (p->n > 0 && !send_some(p, 0, p->n)) {
-		for (size_t i = 0; i < p->n; i++) {
-			(void)send_some(p, i, 1); /* succeeds, or ends the process */
+	for (size_t from = 0, most = p->n; from < p->n;) {
+		const size_t n = MIN(most, p->n - from);
+		const size_t fewer = send_some(p, from, n);
+
+		if (fewer == 0) {
+			from += n;
+		} else {
+			most = fewer;
 		}
 	}
 	while (p->n > 0) {
@@ -163,6 +176,21 @@ static int next_byte(struct pusher *p, struct input *in)
 	return input_getc(in);
 }
 
+/* Call it for each line before it is added. */
+static void warn_if_blank(struct pusher *p, const char *line, size_t len)
+{
+	while (len > 0 && (line[len - 1] == ' ' || line[len - 1] == '\t')) {
+		len--;
+	}
+	if (len == 0 && !p->warned_of_blank) {
+		p->warned_of_blank = true;
+		(void)fprintf(stderr,
+			"coordctl: line %zu is blank, and each blank line becomes a message: awk "
+			"NF leaves them out\n",
+			p->pushed + p->n + 1);
+	}
+}
+
 /* Add each line as a message, or the whole input as one. Lines may end with CR LF. */
 static void add_input(struct pusher *p)
 {
@@ -189,7 +217,10 @@ static void add_input(struct pusher *p)
 		if (!whole && byte == '\n' && len > 0 && data[len - 1] == '\r') {
 			len--;
 		}
-		if (len > 0 || byte != EOF || whole) {
+		if (whole) {
+			add(p, data, len);
+		} else if (len > 0 || byte != EOF) {
+			warn_if_blank(p, data, len);
 			add(p, data, len);
 		}
 	} while (byte != EOF);
@@ -205,9 +236,9 @@ static void make_queue(struct pusher *p)
 
 int ctl_queue_push(const struct ctl *ctl)
 {
-	struct pusher p = {.ctl = ctl, .client = client_new(ctl->socket)};
+	struct pusher p = {
+		.ctl = ctl, .client = client_new(ctl->socket), .wait_ms = ctl->timeout_ms};
 	char **messages = ctl->operands + 1;
-	struct wait_mark before = {0};
 	int status = CTL_OK;
 
 	if (ctl->timeout_ms != CTL_UNSET && !ctl->wait) {
@@ -222,7 +253,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	if (ctl->wait) {
 		make_queue(&p);
-		before = wait_mark_of(p.client, ctl->operands[0]);
+		p.before = wait_mark_of(p.client, ctl->operands[0]);
 	}
 	if (*messages == NULL) {
 		add_input(&p);
@@ -236,7 +267,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	if (ctl->wait) {
 		(void)fflush(stdout); /* the ids, for a program that watches */
-		status = wait_for_pushed(ctl, p.client, &before, p.ranges, p.n_ranges);
+		status = wait_for_pushed(ctl, p.client, &p.before, p.wait_ms, p.ranges, p.n_ranges);
 	}
 	free(p.ranges);
 	client_free(p.client);

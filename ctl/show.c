@@ -41,6 +41,8 @@ static void print_state(const cJSON *m)
 		print_worker(cJSON_GetObjectItemCaseSensitive(m, "worker"));
 	} else if (strcmp(state, "delayed") == 0) {
 		(void)printf("delayed until %s", table_time(ctl_number(m, "due") * 1000, when));
+	} else if (ctl_is(m, "removed")) {
+		(void)printf("gone: removed before it was done");
 	} else {
 		(void)printf("%s", strcmp(state, "gone") == 0
 					   ? "gone: done, removed, or never in this queue"

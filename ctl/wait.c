@@ -3,9 +3,12 @@
  */
 #include "ctl/wait.h"
 
+#include <poll.h>
 #include <stdio.h>
 
 #include "ctl/message.h"
+
+#define ROOM_POLL_MS 100u /* the longest pause between two looks at a full queue; arbitrary */
 
 struct wait {
 	struct client *client;
@@ -13,10 +16,17 @@ struct wait {
 	uint64_t end_ms;
 };
 
-static struct wait wait_of(const struct ctl *ctl, struct client *c)
+static struct wait wait_of(const struct ctl *ctl, struct client *c, uint64_t timeout_ms)
 {
 	return (struct wait){c, ctl->operands[0],
-		ctl->timeout_ms == CTL_UNSET ? UINT64_MAX : ctl_now_ms() + ctl->timeout_ms};
+		timeout_ms == CTL_UNSET ? UINT64_MAX : ctl_now_ms() + timeout_ms};
+}
+
+static uint64_t time_left_ms(const struct wait *w)
+{
+	const uint64_t now_ms = ctl_now_ms();
+
+	return w->end_ms - MIN(now_ms, w->end_ms);
 }
 
 static void add_id(cJSON *body, const char *field, uint64_t id)
@@ -29,7 +39,7 @@ static void add_id(cJSON *body, const char *field, uint64_t id)
 static struct answer ask(const struct wait *w, const struct id_range *range, uint64_t max_ms)
 {
 	for (;;) {
-		const uint64_t wait_ms = MIN(w->end_ms - MIN(ctl_now_ms(), w->end_ms), max_ms);
+		const uint64_t wait_ms = MIN(time_left_ms(w), max_ms);
 		cJSON *body = message_queue(w->queue);
 		struct answer a = {0};
 		int rc;
@@ -54,49 +64,76 @@ static bool goes_on(const struct wait *w, const struct answer *a)
 	return !ctl_is(a->json, "empty") && ctl_now_ms() < w->end_ms;
 }
 
+/* What has become of the messages. */
+struct fates {
+	unsigned long long left, died, removed, unknown;
+};
+
+static void tell(const char *queue, unsigned long long n, const char *one, const char *many,
+	const char *rest)
+{
+	if (n > 0) {
+		(void)fprintf(
+			stderr, "coordctl: %s: %llu %s%s\n", queue, n, n == 1 ? one : many, rest);
+	}
+}
+
 /* Returns the exit status. */
-static int report(const struct ctl *ctl, unsigned long long left, unsigned long long died)
+static int report(const struct ctl *ctl, const struct fates *f)
 {
 	const char *queue = ctl->operands[0];
 
 	if (ctl->json) {
-		(void)printf("{\"left\":%llu,\"died\":%llu}\n", left, died);
-	} else if (left > 0) {
+		(void)printf("{\"left\":%llu,\"died\":%llu", f->left, f->died);
+		if (f->removed + f->unknown > 0) {
+			(void)printf(",\"removed\":%llu,\"unknown\":%llu", f->removed, f->unknown);
+		}
+		(void)puts("}");
+	} else if (f->left > 0) {
 		(void)fprintf(stderr, "coordctl: %s: %s%llu %s not done yet\n", queue,
-			ctl->wait && left > 1 ? "up to " : "", left,
-			left == 1 ? "message is" : "messages are");
-	} else if (died > 0) {
-		(void)fprintf(stderr, "coordctl: %s: %llu %s died: see 'coordctl queue dead'\n",
-			queue, died, died == 1 ? "message has" : "messages have");
+			ctl->wait && f->left > 1 ? "up to " : "", f->left,
+			f->left == 1 ? "message is" : "messages are");
+	} else {
+		tell(queue, f->died, "message has", "messages have",
+			" died: see 'coordctl queue dead'");
 	}
-	return left > 0 ? CTL_OVERTIME : died > 0 ? CTL_NO : CTL_OK;
+	tell(queue, f->removed, "message was", "messages were", " removed or purged, and not done");
+	tell(queue, f->unknown, "message is", "messages are",
+		" gone, perhaps without being done: the queue's record of removals does not go "
+		"back so far");
+	if (f->left > 0) {
+		return CTL_OVERTIME;
+	}
+	return f->died > 0 ? CTL_NO : f->removed + f->unknown > 0 ? CTL_FAILED : CTL_OK;
 }
 
 /* --- for a queue ----------------------------------------------------------------------- */
 
-static void warn_of_dead(const char *queue, unsigned long long dead)
+static uint64_t growth(const struct answer *a, const char *field, uint64_t before)
 {
-	if (dead > 0) {
-		(void)fprintf(stderr,
-			"coordctl: %s: %llu %s died before this wait, which the exit status does "
-			"not show: see 'coordctl queue dead'\n",
-			queue, dead, dead == 1 ? "message has" : "messages have");
-	}
+	return MAX(answer_u64(a, field), before) - before;
 }
 
 int ctl_queue_wait(const struct ctl *ctl)
 {
-	const struct wait w = wait_of(ctl, client_new(ctl->socket));
+	const struct wait w = wait_of(ctl, client_new(ctl->socket), ctl->timeout_ms);
 	struct answer a = message_ask(w.client, "/queue/wait", message_queue(w.queue), w.queue);
-	const uint64_t before = answer_u64(&a, "died");
+	const uint64_t died = answer_u64(&a, "died");
+	const uint64_t removed =
+		cJSON_HasObjectItem(a.json, "removed") ? answer_u64(&a, "removed") : UINT64_MAX;
 	int status;
 
-	warn_of_dead(w.queue, (unsigned long long)ctl_number(a.json, "dead"));
+	tell(w.queue, (unsigned long long)ctl_number(a.json, "dead"), "message has",
+		"messages have",
+		" died before this wait, which the exit status does not show: see 'coordctl queue "
+		"dead'");
 	while (goes_on(&w, &a)) {
 		answer_fini(&a);
 		a = ask(&w, NULL, WAIT_MAX_MS);
 	}
-	status = report(ctl, answer_u64(&a, "left"), MAX(answer_u64(&a, "died"), before) - before);
+	tell(w.queue, growth(&a, "removed", removed), "message was", "messages were",
+		" removed or purged during this wait, which the exit status does not show");
+	status = report(ctl, &(struct fates){answer_u64(&a, "left"), growth(&a, "died", died)});
 	answer_fini(&a);
 	client_free(w.client);
 	return status;
@@ -135,8 +172,9 @@ static void expect_same_queue(const struct wait *w, const struct answer *a, uint
 	}
 }
 
-/* A dead letter that was removed leaves no trace but the count of deaths. So jobs that are gone
- * are known to be done only if each death since the push still has its dead letter. */
+/* For older nodes, on which a dead letter that was removed leaves no trace but the count of deaths.
+ * So jobs that are gone are known to be done only if each death since the push still has its dead
+ * letter. */
 static void expect_no_hidden_death(const struct wait *w, const struct wait_mark *before)
 {
 	CLEANUP(answer_fini) struct answer a = ask(w, NULL, 0);
@@ -151,11 +189,40 @@ static void expect_no_hidden_death(const struct wait *w, const struct wait_mark 
 	}
 }
 
-int wait_for_pushed(const struct ctl *ctl, struct client *c, const struct wait_mark *before,
-	const struct id_range *ranges, size_t n)
+/* Asking costs no entry of the log, as a refused push would. */
+size_t wait_for_room(
+	const struct ctl *ctl, struct client *c, const struct wait_mark *before, uint64_t *left_ms)
 {
-	const struct wait w = wait_of(ctl, c);
-	uint64_t left = 0, died = 0;
+	const struct wait w = wait_of(ctl, c, *left_ms);
+	uint64_t room = 0;
+
+	for (uint64_t pause_ms = 1; room == 0; pause_ms = MIN(2 * pause_ms, ROOM_POLL_MS)) {
+		CLEANUP(answer_fini) struct answer a = {0};
+
+		(void)poll(NULL, 0, (int)pause_ms);
+		a = ask(&w, NULL, 0);
+		expect_same_queue(&w, &a, before->serial);
+		if (cJSON_HasObjectItem(a.json, "room")) {
+			room = answer_u64(&a, "room");
+		} else { /* the limit is gone, or the node is older: try now and then */
+			room = answer_u64(&a, "left") == 0 || pause_ms == ROOM_POLL_MS;
+		}
+		if (room == 0 && time_left_ms(&w) == 0) {
+			ctl_fail(CTL_OVERTIME,
+				"%s: the queue is still full, so not all messages were pushed",
+				w.queue);
+		}
+	}
+	*left_ms = *left_ms == CTL_UNSET ? CTL_UNSET : time_left_ms(&w);
+	return room;
+}
+
+int wait_for_pushed(const struct ctl *ctl, struct client *c, const struct wait_mark *before,
+	uint64_t left_ms, const struct id_range *ranges, size_t n)
+{
+	const struct wait w = wait_of(ctl, c, left_ms);
+	struct fates f = {0};
+	bool untold = false;
 
 	for (const struct id_range *range = ranges; range < ranges + n; range++) {
 		struct answer a = {0};
@@ -165,12 +232,19 @@ int wait_for_pushed(const struct ctl *ctl, struct client *c, const struct wait_m
 			a = ask(&w, range, WAIT_MAX_MS);
 			expect_same_queue(&w, &a, before->serial);
 		} while (goes_on(&w, &a));
-		left += answer_u64(&a, "left");
-		died += answer_u64(&a, "died");
+		f.left += answer_u64(&a, "left");
+		f.died += answer_u64(&a, "died");
+		f.removed += answer_u64(&a, "removed");
+		f.unknown += answer_u64(&a, "unknown");
+		untold = untold || !cJSON_HasObjectItem(a.json, "removed");
 		answer_fini(&a);
 	}
-	if (n > 0 && left == 0 && died == 0) {
+	if (untold && f.left + f.died + f.removed + f.unknown == 0) {
 		expect_no_hidden_death(&w, before);
+		(void)fprintf(stderr,
+			"coordctl: %s: the jobs have ended, but the node is too old to tell "
+			"whether one was removed or purged: upgrade it\n",
+			w.queue);
 	}
-	return report(ctl, left, died);
+	return report(ctl, &f);
 }

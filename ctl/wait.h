@@ -1,5 +1,5 @@
 /*
- * wait.h - coordctl queue push --wait: waits until the messages of a push are done or dead.
+ * wait.h - coordctl queue push --wait: waits until the messages of a push have ended.
  */
 #ifndef COORDFS_CTL_WAIT_H
 #define COORDFS_CTL_WAIT_H
@@ -21,8 +21,12 @@ struct wait_mark {
 
 /* Call it before the push, for a queue that exists. */
 struct wait_mark wait_mark_of(struct client *c, const char *queue);
+/* After a full queue has refused a push: returns how many messages to try next. Takes the time of
+ * the wait off *left_ms, unless that is CTL_UNSET, and ends the process when none is left. */
+size_t wait_for_room(
+	const struct ctl *ctl, struct client *c, const struct wait_mark *before, uint64_t *left_ms);
 /* Returns the exit status. */
 int wait_for_pushed(const struct ctl *ctl, struct client *c, const struct wait_mark *before,
-	const struct id_range *ranges, size_t n);
+	uint64_t left_ms, const struct id_range *ranges, size_t n);
 
 #endif

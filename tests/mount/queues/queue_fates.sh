@@ -224,7 +224,7 @@ a_push_does_not_take_a_removed_dead_letter_for_done() {
 		wait_until 10 texts_are dead hidden ""
 		touch go
 		expect_status 125 wait $pusher
-		grep 'dead letters were removed' said
+		grep '1 message was removed or purged' said
 	done
 	# The dead letter of another push leaves no doubt while it is there.
 	ctl queue push hidden false

@@ -90,7 +90,7 @@ a_path_is_no_name() {
 }
 
 a_list_may_end_its_lines_with_cr() {
-	printf 'cat\r\rdog\r' | is_silent 0 coordctl queue push mac
+	printf 'cat\r\rdog\r' | says 0 'line 2 is blank' coordctl queue push mac
 	printf '\xef\xbb\xbffox\rowl' | is_silent 0 coordctl queue push mac
 	expect_equal "cat,,dog,fox,owl" "$(paste -s -d , "$(queue 1 mac@drain)")" "jobs"
 	printf 'cat\rdog\n' | says 0 'carriage return' coordctl queue push mac
