@@ -18,7 +18,7 @@ BELOW = {
     "core/base": ["core", "core/raft", "core/state"],
     "core/store": PART,
     "core/locks": PART,
-    "core/queues": PART + ["core/store"],
+    "core/queues": PART + ["core/store", "core/cache"],
     "core/cache": PART + ["core/store"],
     "core/clients": PART + ["core/store", "core/queues"],
     "core/reports": PART + ["core/store", "core/locks", "core/queues", "core/cache"],

@@ -107,6 +107,8 @@ struct node {
 	const struct core_token *(*token_of)(const struct node *n, uint64_t client);
 	/* Given by node.c: reports that the client's token lacks a right. */
 	void (*denied)(struct node *n, uint64_t client, const struct access *lacks);
+	/* Given by node.c: a change of a value that was made here is lost, but not the session. */
+	void (*write_lost)(struct node *n);
 	/* Given by node.c: reports changes of locks that are delegated to this node. */
 	struct state_hooks local_hooks;
 

@@ -36,6 +36,14 @@ bool caches_are_closed(const struct node *n);
 bool caches_dirty(const struct node *n);
 void caches_fini(struct node *n);
 
+/* The number of the last change of a value that this node's front-ends have made; 0: none. */
+uint64_t caches_last_change(const struct node *n);
+/* Does main memory have all these changes up to that number? Lost ones count as written, after
+ * node->write_lost() or the loss of the session. */
+bool caches_have_written(struct node *n, uint64_t change);
+/* Write them back now. Values that are held back stay so. */
+void caches_hurry(struct node *n, uint64_t change);
+
 /* Requests for a line have long been waiting for a node that does not give it back. */
 struct cache_stall {
 	uint64_t node; /* 0: the entry is free */

@@ -21,6 +21,7 @@ void image_hold(struct node *n, struct cache_image *im)
 		im->before = im->is;
 		im->before.data = core_data_ref(im->is.data);
 	}
+	im->before_change = n->caches->last_change;
 	im->held_since_ms = n->now_ms;
 	im->held_until_ms = n->now_ms + CORE_CACHE_HOLD_MS;
 }

@@ -185,6 +185,9 @@ void image_drop(struct node *n, struct cache_image *im, enum status st)
 static void lost(struct node *n, struct cache_image *im)
 {
 	n->caches->counters.lost++;
+	if (n->lease.session != 0 && image_has_own_changes(n, im)) {
+		n->write_lost(n);
+	}
 	if (n->listener.cache_lost != NULL) {
 		n->listener.cache_lost(n->listener.ctx, im->is.file);
 	}
@@ -459,14 +462,15 @@ static void choose_base(struct cache_image *im, const struct cache_value *what)
 	}
 }
 
-/* The store has refused the bytes, and another node or a removal waits for them. They then go into
- * the log: otherwise nobody could read the value, or remove it to make room. */
+/* The store has refused the bytes, and another node, a removal or an acknowledgement waits for
+ * them. They then go into the log: otherwise nobody could read the value, or make room. */
 static bool must_bypass_store(const struct cache_image *im)
 {
 	const struct cache_line *l = im->line;
 
-	return im->failed == ST_NO_SPACE && ((l->leaving && l->recall != RECALL_EVICT) ||
-						    (l->pinned != NULL && l->pinned->removes));
+	return im->failed == ST_NO_SPACE &&
+	       ((l->leaving && l->recall != RECALL_EVICT) ||
+		       (l->pinned != NULL && l->pinned->removes) || image_is_awaited(im->node, im));
 }
 
 void image_write(struct node *n, struct cache_image *im)
@@ -485,6 +489,7 @@ void image_write(struct node *n, struct cache_image *im)
 	im->since_ms = held ? im->held_since_ms : im->since_ms;
 	im->flight = *what;
 	im->flight.data = core_data_ref(what->data);
+	im->flight_change = held ? im->before_change : n->caches->last_change;
 	im->flight_show = im->show;
 	im->at = 0;
 	im->begun = im->sent = false;
@@ -623,7 +628,7 @@ static void arrived(struct node *n, struct cache_image *im)
 	n->caches->counters.written_back++;
 	answer_syncs(n, im, ST_OK);
 	line_queue(n, im->line); /* a change of its name may wait for this */
-	if (!settle(n, im) && (im->syncs != NULL || im->line->leaving)) {
+	if (!settle(n, im) && (im->syncs != NULL || im->line->leaving || image_is_awaited(n, im))) {
 		image_write(n, im);
 	}
 }
@@ -664,9 +669,14 @@ static void go_on(struct node *n, struct cache_image *im)
 		drop_loads(n, im);
 	}
 	fly(n, im);
-	if (im->n_flying == 0) {
-		(im->failed == ST_OK ? arrived : refused)(n, im);
+	if (im->n_flying > 0) {
+		return;
 	}
+	/* A later write of another node, which includes this one, may have come first. */
+	if (main_revision(n, im->is.file) >= im->flight.revision) {
+		im->written = MAX(im->written, im->flight_change);
+	}
+	(im->failed == ST_OK ? arrived : refused)(n, im);
 }
 
 static void landed(struct node *n, void *arg, const struct command *c)
@@ -765,7 +775,7 @@ static void image_tick(struct node *n, struct cache_image *im)
 	if (im->line->pinned != NULL) {
 		line_queue(n, im->line); /* the change of names may wait for this */
 	}
-	if (im->line->leaving || im->syncs != NULL || n->stopping ||
+	if (im->line->leaving || im->syncs != NULL || n->stopping || image_is_awaited(n, im) ||
 		(owed && n->now_ms >= im->since_ms + n->o.writeback_ms / 2)) {
 		image_write(n, im);
 	}

@@ -12,6 +12,7 @@
  *   hold.c    values that are held back from other nodes
  *   losses.c  values that have lost bytes
  *   image.c   changes that main memory lacks, and their write-back
+ *   written.c up to which change of this node main memory is complete
  *   bytes.c   bytes that main memory has in the store, fetched with a line
  *   home.c    the home's side: the holders of each line, and the requests for it
  *   sync.c    a new view: each node lists its lines to their homes
@@ -142,15 +143,19 @@ struct cache_image {
 	bool hidden;   /* hidden in main memory, which removes it with the session of its creator */
 	uint64_t owed; /* this node must write it back up to this revision */
 	uint64_t since_ms; /* oldest owed change not in flight, or the image's arrival */
+	uint64_t own;      /* revision of the last change that was made here; 0: none */
+	uint64_t written;  /* main memory has those changes up to this caches->last_change */
 	/* core_cache_release() */
 	uint64_t held_until_ms; /* 0: it is not held */
 	uint64_t held_since_ms;
+	uint64_t before_change;    /* caches->last_change when the hold began */
 	struct cache_value before; /* while held: the former value; data NULL: nothing to write */
 
 	struct core_data *base; /* owned: main memory's bytes at `base_revision`, if not 0 */
 	uint64_t base_revision;
 	struct cache_value flight; /* data NULL: nothing is in flight */
 	uint64_t flight_since_ms;
+	uint64_t flight_change; /* `written` once main memory has the flight */
 	bool flight_show;
 	size_t at;                /* the next piece of the flight to look at */
 	bool begun;               /* its first command was made */
@@ -300,6 +305,9 @@ struct caches {
 	uint64_t last_new_ms;        /* when a new value was last released; 0: never */
 	uint64_t deferred;           /* a new value that is not written yet: hold.c; 0: none */
 	uint64_t full_ms;            /* until then, the store counts as full */
+	uint64_t last_change;        /* counts the changes of values that were made here */
+	uint64_t written;            /* no image has a change up to this one that is not written */
+	uint64_t awaited;            /* changes up to this one are written without delay */
 
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;
@@ -445,6 +453,14 @@ void cache_value_to_wire(
 	const struct cache_value *from, Wire__CacheValue *to, Wire__ValueAttr *ret_attr);
 /* Replaces `to`. */
 void cache_value_set(struct cache_value *to, const Wire__CacheValue *from);
+
+/* written.c */
+/* Does main memory lack a change of the image that was made here? */
+bool image_has_own_changes(const struct node *n, const struct cache_image *im);
+/* A front-end has changed the image. */
+void image_count_change(struct node *n, struct cache_image *im);
+/* Does main memory lack a change of the image that caches_hurry() has asked for? */
+bool image_is_awaited(const struct node *n, const struct cache_image *im);
 
 /* hold.c */
 void image_hold(struct node *n, struct cache_image *im);

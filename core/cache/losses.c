@@ -28,6 +28,7 @@ void losses_journal(const struct node *n, uint64_t file)
 
 	w.file = file;
 	w.revision = MAX(l != NULL ? l->revision : 0, im != NULL ? im->owed : 0);
+	w.unwritten = im != NULL && image_has_own_changes(n, im);
 	if (w.revision != 0) {
 		node_save(n, JOURNAL_LOSS, file, &w.base);
 	} else {

@@ -301,6 +301,7 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 	}
 	core_cache_attr_set(&im->is.attr, set, &change->attr);
 	value_attr_changed(&im->is.attr, n->unix_ms);
+	image_count_change(n, im);
 	image_changed(n, im);
 }
 

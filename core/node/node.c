@@ -361,6 +361,7 @@ static void wire_up(struct node *n)
 	n->rights_of = routes_rights;
 	n->token_of = routes_token;
 	n->denied = denied_report;
+	n->write_lost = queues_write_lost;
 }
 
 static int start_raft(struct node *n, const struct node_start *start)

@@ -92,13 +92,33 @@ static void discard_open_files(struct node *n)
 	}
 }
 
+/* The same as queues_write_lost(), for the predecessor's messages in flight. */
+static void inherit_lost_write(struct node *n)
+{
+	const struct inherited *pops = inherited(n, JOURNAL_POP);
+
+	for (size_t i = 0; i < pops->n; i++) {
+		Wire__SavedPop *pop = pops->messages[i];
+
+		if (!pop->write_lost) {
+			pop->write_lost = true;
+			node_save(n, JOURNAL_POP, pops->ids[i], &pop->base);
+		}
+	}
+}
+
 /* These count however this process goes on. The cache keeps their records. */
 static void inherit_losses(struct node *n)
 {
 	struct inherited *losses = inherited(n, JOURNAL_LOSS);
 
 	for (size_t i = 0; i < losses->n; i++) {
-		caches_inherit_loss(n, losses->messages[i]);
+		const Wire__SavedLoss *loss = losses->messages[i];
+
+		if (loss->unwritten) {
+			inherit_lost_write(n); /* first: the cache's new record does not say so */
+		}
+		caches_inherit_loss(n, loss);
 	}
 	inherited_fini(losses);
 }

@@ -5,13 +5,21 @@
  * meanwhile: a reader may be done with thousands of messages during one commit. Unless pushers may
  * wait for room, acks are not urgent: they are sent with the next urgent command, or at the
  * leader's next tick.
+ *
+ * An ack is submitted only when main memory has all changes of values that this node made before
+ * it, as any of them may be the job's result. If such a change is lost, the job is delivered again:
+ * with the session, or by queues_write_lost(). The message stays in flight while its ack waits, so
+ * the owner is told that other readers need not wait for it, and that it cannot time out.
  */
 #include <utlist.h>
 
+#include "core/cache/caches.h"
 #include "core/queues/internal.h"
 
 #define ACKS_MAX 4096    /* in one command; arbitrary */
 #define ACKS_URGENT 1024 /* so many do not wait for a tick, or their pops would pile up */
+/* An ack that is not urgent lets writes gather for so long before it hurries them. Arbitrary. */
+#define GATHER_MS 50
 
 static struct queue_acks *acks_find(const struct node *n, uint64_t queue)
 {
@@ -42,12 +50,16 @@ void acks_add(struct node *n, struct core_pop *p)
 		DL_APPEND(n->queues->acks_due, a);
 	}
 	DL_APPEND2(a->pops, p, work_prev, work_next);
+	n->queues->n_acks++;
+	p->change = caches_last_change(n);
+	p->acked_ms = n->now_ms;
 }
 
 static void take_out(struct node *n, struct queue_acks *a, struct core_pop *p)
 {
 	DL_DELETE2(a->pops, p, work_prev, work_next);
 	p->work_prev = p->work_next = NULL;
+	n->queues->n_acks--;
 	if (a->pops == NULL) {
 		DL_DELETE(n->queues->acks_due, a);
 	}
@@ -78,6 +90,11 @@ static bool is_urgent(const struct node *n, uint64_t queue)
 	return q != NULL && (q->attr.max_depth != 0 || q->n_keys != 0);
 }
 
+static bool waits(struct node *n, const struct core_pop *p)
+{
+	return !caches_have_written(n, p->change);
+}
+
 static void submit(struct node *n, struct queue_acks *a)
 {
 	uint64_t ids[ACKS_MAX];
@@ -89,7 +106,7 @@ static void submit(struct node *n, struct queue_acks *a)
 	w.queue = a->queue;
 	w.ids = ids;
 	w.attempts = attempts;
-	while ((p = a->pops) != NULL && w.n_ids < ACKS_MAX) {
+	while ((p = a->pops) != NULL && w.n_ids < ACKS_MAX && !waits(n, p)) {
 		ids[w.n_ids++] = p->id;
 		attempts[w.n_attempts++] = p->attempt;
 		take_out(n, a, p);
@@ -100,6 +117,44 @@ static void submit(struct node *n, struct queue_acks *a)
 	pops_end(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, &w), ends);
 	if (w.n_ids < ACKS_URGENT && !is_urgent(n, w.queue)) {
 		submit_patient(n);
+	}
+}
+
+/* Without this limit, a fast reader would get ST_NO_SPACE while a value is held back. */
+bool acks_are_piled_up(const struct node *n)
+{
+	return n->queues->n_acks >= CORE_POPS_MAX / 2;
+}
+
+void acks_tick(struct node *n)
+{
+	struct queue_acks *a;
+
+	DL_FOREACH (n->queues->acks_due, a) {
+		struct core_pop *last = a->pops->work_prev;
+
+		/* Backwards, a utlist is a ring: this ends at `last` again, at the latest. */
+		for (struct core_pop *p = last; !p->deferred && waits(n, p); p = p->work_prev) {
+			pop_defer(n, p);
+		}
+		if (last->deferred && n->now_ms >= a->pops->acked_ms + GATHER_MS) {
+			caches_hurry(n, last->change);
+		}
+	}
+}
+
+void acks_turn(struct node *n)
+{
+	struct queue_acks *a, *next;
+
+	DL_FOREACH_SAFE (n->queues->acks_due, a, next) {
+		while (a->pops != NULL && (a->n_flying == 0 || n->stopping) && !waits(n, a->pops)) {
+			submit(n, a);
+		}
+		if (a->pops != NULL && waits(n, a->pops) &&
+			(n->queues->n_acks >= ACKS_URGENT || is_urgent(n, a->queue))) {
+			caches_hurry(n, a->pops->change);
+		}
 	}
 }
 
@@ -145,16 +200,5 @@ void leaving_end(struct node *n, struct core_pop *p)
 	if (l->n == 0) {
 		HASH_DEL(n->queues->leaving, l);
 		free(l);
-	}
-}
-
-void acks_turn(struct node *n)
-{
-	struct queue_acks *a, *next;
-
-	DL_FOREACH_SAFE (n->queues->acks_due, a, next) {
-		while (a->pops != NULL && (a->n_flying == 0 || n->stopping)) {
-			submit(n, a);
-		}
 	}
 }

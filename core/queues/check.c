@@ -175,6 +175,7 @@ static size_t check_acks(const struct node *n)
 	const struct core_pop *p;
 	size_t flying = 0;
 	size_t due = 0;
+	size_t acks = 0;
 
 	for (a = n->queues->acks; a != NULL; a = a->hh.next) {
 		ASSERT(a->pops != NULL || a->n_flying > 0);
@@ -182,6 +183,7 @@ static size_t check_acks(const struct node *n)
 		DL_FOREACH2 (a->pops, p, work_next) {
 			ASSERT(p->state == POP_ENDING);
 			ASSERT(p->queue == a->queue);
+			acks++;
 		}
 		flying += a->n_flying;
 		due += a->pops != NULL;
@@ -191,6 +193,7 @@ static size_t check_acks(const struct node *n)
 		due--;
 	}
 	ASSERT(due == 0);
+	ASSERT(acks == n->queues->n_acks);
 	return flying;
 }
 

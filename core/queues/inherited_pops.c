@@ -51,6 +51,8 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	to->ahead = p->ahead;
 	to->done = p->state == POP_ENDING;
 	to->failed = p->state == POP_FAILING;
+	to->write_lost = p->write_lost;
+	to->public_id = p->public_id;
 	to->delay_ms = p->delay_ms;
 	to->reason = wire_name(p->reason.data, p->reason.len);
 	to->first = p->first;
@@ -68,7 +70,6 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	/* Only a message that is still in flight needs the store's bytes. */
 	if (p->bytes != NULL && core_pop_message(core_of_node(p->node), p, &m)) {
 		to->stored = true;
-		to->public_id = m.public_id;
 		to->data = (ProtobufCBinaryData){.data = p->bytes, .len = m.len};
 	}
 }

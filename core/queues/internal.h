@@ -116,16 +116,21 @@ struct core_pop {
 	uint64_t reader; /* 0: a reader that does not read ahead */
 	bool wait;
 	bool ahead;
-	bool answering; /* on queues->pop_answers */
-	bool unread;    /* the front-end could not read its damaged message: an ack returns it */
-	bool missing;   /* FAILING, because the store did not have the message */
-	bool buried;    /* FAILING, and the message goes to the dead letters */
-	bool orphan;    /* HELD, from the former process: inherited_pops.c */
-	bool leaving;   /* counted in queues->leaving, with leaving_bytes */
+	bool answering;  /* on queues->pop_answers */
+	bool unread;     /* the front-end could not read its damaged message: an ack returns it */
+	bool missing;    /* FAILING, because the store did not have the message */
+	bool buried;     /* FAILING, and the message goes to the dead letters */
+	bool orphan;     /* HELD, from the former process: inherited_pops.c */
+	bool leaving;    /* counted in queues->leaving, with leaving_bytes */
+	bool write_lost; /* HELD: an ack counts as a failure, see queues_write_lost() */
+	bool deferred;   /* ENDING: the owner was told that the ack waits for writes */
 	size_t leaving_bytes;
+	uint64_t change;    /* ENDING: caches_last_change() at the ack */
+	uint64_t acked_ms;  /* ENDING */
 	uint64_t failed_at; /* with `missing`: index of the entry that ended the delivery */
 	uint64_t asked_ms;
-	uint64_t id; /* of the message, from GIVEN on */
+	uint64_t id;        /* of the message, from GIVEN on */
+	uint64_t public_id; /* from HELD on; 0: the predecessor has not saved it */
 	uint64_t given_ms;
 	uint64_t delay_ms;           /* FAILING: before the next delivery */
 	struct wire_buf reason;      /* of its failure */
@@ -138,8 +143,7 @@ struct core_pop {
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
 	/* On a client, whose state has no messages: what the owner and the feed have said. */
 	struct message message; /* without `data` */
-	uint64_t public_id;
-	bool removed; /* by a user */
+	bool removed;           /* by a user */
 	enum status status;
 	core_pop_fn *done;
 	void *arg;
@@ -164,6 +168,7 @@ struct pop_return {
 	uint64_t pop;
 	uint64_t index; /* as in QueueReturn */
 	bool kept;
+	bool done;
 };
 
 /* --- the owner's side ----------------------------------------------------------------------- */
@@ -190,6 +195,7 @@ struct delivery {
 	uint64_t reader; /* a reader of key.node; 0: one that does not read ahead */
 	bool ahead;      /* WAITS, FLIES */
 	bool no_wait;
+	bool done;          /* FLIES: as in QueueHeldPop */
 	bool confirmed;     /* the consumer has listed this delivery */
 	bool voided;        /* FLIES: the message goes back when `void_at` is applied */
 	uint64_t void_at;   /* log index; OVER: where the pop ended */
@@ -317,6 +323,7 @@ struct queues {
 	struct queue_acks *acks_due;
 	struct leaving *leaving; /* uthash; owned */
 	size_t n_pops;
+	size_t n_acks;    /* pops whose acks are not submitted yet */
 	size_t n_no_wait; /* pops that do not wait */
 	size_t n_missing; /* pops with `missing` */
 	uint64_t last_pop;
@@ -368,12 +375,15 @@ void queue_ops_shutdown(struct node *n);
 void queue_ops_fini(struct node *n);
 
 /* ack.c */
-/* Submit the ack of this pop, which is ENDING, at the end of a turn. */
+/* Submit the ack of this pop, which is ENDING, when the log has this node's writes so far. */
 void acks_add(struct node *n, struct core_pop *p);
 /* Take back an ack that is not submitted yet. */
 void acks_remove(struct node *n, struct core_pop *p);
 /* A command with acks of this queue is applied, or void. */
 void acks_decided(struct node *n, uint64_t queue);
+/* Are so many acks waiting that this node must not ask for more messages? */
+bool acks_are_piled_up(const struct node *n);
+void acks_tick(struct node *n);
 void acks_turn(struct node *n);
 /* Count the pop's message in queues->leaving, or stop that. Repeated calls change nothing. */
 void leaving_begin(struct node *n, struct core_pop *p);
@@ -384,6 +394,8 @@ struct leaving *leaving_of(const struct node *n, uint64_t queue);
 /* pop.c */
 /* Submit a command that ends these pops, in the live session. */
 void pops_end(struct node *n, Wire__Command *command, struct core_pop *pops);
+/* Tell the owner that the ack of this pop waits for writes. */
+void pop_defer(struct node *n, struct core_pop *p);
 void pops_given(struct node *n, uint64_t from, const Wire__QueueGive *w);
 /* Ask this owner again, under new numbers, for all pops that do not wait. */
 void pops_ask_anew(struct node *n, uint64_t owner);

@@ -449,6 +449,7 @@ void owner_return(struct node *n, uint64_t from, const Wire__QueueReturn *w)
 
 	if (d != NULL && w->kept) {
 		kept(n, d);
+		d->done |= w->done;
 	} else if (d != NULL) {
 		void_at(n, d, w->index);
 	}
@@ -491,6 +492,7 @@ static void adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w, ui
 	d->attempt = w->attempt;
 	d->reader = w->reader;
 	d->ahead = w->ahead;
+	d->done = w->done;
 	d->confirmed = true;
 	d->since_ms = n->now_ms;
 	d->listed = serial;
@@ -533,6 +535,7 @@ void owner_listed(
 	if (d != NULL) {
 		delivery_set_worker(n, d, w->worker);
 		d->listed = held->serial;
+		d->done |= w->done;
 		d->confirmed |= w->id != 0 && w->id == d->id;
 		if (w->id != 0 && !w->ahead) {
 			kept(n, d);
@@ -682,11 +685,16 @@ void owner_session_gone(struct node *n, uint64_t node)
 static void end_overdue(struct node *n, struct owned_queue *o)
 {
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
-	struct delivery *d;
+	struct delivery *d, *next;
 
-	while (q != NULL && q->attr.timeout_ms != 0 && o->ready && (d = o->flights) != NULL &&
-		n->now_ms - d->since_ms >= q->attr.timeout_ms) {
-		end_delivery(n, d, true);
+	if (q == NULL || q->attr.timeout_ms == 0 || !o->ready) {
+		return;
+	}
+	for (d = o->flights; d != NULL && n->now_ms - d->since_ms >= q->attr.timeout_ms; d = next) {
+		next = d->next;
+		if (!d->done) {
+			end_delivery(n, d, true);
+		}
 	}
 }
 

@@ -230,6 +230,16 @@ static void give_back(struct node *n, uint64_t queue, uint64_t pop, uint64_t ind
 	tell_owner(n, &(struct pop_return){.queue = queue, .pop = pop, .index = index});
 }
 
+void pop_defer(struct node *n, struct core_pop *p)
+{
+	const struct pop_return r = {
+		.queue = p->queue, .pop = p->number, .kept = true, .done = true};
+
+	p->deferred = true;
+	p->ahead = false;
+	tell_owner(n, &r);
+}
+
 /* Give up the pop: the owner takes back its message, if any, as not delivered. */
 static void withdraw(struct node *n, const struct core_pop *p)
 {
@@ -349,6 +359,8 @@ bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_me
 	struct node *n = node_of_core(c);
 	struct message m;
 
+	*ret_message =
+		(struct core_message){.public_id = pop->public_id, .deliveries = pop->attempt};
 	if (pop->state != POP_HELD || pop->unread) {
 		return false;
 	}
@@ -416,12 +428,39 @@ bool core_pop_time_left(struct core *c, const struct core_pop *p, uint64_t *ret_
 	return timeout_ms != 0;
 }
 
+static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms);
+
+static void fail_for_lost_write(struct node *n, struct core_pop *p)
+{
+	core_pop_blame(p, "has finished, but its machine has lost a write to cache/");
+	fail(n, p, 0);
+}
+
+void queues_write_lost(struct node *n)
+{
+	struct core_pop *p, *next;
+
+	DL_FOREACH_SAFE (n->queues->pops, p, next) {
+		if (p->state == POP_ENDING) {
+			acks_remove(n, p);
+			fail_for_lost_write(n, p);
+		} else if (p->state == POP_HELD && !p->answering && !p->write_lost) {
+			p->write_lost = true;
+			keep(n, p);
+		}
+	}
+}
+
 static void ack(struct node *n, struct core_pop *p)
 {
 	assert_in_hand(p);
 	if (p->state == POP_LOST || p->unread) {
 		withdraw(n, p);
 		pop_remove(n, p);
+		return;
+	}
+	if (p->write_lost) {
+		fail_for_lost_write(n, p);
 		return;
 	}
 	p->state = POP_ENDING;
@@ -550,6 +589,7 @@ void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	p->first = from->first;
 	p->reader = from->reader;
 	p->ahead = from->ahead;
+	p->write_lost = from->write_lost;
 	p->wait = true;
 	p->asked_ms = n->now_ms;
 	p->given_ms = from->given_ms != 0 ? MIN(from->given_ms, n->now_ms) : n->now_ms;
@@ -638,6 +678,10 @@ static void look_for_message(struct node *n, struct core_pop *p)
 			return;
 		}
 		p->state = POP_HELD;
+		if (!n->o.client) {
+			p->public_id =
+				queue_public_id(state_queue_of_serial(n->state, p->queue), p->id);
+		}
 		if (p->first == 0) { /* else no program sees the message before pop_set_first() */
 			keep(n, p);
 		}
@@ -770,6 +814,7 @@ void pops_return(struct node *n)
 		w.pop = r->pop;
 		w.index = r->index;
 		w.kept = r->kept;
+		w.done = r->done;
 		node_send_frame(
 			n, queue_owner(n, r->queue), WIRE_FRAME(QUEUE_RETURN, queue_return, &w));
 	}
@@ -793,7 +838,7 @@ void pops_turn(struct node *n)
 	for (p = n->queues->pop_work; p != NULL; p = next) {
 		next = p->work_next;
 		if (p->state == POP_QUEUED && count_of(n->queues->failing, p->queue) == NULL &&
-			node_may_use(n, USE_QUEUE, p->queue)) {
+			!acks_are_piled_up(n) && node_may_use(n, USE_QUEUE, p->queue)) {
 			next = send_want(n, p);
 		}
 	}

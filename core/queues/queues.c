@@ -150,6 +150,7 @@ void queues_tick(struct node *n)
 {
 	queue_ops_tick(n);
 	pops_tick(n);
+	acks_tick(n);
 	owner_tick(n);
 	timers_tick(n);
 	sync_tick(n);

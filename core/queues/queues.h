@@ -22,6 +22,9 @@ void queues_answer_look(const struct node *n, const Wire__Look *w,
 void queues_looked(struct node *n, const Wire__Looked *w);
 void queues_server_synced(struct node *n);
 void queues_session_lost(struct node *n);
+/* A write to a value is lost. It may be the result of any job in flight on this node, so all of
+ * them fail when they are acknowledged. */
+void queues_write_lost(struct node *n);
 /* A command of the present session was applied. */
 void queues_result(struct node *n, uint64_t seq);
 /* A damaged chunk of this queue is readable again. */

@@ -53,6 +53,7 @@ static void list_pop(const struct node *n, struct core_pop *p, Wire__QueueHeldPo
 	w->pop = p->number;
 	w->reader = p->reader;
 	w->ahead = p->ahead;
+	w->done = p->deferred;
 	if (p->state >= POP_GIVEN) {
 		w->id = p->id;
 		w->attempt = p->attempt;

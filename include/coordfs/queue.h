@@ -369,7 +369,8 @@ void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker)
 void core_pop_keep(struct core *c, struct core_pop *pop);
 /* Get the message in hand. false: the queue was removed, or the message has gone back to the queue
  * and another reader may have it. A message goes back when the session is lost; one that was
- * fetched ahead also goes back with a message before it. */
+ * fetched ahead also goes back with a message before it. *ret_message then has only `public_id`,
+ * which may be 0, and `deliveries`. */
 bool core_pop_message(struct core *c, const struct core_pop *pop, struct core_message *ret_message);
 
 /* After core_pop_message() has failed: has the message left its queue, so that nobody gets it? */
@@ -433,7 +434,8 @@ void core_report_burst(
 /* The reader has closed the file, and will probably soon acknowledge the message: core_queue_info()
  * counts it as leaving. It stays in hand. */
 void core_pop_leave(struct core *c, struct core_pop *pop);
-/* Acknowledge the message: it leaves the queue. Returns at once and is committed later. */
+/* Acknowledge the message: it leaves the queue. Returns at once, and is committed after all earlier
+ * changes of values on this node. If one of them is lost, the delivery fails instead. */
 void core_pop_ack(struct core *c, struct core_pop *pop);
 /* Before core_pop_fail() or core_pop_bury(): say why. The text is cut to CORE_REASON_MAX. */
 void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason);

@@ -14,6 +14,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "core/cache/caches.h"
+
 static struct core *actor_core(const struct sim_actor *a)
 {
 	return node_core(a->sim->nodes[a->node].node);
@@ -315,6 +317,8 @@ static void has_message(struct sim_actor *a)
 	}
 	a->job = jobs_delivered(a, &m);
 	a->place = m.id;
+	a->has_us = a->sim->now_us;
+	a->repeats = false;
 	trace(a, "has", a->job, m.deliveries);
 	plan(a, rng_magnitude(&j->rng, 50, j->ending ? 5 * SIM_MS : a->sim->profile.hold_us));
 }
@@ -547,6 +551,7 @@ void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 		} else if (a->pop != NULL && !a->waits &&
 			   core_pop_message(actor_core(a), a->pop, &m)) {
 			a->kept = m.deliveries;
+			a->repeats |= caches_dirty(s->nodes[node].node);
 		}
 		if (a->n > 0) {
 			jobs_answered(a, ST_LOST, 0);

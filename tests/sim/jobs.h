@@ -16,7 +16,9 @@
  *   - A message leaves its queue only when a consumer has acknowledged it, or for the dead letters.
  *     After that it is delivered to no consumer.
  *   - A message is in the hand of one consumer at a time, unless a session has ended. It is not
- *     delivered again once it was acknowledged in a session that still lives.
+ *     delivered again once it was acknowledged in a session that still lives, unless a process was
+ *     killed with unwritten values during the job.
+ *   - An ack takes effect only after the writes to values that its node made during the job.
  *   - A consumer keeps its message when the next process of its node takes over.
  *   - A message is delivered no more often than its queue allows.
  *   - A sole consumer gets new messages in the order of the queue.
@@ -38,6 +40,7 @@
 #include "coordfs/queue.h"
 #include "core/state/damage.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/values.h"
 
 #define JOBS_MAX 4000
 #define JOBS_QUEUES_MAX 3
@@ -80,8 +83,10 @@ struct job {
 	bool present;
 	bool acked; /* a consumer has acknowledged the job; the last one is this: */
 	uint64_t acked_node;
-	uint32_t acked_life;
+	uint32_t acked_life; /* 0: the ack may count as a failure */
 	uint64_t acked_session;
+	unsigned n_acks;
+	struct value_write results[VALUES_NAMES]; /* what that node wrote while it had the job */
 	bool delivered;
 	uint32_t attempt; /* of the last delivery */
 	uint64_t seen;    /* number of the last look that found the job */
@@ -116,11 +121,13 @@ struct sim_actor {
 	uint64_t serial;      /* of the queue that was asked */
 	struct core_pop *pop; /* borrowed: waits, or has a message in hand */
 	bool waits;
-	bool batches;   /* it waits for further messages behind that of `pop` */
-	unsigned job;   /* in flight, if `pop` is set and `waits` is not */
-	uint64_t place; /* id of that message */
-	bool fresh;     /* the job came in this turn; the turn's end checks it */
-	uint32_t kept;  /* the job waits for a takeover: the number of its delivery; else 0 */
+	bool batches;    /* it waits for further messages behind that of `pop` */
+	unsigned job;    /* in flight, if `pop` is set and `waits` is not */
+	uint64_t place;  /* id of that message */
+	uint64_t has_us; /* since when */
+	bool fresh;      /* the job came in this turn; the turn's end checks it */
+	bool repeats;    /* a process was killed with unwritten values: the job may come again */
+	uint32_t kept;   /* the job waits for a takeover: the number of its delivery; else 0 */
 	struct sim_ahead ahead[JOBS_AHEAD_MAX]; /* in the order of the requests */
 };
 

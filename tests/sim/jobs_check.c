@@ -161,6 +161,21 @@ static void check_fate(struct sim *s, const struct queue *q, const struct job *j
 	}
 }
 
+/* The job's only ack has taken effect. */
+static void check_results(struct sim *s, const struct state *st, const struct job *job)
+{
+	for (unsigned i = 0; i < VALUES_NAMES; i++) {
+		const struct value *v = state_value(st, job->results[i].file);
+
+		if (v != NULL && value_version(v) < job->results[i].version) {
+			sim_fail(s, "results",
+				"job %u is done, and the log lacks a write of node %" PRIu64
+				" to value%u",
+				index_of(s, job), job->acked_node, i);
+		}
+	}
+}
+
 /* If the job has left its queue, check that it was acknowledged, is dead, or went with its
  * queue. */
 static void check_gone(struct sim *s, const struct state *st, struct job *job)
@@ -179,6 +194,9 @@ static void check_gone(struct sim *s, const struct state *st, struct job *job)
 	}
 	if (job->dead_id == 0 && state_queue_of_serial(st, job->home) != NULL) {
 		check_fate(s, state_queue_of_serial(st, job->home), job);
+	}
+	if (job->n_acks == 1 && job->dead_id == 0 && !job->removed && !sim_has(s, WITH_LOSSES)) {
+		check_results(s, st, job);
 	}
 }
 
@@ -476,9 +494,15 @@ void jobs_acked(struct sim_actor *a)
 {
 	struct job *job = &a->sim->jobs->jobs[a->job];
 
+	for (unsigned i = 0; a->sim->values != NULL && i < VALUES_NAMES; i++) {
+		const struct value_write *last = &a->sim->values->last_writes[a->node][i];
+
+		job->results[i] = last->at_us > a->has_us ? *last : (struct value_write){0};
+	}
+	job->n_acks++;
 	job->acked = true;
 	job->acked_node = a->node;
-	job->acked_life = a->sim->nodes[a->node].life;
+	job->acked_life = a->repeats ? 0 : a->sim->nodes[a->node].life;
 	job->acked_session = node_session(a->sim->nodes[a->node].node);
 }
 

@@ -51,6 +51,12 @@ struct value_state {
 	uint64_t seen[SIM_IDS_MAX + 1]; /* by each node: its incarnation; 0: not seen */
 };
 
+struct value_write {
+	uint64_t file; /* 0: there is none */
+	uint64_t version;
+	uint64_t at_us;
+};
+
 struct value_truth {
 	char name[16];
 	struct value_state *history; /* owned; the last state is the truth */
@@ -134,7 +140,8 @@ struct values {
 	struct linker linkers[SIM_IDS_MAX + 1];
 	struct value_page pages[SIM_IDS_MAX + 1][VALUES_NAMES];
 	struct value_state *made; /* owned; ring of VALUES_MADE states */
-	uint64_t looked;          /* index of the newest state that was checked */
+	struct value_write last_writes[SIM_IDS_MAX + 1][VALUES_NAMES]; /* by node and name */
+	uint64_t looked; /* index of the newest state that was checked */
 	uint32_t last_word;
 	uint64_t n_reads, n_kernel_reads, n_writes, n_lost;
 	bool ending;

@@ -345,6 +345,8 @@ void values_made(struct sim_node *n, unsigned name, const struct value_state *be
 	state.held = core_cache_is_held(node_core(n->node), state.file);
 	state.seen[n->id] = state.incarnation;
 	n->sim->values->made[n->sim->values->n_writes % VALUES_MADE] = state;
+	n->sim->values->last_writes[n->id][name] =
+		(struct value_write){state.file, state.version, state.at_us};
 	if (is_unsure(t)) { /* the writer has the line, so this is the truth */
 		adopt(t, n, before);
 	}

@@ -76,6 +76,7 @@ unit_tests = [
   ['node/queue_lost', 'core', [], node_world],
   ['node/queue_node', 'core', [], node_world],
   ['node/queue_restored', 'core', [], node_world],
+  ['node/queue_results', 'core', [], node_world],
   ['node/queue_stored', 'core', [], node_world],
   ['node/client_rules', 'core', [], node_world],
   ['node/client_isolation', 'core', [], node_world],
