@@ -95,6 +95,7 @@ static int xattr_text(const struct queue_inode *q, enum queue_xattr x,
 {
 	const struct queue_handle *h = reader_of(q);
 	const struct queue_setting *s = setting_of(x);
+	struct core_message m = {.id = 0};
 	uint64_t value = 0;
 
 	if (s != NULL) {
@@ -116,11 +117,11 @@ static int xattr_text(const struct queue_inode *q, enum queue_xattr x,
 		break;
 	case XATTR_DELIVERIES:
 	case XATTR_ID:
-		if (h == NULL) {
+		m = h != NULL ? queue_pop_message(h) : m;
+		value = x == XATTR_ID ? m.public_id : m.deliveries;
+		if (value == 0) {
 			return -ENODATA;
 		}
-		value = x == XATTR_ID ? queue_pop_message(h).public_id
-				      : queue_pop_message(h).deliveries;
 		break;
 	case XATTR_INFLIGHT: /* only the owner knows these */
 	case XATTR_CONSUMERS:
