@@ -1,0 +1,157 @@
+#!/usr/bin/env bash
+# queue_results.sh - a job is not done before the results that it has written to cache/ are safe.
+#
+# No write is written back by its age here, so only an acknowledgement or fsync(2) can bring it into the log.
+# shellcheck disable=SC2016 # inner shells expand their commands
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$(dirname "$0")/../../lib/api.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+cluster_up 3 --ttl $((2 * SLOW))s --timeo $((30 * SLOW))s --writeback 1h
+
+value() { echo "$(mnt "$1")/cache/$2"; } # NODE NAME
+
+attr() { getfattr --absolute-names --only-values -n "user.coordfs.$1" "$2"; } # NAME FILE
+
+post() { api 3 "$1" --unix-socket "$cluster/node3/http.sock" -d "$2"; } # PATH BODY
+
+# prepare NAME COUNT: makes a queue with so many jobs, and an empty value for their results.
+prepare() {
+	seq "$2" >"$(queue 3 "$1")"
+	dd if=/dev/null of="$(value 3 "$1")" conv=fsync status=none
+}
+
+# Prints the number of dead letters.
+is_done() { timeout $((20 * SLOW)) cat "$(queue 1 "$1")@wait"; } # QUEUE
+
+is_unwritten() { [ "$(attr state "$(value 3 "$1")")" = M ]; } # NAME
+
+# start_worker NAME LAST: starts a worker on node 3, which appends each job to the value, and sets $worker to its pid.
+# Returns when it has written the result of the job LAST, which stays in flight until finish_job.
+start_worker() {
+	rm -f "$work/last" "$work/finish"
+	mkfifo "$work/finish"
+	bash -c 'exec 3<"$1" 4>>"$2"
+		while read -r job <&3; do
+			echo "$job" >&4
+			[ "$job" != "$3" ] || break
+		done
+		: >"$0/last"
+		read -r _ <"$0/finish"' "$work" "$(queue 3 "$1")" "$(value 3 "$1")" "$2" &
+	worker=$!
+	wait_until 20 test -e "$work/last"
+}
+
+finish_job() {
+	echo >"$work/finish"
+	wait "$worker"
+}
+
+# count NODE: runs the counter of the recipes, which prints the next number.
+count() {
+	coord=$(mnt "$1") bash -e -c "$(sed -n '/^## A counter/,/^```$/p' "$SOURCE/docs/recipes.md" | sed '1,/^```sh/d; $d')"
+}
+
+# --- results -------------------------------------------------------------------------------------------------------
+
+the_counter_gives_each_number_to_one_machine() {
+	local node pid
+	local -a pids=()
+	for node in 1 2 3; do
+		for _ in 1 2 3 4; do count $node; done >"$work/numbers.$node" &
+		pids+=($!)
+	done
+	for pid in "${pids[@]}"; do
+		wait "$pid"
+	done
+	expect_equal "$(seq 12)" "$(sort -n "$work"/numbers.*)" "the numbers"
+}
+
+a_machine_that_dies_loses_no_result_and_repeats_no_number() {
+	local name id number
+	for name in loop run http; do
+		prepare $name 1
+	done
+	seq 2 30 >"$(queue 3 loop)"
+
+	ctl_on 3 queue run -n run -- sh -c 'echo "$COORDFS_MESSAGE" >>"$0"' "$(value 3 run)"
+	is_done run
+	expect_failure is_unwritten run
+
+	id=$(post /queue/pop '{"queue_name":"http"}' | sed '$d' | jq -r .id)
+	echo 1 >>"$(value 3 http)"
+	answers 200 .acked post /queue/ack "{\"queue_name\":\"http\",\"id\":\"$id\"}"
+	is_done http
+	expect_failure is_unwritten http
+
+	start_worker loop 21
+	wait_until 10 eval '[ "$(attr depth "$(queue 1 loop)")" -lt 30 ]'
+	number=$(count 3)
+	kill -KILL "$(node_pid 3)"
+	wait_until 20 has_no_session 1 3
+	expect_equal $((number + 1)) "$(count 1)" "the next number"
+	expect_equal "1 1" "$(cat "$(value 1 run)" "$(value 1 http)" | xargs)" "the results of finished jobs"
+	expect_equal "$(seq 30)" "$(cat "$(value 1 loop)" "$(queue 1 loop)@peek" | sort -nu)" "results and jobs"
+	wait_until 30 mc start 3
+}
+
+a_job_comes_again_if_its_result_is_lost_with_a_killed_coordd() {
+	local pid
+	prepare killed 1
+	start_worker killed 1
+	pid=$(node_pid 3)
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+	wait_until 30 mc start 3
+	expect_equal "" "$(cat "$(value 1 killed)")" "the result"
+	finish_job
+	expect_equal 1 "$(timeout $((20 * SLOW)) head -n1 "$(queue 1 killed)")" "the job that has come again"
+}
+
+a_restart_repeats_no_job_and_loses_no_result() {
+	prepare restart 2
+	start_worker restart 2
+	ctl_on 3 restart
+	finish_job
+	is_done restart
+	expect_equal "1 2" "$(xargs <"$(value 1 restart)")" "the results"
+}
+
+# The value is held back for a second, and so are the acknowledgements of more jobs than a node can have in flight.
+a_fast_worker_goes_on_while_its_acknowledgements_wait() {
+	seq 70000 >"$(queue 3 fast)"
+	timeout $((60 * SLOW)) cat "$(queue 3 fast)@batch@drain" >"$(value 3 fast)"
+	is_done fast
+	seq 70000 | cmp - "$(value 1 fast)"
+}
+
+# --- the id --------------------------------------------------------------------------------------------------------
+
+identity() { echo "$(attr id "/proc/$worker/fd/3") $(attr deliveries "/proc/$worker/fd/3")"; }
+
+id_and_deliveries_stay_after_a_lost_session() {
+	local id
+	prepare ids 1
+	start_worker ids 1
+	id=$(attr id "/proc/$worker/fd/3")
+	kill -STOP "$(node_pid 3)"
+	wait_until 20 has_no_session 1 3
+	kill -CONT "$(node_pid 3)"
+	wait_until 20 has_session 1 3
+	expect_equal "$id 1" "$(identity)" "id and deliveries"
+	expect_equal 1 "$(timeout $((20 * SLOW)) head -n1 "$(queue 1 ids)")" "the job that has come again"
+	is_done ids
+	expect_equal "$id 1" "$(identity)" "id and deliveries after the job has left its queue"
+}
+
+run_cases \
+	a_restart_repeats_no_job_and_loses_no_result \
+	a_fast_worker_goes_on_while_its_acknowledgements_wait \
+	a_job_comes_again_if_its_result_is_lost_with_a_killed_coordd \
+	id_and_deliveries_stay_after_a_lost_session \
+	the_counter_gives_each_number_to_one_machine \
+	a_machine_that_dies_loses_no_result_and_repeats_no_number
