@@ -181,6 +181,8 @@ programs_under_load_go_on() {
 	mkdir "$(mnt 1)/cache/db"
 	sqlite3 "$(mnt 1)/cache/db/rows" 'create table rows (node, count)'
 	touch "$(queue 1 jobs)" "$work/stop.unsure" "$work/taken"
+	# A job fails if a kill loses a write of its machine. It is then a dead letter, so that no job may come twice.
+	setfattr -n user.coordfs.max_deliveries -v 1 "$(queue 1 jobs)"
 	hold long 1 long
 	for i in 1 2 3; do
 		wait_until 5 [ -e "$(queue "$i" jobs)" ]
@@ -212,6 +214,8 @@ programs_under_load_go_on() {
 	wait_until 20 all_are_taken
 	expect_equal "" "$(comm -13 <(pushed) <(sort -u "$work/taken"))" "messages that nobody pushed"
 	expect_equal "" "$(sort "$work/taken" | uniq -d)" "messages that were given twice"
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json queue dead jobs |
+		jq -e 'all(.messages[]; .reason | endswith("has lost a write to cache/"))'
 	drop long
 	for i in 1 2 3; do
 		wait_until 5 has "waits$i"
