@@ -30,6 +30,8 @@ const sentences = {
 	'value.changed': (e) => ['The value ', name(e.key), ' has changed'],
 	'value.removed': (e) => ['The value ', name(e.key), ' was removed'],
 	'queue.dead_letter': (e) => [el('a', {href: queueLink(e.queue, 'dead', String(e.id))}, `Job ${e.id}`), ' of ', name(e.queue), ` has failed ${count(e.deliveries, 'time', 'times')}, and is a dead letter`],
+	'queue.reader_failed': (e) => [el('bdi', {}, who(e)), ` has failed after it took ${count(e.count, 'job', 'jobs')} of `, name(e.queue),
+		' in quick succession, and may have lost some', e.copies ? ['. This machine has copies in ', name(e.copies)] : []],
 	'queue.handover': (e) => ['The messages of ', name(e.queue), ` come from node ${e.to} now`],
 	'leader.changed': (e) => (e.leader ? `Node ${e.leader} leads, in term ${e.term}` : 'There is no leader'),
 	'session.open': (e) => `Node ${e.node} ${e.resumed ? 'is back, and goes on with its locks' : 'takes part'}`,
@@ -49,7 +51,7 @@ const sentences = {
 };
 
 /** @param {Event} e */
-const isBad = (e) => /lost|deadlock|forced|dead_letter/.test(e.event) || (e.why === 'expired' && e.event !== 'client.left') || e.leader === 0 || e.low === true;
+const isBad = (e) => /lost|deadlock|forced|dead_letter|reader_failed/.test(e.event) || (e.why === 'expired' && e.event !== 'client.left') || e.leader === 0 || e.low === true;
 
 /**
  * Events of later releases have no sentence yet.
