@@ -85,6 +85,8 @@ char *ctl_find_socket(const struct ctl *ctl);
 
 /* CLOCK_BOOTTIME: continues while the machine sleeps, as leases do on other nodes. */
 uint64_t ctl_now_ms(void);
+/* The time until ctl_now_ms() reaches `end_ms`, or 0. MIN() would read the clock twice. */
+uint64_t ctl_left_ms(uint64_t end_ms);
 
 /* Members of a report; 0, "" or false if there is none of this type. */
 double ctl_number(const cJSON *of, const char *field);

@@ -215,7 +215,9 @@ static uint64_t pool_look_ms(const struct intake *in)
 
 static uint64_t end_of_wait(const struct intake *in)
 {
-	return ctl_now_ms() + MIN(in->request.timeout_ms, UINT64_MAX - ctl_now_ms());
+	const uint64_t now_ms = ctl_now_ms();
+
+	return now_ms + MIN(in->request.timeout_ms, UINT64_MAX - now_ms);
 }
 
 /* The queues have nothing for this worker. A job of another one may push more, and one that has
@@ -245,7 +247,7 @@ static void wait_for_retry(const struct intake *in, struct search *s)
 static bool ask(struct intake *in, struct search *s, const struct open_queues *open,
 	struct message *ret_message, enum intake_result *ret_result)
 {
-	const uint64_t left_ms = s->end_ms - MIN(s->end_ms, ctl_now_ms());
+	const uint64_t left_ms = ctl_left_ms(s->end_ms);
 	const bool pausing = open->pause_ms != UINT64_MAX;
 	struct message_request request = in->request;
 	enum message_result result;

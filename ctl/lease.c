@@ -180,7 +180,7 @@ static void wait_for_turn(const struct lease *l)
 {
 	struct pollfd closed = {.fd = l->connection, .events = POLLIN};
 
-	if (poll(&closed, 1, (int)(l->renew_ms - MIN(l->renew_ms, ctl_now_ms()))) > 0) {
+	if (poll(&closed, 1, (int)ctl_left_ms(l->renew_ms)) > 0) {
 		(void)poll(NULL, 0, RETRY_MS); /* a crowded node closes every connection at once */
 	}
 }

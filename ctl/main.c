@@ -106,6 +106,13 @@ uint64_t ctl_now_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+uint64_t ctl_left_ms(uint64_t end_ms)
+{
+	const uint64_t now_ms = ctl_now_ms();
+
+	return end_ms - MIN(end_ms, now_ms);
+}
+
 double ctl_number(const cJSON *of, const char *field)
 {
 	const cJSON *value = cJSON_GetObjectItemCaseSensitive(of, field);

@@ -60,7 +60,7 @@ static enum step step_of(const struct once *o, const struct answer *a, const cha
 
 static uint64_t left_ms(uint64_t until_ms)
 {
-	return until_ms - MIN(until_ms - 1, ctl_now_ms());
+	return ctl_left_ms(until_ms - 1) + 1;
 }
 
 /* `ret_record` is initialised in any case. */

@@ -22,13 +22,6 @@ static struct wait wait_of(const struct ctl *ctl, struct client *c, uint64_t tim
 		timeout_ms == CTL_UNSET ? UINT64_MAX : ctl_now_ms() + timeout_ms};
 }
 
-static uint64_t time_left_ms(const struct wait *w)
-{
-	const uint64_t now_ms = ctl_now_ms();
-
-	return w->end_ms - MIN(now_ms, w->end_ms);
-}
-
 static void add_id(cJSON *body, const char *field, uint64_t id)
 {
 	(void)cJSON_AddStringToObject(body, field, quantity_print_plain(QUANTITY_COUNT, id).text);
@@ -39,7 +32,8 @@ static void add_id(cJSON *body, const char *field, uint64_t id)
 static struct answer ask(const struct wait *w, const struct id_range *range, uint64_t max_ms)
 {
 	for (;;) {
-		const uint64_t wait_ms = MIN(time_left_ms(w), max_ms);
+		const uint64_t left_ms = ctl_left_ms(w->end_ms);
+		const uint64_t wait_ms = MIN(left_ms, max_ms);
 		cJSON *body = message_queue(w->queue);
 		struct answer a = {0};
 		int rc;
@@ -207,13 +201,13 @@ size_t wait_for_room(
 		} else { /* the limit is gone, or the node is older: try now and then */
 			room = answer_u64(&a, "left") == 0 || pause_ms == ROOM_POLL_MS;
 		}
-		if (room == 0 && time_left_ms(&w) == 0) {
+		if (room == 0 && ctl_left_ms(w.end_ms) == 0) {
 			ctl_fail(CTL_OVERTIME,
 				"%s: the queue is still full, so not all messages were pushed",
 				w.queue);
 		}
 	}
-	*left_ms = *left_ms == CTL_UNSET ? CTL_UNSET : time_left_ms(&w);
+	*left_ms = *left_ms == CTL_UNSET ? CTL_UNSET : ctl_left_ms(w.end_ms);
 	return room;
 }
 
