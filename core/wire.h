@@ -45,8 +45,10 @@
 #define WIRE_FORMAT_REASONS 7u
 /* Of tokens with limits. Members of this format enforce them. */
 #define WIRE_FORMAT_RIGHTS 7u
+/* Of failures that spare their message, and of requeues that end the delay of any retry. */
+#define WIRE_FORMAT_RETRIES 8u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST WIRE_FORMAT_CLOCK
+#define WIRE_FORMAT_NEWEST WIRE_FORMAT_RETRIES
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)

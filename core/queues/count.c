@@ -181,6 +181,7 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 		if (state_queue_of_serial(n->state, w->queue) != NULL) {
 			expected_of(n, w->queue)->until_ms =
 				n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
+			(void)machine_seen(n, w->queue, from);
 		}
 		return;
 	}

@@ -163,6 +163,7 @@ static void enter(struct node *n, struct delivery *d)
 	if (d->state == DELIVERY_WAITS) {
 		count_wait(n, d, 1);
 	}
+	machine_count(n, d, 1);
 	d->of->n_no_wait += d->state == DELIVERY_WAITS && d->no_wait;
 	d->of->n_flights += d->state == DELIVERY_FLIES;
 	d->of->n_ahead += is_ahead(d);
@@ -180,6 +181,7 @@ static void leave(struct node *n, struct delivery *d)
 	if (d->state == DELIVERY_WAITS) {
 		count_wait(n, d, -1);
 	}
+	machine_count(n, d, -1);
 	d->of->n_no_wait -= d->state == DELIVERY_WAITS && d->no_wait;
 	d->of->n_flights -= d->state == DELIVERY_FLIES;
 	d->of->n_ahead -= is_ahead(d);

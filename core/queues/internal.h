@@ -9,6 +9,7 @@
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
  *   timers.c    the owner ends the delays of messages
+ *   machines.c  the owner keeps a broken machine from burying jobs
  *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
  *   look.c      lists messages for readers that do not take them
@@ -53,6 +54,8 @@
 
 struct store_fetch;
 struct queue_timers;
+struct queue_machine;
+struct queue_machines;
 
 /* --- commands ------------------------------------------------------------------------------- */
 
@@ -81,6 +84,7 @@ struct core_queue_op {
 	uint64_t full_ms;     /* when the queue first had no room; 0: never */
 	uint64_t question;    /* with ASKS: number from node->ask_commit(); 0: not asked yet */
 	uint64_t committed;   /* with ASKS: the answer, or 0 */
+	uint64_t after_seq;   /* with ASKS: the last queue_ending that must be applied first */
 	uint64_t disk_bytes;  /* of a push: those of node->disk_quota when it got its quota */
 	size_t n;             /* number of messages */
 	/* Owned: messages of a push for the store, followed by their bytes; else NULL. */
@@ -124,6 +128,8 @@ struct core_pop {
 	bool leaving;    /* counted in queues->leaving, with leaving_bytes */
 	bool write_lost; /* HELD: an ack counts as a failure, see queues_write_lost() */
 	bool deferred;   /* ENDING: the owner was told that the ack waits for writes */
+	bool may_spare;  /* QueueGive.spare */
+	bool spared;     /* FAILING, and the message goes to the end of the queue */
 	size_t leaving_bytes;
 	uint64_t change;    /* ENDING: caches_last_change() at the ack */
 	uint64_t acked_ms;  /* ENDING */
@@ -196,6 +202,7 @@ struct delivery {
 	bool ahead;      /* WAITS, FLIES */
 	bool no_wait;
 	bool done;          /* FLIES: as in QueueHeldPop */
+	bool spare;         /* FLIES: machines_spare() when the message was given */
 	bool confirmed;     /* the consumer has listed this delivery */
 	bool voided;        /* FLIES: the message goes back when `void_at` is applied */
 	uint64_t void_at;   /* log index; OVER: where the pop ended */
@@ -208,6 +215,7 @@ struct delivery {
 	uint64_t said;      /* ENDED: epoch in which the failure was submitted; 0: never */
 	uint64_t listed;    /* serial of the consumer's last list with this delivery */
 	struct core_worker worker;              /* WAITS, FLIES; no name: unknown */
+	struct queue_machine *machine;          /* borrowed: WAITS, FLIES */
 	struct delivery *prev, *next;           /* the list of its state in owned_queue */
 	struct delivery *node_prev, *node_next; /* node_deliveries->list */
 	UT_hash_handle hh;                      /* by key: WAITS, FLIES, OVER */
@@ -337,9 +345,10 @@ struct queues {
 	struct node_deliveries *by_node; /* uthash; owned */
 	struct delivery *by_id;
 	size_t n_voided;
-	struct queue_timers *timers; /* uthash; owned */
-	bool timers_known;           /* `timers` has all queues with delays that this node owns */
-	uint64_t timers_jumps;       /* of the cluster's clock, when the timers were made */
+	struct queue_machines *machines; /* uthash; owned */
+	struct queue_timers *timers;     /* uthash; owned */
+	bool timers_known;     /* `timers` has all queues with delays that this node owns */
+	uint64_t timers_jumps; /* of the cluster's clock, when the timers were made */
 
 	struct core_look *looks;          /* utlist; owned, until core_look_end() */
 	struct core_count *counts;        /* utlist; owned: questions of front-ends */
@@ -483,6 +492,18 @@ void timers_tick(struct node *n);
 void timers_view_changed(struct node *n);
 /* The session is lost, or a snapshot has replaced the state. */
 void timers_forget_all(struct node *n);
+
+/* machines.c */
+/* The node has a worker on this queue now. */
+struct queue_machine *machine_seen(struct node *n, uint64_t queue, uint64_t node);
+/* The delivery has entered its state (1), or leaves it (-1). */
+void machine_count(struct node *n, struct delivery *d, int by);
+/* The log has ended the delivery. */
+void machine_note_result(const struct delivery *d, const struct queue_event *e);
+/* Should a failure of this delivery spare its message? */
+bool machines_spare(struct node *n, const struct delivery *d);
+/* Free the records of machines that have had no workers for a while before `now_ms`. */
+void machines_forget(struct node *n, uint64_t now_ms);
 
 /* workers.c */
 /* Returns `w`, which borrows from the pop, or NULL if the pop's worker is unknown. */

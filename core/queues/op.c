@@ -288,6 +288,7 @@ static void use_room(struct node *n)
 
 static void answer_caught_up(struct node *n)
 {
+	const struct queue_ending *oldest = n->queues->endings;
 	struct core_queue_op *op, *tmp;
 
 	DL_FOREACH_SAFE (n->queues->n_asking > 0 ? n->queues->ops : NULL, op, tmp) {
@@ -298,7 +299,8 @@ static void answer_caught_up(struct node *n)
 			op->question = n->ask_commit(n);
 		}
 		if ((op->committed != 0 || n->told_commit(n, op->question, &op->committed)) &&
-			state_index(n->state) >= op->committed) {
+			state_index(n->state) >= op->committed &&
+			(oldest == NULL || oldest->seq > op->after_seq)) {
 			finish(n, op, ST_OK, 0);
 		}
 	}
@@ -571,6 +573,8 @@ static struct core_queue_op *catch_up(
 	op = op_bare(n, done, arg);
 	op->state = QUEUE_OP_ASKS; /* the end of the turn asks */
 	op->if_connected = if_connected;
+	/* A nack is answered before it is committed, and its sender may look for the retry. */
+	op->after_seq = n->queues->failing != NULL ? n->queues->endings->prev->seq : 0;
 	/* Whatever `timeo` is, a listing must not fail before the node counts as cut off. */
 	op->deadline_ms =
 		n->now_ms + MAX(n->o.timeo_ms, if_connected ? n->o.ttl_ms + CORE_NAME_TIMEO_MS : 0);
@@ -798,6 +802,10 @@ struct core_queue_op *core_queue_move(
 	if (move->requeue && members_lacking(n, WIRE_FORMAT_REASONS) == 0) {
 		command->format = WIRE_FORMAT_REASONS;
 		w.keep = true;
+	}
+	if (move->requeue && move->n > 0 && members_lacking(n, WIRE_FORMAT_RETRIES) == 0) {
+		command->format = WIRE_FORMAT_RETRIES;
+		w.retries = true;
 	}
 	w.queue = move->queue;
 	w.skip = move->skip;

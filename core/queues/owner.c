@@ -66,6 +66,7 @@ static void send_give(struct node *n, const struct delivery *d, uint32_t more)
 	if (d->state == DELIVERY_FLIES) {
 		w.id = d->id;
 		w.attempt = d->attempt;
+		w.spare = d->spare;
 		w.age_ms = n->now_ms - d->since_ms;
 		if (peer != NULL && peer->client_session != 0 && !add_message(n, &w, &stored)) {
 			return;
@@ -103,7 +104,8 @@ static void run_add(struct node *n, struct run *run, const struct delivery *d)
 	if (first != NULL && d->key.node == first->key.node &&
 		d->key.pop == first->key.pop + run->more + 1 &&
 		d->id == first->id + run->more + 1 && d->attempt == first->attempt &&
-		run->more < WIRE_RUN_MAX && (run->more > 0 || takes_runs(n, d->key.node))) {
+		d->spare == first->spare && run->more < WIRE_RUN_MAX &&
+		(run->more > 0 || takes_runs(n, d->key.node))) {
 		run->more++;
 	} else {
 		run_end(n, run);
@@ -166,6 +168,7 @@ static void give(struct node *n, struct delivery *d, const struct message *m)
 	}
 	d->id = m->id;
 	d->attempt = m->deliveries + 1;
+	d->spare = machines_spare(n, d);
 	d->since_ms = d->sent_ms = n->now_ms;
 	d->confirmed = d->key.node == n->o.raft.id;
 	delivery_move(n, d, DELIVERY_FLIES);
@@ -574,10 +577,14 @@ static void acked(struct node *n, const struct queue_event *e)
 {
 	struct delivery *d = delivery_by_id(n, e->id);
 
-	if (d != NULL && d->state == DELIVERY_FLIES && d->key.node != n->o.raft.id) {
+	if (d == NULL) {
+		return;
+	}
+	machine_note_result(d, e);
+	if (d->state == DELIVERY_FLIES && d->key.node != n->o.raft.id) {
 		d->void_at = state_index(n->state);
 		delivery_move(n, d, DELIVERY_OVER); /* see delivery_entomb() */
-	} else if (d != NULL) {
+	} else {
 		delivery_forget(n, d);
 	}
 }
@@ -611,6 +618,7 @@ static void failed(struct node *n, const struct queue_event *e)
 	if (d == NULL || d->attempt != e->attempt) {
 		return;
 	}
+	machine_note_result(d, e);
 	flew = d->state == DELIVERY_FLIES;
 	key = d->key;
 	if (!is_ready(e->queue, e->id)) {
@@ -708,6 +716,7 @@ void owner_tick(struct node *n)
 	HASH_ITER (hh, n->queues->owned, o, next) {
 		end_overdue(n, o);
 	}
+	machines_forget(n, n->now_ms);
 }
 
 /* --- views ---------------------------------------------------------------------------------- */
@@ -841,4 +850,5 @@ void owner_forget_all(struct node *n)
 	HASH_ITER (hh, n->queues->owned, o, next) {
 		owned_forget(n, o);
 	}
+	machines_forget(n, UINT64_MAX);
 }

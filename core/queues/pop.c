@@ -509,6 +509,8 @@ static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 		w.reasons = &reason;
 		w.n_reasons = 1;
 	}
+	command->format = p->spared ? WIRE_FORMAT_RETRIES : command->format;
+	w.spare = p->spared;
 	w.dead = p->buried;
 	w.queue = p->queue;
 	w.ids = &p->id;
@@ -539,6 +541,13 @@ void core_pop_fail(struct core *c, struct core_pop *p, uint64_t delay_ms)
 			fail(n, p, delay_ms);
 		}
 	}
+}
+
+bool core_pop_spare(struct core *c, struct core_pop *p, bool always)
+{
+	p->spared = (always || p->may_spare) &&
+		    members_lacking(node_of_core(c), WIRE_FORMAT_RETRIES) == 0;
+	return p->spared;
 }
 
 bool core_pop_bury(struct core *c, struct core_pop *p)
@@ -586,6 +595,8 @@ void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	p->number = from->pop;
 	p->id = from->id;
 	p->attempt = from->attempt;
+	p->may_spare = from->may_spare;
+	p->spared = from->spared;
 	p->first = from->first;
 	p->reader = from->reader;
 	p->ahead = from->ahead;
@@ -717,6 +728,7 @@ static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 	p->id = w->id;
 	p->given_ms = n->now_ms - MIN(w->age_ms, n->now_ms);
 	p->attempt = w->attempt;
+	p->may_spare = w->spare;
 	if (n->o.client) {
 		take_message(p, w);
 	}

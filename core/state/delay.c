@@ -5,7 +5,7 @@
  * pushed with a delay, or that fails in a queue with a backoff, waits in NAME@delayed and then
  * joins the end of NAME. There may be millions of these, and readers of NAME never pass over them.
  * In a queue without a backoff, a message whose consumer asks for a delay keeps its place at the
- * head.
+ * head, unless it is spared.
  */
 #include "core/state/internal.h"
 
@@ -52,27 +52,39 @@ static uint64_t backoff_ms(const struct core_queue_attr *attr, const struct queu
 	return ms + XXH3_64bits_withSeed("", 0, failure->id) % (ms / 4 + 1);
 }
 
-void delay_failed(
-	struct state *s, struct queue *q, const struct queue_event *failure, uint64_t delay_ms)
+void delay_failed(struct state *s, struct queue *q, const struct queue_event *failure,
+	const Wire__QueueFail *cmd)
 {
 	struct retry delay = {.id = failure->id,
 		.failed_unix_ms = MAX(steady_ms(s), 1),
-		.delay_ms = delay_ms,
+		.delay_ms = cmd->delay_ms,
 		.attempt = failure->attempt};
 	struct queue *delayed;
 	struct message m;
 
-	if (q->attr.backoff_ms == 0 || queue_is_dead_letters(q)) {
+	if ((q->attr.backoff_ms == 0 && !cmd->spare) || queue_is_dead_letters(q)) {
 		retry_set(q, &delay);
 		return;
 	}
 	delayed = queue_beside(s, q, CORE_QUEUE_DELAYED);
 	(void)queue_message(q, failure->id, &m); /* it has just failed */
 	delay.id = queue_transfer(s, q, delayed, &m);
-	delay.delay_ms = delay_ms != 0 ? delay_ms : backoff_ms(&q->attr, failure);
+	delay.delay_ms = cmd->delay_ms != 0 ? cmd->delay_ms : MAX(backoff_ms(&q->attr, failure), 1);
 	retry_set(delayed, &delay);
 	queue_tell(s, &(struct queue_event){
 			      .kind = QUEUE_ARRIVED, .queue = delayed, .id = delay.id, .n = 1});
+}
+
+void delay_end(struct state *s, struct queue *q, const struct message *m)
+{
+	(q->of != NULL ? q->of : q)->n_retried += m->deliveries > 0;
+	if (q->of != NULL) {
+		queue_requeue(s, q, q->of, m);
+		return;
+	}
+	message_touch(s, q, m->id);
+	retry_clear(q, m->id);
+	queue_tell(s, &(struct queue_event){.kind = QUEUE_DUE, .queue = q, .id = m->id});
 }
 
 void delays_end(struct state *s, struct queue *q, const Wire__QueueAck *cmd)
@@ -81,17 +93,9 @@ void delays_end(struct state *s, struct queue *q, const Wire__QueueAck *cmd)
 		const struct retry *r = queue_retry(q, cmd->due[i]);
 		struct message m;
 
-		if (r == NULL || r->attempt != cmd->due_attempts[i] ||
-			!queue_message(q, r->id, &m)) {
-			continue;
+		if (r != NULL && r->attempt == cmd->due_attempts[i] &&
+			queue_message(q, r->id, &m)) {
+			delay_end(s, q, &m);
 		}
-		(q->of != NULL ? q->of : q)->n_retried += r->attempt > 0;
-		if (q->of != NULL) {
-			queue_requeue(s, q, q->of, &m);
-			continue;
-		}
-		message_touch(s, q, m.id);
-		retry_clear(q, m.id);
-		queue_tell(s, &(struct queue_event){.kind = QUEUE_DUE, .queue = q, .id = m.id});
 	}
 }

@@ -458,8 +458,10 @@ uint64_t queue_transfer(
 /* Link NAME@delayed, which is new or restored, and NAME. false: there is no NAME. */
 bool queue_link_delayed(struct state *s, struct queue *delayed);
 /* Delay the message that has just failed, as the consumer wants, or else by the backoff. */
-void delay_failed(
-	struct state *s, struct queue *q, const struct queue_event *failure, uint64_t delay_ms);
+void delay_failed(struct state *s, struct queue *q, const struct queue_event *failure,
+	const Wire__QueueFail *cmd);
+/* End the delay of a message of this queue, which may be NAME@delayed. */
+void delay_end(struct state *s, struct queue *q, const struct message *m);
 /* End the delays that the command names. */
 void delays_end(struct state *s, struct queue *q, const Wire__QueueAck *cmd);
 

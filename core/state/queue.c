@@ -498,8 +498,10 @@ static void bury(struct state *s, struct queue *q, uint64_t id)
 
 static bool is_dead(const struct queue *q, const Wire__QueueFail *cmd, uint32_t failures)
 {
-	return (cmd->dead || (q->attr.max_deliveries != 0 && failures >= q->attr.max_deliveries)) &&
-	       is_main(q) && !STATE_PLANTED(PLANT_STATE_NO_DEAD_LETTERS);
+	const bool is_last = q->attr.max_deliveries != 0 && failures >= q->attr.max_deliveries;
+
+	return (cmd->dead || (is_last && !cmd->spare)) && is_main(q) &&
+	       !STATE_PLANTED(PLANT_STATE_NO_DEAD_LETTERS);
 }
 
 /* A failure without a reason removes the reason of the one before. */
@@ -545,7 +547,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 		if (e.dead) {
 			bury(s, q, e.id);
 		} else {
-			delay_failed(s, q, &e, cmd->delay_ms);
+			delay_failed(s, q, &e, cmd);
 		}
 		queue_tell(s, &e);
 	}

@@ -128,11 +128,14 @@ enum status queue_move(struct state *s, const Wire__QueueMove *cmd, uint64_t *re
 		struct queue *in = locate(s, q, cmd->ids[i], &m);
 		uint64_t count = 1;
 
-		if (in == NULL || (cmd->requeue && in == q)) {
+		if (in == NULL || (cmd->requeue && in == q &&
+					  (!cmd->retries || queue_retry(q, m.id) == NULL))) {
 			continue;
 		}
 		if (!cmd->requeue) {
 			drop(s, in, &m);
+		} else if (in == q) {
+			delay_end(s, q, &m);
 		} else if (in == q->delayed) {
 			queue_requeue(s, in, q, &m);
 		} else {

@@ -272,10 +272,10 @@ struct core_move {
 
 /*
  * Remove messages, be they waiting, in flight, delayed or dead. With `requeue`, move dead or
- * delayed ones to the end of the queue instead; dead letters begin again without failures. One
- * whose key is taken stays a dead letter, or is dropped while a member is older than that rule. The
- * result is the number of messages that were found, plus CORE_MOVE_KEPT or CORE_MOVE_DROPPED for
- * each of those.
+ * delayed ones to the end of the queue instead; a retry that has kept its place is due there at
+ * once, if all members know that. Dead letters begin again without failures. One whose key is taken
+ * stays a dead letter, or is dropped while a member is older than that rule. The result is the
+ * number of messages that were found, plus CORE_MOVE_KEPT or CORE_MOVE_DROPPED for each of those.
  *
  * ST_FULL     no dead letter was requeued, because the queue has reached max_depth
  * ST_TOO_OLD  a member of the cluster does not know this
@@ -299,9 +299,10 @@ struct core_purge *core_queue_purge(
 /* Stop half way: the callback will not be called. */
 void core_purge_forget(struct core_purge *purge);
 
-/* Waits until this node has applied all that was committed when this was called. ST_TIMEOUT after
- * `timeo`, or when the node has been cut off for CORE_NAME_TIMEO_MS. A client does not count as cut
- * off while its lease lasts: it may be changing its server. */
+/* Waits until this node has applied all that was committed when this was called, and the failures
+ * that its own consumers had reported. ST_TIMEOUT after `timeo`, or when the node has been cut off
+ * for CORE_NAME_TIMEO_MS. A client does not count as cut off while its lease lasts: it may be
+ * changing its server. */
 struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, void *arg);
 /* The same for answers that are promised without a majority: ST_OK also when the node has been cut
  * off for half a second, unless it is a client that has no state yet. */
@@ -441,6 +442,10 @@ void core_pop_ack(struct core *c, struct core_pop *pop);
 void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason);
 /* The same with a sentence that begins with the worker and its machine, and ends with `what`. */
 void core_pop_blame(struct core_pop *pop, const char *what);
+/* Before core_pop_fail(): send the message to the end of the queue, and not to the dead letters, if
+ * this is its last delivery and another machine may do better; or `always`. Returns whether that
+ * will happen; never while a member of the cluster does not know this. */
+bool core_pop_spare(struct core *c, struct core_pop *pop, bool always);
 /* The delivery has failed, and is counted. The message goes back to its place at the head after
  * `delay_ms`, or to the dead letters. In a queue with a backoff, it waits in NAME@delayed for the
  * longer of the two times instead. */

@@ -392,6 +392,7 @@ static void end_job(struct sim_actor *a)
 	} else if (dice < 88) {
 		trace(a, "fails", a->job, 0);
 		jobs_give_reason(a, pop, a->job);
+		jobs_spare(a, pop);
 		core_pop_fail(actor_core(a), pop, rng_permille(&j->rng, 300) ? 500 : 0);
 	} else {
 		trace(a, "returns", a->job, 0);

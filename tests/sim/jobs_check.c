@@ -105,7 +105,7 @@ static bool may_be_delivered(const struct jobs *j, const struct job *job, uint32
 {
 	uint32_t limit = j->queues[job->queue].attr.max_deliveries;
 
-	return limit == 0 || deliveries <= limit ||
+	return limit == 0 || deliveries <= limit || job->spared ||
 	       (j->moving && deliveries <= queue_settings[QUEUE_SETTING_MAX_DELIVERIES].otherwise);
 }
 
@@ -445,6 +445,15 @@ static void check_one_hand(struct sim_actor *a)
 	}
 }
 
+/* The consumer's node may not have applied the removal of its message yet. */
+static bool is_erased(struct sim_actor *a, const struct core_pop *pop)
+{
+	struct core_message m;
+
+	return core_pop_message(node_core(a->sim->nodes[a->node].node), pop, &m) &&
+	       a->sim->jobs->jobs[jobs_index_of(a->sim, &m)].erased;
+}
+
 /* Check that no other consumer has fetched an earlier message ahead: it may return that message,
  * which would then come too late. */
 static void check_passes_nobody(struct sim_actor *a)
@@ -458,7 +467,7 @@ static void check_passes_nobody(struct sim_actor *a)
 
 		if (other == a || other->serial != a->serial || ahead->pop == NULL ||
 			ahead->id == 0 || ahead->id > id || !cluster_runs(&s->nodes[other->node]) ||
-			!relies_on(other, &ahead->pop)) {
+			!relies_on(other, &ahead->pop) || is_erased(other, ahead->pop)) {
 			continue;
 		}
 		sim_fail(s, "nobody is passed",

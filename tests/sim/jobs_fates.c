@@ -70,6 +70,19 @@ void jobs_check_reason(struct sim *s, unsigned job, const struct queue *q, const
 		m->deliveries, (int)reason.len, reason.len > 0 ? (const char *)reason.data : "");
 }
 
+/* --- spared jobs ---------------------------------------------------------------------------- */
+
+void jobs_spare(const struct sim_actor *a, struct core_pop *pop)
+{
+	struct jobs *j = a->sim->jobs;
+
+	/* A sole consumer expects a failed job at the head. */
+	if (!j->queues[a->queue].sole && happens(a->sim, 500) &&
+		core_pop_spare(core_of(a), pop, happens(a->sim, 200))) {
+		j->jobs[a->job].spared = true;
+	}
+}
+
 /* --- keys ----------------------------------------------------------------------------------- */
 
 void jobs_note_key(struct job *job, const struct queue *q, const struct message *m)

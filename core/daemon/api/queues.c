@@ -322,11 +322,19 @@ static void set_reason(const struct api_job *job, const struct fields *f)
 	}
 }
 
+/* The choices of the field "spare", in their order. */
+enum spare {
+	SPARE_NEVER,
+	SPARE_AUTO,
+	SPARE_ALWAYS
+};
+
 void api_queue_nack(struct api *a, struct http_request *r)
 {
 	struct api_job *job;
 	struct fields f;
-	uint64_t delay_ms;
+	struct json j;
+	uint64_t delay_ms, spare;
 	bool failed;
 
 	if (!api_fields(a, r, &f)) {
@@ -343,6 +351,12 @@ void api_queue_nack(struct api *a, struct http_request *r)
 	if (job == NULL) {
 		return;
 	}
+	j = api_begin();
+	json_bool(&j, "nacked", true);
+	spare = fields_value(&f, "spare");
+	if (failed && spare != SPARE_NEVER) {
+		json_bool(&j, "spared", core_pop_spare(a->o.core, job->pop, spare == SPARE_ALWAYS));
+	}
 	if (failed) {
 		set_reason(job, &f);
 		core_pop_fail(a->o.core, job->pop, delay_ms);
@@ -350,7 +364,7 @@ void api_queue_nack(struct api *a, struct http_request *r)
 		core_pop_return(a->o.core, job->pop);
 	}
 	job_free(job);
-	answer_done(r, "nacked");
+	api_answer(r, &j);
 }
 
 void api_queue_bury(struct api *a, struct http_request *r)

@@ -165,6 +165,23 @@ static void a_message_has_one_id_wherever_it_is(void **state)
 	assert_int_equal(state_store_bytes(node_at(w, 1)->state), 0);
 }
 
+static void a_requeue_ends_the_delay_of_a_retry_in_its_place(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = push_job(w, "m", .delay_ms = 0).result;
+	struct one o;
+
+	pop(w, 2, &o);
+	a_while(w);
+	failed(w, 2, &o, 60000);
+	pop(w, 3, &o);
+	a_while(w);
+	assert_none(&o);
+	assert_int_equal(move(w, true, id).result, 1);
+	assert_has(w, 3, &o, "m", 2);
+	assert_int_equal(move(w, true, id).result, 0);
+}
+
 static void a_requeue_respects_keys_and_the_depth(void **state)
 {
 	const struct core_queue_attr attr = {.max_deliveries = 1, .max_depth = 1};
@@ -254,6 +271,7 @@ int main(void)
 		queue_test(the_backoff_doubles_up_to_its_limit),
 		queue_test(a_key_is_taken_while_its_message_is_delayed_waits_or_is_in_flight),
 		queue_test(a_message_has_one_id_wherever_it_is),
+		queue_test(a_requeue_ends_the_delay_of_a_retry_in_its_place),
 		queue_test(a_requeue_respects_keys_and_the_depth),
 		queue_test(a_message_in_flight_can_be_removed),
 		queue_test(a_paused_queue_takes_pushes_and_gives_nothing),
