@@ -1,9 +1,10 @@
 /*
- * intake.c - takes messages for a worker, past paused queues and suspects: see intake.h.
+ * intake.c - takes messages for a worker, past paused queues: see intake.h.
  */
 #include "ctl/intake.h"
 
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "ctl/ctl.h"
@@ -13,7 +14,49 @@
 #define LOOK_MS 1000u /* the longest wait of a worker that has to look at something again */
 #define POOL_LOOK_MS                                                                               \
 	100u /* the same while it waits for the end of its pool; longer in large ones */
-#define PROMPT_DELIVERIES 10u /* of a message at fault, before it causes pauses; arbitrary */
+#define PROMPT_DELIVERIES 10u /* of a mistyped job, before it causes pauses; arbitrary */
+#define MISSING_MAX 1000u     /* jobs in a row that a pool tries without pauses; arbitrary */
+
+/* --- missing programs ------------------------------------------------------------------ */
+
+bool intake_missing(struct intake *in, const struct message *m, int status)
+{
+	struct pool_shared *shared = in->pool.shared;
+	const uint64_t id = strtoull(m->id, NULL, 10);
+	const uint64_t last_id = atomic_exchange(&shared->missing_id, id);
+
+	if (last_id != 0 && last_id != id) {
+		shared->missing_twice = true;
+	}
+	shared->missing_status = status;
+	shared->n_missing += m->deliveries == 1;
+	in->tried_all = !shared->succeeded && shared->missing_twice &&
+			(m->deliveries > 1 || shared->n_missing >= MISSING_MAX);
+	return m->deliveries == 1 || in->tried_all;
+}
+
+int intake_missing_status(const struct intake *in)
+{
+	return in->pool.shared->succeeded ? 0 : in->pool.shared->missing_status;
+}
+
+/* A pause would only hold up the jobs behind this one, if they are to show whether the pool works,
+ * or others have shown that. Each worker may have had a mistyped job since then. */
+static bool needs_no_pause(const struct intake *in, const struct message *m, enum intake_end end)
+{
+	const struct pool_shared *shared = in->pool.shared;
+
+	if (m->deliveries == 1) {
+		return end == INTAKE_MISSING_SPARED && shared->n_missing < MISSING_MAX;
+	}
+	return (end == INTAKE_MISSING || end == INTAKE_MISSING_SPARED) && shared->succeeded &&
+	       shared->n_missing <= shared->n && m->deliveries <= PROMPT_DELIVERIES;
+}
+
+static bool will_end(const struct intake *in)
+{
+	return in->request.timeout_ms != UINT64_MAX || intake_missing_status(in) != 0;
+}
 
 /* --- pauses ---------------------------------------------------------------------------- */
 
@@ -28,13 +71,17 @@ static struct intake_queue *queue_named(struct intake *in, const char *name)
 	return NULL;
 }
 
-void intake_ended(struct intake *in, const struct message *m, bool failed)
+void intake_ended(struct intake *in, const struct message *m, enum intake_end end)
 {
+	const bool failed = end != INTAKE_DONE && end != INTAKE_OTHER;
 	struct intake_queue *q = queue_named(in, m->queue);
 	unsigned pause_ms;
 
-	/* A pause would only hold up the jobs behind it. But a queue may allow endless attempts. */
-	if (failed && intake_is_at_fault(in, m) && m->deliveries <= PROMPT_DELIVERIES) {
+	if (end == INTAKE_DONE) {
+		in->pool.shared->succeeded = true;
+		in->pool.shared->n_missing = 0;
+	}
+	if (needs_no_pause(in, m, end)) {
 		return;
 	}
 	if (q == NULL && failed && in->n_queues < ARRAY_SIZE(in->queues)) {
@@ -71,8 +118,7 @@ static struct open_queues find_open(struct intake *in)
 		const struct intake_queue *q = queue_named(in, name);
 
 		if (q != NULL && now_ms < q->resume_ms &&
-			(in->request.timeout_ms == UINT64_MAX ||
-				!message_none_left(in->client, name))) {
+			(!will_end(in) || !message_none_left(in->client, name))) {
 			open.pause_ms = MIN(open.pause_ms, q->resume_ms - now_ms);
 		} else if (open.names == NULL) {
 			open.names = memcpy(xcalloc(1, size), name, strlen(name));
@@ -81,121 +127,6 @@ static struct open_queues find_open(struct intake *in)
 		}
 	}
 	return open;
-}
-
-/* --- suspects -------------------------------------------------------------------------- */
-
-static uint64_t id_of(const struct message *m)
-{
-	return strtoull(m->id, NULL, 10);
-}
-
-/* NULL: the message is no suspect. */
-static struct suspect *find_suspect(const struct intake *in, uint64_t id)
-{
-	struct pool_shared *shared = in->pool.shared;
-	const uint64_t n = shared->n_suspects;
-
-	for (size_t i = 0; i < MIN(n, POOL_SUSPECTS); i++) {
-		if (shared->suspects[i].id == id) {
-			return &shared->suspects[i];
-		}
-	}
-	return NULL;
-}
-
-bool intake_is_at_fault(const struct intake *in, const struct message *m)
-{
-	const struct suspect *s = find_suspect(in, id_of(m));
-
-	return s != NULL && s->n_done < in->pool.shared->n_done;
-}
-
-static bool is_passed_over(const struct intake *in, uint64_t id)
-{
-	const struct suspect *s = find_suspect(in, id);
-
-	return s != NULL && s->n_done >= in->pool.shared->n_done;
-}
-
-void intake_succeeded(struct intake *in)
-{
-	in->pool.shared->n_done++;
-}
-
-bool intake_suspect(struct intake *in, const struct message *m)
-{
-	struct pool_shared *shared = in->pool.shared;
-	const uint64_t n_done = shared->n_done;
-	struct suspect *s = find_suspect(in, id_of(m));
-
-	if (s == NULL) {
-		s = &shared->suspects[shared->n_suspects++ % POOL_SUSPECTS];
-		if (s->id != 0 && s->n_done == n_done) {
-			return false; /* no job has succeeded since the oldest suspect */
-		}
-	}
-	s->n_done = n_done;
-	s->id = id_of(m);
-	return !in->once;
-}
-
-/* May a job yet succeed that shows that this worker works? */
-static bool expects_success(const struct intake *in)
-{
-	return pool_others_are_busy(&in->pool) ||
-	       (in->request.timeout_ms == UINT64_MAX && in->pool.shared->n_done > 0);
-}
-
-/* No other job is there to show that this worker works. If one has succeeded before, a lone suspect
- * is at fault; but only one between two successes, as a tool may have gone. */
-static void blame_lone_suspect(const struct intake *in)
-{
-	struct pool_shared *shared = in->pool.shared;
-	const uint64_t n_done = shared->n_done;
-	struct suspect *lone = NULL;
-	size_t n = 0;
-
-	for (struct suspect *s = shared->suspects; s < shared->suspects + POOL_SUSPECTS; s++) {
-		if (s->id != 0 && s->n_done == n_done) {
-			lone = s;
-			n++;
-		}
-	}
-	if (n == 1 && shared->blamed != n_done && !pool_others_are_busy(&in->pool)) {
-		lone->n_done =
-			n_done - 1; /* first: a worker that sees `blamed` must see this too */
-		shared->blamed = n_done;
-	}
-}
-
-/* `*m` is a suspect. Hold suspects until the queues give another message, which replaces `*m`.
- * Returns false if none has come within `wait_ms`. It stops early enough to return all suspects
- * before their leases end, and before the timeout of a queue, which would count as a failure. */
-static bool pass_over(
-	struct intake *in, struct message_request request, uint64_t wait_ms, struct message *m)
-{
-	CLEANUP(freep) struct message *held = xmalloc(POOL_SUSPECTS * sizeof *held);
-	const uint64_t began_ms = ctl_now_ms();
-	uint64_t end_ms = UINT64_MAX, now_ms;
-	bool taken;
-	size_t n = 0;
-
-	do {
-		now_ms = ctl_now_ms();
-		end_ms = MIN(end_ms, now_ms + m->hold_ms / 4);
-		free(TAKE(m->data));
-		held[n++] = *m;
-		request.timeout_ms = MIN(wait_ms, end_ms - MIN(now_ms, end_ms));
-		taken = n < POOL_SUSPECTS && now_ms <= end_ms &&
-			message_pop(in->client, &request, m) == MESSAGE_TAKEN;
-	} while (taken && is_passed_over(in, id_of(m)));
-	while (n > 0) {
-		message_return(in->client, &held[--n]);
-	}
-	/* Returning the suspects has taken about as long as taking them. */
-	in->resume_ms = ctl_now_ms() + 2 * (now_ms - began_ms);
-	return taken;
 }
 
 /* --- taking ---------------------------------------------------------------------------- */
@@ -207,11 +138,6 @@ struct search {
 	bool told;        /* that it waits for a retry */
 	bool last;        /* the pool was idle before this request */
 };
-
-static uint64_t pool_look_ms(const struct intake *in)
-{
-	return MAX(POOL_LOOK_MS, 2 * in->pool.shared->n);
-}
 
 static uint64_t end_of_wait(const struct intake *in)
 {
@@ -228,7 +154,7 @@ static bool waits_for_pool(const struct intake *in, struct search *s)
 
 	in->pool.shared->busy[in->pool.index] = false;
 	s->last = !pool_others_are_busy(&in->pool);
-	s->wait_ms = pool_look_ms(in);
+	s->wait_ms = MAX(POOL_LOOK_MS, 2 * in->pool.shared->n);
 	return !s->last || (!was_last && in->pool.shared->n > 1);
 }
 
@@ -243,66 +169,68 @@ static void wait_for_retry(const struct intake *in, struct search *s)
 	s->end_ms = end_of_wait(in);
 }
 
-/* Ask the open queues once. Returns false if that has not decided anything. */
-static bool ask(struct intake *in, struct search *s, const struct open_queues *open,
-	struct message *ret_message, enum intake_result *ret_result)
+/* The time for which the worker still waits for a message. */
+static uint64_t left_ms(const struct intake *in, const struct search *s)
 {
-	const uint64_t left_ms = ctl_left_ms(s->end_ms);
+	return intake_missing_status(in) != 0 ? 0 : ctl_left_ms(s->end_ms);
+}
+
+/* The time is read again, as a job of another worker may have succeeded meanwhile. */
+static bool is_over(const struct intake *in, struct search *s)
+{
+	return left_ms(in, s) == 0 && !waits_for_pool(in, s) && left_ms(in, s) == 0;
+}
+
+enum step {
+	STEP_AGAIN,
+	STEP_TAKEN,
+	STEP_END
+};
+
+/* Ask the open queues once. */
+static enum step ask(struct intake *in, struct search *s, const struct open_queues *open,
+	struct message *ret_message)
+{
+	const uint64_t wait_ms = left_ms(in, s);
 	const bool pausing = open->pause_ms != UINT64_MAX;
 	struct message_request request = in->request;
 	enum message_result result;
 
 	request.queue = open->names;
-	request.timeout_ms = pausing ? MIN(open->pause_ms, LOOK_MS) : MAX(left_ms, s->wait_ms);
-	result = message_pop(in->client, &request, ret_message);
-	*ret_result = INTAKE_TAKEN;
-	if (result == MESSAGE_TAKEN && is_passed_over(in, id_of(ret_message))) {
-		const uint64_t id = id_of(ret_message);
-		bool ends;
-
-		if (pass_over(
-			    in, request, expects_success(in) ? pool_look_ms(in) : 0, ret_message)) {
-			return true;
-		}
-		*ret_result = INTAKE_SUSPECTS;
-		ends = !pausing && !waits_for_pool(in, s) && !expects_success(in);
-		/* Only now, as a job of another worker may have succeeded up to here. */
-		blame_lone_suspect(in);
-		return ends && is_passed_over(in, id);
-	}
-	if (result == MESSAGE_TAKEN) {
-		return true;
-	}
-	*ret_result = INTAKE_EMPTY;
-	if (result == MESSAGE_DELAYED && !in->once) {
-		wait_for_retry(in, s);
-		return false;
-	}
-	return !pausing && ctl_now_ms() >= s->end_ms && !waits_for_pool(in, s);
-}
-
-enum intake_result intake_take(struct intake *in, struct message *ret_message)
-{
-	struct search s = {.end_ms = end_of_wait(in)};
-	enum intake_result result = INTAKE_EMPTY;
-	bool decided = false;
-
-	if (in->request.timeout_ms == UINT64_MAX) { /* it waits in one request */
+	request.timeout_ms = pausing ? MIN(open->pause_ms, LOOK_MS) : MAX(wait_ms, s->wait_ms);
+	if (!will_end(in)) { /* it waits in one request */
 		in->pool.shared->busy[in->pool.index] = false;
 	}
-	while (!decided && !in->pool.shared->ending) {
-		const struct open_queues open = find_open(in);
-		const uint64_t now_ms = ctl_now_ms();
+	result = message_pop(in->client, &request, ret_message);
+	if (result == MESSAGE_TAKEN) {
+		return STEP_TAKEN;
+	}
+	if (result == MESSAGE_DELAYED && !in->once) {
+		wait_for_retry(in, s);
+		return STEP_AGAIN;
+	}
+	return !pausing && is_over(in, s) ? STEP_END : STEP_AGAIN;
+}
 
-		if (now_ms < in->resume_ms) {
-			(void)poll(NULL, 0, (int)MIN(in->resume_ms - now_ms, LOOK_MS));
+bool intake_take(struct intake *in, struct message *ret_message)
+{
+	struct search s = {.end_ms = end_of_wait(in)};
+	enum step step = STEP_AGAIN;
+
+	while (step == STEP_AGAIN && !in->pool.shared->ending) {
+		const struct open_queues open = find_open(in);
+
+		if (in->tried_all && !in->pool.shared->succeeded) {
+			(void)poll(NULL, 0, (int)s.wait_ms);
+			step = is_over(in, &s) && !in->pool.shared->succeeded ? STEP_END
+									      : STEP_AGAIN;
 		} else if (open.names == NULL) {
 			(void)poll(NULL, 0, (int)MIN(open.pause_ms, LOOK_MS));
 		} else {
-			decided = ask(in, &s, &open, ret_message, &result);
+			step = ask(in, &s, &open, ret_message);
 		}
 		free(open.names);
 	}
-	in->pool.shared->busy[in->pool.index] = decided && result == INTAKE_TAKEN;
-	return decided ? result : INTAKE_EMPTY;
+	in->pool.shared->busy[in->pool.index] = step == STEP_TAKEN;
+	return step == STEP_TAKEN;
 }

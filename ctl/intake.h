@@ -1,15 +1,13 @@
 /*
- * intake.h - decides which message a worker takes next, and when it ends for lack of one.
+ * intake.h - decides when a worker takes its next message, and when it ends for lack of one.
  *
  * A worker cannot tell whether a job that fails is at fault itself. So after consecutive failures
- * in a queue, it leaves that queue to other workers for a while.
+ * in a queue, it leaves that queue to other workers for a while. Whether the job dies is up to the
+ * owner of the queue: see core/queues/machines.c.
  *
- * Nor can it tell whether the status 126 or 127 means a mistyped job or a tool that this machine
- * lacks. Such a message is a *suspect*: it goes back uncounted, and the worker passes it over. Once
- * another job has succeeded, the worker is known to work, and the suspect's failures count.
- *
- * To reach the job behind the suspects, the worker has to take them all. It returns them before
- * that job begins, and leaves them to other workers for as long as it has had them.
+ * The statuses 126 and 127 mean that a program is *missing*. The first such failure sends a job to
+ * the end of the queue, so the other jobs show whether the pool can run anything. A pool that
+ * cannot ends with that status.
  */
 #ifndef COORDFS_CTL_INTAKE_H
 #define COORDFS_CTL_INTAKE_H
@@ -23,30 +21,31 @@ struct intake {
 	struct message_request request;
 	struct pool_member pool;
 	bool once;
+	bool tried_all; /* has met a missing program again: takes nothing before a success */
 	struct intake_queue {
 		char name[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];
 		unsigned failures;  /* in a row */
 		uint64_t resume_ms; /* ctl_now_ms() at which its pause ends */
 	} queues[CHOICE_QUEUES_MAX];
-	size_t n_queues;    /* that have had a failure */
-	uint64_t resume_ms; /* ctl_now_ms() until which it leaves the suspects to other workers */
+	size_t n_queues; /* that have had a failure */
 };
 
-enum intake_result {
-	INTAKE_TAKEN,
-	INTAKE_EMPTY,
-	INTAKE_SUSPECTS, /* only suspects are left */
+/* Returns false if the worker ends. */
+bool intake_take(struct intake *in, struct message *ret_message);
+
+/* The job has exited with 126 or 127. Returns whether it should go to the end of the queue. */
+bool intake_missing(struct intake *in, const struct message *m, int status);
+/* That status, as long as no job of the pool has succeeded; otherwise 0. */
+int intake_missing_status(const struct intake *in);
+
+enum intake_end {
+	INTAKE_DONE,
+	INTAKE_FAILED,
+	INTAKE_MISSING,        /* failed with 126 or 127 */
+	INTAKE_MISSING_SPARED, /* the same, and the job has gone to the end of the queue */
+	INTAKE_OTHER,
 };
 
-enum intake_result intake_take(struct intake *in, struct message *ret_message);
-
-/* Does the status 126 or 127 count as a failure of this message? */
-bool intake_is_at_fault(const struct intake *in, const struct message *m);
-
-/* Say what has become of the job. */
-void intake_succeeded(struct intake *in);
-void intake_ended(struct intake *in, const struct message *m, bool failed);
-/* Returns false if there are so many suspects that the worker must end. */
-bool intake_suspect(struct intake *in, const struct message *m);
+void intake_ended(struct intake *in, const struct message *m, enum intake_end end);
 
 #endif

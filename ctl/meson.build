@@ -4,7 +4,7 @@ ctl_sources = files(
   'message.c', 'once.c', 'period.c', 'queue.c', 'queues.c', 'record.c', 'report.c', 'run.c', 'runs.c',
   'signals.c', 'slots.c', 'spawn.c', 'stderr.c', 'table.c', 'terminal.c', 'token.c', 'watch.c', 'witness.c', 'worker.c')
 ctl_sources += files('arguments.c', 'cluster_time.c', 'jobs.c', 'pool.c', 'progress.c', 'push.c', 'when.c', 'missing.c')
-ctl_sources += files('intake.c', 'places.c', 'series.c', 'show.c', 'wait.c')
+ctl_sources += files('intake.c', 'places.c', 'read_loop.c', 'series.c', 'show.c', 'wait.c')
 # Pure, and also built for the fuzzer.
 ctl_readers = files('response.c')
 lib_ctl = static_library('ctl', ctl_sources, ctl_readers, 'transport_socket.c', 'transport_url.c',

@@ -27,10 +27,6 @@ static void read_message(const struct answer *a, const char *queue, struct messa
 		ctl_fail(CTL_FAILED, "the node's answer is not understood: use the same release of "
 				     "coordctl and coordd");
 	}
-	m.hold_ms = (uint64_t)(ctl_number(a->json, "ttl") * 1000);
-	if (cJSON_HasObjectItem(a->json, "time_left")) {
-		m.hold_ms = MIN(m.hold_ms, (uint64_t)(ctl_number(a->json, "time_left") * 1000));
-	}
 	(void)snprintf(m.id, sizeof m.id, "%s", id);
 	(void)snprintf(m.queue, sizeof m.queue, "%s",
 		cJSON_HasObjectItem(a->json, "queue_name") ? ctl_text(a->json, "queue_name")

@@ -17,7 +17,6 @@ struct message {
 	char queue[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD]; /* that it is from */
 	char id[24];
 	unsigned deliveries;
-	uint64_t hold_ms; /* from its delivery to the end of its lease, or to the queue's timeout */
 };
 
 struct message_request {

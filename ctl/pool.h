@@ -9,22 +9,20 @@
 #include <stdint.h>
 
 #define POOL_MAX 1024u
-#define POOL_SUSPECTS 1000u /* well below the messages that a node lets its clients have */
 
 /* In memory that all workers share. There is no lock, so the order of accesses matters. */
 struct pool_shared {
 	unsigned n;
-	_Atomic bool ending;     /* a worker has failed: the others take no further job */
-	_Atomic uint64_t n_done; /* jobs that have succeeded */
-	_Atomic uint64_t blamed; /* `n_done` when a lone suspect was last taken to be at fault */
+	_Atomic bool ending;            /* a worker has failed: the others take no further job */
+	_Atomic bool succeeded;         /* any job has */
+	_Atomic bool read_loop_checked; /* see read_loop.h */
 	/* The worker has a job, or has not found its queues empty since the last one. */
 	_Atomic bool busy[POOL_MAX];
-	_Atomic uint64_t n_suspects; /* ever; a new one replaces the oldest */
-	/* Messages whose command has exited with 126 or 127, and `n_done` at that time. */
-	struct suspect {
-		_Atomic uint64_t id;
-		_Atomic uint64_t n_done;
-	} suspects[POOL_SUSPECTS];
+	/* Of jobs that have exited with 126 or 127: */
+	_Atomic int missing_status;  /* of the last one; 0: there was none */
+	_Atomic uint64_t missing_id; /* its message */
+	_Atomic bool missing_twice;  /* there were different messages */
+	_Atomic uint64_t n_missing;  /* first deliveries since the last success */
 };
 
 struct pool_member {

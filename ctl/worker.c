@@ -2,15 +2,18 @@
  * worker.c - takes messages, runs their jobs, and tells the node what has become of each.
  *
  * Only a failure of the job counts against its message. What is wrong with the worker does not: a
- * stop, a lost hold, a command that cannot be started. For the cases between, see intake.h.
+ * stop, a lost hold, a command that cannot be started. A failure may also be that of the machine,
+ * so the worker lets the node spare the message: see intake.h.
  */
 #include "ctl/worker.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "ctl/intake.h"
 #include "ctl/message.h"
+#include "ctl/read_loop.h"
 #include "ctl/run.h"
 #include "ctl/signals.h"
 #include "ctl/stderr.h"
@@ -25,7 +28,7 @@ struct worker {
 	struct stderr_copy *errors; /* of the commands */
 	struct run_series series;
 	struct message message; /* a keeper cannot use its `data` */
-	bool at_fault;          /* intake_is_at_fault() when the job began */
+	bool spared;            /* the node has sent the failed message to the end of its queue */
 };
 
 /* --- what becomes of a message --------------------------------------------------------- */
@@ -35,7 +38,6 @@ enum verdict {
 	VERDICT_DEAD,       /* to the dead letters at once */
 	VERDICT_FAILED,     /* back after the delay, and counted */
 	VERDICT_RETURNED,   /* back at once, and not counted */
-	VERDICT_SUSPECT,    /* the same, and the worker passes it over */
 	VERDICT_BAD_WORKER, /* the same, and the worker ends */
 };
 
@@ -46,9 +48,7 @@ static enum verdict judge(const struct worker *w, const struct run_end *end)
 		if (end->status == 0 || (uint64_t)end->status == w->ctl->dead) {
 			return end->status == 0 ? VERDICT_DONE : VERDICT_DEAD;
 		}
-		return (end->status == CTL_NOT_RUN || end->status == CTL_NOT_FOUND) && !w->at_fault
-			       ? VERDICT_SUSPECT
-			       : VERDICT_FAILED;
+		return VERDICT_FAILED;
 	case RUN_NOT_STARTED:
 		return VERDICT_BAD_WORKER;
 	case RUN_STOPPED: /* a job may answer the signal by finishing its work */
@@ -67,6 +67,12 @@ static enum verdict judge(const struct worker *w, const struct run_end *end)
 static bool is_overdue(const struct run_end *end)
 {
 	return end->outcome == RUN_TIMEOUT || end->outcome == RUN_MAX_TIME;
+}
+
+static bool is_missing(const struct run_end *end)
+{
+	return end->outcome == RUN_EXITED &&
+	       (end->status == CTL_NOT_RUN || end->status == CTL_NOT_FOUND);
 }
 
 /* The body of a request that says why the job has failed. */
@@ -101,12 +107,20 @@ static bool bury(const struct worker *w, struct client *c, const struct run_end 
 
 /* If the node is not told, the message comes again when its lease ends, and so without the delay.
  */
-static bool fail(const struct worker *w, struct client *c, const struct run_end *end)
+static bool fail(struct worker *w, struct client *c, const struct run_end *end)
 {
+	const bool always = is_missing(end) && intake_missing(&w->intake, &w->message, end->status);
 	cJSON *body = failure_of(w, end);
+	struct answer a;
+	bool told;
 
 	(void)cJSON_AddNumberToObject(body, "delay", (double)w->ctl->delay_ms / 1000);
-	if (message_tell(c, "/queue/nack", body) || w->ctl->delay_ms == 0) {
+	(void)cJSON_AddStringToObject(body, "spare", always ? "always" : "auto");
+	a = lease_send(c, "/queue/nack", body, MESSAGE_END_MAX_MS);
+	told = a.status == 200;
+	w->spared = ctl_is(a.json, "spared");
+	answer_fini(&a);
+	if (told || w->ctl->delay_ms == 0) {
 		return true;
 	}
 	(void)fprintf(stderr,
@@ -119,7 +133,7 @@ static bool fail(const struct worker *w, struct client *c, const struct run_end 
 /* run_hold.settle */
 static bool settle(void *arg, struct client *c, const struct run_end *end)
 {
-	const struct worker *w = arg;
+	struct worker *w = arg;
 	const enum verdict verdict = judge(w, end);
 
 	if (verdict >= VERDICT_RETURNED) {
@@ -183,10 +197,15 @@ static struct run_end run_job(struct worker *w)
 	struct run_end end;
 
 	free(TAKE(w->message.data));
-	w->at_fault = intake_is_at_fault(&w->intake, &w->message);
+	w->spared = false;
 	stderr_copy_reset(w->errors);
 	end = run_command(&run);
 	stderr_copy_settle(w->errors);
+	if (end.status == 0 && !w->ctl->line &&
+		read_loop_met_open_line(run.input, w->message.len) &&
+		!atomic_exchange(&w->intake.pool.shared->read_loop_checked, true)) {
+		read_loop_warn(w->command, w->message.queue);
+	}
 	(void)close(run.input); /* only read from */
 	return end;
 }
@@ -196,12 +215,13 @@ static int report(const struct worker *w, const struct run_end *end)
 {
 	const char *queue = w->message.queue, *id = w->message.id;
 
-	if (judge(w, end) == VERDICT_SUSPECT) {
+	if (w->spared) {
 		(void)fprintf(stderr,
-			"coordctl: %s: message %s has exited with %d, and goes back. That is a "
-			"failure only if other jobs succeed here\n",
-			queue, id, end->status);
-	} else if (end->outcome == RUN_LOST) {
+			"coordctl: %s: message %s has failed, perhaps because of this machine, and "
+			"goes to the end of the queue\n",
+			queue, id);
+	}
+	if (end->outcome == RUN_LOST) {
 		(void)fprintf(stderr,
 			"coordctl: %s: message %s was lost or removed, and the command was ended\n",
 			queue, id);
@@ -227,46 +247,50 @@ static int give_up(const struct worker *w, int status)
 	return status;
 }
 
-/* Returns false if the worker cannot run jobs. */
-static bool learn_from(struct worker *w, enum verdict verdict)
+static enum intake_end end_of(const struct worker *w, const struct run_end *end)
 {
-	if (verdict == VERDICT_DONE) {
-		intake_succeeded(&w->intake);
+	const enum verdict verdict = judge(w, end);
+
+	if (verdict != VERDICT_FAILED) {
+		return verdict == VERDICT_DONE ? INTAKE_DONE : INTAKE_OTHER;
 	}
-	intake_ended(&w->intake, &w->message, verdict == VERDICT_FAILED);
-	return verdict == VERDICT_SUSPECT ? intake_suspect(&w->intake, &w->message)
-					  : verdict != VERDICT_BAD_WORKER;
+	if (!is_missing(end)) {
+		return INTAKE_FAILED;
+	}
+	return w->spared ? INTAKE_MISSING_SPARED : INTAKE_MISSING;
 }
 
 /* Returns the exit status of coordctl. */
 static int work(struct worker *w)
 {
-	int status = CTL_OK, suspect_status = CTL_NOT_FOUND;
-	enum intake_result result;
+	int status = CTL_OK, missing_status;
 
-	while ((result = intake_take(&w->intake, &w->message)) == INTAKE_TAKEN) {
+	while (intake_take(&w->intake, &w->message)) {
 		struct run_end end;
 		enum verdict verdict;
 		int job_status;
-		bool works;
 
 		signals_defer();
 		end = run_job(w);
 		verdict = judge(w, &end);
 		job_status = report(w, &end);
-		works = learn_from(w, verdict);
+		intake_ended(&w->intake, &w->message, end_of(w, &end));
 		signals_resume();
-		if (!works) {
+		if (verdict == VERDICT_BAD_WORKER) {
 			return give_up(w, job_status);
 		}
 		if (end.stop_signal != 0 || (w->ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
 		}
 		status = end.unsettled && verdict == VERDICT_FAILED ? CTL_FAILED : status;
-		suspect_status = verdict == VERDICT_SUSPECT ? end.status : suspect_status;
 	}
-	if (result == INTAKE_SUSPECTS) {
-		return give_up(w, suspect_status);
+	missing_status = intake_missing_status(&w->intake);
+	if (missing_status != 0) {
+		(void)fprintf(stderr,
+			"coordctl: %s: a program is missing (exit status %d), and no job has "
+			"succeeded: this worker ends\n",
+			w->intake.request.queue, missing_status);
+		return missing_status;
 	}
 	return w->ctl->once ? CTL_NO : status;
 }

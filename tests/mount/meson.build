@@ -17,3 +17,5 @@ shared_module('mount_kill_at', 'cluster/kill_at.c', c_args: strict_args, name_pr
   override_options: ['b_sanitize=none'])
 shared_module('mount_wrong_clock', 'cluster/wrong_clock.c', c_args: strict_args, name_prefix: '',
   override_options: ['b_sanitize=none'])
+shared_module('mount_ticking_clock', 'queues/ticking_clock.c', c_args: strict_args, name_prefix: '',
+  override_options: ['b_sanitize=none'])

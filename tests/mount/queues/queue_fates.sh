@@ -54,27 +54,6 @@ many_mistyped_lines_in_a_row_hold_up_no_other() {
 	wait_until 20 eval 'ctl queue push --wait -w $((20 * SLOW)) typos true && attr_is typos died 80'
 }
 
-the_last_job_of_a_worker_that_has_worked_can_die() {
-	in_new_dir
-	ctl queue set --max-deliveries 2 last
-	coordctl queue run -j 3 last -- sh &
-	ctl queue push --wait last true
-	expect_status 1 ctl queue push --wait -w $((20 * SLOW)) last ecoh
-	# The tool may have gone since, so no second job dies before another success.
-	expect_status 124 ctl queue push --wait -w 1 last 'ecoh again'
-	texts_are dead last ecoh
-	ctl queue push last true
-	wait_until 20 texts_are dead last "ecoh ecoh again"
-}
-
-a_worker_without_the_tool_buries_nothing() {
-	ctl queue set --max-deliveries 1 tool
-	seq 12 | ctl queue push tool
-	expect_status 127 ctl queue run tool -- sh -c no-such-tool
-	expect_status 127 ctl queue run -j 3 tool -- sh -c no-such-tool
-	ctl --json queue peek tool | jq -e '.messages | length == 12 and all(.deliveries == 0)'
-}
-
 a_worker_without_the_tool_leaves_the_jobs_to_others() {
 	in_new_dir
 	ctl queue set --max-deliveries 1 shared
@@ -388,8 +367,6 @@ a_push_waits_through_a_restart_and_a_failover() {
 run_cases \
 	a_mistyped_line_becomes_a_dead_letter_and_the_others_run \
 	many_mistyped_lines_in_a_row_hold_up_no_other \
-	the_last_job_of_a_worker_that_has_worked_can_die \
-	a_worker_without_the_tool_buries_nothing \
 	a_worker_without_the_tool_leaves_the_jobs_to_others \
 	only_the_bad_line_of_a_batch_dies \
 	failures_in_one_queue_do_not_delay_another \

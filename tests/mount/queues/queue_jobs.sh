@@ -206,7 +206,7 @@ a_message_has_one_id() {
 	ctl queue requeue single "$id"
 	expect_equal "$id" "$(ids peek single)" "the waiting job"
 	expect_equal "$id" "$(bash -c 'exec <"$0"; read -r job; getfattr --only-values -n user.coordfs.id /dev/stdin; exit 1' "$(queue 2 single)" || true)" "the job in flight"
-	expect_status 1 ctl queue run -1 single -- false
+	expect_status 1 ctl_on 2 queue run -1 single -- false
 	other=$(push_id single other)
 	ctl queue run -n --dead 3 single -- sh -c 'exit 3'
 	wait_until 10 saw ids ".event == \"queue.dead_letter\" and .id == $id"

@@ -393,7 +393,7 @@ fails() {
 half_and_whole_fail() {
 	ctl 1 queue push why 'printf half >&2; false' 'printf whole >&2; false'
 	# shellcheck disable=SC2016 # the inner shell expands it
-	ctl 1 queue run -n why -- sh -c 'eval "$COORDFS_MESSAGE"'
+	ctl 2 queue run -n why -- sh -c 'eval "$COORDFS_MESSAGE"'
 	comes_true 2000 why_is 'printf whole >&2; false' "1 on $(uname -n): whole"
 }
 

@@ -14,9 +14,8 @@ why() { ctl --json queue dead "$1" | jq -r '.messages[].why' | grep "$2"; } # QU
 a_command_that_cannot_start_ends_the_worker() {
 	in_new_dir
 	ctl queue push tool job
-	expect_status 127 ctl queue run tool -- sh -c no-such-tool 2>said
+	expect_status 127 ctl queue run tool -- ./none 2>said
 	grep 'goes back, and this worker ends' said
-	expect_status 127 ctl queue run tool -- ./none
 	expect_status 126 ctl queue run tool -- /
 	expect_equal 1 "$(deliveries tool)" "deliveries"
 }

@@ -1,0 +1,219 @@
+#!/usr/bin/env bash
+# queue_failures.sh - `coordctl queue run` with broken machines, bad jobs, retries, and loops that skip their message.
+# shellcheck disable=SC2016 # inner shells expand their commands
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$(dirname "$0")/../../lib/api.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+
+cluster_up 3
+
+post() { api 1 "$1" --unix-socket "$cluster/node1/http.sock" -d "$2"; } # PATH BODY
+
+push_id() { ctl --json queue push "$@" | jq -r .id; }
+
+attr_is() { [ "$(getfattr --absolute-names --only-values -n "user.coordfs.$2" "$(queue 1 "$1")")" = "$3" ]; } # QUEUE NAME VALUE
+
+shows() { ctl --json queue show "$1" "$2" | jq -e "$3"; } # QUEUE ID FILTER
+
+# works NODE ARGUMENT...: starts `queue run` in the background.
+works() { coordctl --socket "$cluster/node$1/http.sock" queue run "${@:2}" & }
+
+# is_busy NODE QUEUE: the node's worker has a job until there is a file `go`, and succeeds with all others.
+is_busy() {
+	ctl queue push "$2" long
+	works "$1" "$2" -- sh "$work/stubborn"
+	has_begun
+}
+
+# --- broken machines -----------------------------------------------------------------------------------------------
+
+broken_machines_leave_the_jobs_to_a_busy_one() {
+	local limit id
+	for limit in 1 2; do
+		in_new_dir
+		ctl queue set --max-deliveries $limit "busy$limit"
+		is_busy 1 "busy$limit"
+		id=$(push_id "busy$limit" good)
+		works 2 -j 4 "busy$limit" -- sh -c 'echo no room >&2; exit 3'
+		works 3 -n -j 2 "busy$limit" -- false
+		wait_until 20 shows "busy$limit" "$id" '.state != "dead" and .deliveries > 6 and (.reason | startswith("exit status"))'
+		touch go
+		ctl queue wait -w $((30 * SLOW)) "busy$limit"
+		attr_is "busy$limit" died 0
+	done
+}
+
+a_single_run_spares_its_job_unless_the_status_is_that_of_dead() {
+	in_new_dir
+	ctl queue set --max-deliveries 1 single
+	is_busy 2 single
+	ctl queue push single job
+	expect_status 3 ctl queue run -1 single -- sh -c 'exit 3' 2>said
+	grep 'goes to the end of the queue' said
+	expect_status 3 ctl queue run -1 --dead 3 single -- sh -c 'exit 3'
+	wait_until 10 attr_is single died 1
+}
+
+a_client_gets_its_job_spared_only_if_it_asks() {
+	local id
+	in_new_dir
+	ctl queue set --max-deliveries 1 asked
+	is_busy 2 asked
+	id=$(push_id asked job)
+	post /queue/pop '{"queue_name":"asked"}'
+	answers 200 .spared post /queue/nack "{\"queue_name\":\"asked\",\"id\":\"$id\",\"spare\":\"auto\"}"
+	answers 200 '.deliveries == 2' post /queue/pop "{\"queue_name\":\"asked\",\"timeout\":$((10 * SLOW))}"
+	answers 200 '. == {nacked: true}' post /queue/nack "{\"queue_name\":\"asked\",\"id\":\"$id\"}"
+	wait_until 10 attr_is asked died 1
+}
+
+a_job_is_spared_across_a_restart() {
+	local worker
+	in_new_dir
+	ctl queue set --max-deliveries 1 restarted
+	is_busy 2 restarted
+	ctl queue push restarted job
+	works 3 -1 --ttl $((10 * SLOW)) restarted -- sh -c 'touch begun; until [ -e fail ]; do sleep 0.05; done; exit 3' 2>said
+	worker=$!
+	wait_until 10 test -e begun
+	ctl_on 3 restart
+	touch fail
+	expect_status 3 wait $worker
+	grep 'goes to the end of the queue' said
+}
+
+a_worker_without_the_tool_ends_and_buries_nothing() {
+	local workers
+	for workers in 1 3; do
+		ctl queue set --max-deliveries 1 "tool$workers"
+		seq 12 | ctl queue push "tool$workers"
+		expect_status 127 timeout $((20 * SLOW)) coordctl queue run -j $workers "tool$workers" -- sh -c no-such-tool
+		wait_until 10 attr_is "tool$workers" depth 12
+		attr_is "tool$workers" died 0
+	done
+}
+
+# --- bad jobs ------------------------------------------------------------------------------------------------------
+
+a_lone_bad_job_dies_on_machines_that_have_had_no_success() {
+	local node
+	ctl queue set --max-deliveries 2 lone
+	for node in 1 2 3; do
+		works $node -j 2 lone -- sh
+	done
+	wait_until 10 attr_is lone consumers 6
+	expect_status 1 ctl queue push --wait -w $((30 * SLOW)) lone 'echo bad input >&2; exit 3'
+	ctl queue dead lone | grep 'exit status 3 on .*: bad input$'
+}
+
+a_lone_mistyped_job_dies_before_its_worker_ends() {
+	ctl queue set --max-deliveries 3 first
+	ctl queue push first ecoh
+	expect_status 127 timeout $((20 * SLOW)) coordctl queue run first -- sh
+	ctl queue dead first | grep 'exit status 127 on .*ecoh: not found'
+}
+
+each_mistyped_job_of_a_worker_that_has_worked_dies() {
+	local job
+	ctl queue set --max-deliveries 2 later
+	works 1 -j 3 later -- sh
+	ctl queue push --wait later true
+	for job in 'ecoh one' 'ecoh two'; do
+		expect_status 1 ctl queue push --wait -w $((20 * SLOW)) later "$job"
+	done
+	ctl queue push --wait -w $((20 * SLOW)) later true
+}
+
+a_pool_waits_for_its_first_good_job_before_it_gives_up() {
+	in_new_dir
+	ctl queue set --max-deliveries 2 slow
+	ctl queue push slow ". '$work/stubborn'" 'echo >>tried; ecoh' 'echo >>tried; ecoh'
+	works 1 -n -j 2 slow -- sh
+	has_begun
+	wait_until 10 eval '[ "$(wc -l <tried)" = 3 ]'
+	touch go
+	wait $!
+	wait_until 10 attr_is slow died 2
+}
+
+# With each reading of the clock a millisecond later, a time limit passes between any two of them.
+a_pool_ends_on_an_empty_queue_whenever_the_clock_ticks() {
+	local limit
+	ctl queue push empty </dev/null
+	for limit in -n -w0.00{1..8}; do
+		ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 timeout $((20 * SLOW)) \
+			env LD_PRELOAD="$TOOLS/mount_ticking_clock.so" coordctl queue run "$limit" -j 2 empty -- true
+	done
+}
+
+# --- retries -------------------------------------------------------------------------------------------------------
+
+a_retry_is_listed_and_can_be_ended() {
+	local id how
+	ctl queue set --max-deliveries 0 retry
+	id=$(push_id retry job)
+	for how in run nack attribute; do
+		case $how in
+		run) expect_status 1 ctl queue run -1 -d 1h retry -- false ;;
+		nack)
+			post /queue/pop "{\"queue_name\":\"retry\",\"timeout\":$((10 * SLOW))}"
+			post /queue/nack "{\"queue_name\":\"retry\",\"id\":\"$id\",\"delay\":3600}"
+			;;
+		attribute) bash -c 'exec <"$0"; read -r job; setfattr -n user.coordfs.nack -v 3600 /dev/stdin' "$(queue 1 retry)" ;;
+		esac
+		ctl queue delayed retry | grep "$id"
+		ctl_on 2 queue requeue retry "$id"
+		expect_status 1 ctl queue requeue retry "$id"
+	done
+	expect_equal "$id 4" "$(ctl queue run -1 -w $((10 * SLOW)) retry -- sh -c 'echo "$COORDFS_ID $COORDFS_DELIVERIES"')" "the job"
+}
+
+# --- while read ----------------------------------------------------------------------------------------------------
+
+# warnings ARGUMENT...: prints how often `queue run` warns for two jobs.
+warnings() {
+	ctl queue push loop one two
+	PATH=$PWD:$PATH ctl queue run -n "$@" 2>&1 | grep -c 'use --line' || true
+}
+
+a_loop_that_skips_its_message_gets_one_warning() {
+	local loop='while IFS= read -r job; do :; done'
+	in_new_dir
+	printf '#!/bin/sh\nwhile read job\ndo :; done\n' >script
+	chmod +x script
+	expect_equal 1 "$(warnings -j 2 loop -- sh -c "$loop")" "warnings of sh -c"
+	expect_equal 1 "$(warnings loop -- env bash -ec "cd /; $loop")" "warnings of bash -c"
+	expect_equal 1 "$(warnings loop -- ./script)" "warnings of a script"
+	expect_equal 1 "$(warnings loop -- script)" "warnings of a script in PATH"
+	expect_equal 1 "$(warnings loop -- bash -e script)" "warnings of the script of a shell"
+}
+
+workers_that_are_fine_get_no_warning() {
+	local script
+	expect_equal 0 "$(warnings --line loop -- sh -c 'while read -r job; do :; done')" "warnings with --line"
+	for script in cat 'read -r job; true' 'while read -r job || [ -n "$job" ]; do :; done' \
+		'xargs -n 1 | while read -r word; do :; done' 'while read -r line; do :; done </dev/null'; do
+		expect_equal 0 "$(warnings loop -- sh -c "$script")" "warnings of $script"
+	done
+	echo whole | ctl queue push --whole loop
+	expect_equal whole "$(coordctl queue run -n loop -- sh -c 'while read -r job; do echo "$job"; done' 2>&1)" "the output"
+}
+
+run_cases \
+	broken_machines_leave_the_jobs_to_a_busy_one \
+	a_single_run_spares_its_job_unless_the_status_is_that_of_dead \
+	a_client_gets_its_job_spared_only_if_it_asks \
+	a_job_is_spared_across_a_restart \
+	a_worker_without_the_tool_ends_and_buries_nothing \
+	a_lone_bad_job_dies_on_machines_that_have_had_no_success \
+	a_lone_mistyped_job_dies_before_its_worker_ends \
+	each_mistyped_job_of_a_worker_that_has_worked_dies \
+	a_pool_waits_for_its_first_good_job_before_it_gives_up \
+	a_pool_ends_on_an_empty_queue_whenever_the_clock_ticks \
+	a_retry_is_listed_and_can_be_ended \
+	a_loop_that_skips_its_message_gets_one_warning \
+	workers_that_are_fine_get_no_warning
