@@ -14,13 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/cluster_time.h"
-#include "coordfs/problem.h"
 #include "coordfs/queue.h"
 #include "coordfs/util.h"
 #include "fs/takeover/journal.h"
 #include "fs/mount.h"
-#include "fs/proc/task.h"
 #include "fs/takeover/requests.h"
 #include "fs/rooms.h"
 
@@ -97,72 +94,6 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 		(void)uv_poll_stop(&fs->poll); /* cannot fail */
 		TRACE(&fs->o.trace, TRACE_WARN, "fs.unmounted", "path=%s", fs->o.mountpoint);
 		fs->o.unmounted(fs->o.ctx);
-	}
-}
-
-static void fs_free(struct fs *fs)
-{
-	took_fini(fs);
-	pending_fini(&fs->pending);
-	free(fs->init);
-	free(fs->lock_state);
-	free(fs->queue_state);
-	free(fs->cached_state);
-	free(fs->report_state);
-	ids_fini(&fs->inodes);
-	ids_fini(&fs->handles);
-	free((char *)fs->o.mountpoint);
-	free(fs);
-}
-
-void fs_caller(struct fs *fs, uint32_t tid, struct core_task *ret_task)
-{
-	task_of(tid, ret_task);
-	if (ret_task->start == 0 && task_is_hidden(tid)) {
-		core_kernel_lacks(fs->o.core, PROBLEM_UNSEEN_CALLERS);
-	}
-}
-
-uint64_t fs_now_ns(const struct fs *fs)
-{
-	struct timespec wall;
-
-	(void)clock_gettime(CLOCK_REALTIME, &wall); /* cannot fail */
-	return (uint64_t)wall.tv_sec * 1000000000 + (uint64_t)wall.tv_nsec -
-	       (uint64_t)core_time(fs->o.core).ahead_ms * 1000000;
-}
-
-struct timespec fs_now(const struct fs *fs)
-{
-	const uint64_t ns = fs_now_ns(fs);
-
-	return (struct timespec){(time_t)(ns / 1000000000), (long)(ns % 1000000000)};
-}
-
-void fs_add_handle(struct fs *fs, uv_handle_t *handle)
-{
-	handle->data = fs;
-	fs->handles_open++;
-}
-
-void fs_add_timer(struct fs *fs, uv_timer_t *timer)
-{
-	(void)uv_timer_init(fs->loop, timer); /* cannot fail */
-	fs_add_handle(fs, (uv_handle_t *)timer);
-}
-
-void fs_handle_closed(uv_handle_t *handle)
-{
-	struct fs *fs = handle->data;
-	void (*closed)(void *ctx) = fs->closed;
-	void *ctx = fs->closed_ctx;
-
-	if (--fs->handles_open > 0) {
-		return;
-	}
-	fs_free(fs);
-	if (closed != NULL) {
-		closed(ctx);
 	}
 }
 

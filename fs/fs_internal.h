@@ -92,6 +92,9 @@ static inline struct fs *fs_of(fuse_req_t req)
 	return fuse_req_userdata(req);
 }
 
+/* Frees a mount that has no open uv handle. */
+void fs_free(struct fs *fs);
+
 /* The mount waits, before it is freed, until this initialised handle is closed with
  * fs_handle_closed(). Sets handle->data to `fs`. */
 void fs_add_handle(struct fs *fs, uv_handle_t *handle);
@@ -105,8 +108,5 @@ uint64_t fs_now_ns(const struct fs *fs);
 
 /* task_of() for a thread that asks for a lock or a message. Reports a problem if /proc hides it. */
 void fs_caller(struct fs *fs, uint32_t tid, struct core_task *ret_task);
-
-/* Delivers a request of the kernel. */
-void fs_deliver(struct fs *fs, const struct fuse_buf *request);
 
 #endif

@@ -7,6 +7,7 @@ fs_sources = files(
   'dir.c',
   'dispatch.c',
   'fs.c',
+  'fs_internal.c',
   'ids.c',
   'interruption.c',
   'mount.c',

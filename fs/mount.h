@@ -9,6 +9,9 @@
 /* dispatch.c: the functions for the kernel's requests. */
 extern const struct fuse_lowlevel_ops dispatch_ops;
 
+/* fs.c: delivers a request of the kernel. */
+void fs_deliver(struct fs *fs, const struct fuse_buf *request);
+
 /*
  * Mounts fs->o.mountpoint and answers the kernel's INIT. On success fs->se, fs->buf and
  * fs->o.mountpoint (now absolute) are set. On failure nothing is mounted, and `err` says what to

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "coordfs/util.h"
+#include "fs/mount.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/journal.h"
 #include "fs/rooms.h"
