@@ -20,6 +20,7 @@
 #include "fs/mount.h"
 #include "fs/takeover/requests.h"
 #include "fs/rooms.h"
+#include "fs/save_all.h"
 
 /* Requests read at one wake-up: enough to share one commit, few enough not to delay peers and disk.
  * Arbitrary. */

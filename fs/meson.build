@@ -14,6 +14,7 @@ fs_sources = files(
   'mount_point.c',
   'notifier.c',
   'own_stat.c',
+  'save_all.c',
   'status_errno.c',
   'timeout.c',
   'took.c',

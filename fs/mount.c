@@ -25,6 +25,7 @@
 
 #include "coordfs/util.h"
 #include "fs/mount_point.h"
+#include "fs/save_all.h"
 #include "fs/takeover/requests.h"
 
 #define FS_TYPE "fuse.coordfs"

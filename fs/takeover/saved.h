@@ -31,8 +31,6 @@ void save_record(const struct fs *fs, uint64_t id, const Saved__Record *record);
 			.record_case = SAVED__RECORD__RECORD_##kind,                               \
 			.field = (message)})
 
-/* Replaces all records by those of the present objects. `drained`: for a planned restart. */
-void save_all(struct fs *fs, bool drained);
 void save_pending(struct fs *fs, const struct pending_request *request);
 /* Saves an inode, or one of its open descriptions if `handle_id` is not 0: see inode_ops.save. */
 void save_object(struct fs *fs, uint64_t inode_id, uint64_t handle_id, uint64_t lock_owner);
@@ -59,12 +57,7 @@ static inline void saved_copy(void *to, ProtobufCBinaryData from, size_t max)
 	}
 }
 
-/* Read the predecessor's records: only the one with the kernel's INIT request, or the others.
- * -EPROTO: they are damaged. */
-int load_init(struct fs *fs);
-int load_all(struct fs *fs);
-
-/* Each reads one record. */
+/* Each reads one record for load_all(), and is in the folder that has written the record. */
 int load_locks(struct fs *fs, const Saved__Locks *w);
 int load_lock_inode(struct fs *fs, const Saved__LockInode *w);
 int load_lock_handle(struct fs *fs, const Saved__LockHandle *w);
