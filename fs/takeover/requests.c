@@ -14,6 +14,8 @@
 #include "fs/takeover/journal.h"
 #include "fs/rooms.h"
 
+#define OPCODE_STATX 52 /* FUSE_STATX, which <linux/fuse.h> has only from Linux 6.6 */
+
 /* --- requests of the kernel ------------------------------------------------------------------- */
 
 static const void *body_of(const struct fuse_in_header *h)
@@ -94,7 +96,8 @@ static bool changes_handle(const struct fs *fs, const struct fuse_in_header *h)
 	}
 }
 
-/* May the request be made a second time, if it had an effect before? */
+/* May the request be made a second time, if it had an effect before? Each operation of dispatch_ops
+ * needs a case here: tests/repeatable.py checks that. */
 static bool is_repeatable(const struct fuse_in_header *h)
 {
 	const struct fuse_create_in *create = body_of(h);
@@ -114,8 +117,41 @@ static bool is_repeatable(const struct fuse_in_header *h)
 	case FUSE_SETXATTR:
 	case FUSE_REMOVEXATTR:
 		return false;
-	default:
+	case FUSE_INIT:
+	case FUSE_LOOKUP:
+	case FUSE_FORGET:
+	case FUSE_BATCH_FORGET:
+	case FUSE_GETATTR:
+	case FUSE_SETATTR:
+	case FUSE_READLINK:
+	case FUSE_OPEN:
+	case FUSE_READ:
+	case FUSE_FLUSH:
+	case FUSE_RELEASE:
+	case FUSE_FSYNC:
+	case FUSE_OPENDIR:
+	case FUSE_READDIR:
+	case FUSE_RELEASEDIR:
+	case FUSE_STATFS:
+	case FUSE_GETXATTR:
+	case FUSE_LISTXATTR:
+	case FUSE_GETLK:
+	case FUSE_SETLK:
+	case FUSE_SETLKW:
+	case FUSE_POLL:
 		return true;
+	/* dispatch.c or libfuse refuses these, and the caller falls back only on that refusal. */
+	case FUSE_IOCTL:
+	case FUSE_COPY_FILE_RANGE:
+	case FUSE_ACCESS:
+	case FUSE_FSYNCDIR:
+	case FUSE_LSEEK:
+	case OPCODE_STATX:
+		return true;
+	case FUSE_FALLOCATE:
+		return dispatch_ops.fallocate == NULL;
+	default:
+		return false;
 	}
 }
 
