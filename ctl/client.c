@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/io/credentials.h"
+#include "core/daemon/io/roles.h"
 #include "ctl/ctl.h"
 #include "ctl/transport.h"
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 #include "coordfs/ranges.h"
-#include "ctl/machine.h"
 #include "ctl/period.h"
+#include "ctl/places.h"
 #include "ctl/pool.h"
 
 /* --- values that are no number or plain text -------------------------------------------------- */

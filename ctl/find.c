@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/api/api.h"
+#include "core/daemon/io/paths.h"
 #include "ctl/ctl.h"
 #include "ctl/places.h"
 

@@ -12,7 +12,7 @@
 #ifndef COORDFS_CTL_INTAKE_H
 #define COORDFS_CTL_INTAKE_H
 
-#include "core/daemon/api/choice.h"
+#include "coordfs/ranges.h"
 #include "ctl/message.h"
 #include "ctl/pool.h"
 

@@ -12,6 +12,7 @@
 #include "ctl/ctl.h"
 #include "ctl/machine.h"
 #include "ctl/token.h"
+#include "ctl/token_check.h"
 #include "core/daemon/io/client_token.h"
 #include "core/daemon/io/listen.h"
 #include "core/daemon/io/peers/invite.h"

@@ -13,13 +13,7 @@
 
 #include "ctl/places.h"
 
-#define MACHINE_CONFIG_DIR "/etc/coordfs"
-#define MACHINE_SECRET "/etc/coordfs/secret"
 #define MACHINE_SECRET_CHARS 44u /* of a new one */
-#define MACHINE_CLIENT_TOKEN "/etc/coordfs/client-token"
-#define MACHINE_DIR "/var/lib/coordfs"
-#define MACHINE_SOCKET MACHINE_DIR "/http.sock"
-#define MACHINE_MOUNT "/mnt/coord"
 
 /* Each of these functions ends the process if something is wrong, and says what to do. */
 

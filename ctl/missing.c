@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "core/daemon/api/rules.h"
+#include "core/daemon/api/spelling.h"
 #include "ctl/ctl.h"
 #include "ctl/message.h"
 #include "ctl/table.h"

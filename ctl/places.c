@@ -6,8 +6,7 @@
 #include <stdio.h>
 
 #include "coordfs/util.h"
-#include "core/daemon/io/options_file.h"
-#include "ctl/machine.h"
+#include "core/daemon/io/paths.h"
 
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 

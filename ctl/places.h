@@ -9,6 +9,13 @@
 
 #include <stdbool.h>
 
+#define MACHINE_CONFIG_DIR "/etc/coordfs"
+#define MACHINE_SECRET "/etc/coordfs/secret"
+#define MACHINE_CLIENT_TOKEN "/etc/coordfs/client-token"
+#define MACHINE_DIR "/var/lib/coordfs"
+#define MACHINE_SOCKET MACHINE_DIR "/http.sock"
+#define MACHINE_MOUNT "/mnt/coord"
+
 #define PLACES_NAMED_DIR "/var/lib/coordfs-clusters" /* has a directory for each name */
 #define PLACES_NAME_MAX 32                           /* arbitrary; a socket's path is short */
 #define PLACES_NAME_RULE "up to 32 letters, digits, - and _, of which the first is no - or _"

@@ -13,7 +13,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "core/daemon/api/fields.h"
+#include "core/daemon/api/utf8.h"
 #include "ctl/ctl.h"
 
 #define COPIED_MAX_MS 3000u

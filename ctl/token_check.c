@@ -8,7 +8,8 @@
 #include "core/daemon/io/clients/dial.h"
 #include "core/daemon/io/clients/greeting.h"
 #include "core/daemon/io/start.h"
-#include "ctl/token.h"
+#include "ctl/ctl.h"
+#include "ctl/token_check.h"
 
 #define ATTEMPT_MS 10000 /* for each address; arbitrary */
 /* A server may not have applied a token that another one has just made. */

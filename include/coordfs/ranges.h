@@ -34,6 +34,8 @@
 /* Holders of a counting lock. Arbitrary: a client that waits has as many claims. */
 #define SLOTS_MAX        64u
 #define RANGE_SLOTS      {QUANTITY_COUNT, 1, SLOTS_MAX}
+/* Queues of which one request takes the first that has a message. */
+#define CHOICE_QUEUES_MAX 16u
 /* Messages that one peek lists. */
 #define RANGE_PEEK_COUNT {QUANTITY_COUNT, 0, 10000}
 #define PEEK_COUNT_DEFAULT 100u

@@ -3,6 +3,7 @@
  *
  * The parser must not read past the body, and accepted fields must survive a round trip.
  */
+#include "core/daemon/api/utf8.h"
 #include "fuzz.h"
 
 #include "coordfs/util.h"

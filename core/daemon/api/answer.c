@@ -8,6 +8,7 @@
 #include "coordfs/lock_name.h"
 #include "core/daemon/api/base64.h"
 #include "core/daemon/api/internal.h"
+#include "core/daemon/api/utf8.h"
 
 /* --- answers --------------------------------------------------------------------------- */
 

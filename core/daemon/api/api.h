@@ -19,10 +19,9 @@
 #include "core/daemon/api/saved.h"
 #include "core/daemon/io/credentials.h"
 #include "core/daemon/io/httpd/httpd.h"
+#include "core/daemon/io/paths.h"
 #include "core/wire.pb-c.h"
 
-#define API_SOCKET "http.sock"    /* in the node's directory */
-#define API_SOCKET_BESIDE ".sock" /* coordctl also looks for this behind a mount point's name */
 #define API_DEFAULT_ADDR "127.0.0.1:8081"
 
 struct api;

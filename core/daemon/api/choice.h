@@ -5,8 +5,7 @@
 #define COORDFS_API_CHOICE_H
 
 #include "coordfs/queue.h"
-
-#define CHOICE_QUEUES_MAX 16u
+#include "coordfs/ranges.h"
 
 struct choice_request {
 	uint64_t queues[CHOICE_QUEUES_MAX]; /* the most urgent one first */

@@ -4,17 +4,12 @@
 #include "core/daemon/api/fields.h"
 
 #include <string.h>
-#include <unistr.h>
 
 #include "coordfs/util.h"
 #include "core/daemon/api/rules.h"
+#include "core/daemon/api/utf8.h"
 
 #define LISTS_MAX 3u /* in one request; arbitrary */
-
-bool utf8_valid(const char *text, size_t len)
-{
-	return u8_check((const uint8_t *)text, len) == NULL;
-}
 
 /* Strings in cJSON end at the first NUL, so an escaped NUL would cut off the rest. */
 static bool has_nul(const char *json, size_t len)

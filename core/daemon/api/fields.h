@@ -53,7 +53,4 @@ const struct field *fields_get(const struct fields *f, const char *name);
 /* An element of a list, as a field without a name. */
 struct field field_of(const cJSON *element);
 
-/* Is the text valid UTF-8? */
-bool utf8_valid(const char *text, size_t len);
-
 #endif

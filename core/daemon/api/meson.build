@@ -1,5 +1,5 @@
 # What reads the bytes that a stranger sends, for the fuzzer.
-api_readers = files('base64.c', 'fields.c', 'route_fields.c', 'rules.c')
+api_readers = files('base64.c', 'fields.c', 'route_fields.c', 'rules.c', 'spelling.c')
 api_reader_deps = [dep_cjson, dep_nettle, dep_unistring]
 api_sources = api_readers + files('answer.c', 'api.c', 'catch_up.c', 'choice.c', 'cluster.c', 'queue_request.c', 'feed.c', 'jobs.c', 'locks.c', 'manage.c', 'metrics.c', 'openapi.c', 'peek.c', 'places.c', 'pop.c',
   'pushed.c', 'queues.c', 'rights.c', 'show.c', 'socket.c', 'leases.c', 'links.c', 'list.c', 'orphans.c', 'push.c', 'takeover.c', 'tokens.c', 'values.c', 'wait.c')

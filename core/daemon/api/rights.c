@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "core/daemon/api/internal.h"
+#include "core/daemon/api/utf8.h"
 
 /* --- roles of tokens ------------------------------------------------------------------- */
 

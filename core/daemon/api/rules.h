@@ -57,7 +57,4 @@ uint64_t fields_value(const struct fields *f, const char *name);
 bool field_quantity(const struct field *f, const struct quantity *q, uint64_t now_unix_ms,
 	uint64_t *ret_value, struct quantity_error *ret_error);
 
-/* Could a person who typed `given` have meant `meant`? Case and punctuation do not count. */
-bool name_is_like(const char *given, const char *meant);
-
 #endif

@@ -16,14 +16,7 @@
 #include <stddef.h>
 
 #include "coordfs/rights.h"
-
-enum api_role {
-	ROLE_NONE,
-	ROLE_READ,
-	ROLE_WORK,
-	ROLE_ADMIN,
-	ROLES,
-};
+#include "core/daemon/io/roles.h"
 
 struct credentials_files {
 	const char *tokens;      /* NULL: clients need no token */
@@ -50,12 +43,7 @@ struct credentials {
 int credentials_read(const struct credentials_files *files, struct credentials *ret_credentials,
 	char *err, size_t err_size);
 void credentials_fini(struct credentials *c);
-/* For a client: the token in the first line of the file, which may have a role. */
-int credentials_first_token(const char *file, char **ret_token, char *err, size_t err_size);
 
-const char *role_name(enum api_role role);
-/* The role that a line begins with, if a blank follows. `ret_token`: the rest of the line. */
-enum api_role role_of_line(const char *line, const char **ret_token);
 /* The role of the token that a client has shown. NULL: none. */
 enum api_role credentials_role(const struct credentials *c, const char *token);
 /* NULL: the token has no rules. */

@@ -10,9 +10,7 @@
 
 #include <stddef.h>
 
-#define OPTIONS_FILE "/etc/coordfs/options"
-/* The options that make a machine a client: `coordctl join --client` writes them. */
-#define CLIENT_OPTIONS_FILE "/etc/coordfs/client"
+#include "core/daemon/io/paths.h"
 
 struct option_word {
 	char *text;    /* owned */

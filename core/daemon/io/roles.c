@@ -1,11 +1,12 @@
 /*
- * roles.c - the roles at the start of a token file's lines: the part of credentials.h that
- * coordctl needs, which links no TLS library.
+ * roles.c - reads the role at the start of a line of a token file.
  */
+#include "core/daemon/io/roles.h"
+
+#include <stdbool.h>
 #include <strings.h>
 
 #include "coordfs/util.h"
-#include "core/daemon/io/credentials.h"
 #include "core/daemon/io/textfile.h"
 
 static const char *const roles[ROLES] = {"none", "read", "work", "admin"};

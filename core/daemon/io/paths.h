@@ -1,0 +1,14 @@
+/*
+ * paths.h - the files by which coordctl and coordd find each other.
+ */
+#ifndef COORDFS_IO_PATHS_H
+#define COORDFS_IO_PATHS_H
+
+#define API_SOCKET "http.sock"    /* in the node's directory */
+#define API_SOCKET_BESIDE ".sock" /* coordctl also looks for this behind a mount point's name */
+
+#define OPTIONS_FILE "/etc/coordfs/options"
+/* The options that make a machine a client: `coordctl join --client` writes them. */
+#define CLIENT_OPTIONS_FILE "/etc/coordfs/client"
+
+#endif
