@@ -30,20 +30,20 @@ dep_curves = [dependency('hogweed'), dependency('gmp')]
 dep_unistring = cc.find_library('unistring', has_headers: 'unistr.h')
 dep_cmocka = dependency('cmocka', required: get_option('tests'))
 
-inc = include_directories('.', 'include')
+inc = include_directories('.')
 # Where conversions hide bugs: what comes from disk and network, and arithmetic on indexes.
 strict_args = ['-Wconversion', '-Wno-sign-conversion']
 
 subdir('core')
+subdir('common')
+subdir('api/httpd') # also serves the port between nodes
+subdir('daemon')
+subdir('api')
 subdir('fs')
 subdir('etc')
 subdir('ctl')
 
-coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predecessor.c',
-  'core/daemon/takeover/journal_file.c',
-  'core/daemon/takeover/handover.c', 'core/daemon/takeover/standby.c',
-  'core/daemon/takeover/supervisor.c',
-  'core/daemon/takeover/restart.c', ctl_in_coordd, saved_pb[1], commit_c,
+coordd = executable('coordd', coordd_sources, saved_pb[1], commit_c,
   include_directories: inc,
   link_with: [lib_ctl, lib_fs, lib_api, lib_io, lib_core],
   dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_hello, dep_xxhash, dep_hiredis],
@@ -52,7 +52,7 @@ coordd = executable('coordd', 'core/daemon/main.c', 'core/daemon/takeover/predec
 # Each shared library adds to the time of every call: tests/mount/tools/coordctl.sh counts them.
 coordctl = executable('coordctl', 'ctl/coordctl.c', commit_c,
   include_directories: inc,
-  link_with: [lib_ctl, lib_api, lib_io, lib_core],
+  link_with: [lib_ctl, lib_core],
   dependencies: [dep_cjson, dependency('threads'), dependency('dl')],
   link_args: '-Wl,-z,now', # otherwise each forked process looks up the same symbols again
   install: true)

@@ -4,11 +4,11 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "coordfs/cluster_time.h"
-#include "coordfs/lock_name.h"
-#include "core/daemon/api/base64.h"
-#include "core/daemon/api/internal.h"
-#include "core/daemon/api/utf8.h"
+#include "include/coordfs/cluster_time.h"
+#include "include/coordfs/lock_name.h"
+#include "common/base64.h"
+#include "api/internal.h"
+#include "common/utf8.h"
 
 /* --- answers --------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
  * address. So if no token is required, a request is refused if its Host is neither an address nor
  * localhost (a site could point its own name here), or if its Origin is another host.
  */
-#include "core/daemon/api/api.h"
+#include "api/api.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -15,10 +15,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "coordfs/problem.h"
-#include "core/daemon/api/internal.h"
-#include "core/daemon/api/pages.h"
-#include "core/daemon/io/listen.h"
+#include "include/coordfs/problem.h"
+#include "api/internal.h"
+#include "api/pages.h"
+#include "daemon/net/listen.h"
 
 /* --- paths ----------------------------------------------------------------------------- */
 

@@ -14,12 +14,12 @@
 #include <stddef.h>
 #include <uv.h>
 
-#include "coordfs/core.h"
-#include "coordfs/trace.h"
-#include "core/daemon/api/saved.h"
-#include "core/daemon/io/credentials.h"
-#include "core/daemon/io/httpd/httpd.h"
-#include "core/daemon/io/paths.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/trace.h"
+#include "api/saved.h"
+#include "daemon/config/credentials.h"
+#include "api/httpd/httpd.h"
+#include "common/paths.h"
 #include "core/wire.pb-c.h"
 
 #define API_DEFAULT_ADDR "127.0.0.1:8081"
@@ -65,8 +65,7 @@ void api_turn(struct api *a);
 void api_give_notice(struct api *a, void (*may_stop)(void *ctx));
 void api_close(struct api *a, void (*closed)(void *ctx), void *ctx);
 
-/* --- a new process takes over (core/daemon/takeover/restart.h)
- * ------------------------------------------- */
+/* --- a new process takes over (daemon/supervision/restart.h) ---------------------------------- */
 
 /* While stopped, new requests wait, for this process or the next one. */
 void api_pause(struct api *a, bool stop);

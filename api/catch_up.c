@@ -1,8 +1,8 @@
 /*
  * catch_up.c - delays a request that is answered from memory, until this node has applied all that
- * was committed when the request came. fs/catch_up.c does the same for the mount.
+ * was committed when the request came. fs/base/catch_up.c does the same for the mount.
  */
-#include "core/daemon/api/internal.h"
+#include "api/internal.h"
 
 struct waiting {
 	struct api *api;              /* borrowed */

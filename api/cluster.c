@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "coordfs/problem.h"
-#include "core/daemon/api/internal.h"
-#include "core/daemon/io/members_http.h"
-#include "core/daemon/io/snapshots/export.h"
+#include "include/coordfs/problem.h"
+#include "api/internal.h"
+#include "daemon/net/members_http.h"
+#include "daemon/disk/snapshots/export.h"
 
 #define LOOK_EVERY_MS 20u
 /* How long a backup waits for the repair of a chunk; arbitrary. */

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "core/daemon/api/internal.h"
+#include "api/internal.h"
 
 /* Pause between two rounds, and what each listener adds to it. */
 #define FEED_MS 50u

@@ -4,14 +4,14 @@
 #ifndef COORDFS_API_INTERNAL_H
 #define COORDFS_API_INTERNAL_H
 
-#include "core/daemon/api/api.h"
-#include "coordfs/due.h"
-#include "core/daemon/api/rules.h"
-#include "core/daemon/io/changes.h"
-#include "core/daemon/io/httpd/httpd.h"
+#include "api/api.h"
+#include "include/coordfs/due.h"
+#include "api/fields/rules.h"
+#include "daemon/disk/changes.h"
+#include "api/httpd/httpd.h"
 #include "core/json.h"
-#include "coordfs/queue.h"
-#include "coordfs/took.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/took.h"
 
 /* How often to check whether a request that does not want to wait does so for lack of a majority.
  */

@@ -4,8 +4,8 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/internal.h"
-#include "core/daemon/io/locks_http.h"
+#include "api/internal.h"
+#include "daemon/net/locks_http.h"
 
 /* Queues whose owners are asked for one list; each costs a frame to its owner and back. */
 #define COUNTED_MAX 1000u

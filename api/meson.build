@@ -1,8 +1,37 @@
 # What reads the bytes that a stranger sends, for the fuzzer.
-api_readers = files('base64.c', 'fields.c', 'route_fields.c', 'rules.c', 'spelling.c')
+api_readers = files('fields/fields.c', 'fields/route_fields.c', 'fields/rules.c')
 api_reader_deps = [dep_cjson, dep_nettle, dep_unistring]
-api_sources = api_readers + files('answer.c', 'api.c', 'catch_up.c', 'choice.c', 'cluster.c', 'queue_request.c', 'feed.c', 'jobs.c', 'locks.c', 'manage.c', 'metrics.c', 'openapi.c', 'peek.c', 'places.c', 'pop.c',
-  'pushed.c', 'queues.c', 'rights.c', 'show.c', 'socket.c', 'leases.c', 'links.c', 'list.c', 'orphans.c', 'push.c', 'takeover.c', 'tokens.c', 'values.c', 'wait.c')
+api_sources = api_readers + files(
+  'answer.c',
+  'api.c',
+  'catch_up.c',
+  'cluster.c',
+  'feed.c',
+  'manage.c',
+  'metrics.c',
+  'openapi.c',
+  'rights.c',
+  'socket.c',
+  'takeover.c',
+  'tokens.c',
+  'locks/leases.c',
+  'locks/locks.c',
+  'locks/orphans.c',
+  'locks/places.c',
+  'queues/choice.c',
+  'queues/jobs.c',
+  'queues/peek.c',
+  'queues/pop.c',
+  'queues/push.c',
+  'queues/pushed.c',
+  'queues/queue_request.c',
+  'queues/queues.c',
+  'queues/show.c',
+  'queues/wait.c',
+  'values/links.c',
+  'values/list.c',
+  'values/values.c',
+)
 
 # The pages, and what the API explorer needs: taken from npm, or left out.
 explorer = custom_target('explorer',
@@ -41,5 +70,5 @@ page_table = custom_target('pages.c',
     '/docs/explorer', html, files('pages/docs.html'),
     '/docs/plain', html, files('pages/docs-plain.html')])
 
-lib_api = static_library('api', api_sources, page_table,
+lib_api = static_library('api', api_sources, page_table, link_with: lib_common,
   include_directories: inc, dependencies: [dep_uv, dep_mhd, dep_wire, dep_xxhash] + api_reader_deps, c_args: strict_args)

@@ -4,7 +4,7 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/internal.h"
+#include "api/internal.h"
 #include "core/reports/metrics.h"
 
 void api_metrics_count(struct api_metric *m, unsigned status, uint64_t us)

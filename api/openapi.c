@@ -1,8 +1,8 @@
 /*
  * openapi.c - completes pages/openapi.json with the rows of the table of queue settings.
  */
-#include "coordfs/queue_settings.h"
-#include "core/daemon/api/pages.h"
+#include "include/coordfs/queue_settings.h"
+#include "api/pages.h"
 #include "core/wire.h"
 
 /* `reported`: the setting as the report of queues has it; otherwise as /queue/set takes it. */

@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/daemon/api/internal.h"
-#include "core/daemon/api/utf8.h"
+#include "api/internal.h"
+#include "common/utf8.h"
 
 /* --- roles of tokens ------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
 #ifndef COORDFS_API_SAVED_H
 #define COORDFS_API_SAVED_H
 
-#include "coordfs/journal.h"
+#include "include/coordfs/journal.h"
 
 /* Far behind the kinds of the core. */
 #define JOURNAL_API_KINDS (JOURNAL_CORE_KINDS + 1000u)

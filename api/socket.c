@@ -12,8 +12,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "core/daemon/api/internal.h"
-#include "core/daemon/io/listen.h"
+#include "api/internal.h"
+#include "daemon/net/listen.h"
 
 #define UNFINISHED "~" /* ends the name of a socket that is not in its place yet */
 

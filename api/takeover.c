@@ -1,13 +1,13 @@
 /*
  * takeover.c - what becomes of clients when this process ends.
  *
- * A new process that takes over gets their connections (io/httpd/takeover.c), and finds their locks
- * (orphans.c) and messages (queues.c) in the core. Before a clean stop, clients that have asked for
- * notice get time to let go.
+ * A new process that takes over gets their connections (api/httpd/takeover.c), and finds their
+ * locks (orphans.c) and messages (queues.c) in the core. Before a clean stop, clients that have
+ * asked for notice get time to let go.
  */
 #include <unistd.h>
 
-#include "core/daemon/api/hold.h"
+#include "api/locks/hold.h"
 
 /* With the rest of a shutdown, this is below the 15 s that the systemd unit allows. */
 #define STOP_NOTICE_MAX_MS 10000u

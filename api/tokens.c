@@ -5,10 +5,10 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "coordfs/cluster_time.h"
-#include "core/daemon/api/internal.h"
-#include "core/daemon/io/client_token.h"
-#include "core/daemon/io/start.h"
+#include "include/coordfs/cluster_time.h"
+#include "api/internal.h"
+#include "daemon/net/client_token.h"
+#include "daemon/server/start.h"
 
 /* Lives until the core knows the outcome, which can be after the request's timeout. */
 struct token_request {

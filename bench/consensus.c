@@ -31,9 +31,9 @@
 
 #include "bench/delay.h"
 #include "bench/samples.h"
-#include "coordfs/clock.h"
-#include "core/daemon/io/peers/peers.h"
-#include "core/daemon/io/wal/wal.h"
+#include "include/coordfs/clock.h"
+#include "daemon/net/peers/peers.h"
+#include "daemon/disk/wal/wal.h"
 #include "core/raft/raft.h"
 #include "core/wire.h"
 

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 
 #include "bench/samples.h"
-#include "core/daemon/io/log.h"
-#include "core/daemon/io/options.h"
+#include "daemon/server/log.h"
+#include "daemon/config/options.h"
 #include "tests/lib/journal_model.h"
 
 #define CLIENTS_MAX 10000

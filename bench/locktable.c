@@ -22,7 +22,7 @@
 #include <uv.h>
 
 #include "bench/samples.h"
-#include "core/daemon/io/server.h"
+#include "daemon/server/server.h"
 #include "tests/lib/journal_model.h"
 
 #define NODES 3

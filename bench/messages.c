@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/state/state.h"
 
 #define SLICE_BYTES 65536u /* a node writes snapshots in slices of this size */

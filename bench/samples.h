@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 struct samples {
 	uint64_t *ns; /* owned */

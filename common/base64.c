@@ -1,7 +1,7 @@
 /*
  * base64.c - see base64.h.
  */
-#include "core/daemon/api/base64.h"
+#include "common/base64.h"
 
 #include <nettle/base64.h>
 

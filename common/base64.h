@@ -1,8 +1,8 @@
 /*
  * base64.h - base64 (RFC 4648), for binary data in JSON.
  */
-#ifndef COORDFS_API_BASE64_H
-#define COORDFS_API_BASE64_H
+#ifndef COORDFS_COMMON_BASE64_H
+#define COORDFS_COMMON_BASE64_H
 
 #include <stdbool.h>
 #include <stddef.h>

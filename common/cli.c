@@ -1,12 +1,12 @@
 /*
  * cli.c - reads, explains and completes options by their rows: see cli.h.
  */
-#include "core/daemon/io/cli.h"
+#include "common/cli.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define HELP_COLUMN 26 /* where the explanation of an option begins */
 #define HELP_WIDTH 100

@@ -4,10 +4,10 @@
  * Words are read as getopt_long(3) reads them: -nw5, --timeout=5, --timeout 5, --time 5. The tables
  * are in options.c for coordd, and in ctl/commands.c for coordctl.
  */
-#ifndef COORDFS_IO_CLI_H
-#define COORDFS_IO_CLI_H
+#ifndef COORDFS_COMMON_CLI_H
+#define COORDFS_COMMON_CLI_H
 
-#include "coordfs/quantity.h"
+#include "include/coordfs/quantity.h"
 
 struct cli_choice {
 	const char *name;

@@ -1,8 +1,8 @@
 /*
  * paths.h - the files by which coordctl and coordd find each other.
  */
-#ifndef COORDFS_IO_PATHS_H
-#define COORDFS_IO_PATHS_H
+#ifndef COORDFS_COMMON_PATHS_H
+#define COORDFS_COMMON_PATHS_H
 
 #define API_SOCKET "http.sock"    /* in the node's directory */
 #define API_SOCKET_BESIDE ".sock" /* coordctl also looks for this behind a mount point's name */

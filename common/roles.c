@@ -1,13 +1,13 @@
 /*
  * roles.c - reads the role at the start of a line of a token file.
  */
-#include "core/daemon/io/roles.h"
+#include "common/roles.h"
 
 #include <stdbool.h>
 #include <strings.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/textfile.h"
+#include "include/coordfs/util.h"
+#include "common/textfile.h"
 
 static const char *const roles[ROLES] = {"none", "read", "work", "admin"};
 

@@ -1,8 +1,8 @@
 /*
  * roles.h - the lines "ROLE TOKEN" of a token file, which coordd and coordctl both read.
  */
-#ifndef COORDFS_IO_ROLES_H
-#define COORDFS_IO_ROLES_H
+#ifndef COORDFS_COMMON_ROLES_H
+#define COORDFS_COMMON_ROLES_H
 
 #include <stddef.h>
 

@@ -1,11 +1,11 @@
 /*
  * spelling.c - finds names that differ only by a typing error.
  */
-#include "core/daemon/api/spelling.h"
+#include "common/spelling.h"
 
 #include <ctype.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 void name_make_plain(const char *name, struct plain_name *ret_plain)
 {

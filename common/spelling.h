@@ -1,8 +1,8 @@
 /*
  * spelling.h - compares a name that a person has typed with one that exists.
  */
-#ifndef COORDFS_API_SPELLING_H
-#define COORDFS_API_SPELLING_H
+#ifndef COORDFS_COMMON_SPELLING_H
+#define COORDFS_COMMON_SPELLING_H
 
 #include <stdbool.h>
 #include <stddef.h>

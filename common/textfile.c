@@ -1,7 +1,7 @@
 /*
  * textfile.c - files of the administrator, line by line, without what editors add.
  */
-#include "core/daemon/io/textfile.h"
+#include "common/textfile.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -6,12 +6,12 @@
  * lines, and comments. A comment begins with a '#' that stands alone, or that begins a line of
  * several words. Any other '#' is text, because it may be part of a secret.
  */
-#ifndef COORDFS_IO_TEXTFILE_H
-#define COORDFS_IO_TEXTFILE_H
+#ifndef COORDFS_COMMON_TEXTFILE_H
+#define COORDFS_COMMON_TEXTFILE_H
 
 #include <stddef.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define TEXTFILE_BLANKS " \t"
 

@@ -1,8 +1,8 @@
 /*
  * utf8.h - tells text from other bytes.
  */
-#ifndef COORDFS_API_UTF8_H
-#define COORDFS_API_UTF8_H
+#ifndef COORDFS_COMMON_UTF8_H
+#define COORDFS_COMMON_UTF8_H
 
 #include <stdbool.h>
 #include <stddef.h>

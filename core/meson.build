@@ -48,6 +48,3 @@ lib_wire = static_library('wire', wire_pb, dependencies: dep_protobuf,
 lib_core = static_library('core', core_sources,
   include_directories: inc, dependencies: core_deps, c_args: strict_args,
   link_whole: lib_wire)
-
-subdir('daemon/io')
-subdir('daemon/api')

@@ -6,7 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 void ring_fini(struct ring *r)
 {

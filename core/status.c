@@ -1,9 +1,9 @@
 /*
  * status.c - the names of statuses, for logs and traces.
  */
-#include "coordfs/status.h"
+#include "include/coordfs/status.h"
 
-#include "coordfs/check.h"
+#include "include/coordfs/check.h"
 
 const char *status_name(enum status s)
 {

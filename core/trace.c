@@ -1,7 +1,7 @@
 /*
  * trace.c - see trace.h.
  */
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 
 #include <stdio.h>
 

@@ -16,12 +16,12 @@
 #include <errno.h>
 #include <stdalign.h>
 
-#include "coordfs/cache.h"
-#include "coordfs/rights.h"
-#include "coordfs/check.h"
-#include "coordfs/oneof.h"
-#include "coordfs/queue.h"
-#include "coordfs/util.h"
+#include "include/coordfs/cache.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/check.h"
+#include "include/coordfs/oneof.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/util.h"
 
 /* --- protobuf's wire format ---------------------------------------------------------- */
 

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/raft/raft.h"
 #include "core/wire.pb-c.h"
 

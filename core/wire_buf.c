@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 void wire_buf_fini(struct wire_buf *b)

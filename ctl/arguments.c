@@ -10,7 +10,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 #define COMPLETE_MAX_MS 2000u /* for the node's list of names; a person waits */
 

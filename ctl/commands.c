@@ -6,10 +6,10 @@
 
 #include <stdio.h>
 
-#include "coordfs/ranges.h"
-#include "ctl/period.h"
+#include "include/coordfs/ranges.h"
+#include "ctl/locks/period.h"
 #include "ctl/places.h"
-#include "ctl/pool.h"
+#include "ctl/queues/pool.h"
 
 /* --- values that are no number or plain text -------------------------------------------------- */
 

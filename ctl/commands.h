@@ -4,7 +4,7 @@
 #ifndef COORDFS_CTL_COMMANDS_H
 #define COORDFS_CTL_COMMANDS_H
 
-#include "core/daemon/io/cli.h"
+#include "common/cli.h"
 #include "ctl/ctl.h"
 
 /* What the first operand names, for completion. */

@@ -13,9 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "coordfs/queue_settings.h"
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
+#include "include/coordfs/queue_settings.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
 
 enum ctl_exit {
 	CTL_OK = 0,

@@ -10,11 +10,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/version.h"
+#include "include/coordfs/version.h"
 #include "ctl/arguments.h"
 #include "ctl/ctl.h"
 #include "ctl/main.h"
-#include "ctl/signals.h"
+#include "ctl/run/signals.h"
 
 /* Error messages name the command. */
 static struct arguments arguments;

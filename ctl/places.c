@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/paths.h"
+#include "include/coordfs/util.h"
+#include "common/paths.h"
 
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 

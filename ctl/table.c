@@ -8,7 +8,7 @@
 #include <time.h>
 #include <wchar.h>
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 
 #define WIDTH_MAX 40       /* of all columns but the last; arbitrary: two fit on a terminal */
 #define LAST_WIDTH_MAX 300 /* of the last one: any usual name, but not a whole message */

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define TABLE_COLUMNS_MAX 8
 

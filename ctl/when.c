@@ -10,9 +10,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/ranges.h"
-#include "ctl/cluster_time.h"
-#include "ctl/missing.h"
+#include "include/coordfs/ranges.h"
+#include "ctl/http/cluster_time.h"
+#include "ctl/queues/missing.h"
 
 #define LONG_PAST_MS HOUR_MS /* arbitrary: more than a script takes from `date` to its push */
 #define WORDS_MAX 8u         /* arbitrary: date(1) prints seven at most */

@@ -4,7 +4,7 @@
 #ifndef COORDFS_CTL_WHEN_H
 #define COORDFS_CTL_WHEN_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
 
 /* Parse the value of --at into Unix milliseconds, not 0, and warn if that is long past. */

@@ -19,7 +19,7 @@ command -v dpkg-checkbuilddeps >/dev/null || die "dpkg-dev is missing: apt-get i
 dpkg-checkbuilddeps || die "packages are missing: apt-get build-dep ."
 
 sed -i "0,/^  version: '.*',/s//  version: '$version',/" meson.build
-sed -i "0,/^    \"version\": \".*\",/s//    \"version\": \"$version\",/" core/daemon/api/pages/openapi.json
+sed -i "0,/^    \"version\": \".*\",/s//    \"version\": \"$version\",/" api/pages/openapi.json
 sed -i "s/^version: .*/version: $version/" etc/kubernetes/chart/Chart.yaml
 sed -i "s/^## Next release\$/## $version/" CHANGELOG.md
 {

@@ -12,9 +12,9 @@
 #include <stddef.h>
 #include <uv.h>
 
-#include "coordfs/core.h"
-#include "coordfs/took.h"
-#include "coordfs/trace.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/took.h"
+#include "include/coordfs/trace.h"
 
 struct fs;
 

@@ -21,8 +21,8 @@ def undecided(operations, decisions):
 
 
 def main():
-    operations = block("fs/dispatch.c", "dispatch_ops = {")
-    decisions = block("fs/takeover/requests.c", "bool is_repeatable(")
+    operations = block("fs/mount/dispatch.c", "dispatch_ops = {")
+    decisions = block("fs/mount/requests.c", "bool is_repeatable(")
     assert list(undecided(".bmap = on_bmap", "case FUSE_READ:")), "the check finds nothing"
     sys.exit("\n".join(undecided(operations, decisions)) or None)
 

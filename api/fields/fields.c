@@ -1,13 +1,13 @@
 /*
  * fields.c - see fields.h.
  */
-#include "core/daemon/api/fields.h"
+#include "api/fields/fields.h"
 
 #include <string.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/api/rules.h"
-#include "core/daemon/api/utf8.h"
+#include "include/coordfs/util.h"
+#include "api/fields/rules.h"
+#include "common/utf8.h"
 
 #define LISTS_MAX 3u /* in one request; arbitrary */
 

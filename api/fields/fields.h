@@ -4,8 +4,8 @@
  * Requests are flat: the members are strings, numbers, booleans or null. Only those that
  * route_fields.c declares as such are lists, of strings or numbers.
  */
-#ifndef COORDFS_API_FIELDS_H
-#define COORDFS_API_FIELDS_H
+#ifndef COORDFS_API_FIELDS_FIELDS_H
+#define COORDFS_API_FIELDS_FIELDS_H
 
 #include <cjson/cJSON.h>
 #include <stdbool.h>

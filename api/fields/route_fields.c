@@ -5,11 +5,11 @@
  * fields or on the state. tests/mount/api/api_tables.sh compares openapi.json and docs/http-api.md
  * with the rows.
  */
-#include "coordfs/queue.h"
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
-#include "core/daemon/api/choice.h"
-#include "core/daemon/api/rules.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
+#include "api/queues/choice.h"
+#include "api/fields/rules.h"
 
 #define KEY_MAX 4000u /* bytes; arbitrary, close to the limit of a path in the mount */
 

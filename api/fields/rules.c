@@ -2,13 +2,13 @@
  * rules.c - checks the fields of a request against the rules of its route, and finds misspelt
  * names.
  */
-#include "core/daemon/api/rules.h"
+#include "api/fields/rules.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/api/spelling.h"
+#include "include/coordfs/util.h"
+#include "common/spelling.h"
 
 #define WHOLE_MAX 9007199254740992.0 /* 2^53: a double cannot represent every integer above */
 

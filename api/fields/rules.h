@@ -1,11 +1,11 @@
 /*
  * rules.h - what the fields of a request may be, and the check of a request against that.
  */
-#ifndef COORDFS_API_RULES_H
-#define COORDFS_API_RULES_H
+#ifndef COORDFS_API_FIELDS_RULES_H
+#define COORDFS_API_FIELDS_RULES_H
 
-#include "coordfs/ranges.h"
-#include "core/daemon/api/fields.h"
+#include "include/coordfs/ranges.h"
+#include "api/fields/fields.h"
 
 #define API_TTL_DEFAULT_MS 30000u
 

@@ -1,11 +1,11 @@
 /*
  * certs.c - the certificates of a TLS session: see certs.h.
  */
-#include "core/daemon/io/httpd/certs.h"
+#include "api/httpd/certs.h"
 
 #include <gnutls/x509.h>
 
-#include "core/daemon/io/httpd/internal.h"
+#include "api/httpd/internal.h"
 
 struct certs {
 	gnutls_certificate_credentials_t credentials;

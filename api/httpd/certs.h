@@ -4,8 +4,8 @@
  * They are set for each connection, so that they can change while a server runs. A connection keeps
  * those that it began with.
  */
-#ifndef COORDFS_IO_HTTPD_CERTS_H
-#define COORDFS_IO_HTTPD_CERTS_H
+#ifndef COORDFS_API_HTTPD_CERTS_H
+#define COORDFS_API_HTTPD_CERTS_H
 
 #include <gnutls/gnutls.h>
 #include <stdbool.h>

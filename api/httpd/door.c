@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/daemon/io/httpd/internal.h"
+#include "api/httpd/internal.h"
 
 /* In one wake-up. A handshake takes milliseconds, and heartbeats must not wait for many. */
 #define EVENTS_MAX 8

@@ -14,7 +14,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "core/daemon/io/httpd/internal.h"
+#include "api/httpd/internal.h"
 
 /*
  * Memory for each connection: it must hold a header, and one read uses half of it. libmicrohttpd

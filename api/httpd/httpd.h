@@ -20,16 +20,16 @@
  * with a complete request have no such time limit, so new requests that may wait must be refused
  * when there are too many of them: see http_is_crowded().
  */
-#ifndef COORDFS_IO_HTTPD_H
-#define COORDFS_IO_HTTPD_H
+#ifndef COORDFS_API_HTTPD_HTTPD_H
+#define COORDFS_API_HTTPD_HTTPD_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
-#include "coordfs/trace.h"
-#include "core/daemon/io/httpd/certs.h"
+#include "include/coordfs/trace.h"
+#include "api/httpd/certs.h"
 
 struct httpd;
 struct http_request;

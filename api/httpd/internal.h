@@ -8,8 +8,8 @@
  *   request.c   what the owner asks about a request; answers
  *   takeover.c  passes connections on to the next process
  */
-#ifndef COORDFS_IO_HTTPD_INTERNAL_H
-#define COORDFS_IO_HTTPD_INTERNAL_H
+#ifndef COORDFS_API_HTTPD_INTERNAL_H
+#define COORDFS_API_HTTPD_INTERNAL_H
 
 #include <errno.h>
 #include <microhttpd.h>
@@ -17,8 +17,8 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "core/daemon/io/httpd/httpd.h"
-#include "coordfs/util.h"
+#include "api/httpd/httpd.h"
+#include "include/coordfs/util.h"
 
 #define BODY_SMALL (32u << 10)
 #define RUNS_MAX 8 /* of a daemon in one wake-up, so that other handles get their turn */

@@ -5,7 +5,7 @@
 #include <strings.h>
 #include <sys/epoll.h>
 
-#include "core/daemon/io/httpd/internal.h"
+#include "api/httpd/internal.h"
 
 /* Limit of the memory for all bodies together. Small bodies do not count, and are always accepted.
  * Arbitrary. */

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/daemon/io/httpd/internal.h"
+#include "api/httpd/internal.h"
 
 #define STREAM_BLOCK 4096u
 

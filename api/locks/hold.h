@@ -2,13 +2,13 @@
  * hold.h - what a client of the API holds or waits for: locks.c, places.c for counting locks, and
  * orphans.c for locks from the predecessor.
  */
-#ifndef COORDFS_API_HOLD_H
-#define COORDFS_API_HOLD_H
+#ifndef COORDFS_API_LOCKS_HOLD_H
+#define COORDFS_API_LOCKS_HOLD_H
 
 #include <uthash.h>
 
-#include "core/daemon/api/internal.h"
-#include "core/daemon/api/leases.h"
+#include "api/internal.h"
+#include "api/locks/leases.h"
 
 struct choice;
 

@@ -2,14 +2,14 @@
  * leases.c - keeps the leases of HTTP clients in the journal, and reads DIR/leases, where a
  * predecessor of 0.2.0 has kept them.
  */
-#include "core/daemon/api/leases.h"
+#include "api/locks/leases.h"
 
 #include <stdio.h>
 #include <unistd.h>
 #include <uthash.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/mapped.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/mapped.h"
 
 struct saved_lease {
 	uint32_t ttl_ms;

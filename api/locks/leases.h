@@ -6,13 +6,13 @@
  * client has heard of the grant, which may come while no process runs. The journal tells the next
  * process both, also if this one is killed.
  */
-#ifndef COORDFS_API_LEASES_H
-#define COORDFS_API_LEASES_H
+#ifndef COORDFS_API_LOCKS_LEASES_H
+#define COORDFS_API_LOCKS_LEASES_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/daemon/api/saved.h"
+#include "api/saved.h"
 
 struct lease_record {
 	uint32_t ttl_ms;

@@ -18,7 +18,7 @@
 #include <uthash.h>
 #include <xxhash.h>
 
-#include "core/daemon/api/hold.h"
+#include "api/locks/hold.h"
 
 struct core_name hold_name(const struct hold *h)
 {

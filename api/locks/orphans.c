@@ -11,7 +11,7 @@
  */
 #include <utlist.h>
 
-#include "core/daemon/api/hold.h"
+#include "api/locks/hold.h"
 
 /* Only clients with TLS need this time: the requests of all others come with the takeover. */
 #define RETURN_MS 2000u

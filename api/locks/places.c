@@ -13,7 +13,7 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "core/daemon/api/hold.h"
+#include "api/locks/hold.h"
 
 /* A request that wants one of the places. */
 struct choice {

@@ -9,7 +9,7 @@ import sys
 out, rest = sys.argv[1], sys.argv[2:]
 rows = []
 with open(out, "w") as c:
-    c.write('#include "core/daemon/api/pages.h"\n')
+    c.write('#include "api/pages.h"\n')
     for i, (path, kind, file) in enumerate(zip(rest[::3], rest[1::3], rest[2::3])):
         if os.path.getsize(file) == 0:
             continue

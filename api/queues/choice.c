@@ -5,9 +5,9 @@
  * message, the choice waits at all of them and takes the first message that comes; another one that
  * was on its way goes back uncounted.
  */
-#include "core/daemon/api/choice.h"
+#include "api/queues/choice.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 struct candidate {
 	struct choice *of;

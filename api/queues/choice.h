@@ -1,11 +1,11 @@
 /*
  * choice.h - takes a message from the first of several queues that has one.
  */
-#ifndef COORDFS_API_CHOICE_H
-#define COORDFS_API_CHOICE_H
+#ifndef COORDFS_API_QUEUES_CHOICE_H
+#define COORDFS_API_QUEUES_CHOICE_H
 
-#include "coordfs/queue.h"
-#include "coordfs/ranges.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/ranges.h"
 
 struct choice_request {
 	uint64_t queues[CHOICE_QUEUES_MAX]; /* the most urgent one first */

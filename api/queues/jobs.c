@@ -6,7 +6,7 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/queue_request.h"
+#include "api/queues/queue_request.h"
 
 /* --- remove, requeue, skip ------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-#include "core/daemon/api/internal.h"
+#include "api/internal.h"
 
 #define BYTES_MAX (1u << 20) /* of the messages in one answer, unless a single one has more */
 

@@ -8,8 +8,8 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/choice.h"
-#include "core/daemon/api/internal.h"
+#include "api/queues/choice.h"
+#include "api/internal.h"
 
 /* Limit of messages in the hands of HTTP clients: a part of this node's limit, so that programs on
  * the mount can always get some. */

@@ -9,10 +9,10 @@
 #include <microhttpd.h>
 #include <uthash.h>
 
-#include "coordfs/cluster_time.h"
-#include "core/daemon/api/base64.h"
-#include "core/daemon/api/internal.h"
-#include "core/daemon/api/pushed.h"
+#include "include/coordfs/cluster_time.h"
+#include "common/base64.h"
+#include "api/internal.h"
+#include "api/queues/pushed.h"
 
 #define PUSH_KEPT_MS 600000u /* arbitrary: far longer than clients repeat a request */
 

@@ -1,13 +1,13 @@
 /*
  * pushed.c - see pushed.h. A partly written record is detected by its checksum.
  */
-#include "core/daemon/api/pushed.h"
+#include "api/queues/pushed.h"
 
 #include <stdio.h>
 #include <sys/mman.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/mapped.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/mapped.h"
 #include "core/wire.h"
 
 #define STORE_EVERY_MS 1000u /* arbitrary: one job of the helper thread stores many records */

@@ -5,15 +5,15 @@
  * thread makes it, and until then the record is in the journal. A crash of the machine may lose the
  * newest records; a push that is repeated after that is duplicated.
  */
-#ifndef COORDFS_API_PUSHED_H
-#define COORDFS_API_PUSHED_H
+#ifndef COORDFS_API_QUEUES_PUSHED_H
+#define COORDFS_API_QUEUES_PUSHED_H
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <xxhash.h>
 
-#include "coordfs/due.h"
-#include "core/daemon/api/saved.h"
+#include "include/coordfs/due.h"
+#include "api/saved.h"
 
 #define PUSHED_MAX 65536u /* if there are more, the oldest is overwritten */
 

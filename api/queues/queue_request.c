@@ -2,7 +2,7 @@
  * queue_request.c - catches up, finds the queue of a request, and ends what the request has under
  * way.
  */
-#include "core/daemon/api/queue_request.h"
+#include "api/queues/queue_request.h"
 
 #include <microhttpd.h>
 

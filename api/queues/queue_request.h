@@ -3,10 +3,10 @@
  * knew when the request came. So it finds a queue that was just made, and a message that was just
  * pushed.
  */
-#ifndef COORDFS_API_QUEUE_REQUEST_H
-#define COORDFS_API_QUEUE_REQUEST_H
+#ifndef COORDFS_API_QUEUES_QUEUE_REQUEST_H
+#define COORDFS_API_QUEUES_QUEUE_REQUEST_H
 
-#include "core/daemon/api/internal.h"
+#include "api/internal.h"
 
 /* The first member of a struct that has the rest of the request. */
 struct queue_request {

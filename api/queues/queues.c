@@ -10,7 +10,7 @@
 #include <uthash.h>
 #include <xxhash.h>
 
-#include "core/daemon/api/internal.h"
+#include "api/internal.h"
 
 /* A message in a client's hand. */
 struct api_job {

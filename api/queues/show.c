@@ -3,7 +3,7 @@
  *
  * The state has the message, and only the owner of the queue knows whether it is in flight.
  */
-#include "core/daemon/api/queue_request.h"
+#include "api/queues/queue_request.h"
 
 static void json_worker(struct json *j, const char *name, const struct core_queue_worker *w)
 {

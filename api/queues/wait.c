@@ -4,7 +4,7 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/api/queue_request.h"
+#include "api/queues/queue_request.h"
 
 #define POLL_MS 25u /* how often a wait looks again; arbitrary */
 

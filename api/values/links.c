@@ -4,8 +4,8 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "coordfs/cache.h"
-#include "core/daemon/api/internal.h"
+#include "include/coordfs/cache.h"
+#include "api/internal.h"
 
 #define LINKS_MAX 40 /* as in Linux */
 

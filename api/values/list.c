@@ -7,9 +7,9 @@
 #include <microhttpd.h>
 #include <xxhash.h>
 
-#include "coordfs/cache.h"
-#include "coordfs/clock.h"
-#include "core/daemon/api/internal.h"
+#include "include/coordfs/cache.h"
+#include "include/coordfs/clock.h"
+#include "api/internal.h"
 
 #define ENTRIES_MAX 10000u /* in one answer, as in the reports */
 #define DEPTH_MAX 64u      /* of a recursive listing; arbitrary */

@@ -21,10 +21,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "coordfs/cache.h"
-#include "coordfs/clock.h"
-#include "core/daemon/api/base64.h"
-#include "core/daemon/api/internal.h"
+#include "include/coordfs/cache.h"
+#include "include/coordfs/clock.h"
+#include "common/base64.h"
+#include "api/internal.h"
 
 /* In base64 this still fits the limit of a body. */
 #define VALUE_MAX (1u << 20)

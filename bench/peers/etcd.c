@@ -10,7 +10,7 @@
 
 #include "bench/backend.h"
 #include "bench/samples.h"
-#include "etcd.pb-c.h"
+#include "bench/etcd.pb-c.h"
 
 #define HEAD_BYTES 5    /* before each gRPC message: 0 for "not compressed", and its length */
 #define LEASE_S 7200    /* longer than any measure, so that it needs no renewal */

@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "coordfs/cluster_time.h"
+#include "include/coordfs/cluster_time.h"
 #include "core/state/state.h"
 #include "core/wire.h"
 

@@ -10,7 +10,7 @@
 #ifndef COORDFS_COMMAND_H
 #define COORDFS_COMMAND_H
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 #include "core/state/stored.h"
 
 struct node;

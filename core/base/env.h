@@ -1,10 +1,10 @@
 /*
  * env.h - everything a node does to the outside world, as function pointers.
  *
- * There are two implementations: the real one (core/daemon/io/) and the simulator's (tests/sim/).
+ * There are two implementations: the real one (daemon/) and the simulator's (tests/sim/).
  * Each function starts something and returns; the result comes back as an event (core/node/node.h),
  * never from inside the call. Disk functions are executed in order: core/raft/raft.h and
- * core/daemon/io/wal/wal.h say what each guarantees.
+ * daemon/disk/wal/wal.h say what each guarantees.
  */
 #ifndef COORDFS_ENV_H
 #define COORDFS_ENV_H
@@ -13,12 +13,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
-#include "coordfs/queue.h"
-#include "coordfs/trace.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/trace.h"
 #include "core/base/journal.h"
 #include "core/raft/raft.h"
-#include "core/state/backlog.h"
+#include "core/state/backlog/backlog.h"
 #include "core/state/stored.h"
 
 /* The data directory that owns a node id. */

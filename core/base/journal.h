@@ -7,8 +7,8 @@
 
 #include <stdbool.h>
 
-#include "coordfs/core.h"
-#include "coordfs/journal.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/journal.h"
 
 /* Each record is a packed message of wire.proto. */
 enum journal_kind {

@@ -4,7 +4,7 @@
 #ifndef COORDFS_OPTIONS_H
 #define COORDFS_OPTIONS_H
 
-#include "coordfs/took.h"
+#include "include/coordfs/took.h"
 #include "core/base/env.h"
 #include "core/raft/raft.h"
 #include "core/state/state.h"

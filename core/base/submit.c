@@ -15,7 +15,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/quantity.h"
+#include "include/coordfs/quantity.h"
 #include "core/base/base.h"
 #include "core/plant.h"
 

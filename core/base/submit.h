@@ -6,8 +6,8 @@
 
 #include <uthash.h>
 
-#include "coordfs/core.h"
-#include "core/state/lock.h"
+#include "include/coordfs/core.h"
+#include "core/state/locks/lock.h"
 #include "core/wire.h"
 
 struct node;

@@ -18,10 +18,10 @@
  */
 #include <utlist.h>
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/cache/internal.h"
 #include "core/store/store.h"
-#include "core/state/data.h"
+#include "core/state/values/data.h"
 
 #define FETCHES_MAX 256u /* for one value at a time: a megabyte */
 /* For how long a line stays here for a fetch without progress; arbitrary. */

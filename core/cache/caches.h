@@ -4,7 +4,7 @@
 #ifndef COORDFS_CACHES_H
 #define COORDFS_CACHES_H
 
-#include "coordfs/cache.h"
+#include "include/coordfs/cache.h"
 #include "core/base/base.h"
 
 void caches_init(struct node *n);

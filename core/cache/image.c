@@ -3,10 +3,10 @@
  *
  * An image begins as a reference to the bytes in main memory. Each change makes new pieces, so the
  * pieces to write are those that differ from `base`. They fly in one command, or in several if they
- * are many: then main memory assembles them and applies them at once (core/state/value.h). The
- * image can be changed again meanwhile, and then flies again. With a store, the bytes of a command
- * go there first, and it is submitted when they are durable. base/command.c submits them, and
- * passes their results to landed().
+ * are many: then main memory assembles them and applies them at once (core/state/values/value.h).
+ * The image can be changed again meanwhile, and then flies again. With a store, the bytes of a
+ * command go there first, and it is submitted when they are durable. base/command.c submits them,
+ * and passes their results to landed().
  *
  *   no image --change--> waits --half of `writeback`, sync, eviction--> flies --applied--> no image
  *                          ^                                              |
@@ -30,7 +30,7 @@
 #include "core/cache/internal.h"
 #include "core/store/store.h"
 #include "core/plant.h"
-#include "core/state/data.h"
+#include "core/state/values/data.h"
 
 #define FLIGHT_PIECES 64u      /* of one command: 256 KiB, a quarter of an entry's limit */
 #define FLIGHT_COMMANDS_MAX 8u /* in flight for one image; arbitrary */

@@ -9,7 +9,7 @@
  */
 #include "core/clients/internal.h"
 
-#include "core/state/data.h"
+#include "core/state/values/data.h"
 #include "core/store/store.h"
 
 #define GONE_MAX 65536u /* removed values that are kept; arbitrary */

@@ -3,13 +3,13 @@
  *
  * The arithmetic is on integers and saturates, so a value is exact or out of range.
  */
-#include "coordfs/quantity.h"
+#include "include/coordfs/quantity.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/input/scan.h"
 
 #define BLANKS " \t\n"

@@ -1,9 +1,9 @@
 /*
  * queue_settings.c - the rows of queue_settings.h as an array, and access to their values.
  */
-#include "coordfs/queue_settings.h"
+#include "include/coordfs/queue_settings.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define ROW(id, bit, name, type, member, range, otherwise, format, fields, help)                   \
 	{name, bit, range, otherwise, help},

@@ -1,11 +1,11 @@
 /*
  * rights.c - parses the rules of tokens, and compares names with them: see coordfs/rights.h.
  */
-#include "coordfs/rights.h"
+#include "include/coordfs/rights.h"
 
 #include <stdio.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define BIT(n) (1u << (n))
 #define ALL_FOLDERS (BIT(FOLDERS_) - 1)

@@ -4,7 +4,7 @@
 #ifndef COORDFS_INPUT_SCAN_H
 #define COORDFS_INPUT_SCAN_H
 
-#include "coordfs/quantity.h"
+#include "include/coordfs/quantity.h"
 
 #define DIGITS "0123456789"
 

@@ -8,7 +8,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/input/scan.h"
 
 #define DAY_S INT64_C(86400)

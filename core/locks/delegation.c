@@ -9,8 +9,9 @@
  *      +------------- applied ------ RETURNING <---------+
  *
  * An acquire may also ask for the delegation of the lock. If it finds the lock free, the log
- * delegates the lock to this node's session (state/delegation.c). From then on this node decides
- * about requests from a table of its own (state/local.h), and answers them in the same turn.
+ * delegates the lock to this node's session (state/locks/delegation.c). From then on this node
+ * decides about requests from a table of its own (state/locks/local.h), and answers them in the
+ * same turn.
  *
  * The node returns the delegation, with the holders, when a request in the log asks for the lock
  * (the recall); when a request here would have to wait, or needs the log's table (a value); when
@@ -35,7 +36,7 @@
 
 #include "core/locks/internal.h"
 #include "core/plant.h"
-#include "core/state/local.h"
+#include "core/state/locks/local.h"
 
 /* Return a lock that is held for longer, with its holders, so that reports of other nodes lag by
  * little. Arbitrary: some commits. */

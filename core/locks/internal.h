@@ -210,7 +210,7 @@ struct delegations {
 	struct delegation *by_name; /* uthash; owned */
 	struct delegation *list[DELEGATION_STATES_];
 	size_t n_idle;
-	struct state *table; /* owned: the claims under them (state/local.h); NULL: no session */
+	struct state *table; /* owned: the claims under them (local.h); NULL: no session */
 	struct recalls recalls;
 	uint64_t n_deferred; /* releases so far */
 };

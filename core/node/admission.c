@@ -12,7 +12,7 @@
  * before its stream is accepted, because a founding member votes and acknowledges before any log
  * has its session.
  */
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/node/internal.h"
 
 static struct owner *find(struct node *n, uint64_t id)

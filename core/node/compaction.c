@@ -15,7 +15,7 @@
  *     chunks --durable--> reset_due --turn--> (log_reset) --node_log_reset()--> loading
  *       --last slice--> installed, freeing --last slice--> over
  */
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/plant.h"

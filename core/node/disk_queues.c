@@ -1,6 +1,6 @@
 /*
- * disk_queues.c - the node's part in backlogs on disk (core/state/backlog.h): when its snapshots
- * may refer to chunk files, and what messages on disk do to the quota.
+ * disk_queues.c - the node's part in backlogs on disk (core/state/backlog/backlog.h): when its
+ * snapshots may refer to chunk files, and what messages on disk do to the quota.
  */
 #include "core/clients/clients.h"
 #include "core/node/internal.h"

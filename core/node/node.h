@@ -3,12 +3,12 @@
  *
  * Pure: inputs are the calls below, outputs go through struct env (core/base/env.h) and struct
  * core_listener (coordfs/core.h). `struct core` and `struct node` are the same object: front-ends
- * see the first, and io/ and the simulator see the second.
+ * see the first, and daemon/ and the simulator see the second.
  *
- * For every input, io/ or the simulator calls node_set_now(), and then the function of the event or
- * of the front-end; at the end of the turn, node_flush(). That writes to the disk, sends frames and
- * calls the callbacks of operations, in this order. node_answer() gives answers that depend on no
- * disk and no frame before that, and core_interrupt() answers at once.
+ * For every input, daemon/ or the simulator calls node_set_now(), and then the function of the
+ * event or of the front-end; at the end of the turn, node_flush(). That writes to the disk, sends
+ * frames and calls the callbacks of operations, in this order. node_answer() gives answers that
+ * depend on no disk and no frame before that, and core_interrupt() answers at once.
  */
 #ifndef COORDFS_NODE_H
 #define COORDFS_NODE_H
@@ -17,7 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 #include "core/base/env.h"
 #include "core/base/options.h"
 #include "core/wire.h"

@@ -1,13 +1,14 @@
 /*
  * option_rows.h - the rows of coordd's table of options that set a number of `struct node_options`.
  *
- * The table in daemon/io/options.c includes them. They stand here so that node_options_default()
- * gives a node without a command line, as in the simulator, the same defaults.
+ * The table in daemon/config/options.c includes them. They stand here so that
+ * node_options_default() gives a node without a command line, as in the simulator, the same
+ * defaults.
  */
 #ifndef COORDFS_NODE_OPTION_ROWS_H
 #define COORDFS_NODE_OPTION_ROWS_H
 
-#include "coordfs/quantity.h"
+#include "include/coordfs/quantity.h"
 #include "core/ring.h"
 
 #define OPTION_BYTES_MAX (UINT64_C(1) << 40) /* arbitrary */

@@ -2,8 +2,8 @@
  * repair.c - fetches the messages of damaged chunks, and answers such requests: see repair.h.
  *
  * A round asks all members for one chunk, and ends with the first offer that repairs it
- * (core/state/damage.h), with the last answer, or after --ttl, as links may be slow. Rounds are
- * repeated as long as the chunk is damaged, also if it is lost, since a disk or a file may come
+ * (core/state/backlog/damage.h), with the last answer, or after --ttl, as links may be slow. Rounds
+ * are repeated as long as the chunk is damaged, also if it is lost, since a disk or a file may come
  * back.
  */
 #include "core/node/internal.h"

@@ -13,7 +13,7 @@
 #define COORDFS_NODE_REPAIR_H
 
 #include "core/base/base.h"
-#include "core/state/damage.h"
+#include "core/state/backlog/damage.h"
 
 /* --- repair.c ------------------------------------------------------------------------------- */
 

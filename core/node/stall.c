@@ -4,7 +4,8 @@
  * If the chunk is not repaired, the node fetches the snapshot of a member that is ahead. If no
  * voter is ahead and the chunk is lost, no node can apply the entry as it is. The leader then
  * appends a *salvage entry* that names itself. When that is committed, the named node applies the
- * entries before it without the lost messages (core/state/salvage.h), and writes a snapshot.
+ * entries before it without the lost messages (core/state/backlog/salvage.h), and writes a
+ * snapshot.
  *
  * All replicas have the same state behind a salvage entry, because
  *   - no other node applies that entry: each of them fetches a snapshot that covers it;
@@ -12,7 +13,7 @@
  *   - a leader appends none while its log has one that it has not applied.
  */
 #include "core/node/internal.h"
-#include "core/state/salvage.h"
+#include "core/state/backlog/salvage.h"
 
 /* A node with a session waits for one part in so many of --ttl before a salvage. Arbitrary. */
 #define WAIT_PARTS 4

@@ -1,7 +1,7 @@
 /*
  * tokens.c - an operator's requests to add and revoke the tokens of client mounts.
  */
-#include "coordfs/token.h"
+#include "include/coordfs/token.h"
 #include "core/base/base.h"
 #include "core/clients/clients.h"
 #include "core/state/access.h"

@@ -13,7 +13,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/queues/internal.h"
 #include "core/store/store.h"
 #include "core/plant.h"

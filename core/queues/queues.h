@@ -4,7 +4,7 @@
 #ifndef COORDFS_QUEUES_H
 #define COORDFS_QUEUES_H
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 #include "core/base/base.h"
 
 void queues_init(struct node *n);

@@ -3,7 +3,7 @@
  *
  * The owner keeps a binary heap for each of its queues with delays, so a tick looks at one timer of
  * each, however many there are. When a timer is due, a command ends the delay on all nodes
- * (state/delay.c). The owner of NAME also owns NAME@delayed.
+ * (state/queues/delay.c). The owner of NAME also owns NAME@delayed.
  *
  * The cluster's clock counts. A delay that begins while this node is the owner runs from when this
  * node applies it. For a new owner, and after a jump of that clock, a delay runs from the time in

@@ -3,7 +3,7 @@
  */
 #include "core/raft/entry.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 struct raft_entry *raft_entry_new(
 	uint64_t index, uint64_t term, enum raft_entry_kind kind, const void *data, size_t len)

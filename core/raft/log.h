@@ -11,7 +11,7 @@
 #ifndef COORDFS_RAFT_LOG_H
 #define COORDFS_RAFT_LOG_H
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/raft/entry.h"
 
 struct rlog {

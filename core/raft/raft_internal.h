@@ -25,7 +25,7 @@
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/raft/log.h"
 #include "core/raft/plant.h"
 #include "core/raft/raft.h"

@@ -7,7 +7,7 @@
 #ifndef COORDFS_CONDITIONS_H
 #define COORDFS_CONDITIONS_H
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/base/base.h"
 
 /* A certificate or a token is reported for so long before it expires: time to renew it by hand. */

@@ -21,7 +21,7 @@
 #define COORDFS_EVENTS_H
 
 #include "core/json.h"
-#include "core/state/lock.h"
+#include "core/state/locks/lock.h"
 
 /* Limits of each ring; arbitrary. */
 #define EVENTS_MAX 4096

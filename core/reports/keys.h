@@ -4,7 +4,7 @@
 #ifndef COORDFS_KEYS_H
 #define COORDFS_KEYS_H
 
-#include "core/state/value.h"
+#include "core/state/values/value.h"
 
 #define KEY_BYTES_MAX 1024u
 

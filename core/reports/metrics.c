@@ -10,7 +10,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 #include "core/cache/internal.h"
 #include "core/json.h"
 #include "core/locks/locks.h"

@@ -4,8 +4,8 @@
 #ifndef COORDFS_METRICS_H
 #define COORDFS_METRICS_H
 
-#include "coordfs/core.h"
-#include "coordfs/took.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/took.h"
 
 /* What the HTTP API has counted of one path. */
 struct metrics_path {

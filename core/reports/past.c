@@ -9,7 +9,7 @@
 
 #include <uthash.h>
 
-#include "core/state/lock.h"
+#include "core/state/locks/lock.h"
 
 #define SAMPLES 180u
 #define SAMPLE_EVERY_MS 20000u /* times SAMPLES: an hour */

@@ -5,7 +5,7 @@
 #ifndef COORDFS_PROBLEM_TABLE_H
 #define COORDFS_PROBLEM_TABLE_H
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 
 enum problem_level {
 	PROBLEM_CRITICAL, /* work is stuck, or data may be lost: `grave` in the report */

@@ -5,7 +5,7 @@
 
 #include <stdarg.h>
 
-#include "coordfs/token.h"
+#include "include/coordfs/token.h"
 #include "core/cache/caches.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
@@ -14,7 +14,7 @@
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
 #include "core/reports/span.h"
-#include "core/state/damage.h"
+#include "core/state/backlog/damage.h"
 
 /* Locks, queues and values that are examined: there may be a million. */
 #define EXAMINED_MAX 10000u

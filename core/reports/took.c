@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 /* From the grant of a delegated lock to a wait for another holder. */
 static const uint32_t bounds_us[TOOK_BUCKETS] = {50, 100, 250, 500, 1000, 2500, 5000, 10000, 25000,

@@ -4,7 +4,7 @@
 #ifndef COORDFS_CORE_TOOK_H
 #define COORDFS_CORE_TOOK_H
 
-#include "coordfs/took.h"
+#include "include/coordfs/took.h"
 #include "core/wire.h"
 
 /* Print one histogram of the family `name`. label: 'op="lock"', or "". */

@@ -7,7 +7,7 @@
 #ifndef COORDFS_STATE_ACCESS_H
 #define COORDFS_STATE_ACCESS_H
 
-#include "coordfs/rights.h"
+#include "include/coordfs/rights.h"
 #include "core/state/state.h"
 
 /* The rights of a token that has limits. `id` 0: NULL. An unknown token allows nothing. */

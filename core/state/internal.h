@@ -42,7 +42,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define HASH_FUNCTION(key, len, ret_hash) ((ret_hash) = (unsigned)XXH3_64bits((key), (len)))
 #define uthash_fatal(msg) check_failed(msg, __FILE__, __LINE__, __func__)
@@ -50,8 +50,8 @@
 #include <utlist.h>
 
 #include "core/ring.h"
-#include "core/state/damage.h"
-#include "core/state/data.h"
+#include "core/state/backlog/damage.h"
+#include "core/state/values/data.h"
 #include "core/state/state.h"
 
 #define STATE_UUID_BYTES 16

@@ -1,6 +1,6 @@
 #include "core/state/scratch.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define BLOCK_BYTES 16384 /* arbitrary: a few large fields, or many small ones */
 

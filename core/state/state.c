@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "core/state/access.h"
-#include "core/state/salvage.h"
+#include "core/state/backlog/salvage.h"
 #include "core/state/scratch.h"
 
 void state_limits_default(struct state_limits *l)

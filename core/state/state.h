@@ -35,13 +35,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
-#include "coordfs/status.h"
-#include "coordfs/token.h"
-#include "core/state/backlog.h"
-#include "core/state/lock.h"
-#include "core/state/queue.h"
-#include "core/state/value.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/status.h"
+#include "include/coordfs/token.h"
+#include "core/state/backlog/backlog.h"
+#include "core/state/locks/lock.h"
+#include "core/state/queues/queue.h"
+#include "core/state/values/value.h"
 #include "core/wire.h"
 
 /* Entries of SessionOpen.unacknowledged that are read; further ones are ignored. */

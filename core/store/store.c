@@ -3,7 +3,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/store/internal.h"
 
 /* With more things to keep for STORE_LATE_DROP_MS, further ones are dropped at once. Arbitrary. */

@@ -14,7 +14,7 @@
 
 #include <uthash.h>
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 #include "core/base/base.h"
 
 /* The callback may take *bytes, which are freed otherwise. NULL: the store does not have them. */

@@ -4,7 +4,7 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
 #include "ctl/table.h"
 

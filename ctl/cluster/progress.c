@@ -1,7 +1,7 @@
 /*
  * progress.c - shows the progress of a node that is catching up.
  */
-#include "ctl/progress.h"
+#include "ctl/cluster/progress.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /*
  * progress.h - how far a node has come that is catching up with its cluster.
  */
-#ifndef COORDFS_CTL_PROGRESS_H
-#define COORDFS_CTL_PROGRESS_H
+#ifndef COORDFS_CTL_CLUSTER_PROGRESS_H
+#define COORDFS_CTL_CLUSTER_PROGRESS_H
 
 #include <cjson/cJSON.h>
 #include <stdbool.h>

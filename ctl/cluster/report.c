@@ -9,10 +9,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/trace.h"
-#include "ctl/client.h"
+#include "include/coordfs/trace.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
-#include "ctl/progress.h"
+#include "ctl/cluster/progress.h"
 #include "ctl/table.h"
 
 /* --- status ---------------------------------------------------------------------------- */
@@ -224,7 +224,7 @@ int ctl_members_change(const struct ctl *ctl)
 /* --- restart --------------------------------------------------------------------------- */
 
 /* It takes some milliseconds after the answer, unless something new gets in the way
- * (core/daemon/takeover/restart.h).
+ * (daemon/supervision/restart.h).
  */
 #define REPLACED_MS 12000
 

@@ -1,7 +1,7 @@
 /*
  * token.c - coordctl token --client, token list and token revoke.
  */
-#include "ctl/token.h"
+#include "ctl/cluster/token.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
 /*
  * token.h - makes tokens for client mounts. Ends the process if the node refuses.
  */
-#ifndef COORDFS_CTL_TOKEN_H
-#define COORDFS_CTL_TOKEN_H
+#ifndef COORDFS_CTL_CLUSTER_TOKEN_H
+#define COORDFS_CTL_CLUSTER_TOKEN_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
 
 /* Make a token, and print the command that makes a machine a client. `name` NULL: the node chooses

@@ -1,7 +1,7 @@
 /*
  * client.c - see client.h.
  */
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/io/roles.h"
+#include "common/roles.h"
 #include "ctl/ctl.h"
-#include "ctl/transport.h"
+#include "ctl/http/transport.h"
 
 #define ANSWER_MAX (64u << 20) /* arbitrary: far above the size of a report */
 #define AGAIN_MS 200u          /* between requests to a node that is temporarily unavailable */

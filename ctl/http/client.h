@@ -6,15 +6,15 @@
  * failure. It sends a request to another node by itself only if the first one cannot have got it.
  * Requests about a lock or a message always go to the node that has granted it.
  */
-#ifndef COORDFS_CTL_CLIENT_H
-#define COORDFS_CTL_CLIENT_H
+#ifndef COORDFS_CTL_HTTP_CLIENT_H
+#define COORDFS_CTL_HTTP_CLIENT_H
 
 #include <cjson/cJSON.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/ranges.h"
+#include "include/coordfs/ranges.h"
 
 /* How much longer than the requested waiting time an answer may take: a node without a cluster
  * refuses after its --timeo, 30 s by default. */

@@ -1,12 +1,12 @@
 /*
  * cluster_time.c - learns the cluster's time from a node: see cluster_time.h.
  */
-#include "ctl/cluster_time.h"
+#include "ctl/http/cluster_time.h"
 
 #include <poll.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/cluster_time.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/cluster_time.h"
 #include "ctl/ctl.h"
 
 #define STATUS_PATH "/raft/status"

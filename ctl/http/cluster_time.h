@@ -3,13 +3,13 @@
  * machine is wrong. A clock that is nearly right counts as it is, because cron(8) goes by it: a job
  * at midnight must belong to the day that begins.
  */
-#ifndef COORDFS_CTL_CLUSTER_TIME_H
-#define COORDFS_CTL_CLUSTER_TIME_H
+#ifndef COORDFS_CTL_HTTP_CLUSTER_TIME_H
+#define COORDFS_CTL_HTTP_CLUSTER_TIME_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 /* The time runs on from the first call of one of these functions, even if the clock is set. */
 uint64_t cluster_time_ms(void);

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/io/paths.h"
+#include "common/paths.h"
 #include "ctl/ctl.h"
 #include "ctl/places.h"
 

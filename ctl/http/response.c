@@ -1,12 +1,12 @@
 /*
  * response.c - the steps of decoding an HTTP response: lines, and counted bytes between them.
  */
-#include "ctl/response.h"
+#include "ctl/http/response.h"
 
 #include <ctype.h>
 #include <strings.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define DIGITS_MAX 15 /* so that a length cannot overflow */
 

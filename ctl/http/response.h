@@ -1,8 +1,8 @@
 /*
  * response.h - decodes an HTTP/1.1 response (RFC 9112) from bytes that come in any pieces. Pure.
  */
-#ifndef COORDFS_CTL_RESPONSE_H
-#define COORDFS_CTL_RESPONSE_H
+#ifndef COORDFS_CTL_HTTP_RESPONSE_H
+#define COORDFS_CTL_HTTP_RESPONSE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -5,8 +5,8 @@
  * A node's Unix socket has a transport of its own, because loading libcurl takes several times as
  * long as a whole call of coordctl. libcurl is loaded only for a URL.
  */
-#ifndef COORDFS_CTL_TRANSPORT_H
-#define COORDFS_CTL_TRANSPORT_H
+#ifndef COORDFS_CTL_HTTP_TRANSPORT_H
+#define COORDFS_CTL_HTTP_TRANSPORT_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/response.h"
-#include "ctl/transport.h"
+#include "ctl/http/response.h"
+#include "ctl/http/transport.h"
 
 #define CROWDED_MS 10u /* between tries while the node's backlog is full; arbitrary */
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "ctl/ctl.h"
-#include "ctl/transport.h"
+#include "ctl/http/transport.h"
 
 #define LIBCURL "libcurl.so.4"
 

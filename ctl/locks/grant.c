@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/holders.h"
-#include "ctl/grant.h"
-#include "ctl/lease.h"
+#include "ctl/locks/holders.h"
+#include "ctl/locks/grant.h"
+#include "ctl/run/lease.h"
 
 #define RELEASE_MAX_MS 5000u
 #define STARTS_MS 10000u /* for a node that starts to get its session; arbitrary */

@@ -1,11 +1,11 @@
 /*
  * grant.h - a lock that coordctl asks for and holds, by HTTP.
  */
-#ifndef COORDFS_CTL_GRANT_H
-#define COORDFS_CTL_GRANT_H
+#ifndef COORDFS_CTL_LOCKS_GRANT_H
+#define COORDFS_CTL_LOCKS_GRANT_H
 
-#include "ctl/client.h"
-#include "coordfs/core.h"
+#include "ctl/http/client.h"
+#include "include/coordfs/core.h"
 
 struct grant {
 	const char *name;

@@ -1,13 +1,13 @@
 /*
  * holders.c - coordctl lock list, lock break; see also holders.h.
  */
-#include "ctl/holders.h"
+#include "ctl/locks/holders.h"
 
 #include <stdio.h>
 #include <sys/utsname.h>
 
 #include "ctl/ctl.h"
-#include "ctl/slots.h"
+#include "ctl/locks/slots.h"
 #include "ctl/table.h"
 
 #define HOLDER_MAX 512  /* bytes of a holder's description; arbitrary */

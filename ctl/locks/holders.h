@@ -1,10 +1,10 @@
 /*
  * holders.h - who has a lock, as the node reports it.
  */
-#ifndef COORDFS_CTL_HOLDERS_H
-#define COORDFS_CTL_HOLDERS_H
+#ifndef COORDFS_CTL_LOCKS_HOLDERS_H
+#define COORDFS_CTL_LOCKS_HOLDERS_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 #define RANDOM_DIGITS 16 /* at the end of a client's id; not shown to people */
 

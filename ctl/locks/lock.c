@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "ctl/cluster_time.h"
+#include "ctl/http/cluster_time.h"
 #include "ctl/ctl.h"
-#include "ctl/grant.h"
-#include "ctl/once.h"
-#include "ctl/run.h"
-#include "ctl/signals.h"
-#include "ctl/slots.h"
+#include "ctl/locks/grant.h"
+#include "ctl/locks/once.h"
+#include "ctl/run/run.h"
+#include "ctl/run/signals.h"
+#include "ctl/locks/slots.h"
 #include "ctl/when.h"
 
 struct locked_run {

@@ -4,17 +4,17 @@
  * Each change is a read, and a write that names the version that was read. If the write is refused
  * as stale, or its answer is lost, both are repeated.
  */
-#include "ctl/once.h"
+#include "ctl/locks/once.h"
 
 #include <poll.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "ctl/cluster_time.h"
+#include "ctl/http/cluster_time.h"
 #include "ctl/ctl.h"
-#include "ctl/record.h"
-#include "ctl/signals.h"
+#include "ctl/locks/record.h"
+#include "ctl/run/signals.h"
 
 #define ASK_MAX_MS 30000u      /* arbitrary: longer than an election, or a restart of the node */
 #define CUT_SHORT_MAX_MS 1000u /* the same after a loss: the node is probably away */

@@ -4,12 +4,12 @@
  * The holder of the lock writes the record (record.h) before it starts the command. So a job whose
  * record cannot be written is refused, and never runs without the other machines knowing.
  */
-#ifndef COORDFS_CTL_ONCE_H
-#define COORDFS_CTL_ONCE_H
+#ifndef COORDFS_CTL_LOCKS_ONCE_H
+#define COORDFS_CTL_LOCKS_ONCE_H
 
-#include "ctl/grant.h"
-#include "ctl/period.h"
-#include "ctl/run.h"
+#include "ctl/locks/grant.h"
+#include "ctl/locks/period.h"
+#include "ctl/run/run.h"
 
 /* After which runs without success does the job run again in the same period? */
 enum once_retry {

@@ -1,13 +1,13 @@
 /*
  * period.c - names periods, and finds out when the present one began.
  */
-#include "ctl/period.h"
+#include "ctl/locks/period.h"
 
 #include <stdio.h>
 #include <time.h>
 
-#include "coordfs/ranges.h"
-#include "coordfs/util.h"
+#include "include/coordfs/ranges.h"
+#include "include/coordfs/util.h"
 
 #define HOUR_S INT64_C(3600)
 #define DAY_S (24 * HOUR_S)

@@ -5,8 +5,8 @@
  * steps, so the last one of a day may be shorter. When the clocks are put back, a period that an
  * hour is a multiple of comes twice; a longer period is one period, also if it begins twice.
  */
-#ifndef COORDFS_CTL_PERIOD_H
-#define COORDFS_CTL_PERIOD_H
+#ifndef COORDFS_CTL_LOCKS_PERIOD_H
+#define COORDFS_CTL_LOCKS_PERIOD_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /*
  * record.c - reads and writes the text of a periodic job's record.
  */
-#include "ctl/record.h"
+#include "ctl/locks/record.h"
 
 #include <stdio.h>
 

@@ -9,10 +9,10 @@
  * this line. The second line describes the last run, and is written before the command starts and
  * again after it has ended.
  */
-#ifndef COORDFS_CTL_RECORD_H
-#define COORDFS_CTL_RECORD_H
+#ifndef COORDFS_CTL_LOCKS_RECORD_H
+#define COORDFS_CTL_LOCKS_RECORD_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 #define RECORD_DIR "once-per-" /* and the name of the period */
 

@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "ctl/ctl.h"
-#include "ctl/holders.h"
-#include "ctl/record.h"
+#include "ctl/locks/holders.h"
+#include "ctl/locks/record.h"
 #include "ctl/table.h"
 
 struct listing {

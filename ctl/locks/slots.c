@@ -1,7 +1,7 @@
 /*
  * slots.c - recognises slots of counting locks, and callers that disagree about their number.
  */
-#include "ctl/slots.h"
+#include "ctl/locks/slots.h"
 
 #include <stdio.h>
 

@@ -4,10 +4,10 @@
  * The slots of the counting lock NAME are the locks NAME.1, NAME.2 and so on. A lock of such a name
  * is a slot only if a holder or waiter has asked for it with a maximum.
  */
-#ifndef COORDFS_CTL_SLOTS_H
-#define COORDFS_CTL_SLOTS_H
+#ifndef COORDFS_CTL_LOCKS_SLOTS_H
+#define COORDFS_CTL_LOCKS_SLOTS_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 struct slot {
 	size_t name_len; /* of the counting lock, with which the name of the slot begins */

@@ -1,7 +1,7 @@
 /*
  * failure.c - reads cache/queue-failures/: see failure.h.
  */
-#include "ctl/failure.h"
+#include "ctl/queues/failure.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
  * a program that writes a line now and then, so a complete line must not wait for later bytes,
  * unless its bytes so far look like UTF-16.
  */
-#include "ctl/input.h"
+#include "ctl/queues/input.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,8 +1,8 @@
 /*
  * input.h - standard input, and the encoding marks at the beginning of a list of lines.
  */
-#ifndef COORDFS_CTL_INPUT_H
-#define COORDFS_CTL_INPUT_H
+#ifndef COORDFS_CTL_QUEUES_INPUT_H
+#define COORDFS_CTL_QUEUES_INPUT_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /*
  * intake.c - takes messages for a worker, past paused queues: see intake.h.
  */
-#include "ctl/intake.h"
+#include "ctl/queues/intake.h"
 
 #include <poll.h>
 #include <stdatomic.h>

@@ -9,12 +9,12 @@
  * the end of the queue, so the other jobs show whether the pool can run anything. A pool that
  * cannot ends with that status.
  */
-#ifndef COORDFS_CTL_INTAKE_H
-#define COORDFS_CTL_INTAKE_H
+#ifndef COORDFS_CTL_QUEUES_INTAKE_H
+#define COORDFS_CTL_QUEUES_INTAKE_H
 
-#include "coordfs/ranges.h"
-#include "ctl/message.h"
-#include "ctl/pool.h"
+#include "include/coordfs/ranges.h"
+#include "ctl/queues/message.h"
+#include "ctl/queues/pool.h"
 
 struct intake {
 	struct client *client; /* borrowed */

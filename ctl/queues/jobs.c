@@ -3,10 +3,10 @@
  */
 #include <stdio.h>
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 #include "ctl/ctl.h"
-#include "ctl/message.h"
-#include "ctl/missing.h"
+#include "ctl/queues/message.h"
+#include "ctl/queues/missing.h"
 
 /* --- pause, resume --------------------------------------------------------------------- */
 

@@ -1,15 +1,15 @@
 /*
  * message.c - see message.h.
  */
-#include "ctl/message.h"
+#include "ctl/queues/message.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/daemon/api/base64.h"
+#include "common/base64.h"
 #include "ctl/ctl.h"
-#include "ctl/lease.h"
-#include "ctl/missing.h"
+#include "ctl/run/lease.h"
+#include "ctl/queues/missing.h"
 
 static void read_message(const struct answer *a, const char *queue, struct message *ret_message)
 {

@@ -1,13 +1,13 @@
 /*
  * message.h - messages of queues: how requests name them, and how coordctl takes them.
  */
-#ifndef COORDFS_CTL_MESSAGE_H
-#define COORDFS_CTL_MESSAGE_H
+#ifndef COORDFS_CTL_QUEUES_MESSAGE_H
+#define COORDFS_CTL_QUEUES_MESSAGE_H
 
 #include <sys/types.h>
 
-#include "coordfs/queue.h"
-#include "ctl/client.h"
+#include "include/coordfs/queue.h"
+#include "ctl/http/client.h"
 
 #define MESSAGE_END_MAX_MS 5000u /* for the answer to a request that ends a delivery */
 

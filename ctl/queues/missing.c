@@ -1,13 +1,13 @@
 /*
  * missing.c - tells a queue that does not exist from an empty one, and looks for a similar name.
  */
-#include "ctl/missing.h"
+#include "ctl/queues/missing.h"
 
 #include <stdio.h>
 
-#include "core/daemon/api/spelling.h"
+#include "common/spelling.h"
 #include "ctl/ctl.h"
-#include "ctl/message.h"
+#include "ctl/queues/message.h"
 #include "ctl/table.h"
 
 bool missing_queue(struct client *c, const char *queue)

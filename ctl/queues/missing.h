@@ -1,10 +1,10 @@
 /*
  * missing.h - tells a queue that does not exist from an empty one.
  */
-#ifndef COORDFS_CTL_MISSING_H
-#define COORDFS_CTL_MISSING_H
+#ifndef COORDFS_CTL_QUEUES_MISSING_H
+#define COORDFS_CTL_QUEUES_MISSING_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 /* false also if the node cannot tell. */
 bool missing_queue(struct client *c, const char *queue);

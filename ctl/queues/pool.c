@@ -5,7 +5,7 @@
  * and no command takes the terminal. If this process is killed, the kernel kills the workers, and
  * their keepers end the commands (run.h).
  */
-#include "ctl/pool.h"
+#include "ctl/queues/pool.h"
 
 #include <poll.h>
 #include <sys/prctl.h>
@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/signals.h"
+#include "ctl/run/signals.h"
 
 struct pool {
 	struct pool_shared *shared;

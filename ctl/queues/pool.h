@@ -2,8 +2,8 @@
  * pool.h - coordctl queue run -j N: several workers, each a process with a supervisor of its own.
  * A single worker is a pool of one.
  */
-#ifndef COORDFS_CTL_POOL_H
-#define COORDFS_CTL_POOL_H
+#ifndef COORDFS_CTL_QUEUES_POOL_H
+#define COORDFS_CTL_QUEUES_POOL_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -9,13 +9,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/daemon/api/base64.h"
-#include "coordfs/quantity.h"
-#include "coordfs/queue.h"
+#include "common/base64.h"
+#include "include/coordfs/quantity.h"
+#include "include/coordfs/queue.h"
 #include "ctl/ctl.h"
-#include "ctl/input.h"
-#include "ctl/message.h"
-#include "ctl/wait.h"
+#include "ctl/queues/input.h"
+#include "ctl/queues/message.h"
+#include "ctl/queues/wait.h"
 #include "ctl/when.h"
 
 /* Limits of a batch, well within those of a request and of a push. */

@@ -3,13 +3,13 @@
  */
 #include <stdio.h>
 
-#include "core/daemon/api/base64.h"
+#include "common/base64.h"
 #include "ctl/ctl.h"
-#include "ctl/message.h"
-#include "ctl/pool.h"
+#include "ctl/queues/message.h"
+#include "ctl/queues/pool.h"
 #include "ctl/when.h"
-#include "ctl/worker.h"
-#include "coordfs/queue.h"
+#include "ctl/queues/worker.h"
+#include "include/coordfs/queue.h"
 
 static struct message_request request_of(const struct ctl *ctl)
 {

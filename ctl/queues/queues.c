@@ -3,14 +3,14 @@
  */
 #include <stdio.h>
 
-#include "core/daemon/api/base64.h"
+#include "common/base64.h"
 #include "ctl/ctl.h"
-#include "ctl/failure.h"
-#include "ctl/message.h"
-#include "ctl/missing.h"
+#include "ctl/queues/failure.h"
+#include "ctl/queues/message.h"
+#include "ctl/queues/missing.h"
 #include "ctl/table.h"
 #include "ctl/when.h"
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 
 struct dead_name {
 	char text[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD];

@@ -5,7 +5,7 @@
  * only the text can tell. A loop behind a pipe, one with a redirected `read`, and
  * `read || [ -n "$line" ]` do not match.
  */
-#include "ctl/read_loop.h"
+#include "ctl/queues/read_loop.h"
 
 #include <fcntl.h>
 #include <regex.h>

@@ -2,8 +2,8 @@
  * read_loop.h - warns of a `while read` loop under `queue run`. The shell's read fails at a last
  * line without a newline, so such a loop skips its message, and exits with 0.
  */
-#ifndef COORDFS_CTL_READ_LOOP_H
-#define COORDFS_CTL_READ_LOOP_H
+#ifndef COORDFS_CTL_QUEUES_READ_LOOP_H
+#define COORDFS_CTL_QUEUES_READ_LOOP_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "ctl/ctl.h"
-#include "ctl/failure.h"
-#include "ctl/message.h"
+#include "ctl/queues/failure.h"
+#include "ctl/queues/message.h"
 #include "ctl/table.h"
 
 /* Users' texts are quoted if a terminal would obey them. */

@@ -1,12 +1,12 @@
 /*
  * wait.c - coordctl queue wait, and queue push --wait. Both go on while the node restarts.
  */
-#include "ctl/wait.h"
+#include "ctl/queues/wait.h"
 
 #include <poll.h>
 #include <stdio.h>
 
-#include "ctl/message.h"
+#include "ctl/queues/message.h"
 
 #define ROOM_POLL_MS 100u /* the longest pause between two looks at a full queue; arbitrary */
 

@@ -1,10 +1,10 @@
 /*
  * wait.h - coordctl queue push --wait: waits until the messages of a push have ended.
  */
-#ifndef COORDFS_CTL_WAIT_H
-#define COORDFS_CTL_WAIT_H
+#ifndef COORDFS_CTL_QUEUES_WAIT_H
+#define COORDFS_CTL_QUEUES_WAIT_H
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
 
 /* The ids of one request. */

@@ -5,19 +5,19 @@
  * stop, a lost hold, a command that cannot be started. A failure may also be that of the machine,
  * so the worker lets the node spare the message: see intake.h.
  */
-#include "ctl/worker.h"
+#include "ctl/queues/worker.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "ctl/intake.h"
-#include "ctl/message.h"
-#include "ctl/read_loop.h"
-#include "ctl/run.h"
-#include "ctl/signals.h"
-#include "ctl/stderr.h"
-#include "coordfs/queue.h"
+#include "ctl/queues/intake.h"
+#include "ctl/queues/message.h"
+#include "ctl/queues/read_loop.h"
+#include "ctl/run/run.h"
+#include "ctl/run/signals.h"
+#include "ctl/run/stderr.h"
+#include "include/coordfs/queue.h"
 
 /* In shared memory, because a keeper may be older than the message that it settles. */
 struct worker {

@@ -4,7 +4,7 @@
  * The cgroup is a directory coordctl-PID-TIME. Its sticky bit says that its processes must not run
  * without a supervisor, and its lock says that there is one.
  */
-#include "ctl/cgroup.h"
+#include "ctl/run/cgroup.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -9,8 +9,8 @@
  *
  * Where there is no cgroup, the functions do nothing, or what fork(2) does.
  */
-#ifndef COORDFS_CTL_CGROUP_H
-#define COORDFS_CTL_CGROUP_H
+#ifndef COORDFS_CTL_RUN_CGROUP_H
+#define COORDFS_CTL_RUN_CGROUP_H
 
 #include <sys/types.h>
 

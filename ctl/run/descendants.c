@@ -1,7 +1,7 @@
 /*
  * descendants.c - finds the processes below this one in /proc, and signals them.
  */
-#include "ctl/descendants.h"
+#include "ctl/run/descendants.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 /* Fields of /proc/PID/stat, numbered as in proc(5). */
 enum stat_field {

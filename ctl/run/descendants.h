@@ -5,8 +5,8 @@
  * group, a new session, a parent that ends. /proc shows who they are. It may be that of an outer
  * PID namespace, so numbers from /proc and numbers for system calls are kept apart.
  */
-#ifndef COORDFS_CTL_DESCENDANTS_H
-#define COORDFS_CTL_DESCENDANTS_H
+#ifndef COORDFS_CTL_RUN_DESCENDANTS_H
+#define COORDFS_CTL_RUN_DESCENDANTS_H
 
 #include <stdbool.h>
 #include <stddef.h>

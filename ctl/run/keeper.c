@@ -26,7 +26,7 @@
  *   - only a command that ends by itself may leave processes behind;
  *   - the keeper waits for nothing but poll(2) until ENDED: not for the node, nor for coordctl.
  */
-#include "ctl/keeper.h"
+#include "ctl/run/keeper.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -40,9 +40,9 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/series.h"
-#include "ctl/signals.h"
-#include "ctl/witness.h"
+#include "ctl/run/series.h"
+#include "ctl/run/signals.h"
+#include "ctl/run/witness.h"
 
 #define KILLED_AFTER_MS 2000u /* KILL_AFTER_MS if coordctl was killed: somebody is in a hurry */
 #define KILL_AGAIN_MS 50u     /* a process may have forked while the list was taken */

@@ -1,13 +1,13 @@
 /*
  * keeper.h - what coordctl and its keeper share: see run.h.
  */
-#ifndef COORDFS_CTL_KEEPER_H
-#define COORDFS_CTL_KEEPER_H
+#ifndef COORDFS_CTL_RUN_KEEPER_H
+#define COORDFS_CTL_RUN_KEEPER_H
 
-#include "ctl/cgroup.h"
-#include "ctl/descendants.h"
-#include "ctl/run.h"
-#include "ctl/terminal.h"
+#include "ctl/run/cgroup.h"
+#include "ctl/run/descendants.h"
+#include "ctl/run/run.h"
+#include "ctl/run/terminal.h"
 
 enum keeper_progress {
 	KEEPER_SUPERVISES,

@@ -1,14 +1,14 @@
 /*
  * lease.c - renews the lease of a lock or a message, and computes the deadlines of the command.
  */
-#include "ctl/lease.h"
+#include "ctl/run/lease.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/signals.h"
+#include "ctl/run/signals.h"
 
 #define RENEW_MAX_MS 1000u /* between renewals: a revoked hold is noticed this soon */
 #define RETRY_MS 25u       /* after a request without an answer; arbitrary */

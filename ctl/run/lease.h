@@ -15,12 +15,12 @@
  *
  * A queue's timeout is a second limit, which no renewal extends.
  */
-#ifndef COORDFS_CTL_LEASE_H
-#define COORDFS_CTL_LEASE_H
+#ifndef COORDFS_CTL_RUN_LEASE_H
+#define COORDFS_CTL_RUN_LEASE_H
 
 #include <pthread.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 
 #define LEASE_NEVER UINT64_MAX
 #define KILL_AFTER_MS 5000u /* from SIGTERM to SIGKILL, if the hold lasts; arbitrary */

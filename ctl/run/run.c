@@ -2,7 +2,7 @@
  * run.c - the part of the supervisor that runs in coordctl itself: starts the keeper, passes
  * signals to it, does job control, and stands in if the keeper is killed.
  */
-#include "ctl/run.h"
+#include "ctl/run/run.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/keeper.h"
-#include "ctl/series.h"
-#include "ctl/signals.h"
+#include "ctl/run/keeper.h"
+#include "ctl/run/series.h"
+#include "ctl/run/signals.h"
 
 #define VARIABLE_MAX (100u << 10) /* the kernel limits one variable to 128 KiB */
 #define KILL_AGAIN_MS 10

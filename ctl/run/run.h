@@ -17,10 +17,10 @@
  * them. If both are killed, the kernel kills the command; for its descendants, see cgroup.h.
  * Brief commands of a worker share a keeper: see series.h.
  */
-#ifndef COORDFS_CTL_RUN_H
-#define COORDFS_CTL_RUN_H
+#ifndef COORDFS_CTL_RUN_RUN_H
+#define COORDFS_CTL_RUN_RUN_H
 
-#include "ctl/lease.h"
+#include "ctl/run/lease.h"
 
 enum run_outcome {
 	RUN_EXITED,      /* the command has ended by itself */

@@ -1,7 +1,7 @@
 /*
  * series.c - sends a job with its descriptors from coordctl to a waiting keeper.
  */
-#include "ctl/series.h"
+#include "ctl/run/series.h"
 
 #include <poll.h>
 #include <stdatomic.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/signals.h"
+#include "ctl/run/signals.h"
 
 #define JOB_FDS 5
 

@@ -11,10 +11,10 @@
  * coordctl and a waiting keeper may both end the wait. An atomic exchange of the keeper's progress
  * decides between them: KEEPER_WAITS becomes KEEPER_SUPERVISES for a command, or KEEPER_DONE.
  */
-#ifndef COORDFS_CTL_SERIES_H
-#define COORDFS_CTL_SERIES_H
+#ifndef COORDFS_CTL_RUN_SERIES_H
+#define COORDFS_CTL_RUN_SERIES_H
 
-#include "ctl/keeper.h"
+#include "ctl/run/keeper.h"
 
 /* In coordctl: pass `s->job` to the keeper of the last command. false: that keeper does not wait,
  * or cannot take this job; it ends when the link is closed. */

@@ -1,7 +1,7 @@
 /*
  * signals.c - defers, reads and resumes the signals of coordctl.
  */
-#include "ctl/signals.h"
+#include "ctl/run/signals.h"
 
 #include <sys/signalfd.h>
 #include <sys/wait.h>

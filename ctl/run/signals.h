@@ -5,8 +5,8 @@
  * message until it has given that back, signals are deferred, and the supervisor reads them.
  * Signals that the parent had ignored, as nohup(1) does, stay ignored.
  */
-#ifndef COORDFS_CTL_SIGNALS_H
-#define COORDFS_CTL_SIGNALS_H
+#ifndef COORDFS_CTL_RUN_SIGNALS_H
+#define COORDFS_CTL_RUN_SIGNALS_H
 
 #include <signal.h>
 #include <stdbool.h>

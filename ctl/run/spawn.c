@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/keeper.h"
-#include "ctl/signals.h"
+#include "ctl/run/keeper.h"
+#include "ctl/run/signals.h"
 
 static void report_failure(const struct keeper_setup *s, int error)
 {

@@ -1,7 +1,7 @@
 /*
  * stderr.c - see stderr.h.
  */
-#include "ctl/stderr.h"
+#include "ctl/run/stderr.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "core/daemon/api/utf8.h"
+#include "common/utf8.h"
 #include "ctl/ctl.h"
 
 #define COPIED_MAX_MS 3000u

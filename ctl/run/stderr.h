@@ -5,8 +5,8 @@
  * process lives as long as any program has the pipe, so what a command has left running in the
  * background can go on writing. A terminal is left to the commands: then nothing is remembered.
  */
-#ifndef COORDFS_CTL_STDERR_H
-#define COORDFS_CTL_STDERR_H
+#ifndef COORDFS_CTL_RUN_STDERR_H
+#define COORDFS_CTL_RUN_STDERR_H
 
 #include <stddef.h>
 

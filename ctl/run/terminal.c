@@ -1,7 +1,7 @@
 /*
  * terminal.c - passes the terminal between coordctl and its command.
  */
-#include "ctl/terminal.h"
+#include "ctl/run/terminal.h"
 
 #include <fcntl.h>
 #include <signal.h>

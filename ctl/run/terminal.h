@@ -7,8 +7,8 @@
  * signals to the foreground group, so coordctl passes the foreground to the command, and takes it
  * back when the command ends.
  */
-#ifndef COORDFS_CTL_TERMINAL_H
-#define COORDFS_CTL_TERMINAL_H
+#ifndef COORDFS_CTL_RUN_TERMINAL_H
+#define COORDFS_CTL_RUN_TERMINAL_H
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -1,7 +1,7 @@
 /*
  * witness.c - starts and reaps the process that witnesses signals.
  */
-#include "ctl/witness.h"
+#include "ctl/run/witness.h"
 
 #include <fcntl.h>
 #include <sys/resource.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/signals.h"
+#include "ctl/run/signals.h"
 
 /* A signal that has come by now waits in the mask, and then ends or stops this process. */
 static _Noreturn void be_cat(int input, pid_t group)

@@ -11,8 +11,8 @@
  * another program than coordctl so that `killall coordctl` and the like do not reach it. Without
  * /bin/cat there is no witness, and every signal is passed on.
  */
-#ifndef COORDFS_CTL_WITNESS_H
-#define COORDFS_CTL_WITNESS_H
+#ifndef COORDFS_CTL_RUN_WITNESS_H
+#define COORDFS_CTL_RUN_WITNESS_H
 
 #include <signal.h>
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /*
  * listing.c - finds the entries in which two listings differ.
  */
-#include "ctl/listing.h"
+#include "ctl/values/listing.h"
 
 #include <stdio.h>
 

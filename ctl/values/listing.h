@@ -1,8 +1,8 @@
 /*
  * listing.h - compares two listings of a directory, as POST /cache/list gives them.
  */
-#ifndef COORDFS_CTL_LISTING_H
-#define COORDFS_CTL_LISTING_H
+#ifndef COORDFS_CTL_VALUES_LISTING_H
+#define COORDFS_CTL_VALUES_LISTING_H
 
 #include <cjson/cJSON.h>
 #include <stdbool.h>

@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "coordfs/core.h"
-#include "core/daemon/api/base64.h"
+#include "include/coordfs/core.h"
+#include "common/base64.h"
 #include "ctl/ctl.h"
-#include "ctl/listing.h"
-#include "ctl/run.h"
-#include "ctl/signals.h"
+#include "ctl/values/listing.h"
+#include "ctl/run/run.h"
+#include "ctl/run/signals.h"
 
 #define WAIT_MS 3600000u /* of one request; arbitrary */
 /* Editors, install(1) and tar(1) remove a name, make it again, and then fill it. So a change is

@@ -10,11 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
-#include "ctl/signals.h"
-#include "core/daemon/io/backup.h"
-#include "core/daemon/io/identity.h"
+#include "ctl/run/signals.h"
+#include "daemon/disk/backup.h"
+#include "daemon/disk/identity.h"
 
 #define TRIES 3 /* a busy node may replace its snapshot while it is being read */
 

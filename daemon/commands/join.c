@@ -7,16 +7,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "ctl/client.h"
-#include "ctl/cluster_time.h"
+#include "ctl/http/client.h"
+#include "ctl/http/cluster_time.h"
 #include "ctl/ctl.h"
-#include "ctl/machine.h"
-#include "ctl/token.h"
-#include "ctl/token_check.h"
-#include "core/daemon/io/client_token.h"
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/peers/invite.h"
-#include "core/daemon/io/start.h"
+#include "daemon/commands/machine.h"
+#include "ctl/cluster/token.h"
+#include "daemon/commands/token_check.h"
+#include "daemon/net/client_token.h"
+#include "daemon/net/listen.h"
+#include "daemon/net/peers/invite.h"
+#include "daemon/server/start.h"
 
 #define VOTERS_ENOUGH 3 /* survive the loss of one */
 

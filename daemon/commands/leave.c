@@ -8,9 +8,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
-#include "ctl/machine.h"
+#include "daemon/commands/machine.h"
 
 #define END_MAX_MS 30000 /* a clean end takes three seconds at most */
 

@@ -1,7 +1,7 @@
 /*
  * machine.c - see machine.h.
  */
-#include "ctl/machine.h"
+#include "daemon/commands/machine.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -17,13 +17,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "ctl/client.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
-#include "core/daemon/api/base64.h"
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/options_file.h"
-#include "core/daemon/io/start.h"
-#include "ctl/progress.h"
+#include "common/base64.h"
+#include "daemon/net/listen.h"
+#include "daemon/config/options_file.h"
+#include "daemon/server/start.h"
+#include "ctl/cluster/progress.h"
 
 #define MOUNT_HELPER "/sbin/mount.coordfs" /* where mount(8) looks */
 #define PORT "7101"

@@ -4,8 +4,8 @@
  * The places are those of the unit coordd.service. There are no options for the first start that
  * somebody would have to remove later: the directory of the node is made here, with its identity.
  */
-#ifndef COORDFS_CTL_MACHINE_H
-#define COORDFS_CTL_MACHINE_H
+#ifndef COORDFS_DAEMON_COMMANDS_MACHINE_H
+#define COORDFS_DAEMON_COMMANDS_MACHINE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -11,18 +11,18 @@
  *   switch      new      old
  *   retire      new
  *
- * core/daemon/io/server_rotate.c has the requests.
+ * daemon/server/server_rotate.c has the requests.
  */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 
-#include "core/daemon/io/http_json.h"
-#include "core/daemon/io/peers/ask.h"
-#include "core/daemon/io/start.h"
-#include "ctl/client.h"
+#include "daemon/net/http_json.h"
+#include "daemon/net/peers/ask.h"
+#include "daemon/server/start.h"
+#include "ctl/http/client.h"
 #include "ctl/ctl.h"
-#include "ctl/machine.h"
+#include "daemon/commands/machine.h"
 
 #define AGAIN_MS 50       /* a node needs some hundredths of a second for new keys */
 #define BROKEN_MAX 3      /* of one step, which changes the keys once */

@@ -4,12 +4,12 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/clients/dial.h"
-#include "core/daemon/io/clients/greeting.h"
-#include "core/daemon/io/start.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/clients/dial.h"
+#include "daemon/net/clients/greeting.h"
+#include "daemon/server/start.h"
 #include "ctl/ctl.h"
-#include "ctl/token_check.h"
+#include "daemon/commands/token_check.h"
 
 #define ATTEMPT_MS 10000 /* for each address; arbitrary */
 /* A server may not have applied a token that another one has just made. */

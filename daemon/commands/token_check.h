@@ -1,10 +1,10 @@
 /*
  * token_check.h - tries a client's token before the machine is set up with it.
  */
-#ifndef COORDFS_CTL_TOKEN_CHECK_H
-#define COORDFS_CTL_TOKEN_CHECK_H
+#ifndef COORDFS_DAEMON_COMMANDS_TOKEN_CHECK_H
+#define COORDFS_DAEMON_COMMANDS_TOKEN_CHECK_H
 
-#include "core/daemon/io/client_token.h"
+#include "daemon/net/client_token.h"
 #include "ctl/places.h"
 
 /* Returns only if one of the servers accepts the token, and it is not known to be of another

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "core/daemon/io/client_token.h"
-#include "core/daemon/io/start.h"
+#include "daemon/net/client_token.h"
+#include "daemon/server/start.h"
 
 int client_token_load(const char *file, struct client_token *ret_token, char *err, size_t err_size)
 {

@@ -1,15 +1,15 @@
 /*
  * credentials.c - see credentials.h.
  */
-#include "core/daemon/io/credentials.h"
+#include "daemon/config/credentials.h"
 
 #include <errno.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/httpd/httpd.h"
-#include "core/daemon/io/secret.h"
-#include "core/daemon/io/textfile.h"
+#include "include/coordfs/util.h"
+#include "api/httpd/httpd.h"
+#include "daemon/net/secret.h"
+#include "common/textfile.h"
 
 #define TOKEN_BYTES_MIN 16
 

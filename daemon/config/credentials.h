@@ -10,13 +10,13 @@
  * Rules (coordfs/rights.h) may follow the token, and narrow its role. A file of one line without a
  * role has a token with all rights.
  */
-#ifndef COORDFS_API_CREDENTIALS_H
-#define COORDFS_API_CREDENTIALS_H
+#ifndef COORDFS_DAEMON_CONFIG_CREDENTIALS_H
+#define COORDFS_DAEMON_CONFIG_CREDENTIALS_H
 
 #include <stddef.h>
 
-#include "coordfs/rights.h"
-#include "core/daemon/io/roles.h"
+#include "include/coordfs/rights.h"
+#include "common/roles.h"
 
 struct credentials_files {
 	const char *tokens;      /* NULL: clients need no token */

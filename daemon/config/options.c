@@ -1,18 +1,18 @@
 /*
  * options.c - the table of the options of coordd, and the rules between them.
  */
-#include "core/daemon/io/options.h"
+#include "daemon/config/options.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "coordfs/version.h"
-#include "core/daemon/io/cli.h"
-#include "core/daemon/io/clients/servers.h"
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/options_file.h"
-#include "core/daemon/io/redis/text.h"
+#include "include/coordfs/version.h"
+#include "common/cli.h"
+#include "daemon/net/clients/servers.h"
+#include "daemon/disk/identity.h"
+#include "daemon/config/options_file.h"
+#include "daemon/net/redis/text.h"
 #include "core/node/option_rows.h"
 
 /* Leaves room in a path of 4096 bytes for the files in the directory. */

@@ -1,14 +1,14 @@
 /*
  * options.h - the command line of coordd.
  */
-#ifndef COORDFS_IO_OPTIONS_H
-#define COORDFS_IO_OPTIONS_H
+#ifndef COORDFS_DAEMON_CONFIG_OPTIONS_H
+#define COORDFS_DAEMON_CONFIG_OPTIONS_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "core/daemon/io/credentials.h"
-#include "core/daemon/io/server.h"
+#include "daemon/config/credentials.h"
+#include "daemon/server/server.h"
 
 struct options {
 	char **argv; /* with the words of --options-file: a restart keeps the options */

@@ -1,14 +1,14 @@
 /*
  * options_file.c - splits the lines of the options file into words.
  */
-#include "core/daemon/io/options_file.h"
+#include "daemon/config/options_file.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "core/daemon/io/textfile.h"
+#include "common/textfile.h"
 
 #define VARIABLE "COORDD_OPTIONS"
 #define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"

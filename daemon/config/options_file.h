@@ -5,12 +5,12 @@
  * COORDD_OPTIONS. Quotes and backslashes group words and continue lines, and `export` is ignored. A
  * line that begins with an option needs no variable.
  */
-#ifndef COORDFS_IO_OPTIONS_FILE_H
-#define COORDFS_IO_OPTIONS_FILE_H
+#ifndef COORDFS_DAEMON_CONFIG_OPTIONS_FILE_H
+#define COORDFS_DAEMON_CONFIG_OPTIONS_FILE_H
 
 #include <stddef.h>
 
-#include "core/daemon/io/paths.h"
+#include "common/paths.h"
 
 struct option_word {
 	char *text;    /* owned */

@@ -1,7 +1,7 @@
 /*
  * backup.c - see backup.h.
  */
-#include "core/daemon/io/backup.h"
+#include "daemon/disk/backup.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/io/backup_dir.h"
-#include "core/daemon/io/identity.h"
+#include "daemon/disk/backup_dir.h"
+#include "daemon/disk/identity.h"
 #include "core/state/state.h"
 #include "core/wire.h"
 

@@ -9,13 +9,13 @@
  * The log of the new cluster begins BACKUP_SKIP entries behind the backup, so that its tokens are
  * larger than any that the old cluster granted, even after the backup was taken.
  */
-#ifndef COORDFS_IO_BACKUP_H
-#define COORDFS_IO_BACKUP_H
+#ifndef COORDFS_DAEMON_DISK_BACKUP_H
+#define COORDFS_DAEMON_DISK_BACKUP_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-#include "core/daemon/io/snapshots/file.h"
+#include "daemon/disk/snapshots/file.h"
 
 /* A thousand entries a second for two years. Tokens have 44 bits for the log index: room for 255
  * restores. */

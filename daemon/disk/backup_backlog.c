@@ -1,7 +1,7 @@
 /*
  * backup_backlog.c - struct backlog_env without a loop: see backup_backlog.h.
  */
-#include "core/daemon/io/backup_backlog.h"
+#include "daemon/disk/backup_backlog.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
 /*
  * backup_backlog.h - the backlog of a directory in which no node runs, for a backup or a restore.
  */
-#ifndef COORDFS_IO_BACKUP_BACKLOG_H
-#define COORDFS_IO_BACKUP_BACKLOG_H
+#ifndef COORDFS_DAEMON_DISK_BACKUP_BACKLOG_H
+#define COORDFS_DAEMON_DISK_BACKUP_BACKLOG_H
 
-#include "core/daemon/io/snapshots/chunk_files.h"
+#include "daemon/disk/snapshots/chunk_files.h"
 
 struct backup_backlog {
 	struct backlog *backlog; /* owned; for the state */

@@ -5,7 +5,7 @@
  * last entries are committed, and the nodes that knew may be lost. Any of these entries may have
  * been acknowledged, so all count: the others are requests that were sent and got no answer.
  */
-#include "core/daemon/io/backup_dir.h"
+#include "daemon/disk/backup_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,9 +14,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/io/snapshots/snapshots.h"
-#include "core/daemon/io/wal/wal.h"
-#include "core/state/damage.h"
+#include "daemon/disk/snapshots/snapshots.h"
+#include "daemon/disk/wal/wal.h"
+#include "core/state/backlog/damage.h"
 
 struct stopped {
 	const char *dir;

@@ -1,11 +1,11 @@
 /*
  * backup_dir.h - reads the directory of a stopped node, for backup.c.
  */
-#ifndef COORDFS_IO_BACKUP_DIR_H
-#define COORDFS_IO_BACKUP_DIR_H
+#ifndef COORDFS_DAEMON_DISK_BACKUP_DIR_H
+#define COORDFS_DAEMON_DISK_BACKUP_DIR_H
 
-#include "core/daemon/io/backup.h"
-#include "core/daemon/io/backup_backlog.h"
+#include "daemon/disk/backup.h"
+#include "daemon/disk/backup_backlog.h"
 #include "core/state/state.h"
 
 struct stopped_node {

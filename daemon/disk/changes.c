@@ -1,9 +1,9 @@
 /*
  * changes.c - see changes.h.
  */
-#include "core/daemon/io/changes.h"
+#include "daemon/disk/changes.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define LOOK_EVERY_MS 1000
 

@@ -4,8 +4,8 @@
  * The files are looked at every second. This also notices files that are replaced, and files on
  * network file systems, as inotify(7) does not.
  */
-#ifndef COORDFS_IO_CHANGES_H
-#define COORDFS_IO_CHANGES_H
+#ifndef COORDFS_DAEMON_DISK_CHANGES_H
+#define COORDFS_DAEMON_DISK_CHANGES_H
 
 #include <stddef.h>
 #include <uv.h>

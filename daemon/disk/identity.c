@@ -1,7 +1,7 @@
 /*
  * identity.c - see identity.h.
  */
-#include "core/daemon/io/identity.h"
+#include "daemon/disk/identity.h"
 
 #include <cjson/cJSON.h>
 #include <ctype.h>
@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "coordfs/ranges.h"
-#include "coordfs/util.h"
+#include "include/coordfs/ranges.h"
+#include "include/coordfs/util.h"
 
 #define IDENTITY_BYTES_MAX (64u << 10)
 

@@ -6,8 +6,8 @@
  * bootstrap or of the moment of joining: the configuration in force before the log's first one. The
  * owners are the data directories admitted under each id (core/node/admission.c).
  */
-#ifndef COORDFS_IO_IDENTITY_H
-#define COORDFS_IO_IDENTITY_H
+#ifndef COORDFS_DAEMON_DISK_IDENTITY_H
+#define COORDFS_DAEMON_DISK_IDENTITY_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /*
  * mapped.c - maps files, and reads the id of the boot: see mapped.h.
  */
-#include "core/daemon/io/mapped.h"
+#include "daemon/disk/mapped.h"
 
 #include <errno.h>
 #include <fcntl.h>

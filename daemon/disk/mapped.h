@@ -1,8 +1,8 @@
 /*
  * mapped.h - mapped files, whose contents survive the process but need not survive the machine.
  */
-#ifndef COORDFS_IO_MAPPED_H
-#define COORDFS_IO_MAPPED_H
+#ifndef COORDFS_DAEMON_DISK_MAPPED_H
+#define COORDFS_DAEMON_DISK_MAPPED_H
 
 #include <stddef.h>
 

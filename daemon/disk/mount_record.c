@@ -1,7 +1,7 @@
 /*
  * mount_record.c - reads and writes DIR/mount-point: see mount_record.h.
  */
-#include "core/daemon/io/mount_record.h"
+#include "daemon/disk/mount_record.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/daemon/io/identity.h"
+#include "daemon/disk/identity.h"
 
 #define NAME "mount-point"
 

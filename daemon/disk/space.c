@@ -1,11 +1,11 @@
 /*
  * space.c - see space.h. A thread of libuv asks the disk, which may hang.
  */
-#include "core/daemon/io/space.h"
+#include "daemon/disk/space.h"
 
 #include <stdbool.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define EVERY_MS 5000u /* arbitrary */
 

@@ -1,8 +1,8 @@
 /*
  * space.h - measures how much room the disk of the node has.
  */
-#ifndef COORDFS_IO_SPACE_H
-#define COORDFS_IO_SPACE_H
+#ifndef COORDFS_DAEMON_DISK_SPACE_H
+#define COORDFS_DAEMON_DISK_SPACE_H
 
 #include <uv.h>
 

@@ -1,13 +1,13 @@
 /*
  * client_token.c - makes and parses the text of a client token, and signs with its keys.
  */
-#include "core/daemon/io/client_token.h"
+#include "daemon/net/client_token.h"
 
 #include <nettle/base64.h>
 #include <nettle/eddsa.h>
 #include <nettle/sha2.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define PREFIX_CHARS (sizeof CLIENT_TOKEN_PREFIX - 1)
 

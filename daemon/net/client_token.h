@@ -9,10 +9,10 @@
  * sent, a client cannot pose as a server, and neither a server's disk nor a backup reveals the
  * token. Nothing here depends on the cluster's secret, which can change while tokens stay valid.
  */
-#ifndef COORDFS_IO_CLIENT_TOKEN_H
-#define COORDFS_IO_CLIENT_TOKEN_H
+#ifndef COORDFS_DAEMON_NET_CLIENT_TOKEN_H
+#define COORDFS_DAEMON_NET_CLIENT_TOKEN_H
 
-#include "coordfs/token.h"
+#include "include/coordfs/token.h"
 
 #define CLIENT_TOKEN_PREFIX "cfc_"
 #define CLIENT_TOKEN_CHARS 76u

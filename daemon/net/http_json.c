@@ -1,14 +1,14 @@
 /*
  * http_json.c - see http_json.h.
  */
-#include "core/daemon/io/http_json.h"
+#include "daemon/net/http_json.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordfs/check.h"
-#include "coordfs/ranges.h"
+#include "include/coordfs/check.h"
+#include "include/coordfs/ranges.h"
 #include "core/json.h"
 
 void http_answer_json(struct http_request *r, int status, cJSON *body)

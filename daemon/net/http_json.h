@@ -1,12 +1,12 @@
 /*
  * http_json.h - answers in JSON to requests on the node's port.
  */
-#ifndef COORDFS_IO_HTTP_JSON_H
-#define COORDFS_IO_HTTP_JSON_H
+#ifndef COORDFS_DAEMON_NET_HTTP_JSON_H
+#define COORDFS_DAEMON_NET_HTTP_JSON_H
 
 #include <cjson/cJSON.h>
 
-#include "core/daemon/io/httpd/httpd.h"
+#include "api/httpd/httpd.h"
 
 /* Takes `body`. */
 void http_answer_json(struct http_request *r, int status, cJSON *body);

@@ -1,7 +1,7 @@
 /*
  * listen.c - see listen.h.
  */
-#include "core/daemon/io/listen.h"
+#include "daemon/net/listen.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "coordfs/ranges.h"
-#include "coordfs/util.h"
+#include "include/coordfs/ranges.h"
+#include "include/coordfs/util.h"
 #include "core/raft/raft.h"
 
 #define LISTEN_BACKLOG 511

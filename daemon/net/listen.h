@@ -1,8 +1,8 @@
 /*
  * listen.h - listening sockets.
  */
-#ifndef COORDFS_IO_LISTEN_H
-#define COORDFS_IO_LISTEN_H
+#ifndef COORDFS_DAEMON_NET_LISTEN_H
+#define COORDFS_DAEMON_NET_LISTEN_H
 
 #include <stddef.h>
 #include <sys/socket.h>
@@ -22,9 +22,7 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 void listen_await_name(const char *addr);
 int listen_at(const struct sockaddr *addr, socklen_t len);
 
-/* --- sockets that stay open for the next process (core/daemon/takeover/restart.h)
- * ---------------------------------
- */
+/* --- sockets that stay open for the next process (daemon/supervision/restart.h) --------------- */
 
 /* Returns the socket on which the former process has listened at `at`, the address or path as
  * given. -ENOENT: there is none. */

@@ -8,10 +8,10 @@
  * with one character below U+0100 for each byte. The token is a string, because a JSON number may
  * lose its last digits. Errors: {"error":"ENOENT","message":"…"} with a fitting status.
  */
-#include "core/daemon/io/locks_http.h"
+#include "daemon/net/locks_http.h"
 
-#include "coordfs/util.h"
-#include "core/daemon/io/http_json.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/http_json.h"
 
 #define NOTICE_POLL_MS 50u
 #define NOTICE_SLACK_MS 500u /* arbitrary: for a notice to reach the holder's node */

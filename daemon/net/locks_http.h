@@ -1,11 +1,11 @@
 /*
  * locks_http.h - forced release by HTTP: POST /locks on the node's port, /lock/break in the API.
  */
-#ifndef COORDFS_IO_LOCKS_HTTP_H
-#define COORDFS_IO_LOCKS_HTTP_H
+#ifndef COORDFS_DAEMON_NET_LOCKS_HTTP_H
+#define COORDFS_DAEMON_NET_LOCKS_HTTP_H
 
-#include "coordfs/due.h"
-#include "core/daemon/io/httpd/httpd.h"
+#include "include/coordfs/due.h"
+#include "api/httpd/httpd.h"
 #include "core/node/node.h"
 
 /* What differs between the two ports. The pointers must outlive the port's requests. */

@@ -6,16 +6,16 @@
  * Errors: {"error":"EEXIST","message":"…"} with a fitting status. EEXIST also has the member's
  * "id".
  */
-#include "core/daemon/io/members_http.h"
+#include "daemon/net/members_http.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "core/base/base.h"
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/peers/peers.h"
+#include "daemon/disk/identity.h"
+#include "daemon/net/listen.h"
+#include "daemon/net/peers/peers.h"
 
 struct change {
 	struct http_request *request; /* NULL: the client has disconnected */

@@ -1,10 +1,10 @@
 /*
  * members_http.h - POST /members: membership changes by HTTP, on the node's port and in the API.
  */
-#ifndef COORDFS_IO_MEMBERS_HTTP_H
-#define COORDFS_IO_MEMBERS_HTTP_H
+#ifndef COORDFS_DAEMON_NET_MEMBERS_HTTP_H
+#define COORDFS_DAEMON_NET_MEMBERS_HTTP_H
 
-#include "core/daemon/io/http_json.h"
+#include "daemon/net/http_json.h"
 #include "core/node/node.h"
 
 /* Spells the answer as its port does. `error` and `text` as for core_member_fn; EINVAL: the request

@@ -1,7 +1,7 @@
 /*
  * secret.c - see secret.h.
  */
-#include "core/daemon/io/secret.h"
+#include "daemon/net/secret.h"
 
 #include <stddef.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /*
  * secret.h - comparing secrets with one that a client sent.
  */
-#ifndef COORDFS_IO_SECRET_H
-#define COORDFS_IO_SECRET_H
+#ifndef COORDFS_DAEMON_NET_SECRET_H
+#define COORDFS_DAEMON_NET_SECRET_H
 
 #include <stdbool.h>
 

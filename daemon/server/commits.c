@@ -1,7 +1,7 @@
 /*
  * commits.c - see commits.h.
  */
-#include "core/daemon/io/commits.h"
+#include "daemon/server/commits.h"
 
 static size_t at(const struct commits *c, size_t i)
 {

@@ -3,13 +3,13 @@
  *
  * The log is examined once a turn; all entries appended in one turn count as one measurement.
  */
-#ifndef COORDFS_IO_COMMITS_H
-#define COORDFS_IO_COMMITS_H
+#ifndef COORDFS_DAEMON_SERVER_COMMITS_H
+#define COORDFS_DAEMON_SERVER_COMMITS_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/took.h"
+#include "include/coordfs/took.h"
 
 #define COMMITS_MAX 256u /* measurements under way; entries beyond this limit are not measured */
 

@@ -1,9 +1,9 @@
 /*
  * due.c - see due.h.
  */
-#include "coordfs/due.h"
+#include "include/coordfs/due.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 /* --- the heap ----------------------------------------------------------------------------- */
 

@@ -1,7 +1,7 @@
 /*
  * log.c - see log.h.
  */
-#include "core/daemon/io/log.h"
+#include "daemon/server/log.h"
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
+#include "include/coordfs/clock.h"
 
 static const struct {
 	const char *name;

@@ -4,10 +4,10 @@
  * If that is the journal, each line begins with its priority, which the journal takes off: see
  * sd-daemon(3). `journalctl -p warning` then shows what needs attention.
  */
-#ifndef COORDFS_IO_LOG_H
-#define COORDFS_IO_LOG_H
+#ifndef COORDFS_DAEMON_SERVER_LOG_H
+#define COORDFS_DAEMON_SERVER_LOG_H
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 
 /* Call first, before there are threads. */
 void log_open(void);

@@ -1,7 +1,7 @@
 /*
  * resources.c - tries to start threads and to open a file.
  */
-#include "core/daemon/io/resources.h"
+#include "daemon/server/resources.h"
 
 #include <pthread.h>
 #include <sys/eventfd.h>

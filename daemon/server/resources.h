@@ -1,8 +1,8 @@
 /*
  * resources.h - asks whether the limits of this process leave room for threads and descriptors.
  */
-#ifndef COORDFS_IO_RESOURCES_H
-#define COORDFS_IO_RESOURCES_H
+#ifndef COORDFS_DAEMON_SERVER_RESOURCES_H
+#define COORDFS_DAEMON_SERVER_RESOURCES_H
 
 #include <stdbool.h>
 

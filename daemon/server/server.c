@@ -6,31 +6,31 @@
  * it, for inputs from timers) flush a marked turn. End: channels, log, snapshot files, store,
  * handles, then `closed`.
  */
-#include "core/daemon/io/server_internal.h"
+#include "daemon/server/server_internal.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/cluster_time.h"
-#include "coordfs/problem.h"
-#include "coordfs/queue.h"
-#include "coordfs/util.h"
-#include "core/daemon/io/clients/clients.h"
-#include "core/daemon/io/clients/uplink.h"
-#include "core/daemon/io/http_json.h"
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/locks_http.h"
-#include "core/daemon/io/members_http.h"
-#include "core/daemon/io/peers/peers.h"
-#include "core/daemon/io/redis/redis.h"
-#include "core/daemon/io/resources.h"
-#include "core/daemon/io/snapshots/snapshots.h"
-#include "core/daemon/io/space.h"
-#include "core/daemon/io/start.h"
-#include "core/daemon/io/wal/wal.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/cluster_time.h"
+#include "include/coordfs/problem.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/clients/clients.h"
+#include "daemon/net/clients/uplink.h"
+#include "daemon/net/http_json.h"
+#include "daemon/net/listen.h"
+#include "daemon/net/locks_http.h"
+#include "daemon/net/members_http.h"
+#include "daemon/net/peers/peers.h"
+#include "daemon/net/redis/redis.h"
+#include "daemon/server/resources.h"
+#include "daemon/disk/snapshots/snapshots.h"
+#include "daemon/disk/space.h"
+#include "daemon/server/start.h"
+#include "daemon/disk/wal/wal.h"
 
 #define HANDLES 5
 #define CHECK_MS 500u /* between two calls of check_machine(); arbitrary */
@@ -221,7 +221,7 @@ static void report_faults(struct core *c, struct snap_faults faults)
 	}
 }
 
-/* Report the problems of which only io/ knows. */
+/* Report the problems of which only daemon/ knows. */
 static void check_machine(struct server *s)
 {
 	struct core *c = node_core(s->node);

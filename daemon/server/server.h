@@ -5,16 +5,16 @@
  * A turn is one iteration of the loop: each input first calls server_input(), and after all inputs
  * of the iteration the node is flushed once.
  */
-#ifndef COORDFS_IO_SERVER_H
-#define COORDFS_IO_SERVER_H
+#ifndef COORDFS_DAEMON_SERVER_SERVER_H
+#define COORDFS_DAEMON_SERVER_SERVER_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
-#include "core/daemon/io/httpd/httpd.h"
-#include "core/daemon/io/redis/tls.h"
+#include "api/httpd/httpd.h"
+#include "daemon/net/redis/tls.h"
 #include "core/node/node.h"
 
 struct server;
@@ -77,7 +77,7 @@ void server_input(struct server *s);
  * commands, which go to the leader at that end. */
 bool server_answer(struct server *s);
 
-/* Why a new process cannot take over at this moment (core/daemon/takeover/restart.h): a text for
+/* Why a new process cannot take over at this moment (daemon/supervision/restart.h): a text for
  * people, or NULL. */
 const char *server_drain_obstacle(const struct server *s);
 /* Why it is of no use to wait for a better moment: a text for people, or NULL. */

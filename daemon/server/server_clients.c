@@ -2,17 +2,17 @@
  * server_clients.c - connects the node with the channels of client mounts: on a member with those
  * of its clients, and on a client with the one to its server.
  */
-#include "core/daemon/io/server_internal.h"
+#include "daemon/server/server_internal.h"
 
 #include <nettle/sha2.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "coordfs/cluster_time.h"
-#include "core/daemon/io/clients/clients.h"
-#include "core/daemon/io/clients/uplink.h"
-#include "core/daemon/io/start.h"
+#include "include/coordfs/cluster_time.h"
+#include "daemon/net/clients/clients.h"
+#include "daemon/net/clients/uplink.h"
+#include "daemon/server/start.h"
 
 #define KEY_FILE "client"
 

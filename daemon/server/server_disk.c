@@ -2,16 +2,16 @@
  * server_disk.c - opens the snapshots and the log, checks that they fit together, and creates the
  * node from them. Later it reports to the node what has become durable.
  */
-#include "core/daemon/io/server_internal.h"
+#include "daemon/server/server_internal.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <time.h>
 
-#include "coordfs/clock.h"
-#include "core/daemon/io/snapshots/snapshots.h"
-#include "core/daemon/io/start.h"
-#include "core/daemon/io/wal/wal.h"
+#include "include/coordfs/clock.h"
+#include "daemon/disk/snapshots/snapshots.h"
+#include "daemon/server/start.h"
+#include "daemon/disk/wal/wal.h"
 
 /* --- events: disk -> node ------------------------------------------------------------------- */
 

@@ -2,12 +2,12 @@
  * server_env.c - implements the env of core/base/env.h: passes each call to the part of the server
  * that does the work.
  */
-#include "core/daemon/io/server_internal.h"
+#include "daemon/server/server_internal.h"
 
-#include "core/daemon/io/peers/peers.h"
-#include "core/daemon/io/redis/redis.h"
-#include "core/daemon/io/snapshots/snapshots.h"
-#include "core/daemon/io/wal/wal.h"
+#include "daemon/net/peers/peers.h"
+#include "daemon/net/redis/redis.h"
+#include "daemon/disk/snapshots/snapshots.h"
+#include "daemon/disk/wal/wal.h"
 
 static void env_log_append(void *ctx, uint64_t gen, struct raft_entry *const *entries, size_t n)
 {

@@ -6,16 +6,16 @@
  *   server_clients.c  the channels of client mounts, on both sides
  *   server_disk.c  opens log and snapshots, and creates the node from them
  */
-#ifndef COORDFS_IO_SERVER_INTERNAL_H
-#define COORDFS_IO_SERVER_INTERNAL_H
+#ifndef COORDFS_DAEMON_SERVER_SERVER_INTERNAL_H
+#define COORDFS_DAEMON_SERVER_SERVER_INTERNAL_H
 
 #include <limits.h>
 
-#include "coordfs/due.h"
-#include "core/daemon/io/changes.h"
-#include "core/daemon/io/commits.h"
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/server.h"
+#include "include/coordfs/due.h"
+#include "daemon/disk/changes.h"
+#include "daemon/server/commits.h"
+#include "daemon/disk/identity.h"
+#include "daemon/server/server.h"
 
 struct server {
 	struct server_options o;

@@ -1,5 +1,6 @@
 /*
- * server_rotate.c - POST /rotate: one step of `coordctl secret rotate` (ctl/rotate.c) on this node.
+ * server_rotate.c - POST /rotate: one step of `coordctl secret rotate` (daemon/commands/rotate.c)
+ * on this node.
  *
  *   {"run": R}                          R is the only run that may change the secret from now on
  *   {"run": R, "speak": A}              speak with A, and go on accepting the other secret
@@ -15,11 +16,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/daemon/io/http_json.h"
-#include "core/daemon/io/peers/peers.h"
-#include "core/daemon/io/secret.h"
-#include "core/daemon/io/server_internal.h"
-#include "core/daemon/io/start.h"
+#include "daemon/net/http_json.h"
+#include "daemon/net/peers/peers.h"
+#include "daemon/net/secret.h"
+#include "daemon/server/server_internal.h"
+#include "daemon/server/start.h"
 
 static const char *text_of(const cJSON *root, const char *field)
 {

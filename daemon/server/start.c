@@ -1,7 +1,7 @@
 /*
  * start.c - see start.h.
  */
-#include "core/daemon/io/start.h"
+#include "daemon/server/start.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -16,8 +16,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "core/daemon/io/members_http.h"
-#include "core/daemon/io/textfile.h"
+#include "daemon/net/members_http.h"
+#include "common/textfile.h"
 
 #define SECRET_BYTES_MIN 16
 #define SECRETS_MAX 2

@@ -2,11 +2,11 @@
  * start.h - what a node needs before it opens anything else: the cluster's secret, exclusive use of
  * its directory, and the identity in it, which is created if the directory is new.
  */
-#ifndef COORDFS_IO_START_H
-#define COORDFS_IO_START_H
+#ifndef COORDFS_DAEMON_SERVER_START_H
+#define COORDFS_DAEMON_SERVER_START_H
 
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/server.h"
+#include "daemon/disk/identity.h"
+#include "daemon/server/server.h"
 
 /* Each returns 0 or a negative errno, with one sentence in `err`. */
 /* Read a secret of one line, which only its user may read. `what` is its name for people. */

@@ -1,7 +1,7 @@
 /*
  * handover.c - both ends of DIR/handover.sock: see handover.h.
  */
-#include "core/daemon/takeover/handover.h"
+#include "daemon/supervision/handover.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "core/daemon/takeover/restart.h"
+#include "daemon/supervision/restart.h"
 #include "fs/takeover/socket.h"
 
 #define SOCKET_NAME "handover.sock"

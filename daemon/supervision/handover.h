@@ -6,12 +6,12 @@
  * execve(2). Its supervisor keeps the mount, and the successor gets it from there as after a kill.
  * The only answer on the socket is the text of a refusal.
  */
-#ifndef COORDFS_HANDOVER_H
-#define COORDFS_HANDOVER_H
+#ifndef COORDFS_DAEMON_SUPERVISION_HANDOVER_H
+#define COORDFS_DAEMON_SUPERVISION_HANDOVER_H
 
 #include <uv.h>
 
-#include "core/daemon/io/options.h"
+#include "daemon/config/options.h"
 
 struct handover_options {
 	const char *dir; /* borrowed until handover_close() */

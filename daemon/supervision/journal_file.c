@@ -4,7 +4,7 @@
  * Any user may make files in /dev/shm. So a new name is random, and a file that is found must
  * belong to this user and say that it is of this directory.
  */
-#include "core/daemon/takeover/journal_file.h"
+#include "daemon/supervision/journal_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,9 +15,9 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/mapped.h"
-#include "core/daemon/io/start.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/mapped.h"
+#include "daemon/server/start.h"
 
 /* A name goes on with the beginning of the boot's id, and a random number. It is short enough for a
  * link that needs no block on a full disk. */

@@ -4,10 +4,10 @@
  * That memory outlives both coordd and its guard, and no store to it waits for a disk. Where
  * /dev/shm cannot be used, DIR/journal is the file itself. A clean stop removes the journal.
  */
-#ifndef COORDFS_JOURNAL_FILE_H
-#define COORDFS_JOURNAL_FILE_H
+#ifndef COORDFS_DAEMON_SUPERVISION_JOURNAL_FILE_H
+#define COORDFS_DAEMON_SUPERVISION_JOURNAL_FILE_H
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 #include "fs/takeover/journal.h"
 
 enum journal_origin {

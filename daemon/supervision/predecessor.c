@@ -2,14 +2,14 @@
  * predecessor.c - finds the journal and the mount, and decides how this process goes on: see
  * predecessor.h.
  */
-#include "core/daemon/takeover/predecessor.h"
+#include "daemon/supervision/predecessor.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
-#include "core/daemon/takeover/journal_file.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
+#include "daemon/supervision/journal_file.h"
 #include "fs/fs.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"

@@ -2,11 +2,11 @@
  * predecessor.h - what this process inherits from the node's previous one, however that has ended:
  * the journal, and perhaps the mount. See docs/takeover.md.
  */
-#ifndef COORDFS_PREDECESSOR_H
-#define COORDFS_PREDECESSOR_H
+#ifndef COORDFS_DAEMON_SUPERVISION_PREDECESSOR_H
+#define COORDFS_DAEMON_SUPERVISION_PREDECESSOR_H
 
-#include "core/daemon/api/saved.h"
-#include "core/daemon/io/options.h"
+#include "api/saved.h"
+#include "daemon/config/options.h"
 #include "fs/takeover/holders.h"
 
 struct inheritance {

@@ -2,7 +2,7 @@
  * ready.c - see ready.h and sd_notify(3): sends one datagram to the socket named in the
  * environment.
  */
-#include "core/daemon/io/ready.h"
+#include "daemon/supervision/ready.h"
 
 #include <stddef.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /*
  * ready.h - tells systemd that the process is ready (Type=notify) and goes on (WatchdogSec=).
  */
-#ifndef COORDFS_IO_READY_H
-#define COORDFS_IO_READY_H
+#ifndef COORDFS_DAEMON_SUPERVISION_READY_H
+#define COORDFS_DAEMON_SUPERVISION_READY_H
 
 #include <stdbool.h>
 #include <stdint.h>

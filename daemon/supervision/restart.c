@@ -1,7 +1,7 @@
 /*
  * restart.c - the steps of a planned restart, and the execve(2): see restart.h.
  */
-#include "core/daemon/takeover/restart.h"
+#include "daemon/supervision/restart.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,8 +12,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/peers/tls.h"
+#include "daemon/net/listen.h"
+#include "daemon/net/peers/tls.h"
 #include "core/wire.h"
 #include "fs/takeover/journal.h"
 #include "fs/takeover/parent.h"

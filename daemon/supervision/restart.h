@@ -17,11 +17,11 @@
  *
  * A handover (handover.h) has no CHECKS, and exits in place of the execve(2).
  */
-#ifndef COORDFS_RESTART_H
-#define COORDFS_RESTART_H
+#ifndef COORDFS_DAEMON_SUPERVISION_RESTART_H
+#define COORDFS_DAEMON_SUPERVISION_RESTART_H
 
-#include "core/daemon/api/api.h"
-#include "core/daemon/io/server.h"
+#include "api/api.h"
+#include "daemon/server/server.h"
 #include "core/wire.pb-c.h"
 #include "fs/fs.h"
 

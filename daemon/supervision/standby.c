@@ -1,17 +1,17 @@
 /*
  * standby.c - follows the journal of a directory, and signals in place of its guard: see standby.h.
  */
-#include "core/daemon/takeover/standby.h"
+#include "daemon/supervision/standby.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
-#include "core/daemon/io/log.h"
-#include "core/daemon/takeover/journal_file.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
+#include "daemon/server/log.h"
+#include "daemon/supervision/journal_file.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/guard.h"
 

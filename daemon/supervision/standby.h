@@ -5,10 +5,10 @@
  * and then signals the holders that nobody has signalled. So it also replaces a guard that is
  * frozen with its container. It does not keep the mount.
  */
-#ifndef COORDFS_STANDBY_H
-#define COORDFS_STANDBY_H
+#ifndef COORDFS_DAEMON_SUPERVISION_STANDBY_H
+#define COORDFS_DAEMON_SUPERVISION_STANDBY_H
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 #include "fs/takeover/journal.h"
 
 /* Zero-initialised but for `dir` and `trace`. */

@@ -4,7 +4,7 @@
  * A guard must not wait for a disk or a full pipe. So this process does not use posix_spawn(3),
  * which waits for the execve(2), and each new child logs why it was started.
  */
-#include "core/daemon/takeover/supervisor.h"
+#include "daemon/supervision/supervisor.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,11 +15,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "core/daemon/io/log.h"
-#include "core/daemon/io/ready.h"
-#include "core/daemon/takeover/restart.h"
-#include "core/daemon/takeover/standby.h"
+#include "include/coordfs/clock.h"
+#include "daemon/server/log.h"
+#include "daemon/supervision/ready.h"
+#include "daemon/supervision/restart.h"
+#include "daemon/supervision/standby.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/parent.h"
 

@@ -12,10 +12,10 @@
  * In ENDS, the process exits as soon as no holder depends on it for a signal. In STANDS_BY it must
  * not exit: its runtime would start it again, and it would take the mount back.
  */
-#ifndef COORDFS_SUPERVISOR_H
-#define COORDFS_SUPERVISOR_H
+#ifndef COORDFS_DAEMON_SUPERVISION_SUPERVISOR_H
+#define COORDFS_DAEMON_SUPERVISION_SUPERVISOR_H
 
-#include "core/daemon/io/options.h"
+#include "daemon/config/options.h"
 
 /* Returns the exit status, which is that of the last coordd. */
 int supervisor_main(const struct options *o);

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Completion of coordctl and coordd for bash. The program says what a word may become: see core/daemon/io/cli.h.
+# Completion of coordctl and coordd for bash. The program says what a word may become: see common/cli.h.
 
 _coordfs() {
 	local -a words

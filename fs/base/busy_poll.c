@@ -1,9 +1,9 @@
 /*
  * busy_poll.c - see busy_poll.h.
  */
-#include "fs/busy_poll.h"
+#include "fs/base/busy_poll.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 /* Twice the time that it takes to wake the caller's core. */
 #define BUSY_POLL_NS 100000

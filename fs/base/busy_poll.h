@@ -5,8 +5,8 @@
  * core fell asleep between two of them, waking it would take several times as long as the answer.
  * So the loop polls for up to BUSY_POLL_NS instead of sleeping.
  */
-#ifndef COORDFS_FS_BUSY_POLL_H
-#define COORDFS_FS_BUSY_POLL_H
+#ifndef COORDFS_FS_BASE_BUSY_POLL_H
+#define COORDFS_FS_BASE_BUSY_POLL_H
 
 #include <stdbool.h>
 

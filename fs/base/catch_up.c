@@ -1,17 +1,17 @@
 /*
  * catch_up.c - requests that wait until this node's memory is current: see catch_up.h.
  */
-#include "fs/catch_up.h"
+#include "fs/base/catch_up.h"
 
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/queue.h"
-#include "coordfs/util.h"
-#include "fs/interruption.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/util.h"
+#include "fs/base/interruption.h"
 #include "fs/proc/task.h"
-#include "fs/status_errno.h"
-#include "fs/timeout.h"
+#include "fs/base/status_errno.h"
+#include "fs/base/timeout.h"
 
 struct catch_up {
 	struct fs *fs;

@@ -6,10 +6,10 @@
  * servers. If the node is cut off, the request fails with ETIMEDOUT, unless the manual promises an
  * answer without a majority: see core_queue_catch_up_if_connected().
  */
-#ifndef COORDFS_FS_CATCH_UP_H
-#define COORDFS_FS_CATCH_UP_H
+#ifndef COORDFS_FS_BASE_CATCH_UP_H
+#define COORDFS_FS_BASE_CATCH_UP_H
 
-#include "fs/inode.h"
+#include "fs/base/inode.h"
 
 /* The arguments of the request. The kernel keeps its inodes and open files until the answer. */
 struct catch_up_call {

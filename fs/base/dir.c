@@ -1,13 +1,13 @@
 /*
  * dir.c - see dir.h. All of it is answered from memory at once, whatever the cluster does.
  */
-#include "fs/dir.h"
+#include "fs/base/dir.h"
 
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/fs_internal.h"
+#include "include/coordfs/util.h"
+#include "fs/base/fs_internal.h"
 
 #define FIXED_DIR_MODE (S_IFDIR | 0755)
 

@@ -1,12 +1,12 @@
 /*
  * dir.h - directories: those whose entries never change, and answers to READDIR.
  */
-#ifndef COORDFS_FS_DIR_H
-#define COORDFS_FS_DIR_H
+#ifndef COORDFS_FS_BASE_DIR_H
+#define COORDFS_FS_BASE_DIR_H
 
 #include <time.h>
 
-#include "fs/inode.h"
+#include "fs/base/inode.h"
 
 /* Anybody may create entries and remove his own, as in /tmp. */
 #define PUBLIC_DIR_MODE (S_IFDIR | S_ISVTX | 0777)

@@ -2,13 +2,13 @@
  * fs_internal.c - what all folders ask of struct fs: callers, the time, and the uv handles that
  * keep the struct alive.
  */
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 #include <time.h>
 
-#include "coordfs/cluster_time.h"
-#include "coordfs/problem.h"
-#include "coordfs/util.h"
+#include "include/coordfs/cluster_time.h"
+#include "include/coordfs/problem.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/task.h"
 
 void fs_free(struct fs *fs)

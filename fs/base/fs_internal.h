@@ -14,21 +14,21 @@
  *        v
  *   proc/, and the other files of fs/
  */
-#ifndef COORDFS_FS_INTERNAL_H
-#define COORDFS_FS_INTERNAL_H
+#ifndef COORDFS_FS_BASE_FS_INTERNAL_H
+#define COORDFS_FS_BASE_FS_INTERNAL_H
 
 #include <uv.h>
 
-#include "coordfs/cache.h"
-#include "coordfs/due.h"
-#include "fs/takeover/pending.h"
-#include "fs/busy_poll.h"
-#include "fs/catch_up.h"
-#include "fs/dir.h"
+#include "include/coordfs/cache.h"
+#include "include/coordfs/due.h"
+#include "fs/base/pending.h"
+#include "fs/base/busy_poll.h"
+#include "fs/base/catch_up.h"
+#include "fs/base/dir.h"
 #include "fs/fs.h"
-#include "fs/ids.h"
-#include "fs/notifier.h"
-#include "fs/took.h"
+#include "fs/base/ids.h"
+#include "fs/base/notifier.h"
+#include "fs/base/took.h"
 
 struct fs {
 	struct fs_options o; /* o.mountpoint: owned */

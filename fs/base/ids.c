@@ -2,11 +2,11 @@
  * ids.c - see ids.h. The free places are a list: each has twice the number of the next one, plus
  * one, which is no address.
  */
-#include "fs/ids.h"
+#include "fs/base/ids.h"
 
 #include <stdbool.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 static bool is_free(const struct ids *t, uint64_t id)
 {

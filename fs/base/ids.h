@@ -5,8 +5,8 @@
  * process lives: a process that takes over the mount must know the object by the same number. So
  * the numbers are places in a table, and not addresses.
  */
-#ifndef COORDFS_FS_IDS_H
-#define COORDFS_FS_IDS_H
+#ifndef COORDFS_FS_BASE_IDS_H
+#define COORDFS_FS_BASE_IDS_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -7,8 +7,8 @@
  * open description, fi->fh is then the description's address; in the answer to an open, it is the
  * number in fs->handles.
  */
-#ifndef COORDFS_FS_INODE_H
-#define COORDFS_FS_INODE_H
+#ifndef COORDFS_FS_BASE_INODE_H
+#define COORDFS_FS_BASE_INODE_H
 
 #define FUSE_USE_VERSION 312
 

@@ -1,9 +1,9 @@
 /*
  * interruption.c - see interruption.h.
  */
-#include "fs/interruption.h"
+#include "fs/base/interruption.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/task.h"
 
 /* How long a disk may stall. Arbitrary. */

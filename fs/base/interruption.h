@@ -6,10 +6,10 @@
  * interrupts a request at once if it kills the caller, and otherwise only if the request still
  * waits a second later.
  */
-#ifndef COORDFS_FS_INTERRUPTION_H
-#define COORDFS_FS_INTERRUPTION_H
+#ifndef COORDFS_FS_BASE_INTERRUPTION_H
+#define COORDFS_FS_BASE_INTERRUPTION_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 /* Embedded in a request that waits. Zero it before use. */
 struct interruption {

@@ -1,7 +1,7 @@
 /*
  * notifier.c - see notifier.h.
  */
-#include "fs/notifier.h"
+#include "fs/base/notifier.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/fs_internal.h"
-#include "fs/own_stat.h"
+#include "include/coordfs/util.h"
+#include "fs/base/fs_internal.h"
+#include "fs/base/own_stat.h"
 
 static struct notifier_job *take_first(struct notifier_job **list)
 {

@@ -6,8 +6,8 @@
  * waits for its bytes from us: so it cannot be made from the loop. The thread touches nothing but
  * its list of jobs, the session's descriptor and the mount point.
  */
-#ifndef COORDFS_FS_NOTIFIER_H
-#define COORDFS_FS_NOTIFIER_H
+#ifndef COORDFS_FS_BASE_NOTIFIER_H
+#define COORDFS_FS_BASE_NOTIFIER_H
 
 #define FUSE_USE_VERSION 312
 

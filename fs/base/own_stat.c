@@ -1,7 +1,7 @@
 /*
  * own_stat.c - see own_stat.h.
  */
-#include "fs/own_stat.h"
+#include "fs/base/own_stat.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,8 +8,8 @@
  * A thread cannot ask: if coordd were killed, that thread would wait for the answer, and the
  * successor for the end of the thread.
  */
-#ifndef COORDFS_FS_OWN_STAT_H
-#define COORDFS_FS_OWN_STAT_H
+#ifndef COORDFS_FS_BASE_OWN_STAT_H
+#define COORDFS_FS_BASE_OWN_STAT_H
 
 #include <stdint.h>
 

@@ -1,15 +1,15 @@
 /*
  * pending.c - a table of the kernel's requests by their numbers: see pending.h.
  */
-#include "fs/takeover/pending.h"
+#include "fs/base/pending.h"
 
 #define FUSE_USE_VERSION 312
 
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 
 static const struct fuse_in_header *header_of(const struct fuse_buf *buf)
 {

@@ -3,8 +3,8 @@
  *
  * Most requests are answered before the next one is read, and cost nothing here.
  */
-#ifndef COORDFS_FS_PENDING_H
-#define COORDFS_FS_PENDING_H
+#ifndef COORDFS_FS_BASE_PENDING_H
+#define COORDFS_FS_BASE_PENDING_H
 
 #include <stdbool.h>
 #include <stddef.h>

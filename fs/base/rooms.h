@@ -5,10 +5,10 @@
  * is called when the mount ends: it answers all requests that still wait, frees everything but the
  * state, and closes the state's uv handles. fs.c frees the state when these are closed.
  */
-#ifndef COORDFS_FS_ROOMS_H
-#define COORDFS_FS_ROOMS_H
+#ifndef COORDFS_FS_BASE_ROOMS_H
+#define COORDFS_FS_BASE_ROOMS_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 void fs_locks_open(struct fs *fs, struct core_listener *l);
 void fs_locks_shutdown(struct fs *fs);

@@ -1,11 +1,11 @@
 /*
  * status_errno.c - see status_errno.h.
  */
-#include "fs/status_errno.h"
+#include "fs/base/status_errno.h"
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 int errno_of(enum status st)
 {

@@ -1,10 +1,10 @@
 /*
  * timeout.c - see timeout.h.
  */
-#include "fs/timeout.h"
+#include "fs/base/timeout.h"
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 
 static void on_due(struct due *due)
 {

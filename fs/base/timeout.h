@@ -4,10 +4,10 @@
  * Where fs.fuse.max_request_timeout is set, the kernel aborts the whole mount when one request
  * takes longer. Where it is not set, these functions do nothing.
  */
-#ifndef COORDFS_FS_TIMEOUT_H
-#define COORDFS_FS_TIMEOUT_H
+#ifndef COORDFS_FS_BASE_TIMEOUT_H
+#define COORDFS_FS_BASE_TIMEOUT_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 /* Embedded in a request that waits. Zero it before use. */
 struct timeout {

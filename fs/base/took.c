@@ -4,8 +4,8 @@
  */
 #include <uthash.h>
 
-#include "coordfs/util.h"
-#include "fs/fs_internal.h"
+#include "include/coordfs/util.h"
+#include "fs/base/fs_internal.h"
 
 struct took_request {
 	const void *req;

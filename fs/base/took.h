@@ -4,10 +4,10 @@
  * dispatch.c calls took_begin(). The macros below call took_end() with each answer, wherever in fs/
  * it is given; fs_internal.h includes this file after libfuse's for that purpose.
  */
-#ifndef COORDFS_FS_TOOK_H
-#define COORDFS_FS_TOOK_H
+#ifndef COORDFS_FS_BASE_TOOK_H
+#define COORDFS_FS_BASE_TOOK_H
 
-#include "coordfs/took.h"
+#include "include/coordfs/took.h"
 
 struct fs;
 

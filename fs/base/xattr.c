@@ -1,12 +1,12 @@
 /*
  * xattr.c - see xattr.h.
  */
-#include "fs/xattr.h"
+#include "fs/base/xattr.h"
 
 #include <errno.h>
 
-#include "coordfs/cluster_time.h"
-#include "coordfs/util.h"
+#include "include/coordfs/cluster_time.h"
+#include "include/coordfs/util.h"
 
 #define NAMES_MAX 512 /* for all names of a file together; arbitrary */
 

@@ -1,13 +1,13 @@
 /*
  * xattr.h - answers to requests for extended attributes.
  */
-#ifndef COORDFS_FS_XATTR_H
-#define COORDFS_FS_XATTR_H
+#ifndef COORDFS_FS_BASE_XATTR_H
+#define COORDFS_FS_BASE_XATTR_H
 
 #include <stddef.h>
 
-#include "coordfs/ranges.h"
-#include "fs/fs_internal.h"
+#include "include/coordfs/ranges.h"
+#include "fs/base/fs_internal.h"
 
 /* Answers with the value, or with its length if `size`, the caller's room, is 0. */
 void xattr_reply(fuse_req_t req, const char *value, size_t len, size_t size);

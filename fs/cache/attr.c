@@ -3,7 +3,7 @@
  */
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
 static void reply_attr(struct cached_op *op, const struct core_cache_info *info, double timeout)

@@ -39,10 +39,10 @@
 
 #include <uthash.h>
 
-#include "coordfs/cache.h"
-#include "fs/interruption.h"
-#include "fs/rooms.h"
-#include "fs/timeout.h"
+#include "include/coordfs/cache.h"
+#include "fs/base/interruption.h"
+#include "fs/base/rooms.h"
+#include "fs/base/timeout.h"
 #include "fs/proc/callers.h"
 #include "fs/proc/task.h"
 
@@ -358,7 +358,7 @@ void cached_mkdir(struct fs *fs, fuse_req_t req, struct inode *dir, const char *
 void cached_mknod(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name, mode_t mode);
 void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode);
 
-/* --- takeover/saved_values.c: as in struct inode_ops ----------------------------------------- */
+/* --- cache/saved_values.c: as in struct inode_ops --------------------------------------------- */
 
 void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 /* Would a read at `off` continue a version that is lost, or that only a killed predecessor had? */

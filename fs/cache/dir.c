@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/dir.h"
+#include "fs/base/dir.h"
 #include "fs/proc/task.h"
 
 /* Without it, the kernel asks several times for a directory's attributes during one path walk. */

@@ -9,8 +9,8 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/cache/cache.h"
 #include "fs/cache/late_size.h"

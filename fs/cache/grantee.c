@@ -10,7 +10,7 @@
 #include <signal.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/locks/handle.h"
 
 /* A grant reads the open files of at most so many ancestors, because all requests of the mount

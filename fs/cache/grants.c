@@ -10,7 +10,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/grantee.h"
 #include "fs/takeover/holders.h"
 

@@ -7,7 +7,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
 /* How a descriptor is related to the caller, the closest first. */

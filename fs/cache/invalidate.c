@@ -13,8 +13,8 @@
  * give. A page that is read meanwhile may arrive late, so the kernel is then told once more.
  * Requests for attributes and changes are parked until the inode is idle.
  */
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
 /* A recall lets programs such as cat(1), which have just opened the value and hold no lock, finish

@@ -9,9 +9,9 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/own_stat.h"
+#include "fs/base/own_stat.h"
 
 /* The child's name for the inode: the prefix, the inode's number, and a random token. */
 #define PREFIX ".late-size-"

@@ -9,7 +9,7 @@
 #ifndef COORDFS_FS_LATE_SIZE_H
 #define COORDFS_FS_LATE_SIZE_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 struct cached_inode;
 

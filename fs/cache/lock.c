@@ -3,7 +3,7 @@
  */
 #include <poll.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/call.h"
 #include "fs/locks/inode.h"

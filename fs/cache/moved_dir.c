@@ -16,7 +16,7 @@
 #include <stdio.h>
 
 #include "fs/cache/cache.h"
-#include "fs/dir.h"
+#include "fs/base/dir.h"
 
 /* The kernel may forget all inodes of the directory before it repeats the call. */
 static uint64_t *unmoved_slot(struct fs *fs, const struct cached_inode *c)

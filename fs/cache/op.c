@@ -10,8 +10,8 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/status_errno.h"
+#include "include/coordfs/util.h"
+#include "fs/base/status_errno.h"
 #include "fs/cache/cache.h"
 
 #define CHECK_MS 50 /* arbitrary */

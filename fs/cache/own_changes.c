@@ -7,7 +7,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
 static bool only_appends(const struct core_cache_change *change, uint64_t size)

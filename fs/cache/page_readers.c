@@ -12,7 +12,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/locks.h"
 #include "fs/proc/syscall.h"

@@ -9,7 +9,7 @@
  */
 #include <inttypes.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
 void cached_position_set(struct cached_handle *h, uint64_t off, uint64_t next_off)

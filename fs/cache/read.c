@@ -1,7 +1,7 @@
 /*
  * read.c - read(2) of a value with direct I/O, and the pages that the kernel reads.
  */
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 #include "fs/proc/syscall.h"

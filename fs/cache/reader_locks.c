@@ -8,7 +8,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/record.h"

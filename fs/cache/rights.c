@@ -4,9 +4,9 @@
  * While a request waits for the cluster, the value, its name or its owner may change on another
  * node.
  */
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
-#include "fs/dir.h"
+#include "fs/base/dir.h"
 
 bool cached_is_for_owner(const struct cached_op *op, unsigned set)
 {

@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 #include "fs/takeover/holders.h"

@@ -8,8 +8,8 @@
  */
 #include <utlist.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
 #define BLOCK_BYTES (1 << 17) /* st_blksize, which programs use as their buffer size; arbitrary */

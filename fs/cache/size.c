@@ -12,8 +12,8 @@
  */
 #include <errno.h>
 
-#include "coordfs/problem.h"
-#include "coordfs/util.h"
+#include "include/coordfs/problem.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/cache/late_size.h"
 #include "fs/takeover/saved.h"

@@ -9,7 +9,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/handle.h"
 

@@ -9,7 +9,7 @@
 #include <sys/file.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/locks/op.h"
 #include "fs/locks/record.h"
 

@@ -19,9 +19,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
-#include "fs/rooms.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
+#include "fs/base/rooms.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/names.h"
 #include "fs/proc/syscall.h"

@@ -9,8 +9,8 @@
 #include <fcntl.h>
 #include <utlist.h>
 
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
 #include "fs/locks/call.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/names.h"

@@ -8,8 +8,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "coordfs/lock_name.h"
-#include "coordfs/util.h"
+#include "include/coordfs/lock_name.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 
 /* Limits the search for a user's own lock to some microseconds; arbitrary. */

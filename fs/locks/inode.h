@@ -22,7 +22,7 @@
 #include <time.h>
 #include <uthash.h>
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 enum lock_face {
 	LOCK_FILE,
@@ -87,7 +87,7 @@ uint64_t lock_st_ino(struct core_name name, const struct core_lock_info *info);
 /* In file.c; for directories as well. */
 void lock_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);
 void lock_forget(struct fs *fs, struct inode *inode, uint64_t nlookup);
-/* In takeover/saved_locks.c. */
+/* In locks/saved_locks.c. */
 void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 struct record_owner;
 void lock_save_owner(struct fs *fs, const struct record_owner *o);

@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/problem.h"
-#include "coordfs/util.h"
+#include "include/coordfs/problem.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/lost_signal.h"

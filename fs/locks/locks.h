@@ -16,7 +16,7 @@
 #ifndef COORDFS_FS_LOCKS_H
 #define COORDFS_FS_LOCKS_H
 
-#include "fs/rooms.h"
+#include "fs/base/rooms.h"
 #include "fs/locks/inode.h"
 #include "fs/takeover/signaller.h"
 

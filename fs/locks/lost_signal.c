@@ -5,8 +5,8 @@
 
 #include <inttypes.h>
 
-#include "coordfs/problem.h"
-#include "coordfs/util.h"
+#include "include/coordfs/problem.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"

@@ -8,7 +8,7 @@
 #ifndef COORDFS_FS_LOST_SIGNAL_H
 #define COORDFS_FS_LOST_SIGNAL_H
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 
 struct fs;
 struct lock_handle;

@@ -14,10 +14,10 @@
 #include <fcntl.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/dir.h"
-#include "fs/interruption.h"
-#include "fs/status_errno.h"
+#include "include/coordfs/util.h"
+#include "fs/base/dir.h"
+#include "fs/base/interruption.h"
+#include "fs/base/status_errno.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/lost_signal.h"

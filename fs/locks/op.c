@@ -19,10 +19,10 @@
 #include <signal.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/interruption.h"
-#include "fs/status_errno.h"
-#include "fs/timeout.h"
+#include "include/coordfs/util.h"
+#include "fs/base/interruption.h"
+#include "fs/base/status_errno.h"
+#include "fs/base/timeout.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/lost_signal.h"
 #include "fs/locks/names.h"

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/locks.h"

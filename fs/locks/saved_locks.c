@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/locks/handle.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/op.h"

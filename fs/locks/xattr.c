@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "fs/xattr.h"
+#include "include/coordfs/util.h"
+#include "fs/base/xattr.h"
 #include "fs/locks/inode.h"
 
 enum lock_xattr {

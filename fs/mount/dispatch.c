@@ -9,13 +9,13 @@
 #include <poll.h>
 #include <sys/file.h>
 
-#include "coordfs/queue.h"
-#include "coordfs/util.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/util.h"
 #include "fs/cache/late_size.h"
-#include "fs/mount.h"
+#include "fs/mount/mount.h"
 #include "fs/takeover/saved.h"
-#include "fs/rooms.h"
-#include "fs/xattr.h"
+#include "fs/base/rooms.h"
+#include "fs/base/xattr.h"
 
 #define BLOCK_BYTES 4096                   /* block size of statfs(2) */
 #define NO_QUOTA_BYTES (UINT64_C(1) << 40) /* size of statfs(2) without a quota; arbitrary */

@@ -14,13 +14,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/queue.h"
-#include "coordfs/util.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/journal.h"
-#include "fs/mount.h"
-#include "fs/takeover/requests.h"
-#include "fs/rooms.h"
-#include "fs/save_all.h"
+#include "fs/mount/mount.h"
+#include "fs/mount/requests.h"
+#include "fs/base/rooms.h"
+#include "fs/mount/save_all.h"
 
 /* Requests read at one wake-up: enough to share one commit, few enough not to delay peers and disk.
  * Arbitrary. */

@@ -5,7 +5,7 @@
  * /proc/self/mountinfo before it touches the mount point: the mount of a killed coordd does not
  * answer.
  */
-#include "fs/mount.h"
+#include "fs/mount/mount.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,10 +23,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "fs/mount_point.h"
-#include "fs/save_all.h"
-#include "fs/takeover/requests.h"
+#include "include/coordfs/util.h"
+#include "fs/mount/mount_point.h"
+#include "fs/mount/save_all.h"
+#include "fs/mount/requests.h"
 
 #define FS_TYPE "fuse.coordfs"
 #define HANDSHAKE_MS 10000          /* arbitrary; INIT is there at once */

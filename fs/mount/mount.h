@@ -1,10 +1,10 @@
 /*
  * mount.h - mounts and unmounts the tree.
  */
-#ifndef COORDFS_FS_MOUNT_H
-#define COORDFS_FS_MOUNT_H
+#ifndef COORDFS_FS_MOUNT_MOUNT_H
+#define COORDFS_FS_MOUNT_MOUNT_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 /* dispatch.c: the functions for the kernel's requests. */
 extern const struct fuse_lowlevel_ops dispatch_ops;

@@ -1,7 +1,7 @@
 /*
  * mount_point.c - checks and protects the bare mount point: see mount_point.h.
  */
-#include "fs/mount_point.h"
+#include "fs/mount/mount_point.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,8 +2,8 @@
  * mount_point.h - the directory below the tree. While the tree is not mounted, a program could lock
  * a local file there, and such a lock excludes no other machine.
  */
-#ifndef COORDFS_FS_MOUNT_POINT_H
-#define COORDFS_FS_MOUNT_POINT_H
+#ifndef COORDFS_FS_MOUNT_MOUNT_POINT_H
+#define COORDFS_FS_MOUNT_MOUNT_POINT_H
 
 #include <stddef.h>
 

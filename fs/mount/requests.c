@@ -1,18 +1,18 @@
 /*
  * requests.c - saves the kernel's requests and answers, and replays them: see requests.h.
  */
-#include "fs/takeover/requests.h"
+#include "fs/mount/requests.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "fs/mount.h"
+#include "include/coordfs/util.h"
+#include "fs/mount/mount.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/journal.h"
-#include "fs/rooms.h"
+#include "fs/base/rooms.h"
 
 #define OPCODE_STATX 52 /* FUSE_STATX, which <linux/fuse.h> has only from Linux 6.6 */
 

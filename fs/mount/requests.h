@@ -9,8 +9,8 @@
  * In place of a long piece of a value, it gives EIO. A long answer that changes nothing is not
  * committed, and its request is replayed.
  */
-#ifndef COORDFS_FS_REQUESTS_H
-#define COORDFS_FS_REQUESTS_H
+#ifndef COORDFS_FS_MOUNT_REQUESTS_H
+#define COORDFS_FS_MOUNT_REQUESTS_H
 
 #include <sys/uio.h>
 

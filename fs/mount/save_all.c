@@ -2,14 +2,14 @@
  * save_all.c - writes the records of all folders, and passes each record that is read to its
  * folder.
  */
-#include "fs/save_all.h"
+#include "fs/mount/save_all.h"
 
 #include <errno.h>
 #include <linux/fuse.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/rooms.h"
+#include "include/coordfs/util.h"
+#include "fs/base/rooms.h"
 #include "fs/takeover/journal.h"
 #include "fs/takeover/saved.h"
 

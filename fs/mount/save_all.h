@@ -1,10 +1,10 @@
 /*
  * save_all.h - saves the whole mount in the journal, and loads it in the successor.
  */
-#ifndef COORDFS_FS_SAVE_ALL_H
-#define COORDFS_FS_SAVE_ALL_H
+#ifndef COORDFS_FS_MOUNT_SAVE_ALL_H
+#define COORDFS_FS_MOUNT_SAVE_ALL_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 
 /* Replaces all records by those of the present objects. `drained`: for a planned restart. */
 void save_all(struct fs *fs, bool drained);

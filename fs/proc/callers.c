@@ -3,7 +3,7 @@
  */
 #include "fs/proc/callers.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 
 #define CALL_CPU_NS 1000000 /* the rest of a call takes some microseconds */

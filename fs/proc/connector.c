@@ -17,7 +17,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define BUFFER_BYTES (4 << 20) /* about 10,000 events; arbitrary */
 /* A datagram has a netlink header, a connector header, and then the request or event. */

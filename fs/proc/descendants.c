@@ -17,7 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 

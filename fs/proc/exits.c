@@ -12,8 +12,8 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "coordfs/check.h"
-#include "coordfs/util.h"
+#include "include/coordfs/check.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/connector.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"

@@ -14,7 +14,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/task.h"
 
 #define MACHINE_NAMESPACE 0xEFFFFFFEu /* PROC_UTS_INIT_INO, of linux/proc_ns.h */

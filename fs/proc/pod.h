@@ -7,7 +7,7 @@
 #ifndef COORDFS_FS_POD_H
 #define COORDFS_FS_POD_H
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 
 /* The host name of the process, borrowed until the next call. NULL: it is that of coordd or of the
  * machine, or unknown. Only for the loop's thread. */

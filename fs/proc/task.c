@@ -23,7 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 

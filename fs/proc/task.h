@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 
 /* The present time in the unit of struct core_task.start: no process that exists started later. */
 uint64_t task_clock(void);

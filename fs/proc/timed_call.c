@@ -17,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 
 /* A call takes 10 to 100 us. */

@@ -6,7 +6,7 @@
  * such a program from a worker whose jobs take no time. So it reports both when they fail, as long
  * as NAME@taken can still have the messages.
  */
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
 /* A read within this time after the last answer is quick. Runtimes need a tenth of it to fill a

@@ -11,8 +11,8 @@
 #include <fcntl.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/status_errno.h"
+#include "include/coordfs/util.h"
+#include "fs/base/status_errno.h"
 #include "fs/queues/queue.h"
 
 enum change_kind {

@@ -16,8 +16,8 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/problem.h"
-#include "coordfs/util.h"
+#include "include/coordfs/problem.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
 /* Each wait needs a file descriptor. At the limit, the oldest wait ends early. More than the

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/saved.h"
 

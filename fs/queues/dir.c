@@ -10,8 +10,8 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "fs/dir.h"
+#include "include/coordfs/util.h"
+#include "fs/base/dir.h"
 #include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"
 

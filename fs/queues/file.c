@@ -19,8 +19,8 @@
 #include <fcntl.h>
 #include <utlist.h>
 
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/proc/syscall.h"
 #include "fs/queues/queue.h"

@@ -18,9 +18,9 @@
 #include <sys/uio.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/status_errno.h"
-#include "fs/timeout.h"
+#include "include/coordfs/util.h"
+#include "fs/base/status_errno.h"
+#include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
 
 /* Lines are copied at least for so many bytes. Arbitrary. */

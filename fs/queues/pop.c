@@ -26,10 +26,10 @@
 #include <sys/uio.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/pod.h"
-#include "fs/status_errno.h"
-#include "fs/timeout.h"
+#include "fs/base/status_errno.h"
+#include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
 
 /* Limits of the stock: messages, and the time to read them, so that other readers do not wait long

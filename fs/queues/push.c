@@ -29,9 +29,9 @@
 #include <fcntl.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/status_errno.h"
-#include "fs/timeout.h"
+#include "include/coordfs/util.h"
+#include "fs/base/status_errno.h"
+#include "fs/base/timeout.h"
 #include "fs/proc/task.h"
 #include "fs/queues/queue.h"
 

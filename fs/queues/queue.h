@@ -30,8 +30,8 @@
 #include <fcntl.h>
 #include <uthash.h>
 
-#include "coordfs/queue.h"
-#include "fs/rooms.h"
+#include "include/coordfs/queue.h"
+#include "fs/base/rooms.h"
 #include "fs/proc/exits.h"
 #include "fs/proc/task.h"
 
@@ -224,7 +224,7 @@ static inline struct queue_handle *queue_handle_of(const struct fuse_file_info *
 	return (struct queue_handle *)(uintptr_t)fi->fh;
 }
 
-/* --- takeover/saved_queues.c: as in struct inode_ops ----------------------------------------- */
+/* --- queues/saved_queues.c: as in struct inode_ops -------------------------------------------- */
 
 void queue_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 

@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */

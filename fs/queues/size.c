@@ -12,7 +12,7 @@
  */
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/saved.h"
 

@@ -12,7 +12,7 @@
  */
 #include <inttypes.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
 void queue_tail_clear(struct queue_tail *t)

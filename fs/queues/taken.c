@@ -14,7 +14,7 @@
 #include <time.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
 /* Limits of one queue, and of all together. Arbitrary. */

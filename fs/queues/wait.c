@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
-#include "fs/timeout.h"
+#include "fs/base/timeout.h"
 
 #define POLL_MS 25 /* how often a read looks at the counts in memory; arbitrary */
 

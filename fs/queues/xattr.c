@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "fs/status_errno.h"
+#include "include/coordfs/util.h"
+#include "fs/base/status_errno.h"
 #include "fs/takeover/saved.h"
-#include "fs/xattr.h"
+#include "fs/base/xattr.h"
 #include "fs/queues/queue.h"
 
 enum queue_xattr {

@@ -19,7 +19,7 @@
 #include <time.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/status/report.h"
 

@@ -16,7 +16,7 @@
 #include <time.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/saved.h"

@@ -4,7 +4,7 @@
 #ifndef COORDFS_FS_STATUS_REPORT_H
 #define COORDFS_FS_STATUS_REPORT_H
 
-#include "fs/rooms.h"
+#include "fs/base/rooms.h"
 
 struct report {
 	const char *name;

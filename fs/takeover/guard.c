@@ -21,8 +21,8 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/task.h"
 #include "fs/proc/timed_call.h"

@@ -5,7 +5,7 @@
 
 #include <uthash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/task.h"
 
 struct name {

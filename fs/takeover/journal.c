@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include <uthash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define MAGIC "coordfs journal" /* change it with any layout of this file or of journal.h */
 /* Address space: the system gives memory only for what is used. Arbitrary. */

@@ -14,8 +14,8 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
-#include "coordfs/core.h"
-#include "coordfs/journal.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/journal.h"
 
 /* The head has no room for longer requests, which only write(2) makes, and longer answers. */
 #define JOURNAL_REQUEST_MAX 4096u

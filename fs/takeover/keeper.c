@@ -16,8 +16,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/guard.h"
 #include "fs/proc/task.h"
 #include "fs/takeover/parent.h"

@@ -6,7 +6,7 @@
 
 #include <uv.h>
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 #include "fs/takeover/journal.h"
 
 struct guard_keeper;

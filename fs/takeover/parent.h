@@ -1,6 +1,6 @@
 /*
  * parent.h - the socket on which coordd reports to its supervisor
- * (core/daemon/takeover/supervisor.h).
+ * (daemon/supervision/supervisor.h).
  *
  * coordd inherits its end, whose number is in the environment, and keeps it over a planned restart.
  * The supervisor is not replaced by that restart, so later releases must keep these messages.

@@ -3,8 +3,8 @@
  */
 #include "fs/takeover/saved.h"
 
-#include "coordfs/oneof.h"
-#include "coordfs/util.h"
+#include "include/coordfs/oneof.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/journal.h"
 
 void save_record(const struct fs *fs, uint64_t id, const Saved__Record *record)

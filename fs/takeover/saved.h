@@ -11,7 +11,7 @@
 #ifndef COORDFS_FS_SAVED_H
 #define COORDFS_FS_SAVED_H
 
-#include "fs/fs_internal.h"
+#include "fs/base/fs_internal.h"
 #include "fs/takeover/saved.pb-c.h"
 
 /* The journal has the last owner and reader numbers from when the predecessor began to serve. The

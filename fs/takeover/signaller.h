@@ -8,7 +8,7 @@
 #ifndef COORDFS_FS_SIGNALLER_H
 #define COORDFS_FS_SIGNALLER_H
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 #include "fs/proc/descendants.h"
 
 /* Zero-initialised but for `signo`. */

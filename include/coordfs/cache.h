@@ -26,7 +26,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 
 #define CORE_CACHE_ROOT 1u
 #define CORE_VALUE_MAX (UINT64_C(256) << 20) /* bytes of one value */

@@ -1,6 +1,5 @@
 /*
- * core.h - what a front-end may ask of the node: the only interface between fs/, core/daemon/api/
- * and the core.
+ * core.h - what a front-end may ask of the node: the only interface between fs/, api/ and the core.
  *
  * Asynchronous: an operation that needs the cluster is answered through its callback, exactly once,
  * never from inside the call that started it. All calls come from the loop's thread. The core has
@@ -14,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/status.h"
+#include "include/coordfs/status.h"
 
 #define CORE_NAME_MAX 255        /* bytes of a lock's name */
 #define CORE_LOCK_VALUE_MAX 4096 /* bytes */

@@ -7,8 +7,8 @@
 #ifndef COORDFS_PROBLEM_H
 #define COORDFS_PROBLEM_H
 
-#include "coordfs/core.h"
-#include "coordfs/util.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/util.h"
 
 /* Nodes send the names of problems, so the order may change. */
 enum core_problem {

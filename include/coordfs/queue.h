@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
-#include "coordfs/queue_settings.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/queue_settings.h"
 
 /* The suffix of a queue of dead letters: messages whose delivery has failed too often. */
 #define CORE_QUEUE_DEAD "@dead"

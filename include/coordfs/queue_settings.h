@@ -16,7 +16,7 @@
 #ifndef COORDFS_QUEUE_SETTINGS_H
 #define COORDFS_QUEUE_SETTINGS_H
 
-#include "coordfs/ranges.h"
+#include "include/coordfs/ranges.h"
 
 /* clang-format off */
 /*	ID, bit, name, type, member, range, default, format, fields, help */

@@ -6,7 +6,7 @@
 #ifndef COORDFS_RANGES_H
 #define COORDFS_RANGES_H
 
-#include "coordfs/quantity.h"
+#include "include/coordfs/quantity.h"
 
 #define LONGEST_MS (1000000000 * SECOND_MS)      /* 31 years; arbitrary */
 #define JSON_WHOLE_MAX ((UINT64_C(1) << 53) - 1) /* larger JSON numbers may have been rounded */

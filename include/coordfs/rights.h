@@ -8,7 +8,7 @@
 #ifndef COORDFS_RIGHTS_H
 #define COORDFS_RIGHTS_H
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 
 #define RIGHTS_RULES_MAX 32u   /* arbitrary */
 #define RIGHTS_PREFIX_MAX 255u /* bytes behind the folder */

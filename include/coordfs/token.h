@@ -2,12 +2,12 @@
  * token.h - the tokens by which client mounts get into the cluster, as the replicated state has
  * them. Only members have them: a client gets none of these records.
  *
- * core/daemon/io/client_token.h has the text that users see, and says what the keys prove.
+ * daemon/net/client_token.h has the text that users see, and says what the keys prove.
  */
 #ifndef COORDFS_TOKEN_H
 #define COORDFS_TOKEN_H
 
-#include "coordfs/rights.h"
+#include "include/coordfs/rights.h"
 
 #define CORE_TOKENS_MAX 1024u /* arbitrary: one token serves any number of clients */
 #define CORE_TOKEN_NAME_MAX 63u

@@ -14,7 +14,7 @@
 #include <stdarg.h>
 #include <stdint.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 enum trace_level {
 	TRACE_ERROR,

@@ -4,7 +4,7 @@
  * The input is a byte with the length of a packed SnapChunk, that message, and the bytes of file 1.
  * The checksum is corrected, so that the chunk's decoder is reached.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
 #include "core/state/internal.h"
 #include "tests/lib/chunk_model.h"

@@ -5,13 +5,13 @@
  * The first byte of the input is the size of the pieces in which the rest arrives, which must not
  * change the frames. No input proves a token.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
 #include <nettle/eddsa.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/channel/lanes.h"
-#include "core/daemon/io/clients/greeting.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/channel/lanes.h"
+#include "daemon/net/clients/greeting.h"
 
 #define FRAME_BYTES_MAX 512u
 

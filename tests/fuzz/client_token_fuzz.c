@@ -4,10 +4,10 @@
  * The parser must not read past the text, and accepts only the text of a token with nothing around
  * or within it.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/util.h"
-#include "core/daemon/io/client_token.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/client_token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

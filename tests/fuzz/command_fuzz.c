@@ -4,11 +4,11 @@
  * A decoded command is packed, decoded and packed again: both packed forms must be equal. The input
  * itself may differ from them; wire_frame_fuzz.c says why.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.pb-c.h"
-#include "known.h"
+#include "tests/fuzz/known.h"
 
 struct packed {
 	uint8_t *data; /* owned */

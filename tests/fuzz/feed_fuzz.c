@@ -3,7 +3,7 @@
  *
  * Whatever a server sends, the client's state keeps its invariants.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
 #include "core/state/thin.h"
 

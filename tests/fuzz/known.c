@@ -1,4 +1,4 @@
-#include "known.h"
+#include "tests/fuzz/known.h"
 
 #include <string.h>
 

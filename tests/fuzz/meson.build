@@ -12,7 +12,7 @@ if get_option('fuzz')
   endif
   fuzz_flags = ['-fsanitize=address,undefined', '-fno-sanitize-recover=undefined']
   # Build the code under test again, with coverage for libFuzzer.
-  lib_fuzzed = static_library('fuzzed', core_sources, api_readers, io_readers, ctl_readers, wire_pb, hello_pb,
+  lib_fuzzed = static_library('fuzzed', core_sources, common_sources, api_readers, io_readers, ctl_readers, wire_pb, hello_pb,
     include_directories: inc, dependencies: fuzz_deps,
     c_args: fuzz_flags + ['-fsanitize=fuzzer-no-link', '-w'])
   foreach t : fuzz_targets

@@ -3,10 +3,10 @@
  *
  * An accepted value must be in its range and survive a round trip, and a refusal must say why.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/ranges.h"
-#include "coordfs/util.h"
+#include "include/coordfs/ranges.h"
+#include "include/coordfs/util.h"
 
 /* The clocks change every ten days. */
 static struct time_zone zone_at(int64_t unix_s)

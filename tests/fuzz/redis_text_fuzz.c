@@ -3,11 +3,11 @@
  *
  * An accepted address must be one that a node can connect to, and an accepted slot must exist.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/util.h"
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/redis/text.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/identity.h"
+#include "daemon/net/redis/text.h"
 
 #define FROM "[fe80::1%eth0]:7000"
 /* hiredis allocates as many elements as a server announces, so skip inputs with larger numbers. */

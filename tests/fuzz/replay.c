@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "fuzz.h"
+#include "include/coordfs/util.h"
+#include "tests/fuzz/fuzz.h"
 
 #define INPUT_BYTES_MAX 4096 /* arbitrary; corpus files are tiny */
 

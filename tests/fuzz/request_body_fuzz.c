@@ -3,12 +3,12 @@
  *
  * The parser must not read past the body, and accepted fields must survive a round trip.
  */
-#include "core/daemon/api/utf8.h"
-#include "fuzz.h"
+#include "common/utf8.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/util.h"
-#include "core/daemon/api/base64.h"
-#include "core/daemon/api/rules.h"
+#include "include/coordfs/util.h"
+#include "common/base64.h"
+#include "api/fields/rules.h"
 #include "core/json.h"
 
 /* Write the text as JSON and read it again: the text must be the same. */

@@ -3,10 +3,10 @@
  *
  * The result must not depend on the pieces in which the bytes come.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/util.h"
-#include "ctl/response.h"
+#include "include/coordfs/util.h"
+#include "ctl/http/response.h"
 
 struct decoded {
 	struct response response;

@@ -5,11 +5,11 @@
  * itself may differ from them: its fields may have any order, zeros may be present, and varints may
  * be longer than necessary.
  */
-#include "fuzz.h"
+#include "tests/fuzz/fuzz.h"
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
-#include "known.h"
+#include "tests/fuzz/known.h"
 
 static void encode(struct wire_frame *f, struct wire_buf *out)
 {

@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#include "core/state/backlog.h"
+#include "core/state/backlog/backlog.h"
 
 struct model_file {
 	uint64_t number;

@@ -5,7 +5,7 @@
 
 #include <uthash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 struct model_record {
 	uint64_t key[2]; /* kind, id */

@@ -5,7 +5,7 @@
 
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 /* --- parties ------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
  */
 #include "tests/sim/bandwidth.h"
 
-#include "core/daemon/io/channel/lanes.h"
+#include "daemon/net/channel/lanes.h"
 #include "core/wire.h"
 
 struct bottleneck {

@@ -15,7 +15,7 @@
 #include <inttypes.h>
 
 #include "core/base/base.h"
-#include "core/state/damage.h"
+#include "core/state/backlog/damage.h"
 
 static bool env_write(void *ctx, uint64_t file, uint64_t offset, const void *data, size_t len)
 {

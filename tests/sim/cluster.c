@@ -287,7 +287,7 @@ bool cluster_runs(const struct sim_node *n)
 	return n->presence == SIM_UP || n->presence == SIM_PAUSED;
 }
 
-/* As in core/daemon/io/server_disk.c: start a node from what its disk has. */
+/* As in daemon/server/server_disk.c: start a node from what its disk has. */
 static void process_new(struct sim_node *n)
 {
 	struct disk *d = &n->disk;

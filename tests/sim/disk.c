@@ -6,7 +6,7 @@
  *
  * A crash loses the queue. Of the batch that was being written, any number of operations from its
  * start may have reached the disk, and of an append any number of its first entries: the real log
- * cuts off the torn rest (core/daemon/io/wal/wal.h). The vote is a separate file, so it may have
+ * cuts off the torn rest (daemon/disk/wal/wal.h). The vote is a separate file, so it may have
  * reached the disk although an earlier append has not.
  */
 #include "tests/sim/sim.h"
@@ -76,7 +76,7 @@ static void log_compact(struct disk_log *l, uint64_t first)
 	}
 }
 
-/* As in core/daemon/io/wal/writer.c: the log's term is never later than the term in the file of the
+/* As in daemon/disk/wal/writer.c: the log's term is never later than the term in the file of the
  * vote. */
 static void log_reset(struct disk *d, uint64_t index, uint64_t term)
 {
@@ -377,7 +377,7 @@ void disk_crash(struct sim_node *n)
 	d->full = false;
 }
 
-/* As in core/daemon/io/server_disk.c: entries that the snapshot covers are not needed. A log that
+/* As in daemon/server/server_disk.c: entries that the snapshot covers are not needed. A log that
  * does not reach the snapshot, or belongs to another history, is dropped. */
 void disk_recover(struct sim_node *n)
 {

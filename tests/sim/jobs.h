@@ -37,8 +37,8 @@
 #ifndef COORDFS_SIM_JOBS_H
 #define COORDFS_SIM_JOBS_H
 
-#include "coordfs/queue.h"
-#include "core/state/damage.h"
+#include "include/coordfs/queue.h"
+#include "core/state/backlog/damage.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/values.h"
 

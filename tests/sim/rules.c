@@ -7,7 +7,7 @@
  */
 #include "tests/sim/sim.h"
 
-#include "coordfs/token.h"
+#include "include/coordfs/token.h"
 #include "core/state/state.h"
 
 enum {

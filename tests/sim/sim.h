@@ -53,8 +53,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "coordfs/core.h"
-#include "coordfs/util.h"
+#include "include/coordfs/core.h"
+#include "include/coordfs/util.h"
 #include "core/base/env.h"
 #include "core/node/node.h"
 #include "core/raft/raft.h"

@@ -227,7 +227,7 @@ static void chunk_is_read(struct sim *s, struct sim_event *e)
 		node_snap_chunk(n->node, to, index, offset, NULL, 0, 0, -EAGAIN);
 		return;
 	}
-	/* As in io/snapshots/peer.c, the length of an export is known only at its end. */
+	/* As in daemon/disk/snapshots/peer.c, the length of an export is known only at its end. */
 	node_snap_chunk(n->node, to, index, offset, bytes + offset, MIN(max, total - offset),
 		f->refers && offset + max < total ? UINT64_C(1) << 48 : total, 0);
 }
@@ -283,8 +283,8 @@ static void chunk_is_kept(struct sim *s, struct sim_event *e)
 		d->received.index = c->index;
 		d->received.term = c->term;
 	}
-	/* Frames of earlier attempts may arrive late: see CHUNK_MISPLACED in io/snapshots/peer.c.
-	 */
+	/* Frames of earlier attempts may arrive late: see CHUNK_MISPLACED in
+	 * daemon/disk/snapshots/peer.c. */
 	if (c->offset != d->received.len || c->index != d->received.index) {
 		node_snap_received(n->node, c->from, c->index,
 			c->index == d->received.index ? d->received.len : 0, false);

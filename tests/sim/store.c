@@ -14,7 +14,7 @@
 
 #include <uthash.h>
 
-#include "core/state/data.h"
+#include "core/state/values/data.h"
 
 #define LIST_MAX 40
 #define SWEEP_MS 500

@@ -117,7 +117,7 @@ static void replace_process(struct sim *s, struct sim_event *e)
 	start->b = n->life;
 }
 
-/* As core/daemon/takeover/restart.c does. */
+/* As daemon/supervision/restart.c does. */
 static void drain_polls(struct sim *s, struct sim_event *e)
 {
 	struct sim_node *n = &s->nodes[e->node];

@@ -101,7 +101,7 @@ unit_tests = [
   ['io/due', 'io'],
   ['io/fields', 'api'],
   ['io/identity', 'io'],
-  ['io/journal_file', 'daemon', [], ['../../core/daemon/takeover/journal_file.c']],
+  ['io/journal_file', 'daemon', [], ['../../daemon/supervision/journal_file.c']],
   ['io/lanes', 'io'],
   ['io/listen', 'io'],
   ['io/clients', 'io'],

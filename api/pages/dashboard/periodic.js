@@ -1,4 +1,4 @@
-// periodic.js - the last run of each job of `coordctl lock run --once-per`: see ctl/record.h.
+// periodic.js - the last run of each job of `coordctl lock run --once-per`: see ctl/locks/record.h.
 import {ask} from './ask.js';
 import {$, age, el, name, show} from './dom.js';
 

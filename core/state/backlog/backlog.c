@@ -1,10 +1,10 @@
 /*
  * backlog.c - which chunks are in memory, and their way to the disk and back: see backlog.h.
  */
-#include "core/state/backlog_internal.h"
+#include "core/state/backlog/backlog_internal.h"
 
 #include "core/state/plant.h"
-#include "core/state/salvage.h"
+#include "core/state/backlog/salvage.h"
 
 /* Arbitrary: each snapshot writes this much again, so it is a small part of the log between two. */
 #define MEMORY_BYTES_MAX (8u << 20)

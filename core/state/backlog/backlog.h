@@ -22,8 +22,8 @@
  *     durable. Until a snapshot is durable the log has its messages, so only snapshots wait for
  *     chunk files to be synced.
  */
-#ifndef COORDFS_STATE_BACKLOG_H
-#define COORDFS_STATE_BACKLOG_H
+#ifndef COORDFS_STATE_BACKLOG_BACKLOG_H
+#define COORDFS_STATE_BACKLOG_BACKLOG_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
  * backlog_files.c - the chunk files: where a chunk is appended, which files are compacted, and when
  * a file or a part of one can be freed.
  */
-#include "core/state/backlog_internal.h"
+#include "core/state/backlog/backlog_internal.h"
 
 #include <errno.h>
 

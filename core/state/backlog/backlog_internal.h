@@ -7,8 +7,8 @@
  *   chunk_offer.c    finds the messages of another node's damaged chunk
  *   salvage.c        applies commands to messages that are lost
  */
-#ifndef COORDFS_STATE_BACKLOG_INTERNAL_H
-#define COORDFS_STATE_BACKLOG_INTERNAL_H
+#ifndef COORDFS_STATE_BACKLOG_BACKLOG_INTERNAL_H
+#define COORDFS_STATE_BACKLOG_BACKLOG_INTERNAL_H
 
 #include "core/state/internal.h"
 

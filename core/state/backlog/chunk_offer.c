@@ -11,7 +11,7 @@
  *
  * This is a guess, which the other node verifies.
  */
-#include "core/state/backlog_internal.h"
+#include "core/state/backlog/backlog_internal.h"
 
 struct offer {
 	const struct damage *wanted;

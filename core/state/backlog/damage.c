@@ -3,7 +3,7 @@
  *
  * The list is a round: new chunks enter at the front, and those that are asked for go to the end.
  */
-#include "core/state/backlog_internal.h"
+#include "core/state/backlog/backlog_internal.h"
 
 #include "core/state/plant.h"
 

@@ -12,10 +12,10 @@
  *
  * LOST is a report, and changes nothing: only a command removes messages (QueueMove.skip).
  */
-#ifndef COORDFS_STATE_DAMAGE_H
-#define COORDFS_STATE_DAMAGE_H
+#ifndef COORDFS_STATE_BACKLOG_DAMAGE_H
+#define COORDFS_STATE_BACKLOG_DAMAGE_H
 
-#include "core/state/backlog.h"
+#include "core/state/backlog/backlog.h"
 
 struct queue;
 struct state;

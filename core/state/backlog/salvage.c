@@ -1,9 +1,9 @@
 /*
  * salvage.c - applies commands to messages that are lost: see salvage.h.
  */
-#include "core/state/backlog_internal.h"
+#include "core/state/backlog/backlog_internal.h"
 
-#include "core/state/salvage.h"
+#include "core/state/backlog/salvage.h"
 
 /* What the commands of a salvage have done to a lost message. */
 struct lost_message {

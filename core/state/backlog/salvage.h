@@ -10,10 +10,10 @@
  * The estimate depends on the node's chunks, so only one node may salvage, and the others take its
  * state: see core/node/stall.c.
  */
-#ifndef COORDFS_STATE_SALVAGE_H
-#define COORDFS_STATE_SALVAGE_H
+#ifndef COORDFS_STATE_BACKLOG_SALVAGE_H
+#define COORDFS_STATE_BACKLOG_SALVAGE_H
 
-#include "core/state/backlog.h"
+#include "core/state/backlog/backlog.h"
 
 #define SALVAGE_ENTRY_BYTES 16
 

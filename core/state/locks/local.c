@@ -7,7 +7,7 @@
  */
 #include "core/state/internal.h"
 
-#include "core/state/local.h"
+#include "core/state/locks/local.h"
 
 #define THE_NODE 1 /* arbitrary: a session needs a node, but nothing here uses its id */
 

@@ -7,8 +7,8 @@
  * no waiters, and a lock exists only while it has holders. Read it with state_lock(), state_claim()
  * and the state_record_…() functions of state.h.
  */
-#ifndef COORDFS_STATE_LOCAL_H
-#define COORDFS_STATE_LOCAL_H
+#ifndef COORDFS_STATE_LOCKS_LOCAL_H
+#define COORDFS_STATE_LOCKS_LOCAL_H
 
 #include "core/state/state.h"
 

@@ -75,8 +75,8 @@
  *   - the value is empty unless the lock is held: it is cleared when the last holder goes, even if
  *     a waiter is granted the lock in the same step.
  */
-#ifndef COORDFS_STATE_LOCK_H
-#define COORDFS_STATE_LOCK_H
+#ifndef COORDFS_STATE_LOCKS_LOCK_H
+#define COORDFS_STATE_LOCKS_LOCK_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -84,7 +84,7 @@
 
 #include <uthash.h>
 
-#include "coordfs/core.h"
+#include "include/coordfs/core.h"
 
 #define LOCK_TOKEN_SHIFT 20
 

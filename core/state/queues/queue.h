@@ -37,8 +37,8 @@
  *   - no two messages of NAME and NAME@delayed have the same key;
  *   - a queue's name is valid and unique.
  */
-#ifndef COORDFS_STATE_QUEUE_H
-#define COORDFS_STATE_QUEUE_H
+#ifndef COORDFS_STATE_QUEUES_QUEUE_H
+#define COORDFS_STATE_QUEUES_QUEUE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -46,7 +46,7 @@
 
 #include <uthash.h>
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 #include "core/state/stored.h"
 
 #define QUEUE_ID_SHIFT 20

@@ -1,11 +1,11 @@
 /*
  * data.c - see data.h.
  */
-#include "core/state/data.h"
+#include "core/state/values/data.h"
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define PIECE ((size_t)CORE_DATA_PIECE)
 

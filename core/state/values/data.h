@@ -13,10 +13,10 @@
  *   - a piece in memory has room for its share of the size;
  *   - n_away counts the pieces that are away.
  */
-#ifndef COORDFS_STATE_DATA_H
-#define COORDFS_STATE_DATA_H
+#ifndef COORDFS_STATE_VALUES_DATA_H
+#define COORDFS_STATE_VALUES_DATA_H
 
-#include "coordfs/cache.h"
+#include "include/coordfs/cache.h"
 #include "core/state/stored.h"
 
 struct data_piece {

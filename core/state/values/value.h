@@ -32,8 +32,8 @@
  *     bytes;
  *   - value_bytes is the sum over all values.
  */
-#ifndef COORDFS_STATE_VALUE_H
-#define COORDFS_STATE_VALUE_H
+#ifndef COORDFS_STATE_VALUES_VALUE_H
+#define COORDFS_STATE_VALUES_VALUE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -41,8 +41,8 @@
 
 #include <uthash.h>
 
-#include "coordfs/cache.h"
-#include "coordfs/util.h"
+#include "include/coordfs/cache.h"
+#include "include/coordfs/util.h"
 #include "core/wire.pb-c.h"
 
 /* Overhead of a value that counts against the quota of the store. */

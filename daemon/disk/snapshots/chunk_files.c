@@ -3,7 +3,7 @@
  *
  * Writes go to the page cache, and the kernel reads ahead, so the caller seldom waits for the disk.
  */
-#include "core/daemon/io/snapshots/chunk_files.h"
+#include "daemon/disk/snapshots/chunk_files.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,16 +2,16 @@
  * chunk_files.h - the files in DIR/backlog, which have the middle of long queues.
  *
  * A file is named by its number, and is a row of snapshot records. Their places and checksums are
- * in the state (core/state/backlog.h), which also decides what is written and removed.
+ * in the state (core/state/backlog/backlog.h), which also decides what is written and removed.
  *
  * These functions block, and know nothing of the loop. Those that take a const pointer, or none,
  * may be called from any thread. Each returns 0 or a negative errno, with a sentence in `err`.
  */
-#ifndef COORDFS_IO_SNAPSHOTS_CHUNK_FILES_H
-#define COORDFS_IO_SNAPSHOTS_CHUNK_FILES_H
+#ifndef COORDFS_DAEMON_DISK_SNAPSHOTS_CHUNK_FILES_H
+#define COORDFS_DAEMON_DISK_SNAPSHOTS_CHUNK_FILES_H
 
-#include "core/daemon/io/snapshots/file.h"
-#include "core/state/backlog.h"
+#include "daemon/disk/snapshots/file.h"
+#include "core/state/backlog/backlog.h"
 
 #define CHUNK_FILES_DIR "backlog"
 

@@ -10,8 +10,8 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "core/daemon/io/snapshots/internal.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/internal.h"
+#include "include/coordfs/util.h"
 
 /* Arbitrary: the log's own sync may have to wait for this much. */
 #define SYNC_BYTES (4u << 20)

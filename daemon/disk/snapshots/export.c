@@ -3,12 +3,12 @@
  *
  *   the snapshot --pieces--> `records` --backlog_expand()--> `payload` --blocks--> `out`
  */
-#include "core/daemon/io/snapshots/export.h"
+#include "daemon/disk/snapshots/export.h"
 
 #include <errno.h>
 #include <stdio.h>
 
-#include "core/daemon/io/snapshots/chunk_files.h"
+#include "daemon/disk/snapshots/chunk_files.h"
 
 struct snap_export {
 	struct snap_dir dir;

@@ -4,12 +4,12 @@
  * Other nodes and backups get that file. It is made as it is read, so its length is known only at
  * its end. The functions block; errors are negative errnos, with a sentence in `err`.
  */
-#ifndef COORDFS_IO_SNAPSHOTS_EXPORT_H
-#define COORDFS_IO_SNAPSHOTS_EXPORT_H
+#ifndef COORDFS_DAEMON_DISK_SNAPSHOTS_EXPORT_H
+#define COORDFS_DAEMON_DISK_SNAPSHOTS_EXPORT_H
 
 #include <stdbool.h>
 
-#include "core/daemon/io/snapshots/file.h"
+#include "daemon/disk/snapshots/file.h"
 
 struct snap_export;
 

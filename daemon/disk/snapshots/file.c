@@ -1,4 +1,4 @@
-#include "core/daemon/io/snapshots/file.h"
+#include "daemon/disk/snapshots/file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +12,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 static const char magic[8] = {'c', 'o', 'o', 'r', 'd', 's', 'n', 'p'};

@@ -13,8 +13,8 @@
  * little-endian. The check is XXH3 of kind, bytes and data, seeded with the check of the record
  * before (0 at first). So END seals the whole file, and reading finds any damage and its offset.
  */
-#ifndef COORDFS_IO_SNAPSHOTS_FILE_H
-#define COORDFS_IO_SNAPSHOTS_FILE_H
+#ifndef COORDFS_DAEMON_DISK_SNAPSHOTS_FILE_H
+#define COORDFS_DAEMON_DISK_SNAPSHOTS_FILE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -13,15 +13,15 @@
  * Everything runs on the loop, except the `work` functions of jobs. A running job uses only its own
  * struct and the data lent to it.
  */
-#ifndef COORDFS_IO_SNAPSHOTS_INTERNAL_H
-#define COORDFS_IO_SNAPSHOTS_INTERNAL_H
+#ifndef COORDFS_DAEMON_DISK_SNAPSHOTS_INTERNAL_H
+#define COORDFS_DAEMON_DISK_SNAPSHOTS_INTERNAL_H
 
 #include <stdbool.h>
 #include <uv.h>
 
-#include "core/daemon/io/snapshots/snapshots.h"
-#include "core/daemon/io/snapshots/chunk_files.h"
-#include "core/daemon/io/snapshots/file.h"
+#include "daemon/disk/snapshots/snapshots.h"
+#include "daemon/disk/snapshots/chunk_files.h"
+#include "daemon/disk/snapshots/file.h"
 
 /* A piece of file work for uv's thread pool, embedded in the struct that it works for. */
 struct snap_job {

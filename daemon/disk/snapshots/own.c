@@ -15,8 +15,8 @@
  */
 #include <utlist.h>
 
-#include "core/daemon/io/snapshots/internal.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/internal.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 struct snap_own {

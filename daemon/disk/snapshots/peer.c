@@ -20,9 +20,9 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "core/daemon/io/snapshots/export.h"
-#include "core/daemon/io/snapshots/internal.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/export.h"
+#include "daemon/disk/snapshots/internal.h"
+#include "include/coordfs/util.h"
 
 /* Limit of waiting chunks. Leaders wait for each answer, so more than a few are repetitions.
  * Arbitrary. */

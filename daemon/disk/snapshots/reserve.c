@@ -10,8 +10,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "core/daemon/io/snapshots/internal.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/internal.h"
+#include "include/coordfs/util.h"
 
 #define RESERVE_PATH "../" SNAP_RESERVE /* from the directory of the snapshots */
 

@@ -10,7 +10,7 @@
  * not such a failure: it is discarded. snapshots_close() lets running jobs end; then a last job
  * closes the files.
  */
-#include "core/daemon/io/snapshots/snapshots.h"
+#include "daemon/disk/snapshots/snapshots.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,8 +18,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/daemon/io/snapshots/internal.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/internal.h"
+#include "include/coordfs/util.h"
 
 /* --- jobs ---------------------------------------------------------------------------------- */
 

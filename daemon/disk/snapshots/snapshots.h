@@ -20,16 +20,16 @@
  *
  * The payload is opaque here: a sequence of bytes from the state machine.
  */
-#ifndef COORDFS_IO_SNAPSHOTS_H
-#define COORDFS_IO_SNAPSHOTS_H
+#ifndef COORDFS_DAEMON_DISK_SNAPSHOTS_SNAPSHOTS_H
+#define COORDFS_DAEMON_DISK_SNAPSHOTS_SNAPSHOTS_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
-#include "coordfs/trace.h"
-#include "core/state/backlog.h"
+#include "include/coordfs/trace.h"
+#include "core/state/backlog/backlog.h"
 
 struct snapshots;
 

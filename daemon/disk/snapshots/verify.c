@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "core/daemon/io/snapshots/internal.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/internal.h"
+#include "include/coordfs/util.h"
 
 #define STEP_BYTES (1u << 20) /* of a snapshot; as the node assumes for its pace */
 

@@ -5,7 +5,7 @@
  * reason. Only EINTR and the rest of a partial write are retried. A failed sync must not be: the
  * kernel may have dropped the unwritten pages, and the next sync would succeed without them.
  */
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

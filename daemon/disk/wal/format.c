@@ -16,7 +16,7 @@
  *   64 flags            52 kind (8 bits), 0, 0, 0
  *                       56 payload, padded to 8
  */
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -13,12 +13,12 @@
  * and results under wal.lock, segments and the synced place under wal_keeper.lock. No thread holds
  * both locks at once.
  */
-#ifndef COORDFS_IO_WAL_INTERNAL_H
-#define COORDFS_IO_WAL_INTERNAL_H
+#ifndef COORDFS_DAEMON_DISK_WAL_INTERNAL_H
+#define COORDFS_DAEMON_DISK_WAL_INTERNAL_H
 
 #include <stdatomic.h>
 
-#include "core/daemon/io/wal/wal.h"
+#include "daemon/disk/wal/wal.h"
 
 /* --- errors and files (wal/file.c) ---------------------------------------------------------- */
 

@@ -15,7 +15,7 @@
  * restore the reserve now and then. The log fails only when the reserve is used up too, and the
  * writer is at the end of its last segment.
  */
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,7 +8,7 @@
  *
  * Files are read through a window, so memory use does not depend on their size.
  */
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -36,7 +36,7 @@
  *
  * The vote has no such gap: see struct wal_twin.
  */
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -23,16 +23,16 @@
  * have covered, and fills it with zeros. It refuses any other damage with -EUCLEAN, and `err` names
  * file and offset. The head of wal.c says how the two are told apart.
  */
-#ifndef COORDFS_IO_WAL_H
-#define COORDFS_IO_WAL_H
+#ifndef COORDFS_DAEMON_DISK_WAL_WAL_H
+#define COORDFS_DAEMON_DISK_WAL_WAL_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
-#include "coordfs/took.h"
-#include "coordfs/trace.h"
+#include "include/coordfs/took.h"
+#include "include/coordfs/trace.h"
 #include "core/raft/entry.h"
 
 struct wal;

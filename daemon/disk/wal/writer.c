@@ -12,7 +12,7 @@
  *
  * After the first error, jobs are handed back without being carried out.
  */
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #include <errno.h>
 #include <string.h>

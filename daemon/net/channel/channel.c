@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/daemon/io/channel/internal.h"
+#include "daemon/net/channel/internal.h"
 
 /* A channel waits so long for a lookup if it knows an address already. Arbitrary. */
 #define LOOKUP_MS 100

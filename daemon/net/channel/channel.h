@@ -14,15 +14,15 @@
  * Channels share a port with HTTP. They are told apart by the protocol that the dialler names in
  * its ClientHello (ALPN, RFC 7301).
  */
-#ifndef COORDFS_IO_CHANNEL_H
-#define COORDFS_IO_CHANNEL_H
+#ifndef COORDFS_DAEMON_NET_CHANNEL_CHANNEL_H
+#define COORDFS_DAEMON_NET_CHANNEL_CHANNEL_H
 
 #include <protobuf-c/protobuf-c.h>
 #include <uv.h>
 
 #include "core/base/env.h"
-#include "core/daemon/io/channel/resolver.h"
-#include "core/daemon/io/httpd/certs.h"
+#include "daemon/net/channel/resolver.h"
+#include "api/httpd/certs.h"
 
 struct channel;
 

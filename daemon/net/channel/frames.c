@@ -1,12 +1,12 @@
 /*
  * frames.c - a queue of bytes, and cutting a stream of bytes into frames: see frames.h.
  */
-#include "core/daemon/io/channel/frames.h"
+#include "daemon/net/channel/frames.h"
 
 #include <endian.h>
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 /* An empty queue with more room than this is freed. Arbitrary. */
 #define FIFO_KEEP_BYTES (256u << 10)

@@ -3,8 +3,8 @@
  *
  * A frame is a length of four bytes, little-endian, and a body of that many bytes, at least one.
  */
-#ifndef COORDFS_IO_CHANNEL_FRAMES_H
-#define COORDFS_IO_CHANNEL_FRAMES_H
+#ifndef COORDFS_DAEMON_NET_CHANNEL_FRAMES_H
+#define COORDFS_DAEMON_NET_CHANNEL_FRAMES_H
 
 #include <stdbool.h>
 #include <stddef.h>

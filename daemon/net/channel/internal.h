@@ -4,14 +4,14 @@
  *   channel.c   the socket: connects, reads, writes, and notices stalls
  *   session.c   TLS, which reads from and writes to memory only
  */
-#ifndef COORDFS_IO_CHANNEL_INTERNAL_H
-#define COORDFS_IO_CHANNEL_INTERNAL_H
+#ifndef COORDFS_DAEMON_NET_CHANNEL_INTERNAL_H
+#define COORDFS_DAEMON_NET_CHANNEL_INTERNAL_H
 
 #include <netinet/in.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/channel/channel.h"
-#include "core/daemon/io/channel/lanes.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/channel/channel.h"
+#include "daemon/net/channel/lanes.h"
 
 #define RECORD_BYTES (16u << 10) /* of TLS, at most (RFC 8446, 5.1) */
 

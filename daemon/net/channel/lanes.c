@@ -1,7 +1,7 @@
 /*
  * lanes.c - pieces, marks and the window of a connection: see lanes.h.
  */
-#include "core/daemon/io/channel/lanes.h"
+#include "daemon/net/channel/lanes.h"
 
 #include <endian.h>
 

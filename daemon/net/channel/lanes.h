@@ -10,10 +10,10 @@
  * Pieces, marks and echoes are frames whose first byte is one that no protobuf message begins with.
  * Pure: the simulator runs this code, too.
  */
-#ifndef COORDFS_IO_CHANNEL_LANES_H
-#define COORDFS_IO_CHANNEL_LANES_H
+#ifndef COORDFS_DAEMON_NET_CHANNEL_LANES_H
+#define COORDFS_DAEMON_NET_CHANNEL_LANES_H
 
-#include "core/daemon/io/channel/frames.h"
+#include "daemon/net/channel/frames.h"
 #include "core/lane.h"
 
 #define LANES_WAITING LANE_URGENT /* the number of lanes in which frames may wait */

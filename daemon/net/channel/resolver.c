@@ -3,7 +3,7 @@
  *
  * The threads are not those of libuv, because the end of the process would wait for these.
  */
-#include "core/daemon/io/channel/resolver.h"
+#include "daemon/net/channel/resolver.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -13,9 +13,9 @@
 #include <stdio.h>
 #include <uv.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/listen.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/identity.h"
+#include "daemon/net/listen.h"
 
 /* "HOST:PORT ADDRESS ADDRESS". Empty: no address is known. */
 struct resolved {

@@ -5,8 +5,8 @@
  * Each lookup runs to its end in a thread of its own, for which nothing waits. The last addresses
  * that were found stay until others are found, and are kept in DIR/address.ID for the next process.
  */
-#ifndef COORDFS_IO_CHANNEL_RESOLVER_H
-#define COORDFS_IO_CHANNEL_RESOLVER_H
+#ifndef COORDFS_DAEMON_NET_CHANNEL_RESOLVER_H
+#define COORDFS_DAEMON_NET_CHANNEL_RESOLVER_H
 
 #include <stdbool.h>
 #include <stdint.h>

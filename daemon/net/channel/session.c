@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <sys/socket.h>
 
-#include "core/daemon/io/channel/internal.h"
+#include "daemon/net/channel/internal.h"
 
 #define PROTOCOL "coordfs/1"
 /* GnuTLS skips the groups that the system's policy forbids. X25519 is the fastest one, and the only

@@ -1,14 +1,14 @@
 /*
  * clients.c - a server's channels to its client mounts: see clients.h.
  */
-#include "core/daemon/io/clients/clients.h"
+#include "daemon/net/clients/clients.h"
 
 #include <microhttpd.h>
 #include <stdio.h>
 #include <uthash.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 #define SWEEP_MS 1000

@@ -6,12 +6,12 @@
  * is cut off if its token is revoked, if it does not read, or if it exceeds a limit. The server
  * logs why, and tells the client unless bytes for it are waiting.
  */
-#ifndef COORDFS_IO_CLIENTS_H
-#define COORDFS_IO_CLIENTS_H
+#ifndef COORDFS_DAEMON_NET_CLIENTS_CLIENTS_H
+#define COORDFS_DAEMON_NET_CLIENTS_CLIENTS_H
 
-#include "coordfs/trace.h"
-#include "core/daemon/io/channel/channel.h"
-#include "core/daemon/io/clients/greeting.h"
+#include "include/coordfs/trace.h"
+#include "daemon/net/channel/channel.h"
+#include "daemon/net/clients/greeting.h"
 
 struct clients;
 

@@ -1,12 +1,12 @@
 /*
  * dial.c - dials servers side by side, and greets the first that answers: see dial.h.
  */
-#include "core/daemon/io/clients/dial.h"
+#include "daemon/net/clients/dial.h"
 
 #include <microhttpd.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/clients/greeting.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/clients/greeting.h"
 
 #define HEAD_START_MS 200u /* of the first address; RFC 8305 suggests 100 to 250 */
 #define CHECK_MS 25u

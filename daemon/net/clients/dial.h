@@ -7,12 +7,12 @@
  * channel would replace the first.
  * Failures: `failed` for each address, after which the next one is dialled at once; then `over`.
  */
-#ifndef COORDFS_IO_CLIENTS_DIAL_H
-#define COORDFS_IO_CLIENTS_DIAL_H
+#ifndef COORDFS_DAEMON_NET_CLIENTS_DIAL_H
+#define COORDFS_DAEMON_NET_CLIENTS_DIAL_H
 
-#include "core/daemon/io/channel/channel.h"
-#include "core/daemon/io/clients/servers.h"
-#include "core/daemon/io/clients/uplink.h"
+#include "daemon/net/channel/channel.h"
+#include "daemon/net/clients/servers.h"
+#include "daemon/net/clients/uplink.h"
 
 struct dial;
 

@@ -1,12 +1,12 @@
 /*
  * greeting.c - the proofs in the Hello of a client: see greeting.h.
  */
-#include "core/daemon/io/clients/greeting.h"
+#include "daemon/net/clients/greeting.h"
 
 #include <nettle/eddsa.h>
 #include <nettle/sha2.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 static uint64_t number_of(const uint8_t public_key[TOKEN_KEY_BYTES])

@@ -5,11 +5,11 @@
  * token (client_token.h). The client also signs it with a key of its own, and its number is a hash
  * of that key. So a client cannot take the number, and with it the session, of another one.
  */
-#ifndef COORDFS_IO_CLIENTS_GREETING_H
-#define COORDFS_IO_CLIENTS_GREETING_H
+#ifndef COORDFS_DAEMON_NET_CLIENTS_GREETING_H
+#define COORDFS_DAEMON_NET_CLIENTS_GREETING_H
 
-#include "core/daemon/io/client_token.h"
-#include "core/daemon/io/hello.pb-c.h"
+#include "daemon/net/client_token.h"
+#include "daemon/net/channel/hello.pb-c.h"
 
 #define GREETING_BINDING_BYTES 32u
 #define GREETING_REASON_MAX 200u

@@ -4,13 +4,13 @@
  * DIR/servers has a line with the named servers, and then the list that was learned through them.
  * With other named servers that list is void: they may be of another cluster.
  */
-#include "core/daemon/io/clients/servers.h"
+#include "daemon/net/clients/servers.h"
 
 #include <stdio.h>
 #include <xxhash.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/identity.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/identity.h"
 
 #define DEFAULT_PORT ":7101"
 /* Arbitrary: a server that admits clients and serves none delays each of them once in this time. */

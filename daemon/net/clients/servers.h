@@ -8,10 +8,10 @@
  * that ranks first is its home. So clients spread evenly, also over the servers that remain when
  * some are down, without knowing of each other.
  */
-#ifndef COORDFS_IO_CLIENTS_SERVERS_H
-#define COORDFS_IO_CLIENTS_SERVERS_H
+#ifndef COORDFS_DAEMON_NET_CLIENTS_SERVERS_H
+#define COORDFS_DAEMON_NET_CLIENTS_SERVERS_H
 
-#include "core/daemon/io/channel/resolver.h"
+#include "daemon/net/channel/resolver.h"
 #include "core/raft/raft.h"
 
 #define SERVERS_MAX (2 * RAFT_SERVERS_MAX)

@@ -1,14 +1,14 @@
 /*
  * uplink.c - a client mount's channel to one of the servers: see uplink.h.
  */
-#include "core/daemon/io/clients/uplink.h"
+#include "daemon/net/clients/uplink.h"
 
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/clients/dial.h"
-#include "core/daemon/io/clients/greeting.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/clients/dial.h"
+#include "daemon/net/clients/greeting.h"
 #include "core/wire.h"
 
 /* Well within a lease. It grows on a slow network, and when many clients dial at once. */

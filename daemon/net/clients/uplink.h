@@ -8,13 +8,13 @@
  * A client that is not with its home dials that from time to time, and moves when it is admitted:
  * `down`, `up`. Otherwise the server that was restarted last would stay without clients.
  */
-#ifndef COORDFS_IO_CLIENTS_UPLINK_H
-#define COORDFS_IO_CLIENTS_UPLINK_H
+#ifndef COORDFS_DAEMON_NET_CLIENTS_UPLINK_H
+#define COORDFS_DAEMON_NET_CLIENTS_UPLINK_H
 
 #include <uv.h>
 
-#include "coordfs/trace.h"
-#include "core/daemon/io/client_token.h"
+#include "include/coordfs/trace.h"
+#include "daemon/net/client_token.h"
 #include "core/raft/raft.h"
 
 struct uplink;

@@ -1,13 +1,13 @@
 /*
  * ask.c - see ask.h.
  */
-#include "core/daemon/io/peers/ask.h"
+#include "daemon/net/peers/ask.h"
 
 #include <errno.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/peers/peers.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/peers/peers.h"
 
 #define CONNECT_MS 5000L /* with the TLS handshake, which a busy node delays */
 #define TOTAL_MS 15000L

@@ -1,12 +1,12 @@
 /*
  * ask.h - one blocking HTTP request to any node, for programs without a loop.
  */
-#ifndef COORDFS_IO_PEERS_ASK_H
-#define COORDFS_IO_PEERS_ASK_H
+#ifndef COORDFS_DAEMON_NET_PEERS_ASK_H
+#define COORDFS_DAEMON_NET_PEERS_ASK_H
 
 #include <netinet/in.h>
 
-#include "core/daemon/io/peers/tls.h"
+#include "daemon/net/peers/tls.h"
 
 struct ask {
 	const struct tls *tls; /* NULL: trust any server, and prove nothing */

@@ -8,7 +8,7 @@
 #include <microhttpd.h>
 #include <utlist.h>
 
-#include "core/daemon/io/peers/internal.h"
+#include "daemon/net/peers/internal.h"
 
 struct forward {
 	struct peers *peers; /* borrowed */

@@ -3,8 +3,8 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/io/peers/internal.h"
-#include "core/daemon/io/peers/invite.h"
+#include "daemon/net/peers/internal.h"
+#include "daemon/net/peers/invite.h"
 
 static const struct refusal bad_tokens[] = {
 	[INVITE_MALFORMED] = {MHD_HTTP_FORBIDDEN, "bad_token",

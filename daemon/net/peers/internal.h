@@ -11,17 +11,17 @@
  * Callbacks of the owner (peers_events) are called from uv callbacks only. libmicrohttpd may be on
  * the stack: functions that the owner calls may only queue an answer or resume a request.
  */
-#ifndef COORDFS_IO_PEERS_INTERNAL_H
-#define COORDFS_IO_PEERS_INTERNAL_H
+#ifndef COORDFS_DAEMON_NET_PEERS_INTERNAL_H
+#define COORDFS_DAEMON_NET_PEERS_INTERNAL_H
 
 #include <netinet/in.h>
 #include <uthash.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/channel/channel.h"
-#include "core/daemon/io/hello.pb-c.h"
-#include "core/daemon/io/peers/peers.h"
-#include "core/daemon/io/peers/tls.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/channel/channel.h"
+#include "daemon/net/channel/hello.pb-c.h"
+#include "daemon/net/peers/peers.h"
+#include "daemon/net/peers/tls.h"
 #include "core/wire.h"
 
 /* --- one other node (peer.c) ------------------------------------------------------------- */

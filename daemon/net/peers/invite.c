@@ -1,7 +1,7 @@
 /*
  * invite.c - see invite.h.
  */
-#include "core/daemon/io/peers/invite.h"
+#include "daemon/net/peers/invite.h"
 
 #include <errno.h>
 #include <gnutls/crypto.h>
@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/http_json.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/http_json.h"
 
 #define END_BYTES 4
 #define PROOF_BYTES 14

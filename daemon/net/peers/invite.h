@@ -13,10 +13,10 @@
  * nodes with certificates of this authority, shows the token, and gets the secret (GET /secret).
  * Failures: both sides say why. A token is shown only to nodes of its own cluster.
  */
-#ifndef COORDFS_IO_PEERS_INVITE_H
-#define COORDFS_IO_PEERS_INVITE_H
+#ifndef COORDFS_DAEMON_NET_PEERS_INVITE_H
+#define COORDFS_DAEMON_NET_PEERS_INVITE_H
 
-#include "core/daemon/io/peers/ask.h"
+#include "daemon/net/peers/ask.h"
 
 #define INVITE_CHARS (24 + TLS_CLUSTER_CHARS)
 

@@ -13,7 +13,7 @@
  */
 #include <microhttpd.h>
 
-#include "core/daemon/io/peers/internal.h"
+#include "daemon/net/peers/internal.h"
 
 #define PAUSE_MIN_MS 20u
 #define PAUSE_MAX_MS 500u

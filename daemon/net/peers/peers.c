@@ -3,12 +3,12 @@
  *
  * peers_close() may be called from any callback, so an idle handle does the closing from the loop.
  */
-#include "core/daemon/io/peers/peers.h"
+#include "daemon/net/peers/peers.h"
 
 #include <gnutls/crypto.h>
 
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/peers/internal.h"
+#include "daemon/disk/identity.h"
+#include "daemon/net/peers/internal.h"
 
 #define BUFFER_BYTES_DEFAULT (64u << 20)
 

@@ -13,17 +13,17 @@
  * themselves by a certificate too, or send the secret as a bearer token, which is compared in
  * constant time; a wrong one gets 401 and a trace line.
  */
-#ifndef COORDFS_IO_PEERS_H
-#define COORDFS_IO_PEERS_H
+#ifndef COORDFS_DAEMON_NET_PEERS_PEERS_H
+#define COORDFS_DAEMON_NET_PEERS_PEERS_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 #include "core/base/env.h"
-#include "core/daemon/io/httpd/httpd.h"
+#include "api/httpd/httpd.h"
 
 struct clients;
 struct peers;

@@ -11,10 +11,10 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "core/daemon/io/clients/clients.h"
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/peers/internal.h"
-#include "core/daemon/io/secret.h"
+#include "daemon/net/clients/clients.h"
+#include "daemon/net/listen.h"
+#include "daemon/net/peers/internal.h"
+#include "daemon/net/secret.h"
 
 /* Strangers have `quiet_ms` for their first byte, and as long for the rest of the header. */
 static const struct httpd_limits limits = {

@@ -5,8 +5,8 @@
  * its leases. So a thread makes them, and the loop then changes to them in one step. Channels go
  * on, because only members can have them; other connections must prove themselves again.
  */
-#include "coordfs/util.h"
-#include "core/daemon/io/peers/internal.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/peers/internal.h"
 
 struct renewal {
 	struct peers *peers; /* borrowed; NULL: they were closed */

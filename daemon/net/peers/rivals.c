@@ -10,7 +10,7 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "core/daemon/io/peers/internal.h"
+#include "daemon/net/peers/internal.h"
 
 /* Frames of a process that has ended do not come later than this. Only a warning depends on it. */
 #define IN_TRANSIT_MS 1000

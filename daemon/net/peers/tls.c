@@ -1,7 +1,7 @@
 /*
  * tls.c - see tls.h.
  */
-#include "core/daemon/io/peers/tls.h"
+#include "daemon/net/peers/tls.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -17,8 +17,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/listen.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/listen.h"
 #include "core/raft/raft.h"
 
 #define SERIAL_BYTES 16

@@ -9,14 +9,14 @@
  * These keys are Ed25519, which browsers do not accept. For browsers there is a second authority
  * and certificate, with ECDSA. Nodes do not trust that authority.
  */
-#ifndef COORDFS_IO_PEERS_TLS_H
-#define COORDFS_IO_PEERS_TLS_H
+#ifndef COORDFS_DAEMON_NET_PEERS_TLS_H
+#define COORDFS_DAEMON_NET_PEERS_TLS_H
 
 #include <curl/curl.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include "core/daemon/io/httpd/httpd.h"
+#include "api/httpd/httpd.h"
 
 #define TLS_SEED_BYTES 32
 #define TLS_CLUSTER_BYTES 15u
@@ -48,7 +48,7 @@ int tls_init(
  * `cluster`, but comes from anybody. -EACCES: it is not. */
 int tls_init_guest(struct tls *t, const char *authority, const char *cluster);
 /* The stretched secret, TLS_SEED_BYTES long, which the next process would need a tenth of a second
- * to compute (core/daemon/takeover/restart.h): tls_init() uses it if the secret is the same.
+ * to compute (daemon/supervision/restart.h): tls_init() uses it if the secret is the same.
  * Borrowed until the next tls_init(), which may run in a thread: see peers_are_renewing(). NULL:
  * none. */
 const uint8_t *tls_seed(const char **ret_secret);

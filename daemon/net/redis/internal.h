@@ -1,14 +1,14 @@
 /*
  * internal.h - what the files of redis/ share.
  */
-#ifndef COORDFS_IO_REDIS_INTERNAL_H
-#define COORDFS_IO_REDIS_INTERNAL_H
+#ifndef COORDFS_DAEMON_NET_REDIS_INTERNAL_H
+#define COORDFS_DAEMON_NET_REDIS_INTERNAL_H
 
 #include <uthash.h>
 
-#include "core/daemon/io/redis/redis.h"
-#include "core/daemon/io/redis/link.h"
-#include "core/daemon/io/redis/text.h"
+#include "daemon/net/redis/redis.h"
+#include "daemon/net/redis/link.h"
+#include "daemon/net/redis/text.h"
 
 enum redis_op_kind {
 	REDIS_PUT,

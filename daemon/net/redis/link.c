@@ -1,12 +1,12 @@
 /*
  * link.c - see redis/link.h.
  */
-#include "core/daemon/io/redis/link.h"
+#include "daemon/net/redis/link.h"
 
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/redis/text.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/redis/text.h"
 
 /* A server that is silent for so long is treated as gone: another one may have taken over its
  * slots. Arbitrary; rewriting its append-only file can delay a busy server. */

@@ -12,15 +12,15 @@
  * Replies come in the order of the commands. When a connection breaks, the callbacks of all
  * unanswered commands get NULL: the server may have carried them out, or may still do so.
  */
-#ifndef COORDFS_IO_REDIS_LINK_H
-#define COORDFS_IO_REDIS_LINK_H
+#ifndef COORDFS_DAEMON_NET_REDIS_LINK_H
+#define COORDFS_DAEMON_NET_REDIS_LINK_H
 
 #include <hiredis/hiredis.h>
 #include <stdbool.h>
 #include <uv.h>
 
-#include "coordfs/trace.h"
-#include "core/daemon/io/redis/tls.h"
+#include "include/coordfs/trace.h"
+#include "daemon/net/redis/tls.h"
 #include "core/raft/raft.h"
 #include "core/wire.h"
 

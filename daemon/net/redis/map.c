@@ -7,7 +7,7 @@
  */
 #include <utlist.h>
 
-#include "core/daemon/io/redis/internal.h"
+#include "daemon/net/redis/internal.h"
 
 #define ASK_AGAIN_MS 200
 /* After this time without an answer, ask another server: this one may be the one that failed. */

@@ -7,12 +7,12 @@
  *     ^                                           |                                        reported
  *     +---------- broken, no master --------------+
  */
-#include "core/daemon/io/redis/redis.h"
+#include "daemon/net/redis/redis.h"
 
 #include <inttypes.h>
 #include <utlist.h>
 
-#include "core/daemon/io/redis/internal.h"
+#include "daemon/net/redis/internal.h"
 
 #define TICK_MS 50
 /* Pause before a server that is loading, or has no majority, is asked again. */

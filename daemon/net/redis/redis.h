@@ -20,13 +20,13 @@
  *   redis/tls.c    its encryption
  *   redis/text.c   keys, slots, addresses
  */
-#ifndef COORDFS_IO_REDIS_H
-#define COORDFS_IO_REDIS_H
+#ifndef COORDFS_DAEMON_NET_REDIS_REDIS_H
+#define COORDFS_DAEMON_NET_REDIS_REDIS_H
 
 #include <uv.h>
 
 #include "core/base/env.h"
-#include "core/daemon/io/redis/tls.h"
+#include "daemon/net/redis/tls.h"
 
 struct redis;
 

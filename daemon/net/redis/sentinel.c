@@ -7,7 +7,7 @@
  */
 #include <utlist.h>
 
-#include "core/daemon/io/redis/internal.h"
+#include "daemon/net/redis/internal.h"
 
 #define ASK_EVERY_MS 200 /* arbitrary; a failover takes seconds */
 

@@ -1,15 +1,15 @@
 /*
  * text.c - see redis/text.h.
  */
-#include "core/daemon/io/redis/text.h"
+#include "daemon/net/redis/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/identity.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/identity.h"
 
 #define KEY_PREFIX "coordfs:"
 

@@ -3,8 +3,8 @@
  *
  * Pure. Text from a server is validated: malformed text is refused.
  */
-#ifndef COORDFS_IO_REDIS_TEXT_H
-#define COORDFS_IO_REDIS_TEXT_H
+#ifndef COORDFS_DAEMON_NET_REDIS_TEXT_H
+#define COORDFS_DAEMON_NET_REDIS_TEXT_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,15 +1,15 @@
 /*
  * tls.c - certificates and TLS sessions for connections to Redis.
  */
-#include "core/daemon/io/redis/tls.h"
+#include "daemon/net/redis/tls.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <gnutls/x509.h>
 #include <stdio.h>
 
-#include "core/daemon/io/httpd/certs.h"
-#include "core/daemon/io/textfile.h"
+#include "api/httpd/certs.h"
+#include "common/textfile.h"
 
 #define RECORD_BYTES 16384u /* RFC 8446, 5.1 */
 

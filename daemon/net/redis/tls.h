@@ -2,8 +2,8 @@
  * tls.h - TLS for a connection to Redis (rediss://), on GnuTLS. It reads from and writes to memory;
  * link.c has the socket.
  */
-#ifndef COORDFS_IO_REDIS_TLS_H
-#define COORDFS_IO_REDIS_TLS_H
+#ifndef COORDFS_DAEMON_NET_REDIS_TLS_H
+#define COORDFS_DAEMON_NET_REDIS_TLS_H
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "coordfs/queue_settings.h"
-#include "core/daemon/api/rules.h"
+#include "include/coordfs/queue_settings.h"
+#include "api/fields/rules.h"
 
 static void print_row(const char *table, const struct field_rule *r)
 {

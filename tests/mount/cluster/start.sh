@@ -166,7 +166,7 @@ all_files_name_one_version() {
 	version=$("$COORDFS_COORDD" --version | cut -d' ' -f2)
 	grep -qx "## $version" "$SOURCE/CHANGELOG.md"
 	head -n 1 "$SOURCE/debian/changelog" | grep -F "($version)"
-	expect_equal "$version" "$(jq -r .info.version "$SOURCE/core/daemon/api/pages/openapi.json")" "version of the API"
+	expect_equal "$version" "$(jq -r .info.version "$SOURCE/api/pages/openapi.json")" "version of the API"
 }
 
 a_tarball_knows_its_commit() {

@@ -28,7 +28,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 enum {
 	CLIENTS_A_NODE = 4,

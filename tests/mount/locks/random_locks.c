@@ -34,7 +34,7 @@
 
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "tests/lib/lock_model.h"
 #include "tests/mount/locks/lock_worker.h"
 

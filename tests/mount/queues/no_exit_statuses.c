@@ -12,7 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define GET_INFO 0xff0b /* the type and number of the ioctl, without its size */
 #define LOW_HALF (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? 4 : 0)

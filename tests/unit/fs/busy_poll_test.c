@@ -9,8 +9,8 @@
 #include <cmocka.h>
 #include <stdbool.h>
 
-#include "coordfs/util.h"
-#include "fs/busy_poll.h"
+#include "include/coordfs/util.h"
+#include "fs/base/busy_poll.h"
 
 /* Replaces the clock of libuv for busy_poll.c: a microsecond passes from one look to the next,
  * however long this process stands still. */

@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/exits.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"

@@ -3,7 +3,7 @@
  *
  * Random flock(2) calls with LOCK_NB, on several descriptors of one local file, and the same calls
  * as commands must get the same answers and leave the same holders. (With waiters the two differ on
- * purpose: see core/state/lock.h on conversions.)
+ * purpose: see core/state/locks/lock.h on conversions.)
  */
 #include <fcntl.h>
 #include <sys/file.h>

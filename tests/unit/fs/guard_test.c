@@ -18,8 +18,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "coordfs/clock.h"
-#include "coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "include/coordfs/util.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/holders.h"

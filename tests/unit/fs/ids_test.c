@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
-#include "fs/ids.h"
+#include "include/coordfs/util.h"
+#include "fs/base/ids.h"
 
 static void a_number_finds_its_object_until_it_is_free(void **state)
 {

@@ -23,8 +23,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "fs/status_errno.h"
+#include "include/coordfs/util.h"
+#include "fs/base/status_errno.h"
 #include "fs/proc/exits.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/syscall.h"

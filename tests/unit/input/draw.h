@@ -15,8 +15,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "coordfs/ranges.h"
-#include "coordfs/util.h"
+#include "include/coordfs/ranges.h"
+#include "include/coordfs/util.h"
 
 static inline uint64_t setting(const char *name, uint64_t otherwise)
 {

@@ -1,7 +1,7 @@
 /*
  * quantity_test.c - counts, sizes, durations and flags as people type them.
  */
-#include "draw.h"
+#include "tests/unit/input/draw.h"
 
 static const struct quantity seconds = RANGE_SECONDS, id = RANGE_ID, flag = RANGE_FLAG;
 static const struct quantity duration = {QUANTITY_DURATION, 100, HOUR_MS, true};

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "coordfs/rights.h"
-#include "coordfs/util.h"
+#include "include/coordfs/rights.h"
+#include "include/coordfs/util.h"
 
 static struct rights rights_of(const char *rule)
 {

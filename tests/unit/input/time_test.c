@@ -3,7 +3,7 @@
  */
 #include <time.h>
 
-#include "draw.h"
+#include "tests/unit/input/draw.h"
 
 #define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3"
 #define DAY_S 86400

@@ -1,7 +1,7 @@
 /*
  * chunk_files_test.c - chunk files on a real disk: their syncs, and snapshots that refer to them.
  */
-#include "snapshots_fixture.h"
+#include "tests/unit/io/snapshots_fixture.h"
 
 #include <xxhash.h>
 

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/client_token.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/client_token.h"
 
 struct made {
 	char text[CLIENT_TOKEN_CHARS + 1];

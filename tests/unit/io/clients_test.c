@@ -1,14 +1,14 @@
 /*
  * clients_test.c - client mounts and their servers: proofs, failover, and limits.
  */
-#include "peers_fixture.h"
+#include "tests/unit/io/peers_fixture.h"
 
 #include <signal.h>
 
-#include "core/daemon/io/clients/clients.h"
-#include "core/daemon/io/clients/servers.h"
-#include "core/daemon/io/clients/uplink.h"
-#include "core/daemon/io/listen.h"
+#include "daemon/net/clients/clients.h"
+#include "daemon/net/clients/servers.h"
+#include "daemon/net/clients/uplink.h"
+#include "daemon/net/listen.h"
 
 struct server {
 	struct node *node;

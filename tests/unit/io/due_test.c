@@ -9,8 +9,8 @@
 #include <cmocka.h>
 #include <stdbool.h>
 
-#include "coordfs/due.h"
-#include "coordfs/util.h"
+#include "include/coordfs/due.h"
+#include "include/coordfs/util.h"
 
 enum {
 	THINGS = 3000,

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/api/base64.h"
-#include "core/daemon/api/rules.h"
+#include "include/coordfs/util.h"
+#include "common/base64.h"
+#include "api/fields/rules.h"
 
 static const char *read_body(struct fields *f, const char *json)
 {

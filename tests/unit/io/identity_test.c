@@ -1,5 +1,5 @@
 /*
- * identity_test.c - the identity file, as core/daemon/io/identity.h describes it: which node a data
+ * identity_test.c - the identity file, as daemon/disk/identity.h describes it: which node a data
  * directory belongs to, and how damage is noticed.
  */
 #include <errno.h>
@@ -16,9 +16,9 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/identity.h"
-#include "core/daemon/io/server.h"
+#include "include/coordfs/util.h"
+#include "daemon/disk/identity.h"
+#include "daemon/server/server.h"
 
 #define ERR_BYTES 1024
 

@@ -2,11 +2,11 @@
  * invite_test.c - a machine with a token gets the secret of a cluster; all others are refused, and
  * both sides say why.
  */
-#include "peers_fixture.h"
+#include "tests/unit/io/peers_fixture.h"
 
 #include <time.h>
 
-#include "core/daemon/io/peers/invite.h"
+#include "daemon/net/peers/invite.h"
 
 struct visit {
 	uv_work_t work;

@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/takeover/journal_file.h"
+#include "include/coordfs/util.h"
+#include "daemon/supervision/journal_file.h"
 
 static char dir[64], link_path[128], file[PATH_MAX];
 

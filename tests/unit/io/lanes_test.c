@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/daemon/io/channel/lanes.h"
+#include "daemon/net/channel/lanes.h"
 #include "core/wire.h"
 
 #define MEGABYTE 1000000u

@@ -1,7 +1,7 @@
 /*
  * listen_test.c - where a node listens.
  */
-#include "core/daemon/io/listen.h"
+#include "daemon/net/listen.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

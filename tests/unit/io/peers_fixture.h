@@ -22,10 +22,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "coordfs/clock.h"
-#include "core/daemon/io/hello.pb-c.h"
-#include "core/daemon/io/peers/peers.h"
+#include "include/coordfs/util.h"
+#include "include/coordfs/clock.h"
+#include "daemon/net/channel/hello.pb-c.h"
+#include "daemon/net/peers/peers.h"
 #include "core/wire.h"
 
 #define NODES 3

@@ -2,10 +2,10 @@
  * peers_http_test.c - the port for streams and requests: answers, refusals, and clients that are
  * slow, many or hostile.
  */
-#include "peers_fixture.h"
+#include "tests/unit/io/peers_fixture.h"
 
-#include "core/daemon/io/members_http.h"
-#include "core/daemon/io/peers/tls.h"
+#include "daemon/net/members_http.h"
+#include "daemon/net/peers/tls.h"
 
 /* --- asking from a thread ---------------------------------------------------------------- */
 

@@ -1,12 +1,12 @@
 /*
  * peers_test.c - channels between nodes: frames, failures, limits.
  */
-#include "peers_fixture.h"
+#include "tests/unit/io/peers_fixture.h"
 
 #include <signal.h>
 
-#include "core/daemon/io/listen.h"
-#include "core/daemon/io/secret.h"
+#include "daemon/net/listen.h"
+#include "daemon/net/secret.h"
 
 /* --- frames ------------------------------------------------------------------------------ */
 

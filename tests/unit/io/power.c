@@ -18,8 +18,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "coordfs/check.h"
-#include "coordfs/util.h"
+#include "include/coordfs/check.h"
+#include "include/coordfs/util.h"
 
 #define SECTOR 512u
 #define NAMES_MAX 256u

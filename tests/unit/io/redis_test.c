@@ -1,5 +1,5 @@
 /*
- * redis_test.c - the store in Redis (core/daemon/io/redis/redis.h) with servers that answer as a
+ * redis_test.c - the store in Redis (daemon/net/redis/redis.h) with servers that answer as a
  * test wants: in trouble, half-informed, wrong.
  */
 #include <setjmp.h>
@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/redis/redis.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/redis/redis.h"
 
 #define DEADLINE_MS 20000
 #define SERVERS 5

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/redis/text.h"
+#include "include/coordfs/util.h"
+#include "daemon/net/redis/text.h"
 
 #define FROM "10.0.0.1:7000"
 

@@ -1,7 +1,7 @@
 /*
  * snapshots_damage_test.c - damage to a stopped node's snapshots, and failing disks.
  */
-#include "snapshots_fixture.h"
+#include "tests/unit/io/snapshots_fixture.h"
 
 /* --- damage --------------------------------------------------------------------------------- */
 

@@ -23,8 +23,8 @@
 
 #include <cmocka.h>
 
-#include "core/daemon/io/snapshots/snapshots.h"
-#include "coordfs/util.h"
+#include "daemon/disk/snapshots/snapshots.h"
+#include "include/coordfs/util.h"
 
 /* --- system calls that fail on request ---------------------------------------------------- */
 

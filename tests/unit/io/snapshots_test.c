@@ -1,7 +1,7 @@
 /*
  * snapshots_test.c - own snapshots, and snapshots from node to node.
  */
-#include "snapshots_fixture.h"
+#include "tests/unit/io/snapshots_fixture.h"
 
 /* --- own snapshots -------------------------------------------------------------------------- */
 

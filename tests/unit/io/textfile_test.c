@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "coordfs/util.h"
-#include "core/daemon/io/credentials.h"
-#include "core/daemon/io/options_file.h"
-#include "core/daemon/io/start.h"
+#include "include/coordfs/util.h"
+#include "daemon/config/credentials.h"
+#include "daemon/config/options_file.h"
+#include "daemon/server/start.h"
 
 #define TOKEN "g0Tq3Zs#f7uLb9HcAb12"
 #define BOM "\xef\xbb\xbf"

@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "core/daemon/io/wal/internal.h"
+#include "daemon/disk/wal/internal.h"
 
 #define MODEL_MAX 100000
 #define GENS_MAX 1000

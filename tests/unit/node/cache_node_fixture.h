@@ -9,7 +9,7 @@
 
 #include "tests/unit/node/node_fixture.h"
 
-#include "coordfs/cache.h"
+#include "include/coordfs/cache.h"
 
 /* A read or a change under way. */
 struct one {

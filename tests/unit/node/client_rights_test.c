@@ -7,7 +7,7 @@
  */
 #include "tests/unit/node/rights_fixture.h"
 
-#include "coordfs/cache.h"
+#include "include/coordfs/cache.h"
 #include "core/cache/internal.h"
 #include "core/state/access.h"
 #include "tests/unit/node/store_fixture.h"

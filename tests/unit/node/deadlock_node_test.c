@@ -2,7 +2,7 @@
  * deadlock_node_test.c - deadlocks as the nodes see them: when a node reports which tasks a long
  * wait blocks, and which request fails.
  */
-#include "node_fixture.h"
+#include "tests/unit/node/node_fixture.h"
 
 #include <string.h>
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/reports/events.h"
 #include "tests/unit/aborts.h"
 

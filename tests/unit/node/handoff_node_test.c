@@ -4,7 +4,7 @@
  *
  * Node 1 leads. Tests keep back node 2's commands, so that the log does not know of the release.
  */
-#include "node_fixture.h"
+#include "tests/unit/node/node_fixture.h"
 
 #include <string.h>
 

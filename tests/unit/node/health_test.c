@@ -5,7 +5,7 @@
 
 #include <cjson/cJSON.h>
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 #include "core/reports/problem_table.h"
 
 static bool says(struct world *w, uint64_t id, enum core_report which, const char *text)

@@ -3,7 +3,7 @@
  */
 #include "tests/unit/node/node_fixture.h"
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 
 #include <stdio.h>
 

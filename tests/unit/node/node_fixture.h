@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/node/node.h"
 #include "tests/lib/journal_model.h"
 

@@ -140,8 +140,7 @@ static void the_manual_lists_the_problems(void **state)
 
 		assert_in_file(
 			manual, "\n| `%s` | %s | %s | ", row->name, row->kind, levels[row->level]);
-		assert_in_file(
-			SOURCE_DIR "/core/daemon/api/pages/openapi.json", "\"%s\"", row->kind);
+		assert_in_file(SOURCE_DIR "/api/pages/openapi.json", "\"%s\"", row->kind);
 	}
 	assert_int_equal(rows_below(manual, "| problem | kind |"), PROBLEMS_);
 }

@@ -7,7 +7,7 @@
 
 #include "tests/unit/node/node_fixture.h"
 
-#include "coordfs/queue.h"
+#include "include/coordfs/queue.h"
 
 #define Q "jobs"
 

@@ -5,7 +5,7 @@
 #include "tests/unit/node/queue_node_fixture.h"
 #include "tests/unit/node/store_fixture.h"
 
-#include "coordfs/cache.h"
+#include "include/coordfs/cache.h"
 #include "core/cache/internal.h"
 
 #define RESULT "a result that is worth the way to the store"

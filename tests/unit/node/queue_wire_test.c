@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "coordfs/queue.h"
-#include "coordfs/util.h"
+#include "include/coordfs/queue.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 static int decode(const Wire__Frame *w)

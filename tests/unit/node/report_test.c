@@ -6,7 +6,7 @@
 
 #include <cjson/cJSON.h>
 
-#include "coordfs/problem.h"
+#include "include/coordfs/problem.h"
 
 #define LOCKS 110
 #define HOLDERS 101 /* of each lock */

@@ -6,7 +6,7 @@
 
 #include "tests/unit/node/client_fixture.h"
 
-#include "coordfs/cache.h"
+#include "include/coordfs/cache.h"
 
 #define TOKEN 7
 #define NAME(text) wire_name(text, sizeof(text) - 1)

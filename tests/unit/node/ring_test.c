@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/ring.h"
 
 #define KEYS 20000u

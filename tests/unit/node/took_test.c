@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "core/daemon/io/commits.h"
+#include "daemon/server/commits.h"
 #include "core/reports/took.h"
 
 #define MS UINT64_C(1000000) /* in ns */

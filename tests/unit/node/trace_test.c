@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "coordfs/trace.h"
+#include "include/coordfs/trace.h"
 
 static void keep(void *ctx, enum trace_level level, const char *event, const char *kv)
 {

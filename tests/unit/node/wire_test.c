@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/wire.h"
 
 /* --- an allocator that fails on request ----------------------------------------------- */

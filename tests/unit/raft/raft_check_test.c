@@ -3,7 +3,7 @@
  *
  * Each case breaks one fact in a child process, which must then abort.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include "core/raft/raft_internal.h"
 #include "tests/unit/aborts.h"

@@ -1,11 +1,11 @@
 /*
  * raft_election_test.c - terms, votes, and which server may lead.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 static int setup(void **state)
 {

@@ -1,12 +1,12 @@
 /*
  * raft_fixture.c - network, disks and state machines for the rafts of a test.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <utlist.h>
 
-#include "coordfs/util.h"
-#include "raft_fixture_disk.h"
+#include "include/coordfs/util.h"
+#include "tests/unit/raft/raft_fixture_disk.h"
 
 struct packet {
 	struct raft_msg m;

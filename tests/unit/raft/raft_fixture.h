@@ -11,7 +11,7 @@
 #ifndef COORDFS_TESTS_RAFT_FIXTURE_H
 #define COORDFS_TESTS_RAFT_FIXTURE_H
 
-#include "raft_history.h"
+#include "tests/unit/raft/raft_history.h"
 
 #define KINDS (RAFT_TIMEOUT_NOW + 1)
 #define ANSWERS_MAX 64

@@ -2,13 +2,13 @@
  * raft_fixture_disk.c - the disks of raft_fixture.c: writes wait in a queue until the test carries
  * them out, or a crash loses them.
  */
-#include "raft_fixture_disk.h"
+#include "tests/unit/raft/raft_fixture_disk.h"
 
 #include <errno.h>
 
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 enum op_kind {
 	OP_APPEND,

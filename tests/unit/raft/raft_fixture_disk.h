@@ -4,7 +4,7 @@
 #ifndef COORDFS_TESTS_RAFT_FIXTURE_DISK_H
 #define COORDFS_TESTS_RAFT_FIXTURE_DISK_H
 
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 /* Fill in the functions through which a raft uses its disk. */
 void disk_make_env(struct raft_env *env);

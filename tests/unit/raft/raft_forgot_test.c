@@ -2,7 +2,7 @@
  * raft_forgot_test.c - a server reports that its disk has lost what it promised to keep, and
  * reports nothing otherwise.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 static int setup(void **state)
 {

@@ -1,11 +1,11 @@
 /*
  * raft_history.c - see raft_history.h.
  */
-#include "raft_history.h"
+#include "tests/unit/raft/raft_history.h"
 
 #include <uthash.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define TERMS_MAX 4096
 #define INDEX_MAX 65536

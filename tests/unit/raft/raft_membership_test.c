@@ -1,11 +1,11 @@
 /*
  * raft_membership_test.c - configurations: in force on append, one change at a time.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 static int setup(void **state)
 {

@@ -9,11 +9,11 @@
  * A failure names its seed. RAFT_SEED=n runs only that seed, RAFT_SEEDS=n runs n seeds, and
  * RAFT_TRACE=1 prints what happens.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <signal.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 #define SEEDS 1000
 #define STEPS 10000

@@ -1,7 +1,7 @@
 /*
  * raft_read_test.c - linearizable reads: a leader that no longer leads never confirms one.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <errno.h>
 

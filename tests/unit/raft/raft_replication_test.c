@@ -2,11 +2,11 @@
  * raft_replication_test.c - how entries reach the followers, and when they may be acknowledged and
  * committed.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 static int setup(void **state)
 {

@@ -1,11 +1,11 @@
 /*
  * raft_snapshot_test.c - the log is shortened, and servers that are behind get a snapshot.
  */
-#include "raft_fixture.h"
+#include "tests/unit/raft/raft_fixture.h"
 
 #include <errno.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 
 static int setup(void **state)
 {

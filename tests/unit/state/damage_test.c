@@ -5,8 +5,8 @@
 
 #include <xxhash.h>
 
-#include "core/state/damage.h"
-#include "core/state/salvage.h"
+#include "core/state/backlog/damage.h"
+#include "core/state/backlog/salvage.h"
 
 /* Two nodes that have applied the same 100 pushes to the queue `q`. */
 struct pair {

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "coordfs/util.h"
-#include "core/state/data.h"
+#include "include/coordfs/util.h"
+#include "core/state/values/data.h"
 
 #define SPACE (10 * (size_t)CORE_DATA_PIECE)
 

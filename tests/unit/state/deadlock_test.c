@@ -8,7 +8,7 @@
 
 #include <time.h>
 
-#include "state_fixture.h"
+#include "tests/unit/state/state_fixture.h"
 
 /* The thread that asks, and the process that opened the file. */
 struct asker {

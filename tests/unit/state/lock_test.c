@@ -1,5 +1,5 @@
 /*
- * lock_test.c - flock(2) over the whole cluster, as core/state/lock.h describes it.
+ * lock_test.c - flock(2) over the whole cluster, as core/state/locks/lock.h describes it.
  */
 
 #include "tests/unit/state/state_fixture.h"

@@ -6,7 +6,7 @@
 
 #include <time.h>
 
-#include "coordfs/status.h"
+#include "include/coordfs/status.h"
 
 static const uint8_t uuid_1[16] = "first directory";
 static const uint8_t uuid_2[16] = "other directory";

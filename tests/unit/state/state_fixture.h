@@ -20,7 +20,7 @@
 #include <cmocka.h>
 #include <utlist.h>
 
-#include "coordfs/util.h"
+#include "include/coordfs/util.h"
 #include "core/state/state.h"
 
 #define FIXTURE_NODES 8

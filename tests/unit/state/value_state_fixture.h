@@ -6,7 +6,7 @@
 #ifndef TESTS_VALUE_STATE_FIXTURE_H
 #define TESTS_VALUE_STATE_FIXTURE_H
 
-#include "core/state/data.h"
+#include "core/state/values/data.h"
 #include "tests/unit/state/state_fixture.h"
 
 /* The last part of a path, and the directory that it is in. */

@@ -1,0 +1,10 @@
+httpd_sources = files(
+  'certs.c',
+  'door.c',
+  'httpd.c',
+  'receive.c',
+  'request.c',
+  'takeover.c',
+)
+lib_httpd = static_library('httpd', httpd_sources,
+  include_directories: inc, dependencies: [dep_uv, dep_mhd, dep_gnutls, dep_wire], c_args: strict_args)

@@ -1,0 +1,9 @@
+common_sources = files(
+  'base64.c',
+  'cli.c',
+  'roles.c',
+  'spelling.c',
+  'textfile.c',
+)
+lib_common = static_library('common', common_sources, include_directories: inc, c_args: strict_args,
+  dependencies: [dep_nettle, dep_unistring])
