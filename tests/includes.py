@@ -1,14 +1,21 @@
 #!/usr/bin/env python3
-"""Checks that a C file of the product includes only headers of its own folder and of the folders below it."""
+"""Checks a C file: it names each header from the top of the tree. If it belongs to the product, it includes only
+headers of its own folder and of the folders below it, and its folder is not too large."""
+import os
 import re
 import sys
 
 PURE = ["core", "core/raft", "core/state", "core/base", "core/store", "core/locks", "core/queues", "core/cache",
         "core/clients", "core/reports", "core/node"]
 PART = ["core", "core/raft", "core/state", "core/base"]
+MOUNT = ["fs", "fs/proc", "fs/base", "fs/takeover"]
+IO = ["common", "api/httpd", "daemon/disk", "daemon/net", "daemon/server"]
+SERVER = PURE + IO
+SOURCES_MAX = 40  # .c and .h files directly in one folder
 
-# Each folder, and the folders whose headers it may include. "core" means the files directly in it. All may include
-# include/coordfs/. wire.h, in "core", turns the messages of raft.h into frames, and raft/ uses only generated code.
+# Each folder, and the folders whose headers it may include. A folder without a row belongs to the one around it. All
+# may include include/coordfs/. wire.h, in "core", turns the messages of raft.h into frames, and raft/ uses only
+# generated code.
 BELOW = {
     "include": [],
     "core/raft": [],
@@ -23,11 +30,26 @@ BELOW = {
     "core/clients": PART + ["core/store", "core/queues"],
     "core/reports": PART + ["core/store", "core/locks", "core/queues", "core/cache"],
     "core/node": PURE,
-    "core/daemon/io": PURE,
-    "core/daemon/api": ["core", "core/reports", "core/daemon/io"],
+    "common": [],
+    "ctl": ["core", "common"],
     "fs": [],
-    "core/daemon": PURE + ["core/daemon/io", "core/daemon/api", "fs", "ctl"],
-    "ctl": ["core", "core/daemon/io", "core/daemon/api"],
+    "fs/proc": [],
+    "fs/base": ["fs", "fs/proc"],
+    "fs/takeover": MOUNT,
+    "fs/locks": MOUNT,
+    "fs/queues": MOUNT,
+    "fs/status": MOUNT,
+    "fs/cache": MOUNT + ["fs/locks"],
+    "fs/mount": MOUNT + ["fs/locks", "fs/queues", "fs/status", "fs/cache"],
+    "api/httpd": ["core"],  # also serves the port between nodes, so it is below daemon/
+    "daemon/disk": PURE,
+    "daemon/net": PURE + ["common", "api/httpd", "daemon/disk"],
+    "daemon/server": SERVER,
+    "daemon/config": SERVER,
+    "api": ["core", "core/reports", "daemon/config"] + IO,
+    "daemon/commands": SERVER + ["daemon/config", "ctl"],
+    "daemon/supervision": SERVER + ["daemon/config", "api", "fs", "fs/proc", "fs/takeover"],
+    "daemon": SERVER + ["daemon/config", "daemon/supervision", "api", "ctl", "fs", "fs/proc", "fs/takeover"],
 }
 
 
@@ -35,23 +57,38 @@ def folder_of(path):
     return max((folder for folder in BELOW if path.startswith(folder + "/")), key=len, default=None)
 
 
+def is_from_top(header):
+    is_generated = header.endswith(".pb-c.h")
+    return ".." not in header and os.path.exists(os.path.dirname(header) if is_generated else header)
+
+
 def wrong_includes(path, text):
     here = folder_of(path)
-    if here is None:
-        return
     for number, line in enumerate(text.splitlines(), 1):
         found = re.match(r'#\s*include "(.*)"', line)
-        if not found or found[1].startswith("coordfs/") or found[1].endswith(".pb-c.h"):
+        if not found:
             continue
-        if ".." in found[1] or folder_of(found[1]) not in [here] + BELOW[here]:
+        if not is_from_top(found[1]):
+            yield f"{path}:{number}: write {found[1]} from the top of the tree"
+        elif here is None or found[1] == "core/wire.pb-c.h":
+            continue
+        elif folder_of(found[1]) not in [here, "include"] + BELOW[here]:
             yield f"{path}:{number}: {here}/ must not include {found[1]}: see tests/includes.py"
 
 
+def crowding(path):
+    folder = os.path.dirname(path)
+    sources = [name for name in os.listdir(folder) if name.endswith((".c", ".h"))]
+    if folder_of(path) is not None and len(sources) > SOURCES_MAX:
+        yield f"{folder}/ has {len(sources)} sources, more than {SOURCES_MAX}: group them by subject"
+
+
 def main():
-    assert list(wrong_includes("core/base/a.c", '#include "core/reports/b.h"')), "the check finds nothing"
+    for header in "core/node/node.h", "base.h":
+        assert list(wrong_includes("core/base/a.c", f'#include "{header}"')), "the check finds nothing"
     path = sys.argv[1].removeprefix("./")
     with open(path, encoding="utf-8") as source:
-        wrong = list(wrong_includes(path, source.read()))
+        wrong = [*wrong_includes(path, source.read()), *crowding(path)]
     sys.exit("\n".join(wrong) or None)
 
 

@@ -447,6 +447,7 @@ python_is_clean() {
 lint_file() {
 	[[ $1 != *_test.c ]] || test_is_listed "$1" || return 1
 	[[ $1 != */dispatch.c ]] || python3 -S tests/repeatable.py || return 1
+	[[ $1 != */fs_internal.h ]] || python3 -S tests/calls.py "${builds[0]:-}" || return 1
 	case $1 in
 	*.sh | ./.ci/run) shellcheck -x "$1" ;;
 	*.[ch]) clang-format --dry-run --Werror "$1" && python3 -S tests/includes.py "$1" ;;

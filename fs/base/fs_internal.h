@@ -1,18 +1,22 @@
 /*
  * fs_internal.h - struct fs: the mount, as all files of fs/ see it.
  *
- * Each folder keeps its state in a struct that only its own files know. Calls go downwards:
+ * Each folder keeps its state in a struct that only its own files know. Calls go downwards, and
+ * tests/calls.py checks that none closes a circle:
  *
- *   fs.c, mount.c, dispatch.c     the mount and its requests
- *        | rooms.h
- *        v
+ *   mount/        the mount and its requests
+ *     | rooms.h
+ *     v
  *   queues/  status/  cache/ --> locks/
- *        |
- *        v
- *   takeover/                     the journal and the guard; its saved_*.c belong to the folders
- *        |
- *        v
- *   proc/, and the other files of fs/
+ *     |
+ *     v
+ *   takeover/     the journal and the guard
+ *     |
+ *     v
+ *   base/         this struct, and the helpers of all folders
+ *     |
+ *     v
+ *   proc/         what /proc tells about other processes
  */
 #ifndef COORDFS_FS_BASE_FS_INTERNAL_H
 #define COORDFS_FS_BASE_FS_INTERNAL_H
