@@ -1,6 +1,7 @@
 common_sources = files(
   'base64.c',
   'cli.c',
+  'fds.c',
   'roles.c',
   'spelling.c',
   'textfile.c',

@@ -99,5 +99,5 @@ fs_sources = files(
   'takeover/signaller.c',
   'takeover/socket.c',
 )
-lib_fs = static_library('fs', fs_sources, saved_pb[1], link_whole: lib_saved,
+lib_fs = static_library('fs', fs_sources, saved_pb[1], link_whole: lib_saved, link_with: lib_common,
   include_directories: inc, dependencies: [dep_fuse, dep_uv, dep_xxhash, dep_protobuf], c_args: strict_args)

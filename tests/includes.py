@@ -35,7 +35,7 @@ BELOW = {
     "fs": [],
     "fs/proc": [],
     "fs/base": ["fs", "fs/proc"],
-    "fs/takeover": MOUNT,
+    "fs/takeover": MOUNT + ["common"],
     "fs/locks": MOUNT,
     "fs/queues": MOUNT,
     "fs/status": MOUNT,

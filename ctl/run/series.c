@@ -8,15 +8,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/fds.h"
 #include "ctl/ctl.h"
 #include "ctl/run/signals.h"
 
 #define JOB_FDS 5
-
-union control {
-	struct cmsghdr header;
-	char bytes[CMSG_SPACE(JOB_FDS * sizeof(int))];
-};
 
 /* Find the members of `job` that have an open descriptor. Returns their number. */
 static size_t find_fds(struct keeper_job *job, int *ret_fds[JOB_FDS])
@@ -45,21 +41,13 @@ static bool end_wait(struct keeper_report *report, enum keeper_progress next)
 
 static bool send_job(int link, struct keeper_job *job)
 {
-	int *fds[JOB_FDS];
-	const size_t n = find_fds(job, fds);
-	union control control = {.bytes = {0}};
-	const struct msghdr message = {.msg_iov = &(struct iovec){job, sizeof *job},
-		.msg_iovlen = 1,
-		.msg_control = &control,
-		.msg_controllen = CMSG_SPACE(n * sizeof(int))};
+	int *members[JOB_FDS], fds[JOB_FDS];
+	const size_t n = find_fds(job, members);
 
-	control.header.cmsg_len = CMSG_LEN(n * sizeof(int));
-	control.header.cmsg_level = SOL_SOCKET;
-	control.header.cmsg_type = SCM_RIGHTS;
 	for (size_t i = 0; i < n; i++) {
-		memcpy(control.bytes + CMSG_LEN(i * sizeof(int)), fds[i], sizeof(int));
+		fds[i] = *members[i];
 	}
-	return sendmsg(link, &message, MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
+	return fds_send(link, (struct iovec){job, sizeof *job}, fds, n);
 }
 
 bool series_hand_over(struct keeper_setup *s)
@@ -76,22 +64,20 @@ bool series_hand_over(struct keeper_setup *s)
 /* Signals that coordctl has passed on before the job were meant for the last command. */
 static bool receive_job(int link, struct keeper_job *ret_job)
 {
-	union control control;
-	struct msghdr message = {.msg_iov = &(struct iovec){ret_job, sizeof *ret_job},
-		.msg_iovlen = 1,
-		.msg_control = &control};
-	int *fds[JOB_FDS];
+	int *members[JOB_FDS], fds[JOB_FDS];
 	ssize_t len;
 
 	do {
-		message.msg_controllen = sizeof control;
-		len = recvmsg(link, &message, MSG_CMSG_CLOEXEC);
+		len = fds_receive(link, (struct iovec){ret_job, sizeof *ret_job}, 0, fds, JOB_FDS);
 	} while (len == 1);
-	if (len != sizeof *ret_job || (message.msg_flags & MSG_CTRUNC) != 0) {
+	if (len != sizeof *ret_job) {
 		return false;
 	}
-	for (size_t i = find_fds(ret_job, fds); i-- > 0;) {
-		memcpy(fds[i], control.bytes + CMSG_LEN(i * sizeof(int)), sizeof(int));
+	for (size_t i = find_fds(ret_job, members); i-- > 0;) {
+		if (fds[i] < 0) {
+			return false;
+		}
+		*members[i] = fds[i];
 	}
 	return true;
 }

@@ -7,21 +7,17 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#include "common/fds.h"
 
 /* A guard answers at once unless it is stopped, and the lease runs out meanwhile. Arbitrary. */
 #define ANSWER_MS 1000
 
 #define GUARD_SOCKET "guard.sock"
 #define SOCKET_FLAGS (SOCK_CLOEXEC | SOCK_NONBLOCK)
-
-union control {
-	struct cmsghdr header;
-	char bytes[CMSG_SPACE(sizeof(struct guard_fds))];
-};
 
 /* Calls `use` with the address of the socket, which goes through /proc: the path of the directory
  * may be too long for an address. Returns the new socket, or -errno. */
@@ -122,48 +118,33 @@ void guard_socket_close(const char *dir, int listener)
 	dir_socket_close(dir, GUARD_SOCKET, listener);
 }
 
-/* Descriptors need a byte of data to go with. */
-static struct msghdr message(union control *control)
-{
-	static char byte;
-	static struct iovec data = {&byte, 1};
-
-	return (struct msghdr){.msg_iov = &data,
-		.msg_iovlen = 1,
-		.msg_control = control,
-		.msg_controllen = sizeof(*control)};
-}
-
 void guard_socket_serve(int listener, const struct guard_fds *fds)
 {
-	union control control = {.header = {.cmsg_len = CMSG_LEN(sizeof(*fds)),
-					 .cmsg_level = SOL_SOCKET,
-					 .cmsg_type = SCM_RIGHTS}};
-	const struct msghdr m = message(&control);
+	const int both[] = {fds->mount, fds->journal};
 	int fd = dir_socket_accept(listener);
+	char byte = 0;
 
 	if (fd < 0) {
 		return;
 	}
-	memcpy(CMSG_DATA(&control.header), fds, sizeof(*fds));
-	(void)sendmsg(fd, &m, MSG_NOSIGNAL); /* the client may have left */
-	(void)close(fd);                     /* the client can still read */
+	(void)fds_send(fd, (struct iovec){&byte, 1}, both, 2); /* the client may have left */
+	(void)close(fd);                                       /* the client can still read */
 }
 
 bool guard_socket_fetch(const char *dir, struct guard_fds *ret_fds)
 {
-	union control control = {.header.cmsg_len = 0};
-	struct msghdr m = message(&control);
 	struct pollfd p = {.fd = dir_socket_dial(dir, GUARD_SOCKET), .events = POLLIN};
+	int both[2];
+	char byte;
 	bool got;
 
 	if (p.fd < 0) {
 		return false;
 	}
-	got = poll(&p, 1, ANSWER_MS) == 1 && recvmsg(p.fd, &m, MSG_CMSG_CLOEXEC) == 1 &&
-	      control.header.cmsg_len == CMSG_LEN(sizeof(*ret_fds));
+	got = poll(&p, 1, ANSWER_MS) == 1 &&
+	      fds_receive(p.fd, (struct iovec){&byte, 1}, 0, both, 2) == 1 && both[1] >= 0;
 	if (got) {
-		memcpy(ret_fds, CMSG_DATA(&control.header), sizeof(*ret_fds));
+		*ret_fds = (struct guard_fds){both[0], both[1]};
 	}
 	(void)close(p.fd); /* was only read */
 	return got;
