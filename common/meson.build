@@ -2,6 +2,7 @@ common_sources = files(
   'base64.c',
   'cli.c',
   'fds.c',
+  'proc_stat.c',
   'roles.c',
   'spelling.c',
   'textfile.c',

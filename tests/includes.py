@@ -33,7 +33,7 @@ BELOW = {
     "common": [],
     "ctl": ["core", "common"],
     "fs": [],
-    "fs/proc": [],
+    "fs/proc": ["common"],
     "fs/base": ["fs", "fs/proc"],
     "fs/takeover": MOUNT + ["common"],
     "fs/locks": MOUNT,

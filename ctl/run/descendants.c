@@ -12,54 +12,18 @@
 #include <unistd.h>
 
 #include "include/coordfs/util.h"
-
-/* Fields of /proc/PID/stat, numbered as in proc(5). */
-enum stat_field {
-	STAT_STATE = 3,
-	STAT_PARENT = 4,
-	STAT_GROUP = 5,
-	STAT_START = 22,
-	STAT_IGNORED = 33,
-};
-
-struct process {
-	struct process_id id;
-	pid_t parent;
-	pid_t group;
-	uint64_t ignored; /* bit N - 1: signal N */
-};
+#include "common/proc_stat.h"
 
 struct process_list {
-	struct process *all; /* owned */
+	struct proc_stat *all; /* owned */
 	size_t n;
 	bool by_group; /* signal whole process groups where possible */
 };
 
 /* --- reading /proc --------------------------------------------------------------------- */
 
-static bool parse_stat(const char *text, struct process *ret_process)
-{
-	uint64_t fields[STAT_IGNORED + 1] = {0};
-	const char *at = strrchr(text, ')'); /* the name before it may have any character */
-
-	for (int i = STAT_STATE; i <= STAT_IGNORED; i++) {
-		at = at != NULL ? strchr(at + 1, ' ') : NULL;
-		if (at == NULL) {
-			return false;
-		}
-		fields[i] = strtoull(at, NULL, 10);
-	}
-	*ret_process = (struct process){
-		.id = {(pid_t)strtol(text, NULL, 10), fields[STAT_START]},
-		.parent = (pid_t)fields[STAT_PARENT],
-		.group = (pid_t)fields[STAT_GROUP],
-		.ignored = fields[STAT_IGNORED],
-	};
-	return true;
-}
-
 /* false: the process is gone. */
-static bool read_stat(int dir, const char *name, struct process *ret_process)
+static bool read_stat(int dir, const char *name, struct proc_stat *ret_process)
 {
 	char path[NAME_MAX + sizeof "/stat"], text[1024];
 	ssize_t len;
@@ -73,15 +37,20 @@ static bool read_stat(int dir, const char *name, struct process *ret_process)
 	len = read(fd, text, sizeof text - 1);
 	(void)close(fd); /* only read from */
 	text[MAX(len, 0)] = '\0';
-	return parse_stat(text, ret_process);
+	return proc_stat_parse(text, ret_process);
+}
+
+static struct process_id id_of(const struct proc_stat *p)
+{
+	return (struct process_id){(pid_t)p->task.pid, p->task.start};
 }
 
 struct process_id process_self(void)
 {
-	struct process self = {0};
+	struct proc_stat self = {0};
 
 	(void)read_stat(AT_FDCWD, "/proc/self", &self); /* otherwise the pid is 0 */
-	return self.id;
+	return id_of(&self);
 }
 
 static void read_all(struct process_list *list)
@@ -117,9 +86,9 @@ static size_t take_children(
 	struct process_list *list, size_t found, pid_t parent, struct process_id since)
 {
 	for (size_t i = found; i < list->n; i++) {
-		const struct process p = list->all[i];
+		const struct proc_stat p = list->all[i];
 
-		if (p.parent == parent && !is_older(p.id, since)) {
+		if ((pid_t)p.ppid == parent && !is_older(id_of(&p), since)) {
 			list->all[i] = list->all[found];
 			list->all[found++] = p;
 		}
@@ -127,9 +96,9 @@ static size_t take_children(
 	return found;
 }
 
-static bool is_meant(const struct process *p, const struct descendants *which)
+static bool is_meant(const struct proc_stat *p, const struct descendants *which)
 {
-	return (which->except_group == 0 || p->group != which->except_group) &&
+	return (which->except_group == 0 || (pid_t)p->group != which->except_group) &&
 	       (which->ignoring == 0 || (p->ignored >> (which->ignoring - 1) & 1) != 0);
 }
 
@@ -145,7 +114,8 @@ struct process_list *descendants_find(const struct descendants *which)
 	read_all(list);
 	found = take_children(list, 0, self, which->since);
 	for (size_t i = 0; i < found; i++) {
-		found = take_children(list, found, list->all[i].id.pid, (struct process_id){0});
+		found = take_children(
+			list, found, id_of(&list->all[i]).pid, (struct process_id){0});
 	}
 	list->n = 0;
 	for (size_t i = 0; i < found; i++) {
@@ -174,29 +144,29 @@ void descendants_free(struct process_list *list)
 
 /* The descriptor of /proc/PID stays with its process, so the signal cannot reach another one that
  * has got the number since. */
-static void signal_one(const struct process *p, int sig)
+static void signal_one(const struct proc_stat *p, int sig)
 {
-	struct process now;
+	struct proc_stat now;
 	char path[32];
 	int dir;
 
-	(void)snprintf(path, sizeof path, "/proc/%d", p->id.pid);
+	(void)snprintf(path, sizeof path, "/proc/%u", p->task.pid);
 	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0) {
 		return;
 	}
-	if (read_stat(dir, ".", &now) && now.id.start_ticks == p->id.start_ticks &&
+	if (read_stat(dir, ".", &now) && now.task.start == p->task.start &&
 		syscall(SYS_pidfd_send_signal, dir, sig, NULL, 0) < 0 && errno == ENOSYS &&
 		process_self().pid == getpid()) {
-		(void)kill(p->id.pid, sig); /* before Linux 5.1 */
+		(void)kill((pid_t)p->task.pid, sig); /* before Linux 5.1 */
 	}
 	(void)close(dir); /* only read from */
 }
 
-static bool has_leader(const struct process_list *list, pid_t group)
+static bool has_leader(const struct process_list *list, uint32_t group)
 {
 	for (size_t i = 0; i < list->n; i++) {
-		if (list->all[i].id.pid == group) {
+		if (list->all[i].task.pid == group) {
 			return list->all[i].group == group;
 		}
 	}
@@ -206,13 +176,13 @@ static bool has_leader(const struct process_list *list, pid_t group)
 void descendants_signal(const struct process_list *list, int sig)
 {
 	for (size_t i = 0; i < list->n; i++) {
-		const struct process *p = &list->all[i];
+		const struct proc_stat *p = &list->all[i];
 
 		if (!list->by_group || !has_leader(list, p->group)) {
 			signal_one(p, sig);
-		} else if (p->id.pid == p->group) {
+		} else if (p->task.pid == p->group) {
 			/* This also reaches a child that was forked after the list was taken. */
-			(void)kill(-p->group, sig);
+			(void)kill(-(pid_t)p->group, sig);
 		}
 	}
 }

@@ -7,16 +7,8 @@
 
 #include <sys/types.h>
 
+#include "common/proc_stat.h"
 #include "fs/proc/task.h"
-
-/* From the thread's stat file. */
-struct proc_stat {
-	struct core_task task;
-	uint32_t ppid;
-	unsigned long threads; /* of its process */
-	unsigned long flags;
-	char state;
-};
 
 /* A zombie, which no signal reaches. */
 static inline bool proc_is_dead(const struct proc_stat *st)

@@ -44,46 +44,6 @@ ssize_t proc_read(uint32_t id, const char *file, char *buf, size_t size)
 	return n;
 }
 
-/* "pid (command) state ppid … start …": the command may itself hold blanks and parentheses. */
-static bool parse_stat(uint32_t id, const char *text, struct proc_stat *ret_stat)
-{
-	const char *open = strchr(text, '(');
-	const char *close = strrchr(text, ')');
-	const char *at;
-	size_t len;
-	int field;
-
-	if (open == NULL || close == NULL || close < open) {
-		return false;
-	}
-	*ret_stat = (struct proc_stat){.task.pid = id};
-	len = MIN((size_t)(close - open - 1), sizeof(ret_stat->task.command) - 1);
-	memcpy(ret_stat->task.command, open + 1, len);
-
-	at = close + 1; /* the blank before field 3 */
-	for (field = 3; field <= 22; field++) {
-		at = strchr(at, ' ');
-		if (at == NULL) {
-			return false;
-		}
-		at++;
-		if (field == 3) {
-			ret_stat->state = *at;
-		}
-		if (field == 4) {
-			ret_stat->ppid = (uint32_t)strtoul(at, NULL, 10);
-		}
-		if (field == 9) {
-			ret_stat->flags = strtoul(at, NULL, 10);
-		}
-		if (field == 20) {
-			ret_stat->threads = strtoul(at, NULL, 10);
-		}
-	}
-	ret_stat->task.start = strtoull(at, NULL, 10);
-	return true;
-}
-
 bool proc_read_stat(uint32_t id, struct proc_stat *ret_stat)
 {
 	char file[32];
@@ -92,7 +52,7 @@ bool proc_read_stat(uint32_t id, struct proc_stat *ret_stat)
 	/* The thread's own: /proc/ID/stat adds up all threads, which for ten thousand takes 1
 	 * ms. */
 	(void)snprintf(file, sizeof(file), "task/%" PRIu32 "/stat", id);
-	return proc_read(id, file, text, sizeof(text)) > 0 && parse_stat(id, text, ret_stat);
+	return proc_read(id, file, text, sizeof(text)) > 0 && proc_stat_parse(text, ret_stat);
 }
 
 static void look_at_stat(void *arg)
@@ -363,7 +323,7 @@ static enum task_end read_end(uint32_t tid, const char *file, enum task_end if_u
 	struct proc_stat st;
 	enum task_end end;
 
-	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !parse_stat(tid, text, &st)) {
+	if (proc_read(tid, file, text, sizeof(text)) <= 0 || !proc_stat_parse(text, &st)) {
 		return if_unread;
 	}
 	if ((st.flags & PF_EXITING) == 0) {
