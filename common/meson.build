@@ -6,6 +6,7 @@ common_sources = files(
   'roles.c',
   'spelling.c',
   'textfile.c',
+  'transport_url.c',
 )
 lib_common = static_library('common', common_sources, include_directories: inc, c_args: strict_args,
-  dependencies: [dep_nettle, dep_unistring])
+  dependencies: [dep_nettle, dep_unistring, dep_curl.partial_dependency(compile_args: true), dependency('dl')])

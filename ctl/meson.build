@@ -13,7 +13,6 @@ ctl_sources = files(
   'http/cluster_time.c',
   'http/find.c',
   'http/transport_socket.c',
-  'http/transport_url.c',
   'locks/grant.c',
   'locks/holders.c',
   'locks/lock.c',
@@ -54,4 +53,4 @@ ctl_sources = files(
 ctl_readers = files('http/response.c')
 lib_ctl = static_library('ctl', ctl_sources, ctl_readers, link_with: lib_common,
   include_directories: inc,
-  dependencies: [dep_cjson, dep_wire, dep_curl.partial_dependency(compile_args: true)])
+  dependencies: [dep_cjson, dep_wire])

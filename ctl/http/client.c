@@ -12,7 +12,7 @@
 
 #include "common/roles.h"
 #include "ctl/ctl.h"
-#include "ctl/http/transport.h"
+#include "ctl/http/transport_socket.h"
 
 #define ANSWER_MAX (64u << 20) /* arbitrary: far above the size of a report */
 #define AGAIN_MS 200u          /* between requests to a node that is temporarily unavailable */
@@ -63,7 +63,14 @@ static void read_token(struct client *c, const char *file)
 
 static struct transport *new_transport(const struct client *c)
 {
-	return c->is_url ? transport_url_new() : transport_socket_new();
+	const char *why = NULL;
+	struct transport *t =
+		c->is_url ? transport_url_new(getenv(CTL_CA), &why) : transport_socket_new();
+
+	if (t == NULL) {
+		ctl_fail(CTL_FAILED, "--url needs libcurl, so install it: %s", why);
+	}
+	return t;
 }
 
 static bool is_url(const char *text)

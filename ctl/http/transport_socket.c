@@ -15,7 +15,7 @@
 
 #include "ctl/ctl.h"
 #include "ctl/http/response.h"
-#include "ctl/http/transport.h"
+#include "ctl/http/transport_socket.h"
 
 #define CROWDED_MS 10u /* between tries while the node's backlog is full; arbitrary */
 

@@ -7,33 +7,36 @@
 #include <stdio.h>
 
 #include "include/coordfs/util.h"
+#include "common/transport.h"
 #include "daemon/net/peers/peers.h"
 
 #define CONNECT_MS 5000L /* with the TLS handshake, which a busy node delays */
-#define TOTAL_MS 15000L
+#define TOTAL_MS 15000u
 #define ANSWER_BYTES_MAX (16u << 20) /* arbitrary */
 
-struct answer {
-	char *text; /* owned; ends with a NUL that `len` does not count */
+struct request {
+	const struct ask *ask;
+	CURL *easy; /* borrowed from the transport */
+	char *text; /* of the answer; owned; ends with a NUL that `len` does not count */
 	size_t len;
+	char reason[CURL_ERROR_SIZE];
 };
 
-/* CURLOPT_WRITEFUNCTION */
-static size_t answer_append(char *data, size_t size, size_t n, void *arg)
+static bool on_data(struct transfer *t, const char *data, size_t len)
 {
-	struct answer *a = arg;
-	size_t bytes = size * n;
+	struct request *r = t->arg;
 
-	if (bytes > ANSWER_BYTES_MAX - a->len) {
-		return 0; /* ends the transfer with CURLE_WRITE_ERROR */
+	if (len > ANSWER_BYTES_MAX - r->len) {
+		return false; /* ends the transfer with CURLE_WRITE_ERROR */
 	}
-	a->text = xrealloc(a->text, a->len + bytes + 1);
-	memcpy(a->text + a->len, data, bytes);
-	a->len += bytes;
-	a->text[a->len] = '\0';
-	return bytes;
+	r->text = xrealloc(r->text, r->len + len + 1);
+	memcpy(r->text + r->len, data, len);
+	r->len += len;
+	r->text[r->len] = '\0';
+	return true;
 }
 
+/* Tells more errors apart than the transport does: a rotation repeats only some requests. */
 static int errno_of(CURLcode code)
 {
 	static const struct {
@@ -62,77 +65,22 @@ static int errno_of(CURLcode code)
 	return -EIO;
 }
 
-static void easy_cleanup(CURL **easy)
+/* Only options that copy strings can fail, for lack of memory; libcurl then refuses to perform. */
+static void prepare(struct transfer *t, void *easy)
 {
-	curl_easy_cleanup(*easy); /* accepts NULL */
-}
+	struct request *r = t->arg;
 
-static void slist_free(struct curl_slist **list)
-{
-	curl_slist_free_all(*list); /* accepts NULL */
-}
-
-static bool add_header(struct curl_slist **headers, const char *text)
-{
-	struct curl_slist *longer = curl_slist_append(*headers, text);
-
-	if (longer == NULL) {
-		return false;
-	}
-	*headers = longer;
-	return true;
-}
-
-/* -ENOMEM; -EINVAL: the address is too long. */
-static int ask_setup(const struct ask *ask, CURL *easy, struct curl_slist **headers)
-{
-	char url[512], token[1200];
-
-	if (snprintf(url, sizeof url, "https://%s", ask->host_port) >= (int)sizeof url) {
-		return -EINVAL;
-	}
-	(void)snprintf(token, sizeof token, "Authorization: Bearer %s",
-		ask->token != NULL ? ask->token : "");
-	return add_header(headers, "Content-Type: application/json") &&
-			       add_header(headers, "Expect:") &&
-			       (ask->token == NULL || add_header(headers, token)) &&
-			       curl_easy_setopt(easy, CURLOPT_URL, url) == CURLE_OK
-		       ? 0
-		       : -ENOMEM;
-}
-
-static void ask_trust(const struct ask *ask, CURL *easy)
-{
-	if (ask->tls != NULL) {
-		(void)tls_use(ask->tls, easy); /* tls_init() has tried it */
+	r->easy = easy;
+	(void)curl_easy_setopt(easy, CURLOPT_REQUEST_TARGET, r->ask->path);
+	(void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, r->ask->method);
+	(void)curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
+	(void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, r->reason);
+	if (r->ask->tls != NULL) {
+		(void)tls_use(r->ask->tls, easy); /* tls_init() has tried it */
 		return;
 	}
 	(void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
 	(void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
-}
-
-static CURLcode ask_perform(
-	const struct ask *ask, CURL *easy, const struct curl_slist *headers, struct answer *a)
-{
-	/* Only options that copy strings can fail, for lack of memory; libcurl then refuses to
-	 * perform. */
-	(void)curl_easy_setopt(easy, CURLOPT_REQUEST_TARGET, ask->path);
-	(void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, ask->method);
-	if (ask->body != NULL) {
-		(void)curl_easy_setopt(
-			easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)strlen(ask->body));
-		(void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, ask->body);
-	}
-	(void)curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "https");
-	(void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
-	(void)curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
-	(void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, answer_append);
-	(void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, a);
-	(void)curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
-	(void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, TOTAL_MS);
-	(void)curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-	ask_trust(ask, easy);
-	return curl_easy_perform(easy);
 }
 
 /* What an error of TLS means here; NULL: `code` is another error. */
@@ -148,35 +96,42 @@ static const char *tls_reason(CURLcode code)
 
 int ask_node(const struct ask *ask, struct asked *ret_asked, char *err, size_t err_size)
 {
-	CLEANUP(easy_cleanup) CURL *easy = curl_easy_init(); /* also initialises the library */
-	CLEANUP(slist_free) struct curl_slist *headers = NULL;
-	char reason[CURL_ERROR_SIZE] = "";
-	struct answer a = {0};
+	struct request r = {.ask = ask};
+	char url[512];
+	struct transfer t = {.node = url,
+		.path = "",
+		.body = ask->body,
+		.token = ask->token,
+		.header = "Content-Type: application/json",
+		.limit_ms = TOTAL_MS,
+		.on_data = on_data,
+		.prepare = prepare,
+		.arg = &r};
+	struct transport *transport;
 	const char *why, *host = NULL;
-	long status = 0;
-	CURLcode code;
-	int rc = easy == NULL ? -ENOMEM : ask_setup(ask, easy, &headers);
 
-	if (rc < 0) {
-		(void)snprintf(err, err_size, "cannot ask %s: %s", ask->host_port, strerror(-rc));
-		return rc;
+	if (snprintf(url, sizeof url, "https://%s", ask->host_port) >= (int)sizeof url) {
+		(void)snprintf(
+			err, err_size, "cannot ask %s: %s", ask->host_port, strerror(EINVAL));
+		return -EINVAL;
 	}
-	a.text = xcalloc(1, 1);
-	(void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, reason);
-	code = ask_perform(ask, easy, headers, &a);
-	if (code != CURLE_OK) {
-		free(a.text);
-		why = tls_reason(code);
-		why = why != NULL ? why : reason[0] != '\0' ? reason : curl_easy_strerror(code);
+	transport = transport_url_new(NULL, &why);
+	ASSERT(transport != NULL); /* this program is linked with libcurl */
+	r.text = xcalloc(1, 1);
+	if (transport->perform(transport, &t) == 0) {
+		(void)curl_easy_getinfo(r.easy, CURLINFO_LOCAL_IP, &host); /* cannot fail now */
+		(void)snprintf(ret_asked->from, sizeof ret_asked->from, "%s", host);
+		ret_asked->body = r.text;
+	} else {
+		free(r.text);
+		why = tls_reason(t.code);
+		why = why != NULL           ? why
+		      : r.reason[0] != '\0' ? r.reason
+					    : curl_easy_strerror(t.code);
 		(void)snprintf(err, err_size, "cannot ask %s: %s", ask->host_port, why);
-		return errno_of(code);
 	}
-	/* These cannot fail: the transfer is over. */
-	(void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-	(void)curl_easy_getinfo(easy, CURLINFO_LOCAL_IP, &host);
-	(void)snprintf(ret_asked->from, sizeof ret_asked->from, "%s", host);
-	ret_asked->body = a.text;
-	return (int)status;
+	transport->destroy(transport);
+	return t.code == CURLE_OK ? (int)t.status : errno_of(t.code);
 }
 
 int peers_ask(const char *host_port, const char *secret, const char *method, const char *path,

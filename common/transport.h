@@ -1,12 +1,9 @@
 /*
  * transport.h - carries one HTTP request at a time to a node, and keeps the connection for the
  * next one.
- *
- * A node's Unix socket has a transport of its own, because loading libcurl takes several times as
- * long as a whole call of coordctl. libcurl is loaded only for a URL.
  */
-#ifndef COORDFS_CTL_HTTP_TRANSPORT_H
-#define COORDFS_CTL_HTTP_TRANSPORT_H
+#ifndef COORDFS_COMMON_TRANSPORT_H
+#define COORDFS_COMMON_TRANSPORT_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -15,19 +12,23 @@
 struct transfer {
 	const char *node; /* the path of a socket, or a URL */
 	const char *path;
-	const char *body;  /* NULL: a GET */
-	bool head_only;    /* a HEAD instead */
-	const char *token; /* NULL: none. Only for a URL */
-	uint64_t limit_ms; /* 0: none */
+	const char *body;   /* NULL: a GET */
+	bool head_only;     /* a HEAD instead */
+	const char *token;  /* NULL: none. Only for a URL */
+	const char *header; /* a further one; NULL: none. Only for a URL */
+	uint64_t limit_ms;  /* 0: none */
 	/* Both return false to end the transfer. The second is called about once a second, and may
 	 * be NULL. */
 	bool (*on_data)(struct transfer *t, const char *data, size_t len);
 	bool (*on_second)(struct transfer *t);
+	/* Only for a URL: sets further options of libcurl's handle. May be NULL. */
+	void (*prepare)(struct transfer *t, void *easy);
 	void *arg;
 
 	unsigned status; /* of the answer, set before on_data(); 0: none has come */
 	bool unsent;     /* the node cannot have got the request */
 	bool repeated;   /* a connection broke, so the node may have got the request twice */
+	int code;        /* the CURLcode. Only for a URL */
 };
 
 struct transport {
@@ -44,9 +45,8 @@ struct transport {
 	void (*destroy)(struct transport *self);
 };
 
-/* All transfers of this transport must name the same socket. */
-struct transport *transport_socket_new(void);
-/* Ends the process if libcurl cannot be loaded. */
-struct transport *transport_url_new(void);
+/* `authority` is a file, and is borrowed; NULL: those that the system trusts. Returns NULL, with
+ * the reason in `ret_why`, if libcurl cannot be loaded. */
+struct transport *transport_url_new(const char *authority, const char **ret_why);
 
 #endif

@@ -8,14 +8,15 @@
 #include <pthread.h>
 #include <stdio.h>
 
-#include "ctl/ctl.h"
-#include "ctl/http/transport.h"
+#include "include/coordfs/util.h"
+#include "common/transport.h"
 
 #define LIBCURL "libcurl.so.4"
 
 struct url_transport {
 	struct transport transport;
 	CURL *easy;
+	const char *authority;     /* borrowed */
 	struct transfer *transfer; /* borrowed during perform() */
 };
 
@@ -30,12 +31,13 @@ static struct {
 	void (*cleanup)(CURL *easy);
 	struct curl_slist *(*append)(struct curl_slist *list, const char *text);
 	void (*free_list)(struct curl_slist *list);
+	const char *missing; /* why the library cannot be used; NULL: it can */
 } curl;
 
 static void *need_loaded(void *result)
 {
-	if (result == NULL) {
-		ctl_fail(CTL_FAILED, "--url needs libcurl, so install it: %s", dlerror());
+	if (result == NULL && curl.missing == NULL) {
+		curl.missing = xstrdup(dlerror());
 	}
 	return result;
 }
@@ -43,9 +45,11 @@ static void *need_loaded(void *result)
 /* The cast makes the compiler compare each member with the declaration in curl.h. */
 #define FUNCTION(library, name) ((__typeof__(&(name)))need_loaded(dlsym(library, #name)))
 
+/* coordd is linked with libcurl, and must not get a second build of it. */
 static void load(void)
 {
-	void *library = need_loaded(dlopen(LIBCURL, RTLD_LAZY));
+	const bool is_linked = dlsym(RTLD_DEFAULT, "curl_easy_init") != NULL;
+	void *library = need_loaded(dlopen(is_linked ? NULL : LIBCURL, RTLD_LAZY));
 
 	curl.init = FUNCTION(library, curl_easy_init);
 	curl.reset = FUNCTION(library, curl_easy_reset);
@@ -138,7 +142,10 @@ static struct curl_slist *headers_of(const struct transfer *t)
 	struct curl_slist *headers = curl.append(NULL, "Expect:");
 	char line[4096];
 
-	if (t->token != NULL) {
+	if (headers != NULL && t->header != NULL) {
+		headers = curl.append(headers, t->header);
+	}
+	if (headers != NULL && t->token != NULL) {
 		(void)snprintf(line, sizeof line, "Authorization: Bearer %s", t->token);
 		headers = curl.append(headers, line);
 	}
@@ -155,8 +162,8 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)snprintf(
 		url, sizeof url, "%.*s%s", (int)strcspn(t->node + 8, "/") + 8, t->node, t->path);
 	curl.reset(u->easy);
-	if (getenv(CTL_CA) != NULL) {
-		(void)curl.setopt(u->easy, CURLOPT_CAINFO, getenv(CTL_CA));
+	if (u->authority != NULL) {
+		(void)curl.setopt(u->easy, CURLOPT_CAINFO, u->authority);
 	}
 	(void)curl.setopt(u->easy, CURLOPT_URL, url);
 	(void)curl.setopt(u->easy, CURLOPT_PROXY, "");
@@ -176,6 +183,9 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 		(void)curl.setopt(u->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
 		(void)curl.setopt(u->easy, CURLOPT_XFERINFODATA, t);
 	}
+	if (t->prepare != NULL) {
+		t->prepare(t, u->easy);
+	}
 }
 
 static int perform(struct transport *self, struct transfer *t)
@@ -188,6 +198,7 @@ static int perform(struct transport *self, struct transfer *t)
 	set_options(u, headers);
 	code = curl.perform(u->easy);
 	note_status(u);
+	t->code = (int)code;
 	t->unsent = is_unsent(u->easy, code);
 	curl.free_list(headers);
 	return errno_of(u->easy, code);
@@ -210,14 +221,18 @@ static void destroy(struct transport *self)
 	free(u);
 }
 
-struct transport *transport_url_new(void)
+struct transport *transport_url_new(const char *authority, const char **ret_why)
 {
 	static pthread_once_t loaded = PTHREAD_ONCE_INIT;
-	struct url_transport *u = xcalloc(1, sizeof *u);
+	struct url_transport *u;
 
 	(void)pthread_once(&loaded, load); /* cannot fail */
-	u->transport = (struct transport){perform, fd_of, destroy};
-	u->easy = curl.init();
+	*ret_why = curl.missing;
+	if (curl.missing != NULL) {
+		return NULL;
+	}
+	u = xmalloc(sizeof *u);
+	*u = (struct url_transport){{perform, fd_of, destroy}, curl.init(), authority};
 	NEED_MEMORY(u->easy != NULL);
 	return &u->transport;
 }
