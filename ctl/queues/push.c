@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base64.h"
@@ -191,6 +192,19 @@ static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 	}
 }
 
+/* Call it for a last line without a newline, before it is added. */
+static void warn_if_cut(const struct pusher *p)
+{
+	struct stat st;
+
+	if (p->pushed + p->n > 0 && fstat(STDIN_FILENO, &st) == 0 && S_ISFIFO(st.st_mode)) {
+		(void)fprintf(stderr,
+			"coordctl: line %zu has no newline at its end, and is pushed: if the "
+			"program before the pipe has failed, it may be half a job\n",
+			p->pushed + p->n + 1);
+	}
+}
+
 /* Add each line as a message, or the whole input as one. Lines may end with CR LF. */
 static void add_input(struct pusher *p)
 {
@@ -221,6 +235,9 @@ static void add_input(struct pusher *p)
 			add(p, data, len);
 		} else if (len > 0 || byte != EOF) {
 			warn_if_blank(p, data, len);
+			if (byte == EOF) {
+				warn_if_cut(p);
+			}
 			add(p, data, len);
 		}
 	} while (byte != EOF);

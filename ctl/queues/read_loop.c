@@ -58,7 +58,8 @@ static bool program_matches(const regex_t *loop, const char *name)
 	return false;
 }
 
-/* The script of `sh -e SCRIPT`, or NULL. No other argument is opened: it may be a queue. */
+/* The script of `sh -e SCRIPT`, or NULL. Of the other arguments only programs are opened, not
+ * queues. */
 static const char *script_of(char *const *command)
 {
 	static const char *const shells[] = {"sh", "ash", "bash", "dash", "ksh", "mksh", "zsh"};
@@ -87,14 +88,15 @@ void read_loop_warn(char *const *command, const char *queue)
 	}
 	found = script != NULL ? file_matches(&loop, script) : program_matches(&loop, command[0]);
 	for (char *const *word = command; *word != NULL && !found; word++) {
-		found = regexec(&loop, *word, 0, NULL, 0) == 0;
+		found = regexec(&loop, *word, 0, NULL, 0) == 0 ||
+			(access(*word, X_OK) == 0 &&
+				file_matches(&loop, *word)); /* behind a wrapper */
 	}
 	regfree(&loop);
 	if (found) {
 		(void)fprintf(stderr,
 			"coordctl: %s: a message has no newline at its end, so 'while read' skips "
-			"its "
-			"last line, and the job counts as done: use --line\n",
+			"its last line, and the job counts as done: use --line\n",
 			queue);
 	}
 }

@@ -14,6 +14,9 @@
 #define QUICK_NS UINT64_C(1000000)
 /* A burst goes on while one read in so many is quick: a busy machine delays many. Arbitrary. */
 #define QUICK_SHARE 8
+/* The report also counts the slower reads before a burst, back to a pause of this length: a runtime
+ * that has just started is slow. Arbitrary. */
+#define PAUSE_NS UINT64_C(100000000)
 #define QUICK_MIN 4 /* quick reads of a burst that is reported; arbitrary */
 
 /* The reader of a closed description, which may still work through its buffer. */
@@ -32,9 +35,10 @@ void queue_burst_count(struct queue_handle *h, uint64_t took_ns)
 		b->quick++;
 		b->last_ms = uv_now(h->fs->loop);
 	}
-	if (++b->taken > b->quick * QUICK_SHARE) {
-		b->taken = b->quick = 0;
+	if (++b->reads > b->quick * QUICK_SHARE) {
+		b->reads = b->quick = 0;
 	}
+	b->taken = b->quick == 0 && took_ns >= PAUSE_NS ? 0 : b->taken + 1;
 }
 
 /* For how much longer a failure of the reader is reported. 0: it is not. */

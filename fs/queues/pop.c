@@ -420,28 +420,35 @@ static void first_is_done(struct queue_handle *h)
 	}
 }
 
-/* Was the first message read to its end? bash(1) reads a full buffer, takes one line and seeks back
- * behind it; then the rest of the message comes next. Other offsets do not count, as some programs
- * always read at the same one, and writes move the offset too. */
-static bool is_done_with(struct queue_handle *h, const struct queue_read *r)
+/* bash(1) reads a full buffer, takes one line and seeks back behind it; then the rest of the
+ * message comes next. Other offsets do not count, as some programs always read at the same one, and
+ * writes move the offset too. */
+static bool seeks_back(const struct queue_handle *h, const struct queue_read *r)
 {
 	size_t given = h->finished ? h->begun_len : h->text_at;
 	off_t at = r->off - h->begun_off;
+
+	return h->begun && !r->packet && !h->written && r->off > h->read_off && at > 0 &&
+	       at < (off_t)given;
+}
+
+/* If the message was removed or has gone back meanwhile, the read fails: the reader would take the
+ * next message for the rest of this one. */
+static void give_again(struct queue_handle *h, struct queue_read *r)
+{
 	struct core_message m;
 
-	if (!h->begun || r->packet || h->written || r->off <= h->read_off || at <= 0 ||
-		at >= (off_t)given) {
-		return h->finished;
-	}
 	if (h->text == NULL) {
 		if (!core_pop_message(h->fs->o.core, h->items->pop, &m)) {
-			return true; /* lost: another reader gets it */
+			item_return(h->items);
+			read_refuse(r, EIO);
+			return;
 		}
 		keep_text(h, &m);
 	}
-	h->text_at = (size_t)at;
+	h->text_at = (size_t)(r->off - h->begun_off);
 	h->finished = false;
-	return false;
+	give(h, r);
 }
 
 /* core_batch_fn */
@@ -491,7 +498,9 @@ static void serve(struct queue_handle *h)
 		} else if (reader_has_failed(h, r)) {
 			return_stock(h); /* the failed message must not be read after newer ones */
 			first_fails(h, 0, queue_failure_text(h->reader_closer.end));
-		} else if (is_done_with(h, r)) {
+		} else if (seeks_back(h, r)) {
+			give_again(h, r);
+		} else if (h->finished) {
 			first_is_done(h);
 		} else {
 			give(h, r);

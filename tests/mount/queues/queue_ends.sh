@@ -132,6 +132,18 @@ the_failure_of_a_reader_counts_whoever_closes_last() {
 	wait_until 5 is_left opened job
 }
 
+# bash has read the whole message, and seeks back for the second line.
+a_reader_never_gets_another_message_as_the_rest_of_its_own() {
+	printf 'user ann\naction keep' | ctl queue push --whole parts
+	exec 3<"$(queue 1 parts)"
+	read -r -u 3 _
+	ctl queue purge parts
+	echo other >"$(queue 1 parts)"
+	expect_failure read -r -u 3 _ 2>"$work/said"
+	grep 'Input/output error' "$work/said"
+	expect_equal other "$(head -n 1 <&3)" "the next message"
+}
+
 reports() { grep -c "queue.reader_failed queue=\"$1\"" "$LOG" || true; } # NAME
 
 a_reader_that_fails_after_a_burst_is_reported() {
@@ -249,6 +261,7 @@ run_cases only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_mes
 	a_closed_message_is_not_done_early_for_the_timeout_of_its_queue a_reader_is_watched_across_a_restart \
 	a_slow_exit_is_seen_across_a_restart \
 	the_failure_of_a_reader_counts_whoever_closes_last a_reader_that_fails_after_a_burst_is_reported \
+	a_reader_never_gets_another_message_as_the_rest_of_its_own \
 	a_healthy_worker_is_not_reported half_a_line_is_dropped_whoever_closes_last a_last_line_without_a_newline_is_a_job \
 	the_close_of_another_process_cuts_no_line a_writer_is_judged_after_a_restart \
 	half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown

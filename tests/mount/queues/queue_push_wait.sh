@@ -170,6 +170,8 @@ blank_lines_are_pushed_with_one_warning() {
 	grep 'line 2 is blank' said
 	has_left blank 4
 	printf 'a\r\nb\r\n \t\r\n' | coordctl queue push blank 2>&1 | grep 'line 3 is blank'
+	printf 'a\nhal' | coordctl queue push blank 2>&1 | grep 'line 2 has no newline'
+	expect_no_output "a single job" sh -c 'printf job | coordctl queue push blank 2>&1'
 	expect_no_output "a list without blank lines" sh -c 'printf "a\n b\n" | coordctl queue push blank 2>&1'
 	expect_no_output "one message" sh -c 'echo | coordctl queue push --whole blank 2>&1'
 }

@@ -50,6 +50,7 @@ blocked_readers_cost_memory_and_a_push_wakes_one() {
 	expect_equal 20 "$(grep ' ' "$work/readers.out" | cut -d' ' -f1 | sort -u | wc -l)" "queues that were read"
 	messages_are 20 || fail "$(messages) were woken"
 
+	wait_until 10 test ! -s "$(queue 2 1)" # its reader has closed the file, and lives on
 	kill -KILL "${process[readers]}"
 	wait_until 60 consumers_are 0
 	echo "nobody is left" >"$(queue 2 1)"
