@@ -86,6 +86,7 @@ unit_tests = [
   ['node/queue_wire', 'core'],
   ['node/quota', 'core', [], node_world],
   ['node/record_node', 'core', [], node_world],
+  ['node/repair', 'core', [], node_world],
   ['node/restart', 'core', [], node_world],
   ['node/report', 'core', [], node_world],
   ['node/ring', 'core'],

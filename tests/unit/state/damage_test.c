@@ -64,7 +64,7 @@ static bool repair(struct pair *p, const struct damage *chunk)
 	return repaired;
 }
 
-/* Returns what state_apply() does, for a command that the leader has amended. */
+/* Returns what state_apply() does, for a command that the leader, if any, has amended. */
 static int try_move(struct state_fixture *f, Wire__QueueMove *op, const struct state *leader)
 {
 	Wire__Command cmd = command_of(f, NODE);
@@ -77,7 +77,7 @@ static int try_move(struct state_fixture *f, Wire__QueueMove *op, const struct s
 	cmd.op_case = WIRE__COMMAND__OP_QUEUE_MOVE;
 	cmd.queue_move = op;
 	packed.len = wire__command__pack(&cmd, bytes);
-	amended = state_amend_move(leader, &packed, true);
+	amended = leader != NULL ? state_amend_move(leader, &packed, true) : amended;
 	packed = amended.data != NULL ? amended : packed;
 	rc = apply_bytes(f, packed.data, packed.len);
 	free(amended.data);
@@ -164,20 +164,37 @@ static void messages_that_have_changed_since_are_not_taken(void **state)
 	assert_int_equal(backlog_usage(p->ours->backlog).damaged, 1);
 }
 
-static void a_node_with_other_chunks_helps_too(void **state)
+static void remake_theirs(struct pair *p, uint32_t chunk_messages)
 {
-	struct pair *p = *state;
-	const struct damage chunk = damage(p->ours);
 	struct backlog_limits other = limits;
 
 	(void)disk_teardown((void **)&p->theirs);
 	(void)disk_setup((void **)&p->theirs);
-	other.chunk_messages = 3;
+	other.chunk_messages = chunk_messages;
 	backlog_free(p->theirs->backlog);
 	p->theirs->backlog = backlog_new(&other, &p->theirs->env, NULL, 0);
 	state_set_backlog(p->theirs->f->state, p->theirs->backlog);
 	push_many(p->theirs->f, "q", 100);
+}
+
+static void a_node_with_other_chunks_helps_too(void **state)
+{
+	struct pair *p = *state;
+	const struct damage chunk = damage(p->ours);
+
+	remake_theirs(p, 3);
 	ack(p->theirs->f, "q", chunk.first_id);
+	assert_true(repair(p, &chunk));
+	assert_whole(p->ours);
+}
+
+static void consumed_chunks_help_that_overlap_by_one_message(void **state)
+{
+	struct pair *p = *state;
+	const struct damage chunk = damage(p->ours);
+
+	remake_theirs(p, 1);
+	ack_all(p->theirs->f, "q");
 	assert_true(repair(p, &chunk));
 	assert_whole(p->ours);
 }
@@ -396,6 +413,40 @@ static void set_backoff(struct state_fixture *f)
 	apply(f, &cmd);
 }
 
+/* All messages fail, as `how` tells act_on(), and are then damaged in `place`. */
+static void assert_move_waits(struct disk_fixture *d, const char *place, uint32_t how)
+{
+	const struct queue *q = queue_named(d->f, "q");
+	Wire__QueueMove op = WIRE__QUEUE_MOVE__INIT;
+	struct damage chunk;
+	struct message m;
+	uint64_t id;
+
+	set_backoff(d->f);
+	while (queue_message_from(q, 0, &m)) {
+		act_on(d->f, "q", m, how);
+	}
+	backlog_trim(d->backlog);
+	for (size_t i = 0; i < d->files.n; i++) {
+		chunk_model_damage(&d->files.files[i], 0, d->files.files[i].bytes.len);
+	}
+	damage_search(d->f->state);
+	assert_true(damage_next(d->backlog, false, &chunk));
+	assert_int_equal(chunk.queue, serial_of(d->f, place));
+	id = queue_public_id(queue_named(d->f, place), chunk.first_id);
+	op.ids = &id;
+	op.n_ids = 1;
+	assert_int_equal(try_move(d->f, &op, NULL), -EAGAIN);
+}
+
+static void a_move_waits_for_delayed_messages_and_dead_letters_too(void **state)
+{
+	struct pair *p = *state;
+
+	assert_move_waits(p->ours, "q@delayed", 1);
+	assert_move_waits(p->theirs, "q@dead", 0);
+}
+
 /* What another node restores from the newest snapshot is alike, too. */
 static void assert_travels(struct pair *p)
 {
@@ -477,6 +528,7 @@ int main(void)
 		PAIR_TEST(a_node_that_has_consumed_the_messages_helps_until_its_files_go),
 		PAIR_TEST(messages_that_have_changed_since_are_not_taken),
 		PAIR_TEST(a_node_with_other_chunks_helps_too),
+		PAIR_TEST(consumed_chunks_help_that_overlap_by_one_message),
 		PAIR_TEST(missing_and_short_files_come_back_after_a_start),
 		PAIR_TEST(a_chunk_that_cannot_be_written_again_stays_in_memory),
 		PAIR_TEST(a_snapshot_with_all_messages_says_that_it_lacks_some),
@@ -484,6 +536,7 @@ int main(void)
 		PAIR_TEST(a_node_with_other_damage_is_a_hope_until_it_has_asked_the_others),
 		PAIR_TEST(messages_are_not_lost_for_lack_of_descriptors),
 		PAIR_TEST(lost_messages_are_counted_in_all_places),
+		PAIR_TEST(a_move_waits_for_delayed_messages_and_dead_letters_too),
 		PAIR_TEST(a_salvage_changes_nothing_but_the_lost_messages),
 		PAIR_TEST(a_salvage_entry_names_its_node_and_changes_nothing),
 	};
