@@ -24,6 +24,7 @@ unit_tests = [
   ['raft/raft_read', 'core', [], raft_world],
   ['raft/raft_replication', 'core', [], raft_world],
   ['raft/raft_snapshot', 'core', [], raft_world],
+  ['state/access', 'core'],
   ['state/backlog', 'core'],
   ['state/damage', 'core'],
   ['state/data', 'core'],

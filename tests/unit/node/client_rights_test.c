@@ -21,6 +21,7 @@ static struct {
 	uint64_t own_queue;
 	struct ask holds, waits;
 	size_t store_gets;
+	struct stored_thing thing; /* the last one that was put into the store */
 } has;
 
 static bool got(const char *text)
@@ -136,6 +137,16 @@ static void fetch(struct world *w, uint64_t file, uint64_t version)
 static void env_get(void *ctx, uint64_t request, const struct store_key *key, uint32_t part)
 {
 	has.store_gets++;
+}
+
+static void env_put(
+	void *ctx, const struct store_key *key, const struct core_bytes *parts, size_t n)
+{
+	has.thing = key->thing;
+}
+
+static void env_forget(void *ctx, uint64_t request)
+{
 }
 
 static int setup_tree(void **state)
@@ -593,6 +604,60 @@ static void a_writer_passes_its_value_on_with_the_line(void **state)
 	assert_value(w, has.own, "forged");
 }
 
+/* A client would mix the pieces of two versions. */
+static void a_fetch_gets_only_the_version_that_it_names(void **state)
+{
+	struct world *w = *state;
+	const uint64_t version = state_value(state_of(w), has.conf)->version;
+
+	fetch(w, has.conf, version - 1);
+	fetch(w, has.conf, version + 1);
+	assert_false(got(PUBLIC));
+	fetch(w, has.conf, version);
+	assert_true(got(PUBLIC));
+}
+
+/* Node 1 pushes two messages to the client's queue, through the store. Returns the first id. */
+static uint64_t push_stored(struct world *w)
+{
+	static const char job[100];
+	const struct core_bytes jobs[] = {{job, sizeof job}, {job, sizeof job}};
+	const struct core_push push = {.name = name_of("ci-1"), .messages = jobs, .n = 2};
+	struct one o = {0};
+
+	for (uint64_t id = 1; id <= 3; id++) {
+		struct env *env = &w->boxes[id].env;
+
+		env->store_put = env_put;
+		env->store_get = env_get;
+		env->store_forget = env_forget;
+		env->store_drop = env_drop;
+		env->store_list = env_list;
+	}
+	(void)core_queue_push(core_at(w, 1), &push, on_done, &o);
+	flush(w, 1);
+	node_store_put_done(node_at(w, 1), &has.thing, ST_OK);
+	return outcome(w, &o);
+}
+
+static void a_fetch_gets_only_the_stored_bytes_of_the_message_that_it_names(void **state)
+{
+	struct world *w = *state;
+	const uint64_t id = push_stored(w);
+	const struct stored_thing t = has.thing;
+	Wire__StoredBytes *places[] = {
+		NEW(StoredBytes, stored_bytes, t.incarnation + 1, t.number, 0, 100),
+		NEW(StoredBytes, stored_bytes, t.incarnation, t.number + 1, 0, 100),
+		NEW(StoredBytes, stored_bytes, t.incarnation, t.number, 1, 100),
+		NEW(StoredBytes, stored_bytes, t.incarnation, t.number, 0, 100)};
+
+	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+		send_frame(w, FRAME(FETCH, Fetch, fetch, 1, .stored = places[i],
+				      .queue = has.own_queue, .id = id));
+		assert_int_equal(has.store_gets, i + 1 == ARRAY_SIZE(places));
+	}
+}
+
 static void removed_values_keep_their_rules(void **state)
 {
 	struct world *w = *state;
@@ -731,6 +796,8 @@ int main(void)
 		TREE_TEST(a_waiting_reader_gets_nothing_after_a_rename),
 		TREE_TEST(a_reader_gets_only_what_the_log_has),
 		TREE_TEST(a_writer_passes_its_value_on_with_the_line),
+		TREE_TEST(a_fetch_gets_only_the_version_that_it_names),
+		TREE_TEST(a_fetch_gets_only_the_stored_bytes_of_the_message_that_it_names),
 		TREE_TEST(removed_values_keep_their_rules),
 		TREE_TEST(feeds_and_snapshots_have_the_values_of_allowed_locks_only),
 		TREE_TEST(a_client_that_keeps_a_line_loses_its_session),
