@@ -36,6 +36,7 @@ unit_tests = [
   ['state/queue', 'core'],
   ['state/queue_snapshot', 'core'],
   ['state/removals', 'core'],
+  ['state/requeue', 'core'],
   ['state/record_lock', 'core'],
   ['state/record_model', 'core'],
   ['state/session', 'core'],
