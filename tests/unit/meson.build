@@ -84,6 +84,7 @@ unit_tests = [
   ['node/client_rules', 'core', [], node_world],
   ['node/client_isolation', 'core', [], node_world],
   ['node/client_rights', 'core', [], node_world],
+  ['node/client_values', 'core', [], node_world],
   ['node/queue_view', 'core', [], node_world],
   ['node/queue_wire', 'core'],
   ['node/quota', 'core', [], node_world],

@@ -37,18 +37,12 @@ static int kind_of(const uint8_t *body, size_t len)
 	return kind;
 }
 
-static void env_send(void *ctx, uint64_t to, const void *data, size_t len)
+static void post(void *ctx, uint64_t to, const void *data, size_t len)
 {
 	struct box *b = ctx;
 	struct world *w = b->w;
-	const struct box *other = &w->boxes[to];
-	struct frame *f;
+	struct frame *f = xcalloc(1, sizeof *f);
 
-	if (w->cut[b->id][to] || raft_config_find(&b->streams, to) == NULL || other->node == NULL ||
-		!node_admits(other->node, b->id, b->uuid)) {
-		return;
-	}
-	f = xcalloc(1, sizeof *f);
 	f->from = b->id;
 	f->to = to;
 	f->len = len - WIRE_FRAME_HEADER_BYTES;
@@ -56,6 +50,30 @@ static void env_send(void *ctx, uint64_t to, const void *data, size_t len)
 	f->kind = kind_of(f->body, f->len);
 	DL_APPEND(w->net, f);
 	w->n_frames++;
+}
+
+static void env_send(void *ctx, uint64_t to, const void *data, size_t len)
+{
+	struct box *b = ctx;
+	const struct box *other = &b->w->boxes[to];
+
+	if (!b->w->cut[b->id][to] && raft_config_find(&b->streams, to) != NULL &&
+		other->node != NULL && node_admits(other->node, b->id, b->uuid)) {
+		post(b, to, data, len);
+	}
+}
+
+static void deliver(struct world *w, const struct frame *f)
+{
+	struct node *to = w->boxes[f->to].node;
+
+	if (w->boxes[f->to].server != 0) {
+		node_server_frame(to, f->body, f->len);
+	} else if (w->boxes[f->from].server != 0) {
+		node_client_frame(to, f->from, f->body, f->len);
+	} else {
+		node_frame(to, f->from, f->body, f->len);
+	}
 }
 
 static void env_peers(void *ctx, const struct raft_config *config)
@@ -133,7 +151,7 @@ void give_copies(struct world *w, uint64_t from, uint64_t to)
 	notice(w, to);
 	DL_FOREACH (w->net, f) {
 		if (is_between(f, from, to) && is_kept(w, f)) {
-			node_frame(w->boxes[to].node, from, f->body, f->len);
+			deliver(w, f);
 		}
 	}
 	flush(w, to);
@@ -235,6 +253,7 @@ void restart(struct world *w, uint64_t id)
 	journal_model_read(&b->journal, &start.predecessor);
 	assert_null(b->node);
 	o.raft.id = id;
+	o.client = b->server != 0;
 	o.raft.seed = ++w->lives;
 	memcpy(o.uuid, b->uuid, sizeof o.uuid);
 	start.owners = b->owners;
@@ -266,6 +285,9 @@ void crash(struct world *w, uint64_t id)
 	b->journal.frozen = true;
 	node_free(TAKE(b->node));
 	disk_crash(b);
+	if (b->server != 0 && w->boxes[b->server].node != NULL) {
+		node_client_down(node_at(w, b->server), id);
+	}
 	DL_FOREACH_SAFE (w->net, f, next) {
 		if (f->to == id || f->from == id) {
 			frame_free(w, f);
@@ -347,6 +369,47 @@ void join(struct world *w, uint64_t id)
 	assert_int_equal(raft_config_copy(known, &b->boot), 0);
 	assert_non_null(raft_config_find(&b->boot, id));
 	restart(w, id);
+}
+
+static void env_server_send(void *ctx, const void *data, size_t len)
+{
+	post(ctx, ((struct box *)ctx)->server, data, len);
+}
+
+static void env_server_leave(void *ctx, const char *why)
+{
+	fail_msg("the client leaves its server: %s", why);
+}
+
+static const char *env_server_fault(void *ctx)
+{
+	return "";
+}
+
+static size_t env_nothing_queued(void *ctx, uint64_t client)
+{
+	return 0;
+}
+
+static void env_link_close(void *ctx, uint64_t client, const char *why)
+{
+	fail_msg("the server ends the link: %s", why);
+}
+
+void start_client(struct world *w, uint64_t id, uint64_t server)
+{
+	struct box *b = &w->boxes[id];
+
+	b->server = server;
+	b->env.server_send = env_server_send;
+	b->env.server_leave = env_server_leave;
+	b->env.server_fault = env_server_fault;
+	w->boxes[server].env.client_send = post;
+	w->boxes[server].env.client_queued = env_nothing_queued;
+	w->boxes[server].env.client_close = env_link_close;
+	restart(w, id);
+	node_client_up(node_at(w, server), id, 0);
+	node_server_up(b->node, server);
 }
 
 struct world *world_new(uint64_t n)
@@ -453,7 +516,7 @@ static bool hand(struct world *w, uint64_t to)
 
 		if (f->to == to && !is_kept(w, f)) {
 			any = true;
-			node_frame(w->boxes[to].node, f->from, f->body, f->len);
+			deliver(w, f);
 			frame_free(w, f);
 		}
 		if (is_last) {

@@ -33,6 +33,7 @@ struct box {
 	uint64_t id;
 	struct node *node; /* NULL: down */
 	struct env env;
+	uint64_t server; /* of a client mount; 0: the node is a member */
 	uint8_t uuid[16];
 	int64_t wall_ahead_ms; /* of its wall clock */
 	struct raft_config boot;
@@ -132,6 +133,8 @@ void opens_as_older_release(struct world *w, uint64_t id, uint64_t leader, uint3
 void wipe(struct world *w, uint64_t id);
 /* Start a node that joins. The leader's configuration must have it already. */
 void join(struct world *w, uint64_t id);
+/* Start a client mount. Its link to the server lasts until the client crashes. */
+void start_client(struct world *w, uint64_t id, uint64_t server);
 
 /* --- time, frames ------------------------------------------------------------------------ */
 
