@@ -326,6 +326,7 @@ void node_options_default(struct node_options *o)
 	state_limits_default(&o->limits);
 	NODE_OPTIONS(SET_DEFAULT)
 	o->snapshot_slice_bytes = 8u << 10;
+	o->delegation = strcmp(OPTION_DELEGATION, "on") == 0;
 	o->delegations_idle_max = 65536;
 	o->delegation_idle_ms = 10000;
 	o->voters_wanted = 5;

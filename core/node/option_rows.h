@@ -12,6 +12,7 @@
 #include "core/ring.h"
 
 #define OPTION_BYTES_MAX (UINT64_C(1) << 40) /* arbitrary */
+#define OPTION_DELEGATION "on"               /* the default of --delegation */
 
 /* clang-format off */
 /*	name, member, type, min, max, default, help, further members of `struct cli_option` */

@@ -158,7 +158,7 @@ static const struct cli_option table[] = {
 	{"deadlock", 0, "WHAT", "how to treat a lock request that would deadlock",
 		AT(server.node.deadlock), .choices = deadlocks, .otherwise = "error"},
 	{"delegation", 0, "on|off", "grant locks that only this node uses without the log",
-		AT(server.node.delegation), .choices = on_off, .otherwise = "on"},
+		AT(server.node.delegation), .choices = on_off, .otherwise = OPTION_DELEGATION},
 
 	{.help = "Messages and values:"},
 	{"store-quota", 0, "SIZE", "the storage quota; 0: none (default: 1G in memory, and half of the free disk for long queues)",
