@@ -92,3 +92,4 @@ endforeach
 test('sim_fates', sim, args: ['--queues', '--with', 'fates', '--seeds', '1-12'], suite: 'sim', timeout: 300)
 test('sim_slow_grants', sim, args: ['--with', 'slow-grants', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_rules', sim, args: ['--values', '--with', 'mounts,rules', '--seeds', '1-4'], suite: 'sim', timeout: 300)
+test('sim_defaults', sim, args: ['--with', 'defaults', '--seeds', '1-20'], suite: 'sim', timeout: 300)

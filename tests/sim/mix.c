@@ -31,6 +31,7 @@ static const struct {
 	{WITH_LOSSES, "losses", 0, 0},
 	{WITH_RULES, "rules", 0, 0},
 	{WITH_SLOW_GRANTS, "slow-grants", 0, 0},
+	{WITH_DEFAULTS, "defaults", 0, 0},
 };
 
 static const struct {
@@ -79,6 +80,9 @@ void mix_draw(struct sim *s)
 	}
 	if ((o->features & WITH_LOSSES) != 0) {
 		o->features |= WITH_BACKLOG | WITH_DAMAGE;
+	}
+	if ((o->features & WITH_DEFAULTS) != 0) { /* these need other options */
+		o->features &= ~(unsigned)(WITH_NEW_OPTIONS | WITH_DAMAGE | WITH_LOSSES);
 	}
 	if ((o->features & WITH_BACKLOG) == 0) {
 		o->features &= ~(unsigned)WITH_DAMAGE; /* it would only switch checks off */

@@ -401,7 +401,7 @@ void mounts_start(struct sim *s)
 				id;
 		}
 	}
-	if (s->mounts != NULL && rng_permille(&s->mounts->rng, 200)) {
+	if (s->mounts != NULL && !sim_has(s, WITH_DEFAULTS) && rng_permille(&s->mounts->rng, 200)) {
 		s->nodes[1].options.weight = 0;
 	}
 }

@@ -286,6 +286,28 @@ static void bias(struct sim *s)
 	}
 }
 
+/* Take back all that was drawn for the options of the nodes. */
+static void use_defaults(struct sim *s)
+{
+	struct node_options usual;
+
+	node_options_default(&usual);
+	s->profile.fault_most_ms = s->profile.fault_most_ms * usual.ttl_ms / s->profile.ttl_ms;
+	s->profile.ttl_ms = usual.ttl_ms;
+	s->profile.timeo_ms = usual.timeo_ms;
+	s->profile.delegation = usual.delegation;
+	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
+		struct node_options *o = &s->nodes[id].options;
+
+		usual.raft.id = id;
+		usual.client = o->client;
+		usual.version = o->version;
+		memcpy(usual.uuid, o->uuid, sizeof usual.uuid);
+		usual.store_sweep_ms = o->store_sweep_ms; /* no option, and longer than a run */
+		*o = usual;
+	}
+}
+
 void profile_draw(struct sim *s)
 {
 	draw_profile(s);
@@ -297,4 +319,7 @@ void profile_draw_options(struct sim *s)
 {
 	draw_limits(s);
 	draw_delegation(s);
+	if (sim_has(s, WITH_DEFAULTS)) {
+		use_defaults(s);
+	}
 }

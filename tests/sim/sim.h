@@ -826,6 +826,7 @@ enum sim_feature {
 	WITH_LOSSES = 1 << 13,      /* damage of all copies, for good (jobs_losses.c) */
 	WITH_RULES = 1 << 14,       /* in the tokens of client mounts (rules.c) */
 	WITH_SLOW_GRANTS = 1 << 15, /* front-ends delay grants (clients.c) */
+	WITH_DEFAULTS = 1 << 16,    /* the nodes have the default options of coordd */
 };
 
 struct sim_options {

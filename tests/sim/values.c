@@ -466,6 +466,10 @@ void values_start(struct sim *s)
 		s->values->writeback_ms = 0;
 	}
 	s->values->cache_size = rng_permille(&s->values->rng, 300) ? 700 : 1u << 20;
+	if (sim_has(s, WITH_DEFAULTS)) {
+		s->values->writeback_ms = s->nodes[1].options.writeback_ms;
+		s->values->cache_size = s->nodes[1].options.cache_size;
+	}
 	for (unsigned i = 0; i < VALUES_NAMES; i++) {
 		struct value_truth *t = &s->values->truth[i];
 
