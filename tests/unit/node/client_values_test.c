@@ -130,10 +130,6 @@ static void a_reader_saves_the_change_of_a_vanished_client_in_time(void **state)
 static void home_catches_up(struct world *w)
 {
 	miss_entries(w);
-	(void)core_snapshot_take(core_at(w, 1));
-	a_while(w);
-	lose(w, 1, 2);
-	assert_null(raft_entry_at(node_raft(node_at(w, 1)), state_index(node_at(w, 2)->state) + 1));
 	(void)release(w, 1, 2);
 	pass(w, 500);
 }

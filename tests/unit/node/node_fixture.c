@@ -869,4 +869,12 @@ void miss_entries(struct world *w)
 			lose(w, 3, 2);
 		}
 	}
+	for (uint64_t id = 1; id <= 3; id += 2) {
+		(void)core_snapshot_take(core_at(w, id)); /* a leader would put it off for node 2 */
+	}
+	pass(w, 50);
+	lose(w, 1, 2);
+	lose(w, 3, 2);
+	assert_null(raft_entry_at(
+		node_raft(node_at(w, leader_of(w))), state_index(node_state(node_at(w, 2))) + 1));
 }

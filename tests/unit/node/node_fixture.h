@@ -190,7 +190,7 @@ void ask_and_keep_the_turn(struct world *w, uint64_t id, const char *name, uint6
 	enum how how, struct ask *ret_ask);
 void unlock(struct world *w, uint64_t id, const char *name, uint64_t owner);
 /* Node 3 takes and releases locks, and node 2 loses the frames about them, which the caller keeps
- * back. With small logs, the missed entries are then only in a snapshot. */
+ * back. The world must have small logs: the missed entries are then only in a snapshot. */
 void miss_entries(struct world *w);
 void set_value(struct world *w, uint64_t id, const char *name, uint64_t owner, const char *value,
 	struct ask *ret_ask);
