@@ -25,10 +25,13 @@ bool read_loop_met_open_line(int input, size_t len)
 	       pread(input, &last, 1, (off_t)len - 1) == 1 && last != '\n';
 }
 
+/* O_NOFOLLOW: if the file is a queue, the read takes no message. */
 static bool file_matches(const regex_t *loop, const char *path)
 {
 	CLEANUP(freep) char *text = xcalloc(1, SCRIPT_MAX + 1);
-	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	CLEANUP(freep) char *real = realpath(path, NULL);
+	const int fd =
+		real == NULL ? -1 : open(real, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
 	bool matches;
 
 	if (fd < 0) {
@@ -58,8 +61,7 @@ static bool program_matches(const regex_t *loop, const char *name)
 	return false;
 }
 
-/* The script of `sh -e SCRIPT`, or NULL. Of the other arguments only programs are opened, not
- * queues. */
+/* The script of `sh -e SCRIPT`, or NULL. */
 static const char *script_of(char *const *command)
 {
 	static const char *const shells[] = {"sh", "ash", "bash", "dash", "ksh", "mksh", "zsh"};

@@ -188,6 +188,7 @@ a_loop_that_skips_its_message_gets_one_warning() {
 	expect_equal 1 "$(warnings -j 2 loop -- sh -c "$loop")" "warnings of sh -c"
 	expect_equal 1 "$(warnings loop -- env bash -ec "cd /; $loop")" "warnings of bash -c"
 	expect_equal 1 "$(warnings loop -- ./script)" "warnings of a script"
+	expect_equal 1 "$(warnings loop -- timeout 1000 ./script)" "warnings of a script behind a wrapper"
 	expect_equal 1 "$(warnings loop -- script)" "warnings of a script in PATH"
 	expect_equal 1 "$(warnings loop -- bash -e script)" "warnings of the script of a shell"
 }
