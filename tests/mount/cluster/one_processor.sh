@@ -40,7 +40,7 @@ a_queue_can_be_mapped() {
 	taskset -c "$(taskset -c -p "$(node_pid 1)" | sed 's/.*[ ,-]//')" python3 -c 'import mmap, sys
 for _ in range(100):
     with open(sys.argv[1], "rb") as queue, mmap.mmap(queue.fileno(), 8192, mmap.MAP_PRIVATE, mmap.PROT_READ) as text:
-        assert text[:4] == b"1\n2\n"' "$(queue 1 mapped)"
+        assert text[:4] == b"1\n2\n"' "$(queue 1 mapped@peek)"
 }
 
 cases=(restarts_keep_a_lock a_directory_among_the_locks_can_be_opened a_queue_can_be_mapped)
