@@ -30,6 +30,9 @@ cluster=$work/cluster
 export COORDFS_COORDD=$BUILD/coordd
 failures=0
 
+# shellcheck source=tests/lib/watchdog.sh
+. "$SOURCE/tests/lib/watchdog.sh"
+
 # --- outcome ------------------------------------------------------------------------------------
 
 fail() {
@@ -381,9 +384,11 @@ run_case() {
 
 	rm -f "$work/notes"
 	began=$(now_ms)
+	watchdog_start
 	set +e
 	(
 		set -e
+		echo "$BASHPID" >"$work/case.pid"
 		exec >"$work/case.log" 2>&1 </dev/null
 		trap case_cleanup EXIT
 		PS4='+ $EPOCHREALTIME ${FUNCNAME[0]:-}:$LINENO '
@@ -393,6 +398,7 @@ run_case() {
 	)
 	rc=$?
 	set -e
+	watchdog_stop
 	took=$((($(now_ms) - began) / 100))
 	label+=" ($((took / 10)).$((took % 10)) s)"
 	case $rc in
@@ -436,6 +442,7 @@ the_cluster_goes_down_and_leaves_nothing() {
 cleanup() {
 	local config
 
+	watchdog_stop
 	for config in "$work"/*/config; do
 		[ -e "$config" ] || continue
 		# A failure is ignored here: run.sh removes what is left.

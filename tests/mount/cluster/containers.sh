@@ -11,6 +11,7 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
 # shellcheck source=etc/cluster/deps.sh
 . "$SOURCE/etc/cluster/deps.sh"
 

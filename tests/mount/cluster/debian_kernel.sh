@@ -18,4 +18,4 @@ if [ "$(dpkg --print-architecture)" != amd64 ]; then
 	echo "skip debian_kernel: the virtual machine runs only programs for amd64"
 	exit 0
 fi
-COORDFS_SLOW=4 tests/kernel/vm.sh tests/mount/cluster/debian_kernel.sh inside | sed -E "s/^(ok|not ok|skip) /&Debian's kernel, /"
+COORDFS_SLOW=4 COORDFS_CASE_S=1500 tests/kernel/vm.sh tests/mount/cluster/debian_kernel.sh inside | sed -E "s/^(ok|not ok|skip) /&Debian's kernel, /"

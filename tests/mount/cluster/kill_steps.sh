@@ -7,6 +7,7 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
 
 # This script stands for coordd. It starts a victim again at once: a child of the scenarios would wait for the dead
 # coordd when it closes their files.

@@ -11,6 +11,7 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
 ROUNDS=${COORDFS_ROLLOUTS:-1}
 [ "$ROUNDS" != 0 ] || skip_all "COORDFS_ROLLOUTS=0"
 # shellcheck source=tests/lib/kubernetes.sh

@@ -4,6 +4,7 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
 # shellcheck source=bench/peers/servers.sh
 . "$SOURCE/bench/peers/servers.sh"
 # shellcheck source=bench/quota.sh

@@ -4,6 +4,7 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
 # shellcheck source=tests/lib/net.sh
 . "$(dirname "$0")/../../lib/net.sh"
 # shellcheck source=tests/lib/machines.sh
