@@ -1,41 +1,49 @@
 #!/usr/bin/env bash
-# run.sh - installs what is missing on Debian 12, builds, runs all tests, and prints a summary.
+# run.sh - installs what is missing on Debian 12, builds, runs tests, and prints a summary.
 #
-# There are two builds, both with warnings as errors: an optimised one with gcc, as users get it, and one
-# with clang, ASan, UBSan and the costly assertions. Unit tests and fuzz corpora run on both. Hundreds of
-# simulations run on the first build, and some on the second. Mount tests run on the second build, some of them
-# smaller; those that depend on time or install coordfs run on the first instead. So does a third of the tests of locks,
-# queues, values and programs with their mounts on clients; the commit decides which. The linters run once. They and the
-# simulations use the processor time that the other tests leave.
+# The short tests need one optimised build with gcc, as users get it: unit tests, fuzz corpora, simulations, the mount
+# tests of every feature, and the fast linters. The long tests add a build with clang, ASan, UBSan and the costly
+# assertions, on which most of the short ones run again, some of them smaller. They also have the longest fault tests,
+# those that install coordfs, the repeats on clients and on Redis, and the slow linters. tests/mount/lists.sh says which
+# mount test runs where. Both builds have warnings as errors. Linters and simulations use the processor time that the
+# other tests leave.
 
 set -euo pipefail
 
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=etc/cluster/deps.sh
 . etc/cluster/deps.sh
+# shellcheck source=tests/mount/lists.sh
+. tests/mount/lists.sh
 
 usage() {
 	cat <<'TEXT'
-usage: tests/run.sh [quick|unit|sim|fuzz|mount|kernel|lint|all] [NAME]
+usage: tests/run.sh [long|all|quick]
+       tests/run.sh unit|sim|fuzz|mount|kernel|lint [NAME]
 
-Installs what is missing, builds, runs the tests (all of them without an argument; NAME picks one of
-its kind) and prints a line for each: ok, not ok or skip. Ends with the names of the skipped
-and the failed tests, "N passed, N failed", and status 0 if none failed. What a test said is shown if it
-fails.
+Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
+the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
+test said is shown if it fails.
+
+Without an argument, it runs the short tests. "long" runs the rest: sanitizers, slow linters, the longest
+fault tests, repeats on clients and on Redis, the upgrade, the package, containers and an old kernel.
+"all" runs the short and then the long tests. A kind runs all its tests, or the one called NAME.
 
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.
 
 "kernel" runs mount tests under Debian's kernel package in QEMU: without NAME, those of locks, queues,
-values and takeover, which takes hours. "all" runs a few of them, as the mount test debian_kernel.
+values and takeover, which takes hours. "long" runs a few of them, as the mount test debian_kernel.
 
 environment:
   COORDFS_BUILD     test this build directory as it is: install, configure and build nothing
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
-  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, at most 32)
+  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, six more
+                    of the short tests, at most 32)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
                     a processor, under sanitizers 2 more)
   COORDFS_CASES     mount tests run only the cases whose names match this regular expression
+  COORDFS_CASE_S    a case of a mount test that takes longer has hung: see tests/lib/watchdog.sh
   COORDFS_KERNEL    see tests/kernel/vm.sh
   COORDFS_EXITS     see tests/mount/queues/queue_exits.sh
   COORDFS_KILLS, COORDFS_WAITERS, COORDFS_DELEGATIONS
@@ -51,9 +59,8 @@ environment:
   COORDFS_VALUES, COORDFS_VALUES_S, COORDFS_CLIENTS   see tests/mount/cache/cache_basic.sh, cache_coherence.sh
   COORDFS_BACKLOG_MIB  see tests/lib/backlog.sh
   COORDFS_LOAD_S    see tests/mount/store/store_load.sh, store_cluster.sh
-  COORDFS_ON_CLIENTS  1: the test NAME of locks, queues, cache or programs runs on client mounts
-  COORDFS_THIRD     0, 1, 2 or all: which of these tests the suite repeats on client mounts (default: the commit
-                    decides); 'tests/run.sh mount on_clients' runs only the repetitions
+  COORDFS_ON_CLIENTS  1: the test NAME of locks, queues, cache or programs runs on client mounts;
+                    'tests/run.sh mount on_clients' runs all of them there
   COORDFS_VANISH_S  see tests/mount/clients/vanishing_readers.sh
   COORDFS_FARM_*    see tests/mount/clients/farm.sh
   COORDFS_CONTAINERS, COORDFS_PODMAN   see tests/mount/cluster/containers.sh
@@ -71,6 +78,7 @@ chmod a+x "$scratch" # some tests run commands as other users
 builds=()
 PROCESSORS=$(nproc)
 JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 3 : 32))} # with more, the longest tests still take as long
+SHORT_JOBS=${COORDFS_JOBS:-$((PROCESSORS < 27 ? PROCESSORS + 6 : 32))} # without sanitizers, tests mostly wait
 
 export LC_ALL=C.UTF-8 # tests compare messages of the system
 
@@ -157,7 +165,7 @@ report_meson() {
 	done < <(jq -r '"\(.name | sub("^[^:]*:"; "") | sub(" / "; ": ")) (\(.duration * 10 | round / 10) s\t\(.result)\t\(tojson)"' "$2")
 }
 
-# meson_tests SUITE NAME [OPTION...]: runs the tests on every build; meson_report prints the results. The time limits are
+# meson_tests SUITE NAME [OPTION...]: runs the tests on each of `builds`; meson_report prints the results. The time limits are
 # only for tests that hang: on a busy machine any test may take many times as long as usual.
 meson_tests() {
 	local build rc
@@ -273,22 +281,7 @@ mount_report() {
 	rm -rf --one-file-system "$dir" "$dir.out" "$dir.rc" || true # the directory of all tests goes at the end
 }
 
-# Mount tests that run on the first build, because they depend on the time that things take, or because they install,
-# measure, or start it as users do or very often. All others run on the second. A test that is asked for by name runs on both.
-UNSANITIZED=" api_crowd cache_coherence cache_pages delegation leader_kill many_waiters partition queue_failover queue_readers queue_workers"
-UNSANITIZED+=" benchmarks containers debian_kernel kill_steps kubernetes mount_cluster readme_tour upgrade "
-
-# Those of "quick", which use no program beyond the packages of the build.
-QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
-
-# The mount tests that take longest. They begin first, so that none of them runs alone at the end.
-LONGEST="containers package debian_kernel kill_steps kubernetes store_cache queue_repair dashboard delegation cache_coherence cache_basic"
-LONGEST+=" store_queues mount_cluster queue_programs coordctl options problems"
-
-# These tests build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
-HEAVY=" containers package upgrade "
-
-# mount_files NAME: prints the files of this test or folder, or of all tests if NAME is empty.
+# mount_files NAME: prints the files of these tests or this folder, or of all tests if NAME is empty.
 mount_files() {
 	local name file
 
@@ -301,65 +294,80 @@ mount_files() {
 	done
 	[ -z "$1" ] || return 0
 	for file in tests/mount/*/*.sh; do
-		[[ " $LONGEST " == *" $(basename "$file" .sh) "* ]] || echo "$file"
+		is_listed "$LONGEST" "$file" || echo "$file"
 	done
 }
 
-# Prints the files of the tests that are repeated on client mounts. Sources without git choose by their changelog.
-client_files() {
-	local third=${COORDFS_THIRD:-} file i=0
+is_listed() { # LIST FILE
+	local name=${2##*/}
 
-	if [ -z "$third" ]; then
-		third=$({ git rev-parse HEAD 2>/dev/null || cat CHANGELOG.md; } | cksum | awk '{print $1 % 3}')
-	fi
-	for file in tests/mount/{cache,queues,locks,programs}/*.sh; do
-		if [ "$third" = all ] || [ "$third" = $((i++ % 3)) ]; then
-			echo "$file"
+	[[ " $1 " == *[[:space:]]"${name%.sh}"[[:space:]]* ]]
+}
+
+# Each of the functions plan_... prints a line "BUILD FILE [clients]" for each run of a mount test.
+
+plan_short() {
+	local file
+
+	for file in $(mount_files ""); do
+		is_listed "$LONG" "$file" || echo "${builds[0]} $file"
+	done
+}
+
+# With one build, as in COORDFS_BUILD, the short tests are not repeated.
+plan_long() {
+	local file
+
+	for file in $(mount_files ""); do
+		if [ "${#builds[@]}" -gt 1 ] && ! is_listed "$UNSANITIZED" "$file"; then
+			echo "${builds[1]} $file"
+		elif is_listed "$LONG" "$file"; then
+			echo "${builds[0]} $file"
 		fi
 	done
+	plan_on_clients
 }
 
-# is_left_out BUILD FILE NAME: is this test skipped on this build? No test is if there is only one build, or if the
-# user has asked for this test.
-is_left_out() {
-	[ -z "$3" ] && [ "${#builds[@]}" -gt 1 ] || return 1
-	if is_sanitized "$1"; then
-		[[ $UNSANITIZED == *" $(basename "$2" .sh) "* ]]
+plan_on_clients() { printf "${builds[0]//%/%%} %s clients\n" tests/mount/{cache,queues,locks,programs}/*.sh; }
+
+# plan_named NAME: a test that is asked for by name runs on every build.
+plan_named() {
+	local file build
+
+	if [ -z "$1" ]; then
+		plan_short
+		plan_long
+	elif [ "$1" = on_clients ]; then
+		plan_on_clients
 	else
-		[[ $UNSANITIZED != *" $(basename "$2" .sh) "* ]]
+		for file in $(mount_files "$1"); do
+			for build in "${builds[@]}"; do
+				echo "$build $file"
+			done
+		done
 	fi
 }
 
-is_heavy() { [[ $HEAVY == *" $(basename "$1" .sh) "* ]]; } # FILE
+is_heavy() { is_listed "$HEAVY" "$1"; } # FILE
 
-# run_mount NAME: runs the mount tests, JOBS at a time, because they mostly wait.
+# run_mount JOBS PLAN [ARGUMENT]: runs the mount tests that the function PLAN prints, JOBS at a time, because they mostly wait.
 run_mount() {
-	local build file slot pid heavy_free=$(((PROCESSORS + 1) / 2))
+	local build file on slot pid heavy_free=$(((PROCESSORS + 1) / 2))
 	local -a free=() test=() heavy=() light=()
 
-	for ((slot = 0; slot < JOBS; slot++)); do
+	[ "${#builds[@]}" != 0 ] || return 0
+	for ((slot = 0; slot < $1; slot++)); do
 		free+=("$slot")
 	done
-	for file in $([ "$1" = on_clients ] || mount_files "$1"); do
+	while read -r build file on; do
 		if [ ! -e "$file" ]; then
 			not_ok "mount: no such test, $file"
-			continue
+		elif is_heavy "$file"; then
+			heavy+=("$build $file")
+		else
+			light+=("$build $file $on")
 		fi
-		for build in ${builds[@]+"${builds[@]}"}; do
-			if is_left_out "$build" "$file" "$1"; then
-				continue
-			elif is_heavy "$file"; then
-				heavy+=("$build $file")
-			else
-				light+=("$build $file")
-			fi
-		done
-	done
-	if [ "${#builds[@]}" != 0 ] && [[ $1 == @(|on_clients) ]]; then
-		for file in $(client_files); do
-			light+=("${builds[0]} $file clients")
-		done
-	fi
+	done < <("${@:2}")
 	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
 		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
 			mount_start "${heavy[0]}"
@@ -407,7 +415,8 @@ TAKEOVER="api_takeover guard kill_mounted one_processor restart_mounted restart_
 run_kernel() {
 	local tests=${1:-$TAKEOVER $(basename -s .sh tests/mount/{locks,queues,cache}/*.sh)}
 
-	COORDFS_BUILD=${builds[0]} COORDFS_JOBS=${COORDFS_JOBS:-1} tests/kernel/vm.sh tests/run.sh mount "$tests"
+	COORDFS_BUILD=${builds[0]} COORDFS_JOBS=${COORDFS_JOBS:-1} COORDFS_CASE_S=${COORDFS_CASE_S:-3600} \
+		tests/kernel/vm.sh tests/run.sh mount "$tests"
 }
 
 # --- lint ---------------------------------------------------------------------------------------
@@ -459,14 +468,18 @@ lint_file() {
 	esac
 }
 
-# lint NAME: checks the files whose path contains NAME; lint_report prints the results.
+# The files that have fast linters, and those that have slow ones.
+FAST_LINT='\.([ch158]|md)$'
+SLOW_LINT='\.(sh|py|js)$|^\./\.ci/run$'
+
+# lint FILES NAME: checks the files that match the expression FILES and whose path contains NAME; lint_report prints the results.
 lint() {
 	local i
 	local -a files
 
-	find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o \
-		-type f \( -name '*.sh' -o -path ./.ci/run -o -name '*.[ch158]' -o -name '*.py' -o -name '*.js' -o -name '*.md' \) -print |
-		{ grep -F -- "$1" || true; } | sort >"$scratch/lint.files"
+	rm -f "$scratch"/lint*
+	find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o -type f -print |
+		{ grep -E -- "$1" | grep -F -- "$2" || true; } | sort >"$scratch/lint.files"
 	mapfile -t files <"$scratch/lint.files"
 	for i in "${!files[@]}"; do
 		[ "$i" -lt "$PROCESSORS" ] || wait -n || true # its status is in a file
@@ -544,38 +557,77 @@ run() { # KIND NAME
 	quick)
 		run_meson unit ""
 		run_meson sim "sim_scenarios sim_seeds"
-		run_mount "$QUICK"
+		run_mount "$JOBS" plan_named "$QUICK"
 		;;
-	mount) run_mount "$2" ;;
+	mount) run_mount "$JOBS" plan_named "$2" ;;
 	lint)
-		lint "$2"
+		lint "$FAST_LINT|$SLOW_LINT" "$2"
 		lint_report "$2"
 		tidy "$2" >"$scratch/tidy.out" 2>&1 || true
 		tidy_report
 		;;
-	all) run_all ;;
+	short) run_short ;;
+	long) run_long ;;
 	esac
 }
 
-# Linters and simulations need processors but no exact timing, and the other tests the opposite, so all run together.
-run_all() {
+# on_build BUILD COMMAND...: runs the command as if there were no other build.
+on_build() {
+	local -a builds=("$1")
+
+	"${@:2}"
+}
+
+idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
+
+# run_beside_mounts BUILD LINTER JOBS PLAN: linters and simulations need processors but no exact timing, and the mount tests
+# the opposite, so all run together.
+run_beside_mounts() {
 	local linting simulations
 
-	(
-		renice -n 19 -p "$BASHPID" >/dev/null
-		lint ""
-		tidy "" >"$scratch/tidy.out" 2>&1
-	) &
+	idle "$2" &
 	linting=$!
-	run_meson unit ""
-	run_meson fuzz ""
-	(renice -n 19 -p "$BASHPID" >/dev/null && meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh") &
+	on_build "$1" run_meson unit ""
+	on_build "$1" run_meson fuzz ""
+	idle on_build "$1" meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh" &
 	simulations=$!
-	run_mount ""
+	run_mount "$3" "$4"
 	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
-	meson_report sim
+	on_build "$1" meson_report sim
 	lint_report ""
+}
+
+lint_fast() { lint "$FAST_LINT" ""; }
+
+lint_slow() {
+	lint "$SLOW_LINT" ""
+	tidy "" >"$scratch/tidy.out" 2>&1
+}
+
+run_short() { [ "${#builds[@]}" = 0 ] || run_beside_mounts "${builds[0]}" lint_fast "$SHORT_JOBS" plan_short; }
+
+run_long() {
+	[ "${#builds[@]}" != 0 ] || return 0
+	run_beside_mounts "${builds[-1]}" lint_slow "$JOBS" plan_long
 	tidy_report
+}
+
+# prepare KIND: installs the packages, and makes the builds, that these tests need.
+prepare() {
+	local -a packages=("${DEPS_BUILD[@]}") kinds=(gcc)
+
+	if [ -n "${COORDFS_BUILD:-}" ]; then
+		builds=("$COORDFS_BUILD")
+		return
+	fi
+	# shellcheck disable=SC2207 # names of packages
+	[ "$1" = quick ] || packages+=($(deps_node) "${DEPS_TEST[@]}")
+	[[ $1 == @(quick|short) ]] || packages+=("${DEPS_LONG[@]}")
+	[[ $1 == @(quick|short|lint|kernel) ]] || kinds+=(asan)
+	# shellcheck disable=SC2046 # an empty result must give no argument
+	deps_install $(deps_compiler) "${packages[@]}" || exit 1
+	builds=()
+	make_builds "${kinds[@]}"
 }
 
 # The modules that the tests need are installed for the system's Python. A version manager's python3 also takes several
@@ -588,44 +640,30 @@ use_system_python() {
 }
 
 main() {
-	local kind=${1:-all} name=${2:-}
+	local kind=${1:-short} name=${2:-} part began
 
 	case $kind in
 	-h | --help)
 		usage
 		exit 0
 		;;
-	quick | unit | sim | fuzz | mount | kernel | lint | all) ;;
+	quick | short | long | all | unit | sim | fuzz | mount | kernel | lint) ;;
 	*)
 		usage >&2
 		exit 2
 		;;
 	esac
-	if [[ ${COORDFS_THIRD:-} != @(|0|1|2|all) ]]; then
-		echo "COORDFS_THIRD must be 0, 1, 2 or all" >&2
-		exit 2
-	fi
-	if [ -n "${COORDFS_BUILD:-}" ]; then
-		builds=("$COORDFS_BUILD")
-	elif [ "$kind" = quick ]; then
-		# shellcheck disable=SC2046 # an empty result must give no argument
-		deps_install $(deps_compiler) "${DEPS_BUILD[@]}" || exit 1
-		make_builds gcc
-	else
-		# shellcheck disable=SC2046 # an empty result must give no argument
-		deps_install $(deps_compiler) $(deps_node) "${DEPS_BUILD[@]}" "${DEPS_TEST[@]}" || exit 1
-		if [ "$kind" = lint ] || [ "$kind" = kernel ]; then
-			make_builds gcc # lint needs it for clang-tidy
-		else
-			make_builds gcc asan
+	for part in ${kind/all/short long}; do
+		began=$SECONDS
+		prepare "$part"
+		if [ "$part" = kernel ] && [ "$failed" = 0 ]; then
+			run_kernel "$name"
+			return
 		fi
-	fi
-	if [ "$kind" = kernel ] && [ "$failed" = 0 ]; then
-		run_kernel "$name"
-		return
-	fi
-	use_system_python
-	run "$kind" "$name"
+		use_system_python
+		run "$part" "$name"
+		[[ $part != @(short|long) ]] || echo "the $part tests took $((SECONDS - began)) s"
+	done
 	[ "$skipped" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"
 	if [ "$skipped" != 0 ]; then

@@ -14,19 +14,23 @@ DEPS_BUILD=(
 	attr curl jq procps
 )
 
-# Also needed for the tests: the second compiler, sanitizers, linters, and programs that the tests run.
+# Also needed for the short tests: the fast linters, and programs that the tests run.
 DEPS_TEST=(
-	clang libclang-rt-14-dev clang-format clang-tidy shellcheck flake8 mypy eslint node-typescript man-db groff-base
+	clang-format flake8 man-db groff-base
 	util-linux python3 python3-jsonschema perl golang-go iproute2 iptables openssl
 	default-jdk-headless ruby php-cli gawk mawk
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker
 	dash zsh fish bash-completion busybox
-	chromium
-	stress-ng fio strace sqlite3 xfsprogs btrfs-progs lockfile-progs procmail liblockfile-bin
-	redis-server rsync
-	gnuplot-nox
-	qemu-system-x86 kmod xz-utils
-	build-essential dpkg-dev debhelper lintian mmdebstrap
+	stress-ng fio strace sqlite3 lockfile-progs procmail liblockfile-bin
+	redis-server rsync xxd xz-utils build-essential
+)
+
+# Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, and Debian's tools.
+DEPS_LONG=(
+	clang libclang-rt-14-dev clang-tidy shellcheck mypy eslint node-typescript
+	chromium xfsprogs btrfs-progs gnuplot-nox
+	qemu-system-x86 kmod
+	dpkg-dev debhelper lintian mmdebstrap
 )
 
 # For tests/mount/cluster/containers.sh only, if COORDFS_CONTAINERS asks for it: nobody should get a Docker engine
