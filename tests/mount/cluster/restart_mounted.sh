@@ -305,24 +305,29 @@ a_node_can_be_removed_meanwhile() {
 	exec 5<&- 6<&-
 }
 
-# An old member would ignore them, whichever member is asked.
-rules_are_refused() {
-	local i limit
-	for i in 1 3; do
-		for limit in --allow=read:cache/ --quota=1M; do
-			expect_status 125 ctl $i token --client --name ruled $limit 2>"$work/refusal"
-			grep "would not enforce rules" "$work/refusal"
-		done
-	done
-	expect_failure grep ruled <(ctl 3 token list)
+post() { curl -s -m $((30 * SLOW)) -w '%{http_code}\n' --unix-socket "$cluster/node$1/http.sock" "http://localhost$2" -d "$3"; } # MACHINE PATH BODY
+
+has_died() { [ "$(getfattr --only-values --absolute-names -n user.coordfs.died "$(queue "$1" "$2")")" = 1 ]; } # NODE QUEUE
+
+# nack_answers MACHINE FILTER: fails the last delivery of a job in a new queue, and asks to spare the job.
+nack_answers() {
+	local id name=spare$1
+	id=$(ctl "$1" --json queue push "$name" job | jq -er .id)
+	ctl "$1" queue set --max-deliveries 1 "$name"
+	answers 200 ".id == \"$id\"" post "$1" /queue/pop "{\"queue_name\":\"$name\",\"timeout\":$((10 * SLOW))}"
+	answers 200 "$2" post "$1" /queue/nack "{\"queue_name\":\"$name\",\"id\":\"$id\",\"spare\":\"always\"}"
 }
 
-# The old client c2 has a token without rules, and goes on.
-rules_are_for_new_clients() {
-	(umask 077 && ctl 3 --json token --client --name ruled --allow read:cache/ | jq -er .token >"$work/ruled")
-	expect_failure timeout $((10 * SLOW)) "$COORDFS_OLDER/coordd" --dir "$work/old" --connect "127.0.0.1:$port" \
-		--client-token "$work/ruled" 2>"$work/refusal"
-	grep "need a newer release" "$work/refusal"
+# The old member 3 would stop at a command that spares a job.
+jobs_are_not_spared() { # MACHINE
+	nack_answers "$1" '.spared == false'
+	wait_until 10 has_died 3 "spare$1"
+}
+
+# The old client c2 goes on.
+jobs_are_spared() { # MACHINE
+	nack_answers "$1" .spared
+	answers 200 '.deliveries == 2' post c2 /queue/pop "{\"queue_name\":\"spare$1\",\"timeout\":$((10 * SLOW))}"
 }
 
 # A new client works with old servers first, and an old client with new servers last.
@@ -334,22 +339,20 @@ upgrade_in_turn() {
 		replace "$i"
 		cmp "$BUILD/coordd" "/proc/$(node_pid "$i")/exe"
 		case $i in
-		c1 | 2) rules_are_refused ;;
-		3) rules_are_for_new_clients ;;
+		c1 | 2) jobs_are_not_spared "$i" ;;
+		3) jobs_are_spared "$i" ;;
 		esac
 		wait_until 20 has_worked_since "$(wc -l <"$work/stop.pushed")"
 	done
 }
 
-# 0.2.0 has the lease of an HTTP client in DIR/leases. The log has only the ttl with which the lock was taken.
+# The lease of an HTTP client stays as it was renewed, although the log has only the ttl with which the lock was taken.
 servers_and_clients_lose_no_lock_and_no_job() {
 	mc up --clients 2
 	answers 200 .granted acquire 1 upgraded c '"ttl":20'
 	answers 200 .ttl api 1 /lock/renew -d '{"client_id":"c","ttl":3000}'
 	under_load upgrade_in_turn 1 2 3 c1 c2
-	replace 1
 	answers 200 '.ttl == 3000 and .locks[0].lock_id == "upgraded"' api 1 /lock/renew -d '{"client_id":"c"}'
-	[ ! -e "$cluster/node1/leases" ]
 }
 
 if [ -n "${COORDFS_OLDER:-}" ]; then

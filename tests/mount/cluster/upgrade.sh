@@ -9,7 +9,7 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
 
-RELEASE=c66494af51806d9947bb72266638031c7d124292 # 0.2.0
+RELEASE=f4debc1399e8400735c81218340ffd9951c85beb # 0.3.0
 source=$(realpath -m "${COORDFS_BUILD:-build}/release-$RELEASE")
 
 # Builds without optimisation, to save time. Its folder has no .git, so git must not look for one above it.
