@@ -60,10 +60,6 @@ static void answer(const struct token_request *t, enum status st)
 	} else if (st == ST_EXISTS) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
 			"a client token has this name already: revoke it, or choose another name");
-	} else if (st == ST_TOO_OLD && rights_are_limited(&t->token.rights)) {
-		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
-			"a member runs an older release, which would not enforce rules and limits: "
-			"upgrade all members first");
 	} else if (st == ST_NOT_FOUND) {
 		api_refuse(t->request, MHD_HTTP_NOT_FOUND, status_name(st),
 			"no client token has this name: 'coordctl token list' has the names");

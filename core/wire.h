@@ -18,33 +18,31 @@
 /* Of commands and snapshots. A reader refuses a newer one. 2: locks by name, deadlocks.
  * 3: messages that are stored elsewhere. */
 #define WIRE_FORMAT 3u
-/* Of commands that releases without links cannot apply, and of snapshots of states that have seen
- * one. It is used only when all members can apply it: members_lacking(). Between nodes, the
- * format is still WIRE_FORMAT. */
+/* The formats below are of commands, and of snapshots of states that have seen such a command.
+ * Between nodes, the format is still WIRE_FORMAT. This one is of links. */
 #define WIRE_FORMAT_LINKS 4u
-/* Of pushes that exceed the queue's limits. The same releases can apply both. */
+/* Of pushes that exceed the queue's limits. */
 #define WIRE_FORMAT_LAST_LINES WIRE_FORMAT_LINKS
-/* Members that can apply it also speak TLS. */
-#define WIRE_FORMAT_TLS WIRE_FORMAT_LINKS
 /* Of opens that take over a session with all that it has (core/node/takeover.c). */
 #define WIRE_FORMAT_TAKEOVER 5u
 /* Of the sessions and tokens of client mounts, and of weight 0. */
 #define WIRE_FORMAT_CLIENTS 6u
 /* Of delayed and unique messages, backoff, pause, and ids that stay when a message moves. */
 #define WIRE_FORMAT_JOBS 6u
-/* Members that can apply it keep backlogs on disk. */
-#define WIRE_FORMAT_BACKLOG 6u
-/* Members of this format understand `more` in QueueWant and QueueGive. */
-#define WIRE_FORMAT_RUNS 6u
 /* Of steps of the cluster's clock. */
 #define WIRE_FORMAT_CLOCK 7u
 /* A QueueMove that skips lost messages. */
 #define WIRE_FORMAT_REPAIR 7u
-/* Of the reasons of failures, keys that are freed, and dead letters that a requeue keeps. Members
- * of this format also know the listings by due time and by public id. */
+/* Of the reasons of failures, keys that are freed, and dead letters that a requeue keeps. */
 #define WIRE_FORMAT_REASONS 7u
-/* Of tokens with limits. Members of this format enforce them. */
+/* Of tokens with limits. */
 #define WIRE_FORMAT_RIGHTS 7u
+/* The format of 0.3.0, the oldest release that may run beside this one. A later format is used only
+ * when all members can apply it: members_lacking(). */
+#define WIRE_FORMAT_OLDEST_PEER 7u
+/* The advice in each refusal of an earlier release. */
+#define WIRE_UPGRADE_ADVICE                                                                        \
+	"upgrade all machines to 0.3.0 first, or stop them all and start them with this release"
 /* Of failures that spare their message, and of requeues that end the delay of any retry. */
 #define WIRE_FORMAT_RETRIES 8u
 /* The newest format that this program reads. */

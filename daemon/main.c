@@ -18,6 +18,7 @@
 
 #include "include/coordfs/problem.h"
 #include "api/api.h"
+#include "core/wire.h"
 #include "daemon/net/client_token.h"
 #include "daemon/server/log.h"
 #include "daemon/disk/mount_record.h"
@@ -529,6 +530,15 @@ static void start_watchdog(struct daemon *d)
 	}
 }
 
+/* 0.2.0 asks with the format of 0.3.0, but only 0.2.0 has DIR/leases while it runs. */
+static bool is_predecessor_too_old(const struct options *o)
+{
+	char path[4096];
+
+	(void)snprintf(path, sizeof path, "%s/leases", o->server.dir);
+	return o->takes_over < TAKEOVER_FORMAT_OLDEST || access(path, F_OK) == 0;
+}
+
 /* The running process has read these files at its start. They may have changed since. */
 static bool can_take_over(struct daemon *d)
 {
@@ -546,9 +556,9 @@ static bool can_take_over(struct daemon *d)
 		(void)fprintf(stderr, "coordd: %s\n", err);
 		return false;
 	}
-	if (d->options.takes_over != 0 && d->options.takes_over < TAKEOVER_FORMAT_OLDEST) {
-		(void)fputs("coordd: no takeover from a release before 0.2.0: upgrade to 0.2.0 "
-			    "first, or stop all nodes and start them again\n",
+	if (d->options.takes_over != 0 && is_predecessor_too_old(&d->options)) {
+		(void)fputs("coordd: no takeover from a release before 0.3.0: " WIRE_UPGRADE_ADVICE
+			    "\n",
 			stderr);
 		return false;
 	}

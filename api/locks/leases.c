@@ -1,6 +1,6 @@
 /*
  * leases.c - keeps the leases of HTTP clients in the journal, and reads DIR/leases, where a
- * predecessor of 0.2.0 has kept them.
+ * killed process of 0.2.0 has left them.
  */
 #include "api/locks/leases.h"
 

@@ -14,16 +14,9 @@ struct moving {
 	struct queue_request base;
 	struct core_move move;
 	uint64_t found;
-	uint64_t dropped, kept; /* of these */
-	uint64_t ids[];         /* those of `move` */
+	uint64_t kept;  /* of these */
+	uint64_t ids[]; /* those of `move` */
 };
-
-static void add_if_any(struct json *j, const char *name, uint64_t count)
-{
-	if (count > 0) {
-		json_u64(j, name, count);
-	}
-}
 
 /* core_queue_fn */
 static void on_moved(void *arg, enum status st, uint64_t count)
@@ -38,7 +31,6 @@ static void on_moved(void *arg, enum status st, uint64_t count)
 		return;
 	}
 	m->found += count % CORE_MOVE_DROPPED;
-	m->dropped += count % CORE_MOVE_KEPT / CORE_MOVE_DROPPED;
 	m->kept += count / CORE_MOVE_KEPT;
 	if (m->move.n == 0 && count > 0) { /* all dead letters, or all lost messages */
 		e->op = core_queue_move(e->api->o.core, &m->move, on_moved, m);
@@ -46,8 +38,9 @@ static void on_moved(void *arg, enum status st, uint64_t count)
 	}
 	j = api_begin();
 	json_u64(&j, "count", m->found - m->kept);
-	add_if_any(&j, "dropped", m->dropped);
-	add_if_any(&j, "kept", m->kept);
+	if (m->kept > 0) {
+		json_u64(&j, "kept", m->kept);
+	}
 	if (st == ST_FULL) {
 		json_bool(&j, "full", true);
 	}

@@ -380,10 +380,7 @@ void api_queue_bury(struct api *a, struct http_request *r)
 		return;
 	}
 	set_reason(job, &f);
-	if (!core_pop_bury(a->o.core, job->pop)) {
-		api_refuse_status(r, ST_TOO_OLD);
-		return;
-	}
+	core_pop_bury(a->o.core, job->pop);
 	job_free(job);
 	answer_done(r, "buried");
 }

@@ -50,7 +50,8 @@ const struct raft_config *node_members(const struct node *n)
 	return n->o.client ? &n->link.members : raft_config(n->raft);
 }
 
-bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format)
+/* A learner that was never seen does not count: no older release can join by then. */
+static bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format)
 {
 	return (member->voter || state_member_uuid(n->state, member->id) != NULL) &&
 	       state_member_applies(n->state, member->id) < format;

@@ -175,9 +175,6 @@ uint64_t node_first_number(const struct node *n);
 void node_save(
 	const struct node *n, enum journal_kind kind, uint64_t id, const ProtobufCMessage *w);
 void node_unsave(const struct node *n, enum journal_kind kind, uint64_t id);
-/* Can the member not apply commands of this format, or has it not said yet that it can? A learner
- * that was never seen does not count: no older release can join by then. */
-bool member_lacks(const struct node *n, const struct raft_server *member, uint32_t format);
 /* Returns a member that cannot apply commands of this format, or has not said yet that it can; 0:
  * all can. */
 uint64_t members_lacking(const struct node *n, uint32_t format);

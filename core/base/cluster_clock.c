@@ -126,13 +126,6 @@ void cluster_clock_set(struct node *n, struct clock_reading reading, int64_t ste
 	save(n);
 }
 
-void cluster_clock_fall_back(struct node *n)
-{
-	if (n->clock.source == TIME_UNKNOWN) {
-		n->clock.source = TIME_OWN;
-	}
-}
-
 Wire__ClusterTime *cluster_clock_to_wire(const struct node *n, Wire__ClusterTime *ret_w)
 {
 	wire__cluster_time__init(ret_w);
@@ -165,8 +158,6 @@ void cluster_clock_ack(struct node *n, const Wire__KeepAliveAck *ack, uint64_t a
 
 	if (ack->time != NULL) {
 		cluster_clock_follow(n, ack->time, asked_ms);
-	} else {
-		cluster_clock_fall_back(n);
 	}
 	for (c->n_wrong = 0; c->n_wrong < ack->n_wrong_clocks; c->n_wrong++) {
 		const Wire__WrongClock *w = ack->wrong_clocks[c->n_wrong];

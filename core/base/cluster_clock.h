@@ -21,7 +21,6 @@ struct node;
 
 enum time_source {
 	TIME_UNKNOWN, /* no leader has answered: the machine's clock stands in; nothing expires */
-	TIME_OWN, /* the cluster has no clock, as it runs an older release: the machine's counts */
 	TIME_AGREED,
 };
 
@@ -65,8 +64,6 @@ int64_t cluster_clock_offset(const struct node *n);
 int64_t cluster_clock_wrong_ms(const struct node *n);
 
 void cluster_clock_set(struct node *n, struct clock_reading reading, int64_t stepped_ms);
-/* The leader has no time to give. A node that has the cluster's time keeps it. */
-void cluster_clock_fall_back(struct node *n);
 /* Returns `ret_w`, or NULL if this node does not have the cluster's time. */
 Wire__ClusterTime *cluster_clock_to_wire(const struct node *n, Wire__ClusterTime *ret_w);
 /* Set this copy by another one, which was read between `asked_ms` and now. */

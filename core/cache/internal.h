@@ -335,7 +335,6 @@ struct caches {
 	struct cache_client *unlisted; /* utlist: those whose lists are expected */
 	uint64_t asked_ms;             /* when the others were last asked */
 	uint32_t ask_ms;               /* when they are asked again, after that */
-	uint64_t lacks_ms; /* do not log before this time that a member does not know links */
 	struct cache_counters counters;
 };
 

@@ -26,7 +26,6 @@
 #include "core/store/store.h"
 
 /* Shortest time between two log lines about refused links; arbitrary. */
-#define LACKS_EVERY_MS 10000
 
 static void wait_on(struct node *n, struct core_cache_op *op, uint64_t key)
 {
@@ -604,22 +603,6 @@ static struct core_cache_op *refuse(struct node *n, enum status st, core_cache_f
 	return op;
 }
 
-/* Do all members know links? An older release would stop at such a command. */
-static bool knows_links(struct node *n)
-{
-	uint64_t lacks = members_lacking(n, WIRE_FORMAT_LINKS);
-
-	if (lacks != 0 && n->now_ms >= n->caches->lacks_ms) {
-		n->caches->lacks_ms = n->now_ms + LACKS_EVERY_MS;
-		TRACE(&n->o.raft.trace, TRACE_WARN, "cache.no_links",
-			"member=%" PRIu64
-			" text=\"links and exchanges of names in cache/ are refused "
-			"until this member runs a release that knows them\"",
-			lacks);
-	}
-	return lacks == 0;
-}
-
 struct core_cache_op *core_cache_create(
 	struct core *c, const struct core_cache_create *req, core_cache_fn *done, void *arg)
 {
@@ -633,9 +616,6 @@ struct core_cache_op *core_cache_create(
 		return refuse(n, ST_DENIED, done, arg);
 	}
 	if (req->symlink.len > 0) {
-		if (!knows_links(n)) {
-			return refuse(n, ST_TOO_OLD, done, arg);
-		}
 		w.symlink = wire_name(req->symlink.bytes, req->symlink.len);
 		command.format = WIRE_FORMAT_LINKS;
 	}
@@ -691,9 +671,6 @@ struct core_cache_op *core_cache_link(struct core *c, uint64_t file, uint64_t di
 	if (!value_name_is_valid(name)) {
 		return refuse(n, ST_DENIED, done, arg);
 	}
-	if (!knows_links(n)) {
-		return refuse(n, ST_TOO_OLD, done, arg);
-	}
 	w.file = file;
 	w.dir = dir;
 	w.name = wire_name(name.bytes, name.len);
@@ -742,9 +719,6 @@ struct core_cache_op *core_cache_rename(
 		return refuse(
 			n, value_name_is_valid(req->from) ? ST_DENIED : ST_NOT_FOUND, done, arg);
 	}
-	if (req->exchange && !knows_links(n)) {
-		return refuse(n, ST_TOO_OLD, done, arg);
-	}
 	w.from_dir = req->from_dir;
 	w.from = wire_name(req->from.bytes, req->from.len);
 	w.to_dir = req->to_dir;
@@ -771,8 +745,7 @@ struct core_cache_op *core_cache_set_attr(struct core *c, uint64_t dir, unsigned
 	value_attr_to_wire(attr, &to);
 	to.ctime_ns = n->unix_ms * 1000000;
 	w.file = dir;
-	w.set = members_lacking(n, WIRE_FORMAT_LINKS) != 0 ? set & ~(unsigned)CORE_CACHE_SET_ATIME
-							   : set;
+	w.set = set;
 	w.attr = &to;
 	return change_names(n, WIRE_COMMAND(VALUE_SET_ATTR, value_set_attr, &w), done, arg);
 }

@@ -284,7 +284,6 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 	const struct core_cache_change *change)
 {
 	uint64_t last = MAX(im->is.revision, value_version(v));
-	unsigned set = change->set;
 
 	im->is.revision = MAX(last + 1, state_index(n->state) << VALUE_VERSION_SHIFT);
 	if (changes_bytes(change)) {
@@ -296,10 +295,7 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 	if (change->clears_setid) {
 		im->is.attr.mode = without_setid(im->is.attr.mode);
 	}
-	if ((set & CORE_CACHE_SET_ATIME) != 0 && members_lacking(n, WIRE_FORMAT_LINKS) != 0) {
-		set &= ~(unsigned)CORE_CACHE_SET_ATIME;
-	}
-	core_cache_attr_set(&im->is.attr, set, &change->attr);
+	core_cache_attr_set(&im->is.attr, change->set, &change->attr);
 	value_attr_changed(&im->is.attr, n->unix_ms);
 	image_count_change(n, im);
 	image_changed(n, im);

@@ -54,12 +54,12 @@ static struct backlog *backlog_of(const struct node *n)
 static void begin(struct node *n)
 {
 	struct compaction *c = &n->own->compaction;
-	const bool refers = n->own->disk_queues.usable && backlog_usage(backlog_of(n)).bytes > 0;
+	const bool refers = backlog_usage(backlog_of(n)).bytes > 0;
 	uint8_t *config;
 	size_t config_len;
 	uint64_t index;
 
-	if (refers && members_lacking(n, WIRE_FORMAT_REPAIR) == 0) {
+	if (refers) {
 		damage_let_travel(backlog_of(n));
 	}
 	if (backlog_of(n) != NULL) {
@@ -171,11 +171,10 @@ static uint64_t put_off_bytes(const struct node *n)
 static bool helps_backlog(const struct node *n)
 {
 	const struct backlog_usage usage = backlog_usage(backlog_of(n));
-	const bool usable = n->own->disk_queues.usable;
-	const bool shrinks = n->own->compaction.unreferring && usable &&
-			     usage.unsaved >= 2 * n->o.snapshot_log_bytes;
-	const bool saves_room = (usable && usage.wasteful) ||
-				disk_queues_need_room(n, MAX(usage.idle_bytes, usage.left_bytes));
+	const bool shrinks =
+		n->own->compaction.unreferring && usage.unsaved >= 2 * n->o.snapshot_log_bytes;
+	const bool saves_room =
+		usage.wasteful || disk_queues_need_room(n, MAX(usage.idle_bytes, usage.left_bytes));
 
 	return usage.idle_bytes >= n->o.snapshot_log_bytes || shrinks || usage.unrepaired ||
 	       (saves_room && n->now_ms >= n->own->compaction.rest_ms);

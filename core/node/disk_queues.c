@@ -37,11 +37,9 @@ void disk_queues_init(struct node *n, const struct node_start *start)
 void disk_queues_started(struct node *n)
 {
 	struct disk_queues *d = &n->own->disk_queues;
-	struct backlog_usage usage = backlog_usage(d->backlog);
 
 	if (d->backlog != NULL) {
 		backlog_started(d->backlog, state_index(n->state));
-		d->usable = usage.bytes > usage.unsaved; /* the snapshot refers to files */
 	}
 }
 
@@ -116,8 +114,6 @@ static void tell_clients(struct node *n)
 	}
 }
 
-/* While a member is of an older release, this node may go back to that release, and the member has
- * all messages in memory. */
 void disk_queues_turn(struct node *n)
 {
 	struct disk_queues *d = &n->own->disk_queues;
@@ -134,9 +130,8 @@ void disk_queues_turn(struct node *n)
 		backlog_retry(d->backlog);
 	}
 	backlog_trim(d->backlog);
-	d->usable = d->usable || members_lacking(n, WIRE_FORMAT_BACKLOG) == 0;
 	usage = backlog_usage(d->backlog);
-	n->disk_quota.bytes = d->usable && n->o.quota_follows_disk ? usage.bytes : 0;
+	n->disk_quota.bytes = n->o.quota_follows_disk ? usage.bytes : 0;
 	n->disk_quota.full = usage.refused || n->disk_quota.bytes > n->disk_quota.room;
 	tell_clients(n);
 }

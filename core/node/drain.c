@@ -46,10 +46,6 @@ const char *node_drain_obstacle(struct node *n, bool stopped)
 	if (n->lease.end_ms < n->now_ms + n->o.ttl_ms * 2 / 3) { /* the new process needs time */
 		return "the cluster does not answer";
 	}
-	if (members_lacking(n, WIRE_FORMAT_TAKEOVER) != 0) {
-		return "a member of the cluster runs an older release, which cannot take part in "
-		       "it";
-	}
 	if (node_leads_others(n)) {
 		return "no other node takes over the leadership";
 	}

@@ -44,6 +44,7 @@ struct lease_own {
 	struct orphan *orphans;   /* owned; claims dropped by the resume that is being applied */
 	uint64_t warned_until_ms; /* former holders were warned, and have until then to end; 0: not
 				     warned yet */
+	uint64_t older_session;   /* of an earlier release: the last one that the log has named */
 	uint64_t warned_index;    /* state_index() at the warning */
 };
 
@@ -120,7 +121,6 @@ struct compaction {
 
 struct disk_queues {
 	struct backlog *backlog; /* owned; NULL: messages stay in memory */
-	bool usable;             /* snapshots may refer to chunk files */
 	uint64_t retry_ms;       /* no backlog_retry() before this time */
 	uint64_t freed_index;    /* of the newest snapshot at that retry */
 	uint64_t reserved_bytes; /* for the next snapshot */
@@ -240,9 +240,8 @@ struct node_own {
 				     request */
 	struct contact *contacts; /* utlist; owned */
 	struct raft_config streams; /* the configuration that streams were last kept for */
-	bool says_again; /* announce again which formats this node can apply: members_upgraded() */
-	uint64_t disowned;    /* the incarnation that has asked for weight 0 */
-	bool member_seen;     /* this node has been a member */
+	bool says_again;  /* announce again which formats this node can apply: members_upgraded() */
+	bool member_seen; /* this node has been a member */
 	struct owner *owners; /* uthash by id; owned */
 	uint64_t said_ms;     /* when our own address was last told */
 	struct health health;
@@ -393,8 +392,6 @@ void health_peer_up(struct node *n, uint64_t peer);
 /* view.c */
 /* Build the ring anew: sessions have begun or ended. */
 void view_changed(struct node *n);
-/* Give up this node's share of the ring, if it wants none. */
-void view_tick(struct node *n);
 
 /* denied.c */
 /* Report a refusal here and on all members. A client reports its own to its server. */

@@ -185,8 +185,7 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 		return rc;
 	}
 	if (is.moves) {
-		amended = state_amend_move(
-			n->state, command, members_lacking(n, WIRE_FORMAT_REPAIR) == 0);
+		amended = state_amend_move(n->state, command);
 		command = amended.data != NULL ? &amended : command;
 	}
 	restamped = timekeeper_restamp(n, command, is.time);

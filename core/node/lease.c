@@ -219,6 +219,32 @@ void lease_set_now(struct node *n)
 	}
 }
 
+/* A release before 0.3.0 has no channel to this node, but may have one to a node of 0.3.0, and
+ * would stop at this node's commands. Its session also outlives a stop of all nodes, by one TTL. */
+static bool meets_older_member(struct node *n)
+{
+	if (state_format(n->state) >= WIRE_FORMAT_OLDEST_PEER) {
+		return false;
+	}
+	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
+		if (s->client || s->node == n->o.raft.id ||
+			state_member_applies(n->state, s->node) >= WIRE_FORMAT_OLDEST_PEER) {
+			continue;
+		}
+		if (n->lease.own->older_session != s->id) {
+			n->lease.own->older_session = s->id;
+			TRACE(&n->o.raft.trace, TRACE_WARN, "session.older_member",
+				"member=%" PRIu64
+				" text=\"this node waits until the session of that "
+				"member has ended, as its release is older than 0.3.0. If it still "
+				"runs, " WIRE_UPGRADE_ADVICE "\"",
+				s->node);
+		}
+		return true;
+	}
+	return false;
+}
+
 static void send_open(struct node *n)
 {
 	struct lease *l = &n->lease;
@@ -226,7 +252,7 @@ static void send_open(struct node *n)
 	Wire__SessionOpen open = WIRE__SESSION_OPEN__INIT;
 	const struct session *live = state_session_of_node(n->state, n->o.raft.id);
 
-	if (!takeover_may_open(n)) {
+	if (meets_older_member(n) || !takeover_may_open(n)) {
 		return;
 	}
 	if (l->own->nonce == 0) {
@@ -239,7 +265,7 @@ static void send_open(struct node *n)
 	open.resume = l->own->resume;
 	open.weight = n->o.weight;
 	open.client = n->o.client;
-	open.owns_nothing = n->o.weight == 0 && members_lacking(n, WIRE_FORMAT_CLIENTS) == 0;
+	open.owns_nothing = n->o.weight == 0;
 	open.host = (char *)(uintptr_t)n->o.host; /* packing only reads it */
 	open.replaces = l->predecessor = live == NULL ? 0 : live->incarnation;
 	open.uuid.data = n->o.uuid;

@@ -159,23 +159,6 @@ static void make_change(struct node *n, struct member_request *r)
 	r->term = raft_term(n->raft);
 }
 
-/* Older releases drop this request, and what it has changed. A node that was never seen does not
- * count: it was just added, and may be what is to be demoted. */
-static bool can_demote(const struct node *n)
-{
-	const struct raft_config *config = raft_config(n->raft);
-
-	for (size_t i = 0; i < config->n; i++) {
-		uint64_t id = config->servers[i].id;
-
-		if (state_member_uuid(n->state, id) != NULL &&
-			state_member_applies(n->state, id) < WIRE_FORMAT_TLS) {
-			return false;
-		}
-	}
-	return true;
-}
-
 static void ask_leader(struct node *n, struct member_request *r, uint64_t leader)
 {
 	Wire__MemberChange m = WIRE__MEMBER_CHANGE__INIT;
@@ -195,8 +178,6 @@ static void advance(struct node *n, struct member_request *r)
 
 	if (n->now_ms >= r->deadline_ms) {
 		answer(n, r, ETIMEDOUT, explain(ETIMEDOUT));
-	} else if (r->change == RAFT_DEMOTE && !can_demote(n)) {
-		answer(n, r, EPROTO, "first upgrade all nodes to this release");
 	} else if (node_leads(n) ||
 		   (NODE_PLANTED(PLANT_CONFIG_UNREADY) && raft_role(n->raft) == RAFT_LEADER)) {
 		/* A change of a former term that is not answered by now has been lost. */

@@ -239,7 +239,6 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 		break;
 	case WIRE__FRAME__BODY_CONTACT:
 		contacts_frame(n, from, f->contact);
-		timekeeper_contact_frame(n, from, f->contact);
 		break;
 	case WIRE__FRAME__BODY_HEALTH:
 		health_frame(n, from, f->health);
@@ -519,7 +518,6 @@ void node_tick(struct node *n)
 		members_tick(n);
 		contacts_tick(n);
 		clients_tick(n);
-		view_tick(n);
 		reach_tick(n);
 		snapshot_fetch_tick(n);
 		scrub_tick(n);

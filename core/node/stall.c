@@ -125,8 +125,7 @@ static bool may_salvage(const struct node *n)
 	const uint64_t wait_ms = node_lives(n) ? n->o.ttl_ms / WAIT_PARTS : n->o.ttl_ms;
 
 	return n->o.salvage && s->salvager == 0 && s->verdict.state == DAMAGE_LOST &&
-	       s->verdict.ahead == 0 && n->now_ms >= n->damage.stalled_ms + wait_ms &&
-	       members_lacking(n, WIRE_FORMAT_REPAIR) == 0;
+	       s->verdict.ahead == 0 && n->now_ms >= n->damage.stalled_ms + wait_ms;
 }
 
 static void propose_salvage(struct node *n)

@@ -281,8 +281,6 @@ bool takeover_may_open(struct node *n)
 		fail(n, "other-directory", false); /* at the same path */
 	} else if (node_is_lost(n)) {
 		fail(n, "holders-were-told", false); /* by the guard */
-	} else if (members_lacking(n, WIRE_FORMAT_TAKEOVER) != 0) {
-		fail(n, "older-member", true);
 	} else if (t->unusable) {
 		fail(n, "journal-unusable", true);
 	}

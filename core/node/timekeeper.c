@@ -50,13 +50,12 @@ static void forget(struct node *n, struct member_clock *m)
 
 static bool counts(const struct node *n, const struct member_clock *m)
 {
-	return !m->is_mute && m->answered && n->now_ms < m->heard_ms + ANSWER_COUNTS_MS;
+	return m->answered && n->now_ms < m->heard_ms + ANSWER_COUNTS_MS;
 }
 
 struct poll {
 	struct clock_reading clocks[RAFT_SERVERS_MAX]; /* the earliest is first */
 	size_t n;
-	size_t mute;
 	size_t voters;
 };
 
@@ -85,7 +84,7 @@ static void poll_voters(const struct node *n, struct poll *ret_poll)
 {
 	const struct raft_config *config = node_members(n);
 
-	ret_poll->n = ret_poll->mute = ret_poll->voters = 0;
+	ret_poll->n = ret_poll->voters = 0;
 	for (const struct raft_server *s = config->servers; s < config->servers + config->n; s++) {
 		const struct member_clock *m = find(n, s->id);
 
@@ -95,8 +94,6 @@ static void poll_voters(const struct node *n, struct poll *ret_poll)
 		ret_poll->voters++;
 		if (s->id == n->o.raft.id) {
 			poll_add(ret_poll, (struct clock_reading){cluster_clock_wall_offset(n), 0});
-		} else if (m != NULL && m->is_mute) {
-			ret_poll->mute++;
 		} else if (m != NULL && counts(n, m)) {
 			poll_add(ret_poll, reading_of(n, m));
 		}
@@ -112,16 +109,7 @@ static size_t majority_of(const struct poll *p)
 
 static bool may_step(const struct node *n)
 {
-	return members_lacking(n, WIRE_FORMAT_CLOCK) == 0 && !NODE_PLANTED(PLANT_CLOCK_STEP_COUNTS);
-}
-
-/* A voter that has just joined, or was just upgraded, answers probes before the log knows its
- * format. */
-static bool may_step_soon(const struct node *n)
-{
-	const struct member_clock *m = find(n, members_lacking(n, WIRE_FORMAT_CLOCK));
-
-	return m != NULL && counts(n, m);
+	return !NODE_PLANTED(PLANT_CLOCK_STEP_COUNTS);
 }
 
 /* Every command has the sum of the steps, but an idle cluster has no commands. */
@@ -164,7 +152,7 @@ static void steer(struct node *n, const struct poll *p)
 	if ((uint64_t)imaxabs(best.offset_ms - offset) <=
 		CLOCK_STEP_MS + cluster_clock_error_ms(n)) {
 		cluster_clock_set(n, best, n->clock.stepped_ms);
-	} else if (!may_step_soon(n)) {
+	} else {
 		step(n, best, n->clock.stepped_ms, best.offset_ms - offset);
 	}
 }
@@ -181,9 +169,7 @@ static bool has_two_medians(const struct poll *p)
 static void start_clock(struct node *n, const struct poll *p)
 {
 	const struct log_time last = state_time(n->state);
-	/* With TIME_OWN, the last command may have the time of any machine. */
-	const int64_t least =
-		(int64_t)((n->clock.source == TIME_OWN ? 0 : last.unix_ms) - n->now_ms);
+	const int64_t least = (int64_t)(last.unix_ms - n->now_ms);
 	const struct clock_reading early = p->clocks[(p->n - 1) / 2], late = p->clocks[p->n / 2];
 	const struct clock_reading best = early.offset_ms < least - CLOCK_STEP_MS ? late : early;
 
@@ -191,7 +177,9 @@ static void start_clock(struct node *n, const struct poll *p)
 		n->now_ms < n->own->leader.since_ms + n->o.raft.election_timeout_ms) {
 		return;
 	}
-	if (best.offset_ms < least - CLOCK_STEP_MS && may_step(n)) {
+	/* In a log that a release before 0.3.0 has left, a command has the time of any machine. */
+	if (best.offset_ms < least - CLOCK_STEP_MS && may_step(n) &&
+		members_lacking(n, WIRE_FORMAT_CLOCK) == 0) {
 		step(n, best, last.stepped_ms, best.offset_ms - least);
 	} else {
 		cluster_clock_set(n, best, last.stepped_ms);
@@ -207,15 +195,13 @@ static void decide(struct node *n)
 		return;
 	}
 	poll_voters(n, &p);
-	if (p.n + p.mute < majority_of(&p)) {
+	if (p.n < majority_of(&p)) {
 		return;
 	}
-	if (p.n >= majority_of(&p) && n->clock.source == TIME_AGREED) {
+	if (cluster_clock_is_known(n)) {
 		steer(n, &p);
-	} else if (p.n >= majority_of(&p) && (p.mute == 0 || !has_two_medians(&p))) {
-		start_clock(n, &p);
 	} else {
-		cluster_clock_fall_back(n); /* until more voters are upgraded */
+		start_clock(n, &p);
 	}
 	t->settled = cluster_clock_is_known(n);
 }
@@ -262,7 +248,6 @@ void timekeeper_answer_frame(struct node *n, uint64_t from, const Wire__ClockAns
 		(m->answered && w->asked_ms < m->asked_ms)) {
 		return;
 	}
-	m->is_mute = false;
 	m->answered = true;
 	m->unix_ms = w->wall_ms;
 	m->asked_ms = w->asked_ms;
@@ -271,15 +256,6 @@ void timekeeper_answer_frame(struct node *n, uint64_t from, const Wire__ClockAns
 		cluster_clock_follow(n, w->time, w->asked_ms);
 	}
 	decide(n);
-}
-
-void timekeeper_contact_frame(struct node *n, uint64_t from, const Wire__Contact *w)
-{
-	struct member_clock *m = know(n, from);
-
-	if (m != NULL) {
-		m->is_mute = !w->answers_probes;
-	}
 }
 
 /* --- wrong clocks ----------------------------------------------------------------------------- */

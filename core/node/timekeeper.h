@@ -15,7 +15,6 @@
 /* The wall clock of another member. */
 struct member_clock {
 	uint64_t id;
-	bool is_mute;     /* the member runs a release that answers no probes */
 	bool answered;    /* in this term */
 	uint64_t unix_ms; /* the clock showed this at some moment between the next two */
 	uint64_t asked_ms;
@@ -36,7 +35,6 @@ void timekeeper_tick(struct node *n);
 bool timekeeper_is_settled(const struct node *n);
 void timekeeper_probe_frame(struct node *n, uint64_t from, const Wire__ClockProbe *w);
 void timekeeper_answer_frame(struct node *n, uint64_t from, const Wire__ClockAnswer *w);
-void timekeeper_contact_frame(struct node *n, uint64_t from, const Wire__Contact *w);
 /* A keep-alive says how wrong the wall clock of this session's machine is; 0: it is right. */
 void timekeeper_note_wrong(struct node *n, const struct session *s, int64_t ahead_ms);
 /* If the command has another time than the leader, returns a copy with the leader's, which the

@@ -60,9 +60,6 @@ static enum status propose(
 	if (n->stopping || !node_lives(n) || !cluster_clock_is_known(n)) {
 		return n->stopping ? ST_SHUTDOWN : ST_LOST;
 	}
-	if (members_lacking(n, format) != 0) {
-		return ST_TOO_OLD;
-	}
 	command->format = format;
 	packed = xmalloc(wire__command__get_packed_size(command));
 	change = xmalloc(sizeof *change);

@@ -34,17 +34,3 @@ void view_changed(struct node *n)
 	ring_build(&n->ring, nodes, count);
 	free(nodes);
 }
-
-/* The session has opened with weight 1 if a member could not apply weight 0 then. */
-void view_tick(struct node *n)
-{
-	Wire__SessionOwnsNothing w = WIRE__SESSION_OWNS_NOTHING__INIT;
-	Wire__Command *command = WIRE_COMMAND(SESSION_OWNS_NOTHING, session_owns_nothing, &w);
-
-	if (n->o.weight == 0 && node_lives(n) && n->own->disowned != n->lease.incarnation &&
-		members_lacking(n, WIRE_FORMAT_CLIENTS) == 0) {
-		n->own->disowned = n->lease.incarnation;
-		command->format = WIRE_FORMAT_CLIENTS;
-		(void)submit_command(n, command, NULL); /* nobody waits for it */
-	}
-}

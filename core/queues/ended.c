@@ -34,14 +34,11 @@ static void submit(struct node *n, const struct owned_queue *o, struct failures 
 	Wire__Command *command = WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w);
 
 	for (size_t i = 0, at = 0; i < f->n; at += f->reasons[i++].len) {
-		command->format = MAX(command->format, failure_format(n, o->queue, f->attempts[i]));
 		f->reasons[i].data = f->text.data + at;
 	}
-	if (members_lacking(n, WIRE_FORMAT_REASONS) == 0) {
-		command->format = WIRE_FORMAT_REASONS;
-		w.reasons = f->reasons;
-		w.n_reasons = f->n;
-	}
+	command->format = WIRE_FORMAT_REASONS;
+	w.reasons = f->reasons;
+	w.n_reasons = f->n;
 	w.queue = o->queue;
 	w.epoch = state_epoch(n->state);
 	w.ids = f->ids;

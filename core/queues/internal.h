@@ -425,10 +425,6 @@ bool pop_message(const struct node *n, const struct core_pop *p, struct message 
 void pops_removed(struct node *n, const struct queue_event *e);
 void pop_free(struct node *n, struct core_pop *p);
 
-/* The format for a command that reports this failure: a dead letter keeps its public id only in a
- * state of WIRE_FORMAT_JOBS. */
-uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt);
-
 struct pop_wire {
 	Wire__SavedPop pop;
 	Wire__SavedLease lease;

@@ -155,23 +155,6 @@ static void begin(struct node *n, struct core_look *look)
 	page_fini(&page);
 }
 
-/* A server of an older release would close the link. Returns false if the look has failed. */
-static bool fit_older_server(const struct node *n, struct core_look *look)
-{
-	const struct queue *q = state_queue_of_serial(n->state, look->listing.queue);
-
-	if (look->listing.start == CORE_LIST_PUBLIC_IDS) {
-		look->status = ST_TOO_OLD;
-		return false;
-	}
-	if (look->listing.start == CORE_LIST_BY_DUE) {
-		look->listing.start = CORE_LIST_AFTER_PUBLIC_ID;
-		look->listing.queue = q != NULL && q->delayed != NULL ? q->delayed->serial : 0;
-		look->listing.until = UINT64_MAX;
-	}
-	return true;
-}
-
 struct core_look *core_queue_look(
 	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg)
 {
@@ -186,10 +169,6 @@ struct core_look *core_queue_look(
 	look->listing = *listing;
 	if (!core_may_queue(c, VERB_READ, listing->queue)) {
 		look->status = ST_FORBIDDEN;
-		return look;
-	}
-	if (n->o.client && members_lacking(n, WIRE_FORMAT_REASONS) != 0 &&
-		!fit_older_server(n, look)) {
 		return look;
 	}
 	look->request = n->o.client ? ++n->queues->last_look : 0;

@@ -18,8 +18,7 @@
  * A push without messages waits for room without asking the log first.
  *
  * The last line of a closed file does not wait for room: if the log refuses it, it is submitted
- * once more with leave to exceed the limits. Older releases would refuse it again, and their state
- * would differ: while the cluster has such a member, the line waits like other pushes.
+ * once more with leave to exceed the limits.
  *
  * While many bytes are on their way into the log, a push waits (THROTTLED), so that commands for
  * locks pass it.
@@ -388,8 +387,7 @@ static struct core_queue_op *op_new(
 
 static bool may_exceed(const struct node *n, const struct core_queue_op *op, enum status st)
 {
-	return op->last && (st == ST_FULL || st == ST_NO_SPACE) && !n->stopping &&
-	       members_lacking(n, WIRE_FORMAT_LAST_LINES) == 0;
+	return op->last && (st == ST_FULL || st == ST_NO_SPACE) && !n->stopping;
 }
 
 static void decided(struct node *n, void *arg, const struct command *c)
@@ -677,9 +675,6 @@ struct core_queue_op *core_queue_push(
 		if (push->key.len > CORE_KEY_MAX || (push->key.len > 0 && push->n > 1)) {
 			return refuse(n, ST_DENIED, done, arg);
 		}
-		if (members_lacking(n, WIRE_FORMAT_JOBS) != 0) {
-			return refuse(n, ST_TOO_OLD, done, arg);
-		}
 		command->format = WIRE_FORMAT_JOBS;
 	}
 	stores = push->n > 0 && store_takes(n, push->n, push_bytes(push));
@@ -723,19 +718,13 @@ struct core_queue_op *core_queue_create(struct core *c, struct core_name name,
 		op_new(node_of_core(c), WIRE_COMMAND(QUEUE_CREATE, queue_create, &w), done, arg));
 }
 
-/* Older members would not compare the number. */
-static uint64_t only(struct core *c, uint64_t queue)
-{
-	return members_lacking(node_of_core(c), WIRE_FORMAT_TAKEOVER) == 0 ? queue : 0;
-}
-
 struct core_queue_op *core_queue_remove(
 	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg)
 {
 	Wire__QueueRemove w = WIRE__QUEUE_REMOVE__INIT;
 
 	w.name = wire_name(name.bytes, name.len);
-	w.queue = only(c, queue);
+	w.queue = queue;
 	return impatient(node_of_core(c),
 		op_new(node_of_core(c), WIRE_COMMAND(QUEUE_REMOVE, queue_remove, &w), done, arg));
 }
@@ -746,7 +735,7 @@ struct core_queue_op *core_queue_rename(struct core *c, struct core_name name, u
 	Wire__QueueRename w = WIRE__QUEUE_RENAME__INIT;
 
 	w.name = wire_name(name.bytes, name.len);
-	w.queue = only(c, queue);
+	w.queue = queue;
 	w.to = wire_name(to.bytes, to.len);
 	return impatient(node_of_core(c),
 		op_new(node_of_core(c), WIRE_COMMAND(QUEUE_RENAME, queue_rename, &w), done, arg));
@@ -770,11 +759,10 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	Wire__QueueSetAttr w = WIRE__QUEUE_SET_ATTR__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_SET_ATTR, queue_set_attr, &w);
 
-	if (format_of(mask) != 0) {
-		if (members_lacking(node_of_core(c), format_of(mask)) != 0) {
-			return refuse(node_of_core(c), ST_TOO_OLD, done, arg);
-		}
-		command->format = format_of(mask);
+	command->format = format_of(mask);
+	if (command->format > WIRE_FORMAT_OLDEST_PEER &&
+		members_lacking(node_of_core(c), command->format) != 0) {
+		return refuse(node_of_core(c), ST_TOO_OLD, done, arg);
 	}
 	w.queue = queue;
 	w.mask = mask;
@@ -796,10 +784,7 @@ struct core_queue_op *core_queue_move(
 		return refuse(n, ST_TOO_BIG, done, arg);
 	}
 	command->format = move->skip ? WIRE_FORMAT_REPAIR : WIRE_FORMAT_JOBS;
-	if (members_lacking(n, command->format) != 0) {
-		return refuse(n, ST_TOO_OLD, done, arg);
-	}
-	if (move->requeue && members_lacking(n, WIRE_FORMAT_REASONS) == 0) {
+	if (move->requeue) {
 		command->format = WIRE_FORMAT_REASONS;
 		w.keep = true;
 	}

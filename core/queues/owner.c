@@ -93,8 +93,7 @@ static bool takes_runs(const struct node *n, uint64_t node)
 {
 	const struct view_peer *peer = sync_peer(n, node);
 
-	return (peer == NULL || peer->client_session == 0) &&
-	       members_lacking(n, WIRE_FORMAT_RUNS) == 0;
+	return peer == NULL || peer->client_session == 0;
 }
 
 static void run_add(struct node *n, struct run *run, const struct delivery *d)
@@ -511,7 +510,7 @@ static bool may_be_on_its_way(
 	const struct view_peer *peer = d != NULL ? sync_peer(n, d->key.node) : NULL;
 
 	return peer != NULL && peer->client_session != 0 && peer->serial != 0 && !peer->unsure &&
-	       d->state == DELIVERY_FLIES && held->tells_asked && held->asked_ms <= d->sent_ms;
+	       d->state == DELIVERY_FLIES && held->asked_ms <= d->sent_ms;
 }
 
 void owner_listed(

@@ -487,12 +487,14 @@ void core_pop_leave(struct core *c, struct core_pop *p)
 	}
 }
 
-uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt)
+/* The format for a command that reports this failure: a dead letter keeps its public id only in a
+ * state of WIRE_FORMAT_JOBS. */
+static uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt)
 {
 	const struct queue *q = state_queue_of_serial(n->state, queue);
 	bool dies = q != NULL && q->attr.max_deliveries != 0 && attempt >= q->attr.max_deliveries;
 
-	return dies && members_lacking(n, WIRE_FORMAT_JOBS) == 0 ? WIRE_FORMAT_JOBS : WIRE_FORMAT;
+	return dies ? WIRE_FORMAT_JOBS : WIRE_FORMAT;
 }
 
 /* End the pop by a command that says that its delivery has failed. */
@@ -504,7 +506,7 @@ static void fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 	struct core_pop *ends = NULL;
 
 	command->format = p->buried ? WIRE_FORMAT_JOBS : failure_format(n, p->queue, p->attempt);
-	if (reason.len > 0 && members_lacking(n, WIRE_FORMAT_REASONS) == 0) {
+	if (reason.len > 0) {
 		command->format = WIRE_FORMAT_REASONS;
 		w.reasons = &reason;
 		w.n_reasons = 1;
@@ -550,14 +552,10 @@ bool core_pop_spare(struct core *c, struct core_pop *p, bool always)
 	return p->spared;
 }
 
-bool core_pop_bury(struct core *c, struct core_pop *p)
+void core_pop_bury(struct core *c, struct core_pop *p)
 {
-	if (members_lacking(node_of_core(c), WIRE_FORMAT_JOBS) != 0) {
-		return false;
-	}
 	p->buried = true;
 	core_pop_fail(c, p, 0);
-	return true;
 }
 
 void core_pop_return(struct core *c, struct core_pop *p)
@@ -788,8 +786,7 @@ static struct core_pop *send_want(struct node *n, struct core_pop *p)
 	Wire__QueueWorker worker;
 
 	begin_want(n, p);
-	while (wants_the_same(p, next) && w.more < WIRE_RUN_MAX &&
-		(w.more > 0 || members_lacking(n, WIRE_FORMAT_RUNS) == 0)) {
+	while (wants_the_same(p, next) && w.more < WIRE_RUN_MAX) {
 		struct core_pop *same = next;
 
 		next = same->work_next;

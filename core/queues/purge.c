@@ -47,8 +47,7 @@ static void report(const struct core_purge *p, bool complete)
 	w.queue = p->queue;
 	w.purged = &purged;
 	command->format = WIRE_FORMAT_JOBS;
-	if ((complete || purged.messages > 0) && node_lives(p->node) &&
-		members_lacking(p->node, command->format) == 0) {
+	if ((complete || purged.messages > 0) && node_lives(p->node)) {
 		(void)submit_command(p->node, command, NULL); /* nothing waits for the result */
 	}
 }

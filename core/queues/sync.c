@@ -336,7 +336,7 @@ void sync_held(struct node *n, uint64_t from, const Wire__QueueHeld *held)
 	if (peer != NULL) {
 		peer->serial = held->serial;
 		/* A list that was not asked for since may have come by the former link. */
-		peer->unsure &= held->tells_asked && held->asked_ms < peer->unsure_since_ms;
+		peer->unsure &= held->asked_ms < peer->unsure_since_ms;
 		q->barrier = MAX(
 			q->barrier, peer->client_session == 0 || peer->awaited ? held->index : 0);
 		set_awaited(n, peer, false);

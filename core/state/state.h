@@ -262,10 +262,9 @@ struct state_origin {
 int state_vet(const void *command, size_t len, struct state_origin *ret_origin);
 /* For the leader, before it appends a QueueMove. The sender has not read these messages, so they
  * may be lost, and no node could apply the command: turn it into a refusal if they are damaged
- * here. For a skip, fill in the lost messages. `newest_format`: all members know
- * WIRE_FORMAT_REPAIR. Returns the new command, which the caller frees; `data` NULL: no change. */
-ProtobufCBinaryData state_amend_move(
-	const struct state *s, const ProtobufCBinaryData *command, bool newest_format);
+ * here. For a skip, fill in the lost messages. Returns the new command, which the caller frees;
+ * `data` NULL: no change. */
+ProtobufCBinaryData state_amend_move(const struct state *s, const ProtobufCBinaryData *command);
 /* Advance the index past an entry that is no command. */
 void state_skip(struct state *s, uint64_t index);
 

@@ -28,7 +28,6 @@ bool progress_text(const cJSON *report, char ret_text[PROGRESS_TEXT_MAX])
 
 bool progress_watch(struct progress_watch *w, const cJSON *raft)
 {
-	/* The node's own figures: a leader of 0.2.0 reports no progress. */
 	const double received = ctl_number(raft, "last") + ctl_number(raft, "snapshot_received");
 	const bool moved = cJSON_HasObjectItem(raft, "last") && received != w->received;
 	char text[PROGRESS_TEXT_MAX];

@@ -163,11 +163,7 @@ static void print_tokens(const cJSON *tokens)
 		table_add(&t, "%s", table_time(ctl_number(token, "created"), time));
 		table_add(&t, "%s%s", expires == 0 ? "never" : table_time(expires, time),
 			ctl_is(token, "expired") ? " (expired)" : "");
-		if (cJSON_HasObjectItem(token, "clients")) {
-			table_add(&t, "%.0f", ctl_number(token, "clients"));
-		} else {
-			table_add(&t, "-"); /* an older release */
-		}
+		table_add(&t, "%.0f", ctl_number(token, "clients"));
 		add_rights(&t, token);
 	}
 	table_print(&t);

@@ -74,20 +74,17 @@ static void print_count(const struct ctl *ctl, const char *verb, uint64_t count)
 	}
 }
 
-#define FATE_KEPT "not requeued. Try again when that is done, or use 'coordctl queue remove'"
-#define FATE_DROPPED "dropped" /* while a node has release 0.2.0 */
-
-/* Say what has become of the dead letters in this field of the answer. Returns their number. */
-static uint64_t tell_key_taken(
-	const struct answer *a, const char *queue, const char *field, const char *fate)
+/* Report the dead letters that a requeue has left where they are. Returns their number. */
+static uint64_t tell_kept(const struct answer *a, const char *queue)
 {
-	const unsigned long long n = (unsigned long long)ctl_number(a->json, field);
+	const unsigned long long n = (unsigned long long)ctl_number(a->json, "kept");
 
 	if (n > 0) {
 		(void)fprintf(stderr,
 			"coordctl: %s: the queue has a message with the same key as %llu dead "
-			"letter%s: %s\n",
-			queue, n, n == 1 ? "" : "s", fate);
+			"letter%s: not requeued. Try again when that is done, or use 'coordctl "
+			"queue remove'\n",
+			queue, n, n == 1 ? "" : "s");
 	}
 	return n;
 }
@@ -97,7 +94,7 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 {
 	struct client *c = client_new(ctl->socket);
 	char **ids = words + 1;
-	uint64_t count = 0, dropped = 0, kept = 0;
+	uint64_t count = 0, kept = 0;
 	size_t n = 0;
 
 	for (; ids[n] != NULL; n++) {
@@ -108,13 +105,12 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 			body_with_ids(words[0], ids + i, MIN(n - i, CORE_MOVE_MAX)), words[0]);
 
 		count += answer_u64(&a, "count");
-		dropped += tell_key_taken(&a, words[0], "dropped", FATE_DROPPED);
-		kept += tell_key_taken(&a, words[0], "kept", FATE_KEPT);
-		check_room(&a, words[0], count - dropped);
+		kept += tell_kept(&a, words[0]);
+		check_room(&a, words[0], count);
 		answer_fini(&a);
 	}
 	client_free(c);
-	print_count(ctl, requeue ? "requeued" : "removed", count - dropped);
+	print_count(ctl, requeue ? "requeued" : "removed", count);
 	if (count + kept < n) {
 		(void)fflush(stdout); /* keeps the output in order */
 		(void)fprintf(stderr, "coordctl: %s: %zu of the ids %s\n", words[0],
@@ -135,7 +131,7 @@ int ctl_queue_requeue(const struct ctl *ctl)
 	char **words = ctl->operands;
 	struct answer a = {0};
 	struct client *c;
-	uint64_t count = 0, dropped = 0, kept = 0;
+	uint64_t count = 0, kept = 0;
 	int rc;
 
 	if (words[1] != NULL) {
@@ -146,16 +142,15 @@ int ctl_queue_requeue(const struct ctl *ctl)
 	if (rc < 0 || a.status != 404) { /* a queue that does not exist has no dead letters */
 		message_expect_done(c, rc, &a, words[0]);
 		count = answer_u64(&a, "count");
-		dropped = tell_key_taken(&a, words[0], "dropped", FATE_DROPPED);
-		kept = tell_key_taken(&a, words[0], "kept", FATE_KEPT);
-		check_room(&a, words[0], count - dropped);
+		kept = tell_kept(&a, words[0]);
+		check_room(&a, words[0], count);
 	}
 	if (count == 0) {
 		(void)missing_tell(c, words[0]); /* the status is the same */
 	}
 	answer_fini(&a);
 	client_free(c);
-	print_count(ctl, "requeued", count - dropped);
+	print_count(ctl, "requeued", count);
 	return count > 0 && kept == 0 ? CTL_OK : CTL_NO;
 }
 

@@ -6,7 +6,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -85,17 +84,6 @@ static Wire__SavedProcess *read_memory(int fd)
 	return w;
 }
 
-/* A predecessor of 0.2.0 passes real-time priority on. libuv spins while it waits for one of its
- * ordinary threads, which on a single processor would then never run. */
-static void drop_real_time(void)
-{
-	if (sched_getscheduler(0) == (SCHED_RR | SCHED_RESET_ON_FORK)) {
-		/* Ordinary users may not clear SCHED_RESET_ON_FORK. Then this cannot fail. */
-		(void)sched_setscheduler(
-			0, SCHED_OTHER | SCHED_RESET_ON_FORK, &(struct sched_param){0});
-	}
-}
-
 Wire__SavedProcess *restart_inherit(char **ret_program)
 {
 	const char *text = getenv(ENVIRONMENT);
@@ -107,7 +95,6 @@ Wire__SavedProcess *restart_inherit(char **ret_program)
 		return NULL;
 	}
 	(void)unsetenv(ENVIRONMENT); /* cannot fail for this name */
-	drop_real_time();
 	w = read_memory(fd);
 	(void)close(fd); /* only read from */
 	for (size_t i = 0; w != NULL && i < w->n_sockets; i++) {

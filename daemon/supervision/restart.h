@@ -28,7 +28,7 @@
 /* The format of what a successor gets. Raise it when an older program would do something wrong if
  * it skipped new fields. */
 #define TAKEOVER_FORMAT 3u
-#define TAKEOVER_FORMAT_OLDEST 3u /* that this program takes over from: 0.2.0 */
+#define TAKEOVER_FORMAT_OLDEST 3u /* that this program takes over from */
 
 /* Exit status of a node that cannot go on. The unit does not start it again: after a failed write
  * or fsync, the kernel may show data that is not on the disk. */

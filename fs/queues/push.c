@@ -155,8 +155,8 @@ static void trace_lost(const struct fs *fs, enum status st)
 		status_name(st));
 }
 
-/* The queue is full while a member of an older release cannot exceed its limit, or a signal came
- * too early. In both cases pushes the tail again, in the background. */
+/* The queue is full and the node is stopping, or a signal came too early. In both cases pushes the
+ * tail again, in the background. */
 static void flush_done(struct queue_push *p, enum status st)
 {
 	if (st == ST_FULL ||

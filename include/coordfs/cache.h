@@ -133,8 +133,7 @@ enum core_cache_set {
 	CORE_CACHE_SET_GID = 4,
 	CORE_CACHE_SET_MTIME = 8, /* otherwise a change of the bytes sets it to now */
 	CORE_CACHE_SET_TTL = 16,
-	CORE_CACHE_SET_ATIME =
-		32, /* ignored while a member runs an older release that would not keep it */
+	CORE_CACHE_SET_ATIME = 32,
 };
 
 /* Copy the attributes that `set` selects. */
@@ -265,13 +264,7 @@ struct core_cache_create {
 
 #define CORE_SYMLINK_MAX 4095u
 
-/*
- * Create an empty value, a directory, or a symbolic link.
- *
- * ST_TOO_OLD (symbolic links, core_cache_link(), and an exchange of names): a member of the cluster
- * runs a release that does not know them, or has not said yet that it does. The log names it. After
- * the first such operation has succeeded, none is refused for this reason.
- */
+/* Create an empty value, a directory, or a symbolic link. */
 struct core_cache_op *core_cache_create(
 	struct core *c, const struct core_cache_create *req, core_cache_fn *done, void *arg);
 /* The caller has created this hidden value and will not write it: remove it if it is hidden still.

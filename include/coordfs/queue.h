@@ -178,8 +178,6 @@ typedef void core_look_fn(void *arg, enum status st);
  *
  * ST_TIMEOUT  the store has not answered for `timeo`
  * ST_LOST     this node has no store, but the node that pushed the messages had
- * ST_TOO_OLD  CORE_LIST_PUBLIC_IDS on a client, while a member does not know it. CORE_LIST_BY_DUE
- *             then gives NAME@delayed in the order of ids
  */
 struct core_look *core_queue_look(
 	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg);
@@ -227,7 +225,6 @@ struct core_push {
  *
  * ST_OK        committed
  * ST_EXISTS    nothing was pushed: the message whose public id is the result has this key
- * ST_TOO_OLD   a member of the cluster does not know delays and keys
  * ST_FULL      the queue has reached max_depth, and `wait` is false
  * ST_TOO_BIG   see core_push_fits()
  * ST_NO_SPACE  a quota is reached, or a disk is full
@@ -246,8 +243,7 @@ struct core_queue_op *core_queue_push(
  * mode count. */
 struct core_queue_op *core_queue_create(struct core *c, struct core_name name,
 	const struct core_queue_attr *attr, bool exclusive, core_queue_fn *done, void *arg);
-/* Remove the queue `name` only if its number is still `queue`; 0: whichever queue has the name. The
- * number is ignored while the cluster has older members. */
+/* Remove the queue `name` only if its number is still `queue`; 0: whichever queue has the name. */
 struct core_queue_op *core_queue_remove(
 	struct core *c, struct core_name name, uint64_t queue, core_queue_fn *done, void *arg);
 /* `queue`: as in core_queue_remove(). ST_EXISTS: the new name is taken. */
@@ -258,7 +254,7 @@ struct core_queue_op *core_queue_set_attr(struct core *c, uint64_t queue,
 	const struct core_queue_attr *attr, uint32_t mask, core_queue_fn *done, void *arg);
 
 #define CORE_MOVE_MAX 4096u                   /* messages that one operation removes or requeues */
-#define CORE_MOVE_DROPPED (UINT64_C(1) << 32) /* see core_queue_move() */
+#define CORE_MOVE_DROPPED (UINT64_C(1) << 32) /* only for requeues in old logs */
 #define CORE_MOVE_KEPT (UINT64_C(1) << 48)
 
 struct core_move {
@@ -274,11 +270,10 @@ struct core_move {
  * Remove messages, be they waiting, in flight, delayed or dead. With `requeue`, move dead or
  * delayed ones to the end of the queue instead; a retry that has kept its place is due there at
  * once, if all members know that. Dead letters begin again without failures. One whose key is taken
- * stays a dead letter, or is dropped while a member is older than that rule. The result is the
- * number of messages that were found, plus CORE_MOVE_KEPT or CORE_MOVE_DROPPED for each of those.
+ * stays a dead letter. The result is the number of messages that were found, plus CORE_MOVE_KEPT
+ * for each of those.
  *
  * ST_FULL     no dead letter was requeued, because the queue has reached max_depth
- * ST_TOO_OLD  a member of the cluster does not know this
  */
 struct core_queue_op *core_queue_move(
 	struct core *c, const struct core_move *move, core_queue_fn *done, void *arg);
@@ -450,9 +445,8 @@ bool core_pop_spare(struct core *c, struct core_pop *pop, bool always);
  * `delay_ms`, or to the dead letters. In a queue with a backoff, it waits in NAME@delayed for the
  * longer of the two times instead. */
 void core_pop_fail(struct core *c, struct core_pop *pop, uint64_t delay_ms);
-/* The delivery has failed, and the message goes to the dead letters. false: a member of the cluster
- * does not know this, and the message stays in flight. */
-bool core_pop_bury(struct core *c, struct core_pop *pop);
+/* The delivery has failed, and the message goes to the dead letters. */
+void core_pop_bury(struct core *c, struct core_pop *pop);
 /* The message was not delivered: it goes back to the head, and no failure is counted. */
 void core_pop_return(struct core *c, struct core_pop *pop);
 /* Like core_interrupt(), for a pop that is not answered yet. */

@@ -44,8 +44,7 @@ typedef void core_token_fn(void *arg, enum status st);
 
 /*
  * Both calls return ST_WAITING, and call `done` once the outcome is known, however long that takes.
- * Or they refuse at once: ST_LOST without a session, ST_SHUTDOWN, or ST_TOO_OLD while a member runs
- * a release without clients or, for a token with limits, one that does not enforce them.
+ * Or they refuse at once: ST_LOST without a session, or ST_SHUTDOWN.
  *
  * Adding sets the time of creation, and forgets the tokens that have expired. ST_EXISTS: the name
  * or the id is taken. ST_FULL: there are CORE_TOKENS_MAX tokens.

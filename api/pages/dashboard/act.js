@@ -87,16 +87,15 @@ export const purgeButton = (queue, only) => button(only ? 'Remove all' : 'Purge'
 
 /**
  * @param {string} path @param {string} queue @param {string[]} [ids] none: all dead letters
- * @returns {Promise<{count: number, kept: number, dropped: number, full: boolean}>}
+ * @returns {Promise<{count: number, kept: number, full: boolean}>}
  */
 async function move(path, queue, ids) {
-	const total = {count: 0, kept: 0, dropped: 0, full: false};
+	const total = {count: 0, kept: 0, full: false};
 	let at = 0;
 	do {
 		const answer = await askJson(path, {queue_name: queue, ids: ids?.slice(at, at + IDS_MAX)});
 		total.count += answer.count;
 		total.kept += answer.kept || 0;
-		total.dropped += answer.dropped || 0; // part of `count`, and only while a node runs 0.2.0
 		total.full = Boolean(answer.full);
 		at += IDS_MAX;
 	} while (ids && at < ids.length && !total.full);
@@ -106,9 +105,8 @@ async function move(path, queue, ids) {
 /** @param {string} queue @param {string[]} [ids] @returns {Promise<Answer>} */
 async function requeue(queue, ids) {
 	const moved = await move('/queue/requeue', queue, ids);
-	return {bad: moved.kept + moved.dropped > 0 || moved.full, text: [`${count(moved.count - moved.dropped, 'job is', 'jobs are')} in the queue again.`,
+	return {bad: moved.kept > 0 || moved.full, text: [`${count(moved.count, 'job is', 'jobs are')} in the queue again.`,
 		moved.kept > 0 && `${count(moved.kept, 'stays a dead letter: another job has its key', 'stay dead letters: other jobs have their keys')}.`,
-		moved.dropped > 0 && `${count(moved.dropped, 'was dropped: another job has its key', 'were dropped: other jobs have their keys')}.`,
 		moved.full && 'The queue has no room for the others.'].filter(Boolean).join(' ')};
 }
 
@@ -132,7 +130,6 @@ async function moveOne(path, queue, id, done) {
 	const moved = await move(path, queue, [id]);
 	if (moved.full) return {text: `Job ${id} stays where it is: the queue is full.`, bad: true};
 	if (moved.kept) return {text: `Job ${id} stays a dead letter: another job has its key.`, bad: true};
-	if (moved.dropped) return {text: `Job ${id} was dropped: another job has its key.`, bad: true, left: id};
 	return {text: `Job ${id} ${moved.count ? done : 'is not there any more'}.`, left: id};
 }
 

@@ -139,7 +139,7 @@ static void name_lost(const struct state *s, Wire__QueueMove *w)
 }
 
 /* Returns false if the command can stay as it is. */
-static bool amend(const struct state *s, Wire__Command *cmd, bool newest_format)
+static bool amend(const struct state *s, Wire__Command *cmd)
 {
 	Wire__QueueMove *w = cmd->queue_move;
 
@@ -151,13 +151,12 @@ static bool amend(const struct state *s, Wire__Command *cmd, bool newest_format)
 		return false;
 	}
 	w->queue = 0;
-	w->unreadable = newest_format;
-	cmd->format = newest_format ? WIRE_FORMAT_REPAIR : cmd->format;
+	w->unreadable = true;
+	cmd->format = WIRE_FORMAT_REPAIR;
 	return true;
 }
 
-ProtobufCBinaryData state_amend_move(
-	const struct state *s, const ProtobufCBinaryData *command, bool newest_format)
+ProtobufCBinaryData state_amend_move(const struct state *s, const ProtobufCBinaryData *command)
 {
 	ProtobufCBinaryData copy = {0};
 	struct scratch scratch;
@@ -166,7 +165,7 @@ ProtobufCBinaryData state_amend_move(
 	scratch_init(&scratch);
 	cmd = wire__command__unpack(&scratch.allocator, command->len, command->data);
 	if (cmd != NULL && cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE &&
-		cmd->queue_move->n_ids <= CORE_MOVE_MAX && amend(s, cmd, newest_format)) {
+		cmd->queue_move->n_ids <= CORE_MOVE_MAX && amend(s, cmd)) {
 		copy.data = xmalloc(wire__command__get_packed_size(cmd));
 		copy.len = wire__command__pack(cmd, copy.data);
 	}

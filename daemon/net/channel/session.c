@@ -10,8 +10,7 @@
 #include "daemon/net/channel/internal.h"
 
 #define PROTOCOL "coordfs/1"
-/* GnuTLS skips the groups that the system's policy forbids. X25519 is the fastest one, and the only
- * one that 0.2.0 accepts. */
+/* GnuTLS skips the groups that the system's policy forbids. X25519 is the fastest one. */
 #define PRIORITIES                                                                                 \
 	"NORMAL:-VERS-ALL:+VERS-TLS1.3:-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-"          \
 	"SECP384R1:"                                                                               \

@@ -221,10 +221,6 @@ const char *clients_accept(
 		return "the token is unknown, revoked or expired: make a new one with 'coordctl "
 		       "token --client'";
 	}
-	if (rights_are_limited(&token->rights) && !hello->knows_rights) {
-		*ret_status = MHD_HTTP_FORBIDDEN;
-		return "the token has rules or limits, which need a newer release on this client";
-	}
 	if (HASH_COUNT(all->by_id) >= all->limits.clients_max && find_open(all, id) == NULL) {
 		return "the server has as many clients as it takes";
 	}
@@ -232,12 +228,10 @@ const char *clients_accept(
 	welcome.status = MHD_HTTP_OK;
 	welcome.id = all->server_id;
 	welcome.token_proof = wire_name(proof, sizeof proof);
-	welcome.lanes = hello->lanes;
+	welcome.lanes = true;
 	channel_send_message(c, &welcome.base);
 	channel_flush(c);
-	if (welcome.lanes) {
-		channel_use_lanes(c);
-	}
+	channel_use_lanes(c);
 	admit(all, c, id, hello->token);
 	return NULL;
 }

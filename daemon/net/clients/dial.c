@@ -6,6 +6,7 @@
 #include <microhttpd.h>
 
 #include "include/coordfs/util.h"
+#include "core/wire.h"
 #include "daemon/net/clients/greeting.h"
 
 #define HEAD_START_MS 200u /* of the first address; RFC 8305 suggests 100 to 250 */
@@ -100,14 +101,15 @@ static void on_welcome(void *ctx, struct channel *c, const void *body, size_t le
 	} else if (w == NULL || !client_token_verify(&d->o->token.keys, binding, sizeof binding,
 					w->token_proof.data, w->token_proof.len)) {
 		fail(a, 0, "it is no server of the token's cluster, or the token is mistyped");
+	} else if (!w->lanes) {
+		fail(a, MHD_HTTP_UPGRADE_REQUIRED,
+			"its release is older than 0.3.0: " WIRE_UPGRADE_ADVICE);
 	} else {
 		const struct attempt won = *a;
 
 		a->channel = NULL;
 		dial_cancel(d);
-		if (w->lanes) {
-			channel_use_lanes(c);
-		}
+		channel_use_lanes(c);
 		d->events.admitted(d->events.ctx, c, won.addr, w->id, now_ms(d) - won.began_ms);
 	}
 	channel__welcome__free_unpacked(w, NULL);

@@ -155,12 +155,10 @@ void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello)
 	welcome.uuid = wire_name(o->peers->uuid, sizeof o->peers->uuid);
 	welcome.abandoned = o->attempt;
 	welcome.process = o->peers->process;
-	welcome.lanes = hello->lanes;
+	welcome.lanes = true;
 	channel_send_message(c, &welcome.base);
 	channel_flush(c);
-	if (welcome.lanes) {
-		channel_use_lanes(c);
-	}
+	channel_use_lanes(c);
 	o->peers->was_dialled = true;
 	adopt(o, c, hello->via, hello->process);
 }
@@ -198,7 +196,9 @@ static void refused(struct peer *o, unsigned status)
 		{401, PEER_OTHER_SECRET, "it has another secret"},
 		{409, PEER_NOT_ADMITTED,
 			"it does not admit this node (removed, or another data directory)"},
-		{426, PEER_OTHER_FORMAT, "it speaks another format"},
+		{426, PEER_OTHER_FORMAT,
+			"it speaks another format. If its release is older than "
+			"0.3.0, " WIRE_UPGRADE_ADVICE},
 		{0, PEER_NO_NODE, "another program answers there"},
 	};
 	size_t i = 0;
@@ -290,6 +290,8 @@ static void on_dial_answered(void *ctx, struct channel *c, const void *body, siz
 
 	if (w == NULL || w->status != MHD_HTTP_OK) {
 		refused(o, w != NULL ? w->status : 0);
+	} else if (!w->lanes) { /* a release before 0.3.0 */
+		refused(o, MHD_HTTP_UPGRADE_REQUIRED);
 	} else if (w->uuid.len != sizeof p->uuid ||
 		   !p->events.admit(p->events.ctx, o->id, w->uuid.data)) {
 		dial_close(o);
@@ -300,9 +302,7 @@ static void on_dial_answered(void *ctx, struct channel *c, const void *body, siz
 		if (o->dial_via == 0) {
 			rivals_judge(o, w->process);
 		}
-		if (w->lanes) {
-			channel_use_lanes(c);
-		}
+		channel_use_lanes(c);
 		adopt(o, TAKE(o->dial), o->dial_via, w->process);
 	}
 	channel__welcome__free_unpacked(w, NULL);

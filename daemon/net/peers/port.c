@@ -49,6 +49,8 @@ static const struct refusal bad_identity = {MHD_HTTP_BAD_REQUEST, "bad_request",
 	"the id or the uuid of the node is missing or malformed"};
 static const struct refusal other_format = {
 	MHD_HTTP_UPGRADE_REQUIRED, "format", "the format is missing or not the one of this node"};
+static const struct refusal too_old = {MHD_HTTP_UPGRADE_REQUIRED, "format",
+	"a release before 0.3.0 cannot connect: " WIRE_UPGRADE_ADVICE};
 static const struct refusal not_admitted = {MHD_HTTP_CONFLICT, "not_admitted",
 	"this id and data directory are not a member of the cluster"};
 static const struct refusal misdirected = {MHD_HTTP_MISDIRECTED_REQUEST, "misdirected",
@@ -135,6 +137,9 @@ static const struct refusal *check_node(struct peers *p, const Channel__Hello *h
 	if (hello->format != WIRE_FORMAT) {
 		return &other_format;
 	}
+	if (!hello->lanes) {
+		return &too_old;
+	}
 	if (hello->id == 0 || hello->uuid.len != sizeof p->uuid) {
 		return &bad_identity;
 	}
@@ -175,9 +180,9 @@ static void turn_away(
 
 static void greet_client(struct peers *p, struct channel *c, const Channel__Hello *hello)
 {
-	struct refusal why = other_format;
+	struct refusal why = hello->lanes ? other_format : too_old;
 
-	if (hello->format == WIRE_FORMAT) {
+	if (hello->format == WIRE_FORMAT && hello->lanes) {
 		why.message = clients_accept(p->clients, c, hello, &why.status);
 	}
 	if (why.message != NULL) {

@@ -9,13 +9,6 @@ cluster_up 1 --ttl $((5 * SLOW))s
 
 restart() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart; }
 
-# 0.2.0 leaves that priority to its successor.
-a_successor_drops_real_time_priority() {
-	chrt --reset-on-fork --rr -p 1 "$(node_pid 1)" || skip "no right to real-time priority"
-	restart
-	chrt -p "$(node_pid 1)" | grep SCHED_OTHER
-}
-
 restarts_keep_a_lock() {
 	taskset -a -c -p "$(taskset -c -p $$ | sed 's/.*[ ,-]//')" "$(node_pid 1)"
 	hold holder 1 kept
@@ -43,9 +36,4 @@ for _ in range(100):
         assert text[:4] == b"1\n2\n"' "$(queue 1 mapped@peek)"
 }
 
-cases=(restarts_keep_a_lock a_directory_among_the_locks_can_be_opened a_queue_can_be_mapped)
-# With one processor, the first case would make the predecessor spin.
-if [ "$(nproc)" -gt 1 ]; then
-	cases=(a_successor_drops_real_time_priority "${cases[@]}")
-fi
-run_cases "${cases[@]}"
+run_cases restarts_keep_a_lock a_directory_among_the_locks_can_be_opened a_queue_can_be_mapped

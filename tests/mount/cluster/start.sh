@@ -63,7 +63,11 @@ a_bad_option_is_named_and_nothing_is_made() {
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --ttl 500ms --election-timeout 300ms
 	said "--ttl"
 	expect_status 1 coordd_with --dir "$work/none" --secret-file "$secret" --takes-over 1 # as an old release asks
-	said "upgrade to 0.2.0 first"
+	said "upgrade all machines to 0.3.0 first"
+	mkdir "$work/of-0.2.0"
+	touch "$work/of-0.2.0/leases"
+	expect_status 1 coordd_with --dir "$work/of-0.2.0" --secret-file "$secret" --takes-over 3
+	said "upgrade all machines to 0.3.0 first"
 	expect_status 2 coordd_with --dir "" --secret-file "$secret"
 	expect_status 2 coordd_with --secret-file "$secret"
 	[ ! -e "$work/none" ]

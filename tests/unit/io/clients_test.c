@@ -449,19 +449,17 @@ static void a_wrong_proof_is_refused(void **state)
 
 static void be_of_an_older_release(struct greeting *g)
 {
-	g->hello.knows_rights = false;
+	g->hello.lanes = false;
 }
 
-static void an_older_client_cannot_use_a_token_with_limits(void **state)
+static void a_client_before_0_3_0_is_refused(void **state)
 {
 	struct server *s = serve(1, &roomy);
 	struct raw r;
 
-	assert_int_equal(raw_client(&r, 0, be_of_an_older_release), 200);
+	assert_int_equal(raw_client(&r, 0, be_of_an_older_release), 426);
 	raw_close(&r);
-	s->record.rights.quota = 1;
-	assert_int_equal(raw_client(&r, 0, be_of_an_older_release), 403);
-	raw_close(&r);
+	assert_int_equal(s->ups, 0);
 }
 
 static void a_server_must_prove_that_it_knows_the_token(void **state)
@@ -632,7 +630,7 @@ int main(void)
 		IN_WORLD(clients_spread_evenly_also_over_the_servers_that_remain),
 		IN_WORLD(a_new_channel_of_a_client_replaces_its_old_one),
 		IN_WORLD(a_wrong_proof_is_refused),
-		IN_WORLD(an_older_client_cannot_use_a_token_with_limits),
+		IN_WORLD(a_client_before_0_3_0_is_refused),
 		IN_WORLD(a_server_must_prove_that_it_knows_the_token),
 		IN_WORLD(a_revoked_token_ends_the_channel_with_a_line_on_both_sides),
 		IN_WORLD(only_a_server_with_contact_says_that_a_token_is_unknown),

@@ -422,6 +422,7 @@ static inline Channel__Hello hello_of(uint64_t id, uint64_t to)
 
 	uuid[0] = (uint8_t)id;
 	hello.format = WIRE_FORMAT;
+	hello.lanes = true;
 	hello.id = id;
 	hello.uuid = wire_name(uuid, sizeof uuid);
 	hello.to = to;

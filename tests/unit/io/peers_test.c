@@ -144,7 +144,7 @@ static void a_frame_may_come_byte_by_byte(void **state)
 /* The stream is cut at each place in turn: in the header, at the border, in the body. */
 static void a_frame_may_be_cut_anywhere(void **state)
 {
-	static const uint8_t frames[] = {3, 0, 0, 0, 10, 20, 30, 2, 0, 0, 0, 4, 5};
+	static const uint8_t frames[] = {3, 0, 0, 0, 10, 20, 30, 2, 0, 0, 0, 40, 5};
 	struct fixture *f = *state;
 	struct node *a = &f->nodes[1];
 	struct raw r;
@@ -155,7 +155,7 @@ static void a_frame_may_be_cut_anywhere(void **state)
 		raw_send(&r, frames, cut);
 		raw_send(&r, frames + cut, sizeof frames - cut);
 		AWAIT(f, a->frames[2] == 2 * cut);
-		assert_int_equal(a->sum, cut * (10 + 20 + 30 + 4 + 5));
+		assert_int_equal(a->sum, cut * (10 + 20 + 30 + 40 + 5));
 	}
 	raw_close(&r);
 }
@@ -378,6 +378,9 @@ static void a_wrong_hello_is_refused(void **state)
 	hello.format = 9;
 	assert_int_equal(status_for(a, true, &hello), 426);
 	hello = hello_of(2, 1);
+	hello.lanes = false; /* as 0.2.0 */
+	assert_int_equal(status_for(a, true, &hello), 426);
+	hello = hello_of(2, 1);
 	hello.uuid.len = 2;
 	assert_int_equal(status_for(a, true, &hello), 400);
 	hello = hello_of(0, 1);
@@ -538,7 +541,7 @@ static void a_peer_that_does_not_read_disturbs_nobody(void **state)
 	struct raw mute;
 	uint64_t since;
 
-	start_with(a, SECRET, 1 << 20);
+	start_with(a, SECRET, 4 << 20); /* a channel lets 2 MiB wait for any time */
 	start(b);
 	CONNECT_TO(a, 2, 3);
 	raw_channel(&mute, a, 3);

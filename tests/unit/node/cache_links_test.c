@@ -243,36 +243,27 @@ static void a_name_that_another_node_has_just_added_is_removed_for_all(void **st
 
 /* --- members of older releases -------------------------------------------------------------- */
 
-/* A member of an older release would stop at the first command that it does not know. */
-static void links_wait_until_all_members_know_them(void **state)
+/* As in a cluster that was stopped under an early release: the member can only come back upgraded.
+ */
+static void links_do_not_wait_for_a_member_that_is_down(void **state)
 {
 	struct world *w = *state;
 	uint64_t leader = leader_of(w);
 	uint64_t old = leader % 3 + 1;
 	uint64_t file = create(w, leader, "x", false);
 	uint64_t index;
-	struct one o;
 
 	crash(w, old);
 	opens_as_older_release(w, old, leader, 0);
-	link_begin(w, leader, file, "y", &o);
-	a_while(w);
-	assert_answer(&o, ST_TOO_OLD);
-	rename_begin(w, leader, "x", "x", true, &o);
-	a_while(w);
-	assert_answer(&o, ST_TOO_OLD);
+	pass(w, 8000);
+	link_now(w, leader, file, "y");
 	index = state_index(node_state(node_at(w, leader)));
 	restart(w, old);
 	(void)settled_leader(w);
 	a_while(w);
-	link_now(w, leader, file, "y");
 	assert_value(w, "y", "");
 	/* The other members have reported again which commands they can apply, each once. */
 	assert_in_range(state_index(node_state(node_at(w, leader))) - index, 1, 8);
-	crash(w, old);
-	opens_as_older_release(w, old, leader, 0); /* this release stops at the links in the log */
-	pass(w, 8000);
-	link_now(w, leader, file, "z");
 }
 
 /* --- all at once ---------------------------------------------------------------------------- */
@@ -425,7 +416,7 @@ int main(void)
 		cache_test(exchanged_names_are_so_for_all),
 		cache_test(a_symbolic_link_is_read_but_not_written),
 		cache_test(a_name_that_another_node_has_just_added_is_removed_for_all),
-		cache_test(links_wait_until_all_members_know_them),
+		cache_test(links_do_not_wait_for_a_member_that_is_down),
 		cache_test(changes_of_the_same_names_do_not_get_in_each_others_way),
 	};
 

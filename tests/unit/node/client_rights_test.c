@@ -752,16 +752,6 @@ static void a_revoked_token_keeps_its_rules_for_commands_on_their_way(void **sta
 	assert_int_equal(add_token(w, &(struct core_token){9, "t7"}), ST_WAITING);
 }
 
-static void limits_wait_until_all_members_enforce_them(void **state)
-{
-	struct world *w = *state;
-
-	crash(w, 3);
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_CLIENTS);
-	assert_int_equal(add_token(w, &(struct core_token){8, "a", .rights.quota = 1}), ST_TOO_OLD);
-	assert_int_equal(add_token(w, &(struct core_token){9, "b"}), ST_WAITING);
-}
-
 static void refusals_are_reported_at_a_bounded_rate(void **state)
 {
 	struct world *w = *state;
@@ -803,7 +793,6 @@ int main(void)
 		TREE_TEST(a_client_that_keeps_a_line_loses_its_session),
 		TREE_TEST(the_quota_stops_a_client),
 		TREE_TEST(a_revoked_token_keeps_its_rules_for_commands_on_their_way),
-		TEST(limits_wait_until_all_members_enforce_them),
 		TREE_TEST(refusals_are_reported_at_a_bounded_rate),
 	};
 

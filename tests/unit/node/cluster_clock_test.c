@@ -163,24 +163,7 @@ static void a_step_of_an_idle_cluster_outlives_all_its_nodes(void **state)
 	assert_int_equal(time_of(w, 1).steady_ms, w->now);
 }
 
-/* That member would apply the log to another state. */
-static void no_step_is_logged_while_a_member_is_older(void **state)
-{
-	struct world *w = *state;
-
-	elect(w, 1);
-	crash(w, 3);
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_CLIENTS);
-	settle(w);
-	set_all_clocks(w, YEARS_MS);
-	pass(w, 4500);
-	push(w, 2, "after the step");
-	assert_time(w, YEARS_MS);
-	assert_int_equal(state_time(node_state(node_at(w, 1))).stepped_ms, 0);
-	assert_true(state_format(node_state(node_at(w, 1))) < WIRE_FORMAT_CLOCK);
-}
-
-/* An older release puts the time of its own machine into commands. */
+/* The command of the fixture has no time. */
 static void the_leader_corrects_the_time_of_a_command(void **state)
 {
 	struct world *w = *state;
@@ -189,37 +172,8 @@ static void the_leader_corrects_the_time_of_a_command(void **state)
 	elect(w, 1);
 	crash(w, 3);
 	then = w->now;
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_CLIENTS);
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_OLDEST_PEER);
 	assert_int_equal(state_session_of_node(node_state(node_at(w, 1)), 3)->opened_unix_ms, then);
-}
-
-/* Lose the node's answers to probes, and let it tell the leader that it gives none. */
-static void is_mute(struct world *w, uint64_t id, uint64_t leader)
-{
-	Wire__Contact contact = WIRE__CONTACT__INIT;
-	char addr[] = "older:1";
-	struct wire_buf out = {0};
-
-	contact.addr = addr;
-	wire_encode_frame(WIRE_FRAME(CONTACT, contact, &contact), &out);
-	node_frame(node_at(w, leader), id, out.data + WIRE_FRAME_HEADER_BYTES,
-		out.len - WIRE_FRAME_HEADER_BYTES);
-	wire_buf_fini(&out);
-	keep(w, id, leader, WIRE__FRAME__BODY_CLOCK_ANSWER);
-}
-
-static void a_leader_does_not_wait_for_the_clocks_of_older_members(void **state)
-{
-	struct world *w = *state;
-	struct one o;
-
-	elect(w, 2);
-	is_mute(w, 2, 1);
-	is_mute(w, 3, 1);
-	elect(w, 1);
-	push_begin(w, 1, "at once", &o);
-	settle(w);
-	assert_answer(&o, ST_OK);
 }
 
 int main(void)
@@ -233,9 +187,7 @@ int main(void)
 		queue_test(a_clock_that_is_behind_the_log_does_not_count),
 		queue_test(a_step_of_most_clocks_moves_dates_and_not_delays),
 		queue_test(a_step_of_an_idle_cluster_outlives_all_its_nodes),
-		queue_test(no_step_is_logged_while_a_member_is_older),
 		queue_test(the_leader_corrects_the_time_of_a_command),
-		queue_test(a_leader_does_not_wait_for_the_clocks_of_older_members),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -188,26 +188,6 @@ static void a_shorter_ttl_does_not_outdate_the_lease(void **state)
 	granted_when_node_2_has_lost_it(w, &other);
 }
 
-/* It would apply the same command with another result. What does not belong to open files stays. */
-static void with_an_older_member_the_holders_are_told(void **state)
-{
-	struct world *w = *state;
-	struct ask made;
-
-	lock_now(w, 2, "x", 7);
-	take_name(w, 2, "made", &made);
-	pass(w, 50);
-	assert_answer(&made, ST_OK);
-	crash(w, 3);
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_TAKEOVER - 1);
-	kill_node(w, 2);
-	restart(w, 2);
-	pass(w, 1000);
-	assert_int_equal(w->boxes[2].lost, 1);
-	assert_lock(w, "x", 0, 0);
-	assert_lock(w, "made", 1, 0);
-}
-
 static void a_message_in_hand_is_taken_again(void **state)
 {
 	struct world *w = *state;
@@ -372,7 +352,6 @@ int main(void)
 		TEST(a_deferred_release_is_made_again),
 		TEST(the_lease_runs_out_between_the_processes),
 		TEST(a_shorter_ttl_does_not_outdate_the_lease),
-		TEST(with_an_older_member_the_holders_are_told),
 		TEST(a_message_in_hand_is_taken_again),
 		TEST(a_lock_by_name_stays_only_if_its_maker_gets_the_answer),
 		TEST(only_a_forced_release_is_reported_to_the_maker),

@@ -118,28 +118,6 @@ static void the_last_line_of_a_closed_file_is_safe_in_a_full_queue(void **state)
 	assert_int_equal(depth(w, (id + 1) % 3 + 1), 2);
 }
 
-/* The older release would refuse a line that the other members accept. */
-static void a_member_of_an_older_release_keeps_last_lines_within_the_limit(void **state)
-{
-	const struct core_queue_attr one_only = {.max_depth = 1};
-	struct world *w = *state;
-	uint64_t leader = leader_of(w);
-	uint64_t old = leader % 3 + 1;
-	struct one o;
-
-	set_attr(w, &one_only, CORE_QUEUE_SET_MAX_DEPTH);
-	push(w, leader, "m1");
-	crash(w, old);
-	opens_as_older_release(w, old, leader, 0);
-	close_half_a_line(w, leader, &o);
-	assert_answer(&o, ST_FULL);
-	restart(w, old);
-	(void)settled_leader(w);
-	a_while(w);
-	close_half_a_line(w, leader, &o);
-	assert_answer(&o, ST_OK);
-}
-
 static void a_push_of_nothing_waits_for_room(void **state)
 {
 	const struct core_queue_attr one_only = {.max_depth = 1};
@@ -310,7 +288,6 @@ int main(void)
 		queue_test(a_push_waits_for_room_for_as_long_as_it_takes),
 		queue_test(room_for_one_is_tried_by_one),
 		queue_test(the_last_line_of_a_closed_file_is_safe_in_a_full_queue),
-		queue_test(a_member_of_an_older_release_keeps_last_lines_within_the_limit),
 		queue_test(a_push_of_nothing_waits_for_room),
 		queue_test(a_batch_is_not_passed_for_ever),
 		queue_test(a_batch_that_is_due_takes_the_room_there_is),

@@ -134,7 +134,7 @@ static void what_a_node_asks_for_first_it_gets_first(void **state)
 
 /* Take the three messages of one push and the one of the next push in one turn, and count the
  * frames. */
-static void take_four(struct world *w, uint64_t id, size_t wants, size_t gives)
+static void take_four(struct world *w, uint64_t id)
 {
 	const struct core_bytes messages[] = {{"m1", 2}, {"m2", 2}, {"m3", 2}, {"m4", 2}};
 	const struct core_push three = {.name = name_of(Q), .messages = messages, .n = 3};
@@ -152,9 +152,9 @@ static void take_four(struct world *w, uint64_t id, size_t wants, size_t gives)
 		o[i].pop = core_queue_pop(core_at(w, id), serial(w, id), true, on_popped, &o[i]);
 	}
 	flush(w, id);
-	assert_int_equal(release(w, id, to), wants);
+	assert_int_equal(release(w, id, to), 1);
 	settle(w);
-	assert_int_equal(release(w, to, id), gives);
+	assert_int_equal(release(w, to, id), 2);
 	settle(w);
 	for (size_t i = 0; i < ARRAY_SIZE(o); i++) {
 		assert_has(w, id, &o[i], messages[i].data, 1);
@@ -163,19 +163,7 @@ static void take_four(struct world *w, uint64_t id, size_t wants, size_t gives)
 
 static void pops_of_one_turn_share_their_frames(void **state)
 {
-	take_four(*state, consumer(*state, 0), 1, 2);
-}
-
-/* That member would see only the first pop of a frame. */
-static void pops_share_no_frame_while_a_member_has_an_older_release(void **state)
-{
-	struct world *w = *state;
-	uint64_t old = consumer(w, 0);
-
-	crash(w, old);
-	opens_as_older_release(w, old, leader_of(w), WIRE_FORMAT_TAKEOVER);
-	pass(w, 12000); /* until its session has ended */
-	take_four(w, consumer(w, old), 4, 4);
+	take_four(*state, consumer(*state, 0));
 }
 
 static void what_is_given_back_is_first_again(void **state)
@@ -622,7 +610,6 @@ int main(void)
 		queue_test(what_is_asked_for_anew_keeps_its_order),
 		queue_test(what_a_node_asks_for_first_it_gets_first),
 		queue_test(pops_of_one_turn_share_their_frames),
-		queue_test(pops_share_no_frame_while_a_member_has_an_older_release),
 		queue_test(what_is_given_back_is_first_again),
 		queue_test(what_comes_back_is_given_in_its_order),
 		queue_test(what_has_failed_is_first_again_and_counts),

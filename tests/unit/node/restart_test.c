@@ -1,6 +1,7 @@
 /*
  * restart_test.c - a process hands its node over to a new one: core/node/takeover.c.
  */
+#include "core/node/internal.h"
 #include "tests/unit/node/queue_node_fixture.h"
 
 static int setup(void **state)
@@ -347,18 +348,20 @@ static void a_restart_waits_until_inherited_pages_are_dropped(void **state)
 	assert_null(node_drain_obstacle(node_at(w, 2), true));
 }
 
-static void all_members_must_know_of_takeovers(void **state)
+/* That member would stop at the node's commands. */
+static void no_session_opens_while_a_member_before_0_3_0_has_one(void **state)
 {
 	struct world *w = *state;
 
-	node_drain(node_at(w, 2), true);
 	crash(w, 3);
-	opens_as_older_release(w, 3, 1, WIRE_FORMAT_TAKEOVER - 1);
-	assert_non_null(strstr(node_drain_obstacle(node_at(w, 2), false), "older release"));
-	restart(w, 3);
-	(void)settled_leader(w);
-	pass(w, 200);
-	assert_null(node_drain_obstacle(node_at(w, 2), false));
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_OLDEST_PEER - 1);
+	crash(w, 2);
+	restart(w, 2);
+	pass(w, TTL_MS / 2);
+	assert_non_null(state_session_of_node(node_state(node_at(w, 2)), 3));
+	assert_int_equal(node_at(w, 2)->lease.state, LEASE_NONE);
+	pass(w, 3 * (uint64_t)TTL_MS);
+	assert_true(node_lives(node_at(w, 2)));
 }
 
 static void after_a_restart_a_crash_is_a_crash(void **state)
@@ -464,7 +467,7 @@ int main(void)
 		TEST(a_node_that_does_not_hand_over_after_all_goes_on),
 		TEST(a_node_that_hears_nothing_does_not_hand_over),
 		TEST(a_restart_waits_until_inherited_pages_are_dropped),
-		TEST(all_members_must_know_of_takeovers),
+		TEST(no_session_opens_while_a_member_before_0_3_0_has_one),
 		TEST(after_a_restart_a_crash_is_a_crash),
 		TEST(a_message_in_hand_stays_there),
 		TEST(a_message_that_nobody_takes_again_has_failed),

@@ -77,7 +77,7 @@ static int try_move(struct state_fixture *f, Wire__QueueMove *op, const struct s
 	cmd.op_case = WIRE__COMMAND__OP_QUEUE_MOVE;
 	cmd.queue_move = op;
 	packed.len = wire__command__pack(&cmd, bytes);
-	amended = leader != NULL ? state_amend_move(leader, &packed, true) : amended;
+	amended = leader != NULL ? state_amend_move(leader, &packed) : amended;
 	packed = amended.data != NULL ? amended : packed;
 	rc = apply_bytes(f, packed.data, packed.len);
 	free(amended.data);
