@@ -7,7 +7,8 @@
 LONG="benchmarks containers debian_kernel kubernetes package upgrade
 	certificates dashboard filesystems programs_npm
 	store_cache store_cluster store_queues
-	api_crowd cache_coherence delegation guard kill_steps many_waiters mount_cluster never_hang queue_repair slow_link wrong_clocks"
+	api_crowd cache_coherence delegation guard kill_steps many_waiters mount_cluster never_hang queue_repair slow_link supervisor
+	wrong_clocks"
 
 # Never under the sanitizers: they depend on the time that things take, or they install, measure, or start coordfs as users do or
 # very often.
@@ -19,7 +20,7 @@ UNSANITIZED="api_crowd cache_coherence cache_pages delegation leader_kill many_w
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 
 # They take longest, and begin first, so that none of them runs alone at the end.
-LONGEST="containers package debian_kernel kill_steps kubernetes store_cache queue_repair dashboard delegation cache_coherence
+LONGEST="containers package debian_kernel kill_steps kubernetes supervisor store_cache queue_repair dashboard delegation cache_coherence
 	cache_basic store_queues mount_cluster record_locks queue_programs queue_whole clients coordctl options problems"
 
 # They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
