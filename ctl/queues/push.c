@@ -235,7 +235,7 @@ static void add_input(struct pusher *p)
 			add(p, data, len);
 		} else if (len > 0 || byte != EOF) {
 			warn_if_blank(p, data, len);
-			if (byte == EOF) {
+			if (byte == EOF && !in.cr_ends_lines) { /* spreadsheets end no last line */
 				warn_if_cut(p);
 			}
 			add(p, data, len);
