@@ -214,8 +214,9 @@ programs_under_load_go_on() {
 	wait_until 20 all_are_taken
 	expect_equal "" "$(comm -13 <(pushed) <(sort -u "$work/taken"))" "messages that nobody pushed"
 	expect_equal "" "$(sort "$work/taken" | uniq -d)" "messages that were given twice"
-	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json queue dead jobs |
-		jq -e 'all(.messages[]; .reason | endswith("has lost a write to cache/"))'
+	# Without dead letters, coordctl prints nothing and exits with 1.
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json queue dead jobs >"$work/dead" || [ $? = 1 ]
+	jq -e -s 'all(.[].messages[]; .reason | endswith("has lost a write to cache/"))' "$work/dead"
 	drop long
 	for i in 1 2 3; do
 		wait_until 5 has "waits$i"
