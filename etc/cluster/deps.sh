@@ -22,7 +22,7 @@ DEPS_TEST=(
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker
 	dash zsh fish bash-completion busybox
 	stress-ng fio strace sqlite3 lockfile-progs procmail liblockfile-bin
-	redis-server rsync xxd xz-utils build-essential
+	redis-server rsync git e2fsprogs xxd xz-utils build-essential
 )
 
 # Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, and Debian's tools.
