@@ -640,7 +640,7 @@ use_system_python() {
 }
 
 main() {
-	local kind=${1:-short} name=${2:-} part began
+	local kind=${1:-short} name=${2:-} part began path=$PATH
 
 	case $kind in
 	-h | --help)
@@ -655,7 +655,7 @@ main() {
 	esac
 	for part in ${kind/all/short long}; do
 		began=$SECONDS
-		prepare "$part"
+		PATH=$path prepare "$part" # a build must not remember the link of use_system_python
 		if [ "$part" = kernel ] && [ "$failed" = 0 ]; then
 			run_kernel "$name"
 			return
