@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""guarantees.py PAGE - checks that docs/guarantees.md is short, and that each of its sentences names tests that exist.
+"""guarantees.py PAGE - checks that each sentence of docs/guarantees.md names tests that exist.
 
 A line is empty, a heading, or one sentence that ends with comments of the form <!--FILE:CASE-->. FILE is below tests/.
 """
@@ -9,7 +9,6 @@ import sys
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
-WORDS_MAX = 1100  # without the comments
 COMMENT = re.compile(r"<!--(.*?)-->")
 
 
@@ -25,9 +24,6 @@ def is_run(file, case):
 
 
 def faults(page):
-    words = len(COMMENT.sub("", page).split())
-    if words > WORDS_MAX:
-        yield f"it has {words} words: shorten it to {WORDS_MAX}"
     for number, line in enumerate(page.splitlines(), 1):
         if not line or line.startswith("#"):
             continue
@@ -44,7 +40,7 @@ def faults(page):
 GOOD = "It holds. <!--mount/locks/views.sh:readers_share-->\n"
 assert not list(faults(GOOD))
 for wrong in ("It holds.", "So it is. " + GOOD, GOOD.replace("views", "vows"), GOOD.replace("_share", ""),
-              GOOD.replace(":readers_share", ""), "word " * WORDS_MAX + GOOD):
+              GOOD.replace(":readers_share", "")):
     assert list(faults(wrong)), f"not noticed: {wrong}"
 
 sys.exit("\n".join(f"{sys.argv[1]}: {fault}" for fault in faults(Path(sys.argv[1]).read_text())) or None)

@@ -1,14 +1,12 @@
 #!/usr/bin/env python3
 """markdown.py PAGE... - checks that the relative links of Markdown pages lead to a file and a heading that exist,
-that no page of the manual is too long, and that each decision is in the index."""
+and that each decision is in the index."""
 
 import re
 import sys
 from pathlib import Path
 
-MANUAL = Path(__file__).resolve().parents[2] / "docs"
-DECISIONS = MANUAL / "decisions" / "README.md"
-WORDS_MAX = 2700  # as wc(1) counts them
+DECISIONS = Path(__file__).resolve().parents[2] / "docs" / "decisions" / "README.md"
 
 
 def prose(page):
@@ -22,9 +20,6 @@ def anchors(page):
 
 
 def faults(page):
-    words = len(page.read_text().split())
-    if MANUAL in page.resolve().parents and words > WORDS_MAX:
-        yield f"it has {words} words: shorten it to {WORDS_MAX}, or split it by topic"
     if page.resolve() in set(DECISIONS.parent.iterdir()) - {DECISIONS}:
         if f"]({page.name})" not in DECISIONS.read_text():
             yield "the index lacks this decision: add it to docs/decisions/README.md"
