@@ -22,6 +22,7 @@ usage() {
 	cat <<'TEXT'
 usage: tests/run.sh [long|all|quick|kubernetes]
        tests/run.sh unit|sim|fuzz|mount|kernel|lint [NAME]
+       tests/run.sh histories [--minutes N | --seed N]
 
 Installs what is missing, builds, runs the tests and prints a line for each: ok, not ok or skip. Ends with
 the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
@@ -33,6 +34,10 @@ fault tests, repeats on clients and on Redis, the upgrade, the package, containe
 
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.
+
+"histories" runs generated calls and faults on a real cluster, and checks them against docs/guarantees.md.
+It needs root. Without arguments it runs fixed seeds for about eight minutes, as "long" does. --minutes N
+draws new seeds for N minutes, and --seed N repeats one.
 
 "kubernetes" tests the Helm chart in a Kubernetes of two nodes, which it starts itself. It needs root, cgroup v1,
 and micromamba or the programs of Kubernetes on PATH. "long" only renders the chart.
@@ -424,6 +429,55 @@ mount_wait() {
 	unset "test[$pid]"
 }
 
+# --- histories ----------------------------------------------------------------------------------
+
+# histories_start ARGUMENT...: starts the generated histories in the background; histories_report prints the results.
+histories_start() {
+	local -a options=(--build "${builds[0]}")
+
+	[ "${#builds[@]}" = 1 ] || options+=(--sanitized "${builds[1]}")
+	: >"$scratch/histories.out"
+	{
+		local rc=0
+
+		python3 -u tests/histories/main.py "${options[@]}" "$@" </dev/null >>"$scratch/histories.out" 2>&1 || rc=$?
+		echo "$rc" >"$scratch/histories.rc"
+	} &
+	histories_pid=$!
+}
+
+histories_output() {
+	if [ -e "$scratch/histories.rc" ]; then
+		cat "$scratch/histories.out"
+	else
+		tail -n +1 -s 0.2 -f --pid="$histories_pid" "$scratch/histories.out"
+	fi
+}
+
+# Prints the results as they come, until the histories have ended.
+histories_report() {
+	local line rc before=$failed
+
+	while IFS= read -r line || [ -n "$line" ]; do
+		case $line in
+		"ok "*) ok "histories: ${line#ok }" ;;
+		"not ok "*) not_ok "histories: ${line#not ok }" ;;
+		"skip "*) skip "histories: ${line#skip }" ;;
+		*) echo "$line" ;;
+		esac
+	done < <(histories_output)
+	rc=$(cat "$scratch/histories.rc") || rc=unknown
+	if [ "$rc" != 0 ] && [ "$failed" = "$before" ]; then
+		not_ok "histories: ended with status $rc"
+	fi
+}
+
+run_histories() { # ARGUMENT...
+	[ "${#builds[@]}" != 0 ] || return 0
+	histories_start "$@"
+	histories_report
+}
+
 # --- kernel -------------------------------------------------------------------------------------
 
 TAKEOVER="api_takeover guard kill_mounted one_processor restart_mounted restart_resume"
@@ -652,7 +706,9 @@ run_short() { [ "${#builds[@]}" = 0 ] || run_beside_mounts "${builds[0]}" lint_f
 run_long() {
 	command -v actionlint >/dev/null || skip "lint: .github/workflows: no actionlint, which Debian lacks; .ci/run installs it"
 	[ "${#builds[@]}" != 0 ] || return 0
+	histories_start
 	run_beside_mounts "${builds[-1]}" lint_slow "$JOBS" plan_long
+	histories_report
 	[ "$STRICT" != 1 ] || tidy_report
 }
 
@@ -667,7 +723,7 @@ prepare() {
 	# shellcheck disable=SC2207 # names of packages
 	[ "$1" = quick ] || packages+=($(deps_node) "${DEPS_TEST[@]}")
 	[[ $1 == @(quick|short|kubernetes) ]] || packages+=("${DEPS_LONG[@]}")
-	[[ $1 == @(quick|short|lint|kernel|kubernetes) ]] || kinds+=(asan)
+	[[ $1 == @(quick|short|lint|histories|kernel|kubernetes) ]] || kinds+=(asan)
 	# Other systems than Debian do not have all programs of the tests.
 	if ! deps_have_apt && ! deps_install "${packages[@]}"; then
 		echo "going on: the tests that need these will fail or be skipped" >&2
@@ -697,7 +753,7 @@ main() {
 		usage
 		exit 0
 		;;
-	quick | short | long | all | unit | sim | fuzz | mount | kernel | kubernetes | lint) ;;
+	quick | short | long | all | unit | sim | fuzz | mount | histories | kernel | kubernetes | lint) ;;
 	*)
 		usage >&2
 		exit 2
@@ -711,7 +767,11 @@ main() {
 			return
 		fi
 		use_system_python
-		run "$part" "$name"
+		if [ "$part" = histories ]; then
+			run_histories "${@:2}"
+		else
+			run "$part" "$name"
+		fi
 		[[ $part != @(short|long) ]] || echo "the $part tests took $((SECONDS - began)) s"
 	done
 	[ "$skipped" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
