@@ -51,8 +51,10 @@
 #define WIRE_FORMAT_BEARERS 8u
 /* Of commands whose queues, locks and names count for their token. */
 #define WIRE_FORMAT_SHARES 8u
+/* Of the setting whole_lines. */
+#define WIRE_FORMAT_WHOLE_LINES 9u
 /* The newest format that this program reads. */
-#define WIRE_FORMAT_NEWEST WIRE_FORMAT_RETRIES
+#define WIRE_FORMAT_NEWEST 9u
 
 /* Bytes that are packed, and not written to. */
 static inline ProtobufCBinaryData wire_name(const void *name, size_t len)

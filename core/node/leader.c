@@ -139,13 +139,14 @@ static int propose(struct node *n, const ProtobufCBinaryData *command, bool pati
 
 /* Copy a valid command, and add the token that limits it: protobuf merges concatenated messages. */
 static ProtobufCBinaryData limit(
-	const struct node *n, const ProtobufCBinaryData *command, uint64_t token)
+	const struct node *n, const ProtobufCBinaryData *command, uint32_t format, uint64_t token)
 {
 	Wire__Command tail = WIRE__COMMAND__INIT;
 	ProtobufCBinaryData copy;
 
-	_Static_assert(WIRE_FORMAT_SHARES == WIRE_FORMAT_NEWEST, "or this would lower a format");
-	tail.format = members_lacking(n, WIRE_FORMAT_SHARES) == 0 ? WIRE_FORMAT_SHARES : 0;
+	if (members_lacking(n, WIRE_FORMAT_SHARES) == 0) {
+		tail.format = MAX(format, WIRE_FORMAT_SHARES);
+	}
 	tail.limited_by = token;
 	copy.data = xmalloc(command->len + wire__command__get_packed_size(&tail));
 	memcpy(copy.data, command->data, command->len);
@@ -170,7 +171,7 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 	restamped = timekeeper_restamp(n, command, is.time);
 	command = restamped.data != NULL ? &restamped : command;
 	if (p->limited_by != 0) {
-		limited = limit(n, command, p->limited_by);
+		limited = limit(n, command, is.format, p->limited_by);
 		command = &limited;
 	}
 	rc = propose(n, command, p->patient);

@@ -324,6 +324,7 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 	struct state_origin o = {
 		.gives_back = gives_back(cmd), .time = {cmd->unix_ms, cmd->stepped_ms}};
 
+	o.format = cmd->format;
 	o.moves = cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE;
 	o.is_limited = cmd->limited_by != 0;
 	/* Clients have no store. */

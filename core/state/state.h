@@ -250,6 +250,7 @@ struct state_origin {
 	uint64_t node; /* SessionOpen: the node that opens the session; else 0 */
 	bool has_uuid; /* SessionOpen: it names the node's data directory */
 	uint8_t uuid[16];
+	uint32_t format;
 	/* The command only releases something, or reports on it. Such commands may use the space
 	 * that is reserved on a full disk. */
 	bool gives_back;
