@@ -16,7 +16,7 @@ struct node;
 struct pending {
 	uint64_t seq;
 	/* Borrowed: the operation on a lock that waits for the result. NULL: none does, or the
-	 * command is one of base/command.c or queues/pop.c, which know its `seq`. */
+	 * command is one of base/command.c or queues/pop_end.c, which know its `seq`. */
 	struct core_op *op;
 	struct pending **ref; /* borrowed: set to NULL when this is freed; or NULL */
 	uint8_t *command;     /* owned, packed */

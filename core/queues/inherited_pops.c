@@ -7,7 +7,7 @@
  */
 #include <utlist.h>
 
-#include "core/queues/internal.h"
+#include "core/queues/pop.h"
 
 /* --- the old process -------------------------------------------------------------------------- */
 
@@ -79,6 +79,56 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 }
 
 /* --- the new process -------------------------------------------------------------------------- */
+
+/* The predecessor had this message in flight, and this process has it now. */
+static void pop_take_over(struct node *n, const Wire__SavedPop *from)
+{
+	struct core_pop *p = xcalloc(1, sizeof *p);
+
+	p->node = n;
+	p->state = POP_HELD;
+	p->orphan = !from->done && !from->failed;
+	p->queue = from->queue;
+	p->number = from->pop;
+	p->id = from->id;
+	p->attempt = from->attempt;
+	p->may_spare = from->may_spare;
+	p->spared = from->spared;
+	p->first = from->first;
+	p->reader = from->reader;
+	p->ahead = from->ahead;
+	p->write_lost = from->write_lost;
+	p->wait = true;
+	p->asked_ms = n->now_ms;
+	p->given_ms = from->given_ms != 0 ? MIN(from->given_ms, n->now_ms) : n->now_ms;
+	if (from->lease != NULL) {
+		p->lease = (struct core_pop_lease){.ttl_ms = from->lease->ttl_ms,
+			.uid = from->lease->uid,
+			.anonymous = from->lease->anonymous,
+			.bearer = ~from->lease->inverted_bearer,
+			.notice = from->lease->notice,
+			.tentative = from->lease->tentative,
+			.queue_name_hash = from->lease->queue_name_hash};
+	}
+	if (from->stored) {
+		p->bytes = xmemdup(from->data.data, from->data.len);
+	}
+	p->message =
+		(struct message){.id = p->id, .deliveries = p->attempt - 1, .len = from->data.len};
+	p->public_id = from->public_id;
+	p->removed = !from->stored;
+	n->queues->n_pops++;
+	HASH_ADD(hh, n->queues->pops_by_number, number, sizeof p->number, p);
+	DL_APPEND(n->queues->pops, p);
+	pop_save(n, p);
+	if (from->done) {
+		core_pop_ack(core_of_node(n), p);
+	} else if (from->failed) {
+		core_pop_set_reason(p, (struct core_bytes){from->reason.data, from->reason.len});
+		core_pop_set_output(p, (struct core_bytes){from->output.data, from->output.len});
+		pop_fail(n, p, from->delay_ms);
+	}
+}
 
 void queues_inherit_pops(struct node *n, Wire__SavedPop *const *pops, size_t count)
 {

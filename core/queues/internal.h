@@ -3,7 +3,7 @@
  *
  *   queues.c    passes log events, frames, ticks and turns on to the files below
  *   op.c        commands of front-ends that change queues: push, create, remove …
- *   pop.c       the consumer's side: pops of this node's front-ends
+ *   pop*.c      the consumer's side: pops of this node's front-ends; pop.h lists the files
  *   batch.c     pops that are joined to a first one, and end with it
  *   ack.c       acknowledged messages, until the log has removed them
  *   owner.c     the owner's side: decides which consumer gets which message
@@ -408,7 +408,7 @@ void leaving_end(struct node *n, struct core_pop *p);
 /* NULL: no message of the queue is leaving. */
 struct leaving *leaving_of(const struct node *n, uint64_t queue);
 
-/* pop.c */
+/* pop*.c */
 /* Submit a command that ends these pops, in the live session. */
 void pops_end(struct node *n, Wire__Command *command, struct core_pop *pops);
 /* Tell the owner that the ack of this pop waits for writes. */
@@ -440,8 +440,6 @@ struct pop_wire {
 
 /* inherited_pops.c: borrows the bytes. */
 void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire);
-/* The former process had this message in hand, and this one has it now. */
-void pop_take_over(struct node *n, const Wire__SavedPop *from);
 void pops_fini(struct node *n);
 
 /* The pop, which is in flight, has been joined to the one with this number. */

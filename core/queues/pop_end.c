@@ -1,0 +1,204 @@
+/*
+ * pop_end.c - ends deliveries by a command, an ack or a failure, and waits for its result.
+ */
+#include <utlist.h>
+
+#include "include/coordfs/problem.h"
+#include "core/queues/pop.h"
+
+static void count_remove(struct count **set, uint64_t queue)
+{
+	struct count *c = TABLE_FIND(*set, queue);
+
+	if (--c->n == 0) {
+		TABLE_DROP(*set, c);
+	}
+}
+
+void pops_end(struct node *n, Wire__Command *command, struct core_pop *pops)
+{
+	struct queue_ending *e = xcalloc(1, sizeof *e);
+
+	e->pops = pops;
+	e->seq = submit_command(n, command, NULL);
+	DL_APPEND(n->queues->endings, e);
+}
+
+/* The command that ends these pops is applied, or void. */
+static void ended(struct node *n, struct queue_ending *e)
+{
+	struct core_pop *p, *next;
+
+	sync_soon(n); /* the list shows the owners that these pops are over */
+	if (e->pops->state == POP_ENDING) {
+		acks_decided(n, e->pops->queue);
+	}
+	DL_FOREACH_SAFE (e->pops, p, next) {
+		if (p->state == POP_FAILING) {
+			count_remove(&n->queues->failing, p->queue);
+		}
+		DL_DELETE(e->pops, p);
+		pop_free(n, p);
+	}
+	DL_DELETE(n->queues->endings, e);
+	free(e);
+}
+
+/* Commands are applied in order, so this is the oldest one or none. Report a message as missing
+ * only if this node's command has ended its delivery. Otherwise, it may have been acknowledged, and
+ * its bytes dropped, before this node looked for them. */
+void queues_result(struct node *n, uint64_t seq)
+{
+	struct queue_ending *e = n->queues->endings;
+	const struct core_pop *p;
+
+	if (e == NULL || e->seq != seq) {
+		return;
+	}
+	DL_FOREACH (e->pops, p) {
+		if (p->missing && p->failed_at == state_index(n->state)) {
+			TRACE(&n->o.raft.trace, TRACE_ERROR, "store.missing",
+				"queue=%" PRIu64 " id=%" PRIu64 " attempt=%" PRIu32, p->queue,
+				p->id, p->attempt);
+			core_problem_occurred(core_of_node(n), PROBLEM_STORE_MISSING, NULL);
+		}
+	}
+	ended(n, e);
+}
+
+void endings_drop(struct node *n, uint64_t up_to)
+{
+	while (n->queues->endings != NULL && n->queues->endings->seq <= up_to) {
+		ended(n, n->queues->endings);
+	}
+}
+
+/* The format for a command that reports this failure: a dead letter keeps its public id only in a
+ * state of WIRE_FORMAT_JOBS. */
+static uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt)
+{
+	const struct queue *q = state_queue_of_serial(n->state, queue);
+	bool dies = q != NULL && q->attr.max_deliveries != 0 && attempt >= q->attr.max_deliveries;
+
+	return dies ? WIRE_FORMAT_JOBS : WIRE_FORMAT;
+}
+
+void pop_fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
+{
+	Wire__QueueFail w = WIRE__QUEUE_FAIL__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_FAIL, queue_fail, &w);
+	ProtobufCBinaryData reason = wire_name(p->reason.data, p->reason.len);
+	struct core_pop *ends = NULL;
+
+	command->format = p->buried ? WIRE_FORMAT_JOBS : failure_format(n, p->queue, p->attempt);
+	if (reason.len > 0) {
+		command->format = members_lacking(n, WIRE_FORMAT_RETRIES) == 0
+					  ? WIRE_FORMAT_RETRIES
+					  : WIRE_FORMAT_REASONS;
+		w.output = wire_name(p->output.data, p->output.len);
+		w.reasons = &reason;
+		w.n_reasons = 1;
+	}
+	command->format = p->spared ? WIRE_FORMAT_RETRIES : command->format;
+	w.spare = p->spared;
+	w.dead = p->buried;
+	w.queue = p->queue;
+	w.ids = &p->id;
+	w.n_ids = 1;
+	w.attempts = &p->attempt;
+	w.n_attempts = 1;
+	w.delay_ms = delay_ms;
+	p->state = POP_FAILING;
+	p->delay_ms = delay_ms;
+	pop_save(n, p);
+	leaving_end(n, p);
+	TABLE_GET(n->queues->failing, queue, p->queue)->n++;
+	DL_DELETE(n->queues->pops, p);
+	DL_APPEND(ends, p);
+	pops_end(n, command, ends);
+}
+
+void core_pop_fail(struct core *c, struct core_pop *p, uint64_t delay_ms)
+{
+	struct node *n = node_of_core(c);
+
+	for (struct core_pop *next; p != NULL; p = next) {
+		next = core_pop_split(p);
+		pop_assert_held(p);
+		if (p->state == POP_LOST) {
+			pop_remove(n, p);
+		} else {
+			pop_fail(n, p, delay_ms);
+		}
+	}
+}
+
+bool core_pop_spare(struct core *c, struct core_pop *p, bool always)
+{
+	p->spared = (always || p->may_spare) &&
+		    members_lacking(node_of_core(c), WIRE_FORMAT_RETRIES) == 0;
+	return p->spared;
+}
+
+void core_pop_bury(struct core *c, struct core_pop *p)
+{
+	p->buried = true;
+	core_pop_fail(c, p, 0);
+}
+
+static void fail_for_lost_write(struct node *n, struct core_pop *p)
+{
+	core_pop_blame(p, "has finished, but its machine has lost a write to cache/");
+	pop_fail(n, p, 0);
+}
+
+void queues_write_lost(struct node *n)
+{
+	struct core_pop *p, *next;
+
+	DL_FOREACH_SAFE (n->queues->pops, p, next) {
+		if (p->state == POP_ENDING) {
+			acks_remove(n, p);
+			fail_for_lost_write(n, p);
+		} else if (p->state == POP_HELD && !p->answering && !p->write_lost) {
+			p->write_lost = true;
+			pop_save(n, p);
+		}
+	}
+}
+
+static void ack(struct node *n, struct core_pop *p)
+{
+	pop_assert_held(p);
+	if (p->state == POP_LOST || p->unread) {
+		pop_withdraw(n, p);
+		pop_remove(n, p);
+		return;
+	}
+	if (p->write_lost) {
+		fail_for_lost_write(n, p);
+		return;
+	}
+	p->state = POP_ENDING;
+	pop_save(n, p);
+	leaving_begin(n, p);
+	acks_add(n, p);
+}
+
+void core_pop_ack(struct core *c, struct core_pop *p)
+{
+	for (struct core_pop *next; p != NULL; p = next) {
+		next = core_pop_split(p);
+		ack(node_of_core(c), p);
+	}
+}
+
+void core_pop_leave(struct core *c, struct core_pop *p)
+{
+	for (; p != NULL; p = p->joined) {
+		pop_assert_held(p);
+		if (p->state == POP_HELD) {
+			leaving_begin(node_of_core(c), p);
+		}
+	}
+}
