@@ -22,7 +22,7 @@ core_sources += files('locks/blocked.c', 'locks/delegation.c', 'locks/handoff.c'
 core_sources += files('queues/ack.c', 'queues/count.c', 'queues/delivery.c',
   'queues/info.c', 'queues/look.c', 'queues/op.c', 'queues/owner.c', 'queues/page.c', 'queues/pop.c', 'queues/queues.c',
   'queues/inherited_pops.c', 'queues/sync.c')
-core_sources += files('queues/batch.c', 'queues/ended.c', 'queues/machines.c', 'queues/purge.c')
+core_sources += files('queues/batch.c', 'queues/ended.c', 'queues/machines.c', 'queues/purge.c', 'queues/retries.c')
 core_sources += files('queues/pop_end.c', 'queues/pop_events.c', 'queues/pop_given.c', 'queues/pop_held.c',
   'queues/pop_return.c', 'queues/pop_want.c')
 core_sources += files('queues/timers.c', 'queues/workers.c')

@@ -53,6 +53,8 @@
 #define WIRE_FORMAT_SHARES 8u
 /* Of the setting whole_lines. */
 #define WIRE_FORMAT_WHOLE_LINES 9u
+/* Of failures that note their machine. */
+#define WIRE_FORMAT_FAILED_ON 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 

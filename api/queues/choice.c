@@ -32,6 +32,7 @@ static void ask(struct choice *c, size_t i)
 	at->of = c;
 	at->pop = core_queue_pop(c->core, c->request.queues[i], c->waits, on_pop, at);
 	core_pop_backdate(at->pop, c->request.waited_ms);
+	core_pop_note_withheld(at->pop, c->request.withheld);
 	core_pop_set_worker(at->pop, &c->request.worker);
 }
 

@@ -28,6 +28,8 @@ struct pop_request {
 	size_t n_names;
 	bool tells_queue;   /* the request has a list of names */
 	bool tells_delayed; /* an answer without a message counts the retries that are to come */
+	bool withheld;      /* such a retry waits for another machine */
+	bool attends;       /* the client takes nothing, and only says that it is still a worker */
 	bool base64;
 	uint64_t count; /* of a batch; 0: one message, without a list */
 	struct core_pop_lease lease;
@@ -120,7 +122,7 @@ static void answer_none(struct pop_request *p)
 	const struct retries now = count_retries(p);
 	struct json j = api_begin();
 
-	if (p->count > 0) {
+	if (p->count > 0 || p->attends) {
 		json_open(&j, "messages", '[');
 		json_close(&j, ']');
 	} else {
@@ -129,7 +131,7 @@ static void answer_none(struct pop_request *p)
 	if (p->tells_delayed) { /* a delay may have ended just after the owner has answered */
 		json_u64(&j, "delayed",
 			now.retrying + now.retried - MIN(p->before.retried, now.retried) +
-				p->before.unconfirmed);
+				p->before.unconfirmed + p->withheld);
 	}
 	api_answer(p->request, &j);
 	request_free(p);
@@ -374,6 +376,15 @@ static void wait_for_room(struct pop_request *p)
 	request_free(p);
 }
 
+static void attend(struct pop_request *p)
+{
+	for (size_t i = 0; i < p->wanted.n; i++) {
+		core_queue_expect_worker(p->api->o.core, p->wanted.queues[i]);
+	}
+	p->before = count_retries(p);
+	answer_none(p);
+}
+
 static void ask(struct pop_request *p)
 {
 	/* Another node may have just created a queue. */
@@ -385,6 +396,10 @@ static void ask(struct pop_request *p)
 		request_free(p);
 		return;
 	}
+	if (p->attends) {
+		attend(p);
+		return;
+	}
 	if (room_in_flight(p) == 0 || share_room(api_share_use(p->share, API_READERS)) == 0) {
 		wait_for_room(p);
 		return;
@@ -392,6 +407,8 @@ static void ask(struct pop_request *p)
 	p->readers = p->wanted.n;
 	api_share_add(p->share, API_READERS, (int64_t)p->readers);
 	p->before = count_retries(p);
+	p->withheld = false;
+	p->wanted.withheld = &p->withheld;
 	set_due(p);
 	p->choice = choice_begin(p->api->o.core, &p->wanted, on_chosen, p);
 }
@@ -475,6 +492,7 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	}
 	timeout_ms = api_timeout(r, f);
 	want.count = fields_value(f, "count");
+	want.attends = want.count == 0 && fields_get(f, "count") != NULL;
 	want.base64 = fields_value(f, "encoding");
 	want.tells_delayed = fields_value(f, "delayed");
 	want.lease.notice = fields_value(f, "notice");

@@ -25,6 +25,7 @@ struct api_job {
 	size_t n_wanted;
 	bool inherited;    /* from the predecessor; such jobs are the first of api->jobs */
 	struct due due;    /* end of the ttl */
+	struct due attend; /* with several `wanted`: their owners hear of the worker again */
 	UT_hash_handle hh; /* api->jobs, by id */
 };
 
@@ -33,6 +34,7 @@ struct api_job {
 static void job_free(struct api_job *job)
 {
 	due_clear(&job->api->dues, &job->due);
+	due_clear(&job->api->dues, &job->attend);
 	HASH_DELETE(hh, job->api->jobs, job);
 	api_share_add(job->share, API_IN_FLIGHT, -1);
 	free(job->wanted);
@@ -87,11 +89,24 @@ struct api_job *api_job_begin(struct api *a, struct core_pop *pop, uint64_t queu
 	return job;
 }
 
-static void expect_worker(const struct api_job *job)
+static void on_attend(struct due *d);
+
+static void expect_worker(struct api_job *job)
 {
 	for (size_t i = 0; i < job->n_wanted; i++) {
 		core_queue_expect_worker(job->api->o.core, job->wanted[i]);
 	}
+	if (job->n_wanted > 1) { /* only the owner of the job's queue sees the worker */
+		due_set(&job->api->dues, &job->attend, CORE_EXPECT_WORKER_MS, on_attend);
+	}
+}
+
+static void on_attend(struct due *d)
+{
+	struct api_job *job = CONTAINER_OF(d, struct api_job, attend);
+
+	job->api->o.begin(job->api->o.ctx);
+	expect_worker(job);
 }
 
 void api_job_set_wanted(struct api_job *job, const uint64_t *queues, size_t n)
@@ -348,7 +363,9 @@ void api_queue_nack(struct api *a, struct http_request *r, const struct fields *
 	j = api_begin();
 	json_bool(&j, "nacked", true);
 	if (failed && spare != SPARE_NEVER) {
-		json_bool(&j, "spared", core_pop_spare(a->o.core, job->pop, spare == SPARE_ALWAYS));
+		core_pop_avoid_machine(a->o.core, job->pop);
+		json_bool(&j, "spared",
+			spare == SPARE_ALWAYS && core_pop_send_to_end(a->o.core, job->pop));
 	}
 	if (failed) {
 		set_reason(job, f);

@@ -14,8 +14,6 @@
 /* For so long an answer is good enough for reports. */
 #define FRESH_MS 10000
 
-#define TELL_EVERY_MS 1000 /* that a worker is expected; arbitrary */
-
 struct core_count {
 	uint64_t number;
 	uint64_t queue;
@@ -76,7 +74,7 @@ void core_queue_expect_worker(struct core *c, uint64_t queue)
 	struct expected_worker *e = expected_of(n, queue);
 
 	if (n->now_ms >= e->tell_ms) {
-		e->tell_ms = n->now_ms + TELL_EVERY_MS;
+		e->tell_ms = n->now_ms + CORE_EXPECT_WORKER_MS;
 		core_queue_count(c, queue, NULL, NULL)->tells = true;
 	}
 }
@@ -157,7 +155,8 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 	struct core_count *count;
 
 	if (!w->answer && w->expected) {
-		if (state_queue_of_serial(n->state, w->queue) != NULL) {
+		if (state_queue_of_serial(n->state, w->queue) != NULL &&
+			owner_may_give_to(n, from, w->queue)) {
 			expected_of(n, w->queue)->until_ms =
 				n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
 			(void)machine_seen(n, w->queue, from);

@@ -75,6 +75,8 @@ static struct delivery **list_of(struct delivery *d)
 		return &d->of->resting;
 	case DELIVERY_BACK:
 		return &d->of->back;
+	case DELIVERY_RESERVED:
+		return &d->of->reserved;
 	case DELIVERY_OVER:
 		return &d->of->tombs;
 	}
@@ -277,7 +279,8 @@ void owned_sort_waits(struct owned_queue *o)
 
 void owned_forget(struct node *n, struct owned_queue *o)
 {
-	struct delivery **lists[] = {&o->waits, &o->flights, &o->resting, &o->back, &o->tombs};
+	struct delivery **lists[] = {
+		&o->waits, &o->flights, &o->resting, &o->back, &o->reserved, &o->tombs};
 
 	for (size_t i = 0; i < sizeof lists / sizeof(*lists); i++) {
 		while (*lists[i] != NULL) {

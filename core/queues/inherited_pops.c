@@ -56,7 +56,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	to->delay_ms = p->delay_ms;
 	to->reason = wire_name(p->reason.data, p->reason.len);
 	to->output = wire_name(p->output.data, p->output.len);
-	to->may_spare = p->may_spare;
+	to->avoids = p->avoids;
 	to->spared = p->spared;
 	to->first = p->first;
 	to->given_ms = p->given_ms;
@@ -92,7 +92,7 @@ static void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	p->number = from->pop;
 	p->id = from->id;
 	p->attempt = from->attempt;
-	p->may_spare = from->may_spare;
+	p->avoids = from->avoids;
 	p->spared = from->spared;
 	p->first = from->first;
 	p->reader = from->reader;

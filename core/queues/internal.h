@@ -9,7 +9,8 @@
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
  *   timers.c    the owner ends the delays of messages
- *   machines.c  the owner keeps a broken machine from burying jobs
+ *   retries.c   the owner chooses the machine for a retry
+ *   machines.c  the owner notes which machines have workers on a queue
  *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
  *   look.c      lists messages for readers that do not take them
@@ -55,7 +56,6 @@
 
 struct store_fetch;
 struct queue_timers;
-struct queue_machine;
 struct queue_machines;
 
 /* --- commands ------------------------------------------------------------------------------- */
@@ -129,7 +129,7 @@ struct core_pop {
 	bool leaving;    /* counted in queues->leaving, with leaving_bytes */
 	bool write_lost; /* HELD: an ack counts as a failure, see queues_write_lost() */
 	bool deferred;   /* ENDING: the owner was told that the ack waits for writes */
-	bool may_spare;  /* QueueGive.spare */
+	bool avoids;     /* FAILING, and retries prefer other machines */
 	bool spared;     /* FAILING, and the message goes to the end of the queue */
 	size_t leaving_bytes;
 	uint64_t change;    /* ENDING: caches_last_change() at the ack */
@@ -146,6 +146,7 @@ struct core_pop {
 	struct core_worker worker;   /* no name: unknown */
 	struct core_pop *joined;     /* borrowed: the next pop of its batch, or NULL */
 	uint64_t first;              /* number of the first pop of its batch; 0: none */
+	bool *withheld;              /* borrowed, or NULL: see core_pop_note_withheld() */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
@@ -182,11 +183,13 @@ struct pop_return {
 /* --- the owner's side ----------------------------------------------------------------------- */
 
 enum delivery_state {
-	DELIVERY_WAITS, /* a consumer waits for a message */
-	DELIVERY_FLIES, /* a message is in flight at a consumer */
-	DELIVERY_ENDED, /* the delivery has failed; the log does not have that yet */
-	DELIVERY_BACK,  /* the message came back, and is given before later ones */
-	DELIVERY_OVER,  /* the pop ended in the log, but a late list may still have it */
+	DELIVERY_WAITS,    /* a consumer waits for a message */
+	DELIVERY_FLIES,    /* a message is in flight at a consumer */
+	DELIVERY_ENDED,    /* the delivery has failed; the log does not have that yet */
+	DELIVERY_BACK,     /* the message came back, and is given before later ones */
+	DELIVERY_RESERVED, /* the last delivery waits for a machine on which the job has not failed
+			    */
+	DELIVERY_OVER,     /* the pop ended in the log, but a late list may still have it */
 };
 
 struct delivery_key {
@@ -204,7 +207,6 @@ struct delivery {
 	bool ahead;      /* WAITS, FLIES */
 	bool no_wait;
 	bool done;          /* FLIES: as in QueueHeldPop */
-	bool spare;         /* FLIES: machines_spare() when the message was given */
 	bool confirmed;     /* the consumer has listed this delivery */
 	bool voided;        /* FLIES: the message goes back when `void_at` is applied */
 	uint64_t void_at;   /* log index; OVER: where the pop ended */
@@ -221,7 +223,7 @@ struct delivery {
 	struct delivery *prev, *next;           /* the list of its state in owned_queue */
 	struct delivery *node_prev, *node_next; /* node_deliveries->list */
 	UT_hash_handle hh;                      /* by key: WAITS, FLIES, OVER */
-	UT_hash_handle hh_id;                   /* by id: FLIES, ENDED, BACK */
+	UT_hash_handle hh_id;                   /* by id: FLIES, ENDED, BACK, RESERVED */
 };
 
 /* The deliveries that have a key, of one consumers' node: a list of that node is compared with
@@ -244,7 +246,8 @@ struct owned_queue {
 	struct delivery *flights; /* utlist, in order of since_ms; owned */
 	struct delivery *resting; /* utlist: ENDED; owned */
 	struct delivery *back;    /* utlist, by id: BACK; owned */
-	struct delivery *tombs;   /* utlist: OVER; owned */
+	struct delivery *reserved; /* utlist, oldest first: RESERVED; owned */
+	struct delivery *tombs;    /* utlist: OVER; owned */
 	size_t n_waits;
 	size_t n_no_wait; /* of n_waits: consumers that do not wait for a push */
 	size_t n_flights;
@@ -253,6 +256,17 @@ struct owned_queue {
 	struct owned_queue *dirty_prev, *dirty_next;
 	struct owned_queue *busy_prev, *busy_next;
 	UT_hash_handle hh; /* queues->owned, by queue */
+};
+
+/* A machine that has workers on a queue. */
+struct queue_machine {
+	uint64_t node;
+	size_t n_deliveries; /* that wait or are in flight */
+	uint64_t seen_ms;    /* when the last one ended */
+	bool failed_all;     /* all reserved messages have failed there: no need to look again */
+	struct queue_machines *of;
+	struct queue_machine *prev, *next; /* queues->absent, without deliveries */
+	UT_hash_handle hh;                 /* queue_machines->by_node */
 };
 
 /* Another live member of this view, or a client that pops from this node. */
@@ -503,12 +517,21 @@ void watches_event(struct node *n, const struct queue_event *e);
 struct queue_machine *machine_seen(struct node *n, uint64_t queue, uint64_t node);
 /* The delivery has entered its state (1), or leaves it (-1). */
 void machine_count(struct node *n, struct delivery *d, int by);
-/* The log has ended the delivery. */
-void machine_note_result(const struct delivery *d, const struct queue_event *e);
-/* Should a failure of this delivery spare its message? */
-bool machines_spare(struct node *n, const struct delivery *d);
+/* The first machine with workers on the queue, or NULL; `hh.next` leads to the others. */
+struct queue_machine *machines_of(const struct node *n, uint64_t queue);
 /* Free the records of machines that have had no workers for a while before `now_ms`. */
 void machines_forget(struct node *n, uint64_t now_ms);
+
+/* retries.c */
+/* Choose the consumer for the message; at least one waits. NULL: reserve the message. */
+struct delivery *retries_choose(
+	const struct node *n, const struct owned_queue *o, const struct message *m);
+/* The message has no delivery, and is below `next_id`. */
+void retries_reserve(struct node *n, struct owned_queue *o, uint64_t id);
+/* Find a reserved message that a waiting consumer may have. */
+bool retries_next(struct node *n, struct owned_queue *o, struct message *ret_message);
+/* Put all reserved messages back, so that the owner decides about them again. */
+void retries_release(struct node *n, struct owned_queue *o);
 
 /* workers.c */
 /* Returns `w`, which borrows from the pop, or NULL if the pop's worker is unknown. */
@@ -545,6 +568,8 @@ void looks_shutdown(struct node *n);
 void looks_fini(struct node *n);
 
 /* owner.c */
+/* Do the rights of this node or client let it take messages of the queue? */
+bool owner_may_give_to(const struct node *n, uint64_t node, uint64_t queue);
 void owner_want(struct node *n, uint64_t from, const Wire__QueueWant *w);
 void owner_return(struct node *n, uint64_t from, const Wire__QueueReturn *w);
 void owner_event(struct node *n, const struct queue_event *e);

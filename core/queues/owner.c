@@ -5,6 +5,7 @@
  * must not be given now: those in flight, and those whose failure the log does not have yet. The
  * consumer that has waited longest gets the first message that came back, or else the first one
  * that is none of these and has no delay. A queue without deliveries and delays has no record.
+ * A retry may go to another consumer, or be RESERVED for one: see retries.c.
  *
  * A pop that ended in the log leaves a record (OVER) until its node has sent a list that it made
  * after applying that end.
@@ -23,13 +24,20 @@
 
 /* --- giving --------------------------------------------------------------------------------- */
 
-static bool may_take(const struct node *n, uint64_t node, uint64_t queue)
+bool owner_may_give_to(const struct node *n, uint64_t node, uint64_t queue)
 {
 	const struct rights *r = n->rights_of(n, node);
 	struct access lacks;
 
 	return r == NULL ||
 	       access_queue(r, VERB_TAKE, state_queue_of_serial(n->state, queue), &lacks);
+}
+
+static bool is_paused(const struct node *n, const struct owned_queue *o)
+{
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+
+	return q != NULL && q->attr.paused && !NODE_PLANTED(PLANT_QUEUE_PAUSE_IGNORED);
 }
 
 /* A client has no messages of its own. false: the message has left the queue. */
@@ -66,11 +74,12 @@ static void send_give(struct node *n, const struct delivery *d, uint32_t more)
 	if (d->state == DELIVERY_FLIES) {
 		w.id = d->id;
 		w.attempt = d->attempt;
-		w.spare = d->spare;
 		w.age_ms = n->now_ms - d->since_ms;
 		if (peer != NULL && peer->client_session != 0 && !add_message(n, &w, &stored)) {
 			return;
 		}
+	} else {
+		w.withheld = d->of->reserved != NULL && !is_paused(n, d->of);
 	}
 	node_send_frame(n, d->key.node, WIRE_FRAME(QUEUE_GIVE, queue_give, &w));
 }
@@ -103,8 +112,7 @@ static void run_add(struct node *n, struct run *run, const struct delivery *d)
 	if (first != NULL && d->key.node == first->key.node &&
 		d->key.pop == first->key.pop + run->more + 1 &&
 		d->id == first->id + run->more + 1 && d->attempt == first->attempt &&
-		d->spare == first->spare && run->more < WIRE_RUN_MAX &&
-		(run->more > 0 || takes_runs(n, d->key.node))) {
+		run->more < WIRE_RUN_MAX && (run->more > 0 || takes_runs(n, d->key.node))) {
 		run->more++;
 	} else {
 		run_end(n, run);
@@ -160,18 +168,26 @@ static bool is_blocked(const struct node *n, const struct owned_queue *o)
 	       !queue_is_readable_from(state_queue_of_serial(n->state, o->queue), o->next_id);
 }
 
+/* The message is about to get a new record. */
+static void pass(struct node *n, struct owned_queue *o, const struct message *m)
+{
+	struct delivery *former =
+		o->back != NULL || o->reserved != NULL ? delivery_by_id(n, m->id) : NULL;
+
+	if (former != NULL) {
+		delivery_forget(n, former);
+	}
+	o->next_id = MAX(o->next_id, m->id + 1);
+}
+
 static void give(struct node *n, struct delivery *d, const struct message *m)
 {
-	if (d->of->back != NULL) {
-		delivery_forget(n, d->of->back); /* the record of this message */
-	}
+	pass(n, d->of, m);
 	d->id = m->id;
 	d->attempt = m->deliveries + 1;
-	d->spare = machines_spare(n, d);
 	d->since_ms = d->sent_ms = n->now_ms;
 	d->confirmed = d->key.node == n->o.raft.id;
 	delivery_move(n, d, DELIVERY_FLIES);
-	d->of->next_id = MAX(d->of->next_id, m->id + 1);
 	delivery_trace(n, d, "queue.give");
 }
 
@@ -207,13 +223,6 @@ static void say_empty(struct node *n, struct owned_queue *o, enum who who)
 	}
 }
 
-static bool is_paused(const struct node *n, const struct owned_queue *o)
-{
-	const struct queue *q = state_queue_of_serial(n->state, o->queue);
-
-	return q != NULL && q->attr.paused && !NODE_PLANTED(PLANT_QUEUE_PAUSE_IGNORED);
-}
-
 static bool must_free_key(
 	const struct node *n, const struct owned_queue *o, const struct message *m)
 {
@@ -246,16 +255,26 @@ static bool serve(struct node *n, struct owned_queue *o)
 	struct run run = {.first = NULL};
 	struct message m;
 
-	while (o->waits != NULL && !is_paused(n, o) && next_message(n, o, &m)) {
-		struct delivery *d = o->waits;
+	while (o->waits != NULL && !is_paused(n, o)) {
+		const bool reserved = retries_next(n, o, &m);
+		struct delivery *d;
 
-		if (!may_take(n, d->key.node, o->queue)) { /* the queue has a new name */
-			delivery_forget(n, d);
+		if (!reserved && !next_message(n, o, &m)) {
+			break;
+		}
+		d = retries_choose(n, o, &m);
+		if (d != NULL && !owner_may_give_to(n, d->key.node, o->queue)) {
+			delivery_forget(n, d); /* the queue has a new name */
 			continue;
 		}
-		if (is_doubtful(n, o, &m)) {
+		if (!reserved && is_doubtful(n, o, &m)) {
 			run_end(n, &run);
 			return false;
+		}
+		if (d == NULL) {
+			pass(n, o, &m);
+			retries_reserve(n, o, m.id);
+			continue;
 		}
 		if (must_free_key(n, o, &m)) {
 			run_end(n, &run);
@@ -323,7 +342,8 @@ bool owned_is_idle(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q;
 
-	if (o->waits != NULL || o->flights != NULL || o->resting != NULL || o->tombs != NULL) {
+	if (o->waits != NULL || o->flights != NULL || o->resting != NULL || o->reserved != NULL ||
+		o->tombs != NULL) {
 		return false;
 	}
 	q = state_queue_of_serial(n->state, o->queue);
@@ -379,7 +399,7 @@ static bool may_own(struct node *n, uint64_t from, uint64_t queue)
 {
 	/* A queue that is not known yet may be created; a removed one does not come back. */
 	return queue_owner(n, queue) == n->o.raft.id &&
-	       state_session_of_node(n->state, from) != NULL && may_take(n, from, queue) &&
+	       state_session_of_node(n->state, from) != NULL && owner_may_give_to(n, from, queue) &&
 	       (queue > state_queues_created(n->state) ||
 		       state_queue_of_serial(n->state, queue) != NULL);
 }
@@ -579,7 +599,6 @@ static void acked(struct node *n, const struct queue_event *e)
 	if (d == NULL) {
 		return;
 	}
-	machine_note_result(d, e);
 	if (d->state == DELIVERY_FLIES && d->key.node != n->o.raft.id) {
 		d->void_at = state_index(n->state);
 		delivery_move(n, d, DELIVERY_OVER); /* see delivery_entomb() */
@@ -617,7 +636,6 @@ static void failed(struct node *n, const struct queue_event *e)
 	if (d == NULL || d->attempt != e->attempt) {
 		return;
 	}
-	machine_note_result(d, e);
 	flew = d->state == DELIVERY_FLIES;
 	key = d->key;
 	if (!is_ready(e->queue, e->id)) {
@@ -640,6 +658,7 @@ void owner_event(struct node *n, const struct queue_event *e)
 	owned_mark_dirty(n, o);
 	switch (e->kind) {
 	case QUEUE_CHANGED:
+		retries_release(n, o);      /* the limit may be another one */
 		if (e->n > 0 && o->ready) { /* messages were skipped */
 			o->unreconciled = true;
 			queues_repaired(n, o->queue);
@@ -792,6 +811,7 @@ void queues_repaired(struct node *n, uint64_t queue)
 /* Delays may have ended without an event: look at all messages again. */
 static void rewind_queue(struct node *n, struct owned_queue *o)
 {
+	retries_release(n, o);
 	while (o->back != NULL) {
 		delivery_forget(n, o->back);
 	}

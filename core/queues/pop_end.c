@@ -78,7 +78,7 @@ void endings_drop(struct node *n, uint64_t up_to)
 static uint32_t failure_format(const struct node *n, uint64_t queue, uint32_t attempt)
 {
 	const struct queue *q = state_queue_of_serial(n->state, queue);
-	bool dies = q != NULL && q->attr.max_deliveries != 0 && attempt >= q->attr.max_deliveries;
+	bool dies = q != NULL && queue_is_last_delivery(q, attempt);
 
 	return dies ? WIRE_FORMAT_JOBS : WIRE_FORMAT;
 }
@@ -100,7 +100,9 @@ void pop_fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 		w.n_reasons = 1;
 	}
 	command->format = p->spared ? WIRE_FORMAT_RETRIES : command->format;
+	command->format = p->avoids ? WIRE_FORMAT_FAILED_ON : command->format;
 	w.spare = p->spared;
+	w.avoid = p->avoids;
 	w.dead = p->buried;
 	w.queue = p->queue;
 	w.ids = &p->id;
@@ -133,10 +135,18 @@ void core_pop_fail(struct core *c, struct core_pop *p, uint64_t delay_ms)
 	}
 }
 
-bool core_pop_spare(struct core *c, struct core_pop *p, bool always)
+void core_pop_avoid_machine(struct core *c, struct core_pop *p)
 {
-	p->spared = (always || p->may_spare) &&
-		    members_lacking(node_of_core(c), WIRE_FORMAT_RETRIES) == 0;
+	p->avoids = members_lacking(node_of_core(c), WIRE_FORMAT_FAILED_ON) == 0;
+}
+
+bool core_pop_send_to_end(struct core *c, struct core_pop *p)
+{
+	const struct node *n = node_of_core(c);
+	const struct queue *q = state_queue_of_serial(n->state, p->queue);
+
+	p->spared = q != NULL && !queue_is_last_delivery(q, p->attempt) &&
+		    members_lacking(n, WIRE_FORMAT_RETRIES) == 0;
 	return p->spared;
 }
 

@@ -102,6 +102,9 @@ static void take_message(struct core_pop *p, const Wire__QueueGive *w)
 static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 {
 	if (w->id == 0) {
+		if (w->withheld && p->withheld != NULL) {
+			*p->withheld = true;
+		}
 		if (!p->wait) {
 			pop_over(n, p, ST_BUSY);
 		}
@@ -111,7 +114,6 @@ static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 	p->id = w->id;
 	p->given_ms = n->now_ms - MIN(w->age_ms, n->now_ms);
 	p->attempt = w->attempt;
-	p->may_spare = w->spare;
 	if (n->o.client) {
 		take_message(p, w);
 	}

@@ -71,6 +71,11 @@ void core_pop_backdate(struct core_pop *p, uint64_t waited_ms)
 	p->asked_ms -= p->wait ? MIN(waited_ms, p->asked_ms) : 0;
 }
 
+void core_pop_note_withheld(struct core_pop *p, bool *withheld)
+{
+	p->withheld = withheld;
+}
+
 void core_pop_interrupt(struct core *c, struct core_pop *p)
 {
 	struct node *n = node_of_core(c);

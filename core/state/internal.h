@@ -497,6 +497,8 @@ void label_set(struct state *s, struct queue *q, uint64_t id, uint64_t public_id
 	struct label_texts texts);
 /* Replace the texts, which may be those of the present label. */
 void label_change(struct state *s, struct queue *q, uint64_t id, struct label_texts texts);
+/* Note that the job has failed on this node. */
+void label_add_failed_on(struct state *s, struct queue *q, uint64_t id, uint64_t node);
 void label_clear(struct state *s, struct queue *q, uint64_t id);
 /* The label with this key, in the queue or among its delayed messages. NULL: there is none. */
 const struct label *label_of_key(const struct queue *q, struct core_bytes key);

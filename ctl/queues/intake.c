@@ -81,6 +81,10 @@ void intake_ended(struct intake *in, const struct message *m, enum intake_end en
 		in->pool.shared->succeeded = true;
 		in->pool.shared->n_missing = 0;
 	}
+	if (end == INTAKE_MISSING && in->pool.shared->missing_twice &&
+		!in->pool.shared->succeeded) {
+		in->tried_all = true; /* further tries would use up the deliveries of other jobs */
+	}
 	if (needs_no_pause(in, m, end)) {
 		return;
 	}
@@ -105,7 +109,8 @@ struct open_queues {
 	uint64_t pause_ms; /* until the first pause ends; UINT64_MAX: there is none */
 };
 
-/* A worker that will end does not wait for a queue that has nothing left. */
+/* A worker that will end does not wait for a queue that has nothing left. Others call this at
+ * least every LOOK_MS during a pause, so last deliveries go on waiting for their machine. */
 static struct open_queues find_open(struct intake *in)
 {
 	CLEANUP(freep) char *all = xstrdup(in->request.queue);
@@ -119,6 +124,7 @@ static struct open_queues find_open(struct intake *in)
 
 		if (q != NULL && now_ms < q->resume_ms &&
 			(!will_end(in) || !message_none_left(in->client, name))) {
+			message_attend(in->client, name);
 			open.pause_ms = MIN(open.pause_ms, q->resume_ms - now_ms);
 		} else if (open.names == NULL) {
 			open.names = memcpy(xcalloc(1, size), name, strlen(name));

@@ -2,12 +2,12 @@
  * intake.h - decides when a worker takes its next message, and when it ends for lack of one.
  *
  * A worker cannot tell whether a job that fails is at fault itself. So after consecutive failures
- * in a queue, it leaves that queue to other workers for a while. Whether the job dies is up to the
- * owner of the queue: see core/queues/machines.c.
+ * in a queue, it leaves that queue to other workers for a while. The owner of the queue gives the
+ * retries to other machines: see core/queues/retries.c.
  *
  * The statuses 126 and 127 mean that a program is *missing*. The first such failure sends a job to
- * the end of the queue, so the other jobs show whether the pool can run anything. A pool that
- * cannot ends with that status.
+ * the end of the queue, unless it has no delivery left, so the other jobs show whether the pool can
+ * run anything. A pool that cannot ends with that status.
  */
 #ifndef COORDFS_CTL_QUEUES_INTAKE_H
 #define COORDFS_CTL_QUEUES_INTAKE_H

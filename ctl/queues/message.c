@@ -225,6 +225,16 @@ void message_return(struct client *c, const struct message *m)
 	(void)message_tell(c, "/queue/nack", body);
 }
 
+void message_attend(struct client *c, const char *queue)
+{
+	CLEANUP(answer_fini) struct answer a = {0};
+	cJSON *body = message_queue(queue);
+
+	(void)cJSON_AddNumberToObject(body, "count", 0);
+	/* The next pop reports what is wrong with the node. One of 0.4.0 refuses this request. */
+	(void)client_ask(c, "/queue/pop", body, MESSAGE_END_MAX_MS, &a);
+}
+
 bool message_none_left(struct client *c, const char *queue)
 {
 	cJSON *body = message_queue(queue);

@@ -61,5 +61,7 @@ void message_expect_done(struct client *c, int rc, const struct answer *a, const
 struct answer message_ask(struct client *c, const char *path, cJSON *body, const char *queue);
 /* Send the request; false: it was refused, or the node has not answered for some seconds. */
 bool message_tell(struct client *c, const char *path, cJSON *body);
+/* Tell the node that this worker takes nothing from the queue now, but will again. */
+void message_attend(struct client *c, const char *queue);
 
 #endif

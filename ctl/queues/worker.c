@@ -3,7 +3,7 @@
  *
  * Only a failure of the job counts against its message. What is wrong with the worker does not: a
  * stop, a lost hold, a command that cannot be started. A failure may also be that of the machine,
- * so the worker lets the node spare the message: see intake.h.
+ * so the worker asks for a retry on another one: see intake.h.
  */
 #include "ctl/queues/worker.h"
 

@@ -112,8 +112,10 @@ struct core_count;
 
 typedef void core_count_fn(void *arg, enum status st, const struct core_queue_counts *counts);
 
-/* A worker of this queue is busy, perhaps with another queue, and will ask again. For a while,
- * reports do not say that nobody reads the queue. */
+/* A worker of this queue is in a pause or busy, perhaps with another queue, and will ask again. For
+ * a while, reports do not say that nobody reads the queue. Last deliveries wait for this machine as
+ * long as the call is repeated every CORE_EXPECT_WORKER_MS. */
+#define CORE_EXPECT_WORKER_MS 1000u
 void core_queue_expect_worker(struct core *c, uint64_t queue);
 
 /* Ask the owner, on whichever node. ST_TIMEOUT after a second. */
@@ -370,6 +372,9 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 /* Right after core_queue_pop(): the caller has waited for so long at the former process, and keeps
  * its place among the consumers. */
 void core_pop_backdate(struct core_pop *pop, uint64_t waited_ms);
+/* Right after core_queue_pop(): set *withheld if the pop gets ST_BUSY while a retry waits for
+ * another machine. The pointer is borrowed until the pop is answered. */
+void core_pop_note_withheld(struct core_pop *pop, bool *withheld);
 /* Say which program the pop is for. The owner of the queue hears of it within a second. */
 void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker);
 /* The reader will process this message, however long that takes: other readers need not wait for it
@@ -453,10 +458,13 @@ void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason);
 void core_pop_set_output(struct core_pop *pop, struct core_bytes output);
 /* Set a reason that begins with the worker and its machine, and ends with `what`. */
 void core_pop_blame(struct core_pop *pop, const char *what);
-/* Before core_pop_fail(): send the message to the end of the queue, and not to the dead letters, if
- * this is its last delivery and another machine may do better; or `always`. Returns whether that
- * will happen; never while a member of the cluster does not know this. */
-bool core_pop_spare(struct core *c, struct core_pop *pop, bool always);
+/* Before core_pop_fail(): this machine may be at fault. Retries prefer a machine on which the job
+ * has not failed, and the last one waits for such a machine, if one has workers on the queue. No
+ * effect while a member of the cluster does not know this. */
+void core_pop_avoid_machine(struct core *c, struct core_pop *pop);
+/* Before core_pop_fail(): send the message to the end of the queue. Returns whether that will
+ * happen: not at its last delivery, nor while a member of the cluster does not know this. */
+bool core_pop_send_to_end(struct core *c, struct core_pop *pop);
 /* The delivery has failed, and is counted. The message goes back to its place at the head after
  * `delay_ms`, or to the dead letters. In a queue with a backoff, it waits in NAME@delayed for the
  * longer of the two times instead. */

@@ -147,6 +147,10 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 			add_bytes(h, label->key, label->key_len + (size_t)label->reason_len);
 			add_bytes(h, label_texts(label).output.data, label->output_len);
 			add(h, label->failed_unix_ms);
+			if (label->failed_on_len > 0) {
+				add_bytes(
+					h, label_texts(label).failed_on.data, label->failed_on_len);
+			}
 		}
 		if (is_stored(&m.stored)) {
 			add_stored(h, &m.stored);

@@ -78,10 +78,27 @@ static void check_rest(const struct node *n, const struct owned_queue *o, struct
 		ASSERT(d->next == NULL || d->id < d->next->id);
 		t->ids++;
 	}
+	DL_FOREACH (o->reserved, d) {
+		ASSERT(d->state == DELIVERY_RESERVED);
+		ASSERT(delivery_by_id(n, d->id) == d);
+		ASSERT(d->id < o->next_id);
+		t->ids++;
+	}
 	DL_FOREACH (o->tombs, d) {
 		ASSERT(d->state == DELIVERY_OVER);
 		ASSERT(delivery_by_key(n, d->key.node, d->key.pop) == d);
 		t->keys++;
+	}
+}
+
+/* A reserved message has a machine to wait for, and no consumer of such a machine waits. */
+static void check_reserved(const struct node *n, const struct owned_queue *o, const struct queue *q)
+{
+	const struct delivery *d;
+	struct message m;
+
+	DL_FOREACH (o->reserved, d) {
+		ASSERT(!queue_message(q, d->id, &m) || retries_choose(n, o, &m) == NULL);
 	}
 }
 
@@ -96,6 +113,7 @@ static void check_served(const struct node *n, const struct owned_queue *o)
 		ASSERT(delivery_by_id(n, m.id) != NULL || queue_retry(q, m.id) != NULL);
 	}
 	if (q != NULL && o->waits != NULL && !o->dirty && !q->attr.paused) {
+		check_reserved(n, o, q);
 		ASSERT(o->back == NULL);
 		ASSERT(!queue_message_from(q, o->next_id, &m));
 	}

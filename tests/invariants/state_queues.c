@@ -62,7 +62,8 @@ static void labels_check(const struct queue *q)
 		ASSERT(there || !queue_is_readable(q, l->id));
 		ASSERT(l->public_id <= l->id);
 		ASSERT(l->hh_key.tbl == NULL || label_of_key(q, label_texts(l).key) == l);
-		bytes += QUEUE_LABEL_OVERHEAD + l->key_len + l->reason_len + l->output_len;
+		bytes += QUEUE_LABEL_OVERHEAD + l->key_len + l->reason_len + l->output_len +
+			 l->failed_on_len;
 	}
 	ASSERT(bytes == q->label_bytes);
 	ASSERT(HASH_CNT(hh_key, q->labels_by_key) == q->n_keys);

@@ -76,7 +76,7 @@ struct job {
 	bool skipped; /* it is missing, and counts as one of the lost messages */
 	uint8_t key;  /* 0: none */
 	bool key_is_free;
-	bool spared;       /* so it may be delivered beyond max_deliveries */
+	uint64_t avoided;  /* a bit for each node that has asked for a retry elsewhere */
 	bool needs_reason; /* it was pushed after all members were known to keep reasons */
 	uint64_t not_before_us;
 	uint64_t paused_unix_ms; /* of the pause in which it was pushed; 0: none */
@@ -243,6 +243,9 @@ void jobs_check_pause(const struct sim_actor *a);
 void jobs_fates_start(struct sim *s);
 /* Before the consumer fails the message. */
 void jobs_spare(const struct sim_actor *a, struct core_pop *pop);
+/* The message names only machines on which its job has failed. */
+void jobs_check_machines(
+	struct sim *s, unsigned job, const struct queue *q, const struct message *m);
 void jobs_give_reason(const struct sim_actor *a, struct core_pop *pop, unsigned job);
 /* A look has found the job as this message. */
 void jobs_check_reason(struct sim *s, unsigned job, const struct queue *q, const struct message *m);

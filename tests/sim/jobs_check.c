@@ -105,7 +105,7 @@ static bool may_be_delivered(const struct jobs *j, const struct job *job, uint32
 {
 	uint32_t limit = j->queues[job->queue].attr.max_deliveries;
 
-	return limit == 0 || deliveries <= limit || job->spared ||
+	return limit == 0 || deliveries <= limit ||
 	       (j->moving && deliveries <= queue_settings[QUEUE_SETTING_MAX_DELIVERIES].otherwise);
 }
 
@@ -132,6 +132,7 @@ static void look_at_queue(struct sim *s, const struct state *st, const struct qu
 		struct job *job = job_of(s, store_bytes(s, st, &m), m.len);
 
 		jobs_check_reason(s, index_of(s, job), q, &m);
+		jobs_check_machines(s, index_of(s, job), q, &m);
 		jobs_note_key(job, q, &m);
 		if (dead) {
 			seen_dead(s, job, &m);

@@ -2,9 +2,11 @@
  * jobs_fates.c - reasons of failures, batches, purges and keys that are freed: see jobs.h. Only
  * runs with WITH_FATES have these.
  */
+#include <endian.h>
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "core/base/base.h"
 #include "tests/sim/jobs.h"
 
 #define REASON_SIZE 32
@@ -76,16 +78,43 @@ void jobs_check_reason(struct sim *s, unsigned job, const struct queue *q, const
 		m->deliveries, (int)reason.len, reason.len > 0 ? (const char *)reason.data : "");
 }
 
-/* --- spared jobs ---------------------------------------------------------------------------- */
+/* --- retries -------------------------------------------------------------------------------- */
+
+static uint64_t bit_of(uint64_t node)
+{
+	return UINT64_C(1) << (node % 64);
+}
 
 void jobs_spare(const struct sim_actor *a, struct core_pop *pop)
 {
 	struct jobs *j = a->sim->jobs;
 
 	/* A sole consumer expects a failed job at the head. */
-	if (!j->queues[a->queue].sole && happens(a->sim, 500) &&
-		core_pop_spare(core_of(a), pop, happens(a->sim, 200))) {
-		j->jobs[a->job].spared = true;
+	if (j->queues[a->queue].sole || !happens(a->sim, 500)) {
+		return;
+	}
+	core_pop_avoid_machine(core_of(a), pop);
+	j->jobs[a->job].avoided |= bit_of(a->sim->nodes[a->node].node->o.raft.id);
+	if (happens(a->sim, 200)) {
+		(void)core_pop_send_to_end(core_of(a), pop); /* the limit holds either way */
+	}
+}
+
+void jobs_check_machines(
+	struct sim *s, unsigned job, const struct queue *q, const struct message *m)
+{
+	const struct core_bytes all = label_texts(queue_label(q, m->id)).failed_on;
+	uint64_t node;
+
+	if (all.len / sizeof node > m->deliveries) {
+		sim_fail(s, "failed on", "job %u has more machines than failures", job);
+	}
+	for (size_t at = 0; at < all.len; at += sizeof node) {
+		memcpy(&node, (const uint8_t *)all.data + at, sizeof node);
+		if ((s->jobs->jobs[job].avoided & bit_of(le64toh(node))) == 0) {
+			sim_fail(s, "failed on", "job %u has not failed on node %" PRIu64, job,
+				le64toh(node));
+		}
 	}
 }
 

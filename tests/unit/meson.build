@@ -78,7 +78,7 @@ unit_tests = [
   ['node/queue_check', 'core', [], node_world],
   ['node/queue_full', 'core', [], node_world],
   ['node/queue_jobs', 'core', [], node_world],
-  ['node/queue_machines', 'core', [], node_world],
+  ['node/queue_retries', 'core', [], node_world],
   ['node/queue_lost', 'core', [], node_world],
   ['node/queue_node', 'core', [], node_world],
   ['node/queue_restored', 'core', [], node_world],

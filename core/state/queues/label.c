@@ -1,10 +1,12 @@
 /*
- * label.c - public ids and unique keys of messages, and why their last deliveries have failed.
+ * label.c - public ids and unique keys of messages, and why and where their deliveries have failed.
  *
  * Most messages have no label: their public id is their id, and they have no key. A dead letter
  * keeps its key for a requeue, but the key is free meanwhile.
  */
 #include "core/state/internal.h"
+
+#include <endian.h>
 
 #include "core/state/plant.h"
 
@@ -66,16 +68,36 @@ static bool holds_key(const struct queue *q, const struct label *l)
 
 static uint64_t bytes_of(const struct label *l)
 {
-	return QUEUE_LABEL_OVERHEAD + l->key_len + l->reason_len + l->output_len;
+	return QUEUE_LABEL_OVERHEAD + l->key_len + l->reason_len + l->output_len + l->failed_on_len;
 }
 
 struct label_texts label_texts(const struct label *l)
 {
-	return l == NULL ? (struct label_texts){0}
-			 : (struct label_texts){{l->key, l->key_len},
-				   {l->key + l->key_len, l->reason_len},
-				   {l->key + l->key_len + l->reason_len, l->output_len},
-				   l->failed_unix_ms};
+	const uint8_t *reason, *output;
+
+	if (l == NULL) {
+		return (struct label_texts){0};
+	}
+	reason = l->key + l->key_len;
+	output = reason + l->reason_len;
+	return (struct label_texts){.key = {l->key, l->key_len},
+		.reason = {reason, l->reason_len},
+		.output = {output, l->output_len},
+		.failed_unix_ms = l->failed_unix_ms,
+		.failed_on = {output + l->output_len, l->failed_on_len}};
+}
+
+bool label_has_failed_on(const struct label *l, uint64_t node)
+{
+	const struct core_bytes all = label_texts(l).failed_on;
+	const uint64_t one = htole64(node);
+
+	for (size_t at = 0; at < all.len; at += sizeof one) {
+		if (memcmp((const uint8_t *)all.data + at, &one, sizeof one) == 0) {
+			return true;
+		}
+	}
+	return false;
 }
 
 static uint8_t *put(uint8_t *to, struct core_bytes text)
@@ -83,9 +105,27 @@ static uint8_t *put(uint8_t *to, struct core_bytes text)
 	return text.len > 0 ? mempcpy(to, text.data, text.len) : to;
 }
 
+void label_add_failed_on(struct state *s, struct queue *q, uint64_t id, uint64_t node)
+{
+	const struct label *l = find(q, id);
+	const uint64_t one = htole64(node);
+	struct label_texts texts = label_texts(l);
+	uint8_t all[FAILED_ON_BYTES_MAX + sizeof one];
+	const size_t len = texts.failed_on.len + sizeof one;
+	const size_t kept = MIN(len, FAILED_ON_BYTES_MAX);
+
+	if (label_has_failed_on(l, node)) {
+		return;
+	}
+	memcpy(put(all, texts.failed_on), &one, sizeof one);
+	texts.failed_on = (struct core_bytes){all + len - kept, kept};
+	label_change(s, q, id, texts);
+}
+
 static struct label *label_new(uint64_t id, uint64_t public_id, struct label_texts t)
 {
-	struct label *l = xcalloc(1, sizeof *l + t.key.len + t.reason.len + t.output.len);
+	struct label *l =
+		xcalloc(1, sizeof *l + t.key.len + t.reason.len + t.output.len + t.failed_on.len);
 
 	ASSERT(t.key.len <= CORE_KEY_MAX && t.reason.len <= CORE_REASON_MAX);
 	l->id = id;
@@ -93,8 +133,9 @@ static struct label *label_new(uint64_t id, uint64_t public_id, struct label_tex
 	l->key_len = (uint8_t)t.key.len;
 	l->reason_len = (uint16_t)t.reason.len;
 	l->output_len = (uint16_t)t.output.len;
+	l->failed_on_len = (uint8_t)t.failed_on.len;
 	l->failed_unix_ms = t.failed_unix_ms;
-	(void)put(put(put(l->key, t.key), t.reason), t.output);
+	(void)put(put(put(put(l->key, t.key), t.reason), t.output), t.failed_on);
 	return l;
 }
 
@@ -119,7 +160,8 @@ void label_set(
 void label_change(struct state *s, struct queue *q, uint64_t id, struct label_texts texts)
 {
 	const uint64_t public_id = queue_public_id(q, id);
-	const bool needed = public_id != id || texts.key.len + texts.reason.len > 0;
+	const bool needed =
+		public_id != id || texts.key.len + texts.reason.len + texts.failed_on.len > 0;
 	struct label *l = needed ? label_new(id, public_id, texts) : NULL;
 
 	label_clear(s, q, id);

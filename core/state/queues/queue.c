@@ -500,9 +500,14 @@ static void bury(struct state *s, struct queue *q, uint64_t id)
 	queue_tell(s, &e);
 }
 
+bool queue_is_last_delivery(const struct queue *q, uint32_t attempt)
+{
+	return q->attr.max_deliveries != 0 && attempt >= q->attr.max_deliveries;
+}
+
 static bool is_dead(const struct queue *q, const Wire__QueueFail *cmd, uint32_t failures)
 {
-	const bool is_last = q->attr.max_deliveries != 0 && failures >= q->attr.max_deliveries;
+	const bool is_last = queue_is_last_delivery(q, failures);
 
 	return (cmd->dead || (is_last && !cmd->spare)) && is_main(q) &&
 	       !STATE_PLANTED(PLANT_STATE_NO_DEAD_LETTERS);
@@ -512,7 +517,8 @@ static bool is_dead(const struct queue *q, const Wire__QueueFail *cmd, uint32_t 
 static void set_reason(struct state *s, struct queue *q, const Wire__QueueFail *cmd, size_t i)
 {
 	const struct label *l = queue_label(q, cmd->ids[i]);
-	struct label_texts texts = {.key = label_texts(l).key};
+	struct label_texts texts = {
+		.key = label_texts(l).key, .failed_on = label_texts(l).failed_on};
 
 	if (i < cmd->n_reasons) {
 		texts.reason = (struct core_bytes){
@@ -558,6 +564,10 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 			continue;
 		}
 		set_reason(s, q, cmd, i);
+		if (cmd->avoid && s->format >= WIRE_FORMAT_FAILED_ON) {
+			label_add_failed_on(
+				s, q, e.id, state_session(s, s->command->session)->node);
+		}
 		if (e.dead) {
 			bury(s, q, e.id);
 		} else {

@@ -128,17 +128,23 @@ struct label {
 	UT_hash_handle hh_key;    /* queue->labels_by_key */
 	uint64_t failed_unix_ms;  /* of the reason; 0: it is older than WIRE_FORMAT_RETRIES */
 	uint16_t reason_len, output_len;
-	uint8_t key_len;
-	uint8_t key[]; /* and then the reason and the output */
+	uint8_t key_len, failed_on_len;
+	uint8_t key[]; /* and then the reason, the output and `failed_on` */
 };
+
+#define FAILED_ON_BYTES_MAX (16 * sizeof(uint64_t)) /* the latest machines; arbitrary */
 
 struct label_texts {
 	struct core_bytes key, reason, output;
 	uint64_t failed_unix_ms;
+	/* The nodes on which the job has failed, the latest last: 8 bytes each, little-endian. */
+	struct core_bytes failed_on;
 };
 
 /* Borrowed from the label, which may be NULL. */
 struct label_texts label_texts(const struct label *l);
+/* Has a QueueFail with `avoid` come from this node? The label may be NULL. */
+bool label_has_failed_on(const struct label *l, uint64_t node);
 
 #define REMOVALS_MAX 8192u /* ranges, of which a queue always keeps half; arbitrary: 128 KiB */
 
@@ -201,6 +207,9 @@ struct state;
 
 /* NULL: the queue has no dead letters. */
 struct queue *queue_dead_letters(const struct state *s, const struct queue *q);
+
+/* Would a failure of this delivery reach max_deliveries? */
+bool queue_is_last_delivery(const struct queue *q, uint32_t attempt);
 
 /* NULL: the message has no label. */
 const struct label *queue_label(const struct queue *q, uint64_t id);

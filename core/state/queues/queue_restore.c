@@ -148,6 +148,7 @@ static bool restore_labels(
 {
 	if (w->n_public_ids != w->n_keys || (w->n_keys != 0 && w->n_keys != w->n_steps) ||
 		(w->n_reasons != 0 && w->n_reasons != w->n_keys) ||
+		(w->n_failed_on != 0 && w->n_failed_on != w->n_keys) ||
 		w->n_outputs != w->n_reason_times ||
 		(w->n_outputs != 0 && w->n_outputs != w->n_reasons)) {
 		return false;
@@ -161,6 +162,14 @@ static bool restore_labels(
 		if (w->n_outputs > 0) {
 			texts.output = (struct core_bytes){w->outputs[i].data, w->outputs[i].len};
 			texts.failed_unix_ms = w->reason_times[i];
+		}
+		if (w->n_failed_on > 0) {
+			texts.failed_on =
+				(struct core_bytes){w->failed_on[i].data, w->failed_on[i].len};
+		}
+		if (texts.failed_on.len > FAILED_ON_BYTES_MAX ||
+			texts.failed_on.len % sizeof(uint64_t) != 0) {
+			return false;
 		}
 		if (w->public_ids[i] > list[i].id || texts.output.len > CORE_OUTPUT_MAX ||
 			texts.key.len > CORE_KEY_MAX || texts.reason.len > CORE_REASON_MAX ||

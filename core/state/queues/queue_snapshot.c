@@ -115,6 +115,7 @@ struct notes {
 	ProtobufCBinaryData keys[QUEUE_CHUNK_MESSAGES];
 	ProtobufCBinaryData reasons[QUEUE_CHUNK_MESSAGES], outputs[QUEUE_CHUNK_MESSAGES];
 	uint64_t reason_times[QUEUE_CHUNK_MESSAGES];
+	ProtobufCBinaryData failed_on[QUEUE_CHUNK_MESSAGES];
 };
 
 static void put_delays(const struct queue *q, struct notes *notes, Wire__SnapMessages *ret_w)
@@ -146,10 +147,13 @@ static void put_labels(const struct queue *q, struct notes *notes, Wire__SnapMes
 		notes->reasons[i] = wire_name(t.reason.data, t.reason.len);
 		notes->outputs[i] = wire_name(t.output.data, t.output.len);
 		notes->reason_times[i] = t.failed_unix_ms;
+		notes->failed_on[i] = wire_name(t.failed_on.data, t.failed_on.len);
 		any = any || l != NULL;
 		timed = timed || t.failed_unix_ms + t.output.len > 0;
 		ret_w->n_reasons = notes->reasons[i].len > 0 ? notes->n : ret_w->n_reasons;
+		ret_w->n_failed_on = t.failed_on.len > 0 ? notes->n : ret_w->n_failed_on;
 	}
+	ret_w->failed_on = notes->failed_on;
 	ret_w->reasons = notes->reasons;
 	ret_w->outputs = notes->outputs;
 	ret_w->reason_times = notes->reason_times;

@@ -309,26 +309,20 @@ post() { curl -s -m $((30 * SLOW)) -w '%{http_code}\n' --unix-socket "$cluster/n
 
 has_died() { [ "$(getfattr --only-values --absolute-names -n user.coordfs.died "$(queue "$1" "$2")")" = 1 ]; } # NODE QUEUE
 
-# nack_answers MACHINE FILTER: fails the last delivery of a job in a new queue, and asks to spare the job.
-nack_answers() {
-	local id name=spare$1
+# the_limit_holds MACHINE WITNESS: fails both deliveries of a job in a new queue, and asks for retries elsewhere. An old
+# WITNESS would stop at a command that it does not know.
+the_limit_holds() {
+	local id name=spare$1 spare
 	id=$(ctl "$1" --json queue push "$name" job | jq -er .id)
-	ctl "$1" queue set --max-deliveries 1 "$name"
-	answers 200 ".id == \"$id\"" post "$1" /queue/pop "{\"queue_name\":\"$name\",\"timeout\":$((10 * SLOW))}"
-	answers 200 "$2" post "$1" /queue/nack "{\"queue_name\":\"$name\",\"id\":\"$id\",\"spare\":\"always\"}"
+	ctl "$1" queue set --max-deliveries 2 "$name"
+	for spare in auto always; do
+		answers 200 ".id == \"$id\"" post "$1" /queue/pop "{\"queue_name\":\"$name\",\"timeout\":$((10 * SLOW))}"
+		answers 200 '.spared == false' post "$1" /queue/nack "{\"queue_name\":\"$name\",\"id\":\"$id\",\"spare\":\"$spare\"}"
+	done
+	wait_until 10 has_died "$2" "$name"
 }
 
-# The old member 3 would stop at a command that spares a job.
-jobs_are_not_spared() { # MACHINE
-	nack_answers "$1" '.spared == false'
-	wait_until 10 has_died 3 "spare$1"
-}
-
-# The old client c2 goes on.
-jobs_are_spared() { # MACHINE
-	nack_answers "$1" .spared
-	answers 200 '.deliveries == 2' post c2 /queue/pop "{\"queue_name\":\"spare$1\",\"timeout\":$((10 * SLOW))}"
-}
+sets_whole_lines() { post "$1" /queue/set "{\"queue_name\":\"spare$1\",\"whole_lines\":true}"; } # MACHINE
 
 # A new client works with old servers first, and an old client with new servers last.
 upgrade_in_turn() {
@@ -339,8 +333,14 @@ upgrade_in_turn() {
 		replace "$i"
 		cmp "$BUILD/coordd" "/proc/$(node_pid "$i")/exe"
 		case $i in
-		c1 | 2) jobs_are_not_spared "$i" ;;
-		3) jobs_are_spared "$i" ;;
+		c1 | 2)
+			the_limit_holds "$i" 3
+			answers 409 '.error == "too_old"' sets_whole_lines "$i"
+			;;
+		3)
+			answers 200 . sets_whole_lines "$i"
+			the_limit_holds "$i" c2
+			;;
 		esac
 		wait_until 20 has_worked_since "$(wc -l <"$work/stop.pushed")"
 	done

@@ -31,70 +31,115 @@ is_busy() {
 
 # --- broken machines -----------------------------------------------------------------------------------------------
 
-broken_machines_leave_the_jobs_to_a_busy_one() {
-	local limit id
-	for limit in 1 2; do
+a_job_with_one_delivery_runs_once() {
+	local status
+	in_new_dir
+	ctl queue set --max-deliveries 1 mails
+	is_busy 1 mails
+	for status in 3 127; do
+		ctl queue push mails "$status"
+		expect_status "$status" ctl_on 2 queue run -1 mails -- sh -c 'echo "$COORDFS_MESSAGE" >>sent; exit "$COORDFS_MESSAGE"'
+	done
+	wait_until 10 attr_is mails died 2
+	expect_equal "3 127" "$(paste -sd ' ' sent)" "runs"
+}
+
+# The worker with -n stays, as a retry is pending.
+a_broken_machine_leaves_the_last_delivery_to_a_busy_one() {
+	local limit id broken
+	for limit in 2 4; do
 		in_new_dir
 		ctl queue set --max-deliveries $limit "busy$limit"
 		is_busy 1 "busy$limit"
 		id=$(push_id "busy$limit" good)
-		works 2 -j 4 "busy$limit" -- sh -c 'echo no room >&2; exit 3'
-		works 3 -n -j 2 "busy$limit" -- false
-		wait_until 20 shows "busy$limit" "$id" '.state != "dead" and .deliveries > 6 and (.reason | startswith("exit status"))'
+		works 2 -n "busy$limit" -- sh -c 'echo >>failed; exit 3' 2>said
+		broken=$!
+		wait_until 20 shows "busy$limit" "$id" ".deliveries == $((limit - 1))"
+		wait_until 10 grep 'waiting for a retry' said
 		touch go
 		ctl queue wait -w $((30 * SLOW)) "busy$limit"
+		wait $broken
 		attr_is "busy$limit" died 0
+		expect_equal $((limit - 1)) "$(wc -l <failed)" "runs on the broken machine"
 	done
 }
 
-a_single_run_spares_its_job_unless_the_status_is_that_of_dead() {
+# The pause after seven failures is longer than the time for which a silent machine counts.
+a_machine_in_a_pause_gets_the_last_delivery() {
 	in_new_dir
-	ctl queue set --max-deliveries 1 single
-	is_busy 2 single
-	ctl queue push single job
-	expect_status 3 ctl queue run -1 single -- sh -c 'exit 3' 2>said
-	grep 'goes to the end of the queue' said
-	expect_status 3 ctl queue run -1 --dead 3 single -- sh -c 'exit 3'
-	wait_until 10 attr_is single died 1
+	ctl queue set --max-deliveries 1 pausing
+	ctl queue push pausing false false false false false false false
+	works 1 pausing -- sh 2>said
+	wait_until 30 grep 'pausing for 6.4 s' said
+	wait_until 10 attr_is pausing died 7
+	ctl queue set --max-deliveries 2 pausing
+	works 2 pausing -- false
+	ctl queue push --wait -w $((30 * SLOW)) pausing true
 }
 
-a_client_gets_its_job_spared_only_if_it_asks() {
+# The lease is not renewed during the wait, so only the node can say that the client is still there.
+a_client_that_is_busy_with_another_queue_counts() {
 	local id
+	ctl queue set --max-deliveries 2 second
+	ctl queue push first_of_two long
+	answers 200 '.message == "long"' post /queue/pop '{"queue_names":["first_of_two","second"],"ttl":600}'
+	id=$(push_id second job)
+	expect_status 3 ctl_on 2 queue run -1 second -- sh -c 'exit 3'
+	expect_status 1 ctl_on 2 queue pop -w 7 second
+	answers 200 '. == {messages: []}' post /queue/pop '{"queue_name":"second","count":0}'
+	answers 200 ".id == \"$id\"" post /queue/pop '{"queue_name":"second"}'
+}
+
+a_client_gets_its_retry_elsewhere_only_if_it_asks() {
+	local id pop="{\"queue_name\":\"asked\",\"timeout\":$((10 * SLOW))}"
 	in_new_dir
-	ctl queue set --max-deliveries 1 asked
+	ctl queue set --max-deliveries 2 asked
 	is_busy 2 asked
 	id=$(push_id asked job)
-	post /queue/pop '{"queue_name":"asked"}'
-	answers 200 .spared post /queue/nack "{\"queue_name\":\"asked\",\"id\":\"$id\",\"spare\":\"auto\"}"
-	answers 200 '.deliveries == 2' post /queue/pop "{\"queue_name\":\"asked\",\"timeout\":$((10 * SLOW))}"
+	post /queue/pop "$pop"
 	answers 200 '. == {nacked: true}' post /queue/nack "{\"queue_name\":\"asked\",\"id\":\"$id\"}"
+	answers 200 '.deliveries == 2' post /queue/pop "$pop"
+	answers 200 '.spared == false' post /queue/nack "{\"queue_name\":\"asked\",\"id\":\"$id\",\"spare\":\"always\"}"
 	wait_until 10 attr_is asked died 1
+	id=$(push_id asked job)
+	post /queue/pop "$pop"
+	answers 200 .nacked post /queue/nack "{\"queue_name\":\"asked\",\"id\":\"$id\",\"spare\":\"auto\"}"
+	answers 200 '.message == null and .delayed == 1' post /queue/pop '{"queue_name":"asked","delayed":true}'
 }
 
-a_job_is_spared_across_a_restart() {
-	local worker
+a_job_remembers_its_machine_across_restarts() {
+	local node
 	in_new_dir
-	ctl queue set --max-deliveries 1 restarted
+	ctl queue set --max-deliveries 2 restarted
 	is_busy 2 restarted
 	ctl queue push restarted job
-	works 3 -1 --ttl $((10 * SLOW)) restarted -- sh -c 'touch begun; until [ -e fail ]; do sleep 0.05; done; exit 3' 2>said
-	worker=$!
-	wait_until 10 test -e begun
-	ctl_on 3 restart
-	touch fail
-	expect_status 3 wait $worker
-	grep 'goes to the end of the queue' said
+	expect_status 3 ctl_on 3 queue run -1 restarted -- sh -c 'exit 3'
+	for node in 1 2 3; do
+		ctl_on $node restart
+	done
+	expect_status 1 ctl_on 3 queue pop -w 1 restarted
+	touch go
+	ctl queue wait -w $((30 * SLOW)) restarted
+	attr_is restarted died 0
 }
 
 a_worker_without_the_tool_ends_and_buries_nothing() {
 	local workers
 	for workers in 1 3; do
-		ctl queue set --max-deliveries 1 "tool$workers"
+		ctl queue set --max-deliveries 3 "tool$workers"
 		seq 12 | ctl queue push "tool$workers"
 		expect_status 127 timeout $((20 * SLOW)) coordctl queue run -j $workers "tool$workers" -- sh -c no-such-tool
 		wait_until 10 attr_is "tool$workers" depth 12
 		attr_is "tool$workers" died 0
 	done
+}
+
+a_worker_without_the_tool_ends_after_two_jobs_with_one_delivery() {
+	ctl queue set --max-deliveries 1 single
+	seq 12 | ctl queue push single
+	expect_status 127 timeout $((20 * SLOW)) coordctl queue run single -- sh -c no-such-tool
+	wait_until 10 attr_is single died 2
+	attr_is single depth 10
 }
 
 # --- bad jobs ------------------------------------------------------------------------------------------------------
@@ -205,11 +250,14 @@ workers_that_are_fine_get_no_warning() {
 }
 
 run_cases \
-	broken_machines_leave_the_jobs_to_a_busy_one \
-	a_single_run_spares_its_job_unless_the_status_is_that_of_dead \
-	a_client_gets_its_job_spared_only_if_it_asks \
-	a_job_is_spared_across_a_restart \
+	a_job_with_one_delivery_runs_once \
+	a_broken_machine_leaves_the_last_delivery_to_a_busy_one \
+	a_machine_in_a_pause_gets_the_last_delivery \
+	a_client_that_is_busy_with_another_queue_counts \
+	a_client_gets_its_retry_elsewhere_only_if_it_asks \
+	a_job_remembers_its_machine_across_restarts \
 	a_worker_without_the_tool_ends_and_buries_nothing \
+	a_worker_without_the_tool_ends_after_two_jobs_with_one_delivery \
 	a_lone_bad_job_dies_on_machines_that_have_had_no_success \
 	a_lone_mistyped_job_dies_before_its_worker_ends \
 	each_mistyped_job_of_a_worker_that_has_worked_dies \

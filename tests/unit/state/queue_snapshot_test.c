@@ -144,6 +144,7 @@ static const struct label *fail_loudly(struct state_fixture *f, uint32_t number,
 	fail.reasons = &reason;
 	fail.n_ids = fail.n_attempts = fail.n_reasons = 1;
 	fail.output = (ProtobufCBinaryData){sizeof text, text};
+	fail.avoid = true;
 	cmd = command_of(f, NODE);
 	cmd.format = format;
 	cmd.op_case = WIRE__COMMAND__OP_QUEUE_FAIL;
@@ -160,6 +161,21 @@ static void an_older_format_keeps_no_output_and_no_time(void **state)
 	assert_int_equal(l->reason_len, CORE_REASON_MAX);
 	assert_int_equal(l->output_len, 0);
 	assert_int_equal(l->failed_unix_ms, 0);
+}
+
+static void only_format_9_notes_the_machine_of_a_failure(void **state)
+{
+	struct state_fixture *f = *state;
+	struct wire_buf out = {0};
+	const struct label *l;
+
+	assert_false(label_has_failed_on(fail_loudly(f, 0, WIRE_FORMAT_RETRIES), NODE));
+	l = fail_loudly(f, 1, WIRE_FORMAT_FAILED_ON);
+	assert_true(label_has_failed_on(l, NODE));
+	assert_false(label_has_failed_on(l, NODE + 1));
+	write_rest(state_snapshot_begin(f->state), 1 << 20, &out);
+	assert_snapshot(&out, state_digest(f->state));
+	wire_buf_fini(&out);
 }
 
 static void a_full_chunk_with_the_largest_labels_is_restored(void **state)
@@ -493,6 +509,7 @@ int main(void)
 		unit_test_with_state(retry_delays_come_back),
 		unit_test_with_state(messages_may_be_far_apart_in_the_log),
 		unit_test_with_state(an_older_format_keeps_no_output_and_no_time),
+		unit_test_with_state(only_format_9_notes_the_machine_of_a_failure),
 		unit_test_with_state(a_full_chunk_with_the_largest_labels_is_restored),
 		unit_test_with_state(a_queue_that_is_removed_meanwhile_is_in_the_snapshot),
 		unit_test_with_state(a_snapshot_that_is_given_up_leaves_nothing_behind),

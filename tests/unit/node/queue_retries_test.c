@@ -1,0 +1,299 @@
+/*
+ * queue_retries_test.c - a job runs at most max_deliveries times, and its retries avoid the
+ * machines on which it has failed.
+ */
+#include "tests/unit/node/queue_node_fixture.h"
+
+#include "core/queues/internal.h"
+
+#define GONE_MS 6000 /* after which a machine without workers no longer counts */
+
+static void set_limit(struct world *w, uint32_t limit)
+{
+	set_attr(w, &(struct core_queue_attr){.max_deliveries = limit},
+		CORE_QUEUE_SET_MAX_DELIVERIES);
+}
+
+static int setup(void **state)
+{
+	setup_nodes(state);
+	set_limit(*state, 2);
+	pass(*state, GONE_MS); /* node 1 has had a consumer */
+	return 0;
+}
+
+static void waits(struct world *w, uint64_t id, struct one *ret_one)
+{
+	pop(w, id, ret_one);
+	a_while(w);
+	assert_none(ret_one);
+}
+
+static void take(struct world *w, uint64_t id, struct one *ret_one)
+{
+	pop(w, id, ret_one);
+	a_while(w);
+	assert_answer(ret_one, ST_OK);
+}
+
+/* The node has a worker with a long job. */
+static void is_busy(struct world *w, uint64_t id, struct one *ret_one)
+{
+	push(w, id, "long");
+	take(w, id, ret_one);
+}
+
+/* Fail the job as `coordctl queue run` does. */
+static void gives_up(struct world *w, uint64_t id, struct one *o)
+{
+	core_pop_avoid_machine(core_at(w, id), o->pop);
+	failed(w, id, o, 0);
+	pass(w, 500);
+}
+
+static void fails(struct world *w, uint64_t id)
+{
+	struct one o;
+
+	take(w, id, &o);
+	gives_up(w, id, &o);
+}
+
+static uint64_t died(struct world *w)
+{
+	struct core_queue_info info;
+
+	assert_true(core_queue_find(core_at(w, leader_of(w)), name_of(Q), &info));
+	return info.died;
+}
+
+/* Node 3 is busy, "job" has failed on node 2, and a worker waits there in vain. */
+static void reserve_a_job(struct world *w, struct one *ret_busy, struct one *ret_broken)
+{
+	is_busy(w, 3, ret_busy);
+	push(w, 1, "job");
+	fails(w, 2);
+	waits(w, 2, ret_broken);
+}
+
+static void a_limit_of_one_holds_while_another_machine_is_busy(void **state)
+{
+	struct world *w = *state;
+	struct one busy, o;
+
+	set_limit(w, 1);
+	is_busy(w, 3, &busy);
+	push(w, 1, "mail");
+	take(w, 2, &o);
+	assert_false(core_pop_send_to_end(core_at(w, 2), o.pop));
+	gives_up(w, 2, &o);
+	assert_int_equal(died(w), 1);
+}
+
+static void a_machine_that_is_alone_buries(void **state)
+{
+	struct world *w = *state;
+
+	push(w, 1, "bad");
+	fails(w, 2);
+	fails(w, 2);
+	assert_int_equal(died(w), 1);
+}
+
+static void a_retry_prefers_another_machine_to_a_longer_wait(void **state)
+{
+	struct world *w = *state;
+	struct one first, same, other;
+
+	set_limit(w, 5);
+	push(w, 1, "job");
+	take(w, 2, &first);
+	waits(w, 2, &same);
+	waits(w, 3, &other);
+	gives_up(w, 2, &first);
+	assert_has(w, 3, &other, "job", 2);
+	assert_none(&same);
+}
+
+static void only_the_last_delivery_waits_for_a_busy_machine(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken;
+
+	set_limit(w, 4);
+	is_busy(w, 3, &busy);
+	push(w, 1, "job");
+	fails(w, 1);
+	fails(w, 2);
+	fails(w, 2);
+	waits(w, 1, &broken);
+	pass(w, 10 * GONE_MS);
+	ack(w, 3, &busy);
+	pass(w, 1000); /* between two jobs */
+	take(w, 3, &busy);
+	assert_has(w, 3, &busy, "job", 4);
+	assert_none(&broken);
+}
+
+static void later_jobs_pass_one_that_waits(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken;
+
+	reserve_a_job(w, &busy, &broken);
+	push(w, 1, "later");
+	a_while(w);
+	assert_has(w, 2, &broken, "later", 1);
+}
+
+static void a_job_that_fails_everywhere_dies_at_its_limit(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken;
+
+	reserve_a_job(w, &busy, &broken);
+	fails(w, 3);
+	assert_int_equal(died(w), 1);
+	assert_none(&broken);
+}
+
+static void the_wait_ends_when_the_other_workers_have_left(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken;
+
+	reserve_a_job(w, &busy, &broken);
+	ack(w, 3, &busy);
+	pass(w, GONE_MS);
+	assert_has(w, 2, &broken, "job", 2);
+	ack(w, 2, &broken);
+	pass(w, GONE_MS);
+	assert_null(node_at(w, owner(w))->queues->machines);
+}
+
+static void the_wait_ends_when_the_limit_is_raised(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken;
+
+	reserve_a_job(w, &busy, &broken);
+	set_limit(w, 3);
+	assert_has(w, 2, &broken, "job", 2);
+}
+
+static void a_worker_counts_as_long_as_it_is_expected(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken;
+
+	reserve_a_job(w, &busy, &broken);
+	ack(w, 3, &busy);
+	for (int i = 0; i < 60; i++) {
+		notice(w, 3);
+		core_queue_expect_worker(core_at(w, 3), serial(w, 3));
+		flush(w, 3);
+		pass(w, CORE_EXPECT_WORKER_MS);
+	}
+	assert_none(&broken);
+}
+
+static void a_pop_that_does_not_wait_hears_of_the_retry(void **state)
+{
+	struct world *w = *state;
+	struct one busy, broken, o;
+	bool withheld = false;
+
+	reserve_a_job(w, &busy, &broken);
+	o = (struct one){0};
+	notice(w, 2);
+	o.pop = core_queue_pop(core_at(w, 2), serial(w, 2), false, broken.pop->done, &o);
+	core_pop_note_withheld(o.pop, &withheld);
+	flush(w, 2);
+	a_while(w);
+	assert_answer(&o, ST_BUSY);
+	assert_true(withheld);
+}
+
+static void a_failure_that_does_not_ask_is_retried_anywhere(void **state)
+{
+	struct world *w = *state;
+	struct one busy, o;
+
+	is_busy(w, 3, &busy);
+	push(w, 1, "job");
+	take(w, 2, &o);
+	failed(w, 2, &o, 0);
+	take(w, 2, &o);
+	assert_has(w, 2, &o, "job", 2);
+}
+
+static void a_job_remembers_its_machines_at_the_end_of_the_queue(void **state)
+{
+	struct world *w = *state;
+	struct one busy, o;
+
+	is_busy(w, 3, &busy);
+	push(w, 1, "job");
+	push(w, 1, "next");
+	take(w, 2, &o);
+	assert_true(core_pop_send_to_end(core_at(w, 2), o.pop));
+	gives_up(w, 2, &o);
+	take(w, 2, &o);
+	assert_has(w, 2, &o, "next", 1);
+	waits(w, 2, &o);
+}
+
+static void a_new_owner_knows_where_the_job_has_failed(void **state)
+{
+	struct world *w = *state;
+	const uint64_t good = consumer(w, 0), bad = consumer(w, good);
+	struct one busy, broken;
+
+	is_busy(w, good, &busy);
+	push(w, good, "job");
+	fails(w, bad);
+	waits(w, bad, &broken);
+	crash(w, owner(w));
+	pass(w, 4 * TTL_MS);
+	assert_none(&broken);
+	take(w, good, &busy);
+	assert_has(w, good, &busy, "job", 2);
+}
+
+static void no_machine_is_noted_while_a_member_is_older(void **state)
+{
+	struct world *w = *state;
+	const uint64_t leader = leader_of(w), older = leader % 3 + 1;
+
+	crash(w, older);
+	opens_as_older_release(w, older, leader, WIRE_FORMAT_RETRIES);
+	push(w, leader, "bad");
+	fails(w, leader);
+	fails(w, leader);
+	assert_int_equal(died(w), 1);
+	assert_true(state_format(node_at(w, leader)->state) < WIRE_FORMAT_FAILED_ON);
+}
+
+#define retries_test(test) cmocka_unit_test_setup_teardown(test, setup, teardown_nodes)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		retries_test(a_limit_of_one_holds_while_another_machine_is_busy),
+		retries_test(a_machine_that_is_alone_buries),
+		retries_test(a_retry_prefers_another_machine_to_a_longer_wait),
+		retries_test(only_the_last_delivery_waits_for_a_busy_machine),
+		retries_test(later_jobs_pass_one_that_waits),
+		retries_test(a_job_that_fails_everywhere_dies_at_its_limit),
+		retries_test(the_wait_ends_when_the_other_workers_have_left),
+		retries_test(the_wait_ends_when_the_limit_is_raised),
+		retries_test(a_worker_counts_as_long_as_it_is_expected),
+		retries_test(a_pop_that_does_not_wait_hears_of_the_retry),
+		retries_test(a_failure_that_does_not_ask_is_retried_anywhere),
+		retries_test(a_job_remembers_its_machines_at_the_end_of_the_queue),
+		retries_test(a_new_owner_knows_where_the_job_has_failed),
+		retries_test(no_machine_is_noted_while_a_member_is_older),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
