@@ -68,6 +68,11 @@ enum task_end {
 	TASK_KILLED, /* a signal ends it */
 };
 
+static inline bool task_end_is_known(enum task_end end)
+{
+	return end != TASK_GOES_ON && end != TASK_ENDS;
+}
+
 enum task_end task_end_of(uint32_t tid);
 /* The pid of the process that a thread belongs to. */
 uint32_t task_process(uint32_t tid);

@@ -64,7 +64,7 @@ static void answer_create(struct queue_change *c, uint64_t queue)
 {
 	uint32_t tid = (uint32_t)fuse_req_ctx(c->req)->pid;
 	struct queue_inode *q = queue_inode_get(c->fs, queue, name_of(c), QUEUE_FILE, tid);
-	struct queue_handle *h = queue_handle_new(c->fs, q, c->fi.flags);
+	struct queue_handle *h = queue_handle_new(c->fs, q, c->fi.flags, tid);
 	struct fuse_entry_param entry = {.ino = q->inode.id};
 
 	c->fi.fh = h->id;

@@ -43,19 +43,6 @@ void queue_closer_reset(struct queue_closer *c)
 	*c = (struct queue_closer){.end = TASK_GOES_ON};
 }
 
-struct queue_closer queue_closer_take(struct queue_closer *c)
-{
-	const struct queue_closer taken = *c;
-
-	*c = (struct queue_closer){.end = TASK_GOES_ON};
-	return taken;
-}
-
-static bool is_known(enum task_end end)
-{
-	return end != TASK_GOES_ON && end != TASK_ENDS;
-}
-
 void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool watch)
 {
 	queue_closer_reset(c);
@@ -64,7 +51,7 @@ void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool w
 	if (c->end == TASK_ENDS && task_is_hidden(tid)) {
 		c->end = TASK_GOES_ON;
 	}
-	if (!is_known(c->end) && watch) {
+	if (!task_end_is_known(c->end) && watch) {
 		c->watch = exit_watch_new(fs->queue_state->exits, tid);
 		c->pid = c->watch != NULL ? c->watch->pid : 0;
 		if (c->watch == NULL && errno != ENOSYS && errno != EPERM && !task_is_hidden(tid)) {
@@ -76,10 +63,9 @@ void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool w
 void queue_closer_inherit(struct fs *fs, struct queue_closer *c, uint32_t pid, enum task_end end)
 {
 	*c = (struct queue_closer){.end = end, .pid = pid};
-	if (pid != 0 && !is_known(end)) {
-		c->watch = exit_watch_new(fs->queue_state->exits, pid);
-		c->end = c->watch != NULL ? end
-					  : TASK_ENDS; /* it has ended, and its status is lost */
+	c->watch = exit_watch_new(fs->queue_state->exits, pid);
+	if (c->watch == NULL) {
+		c->end = TASK_ENDS; /* it has ended, and its status is lost */
 	}
 }
 
@@ -87,7 +73,7 @@ enum task_end queue_closer_end(struct queue_closer *c)
 {
 	enum task_end end;
 
-	if (c->watch == NULL || is_known(c->end)) {
+	if (c->watch == NULL || task_end_is_known(c->end)) {
 		return c->end;
 	}
 	if (!exit_watch_end(c->watch, &end)) {
@@ -132,7 +118,7 @@ static void on_timer(struct due *d)
 	struct fs *fs = w->fs;
 
 	fs->o.begin(fs->o.ctx);
-	if (is_known(queue_closer_end(w->closer)) || uv_now(fs->loop) >= w->until_ms) {
+	if (task_end_is_known(queue_closer_end(w->closer)) || uv_now(fs->loop) >= w->until_ms) {
 		wait_end(w);
 	} else {
 		due_set(&fs->dues, d, STATUS_POLL_MS, on_timer);
@@ -153,7 +139,7 @@ bool queue_closer_await(struct fs *fs, struct queue_closer *c, uint64_t limit_ms
 	struct queue_state *s = fs->queue_state;
 	struct queue_exit_wait *w;
 
-	if (c->watch == NULL || is_known(c->end)) {
+	if (c->watch == NULL || task_end_is_known(c->end)) {
 		return false;
 	}
 	w = xcalloc(1, sizeof(*w));

@@ -1,16 +1,15 @@
 /*
- * deferred_ack.c - decides about the last message that was read from a closed description.
+ * deferred_ack.c - keeps the last message of a closed description in flight until its verdict.
  *
- * Two processes count, which are often the same: the one that closed the file last, and the one
- * that read the message. The message stays in flight while closer.c waits for the end of each. It
- * is acknowledged if both succeed or go on, and fails otherwise.
+ * closer.c waits for one watched process after the other, within one time limit for all.
  */
+#include <errno.h>
 #include <inttypes.h>
 #include <utlist.h>
 
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
-#include "fs/takeover/saved.h"
+#include "fs/queues/saved_states.h"
 
 /* Time from close(2) to the end of a process whose exit handlers clean up. Only the acknowledgement
  * is delayed. Arbitrary; coordfs(5) states it. */
@@ -25,24 +24,21 @@ struct queue_deferred_ack {
 	uint64_t message; /* its id; 0: its delivery was lost */
 	uint32_t attempt;
 	struct core_task reader;
-	uint64_t until_ms; /* uv_now(): then processes that live count as going on */
-	struct queue_closer awaited;
-	struct queue_closer then; /* the reader, while `awaited` is another process */
+	uint64_t until_ms; /* uv_now(): then the time is up */
+	struct queue_tracker tracker;
 };
 
 static void save(const struct queue_deferred_ack *a)
 {
 	Saved__QueueVerdict w = SAVED__QUEUE_VERDICT__INIT;
 	Saved__Task reader = saved_task(&a->reader);
+	struct saved_delivery delivery;
 
 	w.queue = a->queue;
 	w.message = a->message;
-	w.reader = &reader;
-	w.closer_pid = a->awaited.pid;
-	w.closer_end = a->awaited.end;
-	w.reader_pid = a->then.pid;
-	w.reader_end = a->then.end;
 	w.attempt = a->attempt;
+	w.reader = &reader;
+	save_closed_delivery(&w, &a->tracker.delivery, &delivery);
 	SAVE(a->fs, QUEUE_VERDICT, queue_verdict, w.message, &w);
 }
 
@@ -50,8 +46,6 @@ static void ack_free(struct queue_deferred_ack *a)
 {
 	DL_DELETE(a->fs->queue_state->deferred_acks, a);
 	unsave_verdict(a->fs, a->message);
-	queue_closer_reset(&a->awaited);
-	queue_closer_reset(&a->then);
 	free(a);
 }
 
@@ -59,59 +53,51 @@ static void warn_of_lost_status(const struct queue_deferred_ack *a)
 {
 	struct fs *fs = a->fs;
 
-	if (uv_now(fs->loop) >= fs->queue_state->warn_ms) {
+	if (a->tracker.status_lost_pid != 0 && uv_now(fs->loop) >= fs->queue_state->warn_ms) {
 		fs->queue_state->warn_ms = uv_now(fs->loop) + WARN_EVERY_MS;
 		TRACE(&fs->o.trace, TRACE_WARN, "queue.exit_status_lost",
 			"message=%" PRIu64 " pid=%" PRIu32
 			" text=\"the job counts as done although its worker may have failed: see "
 			"coordctl status\"",
-			a->message, a->awaited.pid);
+			a->message, a->tracker.status_lost_pid);
 	}
 }
 
-static void awaited_is_over(void *arg);
+static void wait_is_over(void *arg);
 
-static void await(struct queue_deferred_ack *a)
+/* Carries the verdict out and frees `a`, or waits for the next process. */
+static void proceed(struct queue_deferred_ack *a, struct delivery_verdict verdict)
 {
-	const uint64_t left_ms = a->until_ms - MIN(a->until_ms, uv_now(a->fs->loop));
+	struct fs *fs = a->fs;
+	const uint64_t left_ms = a->until_ms - MIN(a->until_ms, uv_now(fs->loop));
 
-	if (queue_closer_await(a->fs, &a->awaited, left_ms, awaited_is_over, a)) {
-		core_pop_leave(a->fs->o.core, a->pop);
-		save(a);
-	} else {
-		awaited_is_over(a);
+	while (verdict.fate == DELIVERY_UNDECIDED) {
+		if (queue_closer_await(
+			    fs, queue_tracker_awaited(&a->tracker), left_ms, wait_is_over, a)) {
+			core_pop_leave(fs->o.core, a->pop);
+			save(a);
+			return;
+		}
+		verdict = queue_track_wait_end(&a->tracker, left_ms == 0);
 	}
-}
-
-static void awaited_is_over(void *arg)
-{
-	struct queue_deferred_ack *a = arg;
-
-	if (a->awaited.status_lost) {
+	if (verdict.fate == DELIVERY_DONE) {
 		warn_of_lost_status(a);
-	}
-	if (a->awaited.end >= TASK_ENDS) {
-		core_pop_blame(a->pop, queue_failure_text(a->awaited.end));
-		core_pop_fail(a->fs->o.core, a->pop, 0);
-	} else if (a->then.watch != NULL || a->then.end >= TASK_ENDS) {
-		queue_closer_reset(&a->awaited);
-		a->awaited = queue_closer_take(&a->then);
-		await(a);
-		return;
+		queue_taken_ack(fs, a->queue, &a->reader, a->pop);
 	} else {
-		queue_taken_ack(a->fs, a->queue, &a->reader, a->pop);
+		core_pop_blame(a->pop, verdict.reason);
+		core_pop_fail(fs->o.core, a->pop, 0);
 	}
 	ack_free(a);
 }
 
-const char *queue_failure_text(enum task_end end)
+static void wait_is_over(void *arg)
 {
-	return end == TASK_KILLED ? "was killed"
-	       : end == TASK_ENDS ? "may have failed: its exit status is unknown"
-				  : "has exited with an error";
+	struct queue_deferred_ack *a = arg;
+
+	proceed(a, queue_track_wait_end(&a->tracker, uv_now(a->fs->loop) >= a->until_ms));
 }
 
-void queue_ack_defer(struct queue_handle *h, struct core_pop *pop)
+void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delivery_verdict verdict)
 {
 	struct queue_deferred_ack *a = xcalloc(1, sizeof(*a));
 	struct core_message m;
@@ -121,18 +107,14 @@ void queue_ack_defer(struct queue_handle *h, struct core_pop *pop)
 	a->queue = h->inode->key.queue;
 	a->reader = h->reader;
 	a->until_ms = uv_now(h->fs->loop) + EXIT_MS;
+	a->tracker = h->tracker;
+	h->tracker = (struct queue_tracker){.delivery.state = DELIVERY_NONE};
 	if (core_pop_message(h->fs->o.core, pop, &m)) {
 		a->message = m.id;
 		a->attempt = m.deliveries;
 	}
-	if (h->reader_is_last || queue_closer_end(&h->reader_closer) > TASK_ENDS) {
-		a->awaited = queue_closer_take(&h->reader_closer);
-	} else {
-		a->awaited = queue_closer_take(&h->other_closer);
-		a->then = queue_closer_take(&h->reader_closer);
-	}
 	DL_APPEND(h->fs->queue_state->deferred_acks, a);
-	await(a);
+	proceed(a, verdict);
 }
 
 /* --- a new process takes over --------------------------------------------------------------- */
@@ -148,17 +130,32 @@ void queue_deferred_acks_save(struct fs *fs)
 
 int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w)
 {
-	struct queue_deferred_ack *a = xcalloc(1, sizeof(*a));
+	struct queue_deferred_ack *a;
+	struct delivery delivery;
 
+	if (!load_closed_delivery(w, &delivery)) {
+		return -EPROTO;
+	}
+	a = xcalloc(1, sizeof(*a));
 	a->fs = fs;
 	a->queue = w->queue;
 	a->message = w->message;
 	a->attempt = w->attempt;
 	a->reader = saved_task_of(w->reader);
-	a->awaited = (struct queue_closer){.end = w->closer_end, .pid = w->closer_pid};
-	a->then = (struct queue_closer){.end = w->reader_end, .pid = w->reader_pid};
+	a->tracker.delivery = delivery;
 	DL_APPEND(fs->queue_state->deferred_acks, a);
 	return 0;
+}
+
+static void resume(struct queue_deferred_ack *a)
+{
+	struct delivery_verdict verdict = queue_tracker_inherit(a->fs, &a->tracker);
+
+	if (verdict.fate == DELIVERY_UNDECIDED) {
+		verdict = queue_track_release(&a->tracker);
+	}
+	a->until_ms = uv_now(a->fs->loop) + EXIT_MS;
+	proceed(a, verdict);
 }
 
 void queue_deferred_acks_taken_over(struct fs *fs)
@@ -170,10 +167,7 @@ void queue_deferred_acks_taken_over(struct fs *fs)
 		if (a->pop == NULL) {
 			ack_free(a); /* its delivery was lost */
 		} else {
-			queue_closer_inherit(fs, &a->awaited, a->awaited.pid, a->awaited.end);
-			queue_closer_inherit(fs, &a->then, a->then.pid, a->then.end);
-			a->until_ms = uv_now(fs->loop) + EXIT_MS;
-			await(a);
+			resume(a);
 		}
 	}
 }

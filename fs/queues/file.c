@@ -30,13 +30,14 @@ static bool walks(int flags)
 	return (flags & (O_NOFOLLOW | O_NOATIME)) != 0;
 }
 
-struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int flags)
+struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int flags, uint32_t tid)
 {
 	struct queue_handle *h = xcalloc(1, sizeof(*h));
 
 	h->id = ids_new(&fs->handles, h);
 	h->fs = fs;
 	h->inode = q;
+	h->opener = tid;
 	h->number = ++fs->queue_state->last_number;
 	h->walks = walks(flags);
 	h->packets = (flags & O_DIRECT) != 0;
@@ -90,7 +91,8 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 	struct queue_inode *q = queue_inode_of(call->inode);
 	struct fuse_file_info fi = call->fi;
 	fuse_req_t req = call->req;
-	struct queue_handle *h = queue_handle_new(fs, q, fi.flags);
+	const uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
+	struct queue_handle *h = queue_handle_new(fs, q, fi.flags, tid);
 
 	if (q->key.view == QUEUE_TAKEN) {
 		queue_taken_open(h);
@@ -99,7 +101,7 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 	} else if (queue_handle_peeks(h)) {
 		queue_peek_open(h);
 	} else if (h->access != O_WRONLY) {
-		queue_closers_reopen(fs, (uint32_t)fuse_req_ctx(req)->pid);
+		queue_closers_reopen(fs, tid);
 	}
 	fi.fh = h->id;
 	fi.direct_io = 1;
@@ -151,7 +153,7 @@ static void file_flush(
 	struct queue_handle *h = queue_handle_of(fi);
 	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 
-	queue_pop_flush(h, tid);
+	queue_track_close(h, tid);
 	queue_burst_flush(h, tid);
 	queue_push_flush(h, req);
 }

@@ -1,14 +1,8 @@
 /*
- * pop.c - read(2) from a queue: takes a message each time, and decides what becomes of it.
+ * pop.c - read(2) from a queue: asks the core for messages, and gives the reader one at a time.
  *
- *    (none) --read--> asked for --given--> held --read in one or more parts--> finished
- *      ^                                    |                                     |
- *      +---- nack, lost, reader gone -------+---- the next read: acknowledged ----+
- *
- * A reader that asks for another message has finished the previous one. If the reader fails or is
- * killed, the message fails, whatever other processes do with the file. After the last close,
- * deferred_ack.c decides. A message that was read in part fails, and one that nobody has seen goes
- * back uncounted.
+ * delivery.h decides what becomes of a message once a program has got a byte of it. A message that
+ * nobody has seen goes back uncounted.
  *
  * A reader that asks again quickly is given messages ahead of its reads, to save round trips
  * between nodes. Only the sole reader of a queue may have such a stock, and others wait while there
@@ -103,8 +97,7 @@ static void item_free(struct queue_item *i)
 		}
 		free(TAKE(h->text));
 		h->batched = false;
-		h->begun = false;
-		h->finished = false;
+		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no verdict */
 	}
 	DL_DELETE(h->items, i);
 	h->n_items--;
@@ -126,7 +119,8 @@ static void item_return(struct queue_item *i)
  * that none is given to others before an older one. */
 static void return_stock(struct queue_handle *h)
 {
-	while (h->items != NULL && (h->items->next != NULL || (!h->begun && h->reads == NULL))) {
+	while (h->items != NULL &&
+		(h->items->next != NULL || (!queue_pop_has_begun(h) && h->reads == NULL))) {
 		item_return(h->items->prev);
 	}
 	if (queue_pop_has(h)) {
@@ -134,9 +128,10 @@ static void return_stock(struct queue_handle *h)
 	}
 }
 
-static void first_fails(struct queue_handle *h, uint64_t delay_ms, const char *what)
+static void first_fails(struct queue_handle *h, uint64_t delay_ms, struct delivery_verdict verdict)
 {
-	core_pop_blame(h->items->pop, what);
+	ASSERT(verdict.fate == DELIVERY_FAILED);
+	core_pop_blame(h->items->pop, verdict.reason);
 	core_pop_fail(h->fs->o.core, h->items->pop, delay_ms);
 	item_free(h->items);
 }
@@ -148,11 +143,11 @@ bool queue_pop_has(const struct queue_handle *h)
 
 bool queue_pop_nack(struct queue_handle *h, uint64_t delay_ms)
 {
-	if (!h->begun) {
+	if (!queue_pop_has_begun(h)) {
 		return false;
 	}
 	return_stock(h); /* the failed message must not be read after newer ones */
-	first_fails(h, delay_ms, "has set user.coordfs.nack");
+	first_fails(h, delay_ms, queue_track(&h->tracker, DELIVERY_NACK));
 	queue_poke(h); /* return_stock() has returned what poll(2) waits for */
 	return true;
 }
@@ -182,21 +177,17 @@ static void name_reader(const struct queue_handle *h, struct core_pop *pop)
 static void give_part(struct queue_handle *h, struct queue_read *r)
 {
 	size_t n = MIN(r->size, h->text_len - h->text_at);
-
-	bool had_begun = h->begun;
+	const bool had_begun = queue_pop_has_begun(h);
 
 	/* Before the answer: if this process is killed, the next one must know. */
 	h->text_at += n;
-	h->begun = true;
 	h->begun_len = h->text_len;
-	h->finished = h->text_at == h->text_len;
+	queue_track_read(h, h->text_at == h->text_len);
 	if (fuse_reply_buf(r->req, h->text + h->text_at - n, n) != 0) {
 		h->text_at -= n;
-		h->begun = had_begun;
-		h->finished = false;
-		if (!h->begun) {
-			item_return(
-				h->items); /* the read was interrupted, and nobody has seen it */
+		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no verdict */
+		if (!had_begun) {
+			item_return(h->items); /* nobody has seen it */
 		}
 	}
 	read_free(r);
@@ -210,11 +201,10 @@ static void give_whole(struct queue_handle *h, struct queue_read *r, const struc
 		{.iov_base = end, .iov_len = 1},
 	};
 
-	h->begun = true; /* as in give_part() */
 	h->begun_len = m->len + 1;
-	h->finished = true;
+	queue_track_read(h, true); /* as in give_part() */
 	if (fuse_reply_iov(r->req, iov, r->packet ? 1 : 2) != 0) {
-		item_return(h->items); /* clears `begun` */
+		item_return(h->items); /* nobody has seen it */
 	}
 	read_free(r);
 }
@@ -257,13 +247,6 @@ static void note_answer(struct queue_handle *h)
 	h->answered_ns = now_ns;
 }
 
-static void forget_closers(struct queue_handle *h)
-{
-	queue_closer_reset(&h->reader_closer);
-	queue_closer_reset(&h->other_closer);
-	h->reader_is_last = false;
-}
-
 static void give(struct queue_handle *h, struct queue_read *r)
 {
 	uint32_t tid = (uint32_t)fuse_req_ctx(r->req)->pid;
@@ -272,9 +255,8 @@ static void give(struct queue_handle *h, struct queue_read *r)
 	if (tid != h->reader.tid) {
 		task_of(tid, &h->reader);
 	}
-	forget_closers(h);
 	note_answer(h); /* first: the reader may do its whole job before this thread runs again */
-	if (!h->begun) {
+	if (!queue_pop_has_begun(h)) {
 		name_reader(h, h->items->pop);
 		h->begun_off = r->off;
 		h->written = false;
@@ -294,7 +276,7 @@ static void give(struct queue_handle *h, struct queue_read *r)
 		keep_text(h, &m);
 		give_part(h, r);
 	}
-	if (h->begun && h->items->how == CORE_POP_POLLS) {
+	if (queue_pop_has_begun(h) && h->items->how == CORE_POP_POLLS) {
 		core_pop_keep(h->fs->o.core, h->items->pop); /* as other readers wait for it */
 	}
 	if (h->n_items > 1) {
@@ -423,11 +405,11 @@ static void first_is_done(struct queue_handle *h)
  * writes move the offset too. */
 static bool seeks_back(const struct queue_handle *h, const struct queue_read *r)
 {
-	size_t given = h->finished ? h->begun_len : h->text_at;
+	size_t given = queue_pop_is_read(h) ? h->begun_len : h->text_at;
 	off_t at = r->off - h->begun_off;
 
-	return h->begun && !r->packet && !h->written && r->off > h->read_off && at > 0 &&
-	       at < (off_t)given;
+	return queue_pop_has_begun(h) && !r->packet && !h->written && r->off > h->read_off &&
+	       at > 0 && at < (off_t)given;
 }
 
 /* If the message was removed or has gone back meanwhile, the read fails: the reader would take the
@@ -445,7 +427,6 @@ static void give_again(struct queue_handle *h, struct queue_read *r)
 		keep_text(h, &m);
 	}
 	h->text_at = (size_t)(r->off - h->begun_off);
-	h->finished = false;
 	give(h, r);
 }
 
@@ -470,11 +451,23 @@ static void ask_batch(struct queue_handle *h, const struct queue_read *r)
 	}
 }
 
-/* Does another process ask for the next message after the reader of this one has failed? */
-static bool reader_has_failed(struct queue_handle *h, const struct queue_read *r)
+/* The first message is here, with its batch. */
+static void serve_first(struct queue_handle *h, struct queue_read *r)
 {
-	return h->finished && (uint32_t)fuse_req_ctx(r->req)->pid != h->reader.tid &&
-	       queue_closer_end(&h->reader_closer) >= TASK_ENDS;
+	const bool again = seeks_back(h, r);
+	const struct delivery_verdict verdict =
+		queue_track_ask(h, (uint32_t)fuse_req_ctx(r->req)->pid, again);
+
+	if (verdict.fate == DELIVERY_DONE) {
+		first_is_done(h);
+	} else if (verdict.fate == DELIVERY_FAILED) {
+		return_stock(h); /* the failed message must not be read after newer ones */
+		first_fails(h, 0, verdict);
+	} else if (again) {
+		give_again(h, r);
+	} else {
+		give(h, r);
+	}
 }
 
 static void serve(struct queue_handle *h)
@@ -482,6 +475,7 @@ static void serve(struct queue_handle *h)
 	struct queue_read *r;
 
 	while ((r = h->reads) != NULL) {
+		ASSERT(!queue_pop_has_begun(h) || queue_pop_has(h));
 		if (h->items == NULL) {
 			if (!ask(h, r->wait)) {
 				read_end_of_file(r);
@@ -491,17 +485,10 @@ static void serve(struct queue_handle *h)
 			read_refuse(r, EAGAIN); /* the message was asked for by poll(2) */
 		} else if (!h->items->held || h->batch != NULL) {
 			return;
-		} else if (takes_batches(h) && !h->batched && !h->begun) {
+		} else if (takes_batches(h) && !h->batched && !queue_pop_has_begun(h)) {
 			ask_batch(h, r);
-		} else if (reader_has_failed(h, r)) {
-			return_stock(h); /* the failed message must not be read after newer ones */
-			first_fails(h, 0, queue_failure_text(h->reader_closer.end));
-		} else if (seeks_back(h, r)) {
-			give_again(h, r);
-		} else if (h->finished) {
-			first_is_done(h);
 		} else {
-			give(h, r);
+			serve_first(h, r);
 		}
 	}
 }
@@ -561,7 +548,7 @@ void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t o
 
 bool queue_pop_expect(struct queue_handle *h)
 {
-	const struct queue_item *next = h->finished ? h->items->next : h->items;
+	const struct queue_item *next = queue_pop_is_read(h) ? h->items->next : h->items;
 	struct core_queue_info info;
 
 	if (next != NULL) {
@@ -609,7 +596,7 @@ bool queue_pop_settles(struct queue_handle *h)
 	return_stock(h);
 	unstock(h);
 	queue_poke(h); /* the restart may be given up: poll(2) has to ask again */
-	return !queue_pop_has(h) || h->begun;
+	return !queue_pop_has(h) || queue_pop_has_begun(h);
 }
 
 struct core_message queue_pop_message(const struct queue_handle *h)
@@ -631,8 +618,8 @@ void queue_pop_inherit(struct queue_handle *h)
 
 	h->inherited = 0;
 	if (pop == NULL) { /* another reader gets it */
-		h->lost = h->lost || (h->inherited_in_parts && !h->finished);
-		h->begun = h->finished = false;
+		h->lost = h->lost || (h->inherited_in_parts && !queue_pop_is_read(h));
+		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no verdict */
 		return;
 	}
 	i = xcalloc(1, sizeof(*i));
@@ -650,40 +637,27 @@ void queue_pop_inherit(struct queue_handle *h)
 		h->text_at = MIN(at, h->text_len);
 	}
 	if (h->inherited_in_parts && (h->text == NULL || h->text_len != h->begun_len) &&
-		(!h->finished || takes_batches(h))) {
+		(!queue_pop_is_read(h) || takes_batches(h))) {
 		h->lost = true; /* a message is gone, so the reader's offset means other bytes */
-		h->finished = false;
+		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no verdict */
 	}
 }
 
 /* --- the end -------------------------------------------------------------------------------- */
 
-void queue_pop_flush(struct queue_handle *h, uint32_t tid)
-{
-	if (queue_pop_has(h)) {
-		h->reader_is_last = task_process(tid) == h->reader.pid;
-		queue_closer_is(h->fs, h->reader_is_last ? &h->reader_closer : &h->other_closer,
-			tid, h->finished);
-	}
-}
-
 void queue_pop_close(struct queue_handle *h)
 {
+	struct delivery_verdict verdict;
+
 	while (h->reads != NULL) {
 		read_refuse(h->reads, ESHUTDOWN); /* only at the end of the mount */
 	}
 	return_stock(h);
-	/* At the end of the mount the reader may still be working. */
-	if (h->finished && !h->fs->closing) {
-		queue_ack_defer(h, h->items->pop);
+	verdict = h->fs->closing ? queue_track(&h->tracker, DELIVERY_UNMOUNT)
+				 : queue_track_release(&h->tracker);
+	if (h->items != NULL) {
+		queue_ack_defer(h, h->items->pop, verdict);
 		item_free(h->items);
-	} else if (h->items != NULL) {
-		first_fails(h, 0,
-			h->fs->closing ? "was interrupted by the end of the mount"
-			: h->reader_closer.end >= TASK_ENDS
-				? queue_failure_text(h->reader_closer.end)
-				: "has not read the message to its end");
 	}
-	forget_closers(h);
 	unstock(h);
 }

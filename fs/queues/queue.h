@@ -10,13 +10,16 @@
  *    pop.c     read(2) that takes messages
  *    poll.c    poll(2)
  *    size.c    the size that a reader sees
+ *    delivery.c  decides whether a message that was read is done or has failed; no I/O
+ *    tracker.c   turns what processes do into events of delivery.c
  *    closer.c  finds out how a process ends that has closed the file
- *    deferred_ack.c  acknowledges or fails the last message, when its reader has ended
+ *    deferred_ack.c  keeps the last message of a closed file in flight until its verdict
  *    burst.c   reports a failed reader that may have lost messages in its buffer
  *    peek.c    read(2) that takes nothing
  *    taken.c   NAME@taken: the messages taken last
  *    wait.c    NAME@wait: read(2) that waits until the queue is empty
  *    xattr.c   extended attributes
+ *    saved_queues.c, saved_states.c  the records for a takeover
  *
  * Each open description has an inode of its own: a lookup never returns an inode that is open, or
  * that another thread has just looked up, but another one of the same queue. There are two reasons.
@@ -34,6 +37,7 @@
 #include "fs/base/rooms.h"
 #include "fs/proc/exits.h"
 #include "fs/proc/task.h"
+#include "fs/queues/delivery.h"
 
 #define QUEUE_FILE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD - 1)
 #define QUEUE_TAKEN_MS 600000 /* for so long NAME@taken keeps a message; arbitrary */
@@ -102,6 +106,13 @@ struct queue_closer {
 	struct exit_watch *watch; /* owned; or NULL */
 };
 
+/* A delivery, and the means to watch its processes. */
+struct queue_tracker {
+	struct delivery delivery;
+	struct queue_closer closers[DELIVERY_PROCESSES]; /* of those that are watched */
+	uint32_t status_lost_pid; /* a process that only counts as successful; 0: none */
+};
+
 /* Messages that a reader has taken in a row, some of them too quickly to work on them. */
 struct queue_burst {
 	uint64_t taken;
@@ -132,11 +143,8 @@ struct queue_handle {
 	struct queue_handle *prev, *next; /* inode->handles */
 	uint64_t number;         /* identifies the reader; never used again by this mount */
 	struct core_task reader; /* the process that has the message in flight */
-	/* Since that message was read: the reader's last close, and the last one of another
-	 * process. */
-	struct queue_closer reader_closer, other_closer;
-	bool reader_is_last;
-	int access;   /* O_RDONLY, O_WRONLY, O_RDWR */
+	uint32_t opener;         /* the thread; 0: unknown */
+	int access;              /* O_RDONLY, O_WRONLY, O_RDWR */
 	bool walks;   /* O_NOFOLLOW or O_NOATIME, as programs that read whole trees use */
 	bool packets; /* opened with O_DIRECT: see queue_is_packet() */
 	bool lost;    /* the rest of what it was reading has ended with the predecessor */
@@ -151,11 +159,10 @@ struct queue_handle {
 	struct queue_read *reads; /* utlist; waiting, oldest first */
 	struct queue_item *items; /* utlist; messages asked for; the first is read now or next */
 	size_t n_items;
-	struct core_batch *batch; /* borrowed: further messages are on their way; or NULL */
-	bool batched;             /* they have been joined to the first */
-	bool begun;               /* part of the first message was read */
-	bool finished;            /* the first message was read to its end */
-	char *text;               /* owned: a message that is read in parts */
+	struct core_batch *batch;     /* borrowed: further messages are on their way; or NULL */
+	bool batched;                 /* they have been joined to the first */
+	struct queue_tracker tracker; /* of the first message */
+	char *text;                   /* owned: a message that is read in parts */
 	size_t text_len;
 	size_t text_at;
 	off_t begun_off;      /* file offset at which the first message begins */
@@ -282,7 +289,9 @@ void queue_changes_shutdown(struct fs *fs);
 
 /* --- file.c --------------------------------------------------------------------------------- */
 
-struct queue_handle *queue_handle_new(struct fs *fs, struct queue_inode *q, int flags);
+/* Thread `tid` opens the inode. */
+struct queue_handle *queue_handle_new(
+	struct fs *fs, struct queue_inode *q, int flags, uint32_t tid);
 /* Is the description in packet mode? The flags of the request are not enough, as dd(1) removes
  * O_DIRECT for the last block. */
 static inline bool queue_is_packet(const struct queue_handle *h, int flags)
@@ -320,9 +329,19 @@ bool queue_tail_finish(struct queue_handle *h);
 
 /* --- pop.c ---------------------------------------------------------------------------------- */
 
+/* Has a program got any of the first message? */
+static inline bool queue_pop_has_begun(const struct queue_handle *h)
+{
+	return h->tracker.delivery.state != DELIVERY_NONE;
+}
+
+/* Was the first message read to its end? */
+static inline bool queue_pop_is_read(const struct queue_handle *h)
+{
+	return h->tracker.delivery.state == DELIVERY_READ;
+}
+
 void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t off, int flags);
-/* Thread `tid` closes one descriptor. */
-void queue_pop_flush(struct queue_handle *h, uint32_t tid);
 void queue_pop_close(struct queue_handle *h);
 /* A new process takes over: gives back what nobody has begun to read. false: there is such a
  * message at this moment. */
@@ -349,14 +368,31 @@ void queue_poke(struct queue_handle *h);
 /* For core_listener. */
 void queue_room_changed(void *ctx, uint64_t queue);
 
+/* --- tracker.c ------------------------------------------------------------------------------ */
+
+/* For an event that has no arguments. */
+struct delivery_verdict queue_track(struct queue_tracker *t, enum delivery_event_kind kind);
+/* h->reader is about to get bytes of the message. */
+void queue_track_read(struct queue_handle *h, bool to_end);
+/* Thread `tid` reads. */
+struct delivery_verdict queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back);
+/* Thread `tid` closes one descriptor. */
+void queue_track_close(struct queue_handle *h, uint32_t tid);
+struct delivery_verdict queue_track_release(struct queue_tracker *t);
+/* While a release has no verdict: the process for queue_closer_await(), and the end of its wait. */
+struct queue_closer *queue_tracker_awaited(struct queue_tracker *t);
+struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_time_up);
+/* Looks at the watched processes of an open description. */
+void queue_tracker_refresh(struct queue_tracker *t);
+/* Watches the processes that t->delivery, which the predecessor has saved, names. */
+struct delivery_verdict queue_tracker_inherit(struct fs *fs, struct queue_tracker *t);
+
 /* --- closer.c ------------------------------------------------------------------------------- */
 
 void queue_closer_reset(struct queue_closer *c);
-/* Returns `*c` with its watch, and leaves none. */
-struct queue_closer queue_closer_take(struct queue_closer *c);
 /* Notes how the thread that closes the file ends. `watch`: if it goes on, watch its process. */
 void queue_closer_is(struct fs *fs, struct queue_closer *c, uint32_t tid, bool watch);
-/* Sets `*c` as the predecessor has saved it. `pid` 0: nobody was watched. */
+/* Watches a process that the predecessor has watched. Without c->watch, c->end is final. */
 void queue_closer_inherit(struct fs *fs, struct queue_closer *c, uint32_t pid, enum task_end end);
 /* Updates c->end to what is known now, and returns it. */
 enum task_end queue_closer_end(struct queue_closer *c);
@@ -371,11 +407,8 @@ void queue_closers_shutdown(struct fs *fs);
 
 /* --- deferred_ack.c ------------------------------------------------------------------------- */
 
-/* Decides, now or later, about a message that was read to its end through a closed description.
- * Takes `pop`, and the closers of `h`. */
-void queue_ack_defer(struct queue_handle *h, struct core_pop *pop);
-/* For core_pop_blame(), of a process that ends with TASK_ENDS or worse. */
-const char *queue_failure_text(enum task_end end);
+/* Carries out the verdict of a release, or waits for one. Takes `pop`, and the tracker of `h`. */
+void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delivery_verdict verdict);
 void queue_deferred_acks_save(struct fs *fs);
 void queue_deferred_acks_taken_over(struct fs *fs);
 

@@ -11,6 +11,7 @@
 
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
+#include "fs/queues/saved_states.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -59,7 +60,7 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 {
 	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
 	const struct core_message m = queue_pop_message(h);
-	const struct queue_closer *last = h->reader_is_last ? &h->reader_closer : &h->other_closer;
+	struct saved_delivery delivery;
 	Saved__Task reader = saved_task(&h->reader), writer = saved_task(&h->tail.writer);
 
 	w.id = h->id;
@@ -80,21 +81,15 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.skips = h->tail.skips;
 	w.refused = h->refused;
 	w.written = h->written;
-	w.message = m.id;
+	w.message = queue_pop_has_begun(h) ? m.id : 0;
 	w.attempt = m.deliveries;
-	w.finished = h->finished;
 	w.in_parts = h->text != NULL;
 	w.text_at = h->text_at;
 	w.begun_off = h->begun_off;
 	w.begun_len = h->begun_len;
 	w.read_off = h->read_off;
 	w.reader = &reader;
-	w.reader_failed = h->reader_closer.end > TASK_ENDS;
-	w.reader_end = h->reader_closer.end;
-	w.reader_pid = h->reader_closer.pid;
-	w.reader_is_last = h->reader_is_last;
-	w.closer_end = last->end;
-	w.closer_pid = last->pid;
+	save_open_delivery(&w, &h->tracker.delivery, &delivery);
 	w.taken_from = h->taken_from;
 	w.taken_to = h->taken_to;
 	w.died = h->died;
@@ -125,7 +120,7 @@ void fs_queues_save(struct fs *fs)
 	DL_FOREACH (fs->queue_state->inodes, q) {
 		put_inode(fs, q);
 		DL_FOREACH (q->handles, h) {
-			(void)queue_closer_end(&h->reader_closer); /* the successor cannot ask */
+			queue_tracker_refresh(&h->tracker); /* the successor cannot ask */
 			put_handle(fs, h);
 		}
 	}
@@ -166,12 +161,11 @@ int load_queue_inode(struct fs *fs, const Saved__QueueInode *w)
 	return 0;
 }
 
-static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
+static void read_message(
+	struct queue_handle *h, const Saved__QueueHandle *w, const struct delivery *delivery)
 {
 	h->inherited = w->message;
 	h->inherited_attempt = w->attempt;
-	h->begun = w->message != 0;
-	h->finished = h->begun && w->finished;
 	h->inherited_in_parts = w->in_parts;
 	h->lost = w->lost || h->inode->key.view == QUEUE_TAKEN ||
 		  (w->message == 0 && w->in_parts && !w->finished);
@@ -180,12 +174,11 @@ static void read_message(struct queue_handle *h, const Saved__QueueHandle *w)
 	h->begun_len = w->begun_len;
 	h->read_off = w->read_off;
 	h->reader = saved_task_of(w->reader);
-	h->reader_is_last = w->reader_is_last;
-	queue_closer_inherit(h->fs, &h->reader_closer, w->reader_pid,
-		w->reader_failed != 0 ? MAX(w->reader_end, TASK_FAILS) : w->reader_end);
-	if (!h->reader_is_last) {
-		queue_closer_inherit(h->fs, &h->other_closer, w->closer_pid, w->closer_end);
+	h->tracker.delivery = *delivery;
+	if (w->message == 0) {
+		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no verdict */
 	}
+	(void)queue_tracker_inherit(h->fs, &h->tracker); /* no verdict while the file is open */
 }
 
 static void read_tail(struct queue_tail *t, const Saved__QueueHandle *w)
@@ -205,8 +198,10 @@ int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 {
 	struct inode *inode = ids_find(&fs->inodes, w->inode);
 	struct queue_handle *h;
+	struct delivery delivery;
 
-	if (w->id == 0 || inode == NULL || inode->ops != &queue_file_ops) {
+	if (w->id == 0 || inode == NULL || inode->ops != &queue_file_ops ||
+		!load_open_delivery(w, &delivery)) {
 		return -EPROTO;
 	}
 	h = xcalloc(1, sizeof(*h));
@@ -223,7 +218,7 @@ int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 	read_tail(&h->tail, w);
 	h->refused = w->refused;
 	h->written = w->written;
-	read_message(h, w);
+	read_message(h, w, &delivery);
 	h->taken_from = w->taken_from;
 	h->taken_to = w->taken_to;
 	h->died = w->died;

@@ -36,7 +36,8 @@ static struct queue_handle *taker_of(const struct queue_inode *q)
 /* The file offset behind the last byte that was read; at least the end that the seek has found. */
 static off_t read_end(const struct queue_handle *h)
 {
-	const size_t given = h->begun && !h->finished ? h->text_at : h->begun_len;
+	const size_t given =
+		h->tracker.delivery.state == DELIVERY_PARTIAL ? h->text_at : h->begun_len;
 
 	return MAX(h->begun_off + (off_t)given, 1);
 }

@@ -64,7 +64,7 @@ static void drop(struct queue_handle *h)
 		"newline may be half a job, and was not pushed. Its writer %s\"",
 		trace_name(queue, h->inode->name, h->inode->name_len),
 		trace_name(command, t->writer.command, strlen(t->writer.command)), t->writer.pid,
-		t->len, queue_failure_text(t->writer_end));
+		t->len, delivery_failure_text(t->writer_end));
 	queue_tail_clear(t);
 }
 

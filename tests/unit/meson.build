@@ -127,6 +127,7 @@ unit_tests = [
   ['io/wal_damage', 'io'],
   ['io/wal_power', 'io', [], ['io/power.c']],
   ['fs/busy_poll', 'fs'],
+  ['fs/delivery', 'fs'],
   ['fs/exits', 'fs'],
   ['fs/flock_local', 'core'],
   ['fs/guard', 'fs'],
@@ -134,6 +135,7 @@ unit_tests = [
   ['fs/ids', 'fs'],
   ['fs/journal', 'fs'],
   ['fs/record_local', 'core'],
+  ['fs/saved_states', 'fs'],
   ['fs/spans', 'fs'],
   ['fs/task', 'fs'],
 ]
@@ -157,7 +159,7 @@ foreach t : unit_tests
     link_with: libs + lib_invariants,
     dependencies: [dep_cmocka, dep_wire, dep_xxhash, dep_cjson] +
       (t[1] == 'io' ? [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_hello] : []) +
-      (name == 'spans' ? [dep_fuse, dep_uv] : []))
+      (name in ['saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120,
     env: name == 'raft_random' and get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100'] : [])

@@ -132,6 +132,38 @@ the_failure_of_a_reader_counts_whoever_closes_last() {
 	wait_until 5 is_left opened job
 }
 
+# The worker reads through head. Its child keeps the queue open until the worker has ended, and succeeds.
+a_later_close_does_not_hide_a_failure() {
+	local file worker
+	file=$(queue 1 helped)
+	mkfifo "$work/end"
+	for worker in 'exec 3<"$0"; cat "$1" & job=$(head -n 1 <&3); exit 1' \
+		'{ cat "$1" & job=$(head -n 1 <&3); } 3<"$0"; exit 1' \
+		'exec 3<"$0"; cat "$1" & job=$(head -n 1 <&3); kill -9 $$'; do
+		echo job >"$file"
+		expect_failure bash -c "$worker" "$file" "$work/end"
+		ctl restart
+		: >"$work/end"
+		wait_until 5 is_left helped job
+		ctl queue purge helped
+	done
+	echo job >"$file"
+	dash -c 'sh -c "head -n 1; exit 1" <"$0"; true' "$file"
+	wait_until 5 is_left helped job
+	expect_equal job "$(dash -c 'exec <"$0@drain"; sh -c "head -n 1 >&2; exit 1"; head -n 1' "$file")" "the next worker's job"
+	wait_until 5 is_left helped ""
+}
+
+# grep inherits the queue, and fails.
+a_failed_command_does_not_fail_a_worker_that_succeeds() {
+	local take
+	for take in 'read -r job <&3' 'job=$(head -n 1 <&3)'; do
+		seq 2 >"$(queue 1 tolerant)"
+		bash -c 'exec 3<"$0"; for i in 1 2; do '"$take"'; grep -q x /dev/null; done; exit 0' "$(queue 1 tolerant)"
+		wait_until 5 is_left tolerant ""
+	done
+}
+
 # bash has read the whole message, and seeks back for the second line.
 a_reader_never_gets_another_message_as_the_rest_of_its_own() {
 	printf 'user ann\naction keep' | ctl queue push --whole parts
@@ -268,7 +300,8 @@ half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown() {
 run_cases only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
 	a_closed_message_is_done_after_five_seconds a_closed_message_is_done_when_its_reader_opens_a_queue_again \
 	a_closed_message_is_not_done_early_for_the_timeout_of_its_queue a_reader_is_watched_across_a_restart \
-	a_slow_exit_is_seen_across_a_restart \
+	a_slow_exit_is_seen_across_a_restart a_later_close_does_not_hide_a_failure \
+	a_failed_command_does_not_fail_a_worker_that_succeeds \
 	the_failure_of_a_reader_counts_whoever_closes_last a_reader_that_fails_after_a_burst_is_reported \
 	slow_reads_do_not_hide_a_burst a_reader_never_gets_another_message_as_the_rest_of_its_own \
 	a_healthy_worker_is_not_reported half_a_line_is_dropped_whoever_closes_last a_last_line_without_a_newline_is_a_job \

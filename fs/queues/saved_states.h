@@ -1,0 +1,30 @@
+/*
+ * saved_states.h - the state machines of queues/ as parts of the journal's records.
+ *
+ * A record has each state whole. It also has the fields in which 0.4.0 keeps a part of that state,
+ * as a process of 0.4.0 may take the mount back. They are read only from a record of 0.4.0.
+ */
+#ifndef COORDFS_FS_QUEUES_SAVED_STATES_H
+#define COORDFS_FS_QUEUES_SAVED_STATES_H
+
+#include "fs/queues/delivery.h"
+#include "fs/takeover/saved.h"
+
+/* Memory that a record points to until it is written. */
+struct saved_delivery {
+	Saved__QueueDelivery whole;
+	Saved__QueueProcess processes[DELIVERY_PROCESSES];
+	Saved__QueueProcess *pointers[DELIVERY_PROCESSES];
+};
+
+void save_open_delivery(
+	Saved__QueueHandle *w, const struct delivery *d, struct saved_delivery *memory);
+void save_closed_delivery(
+	Saved__QueueVerdict *w, const struct delivery *d, struct saved_delivery *memory);
+
+/* These return false if the record has no valid state. */
+bool load_open_delivery(const Saved__QueueHandle *w, struct delivery *ret_delivery);
+/* The result is CLOSED, or READ and lacks only the RELEASE. */
+bool load_closed_delivery(const Saved__QueueVerdict *w, struct delivery *ret_delivery);
+
+#endif

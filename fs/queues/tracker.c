@@ -1,0 +1,167 @@
+/*
+ * tracker.c - turns what the processes of a description do into events of its delivery.
+ *
+ * delivery.c says which processes are watched. This file keeps a closer (closer.c) for each of
+ * them, at the same index, and for no other.
+ */
+#include "include/coordfs/util.h"
+#include "fs/queues/queue.h"
+
+static struct delivery_verdict step(struct queue_tracker *t, const struct delivery_event *e)
+{
+	const struct delivery_verdict verdict = delivery_step(&t->delivery, e);
+
+	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {
+		if (t->closers[i].watch != NULL && !t->delivery.processes[i].is_watched) {
+			queue_closer_reset(&t->closers[i]);
+		}
+	}
+	return verdict;
+}
+
+struct delivery_verdict queue_track(struct queue_tracker *t, enum delivery_event_kind kind)
+{
+	return step(t, &(struct delivery_event){.kind = kind});
+}
+
+/* Passes on what the closer at this index has found. */
+static struct delivery_verdict report_exit(struct queue_tracker *t, size_t index, bool is_final)
+{
+	const struct queue_closer *c = &t->closers[index];
+	const struct delivery_event e = {.kind = DELIVERY_EXIT,
+		.process = {.pid = t->delivery.processes[index].pid,
+			.end = c->end,
+			.is_watched = !is_final && !task_end_is_known(c->end)}};
+
+	if (c->status_lost) {
+		t->status_lost_pid = c->pid;
+	}
+	return step(t, &e);
+}
+
+/* Looks at the watched processes, except the one at index `except`, until there is a verdict. */
+static struct delivery_verdict poll_exits(struct queue_tracker *t, size_t except)
+{
+	struct delivery_verdict verdict = {.fate = DELIVERY_UNDECIDED};
+
+	for (size_t i = 0; i < DELIVERY_PROCESSES && verdict.fate == DELIVERY_UNDECIDED; i++) {
+		if (i != except && t->delivery.processes[i].is_watched) {
+			(void)queue_closer_end(&t->closers[i]); /* report_exit() reads the result */
+			verdict = report_exit(t, i, false);
+		}
+	}
+	return verdict;
+}
+
+/* --- while the file is open ----------------------------------------------------------------- */
+
+/* The ancestors of the process that has opened the file do not have it, so /proc is not read. */
+static void note_reader(struct queue_handle *h)
+{
+	uint32_t worker[DELIVERY_WORKER_MAX] = {h->reader.pid};
+
+	if (h->opener != h->reader.tid && h->opener != h->reader.pid) {
+		struct task_ancestry ancestry;
+
+		task_ancestry_of(h->reader.tid, &ancestry);
+		for (size_t i = 0; i < MIN(ancestry.n, DELIVERY_WORKER_MAX - 1); i++) {
+			worker[i + 1] = ancestry.ancestors[i].pid;
+		}
+	}
+	(void)step(&h->tracker, /* gives no verdict */
+		&(struct delivery_event){.kind = DELIVERY_NEW_READER, .worker = worker});
+}
+
+void queue_track_read(struct queue_handle *h, bool to_end)
+{
+	struct queue_tracker *t = &h->tracker;
+
+	if (t->delivery.processes[DELIVERY_READER].pid != h->reader.pid) {
+		note_reader(h);
+	}
+	t->status_lost_pid = 0;
+	(void)queue_track(t, to_end ? DELIVERY_READ_END : DELIVERY_READ_PART); /* no verdict */
+}
+
+struct delivery_verdict queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back)
+{
+	const struct delivery_event e = {
+		.kind = DELIVERY_ASK, .by_reader = tid == h->reader.tid, .seeks_back = seeks_back};
+
+	if (!e.by_reader) {
+		(void)poll_exits(&h->tracker, DELIVERY_OTHER); /* no verdict while it is open */
+	}
+	return step(&h->tracker, &e);
+}
+
+void queue_track_close(struct queue_handle *h, uint32_t tid)
+{
+	struct queue_tracker *t = &h->tracker;
+	struct delivery_event e = {.kind = DELIVERY_CLOSE};
+	struct queue_closer *c;
+
+	if (t->delivery.state == DELIVERY_NONE) {
+		return; /* saves the look into /proc */
+	}
+	e.process.pid = task_process(tid);
+	c = &t->closers[delivery_index_of(&t->delivery, e.process.pid)];
+	queue_closer_is(h->fs, c, tid, t->delivery.state == DELIVERY_READ);
+	e.process.end = c->end;
+	e.process.is_watched = c->watch != NULL;
+	(void)step(t, &e); /* gives no verdict */
+}
+
+/* --- when it is closed ---------------------------------------------------------------------- */
+
+/* The last closer is not looked at: it may be in an execve(2), which blocks the look. */
+struct delivery_verdict queue_track_release(struct queue_tracker *t)
+{
+	const struct delivery_verdict verdict = poll_exits(t, delivery_awaited(&t->delivery));
+
+	return verdict.fate != DELIVERY_UNDECIDED ? verdict : queue_track(t, DELIVERY_RELEASE);
+}
+
+struct queue_closer *queue_tracker_awaited(struct queue_tracker *t)
+{
+	ASSERT(t->delivery.state == DELIVERY_CLOSED);
+	return &t->closers[delivery_awaited(&t->delivery)];
+}
+
+struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_time_up)
+{
+	const size_t index = delivery_awaited(&t->delivery);
+	struct delivery_verdict verdict;
+
+	ASSERT(t->delivery.state == DELIVERY_CLOSED);
+	if (t->closers[index].end != TASK_GOES_ON) {
+		return report_exit(t, index, true);
+	}
+	if (!is_time_up) {
+		return step(t, &(struct delivery_event){.kind = DELIVERY_REOPEN,
+				       .process = t->delivery.processes[index]});
+	}
+	verdict = poll_exits(t, index);
+	return verdict.fate != DELIVERY_UNDECIDED ? verdict : queue_track(t, DELIVERY_TIME_UP);
+}
+
+/* --- a new process takes over --------------------------------------------------------------- */
+
+void queue_tracker_refresh(struct queue_tracker *t)
+{
+	(void)poll_exits(t, DELIVERY_PROCESSES); /* no verdict while the file is open */
+}
+
+struct delivery_verdict queue_tracker_inherit(struct fs *fs, struct queue_tracker *t)
+{
+	struct delivery_verdict verdict = {.fate = DELIVERY_UNDECIDED};
+
+	for (size_t i = 0; i < DELIVERY_PROCESSES && verdict.fate == DELIVERY_UNDECIDED; i++) {
+		const struct delivery_process *p = &t->delivery.processes[i];
+
+		if (p->is_watched) {
+			queue_closer_inherit(fs, &t->closers[i], p->pid, p->end);
+			verdict = report_exit(t, i, t->closers[i].watch == NULL);
+		}
+	}
+	return verdict;
+}

@@ -1,0 +1,113 @@
+/*
+ * saved_states_test.c - the states of queues/ survive a takeover, also from and to 0.4.0.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "include/coordfs/util.h"
+#include "fs/queues/saved_states.h"
+
+/* The reader is watched, its parent has failed, and another process has closed the file. */
+static const struct delivery busy = {DELIVERY_READ,
+	{{40, TASK_ENDS, true}, {30, TASK_GOES_ON, true}, {20, TASK_FAILS}, {10, TASK_SUCCEEDS}}};
+
+static void assert_process(struct delivery_process got, struct delivery_process expected)
+{
+	assert_int_equal(got.pid, expected.pid);
+	assert_int_equal(got.end, expected.end);
+	assert_int_equal(got.is_watched, expected.is_watched);
+}
+
+static void assert_delivery(const struct delivery *got, const struct delivery *expected)
+{
+	assert_int_equal(got->state, expected->state);
+	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {
+		assert_process(got->processes[i], expected->processes[i]);
+	}
+}
+
+static void a_delivery_is_saved_whole(void **state)
+{
+	Saved__QueueHandle handle = SAVED__QUEUE_HANDLE__INIT;
+	Saved__QueueVerdict verdict = SAVED__QUEUE_VERDICT__INIT;
+	struct saved_delivery memory;
+	struct delivery closed = busy, got;
+
+	save_open_delivery(&handle, &busy, &memory);
+	assert_true(load_open_delivery(&handle, &got));
+	assert_delivery(&got, &busy);
+	closed.state = DELIVERY_CLOSED;
+	closed.processes[DELIVERY_PROCESSES - 1].pid = 1;
+	save_closed_delivery(&verdict, &closed, &memory);
+	assert_true(load_closed_delivery(&verdict, &got));
+	assert_delivery(&got, &closed);
+}
+
+static void an_invalid_delivery_is_refused(void **state)
+{
+	Saved__QueueHandle handle = SAVED__QUEUE_HANDLE__INIT;
+	Saved__QueueVerdict verdict = SAVED__QUEUE_VERDICT__INIT;
+	struct saved_delivery memory;
+	struct delivery got;
+
+	save_closed_delivery(&verdict, &busy, &memory);
+	assert_false(load_closed_delivery(&verdict, &got));
+	save_open_delivery(&handle, &busy, &memory);
+	handle.delivery->state = DELIVERY_STATES_;
+	assert_false(load_open_delivery(&handle, &got));
+}
+
+static void the_fields_of_0_4_have_the_reader_and_the_worst_other_process(void **state)
+{
+	const struct delivery expected = {
+		DELIVERY_READ, {{0, TASK_FAILS}, {30, TASK_GOES_ON, true}}};
+	Saved__QueueHandle handle = SAVED__QUEUE_HANDLE__INIT;
+	Saved__QueueVerdict verdict = SAVED__QUEUE_VERDICT__INIT;
+	Saved__Task reader = saved_task(&(struct core_task){.pid = 30});
+	struct saved_delivery memory;
+	struct delivery got;
+
+	handle.message = 1;
+	handle.reader = &reader;
+	save_open_delivery(&handle, &busy, &memory);
+	handle.delivery = NULL;
+	assert_true(load_open_delivery(&handle, &got));
+	assert_delivery(&got, &expected);
+	save_closed_delivery(&verdict, &busy, &memory);
+	verdict.delivery = NULL;
+	assert_true(load_closed_delivery(&verdict, &got));
+	assert_delivery(&got, &expected);
+}
+
+static void a_handle_of_0_4_has_each_open_state(void **state)
+{
+	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
+	struct delivery got;
+
+	w.reader_end = w.closer_end = TASK_KILLED;
+	w.reader_is_last = true;
+	assert_true(load_open_delivery(&w, &got));
+	assert_delivery(&got, &(struct delivery){DELIVERY_NONE});
+	w.message = 1;
+	assert_true(load_open_delivery(&w, &got));
+	assert_delivery(&got, &(struct delivery){DELIVERY_PARTIAL, {{0}, {0, TASK_KILLED}}});
+	w.finished = true;
+	assert_true(load_open_delivery(&w, &got));
+	assert_delivery(&got, &(struct delivery){DELIVERY_READ, {{0}, {0, TASK_KILLED}}});
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_delivery_is_saved_whole),
+		cmocka_unit_test(an_invalid_delivery_is_refused),
+		cmocka_unit_test(the_fields_of_0_4_have_the_reader_and_the_worst_other_process),
+		cmocka_unit_test(a_handle_of_0_4_has_each_open_state),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
