@@ -171,10 +171,14 @@ void queue_inode_stat(struct fs *fs, struct queue_inode *q, struct stat *ret_st)
 	struct core_queue_info info;
 	bool there = queue_inode_info(fs, q, &info) || queue_inode_is_none(fs, q, &info);
 
-	if (there) {
+	if (there &&
+		(q->uid != info.attr.uid || q->gid != info.attr.gid || q->mode != info.attr.mode)) {
 		q->uid = info.attr.uid;
 		q->gid = info.attr.gid;
 		q->mode = info.attr.mode;
+		if (q->handles != NULL) { /* a writer may have to make the queue again */
+			save_object(fs, q->inode.id, 0, 0);
+		}
 	}
 	*ret_st = (struct stat){
 		.st_ino = q->inode.st_ino,

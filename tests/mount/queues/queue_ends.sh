@@ -281,6 +281,24 @@ a_writer_is_judged_after_a_restart() {
 	is_left resumed "one two"
 }
 
+# The second queue is replaced by one with the same owner and mode, which the writer may use.
+a_writer_knows_the_group_and_mode_of_its_queue_after_a_restart() {
+	local remade replaced before
+	remade=$(queue 1 remade) replaced=$(queue 1 replaced)
+	touch "$remade" "$replaced"
+	[ "$(id -u)" != 0 ] || chgrp 4242 "$remade"
+	chmod 660 "$remade"
+	before=$(stat -c %u:%g:%a "$remade")
+	exec 7>>"$remade" 8>>"$replaced"
+	ctl restart
+	rm "$remade" "$replaced"
+	touch "$replaced"
+	echo one >&7
+	echo two >&8
+	expect_equal "$before" "$(stat -c %u:%g:%a "$remade")" "owner, group and mode"
+	is_left replaced two
+}
+
 # Without descriptors, coordd cannot look into /proc.
 half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown() {
 	local limit
@@ -306,4 +324,5 @@ run_cases only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_mes
 	slow_reads_do_not_hide_a_burst a_reader_never_gets_another_message_as_the_rest_of_its_own \
 	a_healthy_worker_is_not_reported half_a_line_is_dropped_whoever_closes_last a_last_line_without_a_newline_is_a_job \
 	the_close_of_another_process_cuts_no_line a_writer_is_judged_after_a_restart \
+	a_writer_knows_the_group_and_mode_of_its_queue_after_a_restart \
 	half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown
