@@ -34,6 +34,7 @@ uint64_t cache_home_of(const struct node *n, uint64_t key)
 void caches_view_changed(struct node *n)
 {
 	cache_sync_view_changed(n);
+	losses_view_changed(n);
 	images_view_changed(n);
 	loans_end(n); /* the new homes do not know of them */
 	lines_view_changed(n);

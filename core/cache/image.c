@@ -179,12 +179,17 @@ void image_drop(struct node *n, struct cache_image *im, enum status st)
 
 static void lost(struct node *n, struct cache_image *im)
 {
+	Wire__SavedLoss loss = WIRE__SAVED_LOSS__INIT;
+
+	loss.file = im->is.file;
+	loss.revision = im->owed;
+	loss.only_here = im->owed > im->shared;
 	n->caches->counters.lost++;
 	if (n->lease.session != 0 && image_has_own_changes(n, im)) {
 		n->write_lost(n);
 	}
 	NOTIFY(n->listener, cache_lost, im->is.file);
-	losses_add(n, im->is.file, im->owed);
+	losses_add(n, &loss);
 	image_drop(n, im, ST_LOST);
 }
 
@@ -276,6 +281,7 @@ void image_received(struct node *n, struct cache_line *l, const Wire__CacheValue
 	im = im != NULL ? im : image_new(n, w->file, l);
 	attach(im, l);
 	cache_value_set(&im->is, w);
+	im->shared = w->revision;
 	im->show = true; /* hidden values do not go along */
 	im->since_ms = image_is_owed(n, im) ? im->since_ms : n->now_ms;
 }
@@ -560,6 +566,11 @@ bool images_leave(
 			left = true;
 		}
 	}
+	if (!left && *ret_along != NULL) {
+		im = find(n, (*ret_along)->is.file);
+		im->shared = im->is.revision;
+		losses_journal(n, im->is.file);
+	}
 	return !left;
 }
 
@@ -783,7 +794,6 @@ void images_tick(struct node *n)
 
 void images_session_lost(struct node *n)
 {
-	losses_forget_removed(n);
 	while (n->caches->images != NULL) {
 		struct cache_image *im = n->caches->images;
 

@@ -73,5 +73,5 @@ void core_cache_emptied(struct core *c)
 
 void caches_inherit_loss(struct node *n, const Wire__SavedLoss *w)
 {
-	losses_add(n, w->file, w->revision);
+	losses_add(n, w);
 }

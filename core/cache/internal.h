@@ -148,6 +148,7 @@ struct cache_image {
 	uint64_t owed; /* this node must write it back up to this revision */
 	uint64_t since_ms; /* oldest owed change not in flight, or the image's arrival */
 	uint64_t own;      /* revision of the last change that was made here; 0: none */
+	uint64_t shared;   /* other nodes may have it up to this revision */
 	uint64_t written;  /* main memory has those changes up to this caches->last_change */
 	/* core_cache_release() */
 	uint64_t held_until_ms; /* 0: it is not held */
@@ -521,19 +522,20 @@ void recent_add(struct node *n, const struct value *name, bool whole);
 void recent_forget(struct node *n);
 
 /* losses.c */
-/* This node has lost this revision of the value. */
-void losses_add(struct node *n, uint64_t file, uint64_t revision);
+/* This node has lost this revision of the value, unless the log gets it after all. */
+void losses_add(struct node *n, const Wire__SavedLoss *w);
 /* Call this when the changes that main memory lacks are others: they are lost if this process is
  * killed. */
 void losses_journal(const struct node *n, uint64_t file);
-/* Has the value lost a change, and no rename was refused for that yet? */
+/* Has the value lost a change, and was it not written anew since? */
 bool losses_have(const struct node *n, uint64_t file);
-/* The value is about to be changed; `whole`: all its bytes. */
-void losses_changed(struct node *n, uint64_t file, bool whole);
-/* Would the command give a new name to a value that has lost bytes? The caller must report it:
- * the next call says no. */
-bool losses_concern(struct node *n, const Wire__Command *c);
-void losses_forget_removed(struct node *n);
+/* The value is about to be changed; `whole`: all its bytes. `repairs`: as in core_cache_change. */
+void losses_changed(struct node *n, uint64_t file, bool whole, bool repairs);
+/* Would the command give a new name to a value that has lost bytes? */
+bool losses_concern(const struct node *n, const Wire__Command *c);
+/* Forgets the losses that are over. A write of a lost session that reaches the log does so before
+ * the next view begins, and other nodes can change the value only after that. */
+void losses_view_changed(struct node *n);
 void losses_fini(struct node *n);
 
 /* op.c */

@@ -1,20 +1,61 @@
 /*
- * losses.c - values that have lost bytes with this node's session, until a program was told.
+ * losses.c - values that have lost a change of this node, until they are written anew or removed.
  *
- * A program writes a temporary file and renames it. If the bytes are lost between the two, the
- * rename must fail: otherwise the file's old bytes would replace a good value.
+ * A program writes a temporary file, and then syncs or renames it, perhaps in another process. If
+ * the bytes are lost in between, these calls must fail each time: otherwise the program would rely
+ * on the file's old bytes, or replace a good value with them.
+ * A database never writes its file anew: after an error, it repairs the file from its own journal.
+ * So a repair also ends a loss, but only one that was reported.
+ *
+ * A node that loses its session does not know yet whether the log has its last write. So a record
+ * here names a revision, and the state decides whether that is lost.
  */
 #include "core/cache/internal.h"
 
 struct cache_loss {
 	uint64_t file;
-	uint64_t revision; /* the last revision that was lost */
+	uint64_t revision; /* that may be lost */
+	bool only_here;    /* no later revision can contain it, as no other node has had it */
+	bool reported;     /* an fsync(2) has failed for it */
 	UT_hash_handle hh; /* caches->losses */
 };
 
 static struct cache_loss *find(const struct node *n, uint64_t file)
 {
 	return TABLE_FIND(n->caches->losses, file);
+}
+
+/* Does this state of the value lack the change, and was it not written anew since? */
+static bool lacks(const struct cache_loss *l, uint64_t revision, const struct core_cache_attr *attr)
+{
+	if (attr->generation >= l->revision) {
+		return false;
+	}
+	return l->only_here ? revision != l->revision : revision < l->revision;
+}
+
+static bool main_memory_lacks(const struct node *n, const struct cache_loss *l)
+{
+	const struct value *v = state_value(n->state, l->file);
+
+	if (v == NULL) {
+		return state_index(n->state) < l->file; /* otherwise it was removed */
+	}
+	return lacks(l, v->revision, &v->attr);
+}
+
+static bool is_lost(const struct node *n, const struct cache_loss *l)
+{
+	const struct cache_image *im = image_find(n, l->file);
+
+	return main_memory_lacks(n, l) && (im == NULL || lacks(l, im->is.revision, &im->is.attr));
+}
+
+bool losses_have(const struct node *n, uint64_t file)
+{
+	const struct cache_loss *l = find(n, file);
+
+	return l != NULL && is_lost(n, l);
 }
 
 void losses_journal(const struct node *n, uint64_t file)
@@ -24,8 +65,15 @@ void losses_journal(const struct node *n, uint64_t file)
 	Wire__SavedLoss w = WIRE__SAVED_LOSS__INIT;
 
 	w.file = file;
-	w.revision = MAX(l != NULL ? l->revision : 0, im != NULL ? im->owed : 0);
 	w.unwritten = im != NULL && image_has_own_changes(n, im);
+	if (im != NULL && im->owed != 0 && (l == NULL || !is_lost(n, l))) {
+		w.revision = im->owed;
+		w.only_here = im->owed > im->shared;
+	} else if (l != NULL) {
+		w.revision = l->revision;
+		w.only_here = l->only_here;
+		w.reported = l->reported;
+	}
 	if (w.revision != 0) {
 		node_save(n, JOURNAL_LOSS, file, &w.base);
 	} else {
@@ -41,49 +89,41 @@ static void forget(struct node *n, struct cache_loss *l)
 	losses_journal(n, file);
 }
 
-void losses_add(struct node *n, uint64_t file, uint64_t revision)
+void losses_add(struct node *n, const Wire__SavedLoss *w)
 {
-	TABLE_GET(n->caches->losses, file, file)->revision = revision;
+	const bool has_earlier = losses_have(n, w->file);
+	struct cache_loss *l = TABLE_GET(n->caches->losses, file, w->file);
+
+	/* An earlier loss stays, as the value would lack that change even with this revision. */
+	if (!has_earlier) {
+		l->revision = w->revision;
+		l->only_here = w->only_here;
+	}
+	l->reported = w->reported;
+	losses_journal(n, w->file);
+}
+
+bool core_cache_report_loss(struct core *c, uint64_t file)
+{
+	struct node *n = node_of_core(c);
+
+	if (!losses_have(n, file)) {
+		return false;
+	}
+	find(n, file)->reported = true;
 	losses_journal(n, file);
+	return true;
 }
 
-/* The log may have the bytes after all, from this node or from another one that had them. */
-static bool is_lost(const struct node *n, const struct cache_loss *l)
-{
-	const struct value *v = state_value(n->state, l->file);
-	const struct cache_image *im = image_find(n, l->file);
-
-	return v != NULL && MAX(v->revision, im != NULL ? im->is.revision : 0) < l->revision;
-}
-
-bool losses_have(const struct node *n, uint64_t file)
-{
-	const struct cache_loss *l = find(n, file);
-
-	return l != NULL && is_lost(n, l);
-}
-
-void losses_changed(struct node *n, uint64_t file, bool whole)
+void losses_changed(struct node *n, uint64_t file, bool whole, bool repairs)
 {
 	struct cache_loss *l = find(n, file);
 
-	if (l != NULL && (whole || !is_lost(n, l))) {
+	if (l != NULL && (whole || (repairs && l->reported) || !is_lost(n, l))) {
 		forget(n, l);
 	} else if (l != NULL) {
-		l->revision = UINT64_MAX; /* no later revision contains the lost bytes */
+		l->only_here = true; /* all later revisions descend from this one, which lacks it */
 	}
-}
-
-/* Returns true once for each loss. */
-static bool take(struct node *n, uint64_t file)
-{
-	struct cache_loss *l = find(n, file);
-	bool lost = losses_have(n, file);
-
-	if (l != NULL) {
-		forget(n, l);
-	}
-	return lost;
 }
 
 static uint64_t file_named(const struct node *n, uint64_t dir, const ProtobufCBinaryData *name)
@@ -94,24 +134,24 @@ static uint64_t file_named(const struct node *n, uint64_t dir, const ProtobufCBi
 	return v != NULL ? v->file : 0;
 }
 
-bool losses_concern(struct node *n, const Wire__Command *c)
+bool losses_concern(const struct node *n, const Wire__Command *c)
 {
 	const Wire__ValueRename *r = c->value_rename;
 
 	if (c->op_case == WIRE__COMMAND__OP_VALUE_LINK) {
-		return take(n, c->value_link->file);
+		return losses_have(n, c->value_link->file);
 	}
 	return c->op_case == WIRE__COMMAND__OP_VALUE_RENAME &&
-	       (take(n, file_named(n, r->from_dir, &r->from)) ||
-		       (r->exchange && take(n, file_named(n, r->to_dir, &r->to))));
+	       (losses_have(n, file_named(n, r->from_dir, &r->from)) ||
+		       (r->exchange && losses_have(n, file_named(n, r->to_dir, &r->to))));
 }
 
-void losses_forget_removed(struct node *n)
+void losses_view_changed(struct node *n)
 {
 	struct cache_loss *l, *next;
 
 	HASH_ITER (hh, n->caches->losses, l, next) {
-		if (state_value(n->state, l->file) == NULL) {
+		if (!main_memory_lacks(n, l)) {
 			forget(n, l);
 		}
 	}

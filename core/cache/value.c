@@ -237,6 +237,13 @@ static bool replaces_bytes(const struct core_cache_change *change)
 	return change->data != NULL || (change->resize && change->size == 0);
 }
 
+/* Does the change leave none of the `size` present bytes? An append is only a part of a value. */
+static bool writes_anew(const struct core_cache_change *change, uint64_t size)
+{
+	return replaces_bytes(change) ||
+	       (change->len > 0 && change->offset == 0 && change->len >= size);
+}
+
 /* The size after the change; UINT64_MAX: too large. */
 static uint64_t size_after(uint64_t size, const struct core_cache_change *change)
 {
@@ -394,7 +401,7 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 	if (st != ST_OK) {
 		return st;
 	}
-	losses_changed(n, file, replaces_bytes(change));
+	losses_changed(n, file, writes_anew(change, is.size), change->repairs);
 	im = image_get(n, v, l);
 	if (change->hold) {
 		image_hold(n, im);

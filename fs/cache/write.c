@@ -6,6 +6,7 @@
  * back from other nodes until it closes, syncs or locks the value, or waits for any lock:
  * core_cache_release().
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <utlist.h>
 
@@ -320,6 +321,7 @@ static enum status write_run(struct cached_op *op)
 		.len = op->size,
 		.offset = (op->fi.flags & O_APPEND) != 0 ? CORE_CACHE_APPEND : (uint64_t)op->off,
 		.clears_setid = fuse_req_ctx(op->req)->uid != 0,
+		.repairs = op->h->lock != NULL && (op->fi.flags & O_APPEND) == 0,
 	};
 	enum status st = cached_change(op, &change);
 
@@ -366,32 +368,43 @@ static enum status synced(struct cached_op *op, enum status st, uint64_t file)
 	return st;
 }
 
-static enum status sync_run(struct cached_op *op)
+/* Unlike close(2), fsync(2) also reports what the value has lost through other descriptors. */
+static enum status fsynced(struct cached_op *op, enum status st, uint64_t file)
 {
-	if (op->h->lock != NULL && op->h->lock->lost) {
-		return ST_LOST;
+	if (st == ST_OK && core_cache_report_loss(op->fs->o.core, op->file) &&
+		!cached_ephemeral_has_copy(op->fs, op->inode->of)) {
+		st = ST_LOST;
 	}
-	op->wrote = op->h->wrote;
-	op->ask = cached_ask_sync;
-	op->decided = synced;
-	return ST_WAITING;
+	return synced(op, st, file);
+}
+
+static void start_sync(
+	struct fs *fs, fuse_req_t req, struct cached_handle *h, cached_decided_fn *decided)
+{
+	struct cached_op op = {.fs = fs,
+		.req = req,
+		.ask = cached_ask_sync,
+		.decided = decided,
+		.file = h->inode->of->file,
+		.inode = h->inode,
+		.h = h,
+		.wrote = h->wrote};
+
+	if (h->lock != NULL && h->lock->lost) {
+		(void)fuse_reply_err(req, EIO); /* the caller may be gone */
+	} else {
+		cached_op_start(&op);
+	}
 }
 
 void cached_sync(struct fs *fs, fuse_req_t req, struct cached_handle *h)
 {
-	struct cached_op op = {.fs = fs,
-		.req = req,
-		.run = sync_run,
-		.file = h->inode->of->file,
-		.inode = h->inode,
-		.h = h};
-
-	cached_op_start(&op);
+	start_sync(fs, req, h, synced);
 }
 
 void cached_fsync(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
 {
 	(void)inode;
 	cached_release(fs, cached_handle_of(fi));
-	cached_sync(fs, req, cached_handle_of(fi));
+	start_sync(fs, req, cached_handle_of(fi), fsynced);
 }

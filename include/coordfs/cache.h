@@ -210,6 +210,7 @@ struct core_cache_change {
 	 */
 	uint64_t room;
 	bool undoes;  /* it puts back what the writer has emptied, which needs no room at all */
+	bool repairs; /* a database may be recovering: see core_cache_report_loss() */
 	unsigned set; /* of enum core_cache_set */
 	struct core_cache_attr attr;
 	const struct core_maker *maker; /* not NULL: makes the value ephemeral, see ephemeral.h */
@@ -296,6 +297,10 @@ struct core_cache_op *core_cache_watch_tree(
  */
 struct core_cache_op *core_cache_sync(
 	struct core *c, uint64_t file, core_cache_fn *done, void *arg);
+/* For fsync(2): has this node, or a former process of it, lost a change of the value? That holds
+ * until any node empties or replaces the value, or this node overwrites all its bytes or, after
+ * this call, repairs it. Meanwhile a rename or link of the value fails with ST_LOST. */
+bool core_cache_report_loss(struct core *c, uint64_t file);
 
 /* `--writeback 0`: answer a program after a change only when core_cache_sync() has succeeded. If
  * the value is held, do that when the writer closes it. */

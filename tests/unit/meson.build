@@ -54,6 +54,7 @@ unit_tests = [
   ['node/cache_ephemeral', 'core', [], node_world],
   ['node/cache_hold', 'core', [], node_world],
   ['node/cache_loan', 'core', [], node_world],
+  ['node/cache_losses', 'core', [], node_world],
   ['node/cache_room', 'core', [], node_world],
   ['node/cache_stored', 'core', [], node_world],
   ['node/cache_links', 'core', [], node_world],

@@ -18,7 +18,7 @@ write_with() { # FILE TEXT PYTHON-EXPRESSION-AFTERWARDS
 	PYTHON
 }
 
-the_writer_is_told_of_a_loss_once() {
+a_loss_is_reported_until_the_value_is_written_anew() {
 	write_with "$(value 1 cut)" first 'os.fsync(f)'
 	mkfifo "$work/go"
 	python3 - "$(value 1 cut)" "$work/go" <<-'PYTHON' &
@@ -30,13 +30,21 @@ the_writer_is_told_of_a_loss_once() {
 		os.write(f, b"other")
 		open(sys.argv[2], "w").close()
 		open(sys.argv[2]).close()
-		os.fsync(safe)  # succeeds: the loss concerns another descriptor
-		try:
-		    os.fsync(f)
-		    sys.exit("not told")
-		except OSError as e:
-		    assert e.errno == errno.EIO, e
-		os.fsync(f)
+		def fails(call, *args):
+		    try:
+		        call(*args)
+		        sys.exit(f"{call.__name__} has succeeded")
+		    except OSError as e:
+		        assert e.errno == errno.EIO, e
+		for _ in range(2):
+		    for fd in safe, f, os.open(sys.argv[1], os.O_RDONLY):
+		        fails(os.fsync, fd)
+		    fails(os.rename, sys.argv[1], sys.argv[1] + ".moved")
+		    os.pwrite(safe, b"f", 0)  # in place, which does not bring the lost bytes back
+		with open(sys.argv[1], "wb") as anew:
+		    anew.write(b"first")
+		for fd in safe, f:
+		    os.fsync(fd)
 	PYTHON
 	: <"$work/go"
 	mc pause 1
@@ -45,6 +53,21 @@ the_writer_is_told_of_a_loss_once() {
 	: >"$work/go"
 	wait $!
 	wait_until 20 reads 1 cut first
+}
+
+a_database_repairs_its_file_after_a_loss() {
+	local db
+	db=$(value 1 db)
+	sqlite3 "$db" 'create table t (n); insert into t values (1)'
+	printf lost | dd of="$db" bs=1 seek=5000 conv=notrunc status=none
+	mc pause 1
+	wait_until 20 has_no_session 2 1
+	mc resume 1
+	wait_until 20 has_session 2 1
+	expect_failure sync "$db"
+	sqlite3 "$db" 'insert into t values (3)'
+	sync "$db"
+	expect_equal "ok 3" "$(sqlite3 "$(value 2 db)" 'pragma integrity_check; select max(n) from t' | xargs)" "the database"
 }
 
 a_reader_does_not_mix_lost_and_later_records() {
@@ -158,7 +181,8 @@ what_is_synced_outlives_its_node_and_disk() {
 }
 
 run_cases \
-	the_writer_is_told_of_a_loss_once \
+	a_loss_is_reported_until_the_value_is_written_anew \
+	a_database_repairs_its_file_after_a_loss \
 	a_reader_does_not_mix_lost_and_later_records \
 	a_reader_does_not_go_on_in_a_lost_write \
 	the_writer_of_a_new_value_is_told_that_it_went_with_the_session \

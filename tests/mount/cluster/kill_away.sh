@@ -28,6 +28,8 @@ half_is_lost() {
 	mc start 1
 	wait_until 10 has_session 2 1
 	expect_equal "first half, " "$(cat "$value.tmp")" "what is left"
+	expect_failure sync "$value.tmp"
+	expect_failure mv "$value.tmp" "$value"
 	expect_failure mv "$value.tmp" "$value"
 	expect_equal good "$(cat "$(mnt 2)/cache/list")" "the value"
 	rm "$value.tmp"

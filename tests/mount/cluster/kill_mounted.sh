@@ -142,6 +142,31 @@ values_are_old_or_new() {
 	exec 5>&- 6>&- 7>&- 8>&-
 }
 
+# An open value that was emptied is held back for a second, so the kill loses the write.
+a_lost_write_is_reported_after_kills_and_restarts() {
+	local value
+	value=$(mnt 1)/cache/reported
+	echo old >"$value"
+	sync "$value"
+	exec 5>"$value"
+	echo new >&5
+	again 1
+	exec 5>&-
+	[ "$(cat "$value")" != new ] || skip "too slow a machine: the value was written back before the kill"
+	expect_equal old "$(cat "$value")" "the value"
+	expect_failure sync "$value"
+	again 1
+	expect_failure sync "$value"
+	wait_until 20 "$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart # refused while the node is too busy
+	echo more >>"$(mnt 2)/cache/reported"
+	expect_failure sync "$value"
+	expect_failure mv "$value" "$value.moved"
+	sync "$(mnt 2)/cache/reported"
+	echo anew >"$(mnt 2)/cache/reported"
+	sync "$value"
+	mv "$value" "$value.moved"
+}
+
 is_new_if() { # NAME, VALUE AFTER SUCCESS, AFTER FAILURE, COMMAND...
 	local want=$3
 	if "${@:4}"; then want=$2; fi
@@ -232,5 +257,6 @@ run_cases \
 	killed_again_at_once \
 	a_forced_release_meanwhile_is_signalled \
 	values_are_old_or_new \
+	a_lost_write_is_reported_after_kills_and_restarts \
 	what_is_not_kept_disturbs_nobody \
 	programs_under_load_go_on

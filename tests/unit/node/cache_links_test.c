@@ -110,8 +110,16 @@ static void a_rename_does_not_hide_that_bytes_are_lost(void **state)
 	pass(w, 3000);
 	assert_answer(&o, ST_LOST);
 	assert_value(w, "x", "good");
-	rename_name(w, 1, "tmp", "x"); /* the loss is reported only once */
-	assert_value(w, "x", "of before");
+	rename_begin(w, 1, "tmp", "x", false, &o);
+	a_while(w);
+	assert_answer(&o, ST_LOST);
+	rename_begin(w, 1, "x", "tmp", true, &o);
+	a_while(w);
+	assert_answer(&o, ST_LOST);
+	assert_value(w, "x", "good");
+	put(w, 1, tmp, "whole again");
+	rename_name(w, 1, "tmp", "x");
+	assert_value(w, "x", "whole again");
 }
 
 static void a_link_does_not_hide_it_either(void **state)
