@@ -39,6 +39,10 @@ static enum status getxattr_run(struct cached_op *op)
 	struct core_cache_info info;
 	enum status st = cached_op_info(op, &info);
 
+	if (st == ST_OK && op->flags == XATTR_VERSION && op->inode->of->gone) {
+		return ST_STALE; /* it has none any more, and 0 as a condition would allow any write
+				  */
+	}
 	if (st == ST_OK && op->flags == XATTR_EPHEMERAL) {
 		reply_number(op, info.attr.maker.session != 0);
 	} else if (st == ST_OK) {

@@ -268,6 +268,33 @@ def new_attributes_do_not_hide_another_version():
     assert read(there("v")) == b"theirs"
 
 
+def is_stale(call, *args):
+    try:
+        call(*args)
+    except OSError as error:
+        return error.errno == errno.ESTALE
+    return False
+
+
+def a_condition_on_a_replaced_value_is_refused():
+    for path, replaces in itertools.product((here, there), (True, False)):
+        write(here("stock"), b"10")
+        write(path("stock.tmp"), b"50")
+        with open(here("stock"), "r+b", buffering=0) as f:
+            version = os.getxattr(f.fileno(), "user.coordfs.version")
+            if replaces:
+                os.rename(path("stock.tmp"), path("stock"))
+            else:
+                os.unlink(path("stock"))
+            assert is_stale(os.getxattr, f.fileno(), "user.coordfs.version")
+            os.setxattr(f.fileno(), "user.coordfs.if_version", version)
+            assert is_stale(f.write, b"11")
+            assert is_stale(f.truncate, 1)
+        if replaces:
+            assert int(os.getxattr(here("stock"), "user.coordfs.version")) > int(version)
+            assert read(here("stock")) == b"50"
+
+
 def a_renamed_link_leaves_the_other_names_alone():
     write(here("l1"), b"old")
     os.link(here("l1"), here("l2"))
