@@ -6,6 +6,8 @@
  * open: its bytes are kept for as long as the store keeps them (core/store/store.h).
  *
  * A place in the store says nothing about rights. So a client with limits also names the message.
+ * If that is in a damaged chunk, the request waits for the repair: the answer "not found" would
+ * count as a failed delivery.
  */
 #include "core/clients/internal.h"
 
@@ -26,8 +28,10 @@ struct link_fetch {
 	struct node *node;        /* borrowed */
 	struct client_link *link; /* borrowed */
 	uint64_t request;
+	struct stored what;
 	size_t len;
-	struct store_fetch *fetch;
+	uint64_t queue, id;             /* of the message that a client with limits has named */
+	struct store_fetch *fetch;      /* NULL: this server cannot read that message yet */
 	struct link_fetch *prev, *next; /* link->fetches */
 };
 
@@ -96,7 +100,8 @@ static void fetched(void *arg, uint8_t **bytes)
 	fetch_free(f);
 }
 
-static void ask_store(struct node *n, struct client_link *l, uint64_t request,
+/* NULL: the link is closed. */
+static struct link_fetch *fetch_new(struct node *n, struct client_link *l, uint64_t request,
 	const struct stored *what, size_t len)
 {
 	struct link_fetch *f;
@@ -104,13 +109,19 @@ static void ask_store(struct node *n, struct client_link *l, uint64_t request,
 	/* Twice the client's window: it does not wait for fetches that it has given up. */
 	if (l->n_fetches == (size_t)2 * STORE_REMOTE_FETCHES_MAX) {
 		link_close(n, l, "the client has too many requests that wait for the store");
-		return;
+		return NULL;
 	}
 	f = xcalloc(1, sizeof *f);
-	*f = (struct link_fetch){.node = n, .link = l, .request = request, .len = len};
+	*f = (struct link_fetch){
+		.node = n, .link = l, .request = request, .what = *what, .len = len};
 	DL_APPEND(l->fetches, f);
 	l->n_fetches++;
-	f->fetch = store_fetch(n, what, len, fetched, f);
+	return f;
+}
+
+static void ask_store(struct link_fetch *f)
+{
+	f->fetch = store_fetch(f->node, &f->what, f->len, fetched, f);
 	if (f->fetch == NULL) {
 		fetched(f, NULL);
 	}
@@ -128,21 +139,66 @@ static const struct core_data *data_of(const struct node *n, const Wire__Fetch *
 	return g != NULL ? g->data : NULL;
 }
 
-/* A listing of a queue also has its delayed messages and dead letters. */
-static bool has_message(const struct node *n, const struct queue *q, const Wire__Fetch *w)
+enum named_message {
+	NAMED_HAS_THE_BYTES,
+	NAMED_LACKS_THE_BYTES, /* or there is no such message */
+	NAMED_IS_UNREADABLE,
+};
+
+static bool is_same_place(const struct stored *a, const struct stored *b)
 {
-	const struct queue *places[] = {q, q->delayed, queue_dead_letters(n->state, q)};
-	const struct stored asked = stored_from_wire(w->stored);
+	return a->thing.incarnation == b->thing.incarnation && a->thing.number == b->thing.number &&
+	       a->part == b->part;
+}
+
+/* A listing of a queue also has its delayed messages and dead letters. */
+static enum named_message find_named(const struct link_fetch *f, const struct queue *q)
+{
+	const struct queue *places[] = {q, q->delayed, queue_dead_letters(f->node->state, q)};
+	bool readable = true;
 	struct message m;
 
 	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
-		if (places[i] != NULL && queue_message(places[i], w->id, &m)) {
-			return m.stored.thing.incarnation == asked.thing.incarnation &&
-			       m.stored.thing.number == asked.thing.number &&
-			       m.stored.part == asked.part;
+		if (places[i] != NULL && queue_message(places[i], f->id, &m)) {
+			return is_same_place(&m.stored, &f->what) ? NAMED_HAS_THE_BYTES
+								  : NAMED_LACKS_THE_BYTES;
 		}
+		readable = readable && queue_is_readable(places[i], f->id);
 	}
-	return false;
+	return readable ? NAMED_LACKS_THE_BYTES : NAMED_IS_UNREADABLE;
+}
+
+static void check_named(struct link_fetch *f)
+{
+	const struct queue *q = state_queue_of_serial(f->node->state, f->queue);
+
+	switch (q != NULL ? find_named(f, q) : NAMED_LACKS_THE_BYTES) {
+	case NAMED_HAS_THE_BYTES:
+		ask_store(f);
+		break;
+	case NAMED_LACKS_THE_BYTES:
+		fetched(f, NULL);
+		break;
+	case NAMED_IS_UNREADABLE:
+		break; /* fetch_tick() tries again */
+	}
+}
+
+static void fetch_stored(struct node *n, struct client_link *l, const Wire__Fetch *w)
+{
+	const struct stored what = stored_from_wire(w->stored);
+	struct link_fetch *f = fetch_new(n, l, w->request, &what, w->stored->len);
+
+	if (f == NULL) {
+		return;
+	}
+	f->queue = w->queue;
+	f->id = w->id;
+	if (l->limited_by != 0) {
+		check_named(f);
+	} else {
+		ask_store(f);
+	}
 }
 
 static bool is_allowed(struct node *n, const struct client_link *l, const Wire__Fetch *w)
@@ -162,7 +218,7 @@ static bool is_allowed(struct node *n, const struct client_link *l, const Wire__
 		n->denied(n, l->client, &lacks);
 		return false;
 	}
-	return w->stored == NULL || (q != NULL && has_message(n, q, w));
+	return true;
 }
 
 void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w)
@@ -175,12 +231,15 @@ void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w)
 	if (l->limited_by != 0 && !is_allowed(n, l, w)) {
 		answer(n, l, w->request, NULL, 0);
 	} else if (w->stored != NULL) {
-		place.stored = stored_from_wire(w->stored);
-		ask_store(n, l, w->request, &place.stored, w->stored->len);
+		fetch_stored(n, l, w);
 	} else if (d == NULL || w->piece >= d->n) {
 		answer(n, l, w->request, NULL, 0);
 	} else if (data_piece_is_away(d, w->piece, &place)) {
-		ask_store(n, l, w->request, &place.stored, place.len);
+		struct link_fetch *f = fetch_new(n, l, w->request, &place.stored, place.len);
+
+		if (f != NULL) {
+			ask_store(f);
+		}
 	} else {
 		if (d->pieces[w->piece] != NULL) {
 			len = core_data_span(d, (uint64_t)w->piece * CORE_DATA_PIECE, &bytes);
@@ -189,10 +248,23 @@ void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w)
 	}
 }
 
+void fetch_tick(struct client_link *l)
+{
+	struct link_fetch *f, *next;
+
+	DL_FOREACH_SAFE (l->fetches, f, next) {
+		if (f->fetch == NULL) {
+			check_named(f);
+		}
+	}
+}
+
 void fetch_forget(struct node *n, struct client_link *l)
 {
 	while (l->fetches != NULL) {
-		store_fetch_forget(n, l->fetches->fetch);
+		if (l->fetches->fetch != NULL) {
+			store_fetch_forget(n, l->fetches->fetch);
+		}
 		fetch_free(l->fetches);
 	}
 }

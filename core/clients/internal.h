@@ -65,7 +65,7 @@ struct client_link {
 	uint64_t fed_ms;
 
 	struct wire_buf keep_alive; /* a packed Routed that waits for the tick; or empty */
-	struct link_fetch *fetches; /* utlist; owned: those that wait for the store */
+	struct link_fetch *fetches; /* utlist; owned: those that wait for the store or a repair */
 	size_t n_fetches;
 
 	struct client_link *join_prev, *join_next; /* clients->joining: WAITS, LOADS */
@@ -160,6 +160,8 @@ void history_clear(struct node *n);
 
 /* fetch.c */
 void fetch_frame(struct node *n, struct client_link *l, const Wire__Fetch *w);
+/* Go on with the requests that wait for a repair. */
+void fetch_tick(struct client_link *l);
 void fetch_forget(struct node *n, struct client_link *l);
 /* Drop the bytes of values that were removed before this time. */
 void fetch_drop_gone(struct node *n, uint64_t before_ms);

@@ -309,6 +309,7 @@ void clients_tick(struct node *n)
 			release_keep_alive(n, l);
 		}
 		feed_tick(n, l);
+		fetch_tick(l);
 	}
 	routes_tick(n);
 	fetch_drop_gone(n, n->now_ms - MIN(n->now_ms, STORE_LATE_DROP_MS));

@@ -7,42 +7,11 @@
 
 #include "core/node/internal.h"
 #include "core/reports/conditions.h"
-#include "tests/lib/chunk_model.h"
+#include "tests/unit/node/chunk_fixture.h"
 
 #define MESSAGES 24
 
-static struct chunk_model disks[NODES_MAX];
 static uint64_t middle; /* the id of a message that is on the disks */
-
-static bool env_write(void *ctx, uint64_t file, uint64_t offset, const void *data, size_t len)
-{
-	chunk_model_write(ctx, file, offset, data, len);
-	return true;
-}
-
-static bool env_rewrite(void *ctx, uint64_t file, uint64_t offset, const void *data, size_t len)
-{
-	chunk_model_rewrite(ctx, file, offset, data, len);
-	return true;
-}
-
-static int env_read(void *ctx, uint64_t file, uint64_t offset, void *to, size_t len)
-{
-	return chunk_model_read_damaged(ctx, file, offset, to, len);
-}
-
-static void env_remove(void *ctx, uint64_t file)
-{
-	chunk_model_remove(ctx, file);
-}
-
-static void env_damaged(void *ctx, uint64_t file, uint64_t offset, const char *why)
-{
-}
-
-static void env_snap_refers(void *ctx)
-{
-}
 
 /* Returns the id of a message in the middle. */
 static uint64_t push_jobs(struct world *w)
@@ -70,27 +39,13 @@ static void remove_job(struct world *w, uint64_t id)
 	assert_answer(&o, ST_OK);
 }
 
-static void take_snapshot(struct world *w, uint64_t id)
-{
-	const uint64_t index = core_snapshot_take(core_at(w, id));
-
-	flush(w, id);
-	a_while(w);
-	assert_true(raft_snapshot_index(node_at(w, id)->raft) >= index);
-}
-
 /* Node 1 leads. The chunks of node 2 are smaller than those of the others. */
 static int setup_with_log(void **state)
 {
 	struct world *w = *state = world_new(3);
 
 	for (uint64_t id = 1; id <= 3; id++) {
-		crash(w, id);
-		w->boxes[id].env.snap_refers = env_snap_refers;
-		w->boxes[id].env.backlog = (struct backlog_env){&disks[id], env_write, env_rewrite,
-			env_read, env_remove, .damaged = env_damaged};
-		w->options.backlog = (struct backlog_limits){1, 1, 4096, id == 2 ? 3 : 4};
-		restart(w, id);
+		restart_with_chunks(w, id, id == 2 ? 3 : 4);
 	}
 	elect(w, 1);
 	middle = push_jobs(w);
@@ -110,33 +65,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	world_free(*state);
-	for (size_t id = 0; id < NODES_MAX; id++) {
-		chunk_model_fini(&disks[id]);
-	}
+	disks_fini();
 	return 0;
-}
-
-static void spoil(uint64_t id)
-{
-	for (size_t i = 0; i < disks[id].n; i++) {
-		chunk_model_damage(&disks[id].files[i], 0, disks[id].files[i].bytes.len);
-	}
-}
-
-/* Damage all chunks on the node's disk, and have the node find that. */
-static void damage(struct world *w, uint64_t id)
-{
-	spoil(id);
-	damage_search(node_at(w, id)->state);
-	assert_int_not_equal(backlog_usage(node_at(w, id)->own->disk_queues.backlog).damaged, 0);
-	flush(w, id);
-}
-
-static void disk_recovers(uint64_t id)
-{
-	for (size_t i = 0; i < disks[id].n; i++) {
-		disks[id].files[i].flips.len = 0;
-	}
 }
 
 static void assert_never_lost(struct world *w)
