@@ -112,6 +112,7 @@ static void ask_server(struct node *n, const struct core_look *look)
 	w.count = look->listing.count;
 	w.bytes = look->listing.bytes;
 	w.no_data = look->listing.no_data;
+	w.moved = look->listing.moved;
 	if (n->link.synced) {
 		node_send_to_server(n, WIRE_FRAME(LOOK, look, &w));
 	}

@@ -247,6 +247,36 @@ static void fill_by_public_id(struct filling *f, const struct queue *q)
 	}
 }
 
+/* --- messages that have moved --------------------------------------------------------------- */
+
+/* Each of these has a label. Returns false if the page ends here. */
+static bool add_moved(struct filling *f, const struct queue *q)
+{
+	for (const struct label *l = q != NULL ? q->labels : NULL; l != NULL; l = l->hh.next) {
+		struct message m;
+
+		if (l->public_id > f->listing->until || l->id <= f->listing->until) {
+			continue;
+		}
+		if (!queue_message(q, l->id, &m)) {
+			stop_at_damage(f->page);
+			return false;
+		}
+		if (!wants_more(f) || !add(f, q, &m)) {
+			return false;
+		}
+	}
+	return true;
+}
+
+static void fill_moved(struct filling *f, const struct queue *q)
+{
+	f->page->wire.next_id = f->listing->from;
+	if (q != NULL && add_moved(f, q)) {
+		(void)add_moved(f, q->delayed); /* the page ends in any case */
+	}
+}
+
 /* --- pages ---------------------------------------------------------------------------------- */
 
 void page_init(struct page *page, const struct node *n, const struct core_listing *l)
@@ -259,6 +289,10 @@ void page_init(struct page *page, const struct node *n, const struct core_listin
 	page->damaged = false;
 	page->messages = xmalloc(most * sizeof *page->messages);
 	page->wire.messages = xmalloc(most * sizeof(Wire__LookedMessage *));
+	if (l->moved) {
+		fill_moved(&f, q);
+		return;
+	}
 	if (l->start < CORE_LIST_BY_DUE) {
 		fill_by_id(&f, q);
 		return;
@@ -286,7 +320,8 @@ void queues_answer_look(const struct node *n, const Wire__Look *w,
 		.until = w->until,
 		.count = w->count,
 		.bytes = w->bytes,
-		.no_data = w->no_data};
+		.no_data = w->no_data,
+		.moved = w->moved};
 	struct page page;
 
 	page_init(&page, n, &listing);

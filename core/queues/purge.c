@@ -1,15 +1,17 @@
 /*
  * purge.c - empties a queue: lists a page of its messages, removes these, and so on.
  *
- * A message may move between the queue and NAME@delayed meanwhile. So the places are passed in
- * rounds, until one round finds nothing. Messages that are pushed after the beginning stay.
+ * Messages that are pushed after the beginning stay. An older one may move between the queue and
+ * NAME@delayed meanwhile, and so escape the listings of both. But it gets a new id then, and one
+ * listing finds all such messages in both places at the same instant. The purge makes these three
+ * listings in rounds, until one round finds nothing.
  */
 #include "core/queues/internal.h"
 
 enum place {
 	PLACE_DELAYED, /* NAME@delayed */
 	PLACE_QUEUE,
-	PLACES_
+	PLACE_MOVED, /* either, under a new id; only with CORE_PURGE_ALL */
 };
 
 struct core_purge {
@@ -79,6 +81,11 @@ static void begin_place(struct core_purge *p, enum place place)
 		.count = SIZE_MAX,
 		.bytes = SIZE_MAX,
 		.no_data = true};
+	if (place == PLACE_MOVED) {
+		p->listing.moved = true;
+		p->listing.from = UINT64_MAX; /* a server that ignores `moved` finds nothing */
+		p->listing.until = p->last_id;
+	}
 	p->look = core_queue_look(core_of_node(p->node), &p->listing, on_page, p);
 }
 
@@ -86,8 +93,10 @@ static void go_on(struct core_purge *p)
 {
 	if (p->more) {
 		p->look = core_queue_look(core_of_node(p->node), &p->listing, on_page, p);
-	} else if (p->place + 1 < PLACES_) {
-		begin_place(p, p->place + 1);
+	} else if (p->place == PLACE_DELAYED) {
+		begin_place(p, PLACE_QUEUE);
+	} else if (p->place == PLACE_QUEUE && p->what == CORE_PURGE_ALL) {
+		begin_place(p, PLACE_MOVED);
 	} else if (p->found && p->what != CORE_PURGE_DEAD) {
 		p->found = false;
 		begin_place(p, PLACE_DELAYED);

@@ -165,6 +165,9 @@ struct core_listing {
 	size_t count;
 	size_t bytes; /* with a newline for each message; the first message may have more */
 	bool no_data; /* the messages may come empty */
+	/* In the place of `start`: messages of the queue and of NAME@delayed whose public id is at
+	 * most `until`, and whose id is larger. They come in any order, and there is no cursor. */
+	bool moved;
 };
 
 struct core_page {

@@ -82,6 +82,7 @@ unit_tests = [
   ['node/queue_retries', 'core', [], node_world],
   ['node/queue_lost', 'core', [], node_world],
   ['node/queue_node', 'core', [], node_world],
+  ['node/queue_purge', 'core', [], node_world],
   ['node/queue_restored', 'core', [], node_world],
   ['node/queue_results', 'core', [], node_world],
   ['node/queue_stored', 'core', [], node_world],
