@@ -208,9 +208,11 @@ static bool name_is_well(struct sim *s, const struct state *st, unsigned name)
 
 	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
 		const struct sim_service *at = &s->services[id];
+		/* A service whose token may not write never gets beyond its start. */
+		const bool is_refused = rules_only_read(s, id) && at->file == 0;
 
-		is_open |= at->serial != 0 && at->name == name && cluster_runs(&s->nodes[id]) &&
-			   state_session_of_node(st, id) != NULL;
+		is_open |= at->serial != 0 && at->name == name && !is_refused &&
+			   cluster_runs(&s->nodes[id]) && state_session_of_node(st, id) != NULL;
 	}
 	if (v != NULL) {
 		check_bytes(s, v);

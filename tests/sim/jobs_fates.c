@@ -184,6 +184,8 @@ static void on_batch(void *arg)
 		struct core_pop *next = core_pop_split(pop);
 
 		end_part(a, pop, fails, alone);
+		/* The further jobs have only just come. Earlier writes are not their results. */
+		a->has_us = a->sim->now_us;
 		pop = next;
 	}
 	jobs_go_on(a);
