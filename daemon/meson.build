@@ -6,6 +6,7 @@ io_sources = files(
   'disk/backup.c',
   'disk/backup_backlog.c',
   'disk/backup_dir.c',
+  'disk/restore_index.c',
   'disk/changes.c',
   'disk/mapped.c',
   'disk/mount_record.c',

@@ -279,6 +279,13 @@ static void report_client(struct hold *h, const struct http_request *r)
 	h->api->o.lock_client(h->api->o.ctx, h->owner, http_peer(r, &peer) ? peer.pid : 0);
 }
 
+/* A client that reads numbers as doubles needs the string. */
+static void add_token(struct json *j, uint64_t token)
+{
+	json_u64(j, "token", token);
+	api_json_id(j, "token_string", token);
+}
+
 void hold_answer(struct http_request *r, struct hold *h, bool place)
 {
 	struct json j = api_begin();
@@ -289,7 +296,7 @@ void hold_answer(struct http_request *r, struct hold *h, bool place)
 	if (place) {
 		json_text(&j, "lock_id", h->name, h->name_len);
 	}
-	json_u64(&j, "token", h->token);
+	add_token(&j, h->token);
 	json_seconds(&j, "ttl", h->client->ttl_ms);
 	api_json_lease(h->api, &j,
 		api_until_expiry(h->api, h->client->user.bearer, h->client->ttl_ms),
@@ -587,7 +594,7 @@ static uint64_t list_held(struct api_client *c, const struct http_request *r, st
 			json_open(j, NULL, '{');
 			json_text(j, "lock_id", h->name, h->name_len);
 			json_string(j, "type", h->shared ? "shared" : "exclusive");
-			json_u64(j, "token", h->token);
+			add_token(j, h->token);
 			if (notice_ms != UINT64_MAX) {
 				json_bool(j, "revoked", true);
 			}

@@ -3,6 +3,7 @@
  */
 #include "core/reports/events.h"
 
+#include <stdio.h>
 #include <utlist.h>
 
 struct event {
@@ -266,6 +267,15 @@ static const char *kind_name(enum event_kind kind)
 	UNREACHABLE();
 }
 
+void events_add_token(struct json *j, uint64_t token)
+{
+	char text[24];
+
+	(void)snprintf(text, sizeof text, "%llu", (unsigned long long)token); /* fits */
+	json_u64(j, "token", token);
+	json_string(j, "token_string", text);
+}
+
 static void write_event(struct json *line, const struct event *ev)
 {
 	const size_t pod_at = ev->name_len + ev->host_len, command_at = pod_at + ev->pod_len;
@@ -293,7 +303,7 @@ static void write_event(struct json *line, const struct event *ev)
 	json_u64(line, "pid", ev->pid);
 	json_bytes(line, "command", ev->bytes + command_at, ev->len - command_at);
 	if (ev->token != 0) {
-		json_u64(line, "token", ev->token);
+		events_add_token(line, ev->token);
 	}
 	line_end(line);
 }

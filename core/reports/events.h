@@ -76,6 +76,8 @@ static inline bool events_watched(const struct events *e)
 }
 /* How reports and events name the claim's kind; a literal. */
 const char *events_claim_kind(const struct claim *c);
+/* Add a fencing token as a number, and as a string for readers that round large numbers. */
+void events_add_token(struct json *j, uint64_t token);
 void events_lock(struct events *e, uint64_t unix_ms, enum event_kind kind, uint64_t node,
 	const char *host, const struct lock *l, const struct claim *c);
 

@@ -248,7 +248,7 @@ static void tell_wait(const struct node *n, struct json *j, const struct deadloc
 	}
 	json_string(j, "behind", w->holder != NULL ? "holder" : "waiter");
 	if (w->holder != NULL) {
-		json_u64(j, "token", w->holder->token);
+		events_add_token(j, w->holder->token);
 	}
 	json_close(j, '}');
 }

@@ -2,8 +2,7 @@
  * report.c - a node's state as JSON, for status/ and the HTTP API.
  *
  * Reports use only local memory, so a node without a leader has them, too.
- * 64-bit numbers that may pass 2^53 (tokens, ids) are written as numbers: jq and
- * Python read them; JavaScript programs should take them as text.
+ * 64-bit numbers are written as numbers. Fencing tokens pass 2^53, so they are also strings.
  */
 #include <cjson/cJSON.h>
 #include <inttypes.h>
@@ -46,6 +45,15 @@ static void add_u64(cJSON *object, const char *name, uint64_t value)
 
 	(void)snprintf(text, sizeof text, "%" PRIu64, value);
 	(void)cJSON_AddRawToObject(object, name, text); /* NULL: no memory; the field is missing */
+}
+
+static void add_token(cJSON *object, uint64_t token)
+{
+	char text[24];
+
+	(void)snprintf(text, sizeof text, "%" PRIu64, token);
+	add_u64(object, "token", token);
+	(void)cJSON_AddStringToObject(object, "token_string", text);
 }
 
 static void add_bytes(cJSON *object, const char *name, const char *bytes, size_t len)
@@ -328,7 +336,7 @@ static void report_claims(const struct node *n, cJSON *lock, const char *name,
 			add_u64(row, "end", claim_range(c).end);
 		}
 		if (c->token != 0) {
-			add_u64(row, "token", c->token);
+			add_token(row, c->token);
 		}
 		if (c->slots != 0) {
 			add_u64(row, "max", c->slots);
@@ -375,7 +383,7 @@ static void report_lock(const struct node *n, cJSON *row, const struct lock *l, 
 		report_file(row, l->file);
 	}
 	if (holders != NULL) {
-		add_u64(row, "token", holders->prev->token);
+		add_token(row, holders->prev->token);
 	}
 	if (l->delegate != NULL) {
 		add_u64(row, "delegate", l->delegate->node);

@@ -13,8 +13,10 @@
 
 #include "common/files.h"
 #include "common/format.h"
+#include "include/coordfs/clock.h"
 #include "daemon/disk/backup_dir.h"
 #include "daemon/disk/identity.h"
+#include "daemon/disk/restore_index.h"
 #include "core/state/state.h"
 #include "core/wire.h"
 
@@ -249,6 +251,20 @@ static int check_empty(const char *dir, struct snap_err err)
 	return 0;
 }
 
+static int skip_old_tokens(struct state *s, struct snap_err err)
+{
+	const struct restore_from backup = {.index = state_index(s), .unix_ms = state_unix_ms(s)};
+	const uint64_t index = restore_index(backup, clock_unix_ms());
+
+	if (index == 0) {
+		return fail_with(-EOVERFLOW, err.text, err.size,
+			"new fencing tokens follow the clock, and would be too large: "
+			"check the date of this machine");
+	}
+	state_skip(s, index);
+	return 0;
+}
+
 int backup_restore(const char *file, const char *dir, const char *addr, uint64_t *ret_node,
 	char *err, size_t err_size)
 {
@@ -272,7 +288,9 @@ int backup_restore(const char *file, const char *dir, const char *addr, uint64_t
 		rc = load(file, &backlog, &s, &id, text);
 	}
 	if (rc == 0) {
-		state_skip(s, state_index(s) + BACKUP_SKIP);
+		rc = skip_old_tokens(s, text);
+	}
+	if (rc == 0) {
 		end_sessions(s);
 		state_drop_ephemeral(s);
 		*ret_node = i.id = self.id = state_member_max(s) + 1;

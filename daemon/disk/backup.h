@@ -6,8 +6,8 @@
  * all sessions of the old cluster: their locks are released, and messages that consumers had in
  * flight return to their queues.
  *
- * The log of the new cluster begins BACKUP_SKIP entries behind the backup, so that its tokens are
- * larger than any that the old cluster granted, even after the backup was taken.
+ * The log of the new cluster begins far behind the backup, so that its tokens are larger than any
+ * that were granted before: see restore_index.h.
  */
 #ifndef COORDFS_DAEMON_DISK_BACKUP_H
 #define COORDFS_DAEMON_DISK_BACKUP_H
@@ -16,10 +16,6 @@
 #include <stdint.h>
 
 #include "daemon/disk/snapshots/file.h"
-
-/* A thousand entries a second for two years. Tokens have 44 bits for the log index: room for 255
- * restores. */
-#define BACKUP_SKIP (UINT64_C(1) << 36)
 
 /* Messages that a backup lacks. */
 struct backup_gap {

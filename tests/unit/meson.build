@@ -123,6 +123,7 @@ unit_tests = [
   ['io/peers_http', 'io'],
   ['io/redis', 'io'],
   ['io/redis_text', 'io'],
+  ['io/restore_index', 'io'],
   ['io/snapshots', 'io', snapshots_wrap],
   ['io/snapshots_damage', 'io', snapshots_wrap],
   ['io/textfile', 'io'],

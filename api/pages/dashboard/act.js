@@ -54,14 +54,13 @@ function button(text, label, work, question) {
 
 // --- locks and queues -------------------------------------------------------------------------------
 
-/** @param {{name: string, token: number}} lock with the token of its newest holder */
-export function breakButton({name, token}) {
+/** @param {{name: string, token_string: string}} lock with the token of its newest holder */
+export function breakButton({name, token_string: token}) {
 	const b = button('Break', `Break the lock ${visible(name)}`, async () => {
-		// A larger number may have lost digits: without it, all holders lose the lock.
-		await askJson('/lock/break', {lock_id: name, ...(Number.isSafeInteger(token) ? {token: String(token)} : {})});
+		await askJson('/lock/break', {lock_id: name, token});
 		return {text: 'The lock is free, or has gone to the next waiter.'};
 	}, `Break the lock ${visible(name)}? Its program may go on for a moment while the next one begins.`);
-	b.setAttribute('data-token', String(token));
+	b.setAttribute('data-token', token);
 	return b;
 }
 

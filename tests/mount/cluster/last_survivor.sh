@@ -51,6 +51,36 @@ restored() {
 	wait $!
 }
 
+# token_grows BACKUP NAME: restores the cluster NAME, whose fencing tokens exceed `last`, and makes the backup NAME of it.
+token_grows() {
+	local -x COORDFS_SOCKET=$PWD/$2.new/http.sock
+	local token
+
+	ctl restore "$1" --dir "$2.new" --listen "127.0.0.1:$((port + 8))"
+	coordd --dir "$PWD/$2.new" --secret-file "$cluster/secret" --http off 2>>"$work/new.log" &
+	wait_until 20 ctl status
+	token=$(ctl lock run fence -- printenv COORDFS_TOKEN)
+	[ "$token" -gt "$last" ] || fail "$2: the token $token follows $last"
+	curl -sf --unix-socket "$COORDFS_SOCKET" -d '{"lock_id":"fence","client_id":"a","timeout":60}' http://any/lock/acquire >granted
+	last=$(jq -r .token_string granted)
+	[ "$last" -gt $((1 << 53)) ]
+	grep "\"token\":$last," granted
+	expect_equal "$last" "$(ctl --json lock list | jq -r '.locks[] | select(.name == "fence") | .token_string')" "the token in the report"
+	ctl backup "$2"
+	kill $!
+	wait $!
+}
+
+tokens_grow_after_every_restore() {
+	in_new_dir
+	ctl backup oldest
+	last=$(ctl lock run fence -- printenv COORDFS_TOKEN)
+	token_grows oldest first
+	token_grows oldest second
+	token_grows first third
+	token_grows oldest fourth
+}
+
 the_last_node_has_all_that_was_acknowledged() {
 	in_new_dir
 	seq 2 >"$(queue 1 jobs)"
@@ -78,4 +108,5 @@ the_last_node_has_all_that_was_acknowledged() {
 run_cases \
 	a_directory_that_is_in_use_or_of_no_node_is_refused \
 	a_backup_goes_through_a_pipe \
+	tokens_grow_after_every_restore \
 	the_last_node_has_all_that_was_acknowledged

@@ -110,7 +110,7 @@ static void a_reader_gets_what_happens_from_its_opening_on_in_order(void **state
 	assert_string_equal(next(f),
 		"{\"n\":2,\"time\":1000,\"event\":\"lock.granted\",\"lock\":\"build\","
 		"\"mode\":\"exclusive\",\"kind\":\"flock\",\"node\":2,\"pid\":4711,"
-		"\"command\":\"make\",\"token\":77}");
+		"\"command\":\"make\",\"token\":77,\"token_string\":\"77\"}");
 	assert_string_equal(
 		next(f), "{\"n\":3,\"time\":2000,\"event\":\"leader.changed\",\"term\":3}");
 	assert_non_null(strstr(next(f), "\"n\":4,\"time\":1000,\"event\":\"lock.released\""));
