@@ -21,6 +21,11 @@ static cJSON *with_value(cJSON *body, const char *value)
 		ctl_fail(CTL_FAILED, "standard input: %s",
 			len > PUT_MAX ? "more than 1500 KiB need a mount" : strerror(errno));
 	}
+	if (value == NULL && len == 0) {
+		(void)fputs("coordctl: warning: standard input had no bytes, so the new value is "
+			    "empty. Has the command before the pipe failed?\n",
+			stderr);
+	}
 	base64_encode(text, value != NULL ? value : input, len);
 	return body_add(body_add(body, "value", text), "encoding", "base64");
 }

@@ -29,6 +29,19 @@ values_stay_whole() {
 	far get whole/text | cmp - /dev/null
 }
 
+put_warns_of_an_empty_input() {
+	in_new_dir
+	echo old | coordctl put piped 2>said
+	[ ! -s said ]
+	expect_failure sh -c 'false >out && coordctl put piped <out'
+	prints old ctl get piped
+	: | coordctl put piped 2>said
+	grep 'warning: standard input had no bytes' said
+	ctl get piped | cmp - /dev/null
+	coordctl put piped '' 2>said
+	[ ! -s said ]
+}
+
 a_version_is_a_condition() {
 	local first second
 	expect_status 1 far get if >"$work/out"
@@ -174,6 +187,7 @@ cache=$(mnt 1)/cache
 cluster_up 2 --ttl 20s
 run_cases \
 	values_stay_whole \
+	put_warns_of_an_empty_input \
 	a_version_is_a_condition \
 	a_removal_takes_no_newer_value \
 	rm_takes_only_the_name \
