@@ -33,6 +33,7 @@ fs_sources = files(
   'cache/link.c',
   'cache/lock.c',
   'cache/moved_dir.c',
+  'cache/naming.c',
   'cache/op.c',
   'cache/page_readers.c',
   'cache/position.c',

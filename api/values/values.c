@@ -485,7 +485,7 @@ static bool enter(struct value_op *v, uint64_t dir, struct core_name name, enum 
 		finish(v, ST_NOT_DIR);
 	} else if (!v->caught_up && !core_cache_is_current(v->api->o.core, dir, name)) {
 		/* Another node may have renamed the directory, or changed its mode. */
-		v->catching_up = core_queue_catch_up_if_connected(v->api->o.core, on_caught_up, v);
+		v->catching_up = core_queue_catch_up(v->api->o.core, on_caught_up, v);
 	} else {
 		return may(v, info, 01);
 	}

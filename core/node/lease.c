@@ -21,6 +21,7 @@
  */
 #include <utlist.h>
 
+#include "include/coordfs/catch_up.h"
 #include "core/cache/caches.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
@@ -467,6 +468,16 @@ static void answered(struct node *n, const Wire__KeepAliveAck *ack)
 	if (l->own->asked > l->own->serial) {
 		send_keep_alive(n);
 	}
+}
+
+bool core_has_caught_up(struct core *c)
+{
+	return node_of_core(c)->lease.own->opened != 0;
+}
+
+uint64_t core_timeo_ms(struct core *c)
+{
+	return node_of_core(c)->o.timeo_ms;
 }
 
 void lease_live(struct node *n)

@@ -30,6 +30,7 @@
  */
 #include <utlist.h>
 
+#include "include/coordfs/catch_up.h"
 #include "core/queues/internal.h"
 #include "core/store/store.h"
 #include "core/plant.h"
@@ -465,7 +466,7 @@ static bool is_cut_off(const struct node *n, uint64_t for_ms)
 static void stop_asking_if_cut_off(struct node *n, struct core_queue_op *op)
 {
 	if (op->if_connected && is_cut_off(n, LEADERLESS_MS)) {
-		finish(n, op, ST_OK, 0);
+		finish(n, op, ST_OK, CORE_IS_BEHIND);
 	} else if (is_cut_off(n, CORE_NAME_TIMEO_MS)) {
 		finish(n, op, ST_TIMEOUT, 0);
 	}
@@ -482,7 +483,8 @@ void queue_ops_tick(struct node *n)
 	}
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
 		if (n->link.revoked && op->command == NULL) {
-			finish(n, op, op->if_connected ? ST_OK : ST_REVOKED, 0);
+			finish(n, op, op->if_connected ? ST_OK : ST_REVOKED,
+				op->if_connected ? CORE_IS_BEHIND : 0);
 		} else if (n->now_ms >= op->deadline_ms || n->link.revoked) {
 			time_is_over(n, op);
 		} else if (op->state == QUEUE_OP_ASKS) {
@@ -586,9 +588,7 @@ struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, v
 struct core_queue_op *core_queue_catch_up_if_connected(
 	struct core *c, core_queue_fn *done, void *arg)
 {
-	struct node *n = node_of_core(c);
-
-	return catch_up(n, !n->o.client || state_index(n->state) != 0, done, arg);
+	return catch_up(node_of_core(c), core_has_caught_up(c), done, arg);
 }
 
 /* The entry must also have room for the tag and the length of each message: at most 5 bytes. */

@@ -626,7 +626,6 @@ void core_health(struct core *c, struct core_health *ret_health)
 	ret_health->cut_off =
 		n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);
 	ret_health->low_space = n->low_space;
-	ret_health->no_state = n->o.client && state_index(n->state) == 0;
 	ret_health->revoked = n->link.revoked;
 	ret_health->store_fault = store_fault(n);
 }

@@ -5,15 +5,13 @@
 
 #include <utlist.h>
 
+#include "include/coordfs/catch_up.h"
 #include "include/coordfs/queue.h"
 #include "include/coordfs/util.h"
 #include "fs/base/interruption.h"
-#include "fs/proc/syscall.h"
 #include "fs/proc/task.h"
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
-
-#define WALKS_MAX 100 /* in DIR_ATTR_TIMEOUT_MS: the looks take some percent of that time */
 
 struct catch_up {
 	struct fs *fs;
@@ -26,19 +24,16 @@ struct catch_up {
 	char name[];
 };
 
-/* A node that stops is about to be cut off. */
-static void reply(
-	struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer, enum status st)
+/* A node that stops is about to be cut off. `result`: of the core's operation. */
+static void reply(struct fs *fs, struct catch_up_call call, catch_up_fn *answer, enum status st,
+	uint64_t result)
 {
-	struct core_health health = {.no_state = true};
-
-	if (st == ST_SHUTDOWN && !call->needs_majority) {
-		core_health(fs->o.core, &health);
-	}
-	if (st == ST_OK || !health.no_state) {
-		answer(fs, call);
+	if (st == ST_OK ||
+		(st == ST_SHUTDOWN && !call.needs_majority && core_has_caught_up(fs->o.core))) {
+		call.is_behind = st != ST_OK || result == CORE_IS_BEHIND;
+		answer(fs, &call);
 	} else {
-		(void)fuse_reply_err(call->req, errno_of(st)); /* the caller may be gone */
+		(void)fuse_reply_err(call.req, errno_of(st)); /* the caller may be gone */
 	}
 }
 
@@ -51,7 +46,7 @@ static void finish(void *arg, enum status st, uint64_t result)
 	fuse_req_interrupt_func(c->call.req, NULL, NULL); /* `answer` may keep the request */
 	interruption_end(&c->interruption);
 	timeout_end(c->fs, &c->timeout);
-	reply(c->fs, &c->call, c->answer, st);
+	reply(c->fs, c->call, c->answer, st, result);
 	free(c);
 }
 
@@ -82,7 +77,7 @@ void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answ
 	struct catch_up *c;
 
 	if (fs->closing) {
-		reply(fs, call, answer, ST_SHUTDOWN);
+		reply(fs, *call, answer, ST_SHUTDOWN, 0);
 		return;
 	}
 	c = xcalloc(1, sizeof(*c) + size);
@@ -101,46 +96,5 @@ void catch_up_shutdown(struct fs *fs)
 {
 	while (fs->catch_ups != NULL) {
 		give_up(fs->catch_ups, ST_SHUTDOWN);
-	}
-}
-
-/* --- the time of a directory ---------------------------------------------------------------- */
-
-bool catch_up_is_stat(struct fs *fs, fuse_req_t req, const char *name)
-{
-	bool is_stat;
-
-	if (uv_now(fs->loop) >= fs->walks.since_ms + DIR_ATTR_TIMEOUT_MS) {
-		fs->walks = (struct catch_up_walks){.since_ms = uv_now(fs->loop)};
-	}
-	is_stat = fs->walks.n < WALKS_MAX && core_cache_lease_end_ms(fs->o.core) != 0 &&
-		  task_stats_dir((uint32_t)fuse_req_ctx(req)->pid, name);
-	fs->walks.n = is_stat ? 0 : fs->walks.n + 1;
-	return is_stat;
-}
-
-static void answer_cache_root(struct fs *fs, const struct catch_up_call *call)
-{
-	struct core_cache_info info;
-	struct stat st;
-
-	fixed_stat(fs, &fs->cache, PUBLIC_DIR_MODE, &st);
-	if (core_cache_info(fs->o.core, CORE_CACHE_ROOT, &info) == ST_OK &&
-		info.attr.mtime_ns != 0) {
-		st.st_atim = st.st_ctim = st.st_mtim = timespec_of(info.attr.mtime_ns);
-	}
-	/* The caller may be gone. */
-	(void)fuse_reply_attr(
-		call->req, &st, fs->walks.n < WALKS_MAX ? 0 : DIR_ATTR_TIMEOUT_MS / 1e3);
-}
-
-void catch_up_cache_root(struct fs *fs, fuse_req_t req)
-{
-	const struct catch_up_call call = {.req = req};
-
-	if (catch_up_is_stat(fs, req, "cache")) {
-		catch_up(fs, &call, answer_cache_root);
-	} else {
-		answer_cache_root(fs, &call);
 	}
 }

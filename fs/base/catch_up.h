@@ -14,10 +14,11 @@
 /* The arguments of the request. The kernel keeps its inodes and open files until the answer. */
 struct catch_up_call {
 	fuse_req_t req;
-	bool needs_majority;           /* fail if the node is cut off */
-	struct inode *dir;             /* borrowed: of a lookup or a listing */
-	struct inode *inode;           /* borrowed: of other requests */
-	const char *name;              /* of a lookup or an attribute, or NULL; copied */
+	bool needs_majority; /* fail if the node is cut off */
+	bool is_behind;      /* for `answer`: the node is cut off, and memory may be old */
+	struct inode *dir;   /* borrowed: of a lookup or a listing */
+	struct inode *inode; /* borrowed: of other requests */
+	const char *name;    /* of a lookup or an attribute, or NULL; copied */
 	struct dir_snapshot *snapshot; /* of a listing, or NULL */
 	struct fuse_file_info fi;      /* of an open or a read */
 	size_t size;
@@ -30,23 +31,5 @@ typedef void catch_up_fn(struct fs *fs, const struct catch_up_call *call);
 void catch_up(struct fs *fs, const struct catch_up_call *call, catch_up_fn *answer);
 /* Ends all requests that wait. */
 void catch_up_shutdown(struct fs *fs);
-
-/*
- * The kernel asks for a directory of cache/ in the same way for stat(2), which needs the present
- * time, and for a path that passes through it, which must not wait. Only /proc tells them apart,
- * and that costs a quarter of an open(2). So a node with many such walks stops looking.
- */
-struct catch_up_walks {
-	uint64_t since_ms; /* uv_now() */
-	unsigned n;        /* since then, and since the last stat(2) of a directory */
-};
-
-/* For how long the kernel keeps the attributes of a directory. */
-#define DIR_ATTR_TIMEOUT_MS 100
-
-/* Must a request about the directory `name` catch up, because it is for stat(2)? */
-bool catch_up_is_stat(struct fs *fs, fuse_req_t req, const char *name);
-/* Answers a GETATTR of cache/ itself, which no lookup precedes. */
-void catch_up_cache_root(struct fs *fs, fuse_req_t req);
 
 #endif

@@ -77,6 +77,7 @@ void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct 
 
 	if (off == 0 || l->n == 0) {
 		l->req = req;
+		l->tid = (uint32_t)fuse_req_ctx(req)->pid;
 		l->used = l->n = 0;
 		dir_snapshot_add(l, ".", dir->st_ino, S_IFDIR);
 		dir->ops->list(fs, dir, l);
@@ -102,6 +103,16 @@ bool dir_is_open(const struct fs *fs, const struct inode *dir)
 	const struct dir_snapshot *l;
 
 	DL_SEARCH_SCALAR(fs->snapshots, l, inode_id, dir->id);
+	return l != NULL;
+}
+
+bool dir_is_listed_by(const struct fs *fs, uint64_t dir_id, uint32_t tid)
+{
+	const struct dir_snapshot *l = fs->snapshots;
+
+	while (l != NULL && (l->inode_id != dir_id || l->tid != tid)) {
+		l = l->next;
+	}
 	return l != NULL;
 }
 

@@ -72,6 +72,7 @@ struct dir_snapshot {
 	uint64_t id;                      /* in fs->handles */
 	struct dir_snapshot *prev, *next; /* fs->snapshots */
 	uint64_t inode_id;                /* of the directory; 0: opened under the predecessor */
+	uint32_t tid;                     /* that has begun the listing; 0: none, or unknown */
 	fuse_req_t req;
 	char *buf; /* owned */
 	size_t size;
@@ -88,6 +89,8 @@ void dir_snapshot_read(struct fs *fs, fuse_req_t req, struct inode *dir, struct 
 struct dir_snapshot *dir_snapshot_new(struct fs *fs, const struct inode *dir);
 /* Has a program opened the directory under this process, and not closed it? */
 bool dir_is_open(const struct fs *fs, const struct inode *dir);
+/* Has the thread begun to list the directory with this id, and not closed it? */
+bool dir_is_listed_by(const struct fs *fs, uint64_t dir_id, uint32_t tid);
 /* Accepts NULL. */
 void dir_snapshot_free(struct fs *fs, struct dir_snapshot *l);
 

@@ -38,6 +38,7 @@ struct fs {
 	struct fs_options o; /* o.mountpoint: owned */
 	uv_loop_t *loop;     /* borrowed */
 	struct fuse_session *se;
+	dev_t dev; /* st_dev of the mount's files; 0: unknown */
 	bool closing;
 	struct ids inodes;
 	struct ids handles;             /* open descriptions, of files and directories */
@@ -78,7 +79,6 @@ struct fs {
 
 	/* For the files of fs/ with these names. */
 	struct catch_up *catch_ups; /* utlist; owned */
-	struct catch_up_walks walks;
 	struct busy_poll busy_poll;
 	struct dues dues; /* the timers of requests, also for the folders */
 	struct notifier notifier;

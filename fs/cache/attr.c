@@ -24,7 +24,8 @@ static void reply_attr(struct cached_op *op, const struct core_cache_info *info,
  * A writer's fstat(2), which follows no lookup, waits. */
 static bool shows_known(const struct cached_op *op, const struct core_cache_info *known)
 {
-	return op->h == NULL && (op->inode->writers == 0 || op->inode->unconfirmed) &&
+	return op->h == NULL &&
+	       (op->inode->writers == 0 || op->inode->naming != CACHED_NAME_CONFIRMED) &&
 	       known->file == op->file && core_cache_is_cut_off(op->fs->o.core);
 }
 

@@ -4,6 +4,7 @@
  *
  *    dir.c          directories: lookup and listing; create, remove, rename
  *    moved_dir.c    directories that get another parent
+ *    naming.c       names that were shown from old knowledge
  *    stat_ahead.c   asks for the values of a listing before programs look them up
  *    rights.c       what the kernel cannot check
  *    link.c         mkdir(2), link(2), symlink(2), mknod(2), readlink(2)
@@ -45,6 +46,7 @@
 #include "fs/base/rooms.h"
 #include "fs/base/timeout.h"
 #include "fs/proc/callers.h"
+#include "fs/proc/killed.h"
 #include "fs/proc/task.h"
 
 /* The kernel keeps the bytes of values up to this size. They fit into one page, which it reads in
@@ -92,6 +94,14 @@ enum cached_invalidation {
 	CACHED_REFRESHING, /* the notifier works for a request */
 };
 
+/* Does the name by which an inode was looked up last lead to it? A later one is worse. The journal
+ * has these numbers. */
+enum cached_naming {
+	CACHED_NAME_CONFIRMED,   /* it did at the time of the lookup, or later */
+	CACHED_NAME_UNCONFIRMED, /* the lookup was answered from old knowledge */
+	CACHED_NAME_WRONG,       /* likewise, and the name has turned out to be gone */
+};
+
 struct cached_inode {
 	struct inode inode;
 	mode_t type;            /* S_IFMT */
@@ -105,11 +115,11 @@ struct cached_inode {
 	unsigned page_readers;                      /* readers that use the page cache */
 	uint64_t dir;                               /* the name by which it was looked up last */
 	size_t name_len;
-	char *name;       /* owned */
-	bool unconfirmed; /* that lookup was answered from old knowledge: the name may be gone */
+	char *name; /* owned */
+	enum cached_naming naming;
+	uint64_t parent; /* id of the inode of `dir`; 0: unknown. Of a value: only if unconfirmed */
 
 	/* A directory: moved_dir.c. */
-	uint64_t parent;         /* id of the inode in which it was looked up last; 0: unknown */
 	bool may_not_have_moved; /* the kernel may still have it in the parent before, */
 	uint32_t moved_for_tid;  /* until this thread uses it */
 	bool may_be_entered; /* it may be a working directory or have a mount: fs/inotify/answer.c
@@ -134,7 +144,6 @@ struct cached_inode {
 
 	/* killed.c */
 	unsigned blockers;      /* waiting requests with `blocks` */
-	struct callers lookups; /* that came meanwhile */
 	uint32_t timed_out_tid; /* the last request that has timed out, */
 	uint64_t timed_out_ms;  /* at this uv_now(); 0: none */
 
@@ -219,6 +228,23 @@ struct cached_listing {
 	unsigned misses;  /* lookups that have had to wait since */
 };
 
+/* The node catches up for the names that are unconfirmed: see naming.c. */
+struct cached_confirmation {
+	struct fs *fs;            /* borrowed */
+	struct core_queue_op *op; /* borrowed from the core; NULL: none is under way */
+	bool has_newer_marks;     /* than `op` */
+	struct due retry;
+};
+
+/* The search for killed threads that wait behind a request: see killed.c. */
+struct cached_killed {
+	long cursor;                   /* of killed_next() */
+	struct killed_process process; /* its threads are yet to be checked, */
+	uint64_t found_ms;             /* since this uv_now() */
+	struct cached_looker *lookers; /* uthash; owned */
+	uint64_t blocked_ms;           /* uv_now(): when a blocking request was seen last */
+};
+
 struct cached_state {
 	struct cached_file *files; /* uthash */
 	struct cached_inode *open; /* utlist (open_prev, open_next): those with handles */
@@ -228,8 +254,9 @@ struct cached_state {
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
 	struct cached_listing listings[CACHED_LISTINGS];
 	uint64_t unmoved_dirs[CACHED_UNMOVED_DIRS]; /* that the kernel may have refused to move */
+	struct cached_confirmation confirmation;
 	bool warned_of_size;
-	long killed_cursor;     /* of task_next_killed() */
+	struct cached_killed killed;
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
@@ -277,7 +304,7 @@ static inline bool cached_has_handle(
 /* Must a request without a handle check the name? With open descriptors it may be about one. */
 static inline bool cached_may_be_named(const struct cached_inode *c)
 {
-	return c->unconfirmed && c->handles == NULL;
+	return c->naming != CACHED_NAME_CONFIRMED && c->handles == NULL;
 }
 
 /* Does the kernel have the size that it was told last, whatever becomes of the answers? */
@@ -319,6 +346,23 @@ void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c);
 void cached_dir_used(const struct cached_op *op, struct cached_inode *c);
 /* The rename(2) has succeeded, so the kernel moves the names itself. */
 void cached_dirs_renamed(const struct cached_op *op);
+
+/* --- naming.c ------------------------------------------------------------------------------- */
+
+/* The lookup is answered with `c` from old knowledge. */
+void cached_mark_unconfirmed(const struct cached_op *op, struct cached_inode *c);
+/* Catches up, and then resolves the marks of all directories and symbolic links. */
+void cached_confirm_names(struct fs *fs);
+/* The worst mark of a directory or symbolic link, and of the directories above it. */
+enum cached_naming cached_naming_of_path(struct fs *fs, struct inode *inode);
+/* For `run`: may the request act in this directory, or on this symbolic link? Return any status but
+ * ST_OK from `run`. */
+enum status cached_check_path(struct cached_op *op, struct inode *inode);
+/* The same for the directories above `c`. */
+enum status cached_check_parents(struct cached_op *op, const struct cached_inode *c);
+/* The request has found the directory or symbolic link of `c`. Must it get a new inode? */
+bool cached_is_misnamed(const struct cached_op *op, struct cached_inode *c);
+void cached_naming_shutdown(struct fs *fs);
 
 /* --- stat_ahead.c --------------------------------------------------------------------------- */
 
@@ -372,7 +416,7 @@ enum status cached_file_info(
 	struct fs *fs, struct cached_file *f, struct core_cache_info *ret_info);
 /* The same for the inode of the request, also without bytes if op->no_bytes. ST_STALE with
  * op->named: the name belongs to another value. Answer this, and the kernel looks it up again. */
-enum status cached_op_info(const struct cached_op *op, struct core_cache_info *ret_info);
+enum status cached_op_info(struct cached_op *op, struct core_cache_info *ret_info);
 uint64_t cached_st_ino(uint64_t file);                    /* of the first inode */
 uint64_t cached_listed_ino(struct fs *fs, uint64_t file); /* of the inode that has its name */
 /* Translates the request of setattr(2). Returns flags of enum core_cache_set. */
@@ -508,6 +552,9 @@ bool cached_blocks_others(const struct cached_op *op);
 /* Call this every few milliseconds while such a request waits. Returns one that keeps a killed
  * process from ending, or NULL. */
 struct cached_op *cached_blocker_of_killed(struct fs *fs);
+/* The request is answered with an entry for the value. */
+void cached_note_lookup(const struct cached_op *op, const struct cached_inode *c);
+void cached_killed_shutdown(struct fs *fs);
 /* The request ends with ETIMEDOUT. */
 void cached_note_timeout(const struct cached_op *op);
 /* Has this new request waited in the kernel behind one that has just timed out? */
@@ -553,7 +600,7 @@ struct cached_op {
 	bool lookup;
 	bool missed;          /* a lookup that cached_stat_ahead() was told of */
 	bool opens;           /* creates a value and opens it */
-	bool caught_up;       /* a lookup that has waited for catch_up() */
+	bool caught_up;       /* a lookup that waited for catch_up(); with `late`: which gave up */
 	bool named;           /* about the name of `inode`, which is unconfirmed */
 	struct inode *parent; /* of `name`, in a lookup, mkdir(2) or rename(2) */
 	uint64_t file;        /* the value; 0: `name` in `dir` */

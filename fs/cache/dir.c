@@ -10,12 +10,13 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "include/coordfs/catch_up.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/ephemeral.h"
 #include "fs/base/dir.h"
 
 /* Without it, the kernel asks several times for a directory's attributes during one path walk. */
-#define DIR_ATTR_TIMEOUT_S (DIR_ATTR_TIMEOUT_MS / 1e3)
+#define DIR_ATTR_TIMEOUT_S 0.1
 /* The kernel can check the mode of a value that another user is creating when it is visible.
  * Arbitrary. */
 #define HIDDEN_MOST_MS 1000
@@ -58,25 +59,27 @@ enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *inf
 		cached_inode_forget(op->fs, c, 1);
 		return st;
 	}
-	c->unconfirmed = false;
+	c->naming = CACHED_NAME_CONFIRMED;
 	/* Only the answer to a lookup is ignored by the kernel if an invalidation overtakes it. */
 	reply_entry(op, c, info, op->lookup && !info->directory ? cached_timeout(op, c, info) : 0);
 	return ST_OK;
 }
 
 /* Answers with what this node last knew of the name. When the program uses the value, the kernel
- * asks again, without the directory's lock. */
+ * asks again, without the directory's lock: see naming.c. */
 static enum status lookup_late(struct cached_op *op, struct core_cache_info *known)
 {
 	struct cached_inode *c;
 
-	if (known->file == 0 || known->hidden) {
+	if (known->file == 0 || known->hidden || !core_has_caught_up(op->fs->o.core)) {
 		return ST_TIMEOUT;
 	}
 	known->data = NULL; /* may be older than what the readers have */
 	c = cached_inode_get(op, known);
-	c->unconfirmed = true;
-	cached_show_at_once(c, known);
+	cached_mark_unconfirmed(op, c);
+	if (!known->directory) {
+		cached_show_at_once(c, known);
+	}
 	reply_entry(op, c, known, 0);
 	return ST_OK;
 }
@@ -84,28 +87,61 @@ static enum status lookup_late(struct cached_op *op, struct core_cache_info *kno
 /* Has the lookup waited for too long, or has this node no lease but an old answer? */
 static bool is_late(const struct cached_op *op, const struct core_cache_info *known)
 {
-	return op->late ||
-	       (known->file != 0 && !known->hidden && core_cache_lease_end_ms(op->fs->o.core) == 0);
+	struct core *core = op->fs->o.core;
+
+	return op->late || (known->file != 0 && !known->hidden && core_has_caught_up(core) &&
+				   core_cache_lease_end_ms(core) == 0);
 }
 
 static void lookup_caught_up(struct fs *fs, const struct catch_up_call *call);
 
-/* Directories are shown without a majority, so a lookup of one does not wait for its line.
- * The line covers the directory's name, owner and mode, but not its time. */
-static enum status lookup_dir(struct cached_op *op, struct core_cache_info *info)
+/* The core answers without a line for directories, and for symbolic links that this client has no
+ * right to. So a lookup of one catches up, unless the node has the line of the name. That line
+ * covers a directory's name, owner and mode, but not its time. */
+static enum status lookup_in_memory(struct cached_op *op, struct core_cache_info *info)
 {
 	char name[CORE_NAME_MAX + 1] = "";
 	const struct catch_up_call call = {.req = op->req, .dir = op->parent, .name = name};
+	const bool has_line = core_cache_is_current(op->fs->o.core, op->dir, op->name);
 
-	memcpy(name, op->name.bytes, op->name.len);
-	if (op->caught_up || (core_cache_is_current(op->fs->o.core, op->dir, op->name) &&
-				     !catch_up_is_stat(op->fs, op->req, name))) {
-		op->sleeps_ms = cached_dir_must_wait(op, info->file);
-		return op->sleeps_ms != 0 ? ST_WAITING : cached_reply_entry(op, info);
+	if (!has_line && !op->caught_up) {
+		memcpy(name, op->name.bytes, op->name.len);
+		cached_stat_ahead(op->fs, op->dir);
+		catch_up(op->fs, &call, lookup_caught_up);
+		return ST_OK;
 	}
-	cached_stat_ahead(op->fs, op->dir);
-	catch_up(op->fs, &call, lookup_caught_up);
-	return ST_OK;
+	op->sleeps_ms = cached_dir_must_wait(op, info->file);
+	if (op->sleeps_ms != 0) {
+		return ST_WAITING;
+	}
+	return !has_line && op->late ? lookup_late(op, info) : cached_reply_entry(op, info);
+}
+
+static enum status lookup_found(struct cached_op *op, struct core_cache_info *info)
+{
+	const enum cached_naming path = cached_naming_of_path(op->fs, op->parent);
+	struct core_cache_info unused;
+
+	if (path == CACHED_NAME_WRONG) {
+		return ST_STALE;
+	}
+	if (path == CACHED_NAME_UNCONFIRMED && !info->directory) {
+		return lookup_late(op, info);
+	}
+	if (info->directory ||
+		(info->symlink && !core_cache_peek(op->fs->o.core, info->file, &unused))) {
+		return lookup_in_memory(op, info);
+	}
+	return cached_reply_entry(op, info);
+}
+
+/* A name is missing only if the path to it is right. The kernel makes this lookup before it creates
+ * a name, so those requests need no check of their own. */
+static enum status lookup_missed(struct cached_op *op)
+{
+	const enum status st = cached_check_path(op, op->parent);
+
+	return st == ST_OK ? ST_NOT_FOUND : st;
 }
 
 static enum status lookup_run(struct cached_op *op)
@@ -119,10 +155,13 @@ static enum status lookup_run(struct cached_op *op)
 		cached_stat_ahead(op->fs, op->dir);
 	}
 	if (st == ST_OK && (info.hidden || cached_is_unfilled(op->fs, &info))) {
-		return ST_NOT_FOUND; /* another program is just creating it */
+		st = ST_NOT_FOUND; /* another program is just creating it */
+	}
+	if (st == ST_NOT_FOUND) {
+		return lookup_missed(op);
 	}
 	if (st == ST_OK) {
-		st = info.directory ? lookup_dir(op, &info) : cached_reply_entry(op, &info);
+		st = lookup_found(op, &info);
 	}
 	if (st == ST_WAITING && op->parks_on == NULL && op->sleeps_ms == 0 && is_late(op, &info)) {
 		return lookup_late(op, &info);
@@ -137,6 +176,7 @@ static void start_lookup(struct fs *fs, const struct catch_up_call *call, bool c
 		.run = lookup_run,
 		.no_bytes = true,
 		.locks_dir = true,
+		.late = call->is_behind,
 		.lookup = true,
 		.caught_up = caught_up,
 		.parent = call->dir,
@@ -250,7 +290,7 @@ static void reply_created(struct cached_op *op, struct core_cache_info *info, bo
 	if (empties) {
 		cached_opened_empty(fs, h);
 	}
-	c->unconfirmed = false;
+	c->naming = CACHED_NAME_CONFIRMED;
 	cached_show_change(c, info);
 	cached_size_truncated(c, info->size);
 	cached_stat(c, info, &entry.attr);
@@ -356,14 +396,26 @@ static enum status names_changed(struct cached_op *op, enum status st, uint64_t 
 	return st;
 }
 
+static enum status remove_run(struct cached_op *op)
+{
+	const enum status st = cached_check_path(op, op->parent);
+
+	if (st != ST_OK) {
+		return st;
+	}
+	op->ask = ask_remove;
+	op->decided = names_changed;
+	return ST_WAITING;
+}
+
 static void start_remove(
 	struct fs *fs, fuse_req_t req, struct inode *dir, const char *name, mode_t type)
 {
 	struct cached_op op = {.fs = fs,
 		.req = req,
-		.ask = ask_remove,
-		.decided = names_changed,
+		.run = remove_run,
 		.locks_dir = true,
+		.parent = dir,
 		.dir = cached_dir_file(fs, dir),
 		.name = name_of(name),
 		.attr = {.st_mode = type}};
@@ -407,13 +459,25 @@ static enum status renamed(struct cached_op *op, enum status st, uint64_t file)
 	return names_changed(op, st, file);
 }
 
+static enum status rename_run(struct cached_op *op)
+{
+	enum status st = cached_check_path(op, op->parent);
+
+	st = st == ST_OK ? cached_check_path(op, op->new_parent) : st;
+	if (st != ST_OK) {
+		return st;
+	}
+	op->ask = ask_rename;
+	op->decided = renamed;
+	return ST_WAITING;
+}
+
 static void dir_rename(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name,
 	struct inode *new_dir, const char *new_name, unsigned flags)
 {
 	struct cached_op op = {.fs = fs,
 		.req = req,
-		.ask = ask_rename,
-		.decided = renamed,
+		.run = rename_run,
 		.locks_dir = true,
 		.parent = dir,
 		.new_parent = new_dir,
@@ -456,13 +520,26 @@ static enum status getattr_run(struct cached_op *op)
 	return st;
 }
 
+static void root_getattr(struct fs *fs, fuse_req_t req)
+{
+	struct core_cache_info info;
+	struct stat st;
+
+	fixed_stat(fs, &fs->cache, PUBLIC_DIR_MODE, &st);
+	if (core_cache_info(fs->o.core, CORE_CACHE_ROOT, &info) == ST_OK &&
+		info.attr.mtime_ns != 0) {
+		st.st_atim = st.st_ctim = st.st_mtim = timespec_of(info.attr.mtime_ns);
+	}
+	(void)fuse_reply_attr(req, &st, DIR_ATTR_TIMEOUT_S); /* the caller may be gone */
+}
+
 static void dir_getattr(struct fs *fs, fuse_req_t req, struct inode *dir)
 {
 	struct cached_op op = {
 		.fs = fs, .req = req, .run = getattr_run, .file = cached_dir_file(fs, dir)};
 
 	if (dir == &fs->cache) {
-		catch_up_cache_root(fs, req);
+		root_getattr(fs, req);
 		return;
 	}
 	op.inode = cached_inode_of(dir);
@@ -509,8 +586,12 @@ static enum status attr_set(struct cached_op *op, enum status st, uint64_t file)
 
 static enum status setattr_run(struct cached_op *op)
 {
+	const enum status st = cached_check_path(op, &op->inode->inode);
 	struct core_cache_attr attr;
 
+	if (st != ST_OK) {
+		return st;
+	}
 	if (cached_attr_of(op, &attr) == 0) {
 		return getattr_run(op);
 	}

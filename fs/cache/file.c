@@ -220,7 +220,7 @@ static void file_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct
 		.change = (fi->flags & O_TRUNC) != 0,
 		.no_bytes = is_writer(fi->flags) && (fi->flags & O_TRUNC) == 0,
 		.sized = true,
-		.named = c->unconfirmed,
+		.named = c->naming != CACHED_NAME_CONFIRMED,
 		.file = c->of->file,
 		.inode = c,
 		.fi = *fi};

@@ -57,6 +57,9 @@ uint64_t cached_listed_ino(struct fs *fs, uint64_t file)
 
 static void name_is(struct cached_inode *c, uint64_t dir, struct core_name name)
 {
+	if (c->naming == CACHED_NAME_UNCONFIRMED && !cached_is_called(c, dir, name)) {
+		c->naming = CACHED_NAME_WRONG;
+	}
 	c->dir = dir;
 	c->name = xrealloc(c->name, name.len + 1);
 	memcpy(c->name, name.bytes, name.len);
@@ -123,14 +126,22 @@ bool cached_is_known(
 	return c != NULL;
 }
 
+static bool needs_new_inode(
+	const struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
+{
+	if (c->type != S_IFREG && cached_is_misnamed(op, c)) {
+		return true;
+	}
+	return info->directory ? cached_dir_needs_inode(op, c) : cached_is_replaced(c, info);
+}
+
 struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_cache_info *info)
 {
 	struct fs *fs = op->fs;
 	struct cached_file *f = cached_file_get(fs, info->file);
 	struct cached_inode *c = f->current;
 
-	if (c != NULL &&
-		(info->directory ? cached_dir_needs_inode(op, c) : cached_is_replaced(c, info))) {
+	if (c != NULL && needs_new_inode(op, c, info)) {
 		f->current = NULL;
 		save_object(fs, TAKE(c)->inode.id, 0, 0);
 	}
@@ -149,9 +160,8 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 	}
 	if (info->directory) {
 		cached_dir_looked_up(op, c);
-	}
-	if (c->blockers > 0) {
-		callers_add(&c->lookups, task_process(cached_op_tid(op)));
+	} else {
+		cached_note_lookup(op, c);
 	}
 	c->nlookup++;
 	return c;
@@ -175,7 +185,6 @@ void cached_inode_used(struct fs *fs, struct cached_inode *c)
 	}
 	ASSERT(c->parked == NULL);
 	callers_clear(&c->callers);
-	callers_clear(&c->lookups);
 	f->current = f->current == c ? NULL : f->current;
 	core_cache_dropped(fs->o.core, &c->keep); /* the kernel has forgotten it */
 	DL_DELETE(f->inodes, c);
@@ -302,20 +311,37 @@ enum status cached_file_info(struct fs *fs, struct cached_file *f, struct core_c
 	return ST_OK;
 }
 
-enum status cached_op_info(const struct cached_op *op, struct core_cache_info *ret_info)
+/* Finds the value by the name that the request's path has led to. stat(2) may use an old path. */
+static enum status named_info(struct cached_op *op, struct core_cache_info *ret_info)
 {
 	const struct cached_inode *c = op->inode;
 	const struct core_name name = {.bytes = c->name, .len = c->name_len};
-	enum status st;
+	enum status st, path;
 
-	if (!op->named) {
-		return cached_is_enough(op, cached_file_info(op->fs, c->of, ret_info), ret_info);
+	*ret_info = (struct core_cache_info){.file = 0};
+	if (c->naming != CACHED_NAME_UNCONFIRMED) {
+		return ST_STALE; /* the inode may have another name than when the request came */
 	}
 	st = core_cache_find(op->fs->o.core, c->dir, name, ret_info);
-	if (st == ST_NOT_FOUND ||
-		((st == ST_OK || ret_info->away) && ret_info->file != c->of->file)) {
+	if (st == ST_WAITING && !ret_info->away) {
+		return st;
+	}
+	if (st == ST_NOT_FOUND || ret_info->file != c->of->file) {
 		return ST_STALE;
 	}
+	path = op->attrs ? ST_OK : cached_check_parents(op, c);
+	if (path != ST_OK) {
+		*ret_info = (struct core_cache_info){.file = 0};
+		return path;
+	}
+	return st;
+}
+
+enum status cached_op_info(struct cached_op *op, struct core_cache_info *ret_info)
+{
+	const enum status st = op->named ? named_info(op, ret_info)
+					 : cached_file_info(op->fs, op->inode->of, ret_info);
+
 	return cached_is_enough(op, st, ret_info);
 }
 
@@ -393,6 +419,8 @@ void fs_cache_shutdown(struct fs *fs)
 	struct cached_handle *h, *h_next;
 
 	cached_ops_shutdown(fs);
+	cached_naming_shutdown(fs);
+	cached_killed_shutdown(fs);
 	HASH_ITER (hh, fs->cached_state->files, f, f_next) {
 		DL_FOREACH_SAFE (f->inodes, c, c_next) {
 			c->nlookup++; /* keeps the inode until its handles are closed */

@@ -7,6 +7,8 @@
 #include <errno.h>
 
 #include "fs/cache/cache.h"
+#include "fs/base/dir.h"
+#include "fs/proc/syscall.h"
 
 /* The name exists: answers with an inode for it. */
 static enum status there_run(struct cached_op *op)
@@ -114,13 +116,36 @@ void cached_link(
 
 /* --- readlink ------------------------------------------------------------------------------- */
 
+/* The kernel asks in the same way whether it follows the link or shows it, and the target may be
+ * outside the mount. So only the caller's system call tells whether an old link will do. A listing
+ * reads the links of its directory, but realpath(3) must not get an old one. */
+static bool only_shows(const struct cached_op *op)
+{
+	const uint32_t tid = cached_op_tid(op);
+
+	switch (task_path_use(tid)) {
+	case TASK_PATH_SHOWS:
+		return true;
+	case TASK_PATH_READS_LINK:
+		return dir_is_listed_by(op->fs, op->inode->parent, tid);
+	case TASK_PATH_ACTS:
+		break;
+	}
+	return false;
+}
+
 /* The target of a symlink never changes, so what this node knows of it is enough. */
 static enum status readlink_run(struct cached_op *op)
 {
 	char text[CORE_SYMLINK_MAX + 1];
 	struct core_cache_info info;
-	enum status st = cached_op_info(op, &info);
+	enum status st = op->named ? cached_check_path(op, &op->inode->inode) : ST_OK;
 
+	if (st != ST_OK) {
+		return st;
+	}
+	op->named = false;
+	st = cached_op_info(op, &info);
 	if (st == ST_WAITING && info.file == op->inode->of->file && info.data != NULL) {
 		st = ST_OK;
 	}
@@ -136,9 +161,9 @@ void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode)
 	struct cached_op op = {.fs = fs,
 		.req = req,
 		.run = readlink_run,
-		.named = cached_inode_of(inode)->unconfirmed,
 		.file = cached_inode_of(inode)->of->file,
 		.inode = cached_inode_of(inode)};
 
+	op.named = op.inode->naming != CACHED_NAME_CONFIRMED && !only_shows(&op);
 	cached_op_start(&op);
 }

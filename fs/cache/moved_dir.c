@@ -68,8 +68,9 @@ void cached_dir_used(const struct cached_op *op, struct cached_inode *c)
 	}
 }
 
-static void has_moved(
-	struct fs *fs, const struct inode *parent, uint64_t dir, struct core_name name)
+/* `from_dir`, `from`: the name that the directory has had until the rename. */
+static void has_moved(struct fs *fs, uint64_t from_dir, struct core_name from,
+	const struct inode *parent, uint64_t dir, struct core_name name)
 {
 	struct core_cache_info info = {.file = 0};
 	const struct cached_file *f;
@@ -77,6 +78,10 @@ static void has_moved(
 	(void)core_cache_find(fs->o.core, dir, name, &info); /* a directory is always found */
 	f = info.directory ? cached_file_find(fs, info.file) : NULL;
 	if (f != NULL && f->current != NULL) {
+		if (f->current->naming == CACHED_NAME_UNCONFIRMED &&
+			cached_is_called(f->current, from_dir, from)) {
+			f->current->naming = CACHED_NAME_CONFIRMED;
+		}
 		cached_inode_renamed(f->current, dir, name);
 		f->current->parent = parent->id;
 		f->current->may_not_have_moved = false;
@@ -85,8 +90,8 @@ static void has_moved(
 
 void cached_dirs_renamed(const struct cached_op *op)
 {
-	has_moved(op->fs, op->new_parent, op->new_dir, op->new_name);
+	has_moved(op->fs, op->dir, op->name, op->new_parent, op->new_dir, op->new_name);
 	if ((op->flags & RENAME_EXCHANGE) != 0) {
-		has_moved(op->fs, op->parent, op->dir, op->name);
+		has_moved(op->fs, op->new_dir, op->new_name, op->parent, op->dir, op->name);
 	}
 }

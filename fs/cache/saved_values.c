@@ -202,7 +202,7 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.own_generation = c->of->own_generation;
 	w.foreign_generation = c->of->foreign_generation;
 	w.st_ino = c->inode.st_ino;
-	w.unconfirmed = c->unconfirmed;
+	w.unconfirmed = c->naming;
 	w.current = c->of->current == c;
 	SAVE(fs, VALUE_INODE, value_inode, w.id, &w);
 }
@@ -370,7 +370,7 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	c->of->foreign_generation = w->foreign_generation;
 	c->inode.st_ino = w->st_ino != 0 ? w->st_ino : cached_st_ino(w->file);
 	c->holder_version = UINT64_MAX;
-	c->unconfirmed = w->unconfirmed != 0;
+	c->naming = (enum cached_naming)MIN(w->unconfirmed, CACHED_NAME_WRONG);
 	c->has_pages = true; /* of no known version */
 	c->of->current = w->current ? c : c->of->current;
 	return 0;
@@ -472,4 +472,5 @@ void fs_cache_taken_over(struct fs *fs, bool drained)
 	if (!drained) {
 		take_over_from_killed(fs);
 	}
+	cached_confirm_names(fs);
 }

@@ -295,6 +295,7 @@ int fs_open(
 		fs_free(fs);
 		return rc;
 	}
+	fs->dev = mount_device(fs);
 	rc = start_serving(fs, &listener);
 	if (rc < 0) {
 		return fail_with(rc, err, err_size,

@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -74,32 +75,48 @@ static const char *name_of_source(const char *source)
 	return strpbrk(source, ",\\") != NULL ? "coordfs" : source;
 }
 
-/* Is the topmost mount on `path` of this type, and from this source? NULL: from any. */
-static bool is_mount(const char *path, const char *of_type, const char *from)
+/* The device of the topmost mount on `path`, if that is of this type and from this source (NULL:
+ * from any). Otherwise 0. */
+static dev_t device_of(const char *path, const char *of_type, const char *from)
 {
 	CLEANUP(fclosep) FILE *f = fopen("/proc/self/mountinfo", "re");
 	CLEANUP(freep) char *line = NULL;
 	size_t size = 0;
-	bool ours = false;
+	dev_t dev = 0;
 
 	while (f != NULL && getline(&line, &size, f) > 0) {
 		CLEANUP(freep) char *at = NULL;
 		CLEANUP(freep) char *type = NULL;
 		CLEANUP(freep) char *source = NULL;
+		unsigned high, low;
 
 		/* 36 35 98:0 /root /mount/point options tags… - type source … */
-		if (sscanf(line, "%*s %*s %*s %*s %ms", &at) != 1 || strstr(line, " - ") == NULL ||
+		if (sscanf(line, "%*s %*s %u:%u %*s %ms", &high, &low, &at) != 3 ||
+			strstr(line, " - ") == NULL ||
 			sscanf(strstr(line, " - "), " - %ms %ms", &type, &source) != 2) {
 			continue;
 		}
 		unescape(at);
 		unescape(source);
 		if (strcmp(at, path) == 0) {
-			ours = strcmp(type, of_type) == 0 &&
-			       (from == NULL || strcmp(source, name_of_source(from)) == 0);
+			const bool matches =
+				strcmp(type, of_type) == 0 &&
+				(from == NULL || strcmp(source, name_of_source(from)) == 0);
+
+			dev = matches ? makedev(high, low) : 0;
 		}
 	}
-	return ours;
+	return dev;
+}
+
+static bool is_mount(const char *path, const char *of_type, const char *from)
+{
+	return device_of(path, of_type, from) != 0;
+}
+
+dev_t mount_device(const struct fs *fs)
+{
+	return device_of(fs->o.mountpoint, FS_TYPE, NULL);
 }
 
 static bool is_our_mount(const char *path)

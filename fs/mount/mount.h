@@ -25,5 +25,7 @@ int mount_take_over(struct fs *fs, char *err, size_t err_size);
 bool mount_receive(struct fs *fs);
 /* Unmounts, lazily if busy, and frees the FUSE session. */
 void mount_close(struct fs *fs);
+/* st_dev of the mount's files, without a request to it. 0: another mount covers it. */
+dev_t mount_device(const struct fs *fs);
 
 #endif

@@ -1,21 +1,200 @@
 /*
- * killed.c - finds processes that a signal has killed, and that cannot end: see task.h.
+ * killed.c - finds killed threads that cannot end, and what they wait for: see killed.h.
  */
+#include "fs/proc/killed.h"
+
 #include <dirent.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
 
 #include "common/files.h"
+#include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
+#include "fs/proc/timed_call.h"
 
 #define SCANNED_MAX 256 /* processes in one turn of the loop: a few milliseconds */
+#define STATUS_BYTES 4096
+
+static const struct {
+	long number;
+	enum killed_call call;
+	size_t fd; /* which argument is the descriptor, if the call has one */
+} calls[] = {
+	{SYS_write, KILLED_CHANGES, 0},
+	{SYS_writev, KILLED_CHANGES, 0},
+	{SYS_pwrite64, KILLED_CHANGES, 0},
+	{SYS_pwritev, KILLED_CHANGES, 0},
+	{SYS_pwritev2, KILLED_CHANGES, 0},
+	{SYS_sendfile, KILLED_CHANGES, 0},
+	{SYS_splice, KILLED_CHANGES, 2},
+	{SYS_copy_file_range, KILLED_CHANGES, 2},
+	{SYS_ftruncate, KILLED_CHANGES, 0},
+	{SYS_fallocate, KILLED_CHANGES, 0},
+	{SYS_fsync, KILLED_CHANGES, 0},
+	{SYS_fdatasync, KILLED_CHANGES, 0},
+	{SYS_fchmod, KILLED_CHANGES, 0},
+	{SYS_fchown, KILLED_CHANGES, 0},
+	{SYS_fsetxattr, KILLED_CHANGES, 0},
+	{SYS_fremovexattr, KILLED_CHANGES, 0},
+	{SYS_lseek, KILLED_CHANGES, 0}, /* SEEK_END takes the inode's lock */
+	{SYS_read, KILLED_READS, 0},
+	{SYS_readv, KILLED_READS, 0},
+	{SYS_openat, KILLED_USES_PATH, 0},
+	{SYS_openat2, KILLED_USES_PATH, 0},
+	{SYS_truncate, KILLED_USES_PATH, 0},
+	{SYS_unlinkat, KILLED_USES_PATH, 0},
+	{SYS_linkat, KILLED_USES_PATH, 0},
+	{SYS_fchmodat, KILLED_USES_PATH, 0},
+	{SYS_fchownat, KILLED_USES_PATH, 0},
+	{SYS_utimensat, KILLED_USES_PATH, 0},
+	{SYS_setxattr, KILLED_USES_PATH, 0},
+	{SYS_lsetxattr, KILLED_USES_PATH, 0},
+	{SYS_removexattr, KILLED_USES_PATH, 0},
+	{SYS_lremovexattr, KILLED_USES_PATH, 0},
+	{SYS_renameat2, KILLED_USES_PATHS, 0},
+#ifdef SYS_renameat /* not on every architecture, like the next */
+	{SYS_renameat, KILLED_USES_PATHS, 0},
+#endif
+#ifdef SYS_open
+	{SYS_open, KILLED_USES_PATH, 0},
+	{SYS_creat, KILLED_USES_PATH, 0},
+	{SYS_unlink, KILLED_USES_PATH, 0},
+	{SYS_link, KILLED_USES_PATH, 0},
+	{SYS_chmod, KILLED_USES_PATH, 0},
+	{SYS_chown, KILLED_USES_PATH, 0},
+	{SYS_lchown, KILLED_USES_PATH, 0},
+	{SYS_rename, KILLED_USES_PATHS, 0},
+#endif
+};
+
+/* --- one thread ----------------------------------------------------------------------------- */
+
+/* How often the thread has gone to sleep. false: it is not in an uninterruptible sleep. */
+static bool read_sleeps(uint32_t tid, uint64_t *ret_sleeps)
+{
+	static const char field[] = "\nvoluntary_ctxt_switches:";
+	char text[STATUS_BYTES];
+	const char *at;
+
+	if (proc_read(tid, "status", text, sizeof(text)) <= 0 ||
+		strstr(text, "\nState:\tD") == NULL || (at = strstr(text, field)) == NULL) {
+		return false;
+	}
+	*ret_sleeps = strtoull(at + strlen(field), NULL, 10);
+	return true;
+}
+
+bool killed_still_sleeps(const struct killed_thread *t)
+{
+	uint64_t sleeps;
+
+	return read_sleeps(t->tid, &sleeps) && sleeps == t->sleeps;
+}
+
+/* Bind mounts and other namespaces have other ids for the same file system. */
+static bool find_device(const char *mountinfo, uint64_t mount, dev_t *ret_dev)
+{
+	CLEANUP(fclosep) FILE *f = fopen(mountinfo, "re");
+	CLEANUP(freep) char *line = NULL;
+	size_t size = 0;
+	unsigned high, low;
+	uint64_t id;
+
+	while (f != NULL && getline(&line, &size, f) > 0) {
+		if (sscanf(line, "%" SCNu64 " %*s %u:%u", &id, &high, &low) == 3 && id == mount) {
+			*ret_dev = makedev(high, low);
+			return true;
+		}
+	}
+	return false;
+}
+
+/* A process in a chroot does not show the mounts outside it. */
+static bool read_file(struct killed_thread *t, unsigned fd)
+{
+	struct proc_file file;
+
+	if (!proc_read_file(t->tid, FORMAT(16, "%u", fd), &file)) {
+		return false;
+	}
+	t->ino = file.ino;
+	return find_device(PROC_PATH(t->tid, "mountinfo"), file.mount, &t->dev) ||
+	       find_device("/proc/self/mountinfo", file.mount, &t->dev);
+}
+
+/* Some kernels take the inode's lock at each close(2), also in a process that exits. */
+static bool waits_to_close(uint32_t tid)
+{
+	char text[64];
+
+	return proc_read(tid, "wchan", text, sizeof(text)) > 0 &&
+	       strncmp(text, "fuse_flush", strlen("fuse_flush")) == 0;
+}
+
+/* A thread that exits has no memory any more, and still shows its last call. */
+static bool is_exiting(uint32_t tid)
+{
+	char text[STATUS_BYTES];
+
+	return proc_read(tid, "status", text, sizeof(text)) <= 0 ||
+	       strstr(text, "\nVmSize:") == NULL;
+}
+
+/* false: the thread is in another call, or in an unknown one. */
+static bool read_call(struct killed_thread *t)
+{
+	unsigned long args[3];
+	char text[256];
+	long number;
+
+	if (waits_to_close(t->tid)) {
+		t->call = KILLED_CLOSES;
+		return true;
+	}
+	if (is_exiting(t->tid) || proc_read(t->tid, "syscall", text, sizeof(text)) <= 0 ||
+		sscanf(text, "%ld %lx %lx %lx", &number, &args[0], &args[1], &args[2]) != 4) {
+		return false;
+	}
+	if (number == SYS_utimensat && args[1] == 0) { /* futimens(3) */
+		t->call = KILLED_CHANGES;
+		return read_file(t, (unsigned)args[0]);
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(calls); i++) {
+		if (calls[i].number == number) {
+			t->call = calls[i].call;
+			return (t->call != KILLED_CHANGES && t->call != KILLED_READS) ||
+			       read_file(t, (unsigned)args[calls[i].fd]);
+		}
+	}
+	return false;
+}
+
+/* --- processes ------------------------------------------------------------------------------ */
+
+static void look_at_threads(void *arg)
+{
+	struct killed_process *p = arg;
+	CLEANUP(closedirp) DIR *all = opendir(PROC_PATH(p->pid, "task"));
+	const struct dirent *entry;
+
+	while (all != NULL && p->n < KILLED_THREADS_MAX && (entry = readdir(all)) != NULL) {
+		struct killed_thread t = {.tid = (uint32_t)strtoul(entry->d_name, NULL, 10)};
+
+		if (t.tid != 0 && read_sleeps(t.tid, &t.sleeps) && read_call(&t)) {
+			p->threads[p->n++] = t;
+		}
+	}
+}
 
 /* A process that is closing its files has no memory any more, and has taken its own SIGKILL. The
  * first thread is a zombie while the others end. */
 static bool is_killed_and_asleep(uint32_t pid)
 {
-	char text[2048];
+	char text[STATUS_BYTES];
 
 	if (proc_read(pid, "status", text, sizeof(text)) <= 0 ||
 		(strstr(text, "\nState:\tD") == NULL &&
@@ -27,14 +206,14 @@ static bool is_killed_and_asleep(uint32_t pid)
 		       strstr(text, "\nShdPnd:\t0000000000000000") == NULL);
 }
 
-uint32_t task_next_killed(long *cursor)
+bool killed_next(long *cursor, struct killed_process *ret_process)
 {
 	CLEANUP(closedirp) DIR *all = opendir("/proc");
 	const struct dirent *entry = NULL;
 	uint32_t found = 0;
 
 	if (all == NULL) {
-		return 0;
+		return false;
 	}
 	seekdir(all, *cursor);
 	for (int i = 0; i < SCANNED_MAX && found == 0 && (entry = readdir(all)) != NULL; i++) {
@@ -43,5 +222,7 @@ uint32_t task_next_killed(long *cursor)
 		found = pid != 0 && is_killed_and_asleep(pid) ? pid : 0;
 	}
 	*cursor = entry != NULL ? telldir(all) : 0;
-	return found;
+	*ret_process = (struct killed_process){.pid = found};
+	return found != 0 && timed_call(look_at_threads, ret_process, sizeof(*ret_process)) &&
+	       ret_process->n > 0;
 }

@@ -8,14 +8,11 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
-#include <limits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/files.h"
 #include "common/format.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
@@ -145,49 +142,7 @@ bool task_is_mapping(uint32_t tid)
 	return kind == TASK_CALL_FAULT || kind == TASK_CALL_OTHER;
 }
 
-/* --- stat(2) -------------------------------------------------------------------------------- */
-
-struct path_argument {
-	uint32_t tid;
-	unsigned long address;
-	char text[PATH_MAX];
-};
-
-/* The memory may be mapped from our own mount, so the loop must not read it. */
-static void read_path(void *arg)
-{
-	struct path_argument *p = arg;
-	CLEANUP(closep) int fd = open(PROC_PATH(p->tid, "mem"), O_RDONLY | O_CLOEXEC);
-	const ssize_t len = fd < 0 ? 0 : pread(fd, p->text, sizeof(p->text) - 1, (off_t)p->address);
-
-	p->text[MAX(len, 0)] = '\0';
-}
-
-bool task_stats_dir(uint32_t tid, const char *name)
-{
-	struct path_argument path = {.tid = tid};
-	const struct call call = await_call(tid);
-	const char *last;
-
-	switch (call.number) {
-	case SYS_fstat:
-		return true;
-#ifdef SYS_stat /* not on every architecture */
-	case SYS_stat:
-	case SYS_lstat:
-		path.address = call.args[0];
-		break;
-#endif
-	case SYS_newfstatat:
-	case SYS_statx:
-		path.address = call.args[1];
-		break;
-	default:
-		return false;
-	}
-	last = timed_call(read_path, &path, sizeof(path)) ? basename(path.text) : "/";
-	return strcmp(last, name) == 0 || strcmp(last, ".") == 0; /* "." also for an empty path */
-}
+/* --- directories ---------------------------------------------------------------------------- */
 
 bool task_may_enter(uint32_t tid)
 {
@@ -248,4 +203,43 @@ bool task_opens_to_share(uint32_t tid)
 	}
 	/* The flags of openat2(2) are in memory, and flock(1) does not use it. */
 	return call.number != SYS_openat2;
+}
+
+/* --- paths ---------------------------------------------------------------------------------- */
+
+/* opendir(3) has O_NONBLOCK. Programs that go on to open names in the directory have one of the
+ * other two flags, or lack that one. */
+static bool is_opendir(int flags)
+{
+	return (flags & (O_DIRECTORY | O_NONBLOCK | O_NOCTTY | O_PATH)) ==
+	       (O_DIRECTORY | O_NONBLOCK);
+}
+
+enum task_path_use task_path_use(uint32_t tid)
+{
+	const struct call call = await_call(tid);
+	int flags;
+
+	switch (call.number) {
+#ifdef SYS_stat /* not on every architecture */
+	case SYS_stat:
+	case SYS_lstat:
+#endif
+	case SYS_newfstatat:
+	case SYS_statx:
+	case SYS_statfs:
+	case SYS_getxattr: /* ls(1) looks for ACLs and labels */
+	case SYS_lgetxattr:
+	case SYS_listxattr:
+	case SYS_llistxattr:
+		return TASK_PATH_SHOWS;
+#ifdef SYS_readlink
+	case SYS_readlink:
+#endif
+	case SYS_readlinkat:
+		return TASK_PATH_READS_LINK;
+	default:
+		return flags_of(&call, &flags) && is_opendir(flags) ? TASK_PATH_SHOWS
+								    : TASK_PATH_ACTS;
+	}
 }

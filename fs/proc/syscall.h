@@ -33,9 +33,14 @@ enum task_call_kind task_page_call(uint32_t tid);
  * unknown. */
 bool task_is_mapping(uint32_t tid);
 
-/* Does the thread ask for the attributes of the directory `name`, and not only pass through it?
- * false also if unknown, or if its path ends with another name, such as that of a link. */
-bool task_stats_dir(uint32_t tid, const char *name);
+enum task_path_use {
+	TASK_PATH_ACTS,       /* any other call, or an unknown one */
+	TASK_PATH_SHOWS,      /* stat(2), attributes, or opendir(3) */
+	TASK_PATH_READS_LINK, /* readlink(2) */
+};
+
+/* What a thread that walks a path is going to do with it. */
+enum task_path_use task_path_use(uint32_t tid);
 /* Is the thread in a call that changes its directory or makes a mount? true also if unknown. */
 bool task_may_enter(uint32_t tid);
 

@@ -87,9 +87,6 @@ bool task_has_children(uint32_t tid);
 
 /* Has the thread been sent a signal that certainly ends it? */
 bool task_is_killed(uint32_t tid);
-/* Looks at the next few hundred processes for one that a signal has killed, and that sleeps in the
- * kernel. 0: there is none among them. `cursor` is 0 at first, and goes round. */
-uint32_t task_next_killed(long *cursor);
 /* Does the process of a thread that asks have the file `ino` open for writing? Looks at its first
  * 1024 descriptors. */
 bool task_has_open(uint32_t tid, uint64_t ino);

@@ -440,7 +440,6 @@ struct core_health {
 	uint64_t lease_ms;       /* time until the lease ends, unless the leader extends it */
 	bool cut_off;            /* no leader has answered for longer than an election takes */
 	bool low_space;          /* the disk of this node is nearly full */
-	bool no_state;           /* a client that no server has answered yet: it knows no names */
 	bool revoked;            /* a client whose token the servers refuse */
 	const char *store_fault; /* why Redis cannot be used; NULL: it can, or is not needed */
 };

@@ -317,7 +317,7 @@ void core_purge_forget(struct core_purge *purge);
  * changing its server. */
 struct core_queue_op *core_queue_catch_up(struct core *c, core_queue_fn *done, void *arg);
 /* The same for answers that are promised without a majority: ST_OK also when the node has been cut
- * off for half a second, unless it is a client that has no state yet. */
+ * off for half a second, unless it has not caught up since its start: coordfs/catch_up.h. */
 struct core_queue_op *core_queue_catch_up_if_connected(
 	struct core *c, core_queue_fn *done, void *arg);
 

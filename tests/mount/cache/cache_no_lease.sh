@@ -29,7 +29,7 @@ the_lookup_of_a_value_that_is_being_created_waits() {
 a_killed_program_ends_although_a_write_waits() {
 	wait_until 20 flock -n "$(lock 1 ready)" true
 	echo x >"$(mnt 2)/cache/appended"
-	"$SOURCE/tests/mount/cache/killed_waiters.py" "$(mnt 1)/cache/appended" $((5 * SLOW)) "$(node_pid 2)" "$(node_pid 3)"
+	"$SOURCE/tests/mount/cache/killed_waiters.py" "$(mnt 1)/cache/appended" "$(mnt 2)/cache/appended" $((5 * SLOW)) "$(node_pid 2)" "$(node_pid 3)"
 }
 
 run_cases \

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """killed_waiters.py - a program that is killed ends, although it waits in the kernel behind another one's write.
 
-usage: killed_waiters.py VALUE SECONDS PID...
+usage: killed_waiters.py VALUE TWIN SECONDS PID...
 
 The node of VALUE must not have the right to change it. The other nodes, PID..., are stopped meanwhile.
+TWIN is the same value on the mount of one of them.
 SECONDS is below --timeo.
 """
 
@@ -14,19 +15,21 @@ import signal
 import sys
 import time
 
-VALUE, SECONDS, OTHERS = sys.argv[1], float(sys.argv[2]), [int(pid) for pid in sys.argv[3:]]
+VALUE, TWIN, SECONDS, OTHERS = sys.argv[1], sys.argv[2], float(sys.argv[3]), [int(pid) for pid in sys.argv[4:]]
 
 
 class Program:
     """Opens the value, makes its call when it is told to, and exits with the error number."""
 
-    def __init__(self, call, opens=True):
+    def __init__(self, call, opens=VALUE):
         ready, is_ready = os.pipe()
         told, self.tell = os.pipe()
         self.pid = os.fork()
         if self.pid == 0:
             try:
-                fd = os.open(VALUE, os.O_WRONLY | os.O_APPEND) if opens else None
+                fd = os.open(opens, os.O_WRONLY | os.O_APPEND) if opens else None
+                if opens == TWIN:
+                    os.open(VALUE, os.O_RDONLY)
                 os.write(is_ready, b".")
                 os.read(told, 1)
                 call(fd)
@@ -73,9 +76,10 @@ def signal_others(number):
 
 def main():
     victims = [(Program(append), signal.SIGKILL), (Program(append), signal.SIGTERM),
-               (Program(lambda _: os.unlink(VALUE), opens=False), signal.SIGKILL)]
+               (Program(lambda _: os.unlink(VALUE), opens=None), signal.SIGKILL)]
     writers = [(Program(append), Program(append)) for _ in victims]
     survivors = Program(append), Program(append)
+    elsewhere, bystander = Program(append, TWIN), Program(append, TWIN)
     signal_others(signal.SIGSTOP)
     try:
         for (victim, number), (first, second) in zip(victims, writers):
@@ -88,10 +92,15 @@ def main():
             time.sleep(0.6)  # calls fail at once for half a second after a timeout
         survivors[0].go("S")
         survivors[1].go("D")
-        time.sleep(1.5)  # longer than a write waits before coordd looks for killed programs
+        # The bystander has the value open, and waits for a file with the same inode number.
+        elsewhere.go("S")
+        bystander.go("D")
+        os.kill(bystander.pid, signal.SIGKILL)
+        time.sleep(2.5)  # longer than a write waits before coordd looks for killed programs
     finally:
         signal_others(signal.SIGCONT)
-    assert [program.status() for program in survivors] == [0, 0], "without a kill, writers wait"
+    assert [program.status() for program in survivors] == [0, 0], "no killed program has waited behind these writes"
+    assert (elsewhere.status(), bystander.status()) == (0, -signal.SIGKILL)
 
 
 main()

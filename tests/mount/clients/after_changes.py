@@ -15,6 +15,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 CLUSTER = Path(sys.argv[1])
@@ -105,6 +106,14 @@ def mode_of_lock():
         assert nobody_may_open(mount(there) / "locks" / name), name
 
 
+def await_time(path, mtime):
+    """The time of a directory may be a moment old."""
+    end = time.monotonic() + 2 * int(os.environ.get("COORDFS_SLOW", "1"))
+    while path.stat().st_mtime != mtime:
+        assert time.monotonic() < end, (path, mtime, path.stat().st_mtime)
+        time.sleep(0.01)
+
+
 def time_of_directory():
     for name, here, there in pairs(2):
         (mount(here) / "cache" / name).mkdir()
@@ -112,12 +121,13 @@ def time_of_directory():
             a, b = mount(here) / dir / "a", mount(here) / dir / "b"
             changes = [(a.touch,), (os.link, a, b), (a.unlink,), (b.rename, a), (b.mkdir,), (b.rmdir,), (a.unlink,)]
             for change, *arguments in changes:
-                before = (mount(there) / dir).stat().st_mtime
+                before = (mount(here) / dir).stat().st_mtime
                 change(*arguments)
-                now = (mount(there) / dir).stat().st_mtime
-                assert before != now == (mount(here) / dir).stat().st_mtime, (name, dir, change, before, now)
+                now = (mount(here) / dir).stat().st_mtime
+                assert now != before, (name, dir, change)
+                await_time(mount(there) / dir, now)
         os.utime(mount(here) / "cache" / name, (1, 2))
-        assert (mount(there) / "cache" / name).stat().st_mtime == 2, name
+        await_time(mount(there) / "cache" / name, 2)
 
 
 def added_module():
@@ -128,6 +138,7 @@ def added_module():
             name += dir.replace("/", "_")
             sys.path[0] = str(mount(there) / dir)
             (mount(here) / dir / f"{name}.py").write_text("answer = 42\n")
+            await_time(mount(there) / dir, (mount(here) / dir).stat().st_mtime)
             assert importlib.import_module(name).answer == 42
 
 

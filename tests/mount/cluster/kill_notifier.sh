@@ -221,9 +221,7 @@ no_value_changes_hands_before_the_old_notifier_has_ended() {
 	writer=$!
 	wait_until 20 reports 1 value_blocked ''
 	expect_failure is_gone "$writer"
-	kill "$tracer"
-	wait_until 20 is_gone "$writer" # a write that waits fails if a killed program has its value open
-	kill "$reader"
+	kill "$tracer" "$reader"
 	all_go_on late
 }
 

@@ -1,0 +1,187 @@
+/*
+ * naming.c - keeps programs from acting on a name that this node has shown from old knowledge.
+ *
+ * A node without a leader still answers lookups, so that stat(2) and listings work. But the kernel
+ * makes the same lookups for open(2). So the inode of such an answer is marked, and a request that
+ * reads or changes anything at it or below it waits until the node has caught up. If the name leads
+ * elsewhere by then, the request fails with ESTALE, and the kernel walks the path again.
+ *
+ *   CONFIRMED --lookup from old knowledge--> UNCONFIRMED --name is gone, or changes--> WRONG
+ *       ^                                        |
+ *       +---------- name is still right ---------+
+ *
+ * A directory or symbolic link stays WRONG, as a program may have entered it by the old name. Its
+ * next lookup gets a new inode. So these marks are resolved as soon as the node can catch up:
+ * otherwise a later rename would make them WRONG, too. The mark of a value lasts until its next
+ * lookup, and each request checks the name itself: cached_op_info().
+ */
+#include <utlist.h>
+
+#include "include/coordfs/catch_up.h"
+#include "include/coordfs/queue.h"
+#include "fs/cache/cache.h"
+#include "fs/takeover/saved.h"
+
+#define RETRY_MS 50              /* of the node and of each request that waits; arbitrary */
+#define DEPTH_MAX (PATH_MAX / 2) /* ends a cycle among the parents that were seen last */
+
+/* NULL: cache/ itself, or a directory that the kernel has forgotten. */
+static const struct cached_inode *parent_of(const struct cached_inode *c)
+{
+	struct fs *fs = c->fs;
+	struct inode *parent;
+
+	if (c->parent == 0) {
+		const struct cached_file *f = cached_file_find(fs, c->dir);
+
+		return f != NULL ? f->current : NULL;
+	}
+	parent = ids_find(&fs->inodes, c->parent);
+	if (parent == NULL || parent == &fs->cache || parent->ops != &cached_dir_ops) {
+		return NULL;
+	}
+	return cached_inode_of(parent);
+}
+
+/* The worst mark on the path to `c`, which may be NULL. */
+static enum cached_naming naming_of_path(const struct cached_inode *c)
+{
+	enum cached_naming worst = CACHED_NAME_CONFIRMED;
+
+	for (size_t depth = 0; c != NULL && depth < DEPTH_MAX; depth++) {
+		worst = MAX(worst, c->naming);
+		c = parent_of(c);
+	}
+	return worst;
+}
+
+enum cached_naming cached_naming_of_path(struct fs *fs, struct inode *inode)
+{
+	return naming_of_path(inode == &fs->cache ? NULL : cached_inode_of(inode));
+}
+
+bool cached_is_misnamed(const struct cached_op *op, struct cached_inode *c)
+{
+	const bool moves = !cached_is_called(c, op->dir, op->name) ||
+			   (c->parent != 0 && op->parent != NULL && c->parent != op->parent->id);
+
+	if (moves && naming_of_path(c) != CACHED_NAME_CONFIRMED) {
+		c->naming = CACHED_NAME_WRONG;
+	}
+	return c->naming == CACHED_NAME_WRONG;
+}
+
+/* --- requests ------------------------------------------------------------------------------- */
+
+static bool has_waited_too_long(const struct cached_op *op)
+{
+	const uint64_t limit_ms =
+		op->locks_dir ? CORE_NAME_TIMEO_MS : core_timeo_ms(op->fs->o.core);
+
+	return op->late || (op->since_ms != 0 && op->since_ms + limit_ms <= uv_now(op->fs->loop));
+}
+
+static enum status check(struct cached_op *op, enum cached_naming naming)
+{
+	switch (naming) {
+	case CACHED_NAME_CONFIRMED:
+		return ST_OK;
+	case CACHED_NAME_WRONG:
+		return ST_STALE;
+	case CACHED_NAME_UNCONFIRMED:
+		break;
+	}
+	if (has_waited_too_long(op)) {
+		return ST_TIMEOUT;
+	}
+	op->sleeps_ms = RETRY_MS;
+	return ST_WAITING;
+}
+
+enum status cached_check_path(struct cached_op *op, struct inode *inode)
+{
+	return check(op, cached_naming_of_path(op->fs, inode));
+}
+
+enum status cached_check_parents(struct cached_op *op, const struct cached_inode *c)
+{
+	return check(op, naming_of_path(parent_of(c)));
+}
+
+/* --- catching up ---------------------------------------------------------------------------- */
+
+static void resolve(struct cached_inode *c)
+{
+	struct core_cache_info now = {.file = 0};
+
+	/* Whatever the status is, `now` has what memory knows of the name. */
+	(void)core_cache_find(
+		c->fs->o.core, c->dir, (struct core_name){c->name, c->name_len}, &now);
+	c->naming = now.file == c->of->file ? CACHED_NAME_CONFIRMED : CACHED_NAME_WRONG;
+	save_object(c->fs, c->inode.id, 0, 0);
+}
+
+static void resolve_all(struct fs *fs)
+{
+	struct cached_inode *c;
+
+	for (struct cached_file *f = fs->cached_state->files; f != NULL; f = f->hh.next) {
+		DL_FOREACH (f->inodes, c) {
+			if (c->type != S_IFREG && c->naming == CACHED_NAME_UNCONFIRMED) {
+				resolve(c);
+			}
+		}
+	}
+}
+
+static void on_retry(struct due *due)
+{
+	struct fs *fs = CONTAINER_OF(due, struct cached_confirmation, retry)->fs;
+
+	fs->o.begin(fs->o.ctx);
+	cached_confirm_names(fs);
+}
+
+/* core_queue_fn */
+static void on_caught_up(void *arg, enum status st, uint64_t result)
+{
+	struct cached_confirmation *k = arg;
+
+	k->op = NULL;
+	if (st == ST_OK && !k->has_newer_marks) {
+		resolve_all(k->fs);
+	} else {
+		due_set(&k->fs->dues, &k->retry, RETRY_MS, on_retry);
+	}
+}
+
+void cached_confirm_names(struct fs *fs)
+{
+	struct cached_confirmation *k = &fs->cached_state->confirmation;
+
+	k->fs = fs;
+	k->has_newer_marks = k->op != NULL;
+	if (k->op == NULL && !fs->closing) {
+		due_clear(&fs->dues, &k->retry);
+		k->op = core_queue_catch_up(fs->o.core, on_caught_up, k);
+	}
+}
+
+void cached_mark_unconfirmed(const struct cached_op *op, struct cached_inode *c)
+{
+	c->naming = CACHED_NAME_UNCONFIRMED;
+	c->parent = op->parent->id;
+	if (c->type != S_IFREG) {
+		cached_confirm_names(op->fs);
+	}
+}
+
+void cached_naming_shutdown(struct fs *fs)
+{
+	struct cached_confirmation *k = &fs->cached_state->confirmation;
+
+	due_clear(&fs->dues, &k->retry);
+	if (k->op != NULL) {
+		core_queue_forget(fs->o.core, TAKE(k->op));
+	}
+}

@@ -1,0 +1,160 @@
+#!/usr/bin/env bash
+# replaced_names.sh - a node that is cut off, or has just started, never acts on a link or directory that was replaced meanwhile.
+# shellcheck disable=SC2016 # the inner shells expand their variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/net.sh
+. "$SOURCE/tests/lib/net.sh"
+
+net_cluster_up --ttl $((2 + SLOW / 3))s --timeo $((60 * SLOW))s
+
+ctl_on_3() { "$BUILD/coordctl" --socket "$cluster/node3/http.sock" "$@"; }
+
+post_on_3() { curl -s -m $((30 * SLOW)) --unix-socket "$cluster/node3/http.sock" -d "$2" "http://localhost$1"; } # PATH BODY
+
+has_no_lease() { [ "$(raft 3 .lease_ms)" = 0 ]; }
+
+# make_tree NAME: sets `here` to the directory on node 3, which has seen all of it, and `there` to that on node 1.
+make_tree() {
+	join_again 3
+	wait_until 30 serves 3
+	here=$(mnt 3)/cache/$1 there=$(mnt 1)/cache/$1
+	mkdir -p "$there"/{live,next}/sub
+	echo old | tee "$there"/{v1,live/{v,sub/v,removed,moved}} "$work/outside1" >/dev/null
+	echo new | tee "$there"/{v2,next/{v,sub/v,removed,moved,added}} "$work/outside2" >/dev/null
+	ln -s v1 "$there/link"
+	ln -s live "$there/dirlink"
+	ln -s "$work/outside1" "$there/outlink"
+	find "$there" -type f -exec sync {} +
+	ls -lR "$here" >/dev/null
+}
+
+replace_names() {
+	ln -s -f -T v2 "$there/link"
+	ln -s -f -T "$work/outside2" "$there/outlink"
+	mv "$there/live" "$there/former"
+	mv "$there/next" "$there/live"
+}
+
+cut_node_3_off() {
+	cut_off 3
+	wait_until 20 has_no_lease
+	wait_until 20 has_no_session 1 3
+}
+
+declare -A wanted=()
+
+waits_or_has_ended() { is_gone "$1" || grep -q 'request_wait_answer\|fuse' "/proc/$1/wchan"; } # PID
+
+# ask WHO PATTERN COMMAND...: returns when the command waits for the mount, or has ended.
+ask() {
+	wanted[$1]=$2
+	(set +x && exec "${@:3}" >"$work/answer-$1" 2>&1) &
+	process[$1]=$!
+	wait_until 20 waits_or_has_ended $!
+}
+
+all_answers_are_right() {
+	local who
+
+	for who in "${!wanted[@]}"; do
+		wait "${process[$who]}" || true # its output tells
+		# shellcheck disable=SC2053 # a pattern
+		[[ $(<"$work/answer-$who") == ${wanted[$who]} ]] ||
+			fail "$who: wanted '${wanted[$who]}', got '$(<"$work/answer-$who")'"
+	done
+}
+
+reads_wait_for_the_new_names() {
+	make_tree reads
+	cut_node_3_off
+	replace_names
+	ask link new cat "$here/link"
+	ask outside new cat "$here/outlink"
+	ask directory new cat "$here/live/v"
+	ask below new cat "$here/live/sub/v"
+	ask both new cat "$here/dirlink/v"
+	ask target v2 readlink "$here/link"
+	ask entered '*Stale file handle' env -C "$here/live" cat v
+	expect_status 125 ctl_on_3 get reads/live/v
+	expect_equal timeout "$(post_on_3 /cache/read '{"key":"reads/live/v"}' | jq -r .error)" "the answer over HTTP"
+	ask added '@(new|*timed out)' cat "$here/live/added"
+	join_again 3
+	wait_until 30 test -e "$here/former/v" # the old directory is found under its new name meanwhile
+	all_answers_are_right
+	expect_equal "old old" "$(cat "$here"/former/{v,sub/v} | xargs)" "the values in the moved directory"
+}
+
+changes_leave_the_moved_directory_alone() {
+	make_tree changes
+	cut_node_3_off
+	replace_names
+	ask append '' dd if="$work/outside2" of="$here/live/v" oflag=append conv=notrunc,fsync status=none
+	ask mode '' chmod 700 "$here/live/sub"
+	ask remove '?(*timed out)' unlink "$here/live/removed"
+	join_again 3
+	all_answers_are_right
+	expect_equal "new new" "$(xargs <"$there/live/v")" "the value in the new directory"
+	expect_equal "old old" "$(cat "$there"/former/{v,removed} | xargs)" "the values in the moved directory"
+	expect_equal "755 700" "$(stat -c %a "$there"/{former,live}/sub | xargs)" "the modes"
+}
+
+stat_and_listings_show_what_the_node_knew_last() {
+	make_tree shown
+	cut_node_3_off
+	replace_names
+	within 5000 ls -l "$here" >"$work/listed"
+	grep ' link -> v1$' "$work/listed"
+	within 5000 ls -l "$here/live" "$here/dirlink/" >"$work/listed"
+	expect_failure grep added "$work/listed"
+	expect_equal "4 4" "$(within 5000 stat -L -c %s "$here/live/sub/v" "$here/link" | xargs)" "the sizes"
+	expect_equal 7 "$(post_on_3 /cache/list '{"key":"shown"}' | jq .total)" "the names over HTTP"
+}
+
+a_working_directory_that_kept_its_name_can_move_later() {
+	make_tree kept
+	cd "$here/live" || return
+	cut_node_3_off
+	stat "$here/live"
+	join_again 3
+	expect_equal old "$(cat v)" "the value after the node is back"
+	mv "$there/live" "$there/former"
+	wait_until 20 test -e "$here/former/v"
+	expect_equal old "$(cat v)" "the value after the move"
+}
+
+times_out() { # COMMAND...
+	expect_failure "$@" >"$work/said" 2>&1
+	grep 'timed out' "$work/said"
+}
+
+a_node_that_has_just_started_shows_nothing() {
+	local dir
+
+	make_tree started
+	echo job >"$(queue 1 started)"
+	[ -n "${COORDFS_ON_CLIENTS:-}" ] || ctl_on_3 backup "$work/backup" # the node then starts from a snapshot
+	net_stop_all 3
+	replace_names
+	cut_off 3
+	net_start 3
+	wait_until 20 test -e "$(mnt 3)/status/raft"
+	for dir in cache queues locks cache/started; do
+		times_out ls "$(mnt 3)/$dir"
+	done
+	times_out stat "$here/v1"
+	times_out cat "$here/link"
+	times_out cat "$here/live/v"
+	expect_equal timeout "$(post_on_3 /cache/list '{}' | jq -r .error)" "the listing over HTTP"
+	join_again 3
+	wait_until 30 serves 3
+	expect_equal "new new" "$(cat "$here"/{link,live/v} | xargs)" "the values"
+}
+
+run_cases \
+	reads_wait_for_the_new_names \
+	changes_leave_the_moved_directory_alone \
+	stat_and_listings_show_what_the_node_knew_last \
+	a_working_directory_that_kept_its_name_can_move_later \
+	a_node_that_has_just_started_shows_nothing
