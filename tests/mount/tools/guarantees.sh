@@ -107,16 +107,24 @@ reading_on_finishes_a_failed_job() {
 	wait_until 10 has_jobs ignored 2
 }
 
+# replace VALUE SCRIPT: follows the rule of the page, with the script as `generate`.
+replace() {
+	local rule
+
+	rule=$(sed -n 's/^- Replace a value with `\([^`]*\)`.*/\1/p' "$SOURCE/docs/guarantees.md")
+	[[ $rule = *generate* ]] || fail "the page has no such rule"
+	sh -c "generate() ($2); ${rule//NAME/$1}"
+}
+
 only_mv_hides_a_part_of_a_value() {
 	local generate='printf part; exit 1'
 
 	echo old >"$(value 1 list)"
-	expect_failure sh -c "($generate)"' >"$0.tmp" && mv "$0.tmp" "$0"' "$(value 1 list)"
+	expect_failure replace "$(value 1 list)" "$generate"
 	sync "$(value 1 list)"
 	expect_equal old "$(cat "$(value 2 list)")" "the value after a failure before the mv"
 	exec 8<"$(value 2 list)"
-	echo "the new one" >"$(value 1 list.tmp)"
-	mv "$(value 1 list.tmp)" "$(value 1 list)"
+	replace "$(value 1 list)" "echo the new one"
 	expect_equal old "$(cat <&8)" "what a reader from before the mv gets"
 	expect_equal "the new one" "$(cat "$(value 2 list)")" "what a later reader gets"
 
@@ -126,6 +134,27 @@ only_mv_hides_a_part_of_a_value() {
 	exec 9>&-
 	expect_failure sh -c "$generate" >"$(value 1 list)"
 	expect_equal part "$(cat "$(value 2 list)")" "what a failed writer leaves"
+}
+
+two_writers_that_follow_the_rule_publish_whole_values() {
+	in_new_dir
+	replace "$(value 1 both)" "echo slow 1; $WORK; echo slow 2" &
+	wait_until 10 test -e begun
+	replace "$(value 2 both)" "echo fast 1; echo fast 2"
+	expect_equal "fast 1 fast 2" "$(xargs <"$(value 1 both)")" "the value of the fast writer"
+	touch go
+	wait $!
+	expect_equal "slow 1 slow 2" "$(xargs <"$(value 2 both)")" "the value of the slow writer"
+	expect_equal 644 "$(stat -c %a "$(value 2 both)")" "the mode"
+}
+
+a_lock_on_a_value_does_not_survive_mv() {
+	echo old >"$(value 1 locked)"
+	exec 9<"$(value 1 locked)"
+	flock 9
+	expect_status 1 flock -n "$(value 2 locked)" true
+	replace "$(value 1 locked)" "echo new"
+	flock -n "$(value 2 locked)" true
 }
 
 an_ephemeral_value_stays_while_its_program_hangs() {
@@ -152,4 +181,5 @@ a_worker_ends_with_0_when_its_node_stops() {
 run_cases a_lock_on_a_directory_excludes_only_its_machine a_holder_that_ignores_the_signal_goes_on_beside_the_next \
 	a_process_without_the_descriptor_gets_no_signal an_unseen_program_gets_no_signal_and_loses_its_job \
 	a_file_that_is_moved_onto_a_queue_replaces_its_jobs half_a_line_from_behind_a_pipe_is_a_job reading_on_finishes_a_failed_job \
-	only_mv_hides_a_part_of_a_value an_ephemeral_value_stays_while_its_program_hangs a_worker_ends_with_0_when_its_node_stops
+	only_mv_hides_a_part_of_a_value two_writers_that_follow_the_rule_publish_whole_values a_lock_on_a_value_does_not_survive_mv \
+	an_ephemeral_value_stays_while_its_program_hangs a_worker_ends_with_0_when_its_node_stops
