@@ -141,6 +141,14 @@ expect_no_output() {
 	expect_equal "" "$output" "$1"
 }
 
+# Filters for expect_no_output. Each fails if it cannot read a file, and not if it finds no line.
+
+matching_lines() { grep "$@" || [ $? = 1 ]; } # ARGUMENT OF GREP...
+
+repeated_lines() { sort "$@" | uniq -d; } # [FILE...]
+
+lines_not_in() { matching_lines -v -x -F -f "$1" "${@:2}"; } # FILE [OTHER FILE...]: the lines of the others that FILE lacks
+
 # --- the cluster --------------------------------------------------------------------------------
 
 mc() {

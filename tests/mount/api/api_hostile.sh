@@ -42,7 +42,7 @@ fields_of_the_wrong_type_are_refused() {
 	done <"$work/wrong"
 	[ "$count" -gt 100 ]
 	curl "${requests[@]:1}" | jq -r .error | paste - "$work/wrong" >"$work/refusals"
-	expect_equal "" "$(grep -v ^bad_field "$work/refusals")" "requests that were not refused"
+	expect_no_output "requests that were not refused" matching_lines -v ^bad_field "$work/refusals"
 }
 
 pages_of_others_may_not_ask() {

@@ -184,7 +184,7 @@ http_forbids_what_files_forbid() {
 every_path_is_among_them() {
 	api 1 /openapi.json | head -n -1 | jq -r '.paths | keys[]' | sort >"$work/documented"
 	sed 's/?.*//' "$work/paths" | sort -u | comm -13 - "$work/documented" >"$work/forgotten"
-	expect_equal "" "$(grep -vx -e / -e /docs -e /openapi.json "$work/forgotten")" "paths without a row"
+	expect_no_output "paths without a row" matching_lines -vx -e / -e /docs -e /openapi.json "$work/forgotten"
 }
 
 the_names_in_a_private_directory_are_in_no_report() {

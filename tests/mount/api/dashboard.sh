@@ -93,7 +93,7 @@ four_hundred_dead_letters_are_paged_searched_and_retried() {
 	ctl queue push --unique weekly mails 'next newsletter'
 	post /queue/nack "$(post /queue/pop '{"queue_name":"mails","timeout":60}' | jq '{queue_name: "mails", id, delay: 3600}')"
 	shows letters
-	expect_equal "" "$(cat "$(queue 1 mails@peek)" "$(queue 1 mails@dead@peek)")" "what the purges have left"
+	expect_no_output "what the purges have left" cat "$(queue 1 mails@peek)" "$(queue 1 mails@dead@peek)"
 	rm "$(queue 1 mails)"
 }
 

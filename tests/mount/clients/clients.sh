@@ -89,7 +89,7 @@ a_client_has_no_data_and_listens_nowhere() {
 	grep -r -q -D skip -F "a message that stays" "$cluster"/node?
 	expect_failure grep -r -D skip -F -e "a message that stays" -e "$(cat "$cluster/secret")" "$cluster/nodec1"
 	expect_failure grep -r -D skip -F -e "$(cut -c 5- "$cluster/client-token")" "$cluster"/node?
-	expect_equal "" "$(nsenter -t "$(node_pid c1)" -n ss -H -l -t -u)" "sockets that listen"
+	expect_no_output "sockets that listen" nsenter -t "$(node_pid c1)" -n ss -H -l -t -u
 	rm "$(queue c1 stays)"
 }
 

@@ -156,7 +156,7 @@ tar_and_rm_touch_only_what_the_token_allows() {
 	grep -a -q "made by a worker" "$work/all.tar"
 	expect_failure rm -rf "$worker"/* 2>"$work/rm.log"
 	expect_equal "$before" "$(tree)" "the tree"
-	expect_equal "" "$(ls "$server/cache/ci")" "what the worker may remove"
+	expect_no_output "what the worker may remove" ls "$server/cache/ci"
 	expect_status 1 flock -n "$(lock 2 deploy)" true
 	wait_until 5 saw reader ".event == \"directory.removed\" and .key == \"ci/dir\" and .token_name == \"ci\" and .host == \"$(hostname)\""
 	stop_client c1

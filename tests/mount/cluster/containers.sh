@@ -262,7 +262,7 @@ clients_are() { [ "$(inside 2 cat /mnt/coord/status/clients | jq .total)" = "$1"
 clients_are_scaled_up_and_down() {
 	local client
 
-	expect_equal "" "$(clients)" "clients at first"
+	expect_no_output "clients at first" clients
 	compose up -d --no-recreate --scale client=2
 	for client in $(clients); do
 		wait_until 60 is_healthy "$client"
@@ -422,9 +422,9 @@ the_commands_for_podman_work_as_printed() {
 
 nothing_is_left_of_them() {
 	compose down -v
-	expect_equal "" "$(docker ps -aq)" "containers"
-	expect_equal "" "$(docker volume ls -q)" "volumes"
-	expect_equal "" "$(docker network ls -q --filter type=custom)" "networks"
+	expect_no_output "containers" docker ps -aq
+	expect_no_output "volumes" docker volume ls -q
+	expect_no_output "networks" docker network ls -q --filter type=custom
 	engine_down
 	expect_failure grep -l -s -z -F "$work/" /proc/[0-9]*/cmdline
 }

@@ -235,10 +235,11 @@ programs_under_load_go_on() {
 	if [ "$total" -lt "$counted" ] || [ "$total" -gt $((counted + $(grep -c counts_ "$work/stop.unsure"))) ]; then
 		fail "$counted were counted under a lock, and the counter has $total"
 	fi
-	expect_equal "" "$(comm -23 <(sort "$work/stop.rows") <(rows))" "rows that are lost"
+	rows >"$work/rows.found"
+	expect_no_output "rows that are lost" lines_not_in "$work/rows.found" "$work/stop.rows"
 	wait_until 20 all_are_taken
-	expect_equal "" "$(comm -13 <(pushed) <(sort -u "$work/taken"))" "messages that nobody pushed"
-	expect_equal "" "$(sort "$work/taken" | uniq -d)" "messages that were given twice"
+	expect_no_output "messages that nobody pushed" lines_not_in <(pushed) "$work/taken"
+	expect_no_output "messages that were given twice" repeated_lines "$work/taken"
 	# Without dead letters, coordctl prints nothing and exits with 1.
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" --json queue dead jobs >"$work/dead" || [ $? = 1 ]
 	jq -e -s 'all(.[].messages[]; .reason | endswith("has lost a write to cache/"))' "$work/dead"

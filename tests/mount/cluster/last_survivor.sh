@@ -16,7 +16,7 @@ a_directory_that_is_in_use_or_of_no_node_is_refused() {
 	grep "its coordd runs: stop it first" "$work/said"
 	expect_status 125 ctl backup --dir "$work" backup 2>"$work/said"
 	grep "not the directory of a node" "$work/said"
-	expect_equal "" "$(ls -A)" "files that are left"
+	expect_no_output "files that are left" ls -A
 }
 
 a_backup_goes_through_a_pipe() {

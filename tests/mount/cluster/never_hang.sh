@@ -197,7 +197,7 @@ a_reader_survives_the_loss_of_the_majority() {
 	wait_until 20 reads_on "$lines"
 	mc start 3
 	kill "$reader"
-	expect_equal "" "$(cat "$work/read.error")" "errors"
+	expect_no_output "errors" cat "$work/read.error"
 	rm "$(queue 1 many)"
 }
 

@@ -223,14 +223,16 @@ under_load() {
 	note "longest call: $worst ms"
 	expect_equal "$(cat "$work/stop.counted."* | wc -c)" "$(cat "$(mnt 2)/cache/counter")" "count under a lock"
 	wait_until 20 has_lines "$work/taken" "$(wc -l <"$work/stop.pushed")"
-	expect_equal "" "$(sort "$work/taken" "$work/stop.pushed" | uniq -c | awk '$1 != 2')" "messages lost or doubled"
+	sort "$work/taken" "$work/stop.pushed" | uniq -c >"$work/counts"
+	expect_no_output "messages lost or doubled" matching_lines -v '^ *2 ' "$work/counts"
 	is_gone "${process[long]}" && fail "the holder was signalled"
 	drop long
 	for i in "$@"; do
 		wait_until 5 has "waits$i"
 		drop "waits$i"
 	done
-	expect_equal "" "$(comm -23 <(sort "$work/stop.rows") <(rows))" "rows that are lost"
+	rows >"$work/rows.found"
+	expect_no_output "rows that are lost" lines_not_in "$work/rows.found" "$work/stop.rows"
 }
 
 restart_in_turn() {

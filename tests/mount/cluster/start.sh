@@ -285,7 +285,7 @@ a_restore_that_finds_no_room_leaves_nothing() {
 		expect_status 125 "$BUILD/coordctl" restore "$work/backup" --dir "$work/disk/node" \
 			--listen "127.0.0.1:$port" 2>"$work/said"
 		said "No space left on device"
-		expect_equal "" "$(ls -A "$work/disk/node")" "what is left"
+		expect_no_output "what is left" ls -A "$work/disk"
 		mount -o remount,size=80m "$work/disk"
 		"$BUILD/coordctl" restore "$work/backup" --dir "$work/disk/node" --listen "127.0.0.1:$port"
 		umount "$work/disk"

@@ -44,7 +44,8 @@ a_dead_letter_has_the_whole_error_and_its_time() {
 	grep '^failed: .*[0-9]:[0-9]' "$work/shown"
 	expect_equal "$TRACE" "$(sed '1,/^output:$/d; s/^    //' "$work/shown")" "what is shown"
 	ctl queue requeue jobs "$id"
-	expect_equal "" "$(field output)$(field failed_at)" "what a requeue leaves"
+	expect_no_output "the output after a requeue" field output
+	expect_no_output "the time of failure after a requeue" field failed_at
 	ctl queue purge jobs
 }
 
@@ -118,7 +119,7 @@ a_periodic_job_shows_the_output_of_its_last_run() {
 	expect_failure grep customer "$(mnt 1)/cache/once-per-day/bill"
 	expect_equal 600 "$(stat -c %a "$(mnt 1)/cache/once-per-day/bill@output")" "the mode"
 	daily_fails bill false
-	expect_equal "" "$(run_field bill output)" "the output of a silent run"
+	expect_no_output "the output of a silent run" run_field bill output
 	[ "$(id -u)" = 0 ] || return 0
 	chown nobody "$(mnt 1)/cache/once-per-day/bill@output"
 	daily_fails bill 'echo second >&2; false'

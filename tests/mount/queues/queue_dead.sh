@@ -57,7 +57,7 @@ who_had_the_name_before_reads_and_writes_nothing() {
 	fail_once 1 taken
 	touch "$work/go"
 	wait $! || true # its status is that of its last command
-	expect_equal "" "$(cat "$work/got")" "what somebody else has seen"
+	expect_no_output "what somebody else has seen" cat "$work/got"
 	expect_no_output "what somebody else has written" cat "$(queue 1 taken@drain)"
 	expect_equal secret "$(cat "$(queue 1 taken@dead)")" "dead letters"
 }

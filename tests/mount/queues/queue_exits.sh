@@ -118,7 +118,7 @@ a_node_in_a_network_namespace_loses_no_job() {
 	need_statuses
 	mc down
 	unshare --net sh -c 'ip link set lo up && "$@"' sh "$SOURCE/mount-cluster.sh" up --dir "$cluster"
-	expect_equal "" "$(problem)" "the problem"
+	expect_no_output "the problem" problem
 	COUNT=5 keeps_failed_jobs namespace dash -c "$LOOP"
 }
 

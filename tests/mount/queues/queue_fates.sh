@@ -329,7 +329,7 @@ a_push_says_that_its_key_is_taken() {
 	in_new_dir
 	ctl queue push --unique k taken one
 	ctl --json queue push --unique k taken two | jq -e .duplicate
-	expect_equal "" "$(coordctl queue push --unique k taken two 2>&1)" "what a script gets"
+	expect_no_output "what a script gets" sh -c 'coordctl queue push --unique k taken two 2>&1'
 	script -qec 'coordctl queue push --unique k taken two' /dev/null </dev/null | grep 'nothing was added'
 }
 

@@ -70,9 +70,11 @@ jobs_keep_their_times_and_keys() {
 	ctl queue wait -w $((60 * SLOW)) timed
 	touch finished
 	wait
-	expect_equal "" "$(cut -d ' ' -f 1,2 begun | sort -u | comm -13 - <(sort pushed))" "lost jobs"
-	expect_equal "" "$(awk '$3 / 1000 < $1' begun)" "early jobs"
-	expect_equal "" "$(cat twice)" "keys that were there twice"
+	cut -d ' ' -f 1,2 begun >begun.jobs
+	expect_no_output "lost jobs" lines_not_in begun.jobs pushed
+	# shellcheck disable=SC2016 # awk expands it
+	expect_no_output "early jobs" awk '$3 / 1000 < $1' begun
+	expect_no_output "keys that were there twice" cat twice
 	note "$(wc -l <pushed) delayed jobs, $(wc -l <looks) looks at the keys"
 }
 

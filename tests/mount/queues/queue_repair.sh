@@ -194,7 +194,8 @@ files_that_are_put_back_destroy_nothing() {
 	start_alone "$dir"
 	wait_until "$PATIENCE" has_problem "$dir.mnt" '.problem == "messages_lost"'
 	push_lines "$dir.mnt/queues/jobs" $((count + 1)) $((2 * count))
-	expect_equal "" "$(basename -a "$dir.files"/* "$dir/backlog"/* | sort | uniq -d)" "names that are used again"
+	basename -a "$dir.files"/* "$dir/backlog"/* >"$work/names"
+	expect_no_output "names that are used again" repeated_lines "$work/names"
 	cp "$dir.files"/* "$dir/backlog"
 	has_lines "$dir.mnt/queues/jobs@peek" $((2 * count))
 	end_alone

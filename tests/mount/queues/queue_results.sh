@@ -107,7 +107,7 @@ a_job_comes_again_if_its_result_is_lost_with_a_killed_coordd() {
 	kill -KILL "$pid"
 	wait_until 5 is_gone "$pid"
 	wait_until 30 mc start 3
-	expect_equal "" "$(cat "$(value 1 killed)")" "the result"
+	expect_no_output "the result" cat "$(value 1 killed)"
 	finish_job
 	expect_equal 1 "$(timeout $((20 * SLOW)) head -n1 "$(queue 1 killed)")" "the job that has come again"
 }

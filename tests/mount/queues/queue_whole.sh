@@ -27,7 +27,7 @@ what_the_kernel_would_copy_is_moved_whole() {
 	expect_equal "1 2 3 4 5 " "$(rest 2 to)" "after cp of a view"
 	cp "$from@drain" "$to"
 	expect_equal "1 2 3 4 5 " "$(rest 2 to)" "after cp"
-	expect_equal "" "$(rest 2 from)" "what is left"
+	expect_no_output "what is left" rest 2 from
 	seq 5 >"$from"
 	python3 - "$from" "$to" <<-'PYTHON'
 		import errno, os, shutil, sys
@@ -343,7 +343,7 @@ lines_that_are_looked_at_stay_whole() {
 				echo "$line"
 				[ "$line" != "line 00010" ] || head -n 2000 "$2" >/dev/null
 			done <"$1"' -- "$(queue 2 looked@peek)" "$(queue 1 looked@drain)" >"$work/got"
-		expect_equal "" "$(grep -v -E '^line [0-9]{5}$' "$work/got")" "$shell: lines that are none"
+		expect_no_output "$shell: lines that are none" matching_lines -v -E '^line [0-9]{5}$' "$work/got"
 		sort -c -u "$work/got"
 		expect_equal "line 04000" "$(tail -n 1 "$work/got")" "$shell: the last one"
 		expect_equal 2000 "$(rest 1 looked | wc -w | awk '{ print $1 / 2 }')" "$shell: what is left"

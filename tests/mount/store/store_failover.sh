@@ -174,7 +174,8 @@ the_users_in_the_manual_have_all_rights_that_are_needed() {
 	redis 1 client list | grep user=coord
 	redis-cli -p "$sentinel" client list | grep user=coord
 	stop_node
-	expect_equal "" "$(redis 1 acl log)$(redis-cli -p "$sentinel" acl log)" "refused commands"
+	expect_no_output "commands that the server has refused" redis 1 acl log
+	expect_no_output "commands that the sentinel has refused" redis-cli -p "$sentinel" acl log
 }
 
 # The server trusts only the certificate "node".

@@ -144,7 +144,7 @@ install_sh_refuses_and_changes_nothing() {
 	cp -al "$work/root1$UNPACKED" "$work/root1/srv/damaged"
 	rm "$work/root1/srv/damaged"/lib/coordfs/*/libc.so.6
 	refused "the archive is damaged" on 1 /srv/damaged/install.sh
-	expect_equal "" "$(installed_files 2)" "files"
+	expect_no_output "files" installed_files 2
 	test ! -e "$work/root1/usr/local"
 }
 
@@ -267,7 +267,7 @@ removing_it_leaves_settings_and_data() {
 		refused "coordfs is running" on "$i" /usr/local/lib/coordfs/install.sh --remove
 		umount_on "$i"
 		on "$i" /usr/local/lib/coordfs/install.sh --remove
-		expect_equal "" "$(installed_files "$i")" "files"
+		expect_no_output "files" installed_files "$i"
 		on "$i" test -s /etc/coordfs/secret
 		on "$i" test -s /var/lib/coordfs/identity
 	done

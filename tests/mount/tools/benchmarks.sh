@@ -117,7 +117,7 @@ clients_of_redis_leave_what_they_should() {
 	expect_equal 0 "$(redis dbsize)" "locks that are left"
 	measure queue_2p2c_rate "$BUILD/bench/bench-queue-redis" -p 2 -c 2 "$servers_port"
 	[ "$(redis xlen bench)" -gt 0 ]
-	expect_equal "" "$(redis xreadgroup group workers late streams bench '>')" "messages that nobody has taken"
+	expect_no_output "messages that nobody has taken" redis xreadgroup group workers late streams bench '>'
 	measure value_mix_2c_rate "$BUILD/bench/bench-values-redis" -c 2 "$servers_port"
 	expect_equal 1024 "$(redis strlen value-999)" "bytes of the last value"
 }

@@ -499,7 +499,7 @@ messages_are_what_came_in() {
 	ctl 1 queue push --whole bytes </dev/null
 	printf '\n' | ctl 1 queue push bytes
 	expect_equal "61ff0a6200" "$(ctl 1 queue pop --whole bytes | xxd -p)" "the bytes"
-	expect_equal "" "$(ctl 1 queue pop --whole bytes)" "the empty message"
+	expect_no_output "the empty message" ctl 1 queue pop --whole bytes
 	expect_equal "0a" "$(ctl 1 queue pop bytes | xxd -p)" "the empty line"
 	expect_status 125 ctl 1 queue push bytes <"$work"
 	expect_status 125 ctl 1 queue push bytes </dev/zero

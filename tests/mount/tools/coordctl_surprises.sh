@@ -80,7 +80,7 @@ a_push_that_is_sent_again_says_so() {
 	done
 	coordctl --url "$(url 1)" queue push once <lines 2>said
 	coordctl queue push once <lines 2>>said
-	expect_equal "" "$(cat said)" "the warnings"
+	expect_no_output "the warnings" cat said
 }
 
 a_requeue_says_how_far_it_came() {

@@ -97,7 +97,7 @@ the_demo_tells_its_story_and_mends_what_it_broke() {
 	mc kill 2 # the demo starts it, and kills it again
 	begin=$(now_ms)
 	"$SOURCE/mount-cluster.sh" demo --dir "$cluster" 2>"$work/said"
-	expect_equal "" "$(cat "$work/said")" "errors"
+	expect_no_output "errors" cat "$work/said"
 	note "the demo took $(($(now_ms) - begin)) ms"
 	[ $(($(now_ms) - begin)) -le $((12000 * SLOW)) ] || fail "the demo took $(($(now_ms) - begin)) ms"
 	all_take_locks

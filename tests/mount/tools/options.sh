@@ -78,7 +78,7 @@ a_message_that_looks_like_an_option_gets_a_warning() {
 	coordctl queue push late -5 - a-b 2>"$work/said"
 	coordctl queue push late -- -x --at 2>>"$work/said"
 	coordctl queue push -- late -y 2>>"$work/said"
-	expect_equal "" "$(cat "$work/said")" "warnings"
+	expect_no_output "warnings" cat "$work/said"
 	expect_equal "-h --json --priority=5 -5 - a-b -x --at -y" "$(messages late)" "the messages"
 }
 

@@ -44,7 +44,7 @@ it_installs_on_a_clean_system() {
 	grep "coordfs is installed from the archive" "$work/refused"
 	rm -r "$root/usr/local/lib/coordfs"
 	install_package "$work"/coordfs_*.deb
-	expect_equal "" "$(in_root sh -c 'command -v gcc || true')" "a compiler"
+	expect_no_output "a compiler" in_root sh -c '! command -v gcc'
 	in_root coordd --version
 	test -e "$root/lib/systemd/system/coordd.service"
 	test -e "$root/lib/systemd/system/coordd@.service"
@@ -80,7 +80,7 @@ three_commands_make_a_cluster_of_three() {
 	on 2 sh -c "echo job >/mnt/coord/queues/jobs"
 	wait_until 10 on 3 test -e /mnt/coord/queues/jobs
 	expect_equal job "$(on 3 head -n1 /mnt/coord/queues/jobs)" "message"
-	expect_equal "" "$(on 1 cat /etc/coordfs/options || true)" "options that somebody must remove"
+	expect_no_output "options that somebody must remove" on 1 sh -c '[ ! -e /etc/coordfs/options ] || cat /etc/coordfs/options'
 }
 
 the_commands_can_be_repeated() {
@@ -149,7 +149,7 @@ a_learner_joins_and_leaves() {
 	on 4 coordctl leave
 	wait_until 10 members '.nodes | length == 3'
 	expect_failure on 4 mountpoint -q /mnt/coord
-	expect_equal "" "$(on 4 find /etc/coordfs /var/lib/coordfs -type f ! -name coordd.log)" "files that are left"
+	expect_no_output "files that are left" on 4 find /etc/coordfs /var/lib/coordfs -type f ! -name coordd.log
 }
 
 # As "Replace a dead node" in docs/operations/members.md says.
@@ -256,7 +256,7 @@ purging_it_leaves_nothing_but_data() {
 	in_root apt-get purge -y coordfs >"$work/purged"
 	grep "the data of this node stays in /var/lib/coordfs" "$work/purged"
 	test -d "$root/var/lib/coordfs"
-	expect_equal "" "$(find "$root" -xdev \( -path '*/etc/coordfs' -o -path '*/mnt/coord' -o -name coordd \) -print)" "what is left"
+	expect_no_output "what is left" find "$root" -xdev \( -path '*/etc/coordfs' -o -path '*/mnt/coord' -o -name coordd \) -print
 }
 
 run_cases \

@@ -79,7 +79,7 @@ the_unit_is_as_systemd_wants_it() {
 	sed "s|^ExecStart=[^ ]*|ExecStart=$COORDFS_COORDD|; s|^ExecReload=[^ ]*|ExecReload=$BUILD/coordctl|" \
 		"$BUILD/etc/coordd.service" >"$work/coordd.service"
 	systemd-analyze verify --man=no "$work/coordd.service" >"$work/said" 2>&1
-	expect_equal "" "$(grep coordd.service "$work/said" || true)" "what systemd says"
+	expect_no_output "what systemd says" matching_lines coordd.service "$work/said"
 }
 
 # on_own_machine SCRIPT ARGUMENT...: runs a script of service/, which starts a systemd of its own.
@@ -150,7 +150,7 @@ the_journal_gets_priorities() {
 		--peers "1=127.0.0.1:$((port + 1)),2=127.0.0.1:$((port + 2))" --http off 2>>"$log" &
 	wait_until 20 grep -q "^<4>.* WARN peer.not_reached id=2 .*reason=\"connection refused\" next=\"start coordd there, " "$log"
 	grep -q '^<6>.* INFO node.start ' "$log"
-	expect_equal "" "$(grep -v '^<[3-7]>20' "$log" || true)" "lines without a priority"
+	expect_no_output "lines without a priority" matching_lines -v '^<[3-7]>20' "$log"
 	kill $!
 	wait $!
 	expect_status 1 env JOURNAL_STREAM="$stream" "$COORDFS_COORDD" --dir "$work/logs" \
