@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # leader_kill.sh - the leader is killed repeatedly under load: no lock is granted twice or lost, and the cluster
-# grants locks again soon.
+# grants locks again soon. The test runs first without delegation, and then with it.
 #
 #   COORDFS_KILLS  number of kills (default 5)
 #
@@ -11,25 +11,20 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/timing.sh
+. "$(dirname "$0")/../../lib/timing.sh"
 
 KILLS=${COORDFS_KILLS:-5}
 BACK_LIMIT_MS=1500 # the documented limit; a busy machine gets SLOW times as much
 # Delegated locks would be granted without a leader. Without delegation, every grant needs the log.
 cluster_up 3 --ttl 2s --delegation off
 
-# Prints CLOCK_BOOTTIME. /proc/uptime is in hundredths of a second, rounded down, so add one.
-boot_ms() { awk '{ printf "%d\n", $1 * 1000 + 10 }' /proc/uptime; }
-
-start_workers() {
-	local i
-	mkdir -p "$work/state"
-	for i in 1 2 3; do
-		"$TOOLS/mount_contend" "$(lock "$i" shared)" "$work/state" "$work/shared$i" 2000 >"$work/said$i" 2>&1 &
-		process[shared$i]=$!
-		mkdir -p "$work/own$i.state"
-		"$TOOLS/mount_contend" "$(lock "$i" "own$i")" "$work/own$i.state" "$work/own$i" 2000 >"$work/saidown$i" 2>&1 &
-		process[own$i]=$!
-	done
+# worker WHO NODE LOCK: starts a worker. Its grants go to the file WHO of the present directory.
+worker() {
+	mkdir -p "$3.state"
+	: >"$1"
+	"$TOOLS/mount_contend" "$(lock "$2" "$3")" "$3.state" "$1" 2000 >"said.$1" 2>&1 &
+	process[$1]=$!
 }
 
 # first_after MS FILE...: prints the time of the first grant that was requested after MS.
@@ -45,55 +40,116 @@ leader_is_known() { [ "$(leader "$1" 2>/dev/null || echo 0)" -gt 0 ] 2>/dev/null
 
 stop_workers() {
 	local who
-	for who in shared1 shared2 shared3 own1 own2 own3; do
-		kill -INT "${process[$who]}"
+	kill -INT "${process[@]}"
+	for who in "${!process[@]}"; do
+		wait "${process[$who]}" || fail "$who: $(cat said.*)"
 	done
-	for who in shared1 shared2 shared3 own1 own2 own3; do
-		wait "${process[$who]}" || fail "$who: $(cat "$work"/said*)"
-	done
+	process=()
 }
 
-no_double_grant_and_no_lost_lock_whoever_is_killed() {
-	local i dead pid since own others back=()
-	start_workers
-	wait_until 10 granted_since 0 "$work/shared1"
-	for ((i = 1; i <= KILLS; i++)); do
+kill_node() { # NODE
+	local pid
+	pid=$(node_pid "$1")
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+}
+
+# every_grant_counts LOCK: the counter must match the number of grants that the workers LOCK1 to LOCK3 report, and no token may
+# come twice. The workers themselves check that tokens grow.
+every_grant_counts() {
+	local sum counted
+	sum=$(awk '$1 == "grants" { sum += $2 } END { print sum }' "said.$1"[123])
+	counted=$(cut -d ' ' -f 1 "$1.state/counter")
+	expect_equal "$sum" "$counted" "critical sections"
+	cut -d ' ' -f 3 "$1"[123] >tokens
+	expect_no_output "tokens granted twice" repeated_lines tokens
+}
+
+kill_leaders() { # HOW MANY
+	local i dead since own others back=()
+	cd "$(mktemp -d "$work/case.XXXXXX")"
+	for i in 1 2 3; do
+		worker "shared$i" "$i" shared
+		worker "own$i" "$i" "own$i"
+	done
+	wait_until 10 granted_since 0 shared1
+	for ((i = 1; i <= $1; i++)); do
 		wait_until 10 leader_is_known 1
 		dead=$(leader 1)
 		others=()
 		for own in 1 2 3; do
-			[ "$own" = "$dead" ] || others+=("$work/own$own")
+			[ "$own" = "$dead" ] || others+=("own$own")
 		done
-		pid=$(node_pid "$dead")
-		kill -KILL "$pid"
-		wait_until 5 is_gone "$pid"
+		kill_node "$dead"
 		since=$(boot_ms)
 		wait_until 10 granted_since "$since" "${others[@]}"
 		back+=($(($(first_after "$since" "${others[@]}") - since)))
-		wait_until 15 granted_since "$since" "$work"/shared*
+		wait_until 15 granted_since "$since" shared[123]
 		mc start "$dead"
 		since=$(boot_ms)
 		for own in 1 2 3; do
-			wait_until 15 granted_since "$since" "$work/shared$own"
-			wait_until 15 granted_since "$since" "$work/own$own"
+			wait_until 15 granted_since "$since" "shared$own"
+			wait_until 15 granted_since "$since" "own$own"
 		done
 	done
 	stop_workers
 	note "service is back after ${back[*]} ms"
-	every_grant_counts
+	every_grant_counts shared
 	for i in "${back[@]}"; do
 		[ "$i" -le $((BACK_LIMIT_MS * SLOW)) ] || fail "back only after $i ms"
 	done
 }
 
-# The counter must match the number of grants that the workers report, and no token may come twice. The workers
-# themselves check that tokens grow.
-every_grant_counts() {
-	local sum counted
-	sum=$(cat "$work"/said[123] | awk '$1 == "grants" { sum += $2 } END { print sum }')
-	counted=$(cut -d ' ' -f 1 "$work/state/counter")
-	expect_equal "$sum" "$counted" "critical sections"
-	expect_equal "" "$(cut -d ' ' -f 3 "$work"/shared[123] | sort -n | uniq -d)" "tokens granted twice"
+no_double_grant_and_no_lost_lock_whoever_is_killed() { kill_leaders "$KILLS"; }
+
+with_delegation() {
+	mc down
+	mc up -- --ttl 2s --delegation on
 }
 
-run_cases no_double_grant_and_no_lost_lock_whoever_is_killed
+# Here a node takes the contended lock directly from the node of the last holder.
+nor_with_delegation() {
+	with_delegation
+	kill_leaders $(((KILLS + 1) / 2))
+}
+
+# The grants of one delegation count up in the low 20 bits of the token.
+grants_by_itself() { awk 'token && $3 == token + 1 { found = 1 } { token = $3 } END { exit !found }' "$1"; } # WORKER
+
+# kill_beside_delegation DELEGATE DEAD: a new lock is delegated to one node. The others ask for it as soon as a node is dead. The
+# arguments count from the leader, which is 0.
+kill_beside_delegation() {
+	local name=delegated$1$2- first delegate dead i since
+	wait_until 10 leader_is_known 1
+	first=$(leader 1)
+	delegate=$(((first + $1 - 1) % 3 + 1))
+	dead=$(((first + $2 - 1) % 3 + 1))
+	worker "$name$delegate" "$delegate" "$name"
+	wait_until 15 grants_by_itself "$name$delegate"
+	kill_node "$dead"
+	since=$(boot_ms)
+	for i in 1 2 3; do
+		[ "$i" = "$delegate" ] || worker "$name$i" "$i" "$name"
+	done
+	for i in 1 2 3; do
+		[ "$i" = "$dead" ] || wait_until 15 granted_since "$since" "$name$i"
+	done
+	mc start "$dead"
+	since=$(boot_ms)
+	wait_until 15 granted_since "$since" "$name$dead"
+	stop_workers
+	every_grant_counts "$name"
+}
+
+a_delegated_lock_has_one_holder_whoever_is_killed() {
+	with_delegation
+	cd "$(mktemp -d "$work/case.XXXXXX")"
+	kill_beside_delegation 0 0
+	kill_beside_delegation 1 0
+	kill_beside_delegation 1 1
+}
+
+run_cases \
+	no_double_grant_and_no_lost_lock_whoever_is_killed \
+	nor_with_delegation \
+	a_delegated_lock_has_one_holder_whoever_is_killed

@@ -4,6 +4,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/timing.sh
+. "$(dirname "$0")/../../lib/timing.sh"
 # shellcheck source=tests/lib/net.sh
 . "$(dirname "$0")/../../lib/net.sh"
 
@@ -91,17 +93,20 @@ two_followers_that_do_not_reach_each_other_talk_through_the_leader() {
 # The next holder has the lock already if the node of the first one stood still for as long as its lease.
 waits_or_has() { waiters_are "$1" minority 1 || has new; } # NODE
 
-# is_cut NODE: cuts NODE off, and checks what happens to its lock.
+# is_cut leader|follower: cuts such a node off, and checks what happens to its lock.
 is_cut() {
-	local node=$1 other=$(($1 % 3 + 1)) begin
+	local node other begin
+	node=$(leader 1)
+	[ "$1" = leader ] || node=$((node % 3 + 1))
+	other=$((node % 3 + 1))
 	hold old "$node" minority -p -r
 	grab new "$other" minority
 	wait_until 5 waits_or_has "$other"
-	begin=$(now_ms)
 	cut_off "$node"
+	begin=$(boot_ms)
 	wait_until 10 has new
-	note "$([ "$2" = leader ] && echo "leader" || echo "follower") cut off:" \
-		"the other side has the lock after $(($(now_ms) - begin)) ms"
+	note "$1 cut off: the other side has the lock after $(($(held_ms new) - begin)) ms"
+	it_took $(($(held_ms new) - begin))
 	wait_until 5 told old error
 	[ "$(event old error 3)" -le "$(held_ms new)" ] ||
 		fail "no EIO at $(event old error 3) ms, granted at $(held_ms new) ms"
@@ -120,11 +125,11 @@ is_cut() {
 }
 
 a_cut_off_follower_knows_before_the_majority_grants() {
-	is_cut $(($(leader 1) % 3 + 1)) follower
+	expect_in_time $((TTL_MS + 1000)) 1 is_cut follower
 }
 
 a_cut_off_leader_knows_before_the_majority_grants() {
-	is_cut "$(leader 1)" leader
+	expect_in_time $((TTL_MS + 1000)) 1 is_cut leader
 }
 
 # The node holds half of its delegated locks. It has not reported all of them yet, but other nodes must still get them.

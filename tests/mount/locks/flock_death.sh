@@ -4,22 +4,27 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/timing.sh
+. "$(dirname "$0")/../../lib/timing.sh"
 
 TTL_MS=3000
+AT_ONCE_MS=50 # arbitrary: a few steps of the clock of boot_ms
 cluster_up 3 --ttl ${TTL_MS}ms
 
-a_killed_holder_frees_its_lock_at_once() {
-	local i
-	for i in 1 2 3 4 5; do
-		hold a 1 victim
-		grab b 2 victim
-		wait_until 5 waiters_are 1 victim 1
-		drop a
-		within 1000 wait_until 1 has b
-		drop b
-		within 1000 wait_until 1 is_free 2 victim
-	done
+kill_holder() {
+	local begin
+	hold a 1 victim
+	grab b 2 victim
+	wait_until 5 waiters_are 1 victim 1
+	begin=$(boot_ms)
+	drop a
+	wait_until 1 has b
+	it_took $(($(held_ms b) - begin))
+	drop b
+	wait_until 1 is_free 2 victim
 }
+
+a_killed_holder_frees_its_lock_at_once() { expect_in_time $AT_ONCE_MS 5 kill_holder; }
 
 a_killed_holder_frees_its_lock_for_its_own_mount_too() {
 	hold a 1 victim
@@ -35,25 +40,30 @@ runs_no_more() {
 	grep -q '^SigPnd:.*[13579bdf]..$' <<<"$status" || ! grep -q '^VmSize' <<<"$status"
 }
 
-# Nobody starts coordd again before another node has the lock.
+# kill_node leader|follower: nobody starts coordd again before another node has the lock.
+kill_node() {
+	local node asker begin
+	node=$(leader 1)
+	[ "$1" = leader ] || node=$((node % 3 + 1))
+	asker=$((node % 3 + 1))
+	hold a "$node" orphan
+	grab b "$asker" orphan
+	wait_until 5 waiters_are "$asker" orphan 1
+	mc kill "$node"
+	begin=$(boot_ms)
+	wait_until 10 has b
+	runs_no_more "${process[a]}" || fail "two hold the lock"
+	note "$1 killed: free after $(($(held_ms b) - begin)) ms"
+	it_took $(($(held_ms b) - begin))
+	[ "$(token_of b)" -gt "$(token_of a)" ] || fail "the token did not grow"
+	drop a
+	drop b
+	mc start "$node"
+}
+
 a_killed_node_frees_its_locks_within_the_ttl_and_a_second() {
-	local node begin took
-	for node in 2 "$(leader 1)"; do
-		local asker=$((node % 3 + 1))
-		hold a "$node" orphan
-		grab b "$asker" orphan
-		wait_until 5 waiters_are "$asker" orphan 1
-		begin=$(now_ms)
-		mc kill "$node"
-		wait_until 10 has b
-		runs_no_more "${process[a]}" || fail "two hold the lock"
-		took=$(($(now_ms) - begin))
-		[ "$took" -le $(((TTL_MS + 1000) * SLOW)) ] || fail "free only after $took ms"
-		[ "$(token_of b)" -gt "$(token_of a)" ] || fail "the token did not grow"
-		drop a
-		drop b
-		mc start "$node"
-	done
+	expect_in_time $((TTL_MS + 1000)) 1 kill_node follower
+	expect_in_time $((TTL_MS + 1000)) 1 kill_node leader
 }
 
 a_killed_waiter_leaves_nothing() {
