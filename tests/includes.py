@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks a C file: it names each header from the top of the tree. If it belongs to the product, it includes only
+"""Checks C files: each names its headers from the top of the tree. If it belongs to the product, it includes only
 headers of its own folder and of the folders below it, and its folder is not too large."""
 import os
 import re
@@ -87,10 +87,11 @@ def crowding(path):
 def main():
     for header in "core/node/node.h", "base.h":
         assert list(wrong_includes("core/base/a.c", f'#include "{header}"')), "the check finds nothing"
-    path = sys.argv[1].removeprefix("./")
-    with open(path, encoding="utf-8") as source:
-        wrong = [*wrong_includes(path, source.read()), *crowding(path)]
-    sys.exit("\n".join(wrong) or None)
+    wrong = []
+    for path in map(os.path.normpath, sys.argv[1:]):
+        with open(path, encoding="utf-8") as source:
+            wrong += [*wrong_includes(path, source.read()), *crowding(path)]
+    sys.exit("\n".join(dict.fromkeys(wrong)) or None)
 
 
 main()

@@ -2,10 +2,11 @@
 # run.sh - installs what is missing on Debian, builds, runs tests, and prints a summary.
 #
 # The short tests need one optimised build with gcc, as users get it: unit tests, fuzz corpora, simulations, the mount
-# tests of every feature, and the fast linters. The long tests add a build with clang, ASan, UBSan and the costly
-# assertions, on which most of the short ones run again, some of them smaller. They also have the longest fault tests,
-# those that install coordfs, the repeats on clients and on Redis, and the slow linters. tests/mount/lists.sh says which
-# mount test runs where. Linters and simulations use the processor time that the other tests leave.
+# tests of every feature, and the fast linters. The long tests add the generated histories, the longest fault tests, those
+# that install coordfs, the repeats on Redis, and the slow linters. They also make a build with clang, ASan, UBSan and the
+# costly assertions, for the unit tests and some mount tests of each part. Before a release, nearly all mount tests run on
+# that build. tests/mount/lists.sh says which mount test runs where. Linters and simulations use the processor time that the
+# other tests leave. The parts of this script are in tests/runner/.
 #
 # Each version of a compiler or a linter has other complaints. So they count only with the versions of CI: see
 # COORDFS_STRICT.
@@ -20,7 +21,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 usage() {
 	cat <<'TEXT'
-usage: tests/run.sh [long|all|quick|kubernetes]
+usage: tests/run.sh [long|all|release|quick|kubernetes]
        tests/run.sh unit|sim|fuzz|mount|kernel|lint [NAME]
        tests/run.sh histories [--minutes N | --seed N]
 
@@ -28,9 +29,13 @@ Installs what is missing, builds, runs the tests and prints a line for each: ok,
 the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
 test said is shown if it fails.
 
-Without an argument, it runs the short tests. "long" runs the rest: sanitizers, slow linters, the longest
-fault tests, repeats on clients and on Redis, the upgrade, the package, containers and an old kernel.
-"all" runs the short and then the long tests. A kind runs all its tests, or the one called NAME.
+Without an argument, it runs the short tests. "long" runs the rest: generated histories, slow linters, the
+longest fault tests, repeats on Redis, the upgrade, the package, containers and an old kernel. It also runs
+the unit tests and some mount tests under sanitizers, and repeats a few on client mounts. "all" runs the short
+and then the long tests, as CI does. A kind runs all its tests, or the one called NAME.
+
+"release" is "all" with every repeat, and takes over an hour on two cores: nearly all mount tests run under
+sanitizers, and all those of locks, queues, values and programs on client mounts.
 
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.
@@ -124,359 +129,18 @@ skip() {
 
 indent() { sed 's/^/  /'; }
 
-# --- builds -------------------------------------------------------------------------------------
-
-configure() { # DIR COMPILER OPTION...
-	local dir=$1 compiler=$2 werror=false
-	shift 2
-
-	[ "$STRICT" != 1 ] || werror=true
-	if [ -f "$dir/build.ninja" ]; then
-		meson configure "$dir" -Dwerror=$werror "$@"
-	else
-		env CC="$compiler" meson setup "$dir" -Dwerror=$werror "$@"
-	fi
-}
-
-# Also checks that all generated files are declared as dependencies: if one is not, a first build fails on some
-# machines.
-build_gcc() {
-	configure build-gcc "${CC:-gcc}" && ninja -C build-gcc && ninja -C build-gcc -t missingdeps
-}
-
-build_asan() {
-	configure build-asan clang -Dparanoid=true -Db_lundef=false -Db_sanitize=address,undefined && ninja -C build-asan
-}
-
-is_sanitized() { [[ $1 == *asan* ]]; }
-
-# make_builds KIND...: makes the builds to be tested. A build that fails counts as a failed test, and is then left out.
-make_builds() {
-	local kind
-
-	for kind in "$@"; do
-		if "build_$kind" >"$scratch/out" 2>&1; then
-			{ grep -F 'warning:' "$scratch/out" || true; } | tail -n 20 | indent
-			ok "build: $kind"
-			builds+=("build-$kind")
-		else
-			{ grep -E -A 8 'error:|FAILED:|ERROR:' "$scratch/out" || cat "$scratch/out"; } |
-				tail -n 60 | indent
-			not_ok "build: $kind"
-		fi
-	done
-}
-
-# --- unit, sim, fuzz: tests that meson runs -----------------------------------------------------
-
-# report_meson BUILD LOG: prints the results from meson's log, which has one JSON object for each test. A name there is
-# "coordfs:SUITE / NAME" or, with newer versions of meson, "SUITE - coordfs:NAME".
-report_meson() {
-	local label result test
-
-	while IFS=$'\t' read -r label result test; do
-		label+=", $1)"
-		case $result in
-		OK) ok "$label" ;;
-		SKIP) skip "$label: $(jq -r '.stdout // ""' <<<"$test" | tail -n 1)" ;;
-		*)
-			jq -r '.stdout // "", .stderr // ""' <<<"$test" | tail -n 100 | indent
-			not_ok "$label: $result"
-			;;
-		esac
-	done < <(jq -r '"\(.name | sub("coordfs:"; "") | sub(" [/-] "; ": ")) (\(.duration * 10 | round / 10) s\t\(.result)\t\(tojson)"' "$2")
-}
-
-# meson_tests SUITE NAME [OPTION...]: runs the tests on each of `builds`; meson_report prints the results. The time limits are
-# only for tests that hang: on a busy machine any test may take many times as long as usual.
-meson_tests() {
-	local build rc
-	local -a names
-
-	for build in ${builds[@]+"${builds[@]}"}; do
-		names=()
-		if [ -n "$2" ]; then
-			read -r -a names <<<"$2"
-		elif [ "$1" = sim ] && is_sanitized "$build"; then
-			names=(sim_scenarios sim_seeds) # the other seeds run without sanitizers
-		fi
-		rm -f "$build/meson-logs/$1"*.json # meson appends the name of a wrapper
-		rc=0
-		meson test -C "$build" --no-rebuild --suite "$1" --logbase "$1" --timeout-multiplier 20 "${@:3}" \
-			${names[@]+"${names[@]}"} >"$scratch/$1-${build//\//_}.out" 2>&1 || rc=$?
-		echo "$rc" >"$scratch/$1-${build//\//_}.rc"
-	done
-}
-
-meson_report() { # SUITE
-	local build before out log
-
-	for build in ${builds[@]+"${builds[@]}"}; do
-		out=$scratch/$1-${build//\//_}
-		before=$failed
-		log=$(echo "$build/meson-logs/$1"*.json)
-		if [ -s "$out.rc" ] && [ -s "$log" ]; then
-			report_meson "$build" "$log"
-		fi
-		if [ "$failed" = "$before" ] && { [ "$(cat "$out.rc" 2>/dev/null)" != 0 ] || [ ! -s "$log" ]; }; then
-			tail -n 100 "$out.out" | indent
-			not_ok "$1: meson test did not run all tests ($build)"
-		fi
-	done
-}
-
-run_meson() { # SUITE NAME
-	meson_tests "$1" "$2"
-	meson_report "$1"
-}
-
-# --- mount --------------------------------------------------------------------------------------
-
-# sweep DIR: removes the processes (by pid) and mounts below DIR that a killed test has left.
-sweep() {
-	local cmdline pid target
-	local -a targets
-
-	while read -r cmdline; do
-		pid=${cmdline#/proc/}
-		kill -KILL "${pid%/cmdline}" 2>/dev/null || true # it may have ended already
-	done < <(grep -l -s -z -F -f <(echo "$1/") -- /proc/[0-9]*/cmdline)
-	# The list is read before the first unmount, which changes it.
-	mapfile -t targets < <(awk '{print $5}' /proc/self/mountinfo)
-	for target in ${targets[@]+"${targets[@]}"}; do
-		if [[ $target == "$1"/* ]]; then
-			umount -l "$target" 2>/dev/null || fusermount3 -uz "$target" ||
-				echo "$target stays mounted" >&2
-		fi
-	done
-}
-
-# mount_test SLOT BUILD FILE [clients]: runs one test in the directory of its slot. Its output and status go to files there.
-mount_test() {
-	local dir=$scratch/mount$1 slow=$((JOBS > 1 ? 4 * ((JOBS + PROCESSORS - 2) / PROCESSORS) : 4)) rc=0 began=$SECONDS
-	local -a sizes=()
-
-	if is_sanitized "$2"; then
-		slow=$((slow + 2))
-	fi
-	if is_sanitized "$2" || [ -n "${4:-}" ]; then
-		sizes=(COORDFS_KILLS="${COORDFS_KILLS:-3}" COORDFS_WAITERS="${COORDFS_WAITERS:-2000}"
-			COORDFS_DELEGATIONS="${COORDFS_DELEGATIONS:-2000}"
-			COORDFS_SUITES="${COORDFS_SUITES:-check release sync}")
-	fi
-	[ -z "${4:-}" ] || sizes+=(COORDFS_ON_CLIENTS=1)
-	slow=${COORDFS_SLOW:-$slow}
-	env COORDFS_BUILD="$2" COORDFS_SLOW="$slow" COORDFS_SLOT=$((${COORDFS_SLOT:-0} + $1)) TMPDIR="$dir" \
-		${sizes[@]+"${sizes[@]}"} timeout -k 10 $((600 * slow)) "$3" </dev/null >"$dir.out" 2>&1 || rc=$?
-	echo "$rc $((SECONDS - began))" >"$dir.rc"
-}
-
-# mount_label LABEL BUILD: adds the build to the label of a case, which may end with a time: "NAME (3.2 s)".
-mount_label() {
-	case $1 in
-	*" s)") echo "mount: ${1%)}, $2)" ;;
-	*) echo "mount: $1 ($2)" ;;
-	esac
-}
-
-# mount_report SLOT BUILD FILE [clients]: prints the results of a mount test. A status other than 0 without a failed case
-# also counts as a failure.
-mount_report() {
-	local dir=$scratch/mount$1 name line rc took before=$failed
-	local on=${4:+clients_}
-	name=$on$(basename "$3" .sh)
-
-	while IFS= read -r line; do
-		case $line in
-		"ok "*) ok "$(mount_label "$on${line#ok }" "$2")" ;;
-		"not ok "*) not_ok "$(mount_label "$on${line#not ok }" "$2")" ;;
-		"skip "*) skip "$(mount_label "$on${line#skip }" "$2")" ;;
-		*) echo "$line" ;;
-		esac
-	done <"$dir.out"
-	read -r rc took <"$dir.rc"
-	if [ "$rc" != 0 ] && [ "$failed" = "$before" ]; then
-		not_ok "mount: $name ended with status $rc ($2)"
-	fi
-	echo "  $name: $took s"
-	sweep "$dir"
-	rm -rf --one-file-system "$dir" "$dir.out" "$dir.rc" || true # the directory of all tests goes at the end
-}
-
-# mount_files NAME: prints the files of these tests or this folder, or of all tests if NAME is empty.
-mount_files() {
-	local name file
-
-	if [ -d "tests/mount/${1:-.}" ] && [ -n "$1" ]; then
-		printf '%s\n' "tests/mount/$1"/*.sh
-		return
-	fi
-	for name in ${1:-$LONGEST}; do
-		printf '%s\n' tests/mount/*/"$name.sh"
-	done
-	[ -z "$1" ] || return 0
-	for file in tests/mount/*/*.sh; do
-		is_listed "$LONGEST $APART" "$file" || echo "$file"
-	done
-}
-
-is_listed() { # LIST FILE
-	local name=${2##*/}
-
-	[[ " $1 " == *[[:space:]]"${name%.sh}"[[:space:]]* ]]
-}
-
-# Each of the functions plan_... prints a line "BUILD FILE [clients]" for each run of a mount test.
-
-plan_short() {
-	local file
-
-	for file in $(mount_files ""); do
-		is_listed "$LONG" "$file" || echo "${builds[0]} $file"
-	done
-}
-
-# With one build, as in COORDFS_BUILD, the short tests are not repeated.
-plan_long() {
-	local file
-
-	for file in $(mount_files ""); do
-		if [ "${#builds[@]}" -gt 1 ] && ! is_listed "$UNSANITIZED" "$file"; then
-			echo "${builds[1]} $file"
-		elif is_listed "$LONG" "$file"; then
-			echo "${builds[0]} $file"
-		fi
-	done
-	plan_on_clients
-}
-
-plan_on_clients() { printf "${builds[0]//%/%%} %s clients\n" tests/mount/{cache,queues,locks,programs}/*.sh; }
-
-# plan_named NAME: a test that is asked for by name runs on every build.
-plan_named() {
-	local file build
-
-	if [ -z "$1" ]; then
-		plan_short
-		plan_long
-	elif [ "$1" = on_clients ]; then
-		plan_on_clients
-	else
-		for file in $(mount_files "$1"); do
-			for build in "${builds[@]}"; do
-				echo "$build $file"
-			done
-		done
-	fi
-}
-
-is_heavy() { is_listed "$HEAVY" "$1"; } # FILE
-
-# run_mount JOBS PLAN [ARGUMENT]: runs the mount tests that the function PLAN prints, JOBS at a time, because they mostly wait.
-run_mount() {
-	local build file on slot pid heavy_free=$(((PROCESSORS + 1) / 2))
-	local -a free=() test=() heavy=() light=()
-
-	[ "${#builds[@]}" != 0 ] || return 0
-	for ((slot = 0; slot < $1; slot++)); do
-		free+=("$slot")
-	done
-	while read -r build file on; do
-		if [ ! -e "$file" ]; then
-			not_ok "mount: no such test, $file"
-		elif is_heavy "$file"; then
-			heavy+=("$build $file")
-		else
-			light+=("$build $file $on")
-		fi
-	done < <("${@:2}")
-	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
-		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
-			mount_start "${heavy[0]}"
-			heavy=("${heavy[@]:1}")
-			heavy_free=$((heavy_free - 1))
-		elif ((${#free[@]} > 0 && ${#light[@]} > 0)); then
-			mount_start "${light[0]}"
-			light=("${light[@]:1}")
-		else
-			mount_wait
-		fi
-	done
-}
-
-# mount_start "BUILD FILE [clients]": starts a test for run_mount, in a free slot.
-mount_start() {
-	slot=${free[-1]}
-	unset 'free[-1]'
-	mkdir "$scratch/mount$slot"
-	chmod a+x "$scratch/mount$slot"
-	# shellcheck disable=SC2086 # several words
-	mount_test "$slot" $1 &
-	test[$!]="$slot $1"
-}
-
-# Waits until one of run_mount's tests has ended, and reports it.
-mount_wait() {
-	local on
-
-	wait -n -p pid "${!test[@]}" || true # its status is in a file
-	read -r slot build file on <<<"${test[$pid]}"
-	mount_report "$slot" "$build" "$file" "$on"
-	free+=("$slot")
-	if is_heavy "$file"; then
-		heavy_free=$((heavy_free + 1))
-	fi
-	unset "test[$pid]"
-}
-
-# --- histories ----------------------------------------------------------------------------------
-
-# histories_start ARGUMENT...: starts the generated histories in the background; histories_report prints the results.
-histories_start() {
-	local -a options=(--build "${builds[0]}")
-
-	[ "${#builds[@]}" = 1 ] || options+=(--sanitized "${builds[1]}")
-	: >"$scratch/histories.out"
-	{
-		local rc=0
-
-		python3 -u tests/histories/main.py "${options[@]}" "$@" </dev/null >>"$scratch/histories.out" 2>&1 || rc=$?
-		echo "$rc" >"$scratch/histories.rc"
-	} &
-	histories_pid=$!
-}
-
-histories_output() {
-	if [ -e "$scratch/histories.rc" ]; then
-		cat "$scratch/histories.out"
-	else
-		tail -n +1 -s 0.2 -f --pid="$histories_pid" "$scratch/histories.out"
-	fi
-}
-
-# Prints the results as they come, until the histories have ended.
-histories_report() {
-	local line rc before=$failed
-
-	while IFS= read -r line || [ -n "$line" ]; do
-		case $line in
-		"ok "*) ok "histories: ${line#ok }" ;;
-		"not ok "*) not_ok "histories: ${line#not ok }" ;;
-		"skip "*) skip "histories: ${line#skip }" ;;
-		*) echo "$line" ;;
-		esac
-	done < <(histories_output)
-	rc=$(cat "$scratch/histories.rc") || rc=unknown
-	if [ "$rc" != 0 ] && [ "$failed" = "$before" ]; then
-		not_ok "histories: ended with status $rc"
-	fi
-}
-
-run_histories() { # ARGUMENT...
-	[ "${#builds[@]}" != 0 ] || return 0
-	histories_start "$@"
-	histories_report
-}
+# shellcheck source=tests/runner/builds.sh
+. tests/runner/builds.sh
+# shellcheck source=tests/runner/meson.sh
+. tests/runner/meson.sh
+# shellcheck source=tests/runner/plans.sh
+. tests/runner/plans.sh
+# shellcheck source=tests/runner/mount.sh
+. tests/runner/mount.sh
+# shellcheck source=tests/runner/histories.sh
+. tests/runner/histories.sh
+# shellcheck source=tests/runner/lint.sh
+. tests/runner/lint.sh
 
 # --- kernel -------------------------------------------------------------------------------------
 
@@ -504,120 +168,6 @@ run_kubernetes() {
 	install_kubernetes || not_ok "kubernetes: micromamba cannot install it"
 	run_mount "$JOBS" plan_named "helm_chart kubernetes"
 	[ "$skipped" = 0 ] || not_ok "kubernetes: the chart was not tested in full"
-}
-
-# --- lint ---------------------------------------------------------------------------------------
-
-manual_is_clean() {
-	local said
-
-	said=$(MANROFFSEQ='' man --warnings -E UTF-8 -l -Tutf8 -Z "$1" 2>&1 >/dev/null)
-	echo "$said"
-	[ -z "$said" ]
-}
-
-# Without this, a test that nobody has listed would never run.
-test_is_listed() {
-	local name=${1#./tests/unit/}
-
-	grep -q "\['${name%_test.c}'" tests/unit/meson.build || {
-		echo "tests/unit/meson.build does not list it"
-		return 1
-	}
-}
-
-# Debian's eslint does not find its modules if node is not Debian's.
-eslint_is_clean() { NODE_PATH=/usr/share/nodejs eslint --format unix "$1"; }
-
-# Checks the types of a page's script and of all that it imports.
-types_fit() {
-	tsc --allowJs --checkJs --noEmit --strict --target es2022 --module es2022 --moduleResolution node \
-		--lib es2022,dom,dom.iterable "$1"
-}
-
-# Tests have no types: they would be longer, and fail as soon as something is wrong.
-python_is_clean() {
-	flake8 "$1" && { [[ $1 == ./tests/* ]] || mypy --strict --cache-dir=/dev/null "$1"; }
-}
-
-lint_file() {
-	[[ $1 != *_test.c ]] || test_is_listed "$1" || return 1
-	[[ $1 != */dispatch.c ]] || python3 -S tests/repeatable.py || return 1
-	[[ $1 != ./tests/sim/world.c ]] || python3 -S tests/draws.py || return 1
-	[[ $1 != */fs_internal.h ]] || python3 -S tests/calls.py "${builds[0]:-}" || return 1
-	[[ $1 != ./docs/guarantees.md ]] || python3 -S tests/lib/guarantees.py "$1" || return 1
-	case $1 in
-	*.sh | ./.ci/run) shellcheck -x "$1" ;;
-	*.[ch]) clang-format --dry-run --Werror "$1" && python3 -S tests/includes.py "$1" ;;
-	*.py) python_is_clean "$1" ;;
-	*/dashboard.js) eslint_is_clean "$1" && types_fit "$1" ;;
-	*.js) eslint_is_clean "$1" ;;
-	*.[158]) manual_is_clean "$1" ;;
-	*.md) tests/lib/markdown.py "$1" ;;
-	*.yml) actionlint "$1" ;;
-	esac
-}
-
-# The files that have fast linters, and those that have slow ones.
-FAST_LINT='\.([ch158]|md)$'
-SLOW_LINT='\.(sh|py|js)$|^\./\.ci/run$'
-PATH=$PATH:$PWD/build-actionlint/bin # see .ci/run
-! command -v actionlint >/dev/null || SLOW_LINT+='|^\./\.github/workflows/'
-
-# lint FILES NAME: checks the files that match the expression FILES and whose path contains NAME; lint_report prints the results.
-lint() {
-	local i
-	local -a files
-
-	rm -f "$scratch"/lint*
-	find . -type d \( -name .git -o -path './build*' -o -path ./cluster \) -prune -o -type f -print |
-		{ grep -E -- "$1" | grep -F -- "$2" || true; } | sort >"$scratch/lint.files"
-	mapfile -t files <"$scratch/lint.files"
-	for i in "${!files[@]}"; do
-		[ "$i" -lt "$PROCESSORS" ] || wait -n || true # its status is in a file
-		(lint_file "${files[i]}" >"$scratch/lint$i" 2>&1 && touch "$scratch/lint$i.ok") &
-	done
-	wait
-}
-
-lint_report() { # NAME
-	local i out
-	local -a files
-
-	mapfile -t files <"$scratch/lint.files"
-	for i in "${!files[@]}"; do
-		out=$scratch/lint$i
-		if [ -e "$out.ok" ]; then
-			ok "lint: ${files[i]#./}"
-		else
-			{ tail -n 100 "$out" 2>&1 || true; } | indent # there is no output if the check never began
-			not_ok "lint: ${files[i]#./}"
-		fi
-	done
-	if [ "${#files[@]}" = 0 ]; then
-		not_ok "lint: no file to check is called $1"
-	fi
-}
-
-# tidy NAME: runs clang-tidy on the C files whose path contains NAME, with the options of the first build. Generated
-# files are left out, and a file that several targets compile is checked once. .clang-tidy lists the checks.
-tidy() {
-	local dir=$scratch/tidy
-
-	mkdir "$dir"
-	jq 'unique_by(.file)' "${builds[0]:-}/compile_commands.json" >"$dir/compile_commands.json" &&
-		jq -r '.[] | "\(.directory)/\(.file)"' "$dir/compile_commands.json" | xargs realpath --relative-to=. |
-		grep -v -e '^build' -e '^\.\.' | { grep -F -- "$1" || true; } >"$dir/files" &&
-		xargs -a "$dir/files" -r -n 8 -P "$PROCESSORS" clang-tidy --quiet -p "$dir" && touch "$dir/ok"
-}
-
-tidy_report() {
-	if [ -e "$scratch/tidy/ok" ]; then
-		[ ! -s "$scratch/tidy/files" ] || ok "lint: clang-tidy, $(wc -l <"$scratch/tidy/files") files"
-	else
-		grep -v 'warnings generated' "$scratch/tidy.out" | tail -n 100 | indent
-		not_ok "lint: clang-tidy"
-	fi
 }
 
 # --- all ----------------------------------------------------------------------------------------
@@ -652,15 +202,11 @@ run() { # KIND NAME
 		run_mount "$JOBS" plan_named "$QUICK"
 		;;
 	mount) run_mount "$JOBS" plan_named "$2" ;;
-	lint)
-		lint "$FAST_LINT|$SLOW_LINT" "$2"
-		lint_report "$2"
-		tidy "$2" >"$scratch/tidy.out" 2>&1 || true
-		tidy_report
-		;;
+	lint) run_lint "$2" ;;
 	kubernetes) run_kubernetes ;;
 	short) run_short ;;
-	long) run_long ;;
+	long) run_long plan_long shellcheck_alone ;;
+	release) run_long plan_release shellcheck ;;
 	esac
 }
 
@@ -673,12 +219,12 @@ on_build() {
 
 idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
 
-# run_beside_mounts BUILD LINTER JOBS PLAN: linters and simulations need processors but no exact timing, and the mount tests
+# run_beside_mounts BUILD LINTERS JOBS PLAN: linters and simulations need processors but no exact timing, and the mount tests
 # the opposite, so all run together.
 run_beside_mounts() {
 	local linting simulations
 
-	{ [ "$STRICT" != 1 ] || idle "$2"; } &
+	{ [ "$STRICT" != 1 ] || idle lint "$2" ""; } &
 	linting=$!
 	on_build "$1" run_meson unit ""
 	on_build "$1" run_meson fuzz ""
@@ -688,28 +234,20 @@ run_beside_mounts() {
 	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
 	on_build "$1" meson_report sim
 	if [ "$STRICT" = 1 ]; then
-		lint_report ""
+		lint_report "$2" ""
 	else
 		skip "lint: the sources are written for the linters of Debian 12; 'tests/run.sh lint' runs those of this system"
 	fi
 }
 
-lint_fast() { lint "$FAST_LINT" ""; }
+run_short() { [ "${#builds[@]}" = 0 ] || run_beside_mounts "${builds[0]}" "$FAST_LINTERS" "$SHORT_JOBS" plan_short; }
 
-lint_slow() {
-	lint "$SLOW_LINT" ""
-	tidy "" >"$scratch/tidy.out" 2>&1
-}
-
-run_short() { [ "${#builds[@]}" = 0 ] || run_beside_mounts "${builds[0]}" lint_fast "$SHORT_JOBS" plan_short; }
-
-run_long() {
+run_long() { # PLAN, THE LINTER OF SHELL SCRIPTS
 	command -v actionlint >/dev/null || skip "lint: .github/workflows: no actionlint, which Debian lacks; .ci/run installs it"
 	[ "${#builds[@]}" != 0 ] || return 0
 	histories_start
-	run_beside_mounts "${builds[-1]}" lint_slow "$JOBS" plan_long
+	run_beside_mounts "${builds[-1]}" "$2 $SLOW_LINTERS" "$JOBS" "$1"
 	histories_report
-	[ "$STRICT" != 1 ] || tidy_report
 }
 
 # prepare KIND: installs the packages, and makes the builds, that these tests need.
@@ -731,7 +269,7 @@ prepare() {
 	fi
 	# shellcheck disable=SC2046 # an empty result must give no argument
 	deps_install $(deps_compiler) "${DEPS_BUILD[@]}" "${packages[@]}" || exit 1
-	[[ $1 != @(long|mount) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
+	[[ $1 != @(long|release|mount) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
 	builds=()
 	make_builds "${kinds[@]}"
 }
@@ -747,19 +285,22 @@ use_system_python() {
 
 main() {
 	local kind=${1:-short} name=${2:-} part began path=$PATH
+	local -a parts=("$kind")
 
 	case $kind in
 	-h | --help)
 		usage
 		exit 0
 		;;
-	quick | short | long | all | unit | sim | fuzz | mount | histories | kernel | kubernetes | lint) ;;
+	all) parts=(short long) ;;
+	release) parts=(short release) ;;
+	quick | short | long | unit | sim | fuzz | mount | histories | kernel | kubernetes | lint) ;;
 	*)
 		usage >&2
 		exit 2
 		;;
 	esac
-	for part in ${kind/all/short long}; do
+	for part in "${parts[@]}"; do
 		began=$SECONDS
 		PATH=$path prepare "$part" # a build must not remember the link of use_system_python
 		if [ "$part" = kernel ] && [ "$failed" = 0 ]; then
@@ -772,7 +313,7 @@ main() {
 		else
 			run "$part" "$name"
 		fi
-		[[ $part != @(short|long) ]] || echo "the $part tests took $((SECONDS - began)) s"
+		[[ $part != @(short|long|release) ]] || echo "the $part tests took $((SECONDS - began)) s"
 	done
 	[ "$skipped" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"

@@ -1,4 +1,4 @@
-# Runs the test suite on Debian 12.
+# Runs the short and the long tests on Debian 12. `tests/run.sh release` has more repeats, and is run by hand.
 name: CI
 
 on:
@@ -16,7 +16,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with:

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# lists.sh - tells tests/run.sh which mount test runs where. A test in no list is one of the short tests, and the long tests
-# repeat it under the sanitizers.
+# lists.sh - tells tests/run.sh which mount test runs where. A test in no list is one of the short tests, and
+# `tests/run.sh release` repeats it under the sanitizers.
 # shellcheck disable=SC2034 # for run.sh
 
 # Only among the long tests: they take minutes, repeat others on Redis, or need a browser, an emulator or other large packages.
@@ -13,9 +13,18 @@ LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
 # Neither among the short nor the long tests: it has a word of its own.
 APART=kubernetes
 
+# The long tests run these under the sanitizers: for each part of coordfs, those that reach most of its code, its handling of errors
+# included. The generated histories add random calls and faults. One that is also in LONG runs only there.
+SANITIZED="flock_basic record_locks queue_basic queue_backlog cache_basic cache_ephemeral inotify_events
+	api_hostile api_locks api_queues api_values coordctl rights
+	certificates guard kill_mounted membership never_hang programs_npm store_cluster"
+
+# The long tests repeat these on client mounts. `tests/run.sh release` repeats all of locks/, queues/, cache/ and programs/.
+ON_CLIENTS="flock_basic name_locks queue_basic queue_results cache_durability cache_ephemeral"
+
 # Never under the sanitizers: they depend on the time that things take, or they install, measure, or start coordfs as users do or
 # very often.
-UNSANITIZED="api_crowd cache_coherence cache_pages delegation leader_kill many_waiters partition queue_failover queue_readers
+UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
 	queue_workers queue_idioms programs_languages discovery
 	archive benchmarks containers debian_kernel helm_chart inotify_kills kill_steps mount_cluster newest_libfuse readme_tour supervisor_limits upgrade"
 
@@ -23,8 +32,8 @@ UNSANITIZED="api_crowd cache_coherence cache_pages delegation leader_kill many_w
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 
 # They take longest, and begin first, so that none of them runs alone at the end.
-LONGEST="containers package debian_kernel kill_steps supervisor store_cache queue_repair dashboard delegation cache_coherence
-	cache_basic store_queues mount_cluster record_locks queue_programs queue_whole clients coordctl options problems"
+LONGEST="containers package debian_kernel archive kill_steps supervisor store_cache queue_repair dashboard delegation cache_coherence
+	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole clients coordctl options problems"
 
 # They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
 HEAVY="package upgrade"

@@ -11,7 +11,7 @@ project=$work/project
 mkdir -p "$project/"{etc,tests/mount}
 cp -r "$SOURCE/etc/cluster" "$project/etc/"
 cp "$SOURCE/mount-cluster.sh" "$project/"
-cp "$SOURCE/tests/run.sh" "$project/tests/"
+cp -r "$SOURCE/tests/run.sh" "$SOURCE/tests/runner" "$project/tests/"
 cp "$SOURCE/tests/mount/lists.sh" "$project/tests/mount/"
 printf '%s\n' "project('p', 'c')" "executable('p', 'p.c')" >"$project/meson.build"
 printf '%s\n' '#warning "another taste"' 'int main(void) { return 0; }' >"$project/p.c"

@@ -1,0 +1,133 @@
+# shellcheck shell=bash
+# mount.sh - the part of tests/run.sh that runs mount tests, several at a time.
+# shellcheck disable=SC2153,SC2154 # variables of run.sh and lists.sh
+
+# sweep DIR: removes the processes (by pid) and mounts below DIR that a killed test has left.
+sweep() {
+	local cmdline pid target
+	local -a targets
+
+	while read -r cmdline; do
+		pid=${cmdline#/proc/}
+		kill -KILL "${pid%/cmdline}" 2>/dev/null || true # it may have ended already
+	done < <(grep -l -s -z -F -f <(echo "$1/") -- /proc/[0-9]*/cmdline)
+	# The list is read before the first unmount, which changes it.
+	mapfile -t targets < <(awk '{print $5}' /proc/self/mountinfo)
+	for target in ${targets[@]+"${targets[@]}"}; do
+		if [[ $target == "$1"/* ]]; then
+			umount -l "$target" 2>/dev/null || fusermount3 -uz "$target" ||
+				echo "$target stays mounted" >&2
+		fi
+	done
+}
+
+# mount_test SLOT BUILD FILE [clients]: runs one test in the directory of its slot. Its output and status go to files there.
+mount_test() {
+	local dir=$scratch/mount$1 slow=$((JOBS > 1 ? 4 * ((JOBS + PROCESSORS - 2) / PROCESSORS) : 4)) rc=0 began=$SECONDS
+	local -a sizes=()
+
+	if is_sanitized "$2"; then
+		slow=$((slow + 2))
+	fi
+	if is_sanitized "$2" || [ -n "${4:-}" ]; then
+		sizes=(COORDFS_KILLS="${COORDFS_KILLS:-3}" COORDFS_WAITERS="${COORDFS_WAITERS:-2000}"
+			COORDFS_DELEGATIONS="${COORDFS_DELEGATIONS:-2000}"
+			COORDFS_SUITES="${COORDFS_SUITES:-check release sync}")
+	fi
+	[ -z "${4:-}" ] || sizes+=(COORDFS_ON_CLIENTS=1)
+	slow=${COORDFS_SLOW:-$slow}
+	env COORDFS_BUILD="$2" COORDFS_SLOW="$slow" COORDFS_SLOT=$((${COORDFS_SLOT:-0} + $1)) TMPDIR="$dir" \
+		${sizes[@]+"${sizes[@]}"} timeout -k 10 $((600 * slow)) "$3" </dev/null >"$dir.out" 2>&1 || rc=$?
+	echo "$rc $((SECONDS - began))" >"$dir.rc"
+}
+
+# mount_label LABEL BUILD: adds the build to the label of a case, which may end with a time: "NAME (3.2 s)".
+mount_label() {
+	case $1 in
+	*" s)") echo "mount: ${1%)}, $2)" ;;
+	*) echo "mount: $1 ($2)" ;;
+	esac
+}
+
+# mount_report SLOT BUILD FILE [clients]: prints the results of a mount test. A status other than 0 without a failed case
+# also counts as a failure.
+mount_report() {
+	local dir=$scratch/mount$1 name line rc took before=$failed
+	local on=${4:+clients_}
+	name=$on$(basename "$3" .sh)
+
+	while IFS= read -r line; do
+		case $line in
+		"ok "*) ok "$(mount_label "$on${line#ok }" "$2")" ;;
+		"not ok "*) not_ok "$(mount_label "$on${line#not ok }" "$2")" ;;
+		"skip "*) skip "$(mount_label "$on${line#skip }" "$2")" ;;
+		*) echo "$line" ;;
+		esac
+	done <"$dir.out"
+	read -r rc took <"$dir.rc"
+	if [ "$rc" != 0 ] && [ "$failed" = "$before" ]; then
+		not_ok "mount: $name ended with status $rc ($2)"
+	fi
+	echo "  $name: $took s"
+	sweep "$dir"
+	rm -rf --one-file-system "$dir" "$dir.out" "$dir.rc" || true # the directory of all tests goes at the end
+}
+
+is_heavy() { is_listed "$HEAVY" "$1"; } # FILE
+
+# run_mount JOBS PLAN [ARGUMENT]: runs the mount tests that the function PLAN prints, JOBS at a time, because they mostly wait.
+run_mount() {
+	local build file on slot pid heavy_free=$(((PROCESSORS + 1) / 2))
+	local -a free=() test=() heavy=() light=()
+
+	[ "${#builds[@]}" != 0 ] || return 0
+	for ((slot = 0; slot < $1; slot++)); do
+		free+=("$slot")
+	done
+	while read -r build file on; do
+		if [ ! -e "$file" ]; then
+			not_ok "mount: no such test, $file"
+		elif is_heavy "$file"; then
+			heavy+=("$build $file")
+		else
+			light+=("$build $file $on")
+		fi
+	done < <("${@:2}")
+	while ((${#heavy[@]} + ${#light[@]} + ${#test[@]} > 0)); do
+		if ((${#free[@]} > 0 && ${#heavy[@]} > 0 && heavy_free > 0)); then
+			mount_start "${heavy[0]}"
+			heavy=("${heavy[@]:1}")
+			heavy_free=$((heavy_free - 1))
+		elif ((${#free[@]} > 0 && ${#light[@]} > 0)); then
+			mount_start "${light[0]}"
+			light=("${light[@]:1}")
+		else
+			mount_wait
+		fi
+	done
+}
+
+# mount_start "BUILD FILE [clients]": starts a test for run_mount, in a free slot.
+mount_start() {
+	slot=${free[-1]}
+	unset 'free[-1]'
+	mkdir "$scratch/mount$slot"
+	chmod a+x "$scratch/mount$slot"
+	# shellcheck disable=SC2086 # several words
+	mount_test "$slot" $1 &
+	test[$!]="$slot $1"
+}
+
+# Waits until one of run_mount's tests has ended, and reports it.
+mount_wait() {
+	local on
+
+	wait -n -p pid "${!test[@]}" || true # its status is in a file
+	read -r slot build file on <<<"${test[$pid]}"
+	mount_report "$slot" "$build" "$file" "$on"
+	free+=("$slot")
+	if is_heavy "$file"; then
+		heavy_free=$((heavy_free + 1))
+	fi
+	unset "test[$pid]"
+}

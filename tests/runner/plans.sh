@@ -1,0 +1,85 @@
+# shellcheck shell=bash
+# plans.sh - the part of tests/run.sh that chooses mount tests and their builds, by tests/mount/lists.sh.
+# shellcheck disable=SC2154 # variables of run.sh
+
+# mount_files NAME: prints the files of these tests or this folder, or of all tests if NAME is empty.
+mount_files() {
+	local name file
+
+	if [ -d "tests/mount/${1:-.}" ] && [ -n "$1" ]; then
+		printf '%s\n' "tests/mount/$1"/*.sh
+		return
+	fi
+	for name in ${1:-$LONGEST}; do
+		printf '%s\n' tests/mount/*/"$name.sh"
+	done
+	[ -z "$1" ] || return 0
+	for file in tests/mount/*/*.sh; do
+		is_listed "$LONGEST $APART" "$file" || echo "$file"
+	done
+}
+
+is_listed() { # LIST FILE
+	local name=${2##*/}
+
+	[[ " $1 " == *[[:space:]]"${name%.sh}"[[:space:]]* ]]
+}
+
+# Each of the functions plan_... prints a line "BUILD FILE [clients]" for each run of a mount test.
+
+plan_short() {
+	local file
+
+	for file in $(mount_files ""); do
+		is_listed "$LONG" "$file" || echo "${builds[0]} $file"
+	done
+}
+
+# With one build, as in COORDFS_BUILD, the short tests are repeated only on clients.
+plan_long() {
+	local file
+
+	for file in $(mount_files ""); do
+		if [ "${#builds[@]}" -gt 1 ] && is_listed "$SANITIZED" "$file"; then
+			echo "${builds[1]} $file"
+		elif is_listed "$LONG" "$file"; then
+			echo "${builds[0]} $file"
+		fi
+	done
+	for file in $(mount_files "$ON_CLIENTS"); do
+		echo "${builds[0]} $file clients"
+	done
+}
+
+plan_release() {
+	local file
+
+	for file in $(mount_files ""); do
+		if [ "${#builds[@]}" -gt 1 ] && ! is_listed "$UNSANITIZED" "$file"; then
+			echo "${builds[1]} $file"
+		elif is_listed "$LONG" "$file"; then
+			echo "${builds[0]} $file"
+		fi
+	done
+	plan_on_clients
+}
+
+plan_on_clients() { printf "${builds[0]//%/%%} %s clients\n" tests/mount/{cache,queues,locks,programs}/*.sh; }
+
+# plan_named NAME: a test that is asked for by name runs on every build.
+plan_named() {
+	local file build
+
+	if [ -z "$1" ]; then
+		plan_short
+		plan_release
+	elif [ "$1" = on_clients ]; then
+		plan_on_clients
+	else
+		for file in $(mount_files "$1"); do
+			for build in "${builds[@]}"; do
+				echo "$build $file"
+			done
+		done
+	fi
+}
