@@ -12,23 +12,27 @@ value() { echo "$cluster/mnt$1/cache/$2"; } # NODE NAME
 
 first_line() { timeout $((20 * SLOW)) head -n 1 "$(value 2 "$1")"; } # NAME
 
-# The value `busy` changes again and again, which must not put off its first write. The node stays down until another has read.
+# The values exist before, because a new one is written back at once. The busy value changes again and again, which must not put
+# off its first write. The node stays down until another has read.
 write_wait_and_die() {
-	local text=$EPOCHREALTIME pid end left name
+	local quiet=quiet.$EPOCHREALTIME busy=busy.$EPOCHREALTIME pid end left name
 	pid=$(node_pid 1)
-	echo "$text" >"$(value 1 quiet)"
-	echo "$text" >"$(value 1 busy)"
+	for name in "$quiet" "$busy"; do
+		echo old | dd of="$(value 1 "$name")" conv=fsync status=none
+	done
+	echo new >"$(value 1 "$quiet")"
+	echo new >"$(value 1 "$busy")"
 	end=$(($(now_ms) + allowed_ms))
 	while (($(now_ms) < end - 200)); do
-		echo more >>"$(value 1 busy)"
+		echo more >>"$(value 1 "$busy")"
 		sleep 0.1
 	done
 	left=$((end - $(now_ms)))
 	((left <= 0)) || sleep "${left}e-3"
 	kill -KILL "$pid"
 	wait_until 20 has_no_session 2 1
-	for name in quiet busy; do
-		[ "$(first_line $name)" = "$text" ] || it_was_late "the write to $name was lost"
+	for name in "$quiet" "$busy"; do
+		[ "$(first_line "$name")" = new ] || it_was_late "the write to $name was lost"
 	done
 	mc start 1
 }
