@@ -1,0 +1,21 @@
+"""The workloads. Each is a list of the kinds of caller that it needs."""
+
+from calls.ephemeral import Instance, Observer
+from calls.jobs import Producer, Worker
+from calls.locks import Locker
+from calls.once import PeriodicJob
+from calls.programs import Programs
+from calls.values import Values
+from calls.watcher import Changer, Watcher
+from calls.writes import LockedUpdates, OwnValues
+
+WORKLOADS = {
+    "values": [Values],
+    "writes": [LockedUpdates, OwnValues],
+    "locks": [Locker],
+    "jobs": [Producer, Worker],
+    "programs": [Programs],
+    "once": [PeriodicJob],
+    "ephemeral": [Instance, Observer],
+    "watcher": [Changer, Watcher],
+}

@@ -1,0 +1,211 @@
+"""The faults. Each records what it may do to which machine, and ends when all machines serve again."""
+
+import os
+import signal
+import subprocess
+import time
+
+from history import DAEMON, FROZEN, KILLED, OUTAGE, PAUSED, SESSION
+from rig.system import command, family, name_of, now, send, wait_until
+
+# System calls, an error that they can return, and how many of them coordd makes in about a second.
+FAILING_CALLS = [
+    ("fdatasync,fsync", "EIO", 30), ("pwrite64,pwritev", "EIO", 30), ("pwrite64,pwritev", "ENOSPC", 30),
+    ("openat", "EMFILE", 100), ("pidfd_open", "EMFILE", 6), ("accept4,socket,socketpair", "EMFILE", 6),
+    ("sendto,sendmsg", "ENOBUFS", 60), ("getdents64,readlink,readlinkat", "ENOMEM", 10),
+    ("rename,renameat,renameat2", "EIO", 2), ("clone,clone3", "EAGAIN", 1),
+]
+
+
+class Faults:
+    """Each method that KINDS names injects one fault, which hits the machine that it is given, and perhaps others."""
+
+    KINDS = ["restart", "crash", "late_crash", "stop", "pause_daemon", "freeze", "pause_callers", "kill_callers",
+             "partition", "blip", "half_partition", "outage", "start_alone", "failing_calls", "power_cut",
+             "blackout", "trim", "redis_crash"]
+
+    def __init__(self, run, random):
+        self.run, self.random, self.cluster, self.ttl = run, random, run.cluster, run.mix.ttl
+        self.fault = None
+
+    def inject(self, kind, victim):
+        self.fault = self.run.recorder.begin("fault", kind=kind, harm={}, disturbs=kind not in ("restart", "trim"))
+        getattr(self, kind)(victim)
+        self.fault.setdefault("mended", now())
+        self.cluster.unblock()
+        self.run.recover()
+        self.run.recorder.end(self.fault)
+
+    def harm(self, machines, *harms):
+        for m in machines:
+            self.fault.harm.setdefault(str(m.number), []).extend(harms)
+        self.run.recorder.save(self.fault)
+
+    def victim_of(self, kind):
+        machines = self.cluster.servers if kind in ("half_partition", "start_alone") else self.cluster.machines
+        m, wants_leader = self.random.choice(machines), self.random.random() < 0.25
+        return self.cluster.leader() if wants_leader else m
+
+    def others(self, m, machines):
+        return self.random.sample([other for other in machines if other is not m], len(machines) - 1)
+
+    def outlast_ttl(self, absent=()):
+        """Waits until sessions have ended. The status must report servers that are absent for so long."""
+        self.fault.update(absent=[m.number for m in absent if m.is_server], absent_since=now())
+        time.sleep(self.ttl + self.random.uniform(1, 2.5))
+        self.fault.mended = now()
+
+    def end_daemon(self, m, how):
+        m.coordd.send_signal(how)
+        m.coordd.wait(60)
+
+    def restart(self, first):
+        for m in [first, *self.others(first, self.cluster.machines)[:self.random.randint(0, 2)]]:
+            began = now()
+            done = subprocess.run(m.coordctl("restart"), capture_output=True, text=True)
+            self.fault.setdefault("restarted", []).append([m.number, done.returncode, done.stderr.strip()])
+            if now() - began > self.ttl / 3:
+                self.fault.disturbs = True  # on a busy computer, leases run out meanwhile
+
+    def crash(self, m):
+        """coordd is killed, and starts again at once."""
+        self.harm([m], DAEMON)
+        began = now()
+        self.end_daemon(m, signal.SIGKILL)
+        m.start()
+        wait_until(m.serves, self.ttl)
+        if now() - began < self.ttl / 3:
+            self.fault.back_in_time = m.number
+        elif now() - began > self.ttl / 2:
+            self.harm([m], SESSION)
+
+    def late_crash(self, m):
+        self.harm([m], DAEMON, SESSION)
+        self.end_daemon(m, signal.SIGKILL)
+        self.outlast_ttl([m])
+        m.start()
+
+    def stop(self, m):
+        self.harm([m], DAEMON, SESSION)
+        self.end_daemon(m, signal.SIGTERM)
+        time.sleep(self.random.choice([0, 1]))
+        m.start()
+
+    def pause(self, pids, absent=()):
+        send(pids(), signal.SIGSTOP)
+        send(stopped := pids(), signal.SIGSTOP)  # with the children that were born meanwhile
+        self.outlast_ttl(absent)
+        if self.random.random() < 0.7:  # nothing promises that the processes of coordfs go on first
+            send([pid for pid in stopped if not name_of(pid).startswith("coord")], signal.SIGCONT)
+            time.sleep(0.2)
+        send(stopped + pids(), signal.SIGCONT)
+
+    def pause_daemon(self, m):
+        self.harm([m], SESSION)
+        self.pause(lambda: [m.coordd.pid], [m])
+
+    def freeze(self, m):
+        self.harm([m], SESSION, FROZEN, PAUSED)
+        self.pause(m.processes, [m])
+
+    def some_callers(self, m, harm):
+        machines = [m, self.others(m, self.cluster.machines)[0]]
+        self.harm(machines, harm)
+        return lambda: [pid for caller in self.run.callers_on(machines) for pid in family(caller)]
+
+    def pause_callers(self, m):
+        self.pause(self.some_callers(m, PAUSED))
+
+    def kill_callers(self, m):
+        pids = self.some_callers(m, KILLED)
+        send(pids(), signal.SIGSTOP)
+        send(pids(), signal.SIGKILL)
+        time.sleep(0.1)
+
+    def partition(self, m):
+        side = {m, *self.random.sample(self.cluster.clients, self.random.randint(0, 1))}
+        self.harm(side, SESSION)
+        self.cluster.cut_off(side)
+        self.outlast_ttl(side)
+
+    def blip(self, m):
+        """A machine is cut off for about as long as an election takes."""
+        self.cluster.cut_off([m])
+        time.sleep(self.random.uniform(0.5, 1.2))
+
+    def half_partition(self, m):
+        """A server hears nothing, is not heard, or loses its link to one other server."""
+        others = self.others(m, self.cluster.servers)
+        self.harm(self.cluster.machines, SESSION)
+        self.cluster.block(self.random.choice([
+            [(other, m) for other in others], [(m, other) for other in others], [(m, others[0]), (others[0], m)]]))
+        self.outlast_ttl()
+
+    def outage(self, _):
+        """A majority of the servers hangs."""
+        hung = self.random.sample(self.cluster.servers, len(self.cluster.servers) // 2 + 1)
+        self.harm(self.cluster.machines, OUTAGE)
+        self.harm(hung, SESSION)
+        self.pause(lambda: [m.coordd.pid for m in hung], hung)
+
+    def start_alone(self, m):
+        """A server misses changes while it is down, and reaches nobody when it starts."""
+        self.harm([m], DAEMON, SESSION)
+        self.end_daemon(m, signal.SIGTERM)
+        time.sleep(1.5)
+        self.cluster.cut_off([m])
+        m.start()
+        time.sleep(self.random.uniform(1.5, 3))
+
+    def failing_calls(self, m):
+        self.harm([m], DAEMON, SESSION)
+        calls, error, rate = self.random.choice(FAILING_CALLS)
+        first = self.random.randint(1, rate)
+        self.fault.inject = f"{calls}:error={error}:when={first}..{first + self.random.choice([0, 2, 1000])}"
+        tracer = subprocess.Popen(
+            ["strace", "-qq", "-f", "-p", str(m.coordd.pid), "-o", os.devnull, "-e", f"trace={calls}",
+             "-e", f"inject={self.fault.inject}"], stderr=subprocess.DEVNULL)
+        wait_until(lambda: not m.runs(), 1.5)
+        tracer.terminate()
+        tracer.wait()
+        if wait_until(lambda: not m.runs(), 0.5):
+            m.start()
+
+    def cut_power(self, machines):
+        self.harm(machines, DAEMON, SESSION, FROZEN, KILLED)
+        disks = [m.disk for m in machines if m.disk]
+        self.random.shuffle(disks)
+        for disk in disks:  # the first in the middle of a flush, and the others at that moment
+            disk.cut_power(during_flush=self.random.randint(1, 6) if disk is disks[0] else 0)
+        for m in machines:
+            send(m.processes(), signal.SIGSTOP)
+        for m in machines:
+            m.kill_all()
+        for m in machines:
+            m.boot()
+
+    def power_cut(self, m):
+        self.cut_power([m])
+        if self.random.random() < 0.5:
+            self.outlast_ttl([m])
+        m.start()
+
+    def blackout(self, _):
+        """All machines lose their power. Any majority of the servers returns first."""
+        self.cut_power(self.cluster.machines)
+        *majority, last = self.random.sample(self.cluster.servers, len(self.cluster.servers))
+        for m in majority + self.cluster.clients:
+            m.start()
+        wait_until(majority[0].serves, 2)
+        last.start()
+
+    def trim(self, _):
+        """The kernel drops unused names, as it does when memory is short."""
+        for m in self.cluster.machines:
+            command("mount", "--internal-only", "-o", "remount", m.mount)
+
+    def redis_crash(self, _):
+        self.cluster.redis.kill()
+        self.cluster.redis.wait()
+        time.sleep(self.random.uniform(0, 2))
+        self.cluster.start_redis()

@@ -1,0 +1,10 @@
+"""Faults of coordfs that are not mended yet: a rule of the model, and the case in which it is broken.
+
+A run that finds only these passes, and says so. Remove a line together with its fault.
+"""
+
+KNOWN = {
+    ("a_watcher_keeps_a_true_mirror", "trimmed names"),
+    ("a_watcher_keeps_a_true_mirror", "moved directories"),
+    ("a_living_instance_stays_listed", "outage"),
+}

@@ -1,0 +1,159 @@
+"""Runs real clusters from seeds, records what each caller is told, and checks that against docs/guarantees.md.
+
+Without --seed and --minutes it runs the fixed seeds. A seed fixes the cluster, the kinds of call and the faults, but
+not their timing, so a failure may need a few runs to come again. The history and the logs of a failed run are kept.
+"""
+
+import argparse
+import concurrent.futures
+import itertools
+import os
+import pickle
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+
+import model_test  # noqa: E402
+from calls import WORKLOADS  # noqa: E402
+from faults import Faults  # noqa: E402
+from history import History  # noqa: E402
+from mix import Mix  # noqa: E402
+from report import judge  # noqa: E402
+from rig.system import now  # noqa: E402
+from run import Run  # noqa: E402
+
+FIXED_SEEDS = range(20)
+SANITIZED_EVERY = 5
+LIMIT_S = 420  # beyond --seconds, a run has hung
+NAMESPACES = ["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
+
+
+def names_among(known):
+    def names(text):
+        if unknown := set(text.split(",")) - set(known):
+            raise argparse.ArgumentTypeError(f"there is no {min(unknown)}; choose from {', '.join(known)}")
+        return text.split(",")
+
+    return names
+
+
+def arguments():
+    parser = argparse.ArgumentParser(prog="tests/run.sh histories", description=__doc__)
+    parser.add_argument("--build", required=True, type=Path, help="the build directory; tests/run.sh gives it")
+    parser.add_argument("--programs", type=Path, help="test the coordd and coordctl of this directory instead")
+    parser.add_argument("--sanitized", type=Path, help="a build with sanitizers, for every fifth seed")
+    parser.add_argument("--seed", type=int, nargs="+", help="run these seeds")
+    parser.add_argument("--minutes", type=float, help="draw new seeds for so long")
+    parser.add_argument("--seconds", type=float, default=30, help="for so long a run has faults (30)")
+    parser.add_argument("--jobs", type=int, default=2, help="so many seeds run at a time (2)")
+    parser.add_argument("--workloads", type=names_among(WORKLOADS), help=f"only some of {', '.join(WORKLOADS)}")
+    parser.add_argument("--faults", type=names_among(Faults.KINDS), help=f"only some of {', '.join(Faults.KINDS)}")
+    parser.add_argument("--judge", type=Path, metavar="DIR", help="only check the history that a failed run has left")
+    parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
+    return parser.parse_args()
+
+
+def run_inside(logs):
+    """The first process of a seed's namespaces. It adopts orphans, and its end kills them."""
+    if child := os.fork():
+        while (ended := os.wait())[0] != child:
+            pass
+        return os.waitstatus_to_exitcode(ended[1])
+    mix, programs, disk_program = pickle.loads((logs / "plan").read_bytes())
+    history = Run(mix, programs, disk_program, logs).history()
+    is_right = judge(history)
+    print(f"{len(history.entries) - len(history.faults)} calls, {len(history.faults)} faults")
+    return 0 if is_right else 1
+
+
+class Seeds:
+    def __init__(self, options):
+        self.options = options
+        self.lock = threading.Lock()
+        self.running = set()
+        self.is_stopped = False
+        if options.seed or not options.minutes:
+            self.seeds = iter(options.seed or FIXED_SEEDS)
+        else:
+            end = now() + 60 * options.minutes
+            self.seeds = itertools.takewhile(lambda _: now() < end, itertools.count(random.randrange(10**9)))
+
+    def stop(self, *_):
+        self.is_stopped = True
+        for process in list(self.running):
+            process.kill()
+
+    def work(self):
+        """Runs seeds until none is left, and returns whether all were right."""
+        are_right = True
+        while not self.is_stopped:
+            with self.lock:
+                seed = next(self.seeds, None)
+            if seed is None:
+                return are_right
+            are_right &= self.run(seed)
+        return False
+
+    def run(self, seed):
+        o, began = self.options, now()
+        mix = Mix(seed, o.seconds, o.workloads, o.faults)
+        programs = o.programs or (o.sanitized if o.sanitized and seed % SANITIZED_EVERY == 0 else o.build)
+        logs = Path(tempfile.mkdtemp(prefix=f"coordfs-history-{seed}.", dir="/var/tmp"))
+        logs.chmod(0o755)
+        disk_program = o.build.resolve() / "tests/histories/histories_disk"
+        (logs / "plan").write_bytes(pickle.dumps((mix, programs.resolve(), disk_program)))
+        status, lines = self.execute(logs)
+        counts = f"{lines.pop()}, " if lines and lines[-1].endswith(" faults") else ""
+        if status == 0 or self.is_stopped:
+            shutil.rmtree(logs)
+        else:
+            lines.append(f"  'tests/run.sh histories --seed {seed}' repeats it; {logs} has the history and the logs")
+        result = "ok" if status == 0 else "not ok"
+        lines.append(f"{result} seed {seed}: {mix} ({counts}{now() - began:.0f} s, {programs})")
+        with self.lock:
+            print(*lines, sep="\n", flush=True)
+        return status == 0
+
+    def execute(self, logs):
+        # Timing matters to a cluster, so it goes before the compilers and linters that may run beside it.
+        words = ["nice", "-n", "-10", *NAMESPACES, sys.executable, __file__, "--build", ".", "--inside", logs]
+        with open(logs / "output", "w") as output:
+            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        self.running.add(process)
+        try:
+            process.wait(self.options.seconds + LIMIT_S)
+        except subprocess.TimeoutExpired:
+            process.kill()
+        self.running.remove(process)
+        return process.wait(), (logs / "output").read_text().splitlines()
+
+
+def main():
+    options = arguments()
+    if options.inside:
+        return run_inside(options.inside)
+    if options.judge:
+        mix = pickle.loads((options.judge / "plan").read_bytes())[0]
+        return 0 if judge(History.load(mix, options.judge / "history")) else 1
+    for test in () if options.seed else model_test.TESTS:
+        test()
+        print(f"ok the model: {test.__name__}", flush=True)
+    if subprocess.run([*NAMESPACES, "test", "-w", "/dev/fuse", "-a", "-w", "/dev/loop-control"]).returncode != 0:
+        print("skip all seeds: they need root, namespaces, /dev/fuse and loop devices")
+        return 0
+    seeds = Seeds(options)
+    signal.signal(signal.SIGTERM, seeds.stop)
+    signal.signal(signal.SIGINT, seeds.stop)
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        return 0 if all([worker.result() for worker in [pool.submit(seeds.work) for _ in range(options.jobs)]]) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

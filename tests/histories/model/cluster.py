@@ -1,0 +1,61 @@
+"""The cluster as a whole."""
+
+from model.rules import Finding, rule
+
+AFTERMATH_S = 1.5  # a call may learn so late of a fault
+MAIN_CALLS = ["read", "write", "lock", "push", "take", "producer", "worker", "once", "instance", "mirror"]
+
+
+@rule
+def the_cluster_works_again(h):
+    """A cluster works while a majority of its voting nodes run and reach each other."""
+    for entry in h.calls("no_recovery"):
+        yield Finding("machines do not serve after a fault", [entry], "no recovery")
+    for entry in h.calls("no_service"):
+        yield Finding(f"a call fails before or after the faults:\n{entry.text}", [], "no service")
+    for entry in h.calls("hang"):
+        calls = [call for call in h.entries if not call.ended and call.id.split(".")[0] in map(str, entry.pids)]
+        yield Finding("callers still wait, long after the last fault", calls + [entry], "hang")
+    for probe in h.calls("probe"):
+        if probe.ok and probe.job != "job\n":
+            yield Finding("a job that was just pushed is not delivered", [probe])
+
+
+@rule
+def calls_fail_only_during_faults(h):
+    """No call fails in a healthy cluster, nor because of `coordctl restart`."""
+    for call in h.entries:
+        if call.error and not h.disturbed(call.began - h.mix.ttl - AFTERMATH_S, call.end):
+            yield Finding(f"{call.op} has failed with {call.error}", [call], f"{call.op} {call.error.split(':')[0]}")
+    for fault in h.faults:
+        for machine, status, said in fault.restarted or ():
+            if status != 0:
+                yield Finding(f"the restart of machine {machine} has failed: {said}", [fault], "restart")
+
+
+@rule
+def a_session_survives_a_takeover(h):
+    """Locks and jobs survive `coordctl restart`, and a crash of coordd if it is back in time."""
+    for lost in (fault for fault in h.faults if fault.kind == "lost_session"):
+        causes = [fault for fault in h.faults_within(lost.began - 1, lost.at) if fault.kind != "lost_session"]
+        if all(not (fault.harm or fault.disturbs) or fault.back_in_time == lost.machine for fault in causes):
+            yield Finding(f"machine {lost.machine} has lost its session", [lost])
+
+
+@rule
+def coordd_does_not_crash(h):
+    """coordd ends by itself only after a failed system call, with the status 3."""
+    for end in h.calls("exit"):
+        injected = any(fault.kind == "failing_calls" for fault in h.faults_within(end.began - 3, end.began))
+        if not (injected and end.status == 3):
+            yield Finding(f"the coordd of machine {end.machine} has ended with {end.status}", [end])
+
+
+@rule
+def the_test_has_run(h):
+    """The callers have no mistake, and each kind of call that was made has also succeeded."""
+    for mistake in h.calls("mistake"):
+        yield Finding(mistake.text, [])
+    for op, calls in h.by("op", *MAIN_CALLS).items():
+        if not any(call.ok for call in calls):
+            yield Finding(f"no {op} has succeeded", calls[:3])

@@ -1,0 +1,41 @@
+"""Ephemeral values."""
+
+from calls.ephemeral import LEASE_S
+from history import DAEMON, KILLED, OUTAGE, PAUSED, SESSION
+from model.rules import Finding, rule
+
+LATE_S = 2  # for the removal to reach another machine
+
+
+@rule
+def a_living_instance_stays_listed(h):
+    """An ephemeral value stays while its program lives and its machine can be reached."""
+    looks = [look for look in h.calls("instances", "removed") if look.ok]
+    for instance in (instance for instance in h.calls("instance") if instance.alive):
+        for look in (look for look in looks if instance.registered < look.began and look.end < instance.alive):
+            if (instance.name in look.names) == (look.op == "instances"):
+                continue
+            faults = [f for f in h.faults_within(instance.began, look.end) if f.kind != "lost_session"]
+            harms = {harm for fault in faults for harm in fault.harm.get(str(instance.machine), ())}
+            if harms & {SESSION, PAUSED, KILLED} or (DAEMON in harms and instance.way != "file"):
+                continue
+            if look.op == "instances" and h.disturbed(look.began - 0.5, look.end):
+                continue  # a node without a leader lists what it knew last
+            if OUTAGE in harms or not h.harmed(instance.machine, instance.began, look.end, [SESSION]):
+                case = "outage" * (OUTAGE in harms)
+                yield Finding(f"{instance.name} lives, and is not listed", [instance, look], case)
+                break
+
+
+@rule
+def a_dead_instance_goes(h):
+    """An ephemeral value goes when its program or its machine dies."""
+    instances = {instance.name: instance for instance in h.calls("instance")}
+    for look in (look for look in h.calls("instances") if look.ok):
+        for instance in (instances[name] for name in look.names):
+            if instance.ok and h.after_calm(instance.end, LATE_S + LEASE_S * (instance.way == "http")) < look.began:
+                if not h.disturbed(look.began - 0.5, look.end):
+                    yield Finding(f"{instance.name} has ended, and is listed", [instance, look])
+    for last in h.calls("last_instances"):
+        for name in last.names or ():
+            yield Finding(f"{name} is listed in the end", [instances[name], last])

@@ -1,0 +1,60 @@
+"""Real programs. Each has a queue of its own, and the call "left" says what that had in the end."""
+
+from history import DAEMON, PAUSED
+from model.rules import Finding, rule
+
+
+def outcomes(h, op):
+    """Without exit statuses from the kernel, the manual promises less, and the status says so."""
+    left = {call.queue: call for call in h.calls("left") if call.ok}
+    if not h.calls("no_exit_status"):
+        yield from ((program, left[program.queue]) for program in h.calls(op) if program.queue in left)
+
+
+def list_of(producer):
+    return [f"line {n} of {producer.queue}" for n in range(producer.lines)] + [producer.last] * bool(producer.last)
+
+
+@rule
+def a_producer_that_succeeds_has_pushed_its_list(h):
+    """A job whose line was written without an error is delivered at least once, in order."""
+    for producer, left in outcomes(h, "producer"):
+        if producer.status != 0 or producer.fails or left.jobs == list_of(producer):
+            continue
+        # The last line is pushed at the close, whose error most programs ignore, and which a new coordd repeats.
+        if h.harmed(producer.machine, producer.began, h.after_calm(producer.end, 1), [DAEMON, PAUSED]):
+            if set(list_of(producer)[:producer.lines]) <= set(left.jobs):
+                continue
+        lacks_last = left.jobs == list_of(producer)[:-1] and h.disturbed(producer.began, producer.end)
+        yield Finding(f"the queue has {len(left.jobs)} of {len(list_of(producer))} lines", [producer],
+                      "unterminated, without a majority" * lacks_last)
+
+
+@rule
+def a_producer_that_fails_pushes_no_half_line(h):
+    """Half a line is no job if its writer is killed, or fails after whole lines, or if the queue has whole_lines."""
+    for producer, left in outcomes(h, "producer"):
+        if not producer.fails or "half" not in left.jobs:
+            continue
+        is_noticed = not producer.closes and (producer.fails == "kill" or producer.lines > 0)
+        if producer.whole_lines or (is_noticed and not h.harmed(producer.machine, producer.began, producer.end + 1)):
+            yield Finding("half a line is a job", [producer])
+
+
+@rule
+def a_failed_worker_loses_no_job(h):
+    """A job goes back to the queue if its worker is killed or exits with an error."""
+    for worker, left in outcomes(h, "worker"):
+        lost = {"a", "b", "c"} - {*left.done, *left.jobs}
+        # A worker that is paused after its close lives on for five seconds.
+        if lost and not h.harmed(worker.machine, worker.began, worker.end, [PAUSED]):
+            helped = "head -n 1 <&" in worker.script and ("&\nwhile" in worker.script or "trap" in worker.script)
+            yield Finding(f"the job {min(lost)} is lost", [worker, left], "head, and another child" * helped)
+
+
+@rule
+def a_job_that_has_succeeded_is_done(h):
+    """A job is done when its worker reads the next one, or exits with 0."""
+    for worker, left in outcomes(h, "worker"):
+        if set(left.done) & set(left.jobs) and not h.harmed(worker.machine, worker.began, h.after_calm(worker.end, 2)):
+            yield Finding("a job that has succeeded is back", [worker, left])

@@ -1,0 +1,128 @@
+"""Tests the model itself: each rule notices a small wrong history, and the search agrees with a simple one."""
+
+import itertools
+import random
+
+from history import Entry, History
+from mix import Mix
+from model.linearizable import ANY, SOME, Step, first_impossible, fits
+from model.rules import RULES
+
+ids = itertools.count()
+
+
+def call(op, began, ended=None, **fields):
+    return Entry({"id": f"1.{next(ids)}", "op": op, "machine": 1, "began": began, "ended": ended or began + 0.1,
+                  **fields})
+
+
+def fault(began, ended, kind="partition", **fields):
+    return call("fault", began, ended, kind=kind, **{"harm": {}, **fields})
+
+
+def old_read(key):
+    return [call("write", 1, key=key, way="file", value="old", synced=True),
+            call("write", 2, key=key, way="file", value="new"), call("read", 9, key=key, value="old")]
+
+
+def lock(began, granted, confirmed, **fields):
+    return call("lock", began, confirmed + 0.1, name="l", granted=granted, confirmed=confirmed,
+                **{"way": "flock", **fields})
+
+
+def push(began, job="a", queue="single", **fields):
+    return call("push", began, queue=queue, jobs=[job], **fields)
+
+
+def delivery(began, verdict, job="a", queue="single", ends=None, **fields):
+    take = call("take", began, queue=queue, jobs=[job], way="http", **{"results": [], **fields})
+    return [take, call("settle", ends or began + 0.2, take=take.id, verdict=verdict, how="ack")]
+
+
+def program(op, left, **fields):
+    return [call(op, 1, queue="q", script="", **fields), call("left", 9, queue="q", jobs=left, done=["a"])]
+
+
+END = call("results", 99, jobs=[])
+WRONG = {
+    "the_cluster_works_again": [call("probe", 1, job=None)],
+    "calls_fail_only_during_faults": [fault(1, 2, disturbs=True), call("read", 9, key="k", error="EIO")],
+    "a_session_survives_a_takeover": [fault(1, 2, "restart"), fault(0, 4, "lost_session", at=3)],
+    "coordd_does_not_crash": [call("exit", 1, status=-6)],
+    "the_test_has_run": [call("take", 1, error="EIO")],
+    "a_living_instance_stays_listed": [call("instance", 1, 9, name="i", registered=2, alive=8),
+                                       call("instances", 5, names=[])],
+    "a_dead_instance_goes": [call("instance", 1, name="i"), call("instances", 9, names=["i"])],
+    "only_whole_jobs_are_delivered": [push(1), *delivery(2, "done", job="b")],
+    "no_job_is_lost": [push(1), *delivery(2, "failed"), END],
+    "a_job_comes_again_only_after_a_failure": [push(1), *delivery(2, "done"), *delivery(3, "done")],
+    "a_job_runs_at_most_max_deliveries_times": [push(0), *(c for n in range(1, 7) for c in delivery(n, "failed"))],
+    "a_job_dies_only_of_its_failures": [push(1), *delivery(2, "failed"), call("dead", 9, jobs=["a"], requeued=["a"])],
+    "only_failures_count": [push(1), *delivery(2, "stopped"), *delivery(3, "done", deliveries=2)],
+    "a_late_worker_touches_no_delivery": [call("late_verdict", 1, refused=False)],
+    "jobs_come_in_order": [push(1), push(2, "b"), *delivery(3, "done", "b"), *delivery(4, "done")],
+    "a_delay_is_kept": [push(1, delay=2), *delivery(2, "done")],
+    "a_key_is_in_the_queue_once": [push(1, key="k"), *delivery(2, "done", ends=4), push(3, "b", key="k"),
+                                   *delivery(5, "done", "b")],
+    "a_purge_leaves_no_job": [push(1), call("purge", 2, queue="single"), *delivery(3, "done")],
+    "a_push_follows_earlier_writes": [call("input", 1, job="a"), push(2), *delivery(3, "done"),
+                                      call("inputs", 9, jobs=[])],
+    "a_job_that_is_done_has_its_result": [push(1), *delivery(2, "done", results=["a"]), END],
+    "a_lock_has_one_holder": [lock(1, 2, 5), lock(3, 4, 6, shared=True)],
+    "a_command_ends_before_its_lock": [lock(1, 2, 5, way="coordctl"), lock(3, 4, 6)],
+    "a_holder_is_signalled_in_time": [lock(1, 2, 3, unsignalled=5), lock(3, 4, 6)],
+    "a_lock_is_lost_only_with_the_session": [lock(1, 2, 3, signalled=True), fault(2, 3, "restart")],
+    "tokens_grow": [lock(1, 2, 3, token=7), lock(4, 5, 6, token=7)],
+    "waiters_are_served_in_order": [lock(1, 7, 8), lock(2, 5, 6)],
+    "a_lock_is_free_when_its_holder_has_gone": [lock(1, 2, 3), call("lock", 9, name="l")],
+    "a_periodic_job_runs_until_it_has_succeeded_once": [call("once", 1, name="j", started=1, succeeded=1.05),
+                                                        call("once", 2, name="j", started=2)],
+    "a_record_follows_earlier_writes": [call("once", 1, name="j", started=1, succeeded=1.05),
+                                        call("daily", 9, name="j", skipped=True)],
+    "a_producer_that_succeeds_has_pushed_its_list": program("producer", [], status=0, lines=1),
+    "a_producer_that_fails_pushes_no_half_line": program("producer", ["half"], fails="kill", lines=0),
+    "a_failed_worker_loses_no_job": program("worker", ["c"]),
+    "a_job_that_has_succeeded_is_done": program("worker", ["a", "b", "c"]),
+    "the_status_names_what_is_stuck": [fault(1, 9, absent=[2], absent_since=1, mended=9),
+                                       call("status", 8, problems=[])],
+    "the_status_comes_to_rest": [call("at_rest", 1, problems=["member_dead"])],
+    "values_are_linearizable": old_read("values/small"),
+    "a_holder_reads_the_last_update": old_read("locked"),
+    "a_write_is_safe_or_reported": old_read("own/k") + [fault(2.5, 3, harm={"1": ["daemon"]}),
+                                                        call("sync", 4, key="own/k", way="fsync")],
+    "a_listing_is_never_of_an_empty_tree": [call("listing", 1, has_values=False)],
+    "appends_stay_in_order": [call("append", 1, value="a"), call("append", 2, value="b"),
+                              call("whole_log", 9, words=["b", "a"])],
+    "a_counter_repeats_no_number": [call("add", 1, number=2), call("add", 2, number=1)],
+    "a_watcher_keeps_a_true_mirror": [call("mirror", 1, differences=[["name", "old", "new"]])],
+}
+
+
+def each_rule_notices_a_wrong_history():
+    for rule in RULES:
+        assert list(rule(History(Mix(0, 0), WRONG[rule.__name__]))), f"{rule.__name__} notices nothing"
+
+
+def has_an_order(steps, value=None):
+    """Tries each step that may come first."""
+    for step in steps:
+        if fits(step, value) and not any(other.ended < step.began for other in steps):
+            if has_an_order([other for other in steps if other is not step], value if step.new is ANY else step.new):
+                return True
+    return not steps
+
+
+def the_search_agrees_with_trying_all_orders():
+    draw, verdicts = random.Random(1), []
+    for _ in range(5000):
+        steps = []
+        for n in range(draw.randint(1, 7)):
+            began = draw.uniform(0, 3)
+            old, new = draw.choice([ANY, ANY, SOME, None, "a", "b"]), draw.choice([ANY, None, "a", "b"])
+            steps.append(Step(began, began + draw.uniform(0.01, 2), old, new, n))
+        verdicts.append(has_an_order(steps))
+        assert (first_impossible(steps) is None) == verdicts[-1], steps
+    assert 1000 < sum(verdicts) < 4000
+
+
+TESTS = [each_rule_notices_a_wrong_history, the_search_agrees_with_trying_all_orders]

@@ -1,0 +1,99 @@
+"""Servers, clients and Redis. They run in the private namespaces of one seed, so nothing outlives its run."""
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+from rig.machine import Machine
+from rig.system import command, send, wait_until
+
+PORT = 7101
+ROUTER = "10.99.0.1"
+
+
+class Cluster:
+    def __init__(self, mix, programs, disk_program, logs):
+        self.mix, self.disk_program, self.logs = mix, disk_program, logs
+        self.work = logs / "work"
+        self.programs = self.work / "bin"  # the build may be in a directory that only root can enter
+        self.blocked_routes = 0
+        self.redis = None
+        self.work.mkdir()
+        command("mount", "-t", "tmpfs", "-o", "mode=755", "work", self.work)
+        command("mount", "-t", "tmpfs", "shm", "/dev/shm")
+        self.programs.mkdir()
+        command("mount", "--bind", programs, self.programs)
+        command("ip", "-batch", "-", text=f"link set lo up\naddress add {ROUTER}/32 dev lo\n")
+        Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+        self.servers = [Machine(self, n + 1, is_server=True) for n in range(mix.servers)]
+        self.clients = [Machine(self, mix.servers + n + 1, is_server=False) for n in range(mix.clients)]
+        self.machines = self.servers + self.clients
+
+    def private_file(self, name, line):
+        path = self.work / name
+        path.touch(0o600)
+        path.write_text(line + "\n")
+        return path
+
+    def start(self):
+        secret = self.private_file("secret", os.urandom(16).hex())
+        peers = ",".join(f"{m.number}={m.address}:{PORT}" for m in self.servers)
+        options = ["--secret-file", secret, "--peers", peers, *self.mix.options, *self.mix.server_options]
+        if self.mix.has_redis:
+            self.start_redis()
+            options += ["--store", f"redis://{ROUTER}:6379"]
+        for m in self.servers:
+            m.options = ["--id", str(m.number), *options]
+            m.start()
+        self.must_serve(self.servers)
+        token = self.private_file("token", command(*self.servers[0].coordctl("token", "--client")).split()[-1])
+        servers = ",".join(f"{m.address}:{PORT}" for m in self.servers)
+        for m in self.clients:
+            m.options = ["--connect", servers, "--client-token", token, *self.mix.options]
+            m.start()
+        self.must_serve(self.clients)
+
+    def must_serve(self, machines):
+        if not wait_until(lambda: all(m.serves() for m in machines), 60):
+            raise RuntimeError("the cluster does not start")
+
+    def start_redis(self):
+        self.redis = subprocess.Popen(
+            ["redis-server", "--bind", ROUTER, "--protected-mode", "no", "--dir", self.work, "--save", "",
+             "--appendonly", "yes", "--appendfsync", "always", "--logfile", self.logs / "redis.log"])
+
+        def answers():
+            return b"PONG" in subprocess.run(["redis-cli", "-h", ROUTER, "ping"], capture_output=True).stdout
+
+        if not wait_until(answers, 30):
+            raise RuntimeError("Redis does not start")
+
+    def leader(self):
+        for m in self.servers:
+            if (m.get("/raft/status") or {}).get("role") == "leader":
+                return m
+        return self.servers[0]
+
+    def block(self, routes):
+        """Drops the packets from the first to the second machine of each pair."""
+        rules = [f"rule add priority 9 from {a.address} to {b.address} blackhole\n" for a, b in routes]
+        command("ip", "-batch", "-", text="".join(rules))
+        self.blocked_routes += len(rules)
+
+    def cut_off(self, side):
+        others = [m for m in self.machines if m not in side]
+        self.block([route for a in side for b in others for route in ((a, b), (b, a))])
+
+    def unblock(self):
+        if self.blocked_routes:
+            command("ip", "-batch", "-", text="rule delete priority 9\n" * self.blocked_routes)
+        self.blocked_routes = 0
+
+    def end(self):
+        for m in self.machines:
+            send(m.processes(), signal.SIGSTOP)
+        for m in self.machines:
+            m.kill_all()
+            if m.disk:  # while its device still answers
+                subprocess.run(["umount", m.disk.directory], capture_output=True)

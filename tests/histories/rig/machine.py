@@ -1,0 +1,94 @@
+"""A machine: a network namespace with a coordd, a data directory, and the processes of callers."""
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+from rig.disk import Disk
+from rig.http import request
+from rig.system import command, libc, network_of, send, wait_until
+
+MNT_DETACH = 2
+
+
+class Machine:
+    def __init__(self, cluster, number, is_server):
+        self.cluster, self.number, self.is_server = cluster, number, is_server
+        self.address = f"10.99.{number}.2"
+        self.mount = cluster.work / f"mnt{number}"
+        self.data = cluster.work / f"disk{number}" / "data"
+        self.socket = self.data / "http.sock"
+        self.log = cluster.logs / f"coordd{number}.log"
+        self.options = []
+        self.coordd = None
+        self.mount.mkdir()
+        self.data.parent.mkdir()
+        self.disk = None
+        if is_server and cluster.mix.has_disks:
+            self.disk = Disk(cluster.disk_program, self.data.parent, cluster.mix.seed + number)
+        self.connect()
+
+    def connect(self):
+        """Makes the namespace, and a link to that of the test, which routes between the machines."""
+        n = self.number
+        self.network = self.cluster.work / f"network{n}"
+        self.network.touch()
+        command("unshare", f"--net={self.network}", "true")
+        command("ip", "-batch", "-", text=f"""
+            link add machine{n} type veth peer name eth0 netns {self.network}
+            address add 10.99.{n}.1/24 dev machine{n}
+            link set machine{n} up\n""")
+        command("nsenter", f"--net={self.network}", "ip", "-batch", "-", text=f"""
+            address add {self.address}/24 dev eth0
+            link set eth0 up
+            link set lo up
+            route add default via 10.99.{n}.1\n""")
+
+    def start(self):
+        words = ["nsenter", f"--net={self.network}", self.cluster.programs / "coordd"]
+        words += ["--dir", self.data, "--mount", self.mount, "--http", "off", *self.options]
+        with open(self.log, "a") as log:
+            self.coordd = subprocess.Popen(
+                words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+
+    def runs(self):
+        return self.coordd is not None and self.coordd.poll() is None
+
+    def get(self, path):
+        """The answer of coordd, or None if that is not a success."""
+        try:
+            status, answer = request(self.socket, path, seconds=2)
+        except OSError:
+            return None
+        return answer if status == 200 else None
+
+    def serves(self):
+        return self.runs() and self.get("/readyz") is not None and self.get("/healthz") is not None
+
+    def coordctl(self, *words):
+        return [str(word) for word in (self.cluster.programs / "coordctl", "--socket", self.socket, *words)]
+
+    def processes(self):
+        mine = f"net:[{self.network.stat().st_ino}]"
+        return [int(pid) for pid in os.listdir("/proc") if pid.isdigit() and network_of(pid) == mine]
+
+    def kill_all(self):
+        def all_are_gone():
+            pids = self.processes()
+            send(pids, signal.SIGKILL)
+            return not pids
+
+        if not wait_until(all_are_gone, 60):
+            raise RuntimeError(f"processes of machine {self.number} survive SIGKILL")
+        if self.coordd:
+            self.coordd.wait()
+        libc.umount2(bytes(self.mount), MNT_DETACH)
+
+    def boot(self):
+        """After a power cut: the machine has no mount and an empty /dev/shm."""
+        if self.disk:
+            self.disk.boot()
+        journal = Path(os.path.realpath(self.data / "journal"))
+        if journal.parent == Path("/dev/shm"):
+            journal.unlink(missing_ok=True)

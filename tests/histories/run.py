@@ -1,0 +1,162 @@
+"""One run: starts the cluster and the callers of a mix, injects its faults, and lets all come to rest."""
+
+import datetime
+import os
+import re
+import signal
+import time
+import traceback
+
+from calls import WORKLOADS
+from calls.status import Status
+from calls.timing import Schedule
+from faults import Faults
+from history import ANY_HARM, SESSION, Entry, History, Recorder
+from rig.cluster import Cluster
+from rig.system import checked, family, libc, now, send, wait_until
+
+RECOVERY_S = 40
+STALL_S = 0.4
+CLONE_NEWNET = 0x40000000
+
+
+class NoRecovery(Exception):
+    pass
+
+
+class Run:
+    def __init__(self, mix, programs, disk_program, logs):
+        self.mix, self.logs = mix, logs
+        self.cluster = Cluster(mix, programs, disk_program, logs)
+        self.file = self.cluster.work / "history"
+        self.recorder = Recorder(self.file)
+        self.roles = [role for name in mix.workloads for role in WORKLOADS[name]] + [Status]
+        self.callers = {}  # (role, machine, index): pid
+        self.forks = 0
+        self.began = time.time()
+        self.schedule = Schedule.shared()
+
+    def fork(self, machine, work):
+        self.forks += 1
+        if pid := os.fork():
+            return pid
+        try:
+            os.setpgid(0, 0)
+            os.nice(8)  # the daemons go first
+            if machine:
+                checked(libc.setns(os.open(machine.network, os.O_RDONLY | os.O_CLOEXEC), CLONE_NEWNET))
+            work()
+        except Exception:
+            self.recorder.begin("mistake", text=traceback.format_exc())
+        finally:
+            os._exit(0)
+
+    def start_callers(self):
+        for role in self.roles:
+            for m in role.machines(self):
+                for index in range(role.per_machine):
+                    pid = self.callers.get((role, m, index))
+                    if pid is None or os.waitpid(pid, os.WNOHANG)[0]:
+                        self.callers[role, m, index] = self.fork(m, lambda: role(self, m, index).loop())
+
+    def callers_on(self, machines):
+        return [pid for (_, m, _), pid in self.callers.items() if m in machines]
+
+    def recover(self):
+        """Waits until all machines serve. A coordd that has ended by itself is recorded, and started again."""
+        def all_serve():
+            for m in self.cluster.machines:
+                if not m.runs():
+                    self.recorder.begin("exit", machine=m.number, status=m.coordd.returncode,
+                                        log=m.log.read_text(errors="replace").splitlines()[-3:])
+                    m.start()
+                    time.sleep(0.5)
+            return all(m.serves() for m in self.cluster.machines)
+
+        self.start_callers()
+        if not wait_until(all_serve, RECOVERY_S):
+            raise NoRecovery
+
+    def wait_for(self, pids, seconds):
+        left = set(pids)
+
+        def all_have_ended():
+            left.difference_update([pid for pid in left if os.waitpid(pid, os.WNOHANG)[0]])
+            return not left
+
+        if not wait_until(all_have_ended, seconds):
+            pids = [pid for caller in left for pid in family(caller)]
+            self.recorder.begin("hang", pids=pids, seconds=seconds)
+            send(pids, signal.SIGKILL)
+
+    def on_one_machine(self, method, roles):
+        machines = {role: self.mix.random(method, role.__name__).choice(self.cluster.machines) for role in roles}
+        self.wait_for([self.fork(m, lambda: role(self, m, 0).once(method)) for role, m in machines.items()], 90)
+
+    def record_stalls(self):
+        """A computer that is too busy to run the test is a fault of all machines."""
+        while True:
+            began = now()
+            time.sleep(0.05)
+            if now() - began > STALL_S:
+                stall = self.recorder.begin("fault", kind="stall", harm={
+                    m.number: ANY_HARM for m in self.cluster.machines})
+                self.recorder.save(Entry(stall, began=began, ended=now() + self.mix.ttl))
+
+    def lost_sessions(self):
+        """A fault may cost a bystander its session. The model decides which of these losses are allowed."""
+        offset = time.time() - now()
+        for m in self.cluster.machines:
+            for stamp in re.findall(r"^(\S+) +\w+ +session\.lost\b", m.log.read_text(errors="replace"), re.M):
+                at = datetime.datetime.fromisoformat(stamp).timestamp() - offset
+                yield Entry(op="fault", kind="lost_session", machine=m.number, at=at, began=at - self.mix.ttl,
+                            ended=at + 1, harm={str(m.number): [SESSION]})
+
+    def inject_faults(self):
+        random = self.mix.random("faults")
+        faults = Faults(self, random)
+        end = now() + self.mix.seconds
+        kinds = self.mix.faults + self.mix.faults[:2]  # see Mix
+        while True:
+            for kind in random.sample(kinds, len(kinds)):
+                self.recover()
+                victim, calm = faults.victim_of(kind), random.choice([1, 1.5, 2.5])
+                self.schedule.victim, self.schedule.fault_at = victim.number, now() + calm
+                time.sleep(calm)
+                if now() > end:
+                    self.schedule.fault_at = 0
+                    return
+                faults.inject(kind, victim)
+
+    def work(self):
+        self.on_one_machine("prepare", self.roles)
+        self.start_callers()
+        self.inject_faults()
+        self.recover()
+        for phase in 1, 2:
+            self.schedule.phase = phase
+            self.wait_for([pid for (role, _, _), pid in self.callers.items() if role.last_phase == phase], 60)
+        self.on_one_machine("finish", self.roles[:-1])
+        self.on_one_machine("finish", [Status])
+
+    def recorded(self):
+        return History.load(self.mix, self.file)
+
+    def history(self):
+        self.cluster.start()
+        monitor = self.fork(None, self.record_stalls)
+        try:
+            self.work()
+        except NoRecovery:
+            self.recorder.begin("no_recovery", seconds=RECOVERY_S,
+                                machines=[m.number for m in self.cluster.machines if not m.serves()])
+        finally:
+            send([monitor], signal.SIGKILL)
+            for m in self.cluster.machines:
+                if not m.runs():
+                    self.recorder.begin("exit", machine=m.number, status=m.coordd.returncode)
+            self.cluster.end()
+        for entry in self.lost_sessions():
+            self.recorder.save(Entry(entry, id=f"{entry.machine}.{entry.at}"))
+        (self.logs / "history").write_bytes(self.file.read_bytes())
+        return self.recorded()
