@@ -450,6 +450,7 @@ static void start_fs(struct daemon *d)
 		.allow_other = d->options.allow_other,
 		.protect = d->options.supervise,
 		.lost_signal = d->options.lost_signal,
+		.timeo_ms = d->options.server.node.timeo_ms,
 		.journal = d->inherited.journal,
 		.holders = d->inherited.holders,
 		.takeover = d->inherited.predecessor.takeover,

@@ -28,6 +28,7 @@ struct fs_options {
 	bool no_inotify;         /* changes from elsewhere raise no events */
 	bool protect;            /* the bare mount point is to refuse files: mount_point.h */
 	int lost_signal;         /* for holders of lost locks; 0: none */
+	uint64_t timeo_ms;       /* how long a call waits for the cluster */
 	struct journal *journal; /* borrowed */
 	struct holders *holders; /* borrowed; those of `journal` */
 	struct tracer trace;

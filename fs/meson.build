@@ -90,6 +90,7 @@ fs_sources = files(
   'queues/dir.c',
   'queues/file.c',
   'queues/inode.c',
+  'queues/last_line.c',
   'queues/peek.c',
   'queues/poll.c',
   'queues/pop.c',

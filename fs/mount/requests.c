@@ -323,7 +323,7 @@ static void fail_request(struct fs *fs, const struct fuse_in_header *h)
 	struct queue_handle *writer = is_push(fs, h) ? ids_find(&fs->handles, handle_of(h)) : NULL;
 
 	if (writer != NULL) {
-		writer->tail.cut = true; /* the beginning of a line must not become a message */
+		queue_write_lost(writer); /* the beginning of a line must not become a message */
 	}
 	answer_error(fs->o.fuse_fd, h->unique, EIO);
 	pending_answered(&fs->pending, h->unique); /* may free `h` */

@@ -128,6 +128,8 @@ static int read_record(struct fs *fs, const Saved__Record *r)
 		return load_queue_handle(fs, r->queue_handle);
 	case SAVED__RECORD__RECORD_QUEUE_VERDICT:
 		return load_queue_verdict(fs, r->queue_verdict);
+	case SAVED__RECORD__RECORD_QUEUE_LAST_LINE:
+		return load_queue_last_line(fs, r->queue_last_line);
 	case SAVED__RECORD__RECORD_VALUE_BYTES:
 		return load_value_bytes(fs, r->value_bytes);
 	case SAVED__RECORD__RECORD_VALUE_FILE:

@@ -8,7 +8,8 @@
 
 static const struct delivery_verdict undecided = {.fate = DELIVERY_UNDECIDED};
 
-const char *delivery_failure_text(enum task_end end)
+/* For TASK_ENDS or worse. */
+static const char *failure_text(enum task_end end)
 {
 	if (end == TASK_KILLED) {
 		return "was killed";
@@ -116,7 +117,7 @@ static struct delivery_verdict fail(struct delivery *d, const char *reason)
 static struct delivery_verdict decide(struct delivery *d, enum task_end end)
 {
 	if (end >= TASK_ENDS) {
-		return fail(d, delivery_failure_text(end));
+		return fail(d, failure_text(end));
 	}
 	move(d, DELIVERY_NONE);
 	return (struct delivery_verdict){.fate = DELIVERY_DONE};

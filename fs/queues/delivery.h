@@ -108,7 +108,5 @@ size_t delivery_index_of(const struct delivery *d, uint32_t pid);
 /* The index of the watched process that has closed the file last; DELIVERY_PROCESSES: none. */
 size_t delivery_awaited(const struct delivery *d);
 bool delivery_is_valid(const struct delivery *d);
-/* Says how a process ends that has TASK_ENDS or worse. */
-const char *delivery_failure_text(enum task_end end);
 
 #endif

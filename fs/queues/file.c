@@ -61,6 +61,7 @@ void queue_handle_close(struct fs *fs, struct queue_handle *h)
 	queue_wait_close(h);
 	queue_peek_close(h);
 	queue_push_close(h);
+	queue_last_line_release(h);
 	queue_burst_close(h);
 	DL_DELETE(q->handles, h);
 	unsave_handle(fs, h->id);
@@ -155,7 +156,7 @@ static void file_flush(
 
 	queue_track_close(h, tid);
 	queue_burst_flush(h, tid);
-	queue_push_flush(h, req);
+	queue_last_line_flush(h, req);
 }
 
 static void read_dead_letters(struct fs *fs, const struct catch_up_call *call)
@@ -255,7 +256,7 @@ void fs_queues_shutdown(struct fs *fs)
 			queue_handle_close(fs, q->handles);
 		}
 	}
-	queue_pushes_shutdown(fs);
+	queue_last_lines_shutdown(fs);
 	queue_closers_shutdown(fs);
 	queue_taken_shutdown(fs);
 	DL_FOREACH_SAFE (s->inodes, q, next) {

@@ -6,7 +6,8 @@
  *    change.c  requests that create, remove or rename a queue, or set its attributes
  *    file.c    open, close and stat of a queue's file
  *    push.c    write(2)
- *    tail.c    the text after the last newline that was written
+ *    tail.c    decides whether the text after the last newline is a job; no I/O
+ *    last_line.c  close(2) of a written queue: pushes that text
  *    pop.c     read(2) that takes messages
  *    poll.c    poll(2)
  *    size.c    the size that a reader sees
@@ -38,12 +39,14 @@
 #include "fs/proc/exits.h"
 #include "fs/proc/task.h"
 #include "fs/queues/delivery.h"
+#include "fs/queues/tail.h"
 
 #define QUEUE_FILE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD - 1)
 #define QUEUE_TAKEN_MS 600000 /* for so long NAME@taken keeps a message; arbitrary */
 /* A node knows all that was committed before its last push began. For so long after that moment, a
- * writer's open trusts this memory. So rename(2), chmod(2) and chown(2) of a queue return only when
- * this time has passed since their commit. It must be above the time of a push. */
+ * writer's open trusts this memory, and a write without a newline trusts that there is a majority.
+ * So rename(2), chmod(2) and chown(2) of a queue return only when this time has passed since their
+ * commit. It must be above the time of a push. */
 #define QUEUE_TRUST_MS 100
 
 enum queue_view {
@@ -64,6 +67,17 @@ struct queue_schedule {
 	uint64_t at_unix_ms;
 	size_t key_len;
 	char key[CORE_KEY_MAX + 1];
+};
+
+/* Where the messages of a description go. The core makes a queue that is gone anew. */
+struct queue_target {
+	uint64_t queue;
+	size_t name_len;
+	char name[QUEUE_FILE_NAME_MAX];
+	uint32_t uid;
+	uint32_t gid;
+	uint32_t mode;
+	struct queue_schedule schedule;
 };
 
 struct queue_inode_key {
@@ -122,20 +136,6 @@ struct queue_burst {
 	struct queue_closer closer; /* the reader */
 };
 
-/* The text after the last newline that was written to a description. */
-struct queue_tail {
-	char *text; /* owned */
-	size_t len;
-	size_t cap;
-	bool cut;                 /* its continuation was refused */
-	bool follows_lines;       /* the description has pushed whole lines */
-	struct core_task writer;  /* the process that wrote its end */
-	bool is_mixed;            /* another process wrote its beginning */
-	bool skips;               /* it was dropped, and so is the rest of its line */
-	enum task_end writer_end; /* at the writer's last close; before that, TASK_ENDS */
-	bool writer_has_left;     /* the writer had no further descriptor of the file then */
-};
-
 /* An open file description. */
 struct queue_handle {
 	uint64_t id; /* in fs->handles */
@@ -151,8 +151,7 @@ struct queue_handle {
 	bool lost;    /* the rest of what it was reading has ended with the predecessor */
 
 	/* push.c */
-	struct queue_tail tail;
-	uint32_t refused; /* process whose overlong line is refused up to its end; 0: none */
+	struct tail tail;
 	struct queue_push *pushes; /* utlist; under way in the core */
 
 	/* pop.c */
@@ -206,11 +205,11 @@ struct queue_handle {
 };
 
 struct queue_state {
-	struct queue_inode *inodes;               /* utlist; all */
-	struct queue_inode *free_inodes;          /* uthash; those that a lookup may return */
-	struct queue_question *questions;         /* utlist; asked of the queues' owners */
-	struct queue_change *changes;             /* utlist; under way */
-	struct queue_push *pushes;                /* utlist; last lines of closed descriptions */
+	struct queue_inode *inodes;         /* utlist; all */
+	struct queue_inode *free_inodes;    /* uthash; those that a lookup may return */
+	struct queue_question *questions;   /* utlist; asked of the queues' owners */
+	struct queue_change *changes;       /* utlist; under way */
+	struct queue_last_line *last_lines; /* utlist; of closed descriptions, not pushed yet */
 	struct queue_deferred_ack *deferred_acks; /* utlist */
 	struct queue_exit_wait *exit_waits;       /* utlist; oldest first */
 	size_t n_exit_waits;
@@ -223,7 +222,7 @@ struct queue_state {
 	size_t taken_bytes;           /* of all messages in `taken` */
 	size_t write_pollers;         /* descriptions that poll for room */
 	uint64_t trusted_until_ms;    /* clock_boot_ms(): see QUEUE_TRUST_MS */
-	uint64_t last_number;         /* the last queue_handle.number */
+	uint64_t last_number;         /* of a description or a last line */
 };
 
 static inline struct queue_inode *queue_inode_of(struct inode *inode)
@@ -308,25 +307,33 @@ bool queue_handle_peeks(const struct queue_handle *h);
 
 void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char *data, size_t size,
 	off_t off, struct fuse_file_info *fi);
+/* A write of the predecessor has failed, and may have continued the tail. */
+void queue_write_lost(struct queue_handle *h);
+void queue_push_close(struct queue_handle *h);
+void queue_target_of(struct queue_handle *h, struct queue_target *ret_target);
+/* The result borrows from `to`. */
+struct core_push queue_target_push(
+	const struct queue_target *to, const struct core_bytes *messages, size_t n);
+/* The log has answered a push that began at this clock_boot_ms(): see QUEUE_TRUST_MS. */
+void queue_note_commit(struct fs *fs, uint64_t began_ms);
+/* tail_step(), which also logs a text that is dropped. */
+struct tail_action queue_tail_step(struct queue_handle *h, const struct tail_event *e);
+
+#define QUEUE_WRITER_TEXT_MAX                                                                      \
+	(TRACE_NAME_BYTES(QUEUE_FILE_NAME_MAX) + TRACE_NAME_BYTES(CORE_COMMAND_MAX) + 32)
+/* Names the queue and the writer of the tail for the log, in `text` of that size. Returns it. */
+const char *queue_writer_text(const struct queue_handle *h, char *text);
+
+/* --- last_line.c ---------------------------------------------------------------------------- */
+
 /* Answers close(2). If nobody else seems to have the file open, first pushes the unterminated last
  * line, without waiting for room. */
-void queue_push_flush(struct queue_handle *h, fuse_req_t req);
+void queue_last_line_flush(struct queue_handle *h, fuse_req_t req);
 /* Ends the description: pushes what is left of the last line, and nobody waits for the result. */
-void queue_push_close(struct queue_handle *h);
-void queue_pushes_shutdown(struct fs *fs);
-
-/* --- tail.c --------------------------------------------------------------------------------- */
-
-void queue_tail_clear(struct queue_tail *t);
-/* Thread `tid` has written these bytes. The caller has checked the size. */
-void queue_tail_append(struct queue_tail *t, uint32_t tid, const char *data, size_t size);
-/* Returns how many of these written bytes belong to a line that was dropped. */
-size_t queue_tail_skip(struct queue_tail *t, const char *data, size_t size);
-/* Thread `tid` closes the file. Returns whether its process wrote the tail, and drops the tail if
- * that process is being killed. */
-bool queue_tail_note_close(struct queue_handle *h, uint32_t tid);
-/* Nobody will continue the tail. Drops it, and returns false, if it may be half a line. */
-bool queue_tail_finish(struct queue_handle *h);
+void queue_last_line_release(struct queue_handle *h);
+void queue_last_lines_shutdown(struct fs *fs);
+void queue_last_lines_save(struct fs *fs);
+void queue_last_lines_taken_over(struct fs *fs);
 
 /* --- pop.c ---------------------------------------------------------------------------------- */
 

@@ -32,8 +32,8 @@ const char *fs_queues_drain_obstacle(struct fs *fs)
 	if (queue_changes_linger(fs)) {
 		return "a queue was just renamed or changed"; /* a successor would repeat that */
 	}
-	return fs->queue_state->pushes != NULL
-		       ? "the last line of a closed file waits for room in a full queue"
+	return fs->queue_state->last_lines != NULL
+		       ? "the last line of a closed file is not pushed yet"
 		       : NULL;
 }
 
@@ -63,7 +63,7 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
 	const struct core_message m = queue_pop_message(h);
 	struct saved_delivery delivery;
-	Saved__Task reader = saved_task(&h->reader), writer = saved_task(&h->tail.writer);
+	Saved__Task reader = saved_task(&h->reader), writer;
 
 	w.id = h->id;
 	w.inode = h->inode->inode.id;
@@ -74,14 +74,7 @@ static void put_handle(struct fs *fs, const struct queue_handle *h)
 	w.drains = h->drains;
 	w.lost = h->lost;
 	w.follows = h->follows;
-	w.tail = saved_bytes(h->tail.text, h->tail.len);
-	w.cut = h->tail.cut;
-	w.follows_lines = h->tail.follows_lines;
-	w.writer = h->tail.len > 0 ? &writer : NULL;
-	w.writer_end = h->tail.writer_end;
-	w.is_mixed = h->tail.is_mixed;
-	w.skips = h->tail.skips;
-	w.refused = h->refused;
+	save_tail(&w, &h->tail, &writer);
 	w.written = h->written;
 	w.message = queue_pop_has_begun(h) ? m.id : 0;
 	w.attempt = m.deliveries;
@@ -127,6 +120,7 @@ void fs_queues_save(struct fs *fs)
 		}
 	}
 	queue_deferred_acks_save(fs);
+	queue_last_lines_save(fs);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -188,27 +182,15 @@ static void read_message(
 	(void)queue_tracker_inherit(h->fs, &h->tracker); /* no verdict while the file is open */
 }
 
-static void read_tail(struct queue_tail *t, const Saved__QueueHandle *w)
-{
-	t->len = t->cap = w->tail.len;
-	t->text = w->tail.len > 0 ? xmemdup(w->tail.data, w->tail.len) : NULL;
-	/* A record of 0.3.0 names no writer, and tells only how the last closer has ended. */
-	t->cut = w->cut || (w->writer == NULL && t->len > 0 && w->closer_end == TASK_KILLED);
-	t->follows_lines = w->follows_lines;
-	t->writer = saved_task_of(w->writer);
-	t->writer_end = w->writer_end;
-	t->is_mixed = w->is_mixed;
-	t->skips = w->skips;
-}
-
 int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 {
 	struct inode *inode = ids_find(&fs->inodes, w->inode);
 	struct queue_handle *h;
 	struct delivery delivery;
+	struct tail tail;
 
 	if (w->id == 0 || inode == NULL || inode->ops != &queue_file_ops ||
-		!load_open_delivery(w, &delivery)) {
+		!load_open_delivery(w, &delivery) || !load_tail(w, &tail)) {
 		return -EPROTO;
 	}
 	h = xcalloc(1, sizeof(*h));
@@ -222,8 +204,7 @@ int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)
 	h->drains = w->drains;
 	h->pace = 1;
 	h->follows = w->follows;
-	read_tail(&h->tail, w);
-	h->refused = w->refused;
+	h->tail = tail;
 	h->written = w->written;
 	read_message(h, w, &delivery);
 	h->taken_from = w->taken_from;
@@ -267,4 +248,5 @@ void fs_queues_taken_over(struct fs *fs)
 		}
 	}
 	queue_deferred_acks_taken_over(fs);
+	queue_last_lines_taken_over(fs);
 }

@@ -132,3 +132,50 @@ bool load_closed_delivery(const Saved__QueueVerdict *w, struct delivery *ret_del
 	ret_delivery->processes[DELIVERY_READER] = process_of_0_4(w->reader_pid, w->reader_end);
 	return delivery_is_valid(ret_delivery);
 }
+
+/* --- a tail --------------------------------------------------------------------------------- */
+
+void save_tail(Saved__QueueHandle *w, const struct tail *t, Saved__Task *writer)
+{
+	*writer = saved_task(&t->writer);
+	w->tail_state = t->state + 1;
+	w->tail = saved_bytes(t->text, t->len);
+	w->follows_lines = t->follows_lines;
+	w->writer = t->len > 0 ? writer : NULL;
+	w->is_mixed = t->is_mixed;
+	w->writer_end = t->writer_end;
+	w->refused = t->refused;
+	w->cut = t->state == TAIL_CUT || t->state == TAIL_UNENDED;
+	w->skips = t->state == TAIL_SKIPPING;
+}
+
+static enum tail_state tail_state_of_0_4(const Saved__QueueHandle *w)
+{
+	if (w->tail.len > 0) {
+		/* A record of 0.3.0 names no writer, and tells only how the last closer has ended.
+		 */
+		const bool was_killed = w->writer == NULL && w->closer_end == TASK_KILLED;
+
+		return w->cut || was_killed ? TAIL_CUT : TAIL_OPEN;
+	}
+	if (w->refused != 0) {
+		return TAIL_REFUSING;
+	}
+	return w->skips ? TAIL_SKIPPING : TAIL_EMPTY;
+}
+
+bool load_tail(const Saved__QueueHandle *w, struct tail *ret_tail)
+{
+	const enum tail_state state = w->tail_state != 0 ? w->tail_state - 1 : tail_state_of_0_4(w);
+
+	*ret_tail = (struct tail){state, NULL, w->tail.len, w->tail.len, w->follows_lines != 0,
+		saved_task_of(w->writer), w->is_mixed != 0, w->writer_end,
+		state == TAIL_REFUSING ? w->refused : 0};
+	if (!tail_is_valid(ret_tail)) {
+		return false;
+	}
+	if (w->tail.len > 0) {
+		ret_tail->text = xmemdup(w->tail.data, w->tail.len);
+	}
+	return true;
+}

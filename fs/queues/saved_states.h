@@ -8,6 +8,7 @@
 #define COORDFS_FS_QUEUES_SAVED_STATES_H
 
 #include "fs/queues/delivery.h"
+#include "fs/queues/tail.h"
 #include "fs/takeover/saved.h"
 
 /* Memory that a record points to until it is written. */
@@ -21,10 +22,14 @@ void save_open_delivery(
 	Saved__QueueHandle *w, const struct delivery *d, struct saved_delivery *memory);
 void save_closed_delivery(
 	Saved__QueueVerdict *w, const struct delivery *d, struct saved_delivery *memory);
+/* The record points to `writer` and to the text until it is written. */
+void save_tail(Saved__QueueHandle *w, const struct tail *t, Saved__Task *writer);
 
 /* These return false if the record has no valid state. */
 bool load_open_delivery(const Saved__QueueHandle *w, struct delivery *ret_delivery);
 /* The result is CLOSED, or READ and lacks only the RELEASE. */
 bool load_closed_delivery(const Saved__QueueVerdict *w, struct delivery *ret_delivery);
+/* Copies the text, if it succeeds. */
+bool load_tail(const Saved__QueueHandle *w, struct tail *ret_tail);
 
 #endif

@@ -1,96 +1,208 @@
 /*
- * tail.c - the text after the last newline: is it a last line, or half of one?
- *
- * Programs write their buffer when it is full, wherever the line is, so a program that is killed or
- * crashes leaves half a line. Only the process that wrote the text can tell: the shell or a wrapper
- * may have the file open for longer, and end well. The writer always closes the file, at the latest
- * when it exits, and that close shows how it ends.
- *
- * The text is dropped if its writer is killed. After whole lines it is also dropped, unless another
- * process continues it, if its writer exits with an error or the writer's end is unknown. Text
- * without lines before it is mostly `printf job`, which must work wherever coordd runs.
+ * tail.c - the state machine of the text after the last newline: tail.h draws it.
  */
-#include <inttypes.h>
+#include "fs/queues/tail.h"
 
+#include "include/coordfs/check.h"
 #include "include/coordfs/util.h"
-#include "fs/queues/queue.h"
 
-void queue_tail_clear(struct queue_tail *t)
+static const struct tail_action go_on = {.kind = TAIL_GO_ON};
+
+static bool has_text(enum tail_state state)
+{
+	return state == TAIL_OPEN || state == TAIL_LEFT || state == TAIL_CUT ||
+	       state == TAIL_UNENDED;
+}
+
+static bool ends_line(const struct tail_event *e)
+{
+	return e->size > 0 && e->data[e->size - 1] == '\n';
+}
+
+static void clear(struct tail *t)
 {
 	free(TAKE(t->text));
+	t->state = TAIL_EMPTY;
 	t->len = t->cap = 0;
 	t->is_mixed = false;
+	t->refused = 0;
 }
 
-void queue_tail_append(struct queue_tail *t, uint32_t tid, const char *data, size_t size)
+static struct tail_action drop(struct tail *t, const char *reason)
 {
-	if (size == 0) {
+	const struct tail_action action = {.kind = TAIL_DROP, .len = t->len, .reason = reason};
+
+	clear(t);
+	return action;
+}
+
+/* At once, or the next writer's first line would begin with the text. But a script that has begun
+ * the line will also end it, and that end is no job either. */
+static struct tail_action drop_of_killed(struct tail *t, bool is_mixed)
+{
+	const struct tail_action action = drop(t, "Its writer was killed");
+
+	t->state = is_mixed ? TAIL_SKIPPING : TAIL_EMPTY;
+	return action;
+}
+
+/* --- write(2) ------------------------------------------------------------------------------- */
+
+static void cut(struct tail *t)
+{
+	if (has_text(t->state)) {
+		t->state = TAIL_CUT;
+	}
+}
+
+static struct tail_action skip(struct tail *t, const struct tail_event *e)
+{
+	const char *end = memchr(e->data, '\n', e->size);
+
+	if (end == NULL) {
+		return (struct tail_action){.kind = TAIL_SKIP, .len = e->size};
+	}
+	clear(t);
+	return (struct tail_action){.kind = TAIL_SKIP, .len = (size_t)(end - e->data) + 1};
+}
+
+static struct tail_action refuse(struct tail *t, const struct tail_event *e)
+{
+	clear(t);
+	if (!ends_line(e) && e->writer.pid != 0) {
+		t->state = TAIL_REFUSING;
+		t->refused = e->writer.pid;
+	}
+	return (struct tail_action){.kind = TAIL_REFUSE};
+}
+
+static struct tail_action on_write(struct tail *t, const struct tail_event *e)
+{
+	if (t->state == TAIL_SKIPPING) {
+		return skip(t, e);
+	}
+	if (t->state == TAIL_REFUSING) {
+		if (e->writer.pid == t->refused) {
+			return refuse(t, e);
+		}
+		clear(t);
+	}
+	cut(t); /* until the write succeeds, so that a program can repeat a failed one */
+	return go_on;
+}
+
+static void on_written(struct tail *t, const struct tail_event *e)
+{
+	if (e->has_lines || t->state == TAIL_REFUSING) {
+		clear(t);
+	}
+	t->follows_lines = t->follows_lines || e->has_lines;
+	if (e->size == 0 || t->state == TAIL_SKIPPING) {
 		return;
 	}
-	GROW(t->text, t->cap, t->len + size);
-	if (tid != t->writer.tid) {
-		const uint32_t before = t->writer.pid;
-
-		task_of(tid, &t->writer);
-		t->is_mixed = t->is_mixed || (t->len > 0 && t->writer.pid != before);
-	}
-	memcpy(t->text + t->len, data, size);
-	t->len += size;
+	GROW(t->text, t->cap, t->len + e->size);
+	memcpy(t->text + t->len, e->data, e->size);
+	t->is_mixed = t->is_mixed || (t->len > 0 && e->writer.pid != t->writer.pid);
+	t->len += e->size;
+	t->writer = e->writer;
 	t->writer_end = TASK_ENDS;
-	t->writer_has_left = false;
+	t->state = TAIL_OPEN;
 }
 
-size_t queue_tail_skip(struct queue_tail *t, const char *data, size_t size)
-{
-	const char *end;
+/* --- close(2) ------------------------------------------------------------------------------- */
 
-	if (!t->skips) {
-		return 0;
+static struct tail_action on_writer_close(struct tail *t, const struct tail_event *e)
+{
+	t->writer_end = e->end;
+	if (e->end == TASK_KILLED) {
+		return drop_of_killed(t, t->is_mixed);
 	}
-	end = memchr(data, '\n', size);
-	t->skips = end == NULL;
-	return end == NULL ? size : (size_t)(end - data) + 1;
+	if (t->state == TAIL_OPEN || t->state == TAIL_LEFT) {
+		t->state = e->has_left ? TAIL_LEFT : TAIL_OPEN;
+	}
+	return go_on;
 }
 
-/* The log does not get the text, which may be private. */
-static void drop(struct queue_handle *h)
+/* Nobody seems to continue the text. */
+static struct tail_action finish(struct tail *t, bool whole_lines)
 {
-	char queue[TRACE_NAME_BYTES(QUEUE_FILE_NAME_MAX)],
-		command[TRACE_NAME_BYTES(CORE_COMMAND_MAX)];
-	struct queue_tail *t = &h->tail;
+	struct tail_action action = {.kind = TAIL_PUSH, .len = t->len};
 
-	TRACE(&h->fs->o.trace, TRACE_WARN, "queue.line_dropped",
-		"queue=%s command=%s pid=%" PRIu32 " bytes=%zu text=\"the text after the last "
-		"newline may be half a job, and was not pushed. Its writer %s\"",
-		trace_name(queue, h->inode->name, h->inode->name_len),
-		trace_name(command, t->writer.command, strlen(t->writer.command)), t->writer.pid,
-		t->len, delivery_failure_text(t->writer_end));
-	queue_tail_clear(t);
+	if (whole_lines) {
+		/* The text stays: a process that was overlooked may yet write the rest of the line,
+		 * and that rest alone would be half a job. */
+		t->state = TAIL_UNENDED;
+		action.kind = TAIL_DROP;
+		action.reason = "The queue has the setting whole_lines";
+		return action;
+	}
+	if (t->follows_lines && t->writer_end >= TASK_ENDS) {
+		return drop(t, t->writer_end == TASK_ENDS
+				       ? "Its writer may have failed: its exit status is unknown"
+				       : "Its writer has exited with an error");
+	}
+	action.text = TAKE(t->text);
+	clear(t);
+	return action;
 }
 
-bool queue_tail_note_close(struct queue_handle *h, uint32_t tid)
+static struct tail_action on_release(struct tail *t, const struct tail_event *e)
 {
-	struct queue_tail *t = &h->tail;
+	struct tail_action action = go_on;
 
-	/* If the writer is unknown, any process may be the writer. */
-	if (t->writer.pid != 0 && tid != t->writer.tid && task_process(tid) != t->writer.pid) {
-		return false;
+	if (t->state == TAIL_OPEN || t->state == TAIL_LEFT) {
+		action = finish(t, e->whole_lines);
+	} else if (t->state == TAIL_CUT) {
+		action = drop(t, "The next write has failed");
 	}
-	t->writer_end = task_end_of(tid);
-	/* At once, or the next writer's first line would begin with the tail. But a script that has
-	 * begun the line will also end it, and that end is no job either. */
-	if (t->writer_end == TASK_KILLED) {
-		t->skips = t->is_mixed;
-		drop(h);
-	}
-	return true;
+	clear(t);
+	return action;
 }
 
-bool queue_tail_finish(struct queue_handle *h)
+/* --- events --------------------------------------------------------------------------------- */
+
+static struct tail_action step(struct tail *t, const struct tail_event *e)
 {
-	if (h->tail.follows_lines && h->tail.writer_end >= TASK_ENDS) {
-		drop(h);
-		return false;
+	switch (e->kind) {
+	case TAIL_WRITE:
+		return on_write(t, e);
+	case TAIL_TOO_LONG:
+		return refuse(t, e);
+	case TAIL_WRITTEN:
+		on_written(t, e);
+		return go_on;
+	case TAIL_WRITE_KILLED:
+		if (!has_text(t->state)) {
+			return go_on;
+		}
+		return drop_of_killed(t, t->is_mixed || e->writer.pid != t->writer.pid);
+	case TAIL_WRITE_LOST:
+		cut(t);
+		return go_on;
+	case TAIL_WRITER_CLOSE:
+		return has_text(t->state) ? on_writer_close(t, e) : go_on;
+	case TAIL_LAST_CLOSE:
+		return t->state == TAIL_LEFT ? finish(t, e->whole_lines) : go_on;
+	case TAIL_RELEASE:
+		return on_release(t, e);
+	case TAIL_EVENTS_:
+		break;
 	}
-	return true;
+	UNREACHABLE();
+}
+
+struct tail_action tail_step(struct tail *t, const struct tail_event *e)
+{
+	const struct tail_action action = step(t, e);
+
+	ASSERT(tail_is_valid(t));
+	ASSERT(action.kind != TAIL_PUSH || !e->whole_lines);
+	return action;
+}
+
+bool tail_is_valid(const struct tail *t)
+{
+	return t->state < TAIL_STATES_ && t->writer_end <= TASK_KILLED &&
+	       has_text(t->state) == (t->len > 0) && (t->len > 0 || !t->is_mixed) &&
+	       (t->state == TAIL_REFUSING) == (t->refused != 0);
 }

@@ -92,3 +92,8 @@ void unsave_verdict(struct fs *fs, uint64_t message)
 {
 	journal_put(fs->o.journal, SAVED__RECORD__RECORD_QUEUE_VERDICT, message, NULL, 0);
 }
+
+void unsave_last_line(struct fs *fs, uint64_t number)
+{
+	journal_put(fs->o.journal, SAVED__RECORD__RECORD_QUEUE_LAST_LINE, number, NULL, 0);
+}

@@ -41,6 +41,7 @@ void unsave_inode(struct fs *fs, uint64_t id);
 void unsave_handle(struct fs *fs, uint64_t id);
 void unsave_owner(struct fs *fs, uint64_t owner);
 void unsave_verdict(struct fs *fs, uint64_t message);
+void unsave_last_line(struct fs *fs, uint64_t number);
 
 /* A task as a message that points to it. */
 Saved__Task saved_task(const struct core_task *task);
@@ -68,6 +69,7 @@ int load_queues(struct fs *fs, const Saved__Queues *w);
 int load_queue_inode(struct fs *fs, const Saved__QueueInode *w);
 int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w);
 int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w);
+int load_queue_last_line(struct fs *fs, const Saved__QueueLastLine *w);
 int load_value_bytes(struct fs *fs, const Saved__ValueBytes *w);
 int load_value_file(struct fs *fs, const Saved__ValueFile *w);
 int load_value_inode(struct fs *fs, const Saved__ValueInode *w);

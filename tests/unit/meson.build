@@ -141,6 +141,7 @@ unit_tests = [
   ['fs/record_local', 'core'],
   ['fs/saved_states', 'fs'],
   ['fs/spans', 'fs'],
+  ['fs/tail', 'fs'],
   ['fs/task', 'fs'],
 ]
 

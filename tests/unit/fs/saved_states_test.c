@@ -100,6 +100,39 @@ static void a_handle_of_0_4_has_each_open_state(void **state)
 	assert_delivery(&got, &(struct delivery){DELIVERY_READ, {{0}, {0, TASK_KILLED}}});
 }
 
+static void a_tail_is_saved_whole_in_each_state(void **state)
+{
+	static const enum tail_state in_0_4[TAIL_STATES_] = {
+		TAIL_EMPTY, TAIL_OPEN, TAIL_OPEN, TAIL_CUT, TAIL_CUT, TAIL_SKIPPING, TAIL_REFUSING};
+	char text[] = "hal";
+
+	for (unsigned s = 0; s < TAIL_STATES_; s++) {
+		const bool has_text = s >= TAIL_OPEN && s <= TAIL_UNENDED;
+		const struct tail t = {s, text, has_text ? 3 : 0, 3, true, {.pid = 7}, has_text,
+			TASK_FAILS, s == TAIL_REFUSING ? 9 : 0};
+		Saved__QueueHandle w = SAVED__QUEUE_HANDLE__INIT;
+		Saved__Task writer;
+		struct tail got;
+
+		save_tail(&w, &t, &writer);
+		assert_true(load_tail(&w, &got));
+		assert_int_equal(got.state, s);
+		assert_int_equal(got.len, t.len);
+		assert_true(!has_text || (memcmp(got.text, text, 3) == 0 && got.writer.pid == 7));
+		assert_true(got.follows_lines);
+		assert_int_equal(got.is_mixed, t.is_mixed);
+		assert_int_equal(got.writer_end, t.writer_end);
+		assert_int_equal(got.refused, t.refused);
+		free(got.text);
+		w.tail_state = 0;
+		assert_true(load_tail(&w, &got));
+		assert_int_equal(got.state, in_0_4[s]);
+		free(got.text);
+		w.tail_state = TAIL_STATES_ + 1;
+		assert_false(load_tail(&w, &got));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -107,6 +140,7 @@ int main(void)
 		cmocka_unit_test(an_invalid_delivery_is_refused),
 		cmocka_unit_test(the_fields_of_0_4_have_the_reader_and_the_worst_other_process),
 		cmocka_unit_test(a_handle_of_0_4_has_each_open_state),
+		cmocka_unit_test(a_tail_is_saved_whole_in_each_state),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

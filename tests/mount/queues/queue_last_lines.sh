@@ -1,0 +1,125 @@
+#!/usr/bin/env bash
+# queue_last_lines.sh - text without a newline: under whole_lines it is no job, and otherwise it is not lost.
+# shellcheck disable=SC2016 # the inner shells expand their variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+cluster_up 3 --ttl $((10 + 2 * SLOW))s --timeo $((3 + SLOW / 4))s
+
+has_jobs() { lines_are "$(queue 2 "$1@peek")" "$2"; } # NAME TEXT
+
+logs() { grep -c " WARN .*queue.$1 queue=\"$2\" " "$cluster/node1/coordd.log" || true; } # EVENT NAME
+
+has_logged() { [ "$(logs "$1" "$2")" = "$3" ]; } # EVENT NAME COUNT
+
+CLOSES_AND_FAILS='import sys
+with open(sys.argv[1], "w") as queue:
+    queue.write("one\nhal")
+sys.exit(3)'
+
+under_whole_lines_text_without_a_newline_is_no_job() {
+	local file
+	file=$(queue 1 strict)
+	ctl queue set --whole-lines yes strict
+	expect_status 1 python3 -I -S -c "$CLOSES_AND_FAILS" "$file" 2>"$work/said"
+	grep 'Input/output error' "$work/said"
+	has_logged line_dropped strict 1
+	printf 'two\nhal' | expect_failure tee "$file"
+	printf 'three\nhal' | dash -c 'cat >"$0"; true' "$file"
+	printf alone >"$file"
+	wait_until 5 has_logged line_dropped strict 4
+	{
+		env printf fo
+		ctl restart >&2
+		env printf 'ur\n'
+	} >"$file"
+	printf five | dd of="$file" oflag=direct status=none
+	has_jobs strict "one two three four five"
+	has_logged line_dropped strict 4
+}
+
+# The writer's close seems to be the last one, but its child has the file too.
+under_whole_lines_a_failed_close_cuts_no_line() {
+	ctl queue set --whole-lines yes shared
+	python3 -I -S - "$(queue 1 shared)" <<-'PYTHON'
+		import errno, os, subprocess, sys
+		fd = os.open(sys.argv[1], os.O_WRONLY)
+		child = subprocess.Popen(["sh", "-c", "read _; echo ole"], stdin=subprocess.PIPE, stdout=fd)
+		os.write(fd, b"wh")
+		try:
+		    os.close(fd)
+		    sys.exit("the close has succeeded")
+		except OSError as e:
+		    assert e.errno == errno.EIO, e
+		child.communicate(b"\n")
+	PYTHON
+	has_jobs shared whole
+}
+
+otherwise_half_a_line_is_a_job_and_is_logged() {
+	printf alone >"$(queue 1 lenient)"
+	expect_status 3 python3 -I -S -c "$CLOSES_AND_FAILS" "$(queue 1 lenient)"
+	has_jobs lenient "alone one hal"
+	has_logged line_unterminated lenient 1
+}
+
+parallel_producers_need_their_own_descriptors() {
+	local file
+	file=$(queue 1 parallel)
+	exec 7>"$file" 8>"$file"
+	env printf 'o' >&7
+	env printf 'two\n' >&8
+	env printf 'ne\nth' >&7
+	env printf 'four\n' >&7
+	has_jobs parallel "two one thfour"
+}
+
+has_no_lease() { [ "$(raft 1 .lease_ms)" = 0 ]; }
+
+has_job() { grep -q -x "$2" "$(queue 2 "$1@peek")"; } # NAME TEXT
+
+# The first line is on its way into the log when its close fails. The second one is not, as the node has no session.
+without_a_majority_the_write_fails_and_a_closed_line_is_pushed_later() {
+	local file
+	file=$(queue 1 bare)
+	exec 7>"$file" 8>"$(queue 1 later)"
+	printf first >&7
+	printf second >&8
+	kill -STOP "$(node_pid 2)" "$(node_pid 3)"
+	exec 7>&-
+	LC_ALL=C expect_failure bash -c 'printf refused >"$0"' "$file" 2>"$work/said"
+	grep 'timed out' "$work/said"
+	wait_until 30 has_no_lease
+	exec 8>&-
+	kill -CONT "$(node_pid 2)" "$(node_pid 3)"
+	wait_until 30 has_job bare first
+	wait_until 30 has_job later second
+	has_jobs later second
+	has_jobs bare first
+}
+
+# The writer's node is a follower, so no log has the line.
+a_closed_line_that_waits_for_a_majority_survives_a_kill() {
+	local leader victim pid
+	wait_until 30 touch "$(queue 1 kept)"
+	leader=$(leader 1)
+	victim=$((leader % 3 + 1))
+	exec 7>"$(queue $victim kept)"
+	wait_until 30 eval 'printf job >&7'
+	mc kill "$leader" 7>&-
+	mc kill $((victim % 3 + 1)) 7>&-
+	exec 7>&-
+	pid=$(node_pid $victim)
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+	mc up
+	wait_until 30 has_job kept job
+}
+
+run_cases under_whole_lines_text_without_a_newline_is_no_job under_whole_lines_a_failed_close_cuts_no_line \
+	otherwise_half_a_line_is_a_job_and_is_logged parallel_producers_need_their_own_descriptors \
+	without_a_majority_the_write_fails_and_a_closed_line_is_pushed_later \
+	a_closed_line_that_waits_for_a_majority_survives_a_kill
