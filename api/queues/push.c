@@ -56,8 +56,15 @@ static void on_forget(struct due *d)
 static void answer_pushed(struct http_request *r, const struct api_push *p)
 {
 	struct json j = api_begin();
+	struct core_queue_info info;
 
 	api_json_id(&j, "id", p->message);
+	/* A client that splits text into lines asks by an empty push, which needs no right to read.
+	 */
+	if (p->message == 0 && core_queue_find(p->api->o.core, p->wanted.name, &info) &&
+		info.attr.whole_lines) {
+		json_bool(&j, "whole_lines", true);
+	}
 	if (p->duplicate) {
 		json_bool(&j, "duplicate", true);
 	}

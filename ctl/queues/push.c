@@ -166,6 +166,15 @@ static void add(struct pusher *p, const char *data, size_t len)
 	p->bytes += len;
 }
 
+/* Make the queue, so that workers and waits find it. Returns its setting whole_lines. */
+static bool make_queue(struct pusher *p)
+{
+	CLEANUP(answer_fini)
+	struct answer a = client_must(p->client, "/queue/push", body_of(p, 0, 0));
+
+	return ctl_is(a.json, "whole_lines");
+}
+
 /* --- standard input -------------------------------------------------------------------- */
 
 /* A program may write a line now and then, which must not wait for the next one. */
@@ -192,12 +201,20 @@ static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 	}
 }
 
-/* Call it for a last line without a newline, before it is added. */
-static void warn_if_cut(const struct pusher *p)
+/* Call it for a last line without a newline, before it is added. Spreadsheets end no last line. */
+static void check_cut(struct pusher *p, const struct input *in)
 {
 	struct stat st;
 
-	if (p->pushed + p->n > 0 && fstat(STDIN_FILENO, &st) == 0 && S_ISFIFO(st.st_mode)) {
+	if (make_queue(p)) {
+		flush(p);
+		ctl_fail(CTL_FAILED,
+			"%s: line %zu has no newline at its end, and is not pushed: the queue has "
+			"the setting whole_lines",
+			p->ctl->operands[0], p->pushed + 1);
+	}
+	if (p->pushed + p->n > 0 && !in->cr_ends_lines && fstat(STDIN_FILENO, &st) == 0 &&
+		S_ISFIFO(st.st_mode)) {
 		(void)fprintf(stderr,
 			"coordctl: line %zu has no newline at its end, and is pushed: if the "
 			"program before the pipe has failed, it may be half a job\n",
@@ -234,21 +251,13 @@ static void add_input(struct pusher *p)
 		if (whole) {
 			add(p, data, len);
 		} else if (len > 0 || byte != EOF) {
-			warn_if_blank(p, data, len);
-			if (byte == EOF && !in.cr_ends_lines) { /* spreadsheets end no last line */
-				warn_if_cut(p);
+			if (byte == EOF) {
+				check_cut(p, &in);
 			}
+			warn_if_blank(p, data, len);
 			add(p, data, len);
 		}
 	} while (byte != EOF);
-}
-
-/* So that workers and waits find the queue. */
-static void make_queue(struct pusher *p)
-{
-	struct answer a = client_must(p->client, "/queue/push", body_of(p, 0, 0));
-
-	answer_fini(&a);
 }
 
 int ctl_queue_push(const struct ctl *ctl)
@@ -269,7 +278,7 @@ int ctl_queue_push(const struct ctl *ctl)
 		p.at_unix_ms = when_parse(p.client, ctl->at);
 	}
 	if (ctl->wait) {
-		make_queue(&p);
+		(void)make_queue(&p);
 		p.before = wait_mark_of(p.client, ctl->operands[0]);
 	}
 	if (*messages == NULL) {
@@ -280,7 +289,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	flush(&p);
 	if (p.pushed == 0) {
-		make_queue(&p);
+		(void)make_queue(&p);
 	}
 	if (ctl->wait) {
 		(void)fflush(stdout); /* the ids, for a program that watches */

@@ -76,6 +76,18 @@ a_message_on_its_way_at_a_kill_is_waited_for() {
 	expect_equal 1 "$(ctl queue run -n cut -- printenv COORDFS_DELIVERIES)" "deliveries"
 }
 
+with_whole_lines_half_a_line_is_not_pushed() {
+	in_new_dir
+	ctl queue set --whole-lines yes whole
+	printf 'one\ntwo\ndelete /' | expect_status 125 ctl_on 2 queue push whole 2>said
+	grep 'line 3 has no newline at its end, and is not pushed' said
+	ctl queue push whole argument
+	printf bytes | ctl queue push --whole whole
+	ctl queue set --whole-lines no whole
+	printf last | ctl queue push whole
+	expect_equal "one two argument bytes last" "$(ctl queue run -n --line whole -- cat | xargs)" "jobs"
+}
+
 line_appends_a_newline() {
 	ctl queue push line a b
 	expect_equal 61 "$(ctl queue run -1 line -- xxd -p)" "the input"
@@ -211,6 +223,7 @@ run_cases \
 	the_grace_has_an_end \
 	a_pending_retry_is_waited_for \
 	a_message_on_its_way_at_a_kill_is_waited_for \
+	with_whole_lines_half_a_line_is_not_pushed \
 	line_appends_a_newline \
 	a_job_is_one_argument_and_meets_no_shell \
 	a_job_that_is_no_argument_dies_and_the_worker_goes_on \
