@@ -11,6 +11,7 @@
 #include "ctl/ctl.h"
 #include "ctl/run/keeper.h"
 #include "ctl/run/signals.h"
+#include "ctl/run/stderr.h"
 
 static void report_failure(const struct keeper_setup *s, int error)
 {
@@ -33,7 +34,7 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 	s->report->command.group = getpid();
 	(void)close(ready); /* not only at execvp(), which may hang on a file system */
 	signals_restore();
-	if (dup2(s->job.input, STDIN_FILENO) >= 0 && dup2(run->error, STDERR_FILENO) >= 0) {
+	if (dup2(s->job.input, STDIN_FILENO) >= 0 && stderr_redirect(run->error)) {
 		if (run->prepare != NULL) {
 			run->prepare(run->arg);
 		}

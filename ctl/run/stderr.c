@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/utf8.h"
@@ -107,6 +108,23 @@ struct stderr_copy *stderr_copy_begin(bool wanted)
 int stderr_copy_fd(const struct stderr_copy *s)
 {
 	return s->pipe >= 0 ? s->pipe : STDERR_FILENO;
+}
+
+/* A device such as /dev/null has no order to keep. */
+static bool output_is_merged(void)
+{
+	struct stat out, err;
+
+	return fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 &&
+	       out.st_dev == err.st_dev && out.st_ino == err.st_ino && !S_ISCHR(out.st_mode);
+}
+
+bool stderr_redirect(int fd)
+{
+	if (fd != STDERR_FILENO && output_is_merged() && dup2(fd, STDOUT_FILENO) < 0) {
+		return false;
+	}
+	return dup2(fd, STDERR_FILENO) >= 0;
 }
 
 static bool is_copied(const struct stderr_copy *s)

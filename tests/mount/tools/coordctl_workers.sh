@@ -88,6 +88,22 @@ with_whole_lines_half_a_line_is_not_pushed() {
 	expect_equal "one two argument bytes last" "$(ctl queue run -n --line whole -- cat | xargs)" "jobs"
 }
 
+output_and_errors_in_one_file_keep_their_order() {
+	local job='for i in $(seq 50); do echo "out $i"; echo "error $i" >&2; done; exit 3'
+	in_new_dir
+	sh -c "$job" >plain 2>&1 || [ $? = 3 ]
+	ctl queue set --max-deliveries 1 merged
+	ctl queue push merged one two
+	coordctl queue run -1 merged -- sh -c "$job" >>worker 2>&1 || [ $? = 3 ]
+	cmp plain worker
+	coordctl lock run --once-per day merged -- sh -c "$job" >>cron 2>&1 || [ $? = 3 ]
+	cmp plain cron
+	wait_until 10 why merged 'exit status 3 on .*: error 50$'
+	coordctl queue run -1 merged -- sh -c "$job" >out 2>errors || [ $? = 3 ]
+	grep out plain | cmp - out
+	grep error plain | cmp - errors
+}
+
 line_appends_a_newline() {
 	ctl queue push line a b
 	expect_equal 61 "$(ctl queue run -1 line -- xxd -p)" "the input"
@@ -224,6 +240,7 @@ run_cases \
 	a_pending_retry_is_waited_for \
 	a_message_on_its_way_at_a_kill_is_waited_for \
 	with_whole_lines_half_a_line_is_not_pushed \
+	output_and_errors_in_one_file_keep_their_order \
 	line_appends_a_newline \
 	a_job_is_one_argument_and_meets_no_shell \
 	a_job_that_is_no_argument_dies_and_the_worker_goes_on \
