@@ -7,6 +7,7 @@
 #include "ctl/ctl.h"
 #include "ctl/queues/message.h"
 #include "ctl/queues/pool.h"
+#include "ctl/run/signals.h"
 #include "ctl/when.h"
 #include "ctl/queues/worker.h"
 
@@ -88,6 +89,9 @@ int ctl_queue_run(const struct ctl *ctl)
 	when_check_program(ctl);
 	if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &member, &status)) {
 		status = worker_run(ctl, &request, &member);
+	}
+	if (!ctl->once) {
+		signals_end_as(status);
 	}
 	return status;
 }

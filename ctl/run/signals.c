@@ -115,6 +115,19 @@ void signals_resume(void)
 	signals_restore();
 }
 
+void signals_end_as(int status)
+{
+	const int sig = status - 128;
+
+	if (sig != SIGTERM && sig != SIGINT && sig != SIGHUP) {
+		return;
+	}
+	if (deferred.on) {
+		signals_resume();
+	}
+	(void)raise(sig); /* returns if the signal is ignored */
+}
+
 int signals_pending_stop(void)
 {
 	sigset_t pending;

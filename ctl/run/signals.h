@@ -31,6 +31,10 @@ void signals_restore(void);
 /* In a new process that is about to run a helper: remove coordctl's handlers, and block nothing. */
 void signals_reset(void);
 
+/* If the exit status is that of an end by SIGTERM, SIGINT or SIGHUP, end by that signal. A shell
+ * sees no difference, but for systemd only the signal is a clean stop. */
+void signals_end_as(int status);
+
 /* A deferred signal that asks coordctl to end; 0: none. It stays pending. */
 int signals_pending_stop(void);
 /* A signalfd(2) for the deferred signals. */

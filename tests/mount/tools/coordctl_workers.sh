@@ -37,6 +37,28 @@ a_stop_is_no_failure() {
 	expect_equal 1 "$(deliveries stop)" "deliveries"
 }
 
+# For systemd, the exit status 143 is a failure. A shell cannot tell it from the signal.
+a_stopped_worker_ends_by_the_signal() {
+	local workers job
+	for workers in 1 2; do
+		for job in true 'exec sleep 1000'; do
+			in_new_dir
+			ctl queue push "unit$workers" "$job"
+			python3 - coordctl queue run -j $workers "unit$workers" -- sh -c 'echo $$ >pid; eval "$COORDFS_MESSAGE"' <<-'PYTHON' &
+				import pathlib, signal, subprocess, sys
+				worker = subprocess.Popen(sys.argv[1:])
+				pathlib.Path("worker").write_text(str(worker.pid))
+				sys.exit(worker.wait() not in (-signal.SIGTERM, 0))
+			PYTHON
+			has_begun
+			wait_until 10 test -s worker
+			[ "$job" != true ] || ctl queue wait -w $((10 * SLOW)) "unit$workers"
+			kill "$(cat worker)"
+			wait $!
+		done
+	done
+}
+
 with_grace_the_job_is_finished() {
 	in_new_dir
 	ctl queue push grace one two
@@ -235,6 +257,7 @@ run_cases \
 	a_command_that_cannot_start_ends_the_worker \
 	pauses_grow_with_the_failures \
 	a_stop_is_no_failure \
+	a_stopped_worker_ends_by_the_signal \
 	with_grace_the_job_is_finished \
 	the_grace_has_an_end \
 	a_pending_retry_is_waited_for \
