@@ -128,24 +128,34 @@ static void keep(struct fs *fs, uint64_t queue, struct taken *t)
 	}
 }
 
-/* Dead letters are not kept: people read them to remove them. */
-static bool is_kept(const struct fs *fs, uint64_t queue)
+/* The queue whose NAME@taken keeps the messages of this one: dead letters have none of their own.
+ * 0: they are not kept. */
+static uint64_t keeper_of(const struct fs *fs, uint64_t queue)
 {
 	struct core_queue_info info;
+	const char *name, *at;
 
-	return !fs->closing && core_queue_info(fs->o.core, queue, &info) && !info.attr.forgets &&
-	       memchr(info.name.bytes, '@', info.name.len) == NULL;
+	if (fs->closing || !core_queue_info(fs->o.core, queue, &info)) {
+		return 0;
+	}
+	name = info.name.bytes;
+	at = memchr(name, '@', info.name.len);
+	if (at != NULL && !core_queue_find(fs->o.core,
+				  (struct core_name){name, (size_t)(at - name)}, &info)) {
+		return 0;
+	}
+	return info.attr.forgets ? 0 : info.queue;
 }
 
 void queue_taken_ack(
 	struct fs *fs, uint64_t queue, const struct core_task *by, struct core_pop *pop)
 {
+	const uint64_t keeper = keeper_of(fs, queue);
 	struct core_message m;
 
-	for (const struct core_pop *p = is_kept(fs, queue) ? pop : NULL; p != NULL;
-		p = core_pop_joined(p)) {
+	for (const struct core_pop *p = pop; p != NULL && keeper != 0; p = core_pop_joined(p)) {
 		if (core_pop_message(fs->o.core, p, &m)) {
-			keep(fs, queue, taken_new(fs, by, &m));
+			keep(fs, keeper, taken_new(fs, by, &m));
 		}
 	}
 	core_pop_ack(fs->o.core, pop);

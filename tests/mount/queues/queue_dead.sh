@@ -156,11 +156,22 @@ a_mount_that_only_reads_takes_nothing() {
 		jq -e '.error == "read_only"'
 }
 
+has_taken() { [ "$(cat "$(queue 1 "$1@taken")")" = "$2" ]; } # NAME TEXT
+
+those_that_were_read_by_mistake_are_kept() {
+	echo letter >"$(queue 1 counted)"
+	fail_once 1 counted
+	has_taken counted ""
+	expect_equal 1 "$(wc -l <"$(queue 1 counted@dead)")" "dead letters"
+	wait_until 10 has_taken counted letter
+}
+
 run_cases \
 	nobody_else_reads_what_fails_in_a_private_queue \
 	who_had_the_name_before_reads_and_writes_nothing \
 	they_can_be_looked_at_while_their_queue_empties \
 	they_go_where_their_queue_goes \
+	those_that_were_read_by_mistake_are_kept \
 	a_queue_that_is_worked_off_looks_empty \
 	a_full_store_is_a_full_disk \
 	an_unknown_end_is_no_success \
