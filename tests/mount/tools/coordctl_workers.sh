@@ -59,6 +59,16 @@ a_stopped_worker_ends_by_the_signal() {
 	done
 }
 
+a_job_that_answers_a_stop_with_0_is_done() {
+	in_new_dir
+	ctl queue push polite job
+	coordctl queue run polite -- sh -c 'trap "exit 0" TERM; echo $$ >pid; while :; do sleep 0.1; done' &
+	has_begun
+	kill $!
+	wait $!
+	ctl queue wait -w $((10 * SLOW)) polite
+}
+
 with_grace_the_job_is_finished() {
 	in_new_dir
 	ctl queue push grace one two
@@ -258,6 +268,7 @@ run_cases \
 	pauses_grow_with_the_failures \
 	a_stop_is_no_failure \
 	a_stopped_worker_ends_by_the_signal \
+	a_job_that_answers_a_stop_with_0_is_done \
 	with_grace_the_job_is_finished \
 	the_grace_has_an_end \
 	a_pending_retry_is_waited_for \
