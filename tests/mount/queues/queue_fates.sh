@@ -56,7 +56,7 @@ many_mistyped_lines_in_a_row_hold_up_no_other() {
 
 a_worker_without_the_tool_leaves_the_jobs_to_others() {
 	in_new_dir
-	ctl queue set --max-deliveries 1 shared
+	ctl queue set --max-deliveries 3 shared
 	seq 60 | ctl queue push shared
 	coordctl queue run shared -- sh -c 'touch "tried$COORDFS_MESSAGE"; no-such-tool' &
 	wait_until 20 test -e tried20
