@@ -319,7 +319,7 @@ static enum status named_info(struct cached_op *op, struct core_cache_info *ret_
 	enum status st, path;
 
 	*ret_info = (struct core_cache_info){.file = 0};
-	if (c->naming != CACHED_NAME_UNCONFIRMED) {
+	if (c->naming != CACHED_NAME_UNCONFIRMED && !op->attrs) {
 		return ST_STALE; /* the inode may have another name than when the request came */
 	}
 	st = core_cache_find(op->fs->o.core, c->dir, name, ret_info);

@@ -167,9 +167,29 @@ void cached_confirm_names(struct fs *fs)
 	}
 }
 
+static bool has_waiting_request(const struct cached_inode *c)
+{
+	const struct cached_op *op = c->fs->cached_state->ops;
+
+	while (op != NULL && (op->inode != c || !op->named)) {
+		op = op->next;
+	}
+	return op != NULL;
+}
+
+/* A value has one inode for all its paths. A request that has come by one of them must not be
+ * checked against another. */
 void cached_mark_unconfirmed(const struct cached_op *op, struct cached_inode *c)
 {
-	c->naming = CACHED_NAME_UNCONFIRMED;
+	const bool has_other_path =
+		c->naming == CACHED_NAME_WRONG ||
+		(c->naming == CACHED_NAME_UNCONFIRMED && c->parent != op->parent->id);
+
+	if (c->type == S_IFREG && has_other_path && has_waiting_request(c)) {
+		c->naming = CACHED_NAME_WRONG;
+	} else {
+		c->naming = CACHED_NAME_UNCONFIRMED;
+	}
 	c->parent = op->parent->id;
 	if (c->type != S_IFREG) {
 		cached_confirm_names(op->fs);

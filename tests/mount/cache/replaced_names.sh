@@ -86,6 +86,19 @@ reads_wait_for_the_new_names() {
 	expect_equal "old old" "$(cat "$here"/former/{v,sub/v} | xargs)" "the values in the moved directory"
 }
 
+a_waiting_open_is_not_misled_by_another_name_of_the_value() {
+	make_tree twins
+	ln "$there/v1" "$there/twin"
+	cat "$here/twin"
+	cut_node_3_off
+	mv "$there/v2" "$there/v1"
+	ask replaced new cat "$here/v1"
+	expect_equal 4 "$(within 5000 stat -c %s "$here/twin")" "the size by the other name"
+	join_again 3
+	all_answers_are_right
+	expect_equal old "$(cat "$here/twin")" "the value by the other name"
+}
+
 changes_leave_the_moved_directory_alone() {
 	make_tree changes
 	cut_node_3_off
@@ -154,6 +167,7 @@ a_node_that_has_just_started_shows_nothing() {
 
 run_cases \
 	reads_wait_for_the_new_names \
+	a_waiting_open_is_not_misled_by_another_name_of_the_value \
 	changes_leave_the_moved_directory_alone \
 	stat_and_listings_show_what_the_node_knew_last \
 	a_working_directory_that_kept_its_name_can_move_later \
