@@ -150,14 +150,15 @@ void api_json_id(struct json *j, const char *key, uint64_t id)
 		j, key, text, (size_t)snprintf(text, sizeof text, "%llu", (unsigned long long)id));
 }
 
-void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms)
+uint64_t api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms)
 {
-	const uint64_t lease_ms = api_health(a).lease_ms;
+	const uint64_t lease_ms = MIN(MIN(ttl_ms, notice_ms), api_health(a).lease_ms);
 
-	json_seconds(j, "lease", MIN(MIN(ttl_ms, notice_ms), lease_ms));
+	json_seconds(j, "lease", lease_ms);
 	if (notice_ms != UINT64_MAX) {
 		json_bool(j, "revoked", true);
 	}
+	return lease_ms;
 }
 
 struct core_health api_health(const struct api *a)

@@ -17,6 +17,7 @@
 
 #include "include/coordfs/problem.h"
 #include "api/internal.h"
+#include "api/supervisors.h"
 #include "api/pages.h"
 #include "core/reports/metrics.h"
 #include "daemon/net/listen.h"
@@ -553,6 +554,7 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 		rc = open_tcp(a, err, err_size);
 	}
 	if (rc == 0) {
+		supervisors_open(a);
 		api_locks_open(a);
 		api_queues_open(a);
 		api_pushes_open(a);
@@ -601,6 +603,7 @@ void api_close(struct api *a, void (*closed)(void *ctx), void *ctx)
 		httpd_close(a->socket, part_closed, a);
 	}
 	changes_close(&a->changes, part_closed);
+	supervisors_close(a);
 	api_locks_close(a);
 	api_queues_close(a);
 	api_shares_close(a);

@@ -25,6 +25,7 @@ struct api_job;
 struct api_orphans;
 struct api_feed;
 struct api_push;
+struct api_supervisor;
 struct leases;
 struct pushed;
 
@@ -64,6 +65,8 @@ struct api {
 	struct api_share *shares;     /* owned, by name */
 	uint64_t shared[API_LIMITS_]; /* their sum */
 	struct due shares_due;
+	struct api_supervisor *supervisors; /* owned, by their lock or message */
+	struct api_supervisor *supervisors_by_pid;
 	struct api_metric metrics[METRICS_PATHS]; /* indexed like the routes */
 	uint64_t stop_ms; /* uv_now() at which the node stops, after api_give_notice(); 0: no */
 	struct due stop;  /* looks whether clients still need that time */
@@ -136,8 +139,8 @@ void api_json_message(struct json *j, const char *key, const void *bytes, size_t
 void api_json_id(struct json *j, const char *key, uint64_t id);
 /* Write "lease": how long the client is certain to keep what it holds without another request. This
  * is its ttl, or less if the node's own lease ends before that. Unless `notice_ms` is UINT64_MAX,
- * that is all the time that the client has left, and "revoked" says so. */
-void api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms);
+ * that is all the time that the client has left, and "revoked" says so. Returns the lease. */
+uint64_t api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms);
 /* May the client have the lock or message that has come for `r`? Not if the client is gone, or if
  * it wants `notice` and the node is stopping. Refuses the request if it returns false. */
 bool api_takes_grant(const struct api *a, struct http_request *r, bool notice);
@@ -299,7 +302,8 @@ void api_jobs_drop_removed(struct api *a, const struct api_share *of);
 /* Count the messages that the predecessor may have failed to send. Unless a client confirms them,
  * they go back when their leases end. */
 size_t api_n_unconfirmed(const struct api *a, uint64_t queue);
-void api_json_hold(const struct api_job *job, struct json *j);
+/* Write for how long the client has the message. Returns the lease, as api_json_lease() does. */
+uint64_t api_json_hold(const struct api_job *job, struct json *j);
 api_handler api_queue_ack;
 api_handler api_queue_nack;
 api_handler api_queue_bury;

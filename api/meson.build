@@ -13,6 +13,7 @@ api_sources = api_readers + files(
   'rights.c',
   'shares.c',
   'socket.c',
+  'supervisors.c',
   'takeover.c',
   'tokens.c',
   'locks/leases.c',

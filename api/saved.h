@@ -15,6 +15,7 @@ enum api_journal_kind {
 	JOURNAL_HTTP_INCARNATION,               /* leases.c; its id is 0 */
 	JOURNAL_HTTP_PUSH,                      /* pushed.c; by its slot */
 	JOURNAL_HTTP_BEARER,                    /* leases.c; by the owner of the lock */
+	JOURNAL_HTTP_SUPERVISOR,                /* supervisors.c; by its hold */
 };
 
 /* These functions use only memory. */

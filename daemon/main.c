@@ -39,6 +39,7 @@
 #include "daemon/supervision/supervisor.h"
 #include "ctl/main.h"
 #include "fs/fs.h"
+#include "fs/proc/command.h"
 #include "fs/proc/pod.h"
 #include "fs/takeover/guard.h"
 #include "fs/takeover/keeper.h"
@@ -409,6 +410,7 @@ static void start_api(struct daemon *d)
 		.pod_of = pod_of,
 		.lock_client = on_lock_client,
 		.lock_ended = on_lock_ended,
+		.kill_command = command_kill,
 		.restart = on_restart,
 		.inherited = d->inherited.process != NULL ? d->inherited.process->api : NULL,
 	};

@@ -73,6 +73,7 @@ fs_sources = files(
   'mount/save_all.c',
   'proc/blocked.c',
   'proc/callers.c',
+  'proc/command.c',
   'proc/connector.c',
   'proc/descendants.c',
   'proc/exits.c',

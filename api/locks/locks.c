@@ -19,6 +19,7 @@
 #include <xxhash.h>
 
 #include "api/locks/hold.h"
+#include "api/supervisors.h"
 
 struct core_name hold_name(const struct hold *h)
 {
@@ -62,6 +63,7 @@ void hold_free(struct hold *h)
 	if (h->api->adopted) { /* else a record is the predecessor's, and still needed */
 		leases_remove(h->api->leases, h->owner);
 	}
+	supervisor_end(h->api, h->owner);
 	h->api->o.lock_ended(h->api->o.ctx, h->owner);
 	due_clear(&h->api->dues, &h->limit);
 	TABLE_DROP(c->holds, h);
@@ -610,6 +612,7 @@ void api_lock_renew(struct api *a, struct http_request *r, const struct fields *
 	struct core_name id;
 	struct api_client *c;
 	struct api_user user;
+	uint64_t lease_ms;
 	struct json j;
 
 	if (!knows_holds(a, r) || !may_speak_for(a, r, api_client_name(f))) {
@@ -629,7 +632,11 @@ void api_lock_renew(struct api *a, struct http_request *r, const struct fields *
 		fields_value(f, "ttl"));
 	j = api_begin();
 	json_seconds(&j, "ttl", c->ttl_ms);
-	api_json_lease(a, &j, api_until_expiry(a, c->user.bearer, c->ttl_ms), list_held(c, r, &j));
+	lease_ms = api_json_lease(
+		a, &j, api_until_expiry(a, c->user.bearer, c->ttl_ms), list_held(c, r, &j));
+	if (c->holds->notice) { /* coordctl has one lock for each client_id */
+		supervisor_renewed(a, r, c->holds->owner, lease_ms, UINT64_MAX);
+	}
 	api_answer(r, &j);
 }
 

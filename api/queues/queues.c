@@ -11,6 +11,7 @@
 #include <xxhash.h>
 
 #include "api/internal.h"
+#include "api/supervisors.h"
 #include "common/utf8.h"
 
 /* A message in a client's hand. */
@@ -36,24 +37,27 @@ static void job_free(struct api_job *job)
 	due_clear(&job->api->dues, &job->due);
 	due_clear(&job->api->dues, &job->attend);
 	HASH_DELETE(hh, job->api->jobs, job);
+	if (TABLE_FIND(job->api->jobs, job->id) == NULL) { /* else that is a later delivery's */
+		supervisor_end(job->api, job->id);
+	}
 	api_share_add(job->share, API_IN_FLIGHT, -1);
 	free(job->wanted);
 	free(job);
 }
 
-/* Write for how long the client has the message. */
-void api_json_hold(const struct api_job *job, struct json *j)
+uint64_t api_json_hold(const struct api_job *job, struct json *j)
 {
 	const struct api *a = job->api;
-	uint64_t left_ms;
+	uint64_t lease_ms, left_ms;
 
 	json_seconds(j, "ttl", job->lease.ttl_ms);
-	api_json_lease(a, j, api_until_expiry(a, job->lease.bearer, job->lease.ttl_ms),
+	lease_ms = api_json_lease(a, j, api_until_expiry(a, job->lease.bearer, job->lease.ttl_ms),
 		job->lease.notice ? api_stops_in_ms(a) : UINT64_MAX);
 	if (core_pop_time_left(a->o.core, job->pop, &left_ms)) {
 		json_seconds(j, "time_left", left_ms);
 	}
 	json_bool(j, "survives_kill", a->o.survives_kill);
+	return lease_ms;
 }
 
 /* The client has neither acked nor nacked the message in time. */
@@ -396,6 +400,7 @@ void api_queue_renew(struct api *a, struct http_request *r, const struct fields 
 	const struct core_worker worker = api_worker(a, r, f);
 	uint64_t ttl_ms = fields_value(f, "ttl"), bearer = api_user(a, r).bearer;
 	struct api_job *job = find_job(a, r, f);
+	uint64_t lease_ms, left_ms;
 	struct json j;
 
 	if (job == NULL) {
@@ -415,7 +420,12 @@ void api_queue_renew(struct api *a, struct http_request *r, const struct fields 
 	due_set(&a->dues, &job->due, job->lease.ttl_ms, on_ttl_over);
 	expect_worker(job);
 	j = api_begin();
-	api_json_hold(job, &j);
+	lease_ms = api_json_hold(job, &j);
+	if (job->lease.notice) {
+		const bool has_timeout = core_pop_time_left(a->o.core, job->pop, &left_ms);
+
+		supervisor_renewed(a, r, job->id, lease_ms, has_timeout ? left_ms : UINT64_MAX);
+	}
 	api_answer(r, &j);
 }
 

@@ -39,6 +39,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/keeper_name.h"
 #include "ctl/ctl.h"
 #include "ctl/run/series.h"
 #include "ctl/run/signals.h"
@@ -400,6 +401,9 @@ static void supervise(struct keeper *k)
 		read_signals(k);
 		reap(k);
 		next_ms = pass_on_due(k);
+		if (k->command == 0 && k->end->status == 128 + SIGKILL) {
+			(void)enforce(k); /* coordd kills it at a deadline if this process is paused */
+		}
 		if (k->command == 0 && next_ms == LEASE_NEVER) {
 			wind_up(k);
 		}
@@ -424,7 +428,7 @@ static void stand_apart(void)
 	(void)sigfillset(&all);
 	(void)sigprocmask(SIG_SETMASK, &all, NULL);
 	(void)setpgid(0, 0);                        /* cannot fail for a new process */
-	(void)prctl(PR_SET_NAME, "coordfs-keeper"); /* survives `pkill -KILL coordctl` */
+	(void)prctl(PR_SET_NAME, KEEPER_NAME); /* survives `pkill -KILL coordctl` */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 }
 

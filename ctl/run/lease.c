@@ -29,11 +29,15 @@ static struct deadline before(uint64_t end_ms, uint64_t term_ms, uint64_t kill_m
 	return (struct deadline){end_ms - MIN(end_ms, term_ms), end_ms - MIN(end_ms, kill_ms)};
 }
 
-/* A deadline only moves on: an earlier promise of the node stays valid. */
+/* A deadline only moves on: an earlier promise of the node stays valid. But one that has passed
+ * while the command ran stays, as coordd may have killed the command then. */
 static void postpone(struct lease *l, struct deadline to)
 {
 	struct deadline *d = &l->deadlines.lease;
 
+	if (l->changed >= 0 && ctl_now_ms() >= d->kill_ms) {
+		return;
+	}
 	*d = (struct deadline){MAX(d->term_ms, to.term_ms), MAX(d->kill_ms, to.kill_ms)};
 }
 

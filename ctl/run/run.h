@@ -15,6 +15,7 @@
  * If coordctl is stopped, the keeper goes on. If coordctl is killed, the keeper ends the command.
  * If the keeper is killed, coordctl, which is a subreaper too, inherits the processes and kills
  * them. If both are killed, the kernel kills the command; for its descendants, see cgroup.h.
+ * If both are paused, coordd kills the command before the hold ends (api/supervisors.h).
  * Brief commands of a worker share a keeper: see series.h.
  */
 #ifndef COORDFS_CTL_RUN_RUN_H

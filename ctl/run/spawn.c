@@ -19,6 +19,15 @@ static void report_failure(const struct keeper_setup *s, int error)
 	(void)fprintf(stderr, "coordctl: cannot run %s: %s\n", s->run->argv[0], strerror(error));
 }
 
+/* If the supervisor was paused before it forked, coordd has found no command to kill. The keeper
+ * has no thread yet that could change the deadlines. */
+static bool is_too_late(const struct keeper_setup *s)
+{
+	const struct lease_deadlines *d = &s->job.lease.deadlines;
+
+	return s->run->hold != NULL && ctl_now_ms() >= MIN(d->lease.kill_ms, d->timeout.kill_ms);
+}
+
 static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int ready)
 {
 	const struct run *run = s->run;
@@ -33,6 +42,9 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 	s->report->command.proc_group = process_self().pid;
 	s->report->command.group = getpid();
 	(void)close(ready); /* not only at execvp(), which may hang on a file system */
+	if (is_too_late(s)) {
+		(void)kill(getpid(), SIGKILL); /* cannot fail */
+	}
 	signals_restore();
 	if (dup2(s->job.input, STDIN_FILENO) >= 0 && stderr_redirect(run->error)) {
 		if (run->prepare != NULL) {

@@ -1,0 +1,201 @@
+/*
+ * command.c - see command.h.
+ *
+ * The keeper is a subreaper, so each process of the command stays below it. A process that has got
+ * SIGKILL cannot fork any more. So the command is over when the tree has no new process. A walk
+ * can miss one whose parent ends just then, so two walks in a row must find none.
+ *
+ * The walk reads only `status` and `children`, which /proc shows at any time (task.c).
+ */
+#include "fs/proc/command.h"
+
+#include <dirent.h>
+#include <linux/capability.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#include <uthash.h>
+
+#include "common/files.h"
+#include "common/keeper_name.h"
+#include "fs/proc/proc.h"
+
+/* These limit how long the loop waits. Arbitrary. */
+#define WALKS_MAX 16u
+#define PROCESSES_MAX 16384u /* of one walk */
+
+/* From the file `status` of a process. */
+struct identity {
+	uint32_t parent;
+	uint32_t real_uid, effective_uid, saved_uid;
+	bool kills_any; /* it has CAP_KILL */
+	bool is_keeper;
+	bool is_zombie;
+};
+
+struct child {
+	uint32_t pid;
+	uint32_t parent;
+};
+
+struct children {
+	struct child *all; /* owned */
+	size_t n;
+	size_t room;
+};
+
+struct killed {
+	uint32_t pid;
+	UT_hash_handle hh;
+};
+
+struct killing {
+	uint32_t keeper;
+	struct identity rights; /* of the keeper */
+	struct killed *killed;  /* uthash; owned */
+};
+
+static unsigned long long number_after(const char *status, const char *field, int skip, int base)
+{
+	const char *line = strstr(status, field);
+	char *at = line != NULL ? (char *)(uintptr_t)line + strlen(field) : NULL;
+	unsigned long long number = 0;
+
+	for (int i = 0; at != NULL && i <= skip; i++) {
+		number = strtoull(at, &at, base);
+	}
+	return number;
+}
+
+/* false: the process is gone. */
+static bool read_identity(uint32_t pid, struct identity *ret_identity)
+{
+	static const char name[] = "Name:\t" KEEPER_NAME "\n";
+	char status[8192];
+
+	if (proc_read(pid, "status", status, sizeof status) <= 0 ||
+		strstr(status, "\nUid:") == NULL) {
+		return false;
+	}
+	*ret_identity = (struct identity){
+		.parent = (uint32_t)number_after(status, "\nPPid:", 0, 10),
+		.real_uid = (uint32_t)number_after(status, "\nUid:", 0, 10),
+		.effective_uid = (uint32_t)number_after(status, "\nUid:", 1, 10),
+		.saved_uid = (uint32_t)number_after(status, "\nUid:", 2, 10),
+		.kills_any = (number_after(status, "\nCapEff:", 0, 16) >> CAP_KILL & 1) != 0,
+		.is_keeper = strncmp(status, name, strlen(name)) == 0,
+		.is_zombie = strstr(status, "\nState:\tZ") != NULL &&
+			     number_after(status, "\nThreads:", 0, 10) == 1,
+	};
+	return true;
+}
+
+/* The rule of kill(2). */
+static bool may_kill(const struct identity *sender, const struct identity *target)
+{
+	return sender->kills_any || sender->effective_uid == target->real_uid ||
+	       sender->effective_uid == target->saved_uid || sender->real_uid == target->real_uid ||
+	       sender->real_uid == target->saved_uid;
+}
+
+static void add_children_of_thread(struct children *list, uint32_t pid, const char *tid)
+{
+	CLEANUP(fclosep) FILE *file = fopen(PROC_PATH(pid, "task/%.16s/children", tid), "re");
+	uint32_t child;
+
+	while (file != NULL && list->n < PROCESSES_MAX && fscanf(file, "%" SCNu32, &child) == 1) {
+		GROW(list->all, list->room, list->n + 1);
+		list->all[list->n++] = (struct child){child, pid};
+	}
+}
+
+static void add_children(struct children *list, uint32_t pid)
+{
+	CLEANUP(closedirp) DIR *threads = opendir(PROC_PATH(pid, "%s", "task"));
+	const struct dirent *entry;
+
+	while (threads != NULL && (entry = readdir(threads)) != NULL) {
+		if (entry->d_name[0] != '.') {
+			add_children_of_thread(list, pid, entry->d_name);
+		}
+	}
+}
+
+/* Kill the process if that is allowed. The descriptor pins it, so the signal reaches the process
+ * whose identity was read, or none. false: the pid is no longer that of the child. */
+static bool kill_child(struct killing *k, struct child c)
+{
+	CLEANUP(closep) int pidfd = (int)syscall(SYS_pidfd_open, c.pid, 0);
+	struct identity is;
+
+	if (pidfd < 0 || !read_identity(c.pid, &is) ||
+		(is.parent != c.parent && is.parent != k->keeper)) {
+		return false;
+	}
+	if (!is.is_zombie && may_kill(&k->rights, &is) && c.pid != (uint32_t)getpid() &&
+		syscall(SYS_pidfd_send_signal, pidfd, SIGKILL, NULL, 0) == 0) {
+		(void)TABLE_GET(k->killed, pid, c.pid);
+	}
+	return true;
+}
+
+/* Parents go first, so that none sees its child die and goes on with its next step. */
+static void walk(struct killing *k)
+{
+	struct children list = {0};
+
+	add_children(&list, k->keeper);
+	for (size_t i = 0; i < list.n; i++) {
+		const struct child c = list.all[i];
+		const size_t before = list.n;
+
+		add_children(&list, c.pid); /* first: its end passes them to the keeper */
+		if (!kill_child(k, c)) {
+			list.n = before;
+		}
+	}
+	free(list.all);
+}
+
+static size_t kill_below(uint32_t keeper, uint32_t uid)
+{
+	struct killing k = {.keeper = keeper};
+	unsigned quiet = 0;
+	size_t n = 0;
+
+	if (!read_identity(keeper, &k.rights) || !k.rights.is_keeper ||
+		k.rights.effective_uid != uid) {
+		return 0;
+	}
+	for (unsigned i = 0; i < WALKS_MAX && quiet < 2; i++) {
+		walk(&k);
+		quiet = HASH_COUNT(k.killed) == n ? quiet + 1 : 0;
+		n = HASH_COUNT(k.killed);
+	}
+	TABLE_FREE(k.killed);
+	return n;
+}
+
+size_t command_kill(uint32_t pid, uint32_t uid, uint64_t seen_ms)
+{
+	const uint64_t seen_ticks = (seen_ms + 1) * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
+	struct children list = {0};
+	struct core_task task;
+	struct identity is;
+	size_t n = 0;
+
+	if (!task_proc_is_own() || !task_of_since(pid, seen_ticks, &task) || task.pid != pid ||
+		!read_identity(pid, &is) || is.effective_uid != uid) {
+		return 0;
+	}
+	if (is.is_keeper) {
+		return kill_below(pid, uid);
+	}
+	add_children(&list, pid);
+	for (size_t i = 0; i < list.n; i++) {
+		n += kill_below(list.all[i].pid, uid);
+	}
+	free(list.all);
+	return n;
+}
