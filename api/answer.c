@@ -110,6 +110,13 @@ void api_refuse_status(struct http_request *r, enum status st)
 			: refusals[st].message);
 }
 
+void api_refuse_write_lost(struct http_request *r)
+{
+	api_refuse(r, MHD_HTTP_FAILED_DEPENDENCY, "write_lost",
+		"this machine has lost an earlier write to cache/, so nothing was done: write the "
+		"value again, and then repeat this");
+}
+
 void api_answer_flag(struct http_request *r, const char *name, bool flag)
 {
 	struct json j = api_begin();

@@ -47,7 +47,9 @@ struct api_options {
 	/* A process asks for a lock, or is told of its grant. `pid` 0: it is unknown. */
 	void (*lock_client)(void *ctx, uint64_t owner, uint32_t pid);
 	void (*lock_ended)(void *ctx, uint64_t owner);
-	size_t (*kill_command)(uint32_t pid, uint32_t uid, uint64_t seen_ms); /* fs/proc/command.h */
+	void (*serve_closes)(void *ctx); /* of the mount, if there is one: fs_serve_closes() */
+	size_t (*kill_command)(
+		uint32_t pid, uint32_t uid, uint64_t seen_ms); /* fs/proc/command.h */
 	const Wire__SavedApi *inherited; /* from the predecessor, borrowed; NULL: nothing */
 	/* Replace this process by a new one. `done` is called once, with a text that says why not,
 	 * or with NULL just before that happens. */

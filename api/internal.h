@@ -123,6 +123,8 @@ void api_await(struct http_request **r);
 void api_report(struct api *a, struct http_request *r, enum core_report which);
 /* Refuse a request because its operation ended with `st`. */
 void api_refuse_status(struct http_request *r, enum status st);
+/* Refuse a request that had to follow a lost write. Not with 503, which clients repeat. */
+void api_refuse_write_lost(struct http_request *r);
 /* Send the object that api_begin() opened; frees its text. */
 struct json api_begin(void);
 void api_answer(struct http_request *r, struct json *json);

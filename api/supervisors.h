@@ -15,8 +15,8 @@
 #include "api/internal.h"
 
 /* The answer to `r` promises a hold for `lease_ms`, and for no longer than `limit_ms` whatever was
- * promised before; UINT64_MAX: no limit. `hold`: the owner of a lock, or the id of a message. Does nothing if the caller
- * is no process of this machine. */
+ * promised before; UINT64_MAX: no limit. `hold`: the owner of a lock, or the id of a message. Does
+ * nothing if the caller is no process of this machine. */
 void supervisor_renewed(struct api *a, const struct http_request *r, uint64_t hold,
 	uint64_t lease_ms, uint64_t limit_ms);
 /* The hold ends. Kills the command if that is overdue. */

@@ -84,6 +84,8 @@ char *ctl_find_socket(const struct ctl *ctl);
 /* Sets `socket` likewise, unless it is set. With -w, first waits for so long until a node listens
  * there, and takes the time off the command's own wait. */
 void ctl_await_socket(struct ctl *ctl);
+/* Does this process see a mounted tree? */
+bool ctl_has_mount(void);
 
 /* With --url, these variables have the names of two files: the certificate of the authority that
  * the node must prove itself by, and the token. Commands that coordctl runs inherit them. */

@@ -369,6 +369,15 @@ static void on_lock_ended(void *ctx, uint64_t owner)
 	holders_remove_client(((struct daemon *)ctx)->inherited.holders, owner);
 }
 
+static void on_serve_closes(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	if (d->fs != NULL) {
+		fs_serve_closes(d->fs);
+	}
+}
+
 /* api_options.restart */
 static void on_restart(void *ctx, void (*done)(void *arg, const char *refusal), void *arg)
 {
@@ -410,6 +419,7 @@ static void start_api(struct daemon *d)
 		.pod_of = pod_of,
 		.lock_client = on_lock_client,
 		.lock_ended = on_lock_ended,
+		.serve_closes = on_serve_closes,
 		.kill_command = command_kill,
 		.restart = on_restart,
 		.inherited = d->inherited.process != NULL ? d->inherited.process->api : NULL,

@@ -61,6 +61,10 @@ int fs_open(uv_loop_t *loop, const struct fs_options *o, struct fs **ret_fs, cha
 bool fs_protect_mount_point(const char *mountpoint);
 void fs_unprotect_mount_point(const char *mountpoint);
 
+/* The kernel reports the last close of a file only after close(2) has returned. Serve the waiting
+ * requests if a value is held back, so that the caller's next step comes after such closes. */
+void fs_serve_closes(struct fs *fs);
+
 /* Unmount (lazily if busy), answer what still waits with ESHUTDOWN, then `closed`. */
 void fs_close(struct fs *fs, void (*closed)(void *ctx), void *ctx);
 /* Only unmount, lazily: the process is about to end at once, and no other one will follow. */

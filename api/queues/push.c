@@ -118,6 +118,8 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 	} else if (r != NULL && st == ST_TOO_BIG && p->wanted.n > 1) {
 		api_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, status_name(st),
 			"the messages of one push may have 960 KiB together: push fewer at a time");
+	} else if (r != NULL && st == ST_STALE) {
+		api_refuse_write_lost(r);
 	} else if (r != NULL && st == ST_TIMEOUT) {
 		refuse_undecided(p->api, r);
 	} else if (r != NULL) {
@@ -356,6 +358,7 @@ void api_queue_push(struct api *a, struct http_request *r, const struct fields *
 	if (!read_push(r, f, &wanted)) {
 		return;
 	}
+	a->o.serve_closes(a->o.ctx); /* the client may have closed a value just now */
 	id = wanted.n > 0 ? fields_get(f, "id") : NULL;
 	if (id != NULL) {
 		key = key_of(wanted.name, id, space_of(a, r));

@@ -45,6 +45,7 @@ struct value_op {
 	int64_t by;             /* VALUE_ADD */
 	uint64_t if_version;
 	bool if_absent;
+	uint64_t after; /* VALUE_WRITE: the version for core_cache_follow(); 0: none */
 	/* VALUE_READ: wait for another version than this; 0: until there is a value */
 	uint64_t not_version;
 	uint64_t until_ms; /* by clock_boot_ms(); 0: do not wait */
@@ -183,6 +184,19 @@ static void on_synced(void *arg, enum status st, uint64_t file)
 		(v->seen != NULL ? answer_read : answer_written)(v);
 	} else {
 		finish(v, st);
+	}
+}
+
+/* core_cache_fn */
+static void on_followed(void *arg, enum status st, uint64_t file)
+{
+	struct value_op *v = arg;
+
+	if (st == ST_LOST) {
+		api_refuse_write_lost(v->request);
+		value_free(v);
+	} else {
+		on_there(v, st, 0);
 	}
 }
 
@@ -556,6 +570,8 @@ static void begin(struct api *a, struct http_request *r, const struct fields *f,
 	if (v->follow) { /* api_resolve() reads symbolic links from memory, without the right to
 			    them */
 		v->catching_up = core_queue_catch_up(a->o.core, on_caught_up, v);
+	} else if (v->after != 0) {
+		v->op = core_cache_follow(a->o.core, v->after, on_followed, v);
 	} else {
 		walk(v);
 	}
@@ -634,6 +650,7 @@ static bool read_change(struct value_op *v, const struct fields *f)
 	}
 	v->ttl_ms = fields_get(f, "ttl") != NULL ? fields_value(f, "ttl") : TTL_KEEP;
 	v->sync = fields_value(f, "sync");
+	v->after = v->what == VALUE_WRITE ? fields_value(f, "after") : 0;
 	v->by = v->what == VALUE_ADD ? (int64_t)fields_value(f, "by") : 0;
 	return read_write(v, f) && (v->what == VALUE_ADD || read_bytes(v, f));
 }

@@ -136,6 +136,7 @@ void caches_turn(struct node *n)
 {
 	cache_sync_turn(n);
 	bytes_turn(n);
+	ops_turn(n);
 	lines_evict(n);
 	lines_late(n);
 	while (n->caches->home_work != NULL || n->caches->work != NULL) {

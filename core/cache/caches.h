@@ -49,6 +49,23 @@ bool caches_have_written(struct node *n, uint64_t change);
 /* Write them back now. Values that are held back stay so. */
 void caches_hurry(struct node *n, uint64_t change);
 
+/* Stands for the changes that were closed at some moment: see core_cache_close(). */
+struct cache_mark {
+	uint64_t change; /* caches_last_change(); 0: main memory has them all */
+	uint64_t n_lost;
+};
+
+struct cache_mark caches_mark(struct node *n);
+/*
+ * Write these changes back now. Call this in a live session, and again in each turn while it says
+ * ST_WAITING.
+ *
+ * ST_OK        a command that is submitted now takes effect only if they have
+ * ST_NO_SPACE  the store has no room for one of them
+ * ST_LOST      a closed change was lost since the mark
+ */
+enum status caches_send(struct node *n, struct cache_mark mark);
+
 /* Requests for a line have long been waiting for a node that does not give it back. */
 struct cache_stall {
 	uint64_t node; /* 0: the entry is free */

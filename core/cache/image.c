@@ -188,6 +188,7 @@ static void lost(struct node *n, struct cache_image *im)
 	if (n->lease.session != 0 && image_has_own_changes(n, im)) {
 		n->write_lost(n);
 	}
+	n->caches->n_closed_lost += image_has_closed_changes(n, im);
 	NOTIFY(n->listener, cache_lost, im->is.file);
 	losses_add(n, &loss);
 	image_drop(n, im, ST_LOST);
@@ -502,6 +503,18 @@ static bool is_sure(const struct cache_image *im)
 {
 	return im->sent && im->loads == NULL && im->flight.revision == im->is.revision &&
 	       im->base_revision == 0;
+}
+
+/* The log refuses a write whose base a late write of another node has replaced, and it checks the
+ * rules of a client's token for each command. */
+bool image_flight_is_sure(const struct node *n, const struct cache_image *im)
+{
+	const bool base_stays = im->base_revision == 0 ||
+				(im->base_revision >= im->shared &&
+					im->base_revision == main_revision(n, im->is.file));
+
+	return im->sent && im->loads == NULL && im->failed == ST_OK && base_stays &&
+	       n->rights == NULL;
 }
 
 bool images_send(struct node *n, struct cache_line *l)

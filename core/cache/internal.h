@@ -13,7 +13,7 @@
  *   hold.c    values that are held back from other nodes
  *   losses.c  values that have lost bytes
  *   image.c   changes that main memory lacks, and their write-back
- *   written.c up to which change of this node main memory is complete
+ *   written.c up to which change of this node main memory is complete, for acks and pushes
  *   bytes.c   bytes that main memory has in the store, fetched with a line
  *   home.c    the home's side: the holders of each line, and the requests for it
  *   sync.c    a new view: each node lists its lines to their homes
@@ -148,6 +148,7 @@ struct cache_image {
 	uint64_t owed; /* this node must write it back up to this revision */
 	uint64_t since_ms; /* oldest owed change not in flight, or the image's arrival */
 	uint64_t own;      /* revision of the last change that was made here; 0: none */
+	uint64_t closed;   /* the same for the last one that was closed: core_cache_close() */
 	uint64_t shared;   /* other nodes may have it up to this revision */
 	uint64_t written;  /* main memory has those changes up to this caches->last_change */
 	/* core_cache_release() */
@@ -191,6 +192,7 @@ enum cache_op_state {
 	CACHE_OP_WAITS,   /* waits for `line` */
 	CACHE_OP_READY,   /* has the line; on the list of answers */
 	CACHE_OP_SYNCS,   /* waits for the write-back of `image` */
+	CACHE_OP_FOLLOWS, /* waits for the write-back of all changes up to `last_change` */
 	CACHE_OP_WATCHES, /* waits for a change of `line`, or of a directory if it has none */
 	CACHE_OP_FLIES,   /* its command is on its way into the log */
 	CACHE_OP_DONE,    /* on the list of answers, with `status` */
@@ -218,6 +220,8 @@ struct core_cache_op {
 	struct cache_line *line;   /* borrowed: WAITS, READY, WATCHES */
 	struct cache_image *image; /* borrowed: SYNCS */
 	uint64_t revision;         /* SYNCS: the revision that main memory must reach */
+	uint64_t last_change;      /* FOLLOWS: caches->last_change at its beginning */
+	uint64_t after;            /* FOLLOWS: a later revision must not be lost */
 	struct core_watch watch;   /* WATCHES: in caches->watches */
 	struct heap_node timeout;  /* WATCHES: in caches->timeouts, and not on caches->ops */
 	uint64_t since_ms;
@@ -226,9 +230,9 @@ struct core_cache_op {
 	uint64_t result;
 	core_cache_fn *done; /* NULL: no caller waits */
 	void *arg;
-	struct core_cache_op *prev, *next; /* caches->ops */
-	struct core_cache_op *wait_prev,
-		*wait_next; /* line->waits, line->watches, image->syncs, caches->answers */
+	struct core_cache_op *prev, *next;           /* caches->ops */
+	struct core_cache_op *wait_prev, *wait_next; /* line->waits, line->watches, image->syncs,
+							caches->follows or answers */
 };
 
 /* Does the operation remove a value for a program, and not just one of its names? Then a full store
@@ -316,6 +320,10 @@ struct caches {
 	uint64_t last_change;        /* counts the changes of values that were made here */
 	uint64_t written;            /* no image has a change up to this one that is not written */
 	uint64_t awaited;            /* changes up to this one are written without delay */
+	bool may_lack_closed;        /* false: main memory has all closed changes */
+	uint64_t n_closed_lost;      /* images that were lost with such a change */
+	uint64_t untracked_loss;     /* the highest lost revision that `losses` does not have */
+	struct core_cache_op *follows; /* utlist by wait_prev/wait_next, oldest first */
 
 	struct maker *makers; /* uthash; owned */
 	uint64_t makers_ms;   /* when to look at ephemeral values again */
@@ -437,6 +445,9 @@ bool images_are_overdue(const struct node *n);
 bool images_find_store_full(const struct node *n);
 /* Write the image back as soon as its present flight has landed. */
 void image_write(struct node *n, struct cache_image *im);
+/* Is all of the flight submitted, and will the log apply it unless it refuses the node's later
+ * commands, too? */
+bool image_flight_is_sure(const struct node *n, const struct cache_image *im);
 /* Write all images of the line back. true: all commands are submitted, so later ones come after
  * them. */
 bool images_send(struct node *n, struct cache_line *l);
@@ -473,6 +484,10 @@ bool image_has_own_changes(const struct node *n, const struct cache_image *im);
 void image_count_change(struct node *n, struct cache_image *im);
 /* Does main memory lack a change of the image that caches_hurry() has asked for? */
 bool image_is_awaited(const struct node *n, const struct cache_image *im);
+/* The changes that were made here so far are closed. */
+void image_close(struct node *n, struct cache_image *im);
+/* Does main memory lack one of them? */
+bool image_has_closed_changes(const struct node *n, const struct cache_image *im);
 
 /* hold.c */
 void image_hold(struct node *n, struct cache_image *im);
@@ -529,6 +544,8 @@ void losses_add(struct node *n, const Wire__SavedLoss *w);
 void losses_journal(const struct node *n, uint64_t file);
 /* Has the value lost a change, and was it not written anew since? */
 bool losses_have(const struct node *n, uint64_t file);
+/* Has this node lost a later revision than this of any value, except a periodic job's record? */
+bool losses_since(const struct node *n, uint64_t revision);
 /* The value is about to be changed; `whole`: all its bytes. `repairs`: as in core_cache_change. */
 void losses_changed(struct node *n, uint64_t file, bool whole, bool repairs);
 /* Would the command give a new name to a value that has lost bytes? */
@@ -555,6 +572,7 @@ void op_pinned_step(struct node *n, struct core_cache_op *op);
  * `unmade`: its maker on this node has ended, which the log cannot know. */
 void op_expire(struct node *n, const struct value *v, bool unmade);
 void ops_session_lost(struct node *n);
+void ops_turn(struct node *n);
 void ops_tick(struct node *n);
 void ops_shutdown(struct node *n);
 void ops_fini(struct node *n);

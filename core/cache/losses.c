@@ -58,6 +58,32 @@ bool losses_have(const struct node *n, uint64_t file)
 	return l != NULL && is_lost(n, l);
 }
 
+/* A predecessor of 0.4.0 may not know the revision any more, and has UINT64_MAX. */
+static bool is_later(uint64_t lost, uint64_t revision)
+{
+	return lost > revision && lost != UINT64_MAX;
+}
+
+bool losses_since(const struct node *n, uint64_t revision)
+{
+	for (const struct cache_loss *l = n->caches->losses; l != NULL; l = l->hh.next) {
+		const struct value *v = state_value(n->state, l->file);
+
+		if (is_later(l->revision, revision) &&
+			(v == NULL || (is_lost(n, l) && !value_has_records(v->dir)))) {
+			return true;
+		}
+	}
+	return n->caches->untracked_loss > revision;
+}
+
+static void note_untracked(struct node *n, uint64_t revision)
+{
+	if (is_later(revision, n->caches->untracked_loss)) {
+		n->caches->untracked_loss = revision;
+	}
+}
+
 void losses_journal(const struct node *n, uint64_t file)
 {
 	const struct cache_loss *l = find(n, file);
@@ -98,6 +124,8 @@ void losses_add(struct node *n, const Wire__SavedLoss *w)
 	if (!has_earlier) {
 		l->revision = w->revision;
 		l->only_here = w->only_here;
+	} else {
+		note_untracked(n, w->revision);
 	}
 	l->reported = w->reported;
 	losses_journal(n, w->file);
@@ -151,9 +179,13 @@ void losses_view_changed(struct node *n)
 	struct cache_loss *l, *next;
 
 	HASH_ITER (hh, n->caches->losses, l, next) {
-		if (!main_memory_lacks(n, l)) {
-			forget(n, l);
+		if (main_memory_lacks(n, l)) {
+			continue;
 		}
+		if (state_value(n->state, l->file) == NULL) {
+			note_untracked(n, l->revision); /* a new value goes with its session */
+		}
+		forget(n, l);
 	}
 }
 

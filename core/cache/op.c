@@ -5,6 +5,7 @@
  *             ^                |
  *             +-- line lost ---+
  *   sync:   SYNCS --written, or lost--> DONE --answered--> gone
+ *   follow: FOLLOWS --all written, or lost--> DONE --answered--> gone
  *   watch:  WATCHES --line changed, or left--> DONE --answered--> gone
  *   names:  WAITS --lines pinned--> FLIES --result--> DONE --answered--> gone
  *             ^                       |
@@ -74,6 +75,9 @@ static void detach(struct node *n, struct core_cache_op *op)
 		break;
 	case CACHE_OP_SYNCS:
 		DL_DELETE2(op->image->syncs, op, wait_prev, wait_next);
+		break;
+	case CACHE_OP_FOLLOWS:
+		DL_DELETE2(n->caches->follows, op, wait_prev, wait_next);
 		break;
 	case CACHE_OP_DONE:
 		DL_DELETE2(n->caches->answers, op, wait_prev, wait_next);
@@ -389,6 +393,35 @@ struct core_cache_op *core_cache_sync(struct core *c, uint64_t file, core_cache_
 void op_synced(struct node *n, struct core_cache_op *op, enum status st)
 {
 	finish(n, op, st, op->file);
+}
+
+struct core_cache_op *core_cache_follow(
+	struct core *c, uint64_t version, core_cache_fn *done, void *arg)
+{
+	struct node *n = node_of_core(c);
+	struct core_cache_op *op = op_new(n, done, arg);
+
+	if (node_refusal(n) != ST_OK) {
+		finish(n, op, node_refusal(n), 0);
+		return op;
+	}
+	op->state = CACHE_OP_FOLLOWS;
+	op->last_change = caches_last_change(n);
+	op->after = version;
+	DL_APPEND2(n->caches->follows, op, wait_prev, wait_next);
+	caches_hurry(n, op->last_change);
+	return op;
+}
+
+/* Only a node with a session knows which writes of its last session the log has. */
+void ops_turn(struct node *n)
+{
+	struct core_cache_op *op;
+
+	while ((op = n->caches->follows) != NULL && node_lives(n) &&
+		caches_have_written(n, op->last_change)) {
+		finish(n, op, losses_since(n, op->after) ? ST_LOST : ST_OK, 0);
+	}
 }
 
 /* --- watches -------------------------------------------------------------------------------- */

@@ -339,6 +339,11 @@ static void apply_change(struct node *n, const struct value *v, struct cache_ima
 	core_cache_attr_set(&im->is.attr, change->set, &change->attr);
 	value_attr_changed(&im->is.attr, n->unix_ms);
 	image_count_change(n, im);
+	/* cp(1) sets the mode of a value that it is filling, and the kernel names no descriptor. */
+	if (!change->hold && !change->is_open &&
+		(changes_bytes(change) || im->held_until_ms == 0)) {
+		image_close(n, im);
+	}
 	image_changed(n, im);
 }
 

@@ -52,6 +52,7 @@
 #include <uthash.h>
 
 #include "include/coordfs/heap.h"
+#include "core/cache/caches.h"
 #include "core/queues/queues.h"
 
 struct store_fetch;
@@ -63,6 +64,7 @@ struct queue_machines;
 enum queue_op_state {
 	QUEUE_OP_QUEUED,    /* waits until a session is live */
 	QUEUE_OP_THROTTLED, /* a push that waits for submit_has_room(); signals do not cancel it */
+	QUEUE_OP_FOLLOWS,   /* a push that waits for caches_send(); nor do they cancel this */
 	QUEUE_OP_STORES,    /* a push whose bytes are being put into the store */
 	QUEUE_OP_FULL,      /* a push that waits for room in its queue */
 	QUEUE_OP_ASKS,      /* core_queue_catch_up() */
@@ -88,6 +90,7 @@ struct core_queue_op {
 	uint64_t after_seq;   /* with ASKS: the last queue_ending that must be applied first */
 	uint64_t disk_bytes;  /* of a push: those of node->disk_quota when it got its quota */
 	size_t n;             /* number of messages */
+	struct cache_mark writes; /* of a push: it takes effect only after these */
 	/* Owned: messages of a push for the store, followed by their bytes; else NULL. */
 	struct core_bytes *parts;
 	/* The thing to drop from the store if the command is not applied; number 0: none, or
@@ -332,6 +335,7 @@ struct queues {
 	struct queue_ending *endings;      /* utlist, oldest first; owned */
 	bool ops_queued;                   /* at least one may be QUEUED */
 	bool ops_throttled;                /* at least one may be THROTTLED */
+	bool ops_follow;                   /* at least one may be FOLLOWS */
 	size_t n_full;                     /* ops in state FULL */
 	size_t n_asking;                   /* ops in state ASKS */
 	uint64_t leaderless_ms;            /* since when no leader is known; 0: one is */

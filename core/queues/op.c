@@ -23,6 +23,10 @@
  * While many bytes are on their way into the log, a push waits (THROTTLED), so that commands for
  * locks pass it.
  *
+ * A push takes effect only after the values that were closed on this node before it. It waits
+ * (FOLLOWS) until their write-backs are submitted, usually just for the end of the turn, and shares
+ * their commit. If such a write is lost, the push is not submitted again, and fails.
+ *
  * If there is a store, the bytes of a push go there first (STORES), and the command refers to them.
  * This node drops them if the log refuses the command, also if no operation waits for that any
  * more. A command can refer only to what its own session has stored: after a loss of the session,
@@ -212,6 +216,7 @@ static void wait_for_room(struct node *n, struct core_queue_op *op, uint64_t que
 {
 	leave_state(n, op);
 	op->state = QUEUE_OP_FULL;
+	op->writes.change = 0; /* the log has applied them before it refused the push */
 	op->queue = queue;
 	op->full_ms = op->full_ms != 0 ? op->full_ms : n->now_ms;
 	op->deadline_ms = op->full_ms + BEYOND_MS;
@@ -316,6 +321,27 @@ static void submit_or_throttle(struct node *n, struct core_queue_op *op)
 	}
 }
 
+static void follow(struct node *n, struct core_queue_op *op)
+{
+	op->state = QUEUE_OP_FOLLOWS;
+	n->queues->ops_follow = true;
+}
+
+/* No push passes one that waits for writes. The bytes of a push go to the store meanwhile. */
+static void submit_after_writes(struct node *n, struct core_queue_op *op)
+{
+	const bool is_behind = op->n > 0 && n->queues->ops_follow;
+	const enum status st = is_behind ? ST_WAITING : caches_send(n, op->writes);
+
+	if (st == ST_OK || (st == ST_WAITING && op->parts != NULL && op->stored.number == 0)) {
+		submit_or_throttle(n, op);
+	} else if (st == ST_WAITING) {
+		follow(n, op);
+	} else {
+		finish(n, op, st == ST_LOST ? ST_STALE : st, 0);
+	}
+}
+
 void queue_ops_live(struct node *n)
 {
 	struct core_queue_op *op, *tmp;
@@ -325,18 +351,20 @@ void queue_ops_live(struct node *n)
 	}
 	use_room(n);
 	answer_caught_up(n);
-	if (!n->queues->ops_queued && !(n->queues->ops_throttled && submit_has_room(n))) {
+	if (!n->queues->ops_queued && !n->queues->ops_follow &&
+		!(n->queues->ops_throttled && submit_has_room(n))) {
 		return;
 	}
-	n->queues->ops_queued = n->queues->ops_throttled = false;
+	n->queues->ops_queued = n->queues->ops_throttled = n->queues->ops_follow = false;
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
-		if (op->state != QUEUE_OP_QUEUED && op->state != QUEUE_OP_THROTTLED) {
+		if (op->state != QUEUE_OP_QUEUED && op->state != QUEUE_OP_THROTTLED &&
+			op->state != QUEUE_OP_FOLLOWS) {
 			continue;
 		}
 		if (n->now_ms < n->no_space_ms) {
 			finish(n, op, ST_NO_SPACE, 0);
 		} else {
-			submit_or_throttle(n, op);
+			submit_after_writes(n, op);
 		}
 	}
 }
@@ -376,10 +404,12 @@ static struct core_queue_op *op_begin(struct node *n, struct core_queue_op *op)
 {
 	if (node_refusal(n) != ST_OK) {
 		finish(n, op, node_refusal(n), 0);
-	} else if (node_lives(n) && n->now_ms >= n->no_space_ms) {
-		submit_or_throttle(n, op);
-	} else {
+	} else if (!node_lives(n) || n->now_ms < n->no_space_ms) {
 		queued(n, op);
+	} else if (op->writes.change != 0 && !op->last) {
+		follow(n, op); /* the pushes of this turn share one write-back */
+	} else {
+		submit_after_writes(n, op);
 	}
 	return op;
 }
@@ -426,7 +456,7 @@ void queue_ops_session_lost(struct node *n)
 	struct core_queue_op *op, *tmp;
 
 	DL_FOREACH_SAFE (n->queues->ops, op, tmp) {
-		bool again = op->state == QUEUE_OP_STORES ||
+		bool again = op->state == QUEUE_OP_STORES || op->state == QUEUE_OP_FOLLOWS ||
 			     (op->command != NULL && NODE_PLANTED(PLANT_QUEUE_PUSH_TWICE));
 
 		if (again) {
@@ -695,6 +725,7 @@ struct core_queue_op *core_queue_push(
 	op->certain = push->certain;
 	op->last = push->last;
 	op->n = MAX(push->n, 1);
+	op->writes = caches_mark(n);
 	op->parts = stores ? copy_parts(push) : NULL;
 	if (push->n == 0 && push->wait && !n->stopping) {
 		wait_for_room(n, op, push->queue);

@@ -74,7 +74,7 @@ static struct transport *new_transport(const struct client *c)
 	return t;
 }
 
-static bool is_url(const char *text)
+bool client_is_url(const char *text)
 {
 	return strncmp(text, "https://", 8) == 0 || strncmp(text, "http://", 7) == 0;
 }
@@ -87,7 +87,7 @@ static void split_nodes(struct client *c)
 	do {
 		const char *node = strsep(&rest, c->is_url ? "," : "");
 
-		if (c->is_url && !is_url(node)) {
+		if (c->is_url && !client_is_url(node)) {
 			ctl_usage("--url: '%s' must begin with http:// or https://", node);
 		}
 		c->nodes[c->n_nodes++] = node;
@@ -100,7 +100,7 @@ struct client *client_new(const char *socket)
 	struct client *c = xcalloc(1, sizeof *c);
 
 	c->list = xstrdup(socket);
-	c->is_url = is_url(socket);
+	c->is_url = client_is_url(socket);
 	split_nodes(c);
 	c->transport = new_transport(c);
 	if (c->is_url && getenv(CTL_TOKEN) != NULL) {

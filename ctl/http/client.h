@@ -30,6 +30,7 @@ struct client;
  * after fork(). */
 struct client *client_new(const char *socket);
 void client_free(struct client *c);
+bool client_is_url(const char *text);
 
 static inline void client_freep(struct client **c)
 {

@@ -163,6 +163,21 @@ static void find_beside_mounts(struct found *f)
 	}
 }
 
+bool ctl_has_mount(void)
+{
+	FILE *mounts = setmntent("/proc/self/mounts", "re");
+	const struct mntent *m;
+	bool found = false;
+
+	while (!found && mounts != NULL && (m = getmntent(mounts)) != NULL) {
+		found = strcmp(m->mnt_type, "fuse.coordfs") == 0;
+	}
+	if (mounts != NULL) {
+		(void)endmntent(mounts); /* always returns 1 */
+	}
+	return found;
+}
+
 /* --- a cluster that is asked for ------------------------------------------------------- */
 
 static char *socket_of_name(const char *name)

@@ -52,6 +52,13 @@ static enum step step_of(const struct once *o, const struct answer *a, const cha
 		strcmp(ctl_text(a->json, "error"), "stale") == 0) {
 		return STEP_AGAIN;
 	}
+	if (answer_says(a, "write_lost")) {
+		(void)fprintf(stderr,
+			"coordctl: %s: this machine has lost a write to cache/ during the "
+			"command\n",
+			o->grant->name);
+		return STEP_REFUSED;
+	}
 	(void)fprintf(stderr, "coordctl: cache/" RECORD_DIR "%s/%s cannot be %s: %s\n",
 		o->period.name, o->grant->name, verb, answer_message(a));
 	if (a->status == 403 && strcmp(ctl_text(a->json, "error"), "no_rule") != 0) {
@@ -84,8 +91,8 @@ static enum step load(
 	return step;
 }
 
-static enum step store(
-	const struct once *o, struct client *c, uint64_t until_ms, const struct record *r)
+/* A success follows what the command has written through this node. `r` gets its new version. */
+static enum step store(const struct once *o, struct client *c, uint64_t until_ms, struct record *r)
 {
 	CLEANUP(freep) char *text = record_text(r);
 	cJSON *body = body_of(o, "");
@@ -96,7 +103,11 @@ static enum step store(
 	(void)cJSON_AddStringToObject(body, "version", r->version);
 	(void)cJSON_AddStringToObject(body, "dir_mode", "1777"); /* for the jobs of all users */
 	(void)cJSON_AddBoolToObject(body, "sync", true);
+	if (strcmp(ctl_text(r->run, "result"), RECORD_DONE) == 0) {
+		(void)cJSON_AddStringToObject(body, "after", o->began_version);
+	}
 	(void)client_ask(c, "/cache/write", body, left_ms(until_ms), &a); /* see the status */
+	(void)snprintf(r->version, sizeof r->version, "%s", ctl_text(a.json, "version"));
 	step = a.status == 404 ? STEP_AGAIN : step_of(o, &a, "written");
 	answer_fini(&a);
 	return step;
@@ -214,7 +225,9 @@ static enum step try_begin(
 	o->began_unix_ms = cluster_time_ms();
 	o->began_ms = ctl_now_ms();
 	describe(o, RECORD_RUNNING, &r);
-	return store(o, c, until_ms, &r);
+	step = store(o, c, until_ms, &r);
+	(void)snprintf(o->began_version, sizeof o->began_version, "%s", r.version);
+	return step;
 }
 
 /* false: the node says that the lock is lost. */
@@ -292,8 +305,8 @@ static void mark_done(const struct once *o, struct record *r)
 		when, host_name(host));
 }
 
-/* A success is written in any case: it is true whoever has the lock by now. It is also written if
- * the record has it already: an earlier try may have left it on this node only. */
+/* A success is written whoever has the lock by now, unless its results may be lost. It is also
+ * written if the record has it already: an earlier try may have left it on this node only. */
 static enum step try_end(const struct once *o, struct client *c, uint64_t until_ms,
 	const struct run_end *end, uint64_t duration_ms)
 {

@@ -30,6 +30,7 @@ struct once {
 	uint64_t node;
 	uint64_t began_unix_ms;
 	uint64_t began_ms;
+	char began_version[24]; /* of the record that says that this run has begun */
 };
 
 static inline bool once_is_set(const struct once *o)

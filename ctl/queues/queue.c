@@ -74,6 +74,18 @@ static void check_replace(char *const *command, const char *mark)
 	}
 }
 
+/* A node orders an acknowledgement only after the writes that it has got itself. */
+static void warn_of_mount(const struct ctl *ctl)
+{
+	if (client_is_url(ctl->socket) && ctl_has_mount()) {
+		(void)fputs(
+			"coordctl: warning: this machine has a mount, and with --url a job can be "
+			"done before what it has written there is safe: leave out --url, or sync "
+			"the job's results\n",
+			stderr);
+	}
+}
+
 int ctl_queue_run(const struct ctl *ctl)
 {
 	const struct message_request request = request_of(ctl);
@@ -87,6 +99,7 @@ int ctl_queue_run(const struct ctl *ctl)
 		check_replace(ctl->operands + 1, ctl->replace);
 	}
 	when_check_program(ctl);
+	warn_of_mount(ctl);
 	if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &member, &status)) {
 		status = worker_run(ctl, &request, &member);
 	}

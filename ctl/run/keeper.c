@@ -402,7 +402,8 @@ static void supervise(struct keeper *k)
 		reap(k);
 		next_ms = pass_on_due(k);
 		if (k->command == 0 && k->end->status == 128 + SIGKILL) {
-			(void)enforce(k); /* coordd kills it at a deadline if this process is paused */
+			(void)enforce(
+				k); /* coordd kills it at a deadline if this process is paused */
 		}
 		if (k->command == 0 && next_ms == LEASE_NEVER) {
 			wind_up(k);
@@ -427,7 +428,7 @@ static void stand_apart(void)
 
 	(void)sigfillset(&all);
 	(void)sigprocmask(SIG_SETMASK, &all, NULL);
-	(void)setpgid(0, 0);                        /* cannot fail for a new process */
+	(void)setpgid(0, 0);                   /* cannot fail for a new process */
 	(void)prctl(PR_SET_NAME, KEEPER_NAME); /* survives `pkill -KILL coordctl` */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 }

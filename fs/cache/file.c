@@ -62,6 +62,15 @@ struct cached_handle *cached_handle_new(
 	return h;
 }
 
+/* Later pushes follow what the handle has written. A handle that holds its value back is closed
+ * only with its last descriptor: a shell closes others after each command. */
+static void close_writes(struct fs *fs, const struct cached_handle *h)
+{
+	if (h->wrote > 0 && h->holds_until_ms == 0) {
+		core_cache_close(fs->o.core, h->inode->of->file);
+	}
+}
+
 void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 {
 	struct cached_inode *c = h->inode;
@@ -72,6 +81,7 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 	if (!shutdown) {
 		cached_ephemeral_closing(fs, h);
 		cached_release(fs, h);
+		close_writes(fs, h);
 	}
 	c->writers -= h->writes;
 	c->readers -= !h->writes;
@@ -258,6 +268,7 @@ static void file_flush(
 		cached_ephemeral_has_copy(fs, h->inode->of)) {
 		cached_release(fs, h);
 	}
+	close_writes(fs, h);
 	/* A shell closes its first descriptor before the command has written. */
 	if (h->wrote > h->synced + h->emptied && core_cache_writes_through(fs->o.core) &&
 		(h->holds_until_ms != 0 || /* else another program here is filling the value */

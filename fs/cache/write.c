@@ -170,6 +170,7 @@ static enum status change_by_handle(
 	}
 	former = change->hold && before.data != NULL ? core_data_ref(before.data) : NULL;
 	change->room = h->room;
+	change->is_open = true;
 	st = cached_own_change(op->fs, op->file, change, ret_now);
 	if (st == ST_OK && change->hold) {
 		cached_rewrite_begin(op->fs, h, former);

@@ -29,6 +29,8 @@
 /* Requests read at one wake-up: enough to share one commit, few enough not to delay peers and disk.
  * Arbitrary. */
 #define BATCH 64
+/* The same for fs_serve_closes(): more than wait at a time, and an end if new ones keep coming. */
+#define CLOSES_BATCH 256
 /* How often serve_batch() looks for a second request without a reason. Arbitrary. */
 #define PROBE_EVERY 16
 
@@ -92,6 +94,17 @@ static void serve_batch(struct fs *fs)
 		}
 	}
 	fs->busy = n > 1;
+}
+
+void fs_serve_closes(struct fs *fs)
+{
+	bool shares = false;
+	int n = 0;
+
+	while (fs->n_holds > 0 && uv_is_active((uv_handle_t *)&fs->poll) && n < CLOSES_BATCH &&
+		serve_one(fs, &shares)) {
+		n++;
+	}
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)

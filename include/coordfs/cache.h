@@ -206,6 +206,7 @@ struct core_cache_change {
 	/* The value was just created, or is emptied by this change, and its writer is about to fill
 	 * it: hold it back from other nodes, see core_cache_release(). */
 	bool hold;
+	bool is_open; /* its writer has the value open, see core_cache_close(); `hold` implies it */
 	/* The writer has emptied the value, which had this size: the quota allows that much again.
 	 */
 	uint64_t room;
@@ -246,6 +247,11 @@ enum status core_cache_change(struct core *c, uint64_t file, const struct core_c
 #define CORE_CACHE_HOLD_MS 1000u
 bool core_cache_is_held(struct core *c, uint64_t file);
 void core_cache_release(struct core *c, uint64_t file);
+
+/* A writer has closed the value: each later push of this node takes effect only after the changes
+ * so far. A change without `is_open` is closed at once. If the value is held now, such a push ends
+ * the hold. */
+void core_cache_close(struct core *c, uint64_t file);
 
 /* --- waiting for the cluster ------------------------------------------------------------------ */
 
@@ -301,6 +307,15 @@ struct core_cache_op *core_cache_sync(
  * until any node empties or replaces the value, or this node overwrites all its bytes or, after
  * this call, repairs it. Meanwhile a rename or link of the value fails with ST_LOST. */
 bool core_cache_report_loss(struct core *c, uint64_t file);
+
+/*
+ * Wait until main memory has all changes that this node has made to any value so far.
+ *
+ * ST_LOST  this node has lost a change that it made after main memory had `version`, which is the
+ *          version of any value
+ */
+struct core_cache_op *core_cache_follow(
+	struct core *c, uint64_t version, core_cache_fn *done, void *arg);
 
 /* `--writeback 0`: answer a program after a change only when core_cache_sync() has succeeded. If
  * the value is held, do that when the writer closes it. */

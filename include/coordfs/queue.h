@@ -235,7 +235,8 @@ struct core_push {
 
 /*
  * Push all messages or none, each exactly once, even if leaders, owners or this node's session
- * change meanwhile. The messages are copied.
+ * change meanwhile. The messages are copied. The push takes effect only after the changes of values
+ * that were closed on this node before it: see core_cache_close().
  *
  * ST_OK        committed
  * ST_EXISTS    nothing was pushed: the message whose public id is the result has this key
@@ -246,6 +247,7 @@ struct core_push {
  *              long, or for several messages
  * ST_TIMEOUT   not within `timeo`, and not `certain`: the push may have happened
  * ST_LOST      a snapshot hides the result: the push may have happened
+ * ST_STALE     nothing was pushed, as such a change was lost meanwhile
  */
 struct core_queue_op *core_queue_push(
 	struct core *c, const struct core_push *push, core_queue_fn *done, void *arg);

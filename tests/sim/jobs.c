@@ -109,6 +109,7 @@ static void push(struct sim_actor *a, uint64_t queue)
 			.after = j->newest_answer,
 			.needs_reason = state_format(node_state(a->sim->nodes[a->node].node)) >=
 					WIRE_FORMAT_REASONS};
+		jobs_note_inputs(a, &j->jobs[j->n_jobs]);
 		words[i] = j->n_jobs++;
 		messages[i] = (struct core_bytes){&words[i], sizeof words[i]};
 	}
@@ -537,6 +538,7 @@ void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 {
 	struct jobs *j = s->jobs;
 
+	jobs_forget_inputs(s, node);
 	if (j != NULL && j->skipping == node) {
 		j->skipping = 0;
 	}

@@ -18,6 +18,7 @@
  *   - A message is in the hand of one consumer at a time, unless a session has ended. It is not
  *     delivered again once it was acknowledged in a session that still lives, unless a process was
  *     killed with unwritten values during the job.
+ *   - A push takes effect only after the writes to values that its node had closed.
  *   - An ack takes effect only after the writes to values that its node made during the job.
  *   - A consumer keeps its message when the next process of its node takes over.
  *   - A message is delivered no more often than its queue allows.
@@ -87,6 +88,7 @@ struct job {
 	uint32_t acked_life; /* 0: the ack may count as a failure */
 	uint64_t acked_session;
 	unsigned n_acks;
+	struct value_write inputs[VALUES_NAMES];  /* what the producer's node had closed */
 	struct value_write results[VALUES_NAMES]; /* what that node wrote while it had the job */
 	bool delivered;
 	uint32_t attempt; /* of the last delivery */
@@ -209,6 +211,10 @@ unsigned jobs_index_of(struct sim *s, const struct core_message *m);
 /* Check a delivery. Returns the index of the job. */
 unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m);
 void jobs_acked(struct sim_actor *a);
+/* The producer is about to push the job. */
+void jobs_note_inputs(const struct sim_actor *a, struct job *job);
+/* The writes of the node so far may be lost, so its later pushes cannot follow them. */
+void jobs_forget_inputs(struct sim *s, uint64_t node);
 /* The consumer has asked the next process of its node for its job. */
 void jobs_check_kept(const struct sim_actor *a);
 /* Check that no other consumer has the jobs that consumers of this node got in this turn. */

@@ -123,6 +123,30 @@ static void seen_dead(struct sim *s, struct job *job, const struct message *m)
 	job->dead_id = m->id;
 }
 
+/* Returns the first name whose write the log lacks, or VALUES_NAMES. */
+static unsigned first_missing(const struct state *st, const struct value_write *writes)
+{
+	for (unsigned i = 0; i < VALUES_NAMES; i++) {
+		const struct value *v = state_value(st, writes[i].file);
+
+		if (v != NULL && value_version(v) < writes[i].version) {
+			return i;
+		}
+	}
+	return VALUES_NAMES;
+}
+
+static void check_inputs(struct sim *s, const struct state *st, const struct job *job)
+{
+	const unsigned name = first_missing(st, job->inputs);
+
+	if (name < VALUES_NAMES) {
+		sim_fail(s, "inputs",
+			"job %u is there, and the log lacks an earlier write to value%u",
+			index_of(s, job), name);
+	}
+}
+
 static void look_at_queue(struct sim *s, const struct state *st, const struct queue *q)
 {
 	bool dead = queue_is_dead_letters(q);
@@ -141,6 +165,7 @@ static void look_at_queue(struct sim *s, const struct state *st, const struct qu
 		check_home(s, job, q->of != NULL ? q->of->serial : q->serial);
 		if (job->id == 0) {
 			jobs_note_pause(s->jobs, job, q);
+			check_inputs(s, st, job);
 		}
 		seen_waiting(s, job, queue_public_id(q, m.id));
 		job->moved |= q->of != NULL || job->id != m.id;
@@ -165,15 +190,12 @@ static void check_fate(struct sim *s, const struct queue *q, const struct job *j
 /* The job's only ack has taken effect. */
 static void check_results(struct sim *s, const struct state *st, const struct job *job)
 {
-	for (unsigned i = 0; i < VALUES_NAMES; i++) {
-		const struct value *v = state_value(st, job->results[i].file);
+	const unsigned name = first_missing(st, job->results);
 
-		if (v != NULL && value_version(v) < job->results[i].version) {
-			sim_fail(s, "results",
-				"job %u is done, and the log lacks a write of node %" PRIu64
-				" to value%u",
-				index_of(s, job), job->acked_node, i);
-		}
+	if (name < VALUES_NAMES) {
+		sim_fail(s, "results",
+			"job %u is done, and the log lacks a write of node %" PRIu64 " to value%u",
+			index_of(s, job), job->acked_node, name);
 	}
 }
 
@@ -288,6 +310,7 @@ static enum job_fate fate_of(enum status st)
 	case ST_EXISTS:
 	case ST_TOO_OLD:
 	case ST_DAMAGED:
+	case ST_STALE:
 	case ST_FULL:
 	case ST_NO_SPACE:
 		return FATE_REFUSED;
@@ -516,12 +539,27 @@ void jobs_acked(struct sim_actor *a)
 	job->acked_session = node_session(a->sim->nodes[a->node].node);
 }
 
+void jobs_note_inputs(const struct sim_actor *a, struct job *job)
+{
+	if (a->sim->values != NULL) {
+		memcpy(job->inputs, a->sim->values->last_closed[a->node], sizeof job->inputs);
+	}
+}
+
+void jobs_forget_inputs(struct sim *s, uint64_t node)
+{
+	if (s->values != NULL) {
+		memset(s->values->last_closed[node], 0, sizeof s->values->last_closed[node]);
+	}
+}
+
 /* The jobs that are in flight on a node count as failed when it loses a write. */
 void jobs_write_lost(void *node, uint64_t file)
 {
 	const struct sim_node *n = node;
 	struct jobs *j = n->sim->jobs;
 
+	jobs_forget_inputs(n->sim, n->id);
 	for (unsigned i = 0; j != NULL && i < j->n_actors; i++) {
 		j->actors[i].repeats |= j->actors[i].node == n->id;
 	}

@@ -222,6 +222,7 @@ static enum status change(struct value_user *u, struct value_state *is)
 		change.hold = rng_permille(&v->rng, 300);
 	}
 	is->words[is->n++] = word;
+	change.is_open = held;
 	change.if_version = u->deed == DEED_CONDITION ? u->version : 0;
 	st = core_cache_change(core_of(u), is->file, &change, &info);
 	core_data_unref((struct core_data *)(uintptr_t)change.data);
@@ -401,6 +402,7 @@ static void release(struct value_user *u)
 {
 	if (u->holds != 0) {
 		core_cache_release(core_of(u), u->holds);
+		core_cache_close(core_of(u), u->holds);
 		values_released(u->sim, u->holds);
 		u->holds = 0;
 	}

@@ -141,6 +141,8 @@ struct values {
 	struct value_page pages[SIM_IDS_MAX + 1][VALUES_NAMES];
 	struct value_state *made; /* owned; ring of VALUES_MADE states */
 	struct value_write last_writes[SIM_IDS_MAX + 1][VALUES_NAMES]; /* by node and name */
+	/* The same for writes that were closed at once, until their node loses one or ends. */
+	struct value_write last_closed[SIM_IDS_MAX + 1][VALUES_NAMES];
 	uint64_t looked; /* index of the newest state that was checked */
 	uint32_t last_word;
 	uint64_t n_reads, n_kernel_reads, n_writes, n_lost;

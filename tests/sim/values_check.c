@@ -347,6 +347,9 @@ void values_made(struct sim_node *n, unsigned name, const struct value_state *be
 	n->sim->values->made[n->sim->values->n_writes % VALUES_MADE] = state;
 	n->sim->values->last_writes[n->id][name] =
 		(struct value_write){state.file, state.version, state.at_us};
+	if (!state.held) {
+		n->sim->values->last_closed[n->id][name] = n->sim->values->last_writes[n->id][name];
+	}
 	if (is_unsure(t)) { /* the writer has the line, so this is the truth */
 		adopt(t, n, before);
 	}

@@ -84,6 +84,7 @@ unit_tests = [
   ['node/queue_node', 'core', [], node_world],
   ['node/queue_purge', 'core', [], node_world],
   ['node/queue_restored', 'core', [], node_world],
+  ['node/queue_inputs', 'core', [], node_world],
   ['node/queue_results', 'core', [], node_world],
   ['node/queue_stored', 'core', [], node_world],
   ['node/client_rules', 'core', [], node_world],

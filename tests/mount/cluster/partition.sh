@@ -180,6 +180,26 @@ without_a_majority_nobody_is_granted_anything() {
 	drop old
 }
 
+a_push_fails_if_its_input_is_lost() {
+	local value by_mount by_http
+	value=$(mnt 3)/cache/input
+	exec 3>>"$(queue 3 inputs)"
+	echo old | dd of="$value" conv=fsync status=none
+	cut_off 3
+	echo new >"$value"
+	echo job >&3 &
+	by_mount=$!
+	"$BUILD/coordctl" --socket "$cluster/node3/http.sock" queue push inputs one two 2>"$work/said" &
+	by_http=$!
+	wait_until 30 has_no_session 1 3
+	join_again 3
+	expect_failure wait $by_mount
+	expect_status 125 wait $by_http
+	grep 'has lost an earlier write' "$work/said"
+	expect_equal old "$(cat "$(queue 1 inputs)@peek" "$(mnt 1)/cache/input")" "jobs and input"
+	wait_until 30 serves 3
+}
+
 run_cases \
 	plain_http_is_answered_to_the_same_machine_only \
 	nobody_can_read_what_the_nodes_say \
@@ -188,4 +208,5 @@ run_cases \
 	a_cut_off_node_knows_first_also_of_locks_that_were_delegated_to_it \
 	without_a_majority_nobody_is_granted_anything \
 	two_followers_that_do_not_reach_each_other_talk_through_the_leader \
+	a_push_fails_if_its_input_is_lost \
 	the_nodes_stop_cleanly
