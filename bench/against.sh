@@ -14,10 +14,11 @@ usage() {
 usage: bench/against.sh OLD [OPTIONS]
 
 Builds coordfs, and measures it by turns with the coordd and coordctl in the directory OLD, which should be a release
-build too. Prints the ratios new/old, and marks those that are more than a tenth worse. Nothing else should run meanwhile.
+build too. Prints the ratios new/old, and marks those that are more than a tenth worse: a fifth for the
+part `rewrites`, which pushes beside a program that rewrites a value all the time. Nothing else should run meanwhile.
 
 options:
-  --only PARTS  some of locks,queues,lists,values,commands; default all
+  --only PARTS  some of locks,queues,rewrites,lists,values,commands; default all
   --rounds N    default 9, which take five minutes
   --nodes N     servers of each cluster; default 3
   --port PORT   the first of 64 ports on 127.0.0.1 that are used; default 7601
@@ -31,7 +32,7 @@ MEASURE_S=0.25
 LIST_LINES=100000
 CALLS=50 # also jobs and files
 
-only=locks,queues,lists,values,commands
+only=locks,queues,rewrites,lists,values,commands
 rounds=9
 nodes=3
 port=7601
@@ -94,6 +95,13 @@ round_queues() {
 	both load queue -p 16 -c 16
 }
 
+push_beside_rewrites() { beside_rewrites "${mounts[0]}" load queue "$@"; } # OPTION...
+
+round_rewrites() {
+	both push_beside_rewrites -p 1 -c 1
+	both push_beside_rewrites -p 16 -c 16
+}
+
 push_list() { cat "$work/list" >"${mounts[0]}/queues/list"; }
 
 push_list_by_coordctl() { coordctl queue push list <"$work/list"; }
@@ -127,7 +135,10 @@ round_commands() {
 print_ratios() {
 	record_ratios new old
 	echo "# metric new/old least most rounds"
-	medians 100 | awk '$1 == "new/old" { print $2, $3, $5, $6, $7 (($2 ~ /_p50$/ ? $3 > 1.1 : $3 < 0.9) ? " WORSE" : "") }'
+	medians 100 | awk '$1 == "new/old" {
+		margin = $2 ~ /^rewrites_/ ? 0.2 : 0.1
+		print $2, $3, $5, $6, $7 (($2 ~ /_p50$/ ? $3 > 1 + margin : $3 < 1 - margin) ? " WORSE" : "")
+	}'
 }
 
 main() {

@@ -97,6 +97,20 @@ build_release() {
 
 cluster() { "$SOURCE/mount-cluster.sh" "$1" --dir "$work/cluster" "${@:2}"; }
 
+# beside_rewrites MOUNT COMMAND...: runs a measure while a program rewrites a value on that mount all the time. The
+# names of its metrics begin with rewrites_.
+beside_rewrites() {
+	local value=$1/cache/rewritten status=0 count=0 rewriter
+
+	echo 0 >"$value" || return
+	while echo $((++count)) >"$value"; do :; done &
+	rewriter=$!
+	"${@:2}" | sed 's/ / rewrites_/' || status=$?
+	kill "$rewriter" || status=1 # it has ended, so a write has failed
+	wait "$rewriter" || true     # it ends by the signal
+	return $status
+}
+
 # --- an empty FUSE file system, at $work/floor --------------------------------------------------
 
 floor_start() {

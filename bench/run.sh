@@ -257,6 +257,7 @@ measure_queue() {
 	cluster_fresh
 	queue 1 1 coordfs "$at"
 	queue 1 1 coordfs-follower "$other"
+	record beside_rewrites "$at" "$build/bench/bench-queue" -s "$seconds" -n coordfs "$at"
 	queue 4 4 coordfs "$work"/cluster/mnt{1,2,3}
 	queue 16 16 coordfs "$work"/cluster/mnt{1,2,3}
 	bulk queue_seq_rate "$messages" push_all "$at"
