@@ -73,7 +73,7 @@ WRONG = {
     "a_holder_is_signalled_in_time": [lock(1, 2, 3, unsignalled=5), lock(3, 4, 6)],
     "a_lock_is_lost_only_with_the_session": [lock(1, 2, 3, signalled=True), fault(2, 3, "restart")],
     "tokens_grow": [lock(1, 2, 3, token=7), lock(4, 5, 6, token=7)],
-    "waiters_are_served_in_order": [lock(1, 7, 8), lock(2, 5, 6)],
+    "waiters_are_served_in_order": [lock(1, 7, 8), lock(3, 5, 6)],
     "a_lock_is_free_when_its_holder_has_gone": [lock(1, 2, 3), call("lock", 9, name="l")],
     "a_periodic_job_runs_until_it_has_succeeded_once": [call("once", 1, name="j", started=1, succeeded=1.05),
                                                         call("once", 2, name="j", started=2)],
