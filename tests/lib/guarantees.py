@@ -19,6 +19,8 @@ def is_run(file, case):
     text, name = file.read_text(), re.escape(case)
     if file.name == "meson.build":
         return f"test('{case}'," in text
+    if file.suffix == ".py":
+        return f"@rule\ndef {case}(" in text
     defined = re.search(rf"^(static void )?{name}\(", text, re.M)
     return bool(defined and re.search(rf"^[^#\n]*\b{name}\b(?!\()", text, re.M))
 

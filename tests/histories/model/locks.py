@@ -31,6 +31,11 @@ def runs_a_command(lock):
     return lock.way in WITH_A_COMMAND
 
 
+def is_a_frozen_command(h, lock):
+    """When its machine wakes, it runs for a moment whether it has the lock or not."""
+    return runs_a_command(lock) and h.harmed(lock.machine, lock.began, lock.end, [FROZEN])
+
+
 def overlaps(h):
     for a, b in pairs(h):
         if is_confirmed(h, a) and is_confirmed(h, b) and b.granted < a.confirmed:
@@ -50,9 +55,8 @@ def a_command_ends_before_its_lock(h):
     """A command of `coordctl lock run` or flock(1) is ended in time, unless its whole machine is frozen."""
     for a, b in overlaps(h):
         commands = [lock for lock in (a, b) if runs_a_command(lock)]
-        if commands and not any(h.harmed(c.machine, c.began, c.end, [FROZEN]) for c in commands):
-            paused = any(h.harmed(c.machine, c.began, c.end, [PAUSED]) for c in commands)
-            case = commands[0].way + ", paused" * paused
+        if commands and not any(is_a_frozen_command(h, c) for c in commands):
+            case = "paused" * any(h.harmed(c.machine, c.began, c.end, [PAUSED]) for c in commands)
             yield Finding(f"a command runs beside another holder of {a.name}", [a, b], case)
 
 
@@ -81,7 +85,7 @@ def a_lock_is_lost_only_with_the_session(h):
 def tokens_grow(h):
     """Each grant has a larger fencing token than the grant before."""
     for a, b in pairs(h):
-        if a.token and b.token and a.token >= b.token:
+        if a.token and b.token and a.token >= b.token and not is_a_frozen_command(h, b):
             yield Finding(f"the token of {a.name} went from {a.token} to {b.token}", [a, b])
 
 
