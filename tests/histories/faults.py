@@ -17,6 +17,15 @@ FAILING_CALLS = [
 ]
 
 
+def stop_all(pids):
+    """Stops the processes that the function lists, also those that are born meanwhile, and returns them."""
+    stopped = set()
+    while new := set(pids()) - stopped:
+        send(new, signal.SIGSTOP)
+        stopped |= new
+    return stopped
+
+
 class Faults:
     """Each method that KINDS names injects one fault, which hits the machine that it is given, and perhaps others."""
 
@@ -57,7 +66,8 @@ class Faults:
 
     def end_daemon(self, m, how):
         m.coordd.send_signal(how)
-        m.coordd.wait(60)
+        if m.coordd.wait(60) not in (0, -signal.SIGKILL):
+            self.run.record_exit(m)
 
     def restart(self, first):
         for m in [first, *self.others(first, self.cluster.machines)[:self.random.randint(0, 2)]]:
@@ -92,13 +102,13 @@ class Faults:
         m.start()
 
     def pause(self, pids, absent=()):
-        send(pids(), signal.SIGSTOP)
-        send(stopped := pids(), signal.SIGSTOP)  # with the children that were born meanwhile
+        stopped = stop_all(pids)
+        self.fault.woken = [m.number for m in absent]
         self.outlast_ttl(absent)
         if self.random.random() < 0.7:  # nothing promises that the processes of coordfs go on first
             send([pid for pid in stopped if not name_of(pid).startswith("coord")], signal.SIGCONT)
             time.sleep(0.2)
-        send(stopped + pids(), signal.SIGCONT)
+        send([*stopped, *pids()], signal.SIGCONT)
 
     def pause_daemon(self, m):
         self.harm([m], SESSION)
@@ -117,9 +127,7 @@ class Faults:
         self.pause(self.some_callers(m, PAUSED))
 
     def kill_callers(self, m):
-        pids = self.some_callers(m, KILLED)
-        send(pids(), signal.SIGSTOP)
-        send(pids(), signal.SIGKILL)
+        send(stop_all(self.some_callers(m, KILLED)), signal.SIGKILL)
         time.sleep(0.1)
 
     def partition(self, m):
@@ -166,10 +174,11 @@ class Faults:
             ["strace", "-qq", "-f", "-p", str(m.coordd.pid), "-o", os.devnull, "-e", f"trace={calls}",
              "-e", f"inject={self.fault.inject}"], stderr=subprocess.DEVNULL)
         wait_until(lambda: not m.runs(), 1.5)
+        if tracer.poll() and m.runs():
+            raise RuntimeError("strace cannot attach to coordd")
         tracer.terminate()
         tracer.wait()
-        if wait_until(lambda: not m.runs(), 0.5):
-            m.start()
+        wait_until(lambda: not m.runs(), 0.5)
 
     def cut_power(self, machines):
         self.harm(machines, DAEMON, SESSION, FROZEN, KILLED)

@@ -91,7 +91,15 @@ class History:
 
     def after_calm(self, moment, seconds):
         """The end of the first so many undisturbed seconds after the moment."""
-        for fault in self.faults:
-            if (fault.harm or fault.disturbs) and fault.began <= moment + seconds:
-                moment = max(moment, fault.end)
-        return moment + seconds
+        return after_gap([fault for fault in self.faults if fault.harm or fault.disturbs], moment, seconds)
+
+    def after_lease(self, moment, seconds):
+        """The same for a lease, which also begins anew at a restart."""
+        return after_gap(self.faults, moment, seconds)
+
+
+def after_gap(faults, moment, seconds):
+    for fault in faults:
+        if fault.began <= moment + seconds:
+            moment = max(moment, fault.end)
+    return moment + seconds

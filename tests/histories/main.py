@@ -131,8 +131,10 @@ class Seeds:
             process.wait(self.options.seconds + LIMIT_S)
         except subprocess.TimeoutExpired:
             process.kill()
-        self.running.remove(process)
-        return process.wait(), (logs / "output").read_text().splitlines()
+            return process.wait(), ["  the run has hung"]
+        finally:
+            self.running.remove(process)
+        return process.returncode, (logs / "output").read_text().splitlines()
 
 
 def main():

@@ -46,7 +46,7 @@ def program(op, left, **fields):
 END = call("results", 99, jobs=[])
 WRONG = {
     "the_cluster_works_again": [call("probe", 1, job=None)],
-    "calls_fail_only_during_faults": [fault(1, 2, disturbs=True), call("read", 9, key="k", error="EIO")],
+    "calls_fail_only_during_faults": [fault(1, 2, disturbs=True), call("read", 9, since=8, error="EIO")],
     "a_session_survives_a_takeover": [fault(1, 2, "restart"), fault(0, 4, "lost_session", at=3)],
     "coordd_does_not_crash": [call("exit", 1, status=-6)],
     "the_test_has_run": [call("take", 1, error="EIO")],

@@ -6,7 +6,8 @@ import model.rules
 from known import KNOWN
 
 TIMES = {"granted", "confirmed", "unsignalled", "sent", "started", "succeeded", "registered", "alive"}
-HIDDEN = {"id", "op", "machine", "began", "ended", "settle", "mended", "absent_since", "at", "disturbs"}
+HIDDEN = {"id", "op", "machine", "began", "ended", "settle", "repeat", "since", "mended",
+          "absent_since", "at", "disturbs"}
 FIELD_CHARACTERS = 400
 
 

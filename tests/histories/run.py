@@ -26,9 +26,9 @@ class NoRecovery(Exception):
 
 class Run:
     def __init__(self, mix, programs, disk_program, logs):
-        self.mix, self.logs = mix, logs
+        self.mix = mix
         self.cluster = Cluster(mix, programs, disk_program, logs)
-        self.file = self.cluster.work / "history"
+        self.file = logs / "history"
         self.recorder = Recorder(self.file)
         self.roles = [role for name in mix.workloads for role in WORKLOADS[name]] + [Status]
         self.callers = {}  # (role, machine, index): pid
@@ -62,13 +62,16 @@ class Run:
     def callers_on(self, machines):
         return [pid for (_, m, _), pid in self.callers.items() if m in machines]
 
+    def record_exit(self, m):
+        last_words = m.log.read_text(errors="replace").splitlines()[-3:]
+        self.recorder.begin("exit", machine=m.number, status=m.coordd.returncode, log=last_words)
+
     def recover(self):
         """Waits until all machines serve. A coordd that has ended by itself is recorded, and started again."""
         def all_serve():
             for m in self.cluster.machines:
                 if not m.runs():
-                    self.recorder.begin("exit", machine=m.number, status=m.coordd.returncode,
-                                        log=m.log.read_text(errors="replace").splitlines()[-3:])
+                    self.record_exit(m)
                     m.start()
                     time.sleep(0.5)
             return all(m.serves() for m in self.cluster.machines)
@@ -154,9 +157,8 @@ class Run:
             send([monitor], signal.SIGKILL)
             for m in self.cluster.machines:
                 if not m.runs():
-                    self.recorder.begin("exit", machine=m.number, status=m.coordd.returncode)
+                    self.record_exit(m)
             self.cluster.end()
         for entry in self.lost_sessions():
             self.recorder.save(Entry(entry, id=f"{entry.machine}.{entry.at}"))
-        (self.logs / "history").write_bytes(self.file.read_bytes())
         return self.recorded()

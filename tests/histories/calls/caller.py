@@ -39,6 +39,7 @@ class Caller:
         self.linger = self.timing.linger
         self.files = []  # are closed after each step
         self.old_descriptor = None  # stays open until a step fails
+        self.since = now()  # no descriptor or lease of the caller is older
         self.names = 0
         self.signalled = False
         signal.signal(signal.SIGTERM, self.lost_a_lock)
@@ -63,6 +64,8 @@ class Caller:
     def loop(self):
         while self.run.schedule.phase < self.last_phase:
             began = now()
+            if self.old_descriptor is None:
+                self.since = began
             try:
                 self.enter_mount()
                 self.step()
@@ -78,7 +81,7 @@ class Caller:
         if not hasattr(error, "call"):
             where = [frame.name for frame in traceback.extract_tb(error.__traceback__)][1:]
             step = self.run.recorder.begin("step", machine=self.machine.number, error=name_of(error), where=where)
-            self.run.recorder.end(Entry(step, began=began))
+            self.run.recorder.end(Entry(step, began=began, since=self.since))
 
     def enter_mount(self):
         """Without coordd, the mount point is an empty directory, whose answers would look like those of the tree."""
@@ -98,7 +101,7 @@ class Caller:
     @contextlib.contextmanager
     def call(self, op, **fields):
         """Records the block as one call. The block adds what the caller was told."""
-        entry = self.run.recorder.begin(op, machine=self.machine.number, **fields)
+        entry = self.run.recorder.begin(op, machine=self.machine.number, since=self.since, **fields)
         try:
             yield entry
         except OSError as error:

@@ -128,6 +128,9 @@ class Producer(Caller):
         for queue in queues_of(self.mix):
             with self.call("rest", queue=queue) as call:
                 call.jobs = [job_in(text) for text in drain(self, queue)]
+            with self.call("deaths", queue=queue) as call:
+                letters = self.http("/queue/peek", [404], queue_name=f"{queue}@dead", count=1000) or {"messages": []}
+                call.times = {job_in(m["message"]): m["failed_at"] - time.time() + now() for m in letters["messages"]}
             with self.call("dead", queue=queue) as call:
                 with open(f"queues/{queue}@dead@peek") as dead:
                     call.jobs = [job_in(line[:-1]) for line in dead]
@@ -223,7 +226,7 @@ class Worker(Caller):
                     continue
             if settle.how == "close":
                 self.close(file)
-                self.linger(0.5, 1)
+                time.sleep(self.random.choice([0, 0.05, 0.8]))  # well within the five seconds
             elif settle.how == "kill":
                 os.kill(os.getpid(), signal.SIGKILL)
             return 1
@@ -265,15 +268,20 @@ class Worker(Caller):
         stop = self.random.choice([None] * 5 + [signal.SIGTERM] * 2 + [signal.SIGKILL])
         with self.shell_under(*words, at_sigterm=stop and "ends") as shell:
             with self.take("coordctl") as take:
-                take.jobs = [job_in(shell.ask('echo "$COORDFS_MESSAGE"'))] if shell.starts() else []
-                if not take.jobs:
-                    shell.must_end_with(0, 1)
-                    return
-                take.deliveries = int(shell.ask("echo $COORDFS_DELIVERIES"))
+                take.jobs = []
+                if not shell.starts():
+                    return shell.must_end_with(0, 1, *[125] * (self.queue == "purged"))
+                take.update(jobs=[job_in(shell.variables["MESSAGE"])], deliveries=int(shell.variables["DELIVERIES"]))
             if stop:
                 with self.settle(take, "stopped" if stop == signal.SIGTERM else "killed", "coordctl"):
                     return shell.stop(stop)
-            verdict = "done" if self.work(take, shell.write_unsynced) else self.one_of(failed=3, buried=1)
+            try:
+                verdict = "done" if self.work(take, shell.write_unsynced) else self.one_of(failed=3, buried=1)
+            except OSError:
+                if self.queue == "single":
+                    raise
+                with self.settle(take, "killed", "coordctl"):  # at the timeout of the queue, or by a purge
+                    return
             with self.settle(take, verdict, "coordctl") as settle:
                 status = {"done": 0, "buried": 65}.get(verdict, 3)
                 if verdict == "failed" and self.chance(0.4):

@@ -191,7 +191,7 @@ class Locker(Caller):
 
     def hold_with(self, shell):
         if shell.starts():
-            token = shell.ask("echo $COORDFS_TOKEN")
+            token = shell.variables["TOKEN"]
             self.hold(lambda: shell.ask("echo"), int(token) if token and not self.lock.shared else None, False)
         refusals = [75] if self.lock.way == "coordctl" else [75, 66, 2]  # it cannot open a lock of mkdir
         shell.must_end_with(0, *([0] if self.lock.granted else refusals))

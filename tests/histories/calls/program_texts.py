@@ -85,9 +85,9 @@ def producer(random, is_installed):
     write = random.choice(['printf %s "${LIST%.}"'] * 2 + ["cat $D/list", "dd if=$D/list bs=1000"] * (not fails))
     end = random.choice(SHELL_ENDS[fails])
     if closes:
-        form = random.choice(["WRITE >$Q || exit 1; END", "exec 3>>$Q; WRITE >&3 || exit 1; exec 3>&-; END"])
+        form = random.choice(["WRITE >$Q || exit 1; END", "exec 3>>$Q && WRITE >&3 || exit 1; exec 3>&-; END"])
     else:
-        form = random.choice(["exec >$Q; WRITE || exit 1; END", "exec 3>$Q; WRITE >&3 || exit 1; END"])
+        form = random.choice(["exec >$Q && WRITE || exit 1; END", "exec 3>$Q && WRITE >&3 || exit 1; END"])
     script = f"{OWN_PID}; LIST=$(cat $D/list; echo .); " + form.replace("WRITE", write).replace("END", end)
     return Program(shell, script, "", fails, closes)
 

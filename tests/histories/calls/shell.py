@@ -5,6 +5,7 @@ import socket
 import subprocess
 
 FINAL = "final\n"
+GREETING = 'echo "started:$COORDFS_TOKEN:$COORDFS_DELIVERIES:$COORDFS_MESSAGE"; '
 TRAPS = {"ends": "", "goes_on": "trap '' TERM; ", "exits_with_0": "trap 'exit 0' TERM; "}
 
 
@@ -18,7 +19,7 @@ class Shell:
     def __init__(self, supervisor, at_sigterm):
         self.socket, theirs = socket.socketpair()
         self.answers = self.socket.makefile()
-        script = TRAPS[at_sigterm] + "echo started; sh <&1; exit $?"
+        script = TRAPS[at_sigterm] + GREETING + "sh <&1; exit $?"
         with theirs:
             self.process = subprocess.Popen(
                 [*supervisor, "sh", "-c", script], stdin=subprocess.DEVNULL, stdout=theirs, stderr=subprocess.PIPE)
@@ -32,7 +33,9 @@ class Shell:
 
     def starts(self):
         """Waits until the command runs, or its supervisor has ended without it."""
-        return self.answers.readline() == "started\n"
+        line = self.answers.readline()
+        self.variables = dict(zip(["TOKEN", "DELIVERIES", "MESSAGE"], line[:-1].split(":")[1:]))
+        return line.endswith("\n")
 
     def send(self, line):
         self.socket.sendall(line.encode() + b"\n")

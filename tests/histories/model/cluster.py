@@ -1,5 +1,6 @@
 """The cluster as a whole."""
 
+from history import LOSES_WRITES
 from model.rules import Finding, rule
 
 AFTERMATH_S = 1.5  # a call may learn so late of a fault
@@ -21,15 +22,21 @@ def the_cluster_works_again(h):
             yield Finding("a job that was just pushed is not delivered", [probe])
 
 
+def reports_a_loss(h, call):
+    """After a lost write, fsync fails until the value is written anew. Some values never are."""
+    may_meet_it = call.op in ("append", "lock", "sync", "write")
+    return call.error == "EIO" and may_meet_it and h.harmed(call.machine, 0, call.end, LOSES_WRITES)
+
+
 @rule
 def calls_fail_only_during_faults(h):
     """No call fails in a healthy cluster, nor because of `coordctl restart`."""
     for call in h.entries:
-        if call.error and not h.disturbed(call.began - h.mix.ttl - AFTERMATH_S, call.end):
+        if call.error and not h.disturbed(call.since - AFTERMATH_S, call.end) and not reports_a_loss(h, call):
             yield Finding(f"{call.op} has failed with {call.error}", [call], f"{call.op} {call.error.split(':')[0]}")
     for fault in h.faults:
         for machine, status, said in fault.restarted or ():
-            if status != 0:
+            if status != 0 and not h.disturbed(fault.began, fault.end) and "too long" not in said:
                 yield Finding(f"the restart of machine {machine} has failed: {said}", [fault], "restart")
 
 
@@ -44,7 +51,7 @@ def a_session_survives_a_takeover(h):
 
 @rule
 def coordd_does_not_crash(h):
-    """coordd ends by itself only after a failed system call, with the status 3."""
+    """coordd ends with 0 at SIGTERM, and by itself only after a failed system call, with the status 3."""
     for end in h.calls("exit"):
         injected = any(fault.kind == "failing_calls" for fault in h.faults_within(end.began - 3, end.began))
         if not (injected and end.status == 3):

@@ -33,7 +33,7 @@ def a_dead_instance_goes(h):
     instances = {instance.name: instance for instance in h.calls("instance")}
     for look in (look for look in h.calls("instances") if look.ok):
         for instance in (instances[name] for name in look.names):
-            if instance.ok and h.after_calm(instance.end, LATE_S + LEASE_S * (instance.way == "http")) < look.began:
+            if instance.ok and h.after_lease(instance.end, LATE_S + LEASE_S * (instance.way == "http")) < look.began:
                 if not h.disturbed(look.began - 0.5, look.end):
                     yield Finding(f"{instance.name} has ended, and is listed", [instance, look])
     for last in h.calls("last_instances"):

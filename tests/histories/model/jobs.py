@@ -4,7 +4,7 @@ import itertools
 import math
 
 from calls.jobs import LEASE_S, queues_of
-from history import DAEMON, LOSES_WRITES, PAUSED
+from history import DAEMON, FROZEN, LOSES_WRITES, PAUSED
 from model.rules import Finding, rule
 
 CLOCK_S = 0.3  # the cluster's time may differ by so much from the test's
@@ -17,6 +17,7 @@ class Job:
         self.settings = queues_of(h.mix)[push.queue]
         self.takes = []  # each has its `settle`, or None
         self.is_left = self.is_dead = False  # in the end
+        self.died_at = math.inf
 
     @property
     def calls(self):
@@ -28,8 +29,16 @@ class Job:
 
     @property
     def may_be_doubled(self):
-        """A push whose answer is lost may be repeated."""
-        return not self.push.ok or self.h.harmed(self.push.machine, self.push.began, self.push.end, [DAEMON, PAUSED])
+        """A push whose answer is lost may be repeated. The id of a push does not outlast its machine."""
+        h, push = self.h, self.push
+        if push.repeat and h.harmed(push.machine, push.began, push.repeat.end, [FROZEN]):
+            return True
+        return not push.ok or h.harmed(push.machine, push.began, push.end, [DAEMON, PAUSED])
+
+    @property
+    def has_no_order(self):
+        """Is it unknown which delivery came first? A paused worker learns late of its own."""
+        return self.may_be_doubled or any(self.h.harmed(t.machine, t.began, t.end, [PAUSED]) for t in self.takes)
 
     def verdicts(self, *verdicts):
         return [t for t in self.takes if t.settle and t.settle.verdict in verdicts and not t.settle.refused]
@@ -45,6 +54,8 @@ class Job:
 def jobs_of(h):
     if not hasattr(h, "jobs"):
         h.jobs = {name: Job(h, name, push) for push in h.calls("push") for name in push.jobs}
+        for repeat in h.calls("repeat"):
+            h.jobs[repeat.jobs[0]].push.repeat = repeat
         settles = {settle.take: settle for settle in h.calls("settle")}
         for take in sorted(h.calls("take"), key=lambda take: take.end):
             take.settle = settles.get(take.id)
@@ -53,6 +64,9 @@ def jobs_of(h):
         for end in h.calls("rest", "dead"):
             for name in set(end.jobs or ()) & h.jobs.keys():
                 setattr(h.jobs[name], "is_left" if end.op == "rest" else "is_dead", True)
+        for death in h.calls("deaths"):
+            for name in set(death.times or ()) & h.jobs.keys():
+                h.jobs[name].died_at = death.times[name]
     return list(h.jobs.values())
 
 
@@ -96,6 +110,9 @@ def no_job_is_lost(h):
             continue
         if any(take.settle and take.settle.verdict == "done" and take.way == "coordctl" for take in job.takes):
             continue  # coordctl may have failed after its acknowledgement
+        if any(t.settle and t.settle.how == "close" and h.harmed(t.machine, t.began, t.settle.end + 1, [PAUSED])
+               for t in job.takes):
+            continue  # the worker has lived on for five seconds
         if job.takes:
             how = job.takes[-1].settle.how if job.takes[-1].settle else "no verdict"
             yield Finding(f"{job.name} has not come back", job.calls, how)
@@ -107,7 +124,7 @@ def no_job_is_lost(h):
 def a_job_comes_again_only_after_a_failure(h):
     """A job has one worker at a time, and is not delivered again when it is done, also across a restart."""
     for job in jobs_of(h):
-        if job.may_be_doubled:
+        if job.has_no_order:
             continue
         for take, again in zip(job.takes, job.takes[1:] + [None] * (job.is_left or job.is_dead)):
             moment, settle = again.end if again else math.inf, take.settle
@@ -133,7 +150,7 @@ def may_not_count(h, take):
 
 def hidden_deliveries(h, job):
     """May the job have been delivered without a worker's learning of it?"""
-    return h.disturbed(job.push.began, math.inf)
+    return h.disturbed(job.push.began - 1, job.died_at)
 
 
 @rule
@@ -141,7 +158,7 @@ def a_job_runs_at_most_max_deliveries_times(h):
     """After max_deliveries failures, a job is kept in NAME@dead."""
     for job in jobs_of(h):
         failures = [take for take in job.verdicts("failed") if not may_not_count(h, take)]
-        if job.may_be_doubled or not failures:
+        if job.has_no_order or not failures:
             continue
         limit = job.settings["max_deliveries"]
         if len(failures) >= limit and (job.is_left or job.takes[-1] is not failures[limit - 1]):
@@ -158,7 +175,7 @@ def a_job_dies_only_of_its_failures(h):
         if job.is_dead and is_early and not buried:
             yield Finding(f"{job.name} is dead after {len(job.takes)} deliveries", job.calls)
         for take in job.verdicts("buried"):
-            if not (may_not_count(h, take) or job.may_be_doubled) and (job.is_left or take is not job.takes[-1]):
+            if not (may_not_count(h, take) or job.has_no_order) and (job.is_left or take is not job.takes[-1]):
                 yield Finding(f"{job.name} is delivered after it was buried", job.calls)
     for dead in h.calls("dead"):
         if dead.ok and sorted(dead.jobs) != sorted(dead.requeued):
@@ -216,7 +233,7 @@ def a_delay_is_kept(h):
             yield Finding(f"{job.name} has come early", job.calls)
         for take, retry in zip(job.takes, job.takes[1:]):
             settle = take.settle
-            if settle and settle.ok and settle.delay and not settle.refused and not job.may_be_doubled:
+            if settle and settle.ok and settle.delay and not settle.refused and not job.has_no_order:
                 if retry.end < settle.began + settle.delay - CLOCK_S and not job.is_overdue(take, settle.end):
                     if not h.harmed(take.machine, take.began, retry.end):
                         yield Finding(f"the retry of {job.name} has come early", job.calls, "retry")
@@ -229,7 +246,8 @@ def a_key_is_in_the_queue_once(h):
     for a, b in itertools.permutations(keyed, 2):
         take = a.takes[-1]
         if a.push.key == b.push.key and a.push.end < b.push.began and take.settle and b.push.end < take.settle.began:
-            if not (b.may_be_doubled or a.is_overdue(take, b.push.end) or may_have_ended(h, take, b.push.end)):
+            may_be_gone = a.is_overdue(take, b.push.end) or may_have_ended(h, take, b.push.end)
+            if not (may_be_gone or a.has_no_order or b.has_no_order):
                 yield Finding(f"{a.name} and {b.name} have one key", a.calls[:2] + b.calls[:2])
 
 

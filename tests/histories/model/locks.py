@@ -4,7 +4,7 @@ import itertools
 import math
 
 from calls.locks import BY_NAME, LEASE_S, WITH_A_COMMAND
-from history import FROZEN, KILLED, LOSES_LOCKS, PAUSED
+from history import DAEMON, FROZEN, KILLED, LOSES_LOCKS, PAUSED
 from model.rules import Finding, rule
 
 REACHES_S = 1  # within this time, a request is in the wait queue
@@ -29,6 +29,10 @@ def is_confirmed(h, lock):
 
 def runs_a_command(lock):
     return lock.way in WITH_A_COMMAND
+
+
+def is_in_cache(lock):
+    return lock.name.startswith("value")
 
 
 def is_a_frozen_command(h, lock):
@@ -75,7 +79,9 @@ def a_lock_is_lost_only_with_the_session(h):
     """Locks survive a restart of coordd, and a crash if it is back in time."""
     excuses = [*LOSES_LOCKS, PAUSED, KILLED]
     for lock in h.calls("lock"):
-        was_told = lock.signalled or (lock.error or "").startswith(("EIO", "409", "the renewal", "the command"))
+        was_told = lock.signalled or (lock.error or "").startswith(("409", "the renewal", "the command"))
+        if lock.error == "EIO":  # a write that a crash has met fails too
+            was_told = not h.harmed(lock.machine, lock.began - 1, lock.end, [DAEMON]) and not is_in_cache(lock)
         if lock.confirmed and was_told and not h.harmed(lock.machine, lock.began - 1, lock.end, excuses):
             if lock.way != "coordctl" or not h.disturbed(lock.began, lock.end):  # coordctl gives up sooner
                 yield Finding(f"the holder of {lock.name} has lost it", [lock], lock.way)
@@ -107,7 +113,7 @@ def surely_released(h, lock):
     end = lock.ended or next((fault.end for fault in h.faults_within(lock.began, math.inf)
                               if KILLED in fault.harm.get(str(lock.machine), ())), math.inf)
     has_lease = lock.way in ("http", "coordctl") and (lock.abandoned or not lock.ok)
-    return h.after_calm(end, FREE_S + (lock.ttl or LEASE_S) * has_lease)
+    return h.after_lease(end, FREE_S + (lock.ttl or LEASE_S)) if has_lease else h.after_calm(end, FREE_S)
 
 
 @rule

@@ -1,6 +1,6 @@
 """Periodic jobs."""
 
-from history import LOSES_WRITES
+from history import LOSES_WRITES, PAUSED
 from model.rules import Finding, rule
 
 
@@ -13,6 +13,8 @@ def a_periodic_job_runs_until_it_has_succeeded_once(h):
             if call.skipped and not any(success.succeeded < call.end for success in successes):
                 yield Finding(f"{name} is skipped, and has never succeeded", calls[-4:] + [call])
             started = call.started or (call.op == "daily" and not call.skipped and call.began)
+            if h.harmed(call.machine, call.began, started or call.end, [PAUSED]):
+                continue  # the caller has learnt late of the start
             for success in successes:
                 if started and success.ok and success is not call and success.succeeded < started:
                     yield Finding(f"{name} runs again after its success", [success, call])

@@ -19,6 +19,13 @@ def is_certain(h, write, syncs=()):
     return not h.harmed(write.machine, write.began, h.after_calm(write.end, h.mix.writeback + SLACK_S), LOSES_WRITES)
 
 
+def meets_a_waking_coordd(h, read):
+    """Just after a long pause of coordd, the kernel may still have an old small value: see coordfs(5)."""
+    return read.way in ("file", "old descriptor") and any(
+        read.machine in fault.woken and read.began < fault.mended + 0.5 and fault.mended < read.end
+        for fault in h.faults if fault.woken)
+
+
 def steps_of(h, calls):
     syncs = [call for call in calls if call.op == "sync"]
     writes = [call for call in calls if call.op == "write"]
@@ -48,7 +55,7 @@ def steps_of(h, calls):
         return ANY if word in left_out else word
 
     for call in calls:
-        if call.op == "read" and call.ok:
+        if call.op == "read" and call.ok and not meets_a_waking_coordd(h, call):
             yield Step(call.began, call.end, needs(call, call.value), ANY, call)
         elif call.id in certain and not call.refused:
             yield Step(call.began, call.end, needs(call, call.old) if "old" in call else ANY, call.value, call)

@@ -71,7 +71,7 @@ class Cluster:
 
     def leader(self):
         for m in self.servers:
-            if (m.get("/raft/status") or {}).get("role") == "leader":
+            if (m.get("/raft/status", seconds=2) or {}).get("role") == "leader":
                 return m
         return self.servers[0]
 

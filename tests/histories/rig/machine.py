@@ -55,16 +55,16 @@ class Machine:
     def runs(self):
         return self.coordd is not None and self.coordd.poll() is None
 
-    def get(self, path):
+    def get(self, path, seconds=30):
         """The answer of coordd, or None if that is not a success."""
         try:
-            status, answer = request(self.socket, path, seconds=2)
+            status, answer = request(self.socket, path, seconds=seconds)
         except OSError:
             return None
         return answer if status == 200 else None
 
     def serves(self):
-        return self.runs() and self.get("/readyz") is not None and self.get("/healthz") is not None
+        return self.runs() and all(self.get(path, seconds=2) is not None for path in ("/readyz", "/healthz"))
 
     def coordctl(self, *words):
         return [str(word) for word in (self.cluster.programs / "coordctl", "--socket", self.socket, *words)]
