@@ -106,7 +106,7 @@ class Locker(Caller):
     def hold_file(self, file):
         is_whole = not self.lock.shared and not self.lock.bytes
         token = int(os.getxattr(file, "user.coordfs.token")) if is_whole and not self.is_value else None
-        if is_whole and self.lock.way != "O_EXCL" and self.chance(0.6):
+        if (self.is_value or (is_whole and self.lock.way != "O_EXCL")) and self.chance(0.7):
             self.hold(lambda: os.pwrite(file, b"held", 0), token)
         else:
             self.hold(lambda: os.fsync(file), token)
