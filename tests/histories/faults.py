@@ -76,6 +76,8 @@ class Faults:
             self.fault.setdefault("restarted", []).append([m.number, done.returncode, done.stderr.strip()])
             if now() - began > self.ttl / 3:
                 self.fault.disturbs = True  # on a busy computer, leases run out meanwhile
+            if now() - began > self.ttl / 2:
+                self.harm([m], SESSION)
 
     def crash(self, m):
         """coordd is killed, and starts again at once."""

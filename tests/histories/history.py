@@ -61,7 +61,8 @@ class History:
     def __init__(self, mix, entries):
         self.mix = mix
         self.entries = sorted(entries, key=lambda entry: entry.began)
-        self.faults = [entry for entry in self.entries if entry.op == "fault"]
+        self.selections = {}
+        self.faults = self.calls("fault")
 
     @classmethod
     def load(cls, mix, path):
@@ -69,7 +70,9 @@ class History:
         return cls(mix, {entry["id"]: Entry(entry) for entry in map(json.loads, lines)}.values())
 
     def calls(self, *ops):
-        return [entry for entry in self.entries if entry.op in ops]
+        if ops not in self.selections:
+            self.selections[ops] = [entry for entry in self.entries if entry.op in ops]
+        return self.selections[ops]
 
     def by(self, field, *ops):
         """The calls of these kinds, grouped by one of their fields."""

@@ -58,6 +58,7 @@ WRONG = {
     "a_job_comes_again_only_after_a_failure": [push(1), *delivery(2, "done"), *delivery(3, "done")],
     "a_job_runs_at_most_max_deliveries_times": [push(0), *(c for n in range(1, 7) for c in delivery(n, "failed"))],
     "a_job_dies_only_of_its_failures": [push(1), *delivery(2, "failed"), call("dead", 9, jobs=["a"], requeued=["a"])],
+    "a_job_ends_before_it_goes_back": [push(1), *delivery(2, "done", confirmed=5), *delivery(3, "done")],
     "only_failures_count": [push(1), *delivery(2, "stopped"), *delivery(3, "done", deliveries=2)],
     "a_late_worker_touches_no_delivery": [call("late_verdict", 1, refused=False)],
     "jobs_come_in_order": [push(1), push(2, "b"), *delivery(3, "done", "b"), *delivery(4, "done")],

@@ -1,12 +1,13 @@
 """The workloads. Each is a list of the kinds of caller that it needs."""
 
 from calls.ephemeral import Instance, Observer
-from calls.jobs import Producer, Worker
+from calls.jobs import Producer
 from calls.locks import Locker
 from calls.once import PeriodicJob
 from calls.programs import Programs
 from calls.values import Values
 from calls.watcher import Changer, Watcher
+from calls.workers import Worker
 from calls.writes import LockedUpdates, OwnValues
 
 WORKLOADS = {

@@ -1,21 +1,16 @@
-"""Producers and workers on a few queues, whose settings the seed draws.
+"""A few queues, whose settings the seed draws, and their producers. These and workers.py record:
 
   push    `jobs` were written. A call "input" may have written a value for the first one.
   take    `jobs` were delivered; there are none if the queue was empty.
   settle  the worker gives its `verdict` on the jobs of a take: done, failed or buried; or it is stopped or killed.
 """
 
-import ctypes
 import os
-import signal
 import time
 
-from calls.caller import READ_BYTES, Caller
+from calls.caller import Caller
 from calls.shell import FINAL, CommandError
-from rig.system import checked, libc, now, wait_until
-
-LEASE_S = 3
-PART_BYTES = 50  # more than the name of a job
+from rig.system import now, wait_until
 
 
 def queues_of(mix):
@@ -141,150 +136,3 @@ class Producer(Caller):
             with self.call(directory) as call:
                 jobs = os.listdir(f"cache/{directory}")
                 call.jobs = [job for job in jobs if self.read_file(f"cache/{directory}/{job}") == FINAL]
-
-
-class Worker(Caller):
-    per_machine = 2
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.earlier = {}  # the last delivery over HTTP of each message
-
-    def step(self):
-        is_the_single = self.index == 0 and self.machine is self.mix.random("single").choice(self.machines(self.run))
-        self.queue = "single" if is_the_single else self.one_of(shared=3, purged=1)
-        way = self.one_of(file=2, batch=0.5, http=3, coordctl=0.7)
-        if way in ("file", "batch"):
-            self.in_child(lambda: self.read_jobs(way))
-        else:
-            getattr(self, f"work_{way}")()
-
-    def take(self, way):
-        return self.call("take", queue=self.queue, way=way)
-
-    def settle(self, take, verdict, how):
-        return self.call("settle", take=take.id, jobs=take.jobs, verdict=verdict, how=how)
-
-    def work(self, take, write, renew=lambda: None):
-        """Returns whether the jobs have succeeded, and then may write a result."""
-        longest = 0 if self.queue == "single" else self.random.choices([0.01, 0.7, 4], [12, 4, 0.5])[0]
-        end = now() + self.random.uniform(0, longest)
-        while now() < end:
-            time.sleep(max(0, min(0.5, end - now())))
-            renew()
-        if any(".poison." in job for job in take.jobs) or self.chance(0.1):
-            return False
-        take.results = [job for job in take.jobs[:1] if not job.startswith("<") and self.chance(0.5)]
-        self.run.recorder.save(take)
-        for job in take.results:
-            write(f"cache/results/{job}.{take.id}")
-        if self.queue != "single":
-            self.linger(0.2, 0.5)
-        return True
-
-    def deliveries_of(self, file):
-        try:
-            return int(os.getxattr(file, "user.coordfs.deliveries"))
-        except OSError:
-            return None  # the job has been purged, or has gone back
-
-    def retry_delay(self):
-        return self.random.choice([0, 0, 1])
-
-    def read_jobs(self, way):
-        """A process that reads jobs, and returns its exit status."""
-        waits = self.chance(0.6)
-        view = "@batch" * (way == "batch") + "@drain" * (not waits)
-        file = self.open(f"queues/{self.queue}{view}", os.O_RDONLY)
-        buffer = ctypes.create_string_buffer(READ_BYTES)
-        for _ in range(self.random.choice([1, 3, 10])):
-            is_partial = way == "file" and self.chance(0.05)
-            with self.take(way) as take:
-                try:
-                    with self.interrupted_after(1 if waits else 0):
-                        length = checked(libc.read(file, buffer, PART_BYTES if is_partial else READ_BYTES))
-                except InterruptedError:
-                    take.update(jobs=[], interrupted=True)
-                    return 0
-                text = ctypes.string_at(buffer, length).decode()
-                is_partial = is_partial and not text.endswith("\n")
-                take.jobs = text.split()[:1] if is_partial else [job_in(line) for line in text.splitlines()]
-                if take.jobs and way == "file":
-                    take.deliveries = self.deliveries_of(file)
-            if not take.jobs:
-                return 0
-            if is_partial:
-                with self.settle(take, "failed", "not read to its end"):
-                    return 0
-            if self.work(take, self.write_unsynced):
-                with self.settle(take, "done", "read or exit"):
-                    continue
-            with self.settle(take, "failed", self.one_of(exit=2, close=1, kill=2, nack=2)) as settle:
-                if settle.how == "nack":
-                    settle.delay = self.retry_delay()
-                    os.setxattr(file, "user.coordfs.nack", b"%.3f" % settle.delay)
-                    continue
-            if settle.how == "close":
-                self.close(file)
-                time.sleep(self.random.choice([0, 0.05, 0.8]))  # well within the five seconds
-            elif settle.how == "kill":
-                os.kill(os.getpid(), signal.SIGKILL)
-            return 1
-        return 0
-
-    def work_http(self):
-        with self.take("http") as take:
-            answer = self.http("/queue/pop", queue_name=self.queue, timeout=self.random.choice([0, 1, 1]), ttl=LEASE_S,
-                               worker=f"worker{self.index}")
-            take.jobs = [] if answer.get("message") is None else [job_in(answer["message"])]
-            take.deliveries = answer.get("deliveries")
-        if not take.jobs:
-            return
-        message = dict(queue_name=self.queue, id=answer["id"], deliveries=answer["deliveries"])
-        earlier = self.earlier.get((self.queue, answer["id"]), message)
-        self.earlier[self.queue, answer["id"]] = message
-        if earlier["deliveries"] < message["deliveries"]:  # as a worker that has been late
-            with self.call("late_verdict", jobs=take.jobs, how=self.one_of(ack=1, nack=1, renew=1)) as late:
-                late.refused = not self.http(f"/queue/{late.how}", ["not_held"], **earlier)
-        if self.work(take, self.write_http, lambda: self.http("/queue/renew", ["not_held"], ttl=LEASE_S, **message)):
-            verdict, how = "done", "ack"
-        else:
-            how = self.one_of(nack=3, spare=3, bury=1, silence=0.5 * (self.queue != "single"))
-            verdict = "buried" if how == "bury" else "failed"
-        with self.settle(take, verdict, how) as settle:
-            if how == "spare":
-                settle.refused = not self.http("/queue/nack", ["not_held"], spare="auto", **message)
-            elif how == "nack" and (delay := self.retry_delay()):
-                settle.update(delay=delay, refused=not self.http("/queue/nack", ["not_held"], delay=delay, **message))
-            elif how != "silence":
-                settle.refused = not self.http(f"/queue/{how}", ["not_held"], **message)
-
-    def write_http(self, path):
-        self.http("/cache/write", key=path.removeprefix("cache/"), value="draft", sync=True)
-        self.http("/cache/write", key=path.removeprefix("cache/"), value=FINAL, sync=False)
-
-    def work_coordctl(self):
-        words = ["queue", "run", "--once", "-w", 1, "--ttl", LEASE_S, "--dead", 65, self.queue]
-        stop = self.random.choice([None] * 5 + [signal.SIGTERM] * 2 + [signal.SIGKILL])
-        with self.shell_under(*words, at_sigterm=stop and "ends") as shell:
-            with self.take("coordctl") as take:
-                take.jobs = []
-                if not shell.starts():
-                    return shell.must_end_with(0, 1, *[125] * (self.queue == "purged"))
-                take.update(jobs=[job_in(shell.variables["MESSAGE"])], deliveries=int(shell.variables["DELIVERIES"]))
-            if stop:
-                with self.settle(take, "stopped" if stop == signal.SIGTERM else "killed", "coordctl"):
-                    return shell.stop(stop)
-            try:
-                verdict = "done" if self.work(take, shell.write_unsynced) else self.one_of(failed=3, buried=1)
-            except OSError:
-                if self.queue == "single":
-                    raise
-                with self.settle(take, "killed", "coordctl"):  # at the timeout of the queue, or by a purge
-                    return
-            with self.settle(take, verdict, "coordctl") as settle:
-                status = {"done": 0, "buried": 65}.get(verdict, 3)
-                if verdict == "failed" and self.chance(0.4):
-                    status = 128 + signal.SIGKILL
-                    shell.send("kill -KILL $PPID; exit")
-                settle.refused = shell.end(status) != status
