@@ -1,3 +1,6 @@
 """The model of docs/guarantees.md: rules that every history must obey."""
 
-from model import causes, cluster, ephemeral, failures, jobs, locks, once, programs, status, values, watcher  # noqa: F401
+from model import causes, cluster, ephemeral, failures, jobs, locks, once, programs, status, values, watcher
+
+__all__ = ["causes", "cluster", "ephemeral", "failures", "jobs", "locks", "once", "programs", "status", "values",
+           "watcher"]
