@@ -13,7 +13,7 @@ static void reply_attr(struct cached_op *op, const struct core_cache_info *info,
 		cached_size_set_late(op->inode, info->size);
 	}
 	if ((op->to_set & FUSE_SET_ATTR_SIZE) != 0) {
-		cached_size_truncated(op->inode, info->size);
+		kernel_size_is(&op->inode->size, info->size);
 	}
 	cached_stat(op->inode, info, &st);
 	(void)fuse_reply_attr(op->req, &st, timeout); /* the caller may be gone */
@@ -36,7 +36,8 @@ static enum status getattr_run(struct cached_op *op)
 	enum status st = cached_op_info(op, &info);
 
 	if (st == ST_STALE && !op->named) { /* removed, and its bytes are unknown */
-		info = (struct core_cache_info){.file = op->file, .attr = c->attr, .size = c->size};
+		info = (struct core_cache_info){
+			.file = op->file, .attr = c->attr, .size = c->size.told};
 	} else if (st != ST_WAITING || !shows_known(op, &info)) {
 		st = st == ST_OK ? cached_show(op, c, &info) : st;
 		if (st == ST_OK) {

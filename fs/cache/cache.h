@@ -27,6 +27,8 @@
  *    if_version.c   conditional writes
  *    ephemeral.c    values that go at their last close for writing: ephemeral.h
  *    attr.c, lock.c, xattr.c   attributes, locks and extended attributes of a value
+ *    check.c        what is always true of the structs below
+ *    state/         their states and the decisions on them, without I/O
  *
  * Programs on this node see each write(2) at once. Other nodes wait for a value that was just
  * created or emptied until its writer closes it: core_cache_release().
@@ -45,6 +47,12 @@
 #include "fs/base/interruption.h"
 #include "fs/base/rooms.h"
 #include "fs/base/timeout.h"
+#include "fs/cache/state/change.h"
+#include "fs/cache/state/condition.h"
+#include "fs/cache/state/handle_state.h"
+#include "fs/cache/state/inode_state.h"
+#include "fs/cache/state/kernel_size.h"
+#include "fs/cache/state/op_state.h"
 #include "fs/proc/callers.h"
 #include "fs/proc/killed.h"
 #include "fs/proc/task.h"
@@ -54,8 +62,6 @@
 #define CACHED_PAGE_MAX 4096u
 
 #define CACHED_LOST_GENERATION UINT64_MAX /* of bytes that no node may have any more */
-
-#define WRITTEN_VERSION (UINT64_C(1) << 63)
 
 struct cached_grant;
 struct cached_handle;
@@ -67,10 +73,7 @@ struct cached_file {
 	uint64_t file;
 	struct cached_inode *inodes;  /* utlist; owned */
 	struct cached_inode *current; /* borrowed: the inode that lookups return, or NULL */
-	/* If this mount has changed the bytes last: attr.mtime_ns after that or, if a program has
-	 * set the time since, the version with WRITTEN_VERSION. The version alone does not serve,
-	 * as it also grows when names change. */
-	uint64_t written_here;
+	uint64_t written_here;        /* for change_mark_matches() */
 	/* After the last change of bytes through this mount, and after the last of any kind. */
 	uint64_t version_here, ctime_here;
 	bool gone; /* it has no name any more; `data` and `attr` are all that is left */
@@ -86,12 +89,6 @@ struct cached_file {
 struct cached_moment {
 	uint64_t grant; /* holders_last_grant() */
 	uint32_t tid;   /* the thread that got the version */
-};
-
-enum cached_invalidation {
-	CACHED_IDLE,
-	CACHED_RECALLING,  /* the notifier works for the core */
-	CACHED_REFRESHING, /* the notifier works for a request */
 };
 
 /* Does the name by which an inode was looked up last lead to it? A later one is worse. The journal
@@ -129,7 +126,7 @@ struct cached_inode {
 	/* What the kernel was told last: show.c. */
 	struct core_cache_attr attr;
 	uint32_t former_uid; /* the owner before attr.uid, whom the kernel may still believe in */
-	uint64_t size;
+	struct kernel_size size;
 	uint64_t version;
 	uint64_t generation;      /* as cached_generation() */
 	struct core_data *view;   /* owned: the bytes, while there are readers; or NULL */
@@ -148,23 +145,16 @@ struct cached_inode {
 	uint64_t timed_out_ms;  /* at this uv_now(); 0: none */
 
 	/* size.c */
-	uint64_t least_size, most_size; /* the kernel's size is certainly between these */
-	bool has_late_size;             /* the answer to a change may still set it */
-	uint64_t late_size;             /* to this */
-	bool late_is_over;              /* it has set it, which the bounds do not count yet */
-	bool late_is_checked;           /* a child was started to find that out: late_size.c */
-	uint64_t late_token;            /* in the name that the child will look up; 0: none */
-	int size_error;                 /* of the notifier, while the parked requests run again */
+	bool late_is_checked; /* a child was started for size.answer: late_size.c */
+	uint64_t late_token;  /* in the name that the child will look up; 0: none */
+	int size_error;       /* of the notifier, while the parked requests run again */
 
 	struct callers callers; /* that read pages */
 
 	/* invalidate.c */
 	struct core_keep keep;
 	struct notifier_job job;
-	enum cached_invalidation invalidation;
-	bool again;               /* repeat the invalidation that is under way */
-	bool recalled;            /* the core waits until the kernel has dropped everything */
-	bool inherited_pages;     /* the kernel may keep what a killed process has told it */
+	struct invalidation invalidation;
 	struct cached_op *parked; /* utlist (park_prev, park_next): wait for the invalidation */
 	struct fs *fs;            /* borrowed */
 };
@@ -191,17 +181,9 @@ struct cached_handle {
 	struct cached_moment seen_at;
 	uint64_t last_off, next_off; /* where its last read began and ended; next_off 0: none */
 
-	uint64_t if_version; /* its next change of bytes needs this version; 0: any */
-	uint32_t if_tid;     /* the thread that has set it */
-	bool if_refused;     /* a write has failed because of it */
+	struct condition condition; /* of its next change of bytes */
 
-	/* If changes are lost that were not synced, fsync(2) fails on a handle that made some of
-	 * them. */
-	uint64_t wrote;         /* number of changes */
-	uint64_t synced;        /* so many of them are synced */
-	uint64_t wrote_version; /* the value's after the last of them */
-	bool emptied;           /* the first of them came with its open(2), and is not synced */
-	bool lost;              /* changes are lost, and the caller was not told yet */
+	struct handle_changes changes;
 
 	/* The handle has created or emptied the value. Until it writes, the old value is kept for
 	 * user.coordfs.if_version. */
@@ -260,7 +242,7 @@ struct cached_state {
 	uint64_t traceable_uid; /* 1 + the last user whose calls could be seen in /proc; 0: none */
 	struct core_data **inherited; /* owned: bytes from the predecessor, by number */
 	size_t n_inherited;
-	size_t n_inherited_pages; /* inodes with `inherited_pages` */
+	size_t n_inherited_pages; /* inodes with invalidation.inherited */
 };
 
 static inline struct cached_inode *cached_inode_of(struct inode *inode)
@@ -307,23 +289,12 @@ static inline bool cached_may_be_named(const struct cached_inode *c)
 	return c->naming != CACHED_NAME_CONFIRMED && c->handles == NULL;
 }
 
-/* Does the kernel have the size that it was told last, whatever becomes of the answers? */
-static inline bool cached_size_is_certain(const struct cached_inode *c)
-{
-	return c->least_size == c->size && c->most_size == c->size;
-}
+/* --- check.c -------------------------------------------------------------------------------- */
 
-/* May the kernel have another size than it was told last, now or after the answer to a change? */
-static inline bool cached_size_may_differ(const struct cached_inode *c)
-{
-	return !cached_size_is_certain(c) || (c->has_late_size && c->late_size != c->size);
-}
-
-/* May the answer to a change still give the kernel another size than it was told last? */
-static inline bool cached_size_may_go_back(const struct cached_inode *c)
-{
-	return c->has_late_size && !c->late_is_over && c->late_size != c->size;
-}
+void cached_inode_check(const struct cached_inode *c);
+void cached_handle_check(const struct cached_handle *h);
+/* Only for a request that waits. */
+void cached_op_check(const struct cached_op *op);
 
 /* --- dir.c ---------------------------------------------------------------------------------- */
 
@@ -467,8 +438,6 @@ bool cached_is_replaced(const struct cached_inode *c, const struct core_cache_in
 void cached_size_may_be(struct cached_inode *c, uint64_t size);
 /* The kernel gets the answer to setattr(2), which it uses whenever the caller runs. */
 void cached_size_set_late(struct cached_inode *c, uint64_t size);
-/* The kernel sets this size before the caller's truncation returns. */
-void cached_size_truncated(struct cached_inode *c, uint64_t size);
 /* The kernel raises its size to `end` before the caller's write(2) returns. */
 void cached_size_written(struct cached_inode *c, uint64_t end);
 /* Makes the kernel's size certain for a caller that relies on it. Results as of cached_show(). */
@@ -493,6 +462,8 @@ bool cached_invalidate_attributes(struct cached_inode *c);
 bool cached_drop_at_once(struct cached_inode *c);
 /* core_listener.cache_drop */
 void cached_recall(void *fs, struct core_keep *k);
+/* Makes the kernel drop what a killed predecessor has told it. */
+void cached_recall_inherited(struct cached_inode *c);
 void cached_invalidated(struct fs *fs, struct notifier_job *job);
 
 /* --- page_readers.c ------------------------------------------------------------------------- */
@@ -618,7 +589,7 @@ struct cached_op {
 	struct stat attr;
 	int to_set;
 	unsigned flags;
-	uint64_t wrote;         /* sync: h->wrote at the beginning */
+	uint64_t wrote;         /* sync: h->changes.wrote at the beginning */
 	uint32_t owner_told;    /* by which the kernel has checked a change of attributes */
 	uint64_t hidden_ms;     /* uv_now(): when another user was seen to create the value */
 	uint64_t made;          /* a new value that the caller was not told of; 0: none */
@@ -630,14 +601,12 @@ struct cached_op {
 	struct cached_inode *parks_on; /* likewise: runs again after its invalidation */
 
 	/* Private to op.c. */
+	struct op_progress progress;
 	struct due due;
 	struct cached_op *park_prev, *park_next;
 	bool blocks;  /* cached_blocks_others() */
 	bool glanced; /* was run again when the node was cut off */
-	bool interrupted;
 	struct interruption interruption;
-	bool again;    /* if cancelled, run it once more */
-	int cancelled; /* answer if cancelled; 0: EINTR */
 	struct timeout timeout;
 	uint64_t since_ms;             /* uv_now() */
 	struct core_cache_op *core_op; /* borrowed from the core */
@@ -688,7 +657,6 @@ void cached_read(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size
 
 /* --- write.c -------------------------------------------------------------------------------- */
 
-bool cached_changes_bytes(const struct core_cache_change *change);
 /* Has this mount, and no other node, changed the bytes last? */
 bool cached_is_written_here(const struct cached_file *f, const struct core_cache_info *info);
 /* Changes the value of the request, if its descriptor may. */

@@ -292,7 +292,7 @@ static void reply_created(struct cached_op *op, struct core_cache_info *info, bo
 	}
 	c->naming = CACHED_NAME_CONFIRMED;
 	cached_show_change(c, info);
-	cached_size_truncated(c, info->size);
+	kernel_size_is(&c->size, info->size);
 	cached_stat(c, info, &entry.attr);
 	op->fi.fh = h->id;
 	op->fi.direct_io = 1;

@@ -42,6 +42,8 @@ void cached_handle_add(struct cached_handle *h)
 		callers_add(&c->callers, h->opener_tid);
 		late_size_check(c);
 	}
+	cached_handle_check(h);
+	cached_inode_check(c);
 }
 
 struct cached_handle *cached_handle_new(
@@ -66,7 +68,7 @@ struct cached_handle *cached_handle_new(
  * only with its last descriptor: a shell closes others after each command. */
 static void close_writes(struct fs *fs, const struct cached_handle *h)
 {
-	if (h->wrote > 0 && h->holds_until_ms == 0) {
+	if (h->changes.wrote > 0 && h->holds_until_ms == 0) {
 		core_cache_close(fs->o.core, h->inode->of->file);
 	}
 }
@@ -75,6 +77,7 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 {
 	struct cached_inode *c = h->inode;
 
+	cached_handle_check(h);
 	if (h->lock != NULL && !shutdown) {
 		lock_handle_close(fs, h->lock);
 	}
@@ -128,8 +131,8 @@ static bool is_for_pages(const struct cached_op *op, const struct core_cache_inf
 
 	return info->size <= CACHED_PAGE_MAX && !is_writer(op->fi.flags) &&
 	       (op->fi.flags & O_DIRECT) == 0 && !c->of->gone && c->version == info->version &&
-	       cached_size_is_certain(c) && !cached_size_may_go_back(c) && !fs->o.no_kernel_cache &&
-	       !core_cache_is_left(fs->o.core) && is_traceable(op);
+	       kernel_size_is_certain(&c->size) && !kernel_size_may_go_back(&c->size) &&
+	       !fs->o.no_kernel_cache && !core_cache_is_left(fs->o.core) && is_traceable(op);
 }
 
 static void opened(struct cached_op *op, const struct core_cache_info *info)
@@ -146,7 +149,7 @@ static void opened(struct cached_op *op, const struct core_cache_info *info)
 	h->was_version = op->was_version;
 	if ((op->fi.flags & O_TRUNC) != 0) {
 		cached_opened_empty(fs, h);
-		cached_size_truncated(c, 0);
+		kernel_size_is(&c->size, 0);
 	}
 	if (!h->writes) {
 		cached_sees(h, h->opener_tid, info);
@@ -252,30 +255,35 @@ static void end_record_locks(struct fs *fs, uint64_t file, uint64_t owner)
 	}
 }
 
+static struct close_facts close_facts_of(struct fs *fs, const struct cached_handle *h)
+{
+	return (struct close_facts){.writes_through = core_cache_writes_through(fs->o.core),
+		.ephemeral = cached_ephemeral_has_copy(fs, h->inode->of),
+		.held_by_other = h->holds_until_ms == 0 &&
+				 core_cache_is_held(fs->o.core, h->inode->of->file)};
+}
+
 static void file_flush(
 	struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
 {
 	struct cached_handle *h = cached_handle_of(fi);
+	enum close_step step;
 
 	callers_remove(&h->inode->callers, (uint32_t)fuse_req_ctx(req)->pid);
 	end_record_locks(fs, h->inode->of->file, fi->lock_owner);
 	if (h->lock != NULL) {
 		lock_handle_flushed(fs, h->lock, (uint32_t)fuse_req_ctx(req)->pid);
 	}
-	/* The last close never comes for an ephemeral value, so any close after a write shows it.
-	 */
-	if (h->wrote > h->synced + h->emptied && !core_cache_writes_through(fs->o.core) &&
-		cached_ephemeral_has_copy(fs, h->inode->of)) {
+	step = handle_close_step(&h->changes, close_facts_of(fs, h));
+	if (step == CLOSE_RELEASE) {
 		cached_release(fs, h);
 	}
 	close_writes(fs, h);
-	/* A shell closes its first descriptor before the command has written. */
-	if (h->wrote > h->synced + h->emptied && core_cache_writes_through(fs->o.core) &&
-		(h->holds_until_ms != 0 || /* else another program here is filling the value */
-			!core_cache_is_held(fs->o.core, h->inode->of->file))) {
+	if (step == CLOSE_SYNC) {
 		cached_sync(fs, req, h);
 	} else {
-		(void)fuse_reply_err(req, h->lost ? EIO : 0); /* the caller may be gone */
+		/* The caller may be gone. */
+		(void)fuse_reply_err(req, handle_has_lost(&h->changes) ? EIO : 0);
 	}
 }
 

@@ -28,8 +28,7 @@ enum status cached_own_change(struct fs *fs, uint64_t file, const struct core_ca
 	struct cached_inode *c;
 	enum status st;
 
-	if (f == NULL || !cached_changes_bytes(change) ||
-		!core_cache_peek(fs->o.core, file, &before)) {
+	if (f == NULL || !change_has_bytes(change) || !core_cache_peek(fs->o.core, file, &before)) {
 		return core_cache_change(fs->o.core, file, change, ret_now);
 	}
 	if (change->hold && !cached_is_written_here(f, &before)) {

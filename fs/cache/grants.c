@@ -27,9 +27,9 @@ static bool is_out_of_date(const struct cached_inode *c)
 			: !core_cache_peek(c->fs->o.core, c->of->file, &now)) {
 		return !c->of->gone; /* nothing more is known of a value that is gone */
 	}
-	return c->invalidation != CACHED_IDLE || c->version != now.version || c->size != now.size ||
-	       cached_size_may_differ(c) || (c->has_pages && c->page_version != now.version) ||
-	       page_readers_are_behind(c, &now);
+	return invalidation_is_running(&c->invalidation) || c->version != now.version ||
+	       c->size.told != now.size || kernel_size_may_differ(&c->size) ||
+	       (c->has_pages && c->page_version != now.version) || page_readers_are_behind(c, &now);
 }
 
 static void warn_not_refreshed(const struct cached_op *op, enum status st)
@@ -71,7 +71,8 @@ static enum status refresh_run(struct cached_op *op)
 		st = ST_OK;
 	} else if (st == ST_OK) {
 		st = cached_show(op, c, &info);
-		if (st == ST_OK && (c->version != info.version || !cached_size_is_certain(c))) {
+		if (st == ST_OK &&
+			(c->version != info.version || !kernel_size_is_certain(&c->size))) {
 			st = ST_STALE; /* a program runs from it, or the notifier has failed */
 		}
 	}

@@ -2,8 +2,7 @@
  * if_version.c - conditional writes: user.coordfs.if_version.
  *
  * The kernel does not say which descriptor fsetxattr(2) was called with. So the condition goes to
- * every writing descriptor that the caller may have meant. In doubt a write is refused that could
- * have succeeded; none succeeds that had to be refused.
+ * every writing descriptor that the caller may have meant.
  */
 #include <utlist.h>
 
@@ -40,26 +39,23 @@ static void note_handle(struct fs *fs, struct cached_handle *h)
 	cached_save(fs, &h->inode->inode, h, 0);
 }
 
-/*
- * A program may name the version that it wants to replace only after its open(2) has emptied the
- * value. If that was another version, the program expects that nothing has changed. So this puts
- * the former value back.
- */
+/* Puts the value back that the open(2) has emptied, if condition_undoes() says so. */
 static enum status undo_truncation(struct cached_op *op, struct cached_handle *h)
 {
+	struct truncation truncation = {.was_version = h->was_version};
 	struct core_cache_info info;
 	enum status st;
 
-	if (h->was == NULL || h->if_version == 0 || h->inode->of->gone) {
+	if (h->was == NULL || h->condition.version == 0 || h->inode->of->gone) {
 		return ST_OK;
 	}
 	st = core_cache_info(op->fs->o.core, op->file, &info);
-	if (st != ST_OK || h->if_version == info.version ||
-		!cached_is_written_here(h->inode->of, &info)) {
+	if (st != ST_OK) {
 		return st;
 	}
-	if (h->if_version == h->was_version) {
-		h->if_version = info.version;
+	truncation.version = info.version;
+	truncation.written_here = cached_is_written_here(h->inode->of, &info);
+	if (!condition_undoes(&h->condition, &truncation)) {
 		return ST_OK;
 	}
 	st = cached_own_change(op->fs, op->file,
@@ -82,17 +78,12 @@ void cached_keep_truncations(const struct cached_file *f)
 	}
 }
 
-/* `certain`: the caller means this descriptor. Otherwise an older condition stays until it is used.
- */
 static enum status set_condition(
 	struct cached_op *op, struct cached_handle *h, uint64_t version, bool certain)
 {
-	bool adds = !certain && h->if_version != 0 && !h->if_refused;
 	enum status st;
 
-	h->if_version = adds ? MIN(version != 0 ? version : UINT64_MAX, h->if_version) : version;
-	h->if_tid = cached_op_tid(op);
-	h->if_refused = false;
+	condition_set(&h->condition, version, cached_op_tid(op), certain);
 	st = undo_truncation(op, h);
 	note_handle(op->fs, h);
 	return st;
@@ -127,11 +118,11 @@ struct cached_handle *cached_condition_of(const struct cached_op *op)
 	uint32_t tid = cached_op_tid(op);
 	struct cached_handle *h;
 
-	if (op->h == NULL || op->h->if_version != 0) {
+	if (op->h == NULL || op->h->condition.version != 0) {
 		return op->h;
 	}
 	DL_FOREACH (tid != op->h->opener_tid ? op->inode->handles : NULL, h) {
-		if (h->if_version != 0 && h->if_tid == tid) {
+		if (h->condition.version != 0 && h->condition.tid == tid) {
 			return h;
 		}
 	}
@@ -140,7 +131,6 @@ struct cached_handle *cached_condition_of(const struct cached_op *op)
 
 void cached_condition_used(struct cached_op *op, struct cached_handle *h, enum status st)
 {
-	h->if_version = st == ST_OK ? 0 : h->if_version;
-	h->if_refused = st != ST_OK;
+	condition_used(&h->condition, st == ST_OK);
 	note_handle(op->fs, h);
 }

@@ -152,7 +152,7 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 					: S_IFREG,
 			op->dir, op->name);
 		c->inode.id = c->job.ino = ids_new(&fs->inodes, &c->inode);
-		c->least_size = c->most_size = info->size; /* the kernel builds it from this */
+		kernel_size_is(&c->size, info->size); /* the kernel builds it from this */
 		c->attr.uid = c->former_uid = info->attr.uid;
 		f->current = c;
 	} else if (!cached_is_called(c, op->dir, op->name)) {
@@ -180,7 +180,8 @@ void cached_inode_used(struct fs *fs, struct cached_inode *c)
 {
 	struct cached_file *f = c->of;
 
-	if (c->nlookup > 0 || c->handles != NULL || c->invalidation != CACHED_IDLE) {
+	cached_inode_check(c);
+	if (c->nlookup > 0 || c->handles != NULL || invalidation_is_running(&c->invalidation)) {
 		return; /* the end of an invalidation calls this again */
 	}
 	ASSERT(c->parked == NULL);
@@ -386,8 +387,9 @@ static void on_lost(void *ctx, uint64_t file)
 
 	DL_FOREACH (f == NULL ? NULL : f->inodes, c) {
 		DL_FOREACH (c->handles, h) {
-			h->lost = h->lost ||
-				  (h->wrote > h->synced && !cached_ephemeral_has_copy(ctx, f));
+			if (!cached_ephemeral_has_copy(ctx, f)) {
+				handle_lose(&h->changes);
+			}
 			h->seen_attr.generation = CACHED_LOST_GENERATION;
 		}
 	}
@@ -424,7 +426,7 @@ void fs_cache_shutdown(struct fs *fs)
 	HASH_ITER (hh, fs->cached_state->files, f, f_next) {
 		DL_FOREACH_SAFE (f->inodes, c, c_next) {
 			c->nlookup++; /* keeps the inode until its handles are closed */
-			c->invalidation = CACHED_IDLE;
+			c->invalidation = (struct invalidation){.state = INODE_IDLE};
 			DL_FOREACH_SAFE (c->handles, h, h_next) {
 				cached_handle_free(fs, h, true);
 			}

@@ -1,21 +1,17 @@
 /*
  * invalidate.c - makes the kernel drop what it was told of a value.
  *
- *    IDLE --recall--> RECALLING --> IDLE
- *    IDLE --cached_invalidate()--> REFRESHING --> IDLE
- *
  * The notifier's thread does the work, because the kernel waits for pages that we have yet to
  * give. A page that is read meanwhile may arrive late, so the kernel is then told once more.
- * Requests for attributes and changes are parked until the inode is idle.
+ * Requests for attributes and changes are parked until it has finished. The states are in
+ * state/inode_state.h.
  */
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
-static void start(struct cached_inode *c, enum cached_invalidation kind)
+static void start(struct cached_inode *c)
 {
-	c->invalidation = kind;
-	c->again = false;
 	c->has_pages = false;
 	notifier_push(&c->fs->notifier, &c->job);
 	cached_ops_unlock(c->fs, c);
@@ -23,17 +19,15 @@ static void start(struct cached_inode *c, enum cached_invalidation kind)
 
 void cached_invalidate(struct cached_inode *c)
 {
-	if (c->invalidation == CACHED_IDLE) {
-		start(c, CACHED_REFRESHING);
-	} else {
-		c->again = true;
+	if (invalidation_refresh(&c->invalidation)) {
+		start(c);
 	}
 }
 
 enum status cached_invalidate_for(struct cached_op *op, struct cached_inode *c)
 {
-	ASSERT(c->invalidation == CACHED_IDLE);
-	start(c, CACHED_REFRESHING);
+	ASSERT(!invalidation_is_running(&c->invalidation));
+	cached_invalidate(c);
 	op->prepared = true;
 	return cached_op_park(op, c);
 }
@@ -48,16 +42,14 @@ bool cached_invalidate_attributes(struct cached_inode *c)
 
 static void end_recall(struct fs *fs, struct cached_inode *c)
 {
-	c->recalled = false;
+	const bool inherited = invalidation_dropped(&c->invalidation);
+
 	if (c->page_readers == 0) {
 		callers_clear(&c->callers);
 	}
 	core_cache_dropped(fs->o.core, &c->keep);
-	if (c->inherited_pages) {
-		c->inherited_pages = false;
-		if (--fs->cached_state->n_inherited_pages == 0) {
-			core_cache_emptied(fs->o.core);
-		}
+	if (inherited && --fs->cached_state->n_inherited_pages == 0) {
+		core_cache_emptied(fs->o.core);
 	}
 }
 
@@ -73,14 +65,14 @@ bool cached_drop_at_once(struct cached_inode *c)
 
 static void begin_recall(struct cached_inode *c)
 {
-	if (c->recalled && c->invalidation == CACHED_IDLE && !cached_drop_at_once(c)) {
-		start(c, CACHED_RECALLING);
+	if (c->invalidation.state == INODE_RECALLED && !cached_drop_at_once(c)) {
+		invalidation_begin_recall(&c->invalidation);
+		start(c);
 	}
 }
 
-static void become_idle(struct fs *fs, struct cached_inode *c)
+static void resume(struct fs *fs, struct cached_inode *c)
 {
-	c->invalidation = CACHED_IDLE;
 	c->nlookup++; /* keeps the inode while requests run */
 	cached_ops_unpark(c);
 	c->size_error = 0;
@@ -92,16 +84,22 @@ void cached_recall(void *fs, struct core_keep *k)
 {
 	struct cached_inode *c = CONTAINER_OF(k, struct cached_inode, keep);
 
-	c->recalled = true;
+	invalidation_recall(&c->invalidation, false);
+	begin_recall(c);
+}
+
+void cached_recall_inherited(struct cached_inode *c)
+{
+	c->fs->cached_state->n_inherited_pages++;
+	invalidation_recall(&c->invalidation, true);
 	begin_recall(c);
 }
 
 /* A missed inode may still be built from an answer to a lookup, with the old attributes. The kernel
  * will either do that, or forget the lookup. */
-static bool must_repeat(const struct cached_inode *c)
+static bool was_missed(const struct cached_inode *c)
 {
-	return c->again ||
-	       (c->job.missed && c->nlookup > 0 && clock_boot_ms() < c->cached_until_ms);
+	return c->job.missed && c->nlookup > 0 && clock_boot_ms() < c->cached_until_ms;
 }
 
 void cached_invalidated(struct fs *fs, struct notifier_job *job)
@@ -110,12 +108,15 @@ void cached_invalidated(struct fs *fs, struct notifier_job *job)
 
 	cached_size_done(c);
 	callers_reset(&c->callers);
-	if (must_repeat(c)) {
-		start(c, c->invalidation);
+	switch (invalidation_done(&c->invalidation, was_missed(c))) {
+	case INVALIDATION_REPEAT:
+		start(c);
 		return;
-	}
-	if (c->invalidation == CACHED_RECALLING) {
+	case INVALIDATION_DROPPED:
 		end_recall(fs, c);
+		break;
+	case INVALIDATION_REFRESHED:
+		break;
 	}
-	become_idle(fs, c);
+	resume(fs, c);
 }

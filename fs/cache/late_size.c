@@ -32,7 +32,7 @@ void late_size_check(struct cached_inode *c)
 	pthread_t thread;
 	char *path;
 
-	if (!c->has_late_size || c->late_is_over || c->late_is_checked ||
+	if (c->size.answer != LATE_PENDING || c->late_is_checked ||
 		uv_random(NULL, NULL, &c->late_token, sizeof(c->late_token), 0, NULL) < 0) {
 		return;
 	}
@@ -76,8 +76,8 @@ bool late_size_takes_lookup(struct fs *fs, fuse_req_t req, const char *name)
 		return false;
 	}
 	c->late_token = 0;
-	cached_size_may_be(c, c->size);
-	cached_size_reply_entry(c, req, c->size);
+	cached_size_may_be(c, c->size.told);
+	cached_size_reply_entry(c, req, c->size.told);
 	return true;
 }
 
@@ -86,7 +86,7 @@ void late_size_inode_locked(struct fs *fs, fuse_ino_t ino)
 	struct cached_inode *c = value_of(fs, ino);
 
 	if (c != NULL) {
-		c->late_is_over = true;
+		kernel_size_late_used(&c->size);
 		c->late_is_checked = false;
 	}
 }

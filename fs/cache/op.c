@@ -11,7 +11,6 @@
 #include <utlist.h>
 
 #include "include/coordfs/util.h"
-#include "fs/base/status_errno.h"
 #include "fs/cache/cache.h"
 
 #define CHECK_MS 50 /* arbitrary */
@@ -46,23 +45,13 @@ static void op_free(struct cached_op *op)
 	free(op);
 }
 
-static int errno_for(const struct cached_op *op, enum status st)
-{
-	if (op->written && (st == ST_SHUTDOWN || op->cancelled == ESHUTDOWN)) {
-		return ETIMEDOUT; /* ESHUTDOWN promises that nothing was done */
-	}
-	if (st == ST_CANCELLED && op->cancelled != 0) {
-		return op->cancelled;
-	}
-	return st == ST_STALE ? ESTALE : errno_of(st);
-}
-
 static void refuse(struct cached_op *op, enum status st)
 {
 	if (op->grant != NULL) {
 		cached_grant_refreshed(op, st);
 	} else if (op->req != NULL) {
-		(void)fuse_reply_err(op->req, errno_for(op, st)); /* the caller may be gone */
+		/* The caller may be gone. */
+		(void)fuse_reply_err(op->req, op_errno(&op->progress, st, op->written));
 	}
 }
 
@@ -74,21 +63,11 @@ static void on_due(struct due *due)
 	cached_op_answer(op, ST_OK, op->file);
 }
 
-/* Asks the core, or waits for a timer or an invalidation and returns NULL. */
 static struct core_cache_op *ask(struct cached_op *op)
 {
 	struct core *core = op->fs->o.core;
 	const struct cached_inode *c = op->inode;
 
-	if (op->sleeps_ms != 0) {
-		due_set(&op->fs->dues, &op->due, op->sleeps_ms, on_due);
-		op->sleeps_ms = 0;
-		return NULL;
-	}
-	if (op->parks_on != NULL) {
-		DL_APPEND2(op->parks_on->parked, op, park_prev, park_next);
-		return NULL;
-	}
 	if (op->ask != NULL) {
 		return op->ask(op);
 	}
@@ -102,17 +81,29 @@ static struct core_cache_op *ask(struct cached_op *op)
 		       : core_cache_want(core, op->dir, op->name, op->change, cached_op_answer, op);
 }
 
+static void begin_wait(struct cached_op *op)
+{
+	op_wait(&op->progress, op->sleeps_ms != 0, op->parks_on != NULL);
+	if (op->progress.state == OP_SLEEPING) {
+		due_set(&op->fs->dues, &op->due, op->sleeps_ms, on_due);
+		op->sleeps_ms = 0;
+	} else if (op->progress.state == OP_PARKED) {
+		DL_APPEND2(op->parks_on->parked, op, park_prev, park_next);
+	} else {
+		op->core_op = ask(op);
+		if (op->no_bytes) {
+			core_cache_without_bytes(op->core_op);
+		}
+	}
+	cached_op_check(op);
+}
+
 /* Continues a waiting request after run() or decided() has returned `st`. */
 static void go_on(struct cached_op *op, enum status st)
 {
-	if (st == ST_WAITING && op->interrupted) {
-		st = ST_CANCELLED;
-	}
+	st = op_ran(&op->progress, st);
 	if (st == ST_WAITING) {
-		op->core_op = ask(op);
-		if (op->no_bytes && op->core_op != NULL) { /* NULL: it sleeps */
-			core_cache_without_bytes(op->core_op);
-		}
+		begin_wait(op);
 		return;
 	}
 	if (op->locks_dir) {
@@ -120,7 +111,7 @@ static void go_on(struct cached_op *op, enum status st)
 
 		op->fs->cached_state->stuck_ms = gave_up ? uv_now(op->fs->loop) : 0;
 	}
-	if (st == ST_TIMEOUT || (st == ST_CANCELLED && op->cancelled == ETIMEDOUT)) {
+	if (op_has_timed_out(&op->progress, st)) {
 		cached_note_timeout(op);
 	}
 	if (st != ST_OK) {
@@ -134,14 +125,14 @@ void cached_op_answer(void *arg, enum status st, uint64_t file)
 	struct cached_op *op = arg;
 	cached_decided_fn *decided = TAKE(op->decided);
 
+	st = op_wake(&op->progress, st);
 	unpark(op);
 	due_clear(&op->fs->dues, &op->due);
 	op->core_op = NULL;
 	op->ask = NULL;
 	if (decided != NULL) {
 		st = decided(op, st, file);
-	} else if (st == ST_OK || st == ST_NOT_FOUND || (st == ST_CANCELLED && op->again)) {
-		op->again = false;
+	} else if (st == ST_OK || st == ST_NOT_FOUND) {
 		st = op->run(op);
 	}
 	go_on(op, st);
@@ -155,16 +146,15 @@ static void on_interrupt(struct interruption *i)
 		interruption_repeat(i); /* the program would write its bytes again */
 		return;
 	}
-	op->interrupted = true; /* it must not wait again */
-	if (op->core_op != NULL) {
+	op->progress.interrupted = true;
+	if (op_is_asking(&op->progress)) {
 		(void)core_cache_interrupt(op->fs->o.core, op->core_op);
 	}
 }
 
 static void run_again(struct cached_op *op)
 {
-	if (op->core_op != NULL) {
-		op->again = true;
+	if (op_retry(&op->progress)) {
 		(void)core_cache_interrupt(
 			op->fs->o.core, op->core_op); /* if that fails, it is decided soon */
 	}
@@ -175,9 +165,8 @@ static void give_up(struct cached_op *op, int answer)
 {
 	struct core *core = op->fs->o.core;
 
-	op->cancelled = answer;
-	op->again = false;
-	if (op->core_op == NULL) {
+	op_give_up(&op->progress, answer);
+	if (!op_is_asking(&op->progress)) {
 		cached_op_answer(op, ST_CANCELLED, 0);
 	} else if (!core_cache_interrupt(core, op->core_op)) {
 		core_cache_forget(core, op->core_op);
@@ -231,7 +220,7 @@ static bool is_watched(const struct cached_op *op)
 
 static void check(struct cached_op *op)
 {
-	if (op->core_op == NULL) {
+	if (!op_is_asking(&op->progress)) {
 		return;
 	}
 	if (op->locks_dir && keeps_dir_too_long(op)) {
@@ -376,7 +365,7 @@ void cached_ops_closed(struct fs *fs, const struct cached_inode *c)
 
 enum status cached_op_park(struct cached_op *op, struct cached_inode *c)
 {
-	ASSERT(c->invalidation != CACHED_IDLE);
+	ASSERT(invalidation_is_running(&c->invalidation));
 	op->parks_on = c;
 	return ST_WAITING;
 }

@@ -30,7 +30,7 @@ static enum status give_page(struct cached_inode *c, const struct core_data *dat
 {
 	c->page_version = c->has_pages && c->page_version != version ? UINT64_MAX : version;
 	c->has_pages = c->view_is_used = true;
-	c->least_size = MIN(c->least_size, core_data_size(data)); /* a short page lowers it */
+	c->size.least = MIN(c->size.least, core_data_size(data)); /* a short page lowers it */
 	*ret_data = data;
 	return ST_OK;
 }
@@ -104,7 +104,8 @@ static enum status give_stale_page(struct cached_op *op, const struct core_data 
 	const struct core_data *data = c->view != NULL ? c->view : op->h->seen;
 
 	/* After a kill, the caller may have begun later. */
-	if (data == NULL || c->inherited_pages || core_cache_lease_end_ms(op->fs->o.core) == 0) {
+	if (data == NULL || c->invalidation.inherited ||
+		core_cache_lease_end_ms(op->fs->o.core) == 0) {
 		return ST_LOST;
 	}
 	op->stale_page = true;
@@ -116,7 +117,7 @@ static enum status give_stale_page(struct cached_op *op, const struct core_data 
 static enum status cached_page(struct cached_op *op, const struct core_data **ret_data)
 {
 	struct cached_inode *c = op->inode;
-	const bool invalidating = c->invalidation != CACHED_IDLE;
+	const bool invalidating = invalidation_is_running(&c->invalidation);
 	struct core_cache_info info;
 	enum status st = info_with(op, c->view, c->version, &info);
 	bool kept = st == ST_OK &&
@@ -243,10 +244,6 @@ static enum status data_of(struct cached_op *op, const struct core_data **ret_da
  * this answer. */
 static enum status answer_read(struct cached_op *op, enum status st, uint64_t file)
 {
-	if (st == ST_CANCELLED && op->again) {
-		op->again = false;
-		st = ST_OK;
-	}
 	if (st == ST_OK) {
 		spans_reply(op->req, op->kept, (uint64_t)op->off, op->size);
 	}

@@ -132,7 +132,7 @@ const char *fs_cache_drain_obstacle(struct fs *fs)
 	}
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
 		DL_FOREACH (f->inodes, c) {
-			if (c->invalidation != CACHED_IDLE) {
+			if (invalidation_is_running(&c->invalidation)) {
 				return "the kernel has not dropped a cached value yet";
 			}
 		}
@@ -193,8 +193,8 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.dir = c->dir;
 	w.name = saved_bytes(c->name, c->name_len);
 	w.nlookup = c->nlookup;
-	w.size = c->most_size;
-	w.late_size = c->has_late_size ? 1 + c->late_size : 0;
+	w.size = c->size.most;
+	w.late_size = c->size.answer != LATE_NONE ? 1 + c->size.late : 0;
 	w.view = number_of(v, c->view);
 	w.attr = &attr;
 	w.version = c->version;
@@ -231,15 +231,16 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
 	w.next_off = is_within_version(h) ? h->next_off : 0;
-	w.if_version = h->if_version;
-	w.if_refused = h->if_refused;
-	w.wrote = h->wrote;
-	w.synced = h->synced;
-	w.lost = h->lost;
+	w.if_version = h->condition.version;
+	w.if_tid = h->condition.tid;
+	w.if_refused = h->condition.refused;
+	w.wrote = h->changes.wrote;
+	w.synced = h->changes.synced;
+	w.lost = handle_has_lost(&h->changes);
 	w.was = number_of(v, h->was);
 	w.was_version = h->was_version;
-	w.wrote_version = h->wrote_version;
-	w.emptied = h->emptied;
+	w.wrote_version = h->changes.version;
+	w.emptied = handle_has_emptied(&h->changes);
 	w.room = h->room;
 	w.undone = h->undone;
 	SAVE(fs, VALUE_HANDLE, value_handle, w.id, &w);
@@ -357,10 +358,12 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	ids_put(&fs->inodes, w->id, &c->inode);
 	c->nlookup = w->nlookup;
 	c->is_inherited = true;
-	c->most_size = w->size;
-	c->has_late_size = w->late_size != 0;
-	c->late_size = w->late_size - c->has_late_size;
-	c->size = w->size <= CORE_VALUE_MAX ? w->size : 0;
+	c->size.most = w->size;
+	if (w->late_size != 0) {
+		c->size.answer = LATE_PENDING;
+		c->size.late = w->late_size - 1;
+	}
+	c->size.told = w->size <= CORE_VALUE_MAX ? w->size : 0;
 	c->view = bytes_of(fs, w->view);
 	c->attr = read_attr(w->attr);
 	c->former_uid = c->attr.uid;
@@ -376,12 +379,20 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	return 0;
 }
 
+/* Would the handle pass cached_handle_check()? */
+static bool is_consistent(const Saved__ValueHandle *w)
+{
+	const bool only_reads = w->pages || w->seen != 0 || w->seen_small.len > 0;
+
+	return !(w->writes ? only_reads : w->write_only) && (!w->if_refused || w->if_version != 0);
+}
+
 int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 {
 	struct inode *inode = ids_find(&fs->inodes, w->inode);
 	struct cached_handle *h;
 
-	if (w->id == 0 || inode == NULL || inode->ops != &cached_file_ops) {
+	if (w->id == 0 || inode == NULL || inode->ops != &cached_file_ops || !is_consistent(w)) {
 		return -EPROTO;
 	}
 	h = xcalloc(1, sizeof(*h));
@@ -406,15 +417,13 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->seen_version = w->seen_version;
 	h->seen_attr = read_attr(w->seen_attr);
 	h->next_off = w->next_off;
-	h->if_version = w->if_version;
-	h->if_refused = w->if_refused;
-	h->wrote = w->wrote;
-	h->synced = w->synced;
-	h->lost = w->lost;
+	h->condition.version = w->if_version;
+	h->condition.tid = w->if_tid;
+	h->condition.refused = w->if_refused;
+	h->changes =
+		handle_changes_load(w->wrote, w->synced, w->wrote_version, w->emptied, w->lost);
 	h->was = bytes_of(fs, w->was);
 	h->was_version = w->was_version;
-	h->wrote_version = w->wrote_version;
-	h->emptied = w->emptied;
 	h->room = w->room;
 	h->undone = w->undone;
 	cached_handle_add(h);
@@ -424,9 +433,10 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 /* Main memory may have the last changes through the handle nevertheless. */
 static void note_loss(struct fs *fs, struct cached_handle *h)
 {
-	h->lost = h->lost ||
-		  (h->wrote > h->synced && !cached_ephemeral_has_copy(fs, h->inode->of) &&
-			  !core_cache_has(fs->o.core, h->inode->of->file, h->wrote_version));
+	if (!cached_ephemeral_has_copy(fs, h->inode->of) &&
+		!core_cache_has(fs->o.core, h->inode->of->file, h->changes.version)) {
+		handle_lose(&h->changes);
+	}
 	if (!core_cache_has(fs->o.core, h->inode->of->file, h->seen_version)) {
 		h->seen_attr.generation = CACHED_LOST_GENERATION;
 	}
@@ -450,9 +460,7 @@ static void take_over_from_killed(struct fs *fs)
 			}
 			c->view_lost = c->readers > c->page_readers;
 			if (c->type == S_IFREG) {
-				fs->cached_state->n_inherited_pages++;
-				c->inherited_pages = true;
-				cached_recall(fs, &c->keep); /* has_pages: ends later */
+				cached_recall_inherited(c); /* has_pages: ends later */
 			}
 		}
 	}

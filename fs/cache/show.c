@@ -55,11 +55,11 @@ static void set_version(
 		core_data_unref(c->view);
 		c->view = view != NULL ? core_data_ref(view) : NULL;
 	}
-	if (c->size != info->size) {
+	if (c->size.told != info->size) {
 		callers_reset(&c->callers);
 	}
 	cached_size_may_be(c, info->size);
-	c->size = info->size;
+	c->size.told = info->size;
 	c->version = info->version;
 	c->generation = cached_generation(c->of, info);
 	c->view_lost = false;
@@ -90,7 +90,7 @@ static bool waits_for_readers(const struct cached_op *op, struct cached_inode *c
 	const struct core_cache_info *now, const struct core_cache_info *shown)
 {
 	return c->page_readers > 0 &&
-	       (shown->size != c->size ||
+	       (shown->size != c->size.told ||
 		       (shown->version != c->version && page_readers_are_behind(c, now))) &&
 	       callers_are_busy(&c->callers, cached_op_tid(op), uv_now(op->fs->loop));
 }
@@ -114,7 +114,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	uint64_t off = 0, next_off = 0;
 	enum status st;
 
-	if (c->invalidation != CACHED_IDLE) {
+	if (invalidation_is_running(&c->invalidation)) {
 		return cached_op_park(op, c);
 	}
 	/* The bytes come before the core tracks the inode: a recall cannot wait for them, and would
@@ -124,7 +124,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 		return ST_WAITING;
 	}
 	/* A request for which the kernel was prepared goes before a recall, or it would starve. */
-	if (!c->of->gone && ((c->recalled && !op->prepared) ||
+	if (!c->of->gone && ((invalidation_is_recalled(&c->invalidation) && !op->prepared) ||
 				    !core_cache_track(op->fs->o.core, &c->keep, c->of->file))) {
 		return ST_WAITING;
 	}
@@ -143,7 +143,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	/* The answer to setattr(2) sets the size by itself. sendfile(2) may follow fstat(2). */
 	st = prepare_kernel(op, c, info,
 		op->sized || (replaced && op->to_set == 0) ||
-			(op->attrs && cached_size_may_differ(c) &&
+			(op->attrs && kernel_size_may_differ(&c->size) &&
 				cached_has_handle(c, cached_handle_reads)));
 	if (st != ST_OK) {
 		return st;
@@ -166,7 +166,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 void cached_show_at_once(struct cached_inode *c, struct core_cache_info *info)
 {
 	if (c->handles != NULL) {
-		info->size = c->size; /* programs rely on it, and `info` may be older */
+		info->size = c->size.told; /* programs rely on it, and `info` may be older */
 	} else {
 		set_version(c, info, NULL);
 	}
@@ -224,7 +224,7 @@ static uint64_t lease_left_ms(struct fs *fs)
 /* At the end of an open with O_TRUNC, the kernel sets its size to 0 without asking again. */
 static bool is_emptying(const struct cached_handle *h)
 {
-	return h->emptied && h->wrote == 1;
+	return handle_has_only_emptied(&h->changes);
 }
 
 double cached_timeout(
@@ -234,7 +234,8 @@ double cached_timeout(
 	uint64_t left_ms;
 
 	if (op->uncached || c->version != info->version || c->of->gone ||
-		(c->handles != NULL && !cached_size_is_certain(c)) || cached_size_may_go_back(c) ||
+		(c->handles != NULL && !kernel_size_is_certain(&c->size)) ||
+		kernel_size_may_go_back(&c->size) ||
 		(c->writers > 0 && cached_has_handle(c, is_emptying)) || fs->o.no_kernel_cache ||
 		core_cache_is_left(fs->o.core) ||
 		!core_cache_keep(fs->o.core, &c->keep, c->of->file) ||

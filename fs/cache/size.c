@@ -22,39 +22,23 @@
 
 #define LATE_WAIT_MS 2000 /* see wait_for_late_size(); arbitrary */
 
-void cached_size_may_be(struct cached_inode *c, uint64_t size)
+static void save_if(struct cached_inode *c, bool has_grown)
 {
-	c->least_size = MIN(c->least_size, size);
-	if (size > c->most_size) {
-		c->most_size = size;
+	if (has_grown) {
 		save_object(c->fs, c->inode.id, 0, 0);
 	}
 }
 
-void cached_size_truncated(struct cached_inode *c, uint64_t size)
+void cached_size_may_be(struct cached_inode *c, uint64_t size)
 {
-	c->least_size = c->most_size = size;
+	save_if(c, kernel_size_may_be(&c->size, size));
 }
 
 /* --- answers that the kernel never ignores -------------------------------------------------- */
 
-/* The kernel uses the answer to a change even after the notifier has set the size. Until then the
- * caller has the inode's lock, so the next request that is made with that lock proves the use. */
-static void count_late_size(struct cached_inode *c, bool has_inode_lock)
-{
-	if (c->has_late_size) {
-		cached_size_may_be(c, c->late_size);
-		c->has_late_size = !has_inode_lock;
-	}
-}
-
 void cached_size_set_late(struct cached_inode *c, uint64_t size)
 {
-	count_late_size(c, true);
-	cached_size_may_be(c, size);
-	c->late_size = size;
-	c->has_late_size = true;
-	c->late_is_over = false;
+	kernel_size_set_late(&c->size, size);
 	save_object(c->fs, c->inode.id, 0, 0);
 	if (c->page_readers > 0) {
 		late_size_check(c);
@@ -76,11 +60,11 @@ static enum status wait_for_late_size(struct cached_op *op, struct cached_inode 
 
 void cached_size_written(struct cached_inode *c, uint64_t end)
 {
-	count_late_size(c, true);
-	if (end > c->size) { /* for O_APPEND, the kernel counts from an older size */
+	save_if(c, kernel_size_count_late(&c->size, true));
+	if (end > c->size.told) { /* for O_APPEND, the kernel counts from an older size */
 		cached_size_set_late(c, end);
 	}
-	c->least_size = MAX(c->least_size, MIN(end, c->size));
+	save_if(c, kernel_size_written(&c->size, end));
 }
 
 /* --- the notifier's part -------------------------------------------------------------------- */
@@ -103,37 +87,41 @@ static bool relies_on_size(const struct cached_op *op, const struct cached_inode
 enum status cached_size_prepare(
 	struct cached_op *op, struct cached_inode *c, const struct core_cache_info *info)
 {
-	if (!op->prepared || c->late_is_over) {
-		count_late_size(c, is_seek(op) || c->late_is_over);
+	const struct size_facts facts = {.error = c->size_error,
+		.has_bytes = info->data != NULL,
+		.has_handle = op->h != NULL};
+
+	if (!op->prepared || c->size.answer == LATE_USED) {
+		save_if(c, kernel_size_count_late(&c->size, is_seek(op)));
 	}
-	if (cached_size_may_go_back(c)) {
+	if (kernel_size_may_go_back(&c->size)) {
 		late_size_check(c);
 		if (relies_on_size(op, c)) {
 			return wait_for_late_size(op, c);
 		}
 	}
-	if (cached_size_is_certain(c)) {
+	switch (kernel_size_step(&c->size, facts)) {
+	case SIZE_READY:
 		return ST_OK;
-	}
-	if (c->size_error == -EBUSY) { /* a truncation is under way, and has to go first */
+	case SIZE_WAITS:
 		op->prepared = false;
 		op->sleeps_ms = 1;
 		return ST_WAITING;
-	}
-	if (c->size_error != 0) { /* other calls take the size from their answer */
-		return op->h != NULL ? ST_LOST : ST_OK;
-	}
-	/* Unlike a descriptor's own call, stat(2) and a writer's open(2) fetch no bytes. */
-	if (c->most_size > c->size || (info->data == NULL && op->h == NULL)) {
-		c->job.sizing = NOTIFIER_SET_SIZE;
-	} else if (info->data != NULL) {
-		c->job.sizing = NOTIFIER_RAISE_SIZE;
-		(void)core_data_read(info->data, c->size - 1, &c->job.last_byte, 1); /* is there */
-	} else {
+	case SIZE_FAILS:
+		return ST_LOST;
+	case SIZE_FETCH:
 		op->no_bytes = false;
 		return ST_WAITING;
+	case SIZE_SET:
+		c->job.sizing = NOTIFIER_SET_SIZE;
+		break;
+	case SIZE_RAISE:
+		c->job.sizing = NOTIFIER_RAISE_SIZE;
+		(void)core_data_read(
+			info->data, c->size.told - 1, &c->job.last_byte, 1); /* is there */
+		break;
 	}
-	c->job.size = c->size;
+	c->job.size = c->size.told;
 	return cached_invalidate_for(op, c);
 }
 
@@ -168,8 +156,8 @@ void cached_size_done(struct cached_inode *c)
 	}
 	c->job.sizing = NOTIFIER_KEEP_SIZE;
 	c->size_error = c->job.size_error;
-	if (c->size_error == 0 && c->job.size == c->size) {
-		c->least_size = c->most_size = c->size;
+	if (c->size_error == 0 && c->job.size == c->size.told) {
+		kernel_size_is(&c->size, c->size.told);
 	}
 	if (c->size_error == 0 || c->size_error == -EBUSY) {
 		return;

@@ -36,27 +36,9 @@ enum status cached_answer_change(struct cached_op *op, cached_decided_fn *answer
 
 /* --- changes -------------------------------------------------------------------------------- */
 
-bool cached_changes_bytes(const struct core_cache_change *change)
-{
-	return change->bytes != NULL || change->resize || change->data != NULL;
-}
-
 bool cached_is_written_here(const struct cached_file *f, const struct core_cache_info *info)
 {
-	return f->written_here == info->attr.mtime_ns ||
-	       f->written_here == (WRITTEN_VERSION | info->version);
-}
-
-/* Other nodes may set the same time, for instance with `cp -p`. `here`: this mount has changed the
- * bytes last. */
-static void note_written(struct cached_file *f, const struct core_cache_change *change, bool here,
-	const struct core_cache_info *now)
-{
-	if ((change->set & CORE_CACHE_SET_MTIME) != 0) {
-		f->written_here = here ? WRITTEN_VERSION | now->version : 0;
-	} else if (cached_changes_bytes(change)) {
-		f->written_here = now->attr.mtime_ns;
-	}
+	return change_mark_matches(f->written_here, info);
 }
 
 /* The core does not know the value any more, so it does not recall the kernel's pages. */
@@ -103,24 +85,17 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 	if (st != ST_OK) {
 		return st;
 	}
-	here = cached_changes_bytes(change) || cached_is_written_here(f, &info);
+	here = cached_is_written_here(f, &info);
 	if (change->if_version != 0) {
 		return ST_STALE;
 	}
-	if (cached_changes_bytes(change) && !change_gone_bytes(op, change, &info)) {
+	if (change_has_bytes(change) && !change_gone_bytes(op, change, &info)) {
 		return ST_TOO_BIG;
 	}
 	core_cache_attr_set(&f->attr, change->set, &change->attr);
 	info.attr = f->attr;
-	note_written(f, change, here, &info);
+	f->written_here = change_mark_after(f->written_here, here, change, &info);
 	return core_ephemeral_set_copy(op->fs->o.core, &info);
-}
-
-static void count_write(struct cached_handle *h, uint64_t version)
-{
-	core_data_unref(TAKE(h->was));
-	h->wrote++;
-	h->wrote_version = version;
 }
 
 /* The kernel names no descriptor for fchmod(2) and the like. So the change counts for all that can
@@ -131,40 +106,22 @@ static void count_for_writers(struct cached_inode *c)
 
 	DL_FOREACH (c->handles, h) {
 		if (h->writes) {
-			h->wrote++;
-			h->wrote_version = UINT64_MAX; /* see core_cache_has() */
+			handle_changed(&h->changes, UINT64_MAX);
 			cached_save(c->fs, &c->inode, h, 0);
 		}
 	}
-}
-
-/* What the handle has written before is lost, and this would go between the value's old bytes, or
- * behind them although the handle has removed them. The caller is told once, as by fsync(2). */
-static bool would_mix(const struct cached_op *op, const struct core_cache_change *change)
-{
-	struct core_cache_info now;
-
-	if (op->h == NULL || !op->h->lost || change->bytes == NULL ||
-		(change->offset == CORE_CACHE_APPEND && !op->h->emptied) ||
-		core_cache_info(op->fs->o.core, op->file, &now) == ST_NOT_FOUND) {
-		return false;
-	}
-	op->h->lost = false;
-	return true;
 }
 
 /* As cached_own_change(), for bytes that are changed through a descriptor: see rewrite.c. */
 static enum status change_by_handle(
 	struct cached_op *op, struct core_cache_change *change, struct core_cache_info *ret_now)
 {
+	struct cached_file *f = op->inode->of;
 	struct cached_handle *h = op->h;
 	struct core_cache_info before = {.data = NULL};
 	struct core_data *former;
 	enum status st;
 
-	if (h->undone && !change->hold) {
-		return ST_NO_SPACE;
-	}
 	if (h->former != NULL || change->hold) {
 		(void)core_cache_peek(op->fs->o.core, op->file, &before); /* or the change waits */
 	}
@@ -177,67 +134,108 @@ static enum status change_by_handle(
 	} else if (st == ST_OK) {
 		cached_rewrite_wrote(op->fs, h, before.version, ret_now->version);
 	} else if (st == ST_NO_SPACE && cached_rewrite_undo(op->fs, h, ret_now)) {
-		note_written(op->inode->of, change, true, ret_now);
+		f->written_here = change_mark_after(f->written_here, true, change, ret_now);
 		cached_show_change(op->inode, ret_now);
 	}
 	core_data_unref(former);
 	return st;
 }
 
-enum status cached_change(struct cached_op *op, struct core_cache_change *change)
+/* The core has made the change. `here`: this mount had changed the bytes last. */
+static void note_change(struct cached_op *op, const struct core_cache_change *change, bool here,
+	const struct core_cache_info *now)
 {
 	struct cached_inode *c = op->inode;
-	struct cached_handle *condition =
-		cached_changes_bytes(change) ? cached_condition_of(op) : NULL;
-	struct core_cache_info now;
-	enum status st = ST_NOT_FOUND;
-	bool here;
+	struct cached_file *f = c->of;
 
-	if (op->h != NULL && op->h->lock != NULL && op->h->lock->lost) {
-		return ST_LOST; /* another program may hold the lock by now */
+	f->written_here = change_mark_after(f->written_here, here, change, now);
+	f->ctime_here = now->attr.ctime_ns;
+	if (change_has_bytes(change)) {
+		f->version_here = now->version;
+		cached_show_change(c, now);
+		/* Of two programs that have only opened it with O_TRUNC, one must be able to
+		 * succeed. */
+		if (op->h != NULL || op->to_set != 0) {
+			cached_keep_truncations(f);
+		}
 	}
-	if (c->invalidation != CACHED_IDLE) {
-		return cached_op_park(op, c); /* that may still set the kernel's size */
+	if (op->h != NULL) {
+		core_data_unref(TAKE(op->h->was));
+		handle_changed(&op->h->changes, now->version);
+		cached_handle_check(op->h);
+	} else {
+		count_for_writers(c);
 	}
-	if (would_mix(op, change)) {
-		return ST_LOST;
-	}
-	here = cached_changes_bytes(change) ||
-	       (core_cache_info(op->fs->o.core, op->file, &now) == ST_OK &&
-		       cached_is_written_here(c->of, &now));
-	change->if_version = condition != NULL ? condition->if_version : 0;
-	if (!c->of->gone) {
-		(void)cached_drop_at_once(
-			c); /* otherwise the core recalls it, and the change waits */
-		st = op->h != NULL && cached_changes_bytes(change)
-			     ? change_by_handle(op, change, &now)
-			     : cached_own_change(op->fs, op->file, change, &now);
-	}
+	cached_inode_check(c);
+}
+
+/* `condition`: the handle whose condition the change has, or NULL. */
+static enum status change_in_core(struct cached_op *op, struct core_cache_change *change,
+	struct cached_handle *condition, bool by_handle)
+{
+	struct core_cache_info now;
+	const bool here = !change_has_bytes(change) &&
+			  core_cache_info(op->fs->o.core, op->file, &now) == ST_OK &&
+			  cached_is_written_here(op->inode->of, &now);
+	enum status st;
+
+	(void)cached_drop_at_once(op->inode); /* else the core recalls it, and the change waits */
+	st = by_handle ? change_by_handle(op, change, &now)
+		       : cached_own_change(op->fs, op->file, change, &now);
 	if (st == ST_NOT_FOUND) {
 		return change_gone(op, change);
 	}
 	if (condition != NULL && (st == ST_OK || st == ST_STALE)) {
 		cached_condition_used(op, condition, st);
 	}
-	if (st != ST_OK) {
-		return st;
+	if (st == ST_OK) {
+		note_change(op, change, here, &now);
 	}
-	note_written(c->of, change, here, &now);
-	c->of->version_here = cached_changes_bytes(change) ? now.version : c->of->version_here;
-	c->of->ctime_here = now.attr.ctime_ns;
-	if (cached_changes_bytes(change)) {
-		cached_show_change(c, &now);
+	return st;
+}
+
+static struct change_facts facts_of(const struct cached_op *op)
+{
+	const struct cached_handle *h = op->h;
+	struct change_facts facts = {
+		.invalidating = invalidation_is_running(&op->inode->invalidation),
+		.gone = op->inode->of->gone};
+	struct core_cache_info unused;
+
+	if (h != NULL) {
+		facts.by = &h->changes;
+		facts.lock_lost = h->lock != NULL && h->lock->lost;
+		facts.undone = h->undone;
+		facts.removed = handle_has_lost(&h->changes) &&
+				core_cache_info(op->fs->o.core, op->file, &unused) == ST_NOT_FOUND;
 	}
-	/* Of two programs that have only opened it with O_TRUNC, one must be able to succeed. */
-	if (cached_changes_bytes(change) && (op->h != NULL || op->to_set != 0)) {
-		cached_keep_truncations(c->of);
+	return facts;
+}
+
+enum status cached_change(struct cached_op *op, struct core_cache_change *change)
+{
+	struct cached_handle *condition = change_has_bytes(change) ? cached_condition_of(op) : NULL;
+	const struct change_facts facts = facts_of(op);
+
+	change->if_version = condition != NULL ? condition->condition.version : 0;
+	switch (change_route(change, &facts)) {
+	case CHANGE_LOCK_LOST:
+		return ST_LOST;
+	case CHANGE_WAITS:
+		return cached_op_park(op, op->inode);
+	case CHANGE_MIXES:
+		handle_report_loss(&op->h->changes);
+		return ST_LOST;
+	case CHANGE_NAMELESS:
+		return change_gone(op, change);
+	case CHANGE_UNDONE:
+		return ST_NO_SPACE;
+	case CHANGE_BY_HANDLE:
+		return change_in_core(op, change, condition, true);
+	case CHANGE_PLAIN:
+		return change_in_core(op, change, condition, false);
 	}
-	if (op->h != NULL) {
-		count_write(op->h, now.version);
-	} else {
-		count_for_writers(c);
-	}
-	return ST_OK;
+	UNREACHABLE();
 }
 
 /* --- held back from other nodes ------------------------------------------------------------- */
@@ -255,9 +253,7 @@ void cached_opened_empty(struct fs *fs, struct cached_handle *h)
 {
 	cached_holds(fs, h);
 	cached_rewrite_begin(fs, h, h->was);
-	h->wrote = 1;
-	h->emptied = true;
-	h->wrote_version = h->was_version + 1; /* or a later one */
+	handle_emptied(&h->changes, h->was_version + 1); /* or a later version */
 }
 
 void cached_release(struct fs *fs, struct cached_handle *h)
@@ -310,7 +306,7 @@ static enum status write_done(struct cached_op *op, enum status st, uint64_t fil
 		cached_size_written(op->inode, (uint64_t)op->off + op->size);
 		(void)fuse_reply_write(op->req, op->size); /* written, even if the caller is gone */
 	} else if (st == ST_LOST) {
-		op->h->lost = false; /* this answer reports it */
+		handle_report_loss(&op->h->changes);
 	}
 	return st;
 }
@@ -354,16 +350,12 @@ void cached_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char
 
 static enum status synced(struct cached_op *op, enum status st, uint64_t file)
 {
-	struct cached_handle *h = op->h;
-
 	(void)file;
-	if ((h->lost || h->inode->of->lost) && (st == ST_OK || st == ST_LOST)) {
-		h->lost = false; /* a lost write is told once, a lost new value each time */
-		return ST_LOST;
+	if (st == ST_OK && op->inode->of->lost) {
+		st = ST_LOST;
 	}
+	st = handle_synced(&op->h->changes, op->wrote, st);
 	if (st == ST_OK) {
-		h->synced = MAX(h->synced, op->wrote);
-		h->emptied = h->emptied && h->synced == 0;
 		(void)fuse_reply_err(op->req, 0); /* the caller may be gone */
 	}
 	return st;
@@ -389,7 +381,7 @@ static void start_sync(
 		.file = h->inode->of->file,
 		.inode = h->inode,
 		.h = h,
-		.wrote = h->wrote};
+		.wrote = h->changes.wrote};
 
 	if (h->lock != NULL && h->lock->lost) {
 		(void)fuse_reply_err(req, EIO); /* the caller may be gone */

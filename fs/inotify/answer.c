@@ -112,7 +112,7 @@ static void reply_error(struct fs *fs, const struct fuse_in_header *h, int error
  * are the newest that this node has, as this answer may overtake that of another program. */
 static void real_stat(struct cached_inode *c, struct stat *ret_st)
 {
-	struct core_cache_info info = {.attr = c->attr, .size = c->size, .links = 1};
+	struct core_cache_info info = {.attr = c->attr, .size = c->size.told, .links = 1};
 	struct core_stored now;
 
 	if (core_stored_file(c->fs->o.core, c->of->file, &now)) {
@@ -123,7 +123,7 @@ static void real_stat(struct cached_inode *c, struct stat *ret_st)
 			info.attr.gid = now.attr.gid;
 		}
 	}
-	cached_size_may_be(c, c->size);
+	cached_size_may_be(c, c->size.told);
 	cached_stat(c, &info, ret_st);
 	ret_st->st_nlink = info.links; /* the kernel is yet to see the removal */
 }

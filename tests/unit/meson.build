@@ -132,6 +132,11 @@ unit_tests = [
   ['io/wal_damage', 'io'],
   ['io/wal_power', 'io', [], ['io/power.c']],
   ['fs/busy_poll', 'fs'],
+  ['fs/cached_change', 'core', [], ['../../fs/cache/state/change.c', '../../fs/cache/state/condition.c']],
+  ['fs/cached_check', 'fs'],
+  ['fs/cached_handle', 'core', [], ['../../fs/cache/state/handle_state.c']],
+  ['fs/cached_inode', 'core', [], ['../../fs/cache/state/inode_state.c', '../../fs/cache/state/kernel_size.c']],
+  ['fs/cached_op', 'core', [], ['../../fs/cache/state/op_state.c', '../../fs/base/status_errno.c']],
   ['fs/delivery', 'fs'],
   ['fs/exits', 'fs'],
   ['fs/flock_local', 'core'],
@@ -165,7 +170,7 @@ foreach t : unit_tests
     link_with: libs + lib_invariants,
     dependencies: [dep_cmocka, dep_wire, dep_xxhash, dep_cjson] +
       (t[1] == 'io' ? [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_hello] : []) +
-      (name in ['saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
+      (name in ['cached_check', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120,
     env: name == 'raft_random' and get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100'] : [])

@@ -167,6 +167,33 @@ a_lost_write_is_reported_after_kills_and_restarts() {
 	mv "$value" "$value.moved"
 }
 
+# A condition goes to the descriptors that the process has opened, and also counts for those that it has inherited.
+a_condition_holds_for_an_inherited_descriptor_after_a_kill() {
+	local value
+	value=$(mnt 1)/cache/conditional
+	echo old >"$value"
+	sync "$value"
+	mkfifo "$work/condition"
+	exec 5<>"$value"
+	python3 - "$value" "$work/condition" <<-'PYTHON' &
+		import errno, os, sys
+		own = os.open(sys.argv[1], os.O_WRONLY)
+		os.setxattr(5, "user.coordfs.if_version", b"1")
+		open(sys.argv[2], "w").close()
+		open(sys.argv[2]).close()
+		try:
+		    os.write(5, b"bad")
+		    sys.exit("written")
+		except OSError as e:
+		    assert e.errno == errno.ESTALE, e
+	PYTHON
+	: <"$work/condition"
+	again 1
+	: >"$work/condition"
+	wait $!
+	exec 5>&-
+}
+
 is_new_if() { # NAME, VALUE AFTER SUCCESS, AFTER FAILURE, COMMAND...
 	local want=$3
 	if "${@:4}"; then want=$2; fi
@@ -258,6 +285,7 @@ run_cases \
 	killed_again_at_once \
 	a_forced_release_meanwhile_is_signalled \
 	values_are_old_or_new \
+	a_condition_holds_for_an_inherited_descriptor_after_a_kill \
 	a_lost_write_is_reported_after_kills_and_restarts \
 	what_is_not_kept_disturbs_nobody \
 	programs_under_load_go_on
