@@ -255,6 +255,31 @@ static void add_setting(cJSON *body, const struct queue_setting *s, uint64_t val
 	}
 }
 
+/* A node of 0.4.0 ignores this setting beside others. So it is sent alone first, which such a node
+ * refuses as a request without a setting. The other refusals are left to the whole request. */
+static void check_whole_lines(const struct ctl *ctl, struct client *c)
+{
+	const size_t i = QUEUE_SETTING_WHOLE_LINES;
+	CLEANUP(answer_fini) struct answer a = {0};
+	cJSON *body;
+	int rc;
+
+	if (ctl->settings[i] == CTL_UNSET) {
+		return;
+	}
+	body = message_queue(ctl->operands[0]);
+	add_setting(body, &queue_settings[i], ctl->settings[i]);
+	rc = client_ask(c, "/queue/set", body, CLIENT_PATIENCE_MS, &a);
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (answer_says(&a, "bad_field") &&
+		strstr(answer_message(&a), "a setting must be given") != NULL) {
+		ctl_fail(CTL_FAILED, "this machine runs an older release, which does not know "
+				     "whole_lines: upgrade it first");
+	}
+}
+
 int ctl_queue_set(const struct ctl *ctl)
 {
 	cJSON *body = message_queue(ctl->operands[0]);
@@ -270,6 +295,7 @@ int ctl_queue_set(const struct ctl *ctl)
 		ctl_usage("an option is missing: name a setting, such as --max-depth 1000");
 	}
 	when_check_queue(ctl, c);
+	check_whole_lines(ctl, c);
 	a = client_must(c, "/queue/set", body);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
