@@ -231,7 +231,6 @@ a_token_has_a_quota_and_a_longest_ttl() {
 	asks 403 small /token/list ''
 }
 
-# The older release has not recorded which token has pushed, or holds what.
 an_upgrade_keeps_push_ids_and_leases() {
 	push a mails first
 	take_both a old
@@ -239,9 +238,10 @@ an_upgrade_keeps_push_ids_and_leases() {
 	cp "$BUILD/coordd" "$work/coordd"
 	ctl restart
 	push a mails again
-	queue_has mails first
-	keeps_both a old
+	push b mails second
+	queue_has mails "first second"
 	asks 403 b /lock/renew '{"client_id":"old"}'
+	keeps_both a old
 	use_tokens "work b"
 	has_lost_both old
 }

@@ -342,6 +342,7 @@ upgrade_in_turn() {
 		3)
 			answers 200 . sets_whole_lines "$i"
 			the_limit_holds "$i" c2
+			answers 200 . sets_whole_lines c1 # which has first followed the old servers
 			;;
 		esac
 		wait_until 20 has_worked_since "$(wc -l <"$work/stop.pushed")"

@@ -39,12 +39,8 @@ is_refused() {
 	"${@:2}"
 	expect_failure ctl restart 2>"$work/said"
 	grep "cannot take over" "$work/said"
-	if [ -n "${COORDFS_OLDER:-}" ]; then
-		grep "^coordd: .*$1" "$log"
-	else
-		grep "$1" "$work/said"
-		grep "relay.refused .*$1" "$log"
-	fi
+	grep "$1" "$work/said"
+	grep "relay.refused .*$1" "$log"
 	expect_status 1 flock -n "$(lock 1 kept)" true
 	expect_failure told holder signal
 	expect_equal "$restarts" "$(grep -c fs.mounted "$log")" "processes that have served"

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # upgrade.sh - three servers and two clients of the last release are upgraded under load, and lose no lock and no job.
 #
-# The release is built once, from the history of git, in the build directory. restart_mounted.sh has the case.
+# The release is built once, from the history of git, in the build directory. restart_mounted.sh has that case. upgrade/ has
+# those in which machines of both releases work together, and in which each release takes the mount of the other over.
 #
 #   COORDFS_OLDER  a build directory to upgrade from, instead of that one
 
@@ -9,7 +10,7 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
 
-RELEASE=f4debc1399e8400735c81218340ffd9951c85beb # 0.3.0
+RELEASE=9f8e7fd5862b82392b46b0486635eb45cd918c5b # 0.4.0
 source=$(realpath -m "${COORDFS_BUILD:-build}/release-$RELEASE")
 
 # Builds without optimisation, to save time. Its folder has no .git, so git must not look for one above it.
@@ -32,6 +33,6 @@ if [ -z "${COORDFS_OLDER:-}" ] && [ ! -e "$source/is-built" ]; then
 		exit 1
 	fi
 fi
-for test in cluster/restart_mounted cluster/restart_refused api/api_tokens inotify/inotify_kills; do
-	COORDFS_OLDER=${COORDFS_OLDER:-$source/build} tests/mount/$test.sh | sed -u -E "s/^(ok|not ok|skip) ${test#*/}/\1 upgrade/"
+for test in cluster/restart_mounted cluster/upgrade/mixed cluster/restart_refused api/api_tokens inotify/inotify_kills; do
+	COORDFS_OLDER=${COORDFS_OLDER:-$source/build} tests/mount/$test.sh | sed -u -E "s/^(ok|not ok|skip) ${test##*/}/\1 upgrade/"
 done

@@ -103,22 +103,19 @@ def main():
     os.chdir(THERE)
     put("f", "old")
     put("g", "other")
-    client, mounts = Client(), 0
+    client = Client()
     with contextlib.ExitStack() as end:
         end.callback(client.stop)
         client.start(COORDD)
         watch = Watch(d=HERE)
         for kills, step in enumerate(itertools.count(4, int(STRIDE)), 1):
             is_over, is_taken_over = one_round(client, watch, step)
-            mounts += not is_taken_over
-            if SUCCESSOR == COORDD:
-                assert is_taken_over, get(LOG)
-                until(lambda: is_over or watch.read())
-            else:
-                client.start(COORDD)
-                watch = Watch(d=HERE)
+            assert is_taken_over, get(LOG)
+            until(lambda: is_over or watch.read())
+            if SUCCESSOR != COORDD:
+                assert client.start(COORDD), get(LOG)
             if is_over:
-                print(f"{CHANGE}: {kills} kills, {mounts} new mounts")
+                print(f"{CHANGE}: {kills} kills")
                 break
         watch.rest("d", THERE)
         os.statvfs(TREE)  # coordd is done with the worker's request

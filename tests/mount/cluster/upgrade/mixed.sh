@@ -1,0 +1,228 @@
+#!/usr/bin/env bash
+# mixed.sh - the last release and this build take over each other's open queues, and share failing jobs. upgrade.sh runs it.
+#
+# The cases build on each other: node 1 changes its release several times; then nodes 2 and 3 are upgraded, and last the client c1.
+#
+#   COORDFS_OLDER  build directory of the last release
+# shellcheck disable=SC2016 # the inner shells expand their variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$SOURCE/tests/lib/api.sh"
+
+declare -A builds=([old]=${COORDFS_OLDER:?} [new]=$BUILD)
+
+# Nodes may be running the file that this replaces.
+install_release() { cp "${builds[$1]}/coordd" "$work/coordd.new" && mv "$work/coordd.new" "$work/coordd"; } # old|new
+
+install_release old
+cp "$COORDFS_OLDER/coordctl" "$work/" # makes the token of the client
+export COORDFS_COORDD=$work/coordd
+cluster_up 3 --ttl $((5 * SLOW))s
+
+ctl() { "${builds[$1]}/coordctl" --socket "$cluster/node$2/http.sock" "${@:3}"; } # old|new MACHINE ARGUMENT...
+
+runs() { cmp -s "${builds[$2]}/coordd" "/proc/$(node_pid "$1")/exe"; } # MACHINE old|new
+
+# change_to old|new MACHINE: the mount stays. The node refuses while it is too busy.
+change_to() {
+	runs "$2" "$1" && return
+	install_release "$1"
+	wait_until 20 ctl "$1" "$2" restart
+	runs "$2" "$1"
+}
+
+attribute() { getfattr --absolute-names --only-values -n "user.coordfs.$3" "$(queue "$1" "$2")"; } # MACHINE QUEUE NAME
+
+# is_left QUEUE TEXT [MACHINE]: does the queue have these messages, and none in flight?
+is_left() { [ "$(attribute "${3:-2}" "$1" inflight)" = 0 ] && [ "$(sort "$(queue "${3:-2}" "$1")@peek" | xargs)" = "$2" ]; }
+
+# --- takeovers ----------------------------------------------------------------------------------
+
+# pause NAME: a program says that it has come so far, and waits until the case lets it go on.
+cat >"$work/pause" <<'SCRIPT'
+#!/bin/sh
+echo >"$1.reached"
+read -r _ <"$1.go"
+SCRIPT
+chmod +x "$work/pause"
+
+# begin NAME SCRIPT: runs the script with the path of a new queue in $0, until it calls "$@". That queue has one job.
+begin() {
+	mkfifo "$work/$1.go"
+	echo job >"$(queue 1 "$1")"
+	bash -c "$2" "$(queue 1 "$1")" "$work/pause" "$work/$1" &
+	process[$1]=$!
+	wait_until 10 test -e "$work/$1.reached"
+}
+
+ends_with() { # NAME STATUS
+	timeout $((10 * SLOW)) tee "$work/$1.go" <<<go
+	expect_status "$2" wait "${process[$1]}"
+}
+
+# open_queues_pass FROM TO
+open_queues_pass() {
+	change_to "$1" 1
+	begin "done-$2" 'exec 3<"$0"; read -r -u 3 _; "$@" 3<&-'
+	begin "failed-$2" 'exec 3<"$0"; read -r -u 3 _; "$@" 3<&-; exit 1'
+	begin "helped-$2" 'exec 3<"$0"; head -n 1 <&3; "$@" 3<&-; exit 1'
+	begin "part-$2" 'exec 3<"$0"; dd bs=1 count=1 <&3; "$@" 3<&-; [ "$(head -n 1 <&3)" = ob ]'
+	begin "ended-$2" 'exec 3>>"$0"; printf "one\ntw" >&3; "$@" 3>&-; echo o >&3'
+	begin "last-$2" 'exec 3>>"$0"; printf "one\ntwo" >&3; "$@" 3>&-'
+	begin "cut-$2" 'exec 3>>"$0"; printf "one\ntw" >&3; "$@" 3>&-; kill -9 $$'
+	change_to "$2" 1
+	expect_equal 1 "$(attribute 2 "done-$2" inflight)" "jobs in flight"
+	ends_with "done-$2" 0
+	ends_with "failed-$2" 1
+	ends_with "helped-$2" 1
+	ends_with "part-$2" 0
+	ends_with "ended-$2" 0
+	ends_with "last-$2" 0
+	ends_with "cut-$2" 137
+	wait_until 10 is_left "done-$2" ""
+	wait_until 10 is_left "failed-$2" job
+	wait_until 10 is_left "helped-$2" job
+	wait_until 10 is_left "part-$2" ""
+	wait_until 10 is_left "ended-$2" "job one two"
+	wait_until 10 is_left "last-$2" "job one two"
+	wait_until 10 is_left "cut-$2" "job one"
+}
+
+jobs_in_flight_and_half_lines_pass_to_the_new_release() { open_queues_pass old new; }
+
+jobs_in_flight_and_half_lines_pass_back() { open_queues_pass new old; }
+
+has_none_in_flight() { [ "$(attribute 2 "$1" inflight)" = 0 ]; } # QUEUE
+
+# closed_job_passes FROM TO: the worker closes the queue, and restarts the node itself, as coordd waits only five seconds for its end.
+closed_job_passes() {
+	local name=closed-$2 began
+	change_to "$1" 1
+	install_release "$2"
+	echo job >"$(queue 1 "$name")"
+	began=$(now_ms)
+	expect_status 7 bash -c 'read -r _ <"$0"; "$@" && exit 7' "$(queue 1 "$name")" \
+		"${builds[$2]}/coordctl" --socket "$cluster/node1/http.sock" restart
+	runs 1 "$2"
+	wait_until 10 has_none_in_flight "$name"
+	is_left "$name" job || since_then "$began" 5000
+	wait_until 10 is_left "$name" job
+}
+
+the_new_release_sees_the_end_of_a_worker_that_has_closed_its_queue() { closed_job_passes old new; }
+
+the_old_release_sees_the_end_of_a_worker_that_has_closed_its_queue() { closed_job_passes new old; }
+
+outlive_lease() { # SECONDS
+	answers 200 .granted acquire 2 timer timer "\"ttl\":$1"
+	flock -w $((30 * SLOW)) "$(lock 2 timer)" true
+}
+
+# The command outlives all that the first process of the new release has promised.
+a_command_under_a_lock_survives_the_way_back_and_forth() {
+	local ttl=$((2 + 2 * SLOW))
+	change_to new 1
+	mkfifo "$work/command.go"
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" lock run --ttl "${ttl}s" command -- "$work/pause" "$work/command" &
+	process[command]=$!
+	wait_until 10 test -e "$work/command.reached"
+	outlive_lease "$ttl"
+	change_to old 1
+	outlive_lease "$ttl"
+	change_to new 1
+	expect_status 1 flock -n "$(lock 1 command)" true
+	ends_with command 0
+}
+
+# --- machines of both releases ------------------------------------------------------------------
+
+# Each of the queues, which have different owners, gets three good jobs and a bad one. A worker of 0.4.0 may exceed the limit.
+# share_failing_jobs PREFIX RELEASE:MACHINE...
+share_failing_jobs() {
+	local name machine worker names=("$1"{1..4}) workers=()
+	for name in "${names[@]}"; do
+		ctl new 1 queue set --max-deliveries 2 "$name"
+	done
+	for worker in "${@:2}"; do
+		for name in "${names[@]}"; do
+			wait_until 10 test -e "$(queue "${worker#*:}" "$name")"
+			"${builds[${worker%:*}]}/coordctl" --socket "$cluster/node${worker#*:}/http.sock" queue run "$name" -- \
+				sh -c 'echo "$COORDFS_MESSAGE" >>"$0"; [ "$COORDFS_MESSAGE" != bad ]' "$work/$name.runs" &
+			workers+=($!)
+		done
+	done
+	for name in "${names[@]}"; do
+		ctl new 1 queue push "$name" a bad b c
+	done
+	for name in "${names[@]}"; do
+		for machine in 1 2 3 c1; do
+			wait_until 30 is_left "$name" "" "$machine"
+			wait_until 10 is_left "$name@dead" bad "$machine"
+		done
+		expect_equal "a b c" "$(grep -v bad "$work/$name.runs" | sort | xargs)" "good jobs that have run"
+		[ "$(grep -c bad "$work/$name.runs")" -ge 2 ] || fail "the bad job of $name has had no retry"
+	done
+	kill "${workers[@]}"
+}
+
+failing_jobs_are_shared_with_old_members() {
+	install_release old
+	mc up --clients 1
+	change_to new 1
+	change_to new 2
+	share_failing_jobs members new:1 old:2 old:3 old:c1
+}
+
+is_refused() { # REASON COMMAND...
+	expect_failure "${@:2}" 2>"$work/said"
+	grep "$1" "$work/said"
+}
+
+whole_lines_is_refused_while_a_member_is_old() {
+	local machine
+	touch "$(queue 1 lines)"
+	is_refused "not supported" setfattr -n user.coordfs.whole_lines -v 1 "$(queue 1 lines)"
+	for machine in 1 3 c1; do
+		is_refused "older release" ctl new "$machine" queue set --whole-lines yes lines
+		is_refused "older release" ctl new "$machine" queue set --max-deliveries 9 --whole-lines yes lines
+	done
+	is_refused "older release" ctl new 1 queue set --whole-lines yes unmade
+	expect_equal "0 0" "$(attribute 1 lines whole_lines) $(attribute 1 unmade whole_lines)" "the setting"
+	expect_equal "$(attribute 1 unmade max_deliveries)" "$(attribute 1 lines max_deliveries)" "the other setting"
+}
+
+whole_lines_works_when_all_members_are_new() {
+	change_to new 3
+	wait_until 10 ctl new 1 queue set --max-deliveries 9 --whole-lines yes lines
+	expect_equal "1 9" "$(attribute 1 lines whole_lines) $(attribute 1 lines max_deliveries)" "the settings"
+	printf 'one\ntw' | is_refused "Input/output error" tee -a "$(queue 1 lines)"
+	ctl old c1 queue set --max-deliveries 8 lines
+	echo two >>"$(queue c1 lines)"
+	wait_until 10 is_left lines "one two"
+	expect_equal 1 "$(attribute 2 lines whole_lines)" "the setting, after the old client has changed another"
+}
+
+failing_jobs_are_shared_with_an_old_client() {
+	runs c1 old
+	share_failing_jobs client new:1 old:2 old:c1
+}
+
+a_client_learns_whole_lines_with_its_upgrade() {
+	change_to new c1
+	printf 'three\nfo' | is_refused "Input/output error" tee -a "$(queue c1 lines)"
+	wait_until 10 is_left lines "one three two"
+}
+
+run_cases \
+	jobs_in_flight_and_half_lines_pass_to_the_new_release \
+	jobs_in_flight_and_half_lines_pass_back \
+	the_new_release_sees_the_end_of_a_worker_that_has_closed_its_queue \
+	the_old_release_sees_the_end_of_a_worker_that_has_closed_its_queue \
+	a_command_under_a_lock_survives_the_way_back_and_forth \
+	failing_jobs_are_shared_with_old_members \
+	whole_lines_is_refused_while_a_member_is_old \
+	whole_lines_works_when_all_members_are_new \
+	failing_jobs_are_shared_with_an_old_client \
+	a_client_learns_whole_lines_with_its_upgrade
