@@ -16,6 +16,7 @@ enum api_journal_kind {
 	JOURNAL_HTTP_PUSH,                      /* pushed.c; by its slot */
 	JOURNAL_HTTP_BEARER,                    /* leases.c; by the owner of the lock */
 	JOURNAL_HTTP_SUPERVISOR,                /* supervisors.c; by its hold */
+	JOURNAL_HTTP_SUPERVISING,               /* as JOURNAL_HTTP_INCARNATION, but not by 0.4.0 */
 };
 
 /* These functions use only memory. */

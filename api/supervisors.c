@@ -135,17 +135,43 @@ void supervisor_end(struct api *a, uint64_t hold)
 	forget(s);
 }
 
-void supervisors_open(struct api *a)
+/* 0: the journal has none. */
+static uint64_t read_incarnation(const struct api_journal *j, enum api_journal_kind kind)
 {
 	size_t n;
+	CLEANUP(freep) struct journal_record *records = j->read(j->ctx, kind, &n);
+	uint64_t incarnation = 0;
+
+	if (n == 1 && records->len == sizeof incarnation) {
+		memcpy(&incarnation, records->bytes, sizeof incarnation);
+	}
+	return incarnation;
+}
+
+/* A process of 0.4.0 renews holds, and leaves the records as they are. After such a process, they
+ * would have healthy commands killed. */
+static bool records_are_current(const struct api_journal *j)
+{
+	return read_incarnation(j, JOURNAL_HTTP_SUPERVISING) ==
+	       read_incarnation(j, JOURNAL_HTTP_INCARNATION);
+}
+
+void supervisors_open(struct api *a)
+{
+	const struct api_journal *j = &a->o.journal;
+	const bool are_current = records_are_current(j);
+	size_t n;
 	CLEANUP(freep)
-	struct journal_record *records =
-		a->o.journal.read(a->o.journal.ctx, JOURNAL_HTTP_SUPERVISOR, &n);
+	struct journal_record *records = j->read(j->ctx, JOURNAL_HTTP_SUPERVISOR, &n);
 	struct saved_supervisor is;
 
 	for (size_t i = 0; i < n && records[i].len == sizeof is; i++) {
-		memcpy(&is, records[i].bytes, sizeof is);
-		add(a, records[i].id, is);
+		if (are_current) {
+			memcpy(&is, records[i].bytes, sizeof is);
+			add(a, records[i].id, is);
+		} else {
+			j->put(j->ctx, JOURNAL_HTTP_SUPERVISOR, records[i].id, NULL, 0);
+		}
 	}
 }
 

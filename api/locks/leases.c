@@ -104,6 +104,8 @@ void leases_set_incarnation(struct leases *l, uint64_t incarnation)
 		l->incarnation = incarnation;
 		l->journal->put(l->journal->ctx, JOURNAL_HTTP_INCARNATION, 0, &incarnation,
 			sizeof incarnation);
+		l->journal->put(l->journal->ctx, JOURNAL_HTTP_SUPERVISING, 0, &incarnation,
+			sizeof incarnation);
 	}
 }
 
