@@ -535,7 +535,7 @@ void chaos_start(struct sim *s)
 {
 	char features[256];
 
-	mix_draw(s);
+	mix_draw(&s->options);
 	profile_draw(s);
 	mounts_draw(s);
 	store_start(s);

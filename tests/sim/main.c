@@ -449,6 +449,7 @@ static int usage(FILE *to)
 		"       sim --seed N [--seconds N] [--trace | --tail LINES] [--plant NAME]\n"
 		"       sim --scenario FILE... [--trace]\n"
 		"       sim_planted --planted [--seeds FROM-TO]     in tests/sim/scenarios/\n"
+		"       sim --check-mix     do plain seeds draw every feature?\n"
 		"A seed draws a profile and a mix of features, unless an option names one of\n"
 		"these profiles:\n");
 	for (size_t i = 0; i < ARRAY_SIZE(profiles); i++) {
@@ -584,6 +585,9 @@ int main(int argc, char **argv)
 
 	if (argc == 2 && strcmp(argv[1], "--help") == 0) {
 		return usage(stdout);
+	}
+	if (argc == 2 && strcmp(argv[1], "--check-mix") == 0) {
+		return mix_check() ? EXIT_SUCCESS : EXIT_FAILURE;
 	}
 	if (!parse_options(argc, argv, &r, &what)) {
 		return usage(stderr);

@@ -83,34 +83,37 @@ sim_scenarios = files(
 # Each seed draws its own profile and mix of features. These few only find bugs that show often. After a change
 # of the core, run thousands by hand, also with the profile for the changed part: sim --seeds 1000-9000 --jobs 2
 test('sim_scenarios', sim, args: ['--scenario', sim_scenarios], suite: 'sim', timeout: 120)
+test('sim_mix', sim, args: ['--check-mix'], suite: 'sim', timeout: 120)
 test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', timeout: 300)
 test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
 test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
-foreach seed : ['33', '326', '456'] # a member needs a snapshot while no copy is left
-  test('sim_losses_' + seed, sim, args: ['--with', 'queues,losses', '--seed', seed], suite: 'sim', timeout: 300)
-endforeach
-foreach name, seed : {
-  'busy_member': '934', # it goes on applying while it asks stalled nodes
-  'doubts': '712', # of a salvage differ from the state that the node had before its start
-  'gone_member': '9', # the nodes are stalled, and cannot remove it
-  'long_pause': '1231', # the error of a late answer's time includes the drift
-  'lost_write': '1168', # makes an acknowledged job fail
-  'old_entries': '513', # are still on the disk when a snapshot begins
-  'removed_by_id': '264', # a salvage must find the readable message before it guesses a lost one
-  'seen_dead': '75', # the checker sees a job only among the dead letters
-  'skip_waits': '389', # for a salvage
-  'slow_disk': '231', # it delays a search of the log
-  'unknown_learner': '176', # a member that is behind must answer one that has joined since
-  'unknown_leader': '780', # a new member must answer a leader that is not in its configuration
-}
-  test('sim_losses_' + name, sim, args: ['--with', 'queues,losses', '--seed', seed], suite: 'sim', timeout: 300)
-endforeach
-test('sim_waiting_pushes', sim, args: ['--seed', '916'], suite: 'sim', timeout: 300) # behind delayed jobs in a full queue
-test('sim_early_stamp', sim, args: ['--seed', '3813'], suite: 'sim', timeout: 300) # a leader's own command from before it knew the time
 test('sim_ephemeral', sim, args: ['--with', 'ephemeral,takeovers,mounts', '--seeds', '1-6'], suite: 'sim', timeout: 300)
-test('sim_late_frames', sim, args: ['--seed', '4749'], suite: 'sim', timeout: 300) # on a link that was slow until the faults stopped
 test('sim_fates', sim, args: ['--queues', '--with', 'fates', '--seeds', '1-12'], suite: 'sim', timeout: 300)
 test('sim_slow_grants', sim, args: ['--with', 'slow-grants', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
 test('sim_rules', sim, args: ['--values', '--with', 'mounts,rules', '--seeds', '1-4'], suite: 'sim', timeout: 300)
 test('sim_defaults', sim, args: ['--with', 'defaults', '--seeds', '1-20'], suite: 'sim', timeout: 300)
+
+# Runs that have once failed: the seed, the profile and the features. They stay the same when mix.c changes.
+foreach name, run : {
+  'losses_33': ['33', '--plain', 'mounts,takeovers,queues,values,losses'], # a member needs a snapshot while no copy is left
+  'losses_326': ['326', '--plain', 'mounts,queues,values,new-options,kills,losses'], # a member needs a snapshot while no copy is left
+  'losses_456': ['456', '--leases', 'mounts,queues,values,store,new-options,moments,makers,losses'], # a member needs a snapshot while no copy is left
+  'losses_busy_member': ['934', '--sessions', 'mounts,takeovers,queues,values,moments,losses'], # it goes on applying while it asks stalled nodes
+  'losses_doubts': ['712', '--timeouts', 'takeovers,queues,kills,losses'], # of a salvage differ from the state that the node had before its start
+  'losses_gone_member': ['9', '--members', 'takeovers,queues,values,new-options,drift,losses'], # the nodes are stalled, and cannot remove it
+  'losses_long_pause': ['1231', '--plain', 'mounts,queues,values,drift,moments,losses'], # the error of a late answer's time includes the drift
+  'losses_lost_write': ['1168', '--sessions', 'mounts,queues,values,moments,losses'], # makes an acknowledged job fail
+  'losses_old_entries': ['513', '--plain', 'mounts,queues,values,new-options,drift,moments,losses'], # are still on the disk when a snapshot begins
+  'losses_removed_by_id': ['264', '--slots', 'mounts,queues,moments,losses'], # a salvage must find the readable message before it guesses a lost one
+  'losses_seen_dead': ['75', '--plain', 'mounts,queues,losses'], # the checker sees a job only among the dead letters
+  'losses_skip_waits': ['389', '--leases', 'queues,values,store,new-options,kills,losses'], # for a salvage
+  'losses_slow_disk': ['231', '--values', 'queues,values,drift,makers,losses'], # it delays a search of the log
+  'losses_unknown_learner': ['176', '--ordered', 'mounts,queues,moments,losses'], # a member that is behind must answer one that has joined since
+  'losses_unknown_leader': ['780', '--members', 'queues,drift,moments,kills,losses'], # a new member must answer a leader that is not in its configuration
+  'waiting_pushes': ['916', '--sessions', 'mounts,queues,values,backlog,moments,damage'], # behind delayed jobs in a full queue
+  'early_stamp': ['3813', '--short-leaders', 'mounts,queues,store,backlog,drift,moments,kills,damage'], # a leader's own command from before it knew the time
+  'late_frames': ['4749', '--plain', 'mounts,takeovers,store,new-options,moments,kills'], # on a link that was slow until the faults stopped
+}
+  test('sim_' + name, sim, args: ['--seed', run[0], run[1], '--exact', '--with', run[2]], suite: 'sim', timeout: 300)
+endforeach

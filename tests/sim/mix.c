@@ -7,7 +7,15 @@
  */
 #include "tests/sim/sim.h"
 
+#include <limits.h>
 #include <stdio.h>
+
+/* These need other options than the default ones. */
+#define NOT_WITH_DEFAULTS ((unsigned)(WITH_NEW_OPTIONS | WITH_DAMAGE | WITH_LOSSES))
+
+#define CHECK_SEEDS 10000
+#define CHECK_FEATURE_MIN 500 /* of these seeds: the suite's 200 then have about ten */
+#define CHECK_PROFILE_MIN 100
 
 static const struct {
 	enum sim_feature feature;
@@ -27,12 +35,12 @@ static const struct {
 	{WITH_KILLS, "kills", 300, 0},
 	{WITH_MAKERS, "makers", 400, 400},
 	{WITH_DAMAGE, "damage", 500, 0},
-	{WITH_FATES, "fates", 0, 0},
-	{WITH_LOSSES, "losses", 0, 0},
-	{WITH_RULES, "rules", 0, 0},
-	{WITH_SLOW_GRANTS, "slow-grants", 0, 0},
-	{WITH_DEFAULTS, "defaults", 0, 0},
-	{WITH_EPHEMERAL, "ephemeral", 0, 0},
+	{WITH_FATES, "fates", 400, 0},
+	{WITH_LOSSES, "losses", 80, 0},
+	{WITH_RULES, "rules", 400, 0},
+	{WITH_SLOW_GRANTS, "slow-grants", 250, 0},
+	{WITH_DEFAULTS, "defaults", 100, 0},
+	{WITH_EPHEMERAL, "ephemeral", 300, 0},
 };
 
 static const struct {
@@ -64,11 +72,12 @@ static enum sim_bias draw_bias(struct rng *r)
 	return (enum sim_bias)rng_weighted(r, weights, BIASES);
 }
 
-void mix_draw(struct sim *s)
+void mix_draw(struct sim_options *o)
 {
-	struct rng r = {s->options.seed ^ UINT64_C(0x6d6978)};
-	struct sim_options *o = &s->options;
-	bool mixed = o->bias == BIAS_ANY;
+	struct rng r = {o->seed ^ UINT64_C(0x6d6978)};
+	const bool mixed = o->bias == BIAS_ANY;
+	/* The seed must not take away a feature that the user has asked for. */
+	const unsigned bars = (o->features & NOT_WITH_DEFAULTS) != 0 ? WITH_DEFAULTS : 0;
 
 	if (mixed) {
 		o->bias = draw_bias(&r);
@@ -76,14 +85,14 @@ void mix_draw(struct sim *s)
 	o->features |= profiles[o->bias].needs;
 	for (size_t i = 0; i < ARRAY_SIZE(features) && !o->exact; i++) {
 		if (rng_permille(&r, mixed ? features[i].mixed : features[i].named)) {
-			o->features |= features[i].feature & ~profiles[o->bias].bars;
+			o->features |= features[i].feature & ~(profiles[o->bias].bars | bars);
 		}
 	}
 	if ((o->features & WITH_LOSSES) != 0) {
 		o->features |= WITH_BACKLOG | WITH_DAMAGE;
 	}
-	if ((o->features & WITH_DEFAULTS) != 0) { /* these need other options */
-		o->features &= ~(unsigned)(WITH_NEW_OPTIONS | WITH_DAMAGE | WITH_LOSSES);
+	if ((o->features & WITH_DEFAULTS) != 0) {
+		o->features &= ~NOT_WITH_DEFAULTS;
 	}
 	if ((o->features & WITH_BACKLOG) == 0) {
 		o->features &= ~(unsigned)WITH_DAMAGE; /* it would only switch checks off */
@@ -125,4 +134,39 @@ bool mix_from_text(const char *text, unsigned *set)
 		text += len;
 	} while (*text++ != '\0');
 	return true;
+}
+
+/* This goes by the bits of enum sim_feature, so it notices a feature that the table lacks. */
+bool mix_check(void)
+{
+	unsigned with_feature[sizeof(unsigned) * CHAR_BIT] = {0};
+	unsigned with_profile[BIASES] = {0};
+	bool ok = true;
+
+	for (uint64_t seed = 1; seed <= CHECK_SEEDS; seed++) {
+		struct sim_options o = {.seed = seed, .bias = BIAS_ANY};
+
+		mix_draw(&o);
+		with_profile[o.bias]++;
+		for (unsigned bit = 0; 1u << bit < WITH_END_; bit++) {
+			with_feature[bit] += o.features >> bit & 1;
+		}
+	}
+	for (unsigned bit = 0; 1u << bit < WITH_END_; bit++) {
+		const bool is_rare = with_feature[bit] < CHECK_FEATURE_MIN;
+		char name[32];
+
+		mix_to_text(1u << bit, name, sizeof name);
+		(void)printf("feature %2u %-12s in %4u of %u seeds%s\n", bit, name,
+			with_feature[bit], CHECK_SEEDS, is_rare ? ": TOO FEW" : "");
+		ok = ok && !is_rare;
+	}
+	for (unsigned bias = BIAS_ANY + 1; bias < BIASES; bias++) {
+		const bool is_rare = with_profile[bias] < CHECK_PROFILE_MIN;
+
+		(void)printf("profile %2u %-12s in %4u of %u seeds%s\n", bias, "",
+			with_profile[bias], CHECK_SEEDS, is_rare ? ": TOO FEW" : "");
+		ok = ok && !is_rare;
+	}
+	return ok;
 }

@@ -719,8 +719,12 @@ void owner_mind_node_up(struct sim_node *n);
 
 /* --- what a seed stands for (mix.c, profile.c) --------------------------------------- */
 
+struct sim_options;
+
 /* Complete the profile and the features in the options. */
-void mix_draw(struct sim *s);
+void mix_draw(struct sim_options *o);
+/* Do plain seeds draw each feature and each profile often enough? Prints how often they do. */
+bool mix_check(void);
 /* A set of features is written as their names, with commas between them. */
 void mix_to_text(unsigned set, char *ret_text, size_t size);
 /* Adds to `set`. False: a name is unknown. */
@@ -832,7 +836,8 @@ enum sim_feature {
 	WITH_RULES = 1 << 14,       /* in the tokens of client mounts (rules.c) */
 	WITH_SLOW_GRANTS = 1 << 15, /* front-ends delay grants (clients.c) */
 	WITH_DEFAULTS = 1 << 16,    /* the nodes have the default options of coordd */
-	WITH_EPHEMERAL = 1 << 20,   /* services with ephemeral values (ephemeral.h) */
+	WITH_EPHEMERAL = 1 << 17,   /* services with ephemeral values (ephemeral.h) */
+	WITH_END_,                  /* above the bit of each feature */
 };
 
 struct sim_options {
