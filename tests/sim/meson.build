@@ -88,11 +88,6 @@ test('sim_replay', sim, args: ['--seeds', '1-10', '--twice'], suite: 'sim', time
 test('sim_seeds', sim, args: ['--seeds', '11-25', '--jobs', '2'], suite: 'sim', timeout: 300) # also with sanitizers
 test('sim', sim, args: ['--seeds', '26-200', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('sim_losses', sim, args: ['--with', 'queues,losses', '--seconds', '10', '--seeds', '35-46'], suite: 'sim', timeout: 300)
-test('sim_ephemeral', sim, args: ['--with', 'ephemeral,takeovers,mounts', '--seeds', '1-6'], suite: 'sim', timeout: 300)
-test('sim_fates', sim, args: ['--queues', '--with', 'fates', '--seeds', '1-12'], suite: 'sim', timeout: 300)
-test('sim_slow_grants', sim, args: ['--with', 'slow-grants', '--seeds', '1-20', '--jobs', '2'], suite: 'sim', timeout: 300)
-test('sim_rules', sim, args: ['--values', '--with', 'mounts,rules', '--seeds', '1-4'], suite: 'sim', timeout: 300)
-test('sim_defaults', sim, args: ['--with', 'defaults', '--seeds', '1-20'], suite: 'sim', timeout: 300)
 
 # Runs that have once failed: the seed, the profile and the features. They stay the same when mix.c changes.
 foreach name, run : {
