@@ -73,7 +73,7 @@ static int run_locked(struct locked_run *l, struct client *c, char **command)
 	(void)setenv("COORDFS_LOCK_CLIENT", g->client, 1);
 	end = run_command(&(struct run){.argv = command,
 		.input = STDIN_FILENO,
-		.error = stderr_copy_fd(l->once.errors),
+		.errors = l->once.errors,
 		.hold = &hold,
 		.max_time_ms = l->ctl->max_time_ms});
 	stderr_copy_settle(l->once.errors);

@@ -225,7 +225,7 @@ static struct run_end run_job(struct worker *w)
 		.arg = w};
 	const struct run run = {.argv = w->command,
 		.input = run_input(w->message.data, w->message.len, w->ctl->line),
-		.error = stderr_copy_fd(w->errors),
+		.errors = w->errors,
 		.prepare = export_message,
 		.arg = w,
 		.hold = &hold,

@@ -467,6 +467,10 @@ static bool keep(struct keeper_setup *setup, int timer)
 	if (command->not_started && k.end->outcome == RUN_EXITED) {
 		k.end->outcome = RUN_NOT_STARTED;
 	}
+	if (k.end->status == 0 && setup->run->errors != NULL &&
+		stderr_copy_has_lost_output(setup->run->errors)) {
+		k.end->status = EXIT_FAILURE; /* as if the command had seen its write fail */
+	}
 	cgroup_remove(&setup->job.cgroup);
 	return k.brief_ms != LEASE_NEVER && k.childless && k.end->outcome == RUN_EXITED &&
 	       k.end->status == 0 && k.end->stop_signal == 0;

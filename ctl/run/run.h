@@ -24,6 +24,7 @@
 #include <limits.h>
 
 #include "ctl/run/lease.h"
+#include "ctl/run/stderr.h"
 
 #define RUN_TEXT_MAX (100u << 10) /* the kernel limits one variable or argument to 128 KiB */
 
@@ -66,8 +67,8 @@ struct run_series {
 
 struct run {
 	char **argv;
-	int input; /* standard input and standard error of the command */
-	int error;
+	int input;                        /* standard input of the command */
+	const struct stderr_copy *errors; /* NULL: it has the standard error of coordctl */
 	/* Called in the command's process before execvp(), to change variables or `argv`; or NULL.
 	 */
 	void (*prepare)(void *arg);

@@ -46,7 +46,8 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 		(void)kill(getpid(), SIGKILL); /* cannot fail */
 	}
 	signals_restore();
-	if (dup2(s->job.input, STDIN_FILENO) >= 0 && stderr_redirect(run->error)) {
+	if (dup2(s->job.input, STDIN_FILENO) >= 0 &&
+		(run->errors == NULL || stderr_redirect(run->errors))) {
 		if (run->prepare != NULL) {
 			run->prepare(run->arg);
 		}

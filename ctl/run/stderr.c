@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -21,19 +22,23 @@
 #define COPIED_MAX_MS 3000u
 #define LOOK_MS 2
 #define RING_BYTES (4 * (size_t)CORE_OUTPUT_MAX) /* with room for colour codes */
+#define PIPE_BYTES (64u << 10)                   /* the default capacity */
 
 /* Shared by the process that copies, coordctl and its keepers. */
 struct stderr_copy {
-	int pipe;             /* the end for the commands; -1: nothing is copied */
-	atomic_bool idle;     /* all that was taken from the pipe is copied, and noted here */
-	_Atomic uint64_t end; /* bytes so far; number i is at i % RING_BYTES */
-	uint64_t begin;       /* `end` when the command began */
+	int pipe;               /* the end for the commands; -1: nothing is copied */
+	bool is_merged;         /* their standard output goes there too */
+	atomic_bool has_failed; /* a write since the command began */
+	atomic_bool idle;       /* all that was taken from the pipe is copied, and noted here */
+	_Atomic uint64_t end;   /* bytes so far; number i is at i % RING_BYTES */
+	uint64_t begin;         /* `end` when the command began */
 	char ring[RING_BYTES];
 };
 
 /* --- the process that copies ----------------------------------------------------------- */
 
-static void write_all(int fd, const char *bytes, size_t len)
+/* false: see errno. */
+static bool write_all(int fd, const char *bytes, size_t len)
 {
 	struct pollfd room = {.fd = fd, .events = POLLOUT};
 
@@ -43,28 +48,51 @@ static void write_all(int fd, const char *bytes, size_t len)
 		if (n < 0 && errno == EAGAIN) { /* another program has made it non-blocking */
 			(void)poll(&room, 1, -1);
 		} else if (n < 0 && errno != EINTR) {
-			return; /* nobody reads it: the command must not wait for that */
+			return false; /* nobody reads it: the command must not wait for that */
 		}
 		bytes += MAX(n, 0);
 		len -= (size_t)MAX(n, 0);
 	}
+	return true;
 }
 
+static void remember(struct stderr_copy *s, const char *bytes, size_t len)
+{
+	const uint64_t end = s->end;
+
+	for (size_t i = len - MIN(len, RING_BYTES); i < len; i++) {
+		s->ring[(end + i) % RING_BYTES] = bytes[i];
+	}
+	s->end = end + len;
+}
+
+static void note_failure(struct stderr_copy *s, int error)
+{
+	char text[128];
+
+	(void)snprintf(text, sizeof text, "\ncoordctl: cannot write the output: %s\n", /* fits */
+		strerror(error));
+	remember(s, text, strlen(text));
+	s->has_failed = true;
+}
+
+/* Each read empties the pipe, so it cuts no line in two: other workers write to the same file. */
 static _Noreturn void copy(struct stderr_copy *s, int from)
 {
+	static char bytes[PIPE_BYTES];
 	struct pollfd fd = {.fd = from, .events = POLLIN};
 	ssize_t n;
 
 	do {
-		const size_t at = s->end % RING_BYTES;
-
 		s->idle = true;
 		(void)poll(&fd, 1, -1);
 		s->idle = false; /* before the pipe is empty: see is_copied() */
-		n = read(from, s->ring + at, RING_BYTES - at);
+		n = read(from, bytes, sizeof bytes);
 		if (n > 0) {
-			s->end += (size_t)n;
-			write_all(STDERR_FILENO, s->ring + at, (size_t)n);
+			remember(s, bytes, (size_t)n);
+			if (!write_all(STDERR_FILENO, bytes, (size_t)n) && s->is_merged) {
+				note_failure(s, errno);
+			}
 		}
 	} while (n > 0 || (n < 0 && errno == EINTR));
 	s->idle = true;
@@ -83,6 +111,15 @@ static void stand_aside(void)
 
 /* --- coordctl -------------------------------------------------------------------------- */
 
+/* A device such as /dev/null has no order to keep. */
+static bool output_is_merged(void)
+{
+	struct stat out, err;
+
+	return fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 &&
+	       out.st_dev == err.st_dev && out.st_ino == err.st_ino && !S_ISCHR(out.st_mode);
+}
+
 struct stderr_copy *stderr_copy_begin(bool wanted)
 {
 	struct stderr_copy *s = ctl_shared(sizeof *s);
@@ -93,6 +130,7 @@ struct stderr_copy *stderr_copy_begin(bool wanted)
 	if (!wanted || isatty(STDERR_FILENO)) {
 		return s;
 	}
+	s->is_merged = output_is_merged();
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));
 	pid = ctl_need(fork());
 	if (pid == 0) {
@@ -105,26 +143,10 @@ struct stderr_copy *stderr_copy_begin(bool wanted)
 	return s;
 }
 
-int stderr_copy_fd(const struct stderr_copy *s)
+bool stderr_redirect(const struct stderr_copy *s)
 {
-	return s->pipe >= 0 ? s->pipe : STDERR_FILENO;
-}
-
-/* A device such as /dev/null has no order to keep. */
-static bool output_is_merged(void)
-{
-	struct stat out, err;
-
-	return fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 &&
-	       out.st_dev == err.st_dev && out.st_ino == err.st_ino && !S_ISCHR(out.st_mode);
-}
-
-bool stderr_redirect(int fd)
-{
-	if (fd != STDERR_FILENO && output_is_merged() && dup2(fd, STDOUT_FILENO) < 0) {
-		return false;
-	}
-	return dup2(fd, STDERR_FILENO) >= 0;
+	return s->pipe < 0 || (dup2(s->pipe, STDERR_FILENO) >= 0 &&
+				      (!s->is_merged || dup2(s->pipe, STDOUT_FILENO) >= 0));
 }
 
 static bool is_copied(const struct stderr_copy *s)
@@ -144,8 +166,17 @@ void stderr_copy_settle(const struct stderr_copy *s)
 	}
 }
 
+bool stderr_copy_has_lost_output(const struct stderr_copy *s)
+{
+	if (s->is_merged) {
+		stderr_copy_settle(s);
+	}
+	return s->has_failed;
+}
+
 void stderr_copy_reset(struct stderr_copy *s)
 {
+	s->has_failed = false;
 	s->begin = s->end;
 }
 

@@ -5,6 +5,7 @@
  * process lives as long as any program has the pipe, so what a command has left running in the
  * background can go on writing. A terminal is left to the commands: then nothing is remembered.
  * If standard output is the same file, as after 2>&1, it takes the same way, to keep the order.
+ * A command then cannot see that its output is lost, so the keeper asks after its end.
  */
 #ifndef COORDFS_CTL_RUN_STDERR_H
 #define COORDFS_CTL_RUN_STDERR_H
@@ -15,12 +16,12 @@ struct stderr_copy;
 
 /* Lasts until this process ends. Unless it is `wanted`, it acts as for a terminal. */
 struct stderr_copy *stderr_copy_begin(bool wanted);
-/* The descriptor for the commands, which may be that of this process. */
-int stderr_copy_fd(const struct stderr_copy *s);
-/* In the process of a command: make `fd` its standard error. false: see errno. */
-bool stderr_redirect(int fd);
+/* Call it in the process of a command. false: see errno. */
+bool stderr_redirect(const struct stderr_copy *s);
 /* Wait until all that was written is copied, 3 seconds at most. */
 void stderr_copy_settle(const struct stderr_copy *s);
+/* Wait in the same way if standard output is copied. Has a write of the copy failed? */
+bool stderr_copy_has_lost_output(const struct stderr_copy *s);
 /* Forget what was written before the next command. */
 void stderr_copy_reset(struct stderr_copy *s);
 /* Wait in the same way, and get the last CORE_OUTPUT_MAX bytes as plain text (table_clean()),

@@ -92,8 +92,7 @@ int ctl_value_run(const struct ctl *ctl)
 	client_free(c);
 	signals_defer();
 	link = start_keeping(ctl, &g);
-	end = run_command(
-		&(struct run){.argv = command, .input = STDIN_FILENO, .error = STDERR_FILENO});
+	end = run_command(&(struct run){.argv = command, .input = STDIN_FILENO});
 	(void)shutdown(link, SHUT_WR);
 	signals_resume();
 	(void)recv(link, &byte, 1, 0); /* returns when the value is released */

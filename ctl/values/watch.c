@@ -197,7 +197,6 @@ static int run(const struct watch *w, const struct sight *s, const char *input, 
 	const size_t value_len = len - (len > 0 && input[len - 1] == '\n'); /* as $(cat) would */
 	const struct run run = {.argv = w->command,
 		.input = run_input(input != NULL ? input : "", len, false),
-		.error = STDERR_FILENO,
 		.max_time_ms = w->ctl->max_time_ms,
 		.prepare = export_variables,
 		.arg = &(struct variables){

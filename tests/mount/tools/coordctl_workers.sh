@@ -136,6 +136,40 @@ output_and_errors_in_one_file_keep_their_order() {
 	grep error plain | cmp - errors
 }
 
+# Other workers append to the same file. The socket shows where each write ends.
+lines_of_a_job_are_written_whole() {
+	ctl queue push whole job
+	python3 - coordctl queue run -1 whole -- sh -c 'for i in $(seq 40); do printf "%0999d\n" $i; done' <<-'PYTHON'
+		import socket, subprocess, sys
+		ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+		worker = subprocess.Popen(sys.argv[1:], stdout=theirs, stderr=theirs)
+		theirs.close()
+		sizes = [len(piece) for piece in iter(lambda: ours.recv(1 << 20), b"")]
+		assert worker.wait() == 0 and sum(sizes) == 40000, sizes
+		assert all(size % 1000 == 0 for size in sizes), sizes
+	PYTHON
+}
+
+# Runs the command with a pipe that nobody reads as the streams in this list.
+unread() { # STREAMS COMMAND...
+	python3 - "$@" <<-'PYTHON'
+		import os, subprocess, sys
+		reader, writer = os.pipe()
+		os.close(reader)
+		sys.exit(subprocess.call(sys.argv[2:], **dict.fromkeys(sys.argv[1].split(), writer)))
+	PYTHON
+}
+
+a_job_whose_output_is_lost_has_failed() {
+	ctl queue set --max-deliveries 1 unread
+	ctl queue push unread result silent warning
+	expect_status 1 unread "stdout stderr" coordctl queue run -1 unread -- cat
+	wait_until 10 why unread 'exit status 1 on .*: coordctl: cannot write the output: Broken pipe$'
+	unread "stdout stderr" coordctl queue run -1 unread -- true
+	unread stderr coordctl queue run -1 unread -- sh -c 'cat >&2'
+	expect_status 1 unread "stdout stderr" coordctl lock run --once-per day unread -- echo result
+}
+
 line_appends_a_newline() {
 	ctl queue push line a b
 	expect_equal 61 "$(ctl queue run -1 line -- xxd -p)" "the input"
@@ -275,6 +309,8 @@ run_cases \
 	a_message_on_its_way_at_a_kill_is_waited_for \
 	with_whole_lines_half_a_line_is_not_pushed \
 	output_and_errors_in_one_file_keep_their_order \
+	lines_of_a_job_are_written_whole \
+	a_job_whose_output_is_lost_has_failed \
 	line_appends_a_newline \
 	a_job_is_one_argument_and_meets_no_shell \
 	a_job_that_is_no_argument_dies_and_the_worker_goes_on \
