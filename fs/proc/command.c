@@ -5,7 +5,7 @@
  * SIGKILL cannot fork any more. So the command is over when the tree has no new process. A walk
  * can miss one whose parent ends just then, so two walks in a row must find none.
  *
- * The walk reads only `status` and `children`, which /proc shows at any time (task.c).
+ * The walk reads only `status`, `children` and `uid_map`, which /proc shows at any time (task.c).
  */
 #include "fs/proc/command.h"
 
@@ -29,7 +29,7 @@
 struct identity {
 	uint32_t parent;
 	uint32_t real_uid, effective_uid, saved_uid;
-	bool kills_any; /* it has CAP_KILL */
+	bool kills_any; /* it has CAP_KILL in its user namespace */
 	bool is_keeper;
 	bool is_zombie;
 };
@@ -91,12 +91,30 @@ static bool read_identity(uint32_t pid, struct identity *ret_identity)
 	return true;
 }
 
-/* The rule of kill(2). */
-static bool may_kill(const struct identity *sender, const struct identity *target)
+/* Do the user namespaces of two processes have the same users? Which namespace a process is in,
+ * /proc shows only to those who may trace it. */
+static bool have_same_users(uint32_t pid, uint32_t other)
 {
-	return sender->kills_any || sender->effective_uid == target->real_uid ||
-	       sender->effective_uid == target->saved_uid || sender->real_uid == target->real_uid ||
-	       sender->real_uid == target->saved_uid;
+	char map[4096], other_map[sizeof map];
+
+	return proc_read(pid, "uid_map", map, sizeof map) > 0 &&
+	       proc_read(other, "uid_map", other_map, sizeof other_map) > 0 &&
+	       strcmp(map, other_map) == 0;
+}
+
+/* The rule of kill(2). Anybody can get CAP_KILL in a new user namespace, where it does not cover
+ * the children that have stayed outside. */
+static bool may_kill(const struct killing *k, uint32_t pid, const struct identity *target)
+{
+	const struct identity *sender = &k->rights;
+
+	if (sender->effective_uid == target->real_uid ||
+		sender->effective_uid == target->saved_uid ||
+		sender->real_uid == target->real_uid || sender->real_uid == target->saved_uid) {
+		return true;
+	}
+	return sender->kills_any &&
+	       (have_same_users(k->keeper, (uint32_t)getpid()) || have_same_users(k->keeper, pid));
 }
 
 static void add_children_of_thread(struct children *list, uint32_t pid, const char *tid)
@@ -133,7 +151,7 @@ static bool kill_child(struct killing *k, struct child c)
 		(is.parent != c.parent && is.parent != k->keeper)) {
 		return false;
 	}
-	if (!is.is_zombie && may_kill(&k->rights, &is) && c.pid != (uint32_t)getpid() &&
+	if (!is.is_zombie && may_kill(k, c.pid, &is) && c.pid != (uint32_t)getpid() &&
 		syscall(SYS_pidfd_send_signal, pidfd, SIGKILL, NULL, 0) == 0) {
 		(void)TABLE_GET(k->killed, pid, c.pid);
 	}

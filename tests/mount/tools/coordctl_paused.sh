@@ -119,6 +119,30 @@ a_process_that_the_caller_may_not_kill_stays() {
 	wakes_without_its_lock
 }
 
+# Any user can get CAP_KILL in a user namespace, where it does not cover the children from before. Such a process is no
+# real keeper, so curl plays it: it takes the lock, renews it once, and then waits.
+a_capability_counts_only_in_its_user_namespace() {
+	[ "$(id -u)" = 0 ] || skip "needs root"
+	unshare -U -r true || skip "no user namespaces"
+	ln -s "$(command -v curl)" "$work/coordfs-keeper"
+	ctl queue push --delay 1h empty job
+	begin sh -c '
+		setpriv --reuid 65534 sleep 1000 &
+		until [ "$(ps -o comm= -p $!)" = sleep ]; do sleep 0.02; done
+		echo $! >other
+		sleep 1000 &
+		echo $! >pid
+		exec unshare -U -r "$@"' - "$work/coordfs-keeper" \
+		-s --unix-socket "$COORDFS_SOCKET" http://localhost/lock/acquire \
+		-d '{"lock_id":"nested","client_id":"nested","notice":true,"ttl":'$LEASE'}' --next \
+		-s --unix-socket "$COORDFS_SOCKET" http://localhost/lock/renew -d '{"client_id":"nested"}' --next \
+		-s --unix-socket "$COORDFS_SOCKET" http://localhost/queue/pop -d '{"queue_name":"empty","timeout":1000}'
+	trap 'kill -KILL "$runner" "$(cat other)" "$(cat pid)" 2>/dev/null || true; case_cleanup' EXIT
+	wait_until 40 "${IS_DEAD[@]}"
+	next_holder nested true
+	expect_equal S "$(ps -o state= -p "$(cat other)")" "the state of the other user's process"
+}
+
 a_version_stops_the_late_write_of_an_unseen_holder() {
 	local version
 	ctl put list start
@@ -160,6 +184,7 @@ run_cases \
 	a_command_that_was_killed_has_not_merely_failed \
 	other_children_of_coordctl_stay \
 	a_process_that_the_caller_may_not_kill_stays \
+	a_capability_counts_only_in_its_user_namespace \
 	a_version_stops_the_late_write_of_an_unseen_holder \
 	a_paused_job_ends_before_it_comes_again \
 	so_it_does_before_the_timeout_of_its_queue
