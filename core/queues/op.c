@@ -35,6 +35,7 @@
 #include <utlist.h>
 
 #include "include/coordfs/catch_up.h"
+#include "include/coordfs/push_mark.h"
 #include "core/queues/internal.h"
 #include "core/store/store.h"
 #include "core/plant.h"
@@ -686,8 +687,21 @@ static struct core_bytes *copy_parts(const struct core_push *push)
 	return parts;
 }
 
+struct core_push_mark core_push_mark_now(struct core *c)
+{
+	const struct cache_mark now = caches_mark(node_of_core(c));
+
+	return (struct core_push_mark){now.change, now.n_lost};
+}
+
 struct core_queue_op *core_queue_push(
 	struct core *c, const struct core_push *push, core_queue_fn *done, void *arg)
+{
+	return core_queue_push_after(c, push, core_push_mark_now(c), done, arg);
+}
+
+struct core_queue_op *core_queue_push_after(struct core *c, const struct core_push *push,
+	struct core_push_mark mark, core_queue_fn *done, void *arg)
 {
 	struct node *n = node_of_core(c);
 	Wire__QueuePush w = WIRE__QUEUE_PUSH__INIT;
@@ -725,7 +739,7 @@ struct core_queue_op *core_queue_push(
 	op->certain = push->certain;
 	op->last = push->last;
 	op->n = MAX(push->n, 1);
-	op->writes = caches_mark(n);
+	op->writes = (struct cache_mark){mark.change, mark.n_lost};
 	op->parts = stores ? copy_parts(push) : NULL;
 	if (push->n == 0 && push->wait && !n->stopping) {
 		wait_for_room(n, op, push->queue);

@@ -10,6 +10,7 @@
  * Failures: shells ignore the error of a close, so the line outlives it. After `timeo` or a signal
  * the close fails, and the line goes into the journal and is pushed when the cluster answers. The
  * push is `certain`, so it is repeated only if it has not happened, or if a snapshot hides that.
+ * The line is dropped if a value that was closed before it is lost meanwhile.
  *
  * A close never waits for room, because the kernel also closes files at the end of a process and in
  * execve(2), where no signal ends the wait. Instead the write(2) of an unterminated line waits for
@@ -21,6 +22,7 @@
 #include <utlist.h>
 
 #include "include/coordfs/clock.h"
+#include "include/coordfs/push_mark.h"
 #include "include/coordfs/util.h"
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
@@ -37,6 +39,7 @@ struct queue_last_line {
 	struct queue_target target;
 	char *text; /* owned */
 	size_t len;
+	struct core_push_mark writes; /* before the close; a successor knows of none */
 	bool waits_for_room;
 	struct core_queue_op *op; /* borrowed from the core; NULL between two attempts */
 	uint64_t began_ms;        /* clock_boot_ms() of this attempt */
@@ -117,7 +120,7 @@ static void push(struct queue_last_line *l)
 	p.certain = true;
 	p.last = true;
 	l->began_ms = clock_boot_ms();
-	l->op = core_queue_push(l->fs->o.core, &p, pushed, l);
+	l->op = core_queue_push_after(l->fs->o.core, &p, l->writes, pushed, l);
 }
 
 static void on_retry(struct due *d)
@@ -195,6 +198,7 @@ static void line_begin(struct queue_handle *h, const struct tail_action *action,
 	queue_target_of(h, &l->target);
 	l->text = action->text;
 	l->len = action->len;
+	l->writes = core_push_mark_now(fs->o.core);
 	l->req = req;
 	l->waits_for_room = req == NULL;
 	DL_APPEND(fs->queue_state->last_lines, l);

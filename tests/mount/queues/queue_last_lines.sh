@@ -7,7 +7,7 @@
 # shellcheck source=tests/lib/ctl.sh
 . "$SOURCE/tests/lib/ctl.sh"
 
-cluster_up 3 --ttl $((10 + 2 * SLOW))s --timeo $((3 + SLOW / 4))s
+cluster_up 3 --ttl $((10 + 2 * SLOW))s --timeo $((3 + SLOW / 4))s --writeback 5s
 
 has_jobs() { lines_are "$(queue 2 "$1@peek")" "$2"; } # NAME TEXT
 
@@ -101,6 +101,27 @@ without_a_majority_the_write_fails_and_a_closed_line_is_pushed_later() {
 	has_jobs bare first
 }
 
+has_lost_a_line_or_pushed_it() { grep -q fs.queue_lost "$cluster/node1/coordd.log" || has_job needy job; }
+
+# The write-back of this input takes several rounds, so the line waits for it. Its push times out after the loss, as does
+# the write that begins later.
+a_closed_line_is_not_pushed_later_without_its_input() {
+	local input
+	input=$(mnt 1)/cache/input
+	wait_until 30 dd if=/dev/null of="$input" conv=fsync status=none
+	exec 7>"$(queue 1 needy)" 8>"$(queue 1 needy)"
+	printf job >&7
+	kill -STOP "$(node_pid 2)" "$(node_pid 3)"
+	head -c 3M /dev/urandom 7>&- >"$input"
+	exec 7>&-
+	wait_until 30 has_no_lease
+	expect_failure env printf 'refused\n' >&8
+	kill -CONT "$(node_pid 2)" "$(node_pid 3)"
+	wait_until 30 has_lost_a_line_or_pushed_it
+	expect_failure has_job needy job
+	expect_equal 0 "$(wc -c <"$(mnt 2)/cache/input")" "the size of the input"
+}
+
 # The writer's node is a follower, so no log has the line.
 a_closed_line_that_waits_for_a_majority_survives_a_kill() {
 	local leader victim pid
@@ -122,4 +143,4 @@ a_closed_line_that_waits_for_a_majority_survives_a_kill() {
 run_cases under_whole_lines_text_without_a_newline_is_no_job under_whole_lines_a_failed_close_cuts_no_line \
 	otherwise_half_a_line_is_a_job_and_is_logged parallel_producers_need_their_own_descriptors \
 	without_a_majority_the_write_fails_and_a_closed_line_is_pushed_later \
-	a_closed_line_that_waits_for_a_majority_survives_a_kill
+	a_closed_line_is_not_pushed_later_without_its_input a_closed_line_that_waits_for_a_majority_survives_a_kill
