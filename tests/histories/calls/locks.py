@@ -6,8 +6,10 @@ A call "lock" lasts from the request to the release. It has these times:
   unsignalled  the last moment at which the holder had not got SIGTERM
 """
 
+import contextlib
 import errno
 import fcntl
+import functools
 import os
 import signal
 import struct
@@ -107,9 +109,22 @@ class Locker(Caller):
         is_whole = not self.lock.shared and not self.lock.bytes
         token = int(os.getxattr(file, "user.coordfs.token")) if is_whole and not self.is_value else None
         if (self.is_value or (is_whole and self.lock.way != "O_EXCL")) and self.chance(0.7):
-            self.hold(lambda: os.pwrite(file, b"held", 0), token)
+            confirm = functools.partial(os.pwrite, file, b"held", 0)
         else:
-            self.hold(lambda: os.fsync(file), token)
+            confirm = functools.partial(os.fsync, file)
+        try:
+            self.hold(confirm, token)
+        except OSError:
+            self.try_again(confirm)
+            raise
+
+    def try_again(self, confirm):
+        """A program may survive the signal and the error, and use its descriptor again after the fault."""
+        self.timing.outwait_fault()
+        with contextlib.suppress(OSError):
+            moment = now()
+            confirm()
+            self.lock.confirmed = moment
 
     def is_granted(self, request):
         try:

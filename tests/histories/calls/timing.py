@@ -44,12 +44,15 @@ class Timing:
 
     def linger(self, probability=0.3, seconds=1.0):
         """Sometimes waits between two calls of a step, so that faults and other callers come between them."""
-        left, fault_at = self.until_fault(), self.schedule.fault_at
+        left = self.until_fault()
         if left is not None and left < HURRY_S and self.random.random() < max(probability, 0.5):
-            limit = self.random.choice([left + self.random.uniform(0, 1), LONGEST_FAULT_S, LONGEST_FAULT_S])
-            wait_until(lambda: self.schedule.fault_at != fault_at, limit, every=0.05)
+            self.outwait_fault(left + self.random.uniform(0, 1) if self.random.random() < 0.3 else LONGEST_FAULT_S)
         elif self.random.random() < probability:
             self.sleep(self.random.uniform(0, seconds))
+
+    def outwait_fault(self, seconds=LONGEST_FAULT_S):
+        fault_at = self.schedule.fault_at
+        wait_until(lambda: self.schedule.fault_at != fault_at or self.schedule.phase > 0, seconds, every=0.05)
 
     def meet_others(self):
         if self.random.random() < 0.7:

@@ -1,7 +1,9 @@
 """Real programs. Each has a queue of its own, and the call "left" says what that had in the end."""
 
-from history import DAEMON, PAUSED
+from history import DAEMON, LOSES_WRITES, PAUSED
 from model.rules import Finding, rule
+
+SETS_IN_S = 1  # from the record of a fault until it is in force
 
 
 def outcomes(h, op):
@@ -15,16 +17,27 @@ def list_of(producer):
     return [f"line {n} of {producer.queue}" for n in range(producer.lines)] + [producer.last] * bool(producer.last)
 
 
+def close_may_go_wrong(h, producer):
+    """A line without a newline is pushed at the close, whose error most programs ignore.
+
+    A new coordd repeats the close. And the push fails if the machine loses an earlier write, as it may in a fault that
+    begins after the line was written.
+    """
+    until = h.after_calm(producer.end, 1)
+    later = [f for f in h.faults_within(producer.began, until) if f.kind != "lost_session"
+             and producer.began < f.began + SETS_IN_S]
+    return (h.harmed(producer.machine, producer.began, until, [DAEMON, PAUSED])
+            or (later and h.harmed(producer.machine, producer.began, until, LOSES_WRITES)))
+
+
 @rule
 def a_producer_that_succeeds_has_pushed_its_list(h):
     """A job whose line was written without an error is delivered at least once, in order."""
     for producer, left in outcomes(h, "producer"):
         if producer.status != 0 or producer.fails or left.jobs == list_of(producer):
             continue
-        # The last line is pushed at the close, whose error most programs ignore, and which a new coordd repeats.
-        if h.harmed(producer.machine, producer.began, h.after_calm(producer.end, 1), [DAEMON, PAUSED]):
-            if set(list_of(producer)[:producer.lines]) <= set(left.jobs):
-                continue
+        if close_may_go_wrong(h, producer) and set(list_of(producer)[:producer.lines]) <= set(left.jobs):
+            continue
         lacks_last = left.jobs == list_of(producer)[:-1] and h.disturbed(producer.began, producer.end)
         yield Finding(f"the queue has {len(left.jobs)} of {len(list_of(producer))} lines", [producer],
                       "unterminated, without a majority" * lacks_last)
