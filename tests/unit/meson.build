@@ -163,7 +163,7 @@ foreach t : unit_tests
     endif
   endforeach
   name = t[0].split('/')[1]
-  exe = executable('unit_' + name, t[0] + '_test.c', sources,
+  exe = executable('unit_' + name, t[0] + '_test.c', sources, name == 'saved_states' ? saved_pb[1] : [],
     include_directories: inc,
     c_args: name == 'problem_table' ? ['-DSOURCE_DIR="@0@"'.format(meson.project_source_root())] : [],
     link_args: t.length() > 2 ? t[2] : [],
