@@ -24,6 +24,8 @@ answers() {
 	head -n -1 <<<"$answer" | jq -e "$filter" || fail "not $filter: $answer"
 }
 
+has_no_lease() { [ "$(api "$1" /raft/status | head -n 1 | jq .lease_ms)" = 0 ]; } # NODE
+
 # acquire NODE LOCK CLIENT [FIELDS]: FIELDS are further fields of the request, such as '"timeout":5'.
 acquire() {
 	api "$1" /lock/acquire -d "{\"lock_id\":\"$2\",\"client_id\":\"$3\"${4:+,$4}}"

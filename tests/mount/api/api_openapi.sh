@@ -178,8 +178,6 @@ other_machines_need_a_token() {
 	grep 'reached by other machines: give a token' "$work/error"
 }
 
-has_no_lease() { [ "$(api "$1" /raft/status | head -n 1 | jq .lease_ms)" = 0 ]; } # NODE
-
 without_a_majority_it_is_503() {
 	mc stop 3
 	mc kill 2

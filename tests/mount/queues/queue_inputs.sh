@@ -96,6 +96,26 @@ input()' "$(value 3 appended)"
 	is_written appended
 }
 
+knows_no_leader() { ! api 3 /raft/status | head -n 1 | jq -e '.leader // 0 | . > 0'; }
+
+requests_that_follow_a_lost_write_are_refused() {
+	local version pusher
+	prepare lost
+	version=$(post /cache/write '{"key":"record","value":"1","sync":true}' | head -n 1 | jq .version)
+	echo new >"$(value 3 lost)"
+	mc kill 1
+	mc kill 2
+	wait_until 5 knows_no_leader
+	answers 424 '.error == "write_lost"' post /queue/push '{"queue_name":"lost","message":"job"}' &
+	pusher=$!
+	wait_until 20 has_no_lease 3
+	mc up
+	wait $pusher
+	expect_no_output "the jobs of the queue" cat "$(queue 1 lost)@peek"
+	answers 424 '.error == "write_lost"' post /cache/write "{\"key\":\"record\",\"value\":\"2\",\"after\":$version}"
+	expect_equal "old 1" "$(cat "$(value 1 lost)" "$(value 1 record)" | xargs)" "the values"
+}
+
 # --- periodic jobs -------------------------------------------------------------------------------------------------
 
 a_periodic_job_is_done_after_its_result() {
@@ -138,4 +158,5 @@ run_cases \
 	a_periodic_job_is_done_after_its_result \
 	a_worker_with_a_url_warns_beside_a_mount \
 	a_periodic_job_runs_again_if_its_result_is_lost \
-	a_job_arrives_with_its_input_although_its_machine_dies
+	a_job_arrives_with_its_input_although_its_machine_dies \
+	requests_that_follow_a_lost_write_are_refused
