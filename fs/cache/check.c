@@ -6,7 +6,8 @@
  */
 #include "fs/cache/cache.h"
 
-static bool counts_its_handles(const struct cached_inode *c)
+/* Only the costly checks call it. */
+__attribute__((unused)) static bool counts_its_handles(const struct cached_inode *c)
 {
 	unsigned writers = 0, readers = 0, page_readers = 0;
 
