@@ -10,7 +10,8 @@
  * Failures: shells ignore the error of a close, so the line outlives it. After `timeo` or a signal
  * the close fails, and the line goes into the journal and is pushed when the cluster answers. The
  * push is `certain`, so it is repeated only if it has not happened, or if a snapshot hides that.
- * The line is dropped if a value that was closed before it is lost meanwhile.
+ * The line is dropped if a value that was closed before it is lost meanwhile, or if the program is
+ * killed in the close while the push can still be cancelled.
  *
  * A close never waits for room, because the kernel also closes files at the end of a process and in
  * execve(2), where no signal ends the wait. Instead the write(2) of an unterminated line waits for
@@ -131,6 +132,11 @@ static void on_retry(struct due *d)
 	push(l);
 }
 
+static bool is_closer_killed(const struct queue_last_line *l)
+{
+	return l->req != NULL && task_is_killed((uint32_t)fuse_req_ctx(l->req)->pid);
+}
+
 /* core_queue_fn */
 static void pushed(void *arg, enum status st, uint64_t id)
 {
@@ -143,6 +149,8 @@ static void pushed(void *arg, enum status st, uint64_t id)
 	} else if (st == ST_TIMEOUT || st == ST_LOST) {
 		detach(l, errno_of(st));
 		due_set(&l->fs->dues, &l->retry, RETRY_MS, on_retry);
+	} else if (st == ST_CANCELLED && is_closer_killed(l)) {
+		line_end(l, st);
 	} else if (st == ST_CANCELLED || (st == ST_FULL && !l->waits_for_room)) {
 		detach(l, st == ST_FULL ? 0 : EINTR);
 		l->waits_for_room = true;
