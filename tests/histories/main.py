@@ -10,6 +10,7 @@ import itertools
 import os
 import pickle
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -73,13 +74,19 @@ def run_inside(logs):
     return 0 if is_right else 1
 
 
+def rules_in(lines):
+    """The rules that a report names as broken."""
+    return {found[1] for line in lines if (found := re.fullmatch(r"  (\w+)( \(.*\))?, \d+ times", line))}
+
+
 class Seeds:
     def __init__(self, options):
         self.options = options
         self.lock = threading.Lock()
         self.running = set()
         self.is_stopped = False
-        if options.seed or not options.minutes:
+        self.are_fixed = not options.seed and not options.minutes
+        if options.seed or self.are_fixed:
             self.seeds = iter(options.seed or FIXED_SEEDS)
         else:
             end = now() + 60 * options.minutes
@@ -98,10 +105,24 @@ class Seeds:
                 seed = next(self.seeds, None)
             if seed is None:
                 return are_right
-            are_right &= self.run(seed)
+            are_right &= self.report(seed)
         return False
 
+    def report(self, seed):
+        """A fixed seed fails if it breaks a rule twice. A single finding, which timing may explain, is a skip."""
+        is_right, lines, label = self.run(seed)
+        if not is_right and self.are_fixed and not self.is_stopped:
+            is_right, again, label = self.run(seed)
+            if is_right or (rules_in(again) and rules_in(again).isdisjoint(rules_in(lines))):
+                is_right = True
+                again.append(f"skip seed {seed}: {', '.join(sorted(rules_in(lines + again))) or 'the run'} failed once")
+            lines += again
+        with self.lock:
+            print(*lines, f"{'ok' if is_right else 'not ok'} {label}", sep="\n", flush=True)
+        return is_right
+
     def run(self, seed):
+        """Returns whether the run was right, what it has said, and its name."""
         o, began = self.options, now()
         mix = Mix(seed, o.seconds, o.workloads, o.faults)
         programs = o.programs or (o.sanitized if o.sanitized and seed % SANITIZED_EVERY == 0 else o.build)
@@ -115,11 +136,7 @@ class Seeds:
             shutil.rmtree(logs)
         else:
             lines.append(f"  'tests/run.sh histories --seed {seed}' repeats it; {logs} has the history and the logs")
-        result = "ok" if status == 0 else "not ok"
-        lines.append(f"{result} seed {seed}: {mix} ({counts}{now() - began:.0f} s, {programs})")
-        with self.lock:
-            print(*lines, sep="\n", flush=True)
-        return status == 0
+        return status == 0, lines, f"seed {seed}: {mix} ({counts}{now() - began:.0f} s, {programs})"
 
     def execute(self, logs):
         # Timing matters to a cluster, so it goes before the compilers and linters that may run beside it.

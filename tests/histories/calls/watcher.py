@@ -11,7 +11,8 @@ KEY = "watched/tree"  # nobody watches its parent
 TOP = f"cache/{KEY}"
 DIRECTORIES = [TOP, f"{TOP}/a", f"{TOP}/a/b", f"{TOP}/c"]
 DIRECTORY = "a directory"  # in a mirror
-CATCH_UP_S = 10
+QUIET_S = (1, 3, 6)  # a mirror is compared after so long without events, until it is true
+CATCH_UP_S = 15  # or after so long in any case
 
 
 def moves_directories(mix):
@@ -118,13 +119,18 @@ class Watcher(Caller):
             self.mount = os.stat(".").st_dev
             while self.run.schedule.phase < self.last_phase:
                 self.follow(0.3)
-            end = now() + CATCH_UP_S
-            while (differences := self.differences()) and now() < end:
-                self.follow(0.3)
-            call.differences = differences
+            for quiet_s in QUIET_S:
+                end = now() + CATCH_UP_S
+                while (self.follow(quiet_s) or self.due) and now() < end:
+                    pass
+                call.differences = self.differences()
+                if not call.differences:
+                    break
 
     def follow(self, seconds):
-        for watch, name in self.inotify.events(0.1 if self.due else seconds):
+        """Returns whether events have come within the time."""
+        events = self.inotify.events(0.1 if self.due else seconds)
+        for watch, name in events:
             if watch in self.watched and name:
                 self.due.add(f"{self.watched[watch]}/{name}")
         if os.stat(self.machine.mount).st_dev != self.mount:
@@ -142,6 +148,7 @@ class Watcher(Caller):
                 self.due.add(path)
                 if not os.path.isdir("status"):
                     raise
+        return bool(events)
 
     def list_again(self, directory):
         """The subdirectories that are known have watches of their own."""

@@ -64,7 +64,8 @@ def a_job_comes_again_only_after_a_failure(h):
             continue
         for take, again in zip(job.takes, job.takes[1:] + [None] * (job.is_left or job.is_dead)):
             moment, settle = again.end if again else math.inf, take.settle
-            if settle and settle.verdict != "done" and settle.began < moment:
+            # A worker learns only afterwards that coordctl has ended its command.
+            if settle and settle.verdict != "done" and (settle.began < moment or settle.verdict == "killed"):
                 continue
             until = min(moment, h.after_calm(settle.end if settle else take.end + 5, 1.5))
             if not job.is_overdue(take, until) and not may_have_ended(h, take, until):
