@@ -106,14 +106,11 @@ static const char page_policy[] =
 static void get_page(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const char *path = http_path(r);
-	struct page page = *(strcmp(path, "/docs") == 0 ? docs_find() : page_find(path));
+	const struct page *page = strcmp(path, "/docs") == 0 ? docs_find() : page_find(path);
 
-	if (strcmp(path, "/openapi.json") == 0) {
-		page = openapi_complete(page);
-	}
 	http_answer_header(r, "Content-Security-Policy", page_policy);
 	http_answer_header(r, "X-Content-Type-Options", "nosniff");
-	http_answer_static(r, page.type, page.data, page.len);
+	http_answer_static(r, page->type, page->data, page->len);
 }
 
 static const struct route page_route = {NULL, "GET", get_page, ROLE_NONE};

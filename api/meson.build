@@ -8,7 +8,6 @@ api_sources = api_readers + files(
   'cluster.c',
   'feed.c',
   'manage.c',
-  'openapi.c',
   'review.c',
   'rights.c',
   'shares.c',

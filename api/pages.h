@@ -17,7 +17,4 @@ struct page {
 extern const struct page pages[];
 extern const size_t n_pages;
 
-/* /openapi.json as it is served: with the settings of queues in the place of its two marks. */
-struct page openapi_complete(struct page page);
-
 #endif

@@ -56,9 +56,28 @@ def schema_of(row):
             "default": in_json(row, row["default"])}, types
 
 
+def untyped(node, where):
+    """The places of objects and lists for which a generated client would have no type."""
+    if isinstance(node, dict):
+        if node.get("type") == "object" and not node.keys() & {"properties", "additionalProperties"}:
+            yield where
+        if node.get("type") == "array" and "items" not in node:
+            yield where
+        for name, child in node.items():
+            yield from untyped(child, f"{where} {name}")
+
+
 def check_openapi():
     connection.request("GET", "/openapi.json")
     document = json.load(connection.getresponse())
+    if document != json.loads((SOURCE / "api/pages/openapi.json").read_text()):
+        yield "the node serves another openapi.json than that of the sources"
+    ids = [(path, operation.get("operationId")) for path, item in document["paths"].items() for operation in item.values()]
+    for path, name in ids:
+        if name is None or [other for _, other in ids].count(name) > 1:
+            yield f"{path} needs an operationId of its own"
+    for where in untyped(document, "openapi.json:"):
+        yield f"{where} has no type for its content"
     reported = document["components"]["schemas"]["Queues"]["properties"]["queues"]["items"]["properties"]
     for name in {name + "_ms" * is_ms(row) for name, row in SETTINGS.items()} - set(reported):
         yield f"the report of queues in openapi.json lacks {name}"
