@@ -15,7 +15,7 @@ struct transfer {
 	const char *body;   /* NULL: a GET */
 	bool head_only;     /* a HEAD instead */
 	const char *token;  /* NULL: none. Only for a URL */
-	const char *header; /* a further one; NULL: none. Only for a URL */
+	const char *header; /* a further one; NULL: none. On a socket, only for a POST */
 	uint64_t limit_ms;  /* 0: none */
 	/* Both return false to end the transfer. The second is called about once a second, and may
 	 * be NULL. */

@@ -153,14 +153,25 @@ static struct curl_slist *headers_of(const struct transfer *t)
 	return headers;
 }
 
+/* The node's URL may have a path, below which a proxy serves the API. */
+static char *url_of(const struct transfer *t)
+{
+	size_t len = strcspn(t->node, "?#");
+	char *url;
+
+	while (len > 0 && t->node[len - 1] == '/') {
+		len--;
+	}
+	NEED_MEMORY(asprintf(&url, "%.*s%s", (int)len, t->node, t->path) >= 0);
+	return url;
+}
+
 /* These options fail only without memory. libcurl reads each number as a long. */
 static void set_options(struct url_transport *u, struct curl_slist *headers)
 {
 	struct transfer *t = u->transfer;
-	char url[512];
+	CLEANUP(freep) char *url = url_of(t);
 
-	(void)snprintf(
-		url, sizeof url, "%.*s%s", (int)strcspn(t->node + 8, "/") + 8, t->node, t->path);
 	curl.reset(u->easy);
 	if (u->authority != NULL) {
 		(void)curl.setopt(u->easy, CURLOPT_CAINFO, u->authority);

@@ -21,8 +21,14 @@
 #define OUTAGE_MS 2000u
 #define PROBE_EVERY_MS 2000u
 #define PROBE_MAX_MS 1500u
+#define SLICE_MS 10000u /* Envoy ends a request after 15 s, HAProxy after 50 s, nginx after 60 s   \
+			 */
+#define SLOW_MS 3000u   /* until a safe request is sent again, the first time; arbitrary */
+#define REFUSALS_MAX 8u /* of 503, while /healthz finds a healthy node; arbitrary */
+#define PROBES_MAX 3u   /* to find a healthy node behind a proxy; arbitrary */
 
 struct client {
+	char *given;        /* owned: as for client_new() */
 	char *list;         /* owned: the text of `nodes` */
 	const char **nodes; /* owned: one socket, or URLs such as "https://HOST:PORT" */
 	size_t n_nodes;
@@ -30,11 +36,14 @@ struct client {
 	bool chosen;         /* no request has failed since it was chosen */
 	const char *socket;  /* of `nodes`: was asked last */
 	const char *granter; /* of `nodes`: has granted a lock or message last; NULL: none */
+	bool leased;         /* the last grant was to a "lease_id", at a URL */
 	bool is_url;
 	struct transport *transport;
 	struct transport *probe; /* for /healthz; NULL: not needed yet */
 	char *token;             /* owned; NULL: none */
 	bool reached;            /* a node has accepted a request */
+	bool speaks_http;        /* a node or a proxy has answered a request */
+	unsigned proxy_status;   /* of the last request that has failed with -EREMOTEIO */
 	bool unanswered;         /* the last request has failed, but the node may have got it */
 	bool repeated;           /* the node may have got it twice */
 	uint64_t probe_ms;       /* when to ask for the health of a node at which a request waits */
@@ -42,15 +51,21 @@ struct client {
 	bool outage_told;
 };
 
-/* An answer that is being received. */
-struct reading {
+/* A request, and its answer so far. */
+struct exchange {
 	struct client *client;
+	const char *path;
+	const char *body;   /* NULL: a GET */
+	const char *header; /* a further one; NULL: none */
+	bool has_lease;     /* the body has a "lease_id" */
+	uint64_t slow_ms;   /* when to give this try up if a node is healthy; 0: never */
 	bool (*piece)(void *arg, const char *data, size_t len); /* NULL: collect in `text` */
 	void *arg;
 	char *text;
 	size_t len;
 	unsigned status;
-	bool unsent; /* the node cannot have got the request */
+	bool unsent;   /* the node cannot have got the request */
+	bool was_slow; /* the try was given up at `slow_ms` */
 };
 
 static void read_token(struct client *c, const char *file)
@@ -99,6 +114,7 @@ struct client *client_new(const char *socket)
 {
 	struct client *c = xcalloc(1, sizeof *c);
 
+	c->given = xstrdup(socket);
 	c->list = xstrdup(socket);
 	c->is_url = client_is_url(socket);
 	split_nodes(c);
@@ -119,6 +135,7 @@ void client_free(struct client *c)
 		free(c->token);
 		free(c->nodes);
 		free(c->list);
+		free(c->given);
 		free(c);
 	}
 }
@@ -179,26 +196,26 @@ cJSON *body_add(cJSON *body, const char *field, const char *text)
 
 static bool on_data(struct transfer *t, const char *data, size_t n)
 {
-	struct reading *r = t->arg;
+	struct exchange *x = t->arg;
 
-	if (r->piece != NULL && t->status == 200) {
-		return r->piece(r->arg, data, n);
+	if (x->piece != NULL && t->status == 200) {
+		return x->piece(x->arg, data, n);
 	}
-	if (n > ANSWER_MAX - r->len) {
+	if (n > ANSWER_MAX - x->len) {
 		return false;
 	}
-	r->text = xrealloc(r->text, r->len + n + 1);
-	memcpy(r->text + r->len, data, n);
-	r->len += n;
-	r->text[r->len] = '\0';
+	x->text = xrealloc(x->text, x->len + n + 1);
+	memcpy(x->text + x->len, data, n);
+	x->len += n;
+	x->text[x->len] = '\0';
 	return true;
 }
 
 static bool on_second(struct transfer *t)
 {
-	const struct reading *r = t->arg;
+	const struct exchange *x = t->arg;
 
-	return r->piece(r->arg, NULL, 0);
+	return x->piece(x->arg, NULL, 0);
 }
 
 /* --- choosing a node, and outages ------------------------------------------------------ */
@@ -245,6 +262,12 @@ static enum health choose(struct client *c)
 	return best;
 }
 
+/* Let the next choice begin behind the present node. */
+static void pass_over(struct client *c)
+{
+	c->next = (c->next + 1) % c->n_nodes;
+}
+
 static void end_outage(struct client *c)
 {
 	c->outage_ms = 0;
@@ -275,12 +298,12 @@ static void tell_outage(struct client *c, enum health health)
  * open, so ask it for its health. Ends the request if another node is healthy. */
 static bool on_waiting(struct transfer *t)
 {
-	const struct reading *r = t->arg;
-	struct client *c = r->client;
+	const struct exchange *x = t->arg;
+	struct client *c = x->client;
 	uint64_t asked_ms = ctl_now_ms();
 	enum health health;
 
-	if (asked_ms < c->probe_ms || r->len > 0) {
+	if (asked_ms < c->probe_ms || x->len > 0) {
 		return true;
 	}
 	health = health_of(c, c->socket);
@@ -288,7 +311,7 @@ static bool on_waiting(struct transfer *t)
 	if (health == HEALTHY) {
 		end_outage(c);
 	} else if (is_outage(c, asked_ms)) {
-		c->next = (c->next + 1) % c->n_nodes; /* this one was just asked */
+		pass_over(c); /* this one was just asked */
 		if (c->n_nodes > 1 && choose(c) == HEALTHY) {
 			end_outage(c);
 			return c->nodes[c->next] == c->socket;
@@ -296,6 +319,21 @@ static bool on_waiting(struct transfer *t)
 		tell_outage(c, health);
 	}
 	return true;
+}
+
+/* transfer.on_second of a request that is safe to repeat. Behind a proxy, the node that has the
+ * request cannot be asked for its health. Ends a slow request if any node is healthy. */
+static bool on_slow(struct transfer *t)
+{
+	struct exchange *x = t->arg;
+
+	if (ctl_now_ms() < x->slow_ms || x->len > 0) {
+		return true;
+	}
+	pass_over(x->client);
+	x->was_slow = choose(x->client) == HEALTHY;
+	x->slow_ms = ctl_now_ms() + PROBE_EVERY_MS / 4;
+	return !x->was_slow;
 }
 
 bool answer_is_busy(const struct answer *a)
@@ -318,48 +356,93 @@ bool client_may_be_restarting(struct client *c, int rc)
 
 const char *client_node(const struct client *c)
 {
+	if (c->leased) {
+		return c->given;
+	}
 	return c->granter != NULL ? c->granter : c->socket;
 }
 
 /* --- sending --------------------------------------------------------------------------- */
 
-static int send_to(struct client *c, const char *node, const char *path, const char *body,
-	uint64_t limit_ms, struct reading *r)
+/* Every error of a node is JSON with these two fields. */
+static bool is_from_proxy(const struct exchange *x)
+{
+	cJSON *json;
+	bool of_node;
+
+	if (x->status < 502 || x->status > 504) {
+		return false;
+	}
+	json = cJSON_Parse(x->text);
+	of_node = x->status == 503 && cJSON_HasObjectItem(json, "error") &&
+		  cJSON_HasObjectItem(json, "message");
+	cJSON_Delete(json);
+	return !of_node;
+}
+
+static int send_to(struct client *c, const char *node, uint64_t limit_ms, struct exchange *x)
 {
 	struct transfer t = {.node = node,
-		.path = path,
-		.body = body,
+		.path = x->path,
+		.body = x->body,
 		.token = c->token,
+		.header = x->header,
 		.limit_ms = limit_ms,
 		.on_data = on_data,
-		.arg = r};
+		.arg = x};
 	int rc;
 
 	c->socket = node;
-	if (r->piece != NULL) {
+	if (x->piece != NULL) {
 		t.on_second = on_second;
 	} else if (limit_ms == 0 || limit_ms > CLIENT_PATIENCE_MS) {
 		c->probe_ms = ctl_now_ms() + PROBE_EVERY_MS / 4;
 		t.on_second = on_waiting;
+	} else if (x->slow_ms != 0) {
+		t.on_second = on_slow;
 	}
+	free(x->text);
+	x->text = xstrdup("");
+	x->len = 0;
 	rc = c->transport->perform(c->transport, &t);
-	r->status = t.status;
-	r->unsent = t.unsent;
+	x->status = t.status;
+	x->unsent = t.unsent;
 	c->repeated = t.repeated;
 	c->reached |= !t.unsent;
+	c->speaks_http |= t.status != 0;
+	if (rc == 0 && is_from_proxy(x)) {
+		c->proxy_status = t.status;
+		return -EREMOTEIO;
+	}
 	return rc;
+}
+
+static bool is_among(const char *path, const char *const *paths, size_t n)
+{
+	bool found = false;
+
+	for (size_t i = 0; i < n; i++) {
+		found = found || strcmp(path, paths[i]) == 0;
+	}
+	return found;
 }
 
 static bool is_about_a_grant(const char *path)
 {
 	static const char *const paths[] = {"/lock/renew", "/lock/release", "/queue/renew",
 		"/queue/ack", "/queue/nack", "/queue/bury"};
-	bool found = false;
 
-	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
-		found = found || strcmp(path, paths[i]) == 0;
-	}
-	return found;
+	return is_among(path, paths, ARRAY_SIZE(paths));
+}
+
+/* The caller of a read that waits repeats it itself, with the time that is left. */
+static bool is_plain_read(const char *path, const cJSON *body)
+{
+	static const char *const paths[] = {"/cache/read", "/cache/list", "/lock/read",
+		"/queue/peek", "/queue/show", "/queue/wait", "/queue/workers"};
+
+	return body == NULL ||
+	       (is_among(path, paths, ARRAY_SIZE(paths)) && !cJSON_HasObjectItem(body, "timeout"));
 }
 
 /* A node that starts after a kill makes its socket anew. Only a clean stop removes coordd.pid. */
@@ -373,10 +456,9 @@ static bool has_pid_file(const char *socket)
 	return access(path, F_OK) == 0;
 }
 
-static int ask_granter(
-	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
+static int ask_granter(struct client *c, uint64_t limit_ms, struct exchange *x)
 {
-	int rc = send_to(c, client_node(c), path, body, limit_ms, r);
+	int rc = send_to(c, client_node(c), limit_ms, x);
 
 	return rc == -ENOENT && has_pid_file(c->socket) ? -ECONNREFUSED : rc;
 }
@@ -385,53 +467,154 @@ static int ask_granter(
  * killed, so it has not got the request, and OUTAGE_MS have not passed yet. A client that has been
  * granted a lock or a message never pauses here: its caller has deadlines, and retries by itself.
  */
-static bool waits_for_restart(struct client *c, int rc, const struct reading *r)
+static bool waits_for_restart(struct client *c, int rc, const struct exchange *x)
 {
-	return !c->is_url && c->granter == NULL && r->unsent &&
+	return !c->is_url && c->granter == NULL && x->unsent &&
 	       (rc == -ECONNREFUSED || (rc == -ENOENT && has_pid_file(c->socket))) &&
 	       !is_outage(c, ctl_now_ms()) && poll(NULL, 0, AGAIN_MS) == 0;
 }
 
-static int ask_any(
-	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
+static int ask_any(struct client *c, uint64_t limit_ms, struct exchange *x)
 {
 	/* A report with a short limit, as for the shell's completion, waits for no restart. */
-	const bool patient = body != NULL || limit_ms == 0 || limit_ms >= REPORT_MAX_MS;
+	const bool patient = x->body != NULL || limit_ms == 0 || limit_ms >= REPORT_MAX_MS;
 	int rc;
 
 	if (c->n_nodes > 1 && !c->chosen) {
 		(void)choose(c);
 	}
 	do {
-		rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
-	} while (patient && waits_for_restart(c, rc, r));
-	if (c->n_nodes > 1 && r->unsent && choose(c) != SILENT) {
-		rc = send_to(c, c->nodes[c->next], path, body, limit_ms, r);
+		rc = send_to(c, c->nodes[c->next], limit_ms, x);
+	} while (patient && waits_for_restart(c, rc, x));
+	if (c->n_nodes > 1 && x->unsent && choose(c) != SILENT) {
+		rc = send_to(c, c->nodes[c->next], limit_ms, x);
 	}
-	if (rc < 0 || r->status == 503) {
+	if (rc == -ETIMEDOUT) {
+		pass_over(c);
+	}
+	if (rc < 0 || x->status == 503) {
 		c->chosen = false;
 		return rc;
 	}
 	end_outage(c);
-	if (r->status == 200 &&
-		(strcmp(path, "/lock/acquire") == 0 || strcmp(path, "/queue/pop") == 0)) {
+	if (x->status == 200 &&
+		(strcmp(x->path, "/lock/acquire") == 0 || strcmp(x->path, "/queue/pop") == 0)) {
 		c->granter = c->socket;
+		c->leased = c->is_url && x->has_lease;
 	}
 	return 0;
 }
 
-static int perform(
-	struct client *c, const char *path, const char *body, uint64_t limit_ms, struct reading *r)
+static int ask_once(struct client *c, uint64_t limit_ms, struct exchange *x)
 {
-	r->client = c;
-	r->text = xstrdup("");
-	return (is_about_a_grant(path) ? ask_granter : ask_any)(c, path, body, limit_ms, r);
+	const bool any_node = c->leased || (c->is_url && x->has_lease);
+	const int rc = !any_node && is_about_a_grant(x->path) ? ask_granter(c, limit_ms, x)
+							      : ask_any(c, limit_ms, x);
+
+	c->unanswered = rc < 0 && !x->unsent;
+	return rc;
 }
 
-static void take_answer(struct reading *r, struct answer *ret_answer)
+/* --- repeating ------------------------------------------------------------------------- */
+
+/* Behind a proxy, each probe may reach another node. */
+static bool finds_healthy_node(struct client *c)
 {
-	*ret_answer = (struct answer){.status = r->status, .json = cJSON_Parse(r->text)};
-	ret_answer->text = TAKE(r->text);
+	enum health health = CUT_OFF;
+
+	for (size_t asked = 0; asked < PROBES_MAX && health == CUT_OFF; asked += c->n_nodes) {
+		health = choose(c);
+	}
+	return health == HEALTHY;
+}
+
+/* When a try counts as slow; 0: never. Each try gets twice the time of the one before. */
+static uint64_t slow_at(const struct client *c, unsigned tries, uint64_t until_ms)
+{
+	const uint64_t slow_ms = (uint64_t)SLOW_MS << MIN(tries, 16);
+
+	return c->is_url && ctl_left_ms(until_ms) >= 3 * slow_ms ? ctl_now_ms() + slow_ms : 0;
+}
+
+/* Can another try end better than one that has failed with `rc`? */
+static bool may_mend(struct client *c, int rc, const struct exchange *x)
+{
+	if (rc == -ETIMEDOUT || rc == -ENOENT || (x->piece != NULL && x->status == 200)) {
+		return false;
+	}
+	/* The URL may name a port with another protocol. */
+	return c->speaks_http || c->n_nodes > 1 || !c->is_url || x->was_slow ||
+	       !is_outage(c, ctl_now_ms());
+}
+
+static int ask_repeatedly(struct client *c, uint64_t limit_ms, struct exchange *x)
+{
+	const uint64_t until_ms = ctl_now_ms() + (limit_ms != 0 ? limit_ms : CLIENT_PATIENCE_MS);
+	unsigned slow = 0, refusals = 0;
+	bool sent = false, repeated = false;
+
+	for (;;) {
+		CLEANUP(answer_fini) struct answer a = {0};
+		bool again;
+		int rc;
+
+		x->slow_ms = slow_at(c, slow, until_ms);
+		x->was_slow = false;
+		rc = ask_once(c, limit_ms != 0 ? MAX(ctl_left_ms(until_ms), 1) : 0, x);
+		repeated = repeated || c->repeated || (sent && !x->unsent);
+		sent = sent || !x->unsent;
+		slow += x->was_slow;
+		if (rc < 0) {
+			again = sent && may_mend(c, rc, x);
+		} else if (x->status == 503) {
+			a = (struct answer){.status = x->status, .json = cJSON_Parse(x->text)};
+			again = !answer_is_busy(&a) && ++refusals < REFUSALS_MAX &&
+				finds_healthy_node(c);
+		} else {
+			again = false;
+		}
+		if (!again || ctl_left_ms(until_ms) <= 2 * AGAIN_MS) {
+			c->repeated = repeated;
+			c->unanswered = rc < 0 && sent;
+			return rc;
+		}
+		if (rc < 0 && !x->was_slow) {
+			client_pause(c, rc, &a);
+		}
+	}
+}
+
+/* --- the requests of commands ---------------------------------------------------------- */
+
+static int perform(struct client *c, bool is_safe, uint64_t limit_ms, struct exchange *x,
+	struct answer *ret_answer)
+{
+	int rc;
+
+	x->client = c;
+	rc = is_safe ? ask_repeatedly(c, limit_ms, x) : ask_once(c, limit_ms, x);
+	if (rc == 0) {
+		*ret_answer = (struct answer){.status = x->status, .json = cJSON_Parse(x->text)};
+		ret_answer->text = TAKE(x->text);
+	}
+	free(x->text);
+	return rc;
+}
+
+/* Frees `body`, and returns its text. */
+static char *take_body(struct exchange *x, cJSON *body)
+{
+	char *text = body == NULL ? NULL : cJSON_PrintUnformatted(body);
+
+	x->body = text;
+	x->has_lease = cJSON_HasObjectItem(body, "lease_id");
+	cJSON_Delete(body);
+	return text;
+}
+
+uint64_t client_slice(const struct client *c, uint64_t wait_ms)
+{
+	return MIN(wait_ms, c->is_url ? SLICE_MS : WAIT_MAX_MS);
 }
 
 uint64_t client_limit(uint64_t wait_ms)
@@ -442,18 +625,25 @@ uint64_t client_limit(uint64_t wait_ms)
 int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
 	struct answer *ret_answer)
 {
-	CLEANUP(freep) char *text = body == NULL ? NULL : cJSON_PrintUnformatted(body);
-	struct reading r = {0};
-	int rc;
+	const bool is_safe = c->is_url && is_plain_read(path, body);
+	struct exchange x = {.path = path};
+	CLEANUP(freep) char *text = take_body(&x, body);
 
-	cJSON_Delete(body);
-	rc = perform(c, path, text, limit_ms, &r);
-	c->unanswered = rc < 0 && !r.unsent;
-	if (rc == 0) {
-		take_answer(&r, ret_answer);
+	return perform(c, is_safe, limit_ms, &x, ret_answer);
+}
+
+int client_retry(struct client *c, const char *path, cJSON *body, const char *key,
+	uint64_t limit_ms, struct answer *ret_answer)
+{
+	struct exchange x = {.path = path};
+	CLEANUP(freep) char *text = take_body(&x, body);
+	CLEANUP(freep) char *header = NULL;
+
+	if (key != NULL) {
+		NEED_MEMORY(asprintf(&header, "Idempotency-Key: %s", key) >= 0);
 	}
-	free(r.text);
-	return rc;
+	x.header = header;
+	return perform(c, true, limit_ms, &x, ret_answer);
 }
 
 bool client_unanswered(const struct client *c)
@@ -489,14 +679,9 @@ int client_read(struct client *c, const char *path,
 	bool (*piece)(void *arg, const char *data, size_t len), void *arg,
 	struct answer *ret_refusal)
 {
-	struct reading r = {.piece = piece, .arg = arg};
-	int rc = perform(c, path, NULL, 0, &r);
+	struct exchange x = {.path = path, .piece = piece, .arg = arg};
 
-	if (rc == 0) {
-		take_answer(&r, ret_refusal);
-	}
-	free(r.text);
-	return rc;
+	return perform(c, c->is_url, 0, &x, ret_refusal);
 }
 
 int client_fd(struct client *c)
@@ -517,6 +702,11 @@ static _Noreturn void fail_far(const struct client *c, int error)
 	case -ENOKEY:
 		ctl_fail(
 			CTL_FAILED, "--ca: %s has no certificate that can be read", getenv(CTL_CA));
+	case -EREMOTEIO:
+		ctl_fail(CTL_FAILED,
+			"%s: the proxy has got no answer from a node (HTTP %u): check the nodes, "
+			"and the proxy's log",
+			c->socket, c->proxy_status);
 	case -EADDRNOTAVAIL:
 		ctl_fail(CTL_FAILED, "%s: there is no host of that name", c->socket);
 	default:

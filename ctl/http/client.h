@@ -3,8 +3,12 @@
  * answer is there.
  *
  * With several URLs, the client asks the first node that is healthy, and chooses again after a
- * failure. It sends a request to another node by itself only if the first one cannot have got it.
- * Requests about a lock or a message always go to the node that has granted it.
+ * failure. Requests about a lock or a message go to the node that has granted it, unless they have
+ * a "lease_id". The client repeats a request by itself only if the node cannot have got it, or if a
+ * repetition is harmless: see client_retry().
+ *
+ * A URL may lead to a proxy, behind which each request can reach another node. An error that the
+ * proxy has made itself counts as a broken connection.
  */
 #ifndef COORDFS_CTL_HTTP_CLIENT_H
 #define COORDFS_CTL_HTTP_CLIENT_H
@@ -63,14 +67,22 @@ const char *answer_message(const struct answer *a);
  * -ENOENT        there is no socket: the node has stopped, and has released its locks and messages
  * -ECONNREFUSED  nobody listens: the node has died
  * -ETIMEDOUT     no answer within `limit_ms` (0: no limit)
- * or another negative errno. */
+ * -EREMOTEIO     a proxy has got no answer
+ * or another negative errno. At a URL, a read that does not wait is sent as by client_retry(). */
 int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
 	struct answer *ret_answer);
+/* The same for a request that is safe to repeat. `key` is its Idempotency-Key; NULL: none. Within
+ * `limit_ms`, the request is repeated if its connection breaks. It is also repeated after a 503, or
+ * if it takes long, provided that a node is healthy. */
+int client_retry(struct client *c, const char *path, cJSON *body, const char *key,
+	uint64_t limit_ms, struct answer *ret_answer);
+/* How much of `wait_ms` one request may ask the node to wait. Proxies end longer requests. */
+uint64_t client_slice(const struct client *c, uint64_t wait_ms);
 /* `limit_ms` for a request that asks the node to wait for `wait_ms`. */
 uint64_t client_limit(uint64_t wait_ms);
 
 /* The socket or URL of the node that has granted a lock or message last, or else that was asked
- * last. */
+ * last. After a grant to a "lease_id": all URLs. */
 const char *client_node(const struct client *c);
 /* Pause before a request is repeated that has ended with `rc` and `a`. If the cluster has been out
  * of reach for a while, says so on standard error, once for each outage. A request that waits for
@@ -97,9 +109,9 @@ struct answer client_report(struct client *c, const char *path);
 void client_need_server(struct client *c);
 bool client_is_at_client_mount(struct client *c);
 
-/* Send a GET and pass each piece of the answer to `piece` as it arrives, if the status is 200.
- * `piece` returns whether to continue; it is also called every second without data while nothing
- * arrives. */
+/* Send a GET, as client_ask() does, and pass each piece of the answer to `piece` as it arrives, if
+ * the status is 200. `piece` returns whether to continue; it is also called every second without
+ * data while nothing arrives. */
 int client_read(struct client *c, const char *path,
 	bool (*piece)(void *arg, const char *data, size_t len), void *arg,
 	struct answer *ret_refusal);

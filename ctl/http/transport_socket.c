@@ -151,13 +151,15 @@ static int converse(int fd, struct exchange *x)
 /* Returns the length. */
 static size_t print_request(const struct transfer *t, char **ret_request)
 {
+	const bool has_header = t->header != NULL;
 	const int len = t->body == NULL
 				? asprintf(ret_request, "%s %s HTTP/1.1\r\nHost: localhost\r\n\r\n",
 					  t->head_only ? "HEAD" : "GET", t->path)
 				: asprintf(ret_request,
 					  "POST %s HTTP/1.1\r\nHost: localhost\r\n"
-					  "Content-Length: %zu\r\n\r\n%s",
-					  t->path, strlen(t->body), t->body);
+					  "%s%sContent-Length: %zu\r\n\r\n%s",
+					  t->path, has_header ? t->header : "",
+					  has_header ? "\r\n" : "", strlen(t->body), t->body);
 
 	NEED_MEMORY(len >= 0);
 	return (size_t)len;

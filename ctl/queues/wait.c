@@ -35,7 +35,7 @@ static struct answer ask(const struct wait *w, const struct id_range *range, uin
 {
 	for (;;) {
 		const uint64_t left_ms = ctl_left_ms(w->end_ms);
-		const uint64_t wait_ms = MIN(left_ms, max_ms);
+		const uint64_t wait_ms = client_slice(w->client, MIN(left_ms, max_ms));
 		cJSON *body = message_queue(w->queue);
 		struct answer a = {0};
 		int rc;

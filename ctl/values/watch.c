@@ -284,7 +284,9 @@ int ctl_watch(const struct ctl *ctl)
 		if (retry_at_ms == 0) {
 			listing_forget_changes(w.listing);
 		}
-		now = look(&w, &told, retry_at_ms != 0 ? ctl_left_ms(retry_at_ms) : WAIT_MS);
+		now = look(&w, &told,
+			client_slice(
+				w.client, retry_at_ms != 0 ? ctl_left_ms(retry_at_ms) : WAIT_MS));
 		if (differ(&now, &told)) {
 			settle(&w, &now);
 		}
