@@ -118,10 +118,13 @@ struct cached_inode {
 
 	/* A directory: moved_dir.c. */
 	bool may_not_have_moved; /* the kernel may still have it in the parent before, */
-	uint32_t moved_for_tid;  /* until this thread uses it */
-	bool may_be_entered; /* it may be a working directory or have a mount: fs/inotify/answer.c
-			      */
-	bool is_inherited;   /* from the predecessor, so it is unknown who has it open */
+	uint32_t moved_for_tid;  /* until this thread, which has looked it up last, uses it */
+	bool is_substitute;      /* for cached_file.current, which the kernel may have refused */
+	uint64_t shown_placed; /* of one: core_stored.placed at its lookup; 0: it has lost its name
+				*/
+	bool may_be_entered;   /* it may be a working directory or have a mount: fs/inotify/answer.c
+				*/
+	bool is_inherited;     /* from the predecessor, so it is unknown who has it open */
 
 	/* What the kernel was told last: show.c. */
 	struct core_cache_attr attr;
@@ -199,8 +202,15 @@ struct cached_handle {
 	bool undone;                /* they were put back */
 };
 
-#define CACHED_LISTINGS 16      /* that are remembered; arbitrary */
-#define CACHED_UNMOVED_DIRS 251 /* likewise */
+#define CACHED_LISTINGS 16 /* that are remembered; arbitrary */
+#define CACHED_MOVES 1021  /* likewise */
+
+/* A thread for which the kernel may have refused to move a directory: see moved_dir.c. The kernel
+ * may forget all inodes of the directory before it repeats the call. */
+struct cached_move {
+	uint64_t file; /* 0: none */
+	uint32_t tid;
+};
 
 /* The last listing of a directory: see stat_ahead.c. */
 struct cached_listing {
@@ -235,7 +245,7 @@ struct cached_state {
 	uint64_t stuck_ms;         /* uv_now(): when a request gave up; 0: later ones succeeded */
 	struct cached_handle *holding; /* utlist; fs->n_holds of them */
 	struct cached_listing listings[CACHED_LISTINGS];
-	uint64_t unmoved_dirs[CACHED_UNMOVED_DIRS]; /* that the kernel may have refused to move */
+	struct cached_move moves[CACHED_MOVES];
 	struct cached_confirmation confirmation;
 	bool warned_of_size;
 	struct cached_killed killed;
@@ -306,12 +316,13 @@ enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *inf
 
 /* --- moved_dir.c ---------------------------------------------------------------------------- */
 
-/* Must the directory get another inode than `c` for the name of the request? */
-bool cached_dir_needs_inode(const struct cached_op *op, const struct cached_inode *c);
+/* May the kernel have the name of `c` in another inode than the parent of the request? */
+bool cached_parent_changes(const struct cached_op *op, const struct cached_inode *c);
 /* Must the lookup wait, as the kernel could not move the directory `file` now? */
 bool cached_dir_must_wait(struct cached_op *op, uint64_t file);
-/* The request is answered with an entry for the directory. */
-void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c);
+/* Returns the inode that the request is answered with: the directory's own, or a substitute. */
+struct cached_inode *cached_dir_look_up(
+	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *own);
 /* The request asks for its attributes, as the kernel does before it uses a directory that has
  * moved. */
 void cached_dir_used(const struct cached_op *op, struct cached_inode *c);
@@ -378,6 +389,9 @@ void cached_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock
 /* Returns the inode for the name of the request, and counts a lookup, which the caller gives back
  * with cached_inode_forget(). */
 struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_cache_info *info);
+/* A new inode with a number, under the name of the request. */
+struct cached_inode *cached_inode_for(
+	const struct cached_op *op, const struct core_cache_info *info);
 void cached_inode_forget(struct fs *fs, struct cached_inode *c, uint64_t nlookup);
 /* Call this when the handles of the inode have changed. May free it. */
 void cached_inode_used(struct fs *fs, struct cached_inode *c);

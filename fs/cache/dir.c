@@ -39,7 +39,7 @@ static void reply_entry(struct cached_op *op, struct cached_inode *c,
 {
 	struct fuse_entry_param entry = {.ino = c->inode.id, .attr_timeout = timeout};
 
-	if (info->directory && !c->may_not_have_moved) {
+	if (info->directory && !c->may_not_have_moved && !c->is_substitute) {
 		entry.attr_timeout = DIR_ATTR_TIMEOUT_S;
 	}
 	cached_stat(c, info, &entry.attr);

@@ -132,7 +132,23 @@ static bool needs_new_inode(
 	if (c->type != S_IFREG && cached_is_misnamed(op, c)) {
 		return true;
 	}
-	return info->directory ? cached_dir_needs_inode(op, c) : cached_is_replaced(c, info);
+	return !info->directory && cached_is_replaced(c, info);
+}
+
+struct cached_inode *cached_inode_for(
+	const struct cached_op *op, const struct core_cache_info *info)
+{
+	mode_t type = info->symlink ? S_IFLNK : S_IFREG;
+	struct cached_inode *c;
+
+	if (info->directory) {
+		type = S_IFDIR;
+	}
+	c = cached_inode_new(op->fs, info->file, type, op->dir, op->name);
+	c->inode.id = c->job.ino = ids_new(&op->fs->inodes, &c->inode);
+	kernel_size_is(&c->size, info->size); /* the kernel builds it from this */
+	c->attr.uid = c->former_uid = info->attr.uid;
+	return c;
 }
 
 struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_cache_info *info)
@@ -146,21 +162,15 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 		save_object(fs, TAKE(c)->inode.id, 0, 0);
 	}
 	if (c == NULL) {
-		c = cached_inode_new(fs, info->file,
-			info->directory ? S_IFDIR
-			: info->symlink ? S_IFLNK
-					: S_IFREG,
-			op->dir, op->name);
-		c->inode.id = c->job.ino = ids_new(&fs->inodes, &c->inode);
-		kernel_size_is(&c->size, info->size); /* the kernel builds it from this */
-		c->attr.uid = c->former_uid = info->attr.uid;
-		f->current = c;
-	} else if (!cached_is_called(c, op->dir, op->name)) {
-		name_is(c, op->dir, op->name);
+		c = f->current = cached_inode_for(op, info);
 	}
 	if (info->directory) {
-		cached_dir_looked_up(op, c);
-	} else {
+		c = cached_dir_look_up(op, info, c);
+	}
+	if (!cached_is_called(c, op->dir, op->name)) {
+		name_is(c, op->dir, op->name);
+	}
+	if (!info->directory) {
 		cached_note_lookup(op, c);
 	}
 	c->nlookup++;

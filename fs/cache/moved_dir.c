@@ -1,20 +1,27 @@
 /*
  * moved_dir.c - directories that get another parent.
  *
- * The kernel has one name for the inode of a directory. If a lookup returns that inode in another
- * parent, the kernel moves the name there, and working directories and descriptors follow. But it
- * cannot do that during any rename(2) between two directories, or while the old parent is locked
- * (__d_unalias() in fs/dcache.c). It then repeats the call once, and fails with ESTALE.
+ * A directory keeps its inode, because watches and working directories belong to that. The kernel
+ * has one name for it. If a lookup returns the inode in another parent, the kernel moves the name
+ * there. But it cannot do that during any rename(2) between two directories, or while the old
+ * parent is locked (__d_unalias() in fs/dcache.c). It then repeats the call once, and fails with
+ * ESTALE.
  *
- * FUSE does not tell whether the name was moved. So if the kernel looks the directory up again
- * before the caller has used it, it gets a new inode, which it always accepts. From then on it gets
- * one for each new parent, as the directory may move again during the repeated call.
+ * FUSE does not tell whether the name was moved. So a thread that looks the directory up again
+ * without having used it gets a substitute: another inode, which the kernel always accepts. The
+ * next lookup gets the directory's own inode again.
  *
- * A directory that may be open keeps its inode, even if a call then fails: it may be locked, and
- * the kernel keeps such a lock with the inode.
+ * If the name had moved after all, the second lookup was only a check of that name. The kernel then
+ * rejects the substitute and makes that next lookup at once, so no program sees it.
+ *
+ * A directory that may be open gets no substitute, even if a call then fails: it may be locked, and
+ * the kernel keeps such a lock with the inode. For the same reason, lookups return a substitute for
+ * as long as it is open. inotify_add_watch(2) gets none either, as that watch would hear nothing.
  */
 #include <stdio.h>
+#include <utlist.h>
 
+#include "include/coordfs/cache_changes.h"
 #include "fs/cache/cache.h"
 #include "fs/base/dir.h"
 #include "fs/proc/syscall.h"
@@ -22,19 +29,83 @@
 /* For a call of fs/inotify/, which may itself wait for the lookup. Arbitrary. */
 #define WAIT_MS 200
 
-/* The kernel may forget all inodes of the directory before it repeats the call. */
-static uint64_t *unmoved_slot(struct fs *fs, const struct cached_inode *c)
+/* --- threads that may have been refused ----------------------------------------------------- */
+
+static struct cached_move *move_of(const struct cached_op *op, uint64_t file)
 {
-	return &fs->cached_state->unmoved_dirs[c->of->file % CACHED_UNMOVED_DIRS];
+	return &op->fs->cached_state->moves[(file * 31 + cached_op_tid(op)) % CACHED_MOVES];
 }
 
-bool cached_dir_needs_inode(const struct cached_op *op, const struct cached_inode *c)
+static bool has_tried(const struct cached_op *op, uint64_t file)
 {
-	const bool may_be_refused =
-		c->may_not_have_moved ||
-		(c->parent != op->parent->id && *unmoved_slot(op->fs, c) == c->of->file);
+	return move_of(op, file)->file == file && move_of(op, file)->tid == cached_op_tid(op);
+}
 
-	return may_be_refused && !c->is_inherited && !dir_is_open(op->fs, &c->inode);
+static void forget_try(const struct cached_op *op, uint64_t file)
+{
+	if (has_tried(op, file)) {
+		move_of(op, file)->file = 0;
+	}
+}
+
+/* --- substitutes ---------------------------------------------------------------------------- */
+
+/* Changes whenever the directory moves. */
+static uint64_t placed(const struct cached_inode *c)
+{
+	struct core_stored now;
+
+	return core_stored_file(c->fs->o.core, c->of->file, &now) ? now.placed : 0;
+}
+
+static struct cached_inode *substitute_at(const struct cached_file *f, const struct inode *parent,
+	uint64_t dir, struct core_name name)
+{
+	struct cached_inode *c;
+
+	DL_FOREACH (f->inodes, c) {
+		if (c->is_substitute && c->naming != CACHED_NAME_WRONG && c->parent == parent->id &&
+			cached_is_called(c, dir, name)) {
+			break;
+		}
+	}
+	return c;
+}
+
+static struct cached_inode *open_substitute(const struct cached_file *f)
+{
+	struct cached_inode *c;
+
+	DL_FOREACH (f->inodes, c) {
+		if (c->is_substitute && c->naming != CACHED_NAME_WRONG &&
+			dir_is_open(c->fs, &c->inode)) {
+			break;
+		}
+	}
+	return c;
+}
+
+/* `s`: the one that the name has had before, or NULL. */
+static struct cached_inode *show_substitute(
+	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *s)
+{
+	if (s == NULL) {
+		s = cached_inode_for(op, info);
+		s->is_substitute = true;
+	}
+	s->shown_placed = placed(s);
+	return s;
+}
+
+/* --- lookups -------------------------------------------------------------------------------- */
+
+bool cached_parent_changes(const struct cached_op *op, const struct cached_inode *c)
+{
+	struct inode *former = ids_find(&op->fs->inodes, c->parent);
+
+	/* The number of a forgotten inode is used again. */
+	return former != NULL && former != op->parent && former->ops == &cached_dir_ops &&
+	       cached_dir_file(op->fs, former) == c->dir;
 }
 
 bool cached_dir_must_wait(struct cached_op *op, uint64_t file)
@@ -46,52 +117,116 @@ bool cached_dir_must_wait(struct cached_op *op, uint64_t file)
 	       op->looks++ < WAIT_MS;
 }
 
-void cached_dir_looked_up(const struct cached_op *op, struct cached_inode *c)
+/* The kernel must move the name of `c`, or may have to. */
+static struct cached_inode *choose(
+	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *c)
 {
-	if (c->parent != 0 && c->parent != op->parent->id) {
-		c->may_not_have_moved = true;
-		c->moved_for_tid = cached_op_tid(op);
-		*unmoved_slot(op->fs, c) = c->of->file;
+	struct cached_inode *s = substitute_at(c->of, op->parent, op->dir, op->name);
+	const bool tried = has_tried(op, info->file);
+
+	if (op->parent != &op->fs->cache && cached_inode_of(op->parent)->is_substitute) {
+		return show_substitute(op, info, s); /* the call will not be repeated again */
 	}
+	if (s != NULL && s->shown_placed == placed(s) &&
+		(!tried || s->moved_for_tid == cached_op_tid(op))) {
+		/* The kernel has just rejected the substitute, or is checking its name. In neither
+		 * case does it move anything. */
+		forget_try(op, info->file);
+		return c;
+	}
+	if (tried) {
+		return show_substitute(op, info, s);
+	}
+	*move_of(op, info->file) = (struct cached_move){info->file, cached_op_tid(op)};
+	return c;
+}
+
+struct cached_inode *cached_dir_look_up(
+	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *own)
+{
+	struct cached_inode *open = open_substitute(own->of), *c = open != NULL ? open : own;
+	struct cached_inode *former = substitute_at(own->of, op->parent, op->dir, op->name);
+	const bool moves = c->may_not_have_moved || cached_parent_changes(op, c);
+
+	if (moves && !c->is_inherited && !dir_is_open(op->fs, &c->inode) &&
+		!task_adds_watch(cached_op_tid(op))) {
+		c = choose(op, info, c);
+	}
+	if (former != NULL && former != c) {
+		former->shown_placed = 0;
+	}
+	c->may_not_have_moved = moves && c == own;
+	c->moved_for_tid = cached_op_tid(op);
 	c->parent = op->parent->id;
-	c->may_be_entered = c->may_be_entered || !op->fs->repeats_soon(op->fs, op->dir) ||
-			    task_may_enter(cached_op_tid(op));
+	own->may_be_entered = own->may_be_entered || !op->fs->repeats_soon(op->fs, op->dir) ||
+			      task_may_enter(cached_op_tid(op));
+	return c;
 }
 
 void cached_dir_used(const struct cached_op *op, struct cached_inode *c)
 {
-	if (c->may_not_have_moved && c->moved_for_tid == cached_op_tid(op)) {
+	if (c->moved_for_tid == cached_op_tid(op)) {
 		c->may_not_have_moved = false;
-		if (*unmoved_slot(op->fs, c) == c->of->file) {
-			*unmoved_slot(op->fs, c) = 0;
-		}
+	}
+	if (!c->may_not_have_moved) {
+		forget_try(op, c->of->file);
 	}
 }
 
-/* `from_dir`, `from`: the name that the directory has had until the rename. */
-static void has_moved(struct fs *fs, uint64_t from_dir, struct core_name from,
-	const struct inode *parent, uint64_t dir, struct core_name name)
+/* --- rename(2) ------------------------------------------------------------------------------ */
+
+struct place {
+	const struct inode *parent;
+	uint64_t dir;
+	struct core_name name;
+};
+
+static void move(struct cached_inode *c, const struct place *from, const struct place *to)
+{
+	if (c->naming == CACHED_NAME_UNCONFIRMED && cached_is_called(c, from->dir, from->name)) {
+		c->naming = CACHED_NAME_CONFIRMED;
+	}
+	cached_inode_renamed(c, to->dir, to->name);
+	c->parent = to->parent->id;
+}
+
+/* If the kernel has renamed a substitute, the directory's own inode moves at the next lookup. */
+static void has_moved(const struct cached_op *op, const struct place *from, const struct place *to)
 {
 	struct core_cache_info info = {.file = 0};
+	struct cached_inode *s, *former;
 	const struct cached_file *f;
 
-	(void)core_cache_find(fs->o.core, dir, name, &info); /* a directory is always found */
-	f = info.directory ? cached_file_find(fs, info.file) : NULL;
-	if (f != NULL && f->current != NULL) {
-		if (f->current->naming == CACHED_NAME_UNCONFIRMED &&
-			cached_is_called(f->current, from_dir, from)) {
-			f->current->naming = CACHED_NAME_CONFIRMED;
+	(void)core_cache_find(op->fs->o.core, to->dir, to->name, &info); /* finds any directory */
+	f = info.directory ? cached_file_find(op->fs, info.file) : NULL;
+	if (f == NULL) {
+		return;
+	}
+	forget_try(op, f->file);
+	s = substitute_at(f, from->parent, from->dir, from->name);
+	s = s != NULL && s->shown_placed != 0 ? s : NULL;
+	if (s != NULL) {
+		former = substitute_at(f, to->parent, to->dir, to->name);
+		if (former != NULL) {
+			former->parent = 0; /* a name has one substitute */
 		}
-		cached_inode_renamed(f->current, dir, name);
-		f->current->parent = parent->id;
-		f->current->may_not_have_moved = false;
+		move(s, from, to);
+		s->shown_placed = placed(s);
+	}
+	if (f->current != NULL) {
+		move(f->current, from, to);
+		f->current->may_not_have_moved = s != NULL;
+		f->current->moved_for_tid = 0;
 	}
 }
 
 void cached_dirs_renamed(const struct cached_op *op)
 {
-	has_moved(op->fs, op->dir, op->name, op->new_parent, op->new_dir, op->new_name);
+	const struct place source = {op->parent, op->dir, op->name};
+	const struct place target = {op->new_parent, op->new_dir, op->new_name};
+
+	has_moved(op, &source, &target);
 	if ((op->flags & RENAME_EXCHANGE) != 0) {
-		has_moved(op->fs, op->new_dir, op->new_name, op->parent, op->dir, op->name);
+		has_moved(op, &target, &source);
 	}
 }

@@ -63,7 +63,7 @@ enum cached_naming cached_naming_of_path(struct fs *fs, struct inode *inode)
 bool cached_is_misnamed(const struct cached_op *op, struct cached_inode *c)
 {
 	const bool moves = !cached_is_called(c, op->dir, op->name) ||
-			   (c->parent != 0 && op->parent != NULL && c->parent != op->parent->id);
+			   (op->parent != NULL && cached_parent_changes(op, c));
 
 	if (moves && naming_of_path(c) != CACHED_NAME_CONFIRMED) {
 		c->naming = CACHED_NAME_WRONG;

@@ -152,6 +152,11 @@ bool task_may_enter(uint32_t tid)
 	       call.number == SYS_mount || call.number == SYS_move_mount;
 }
 
+bool task_adds_watch(uint32_t tid)
+{
+	return await_call(tid).number == SYS_inotify_add_watch;
+}
+
 /* --- opens ---------------------------------------------------------------------------------- */
 
 /* The calls that open a file, and which argument has the flags. A 32-bit program on a 64-bit kernel

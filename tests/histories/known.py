@@ -4,7 +4,6 @@ A run that finds only these passes, and says so. Remove a line together with its
 """
 
 KNOWN = {
-    ("a_watcher_keeps_a_true_mirror", "trimmed names"),
     ("a_watcher_keeps_a_true_mirror", "moved directories"),
     ("a_living_instance_stays_listed", "outage"),
 }

@@ -9,8 +9,6 @@ def a_watcher_keeps_a_true_mirror(h):
     for mirror in h.calls("mirror"):
         for path, mirrored, true in mirror.differences or ():
             case = ""
-            if any(fault.kind == "trim" for fault in h.faults_within(mirror.began, mirror.end)):
-                case = "trimmed names"
-            elif any(f"{path}/".startswith((f"{m.old}/", f"{m.new}/")) for m in h.calls("move_directory")):
+            if any(f"{path}/".startswith((f"{m.old}/", f"{m.new}/")) for m in h.calls("move_directory")):
                 case = "moved directories"
             yield Finding(f"the mirror has {mirrored} as {path}, and the tree has {true}", [mirror], case)

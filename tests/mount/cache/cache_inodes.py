@@ -272,6 +272,44 @@ def a_moved_directory_stays_open_under_its_new_path():
     os.close(b)
 
 
+def a_directory_keeps_its_watch_and_its_programs():
+    """Whatever the kernel forgets, and whichever calls meet the directory first after a move."""
+    def look_up(path):
+        assert errno_of(os.readlink, path) == errno.EINVAL
+
+    def move(path):
+        nonlocal parent
+        former, parent = parent, (parent + rand.choice((1, 2))) % 3
+        os.rename(path(f"kept{former}/in/dir"), path(f"kept{parent}/in/dir"))
+
+    def trim():  # as when memory is short; a mount of another user cannot be remounted
+        if os.getuid() == 0:
+            subprocess.run(["mount", "--internal-only", "-o", "remount", os.path.dirname(os.path.dirname(HERE))], check=True)
+
+    rand, parent = random.Random(1), 0
+    for name in "kept0/in/dir/sub", "kept1/in", "kept2/in":
+        os.makedirs(here(name))
+    watch = LIBC.inotify_init1(os.O_CLOEXEC)
+    in_create = 0x100
+    assert LIBC.inotify_add_watch(watch, here("kept0/in/dir").encode(), in_create) > 0
+    for i in range(2 * ROUNDS):
+        if i == ROUNDS:
+            inside = os.open(here(f"kept{parent}/in/dir/sub"), os.O_PATH)  # like a working directory
+        steps = [lambda: move(there), lambda: move(here), trim]
+        steps += [lambda: look_up(here(f"kept{parent}/in/dir")), lambda: os.path.realpath(here(f"kept{parent}/in/dir/sub"))]
+        for step in rand.choices(steps, k=4):
+            step()
+        name = f"new{i}."
+        while not select.select([watch], [], [], 0)[0]:  # the kernel cannot move it while it raises the events of a move
+            os.mknod(here(f"kept{parent}/in/dir/{(name := name + 'x')}"))
+            assert len(name) < 40, f"the watch is deaf in round {i}"
+        assert name.encode() in os.read(watch, 4096)
+        if i >= ROUNDS:
+            assert os.readlink(f"/proc/self/fd/{inside}") == os.path.realpath(here(f"kept{parent}/in/dir/sub"))
+    os.close(inside)
+    os.close(watch)
+
+
 def a_moved_directory_stays_locked():
     for name in "before/locked", "after":
         os.makedirs(here(name))
