@@ -3,7 +3,7 @@
 #
 # The short tests need one optimised build with gcc, as users get it: unit tests, fuzz corpora, simulations, the mount
 # tests of every feature, and the fast linters. The long tests add the generated histories, the longest fault tests, those
-# that install coordfs, the repeats on Redis, and the slow linters. They also make a build with clang, ASan, UBSan and the
+# that install coordfs, those of Redis, and the slow linters. They also make a build with clang, ASan, UBSan and the
 # costly assertions, for the unit tests and some mount tests of each part. Before a release, nearly all mount tests run on
 # that build. tests/mount/lists.sh says which mount test runs where. Linters and simulations use the processor time that the
 # other tests leave. The parts of this script are in tests/runner/.
@@ -30,12 +30,13 @@ the names of the skipped and the failed tests, "N passed, N failed", and status 
 test said is shown if it fails.
 
 Without an argument, it runs the short tests. "long" runs the rest: generated histories, slow linters, the
-longest fault tests, repeats on Redis, the upgrade, the package, containers and an old kernel. It also runs
+longest fault tests, those of Redis, the upgrade, the package, containers and an old kernel. It also runs
 the unit tests and some mount tests under sanitizers, and repeats a few on client mounts. "all" runs the short
 and then the long tests, as CI does. A kind runs all its tests, or the one called NAME.
 
 "release" is "all" with every repeat, and takes over an hour on two cores: nearly all mount tests run under
-sanitizers, and all those of locks, queues, values and programs on client mounts.
+sanitizers, all those of locks, queues, values and programs on client mounts, and those of queues and values
+on Redis.
 
 "quick" needs only the packages of the build, and takes under three minutes after it: the unit tests,
 short simulations, and a few mount tests.
@@ -55,7 +56,7 @@ environment:
   COORDFS_STRICT    1: a compiler's warning is a failure, and the linters run. 0: warnings are only shown, and the
                     linters run only for "lint" (default: 1 on Debian 12 for x86-64 without CC and CFLAGS, as in CI)
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
-  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, six more
+  COORDFS_JOBS      so many mount tests run at a time (default: five more than there are processors, six more
                     of the short tests, at most 32)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
                     a processor, under sanitizers 2 more)
@@ -96,7 +97,7 @@ scratch=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-run.XXXXXX")
 chmod a+x "$scratch" # some tests run commands as other users
 builds=()
 PROCESSORS=$(nproc)
-JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 3 : 32))} # with more, the longest tests still take as long
+JOBS=${COORDFS_JOBS:-$((PROCESSORS < 28 ? PROCESSORS + 5 : 32))} # with more, the longest tests still take as long
 SHORT_JOBS=${COORDFS_JOBS:-$((PROCESSORS < 27 ? PROCESSORS + 6 : 32))} # without sanitizers, tests mostly wait
 
 STRICT=0
@@ -219,20 +220,24 @@ on_build() {
 
 idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
 
-# run_beside_mounts BUILD LINTERS JOBS PLAN: linters and simulations need processors but no exact timing, and the mount tests
-# the opposite, so all run together.
+# run_beside_mounts BUILD LINTERS JOBS PLAN: linters, unit tests and simulations need processors but no exact timing, and the mount
+# tests the opposite, so all run together.
 run_beside_mounts() {
-	local linting simulations
+	local linting computing suite
 
 	{ [ "$STRICT" != 1 ] || idle lint "$2" ""; } &
 	linting=$!
-	on_build "$1" run_meson unit ""
-	on_build "$1" run_meson fuzz ""
-	idle on_build "$1" meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh" &
-	simulations=$!
+	{
+		on_build "$1" meson_tests unit ""
+		on_build "$1" meson_tests fuzz ""
+		idle on_build "$1" meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh"
+	} &
+	computing=$!
 	run_mount "$3" "$4"
-	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
-	on_build "$1" meson_report sim
+	wait "$computing" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
+	for suite in unit fuzz sim; do
+		on_build "$1" meson_report "$suite"
+	done
 	if [ "$STRICT" = 1 ]; then
 		lint_report "$2" ""
 	else
@@ -250,28 +255,40 @@ run_long() { # PLAN, THE LINTER OF SHELL SCRIPTS
 	histories_report
 }
 
-# prepare KIND: installs the packages, and makes the builds, that these tests need.
-prepare() {
-	local -a packages=() kinds=(gcc)
+# install_for KIND: installs the packages that these tests need, beyond those of the build.
+install_for() {
+	local -a packages=()
 
+	# shellcheck disable=SC2207 # names of packages
+	[ "$1" = quick ] || packages+=($(deps_node) "${DEPS_TEST[@]}")
+	[[ $1 == @(quick|short|kubernetes) ]] || packages+=("${DEPS_LONG[@]}")
+	if ! deps_install "${packages[@]}"; then
+		! deps_have_apt || exit 1
+		# Other systems than Debian do not have all programs of the tests.
+		echo "going on: the tests that need these will fail or be skipped" >&2
+	fi
+	[[ $1 != @(all|long|release|mount) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
+}
+
+# prepare KIND: installs the packages, and makes the builds, that these tests need. For "all" and "release", the build with
+# sanitizers goes on during the short tests.
+prepare() {
 	if [ -n "${COORDFS_BUILD:-}" ]; then
 		builds=("$COORDFS_BUILD")
 		return
 	fi
-	# shellcheck disable=SC2207 # names of packages
-	[ "$1" = quick ] || packages+=($(deps_node) "${DEPS_TEST[@]}")
-	[[ $1 == @(quick|short|kubernetes) ]] || packages+=("${DEPS_LONG[@]}")
-	[[ $1 == @(quick|short|lint|histories|kernel|kubernetes) ]] || kinds+=(asan)
-	# Other systems than Debian do not have all programs of the tests.
-	if ! deps_have_apt && ! deps_install "${packages[@]}"; then
-		echo "going on: the tests that need these will fail or be skipped" >&2
-		packages=()
-	fi
 	# shellcheck disable=SC2046 # an empty result must give no argument
-	deps_install $(deps_compiler) "${DEPS_BUILD[@]}" "${packages[@]}" || exit 1
-	[[ $1 != @(long|release|mount) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
-	builds=()
-	make_builds "${kinds[@]}"
+	deps_install $(deps_compiler) "${DEPS_BUILD[@]}" || exit 1
+	build_start gcc
+	install_for "$1"
+	build_report gcc
+	case $1 in
+	all | release) build_start asan idle ;;
+	long | unit | sim | fuzz | mount)
+		build_start asan
+		build_report asan
+		;;
+	esac
 }
 
 # The modules that the tests need are installed for the system's Python. A version manager's python3 also takes several
@@ -284,7 +301,7 @@ use_system_python() {
 }
 
 main() {
-	local kind=${1:-short} name=${2:-} part began path=$PATH
+	local kind=${1:-short} name=${2:-} part began=$SECONDS
 	local -a parts=("$kind")
 
 	case $kind in
@@ -300,20 +317,21 @@ main() {
 		exit 2
 		;;
 	esac
+	prepare "$kind"
+	if [ "$kind" = kernel ] && [ "$failed" = 0 ]; then
+		run_kernel "$name"
+		return
+	fi
+	use_system_python # only now: a build must not remember its link
 	for part in "${parts[@]}"; do
-		began=$SECONDS
-		PATH=$path prepare "$part" # a build must not remember the link of use_system_python
-		if [ "$part" = kernel ] && [ "$failed" = 0 ]; then
-			run_kernel "$name"
-			return
-		fi
-		use_system_python
+		[ "$part" = short ] || [ -z "${building[asan]:-}" ] || build_report asan
 		if [ "$part" = histories ]; then
 			run_histories "${@:2}"
 		else
 			run "$part" "$name"
 		fi
 		[[ $part != @(short|long|release) ]] || echo "the $part tests took $((SECONDS - began)) s"
+		began=$SECONDS
 	done
 	[ "$skipped" = 0 ] || printf 'skipped: %s\n' "${skips[@]}"
 	[ "$failed" = 0 ] || printf 'failed: %s\n' "${failures[@]}"

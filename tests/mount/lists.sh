@@ -3,12 +3,15 @@
 # `tests/run.sh release` repeats it under the sanitizers.
 # shellcheck disable=SC2034 # for run.sh
 
-# Only among the long tests: they take minutes, repeat others on Redis, or need a browser, an emulator or other large packages.
+# Only among the long tests: they take minutes, or need a browser, an emulator or other large packages.
 LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
 	certificates dashboard discovery filesystems newest_libfuse programs_npm
-	store_cache store_cluster store_queues
+	store_cluster
 	api_crowd cache_coherence delegation guard inotify_kills kill_steps many_waiters mount_cluster never_hang queue_repair slow_link supervisor
 	wrong_clocks"
+
+# Only before a release: they repeat others on Redis. In CI, the other tests of store/ and the generated histories use Redis.
+RELEASE="store_cache store_queues"
 
 # Neither among the short nor the long tests: it has a word of its own.
 APART=kubernetes

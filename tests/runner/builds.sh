@@ -20,25 +20,39 @@ build_gcc() {
 	configure build-gcc "${CC:-gcc}" && ninja -C build-gcc && ninja -C build-gcc -t missingdeps
 }
 
+# With sanitizers, optimisation makes the build five times as long. core/ is optimised all the same.
 build_asan() {
-	configure build-asan clang -Dparanoid=true -Db_lundef=false -Db_sanitize=address,undefined && ninja -C build-asan
+	configure build-asan clang -Doptimization=0 -Dparanoid=true -Db_lundef=false -Db_sanitize=address,undefined &&
+		ninja -C build-asan
 }
 
 is_sanitized() { [[ $1 == *asan* ]]; }
 
-# make_builds KIND...: makes the builds to be tested. A build that fails counts as a failed test, and is then left out.
-make_builds() {
-	local kind
+declare -A building=() # the pid for each kind
 
-	for kind in "$@"; do
-		if "build_$kind" >"$scratch/out" 2>&1; then
-			{ grep -F 'warning:' "$scratch/out" || true; } | tail -n 20 | indent
-			ok "build: $kind"
-			builds+=("build-$kind")
-		else
-			{ grep -E -A 8 'error:|FAILED:|ERROR:' "$scratch/out" || cat "$scratch/out"; } |
-				tail -n 60 | indent
-			not_ok "build: $kind"
-		fi
-	done
+# build_start KIND [COMMAND]: makes a build in the background, through the command if there is one. build_report waits for it.
+build_start() {
+	{
+		local rc=0
+
+		"${@:2}" "build_$1" >"$scratch/build-$1.out" 2>&1 || rc=$?
+		echo "$rc" >"$scratch/build-$1.rc"
+	} &
+	building[$1]=$!
+}
+
+# build_report KIND: a build that fails counts as a failed test, and is then left out.
+build_report() {
+	local out=$scratch/build-$1.out
+
+	wait "${building[$1]}" 2>/dev/null || true # bash forgets a child that has ended long ago
+	unset "building[$1]"
+	if [ "$(cat "$scratch/build-$1.rc")" = 0 ]; then
+		{ grep -F 'warning:' "$out" || true; } | tail -n 20 | indent
+		ok "build: $1"
+		builds+=("build-$1")
+	else
+		{ grep -E -A 8 'error:|FAILED:|ERROR:' "$out" || cat "$out"; } | tail -n 60 | indent
+		not_ok "build: $1"
+	fi
 }

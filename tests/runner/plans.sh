@@ -31,7 +31,7 @@ plan_short() {
 	local file
 
 	for file in $(mount_files ""); do
-		is_listed "$LONG" "$file" || echo "${builds[0]} $file"
+		is_listed "$LONG $RELEASE" "$file" || echo "${builds[0]} $file"
 	done
 }
 
@@ -57,7 +57,7 @@ plan_release() {
 	for file in $(mount_files ""); do
 		if [ "${#builds[@]}" -gt 1 ] && ! is_listed "$UNSANITIZED" "$file"; then
 			echo "${builds[1]} $file"
-		elif is_listed "$LONG" "$file"; then
+		elif is_listed "$LONG $RELEASE" "$file"; then
 			echo "${builds[0]} $file"
 		fi
 	done

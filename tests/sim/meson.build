@@ -1,5 +1,5 @@
-# The simulator runs the real core on virtual time. There are two programs: one with the costly checks,
-# and one that also has planted bugs, which the checks must find.
+# The simulator runs the real core on virtual time, with the costly checks. It can switch on planted bugs,
+# which the checks must find, unless it shares its core with the coordd of a paranoid build.
 sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c', 'heal.c', 'holds.c', 'jobs.c', 'jobs_check.c', 'jobs_order.c', 'jobs_schedule.c', 'links.c',
   'main.c', 'makers.c', 'minds.c', 'mounts.c',
   'model.c', 'model_deadlock.c',
@@ -12,25 +12,20 @@ sim_sources += files('bandwidth.c', 'rules.c') + io_lanes
 sim_sources += lock_model + journal_model + invariants_sources
 sim_speed = ['optimization=2']
 
+sim_args = strict_args + ['-DCOORDFS_PARANOID']
 sim_core = lib_core # a paranoid build has the costly checks already
 if not get_option('paranoid')
+  sim_args += '-DCOORDFS_PLANT'
   sim_core = static_library('sim_core', core_sources,
     include_directories: inc, dependencies: core_deps, override_options: sim_speed,
-    c_args: strict_args + ['-DCOORDFS_PARANOID'], link_whole: lib_wire)
+    c_args: sim_args, link_whole: lib_wire)
 endif
 sim = executable('sim', sim_sources,
   include_directories: inc, dependencies: core_deps, override_options: sim_speed,
-  c_args: strict_args + ['-DCOORDFS_PARANOID'], link_with: sim_core)
+  c_args: sim_args, link_with: sim_core)
 
-# Sanitizers would find nothing more in this program.
-if get_option('b_sanitize') == 'none'
-  sim_core_planted = static_library('sim_core_planted', core_sources,
-    include_directories: inc, dependencies: core_deps, override_options: sim_speed,
-    c_args: strict_args + ['-DCOORDFS_PARANOID', '-DCOORDFS_PLANT'], link_whole: lib_wire)
-  sim_planted = executable('sim_planted', sim_sources,
-    include_directories: inc, dependencies: core_deps, override_options: sim_speed,
-    c_args: strict_args + ['-DCOORDFS_PARANOID', '-DCOORDFS_PLANT'], link_with: sim_core_planted)
-  test('sim_planted', sim_planted, args: ['--planted'], suite: 'sim', timeout: 1800,
+if not get_option('paranoid')
+  test('sim_planted', sim, args: ['--planted'], suite: 'sim', timeout: 1800,
     workdir: meson.current_source_dir() / 'scenarios')
 endif
 

@@ -1,5 +1,5 @@
 /*
- * plants.h - the known bugs that sim_planted can switch on in the core.
+ * plants.h - the known bugs that the simulator can switch on in the core.
  *
  * One list, by name, of the bugs in core/raft/plant.h, core/state/plant.h and core/plant.h.
  *

@@ -165,6 +165,7 @@ foreach t : unit_tests
   name = t[0].split('/')[1]
   exe = executable('unit_' + name, t[0] + '_test.c', sources, name == 'saved_states' ? saved_pb[1] : [],
     include_directories: inc,
+    override_options: ['optimization=0'], # optimising a test takes far longer than running it
     c_args: name == 'problem_table' ? ['-DSOURCE_DIR="@0@"'.format(meson.project_source_root())] : [],
     link_args: t.length() > 2 ? t[2] : [],
     link_with: libs + lib_invariants,
