@@ -176,14 +176,14 @@ struct core_health api_health(const struct api *a)
 	return health;
 }
 
-bool api_takes_grant(const struct api *a, struct http_request *r, bool notice)
+bool api_takes_grant(const struct api *a, struct http_request *r, bool delays_stop)
 {
 	if (http_is_gone(r)) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "cancelled",
 			"the client has closed its side of the connection");
 		return false;
 	}
-	if (notice && a->stop_ms != 0) {
+	if (delays_stop && a->stop_ms != 0) {
 		api_refuse_status(r, ST_SHUTDOWN);
 		return false;
 	}

@@ -129,7 +129,7 @@ static const struct route routes[] = {
 	{"/lock/read", "POST", api_lock_read, ROLE_READ, ROUTE_SLOW, NEEDS(READ, FOLDER_LOCKS)},
 	/* The caller must hold the lock exclusively. */
 	{"/lock/write", "POST", api_lock_write, ROLE_WORK, ROUTE_SLOW, NEEDS(SHARE, FOLDER_LOCKS)},
-	{"/lock/status", "GET", get_report, ROLE_READ, .report = CORE_REPORT_LOCKS},
+	{"/lock/status", "GET", api_lock_status, ROLE_READ},
 	{"/raft/status", "GET", get_report, ROLE_READ, .report = CORE_REPORT_RAFT},
 	{"/queue/push", "POST", api_queue_push, ROLE_WORK, ROUTE_SLOW, NEEDS(PUSH, FOLDER_QUEUES)},
 	{"/queue/pop", "POST", api_queue_pop, ROLE_WORK, ROUTE_SLOW, NEEDS(TAKE, FOLDER_QUEUES)},

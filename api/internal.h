@@ -68,8 +68,9 @@ struct api {
 	struct api_supervisor *supervisors; /* owned, by their lock or message */
 	struct api_supervisor *supervisors_by_pid;
 	struct api_metric metrics[METRICS_PATHS]; /* indexed like the routes */
-	uint64_t stop_ms; /* uv_now() at which the node stops, after api_give_notice(); 0: no */
-	struct due stop;  /* looks whether clients still need that time */
+	uint64_t promised_ms; /* clock_boot_ms() at which the last `lease` of a lock ends */
+	uint64_t stop_ms;     /* uv_now() at which the node stops, after api_give_notice(); 0: no */
+	struct due stop;      /* looks whether clients still need that time */
 	void (*may_stop)(void *ctx);
 	int open_parts;
 	void (*closed)(void *ctx);
@@ -144,8 +145,9 @@ void api_json_id(struct json *j, const char *key, uint64_t id);
  * that is all the time that the client has left, and "revoked" says so. Returns the lease. */
 uint64_t api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms);
 /* May the client have the lock or message that has come for `r`? Not if the client is gone, or if
- * it wants `notice` and the node is stopping. Refuses the request if it returns false. */
-bool api_takes_grant(const struct api *a, struct http_request *r, bool notice);
+ * the node is stopping and would have to wait for the client, as for one with `notice`.
+ * Refuses the request if it returns false. */
+bool api_takes_grant(const struct api *a, struct http_request *r, bool delays_stop);
 
 struct core_health api_health(const struct api *a);
 /* Calls `answer`, which must change nothing, when this node's memory is current, or refuses the
@@ -180,6 +182,10 @@ uint64_t api_timeout(struct http_request *r, const struct fields *f);
 
 /* The time that a notice gives a client with this ttl: at least what a lease has promised. */
 uint64_t api_notice_ms(const struct api *a, uint64_t ttl_ms);
+/* A client may rely on its locks for so long from now: a clean stop waits for that. */
+void api_promise(struct api *a, uint64_t lease_ms);
+/* The time until the last such promise ends. */
+uint64_t api_promised_ms(const struct api *a);
 /* UINT64_MAX: the node is not about to stop. */
 uint64_t api_stops_in_ms(const struct api *a);
 /* The time until a timer that is set. */
@@ -280,10 +286,11 @@ api_handler api_lock_release;
 api_handler api_lock_renew;
 api_handler api_lock_read;
 api_handler api_lock_write;
+api_handler api_lock_status;
 /* Take over the locks that clients acquired through the previous process. */
 void api_locks_open(struct api *a);
-/* Does a client that wants notice hold a lock? */
-bool api_locks_need_notice(struct api *a);
+/* Does a client hold a lock that wants notice, or to which the lock may still be promised? */
+bool api_locks_delay_stop(struct api *a);
 /* Release the locks whose tokens no longer allow them. */
 void api_locks_review(struct api *a);
 void api_locks_close(struct api *a);

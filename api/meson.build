@@ -19,6 +19,7 @@ api_sources = api_readers + files(
   'locks/locks.c',
   'locks/orphans.c',
   'locks/places.c',
+  'locks/status.c',
   'queues/choice.c',
   'queues/jobs.c',
   'queues/peek.c',

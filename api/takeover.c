@@ -3,13 +3,15 @@
  *
  * A new process that takes over gets their connections (api/httpd/takeover.c), and finds their
  * locks (orphans.c) and messages (queues.c) in the core. Before a clean stop, clients that have
- * asked for notice get time to let go.
+ * asked for notice get time to let go, and a lock stays for the lease that it was promised for.
  */
 #include <unistd.h>
 
 #include "api/locks/hold.h"
+#include "include/coordfs/clock.h"
 
-/* With the rest of a shutdown, this is below the 15 s that the systemd unit allows. */
+/* With the rest of a shutdown, this is below the 15 s that the systemd unit allows. A promise can
+ * be longer if --ttl is. If coordd is killed for that, its session keeps the promise. */
 #define STOP_NOTICE_MAX_MS 10000u
 #define STOP_POLL_MS 10u
 
@@ -48,12 +50,26 @@ uint64_t api_notice_ms(const struct api *a, uint64_t ttl_ms)
 	return MAX(CORE_NOTICE_MIN_MS, MIN(ttl_ms, lease_ms));
 }
 
+void api_promise(struct api *a, uint64_t lease_ms)
+{
+	const uint64_t until = clock_boot_ms() + lease_ms;
+
+	a->promised_ms = MAX(a->promised_ms, until);
+}
+
+uint64_t api_promised_ms(const struct api *a)
+{
+	const uint64_t now_ms = clock_boot_ms();
+
+	return a->promised_ms - MIN(a->promised_ms, now_ms);
+}
+
 static void on_stop_poll(struct due *d)
 {
 	struct api *a = CONTAINER_OF(d, struct api, stop);
 
 	a->o.begin(a->o.ctx);
-	if (api_stops_in_ms(a) > 0 && (api_locks_need_notice(a) || api_queues_need_notice(a))) {
+	if (api_locks_delay_stop(a) || (api_stops_in_ms(a) > 0 && api_queues_need_notice(a))) {
 		due_set(&a->dues, d, STOP_POLL_MS, on_stop_poll);
 	} else {
 		a->may_stop(a->o.ctx);

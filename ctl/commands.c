@@ -155,6 +155,7 @@ static const struct cli_option lock_run_options[] = {
 	{"no-retry", 0, NULL, "with --once-per: do not repeat a command that has begun in this period", AT(no_retry)},
 	{"shared", 's', NULL, "take a shared lock", AT(shared)},
 	{"exclusive", 'x', NULL, "take an exclusive lock, which is the default", AT(shared), .clears = true},
+	{"message", 0, "TEXT", "tell others why the lock is held", AT(message)},
 	ROW_LEASE("lock"),
 	{0},
 };

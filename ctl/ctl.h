@@ -50,6 +50,7 @@ struct ctl {
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
 	bool wait, only_dead, only_delayed;
 	const char *if_version, *replace;
+	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty;
 	uint64_t settings[QUEUE_SETTINGS_N]; /* of `queue set`; or CTL_UNSET */

@@ -35,6 +35,7 @@ ctl_sources = files(
   'queues/show.c',
   'queues/wait.c',
   'queues/worker.c',
+  'run/caller.c',
   'run/cgroup.c',
   'run/descendants.c',
   'run/keeper.c',

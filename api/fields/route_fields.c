@@ -62,7 +62,8 @@
 const struct route_fields route_fields[] = {
 	ROUTE("/lock/acquire", LOCK_ID, CLIENT_ID,
 		{"type", CHOICE("exclusive", "shared"), "whether other clients may share the lock"},
-		SLOTS, TIMEOUT(0), LEASE(0), NOTICE),
+		SLOTS, TIMEOUT(0), LEASE(0), NOTICE,
+		{"message", ANY_TEXT, "why the client wants the lock; its first 200 bytes are kept"}),
 	ROUTE("/lock/renew", CLIENT_ID, LEASE(0)),
 	ROUTE("/lock/release", LOCK_ID, CLIENT_ID, SLOTS),
 	ROUTE("/lock/break", LOCK_ID,

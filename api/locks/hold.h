@@ -47,6 +47,7 @@ struct api_client {
 struct acquire {
 	struct core_name lock;
 	struct core_name client;
+	struct core_name message;
 	bool shared;
 	bool notice;
 	unsigned max; /* places of a counting lock; 0: it is none */
@@ -104,7 +105,8 @@ void orphans_claim(struct api *a, struct core_name client);
 bool orphans_have_wait(struct api *a, struct core_name client, uint64_t owner);
 /* The same, and the caller is responsible for its claim from now on. */
 bool orphans_take_wait(struct api *a, struct core_name client, uint64_t owner);
-bool orphans_need_notice(const struct api *a);
+/* As api_locks_delay_stop(). `promised`: a lease has not ended yet. */
+bool orphans_delay_stop(const struct api *a, bool promised);
 void orphans_review(struct api *a);
 void orphans_close(struct api *a);
 

@@ -15,11 +15,13 @@
  * and keeps its place in the queue.
  */
 #include <microhttpd.h>
+#include <stdio.h>
 #include <uthash.h>
 #include <xxhash.h>
 
 #include "api/locks/hold.h"
 #include "api/supervisors.h"
+#include "common/utf8.h"
 
 struct core_name hold_name(const struct hold *h)
 {
@@ -288,6 +290,17 @@ static void add_token(struct json *j, uint64_t token)
 	api_json_id(j, "token_string", token);
 }
 
+/* Write "lease", and return it. A node that is stopping promises no time beyond its stop. */
+static uint64_t add_lease(const struct api_client *c, struct json *j, uint64_t notice_ms)
+{
+	struct api *a = c->api;
+	const uint64_t ttl_ms = api_until_expiry(a, c->user.bearer, c->ttl_ms);
+	const uint64_t lease_ms = api_json_lease(a, j, MIN(ttl_ms, api_stops_in_ms(a)), notice_ms);
+
+	api_promise(a, lease_ms);
+	return lease_ms;
+}
+
 void hold_answer(struct http_request *r, struct hold *h, bool place)
 {
 	struct json j = api_begin();
@@ -300,9 +313,7 @@ void hold_answer(struct http_request *r, struct hold *h, bool place)
 	}
 	add_token(&j, h->token);
 	json_seconds(&j, "ttl", h->client->ttl_ms);
-	api_json_lease(h->api, &j,
-		api_until_expiry(h->api, h->client->user.bearer, h->client->ttl_ms),
-		notice_left_ms(h));
+	(void)add_lease(h->client, &j, notice_left_ms(h));
 	api_answer(r, &j);
 }
 
@@ -320,7 +331,7 @@ static void answer_overdue(struct hold *h, struct http_request *r)
 
 bool hold_granted(struct hold *h, struct http_request *r, uint64_t token)
 {
-	if (h->is_new && !api_takes_grant(h->api, r, h->notice)) {
+	if (h->is_new && !api_takes_grant(h->api, r, true)) {
 		return false;
 	}
 	h->token = token;
@@ -429,6 +440,7 @@ void hold_ask(struct hold *h, const struct http_request *r, const struct acquire
 		.bearer = h->client->user.bearer,
 		.lease_ms = (uint32_t)h->client->ttl_ms,
 		.client = want->client,
+		.message = want->message,
 		.slots = (uint8_t)want->max,
 		.notice = want->notice,
 	};
@@ -478,6 +490,18 @@ bool hold_may(struct api *a, struct http_request *r, struct core_name lock, uint
 	return allowed;
 }
 
+/* Read the beginning of "message", up to the end of a character. */
+static struct core_name read_message(const struct fields *f)
+{
+	const struct field *given = fields_get(f, "message");
+	size_t len = given != NULL ? MIN(given->len, CORE_LOCK_MESSAGE_MAX) : 0;
+
+	while (len > 0 && !utf8_valid(given->text, len)) {
+		len--;
+	}
+	return (struct core_name){len > 0 ? given->text : "", len};
+}
+
 static bool read_acquire(
 	struct api *a, struct http_request *r, const struct fields *f, struct acquire *ret_want)
 {
@@ -485,6 +509,7 @@ static bool read_acquire(
 		return false;
 	}
 	ret_want->client = api_client_name(f);
+	ret_want->message = read_message(f);
 	ret_want->shared = fields_value(f, "type");
 	ret_want->timeout_ms = api_timeout(r, f);
 	ret_want->notice = fields_value(f, "notice");
@@ -543,8 +568,15 @@ void api_lock_acquire(struct api *a, struct http_request *r, const struct fields
 
 /* --- release, renew -------------------------------------------------------------------- */
 
-static void refuse_not_held(struct http_request *r, const char *message)
+static void refuse_not_held(struct http_request *r, const char *fact)
 {
+	char message[384];
+
+	(void)snprintf(message, sizeof message,
+		"%s: its lease has ended, or it has asked another node before. A client_id belongs "
+		"to one node; to use any node, as behind a load balancer, give a lease_id in its "
+		"place",
+		fact);
 	api_refuse(r, MHD_HTTP_CONFLICT, "not_held", message);
 }
 
@@ -622,8 +654,7 @@ void api_lock_renew(struct api *a, struct http_request *r, const struct fields *
 	orphans_claim(a, id);
 	c = client_find(a, id);
 	if (c == NULL) {
-		refuse_not_held(r,
-			"this client holds no lock through this node: its lease may have expired");
+		refuse_not_held(r, "this client holds no lock through this node");
 		return;
 	}
 	/* A lease passes to the token that replaces its own. */
@@ -632,8 +663,7 @@ void api_lock_renew(struct api *a, struct http_request *r, const struct fields *
 		fields_value(f, "ttl"));
 	j = api_begin();
 	json_seconds(&j, "ttl", c->ttl_ms);
-	lease_ms = api_json_lease(
-		a, &j, api_until_expiry(a, c->user.bearer, c->ttl_ms), list_held(c, r, &j));
+	lease_ms = add_lease(c, &j, list_held(c, r, &j));
 	if (c->holds->notice) { /* coordctl has one lock for each client_id */
 		supervisor_renewed(a, r, c->holds->owner, lease_ms, UINT64_MAX);
 	}
@@ -706,16 +736,21 @@ void api_lock_write(struct api *a, struct http_request *r, const struct fields *
 
 /* --- all clients ----------------------------------------------------------------------- */
 
-bool api_locks_need_notice(struct api *a)
+bool api_locks_delay_stop(struct api *a)
 {
+	const bool promised = api_promised_ms(a) > 0;
+
+	if (!promised && api_stops_in_ms(a) == 0) {
+		return false;
+	}
 	for (const struct api_client *c = a->clients; c != NULL; c = c->hh.next) {
 		for (struct hold *h = c->holds; h != NULL; h = h->hh.next) {
-			if (h->notice && h->op == NULL && hold_is_held(h)) {
+			if ((h->notice || promised) && h->op == NULL && hold_is_held(h)) {
 				return true;
 			}
 		}
 	}
-	return orphans_need_notice(a);
+	return orphans_delay_stop(a, promised);
 }
 
 void api_locks_review(struct api *a)

@@ -131,6 +131,7 @@ static void adopt_lock(void *arg, const struct core_leased_lock *lock)
 	due_set(&a->dues, &o->lease, heard ? o->ttl_ms : RETURN_MS, on_orphan_over);
 	if (heard) {
 		leases_put(a->leases, o->owner, &record);
+		api_promise(a, api_notice_ms(a, o->ttl_ms)); /* as the predecessor may have */
 	}
 }
 
@@ -242,13 +243,13 @@ bool orphans_take_wait(struct api *a, struct core_name client, uint64_t owner)
 	return true;
 }
 
-bool orphans_need_notice(const struct api *a)
+bool orphans_delay_stop(const struct api *a, bool promised)
 {
 	const struct api_orphan *o;
 
 	for (const struct api_orphans *of = a->orphans; of != NULL; of = of->hh.next) {
 		DL_FOREACH (of->list, o) {
-			if (o->notice && !o->waits) {
+			if ((o->notice || promised) && !o->waits) {
 				return true;
 			}
 		}

@@ -25,6 +25,7 @@ struct choice {
 	struct hold *holds[SLOTS_MAX]; /* of the places */
 	char name[CORE_NAME_MAX];
 	char client[CORE_NAME_MAX];
+	char message[CORE_LOCK_MESSAGE_MAX];
 };
 
 struct place {
@@ -163,6 +164,8 @@ static void begin(struct api *a, struct http_request *r, const struct acquire *w
 	ch->want = *want;
 	memcpy(ch->name, want->lock.bytes, want->lock.len);
 	memcpy(ch->client, want->client.bytes, want->client.len);
+	memcpy(ch->message, want->message.bytes, want->message.len);
+	ch->want.message.bytes = ch->message;
 	ch->want.lock.bytes = ch->name;
 	ch->want.client.bytes = ch->client;
 	/* All of them now: the client must not ask for one alone meanwhile. */

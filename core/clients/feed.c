@@ -260,8 +260,7 @@ void feed_applied(struct node *n, const struct applied_command *c)
 			c->command->op_case != WIRE__COMMAND__OP_LOCK_BREAK) {
 			thin_put_command(n->state, c, &n->clients->record);
 		}
-		add_to_all(n, !opens_new_client(c->command),
-			c->command->op_case == WIRE__COMMAND__OP_LOCK_SET_VALUE);
+		add_to_all(n, !opens_new_client(c->command), thin_needs_right(c->command));
 	} else if (is_client(n, c->node)) {
 		thin_put_result(n->state, c, &n->clients->record);
 		add_to_one(n, c->node);

@@ -141,7 +141,7 @@ void feed_resume(struct node *n, struct client_link *l);
 void feed_end(struct node *n, struct client_link *l);
 /* Send the batch now, and another one when this server has applied `index`. */
 void feed_flush(struct node *n, struct client_link *l, uint64_t index);
-/* Add a record to the link's batch. `has_value`: it is a LockSetValue. */
+/* Add a record to the link's batch. `has_value`: see thin_needs_right(). */
 void feed_put(
 	const struct node *n, struct client_link *l, struct core_bytes record, bool has_value);
 void feed_tick(struct node *n, struct client_link *l);

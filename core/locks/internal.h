@@ -78,6 +78,7 @@ struct core_op {
 	uint8_t slots;        /* likewise */
 	bool notice;          /* likewise */
 	char *client;         /* owned; of an acquire for a client, else NULL */
+	char *message;        /* owned; as in struct core_lock_request, or NULL */
 	char *pod;            /* owned; as in struct core_lock_request */
 	uint8_t *value;       /* owned */
 	size_t value_len;

@@ -161,6 +161,21 @@ static bool is_patient(const struct node *n, const struct core_op *op)
 	       l->waiters != NULL && l->delegate == NULL;
 }
 
+/* Say for reports which token asks, and why. */
+static void describe_client(const struct node *n, const struct core_op *op, Wire__Command *command)
+{
+	const struct core_token *token = bearer_find(n, op->bearer);
+	Wire__Task *task = command->lock_acquire->task;
+
+	if (token != NULL) {
+		task->token_name = (char *)(uintptr_t)token->name; /* packing only reads it */
+	}
+	if (op->message != NULL && members_lacking(n, WIRE_FORMAT_LOCK_MESSAGES) == 0) {
+		task->message = op->message;
+		command->format = MAX(command->format, WIRE_FORMAT_LOCK_MESSAGES);
+	}
+}
+
 static void submit_acquire(struct node *n, struct core_op *op)
 {
 	struct acquire_wire wire;
@@ -168,6 +183,7 @@ static void submit_acquire(struct node *n, struct core_op *op)
 	struct bearer_wire bearer;
 
 	locks_acquire_to_wire(op, &wire);
+	describe_client(n, op, command);
 	bearer_stamp(n, op->bearer, command, &bearer);
 	if (op->from_name != 0) {
 		names_may_end(n, op->name, op->name_len);
@@ -248,6 +264,7 @@ static void op_free(struct core_op *op)
 {
 	free(op->client);
 	free(op->pod);
+	free(op->message);
 	free(op->value);
 	free(op->naming);
 	free(op);
@@ -344,6 +361,10 @@ struct core_op *core_lock(
 	if (req->client.len > 0) {
 		op->client = xcalloc(1, req->client.len + 1);
 		memcpy(op->client, req->client.bytes, req->client.len);
+	}
+	if (req->message.len > 0) {
+		op->message = xcalloc(1, req->message.len + 1);
+		memcpy(op->message, req->message.bytes, req->message.len);
 	}
 	op->from_name = req->from_name;
 	if (!op_is_record(op)) {

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "include/coordfs/ephemeral.h"
+#include "core/base/bearer.h"
 #include "core/cache/internal.h"
 #include "core/json.h"
 #include "core/locks/locks.h"
@@ -21,6 +22,7 @@
 #include "core/reports/problems.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
+#include "core/state/access.h"
 #include "core/store/store.h"
 
 /* Rows of status/locks; the total is reported beside them. */
@@ -309,12 +311,41 @@ static void report_opener(const struct claim *c, cJSON *row)
 	}
 }
 
-/* Report up to *left claims, but at least one, and lower *left by their number. */
+/* The report of locks while it is made. */
+struct lock_report {
+	const struct core_report_reader *reader;
+	const struct rights *rights; /* of the reader; NULL: all */
+	size_t claims_left;
+};
+
+/* Report on whose behalf the claim was made, and why. */
+static void report_user(
+	const struct node *n, const struct lock_report *r, const struct claim *c, cJSON *row)
+{
+	const struct core_name lock = {c->lock->name, c->lock->name_len};
+	const char *user = NULL;
+	struct access lacks;
+
+	add_u64(row, "uid", c->uid);
+	if (c->token_name != NULL) {
+		add_bytes(row, "token_name", c->token_name, strlen(c->token_name));
+	} else if (r->reader->user_name != NULL) {
+		user = r->reader->user_name(r->reader->arg, c->uid);
+	}
+	if (user != NULL) {
+		add_bytes(row, "user", user, strlen(user));
+	}
+	if (c->message != NULL && access_lock(n->state, r->rights, VERB_READ, lock, &lacks)) {
+		add_bytes(row, "message", c->message, strlen(c->message));
+	}
+}
+
+/* Report up to `claims_left` claims, but at least one, and lower it by their number. */
 static void report_claims(const struct node *n, cJSON *lock, const char *name,
-	const struct claim *first, size_t *left)
+	const struct claim *first, struct lock_report *r)
 {
 	cJSON *list = cJSON_AddArrayToObject(lock, name);
-	size_t max = MIN(MAX(*left, 1), CLAIMS_MAX);
+	size_t max = MIN(MAX(r->claims_left, 1), CLAIMS_MAX);
 	size_t rows = 0;
 
 	for (const struct claim *c = first; c != NULL && rows < max; c = c->next, rows++) {
@@ -342,11 +373,11 @@ static void report_claims(const struct node *n, cJSON *lock, const char *name,
 			add_u64(row, "max", c->slots);
 		}
 		add_u64(row, "since", c->since_unix_ms);
-		add_u64(row, "uid", c->uid);
+		report_user(n, r, c, row);
 		report_blocked(c, row);
 		(void)cJSON_AddItemToArray(list, row);
 	}
-	*left -= MIN(*left, rows);
+	r->claims_left -= MIN(r->claims_left, rows);
 }
 
 static const char *mode_name(const struct lock *held)
@@ -372,7 +403,8 @@ static void report_file(cJSON *row, const struct lock_file *f)
 	add_u64(row, "gid", f->attr.gid);
 }
 
-static void report_lock(const struct node *n, cJSON *row, const struct lock *l, size_t *claims_left)
+static void report_lock(
+	const struct node *n, cJSON *row, const struct lock *l, struct lock_report *r)
 {
 	const struct lock *held = locks_held(n, l);
 	const struct claim *holders = held == NULL ? NULL : held->holders;
@@ -392,15 +424,17 @@ static void report_lock(const struct node *n, cJSON *row, const struct lock *l, 
 	add_u64(row, "value_bytes", l->value_len);
 	add_u64(row, "n_holders", held == NULL ? 0 : held->n_holders);
 	add_u64(row, "n_waiters", l->n_waiters);
-	report_claims(n, row, "holders", holders, claims_left);
-	report_claims(n, row, "waiters", l->waiters, claims_left);
+	report_claims(n, row, "holders", holders, r);
+	report_claims(n, row, "waiters", l->waiters, r);
 }
 
-static void report_locks(const struct node *n, cJSON *root)
+static void report_locks_for(
+	const struct node *n, const struct core_report_reader *reader, cJSON *root)
 {
+	const struct core_token *token = bearer_find(n, reader->bearer);
+	struct lock_report r = {reader, token != NULL ? &token->rights : NULL, CLAIMS_TOTAL_MAX};
 	cJSON *list;
 	size_t rows = 0;
-	size_t claims_left = CLAIMS_TOTAL_MAX;
 
 	add_u64(root, "total", delegation_visible_locks(n));
 	list = cJSON_AddArrayToObject(root, "locks");
@@ -412,10 +446,15 @@ static void report_locks(const struct node *n, cJSON *root)
 			continue;
 		}
 		row = cJSON_CreateObject();
-		report_lock(n, row, l, &claims_left);
+		report_lock(n, row, l, &r);
 		(void)cJSON_AddItemToArray(list, row);
 		rows++;
 	}
+}
+
+static void report_locks(const struct node *n, cJSON *root)
+{
+	report_locks_for(n, &(struct core_report_reader){0}, root);
 }
 
 static void report_setting(
@@ -635,11 +674,33 @@ const char *core_report_name(enum core_report r)
 	return reports[r].name;
 }
 
+/* Frees `root`. */
+static char *text_of(cJSON *root)
+{
+	char *text = cJSON_PrintUnformatted(root);
+	size_t len;
+
+	cJSON_Delete(root);
+	NEED_MEMORY(text != NULL);
+	len = strlen(text);
+	text = xrealloc(text, len + 2);
+	text[len] = '\n';
+	text[len + 1] = '\0';
+	return text;
+}
+
+char *core_report_locks(struct core *c, const struct core_report_reader *reader)
+{
+	cJSON *root = cJSON_CreateObject();
+
+	NEED_MEMORY(root != NULL);
+	report_locks_for(node_of_core(c), reader, root);
+	return text_of(root);
+}
+
 char *core_report(struct core *c, enum core_report r)
 {
 	cJSON *root;
-	char *text;
-	size_t len;
 
 	if (r == CORE_REPORT_METRICS) {
 		return metrics_text(c, NULL, 0);
@@ -650,12 +711,5 @@ char *core_report(struct core *c, enum core_report r)
 	root = cJSON_CreateObject();
 	NEED_MEMORY(root != NULL);
 	reports[r].fill(node_of_core(c), root);
-	text = cJSON_PrintUnformatted(root);
-	cJSON_Delete(root);
-	NEED_MEMORY(text != NULL);
-	len = strlen(text);
-	text = xrealloc(text, len + 2);
-	text[len] = '\n';
-	text[len + 1] = '\0';
-	return text;
+	return text_of(root);
 }

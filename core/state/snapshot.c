@@ -160,16 +160,22 @@ void claim_to_wire(const struct claim *from, struct claim_wire *to)
 	if (from->pod != NULL) {
 		to->task.pod = from->pod;
 	}
+	if (from->token_name != NULL) {
+		to->task.token_name = from->token_name;
+	}
 	to->claim.task = &to->task;
 	core_task_to_wire(&from->opener, &to->opener);
 	to->claim.opener = &to->opener;
 }
 
-static void pack_claim(const struct claim *from, struct packed_claim *to)
+static void pack_claim(const struct claim *from, bool readable, struct packed_claim *to)
 {
 	size_t n = from->blocked == NULL ? 0 : from->blocked->n;
 
 	claim_to_wire(from, &to->wire);
+	if (readable && from->message != NULL) {
+		to->wire.task.message = from->message;
+	}
 	to->wire.claim.share = from->share->name;
 	for (size_t i = 0; i < n; i++) {
 		const struct blocked_task *t = &from->blocked->tasks[i];
@@ -200,12 +206,12 @@ static void pack_file(const struct lock_file *from, Wire__LockFile *to)
 }
 
 /* Pack claims from *at on, behind the first `n`, as long as there is room. Advances *at and returns
- * the new number of packed claims. */
-static size_t pack_claims(
-	struct claim **at, struct packed_claim *packed, Wire__SnapClaim **refs, size_t n)
+ * the new number of packed claims. `readable`: the receiver may have their messages. */
+static size_t pack_claims(struct claim **at, bool readable, struct packed_claim *packed,
+	Wire__SnapClaim **refs, size_t n)
 {
 	for (; *at != NULL && n < SNAP_CLAIMS_MAX; *at = (*at)->next) {
-		pack_claim(*at, &packed[n]);
+		pack_claim(*at, readable, &packed[n]);
 		refs[n] = &packed[n].wire.claim;
 		n++;
 	}
@@ -222,13 +228,13 @@ void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_
 	struct claim *holder = l->holders;
 	struct claim *waiter = l->waiters;
 	struct access lacks;
+	const bool readable = access_lock(snap->state, state_rights(snap->state, snap->limited_by),
+		VERB_READ, (struct core_name){l->name, l->name_len}, &lacks);
 
 	w.name = (ProtobufCBinaryData){.data = (uint8_t *)l->name, .len = l->name_len};
 	w.serial = l->serial;
 	w.share = l->share->name;
-	if (l->value_len > 0 &&
-		access_lock(snap->state, state_rights(snap->state, snap->limited_by), VERB_READ,
-			(struct core_name){l->name, l->name_len}, &lacks)) {
+	if (l->value_len > 0 && readable) {
 		w.value = (ProtobufCBinaryData){.data = l->value, .len = l->value_len};
 	}
 	if (l->file != NULL) {
@@ -243,9 +249,10 @@ void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_
 		w.delegation = &delegation;
 	}
 	do {
-		w.n_holders = pack_claims(&holder, packed, refs, 0);
+		w.n_holders = pack_claims(&holder, readable, packed, refs, 0);
 		w.waiters = refs + w.n_holders;
-		w.n_waiters = pack_claims(&waiter, packed, refs, w.n_holders) - w.n_holders;
+		w.n_waiters =
+			pack_claims(&waiter, readable, packed, refs, w.n_holders) - w.n_holders;
 		snapshot_put(snap, SNAP_RECORD(LOCK, lock, &w), out);
 		w.more = true;
 		w.value = (ProtobufCBinaryData){0};

@@ -123,6 +123,12 @@ void core_task_from_wire(struct core_task *t, const Wire__Task *w)
 	}
 }
 
+/* NULL: the text is empty, or too long. */
+static char *copy_text(const char *text, size_t max)
+{
+	return text[0] != '\0' && strlen(text) <= max ? xstrdup(text) : NULL;
+}
+
 void claim_set_tasks(struct claim *c, const Wire__Task *task, const Wire__Task *opener)
 {
 	core_task_from_wire(&c->task, task);
@@ -133,8 +139,14 @@ void claim_set_tasks(struct claim *c, const Wire__Task *task, const Wire__Task *
 		c->client = xstrdup(task->command);
 	}
 	free(TAKE(c->pod));
-	if (task != NULL && task->pod[0] != '\0' && strlen(task->pod) <= CORE_POD_MAX) {
-		c->pod = xstrdup(task->pod);
+	free(TAKE(c->token_name));
+	free(TAKE(c->message));
+	if (task != NULL) {
+		c->pod = copy_text(task->pod, CORE_POD_MAX);
+	}
+	if (task != NULL && c->lease_ms != 0 && !c->record) {
+		c->token_name = copy_text(task->token_name, CORE_TOKEN_NAME_MAX);
+		c->message = copy_text(task->message, CORE_LOCK_MESSAGE_MAX);
 	}
 }
 

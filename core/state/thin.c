@@ -69,6 +69,17 @@ bool thin_has_command(const struct state *s, const struct applied_command *c)
 	}
 }
 
+static bool has_lock_message(const Wire__Command *c)
+{
+	return c->op_case == WIRE__COMMAND__OP_LOCK_ACQUIRE && c->lock_acquire->task != NULL &&
+	       c->lock_acquire->task->message[0] != '\0';
+}
+
+bool thin_needs_right(const Wire__Command *c)
+{
+	return c->op_case == WIRE__COMMAND__OP_LOCK_SET_VALUE || has_lock_message(c);
+}
+
 void thin_put_command(const struct state *s, const struct applied_command *c, struct wire_buf *out)
 {
 	Wire__FeedRecord record = WIRE__FEED_RECORD__INIT;
@@ -90,6 +101,9 @@ void thin_put_command(const struct state *s, const struct applied_command *c, st
 		command.stored = 0;
 		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS); /* they skip the maker */
 	}
+	if (has_lock_message(&command)) {
+		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS); /* they may skip it */
+	}
 	if (command.limited_by != 0 || command.bearer != NULL) { /* older clients must go on */
 		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS);
 		command.limited_by = 0;
@@ -105,14 +119,19 @@ void thin_put_limited(const struct state *s, const struct rights *r, const void 
 	struct wire_buf *out)
 {
 	Wire__FeedBatch *w = wire__feed_batch__unpack(NULL, len, record);
-	Wire__LockSetValue *set;
+	const Wire__Command *c;
+	ProtobufCBinaryData name;
 	struct access lacks;
 
 	ASSERT(w != NULL);
-	set = w->records[0]->command->lock_set_value;
-	if (!access_lock(
-		    s, r, VERB_READ, (struct core_name){set->name.data, set->name.len}, &lacks)) {
-		set->value.len = 0;
+	c = w->records[0]->command;
+	name = has_lock_message(c) ? c->lock_acquire->name : c->lock_set_value->name;
+	if (access_lock(s, r, VERB_READ, (struct core_name){name.data, name.len}, &lacks)) {
+		/* The record stays as it is. */
+	} else if (has_lock_message(c)) {
+		c->lock_acquire->task->message[0] = '\0';
+	} else {
+		c->lock_set_value->value.len = 0;
 	}
 	put_batch(w, out);
 	wire__feed_batch__free_unpacked(w, NULL);

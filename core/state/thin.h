@@ -31,7 +31,9 @@ struct thin_totals {
 bool thin_has_command(const struct state *s, const struct applied_command *c);
 void thin_put_command(const struct state *s, const struct applied_command *c, struct wire_buf *out);
 void thin_put_result(const struct state *s, const struct applied_command *c, struct wire_buf *out);
-/* Append the record of a LockSetValue, without the value unless the rights allow reading it. */
+/* Has the command the value or the message of a lock? */
+bool thin_needs_right(const Wire__Command *c);
+/* Append the record of such a command, without that text unless the rights allow reading it. */
 void thin_put_limited(const struct state *s, const struct rights *r, const void *record, size_t len,
 	struct wire_buf *out);
 

@@ -2,7 +2,6 @@
  * grant.c - see grant.h.
  */
 #include <stdio.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "ctl/ctl.h"
@@ -10,32 +9,11 @@
 #include "ctl/locks/grant.h"
 #include "ctl/run/lease.h"
 
-#define RELEASE_MAX_MS 5000u
 #define STARTS_MS 10000u /* for a node that starts to get its session; arbitrary */
-#define COMMAND_BYTES 24 /* of the command's name in a client id; arbitrary */
-
-/* Choose a client id that is never used again: "tar 4711" and a random part. */
-void grant_choose_client(struct grant *g, const char *command)
-{
-	const char *slash = strrchr(command, '/');
-	uint64_t random = 0;
-
-	if (getrandom(&random, sizeof random, 0) != sizeof random) {
-		ctl_fail(CTL_FAILED, "the system gives no random numbers: getrandom(2) has failed");
-	}
-	(void)snprintf(g->client, sizeof g->client, "%.*s %ld %0*llx", COMMAND_BYTES,
-		slash != NULL ? slash + 1 : command, (long)getpid(), RANDOM_DIGITS,
-		(unsigned long long)random);
-	for (char *at = g->client; *at != '\0'; at++) {
-		if (*at < ' ' || *at > '~') {
-			*at = '?'; /* a cut name may be no UTF-8 */
-		}
-	}
-}
 
 cJSON *grant_body(const struct grant *g)
 {
-	return body_with("client_id", g->client);
+	return caller_add(&g->caller, cJSON_CreateObject());
 }
 
 void grant_let_go(const struct grant *g, struct client *c)
@@ -48,7 +26,7 @@ void grant_let_go(const struct grant *g, struct client *c)
 
 static cJSON *acquire_body(const struct grant *g, uint64_t wait_ms)
 {
-	cJSON *body = grant_body(g);
+	cJSON *body = body_add(grant_body(g), "message", g->message);
 
 	wait_ms = MIN(wait_ms, WAIT_MAX_MS);
 	(void)cJSON_AddStringToObject(body, "lock_id", g->name);
@@ -80,13 +58,15 @@ static void take_slot(struct grant *g, const struct answer *a)
 bool grant_acquire(struct grant *g, struct client *c)
 {
 	uint64_t began_ms = ctl_now_ms();
+	/* A person is told for whom the command waits, so the first request does not wait. */
+	bool must_tell = isatty(STDERR_FILENO);
 
 	for (;;) {
 		uint64_t waited_ms = ctl_now_ms() - began_ms;
 		uint64_t left_ms = g->timeout_ms > waited_ms ? g->timeout_ms - waited_ms : 0;
 		struct answer a = {0};
-		int rc = client_ask(
-			c, "/lock/acquire", acquire_body(g, left_ms), client_limit(left_ms), &a);
+		int rc = client_ask(c, "/lock/acquire", acquire_body(g, must_tell ? 0 : left_ms),
+			client_limit(left_ms), &a);
 
 		if (rc == 0 && is_granted(&a)) {
 			g->token = answer_u64(&a, "token");
@@ -115,12 +95,15 @@ bool grant_acquire(struct grant *g, struct client *c)
 		}
 		if (rc < 0 || a.status != 200) {
 			client_pause(c, rc, &a);
+		} else if (must_tell) {
+			grant_tell_holders(g, c, "waiting: ");
+			must_tell = false;
 		}
 		answer_fini(&a);
 	}
 }
 
-void grant_tell_holders(const struct grant *g, struct client *c)
+void grant_tell_holders(const struct grant *g, struct client *c, const char *before)
 {
 	struct answer report = {0};
 	char name[sizeof g->slot];
@@ -128,11 +111,11 @@ void grant_tell_holders(const struct grant *g, struct client *c)
 	/* If this fails, the holders are not named. */
 	(void)client_ask(c, "/lock/status", NULL, REPORT_MAX_MS, &report);
 	if (g->max == 0) {
-		holders_tell(&report, g->name);
+		holders_tell(&report, g->name, before);
 	}
 	for (unsigned slot = 1; slot <= g->max; slot++) {
 		(void)snprintf(name, sizeof name, "%s.%u", g->name, slot);
-		holders_tell(&report, name);
+		holders_tell(&report, name, before);
 	}
 	answer_fini(&report);
 }

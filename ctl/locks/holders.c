@@ -3,11 +3,13 @@
  */
 #include "ctl/locks/holders.h"
 
+#include <pwd.h>
 #include <stdio.h>
 #include <sys/utsname.h>
 
 #include "ctl/ctl.h"
 #include "ctl/locks/slots.h"
+#include "ctl/run/caller.h"
 #include "ctl/table.h"
 
 #define HOLDER_MAX 512  /* bytes of a holder's description; arbitrary */
@@ -43,7 +45,7 @@ static void describe(const cJSON *holder, const char *host, char ret_text[HOLDER
 	const double pid = ctl_number(holder, "pid");
 	size_t len = strlen(command);
 
-	/* See grant_choose_client(). */
+	/* See caller_choose(). */
 	if (pid == 0 && len > RANDOM_DIGITS && command[len - RANDOM_DIGITS - 1] == ' ' &&
 		strspn(&command[len - RANDOM_DIGITS], "0123456789abcdef") == RANDOM_DIGITS) {
 		command[len - RANDOM_DIGITS - 1] = '\0';
@@ -54,6 +56,27 @@ static void describe(const cJSON *holder, const char *host, char ret_text[HOLDER
 	if (pid != 0 && len < HOLDER_MAX) { /* a client has it in its name */
 		(void)snprintf(ret_text + len, HOLDER_MAX - len, " %.0f", pid);
 	}
+}
+
+/* Describe a holder's user: "ann", "uid 1017" or "token ci". The caller frees the text. */
+static char *describe_user(const cJSON *holder)
+{
+	const char *token = ctl_text(holder, "token_name");
+	const char *name = token[0] != '\0' ? token : ctl_text(holder, "user");
+	const uid_t uid = (uid_t)ctl_number(holder, "uid");
+	/* The node asks no name service. */
+	const struct passwd *entry = name[0] == '\0' ? getpwuid(uid) : NULL;
+	CLEANUP(freep) char *shown = table_name(entry != NULL ? entry->pw_name : name);
+	char *text = NULL;
+	int len;
+
+	if (name[0] == '\0' && entry == NULL) {
+		len = asprintf(&text, "uid %u", uid);
+	} else {
+		len = asprintf(&text, "%s%s", token[0] != '\0' ? "token " : "", shown);
+	}
+	NEED_MEMORY(len >= 0);
+	return text;
 }
 
 /* The host name that the holder itself sees: that of its pod, if it runs in one. */
@@ -82,7 +105,7 @@ static const cJSON *find(const cJSON *report, const char *name)
 	return NULL;
 }
 
-void holders_tell(const struct answer *report, const char *lock)
+void holders_tell(const struct answer *report, const char *lock, const char *before)
 {
 	const cJSON *holder = cJSON_GetArrayItem(list_of(find(report->json, lock), "holders"), 0);
 	CLEANUP(freep) char *name = table_name(lock);
@@ -91,12 +114,17 @@ void holders_tell(const struct answer *report, const char *lock)
 	struct utsname here;
 
 	if (holder == NULL) {
-		(void)fprintf(stderr, "coordctl: %s is held\n", name);
+		(void)fprintf(stderr, "coordctl: %s%s is held\n", before, name);
 	} else {
+		const char *message = ctl_text(holder, "message");
+		CLEANUP(freep) char *user = describe_user(holder);
+		CLEANUP(freep) char *why = table_text(message, true);
+
 		describe(holder, uname(&here) == 0 && strcmp(here.nodename, host) == 0 ? "" : host,
 			who);
-		(void)fprintf(stderr, "coordctl: %s is held by %s, since %s\n", name, who,
-			table_time(ctl_number(holder, "since"), since));
+		(void)fprintf(stderr, "coordctl: %s%s is held by %s on %s, since %s%s%s\n", before,
+			name, user, who, table_time(ctl_number(holder, "since"), since),
+			message[0] != '\0' ? ": " : "", message[0] != '\0' ? why : "");
 	}
 }
 
@@ -119,16 +147,45 @@ static void add_host(struct table *t, const char *host)
 	table_add_text(t, host[0] != '\0' ? host : "?");
 }
 
-static void add_lock(struct table *t, const cJSON *lock)
+static const cJSON *first_holder(const cJSON *lock)
 {
-	const cJSON *holder = cJSON_GetArrayItem(list_of(lock, "holders"), 0);
+	return cJSON_GetArrayItem(list_of(lock, "holders"), 0);
+}
+
+static bool has_messages(const cJSON *locks)
+{
+	const cJSON *lock;
+
+	cJSON_ArrayForEach(lock, locks)
+	{
+		if (cJSON_HasObjectItem(first_holder(lock), "message")) {
+			return true;
+		}
+	}
+	return false;
+}
+
+static void add_message(struct table *t, const char *message)
+{
+	CLEANUP(freep)
+	char *shown = table_text(message, message[0] != ' ' && strstr(message, "  ") == NULL);
+
+	table_add(t, "%s", message[0] != '\0' ? shown : "-");
+}
+
+static void add_lock(struct table *t, const cJSON *lock, bool with_message)
+{
+	const cJSON *holder = first_holder(lock);
 	const double holders = ctl_number(lock, "n_holders");
 	char who[HOLDER_MAX], since[32];
 	struct slot slot;
 
 	if (holder != NULL) {
+		CLEANUP(freep) char *user = describe_user(holder);
+
 		describe(holder, "", who);
 		table_add(t, "%s", table_time(ctl_number(holder, "since"), since));
+		table_add(t, "%s", user);
 		add_host(t, host_of(holder));
 		if (holders > 1) {
 			table_add(t, "%.0f, such as %s", holders, who);
@@ -139,38 +196,52 @@ static void add_lock(struct table *t, const cJSON *lock)
 		}
 	} else if (ctl_number(lock, "delegate") != 0) { /* only that node knows more */
 		table_add(t, "?");
+		table_add(t, "?");
 		add_host(t, ctl_text(lock, "delegate_host"));
 		describe_machine(ctl_number(lock, "delegate"), "", who);
 		table_add(t, "%s", who);
 	} else {
 		table_add(t, "-");
 		table_add(t, "-");
+		table_add(t, "-");
 		table_add(t, "free");
+	}
+	if (with_message) {
+		add_message(t, ctl_text(holder, "message"));
 	}
 	table_add(t, "%.0f", ctl_number(lock, "n_waiters"));
 	table_add_text(t, ctl_text(lock, "name"));
 }
 
-int ctl_lock_list(const struct ctl *ctl)
+static void print_locks(const cJSON *locks)
 {
-	static const char *const titles[] = {"SINCE", "HOST", "HELD BY", "WAITING", "LOCK"};
-	struct client *c = client_new(ctl->socket);
-	struct table t = {.columns = ARRAY_SIZE(titles)};
-	struct answer a;
+	static const char *const titles[] = {
+		"SINCE", "USER", "HOST", "HELD BY", "MESSAGE", "WAITING", "LOCK"};
+	const bool with_message = has_messages(locks);
+	struct table t = {.columns = ARRAY_SIZE(titles) - !with_message};
 	const cJSON *lock;
 
-	a = client_report(c, "/lock/status");
+	for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
+		if (with_message || strcmp(titles[i], "MESSAGE") != 0) {
+			table_add(&t, "%s", titles[i]);
+		}
+	}
+	cJSON_ArrayForEach(lock, locks)
+	{
+		add_lock(&t, lock, with_message);
+	}
+	table_print(&t);
+}
+
+int ctl_lock_list(const struct ctl *ctl)
+{
+	struct client *c = client_new(ctl->socket);
+	struct answer a = client_report(c, "/lock/status");
+
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {
-		for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
-			table_add(&t, "%s", titles[i]);
-		}
-		cJSON_ArrayForEach(lock, list_of(a.json, "locks"))
-		{
-			add_lock(&t, lock);
-		}
-		table_print(&t);
+		print_locks(list_of(a.json, "locks"));
 	}
 	ctl_tell_cut(a.json, "locks");
 	answer_fini(&a);

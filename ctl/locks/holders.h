@@ -6,11 +6,9 @@
 
 #include "ctl/http/client.h"
 
-#define RANDOM_DIGITS 16 /* at the end of a client's id; not shown to people */
-
-/* Print to standard error who has the lock, and since when, if the answer to GET /lock/status says
- * so. */
-void holders_tell(const struct answer *report, const char *lock);
+/* Print to standard error the words `before`, and then who has the lock, since when and why, as far
+ * as the answer to GET /lock/status says so. */
+void holders_tell(const struct answer *report, const char *lock, const char *before);
 
 /* Does the report say for certain that nobody has the lock? */
 bool holders_none(const struct answer *report, const char *lock);

@@ -70,7 +70,7 @@ static int run_locked(struct locked_run *l, struct client *c, char **command)
 	(void)setenv("COORDFS_LOCK", g->name, 1); /* fails only without memory */
 	(void)setenv("COORDFS_TOKEN", token, 1);
 	(void)setenv("COORDFS_LOCK_NODE", client_node(c), 1); /* these two are for `lock write` */
-	(void)setenv("COORDFS_LOCK_CLIENT", g->client, 1);
+	(void)setenv("COORDFS_LOCK_CLIENT", g->caller.id, 1);
 	end = run_command(&(struct run){.argv = command,
 		.input = STDIN_FILENO,
 		.errors = l->once.errors,
@@ -103,6 +103,7 @@ int ctl_lock_run(const struct ctl *ctl)
 {
 	struct locked_run l = {.ctl = ctl,
 		.grant = {.name = ctl->operands[0],
+			.message = ctl->message,
 			.shared = ctl->shared,
 			.max = ctl->max,
 			.timeout_ms = ctl->timeout_ms,
@@ -123,7 +124,7 @@ int ctl_lock_run(const struct ctl *ctl)
 		ctl_usage("--no-retry needs --once-per");
 	}
 	when_check_program(ctl);
-	grant_choose_client(g, command[0]);
+	caller_choose(&g->caller, "", command[0]);
 	l.once.errors = stderr_copy_begin(once_is_set(&l.once));
 	c = client_new(ctl->socket);
 	if (g->max > 0) {
@@ -131,7 +132,7 @@ int ctl_lock_run(const struct ctl *ctl)
 	}
 	if (!grant_acquire(g, c)) {
 		if (g->conflict != CTL_OK) { /* otherwise it is no failure */
-			grant_tell_holders(g, c);
+			grant_tell_holders(g, c, "");
 		}
 		return g->conflict;
 	}

@@ -53,7 +53,8 @@ static void extend(struct lease *l, uint64_t asked_ms, const struct answer *a)
 	l->end_ms = MAX(l->end_ms, asked_ms + lease_ms);
 	l->renew_ms = asked_ms + MIN(MAX(span_ms / 8, RETRY_MS), RENEW_MAX_MS);
 	l->revoked = ctl_is(a->json, "revoked");
-	l->survives_kill = !l->request.is_message || ctl_is(a->json, "survives_kill");
+	l->survives_kill =
+		l->of_cluster || !l->request.is_message || ctl_is(a->json, "survives_kill");
 	if (l->revoked) {
 		l->deadlines.lease = before(asked_ms + lease_ms, LEASE_NEVER, span_ms / 8);
 	} else {
@@ -127,6 +128,11 @@ static enum renewal judge(const struct lease *l, int error, const struct answer 
 	return a->status == 200 ? RENEWED : a->status == 503 ? RESTARTING : UNANSWERED;
 }
 
+static bool names_lease(const cJSON *body)
+{
+	return cJSON_HasObjectItem(body, "lease_id");
+}
+
 /* false: the hold is lost. */
 static bool renew(struct lease *l, struct client *c, uint64_t limit_ms)
 {
@@ -163,14 +169,17 @@ static bool renew(struct lease *l, struct client *c, uint64_t limit_ms)
 bool lease_init(struct lease *l, const struct lease_request *request, struct client *c)
 {
 	const uint64_t until_ms = ctl_now_ms() + request->ttl_ms;
+	cJSON *body = request->new_body(request->arg);
 
 	*l = (struct lease){.request = *request,
 		.node = client_node(c),
 		.changed = -1,
 		.mutex = PTHREAD_MUTEX_INITIALIZER,
-		.survives_kill = true};
+		.survives_kill = true,
+		.of_cluster = names_lease(body)};
+	cJSON_Delete(body);
 	while (signals_pending_stop() == 0 && ctl_now_ms() < until_ms &&
-		renew(l, c, request->ttl_ms) && !l->revoked) {
+		renew(l, c, request->ttl_ms / (l->of_cluster ? 4 : 1)) && !l->revoked) {
 		if (ctl_now_ms() < l->deadlines.lease.term_ms) {
 			return true;
 		}
@@ -198,7 +207,7 @@ static void *keep(void *arg)
 	while (held) {
 		wait_for_turn(l);
 		c = c != NULL ? c : client_new(l->node); /* most jobs of a worker end before this */
-		held = renew(l, c, MAX(l->longest_ms / 4, RETRY_MS));
+		held = renew(l, c, MAX(l->longest_ms / (l->of_cluster ? 6 : 4), RETRY_MS));
 		(void)eventfd_write(l->changed, 1); /* the counter cannot overflow */
 	}
 	client_free(c);
@@ -221,13 +230,15 @@ void lease_keep(struct lease *l)
 struct answer lease_send(struct client *c, const char *path, cJSON *body, uint64_t limit_ms)
 {
 	const uint64_t until_ms = ctl_now_ms() + limit_ms;
+	const uint64_t try_ms = names_lease(body) ? limit_ms / 3 : limit_ms;
 	struct answer a = {0};
 
 	for (uint64_t now_ms = ctl_now_ms(); now_ms < until_ms; now_ms = ctl_now_ms()) {
 		int rc;
 
 		answer_fini(&a);
-		rc = client_ask(c, path, cJSON_Duplicate(body, true), until_ms - now_ms, &a);
+		rc = client_ask(
+			c, path, cJSON_Duplicate(body, true), MIN(until_ms - now_ms, try_ms), &a);
 		if (rc == -ENOENT || (rc == 0 && a.status != 503)) {
 			break;
 		}

@@ -13,6 +13,9 @@
  * has revoked the hold, SIGTERM comes at once. So it does for a message that was removed, but
  * nobody else can get that, so SIGKILL can wait.
  *
+ * A lease of the cluster outlives each node. Its requests get less time, so that several nodes can
+ * be asked before SIGTERM.
+ *
  * A queue's timeout is a second limit, which no renewal extends.
  */
 #ifndef COORDFS_CTL_RUN_LEASE_H
@@ -23,7 +26,8 @@
 #include "ctl/http/client.h"
 
 #define LEASE_NEVER UINT64_MAX
-#define KILL_AFTER_MS 5000u /* from SIGTERM to SIGKILL, if the hold lasts; arbitrary */
+#define RELEASE_MAX_MS 5000u /* for giving a hold back; arbitrary */
+#define KILL_AFTER_MS 5000u  /* from SIGTERM to SIGKILL, if the hold lasts; arbitrary */
 
 /* The request that renews a hold. */
 struct lease_request {
@@ -55,6 +59,7 @@ struct lease {
 	int connection;     /* readable when the node has closed it; -1: none */
 	int error;          /* of the last request */
 	bool survives_kill; /* the next coordd would know of the hold */
+	bool of_cluster;    /* the renewal has a "lease_id" */
 	bool revoked;
 	uint64_t end_ms;             /* until when the hold is guaranteed */
 	uint64_t renew_ms;           /* when to ask next */

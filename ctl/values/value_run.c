@@ -86,7 +86,7 @@ int ctl_value_run(const struct ctl *ctl)
 	char byte;
 	int link;
 
-	grant_choose_client(&g, command[0]);
+	caller_choose(&g.caller, "", command[0]);
 	a = client_must(c, "/cache/hold", body_of(&g, ctl->operands[1]));
 	answer_fini(&a);
 	client_free(c);

@@ -15,10 +15,11 @@
 
 #include "include/coordfs/status.h"
 
-#define CORE_NAME_MAX 255        /* bytes of a lock's name */
-#define CORE_LOCK_VALUE_MAX 4096 /* bytes */
-#define CORE_COMMAND_MAX 16      /* bytes of a task's name, with the NUL */
-#define CORE_POD_MAX 64          /* bytes of the name of a pod, which is a host name */
+#define CORE_NAME_MAX 255         /* bytes of a lock's name */
+#define CORE_LOCK_VALUE_MAX 4096  /* bytes */
+#define CORE_COMMAND_MAX 16       /* bytes of a task's name, with the NUL */
+#define CORE_LOCK_MESSAGE_MAX 200 /* bytes of the reason for a lock; arbitrary: a line */
+#define CORE_POD_MAX 64           /* bytes of the name of a pod, which is a host name */
 
 struct core;    /* a node, as its front-ends see it: struct node of core/base/base.h */
 struct core_op; /* an operation on a lock that was not answered yet */
@@ -110,9 +111,10 @@ struct core_lock_request {
 	 * long. The locks survive a restart of this process within the session's time to live: see
 	 * core_locks_leased(). */
 	uint32_t lease_ms;
-	struct core_name client; /* with lease_ms: its name, for reports */
-	uint8_t slots;           /* with lease_ms: of its counting lock, for reports; 0: none */
-	bool notice;             /* with lease_ms: see core_lock_give_notice() */
+	struct core_name client;  /* with lease_ms: its name, for reports */
+	struct core_name message; /* with lease_ms: why it wants the lock, for reports; UTF-8 */
+	uint8_t slots;            /* with lease_ms: of its counting lock, for reports; 0: none */
+	bool notice;              /* with lease_ms: see core_lock_give_notice() */
 	bool resumes; /* go on with the claim that the owner has from the former process */
 	/* The token from core_name_take(); 0: none. If this node still holds that file by name, the
 	 * lock passes to this owner. Not for CORE_NAME. */
@@ -430,6 +432,17 @@ enum core_report {
 const char *core_report_name(enum core_report r);
 /* JSON text with a newline at the end, from local memory. The caller frees it. */
 char *core_report(struct core *c, enum core_report r);
+
+/* The caller for whom a report is made. */
+struct core_report_reader {
+	uint64_t bearer; /* its HTTP token; 0: none */
+	/* The name of a user, borrowed until the next call; NULL: it is unknown. May be NULL. */
+	const char *(*user_name)(void *arg, uint32_t uid);
+	void *arg;
+};
+
+/* CORE_REPORT_LOCKS, with the messages of only those locks that the reader's token may read. */
+char *core_report_locks(struct core *c, const struct core_report_reader *reader);
 
 struct core_health {
 	uint64_t node;           /* this node */

@@ -123,7 +123,7 @@ export const size = (bytes) =>
 export const shorten = (text, max) => (text.length > max ? `${text.slice(0, max - 1)}…` : text);
 
 /**
- * The name of a program, or the id of an HTTP client. That of coordctl ends with random digits: see grant_choose_client().
+ * The name of a program, or the id of an HTTP client. That of coordctl ends with random digits: see caller_choose().
  * @param {string} [text] @param {boolean} [cut] some of the digits may be missing
  */
 export const program = (text, cut) => visible(text?.replace(cut ? /( \d+) [0-9a-f]*$/ : /( \d+) [0-9a-f]{16}$/, '$1') || 'a program');

@@ -143,12 +143,16 @@ function mayBreak(lock) {
 	return breakable.get(lock) === true;
 }
 
+/** @param {{uid: number, user?: string, token_name?: string}} claim */
+const user = (claim) => (claim.token_name ? `token ${visible(claim.token_name)}` : visible(claim.user ?? `uid ${claim.uid}`));
+
 /** @param {any} l */
 function holder(l) {
 	const first = l.holders[0];
 	if (!first) return [dot(l.delegate), el('bdi', {class: 'quiet'}, machine({node: l.delegate, host: l.delegate_host}))]; // only that node knows more
-	return [dot(first.node, first.host), el('bdi', {}, who(first)), first.host && el('span', {class: 'quiet'}, ' on ', name(first.host)),
-		l.n_holders > 1 && el('span', {class: 'quiet'}, ` and ${l.n_holders - 1} more`)];
+	return [dot(first.node, first.host), el('bdi', {}, user(first)), ': ', el('bdi', {}, who(first)), first.host && el('span', {class: 'quiet'}, ' on ', name(first.host)),
+		l.n_holders > 1 && el('span', {class: 'quiet'}, ` and ${l.n_holders - 1} more`),
+		first.message && el('small', {}, el('bdi', {}, visible(first.message)))];
 }
 
 /** @param {any} report @param {Problem[]} problems @param {any} past */
@@ -156,7 +160,7 @@ export function showLocks(report, problems, past) {
 	const stuck = new Set(problems.filter((p) => p.kind === 'lock').map((p) => p.name));
 	/** @type {any[]} */
 	const used = report.locks.filter((/** @type {any} */ l) => l.n_holders || l.n_waiters || l.mode === 'delegated');
-	const locks = used.filter((l) => [l.name, ...l.holders.map(who)].some((text) => text.toLowerCase().includes(find)));
+	const locks = used.filter((l) => [l.name, ...l.holders.map(who), ...l.holders.map(user)].some((text) => text.toLowerCase().includes(find)));
 	const waits = used.reduce((n, l) => n + l.n_waiters, 0);
 
 	for (const lock of breakable.keys()) if (!used.some((l) => l.name === lock)) breakable.delete(lock);

@@ -123,6 +123,8 @@ struct claim {
 	struct core_task opener;
 	char *client; /* owned: the name of a client if it is longer than task.command; or NULL */
 	char *pod;    /* owned: the pod or container of `task`, for reports; or NULL */
+	char *token_name; /* owned: the HTTP token that has asked, for reports; or NULL */
+	char *message;    /* owned: why a client wants the lock, for reports; or NULL */
 	uint32_t uid;
 	uint32_t lease_ms; /* of a flock owner; not 0: the owner is a client of its node */
 	uint8_t slots;     /* of a client's counting lock, for reports; 0: it is none */

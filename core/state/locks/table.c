@@ -204,6 +204,8 @@ void claim_delete(struct claim *c)
 	free(c->blocked);
 	free(c->client);
 	free(c->pod);
+	free(c->token_name);
+	free(c->message);
 	free(c);
 }
 

@@ -174,13 +174,49 @@ a_restart_within_the_ttl_keeps_what_clients_hold() {
 # Node 1 has the name from a command of the log, and after its restart from its own log or snapshot.
 reports_have_the_whole_name_of_a_client() {
 	local client=backup-of-the-database-of-the-northern-branch-é
-	answers 200 .granted acquire 2 named $client '"ttl":600'
+	answers 200 .granted acquire 2 named $client '"ttl":600,"message":"x'"$(printf 'é%.0s' {1..100})"'"'
 	wait_until 10 jq -e ".locks[] | select(.name == \"named\") | .holders[0].command == \"$client\"" \
 		"$(mnt 1)/status/locks"
 	mc stop 1
 	mc start 1
 	jq -e ".locks[] | select(.name == \"named\") | .holders[0].command == \"$client\"" "$(mnt 1)/status/locks"
+	answers 200 '.locks[] | select(.name == "named") | .holders[0] | .message == "x" + "é" * 99 and .user == "nobody"' \
+		api 1 /lock/status
 	answers 200 .released release 2 named $client
+}
+
+another_node_says_why_it_does_not_know_the_client() {
+	local cause='.error == "not_held" and (.message | test("another node.*lease_id"))'
+	answers 200 .granted acquire 1 elsewhere c7
+	answers 409 "$cause" api 2 /lock/renew -d '{"client_id":"c7"}'
+	answers 409 "$cause" api 2 /lock/write -d '{"lock_id":"elsewhere","client_id":"c7","value":"x"}'
+	answers 409 "$cause" release 2 elsewhere c7
+	answers 200 '.granted == false' acquire 2 elsewhere c7
+	answers 200 .released release 1 elsewhere c7
+}
+
+# The client renews for as long as it can, which must not keep the node from stopping.
+a_clean_stop_keeps_a_lock_for_its_lease() {
+	local next asked lease sure=0
+	answers 200 .granted acquire 3 promised c8
+	{
+		answers 200 .granted acquire 1 promised c9 '"timeout":'$((25 * SLOW))
+		date +%s%3N >"$work/granted"
+	} &
+	next=$!
+	wait_until 10 waiters_are 1 promised 1
+	while asked=$(date +%s%3N) && lease=$(api 3 /lock/renew -d '{"client_id":"c8"}' | head -n 1 | jq '.lease * 1000 | floor') &&
+		[ "$lease" -gt 0 ]; do
+		[ "$sure" != 0 ] || mc stop 3 &
+		sure=$((asked + lease > sure ? asked + lease : sure))
+		sleep 0.5
+	done
+	wait $next
+	wait
+	[ "$sure" -gt 0 ]
+	[ "$(<"$work/granted")" -ge "$sure" ] || fail "granted $((sure - $(<"$work/granted"))) ms before the lease was over"
+	answers 200 .released release 1 promised c9
+	mc start 3
 }
 
 force_ends_a_hold() {
@@ -312,6 +348,8 @@ run_cases \
 	a_lease_that_is_not_renewed_ends \
 	a_restart_within_the_ttl_keeps_what_clients_hold \
 	reports_have_the_whole_name_of_a_client \
+	another_node_says_why_it_does_not_know_the_client \
+	a_clean_stop_keeps_a_lock_for_its_lease \
 	force_ends_a_hold \
 	a_counting_lock_has_places_and_one_line \
 	who_waits_for_a_place_and_disconnects_leaves_no_ghost \

@@ -119,6 +119,17 @@ ids_and_jobs_belong_to_their_token() {
 	as_root /lock/release '{"lock_id":"own","client_id":"own"}'
 }
 
+a_token_sees_the_messages_of_only_those_locks_that_it_may_read() {
+	use_tokens 'work red name=red lock:locks/red-' 'work blue name=blue lock:locks/blue-' 'read all'
+	asks 200 red /lock/acquire '{"lock_id":"red-1","client_id":"r","message":"the merger"}' '"granted":true'
+	asks 200 red /lock/status '' '"token_name":"red","message":"the merger"'
+	asks 200 all /lock/status '' '"token_name":"red","message":"the merger"'
+	asks 200 blue /lock/status '' '"token_name":"red"'
+	expect_failure grep merger "$work/answer"
+	ctl lock list | grep ' token red .* the merger .* red-1$'
+	asks 200 red /lock/release '{"lock_id":"red-1","client_id":"r"}'
+}
+
 a_new_token_of_the_same_name_takes_over() {
 	use_tokens "work old name=ci" "work new name=ci"
 	push old builds first
@@ -265,6 +276,7 @@ if [ -n "${COORDFS_OLDER:-}" ]; then
 fi
 run_cases \
 	ids_and_jobs_belong_to_their_token \
+	a_token_sees_the_messages_of_only_those_locks_that_it_may_read \
 	a_new_token_of_the_same_name_takes_over \
 	a_removed_token_loses_waits_streams_and_leases \
 	a_narrowed_token_keeps_only_what_it_still_may \

@@ -43,6 +43,7 @@ all_is_well() {
 	hold a 1 build
 	hold b 2 '<img src=x onerror=alert(1)>'
 	hold c 3 $'\u202egnp.exe \e[31m'
+	ctl lock run --message '<b>OPS-17</b>' release -- sleep 1000 &
 	: >"$(queue 2 mails)"
 	cat "$(queue 2 mails)" &
 	shows well

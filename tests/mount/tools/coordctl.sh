@@ -70,7 +70,7 @@ a_command_has_the_lock_while_it_runs() {
 who_is_in_the_way_is_respected() {
 	hold other 2 busy
 	expect_status 1 ctl 1 lock run -n busy true 2>"$work/holder"
-	grep -E "^coordctl: busy is held by node 2, mount_locker ${process[other]}, since .*[0-9]:[0-9]{2}$" "$work/holder"
+	grep -E "^coordctl: busy is held by $(id -un) on node 2, mount_locker ${process[other]}, since .*[0-9]:[0-9]{2}$" "$work/holder"
 	expect_status 0 ctl 1 lock run -n -E 0 busy true 2>"$work/holder"
 	expect_failure grep 'is held by' "$work/holder"
 	expect_status 5 ctl 1 lock run -w .2 -E 5 busy true
@@ -81,6 +81,22 @@ who_is_in_the_way_is_respected() {
 	hold other 2 busy -s
 	ctl 1 lock run -s -n busy true
 	drop other
+}
+
+# The message has what would end the line and clear the screen.
+others_learn_who_has_the_lock_and_why() {
+	local holder waiter why='"OPS-17\u000a\u001b[2J"'
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" lock run --message $'OPS-17\n\e[2J' why -- sleep 1000 &
+	holder=$!
+	wait_until 10 holders_are 2 why 1
+	expect_status 1 ctl 2 lock run -n why true 2>"$work/holder"
+	grep "^coordctl: why is held by $(id -un) on node 1, sleep $holder, since " "$work/holder" | grep -F ": $why"
+	ctl 2 lock list | grep " $(id -un) .* why$" | grep -F " $why "
+	script -qefc "$BUILD/coordctl --socket $cluster/node2/http.sock lock run why true" "$work/terminal" </dev/null &
+	waiter=$!
+	wait_until 10 grep "^coordctl: waiting: why is held by $(id -un) .*OPS-17" "$work/terminal"
+	kill $holder
+	wait $waiter
 }
 
 # at_noon COMMAND...: runs it in a time zone where this test has begun five minutes after noon, so that no hour ends
@@ -163,7 +179,7 @@ a_counting_lock_has_places_and_one_line() {
 	until_there "$work/place2" &
 	wait_until 10 holders_are 1 few.2 1
 	expect_status 1 ctl 2 lock run -n --max 2 few -- true 2>"$work/places"
-	grep 'few.2 is held by node 1, sh ' "$work/places"
+	grep 'few.2 is held by .* on node 1, sh ' "$work/places"
 	for node in 1 2 3; do
 		few "$node" sh -c "echo $node >>'$work/line'" &
 		wait_until 10 waiters_are 1 few.1 "$node"
@@ -693,6 +709,7 @@ cluster_up 3 --ttl "$TTL"
 run_cases \
 	a_command_has_the_lock_while_it_runs \
 	who_is_in_the_way_is_respected \
+	others_learn_who_has_the_lock_and_why \
 	a_job_is_done_once_a_day \
 	a_job_that_lost_its_lock_is_not_done \
 	clocks_may_differ \

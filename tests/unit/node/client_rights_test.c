@@ -697,6 +697,42 @@ static void feeds_and_snapshots_have_the_values_of_allowed_locks_only(void **sta
 	assert_true(got(SECRET));
 }
 
+static void on_granted(void *arg, enum status st, uint64_t token)
+{
+	assert_int_equal(st, ST_OK);
+}
+
+static void lock_with_message(
+	struct world *w, const char *name, uint64_t owner, const char *message)
+{
+	const struct core_lock_request request = {.name = {name, strlen(name)},
+		.owner = core_flock_owner(owner),
+		.wait = true,
+		.lease_ms = TTL_MS,
+		.message = {message, strlen(message)}};
+
+	(void)core_lock(core_at(w, 1), &request, on_granted, NULL);
+	a_while(w);
+}
+
+static void feeds_and_snapshots_have_the_messages_of_allowed_locks_only(void **state)
+{
+	struct world *w = *state;
+	const uint64_t opened = session_of(w, CLIENT)->incarnation;
+
+	lock_with_message(w, "ci-lock", 5, "a public reason");
+	lock_with_message(w, "merger", 6, "a private reason");
+	for (int way = 0; way < 3; way++) { /* the feed, its history, a snapshot */
+		assert_true(got("a public reason"));
+		assert_false(got("private reason"));
+		client_end.got.len = client_end.resumed = 0;
+		connect_with(w, opened, way == 0 ? opened : 0);
+	}
+	client_end.token = 0;
+	connect_with(w, opened, opened);
+	assert_true(got("a private reason"));
+}
+
 /* --- limits --------------------------------------------------------------------------------- */
 
 static void a_client_that_keeps_a_line_loses_its_session(void **state)
@@ -894,6 +930,7 @@ int main(void)
 		TREE_TEST(a_fetch_gets_only_the_stored_bytes_of_the_message_that_it_names),
 		TREE_TEST(removed_values_keep_their_rules),
 		TREE_TEST(feeds_and_snapshots_have_the_values_of_allowed_locks_only),
+		TREE_TEST(feeds_and_snapshots_have_the_messages_of_allowed_locks_only),
 		TREE_TEST(a_client_that_keeps_a_line_loses_its_session),
 		TREE_TEST(the_quota_stops_a_client),
 		TREE_TEST(a_small_value_passes_the_quota),

@@ -26,6 +26,7 @@ const looks = {
 		// Names are anybody's; here they are text, and hide nothing.
 		await shows(page, '#lock-list tr', '<img src=x onerror=alert(1)>');
 		await shows(page, '#lock-list tr', '⟨202e⟩gnp.exe ␛[31m');
+		await shows(page, '#lock-list tr', new RegExp(`release.*${require('node:os').userInfo().username}: sleep.*<b>OPS-17</b>`));
 		if ((await page.locator('#ring path').count()) < 3) throw new Error('the ring is not drawn');
 	},
 	async blocked(page) {

@@ -1,0 +1,68 @@
+/*
+ * caller.c - chooses between a lease of the cluster and a client of one node, and makes its id.
+ */
+#include "ctl/run/caller.h"
+
+#include <stdio.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "ctl/ctl.h"
+#include "ctl/run/lease.h"
+
+#define COMMAND_BYTES 24 /* of the command's name in an id; arbitrary */
+
+void caller_choose(struct caller *who, const char *node, const char *command)
+{
+	uint64_t random = 0;
+	int len = 0;
+
+	if (getrandom(&random, sizeof random, 0) != sizeof random) {
+		ctl_fail(CTL_FAILED, "the system gives no random numbers: getrandom(2) has failed");
+	}
+	if (command != NULL) {
+		const char *slash = strrchr(command, '/');
+
+		len = snprintf(who->id, sizeof who->id, "%.*s %ld ", COMMAND_BYTES,
+			slash != NULL ? slash + 1 : command, (long)getpid());
+	}
+	(void)snprintf(who->id + len, sizeof who->id - (size_t)len, "%0*llx", RANDOM_DIGITS,
+		(unsigned long long)random);
+	for (char *at = who->id; *at != '\0'; at++) {
+		if (*at < ' ' || *at > '~') {
+			*at = '?'; /* a cut name may be no UTF-8 */
+		}
+	}
+	who->has_lease = client_is_url(node);
+}
+
+cJSON *caller_add(const struct caller *who, cJSON *body)
+{
+	return body_add(body, who->has_lease ? "lease_id" : "client_id", who->id);
+}
+
+/* A node of 0.4.0 misses the field "client_id". */
+static bool is_too_old(const struct answer *a)
+{
+	return answer_says(a, "too_old") ||
+	       (a->status == 400 && strstr(answer_message(a), "'client_id'") != NULL);
+}
+
+bool caller_falls_back(struct caller *who, const struct answer *a)
+{
+	if (!who->has_lease || !is_too_old(a)) {
+		return false;
+	}
+	who->has_lease = false;
+	return true;
+}
+
+void caller_end(const struct caller *who, struct client *c)
+{
+	if (who->has_lease) {
+		struct answer a =
+			lease_send(c, "/lease/end", body_with("lease_id", who->id), RELEASE_MAX_MS);
+
+		answer_fini(&a);
+	}
+}
