@@ -128,8 +128,8 @@ def use_http(here: Machine, there: Machine, name: str) -> None:
     here.ask("/queue/ack", queue_name=name, id=job["id"])
     (there.mount / "queues" / name).unlink()
 
-    here.ask("/cache/write", key=f"{name}/value", value=name)
-    here.ask("/cache/write", key=f"{name}-ttl", value=name, ttl=1)
+    here.ask("/cache/write", key=f"{name}/value", value=name, sync=False)
+    here.ask("/cache/write", key=f"{name}-ttl", value=name, ttl=1, sync=False)
     there.ask("/cache/read", key=f"{name}/value")
     shutil.rmtree(there.mount / "cache" / name)
 

@@ -161,12 +161,12 @@ def streams(s: Server, count: int) -> None:
 
 def ttls(s: Server, count: int) -> None:
     """values with a time to live"""
-    s.make(count, "/cache/write", lambda i: {"key": f"v{i}", "value": "x", "ttl": HOUR_S})
+    s.make(count, "/cache/write", lambda i: {"key": f"v{i}", "value": "x", "ttl": HOUR_S, "sync": False})
 
 
 def names(s: Server, count: int) -> None:
     """values in a watched directory"""
-    s.make(count, "/cache/write", lambda i: {"key": f"watched/v{i}", "value": "x"})
+    s.make(count, "/cache/write", lambda i: {"key": f"watched/v{i}", "value": "x", "sync": False})
 
 
 WAITING = dict.fromkeys([pops, waits, acquires, reads, lists, streams], 500)

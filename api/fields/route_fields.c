@@ -55,7 +55,7 @@
 #define CHANGE \
 	WRITE, \
 	{"ttl", NUMBER(RANGE_VALUE_TTL), "the time without a change that removes the value; 0: none"}, \
-	{"sync", FLAG, "answer when the value is on the disks of a majority"}
+	{"sync", FLAG, "answer when the value is on the disks of a majority", .otherwise = true}
 #define SETTING(id, bit, name, type, member, range, otherwise, format, fields, help) \
 	{name, RULE_NUMBER, range, NULL, help},
 

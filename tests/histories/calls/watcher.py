@@ -67,7 +67,7 @@ class Changer(Caller):
         os.write(self.open(path, os.O_WRONLY | os.O_APPEND), b"more")
 
     def put(self, path):
-        self.http("/cache/write", key=path.removeprefix("cache/"), value=self.new_name())
+        self.http("/cache/write", key=path.removeprefix("cache/"), value=self.new_name(), sync=False)
 
     def replace(self, path):
         self.write_file(new := self.new_path(), self.new_name())

@@ -202,8 +202,12 @@ many_may_write_into_a_new_directory_at_once() {
 }
 
 what_is_synced_outlives_its_node() {
-	answers 200 .version write_value 3 synced safe '"sync":true'
+	answers 200 .version write_value 3 synced old
+	answers 200 '.value == "1"' add_to 3 drawn
+	answers 200 '.value == "2"' add_to 3 drawn
+	answers 200 .version write_value 3 synced safe
 	mc kill 3
+	answers 200 '.value == "3"' add_to 1 drawn
 	answers 200 '.value == "safe"' read_value 1 synced
 	mc start 3
 }

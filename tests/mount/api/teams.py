@@ -128,8 +128,8 @@ def bugs(port, port2, pause, mount=None):
     a.must("/queue/push", queue_name="a-jobs", messages=["x"] * (IN_FLIGHT + 100))
     until("in_hand", lambda i: a.ask("/queue/pop", queue_name="a-jobs", count=4096, ttl=3600))
     make_queues(port)
-    until("no_space", lambda i: a.ask("/cache/write", key=f"a/{i}", value="x" * 8192))
-    until("no_space", lambda i: a.ask("/cache/write", key=f"a/small-{i}", value=""))
+    until("no_space", lambda i: a.ask("/cache/write", key=f"a/{i}", value="x" * 8192, sync=False))
+    until("no_space", lambda i: a.ask("/cache/write", key=f"a/small-{i}", value="", sync=False))
     if mount:
         held = list(itertools.takewhile(bool, (set_lock_value(mount, f"a-value-{i}") for i in range(1000))))
         assert len(held) == QUOTA // 4096, len(held)
@@ -142,7 +142,7 @@ def bugs(port, port2, pause, mount=None):
         a.ask("/queue/pop", queue_name="a-jobs", ttl=3600)
         a.ask("/queue/push", queue_name=f"a-new-{i}", messages=[])
         a.ask("/queue/push", queue_name="common", message="of a", id=f"push-{i}")
-        a.ask("/cache/write", key=f"a/new-{i}", value="x")
+        a.ask("/cache/write", key=f"a/new-{i}", value="x", sync=False)
         if mount:
             assert set_lock_value(mount, f"a-more-{i}") is None
         time.sleep(float(pause))

@@ -57,7 +57,7 @@ a_job_arrives_with_its_input_although_its_machine_dies() {
 	wait_until 10 grep -q job "$(queue 1 last_line)@peek"
 	is_written last_line
 
-	answers 200 .version post /cache/write '{"key":"http","value":"new\n"}'
+	answers 200 .version post /cache/write '{"key":"http","value":"new\n","sync":false}'
 	is_unwritten http
 	answers 200 . post /queue/push '{"queue_name":"http","message":"job"}'
 	is_written http

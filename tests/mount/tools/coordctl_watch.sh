@@ -95,7 +95,7 @@ a_large_directory_is_watched() {
 		    node.connect(sys.argv[1])
 		for first in range(0, 10100, len(nodes)):
 		    for i, node in enumerate(nodes, first):
-		        body = json.dumps({"key": f"large/in/deep/{i}", "value": ""})
+		        body = json.dumps({"key": f"large/in/deep/{i}", "value": "", "sync": False})
 		        node.sendall(f"POST /cache/write HTTP/1.1\r\nHost: node\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
 		    for node in nodes:
 		        answer = http.client.HTTPResponse(node)
