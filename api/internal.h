@@ -150,7 +150,7 @@ uint64_t api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, ui
 bool api_takes_grant(const struct api *a, struct http_request *r, bool delays_stop);
 
 struct core_health api_health(const struct api *a);
-/* Calls `answer`, which must change nothing, when this node's memory is current, or refuses the
+/* Calls `answer`, which must be safe to repeat, when this node's memory is current, or refuses the
  * request. Without `needs_majority`, a node that is cut off calls `answer`, too. */
 void api_catch_up(struct api *a, struct http_request *r, const struct fields *f,
 	bool needs_majority, api_handler *answer);

@@ -57,6 +57,8 @@
 #define WIRE_FORMAT_FAILED_ON 9u
 /* Of acquires with a message. Older servers would pass it to clients that must not read it. */
 #define WIRE_FORMAT_LOCK_MESSAGES 9u
+/* Of pushes with an Idempotency-Key. */
+#define WIRE_FORMAT_PUSH_KEYS 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 

@@ -1,8 +1,10 @@
 /*
  * push.c - HTTP clients add messages to queues.
  *
- * A client may repeat a push whose answer was lost. The node recognises it by the id that the
- * client has given to the push, for PUSH_KEPT_MS, also after a restart (pushed.h). If the cluster
+ * A client may repeat a push whose answer was lost. The log recognises the header Idempotency-Key
+ * (core/state/queues/push_keys.h). While a member is too old for that, the key counts as an id.
+ *
+ * Only this node recognises the id that a client has given to a push, for PUSH_KEPT_MS, also after a restart (pushed.h). If the cluster
  * does not answer in time, the client gets an error, but the push is remembered until the log has
  * decided: it may still succeed, so it must not be pushed again.
  */
@@ -15,6 +17,8 @@
 #include "api/queues/pushed.h"
 
 #define PUSH_KEPT_MS 600000u /* arbitrary: far longer than clients repeat a request */
+#define ONCE_HEADER "Idempotency-Key"
+#define ONCE_MAX 255u /* bytes of an Idempotency-Key; arbitrary */
 
 /* A push, in progress or remembered. */
 struct api_push {
@@ -105,8 +109,8 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 	r = TAKE(p->request);
 	message = p->wanted.n > 0 ? message : 0; /* an empty list has only made the queue */
 	forget_wanted(&p->wanted);
-	p->duplicate = st == ST_EXISTS;
-	st = p->duplicate ? ST_OK : st;
+	p->duplicate = st == ST_EXISTS && p->wanted.key.len > 0;
+	st = st == ST_EXISTS ? ST_OK : st;
 	p->message = message;
 	due_clear(&p->api->dues, &p->due);
 	if (st == ST_OK && p->named && p->api->pushed != NULL) {
@@ -118,6 +122,10 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 	} else if (r != NULL && st == ST_TOO_BIG && p->wanted.n > 1) {
 		api_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, status_name(st),
 			"the messages of one push may have 960 KiB together: push fewer at a time");
+	} else if (r != NULL && st == ST_BUSY) {
+		api_refuse(r, MHD_HTTP_CONFLICT, "key_reused",
+			"an earlier push with this Idempotency-Key had other messages: give each "
+			"push a key of its own");
 	} else if (r != NULL && st == ST_STALE) {
 		api_refuse_write_lost(r);
 	} else if (r != NULL && st == ST_TIMEOUT) {
@@ -182,8 +190,8 @@ static void push_wait(struct api_push *p, struct http_request *r, struct core_pu
  * are repeated across the upgrade. */
 #define SPACE_OF_0_3_0 0u
 
-/* Each user and each token has ids of its own, and so cannot use up those of others. */
-static uint64_t space_of(const struct api *a, const struct http_request *r)
+/* Each user and each token has keys of its own, which are the same at all nodes. */
+static uint64_t account_of(const struct api *a, const struct http_request *r)
 {
 	const struct api_user user = api_user(a, r);
 
@@ -191,9 +199,17 @@ static uint64_t space_of(const struct api *a, const struct http_request *r)
 		return token_account(api_token(a, r)->name);
 	}
 	if (api_is_privileged(user)) {
-		return a->needs_token ? UINT64_MAX : SPACE_OF_0_3_0;
+		return UINT64_MAX;
 	}
 	return user.anonymous ? 1 : (uint64_t)user.uid + 2;
+}
+
+/* The same for ids. */
+static uint64_t space_of(const struct api *a, const struct http_request *r)
+{
+	const uint64_t account = account_of(a, r);
+
+	return account == UINT64_MAX && !a->needs_token ? SPACE_OF_0_3_0 : account;
 }
 
 static XXH128_hash_t key_of(struct core_name queue, const struct field *id, uint64_t space)
@@ -254,6 +270,7 @@ static void push_submit(struct api_push *p)
 
 	push.certain = p->named;
 	push.bearer = user.bearer;
+	push.account = account_of(a, p->request);
 	push.uid = user.uid;
 	push.gid = user.gid;
 	push.mode = api_file_mode(user);
@@ -324,6 +341,20 @@ static const char *read_schedule(const struct fields *f, struct core_push *to)
 		       : NULL;
 }
 
+/* Returns what is wrong with the header, or NULL. */
+static const char *read_once(const struct http_request *r, struct core_push *to)
+{
+	const char *key = http_header(r, ONCE_HEADER);
+
+	if (key == NULL) {
+		return NULL;
+	}
+	to->once = (struct core_bytes){key, strlen(key)};
+	return to->once.len == 0 || to->once.len > ONCE_MAX
+		       ? "the header Idempotency-Key must have 1 to 255 bytes"
+		       : NULL;
+}
+
 /* Refuses the request if it returns false. */
 static bool read_push(struct http_request *r, const struct fields *f, struct core_push *to)
 {
@@ -345,13 +376,15 @@ static bool read_push(struct http_request *r, const struct fields *f, struct cor
 		return false;
 	}
 	wrong = wrong != NULL ? wrong : read_schedule(f, to);
+	wrong = wrong != NULL ? wrong : read_once(r, to);
 	return wrong == NULL || api_bad_field(r, wrong);
 }
 
-void api_queue_push(struct api *a, struct http_request *r, const struct fields *f)
+static void begin_push(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct field *id;
 	CLEANUP(forget_wanted) struct core_push wanted = {.n = 0};
+	struct field key_as_id;
 	XXH128_hash_t key;
 	struct api_push *p = NULL;
 
@@ -360,6 +393,11 @@ void api_queue_push(struct api *a, struct http_request *r, const struct fields *
 	}
 	a->o.serve_closes(a->o.ctx); /* the client may have closed a value just now */
 	id = wanted.n > 0 ? fields_get(f, "id") : NULL;
+	if (wanted.n > 0 && wanted.once.len > 0 && !core_knows_push_keys(a->o.core)) {
+		key_as_id = (struct field){.text = wanted.once.data, .len = wanted.once.len};
+		id = id != NULL ? id : &key_as_id;
+		wanted.once.len = 0;
+	}
 	if (id != NULL) {
 		key = key_of(wanted.name, id, space_of(a, r));
 		p = TABLE_FIND(a->pushes, key);
@@ -389,6 +427,16 @@ void api_queue_push(struct api *a, struct http_request *r, const struct fields *
 		answer_pushed(r, p);
 	} else {
 		push_wait(p, r, &wanted);
+	}
+}
+
+/* A node that has just started may not know yet that all members take keys. */
+void api_queue_push(struct api *a, struct http_request *r, const struct fields *f)
+{
+	if (http_header(r, ONCE_HEADER) != NULL && !core_knows_push_keys(a->o.core)) {
+		api_catch_up(a, r, f, true, begin_push);
+	} else {
+		begin_push(a, r, f);
 	}
 }
 

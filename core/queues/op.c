@@ -33,6 +33,7 @@
  * the bytes are stored again under the next one.
  */
 #include <utlist.h>
+#include <xxhash.h>
 
 #include "include/coordfs/catch_up.h"
 #include "include/coordfs/push_mark.h"
@@ -687,6 +688,25 @@ static struct core_bytes *copy_parts(const struct core_push *push)
 	return parts;
 }
 
+bool core_knows_push_keys(struct core *c)
+{
+	return members_lacking(node_of_core(c), WIRE_FORMAT_PUSH_KEYS) == 0;
+}
+
+static void put_key(const struct core_push *push, Wire__PushKey *w)
+{
+	const XXH128_hash_t hash = XXH3_128bits_withSeed(push->once.data, push->once.len,
+		XXH3_64bits_withSeed(push->name.bytes, push->name.len, push->account));
+
+	w->account = push->account;
+	w->low = hash.low64;
+	w->high = hash.high64;
+	for (size_t i = 0; i < push->n; i++) {
+		w->content = XXH3_64bits_withSeed(
+			push->messages[i].data, push->messages[i].len, w->content);
+	}
+}
+
 struct core_push_mark core_push_mark_now(struct core *c)
 {
 	const struct cache_mark now = caches_mark(node_of_core(c));
@@ -706,6 +726,7 @@ struct core_queue_op *core_queue_push_after(struct core *c, const struct core_pu
 	struct node *n = node_of_core(c);
 	Wire__QueuePush w = WIRE__QUEUE_PUSH__INIT;
 	Wire__Command *command = WIRE_COMMAND(QUEUE_PUSH, queue_push, &w);
+	Wire__PushKey once = WIRE__PUSH_KEY__INIT;
 	struct bearer_wire bearer;
 	struct core_queue_op *op;
 	bool stores;
@@ -718,6 +739,14 @@ struct core_queue_op *core_queue_push_after(struct core *c, const struct core_pu
 			return refuse(n, ST_DENIED, done, arg);
 		}
 		command->format = WIRE_FORMAT_JOBS;
+	}
+	if (push->once.len > 0 && push->n > 0) {
+		if (!core_knows_push_keys(c)) {
+			return refuse(n, ST_TOO_OLD, done, arg);
+		}
+		command->format = WIRE_FORMAT_PUSH_KEYS;
+		put_key(push, &once);
+		w.once = &once;
 	}
 	stores = push->n > 0 && store_takes(n, push->n, push_bytes(push));
 	(stores ? put_lengths : put_messages)(push, &w);

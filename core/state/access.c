@@ -4,6 +4,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/access.h"
+#include "core/state/queues/push_keys.h"
 
 #define NO_NAME ((struct core_name){"", 0})
 
@@ -248,7 +249,7 @@ static bool is_within_quota(const struct state *s, const struct rights *r, const
 	}
 	switch ((int)cmd->op_case) {
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
-		return is_empty(cmd->queue_push) || has_room(s, r);
+		return is_empty(cmd->queue_push) || has_room(s, r) || push_key_of(s, cmd) != NULL;
 	case WIRE__COMMAND__OP_VALUE_CREATE:
 	case WIRE__COMMAND__OP_VALUE_LINK:
 		return has_room(s, r);

@@ -22,6 +22,7 @@
  *   delay.c     NAME@delayed: backoff, and the end of delays
  *   label.c     public ids, unique keys and reasons of failures
  *   requeue.c   removes and requeues messages by their public ids
+ *   push_keys.c  the keys by which a repeated push is recognised
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
  *   value_table.c  values by number and name
@@ -173,6 +174,9 @@ struct state {
 	uint64_t queues_created;
 	struct backlog *backlog; /* borrowed; NULL: all messages stay in memory */
 	uint64_t store_bytes;    /* of all messages, plus QUEUE_MESSAGE_OVERHEAD for each */
+
+	struct push_key *push_keys;         /* uthash; owned */
+	struct push_account *push_accounts; /* uthash; owned */
 
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
 	struct value *values_by_file;

@@ -29,6 +29,7 @@ core_sources += files(
   'queues/delay.c',
   'queues/label.c',
   'queues/message.c',
+  'queues/push_keys.c',
   'queues/queue.c',
   'queues/queue_restore.c',
   'queues/queue_snapshot.c',

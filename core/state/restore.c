@@ -9,6 +9,7 @@
 
 #include <errno.h>
 
+#include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
 
 enum restore_step {
@@ -603,6 +604,10 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 		return restore_member(r, w->member);
 	case WIRE__SNAP_RECORD__RECORD_TOKEN:
 		return advance(r, RESTORE_MEMBERS) && token_insert(r->state, w->token) == ST_OK
+			       ? 0
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_PUSH_KEYS:
+		return advance(r, RESTORE_MEMBERS) && push_keys_restore(r->state, w->push_keys)
 			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_SESSION:

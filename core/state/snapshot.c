@@ -9,6 +9,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/access.h"
+#include "core/state/queues/push_keys.h"
 
 /* What a skipped object costs of a slice's budget, so that one slice does not walk a long list. */
 #define SKIP_BYTES 16
@@ -305,6 +306,7 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 	}
 	if (!thin) {
 		tokens_put(snap);
+		push_keys_put(snap);
 	}
 	DL_FOREACH (s->sessions, session) {
 		put_session(snap, session, applies_of(s, session, implied));

@@ -8,6 +8,7 @@
 
 #include "core/state/access.h"
 #include "core/state/backlog/salvage.h"
+#include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
 
 void state_limits_default(struct state_limits *l)
@@ -18,6 +19,7 @@ void state_limits_default(struct state_limits *l)
 		.session_claims_max = (size_t)16 << 20,
 		.records_max = 8192,
 		.queues_max = (size_t)1 << 20,
+		.push_keys_max = PUSH_KEYS_MAX,
 		.values_max = (size_t)16 << 20,
 	};
 }
@@ -91,6 +93,7 @@ bool state_free_some(struct state *s, size_t locks)
 		return false;
 	}
 	queue_table_fini(s);
+	push_keys_fini(s);
 	tokens_fini(s);
 	TABLE_FREE(s->shares);
 	TABLE_FREE(s->files);

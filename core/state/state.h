@@ -204,6 +204,7 @@ struct state_limits {
 	size_t session_claims_max; /* default 16 Mi */
 	size_t records_max;        /* claims of a lock with byte ranges; default 8192 */
 	size_t queues_max;         /* default 1 Mi; queues of dead letters may exceed it */
+	size_t push_keys_max;      /* default PUSH_KEYS_MAX */
 	size_t values_max;         /* default 16 Mi, including directories */
 };
 

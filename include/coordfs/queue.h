@@ -231,7 +231,13 @@ struct core_push {
 	uint64_t at_unix_ms;   /* or at this time */
 	struct core_bytes key; /* unique key of the only message; empty: none */
 	uint64_t bearer;       /* the HTTP token that asks (coordfs/token.h); 0: none */
+	/* The log takes one push with this text, `account` and `name` within an hour; empty: any. */
+	struct core_bytes once;
+	uint64_t account;
 };
+
+/* Do all members know core_push.once? */
+bool core_knows_push_keys(struct core *c);
 
 /*
  * Push all messages or none, each exactly once, even if leaders, owners or this node's session
@@ -239,7 +245,10 @@ struct core_push {
  * that were closed on this node before it: see core_cache_close().
  *
  * ST_OK        committed
- * ST_EXISTS    nothing was pushed: the message whose public id is the result has this key
+ * ST_EXISTS    nothing was pushed: the message whose public id is the result has this key; or an
+ *              earlier push with this `once` has had that result
+ * ST_BUSY      an earlier push with this `once` had other messages
+ * ST_TOO_OLD   see core_knows_push_keys()
  * ST_FULL      the queue has reached max_depth, and `wait` is false
  * ST_TOO_BIG   see core_push_fits()
  * ST_NO_SPACE  a quota is reached, or a disk is full

@@ -6,6 +6,7 @@
  * summed.
  */
 #include "core/state/internal.h"
+#include "core/state/queues/push_keys.h"
 #include "tests/invariants/invariants.h"
 
 /* Add a number. Strings are added after their length: see add_bytes(). One round of this mix can be
@@ -109,6 +110,18 @@ static void add_stored(uint64_t *h, const struct stored *what)
 }
 
 #define ADD_SETTING(id, bit, name, type, member, ...) add(h, q->attr.member);
+
+static void add_push_keys(uint64_t *h, const struct state *s)
+{
+	for (const struct push_key *k = s->push_keys; k != NULL; k = k->hh.next) {
+		add(h, k->of->account);
+		add(h, k->hash.low);
+		add(h, k->hash.high);
+		add(h, k->content);
+		add(h, k->id);
+		add(h, k->steady_ms);
+	}
+}
 
 static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 {
@@ -340,6 +353,9 @@ static uint64_t digest(const struct state *s, bool thin)
 	}
 	DL_FOREACH (s->sessions, session) {
 		add_session(&h, session, thin);
+	}
+	if (!thin) {
+		add_push_keys(&h, s);
 	}
 	add(&h, s->queues_created);
 	add(&h, s->store_bytes);

@@ -37,6 +37,7 @@ unit_tests = [
   ['state/queue', 'core'],
   ['state/queue_snapshot', 'core'],
   ['state/removals', 'core'],
+  ['state/push_keys', 'core'],
   ['state/requeue', 'core'],
   ['state/record_lock', 'core'],
   ['state/record_model', 'core'],

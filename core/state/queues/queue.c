@@ -5,6 +5,7 @@
 
 #include "core/state/access.h"
 #include "core/state/plant.h"
+#include "core/state/queues/push_keys.h"
 
 void queue_tell(const struct state *s, const struct queue_event *e)
 {
@@ -443,6 +444,22 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 	return ST_OK;
 }
 
+static enum status push_once(struct state *s, const Wire__Command *cmd, uint64_t *ret_id)
+{
+	const struct push_key *earlier = push_key_of(s, cmd);
+	enum status st;
+
+	if (earlier != NULL) {
+		*ret_id = earlier->id;
+		return earlier->content == cmd->queue_push->once->content ? ST_EXISTS : ST_BUSY;
+	}
+	st = push(s, cmd->queue_push, &(struct stored_thing){cmd->incarnation, cmd->stored}, ret_id);
+	if (st == ST_OK || st == ST_EXISTS) {
+		push_key_add(s, *ret_id);
+	}
+	return st;
+}
+
 /* --- done with ---------------------------------------------------------------------------- */
 
 static void free_keys(struct state *s, struct queue *q, const Wire__QueueAck *cmd)
@@ -581,8 +598,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 static enum status dispatch(struct state *s, const Wire__Command *cmd, uint64_t *ret_token)
 {
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_PUSH) {
-		return push(s, cmd->queue_push,
-			&(struct stored_thing){cmd->incarnation, cmd->stored}, ret_token);
+		return push_once(s, cmd, ret_token);
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_ACK) {
 		return ack(s, cmd->queue_ack);
@@ -610,6 +626,7 @@ enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret
 {
 	enum status st;
 
+	push_keys_expire(s);
 	(void)salvage_assume(s->backlog, true);
 	st = dispatch(s, cmd, ret_token);
 	(void)salvage_assume(s->backlog, false);
