@@ -13,6 +13,7 @@
 #include "api/httpd/httpd.h"
 #include "core/json.h"
 #include "include/coordfs/queue.h"
+#include "include/coordfs/receipt.h"
 #include "include/coordfs/took.h"
 
 /* How often to check whether a request that does not want to wait does so for lack of a majority.
@@ -295,7 +296,7 @@ bool api_locks_delay_stop(struct api *a);
 void api_locks_review(struct api *a);
 void api_locks_close(struct api *a);
 
-/* --- queues (pop.c, queues.c) ---------------------------------------------------------- */
+/* --- queues (pop.c, queues.c, receipts.c) ---------------------------------------------- */
 
 uint64_t api_queue_name_hash(struct core_name name);
 api_handler api_queue_pop;
@@ -311,8 +312,13 @@ void api_jobs_drop_removed(struct api *a, const struct api_share *of);
 /* Count the messages that the predecessor may have failed to send. Unless a client confirms them,
  * they go back when their leases end. */
 size_t api_n_unconfirmed(const struct api *a, uint64_t queue);
-/* Write for how long the client has the message. Returns the lease, as api_json_lease() does. */
-uint64_t api_json_hold(const struct api_job *job, struct json *j);
+struct core_promise api_job_promise(const struct api_job *job);
+void api_json_promise(struct json *j, const struct core_promise *p);
+/* Carry out a receipt for the messages that this node has given out. `ctx`: the API. */
+core_receipt_handler api_jobs_receipt;
+/* The answer to `r` renews the message `id`, which this node has given out: see supervisors.h. */
+void api_job_supervise(
+	struct api *a, const struct http_request *r, uint64_t id, const struct core_promise *p);
 api_handler api_queue_ack;
 api_handler api_queue_nack;
 api_handler api_queue_bury;

@@ -28,6 +28,7 @@ api_sources = api_readers + files(
   'queues/pushed.c',
   'queues/queue_request.c',
   'queues/queues.c',
+  'queues/receipts.c',
   'queues/show.c',
   'queues/wait.c',
   'values/held.c',

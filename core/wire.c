@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <stdalign.h>
 
+#include "include/coordfs/receipt.h"
 #include "include/coordfs/cache.h"
 #include "include/coordfs/rights.h"
 #include "include/coordfs/check.h"
@@ -648,6 +649,12 @@ static bool body_valid(const Wire__Frame *w)
 		return queue_held_valid(w->queue_held);
 	case WIRE__FRAME__BODY_QUEUE_COUNTS:
 		return w->queue_counts->queue != 0 && w->queue_counts->number != 0;
+	case WIRE__FRAME__BODY_QUEUE_RECEIPT:
+		return w->queue_receipt->verb <= CORE_RECEIPT_RETURN &&
+		       w->queue_receipt->queue.len > 0 && w->queue_receipt->n_ids > 0 &&
+		       w->queue_receipt->n_ids <= CORE_MOVE_MAX;
+	case WIRE__FRAME__BODY_QUEUE_RECEIPT_RESULT:
+		return w->queue_receipt_result->found.len <= CORE_MOVE_MAX / 8;
 	case WIRE__FRAME__BODY_CACHE_WANT:
 		return w->cache_want->epoch != 0 && w->cache_want->number != 0;
 	case WIRE__FRAME__BODY_CACHE_GRANT:

@@ -59,6 +59,8 @@
 #define WIRE_FORMAT_LOCK_MESSAGES 9u
 /* Of pushes with an Idempotency-Key. */
 #define WIRE_FORMAT_PUSH_KEYS 9u
+/* Of the releases that answer a QueueReceipt. */
+#define WIRE_FORMAT_RECEIPTS 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 

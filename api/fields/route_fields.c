@@ -36,7 +36,8 @@
 #define QUEUE {"queue_name", NAME, "the file in queues/", .required = true}
 #define MESSAGE_ID(needed) {"id", NUMBER(RANGE_ID), "the id of a message", .required = (needed)}
 #define MESSAGE_IDS {"ids", LIST(1, CORE_MOVE_MAX), "several ids in the place of 'id'"}
-#define DELIVERIES {"deliveries", NUMBER(RANGE_ID), "as the pop has answered"}
+#define RECEIPT {"deliveries", NUMBER(RANGE_ID), "as the pop has answered"}, \
+	{"held_at", NUMBER(RANGE_ID), "likewise: the node that has the delivery"}
 #define REASON {"reason", ANY_TEXT, "why the job has failed; its first 320 bytes are kept"}, \
 	{"output", ANY_TEXT, "what the job has written; its last 4 KiB are kept"}
 #define WORKER \
@@ -86,13 +87,13 @@ const struct route_fields route_fields[] = {
 		{"tentative", FLAG, "count no failure before the first renewal"},
 		{"delayed", FLAG, "count the messages that wait for their retry"},
 		WORKER),
-	ROUTE("/queue/ack", QUEUE, MESSAGE_ID(false), MESSAGE_IDS, DELIVERIES),
-	ROUTE("/queue/bury", QUEUE, MESSAGE_ID(true), DELIVERIES, REASON),
-	ROUTE("/queue/nack", QUEUE, MESSAGE_ID(true), DELIVERIES, REASON,
+	ROUTE("/queue/ack", QUEUE, MESSAGE_ID(false), MESSAGE_IDS, RECEIPT),
+	ROUTE("/queue/bury", QUEUE, MESSAGE_ID(true), RECEIPT, REASON),
+	ROUTE("/queue/nack", QUEUE, MESSAGE_ID(true), RECEIPT, REASON,
 		{"delay", NUMBER(RANGE_SECONDS), "the time until the next delivery"},
 		{"failed", FLAG, "count a failure", .otherwise = true},
 		{"spare", CHOICE("never", "auto", "always"), "auto: retry elsewhere; always: also from the end of the queue"}),
-	ROUTE("/queue/renew", QUEUE, MESSAGE_ID(true), DELIVERIES, LEASE(0), WORKER),
+	ROUTE("/queue/renew", QUEUE, MESSAGE_ID(true), RECEIPT, LEASE(0), WORKER),
 	ROUTE("/queue/peek", QUEUE,
 		{"after", NUMBER(RANGE_ID), "begin behind the message with this id"},
 		{"count", NUMBER(RANGE_PEEK_COUNT), "list up to so many", .otherwise = PEEK_COUNT_DEFAULT},

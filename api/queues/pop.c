@@ -166,6 +166,7 @@ static void answer_messages(struct pop_request *p, size_t room)
 	struct json j = api_begin();
 	struct core_queue_info info = {.queue = 0};
 	struct api_job *first;
+	struct core_promise promise;
 
 	(void)core_queue_info(p->api->o.core, p->queue, &info); /* it has the first message */
 	p->lease.queue_name_hash = api_queue_name_hash(info.name);
@@ -183,7 +184,11 @@ static void answer_messages(struct pop_request *p, size_t room)
 	if (p->tells_queue) {
 		json_bytes(&j, "queue_name", info.name.bytes, info.name.len);
 	}
-	api_json_hold(first, &j);
+	if (!p->api->o.is_client) {
+		json_u64(&j, "held_at", api_health(p->api).node);
+	}
+	promise = api_job_promise(first);
+	api_json_promise(&j, &promise);
 	api_answer(p->request, &j);
 }
 

@@ -4,7 +4,7 @@
  * A popped message stays in the client's hand until the client acks or nacks it. If the client
  * sends nothing for `ttl` seconds, the delivery has failed, as if the client had died.
  *
- * The request that waits for it is in pop.c.
+ * The request that waits for it is in pop.c, and those that renew or end it are in receipts.c.
  */
 #include <microhttpd.h>
 #include <uthash.h>
@@ -12,7 +12,6 @@
 
 #include "api/internal.h"
 #include "api/supervisors.h"
-#include "common/utf8.h"
 
 /* A message in a client's hand. */
 struct api_job {
@@ -45,19 +44,18 @@ static void job_free(struct api_job *job)
 	free(job);
 }
 
-uint64_t api_json_hold(const struct api_job *job, struct json *j)
+struct core_promise api_job_promise(const struct api_job *job)
 {
 	const struct api *a = job->api;
-	uint64_t lease_ms, left_ms;
+	const uint64_t ttl_ms = api_until_expiry(a, job->lease.bearer, job->lease.ttl_ms);
+	const uint64_t notice_ms = job->lease.notice ? api_stops_in_ms(a) : UINT64_MAX;
+	struct core_promise p = {.ttl_ms = job->lease.ttl_ms,
+		.lease_ms = MIN(MIN(ttl_ms, notice_ms), api_health(a).lease_ms),
+		.revoked = notice_ms != UINT64_MAX,
+		.survives_kill = a->o.survives_kill};
 
-	json_seconds(j, "ttl", job->lease.ttl_ms);
-	lease_ms = api_json_lease(a, j, api_until_expiry(a, job->lease.bearer, job->lease.ttl_ms),
-		job->lease.notice ? api_stops_in_ms(a) : UINT64_MAX);
-	if (core_pop_time_left(a->o.core, job->pop, &left_ms)) {
-		json_seconds(j, "time_left", left_ms);
-	}
-	json_bool(j, "survives_kill", a->o.survives_kill);
-	return lease_ms;
+	p.has_timeout = core_pop_time_left(a->o.core, job->pop, &p.time_left_ms);
+	return p;
 }
 
 /* The client has neither acked nor nacked the message in time. */
@@ -163,33 +161,6 @@ bool api_queue_is_dead(struct core_name queue)
 
 /* --- ack, nack, bury, renew ------------------------------------------------------------ */
 
-bool api_message_ids(
-	struct http_request *r, const struct fields *f, uint64_t **ret_ids, size_t *ret_n)
-{
-	const struct field *id = fields_get(f, "id");
-	const struct field *ids = fields_get(f, "ids");
-	const size_t n = ids != NULL ? ids->len : 1;
-	static const struct quantity range = RANGE_ID;
-	bool good = (ids != NULL) != (id != NULL);
-	CLEANUP(freep) uint64_t *numbers = xcalloc(n, sizeof *numbers);
-	const cJSON *element = ids != NULL ? ids->list : NULL;
-
-	for (size_t i = 0; good && i < n; i++) {
-		const struct field one = element != NULL ? field_of(element) : *id;
-
-		good = field_quantity(&one, &range, 0, &numbers[i], NULL);
-		element = element != NULL ? element->next : NULL;
-	}
-	if (!good) {
-		return api_bad_field(r,
-			"either 'id' must be the id of a message, or 'ids' a list of 1 to 4096 "
-			"ids");
-	}
-	*ret_ids = TAKE(numbers);
-	*ret_n = n;
-	return true;
-}
-
 uint64_t api_queue_name_hash(struct core_name name)
 {
 	return XXH3_64bits(name.bytes, name.len);
@@ -230,187 +201,27 @@ static struct found_job job_of(struct api *a, struct core_name name, uint64_t id
 	return f;
 }
 
-static void refuse_not_held(struct http_request *r, bool removed)
+static bool is_callers(const struct api_job *job, const struct core_receipt *receipt)
 {
-	struct json j = api_begin();
-
-	json_string(&j, "error", "not_held");
-	json_string(&j, "message",
-		removed ? "the message was removed from its queue"
-			: "the message is not in flight on this node: its lease may have ended");
-	if (removed) {
-		json_bool(&j, "removed", true);
-	}
-	api_answer_with(r, MHD_HTTP_CONFLICT, &j);
-}
-
-static bool is_callers(struct api *a, const struct http_request *r, const struct api_job *job)
-{
-	return api_acts_for(a, api_user(a, r),
+	return api_acts_for(job->api,
+		(struct api_user){
+			receipt->uid, .anonymous = receipt->anonymous, .bearer = receipt->bearer},
 		(struct api_user){job->lease.uid, .anonymous = job->lease.anonymous,
 			.bearer = job->lease.bearer});
 }
 
-/* Find the message in flight that the request names; NULL: the request was refused. With
- * "deliveries", a late request cannot affect the next delivery of the same message. */
-static struct api_job *find_job(struct api *a, struct http_request *r, const struct fields *f)
-{
-	const struct field *id = fields_get(f, "id");
-	const struct field *deliveries = fields_get(f, "deliveries");
-	struct core_name name;
-	struct found_job found;
-
-	if (!api_queue_name(r, f, &name)) {
-		return NULL;
-	}
-	if (id == NULL) {
-		api_bad_field(r, "'id' must be the id of a message");
-		return NULL;
-	}
-	found = job_of(a, name, id->value);
-	if (found.job == NULL ||
-		(deliveries != NULL && deliveries->value != found.message.deliveries)) {
-		refuse_not_held(r, found.removed);
-		return NULL;
-	}
-	if (!is_callers(a, r, found.job)) {
-		api_forbid(r, "a client of another user or token has this message in flight");
-		return NULL;
-	}
-	return found.job;
-}
-
-/* Acknowledge the messages that the client has, and name the others. */
-static void ack_list(struct api *a, struct http_request *r, const struct fields *f)
-{
-	CLEANUP(freep) uint64_t *ids = NULL;
-	struct core_name name;
-	size_t n, acked = 0;
-	struct json j;
-
-	if (!api_queue_name(r, f, &name) || !api_message_ids(r, f, &ids, &n)) {
-		return;
-	}
-	j = api_begin();
-	json_open(&j, "not_held", '[');
-	for (size_t i = 0; i < n; i++) {
-		struct api_job *job = job_of(a, name, ids[i]).job;
-
-		if (job == NULL || !is_callers(a, r, job)) {
-			api_json_id(&j, NULL, ids[i]);
-			continue;
-		}
-		core_pop_ack(a->o.core, job->pop);
-		job_free(job);
-		acked++;
-	}
-	json_close(&j, ']');
-	json_bool(&j, "acked", acked == n);
-	api_answer(r, &j);
-}
-
-void api_queue_ack(struct api *a, struct http_request *r, const struct fields *f)
-{
-	struct api_job *job;
-
-	if (fields_get(f, "ids") != NULL) {
-		ack_list(a, r, f);
-		return;
-	}
-	job = find_job(a, r, f);
-	if (job != NULL) {
-		core_pop_ack(a->o.core, job->pop);
-		job_free(job);
-		api_answer_flag(r, "acked", true);
-	}
-}
-
-static void set_reason(const struct api_job *job, const struct fields *f)
-{
-	const struct field *reason = fields_get(f, "reason"), *output = fields_get(f, "output");
-
-	if (output != NULL) {
-		const char *tail = utf8_tail(output->text, output->len, CORE_OUTPUT_MAX);
-
-		core_pop_set_output(job->pop, (struct core_bytes){tail, strlen(tail)});
-	}
-	if (reason != NULL && reason->len > 0) {
-		core_pop_set_reason(job->pop, (struct core_bytes){reason->text, reason->len});
-	} else {
-		core_pop_blame(job->pop, "has reported a failure without a reason");
-	}
-}
-
-/* The choices of the field "spare", in their order. */
-enum spare {
-	SPARE_NEVER,
-	SPARE_AUTO,
-	SPARE_ALWAYS
-};
-
-void api_queue_nack(struct api *a, struct http_request *r, const struct fields *f)
-{
-	const uint64_t delay_ms = fields_value(f, "delay"), spare = fields_value(f, "spare");
-	const bool failed = fields_value(f, "failed");
-	struct api_job *job;
-	struct json j;
-
-	if (!failed && delay_ms > 0) {
-		api_bad_field(r,
-			"'delay' applies only to a failure: leave out either 'delay' or 'failed'");
-		return;
-	}
-	job = find_job(a, r, f);
-	if (job == NULL) {
-		return;
-	}
-	j = api_begin();
-	json_bool(&j, "nacked", true);
-	if (failed && spare != SPARE_NEVER) {
-		core_pop_avoid_machine(a->o.core, job->pop);
-		json_bool(&j, "spared",
-			spare == SPARE_ALWAYS && core_pop_send_to_end(a->o.core, job->pop));
-	}
-	if (failed) {
-		set_reason(job, f);
-		core_pop_fail(a->o.core, job->pop, delay_ms);
-	} else {
-		core_pop_return(a->o.core, job->pop);
-	}
-	job_free(job);
-	api_answer(r, &j);
-}
-
-void api_queue_bury(struct api *a, struct http_request *r, const struct fields *f)
-{
-	struct api_job *job = find_job(a, r, f);
-
-	if (job == NULL) {
-		return;
-	}
-	set_reason(job, f);
-	core_pop_bury(a->o.core, job->pop);
-	job_free(job);
-	api_answer_flag(r, "buried", true);
-}
-
 /* The client is still working on the message: extend its ttl. */
-void api_queue_renew(struct api *a, struct http_request *r, const struct fields *f)
+static void renew(struct api_job *job, const struct core_receipt *receipt)
 {
-	const struct core_worker worker = api_worker(a, r, f);
-	uint64_t ttl_ms = fields_value(f, "ttl"), bearer = api_user(a, r).bearer;
-	struct api_job *job = find_job(a, r, f);
-	uint64_t lease_ms, left_ms;
-	struct json j;
+	struct api *a = job->api;
+	const uint64_t bearer =
+		receipt->bearer != 0 && job->lease.bearer != 0 ? receipt->bearer : job->lease.bearer;
+	const uint64_t ttl_ms =
+		api_cap_ttl(a, bearer, receipt->ttl_ms != 0 ? receipt->ttl_ms : job->lease.ttl_ms);
 
-	if (job == NULL) {
-		return;
+	if (receipt->worker.name[0] != '\0') { /* the former process may have had the pop */
+		core_pop_set_worker(job->pop, &receipt->worker);
 	}
-	if (fields_get(f, "worker") != NULL) { /* the former process may have had the pop */
-		core_pop_set_worker(job->pop, &worker);
-	}
-	bearer = bearer != 0 && job->lease.bearer != 0 ? bearer : job->lease.bearer;
-	ttl_ms = api_cap_ttl(a, bearer, ttl_ms != 0 ? ttl_ms : job->lease.ttl_ms);
 	if (job->lease.tentative || ttl_ms != job->lease.ttl_ms || bearer != job->lease.bearer) {
 		job->lease.tentative = false;
 		job->lease.ttl_ms = ttl_ms;
@@ -419,14 +230,82 @@ void api_queue_renew(struct api *a, struct http_request *r, const struct fields 
 	}
 	due_set(&a->dues, &job->due, job->lease.ttl_ms, on_ttl_over);
 	expect_worker(job);
-	j = api_begin();
-	lease_ms = api_json_hold(job, &j);
-	if (job->lease.notice) {
-		const bool has_timeout = core_pop_time_left(a->o.core, job->pop, &left_ms);
+}
 
-		supervisor_renewed(a, r, job->id, lease_ms, has_timeout ? left_ms : UINT64_MAX);
+/* Returns whether the message goes to the end of its queue. */
+static bool fail(const struct api_job *job, const struct core_receipt *receipt)
+{
+	struct core *core = job->api->o.core;
+	const bool spared = receipt->to_end && core_pop_send_to_end(core, job->pop);
+
+	if (receipt->avoid) {
+		core_pop_avoid_machine(core, job->pop);
 	}
-	api_answer(r, &j);
+	if (receipt->output.len > 0) {
+		core_pop_set_output(job->pop, receipt->output);
+	}
+	if (receipt->reason.len > 0) {
+		core_pop_set_reason(job->pop, receipt->reason);
+	} else {
+		core_pop_blame(job->pop, CORE_NO_REASON);
+	}
+	if (receipt->verb == CORE_RECEIPT_BURY) {
+		core_pop_bury(core, job->pop);
+	} else {
+		core_pop_fail(core, job->pop, receipt->delay_ms);
+	}
+	return spared;
+}
+
+static void carry_out(
+	struct api_job *job, const struct core_receipt *receipt, struct core_receipt_result *result)
+{
+	switch (receipt->verb) {
+	case CORE_RECEIPT_RENEW:
+		renew(job, receipt);
+		result->promise = api_job_promise(job);
+		return;
+	case CORE_RECEIPT_ACK:
+		core_pop_ack(job->api->o.core, job->pop);
+		break;
+	case CORE_RECEIPT_FAIL:
+	case CORE_RECEIPT_BURY:
+		result->spared = fail(job, receipt);
+		break;
+	case CORE_RECEIPT_RETURN:
+		core_pop_return(job->api->o.core, job->pop);
+		break;
+	}
+	job_free(job);
+}
+
+void api_jobs_receipt(
+	void *api, const struct core_receipt *receipt, struct core_receipt_result *result)
+{
+	for (size_t i = 0; i < receipt->n; i++) {
+		const struct found_job f = job_of(api, receipt->queue, receipt->ids[i]);
+
+		if (f.job == NULL ||
+			(receipt->deliveries != 0 && receipt->deliveries != f.message.deliveries)) {
+			result->removed |= f.removed;
+		} else if (!is_callers(f.job, receipt)) {
+			result->forbidden = true;
+		} else {
+			core_receipt_set_found(result, i);
+			carry_out(f.job, receipt, result);
+		}
+	}
+}
+
+void api_job_supervise(
+	struct api *a, const struct http_request *r, uint64_t id, const struct core_promise *p)
+{
+	const struct api_job *job = TABLE_FIND(a->jobs, id);
+
+	if (job->lease.notice) {
+		supervisor_renewed(
+			a, r, id, p->lease_ms, p->has_timeout ? p->time_left_ms : UINT64_MAX);
+	}
 }
 
 /* --- open and close -------------------------------------------------------------------- */
@@ -448,6 +327,7 @@ static void take_over(
 void api_queues_open(struct api *a)
 {
 	core_pops_leased(a->o.core, take_over, a);
+	core_receipts_listen(a->o.core, api_jobs_receipt, a);
 }
 
 bool api_queues_need_notice(const struct api *a)
@@ -482,6 +362,7 @@ void api_queues_close(struct api *a)
 {
 	struct api_job *job, *next;
 
+	core_receipts_listen(a->o.core, NULL, NULL);
 	/* The ports are closed, so no requests are waiting. */
 	HASH_ITER (hh, a->jobs, job, next) {
 		job_free(job);

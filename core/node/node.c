@@ -261,6 +261,8 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_QUEUE_ASK:
 	case WIRE__FRAME__BODY_QUEUE_HELD:
 	case WIRE__FRAME__BODY_QUEUE_COUNTS:
+	case WIRE__FRAME__BODY_QUEUE_RECEIPT:
+	case WIRE__FRAME__BODY_QUEUE_RECEIPT_RESULT:
 		queues_frame(n, from, f);
 		break;
 	case WIRE__FRAME__BODY_CACHE_WANT:

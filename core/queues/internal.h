@@ -16,6 +16,7 @@
  *   look.c      lists messages for readers that do not take them
  *   page.c      finds the messages for such a reader in the state
  *   count.c     asks a queue's owner how many messages are in flight
+ *   forward.c   passes a receipt on to the node that has its message in flight
  *   info.c      queues, as this node's memory has them
  *   watches.c   wakes front-ends that wait for a change of a queue
  *
@@ -52,6 +53,7 @@
 #include <uthash.h>
 
 #include "include/coordfs/heap.h"
+#include "include/coordfs/receipt.h"
 #include "core/cache/caches.h"
 #include "core/queues/queues.h"
 
@@ -383,6 +385,10 @@ struct queues {
 	uint64_t last_count;
 	uint64_t last_look;
 
+	struct core_forward *forwards; /* utlist; owned */
+	core_receipt_handler *receipt_handler;
+	void *receipt_ctx;
+
 	struct view_peer *peers;   /* uthash; owned */
 	struct view_peer *awaited; /* utlist */
 	uint64_t epoch;            /* of the view that the fields below describe */
@@ -506,6 +512,17 @@ const struct told_counts *counts_told(const struct node *n, uint64_t queue);
 void counts_shutdown(struct node *n);
 void counts_fini(struct node *n);
 
+/* forward.c */
+void forwards_receipt(struct node *n, uint64_t from, const Wire__QueueReceipt *receipt);
+void forwards_result(struct node *n, uint64_t from, const Wire__QueueReceiptResult *w);
+void forwards_peer_up(struct node *n, uint64_t node);
+void forwards_turn(struct node *n);
+void forwards_tick(struct node *n);
+/* The session is lost, or the node stops. */
+void forwards_give_up(struct node *n);
+bool forwards_answer(struct node *n); /* true: something was answered */
+void forwards_fini(struct node *n);
+
 /* timers.c */
 void timers_event(struct node *n, const struct queue_event *e);
 void timers_tick(struct node *n);
@@ -538,9 +555,11 @@ bool retries_next(struct node *n, struct owned_queue *o, struct message *ret_mes
 void retries_release(struct node *n, struct owned_queue *o);
 
 /* workers.c */
-/* Returns `w`, which borrows from the pop, or NULL if the pop's worker is unknown. */
-Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorker *w);
-/* Accepts NULL. */
+/* Returns `w`, which borrows from the worker, or NULL if the worker is unknown. */
+Wire__QueueWorker *worker_to_wire(const struct core_worker *worker, Wire__QueueWorker *w);
+void worker_from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker);
+/* How much of the reason of a failure is kept. */
+size_t reason_len(struct core_bytes reason);
 /* Append "NAME on HOST " and `what`, as far as these are known: less than CORE_REASON_MAX bytes. */
 void worker_blame(const struct core_worker *worker, const char *what, struct wire_buf *out);
 void delivery_set_worker(const struct node *n, struct delivery *d, const Wire__QueueWorker *w);

@@ -160,7 +160,7 @@ static struct core_pop *send_want(struct node *n, struct core_pop *p)
 	w.index = state_index(n->state);
 	w.reader = p->reader;
 	w.ahead = p->ahead;
-	w.worker = p->ahead ? NULL : pop_worker_to_wire(p, &worker);
+	w.worker = p->ahead ? NULL : worker_to_wire(&p->worker, &worker);
 	sync_soon(n);
 	node_send_frame(n, queue_owner(n, p->queue), WIRE_FRAME(QUEUE_WANT, queue_want, &w));
 	return next;

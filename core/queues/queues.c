@@ -80,6 +80,7 @@ void queues_session_lost(struct node *n)
 	timers_forget_all(n);
 	queue_ops_session_lost(n);
 	pops_session_lost(n);
+	forwards_give_up(n);
 }
 
 void queues_restored(struct node *n)
@@ -102,6 +103,11 @@ void queues_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 {
 	uint64_t epoch = state_epoch(n->state);
 
+	if (f->body_case == WIRE__FRAME__BODY_QUEUE_RECEIPT) {
+		forwards_receipt(n, from, f->queue_receipt);
+	} else if (f->body_case == WIRE__FRAME__BODY_QUEUE_RECEIPT_RESULT) {
+		forwards_result(n, from, f->queue_receipt_result);
+	}
 	if (n->lease.session == 0) {
 		return; /* our session is lost, even if the log has not ended it yet */
 	}
@@ -145,6 +151,7 @@ void queues_tick(struct node *n)
 	sync_tick(n);
 	looks_tick(n);
 	counts_tick(n);
+	forwards_tick(n);
 }
 
 void queues_turn(struct node *n)
@@ -159,6 +166,7 @@ void queues_turn(struct node *n)
 	pops_turn(n);
 	owner_turn(n); /* serves the pops of this node that have just asked */
 	counts_turn(n);
+	forwards_turn(n);
 }
 
 bool queues_answer(struct node *n)
@@ -167,6 +175,7 @@ bool queues_answer(struct node *n)
 
 	any = counts_answer(n) || any;
 	any = looks_answer(n) || any;
+	any = forwards_answer(n) || any;
 	return pops_answer(n) || any;
 }
 
@@ -176,6 +185,7 @@ void queues_shutdown(struct node *n)
 	queue_ops_shutdown(n);
 	counts_shutdown(n);
 	looks_shutdown(n);
+	forwards_give_up(n);
 }
 
 void queues_fini(struct node *n)
@@ -186,6 +196,7 @@ void queues_fini(struct node *n)
 	queue_ops_fini(n);
 	counts_fini(n);
 	looks_fini(n);
+	forwards_fini(n);
 	sync_fini(n);
 	free(n->queues->returns);
 	free(n->queues);

@@ -96,7 +96,7 @@ static void list_to(struct node *n, uint64_t to, uint64_t asked_ms, const struct
 			list_pop(n, p, &pops[held.n_pops]);
 			if (held.n_pops < NAMED_MAX) {
 				pops[held.n_pops].worker =
-					pop_worker_to_wire(p, &workers[held.n_pops]);
+					worker_to_wire(&p->worker, &workers[held.n_pops]);
 			}
 			refs[held.n_pops] = &pops[held.n_pops];
 			held.n_pops++;
@@ -405,6 +405,7 @@ void queues_peer_up(struct node *n, uint64_t node)
 		ask(n, peer);
 	}
 	counts_peer_up(n, node);
+	forwards_peer_up(n, node);
 }
 
 /* A member's list is the first frame on its new stream. A client's frames may come before it knows

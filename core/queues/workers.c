@@ -20,7 +20,7 @@ static void to_wire(const struct core_worker *worker, Wire__QueueWorker *w)
 	w->pod = (char *)(uintptr_t)worker->pod;
 }
 
-static void from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker)
+void worker_from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker)
 {
 	ret_worker->pid = w->pid;
 	(void)snprintf(ret_worker->name, sizeof ret_worker->name, "%s", w->name);
@@ -28,12 +28,12 @@ static void from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker
 	(void)snprintf(ret_worker->pod, sizeof ret_worker->pod, "%s", w->pod);
 }
 
-Wire__QueueWorker *pop_worker_to_wire(const struct core_pop *p, Wire__QueueWorker *w)
+Wire__QueueWorker *worker_to_wire(const struct core_worker *worker, Wire__QueueWorker *w)
 {
-	if (p->worker.name[0] == '\0') {
+	if (worker->name[0] == '\0') {
 		return NULL;
 	}
-	to_wire(&p->worker, w);
+	to_wire(worker, w);
 	return w;
 }
 
@@ -52,7 +52,7 @@ static void add_host(const struct node *n, uint64_t node, struct core_worker *wo
 void delivery_set_worker(const struct node *n, struct delivery *d, const Wire__QueueWorker *w)
 {
 	if (w != NULL) {
-		from_wire(w, &d->worker);
+		worker_from_wire(w, &d->worker);
 		add_host(n, d->key.node, &d->worker);
 	}
 }
@@ -64,7 +64,7 @@ void worker_blame(const struct core_worker *worker, const char *what, struct wir
 		worker->host[0] != '\0' ? " on " : "", worker->host, what);
 }
 
-void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
+size_t reason_len(struct core_bytes reason)
 {
 	const uint8_t *text = reason.data;
 	size_t len = MIN(reason.len, CORE_REASON_MAX);
@@ -72,9 +72,14 @@ void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
 	while (len < reason.len && len > 0 && (text[len] & 0xc0) == 0x80) {
 		len--; /* between two characters */
 	}
+	return len;
+}
+
+void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
+{
 	for (; pop != NULL; pop = pop->joined) {
 		pop->reason.len = 0;
-		wire_buf_append(&pop->reason, text, len);
+		wire_buf_append(&pop->reason, reason.data, reason_len(reason));
 	}
 }
 
@@ -195,7 +200,7 @@ struct core_queue_worker *workers_read(
 	struct core_queue_worker *workers = xcalloc(count, sizeof *workers);
 
 	for (size_t i = 0; i < count; i++) {
-		from_wire(w->workers[i], &workers[i].worker);
+		worker_from_wire(w->workers[i], &workers[i].worker);
 		workers[i].node = w->workers[i]->node;
 		workers[i].id = w->workers[i]->id;
 		workers[i].age_ms = w->workers[i]->age_ms;

@@ -14,7 +14,8 @@
 static void read_message(const struct answer *a, const char *queue, struct message *ret_message)
 {
 	const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "id"));
-	struct message m = {.deliveries = (unsigned)answer_u64(a, "deliveries")};
+	struct message m = {.deliveries = (unsigned)answer_u64(a, "deliveries"),
+		.held_at = answer_u64(a, "held_at")};
 	const char *data = answer_bytes(a, "message", &m.len);
 
 	if (data == NULL || id == NULL) {
@@ -175,6 +176,9 @@ cJSON *message_hold(const struct message *m)
 	/* The number of deliveries identifies this delivery, not a later one of the same
 	 * message. */
 	(void)cJSON_AddNumberToObject(body, "deliveries", m->deliveries);
+	if (m->held_at != 0) {
+		(void)cJSON_AddNumberToObject(body, "held_at", (double)m->held_at);
+	}
 	return body;
 }
 

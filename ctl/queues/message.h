@@ -17,6 +17,7 @@ struct message {
 	char queue[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD]; /* that it is from */
 	char id[24];
 	unsigned deliveries;
+	uint64_t held_at; /* the node that has the delivery; 0: it has not said */
 };
 
 struct message_request {

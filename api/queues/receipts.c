@@ -1,0 +1,292 @@
+/*
+ * receipts.c - /queue/ack, nack, bury and renew: reads the request, finds who has its messages in
+ * flight, and answers.
+ *
+ * Happy path: this node has the messages (queues.c), and answers at once. Otherwise the request is
+ * passed on to the other nodes, and waits for their answers.
+ */
+#include <microhttpd.h>
+
+#include "api/internal.h"
+#include "common/utf8.h"
+
+struct receipt_request {
+	struct api *api;              /* borrowed */
+	struct http_request *request; /* borrowed, as are the texts of `receipt` */
+	struct core_receipt receipt;
+	uint64_t *ids; /* owned: those of `receipt` */
+	bool is_list;
+	struct core_receipt_result result;
+	struct core_forward *forward; /* under way, or NULL */
+};
+
+static void request_free(struct receipt_request *e)
+{
+	if (e->forward != NULL) {
+		core_forward_forget(e->api->o.core, e->forward);
+	}
+	free(e->ids);
+	free(e);
+}
+
+/* --- answers --------------------------------------------------------------------------- */
+
+void api_json_promise(struct json *j, const struct core_promise *p)
+{
+	json_seconds(j, "ttl", p->ttl_ms);
+	json_seconds(j, "lease", p->lease_ms);
+	if (p->revoked) {
+		json_bool(j, "revoked", true);
+	}
+	if (p->has_timeout) {
+		json_seconds(j, "time_left", p->time_left_ms);
+	}
+	json_bool(j, "survives_kill", p->survives_kill);
+}
+
+static void refuse_not_held(const struct receipt_request *e)
+{
+	struct json j = api_begin();
+
+	json_string(&j, "error", "not_held");
+	json_string(&j, "message",
+		e->result.removed ? "the message was removed from its queue"
+				  : "this delivery is not in flight: its time may be over");
+	if (e->result.removed) {
+		json_bool(&j, "removed", true);
+	}
+	api_answer_with(e->request, MHD_HTTP_CONFLICT, &j);
+}
+
+/* Returns whether all messages were found. */
+static bool write_not_held(const struct receipt_request *e, struct json *j)
+{
+	bool all = true;
+
+	json_open(j, "not_held", '[');
+	for (size_t i = 0; i < e->receipt.n; i++) {
+		if (!core_receipt_found(&e->result, i)) {
+			api_json_id(j, NULL, e->ids[i]);
+			all = false;
+		}
+	}
+	json_close(j, ']');
+	return all;
+}
+
+static void answer_found(const struct receipt_request *e)
+{
+	struct json j = api_begin();
+
+	switch (e->receipt.verb) {
+	case CORE_RECEIPT_RENEW:
+		api_json_promise(&j, &e->result.promise);
+		break;
+	case CORE_RECEIPT_ACK:
+		json_bool(&j, "acked", !e->is_list || write_not_held(e, &j));
+		break;
+	case CORE_RECEIPT_BURY:
+		json_bool(&j, "buried", true);
+		break;
+	case CORE_RECEIPT_FAIL:
+	case CORE_RECEIPT_RETURN:
+		json_bool(&j, "nacked", true);
+		if (e->receipt.avoid) {
+			json_bool(&j, "spared", e->result.spared);
+		}
+		break;
+	}
+	api_answer(e->request, &j);
+}
+
+/* core_forward_fn. Frees the request. */
+static void finish(void *arg, enum status st)
+{
+	struct receipt_request *e = arg;
+
+	e->forward = NULL;
+	if (st == ST_STALE) {
+		api_refuse_write_lost(e->request);
+	} else if (st != ST_OK) {
+		api_refuse_status(e->request, st);
+	} else if (e->is_list || core_receipt_found(&e->result, 0)) {
+		answer_found(e);
+	} else if (e->result.forbidden) {
+		api_forbid(
+			e->request, "a client of another user or token has this message in flight");
+	} else {
+		refuse_not_held(e);
+	}
+	request_free(e);
+}
+
+/* --- finding the messages -------------------------------------------------------------- */
+
+static void on_client_gone(void *arg)
+{
+	struct receipt_request *e = arg;
+
+	e->api->o.begin(e->api->o.ctx);
+	request_free(e);
+}
+
+static bool may_be_elsewhere(const struct receipt_request *e)
+{
+	size_t i = 0;
+
+	while (i < e->receipt.n && core_receipt_found(&e->result, i)) {
+		i++;
+	}
+	return i < e->receipt.n && (e->is_list || !(e->result.forbidden || e->result.removed));
+}
+
+/* `node`: the only one that may have the messages; 0: any. */
+static void ask_nodes(struct receipt_request *e, uint64_t node)
+{
+	struct api *a = e->api;
+
+	if (node == 0 || node == api_health(a).node) {
+		api_jobs_receipt(a, &e->receipt, &e->result);
+	}
+	if (may_be_elsewhere(e)) {
+		e->forward =
+			core_receipt_forward(a->o.core, node, &e->receipt, &e->result, finish, e);
+	} else if (e->receipt.verb == CORE_RECEIPT_RENEW && core_receipt_found(&e->result, 0)) {
+		api_job_supervise(a, e->request, e->ids[0], &e->result.promise);
+	}
+	if (e->forward != NULL) {
+		http_wait(e->request, on_client_gone, e);
+	} else {
+		finish(e, ST_OK);
+	}
+}
+
+/* --- requests -------------------------------------------------------------------------- */
+
+bool api_message_ids(
+	struct http_request *r, const struct fields *f, uint64_t **ret_ids, size_t *ret_n)
+{
+	const struct field *id = fields_get(f, "id");
+	const struct field *ids = fields_get(f, "ids");
+	const size_t n = ids != NULL ? ids->len : 1;
+	static const struct quantity range = RANGE_ID;
+	bool good = (ids != NULL) != (id != NULL);
+	CLEANUP(freep) uint64_t *numbers = xcalloc(n, sizeof *numbers);
+	const cJSON *element = ids != NULL ? ids->list : NULL;
+
+	for (size_t i = 0; good && i < n; i++) {
+		const struct field one = element != NULL ? field_of(element) : *id;
+
+		good = field_quantity(&one, &range, 0, &numbers[i], NULL);
+		element = element != NULL ? element->next : NULL;
+	}
+	if (!good) {
+		return api_bad_field(r,
+			"either 'id' must be the id of a message, or 'ids' a list of 1 to 4096 "
+			"ids");
+	}
+	*ret_ids = TAKE(numbers);
+	*ret_n = n;
+	return true;
+}
+
+/* Refuses the request if it returns false. */
+static bool read_ids(struct receipt_request *e, const struct fields *f)
+{
+	const struct field *id = fields_get(f, "id");
+	const struct field *deliveries = fields_get(f, "deliveries");
+
+	e->is_list = e->receipt.verb == CORE_RECEIPT_ACK && fields_get(f, "ids") != NULL;
+	if (e->is_list) {
+		return api_message_ids(e->request, f, &e->ids, &e->receipt.n);
+	}
+	if (id == NULL) {
+		return api_bad_field(e->request, "'id' must be the id of a message");
+	}
+	e->ids = xmemdup(&id->value, sizeof id->value);
+	e->receipt.n = 1;
+	if (deliveries != NULL) { /* no delivery has the number 0 */
+		e->receipt.deliveries = deliveries->value != 0 ? deliveries->value : UINT64_MAX;
+	}
+	return true;
+}
+
+static void begin(struct api *a, struct http_request *r, const struct fields *f,
+	const struct core_receipt *receipt)
+{
+	const struct api_user user = api_user(a, r);
+	struct receipt_request *e = xmalloc(sizeof *e);
+
+	*e = (struct receipt_request){.api = a, .request = r, .receipt = *receipt};
+	e->receipt.uid = user.uid;
+	e->receipt.anonymous = user.anonymous;
+	e->receipt.bearer = user.bearer;
+	if (!api_queue_name(r, f, &e->receipt.queue) || !read_ids(e, f)) {
+		request_free(e);
+		return;
+	}
+	e->receipt.ids = e->ids;
+	ask_nodes(e, fields_value(f, "held_at"));
+}
+
+static struct core_receipt failure_of(const struct fields *f, enum core_receipt_verb verb)
+{
+	const struct field *reason = fields_get(f, "reason"), *output = fields_get(f, "output");
+	struct core_receipt receipt = {.verb = verb};
+
+	if (reason != NULL) {
+		receipt.reason = (struct core_bytes){reason->text, reason->len};
+	}
+	if (output != NULL) {
+		const char *tail = utf8_tail(output->text, output->len, CORE_OUTPUT_MAX);
+
+		receipt.output = (struct core_bytes){tail, strlen(tail)};
+	}
+	return receipt;
+}
+
+void api_queue_ack(struct api *a, struct http_request *r, const struct fields *f)
+{
+	begin(a, r, f, &(struct core_receipt){.verb = CORE_RECEIPT_ACK});
+}
+
+/* The choices of the field "spare", in their order. */
+enum spare {
+	SPARE_NEVER,
+	SPARE_AUTO,
+	SPARE_ALWAYS
+};
+
+void api_queue_nack(struct api *a, struct http_request *r, const struct fields *f)
+{
+	struct core_receipt receipt = failure_of(f, CORE_RECEIPT_FAIL);
+
+	receipt.delay_ms = fields_value(f, "delay");
+	receipt.avoid = fields_value(f, "spare") != SPARE_NEVER;
+	receipt.to_end = fields_value(f, "spare") == SPARE_ALWAYS;
+	if (fields_value(f, "failed")) {
+		begin(a, r, f, &receipt);
+	} else if (receipt.delay_ms == 0) {
+		begin(a, r, f, &(struct core_receipt){.verb = CORE_RECEIPT_RETURN});
+	} else {
+		api_bad_field(r,
+			"'delay' applies only to a failure: leave out either 'delay' or 'failed'");
+	}
+}
+
+void api_queue_bury(struct api *a, struct http_request *r, const struct fields *f)
+{
+	const struct core_receipt receipt = failure_of(f, CORE_RECEIPT_BURY);
+
+	begin(a, r, f, &receipt);
+}
+
+void api_queue_renew(struct api *a, struct http_request *r, const struct fields *f)
+{
+	struct core_receipt receipt = {.verb = CORE_RECEIPT_RENEW, .ttl_ms = fields_value(f, "ttl")};
+
+	if (fields_get(f, "worker") != NULL) {
+		receipt.worker = api_worker(a, r, f);
+	}
+	begin(a, r, f, &receipt);
+}

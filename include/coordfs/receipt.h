@@ -1,0 +1,100 @@
+/*
+ * receipt.h - what a worker says about messages that it has in flight, at whichever node.
+ *
+ * The node that has given a message to an HTTP client keeps the delivery. If a receipt comes to
+ * another node, that node passes it on to the members.
+ */
+#ifndef COORDFS_RECEIPT_H
+#define COORDFS_RECEIPT_H
+
+#include "include/coordfs/queue.h"
+
+/* For core_pop_blame(), if a receipt has no reason. */
+#define CORE_NO_REASON "has reported a failure without a reason"
+
+enum core_receipt_verb {
+	CORE_RECEIPT_RENEW,
+	CORE_RECEIPT_ACK,
+	CORE_RECEIPT_FAIL,
+	CORE_RECEIPT_BURY,
+	CORE_RECEIPT_RETURN, /* no failure is counted */
+};
+
+struct core_receipt {
+	enum core_receipt_verb verb;
+	struct core_name queue; /* its name now, or when the messages were taken */
+	const uint64_t *ids;    /* public ids */
+	size_t n;               /* 1 to CORE_MOVE_MAX */
+	uint64_t deliveries;    /* only this delivery is meant; 0: any */
+	/* Of a failure. */
+	uint64_t delay_ms;
+	bool avoid;               /* core_pop_avoid_machine() */
+	bool to_end;              /* core_pop_send_to_end() */
+	struct core_bytes reason; /* empty: the worker has given none */
+	struct core_bytes output;
+	/* Of a renewal. */
+	uint64_t ttl_ms;           /* 0: as before */
+	struct core_worker worker; /* without a name: as before */
+	/* The caller, as in struct core_pop_lease. */
+	uint32_t uid;
+	bool anonymous;
+	uint64_t bearer;
+};
+
+/* For how long a worker has its message. */
+struct core_promise {
+	uint64_t ttl_ms;
+	uint64_t lease_ms; /* for certain */
+	bool revoked;      /* and no longer */
+	bool has_timeout;
+	uint64_t time_left_ms; /* of the queue's timeout */
+	bool survives_kill;
+};
+
+struct core_receipt_result {
+	uint8_t found[CORE_MOVE_MAX / 8]; /* a bit for each id: the worker had the message */
+	bool forbidden;                   /* another caller has one of the others */
+	bool removed;                     /* a user has removed one of the others */
+	bool spared;                      /* the message has gone to the end of its queue */
+	struct core_promise promise;      /* of a renewal */
+};
+
+static inline bool core_receipt_found(const struct core_receipt_result *r, size_t i)
+{
+	return (r->found[i / 8] >> i % 8 & 1) != 0;
+}
+
+static inline void core_receipt_set_found(struct core_receipt_result *r, size_t i)
+{
+	r->found[i / 8] |= (uint8_t)(1u << i % 8);
+}
+
+/* Carries out a receipt for the messages that this node's front-end has. `result` begins as zeros.
+ */
+typedef void core_receipt_handler(
+	void *ctx, const struct core_receipt *receipt, struct core_receipt_result *result);
+
+/* `handler` gets the receipts that other nodes pass on. NULL: they ask again later. */
+void core_receipts_listen(struct core *c, core_receipt_handler *handler, void *ctx);
+
+struct core_forward;
+
+typedef void core_forward_fn(void *arg, enum status st);
+
+/*
+ * Pass a receipt on to `node` or, if that is 0, to all other members. Their answers are added to
+ * `result`. Both structs are borrowed until `done` is called. An ack is passed on when the log has
+ * this node's earlier changes of values. NULL: there is no node to ask, and `done` is not called.
+ *
+ * ST_OK       all messages were found, or all nodes have answered
+ * ST_TIMEOUT  a node has not answered, and may still carry out the receipt
+ * ST_LOST     this node has no session
+ * ST_STALE    nothing was passed on, as such a change was lost meanwhile
+ */
+struct core_forward *core_receipt_forward(struct core *c, uint64_t node,
+	const struct core_receipt *receipt, struct core_receipt_result *result,
+	core_forward_fn *done, void *arg);
+/* The callback will not be called. */
+void core_forward_forget(struct core *c, struct core_forward *forward);
+
+#endif
