@@ -4,9 +4,10 @@
  * A client may repeat a push whose answer was lost. The log recognises the header Idempotency-Key
  * (core/state/queues/push_keys.h). While a member is too old for that, the key counts as an id.
  *
- * Only this node recognises the id that a client has given to a push, for PUSH_KEPT_MS, also after a restart (pushed.h). If the cluster
- * does not answer in time, the client gets an error, but the push is remembered until the log has
- * decided: it may still succeed, so it must not be pushed again.
+ * Only this node recognises the id that a client has given to a push, for PUSH_KEPT_MS, also after
+ * a restart (pushed.h). If the cluster does not answer in time, the client gets an error, but the
+ * push is remembered until the log has decided: it may still succeed, so it must not be pushed
+ * again.
  */
 #include <microhttpd.h>
 #include <uthash.h>

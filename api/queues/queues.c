@@ -214,8 +214,8 @@ static bool is_callers(const struct api_job *job, const struct core_receipt *rec
 static void renew(struct api_job *job, const struct core_receipt *receipt)
 {
 	struct api *a = job->api;
-	const uint64_t bearer =
-		receipt->bearer != 0 && job->lease.bearer != 0 ? receipt->bearer : job->lease.bearer;
+	const uint64_t bearer = receipt->bearer != 0 && job->lease.bearer != 0 ? receipt->bearer
+									       : job->lease.bearer;
 	const uint64_t ttl_ms =
 		api_cap_ttl(a, bearer, receipt->ttl_ms != 0 ? receipt->ttl_ms : job->lease.ttl_ms);
 

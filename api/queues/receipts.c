@@ -283,7 +283,8 @@ void api_queue_bury(struct api *a, struct http_request *r, const struct fields *
 
 void api_queue_renew(struct api *a, struct http_request *r, const struct fields *f)
 {
-	struct core_receipt receipt = {.verb = CORE_RECEIPT_RENEW, .ttl_ms = fields_value(f, "ttl")};
+	struct core_receipt receipt = {
+		.verb = CORE_RECEIPT_RENEW, .ttl_ms = fields_value(f, "ttl")};
 
 	if (fields_get(f, "worker") != NULL) {
 		receipt.worker = api_worker(a, r, f);

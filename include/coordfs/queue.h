@@ -231,7 +231,8 @@ struct core_push {
 	uint64_t at_unix_ms;   /* or at this time */
 	struct core_bytes key; /* unique key of the only message; empty: none */
 	uint64_t bearer;       /* the HTTP token that asks (coordfs/token.h); 0: none */
-	/* The log takes one push with this text, `account` and `name` within an hour; empty: any. */
+	/* The log takes one push with this text, `account` and `name` within an hour; empty: any.
+	 */
 	struct core_bytes once;
 	uint64_t account;
 };

@@ -11,7 +11,7 @@
 
 #include "core/wire.h"
 
-#define PUSH_KEY_MS 3600000u    /* arbitrary: far longer than clients repeat a request */
+#define PUSH_KEY_MS 3600000u     /* arbitrary: far longer than clients repeat a request */
 #define PUSH_KEYS_MAX (1u << 17) /* arbitrary: about 16 MiB */
 
 struct state;

@@ -453,7 +453,8 @@ static enum status push_once(struct state *s, const Wire__Command *cmd, uint64_t
 		*ret_id = earlier->id;
 		return earlier->content == cmd->queue_push->once->content ? ST_EXISTS : ST_BUSY;
 	}
-	st = push(s, cmd->queue_push, &(struct stored_thing){cmd->incarnation, cmd->stored}, ret_id);
+	st = push(
+		s, cmd->queue_push, &(struct stored_thing){cmd->incarnation, cmd->stored}, ret_id);
 	if (st == ST_OK || st == ST_EXISTS) {
 		push_key_add(s, *ret_id);
 	}

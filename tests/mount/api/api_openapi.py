@@ -28,8 +28,9 @@ UNSEEN = {
     ("/events", "503"),
     ("/cache/add", "507"),
     ("/lock/write", "507"),
-    ("/cache/write", "424"),  # these two need a lost write: see queue_inputs.sh
+    ("/cache/write", "424"),  # these three need a lost write: see queue_inputs.sh
     ("/queue/push", "424"),
+    ("/queue/ack", "424"),
 }
 
 

@@ -90,7 +90,7 @@ good_requests_are_answered_as_it_says() {
 	JSON
 	each GET 200 '' '{}' "${reports[@]}" "${pages[@]}" | ask $((port + 16))
 	each POST 200 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} /writable | ask $((port + 16))
-	each POST 404 '{"queue_name":"none","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
+	each POST 404 '{"queue_name":"none","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show,ack,nack,bury,renew} | ask $((port + 16))
 	each POST 200 '{"queue_name":"q","only":"dead"}' '{}' /queue/purge | ask $((port + 16))
 	each POST 404 '{"queue_name":"none"}' '{}' /queue/purge | ask $((port + 16))
 	each POST 409 '{"queue_name":"q","id":"1"}' '{}' /queue/bury | ask $((port + 16))

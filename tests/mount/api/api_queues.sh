@@ -56,10 +56,52 @@ messages_come_in_their_order_and_go_when_acknowledged() {
 	expect_equal one "$(head -n1 <<<"$first" | jq -r .message)" "the first message"
 	answers 200 '.message == "two" and .deliveries == 1' pop 2 jobs
 	answers 200 '.message == null' pop 1 jobs
-	answers 409 '.error == "not_held"' settle 1 ack jobs "$(id_of "$first")"
+	answers 409 '.error == "not_held"' settle 1 ack jobs "$(id_of "$first")" '"held_at":2'
 	answers 200 .acked settle 3 ack jobs "$(id_of "$first")"
 	answers 409 '.error == "not_held"' settle 3 ack jobs "$(id_of "$first")"
 	wait_until 10 depth_is 1 jobs 1
+}
+
+any_node_takes_a_receipt() {
+	local id other
+	answers 200 .id push 1 any a
+	id=$(id_of "$(pop 1 any '"ttl":600')")
+	answers 200 '.ttl == 500 and .lease > 0' settle 2 renew any "$id" '"ttl":500,"held_at":1'
+	answers 409 '.error == "not_held"' settle 2 ack any "$id" '"deliveries":2'
+	answers 200 .nacked settle 3 nack any "$id" '"failed":false'
+	answers 200 '.deliveries == 1 and .held_at == 2' pop 2 any '"timeout":20'
+	answers 200 '.spared == false' settle 1 nack any "$id" '"spare":"auto"'
+	answers 200 '.deliveries == 2' pop 3 any '"timeout":20'
+	answers 200 .buried settle 2 bury any "$id" '"reason":"said elsewhere"'
+	wait_until 10 depth_is 1 any@dead 1
+	answers 200 '.messages[0].reason == "said elsewhere"' api 1 /queue/peek -d '{"queue_name":"any@dead"}'
+
+	answers 200 .id api 1 /queue/push -d '{"queue_name":"any","messages":["b","c"]}'
+	id=$(id_of "$(pop 1 any)")
+	other=$(id_of "$(pop 2 any)")
+	answers 200 '.not_held == ["1"]' api 1 /queue/ack -d "{\"queue_name\":\"any\",\"ids\":[\"$id\",\"1\",\"$other\"]}"
+	wait_until 10 depth_is 3 any 0
+	answers 409 '.error == "not_held"' settle 3 ack any "$id"
+}
+
+push_once() { # NODE KEY MESSAGE
+	api "$1" /queue/push -H "Idempotency-Key: $2" -d "{\"queue_name\":\"keyed\",\"message\":\"$3\"}"
+}
+
+a_push_with_a_key_happens_once_in_the_cluster() {
+	local id
+	id=$(id_of "$(push_once 1 k1 a)")
+	mc kill 1
+	answers 200 ". == {id: \"$id\"}" push_once 2 k1 a
+	answers 409 '.error == "key_reused"' push_once 3 k1 b
+	answers 400 '.error == "bad_field"' push_once 3 "$(printf 'k%.0s' {1..256})" b
+	mc start 1
+	answers 200 ".id == \"$id\"" push_once 1 k1 a
+	answers 200 ".id != \"$id\"" push_once 1 k2 a
+	# The user at the socket is another caller than that of the port.
+	answers 200 ".id != \"$id\"" api 1 /queue/push --unix-socket "$cluster/node1/http.sock" -H "Idempotency-Key: k1" \
+		-d '{"queue_name":"keyed","message":"b"}'
+	wait_until 10 depth_is 2 keyed 3
 }
 
 a_late_word_is_not_about_the_next_delivery() {
@@ -244,6 +286,7 @@ cluster_up 3 --timeo $((2 + SLOW / 2))s
 run_cases \
 	each_node_knows_the_readers_of_all_queues \
 	messages_come_in_their_order_and_go_when_acknowledged \
+	any_node_takes_a_receipt \
 	a_late_word_is_not_about_the_next_delivery \
 	a_consumer_that_waits_is_served_at_once \
 	what_fails_comes_again_and_then_is_a_dead_letter \
@@ -254,4 +297,5 @@ run_cases \
 	bytes_that_are_no_text_come_back_as_they_were \
 	events_are_a_stream_of_lines_or_of_server_sent_events \
 	who_goes_while_there_is_no_session_has_pushed_nothing \
+	a_push_with_a_key_happens_once_in_the_cluster \
 	a_push_is_repeated_after_a_restart

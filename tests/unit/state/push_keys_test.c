@@ -96,8 +96,10 @@ static void a_snapshot_has_the_keys(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_key_outlasts_its_message_for_an_hour, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_refused_push_leaves_its_key_free, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_key_outlasts_its_message_for_an_hour, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_refused_push_leaves_its_key_free, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_full_table_costs_the_busiest_account_its_oldest_key, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_snapshot_has_the_keys, setup, teardown),
