@@ -61,6 +61,8 @@
 #define WIRE_FORMAT_PUSH_KEYS 9u
 /* Of the releases that answer a QueueReceipt. */
 #define WIRE_FORMAT_RECEIPTS 9u
+/* Of writes of ephemeral values that outlast a session. */
+#define WIRE_FORMAT_KEPT_VALUES 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 

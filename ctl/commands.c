@@ -224,6 +224,13 @@ static const struct cli_option rm_options[] = {ROW_IF_VERSION, {0}};
 
 static const struct cli_option value_run_options[] = {
 	ROW_LEASE("value"),
+	{"check", 0, "COMMAND", "keep the value only while this shell command succeeds", AT(check)},
+	{"check-interval", 0, "TIME", "the pause between two checks",
+		AT(check_interval_ms), {QUANTITY_SECONDS, 1, HOUR_MS}, .otherwise = "5s"},
+	{"check-timeout", 0, "TIME", "a check that runs for this long has failed",
+		AT(check_timeout_ms), {QUANTITY_SECONDS, 1, HOUR_MS}, .otherwise = "5s"},
+	{"check-failures", 0, "N", "remove the value after N failures in a row",
+		AT(check_failures), {QUANTITY_COUNT, 1, 1000}, .otherwise = "3"},
 	{0},
 };
 

@@ -53,6 +53,8 @@ struct ctl {
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty;
+	const char *check;
+	uint64_t check_interval_ms, check_timeout_ms, check_failures;
 	uint64_t settings[QUEUE_SETTINGS_N]; /* of `queue set`; or CTL_UNSET */
 	/* The name and the value of an option, if that is a time and the next word is the first
 	 * operand, which may belong to it. */

@@ -47,6 +47,7 @@ ctl_sources = files(
   'run/stderr.c',
   'run/terminal.c',
   'run/witness.c',
+  'values/check.c',
   'values/listing.c',
   'values/value.c',
   'values/value_run.c',

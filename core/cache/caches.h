@@ -24,6 +24,9 @@ void caches_restored(struct node *n);
 void bytes_gone(struct node *n, const struct value *v);
 /* The same for ephemeral values. */
 void makers_value_gone(struct node *n, const struct value *v);
+/* The node has a session again: give each maker with a lease one TTL of the node to renew it. */
+void makers_session_live(struct node *n);
+bool caches_have_makers(const struct node *n);
 void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f);
 void caches_tick(struct node *n);
 /* May a mapping show bytes that another node has changed since? No lock is granted meanwhile. */

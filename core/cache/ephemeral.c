@@ -3,7 +3,7 @@
  * makers again.
  *
  *   the value in the state          what this node does
- *   its maker's session has ended   if it is the home: removes it, as for a time to live
+ *   its node has no session         if it is the home: removes it, as for a time to live
  *   its maker here has ended        removes it, unless it has a new maker once the line is here
  *
  *   the value of a maker here
@@ -88,9 +88,17 @@ static void create(struct maker *m)
 	}
 }
 
-static bool needs_copy(const struct node *n, const struct value *v)
+/* A mark from before the last member's upgrade is set anew, so that it names its node. */
+static bool needs_copy(const struct maker *m, const struct value *v)
 {
-	return losses_have(n, v->file) || !maker_lives(n, v->file, mark_of(n, v));
+	const struct node *n = m->node;
+	const struct core_maker *mark = mark_of(n, v);
+
+	if (losses_have(n, v->file) || !maker_lives(n, v->file, mark)) {
+		return true;
+	}
+	return maker_here(n, v->file, mark) == m &&
+	       (m->reverted || (mark->node == 0 && mark_node(n) != 0));
 }
 
 static enum status change_to_copy(const struct maker *m, uint64_t file)
@@ -106,7 +114,7 @@ void ephemeral_catch_up(struct node *n, const struct value *v)
 {
 	const struct maker *m = maker_find(n, v->file);
 
-	if (m != NULL && needs_copy(n, v)) {
+	if (m != NULL && needs_copy(m, v)) {
 		(void)change_to_copy(m, v->file); /* if it fails, so does the program's change */
 	}
 }
@@ -139,7 +147,7 @@ static void restore(struct maker *m)
 	m->made = 0; /* another program has filled or removed it */
 	if (v == NULL) {
 		create(m);
-	} else if (needs_copy(n, v)) {
+	} else if (needs_copy(m, v)) {
 		write_copy(m, v->file);
 	}
 }
@@ -161,7 +169,7 @@ static void remove_unmade(struct node *n)
 {
 	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
 		v = v->maker_next) {
-		const bool own = v->attr.maker.session == n->lease.session;
+		const bool own = mark_is_own(n, &v->attr.maker);
 
 		if (!maker_lives(n, v->file, &v->attr.maker) &&
 			(own || cache_home_of(n, cache_key_of(v)) == n->o.raft.id)) {
@@ -182,7 +190,11 @@ void ephemeral_tick(struct node *n)
 		follow_rename(m);
 		if (has_ended(n, m)) {
 			maker_end(m);
-		} else if (m->op == NULL) {
+		}
+	}
+	/* Only now, so that a value passes from an ended maker to a living one without a gap. */
+	HASH_ITER (hh, n->caches->makers, m, next) {
+		if (m->op == NULL) {
 			restore(m);
 		}
 	}

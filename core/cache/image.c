@@ -382,6 +382,14 @@ static void submit_loads(struct node *n, struct cache_image *im)
 	}
 }
 
+static uint32_t format_of_mark(const struct core_maker *mark)
+{
+	if (mark->node != 0) {
+		return WIRE_FORMAT_KEPT_VALUES;
+	}
+	return mark->session != 0 ? WIRE_FORMAT_EPHEMERAL : 0;
+}
+
 static void make_load(struct node *n, struct cache_image *im, struct load *load, size_t bytes)
 {
 	struct cache_load *l = xcalloc(1, sizeof *l);
@@ -394,7 +402,7 @@ static void make_load(struct node *n, struct cache_image *im, struct load *load,
 		l->stored = store_load(n, load);
 		HASH_ADD(hh, n->caches->loads, stored, sizeof l->stored, l);
 	}
-	command.format = im->flight.attr.maker.session != 0 ? WIRE_FORMAT_EPHEMERAL : 0;
+	command.format = format_of_mark(&im->flight.attr.maker);
 	command.op_case = WIRE__COMMAND__OP_VALUE_WRITE;
 	command.value_write = &load->write;
 	l->len = wire__command__get_packed_size(&command);

@@ -41,6 +41,7 @@ void maker_save(const struct maker *m)
 	w.data = wire_name(bytes, core_data_read(m->data, 0, bytes, sizeof bytes));
 	w.until_ms = m->until_ms;
 	w.bearer = m->bearer;
+	w.reverted = m->reverted;
 	node_save(m->node, JOURNAL_MAKER, m->attr.maker.owner, &w.base);
 }
 
@@ -57,6 +58,7 @@ void makers_inherit(struct node *n, const Wire__SavedMaker *w)
 	m->made = w->made;
 	m->until_ms = w->until_ms;
 	m->bearer = w->bearer;
+	m->reverted = w->reverted;
 	m->attr = value_attr_from_wire(w->attr);
 	core_data_unref(m->data);
 	m->data = core_data_new();
@@ -93,19 +95,42 @@ void makers_clear(struct node *n, bool ends)
 	}
 }
 
-/* The maker of the mark, if it is one of this node that has marked this value; or NULL. The node
- * may still be reading the log of its predecessor, so its own session does not tell. */
-static struct maker *maker_here(const struct node *n, uint64_t file, const struct core_maker *mark)
+bool caches_have_makers(const struct node *n)
 {
-	const struct session *s = state_session(n->state, mark->session);
-	struct maker *m = s != NULL && s->node == n->o.raft.id ? maker_find(n, mark->owner) : NULL;
+	return n->caches->makers != NULL;
+}
+
+/* The client of a lease may have been unable to renew it while the node had no session. */
+void makers_session_live(struct node *n)
+{
+	for (struct maker *m = n->caches->makers; m != NULL; m = m->hh.next) {
+		m->until_ms = MAX(m->until_ms, n->now_ms + n->o.ttl_ms);
+	}
+}
+
+/* The node may still be reading the log of its predecessor, so its own session does not tell. */
+bool mark_is_own(const struct node *n, const struct core_maker *mark)
+{
+	const struct session *s = state_maker_session(n->state, mark);
+
+	return s != NULL && s->node == n->o.raft.id;
+}
+
+uint64_t mark_node(const struct node *n)
+{
+	return members_lacking(n, WIRE_FORMAT_KEPT_VALUES) == 0 ? n->o.raft.id : 0;
+}
+
+struct maker *maker_here(const struct node *n, uint64_t file, const struct core_maker *mark)
+{
+	struct maker *m = mark_is_own(n, mark) ? maker_find(n, mark->owner) : NULL;
 
 	return m != NULL && m->file == file ? m : NULL;
 }
 
 bool maker_lives(const struct node *n, uint64_t file, const struct core_maker *mark)
 {
-	const struct session *s = state_session(n->state, mark->session);
+	const struct session *s = state_maker_session(n->state, mark);
 
 	return s != NULL && (s->node != n->o.raft.id || maker_here(n, file, mark) != NULL);
 }
@@ -162,6 +187,7 @@ static void set_copy(struct maker *m, const struct core_cache_attr *attr, const 
 
 	m->attr = *attr;
 	m->data = core_data_ref(d);
+	m->reverted = false;
 	core_data_unref(former);
 	maker_save(m);
 }
@@ -174,6 +200,7 @@ static struct maker *maker_add(
 
 	*mark = *maker;
 	mark->session = n->lease.session;
+	mark->node = mark_node(n);
 	mark->owner = m->attr.maker.owner;
 	m->file = file;
 	if (m->made != file) {
@@ -249,6 +276,18 @@ enum status core_ephemeral_set_copy(struct core *c, const struct core_cache_info
 		set_copy(m, &copy->attr, copy->data);
 	}
 	return ST_OK;
+}
+
+void core_ephemeral_revert(struct core *c, uint64_t owner, const struct core_data *data)
+{
+	struct maker *m = maker_find(node_of_core(c), owner);
+
+	if (m != NULL) {
+		set_copy(m, &m->attr, data);
+		m->reverted = true;
+		maker_save(m);
+		m->node->caches->makers_ms = 0;
+	}
 }
 
 enum status core_ephemeral_add(struct core *c, const struct core_maker *maker, uint64_t dir,

@@ -20,6 +20,7 @@ struct maker {
 	/* The copy. */
 	struct core_cache_attr attr; /* attr.maker.owner is the key of the table */
 	struct core_data *data;      /* owned */
+	bool reverted;               /* the value has yet to get `data`: core_ephemeral_revert() */
 	uint64_t dir;
 	size_t name_len;
 	char name[CORE_NAME_MAX];
@@ -31,6 +32,12 @@ struct maker *maker_find(const struct node *n, uint64_t owner); /* NULL: there i
 void maker_set_name(struct maker *m, uint64_t dir, struct core_name name);
 void maker_save(const struct maker *m);
 void maker_end(struct maker *m);
+/* Is the mark of a maker of this node, living or not? */
+bool mark_is_own(const struct node *n, const struct core_maker *mark);
+/* The node that a new mark names; 0: a member would drop it. */
+uint64_t mark_node(const struct node *n);
+/* The maker of the mark, if it is one of this node that has marked this value; or NULL. */
+struct maker *maker_here(const struct node *n, uint64_t file, const struct core_maker *mark);
 /* Does the maker of this mark live, as far as this node knows? */
 bool maker_lives(const struct node *n, uint64_t file, const struct core_maker *mark);
 /* May the value be changed, to this size? `maker`: as in struct core_cache_change. */

@@ -190,8 +190,8 @@ bool core_cache_is_current(struct core *c, uint64_t dir, struct core_name name)
 /* As core_ephemeral_is_empty(), for a value of another node. */
 static bool is_unfilled(const struct node *n, const struct value *v)
 {
-	return v->attr.maker.session != 0 && v->attr.maker.session != n->lease.session &&
-	       core_data_size(v->data) == 0;
+	return v->attr.maker.session != 0 && core_data_size(v->data) == 0 &&
+	       !mark_is_own(n, &v->attr.maker);
 }
 
 bool core_cache_next(

@@ -16,6 +16,7 @@
  */
 #include <errno.h>
 
+#include "core/cache/caches.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
 #include "core/queues/queues.h"
@@ -43,6 +44,7 @@ static void unlink_server(struct node *n)
 	n->link.server = 0;
 	n->link.leader = 0;
 	n->link.synced = false;
+	n->own->client.leaderless = false;
 	n->own->client.inbox.len = 0;
 	forget_partial(&n->own->client);
 }
@@ -238,6 +240,7 @@ static int take_view(struct node *n, const Wire__ServerView *w)
 	raft_config_fini(&n->link.members);
 	n->link.members = members;
 	n->link.leader = w->leader;
+	n->own->client.leaderless = w->leader == 0;
 	n->link.term = w->term;
 	n->o.store_quota = w->store_quota;
 	n->disk_quota = (struct disk_quota){w->disk_bytes, w->disk_room, w->disk_full};
@@ -351,6 +354,16 @@ static void note_progress(struct node *n)
 	}
 }
 
+/* The other servers may have a leader again, which removes this client's ephemeral values after one
+ * TTL. So a server that says that it has no leader gets no more time than the first one. */
+static uint64_t patience_ms(const struct node *n)
+{
+	const struct client *c = &n->own->client;
+	const uint64_t least_ms = MAX(n->o.ttl_ms / 3, PATIENCE_MIN_MS);
+
+	return c->leaderless && caches_have_makers(n) ? least_ms : least_ms << c->doublings;
+}
+
 void client_tick(struct node *n)
 {
 	struct client *c = &n->own->client;
@@ -365,15 +378,15 @@ void client_tick(struct node *n)
 	}
 	takeover_keep_alive(n);
 	note_progress(n);
-	if (lease_is_idle(n) && n->link.synced &&
+	/* Without a leader no keep-alive is sent, so none would be missed. */
+	if (lease_is_idle(n) && n->link.synced && !c->leaderless &&
 		state_index(n->state) >= n->lease.own->committed) {
 		c->idle_ms = n->now_ms - MIN(n->now_ms, lease_interval_ms(n));
 	}
 	if ((node_lease_end(n) != 0 || n->taking_over) &&
 		n->now_ms > MAX(MAX(c->linked_ms, c->idle_ms), n->lease.heard_ms) + third_ms) {
 		leave(n, "the leader does not answer through this server");
-	} else if (n->now_ms > MAX(c->progress_ms, c->idle_ms) +
-				       (MAX(third_ms, PATIENCE_MIN_MS) << c->doublings)) {
+	} else if (n->now_ms > MAX(c->progress_ms, c->idle_ms) + patience_ms(n)) {
 		c->doublings = MIN(c->doublings + 1, DOUBLINGS_MAX);
 		leave(n, "this server is behind the others, or reaches no majority");
 	}

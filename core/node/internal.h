@@ -223,6 +223,7 @@ struct client {
 	uint64_t goal;      /* the log was committed up to here */
 	uint64_t goal_ms;   /* at this time; 0: there is no goal */
 	unsigned doublings; /* of the time that a server has to make progress */
+	bool leaderless;    /* the present server says that it has no leader */
 };
 
 /* The struct of this part, which the other parts do not see. */

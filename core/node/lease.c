@@ -489,6 +489,7 @@ void lease_live(struct node *n)
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.live", "session=%" PRIu64, n->lease.session);
 	takeover_session_live(n);
 	locks_session_live(n);
+	makers_session_live(n);
 }
 
 void lease_ack(struct node *n, const Wire__KeepAliveAck *ack)

@@ -582,7 +582,7 @@ static void report_ephemeral(const struct node *n, cJSON *root)
 	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
 		v = v->maker_next) {
 		const struct core_maker *maker = &v->attr.maker;
-		const struct session *s = state_session(n->state, maker->session);
+		const struct session *s = state_maker_session(n->state, maker);
 		cJSON *row;
 
 		if (s == NULL || count++ >= LINES_MAX) {

@@ -375,7 +375,9 @@ const struct value *state_value_expiring(struct state *s);
 const struct value *state_values_with_runs(const struct state *s);
 /* The first ephemeral value, or NULL; the others follow by `maker_next`. */
 const struct value *state_values_ephemeral(const struct state *s);
-/* Remove them all, outside of the log: for the restore of a backup. */
+/* The session that keeps a value with this mark; NULL: there is none. */
+const struct session *state_maker_session(const struct state *s, const struct core_maker *mark);
+/* Remove all ephemeral values, outside of the log: for the restore of a backup. */
 void state_drop_ephemeral(struct state *s);
 
 /* The tokens of client mounts, expired or not: see coordfs/token.h. NULL: there is none. */

@@ -195,6 +195,10 @@ struct cached_handle {
 	struct core_data *was;                       /* owned, or NULL */
 	uint64_t was_version;
 
+	/* ephemeral.c */
+	uint64_t start; /* its place among those that have set the attribute; 0: none */
+	struct core_data *displaced; /* owned: the bytes of the start before it; or NULL */
+
 	/* rewrite.c */
 	uint64_t room;              /* the value's size before the handle has emptied it */
 	struct core_data *former;   /* owned: its bytes then; NULL: they cannot be put back */
@@ -603,12 +607,13 @@ struct cached_op {
 	struct stat attr;
 	int to_set;
 	unsigned flags;
-	uint64_t wrote;         /* sync: h->changes.wrote at the beginning */
-	uint32_t owner_told;    /* by which the kernel has checked a change of attributes */
-	uint64_t hidden_ms;     /* uv_now(): when another user was seen to create the value */
-	uint64_t made;          /* a new value that the caller was not told of; 0: none */
-	struct core_data *kept; /* owned; what a read answers */
-	struct core_data *was;  /* owned; the value that O_TRUNC has emptied, or NULL */
+	uint64_t wrote;              /* sync: h->changes.wrote at the beginning */
+	uint32_t owner_told;         /* by which the kernel has checked a change of attributes */
+	uint64_t hidden_ms;          /* uv_now(): when another user was seen to create the value */
+	uint64_t made;               /* a new value that the caller was not told of; 0: none */
+	struct core_data *kept;      /* owned; what a read answers */
+	struct core_data *was;       /* owned; the value that O_TRUNC has emptied, or NULL */
+	struct core_data *displaced; /* owned, or NULL: becomes that of the handle */
 	uint64_t was_version;
 
 	uint64_t sleeps_ms;            /* set by `run` with ST_WAITING: runs again after that */

@@ -9,9 +9,9 @@
 #include "include/coordfs/util.h"
 
 /* The descriptor that was opened last for writing; NULL: there is none. Accepts NULL. */
-static const struct cached_handle *last_writer(const struct cached_file *f)
+static struct cached_handle *last_writer(const struct cached_file *f)
 {
-	const struct cached_handle *h, *last = NULL;
+	struct cached_handle *h, *last = NULL;
 	const struct cached_inode *c;
 
 	DL_FOREACH (f != NULL ? f->inodes : NULL, c) {
@@ -38,6 +38,63 @@ bool cached_ephemeral_has_copy(struct fs *fs, const struct cached_file *f)
 	struct core_cache_info copy;
 
 	return core_ephemeral_copy(fs->o.core, f->file, &copy);
+}
+
+struct core_data *cached_ephemeral_bytes(struct fs *fs, uint64_t file)
+{
+	struct core_cache_info copy;
+
+	return core_ephemeral_copy(fs->o.core, file, &copy) && core_data_size(copy.data) > 0
+		       ? core_data_ref(copy.data)
+		       : NULL;
+}
+
+/* The descriptor of the first start after `start`; NULL: there is none. */
+static struct cached_handle *start_after(const struct cached_file *f, uint64_t start)
+{
+	struct cached_handle *h, *next = NULL;
+	const struct cached_inode *c;
+
+	DL_FOREACH (f->inodes, c) {
+		DL_FOREACH (c->handles, h) {
+			if (h->start > start && (next == NULL || h->start < next->start)) {
+				next = h;
+			}
+		}
+	}
+	return next;
+}
+
+/* May take `bytes`: those of the copy before the attribute was set. */
+static void begin_start(struct fs *fs, struct cached_handle *h, struct core_data **bytes)
+{
+	const struct cached_handle *other;
+	uint64_t last = 0;
+
+	if (h->start != 0) {
+		return;
+	}
+	while ((other = start_after(h->inode->of, last)) != NULL) {
+		last = other->start;
+	}
+	h->start = last + 1;
+	if (h->displaced == NULL) { /* else its open has emptied the value */
+		h->displaced = TAKE(*bytes);
+	}
+	cached_save(fs, &h->inode->inode, h, 0);
+}
+
+static void end_start(struct fs *fs, struct cached_handle *h)
+{
+	struct cached_handle *next = start_after(h->inode->of, h->start);
+
+	if (next != NULL) {
+		core_data_unref(next->displaced);
+		next->displaced = TAKE(h->displaced);
+		cached_save(fs, &next->inode->inode, next, 0);
+	} else if (h->displaced != NULL) {
+		core_ephemeral_revert(fs->o.core, h->inode->of->file, h->displaced);
+	}
 }
 
 static bool has_emptied(const struct cached_handle *h)
@@ -76,6 +133,9 @@ void cached_ephemeral_closing(struct fs *fs, struct cached_handle *h)
 	if (known.attr.maker.session != 0) {
 		op.was = TAKE(h->was);
 		cached_op_start(&op);
+	}
+	if (h->start != 0) {
+		end_start(fs, h);
 	}
 }
 
@@ -150,7 +210,8 @@ static enum status set_on_gone(
 
 enum status cached_ephemeral_set(struct cached_op *op)
 {
-	const struct cached_handle *h = last_writer(op->inode->of);
+	struct cached_handle *h = last_writer(op->inode->of);
+	struct core_data *bytes;
 	struct core_cache_info info;
 	struct core_maker maker;
 	enum status st = h != NULL ? cached_op_info(op, &info) : ST_DENIED;
@@ -165,8 +226,14 @@ enum status cached_ephemeral_set(struct cached_op *op)
 	if (op->inode->of->gone) {
 		return set_on_gone(op, &maker, &info);
 	}
+	bytes = cached_ephemeral_bytes(op->fs, op->file);
 	st = core_cache_change(
 		op->fs->o.core, op->file, &(struct core_cache_change){.maker = &maker}, NULL);
+	if (st == ST_OK) {
+		begin_start(op->fs, h, &bytes);
+		op->inode->of->version_here = 0; /* as for its later writes */
+	}
+	core_data_unref(bytes);
 	if (st != ST_OK || core_cache_is_held(op->fs->o.core, op->file)) {
 		return is_set(
 			op, st, 0); /* bytes that are held back get into the log with the mark */

@@ -104,6 +104,7 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 	core_data_unref(h->seen);
 	core_data_unref(h->was);
 	core_data_unref(h->former);
+	core_data_unref(h->displaced);
 	unsave_handle(fs, h->id);
 	ids_free(&fs->handles, h->id);
 	free(h);
@@ -146,6 +147,7 @@ static void opened(struct cached_op *op, const struct core_cache_info *info)
 	op->fi.direct_io = !pages;
 	op->fi.keep_cache = 1; /* cached_show() has dropped pages of other versions */
 	h->was = TAKE(op->was);
+	h->displaced = TAKE(op->displaced);
 	h->was_version = op->was_version;
 	if ((op->fi.flags & O_TRUNC) != 0) {
 		cached_opened_empty(fs, h);
@@ -169,6 +171,8 @@ static enum status empty(struct cached_op *op, const struct core_cache_info *inf
 	core_data_unref(op->was);
 	op->was = info->data != NULL ? core_data_ref(info->data) : NULL;
 	op->was_version = info->version;
+	core_data_unref(op->displaced);
+	op->displaced = cached_ephemeral_bytes(op->fs, info->file);
 	return cached_change(op, &change);
 }
 

@@ -42,6 +42,7 @@ static void op_free(struct cached_op *op)
 	DL_DELETE(op->fs->cached_state->ops, op);
 	core_data_unref(op->kept);
 	core_data_unref(op->was);
+	core_data_unref(op->displaced);
 	free(op);
 }
 
@@ -338,6 +339,7 @@ void cached_op_start(struct cached_op *op)
 	}
 	core_data_unref(op->kept);
 	core_data_unref(op->was);
+	core_data_unref(op->displaced);
 }
 
 void cached_ops_unlock(struct fs *fs, struct cached_inode *c)

@@ -211,7 +211,7 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 {
 	Saved__ValueHandle w = SAVED__VALUE_HANDLE__INIT;
 	Saved__ValueAttr attr = attr_of(&h->seen_attr);
-	uint8_t small[SMALL_MAX];
+	uint8_t small[SMALL_MAX], displaced[CORE_EPHEMERAL_MAX];
 
 	w.id = h->id;
 	w.inode = h->inode->inode.id;
@@ -243,6 +243,11 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.emptied = handle_has_emptied(&h->changes);
 	w.room = h->room;
 	w.undone = h->undone;
+	w.start = h->start;
+	if (h->displaced != NULL) {
+		w.displaced = saved_bytes(
+			displaced, core_data_read(h->displaced, 0, displaced, sizeof(displaced)));
+	}
 	SAVE(fs, VALUE_HANDLE, value_handle, w.id, &w);
 }
 
@@ -426,6 +431,12 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->was_version = w->was_version;
 	h->room = w->room;
 	h->undone = w->undone;
+	h->start = w->start;
+	if (w->displaced.len > 0 && w->displaced.len <= CORE_EPHEMERAL_MAX) {
+		h->displaced = core_data_new();
+		(void)core_data_write(&h->displaced, 0, w->displaced.data,
+			w->displaced.len); /* it is not too big */
+	}
 	cached_handle_add(h);
 	return 0;
 }

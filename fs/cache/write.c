@@ -151,7 +151,8 @@ static void note_change(struct cached_op *op, const struct core_cache_change *ch
 	f->written_here = change_mark_after(f->written_here, here, change, now);
 	f->ctime_here = now->attr.ctime_ns;
 	if (change_has_bytes(change)) {
-		f->version_here = now->version;
+		/* The writer of an ephemeral value does not close it, so its change is repeated. */
+		f->version_here = cached_ephemeral_has_copy(op->fs, f) ? 0 : now->version;
 		cached_show_change(c, now);
 		/* Of two programs that have only opened it with O_TRUNC, one must be able to
 		 * succeed. */

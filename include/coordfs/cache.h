@@ -67,6 +67,7 @@ int core_data_resize(struct core_data **d, uint64_t size);
 struct core_maker {
 	uint64_t session; /* of its node; 0: the value is not ephemeral */
 	uint64_t owner;   /* tells the makers of a session apart */
+	uint64_t node;    /* its later sessions keep the value too; 0: only `session` does */
 	uint32_t pid;     /* for reports, as is the next; 0: unknown */
 	char name[20];    /* of the command or the HTTP client; NUL-terminated */
 };

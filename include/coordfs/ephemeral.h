@@ -1,11 +1,12 @@
 /*
  * ephemeral.h - values that exist only as long as their maker does.
  *
- * core_cache_change() with a `maker` marks a value with this node's session, and the node keeps a
- * copy of it. The value is removed when its maker or that session ends. While the maker lives, the
- * node makes the value again whenever its name is free or the value has no living maker: after a
- * lost session, or after a later maker has ended. Only a removal under the session of its mark is
- * final.
+ * core_cache_change() with a `maker` marks a value with this node, and the node keeps a copy of it.
+ * The value is removed when its maker ends or its node has no session. It stays when the node
+ * replaces a lost session before the cluster has ended that, as after an outage of the servers.
+ * While the maker lives, the node makes the value again whenever its name is free or the value has
+ * no living maker: after a silence, or after a later maker has ended. Only a removal while the node
+ * of its mark has a session is final.
  *
  * The caller sets `pid` and `name` of the maker, and `owner`:
  *
@@ -45,6 +46,8 @@ bool core_ephemeral_end(struct core *c, uint64_t owner);
 bool core_ephemeral_copy(struct core *c, uint64_t owner, struct core_cache_info *ret_copy);
 /* Set them: a program has changed the value while it has no name. Can be ST_TOO_BIG. */
 enum status core_ephemeral_set_copy(struct core *c, const struct core_cache_info *copy);
+/* Give the copy these bytes, which an earlier copy had. The value gets them soon. */
+void core_ephemeral_revert(struct core *c, uint64_t owner, const struct core_data *data);
 /* Add a maker for a value that has just lost this name. Results as above. */
 enum status core_ephemeral_add(struct core *c, const struct core_maker *maker, uint64_t dir,
 	struct core_name name, const struct core_cache_info *copy);

@@ -5,5 +5,4 @@ A run that finds only these passes, and says so. Remove a line together with its
 
 KNOWN = {
     ("a_watcher_keeps_a_true_mirror", "moved directories"),
-    ("a_living_instance_stays_listed", "outage"),
 }

@@ -216,6 +216,9 @@ static void add_value(uint64_t *h, const struct value *v, bool thin)
 		add(h, v->attr.maker.session);
 		add(h, v->attr.maker.owner);
 	}
+	if (v->attr.maker.node != 0) {
+		add(h, v->attr.maker.node);
+	}
 	add(h, v->symlink);
 	add(h, v->names);
 	add(h, v->version);

@@ -159,10 +159,10 @@ void ephemeral_remade(void *node, uint64_t former, uint64_t file)
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
-/* Do the service of the value's mark and the session of that mark live? */
+/* Does the service of the value's mark live, and has its node a session? */
 static bool is_kept(struct sim *s, const struct state *st, const struct value *v)
 {
-	const struct session *of = state_session(st, v->attr.maker.session);
+	const struct session *of = state_maker_session(st, &v->attr.maker);
 
 	return of != NULL && s->services[of->node].serial == v->attr.maker.pid;
 }
@@ -230,4 +230,102 @@ bool ephemeral_is_well(struct sim *s, char *why, size_t size)
 		}
 	}
 	return true;
+}
+
+/* --- an outage of the servers ----------------------------------------------------------------- */
+
+#define OUTAGE_STEP_MS 100
+#define RETURN_MAX_MS 20000 /* for an election and new sessions; arbitrary */
+
+static bool is_server(const struct sim_node *n)
+{
+	return cluster_runs(n) && !n->options.client;
+}
+
+/* All servers but one hang, or no server reaches another one. */
+static void outage_begin(struct sim *s)
+{
+	const uint64_t spared = rng_between(&s->rng, 1, s->next_id);
+	const bool hangs = rng_permille(&s->rng, 500), hold = rng_permille(&s->rng, 500);
+
+	for (unsigned a = 1; a <= SIM_IDS_MAX; a++) {
+		if (hangs && is_server(&s->nodes[a]) && a != spared) {
+			cluster_pause(&s->nodes[a]);
+		}
+		for (unsigned b = 1; !hangs && b <= SIM_IDS_MAX; b++) {
+			if (a != b && is_server(&s->nodes[a]) && is_server(&s->nodes[b])) {
+				net_cut(s, a, b, hold);
+			}
+		}
+	}
+}
+
+static void outage_end(struct sim *s)
+{
+	net_heal_all(s);
+	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
+		if (s->nodes[id].presence == SIM_PAUSED) {
+			cluster_resume(&s->nodes[id]);
+		}
+	}
+}
+
+static bool all_are_back(struct sim *s)
+{
+	for (unsigned id = 1; id <= SIM_IDS_MAX; id++) {
+		if (cluster_runs(&s->nodes[id]) && !node_lives(s->nodes[id].node)) {
+			return false;
+		}
+	}
+	return cluster_leader(s) != NULL;
+}
+
+/* A value that is made again has another version, too. */
+static uint64_t version_of(struct sim *s, unsigned name)
+{
+	const struct value *v = state_value_named(
+		node_state(cluster_leader(s)->node), CORE_CACHE_ROOT, name_of(name));
+
+	return v != NULL ? v->version : 0;
+}
+
+static size_t count_voters(const struct node *n)
+{
+	const struct raft_config *config = node_members(n);
+	size_t voters = 0;
+
+	for (size_t i = 0; i < config->n; i++) {
+		voters += config->servers[i].voter;
+	}
+	return voters;
+}
+
+void ephemeral_outlast_outage(struct sim *s)
+{
+	const uint64_t ttl_us = s->profile.ttl_ms * SIM_MS;
+	uint64_t before[ARRAY_SIZE(names)], deadline_us;
+
+	if (!sim_has(s, WITH_EPHEMERAL) || count_voters(cluster_leader(s)->node) < 2) {
+		return;
+	}
+	for (unsigned i = 0; i < ARRAY_SIZE(names); i++) {
+		before[i] = version_of(s, i);
+	}
+	SIM_TRACE(s, 0, "outage", "%s", "begins");
+	outage_begin(s);
+	sim_run_until(s, s->now_us + rng_between(&s->rng, ttl_us / 2, 2 * ttl_us));
+	SIM_TRACE(s, 0, "outage", "%s", "ends");
+	outage_end(s);
+	deadline_us = s->now_us + RETURN_MAX_MS * SIM_MS;
+	for (unsigned calm = 0; calm < 10; calm = all_are_back(s) ? calm + 1 : 0) {
+		if (s->now_us > deadline_us) {
+			sim_fail(s, "ephemeral", "a node has no session after the outage");
+		}
+		sim_run_until(s, s->now_us + OUTAGE_STEP_MS * SIM_MS);
+	}
+	for (unsigned i = 0; i < ARRAY_SIZE(names); i++) {
+		if (version_of(s, i) != before[i]) {
+			sim_fail(s, "ephemeral", "the outage has removed or changed %s", names[i]);
+		}
+	}
 }

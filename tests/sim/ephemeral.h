@@ -4,10 +4,11 @@
  * Each node has one service at a time, which opens one of a few names as a program does in the
  * mount, writes its serial number, and later ends. Several may have the same name. Checked:
  *
- *   - no value is removed while the service and the session of its mark live;
+ *   - no value is removed while its service lives and that node has a session;
  *   - an ephemeral value has the bytes of the service that its mark names;
  *   - when the faults are over, a name has a value if and only if a service has it open, and the
- *     mark is of such a service, with its node's present session.
+ *     mark is of such a service, whose node has a session;
+ *   - after that, an outage of the servers neither removes nor changes a value.
  */
 #ifndef TESTS_SIM_EPHEMERAL_H
 #define TESTS_SIM_EPHEMERAL_H
@@ -33,5 +34,7 @@ bool ephemeral_has_writer(void *node, uint64_t file);
 void ephemeral_remade(void *node, uint64_t former, uint64_t file);
 bool ephemeral_gone(void *node, const struct core_cache_info *last);
 bool ephemeral_is_well(struct sim *s, char *why, size_t size);
+/* Call this when all is well. */
+void ephemeral_outlast_outage(struct sim *s);
 
 #endif

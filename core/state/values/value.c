@@ -181,7 +181,7 @@ static enum status removal_refusal(const struct value *v, bool directory)
 
 static bool has_expired(const struct state *s, const struct value *v)
 {
-	if (v->attr.maker.session != 0 && session_find(s, v->attr.maker.session) == NULL) {
+	if (v->attr.maker.session != 0 && state_maker_session(s, &v->attr.maker) == NULL) {
 		return true;
 	}
 	return v->attr.ttl_ms != 0 && steady_ms(s) >= v->changed_unix_ms &&

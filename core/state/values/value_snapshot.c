@@ -55,13 +55,17 @@ void value_attr_to_wire(const struct core_cache_attr *from, Wire__ValueAttr *to)
 	to->run_due_unix_s = from->run.due_unix_s;
 	to->maker_session = from->maker.session;
 	to->maker_owner = from->maker.owner;
+	to->maker_node = from->maker.node;
 	to->maker_pid = from->maker.pid;
 	to->maker_name = wire_name(from->maker.name, strlen(from->maker.name));
 }
 
 static struct core_maker maker_from_wire(const Wire__ValueAttr *w)
 {
-	struct core_maker maker = {w->maker_session, w->maker_owner, w->maker_pid};
+	struct core_maker maker = {.session = w->maker_session,
+		.owner = w->maker_owner,
+		.node = w->maker_node,
+		.pid = w->maker_pid};
 
 	if (w->maker_name.len > 0) {
 		memcpy(maker.name, w->maker_name.data,

@@ -257,6 +257,12 @@ const struct value *state_values_ephemeral(const struct state *s)
 	return s->ephemeral;
 }
 
+const struct session *state_maker_session(const struct state *s, const struct core_maker *mark)
+{
+	return mark->node != 0 ? state_session_of_node(s, mark->node)
+			       : state_session(s, mark->session);
+}
+
 void state_drop_ephemeral(struct state *s)
 {
 	while (s->ephemeral != NULL) {

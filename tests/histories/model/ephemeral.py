@@ -22,8 +22,7 @@ def a_living_instance_stays_listed(h):
             if look.op == "instances" and h.disturbed(look.began - 0.5, look.end):
                 continue  # a node without a leader lists what it knew last
             if OUTAGE in harms or not h.harmed(instance.machine, instance.began, look.end, [SESSION]):
-                case = "outage" * (OUTAGE in harms)
-                yield Finding(f"{instance.name} lives, and is not listed", [instance, look], case)
+                yield Finding(f"{instance.name} lives, and is not listed", [instance, look])
                 break
 
 

@@ -159,6 +159,24 @@ a_second_start_that_fails_leaves_the_first_value() {
 	wait_until 10 is_missing 3 failed
 }
 
+a_second_start_that_crashes_gives_the_first_its_bytes_back() {
+	serve first 1 crashed first
+	serve second 1 crashed second
+	serve third 1 crashed third
+	serve fourth 1 crashed fourth
+	reads 2 crashed fourth
+	drop second
+	ctl_on 1 restart
+	drop fourth
+	wait_until 10 reads 2 crashed third
+	drop third
+	wait_until 10 reads 2 crashed first
+	reads 1 crashed first
+	echo update >"$(value 1 crashed)"
+	a_pass_later 1
+	reads 2 crashed update
+}
+
 the_first_maker_gets_the_name_back_when_the_second_ends() {
 	serve old 1 back old
 	serve new 2 back new
@@ -234,6 +252,114 @@ coordctl_keeps_it_around_a_command() {
 	wait_until 10 is_missing 2 job
 }
 
+has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; } # FILE COUNT
+
+# The Nth check runs line N of `results`, which it waits for.
+results() { printf '%s\n' "$@" >>results; } # COMMAND...
+
+all_checks_have_run() { has_lines checks $(($(wc -l <results) + 1)); }
+
+coordctl_keeps_it_only_while_the_check_succeeds() {
+	local version
+	in_new_dir
+	touch checks results
+	# shellcheck disable=SC2016 # the check's shell expands it
+	coordctl value run --check 'echo >>checks; until r=$(sed -n "$(wc -l <checks)p" results | grep .); do sleep 0.1; done; $r' \
+		--check-interval 10ms --check-timeout 1h checked text -- sleep 1000 2>said &
+	process[job]=$!
+	results false
+	wait_until 10 all_checks_have_run
+	is_missing 2 checked
+	results true
+	wait_until 10 reads 2 checked text
+	version=$(ctl get --print-version checked)
+	results false false true false false
+	wait_until 10 all_checks_have_run
+	a_pass_later 1
+	expect_equal "$version" "$(ctl get --print-version checked)" "the version after two failures in a row"
+	results false
+	wait_until 10 is_missing 2 checked
+	grep 'withheld.*exit status 1$' said
+	results true
+	wait_until 10 reads 2 checked text
+	is_alive job
+	drop job
+	wait_until 10 is_missing 2 checked
+	expect_status 125 "$BUILD/coordctl" --socket "$work/none" value run --check true checked text -- true
+}
+
+a_check_that_hangs_fails_and_is_killed() {
+	in_new_dir
+	# shellcheck disable=SC2016 # the check's shell expands it
+	coordctl value run --check '[ ! -e hangs ] || { sleep 1000 & echo $! >>hangs; wait; }' --check-interval 100ms --check-failures 1 \
+		--check-timeout $((1 + SLOW / 4)) hanging text -- sleep 1000 2>said &
+	process[job]=$!
+	wait_until 10 reads 2 hanging text
+	touch hangs
+	wait_until 10 is_missing 2 hanging
+	grep -e --check-timeout said
+	wait_until 10 has_lines hangs 2
+	is_gone "$(head -n 1 hangs)"
+	drop job
+	wait_until 10 is_gone "$(tail -n 1 hangs)"
+}
+
+coordctl_writes_it_again_after_a_stop_of_coordd() {
+	coordctl value run stopped text -- sleep 1000 &
+	process[job]=$!
+	wait_until 10 reads 2 stopped text
+	mc stop 1
+	wait_until 30 is_missing 2 stopped
+	mc start 1
+	wait_until 30 reads 2 stopped text
+	is_alive job
+}
+
+its_own_machine_hears_of_it() {
+	command -v inotifywait || skip "no inotifywait"
+	in_new_dir
+	mkdir "$(value 1 watched)"
+	inotifywait -m -e close_write --format %f "$(value 1 watched)" >heard 2>said &
+	wait_until 10 grep established said
+	serve web 1 watched/file here
+	wait_until 10 grep -x file heard
+	coordctl value run watched/run here -- sleep 1000 &
+	wait_until 10 grep -x run heard
+}
+
+a_file_that_is_moved_onto_it_is_permanent() {
+	serve web 1 replaced old
+	echo new >"$(value 2 replaced.tmp)"
+	mv "$(value 2 replaced.tmp)" "$(value 2 replaced)"
+	drop web
+	a_pass_later 1
+	reads 3 replaced new
+}
+
+losses() { grep -c session.lost "$cluster/node1/coordd.log" || true; }
+
+has_lost_more_than() { [ "$(losses)" -gt "$1" ]; } # COUNT
+
+versions() { ctl get --print-version outage1 && ctl get --print-version outage2 && ctl get --print-version outage3; }
+
+it_stays_through_an_outage_of_the_servers() {
+	local before lost
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || skip "the servers are not the machines that this script pauses"
+	serve one 1 outage1 here
+	serve two 2 outage2 here
+	"$BUILD/coordctl" --socket "$cluster/node3/http.sock" value run --ttl $((TTL_S / 2)) outage3 here -- sleep 1000 &
+	wait_until 10 reads 1 outage3 here
+	before=$(versions)
+	lost=$(losses)
+	mc pause 2
+	mc pause 3
+	wait_until 30 has_lost_more_than "$lost"
+	mc resume 2
+	mc resume 3
+	a_pass_later 1 2 3
+	expect_equal "$before" "$(versions)" "the versions"
+}
+
 a_restored_cluster_does_not_have_it() {
 	[ -z "${COORDFS_ON_CLIENTS:-}${COORDFS_STORE:-}" ] || skip "the backup is a server's, with the bytes"
 	echo 'lasting bytes' | dd of="$(value 1 lasting)" conv=fsync
@@ -254,9 +380,16 @@ run_cases \
 	a_second_maker_keeps_its_value_when_the_first_ends \
 	the_first_maker_may_end_before_the_second_has_set_the_attribute \
 	a_second_start_that_fails_leaves_the_first_value \
+	a_second_start_that_crashes_gives_the_first_its_bytes_back \
 	the_first_maker_gets_the_name_back_when_the_second_ends \
 	it_survives_a_restart_and_a_kill_of_coordd \
 	it_goes_with_a_silent_machine_and_returns_with_it \
 	an_http_client_holds_it_under_a_lease \
 	coordctl_keeps_it_around_a_command \
+	coordctl_keeps_it_only_while_the_check_succeeds \
+	a_check_that_hangs_fails_and_is_killed \
+	coordctl_writes_it_again_after_a_stop_of_coordd \
+	its_own_machine_hears_of_it \
+	a_file_that_is_moved_onto_it_is_permanent \
+	it_stays_through_an_outage_of_the_servers \
 	a_restored_cluster_does_not_have_it

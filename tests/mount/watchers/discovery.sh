@@ -89,7 +89,7 @@ traefik_follows() {
 
 # instance NODE PORT: the recipe's server only has to live.
 instance() {
-	PATH=$PWD:$PATH coord=$(mnt "$1") address=127.0.0.1:$2 bash -e register.sh &
+	PATH=$PWD:$PATH COORDFS_SOCKET=$cluster/node$1/http.sock address=127.0.0.1:$2 bash -e register.sh &
 	process[$2]=$!
 }
 

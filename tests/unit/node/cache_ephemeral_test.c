@@ -11,6 +11,7 @@
 #define FIRST (CORE_MAKER_LEASED | 1)
 #define SECOND (CORE_MAKER_LEASED | 2)
 #define LONG_MS 3600000
+#define CLIENT 5
 
 static enum status try_hold(
 	struct world *w, uint64_t id, uint64_t file, uint64_t owner, const char *text)
@@ -94,6 +95,132 @@ static void a_silent_node_loses_it_in_time_and_makes_it_again_under_its_last_nam
 	assert_value(w, "x", "here");
 	assert_value(w, "tmp", "-");
 	assert_int_equal(x_at(w, leader)->attr.mode, 0644);
+}
+
+static void isolate_all(struct world *w)
+{
+	for (uint64_t id = 1; id <= 3; id++) {
+		isolate(w, id);
+	}
+}
+
+static void it_stays_unchanged_through_an_outage(void **state)
+{
+	struct world *w = *state;
+	const uint64_t file = held(w, 1, "here"), version = x_at(w, 1)->version;
+	const uint64_t session = node_at(w, 1)->lease.session;
+
+	isolate_all(w);
+	pass(w, 3 * TTL_MS);
+	heal(w);
+	pass(w, 3 * TTL_MS);
+	assert_true(node_at(w, 1)->lease.session > session);
+	assert_int_equal(x_at(w, 2)->file, file);
+	assert_int_equal(x_at(w, 2)->version, version);
+	remove_name(w, 2, "x");
+	pass(w, TTL_MS);
+	assert_value(w, "x", "-");
+}
+
+static void it_goes_after_an_outage_in_which_its_maker_has_ended(void **state)
+{
+	struct world *w = *state;
+
+	(void)held(w, 1, "here");
+	isolate_all(w);
+	pass(w, 2 * TTL_MS);
+	assert_true(core_ephemeral_end(core_at(w, 1), FIRST));
+	heal(w);
+	pass(w, TTL_MS);
+	assert_value(w, "x", "-");
+}
+
+static void a_lease_can_be_renewed_after_an_outage(void **state)
+{
+	struct world *w = *state;
+	const uint64_t file = held(w, 1, "here");
+
+	assert_true(core_ephemeral_renew(core_at(w, 1), FIRST, TTL_MS, 0));
+	isolate_all(w);
+	pass(w, 3 * TTL_MS);
+	heal(w);
+	pass(w, TTL_MS);
+	assert_true(node_lives(node_at(w, 1)));
+	assert_int_equal(x_at(w, 2)->file, file);
+	pass(w, TTL_MS + SECOND_MS);
+	assert_value(w, "x", "-");
+}
+
+static bool has_left;
+
+static void note_leaving(void *ctx, const char *why)
+{
+	has_left = true;
+}
+
+/* The others may have a leader again at any time, and would remove the value one TTL later. */
+static void a_client_with_a_value_soon_leaves_a_server_without_a_leader(void **state)
+{
+	struct world *w = *state;
+
+	start_client(w, CLIENT, 1);
+	w->boxes[CLIENT].env.server_leave = note_leaving;
+	(void)settled_leader(w);
+	(void)held(w, CLIENT, "here");
+	cut(w, 1, 2);
+	cut(w, 1, 3);
+	for (unsigned attempt = 0; attempt < 6; attempt++) {
+		has_left = false;
+		pass(w, TTL_MS * 2 / 3);
+		assert_true(has_left);
+		node_client_down(node_at(w, 1), CLIENT);
+		node_client_up(node_at(w, 1), CLIENT, 0);
+		node_server_up(node_at(w, CLIENT), 1);
+	}
+}
+
+static void it_passes_from_an_ended_maker_to_a_living_one_without_a_gap(void **state)
+{
+	struct world *w = *state;
+	const uint64_t file = held(w, 1, "first");
+
+	assert_int_equal(try_hold(w, 1, file, SECOND, "second"), ST_OK);
+	assert_true(core_ephemeral_renew(core_at(w, 1), SECOND, 100, 0));
+	pass(w, SECOND_MS);
+	assert_value(w, "x", "first");
+	assert_int_equal(x_at(w, 2)->file, file);
+}
+
+static void a_revert_survives_a_kill(void **state)
+{
+	struct world *w = *state;
+	const uint64_t id = follower(w);
+	struct core_data *former = core_data_new();
+
+	(void)held(w, id, "second");
+	assert_int_equal(core_data_write(&former, 0, "first", 5), 0);
+	core_ephemeral_revert(core_at(w, id), FIRST, former);
+	core_data_unref(former);
+	crash(w, id);
+	restart(w, id);
+	pass(w, 2 * TTL_MS);
+	assert_value(w, "x", "first");
+}
+
+static void a_mark_names_its_node_when_the_last_member_is_upgraded(void **state)
+{
+	struct world *w = *state;
+	const uint64_t leader = leader_of(w), older = follower(w);
+
+	crash(w, older);
+	opens_as_older_release(w, older, leader, WIRE_FORMAT_EPHEMERAL);
+	pass(w, 2 * TTL_MS);
+	(void)held(w, leader, "here");
+	assert_int_equal(x_at(w, leader)->attr.maker.node, 0);
+	assert_true(state_format(node_at(w, leader)->state) < WIRE_FORMAT_KEPT_VALUES);
+	restart(w, older);
+	pass(w, 2 * TTL_MS);
+	assert_int_equal(x_at(w, leader)->attr.maker.node, leader);
 }
 
 static void a_node_that_returns_replaces_no_other_value(void **state)
@@ -217,6 +344,13 @@ int main(void)
 		cache_test(it_goes_within_a_second_of_its_maker),
 		cache_test(it_goes_when_the_lease_is_over),
 		cache_test(a_silent_node_loses_it_in_time_and_makes_it_again_under_its_last_name),
+		cache_test(it_stays_unchanged_through_an_outage),
+		cache_test(it_goes_after_an_outage_in_which_its_maker_has_ended),
+		cache_test(a_lease_can_be_renewed_after_an_outage),
+		cache_test(a_client_with_a_value_soon_leaves_a_server_without_a_leader),
+		cache_test(it_passes_from_an_ended_maker_to_a_living_one_without_a_gap),
+		cache_test(a_revert_survives_a_kill),
+		cache_test(a_mark_names_its_node_when_the_last_member_is_upgraded),
 		cache_test(a_node_that_returns_replaces_no_other_value),
 		cache_test(a_removal_is_final),
 		cache_test(a_time_to_live_ends_it_too),
