@@ -43,6 +43,10 @@ static void get_health(struct api *a, struct http_request *r, const struct field
 	const struct core_health health = api_health(a);
 	struct json j;
 
+	if (a->stop_ms != 0) {
+		api_refuse_status(r, ST_SHUTDOWN);
+		return;
+	}
 	if (health.leader == 0) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "no_leader",
 			"no leader is known: 'coordctl status' says why");
@@ -175,7 +179,7 @@ static const struct route routes[] = {
 	{"/backup/failed", "POST", api_backup_failed, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/token/create", "POST", api_token_create, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/token/revoke", "POST", api_token_revoke, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
-	{"/token/list", "GET", api_token_list, ROLE_ADMIN, ROUTE_SERVER},
+	{"/token/list", "GET", api_token_list, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/ring", "GET", get_report, ROLE_READ, .report = CORE_REPORT_RING},
 	{"/sessions", "GET", get_report, ROLE_READ, .report = CORE_REPORT_SESSIONS},
 	{"/clients", "GET", get_report, ROLE_READ, .report = CORE_REPORT_CLIENTS},
@@ -402,12 +406,14 @@ static void on_answered(void *ctx, const struct http_request *r, unsigned status
 static int open_port(struct api *a, int fd, struct httpd **ret_port, char *err, size_t err_size)
 {
 	/* A message of CORE_MESSAGE_MAX in base64 fits into a body. One caller may have 6,080
-	 * requests that wait. */
+	 * requests that wait. A balancer must close an idle connection before the node does, or a
+	 * request can be lost on it: Google's keeps it for 600 s, and most others for 60 s. */
 	static const struct httpd_limits limits = {.conns_max = 14272,
 		.quiet_max = 1024,
-		.quiet_ms = 30000,
+		.quiet_ms = 620000,
 		.idle_s = 60,
-		.body_mib = API_BODY_MIB};
+		.body_mib = API_BODY_MIB,
+		.tls_1_2 = true};
 	const struct httpd_events events = {
 		.ctx = a, .begin = on_begin, .request = on_request, .answered = on_answered};
 

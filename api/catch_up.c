@@ -35,14 +35,16 @@ static void on_client_gone(void *arg)
 	free(w);
 }
 
-void api_catch_up(struct api *a, struct http_request *r, const struct fields *f,
-	bool needs_majority, api_handler *answer)
+void api_catch_up(
+	struct api *a, struct http_request *r, const struct fields *f, api_handler *answer)
 {
 	struct waiting *w = xmalloc(sizeof *w);
 
-	*w = (struct waiting){.api = a, .request = r, .answer = answer, .fields = *f};
+	*w = (struct waiting){.api = a, .request = r, .answer = answer};
+	if (f != NULL) {
+		w->fields = *f;
+	}
 	http_repeatable(r);
 	http_wait(r, on_client_gone, w);
-	w->op = needs_majority ? core_queue_catch_up(a->o.core, on_caught_up, w)
-			       : core_queue_catch_up_if_connected(a->o.core, on_caught_up, w);
+	w->op = core_queue_catch_up(a->o.core, on_caught_up, w);
 }

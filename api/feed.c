@@ -5,6 +5,9 @@
  * requests, whatever the number of events and listeners: with more listeners, each gets its lines
  * less often, and fewer of them in a flood. A line tells a client how many events it has missed.
  * Lines are JSON, or server-sent events if the client accepts them, as browsers do.
+ *
+ * Proxies cut a silent stream, so a quiet listener gets a filler: a comment among server-sent
+ * events, and otherwise a space, which every parser of JSON skips before the next line.
  */
 #include <microhttpd.h>
 #include <stdio.h>
@@ -22,6 +25,7 @@
 /* Listeners are woken in small groups with pauses, so that other requests are served in between. */
 #define WAKE_MAX 8u
 #define WAKE_EVERY_MS 4u
+#define BEAT_MS 20000u /* between fillers: HAProxy waits for 50 s, and nginx for 60 s */
 
 struct line {
 	char *text; /* owned; includes the newline */
@@ -32,6 +36,7 @@ struct listener {
 	struct api_feed *feed;        /* borrowed */
 	struct http_request *request; /* borrowed */
 	uint64_t next;                /* number of the next line to send */
+	uint64_t beat;                /* feed->beat when it last got anything */
 	bool framed;                  /* send as server-sent events */
 	struct json own; /* buffered text for this listener, sent before the next line */
 	size_t sent;     /* bytes of `own` that were sent */
@@ -47,11 +52,14 @@ struct api_feed {
 	uint32_t n_listeners;
 	struct listener *to_wake; /* the next listener to wake in this round; NULL: no round */
 	struct due due;           /* to read lines, or to wake listeners */
+	uint64_t beat;            /* grows every BEAT_MS */
+	struct due beat_due;
 };
 
 static void feed_free(struct api_feed *f)
 {
 	due_clear(&f->api->dues, &f->due);
+	due_clear(&f->api->dues, &f->beat_due);
 	core_events_close(f->events);
 	for (size_t i = 0; i < LINES_MAX; i++) {
 		free(f->lines[i].text);
@@ -109,6 +117,15 @@ static void on_due(struct due *d)
 	}
 }
 
+static void on_beat(struct due *d)
+{
+	struct api_feed *f = CONTAINER_OF(d, struct api_feed, beat_due);
+
+	f->beat++;
+	on_events(f);
+	due_set(&f->api->dues, d, BEAT_MS, on_beat);
+}
+
 static struct api_feed *feed_get(struct api *a)
 {
 	if (a->feed == NULL) {
@@ -118,6 +135,7 @@ static struct api_feed *feed_get(struct api *a)
 		/* No events are pending yet: with this call, the core promises to call
 		 * on_events(). */
 		(void)core_events_pending(a->feed->events);
+		due_set(&a->dues, &a->feed->beat_due, BEAT_MS, on_beat);
 	}
 	return a->feed;
 }
@@ -133,6 +151,13 @@ static void put_line(struct listener *l, const char *text, size_t len)
 	if (l->framed) {
 		wire_buf_append(&l->own.text, "\n", 1);
 	}
+}
+
+static void put_filler(struct listener *l)
+{
+	const char *filler = l->framed ? ":\n\n" : " ";
+
+	wire_buf_append(&l->own.text, filler, strlen(filler));
 }
 
 /* Put the next lines into l->own: at least one, and as many as fit. */
@@ -167,6 +192,10 @@ static size_t listener_read(void *arg, char *to, size_t max)
 		l->sent = 0;
 		l->own.text.len = 0;
 		take_lines(l, max);
+		if (l->own.text.len == 0 && l->beat != l->feed->beat) {
+			put_filler(l);
+		}
+		l->beat = l->feed->beat;
 	}
 	n = MIN(max, l->own.text.len - l->sent);
 	if (n > 0) {
@@ -222,9 +251,10 @@ void api_events(struct api *a, struct http_request *r, const struct fields *f)
 	on_events(l->feed);
 	l->request = r;
 	l->next = l->feed->end;
+	l->beat = l->feed->beat;
 	l->framed = accept != NULL && strstr(accept, "text/event-stream") != NULL;
 	if (l->framed) {
-		wire_buf_append(&l->own.text, ":\n\n", 3); /* a comment, which opens the stream */
+		put_filler(l); /* opens the stream */
 	}
 	if (http_query(r, "kept") != NULL) {
 		put_kept(a, l);
@@ -232,5 +262,6 @@ void api_events(struct api *a, struct http_request *r, const struct fields *f)
 	DL_APPEND2(l->feed->listeners, l, prev, after);
 	l->feed->n_listeners++;
 	http_answer_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
+	http_answer_header(r, "X-Accel-Buffering", "no"); /* for nginx */
 	http_answer_stream(r, l->framed ? "text/event-stream" : "application/x-ndjson", &stream);
 }

@@ -152,9 +152,9 @@ bool api_takes_grant(const struct api *a, struct http_request *r, bool delays_st
 
 struct core_health api_health(const struct api *a);
 /* Calls `answer`, which must be safe to repeat, when this node's memory is current, or refuses the
- * request. Without `needs_majority`, a node that is cut off calls `answer`, too. */
-void api_catch_up(struct api *a, struct http_request *r, const struct fields *f,
-	bool needs_majority, api_handler *answer);
+ * request. `f` is NULL for a route without fields. */
+void api_catch_up(
+	struct api *a, struct http_request *r, const struct fields *f, api_handler *answer);
 
 /* --- reading requests (answer.c) ------------------------------------------------------- */
 

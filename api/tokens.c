@@ -182,15 +182,11 @@ void api_token_revoke(struct api *a, struct http_request *r, const struct fields
 	}
 }
 
-void api_token_list(struct api *a, struct http_request *r, const struct fields *f)
+static void answer_list(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct core_token *t = NULL;
-	struct json j;
+	struct json j = api_begin();
 
-	if (!api_is_operator(a, r)) {
-		return;
-	}
-	j = api_begin();
 	json_open(&j, "tokens", '[');
 	while ((t = core_token_after(a->o.core, t)) != NULL) {
 		json_open(&j, NULL, '{');
@@ -204,4 +200,11 @@ void api_token_list(struct api *a, struct http_request *r, const struct fields *
 	}
 	json_close(&j, ']');
 	api_answer(r, &j);
+}
+
+void api_token_list(struct api *a, struct http_request *r, const struct fields *f)
+{
+	if (api_is_operator(a, r)) {
+		api_catch_up(a, r, f, answer_list);
+	}
 }

@@ -27,6 +27,10 @@
  * gets only so many connections. Each daemon needs two descriptors. */
 #define DAEMON_CONNS_MAX 128
 
+#define ONLY_TLS_1_3 "NORMAL:-VERS-ALL:+VERS-TLS1.3"
+/* Only its ciphers with forward secrecy and AEAD (RFC 9325, section 4.2). */
+#define WITH_TLS_1_2 ONLY_TLS_1_3 ":+VERS-TLS1.2:-RSA:-DHE-RSA:-SHA1"
+
 /* --- running the daemons --------------------------------------------------------------- */
 
 /* During a handshake, libmicrohttpd wants to run again at once although it waits for the client.
@@ -210,7 +214,7 @@ static struct MHD_Daemon *daemon_start(struct httpd_daemon *d)
 	const struct MHD_OptionItem tls[] = {
 		{MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)(uintptr_t)no_certificate},
 		{MHD_OPTION_HTTPS_PRIORITIES, 0,
-			(void *)(uintptr_t) "NORMAL:-VERS-ALL:+VERS-TLS1.3"},
+			(void *)(uintptr_t)(h->limits.tls_1_2 ? WITH_TLS_1_2 : ONLY_TLS_1_3)},
 		{MHD_OPTION_END, 0, NULL},
 	};
 	unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME |
@@ -219,7 +223,7 @@ static struct MHD_Daemon *daemon_start(struct httpd_daemon *d)
 	return MHD_start_daemon(flags, 0, NULL, NULL, receive_called, h,
 		/* First, so that it reports problems with the other options. */
 		MHD_OPTION_EXTERNAL_LOGGER, logged, d, MHD_OPTION_CONNECTION_LIMIT,
-		h->limits.conns_max, MHD_OPTION_CONNECTION_TIMEOUT, h->limits.idle_s,
+		h->limits.conns_max, MHD_OPTION_CONNECTION_TIMEOUT, httpd_between_s(h),
 		MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
 		MHD_OPTION_NOTIFY_COMPLETED, receive_completed, h, MHD_OPTION_NOTIFY_CONNECTION,
 		conn_notified, d, MHD_OPTION_STRICT_FOR_CLIENT, 1, MHD_OPTION_ARRAY,

@@ -39,8 +39,10 @@ struct httpd_limits {
 	unsigned conns_max; /* connections */
 	unsigned quiet_max; /* quiet connections */
 	unsigned quiet_ms;
-	unsigned idle_s;   /* how long a client may read nothing of its answer */
+	unsigned idle_s;   /* how long a client may send nothing of its body, or read nothing of its
+			      answer */
 	unsigned body_mib; /* size of a request's body */
+	bool tls_1_2;      /* besides TLS 1.3 */
 };
 
 struct httpd_events {

@@ -198,6 +198,13 @@ struct httpd {
 	struct http_request *large;     /* complete requests with large bodies, oldest first */
 };
 
+/* libmicrohttpd's timeout for a connection without a request. Most connections have this one, since
+ * the library looks at each that has another in every run. */
+static inline unsigned httpd_between_s(const struct httpd *h)
+{
+	return MAX(h->limits.idle_s, h->limits.quiet_ms / 1000);
+}
+
 /* The daemon for a new connection. NULL: there are too many connections or descriptors. */
 struct httpd_daemon *httpd_daemon(struct httpd *h, bool tls);
 /* Run the daemons that have more work. */

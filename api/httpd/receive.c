@@ -246,6 +246,12 @@ static void read_target(struct http_request *r, const char *target)
 	r->path = xstrdup(*path != '\0' ? path : "/");
 }
 
+static void set_timeout(struct MHD_Connection *conn, unsigned seconds)
+{
+	/* Fails only for an unknown option. */
+	(void)MHD_set_connection_option(conn, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
+}
+
 /* The header is complete; the body has not been read. */
 static enum MHD_Result begin(struct httpd *h, struct MHD_Connection *conn, const char *path,
 	const char *method, const char *version, void **ret_request)
@@ -259,6 +265,7 @@ static enum MHD_Result begin(struct httpd *h, struct MHD_Connection *conn, const
 	r->is_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
 	r->began_ms = uv_now(h->loop);
 	read_target(r, path);
+	set_timeout(conn, h->limits.idle_s);
 	*ret_request = r;
 	r->replayed = is_replayed(r);
 	if (r->replayed) {
@@ -339,5 +346,8 @@ void receive_completed(void *arg, struct MHD_Connection *conn, void **request,
 	request_free(r);
 	c->request = NULL;
 	c->served = true;
+	if (code == MHD_REQUEST_TERMINATED_COMPLETED_OK) {
+		set_timeout(conn, httpd_between_s(c->httpd));
+	}
 	quiet_begin(c);
 }

@@ -694,7 +694,7 @@ static void answer_value(struct api *a, struct http_request *r, const struct fie
 
 void api_lock_read(struct api *a, struct http_request *r, const struct fields *f)
 {
-	api_catch_up(a, r, f, true, answer_value);
+	api_catch_up(a, r, f, answer_value);
 }
 
 /* core_lock_fn. `arg` points to the request, which is NULL if the client has disconnected. */

@@ -435,7 +435,7 @@ static void begin_push(struct api *a, struct http_request *r, const struct field
 void api_queue_push(struct api *a, struct http_request *r, const struct fields *f)
 {
 	if (http_header(r, ONCE_HEADER) != NULL && !core_knows_push_keys(a->o.core)) {
-		api_catch_up(a, r, f, true, begin_push);
+		api_catch_up(a, r, f, begin_push);
 	} else {
 		begin_push(a, r, f);
 	}

@@ -1,8 +1,9 @@
 /*
  * list.c - lists a directory of values, and waits for a change in it.
  *
- * The listing is that of main memory as this node has it, like that of readdir(3) in the mount. Its
- * version is a hash of the names and versions of all entries.
+ * The listing is that of main memory, once this node has caught up with the cluster. A wait that
+ * ends without a change catches up again: behind a proxy, a client cannot know that its node is cut
+ * off. The version of a listing is a hash of the names and versions of all entries.
  *
  * A client with a cursor gets the listing in pages, and then only what has changed since the first
  * page. If the core does not know that any more, the pages begin again.
@@ -34,8 +35,9 @@ struct listing {
 	bool has_cursor;
 	struct cursor cursor;
 	uint64_t not_version;
-	uint64_t until_ms;        /* by clock_boot_ms() */
-	struct core_cache_op *op; /* borrowed from the core */
+	uint64_t until_ms;                 /* by clock_boot_ms() */
+	struct core_cache_op *op;          /* borrowed from the core */
+	struct core_queue_op *catching_up; /* the same, in the place of `op`; NULL: none */
 };
 
 /* One pass over the directory. */
@@ -229,17 +231,30 @@ static void list(struct listing *l)
 	free(l);
 }
 
+/* core_queue_fn */
+static void go_on(void *arg, enum status st, uint64_t result)
+{
+	struct listing *l = arg;
+
+	l->catching_up = NULL;
+	if (st == ST_OK) {
+		list(l);
+	} else {
+		api_refuse_status(l->request, st);
+		free(l);
+	}
+}
+
 /* core_cache_fn */
 static void on_changed(void *arg, enum status st, uint64_t index)
 {
 	struct listing *l = arg;
 
-	if (st == ST_OK || st == ST_TIMEOUT) {
-		l->cursor.index = MAX(l->cursor.index, index);
-		list(l);
+	l->cursor.index = MAX(l->cursor.index, index);
+	if (st == ST_TIMEOUT) {
+		l->catching_up = core_queue_catch_up(l->api->o.core, go_on, l);
 	} else {
-		api_refuse_status(l->request, st);
-		free(l);
+		go_on(l, st, 0);
 	}
 }
 
@@ -248,7 +263,11 @@ static void on_client_gone(void *arg)
 	struct listing *l = arg;
 
 	l->api->o.begin(l->api->o.ctx);
-	core_cache_forget(l->api->o.core, l->op);
+	if (l->catching_up != NULL) {
+		core_queue_forget(l->api->o.core, l->catching_up);
+	} else {
+		core_cache_forget(l->api->o.core, l->op);
+	}
 	free(l);
 }
 
@@ -277,5 +296,5 @@ static void begin_listing(struct api *a, struct http_request *r, const struct fi
 
 void api_cache_list(struct api *a, struct http_request *r, const struct fields *f)
 {
-	api_catch_up(a, r, f, false, begin_listing);
+	api_catch_up(a, r, f, begin_listing);
 }

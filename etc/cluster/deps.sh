@@ -30,13 +30,13 @@ DEPS_TEST=(
 # Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, and Debian's tools.
 DEPS_LONG=(
 	clang libclang-rt-dev clang-tidy shellcheck mypy eslint node-typescript
-	chromium xfsprogs btrfs-progs gnuplot-nox
+	chromium haproxy xfsprogs btrfs-progs gnuplot-nox
 	qemu-system-x86 kmod patchelf
 	dpkg-dev debhelper lintian mmdebstrap
 )
 
 # Servers for the long tests. They are unpacked, not installed: Debian would start them, and have them listen on all addresses.
-DEPS_UNPACKED=(prometheus)
+DEPS_UNPACKED=(prometheus nginx)
 
 # For tests/mount/cluster/containers.sh only, if COORDFS_CONTAINERS asks for it: nobody should get a Docker engine
 # unasked.
@@ -230,5 +230,5 @@ deps_fetch_program() {
 	local -a download=(apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$1")
 
 	{ "${download[@]}" 2>/dev/null || { deps_apt update && "${download[@]}"; }; } &&
-		dpkg-deb -x "$1"_*.deb "$1.files" && mv "$1.files/usr/bin/$1" . && rm -r "$1"_*.deb "$1.files"
+		dpkg-deb -x "$1"_*.deb "$1.files" && mv "$1.files"/usr/*bin/"$1" . && rm -r "$1"_*.deb "$1.files"
 }

@@ -25,9 +25,15 @@ export const isRefusal = (error, status) => error instanceof Refusal && error.st
 export const explain = (error) => (isRefusal(error, 403) && !hasToken()
 	? 'without a token, this page may do only what all users may do' : /** @type {Error} */ (error).message);
 
+/**
+ * A proxy may serve this page and the API below a prefix.
+ * @param {string} path
+ */
+export const urlOf = (path) => new URL(`.${path}`, location.href).href;
+
 /** @param {string} path @param {object} [body] @returns {Promise<Response>} */
 export async function ask(path, body) {
-	const answer = await fetch(path, {cache: 'no-store', method: body ? 'POST' : 'GET', body: body && JSON.stringify(body),
+	const answer = await fetch(urlOf(path), {cache: 'no-store', method: body ? 'POST' : 'GET', body: body && JSON.stringify(body),
 		headers: token ? {Authorization: `Bearer ${token}`} : {}});
 	$('login').hidden = answer.status !== 401 && !changing;
 	$('no-token').hidden = answer.status === 401 || hasToken();

@@ -1,6 +1,6 @@
 // lists.js - what needs attention, queues and locks: first what is stuck, then the largest.
 import {breakButton} from './act.js';
-import {hasToken, isWritable} from './ask.js';
+import {hasToken, isWritable, urlOf} from './ask.js';
 import {chart} from './charts.js';
 import {$, age, colour, count, el, empty, machine, name, number, show, visible, who} from './dom.js';
 import {queueLink} from './route.js';
@@ -111,7 +111,7 @@ export function showQueues(report, problems, past) {
 	$('n-queues').textContent = all.length ? number(all.length + missing) : '';
 	if (!queues.length) {
 		show('queue-list', all.length ? empty('No queue has this name.')
-			: empty('There are no queues.', `curl -d '{"queue_name":"jobs","message":"hello"}' ${location.origin}/queue/push`));
+			: empty('There are no queues.', `curl -d '{"queue_name":"jobs","message":"hello"}' ${urlOf('/queue/push')}`));
 		return;
 	}
 	queues.sort((a, b) => rank(b) - rank(a) || b.depth - a.depth);

@@ -166,7 +166,7 @@ operators_show_it() {
 		each POST 503 '{"op":"remove","id":1}' "$token" /members
 		each POST 503 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 503 '{"name":"farm"}' "$token" /token/create /token/revoke
-		each GET 503 '' "$token" /backup
+		each GET 503 '' "$token" /backup /token/list
 		each POST 409 '' "$token" /restart
 	} | ask $((port + 18))
 }
@@ -192,6 +192,7 @@ without_a_majority_it_is_503() {
 		["POST", "/cache/write", 503, "{\"key\":\"new\",\"value\":\"x\"}"]
 		["POST", "/cache/hold", 503, "{\"key\":\"e\",\"client_id\":\"c\",\"value\":\"x\"}"]
 		["POST", "/cache/add", 503, "{\"key\":\"new\"}"]
+		["POST", "/cache/list", 503, "{}"]
 		["POST", "/cache/read", 503, "{\"key\":\"a/b\"}"]
 	JSON
 	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))

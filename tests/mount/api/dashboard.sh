@@ -7,6 +7,8 @@
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=tests/lib/api.sh
 . "$(dirname "$0")/../../lib/api.sh"
+# shellcheck source=tests/lib/proxies.sh
+. "$(dirname "$0")/../../lib/proxies.sh"
 
 packages=$BUILD/dashboard-test
 CHROMIUM=$(command -v chromium || true)
@@ -32,9 +34,9 @@ if [ -z "${COORDFS_OWN_NETWORK:-}" ] && unshare -n ip link set lo up 2>/dev/null
 fi
 [ -z "${COORDFS_OWN_NETWORK:-}" ] || ip link set lo up
 
-shows() { # STATE
+shows() { # STATE [URL]
 	NODE_PATH=$packages/node_modules timeout $((120 * SLOW)) \
-		node "$SOURCE/tests/mount/api/dashboard/look.js" "$(url 1)/" "$1" "$BUILD/pictures/dashboard"
+		node "$SOURCE/tests/mount/api/dashboard/look.js" "${2:-$(url 1)}/" "$1" "$BUILD/pictures/dashboard"
 }
 
 ctl() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" "$@"; }
@@ -47,6 +49,13 @@ all_is_well() {
 	: >"$(queue 2 mails)"
 	cat "$(queue 2 mails)" &
 	shows well
+}
+
+it_works_behind_a_proxy_with_a_prefix() {
+	command -v nginx || skip "no nginx"
+	proxy_start nginx-manual $((port + 24)) 127.0.0.1:$((port + 16)) 127.0.0.1:$((port + 17)) 127.0.0.1:$((port + 18))
+	hold a 1 build
+	shows prefix "${proxy_url[nginx-manual]}"
 }
 
 somebody_has_it() { has "$1" || has "$2"; }
@@ -149,6 +158,7 @@ chmod 600 "$work/token"
 cluster_up 3 --worry-after 1s --http-token "$work/token"
 run_cases \
 	all_is_well \
+	it_works_behind_a_proxy_with_a_prefix \
 	a_lock_that_others_wait_for_is_no_alarm \
 	a_queue_that_nobody_reads_needs_attention \
 	four_hundred_dead_letters_are_paged_searched_and_retried \

@@ -133,7 +133,7 @@ stat_and_listings_show_what_the_node_knew_last() {
 	within 5000 ls -l "$here/live" "$here/dirlink/" >"$work/listed"
 	expect_failure grep added "$work/listed"
 	expect_equal "4 4" "$(within 5000 stat -L -c %s "$here/live/sub/v" "$here/link" | xargs)" "the sizes"
-	expect_equal 7 "$(post_on_3 /cache/list '{"key":"shown"}' | jq .total)" "the names over HTTP"
+	expect_equal timeout "$(post_on_3 /cache/list '{"key":"shown"}' | jq -r .error)" "the listing over HTTP"
 }
 
 a_working_directory_that_kept_its_name_can_move_later() {

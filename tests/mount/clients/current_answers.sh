@@ -129,7 +129,7 @@ without_a_majority_nothing_is_denied_and_listings_come() {
 		m=$(mnt "$node")
 		ask "ls-$node" '*known*' ls -l "$m/queues" "$m/locks" "$m/cache"
 		ask "depth-$node" 0 attribute depth "$m/queues/known"
-		ask "list-$node" true post "$node" /cache/list '{}' 'has("entries")'
+		ask "list-$node" timeout post "$node" /cache/list '{}' .error
 		ask "peek-$node" '*timed out' cat "$m/queues/known@peek"
 		ask "queue-$node" '*timed out' stat "$m/queues/unknown"
 		ask "lock-$node" '*timed out' stat "$m/locks/unknown"

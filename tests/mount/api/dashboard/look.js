@@ -17,6 +17,16 @@ async function isAbove(page, upper, lower) {
 }
 
 const looks = {
+	async prefix(page) {
+		await shows(page, '#lock-list tr', 'build');
+		await shows(page, '#events li', 'takes part');
+		if (page.viewportSize().width < sizes.desk.width) return;
+		await page.getByRole('link', {name: 'API', exact: true}).click();
+		await page.waitForURL(`${url}docs`);
+		if (await page.locator('#explorer').count() === 0) return; // coordd was built without it
+		await page.locator('#operations-cluster-getLiveness').click();
+		await Promise.all([page.waitForResponse(`${url}livez`), page.getByRole('button', {name: 'Execute'}).click()]);
+	},
 	async well(page) {
 		await shows(page, '#state', 'All is well');
 		await shows(page, '#nodes li', 'Node 3');
@@ -132,14 +142,14 @@ const deeds = {
 };
 
 async function look(browser, size, colorScheme) {
-	const page = await browser.newPage({viewport: sizes[size], colorScheme});
+	const page = await browser.newPage({viewport: sizes[size], colorScheme, ignoreHTTPSErrors: true});
 	const wrong = [];
 
 	page.setDefaultTimeout(LIMIT_MS);
 	page.on('pageerror', (error) => wrong.push(error.message));
 	page.on('requestfailed', (request) => console.error(`${request.url()}: ${request.failure().errorText}`));
 	page.on('request', (request) => {
-		if (!/^(data:|blob:)/.test(request.url()) && !request.url().startsWith(new URL(url).origin)) wrong.push(request.url());
+		if (!/^(data:|blob:)/.test(request.url()) && !request.url().startsWith(url)) wrong.push(request.url());
 	});
 	await page.goto(url, {waitUntil: 'commit'});
 	if (process.env.TOKEN) {
