@@ -21,8 +21,8 @@
 #define OUTAGE_MS 2000u
 #define PROBE_EVERY_MS 2000u
 #define PROBE_MAX_MS 1500u
-#define SLICE_MS 10000u /* Envoy ends a request after 15 s, HAProxy after 50 s, nginx after 60 s   \
-			 */
+/* Envoy ends a request after 15 s, HAProxy after 50 s, and nginx after 60 s. */
+#define SLICE_MS 10000u
 #define SLOW_MS 3000u   /* until a safe request is sent again, the first time; arbitrary */
 #define REFUSALS_MAX 8u /* of 503, while /healthz finds a healthy node; arbitrary */
 #define PROBES_MAX 3u   /* to find a healthy node behind a proxy; arbitrary */
@@ -55,7 +55,7 @@ struct client {
 struct exchange {
 	struct client *client;
 	const char *path;
-	const char *body;   /* NULL: a GET */
+	char *body;         /* owned; NULL: a GET */
 	const char *header; /* a further one; NULL: none */
 	bool has_lease;     /* the body has a "lease_id" */
 	uint64_t slow_ms;   /* when to give this try up if a node is healthy; 0: never */
@@ -573,7 +573,7 @@ static int ask_repeatedly(struct client *c, uint64_t limit_ms, struct exchange *
 		} else {
 			again = false;
 		}
-		if (!again || ctl_left_ms(until_ms) <= 2 * AGAIN_MS) {
+		if (!again || ctl_left_ms(until_ms) <= UINT64_C(2) * AGAIN_MS) {
 			c->repeated = repeated;
 			c->unanswered = rc < 0 && sent;
 			return rc;
@@ -598,18 +598,19 @@ static int perform(struct client *c, bool is_safe, uint64_t limit_ms, struct exc
 		ret_answer->text = TAKE(x->text);
 	}
 	free(x->text);
+	free(x->body);
 	return rc;
 }
 
-/* Frees `body`, and returns its text. */
-static char *take_body(struct exchange *x, cJSON *body)
+/* Frees `body`. */
+static struct exchange exchange_of(const char *path, cJSON *body)
 {
-	char *text = body == NULL ? NULL : cJSON_PrintUnformatted(body);
+	const struct exchange x = {.path = path,
+		.body = body == NULL ? NULL : cJSON_PrintUnformatted(body),
+		.has_lease = cJSON_HasObjectItem(body, "lease_id")};
 
-	x->body = text;
-	x->has_lease = cJSON_HasObjectItem(body, "lease_id");
 	cJSON_Delete(body);
-	return text;
+	return x;
 }
 
 uint64_t client_slice(const struct client *c, uint64_t wait_ms)
@@ -626,8 +627,7 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 	struct answer *ret_answer)
 {
 	const bool is_safe = c->is_url && is_plain_read(path, body);
-	struct exchange x = {.path = path};
-	CLEANUP(freep) char *text = take_body(&x, body);
+	struct exchange x = exchange_of(path, body);
 
 	return perform(c, is_safe, limit_ms, &x, ret_answer);
 }
@@ -635,8 +635,7 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 int client_retry(struct client *c, const char *path, cJSON *body, const char *key,
 	uint64_t limit_ms, struct answer *ret_answer)
 {
-	struct exchange x = {.path = path};
-	CLEANUP(freep) char *text = take_body(&x, body);
+	struct exchange x = exchange_of(path, body);
 	CLEANUP(freep) char *header = NULL;
 
 	if (key != NULL) {

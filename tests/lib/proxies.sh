@@ -112,5 +112,6 @@ through() { (exec_through "$@"); }
 # start_through WHO PROXY ARGUMENT...: the output and errors of coordctl go to $work/WHO.
 start_through() {
 	exec_through "${@:2}" >"$work/$1" 2>&1 &
+	# shellcheck disable=SC2034 # of cluster.sh
 	process[$1]=$!
 }

@@ -72,7 +72,7 @@ def check_openapi():
     document = json.load(connection.getresponse())
     if document != json.loads((SOURCE / "api/pages/openapi.json").read_text()):
         yield "the node serves another openapi.json than that of the sources"
-    ids = [(path, operation.get("operationId")) for path, item in document["paths"].items() for operation in item.values()]
+    ids = [(path, route.get("operationId")) for path, item in document["paths"].items() for route in item.values()]
     for path, name in ids:
         if name is None or [other for _, other in ids].count(name) > 1:
             yield f"{path} needs an operationId of its own"
