@@ -138,6 +138,20 @@ static bool is_shared(const struct cli_option *option)
 	return o == option;
 }
 
+/* A command that is also a group, and has operands, takes any word that is no verb as the first. */
+static bool name_goes_on(const struct arguments *a)
+{
+	const bool has_operands = a->command != NULL && a->command->operands[0] != '\0';
+	bool has_verbs = false;
+
+	for (struct verbs v = {commands}; next_verb(&v, a->name); has_verbs = true) {
+		if (has_operands && next_is(a, v.word)) {
+			return a->n_operands == 0 && !a->options_ended;
+		}
+	}
+	return has_verbs && !has_operands;
+}
+
 bool arguments_read(struct arguments *a, char **words, struct ctl *ctl)
 {
 	size_t n = 0;
@@ -157,7 +171,7 @@ bool arguments_read(struct arguments *a, char **words, struct ctl *ctl)
 		} else if (!a->options_ended && cli_is_option(*a->cli.words)) {
 			valid = cli_read(&a->cli);
 			a->own = is_shared(a->cli.last) ? a->own : a->cli.last;
-		} else if (a->command == NULL || next_verb(&(struct verbs){commands}, a->name)) {
+		} else if (a->command == NULL || name_goes_on(a)) {
 			read_name(a, ctl);
 		} else {
 			read_operand(a, ctl);

@@ -245,6 +245,20 @@ static const struct cli_option watch_options[] = {
 	{0},
 };
 
+static const struct cli_option cron_options[] = {
+	{"check", 0, NULL, "print the next times of each job, and run nothing", AT(check)},
+	{"count", 0, "N", "with --check: how many times", AT(count), {QUANTITY_COUNT, 1, 100000}, .otherwise = "3"},
+	{"from", 0, "TIME", "with --check: print the times after this one, such as '2030-03-31 00:00'", AT(at)},
+	{"machine", 0, "NAME", "the name of this machine, if its host name changes, as in a container", AT(name)},
+	ROW_LEASE("lock of a job"),
+	{0},
+};
+
+static const struct cli_option status_options[] = {
+	{"check", 0, NULL, "also exit with 1 if there is a problem, for monitors", AT(check)},
+	{0},
+};
+
 static const struct cli_option backup_options[] = {
 	{"dir", 0, "DIR", "read the directory of a stopped node; needs no majority", AT(dir)},
 	{"salvage", 0, NULL, "with --dir: leave out damaged messages, and list them", AT(salvage)},
@@ -272,7 +286,8 @@ const struct command commands[] = {
 		ctl_leave},
 	{"secret rotate", "", "give all nodes a new secret while they run",
 		ctl_secret_rotate, rotate_options},
-	{"status", "", "show the problems, the nodes, the leader, and the numbers of locks, queues and values", ctl_status},
+	{"status", "", "show the problems, the nodes, the leader, and the numbers of locks, queues and values",
+		ctl_status, status_options},
 	{"members", "", "list the nodes of the cluster", ctl_members},
 	{"members list", "", "the same as 'members'", ctl_members},
 	{"members add", "HOST:PORT", "add a node by hand",
@@ -297,6 +312,14 @@ const struct command commands[] = {
 	{"lock read", "NAME", "print the value of a lock", ctl_lock_read, NULL, NAMES_LOCK},
 	{"lock write", "[VALUE]", "within 'lock run': set the lock's value to VALUE, or to standard input",
 		ctl_lock_write, .offline = true},
+	{"cron", "FILE", "run each job of a crontab, at each of its times, on one of the machines that run this",
+		ctl_cron, cron_options, NAMES_FILE, .offline = true},
+	{"cron list", "", "list the jobs, with their last and next run", ctl_cron_list},
+	{"cron log", "NAME", "show the last runs of a job, with the end of their output", ctl_cron_log},
+	{"cron run", "NAME", "start a job now, on one of its machines", ctl_cron_run},
+	{"cron pause", "NAME", "leave out the times of a job until it is resumed", ctl_cron_pause},
+	{"cron resume", "NAME", "run a job at its times again", ctl_cron_resume},
+	{"cron forget", "NAME", "remove a job whose machines are gone for good, with its log", ctl_cron_forget},
 	{"queue list", "", "list the queues, with their messages, readers and limits", ctl_queue_list},
 	{"queue push", "NAME [MESSAGE...]", "push messages, or each line of standard input",
 		ctl_queue_push, push_options, NAMES_QUEUE, REST_MESSAGES},

@@ -48,7 +48,7 @@ struct ctl {
 	const char *allow[RIGHTS_RULES_MAX + 1]; /* ends with NULL */
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
-	bool wait, only_dead, only_delayed;
+	bool wait, check, only_dead, only_delayed;
 	const char *if_version, *replace;
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
@@ -137,6 +137,13 @@ int ctl_lock_runs(const struct ctl *ctl);
 int ctl_lock_break(const struct ctl *ctl);
 int ctl_lock_read(const struct ctl *ctl);
 int ctl_lock_write(const struct ctl *ctl);
+int ctl_cron(const struct ctl *ctl);
+int ctl_cron_list(const struct ctl *ctl);
+int ctl_cron_log(const struct ctl *ctl);
+int ctl_cron_run(const struct ctl *ctl);
+int ctl_cron_pause(const struct ctl *ctl);
+int ctl_cron_resume(const struct ctl *ctl);
+int ctl_cron_forget(const struct ctl *ctl);
 int ctl_queue_list(const struct ctl *ctl);
 int ctl_queue_push(const struct ctl *ctl);
 int ctl_queue_pop(const struct ctl *ctl);

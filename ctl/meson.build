@@ -3,12 +3,22 @@ ctl_sources = files(
   'commands.c',
   'main.c',
   'places.c',
-  'table.c',
   'when.c',
   'cluster/clients.c',
   'cluster/progress.c',
   'cluster/report.c',
   'cluster/token.c',
+  'cron/check.c',
+  'cron/command.c',
+  'cron/control.c',
+  'cron/enrol.c',
+  'cron/history.c',
+  'cron/mail.c',
+  'cron/news.c',
+  'cron/report.c',
+  'cron/service.c',
+  'cron/store.c',
+  'cron/turn.c',
   'http/client.c',
   'http/cluster_time.c',
   'http/find.c',
@@ -53,8 +63,9 @@ ctl_sources = files(
   'values/value_run.c',
   'values/watch.c',
 )
-# Pure, and also built for the fuzzer.
-ctl_readers = files('http/response.c')
+# Without requests, and also built for the fuzzer.
+ctl_readers = files('http/response.c', 'table.c', 'cron/crontab.c', 'cron/next_time.c', 'cron/record.c', 'cron/schedule.c',
+  'cron/state.c', 'cron/zone.c')
 lib_ctl = static_library('ctl', ctl_sources, ctl_readers, link_with: lib_common,
   include_directories: inc,
   dependencies: [dep_cjson, dep_wire])

@@ -151,6 +151,23 @@ void table_add_text(struct table *t, const char *text)
 	table_add(t, "%s", shown);
 }
 
+void table_add_duration(struct table *t, const cJSON *run)
+{
+	const double ms =
+		cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(run, "duration_ms"));
+	const long long s = ms >= 0 ? (long long)MIN(ms / 1000, 1e15) : -1; /* NAN is not */
+
+	if (s < 0) {
+		table_add(t, "-");
+	} else if (s < 60) {
+		table_add(t, "%.1fs", ms / 1000);
+	} else if (s < 3600) {
+		table_add(t, "%lldm%02llds", s / 60, s % 60);
+	} else {
+		table_add(t, "%lldh%02lldm", s / 3600, s / 60 % 60);
+	}
+}
+
 void table_print(struct table *t)
 {
 	int widths[TABLE_COLUMNS_MAX] = {0};

@@ -4,6 +4,7 @@
 #ifndef COORDFS_CTL_TABLE_H
 #define COORDFS_CTL_TABLE_H
 
+#include <cjson/cJSON.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -25,6 +26,8 @@ struct table {
 void PRINTF_LIKE(2, 3) table_add(struct table *t, const char *fmt, ...);
 /* Add a text that users have chosen, as table_name() shows it. */
 void table_add_text(struct table *t, const char *text);
+/* Add the "duration_ms" of a run, or "-" if it has none. */
+void table_add_duration(struct table *t, const cJSON *run);
 /* Print the table and free it. */
 void table_print(struct table *t);
 

@@ -37,18 +37,24 @@ static bool parse(const char *text, uint64_t now_unix_ms, uint64_t *ret_unix_ms,
 		ret_unix_ms, ret_error);
 }
 
-uint64_t when_parse(struct client *c, const char *text)
+uint64_t when_parse_here(const char *option, const char *text)
 {
 	struct quantity_error error;
 	uint64_t unix_ms = 0;
 
-	/* Only a valid time is worth a question to the node about the present. */
-	if (parse(text, cluster_time_ms(), &unix_ms, &error)) {
-		cluster_time_need(c);
-	}
 	if (!parse(text, cluster_time_ms(), &unix_ms, &error)) {
-		ctl_usage("--at: '%s' %s", text, error.text);
+		ctl_usage("%s: '%s' %s", option, text, error.text);
 	}
+	return unix_ms;
+}
+
+uint64_t when_parse(struct client *c, const char *text)
+{
+	uint64_t unix_ms;
+
+	(void)when_parse_here("--at", text); /* only a valid time is worth a question to the node */
+	cluster_time_need(c);
+	unix_ms = when_parse_here("--at", text);
 	if (unix_ms + LONG_PAST_MS < cluster_time_ms()) {
 		(void)fprintf(stderr,
 			"coordctl: --at: '%s' is long past, so the messages are due at once\n",

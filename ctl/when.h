@@ -9,6 +9,8 @@
 
 /* Parse the value of --at into Unix milliseconds, not 0, and warn if that is long past. */
 uint64_t when_parse(struct client *c, const char *text);
+/* Parse the time of an option by the clock of this machine, or end the process. */
+uint64_t when_parse_here(const char *option, const char *text);
 
 /* For commands that create a queue: end the process if the queue does not exist, and its name
  * continues the time before it. */

@@ -1,5 +1,5 @@
 commit_c = vcs_tag(input: 'commit.c.in', output: 'commit.c', command: [find_program('commit.sh')])
-foreach unit : ['coordd.service', 'coordd@.service']
+foreach unit : ['coordd.service', 'coordd@.service', 'coordfs-cron@.service']
   configure_file(input: unit + '.in', output: unit,
     configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install: true, install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system')

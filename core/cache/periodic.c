@@ -19,11 +19,17 @@ static cJSON *second_line(const struct core_data *data)
 	return cJSON_Parse(text + strcspn(text, "\n"));
 }
 
+static uint32_t time_of(const cJSON *json, const char *field)
+{
+	const double unix_s = cJSON_GetNumberValue(cJSON_GetObjectItem(json, field)); /* or NAN */
+
+	return unix_s > 0 && unix_s <= UINT32_MAX ? (uint32_t)unix_s : 0;
+}
+
 struct core_last_run periodic_last_run(const struct core_data *record)
 {
 	cJSON *json = second_line(record);
 	const char *result = cJSON_GetStringValue(cJSON_GetObjectItem(json, "result"));
-	const double due = cJSON_GetNumberValue(cJSON_GetObjectItem(json, "due")); /* or NAN */
 	struct core_last_run run = {0};
 
 	if (result != NULL && cJSON_IsNumber(cJSON_GetObjectItem(json, "period")) &&
@@ -31,7 +37,9 @@ struct core_last_run periodic_last_run(const struct core_data *record)
 		run.result = strcmp(result, "done") == 0      ? CORE_RUN_DONE
 			     : strcmp(result, "running") == 0 ? CORE_RUN_RUNNING
 							      : CORE_RUN_FAILED;
-		run.due_unix_s = due > 0 && due <= UINT32_MAX ? (uint32_t)due : 0;
+		run.due_unix_s = time_of(json, "due");
+		run.succeeded_unix_s = time_of(json, "succeeded");
+		run.differs = cJSON_HasObjectItem(json, "differs");
 	}
 	cJSON_Delete(json);
 	return run;

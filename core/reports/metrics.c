@@ -15,6 +15,7 @@
 #include "core/json.h"
 #include "core/locks/locks.h"
 #include "core/reports/conditions.h"
+#include "core/reports/keys.h"
 #include "core/reports/problems.h"
 #include "core/reports/reach.h"
 #include "core/reports/took.h"
@@ -25,6 +26,7 @@
  * is held for longer only if all of the first ones had to wait. */
 #define HOLDS_MAX 200u
 #define WAITS_MAX 10000u /* the same for the longest wait */
+#define JOBS_MAX 10000u  /* periodic jobs that are examined, as in the status */
 #define CASES_MAX 100u   /* of one problem */
 
 /* The metrics that have no labels. NAN: not known. */
@@ -308,6 +310,21 @@ static void put_queues(struct scrape *s)
 	}
 }
 
+static void put_cron_jobs(struct scrape *s)
+{
+	const struct value *v = state_values_with_runs(s->node->state);
+
+	put_head(s);
+	for (unsigned i = 0; i < JOBS_MAX && v != NULL; i++, v = v->run_next) {
+		if (value_has_records(v->dir) && value_name_is_of_cron(value_name(v->dir)) &&
+			key_is_public(v)) {
+			wire_buf_print(sample(s), "{cron_job=\"");
+			put_escaped(&s->text, value_name(v).bytes, value_name(v).len);
+			wire_buf_print(&s->text, "\"} %" PRIu32 "\n", v->attr.run.succeeded_unix_s);
+		}
+	}
+}
+
 static void put_took(struct scrape *s)
 {
 	if (s->node->o.took != NULL) {
@@ -408,6 +425,9 @@ static const struct metric metrics[] = {
 	{{"queue_completed_total", "queue", "counter",
 		 "Messages of a queue that were finished since this node has started."},
 		.put = put_queues, .of_queue = done_of},
+	{{"cron_last_success_timestamp_seconds", "cron_job", "gauge",
+		 "Unix time at which a job of coordctl cron has last succeeded; 0: never."},
+		.put = put_cron_jobs},
 	{{"cache_values", "", "gauge", "Values and directories in the cluster."}, FIGURE(values)},
 	{{"cache_lines", "", "gauge", "Values that this node has cached."}, FIGURE(lines)},
 	{{"cache_bytes", "", "gauge", "Size of the cached values."}, FIGURE(cached_bytes)},

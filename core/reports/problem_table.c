@@ -190,6 +190,15 @@ static const struct problem_row rows[PROBLEMS_] = {
 		SEEN_BY_ALL, "CoordfsPeriodicJob", "0s", "the job has failed, or is overdue",
 		"see its last run with `coordctl lock runs`, and run it again. If the job is "
 		"retired, forget it with `coordctl rm once-per-PERIOD/NAME`"},
+	[PROBLEM_CRON_JOB] = {"cron_job", "cron job", "key", PROBLEM_WARNING, SEEN_BY_ALL,
+		"CoordfsCronJob", "0s", "the job has failed, or has missed its time",
+		"see its runs with `coordctl cron log NAME`, and start it with `coordctl cron run "
+		"NAME`. If its machines are gone for good, use `coordctl cron forget NAME`"},
+	[PROBLEM_CRON_SCHEDULE] = {"cron_schedule", "cron job", "key", PROBLEM_WARNING, SEEN_BY_ALL,
+		"CoordfsCronSchedule", "15m", "the machines of the job disagree about its times",
+		"give them the same line, and set CRON_TZ in it: `coordctl cron list` names one "
+		"that "
+		"differs"},
 	[PROBLEM_LONG_JOB] = {"long_job", "job", "queue", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLongJob", "1h", "a worker has had a message for long",
 		"if the job hangs, end its worker, or give the queue a timeout"},

@@ -465,22 +465,36 @@ static void find_stalls(const struct problems *p)
 
 /* --- periodic jobs ------------------------------------------------------------------------- */
 
+static bool holds_its_lock(const struct node *n, const struct value *record, bool of_cron)
+{
+	const struct core_name name = value_name(record);
+	const size_t at = of_cron ? strlen(CORE_CRON_LOCK) : 0;
+	char lock[sizeof CORE_CRON_LOCK + CORE_NAME_MAX] = CORE_CRON_LOCK;
+	const struct lock *l;
+
+	memcpy(lock + at, name.bytes, name.len);
+	l = state_lock(n->state, lock, at + name.len);
+	return l != NULL && (l->holders != NULL || l->delegate != NULL);
+}
+
 /* NULL: the job is well. A run records its result before it releases its lock. */
-static const char *trouble_of_job(const struct node *n, const struct value *record)
+static const char *trouble_of_job(const struct node *n, const struct value *record, bool of_cron)
 {
 	const struct core_last_run run = record->attr.run;
-	const struct lock *l =
-		state_lock(n->state, value_name(record).bytes, value_name(record).len);
 	const bool overdue = run.due_unix_s != 0 && n->unix_ms / 1000 >= run.due_unix_s;
 
 	if (run.result == CORE_RUN_FAILED) {
 		return "its last run failed";
 	}
+	if (run.result != CORE_RUN_RUNNING && of_cron) {
+		return overdue ? "it has missed its time: a machine has last looked after it"
+			       : NULL;
+	}
 	if (run.result != CORE_RUN_RUNNING) {
 		return overdue ? "a whole period has passed without a run: the last one ended"
 			       : NULL;
 	}
-	if (l == NULL || (l->holders == NULL && l->delegate == NULL)) {
+	if (!holds_its_lock(n, record, of_cron)) {
 		return "its last run was lost, as when its machine dies: it began";
 	}
 	return overdue ? "a successful run is overdue: the present one began" : NULL;
@@ -494,16 +508,28 @@ static void find_periodic_jobs(const struct problems *p)
 	char path[KEY_BYTES_MAX];
 
 	for (size_t i = 0; i < EXAMINED_MAX && v != NULL; i++, v = v->run_next) {
-		const char *trouble = value_has_records(v->dir) ? trouble_of_job(p->node, v) : NULL;
+		const bool is_record = value_has_records(v->dir);
+		const bool of_cron = is_record && value_name_is_of_cron(value_name(v->dir));
+		const char *trouble = is_record ? trouble_of_job(p->node, v, of_cron) : NULL;
+		const bool differs = of_cron && v->attr.run.differs;
+		struct core_name name = {0};
 
-		if (trouble != NULL && (key_is_public(v) || !has_private)) {
-			const struct problem found = {.what = PROBLEM_PERIODIC_JOB,
-				.name = key_is_public(v) ? key_of_value(v, path)
-							 : (struct core_name){0}};
-
-			has_private |= found.name.len == 0;
-			add(p, found, "%s %s ago", trouble,
+		if ((trouble == NULL && !differs) || (!key_is_public(v) && has_private)) {
+			continue;
+		}
+		name = key_is_public(v) ? key_of_value(v, path) : name;
+		has_private |= name.len == 0;
+		if (trouble != NULL) {
+			add(p,
+				(struct problem){
+					.what = of_cron ? PROBLEM_CRON_JOB : PROBLEM_PERIODIC_JOB,
+					.name = name},
+				"%s %s ago", trouble,
 				span_since(p->node, v->attr.mtime_ns / 1000000).text);
+		}
+		if (differs) {
+			add(p, (struct problem){.what = PROBLEM_CRON_SCHEDULE, .name = name},
+				"its machines disagree about its schedule or its time zone");
 		}
 	}
 }

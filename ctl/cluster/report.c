@@ -91,12 +91,29 @@ static void print_worker(const cJSON *worker)
 		has_host ? ", on " : "", has_host ? host : "");
 }
 
+/* A standby always waits for its leader's lock, and a job may be long. */
+static bool is_well(const cJSON *report)
+{
+	const cJSON *problem;
+
+	cJSON_ArrayForEach(problem, cJSON_GetObjectItemCaseSensitive(report, "problems"))
+	{
+		const char *kind = ctl_text(problem, "kind");
+
+		if (strcmp(kind, "lock") != 0 && strcmp(kind, "client") != 0 &&
+			strcmp(kind, "job") != 0) {
+			return false;
+		}
+	}
+	return true;
+}
+
 static void print_problems(const cJSON *report)
 {
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
 	const double more = ctl_number(report, "total") - cJSON_GetArraySize(problems);
 	const cJSON *problem;
-	bool well = true; /* a standby always waits for its leader's lock, and a job may be long */
+	const bool well = is_well(report);
 
 	cJSON_ArrayForEach(problem, problems)
 	{
@@ -106,9 +123,6 @@ static void print_problems(const cJSON *report)
 		(void)printf("%c %s%s%s: %s\n", ctl_is(problem, "grave") ? '!' : '-',
 			ctl_text(problem, "kind"), named ? " " : "", named ? name : "",
 			ctl_text(problem, "text"));
-		well = well && (strcmp(ctl_text(problem, "kind"), "lock") == 0 ||
-				       strcmp(ctl_text(problem, "kind"), "client") == 0 ||
-				       strcmp(ctl_text(problem, "kind"), "job") == 0);
 		if (cJSON_HasObjectItem(problem, "worker")) {
 			print_worker(cJSON_GetObjectItemCaseSensitive(problem, "worker"));
 		}
@@ -175,6 +189,7 @@ int ctl_status(const struct ctl *ctl)
 		print_status(a);
 	}
 	well = ctl_number(a[RAFT].json, "leader") != 0 && ctl_number(a[RAFT].json, "lease_ms") != 0;
+	well = well && (!ctl->check || is_well(a[PROBLEMS].json));
 	for (size_t i = 0; i < REPORTS; i++) {
 		answer_fini(&a[i]);
 	}

@@ -38,22 +38,6 @@ static cJSON *run_of_first_line(const struct record *r)
 	return run;
 }
 
-static void add_duration(struct table *t, const cJSON *run)
-{
-	const double ms = ctl_number(run, "duration_ms");
-	const long long s = (long long)MIN(ms / 1000, 1e15);
-
-	if (!cJSON_HasObjectItem(run, "duration_ms")) {
-		table_add(t, "-");
-	} else if (s < 60) {
-		table_add(t, "%.1fs", ms / 1000);
-	} else if (s < 3600) {
-		table_add(t, "%lldm%02llds", s / 60, s % 60);
-	} else {
-		table_add(t, "%lldh%02lldm", s / 3600, s / 60 % 60);
-	}
-}
-
 static void add_row(struct table *t, const cJSON *run)
 {
 	CLEANUP(freep) char *result = table_text(ctl_text(run, "result"), true);
@@ -68,7 +52,7 @@ static void add_row(struct table *t, const cJSON *run)
 		table_add(t, "?");
 	}
 	table_add_text(t, ctl_text(run, "host"));
-	add_duration(t, run);
+	table_add_duration(t, run);
 	if (strcmp(result, RECORD_FAILED) == 0 && cJSON_HasObjectItem(run, "killed_by")) {
 		CLEANUP(freep) char *killer = table_text(ctl_text(run, "killed_by"), true);
 
@@ -210,6 +194,7 @@ int ctl_lock_runs(const struct ctl *ctl)
 	cJSON_ArrayForEach(entry, cJSON_GetObjectItemCaseSensitive(root.json, "entries"))
 	{
 		if (strncmp(ctl_text(entry, "name"), RECORD_DIR, strlen(RECORD_DIR)) == 0 &&
+			strcmp(ctl_text(entry, "name"), CORE_CRON_DIR) != 0 &&
 			strcmp(ctl_text(entry, "type"), "directory") == 0) {
 			show_period(&l, ctl_text(entry, "name"));
 		}

@@ -77,7 +77,7 @@ static void note_failure(struct stderr_copy *s, int error)
 }
 
 /* Each read empties the pipe, so it cuts no line in two: other workers write to the same file. */
-static _Noreturn void copy(struct stderr_copy *s, int from)
+static _Noreturn void copy(struct stderr_copy *s, int from, int to)
 {
 	static char bytes[PIPE_BYTES];
 	struct pollfd fd = {.fd = from, .events = POLLIN};
@@ -90,7 +90,7 @@ static _Noreturn void copy(struct stderr_copy *s, int from)
 		n = read(from, bytes, sizeof bytes);
 		if (n > 0) {
 			remember(s, bytes, (size_t)n);
-			if (!write_all(STDERR_FILENO, bytes, (size_t)n) && s->is_merged) {
+			if (!write_all(to, bytes, (size_t)n) && s->is_merged) {
 				note_failure(s, errno);
 			}
 		}
@@ -120,26 +120,38 @@ static bool output_is_merged(void)
 	       out.st_dev == err.st_dev && out.st_ino == err.st_ino && !S_ISCHR(out.st_mode);
 }
 
-struct stderr_copy *stderr_copy_begin(bool wanted)
+static void start_copy(struct stderr_copy *s, int to)
 {
-	struct stderr_copy *s = ctl_shared(sizeof *s);
 	int ends[2];
-	pid_t pid;
 
-	s->pipe = -1;
-	if (!wanted || isatty(STDERR_FILENO)) {
-		return s;
-	}
-	s->is_merged = output_is_merged();
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));
-	pid = ctl_need(fork());
-	if (pid == 0) {
+	if (ctl_need(fork()) == 0) {
 		(void)close(ends[1]);
 		stand_aside();
-		copy(s, ends[0]);
+		copy(s, ends[0], to);
 	}
 	(void)close(ends[0]);
 	s->pipe = ends[1];
+}
+
+struct stderr_copy *stderr_copy_begin(bool wanted)
+{
+	struct stderr_copy *s = ctl_shared(sizeof *s);
+
+	s->pipe = -1;
+	if (wanted && !isatty(STDERR_FILENO)) {
+		s->is_merged = output_is_merged();
+		start_copy(s, STDERR_FILENO);
+	}
+	return s;
+}
+
+struct stderr_copy *stderr_copy_both(int to)
+{
+	struct stderr_copy *s = ctl_shared(sizeof *s);
+
+	s->is_merged = true;
+	start_copy(s, to);
 	return s;
 }
 

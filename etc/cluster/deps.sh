@@ -18,7 +18,7 @@ DEPS_BUILD=(
 # Also needed for the short tests: the fast linters, and programs that the tests run.
 DEPS_TEST=(
 	clang-format flake8 man-db groff-base
-	util-linux python3 python3-jsonschema perl golang-go iproute2 iptables openssl
+	util-linux python3 python3-croniter tzdata python3-jsonschema perl golang-go iproute2 iptables openssl
 	default-jdk-headless ruby php-cli gawk mawk
 	daemontools runit chiark-utils-bin python3-filelock python3-portalocker
 	dash zsh fish bash-completion busybox
@@ -114,6 +114,7 @@ deps_content() {
 	nodejs) echo program node ;;
 	pkgconf) echo program pkg-config ;;
 	procmail) echo program lockfile ;;
+	tzdata) echo file /usr/share/zoneinfo/Europe/Berlin ;;
 	procps) echo program pgrep ;;
 	protobuf-c-compiler) echo program protoc-gen-c ;;
 	qemu-system-x86) echo program qemu-system-x86_64 ;;

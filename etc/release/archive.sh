@@ -116,7 +116,7 @@ add_licenses() {
 meson install -C "$build" --no-rebuild --quiet --destdir "$work/installed"
 mv "$(find "$work/installed" -path '*/bin/coordd' -printf '%h/..' | xargs -0 realpath)" "$tree"
 rm "$tree"/lib/systemd/system/*
-cp "$top"/etc/coordd{,@}.service.in "$tree/lib/systemd/system/"
+cp "$top"/etc/*.service.in "$tree/lib/systemd/system/"
 add_programs
 add_licenses
 cp -r "$top"/{README.md,CHANGELOG.md,LICENSE,docs} "$docs/"

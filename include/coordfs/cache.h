@@ -31,6 +31,9 @@
 #define CORE_CACHE_ROOT 1u
 /* With the name of a period: the directory of the records of periodic jobs. */
 #define CORE_RECORD_DIR "once-per-"
+/* That of the jobs of `coordctl cron`, and what the names of their locks begin with. */
+#define CORE_CRON_DIR CORE_RECORD_DIR "cron"
+#define CORE_CRON_LOCK "cron-"
 
 #define CORE_VALUE_MAX (UINT64_C(256) << 20) /* bytes of one value */
 
@@ -83,6 +86,9 @@ enum core_run_result {
 struct core_last_run {
 	uint32_t result;     /* enum core_run_result */
 	uint32_t due_unix_s; /* the job is overdue from then on; 0: not known */
+	/* Only for `coordctl cron`. */
+	uint32_t succeeded_unix_s; /* the end of the last success; 0: never */
+	bool differs;              /* its machines disagree about its times */
 };
 
 struct core_cache_attr {

@@ -3,7 +3,7 @@
 #   CC=clang meson setup build-fuzz -Dfuzz=true && ninja -C build-fuzz
 #   mkdir found && build-fuzz/tests/fuzz/fuzz_wire_frame found tests/fuzz/corpus/wire_frame
 fuzz_targets = ['wire_frame', 'command', 'request_body', 'redis_text', 'client_token', 'channel', 'feed', 'backlog', 'quantity']
-fuzz_targets += ['response']
+fuzz_targets += ['response', 'crontab']
 fuzz_deps = core_deps + api_reader_deps + io_reader_deps
 
 if get_option('fuzz')

@@ -5,7 +5,7 @@
 
 # Only among the long tests: they take minutes, or need a browser, an emulator or other large packages.
 LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
-	certificates dashboard discovery filesystems newest_libfuse programs_npm
+	certificates cron_times dashboard discovery filesystems newest_libfuse programs_npm
 	store_cluster
 	api_crowd cache_coherence delegation guard inotify_kills kill_steps many_waiters mount_cluster never_hang queue_repair slow_link supervisor
 	wrong_clocks"

@@ -107,6 +107,8 @@ unit_tests = [
   ['node/took', 'io'],
   ['node/trace', 'core'],
   ['node/wire', 'core', ['-Wl,--wrap=malloc']],
+  ['input/cron_state', 'ctl'],
+  ['input/crontab', 'ctl'],
   ['input/period', 'core', [], ['../../ctl/locks/period.c']],
   ['input/quantity', 'core'],
   ['input/rights', 'core'],
@@ -153,7 +155,7 @@ unit_tests = [
 ]
 
 unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api, lib_core], 'fs': [lib_fs, lib_core],
-  'daemon': [lib_fs, lib_io, lib_core]}
+  'ctl': [lib_ctl, lib_core], 'daemon': [lib_fs, lib_io, lib_core]}
 foreach t : unit_tests
   sources = t.length() > 3 ? t[3] : []
   libs = unit_libs[t[1]]

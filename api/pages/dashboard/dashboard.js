@@ -5,6 +5,7 @@
 import {clearAnswers} from './act.js';
 import {ask, isRefusal} from './ask.js';
 import {showNodes, showRaft, showRing} from './cluster.js';
+import {showCronJob, showCronJobs} from './cron.js';
 import {$, count, machine, setTime} from './dom.js';
 import {showEphemeral} from './ephemeral.js';
 import {filterEvents, follow} from './events.js';
@@ -101,13 +102,16 @@ const refreshQueue = async () => { await Promise.all([showQueue(), showJob()]); 
 let shownQueue = null;
 
 function route() {
-	const queue = opened('queue'), changed = queue !== shownQueue;
+	const queue = opened('queue'), cron = opened('cron'), changed = queue !== shownQueue;
 	shownQueue = queue;
-	$('main').hidden = $('find').hidden = queue != null;
+	$('main').hidden = $('find').hidden = queue != null || cron != null;
+	$('cron-page').hidden = cron == null || queue != null;
 	$('queue-page').hidden = queue == null;
 	clearAnswers();
 	if (changed) closeQueue();
 	refreshQueue().then(() => changed && $('h-queue').focus(), () => {});
+	for (const id of ['h-cron-job', 'cron-overview', 'cron-run-list']) $(id).replaceChildren();
+	showCronJob().then(() => cron != null && $('h-cron-job').focus(), () => {});
 }
 
 addEventListener('hashchange', route);
@@ -115,6 +119,7 @@ document.addEventListener('acted', () => (shownQueue == null ? refresh() : refre
 route();
 keep(refresh);
 keepApart(refreshQueue, EVERY_MS);
+keepApart(() => (opened('cron') == null ? showCronJobs() : showCronJob()), PERIODIC_EVERY_MS);
 keepApart(showPeriodic, PERIODIC_EVERY_MS);
 keep(async () => {
 	await follow().catch(() => {}); // refresh() says what is wrong

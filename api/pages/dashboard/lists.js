@@ -3,7 +3,7 @@ import {breakButton} from './act.js';
 import {hasToken, isWritable, urlOf} from './ask.js';
 import {chart} from './charts.js';
 import {$, age, colour, count, el, empty, machine, name, number, show, visible, who} from './dom.js';
-import {queueLink} from './route.js';
+import {cronLink, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
 
 /** @typedef {{kind: string, grave: boolean, name?: string, text: string, advice: string, worker?: any}} Problem */
@@ -26,7 +26,10 @@ const dot = (id, host) => el('span', {class: 'dot', node: id, title: machine({no
 const places = {lock: '#locks', node: '#cluster', 'periodic job': '#periodic'};
 
 /** @param {Problem} p */
-const place = (p) => (['queue', 'job', 'dead letters'].includes(p.kind) ? queueLink(p.name || '', p.kind === 'dead letters' ? 'dead' : 'queued') : places[p.kind]);
+function place(p) {
+	if (p.kind === 'cron job' && p.name) return cronLink(p.name.slice(p.name.indexOf('/') + 1));
+	return ['queue', 'job', 'dead letters'].includes(p.kind) ? queueLink(p.name || '', p.kind === 'dead letters' ? 'dead' : 'queued') : places[p.kind];
+}
 
 /** @param {Problem} p */
 const title = (p) => {

@@ -133,6 +133,12 @@ static inline bool value_name_is_of_records(struct core_name name)
 	       memcmp(name.bytes, CORE_RECORD_DIR, strlen(CORE_RECORD_DIR)) == 0;
 }
 
+static inline bool value_name_is_of_cron(struct core_name name)
+{
+	return name.len == strlen(CORE_CRON_DIR) &&
+	       memcmp(name.bytes, CORE_CRON_DIR, name.len) == 0;
+}
+
 static inline bool value_has_records(const struct value *dir)
 {
 	return dir->dir != NULL && dir->dir->dir == NULL &&

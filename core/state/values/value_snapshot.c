@@ -53,6 +53,8 @@ void value_attr_to_wire(const struct core_cache_attr *from, Wire__ValueAttr *to)
 	to->generation = from->generation;
 	to->run_result = from->run.result;
 	to->run_due_unix_s = from->run.due_unix_s;
+	to->run_succeeded_unix_s = from->run.succeeded_unix_s;
+	to->run_differs = from->run.differs;
 	to->maker_session = from->maker.session;
 	to->maker_owner = from->maker.owner;
 	to->maker_node = from->maker.node;
@@ -85,7 +87,8 @@ struct core_cache_attr value_attr_from_wire(const Wire__ValueAttr *from)
 		.atime_ns = from->atime_ns,
 		.ctime_ns = from->ctime_ns,
 		.generation = from->generation,
-		.run = {from->run_result, from->run_due_unix_s},
+		.run = {from->run_result, from->run_due_unix_s, from->run_succeeded_unix_s,
+			from->run_differs},
 		.maker = maker_from_wire(from)};
 }
 

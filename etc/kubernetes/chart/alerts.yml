@@ -310,6 +310,20 @@ groups:
         annotations:
           summary: "key {{ $labels.key }}: the job has failed, or is overdue"
           description: "Next step: see its last run with `coordctl lock runs`, and run it again. If the job is retired, forget it with `coordctl rm once-per-PERIOD/NAME`."
+      - alert: CoordfsCronJob
+        expr: max without (instance) (coordfs_problem{problem="cron_job"})
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: "key {{ $labels.key }}: the job has failed, or has missed its time"
+          description: "Next step: see its runs with `coordctl cron log NAME`, and start it with `coordctl cron run NAME`. If its machines are gone for good, use `coordctl cron forget NAME`."
+      - alert: CoordfsCronSchedule
+        expr: max without (instance) (coordfs_problem{problem="cron_schedule"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "key {{ $labels.key }}: the machines of the job disagree about its times"
+          description: "Next step: give them the same line, and set CRON_TZ in it: `coordctl cron list` names one that differs."
       - alert: CoordfsLongJob
         expr: max without (instance) (coordfs_problem{problem="long_job"})
         for: 1h

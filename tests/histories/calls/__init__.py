@@ -1,5 +1,6 @@
 """The workloads. Each is a list of the kinds of caller that it needs."""
 
+from calls.cron import Cron
 from calls.ephemeral import Instance, Observer
 from calls.jobs import Producer
 from calls.locks import Locker
@@ -17,6 +18,7 @@ WORKLOADS = {
     "jobs": [Producer, Worker],
     "programs": [Programs],
     "once": [PeriodicJob],
+    "cron": [Cron],
     "ephemeral": [Instance, Observer],
     "watcher": [Changer, Watcher],
 }

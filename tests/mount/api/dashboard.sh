@@ -114,12 +114,28 @@ clients_are_a_count_with_a_search() {
 	mc up --clients 0
 }
 
+cron_log_has() { [ "$(ctl cron log '<b>backup' | grep -c -E " (done|failed \(3\))$")" = "$1" ]; } # RUNS
+
+run_cron_job_twice() {
+	local run service
+	printf '%s\n' CRON_TZ=UTC '# name: <b>backup' "0 2 * * mon-fri mkdir $work/ran 2>&- || { echo 'no <i>database'; exit 3; }" >"$work/crontab"
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" cron "$work/crontab" &
+	service=$!
+	for run in 1 2; do
+		wait_until 10 ctl cron run '<b>backup'
+		wait_until 10 cron_log_has "$run"
+	done
+	kill "$service"
+	wait "$service"
+}
+
 # shellcheck disable=SC2016 # the inner shell expands it
 a_queue_has_a_page_of_its_own() {
 	local long=invoices-for-customers-in-the-northern-region
 	ctl lock run --once-per day nightly-report -- sh -c 'printf "\033[31mno <b>disk\n\tat main\n" >&2; exit 3' || true
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" lock run leader -- sleep 1000 &
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" value run 'web/<b>1' 10.0.0.1 -- sleep 1000 &
+	run_cron_job_twice
 	touch "$(queue 1 $long)"
 	ctl queue set --max-deliveries 1 --backoff 10s thumbnails
 	ctl queue push thumbnails meadow.jpg broken.png '<img src=x onerror=alert(1)>' panorama.tiff harbour.jpg garden.jpg
@@ -131,7 +147,7 @@ a_queue_has_a_page_of_its_own() {
 	kill $!
 	wait $! || true
 	rm "$(queue 1 thumbnails)" "$(queue 1 $long)"
-	rm -r "$(mnt 1)/cache/once-per-day"
+	rm -r "$(mnt 1)/cache/once-per-"{day,cron}
 }
 
 it_is_used_by_keyboard() { shows keyboard; }

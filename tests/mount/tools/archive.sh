@@ -167,7 +167,7 @@ three_lines_on_each_machine_make_a_cluster() {
 	for i in 1 2; do
 		on "$i" "$UNPACKED/install.sh"
 		installed_files "$i" | grep -c -e 'system/coordd@\?.service$' -e /man/man -e sbin/mount.coordfs -e '/_coordfs$' \
-			-e completions/coord -e completions.d/coord | grep -x 13
+			-e completions/coord -e completions.d/coord -e 'system/coordfs-cron@.service$' | grep -x 14
 	done
 	join=$(on 1 coordctl init --address n1 | tail -n 1)
 	# shellcheck disable=SC2086 # it is a command

@@ -48,6 +48,7 @@ it_installs_on_a_clean_system() {
 	in_root coordd --version
 	test -e "$root/lib/systemd/system/coordd.service"
 	test -e "$root/lib/systemd/system/coordd@.service"
+	test -e "$root/lib/systemd/system/coordfs-cron@.service"
 	test -x "$root/sbin/mount.coordfs"
 }
 

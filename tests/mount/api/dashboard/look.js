@@ -77,6 +77,11 @@ const looks = {
 		await shows(page, '#lock-list tr', /leader.*sleep \d+ on /);
 		await shows(page, '#problems a[href="#periodic"]', 'nightly-report');
 		await shows(page, '#periodic-list pre', /^no <b>disk\n\tat main$/);
+		await shows(page, '#cron-list tr', /<b>backup.*0 2 \* \* mon-fri UTC.*failed \(3\).*failed/);
+		await page.locator('#problems a', {hasText: '<b>backup'}).click();
+		await shows(page, '#cron-run-list tr', /failed \(3\).*no <i>database/);
+		await page.getByRole('img', {name: '1 of the last 2 are done'}).waitFor();
+		await press(page, 'link', 'Overview');
 		await shows(page, '#queue-list tr', LONG_NAME);
 		const cut = await page.evaluate(() => [...document.querySelectorAll('td')].some((td) => td.scrollWidth > td.clientWidth));
 		if (cut) throw new Error('a name is cut off');

@@ -1,0 +1,12 @@
+/*
+ * check.h - coordctl cron --check: prints the next times of each job. It asks no node.
+ */
+#ifndef COORDFS_CTL_CRON_CHECK_H
+#define COORDFS_CTL_CRON_CHECK_H
+
+#include "ctl/cron/crontab.h"
+#include "ctl/ctl.h"
+
+int cron_check(const struct ctl *ctl, const struct crontab *tab);
+
+#endif

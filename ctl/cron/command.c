@@ -1,0 +1,113 @@
+/*
+ * command.c - runs a command line of the crontab under a lock, in the surroundings of cron(8).
+ */
+#include <pwd.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/cron/service.h"
+#include "ctl/run/signals.h"
+
+bool cron_command_lock(
+	struct cron_command *m, struct client *c, const char *suffix, uint64_t wait_ms)
+{
+	const struct ctl *ctl = m->service->ctl;
+
+	(void)snprintf(m->lock, sizeof m->lock, CORE_CRON_LOCK "%s%s", m->job->is.name, suffix);
+	m->grant = (struct grant){.name = m->lock, .timeout_ms = wait_ms, .ttl_ms = ctl->ttl_ms};
+	caller_choose(&m->grant.caller, ctl->socket, "cron");
+	if (!grant_acquire(&m->grant, c)) {
+		return false;
+	}
+	signals_defer();
+	return true;
+}
+
+void cron_command_cancel(struct cron_command *m, struct client *c)
+{
+	grant_let_go(&m->grant, c);
+	signals_resume();
+}
+
+/* setenv(3) fails only without memory. */
+static void export_number(const char *name, uint64_t number)
+{
+	char text[24];
+
+	(void)snprintf(text, sizeof text, "%llu", (unsigned long long)number);
+	(void)setenv(name, text, 1);
+}
+
+/* run.prepare */
+static void prepare(void *arg)
+{
+	const struct cron_command *m = arg;
+	const char *home;
+
+	(void)setenv("SHELL", "/bin/sh", 1);
+	for (size_t i = 0; i < m->job->n_variables; i++) {
+		(void)putenv(m->service->tab.variables[i]);
+	}
+	(void)setenv("COORDFS_JOB", m->job->is.name, 1);
+	export_number("COORDFS_TIME", (uint64_t)m->time);
+	export_number("COORDFS_TOKEN", m->grant.token);
+	if (m->reason != NULL) {
+		(void)setenv("COORDFS_REASON", m->reason, 1);
+	}
+	home = getenv("HOME");
+	if (home == NULL || chdir(home) < 0) {
+		(void)!chdir("/"); /* as for the users of services, whose home does not exist */
+	}
+}
+
+/* Services and containers may lack these. */
+static void export_user(void)
+{
+	const struct passwd *user = getpwuid(geteuid());
+
+	if (user != NULL) {
+		(void)setenv("HOME", user->pw_dir, 0);
+		(void)setenv("LOGNAME", user->pw_name, 0);
+	}
+}
+
+/* lease_request.new_body */
+static cJSON *renewal_body(const void *grant)
+{
+	return grant_body(grant);
+}
+
+/* run_hold.settle */
+static bool settle(void *arg, struct client *c, const struct run_end *end)
+{
+	struct cron_command *m = arg;
+	const bool is_recorded = m->ended(m, c, end);
+
+	grant_let_go(&m->grant, c);
+	return is_recorded;
+}
+
+struct run_end cron_command_run(struct cron_command *m, struct client *c)
+{
+	const char *chosen = crontab_variable(&m->service->tab, m->job, "SHELL");
+	CLEANUP(freep) char *shell = xstrdup(chosen[0] != '\0' ? chosen : "/bin/sh");
+	const int input = run_input(m->input, strlen(m->input), false);
+	const struct run_hold hold = {.client = c,
+		.renewal = {"/lock/renew", renewal_body, &m->grant, m->grant.ttl_ms},
+		.settle = settle,
+		.arg = m};
+	char option[] = "-c";
+	struct run_end end;
+
+	export_user();
+	end = run_command(&(struct run){.argv = (char *[]){shell, option, m->line, NULL},
+		.input = input,
+		.errors = m->output,
+		.prepare = prepare,
+		.arg = m,
+		.hold = &hold,
+		.max_time_ms = m->max_time_ms});
+	(void)close(input); /* it was only read */
+	signals_resume();
+	return end;
+}

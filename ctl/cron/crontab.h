@@ -1,0 +1,54 @@
+/*
+ * crontab.h - the jobs of a user's crontab(5), and the comments that coordfs reads before a job.
+ */
+#ifndef COORDFS_CTL_CRON_CRONTAB_H
+#define COORDFS_CTL_CRON_CRONTAB_H
+
+#include <stddef.h>
+
+#include "ctl/cron/schedule.h"
+#include "ctl/cron/zone.h"
+
+#define CRON_NAME_MAX 200
+#define CRON_JOBS_MAX 10000 /* the status examines no more */
+#define CRONTAB_BYTES_MAX (4u << 20)
+#define CRONTAB_ERROR_MAX 511
+
+struct cron_settings {
+	char name[CRON_NAME_MAX + 1];
+	uint64_t retries;
+	uint64_t retry_delay_ms;
+	uint64_t grace_ms;
+	uint64_t max_time_ms; /* 0: no limit */
+};
+
+struct cron_job {
+	unsigned line;
+	struct cron_settings is;
+	struct schedule schedule;
+	char zone[ZONE_NAME_MAX + 1]; /* of CRON_TZ, or else of this machine */
+	char *command;                /* owned */
+	char *input;                  /* owned: what follows a %; "": nothing */
+	size_t n_variables;           /* so many of the crontab's stand before it */
+};
+
+struct crontab {
+	struct cron_job *jobs; /* owned */
+	size_t n_jobs, jobs_cap;
+	char **variables; /* owned: each is NAME=VALUE */
+	size_t n_variables, variables_cap;
+	char error[CRONTAB_ERROR_MAX + 1]; /* why it was refused, with the number of the line */
+};
+
+/* These two initialise the crontab in any case. false: see its `error`. */
+bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len);
+bool crontab_read(struct crontab *ret_tab, const char *path);
+void crontab_fini(struct crontab *tab);
+
+/* The value that the variable has for the job; "": it is empty or not set. */
+const char *crontab_variable(
+	const struct crontab *tab, const struct cron_job *job, const char *name);
+/* Can a job have this name? */
+bool cron_name_is_valid(const char *name);
+
+#endif

@@ -1,0 +1,251 @@
+/*
+ * report.c - coordctl cron list, and cron log.
+ */
+#include <stdio.h>
+
+#include "ctl/cron/control.h"
+#include "ctl/cron/history.h"
+#include "ctl/cron/record.h"
+#include "ctl/cron/service.h"
+#include "ctl/http/cluster_time.h"
+#include "ctl/locks/holders.h"
+#include "ctl/table.h"
+
+static void add_titles(struct table *t, const char *const *titles)
+{
+	for (size_t i = 0; i < t->columns; i++) {
+		table_add(t, "%s", titles[i]);
+	}
+}
+
+static void add_time(struct table *t, double unix_s)
+{
+	char text[32];
+
+	table_add(t, "%s", unix_s > 0 ? table_time(unix_s * 1000, text) : "-");
+}
+
+static void add_result(struct table *t, const cJSON *run)
+{
+	CLEANUP(freep) char *result = table_text(run != NULL ? ctl_text(run, "result") : "-", true);
+	char until[32];
+
+	if (strcmp(result, cron_result_names[CRON_FAILED]) == 0) {
+		table_add(t, "%s (%.0f)", result, ctl_number(run, "status"));
+	} else if (cJSON_HasObjectItem(run, "until")) {
+		table_add(t, "%s until %s", result,
+			table_time(ctl_number(run, "until") * 1000, until));
+	} else {
+		table_add(t, "%s", result);
+	}
+}
+
+static void add_host(struct table *t, const cJSON *run)
+{
+	table_add_text(t, cJSON_HasObjectItem(run, "host") ? ctl_text(run, "host") : "-");
+}
+
+static void print_json(const cJSON *json)
+{
+	CLEANUP(freep) char *text = cJSON_PrintUnformatted(json);
+
+	(void)puts(text);
+}
+
+/* A run whose lock is free is lost, although no machine has recorded that yet. */
+static void mark_lost(struct cron_state *s, const char *name, const struct answer *locks)
+{
+	char lock[CORE_NAME_MAX + 1];
+
+	(void)snprintf(lock, sizeof lock, CORE_CRON_LOCK "%s", name);
+	if (s->last.result == CRON_RUNNING && holders_none(locks, lock)) {
+		s->last.result = CRON_LOST;
+	}
+}
+
+/* A run may have begun or ended since the report of the locks, so that is asked for afterwards. */
+static enum cron_stored read_job(struct client *c, const char *name, struct cron_state *ret_state)
+{
+	enum cron_stored stored = cron_update(c, &(struct cron_edit){name}, NULL, ret_state);
+	const uint64_t token = ret_state->last.token;
+	CLEANUP(answer_fini) struct answer locks = {0};
+
+	if (stored != CRON_STORED || ret_state->last.result != CRON_RUNNING) {
+		return stored;
+	}
+	locks = client_report(c, "/lock/status");
+	stored = cron_update(c, &(struct cron_edit){name}, NULL, ret_state);
+	if (ret_state->last.token == token) {
+		mark_lost(ret_state, name, &locks);
+	}
+	return stored;
+}
+
+/* --- cron list ------------------------------------------------------------------------- */
+
+static const char *health_of(const struct cron_state *s)
+{
+	if (s->paused) {
+		return "paused";
+	}
+	if (s->retry_at != 0 && s->health == CRON_WELL) {
+		return "retrying";
+	}
+	return cron_health_names[cron_now() >= cron_overdue_at(s) ? CRON_WAS_MISSED : s->health];
+}
+
+static cJSON *job_json(const char *name, const struct cron_state *s)
+{
+	cJSON *job = body_with("name", name);
+	const int64_t next = s->retry_at != 0 ? cron_wake(s) : s->next;
+
+	(void)body_add(job, "schedule", s->schedule.text);
+	(void)body_add(job, "zone", s->zone);
+	(void)body_add(job, "state", health_of(s));
+	(void)body_add(job, "differs", s->differs[0] != '\0' ? s->differs : NULL);
+	if (!s->paused && next != 0) {
+		(void)cJSON_AddNumberToObject(job, "next", (double)next);
+	}
+	if (s->succeeded != 0) {
+		(void)cJSON_AddNumberToObject(job, "succeeded", (double)s->succeeded);
+	}
+	if (s->last.result != CRON_NO_RUN) {
+		(void)cJSON_AddItemToObject(job, "last", cron_run_json(&s->last));
+	}
+	return job;
+}
+
+static void add_job(struct table *t, const cJSON *job)
+{
+	const cJSON *last = cJSON_GetObjectItemCaseSensitive(job, "last");
+	CLEANUP(freep) char *schedule = table_text(ctl_text(job, "schedule"), true);
+	CLEANUP(freep) char *zone = table_text(ctl_text(job, "zone"), true);
+
+	table_add(t, "%s%s%s", schedule, ctl_text(job, "zone")[0] != '\0' ? " " : "",
+		ctl_text(job, "zone")[0] != '\0' ? zone : "");
+	add_time(t, ctl_number(last, "began") / 1000);
+	add_host(t, last);
+	add_result(t, last);
+	add_time(t, ctl_number(job, "next"));
+	table_add(t, "%s", ctl_text(job, "state"));
+	table_add_text(t, ctl_text(job, "name"));
+}
+
+static void print_difference(const cJSON *job)
+{
+	CLEANUP(freep) char *name = table_name(ctl_text(job, "name"));
+	CLEANUP(freep) char *host = table_name(ctl_text(job, "differs"));
+
+	if (cJSON_HasObjectItem(job, "differs")) {
+		(void)printf(
+			"\n%s: the crontab or the time zone of %s gives other times, which do not "
+			"count.\n",
+			name, host);
+	}
+}
+
+int ctl_cron_list(const struct ctl *ctl)
+{
+	static const char *const titles[] = {
+		"SCHEDULE", "LAST RUN", "HOST", "RESULT", "NEXT RUN", "STATE", "JOB"};
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	struct table table = {.columns = ARRAY_SIZE(titles)};
+	cJSON *names, *jobs = cJSON_CreateArray();
+	const cJSON *each;
+
+	cluster_time_need(c);
+	names = cron_names(c, false);
+	cron_need_job("", names != NULL ? CRON_STORED : CRON_UNANSWERED);
+	cJSON_ArrayForEach(each, names)
+	{
+		struct cron_state s;
+		const enum cron_stored stored = read_job(c, each->valuestring, &s);
+
+		cron_need_job("", stored == CRON_UNANSWERED ? stored : CRON_STORED);
+		if (stored == CRON_STORED && s.from != 0) {
+			(void)cJSON_AddItemToArray(jobs, job_json(each->valuestring, &s));
+		}
+	}
+	if (!ctl->json) {
+		add_titles(&table, titles);
+	}
+	cJSON_ArrayForEach(each, jobs)
+	{
+		ctl->json ? print_json(each) : add_job(&table, each);
+	}
+	table_print(&table);
+	for (each = jobs->child; each != NULL && !ctl->json; each = each->next) {
+		print_difference(each);
+	}
+	cJSON_Delete(jobs);
+	cJSON_Delete(names);
+	return CTL_OK;
+}
+
+/* --- cron log -------------------------------------------------------------------------- */
+
+static void print_runs(const cJSON *runs)
+{
+	static const char *const titles[] = {"TIME", "BEGAN", "HOST", "DURATION", "RESULT"};
+	struct table table = {.columns = ARRAY_SIZE(titles)};
+	const cJSON *run;
+	char began[32];
+
+	add_titles(&table, titles);
+	cJSON_ArrayForEach(run, runs)
+	{
+		add_time(&table, ctl_number(run, "time"));
+		add_time(&table, ctl_number(run, "began") / 1000);
+		add_host(&table, run);
+		table_add_duration(&table, run);
+		add_result(&table, run);
+	}
+	table_print(&table);
+	cJSON_ArrayForEach(run, runs)
+	{
+		if (cJSON_HasObjectItem(run, "output")) {
+			(void)printf("\nThe run that began at %s wrote:\n",
+				table_time(ctl_number(run, "began"), began));
+			table_print_output(ctl_text(run, "output"));
+		}
+	}
+}
+
+/* The history has a run only when it has ended. */
+static void add_present_run(cJSON *runs, const struct cron_run *last)
+{
+	const cJSON *run;
+
+	cJSON_ArrayForEach(run, runs)
+	{
+		if (strtoull(ctl_text(run, "token"), NULL, 10) == last->token) {
+			return;
+		}
+	}
+	if (last->result != CRON_NO_RUN) {
+		(void)cJSON_AddItemToArray(runs, cron_run_json(last));
+	}
+}
+
+int ctl_cron_log(const struct ctl *ctl)
+{
+	const char *name = cron_need_name(ctl->operands[0]);
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	struct cron_state s;
+	const cJSON *run;
+	cJSON *runs;
+
+	cluster_time_need(c); /* says why the node cannot be reached */
+	cron_need_job(name, read_job(c, name, &s));
+	runs = history_read(c, name);
+	cron_need_job(name, runs != NULL ? CRON_STORED : CRON_UNANSWERED);
+	add_present_run(runs, &s.last);
+	for (run = runs->child; run != NULL && ctl->json; run = run->next) {
+		print_json(run);
+	}
+	if (!ctl->json) {
+		print_runs(runs);
+	}
+	cJSON_Delete(runs);
+	return CTL_OK;
+}

@@ -1,0 +1,354 @@
+/*
+ * service.c - the first process of `coordctl cron FILE`: see service.h.
+ */
+#include "ctl/cron/service.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/cron/check.h"
+#include "ctl/cron/mail.h"
+#include "ctl/http/cluster_time.h"
+#include "ctl/run/signals.h"
+
+#define LOOK_MS 1000u  /* at the file. It is read when two looks agree, so not while it is written \
+			*/
+#define AGAIN_MS 5000u /* after a child has failed; arbitrary */
+#define FOLLOWER SIZE_MAX
+
+/* One write(2) to the pipe, so it arrives whole. */
+struct wish {
+	pid_t pid;
+	unsigned edition;
+	size_t job;
+	uint64_t at_ms; /* ctl_now_ms() */
+};
+
+struct timer {
+	uint64_t at_ms; /* ctl_now_ms(); UINT64_MAX: not set */
+	pid_t pid;      /* of the child that it has started, until that has made a wish; or 0 */
+};
+
+struct child {
+	pid_t pid;
+	unsigned edition;
+	size_t job; /* or FOLLOWER */
+};
+
+struct scheduler {
+	struct cron_service service;
+	struct timer follower;
+	struct timer *timers;   /* owned: one for each job */
+	struct child *children; /* owned */
+	size_t n_children, children_cap;
+	int signals, wishes;
+	struct stat read, seen; /* the file at its last reading, and at the last look */
+	uint64_t look_ms;
+};
+
+/* --- for the children ------------------------------------------------------------------ */
+
+int64_t cron_now(void)
+{
+	return (int64_t)(cluster_time_ms() / 1000);
+}
+
+void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time)
+{
+	const uint64_t now_ms = cluster_time_ms();
+	struct wish wish;
+
+	memset(&wish, 0, sizeof wish);
+	wish.pid = getpid();
+	wish.edition = v->edition;
+	wish.job = (size_t)(job - v->tab.jobs);
+	wish.at_ms = UINT64_MAX;
+	if (time != CRON_NEVER) {
+		wish.at_ms = ctl_now_ms() + MAX((uint64_t)time * 1000, now_ms) - now_ms;
+	}
+	(void)!write(v->wishes, &wish, sizeof wish); /* fails only if nobody reads it any more */
+}
+
+void cron_say(const char *name, const char *fmt, ...)
+{
+	char text[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	(void)vsnprintf(text, sizeof text, fmt, ap);
+	va_end(ap);
+	(void)fprintf(stderr, "coordctl: job %s: %s\n", name, text);
+}
+
+/* --- children -------------------------------------------------------------------------- */
+
+static struct timer *timer_of(struct scheduler *s, size_t job)
+{
+	return job == FOLLOWER ? &s->follower : &s->timers[job];
+}
+
+/* A job has no terminal, and does not outlive the first process. */
+static _Noreturn void be_child(const struct scheduler *s, pid_t parent, size_t job)
+{
+	(void)setsid(); /* cannot fail for a new process */
+	(void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+	if (getppid() != parent) {
+		_exit(CTL_FAILED);
+	}
+	signals_resume();
+	if (job == FOLLOWER) {
+		cron_follow(&s->service);
+	}
+	cron_turn(&s->service, &s->service.tab.jobs[job]);
+}
+
+/* Returns when to come back for it. */
+static uint64_t start_if_due(struct scheduler *s, size_t job, uint64_t now_ms)
+{
+	struct timer *t = timer_of(s, job);
+	const pid_t parent = t->pid == 0 && t->at_ms <= now_ms ? getpid() : 0;
+	pid_t pid;
+
+	if (parent == 0) {
+		return t->pid == 0 ? t->at_ms : UINT64_MAX;
+	}
+	pid = fork();
+	if (pid == 0) {
+		be_child(s, parent, job);
+	}
+	if (pid < 0) {
+		(void)fprintf(stderr, "coordctl: cannot start a process: %s\n", strerror(errno));
+		return t->at_ms = now_ms + AGAIN_MS;
+	}
+	GROW(s->children, s->children_cap, s->n_children + 1);
+	s->children[s->n_children++] = (struct child){pid, s->service.edition, job};
+	*t = (struct timer){UINT64_MAX, pid};
+	return UINT64_MAX;
+}
+
+/* The earliest wish counts: a look too many does no harm. */
+static void read_wishes(struct scheduler *s)
+{
+	struct wish wish;
+
+	while (read(s->wishes, &wish, sizeof wish) == sizeof wish) {
+		if (wish.edition == s->service.edition) {
+			struct timer *t = &s->timers[wish.job];
+
+			t->at_ms = MIN(t->at_ms, wish.at_ms);
+			t->pid = t->pid == wish.pid ? 0 : t->pid;
+		}
+	}
+}
+
+static void has_ended(struct scheduler *s, const struct child *child, int status)
+{
+	struct timer *t;
+
+	if (child->edition != s->service.edition) {
+		return;
+	}
+	t = timer_of(s, child->job);
+	if (status != 0 || t->pid == child->pid) {
+		t->at_ms = MIN(t->at_ms, ctl_now_ms() + AGAIN_MS);
+	}
+	t->pid = t->pid == child->pid ? 0 : t->pid;
+}
+
+/* As the first process of a container, this one also has the orphans of the jobs. */
+static void reap(struct scheduler *s)
+{
+	int status;
+
+	for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+		read_wishes(s); /* its last one */
+		for (size_t i = 0; i < s->n_children; i++) {
+			if (s->children[i].pid == pid) {
+				has_ended(s, &s->children[i], status);
+				s->children[i] = s->children[--s->n_children];
+				break;
+			}
+		}
+	}
+}
+
+/* --- the crontab ----------------------------------------------------------------------- */
+
+static struct stat look_at(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 ? st : (struct stat){0};
+}
+
+static bool is_same(const struct stat *a, const struct stat *b)
+{
+	return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
+	       memcmp(&a->st_mtim, &b->st_mtim, sizeof a->st_mtim) == 0 &&
+	       memcmp(&a->st_ctim, &b->st_ctim, sizeof a->st_ctim) == 0;
+}
+
+/* Runs that have begun go on. Turns that wait end when they get their lock. */
+static void use_crontab(struct scheduler *s, const struct crontab *tab)
+{
+	struct cron_service *v = &s->service;
+
+	if (s->follower.pid != 0) {
+		(void)kill(s->follower.pid, SIGKILL); /* it is not reaped yet, so it exists */
+	}
+	crontab_fini(&v->tab);
+	v->tab = *tab;
+	*v->newest = ++v->edition;
+	s->follower = (struct timer){0};
+	s->timers = xrealloc(s->timers, (tab->n_jobs + 1) * sizeof *s->timers);
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		s->timers[i] = (struct timer){UINT64_MAX};
+	}
+	(void)fprintf(stderr, "coordctl: %s has %zu %s\n", v->path, tab->n_jobs,
+		tab->n_jobs == 1 ? "job" : "jobs");
+	mail_check(tab);
+}
+
+static void follow_file(struct scheduler *s)
+{
+	const char *path = s->service.path;
+	const struct stat before = s->seen;
+	struct crontab tab;
+	bool is_right;
+
+	s->look_ms = ctl_now_ms() + LOOK_MS;
+	s->seen = look_at(path);
+	if (is_same(&s->seen, &s->read) || !is_same(&s->seen, &before)) {
+		return;
+	}
+	is_right = crontab_read(&tab, path);
+	s->seen = look_at(path);
+	if (is_same(&s->seen, &before)) {
+		s->read = before;
+		if (is_right) {
+			use_crontab(s, &tab);
+			return;
+		}
+		(void)fprintf(
+			stderr, "coordctl: %s: %s. The jobs go on as before\n", path, tab.error);
+	}
+	crontab_fini(&tab);
+}
+
+/* --- the loop -------------------------------------------------------------------------- */
+
+/* Returns whether a signal has asked to end. */
+static bool sleep_until(struct scheduler *s, uint64_t until_ms)
+{
+	struct pollfd fds[] = {{s->signals, POLLIN}, {s->wishes, POLLIN}};
+	bool stops = false;
+
+	(void)poll(fds, ARRAY_SIZE(fds), (int)ctl_left_ms(until_ms));
+	for (int sig; (sig = signals_read(s->signals)) != 0;) {
+		stops = stops || signal_stops(sig);
+	}
+	read_wishes(s);
+	reap(s);
+	return stops;
+}
+
+static void serve(struct scheduler *s)
+{
+	uint64_t until_ms;
+
+	do {
+		const uint64_t now_ms = ctl_now_ms();
+
+		if (now_ms >= s->look_ms) {
+			follow_file(s);
+		}
+		until_ms = start_if_due(s, FOLLOWER, now_ms);
+		until_ms = MIN(until_ms, s->look_ms);
+		for (size_t job = 0; job < s->service.tab.n_jobs; job++) {
+			const uint64_t at_ms = start_if_due(s, job, now_ms);
+
+			until_ms = MIN(until_ms, at_ms);
+		}
+	} while (!sleep_until(s, until_ms));
+}
+
+/* Another machine repeats the runs that are stopped. */
+static void stop(struct scheduler *s)
+{
+	for (size_t i = 0; i < s->n_children; i++) {
+		(void)kill(s->children[i].pid, SIGTERM); /* it is not reaped yet, so it exists */
+	}
+	while (s->n_children > 0) {
+		(void)sleep_until(s, ctl_now_ms() + LOOK_MS);
+	}
+}
+
+/* Symbolic links stay in it: they may lead elsewhere later. The caller frees it. */
+static char *absolute(const char *path)
+{
+	CLEANUP(freep) char *dir = path[0] != '/' ? getcwd(NULL, 0) : NULL;
+	char *whole = NULL;
+
+	path += strncmp(path, "./", 2) == 0 ? 2 : 0;
+	NEED_MEMORY(asprintf(&whole, "%s%s%s", dir != NULL ? dir : "", dir != NULL ? "/" : "",
+			    path) >= 0);
+	return whole;
+}
+
+static void name_machine(const struct ctl *ctl, char ret_host[CRON_HOST_MAX + 1])
+{
+	if (ctl->name != NULL) {
+		(void)snprintf(ret_host, CRON_HOST_MAX + 1, "%s", ctl->name);
+	} else {
+		(void)gethostname(ret_host, CRON_HOST_MAX); /* otherwise it stays empty */
+	}
+	if (!cron_name_is_valid(ret_host) ||
+		(ctl->name != NULL && strcmp(ctl->name, ret_host) != 0)) {
+		ctl_usage("give this machine a name with --machine: up to %d bytes, without / or @",
+			CRON_HOST_MAX);
+	}
+}
+
+int ctl_cron(const struct ctl *ctl)
+{
+	CLEANUP(freep) char *path = absolute(ctl->operands[0]);
+	struct ctl own = *ctl;
+	struct scheduler s = {.service = {.ctl = &own, .path = path}, .read = look_at(path)};
+	struct crontab tab;
+	int ends[2];
+
+	if (!crontab_read(&tab, path)) {
+		ctl_fail(CTL_USAGE, "%s: %s", ctl->operands[0], tab.error);
+	}
+	if (ctl->check) {
+		return cron_check(ctl, &tab);
+	}
+	if (ctl->at != NULL) {
+		ctl_usage("--from needs --check");
+	}
+	if (!S_ISREG(s.read.st_mode)) {
+		ctl_usage(
+			"%s must be a file, which is read again when it changes", ctl->operands[0]);
+	}
+	name_machine(ctl, s.service.host);
+	signals_act_as_init();
+	ctl_await_socket(&own);
+	s.service.newest = ctl_shared(sizeof *s.service.newest);
+	(void)ctl_need(pipe2(ends, O_CLOEXEC));
+	(void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* cannot fail */
+	s.wishes = ends[0];
+	s.service.wishes = ends[1];
+	signals_defer();
+	s.signals = signals_open();
+	use_crontab(&s, &tab);
+	serve(&s);
+	stop(&s);
+	return CTL_OK;
+}

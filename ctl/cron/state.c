@@ -1,0 +1,204 @@
+/*
+ * state.c - see state.h.
+ */
+#include "ctl/cron/state.h"
+
+#include <stdio.h>
+
+#include "include/coordfs/util.h"
+
+static int64_t next_after(const struct cron_state *s, int64_t after)
+{
+	return schedule_next(&s->schedule, s->zone, after);
+}
+
+static bool has_come(const struct cron_state *s, int64_t now)
+{
+	return !s->paused && s->next != 0 && s->next <= now;
+}
+
+/* `from` never goes back, so a machine whose clock is behind repeats no time. */
+static void count_from(struct cron_state *s, int64_t now)
+{
+	s->from = MAX(s->from, now);
+	s->next = next_after(s, s->from);
+}
+
+/* --- the schedule ---------------------------------------------------------------------- */
+
+static void take_line(struct cron_state *s, const struct cron_job *job, int64_t now)
+{
+	s->schedule = job->schedule;
+	memcpy(s->zone, job->zone, sizeof s->zone);
+	s->grace_s = (int64_t)(job->is.grace_ms / 1000);
+	s->differs[0] = '\0';
+	if (!has_come(s, now)) {
+		count_from(s, now);
+	}
+}
+
+/* Zones have several names, so they are compared by the next time. One that has come may be of an
+ * earlier line. */
+bool cron_compare(struct cron_state *s, const struct cron_job *job, const char *host,
+	bool is_edited, int64_t now)
+{
+	bool agrees = schedule_equals(&s->schedule, &job->schedule);
+
+	if (is_edited || s->schedule.text[0] == '\0') {
+		take_line(s, job, now);
+		return true;
+	}
+	if (agrees && has_come(s, now)) {
+		return false;
+	}
+	agrees = agrees && schedule_next(&job->schedule, job->zone, s->from) == s->next;
+	if (strcmp(s->differs, agrees ? host : "") != 0) {
+		return false;
+	}
+	(void)snprintf(s->differs, sizeof s->differs, "%s", agrees ? "" : host);
+	return true;
+}
+
+/* The schedule may have been that machine's alone. */
+bool cron_drop(struct cron_state *s)
+{
+	if (s->differs[0] == '\0') {
+		return false;
+	}
+	s->schedule.text[0] = s->differs[0] = '\0';
+	return true;
+}
+
+void cron_pause(struct cron_state *s, bool paused, int64_t now)
+{
+	const bool resumes = s->paused && !paused;
+
+	s->paused = paused;
+	if (resumes && has_come(s, now)) {
+		count_from(s, now);
+	}
+}
+
+/* --- times ----------------------------------------------------------------------------- */
+
+int64_t cron_wake(const struct cron_state *s)
+{
+	if (s->last.result == CRON_RUNNING || s->requested) {
+		return 0;
+	}
+	if (s->paused) {
+		return CRON_NEVER;
+	}
+	return MIN(
+		s->next != 0 ? s->next : CRON_NEVER, s->retry_at != 0 ? s->retry_at : CRON_NEVER);
+}
+
+int64_t cron_overdue_at(const struct cron_state *s)
+{
+	return s->paused || s->next == 0 ? CRON_NEVER : s->next + s->grace_s + 1;
+}
+
+bool cron_note_overdue(struct cron_state *s, int64_t now)
+{
+	if (now < cron_overdue_at(s) || s->missed == s->next) {
+		return false;
+	}
+	s->missed = s->next;
+	s->health = CRON_WAS_MISSED;
+	return true;
+}
+
+/* --- runs ------------------------------------------------------------------------------ */
+
+/* Moves `next` behind `now`. Returns the latest time that is within the grace time; 0: none. */
+static int64_t take_time(struct cron_state *s, int64_t now, struct cron_gap *ret_gap)
+{
+	const int64_t first = s->next, earliest = now - s->grace_s;
+	int64_t t = first >= earliest ? first : next_after(s, earliest - 1), latest = 0;
+
+	if (s->retry_at != 0 && s->health == CRON_WELL) {
+		s->health = CRON_HAS_FAILED; /* there is no time left for its retries */
+	}
+	s->retry_at = 0;
+	(void)cron_note_overdue(s, now); /* the caller stores the state anyway */
+	for (; t != 0 && t <= now; t = next_after(s, t)) {
+		latest = t;
+	}
+	if (latest != first) {
+		*ret_gap = (struct cron_gap){first, latest != 0 ? latest : now};
+	}
+	count_from(s, now);
+	return latest;
+}
+
+bool cron_begin(struct cron_state *s, const struct cron_run *run, struct cron_gap *ret_gap)
+{
+	const int64_t now = (int64_t)(run->began_ms / 1000);
+	int64_t time = 0;
+
+	ASSERT(s->last.result != CRON_RUNNING);
+	*ret_gap = (struct cron_gap){0};
+	if (has_come(s, now)) {
+		time = take_time(s, now, ret_gap);
+	}
+	if (time == 0 && s->requested) {
+		time = now;
+	}
+	if (time != 0) {
+		s->failures = s->losses = 0;
+	} else if (cron_wake(s) <= now) {
+		time = s->last.time;
+	} else {
+		return false;
+	}
+	s->requested = false;
+	s->retry_at = 0;
+	s->last = *run;
+	s->last.time = time;
+	s->last.result = CRON_RUNNING;
+	return true;
+}
+
+/* When is the run repeated? 0: never. */
+static int64_t retry_time(struct cron_state *s, const struct cron_settings *is, int64_t now)
+{
+	if (s->last.result == CRON_STOPPED) {
+		return now;
+	}
+	if (s->last.result == CRON_LOST) {
+		return ++s->losses < CRON_LOSSES_MAX ? now : 0;
+	}
+	return ++s->failures <= is->retries ? now + (int64_t)((is->retry_delay_ms + 999) / 1000)
+					    : 0;
+}
+
+void cron_end(
+	struct cron_state *s, const struct cron_settings *is, enum cron_result result, int64_t now)
+{
+	ASSERT(s->last.result == CRON_RUNNING && result > CRON_RUNNING);
+	s->last.result = result;
+	if (result == CRON_DONE) {
+		s->succeeded = now;
+		s->health = now < cron_overdue_at(s) ? CRON_WELL : s->health;
+		return;
+	}
+	s->retry_at = retry_time(s, is, now);
+	if (s->retry_at == 0) {
+		s->health = CRON_HAS_FAILED;
+	}
+}
+
+/* --- news ------------------------------------------------------------------------------ */
+
+/* A missed time is news also if a later run has succeeded. */
+bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news)
+{
+	*ret_news = s->missed != s->told_missed ? CRON_WAS_MISSED : s->health;
+	return s->missed != s->told_missed || s->health != s->told_health;
+}
+
+void cron_told(struct cron_state *s, const struct cron_state *was)
+{
+	(void)cron_has_news(was, &s->told_health); /* it has */
+	s->told_missed = was->missed;
+}

@@ -1,0 +1,104 @@
+/*
+ * state.h - what the cluster knows of a job of `coordctl cron`, and how that changes. Without I/O.
+ *
+ * The state has the next time of the job. Each machine wakes then, and the first that gets the
+ * job's lock moves the time on and begins the run, in one write. So a time has one run, whatever
+ * the clocks and zones of the machines are.
+ *
+ *   waiting --its time, a request, or a retry--> running --done, failed--> waiting
+ *      ^                                            |
+ *      +--------- cut short: a retry at once -------+
+ *
+ * All times are Unix seconds.
+ */
+#ifndef COORDFS_CTL_CRON_STATE_H
+#define COORDFS_CTL_CRON_STATE_H
+
+#include "ctl/cron/crontab.h"
+
+#define CRON_NEVER INT64_MAX
+#define CRON_HOST_MAX 64
+#define CRON_LOSSES_MAX 3 /* of one time: the job may be what kills its machines */
+
+enum cron_result {
+	CRON_NO_RUN,
+	CRON_RUNNING,
+	CRON_DONE,
+	CRON_FAILED,
+	CRON_MAX_TIME,
+	CRON_NOT_STARTED,
+	CRON_STOPPED, /* with its `coordctl cron` */
+	CRON_LOST,    /* with its machine or its lock */
+	CRON_RESULTS,
+};
+
+enum cron_health {
+	CRON_WELL,
+	CRON_HAS_FAILED,
+	CRON_WAS_MISSED,
+	CRON_HEALTHS,
+};
+
+struct cron_run {
+	enum cron_result result;
+	int64_t time;   /* of the schedule, or of the request */
+	uint64_t token; /* of the job's lock */
+	uint64_t began_ms, duration_ms;
+	int status;
+	char host[CRON_HOST_MAX + 1];
+};
+
+struct cron_state {
+	/* As the machine has read them that has last changed its line. No text: the next one's. */
+	struct schedule schedule;
+	char zone[ZONE_NAME_MAX + 1];
+	int64_t grace_s;
+	char differs[CRON_HOST_MAX + 1]; /* a machine whose line gives other times; "": none */
+
+	int64_t from, next; /* `next` is the first time after `from`; 0: there is none */
+	bool paused;
+	bool requested; /* by `cron run` */
+
+	struct cron_run last;
+	unsigned failures, losses; /* of the runs for last.time */
+	int64_t retry_at;          /* 0: it is not repeated */
+	int64_t succeeded;         /* when the last success has ended; 0: never */
+
+	enum cron_health health, told_health;
+	int64_t missed, told_missed; /* the time that was last found overdue */
+};
+
+/* The times from `first` to before `until` get no run; `first` 0: there are none. */
+struct cron_gap {
+	int64_t first, until;
+};
+
+/* Unless noted, a result says whether the state has changed. */
+
+/* A machine has the job's line. `is_edited`: the line is new there, or has changed, so it counts.
+ */
+bool cron_compare(struct cron_state *s, const struct cron_job *job, const char *host,
+	bool is_edited, int64_t now);
+/* A machine has dropped the line, and others still have it. */
+bool cron_drop(struct cron_state *s);
+void cron_pause(struct cron_state *s, bool paused, int64_t now);
+
+/* From when on does the job need its lock: to begin a run, or to wait for the end of one? */
+int64_t cron_wake(const struct cron_state *s);
+/* From when on is `next` missed? */
+int64_t cron_overdue_at(const struct cron_state *s);
+bool cron_note_overdue(struct cron_state *s, int64_t now);
+
+/* For the holder of the lock, after it has ended a run that it has found as lost. `run` has its
+ * token, host and start. Returns whether it is to run the command; the state may change anyway. */
+bool cron_begin(struct cron_state *s, const struct cron_run *run, struct cron_gap *ret_gap);
+/* The last run has ended. */
+void cron_end(
+	struct cron_state *s, const struct cron_settings *is, enum cron_result result, int64_t now);
+
+/* Is there something that the user has not been told? */
+bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news);
+/* The user has been told the news of the state `was`. */
+void cron_told(struct cron_state *s, const struct cron_state *was);
+
+#endif

@@ -1,0 +1,218 @@
+/*
+ * store.c - see store.h.
+ */
+#include "ctl/cron/store.h"
+
+#include <stdio.h>
+
+#include "ctl/cron/record.h"
+#include "ctl/ctl.h"
+#include "ctl/table.h"
+
+#define ASK_MAX_MS 30000u /* arbitrary: longer than an election, or a restart of the node */
+
+cJSON *cron_body(const char *name, const char *suffix)
+{
+	char key[sizeof CORE_CRON_DIR + 2 * (size_t)CORE_NAME_MAX];
+
+	(void)snprintf(key, sizeof key, CORE_CRON_DIR "%s%s%s", name != NULL ? "/" : "",
+		name != NULL ? name : "", suffix != NULL ? suffix : "");
+	return body_with("key", key);
+}
+
+static enum cron_stored stored_of(const cJSON *body, const struct answer *a)
+{
+	CLEANUP(freep) char *key = NULL;
+
+	if (a->status == 200 || a->status == 404) {
+		return a->status == 200 ? CRON_STORED : CRON_MISSING;
+	}
+	if (a->status == 0 || a->status == 503 || answer_says(a, "stale")) {
+		return CRON_UNANSWERED;
+	}
+	if (answer_says(a, "write_lost")) {
+		return CRON_WRITE_LOST;
+	}
+	key = table_name(ctl_text(body, "key"));
+	(void)fprintf(stderr, "coordctl: cache/%s: %s%s\n", key, answer_message(a),
+		a->status == 403 && !answer_says(a, "no_rule")
+			? ". A job belongs to the user whose crontab had it first, and --url and "
+			  "the "
+			  "socket are two users"
+			: "");
+	return CRON_REFUSED;
+}
+
+static enum cron_stored ask_once(struct client *c, const char *path, const cJSON *body,
+	uint64_t until_ms, struct answer *ret_answer)
+{
+	const int rc = client_ask(
+		c, path, cJSON_Duplicate(body, true), ctl_left_ms(until_ms - 1) + 1, ret_answer);
+	const enum cron_stored stored = stored_of(body, ret_answer);
+
+	if (stored == CRON_UNANSWERED && !answer_says(ret_answer, "stale")) {
+		client_pause(c, rc, ret_answer);
+	}
+	return stored;
+}
+
+enum cron_stored cron_ask(
+	struct client *c, const char *path, cJSON *body, struct answer *ret_answer)
+{
+	const uint64_t until_ms = ctl_now_ms() + ASK_MAX_MS;
+	enum cron_stored stored;
+
+	*ret_answer = (struct answer){0};
+	while ((stored = ask_once(c, path, body, until_ms, ret_answer)) == CRON_UNANSWERED &&
+		ctl_now_ms() < until_ms) {
+		answer_fini(ret_answer);
+		*ret_answer = (struct answer){0};
+	}
+	cJSON_Delete(body);
+	return stored;
+}
+
+static bool is_wanted(const char *name, bool of_lists)
+{
+	return of_lists ? name[0] == '@' && strcmp(name, CRON_CHANGES) != 0
+			: cron_name_is_valid(name);
+}
+
+cJSON *cron_names(struct client *c, bool of_lists)
+{
+	cJSON *names = cJSON_CreateArray();
+	CLEANUP(freep) char *cursor = xstrdup("");
+
+	for (bool more = true; more;) {
+		CLEANUP(answer_fini) struct answer a = {0};
+		const cJSON *entry;
+
+		if (cron_ask(c, "/cache/list", body_add(cron_body(NULL, NULL), "cursor", cursor),
+			    &a) > CRON_MISSING) {
+			cJSON_Delete(names);
+			return NULL;
+		}
+		if (ctl_is(a.json, "reset")) {
+			cJSON_Delete(names);
+			names = cJSON_CreateArray();
+		}
+		cJSON_ArrayForEach(entry, cJSON_GetObjectItemCaseSensitive(a.json, "entries"))
+		{
+			if (is_wanted(ctl_text(entry, "name"), of_lists)) {
+				(void)cJSON_AddItemToArray(
+					names, cJSON_CreateString(ctl_text(entry, "name")));
+			}
+		}
+		more = ctl_is(a.json, "more");
+		free(cursor);
+		cursor = xstrdup(ctl_text(a.json, "cursor"));
+	}
+	return names;
+}
+
+/* --- changes --------------------------------------------------------------------------- */
+
+static enum cron_stored write_text(struct client *c, struct cron_edit *e, const char *text,
+	const char *version, uint64_t until_ms)
+{
+	cJSON *body = body_add(cron_body(e->name, e->suffix), "value", text);
+	CLEANUP(answer_fini) struct answer a = {0};
+	enum cron_stored stored;
+
+	(void)body_add(body, "version", version != NULL ? version : "0");
+	(void)body_add(body, "mode", version == NULL ? e->mode : NULL);
+	(void)body_add(body, "dir_mode", "1777"); /* for the jobs of all users */
+	(void)body_add(body, "after", e->after);
+	(void)cJSON_AddTrueToObject(body, "sync");
+	stored = ask_once(c, "/cache/write", body, until_ms, &a);
+	cJSON_Delete(body);
+	(void)snprintf(e->version, sizeof e->version, "%s", ctl_text(a.json, "version"));
+	return stored == CRON_MISSING ? CRON_UNANSWERED : stored;
+}
+
+static enum cron_stored try_edit(struct client *c, struct cron_edit *e, uint64_t until_ms)
+{
+	cJSON *body = cron_body(e->name, e->suffix);
+	CLEANUP(answer_fini) struct answer a = {0};
+	const enum cron_stored found = ask_once(c, "/cache/read", body, until_ms, &a);
+	const bool exists = found == CRON_STORED;
+	CLEANUP(freep) char *text = NULL;
+
+	cJSON_Delete(body);
+	if (exists || found == CRON_MISSING) {
+		text = e->change(e->arg, exists ? ctl_text(a.json, "value") : NULL);
+	}
+	if (text == NULL) {
+		return found;
+	}
+	return write_text(c, e, text, exists ? ctl_text(a.json, "version") : NULL, until_ms);
+}
+
+enum cron_stored cron_edit(struct client *c, struct cron_edit *e)
+{
+	const uint64_t until_ms = ctl_now_ms() + (e->limit_ms != 0 ? e->limit_ms : ASK_MAX_MS);
+	enum cron_stored stored;
+
+	while ((stored = try_edit(c, e, until_ms)) == CRON_UNANSWERED && ctl_now_ms() < until_ms) {
+	}
+	return stored;
+}
+
+struct update {
+	bool (*change)(void *arg, struct cron_state *s);
+	void *arg;
+	struct cron_state *state;
+};
+
+/* cron_edit.change */
+static char *change_record(void *arg, const char *text)
+{
+	const struct update *u = arg;
+
+	cron_record_parse(u->state, text != NULL ? text : "");
+	return u->change != NULL && u->change(u->arg, u->state) ? cron_record_text(u->state) : NULL;
+}
+
+enum cron_stored cron_update(struct client *c, struct cron_edit *e,
+	bool (*change)(void *arg, struct cron_state *s), struct cron_state *ret_state)
+{
+	struct update u = {change, e->arg, ret_state};
+	struct cron_edit own = *e;
+	enum cron_stored stored;
+
+	*ret_state = (struct cron_state){0};
+	own.change = change_record;
+	own.arg = &u;
+	stored = cron_edit(c, &own);
+	memcpy(e->version, own.version, sizeof e->version);
+	return stored;
+}
+
+/* The record goes last, so that a repetition finds the job. */
+enum cron_stored cron_remove(struct client *c, const char *name)
+{
+	static const char *const suffixes[] = {CRON_OUTPUT, CRON_RUNS, ""};
+	enum cron_stored stored = CRON_STORED;
+
+	for (size_t i = 0; i < ARRAY_SIZE(suffixes) && stored <= CRON_MISSING; i++) {
+		CLEANUP(answer_fini) struct answer a = {0};
+
+		stored = cron_ask(c, "/cache/remove", cron_body(name, suffixes[i]), &a);
+	}
+	return stored;
+}
+
+/* cron_edit.change */
+static char *with_name(void *name, const char *text)
+{
+	return xstrdup(name);
+}
+
+enum cron_stored cron_announce(struct client *c, const char *name)
+{
+	CLEANUP(freep) char *text = xstrdup(name);
+
+	return cron_edit(
+		c, &(struct cron_edit){
+			   .name = CRON_CHANGES, .change = with_name, .arg = text, .mode = "0666"});
+}

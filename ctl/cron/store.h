@@ -1,0 +1,66 @@
+/*
+ * store.h - the values of `coordctl cron`, in cache/once-per-cron/:
+ *
+ *   NAME              the record of a job (record.h)
+ *   NAME@runs         its last runs (history.h)
+ *   NAME@output       the end of their output; only the job's user may read it
+ *   @MACHINE-HASH     the jobs of one crontab on one machine (enrol.c)
+ *   @changes          is written after a record has changed other than by a run. So each
+ *                     `coordctl cron` waits for one value, however many jobs it has
+ */
+#ifndef COORDFS_CTL_CRON_STORE_H
+#define COORDFS_CTL_CRON_STORE_H
+
+#include "ctl/cron/state.h"
+#include "ctl/http/client.h"
+#include "include/coordfs/cache.h"
+
+#define CRON_RUNS "@runs"
+#define CRON_OUTPUT "@output"
+#define CRON_CHANGES "@changes"
+#define CRON_VERSION_BYTES 24
+
+enum cron_stored {
+	CRON_STORED,
+	CRON_MISSING,
+	CRON_UNANSWERED, /* the cluster cannot be reached */
+	CRON_WRITE_LOST, /* of this machine, since `after` */
+	CRON_REFUSED,    /* a message has said why */
+};
+
+/* The body of a request about the value NAME + `suffix`. `name` NULL: about their directory. */
+cJSON *cron_body(const char *name, const char *suffix);
+/* Send a request that may be repeated, and repeat it for a while if the cluster is away. */
+enum cron_stored cron_ask(
+	struct client *c, const char *path, cJSON *body, struct answer *ret_answer);
+
+/* A change of a value: a read, and a write that names the version that was read. If the write is
+ * refused as stale, or its answer is lost, both are repeated. */
+struct cron_edit {
+	const char *name, *suffix;
+	/* Returns the new text, which is freed; NULL: nothing is written. `text` NULL: there is no
+	 * such value. */
+	char *(*change)(void *arg, const char *text);
+	void *arg;
+	const char *mode;                 /* of a new value; NULL: all may read it */
+	const char *after;                /* as in /cache/write; NULL: none */
+	uint64_t limit_ms;                /* 0: longer than an election or a restart takes */
+	char version[CRON_VERSION_BYTES]; /* is set to that of the write */
+};
+
+enum cron_stored cron_edit(struct client *c, struct cron_edit *e);
+
+/* The same for a record. `change` says whether to write the state, which has no schedule if the job
+ * is unknown. NULL: it is only read. `e` needs no `change`. */
+enum cron_stored cron_update(struct client *c, struct cron_edit *e,
+	bool (*change)(void *arg, struct cron_state *s), struct cron_state *ret_state);
+
+/* The names of all jobs, or of all lists, in an array that the caller frees. NULL: the cluster has
+ * not answered. */
+cJSON *cron_names(struct client *c, bool of_lists);
+/* Remove the record with all that belongs to it. */
+enum cron_stored cron_remove(struct client *c, const char *name);
+/* Make each `coordctl cron` read its records again. */
+enum cron_stored cron_announce(struct client *c, const char *name);
+
+#endif

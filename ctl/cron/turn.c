@@ -1,0 +1,257 @@
+/*
+ * turn.c - one look at a job: runs it if its time has come, and says when to look again.
+ *
+ * While the job runs elsewhere, the turn waits for its lock. A run records its end before it
+ * releases the lock, so a holder that finds the job running knows that this run is lost.
+ */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "ctl/cron/history.h"
+#include "ctl/cron/mail.h"
+#include "ctl/cron/record.h"
+#include "ctl/http/cluster_time.h"
+
+#define CUT_SHORT_MAX_MS 1000u /* for the record of a lost run: the node is probably away */
+#define NEWS_AGAIN_S 60        /* arbitrary */
+
+struct turn {
+	struct cron_command command;
+	struct client *client; /* borrowed */
+	struct cron_state state;
+	bool runs;
+	char began_version[CRON_VERSION_BYTES];
+	struct cron_run ended;
+};
+
+static struct cron_edit edit_of(struct turn *t)
+{
+	return (struct cron_edit){t->command.job->is.name, .arg = t};
+}
+
+/* --- the end of a run ------------------------------------------------------------------ */
+
+static enum cron_result result_of(const struct run_end *end)
+{
+	switch (end->outcome) {
+	case RUN_EXITED:
+		return end->status == 0 ? CRON_DONE : CRON_FAILED;
+	case RUN_NOT_STARTED:
+		return CRON_NOT_STARTED;
+	case RUN_MAX_TIME:
+	case RUN_TIMEOUT:
+		return CRON_MAX_TIME;
+	case RUN_STOPPED:
+		return CRON_STOPPED;
+	case RUN_NOT_HELD:
+	case RUN_LOST:
+	case RUN_KILLED:
+		return CRON_LOST;
+	}
+	UNREACHABLE();
+}
+
+/* It is written also if the record has it already: an earlier try may have left it on this node. */
+static bool end_run(void *arg, struct cron_state *s)
+{
+	const struct turn *t = arg;
+
+	if (s->last.token != t->ended.token) {
+		return false; /* a later run has begun, or the job is retired */
+	}
+	if (s->last.result == CRON_RUNNING) {
+		s->last.status = t->ended.status;
+		s->last.duration_ms = t->ended.duration_ms;
+		cron_end(s, &t->command.job->is, t->ended.result, cron_now());
+	}
+	return true;
+}
+
+/* cron_command.ended. A success follows what the command has written through this node. If that is
+ * lost, the record stays as it is, and the next holder repeats the run. */
+static bool record_end(struct cron_command *m, struct client *c, const struct run_end *end)
+{
+	struct turn *t = CONTAINER_OF(m, struct turn, command);
+	CLEANUP(freep) char *output = stderr_copy_tail(m->output);
+	struct cron_edit edit = edit_of(t);
+	struct cron_state s;
+	enum cron_stored stored;
+
+	t->ended = t->state.last;
+	t->ended.result = result_of(end);
+	t->ended.status = end->status;
+	t->ended.duration_ms = cluster_time_ms() - t->ended.began_ms;
+	edit.limit_ms = t->ended.result == CRON_LOST ? CUT_SHORT_MAX_MS : 0;
+	edit.after = t->ended.result == CRON_DONE ? t->began_version : NULL;
+	stored =
+		cron_update(c, &(struct cron_edit){edit.name, .limit_ms = edit.limit_ms}, NULL, &s);
+	if (stored == CRON_STORED && s.last.token == t->ended.token &&
+		s.last.result == CRON_RUNNING) {
+		history_add_run(c, edit.name, &t->ended, output, edit.limit_ms);
+	}
+	stored = cron_update(c, &edit, end_run, &s);
+	if (stored > CRON_MISSING) {
+		cron_say(edit.name, "%s, so it will run again",
+			stored == CRON_WRITE_LOST ? "this machine has lost a write to cache/"
+						  : "the cluster does not know of its end");
+	}
+	return stored <= CRON_MISSING;
+}
+
+/* --- the run --------------------------------------------------------------------------- */
+
+static bool begin_run(void *arg, struct cron_state *s)
+{
+	struct turn *t = arg;
+	const struct cron_job *job = t->command.job;
+	struct cron_run run = {.token = t->command.grant.token, .began_ms = cluster_time_ms()};
+	const bool was_lost = s->last.result == CRON_RUNNING;
+	struct cron_gap gap;
+
+	t->runs = was_lost && s->last.token == run.token; /* an earlier try has written it */
+	if (t->runs || s->last.token > run.token || s->schedule.text[0] == '\0') {
+		return t->runs;
+	}
+	if (was_lost) {
+		cron_end(s, &job->is, CRON_LOST, cron_now());
+		history_add_run(t->client, job->is.name, &s->last, "", 0);
+		run.began_ms = cluster_time_ms();
+	}
+	memcpy(run.host, t->command.service->host, sizeof run.host);
+	t->runs = cron_begin(s, &run, &gap);
+	if (gap.first != 0) {
+		history_add_gap(t->client, job->is.name, &gap);
+	}
+	return t->runs || was_lost || gap.first != 0;
+}
+
+/* As cron(8) does, mail what the job has written. A failure is mailed in any case. */
+static void finish_mail(const struct cron_job *job, int mail, off_t head, const struct run_end *end)
+{
+	if (result_of(end) != CRON_DONE) {
+		(void)dprintf(mail, "\ncoordctl: %s, status %d\n", /* a full disk cuts the mail */
+			cron_result_names[result_of(end)], end->status);
+	}
+	if (lseek(mail, 0, SEEK_END) > head) {
+		(void)mail_send(job, mail); /* it has said so */
+	} else {
+		(void)close(mail); /* it has no name */
+	}
+}
+
+static void run(struct turn *t)
+{
+	struct cron_command *m = &t->command;
+	const int mail = mail_begin(m->service, m->job, "has run");
+	const off_t head = lseek(mail, 0, SEEK_CUR);
+	enum cron_health news;
+	struct run_end end;
+	char time[48];
+
+	/* Another turn tells the news meanwhile, and notices if this run takes too long. */
+	cron_wish(m->service, m->job,
+		cron_has_news(&t->state, &news) ? 0 : cron_overdue_at(&t->state));
+	cron_say(m->job->is.name, "runs for %s",
+		zone_time_text(t->state.zone, t->state.last.time, time));
+	m->time = t->state.last.time;
+	m->output = stderr_copy_both(mail >= 0 ? mail : STDERR_FILENO);
+	end = cron_command_run(m, t->client);
+	stderr_copy_settle(m->output);
+	cron_say(m->job->is.name, "%s, status %d", cron_result_names[result_of(&end)], end.status);
+	if (mail >= 0) {
+		finish_mail(m->job, mail, head, &end);
+	}
+	if (end.stop_signal != 0) {
+		ctl_end(CTL_FAILED);
+	}
+}
+
+/* Ends the process if the crontab was read again while it has waited. */
+static void take_lock(struct turn *t)
+{
+	const struct cron_service *v = t->command.service;
+	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
+	const bool is_limited = overdue_at != CRON_NEVER && overdue_at > now;
+	struct cron_edit edit = edit_of(t);
+	enum cron_stored stored;
+
+	if (!cron_command_lock(&t->command, t->client, "",
+		    is_limited ? (uint64_t)(overdue_at - now) * 1000 : UINT64_MAX)) {
+		return;
+	}
+	if (*v->newest != v->edition) {
+		cron_command_cancel(&t->command, t->client);
+		ctl_end(CTL_OK);
+	}
+	stored = cron_update(t->client, &edit, begin_run, &t->state);
+	memcpy(t->began_version, edit.version, sizeof t->began_version);
+	if (stored == CRON_STORED && t->runs) {
+		run(t);
+		return;
+	}
+	cron_command_cancel(&t->command, t->client);
+	if (stored > CRON_MISSING) {
+		ctl_end(CTL_FAILED);
+	}
+}
+
+/* --- the look -------------------------------------------------------------------------- */
+
+static bool note_overdue(void *arg, struct cron_state *s)
+{
+	return s->last.result == CRON_RUNNING && cron_note_overdue(s, cron_now());
+}
+
+static void read_state(struct turn *t)
+{
+	struct cron_edit edit = edit_of(t);
+	enum cron_stored stored =
+		cron_enrol(t->command.service, t->client, t->command.job, false, &t->state);
+
+	if (stored == CRON_STORED && cron_now() >= cron_overdue_at(&t->state)) {
+		stored = cron_update(t->client, &edit, note_overdue, &t->state);
+	}
+	if (stored != CRON_STORED) {
+		ctl_end(CTL_FAILED);
+	}
+}
+
+/* A turn of an earlier crontab must not bring back a job that is retired. */
+static void end_if_outdated(const struct cron_service *v)
+{
+	if (*v->newest != v->edition) {
+		ctl_end(CTL_OK);
+	}
+}
+
+void cron_turn(const struct cron_service *v, const struct cron_job *job)
+{
+	struct turn t = {.command = {.service = v,
+				 .job = job,
+				 .line = job->command,
+				 .input = job->input,
+				 .max_time_ms = job->is.max_time_ms,
+				 .ended = record_end},
+		.client = client_new(v->ctl->socket)};
+	CLEANUP(answer_fini) struct answer status = {0};
+	enum cron_health news;
+	int64_t wake;
+
+	if (!cluster_time_ask(t.client, &status)) {
+		ctl_end(CTL_FAILED); /* the follower reports an outage */
+	}
+	read_state(&t);
+	if (t.state.last.result == CRON_RUNNING) {
+		cron_tell(v, t.client, job, &t.state);
+	}
+	if (cron_wake(&t.state) <= cron_now()) {
+		take_lock(&t);
+		end_if_outdated(v);
+		read_state(&t);
+	}
+	cron_tell(v, t.client, job, &t.state);
+	wake = cron_wake(&t.state);
+	cron_wish(v, job,
+		cron_has_news(&t.state, &news) ? MIN(wake, cron_now() + NEWS_AGAIN_S) : wake);
+	ctl_end(CTL_OK);
+}

@@ -1,0 +1,47 @@
+# Each line of the crontab runs in one of the replicas. An edit of the ConfigMap reaches them without a rollout.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: crontab
+data:
+  crontab: |
+    CRON_TZ=UTC
+    # name: report
+    0 6 * * mon-fri echo "sending the report"
+---
+# A StatefulSet, because its pods keep their host names: a job is retired when all machines that have had its line have dropped it.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: cron
+spec:
+  replicas: 2
+  serviceName: cron
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app: cron}
+  template:
+    metadata:
+      labels: {app: cron}
+    spec:
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: cron
+          image: registry.example.com/my-app:1
+          command: [coordctl, cron, /etc/jobs/crontab]
+          resources:
+            requests: {cpu: 50m} # without a request, a busy node may starve coordctl until its lease ends
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: coordfs, mountPath: /coord, mountPropagation: HostToContainer, readOnly: true}
+            - {name: crontab, mountPath: /etc/jobs}
+      volumes:
+        - name: coordfs
+          persistentVolumeClaim: {claimName: coordfs}
+        - name: crontab
+          configMap: {name: crontab}

@@ -1,0 +1,64 @@
+"""`coordctl cron` on all machines, with one crontab. It is stopped, killed and started again."""
+
+import json
+import signal
+import subprocess
+import time
+
+from calls.caller import Caller
+from history import Entry
+from rig.system import libc, now, wait_until
+
+EVERY_S = 3
+PR_SET_PDEATHSIG = 1
+# Some runs outlast the next time, and some fail.
+CRONTAB = """
+# name: tick
+# grace: 4s
+@every {every}s mark() {{ read -r now _ </proc/uptime; echo "$1 $COORDFS_TOKEN $COORDFS_TIME $MACHINE $now" >>{marks}; }}; \
+mark began; case $COORDFS_TIME in *0) sleep 4 ;; *) sleep 1 ;; esac; mark ended; case $COORDFS_TIME in *7) exit 3 ;; esac
+"""
+
+
+class Cron(Caller):
+    pause_s = 1.5
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.crontab, self.marks = self.run.file.with_name("crontab"), self.run.file.with_name("cron-marks")
+
+    def prepare(self):
+        self.crontab.write_text(CRONTAB.format(every=EVERY_S, marks=self.marks))
+        self.marks.touch()
+
+    def start(self):
+        words = self.machine.coordctl("cron", "--ttl", 3, "--machine", self.machine.number, self.crontab)
+        return subprocess.Popen(words, env={"MACHINE": str(self.machine.number), "PATH": "/usr/bin:/bin"},
+                                stderr=subprocess.DEVNULL, cwd="/",
+                                preexec_fn=lambda: libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
+
+    def step(self):
+        service = self.start()
+        try:
+            wait_until(lambda: self.run.schedule.phase >= self.last_phase, self.random.uniform(2, 12))
+        finally:
+            with self.call("cron_stop"):
+                service.send_signal(getattr(signal, self.one_of(SIGTERM=3, SIGKILL=1)))
+                service.wait()
+        self.read_log()
+
+    def read_log(self):
+        """It has only the last 20 entries, so it is read often."""
+        with self.call("cron_log") as call:
+            lines = (self.coordctl("--json", "cron", "log", "tick", refusals=[1]) or "").splitlines()
+            call.log = [json.loads(line) for line in lines]
+
+    def finish(self):
+        self.read_log()
+        self.coordctl("cron", "forget", "tick", refusals=[1])
+        runs, suspended = {}, time.clock_gettime(time.CLOCK_BOOTTIME) - now()
+        for mark, token, due, machine, moment in map(str.split, self.marks.read_text().splitlines()):
+            run = runs.setdefault(token, Entry(id=f"0.{token}", op="cron_run", time=int(due), machine=int(machine)))
+            run[mark] = float(moment) - suspended
+        for run in runs.values():
+            self.run.recorder.save(run)

@@ -1,0 +1,278 @@
+#!/usr/bin/env bash
+# cron.sh - `coordctl cron` runs each line once for each of its times, and says when it does not.
+#
+#   COORDFS_CRON_JOBS  how many idle jobs must cost nothing (default 200)
+# shellcheck disable=SC2016 # the shells of the jobs expand the variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+# shellcheck source=tests/lib/problems.sh
+. "$SOURCE/tests/lib/problems.sh"
+
+NEVER='0 0 30 2 *'
+NOTIFY='CRON_NOTIFY={ echo "$COORDFS_JOB $COORDFS_REASON" >>told; cat >>news; }'
+declare -A services
+
+# Each case has a directory of its own, which is the home of its jobs, and begins without jobs.
+begin() {
+	in_new_dir
+	rm -rf "$(mnt 1)/cache/once-per-cron"
+}
+
+# write FILE LINE...
+write() {
+	printf '%s\n' "HOME=$PWD" "${@:2}" >"$1.new"
+	mv "$1.new" "$1"
+}
+
+serve() { # NODE [FILE]
+	MACHINE=$1 "$BUILD/coordctl" --socket "$cluster/node$1/http.sock" cron --machine "n$1" "${2:-crontab}" 2>>"said$1" &
+	services[$1]=$!
+}
+
+stop() { # NODE...
+	local node
+	for node; do
+		kill "${services[$node]}"
+		wait "${services[$node]}"
+	done
+}
+
+job_is() { ctl --json cron list | jq -e -s --arg name "$1" ".[] | select(.name == \$name) | $2" >/dev/null; } # NAME CONDITION
+
+is_unknown() { ! ctl cron log "$1" >/dev/null; }
+
+results() { ctl --json cron log "$1" | jq -r .result | xargs; } # NAME
+
+results_are() { [[ $(results "$1") =~ ^$2$ ]]; } # NAME EXPRESSION
+
+has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; } # FILE COUNT
+
+start() { wait_until 10 ctl cron run "$1"; } # NAME
+
+each_time_has_one_run() {
+	local time
+	begin
+	write crontab '# name: tick' '@every 1s echo $COORDFS_TIME >>times; mkdir running && sleep 0.1 && rmdir running'
+	serve 1 && serve 2 && serve 3
+	wait_until 20 has_lines times 6
+	ctl cron pause tick
+	wait_until 10 job_is tick '.last.result == "done" and .state == "paused"'
+	stop 1 2 3
+	expect_no_output "times with two runs" repeated_lines times
+	ctl --json cron log tick >log
+	for time in $(seq "$(head -n 1 times)" "$(tail -n 1 times)"); do # a busy machine may be late
+		grep -x "$time" times || jq -e -s "any(.result == \"missed\" and .time <= $time and $time < .until)" log
+	done
+	jq -e -s 'all(.result == "done" or .result == "missed")' log
+}
+
+a_job_gets_what_cron_gives_it() {
+	begin
+	write crontab 'SHELL=/bin/bash' 'WORD = "a b"' '# name: env' \
+		"$NEVER"' { echo "$WORD $COORDFS_JOB ${BASH##*/} \%"; cat; } >got; echo out; echo err >&2%one%two'
+	serve 1
+	start env
+	wait_until 10 results_are env "done"
+	lines_are got "a b env bash % one two"
+	expect_equal "out err" "$(ctl --json cron log env | jq -r .output | xargs)" "the output"
+	grep -x out said1
+	ctl cron log env | grep -E '^[0-9:]+ +[0-9:]+ +n1 +[0-9.]+s +done$'
+	ctl cron list | grep -E '^0 0 30 2 \*.* n1 +done +- +well +env$'
+	grep -E '^coordfs_cron_last_success_timestamp_seconds\{cron_job="env"\} [1-9][0-9]{9}$' "$(mnt 1)/status/metrics"
+	expect_no_output "jobs of --once-per" ctl --json lock runs
+}
+
+a_failure_is_told_once_and_so_is_its_end() {
+	begin
+	write crontab "$NOTIFY" '# name: backup' '# retries: 1' '# retry-delay: 1s' "$NEVER test -e well || { echo no database; exit 3; }"
+	serve 1 && serve 2 && serve 3
+	start backup
+	wait_until 10 test -s news
+	appears 2 cron_job 'cron job once-per-cron/backup: its last run failed'
+	expect_status 1 ctl status --check
+	ctl status
+	expect_equal "failed failed" "$(results backup)" "the runs"
+	grep -x 'no database' news
+	touch well
+	start backup
+	wait_until 10 grep 'backup is well again' news
+	goes 2 cron_job
+	stop 1 2 3
+	lines_are told "backup failed backup well"
+	becomes_well 1
+	jq -e '.total > 0' "$(mnt 1)/status/problems" || ctl status --check # the kernel may lack something
+}
+
+a_run_whose_machine_dies_is_repeated() {
+	local first second
+	begin
+	write crontab '# name: long' "$NEVER"' echo $MACHINE $COORDFS_TIME >>runs; test -e enough || sleep 1000'
+	serve 1 && serve 2 && serve 3
+	start long
+	wait_until 10 test -s runs
+	read -r first _ <runs
+	stop "$first"
+	wait_until 10 has_lines runs 2
+	read -r second _ < <(tail -n 1 runs)
+	touch enough
+	mc kill "$second"
+	kill -KILL "${services[$second]}"
+	wait_until 30 has_lines runs 3
+	mc start "$second"
+	wait_until 10 results_are long "stopped lost done"
+	expect_equal "3 1" "$(cut -d ' ' -f 1 runs | sort -u | wc -l) $(cut -d ' ' -f 2 runs | sort -u | wc -l)" "machines and times"
+}
+
+# Prints a number of seconds of which a multiple comes soon, and the next one only after the case.
+rare_and_soon() {
+	local soon=$((EPOCHSECONDS + 3 + SLOW / 3)) every
+
+	for (( ; ; soon++)); do
+		for ((every = 600; every < 20000; every++)); do
+			((soon % every != 0)) || break 2
+		done
+	done
+	echo "$every"
+}
+
+# The job has never run.
+a_miss_is_noticed_while_nothing_runs() {
+	local every
+	begin
+	every=$(set +x && rare_and_soon)
+	write crontab "$NOTIFY" '# name: missed' '# grace: 1s' "@every ${every}s touch wrong" '# name: late' "@every ${every}s echo >>made-up"
+	serve 1
+	wait_until 10 job_is late .next
+	stop 1
+	job_is late '.last == null' || skip "too slow a machine"
+	appears 2 cron_job 'cron job once-per-cron/missed: it has missed its time'
+	job_is missed '.state == "missed"'
+	serve 2 && serve 3
+	wait_until 10 grep 'missed has missed its time' news
+	wait_until 10 results_are late "done"
+	stop 2 3
+	lines_are told "missed missed"
+	expect_equal "missed 1" "$(results missed) $(wc -l <made-up)" "the log, and the runs of the other job"
+	test ! -e wrong
+	reports 2 cron_job 'cron job once-per-cron/missed'
+	ctl cron forget missed
+	goes 2 cron_job
+}
+
+a_run_that_hangs_is_told_and_has_a_limit() {
+	begin
+	write crontab "$NOTIFY" '# name: hangs' '# grace: 1s' '@every 1s echo >>runs; sleep 1000' \
+		'# name: limited' '# max-time: 1s' "$NEVER sleep 1000"
+	serve 1
+	start limited
+	wait_until 10 grep 'an earlier run has not ended' news
+	wait_until 10 grep -x 'limited failed' told
+	expect_equal "max-time 1" "$(results limited) $(wc -l <runs)" "the result, and the runs of the other job"
+}
+
+an_edit_takes_effect_unless_it_is_broken() {
+	begin
+	write a '# name: kept' "$NEVER echo old >>ran" '# name: dropped' "$NEVER true"
+	cp a b
+	serve 1 a && serve 2 b
+	wait_until 10 eval "[ \$(ls $(mnt 1)/cache/once-per-cron | grep -c '^@n') = 2 ]"
+	stop 2
+	write a '# name: kept' '61 * * * * echo broken >>ran'
+	wait_until 10 grep 'line 3: the minute.*go on as before' said1
+	start kept
+	wait_until 10 lines_are ran old
+	write a '# name: kept' "$NEVER echo new >>ran"
+	wait_until 10 eval "! grep -q dropped $(mnt 1)/cache/once-per-cron/@n1-*"
+	start kept
+	wait_until 10 lines_are ran "old new"
+	job_is dropped true # the machine that is down has it
+	cp a b
+	serve 2 b
+	wait_until 10 is_unknown dropped
+}
+
+machines_that_disagree_are_a_problem() {
+	begin
+	write crontab '# name: backup' '0 2 * * * true'
+	TZ=Asia/Tokyo serve 1
+	wait_until 10 job_is backup '.zone == "Asia/Tokyo"'
+	TZ=UTC serve 2
+	appears 3 cron_schedule 'cron job once-per-cron/backup: its machines disagree'
+	ctl cron list | grep '^backup: the crontab or the time zone of n1 '
+	write crontab CRON_TZ=Europe/Berlin '# name: backup' '0 2 * * * true'
+	wait_until 10 eval "grep -l Berlin $(mnt 1)/cache/once-per-cron/@n* | wc -l | grep -x 2"
+	goes 3 cron_schedule
+	job_is backup '.zone == "Europe/Berlin"'
+}
+
+# The programs that would send the mail and the request are this test's own.
+the_notices_of_the_manual_work() {
+	local -a lines
+	begin
+	mkdir bin
+	printf '#!/bin/sh\n{ echo "$*"; cat; } >>%s/${0##*/}.got\n' "$PWD" | tee bin/mail bin/curl >bin/sendmail
+	chmod +x bin/*
+	mapfile -t lines < <(grep '^CRON_NOTIFY=' "$SOURCE/docs/cron.md")
+	write crontab "${lines[0]}" '# name: a' "$NEVER echo 'no \"disk\"'; false" "${lines[1]}" '# name: b' "$NEVER echo 'no \"disk\"'; false" \
+		CRON_NOTIFY= MAILTO=ann@example.com '# name: silent' "$NEVER true" '# name: report' "$NEVER seq 5000"
+	PATH=$PWD/bin:$PATH serve 1
+	start silent
+	wait_until 10 results_are silent "done"
+	start a && start b && start report
+	wait_until 10 grep -x 'no "disk"' mail.got
+	grep -x -e '-s cron job a: failed ops@example.com' mail.got
+	wait_until 10 eval "tail -n +2 curl.got | jq -e '.job == \"b\" and .reason == \"failed\" and (.text | contains(\"no \\\"disk\\\"\"))'"
+	wait_until 10 grep -x 5000 sendmail.got
+	expect_equal "To: ann@example.com" "$(grep '^To: ' sendmail.got)" "the mails"
+	expect_equal 5000 "$(grep -c -x '[0-9]\+' sendmail.got)" "lines of the output"
+}
+
+a_job_belongs_to_its_user() {
+	local -a as_nobody=(setpriv --reuid 65534 --regid 65534 --clear-groups)
+	[ "$(id -u)" = 0 ] || skip "not root"
+	begin
+	chmod a+x "$work" "$cluster" "$cluster/node1"
+	chmod a+rwx .
+	cp "$BUILD/coordctl" .
+	write crontab '# name: own' "$NEVER echo secret"
+	"${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron crontab &
+	wait_until 10 "${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron run own
+	wait_until 10 results_are own "done"
+	as_nobody[2]=4711
+	expect_status 125 "${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron pause own
+	"${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron log own >log
+	expect_failure grep secret log
+	ctl cron pause own
+	ctl cron log own | grep secret
+	ctl cron resume own
+	job_is own '.state == "well"'
+}
+
+ticks_of() { awk '{ sum += $14 + $15 + $16 + $17 } END { print sum }' "/proc/$1/stat" "/proc/$(pgrep -P "$1")/stat"; } # PID
+
+uses_no_processor() { # PID
+	local before
+	before=$(ticks_of "$1")
+	sleep 3 # the time that is measured
+	[ $(($(ticks_of "$1") - before)) -le 1 ]
+}
+
+idle_jobs_cost_nothing() {
+	local jobs=${COORDFS_CRON_JOBS:-200}
+	begin
+	seq -f "$NEVER echo %g" "$jobs" >crontab
+	serve 1
+	wait_until 60 eval "grep -q '|600' $(mnt 1)/cache/once-per-cron/@n1-*"
+	expect_equal "$jobs" "$(ctl --json cron list | wc -l)" "jobs"
+	wait_until 10 uses_no_processor "${services[1]}"
+	expect_equal 1 "$(pgrep -c -P "${services[1]}")" "child processes"
+}
+
+cluster_up 3
+run_cases each_time_has_one_run a_job_gets_what_cron_gives_it a_failure_is_told_once_and_so_is_its_end \
+	a_run_whose_machine_dies_is_repeated a_miss_is_noticed_while_nothing_runs a_run_that_hangs_is_told_and_has_a_limit \
+	an_edit_takes_effect_unless_it_is_broken machines_that_disagree_are_a_problem the_notices_of_the_manual_work \
+	a_job_belongs_to_its_user idle_jobs_cost_nothing

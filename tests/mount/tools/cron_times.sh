@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# cron_times.sh - `coordctl cron --check` finds the right times. It needs no node.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+
+PATH=$BUILD:$PATH
+python3 -c 'import croniter' 2>/dev/null || skip_all "no Python module croniter"
+
+generated_schedules_have_the_times_of_croniter() { "$SOURCE/tests/mount/tools/cron_times.py" expressions "$SEED"; }
+
+a_change_of_the_clocks_is_handled_as_by_cron() { "$SOURCE/tests/mount/tools/cron_times.py" changes "$SEED"; }
+
+the_example_of_the_manual_prints_what_it_shows() {
+	local command
+	awk '/^```$/ && n { exit } n; /^```crontab$/ { n = 1 }' "$SOURCE/docs/cron.md" >"$work/crontab"
+	awk '/^```$/ && n { exit } n; /^```console$/ { n = 1 }' "$SOURCE/docs/cron.md" >"$work/example"
+	command=$(sed -n "1 { s/^\$ //; s|/etc/cron.coordfs/root|$work/crontab|; p }" "$work/example")
+	eval "$command" | diff <(tail -n +2 "$work/example") -
+}
+
+a_wrong_line_is_named() {
+	printf '%s\n' '@daily true' '@reboot true' >"$work/wrong"
+	expect_status 2 coordctl cron --check "$work/wrong" 2>"$work/said"
+	grep "wrong: line 2: @reboot" "$work/said"
+	expect_status 2 coordctl cron "$work/missing" 2>"$work/said"
+	grep "missing: it cannot be read" "$work/said"
+}
+
+run_cases generated_schedules_have_the_times_of_croniter a_change_of_the_clocks_is_handled_as_by_cron \
+	the_example_of_the_manual_prints_what_it_shows a_wrong_line_is_named

@@ -1,0 +1,268 @@
+/*
+ * cron_state_test.c - which times of a cron job get a run, and what the user is told. The state
+ * goes through the text of its record after each step.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "ctl/cron/record.h"
+#include "include/coordfs/util.h"
+
+#define MIDNIGHT INT64_C(1798243200) /* of Saturday, 26 December 2026, in UTC */
+#define HOUR INT64_C(3600)
+#define DAY (24 * HOUR)
+#define SMALL_VALUE 512 /* fits into a full store */
+
+static struct cron_job job_of(const char *schedule, const char *zone)
+{
+	struct cron_job job = {.is = {.grace_ms = 600000, .retry_delay_ms = 60000}};
+	char error[SCHEDULE_ERROR_MAX + 1];
+
+	assert_non_null(schedule_parse(&job.schedule, schedule, error));
+	memcpy(job.zone, zone, strlen(zone) + 1);
+	return job;
+}
+
+static void store(struct cron_state *s)
+{
+	CLEANUP(freep) char *text = cron_record_text(s);
+
+	assert_in_range(strlen(text), 1, SMALL_VALUE);
+	cron_record_parse(s, text);
+}
+
+static struct cron_state known(const struct cron_job *job, int64_t now)
+{
+	struct cron_state s = {0};
+
+	assert_true(cron_compare(&s, job, "n1", false, now));
+	store(&s);
+	return s;
+}
+
+/* Returns the time of the run; 0: none has begun. */
+static int64_t begin(struct cron_state *s, int64_t now, struct cron_gap *ret_gap)
+{
+	const struct cron_run run = {.token = UINT64_C(1) << 50,
+		.began_ms = (uint64_t)now * 1000,
+		.host = "worker-17.berlin.example.com"};
+	const bool runs = cron_begin(s, &run, ret_gap != NULL ? ret_gap : &(struct cron_gap){0});
+
+	store(s);
+	return runs ? s->last.time : 0;
+}
+
+static void end(
+	struct cron_state *s, const struct cron_job *job, enum cron_result result, int64_t now)
+{
+	cron_end(s, &job->is, result, now);
+	store(s);
+}
+
+/* Tells one piece of news. */
+static const char *told(struct cron_state *s)
+{
+	const struct cron_state was = *s;
+	enum cron_health news;
+
+	if (!cron_has_news(s, &news)) {
+		return "";
+	}
+	cron_told(s, &was);
+	store(s);
+	return cron_health_names[news];
+}
+
+static void a_weekend_does_not_clear_the_failure_of_friday(void **state)
+{
+	const struct cron_job job = job_of("0 2 * * mon-fri", "UTC");
+	const int64_t friday = MIDNIGHT - DAY + 2 * HOUR;
+	struct cron_state s = known(&job, friday - 1);
+
+	assert_int_equal(begin(&s, friday, NULL), friday);
+	end(&s, &job, CRON_FAILED, friday + 1);
+	assert_string_equal(told(&s), "failed");
+	assert_int_equal(begin(&s, friday + DAY, NULL), 0);
+	assert_int_equal(s.health, CRON_HAS_FAILED);
+	assert_int_equal(cron_wake(&s), friday + 3 * DAY);
+	assert_int_equal(begin(&s, friday + 3 * DAY, NULL), friday + 3 * DAY);
+	assert_string_equal(told(&s), "");
+	end(&s, &job, CRON_DONE, friday + 3 * DAY);
+	assert_string_equal(told(&s), "well");
+	assert_string_equal(told(&s), "");
+}
+
+static void a_late_run_begins_only_within_the_grace_time(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state in_time = known(&job, MIDNIGHT - 1), late = in_time;
+	struct cron_gap gap;
+
+	assert_int_equal(begin(&in_time, MIDNIGHT + 600, &gap), MIDNIGHT);
+	assert_int_equal(gap.first, 0);
+	assert_string_equal(told(&in_time), "");
+	assert_int_equal(begin(&late, MIDNIGHT + 601, &gap), 0);
+	assert_int_equal(gap.first, MIDNIGHT);
+	assert_string_equal(told(&late), "missed");
+	assert_string_equal(told(&late), "");
+	assert_int_equal(cron_wake(&late), MIDNIGHT + DAY);
+}
+
+static void a_failure_is_told_after_its_retries(void **state)
+{
+	struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT - 1);
+
+	job.is.retries = 2;
+	for (int64_t now = MIDNIGHT; now <= MIDNIGHT + 120; now += 60) {
+		assert_string_equal(told(&s), "");
+		assert_int_equal(begin(&s, now - 1, NULL), 0);
+		assert_int_equal(begin(&s, now, NULL), MIDNIGHT);
+		end(&s, &job, CRON_MAX_TIME, now);
+	}
+	assert_string_equal(told(&s), "failed");
+	assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
+}
+
+static void a_job_that_kills_its_machines_fails(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT - 1);
+
+	for (int i = 0; i < CRON_LOSSES_MAX; i++) {
+		assert_int_equal(begin(&s, MIDNIGHT + i * HOUR, NULL), MIDNIGHT);
+		end(&s, &job, CRON_STOPPED, MIDNIGHT + i * HOUR);
+		assert_int_equal(begin(&s, MIDNIGHT + i * HOUR, NULL), MIDNIGHT);
+		end(&s, &job, CRON_LOST, MIDNIGHT + (i + 1) * HOUR);
+	}
+	assert_int_equal(begin(&s, MIDNIGHT + 9 * HOUR, NULL), 0);
+	assert_string_equal(told(&s), "failed");
+}
+
+static void the_line_that_was_edited_last_counts(void **state)
+{
+	const struct cron_job utc = job_of("0 2 * * *", "UTC"),
+			      berlin = job_of("0 2 * * *", "Europe/Berlin");
+	const struct cron_job alias = job_of("0 2 * 1-12 */1", "Etc/UTC");
+	struct cron_state s = known(&utc, MIDNIGHT);
+
+	assert_false(cron_compare(&s, &alias, "n2", false, MIDNIGHT));
+	assert_true(cron_compare(&s, &berlin, "n3", true, MIDNIGHT));
+	assert_true(cron_compare(&s, &utc, "n1", false, MIDNIGHT));
+	assert_false(cron_compare(&s, &berlin, "n3", false, MIDNIGHT));
+	store(&s);
+	assert_string_equal(s.differs, "n1");
+	assert_int_equal(begin(&s, MIDNIGHT + HOUR, NULL), MIDNIGHT + HOUR);
+	end(&s, &utc, CRON_DONE, MIDNIGHT + HOUR);
+	assert_int_equal(begin(&s, MIDNIGHT + 2 * HOUR, NULL), 0);
+	assert_true(cron_drop(&s));
+	store(&s);
+	assert_true(cron_compare(&s, &utc, "n1", false, MIDNIGHT + 3 * HOUR));
+	assert_string_equal(s.differs, "");
+	assert_int_equal(s.next, MIDNIGHT + DAY + 2 * HOUR);
+}
+
+static void a_pause_leaves_times_out_but_no_request(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT - 1);
+
+	cron_pause(&s, true, MIDNIGHT - 1);
+	assert_int_equal(begin(&s, MIDNIGHT, NULL), 0);
+	s.requested = true;
+	assert_int_equal(begin(&s, MIDNIGHT + 5, NULL), MIDNIGHT + 5);
+	end(&s, &job, CRON_DONE, MIDNIGHT + 2 * DAY);
+	cron_pause(&s, false, MIDNIGHT + 2 * DAY + 1);
+	assert_string_equal(told(&s), "");
+	assert_int_equal(cron_wake(&s), MIDNIGHT + 3 * DAY);
+}
+
+/* --- generated lives of a job ---------------------------------------------------------- */
+
+struct life {
+	struct cron_job job;
+	struct cron_state s;
+	unsigned seed;
+	int64_t now;
+	int64_t covered; /* each time up to this one has had its run, or is in a gap */
+	int64_t every_s;
+};
+
+static int64_t draw(struct life *l, int64_t below)
+{
+	return rand_r(&l->seed) % below;
+}
+
+/* The clock of each machine is up to two seconds off. */
+static void try_to_begin(struct life *l)
+{
+	const struct cron_state was = l->s;
+	const int64_t now = l->now + draw(l, 5) - 2;
+	struct cron_gap gap;
+	const int64_t time = begin(&l->s, now, &gap);
+
+	if (gap.first != 0) {
+		assert_int_equal(gap.first, l->covered + l->every_s);
+		l->covered = l->s.next - l->every_s * (time != 0 ? 2 : 1);
+		assert_true(l->covered >= gap.first && l->covered <= gap.until);
+		assert_true(now - gap.first <= l->s.grace_s || l->s.missed == gap.first);
+	}
+	if (time > l->covered) {
+		assert_int_equal(time, l->covered + l->every_s);
+		assert_in_range(now - time, 0, l->s.grace_s);
+		l->covered = time;
+	} else if (time != 0) {
+		assert_true(was.last.time == time && was.last.result != CRON_DONE);
+		assert_true(was.last.result != CRON_FAILED || was.failures <= l->job.is.retries);
+	}
+	assert_true(l->s.next > now && l->s.next == l->covered + l->every_s);
+}
+
+static void each_time_has_one_run_or_is_in_a_gap(void **state)
+{
+	static const enum cron_result results[] = {
+		CRON_DONE, CRON_DONE, CRON_FAILED, CRON_STOPPED, CRON_LOST};
+
+	for (unsigned seed = 0; seed < 200; seed++) {
+		struct life l = {job_of("*/5 * * * *", ""), .seed = seed, MIDNIGHT, MIDNIGHT, 300};
+
+		l.job.is.retries = (uint64_t)draw(&l, 3);
+		l.job.is.grace_ms = (uint64_t)(1 + draw(&l, 900)) * 1000;
+		l.s = known(&l.job, l.now);
+		for (int step = 0; step < 100; step++) {
+			l.now += draw(&l, 4) == 0 ? draw(&l, 2000) : draw(&l, 100);
+			if (l.s.last.result != CRON_RUNNING) {
+				try_to_begin(&l);
+			} else if (draw(&l, 4) == 0) {
+				(void)cron_note_overdue(&l.s, l.now);
+			} else {
+				end(&l.s, &l.job, results[draw(&l, ARRAY_SIZE(results))], l.now);
+			}
+			if (draw(&l, 2) == 0) {
+				(void)told(&l.s);
+				(void)told(&l.s);
+				assert_string_equal(told(&l.s), "");
+				assert_int_equal(l.s.told_health, l.s.health);
+			}
+		}
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_weekend_does_not_clear_the_failure_of_friday),
+		cmocka_unit_test(a_late_run_begins_only_within_the_grace_time),
+		cmocka_unit_test(a_failure_is_told_after_its_retries),
+		cmocka_unit_test(a_job_that_kills_its_machines_fails),
+		cmocka_unit_test(the_line_that_was_edited_last_counts),
+		cmocka_unit_test(a_pause_leaves_times_out_but_no_request),
+		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,153 @@
+/*
+ * crontab_test.c - what the lines of a crontab mean. tests/mount/tools/cron_times.py has the times.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "ctl/cron/crontab.h"
+#include "include/coordfs/util.h"
+
+static struct crontab accepted(const char *text)
+{
+	struct crontab tab;
+
+	if (!crontab_parse(&tab, text, strlen(text))) {
+		fail_msg("%s", tab.error);
+	}
+	return tab;
+}
+
+static void variables_apply_to_the_jobs_below(void **state)
+{
+	CLEANUP(crontab_fini)
+	struct crontab tab = accepted("A=1\n B = two words # kept \nC=' x '\n\"D\"=\"\"\nE=$A=b\n"
+				      "* * * * * F=1 first\nA=2\n@daily second");
+
+	assert_int_equal(tab.n_jobs, 2);
+	assert_string_equal(tab.jobs[0].command, "F=1 first");
+	assert_string_equal(crontab_variable(&tab, &tab.jobs[0], "A"), "1");
+	assert_string_equal(crontab_variable(&tab, &tab.jobs[1], "A"), "2");
+	assert_string_equal(tab.variables[1], "B=two words # kept");
+	assert_string_equal(tab.variables[2], "C= x ");
+	assert_string_equal(tab.variables[3], "D=");
+	assert_string_equal(tab.variables[4], "E=$A=b");
+}
+
+static void a_percent_sign_begins_the_input(void **state)
+{
+	CLEANUP(crontab_fini)
+	struct crontab tab =
+		accepted("@daily date +\\%F \\\\%one%t\\%w\\o\n@daily cat%a%\n@daily x # y");
+
+	assert_string_equal(tab.jobs[0].command, "date +%F \\\\");
+	assert_string_equal(tab.jobs[0].input, "one\nt%w\\o\n");
+	assert_string_equal(tab.jobs[1].input, "a\n");
+	assert_string_equal(tab.jobs[2].command, "x # y");
+	assert_string_equal(tab.jobs[2].input, "");
+}
+
+static void comments_apply_to_one_job(void **state)
+{
+	CLEANUP(crontab_fini)
+	struct crontab tab =
+		accepted("# m h dom mon dow command\n# name: night backup\n\n#Retries:2\n"
+			 "# note: any text\n# grace: 1h\n# max-time: 2h\n# retry-delay: 5s\n"
+			 "@daily a\n@daily b\n# name: off\n# 0 2 * * * c\n@daily d\n");
+
+	assert_string_equal(tab.jobs[0].is.name, "night backup");
+	assert_int_equal(tab.jobs[0].is.retries, 2);
+	assert_int_equal(tab.jobs[0].is.grace_ms, 3600000);
+	assert_int_equal(tab.jobs[0].is.max_time_ms, 7200000);
+	assert_int_equal(tab.jobs[0].is.retry_delay_ms, 5000);
+	assert_int_equal(tab.jobs[1].is.retries, 0);
+	assert_int_equal(tab.jobs[1].is.grace_ms, 600000);
+	assert_memory_equal(tab.jobs[2].is.name, "d-", 2);
+}
+
+/* The cluster has these names, so no release may give others. */
+static void a_name_comes_from_the_command_alone(void **state)
+{
+	CLEANUP(crontab_fini)
+	struct crontab tab =
+		accepted("@daily /usr/bin/backup.sh all\n@weekly /usr/bin/backup.sh all\n"
+			 "@daily /usr/bin/backup.sh some\n@daily ( a )\n");
+
+	assert_string_equal(tab.jobs[0].is.name, "backup.sh-e03cf980");
+	assert_string_equal(tab.jobs[1].is.name, "backup.sh-e03cf980-2");
+	assert_string_equal(tab.jobs[2].is.name, "backup.sh-83ab8afd");
+	assert_string_equal(tab.jobs[3].is.name, "job-2317d6e0");
+}
+
+static void the_editor_makes_no_difference(void **state)
+{
+	static const char *const texts[] = {"A=b\n# name: n\n1 2 * * * run it\n",
+		"\xef\xbb\xbf"
+		"A=b\r\n# name: n\r\n1 2 * * * run it\r\n",
+		"A=b\r# name: n\r1 2 * * * run it",
+		"\tA=b \n  #\tname:\tn\xc2\xa0\n 1\t2  *\t* *\t run it \n\n"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+		CLEANUP(crontab_fini) struct crontab tab = accepted(texts[i]);
+
+		assert_int_equal(tab.n_jobs, 1);
+		assert_int_equal(tab.jobs[0].line, 3);
+		assert_string_equal(tab.variables[0], "A=b");
+		assert_string_equal(tab.jobs[0].is.name, "n");
+		assert_string_equal(tab.jobs[0].schedule.text, "1 2 * * *");
+		assert_string_equal(tab.jobs[0].command, "run it");
+	}
+}
+
+static void a_wrong_line_is_named(void **state)
+{
+	static const char *const wrong[][2] = {
+		{"@reboot x", "line 1: @reboot is"},
+		{"\n@often x", "line 2: '@often' must"},
+		{"@every 0.5s x", "line 1: @every needs"},
+		{"60 * * * * x", "line 1: the minute, '60', must"},
+		{"1, * * * * x", "line 1: the minute, '1,', must"},
+		{"* 22-2 * * * x", "line 1: the hour, '22-2', has a range that runs backwards"},
+		{"5/10 * * * * x", "line 1: the minute, '5/10', has a step without"},
+		{"*/0 * * * * x", "line 1: the minute, '*/0', must have a step"},
+		{"* * 0 * * x", "line 1: the day of the month, '0'"},
+		{"* * L * * x", "line 1: the day of the month, 'L'"},
+		{"* * * mon * x", "line 1: the month, 'mon'"},
+		{"* * * * backup", "line 1: the day of the week, 'backup'"},
+		{"* * *", "line 1: the month is missing"},
+		{"* * * * *", "line 1: the command is missing"},
+		{"0 0 2 * * * x", "line 1: the schedule has six fields"},
+		{"CRON_TZ=Europe/Berlim", "line 1: this machine has no time zone"},
+		{"CRON_TZ=../../../etc/localtime", "line 1: this machine has no time zone"},
+		{"# grace: 10", "line 1: 'grace' must"},
+		{"# name: a/b", "line 1: a name is"},
+		{"# name: \033[1mx", "line 1: a name is"},
+		{"# name: a\n# name: b", "line 2: the next job is called 'a'"},
+		{"# name: a\n@daily x\n# name: a\n@daily y", "line 4: the job of line 2"},
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
+		CLEANUP(crontab_fini) struct crontab tab;
+
+		assert_false(crontab_parse(&tab, wrong[i][0], strlen(wrong[i][0])));
+		tab.error[strlen(wrong[i][1])] = '\0';
+		assert_string_equal(tab.error, wrong[i][1]);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(variables_apply_to_the_jobs_below),
+		cmocka_unit_test(a_percent_sign_begins_the_input),
+		cmocka_unit_test(comments_apply_to_one_job),
+		cmocka_unit_test(a_name_comes_from_the_command_alone),
+		cmocka_unit_test(the_editor_makes_no_difference),
+		cmocka_unit_test(a_wrong_line_is_named),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
