@@ -17,6 +17,7 @@
 
 #include "include/coordfs/problem.h"
 #include "api/internal.h"
+#include "api/leases/leases.h"
 #include "api/supervisors.h"
 #include "api/pages.h"
 #include "core/reports/metrics.h"
@@ -134,6 +135,7 @@ static const struct route routes[] = {
 	/* The caller must hold the lock exclusively. */
 	{"/lock/write", "POST", api_lock_write, ROLE_WORK, ROUTE_SLOW, NEEDS(SHARE, FOLDER_LOCKS)},
 	{"/lock/status", "GET", api_lock_status, ROLE_READ},
+	{"/lease/end", "POST", api_lease_end, ROLE_WORK, ROUTE_SLOW, NEEDS(SHARE, FOLDERS_)},
 	{"/raft/status", "GET", get_report, ROLE_READ, .report = CORE_REPORT_RAFT},
 	{"/queue/push", "POST", api_queue_push, ROLE_WORK, ROUTE_SLOW, NEEDS(PUSH, FOLDER_QUEUES)},
 	{"/queue/pop", "POST", api_queue_pop, ROLE_WORK, ROUTE_SLOW, NEEDS(TAKE, FOLDER_QUEUES)},
@@ -608,6 +610,7 @@ void api_close(struct api *a, void (*closed)(void *ctx), void *ctx)
 	changes_close(&a->changes, part_closed);
 	supervisors_close(a);
 	api_locks_close(a);
+	api_leases_close(a);
 	api_queues_close(a);
 	api_shares_close(a);
 	api_pushes_close(a);

@@ -29,6 +29,7 @@ struct api_push;
 struct api_supervisor;
 struct leases;
 struct pushed;
+struct seen_token;
 
 #define METRICS_PATHS 56u
 
@@ -53,18 +54,20 @@ struct api {
 	struct dues dues;
 	struct due review; /* api_review_at() */
 	uint64_t review_unix_ms;
-	struct httpd *tcp;            /* owned; NULL: no TCP port */
-	struct httpd *socket;         /* owned; NULL: no socket */
-	struct api_client *clients;   /* owned, by id */
-	struct api_orphans *orphans;  /* owned, by the first bytes of the client's name */
-	bool adopted;                 /* the locks left by the previous process were looked up */
-	struct leases *leases;        /* owned */
-	struct api_job *jobs;         /* owned, by message */
-	struct api_push *pushes;      /* owned, by queue and id */
-	struct pushed *pushed;        /* owned; NULL: the file could not be opened */
-	struct api_feed *feed;        /* owned; NULL: no readers */
-	struct api_share *shares;     /* owned, by name */
-	uint64_t shared[API_LIMITS_]; /* their sum */
+	struct due lease_review;
+	struct seen_token *seen_tokens; /* owned, by id: all that the file has had */
+	struct httpd *tcp;              /* owned; NULL: no TCP port */
+	struct httpd *socket;           /* owned; NULL: no socket */
+	struct api_client *clients;     /* owned, by id */
+	struct api_orphans *orphans;    /* owned, by the first bytes of the client's name */
+	bool adopted;                   /* the locks left by the previous process were looked up */
+	struct leases *leases;          /* owned */
+	struct api_job *jobs;           /* owned, by message */
+	struct api_push *pushes;        /* owned, by queue and id */
+	struct pushed *pushed;          /* owned; NULL: the file could not be opened */
+	struct api_feed *feed;          /* owned; NULL: no readers */
+	struct api_share *shares;       /* owned, by name */
+	uint64_t shared[API_LIMITS_];   /* their sum */
 	struct due shares_due;
 	struct api_supervisor *supervisors; /* owned, by their lock or message */
 	struct api_supervisor *supervisors_by_pid;

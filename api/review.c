@@ -6,6 +6,7 @@
  */
 #include "include/coordfs/cluster_time.h"
 #include "api/internal.h"
+#include "api/leases/leases.h"
 
 #define CLOCK_LOOK_MS 1000u /* the cluster's clock may be set while a token is about to expire */
 
@@ -65,6 +66,7 @@ void api_review(struct api *a)
 		httpd_review(a->tcp, api_refuses_now);
 	}
 	api_locks_review(a);
+	api_leases_review(a);
 	api_queues_review(a);
 	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
 		const uint64_t expires_ms = a->credentials.tokens[i].expires_unix_ms;

@@ -95,6 +95,8 @@ enum lane lane_of(const void *body, size_t len)
 		return lane_of_raft(f.bytes);
 	case WIRE__FRAME__BODY_KEEP_ALIVE:
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
+	case WIRE__FRAME__BODY_LEASES_RENEW:
+	case WIRE__FRAME__BODY_LEASES_RENEWED:
 	case WIRE__FRAME__BODY_CLOCK_PROBE: /* a new leader answers keep-alives only after these */
 	case WIRE__FRAME__BODY_CLOCK_ANSWER:
 		return LANE_URGENT;

@@ -30,6 +30,7 @@ core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c',
   'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/inherited_values.c', 'cache/sync.c',
   'cache/changes.c', 'cache/ephemeral.c', 'cache/makers.c', 'cache/idle.c', 'cache/loan.c',
   'cache/periodic.c', 'cache/stalls.c', 'cache/value.c', 'cache/written.c')
+core_sources += files('leases/op.c', 'leases/requests.c', 'leases/timers.c')
 core_sources += files('node/tokens.c')
 core_sources += files('base/bearer.c', 'base/rights.c', 'clients/frames.c', 'input/rights.c', 'node/denied.c', 'reports/audit.c')
 core_sources += files('input/quantity.c', 'input/queue_settings.c', 'input/time.c')

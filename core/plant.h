@@ -74,6 +74,7 @@ enum node_plant {
 	PLANT_CLIENT_USES_OUTLIVE,   /* a client counts on the uses of its ended session */
 	PLANT_BREAK_WHILE_DOWN,      /* no successor signals the maker of a lock that was broken */
 	PLANT_SNAPSHOT_BEFORE_CHUNKS, /* a snapshot is durable before its chunk files */
+	PLANT_CLUSTER_LEASE_EARLY,    /* a new leader ends the leases of the cluster at once */
 };
 
 #ifdef COORDFS_PLANT

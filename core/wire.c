@@ -245,6 +245,7 @@ bool wire_is_for_clients(const Wire__Frame *f)
 	switch ((int)f->body_case) {
 	case WIRE__FRAME__BODY_REFUSED:
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
+	case WIRE__FRAME__BODY_LEASES_RENEWED:
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
 	case WIRE__FRAME__BODY_LOCK_REVOKE:
 	case WIRE__FRAME__BODY_QUEUE_GIVE:
@@ -611,6 +612,10 @@ static bool body_valid(const Wire__Frame *w)
 		return w->keep_alive->session != 0 && span_valid(w->keep_alive->clock_ahead_ms);
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
 		return keep_alive_ack_valid(w->keep_alive_ack);
+	case WIRE__FRAME__BODY_LEASES_RENEW:
+		return w->leases_renew->n_serials <= WIRE_LEASES_MAX;
+	case WIRE__FRAME__BODY_LEASES_RENEWED:
+		return w->leases_renewed->clock_ms < TIME_MAX_MS;
 	case WIRE__FRAME__BODY_CLOCK_PROBE:
 		return w->clock_probe->term != 0;
 	case WIRE__FRAME__BODY_CLOCK_ANSWER:

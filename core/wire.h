@@ -63,6 +63,8 @@
 #define WIRE_FORMAT_RECEIPTS 9u
 /* Of writes of ephemeral values that outlast a session. */
 #define WIRE_FORMAT_KEPT_VALUES 9u
+/* Of the leases of the cluster. */
+#define WIRE_FORMAT_LEASES 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 
@@ -90,6 +92,9 @@ static inline ProtobufCBinaryData wire_name(const void *name, size_t len)
 
 /* Limit of `more` in QueueWant and QueueGive; arbitrary. */
 #define WIRE_RUN_MAX 1023u
+
+/* Limit of the leases in a LeasesRenew; arbitrary. */
+#define WIRE_LEASES_MAX 1024u
 
 /* Limit of the wrong clocks that a KeepAliveAck lists; arbitrary. */
 #define WIRE_WRONG_CLOCKS_MAX 16u

@@ -6,7 +6,7 @@ import re
 import sys
 
 PURE = ["core", "core/raft", "core/state", "core/base", "core/store", "core/locks", "core/queues", "core/cache",
-        "core/clients", "core/reports", "core/node"]
+        "core/leases", "core/clients", "core/reports", "core/node"]
 PART = ["core", "core/raft", "core/state", "core/base"]
 MOUNT = ["common", "fs", "fs/proc", "fs/base", "fs/takeover"]
 IO = ["common", "api/httpd", "daemon/disk", "daemon/net", "daemon/server"]
@@ -25,10 +25,11 @@ BELOW = {
     "core/base": ["core", "core/raft", "core/state"],
     "core/store": PART,
     "core/locks": PART,
+    "core/leases": PART,
     "core/queues": PART + ["core/store", "core/cache"],
     "core/cache": PART + ["core/store"],
     "core/clients": PART + ["core/store", "core/queues"],
-    "core/reports": PART + ["core/store", "core/locks", "core/queues", "core/cache"],
+    "core/reports": PART + ["core/store", "core/locks", "core/leases", "core/queues", "core/cache"],
     "core/node": PURE,
     "common": [],
     "ctl": ["core", "common"],

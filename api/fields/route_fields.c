@@ -28,6 +28,9 @@
 #define NAME TEXT(1, CORE_NAME_MAX)
 #define LOCK_ID {"lock_id", NAME, "the file in locks/", .required = true}
 #define CLIENT_ID {"client_id", NAME, "the same text means the same client", .required = true}
+#define LEASE_ID(needed) {"lease_id", NAME, "a lease of the cluster, which any node serves", .required = (needed)}
+#define CLIENT_OR_LEASE {"client_id", NAME, "the same text means the same client"}, LEASE_ID(false)
+#define LONG_LEASE(ms) {"ttl", NUMBER(RANGE_LONG_LEASE), "the time within which the client renews", .otherwise = (ms)}
 #define SLOTS {"max", NUMBER(RANGE_SLOTS), "how many clients may have the lock at once"}
 #define LEASE(ms) {"ttl", NUMBER(RANGE_LEASE), "the time within which the client renews", .otherwise = (ms)}
 #define TIMEOUT(ms) {"timeout", NUMBER(RANGE_WAIT), "how long the request waits", .otherwise = (ms)}
@@ -61,16 +64,20 @@
 	{name, RULE_NUMBER, range, NULL, help},
 
 const struct route_fields route_fields[] = {
-	ROUTE("/lock/acquire", LOCK_ID, CLIENT_ID,
+	ROUTE("/lock/acquire", LOCK_ID, CLIENT_OR_LEASE,
 		{"type", CHOICE("exclusive", "shared"), "whether other clients may share the lock"},
-		SLOTS, TIMEOUT(0), LEASE(0), NOTICE,
+		SLOTS, TIMEOUT(0), LONG_LEASE(0),
+		{"keep_place", FLAG, "the lease goes on waiting when the request has ended"},
+		NOTICE,
 		{"message", ANY_TEXT, "why the client wants the lock; its first 200 bytes are kept"}),
-	ROUTE("/lock/renew", CLIENT_ID, LEASE(0)),
-	ROUTE("/lock/release", LOCK_ID, CLIENT_ID, SLOTS),
+	ROUTE("/lock/renew", CLIENT_OR_LEASE, LONG_LEASE(0)),
+	ROUTE("/lock/release", LOCK_ID, CLIENT_OR_LEASE, SLOTS,
+		{"if_token", NUMBER(RANGE_TOKEN), "release only the grant with this token"}),
 	ROUTE("/lock/break", LOCK_ID,
 		{"token", NUMBER(RANGE_TOKEN), "the largest token of the holders that lose the lock"}),
 	ROUTE("/lock/read", LOCK_ID),
-	ROUTE("/lock/write", LOCK_ID, CLIENT_ID, VALUE, ENCODING),
+	ROUTE("/lock/write", LOCK_ID, CLIENT_OR_LEASE, VALUE, ENCODING),
+	ROUTE("/lease/end", LEASE_ID(true)),
 	ROUTE("/queue/push", QUEUE,
 		{"message", ANY_TEXT, "the message"},
 		{"messages", LIST(0, FIELDS_LISTED_MAX), "several strings in the place of 'message'"},

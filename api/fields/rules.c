@@ -177,6 +177,24 @@ static bool read_field(const struct field_rule *rule, struct field *f, uint64_t 
 	UNREACHABLE();
 }
 
+/* A route with both fields takes one of them, and only a lease of the cluster has a long ttl. */
+static const char *check_holder(const struct fields *f)
+{
+	static const struct quantity of_client = RANGE_LEASE;
+
+	if (rule_of(f->rules, "lease_id") == NULL || fields_has(f, "lease_id")) {
+		return rule_of(f->rules, "lease_id") != NULL && fields_has(f, "client_id")
+			       ? "'client_id' must not be given together with 'lease_id'"
+			       : NULL;
+	}
+	if (rule_of(f->rules, "client_id") != NULL && !fields_has(f, "client_id")) {
+		return "'client_id' must be given, or 'lease_id' for a lease that any node serves";
+	}
+	return fields_has(f, "ttl") && fields_value(f, "ttl") > of_client.max
+		       ? "'ttl' must be at most a day, unless 'lease_id' is given"
+		       : NULL;
+}
+
 const char *rules_check(const struct field_rule *rules, struct fields *f, uint64_t now_unix_ms)
 {
 	f->rules = rules;
@@ -192,7 +210,12 @@ const char *rules_check(const struct field_rule *rules, struct fields *f, uint64
 			return f->error;
 		}
 	}
-	return NULL;
+	return check_holder(f);
+}
+
+bool fields_has(const struct fields *f, const char *name)
+{
+	return rule_of(f->rules, name) != NULL && fields_get(f, name) != NULL;
 }
 
 uint64_t fields_value(const struct fields *f, const char *name)

@@ -19,6 +19,7 @@
 #include <uthash.h>
 #include <xxhash.h>
 
+#include "api/leases/leases.h"
 #include "api/locks/hold.h"
 #include "api/supervisors.h"
 #include "common/utf8.h"
@@ -284,7 +285,7 @@ static void report_client(struct hold *h, const struct http_request *r)
 }
 
 /* A client that reads numbers as doubles needs the string. */
-static void add_token(struct json *j, uint64_t token)
+void hold_json_token(struct json *j, uint64_t token)
 {
 	json_u64(j, "token", token);
 	api_json_id(j, "token_string", token);
@@ -311,7 +312,7 @@ void hold_answer(struct http_request *r, struct hold *h, bool place)
 	if (place) {
 		json_text(&j, "lock_id", h->name, h->name_len);
 	}
-	add_token(&j, h->token);
+	hold_json_token(&j, h->token);
 	json_seconds(&j, "ttl", h->client->ttl_ms);
 	(void)add_lease(h->client, &j, notice_left_ms(h));
 	api_answer(r, &j);
@@ -460,8 +461,7 @@ void hold_ask(struct hold *h, const struct http_request *r, const struct acquire
 	h->op = core_lock(h->api->o.core, &request, on_lock, h);
 }
 
-/* Read "max" of a counting lock. */
-static bool read_max(struct http_request *r, const struct fields *f, struct acquire *want)
+bool hold_read_max(struct http_request *r, const struct fields *f, struct acquire *want)
 {
 	want->max = (unsigned)fields_value(f, "max");
 	if (want->max > 0 && want->shared) {
@@ -502,19 +502,19 @@ static struct core_name read_message(const struct fields *f)
 	return (struct core_name){len > 0 ? given->text : "", len};
 }
 
-static bool read_acquire(
+bool hold_read_acquire(
 	struct api *a, struct http_request *r, const struct fields *f, struct acquire *ret_want)
 {
 	if (!api_lock_name(r, f, &ret_want->lock)) {
 		return false;
 	}
-	ret_want->client = api_client_name(f);
+	ret_want->client = api_has_lease(f) ? (struct core_name){0} : api_client_name(f);
 	ret_want->message = read_message(f);
 	ret_want->shared = fields_value(f, "type");
 	ret_want->timeout_ms = api_timeout(r, f);
 	ret_want->notice = fields_value(f, "notice");
 	ret_want->ttl_ms = fields_value(f, "ttl");
-	return read_max(r, f, ret_want) && hold_may(a, r, ret_want->lock, HOLD_TO_LOCK);
+	return hold_read_max(r, f, ret_want) && hold_may(a, r, ret_want->lock, HOLD_TO_LOCK);
 }
 
 /* The client holds the lock already, and may have forgotten that: repeat the answer. */
@@ -533,7 +533,11 @@ void api_lock_acquire(struct api *a, struct http_request *r, const struct fields
 	struct acquire want;
 	struct hold *h;
 
-	if (!read_acquire(a, r, f, &want) || !may_speak_for(a, r, want.client) ||
+	if (api_has_lease(f)) {
+		api_lease_acquire(a, r, f);
+		return;
+	}
+	if (!hold_read_acquire(a, r, f, &want) || !may_speak_for(a, r, want.client) ||
 		!may_ask_early(a, r, &want)) {
 		return;
 	}
@@ -586,7 +590,11 @@ void api_lock_release(struct api *a, struct http_request *r, const struct fields
 	struct hold *h;
 	bool held;
 
-	if (!api_lock_name(r, f, &of.lock) || !read_max(r, f, &of) || !knows_holds(a, r) ||
+	if (api_has_lease(f)) {
+		api_lease_release(a, r, f);
+		return;
+	}
+	if (!api_lock_name(r, f, &of.lock) || !hold_read_max(r, f, &of) || !knows_holds(a, r) ||
 		!may_speak_for(a, r, api_client_name(f))) {
 		return;
 	}
@@ -600,6 +608,10 @@ void api_lock_release(struct api *a, struct http_request *r, const struct fields
 		return;
 	}
 	held = h != NULL && hold_is_held(h);
+	if (held && fields_has(f, "if_token") && fields_value(f, "if_token") != h->token) {
+		refuse_not_held(r, "this client has another token for the lock");
+		return;
+	}
 	if (h != NULL) {
 		hold_release(h);
 	}
@@ -628,7 +640,7 @@ static uint64_t list_held(struct api_client *c, const struct http_request *r, st
 			json_open(j, NULL, '{');
 			json_text(j, "lock_id", h->name, h->name_len);
 			json_string(j, "type", h->shared ? "shared" : "exclusive");
-			add_token(j, h->token);
+			hold_json_token(j, h->token);
 			if (notice_ms != UINT64_MAX) {
 				json_bool(j, "revoked", true);
 			}
@@ -647,6 +659,10 @@ void api_lock_renew(struct api *a, struct http_request *r, const struct fields *
 	uint64_t lease_ms;
 	struct json j;
 
+	if (api_has_lease(f)) {
+		api_lease_renew(a, r, f);
+		return;
+	}
 	if (!knows_holds(a, r) || !may_speak_for(a, r, api_client_name(f))) {
 		return;
 	}
@@ -722,9 +738,11 @@ void api_lock_write(struct api *a, struct http_request *r, const struct fields *
 	struct core_bytes value;
 	struct core_name name;
 
-	if (api_lock_name(r, f, &name) && hold_may(a, r, name, 02) &&
-		api_bytes(r, f, "value", fields_value(f, "encoding"), &value) &&
-		knows_holds(a, r) && may_speak_for(a, r, api_client_name(f))) {
+	if (api_has_lease(f)) {
+		api_lease_write(a, r, f);
+	} else if (api_lock_name(r, f, &name) && hold_may(a, r, name, 02) &&
+		   api_bytes(r, f, "value", fields_value(f, "encoding"), &value) &&
+		   knows_holds(a, r) && may_speak_for(a, r, api_client_name(f))) {
 		void *arg = xmemdup(&r, sizeof(struct http_request *));
 
 		http_wait(r, on_writer_gone, arg);

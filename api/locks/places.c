@@ -184,16 +184,25 @@ static void begin(struct api *a, struct http_request *r, const struct acquire *w
 	ask_next(ch);
 }
 
-void places_acquire(struct api *a, struct http_request *r, const struct api_client *c,
-	const struct acquire *want)
+bool places_may(struct api *a, struct http_request *r, const struct acquire *want)
 {
-	struct hold *h = places_held(c, want->lock, want->max);
 	struct place p;
 
 	for (unsigned i = 1; i <= want->max; i++) {
 		if (!hold_may(a, r, place_name(&p, want->lock, i), HOLD_TO_LOCK)) {
-			return;
+			return false;
 		}
+	}
+	return true;
+}
+
+void places_acquire(struct api *a, struct http_request *r, const struct api_client *c,
+	const struct acquire *want)
+{
+	struct hold *h = places_held(c, want->lock, want->max);
+
+	if (!places_may(a, r, want)) {
+		return;
 	}
 	if (h == NULL) {
 		begin(a, r, want);

@@ -114,6 +114,8 @@ struct node {
 	void (*denied)(struct node *n, uint64_t client, const struct access *lacks);
 	/* Given by node.c: a change of a value that was made here is lost, but not the session. */
 	void (*write_lost)(struct node *n);
+	/* Given by leases/: core_grant_prepared() for a grant that locks/ does not know. */
+	void (*lease_grant_prepared)(struct node *n, uint64_t id);
 	/* Given by node.c: reports changes of locks that are delegated to this node. */
 	struct state_hooks local_hooks;
 
@@ -121,6 +123,7 @@ struct node {
 	struct submit *submit;
 	struct store *store;
 	struct locks *locks;
+	struct cluster_leases *cluster_leases;
 	struct queues *queues;
 	struct caches *caches;
 	struct clients *clients;
@@ -165,6 +168,14 @@ const struct raft_config *node_members(const struct node *n);
 static inline bool node_lives(const struct node *n)
 {
 	return n->lease.state == LEASE_LIVE;
+}
+
+/* No leader has answered for so long: it is more than an election. */
+#define CUT_OFF_MS UINT64_C(3000)
+
+static inline bool node_is_cut_off(const struct node *n)
+{
+	return n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);
 }
 
 /* The answer to each new operation; ST_OK: the node takes operations. */

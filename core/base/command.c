@@ -18,8 +18,8 @@ static void decide(struct node *n, struct command *c, enum status st, uint64_t r
 	DL_APPEND(n->commands.decided, c);
 }
 
-struct command *command_send(struct node *n, const struct stored_thing *stored, const void *packed,
-	size_t len, command_fn *done, void *arg)
+static struct command *command_new(
+	struct node *n, const struct stored_thing *stored, command_fn *done, void *arg)
 {
 	struct command *c = xcalloc(1, sizeof *c);
 
@@ -27,13 +27,32 @@ struct command *command_send(struct node *n, const struct stored_thing *stored, 
 	c->done = done;
 	c->arg = arg;
 	DL_APPEND(n->commands.sent, c);
+	return c;
+}
+
+static struct command *submit(struct node *n, struct command *c, const void *packed, size_t len)
+{
+	c->incarnation = n->lease.incarnation;
+	c->seq = submit_packed(n, c->stored.number, packed, len);
+	return c;
+}
+
+struct command *command_send(struct node *n, const struct stored_thing *stored, const void *packed,
+	size_t len, command_fn *done, void *arg)
+{
+	struct command *c = command_new(n, stored, done, arg);
+
 	if (n->now_ms < n->no_space_ms) {
 		decide(n, c, ST_NO_SPACE, 0);
 		return c;
 	}
-	c->incarnation = n->lease.incarnation;
-	c->seq = submit_packed(n, c->stored.number, packed, len);
-	return c;
+	return submit(n, c, packed, len);
+}
+
+struct command *command_send_reserved(
+	struct node *n, const void *packed, size_t len, command_fn *done, void *arg)
+{
+	return submit(n, command_new(n, NULL, done, arg), packed, len);
 }
 
 static bool any_refers(const struct command *list, const struct stored_thing *thing)

@@ -44,6 +44,9 @@ struct commands {
  * `stored` may be NULL. */
 struct command *command_send(struct node *n, const struct stored_thing *stored, const void *packed,
 	size_t len, command_fn *done, void *arg);
+/* The same for a command that may use the reserve of a full disk: see state_origin.gives_back. */
+struct command *command_send_reserved(
+	struct node *n, const void *packed, size_t len, command_fn *done, void *arg);
 /* Does a command refer to this thing that may yet be applied, or that a caller may submit again? */
 bool commands_store(const struct node *n, const struct stored_thing *thing);
 

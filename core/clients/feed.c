@@ -65,7 +65,8 @@ static void set_waits_for_room(struct node *n, struct client_link *l, bool waits
 
 void feed_concerns(struct node *n, const struct session *s)
 {
-	if (s != NULL && s->client) {
+	/* The last request of a lease may wait at a client. */
+	if (s != NULL && (s->client || s->is_lease)) {
 		want(n, link_find(n, s->node), state_index(n->state));
 	}
 }

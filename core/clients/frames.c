@@ -7,9 +7,12 @@
  */
 #include "core/clients/internal.h"
 
+#include "core/state/leases/cluster_lease.h"
+
 struct check {
 	const struct state *state;
 	const struct rights *rights;
+	uint64_t token;
 	uint64_t from, to;
 	struct access lacks; /* the right that was missing */
 	bool is_behind;      /* this node cannot tell yet */
@@ -106,6 +109,17 @@ static bool may_list(struct check *c, Wire__CacheHeld *w)
 	return !c->is_behind;
 }
 
+/* A client renews only the leases that were made with its token. */
+static bool may_renew(struct check *c, const Wire__LeasesRenew *w)
+{
+	for (size_t i = 0; i < w->n_serials; i++) {
+		const struct cluster_lease *l = state_lease(c->state, w->serials[i]);
+
+		c->is_behind = c->is_behind || (l != NULL && l->scope != c->token);
+	}
+	return !c->is_behind;
+}
+
 /* The switch has no default: a new kind of frame needs a decision here. */
 static bool is_allowed(struct check *c, const Wire__Frame *f)
 {
@@ -115,6 +129,8 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_QUEUE_RETURN: /* these concern only what the client has */
 	case WIRE__FRAME__BODY_KEEP_ALIVE:
 		return true;
+	case WIRE__FRAME__BODY_LEASES_RENEW:
+		return may_renew(c, f->leases_renew);
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
 		return may_hand_over(c, f->lock_handoff);
 	case WIRE__FRAME__BODY_LOCK_REVOKE:
@@ -138,6 +154,7 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_RAFT: /* only members send these */
 	case WIRE__FRAME__BODY_REFUSED:
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
+	case WIRE__FRAME__BODY_LEASES_RENEWED:
 	case WIRE__FRAME__BODY_MEMBER_CHANGE:
 	case WIRE__FRAME__BODY_MEMBER_CHANGED:
 	case WIRE__FRAME__BODY_CONTACT:
@@ -178,6 +195,7 @@ bool frame_is_allowed(struct node *n, const Wire__Routed *w, const Wire__Frame *
 		return true;
 	}
 	c.state = n->state;
+	c.token = w->limited_by;
 	c.rights = state_rights(n->state, w->limited_by);
 	c.from = w->from;
 	c.to = w->to;

@@ -140,6 +140,7 @@ static enum receiver receiver_of(const Wire__Frame *f)
 		return TO_ANY;
 	case WIRE__FRAME__BODY_PROPOSE:
 	case WIRE__FRAME__BODY_KEEP_ALIVE:
+	case WIRE__FRAME__BODY_LEASES_RENEW:
 	case WIRE__FRAME__BODY_QUEUE_WANT:
 	case WIRE__FRAME__BODY_QUEUE_RETURN:
 	case WIRE__FRAME__BODY_QUEUE_HELD:

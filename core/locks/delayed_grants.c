@@ -94,7 +94,9 @@ void core_grant_prepared(struct core *c, uint64_t id)
 	struct core_op *op;
 
 	DL_SEARCH_SCALAR(n->locks->all, op, delay, id);
-	if (op != NULL && op->state == OP_DELAYED) {
+	if (op == NULL) {
+		n->lease_grant_prepared(n, id);
+	} else if (op->state == OP_DELAYED) {
 		locks_finish(n, op, ST_OK, op->token);
 	}
 }

@@ -157,7 +157,7 @@ static bool may_hand_over(const struct node *n, uint64_t from, const struct core
 		return false;
 	}
 	ahead = c == c->lock->waiters ? c->lock->holders : c->prev;
-	return ahead != NULL && ahead->of->node == from;
+	return ahead != NULL && !ahead->of->is_lease && ahead->of->node == from;
 }
 
 /* A handoff has arrived, and this node has applied as much of the log as its sender had. So the new

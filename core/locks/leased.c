@@ -57,7 +57,7 @@ uint64_t core_lock_give_notice(struct core *c, struct core_name name, uint64_t t
 		const struct session *s = state_session(n->state, h->session);
 		Wire__LockRevoke w = WIRE__LOCK_REVOKE__INIT;
 
-		if (h->notice && (token == 0 || h->token <= token)) {
+		if (h->notice && !h->of->is_lease && (token == 0 || h->token <= token)) {
 			w.owner = h->owner;
 			w.token = h->token;
 			w.uid = uid;

@@ -3,6 +3,7 @@
  */
 #include "core/cache/caches.h"
 #include "core/clients/clients.h"
+#include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
 #include "core/queues/queues.h"
@@ -27,6 +28,7 @@ static void on_granted(void *ctx, const struct lock *lock, const struct claim *c
 {
 	feed_concerns(ctx, claim->of);
 	locks_granted(ctx, lock, claim);
+	cluster_leases_claim_changed(ctx, claim);
 	news_lock(ctx, EVENT_GRANTED, lock, claim);
 }
 
@@ -50,6 +52,7 @@ static void tell_handed(struct node *n, const struct lock *lock, const struct cl
 static void on_released(void *ctx, const struct lock *lock, const struct claim *claim)
 {
 	names_released(ctx, claim);
+	cluster_leases_claim_changed(ctx, claim);
 	if (claim->token == 0 && claim->promised != 0) {
 		tell_handed(ctx, lock, claim);
 	} else {
@@ -99,6 +102,7 @@ static void on_decided(void *ctx, const struct lock *lock, const struct claim *c
 {
 	feed_concerns(ctx, claim->of);
 	locks_decided(ctx, claim, st, token);
+	cluster_leases_claim_changed(ctx, claim);
 }
 
 static void on_returned(void *ctx, const struct lock *lock, const struct claim *claim)
@@ -176,6 +180,11 @@ static void on_session(void *ctx, const struct session *s, enum session_event wh
 	}
 }
 
+static void on_lease(void *ctx, const struct cluster_lease *l, enum cluster_lease_event what)
+{
+	cluster_leases_event(ctx, l, what);
+}
+
 static void on_reweighted(void *ctx)
 {
 	view_changed(ctx);
@@ -189,6 +198,9 @@ static void on_applied(void *ctx, const struct applied_command *c)
 {
 	feed_applied(ctx, c);
 	news_applied(ctx, c);
+	if (c->command->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE) {
+		lease_timers_review(ctx);
+	}
 	if (c->command->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR) {
 		caches_attr_set(ctx, c->command->value_set_attr);
 	}
@@ -235,6 +247,7 @@ void hooks_init(struct node *n)
 		.broken = on_broken,
 		.forced = on_forced,
 		.session = on_session,
+		.lease = on_lease,
 		.queue = on_queue,
 		.recalled = on_recalled,
 		.decided = on_decided,

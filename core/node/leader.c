@@ -11,6 +11,7 @@
 #include <utlist.h>
 
 #include "core/clients/clients.h"
+#include "core/leases/cluster_leases.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
 #include "core/reports/news.h"
@@ -137,16 +138,18 @@ static int propose(struct node *n, const ProtobufCBinaryData *command, bool pati
 	return rc;
 }
 
-/* Copy a valid command, and add the token that limits it: protobuf merges concatenated messages. */
-static ProtobufCBinaryData limit(
-	const struct node *n, const ProtobufCBinaryData *command, uint32_t format, uint64_t token)
+/* Copy a valid command, and add what only the leader may set: the token that limits it, and the
+ * lease clock. Protobuf merges concatenated messages. */
+static ProtobufCBinaryData complete(struct node *n, const ProtobufCBinaryData *command,
+	const struct state_origin *is, uint64_t token)
 {
 	Wire__Command tail = WIRE__COMMAND__INIT;
 	ProtobufCBinaryData copy;
 
-	if (members_lacking(n, WIRE_FORMAT_SHARES) == 0) {
-		tail.format = MAX(format, WIRE_FORMAT_SHARES);
+	if (token != 0 && members_lacking(n, WIRE_FORMAT_SHARES) == 0) {
+		tail.format = MAX(is->format, WIRE_FORMAT_SHARES);
 	}
+	tail.lease_clock_ms = is->of_lease ? lease_timers_stamp(n) : 0;
 	tail.limited_by = token;
 	copy.data = xmalloc(command->len + wire__command__get_packed_size(&tail));
 	memcpy(copy.data, command->data, command->len);
@@ -157,7 +160,7 @@ static ProtobufCBinaryData limit(
 static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *command,
 	const struct state_origin *said, const Wire__Propose *p)
 {
-	ProtobufCBinaryData amended = {0}, limited = {0}, restamped;
+	ProtobufCBinaryData amended = {0}, completed = {0}, restamped;
 	struct state_origin is = {0};
 	int rc = vet(n, from, command, said, &is);
 
@@ -170,12 +173,12 @@ static int append(struct node *n, uint64_t from, const ProtobufCBinaryData *comm
 	}
 	restamped = timekeeper_restamp(n, command, is.time);
 	command = restamped.data != NULL ? &restamped : command;
-	if (p->limited_by != 0) {
-		limited = limit(n, command, is.format, p->limited_by);
-		command = &limited;
+	if (p->limited_by != 0 || is.of_lease) {
+		completed = complete(n, command, &is, p->limited_by);
+		command = &completed;
 	}
 	rc = propose(n, command, p->patient);
-	free(limited.data);
+	free(completed.data);
 	free(amended.data);
 	free(restamped.data);
 	return rc;

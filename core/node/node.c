@@ -13,6 +13,7 @@
 
 #include "core/cache/caches.h"
 #include "core/clients/clients.h"
+#include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
 #include "core/node/internal.h"
 #include "core/node/option_rows.h"
@@ -108,7 +109,11 @@ static void on_apply(void *ctx, const struct raft_entry *e)
 
 static void on_read_ready(void *ctx, uint64_t read_id, uint64_t index, bool ok)
 {
-	leader_read_ready(ctx, read_id, index, ok);
+	if ((read_id & CLUSTER_LEASES_READ) != 0) {
+		lease_timers_read_ready(ctx, read_id, index, ok);
+	} else {
+		leader_read_ready(ctx, read_id, index, ok);
+	}
 }
 
 static void on_role_changed(void *ctx)
@@ -200,6 +205,7 @@ void node_replace_state(struct node *n, struct state *fresh)
 			n, n->own->compaction.freeing, state_session(n->state, session)->last_seq);
 	}
 	commands_restored(n);
+	cluster_leases_restored(n);
 	queues_restored(n);
 	caches_restored(n);
 	if (n->o.client && n->lease.session != session) { /* as in on_session() */
@@ -230,6 +236,12 @@ static void receive(struct node *n, uint64_t from, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
 		takeover_ack(n, f->keep_alive_ack);
 		lease_ack(n, f->keep_alive_ack);
+		break;
+	case WIRE__FRAME__BODY_LEASES_RENEW:
+		lease_timers_frame(n, from, f->leases_renew);
+		break;
+	case WIRE__FRAME__BODY_LEASES_RENEWED:
+		cluster_leases_renewed_frame(n, f->leases_renewed);
 		break;
 	case WIRE__FRAME__BODY_MEMBER_CHANGE:
 		members_frame(n, from, f->member_change);
@@ -402,6 +414,7 @@ int node_new(const struct node_options *o, const struct env *env, const struct n
 	submit_init(n);
 	store_init(n);
 	locks_init(n);
+	cluster_leases_init(n);
 	queues_init(n);
 	caches_init(n);
 	clients_init(n);
@@ -441,6 +454,7 @@ void node_free(struct node *n)
 	clients_fini(n);
 	client_fini(n);
 	submit_fini(n);
+	cluster_leases_fini(n);
 	commands_fini(n);
 	locks_fini(n);
 	caches_fini(n);
@@ -509,6 +523,7 @@ void node_tick(struct node *n)
 	lease_tick(n);
 	submit_tick(n);
 	locks_tick(n);
+	cluster_leases_tick(n);
 	queues_tick(n);
 	store_tick(n);
 	caches_tick(n);
@@ -554,6 +569,7 @@ void node_flush(struct node *n)
 		caches_turn(n);
 		again = node_has_answers(n) && locks_answer(n);
 		again = commands_answer(n) || again;
+		again = cluster_leases_turn(n) || again;
 		again = queues_answer(n) || again;
 		again = caches_answer(n) || again;
 		again = submit_has_unsent(n) || (!n->o.client && raft_wants_round(n->raft)) ||

@@ -13,6 +13,7 @@
 #include "include/coordfs/queue.h"
 #include "core/cache/internal.h"
 #include "core/json.h"
+#include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
 #include "core/reports/conditions.h"
 #include "core/reports/keys.h"
@@ -34,7 +35,8 @@ struct figures {
 	double term, leader, commit, applied, durable, log_bytes, lease, clients, disk_low,
 		disk_free, disk_size, store_fault, store_bytes, quota, locks, waiters, longest_hold,
 		longest_wait, queues, pushed, done, values, lines, cached_bytes, hits, misses,
-		invalidations, evictions, write_backs;
+		invalidations, evictions, write_backs, leases, renewals, logged_renewals,
+		expired_leases;
 };
 
 struct scrape {
@@ -156,6 +158,10 @@ static void measure_locks(const struct node *n, struct figures *f)
 
 	f->locks = (double)state_n_locks(n->state);
 	f->waiters = (double)state_n_waiters(n->state);
+	f->leases = (double)state_n_leases(n->state);
+	f->renewals = (double)cluster_leases_counts(n).renewals;
+	f->logged_renewals = (double)cluster_leases_counts(n).logged_renewals;
+	f->expired_leases = (double)cluster_leases_counts(n).expired;
 	f->longest_hold = seconds_since(n, MIN(logged_unix_ms, local_unix_ms));
 	f->longest_wait = seconds_since(n, oldest_wait_unix_ms(n->state, own));
 }
@@ -402,6 +408,15 @@ static const struct metric metrics[] = {
 	{{"locks", "", "gauge", "Locks in the cluster."}, FIGURE(locks)},
 	{{"lock_waiters", "", "gauge", "Requests in the cluster that wait for a lock."},
 		FIGURE(waiters)},
+	{{"cluster_leases", "", "gauge", "Leases that were made with a lease_id."}, FIGURE(leases)},
+	{{"cluster_lease_renewals_total", "", "counter", "Renewals of such leases at this node."},
+		FIGURE(renewals)},
+	{{"cluster_lease_logged_renewals_total", "", "counter",
+		 "Of these, those that needed a log entry."},
+		FIGURE(logged_renewals)},
+	{{"cluster_leases_expired_total", "", "counter",
+		 "Such leases that were not renewed in time."},
+		FIGURE(expired_leases)},
 	{{"lock_longest_hold_seconds", "", "gauge", "Age of the oldest lock held on this node."},
 		FIGURE(longest_hold)},
 	{{"lock_longest_wait_seconds", "", "gauge",

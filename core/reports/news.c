@@ -57,7 +57,7 @@ static void put_machine(struct json *j, const struct session *s)
 void news_lock(struct node *n, enum event_kind kind, const struct lock *l, const struct claim *c)
 {
 	if (events_watched(&n->news->events)) {
-		const struct session *s = state_session(n->state, c->session);
+		const struct session *s = state_claimant(n->state, c->session);
 
 		events_lock(&n->news->events, state_unix_ms(n->state), kind,
 			s == NULL ? 0 : s->node, s == NULL ? "" : s->host, l, c);
@@ -77,7 +77,7 @@ void news_local(struct node *n, enum event_kind kind, const struct lock *l, cons
 /* The event of the session follows, with the number of its lost locks. */
 void news_dropped(struct node *n, const struct lock *l, const struct claim *c)
 {
-	n->news->dropped += c->token != 0;
+	n->news->dropped += c->token != 0 && !c->of->is_lease;
 	news_lock(n, c->token != 0 ? EVENT_LOST : EVENT_CANCELLED, l, c);
 }
 
@@ -199,7 +199,7 @@ static void put_broken(struct node *n, struct json *j)
 		const struct broken_holder *h = &n->news->broken[--n->news->n_broken];
 
 		json_open(j, NULL, '{');
-		put_machine(j, state_session(n->state, h->session));
+		put_machine(j, state_claimant(n->state, h->session));
 		json_u64(j, "pid", h->task.pid);
 		json_bytes(j, "command", h->task.command,
 			strnlen(h->task.command, sizeof h->task.command));
@@ -235,7 +235,7 @@ static void tell_wait(const struct node *n, struct json *j, const struct deadloc
 	const struct claim *c = w->wait;
 
 	json_open(j, NULL, '{');
-	put_machine(j, state_session(n->state, c->session));
+	put_machine(j, state_claimant(n->state, c->session));
 	json_u64(j, "pid", c->task.pid);
 	json_u64(j, "tid", c->task.tid);
 	json_bytes(j, "command", claim_command(c), strlen(claim_command(c)));

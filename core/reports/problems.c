@@ -392,7 +392,7 @@ static void add_lock_wait(const struct problems *p, const struct lock *l)
 	const struct node *n = p->node;
 	const struct lock *held = locks_held(n, l);
 	const struct claim *holder = held == NULL ? NULL : held->holders;
-	const struct session *s = holder == NULL ? NULL : state_session(n->state, holder->session);
+	const struct session *s = holder == NULL ? NULL : state_claimant(n->state, holder->session);
 	char machine[STATE_HOST_MAX + 1];
 
 	add(p, (struct problem){.what = PROBLEM_LOCK_WAIT, .name = {l->name, l->name_len}},

@@ -12,6 +12,7 @@
 #include "core/base/bearer.h"
 #include "core/cache/internal.h"
 #include "core/json.h"
+#include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
 #include "core/queues/queues.h"
 #include "core/reports/conditions.h"
@@ -33,8 +34,6 @@
 #define LINES_MAX 10000
 /* Rows of status/clients, likewise. */
 #define CLIENTS_MAX 10000
-/* No leader has answered for so long: it is more than an election. */
-#define CUT_OFF_MS UINT64_C(3000)
 #define CIRCLE_POINTS 360u
 /* Holders, and waiters, shown for one lock. After CLAIMS_TOTAL_MAX in one report, each lock shows
  * only the first of each. A claim takes some 3 us, and the node does nothing else meanwhile. */
@@ -311,6 +310,17 @@ static void report_opener(const struct claim *c, cJSON *row)
 	}
 }
 
+static void report_lease(const struct claim *c, cJSON *row)
+{
+	const struct cluster_lease *l = claim_lease(c);
+
+	if (l != NULL) {
+		add_bytes(row, "lease_id", l->id, strlen(l->id));
+		add_bytes(row, "lease_owner", l->owner, strlen(l->owner));
+		add_u64(row, "lease_ttl_ms", l->ttl_ms);
+	}
+}
+
 /* The report of locks while it is made. */
 struct lock_report {
 	const struct core_report_reader *reader;
@@ -349,7 +359,7 @@ static void report_claims(const struct node *n, cJSON *lock, const char *name,
 	size_t rows = 0;
 
 	for (const struct claim *c = first; c != NULL && rows < max; c = c->next, rows++) {
-		const struct session *s = state_session(n->state, c->session);
+		const struct session *s = state_claimant(n->state, c->session);
 		cJSON *row = cJSON_CreateObject();
 
 		add_u64(row, "node", s == NULL ? 0 : s->node);
@@ -359,6 +369,7 @@ static void report_claims(const struct node *n, cJSON *lock, const char *name,
 		}
 		add_u64(row, "pid", c->task.pid);
 		add_bytes(row, "command", claim_command(c), strlen(claim_command(c)));
+		report_lease(c, row);
 		report_opener(c, row);
 		(void)cJSON_AddStringToObject(row, "mode", c->shared ? "shared" : "exclusive");
 		(void)cJSON_AddStringToObject(row, "kind", events_claim_kind(c));
@@ -662,8 +673,7 @@ void core_health(struct core *c, struct core_health *ret_health)
 	ret_health->incarnation = n->lease.incarnation;
 	ret_health->predecessor = n->lease.predecessor;
 	ret_health->lease_ms = lease_left_ms(n);
-	ret_health->cut_off =
-		n->now_ms >= n->lease.heard_ms + MAX(CUT_OFF_MS, (uint64_t)n->o.ttl_ms / 2);
+	ret_health->cut_off = node_is_cut_off(n);
 	ret_health->low_space = n->low_space;
 	ret_health->revoked = n->link.revoked;
 	ret_health->store_fault = store_fault(n);

@@ -391,6 +391,19 @@ static bool may_use(const struct check *c, const Wire__SessionUse *w)
 				    : may_any(c->rights, VERB_READ, FOLDER_CACHE, c->lacks);
 }
 
+/* The leases of a client with limits are its token's own, and have no longer ttl than that allows.
+ */
+static bool may_use_lease(const struct check *c, const Wire__Command *cmd)
+{
+	const Wire__LeaseRef *w = cmd->lease;
+
+	(void)access_set(c->lacks, VERB_LOCK, FOLDER_LOCKS, NO_NAME);
+	return w == NULL ||
+	       (w->scope == cmd->limited_by &&
+		       (c->rights->max_ttl_ms == 0 ||
+			       (w->max_ttl_ms != 0 && w->max_ttl_ms <= c->rights->max_ttl_ms)));
+}
+
 /* The switch has no default: a new kind of command needs a decision here. */
 static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 {
@@ -405,6 +418,8 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_LOCK_RELEASE:
 	case WIRE__COMMAND__OP_LOCK_RETURN:
 	case WIRE__COMMAND__OP_LOCK_BLOCKED:
+	case WIRE__COMMAND__OP_LEASE_RENEW: /* see may_use_lease() */
+	case WIRE__COMMAND__OP_LEASE_END:
 		return true;
 	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
 		return may_acquire(c, cmd->lock_acquire);
@@ -451,6 +466,7 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_TOKEN_ADD: /* the leader takes these from members only */
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
+	case WIRE__COMMAND__OP_LEASE_EXPIRE:
 	case WIRE__COMMAND__OP__NOT_SET:
 	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:
 		break;
@@ -473,11 +489,13 @@ static enum status access_limits(
 enum status access_command(const struct state *s, const struct rights *r, const Wire__Command *cmd,
 	struct access *ret_lacks)
 {
+	const struct check c = {s, r, ret_lacks};
+
 	if (r == NULL) {
 		return ST_OK;
 	}
-	return is_allowed(&(struct check){s, r, ret_lacks}, cmd) ? access_limits(s, r, cmd)
-								 : ST_FORBIDDEN;
+	return may_use_lease(&c, cmd) && is_allowed(&c, cmd) ? access_limits(s, r, cmd)
+							     : ST_FORBIDDEN;
 }
 
 bool state_payer(const struct state *s, const Wire__Command *cmd, struct payer *ret_payer)

@@ -14,6 +14,8 @@
  *   thin.c      what a client gets in the place of the log, and how it applies that
  *   outcome.c   outcomes of requests, until the session's node has seen them
  *   table.c     locks and claims, and the lists and hashes that they are on
+ *   cluster_lease.c  the leases of the cluster
+ *   lease_locks.c  lock commands that name a lease
  *   queue.c     commands on a queue
  *   queue_table.c  queues by name and serial
  *   message.c   the messages of one queue
@@ -53,6 +55,7 @@
 
 #include "core/ring.h"
 #include "core/state/backlog/damage.h"
+#include "core/state/leases/cluster_lease.h"
 #include "core/state/values/data.h"
 #include "core/state/state.h"
 
@@ -126,6 +129,12 @@ struct file_links {
 	UT_hash_handle hh; /* state->files */
 };
 
+/* A claim of a lease on a slot of a counting lock. */
+struct granted_slot {
+	uint64_t serial;
+	uint64_t owner;
+};
+
 struct state {
 	uint64_t index;
 	uint64_t value_session; /* for struct value_change. Not part of the state */
@@ -164,6 +173,14 @@ struct state {
 	struct sleeper *sleepers; /* uthash; owned */
 	uint64_t searches;        /* number of searches for deadlocks so far */
 	struct file_links *files; /* by id; owned */
+
+	struct cluster_lease *leases; /* owned; utlist; newer ones follow those of a snapshot */
+	struct cluster_lease *leases_by_key;
+	struct cluster_lease *leases_by_serial;
+	size_t n_leases;
+	uint64_t lease_clock_ms;
+	struct granted_slot *granted_slots; /* owned: by the command being applied */
+	size_t n_granted_slots, granted_slots_cap;
 
 	struct queue *queues; /* owned; utlist, ordered by serial */
 	struct queue *queues_by_name;
@@ -471,6 +488,49 @@ void claim_to_holders(struct claim *c, uint64_t token);
 /* Let the claim answer a newer command: it becomes the last of its session's claims. */
 void claim_renew(struct claim *c, uint64_t seq);
 
+/* --- cluster_lease.c ---------------------------------------------------------------------- */
+
+struct cluster_lease *cluster_lease_find(const struct state *s, uint64_t serial);
+/* The same, but also NULL if the token of the command's sender may not use the lease. */
+struct cluster_lease *cluster_lease_for(
+	const struct state *s, const Wire__Command *cmd, uint64_t serial);
+/* The next four are for a command with `lease`. NULL: that lease does not exist. */
+struct cluster_lease *cluster_lease_of(const struct state *s, const Wire__Command *cmd);
+/* Not ST_OK: the command is refused. */
+enum status cluster_lease_admit(const struct state *s, const Wire__Command *cmd);
+/* Would it make a lease or a claim? */
+bool cluster_lease_needs_room(const struct state *s, const Wire__Command *cmd);
+/* The token of a renewal or an acquire is the index of the entry. */
+enum status cluster_lease_apply(
+	struct state *s, struct session *by, const Wire__Command *cmd, uint64_t *ret_token);
+void cluster_lease_expire(struct state *s, const Wire__LeaseExpire *w);
+/* An entry may end only one lease, or two grants of a lock could get the same token. */
+void cluster_lease_end(struct state *s, struct cluster_lease *l, enum cluster_lease_event why);
+/* Write the lease, unless the snapshot has it. Returns true if it was written. */
+bool cluster_lease_put(struct state_snapshot *snap, struct cluster_lease *l, struct wire_buf *out);
+/* Like snapshot_step_queues(), for leases. */
+bool snapshot_step_leases(struct state_snapshot *snap, struct wire_buf *out, bool *ret_skipped);
+/* Returns false if the record is invalid. */
+bool cluster_lease_restore(struct state *s, const Wire__SnapLease *w);
+/* Free up to `count` leases; returns true when none is left. */
+bool cluster_leases_free_some(struct state *s, size_t count);
+
+/* --- lease_locks.c ------------------------------------------------------------------------ */
+
+enum status lease_lock_acquire(
+	struct state *s, struct cluster_lease *l, const Wire__LockAcquire *w);
+enum status lease_lock_cancel(struct state *s, struct cluster_lease *l, const Wire__LockCancel *w);
+enum status lease_lock_release(struct state *s, struct cluster_lease *l, const struct session *by,
+	const Wire__LockRelease *w);
+enum status lease_lock_set_value(
+	struct state *s, struct cluster_lease *l, const Wire__LockSetValue *w);
+enum status lease_locks_give_notice(
+	struct state *s, const struct session *by, const Wire__LockBreak *w);
+/* Note the grant of a slot. At the end of the command, lease_slots_settle() ends the lease's claims
+ * on the other slots. */
+void lease_slot_granted(struct state *s, const struct claim *c);
+void lease_slots_settle(struct state *s);
+
 /* --- queue.c: the commands ---------------------------------------------------------------- */
 
 enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_token);
@@ -707,15 +767,16 @@ struct state_snapshot {
 	struct state *state; /* borrowed; NULL after the end was written or the state was freed */
 	uint64_t index;
 	bool thin;
-	uint64_t limited_by;        /* state_snapshot_limit() */
-	bool refers;                /* to chunks on disk */
-	bool incomplete;            /* it lacks a damaged chunk */
-	uint64_t records;           /* written so far */
-	size_t verified_bytes;      /* of chunks on disk, in this slice */
-	uint64_t locks_created;     /* at the beginning: later locks are not part of the snapshot */
-	struct lock *lock;          /* borrowed: the next lock; NULL: all done */
-	struct queue_cursor queues; /* used after the locks */
-	struct value *value;        /* borrowed: the next value, after the queues; NULL: all done */
+	uint64_t limited_by;    /* state_snapshot_limit() */
+	bool refers;            /* to chunks on disk */
+	bool incomplete;        /* it lacks a damaged chunk */
+	uint64_t records;       /* written so far */
+	size_t verified_bytes;  /* of chunks on disk, in this slice */
+	uint64_t locks_created; /* at the beginning: later locks are not part of the snapshot */
+	struct lock *lock;      /* borrowed: the next lock; NULL: all done */
+	struct cluster_lease *lease; /* borrowed: the next lease, after the locks; NULL: all done */
+	struct queue_cursor queues;  /* used after the locks */
+	struct value *value; /* borrowed: the next value, after the queues; NULL: all done */
 	struct frozen_value *frozen; /* utlist; owned: values to be written, as they were */
 	struct wire_buf forced;      /* records written ahead of the cursor since the last slice */
 };
@@ -892,10 +953,10 @@ static inline uint64_t steady_ms(const struct state *s)
 }
 
 /* The format that clients must know. They measure no delays and times to live, so those of older
- * releases can go on after a step of the clock. */
+ * releases can go on after a step of the clock, but not while there is a lease of the cluster. */
 static inline uint32_t thin_format(const struct state *s)
 {
-	return MIN(s->format, WIRE_FORMAT_CLIENTS);
+	return s->n_leases > 0 ? WIRE_FORMAT_LEASES : MIN(s->format, WIRE_FORMAT_CLIENTS);
 }
 
 #endif

@@ -17,6 +17,8 @@ core_sources += files(
   'backlog/command_needs.c',
   'backlog/damage.c',
   'backlog/salvage.c',
+  'leases/cluster_lease.c',
+  'leases/lease_locks.c',
   'locks/deadlock.c',
   'locks/delegation.c',
   'locks/listing.c',

@@ -14,8 +14,12 @@
 
 void outcome_add(struct state *s, struct session *of, uint64_t seq, enum status st, uint64_t token)
 {
-	struct outcome *o = xcalloc(1, sizeof *o);
+	struct outcome *o;
 
+	if (of->is_lease) {
+		return;
+	}
+	o = xcalloc(1, sizeof *o);
 	o->index = s->index;
 	o->seq = seq;
 	o->status = st;

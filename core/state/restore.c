@@ -3,12 +3,13 @@
  *
  * The bytes come from a disk or a peer, so every record is checked against the ones before it: a
  * restored state keeps every invariant that state_check() asserts, and any other snapshot is
- * refused. Order of the records: header; members; sessions; locks, queues and values; end.
+ * refused. Order of the records: header; members; sessions; leases, locks, queues and values; end.
  */
 #include "core/state/internal.h"
 
 #include <errno.h>
 
+#include "include/coordfs/ranges.h"
 #include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
 
@@ -22,9 +23,10 @@ enum restore_step {
 
 /* Claims of a session that were read before their turn. */
 struct early_claims {
+	uint64_t session;
 	struct session *of;   /* borrowed */
 	struct claim *claims; /* utlist by session_prev/session_next; owned by their locks */
-	struct early_claims *next;
+	UT_hash_handle hh;    /* restore->early_claims */
 };
 
 struct state_restore {
@@ -36,7 +38,7 @@ struct state_restore {
 	uint64_t records;
 	struct lock *open;  /* borrowed: the last lock read; more of its claims may follow */
 	struct lock *early; /* utlist; owned: locks read before their turn */
-	struct early_claims *early_claims; /* owned */
+	struct early_claims *early_claims; /* owned; by session, as there may be many leases */
 };
 
 struct state_restore *state_restore_new(const struct state_limits *limits)
@@ -65,7 +67,7 @@ void state_restore_free(struct state_restore *r)
 	if (r == NULL) {
 		return;
 	}
-	LIST_FREE(r->early_claims);
+	TABLE_FREE(r->early_claims);
 	if (r->early != NULL) {
 		DL_CONCAT(r->state->locks, r->early);
 	}
@@ -107,6 +109,7 @@ static int restore_header(struct state_restore *r, const Wire__SnapHeader *w)
 	r->state->number_max = w->number_max;
 	r->state->unix_ms = w->unix_ms;
 	r->state->stepped_ms = w->stepped_ms;
+	r->state->lease_clock_ms = w->lease_clock_ms;
 	r->state->store_bytes = r->state->thin ? w->message_bytes : 0;
 	return 0;
 }
@@ -213,14 +216,9 @@ static void put_locks_aside(struct state_restore *r, const struct lock *l)
 
 static struct early_claims *early_of(struct state_restore *r, struct session *of)
 {
-	struct early_claims *e;
+	struct early_claims *e = TABLE_GET(r->early_claims, session, of->id);
 
-	LL_SEARCH_SCALAR(r->early_claims, e, of, of);
-	if (e == NULL) {
-		e = xcalloc(1, sizeof *e);
-		e->of = of;
-		LL_PREPEND(r->early_claims, e);
-	}
+	e->of = of;
 	return e;
 }
 
@@ -410,12 +408,14 @@ static bool blocked_is_valid(const Wire__SnapClaim *w, bool holds)
 
 struct claim *claim_restore(struct state *s, struct lock *l, const Wire__SnapClaim *w, bool holds)
 {
-	struct session *of = session_find(s, w->session);
+	struct cluster_lease *lease = cluster_lease_find(s, w->session);
+	struct session *of = lease != NULL ? &lease->session : session_find(s, w->session);
 	struct lock_want want = want_of_wire(w);
 	struct claim *c;
 
 	if (of == NULL || w->seq > of->last_seq || !kind_is_valid(s, w, holds) ||
-		!blocked_is_valid(w, holds)) {
+		!blocked_is_valid(w, holds) ||
+		(lease != NULL && (w->lease_ms == 0 || w->n_blocked > 0 || w->slots > SLOTS_MAX))) {
 		return NULL;
 	}
 	if (holds ? !holder_is_valid(s, l, w) : !waiter_is_valid(s, l, w)) {
@@ -431,6 +431,12 @@ struct claim *claim_restore(struct state *s, struct lock *l, const Wire__SnapCla
 	c->no_wait = w->no_wait;
 	c->test = w->test;
 	claim_set_tasks(c, w->task, w->opener);
+	if (lease != NULL && w->notice_until_ms != 0) {
+		const struct claim_notice notice = {
+			w->notice_until_ms, w->notice_node, w->notice_uid};
+
+		c->revoked = xmemdup(&notice, sizeof notice);
+	}
 	if (holds) {
 		claim_to_holders(c, w->token);
 	} else {
@@ -576,13 +582,12 @@ static void sort_delegations(struct session *of)
 static int restore_done(struct state_restore *r, const Wire__SnapEnd *w)
 {
 	struct session *of;
-	struct early_claims *e;
 
 	if (!advance(r, RESTORE_DONE) || w->records != r->records || !merge_locks(r) ||
 		!queue_restore_sort(r->state) || !value_restore_tree(r->state)) {
 		return -EBADMSG;
 	}
-	LL_FOREACH (r->early_claims, e) {
+	for (struct early_claims *e = r->early_claims; e != NULL; e = e->hh.next) {
 		if (!merge_claims(e)) {
 			return -EBADMSG;
 		}
@@ -614,6 +619,10 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 		return restore_session(r, w->session);
 	case WIRE__SNAP_RECORD__RECORD_OUTCOMES:
 		return advance(r, RESTORE_SESSIONS) && outcomes_restore(r->state, w->outcomes)
+			       ? 0
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_LEASE:
+		return advance(r, RESTORE_LOCKS) && cluster_lease_restore(r->state, w->lease)
 			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_LOCK:

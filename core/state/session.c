@@ -139,8 +139,9 @@ static void take_over(struct state *s, struct session *live, const Wire__Session
 	for (size_t i = 0; i < open->n_released; i++) {
 		const Wire__Command *cmd = open->released[i];
 
-		if (cmd->seq > last_seq && (cmd->op_case == WIRE__COMMAND__OP_LOCK_RELEASE ||
-						   cmd->op_case == WIRE__COMMAND__OP_LOCK_CANCEL)) {
+		if (cmd->seq > last_seq && cmd->lease == NULL &&
+			(cmd->op_case == WIRE__COMMAND__OP_LOCK_RELEASE ||
+				cmd->op_case == WIRE__COMMAND__OP_LOCK_CANCEL)) {
 			(void)command_carry_out(s, live, cmd, NULL); /* nobody waits for it */
 		}
 	}

@@ -88,6 +88,9 @@ static enum share_kind kind_of(const struct state *s, const Wire__Command *cmd)
 	const Wire__QueuePush *push = cmd->queue_push;
 	const struct lock *l;
 
+	if (cmd->lease != NULL && cmd->op_case != WIRE__COMMAND__OP_LOCK_SET_VALUE) {
+		return cluster_lease_needs_room(s, cmd) ? SHARE_LOCKS : SHARE_KINDS_;
+	}
 	switch ((int)cmd->op_case) {
 	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
 	case WIRE__COMMAND__OP_LOCK_LINK:

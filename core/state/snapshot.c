@@ -69,6 +69,7 @@ static void put_header(struct state_snapshot *snap, const struct state *s)
 	w.number_max = s->number_max;
 	w.unix_ms = has_member_with_clock(s) ? s->unix_ms : 0;
 	w.stepped_ms = s->stepped_ms;
+	w.lease_clock_ms = s->lease_clock_ms;
 	w.message_bytes = snap->thin ? s->store_bytes : 0;
 	snapshot_put(snap, SNAP_RECORD(HEADER, header, &w), &snap->forced);
 }
@@ -149,6 +150,11 @@ void claim_to_wire(const struct claim *from, struct claim_wire *to)
 	to->claim.since_unix_ms = from->since_unix_ms;
 	to->claim.no_wait = from->no_wait;
 	to->claim.test = from->test;
+	if (from->revoked != NULL) {
+		to->claim.notice_until_ms = from->revoked->until_ms;
+		to->claim.notice_node = from->revoked->node;
+		to->claim.notice_uid = from->revoked->uid;
+	}
 	if (from->name) {
 		to->claim.kind = WIRE__LOCK_KIND__NAME;
 	} else if (from->record) {
@@ -219,6 +225,17 @@ static size_t pack_claims(struct claim **at, bool readable, struct packed_claim 
 	return n;
 }
 
+static void put_leases_of(
+	struct state_snapshot *snap, const struct claim *list, struct wire_buf *out)
+{
+	for (const struct claim *c = list; c != NULL; c = c->next) {
+		if (c->of->is_lease) {
+			(void)cluster_lease_put(
+				snap, CONTAINER_OF(c->of, struct cluster_lease, session), out);
+		}
+	}
+}
+
 void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_buf *out)
 {
 	struct packed_claim packed[SNAP_CLAIMS_MAX];
@@ -232,6 +249,8 @@ void snapshot_put_lock(struct state_snapshot *snap, struct lock *l, struct wire_
 	const bool readable = access_lock(snap->state, state_rights(snap->state, snap->limited_by),
 		VERB_READ, (struct core_name){l->name, l->name_len}, &lacks);
 
+	put_leases_of(snap, l->holders, out);
+	put_leases_of(snap, l->waiters, out);
 	w.name = (ProtobufCBinaryData){.data = (uint8_t *)l->name, .len = l->name_len};
 	w.serial = l->serial;
 	w.share = l->share->name;
@@ -294,6 +313,7 @@ static struct state_snapshot *begin(struct state *s, bool thin)
 	snap->thin = thin;
 	snap->locks_created = s->locks_created;
 	snap->lock = s->locks;
+	snap->lease = s->leases;
 	snap->queues = (struct queue_cursor){.created = s->queues_created, .at = s->queues};
 	snap->value = s->values;
 	*slot_of(s, thin) = snap;
@@ -375,7 +395,7 @@ static void write_locks(struct state_snapshot *snap, size_t budget_bytes, struct
 /* Of chunks that one slice reads back. Arbitrary: well under a millisecond from the page cache. */
 #define VERIFIED_BYTES (1u << 20)
 
-/* Write queues, then values. Returns true when all of them are written. */
+/* Write leases, queues and values. Returns true when all of them are written. */
 static bool write_rest(struct state_snapshot *snap, size_t budget_bytes, struct wire_buf *out)
 {
 	size_t start = out->len;
@@ -385,7 +405,8 @@ static bool write_rest(struct state_snapshot *snap, size_t budget_bytes, struct 
 	snap->verified_bytes = 0;
 	while (out->len == start || (out->len - start + skipped_bytes < budget_bytes &&
 					    snap->verified_bytes < VERIFIED_BYTES)) {
-		if (!snapshot_step_queues(snap, out, &skipped) &&
+		if (!snapshot_step_leases(snap, out, &skipped) &&
+			!snapshot_step_queues(snap, out, &skipped) &&
 			!snapshot_step_values(snap, out, &skipped)) {
 			return true;
 		}

@@ -89,7 +89,8 @@ bool state_free_some(struct state *s, size_t locks)
 	HASH_CLEAR(hh, s->locks_by_name);
 	HASH_CLEAR(hh, s->sessions_by_id);
 	free_locks(s, locks);
-	if (s->locks != NULL || !value_table_free_some(s, locks)) {
+	if (s->locks != NULL || !cluster_leases_free_some(s, locks) ||
+		!value_table_free_some(s, locks)) {
 		return false;
 	}
 	queue_table_fini(s);
@@ -101,6 +102,7 @@ bool state_free_some(struct state *s, size_t locks)
 		session_free(session);
 	}
 	TABLE_FREE(s->sleepers);
+	free(s->granted_slots);
 	TABLE_FREE(s->members);
 	free(s);
 	return true;
@@ -156,6 +158,9 @@ void claim_set_tasks(struct claim *c, const Wire__Task *task, const Wire__Task *
 enum status command_carry_out(
 	struct state *s, struct session *of, const Wire__Command *cmd, uint64_t *ret_token)
 {
+	if (cmd->lease != NULL) {
+		return cluster_lease_apply(s, of, cmd, ret_token);
+	}
 	switch (cmd->op_case) {
 	case WIRE__COMMAND__OP_LOCK_ACQUIRE:
 		access_limit_acquire(s, s->thin ? 0 : cmd->limited_by, cmd->lock_acquire);
@@ -200,7 +205,8 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
 		return lock_set_attr(s, cmd->lock_set_attr);
 	case WIRE__COMMAND__OP_LOCK_BREAK:
-		return lock_break(s, of, cmd->lock_break);
+		return cmd->lock_break->notice ? lease_locks_give_notice(s, of, cmd->lock_break)
+					       : lock_break(s, of, cmd->lock_break);
 	case WIRE__COMMAND__OP_LOCK_RETURN:
 		return delegation_return(s, of, cmd->seq, cmd->lock_return);
 	case WIRE__COMMAND__OP_SESSION_USE:
@@ -209,6 +215,10 @@ enum status command_carry_out(
 		return session_owns_nothing(s, of);
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 		return ST_OK;
+	case WIRE__COMMAND__OP_LEASE_RENEW: /* without a lease */
+	case WIRE__COMMAND__OP_LEASE_END:
+		return ST_DENIED;
+	case WIRE__COMMAND__OP_LEASE_EXPIRE:
 	case WIRE__COMMAND__OP_SESSION_OPEN:
 	case WIRE__COMMAND__OP_SESSION_END:
 	case WIRE__COMMAND__OP__NOT_SET:
@@ -229,6 +239,7 @@ static void apply_open(struct state *s, const Wire__Command *cmd)
 		return;
 	}
 	session_open(s, s->index, cmd);
+	lease_slots_settle(s);
 	NOTIFY(s->hooks, applied, &c);
 }
 
@@ -246,15 +257,24 @@ static void apply_of_session(struct state *s, const Wire__Command *cmd)
 	}
 	c.node = of->node;
 	c.status = access_logged(s, cmd, &lacks);
+	if (c.status == ST_OK && cmd->lease != NULL) {
+		c.status = cluster_lease_admit(s, cmd);
+	}
 	c.refused = c.status != ST_OK;
 	if (!c.refused) {
 		c.status = share_carry_out(s, of, cmd, &c);
+		lease_slots_settle(s);
 	}
 	if (outcome_is_awaited(cmd)) {
 		outcome_add(s, of, cmd->seq, c.status, c.token);
 	}
 	NOTIFY(s->hooks, result, cmd->incarnation, cmd->seq, c.status, c.token);
 	NOTIFY(s->hooks, applied, &c);
+}
+
+static bool is_of_lease(const Wire__Command *cmd)
+{
+	return cmd->lease != NULL || cmd->op_case == WIRE__COMMAND__OP_LEASE_EXPIRE;
 }
 
 void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
@@ -267,12 +287,20 @@ void command_apply(struct state *s, uint64_t index, const Wire__Command *cmd)
 	if (cmd->op_case != WIRE__COMMAND__OP_QUEUE_PUSH || cmd->format >= WIRE_FORMAT_JOBS) {
 		s->format = MAX(s->format, cmd->format);
 	}
+	if (is_of_lease(cmd)) {
+		s->lease_clock_ms = MAX(s->lease_clock_ms, cmd->lease_clock_ms);
+	}
 	s->n_granted = 0;
 	s->n_pushed = 0;
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		apply_open(s, cmd);
 	} else if (cmd->op_case == WIRE__COMMAND__OP_SESSION_END) {
 		session_end(s, cmd->session_end);
+		lease_slots_settle(s);
+		NOTIFY(s->hooks, applied, &(struct applied_command){.command = cmd});
+	} else if (cmd->op_case == WIRE__COMMAND__OP_LEASE_EXPIRE) {
+		cluster_lease_expire(s, cmd->lease_expire);
+		lease_slots_settle(s);
 		NOTIFY(s->hooks, applied, &(struct applied_command){.command = cmd});
 	} else {
 		apply_of_session(s, cmd);
@@ -309,7 +337,11 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_SESSION_USE: /* a client needs it to empty a queue */
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
+	case WIRE__COMMAND__OP_LEASE_END:
+	case WIRE__COMMAND__OP_LEASE_EXPIRE:
 		return true;
+	case WIRE__COMMAND__OP_LEASE_RENEW:
+		return !cmd->lease_renew->create;
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
 		return cmd->queue_push->n_messages == 0 &&
 		       cmd->queue_push->n_stored == 0; /* an empty push replaces a refused one */
@@ -341,6 +373,7 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 
 	o.format = cmd->format;
 	o.moves = cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE;
+	o.of_lease = is_of_lease(cmd);
 	o.is_limited = cmd->limited_by != 0;
 	/* Clients have no store. */
 	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
@@ -358,7 +391,7 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 	} else if (cmd->op_case == WIRE__COMMAND__OP_SESSION_END) {
 		o.session = cmd->session_end->session;
 		o.incarnation = cmd->session_end->incarnation;
-	} else {
+	} else if (cmd->op_case != WIRE__COMMAND__OP_LEASE_EXPIRE) { /* only the leader's own */
 		o.session = cmd->session;
 		o.incarnation = cmd->incarnation;
 		o.seq = cmd->seq;
@@ -454,6 +487,13 @@ struct log_time state_time(const struct state *s)
 const struct session *state_session(const struct state *s, uint64_t id)
 {
 	return session_find(s, id);
+}
+
+const struct session *state_claimant(const struct state *s, uint64_t id)
+{
+	const struct cluster_lease *l = cluster_lease_find(s, id);
+
+	return l != NULL ? &l->session : session_find(s, id);
 }
 
 const struct session *state_session_of_node(const struct state *s, uint64_t node)

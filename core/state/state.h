@@ -51,6 +51,7 @@
 /* Bytes of a host name, without the NUL. */
 #define STATE_HOST_MAX 64u
 
+struct cluster_lease;
 struct holds;
 struct rights_wire;
 struct state;
@@ -98,6 +99,7 @@ struct session {
 	uint32_t ttl_ms;
 	uint32_t weight; /* in the ring: 0..RING_WEIGHT_MAX; 0 for a client */
 	bool client;
+	bool is_lease; /* it is the first member of a struct cluster_lease, and on no list here */
 	char host[STATE_HOST_MAX + 1]; /* empty: unknown */
 	struct uses *uses;             /* owned; NULL: nothing, or no client */
 	struct holds *holds;           /* private to state/: owned; NULL: it holds nothing */
@@ -115,6 +117,12 @@ enum session_event {
 	SESSION_RESUMED,
 	SESSION_CLOSED, /* ended by its node, or replaced by an open without resume */
 	SESSION_EXPIRED,
+};
+
+enum cluster_lease_event {
+	CLUSTER_LEASE_RENEWED, /* or made */
+	CLUSTER_LEASE_ENDED,   /* by its owner, or because its HTTP token has ended */
+	CLUSTER_LEASE_EXPIRED,
 };
 
 /* One wait in a deadlock, which is a ring of waits. */
@@ -150,6 +158,9 @@ struct state_hooks {
 	 * expired one is reported before it is freed: its claims are already dropped, it has left
 	 * the list, and the epoch is the new one. */
 	void (*session)(void *ctx, const struct session *s, enum session_event what);
+	/* A lease is reported after a renewal. One that ends is reported before it is freed: its
+	 * claims are already dropped, and state_lease() does not find it. */
+	void (*lease)(void *ctx, const struct cluster_lease *l, enum cluster_lease_event what);
 	/* A command made a claim or changed its mode; the claim holds or, with token 0, waits.
 	 * Claims on a delegated lock are reported when the delegation ends, since only then is it
 	 * known whether they must wait; claims that end earlier are not reported. */
@@ -256,6 +267,7 @@ struct state_origin {
 	 * that is reserved on a full disk. */
 	bool gives_back;
 	bool moves;       /* see state_amend_move() */
+	bool of_lease;    /* the leader must set `lease_clock_ms` */
 	bool for_members; /* a client must not send it */
 	bool for_clients; /* a member must not send it */
 	bool is_limited;  /* it has `limited_by`, which only the leader may set */
@@ -286,6 +298,8 @@ uint64_t state_unix_ms(const struct state *s);
 struct log_time state_time(const struct state *s);
 
 const struct session *state_session(const struct state *s, uint64_t id);
+/* The same, or the session of the lease with this serial: the `session` of a claim is either. */
+const struct session *state_claimant(const struct state *s, uint64_t id);
 const struct session *state_session_of_node(const struct state *s, uint64_t node);
 /* The session with the smallest id; ->next leads to the others. NULL: none. */
 const struct session *state_sessions(const struct state *s);
@@ -421,9 +435,9 @@ void core_task_to_wire(const struct core_task *from, Wire__Task *ret_wire);
  * all members and sessions: one per node or client.
  *
  * Format: records of a 4-byte little-endian length and a packed SnapRecord. First SnapHeader,
- * SnapMembers, SnapSessions and SnapOutcomes; then SnapLocks, SnapQueues, SnapMessages, SnapValues
- * and SnapValueBytes in any order; then SnapEnd. A lock with many claims takes several records;
- * messages follow their queue, and bytes, in pieces, their value.
+ * SnapMembers, SnapSessions and SnapOutcomes; then SnapLeases, SnapLocks, SnapQueues, SnapMessages,
+ * SnapValues and SnapValueBytes in any order; then SnapEnd. A lock with many claims takes several
+ * records; locks follow their leases, messages their queue, and bytes, in pieces, their value.
  */
 struct state_snapshot;
 

@@ -54,8 +54,13 @@ bool thin_has_command(const struct state *s, const struct applied_command *c)
 	case WIRE__COMMAND__OP_LOCK_BLOCKED:
 	case WIRE__COMMAND__OP_LOCK_LINK:
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
-	case WIRE__COMMAND__OP_LOCK_BREAK:
+	case WIRE__COMMAND__OP_LEASE_RENEW:
+	case WIRE__COMMAND__OP_LEASE_END:
 		return true;
+	case WIRE__COMMAND__OP_LOCK_BREAK: /* an older client would take a notice for the break */
+		return !c->command->lock_break->notice || s->n_leases > 0;
+	case WIRE__COMMAND__OP_LEASE_EXPIRE:
+		return c->command->lease_expire->serial != 0;
 	case WIRE__COMMAND__OP_VALUE_CREATE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
 	case WIRE__COMMAND__OP_VALUE_RENAME:
@@ -101,11 +106,13 @@ void thin_put_command(const struct state *s, const struct applied_command *c, st
 		command.stored = 0;
 		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS); /* they skip the maker */
 	}
-	if (has_lock_message(&command)) {
+	if (has_lock_message(&command) && command.lease == NULL) {
 		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS); /* they may skip it */
 	}
-	if (command.limited_by != 0 || command.bearer != NULL) { /* older clients must go on */
-		command.format = MIN(command.format, WIRE_FORMAT_CLIENTS);
+	if (command.limited_by != 0 || command.bearer != NULL) {
+		if (command.lease == NULL) { /* older clients must go on */
+			command.format = MIN(command.format, WIRE_FORMAT_CLIENTS);
+		}
 		command.limited_by = 0;
 		command.bearer = NULL;
 	}

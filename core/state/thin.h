@@ -1,11 +1,11 @@
 /*
  * thin.h - the state of a client mount, and the feed that keeps it up to date.
  *
- * A thin state has all sessions, locks and names, but no messages and no bytes of values: a queue
- * has only its attributes and counts, and all pieces of a value are away. A client starts from a
- * thin snapshot (state.h), and then applies batches of records in the place of log entries:
+ * A thin state has all sessions, leases, locks and names, but no messages and no bytes of values: a
+ * queue has only its attributes and counts, and all pieces of a value are away. A client starts
+ * from a thin snapshot (state.h), and then applies batches of records in the place of log entries:
  *
- *   commands of sessions, locks and names   as they are, to all clients
+ *   commands of sessions, leases, locks, names  as they are, to all clients
  *   a write of a value                      its last command, without bytes, to all clients
  *   any other command                       only its result, to the client that sent it
  *   a queue that is made, changed, removed  the queue, to all clients; so is a rare failure

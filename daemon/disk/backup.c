@@ -17,6 +17,7 @@
 #include "daemon/disk/backup_dir.h"
 #include "daemon/disk/identity.h"
 #include "daemon/disk/restore_index.h"
+#include "core/state/leases/cluster_lease.h"
 #include "core/state/state.h"
 #include "core/wire.h"
 
@@ -97,29 +98,45 @@ static int load(const char *file, struct backup_backlog *backlog, struct state *
 
 /* --- restore --------------------------------------------------------------------------- */
 
+static void apply(struct state *s, Wire__Command *command, uint32_t format)
+{
+	uint8_t packed[512]; /* the commands below take less than 100 bytes */
+	int rc;
+
+	command->format = format;
+	command->unix_ms = state_unix_ms(s);
+	command->stepped_ms = state_time(s).stepped_ms;
+	ASSERT(wire__command__get_packed_size(command) <= sizeof packed);
+	rc = state_apply(s, state_index(s) + 1, packed, wire__command__pack(command, packed));
+	ASSERT(rc == 0);
+}
+
+/* A lease of the backup may have ended since, and would keep its locks for days. */
+static void end_leases(struct state *s)
+{
+	const struct cluster_lease *old;
+
+	while ((old = state_leases(s)) != NULL) {
+		Wire__LeaseExpire end = WIRE__LEASE_EXPIRE__INIT;
+
+		end.serial = old->session.id;
+		end.renewed = old->renewed;
+		apply(s, WIRE_COMMAND(LEASE_EXPIRE, lease_expire, &end), WIRE_FORMAT_LEASES);
+	}
+}
+
 /* End the sessions of all old nodes, as the leader does with silent ones. */
 static void end_sessions(struct state *s)
 {
 	const struct session *old;
 
 	while ((old = state_sessions(s)) != NULL) {
-		Wire__Command command = WIRE__COMMAND__INIT;
 		Wire__SessionEnd end = WIRE__SESSION_END__INIT;
-		uint8_t packed[512]; /* the command takes less than 100 bytes */
-		int rc;
 
 		end.session = old->id;
 		end.incarnation = old->incarnation;
 		end.expired = true;
-		command.op_case = WIRE__COMMAND__OP_SESSION_END;
-		command.session_end = &end;
-		command.format = WIRE_FORMAT;
-		command.unix_ms = state_unix_ms(s);
-		command.stepped_ms = state_time(s).stepped_ms;
-		ASSERT(wire__command__get_packed_size(&command) <= sizeof packed);
-		rc = state_apply(
-			s, state_index(s) + 1, packed, wire__command__pack(&command, packed));
-		ASSERT(rc == 0);
+		apply(s, WIRE_COMMAND(SESSION_END, session_end, &end), WIRE_FORMAT);
 	}
 }
 
@@ -291,6 +308,7 @@ int backup_restore(const char *file, const char *dir, const char *addr, uint64_t
 		rc = skip_old_tokens(s, text);
 	}
 	if (rc == 0) {
+		end_leases(s);
 		end_sessions(s);
 		state_drop_ephemeral(s);
 		*ret_node = i.id = self.id = state_member_max(s) + 1;

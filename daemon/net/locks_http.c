@@ -11,6 +11,7 @@
 #include "daemon/net/locks_http.h"
 
 #include "include/coordfs/util.h"
+#include "include/coordfs/lease.h"
 #include "daemon/net/http_json.h"
 
 #define NOTICE_POLL_MS 50u
@@ -61,17 +62,25 @@ static void on_poll(struct due *d)
 	struct core *core = b->port.core;
 	uint64_t now_ms = uv_now(b->port.dues->loop);
 	struct core_lock_info info;
+	struct core_health health;
 	uint64_t notice_ms;
+	bool lease_has_notice;
 
 	b->port.begin(b->port.ctx);
 	notice_ms = core_lock_give_notice(core, b->name, b->up_to, b->uid);
-	if (notice_ms != 0 && b->force_ms == 0) {
+	lease_has_notice = core_lease_give_notice(core, b->name, b->up_to, b->uid);
+	core_health(core, &health);
+	if (lease_has_notice && health.cut_off) {
+		on_broken(b, ST_TIMEOUT, 0);
+		return;
+	}
+	if ((notice_ms != 0 || lease_has_notice) && b->force_ms == 0) {
 		b->force_ms = now_ms + notice_ms + NOTICE_SLACK_MS;
 		if (b->up_to == 0 && core_lock_info(core, b->name, &info)) {
 			b->up_to = info.token; /* spare the next holder */
 		}
 	}
-	if (notice_ms != 0 && now_ms < b->force_ms) {
+	if (lease_has_notice || (notice_ms != 0 && now_ms < b->force_ms)) {
 		due_set(b->port.dues, d, NOTICE_POLL_MS, on_poll);
 	} else {
 		b->op = core_lock_break(core, b->name, b->up_to, b->uid, on_broken, b);

@@ -118,8 +118,12 @@ bool cached_reader_may_hold(const struct cached_op *op, const struct cached_mome
 	const struct holders *holders = op->fs->o.holders;
 	struct reader r = {.op = op, .since = since};
 	const struct journal_holder *lock;
+	const uint64_t to_lease = holders_client(holders, 0).grant;
 	uint32_t slot = 0;
 
+	if (to_lease != UINT64_MAX && to_lease > since->grant) {
+		return true; /* a lease of the cluster has no process, and may end at any node */
+	}
 	while ((lock = holders_next(holders, since->grant, &slot)) != NULL) {
 		if (may_be_its_lock(&r, lock, slot)) {
 			return true;

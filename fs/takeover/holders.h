@@ -42,7 +42,7 @@ struct holders_client {
 	uint64_t seen_at; /* a task_clock() at which it had this pid */
 };
 
-/* `owner`: as in struct core_leased_lock. */
+/* `owner`: as in struct core_leased_lock; 0: the last grant to any lease of the cluster. */
 void holders_set_client(struct holders *h, uint64_t owner, uint32_t pid);
 void holders_remove_client(struct holders *h, uint64_t owner);
 struct holders_client holders_client(const struct holders *h, uint64_t owner);

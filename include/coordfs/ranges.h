@@ -25,6 +25,8 @@
 #define RANGE_WAIT       {QUANTITY_SECONDS, 0, DAY_MS}
 /* The ttl of an HTTP client's locks, or of a message that it has in flight. */
 #define RANGE_LEASE      {QUANTITY_SECONDS, 100, DAY_MS}
+/* The ttl of a lease of the cluster. */
+#define RANGE_LONG_LEASE {QUANTITY_SECONDS, 100, 30 * DAY_MS}
 #define RANGE_VALUE_TTL  {QUANTITY_SECONDS, 0, (UINT64_C(1) << 32) * SECOND_MS}
 #define RANGE_TOKEN_TTL  {QUANTITY_SECONDS, SECOND_MS, LONGEST_MS}
 /* Limits of a client token. The first has the range of coordd's --ttl. */

@@ -73,6 +73,11 @@ static void add_claims(uint64_t *h, const struct claim *list, size_t n)
 		add_task(h, &c->opener);
 		add_bytes(h, claim_command(c), strlen(claim_command(c)));
 		add_blocked(h, c->blocked);
+		if (c->revoked != NULL) {
+			add(h, c->revoked->until_ms);
+			add(h, c->revoked->node);
+			add(h, c->revoked->uid);
+		}
 	}
 }
 
@@ -333,6 +338,30 @@ static uint64_t digest_shares(const struct state *s)
 	return sum;
 }
 
+static uint64_t digest_leases(const struct state *s)
+{
+	uint64_t sum = 0;
+
+	for (const struct cluster_lease *l = s->leases; l != NULL; l = l->next) {
+		uint64_t h = l->session.id;
+
+		add(&h, l->scope);
+		add_bytes(&h, l->owner, strlen(l->owner));
+		add_bytes(&h, l->id, strlen(l->id));
+		add(&h, l->bearer);
+		add(&h, l->renewed);
+		add(&h, l->until_ms);
+		add(&h, l->ttl_ms);
+		add(&h, l->session.node);
+		add_bytes(&h, l->session.host, strlen(l->session.host));
+		for (const struct claim *c = l->session.claims; c != NULL; c = c->session_next) {
+			add(&h, c->owner);
+		}
+		sum += h;
+	}
+	return sum;
+}
+
 static uint64_t digest(const struct state *s, bool thin)
 {
 	uint64_t h = 0;
@@ -349,7 +378,7 @@ static uint64_t digest(const struct state *s, bool thin)
 	add(&h, s->member_max);
 	add(&h, thin ? 0 : digest_tokens(s) + digest_shares(s));
 	add(&h, thin ? 0 : digest_members(s));
-	add(&h, s->locks_created);
+	add(&h, s->locks_created + digest_leases(s) + (thin ? 0 : s->lease_clock_ms));
 	add(&h, s->n_locks);
 	DL_FOREACH (s->locks, l) {
 		add_lock(&h, l);

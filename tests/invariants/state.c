@@ -328,6 +328,37 @@ static void check_session(const struct state *s, const struct session *session)
 	check_delegations(s, session);
 }
 
+/* Returns the number of their claims. */
+static size_t check_leases(const struct state *s)
+{
+	size_t n_leases = 0, n_claims = 0;
+
+	for (const struct cluster_lease *l = s->leases; l != NULL; l = l->next, n_leases++) {
+		const struct claim *c;
+		size_t n = 0;
+
+		ASSERT(state_lease(s, l->session.id) == l);
+		ASSERT(state_lease_named(s, l->scope, l->owner, l->id) == l);
+		ASSERT(l->session.id <= l->renewed);
+		ASSERT(l->renewed <= s->index);
+		ASSERT(l->session.outcomes == NULL);
+		ASSERT(l->session.holds == NULL);
+		ASSERT(l->session.delegations == NULL);
+		DL_FOREACH2 (l->session.claims, c, session_next) {
+			ASSERT(claim_lease(c) == l);
+			ASSERT(c->lease_ms != 0);
+			ASSERT(c->seq <= l->session.last_seq);
+			check_seq(c, c->session_next);
+			n++;
+		}
+		ASSERT(n == l->session.n_claims);
+		n_claims += n;
+	}
+	ASSERT(n_leases == s->n_leases);
+	ASSERT(s->n_granted_slots == 0);
+	return n_claims;
+}
+
 static void check_members(const struct state *s)
 {
 	const struct member *m;
@@ -351,9 +382,11 @@ void state_check(const struct state *s)
 
 	ASSERT(s->epoch <= s->index);
 	ASSERT(s->shared[SHARE_QUEUES] + s->unlimited.has[SHARE_QUEUES] == s->n_queues);
-	ASSERT(s->shared[SHARE_LOCKS] + s->unlimited.has[SHARE_LOCKS] == s->n_locks + n_claims);
+	ASSERT(s->shared[SHARE_LOCKS] + s->unlimited.has[SHARE_LOCKS] ==
+		s->n_locks + n_claims + s->n_leases);
 	ASSERT(s->shared[SHARE_NAMES] + s->unlimited.has[SHARE_NAMES] == s->n_values);
 	check_members(s);
+	n_claims -= check_leases(s);
 	DL_FOREACH (s->sessions, session) {
 		check_session(s, session);
 		ASSERT(session->next == NULL || session->id < session->next->id);

@@ -41,6 +41,7 @@ static const struct {
 	{WITH_SLOW_GRANTS, "slow-grants", 250, 0},
 	{WITH_DEFAULTS, "defaults", 100, 0},
 	{WITH_EPHEMERAL, "ephemeral", 300, 0},
+	{WITH_CLUSTER_LEASES, "cluster-leases", 250, 0},
 };
 
 static const struct {

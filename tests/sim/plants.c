@@ -55,6 +55,8 @@ static const struct sim_plant plants[] = {
 	{"lease-from-receive", 0, 0, BIT(PLANT_LEASE_FROM_RECEIVE), BIAS_LEASES},
 	{"lease-no-round", 0, 0, BIT(PLANT_LEASE_NO_ROUND), BIAS_LEASES},
 	{"expire-early", 0, 0, BIT(PLANT_EXPIRE_EARLY), BIAS_PLAIN},
+	{"cluster-lease-early", 0, 0, BIT(PLANT_CLUSTER_LEASE_EARLY), BIAS_PLAIN,
+		WITH_CLUSTER_LEASES},
 	{"no-failstop", 0, 0, BIT(PLANT_NO_FAILSTOP), BIAS_PLAIN,
 		.scenario = "delegation_paused_past_the_lease.txt"},
 	{"config-early", BIT(PLANT_CONFIG_EARLY), 0, BIT(PLANT_CONFIG_UNREADY), BIAS_MEMBERS},

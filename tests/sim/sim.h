@@ -64,6 +64,7 @@
 #include "tests/lib/lock_model.h"
 #include "tests/sim/wall_clocks.h"
 #include "tests/sim/ephemeral.h"
+#include "tests/sim/lease_holders.h"
 
 #define SIM_IDS_MAX 10      /* ids 1..10: up to five at first, the others join */
 #define SIM_CLIENTS_MAX 128 /* arbitrary */
@@ -837,7 +838,8 @@ enum sim_feature {
 	WITH_SLOW_GRANTS = 1 << 15, /* front-ends delay grants (clients.c) */
 	WITH_DEFAULTS = 1 << 16,    /* the nodes have the default options of coordd */
 	WITH_EPHEMERAL = 1 << 17,   /* services with ephemeral values (ephemeral.h) */
-	WITH_END_,                  /* above the bit of each feature */
+	WITH_CLUSTER_LEASES = 1 << 18, /* locks under leases of the cluster (lease_holders.h) */
+	WITH_END_,                     /* above the bit of each feature */
 };
 
 struct sim_options {
@@ -898,6 +900,7 @@ struct sim {
 	struct sim_maker makers[SIM_IDS_MAX + 1]; /* by node */
 	struct sim_service services[SIM_IDS_MAX + 1]; /* by node */
 	uint32_t last_service;
+	struct sim_lease_holder lease_holders[SIM_LEASE_HOLDERS];
 	struct sim_family families[SIM_FAMILIES_MAX];
 	size_t n_families;
 	struct jobs *jobs;       /* owned; NULL: a run without queues (jobs.h) */

@@ -61,6 +61,7 @@ unit_tests = [
   ['node/cache_links', 'core', [], node_world],
   ['node/cache_node', 'core', [], node_world],
   ['node/cache_watch', 'core', [], node_world],
+  ['node/cluster_lease', 'core', [], node_world],
   ['node/cluster_clock', 'core', [], node_world],
   ['node/deadlock_node', 'core', [], node_world],
   ['node/delegation_limit', 'core', [], node_world],

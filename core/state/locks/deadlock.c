@@ -51,7 +51,7 @@ void holds_count(struct claim *c, bool more)
 	struct holds *holds = c->of->holds;
 	uint32_t by = more ? 1 : UINT32_MAX; /* -1 modulo 2^32 */
 
-	if (c->name) {
+	if (c->name || c->of->is_lease) {
 		return;
 	}
 	if (holds == NULL) {

@@ -103,6 +103,9 @@ void grant_waiter(struct state *s, struct lock *l, struct claim *c)
 		claim_to_holders(c, token_of_grant(s, c));
 	}
 	outcome_add(s, c->of, c->seq, ST_OK, c->token);
+	if (c->of->is_lease && c->slots != 0) {
+		lease_slot_granted(s, c);
+	}
 	NOTIFY(s->hooks, granted, l, c);
 }
 

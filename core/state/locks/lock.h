@@ -89,6 +89,7 @@
 #define LOCK_TOKEN_SHIFT 20
 
 struct blocked;
+struct claim_notice;
 struct lock;
 struct session;
 struct share;
@@ -125,6 +126,7 @@ struct claim {
 	char *pod;    /* owned: the pod or container of `task`, for reports; or NULL */
 	char *token_name; /* owned: the HTTP token that has asked, for reports; or NULL */
 	char *message;    /* owned: why a client wants the lock, for reports; or NULL */
+	struct claim_notice *revoked; /* owned; of a lease of the cluster; NULL: no notice */
 	uint32_t uid;
 	uint32_t lease_ms; /* of a flock owner; not 0: the owner is a client of its node */
 	uint8_t slots;     /* of a client's counting lock, for reports; 0: it is none */

@@ -202,6 +202,7 @@ void claim_unlink(struct state *s, struct claim *c)
 void claim_delete(struct claim *c)
 {
 	free(c->blocked);
+	free(c->revoked);
 	free(c->client);
 	free(c->pod);
 	free(c->token_name);

@@ -13,7 +13,7 @@ pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/purge /writable)
 posts+=(/cache/hold /cache/renew /cache/release)
-posts+=(/cache/remove /queue/delete /lock/read /lock/write)
+posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end)
 operators=(/backup /token/list) # paths for operators, besides /members
 
 # ask PORT: sends the requests on standard input, and checks the answers.
@@ -42,6 +42,11 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/lock/release", 200, "{\"lock_id\":\"a\",\"client_id\":\"c\"}"]
 		["POST", "/lock/release", 409, "{\"lock_id\":\"a\",\"client_id\":\"c\"}"]
 		["POST", "/lock/renew", 409, "{\"client_id\":\"c\"}"]
+		["POST", "/lock/acquire", 200, "{\"lock_id\":\"l\",\"lease_id\":\"l\"}"]
+		["POST", "/lock/renew", 200, "{\"lease_id\":\"l\"}"]
+		["GET", "/lock/status", 200]
+		["POST", "/lease/end", 200, "{\"lease_id\":\"l\"}"]
+		["POST", "/lease/end", 409, "{\"lease_id\":\"l\"}"]
 		["POST", "/queue/push", 200, "{\"queue_name\":\"q\",\"message\":\"one\"}"]
 		["POST", "/queue/push", 200, "{\"queue_name\":\"q\",\"message\":\"/w==\",\"encoding\":\"base64\"}"]
 		["POST", "/queue/pop", 200, "{\"queue_name\":\"q\"}"]
@@ -196,6 +201,7 @@ without_a_majority_it_is_503() {
 		["POST", "/cache/read", 503, "{\"key\":\"a/b\"}"]
 	JSON
 	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
+	each POST 503 '{"lock_id":"a","lease_id":"l"}' '{}' /lock/{renew,release} /lease/end | ask $((port + 16))
 	each POST 503 '{"queue_name":"q"}' '{}' /queue/{purge,delete} | ask $((port + 16))
 	each POST 503 '{"key":"a/b","lock_id":"a","client_id":"c","value":"x"}' '{}' /cache/remove /lock/{read,write} | ask $((port + 16))
 	mc up

@@ -139,6 +139,8 @@ def by_http(row, value):
     path, name = row["table"], row["name"]
     queue = new_queue("job") if path == "/queue/pop" else f"n{next(serials)}"
     body = {field: queue for field, other in ROUTES[path].items() if other["required"]}
+    if "lease_id" in ROUTES[path] and "client_id" in ROUTES[path] and name != "client_id":
+        body["lease_id"] = queue
     if path.startswith("/queue/") and path not in ("/queue/push", "/queue/purge", "/queue/delete") and name != "ids":
         body["id"] = 1
     body |= {"/queue/push": {"message": "jobs"}, "/queue/pop": {"queue_name": queue}, "/queue/set": {"timeout": 0},
@@ -202,11 +204,10 @@ def by_coordctl(words):
 
 OTHER_WAYS = {
     ("/lock/acquire", "max"): [by_coordctl("lock run --max=VALUE NAME true")],
-    ("/lock/acquire", "ttl"): [by_coordctl("lock run --ttl=VALUE NAME true")],
     ("/lock/break", "token"): [by_coordctl("lock break --token=VALUE NAME")],
     ("/queue/push", "delay"): [by_writer, by_coordctl("queue push --delay=VALUE NAME job")],
     ("/queue/push", "at"): [by_writer, by_coordctl("queue push --at=@VALUE NAME job")],
-    ("/queue/pop", "ttl"): [by_coordctl("queue run --once --ttl=VALUE NAME true")],
+    ("/queue/pop", "ttl"): [by_coordctl("queue run --once --ttl=VALUE NAME true"), by_coordctl("lock run --ttl=VALUE NAME true")],
     ("/queue/nack", "delay"): [by_reader, by_coordctl("queue run --once --delay=VALUE NAME false")],
     ("/queue/peek", "count"): [by_coordctl("queue peek --count=VALUE NAME")],
     ("/cache/write", "ttl"): [by_value],

@@ -225,6 +225,28 @@ an_expired_token_is_like_a_removed_one() {
 	asks 401 brief /version '' 'has expired'
 }
 
+take_leased() { asks 200 "$1" /lock/acquire "{\"lock_id\":\"$2\",\"lease_id\":\"one\",\"ttl\":\"3d\"}" "${3:-\"granted\":true}"; } # WHO NAME [TEXT]
+
+a_lease_of_the_cluster_belongs_to_its_token() {
+	use_tokens "work old name=ci" "work new name=ci" "work team" "work gone" "work small max-ttl=10m"
+	take_leased old passed
+	take_leased team passed '"granted":false'
+	take_leased team kept
+	take_leased team narrowed
+	take_leased gone ended
+	take_leased small short '"ttl":600,'
+	asks 200 new /lock/renew '{"lease_id":"one"}' '"lock_id":"passed"'
+	use_tokens "work new name=ci" "work team lock:locks/kept"
+	flock -w $((10 * SLOW)) "$(lock 1 ended)" true
+	flock -w $((10 * SLOW)) "$(lock 1 narrowed)" true
+	asks 200 team /lock/renew '{"lease_id":"one"}' '"lock_id":"kept"'
+	asks 200 new /lock/renew '{"lease_id":"one"}' '"lock_id":"passed"'
+	write_tokens "work new name=ci"
+	ctl restart
+	flock -w $((10 * SLOW)) "$(lock 1 kept)" true
+	asks 200 new /lease/end '{"lease_id":"one"}'
+}
+
 a_token_has_a_quota_and_a_longest_ttl() {
 	local big
 
@@ -281,6 +303,7 @@ run_cases \
 	a_removed_token_loses_waits_streams_and_leases \
 	a_narrowed_token_keeps_only_what_it_still_may \
 	leases_end_with_their_token_after_a_restart_too \
+	a_lease_of_the_cluster_belongs_to_its_token \
 	ephemeral_values_end_with_their_token \
 	an_expired_token_is_like_a_removed_one \
 	a_token_has_a_quota_and_a_longest_ttl

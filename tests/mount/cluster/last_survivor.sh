@@ -47,6 +47,7 @@ restored() {
 	expect_equal "1 2 3 4" "$(ctl --json queue peek jobs | jq -r '.messages[].message' | xargs)" "messages"
 	curl -sf --unix-socket "$COORDFS_SOCKET" -d '{"key":"setting"}' http://any/cache/read | jq -e '.value == "new\n"'
 	[ "$(ctl lock run -n held -- printenv COORDFS_TOKEN)" -gt "$(token_of holder)" ] || fail "an old token"
+	ctl lock run -n leased -- true
 	kill $!
 	wait $!
 }
@@ -88,6 +89,7 @@ the_last_node_has_all_that_was_acknowledged() {
 	seq 3 4 >"$(queue 1 jobs)"
 	echo new | dd of="$(mnt 1)/cache/setting" conv=fsync status=none
 	hold holder 1 held
+	curl -sf --unix-socket "$COORDFS_SOCKET" -d '{"lock_id":"leased","lease_id":"l","ttl":"3d"}' http://any/lock/acquire | jq -e .granted
 	wait_until 10 has_applied 2 "$(raft 1 .applied)"
 	wait_until 10 has_applied 3 "$(raft 1 .applied)"
 	mc kill 1

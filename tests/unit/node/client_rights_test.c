@@ -8,6 +8,7 @@
 #include "tests/unit/node/rights_fixture.h"
 
 #include "include/coordfs/cache.h"
+#include "core/state/leases/cluster_lease.h"
 #include "core/cache/internal.h"
 #include "core/state/access.h"
 #include "tests/unit/node/store_fixture.h"
@@ -22,6 +23,7 @@ static struct {
 	struct ask holds, waits;
 	size_t store_gets;
 	struct stored_thing thing; /* the last one that was put into the store */
+	struct core_lease lease;   /* of a member */
 } has;
 
 static bool got(const char *text)
@@ -149,6 +151,14 @@ static void env_forget(void *ctx, uint64_t request)
 {
 }
 
+/* core_lease_fn */
+static void on_lease(
+	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
+{
+	assert_int_equal(st, ST_OK);
+	has.lease = *l;
+}
+
 static int setup_tree(void **state)
 {
 	struct world *w;
@@ -169,6 +179,10 @@ static int setup_tree(void **state)
 	lock(w, 3, "deploy", 2, EX, &has.waits);
 	pass(w, 1000);
 	assert_answer(&set, ST_OK);
+	(void)core_lease_renew(core_at(w, 1),
+		&(struct core_lease_ref){"", "theirs", .ttl_ms = 3600000}, true, on_lease, NULL);
+	a_while(w);
+	assert_int_not_equal(has.lease.serial, 0);
 	open_session(w, CLIENT, true);
 	ALLOWED(QUEUE_CREATE, QueueCreate, queue_create, NAME("ci-1"));
 	has.own_queue = state_queue(state_of(w), "ci-1", 4)->serial;
@@ -245,6 +259,18 @@ static void try_lock_command(struct world *w, uint32_t kind)
 	default:
 		fail_msg("command %u has no test of its rights", kind);
 	}
+}
+
+/* Name the member's lease by its id, and by its serial. */
+static void try_with_lease(struct world *w, Wire__Command *command)
+{
+	static char none[] = "", id[] = "theirs";
+
+	command->format = WIRE_FORMAT_LEASES;
+	command->lease = NEW(LeaseRef, lease_ref, 0, 0, none, id, 0, 100, 100);
+	propose(w, session_of(w, CLIENT), command);
+	command->lease = NEW(LeaseRef, lease_ref, has.lease.serial, TOKEN, none, none, 0, 100, 100);
+	propose(w, session_of(w, CLIENT), command);
 }
 
 static void try_queue_command(struct world *w, uint32_t kind)
@@ -352,6 +378,17 @@ static void try_command(struct world *w, uint32_t kind)
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 		TRY(SESSION_OWNS_NOTHING, SessionOwnsNothing, session_owns_nothing);
 		break;
+	case WIRE__COMMAND__OP_LEASE_RENEW:
+		try_with_lease(w, COMMAND(LEASE_RENEW, LeaseRenew, lease_renew));
+		break;
+	case WIRE__COMMAND__OP_LEASE_END:
+		try_with_lease(w, COMMAND(LEASE_END, LeaseEnd, lease_end));
+		break;
+	case WIRE__COMMAND__OP_LEASE_EXPIRE:
+		propose(w, NULL,
+			COMMAND(LEASE_EXPIRE, LeaseExpire, lease_expire, has.lease.serial,
+				has.lease.serial));
+		break;
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 		TRY(CLOCK_STEP, ClockStep, clock_step);
 		break;
@@ -452,6 +489,11 @@ static void try_frame(struct world *w, uint32_t kind)
 	case WIRE__FRAME__BODY_KEEP_ALIVE:
 		stay(w);
 		break;
+	case WIRE__FRAME__BODY_LEASES_RENEW:
+		route(w, 1,
+			FRAME(LEASES_RENEW, LeasesRenew, leases_renew,
+				session_of(w, CLIENT)->incarnation, 1, 1, &has.lease.serial));
+		break;
 	case WIRE__FRAME__BODY_CLIENT_HELLO:
 		connect_client(w);
 		break;
@@ -514,6 +556,7 @@ static void try_frame(struct world *w, uint32_t kind)
 	case WIRE__FRAME__BODY_RAFT:
 	case WIRE__FRAME__BODY_REFUSED:
 	case WIRE__FRAME__BODY_KEEP_ALIVE_ACK:
+	case WIRE__FRAME__BODY_LEASES_RENEWED:
 	case WIRE__FRAME__BODY_MEMBER_CHANGE:
 	case WIRE__FRAME__BODY_MEMBER_CHANGED:
 	case WIRE__FRAME__BODY_CONTACT:
@@ -543,6 +586,25 @@ static void try_frame(struct world *w, uint32_t kind)
 	default:
 		fail_msg("frame %u has no test of its rights", kind);
 	}
+}
+
+static void a_lease_ends_with_the_token_of_its_client(void **state)
+{
+	static char none[] = "", id[] = "own";
+	struct world *w = *state;
+	Wire__Command *make = COMMAND(LEASE_RENEW, LeaseRenew, lease_renew, true);
+	struct one o = {0};
+
+	make->format = WIRE_FORMAT_LEASES;
+	make->lease = NEW(LeaseRef, lease_ref, 0, TOKEN, none, id, 0, 3600000, TTL_MS);
+	propose(w, session_of(w, CLIENT), make);
+	a_while(w);
+	assert_int_equal(state_lease_named(state_of(w), TOKEN, none, id)->ttl_ms, TTL_MS);
+	(void)core_token_revoke(core_at(w, 1), "t7", on_token, &o);
+	(void)outcome(w, &o);
+	pass(w, 200);
+	assert_null(state_lease_named(state_of(w), TOKEN, none, id));
+	assert_non_null(state_lease(state_of(w), has.lease.serial));
 }
 
 static void no_frame_has_an_effect_outside_the_rules(void **state)
@@ -924,6 +986,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TREE_TEST(no_command_has_an_effect_outside_the_rules),
 		TREE_TEST(no_frame_has_an_effect_outside_the_rules),
+		TREE_TEST(a_lease_ends_with_the_token_of_its_client),
 		TREE_TEST(the_name_at_the_commit_decides),
 		TREE_TEST(a_waiting_reader_gets_nothing_after_a_rename),
 		TREE_TEST(a_reader_gets_only_what_the_log_has),

@@ -193,6 +193,20 @@ whole_lines_is_refused_while_a_member_is_old() {
 	expect_equal "$(attribute 1 unmade max_deliveries)" "$(attribute 1 lines max_deliveries)" "the other setting"
 }
 
+take_leased() { api 1 /lock/acquire -d '{"lock_id":"leased","lease_id":"l","ttl":600}'; }
+
+a_lease_id_is_refused_while_a_member_is_old() { answers 409 '.error == "too_old"' take_leased; }
+
+a_lease_id_is_refused_while_a_client_is_old() {
+	answers 409 '.error == "too_old"' take_leased
+	flock -w $((10 * SLOW)) "$(lock c1 leased)" true
+}
+
+a_lease_id_works_when_all_machines_are_new() {
+	answers 200 .granted take_leased
+	expect_status 1 flock -n "$(lock c1 leased)" true
+}
+
 whole_lines_works_when_all_members_are_new() {
 	change_to new 3
 	wait_until 10 ctl new 1 queue set --max-deliveries 9 --whole-lines yes lines
@@ -223,6 +237,9 @@ run_cases \
 	a_command_under_a_lock_survives_the_way_back_and_forth \
 	failing_jobs_are_shared_with_old_members \
 	whole_lines_is_refused_while_a_member_is_old \
+	a_lease_id_is_refused_while_a_member_is_old \
 	whole_lines_works_when_all_members_are_new \
 	failing_jobs_are_shared_with_an_old_client \
-	a_client_learns_whole_lines_with_its_upgrade
+	a_lease_id_is_refused_while_a_client_is_old \
+	a_client_learns_whole_lines_with_its_upgrade \
+	a_lease_id_works_when_all_machines_are_new

@@ -1,0 +1,228 @@
+/*
+ * requests.c - turns the requests of include/coordfs/lease.h into operations, or answers them from
+ * this node's memory.
+ */
+#include <utlist.h>
+
+#include "core/leases/internal.h"
+
+/* A promise is a tenth shorter than the leader's timer, as is that of a session: clocks differ. */
+static uint32_t sure_of(uint32_t ttl_ms)
+{
+	return ttl_ms - ttl_ms / 10;
+}
+
+const struct cluster_lease *lease_named(const struct node *n, const struct core_lease_ref *ref)
+{
+	return state_lease_named(n->state, n->link.limited_by, ref->owner, ref->id);
+}
+
+struct core_lease lease_describe(const struct cluster_lease *l)
+{
+	return (struct core_lease){.serial = l->session.id,
+		.bearer = l->bearer,
+		.node = l->session.node,
+		.ttl_ms = l->ttl_ms,
+		.sure_ms = sure_of(l->ttl_ms)};
+}
+
+/* The time until the forced release may take place, of which the holder has notice. */
+static uint64_t notice_left_ms(const struct node *n, const struct claim *c)
+{
+	const uint64_t now_ms = log_time_steady((struct log_time){n->unix_ms, n->clock.stepped_ms});
+
+	return MIN(
+		c->revoked->until_ms - MIN(c->revoked->until_ms, now_ms), CORE_LEASE_NOTICE_MAX_MS);
+}
+
+struct core_lease_lock lease_describe_lock(const struct node *n, const struct claim *c)
+{
+	struct core_lease_lock lock = {.name = {c->lock->name, c->lock->name_len},
+		.token = c->token,
+		.shared = c->shared,
+		.revoked = c->revoked != NULL,
+		.sure_ms = c->notice ? sure_of(CORE_LEASE_NOTICE_MAX_MS) : UINT32_MAX};
+
+	if (lock.revoked) {
+		lock.sure_ms = sure_of((uint32_t)notice_left_ms(n, c));
+	}
+	return lock;
+}
+
+/* --- operations ----------------------------------------------------------------------------- */
+
+struct core_lease_op *core_lease_renew(struct core *c, const struct core_lease_ref *ref,
+	bool create, core_lease_fn *done, void *arg)
+{
+	struct core_lease_op *op = lease_op_begin(node_of_core(c), ref, NULL, done, arg);
+
+	op->create = create;
+	return op;
+}
+
+struct core_lease_op *core_lease_end(struct core *c, const struct core_lease_ref *ref,
+	uint64_t serial, core_lease_fn *done, void *arg)
+{
+	Wire__LeaseEnd w = WIRE__LEASE_END__INIT;
+	struct core_lease_op *op = lease_op_begin(
+		node_of_core(c), ref, WIRE_COMMAND(LEASE_END, lease_end, &w), done, arg);
+
+	op->serial = serial;
+	return op;
+}
+
+struct core_lease_op *core_lease_lock(struct core *c, const struct core_lease_ref *ref,
+	const struct core_lock_request *req, core_lease_fn *done, void *arg)
+{
+	Wire__LockAcquire w = WIRE__LOCK_ACQUIRE__INIT;
+	Wire__Task task = WIRE__TASK__INIT;
+	const struct core_token *token = bearer_find(node_of_core(c), ref->bearer);
+	char message[CORE_LOCK_MESSAGE_MAX + 1] = "";
+	struct core_lease_op *op;
+
+	if (req->message.len > 0) {
+		memcpy(message, req->message.bytes, MIN(req->message.len, CORE_LOCK_MESSAGE_MAX));
+	}
+	task.message = message;
+	task.command = (char *)(uintptr_t)ref->id; /* packing only reads these three */
+	if (token != NULL) {
+		task.token_name = (char *)(uintptr_t)token->name;
+	}
+	if (req->pod != NULL) {
+		task.pod = (char *)(uintptr_t)req->pod;
+	}
+	w.name = wire_name(req->name.bytes, req->name.len);
+	w.shared = req->shared;
+	w.wait = req->wait;
+	w.task = &task;
+	w.uid = req->uid;
+	w.slots = req->slots;
+	w.notice = req->notice;
+	op = lease_op_begin(
+		node_of_core(c), ref, WIRE_COMMAND(LOCK_ACQUIRE, lock_acquire, &w), done, arg);
+	op->giving_up = op->keep_place = !req->wait;
+	op->grant = (struct core_grant){.task = req->task, .may_be_for_other = !req->notice};
+	op->slots = req->slots;
+	op->name_len = (uint8_t)req->name.len;
+	memcpy(op->name, req->name.bytes, req->name.len);
+	return op;
+}
+
+void core_lease_give_up(struct core *c, struct core_lease_op *op, bool keep_place)
+{
+	lease_op_give_up(op, keep_place);
+}
+
+struct core_lease_op *core_lease_unlock(struct core *c, const struct core_lease_ref *ref,
+	const struct core_lease_release *what, core_lease_fn *done, void *arg)
+{
+	Wire__LockRelease w = WIRE__LOCK_RELEASE__INIT;
+	struct core_lease_op *op;
+
+	w.name = wire_name(what->name.bytes, what->name.len);
+	w.slots = what->slots;
+	w.token = what->token;
+	op = lease_op_begin(
+		node_of_core(c), ref, WIRE_COMMAND(LOCK_RELEASE, lock_release, &w), done, arg);
+	op->serial = what->serial;
+	return op;
+}
+
+struct core_lease_op *core_lease_set_value(struct core *c, const struct core_lease_ref *ref,
+	struct core_name name, const void *value, size_t len, core_lease_fn *done, void *arg)
+{
+	Wire__LockSetValue w = WIRE__LOCK_SET_VALUE__INIT;
+
+	w.name = wire_name(name.bytes, name.len);
+	w.value = wire_name(value, MIN(len, CORE_LOCK_VALUE_MAX + 1)); /* enough to be refused */
+	return lease_op_begin(
+		node_of_core(c), ref, WIRE_COMMAND(LOCK_SET_VALUE, lock_set_value, &w), done, arg);
+}
+
+void core_lease_forget(struct core *c, struct core_lease_op *op)
+{
+	op->done = NULL;
+	if (!op->giving_up) {
+		lease_op_give_up(op, true);
+	}
+}
+
+/* --- notice --------------------------------------------------------------------------------- */
+
+static void submit_notice(struct node *n, struct core_name name, uint64_t token, uint32_t uid)
+{
+	struct cluster_leases *all = n->cluster_leases;
+	Wire__LockBreak w = WIRE__LOCK_BREAK__INIT;
+	Wire__Command *command = WIRE_COMMAND(LOCK_BREAK, lock_break, &w);
+
+	if (!node_lives(n) || (all->notice_incarnation == n->lease.incarnation &&
+				      submit_is_under_way(n, all->notice_seq))) {
+		return; /* the caller asks again */
+	}
+	w.name = wire_name(name.bytes, name.len);
+	w.token = token;
+	w.uid = uid;
+	w.notice = true;
+	command->format = WIRE_FORMAT_LEASES;
+	all->notice_incarnation = n->lease.incarnation;
+	all->notice_seq = submit_command(n, command, NULL);
+}
+
+bool core_lease_give_notice(struct core *c, struct core_name name, uint64_t token, uint32_t uid)
+{
+	struct node *n = node_of_core(c);
+	const struct lock *l = state_lock(n->state, name.bytes, name.len);
+	const struct claim *h;
+	bool waits = false;
+
+	DL_FOREACH (l != NULL ? l->holders : NULL, h) {
+		if (!h->of->is_lease || !h->notice || (token != 0 && h->token > token)) {
+			continue;
+		}
+		if (h->revoked == NULL) {
+			submit_notice(n, name, token != 0 ? token : l->holders->prev->token, uid);
+			return true;
+		}
+		waits = waits || notice_left_ms(n, h) > 0;
+	}
+	return waits;
+}
+
+/* --- from memory ---------------------------------------------------------------------------- */
+
+bool core_lease_find(struct core *c, const struct core_lease_ref *ref, struct core_lease *ret_lease)
+{
+	const struct cluster_lease *l = lease_named(node_of_core(c), ref);
+
+	if (l != NULL) {
+		*ret_lease = lease_describe(l);
+	}
+	return l != NULL;
+}
+
+void core_leases_each(struct core *c, void (*fn)(void *arg, const struct core_lease *l), void *arg)
+{
+	const struct node *n = node_of_core(c);
+
+	for (const struct cluster_lease *l = state_leases(n->state); l != NULL; l = l->next) {
+		if (l->scope == n->link.limited_by) {
+			const struct core_lease lease = lease_describe(l);
+
+			fn(arg, &lease);
+		}
+	}
+}
+
+void core_lease_locks(struct core *c, uint64_t serial,
+	void (*fn)(void *arg, const struct core_lease_lock *lock), void *arg)
+{
+	const struct node *n = node_of_core(c);
+	const struct cluster_lease *l = state_lease(n->state, serial);
+
+	for (const struct claim *h = l != NULL ? l->session.claims : NULL; h != NULL;
+		h = h->session_next) {
+		const struct core_lease_lock lock = lease_describe_lock(n, h);
+
+		fn(arg, &lock);
+	}
+}

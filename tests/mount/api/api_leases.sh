@@ -1,0 +1,147 @@
+#!/usr/bin/env bash
+# api_leases.sh - a lease_id belongs to the cluster: any node serves its locks, and it ends only when it is not renewed.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$(dirname "$0")/../../lib/api.sh"
+
+leased() { api "$1" "$2" -d "{\"lease_id\":\"$3\"${4:+,$4}}"; }                # NODE PATH LEASE [FIELDS]
+take() { leased "$1" /lock/acquire "$3" "\"lock_id\":\"$2\",\"ttl\":\"1h\"${4:+,$4}"; } # NODE LOCK LEASE [FIELDS]
+give() { leased "$1" /lock/release "$3" "\"lock_id\":\"$2\"${4:+,$4}"; }         # NODE LOCK LEASE [FIELDS]
+renews() { [ "$(leased "$1" /lock/renew "$2" | tail -n 1)" = 200 ]; }            # NODE LEASE
+metric() { api "$1" /metrics | sed -n "s/^coordfs_$2 //p"; }                     # NODE NAME
+LONG="\"timeout\":$((20 * SLOW))"
+
+any_node_serves_a_lease() {
+	local token
+	token=$(take 1 any l1 | head -n 1 | jq .token)
+	answers 200 ".token == $token and .ttl == 3600 and .lease == 3240" take 2 any l1
+	answers 200 ".locks == [{lock_id: \"any\", type: \"exclusive\", token: $token, token_string: \"$token\"}]" leased 3 /lock/renew l1
+	answers 200 '.granted == false' take 3 any l2
+	answers 409 '.error == "not_held"' leased 3 /lock/renew l2
+	answers 200 '.granted == false' acquire 1 any l1
+	expect_status 1 flock -n "$(lock 2 any)" true
+	answers 409 '.error == "held"' take 2 any l1 '"type":"shared"'
+	answers 200 .done leased 2 /lock/write l1 '"lock_id":"any","value":"v"'
+	answers 200 '.value == "v"' api 3 /lock/read -d '{"lock_id":"any"}'
+	answers 200 '.locks[] | select(.name == "any").holders[0] | .lease_id == "l1" and .lease_owner == "anonymous"' api 3 /lock/status
+	answers 409 '.error == "not_held"' give 3 any l1 "\"if_token\":$((token + 1))"
+	answers 200 .released give 3 any l1 "\"if_token\":$token"
+	answers 409 '.error == "not_held"' give 1 any l1
+	flock -n "$(lock 2 any)" true
+	answers 200 '.locks == []' leased 1 /lock/renew l1
+	answers 200 .done leased 2 /lease/end l1
+	answers 409 '.error == "not_held"' leased 1 /lock/renew l1
+}
+
+wrong_fields_are_refused() {
+	answers 400 '.error == "bad_field"' take 1 wrong l1 '"client_id":"c"'
+	answers 400 '.message | contains("lease_id")' api 1 /lock/renew -d '{}'
+	answers 400 '.message | contains("lease_id")' acquire 1 wrong c '"ttl":"2d"'
+}
+
+a_lease_waits_among_programs_and_keeps_its_place() {
+	local waiter
+	hold a 1 line # delegated to node 1
+	answers 200 '.granted == false' take 2 line l3
+	answers 200 '.granted == false' take 2 line l3 '"timeout":0.1'
+	waiters_are 2 line 0
+	answers 200 '.granted == false' take 2 line l3 '"timeout":0.1,"keep_place":true'
+	flock -w $((40 * SLOW)) "$(lock 3 line)" true &
+	waiter=$!
+	wait_until 10 waiters_are 1 line 2
+	answers 200 '.granted == false' take 3 line l3 '"timeout":0.1,"keep_place":true'
+	drop a
+	answers 200 .granted take 1 line l3 "$LONG"
+	waiters_are 1 line 1
+	answers 200 .done leased 2 /lease/end l3
+	wait $waiter
+}
+
+a_closed_connection_gives_up_the_place() {
+	hold a 1 gone
+	curl -s -m $((60 * SLOW)) -d "{\"lock_id\":\"gone\",\"lease_id\":\"l4\",$LONG}" "$(url 2)/lock/acquire" &
+	wait_until 10 waiters_are 1 gone 1
+	kill -KILL $!
+	wait_until 10 waiters_are 1 gone 0
+}
+
+a_lease_gets_one_slot() {
+	local waiter
+	answers 200 '.lock_id == "pool.1"' take 1 pool s1 '"max":2'
+	answers 200 '.lock_id == "pool.2"' take 2 pool s2 '"max":2'
+	answers 200 '.lock_id == "pool.1"' take 3 pool s1 '"max":2'
+	answers 200 '.granted == false' take 3 pool s3 '"max":2'
+	answers 200 '.lock_id == "pool.2"' take 3 pool s3 "\"max\":2,$LONG" &
+	waiter=$!
+	wait_until 10 waiters_are 1 pool.1 1
+	answers 200 .released give 1 pool s2 '"max":2'
+	wait $waiter
+	waiters_are 3 pool.1 0
+}
+
+a_lease_ends_when_it_is_not_renewed() {
+	local began
+	began=$(now_ms)
+	answers 200 .granted leased 1 /lock/acquire l5 '"lock_id":"silent","ttl":2'
+	flock -w $((20 * SLOW)) "$(lock 2 silent)" true
+	(($(now_ms) - began >= 1800)) || fail "the lease has ended early"
+	answers 409 '.error == "not_held"' leased 3 /lock/renew l5
+}
+
+renewals_write_nothing() {
+	local logged
+	answers 200 .granted take 1 cheap l6
+	logged=$(metric 2 cluster_lease_logged_renewals_total)
+	for _ in 1 2 3 4 5; do renews 2 l6; done
+	expect_equal "$logged" "$(metric 2 cluster_lease_logged_renewals_total)" "renewals in the log"
+	answers 200 '.ttl == 7200' leased 2 /lock/renew l6 '"ttl":"2h"'
+	expect_equal $((logged + 1)) "$(metric 2 cluster_lease_logged_renewals_total)" "renewals in the log"
+	answers 200 '.ttl == 7200' leased 3 /lock/renew l6
+}
+
+is_revoked() { leased "$1" /lock/renew "$2" | head -n 1 | jq -e .revoked; } # NODE LEASE
+break_lock() { curl -sf -m $((30 * SLOW)) --unix-socket "$cluster/node$1/http.sock" -d "{\"lock_id\":\"$2\"}" http://n/lock/break; }
+
+force_ends_a_hold_after_its_notice() {
+	local breaker
+	answers 200 .granted take 1 forced l7
+	break_lock 2 forced
+	answers 200 '.locks == []' leased 3 /lock/renew l7
+	answers 200 '.lease == 13.5' take 1 forced l7 '"notice":true'
+	break_lock 2 forced &
+	breaker=$!
+	wait_until 10 is_revoked 3 l7
+	give 1 forced l7 # on a slow machine, the notice may be over
+	wait $breaker
+	flock -n "$(lock 2 forced)" true
+}
+
+a_lease_outlives_its_node_and_a_restart_of_all() {
+	local token node
+	token=$(take 3 stays l8 | head -n 1 | jq .token)
+	answers 200 '.granted == false' take 3 stays l9 '"timeout":0.1,"keep_place":true'
+	mc stop 3
+	wait_until 20 renews 1 l8
+	mc stop 1
+	mc stop 2
+	mc up
+	for node in 1 2 3; do wait_until 30 renews $node l8; done
+	answers 200 ".token == $token" take 2 stays l8
+	waiters_are 2 stays 1
+	answers 200 .released give 1 stays l8
+	answers 200 ".locks[0].token > $token" leased 3 /lock/renew l9
+}
+
+cluster_up 3
+run_cases \
+	any_node_serves_a_lease \
+	wrong_fields_are_refused \
+	a_lease_waits_among_programs_and_keeps_its_place \
+	a_closed_connection_gives_up_the_place \
+	a_lease_gets_one_slot \
+	a_lease_ends_when_it_is_not_renewed \
+	renewals_write_nothing \
+	force_ends_a_hold_after_its_notice \
+	a_lease_outlives_its_node_and_a_restart_of_all

@@ -1,0 +1,239 @@
+/*
+ * cluster_lease_test.c - a lease of the cluster ends when it is not renewed, and only then.
+ */
+#include "tests/unit/node/node_fixture.h"
+
+#include <stdio.h>
+
+#include "core/leases/cluster_leases.h"
+
+#define LEASE_MS 4000u
+#define DAYS_MS (3u * 24 * 3600 * 1000)
+
+/* core_lease_fn */
+static void on_answer(
+	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
+{
+	*(struct ask *)arg =
+		(struct ask){.answers = 1, .status = st, .token = lock != NULL ? lock->token : 0};
+}
+
+static struct core_lease_ref ref_of(const char *id, uint32_t ttl_ms)
+{
+	struct core_lease_ref ref = {.owner = "uid:0", .ttl_ms = ttl_ms};
+
+	(void)snprintf(ref.id, sizeof ref.id, "%s", id);
+	return ref;
+}
+
+static void await(struct world *w, uint64_t at, const struct ask *ask)
+{
+	flush(w, at);
+	settle(w);
+	for (unsigned ms = 0; ask->answers == 0 && ms < 4 * TTL_MS; ms += 50) {
+		pass(w, 50);
+	}
+	assert_int_equal(ask->answers, 1);
+}
+
+static void ask_lock(struct world *w, uint64_t at, struct core_lease_ref ref, bool wait,
+	uint8_t slots, struct ask *ret_ask)
+{
+	*ret_ask = (struct ask){0};
+	notice(w, at);
+	(void)core_lease_lock(core_at(w, at), &ref,
+		&(struct core_lock_request){.name = {"a", 1}, .wait = wait, .slots = slots},
+		on_answer, ret_ask);
+	flush(w, at);
+	settle(w);
+}
+
+static struct ask try_lock(struct world *w, uint64_t at, const char *id, uint32_t ttl_ms)
+{
+	struct ask ask;
+
+	ask_lock(w, at, ref_of(id, ttl_ms), false, 0, &ask);
+	await(w, at, &ask);
+	return ask;
+}
+
+static enum status renew(struct world *w, uint64_t at, const char *id)
+{
+	const struct core_lease_ref ref = ref_of(id, 0);
+	struct ask ask = {0};
+
+	notice(w, at);
+	(void)core_lease_renew(core_at(w, at), &ref, false, on_answer, &ask);
+	await(w, at, &ask);
+	return ask.status;
+}
+
+static const struct state *state_at(struct world *w, uint64_t id)
+{
+	return node_state(node_at(w, id));
+}
+
+static void a_lease_ends_after_its_ttl_and_not_before(void **state)
+{
+	struct world *w = *state;
+
+	assert_int_equal(try_lock(w, 2, "x", LEASE_MS).status, ST_OK);
+	pass(w, LEASE_MS - 100);
+	assert_int_equal(renew(w, 3, "x"), ST_OK);
+	pass(w, LEASE_MS - 100);
+	assert_lock(w, "a", 1, 0);
+	pass(w, 400);
+	assert_lock(w, "a", 0, 0);
+	assert_int_equal(renew(w, 3, "x"), ST_NOT_FOUND);
+}
+
+static void most_renewals_write_nothing(void **state)
+{
+	struct world *w = *state;
+	uint64_t index;
+
+	assert_int_equal(try_lock(w, 2, "x", LEASE_MS).status, ST_OK);
+	index = state_index(state_at(w, 1));
+	for (unsigned i = 0; i < 60; i++) {
+		pass(w, LEASE_MS / 4);
+		assert_int_equal(renew(w, 1 + i % 3, "x"), ST_OK);
+	}
+	assert_in_range(state_index(state_at(w, 1)) - index, 2, 12); /* with those of the clock */
+}
+
+static void time_without_a_majority_does_not_count(void **state)
+{
+	struct world *w = *state;
+
+	assert_int_equal(try_lock(w, 2, "x", LEASE_MS).status, ST_OK);
+	pass(w, LEASE_MS - 200);
+	isolate(w, 2);
+	isolate(w, 3);
+	assert_int_equal(renew(w, 1, "x"), ST_TIMEOUT);
+	pass(w, 10 * LEASE_MS);
+	heal(w);
+	(void)settled_leader(w);
+	assert_int_equal(renew(w, 2, "x"), ST_OK);
+	assert_lock(w, "a", 1, 0);
+}
+
+static void frequent_elections_do_not_make_it_last_for_ever(void **state)
+{
+	struct world *w = *state;
+	const uint64_t began = w->now;
+
+	assert_int_equal(try_lock(w, 2, "x", LEASE_MS).status, ST_OK);
+	for (unsigned i = 1; state_n_leases(state_at(w, 1)) > 0; i++) {
+		assert_true(w->now - began < 15 * LEASE_MS);
+		elect(w, 1 + i % 3);
+		pass(w, LEASE_MS / 4);
+	}
+	assert_true(w->now - began >= LEASE_MS);
+}
+
+static void an_expiry_has_no_effect_behind_a_renewal_in_the_log(void **state)
+{
+	struct world *w = *state;
+	struct ask again;
+
+	assert_int_equal(try_lock(w, 1, "x", LEASE_MS).status, ST_OK);
+	pass(w, LEASE_MS - 50);
+	ask_lock(w, 1, ref_of("x", LEASE_MS), false, 0, &again);
+	assert_answer(&again, ST_OK);
+	{
+		Wire__LeaseExpire late = WIRE__LEASE_EXPIRE__INIT;
+
+		late.serial = late.renewed = state_leases(state_at(w, 1))->session.id;
+		assert_true(submit_unsequenced(
+			node_at(w, 1), WIRE_COMMAND(LEASE_EXPIRE, lease_expire, &late)));
+	}
+	pass(w, 500);
+	assert_lock(w, "a", 1, 0);
+}
+
+static void a_request_that_waits_keeps_its_lease(void **state)
+{
+	struct world *w = *state;
+	struct ask holder, waiter;
+
+	lock(w, 1, "a", 1, EX, &holder);
+	settle(w);
+	start_client(w, 4, 2);
+	pass(w, 1000);
+	ask_lock(w, 4, ref_of("x", LEASE_MS), true, 0, &waiter);
+	pass(w, 8 * LEASE_MS);
+	assert_int_equal(waiter.answers, 0);
+	unlock(w, 1, "a", 1);
+	await(w, 4, &waiter);
+	assert_answer(&waiter, ST_OK);
+	assert_true(waiter.token > holder.token);
+	pass(w, LEASE_MS - 200);
+	assert_int_equal(try_lock(w, 3, "x", 0).token, waiter.token);
+}
+
+static void two_slots_that_come_free_together_go_to_two_leases(void **state)
+{
+	struct world *w = *state;
+	struct ask first, second, x, y;
+
+	lock(w, 3, "a.1", 1, EX, &first);
+	lock(w, 3, "a.2", 2, EX, &second);
+	settle(w);
+	ask_lock(w, 1, ref_of("x", DAYS_MS), true, 2, &x);
+	ask_lock(w, 2, ref_of("y", DAYS_MS), true, 2, &y);
+	assert_lock(w, "a.2", 1, 2);
+	crash(w, 3);
+	await(w, 1, &x);
+	await(w, 2, &y);
+	assert_answer(&x, ST_OK);
+	assert_answer(&y, ST_OK);
+	assert_lock(w, "a.1", 1, 0);
+	assert_lock(w, "a.2", 1, 0);
+	assert_int_not_equal(state_lock(state_at(w, 1), "a.1", 3)->holders->session,
+		state_lock(state_at(w, 1), "a.2", 3)->holders->session);
+}
+
+static void an_older_member_is_a_reason_to_refuse(void **state)
+{
+	struct world *w = *state;
+
+	crash(w, 3);
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_LEASES - 1);
+	assert_int_equal(try_lock(w, 2, "x", LEASE_MS).status, ST_TOO_OLD);
+	assert_int_equal(renew(w, 2, "x"), ST_TOO_OLD);
+	assert_true(state_format(state_at(w, 1)) < WIRE_FORMAT_LEASES);
+}
+
+static int setup(void **state)
+{
+	struct world *w = *state = world_new(3);
+
+	(void)settled_leader(w);
+	elect(w, 1);
+	pass(w, 1000);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	world_free(*state);
+	return 0;
+}
+
+#define lease_test(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		lease_test(a_lease_ends_after_its_ttl_and_not_before),
+		lease_test(most_renewals_write_nothing),
+		lease_test(time_without_a_majority_does_not_count),
+		lease_test(frequent_elections_do_not_make_it_last_for_ever),
+		lease_test(an_expiry_has_no_effect_behind_a_renewal_in_the_log),
+		lease_test(a_request_that_waits_keeps_its_lease),
+		lease_test(two_slots_that_come_free_together_go_to_two_leases),
+		lease_test(an_older_member_is_a_reason_to_refuse),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
