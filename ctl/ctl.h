@@ -48,7 +48,7 @@ struct ctl {
 	const char *allow[RIGHTS_RULES_MAX + 1]; /* ends with NULL */
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
-	bool wait, check, only_dead, only_delayed;
+	bool wait, checks, only_dead, only_delayed;
 	const char *if_version, *replace;
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;

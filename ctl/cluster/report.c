@@ -189,7 +189,7 @@ int ctl_status(const struct ctl *ctl)
 		print_status(a);
 	}
 	well = ctl_number(a[RAFT].json, "leader") != 0 && ctl_number(a[RAFT].json, "lease_ms") != 0;
-	well = well && (!ctl->check || is_well(a[PROBLEMS].json));
+	well = well && (!ctl->checks || is_well(a[PROBLEMS].json));
 	for (size_t i = 0; i < REPORTS; i++) {
 		answer_fini(&a[i]);
 	}

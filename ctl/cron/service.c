@@ -327,7 +327,7 @@ int ctl_cron(const struct ctl *ctl)
 	if (!crontab_read(&tab, path)) {
 		ctl_fail(CTL_USAGE, "%s: %s", ctl->operands[0], tab.error);
 	}
-	if (ctl->check) {
+	if (ctl->checks) {
 		return cron_check(ctl, &tab);
 	}
 	if (ctl->at != NULL) {
