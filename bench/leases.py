@@ -5,7 +5,7 @@ usage: leases.py pairs client_id|lease_id|etcd PORT COUNT
        leases.py renewals LEASES SECONDS PID,PID,PID PORT PORT PORT
 
 pairs     prints the median time of an acquire and its release, in microseconds.
-renewals  renews each lease every 10 s, at one node after the other. Prints the share of a core that these processes take
+renewals  renews each lease every 10 s, at one node after the other. Prints the share of a core that the processes take
           together, and the renewals and log entries per second.
 """
 

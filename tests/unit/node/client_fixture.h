@@ -111,7 +111,7 @@ static inline void propose(struct world *w, const struct session *as, Wire__Comm
 	uint8_t packed[512];
 	ProtobufCBinaryData data = {.data = packed};
 
-	command->format = WIRE_FORMAT_CLIENTS;
+	command->format = MAX(command->format, WIRE_FORMAT_CLIENTS);
 	if (as != NULL) {
 		p.session = command->session = as->id;
 		p.incarnation = command->incarnation = as->incarnation;
