@@ -317,6 +317,9 @@ bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len)
 	if (strlen(copy) != len) {
 		return refuse(&r, "it has NUL bytes: save it as plain text, not as UTF-16");
 	}
+	if (copy[strspn(copy, BLANKS "\r\n")] == '\0') { /* as after `generate >FILE` has failed */
+		return refuse(&r, "it is empty: to have no jobs, leave a comment in it");
+	}
 	zone_local_name(r.local_zone);
 	memcpy(r.zone, r.local_zone, sizeof r.zone);
 	for (char *rest = copy; *rest != '\0';) {

@@ -25,10 +25,16 @@ async function read(key, line) {
 /** @param {string} key @returns {Promise<any[]>} */
 const readList = (key) => read(key, 0).then((list) => (Array.isArray(list) ? list.filter(Boolean) : []));
 
-/** The report of the locks, if a job runs. @param {any[]} records @returns {Promise<any>} */
+/**
+ * The report of the locks, if a job runs.
+ * @param {any[]} records @returns {Promise<any>}
+ */
 const locksFor = async (records) => (records.some((r) => r?.last?.result === 'running') ? (await ask('/lock/status')).json() : null);
 
-/** A run whose lock is free is lost. @param {string} job @param {any} record @param {any} locks */
+/**
+ * A run whose lock is free is lost.
+ * @param {string} job @param {any} record @param {any} locks
+ */
 function lastRun(job, record, locks) {
 	const isFree = locks && locks.total === locks.locks.length && !locks.locks.some((/** @type {any} */ l) => l.name === LOCK + job);
 	return record.last?.result === 'running' && isFree ? {...record.last, result: 'lost'} : record.last;
@@ -85,7 +91,10 @@ export async function showCronJobs() {
 /** @type {Record<string, string>} */
 const series = {done: 'done', running: 'running', missed: 'missed'};
 
-/** A bar for each run, as high as it was long. A missed time has a low one. @param {any[]} runs */
+/**
+ * A bar for each run, as high as it was long. A missed time has a low one.
+ * @param {any[]} runs
+ */
 function picture(runs) {
 	const lengths = runs.map((run) => Number(run.result === 'running' ? clusterTime() - run.began : run.duration_ms) || 0);
 	const longest = Math.max(1, ...lengths), good = runs.filter((run) => run.result === 'done').length;

@@ -15,8 +15,10 @@ PR_SET_PDEATHSIG = 1
 CRONTAB = """
 # name: tick
 # grace: 4s
-@every {every}s mark() {{ read -r now _ </proc/uptime; echo "$1 $COORDFS_TOKEN $COORDFS_TIME $MACHINE $now" >>{marks}; }}; \
-mark began; case $COORDFS_TIME in *0) sleep 4 ;; *) sleep 1 ;; esac; mark ended; case $COORDFS_TIME in *7) exit 3 ;; esac
+@every {every}s mark() {{ read -r now _ </proc/uptime; \
+echo "$1 $COORDFS_TOKEN $COORDFS_TIME $MACHINE $now" >>{marks}; }}; \
+mark began; case $COORDFS_TIME in *0) sleep 4 ;; *) sleep 1 ;; esac; \
+mark ended; case $COORDFS_TIME in *7) exit 3 ;; esac
 """
 
 

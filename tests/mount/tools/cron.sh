@@ -62,11 +62,11 @@ each_time_has_one_run() {
 	wait_until 10 job_is tick '.last.result == "done" and .state == "paused"'
 	stop 1 2 3
 	expect_no_output "times with two runs" repeated_lines times
-	ctl --json cron log tick >log
+	ctl --json cron log tick >entries
 	for time in $(seq "$(head -n 1 times)" "$(tail -n 1 times)"); do # a busy machine may be late
-		grep -x "$time" times || jq -e -s "any(.result == \"missed\" and .time <= $time and $time < .until)" log
+		grep -x "$time" times || jq -e -s "any(.result == \"missed\" and .time <= $time and $time < .until)" entries
 	done
-	jq -e -s 'all(.result == "done" or .result == "missed")' log
+	jq -e -s 'all(.result == "done" or .result == "missed")' entries
 }
 
 a_job_gets_what_cron_gives_it() {
@@ -243,8 +243,8 @@ a_job_belongs_to_its_user() {
 	wait_until 10 results_are own "done"
 	as_nobody[2]=4711
 	expect_status 125 "${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron pause own
-	"${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron log own >log
-	expect_failure grep secret log
+	"${as_nobody[@]}" ./coordctl --socket "$cluster/node1/http.sock" cron log own >entries
+	expect_failure grep secret entries
 	ctl cron pause own
 	ctl cron log own | grep secret
 	ctl cron resume own
@@ -263,7 +263,7 @@ uses_no_processor() { # PID
 idle_jobs_cost_nothing() {
 	local jobs=${COORDFS_CRON_JOBS:-200}
 	begin
-	seq -f "$NEVER echo %g" "$jobs" >crontab
+	seq -f "$NEVER echo %g" "$jobs" >"crontab"
 	serve 1
 	wait_until 60 eval "grep -q '|600' $(mnt 1)/cache/once-per-cron/@n1-*"
 	expect_equal "$jobs" "$(ctl --json cron list | wc -l)" "jobs"

@@ -85,8 +85,7 @@ static void a_name_comes_from_the_command_alone(void **state)
 static void the_editor_makes_no_difference(void **state)
 {
 	static const char *const texts[] = {"A=b\n# name: n\n1 2 * * * run it\n",
-		"\xef\xbb\xbf"
-		"A=b\r\n# name: n\r\n1 2 * * * run it\r\n",
+		"\357\273\277A=b\r\n# name: n\r\n1 2 * * * run it\r\n",
 		"A=b\r# name: n\r1 2 * * * run it",
 		"\tA=b \n  #\tname:\tn\xc2\xa0\n 1\t2  *\t* *\t run it \n\n"};
 
@@ -105,6 +104,7 @@ static void the_editor_makes_no_difference(void **state)
 static void a_wrong_line_is_named(void **state)
 {
 	static const char *const wrong[][2] = {
+		{"\n", "it is empty"},
 		{"@reboot x", "line 1: @reboot is"},
 		{"\n@often x", "line 2: '@often' must"},
 		{"@every 0.5s x", "line 1: @every needs"},
