@@ -95,7 +95,7 @@ good_requests_are_answered_as_it_says() {
 	JSON
 	each GET 200 '' '{}' "${reports[@]}" "${pages[@]}" | ask $((port + 16))
 	each POST 200 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} /writable | ask $((port + 16))
-	each POST 404 '{"queue_name":"none","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show,ack,nack,bury,renew} | ask $((port + 16))
+	each POST 404 '{"queue_name":"none","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
 	each POST 200 '{"queue_name":"q","only":"dead"}' '{}' /queue/purge | ask $((port + 16))
 	each POST 404 '{"queue_name":"none"}' '{}' /queue/purge | ask $((port + 16))
 	each POST 409 '{"queue_name":"q","id":"1"}' '{}' /queue/bury | ask $((port + 16))
@@ -200,7 +200,7 @@ without_a_majority_it_is_503() {
 		["POST", "/cache/list", 503, "{}"]
 		["POST", "/cache/read", 503, "{\"key\":\"a/b\"}"]
 	JSON
-	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show} | ask $((port + 16))
+	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show,ack,nack,bury,renew} | ask $((port + 16))
 	each POST 503 '{"lock_id":"a","lease_id":"l"}' '{}' /lock/{renew,release} /lease/end | ask $((port + 16))
 	each POST 503 '{"queue_name":"q"}' '{}' /queue/{purge,delete} | ask $((port + 16))
 	each POST 503 '{"key":"a/b","lock_id":"a","client_id":"c","value":"x"}' '{}' /cache/remove /lock/{read,write} | ask $((port + 16))
