@@ -91,9 +91,11 @@ void delayed_broken(struct node *n, const struct claim *c)
 void core_grant_prepared(struct core *c, uint64_t id)
 {
 	struct node *n = node_of_core(c);
-	struct core_op *op;
+	struct core_op *op = n->locks->all != NULL ? n->locks->all->prev : NULL;
 
-	DL_SEARCH_SCALAR(n->locks->all, op, delay, id);
+	while (op != NULL && op->delay != id) { /* from the end, as thousands may wait before it */
+		op = op != n->locks->all ? op->prev : NULL;
+	}
 	if (op == NULL) {
 		n->lease_grant_prepared(n, id);
 	} else if (op->state == OP_DELAYED) {

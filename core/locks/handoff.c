@@ -318,6 +318,8 @@ bool handoff_defers(struct node *n, struct core_op *op)
 		return false;
 	}
 	op->state = OP_QUEUED;
+	n->locks->handoffs.n_deferred += op->start <= n->locks->handoffs.starts;
+	op->start = n->locks->handoffs.starts + 1;
 	h->awaited = true;
 	return true;
 }
@@ -380,13 +382,29 @@ void handoff_restored(struct node *n)
 
 /* --- turns ---------------------------------------------------------------------------------- */
 
+/* The first deferred request, or an earlier one. They are young, and may be behind thousands that
+ * wait for other locks. */
+static struct core_op *take_deferred(struct node *n)
+{
+	struct core_op *op = n->locks->all;
+	size_t left = n->locks->handoffs.n_deferred;
+
+	n->locks->handoffs.n_deferred = 0;
+	n->locks->handoffs.starts++;
+	while (op != NULL && left > 0) {
+		op = op->prev; /* that of the first is the last */
+		left = op == n->locks->all ? 0 : left - (op->start == n->locks->handoffs.starts);
+	}
+	return op;
+}
+
 /* Start what waited for the log, in order. Operations whose lock is not settled yet are deferred
  * again. */
 static void start_deferred(struct node *n)
 {
 	struct core_op *op, *next;
 
-	DL_FOREACH_SAFE (n->locks->all, op, next) {
+	DL_FOREACH_SAFE (take_deferred(n), op, next) {
 		if (op->state == OP_QUEUED && !op->giving_up && op->deferred == NULL) {
 			locks_op_start(n, op);
 		}

@@ -93,7 +93,8 @@ struct core_op {
 	struct core_op *watch_prev, *watch_next; /* locks->fresh or locks->seen */
 	struct core_blocked *said;               /* owned; the state machine was told these last */
 	size_t n_said;
-	uint64_t said_seq;           /* by this command; 0: by none */
+	uint64_t said_seq; /* by this command; 0: by none */
+	uint64_t start;    /* number of the start for which a handoff has deferred it; 0: none */
 	uint64_t handoffs_taken;     /* handoffs.taken when the wait began */
 	struct core_op *prev, *next; /* locks->all, or locks->answers when OP_DONE */
 	UT_hash_handle hh; /* locks->by_owner; acquires only, a record owner's when submitted */
@@ -140,6 +141,8 @@ struct handoffs {
 	struct handed *received;   /* utlist; owned */
 	struct released *released; /* utlist, by seq; owned */
 	uint64_t taken;            /* so far */
+	uint64_t starts;           /* how often deferred requests were started */
+	size_t n_deferred;         /* requests that wait for the next start; some may be over */
 	bool settled;              /* the log has caught up with a handoff that requests wait for */
 };
 

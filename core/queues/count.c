@@ -68,6 +68,11 @@ static struct expected_worker *expected_of(struct node *n, uint64_t queue)
 	return TABLE_GET(n->queues->expected, queue, queue);
 }
 
+static void keep_expected(struct node *n, struct expected_worker *e)
+{
+	heap_set(&n->queues->expected_ages, &e->age, MAX(e->tell_ms, e->until_ms));
+}
+
 void core_queue_expect_worker(struct core *c, uint64_t queue)
 {
 	struct node *n = node_of_core(c);
@@ -75,6 +80,7 @@ void core_queue_expect_worker(struct core *c, uint64_t queue)
 
 	if (n->now_ms >= e->tell_ms) {
 		e->tell_ms = n->now_ms + CORE_EXPECT_WORKER_MS;
+		keep_expected(n, e);
 		core_queue_count(c, queue, NULL, NULL)->tells = true;
 	}
 }
@@ -107,6 +113,7 @@ static void remember(struct node *n, const struct core_count *count)
 	struct told_counts *told = TABLE_GET(n->queues->told, queue, count->queue);
 
 	told->at_ms = n->now_ms;
+	heap_set(&n->queues->told_ages, &told->age, told->at_ms);
 	told->counts = count->counts;
 	told->counts.workers = NULL;
 	told->counts.n_workers = 0;
@@ -116,18 +123,16 @@ static void remember(struct node *n, const struct core_count *count)
 
 static void forget(struct node *n, uint64_t before_ms)
 {
-	struct expected_worker *e, *next_e;
-	struct told_counts *told, *next;
+	struct queues *q = n->queues;
+	struct heap_node *age;
 
-	HASH_ITER (hh, n->queues->expected, e, next_e) {
-		if (MAX(e->tell_ms, e->until_ms) <= before_ms) {
-			TABLE_DROP(n->queues->expected, e);
-		}
+	while ((age = q->expected_ages) != NULL && age->key <= before_ms) {
+		heap_remove(&q->expected_ages, age);
+		TABLE_DROP(q->expected, CONTAINER_OF(age, struct expected_worker, age));
 	}
-	HASH_ITER (hh, n->queues->told, told, next) {
-		if (told->at_ms <= before_ms) {
-			TABLE_DROP(n->queues->told, told);
-		}
+	while ((age = q->told_ages) != NULL && age->key <= before_ms) {
+		heap_remove(&q->told_ages, age);
+		TABLE_DROP(q->told, CONTAINER_OF(age, struct told_counts, age));
 	}
 }
 
@@ -157,8 +162,10 @@ void counts_frame(struct node *n, uint64_t from, const Wire__QueueCounts *w)
 	if (!w->answer && w->expected) {
 		if (state_queue_of_serial(n->state, w->queue) != NULL &&
 			owner_may_give_to(n, from, w->queue)) {
-			expected_of(n, w->queue)->until_ms =
-				n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
+			struct expected_worker *e = expected_of(n, w->queue);
+
+			e->until_ms = n->now_ms + MAX(n->o.worry_ms, FRESH_MS);
+			keep_expected(n, e);
 			(void)machine_seen(n, w->queue, from);
 		}
 		return;

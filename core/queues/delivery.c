@@ -50,6 +50,13 @@ void owned_mark_dirty(struct node *n, struct owned_queue *o)
 	}
 }
 
+void owned_check_timeout(struct node *n, struct owned_queue *o)
+{
+	if (o->flights != NULL) {
+		heap_set(&n->queues->timeouts, &o->timeout, n->now_ms);
+	}
+}
+
 struct owned_queue *owned_get(struct node *n, uint64_t queue)
 {
 	struct owned_queue *o = owned_find(n, queue);
@@ -134,10 +141,10 @@ static void enter(struct node *n, struct delivery *d)
 {
 	struct delivery **list = list_of(d);
 
-	if (d->state == DELIVERY_FLIES && *list == NULL) {
-		DL_APPEND2(n->queues->busy, d->of, busy_prev, busy_next);
-	}
 	DL_APPEND(*list, d);
+	if (d == d->of->flights) {
+		owned_check_timeout(n, d->of);
+	}
 	if (has_id(d)) {
 		HASH_ADD(hh_id, n->queues->by_id, id, sizeof d->id, d);
 	}
@@ -157,7 +164,7 @@ static void leave(struct node *n, struct delivery *d)
 
 	DL_DELETE(*list, d);
 	if (d->state == DELIVERY_FLIES && *list == NULL) {
-		DL_DELETE2(n->queues->busy, d->of, busy_prev, busy_next);
+		heap_remove(&n->queues->timeouts, &d->of->timeout);
 	}
 	if (has_id(d)) {
 		HASH_DELETE(hh_id, n->queues->by_id, d);
@@ -170,8 +177,10 @@ static void leave(struct node *n, struct delivery *d)
 	d->of->n_flights -= d->state == DELIVERY_FLIES;
 	d->of->n_ahead -= is_ahead(d);
 	d->of->n_ended -= d->state == DELIVERY_ENDED;
-	n->queues->n_voided -= d->voided;
-	d->voided = false;
+	if (d->voided) {
+		DL_DELETE2(n->queues->voided, d, void_prev, void_next);
+		d->voided = false;
+	}
 }
 
 void delivery_enter(struct node *n, struct delivery *d)

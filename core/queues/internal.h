@@ -227,6 +227,7 @@ struct delivery {
 	struct queue_machine *machine;          /* borrowed: WAITS, FLIES */
 	struct delivery *prev, *next;           /* the list of its state in owned_queue */
 	struct delivery *node_prev, *node_next; /* node_deliveries->list */
+	struct delivery *void_prev, *void_next; /* queues->voided */
 	UT_hash_handle hh;                      /* by key: WAITS, FLIES, OVER */
 	UT_hash_handle hh_id;                   /* by id: FLIES, ENDED, BACK, RESERVED */
 };
@@ -259,8 +260,8 @@ struct owned_queue {
 	size_t n_ahead; /* read ahead: flights, and waits with no_wait */
 	size_t n_ended;
 	struct owned_queue *dirty_prev, *dirty_next;
-	struct owned_queue *busy_prev, *busy_next;
-	UT_hash_handle hh; /* queues->owned, by queue */
+	struct heap_node timeout; /* in queues->timeouts, if one of `flights` may time out */
+	UT_hash_handle hh;        /* queues->owned, by queue */
 };
 
 /* A machine that has workers on a queue. */
@@ -319,6 +320,7 @@ struct told_counts {
 	uint64_t at_ms;
 	struct core_queue_counts counts; /* without workers */
 	struct core_queue_worker oldest; /* of the deliveries, if there is one */
+	struct heap_node age;            /* in queues->told_ages, by `at_ms` */
 	UT_hash_handle hh;               /* queues->told */
 };
 
@@ -327,7 +329,8 @@ struct expected_worker {
 	uint64_t queue;
 	uint64_t tell_ms;  /* on the worker's node: the owner is not told again before this time */
 	uint64_t until_ms; /* on the owner */
-	UT_hash_handle hh; /* queues->expected */
+	struct heap_node age; /* in queues->expected_ages, by the later of the two */
+	UT_hash_handle hh;    /* queues->expected */
 };
 
 struct queues {
@@ -364,11 +367,11 @@ struct queues {
 
 	struct owned_queue *owned; /* uthash; owned */
 	struct owned_queue *dirty;
-	struct owned_queue *busy; /* utlist: those with `flights` */
+	struct heap_node *timeouts; /* of `owned`, by the time of the next look */
 	struct delivery *by_key;
 	struct node_deliveries *by_node; /* uthash; owned */
 	struct delivery *by_id;
-	size_t n_voided;
+	struct delivery *voided;         /* utlist by void_prev/void_next; borrowed */
 	struct queue_machines *machines; /* uthash; owned */
 	struct queue_machine *absent;    /* utlist: machines without deliveries, by seen_ms */
 	struct queue_timers *timers;     /* uthash; owned */
@@ -381,6 +384,7 @@ struct queues {
 	struct core_count *counts;        /* utlist; owned: questions of front-ends */
 	struct told_counts *told;         /* uthash; owned: what other nodes have answered lately */
 	struct expected_worker *expected; /* uthash; owned */
+	struct heap_node *told_ages, *expected_ages;
 	struct watch_list *watches;
 	uint64_t last_count;
 	uint64_t last_look;
@@ -482,6 +486,8 @@ struct owned_queue *owned_find(const struct node *n, uint64_t queue);
 struct owned_queue *owned_get(struct node *n, uint64_t queue);
 void owned_forget(struct node *n, struct owned_queue *o);
 /* Let the end of the turn look at the queue. */
+/* Have the next tick find out when a delivery of the queue times out. */
+void owned_check_timeout(struct node *n, struct owned_queue *o);
 void owned_mark_dirty(struct node *n, struct owned_queue *o);
 /* Make a delivery, which is on no list yet. */
 struct delivery *delivery_new(

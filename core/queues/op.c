@@ -291,12 +291,25 @@ static void use_room(struct node *n)
 
 /* --- a session is live ---------------------------------------------------------------------- */
 
+/* The first operation in the state ASKS, or NULL. They are young, and may be behind thousands of
+ * pushes that wait for room. */
+static struct core_queue_op *first_asking(const struct node *n)
+{
+	struct core_queue_op *op = n->queues->n_asking > 0 ? n->queues->ops : NULL;
+
+	for (size_t seen = 0; op != NULL && seen < n->queues->n_asking;) {
+		op = op->prev; /* that of the first is the last */
+		seen += op->state == QUEUE_OP_ASKS;
+	}
+	return op;
+}
+
 static void answer_caught_up(struct node *n)
 {
 	const struct queue_ending *oldest = n->queues->endings;
 	struct core_queue_op *op, *tmp;
 
-	DL_FOREACH_SAFE (n->queues->n_asking > 0 ? n->queues->ops : NULL, op, tmp) {
+	DL_FOREACH_SAFE (first_asking(n), op, tmp) {
 		if (op->state != QUEUE_OP_ASKS) {
 			continue;
 		}

@@ -354,17 +354,11 @@ bool owned_is_idle(const struct node *n, const struct owned_queue *o)
  * applied: an ack among that would have removed the message. */
 static void put_back_voided(struct node *n)
 {
-	struct owned_queue *o, *next_owned;
 	struct delivery *d, *next;
 
-	if (n->queues->n_voided == 0) {
-		return;
-	}
-	HASH_ITER (hh, n->queues->owned, o, next_owned) {
-		DL_FOREACH_SAFE (o->flights, d, next) {
-			if (d->voided && state_index(n->state) >= d->void_at) {
-				delivery_put_back(n, d);
-			}
+	DL_FOREACH_SAFE2 (n->queues->voided, d, next, void_next) {
+		if (state_index(n->state) >= d->void_at) {
+			delivery_put_back(n, d);
 		}
 	}
 }
@@ -451,7 +445,7 @@ static void void_at(struct node *n, struct delivery *d, uint64_t index)
 	} else if (!d->voided) {
 		d->voided = true;
 		d->void_at = index;
-		n->queues->n_voided++;
+		DL_APPEND2(n->queues->voided, d, void_prev, void_next);
 	}
 }
 
@@ -658,6 +652,7 @@ void owner_event(struct node *n, const struct queue_event *e)
 	owned_mark_dirty(n, o);
 	switch (e->kind) {
 	case QUEUE_CHANGED:
+		owned_check_timeout(n, o);
 		retries_release(n, o);      /* the limit may be another one */
 		if (e->n > 0 && o->ready) { /* messages were skipped */
 			o->unreconciled = true;
@@ -665,6 +660,8 @@ void owner_event(struct node *n, const struct queue_event *e)
 		}
 		break;
 	case QUEUE_CREATED:
+		owned_check_timeout(n, o); /* a consumer may have known the queue earlier */
+		break;
 	case QUEUE_PUSHED:
 	case QUEUE_ARRIVED:
 		break;
@@ -708,38 +705,38 @@ void owner_session_gone(struct node *n, uint64_t node)
 	}
 }
 
-/* The next delivery from `d` on that has outlasted its queue's timeout, or NULL. */
-static struct delivery *overdue_from(const struct node *n, struct delivery *d)
+/* End the deliveries that have outlasted the queue's timeout, and plan the next look. A queue that
+ * is not ready, or has no timeout, is checked again when that changes. */
+static void end_overdue(struct node *n, struct owned_queue *o)
 {
-	const struct queue *q = d != NULL ? state_queue_of_serial(n->state, d->of->queue) : NULL;
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+	struct delivery *d, *next;
 
-	if (q == NULL || q->attr.timeout_ms == 0 || !d->of->ready) {
-		return NULL;
+	heap_remove(&n->queues->timeouts, &o->timeout);
+	if (q == NULL || q->attr.timeout_ms == 0 || !o->ready) {
+		return;
 	}
-	for (; d != NULL && n->now_ms - d->since_ms >= q->attr.timeout_ms; d = d->next) {
+	for (d = o->flights; d != NULL && n->now_ms - d->since_ms >= q->attr.timeout_ms; d = next) {
+		next = d->next;
 		if (!d->done) {
-			return d;
+			end_delivery(n, d, true);
 		}
 	}
-	return NULL;
+	if (o->flights != NULL) {
+		heap_set(&n->queues->timeouts, &o->timeout,
+			MAX(o->flights->since_ms + q->attr.timeout_ms, n->now_ms + 1));
+	}
 }
 
-/* Timeouts are rare. Those of one tick come in the order of `owned`. */
 void owner_tick(struct node *n)
 {
-	struct owned_queue *o = n->queues->busy;
+	struct heap_node *first;
 
 	if (!node_lives(n)) {
 		return;
 	}
-	while (o != NULL && overdue_from(n, o->flights) == NULL) {
-		o = o->busy_next;
-	}
-	for (o = o != NULL ? n->queues->owned : NULL; o != NULL; o = o->hh.next) {
-		for (struct delivery *d, *next = o->flights; (d = overdue_from(n, next)) != NULL;) {
-			next = d->next;
-			end_delivery(n, d, true);
-		}
+	while ((first = n->queues->timeouts) != NULL && first->key <= n->now_ms) {
+		end_overdue(n, CONTAINER_OF(first, struct owned_queue, timeout));
 	}
 	machines_forget(n, n->now_ms);
 }
@@ -796,6 +793,7 @@ static void reconcile_all(struct node *n, struct owned_queue *o)
 		reconcile(n, o, d);
 	}
 	owned_mark_dirty(n, o);
+	owned_check_timeout(n, o);
 }
 
 void queues_repaired(struct node *n, uint64_t queue)

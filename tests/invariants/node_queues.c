@@ -145,14 +145,29 @@ static void check_by_node(const struct node *n)
 	ASSERT(keys == HASH_COUNT(n->queues->by_key));
 }
 
+/* The owner looks at a queue in time for its first timeout, and never at one without deliveries. */
+static void check_timeout(const struct node *n, const struct owned_queue *o)
+{
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+	const bool planned = o->timeout.prev != NULL || n->queues->timeouts == &o->timeout;
+
+	ASSERT(!planned || o->flights != NULL);
+	if (o->flights != NULL && o->ready && q != NULL && q->attr.timeout_ms != 0) {
+		ASSERT(planned);
+		ASSERT(o->timeout.key <=
+			MAX(o->flights->since_ms + q->attr.timeout_ms, n->now_ms + 1));
+	}
+}
+
 static void check_owner(const struct node *n)
 {
 	const struct queues *q = n->queues;
 	const struct owned_queue *o;
 	struct tally t = {0};
-	size_t busy;
+	const struct delivery *d;
+	size_t voided;
 
-	DL_COUNT2(q->busy, o, busy, busy_next);
+	DL_COUNT2(q->voided, d, voided, void_next);
 	ASSERT(q->owned == NULL || n->lease.session != 0);
 	for (o = q->owned; o != NULL; o = o->hh.next) {
 		ASSERT(queue_owner(n, o->queue) == n->o.raft.id);
@@ -163,12 +178,11 @@ static void check_owner(const struct node *n)
 		ASSERT(t.ahead == o->n_ahead);
 		check_rest(n, o, &t);
 		check_served(n, o);
-		busy -= o->flights != NULL;
+		check_timeout(n, o);
 	}
-	ASSERT(busy == 0);
 	ASSERT(t.keys == HASH_COUNT(q->by_key));
 	ASSERT(t.ids == HASH_CNT(hh_id, q->by_id));
-	ASSERT(t.voided == q->n_voided);
+	ASSERT(t.voided == voided);
 	check_by_node(n);
 	for (const struct view_peer *peer = q->peers; peer != NULL; peer = peer->hh.next) {
 		check_peer(n, peer);
