@@ -553,6 +553,7 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 	a->needs_token = o->files.tokens != NULL;
 	core_set_bearers(o->core, a->credentials.tokens, a->credentials.n_tokens);
 	dues_init(&a->dues, loop);
+	a->pace = (struct pace){.dues = &a->dues, .begin = o->begin, .ctx = o->ctx};
 	a->open_parts = 1;
 	rc = open_unix(a, err, err_size);
 	if (rc == 0) {

@@ -7,10 +7,12 @@
 #include <uthash.h>
 
 #include "api/api.h"
+#include "include/coordfs/cache.h"
 #include "include/coordfs/due.h"
 #include "api/fields/rules.h"
 #include "daemon/disk/changes.h"
 #include "api/httpd/httpd.h"
+#include "api/values/pace.h"
 #include "core/json.h"
 #include "include/coordfs/queue.h"
 #include "include/coordfs/receipt.h"
@@ -30,6 +32,7 @@ struct api_supervisor;
 struct leases;
 struct pushed;
 struct seen_token;
+struct readout;
 
 #define METRICS_PATHS 56u
 
@@ -69,6 +72,8 @@ struct api {
 	struct api_share *shares;       /* owned, by name */
 	uint64_t shared[API_LIMITS_];   /* their sum */
 	struct due shares_due;
+	struct pace pace;                   /* of large reads, listings, and watchers */
+	struct readout *readouts;           /* uthash; owned by their references */
 	struct api_supervisor *supervisors; /* owned, by their lock or message */
 	struct api_supervisor *supervisors_by_pid;
 	struct api_metric metrics[METRICS_PATHS]; /* indexed like the routes */
@@ -385,6 +390,15 @@ struct core_maker held_maker(struct api *a, struct http_request *r, const struct
 /* Its "ttl", within the limits of the caller's token. */
 uint64_t held_lease_ms(struct api *a, struct http_request *r, const struct fields *f);
 
+/* --- answers to reads (readout.c) -------------------------------------------------------- */
+
+/* The answer for these bytes of the value. The caller gets a reference. */
+struct readout *readout_get(
+	struct api *a, uint64_t file, uint64_t version, struct core_data *data, bool base64);
+void readout_unref(struct readout *o); /* accepts NULL */
+/* Returns the cost, for pace_charge(). */
+uint64_t readout_answer(struct readout *o, struct http_request *r);
+
 /* --- directories and symbolic links (list.c, links.c) ------------------------------------ */
 
 api_handler api_cache_list;
@@ -402,6 +416,9 @@ struct api_resolved {
  * if it returns false. */
 bool api_resolve(
 	struct api *a, struct http_request *r, struct core_name key, struct api_resolved *ret_path);
+/* End the watch also when the key may lead elsewhere. Call this right after the watch has begun. */
+void api_watch_path(
+	struct api *a, struct http_request *r, struct core_name key, struct core_cache_op *watch);
 
 /* --- operators (cluster.c) --------------------------------------------------------------- */
 

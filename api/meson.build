@@ -37,6 +37,8 @@ api_sources = api_readers + files(
   'values/held.c',
   'values/links.c',
   'values/list.c',
+  'values/pace.c',
+  'values/readout.c',
   'values/values.c',
 )
 

@@ -7,7 +7,9 @@
  * suspended and libmicrohttpd ignores it; another epoll descriptor detects clients that disconnect.
  *
  * Parsing a large body takes milliseconds, and the node's leases depend on the same loop, so only
- * one large request is handled in each turn of the loop. The others stay suspended meanwhile.
+ * one large request is handled in each turn of the loop. The others stay suspended meanwhile. For
+ * the same reason, the daemons that are left after TURN_MS run in the next turns, one after
+ * another.
  */
 #include <gnutls/abstract.h>
 #include <stdio.h>
@@ -23,6 +25,7 @@
  */
 #define CONNECTION_BYTES (32u << 10)
 #define GONE_MAX 64
+#define TURN_MS 10u /* arbitrary: a small part of an election timeout */
 /* To resume one connection, libmicrohttpd looks at all suspended ones of its daemon. So a daemon
  * gets only so many connections. Each daemon needs two descriptors. */
 #define DAEMON_CONNS_MAX 128
@@ -48,6 +51,11 @@ static bool is_idle(const struct httpd_daemon *d)
 	return c != NULL;
 }
 
+static bool has_time(const struct httpd *h)
+{
+	return uv_hrtime() / 1000000 < uv_now(h->loop) + TURN_MS;
+}
+
 static void on_timer(uv_timer_t *timer);
 
 static void daemon_run(struct httpd_daemon *d)
@@ -62,7 +70,7 @@ static void daemon_run(struct httpd_daemon *d)
 		(void)MHD_run(d->mhd); /* fails only without a daemon */
 		timed = MHD_get_timeout(d->mhd, &wait_ms) == MHD_YES;
 		d->more |= timed && wait_ms == 0 && !is_idle(d);
-	} while (d->more && ++runs < RUNS_MAX);
+	} while (d->more && ++runs < RUNS_MAX && has_time(h));
 	if (d->more) {
 		httpd_run_again(h);
 	} else if (timed) {
@@ -73,23 +81,49 @@ static void daemon_run(struct httpd_daemon *d)
 	}
 }
 
+static void daemon_run_soon(struct httpd_daemon *d)
+{
+	if (has_time(d->httpd)) {
+		daemon_run(d);
+	} else {
+		d->more = true;
+		httpd_run_again(d->httpd);
+	}
+}
+
+/* The next daemon after `d` in a circle; the first one after NULL. */
+static struct httpd_daemon *daemon_after(const struct httpd *h, const struct httpd_daemon *d)
+{
+	return d != NULL && d->next != NULL ? d->next : h->daemons;
+}
+
 void httpd_run(struct httpd *h)
 {
-	for (struct httpd_daemon *d = h->daemons; d != NULL; d = d->next) {
+	struct httpd_daemon *const first = daemon_after(h, h->ran_last), *d = first;
+	bool any = false;
+
+	while (d != NULL) {
+		if (d->more && any && !has_time(h)) {
+			httpd_run_again(h);
+			return;
+		}
 		if (d->more) {
+			any = true;
+			h->ran_last = d;
 			daemon_run(d);
 		}
+		d = daemon_after(h, d) != first ? daemon_after(h, d) : NULL;
 	}
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-	daemon_run(timer->data);
+	daemon_run_soon(timer->data);
 }
 
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
-	daemon_run(poll->data);
+	daemon_run_soon(poll->data);
 }
 
 /* Runs once in each turn of the loop, and handles one large request. */

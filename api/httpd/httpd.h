@@ -194,6 +194,9 @@ void http_answer(
 void http_refuse(struct http_request *r, unsigned status, const char *error, const char *message);
 /* `body` must stay valid until the process ends. */
 void http_answer_static(struct http_request *r, const char *type, const void *body, size_t len);
+/* `body` must stay valid until `release` is called, at the latest by httpd_close(). */
+void http_answer_shared(struct http_request *r, const char *type, const void *body, size_t len,
+	void (*release)(void *arg), void *arg);
 /* Send a whole file and close `fd`. If the file shrinks meanwhile, the connection breaks. */
 void http_answer_file(struct http_request *r, const char *type, int fd, uint64_t size);
 

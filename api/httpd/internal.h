@@ -167,9 +167,10 @@ struct httpd {
 	struct httpd_limits limits;
 	struct httpd_events events;
 	struct tracer trace;
-	struct httpd_daemon *daemons; /* owned */
-	struct certs *certs;          /* for new connections; NULL: plain HTTP only */
-	uv_idle_t again;              /* active while there is work left */
+	struct httpd_daemon *daemons;  /* owned */
+	struct httpd_daemon *ran_last; /* borrowed: httpd_run() goes on after it; or NULL */
+	struct certs *certs;           /* for new connections; NULL: plain HTTP only */
+	uv_idle_t again;               /* active while there is work left */
 	bool closing;
 	bool paused;
 	bool reviewing;        /* within httpd_review() */
@@ -207,7 +208,7 @@ static inline unsigned httpd_between_s(const struct httpd *h)
 
 /* The daemon for a new connection. NULL: there are too many connections or descriptors. */
 struct httpd_daemon *httpd_daemon(struct httpd *h, bool tls);
-/* Run the daemons that have more work. */
+/* Run the daemons that have more work: at least one, and the rest in later turns if time is up. */
 void httpd_run(struct httpd *h);
 /* The same in the next turn of the loop. */
 void httpd_run_again(struct httpd *h);

@@ -306,6 +306,15 @@ void http_answer_static(struct http_request *r, const char *type, const void *bo
 			len, (void *)(uintptr_t)body, MHD_RESPMEM_PERSISTENT));
 }
 
+void http_answer_shared(struct http_request *r, const char *type, const void *body, size_t len,
+	void (*release)(void *arg), void *arg)
+{
+	/* The cast is safe: the library does not write to the body. */
+	answer(r, MHD_HTTP_OK, type,
+		MHD_create_response_from_buffer_with_free_callback_cls(
+			len, (void *)(uintptr_t)body, release, arg));
+}
+
 void http_answer_file(struct http_request *r, const char *type, int fd, uint64_t size)
 {
 	answer(r, MHD_HTTP_OK, type, MHD_create_response_from_fd64(size, fd));

@@ -12,15 +12,18 @@
 struct resolution {
 	struct api *api;
 	struct http_request *request;
-	struct api_resolved *path; /* the part that is resolved */
-	char rest[API_PATH_MAX];   /* the part that is not, from `at` on */
+	struct core_cache_op *watch; /* gets each step, and the request is not refused; or NULL */
+	struct api_resolved *path;   /* the part that is resolved */
+	char rest[API_PATH_MAX];     /* the part that is not, from `at` on */
 	size_t at;
 	unsigned links;
 };
 
 static bool refuse(const struct resolution *s, const char *message)
 {
-	api_refuse(s->request, MHD_HTTP_CONFLICT, "symlink", message);
+	if (s->watch == NULL) {
+		api_refuse(s->request, MHD_HTTP_CONFLICT, "symlink", message);
+	}
 	return false;
 }
 
@@ -93,6 +96,9 @@ static bool go_down(struct resolution *s, struct core_name name)
 	struct api_resolved *p = s->path;
 	struct core_cache_info info = {0};
 
+	if (p->dir != 0 && s->watch != NULL) {
+		core_cache_watch_step(s->watch, p->dir, name);
+	}
 	if (p->dir != 0) { /* also without the right to the value, `info` has what the log says */
 		(void)core_cache_find(s->api->o.core, p->dir, name, &info);
 	}
@@ -102,7 +108,8 @@ static bool go_down(struct resolution *s, struct core_name name)
 	if (info.directory &&
 		!api_may(s->api, s->request, (struct api_owner){info.attr.uid, info.attr.gid},
 			info.attr.mode, 01)) {
-		return api_forbid(s->request, "you have no permission for a directory of the key");
+		return s->watch == NULL &&
+		       api_forbid(s->request, "you have no permission for a directory of the key");
 	}
 	if (p->len > 0) { /* the text has room: it is no longer than what was read of `rest` */
 		p->text[p->len++] = '/';
@@ -113,25 +120,38 @@ static bool go_down(struct resolution *s, struct core_name name)
 	return true;
 }
 
-bool api_resolve(
-	struct api *a, struct http_request *r, struct core_name key, struct api_resolved *ret_path)
+static bool resolve(struct resolution *s, struct core_name key)
 {
-	struct resolution s = {.api = a, .request = r, .path = ret_path};
 	bool ok = true;
 
-	(void)snprintf(s.rest, sizeof s.rest, "%.*s", (int)key.len, (const char *)key.bytes);
-	ret_path->len = 0;
-	ret_path->dir = CORE_CACHE_ROOT;
-	while (ok && s.rest[s.at] != '\0') {
-		const char *name = s.rest + s.at;
+	(void)snprintf(s->rest, sizeof s->rest, "%.*s", (int)key.len, (const char *)key.bytes);
+	s->path->len = 0;
+	s->path->dir = CORE_CACHE_ROOT;
+	while (ok && s->rest[s->at] != '\0') {
+		const char *name = s->rest + s->at;
 		const size_t len = strcspn(name, "/");
 
-		s.at += len + (name[len] == '/');
+		s->at += len + (name[len] == '/');
 		if (len == 2 && name[0] == '.' && name[1] == '.') {
-			ok = go_up(&s);
+			ok = go_up(s);
 		} else if (len > 1 || (len == 1 && name[0] != '.')) {
-			ok = go_down(&s, (struct core_name){name, len});
+			ok = go_down(s, (struct core_name){name, len});
 		}
 	}
 	return ok;
+}
+
+bool api_resolve(
+	struct api *a, struct http_request *r, struct core_name key, struct api_resolved *ret_path)
+{
+	return resolve(&(struct resolution){.api = a, .request = r, .path = ret_path}, key);
+}
+
+void api_watch_path(
+	struct api *a, struct http_request *r, struct core_name key, struct core_cache_op *watch)
+{
+	struct api_resolved path;
+	struct resolution s = {.api = a, .request = r, .watch = watch, .path = &path};
+
+	(void)resolve(&s, key); /* if it fails, the watch has the steps up to there */
 }

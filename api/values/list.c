@@ -18,6 +18,7 @@
 
 #define ENTRIES_MAX 10000u /* in one answer, as in the reports */
 #define DEPTH_MAX CORE_CACHE_DEPTH_MAX
+#define ENTRY_COST 1024u /* in the unit of pace.h; measured */
 
 /* As text, it is these numbers with a dot behind each. */
 struct cursor {
@@ -35,9 +36,11 @@ struct listing {
 	bool has_cursor;
 	struct cursor cursor;
 	uint64_t not_version;
-	uint64_t until_ms;                 /* by clock_boot_ms() */
-	struct core_cache_op *op;          /* borrowed from the core */
-	struct core_queue_op *catching_up; /* the same, in the place of `op`; NULL: none */
+	uint64_t until_ms; /* by clock_boot_ms() */
+	/* The listing waits for one of these. */
+	struct core_cache_op *op; /* borrowed from the core, like the next; or NULL */
+	struct core_queue_op *catching_up;
+	struct pace_job job;
 };
 
 /* One pass over the directory. */
@@ -71,6 +74,7 @@ static void add(void *survey, const struct core_cache_entry *e)
 	const uint64_t version = e->directory ? e->file : e->version;
 	struct survey *s = survey;
 
+	pace_charge(&s->listing->api->pace, ENTRY_COST);
 	s->hash += XXH3_64bits_withSeed(e->name.bytes, e->name.len, version);
 	if (s->total++ < ENTRIES_MAX) {
 		json_open(&s->json, NULL, '{');
@@ -210,8 +214,9 @@ static uint64_t find_dir(const struct listing *l)
 
 static void on_changed(void *arg, enum status st, uint64_t index);
 
-static void list(struct listing *l)
+static void list(void *arg)
 {
+	struct listing *l = arg;
 	const uint64_t dir = find_dir(l), now_ms = clock_boot_ms();
 	struct survey s = {.listing = l};
 
@@ -225,6 +230,7 @@ static void list(struct listing *l)
 		wire_buf_fini(&s.json.text);
 		l->op = core_cache_watch_tree(
 			l->api->o.core, dir, l->until_ms - now_ms, on_changed, l);
+		api_watch_path(l->api, l->request, l->key, l->op);
 		return;
 	}
 	api_answer(l->request, &s.json);
@@ -238,7 +244,7 @@ static void go_on(void *arg, enum status st, uint64_t result)
 
 	l->catching_up = NULL;
 	if (st == ST_OK) {
-		list(l);
+		pace_run(&l->api->pace, &l->job, http_charged(l->request));
 	} else {
 		api_refuse_status(l->request, st);
 		free(l);
@@ -250,6 +256,7 @@ static void on_changed(void *arg, enum status st, uint64_t index)
 {
 	struct listing *l = arg;
 
+	l->op = NULL;
 	l->cursor.index = MAX(l->cursor.index, index);
 	if (st == ST_TIMEOUT) {
 		l->catching_up = core_queue_catch_up(l->api->o.core, go_on, l);
@@ -265,9 +272,10 @@ static void on_client_gone(void *arg)
 	l->api->o.begin(l->api->o.ctx);
 	if (l->catching_up != NULL) {
 		core_queue_forget(l->api->o.core, l->catching_up);
-	} else {
+	} else if (l->op != NULL) {
 		core_cache_forget(l->api->o.core, l->op);
 	}
+	pace_cancel(&l->api->pace, &l->job);
 	free(l);
 }
 
@@ -291,7 +299,8 @@ static void begin_listing(struct api *a, struct http_request *r, const struct fi
 	want.until_ms = clock_boot_ms() + api_timeout(r, f);
 	l = xmemdup(&want, sizeof want);
 	http_wait(r, on_client_gone, l);
-	list(l);
+	l->job = (struct pace_job){.fn = list, .arg = l};
+	pace_run(&a->pace, &l->job, http_charged(r));
 }
 
 void api_cache_list(struct api *a, struct http_request *r, const struct fields *f)

@@ -10,7 +10,7 @@
  *    +---the value: read it, remove it, or change it and sync it if requested --> answer
  *
  * A read that waits for another version than the one that its client has goes on when the value may
- * have changed, and walks again.
+ * have changed, and walks again. Its answer is paced (pace.h), and so is that of a large value.
  *
  * A new value is created hidden, and its first write makes it visible. If that write does not come,
  * because the request was refused or its client is gone, the hidden value is discarded.
@@ -27,6 +27,7 @@
 
 #define NUMBER_MAX 32u /* bytes of a number with its line end, and more */
 #define TTL_KEEP UINT64_MAX
+#define SMALL_BYTES 4096u /* encoding them costs no more than the request; arbitrary */
 
 enum value_what {
 	VALUE_READ,
@@ -55,7 +56,10 @@ struct value_op {
 	uint64_t ttl_ms;   /* of the value from then on; TTL_KEEP: as it was */
 	struct core_maker maker; /* of an ephemeral value; owner 0: none */
 	uint64_t lease_ms;
-	struct core_data *seen; /* owned; what was read */
+	struct core_data *seen;  /* owned; what was read */
+	struct readout *readout; /* one reference: the answer with that; or NULL */
+	struct pace_job answering;
+	bool watched; /* the read has waited for a change */
 	uint64_t file;
 	uint64_t version; /* of the value read or written */
 	bool base64;
@@ -80,6 +84,8 @@ static void value_free(struct value_op *v)
 	}
 	core_data_unref(v->data);
 	core_data_unref(v->seen);
+	readout_unref(v->readout);
+	pace_cancel(&v->api->pace, &v->answering);
 	free(v);
 }
 
@@ -134,19 +140,24 @@ static void answer_written(struct value_op *v)
 	value_free(v);
 }
 
+static void on_paced(void *arg)
+{
+	struct value_op *v = arg;
+
+	pace_charge(&v->api->pace, readout_answer(v->readout, v->request));
+	value_free(v);
+}
+
 static void answer_read(struct value_op *v)
 {
-	static const char *const states[] = {"I", "S", "E", "M"};
-	size_t size = core_data_size(v->seen);
-	CLEANUP(freep) char *bytes = xmalloc(size);
-	size_t len = core_data_read(v->seen, 0, bytes, size);
-	struct json j = api_begin();
-
-	api_json_message(&j, "value", bytes, len, v->base64);
-	json_string(&j, "state", states[core_cache_state(v->api->o.core, v->file)]);
-	api_json_id(&j, "version", v->version);
-	api_answer(v->request, &j);
-	value_free(v);
+	v->readout = readout_get(v->api, v->file, v->version, v->seen, v->base64);
+	if (v->watched || core_data_size(v->seen) > SMALL_BYTES) {
+		v->answering = (struct pace_job){.fn = on_paced, .arg = v};
+		pace_run(&v->api->pace, &v->answering, http_charged(v->request));
+	} else {
+		(void)readout_answer(v->readout, v->request); /* it is not paced */
+		value_free(v);
+	}
 }
 
 /* --- waiting for the cluster ------------------------------------------------------------- */
@@ -259,6 +270,8 @@ static bool waits(
 	}
 	v->op = core_cache_watch(v->api->o.core, dir, name,
 		v->until_ms > now_ms ? v->until_ms - now_ms : 0, on_changed, v);
+	api_watch_path(v->api, v->request, (struct core_name){v->key, v->key_len}, v->op);
+	v->watched = true;
 	return true;
 }
 

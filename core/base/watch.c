@@ -36,6 +36,13 @@ void core_watch_end(struct core_watch *w)
 	}
 }
 
+const struct core_watch *core_watches_last(struct watch_list *table, uint64_t key)
+{
+	const struct watch_list *list = TABLE_FIND(table, key);
+
+	return list != NULL ? list->watches->prev : NULL;
+}
+
 void core_watches_wake(struct watch_list **table, uint64_t key)
 {
 	for (const struct watch_list *list; (list = TABLE_FIND(*table, key)) != NULL;) {

@@ -45,7 +45,7 @@ void caches_restored(struct node *n)
 {
 	caches_announce(n, &(struct value_change){.kind = CORE_CHANGE_UNKNOWN});
 	recent_forget(n);
-	core_watches_wake_all(&n->caches->watches);
+	ops_restored(n);
 	if (state_epoch(n->state) != n->caches->epoch) {
 		caches_view_changed(n);
 	} else {
@@ -96,23 +96,25 @@ void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f)
 	}
 }
 
-/* Limit of expiring values that one tick looks at; arbitrary. */
-#define EXPIRING_PER_TICK 64
+/* Limits for one tick, of expired values at all homes and of those at this one; arbitrary. */
+#define EXPIRED_PER_TICK 2048u
+#define REMOVALS_PER_TICK 64u
 
 static void expire(struct node *n)
 {
-	const struct value *first = NULL;
-	const struct value *v;
+	const struct expiry_time now = {log_time_steady(cluster_clock_now(n)), n->now_ms};
+	unsigned removals = 0;
 
-	for (unsigned i = 0; i < EXPIRING_PER_TICK && node_lives(n); i++) {
-		v = state_value_expiring(n->state);
-		if (v == NULL || v == first) {
+	state_find_expired(n->state, now);
+	for (unsigned i = 0; i < EXPIRED_PER_TICK && removals < REMOVALS_PER_TICK; i++) {
+		const struct value *v = state_value_expired(n->state, now);
+
+		if (v == NULL) {
 			return;
 		}
-		first = first != NULL ? first : v;
-		if (log_time_steady(cluster_clock_now(n)) >= v->changed_unix_ms + v->attr.ttl_ms &&
-			cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
+		if (cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
 			op_expire(n, v, false);
+			removals++;
 		}
 	}
 }
@@ -127,7 +129,7 @@ void caches_tick(struct node *n)
 	home_tick(n);
 	cache_sync_tick(n);
 	ephemeral_tick(n);
-	if (!n->stopping && cluster_clock_is_known(n)) {
+	if (!n->o.client && !n->stopping && node_lives(n) && cluster_clock_is_known(n)) {
 		expire(n);
 	}
 }
@@ -135,6 +137,7 @@ void caches_tick(struct node *n)
 void caches_turn(struct node *n)
 {
 	cache_sync_turn(n);
+	home_slice(n);
 	bytes_turn(n);
 	ops_turn(n);
 	lines_evict(n);
@@ -143,6 +146,12 @@ void caches_turn(struct node *n)
 		home_turn(n);
 		lines_turn(n);
 	}
+}
+
+bool caches_want_turn(const struct node *n)
+{
+	return n->caches->unsorted != NULL || n->caches->home_lists != NULL ||
+	       n->caches->former_home != NULL;
 }
 
 void caches_shutdown(struct node *n)
@@ -176,7 +185,8 @@ void caches_fini(struct node *n)
 	recent_forget(n);
 	bytes_fini(n);
 	lines_fini(n);
-	home_clear(n);
+	home_fini(n);
+	own_lists_clear(n);
 	client_lists_clear(n);
 	free(n->caches->heard);
 	free(n->caches);

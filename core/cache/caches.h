@@ -35,6 +35,8 @@ bool caches_have_lapsed_pages(const struct node *n);
  */
 void caches_retry_waits(struct node *n);
 void caches_turn(struct node *n);
+/* Is work of a new view left that caches_turn() does in slices? */
+bool caches_want_turn(const struct node *n);
 bool caches_answer(struct node *n); /* true: an operation was answered */
 /* Refuse new operations, write everything back, and have the kernel drop its pages: other nodes may
  * write when the session has ended. */
@@ -81,8 +83,6 @@ struct cache_stall {
 
 /* Copy the stalls that last, one for each node. Returns their number. */
 size_t caches_stalls(const struct node *n, struct cache_stall ret_stalls[CACHE_STALLS_MAX]);
-/* The value or directory of a line, if it is among the first `limit` of the state; or NULL. */
-const struct value *caches_value_of_line(const struct node *n, uint64_t line, size_t limit);
 
 /* Another process takes over (core/node/takeover.c): as in locks/locks.h. */
 void caches_drain(struct node *n);

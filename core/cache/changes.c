@@ -68,5 +68,6 @@ bool core_stored_next(struct core *c, uint64_t dir, struct core_stored *stored)
 {
 	const struct value *d = state_value(node_of_core(c)->state, dir);
 
-	return d != NULL && found(c, state_value_after(d, stored->placed), stored);
+	return d != NULL &&
+	       found(c, state_value_after(node_of_core(c)->state, d, stored->placed), stored);
 }

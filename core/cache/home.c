@@ -9,6 +9,9 @@
  * While a writer waits for a reader that does not answer, the value cannot change, and the home
  * lends the line to other readers (loan.c). It extends loans only while that reader is in the way.
  *
+ * The lists of a new view may be long. They are entered in slices, and no line is granted
+ * meanwhile. The entries of the former view are freed in slices too.
+ *
  * A line that has neither holders, requests nor a value needs no entry here.
  */
 #include <utlist.h>
@@ -25,6 +28,17 @@
 /* After a loan, the borrower has this long to notice and to empty mappings of the value. System
  * calls and holders of locks do not rely on it. Arbitrary. */
 #define UNMAP_MS 50
+
+/* A CacheHeld that is not entered completely. */
+struct home_list {
+	uint64_t node;
+	uint64_t number;
+	size_t n_shared; /* the first keys; the others are exclusive */
+	size_t n;
+	size_t at;                     /* the next key to enter */
+	struct home_list *prev, *next; /* caches->home_lists */
+	uint64_t keys[];
+};
 
 static struct home_line *find(const struct node *n, uint64_t key)
 {
@@ -52,10 +66,28 @@ static struct home_holder *holder_of(const struct home_line *h, uint64_t node)
 	return NULL;
 }
 
-static void set_holder(struct home_line *h, uint64_t node, uint64_t number, bool exclusive)
+struct home_holder *home_holder(const struct node *n, uint64_t key, uint64_t node)
+{
+	const struct home_line *h = find(n, key);
+
+	return h != NULL ? holder_of(h, node) : NULL;
+}
+
+static bool is_member(const struct node *n, uint64_t node)
+{
+	const struct session *s = state_session_of_node(n->state, node);
+
+	return s != NULL && !s->client;
+}
+
+static void set_holder(
+	struct node *n, struct home_line *h, uint64_t node, uint64_t number, bool exclusive)
 {
 	struct home_holder *o = holder_of(h, node);
 
+	if (o == NULL && !is_member(n, node)) {
+		holdings_add(n, node, h->key);
+	}
 	if (o == NULL) {
 		if (h->n_holders == h->cap) {
 			h->cap = MAX(2 * h->cap, 2);
@@ -78,6 +110,12 @@ static void remove_request(struct node *n, struct home_line *h, struct home_requ
 
 /* --- values that main memory lacks ------------------------------------------------------------ */
 
+static void raise_index(struct node *n, struct home_line *h, uint64_t index)
+{
+	h->index = MAX(h->index, index);
+	n->caches->home_index = MAX(n->caches->home_index, index);
+}
+
 static void drop_value(struct node *n, struct home_line *h)
 {
 	if (h->value.data != NULL) {
@@ -93,7 +131,7 @@ static void look_at_value(struct node *n, struct home_line *h)
 
 	if (h->value.data != NULL && !cache_value_is_news(n, &h->value)) {
 		v = state_value(n->state, h->value.file);
-		h->index = MAX(h->index, v != NULL ? v->written : 0);
+		raise_index(n, h, v != NULL ? v->written : 0);
 		drop_value(n, h);
 	}
 }
@@ -102,7 +140,7 @@ static void look_at_value(struct node *n, struct home_line *h)
  * value may have been lost. So keep our value until main memory has it. */
 static void learn(struct node *n, struct home_line *h, const Wire__CacheReturn *w)
 {
-	h->index = MAX(h->index, w->index);
+	raise_index(n, h, w->index);
 	if (w->value == NULL || (h->value.data != NULL && h->value.file == w->value->file &&
 					h->value.revision >= w->value->revision)) {
 		return;
@@ -171,14 +209,45 @@ static void line_free(struct node *n, struct home_line *h)
 	free(h);
 }
 
+/* Free the lines in use now, and leave the others to free_former(). */
 void home_clear(struct node *n)
 {
-	struct home_line *h, *next;
+	struct caches *c = n->caches;
 
-	HASH_ITER (hh, n->caches->home, h, next) {
-		line_free(n, h);
+	while (c->busy != NULL) {
+		line_free(n, c->busy);
 	}
-	n->caches->lent_ms = 0; /* a borrower ends its loans before it lists its lines */
+	while (c->home_values != NULL) {
+		line_free(n, c->home_values);
+	}
+	c->home_work = NULL;
+	if (c->home != NULL) {
+		struct home_line *first = c->home;
+
+		first->hh.tbl->tail->next = c->former_home;
+		HASH_CLEAR(hh, c->home); /* leaves the entries linked */
+		c->former_home = first;
+	}
+	LIST_FREE(c->home_lists);
+	holdings_clear(n);
+	c->barrier = MAX(c->barrier, c->home_index);
+	c->lent_ms = 0; /* a borrower ends its loans before it lists its lines */
+}
+
+static void free_former(struct node *n, size_t count)
+{
+	for (struct home_line *h; count > 0 && (h = n->caches->former_home) != NULL; count--) {
+		n->caches->former_home = h->hh.next;
+		n->caches->counters.rebuilt++;
+		free(h->holders);
+		free(h);
+	}
+}
+
+void home_fini(struct node *n)
+{
+	home_clear(n);
+	free_former(n, SIZE_MAX);
 }
 
 /* --- frames out ------------------------------------------------------------------------------ */
@@ -259,7 +328,8 @@ static uint64_t holder_in_way(const struct home_line *h)
 
 static bool knows_holders(const struct node *n, const struct home_line *h)
 {
-	return n->caches->rebuilt && client_lists_lack(n, h->key) == 0;
+	return n->caches->rebuilt && n->caches->home_lists == NULL &&
+	       client_lists_lack(n, h->key) == 0;
 }
 
 /* Has a writer been waiting for a while, and is it certain that no node can change the value? */
@@ -363,7 +433,7 @@ static void grant(struct node *n, struct home_line *h, struct home_request *r)
 	uint64_t node = r->node;
 	bool alone = h->n_holders == 0 || (h->n_holders == 1 && h->holders[0].node == node);
 
-	set_holder(h, node, r->number, r->change || (alone && !r->shares && !is_lent(n, h)));
+	set_holder(n, h, node, r->number, r->change || (alone && !r->shares && !is_lent(n, h)));
 	remove_request(n, h, r);
 	n->caches->counters.granted++;
 	send_grant(n, h, holder_of(h, node));
@@ -482,19 +552,50 @@ void home_returned(struct node *n, uint64_t from, const Wire__CacheReturn *w)
 	queue(n, h);
 }
 
-void home_forget_node(struct node *n, uint64_t node)
+static void drop_list(struct node *n, struct home_list *list)
 {
-	for (struct home_line *h = n->caches->home; h != NULL; h = h->hh.next) {
-		struct home_holder *o = holder_of(h, node);
-		struct home_request *r = request_of(h, node);
+	DL_DELETE(n->caches->home_lists, list);
+	free(list);
+	if (n->caches->home_lists == NULL) {
+		home_rebuilt(n);
+	}
+}
+
+static void forget_rights(struct node *n, uint64_t node)
+{
+	size_t count;
+	uint64_t *keys = holdings_take(n, node, &count);
+
+	for (size_t i = 0; i < count; i++) {
+		struct home_line *h = find(n, keys[i]);
+		struct home_holder *o = h != NULL ? holder_of(h, node) : NULL;
 
 		if (o != NULL) {
 			*o = h->holders[--h->n_holders];
 			queue(n, h);
 		}
+	}
+	n->caches->counters.rebuilt += count;
+	free(keys);
+}
+
+void home_forget_node(struct node *n, uint64_t node)
+{
+	struct home_list *list, *next_list;
+	struct home_line *h, *next;
+
+	forget_rights(n, node);
+	DL_FOREACH_SAFE (n->caches->busy, h, next) {
+		struct home_request *r = request_of(h, node);
+
 		if (r != NULL) {
 			remove_request(n, h, r);
 			queue(n, h);
+		}
+	}
+	DL_FOREACH_SAFE (n->caches->home_lists, list, next_list) {
+		if (list->node == node) {
+			drop_list(n, list);
 		}
 	}
 }
@@ -503,12 +604,34 @@ void home_forget_node(struct node *n, uint64_t node)
 
 void home_listed(struct node *n, uint64_t from, const Wire__CacheHeld *w)
 {
+	const size_t count = w->n_shared + w->n_exclusive;
+	struct home_list *list;
+
 	n->caches->barrier = MAX(n->caches->barrier, w->index);
-	for (size_t i = 0; i < w->n_shared; i++) {
-		set_holder(get(n, w->shared[i]), from, w->number, false);
+	if (count == 0) {
+		return;
 	}
-	for (size_t i = 0; i < w->n_exclusive; i++) {
-		set_holder(get(n, w->exclusive[i]), from, w->number, true);
+	list = xmalloc(sizeof *list + count * sizeof *list->keys);
+	*list = (struct home_list){
+		.node = from, .number = w->number, .n_shared = w->n_shared, .n = count};
+	for (size_t i = 0; i < count; i++) {
+		list->keys[i] = i < w->n_shared ? w->shared[i] : w->exclusive[i - w->n_shared];
+	}
+	DL_APPEND(n->caches->home_lists, list);
+}
+
+void home_slice(struct node *n)
+{
+	struct home_list *list;
+
+	free_former(n, CACHE_SLICE);
+	for (unsigned i = 0; i < CACHE_SLICE && (list = n->caches->home_lists) != NULL; i++) {
+		set_holder(n, get(n, list->keys[list->at]), list->node, list->number,
+			list->at >= list->n_shared);
+		n->caches->counters.rebuilt++;
+		if (++list->at == list->n) {
+			drop_list(n, list);
+		}
 	}
 }
 

@@ -17,7 +17,9 @@
  *   bytes.c   bytes that main memory has in the store, fetched with a line
  *   home.c    the home's side: the holders of each line, and the requests for it
  *   sync.c    a new view: each node lists its lines to their homes
- *   client_lists.c  the same for clients, whose sessions begin no view
+ *   own_lists.c     makes those lists
+ *   holdings.c      the lines that each client has at this home
+ *   client_lists.c  the lists of clients, whose sessions begin no view
  *   makers.c, ephemeral.c   ephemeral values: this node's makers; removes and restores values
  *   info.c    counters, states
  *
@@ -64,6 +66,8 @@
 #define CACHE_LINES_MAX 262144u
 /* Bytes that a line counts against `cache_size`, in addition to its value. */
 #define CACHE_LINE_OVERHEAD 256u
+/* Lines that each step of a new view handles in one pass of a turn: about a millisecond. */
+#define CACHE_SLICE 2048u
 
 enum cache_recall {
 	RECALL_NOT,
@@ -193,9 +197,15 @@ enum cache_op_state {
 	CACHE_OP_READY,   /* has the line; on the list of answers */
 	CACHE_OP_SYNCS,   /* waits for the write-back of `image` */
 	CACHE_OP_FOLLOWS, /* waits for the write-back of all changes up to `last_change` */
-	CACHE_OP_WATCHES, /* waits for a change of `line`, or of a directory if it has none */
+	CACHE_OP_WATCHES, /* waits for a change of `line`, of a tree, or of its path */
 	CACHE_OP_FLIES,   /* its command is on its way into the log */
 	CACHE_OP_DONE,    /* on the list of answers, with `status` */
+};
+
+/* A name on the path of a watch. */
+struct cache_step {
+	struct core_watch watch; /* in caches->steps */
+	struct cache_step *next;
 };
 
 struct core_cache_op {
@@ -222,7 +232,8 @@ struct core_cache_op {
 	uint64_t revision;         /* SYNCS: the revision that main memory must reach */
 	uint64_t last_change;      /* FOLLOWS: caches->last_change at its beginning */
 	uint64_t after;            /* FOLLOWS: a later revision must not be lost */
-	struct core_watch watch;   /* WATCHES: in caches->watches */
+	struct core_watch watch;   /* WATCHES: in caches->trees, if it watches a tree */
+	struct cache_step *steps;  /* WATCHES: owned */
 	struct heap_node timeout;  /* WATCHES: in caches->timeouts, and not on caches->ops */
 	uint64_t since_ms;
 	uint64_t deadline_ms;
@@ -249,6 +260,7 @@ struct home_holder {
 	uint64_t node;
 	uint64_t number;
 	bool exclusive;
+	uint32_t round;       /* the last rebuild that has kept its key: holdings.c */
 	uint64_t recalled_ms; /* when it was last recalled; 0: never */
 };
 
@@ -291,6 +303,8 @@ struct cache_counters {
 	uint64_t lost;    /* lost images */
 	uint64_t granted; /* lines that this node has granted as their home */
 	uint64_t recalled;
+	uint64_t rebuilt; /* lines that were listed, entered or dropped because a machine came or
+			     went */
 };
 
 struct caches {
@@ -330,7 +344,8 @@ struct caches {
 
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;
-	struct watch_list *watches;         /* by directory and enum watch_kind */
+	struct watch_list *trees;           /* by directory */
+	struct watch_list *steps;           /* by cache_key() */
 	struct heap_node *timeouts;         /* of all watches, which it owns */
 	struct cache_recent *recent;        /* owned; NULL: nobody has asked */
 	const struct cache_line *answering; /* line of the operation being answered; or NULL */
@@ -339,14 +354,21 @@ struct caches {
 	struct home_line *busy;
 	struct home_line *home_work; /* utlist: to be looked at in this turn */
 	struct home_line *home_values;
+	struct home_line *former_home; /* owned; linked by hh.next: of former views, to be freed */
+	struct home_list *home_lists;  /* utlist; owned: to be entered */
+	struct holdings *holdings;     /* uthash; owned */
+	uint64_t home_index;           /* the highest home_line.index so far */
 	uint64_t barrier; /* the same as home_line.index, for lines that nobody holds */
 	uint64_t lent_ms; /* the same for home_line.lent_ms */
 	struct cache_stall stalls[CACHE_STALLS_MAX];
 
-	uint64_t epoch; /* the view of the home's side */
-	uint64_t held;  /* number of all rights that are older than the view */
-	bool lists_due; /* a client sends its lists unasked only if it uses lines */
-	bool told;      /* this node has listed its lines to their homes */
+	uint64_t epoch;             /* the view of the home's side */
+	uint64_t held;              /* number of all rights that are older than the view */
+	struct own_list *own_lists; /* uthash; owned: those rights */
+	const struct cache_line
+		*unsorted; /* next in lines_by_key for these lists; NULL: complete */
+	bool lists_due;    /* a client sends its lists unasked only if it uses lines */
+	bool told;         /* this node has listed its lines to their homes */
 	/* The kernel may keep values that it got from the former process, which was killed. */
 	bool inherited_pages;
 	uint64_t *heard; /* owned: members that have listed their lines */
@@ -571,6 +593,8 @@ void op_pinned_step(struct node *n, struct core_cache_op *op);
 /* The value's time to live is over, or the session of its maker: remove it if the log agrees.
  * `unmade`: its maker on this node has ended, which the log cannot know. */
 void op_expire(struct node *n, const struct value *v, bool unmade);
+/* A snapshot has replaced the state: any watched name may have changed. */
+void ops_restored(struct node *n);
 void ops_session_lost(struct node *n);
 void ops_turn(struct node *n);
 void ops_tick(struct node *n);
@@ -589,7 +613,26 @@ void home_tick(struct node *n);
 /* Main memory has a change of the line's value. */
 void home_value_changed(struct node *n, uint64_t key);
 void home_turn(struct node *n);
+/* Enter a part of the lists, and free a part of the former view. */
+void home_slice(struct node *n);
+/* The node's right to the line, or NULL. */
+struct home_holder *home_holder(const struct node *n, uint64_t key, uint64_t node);
 void home_clear(struct node *n);
+void home_fini(struct node *n);
+
+/* holdings.c */
+/* The client is about to become a holder of the line. */
+void holdings_add(struct node *n, uint64_t node, uint64_t key);
+/* Forget the client. The caller gets the keys of all its lines, and perhaps of others; or NULL. */
+uint64_t *holdings_take(struct node *n, uint64_t node, size_t *ret_count);
+void holdings_clear(struct node *n);
+
+/* own_lists.c */
+void own_lists_begin(struct node *n);
+/* Go on with the lists. true: they are complete. */
+bool own_lists_make(struct node *n);
+void own_lists_send(struct node *n, uint64_t home);
+void own_lists_clear(struct node *n);
 
 /* periodic.c */
 /* Zeros: these bytes are not the record of a periodic job. */

@@ -49,6 +49,9 @@ static void line_free(struct node *n, struct cache_line *l)
 	ASSERT(l->keeps == NULL);
 	ASSERT(l->copy == NULL);
 	set_bytes(n, l, 0);
+	if (n->caches->unsorted == l) {
+		n->caches->unsorted = l->hh.next;
+	}
 	HASH_DEL(n->caches->lines_by_key, l);
 	DL_DELETE(n->caches->lines, l);
 	n->caches->n_lines--;
@@ -427,11 +430,14 @@ void lines_view_changed(struct node *n)
 
 	n->caches->held = ++n->caches->last_number;
 	DL_FOREACH (n->caches->lines, l) {
+		if (!line_is_spare(l)) {
+			line_queue(n,
+				l); /* asks again, or frees a line that was requested in advance */
+		}
 		l->number = n->caches->held;
 		l->want = 0;
 		l->recall = RECALL_NOT;
 		l->leaving = false;
-		line_queue(n, l); /* frees a line that was requested in advance */
 	}
 }
 

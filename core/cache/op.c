@@ -70,6 +70,10 @@ static void detach(struct node *n, struct core_cache_op *op)
 			line_queue(n, op->line);
 		}
 		core_watch_end(&op->watch);
+		for (struct cache_step *step = op->steps; step != NULL; step = step->next) {
+			core_watch_end(&step->watch);
+		}
+		LIST_FREE(op->steps);
 		heap_remove(&n->caches->timeouts, &op->timeout);
 		DL_APPEND(n->caches->ops, op);
 		break;
@@ -426,14 +430,6 @@ void ops_turn(struct node *n)
 
 /* --- watches -------------------------------------------------------------------------------- */
 
-/* What a watch in a directory waits for. The removal of the directory wakes all kinds. */
-enum watch_kind {
-	WATCH_LINE,    /* the line of a name */
-	WATCH_NEW_DIR, /* a directory directly in it */
-	WATCH_TREE,    /* anything below it */
-	WATCH_KINDS,
-};
-
 static void end_watch(struct core_cache_op *op, enum status st)
 {
 	finish(op->node, op, st, MAX(state_index(op->node->state), 1) - 1);
@@ -466,8 +462,6 @@ struct core_cache_op *core_cache_watch(struct core *c, uint64_t dir, struct core
 	DL_DELETE(n->caches->ops, op);
 	heap_set(&n->caches->timeouts, &op->timeout, n->now_ms + timeout_ms);
 	op->watch = (struct core_watch){.fn = on_woken, .arg = op};
-	core_watch_begin(&n->caches->watches,
-		dir * WATCH_KINDS + (name.len > 0 ? WATCH_LINE : WATCH_NEW_DIR), &op->watch);
 	if (name.len > 0) {
 		op->line = line_get(n, v != NULL ? cache_key_of(v) : cache_key(dir, name));
 		DL_APPEND2(op->line->watches, op, wait_prev, wait_next);
@@ -482,22 +476,42 @@ struct core_cache_op *core_cache_watch_tree(
 		core_cache_watch(c, dir, (struct core_name){"", 0}, timeout_ms, done, arg);
 
 	if (op->state == CACHE_OP_WATCHES) {
-		core_watch_begin(
-			&op->node->caches->watches, dir * WATCH_KINDS + WATCH_TREE, &op->watch);
+		core_watch_begin(&op->node->caches->trees, dir, &op->watch);
 	}
 	return op;
 }
 
-static void wake(struct node *n, const struct value *dir, enum watch_kind kind)
+void core_cache_watch_step(struct core_cache_op *op, uint64_t dir, struct core_name name)
 {
-	core_watches_wake(&n->caches->watches, dir->file * WATCH_KINDS + kind);
+	struct watch_list **table = &op->node->caches->steps;
+	const struct core_watch *last;
+	struct cache_step *step;
+	uint64_t key;
+
+	if (op->state != CACHE_OP_WATCHES || !value_name_is_valid(name)) {
+		return;
+	}
+	key = cache_key(dir, name);
+	last = core_watches_last(*table, key);
+	if (last != NULL && last->arg == op) {
+		return; /* symbolic links have led here again */
+	}
+	step = xcalloc(1, sizeof *step);
+	step->watch = (struct core_watch){.fn = on_woken, .arg = op};
+	LL_PREPEND(op->steps, step);
+	core_watch_begin(table, key, &step->watch);
+}
+
+void ops_restored(struct node *n)
+{
+	end_watches(n, UINT64_MAX, ST_OK);
 }
 
 static void entry_changed(struct node *n, const struct value *name, bool whole)
 {
 	recent_add(n, name, whole);
 	for (const struct value *above = name->dir; above != NULL; above = above->dir) {
-		wake(n, above, WATCH_TREE);
+		core_watches_wake(&n->caches->trees, above->file);
 	}
 }
 
@@ -505,18 +519,14 @@ void caches_name_changed(struct node *n, const struct value *name, bool gone)
 {
 	const struct value *v = name->names != 0 ? state_value(n->state, name->names) : name;
 	const bool moved = v->directory && !gone && v->file != state_index(n->state);
+	const bool written = !v->directory && !v->symlink && v->written == state_index(n->state);
 
 	entry_changed(n, v, moved);
 	for (const struct value *other = v->further; other != NULL; other = other->further_next) {
 		entry_changed(n, other, false);
 	}
-	if (moved || v->symlink) { /* any key may lead elsewhere now */
-		core_watches_wake_all(&n->caches->watches);
-	} else if (v->directory) {
-		wake(n, v->dir, WATCH_NEW_DIR);
-		for (enum watch_kind kind = 0; kind < WATCH_KINDS; kind++) {
-			wake(n, v, kind);
-		}
+	if (!written && n->caches->steps != NULL) {
+		core_watches_wake(&n->caches->steps, cache_key_of(name));
 	}
 }
 

@@ -82,15 +82,3 @@ size_t caches_stalls(const struct node *n, struct cache_stall ret_stalls[CACHE_S
 	}
 	return count;
 }
-
-const struct value *caches_value_of_line(const struct node *n, uint64_t line, size_t limit)
-{
-	const struct value *v = state_values(n->state);
-
-	for (size_t i = 0; i < limit && v != NULL; i++, v = v->next) {
-		if (v->dir != NULL && cache_key_of(v) == line) {
-			return v;
-		}
-	}
-	return NULL;
-}

@@ -23,6 +23,7 @@ void cache_sync_view_changed(struct node *n)
 	struct caches *c = n->caches;
 
 	home_clear(n);
+	own_lists_begin(n);
 	c->epoch = state_epoch(n->state);
 	c->barrier = MAX(c->barrier, c->epoch);
 	c->rebuilt = false;
@@ -74,48 +75,23 @@ void cache_sync_held(struct node *n, uint64_t from, const Wire__CacheHeld *w)
 
 /* --- lists of lines --------------------------------------------------------------------------- */
 
-/* Lists the rights that are older than the view, which all have the number `held`. */
-static void tell(struct node *n, uint64_t home)
-{
-	Wire__CacheHeld w = WIRE__CACHE_HELD__INIT;
-	const struct cache_line *l;
-
-	w.epoch = n->caches->epoch;
-	w.number = n->caches->held;
-	w.index = state_index(n->state);
-	w.shared = xcalloc(n->caches->n_lines, sizeof *w.shared);
-	w.exclusive = xcalloc(n->caches->n_lines, sizeof *w.exclusive);
-	for (l = n->caches->lines; l != NULL; l = l->next) {
-		if (l->number != n->caches->held || cache_home_of(n, l->key) != home) {
-			continue;
-		}
-		if (l->held == CORE_CACHE_SHARED) {
-			w.shared[w.n_shared++] = l->key;
-		} else if (l->held == CORE_CACHE_EXCLUSIVE) {
-			w.exclusive[w.n_exclusive++] = l->key;
-		}
-	}
-	node_send_frame(n, home, WIRE_FRAME(CACHE_HELD, cache_held, &w));
-	free(w.shared);
-	free(w.exclusive);
-}
-
 void cache_sync_ask(struct node *n, uint64_t from)
 {
 	if (n->lease.session != 0 && n->caches->told) {
-		tell(n, from);
+		own_lists_send(n, from);
 	}
 }
 
 void cache_sync_turn(struct node *n)
 {
 	struct caches *c = n->caches;
+	const bool made = own_lists_make(n);
 
 	client_lists_turn(n);
 	if (n->lease.session == 0) {
 		return;
 	}
-	if (!c->told && !caches_have_old_pages(n) && images_write_shared(n)) {
+	if (!c->told && !caches_have_old_pages(n) && images_write_shared(n) && made) {
 		c->told = c->lists_due = true;
 	}
 	if (!c->told || !c->lists_due || !node_uses_any(n, USE_LINE)) {
@@ -124,7 +100,7 @@ void cache_sync_turn(struct node *n)
 	c->lists_due = false;
 	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
 		if (!s->client) {
-			tell(n, s->node);
+			own_lists_send(n, s->node);
 		}
 	}
 }

@@ -206,7 +206,7 @@ bool core_cache_next(
 		return false;
 	}
 	do {
-		name = state_value_after(d, *cursor);
+		name = state_value_after(n->state, d, *cursor);
 		if (name == NULL) {
 			return false;
 		}

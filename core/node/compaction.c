@@ -16,6 +16,7 @@
  *       --last slice--> installed, freeing --last slice--> over
  */
 #include "include/coordfs/problem.h"
+#include "core/cache/caches.h"
 #include "core/clients/clients.h"
 #include "core/node/internal.h"
 #include "core/plant.h"
@@ -133,7 +134,8 @@ bool node_wants_turn(const struct node *n)
 
 	return (c->taking != NULL && c->buffered <= BUFFERED_MAX) || c->loading != NULL ||
 	       c->freeing != NULL || node_has_answers(n) || clients_want_turn(n) ||
-	       (!n->o.client && raft_is_applying(n->raft)) || rebuild_wants_turn(n);
+	       (!n->o.client && raft_is_applying(n->raft)) || rebuild_wants_turn(n) ||
+	       caches_want_turn(n);
 }
 
 void compaction_applied(struct node *n, size_t bytes)

@@ -435,8 +435,7 @@ static void add_stall(const struct problems *p, const struct cache_stall *stall)
 {
 	const struct node *n = p->node;
 	const struct session *s = state_session_of_node(n->state, stall->node);
-	const struct value *v =
-		caches_value_of_line(n, stall->line, p->with_keys ? EXAMINED_MAX : 0);
+	const struct value *v = p->with_keys ? state_name_of_line(n->state, stall->line) : NULL;
 	struct problem found = {.what = PROBLEM_VALUE_BLOCKED, .node = stall->node};
 	char machine[STATE_HOST_MAX + 1], number[32] = "", path[KEY_BYTES_MAX];
 

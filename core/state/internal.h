@@ -198,11 +198,10 @@ struct state {
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
 	struct value *values_by_file;
 	struct value *values_by_name;
-	struct value *loose;       /* utlist by loose_prev/loose_next: hidden, or with a draft */
-	struct value *expiring;    /* utlist by ttl_prev/ttl_next: values with a time to live */
-	struct value *expiring_at; /* borrowed: next of state_value_expiring() */
-	struct value *ephemeral;   /* utlist by maker_prev/maker_next: values with a maker */
-	struct value *records;     /* utlist by run_prev/run_next: values with a last run */
+	struct value *loose; /* utlist by loose_prev/loose_next: hidden, or with a draft */
+	struct heap_node *expiry[EXPIRY_STAGES]; /* values with a time to live */
+	struct value *ephemeral; /* utlist by maker_prev/maker_next: values with a maker */
+	struct value *records;   /* utlist by run_prev/run_next: values with a last run */
 	size_t n_values;
 	uint64_t value_bytes; /* of all values and drafts, plus VALUE_OVERHEAD for each value */
 
@@ -865,7 +864,10 @@ void value_add_further(struct value *v, struct value *name);
 void value_stored_told(const struct state *s, const struct stored *what, enum stored_event event);
 /* Takes `data`. */
 void value_set_data(struct state *s, struct value *v, struct core_data *data);
+/* Set `changed_unix_ms` before: a time to live counts from then. */
 void value_set_attr(struct state *s, struct value *v, struct core_cache_attr attr);
+/* expiry.c: the value's time to live begins anew, or it has none. */
+void value_plan_expiry(struct state *s, struct value *v);
 void value_hide(struct state *s, struct value *v, uint64_t session);
 void value_show(struct state *s, struct value *v);
 /* Begin a draft of a value that has none. */

@@ -44,4 +44,5 @@ core_sources += files(
   'values/value_restore.c',
   'values/value_snapshot.c',
   'values/value_table.c',
+  'values/expiry.c',
 )

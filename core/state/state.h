@@ -380,11 +380,19 @@ uint64_t state_value_bytes(const struct state *s);
 size_t state_value_stored(
 	const struct value *v, void (*tell)(void *arg, const struct stored *what), void *arg);
 /* The first entry of the directory after `place`, which may be a further name; NULL: none. A step
- * is O(1) as long as the directory has one listing at a time. */
-const struct value *state_value_after(const struct value *dir, uint64_t place);
-/* Walk the values with a time to live: each call returns the next one, and the first after the
- * last. NULL: there are none. */
-const struct value *state_value_expiring(struct state *s);
+ * is O(1) if the directory has one listing at a time, or the entry at `place` was created there. */
+const struct value *state_value_after(
+	const struct state *s, const struct value *dir, uint64_t place);
+
+struct expiry_time {
+	uint64_t steady_ms; /* of the cluster: see log_time_steady() */
+	uint64_t own_ms;    /* of the node's monotonic clock */
+};
+
+/* Find a limited number of the values whose time to live is over. Call it regularly. */
+void state_find_expired(struct state *s, struct expiry_time now);
+/* The next value that was found, or NULL. If it stays, it is found again after a while. */
+const struct value *state_value_expired(struct state *s, struct expiry_time now);
 /* The first value with a last run, or NULL; the others follow by `run_next`. */
 const struct value *state_values_with_runs(const struct state *s);
 /* The first ephemeral value, or NULL; the others follow by `maker_next`. */

@@ -286,9 +286,8 @@ void core_cache_without_bytes(struct core_cache_op *op);
 
 /*
  * Wait until the value of that name may have changed since core_cache_find() answered, in the same
- * call of the front-end. `name` empty: until a directory was made in `dir`, or
- * the path to `dir` may lead elsewhere. No change is missed; several may be told as one, and there
- * may have been none.
+ * call of the front-end. `name` empty: wait only for the steps of core_cache_watch_step(). No
+ * change is missed; several may be told as one, and there may have been none.
  *
  * ST_OK        look again
  * ST_TIMEOUT   not within `timeout_ms`
@@ -300,6 +299,10 @@ struct core_cache_op *core_cache_watch(struct core *c, uint64_t dir, struct core
  * index up to which there was none. */
 struct core_cache_op *core_cache_watch_tree(
 	struct core *c, uint64_t dir, uint64_t timeout_ms, core_cache_fn *done, void *arg);
+/* Call this right after one of the two above, for each name on the caller's path, also a missing
+ * one. The watch then ends when main memory removes, moves or replaces that name, or makes it a
+ * directory or a symbolic link. */
+void core_cache_watch_step(struct core_cache_op *op, uint64_t dir, struct core_name name);
 
 /*
  * fsync(2): wait until main memory has all changes that this node has made to the value so far, on

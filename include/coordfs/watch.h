@@ -19,6 +19,8 @@ struct core_watch {
 /* Both accept a watch that waits, and one that does not. */
 void core_watch_begin(struct watch_list **table, uint64_t key, struct core_watch *w);
 void core_watch_end(struct core_watch *w);
+/* The watch that has begun last under the key, or NULL. */
+const struct core_watch *core_watches_last(struct watch_list *table, uint64_t key);
 void core_watches_wake(struct watch_list **table, uint64_t key);
 void core_watches_wake_all(struct watch_list **table);
 

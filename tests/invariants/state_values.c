@@ -89,6 +89,16 @@ static uint64_t check_value(const struct state *s, const struct value *v)
 	return VALUE_OVERHEAD + core_data_size(v->data) + v->draft_bytes;
 }
 
+static void check_expiry(const struct state *s, const struct value *v)
+{
+	const bool in_heap = v->expiry.prev != NULL || s->expiry[v->expiry_stage] == &v->expiry;
+
+	ASSERT(in_heap == (v->attr.ttl_ms != 0));
+	if (in_heap && v->expiry_stage == EXPIRY_ALIVE && v->expiry.key != UINT64_MAX) {
+		ASSERT(v->expiry.key == v->changed_unix_ms + v->attr.ttl_ms);
+	}
+}
+
 void value_table_check(const struct state *s)
 {
 	const struct value *v;
@@ -103,7 +113,7 @@ void value_table_check(const struct state *s)
 		bytes += check_value(s, v);
 		below += v->n_children;
 		loose += is_loose(v);
-		expiring += v->attr.ttl_ms != 0;
+		check_expiry(s, v);
 		expiring += v->attr.maker.session != 0;
 		expiring += v->attr.run.result != CORE_RUN_NONE;
 		names += v->names != 0;
@@ -121,9 +131,6 @@ void value_table_check(const struct state *s)
 		loose--;
 	}
 	ASSERT(loose == 0);
-	DL_FOREACH2 (s->expiring, v, ttl_next) {
-		expiring--;
-	}
 	DL_FOREACH2 (s->ephemeral, v, maker_next) {
 		ASSERT(v->data != NULL);
 		expiring--;

@@ -43,6 +43,7 @@
 #include <uthash.h>
 
 #include "include/coordfs/cache_changes.h"
+#include "include/coordfs/heap.h"
 #include "include/coordfs/util.h"
 #include "core/wire.pb-c.h"
 
@@ -52,6 +53,14 @@
 #define VALUE_SMALL 512u
 /* A version is the log index that its writer had applied, shifted by this, plus a count. */
 #define VALUE_VERSION_SHIFT 20
+
+/* Of a value with a time to live: see expiry.c. Each names the key of its heap. */
+enum expiry_stage {
+	EXPIRY_ALIVE,   /* the steady time at which it expires */
+	EXPIRY_EXPIRED, /* its time to live */
+	EXPIRY_OFFERED, /* the node's own time at which it is offered again */
+	EXPIRY_STAGES,
+};
 
 struct value {
 	uint64_t file;
@@ -65,8 +74,9 @@ struct value {
 	/* Of a directory: how often its names have changed again in the millisecond of its mtime.
 	 * Shown as microseconds, so that each change gives another time. Not part of the state. */
 	uint32_t same_ms;
-	uint64_t version;         /* grows with each change of its bytes */
-	uint64_t revision;        /* grows with each change of a value, attributes included */
+	enum expiry_stage expiry_stage; /* not part of the state */
+	uint64_t version;               /* grows with each change of its bytes */
+	uint64_t revision;              /* grows with each change of a value, attributes included */
 	uint64_t written;         /* index of the entry that wrote the value, or of a later one */
 	uint64_t changed;         /* as in struct core_stored. Not part of the state */
 	uint64_t changed_unix_ms; /* a steady time: see struct log_time */
@@ -86,7 +96,7 @@ struct value {
 	struct value *further_prev, *further_next;
 	struct value *prev, *next;             /* all, by file */
 	struct value *loose_prev, *loose_next; /* state->loose: hidden, or with a draft */
-	struct value *ttl_prev, *ttl_next;     /* state->expiring, with a time to live */
+	struct heap_node expiry; /* in state->expiry[expiry_stage], with a time to live */
 	struct value *maker_prev, *maker_next; /* state->ephemeral */
 	struct value *run_prev, *run_next;     /* state->records */
 	UT_hash_handle hh;                     /* by file */

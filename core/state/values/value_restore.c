@@ -73,12 +73,12 @@ int value_restore(struct state *s, const Wire__SnapValue *w)
 				       : value_new(s, w->file, w->directory);
 	s->payer = NULL;
 	v->symlink = w->symlink;
+	v->changed_unix_ms = w->changed_unix_ms;
 	value_set_attr(s, v, value_attr_from_wire(w->attr));
 	v->version = w->version;
 	v->revision = w->revision;
 	v->written = s->index;
 	v->changed = w->changed != 0 || v->attr.mtime_ns == 0 ? w->changed : s->index;
-	v->changed_unix_ms = w->changed_unix_ms;
 	if (w->dir != 0) {
 		v->place = w->place;
 		v->key = xmalloc(VALUE_KEY_DIR_BYTES + w->name.len);

@@ -136,12 +136,18 @@ void value_swap(struct state *s, struct value *a, struct value *b)
 	swap_keys(s, a, b);
 }
 
-const struct value *state_value_after(const struct value *dir, uint64_t place)
+const struct value *state_value_after(
+	const struct state *s, const struct value *dir, uint64_t place)
 {
 	/* The position of a listing is not part of the state. */
 	struct value *mutable = (struct value *)(uintptr_t)dir;
 	struct value *v = dir->listed;
 
+	if (v == NULL || v->place != place) {
+		struct value *created = value_find(s, place); /* its number is that of the entry */
+
+		v = created != NULL && created->dir == dir && created->place == place ? created : v;
+	}
 	v = v != NULL && v->place <= place ? v : dir->children;
 	while (v != NULL && v->place <= place) {
 		v = v->dir_next;
@@ -206,14 +212,6 @@ void core_cache_attr_set(
 	attr->atime_ns = set & CORE_CACHE_SET_ATIME ? to->atime_ns : attr->atime_ns;
 }
 
-static void expiring_forget(struct state *s, struct value *v)
-{
-	if (s->expiring_at == v) {
-		s->expiring_at = v->ttl_next;
-	}
-	DL_DELETE2(s->expiring, v, ttl_prev, ttl_next);
-}
-
 void value_set_attr(struct state *s, struct value *v, struct core_cache_attr attr)
 {
 	if (v->directory) {
@@ -231,20 +229,8 @@ void value_set_attr(struct state *s, struct value *v, struct core_cache_attr att
 	} else if (v->attr.run.result == CORE_RUN_NONE && attr.run.result != CORE_RUN_NONE) {
 		DL_APPEND2(s->records, v, run_prev, run_next);
 	}
-	if (v->attr.ttl_ms != 0 && attr.ttl_ms == 0) {
-		expiring_forget(s, v);
-	} else if (v->attr.ttl_ms == 0 && attr.ttl_ms != 0) {
-		DL_APPEND2(s->expiring, v, ttl_prev, ttl_next);
-	}
 	v->attr = attr;
-}
-
-const struct value *state_value_expiring(struct state *s)
-{
-	const struct value *v = s->expiring_at != NULL ? s->expiring_at : s->expiring;
-
-	s->expiring_at = v != NULL ? v->ttl_next : NULL;
-	return v;
+	value_plan_expiry(s, v);
 }
 
 const struct value *state_values_with_runs(const struct state *s)

@@ -42,6 +42,12 @@ each_of_many_requests_gets_its_own_answer() {
 	PYTHON
 }
 
+watchers() { python3 "$(dirname "$0")/watchers.py" "$1" "$cluster/node1" "$(mnt 2)"; } # CASE
+
+watchers_of_a_large_value_share_one_answer() { watchers crowd; }
+
+a_watcher_wakes_only_when_its_own_path_changes() { watchers paths; }
+
 a_pop_follows_its_names() {
 	touch "$(queue 2 second)" "$(queue 2 leaves)"
 	begin /queue/pop '"queue_names":["first","second"]'
@@ -112,6 +118,8 @@ a_cursor_lists_only_the_changes_that_the_user_may_see() {
 cluster_up 2
 run_cases \
 	each_of_many_requests_gets_its_own_answer \
+	watchers_of_a_large_value_share_one_answer \
+	a_watcher_wakes_only_when_its_own_path_changes \
 	a_pop_follows_its_names \
 	a_listing_waits_for_another_version \
 	a_cursor_lists_only_the_changes_that_the_user_may_see \

@@ -77,6 +77,7 @@ static void a_new_directory_is_told(void **state)
 	struct one o, made = {0};
 
 	watch(w, 1, "", 60000, &o);
+	core_cache_watch_step(o.op, CORE_CACHE_ROOT, name_of("dir"));
 	(void)create(w, 2, "x", false);
 	assert_waits(&o);
 	notice(w, 2);
@@ -113,6 +114,7 @@ static void a_new_directory_wakes_no_watch_of_another_one(void **state)
 
 	look(w, 1, "x", &value);
 	watch(w, 1, "", 60000, &missing);
+	core_cache_watch_step(missing.op, b, name_of("missing"));
 	tree.op = core_cache_watch_tree(core_at(w, 1), a, 60000, on_done, &tree);
 	(void)make_dir(w, b, "new");
 	assert_waits(&tree);
@@ -120,6 +122,31 @@ static void a_new_directory_wakes_no_watch_of_another_one(void **state)
 	assert_answer(&tree, ST_OK);
 	assert_waits(&value);
 	assert_waits(&missing);
+}
+
+static void a_moved_directory_or_a_link_wakes_only_the_watches_on_its_path(void **state)
+{
+	struct world *w = *state;
+	const struct core_cache_create link = {
+		.dir = CORE_CACHE_ROOT, .name = name_of("link"), .symlink = name_of("a")};
+	const char *const names[] = {"a", "b", "link", "elsewhere"};
+	struct one o[ARRAY_SIZE(names)], made = {0};
+
+	(void)make_dir(w, CORE_CACHE_ROOT, "a");
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		look(w, 1, "x", &o[i]);
+		core_cache_watch_step(o[i].op, CORE_CACHE_ROOT, name_of(names[i]));
+		core_cache_watch_step(o[i].op, CORE_CACHE_ROOT, name_of(names[i]));
+	}
+	rename_name(w, 2, "a", "b");
+	assert_answer(&o[0], ST_OK);
+	assert_answer(&o[1], ST_OK);
+	assert_waits(&o[2]);
+	made.op = core_cache_create(core_at(w, 2), &link, on_done, &made);
+	flush(w, 2);
+	a_while(w);
+	assert_answer(&o[2], ST_OK);
+	assert_waits(&o[3]);
 }
 
 static void a_watch_ends_in_time_or_with_the_session(void **state)
@@ -218,6 +245,7 @@ int main(void)
 		cache_test(a_name_that_comes_or_goes_is_told),
 		cache_test(a_new_directory_is_told),
 		cache_test(a_new_directory_wakes_no_watch_of_another_one),
+		cache_test(a_moved_directory_or_a_link_wakes_only_the_watches_on_its_path),
 		cache_test(a_watch_ends_in_time_or_with_the_session),
 		cache_test(no_last_change_is_missed),
 	};

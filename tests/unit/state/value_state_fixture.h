@@ -215,8 +215,8 @@ static inline const char *listing(struct state_fixture *f, uint64_t dir)
 	size_t used = 0;
 
 	text[0] = '\0';
-	while ((v = state_value_after(state_value(f->state, dir), v != NULL ? v->place : 0)) !=
-		NULL) {
+	while ((v = state_value_after(
+			f->state, state_value(f->state, dir), v != NULL ? v->place : 0)) != NULL) {
 		struct core_name name = value_name(v);
 
 		used += (size_t)snprintf(text + used, sizeof text - used, "%s%.*s",

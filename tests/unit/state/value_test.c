@@ -298,6 +298,14 @@ static void a_hidden_value_goes_with_its_session_unless_it_is_written(void **sta
 	assert_string_equal(listing(f, CORE_CACHE_ROOT), "written another's");
 }
 
+static const struct value *next_expired(struct state_fixture *f)
+{
+	const struct expiry_time now = {f->unix_ms, f->unix_ms};
+
+	state_find_expired(f->state, now);
+	return state_value_expired(f->state, now);
+}
+
 static void what_has_expired_can_be_removed_as_such(void **state)
 {
 	struct state_fixture *f = *state;
@@ -306,7 +314,7 @@ static void what_has_expired_can_be_removed_as_such(void **state)
 	Wire__ValueAttr attr = WIRE__VALUE_ATTR__INIT;
 
 	create(f, "x");
-	assert_null(state_value_expiring(f->state));
+	assert_null(next_expired(f));
 	attr.ttl_ms = 10;
 	op.file = value_at(f, "x")->file;
 	op.begin = op.end = true;
@@ -316,19 +324,20 @@ static void what_has_expired_can_be_removed_as_such(void **state)
 	cmd.op_case = WIRE__COMMAND__OP_VALUE_WRITE;
 	cmd.value_write = &op;
 	apply(f, &cmd);
-	assert_ptr_equal(state_value_expiring(f->state), value_at(f, "x"));
-	assert_ptr_equal(state_value_expiring(f->state), value_at(f, "x"));
+	assert_null(next_expired(f));
 	remove_at(f, "x", false, true);
 	assert_status(f, ST_STALE);
 	link_at(f, "x", "y");
 	f->unix_ms += 10;
+	assert_ptr_equal(next_expired(f), value_at(f, "x"));
+	assert_null(next_expired(f)); /* its removal needs a moment */
 	remove_at(f, "x", false, true);
 	assert_status(f, ST_OK);
-	assert_ptr_equal(
-		state_value_expiring(f->state), value_at(f, "y")); /* its other name is next */
+	f->unix_ms += 100;
+	assert_ptr_equal(next_expired(f), value_at(f, "y")); /* its other name is next */
 	remove_at(f, "y", false, true);
 	assert_status(f, ST_OK);
-	assert_null(state_value_expiring(f->state));
+	assert_null(next_expired(f));
 }
 
 static void a_full_store_takes_no_new_names(void **state)

@@ -1,0 +1,92 @@
+/*
+ * pace.c - a queue of jobs for each caller, and the budget of a turn: see pace.h.
+ */
+#include "api/values/pace.h"
+
+#include <stdbool.h>
+#include <uthash.h>
+#include <utlist.h>
+
+#include "include/coordfs/util.h"
+
+struct pace_caller {
+	uintptr_t id;
+	struct pace_job *jobs; /* utlist, oldest first; never empty */
+	UT_hash_handle hh;     /* pace->callers */
+};
+
+static bool has_budget(struct pace *p)
+{
+	if (p->turn_ms != uv_now(p->dues->loop)) {
+		p->turn_ms = uv_now(p->dues->loop);
+		p->spent = 0;
+	}
+	return p->spent < PACE_TURN;
+}
+
+void pace_charge(struct pace *p, uint64_t cost)
+{
+	p->spent += cost;
+}
+
+void pace_cancel(struct pace *p, struct pace_job *job)
+{
+	struct pace_caller *c = TAKE(job->caller);
+
+	if (c == NULL) {
+		return;
+	}
+	DL_DELETE(c->jobs, job);
+	if (c->jobs == NULL) {
+		TABLE_DROP(p->callers, c);
+	}
+}
+
+static void run(struct pace *p, struct pace_job *job)
+{
+	pace_charge(p, PACE_JOB);
+	job->fn(job->arg);
+}
+
+/* Take the first job of the first caller, which then goes to the end. */
+static struct pace_job *take_next(struct pace *p)
+{
+	struct pace_caller *c = p->callers;
+	struct pace_job *job = c->jobs;
+
+	if (c->hh.next != NULL) {
+		HASH_DEL(p->callers, c);
+		HASH_ADD(hh, p->callers, id, sizeof c->id, c);
+	}
+	pace_cancel(p, job);
+	return job;
+}
+
+static void on_due(struct due *d)
+{
+	struct pace *p = CONTAINER_OF(d, struct pace, due);
+
+	p->begin(p->ctx);
+	while (p->callers != NULL && has_budget(p)) {
+		run(p, take_next(p));
+	}
+	if (p->callers != NULL) {
+		due_set(p->dues, &p->due, 1, on_due);
+	}
+}
+
+void pace_run(struct pace *p, struct pace_job *job, const void *caller)
+{
+	const uintptr_t id = (uintptr_t)caller;
+
+	ASSERT(job->caller == NULL);
+	if (p->callers == NULL && has_budget(p)) {
+		run(p, job);
+		return;
+	}
+	if (p->callers == NULL) {
+		due_set(p->dues, &p->due, 1, on_due);
+	}
+	job->caller = TABLE_GET(p->callers, id, id);
+	DL_APPEND(job->caller->jobs, job);
+}
