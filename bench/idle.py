@@ -48,14 +48,14 @@ class Connection:
         head = f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n"
         self.socket.sendall((head + body).encode())
 
-    def receive(self) -> Any:
+    def receive(self, expected: int = 200) -> Any:
         status, length = self.answers.readline(), 0
         while line := self.answers.readline().strip().lower():
             if line.startswith(b"content-length:"):
                 length = int(line.split()[1])
         body = self.answers.read(length)
-        if b" 200 " not in status:
-            sys.exit(f"idle.py: {status.decode().strip()}: {body.decode()}")
+        if f" {expected} ".encode() not in status:
+            sys.exit(f"{Path(sys.argv[0]).name}: {status.decode().strip()}: {body.decode()}")
         return json.loads(body)
 
     def ask(self, path: str, **fields: object) -> Any:

@@ -14,6 +14,10 @@ executable('bench-state', 'state.c', link_with: lib_core, dependencies: bench_co
 executable('bench-messages', 'messages.c', link_with: [lib_invariants, lib_core], dependencies: bench_core)
 executable('bench-ranges', 'ranges.c', link_with: lib_core, dependencies: bench_core)
 
+# Measures the turns of a coordd, for scale.py.
+shared_module('bench-turns', 'turns.c', name_prefix: '', override_options: ['b_sanitize=none'],
+  dependencies: [dep_uv.partial_dependency(compile_args: true), dependency('dl')])
+
 # The machine alone.
 executable('bench-floor', 'floor.c', dependencies: dep_bench)
 executable('bench-fuse-floor', 'fuse_floor.c', dependencies: [dep_bench, dep_fuse, dep_xxhash])
