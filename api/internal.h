@@ -57,6 +57,8 @@ struct api {
 	struct dues dues;
 	struct due review; /* api_review_at() */
 	uint64_t review_unix_ms;
+	uint64_t renewal_ms; /* uv_now() at the last /lock/renew with a lease_id */
+	uint64_t renewal_id_hash;
 	struct due lease_review;
 	struct seen_token *seen_tokens; /* owned, by id: all that the file has had */
 	struct httpd *tcp;              /* owned; NULL: no TCP port */

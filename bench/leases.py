@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 PERIOD_S = 10
-THREADS = 8
+THREADS = 48
 
 
 def connect(port: str) -> http.client.HTTPConnection:

@@ -5,6 +5,7 @@
  * request, and any other node can answer the next one.
  */
 #include <microhttpd.h>
+#include <xxhash.h>
 
 #include "api/leases/leases.h"
 #include "api/locks/hold.h"
@@ -120,6 +121,18 @@ void api_lease_acquire(struct api *a, struct http_request *r, const struct field
 
 /* --- renew ----------------------------------------------------------------------------- */
 
+/* A heartbeat round costs the cluster more than the requests do. So while renewals of different
+ * leases come that often, those of such a period share one round. Arbitrary. */
+#define GATHER_MS 10u
+
+struct renewing {
+	struct api *api;              /* borrowed */
+	struct http_request *request; /* borrowed */
+	struct core_lease_op *op;     /* borrowed from the core; NULL: it waits for others */
+	struct due gathered;
+	struct core_lease_ref ref;
+};
+
 struct listing {
 	struct json json;
 	uint64_t sure_ms;
@@ -149,7 +162,7 @@ static void list_lock(void *arg, const struct core_lease_lock *lock)
 static void on_renewed(
 	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
 {
-	struct lease_request *q = arg;
+	struct renewing *q = arg;
 
 	if (st == ST_OK) {
 		struct listing held = {api_begin(), UINT64_MAX};
@@ -196,16 +209,48 @@ static bool may_take_over(struct api *a, struct http_request *r, const struct co
 	return !c.refused;
 }
 
+static void on_gathered(struct due *d)
+{
+	struct renewing *q = CONTAINER_OF(d, struct renewing, gathered);
+
+	q->api->o.begin(q->api->o.ctx);
+	q->op = core_lease_renew(q->api->o.core, &q->ref, false, on_renewed, q);
+}
+
+static void on_renewer_gone(void *arg)
+{
+	struct renewing *q = arg;
+
+	q->api->o.begin(q->api->o.ctx);
+	due_clear(&q->api->dues, &q->gathered);
+	if (q->op != NULL) {
+		core_lease_forget(q->api->o.core, q->op);
+	}
+	free(q);
+}
+
 void api_lease_renew(struct api *a, struct http_request *r, const struct fields *f)
 {
+	const uint64_t now_ms = uv_now(a->dues.loop);
 	struct core_lease_ref ref;
+	struct renewing *q;
+	uint64_t id_hash;
 
-	if (api_lease_ref(a, r, f, &ref) && may_take_over(a, r, &ref)) {
-		struct lease_request *q = lease_request_new(a, r);
-
-		http_repeatable(r);
-		q->op = core_lease_renew(a->o.core, &ref, false, on_renewed, q);
+	if (!api_lease_ref(a, r, f, &ref) || !may_take_over(a, r, &ref)) {
+		return;
 	}
+	q = xmalloc(sizeof *q);
+	*q = (struct renewing){.api = a, .request = r, .ref = ref};
+	http_repeatable(r);
+	http_wait(r, on_renewer_gone, q);
+	id_hash = XXH3_64bits(ref.id, strlen(ref.id));
+	if (id_hash != a->renewal_id_hash && now_ms < a->renewal_ms + GATHER_MS) {
+		due_set(&a->dues, &q->gathered, GATHER_MS - now_ms % GATHER_MS, on_gathered);
+	} else {
+		on_gathered(&q->gathered);
+	}
+	a->renewal_id_hash = id_hash;
+	a->renewal_ms = now_ms;
 }
 
 /* --- release, write -------------------------------------------------------------------- */

@@ -31,7 +31,9 @@ static const struct lock_ref *slot_ref(struct slot *slot, struct core_name name,
 	return &slot->ref;
 }
 
-#define EACH_SLOT(i, slots) for (unsigned i = MIN(slots, 1u); (i) <= MIN(slots, SLOTS_MAX); (i)++)
+/* `number` goes from 1 to `slots`, or is only 0 for a lock without slots. */
+#define EACH_SLOT(slots)                                                                           \
+	for (unsigned number = MIN(slots, 1u); number <= MIN(slots, SLOTS_MAX); number++)
 
 static struct core_name name_of(ProtobufCBinaryData name)
 {
@@ -53,8 +55,8 @@ const struct claim *cluster_lease_claim(
 {
 	const struct claim *waiter = NULL;
 
-	EACH_SLOT (i, slots) {
-		const struct claim *c = claim_on(s, l->session.id, name, i);
+	EACH_SLOT (slots) {
+		const struct claim *c = claim_on(s, l->session.id, name, number);
 
 		if (c != NULL && c->token != 0) {
 			return c;
@@ -120,7 +122,7 @@ enum status lease_lock_acquire(struct state *s, struct cluster_lease *l, const W
 {
 	const struct claim *c;
 	enum status st = ST_BUSY;
-	unsigned number;
+	unsigned free_one;
 
 	if (!is_valid(w)) {
 		return ST_DENIED;
@@ -133,16 +135,17 @@ enum status lease_lock_acquire(struct state *s, struct cluster_lease *l, const W
 	if (c != NULL && c->token != 0) {
 		return ST_OK;
 	}
-	number = free_slot(s, w);
-	if (number != 0) {
-		st = acquire_slot(s, l, w, number, false);
+	free_one = free_slot(s, w);
+	if (free_one != 0) {
+		st = acquire_slot(s, l, w, free_one, false);
 		if (st == ST_OK && c != NULL) {
-			lease_slot_granted(s, claim_on(s, l->session.id, name_of(w->name), number));
+			lease_slot_granted(
+				s, claim_on(s, l->session.id, name_of(w->name), free_one));
 		}
 		return st;
 	}
-	EACH_SLOT (i, w->slots) {
-		const enum status of_slot = acquire_slot(s, l, w, i, w->wait);
+	EACH_SLOT (w->slots) {
+		const enum status of_slot = acquire_slot(s, l, w, number, w->wait);
 
 		st = st == ST_WAITING || of_slot == ST_BUSY ? st : of_slot;
 	}
@@ -204,8 +207,8 @@ void lease_slots_settle(struct state *s)
 
 enum status lease_lock_cancel(struct state *s, struct cluster_lease *l, const Wire__LockCancel *w)
 {
-	EACH_SLOT (i, w->slots) {
-		struct claim *c = claim_on(s, l->session.id, name_of(w->name), i);
+	EACH_SLOT (w->slots) {
+		struct claim *c = claim_on(s, l->session.id, name_of(w->name), number);
 
 		if (c != NULL && c->token == 0 &&
 			c->seq >> CLUSTER_LEASE_SEQ_SHIFT == w->acquire_seq) {
@@ -236,8 +239,8 @@ enum status lease_lock_release(struct state *s, struct cluster_lease *l, const s
 {
 	enum status st = ST_DENIED;
 
-	EACH_SLOT (i, w->slots) {
-		struct claim *c = claim_on(s, l->session.id, name_of(w->name), i);
+	EACH_SLOT (w->slots) {
+		struct claim *c = claim_on(s, l->session.id, name_of(w->name), number);
 
 		if (c != NULL && (w->token == 0 || w->token == c->token)) {
 			release(s, c, by);
