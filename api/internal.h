@@ -324,6 +324,13 @@ void api_jobs_drop_removed(struct api *a, const struct api_share *of);
 size_t api_n_unconfirmed(const struct api *a, uint64_t queue);
 struct core_promise api_job_promise(const struct api_job *job);
 void api_json_promise(struct json *j, const struct core_promise *p);
+struct core_lease;
+struct core_lease_ref;
+/* As api_lease_ref(), for a request about messages. */
+bool api_queue_lease(struct api *a, struct http_request *r, const struct fields *f,
+	struct core_lease_ref *ret_ref);
+/* Set the ttl and the certain time of a lease that was just renewed. */
+void api_promise_of_lease(const struct api *a, const struct core_lease *l, struct core_promise *p);
 /* Carry out a receipt for the messages that this node has given out. `ctx`: the API. */
 core_receipt_handler api_jobs_receipt;
 /* The answer to `r` renews the message `id`, which this node has given out: see supervisors.h. */

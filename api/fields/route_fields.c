@@ -40,7 +40,7 @@
 #define MESSAGE_ID(needed) {"id", NUMBER(RANGE_ID), "the id of a message", .required = (needed)}
 #define MESSAGE_IDS {"ids", LIST(1, CORE_MOVE_MAX), "several ids in the place of 'id'"}
 #define RECEIPT {"deliveries", NUMBER(RANGE_ID), "as the pop has answered"}, \
-	{"held_at", NUMBER(RANGE_ID), "likewise: the node that has the delivery"}
+	{"held_at", NUMBER(RANGE_ID), "likewise: the node that has the delivery"}, LEASE_ID(false)
 #define REASON {"reason", ANY_TEXT, "why the job has failed; its first 320 bytes are kept"}, \
 	{"output", ANY_TEXT, "what the job has written; its last 4 KiB are kept"}
 #define WORKER \
@@ -90,7 +90,7 @@ const struct route_fields route_fields[] = {
 		{"queue_name", NAME, "the file in queues/"},
 		{"queue_names", LIST(1, CHOICE_QUEUES_MAX), "several names in the place of 'queue_name'"},
 		{"count", NUMBER({QUANTITY_COUNT, 0, CORE_MOVE_MAX}), "take up to so many, as a list"},
-		TIMEOUT(0), LEASE(API_TTL_DEFAULT_MS), ENCODING, NOTICE,
+		TIMEOUT(0), LEASE_ID(false), LEASE(API_TTL_DEFAULT_MS), ENCODING, NOTICE,
 		{"tentative", FLAG, "count no failure before the first renewal"},
 		{"delayed", FLAG, "count the messages that wait for their retry"},
 		WORKER),

@@ -6,10 +6,14 @@
  * then has the messages (queues.c). Failures: after a timeout, a refusal or the client's leaving,
  * messages go back uncounted. A wait follows the names: it leaves a queue that is renamed.
  * While the caller's share has no room, the request waits for that (shares.c).
+ *
+ * With "lease_id", the request first renews that lease, again if it has waited long, and answers
+ * when the log has given the messages to the lease.
  */
 #include <microhttpd.h>
 #include <utlist.h>
 
+#include "api/leases/leases.h"
 #include "api/queues/choice.h"
 #include "api/internal.h"
 
@@ -19,6 +23,17 @@
 struct retries {
 	uint64_t retrying, retried; /* as in core_queue_info */
 	uint64_t unconfirmed;       /* api_n_unconfirmed() */
+};
+
+struct leased_pop {
+	struct core_lease_ref ref;
+	struct core_lease lease;
+	uint64_t renewed_ms; /* uv_now() */
+	bool retried;        /* the log has refused a message before */
+	/* At most one of these is under way. */
+	struct core_lease_op *op;
+	struct core_taking *taking;
+	struct json answer; /* owned; while `taking` is */
 };
 
 struct pop_request {
@@ -46,8 +61,9 @@ struct pop_request {
 	struct core_queue_op *op;
 	struct choice *choice;
 	struct core_batch *batch;
-	struct core_pop *pop; /* owned: the first message, once it has come */
-	uint64_t queue;       /* of that message */
+	struct core_pop *pop;      /* owned: the first message, once it has come */
+	uint64_t queue;            /* of that message */
+	struct leased_pop *leased; /* owned; NULL: the request has no "lease_id" */
 };
 
 static void clear_due(struct pop_request *p)
@@ -78,12 +94,28 @@ static void stop_asking(struct pop_request *p)
 	}
 }
 
+static void leased_free(struct core *core, struct leased_pop *l)
+{
+	if (l == NULL) {
+		return;
+	}
+	if (l->op != NULL) {
+		core_lease_forget(core, l->op);
+	}
+	if (l->taking != NULL) {
+		core_taking_forget(l->taking);
+	}
+	wire_buf_fini(&l->answer.text);
+	free(l);
+}
+
 static void request_free(struct pop_request *p)
 {
 	if (p->pop != NULL) {
 		core_pop_return(p->api->o.core, p->pop);
 	}
 	stop_asking(p);
+	leased_free(p->api->o.core, p->leased);
 	free(p);
 }
 
@@ -137,6 +169,19 @@ static void answer_none(struct pop_request *p)
 	request_free(p);
 }
 
+static void write_message(const struct pop_request *p, const struct core_message *m, struct json *j)
+{
+	if (p->count > 0) {
+		json_open(j, NULL, '{');
+	}
+	api_json_message(j, "message", m->data, m->len, p->base64);
+	api_json_id(j, "id", m->public_id);
+	json_u64(j, "deliveries", m->deliveries);
+	if (p->count > 0) {
+		json_close(j, '}');
+	}
+}
+
 /* Give the first of the request's messages to the client. NULL: its delivery was lost. */
 static struct api_job *hand_over(struct pop_request *p, struct json *j)
 {
@@ -148,15 +193,7 @@ static struct api_job *hand_over(struct pop_request *p, struct json *j)
 		core_pop_return(p->api->o.core, pop);
 		return NULL;
 	}
-	if (p->count > 0) {
-		json_open(j, NULL, '{');
-	}
-	api_json_message(j, "message", m.data, m.len, p->base64);
-	api_json_id(j, "id", m.public_id);
-	json_u64(j, "deliveries", m.deliveries);
-	if (p->count > 0) {
-		json_close(j, '}');
-	}
+	write_message(p, &m, j);
 	return api_job_begin(p->api, pop, p->queue, &m, &p->lease);
 }
 
@@ -194,6 +231,128 @@ static void answer_messages(struct pop_request *p, size_t room)
 
 static void ask(struct pop_request *p);
 
+/* --- under a lease of the cluster ------------------------------------------------------ */
+
+static void renew_lease(struct pop_request *p);
+
+/* core_taking_fn */
+static void on_taken(void *arg, enum status st)
+{
+	struct pop_request *p = arg;
+	struct leased_pop *l = p->leased;
+
+	l->taking = NULL;
+	if (st == ST_OK) {
+		for (size_t i = 0; i < p->wanted.n; i++) {
+			core_queue_expect_worker(p->api->o.core, p->wanted.queues[i]);
+		}
+		api_answer(p->request, &l->answer);
+		request_free(p);
+	} else if (st == ST_DENIED && !l->retried) {
+		l->retried = true;
+		wire_buf_fini(&l->answer.text);
+		stop_asking(p);
+		renew_lease(p);
+	} else {
+		refuse(p, st == ST_DENIED ? ST_LOST : st);
+	}
+}
+
+static void on_taking_late(struct due *d)
+{
+	struct pop_request *p = CONTAINER_OF(d, struct pop_request, due);
+
+	p->api->o.begin(p->api->o.ctx);
+	refuse(p, ST_TIMEOUT);
+}
+
+/* Returns false if a delivery was lost meanwhile. */
+static bool write_messages(const struct pop_request *p, struct json *j)
+{
+	struct core_message m;
+
+	if (p->count > 0) {
+		json_open(j, "messages", '[');
+	}
+	for (const struct core_pop *pop = p->pop; pop != NULL; pop = core_pop_joined(pop)) {
+		if (!core_pop_message(p->api->o.core, pop, &m)) {
+			return false;
+		}
+		write_message(p, &m, j);
+	}
+	if (p->count > 0) {
+		json_close(j, ']');
+	}
+	return true;
+}
+
+/* The pops end with the command, so the answer is written first. */
+static void give_to_lease(struct pop_request *p)
+{
+	struct api *a = p->api;
+	struct leased_pop *l = p->leased;
+	struct core_promise promise = {.survives_kill = true};
+	struct core_queue_info info;
+
+	l->answer = api_begin();
+	if (!write_messages(p, &l->answer) || !core_queue_info(a->o.core, p->queue, &info)) {
+		refuse(p, ST_LOST);
+		return;
+	}
+	if (p->tells_queue) {
+		json_bytes(&l->answer, "queue_name", info.name.bytes, info.name.len);
+	}
+	json_string(&l->answer, "lease_id", l->ref.id);
+	api_promise_of_lease(a, &l->lease, &promise);
+	promise.has_timeout = core_pop_time_left(a->o.core, p->pop, &promise.time_left_ms);
+	api_json_promise(&l->answer, &promise);
+	due_set(&a->dues, &p->due, a->o.timeo_ms, on_taking_late);
+	l->taking = core_pop_to_lease(a->o.core, TAKE(p->pop),
+		&(struct core_lease_take){
+			l->lease.serial, p->lease.tentative ? l->lease.ttl_ms : 0, info.name},
+		on_taken, p);
+}
+
+/* core_lease_fn */
+static void on_renewed(void *arg, enum status st, const struct core_lease *lease,
+	const struct core_lease_lock *lock)
+{
+	struct pop_request *p = arg;
+
+	p->leased->op = NULL;
+	if (st != ST_OK) {
+		api_refuse_lease(p->request, st);
+		request_free(p);
+		return;
+	}
+	p->leased->lease = *lease;
+	p->leased->renewed_ms = uv_now(p->api->dues.loop);
+	p->caught_up = true;
+	if (p->pop != NULL) {
+		give_to_lease(p);
+	} else {
+		ask(p);
+	}
+}
+
+static void renew_lease(struct pop_request *p)
+{
+	p->leased->op = core_lease_renew(p->api->o.core, &p->leased->ref, true, on_renewed, p);
+}
+
+static void lease_messages(struct pop_request *p)
+{
+	const struct leased_pop *l = p->leased;
+
+	if (uv_now(p->api->dues.loop) - l->renewed_ms > l->lease.ttl_ms / 8) {
+		renew_lease(p);
+	} else {
+		give_to_lease(p);
+	}
+}
+
+/* --- messages come --------------------------------------------------------------------- */
+
 /* Do the names still mean the queues that were asked? */
 static bool has_same_queues(const struct pop_request *p)
 {
@@ -226,6 +385,10 @@ static void on_messages(void *arg)
 	if (!core_pop_message(p->api->o.core, p->pop, &m)) { /* its delivery was just lost */
 		api_refuse_status(p->request, ST_LOST);
 	} else if (api_takes_grant(p->api, p->request, p->lease.notice)) {
+		if (p->leased != NULL) {
+			lease_messages(p);
+			return;
+		}
 		answer_messages(p, room);
 	}
 	request_free(p);
@@ -490,9 +653,10 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 		.request = r,
 		.lease = {.uid = user.uid, .anonymous = user.anonymous, .bearer = user.bearer}};
 	struct pop_request *p;
+	struct core_lease_ref ref = {.bearer = 0};
 	uint64_t timeout_ms;
 
-	if (!read_names(&want, f)) {
+	if (!read_names(&want, f) || (api_has_lease(f) && !api_queue_lease(a, r, f, &ref))) {
 		return;
 	}
 	timeout_ms = api_timeout(r, f);
@@ -511,5 +675,11 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	p = xmemdup(&want, sizeof want);
 	http_repeatable(r);
 	http_wait(r, on_client_gone, p);
-	ask(p);
+	if (api_has_lease(f) && !p->attends) {
+		p->leased = xcalloc(1, sizeof *p->leased);
+		p->leased->ref = ref;
+		renew_lease(p);
+	} else {
+		ask(p);
+	}
 }

@@ -3,11 +3,13 @@
  * flight, and answers.
  *
  * Happy path: this node has the messages (queues.c), and answers at once. Otherwise the request is
- * passed on to the other nodes, and waits for their answers.
+ * passed on to the other nodes, and waits for their answers. With "lease_id", it renews that lease,
+ * and waits for the log.
  */
 #include <microhttpd.h>
 
 #include "api/internal.h"
+#include "api/leases/leases.h"
 #include "common/utf8.h"
 
 struct receipt_request {
@@ -17,13 +19,24 @@ struct receipt_request {
 	uint64_t *ids; /* owned: those of `receipt` */
 	bool is_list;
 	struct core_receipt_result result;
-	struct core_forward *forward; /* under way, or NULL */
+	uint64_t lease; /* its serial, once it is renewed */
+	struct core_promise of_lease;
+	/* At most one of these is under way. */
+	struct core_forward *forward;
+	struct core_lease_op *renewal;
+	struct core_queue_op *op;
 };
 
 static void request_free(struct receipt_request *e)
 {
 	if (e->forward != NULL) {
 		core_forward_forget(e->api->o.core, e->forward);
+	}
+	if (e->renewal != NULL) {
+		core_lease_forget(e->api->o.core, e->renewal);
+	}
+	if (e->op != NULL) {
+		core_queue_forget(e->api->o.core, e->op);
 	}
 	free(e->ids);
 	free(e);
@@ -51,9 +64,13 @@ static void refuse_not_held(const struct receipt_request *e)
 	json_string(&j, "error", "not_held");
 	json_string(&j, "message",
 		e->result.removed ? "the message was removed from its queue"
+		: e->result.done  ? "the message was acknowledged before"
 				  : "this delivery is not in flight: its time may be over");
 	if (e->result.removed) {
 		json_bool(&j, "removed", true);
+	}
+	if (e->result.done) {
+		json_bool(&j, "done", true);
 	}
 	api_answer_with(e->request, MHD_HTTP_CONFLICT, &j);
 }
@@ -161,6 +178,71 @@ static void ask_nodes(struct receipt_request *e, uint64_t node)
 	}
 }
 
+/* --- under a lease of the cluster ------------------------------------------------------ */
+
+bool api_queue_lease(struct api *a, struct http_request *r, const struct fields *f,
+	struct core_lease_ref *ret_ref)
+{
+	if (a->o.is_client) {
+		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_a_server",
+			"this machine is a client: send requests about messages with 'lease_id' to "
+			"a "
+			"server");
+		return false;
+	}
+	return api_lease_ref(a, r, f, ret_ref);
+}
+
+void api_promise_of_lease(const struct api *a, const struct core_lease *l, struct core_promise *p)
+{
+	p->ttl_ms = l->ttl_ms;
+	p->lease_ms = api_until_expiry(a, l->bearer, l->sure_ms);
+}
+
+static void ask_log(struct receipt_request *e);
+
+/* core_queue_fn */
+static void on_logged(void *arg, enum status st, uint64_t result)
+{
+	struct receipt_request *e = arg;
+
+	e->op = NULL;
+	if (st == ST_DENIED || st == ST_NOT_FOUND) {
+		ask_log(e);
+	} else {
+		finish(e, st);
+	}
+}
+
+static void ask_log(struct receipt_request *e)
+{
+	e->op = core_lease_receipt(e->api->o.core, e->lease, &e->receipt, &e->result, on_logged, e);
+	e->result.promise.ttl_ms = e->of_lease.ttl_ms;
+	e->result.promise.lease_ms = e->of_lease.lease_ms;
+	if (e->op == NULL) {
+		finish(e, ST_OK);
+	}
+}
+
+/* core_lease_fn. A lease that has ended has no messages, but their fate may be known. */
+static void on_renewed(void *arg, enum status st, const struct core_lease *lease,
+	const struct core_lease_lock *lock)
+{
+	struct receipt_request *e = arg;
+
+	e->renewal = NULL;
+	if (st != ST_OK && st != ST_NOT_FOUND) {
+		api_refuse_lease(e->request, st);
+		request_free(e);
+		return;
+	}
+	if (st == ST_OK) {
+		e->lease = lease->serial;
+		api_promise_of_lease(e->api, lease, &e->of_lease);
+	}
+	ask_log(e);
+}
+
 /* --- requests -------------------------------------------------------------------------- */
 
 bool api_message_ids(
@@ -216,17 +298,24 @@ static void begin(struct api *a, struct http_request *r, const struct fields *f,
 {
 	const struct api_user user = api_user(a, r);
 	struct receipt_request *e = xmalloc(sizeof *e);
+	struct core_lease_ref ref;
 
 	*e = (struct receipt_request){.api = a, .request = r, .receipt = *receipt};
 	e->receipt.uid = user.uid;
 	e->receipt.anonymous = user.anonymous;
 	e->receipt.bearer = user.bearer;
-	if (!api_queue_name(r, f, &e->receipt.queue) || !read_ids(e, f)) {
+	if (!api_queue_name(r, f, &e->receipt.queue) || !read_ids(e, f) ||
+		(api_has_lease(f) && !api_queue_lease(a, r, f, &ref))) {
 		request_free(e);
 		return;
 	}
 	e->receipt.ids = e->ids;
-	ask_nodes(e, fields_value(f, "held_at"));
+	if (api_has_lease(f)) {
+		http_wait(r, on_client_gone, e);
+		e->renewal = core_lease_renew(a->o.core, &ref, false, on_renewed, e);
+	} else {
+		ask_nodes(e, fields_value(f, "held_at"));
+	}
 }
 
 static struct core_receipt failure_of(const struct fields *f, enum core_receipt_verb verb)

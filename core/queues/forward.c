@@ -64,9 +64,7 @@ static void carry_out(struct node *n, const Wire__QueueReceipt *w, struct core_r
 		.anonymous = w->anonymous,
 		.bearer = w->bearer};
 
-	if (w->worker != NULL) {
-		worker_from_wire(w->worker, &receipt.worker);
-	}
+	worker_unpack(w->worker, &receipt.worker);
 	n->queues->receipt_handler(n->queues->receipt_ctx, &receipt, r);
 }
 

@@ -52,7 +52,7 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
 	}
 	if (ret_info->here) {
 		ret_info->counted = true;
-		ret_info->in_flight = o == NULL ? 0 : o->n_flights;
+		ret_info->in_flight = (o == NULL ? 0 : o->n_flights) + HASH_COUNT(q->leased);
 		ret_info->consumers = o == NULL ? 0 : o->n_waits;
 	} else if (told != NULL) {
 		ret_info->counted = true;

@@ -17,6 +17,8 @@
  *   page.c      finds the messages for such a reader in the state
  *   count.c     asks a queue's owner how many messages are in flight
  *   forward.c   passes a receipt on to the node that has its message in flight
+ *   leased.c    gives messages to a lease of the cluster, and carries out its receipts
+ *   leased_expiry.c  the owner ends such deliveries when their time is over
  *   info.c      queues, as this node's memory has them
  *   watches.c   wakes front-ends that wait for a change of a queue
  *
@@ -56,6 +58,7 @@
 #include "include/coordfs/receipt.h"
 #include "core/cache/caches.h"
 #include "core/queues/queues.h"
+#include "core/state/queues/leased.h"
 
 struct store_fetch;
 struct queue_timers;
@@ -85,6 +88,7 @@ struct core_queue_op {
 	bool certain;         /* a push that does not time out while the log may have it */
 	bool last;            /* a push that may still be retried beyond the limits */
 	bool if_connected;    /* with ASKS: core_queue_catch_up_if_connected() */
+	bool reserved;        /* the command may use the reserve of a full disk */
 	uint64_t queue;       /* with FULL: the queue that has no room */
 	uint64_t full_ms;     /* when the queue first had no room; 0: never */
 	uint64_t question;    /* with ASKS: number from node->ask_commit(); 0: not asked yet */
@@ -393,6 +397,10 @@ struct queues {
 	core_receipt_handler *receipt_handler;
 	void *receipt_ctx;
 
+	struct core_taking *takings; /* utlist; owned */
+	size_t n_expiring;           /* commands of leased_expiry.c that are under way */
+	uint64_t leased_walk_ms;
+
 	struct view_peer *peers;   /* uthash; owned */
 	struct view_peer *awaited; /* utlist */
 	uint64_t epoch;            /* of the view that the fields below describe */
@@ -410,6 +418,10 @@ struct queues {
 /* --- between its files ---------------------------------------------------------------------- */
 
 /* op.c */
+/* Begin an operation whose command may use the reserve of a full disk. With `follows`, it comes
+ * after the values that were closed, as a push does. */
+struct core_queue_op *queue_op_begin(
+	struct node *n, const Wire__Command *command, bool follows, core_queue_fn *done, void *arg);
 void queue_ops_session_lost(struct node *n);
 void queue_ops_live(struct node *n);
 /* A queue may have room: messages have left it, its limit has changed, or it is gone. */
@@ -529,6 +541,37 @@ void forwards_give_up(struct node *n);
 bool forwards_answer(struct node *n); /* true: something was answered */
 void forwards_fini(struct node *n);
 
+/* leased.c, leased_expiry.c */
+/* Messages of one queue and one lease. The arrays are borrowed. */
+struct leased_ids {
+	uint64_t queue;
+	uint64_t lease;
+	uint64_t index; /* as in LeasedBy */
+	uint64_t *ids;
+	uint32_t *attempts; /* only for a failure */
+	size_t n;
+};
+
+/* A command about such messages. It borrows their arrays. */
+struct leased_command {
+	Wire__Command command;
+	Wire__LeasedBy by;
+	union {
+		Wire__QueueLease lease;
+		Wire__QueueAck ack;
+		Wire__QueueFail fail;
+	} op;
+};
+
+void leased_command_init(
+	struct leased_command *c, const struct leased_ids *of, Wire__QueueLease__What what);
+void leased_failure_init(struct leased_command *c, const struct leased_ids *of);
+/* As command_send_reserved(). */
+void leased_send(struct node *n, const Wire__Command *command, command_fn *done, void *arg);
+uint64_t leased_age_ms(const struct node *n, const struct leased_message *m);
+void leased_tick(struct node *n);
+void takings_fini(struct node *n);
+
 /* timers.c */
 void timers_event(struct node *n, const struct queue_event *e);
 void timers_tick(struct node *n);
@@ -563,7 +606,10 @@ void retries_release(struct node *n, struct owned_queue *o);
 /* workers.c */
 /* Returns `w`, which borrows from the worker, or NULL if the worker is unknown. */
 Wire__QueueWorker *worker_to_wire(const struct core_worker *worker, Wire__QueueWorker *w);
-void worker_from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker);
+/* Give a worker without a host that of this node. */
+void worker_add_host(const struct node *n, uint64_t node, struct core_worker *worker);
+/* Is there room to keep the output of a failure? */
+bool output_fits(const struct node *n, uint64_t bearer, size_t len);
 /* How much of the reason of a failure is kept. */
 size_t reason_len(struct core_bytes reason);
 /* Append "NAME on HOST " and `what`, as far as these are known: less than CORE_REASON_MAX bytes. */

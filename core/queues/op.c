@@ -159,7 +159,10 @@ static void submit(struct node *n, struct core_queue_op *op)
 	if (op->parts == NULL || op->stored.number != 0) {
 		renew_quota(n, op);
 		op->state = QUEUE_OP_SUBMITTED;
-		op->command = command_send(n, &op->stored, op->packed, op->len, decided, op);
+		op->command =
+			op->reserved
+				? command_send_reserved(n, op->packed, op->len, decided, op)
+				: command_send(n, &op->stored, op->packed, op->len, decided, op);
 		op->stored = (struct stored_thing){0}; /* decided() gets it back */
 		return;
 	}
@@ -376,7 +379,7 @@ void queue_ops_live(struct node *n)
 			op->state != QUEUE_OP_FOLLOWS) {
 			continue;
 		}
-		if (n->now_ms < n->no_space_ms) {
+		if (n->now_ms < n->no_space_ms && !op->reserved) {
 			finish(n, op, ST_NO_SPACE, 0);
 		} else {
 			submit_after_writes(n, op);
@@ -433,6 +436,18 @@ static struct core_queue_op *op_new(
 	struct node *n, const Wire__Command *command, core_queue_fn *done, void *arg)
 {
 	return op_begin(n, op_make(n, command, done, arg));
+}
+
+struct core_queue_op *queue_op_begin(
+	struct node *n, const Wire__Command *command, bool follows, core_queue_fn *done, void *arg)
+{
+	struct core_queue_op *op = op_make(n, command, done, arg);
+
+	op->reserved = true;
+	if (follows) {
+		op->writes = caches_mark(n);
+	}
+	return op_begin(n, op);
 }
 
 /* --- what becomes of it --------------------------------------------------------------------- */

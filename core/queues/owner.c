@@ -4,8 +4,9 @@
  * For each queue that this node owns, it knows which consumers wait, in order, and which messages
  * must not be given now: those in flight, and those whose failure the log does not have yet. The
  * consumer that has waited longest gets the first message that came back, or else the first one
- * that is none of these and has no delay. A queue without deliveries and delays has no record.
- * A retry may go to another consumer, or be RESERVED for one: see retries.c.
+ * that is none of these, has no delay, and is not in flight under a lease. A queue without
+ * deliveries and delays has no record. A retry may go to another consumer, or be RESERVED for one:
+ * see retries.c.
  *
  * A pop that ended in the log leaves a record (OVER) until its node has sent a list that it made
  * after applying that end.
@@ -143,17 +144,19 @@ static bool next_message(struct node *n, struct owned_queue *o, struct message *
 
 	while (o->back != NULL) {
 		if (q != NULL && queue_message(q, o->back->id, ret_message) &&
-			queue_retry(q, o->back->id) == NULL) {
+			queue_retry(q, o->back->id) == NULL &&
+			queue_leased(q, o->back->id) == NULL) {
 			return true;
 		}
 		if (!queue_is_readable(q, o->back->id)) {
 			return false;
 		}
-		delivery_forget(n, o->back); /* the message has left the queue, or is delayed */
+		delivery_forget(n, o->back); /* the message is gone, delayed or leased */
 	}
 	while (q != NULL && queue_message_from(q, o->next_id, ret_message)) {
 		if (delivery_by_id(n, ret_message->id) == NULL &&
-			!is_delayed(n, o, q, ret_message)) {
+			!is_delayed(n, o, q, ret_message) &&
+			queue_leased(q, ret_message->id) == NULL) {
 			return true;
 		}
 		o->next_id = ret_message->id + 1;
@@ -337,7 +340,7 @@ static bool may_serve(const struct node *n, const struct owned_queue *o)
 	       o->n_ended == 0;
 }
 
-/* With delays, `next_id` is kept, or each pop would pass over all delayed messages again. */
+/* With delays or leases, `next_id` is kept, or each pop would pass over those messages again. */
 bool owned_is_idle(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q;
@@ -347,7 +350,7 @@ bool owned_is_idle(const struct node *n, const struct owned_queue *o)
 		return false;
 	}
 	q = state_queue_of_serial(n->state, o->queue);
-	return q == NULL || q->retries == NULL;
+	return q == NULL || (q->retries == NULL && q->leased == NULL);
 }
 
 /* Return the messages of voided deliveries once this node has applied what their consumers had
@@ -494,6 +497,9 @@ static void adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w, ui
 	if (q != NULL && queue_message(q, w->id, &m) && m.deliveries >= w->attempt) {
 		return; /* the log has ended it */
 	}
+	if (queue_leased(q, w->id) != NULL) {
+		return; /* the pop has given it to a lease */
+	}
 	if (n->rights_of(n, from) != NULL && !may_be_in_queue(n, q, w->id)) {
 		return;
 	}
@@ -601,15 +607,17 @@ static void acked(struct node *n, const struct queue_event *e)
 	}
 }
 
-/* Is the message still in the queue, and without a delay? */
+/* Is the message still in the queue, and without a delay or a lease? */
 static bool is_ready(const struct queue *q, uint64_t id)
 {
 	struct message m;
 
-	return q != NULL && queue_message(q, id, &m) && queue_retry(q, id) == NULL;
+	return q != NULL && queue_message(q, id, &m) && queue_retry(q, id) == NULL &&
+	       queue_leased(q, id) == NULL;
 }
 
-/* The delay of a message is over. If it was passed over, it comes before later ones. */
+/* The delay or the lease of a message is over. If it was passed over, it comes before later ones.
+ */
 static void due(struct node *n, struct owned_queue *o, uint64_t id)
 {
 	if (id < o->next_id && delivery_by_id(n, id) == NULL) {
@@ -621,12 +629,15 @@ static void due(struct node *n, struct owned_queue *o, uint64_t id)
 	}
 }
 
-static void failed(struct node *n, const struct queue_event *e)
+static void failed(struct node *n, struct owned_queue *o, const struct queue_event *e)
 {
 	struct delivery *d = delivery_by_id(n, e->id);
 	struct delivery_key key;
 	bool flew;
 
+	if (d == NULL && is_ready(e->queue, e->id)) {
+		due(n, o, e->id); /* a lease has had it */
+	}
 	if (d == NULL || d->attempt != e->attempt) {
 		return;
 	}
@@ -670,13 +681,14 @@ void owner_event(struct node *n, const struct queue_event *e)
 		break;
 	case QUEUE_ACKED:
 	case QUEUE_LEFT:
+	case QUEUE_LEASED:
 		acked(n, e);
 		break;
 	case QUEUE_DUE:
 		due(n, o, e->id);
 		break;
 	case QUEUE_FAILED:
-		failed(n, e);
+		failed(n, o, e);
 		break;
 	}
 }
@@ -769,7 +781,7 @@ static void reconcile(struct node *n, struct owned_queue *o, struct delivery *d)
 		o->unreconciled = true;
 		return;
 	}
-	if (there && m.deliveries + 1 == d->attempt) {
+	if (there && m.deliveries + 1 == d->attempt && queue_leased(q, d->id) == NULL) {
 		return;
 	}
 	if (is_ready(q, d->id)) {

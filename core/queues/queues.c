@@ -152,6 +152,7 @@ void queues_tick(struct node *n)
 	looks_tick(n);
 	counts_tick(n);
 	forwards_tick(n);
+	leased_tick(n);
 }
 
 void queues_turn(struct node *n)
@@ -197,6 +198,7 @@ void queues_fini(struct node *n)
 	counts_fini(n);
 	looks_fini(n);
 	forwards_fini(n);
+	takings_fini(n);
 	sync_fini(n);
 	free(n->queues->returns);
 	free(n->queues);

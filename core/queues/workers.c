@@ -1,8 +1,6 @@
 /*
  * workers.c - which programs take messages: consumers tell the owner, and the owner tells reports.
  */
-#include <stdio.h>
-
 #include "core/queues/internal.h"
 
 void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker)
@@ -11,33 +9,12 @@ void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker)
 	sync_soon(pop->node);
 }
 
-static void to_wire(const struct core_worker *worker, Wire__QueueWorker *w)
-{
-	wire__queue_worker__init(w);
-	w->pid = worker->pid;
-	w->name = (char *)(uintptr_t)worker->name; /* only read */
-	w->host = (char *)(uintptr_t)worker->host;
-	w->pod = (char *)(uintptr_t)worker->pod;
-}
-
-void worker_from_wire(const Wire__QueueWorker *w, struct core_worker *ret_worker)
-{
-	ret_worker->pid = w->pid;
-	(void)snprintf(ret_worker->name, sizeof ret_worker->name, "%s", w->name);
-	(void)snprintf(ret_worker->host, sizeof ret_worker->host, "%s", w->host);
-	(void)snprintf(ret_worker->pod, sizeof ret_worker->pod, "%s", w->pod);
-}
-
 Wire__QueueWorker *worker_to_wire(const struct core_worker *worker, Wire__QueueWorker *w)
 {
-	if (worker->name[0] == '\0') {
-		return NULL;
-	}
-	to_wire(worker, w);
-	return w;
+	return worker->name[0] != '\0' ? worker_pack(worker, w) : NULL;
 }
 
-static void add_host(const struct node *n, uint64_t node, struct core_worker *worker)
+void worker_add_host(const struct node *n, uint64_t node, struct core_worker *worker)
 {
 	const struct session *s =
 		worker->host[0] == '\0' ? state_session_of_node(n->state, node) : NULL;
@@ -52,8 +29,8 @@ static void add_host(const struct node *n, uint64_t node, struct core_worker *wo
 void delivery_set_worker(const struct node *n, struct delivery *d, const Wire__QueueWorker *w)
 {
 	if (w != NULL) {
-		worker_from_wire(w, &d->worker);
-		add_host(n, d->key.node, &d->worker);
+		worker_unpack(w, &d->worker);
+		worker_add_host(n, d->key.node, &d->worker);
 	}
 }
 
@@ -84,13 +61,17 @@ void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
 }
 
 /* Outputs stay in memory. They leave half of the quota to messages and values. */
-void core_pop_set_output(struct core_pop *pop, struct core_bytes output)
+bool output_fits(const struct node *n, uint64_t bearer, size_t len)
 {
-	const struct node *n = pop->node;
-	const uint64_t quota = bearer_quota(n, pop->lease.bearer, quota_of_values(n));
+	const uint64_t quota = bearer_quota(n, bearer, quota_of_values(n));
 	const uint64_t reserve = MIN(quota, n->o.store_quota) / 2;
 
-	if (quota == 0 || state_store_bytes(n->state) + output.len + reserve <= quota) {
+	return quota == 0 || state_store_bytes(n->state) + len + reserve <= quota;
+}
+
+void core_pop_set_output(struct core_pop *pop, struct core_bytes output)
+{
+	if (output_fits(pop->node, pop->lease.bearer, output.len)) {
 		wire_buf_append(&pop->output, output.data, output.len);
 	}
 }
@@ -100,7 +81,7 @@ void core_pop_blame(struct core_pop *pop, const char *what)
 	struct core_worker worker = pop->worker;
 	struct wire_buf text = {0};
 
-	add_host(pop->node, pop->node->o.raft.id, &worker);
+	worker_add_host(pop->node, pop->node->o.raft.id, &worker);
 	worker_blame(&worker, what, &text);
 	core_pop_set_reason(pop, (struct core_bytes){text.data, text.len});
 	wire_buf_fini(&text);
@@ -115,31 +96,63 @@ static void describe(const struct node *n, const struct delivery *d, struct core
 		.node = d->key.node,
 		.id = flies && q != NULL ? queue_public_id(q, d->id) : d->id,
 		.age_ms = n->now_ms - (flies ? d->since_ms : d->asked_ms)};
-	add_host(n, d->key.node, &to->worker);
+	worker_add_host(n, d->key.node, &to->worker);
+}
+
+static void describe_leased(
+	const struct node *n, const struct leased_message *m, struct core_queue_worker *to)
+{
+	*to = (struct core_queue_worker){m->worker, m->node, m->public_id, leased_age_ms(n, m)};
+}
+
+/* Describe up to `most` deliveries in flight, the oldest first. Returns their number. */
+static size_t describe_flights(const struct node *n, const struct delivery *d,
+	const struct leased_message *m, struct core_queue_worker *workers, size_t most)
+{
+	size_t count = 0;
+
+	for (; count < most && (d != NULL || m != NULL); count++) {
+		if (m == NULL || (d != NULL && n->now_ms - d->since_ms > leased_age_ms(n, m))) {
+			describe(n, d, &workers[count]);
+			d = d->next;
+		} else {
+			describe_leased(n, m, &workers[count]);
+			m = m->hh.next;
+		}
+	}
+	return count;
+}
+
+static uint64_t newest_ms(
+	const struct node *n, const struct delivery *flights, const struct leased_message *leased)
+{
+	uint64_t age_ms = flights != NULL ? n->now_ms - flights->prev->since_ms : UINT64_MAX;
+
+	if (leased != NULL) {
+		age_ms = MIN(age_ms,
+			leased_age_ms(n, ELMT_FROM_HH(leased->hh.tbl, leased->hh.tbl->tail)));
+	}
+	return age_ms != UINT64_MAX ? age_ms : 0;
 }
 
 void owner_counts(const struct node *n, uint64_t queue, struct core_queue_worker *workers,
 	size_t most, struct core_queue_counts *ret_counts)
 {
-	const struct owned_queue *o = owned_find(n, queue);
-	const struct delivery *d;
-	size_t count = 0;
+	static const struct owned_queue idle;
+	const struct owned_queue *o = owned_find(n, queue) != NULL ? owned_find(n, queue) : &idle;
+	const struct queue *q = state_queue_of_serial(n->state, queue);
+	const struct leased_message *leased = q != NULL ? q->leased : NULL;
+	size_t count = describe_flights(n, o->flights, leased, workers, most);
 
-	*ret_counts = (struct core_queue_counts){
-		.workers = workers, .expected = counts_expect_worker(n, queue)};
-	if (o == NULL) {
-		return;
-	}
-	for (d = o->flights; d != NULL && count < most; d = d->next) {
+	for (const struct delivery *d = o->waits; d != NULL && count < most; d = d->next) {
 		describe(n, d, &workers[count++]);
 	}
-	for (d = o->waits; d != NULL && count < most; d = d->next) {
-		describe(n, d, &workers[count++]);
-	}
-	ret_counts->in_flight = o->n_flights;
-	ret_counts->consumers = o->n_waits;
-	ret_counts->newest_ms = o->flights != NULL ? n->now_ms - o->flights->prev->since_ms : 0;
-	ret_counts->n_workers = count;
+	*ret_counts = (struct core_queue_counts){.in_flight = o->n_flights + HASH_COUNT(leased),
+		.consumers = o->n_waits,
+		.newest_ms = newest_ms(n, o->flights, leased),
+		.expected = counts_expect_worker(n, queue),
+		.workers = workers,
+		.n_workers = count};
 }
 
 /* Returns their number, 0 or 1. */
@@ -149,7 +162,12 @@ static size_t workers_of_message(const struct node *n, const Wire__QueueCounts *
 	const struct queue *q = state_queue_of_serial(n->state, question->queue);
 	const struct delivery *d =
 		q != NULL ? delivery_by_id(n, queue_id_of(q, question->public_id)) : NULL;
+	const struct leased_message *m = state_leased(n->state, question->public_id);
 
+	if (m != NULL && m->queue == q) {
+		describe_leased(n, m, ret_worker);
+		return 1;
+	}
 	if (d == NULL || d->state != DELIVERY_FLIES || d->of->queue != question->queue) {
 		return 0;
 	}
@@ -175,7 +193,7 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 		counts.n_workers = workers_of_message(n, question, workers);
 	}
 	for (size_t i = 0; i < counts.n_workers; i++) {
-		to_wire(&workers[i].worker, &rows[i]);
+		(void)worker_pack(&workers[i].worker, &rows[i]);
 		rows[i].node = workers[i].node;
 		rows[i].id = workers[i].id;
 		rows[i].age_ms = workers[i].age_ms;
@@ -200,7 +218,7 @@ struct core_queue_worker *workers_read(
 	struct core_queue_worker *workers = xcalloc(count, sizeof *workers);
 
 	for (size_t i = 0; i < count; i++) {
-		worker_from_wire(w->workers[i], &workers[i].worker);
+		worker_unpack(w->workers[i], &workers[i].worker);
 		workers[i].node = w->workers[i]->node;
 		workers[i].id = w->workers[i]->id;
 		workers[i].age_ms = w->workers[i]->age_ms;

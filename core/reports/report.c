@@ -643,6 +643,8 @@ static void report_version(const struct node *n, cJSON *root)
 	(void)cJSON_AddStringToObject(
 		root, "commit", n->o.commit != NULL ? n->o.commit : "unknown");
 	add_u64(root, "format", WIRE_FORMAT);
+	(void)cJSON_AddBoolToObject(
+		root, "idempotency_keys", members_lacking(n, WIRE_FORMAT_PUSH_KEYS) == 0);
 }
 
 static const struct {

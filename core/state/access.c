@@ -467,6 +467,7 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 	case WIRE__COMMAND__OP_LEASE_EXPIRE:
+	case WIRE__COMMAND__OP_QUEUE_LEASE:
 	case WIRE__COMMAND__OP__NOT_SET:
 	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:
 		break;

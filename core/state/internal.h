@@ -24,6 +24,7 @@
  *   delay.c     NAME@delayed: backoff, and the end of delays
  *   label.c     public ids, unique keys and reasons of failures
  *   requeue.c   removes and requeues messages by their public ids
+ *   leased.c    messages in flight under a lease
  *   push_keys.c  the keys by which a repeated push is recognised
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
@@ -194,6 +195,9 @@ struct state {
 
 	struct push_key *push_keys;         /* uthash; owned */
 	struct push_account *push_accounts; /* uthash; owned */
+
+	struct leased_message *leased;          /* by public id; owned by their queues */
+	struct leased_account *leased_accounts; /* uthash; owned */
 
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
 	struct value *values_by_file;

@@ -30,6 +30,7 @@ core_sources += files(
   'locks/table.c',
   'queues/delay.c',
   'queues/label.c',
+  'queues/leased.c',
   'queues/message.c',
   'queues/push_keys.c',
   'queues/queue.c',

@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "include/coordfs/ranges.h"
+#include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
 
@@ -632,6 +633,10 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 	case WIRE__SNAP_RECORD__RECORD_MESSAGES:
 		return advance(r, RESTORE_LOCKS) && !r->state->thin
 			       ? queue_restore_messages(r->state, w->messages)
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_LEASED_MESSAGE:
+		return advance(r, RESTORE_LOCKS) && leased_restore(r->state, w->leased_message)
+			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_CHUNK:
 		return advance(r, RESTORE_LOCKS) ? queue_restore_chunk(r->state, w->chunk)

@@ -188,6 +188,7 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_QUEUE_SET_ATTR:
 	case WIRE__COMMAND__OP_QUEUE_ACK:
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
+	case WIRE__COMMAND__OP_QUEUE_LEASE:
 	case WIRE__COMMAND__OP_QUEUE_MOVE:
 		return queue_apply(s, cmd, ret_token);
 	case WIRE__COMMAND__OP_VALUE_CREATE:
@@ -330,6 +331,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_LOCK_BREAK:
 	case WIRE__COMMAND__OP_QUEUE_ACK:
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
+	case WIRE__COMMAND__OP_QUEUE_LEASE:
 	case WIRE__COMMAND__OP_QUEUE_MOVE:
 	case WIRE__COMMAND__OP_QUEUE_REMOVE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:
@@ -379,6 +381,7 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
 			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
 			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP ||
+			cmd->op_case == WIRE__COMMAND__OP_QUEUE_LEASE ||
 			(o.moves && cmd->queue_move->salvager != 0);
 	if (cmd->op_case == WIRE__COMMAND__OP_SESSION_OPEN) {
 		o.for_clients = cmd->session_open->client;

@@ -500,7 +500,10 @@ static int ask_any(struct client *c, uint64_t limit_ms, struct exchange *x)
 	if (x->status == 200 &&
 		(strcmp(x->path, "/lock/acquire") == 0 || strcmp(x->path, "/queue/pop") == 0)) {
 		c->granter = c->socket;
-		c->leased = c->is_url && x->has_lease;
+		/* A node of 0.4.0 gives a message without the lease that was asked for. */
+		c->leased = c->is_url && x->has_lease &&
+			    (strcmp(x->path, "/queue/pop") != 0 ||
+				    strstr(x->text, "\"lease_id\":") != NULL);
 	}
 	return 0;
 }

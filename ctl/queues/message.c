@@ -8,8 +8,94 @@
 
 #include "common/utf8.h"
 #include "ctl/ctl.h"
+#include "ctl/run/caller.h"
 #include "ctl/run/lease.h"
 #include "ctl/queues/missing.h"
+
+/* These are arbitrary. */
+#define PLAIN_MS 10000u          /* until a worker asks for a lease again */
+#define PROXY_PATIENCE_MS 10000u /* behind a proxy, the next request reaches another node */
+#define LEASE_END_MAX_MS 1000u
+#define LEASED_END_MAX_MS 20000u /* for the end of a delivery, at whichever node */
+#define SESSION_MS 10000u        /* in which the cluster notices the death of a node */
+
+/* --- leases of the cluster ------------------------------------------------------------- */
+
+/* With several URLs, the client finds out by itself that a node hangs. */
+struct message_taker *message_taker_new(const char *socket)
+{
+	const struct message_taker t = {.patience_ms = strchr(socket, ',') != NULL
+							       ? CLIENT_PATIENCE_MS + 1
+							       : PROXY_PATIENCE_MS};
+
+	return client_is_url(socket) ? xmemdup(&t, sizeof t) : NULL;
+}
+
+void message_draw_id(char ret_id[MESSAGE_LEASE_BYTES])
+{
+	struct caller who;
+
+	caller_choose(&who, "", NULL);
+	(void)snprintf(ret_id, MESSAGE_LEASE_BYTES, "queue-%.*s", RANDOM_DIGITS, who.id);
+}
+
+/* The lease for the next pop; NULL: none. */
+static const char *lease_of(struct message_taker *t)
+{
+	if (t == NULL || ctl_now_ms() < t->plain_until_ms) {
+		return NULL;
+	}
+	if (t->lease_id[0] == '\0') {
+		message_draw_id(t->lease_id);
+	}
+	return t->lease_id;
+}
+
+/* An older node may take "lease_id" for a misspelt field, and a full disk takes no new lease. */
+static bool refuses_leases(const struct answer *a)
+{
+	return answer_says(a, "too_old") || answer_says(a, "unknown_field") ||
+	       answer_says(a, "not_a_server") || answer_says(a, "no_space");
+}
+
+void message_abandon(const struct message_request *request)
+{
+	if (request->taker != NULL) {
+		request->taker->lease_id[0] = '\0';
+		request->taker->doubt_until_ms = ctl_now_ms() + request->ttl_ms + SESSION_MS;
+	}
+}
+
+/* The pop may have taken a message. The end of its lease gives that back at once. */
+static void lose_pop(struct client *c, const struct message_request *request, const char *lease_id)
+{
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	if (lease_id != NULL) { /* otherwise, and without an answer, it comes after its ttl */
+		(void)client_ask(
+			c, "/lease/end", body_with("lease_id", lease_id), LEASE_END_MAX_MS, &a);
+	}
+	message_abandon(request);
+}
+
+/* May a message that this worker has lost be in flight? */
+static bool is_in_doubt(struct client *c, const struct message_request *request)
+{
+	CLEANUP(freep) char *names = NULL;
+
+	if (request->taker == NULL || ctl_now_ms() >= request->taker->doubt_until_ms) {
+		return false;
+	}
+	names = xstrdup(request->queue);
+	for (char *rest = names; rest != NULL;) {
+		if (!message_none_left(c, strsep(&rest, "/"))) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* --- taking ---------------------------------------------------------------------------- */
 
 static void read_message(const struct answer *a, const char *queue, struct message *ret_message)
 {
@@ -23,6 +109,9 @@ static void read_message(const struct answer *a, const char *queue, struct messa
 	}
 	m.data = xmemdup(data, m.len);
 	(void)snprintf(m.id, sizeof m.id, "%s", id);
+	if (cJSON_HasObjectItem(a->json, "lease_id")) {
+		(void)snprintf(m.lease_id, sizeof m.lease_id, "%s", ctl_text(a->json, "lease_id"));
+	}
 	(void)snprintf(m.queue, sizeof m.queue, "%s",
 		cJSON_HasObjectItem(a->json, "queue_name") ? ctl_text(a->json, "queue_name")
 							   : queue);
@@ -61,7 +150,8 @@ void message_add_worker(cJSON *body, pid_t pid, const char *command)
 	(void)cJSON_AddStringToObject(body, "worker_host", host);
 }
 
-static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
+static cJSON *pop_body(
+	const struct message_request *request, uint64_t wait_ms, const char *lease_id)
 {
 	const bool several = strchr(request->queue, '/') != NULL;
 	cJSON *body = several ? cJSON_CreateObject() : message_queue(request->queue);
@@ -71,14 +161,16 @@ static cJSON *pop_body(const struct message_request *request, uint64_t wait_ms)
 	}
 	message_add_worker(
 		body, getpid(), request->command != NULL ? request->command : "coordctl");
-	(void)cJSON_AddNumberToObject(body, "timeout", (double)MIN(wait_ms, WAIT_MAX_MS) / 1000);
+	(void)cJSON_AddNumberToObject(body, "timeout", (double)wait_ms / 1000);
 	(void)cJSON_AddNumberToObject(body, "ttl", (double)request->ttl_ms / 1000);
 	if (request->command != NULL) {
 		(void)cJSON_AddTrueToObject(body, "notice");
-		(void)cJSON_AddTrueToObject(body, "tentative");
 		(void)cJSON_AddTrueToObject(body, "delayed");
 	}
-	return body;
+	if (request->command != NULL || lease_id != NULL) {
+		(void)cJSON_AddTrueToObject(body, "tentative");
+	}
+	return body_add(body, "lease_id", lease_id);
 }
 
 /* A person who types team/job may mean one queue. */
@@ -124,49 +216,81 @@ static bool waits_for_room(
 	return true;
 }
 
+/* Send one pop, which waits for a part of `wait_ms`. */
+static int pop(
+	struct client *c, const struct message_request *request, uint64_t wait_ms, struct answer *a)
+{
+	struct message_taker *t = request->taker;
+	const uint64_t slice_ms = client_slice(c, wait_ms);
+	const uint64_t limit_ms = t != NULL ? slice_ms + t->patience_ms : client_limit(slice_ms);
+	const char *lease_id = lease_of(t);
+	int rc = client_ask(c, "/queue/pop", pop_body(request, slice_ms, lease_id), limit_ms, a);
+
+	if (rc == 0 && lease_id != NULL && refuses_leases(a)) {
+		t->plain_until_ms = ctl_now_ms() + PLAIN_MS;
+		lease_id = NULL;
+		answer_fini(a);
+		rc = client_ask(c, "/queue/pop", pop_body(request, slice_ms, NULL), limit_ms, a);
+	}
+	if (rc < 0 ? client_unanswered(c) : a->status == 503 && !answer_is_busy(a)) {
+		lose_pop(c, request, lease_id);
+	} else if (client_repeated(c)) {
+		message_abandon(request);
+	}
+	return rc;
+}
+
+/* At a URL, a pop outlasts the failure of a node, even if it does not wait for messages. */
+static bool asks_another_node(
+	struct client *c, const struct message_request *request, uint64_t *since_ms)
+{
+	*since_ms = *since_ms != 0 ? *since_ms : ctl_now_ms();
+	return request->taker != NULL && client_reached(c) &&
+	       ctl_now_ms() - *since_ms < CLIENT_PATIENCE_MS;
+}
+
 enum message_result message_pop(
 	struct client *c, const struct message_request *request, struct message *ret_message)
 {
 	const uint64_t timeout_ms = request->timeout_ms;
 	const uint64_t began_ms = ctl_now_ms();
+	uint64_t failed_ms = 0;
 
 	for (;;) {
 		uint64_t waited_ms = ctl_now_ms() - began_ms;
 		uint64_t left_ms = timeout_ms > waited_ms ? timeout_ms - waited_ms : 0;
-		struct answer a = {0};
-		bool none;
-		int rc;
+		CLEANUP(answer_fini) struct answer a = {0};
+		const int rc = pop(c, request, left_ms, &a);
+		const bool none = rc == 0 && (a.status == 404 || a.status == 200);
 
-		rc = client_ask(
-			c, "/queue/pop", pop_body(request, left_ms), client_limit(left_ms), &a);
-		none = rc == 0 && (a.status == 404 || a.status == 200);
 		if (rc == 0 && a.status == 200 && cJSON_HasObjectItem(a.json, "id")) {
 			read_message(&a, request->queue, ret_message);
-			answer_fini(&a);
 			return MESSAGE_TAKEN;
 		}
-		if (rc < 0 && !tries_again(c, request, rc, left_ms)) {
+		if (rc < 0 && !tries_again(c, request, rc, left_ms) &&
+			!asks_another_node(c, request, &failed_ms)) {
 			client_fail(c, rc);
 		}
 		if (rc == 0 && !none && !waits_for_room(request, &a, left_ms) &&
-			(a.status != 503 || left_ms == 0)) {
+			(a.status != 503 ||
+				(left_ms == 0 && !asks_another_node(c, request, &failed_ms)))) {
 			ctl_fail(CTL_FAILED, "%s: %s", request->queue, answer_message(&a));
 		}
 		if (none && a.status == 404 && !request->quiet) {
 			tell_missing_once(c, request->queue);
 		}
 		if (none && left_ms == 0) {
-			const bool delayed = ctl_number(a.json, "delayed") > 0;
-
-			answer_fini(&a);
-			return delayed ? MESSAGE_DELAYED : MESSAGE_NONE;
+			return ctl_number(a.json, "delayed") > 0 || is_in_doubt(c, request)
+				       ? MESSAGE_DELAYED
+				       : MESSAGE_NONE;
 		}
 		if (rc < 0 || a.status != 200) {
 			client_pause(c, rc, &a);
 		}
-		answer_fini(&a);
 	}
 }
+
+/* --- other requests -------------------------------------------------------------------- */
 
 cJSON *message_hold(const struct message *m)
 {
@@ -179,7 +303,7 @@ cJSON *message_hold(const struct message *m)
 	if (m->held_at != 0) {
 		(void)cJSON_AddNumberToObject(body, "held_at", (double)m->held_at);
 	}
-	return body;
+	return body_add(body, "lease_id", m->lease_id[0] != '\0' ? m->lease_id : NULL);
 }
 
 void message_expect_done(struct client *c, int rc, const struct answer *a, const char *queue)
@@ -212,21 +336,50 @@ void message_check_id(const char *word)
 	}
 }
 
+struct answer message_end(struct client *c, const char *path, cJSON *body)
+{
+	const uint64_t until_ms = ctl_now_ms() + LEASED_END_MAX_MS;
+	struct answer a = {0};
+	bool repeated = false;
+
+	if (!cJSON_HasObjectItem(body, "lease_id")) {
+		return lease_send(c, path, body, MESSAGE_END_MAX_MS);
+	}
+	for (;;) {
+		const int rc = client_retry(c, path, cJSON_Duplicate(body, true), NULL,
+			MAX(ctl_left_ms(until_ms), 1), &a);
+
+		repeated = repeated || client_repeated(c);
+		if ((rc == 0 && a.status != 503) || ctl_left_ms(until_ms) == 0) {
+			break;
+		}
+		repeated = true;
+		client_pause(c, rc, &a);
+		answer_fini(&a);
+	}
+	cJSON_Delete(body);
+	if (repeated && answer_says(&a, "not_held") &&
+		(ctl_is(a.json, "done") || strcmp(path, "/queue/ack") != 0)) {
+		a.status = 200;
+	}
+	return a;
+}
+
 bool message_tell(struct client *c, const char *path, cJSON *body)
 {
-	struct answer a = lease_send(c, path, body, MESSAGE_END_MAX_MS);
+	struct answer a = message_end(c, path, body);
 	bool done = a.status == 200;
 
 	answer_fini(&a);
 	return done;
 }
 
-void message_return(struct client *c, const struct message *m)
+bool message_return(struct client *c, const struct message *m)
 {
 	cJSON *body = message_hold(m);
 
 	(void)cJSON_AddFalseToObject(body, "failed");
-	(void)message_tell(c, "/queue/nack", body);
+	return message_tell(c, "/queue/nack", body);
 }
 
 void message_attend(struct client *c, const char *queue)

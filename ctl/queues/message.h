@@ -11,13 +11,24 @@
 
 #define MESSAGE_END_MAX_MS 5000u /* for the answer to a request that ends a delivery */
 
+#define MESSAGE_LEASE_BYTES 48u
+
+/* What a worker keeps between its pops at a URL. Initialise with zeros. */
+struct message_taker {
+	char lease_id[MESSAGE_LEASE_BYTES]; /* empty: the next pop makes one up */
+	uint64_t plain_until_ms;            /* the cluster has refused a lease: do without one */
+	uint64_t doubt_until_ms; /* a message may be in flight for this worker, which lacks it */
+	uint64_t patience_ms;    /* for an answer, beyond the wait */
+};
+
 struct message {
 	char *data; /* owned */
 	size_t len;
 	char queue[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD]; /* that it is from */
 	char id[24];
 	unsigned deliveries;
-	uint64_t held_at; /* the node that has the delivery; 0: it has not said */
+	uint64_t held_at;                   /* the node that has the delivery; 0: it has not said */
+	char lease_id[MESSAGE_LEASE_BYTES]; /* empty: the message is under no lease */
 };
 
 struct message_request {
@@ -26,26 +37,34 @@ struct message_request {
 	uint64_t ttl_ms;
 	const char *command; /* of a job, for which the supervisor will hold the message; or NULL */
 	bool quiet;          /* another worker of the pool says that the queue is missing */
+	struct message_taker *taker; /* borrowed; NULL: the client uses a socket */
 };
 
 enum message_result {
 	MESSAGE_TAKEN,
 	MESSAGE_NONE,
-	MESSAGE_DELAYED, /* none now, but one waits for its retry; only for a job */
+	MESSAGE_DELAYED, /* none now, but one waits for its retry, or may come back */
 };
 
 /* Wait for a message. While time is left, retry if the node is unavailable or the queue does not
  * exist yet. */
 enum message_result message_pop(
 	struct client *c, const struct message_request *request, struct message *ret_message);
-/* Give the message back without counting a failure. If the node is not told, the message comes
- * again when its lease ends. */
-void message_return(struct client *c, const struct message *m);
+/* Make a taker for this address, or NULL for a socket. The caller frees it. */
+struct message_taker *message_taker_new(const char *socket);
+/* The worker has left a message without a confirmed end. It takes a new lease, so that the old one
+ * ends, and does not call a queue empty until the message can be back. */
+void message_abandon(const struct message_request *request);
+/* Give the message back without counting a failure. false: the node has not confirmed that, and the
+ * message comes again when its lease ends. */
+bool message_return(struct client *c, const struct message *m);
 /* Does the node say that this queue has no message at all? */
 bool message_none_left(struct client *c, const char *queue);
 
 /* --- bodies of requests ---------------------------------------------------------------- */
 
+/* A text that no other process has: the id of a lease, or the start of a key. */
+void message_draw_id(char ret_id[MESSAGE_LEASE_BYTES]);
 #define message_queue(queue) body_with("queue_name", queue)
 /* About a message that this process has in hand. */
 cJSON *message_hold(const struct message *m);
@@ -60,7 +79,10 @@ void message_check_id(const char *word);
 void message_expect_done(struct client *c, int rc, const struct answer *a, const char *queue);
 /* Send such a request, and expect that. */
 struct answer message_ask(struct client *c, const char *path, cJSON *body, const char *queue);
-/* Send the request; false: it was refused, or the node has not answered for some seconds. */
+/* Send a request that ends a delivery, and repeat it for some seconds while there is no answer. The
+ * status is 200 also if an earlier try has ended the delivery, and 0 without an answer. */
+struct answer message_end(struct client *c, const char *path, cJSON *body);
+/* The same; returns whether the status is 200. */
 bool message_tell(struct client *c, const char *path, cJSON *body);
 /* Tell the node that this worker takes nothing from the queue now, but will again. */
 void message_attend(struct client *c, const char *queue);

@@ -4,6 +4,10 @@
  * A batch is pushed whole or not at all. If the node refuses it, its messages are sent one by one:
  * so a list fills a queue up to its limit. With --wait, a full queue gets as many as it has room
  * for, until it has them all. Only messages that were refused are sent again.
+ *
+ * At a URL, a request whose answer is lost is repeated too, if all members know Idempotency-Key.
+ * The key has the number of the request's first message, so of all tries from there on only one
+ * counts.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -32,6 +36,8 @@ struct pusher {
 	size_t n;
 	size_t bytes;
 	bool warned_of_blank;
+	char key[MESSAGE_LEASE_BYTES]; /* what all keys begin with; empty: no keys are sent */
+	size_t unanswered; /* messages of a try with the present key that may yet count */
 	/* With --wait. */
 	struct wait_mark before;
 	uint64_t wait_ms;        /* what is left of --timeout */
@@ -79,6 +85,7 @@ static void note_pushed(struct pusher *p, const struct answer *a, size_t n)
 	const unsigned long long first = strtoull(ctl_text(a->json, "id"), NULL, 10);
 
 	p->pushed += n;
+	p->unanswered = 0;
 	ctl_progress("messages pushed before this: %zu", p->pushed);
 	if (p->ctl->json) {
 		print_ids(a, first, n);
@@ -93,23 +100,52 @@ static void note_pushed(struct pusher *p, const struct answer *a, size_t n)
 	}
 }
 
+static bool cluster_knows_keys(struct client *c)
+{
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	(void)client_ask(c, "/version", NULL, REPORT_MAX_MS, &a); /* the push reports errors */
+	return ctl_is(a.json, "idempotency_keys");
+}
+
+static int send_once(struct pusher *p, size_t from, size_t n, struct answer *a)
+{
+	char key[MESSAGE_LEASE_BYTES + 24];
+	int rc;
+
+	if (p->key[0] == '\0') {
+		return client_ask(
+			p->client, "/queue/push", body_of(p, from, n), CLIENT_PATIENCE_MS, a);
+	}
+	(void)snprintf(key, sizeof key, "%s-%zu", p->key, p->pushed);
+	rc = client_retry(
+		p->client, "/queue/push", body_of(p, from, n), key, CLIENT_PATIENCE_MS, a);
+	if (client_repeated(p->client) && p->unanswered == 0) {
+		p->unanswered = n;
+	}
+	return rc;
+}
+
 /* Returns 0 if the messages were pushed. If the node has refused them, returns how many to try at a
  * time, or ends the process. */
 static size_t send_some(struct pusher *p, size_t from, size_t n)
 {
 	CLEANUP(answer_fini) struct answer a = {0};
-	int rc = client_ask(p->client, "/queue/push", body_of(p, from, n), CLIENT_PATIENCE_MS, &a);
+	int rc = send_once(p, from, n, &a);
 
-	if (rc < 0 && client_unanswered(p->client)) {
+	if ((rc < 0 && client_unanswered(p->client)) || p->unanswered > 0) {
 		ctl_progress(
 			"messages pushed before this: %zu; the next %zu may have been pushed too, "
 			"or not: 'coordctl queue peek' shows those that still wait",
-			p->pushed, n);
+			p->pushed, MAX(n, p->unanswered));
 	}
 	if (rc < 0) {
 		client_fail(p->client, rc);
 	}
-	if (client_repeated(p->client)) {
+	if (answer_says(&a, "key_reused") && p->unanswered > 0 && p->unanswered != n) {
+		return p->unanswered; /* that try has counted: ask for its answer */
+	}
+	if (client_repeated(p->client) && p->key[0] == '\0') {
 		(void)fprintf(stderr,
 			"coordctl: %s: the connection broke, so messages %zu to %zu of this push "
 			"may have been pushed twice\n",
@@ -169,9 +205,19 @@ static void add(struct pusher *p, const char *data, size_t len)
 /* Make the queue, so that workers and waits find it. Returns its setting whole_lines. */
 static bool make_queue(struct pusher *p)
 {
-	CLEANUP(answer_fini)
-	struct answer a = client_must(p->client, "/queue/push", body_of(p, 0, 0));
+	CLEANUP(answer_fini) struct answer a = {0};
+	cJSON *body = body_of(p, 0, 0);
+	const int rc =
+		p->key[0] != '\0'
+			? client_retry(p->client, "/queue/push", body, NULL, CLIENT_PATIENCE_MS, &a)
+			: client_ask(p->client, "/queue/push", body, CLIENT_PATIENCE_MS, &a);
 
+	if (rc < 0) {
+		client_fail(p->client, rc);
+	}
+	if (a.status != 200) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
 	return ctl_is(a.json, "whole_lines");
 }
 
@@ -274,6 +320,9 @@ int ctl_queue_push(const struct ctl *ctl)
 		ctl_usage("--at does not go with --delay");
 	}
 	when_check_queue(ctl, p.client);
+	if (client_is_url(ctl->socket) && cluster_knows_keys(p.client)) {
+		message_draw_id(p.key);
+	}
 	if (ctl->at != NULL) {
 		p.at_unix_ms = when_parse(p.client, ctl->at);
 	}

@@ -36,25 +36,38 @@ static void print_message(const struct ctl *ctl, const struct message *m)
 	}
 }
 
+static void acknowledge(struct client *c, const struct message *m)
+{
+	if (m->lease_id[0] == '\0') {
+		struct answer a = client_must(c, "/queue/ack", message_hold(m));
+
+		answer_fini(&a);
+	} else if (!message_tell(c, "/queue/ack", message_hold(m))) {
+		ctl_fail(CTL_FAILED,
+			"%s: no node has confirmed that message %s is done: it may come again",
+			m->queue, m->id);
+	}
+}
+
 /* Acknowledge the message only after it was written. */
 int ctl_queue_pop(const struct ctl *ctl)
 {
-	const struct message_request request = request_of(ctl);
+	CLEANUP(freep) struct message_taker *taker = message_taker_new(ctl->socket);
+	struct message_request request = request_of(ctl);
 	struct client *c = client_new(ctl->socket);
 	struct message m;
-	struct answer a;
 
+	request.taker = taker;
 	if (message_pop(c, &request, &m) != MESSAGE_TAKEN) {
 		return CTL_NO;
 	}
 	print_message(ctl, &m);
 	if (fflush(stdout) != 0) {
-		message_return(c, &m);
+		(void)message_return(c, &m); /* or it goes back later */
 		ctl_fail(CTL_FAILED, "the message went back to its queue, because standard output "
 				     "cannot be written");
 	}
-	a = client_must(c, "/queue/ack", message_hold(&m));
-	answer_fini(&a);
+	acknowledge(c, &m);
 	free(m.data);
 	return CTL_OK;
 }

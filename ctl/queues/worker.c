@@ -32,6 +32,7 @@ struct worker {
 	struct message message; /* a keeper cannot use its `data` */
 	bool spared;            /* the node has sent the failed message to the end of its queue */
 	bool unfit;             /* -I: the message cannot be an argument */
+	bool told;              /* the node has confirmed the end of the delivery */
 };
 
 /* --- what becomes of a message --------------------------------------------------------- */
@@ -118,10 +119,11 @@ static bool fail(struct worker *w, struct client *c, const struct run_end *end)
 
 	(void)cJSON_AddNumberToObject(body, "delay", (double)w->ctl->delay_ms / 1000);
 	(void)cJSON_AddStringToObject(body, "spare", always ? "always" : "auto");
-	a = lease_send(c, "/queue/nack", body, MESSAGE_END_MAX_MS);
+	a = message_end(c, "/queue/nack", body);
 	told = a.status == 200;
 	w->spared = ctl_is(a.json, "spared");
 	answer_fini(&a);
+	w->told = told;
 	if (told || w->ctl->delay_ms == 0) {
 		return true;
 	}
@@ -139,14 +141,15 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 	const enum verdict verdict = judge(w, end);
 
 	if (verdict >= VERDICT_RETURNED) {
-		message_return(c, &w->message);
+		w->told = message_return(c, &w->message);
 		return true;
 	}
 	if (verdict == VERDICT_FAILED) {
 		return fail(w, c, end);
 	}
-	if (verdict == VERDICT_DONE ? message_tell(c, "/queue/ack", message_hold(&w->message))
-				    : message_tell(c, "/queue/bury", failure_of(w, end))) {
+	w->told = verdict == VERDICT_DONE ? message_tell(c, "/queue/ack", message_hold(&w->message))
+					  : message_tell(c, "/queue/bury", failure_of(w, end));
+	if (w->told) {
 		return true;
 	}
 	(void)fprintf(stderr,
@@ -235,7 +238,7 @@ static struct run_end run_job(struct worker *w)
 	struct run_end end;
 
 	free(TAKE(w->message.data));
-	w->spared = w->unfit = false;
+	w->spared = w->unfit = w->told = false;
 	stderr_copy_reset(w->errors);
 	end = run_command(&run);
 	stderr_copy_settle(w->errors);
@@ -310,6 +313,11 @@ static int work(struct worker *w)
 
 		signals_defer();
 		end = run_job(w);
+		/* Without a lease, a node confirms a return before the other nodes know of it. */
+		if (!w->told ||
+			(w->message.lease_id[0] == '\0' && judge(w, &end) == VERDICT_RETURNED)) {
+			message_abandon(&w->intake.request);
+		}
 		verdict = judge(w, &end);
 		job_status = report(w, &end);
 		intake_ended(&w->intake, &w->message, end_of(w, &end));
@@ -346,7 +354,9 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 		.errors = stderr_copy_begin(true)};
 	w->intake.request.command = w->command[0];
 	w->intake.request.quiet = pool->index > 0;
+	w->intake.request.taker = message_taker_new(ctl->socket);
 	status = work(w);
 	run_series_end(&w->series);
+	free(w->intake.request.taker);
 	return status;
 }

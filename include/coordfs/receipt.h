@@ -2,7 +2,8 @@
  * receipt.h - what a worker says about messages that it has in flight, at whichever node.
  *
  * The node that has given a message to an HTTP client keeps the delivery. If a receipt comes to
- * another node, that node passes it on to the members.
+ * another node, that node passes it on to the members. Or the message is in flight under a lease of
+ * the cluster: then the log has the delivery, and any member carries out the receipt.
  */
 #ifndef COORDFS_RECEIPT_H
 #define COORDFS_RECEIPT_H
@@ -55,8 +56,9 @@ struct core_receipt_result {
 	uint8_t found[CORE_MOVE_MAX / 8]; /* a bit for each id: the worker had the message */
 	bool forbidden;                   /* another caller has one of the others */
 	bool removed;                     /* a user has removed one of the others */
-	bool spared;                      /* the message has gone to the end of its queue */
-	struct core_promise promise;      /* of a renewal */
+	bool done;                   /* under a lease: one of the others was acknowledged before */
+	bool spared;                 /* the message has gone to the end of its queue */
+	struct core_promise promise; /* of a renewal */
 };
 
 static inline bool core_receipt_found(const struct core_receipt_result *r, size_t i)
@@ -68,6 +70,8 @@ static inline void core_receipt_set_found(struct core_receipt_result *r, size_t 
 {
 	r->found[i / 8] |= (uint8_t)(1u << i % 8);
 }
+
+/* --- messages that a node has in flight ----------------------------------------------------- */
 
 /* Carries out a receipt for the messages that this node's front-end has. `result` begins as zeros.
  */
@@ -96,5 +100,50 @@ struct core_forward *core_receipt_forward(struct core *c, uint64_t node,
 	core_forward_fn *done, void *arg);
 /* The callback will not be called. */
 void core_forward_forget(struct core *c, struct core_forward *forward);
+
+/* --- messages in flight under a lease; not on client mounts ---------------------------------- */
+
+struct core_lease_take {
+	uint64_t lease; /* its serial */
+	/* Without a renewal within this time, the messages go back, and no failure is counted. 0:
+	 * the lease keeps them anyway. */
+	uint64_t confirm_within_ms;
+	struct core_name queue; /* the name that the worker knows */
+};
+
+struct core_taking;
+
+typedef void core_taking_fn(void *arg, enum status st);
+
+/*
+ * End a pop, and those joined to it, by giving their messages to a lease. All or none go there.
+ * `done` is called when the outcome is known, however long that takes.
+ *
+ * ST_DENIED    a delivery or the lease has ended meanwhile
+ * ST_NO_SPACE  the owner of the lease has its share of such messages
+ * ST_STALE     the session was lost
+ * ST_LOST, ST_TIMEOUT  the lease may have the messages
+ */
+struct core_taking *core_pop_to_lease(struct core *c, struct core_pop *pop,
+	const struct core_lease_take *take, core_taking_fn *done, void *arg);
+/* The callback will not be called, and the messages go back. */
+void core_taking_forget(struct core_taking *taking);
+
+/*
+ * Carry out a receipt for the messages of a lease, right after core_lease_renew(). Sets `result`,
+ * and of its promise what the queue says. NULL: that is all. Otherwise the result holds only if the
+ * operation ends with ST_OK.
+ *
+ * ST_DENIED, ST_NOT_FOUND  nothing was done, as a delivery has ended meanwhile: begin again
+ * ST_STALE                 an ack was not done: as for core_queue_push()
+ * ST_TIMEOUT, ST_LOST      the operation may have happened
+ */
+struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
+	const struct core_receipt *receipt, struct core_receipt_result *ret_result,
+	core_queue_fn *done, void *arg);
+
+/* Return the messages of leases that `is_refused` names. No failure is counted. */
+void core_leased_messages_review(struct core *c,
+	bool (*is_refused)(void *arg, uint64_t bearer, struct core_name queue), void *arg);
 
 #endif

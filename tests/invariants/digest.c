@@ -6,6 +6,7 @@
  * summed.
  */
 #include "core/state/internal.h"
+#include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "tests/invariants/invariants.h"
 
@@ -128,6 +129,19 @@ static void add_push_keys(uint64_t *h, const struct state *s)
 	}
 }
 
+static void add_leased(uint64_t *h, const struct queue *q)
+{
+	for (const struct leased_message *m = q->leased; m != NULL; m = m->hh.next) {
+		const uint64_t words[] = {m->id, m->public_id, m->attempt, m->lease, m->index,
+			m->since_ms, m->confirm_ms, m->node, m->name_hash, m->account->account,
+			m->worker.pid};
+
+		add_bytes(h, words, sizeof words);
+		add_bytes(h, m->worker.name, strlen(m->worker.name));
+		add_bytes(h, m->worker.host, strlen(m->worker.host));
+	}
+}
+
 static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 {
 	struct message m = {0};
@@ -142,6 +156,9 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 	for (size_t i = 0; i < q->removals.n && !thin; i++) {
 		add(h, q->removals.ranges[i].first);
 		add(h, q->removals.ranges[i].last);
+	}
+	if (!thin) {
+		add_leased(h, q);
 	}
 	add(h, q->attr.uid);
 	add(h, q->attr.gid);

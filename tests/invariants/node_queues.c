@@ -102,15 +102,16 @@ static void check_reserved(const struct node *n, const struct owned_queue *o, co
 	}
 }
 
-/* Each message below next_id has a delivery or a delay. No message is left while a consumer waits,
- * unless the queue is paused. */
+/* Each message below next_id has a delivery, a delay or a lease. No message is left while a
+ * consumer waits, unless the queue is paused. */
 static void check_served(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
 	struct message m = {0};
 
 	while (q != NULL && queue_message_from(q, m.id + 1, &m) && m.id < o->next_id) {
-		ASSERT(delivery_by_id(n, m.id) != NULL || queue_retry(q, m.id) != NULL);
+		ASSERT(delivery_by_id(n, m.id) != NULL || queue_retry(q, m.id) != NULL ||
+			queue_leased(q, m.id) != NULL);
 	}
 	if (q != NULL && o->waits != NULL && !o->dirty && !q->attr.paused) {
 		check_reserved(n, o, q);

@@ -2,6 +2,7 @@
  * state_queues.c - asserts the invariants of the queues in the state.
  */
 #include "core/state/internal.h"
+#include "core/state/queues/leased.h"
 #include "tests/invariants/invariants.h"
 
 static void chunk_check(const struct message_chunk *c)
@@ -86,6 +87,31 @@ static void retries_check(const struct queue *q)
 	ASSERT(q->of == NULL || HASH_COUNT(q->retries) == q->messages.depth);
 }
 
+static void leased_check(const struct state *s, const struct queue *q)
+{
+	for (const struct leased_message *l = q->leased; l != NULL; l = l->hh.next) {
+		struct message m;
+		bool there = queue_message(q, l->id, &m);
+
+		ASSERT(there || !queue_is_readable(q, l->id));
+		ASSERT(!there || m.deliveries + 1 == l->attempt);
+		ASSERT(queue_retry(q, l->id) == NULL);
+		ASSERT(l->queue == q);
+		ASSERT(state_leased(s, queue_public_id(q, l->id)) == l);
+	}
+}
+
+static void leased_accounts_check(const struct state *s)
+{
+	size_t n = 0;
+
+	for (const struct leased_account *a = s->leased_accounts; a != NULL; a = a->hh.next) {
+		ASSERT(a->n > 0);
+		n += a->n;
+	}
+	ASSERT(n == HASH_CNT(hh_public, s->leased));
+}
+
 size_t queue_table_check(const struct state *s)
 {
 	const struct queue *q;
@@ -99,6 +125,7 @@ size_t queue_table_check(const struct state *s)
 			messages_check(&q->messages);
 			retries_check(q);
 			labels_check(q);
+			leased_check(s, q);
 		}
 		ASSERT((q->of != NULL ? queue_name_is_delayed : queue_name_is_valid)(
 			q->name, q->name_len));
@@ -114,6 +141,7 @@ size_t queue_table_check(const struct state *s)
 		bytes += q->label_bytes;
 		n++;
 	}
+	leased_accounts_check(s);
 	ASSERT(HASH_COUNT(s->queues_by_name) == n);
 	ASSERT(HASH_CNT(hh_serial, s->queues_by_serial) == n);
 	ASSERT(bytes == s->store_bytes || s->thin);

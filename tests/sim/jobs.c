@@ -118,6 +118,7 @@ static void push(struct sim_actor *a, uint64_t queue)
 	request.last = a->n == 1 && (a->first & 2) != 0; /* other pushes wait for room */
 	request.queue = j->moving ? queue : 0;
 	jobs_schedule_push(a, &request);
+	roaming_key_push(a, &request);
 	trace(a, "push", a->first, a->n);
 	a->op = core_queue_push(actor_core(a), &request, command_done, a);
 }
@@ -421,6 +422,11 @@ static void actor_acts(struct sim_actor *a)
 		consume(a);
 	} else if (a->waits) {
 		core_pop_interrupt(actor_core(a), a->pop);
+	} else if (roaming_take_job(a)) {
+		trace(a, "leases", a->job, 0);
+		a->fresh = false;
+		return_ahead(a);
+		jobs_go_on(a);
 	} else if (!jobs_take_batch(a)) {
 		end_job(a);
 	}
@@ -467,11 +473,13 @@ void jobs_start(struct sim *s)
 	draw_queues(s->jobs);
 	jobs_schedule_start(s);
 	jobs_fates_start(s);
+	roaming_start(s);
 }
 
 void jobs_free(struct sim *s)
 {
 	if (s->jobs != NULL) {
+		roaming_free(s);
 		free(s->jobs->given);
 		free(TAKE(s->jobs));
 	}
@@ -523,6 +531,7 @@ void jobs_node_up(struct sim_node *n)
 	if (j == NULL) {
 		return;
 	}
+	roaming_node_up(n);
 	if (n->life == 1) {
 		people_node(n);
 	}
@@ -539,6 +548,7 @@ void jobs_node_gone(struct sim *s, uint64_t node, bool mount_stays)
 	struct jobs *j = s->jobs;
 
 	jobs_forget_inputs(s, node);
+	roaming_node_gone(s, node);
 	if (j != NULL && j->skipping == node) {
 		j->skipping = 0;
 	}
@@ -597,6 +607,7 @@ void jobs_turn(struct sim_node *n)
 			jobs_given_to_clients(n);
 		}
 		jobs_check_hands(n);
+		roaming_turn(n);
 	}
 }
 

@@ -7,6 +7,7 @@
  *     jobs_schedule.c  delays, keys, pauses and removals of single messages, and their checks
  *     jobs_fates.c  reasons of failures, batches, purges and freed keys, and their checks
  *     jobs_losses.c  messages that no node can read
+ *     jobs_roaming.c  workers and producers that ask any node, and their checks
  *
  * A job is one message. A table records for each job what its producer was told, its id in the
  * queue, and which consumer has it in hand. The queues are checked whenever a node has applied more
@@ -33,6 +34,9 @@
  *   - A message is in a batch only if it has not failed, and one failure does not bury it.
  *   - A purge removes the messages from before its beginning, and no later one.
  *   - No more messages are missing than were skipped.
+ *   - A message under a lease stays there while the lease is certain, whichever nodes fail.
+ *   - Any node finds a message that a consumer of another node has in flight.
+ *   - A push that is repeated with its key, at any node, adds nothing.
  *   - Once the faults have stopped and consumers continue, the queues become empty.
  */
 #ifndef COORDFS_SIM_JOBS_H
@@ -77,6 +81,7 @@ struct job {
 	bool skipped; /* it is missing, and counts as one of the lost messages */
 	uint8_t key;  /* 0: none */
 	bool key_is_free;
+	bool once;         /* its push has an Idempotency-Key */
 	uint64_t avoided;  /* a bit for each node that has asked for a retry elsewhere */
 	bool needs_reason; /* it was pushed after all members were known to keep reasons */
 	uint64_t not_before_us;
@@ -145,9 +150,10 @@ struct jobs {
 	struct rng rng;
 	struct rng moves; /* for moves of whole queues; only used if `moving` */
 	bool moving;
-	struct rng plans; /* for jobs_schedule.c */
-	struct rng fates; /* for jobs_fates.c */
-	bool scheduled;   /* this seed uses what that file has */
+	struct rng plans;        /* for jobs_schedule.c */
+	struct rng fates;        /* for jobs_fates.c */
+	struct roaming *roaming; /* owned; NULL: the seed has none of jobs_roaming.c */
+	bool scheduled;          /* this seed uses what that file has */
 	struct job_pause {
 		uint64_t queue;
 		uint64_t unix_ms;
@@ -219,6 +225,8 @@ void jobs_forget_inputs(struct sim *s, uint64_t node);
 void jobs_check_kept(const struct sim_actor *a);
 /* Check that no other consumer has the jobs that consumers of this node got in this turn. */
 void jobs_check_hands(struct sim_node *n);
+/* A consumer that relies on having the job now, or NULL. Call this at the end of a turn. */
+const struct sim_actor *jobs_consumer_with(struct sim *s, unsigned job);
 unsigned jobs_open_pushes(const struct sim *s);
 void jobs_write_lost(void *node, uint64_t file); /* core_listener.cache_lost */
 void jobs_check_end(struct sim *s);
@@ -272,6 +280,20 @@ void jobs_salvage(struct sim *s);
 void jobs_skipped(const struct sim_node *n, uint64_t count);
 /* The job is missing. false: more jobs are missing than were skipped. */
 bool jobs_count_as_skipped(struct jobs *j, struct job *job);
+
+/* --- jobs_roaming.c ------------------------------------------------------------------------- */
+
+void roaming_start(struct sim *s);
+void roaming_free(struct sim *s);
+void roaming_node_up(struct sim_node *n);
+void roaming_node_gone(struct sim *s, uint64_t node);
+void roaming_turn(struct sim_node *n);
+/* Perhaps give the push that the producer is about to make a key. */
+void roaming_key_push(struct sim_actor *a, struct core_push *push);
+/* Perhaps give the consumer's job to the lease of a roaming worker, which takes the pop. */
+bool roaming_take_job(struct sim_actor *a);
+/* The consumer has got its job: check that no roaming worker has it. */
+void roaming_check_delivery(const struct sim_actor *a);
 
 /* --- jobs_order.c --------------------------------------------------------------------------- */
 

@@ -438,6 +438,16 @@ static bool works_on(struct sim_actor *a, unsigned job)
 	return a->pop != NULL && !a->waits && cluster_runs(n) && relies_on(a, &a->pop);
 }
 
+const struct sim_actor *jobs_consumer_with(struct sim *s, unsigned job)
+{
+	for (unsigned i = 0; i < s->jobs->n_actors; i++) {
+		if (works_on(&s->jobs->actors[i], job)) {
+			return &s->jobs->actors[i];
+		}
+	}
+	return NULL;
+}
+
 void jobs_check_kept(const struct sim_actor *a)
 {
 	const struct jobs *j = a->sim->jobs;
@@ -578,6 +588,7 @@ void jobs_check_hands(struct sim_node *n)
 		if (a->node == n->id && a->fresh) {
 			a->fresh = false;
 			check_one_hand(a);
+			roaming_check_delivery(a);
 			check_passes_nobody(a);
 			check_not_acked(a);
 			jobs_check_pause(a);

@@ -42,6 +42,7 @@ static const struct {
 	{WITH_DEFAULTS, "defaults", 100, 0},
 	{WITH_EPHEMERAL, "ephemeral", 300, 0},
 	{WITH_CLUSTER_LEASES, "cluster-leases", 250, 0},
+	{WITH_ROAMING, "roaming", 400, 0},
 };
 
 static const struct {

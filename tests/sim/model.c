@@ -469,6 +469,7 @@ static void apply(struct model *m, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_QUEUE_SET_ATTR:
 	case WIRE__COMMAND__OP_QUEUE_ACK:
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
+	case WIRE__COMMAND__OP_QUEUE_LEASE:
 	case WIRE__COMMAND__OP_QUEUE_MOVE:
 	case WIRE__COMMAND__OP_VALUE_CREATE:
 	case WIRE__COMMAND__OP_VALUE_REMOVE:

@@ -839,6 +839,7 @@ enum sim_feature {
 	WITH_DEFAULTS = 1 << 16,    /* the nodes have the default options of coordd */
 	WITH_EPHEMERAL = 1 << 17,   /* services with ephemeral values (ephemeral.h) */
 	WITH_CLUSTER_LEASES = 1 << 18, /* locks under leases of the cluster (lease_holders.h) */
+	WITH_ROAMING = 1 << 19,        /* workers and producers ask any node (jobs_roaming.c) */
 	WITH_END_,                     /* above the bit of each feature */
 };
 

@@ -101,6 +101,10 @@ static bool has_needs(const struct state *s, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
 		q = queue_of_serial(s, cmd->queue_fail->queue);
 		return has_ids(q, cmd->queue_fail->ids, cmd->queue_fail->n_ids);
+	case WIRE__COMMAND__OP_QUEUE_LEASE:
+		q = queue_of_serial(s, cmd->queue_lease->queue);
+		return cmd->queue_lease->what != WIRE__QUEUE_LEASE__WHAT__TAKE ||
+		       has_ids(q, cmd->queue_lease->ids, cmd->queue_lease->n_ids);
 	case WIRE__COMMAND__OP_QUEUE_MOVE:
 		return has_moved(s, cmd->queue_move);
 	default:

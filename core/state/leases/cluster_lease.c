@@ -5,6 +5,7 @@
 #include "core/state/internal.h"
 
 #include "include/coordfs/ranges.h"
+#include "core/state/queues/leased.h"
 
 /* The bound in the log is beyond the ttl by so many ttls, but by at most SLACK_MAX_MS. A lease that
  * is renewed writes to the log once in that time. If leaders keep changing, a lease that is not
@@ -95,6 +96,10 @@ void cluster_lease_end(struct state *s, struct cluster_lease *l, enum cluster_le
 {
 	touch(s, l);
 	lock_drop_session(s, &l->session, NULL);
+	if (why == CLUSTER_LEASE_ENDED &&
+		l->session.id != s->index) { /* a new one has no messages */
+		leased_excuse(s, l->session.id);
+	}
 	if (s->snap != NULL && s->snap->lease == l) {
 		s->snap->lease = l->next;
 	}

@@ -11,6 +11,8 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/queues/leased.h"
+
 #define SLOTS_MIN 4u
 #define COMPACT_MIN_BYTES 4096u /* arbitrary: smaller chunks are not worth the copy */
 #define PART_BYTES (8u << 10)   /* of a chunk that is split; arbitrary: two pages */
@@ -594,6 +596,7 @@ static void uncount(struct state *s, struct queue *q, uint64_t id, size_t len)
 {
 	retry_clear(q, id);
 	label_clear(s, q, id);
+	leased_clear(s, q, id);
 	q->messages.depth--;
 	q->messages.bytes -= len;
 	s->store_bytes -= len + QUEUE_MESSAGE_OVERHEAD;
@@ -651,6 +654,7 @@ static void remove_unread(struct state *s, struct queue *q, size_t at)
 		retry_clear(q, c->base + c->copy->noted[i]);
 		label_clear(s, q, c->base + c->copy->noted[i]);
 	}
+	leased_clear_range(s, q, chunk_first_id(c), chunk_last_id(c));
 	m->depth -= c->n;
 	m->bytes -= c->live;
 	s->store_bytes -= c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD;

@@ -5,6 +5,7 @@
 
 #include "core/state/access.h"
 #include "core/state/plant.h"
+#include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 
 void queue_tell(const struct state *s, const struct queue_event *e)
@@ -483,6 +484,9 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 	if (q == NULL) {
 		return ST_NOT_FOUND;
 	}
+	if (!leased_all_by(q, cmd->leased_by, cmd->ids, cmd->n_ids)) {
+		return ST_DENIED;
+	}
 	for (size_t i = 0; i < cmd->n_ids; i++) {
 		struct queue_event e = {.kind = QUEUE_ACKED, .queue = q, .id = cmd->ids[i]};
 		struct message m;
@@ -567,7 +571,8 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 	if (cmd->epoch != 0 && cmd->epoch != s->epoch) {
 		return ST_STALE; /* a new owner may have delivered the messages again */
 	}
-	if (cmd->n_ids != cmd->n_attempts || cmd->n_ids > CORE_PUSH_MESSAGES_MAX || q->of != NULL) {
+	if (cmd->n_ids != cmd->n_attempts || cmd->n_ids > CORE_PUSH_MESSAGES_MAX || q->of != NULL ||
+		!leased_all_by(q, cmd->leased_by, cmd->ids, cmd->n_ids)) {
 		return ST_DENIED;
 	}
 	for (size_t i = 0; i < cmd->n_ids; i++) {
@@ -577,21 +582,28 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 			.attempt = cmd->attempts[i],
 			.public_id = queue_public_id(q, cmd->ids[i]),
 			.dead = is_dead(q, cmd, cmd->attempts[i])};
+		const struct leased_message *leased = queue_leased(q, e.id);
 
-		if (!message_count_failure(s, q, e.id, e.attempt)) {
+		if ((leased != NULL && cmd->leased_by == NULL) ||
+			!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
 		}
 		set_reason(s, q, cmd, i);
 		if (cmd->avoid && s->format >= WIRE_FORMAT_FAILED_ON) {
-			label_add_failed_on(
-				s, q, e.id, state_session(s, s->command->session)->node);
+			label_add_failed_on(s, q, e.id,
+				leased != NULL ? leased->node
+					       : state_session(s, s->command->session)->node);
 		}
+		leased_clear(s, q, e.id);
 		if (e.dead) {
 			bury(s, q, e.id);
 		} else {
 			delay_failed(s, q, &e, cmd);
 		}
 		queue_tell(s, &e);
+	}
+	if (cmd->leased_by != NULL) { /* a salvage may have guessed wrong about a lost message */
+		leased_return(s, q, cmd->ids, cmd->n_ids);
 	}
 	return ST_OK;
 }
@@ -606,6 +618,9 @@ static enum status dispatch(struct state *s, const Wire__Command *cmd, uint64_t 
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_FAIL) {
 		return fail(s, cmd->queue_fail);
+	}
+	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_LEASE) {
+		return leased_apply(s, cmd->queue_lease, ret_token);
 	}
 	if (cmd->op_case == WIRE__COMMAND__OP_QUEUE_MOVE) {
 		return queue_move(s, cmd->queue_move, ret_token);

@@ -2,8 +2,8 @@
  * queue.h - one queue: its messages, in order, and its attributes.
  *
  * All of this is in the log and survives any crash. Which consumer has which message in hand is not
- * in the log (core/queues/owner.c): for the state, a message waits until it is acknowledged, is
- * moved to the dead letters, or goes with its queue.
+ * in the log (core/queues/owner.c), except under a lease (leased.h): for the state, a message waits
+ * until it is acknowledged, is moved to the dead letters, or goes with its queue.
  *
  * A queue is created by its first push or by an explicit command. It is identified by its serial,
  * since its name may change; only users refer to it by name. A push is one command: all its
@@ -166,8 +166,9 @@ struct queue {
 	struct retry *retries; /* uthash, by id; owned */
 	struct label *labels;  /* uthash, by id; owned */
 	struct label *labels_by_public_id;
-	struct label *labels_by_key; /* those with a key, except in dead letters */
-	uint64_t n_retrying;         /* delays of messages that have failed */
+	struct leased_message *leased; /* uthash, by id; owned */
+	struct label *labels_by_key;   /* those with a key, except in dead letters */
+	uint64_t n_retrying;           /* delays of messages that have failed */
 	uint64_t n_retried;   /* such delays that this process has seen end: not replicated */
 	uint64_t n_keys;      /* in labels_by_key */
 	uint64_t label_bytes; /* what the labels count against the quota */
@@ -260,7 +261,8 @@ enum queue_event_kind {
 	QUEUE_FAILED,  /* id: its `attempt` failed; dead: moved to the dead letters */
 	QUEUE_ARRIVED, /* id: a message that has come from another queue; n: 1 */
 	QUEUE_LEFT,    /* id: a message that was removed by a user, or has moved without failing */
-	QUEUE_DUE,     /* id: a message whose delay is over, and that has kept its place */
+	QUEUE_DUE,     /* id: a message that has kept its place, and whose delay or lease is over */
+	QUEUE_LEASED,  /* id: a message that is in flight under a lease now */
 };
 
 struct queue_event {

@@ -7,6 +7,8 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/queues/leased.h"
+
 static void summarize(const struct state *s, const struct queue *q, Wire__QueueSummary *w)
 {
 	wire__queue_summary__init(w);
@@ -57,6 +59,9 @@ void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wir
 	}
 	snapshot_put(snap, SNAP_RECORD(QUEUE, queue, &w.queue), out);
 	free(removals.bounds);
+	if (!snap->thin) {
+		leased_put(snap, q, out);
+	}
 	SNAP_DONE(snap, q);
 }
 

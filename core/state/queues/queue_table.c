@@ -3,6 +3,8 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/queues/leased.h"
+
 bool queue_name_is_valid(const void *name, size_t len)
 {
 	const size_t dead_len = sizeof CORE_QUEUE_DEAD - 1;
@@ -75,6 +77,7 @@ static void queue_free(struct queue *q)
 	messages_fini(&q->messages);
 	retries_fini(q);
 	labels_fini(q);
+	TABLE_FREE(q->leased);
 	free(q->removals.ranges);
 	free(q->name);
 	free(q);
@@ -87,6 +90,7 @@ void queue_remove(struct state *s, struct queue *q)
 	bool of_snapshot = cursor != NULL && q->serial <= cursor->created;
 
 	queue_touch(s, q);
+	leased_clear_range(s, q, 0, UINT64_MAX);
 	if (s->thin_snap != NULL && s->thin_snap->queues.at == q) {
 		s->thin_snap->queues.at = q->next;
 	}
@@ -127,6 +131,8 @@ void queue_table_fini(struct state *s)
 	struct queue *q, *next;
 
 	queue_table_forget_removed(s);
+	HASH_CLEAR(hh_public, s->leased);
+	TABLE_FREE(s->leased_accounts);
 	HASH_CLEAR(hh, s->queues_by_name);
 	HASH_CLEAR(hh_serial, s->queues_by_serial);
 	DL_FOREACH_SAFE (s->queues, q, next) {

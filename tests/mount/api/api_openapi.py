@@ -16,6 +16,7 @@ import jsonschema
 UNSEEN = {
     ("/lock/acquire", "507"),
     ("/queue/pop", "507"),
+    ("/queue/pop", "409"),
     ("/queue/set", "507"),
     ("/queue/peek", "503"),
     ("/queue/remove", "409"),

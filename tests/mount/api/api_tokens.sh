@@ -198,6 +198,21 @@ leases_end_with_their_token_after_a_restart_too() {
 	keeps_both keeper stays
 }
 
+messages_under_a_lease_go_back_with_their_token() {
+	local who
+	use_tokens "work keeper" "work removed" "work narrowed"
+	for who in keeper removed narrowed; do
+		echo job >"$(queue 1 "leased-$who")"
+		asks 200 $who /queue/pop "{\"queue_name\":\"leased-$who\",\"lease_id\":\"l\",\"ttl\":3600,\"timeout\":60}" '"message":"job"'
+	done
+	asks 409 keeper /queue/ack "$(jq '{queue_name: "leased-narrowed", id, lease_id}' "$work/answer")" not_held
+	use_tokens "work keeper" "work narrowed take:queues/other"
+	for who in removed narrowed; do
+		asks 200 keeper /queue/pop "{\"queue_name\":\"leased-$who\",\"timeout\":60}" '"deliveries":1'
+	done
+	asks 200 keeper /queue/pop '{"queue_name":"leased-keeper"}' '"message":null'
+}
+
 ephemeral_values_end_with_their_token() {
 	local who
 	use_tokens "work keeper" "work removed" "work narrowed"
@@ -304,6 +319,7 @@ run_cases \
 	a_narrowed_token_keeps_only_what_it_still_may \
 	leases_end_with_their_token_after_a_restart_too \
 	a_lease_of_the_cluster_belongs_to_its_token \
+	messages_under_a_lease_go_back_with_their_token \
 	ephemeral_values_end_with_their_token \
 	an_expired_token_is_like_a_removed_one \
 	a_token_has_a_quota_and_a_longest_ttl

@@ -306,6 +306,10 @@ static void try_queue_command(struct world *w, uint32_t kind)
 	case WIRE__COMMAND__OP_QUEUE_FAIL:
 		TRY(QUEUE_FAIL, QueueFail, queue_fail, q, 1, &id, 1, &attempt, .dead = true);
 		break;
+	case WIRE__COMMAND__OP_QUEUE_LEASE:
+		TRY(QUEUE_LEASE, QueueLease, queue_lease, WIRE__QUEUE_LEASE__WHAT__TAKE, q, 1, &id,
+			NEW(LeasedBy, leased_by, has.lease.serial), 1, &attempt);
+		break;
 	case WIRE__COMMAND__OP_QUEUE_MOVE:
 		FORBIDDEN(QUEUE_MOVE, QueueMove, queue_move, q, false, 1, &id);
 		FORBIDDEN(QUEUE_MOVE, QueueMove, queue_move, has.own_queue, true);

@@ -1,0 +1,151 @@
+#!/usr/bin/env bash
+# leased_jobs.sh - messages in flight under a lease of the cluster, and the queue commands of coordctl that use them.
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/api.sh
+. "$(dirname "$0")/../../lib/api.sh"
+
+cluster_up 3 --ttl $((2 * SLOW))s
+
+all() { echo "$(url 1),$(url 2),$(url 3)"; }
+
+ask() { api "$1" "/queue/$2" -d "{\"queue_name\":\"$3\"${4:+,$4}}"; } # NODE VERB QUEUE [FIELDS]
+
+field() { head -n 1 | jq -e -r "$1"; } # FILTER
+
+# take NODE QUEUE LEASE [FIELDS]: prints the fields of a request about the message.
+take() {
+	ask "$1" pop "$2" "\"lease_id\":\"$3\",\"timeout\":60${4:+,$4}" | field '{id, deliveries, lease_id} | tojson[1:-1]'
+}
+
+is_healthy() { [ "$(api "$1" /healthz | tail -n 1)" = 200 ]; } # NODE
+
+is_served() { is_healthy 1 && is_healthy 2 && is_healthy 3; }
+
+is_empty() { answers 200 '.messages == []' ask 1 peek "$1"; } # QUEUE
+
+any_node_ends_a_delivery_of_a_lease() {
+	local job ids
+	answers 200 .id ask 1 push ends '"messages":["a","b","c"]'
+	job=$(take 1 ends w '"ttl":600')
+	answers 200 '.ttl == 600 and .lease > 500 and .survives_kill' ask 2 renew ends "$job"
+	answers 200 '[.workers[].id] | length == 1' ask 3 workers ends
+	answers 409 '.error == "not_held"' ask 2 ack ends "${job/\"w\"/\"other\"}"
+	answers 200 .nacked ask 3 nack ends "$job,\"failed\":false"
+	expect_equal "$job" "$(take 2 ends w)" "the delivery after a return"
+	answers 200 .nacked ask 1 nack ends "$job,\"reason\":\"too cold\""
+	answers 409 '.error == "not_held" and (.done | not)' ask 1 nack ends "$job"
+	answers 200 '.messages[0].reason == "too cold"' ask 2 peek ends
+	job=$(take 3 ends w)
+	answers 200 .buried ask 2 bury ends "$job"
+	answers 200 '.messages[0].message == "a"' ask 3 peek ends@dead
+
+	ids=$(ask 1 pop ends '"lease_id":"w","count":5' | field '[.messages[].id] | tojson')
+	answers 200 '.message == null' ask 2 pop ends
+	mv "$(queue 1 ends)" "$(queue 1 renamed)"
+	answers 200 '.acked and .not_held == []' ask 3 ack ends "\"lease_id\":\"w\",\"ids\":$ids"
+	is_empty renamed
+	answers 409 .done ask 2 ack renamed "\"lease_id\":\"w\",\"id\":$(jq '.[1]' <<<"$ids")"
+}
+
+a_message_goes_back_when_its_time_or_its_lease_ends() {
+	local job
+	answers 200 .id ask 1 push back '"message":"x"'
+	job=$(take 1 back ended '"ttl":600')
+	answers 200 .done api 2 /lease/end -d '{"lease_id":"ended"}'
+	answers 409 '.error == "not_held"' ask 3 renew back "$job"
+
+	job=$(take 2 back unconfirmed "\"ttl\":$SLOW,\"tentative\":true")
+	expect_equal 1 "$(jq .deliveries <<<"{$job}")" "the delivery after the end of a lease"
+	answers 200 '.ttl == 600' api 3 /lock/renew -d '{"lease_id":"unconfirmed","ttl":600}'
+
+	job=$(take 3 back expired '"ttl":600')
+	expect_equal 1 "$(jq .deliveries <<<"{$job}")" "the delivery after an unconfirmed one"
+	answers 200 .ttl ask 1 renew back "$job,\"ttl\":0.1"
+
+	job=$(take 1 back slow '"ttl":600')
+	expect_equal 2 "$(jq .deliveries <<<"{$job}")" "the delivery after an expired lease"
+	answers 200 '.messages[0].reason | contains("has not renewed its lease")' ask 2 peek back
+	answers 200 . ask 2 set back '"timeout":0.2'
+	answers 200 '.deliveries == 3' ask 3 pop back '"timeout":60'
+	answers 409 '.error == "not_held"' ask 1 ack back "$job"
+}
+
+a_message_stays_in_flight_whichever_nodes_die() {
+	local job owner
+	answers 200 .id ask 1 push stays '"messages":["first","second"]'
+	owner=$(getfattr --absolute-names -n user.coordfs.owner --only-values "$(queue 1 stays)")
+	job=$(take "$owner" stays survivor '"ttl":600')
+	mc kill "$owner"
+	wait_until 20 has_no_session $((owner % 3 + 1)) "$owner"
+	answers 200 .ttl ask $((owner % 3 + 1)) renew stays "$job"
+	mc kill $((owner % 3 + 1))
+	mc kill $(((owner + 1) % 3 + 1))
+	mc up
+	wait_until 20 is_served
+	answers 200 '.message == "second"' ask 1 pop stays '"timeout":60,"ttl":600'
+	answers 200 '.message == null' ask 2 pop stays
+	answers 200 .acked ask 3 ack stays "$job"
+}
+
+# The worker asks node 1 first. A clean stop would take a message without a lease at once.
+a_job_goes_on_when_its_server_stops() {
+	local worker
+	wait_until 20 is_served
+	"$BUILD/coordctl" --url "$(all)" queue push on one
+	# shellcheck disable=SC2016
+	"$BUILD/coordctl" --url "$(all)" queue run -n on -- \
+		sh -c 'echo "$COORDFS_MESSAGE $COORDFS_DELIVERIES" >>"$0.ran"; until [ -e "$0.go" ]; do sleep 0.05; done' "$work/on" &
+	worker=$!
+	wait_until 20 test -s "$work/on.ran"
+	mc stop 1
+	"$BUILD/coordctl" --url "$(all)" queue push on two
+	touch "$work/on.go"
+	wait $worker
+	expect_equal "one 1 two 1" "$(xargs <"$work/on.ran")" "the runs"
+	mc start 1
+}
+
+# behind_proxy PATH... -- ARGUMENT...: runs coordctl behind a proxy that loses the first answer of each path. Its errors go to $work/said.
+behind_proxy() {
+	local lossy=() proxy
+	while [ "$1" != -- ]; do
+		lossy+=("$1")
+		shift
+	done
+	rm -f "$work/proxy"
+	python3 "$SOURCE/tests/mount/api/lossy_proxy.py" "$work/proxy" "$(all)" "${lossy[@]}" >&2 &
+	proxy=$!
+	wait_until 10 test -s "$work/proxy" >&2
+	"$BUILD/coordctl" --url "$(cat "$work/proxy")" "${@:2}" 2>"$work/said"
+	kill $proxy
+}
+
+lost_answers_neither_lose_nor_repeat_a_job() {
+	wait_until 20 is_served
+	behind_proxy /queue/push -- queue push lossy a b
+	expect_no_output "the warnings" cat "$work/said"
+	answers 200 '[.messages[].message] == ["a", "b"]' ask 1 peek lossy
+	# shellcheck disable=SC2016
+	behind_proxy /queue/pop /queue/renew /queue/ack -- queue run -n lossy -- \
+		sh -c 'echo "$COORDFS_MESSAGE $COORDFS_DELIVERIES"' >"$work/ran"
+	expect_equal "a 1 b 1" "$(sort "$work/ran" | xargs)" "the runs"
+	expect_failure grep "not confirmed" "$work/said"
+	is_empty lossy
+
+	answers 200 .id ask 1 push lossy '"message":"only"'
+	behind_proxy /queue/pop -- queue run -n lossy -- cat >"$work/ran"
+	expect_equal only "$(cat "$work/ran")" "the job whose pop had no answer"
+	answers 200 .id ask 1 push lossy '"message":"popped"'
+	behind_proxy /queue/ack -- queue pop lossy >"$work/ran"
+	expect_equal popped "$(cat "$work/ran")" "the message"
+	is_empty lossy
+}
+
+run_cases \
+	any_node_ends_a_delivery_of_a_lease \
+	a_message_goes_back_when_its_time_or_its_lease_ends \
+	a_message_stays_in_flight_whichever_nodes_die \
+	a_job_goes_on_when_its_server_stops \
+	lost_answers_neither_lose_nor_repeat_a_job

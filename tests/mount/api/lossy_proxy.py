@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+"""lossy_proxy.py - passes each request to the next of some nodes, and loses the first answer of some paths.
+
+usage: lossy_proxy.py FILE URL,URL... [PATH...]
+
+Listens on a free port of 127.0.0.1, and then writes its URL to FILE.
+The node has carried out a request whose answer is lost.
+"""
+import http.client
+import http.server
+import itertools
+import sys
+
+NODES = itertools.cycle(url.removeprefix("http://") for url in sys.argv[2].split(","))
+LOSSY = set(sys.argv[3:])
+
+
+class Request(http.server.BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        """Logs nothing."""
+
+    def forward(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        node = http.client.HTTPConnection(next(NODES))
+        node.request(self.command, self.path, body or None, dict(self.headers))
+        answer = node.getresponse()
+        status, text = answer.status, answer.read()
+        node.close()
+        if self.path in LOSSY:
+            LOSSY.remove(self.path)
+            status, text = 502, b"Bad Gateway"
+        self.send_response(status)
+        self.send_header("Content-Length", len(text))
+        self.end_headers()
+        self.wfile.write(text)
+
+    do_GET = do_HEAD = do_POST = forward
+
+
+server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Request)
+with open(sys.argv[1], "w", encoding="ascii") as file:
+    print(f"http://127.0.0.1:{server.server_port}", file=file)
+server.serve_forever()
