@@ -86,6 +86,9 @@ def renewals(leases_text: str, seconds: str, pids: str, *ports: str) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 5 or sys.argv[1] not in ("pairs", "renewals"):
+    if len(sys.argv) == 5 and sys.argv[1] == "pairs":
+        pairs(*sys.argv[2:])
+    elif len(sys.argv) > 5 and sys.argv[1] == "renewals":
+        renewals(*sys.argv[2:])
+    else:
         sys.exit(__doc__)
-    (pairs if sys.argv[1] == "pairs" else renewals)(*sys.argv[2:])

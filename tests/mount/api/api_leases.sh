@@ -118,6 +118,22 @@ force_ends_a_hold_after_its_notice() {
 	flock -n "$(lock 2 forced)" true
 }
 
+a_wait_survives_a_restart_and_its_place_a_kill() {
+	local waiter
+	answers 200 .granted take 1 wait w1
+	take 2 wait w2 "\"timeout\":$((60 * SLOW))" >"$work/waiter" &
+	waiter=$!
+	wait_until 10 waiters_are 1 wait 1
+	wait_until 20 "$BUILD/coordctl" --socket "$cluster/node2/http.sock" restart
+	expect_failure is_gone $waiter
+	mc kill 2
+	wait $waiter || true # its connection has ended with the node
+	wait_until 20 renews 1 w1
+	answers 200 .released give 1 wait w1
+	answers 200 '.locks[0].lock_id == "wait"' leased 3 /lock/renew w2
+	mc up
+}
+
 a_lease_outlives_its_node_and_a_restart_of_all() {
 	local token node
 	token=$(take 3 stays l8 | head -n 1 | jq .token)
@@ -144,4 +160,5 @@ run_cases \
 	a_lease_ends_when_it_is_not_renewed \
 	renewals_write_nothing \
 	force_ends_a_hold_after_its_notice \
+	a_wait_survives_a_restart_and_its_place_a_kill \
 	a_lease_outlives_its_node_and_a_restart_of_all
