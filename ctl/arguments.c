@@ -263,7 +263,8 @@ void arguments_check(const struct arguments *a, const struct ctl *ctl)
 		ctl_usage("--cluster does not go with --socket or --url: give only one of them");
 	}
 	check_count(a->command, ctl->operands);
-	if (a->command->names == NAMES_LOCK || a->command->names == NAMES_QUEUE) {
+	if (ctl->operands[0] != NULL &&
+		(a->command->names == NAMES_LOCK || a->command->names == NAMES_QUEUE)) {
 		refuse_path(a->command, ctl->operands[0]);
 	}
 	if (a->command->rest == REST_MESSAGES && !a->has_dashes) {

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "include/coordfs/core.h"
 #include "include/coordfs/ranges.h"
 #include "ctl/locks/period.h"
 #include "ctl/places.h"
@@ -71,6 +72,11 @@ static bool take_rule(void *into, const char *rule)
 	return n < RIGHTS_RULES_MAX;
 }
 
+static bool is_lease_id(void *into, const char *id)
+{
+	return id[0] != '\0' && strlen(id) <= CORE_NAME_MAX;
+}
+
 static bool is_period(void *into, const char *value)
 {
 	return period_parse(&(struct period){0}, value);
@@ -92,6 +98,16 @@ static bool is_period(void *into, const char *value)
 	{"nonblock", 'n', NULL, help, AT(timeout_ms), .clears = true, .abbreviation = "n"}
 #define ROW_TIMEOUT(help) {"timeout", 'w', "TIME", help, AT(timeout_ms), RANGE_SECONDS}
 #define ROW_MAX_TIME(help) {"max-time", 0, "TIME", help, AT(max_time_ms), RANGE_SECONDS}
+#define ROW_CONFLICT \
+	{"conflict-exit-code", 'E', "STATUS", "the exit status if others have the lock", \
+		AT(conflict), RANGE_STATUS, .otherwise = "1"}
+#define ROW_SHARED {"shared", 's', NULL, "take a shared lock", AT(shared)}
+#define ROW_EXCLUSIVE \
+	{"exclusive", 'x', NULL, "take an exclusive lock, which is the default", AT(shared), .clears = true}
+#define ROW_MESSAGE {"message", 0, "TEXT", "tell others why the lock is held", AT(message)}
+#define ROW_LEASE_ID(help) \
+	{"lease", 0, "ID", help, AT(lease), .take = is_lease_id, .expected = "a text of 1 to 255 bytes"}
+#define ROW_LONG_TTL(help) {"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_LONG_LEASE, .take = take_ttl}
 #define ROW_IF_VERSION \
 	{"if-version", 0, "VERSION", "exit with 3 unless the value has this version; 0: it is missing", AT(if_version), RANGE_ID}
 #define ROW_PRINT_VERSION(help) {"print-version", 0, NULL, help, AT(print_version)}
@@ -145,18 +161,40 @@ static const struct cli_option rotate_options[] = {
 static const struct cli_option lock_run_options[] = {
 	ROW_NONBLOCK("do not wait for the lock"),
 	ROW_TIMEOUT("do not wait for longer than this"),
-	{"conflict-exit-code", 'E', "STATUS", "the exit status if others have the lock",
-		AT(conflict), RANGE_STATUS, .otherwise = "1"},
+	ROW_CONFLICT,
 	{"max", 0, "N", "let up to N commands hold the lock at the same time",
 		AT(max), RANGE_SLOTS, .abbreviation = "m"},
 	ROW_MAX_TIME("end the command when it has run for this long"),
 	{"once-per", 0, "PERIOD", "run the command only if it has not succeeded in this period yet, on any node: minute, hour, day, week, month, or a time such as 15m", AT(once_per), .take = is_period,
 		.expected = "minute, hour, day, week, month, or a time of up to a day such as 15m or 6h"},
 	{"no-retry", 0, NULL, "with --once-per: do not repeat a command that has begun in this period", AT(no_retry)},
-	{"shared", 's', NULL, "take a shared lock", AT(shared)},
-	{"exclusive", 'x', NULL, "take an exclusive lock, which is the default", AT(shared), .clears = true},
-	{"message", 0, "TEXT", "tell others why the lock is held", AT(message)},
+	ROW_SHARED,
+	ROW_EXCLUSIVE,
+	ROW_MESSAGE,
 	ROW_LEASE("lock"),
+	{0},
+};
+
+static const struct cli_option lock_acquire_options[] = {
+	ROW_LONG_TTL("how long the lock stays without a renewal (needed)"),
+	ROW_LEASE_ID("the lease that holds the lock; otherwise a new id is printed"),
+	ROW_MESSAGE,
+	ROW_NONBLOCK("do not wait for the lock"),
+	ROW_TIMEOUT("do not wait for longer than this"),
+	ROW_CONFLICT,
+	ROW_SHARED,
+	ROW_EXCLUSIVE,
+	{0},
+};
+
+static const struct cli_option lock_renew_options[] = {
+	ROW_LEASE_ID("the id of 'lock acquire' (needed)"),
+	ROW_LONG_TTL("how long the lease lasts from now on; otherwise as long as before"),
+	{0},
+};
+
+static const struct cli_option lock_release_options[] = {
+	ROW_LEASE_ID("the id of 'lock acquire' (needed)"),
 	{0},
 };
 
@@ -306,6 +344,12 @@ const struct command commands[] = {
 	{"lock list", "", "list the locks and their holders", ctl_lock_list},
 	{"lock run", "NAME -- COMMAND...", "take the lock, run a command, and release the lock",
 		ctl_lock_run, lock_run_options, NAMES_LOCK, REST_PROGRAM},
+	{"lock acquire", "NAME", "take the lock for a lease, which keeps it without a process",
+		ctl_lock_acquire, lock_acquire_options, NAMES_LOCK},
+	{"lock renew", "[NAME]", "renew a lease; exit with 1 if it has lost the lock",
+		ctl_lock_renew, lock_renew_options, NAMES_LOCK},
+	{"lock release", "[NAME]", "release the lock of a lease, or end the whole lease",
+		ctl_lock_release, lock_release_options, NAMES_LOCK},
 	{"lock runs", "", "list the last run of each job of --once-per", ctl_lock_runs},
 	{"lock break", "NAME", "take the lock away from all its holders",
 		ctl_lock_break, lock_break_options, NAMES_LOCK},

@@ -14,7 +14,8 @@ bool cron_command_lock(
 	const struct ctl *ctl = m->service->ctl;
 
 	(void)snprintf(m->lock, sizeof m->lock, CORE_CRON_LOCK "%s%s", m->job->is.name, suffix);
-	m->grant = (struct grant){.name = m->lock, .timeout_ms = wait_ms, .ttl_ms = ctl->ttl_ms};
+	m->grant = (struct grant){
+		.node = ctl->socket, .name = m->lock, .timeout_ms = wait_ms, .ttl_ms = ctl->ttl_ms};
 	caller_choose(&m->grant.caller, ctl->socket, "cron");
 	if (!grant_acquire(&m->grant, c)) {
 		return false;

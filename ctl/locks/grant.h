@@ -6,24 +6,29 @@
 
 #include "ctl/run/caller.h"
 
+#define GRANT_TOO_OLD                                                                              \
+	"a machine of the cluster is too old for leases: upgrade all of them, or use 'lock run'"
+
 struct grant {
+	const char *node; /* as for client_new() */
 	const char *name;
 	const char *message; /* NULL: none */
 	bool shared;
 	uint64_t timeout_ms; /* UINT64_MAX: no limit */
-	uint64_t ttl_ms;
-	int conflict; /* exit status if another client holds the lock */
-	unsigned max; /* so many clients may have it at the same time; 0: no counting lock */
+	uint64_t ttl_ms;     /* 0: a lease keeps its own */
+	bool lasts; /* no process will watch the lock: it needs a lease, and wants no notice */
+	bool shares_lease; /* the user has named the lease, which may hold more */
+	int conflict;      /* exit status if another client holds the lock */
+	unsigned max;      /* so many clients may have it at the same time; 0: no counting lock */
 	char slot[CORE_NAME_MAX + 16]; /* the place that was granted: `name` from then on */
 	struct caller caller;
 	uint64_t token;
 };
 
 /* Acquire the lock. While time is left, retry if the node has no leader or is restarting, but not
- * if it never answered. false: another client holds the lock. */
+ * if it never answered. false: another client holds the lock, and a message has said who, unless
+ * `conflict` is 0. */
 bool grant_acquire(struct grant *g, struct client *c);
-/* Print who holds the lock, after the words `before`. */
-void grant_tell_holders(const struct grant *g, struct client *c, const char *before);
 
 /* The body of a request that names the client. */
 cJSON *grant_body(const struct grant *g);

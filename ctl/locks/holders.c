@@ -36,13 +36,19 @@ static void describe_machine(double node, const char *host, char ret_text[MACHIN
 	}
 }
 
-/* Describe a holder: "node 2, tar 4711". `host`: shown with the machine, unless it is empty. */
+static bool has_lease(const cJSON *holder)
+{
+	return cJSON_HasObjectItem(holder, "lease_id");
+}
+
+/* Describe a holder: "node 2, tar 4711", or "lease job-7", which no machine holds. `host`: shown
+ * with the machine, unless it is empty. */
 static void describe(const cJSON *holder, const char *host, char ret_text[HOLDER_MAX])
 {
 	char machine[MACHINE_MAX];
 	CLEANUP(freep) char *command = xstrdup(ctl_text(holder, "command"));
 	CLEANUP(freep) char *shown = NULL;
-	const double pid = ctl_number(holder, "pid");
+	const double pid = has_lease(holder) ? 0 : ctl_number(holder, "pid");
 	size_t len = strlen(command);
 
 	/* See caller_choose(). */
@@ -51,6 +57,10 @@ static void describe(const cJSON *holder, const char *host, char ret_text[HOLDER
 		command[len - RANDOM_DIGITS - 1] = '\0';
 	}
 	shown = table_text(command, is_one(command));
+	if (has_lease(holder)) {
+		(void)snprintf(ret_text, HOLDER_MAX, "lease %s", shown);
+		return;
+	}
 	describe_machine(ctl_number(holder, "node"), host, machine);
 	len = (size_t)snprintf(ret_text, HOLDER_MAX, "%s, %s", machine, shown);
 	if (pid != 0 && len < HOLDER_MAX) { /* a client has it in its name */
@@ -122,8 +132,9 @@ void holders_tell(const struct answer *report, const char *lock, const char *bef
 
 		describe(holder, uname(&here) == 0 && strcmp(here.nodename, host) == 0 ? "" : host,
 			who);
-		(void)fprintf(stderr, "coordctl: %s%s is held by %s on %s, since %s%s%s\n", before,
-			name, user, who, table_time(ctl_number(holder, "since"), since),
+		(void)fprintf(stderr, "coordctl: %s%s is held by %s %s %s, since %s%s%s\n", before,
+			name, user, has_lease(holder) ? "under" : "on", who,
+			table_time(ctl_number(holder, "since"), since),
 			message[0] != '\0' ? ": " : "", message[0] != '\0' ? why : "");
 	}
 }

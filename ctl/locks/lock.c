@@ -38,10 +38,12 @@ static int exit_status(const struct locked_run *l, const struct run_end *end)
 	}
 	if (end->outcome == RUN_LOST) {
 		ctl_fail(CTL_FAILED,
-			"%s was lost, and the command was ended: the node has stopped or has had "
-			"no "
-			"contact with the cluster, or somebody has broken the lock",
-			name);
+			"%s was lost, and the command was ended: %s, or somebody has broken the "
+			"lock",
+			name,
+			l->grant.caller.has_lease
+				? "the cluster has not renewed the lease in time"
+				: "the node has stopped or has had no contact with the cluster");
 	}
 	if (end->outcome == RUN_MAX_TIME) {
 		ctl_fail(CTL_OVERTIME, "%s: the command has reached --max-time, and was ended",
@@ -69,8 +71,11 @@ static int run_locked(struct locked_run *l, struct client *c, char **command)
 	(void)snprintf(token, sizeof token, "%llu", (unsigned long long)g->token);
 	(void)setenv("COORDFS_LOCK", g->name, 1); /* fails only without memory */
 	(void)setenv("COORDFS_TOKEN", token, 1);
-	(void)setenv("COORDFS_LOCK_NODE", client_node(c), 1); /* these two are for `lock write` */
-	(void)setenv("COORDFS_LOCK_CLIENT", g->caller.id, 1);
+	(void)setenv("COORDFS_LOCK_NODE", client_node(c), 1); /* the rest is for `lock write` */
+	(void)unsetenv("COORDFS_LOCK_LEASE"); /* of an outer `lock run`, as is the next */
+	(void)unsetenv("COORDFS_LOCK_CLIENT");
+	(void)setenv(g->caller.has_lease ? "COORDFS_LOCK_LEASE" : "COORDFS_LOCK_CLIENT",
+		g->caller.id, 1);
 	end = run_command(&(struct run){.argv = command,
 		.input = STDIN_FILENO,
 		.errors = l->once.errors,
@@ -102,7 +107,8 @@ static int run_once(struct locked_run *l, struct client *c, char **command)
 int ctl_lock_run(const struct ctl *ctl)
 {
 	struct locked_run l = {.ctl = ctl,
-		.grant = {.name = ctl->operands[0],
+		.grant = {.node = ctl->socket,
+			.name = ctl->operands[0],
 			.message = ctl->message,
 			.shared = ctl->shared,
 			.max = ctl->max,
@@ -124,16 +130,13 @@ int ctl_lock_run(const struct ctl *ctl)
 		ctl_usage("--no-retry needs --once-per");
 	}
 	when_check_program(ctl);
-	caller_choose(&g->caller, "", command[0]);
+	caller_choose(&g->caller, ctl->socket, command[0]);
 	l.once.errors = stderr_copy_begin(once_is_set(&l.once));
 	c = client_new(ctl->socket);
 	if (g->max > 0) {
 		slots_warn(c, g->name, g->max);
 	}
 	if (!grant_acquire(g, c)) {
-		if (g->conflict != CTL_OK) { /* otherwise it is no failure */
-			grant_tell_holders(g, c, "");
-		}
 		return g->conflict;
 	}
 	signals_defer();

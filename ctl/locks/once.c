@@ -43,6 +43,18 @@ static cJSON *body_of(const struct once *o, const char *suffix)
 	return body;
 }
 
+/* Send a request that is safe to repeat. The status of the answer is 0 if there was none. A lease
+ * must not run out while one node hangs. */
+static void ask(const struct once *o, struct client *c, const char *path, cJSON *body,
+	uint64_t limit_ms, struct answer *ret_answer)
+{
+	if (o->grant->caller.has_lease) {
+		(void)client_retry(c, path, body, NULL, limit_ms, ret_answer);
+	} else {
+		(void)client_ask(c, path, body, limit_ms, ret_answer);
+	}
+}
+
 static enum step step_of(const struct once *o, const struct answer *a, const char *verb)
 {
 	if (a->status == 200 || a->status == 404) {
@@ -83,8 +95,7 @@ static enum step load(
 	struct answer a = {0};
 	enum step step;
 
-	(void)client_ask(
-		c, "/cache/read", body_of(o, ""), left_ms(until_ms), &a); /* see the status */
+	ask(o, c, "/cache/read", body_of(o, ""), left_ms(until_ms), &a);
 	step = step_of(o, &a, "read");
 	record_init(ret_record, &a);
 	answer_fini(&a);
@@ -106,7 +117,7 @@ static enum step store(const struct once *o, struct client *c, uint64_t until_ms
 	if (strcmp(ctl_text(r->run, "result"), RECORD_DONE) == 0) {
 		(void)cJSON_AddStringToObject(body, "after", o->began_version);
 	}
-	(void)client_ask(c, "/cache/write", body, left_ms(until_ms), &a); /* see the status */
+	ask(o, c, "/cache/write", body, left_ms(until_ms), &a);
 	(void)snprintf(r->version, sizeof r->version, "%s", ctl_text(a.json, "version"));
 	step = a.status == 404 ? STEP_AGAIN : step_of(o, &a, "written");
 	answer_fini(&a);
@@ -236,7 +247,7 @@ static bool renew(const struct once *o, struct client *c, uint64_t until_ms)
 	struct answer a = {0};
 	bool lost;
 
-	(void)client_ask(c, "/lock/renew", grant_body(o->grant), left_ms(until_ms), &a);
+	ask(o, c, "/lock/renew", grant_body(o->grant), left_ms(until_ms), &a);
 	lost = lease_is_refused(&a);
 	answer_fini(&a);
 	return !lost;
@@ -347,13 +358,13 @@ static void store_output(const struct once *o, struct client *c)
 	len = snprintf(text, sizeof text,
 		"{\"token\":\"%llu\",\"output\":", (unsigned long long)o->grant->token);
 	memcpy(json_quote(text + len, output, strlen(output)), "}\n", 3);
-	(void)client_ask(c, "/cache/remove", body_of(o, RECORD_OUTPUT), ASK_MAX_MS, &a);
+	ask(o, c, "/cache/remove", body_of(o, RECORD_OUTPUT), ASK_MAX_MS, &a);
 	answer_fini(&a);
 	body = body_of(o, RECORD_OUTPUT);
 	(void)cJSON_AddStringToObject(body, "value", text);
 	(void)cJSON_AddStringToObject(body, "mode", "0600");
 	(void)cJSON_AddNumberToObject(body, "ttl", OUTPUT_TTL_S);
-	(void)client_ask(c, "/cache/write", body, ASK_MAX_MS, &a);
+	ask(o, c, "/cache/write", body, ASK_MAX_MS, &a);
 	if (a.status == 403) {
 		(void)fprintf(stderr, "coordctl: %s: the output is not kept: %s\n", o->grant->name,
 			answer_message(&a));

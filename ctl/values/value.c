@@ -36,11 +36,17 @@ static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON 
 	CLEANUP(freep) char *name = xstrdup(body->child->valuestring);
 	struct client *c = client_new(node);
 	CLEANUP(answer_fini) struct answer a = {0};
-	const int rc = client_ask(
-		c, path, body_add(body, "version", ctl->if_version), CLIENT_PATIENCE_MS, &a);
 	const char *value;
 	size_t len;
+	int rc;
 
+	(void)body_add(body, "version", ctl->if_version);
+	if (cJSON_HasObjectItem(
+		    body, "lease_id")) { /* any node takes it, and no other writer exists */
+		rc = client_retry(c, path, body, NULL, CLIENT_PATIENCE_MS, &a);
+	} else {
+		rc = client_ask(c, path, body, CLIENT_PATIENCE_MS, &a);
+	}
 	if (rc < 0) {
 		client_fail(c, rc);
 	}
@@ -97,12 +103,13 @@ int ctl_lock_read(const struct ctl *ctl)
 int ctl_lock_write(const struct ctl *ctl)
 {
 	const char *name = getenv("COORDFS_LOCK"), *node = getenv("COORDFS_LOCK_NODE");
-	const char *client = getenv("COORDFS_LOCK_CLIENT");
+	const char *client = getenv("COORDFS_LOCK_CLIENT"), *lease = getenv("COORDFS_LOCK_LEASE");
+	cJSON *body;
 
-	if (name == NULL || node == NULL || client == NULL) {
+	if (name == NULL || node == NULL || (client == NULL && lease == NULL)) {
 		ctl_usage("only the command of 'lock run' can write the value of its lock");
 	}
-	return ask(ctl, node, "/lock/write",
-		with_value(body_add(body_with("lock_id", name), "client_id", client),
-			ctl->operands[0]));
+	body = body_add(
+		body_add(body_with("lock_id", name), "client_id", client), "lease_id", lease);
+	return ask(ctl, node, "/lock/write", with_value(body, ctl->operands[0]));
 }

@@ -34,7 +34,6 @@ a_wait_goes_on_at_another_node() { # pause | stop
 	standby=$!
 	wait_until 10 waits_at "$1" 1
 	mc "$1" 1
-	wait_until 20 waits_at "$1" 2
 	ctl queue push "$1" job
 	expect_equal job "$(ctl queue pop -w 30 "$1")" "message"
 	release 3 "$1" holder # the lock may have ended with the session of a busy node

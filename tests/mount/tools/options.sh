@@ -32,7 +32,7 @@ an_error_names_the_command_the_argument_and_what_is_expected() {
 	refused "queue remove: ID: 'x' must be" queue remove jobs 1 x
 	refused "queue pop: 'b' is one word too many: the command takes NAME" queue pop a b
 	refused "restore: --listen HOST:PORT is missing" restore file --dir "$work/new"
-	refused "lock: 'take' must be one of list, run, runs, break" lock take
+	refused "lock: 'take' must be one of list, run, acquire, renew, release, runs, break" lock take
 	refused "members: 'drop' must be one of list, add" members drop 3
 	refused "the command is missing: one of init, join, token, leave"
 }

@@ -175,6 +175,17 @@ failing_jobs_are_shared_with_old_members() {
 	share_failing_jobs members new:1 old:2 old:3 old:c1
 }
 
+# Node 1 is new, and knows that node 3 is not.
+lock_run_needs_no_lease_while_a_member_is_old() {
+	local node
+	for node in 1 3; do
+		"$BUILD/coordctl" --url "$(url "$node")" lock run --message why fallback -- \
+			sh -c '"$0" lock write "$1" && "$0" --url "$1" lock read fallback' "$BUILD/coordctl" "$(url "$node")" | grep -Fx "$(url "$node")"
+		is_refused "too old for leases" ctl new "$node" lock acquire --ttl 1m fallback
+		is_refused "too old for leases" ctl new "$node" lock renew --lease none
+	done
+}
+
 is_refused() { # REASON COMMAND...
 	expect_failure "${@:2}" 2>"$work/said"
 	grep "$1" "$work/said"
@@ -236,6 +247,7 @@ run_cases \
 	the_old_release_sees_the_end_of_a_worker_that_has_closed_its_queue \
 	a_command_under_a_lock_survives_the_way_back_and_forth \
 	failing_jobs_are_shared_with_old_members \
+	lock_run_needs_no_lease_while_a_member_is_old \
 	whole_lines_is_refused_while_a_member_is_old \
 	a_lease_id_is_refused_while_a_member_is_old \
 	whole_lines_works_when_all_members_are_new \

@@ -1,0 +1,181 @@
+/*
+ * lasting.c - coordctl lock acquire, renew and release: a lock that outlives the command, because
+ * a lease of the cluster holds it.
+ */
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+#include "ctl/locks/grant.h"
+#include "ctl/table.h"
+
+/* The lease that --lease names. */
+static struct caller given_lease(const struct ctl *ctl)
+{
+	struct caller who = {.has_lease = true};
+
+	if (ctl->lease == NULL) {
+		ctl_usage("--lease is missing: give the id that 'lock acquire' has printed or was "
+			  "given");
+	}
+	(void)snprintf(
+		who.id, sizeof who.id, "%s", ctl->lease); /* its row has checked the length */
+	return who;
+}
+
+/* Send a request about the lease. Ends the process unless the answer is 200 or "not_held". */
+static struct answer ask(struct client *c, struct caller who, const char *path, cJSON *body)
+{
+	struct answer a = {0};
+	const int rc = client_retry(c, path, caller_add(&who, body), NULL, CLIENT_PATIENCE_MS, &a);
+
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (caller_falls_back(&who, &a) || a.status == 404) {
+		ctl_fail(CTL_FAILED, GRANT_TOO_OLD);
+	}
+	if (a.status != 200 && !answer_says(&a, "not_held")) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
+	return a;
+}
+
+static _Noreturn void fail_not_held(const struct caller *who, const char *lock)
+{
+	const char *id = table_name(who->id);
+
+	if (lock == NULL) {
+		ctl_fail(CTL_NO,
+			"the lease %s holds no lock: it has expired or ended, its locks were "
+			"broken, or it is another user's",
+			id);
+	}
+	ctl_fail(CTL_NO,
+		"the lease %s does not hold %s: it has expired, the lock was released or broken, "
+		"or the lease is another user's",
+		id, table_name(lock));
+}
+
+/* The row of the lock in the answer to a renewal; the first row if `name` is NULL. NULL: none. */
+static const cJSON *held(const struct answer *a, const char *name)
+{
+	const cJSON *lock;
+
+	cJSON_ArrayForEach(lock, cJSON_GetObjectItemCaseSensitive(a->json, "locks"))
+	{
+		if (name == NULL || strcmp(ctl_text(lock, "lock_id"), name) == 0) {
+			return lock;
+		}
+	}
+	return NULL;
+}
+
+/* Renew the lease, for --ttl if that is given. */
+static struct answer renew(const struct ctl *ctl, struct client *c, const struct caller *who)
+{
+	const double ttl_s = (double)ctl->ttl_ms / 1000;
+	cJSON *body = cJSON_CreateObject();
+	struct answer a;
+
+	if (ctl->has_ttl) {
+		(void)cJSON_AddNumberToObject(body, "ttl", ttl_s);
+	}
+	a = ask(c, *who, "/lock/renew", body);
+	if (a.status == 200 && ctl_number(a.json, "ttl") < ttl_s) {
+		(void)fprintf(stderr,
+			"coordctl: warning: the token's max-ttl limits the lease to %g s\n",
+			ctl_number(a.json, "ttl"));
+	}
+	return a;
+}
+
+static void print_grant(const struct ctl *ctl, const struct grant *g, const struct answer *renewal)
+{
+	cJSON *row = caller_add(&g->caller, cJSON_CreateObject());
+	CLEANUP(freep) char *text = NULL;
+
+	(void)body_add(row, "lock_id", g->name);
+	(void)body_add(row, "token_string", ctl_text(held(renewal, g->name), "token_string"));
+	(void)cJSON_AddNumberToObject(row, "ttl", ctl_number(renewal->json, "ttl"));
+	text = cJSON_PrintUnformatted(row);
+	NEED_MEMORY(text != NULL);
+	cJSON_Delete(row);
+	if (ctl->json || ctl->lease == NULL) {
+		(void)puts(ctl->json ? text : g->caller.id);
+	}
+}
+
+/* Nobody else knows a new id, so such a lease gets its long ttl only when it has the lock. */
+int ctl_lock_acquire(const struct ctl *ctl)
+{
+	struct grant g = {.node = ctl->socket,
+		.name = ctl->operands[0],
+		.message = ctl->message,
+		.shared = ctl->shared,
+		.timeout_ms = ctl->timeout_ms,
+		.conflict = (int)ctl->conflict,
+		.lasts = true,
+		.shares_lease = ctl->lease != NULL};
+	CLEANUP(client_freep) struct client *c = NULL;
+	CLEANUP(answer_fini) struct answer a = {0};
+
+	if (!ctl->has_ttl) {
+		ctl_usage("--ttl is missing: say for how long the lock stays without a renewal, "
+			  "such as 30m");
+	}
+	if (g.shares_lease) {
+		g.caller = given_lease(ctl);
+		g.ttl_ms = ctl->ttl_ms;
+	} else {
+		caller_choose(&g.caller, ctl->socket, NULL);
+		g.caller.has_lease = true;
+	}
+	c = client_new(ctl->socket);
+	if (!grant_acquire(&g, c)) {
+		return g.conflict;
+	}
+	ctl_progress("the lease %s may hold the lock", g.caller.id);
+	a = renew(ctl, c, &g.caller);
+	if (held(&a, g.name) == NULL) {
+		ctl_progress("%s", "");
+		ctl_fail(CTL_FAILED, "%s was lost right after it was granted: try again", g.name);
+	}
+	print_grant(ctl, &g, &a);
+	if (fflush(stdout) != 0 && !g.shares_lease) {
+		caller_end(&g.caller, c); /* ctl_end() reports the error */
+	}
+	return CTL_OK;
+}
+
+int ctl_lock_renew(const struct ctl *ctl)
+{
+	const struct caller who = given_lease(ctl);
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	CLEANUP(answer_fini) struct answer a = renew(ctl, c, &who);
+
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	}
+	if (held(&a, ctl->operands[0]) == NULL) {
+		fail_not_held(&who, ctl->operands[0]);
+	}
+	return CTL_OK;
+}
+
+int ctl_lock_release(const struct ctl *ctl)
+{
+	const struct caller who = given_lease(ctl);
+	const char *name = ctl->operands[0];
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	CLEANUP(answer_fini)
+	struct answer a = ask(
+		c, who, name != NULL ? "/lock/release" : "/lease/end", body_with("lock_id", name));
+
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	}
+	if (a.status != 200 && !client_repeated(c)) { /* else the first request may have done it */
+		fail_not_held(&who, name);
+	}
+	return CTL_OK;
+}
