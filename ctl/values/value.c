@@ -7,6 +7,7 @@
 #include "common/base64.h"
 #include "ctl/ctl.h"
 #include "ctl/http/client.h"
+#include "ctl/locks/record.h"
 
 #define PUT_MAX (1500u << 10) /* in base64, that fits into the body of a request */
 
@@ -85,9 +86,42 @@ int ctl_put(const struct ctl *ctl)
 	return ask(ctl, ctl->socket, "/cache/write", body);
 }
 
+static bool is_record(const char *key)
+{
+	const char *slash = strchr(key, '/');
+
+	return strncmp(key, RECORD_DIR, strlen(RECORD_DIR)) == 0 && slash != NULL &&
+	       strchr(slash + 1, '/') == NULL && strstr(slash, RECORD_OUTPUT) == NULL;
+}
+
+/* The output of a periodic job's last failure belongs to its record. Most jobs have none. */
+static void remove_output(const struct ctl *ctl, const char *record)
+{
+	const size_t size = strlen(record) + sizeof RECORD_OUTPUT;
+	CLEANUP(freep) char *key = xmalloc(size);
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	CLEANUP(answer_fini) struct answer a = {0};
+	int rc;
+
+	(void)snprintf(key, size, "%s" RECORD_OUTPUT, record);
+	rc = client_ask(c, "/cache/remove", body_with("key", key), CLIENT_PATIENCE_MS, &a);
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (a.status >= 500) { /* else it is gone, cannot exist, or is not the caller's */
+		ctl_fail(CTL_FAILED, "%s: %s", key, answer_message(&a));
+	}
+}
+
 int ctl_rm(const struct ctl *ctl)
 {
-	return ask(ctl, ctl->socket, "/cache/remove", body_with("key", ctl_key(ctl)));
+	const char *key = ctl_key(ctl);
+	const int status = ask(ctl, ctl->socket, "/cache/remove", body_with("key", key));
+
+	if (is_record(key)) {
+		remove_output(ctl, key);
+	}
+	return status;
 }
 
 int ctl_queue_delete(const struct ctl *ctl)

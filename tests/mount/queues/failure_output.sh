@@ -120,6 +120,9 @@ a_periodic_job_shows_the_output_of_its_last_run() {
 	expect_equal 600 "$(stat -c %a "$(mnt 1)/cache/once-per-day/bill@output")" "the mode"
 	daily_fails bill false
 	expect_no_output "the output of a silent run" run_field bill output
+	daily_fails retired 'echo words >&2; false'
+	ctl rm once-per-day/retired
+	expect_no_output "what is left of a retired job" find "$(mnt 1)/cache/once-per-day" -name 'retired*'
 	[ "$(id -u)" = 0 ] || return 0
 	chown nobody "$(mnt 1)/cache/once-per-day/bill@output"
 	daily_fails bill 'echo second >&2; false'
