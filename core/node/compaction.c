@@ -35,6 +35,10 @@
 /* A disk without room for a snapshot will hardly have it a moment later. Arbitrary. */
 #define NO_ROOM_WAIT_MS 5000
 
+/* A smaller snapshot costs hardly more than its syncs. Arbitrary. */
+#define SMALL_BYTES (1u << 20)
+#define OBJECT_BYTES 256u /* of a lock or a queue in a snapshot; a guess */
+
 /* This node's place among the servers, from 0. */
 static uint64_t turn_of(const struct node *n)
 {
@@ -189,12 +193,24 @@ static bool is_faulty(const struct compaction *c)
 	return c->faults_done != c->faults;
 }
 
+/* A snapshot writes the whole state, so a large one waits until the log has half its size. The log
+ * must fit on the disk, and a state that has shrunk does not wait. */
+static bool is_worth_it(const struct node *n)
+{
+	const struct compaction *c = &n->own->compaction;
+	const uint64_t objects = state_n_locks(n->state) + state_n_queues(n->state);
+	const uint64_t bytes = MIN(c->bytes, node_bytes_to_read(n) + objects * OBJECT_BYTES);
+	const uint64_t room = n->disk_size != 0 ? n->disk_free / 4 : UINT64_MAX;
+
+	return bytes < SMALL_BYTES || c->bytes_since >= MIN(bytes / 2, room);
+}
+
 static bool is_due(const struct node *n)
 {
 	const struct compaction *c = &n->own->compaction;
 
 	return c->asked || is_faulty(c) ||
-	       ((c->bytes_since >= c->due_bytes || helps_backlog(n)) &&
+	       (((c->bytes_since >= c->due_bytes && is_worth_it(n)) || helps_backlog(n)) &&
 		       c->bytes_since >= put_off_bytes(n));
 }
 
