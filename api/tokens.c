@@ -55,8 +55,8 @@ static void answer(const struct token_request *t, enum status st)
 		api_answer(t->request, &j);
 	} else if (st == ST_FULL) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
-			"the cluster has too many client tokens: revoke some. One token serves any "
-			"number of clients");
+			"the cluster has too many client tokens, of which it takes 1,024: revoke "
+			"some. One token serves any number of clients");
 	} else if (st == ST_EXISTS) {
 		api_refuse(t->request, MHD_HTTP_CONFLICT, status_name(st),
 			"a client token has this name already: revoke it, or choose another name");

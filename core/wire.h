@@ -65,6 +65,10 @@
 #define WIRE_FORMAT_KEPT_VALUES 9u
 /* Of the leases of the cluster. */
 #define WIRE_FORMAT_LEASES 9u
+/* Of commands for which a token's quota counts only the bytes under its own names. */
+#define WIRE_FORMAT_QUOTAS 9u
+/* Of new tokens for whose limit revoked and expired ones do not count. */
+#define WIRE_FORMAT_LIVE_TOKENS 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 

@@ -737,8 +737,8 @@ int main(int argc, char **argv)
 	start_watchdog(d);
 	parent_report(PARENT_READY);
 	ready_tell("READY=1", true);
-	(void)uv_run(&d->loop, UV_RUN_DEFAULT); /* returns when everything is closed */
-	(void)uv_loop_close(&d->loop);          /* the process ends in any case */
+	server_run(d->server);
+	(void)uv_loop_close(&d->loop); /* the process ends in any case */
 	crashes_note_end(d->inherited.journal);
 	inheritance_close(&d->inherited);
 	/* If this fails, readers see that no such process runs. */

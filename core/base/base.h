@@ -47,8 +47,9 @@ struct server_link {
 	bool revoked;    /* node_server_revoked() */
 	uint64_t leader; /* as the server says, and the next two, too */
 	uint64_t term;
-	struct raft_config members; /* owned */
-	uint64_t limited_by;        /* as in ServerView */
+	struct raft_config members;               /* owned */
+	uint64_t limited_by;                      /* as in ServerView */
+	char token_name[CORE_TOKEN_NAME_MAX + 1]; /* likewise */
 };
 
 /* What the node knows of damage on its disk (core/node/repair.c). */
@@ -74,10 +75,15 @@ struct node {
 	struct cluster_clock clock;
 	uint64_t random; /* state of the generator */
 	struct lease lease;
-	struct ring ring;         /* of the live sessions */
-	struct ring former_ring;  /* the ring before the last change */
-	struct wire_buf out;      /* scratch for one frame */
-	uint64_t problems_due_ms; /* problems_tick() */
+	struct ring ring;        /* of the live sessions */
+	struct ring former_ring; /* the ring before the last change */
+	struct wire_buf out;     /* scratch for one frame */
+	struct {
+		uint64_t due_ms;     /* of the next questions about old queues */
+		uint64_t read_ms;    /* a client asks until then */
+		uint64_t pending_ms; /* and waits for its first answers until then */
+		bool cut;            /* there are more old queues than questions */
+	} problems;
 	uint64_t no_space_ms;     /* the leader's disk is full: refuse operations until then */
 	uint64_t messages_pushed; /* by all nodes, since this node started */
 	uint64_t messages_done;
@@ -85,7 +91,11 @@ struct node {
 	bool low_space;     /* the log uses its reserve */
 	uint64_t disk_free; /* bytes; `disk_size` 0: not known yet */
 	uint64_t disk_size;
+	const char *takeover; /* how it has ended, as in the log; NULL: there was none */
 	struct disk_quota disk_quota;
+	struct {
+		uint64_t heap, resident;
+	} memory; /* node_memory() */
 	struct damage_report damage;
 	bool failed; /* env->fatal was called: send nothing any more */
 	bool stopping;

@@ -28,12 +28,22 @@ const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer)
 	return bearer_find(node_of_core(c), bearer);
 }
 
-uint64_t bearer_quota(const struct node *n, uint64_t bearer, uint64_t quota)
+const struct rights *bearer_rights(const struct node *n, uint64_t bearer)
 {
 	const struct core_token *t = bearer_find(n, bearer);
-	const uint64_t own = t != NULL ? t->rights.quota : 0;
 
-	return quota == 0 || own == 0 ? MAX(quota, own) : MIN(quota, own);
+	return t != NULL ? &t->rights : NULL;
+}
+
+uint64_t bearer_quota(const struct node *n, uint64_t bearer, uint64_t quota)
+{
+	return quota_within(n, bearer_rights(n, bearer), quota);
+}
+
+static bool adds_bytes(const Wire__Command *command)
+{
+	return command->op_case == WIRE__COMMAND__OP_QUEUE_PUSH ||
+	       command->op_case == WIRE__COMMAND__OP_VALUE_CREATE;
 }
 
 void bearer_stamp(
@@ -48,8 +58,12 @@ void bearer_stamp(
 	wire__bearer__init(&ret_wire->bearer);
 	ret_wire->bearer.name = (char *)(uintptr_t)t->name; /* packing only reads it */
 	ret_wire->bearer.limits = rights_to_wire(&t->rights, &ret_wire->rights);
-	ret_wire->bearer.limits->n_rules = 0; /* the API has checked them */
-	ret_wire->bearer.limits->shared = 0;
+	if (adds_bytes(command) && quota_is_own(n, &t->rights)) {
+		command->format = MAX(command->format, WIRE_FORMAT_QUOTAS);
+	} else {
+		ret_wire->bearer.limits->n_rules = 0; /* the API has checked them */
+		ret_wire->bearer.limits->shared = 0;
+	}
 	ret_wire->bearer.has_rules = t->rights.has_rules;
 	command->bearer = &ret_wire->bearer;
 	command->format = MAX(command->format, WIRE_FORMAT_BEARERS);

@@ -18,7 +18,9 @@ struct bearer_wire {
 
 /* As core_token_of_bearer(). */
 const struct core_token *bearer_find(const struct node *n, uint64_t bearer);
-/* Lower a limit of the store (0: none) to the token's quota. */
+/* The token's rights; NULL: there is no such token. */
+const struct rights *bearer_rights(const struct node *n, uint64_t bearer);
+/* quota_within() for the token. */
 uint64_t bearer_quota(const struct node *n, uint64_t bearer, uint64_t quota);
 /* Put the token into the command, if it has limits and all members can apply them. The command then
  * points into `ret_wire`. Call this after the command has its format. */

@@ -47,6 +47,7 @@ struct orphaned_holder {
 struct predecessor {
 	bool takeover;    /* its front-ends go on in this process, with all that they have open */
 	uint64_t drained; /* with `takeover`: the log index of a planned restart; 0: it crashed */
+	bool crashing;    /* starts have failed for long: a server does not renew the lease */
 	bool rebooted;    /* the machine has rebooted since: pids in the log mean nothing now */
 	struct journal_lease lease;
 	const struct journal_record *records; /* of enum journal_kind, each kind oldest first */

@@ -3,16 +3,34 @@
  */
 #include "core/base/base.h"
 
-static uint64_t within_token(const struct node *n, uint64_t of_store)
+#include "core/state/access.h"
+
+bool quota_is_own(const struct node *n, const struct rights *r)
 {
-	const uint64_t of_token = n->rights != NULL ? n->rights->quota : 0;
+	return access_has_own_quota(r) && members_lacking(n, WIRE_FORMAT_QUOTAS) == 0;
+}
+
+uint32_t quota_format(const struct node *n, const struct rights *r)
+{
+	return quota_is_own(n, r) ? WIRE_FORMAT_QUOTAS : WIRE_FORMAT_SHARES;
+}
+
+uint64_t quota_within(const struct node *n, const struct rights *r, uint64_t of_store)
+{
+	const uint64_t of_token = r != NULL && !quota_is_own(n, r) ? r->quota : 0;
 
 	return of_store == 0 || of_token == 0 ? MAX(of_store, of_token) : MIN(of_store, of_token);
 }
 
+uint64_t quota_used(const struct node *n, const struct rights *r)
+{
+	return access_used(n->state, r, quota_format(n, r));
+}
+
 uint64_t quota_of_values(const struct node *n)
 {
-	return within_token(n, n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes);
+	return quota_within(
+		n, n->rights, n->o.store_quota == 0 ? 0 : n->o.store_quota + n->disk_quota.bytes);
 }
 
 uint64_t quota_of_pushes(const struct node *n)
@@ -22,7 +40,7 @@ uint64_t quota_of_pushes(const struct node *n)
 	return d->full ? 1 : quota_of_values(n);
 }
 
-static uint64_t reported_of_store(const struct node *n)
+uint64_t quota_of_store(const struct node *n)
 {
 	const struct disk_quota *d = &n->disk_quota;
 	const uint64_t bytes = state_store_bytes(n->state);
@@ -41,5 +59,5 @@ static uint64_t reported_of_store(const struct node *n)
 
 uint64_t quota_reported(const struct node *n)
 {
-	return within_token(n, reported_of_store(n));
+	return quota_within(n, n->rights, quota_of_store(n));
 }

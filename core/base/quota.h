@@ -5,6 +5,10 @@
  * they may take half of the room that they and the free space have together. The other half is for
  * the log, and for a snapshot that the leader sends. Commands carry the limit of their sender, so
  * all nodes come to the same result.
+ *
+ * The quota of a token with rules counts only the bytes under its names (access_used()), and the
+ * state machine checks it. Any other quota of a token is one more limit of the whole store, as are
+ * all while a member lacks WIRE_FORMAT_QUOTAS.
  */
 #ifndef COORDFS_QUOTA_H
 #define COORDFS_QUOTA_H
@@ -13,6 +17,7 @@
 #include <stdint.h>
 
 struct node;
+struct rights;
 
 /* A client has that of its server. */
 struct disk_quota {
@@ -26,5 +31,22 @@ uint64_t quota_of_values(const struct node *n);
 uint64_t quota_of_pushes(const struct node *n);
 /* For reports: state_store_bytes() is the same part of it as of the limit that is nearer. */
 uint64_t quota_reported(const struct node *n);
+/* The same without the quota of a client's token. */
+uint64_t quota_of_store(const struct node *n);
+
+/* Is it time to report the quota? 90 % of it are used. */
+static inline bool quota_is_near(uint64_t bytes, uint64_t quota)
+{
+	return quota > 0 && bytes >= quota - quota / 100 * 10;
+}
+
+/* The next three accept NULL. Does the token's quota count only its own names now? */
+bool quota_is_own(const struct node *n, const struct rights *r);
+/* The format that decides what the token's quota counts now. */
+uint32_t quota_format(const struct node *n, const struct rights *r);
+/* Lower a limit of the whole store (0: none) to the token's quota, unless quota_is_own(). */
+uint64_t quota_within(const struct node *n, const struct rights *r, uint64_t of_store);
+/* The bytes that count against the token's quota now. */
+uint64_t quota_used(const struct node *n, const struct rights *r);
 
 #endif

@@ -259,6 +259,37 @@ static uint64_t size_after(uint64_t size, const struct core_cache_change *change
 	return change->len > 0 ? MAX(size, offset + change->len) : size;
 }
 
+/* By how much the values that the token may write have grown since their last write-back. */
+static uint64_t grown_under(const struct node *n, const struct rights *r)
+{
+	struct access lacks;
+	uint64_t bytes = 0;
+
+	for (const struct cache_image *im = n->caches->images; im != NULL; im = im->next) {
+		const struct value *v = state_value(n->state, im->is.file);
+		const uint64_t size = core_data_size(im->is.data);
+
+		if (v != NULL && size > core_data_size(v->data) &&
+			access_value(n->state, r, VERB_WRITE, v, &lacks)) {
+			bytes += size - core_data_size(v->data);
+		}
+	}
+	return bytes;
+}
+
+/* `grown` is the growth of all tokens: only if that does not fit, find the token's own part. */
+static bool fits_own_quota(const struct node *n, const struct rights *r, uint64_t grows)
+{
+	uint64_t bytes;
+
+	if (!quota_is_own(n, r)) {
+		return true;
+	}
+	bytes = quota_used(n, r) + grows;
+	return bytes + n->caches->grown <= r->quota ||
+	       (bytes <= r->quota && bytes + grown_under(n, r) <= r->quota);
+}
+
 /* An acknowledged change must not fail later: so check for space now, not at the write-back. */
 static bool has_room(const struct node *n, uint64_t bearer, uint64_t size, uint64_t size_then)
 {
@@ -268,16 +299,22 @@ static bool has_room(const struct node *n, uint64_t bearer, uint64_t size, uint6
 	if (n->now_ms < n->no_space_ms || (grows > 0 && images_find_store_full(n))) {
 		return false;
 	}
-	return quota == 0 || grows == 0 ||
-	       state_store_bytes(n->state) + n->caches->grown + grows <= quota;
+	if (grows == 0) {
+		return true;
+	}
+	return (quota == 0 || state_store_bytes(n->state) + n->caches->grown + grows <= quota) &&
+	       fits_own_quota(n, n->rights, grows) &&
+	       fits_own_quota(n, bearer_rights(n, bearer), grows);
 }
 
 /* The size from which growth to `size` counts: a small value and a rewrite need no room. But a
  * client must not acknowledge bytes that the servers would drop. */
 static uint64_t size_paid(const struct node *n, const struct value *v, uint64_t room, uint64_t size)
 {
-	const bool is_kept = n->rights == NULL || access_size(n->state, n->rights, v, size) ||
-			     (size <= VALUE_SMALL && members_lacking(n, WIRE_FORMAT_RETRIES) == 0);
+	const bool is_kept =
+		n->rights == NULL ||
+		access_size(n->state, n->rights, quota_format(n, n->rights), v, size) ||
+		(size <= VALUE_SMALL && members_lacking(n, WIRE_FORMAT_RETRIES) == 0);
 
 	return !is_kept || images_find_store_full(n) ? 0 : size <= VALUE_SMALL ? size : room;
 }

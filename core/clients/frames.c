@@ -13,6 +13,7 @@ struct check {
 	const struct state *state;
 	const struct rights *rights;
 	uint64_t token;
+	uint32_t quota_format;
 	uint64_t from, to;
 	struct access lacks; /* the right that was missing */
 	bool is_behind;      /* this node cannot tell yet */
@@ -74,7 +75,7 @@ static bool may_return(struct check *c, Wire__CacheReturn *w)
 	if (v != NULL && v->file == w->value->file && v->names == 0 && !v->directory &&
 		!v->symlink && access_value(c->state, c->rights, VERB_WRITE, v, &c->lacks) &&
 		(w->value->data.len <= VALUE_SMALL ||
-			access_size(c->state, c->rights, v, w->value->data.len))) {
+			access_size(c->state, c->rights, c->quota_format, v, w->value->data.len))) {
 		return true;
 	}
 	c->is_behind = w->index > state_index(c->state);
@@ -197,6 +198,7 @@ bool frame_is_allowed(struct node *n, const Wire__Routed *w, const Wire__Frame *
 	c.state = n->state;
 	c.token = w->limited_by;
 	c.rights = state_rights(n->state, w->limited_by);
+	c.quota_format = quota_format(n, c.rights);
 	c.from = w->from;
 	c.to = w->to;
 	c.is_behind = false;

@@ -58,7 +58,10 @@ void link_send_view(struct node *n, const struct client_link *l, bool reconnecte
 	w.disk_room = n->disk_quota.room;
 	w.disk_full = n->disk_quota.full;
 	if (l->limited_by != 0) {
+		const struct core_token *t = state_token(n->state, l->limited_by);
+
 		w.limited_by = l->limited_by;
+		w.token_name = t != NULL ? (char *)(uintptr_t)t->name : NULL; /* only packed */
 		w.rights = rights_to_wire(state_rights(n->state, l->limited_by), &rights);
 	}
 	raft_config_encode(node_members(n), &w.members.data, &w.members.len);

@@ -220,6 +220,8 @@ static bool take_rights(struct node *n, const Wire__ServerView *w)
 		return false;
 	}
 	n->link.limited_by = w->limited_by;
+	(void)snprintf(n->link.token_name, sizeof n->link.token_name, "%s",
+		core_token_name_is_valid(w->token_name) ? w->token_name : "");
 	free(n->rights);
 	n->rights = w->rights != NULL ? xmemdup(&rights, sizeof rights) : NULL;
 	if (rights.max_ttl_ms != 0) {

@@ -198,6 +198,9 @@ struct takeover {
 	bool undecided; /* this process is still to take over the session of `from` */
 	struct journal_lease from;
 	uint64_t renewing_ms; /* when the last keep-alive for that session was sent */
+	uint64_t progress;    /* of a server then: takeover.c */
+	uint64_t span_ms;     /* what was left of that lease at the start */
+	bool crashing;
 	bool crashed;
 	bool unusable; /* the records are damaged, or too many for one command */
 	struct inherited records[JOURNAL_KINDS_END - JOURNAL_CORE_KINDS];

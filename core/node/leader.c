@@ -147,7 +147,7 @@ static ProtobufCBinaryData complete(struct node *n, const ProtobufCBinaryData *c
 	ProtobufCBinaryData copy;
 
 	if (token != 0 && members_lacking(n, WIRE_FORMAT_SHARES) == 0) {
-		tail.format = MAX(is->format, WIRE_FORMAT_SHARES);
+		tail.format = MAX(is->format, quota_format(n, state_rights(n->state, token)));
 	}
 	tail.lease_clock_ms = is->of_lease ? lease_timers_stamp(n) : 0;
 	tail.limited_by = token;

@@ -532,6 +532,7 @@ void node_tick(struct node *n)
 	problems_tick(n);
 	health_tick(n);
 	if (!n->o.client) {
+		takeover_keep_alive(n);
 		members_tick(n);
 		contacts_tick(n);
 		clients_tick(n);
@@ -713,6 +714,12 @@ void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes)
 	n->disk_free = free_bytes;
 	n->disk_size = bytes;
 	disk_queues_measured(n);
+}
+
+void node_memory(struct node *n, uint64_t heap_bytes, uint64_t resident_bytes)
+{
+	n->memory.heap = heap_bytes;
+	n->memory.resident = resident_bytes;
 }
 
 void node_snap_chunk(struct node *n, uint64_t to, uint64_t index, uint64_t offset, const void *data,

@@ -61,6 +61,8 @@ void node_log_reset(struct node *n, uint64_t index);
 void node_low_space(struct node *n, bool low);
 /* For reports: the room on the disk of the data directory. */
 void node_disk_space(struct node *n, uint64_t free_bytes, uint64_t bytes);
+/* For the metrics: what the process has allocated, and what is resident. */
+void node_memory(struct node *n, uint64_t heap_bytes, uint64_t resident_bytes);
 void node_snap_written(
 	struct node *n, size_t buffered); /* bytes of this node's own snapshot that still wait */
 void node_snap_done(struct node *n, uint64_t index);
@@ -124,6 +126,15 @@ void node_drain(struct node *n, bool on);
 const char *node_drain_obstacle(struct node *n, bool stopped);
 /* Of state_store_bytes(): what a new process has to read before it can go on. */
 uint64_t node_bytes_to_read(const struct node *n);
+/* Would other machines lose their sessions if this node were away for long? */
+bool node_is_indispensable(const struct node *n);
+/* Renew the predecessor's lease before there is a node that could: make a keep-alive for it, and
+ * find until when an answer extends it (0: not at all). */
+void takeover_renewal(const struct journal_lease *lease, uint64_t now_ms, Wire__KeepAlive *ret_ka);
+uint64_t takeover_renewed_until(
+	const struct journal_lease *lease, const Wire__KeepAliveAck *ack, uint64_t now_ms);
+/* That lease was renewed so, and the journal has its new end. */
+void node_takeover_renewed(struct node *n, uint64_t end_ms);
 /* Is it not decided yet whether this process takes over the session of the former one? */
 bool node_is_taking_over(const struct node *n);
 /* All front-ends have taken what the former process had: the rest is given up. */

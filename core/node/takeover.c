@@ -7,8 +7,9 @@
  *
  * The log has the session's claims and the order of its waits, and the journal has the rest. This
  * process relies on the predecessor's lease, because the leader's timer of the session runs on,
- * whichever process the node has. A client cannot open before it has its snapshot, which takes long
- * on a slow link, so it renews that lease meanwhile.
+ * whichever process the node has. It cannot open before it has the present state, which takes long
+ * on a slow link or with a long log, so it renews that lease meanwhile. Before a server has a node,
+ * daemon/server/renewer.c does that.
  *
  * The open keeps the session's claims, and the numbers of its commands go on. So a claim is still
  * known by the number of its acquire.
@@ -179,6 +180,9 @@ void takeover_init(struct node *n, const struct predecessor *p)
 	}
 	n->taking_over = t->undecided = true;
 	t->from = p->lease;
+	t->span_ms = p->lease.end_ms - MIN(p->lease.end_ms, n->now_ms);
+	t->renewing_ms = n->o.client ? 0 : n->now_ms;
+	t->crashing = p->crashing;
 	t->crashed = p->drained == 0;
 	news_goes_on(n, p->drained);
 	if (t->crashed && !NODE_PLANTED(PLANT_INHERITED_PAGES_STAY)) {
@@ -199,38 +203,112 @@ void takeover_fini(struct node *n)
  * each is the time at which it was sent. */
 #define SERIAL_IS_TIME (UINT64_C(1) << 63)
 
+void takeover_renewal(const struct journal_lease *lease, uint64_t now_ms, Wire__KeepAlive *ret_ka)
+{
+	wire__keep_alive__init(ret_ka);
+	ret_ka->session = lease->session;
+	ret_ka->incarnation = lease->incarnation;
+	ret_ka->serial = SERIAL_IS_TIME | now_ms;
+}
+
+uint64_t takeover_renewed_until(
+	const struct journal_lease *lease, const Wire__KeepAliveAck *ack, uint64_t now_ms)
+{
+	const uint64_t sent_ms = ack->serial ^ SERIAL_IS_TIME;
+
+	if (ack->session != lease->session || ack->incarnation != lease->incarnation ||
+		ack->ttl_ms == 0 || sent_ms > now_ms) {
+		return 0;
+	}
+	return sent_ms + lease_length_ms(ack->ttl_ms);
+}
+
+static void extend(struct node *n, uint64_t end_ms)
+{
+	struct takeover *t = &n->own->takeover;
+
+	t->from.end_ms = MAX(t->from.end_ms, end_ms);
+	n->lease.saved.end_ms = t->from.end_ms;
+	n->lease.saved.guard_ms = lease_guard_ms(n, t->from.end_ms);
+}
+
+static void extend_and_save(struct node *n, uint64_t end_ms)
+{
+	extend(n, end_ms);
+	n->env->journal.set_lease(n->env->journal.ctx, &n->lease.saved);
+}
+
+void node_takeover_renewed(struct node *n, uint64_t end_ms)
+{
+	if (n->own->takeover.undecided && end_ms > n->own->takeover.from.end_ms) {
+		extend(n, end_ms);
+		n->lease.heard_ms = MAX(n->lease.heard_ms, end_ms - MIN(end_ms, n->o.ttl_ms));
+	}
+}
+
+static size_t n_voters(const struct node *n)
+{
+	const struct raft_config *config = node_members(n);
+	size_t voters = 0;
+
+	for (size_t i = 0; i < config->n; i++) {
+		voters += config->servers[i].voter;
+	}
+	return voters;
+}
+
+bool node_is_indispensable(const struct node *n)
+{
+	const struct raft_server *self = raft_config_find(node_members(n), n->o.raft.id);
+
+	return self != NULL && self->voter && n_voters(n) <= 2 && state_n_sessions(n->state) > 1;
+}
+
+/* Programs wait for the takeover, so a server that is stuck must lose its locks. */
+static bool is_catching_up(struct node *n)
+{
+	struct takeover *t = &n->own->takeover;
+	const uint64_t progress =
+		raft_applied(n->raft) + raft_snapshot_received(n->raft) + n->own->compaction.bytes;
+	const bool has_moved = progress != t->progress;
+
+	t->progress = progress;
+	return has_moved && !t->crashing &&
+	       (n->lease.state == LEASE_NONE || raft_applied(n->raft) < raft_commit(n->raft));
+}
+
 void takeover_keep_alive(struct node *n)
 {
 	struct takeover *t = &n->own->takeover;
-	Wire__KeepAlive ka = WIRE__KEEP_ALIVE__INIT;
+	Wire__KeepAlive ka;
 
-	if (!t->undecided || n->link.synced || node_leader(n) == 0 || node_is_lost(n) ||
-		n->now_ms < t->renewing_ms + lease_interval_ms(n)) {
+	if (!t->undecided || node_leader(n) == 0 || node_is_lost(n) ||
+		n->now_ms < t->renewing_ms + lease_interval_ms(n) ||
+		(n->o.client ? n->link.synced : !is_catching_up(n))) {
 		return;
 	}
 	t->renewing_ms = n->now_ms;
-	ka.session = t->from.session;
-	ka.incarnation = t->from.incarnation;
-	ka.serial = SERIAL_IS_TIME | n->now_ms;
+	if (node_leader(n) == n->o.raft.id && !node_leads(n) && n_voters(n) == 1) {
+		/* The only voter answers nothing before it has applied its log. But no other node
+		 * can end a session, and this one starts all timers anew. */
+		n->own->leader.since_ms = n->now_ms;
+		extend_and_save(n, n->now_ms + t->span_ms);
+		return;
+	}
+	takeover_renewal(&t->from, n->now_ms, &ka);
 	node_send_frame(n, node_leader(n), WIRE_FRAME(KEEP_ALIVE, keep_alive, &ka));
 }
 
 void takeover_ack(struct node *n, const Wire__KeepAliveAck *ack)
 {
-	struct takeover *t = &n->own->takeover;
-	struct journal_lease *saved = &n->lease.saved;
-	uint64_t sent_ms = ack->serial ^ SERIAL_IS_TIME;
+	const struct takeover *t = &n->own->takeover;
+	const uint64_t end_ms = takeover_renewed_until(&t->from, ack, n->now_ms);
+	const uint64_t sent_ms = ack->serial ^ SERIAL_IS_TIME;
 
-	if (!t->undecided || ack->session != t->from.session ||
-		ack->incarnation != t->from.incarnation || ack->ttl_ms == 0 ||
-		sent_ms > n->now_ms || sent_ms < n->lease.heard_ms) {
-		return;
+	if (t->undecided && end_ms != 0 && sent_ms >= n->lease.heard_ms) {
+		n->lease.heard_ms = sent_ms;
+		extend_and_save(n, end_ms);
 	}
-	n->lease.heard_ms = sent_ms;
-	t->from.end_ms = MAX(t->from.end_ms, sent_ms + lease_length_ms(ack->ttl_ms));
-	saved->end_ms = t->from.end_ms;
-	saved->guard_ms = lease_guard_ms(n, saved->end_ms);
-	n->env->journal.set_lease(n->env->journal.ctx, saved);
 }
 
 /* --- the decision ----------------------------------------------------------------------------- */
@@ -245,6 +323,7 @@ static void decided(struct node *n, const char *how)
 	TRACE(&n->o.raft.trace, TRACE_INFO, "session.relay", "session=%" PRIu64 " how=%s",
 		n->own->takeover.from.session, how);
 	n->own->takeover.undecided = false;
+	n->takeover = how;
 	discard_open_files(n);
 }
 

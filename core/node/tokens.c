@@ -78,6 +78,11 @@ enum status core_token_add(
 
 	token_to_wire(t, &w, &rights);
 	w.created_unix_ms = n->unix_ms;
+	if (state_n_tokens(n->state) >= CORE_TOKENS_MAX &&
+		members_lacking(n, WIRE_FORMAT_LIVE_TOKENS) == 0) {
+		return propose(n, WIRE_COMMAND(TOKEN_ADD, token_add, &w), WIRE_FORMAT_LIVE_TOKENS,
+			done, arg);
+	}
 	if (w.rights != NULL && w.rights->shared != 0) {
 		return members_lacking(n, WIRE_FORMAT_BEARERS) != 0
 			       ? ST_TOO_OLD

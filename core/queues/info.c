@@ -132,4 +132,13 @@ void core_data_usage(struct core *c, struct core_data_usage *ret_usage)
 		.quota = quota_reported(n),
 		.queues = state_n_listed_queues(n->state),
 	};
+	if (quota_is_own(n, n->rights)) { /* show the limit that leaves less room */
+		const uint64_t used = quota_used(n, n->rights);
+
+		if (ret_usage->quota == 0 ||
+			n->rights->quota + ret_usage->bytes < ret_usage->quota + used) {
+			ret_usage->bytes = used;
+			ret_usage->quota = n->rights->quota;
+		}
+	}
 }

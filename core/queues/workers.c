@@ -60,13 +60,21 @@ void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
 	}
 }
 
+static bool fits_own_quota(const struct node *n, const struct rights *r, size_t len)
+{
+	return !quota_is_own(n, r) ||
+	       access_used_by_worker(n->state, r, WIRE_FORMAT_QUOTAS) + len <= r->quota / 2;
+}
+
 /* Outputs stay in memory. They leave half of the quota to messages and values. */
 bool output_fits(const struct node *n, uint64_t bearer, size_t len)
 {
 	const uint64_t quota = bearer_quota(n, bearer, quota_of_values(n));
 	const uint64_t reserve = MIN(quota, n->o.store_quota) / 2;
 
-	return quota == 0 || state_store_bytes(n->state) + len + reserve <= quota;
+	return (quota == 0 || state_store_bytes(n->state) + len + reserve <= quota) &&
+	       fits_own_quota(n, n->rights, len) &&
+	       fits_own_quota(n, bearer_rights(n, bearer), len);
 }
 
 void core_pop_set_output(struct core_pop *pop, struct core_bytes output)

@@ -11,8 +11,7 @@
 #include "core/store/store.h"
 
 #define DETAIL_BYTES 256u
-#define MACHINES_MAX 4096u /* that have conditions; arbitrary */
-#define QUOTA_PERCENT 90u
+#define MACHINES_MAX 4096u                  /* that have conditions; arbitrary */
 #define STALL_MS 1000u                      /* longer than the repair of a chunk takes; arbitrary */
 #define DISK_FULL_BYTES (UINT64_C(1) << 20) /* no snapshot and no chunk fits */
 #define DISK_FILLING_BYTES (UINT64_C(256) << 20) /* four periods of the default --snapshot-log */
@@ -135,18 +134,11 @@ static void refresh_damage(struct node *n)
 	put(n, PROBLEM_STALLED, d->stalled && n->now_ms >= d->stalled_ms + STALL_MS ? "" : NULL);
 }
 
-static bool is_near_quota(uint64_t bytes, uint64_t quota)
-{
-	return quota > 0 && bytes >= quota - quota / 100 * (100 - QUOTA_PERCENT);
-}
-
 /* A client has the quota of its server, which reports it. */
 static void refresh_quota(struct node *n)
 {
 	const uint64_t bytes = state_store_bytes(n->state);
-	const uint64_t quota = quota_reported(n);
-	const bool of_token = n->rights != NULL && n->rights->quota == quota;
-	const bool near = (!n->o.client || of_token) && is_near_quota(bytes, quota);
+	const uint64_t quota = quota_of_store(n);
 	const char *limit =
 		quota != n->o.store_quota ? "--store-quota, and the disk" : "--store-quota";
 	char text[DETAIL_BYTES];
@@ -154,49 +146,53 @@ static void refresh_quota(struct node *n)
 	(void)snprintf(text, sizeof text,
 		"they take %" PRIu64 " MiB, and with %" PRIu64
 		" MiB (%s), nothing more is accepted",
-		bytes >> 20, quota >> 20, of_token ? "--quota of the client's token" : limit);
-	put(n, PROBLEM_QUOTA, near ? text : NULL);
+		bytes >> 20, quota >> 20, limit);
+	put(n, PROBLEM_QUOTA, !n->o.client && quota_is_near(bytes, quota) ? text : NULL);
 }
 
 void share_report_add(struct share_report *r, const char *kind, const char *name,
 	struct share_use use, const char *unit)
 {
+	static const char more[] = "; and more";
 	const size_t len = strlen(r->text);
+	const size_t room = sizeof r->text - len - (r->cut ? 0 : strlen(more));
 
-	if (share_is_near(use) &&
-		(size_t)snprintf(r->text + len, sizeof r->text - len,
-			"%s%s %s has %" PRIu64 " of %" PRIu64 " %s", len > 0 ? "; " : "", kind,
-			name, use.own, MAX(use.own, use.max), unit) >= sizeof r->text - len) {
-		r->text[len] = '\0';
+	if (share_is_near(use) && !r->cut &&
+		(size_t)snprintf(r->text + len, room, "%s%s %s has %" PRIu64 " of %" PRIu64 " %s",
+			len > 0 ? "; " : "", kind, name, use.own, MAX(use.own, use.max),
+			unit) >= room) {
+		memcpy(r->text + len, more, sizeof more);
+		r->cut = true;
 	}
 }
 
-/* All members have the same shares, so only the leader reports them. Each node knows the quotas of
- * its own HTTP tokens. */
+/* All members have the same shares, so only the leader reports them. The text may be cut, so each
+ * token has its first limit there before any has its second. */
 static void refresh_shares(struct node *n)
 {
 	static const char *const units[SHARE_KINDS_] = {[SHARE_QUEUES] = "queues",
 		[SHARE_LOCKS] = "locks, holders and waiters",
 		[SHARE_LOCK_VALUES] = "bytes in values of locks",
 		[SHARE_NAMES] = "names in cache/"};
-	const struct share *of = state_share_after(n->state, NULL); /* not that of a token */
-	const uint64_t bytes = state_store_bytes(n->state);
 	struct share_report r = {0};
 
-	while (node_leader(n) == n->o.raft.id && (of = state_share_after(n->state, of)) != NULL) {
-		for (enum share_kind kind = 0; kind < SHARE_KINDS_; kind++) {
-			share_report_add(&r, "token", of->name, state_share_use(n->state, of, kind),
-				units[kind]);
-		}
-	}
-	for (size_t i = 0; i < n->n_bearers; i++) {
-		const struct core_token *t = &n->bearers[i];
+	for (unsigned round = 0; round < SHARE_KINDS_ && node_leader(n) == n->o.raft.id; round++) {
+		const struct share *of = state_share_after(n->state, NULL); /* not of a token */
+		const size_t len = strlen(r.text);
 
-		if (is_near_quota(bytes, t->rights.quota)) {
-			share_report_add(&r, "the store under the quota of token", t->name,
-				(struct share_use){
-					MIN(bytes, t->rights.quota) >> 10, t->rights.quota >> 10},
-				"KiB");
+		while (!r.cut && (of = state_share_after(n->state, of)) != NULL) {
+			unsigned near = 0;
+
+			for (enum share_kind kind = 0; kind < SHARE_KINDS_; kind++) {
+				const struct share_use use = state_share_use(n->state, of, kind);
+
+				if (share_is_near(use) && near++ == round) {
+					share_report_add(&r, "token", of->name, use, units[kind]);
+				}
+			}
+		}
+		if (strlen(r.text) == len) {
+			break;
 		}
 	}
 	put(n, PROBLEM_SHARE_OBJECTS, r.text[0] != '\0' ? r.text : NULL);

@@ -15,6 +15,7 @@
 #include "core/json.h"
 #include "core/leases/cluster_leases.h"
 #include "core/locks/locks.h"
+#include "core/queues/queues.h"
 #include "core/reports/conditions.h"
 #include "core/reports/keys.h"
 #include "core/reports/problems.h"
@@ -22,7 +23,8 @@
 #include "core/reports/took.h"
 #include "core/store/store.h"
 
-#define QUEUES_MAX 1000u /* queues that are shown: the oldest ones */
+#define QUEUES_MAX 1000u       /* queues that are shown */
+#define QUEUES_EXAMINED 20000u /* and among which they are chosen */
 /* Claims among which the longest hold is searched, in the order of their requests. A later request
  * is held for longer only if all of the first ones had to wait. */
 #define HOLDS_MAX 200u
@@ -36,7 +38,7 @@ struct figures {
 		disk_free, disk_size, store_fault, store_bytes, quota, locks, waiters, longest_hold,
 		longest_wait, queues, pushed, done, values, lines, cached_bytes, hits, misses,
 		invalidations, evictions, write_backs, leases, renewals, logged_renewals,
-		expired_leases;
+		expired_leases, heap, resident;
 };
 
 struct scrape {
@@ -46,7 +48,8 @@ struct scrape {
 	size_t n_paths;
 	const struct metric *metric; /* that is being printed */
 	bool has_head;               /* its help and type are printed */
-	unsigned cases[PROBLEMS_];
+	struct turns queues;         /* that are shown */
+	bool problems_cut;
 	struct wire_buf text;
 };
 
@@ -183,6 +186,8 @@ static void measure_node(struct node *n, struct figures *f)
 	f->disk_low = health.low_space;
 	f->disk_free = n->disk_size != 0 ? (double)n->disk_free : (double)NAN;
 	f->disk_size = n->disk_size != 0 ? (double)n->disk_size : (double)NAN;
+	f->heap = n->memory.resident != 0 ? (double)n->memory.heap : (double)NAN;
+	f->resident = n->memory.resident != 0 ? (double)n->memory.resident : (double)NAN;
 	f->store_fault = health.store_fault != NULL;
 }
 
@@ -222,15 +227,10 @@ static void put_info(struct scrape *s)
 	wire_buf_print(sample(s), "{version=\"%s\"} 1\n", s->node->o.version);
 }
 
-/* problem_fn */
-static void put_problem(void *arg, const struct problem *p)
+static void put_problem(struct scrape *s, const struct problem *p)
 {
 	const struct problem_row *row = problem_row(p->what);
-	struct scrape *s = arg;
 
-	if (s->cases[p->what]++ >= CASES_MAX) {
-		return;
-	}
 	wire_buf_print(sample(s), "{problem=\"%s", row->name);
 	if (row->label != NULL && p->node != 0) {
 		wire_buf_print(&s->text, "\",%s=\"%" PRIu64, row->label, p->node);
@@ -243,9 +243,33 @@ static void put_problem(void *arg, const struct problem *p)
 
 static void put_problems(struct scrape *s)
 {
+	CLEANUP(problems_fini) struct turns found = {0};
+	struct turns cases[PROBLEMS_] = {0};
+
 	put_head(s);
 	conditions_refresh(s->node);
-	problems_each(s->node, false, put_problem, s);
+	problems_note_reader(s->node);
+	problems_find(s->node, false, &found);
+	for (size_t i = 0; i < found.n; i++) {
+		const struct problem *p = found.at[i].object;
+
+		turns_add(&cases[p->what], p, p->name, i);
+	}
+	s->problems_cut = found.cut;
+	for (struct turns *of = cases; of < cases + PROBLEMS_; of++) {
+		turns_choose(of, CASES_MAX);
+		for (size_t i = 0; i < of->n; i++) {
+			put_problem(s, of->at[i].object);
+		}
+		s->problems_cut = s->problems_cut || of->cut;
+		turns_fini(of);
+	}
+}
+
+static void put_cut(struct scrape *s)
+{
+	wire_buf_print(sample(s), "{series=\"problem\"} %d\n", s->problems_cut);
+	wire_buf_print(sample(s), "{series=\"queue\"} %d\n", s->queues.cut);
 }
 
 static void put_members(
@@ -304,12 +328,11 @@ static double done_of(const struct node *n, const struct core_queue_info *q)
 
 static void put_queues(struct scrape *s)
 {
-	struct core *c = core_of_node(s->node);
 	struct core_queue_info info;
-	uint64_t cursor = 0;
 
 	put_head(s);
-	for (unsigned i = 0; i < QUEUES_MAX && core_queue_next(c, &cursor, &info); i++) {
+	for (size_t i = 0; i < s->queues.n; i++) {
+		queue_describe(s->node, s->queues.at[i].object, &info);
 		wire_buf_print(sample(s), "{queue=\"");
 		put_escaped(&s->text, info.name.bytes, info.name.len);
 		wire_buf_print(&s->text, "\"} %.17g\n", s->metric->of_queue(s->node, &info));
@@ -381,6 +404,8 @@ static const struct metric metrics[] = {
 	{{"problem", "problem, and node, queue, lock, key, host or token", "gauge",
 		 "1 for each problem that this node reports, up to 100 of a type."},
 		.put = put_problems},
+	{{"cut", "series", "gauge", "1: there are more problems, or queues, than have a series."},
+		.put = put_cut},
 	{{"raft_term", "", "gauge", "Current Raft term."}, FIGURE(term)},
 	{{"raft_leader", "", "gauge", "Number of the leader; 0 if none is known."}, FIGURE(leader)},
 	{{"raft_commit_index", "", "gauge", "Index of the last committed log entry."},
@@ -396,6 +421,10 @@ static const struct metric metrics[] = {
 	{{"member_reachable", "node", "gauge", "1: this node reaches the member."},
 		.put = put_reachable},
 	{{"clients", "", "gauge", "Client mounts that have a session."}, FIGURE(clients)},
+	{{"heap_bytes", "", "gauge", "Memory that coordd has allocated and not freed."},
+		FIGURE(heap)},
+	{{"resident_bytes", "", "gauge", "Resident memory of coordd, without mapped files."},
+		FIGURE(resident)},
 	{{"disk_low", "", "gauge", "1: this node's disk is full, and its reserve is in use."},
 		FIGURE(disk_low)},
 	{{"disk_free_bytes", "", "gauge", "Free space on the data disk."}, FIGURE(disk_free)},
@@ -489,10 +518,13 @@ char *metrics_text(struct core *c, const struct metrics_path *paths, size_t n_pa
 	measure_node(s.node, &s.figures);
 	measure_locks(s.node, &s.figures);
 	measure_data(s.node, &s.figures);
+	turns_add_queues(&s.queues, s.node->state, QUEUES_EXAMINED, turns_is_listed_queue, NULL);
+	turns_choose(&s.queues, QUEUES_MAX);
 	for (s.metric = metrics; s.metric < metrics + ARRAY_SIZE(metrics); s.metric++) {
 		s.has_head = false;
 		s.metric->put(&s);
 	}
+	turns_fini(&s.queues);
 	wire_buf_append(&s.text, "", 1);
 	return (char *)s.text.data;
 }

@@ -9,10 +9,12 @@
 
 #include <uthash.h>
 
+#include "core/reports/turns.h"
+
 #define SAMPLES 180u
 #define SAMPLE_EVERY_MS 20000u /* times SAMPLES: an hour */
 #define QUEUES_MAX 500u
-/* Locks, and queues, that are looked at for one sample. There may be a million. */
+/* Queues that are looked at for one sample. There may be a million. */
 #define EXAMINED_MAX 10000u
 
 struct job_counts {
@@ -34,6 +36,7 @@ struct queue_past {
 	uint64_t done, died;           /* the queue's counters at the last sample */
 	uint64_t failed;               /* deliveries since the last sample */
 	struct queue_samples *samples; /* owned; NULL: all are 0 */
+	bool examined, chosen;         /* only in sample() */
 	UT_hash_handle hh;             /* past->queues */
 };
 
@@ -43,10 +46,10 @@ struct past {
 	uint64_t taken;   /* samples so far; number i is at i % SAMPLES */
 	uint32_t waits[SAMPLES];
 	struct queue_past *queues; /* uthash; owned */
-	size_t n_sampled;          /* queues with samples */
 	/* false while the counters change for other reasons than new jobs: the node replays its
 	 * log, or has another state. */
 	bool counting;
+	bool cut;     /* queues in use had no room in the last sample */
 	bool saw_all; /* the last sample examined all queues, so an unknown queue is a new one */
 };
 
@@ -113,12 +116,16 @@ void past_restored(struct node *n)
 	n->past->counting = false;
 }
 
-/* Count the jobs of each queue from now on. */
-static void restart_counts(const struct node *n, struct past *p)
+static void examine(const struct node *n, struct turns *queues)
 {
-	const struct queue *q = state_queues(n->state);
+	turns_add_queues(queues, n->state, EXAMINED_MAX, turns_is_listed_queue, NULL);
+}
 
-	for (size_t i = 0; i < EXAMINED_MAX && q != NULL; i++, q = q->next) {
+/* Count the jobs of these queues from now on. */
+static void restart_counts(struct past *p, const struct turns *queues)
+{
+	for (size_t i = 0; i < queues->n; i++) {
+		const struct queue *q = queues->at[i].object;
 		struct queue_past *known = find_or_add(p, q);
 
 		if (known != NULL) {
@@ -127,21 +134,20 @@ static void restart_counts(const struct node *n, struct past *p)
 			known->failed = 0;
 		}
 	}
-	p->saw_all = q == NULL;
+	p->saw_all = !queues->cut;
 }
 
 /* --- samples ------------------------------------------------------------------------------ */
 
-static void drop_samples(struct past *p, struct queue_past *known)
-{
-	p->n_sampled -= known->samples != NULL;
-	free(TAKE(known->samples));
-}
-
 static void forget(struct past *p, struct queue_past *known)
 {
-	drop_samples(p, known);
+	free(known->samples);
 	TABLE_DROP(p->queues, known);
+}
+
+static bool is_used(const struct past *p, const struct queue *q)
+{
+	return q->messages.depth > 0 || has_any(since_sample(p, q));
 }
 
 /* Put the counts into the last sample, and begin the next one with the depth. */
@@ -149,44 +155,73 @@ static void sample_queue(struct past *p, struct queue_past *known, const struct 
 {
 	const size_t last = (p->taken + SAMPLES - 1) % SAMPLES;
 	const struct job_counts counts = since_sample(p, q);
-	const bool used = q->of == NULL && (q->messages.depth > 0 || has_any(counts));
+	const bool used = is_used(p, q);
 	struct queue_samples *s;
 
-	if (known->samples == NULL && used && p->n_sampled < QUEUES_MAX) {
+	if (known->samples == NULL) {
 		known->samples = xcalloc(1, sizeof *known->samples);
-		p->n_sampled++;
 	}
 	s = known->samples;
-	if (s == NULL) {
-		return;
-	}
 	s->done[last] = clamped(counts.done);
 	s->failed[last] = clamped(counts.failed);
 	s->died[last] = clamped(counts.died);
 	s->depths[p->taken % SAMPLES] = clamped(q->messages.depth);
 	s->used = used ? p->taken : s->used;
 	if (p->taken - s->used >= SAMPLES) {
-		drop_samples(p, known);
+		free(TAKE(known->samples));
+	}
+}
+
+/* Forget the queues that are gone, or are no longer among the examined ones. */
+static void keep_only(struct past *p, const struct turns *queues)
+{
+	struct queue_past *known, *next;
+
+	for (size_t i = 0; i < queues->n; i++) {
+		known = find(p, queues->at[i].object);
+		if (known != NULL) {
+			known->examined = true;
+		}
+	}
+	HASH_ITER (hh, p->queues, known, next) {
+		if (known->examined) {
+			known->examined = false;
+		} else {
+			forget(p, known);
+		}
 	}
 }
 
 static void sample(const struct node *n, struct past *p)
 {
-	const struct queue *q = state_queues(n->state);
-	struct queue_past *known, *next;
+	CLEANUP(turns_fini) struct turns queues = {0};
+	CLEANUP(turns_fini) struct turns chosen = {0};
+	struct queue_past *known;
 
-	HASH_ITER (hh, p->queues, known, next) {
-		if (state_queue_of_serial(n->state, known->queue) == NULL) {
-			forget(p, known);
+	examine(n, &queues);
+	keep_only(p, &queues);
+	for (size_t i = 0; i < queues.n; i++) {
+		const struct turn *t = &queues.at[i];
+
+		known = find_or_add(p, t->object);
+		if (known != NULL && (known->samples != NULL || is_used(p, t->object))) {
+			turns_add(&chosen, t->object, t->name, t->order);
 		}
 	}
-	for (size_t i = 0; i < EXAMINED_MAX && q != NULL; i++, q = q->next) {
-		known = find_or_add(p, q);
-		if (known != NULL) {
-			sample_queue(p, known, q);
-		}
+	turns_choose(&chosen, QUEUES_MAX);
+	for (size_t i = 0; i < chosen.n; i++) {
+		known = find(p, chosen.at[i].object);
+		known->chosen = true;
+		sample_queue(p, known, chosen.at[i].object);
 	}
-	restart_counts(n, p);
+	for (known = p->queues; known != NULL; known = known->hh.next) {
+		if (!known->chosen) {
+			free(TAKE(known->samples));
+		}
+		known->chosen = false;
+	}
+	p->cut = chosen.cut;
+	restart_counts(p, &queues);
 	p->waits[p->taken % SAMPLES] = clamped(state_n_waiters(n->state));
 	p->unix_ms = n->unix_ms;
 	p->taken++;
@@ -197,7 +232,10 @@ void past_tick(struct node *n)
 	struct past *p = n->past;
 
 	if (!p->counting && n->lease.state == LEASE_LIVE) {
-		restart_counts(n, p);
+		CLEANUP(turns_fini) struct turns queues = {0};
+
+		examine(n, &queues);
+		restart_counts(p, &queues);
 		p->counting = true;
 	}
 	if (n->now_ms >= p->due_ms) {
@@ -221,20 +259,24 @@ static void add_samples(
 	}
 }
 
-/* Returns whether it has added a row for a queue that has no samples yet. */
-static bool add_queue(const struct node *n, cJSON *list, const struct queue *q, bool has_room)
+/* turns_filter_fn */
+static bool has_row(const void *past, const void *queue)
+{
+	const struct queue_past *known = find(past, queue);
+
+	return turns_is_listed_queue(NULL, queue) &&
+	       ((known != NULL && known->samples != NULL) || has_any(since_sample(past, queue)));
+}
+
+static void add_queue(const struct node *n, cJSON *list, const struct queue *q)
 {
 	static const struct queue_samples zeros;
 	const struct past *p = n->past;
 	const struct queue_past *known = find(p, q);
 	const struct queue_samples *s = known != NULL && known->samples ? known->samples : &zeros;
 	const struct job_counts counts = since_sample(p, q);
-	cJSON *row;
+	cJSON *row = cJSON_CreateObject();
 
-	if (s == &zeros && !(has_room && has_any(counts))) {
-		return false;
-	}
-	row = cJSON_CreateObject();
 	(void)cJSON_AddNumberToObject(row, "id", (double)q->serial);
 	add_samples(p, row, "depths", s->depths, s->depths[(p->taken - 1) % SAMPLES]);
 	add_samples(p, row, "done", s->done, counts.done);
@@ -243,22 +285,25 @@ static bool add_queue(const struct node *n, cJSON *list, const struct queue *q, 
 		add_samples(p, row, "failed", s->failed, counts.failed);
 	}
 	(void)cJSON_AddItemToArray(list, row);
-	return s == &zeros;
 }
 
 void past_report(const struct node *n, cJSON *root)
 {
 	const struct past *p = n->past;
-	const struct queue *q = state_queues(n->state);
-	size_t rows = p->n_sampled;
+	CLEANUP(turns_fini) struct turns rows = {0};
 	cJSON *list;
 
 	(void)cJSON_AddNumberToObject(root, "every_ms", SAMPLE_EVERY_MS);
 	(void)cJSON_AddNumberToObject(root, "last", (double)p->unix_ms);
 	add_samples(p, root, "waits", p->waits, p->waits[(p->taken - 1) % SAMPLES]);
 	list = cJSON_AddArrayToObject(root, "queues");
-	for (size_t i = 0; i < EXAMINED_MAX && q != NULL; i++, q = q->next) {
-		rows += add_queue(n, list, q, rows < QUEUES_MAX);
+	turns_add_queues(&rows, n->state, EXAMINED_MAX, has_row, p);
+	turns_choose(&rows, QUEUES_MAX);
+	for (size_t i = 0; i < rows.n; i++) {
+		add_queue(n, list, rows.at[i].object);
+	}
+	if (rows.cut || p->cut) {
+		(void)cJSON_AddTrueToObject(root, "cut");
 	}
 }
 

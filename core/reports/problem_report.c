@@ -9,18 +9,20 @@
 
 #define ENTRIES_MAX 100u /* the report also has the number of the others */
 #define MACHINES_NAMED 5u
+#define SHARED_MAX 300u /* entries with which each problem of a machine is compared; arbitrary */
 
 struct entry {
-	enum core_problem what;
-	cJSON *json; /* owned */
+	const struct problem *problem;
 	uint64_t machines[MACHINES_NAMED];
 	size_t n_machines; /* may be more than are named */
 };
 
 struct entries {
-	struct entry at[PROBLEM_LEVELS_][ENTRIES_MAX];
-	size_t n[PROBLEM_LEVELS_];
-	uint64_t total;
+	struct entry *at; /* owned; there is room for all problems */
+	size_t n;
+	struct turns levels[PROBLEM_LEVELS_]; /* of entries */
+	struct entry *shared[SHARED_MAX];     /* those that further machines may report */
+	size_t n_shared;
 };
 
 static void add_bytes(cJSON *to, const char *field, const char *bytes, size_t len)
@@ -45,7 +47,7 @@ static void add_worker(cJSON *to, const struct core_worker *w)
 	}
 }
 
-static cJSON *json_of(const struct problem *p)
+static cJSON *json_of(const struct problem *p, const char *text)
 {
 	const struct problem_row *row = problem_row(p->what);
 	cJSON *json = cJSON_CreateObject();
@@ -56,17 +58,12 @@ static cJSON *json_of(const struct problem *p)
 	if (p->name.len > 0) {
 		add_bytes(json, "name", p->name.bytes, p->name.len);
 	}
-	(void)cJSON_AddStringToObject(json, "text", p->text);
+	(void)cJSON_AddStringToObject(json, "text", text);
 	(void)cJSON_AddStringToObject(json, "advice", p->advice != NULL ? p->advice : row->advice);
 	if (p->worker != NULL) {
 		add_worker(json, p->worker);
 	}
 	return json;
-}
-
-static const char *text_of(const struct entry *e)
-{
-	return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e->json, "text"));
 }
 
 static void add_machine(struct entry *e, uint64_t id)
@@ -77,32 +74,32 @@ static void add_machine(struct entry *e, uint64_t id)
 	e->n_machines++;
 }
 
-/* problem_fn */
-static void collect(void *arg, const struct problem *p)
+static void collect(struct entries *all, const struct turn *found)
 {
+	const struct problem *p = found->object;
 	const struct problem_row *row = problem_row(p->what);
-	struct entries *all = arg;
-	struct entry *e = all->at[row->level];
-	const struct entry *end = e + all->n[row->level];
+	struct entry *e;
 
-	for (; e < end; e++) {
-		if (e->n_machines > 0 && e->what == p->what && strcmp(text_of(e), p->text) == 0) {
+	for (size_t i = 0; i < all->n_shared && row->seen == SEEN_BY_MACHINE; i++) {
+		e = all->shared[i];
+		if (e->problem->what == p->what && strcmp(e->problem->text, p->text) == 0) {
 			add_machine(e, p->node);
 			return;
 		}
 	}
-	all->total++;
-	if (all->n[row->level] < ENTRIES_MAX) {
-		all->n[row->level]++;
-		*e = (struct entry){.what = p->what, .json = json_of(p)};
-		if (row->seen == SEEN_BY_MACHINE) {
-			add_machine(e, p->node);
+	e = &all->at[all->n++];
+	e->problem = p;
+	turns_add(&all->levels[row->level], e, found->name, found->order);
+	if (row->seen == SEEN_BY_MACHINE) {
+		add_machine(e, p->node);
+		if (all->n_shared < SHARED_MAX) {
+			all->shared[all->n_shared++] = e;
 		}
 	}
 }
 
 /* "on node 1, node 2 and 7 more, the disk ..." */
-static void name_machines(const struct node *n, const struct entry *e)
+static void add_entry(const struct node *n, cJSON *list, const struct entry *e)
 {
 	const size_t named = MIN(e->n_machines, MACHINES_NAMED);
 	char machine[STATE_HOST_MAX + 1];
@@ -117,30 +114,38 @@ static void name_machines(const struct node *n, const struct entry *e)
 	if (e->n_machines > named) {
 		wire_buf_print(&text, " and %zu more", e->n_machines - named);
 	}
-	wire_buf_print(&text, "%s%s", named > 0 ? ", " : "", text_of(e));
+	wire_buf_print(&text, "%s%s", named > 0 ? ", " : "", e->problem->text);
 	wire_buf_append(&text, "", 1);
-	(void)cJSON_ReplaceItemInObjectCaseSensitive(
-		e->json, "text", cJSON_CreateString((const char *)text.data));
+	(void)cJSON_AddItemToArray(list, json_of(e->problem, (const char *)text.data));
 	wire_buf_fini(&text);
 }
 
 void problems_report(const struct node *n, cJSON *root)
 {
-	CLEANUP(freep) struct entries *all = xcalloc(1, sizeof *all);
+	CLEANUP(problems_fini) struct turns found = {0};
+	struct entries all = {0};
 	size_t listed = 0;
 	cJSON *list;
 
-	problems_each(n, true, collect, all);
-	(void)cJSON_AddNumberToObject(root, "total", (double)all->total);
-	list = cJSON_AddArrayToObject(root, "problems");
-	for (size_t level = 0; level < PROBLEM_LEVELS_; level++) {
-		for (struct entry *e = all->at[level]; e < all->at[level] + all->n[level]; e++) {
-			if (listed++ < ENTRIES_MAX) {
-				name_machines(n, e);
-				(void)cJSON_AddItemToArray(list, e->json);
-			} else {
-				cJSON_Delete(e->json);
-			}
-		}
+	problems_find(n, true, &found);
+	all.at = xcalloc(found.n + 1, sizeof *all.at);
+	for (size_t i = 0; i < found.n; i++) {
+		collect(&all, &found.at[i]);
 	}
+	(void)cJSON_AddNumberToObject(root, "total", (double)all.n);
+	list = cJSON_AddArrayToObject(root, "problems");
+	for (struct turns *level = all.levels; level < all.levels + PROBLEM_LEVELS_; level++) {
+		turns_choose(level, ENTRIES_MAX - listed);
+		for (size_t i = 0; i < level->n; i++, listed++) {
+			add_entry(n, list, level->at[i].object);
+		}
+		turns_fini(level);
+	}
+	if (found.cut || listed < all.n) {
+		(void)cJSON_AddTrueToObject(root, "cut");
+	}
+	if (problems_are_pending(n)) {
+		(void)cJSON_AddTrueToObject(root, "pending");
+	}
+	free(all.at);
 }

@@ -72,6 +72,11 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"CoordfsQuota", "1m", "messages and values are near their limit",
 		"consume messages or remove values; or raise --store-quota, or give the node more "
 		"disk space"},
+	[PROBLEM_TOKEN_QUOTA] = {"token_quota", "token", "token", PROBLEM_CRITICAL, SEEN_BY_ALL,
+		"CoordfsTokenQuota", "1m", "its quota is nearly full",
+		"consume messages or remove values that count for this token; or raise its quota: "
+		"give its clients a token with a larger --quota, or change quota= in the file of "
+		"HTTP tokens"},
 	[PROBLEM_STORE_FAULT] = {"store_fault", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStoreFault", "30s", "Redis cannot be used",
 		"check Redis, and the options of that node that begin with --store"},
@@ -168,10 +173,10 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"end its programs that leave requests open, or spread them over more nodes"},
 	[PROBLEM_SHARE_OBJECTS] = {"share_objects", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareObjects", "1m",
-		"a token is near its share of the queues, locks, names or the store",
-		"remove the queues, messages or values that it no longer needs, or end the "
-		"programs that keep "
-		"its locks. If its quota is the limit, replace it by a token with a larger one"},
+		"a token is near its share of the queues, locks or names",
+		"remove the queues or values that it no longer needs, or end the programs that "
+		"keep its locks. If its quota is the limit, replace it by a token with a larger "
+		"one"},
 	[PROBLEM_VALUE_BLOCKED] = {"value_blocked", "value", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsValueBlocked", "0s",
 		"programs wait until this machine gives up a cached value",

@@ -15,12 +15,16 @@
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
 #include "core/reports/span.h"
-#include "core/reports/suspects.h"
+#include "core/reports/turns.h"
+#include "core/state/access.h"
 #include "core/state/backlog/damage.h"
 
-/* Locks, values, and queues of each token that are examined: there may be a million. */
-#define EXAMINED_MAX 10000u
+/* Queues, awaited locks and periodic jobs that are examined: there may be a million. */
+#define EXAMINED_MAX 20000u
 #define ASK_EVERY_MS 3000u
+/* A client asks for so long after its problems were read: more than between two scrapes. */
+#define READ_MS 70000u
+#define PENDING_MS 1000u /* for the first answers; arbitrary */
 #define ASKED_MAX 100u   /* queues; each costs a frame to its owner */
 #define STALLED_MS 5000u /* without progress; arbitrary */
 /* A host without a client is reported until so many times --worry-after have passed. Arbitrary. */
@@ -29,9 +33,35 @@
 struct problems {
 	const struct node *node;
 	bool with_keys;
-	problem_fn *fn;
-	void *arg;
+	struct turns *found; /* owns its objects, each a struct found */
 };
+
+/* A problem with copies of all that it refers to. */
+struct found {
+	struct problem is;
+	struct core_worker worker;
+	char bytes[]; /* the type as one byte, the name, and the text */
+};
+
+/* Types take turns, and within each the names. */
+static void keep(const struct problems *p, const struct problem *problem, const char *text)
+{
+	const size_t name_len = problem->name.len;
+	struct found *f = xcalloc(1, sizeof *f + 1 + name_len + strlen(text) + 1);
+
+	f->is = *problem;
+	f->bytes[0] = (char)problem->what;
+	f->is.name.bytes = f->bytes + 1;
+	if (name_len > 0) {
+		memcpy(f->bytes + 1, problem->name.bytes, name_len);
+	}
+	f->is.text = memcpy(f->bytes + 1 + name_len, text, strlen(text) + 1);
+	if (problem->worker != NULL) {
+		f->worker = *problem->worker;
+		f->is.worker = &f->worker;
+	}
+	turns_add(p->found, f, (struct core_name){f->bytes, 1 + name_len}, p->found->n);
+}
 
 static void PRINTF_LIKE(3, 4)
 	add(const struct problems *p, struct problem found, const char *format, ...)
@@ -42,8 +72,7 @@ static void PRINTF_LIKE(3, 4)
 	va_start(args, format);
 	(void)vsnprintf(text, sizeof text, format, args);
 	va_end(args);
-	found.text = text;
-	p->fn(p->arg, &found);
+	keep(p, &found, text);
 }
 
 /* Add a problem with the summary of the table. Also a condition_fn. */
@@ -221,6 +250,57 @@ static void find_departures(const struct problems *p)
 	}
 }
 
+/* Several tokens may have one name, which has one series in the metrics. */
+static bool has_quota_problem(const struct problems *p, struct core_name token)
+{
+	for (size_t i = p->found->n; i > 0; i--) {
+		const struct problem *found = p->found->at[i - 1].object;
+
+		if (found->what != PROBLEM_TOKEN_QUOTA) {
+			break;
+		}
+		if (found->name.len == token.len &&
+			memcmp(found->name.bytes, token.bytes, token.len) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+static void find_quota(const struct problems *p, const char *token, const struct rights *r)
+{
+	const struct problem found = {.what = PROBLEM_TOKEN_QUOTA, .name = {token, strlen(token)}};
+	const uint64_t used = r->quota != 0 ? quota_used(p->node, r) : 0;
+
+	if (quota_is_near(used, r->quota) && !has_quota_problem(p, found.name)) {
+		add(p, found, "%s take %" PRIu64 " KiB of its quota of %" PRIu64 " KiB",
+			quota_is_own(p->node, r) ? "the messages and values that it may write"
+						 : "all messages and values of the cluster",
+			used >> 10, r->quota >> 10);
+	}
+}
+
+/* Each node knows its own HTTP tokens. A client knows no client token but its own. */
+static void find_quotas(const struct problems *p)
+{
+	const struct node *n = p->node;
+	const struct core_token *t = NULL;
+
+	while ((t = state_token_after(n->state, t)) != NULL) {
+		if (!t->revoked && !token_has_expired(t, n->unix_ms)) {
+			find_quota(p, t->name, &t->rights);
+		}
+	}
+	if (n->rights != NULL) {
+		find_quota(p, n->link.token_name, n->rights);
+	}
+	for (size_t i = 0; i < n->n_bearers; i++) {
+		if (!token_has_expired(&n->bearers[i], n->unix_ms)) {
+			find_quota(p, n->bearers[i].name, &n->bearers[i].rights);
+		}
+	}
+}
+
 static void find_tokens(const struct problems *p)
 {
 	const struct node *n = p->node;
@@ -342,47 +422,84 @@ static void find_queue(const struct problems *p, const struct queue *q)
 	}
 }
 
-/* suspect_fn */
-static bool may_have_problem(const void *n, const struct queue *q)
+/* turns_filter_fn */
+static bool may_have_problem(const void *n, const void *queue)
 {
+	const struct queue *q = queue;
 	struct damage lost;
 
 	return q->messages.depth > 0 &&
 	       (is_old(n, q) || queue_is_dead_letters(q) || damage_first_lost(q, &lost));
 }
 
-/* suspect_fn */
-static bool is_old_elsewhere(const void *arg, const struct queue *q)
-{
-	const struct node *n = arg;
-
-	return is_old(n, q) && queue_owner(n, q->serial) != n->o.raft.id;
-}
-
 static void find_queues(const struct problems *p)
 {
-	const struct suspects all =
-		suspects_find(p->node->state, EXAMINED_MAX, may_have_problem, p->node);
+	CLEANUP(turns_fini) struct turns queues = {0};
 
-	for (size_t i = 0; i < all.n; i++) {
-		find_queue(p, all.at[i].queue);
+	turns_add_queues(&queues, p->node->state, EXAMINED_MAX, may_have_problem, p->node);
+	turns_choose(&queues, SIZE_MAX);
+	for (size_t i = 0; i < queues.n; i++) {
+		find_queue(p, queues.at[i].object);
 	}
-	free(all.at);
+	p->found->cut = p->found->cut || queues.cut;
+}
+
+/* A client leaves the queues of other teams to the servers. A turns_filter_fn. */
+static bool needs_question(const void *arg, const void *queue)
+{
+	const struct node *n = arg;
+	const struct queue *q = queue;
+	struct access lacks;
+
+	return is_old(n, q) && queue_owner(n, q->serial) != n->o.raft.id &&
+	       (access_queue(n->rights, VERB_READ, q, &lacks) ||
+		       access_queue(n->rights, VERB_PUSH, q, &lacks));
+}
+
+static void find_questions(const struct node *n, struct turns *queues)
+{
+	turns_add_queues(queues, n->state, EXAMINED_MAX, needs_question, n);
+	turns_choose(queues, ASKED_MAX);
 }
 
 void problems_tick(struct node *n)
 {
-	struct suspects all;
+	CLEANUP(turns_fini) struct turns queues = {0};
 
-	if (n->now_ms < n->problems_due_ms) {
+	if (n->now_ms < n->problems.due_ms || (n->o.client && n->now_ms >= n->problems.read_ms)) {
 		return;
 	}
-	n->problems_due_ms = n->now_ms + ASK_EVERY_MS;
-	all = suspects_find(n->state, EXAMINED_MAX, is_old_elsewhere, n);
-	for (size_t i = 0; i < MIN(all.n, ASKED_MAX); i++) {
-		(void)core_queue_count(core_of_node(n), all.at[i].queue->serial, NULL, NULL);
+	n->problems.due_ms = n->now_ms + ASK_EVERY_MS;
+	find_questions(n, &queues);
+	for (size_t i = 0; i < queues.n; i++) {
+		(void)core_queue_count(core_of_node(n), queues.at[i].order, NULL, NULL);
 	}
-	free(all.at);
+	n->problems.cut = queues.cut;
+}
+
+void problems_note_reader(struct node *n)
+{
+	if (n->o.client && n->now_ms >= n->problems.read_ms) {
+		n->problems.pending_ms = n->now_ms + PENDING_MS;
+	}
+	n->problems.read_ms = n->now_ms + READ_MS;
+}
+
+bool problems_are_pending(const struct node *n)
+{
+	CLEANUP(turns_fini) struct turns queues = {0};
+	struct core_queue_worker slowest;
+	struct core_queue_counts counts;
+
+	if (n->now_ms < n->problems.pending_ms) {
+		find_questions(n, &queues);
+	}
+	for (size_t i = 0; i < queues.n; i++) {
+		if (!queue_known_counts(n, queues.at[i].order, &counts, &slowest)) {
+			return true;
+		}
+	}
+	return false;
 }
 
 /* --- locks --------------------------------------------------------------------------------- */
@@ -427,6 +544,7 @@ static void find_locks(struct problems *p)
 			add_lock_wait(p, l);
 		}
 	}
+	p->found->cut = p->found->cut || l != NULL;
 }
 
 /* --- values -------------------------------------------------------------------------------- */
@@ -531,19 +649,30 @@ static void find_periodic_jobs(const struct problems *p)
 				"its machines disagree about its schedule or its time zone");
 		}
 	}
+	p->found->cut = p->found->cut || v != NULL;
 }
 
-void problems_each(const struct node *n, bool with_keys, problem_fn *fn, void *arg)
+void problems_find(const struct node *n, bool with_keys, struct turns *ret_found)
 {
-	struct problems p = {n, with_keys, fn, arg};
+	struct problems p = {n, with_keys, ret_found};
 
+	*ret_found = (struct turns){.cut = n->problems.cut};
 	find_cluster(&p);
 	find_conditions(&p);
 	find_clocks(&p);
 	find_tokens(&p);
+	find_quotas(&p);
 	find_stalls(&p);
 	find_queues(&p);
 	find_periodic_jobs(&p);
 	find_locks(&p);
 	find_departures(&p);
+}
+
+void problems_fini(struct turns *found)
+{
+	for (size_t i = 0; i < found->n; i++) {
+		free((void *)(uintptr_t)found->at[i].object);
+	}
+	turns_fini(found);
 }

@@ -10,8 +10,9 @@
 
 #include "core/base/base.h"
 #include "core/reports/problem_table.h"
+#include "core/reports/turns.h"
 
-/* One case of a problem. All is borrowed for the call. */
+/* One case of a problem. */
 struct problem {
 	enum core_problem what;
 	uint64_t node;         /* the member or client that has it; 0: none */
@@ -22,12 +23,16 @@ struct problem {
 	const struct core_worker *worker; /* that hangs; NULL: none */
 };
 
-typedef void problem_fn(void *arg, const struct problem *p);
-
-/* Call `fn` for each problem. `with_keys`: name the values, which takes a search. */
-void problems_each(const struct node *n, bool with_keys, problem_fn *fn, void *arg);
-/* Ask other nodes whether anybody reads the queues that look stuck. */
+/* Find all problems: each object is a struct problem. `with_keys`: name the values, which takes a
+ * search. Choose among copies of the turns, since problems_fini() needs all. */
+void problems_find(const struct node *n, bool with_keys, struct turns *ret_found);
+void problems_fini(struct turns *found);
+/* Ask other nodes whether anybody reads the queues that look stuck. There may be thousands of
+ * clients, so these ask only for a while after problems_note_reader(). */
 void problems_tick(struct node *n);
+void problems_note_reader(struct node *n);
+/* Has this client just begun to ask, and lacks answers? */
+bool problems_are_pending(const struct node *n);
 /* What a text calls a member or a client: its host name only if that is safe there. */
 const char *problems_machine(const struct node *n, uint64_t id, char ret_text[STATE_HOST_MAX + 1]);
 

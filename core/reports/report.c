@@ -34,6 +34,8 @@
 #define LINES_MAX 10000
 /* Rows of status/clients, likewise. */
 #define CLIENTS_MAX 10000
+/* The rows are chosen among so many objects. */
+#define EXAMINED_MAX 30000
 #define CIRCLE_POINTS 360u
 /* Holders, and waiters, shown for one lock. After CLAIMS_TOTAL_MAX in one report, each lock shows
  * only the first of each. A claim takes some 3 us, and the node does nothing else meanwhile. */
@@ -70,6 +72,15 @@ static void add_host(cJSON *object, const char *name, const struct session *s)
 {
 	if (s != NULL && s->host[0] != '\0') {
 		add_bytes(object, name, s->host, strlen(s->host));
+	}
+}
+
+/* Choose the rows, and say if there are more. */
+static void choose_rows(cJSON *root, struct turns *rows, size_t max)
+{
+	turns_choose(rows, max);
+	if (rows->cut && !cJSON_HasObjectItem(root, "cut")) {
+		(void)cJSON_AddTrueToObject(root, "cut");
 	}
 }
 
@@ -168,6 +179,7 @@ static void report_raft(const struct node *n, cJSON *root)
 	(n->o.client ? report_link : report_log)(n, root);
 	add_u64(root, "session", n->lease.session);
 	add_u64(root, "lease_ms", lease_left_ms(n));
+	(void)cJSON_AddStringToObject(root, "takeover", n->takeover != NULL ? n->takeover : "none");
 	add_u64(root, "time", cluster_clock_is_known(n) ? n->unix_ms : 0);
 	(void)cJSON_AddBoolToObject(root, "low_space", n->low_space);
 	if (n->disk_size != 0) {
@@ -246,18 +258,25 @@ static void report_ring(const struct node *n, cJSON *root)
 }
 
 /* List the sessions of clients, or those of members. */
-static void list_sessions(const struct node *n, cJSON *list, bool clients)
+static void list_sessions(const struct node *n, cJSON *root, const char *field, bool clients)
 {
-	size_t rows = 0;
+	CLEANUP(turns_fini) struct turns rows = {0};
+	cJSON *list;
 
-	for (const struct session *s = state_sessions(n->state); s != NULL && rows < CLIENTS_MAX;
-		s = s->next) {
-		cJSON *row;
+	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
+		if (s->client == clients) {
+			const struct core_token *t = clients ? n->token_of(n, s->node) : NULL;
+			const char *team = t != NULL ? t->name : "";
 
-		if (s->client != clients) {
-			continue;
+			turns_add(&rows, s, (struct core_name){team, strlen(team)}, s->id);
 		}
-		row = cJSON_CreateObject();
+	}
+	choose_rows(root, &rows, CLIENTS_MAX);
+	list = cJSON_AddArrayToObject(root, field);
+	for (size_t i = 0; i < rows.n; i++) {
+		const struct session *s = rows.at[i].object;
+		cJSON *row = cJSON_CreateObject();
+
 		add_u64(row, "id", s->id);
 		add_u64(row, "incarnation", s->incarnation);
 		add_u64(row, "node", s->node);
@@ -270,19 +289,18 @@ static void list_sessions(const struct node *n, cJSON *list, bool clients)
 			(void)cJSON_AddStringToObject(row, "token", n->token_of(n, s->node)->name);
 		}
 		(void)cJSON_AddItemToArray(list, row);
-		rows++;
 	}
 }
 
 static void report_sessions(const struct node *n, cJSON *root)
 {
-	list_sessions(n, cJSON_AddArrayToObject(root, "sessions"), false);
+	list_sessions(n, root, "sessions", false);
 }
 
 static void report_clients(const struct node *n, cJSON *root)
 {
 	add_u64(root, "total", state_n_clients(n->state));
-	list_sessions(n, cJSON_AddArrayToObject(root, "clients"), true);
+	list_sessions(n, root, "clients", true);
 }
 
 /* The processes that this waiter blocks, as far as its node has reported them. */
@@ -439,27 +457,32 @@ static void report_lock(
 	report_claims(n, row, "waiters", l->waiters, r);
 }
 
+/* turns_filter_fn */
+static bool is_visible(const void *n, const void *lock)
+{
+	return locks_visible(n, lock);
+}
+
 static void report_locks_for(
 	const struct node *n, const struct core_report_reader *reader, cJSON *root)
 {
 	const struct core_token *token = bearer_find(n, reader->bearer);
 	struct lock_report r = {reader, token != NULL ? &token->rights : NULL, CLAIMS_TOTAL_MAX};
+	CLEANUP(turns_fini) struct turns rows = {0};
+	const size_t total = delegation_visible_locks(n);
 	cJSON *list;
-	size_t rows = 0;
 
-	add_u64(root, "total", delegation_visible_locks(n));
+	add_u64(root, "total", total);
+	/* Idle delegations have no row, and must not take the place of locks that have one. */
+	turns_add_locks(
+		&rows, n->state, EXAMINED_MAX + (state_n_locks(n->state) - total), is_visible, n);
+	choose_rows(root, &rows, LOCKS_MAX);
 	list = cJSON_AddArrayToObject(root, "locks");
-	for (const struct lock *l = state_locks(n->state); l != NULL && rows < LOCKS_MAX;
-		l = l->next) {
-		cJSON *row;
+	for (size_t i = 0; i < rows.n; i++) {
+		cJSON *row = cJSON_CreateObject();
 
-		if (!locks_visible(n, l)) {
-			continue;
-		}
-		row = cJSON_CreateObject();
-		report_lock(n, row, l, &r);
+		report_lock(n, row, rows.at[i].object, &r);
 		(void)cJSON_AddItemToArray(list, row);
-		rows++;
 	}
 }
 
@@ -509,25 +532,22 @@ static void report_queue(cJSON *row, const struct core_queue_info *info)
 
 static void report_queues(const struct node *n, cJSON *root)
 {
+	CLEANUP(turns_fini) struct turns rows = {0};
 	struct core_queue_info info;
 	cJSON *list;
-	size_t rows = 0;
 
 	add_u64(root, "total", state_n_listed_queues(n->state));
 	add_u64(root, "store_bytes", state_store_bytes(n->state));
 	add_u64(root, "store_quota", quota_reported(n));
 	add_u64(root, "pushed", n->messages_pushed);
 	add_u64(root, "done", n->messages_done);
+	turns_add_queues(&rows, n->state, EXAMINED_MAX, turns_is_listed_queue, NULL);
+	choose_rows(root, &rows, QUEUES_MAX);
 	list = cJSON_AddArrayToObject(root, "queues");
-	for (const struct queue *q = state_queues(n->state); q != NULL && rows < QUEUES_MAX;
-		q = q->next) {
-		cJSON *row;
+	for (size_t i = 0; i < rows.n; i++) {
+		const struct queue *q = rows.at[i].object;
+		cJSON *row = cJSON_CreateObject();
 
-		if (q->of != NULL) {
-			continue; /* delayed messages are counted with their queue */
-		}
-		rows++;
-		row = cJSON_CreateObject();
 		queue_describe(n, q, &info);
 		report_queue(row, &info);
 		add_u64(row, "retrying", q->n_retrying);
@@ -585,21 +605,44 @@ static void report_counters(const struct node *n, cJSON *root)
 	add_u64(o, "recalls", c->recalled);
 }
 
+/* choose_rows() for values. Their keys are put together only if there are too many. */
+static void choose_values(cJSON *root, struct turns *rows)
+{
+	CLEANUP(wire_buf_fini) struct wire_buf keys = {0};
+	char path[KEY_BYTES_MAX];
+	size_t at = 0;
+
+	for (size_t i = 0; i < rows->n && rows->n > LINES_MAX; i++) {
+		rows->at[i].name = key_of_value(rows->at[i].object, path);
+		rows->at[i].name.len = MIN(rows->at[i].name.len, RIGHTS_PREFIX_MAX);
+		wire_buf_append(&keys, rows->at[i].name.bytes, rows->at[i].name.len);
+	}
+	for (size_t i = 0; at < keys.len; at += rows->at[i++].name.len) {
+		rows->at[i].name.bytes = keys.data + at;
+	}
+	choose_rows(root, rows, LINES_MAX);
+}
+
 static void report_ephemeral(const struct node *n, cJSON *root)
 {
 	cJSON *list = cJSON_AddArrayToObject(root, "ephemeral");
+	CLEANUP(turns_fini) struct turns rows = {0};
 	size_t count = 0;
 
 	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
 		v = v->maker_next) {
+		if (state_maker_session(n->state, &v->attr.maker) != NULL &&
+			count++ < EXAMINED_MAX) {
+			turns_add(&rows, v, (struct core_name){0}, count);
+		}
+	}
+	choose_values(root, &rows);
+	for (size_t i = 0; i < rows.n; i++) {
+		const struct value *v = rows.at[i].object;
 		const struct core_maker *maker = &v->attr.maker;
 		const struct session *s = state_maker_session(n->state, maker);
-		cJSON *row;
+		cJSON *row = cJSON_CreateObject();
 
-		if (s == NULL || count++ >= LINES_MAX) {
-			continue;
-		}
-		row = cJSON_CreateObject();
 		if (key_is_public(v)) {
 			add_key(row, v);
 		}
@@ -719,6 +762,7 @@ char *core_report(struct core *c, enum core_report r)
 	}
 	if (r == CORE_REPORT_PROBLEMS) {
 		conditions_refresh(node_of_core(c));
+		problems_note_reader(node_of_core(c));
 	}
 	root = cJSON_CreateObject();
 	NEED_MEMORY(root != NULL);

@@ -192,29 +192,88 @@ bool access_handoff(const struct claim *from, const Wire__LockNext *to)
 /* A directory with so many names gets no more of them beyond a quota. Arbitrary. */
 #define RECORDS_MAX 256u
 
-static bool has_room(const struct state *s, const struct rights *r)
+static bool adds_bytes(const struct access *rule, bool outputs)
 {
-	return r->quota == 0 || state_store_bytes(s) < r->quota;
+	return rule->folder != FOLDER_LOCKS &&
+	       (rule->verb == VERB_PUSH || rule->verb == VERB_WRITE ||
+		       (outputs && rule->verb == VERB_TAKE));
 }
 
-/* A client checks the quota at write(2), and sends the bytes later, when the store may have grown.
- * So these are refused only at twice the quota. */
-bool access_size(
-	const struct state *s, const struct rights *r, const struct value *v, uint64_t size)
+/* Does a wider rule count the same names, or an earlier one with the same prefix? */
+static bool is_covered(const struct rights *r, const struct access *rule, bool outputs)
+{
+	for (const struct access *by = r->rules; by < r->rules + r->n_rules; by++) {
+		if (adds_bytes(by, outputs) && by->folder == rule->folder &&
+			(by->len < rule->len || (by->len == rule->len && by < rule)) &&
+			memcmp(by->name, rule->name, by->len) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+static uint64_t used(const struct state *s, const struct rights *r, uint32_t format, bool outputs)
+{
+	uint64_t bytes = 0;
+
+	if (!r->has_rules || format < WIRE_FORMAT_QUOTAS) {
+		return state_store_bytes(s);
+	}
+	for (const struct access *rule = r->rules; rule < r->rules + r->n_rules; rule++) {
+		const struct core_name prefix = {rule->name, rule->len};
+
+		if (adds_bytes(rule, outputs) && !is_covered(r, rule, outputs)) {
+			bytes += rule->folder == FOLDER_QUEUES ? queue_bytes_under(s, prefix)
+							       : value_bytes_under(s, prefix);
+		}
+	}
+	return bytes;
+}
+
+uint64_t access_used(const struct state *s, const struct rights *r, uint32_t format)
+{
+	return used(s, r, format, false);
+}
+
+uint64_t access_used_by_worker(const struct state *s, const struct rights *r, uint32_t format)
+{
+	return used(s, r, format, true);
+}
+
+/* If the quota counts the whole store, the command's field `quota` has the exact limit. */
+static bool has_room(const struct state *s, const struct rights *r, uint32_t format, uint64_t bytes)
+{
+	const bool exact = r->has_rules && format >= WIRE_FORMAT_QUOTAS;
+
+	return r->quota == 0 || access_used(s, r, format) + (exact ? bytes : 1) <= r->quota;
+}
+
+/* A client checks the quota at write(2), and sends the bytes later, when others may have added
+ * more. So these are refused only at twice the quota. */
+bool access_size(const struct state *s, const struct rights *r, uint32_t format,
+	const struct value *v, uint64_t size)
 {
 	const uint64_t now = v->data != NULL ? core_data_size(v->data) : 0;
 
 	return r->quota == 0 || size <= now ||
-	       state_store_bytes(s) / 2 + (size - now) / 2 <= r->quota;
+	       access_used(s, r, format) / 2 + (size - now) / 2 <= r->quota;
 }
 
 /* A draft counts with all bytes that were written to it. */
-static bool write_has_room(const struct state *s, const struct rights *r, const Wire__ValueWrite *w)
+static bool write_has_room(const struct state *s, const struct rights *r, const Wire__Command *cmd)
 {
+	const Wire__ValueWrite *w = cmd->value_write;
 	const struct value *v = value_find(s, w->file);
 
 	return r->quota == 0 || v == NULL ||
-	       (access_size(s, r, v, w->size) && (w->begin || v->draft_bytes <= w->size));
+	       (access_size(s, r, cmd->format, v, w->size) &&
+		       (w->begin || v->draft_bytes <= w->size));
+}
+
+/* A name that exists needs no room. */
+static uint64_t create_needs(const struct state *s, const Wire__ValueCreate *w)
+{
+	return value_child(s, w->dir, name_of(w->name)) == NULL ? VALUE_OVERHEAD : 0;
 }
 
 static bool creates_record(const struct state *s, const Wire__ValueCreate *w)
@@ -249,12 +308,15 @@ static bool is_within_quota(const struct state *s, const struct rights *r, const
 	}
 	switch ((int)cmd->op_case) {
 	case WIRE__COMMAND__OP_QUEUE_PUSH:
-		return is_empty(cmd->queue_push) || has_room(s, r) || push_key_of(s, cmd) != NULL;
+		return is_empty(cmd->queue_push) ||
+		       has_room(s, r, cmd->format, queue_push_needs(cmd->queue_push)) ||
+		       push_key_of(s, cmd) != NULL;
 	case WIRE__COMMAND__OP_VALUE_CREATE:
+		return has_room(s, r, cmd->format, create_needs(s, cmd->value_create));
 	case WIRE__COMMAND__OP_VALUE_LINK:
-		return has_room(s, r);
+		return has_room(s, r, cmd->format, VALUE_OVERHEAD);
 	case WIRE__COMMAND__OP_VALUE_WRITE:
-		return write_has_room(s, r, cmd->value_write);
+		return write_has_room(s, r, cmd);
 	default:
 		return true;
 	}
@@ -499,6 +561,16 @@ enum status access_command(const struct state *s, const struct rights *r, const 
 							     : ST_FORBIDDEN;
 }
 
+static bool read_bearer(const Wire__Bearer *w, struct rights *ret_rights)
+{
+	if (w == NULL || !core_token_name_is_valid(w->name) ||
+		!rights_from_wire(w->limits, ret_rights)) {
+		return false;
+	}
+	ret_rights->has_rules = w->has_rules;
+	return true;
+}
+
 bool state_payer(const struct state *s, const Wire__Command *cmd, struct payer *ret_payer)
 {
 	const struct core_token *t = cmd->limited_by != 0 ? state_token(s, cmd->limited_by) : NULL;
@@ -506,11 +578,8 @@ bool state_payer(const struct state *s, const Wire__Command *cmd, struct payer *
 	if (t != NULL) {
 		ret_payer->name = t->name;
 		ret_payer->rights = &t->rights;
-	} else if (cmd->limited_by == 0 && cmd->bearer != NULL &&
-		   core_token_name_is_valid(cmd->bearer->name) &&
-		   rights_from_wire(cmd->bearer->limits, &ret_payer->of_bearer)) {
+	} else if (cmd->limited_by == 0 && read_bearer(cmd->bearer, &ret_payer->of_bearer)) {
 		ret_payer->name = cmd->bearer->name;
-		ret_payer->of_bearer.has_rules = cmd->bearer->has_rules;
 		ret_payer->rights = &ret_payer->of_bearer;
 	} else {
 		return false;
@@ -519,13 +588,26 @@ bool state_payer(const struct state *s, const Wire__Command *cmd, struct payer *
 	return !s->thin;
 }
 
+/* A token of the HTTP API of a client with limits has its own quota besides the client's. */
+static enum status access_client(
+	const struct state *s, const Wire__Command *cmd, struct access *ret_lacks)
+{
+	const enum status st = access_command(s, state_rights(s, cmd->limited_by), cmd, ret_lacks);
+	struct rights bearer;
+
+	if (st == ST_OK && cmd->format >= WIRE_FORMAT_QUOTAS && read_bearer(cmd->bearer, &bearer)) {
+		return access_limits(s, &bearer, cmd);
+	}
+	return st;
+}
+
 /* Clients know no tokens, and get only the commands that were allowed. */
 enum status access_logged(const struct state *s, const Wire__Command *cmd, struct access *ret_lacks)
 {
 	struct payer payer;
 
 	if (cmd->limited_by != 0 && !s->thin) {
-		return access_command(s, state_rights(s, cmd->limited_by), cmd, ret_lacks);
+		return access_client(s, cmd, ret_lacks);
 	}
 	(void)access_set(ret_lacks, VERB_WRITE, FOLDER_CACHE, NO_NAME);
 	return state_payer(s, cmd, &payer) ? access_limits(s, payer.rights, cmd) : ST_OK;

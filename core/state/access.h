@@ -53,9 +53,22 @@ bool access_handoff(const struct claim *from, const Wire__LockNext *to);
 /* Does the command write a small value, or create the record of a periodic job? No quota refuses
  * that; a token's quota does if the command is older than WIRE_FORMAT_RETRIES. */
 bool access_needs_no_room(const struct state *s, const Wire__Command *cmd);
+
+/* Does the token have a quota, and rules that can narrow what it counts? */
+static inline bool access_has_own_quota(const struct rights *r)
+{
+	return r != NULL && r->quota != 0 && r->has_rules;
+}
+
+/* The bytes that count against the token's quota in a command of this format: from
+ * WIRE_FORMAT_QUOTAS on, those under its rules with `push` or `write`; before, or without rules,
+ * the whole store. The cost does not depend on what the store has. */
+uint64_t access_used(const struct state *s, const struct rights *r, uint32_t format);
+/* The same for the output of a failed job, for which the rules with `take` count, too. */
+uint64_t access_used_by_worker(const struct state *s, const struct rights *r, uint32_t format);
 /* Does the quota let the value have this size? */
-bool access_size(
-	const struct state *s, const struct rights *r, const struct value *v, uint64_t size);
+bool access_size(const struct state *s, const struct rights *r, uint32_t format,
+	const struct value *v, uint64_t size);
 
 /* The access to `name` in the directory. With an empty name, the path ends in a slash. */
 struct access *access_of_path(

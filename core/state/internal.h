@@ -186,6 +186,7 @@ struct state {
 	struct queue *queues; /* owned; utlist, ordered by serial */
 	struct queue *queues_by_name;
 	struct queue *queues_by_serial;
+	struct tally *queue_names;
 	struct queue *removed_queues; /* owned; utlist: kept for the snapshot in progress */
 	size_t n_queues;
 	size_t n_delay_queues; /* of n_queues: those named NAME@delayed */
@@ -537,6 +538,8 @@ void lease_slots_settle(struct state *s);
 /* --- queue.c: the commands ---------------------------------------------------------------- */
 
 enum status queue_apply(struct state *s, const Wire__Command *cmd, uint64_t *ret_token);
+/* The room that a push needs under a quota. */
+uint64_t queue_push_needs(const Wire__QueuePush *cmd);
 void queue_tell(const struct state *s, const struct queue_event *e);
 /* Find or make the queue whose name is that of `q` with this suffix. */
 struct queue *queue_beside(struct state *s, struct queue *q, const char *suffix);
@@ -601,6 +604,10 @@ struct queue *queue_new(struct state *s, const void *name, size_t name_len, uint
 void queue_set_name(struct state *s, struct queue *q, const void *name, size_t name_len);
 /* Remove a queue and its messages. A snapshot in progress may keep it until the snapshot ends. */
 void queue_remove(struct state *s, struct queue *q);
+/* Change what the queue counts against quotas. */
+void queue_charge(struct state *s, struct queue *q, int64_t bytes);
+/* The bytes of the queues whose names begin with `prefix`. */
+uint64_t queue_bytes_under(const struct state *s, struct core_name prefix);
 /* Free the removed queues that a snapshot kept. */
 void queue_table_forget_removed(struct state *s);
 void queue_table_fini(struct state *s);
@@ -857,6 +864,10 @@ struct value *value_new(struct state *s, uint64_t file, bool directory);
 void value_link(
 	struct state *s, struct value *v, struct value *dir, struct core_name name, uint64_t place);
 void value_unlink(struct state *s, struct value *v);
+/* For restore: add the value's bytes, with all below it, to those of its directory. */
+void value_tally_restored(struct value *v);
+/* The bytes of the values whose paths below cache/ begin with `prefix`. */
+uint64_t value_bytes_under(const struct state *s, struct core_name prefix);
 /* Swap the names and places of two values. Neither is inside the other. */
 void value_swap(struct state *s, struct value *a, struct value *b);
 /* The value that `v` names: `v` itself, unless it is a further name. Accepts NULL. */

@@ -7,6 +7,7 @@ core_sources += files(
   'shares.c',
   'snapshot.c',
   'state.c',
+  'tally.c',
   'thin.c',
   'token.c',
   'uses.c',

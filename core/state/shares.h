@@ -29,6 +29,7 @@ struct share {
 	uint64_t has[SHARE_KINDS_];
 	uint64_t quota;       /* as of the token's last command. For reports: not replicated */
 	struct queue *queues; /* borrowed; utlist by share_prev/share_next, in no certain order */
+	struct lock *locks;   /* likewise */
 	UT_hash_handle hh;    /* state->shares */
 };
 

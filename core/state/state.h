@@ -405,6 +405,7 @@ void state_drop_ephemeral(struct state *s);
 /* The tokens of client mounts, expired or not: see coordfs/token.h. NULL: there is none. */
 const struct core_token *state_token(const struct state *s, uint64_t id);
 const struct core_token *state_token_after(const struct state *s, const struct core_token *after);
+size_t state_n_tokens(const struct state *s); /* with revoked and expired ones */
 static inline bool token_has_expired(const struct core_token *t, uint64_t unix_ms)
 {
 	return t->expires_unix_ms != 0 && t->expires_unix_ms <= unix_ms;

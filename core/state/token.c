@@ -14,6 +14,9 @@
 
 #define LINGER_MS 60000 /* servers cut clients off within a second; arbitrary */
 
+/* With those that linger. Arbitrary. */
+#define TABLE_MAX (4 * CORE_TOKENS_MAX)
+
 struct token {
 	struct core_token is; /* first: state_token_after() gets this member */
 	UT_hash_handle hh;    /* state->tokens, by is.id */
@@ -59,6 +62,25 @@ static struct token *find_by_name(const struct state *s, const char *name)
 	return t;
 }
 
+size_t state_n_tokens(const struct state *s)
+{
+	return HASH_COUNT(s->tokens);
+}
+
+/* A snapshot, which has no command, may have all that the table takes. */
+static bool is_full(const struct state *s)
+{
+	size_t counted = 0;
+
+	if (s->command == NULL || state_n_tokens(s) >= TABLE_MAX) {
+		return state_n_tokens(s) >= TABLE_MAX;
+	}
+	for (const struct token *t = s->tokens; t != NULL; t = t->hh.next) {
+		counted += !t->is.revoked || s->command->format < WIRE_FORMAT_LIVE_TOKENS;
+	}
+	return counted >= CORE_TOKENS_MAX;
+}
+
 enum status token_insert(struct state *s, const Wire__ClientToken *w)
 {
 	struct rights rights;
@@ -71,7 +93,7 @@ enum status token_insert(struct state *s, const Wire__ClientToken *w)
 	if (state_token(s, w->id) != NULL || (!w->revoked && find_by_name(s, w->name) != NULL)) {
 		return ST_EXISTS;
 	}
-	if (HASH_COUNT(s->tokens) >= CORE_TOKENS_MAX) {
+	if (is_full(s)) {
 		return ST_FULL;
 	}
 	t = xcalloc(1, sizeof *t);

@@ -113,7 +113,7 @@ static void print_problems(const cJSON *report)
 	const cJSON *problems = cJSON_GetObjectItemCaseSensitive(report, "problems");
 	const double more = ctl_number(report, "total") - cJSON_GetArraySize(problems);
 	const cJSON *problem;
-	const bool well = is_well(report);
+	bool well = is_well(report);
 
 	cJSON_ArrayForEach(problem, problems)
 	{
@@ -132,6 +132,10 @@ static void print_problems(const cJSON *report)
 	}
 	if (more > 0) {
 		(void)printf("- and %.0f more\n", more);
+	} else if (ctl_is(report, "cut")) {
+		(void)puts(
+			"- and perhaps more: there are too many queues, locks or jobs to examine");
+		well = false;
 	}
 	if (problems != NULL) {
 		(void)puts(!well                              ? ""
@@ -174,6 +178,8 @@ static void print_reports(const struct answer *a)
 	(void)printf("}\n");
 }
 
+#define PENDING_PAUSE_MS 50 /* arbitrary */
+
 int ctl_status(const struct ctl *ctl)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
@@ -182,6 +188,11 @@ int ctl_status(const struct ctl *ctl)
 
 	for (size_t i = 0; i < REPORTS; i++) {
 		a[i] = client_must(c, paths[i], NULL);
+	}
+	while (ctl_is(a[PROBLEMS].json, "pending")) { /* on a client, for a second at most */
+		answer_fini(&a[PROBLEMS]);
+		(void)poll(NULL, 0, PENDING_PAUSE_MS);
+		a[PROBLEMS] = client_must(c, paths[PROBLEMS], NULL);
 	}
 	if (ctl->json) {
 		print_reports(a);
@@ -307,9 +318,32 @@ static bool is_replaced(struct client *c)
 	return p.fd < 0 || poll(&p, 1, REPLACED_MS) > 0;
 }
 
+/* Fails unless the new coordd has the session of `before` with all that it held. Releases up to
+ * 0.4.0 do not say how their takeover has ended. */
+static void expect_same_session(struct client *c, const cJSON *before)
+{
+	CLEANUP(answer_fini) struct answer a = client_must(c, paths[RAFT], NULL);
+	const char *how = cJSON_HasObjectItem(a.json, "takeover") ? ctl_text(a.json, "takeover")
+								  : "taken-over";
+	const bool has_taken_over = strcmp(how, "taken-over") == 0;
+	/* The old one may have been without a session, and have waited for one. */
+	const bool is_same =
+		ctl_number(before, "session") == ctl_number(a.json, "session") ||
+		(ctl_number(before, "session") == 0 && ctl_number(a.json, "session") != 0);
+
+	if (!has_taken_over || !is_same) {
+		ctl_fail(CTL_FAILED,
+			"the new coordd runs, but the locks and jobs of this machine are lost "
+			"(%s), "
+			"and their holders were signalled: see its log",
+			has_taken_over || strcmp(how, "none") == 0 ? "its session has ended" : how);
+	}
+}
+
 int ctl_restart(const struct ctl *ctl)
 {
 	struct client *c = client_new(ctl->socket);
+	CLEANUP(answer_fini) struct answer before = client_must(c, paths[RAFT], NULL);
 	struct answer a;
 
 	a = client_must(c, "/restart", cJSON_CreateObject());
@@ -319,11 +353,12 @@ int ctl_restart(const struct ctl *ctl)
 	}
 	client_free(c);
 	c = client_new(ctl->socket);
-	/* A client first loads its snapshot, perhaps over a slow link. */
+	/* It first loads its state, which may be large, or come over a slow link. */
 	if (client_ask(c, "/version", NULL, CLIENT_PATIENCE_MS, &a) == -ETIMEDOUT) {
 		ctl_fail(CTL_FAILED, "the new coordd has not taken over yet: see its log");
 	}
 	answer_fini(&a);
+	expect_same_session(c, before.json);
 	a = client_must(c, "/version", NULL);
 	if (ctl->json) {
 		(void)printf("%s", a.text);

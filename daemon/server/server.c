@@ -40,11 +40,21 @@
 
 /* --- events: world -> node ------------------------------------------------------------------ */
 
+static void set_now(struct server *s)
+{
+	const uint64_t now_ms = clock_boot_ms(); /* first: see renewer_end_ms() */
+
+	if (s->renewer != NULL) {
+		node_takeover_renewed(s->node, renewer_end_ms(s->renewer));
+	}
+	node_set_now(s->node, now_ms, clock_unix_ms());
+}
+
 struct node *server_input(struct server *s)
 {
 	s->marked = true;
 	uv_update_time(s->loop); /* the process may have been stopped */
-	node_set_now(s->node, clock_boot_ms(), clock_unix_ms());
+	set_now(s);
 	return s->node;
 }
 
@@ -52,7 +62,7 @@ bool server_answer(struct server *s)
 {
 	if (node_has_answers(s->node)) {
 		/* Update the time: the lease may have ended since the input. */
-		node_set_now(s->node, clock_boot_ms(), clock_unix_ms());
+		set_now(s);
 		node_answer(s->node);
 	}
 	return node_has_commands(s->node);
@@ -207,6 +217,8 @@ static void check_machine(struct server *s)
 	const char *unsafe = s->redis != NULL ? redis_unsafe_server(s->redis) : NULL;
 
 	s->checked_ms = uv_now(s->loop);
+	heap_tick(&s->heap, s->checked_ms);
+	node_memory(s->node, s->heap.used_bytes, s->heap.resident_bytes);
 	if (s->redis != NULL) {
 		core_certificate_expires(
 			c, CORE_CERTIFICATE_STORE, redis_certificate_end(s->redis));
@@ -468,6 +480,7 @@ static int open_member(struct server *s, char *err, size_t err_size)
 		s->events.claimed(s->events.ctx, &s->o);
 	}
 	if (rc == 0) {
+		s->renewer = renewer_new(&s->o, &s->identity, s->secret);
 		open_store(s);
 		rc = server_open_disk(s, err, err_size);
 	}
@@ -477,6 +490,7 @@ static int open_member(struct server *s, char *err, size_t err_size)
 	if (rc < 0) {
 		return rc;
 	}
+	renewer_step(s->renewer);
 	s->space = space_new(s->loop, s->o.dir, on_space, s);
 	watch_files(s);
 	TRACE(&s->o.trace, TRACE_INFO, "node.start",
@@ -527,6 +541,12 @@ int server_open(uv_loop_t *loop, const struct server_options *o, const struct se
 	return 0;
 }
 
+void server_run(struct server *s)
+{
+	node_takeover_renewed(s->node, renewer_free(TAKE(s->renewer)));
+	(void)uv_run(s->loop, UV_RUN_DEFAULT); /* returns when everything is closed */
+}
+
 struct httpd_tls server_tls(const struct server *s)
 {
 	return s->peers != NULL ? peers_tls(s->peers) : (struct httpd_tls){0};
@@ -548,17 +568,21 @@ uint64_t server_data_bytes(const struct server *s)
 	return s->o.store != NULL || s->o.node.client ? 0 : node_bytes_to_read(s->node);
 }
 
-/* The lease has two thirds of its time left at least (node_drain_obstacle()). Besides reading, the
- * next process needs time for its session. */
+/* Without a majority, no lease is renewed while the next process reads. A lease has two thirds of
+ * its time left at least (node_drain_obstacle()), and that process needs time for its session. */
 const char *server_restart_refusal(const struct server *s)
 {
 	uint64_t bytes = server_data_bytes(s);
 	uint64_t since = bytes - MIN(bytes, s->read_bytes);
 
-	return s->read_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3
-		       ? "this node needs too long to read its data: its locks would be lost. Stop "
-			 "it, and start it with a longer --ttl"
-		       : NULL;
+	if (node_is_indispensable(s->node) &&
+		s->read_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3) {
+		return "this node needs too long to read its data, and there is no majority "
+		       "without "
+		       "it: locks would be lost. Let the cluster have three servers, or start all "
+		       "machines with a longer --ttl";
+	}
+	return NULL;
 }
 
 /* --- end ------------------------------------------------------------------------------------ */

@@ -65,6 +65,8 @@ struct server_events {
  * gets one sentence. */
 int server_open(uv_loop_t *loop, const struct server_options *o, const struct server_events *events,
 	struct server **ret_server, char *err, size_t err_size);
+/* Ends the start, and runs the loop until everything is closed. */
+void server_run(struct server *s);
 
 /* The node's certificate, also for the HTTP API. Borrowed until `renewed` has returned. A client
  * mount has none. */

@@ -182,6 +182,37 @@ static int fit_log(struct server *s, const struct wal_recovered *rec, const stru
 	return 0;
 }
 
+/* Tell the renewer the newest configuration: that of the log (`start` may be NULL), of the
+ * snapshot, or of the directory. */
+static void tell_members(
+	struct server *s, const struct snap_meta *meta, const struct raft_start *start)
+{
+	struct core_bytes packed = {meta->config, meta->config_len};
+	const struct raft_config *members = &s->identity.servers;
+	struct raft_config decoded = {0};
+	/* A node that has voted for itself in the newest term has not followed another since. */
+	bool alone = start != NULL && start->vote == s->identity.id;
+
+	for (size_t i = 0; start != NULL && i < start->n_entries; i++) {
+		if (start->entries[i]->kind == RAFT_CONFIG) {
+			packed = (struct core_bytes){
+				start->entries[i]->data, start->entries[i]->len};
+		}
+	}
+	if (packed.len > 0) {
+		if (raft_config_decode(packed.data, packed.len, &decoded) < 0) {
+			return; /* node_new() fails */
+		}
+		members = &decoded;
+	}
+	for (size_t i = 0; i < members->n; i++) {
+		alone = alone &&
+			members->servers[i].voter == (members->servers[i].id == s->identity.id);
+	}
+	renewer_set_members(s->renewer, members, alone && members->n > 0);
+	raft_config_fini(&decoded);
+}
+
 static int start_node(struct server *s, const struct wal_recovered *rec,
 	const struct snap_meta *meta, char *err, size_t err_size)
 {
@@ -193,6 +224,7 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 		return rc;
 	}
 	if (s->snapshots != NULL) {
+		tell_members(s, meta, &start.raft);
 		s->env.backlog = snapshots_backlog_env(s->snapshots);
 		start.chunk_files = snapshots_chunk_files(s->snapshots, &start.n_chunk_files);
 	}
@@ -211,6 +243,9 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 	}
 	if (rc == 0) {
 		start.predecessor = s->o.predecessor;
+		if (s->renewer != NULL) {
+			start.predecessor.lease.end_ms = renewer_end_ms(s->renewer);
+		}
 		rc = node_new(&s->o.node, &s->env, &start, clock_boot_ms(), &s->node);
 	}
 	raft_config_fini(&config);
@@ -233,6 +268,7 @@ int server_open_disk(struct server *s, char *err, size_t err_size)
 	}
 	rc = open_snapshots(s, &meta, err, err_size);
 	if (rc == 0) {
+		tell_members(s, &meta, NULL);
 		rc = open_log(s, meta.index, &rec, err, err_size);
 	}
 	if (rc == 0) {

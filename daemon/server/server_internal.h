@@ -15,6 +15,8 @@
 #include "daemon/disk/changes.h"
 #include "daemon/server/commits.h"
 #include "daemon/disk/identity.h"
+#include "daemon/server/heap.h"
+#include "daemon/server/renewer.h"
 #include "daemon/server/server.h"
 
 struct server {
@@ -50,6 +52,8 @@ struct server {
 	struct redis *redis;  /* NULL: no store is configured */
 	char *store_password; /* owned */
 	struct node *node;
+	struct renewer *renewer; /* NULL from server_run() on, and without a takeover */
+	struct heap heap;
 	struct commits commits;
 	void (*closed)(void *ctx);
 	void *closed_ctx;

@@ -16,6 +16,10 @@
 #include "fs/takeover/keeper.h"
 #include "fs/takeover/socket.h"
 
+/* A start that always crashes must not keep the locks for ever. So none renews a lease that earlier
+ * starts have renewed for so long: `pages_ms` is where it ended before. Arbitrary. */
+#define RENEWED_MAX_MS 60000u
+
 /* --- struct journal_env ----------------------------------------------------------------------- */
 
 static void env_put(void *ctx, uint32_t kind, uint64_t id, const void *bytes, size_t len)
@@ -175,6 +179,8 @@ int inheritance_find(struct inheritance *i, const struct options *o)
 	i->holders = holders_new(i->journal);
 	p->drained = journal_head(i->journal)->drained;
 	p->lease = journal_head(i->journal)->lease;
+	p->crashing =
+		p->lease.pages_ms != 0 && p->lease.end_ms > p->lease.pages_ms + RENEWED_MAX_MS;
 	p->records = journal_read(i->journal, JOURNAL_CORE_KINDS, JOURNAL_KINDS_END, &p->n_records);
 	return 0;
 }

@@ -47,7 +47,7 @@ struct rights {
 	size_t n_rules;
 	struct access rules[RIGHTS_RULES_MAX];
 	uint64_t max_ttl_ms; /* of a client's session, and of leases over HTTP; 0: no limit */
-	uint64_t quota;      /* bytes in the store up to which a client may add more; 0: no limit */
+	uint64_t quota;      /* bytes under the names that the token may write; 0: no limit */
 };
 
 static inline bool rights_are_limited(const struct rights *r)

@@ -35,9 +35,10 @@ static inline bool share_is_near(struct share_use use)
 /* The detail of a problem. Zeros: no token is near its share. */
 struct share_report {
 	char text[256];
+	bool cut; /* the text says so */
 };
 
-/* Add "token ci has 900 of 1024 queues" if the token is near its share, and the text has room. */
+/* Add "token ci has 900 of 1024 queues" if the token is near its share. */
 void share_report_add(struct share_report *r, const char *kind, const char *name,
 	struct share_use use, const char *unit);
 

@@ -14,7 +14,8 @@
 
 #include "include/coordfs/rights.h"
 
-#define CORE_TOKENS_MAX 1024u /* arbitrary: one token serves any number of clients */
+/* Of tokens that are neither revoked nor expired. Arbitrary: one serves any number of clients. */
+#define CORE_TOKENS_MAX 1024u
 #define CORE_TOKEN_NAME_MAX 63u
 #define TOKEN_KEY_BYTES 32u
 

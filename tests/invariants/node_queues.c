@@ -11,14 +11,14 @@
 
 /* --- the owner's side ----------------------------------------------------------------------- */
 
-struct tally {
+struct census {
 	size_t keys;
 	size_t ids;
 	size_t voided;
 	size_t ahead; /* of the current queue */
 };
 
-static void check_waits(const struct node *n, const struct owned_queue *o, struct tally *t)
+static void check_waits(const struct node *n, const struct owned_queue *o, struct census *t)
 {
 	const struct delivery *d;
 	size_t waits = 0;
@@ -39,7 +39,7 @@ static void check_waits(const struct node *n, const struct owned_queue *o, struc
 	t->keys += waits;
 }
 
-static void check_flights(const struct node *n, const struct owned_queue *o, struct tally *t)
+static void check_flights(const struct node *n, const struct owned_queue *o, struct census *t)
 {
 	const struct delivery *d;
 	size_t flights = 0;
@@ -59,7 +59,7 @@ static void check_flights(const struct node *n, const struct owned_queue *o, str
 	t->ids += flights;
 }
 
-static void check_rest(const struct node *n, const struct owned_queue *o, struct tally *t)
+static void check_rest(const struct node *n, const struct owned_queue *o, struct census *t)
 {
 	const struct delivery *d;
 	size_t ended = 0;
@@ -164,7 +164,7 @@ static void check_owner(const struct node *n)
 {
 	const struct queues *q = n->queues;
 	const struct owned_queue *o;
-	struct tally t = {0};
+	struct census t = {0};
 	const struct delivery *d;
 	size_t voided;
 

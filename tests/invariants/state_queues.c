@@ -139,12 +139,15 @@ size_t queue_table_check(const struct state *s)
 		ASSERT(!queue_message_from(q, (s->index + 1) << QUEUE_ID_SHIFT, &last));
 		bytes += q->messages.bytes + q->messages.depth * QUEUE_MESSAGE_OVERHEAD;
 		bytes += q->label_bytes;
+		ASSERT(q->tally.own == q->messages.bytes + q->label_bytes +
+					       q->messages.depth * QUEUE_MESSAGE_OVERHEAD);
 		n++;
 	}
 	leased_accounts_check(s);
 	ASSERT(HASH_COUNT(s->queues_by_name) == n);
 	ASSERT(HASH_CNT(hh_serial, s->queues_by_serial) == n);
 	ASSERT(bytes == s->store_bytes || s->thin);
+	ASSERT(bytes == tally_total(s->queue_names));
 	ASSERT(s->snap != NULL || s->removed_queues == NULL);
 	return n;
 }

@@ -58,6 +58,7 @@ static void check_further(const struct state *s, const struct value *v)
 static uint64_t check_value(const struct state *s, const struct value *v)
 {
 	const struct value *c;
+	uint64_t below = 0;
 	size_t n = 0;
 
 	check_further(s, v);
@@ -72,10 +73,14 @@ static uint64_t check_value(const struct state *s, const struct value *v)
 	}
 	DL_FOREACH2 (v->children, c, dir_next) {
 		ASSERT(c->dir == v);
+		below += c->tally.own;
 		ASSERT(c->dir_next == NULL || c->place < c->dir_next->place);
 		n++;
 	}
 	ASSERT(n == v->n_children);
+	ASSERT(below == tally_total(v->child_names));
+	ASSERT(v->tally.own == below + VALUE_OVERHEAD + v->draft_bytes +
+				       (v->data != NULL ? core_data_size(v->data) : 0));
 	ASSERT((v->directory || v->names != 0) == (v->data == NULL));
 	ASSERT(v->hidden == 0 || session_find(s, v->hidden) != NULL);
 	ASSERT(v->draft == NULL || session_find(s, v->draft_of) != NULL);

@@ -19,5 +19,7 @@ shared_module('mount_denials', 'cluster/denials.c', c_args: strict_args, name_pr
   override_options: ['b_sanitize=none'])
 shared_module('mount_wrong_clock', 'cluster/wrong_clock.c', c_args: strict_args, name_prefix: '',
   override_options: ['b_sanitize=none'])
+shared_module('mount_slow_load', 'cluster/slow_load.c', c_args: strict_args, name_prefix: '',
+  override_options: ['b_sanitize=none'])
 shared_module('mount_ticking_clock', 'queues/ticking_clock.c', c_args: strict_args, name_prefix: '',
   override_options: ['b_sanitize=none'])

@@ -199,6 +199,7 @@ struct lock {
 	struct session *delegate; /* the session that the lock is delegated to, or NULL */
 	uint64_t delegation;      /* index of the entry that delegated it */
 	uint64_t delegation_seq;  /* of that command in its session */
+	struct lock *share_prev, *share_next; /* share->locks */
 	/* private to state/ from here on, up to the name */
 	struct share *share;                        /* that the lock and its value count for */
 	struct lock *delegate_prev, *delegate_next; /* delegate->delegations */

@@ -35,6 +35,7 @@ struct lock *lock_new(struct state *s, const void *name, size_t name_len, uint64
 	memcpy(l->name, name, name_len);
 	l->name[name_len] = '\0';
 	DL_APPEND(s->locks, l);
+	DL_APPEND2(l->share->locks, l, share_prev, share_next);
 	HASH_ADD_KEYPTR(hh, s->locks_by_name, l->name, (unsigned)name_len, l);
 	s->n_locks++;
 	return l;
@@ -57,6 +58,7 @@ void lock_free(struct state *s, struct lock *l)
 	DL_DELETE(s->locks, l);
 	s->n_locks--;
 	lock_put_value(s, l, NULL, 0);
+	DL_DELETE2(l->share->locks, l, share_prev, share_next);
 	share_add(s, l->share, SHARE_LOCKS, -1);
 	free(l);
 }

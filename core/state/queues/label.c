@@ -148,7 +148,7 @@ static void add(struct state *s, struct queue *q, struct label *l)
 		q->n_keys++;
 	}
 	q->label_bytes += bytes_of(l);
-	s->store_bytes += bytes_of(l);
+	queue_charge(s, q, (int64_t)bytes_of(l));
 }
 
 void label_set(
@@ -184,7 +184,7 @@ void label_clear(struct state *s, struct queue *q, uint64_t id)
 		q->n_keys--;
 	}
 	q->label_bytes -= bytes_of(l);
-	s->store_bytes -= bytes_of(l);
+	queue_charge(s, q, -(int64_t)bytes_of(l));
 	free(l);
 }
 

@@ -369,7 +369,7 @@ static void count(struct state *s, struct queue *q, size_t len)
 {
 	q->messages.depth++;
 	q->messages.bytes += len;
-	s->store_bytes += len + QUEUE_MESSAGE_OVERHEAD;
+	queue_charge(s, q, (int64_t)(len + QUEUE_MESSAGE_OVERHEAD));
 }
 
 void message_append(struct state *s, struct queue *q, const struct message *from)
@@ -438,7 +438,7 @@ static void insert_restored(struct state *s, struct message_chunk *c, size_t at)
 	row_insert(m, at, c);
 	m->depth += c->n;
 	m->bytes += c->live;
-	s->store_bytes += c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD;
+	queue_charge(s, c->queue, (int64_t)(c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD));
 	for (size_t i = at - (at > 0); i <= at + 1 && i < m->n; i++) {
 		backlog_used(chunk_at(m, i));
 	}
@@ -599,7 +599,7 @@ static void uncount(struct state *s, struct queue *q, uint64_t id, size_t len)
 	leased_clear(s, q, id);
 	q->messages.depth--;
 	q->messages.bytes -= len;
-	s->store_bytes -= len + QUEUE_MESSAGE_OVERHEAD;
+	queue_charge(s, q, -(int64_t)(len + QUEUE_MESSAGE_OVERHEAD));
 }
 
 static bool remove_lost(struct state *s, struct queue *q, size_t at, uint64_t id)
@@ -657,7 +657,7 @@ static void remove_unread(struct state *s, struct queue *q, size_t at)
 	leased_clear_range(s, q, chunk_first_id(c), chunk_last_id(c));
 	m->depth -= c->n;
 	m->bytes -= c->live;
-	s->store_bytes -= c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD;
+	queue_charge(s, q, -(int64_t)(c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD));
 	row_remove(m, at);
 }
 

@@ -333,12 +333,14 @@ static bool is_allowed(const struct queue *q, const Wire__QueuePush *cmd)
 	       (plain || memchr(cmd->name.data, '@', cmd->name.len) == NULL);
 }
 
+uint64_t queue_push_needs(const Wire__QueuePush *cmd)
+{
+	return cmd->last ? 1 : bytes_of(cmd) + count_of(cmd) * (uint64_t)QUEUE_MESSAGE_OVERHEAD;
+}
+
 static enum status push_refusal(
 	const struct state *s, const struct queue *q, const Wire__QueuePush *cmd)
 {
-	uint64_t bytes = bytes_of(cmd) + count_of(cmd) * (uint64_t)QUEUE_MESSAGE_OVERHEAD;
-	uint64_t more = cmd->last ? 1 : bytes;
-
 	if (count_of(cmd) > CORE_PUSH_MESSAGES_MAX || bytes_of(cmd) > CORE_MESSAGE_MAX) {
 		return ST_TOO_BIG;
 	}
@@ -354,7 +356,7 @@ static enum status push_refusal(
 	if (q == NULL && s->n_queues >= s->limits.queues_max) {
 		return ST_NO_SPACE;
 	}
-	if (cmd->quota != 0 && state_store_bytes(s) + more > cmd->quota) {
+	if (cmd->quota != 0 && state_store_bytes(s) + queue_push_needs(cmd) > cmd->quota) {
 		return ST_NO_SPACE;
 	}
 	return q != NULL && !has_room(q, cmd) ? ST_FULL : ST_OK;
@@ -550,7 +552,8 @@ static void set_reason(struct state *s, struct queue *q, const Wire__QueueFail *
 		struct payer p; /* a client with limits may not have kept to its quota */
 		const bool keeps =
 			i == 0 && (!state_payer(s, s->command, &p) || p.rights->quota == 0 ||
-					  state_store_bytes(s) < p.rights->quota);
+					  access_used_by_worker(s, p.rights, s->command->format) <
+						  p.rights->quota);
 
 		texts.output = (struct core_bytes){
 			cmd->output.data, keeps ? MIN(cmd->output.len, CORE_OUTPUT_MAX) : 0};

@@ -48,6 +48,7 @@
 
 #include "include/coordfs/queue.h"
 #include "core/state/stored.h"
+#include "core/state/tally.h"
 
 #define QUEUE_ID_SHIFT 20
 #define QUEUE_NAME_MAX (CORE_NAME_MAX + sizeof CORE_QUEUE_DELAYED - 1)
@@ -187,6 +188,7 @@ struct queue {
 	struct share *share;       /* that the queue counts for */
 	struct queue *share_prev, *share_next;
 	/* private to state/ from here on, up to the name */
+	struct tally tally;            /* state->queue_names: its part of store_bytes */
 	struct backlog *backlog;       /* borrowed: that of the state, or NULL */
 	uint64_t n_lost_chunks;        /* see damage.h */
 	uint32_t snap_mark, thin_mark; /* as in struct lock */

@@ -11,6 +11,9 @@ static void read_summary(struct queue *q, const Wire__QueueSummary *w)
 {
 	q->messages.depth = w->depth;
 	q->messages.bytes = w->bytes;
+	/* Without the labels, which a client does not know. */
+	tally_add(
+		&q->tally, (int64_t)(w->bytes + w->depth * QUEUE_MESSAGE_OVERHEAD - q->tally.own));
 	q->thin_last_id = w->last_id;
 	q->thin_oldest_unix_ms = w->oldest_unix_ms;
 	q->n_done = w->done;

@@ -36,6 +36,25 @@ struct queue *queue_of_serial(const struct state *s, uint64_t serial)
 	return TABLE_FIND_BYTES(hh_serial, s->queues_by_serial, &serial, sizeof serial);
 }
 
+/* tally_name_fn */
+static struct core_name name_in_tally(const struct tally *t)
+{
+	const struct queue *q = (const void *)((const char *)t - offsetof(struct queue, tally));
+
+	return (struct core_name){q->name, q->name_len};
+}
+
+void queue_charge(struct state *s, struct queue *q, int64_t bytes)
+{
+	s->store_bytes += (uint64_t)bytes;
+	tally_add(&q->tally, bytes);
+}
+
+uint64_t queue_bytes_under(const struct state *s, struct core_name prefix)
+{
+	return tally_under(s->queue_names, prefix, name_in_tally);
+}
+
 static void take_name(struct state *s, struct queue *q, const void *name, size_t name_len)
 {
 	q->name = xmalloc(name_len + 1);
@@ -43,6 +62,7 @@ static void take_name(struct state *s, struct queue *q, const void *name, size_t
 	q->name[name_len] = '\0';
 	q->name_len = (uint16_t)name_len;
 	HASH_ADD_KEYPTR(hh, s->queues_by_name, q->name, (unsigned)name_len, q);
+	tally_insert(&s->queue_names, &q->tally, name_in_tally);
 }
 
 struct queue *queue_new(struct state *s, const void *name, size_t name_len, uint64_t serial,
@@ -68,6 +88,7 @@ struct queue *queue_new(struct state *s, const void *name, size_t name_len, uint
 void queue_set_name(struct state *s, struct queue *q, const void *name, size_t name_len)
 {
 	HASH_DELETE(hh, s->queues_by_name, q);
+	tally_remove(&s->queue_names, &q->tally);
 	free(q->name);
 	take_name(s, q, name, name_len);
 }
@@ -85,7 +106,6 @@ static void queue_free(struct queue *q)
 
 void queue_remove(struct state *s, struct queue *q)
 {
-	const struct messages *m = &q->messages;
 	struct queue_cursor *cursor = s->snap != NULL ? &s->snap->queues : NULL;
 	bool of_snapshot = cursor != NULL && q->serial <= cursor->created;
 
@@ -94,7 +114,8 @@ void queue_remove(struct state *s, struct queue *q)
 	if (s->thin_snap != NULL && s->thin_snap->queues.at == q) {
 		s->thin_snap->queues.at = q->next;
 	}
-	s->store_bytes -= m->bytes + m->depth * QUEUE_MESSAGE_OVERHEAD + q->label_bytes;
+	s->store_bytes -= q->tally.own;
+	tally_remove(&s->queue_names, &q->tally);
 	if (q->of != NULL) {
 		q->of->delayed = NULL;
 		s->n_delay_queues--;

@@ -30,7 +30,7 @@
  *   - hidden values and drafts belong to a live session, and are on the state's list `loose`;
  *   - a further name belongs to a value that is no directory, is on that value's list, and has no
  *     bytes;
- *   - value_bytes is the sum over all values.
+ *   - value_bytes is the sum over all values, and a directory's tally that over its subtree.
  */
 #ifndef COORDFS_STATE_VALUES_VALUE_H
 #define COORDFS_STATE_VALUES_VALUE_H
@@ -45,6 +45,7 @@
 #include "include/coordfs/cache_changes.h"
 #include "include/coordfs/heap.h"
 #include "include/coordfs/util.h"
+#include "core/state/tally.h"
 #include "core/wire.pb-c.h"
 
 /* Overhead of a value that counts against the quota of the store. */
@@ -90,7 +91,9 @@ struct value {
 	uint32_t snap_mark, thin_mark; /* as in struct lock */
 	struct value *children;        /* utlist by place */
 	size_t n_children;
-	struct value *listed; /* borrowed: the child that a listing returned last, or NULL */
+	struct tally tally; /* dir->child_names: its part of value_bytes, with all below it */
+	struct tally *child_names; /* the children once more */
+	struct value *listed;      /* borrowed: the child that a listing returned last, or NULL */
 	struct value *dir_prev, *dir_next; /* dir->children */
 	struct value *further;             /* utlist by further_prev/further_next: oldest first */
 	struct value *further_prev, *further_next;

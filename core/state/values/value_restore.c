@@ -174,10 +174,11 @@ static bool link_further(struct state *s, struct value *name)
 	return true;
 }
 
-/* The number of values in the tree, with the root, which has no `dir_next`. */
-static size_t count_tree(const struct value *root)
+/* Add up the bytes of each directory, from the leaves on. Returns the number of values in the tree,
+ * with the root, which has no `dir_next`. */
+static size_t tally_tree(struct value *root)
 {
-	const struct value *v = root;
+	struct value *v = root;
 	size_t n = 1;
 
 	for (;;) {
@@ -185,11 +186,13 @@ static size_t count_tree(const struct value *root)
 			v = v->children;
 		} else {
 			while (v != root && v->dir_next == NULL) {
+				value_tally_restored(v);
 				v = v->dir;
 			}
 			if (v == root) {
 				return n;
 			}
+			value_tally_restored(v);
 			v = v->dir_next;
 		}
 		n++;
@@ -219,5 +222,5 @@ bool value_restore_tree(struct state *s)
 			}
 		}
 	}
-	return count_tree(s->values) == s->n_values; /* else some values form a cycle */
+	return tally_tree(s->values) == s->n_values; /* else some values form a cycle */
 }

@@ -38,6 +38,62 @@ struct value *value_child(const struct state *s, uint64_t dir, struct core_name 
 	return TABLE_FIND_BYTES(hh_name, s->values_by_name, key, len);
 }
 
+/* --- bytes ---------------------------------------------------------------------------------- */
+
+/* tally_name_fn */
+static struct core_name name_in_tally(const struct tally *t)
+{
+	return value_name((const void *)((const char *)t - offsetof(struct value, tally)));
+}
+
+static void add_upwards(struct value *v, int64_t bytes)
+{
+	for (; v != NULL && bytes != 0; v = v->dir) {
+		tally_add(&v->tally, bytes);
+	}
+}
+
+/* Change what the value counts against quotas. */
+static void charge(struct state *s, struct value *v, int64_t bytes)
+{
+	s->value_bytes += (uint64_t)bytes;
+	add_upwards(v, bytes);
+}
+
+static void enter_tally(struct value *v)
+{
+	tally_insert(&v->dir->child_names, &v->tally, name_in_tally);
+	add_upwards(v->dir, (int64_t)v->tally.own);
+}
+
+static void leave_tally(struct value *v)
+{
+	tally_remove(&v->dir->child_names, &v->tally);
+	add_upwards(v->dir, -(int64_t)v->tally.own);
+}
+
+void value_tally_restored(struct value *v)
+{
+	tally_insert(&v->dir->child_names, &v->tally, name_in_tally);
+	tally_add(&v->dir->tally, (int64_t)v->tally.own);
+}
+
+uint64_t value_bytes_under(const struct state *s, struct core_name prefix)
+{
+	const struct value *dir = value_find(s, CORE_CACHE_ROOT);
+	const char *slash;
+
+	while (dir != NULL && (slash = memchr(prefix.bytes, '/', prefix.len)) != NULL) {
+		const size_t len = (size_t)(slash - (const char *)prefix.bytes);
+
+		dir = value_child(s, dir->file, (struct core_name){prefix.bytes, len});
+		prefix = (struct core_name){slash + 1, prefix.len - len - 1};
+	}
+	return dir != NULL ? tally_under(dir->child_names, prefix, name_in_tally) : 0;
+}
+
+/* --- new values ----------------------------------------------------------------------------- */
+
 struct value *value_new(struct state *s, uint64_t file, bool directory)
 {
 	struct value *v = xcalloc(1, sizeof *v);
@@ -51,7 +107,7 @@ struct value *value_new(struct state *s, uint64_t file, bool directory)
 	DL_APPEND(s->values, v);
 	s->n_values++;
 	v->share = share_charge(s, SHARE_NAMES);
-	s->value_bytes += VALUE_OVERHEAD;
+	charge(s, v, VALUE_OVERHEAD);
 	return v;
 }
 
@@ -87,6 +143,7 @@ void value_link(
 	HASH_ADD_KEYPTR(hh_name, s->values_by_name, v->key, v->key_len, v);
 	DL_APPEND2(dir->children, v, dir_prev, dir_next);
 	dir->n_children++;
+	enter_tally(v);
 }
 
 void value_unlink(struct state *s, struct value *v)
@@ -99,6 +156,7 @@ void value_unlink(struct state *s, struct value *v)
 	}
 	DL_DELETE2(dir->children, v, dir_prev, dir_next);
 	dir->n_children--;
+	leave_tally(v);
 	v->dir = NULL;
 	free(v->key);
 	v->key = NULL;
@@ -133,7 +191,11 @@ void value_swap(struct state *s, struct value *a, struct value *b)
 	DL_REPLACE_ELEM2(dir_a->children, a, &hole, dir_prev, dir_next);
 	DL_REPLACE_ELEM2(dir_b->children, b, a, dir_prev, dir_next);
 	DL_REPLACE_ELEM2(dir_a->children, &hole, b, dir_prev, dir_next);
+	leave_tally(a);
+	leave_tally(b);
 	swap_keys(s, a, b);
+	enter_tally(a);
+	enter_tally(b);
 }
 
 const struct value *state_value_after(
@@ -195,8 +257,7 @@ void value_set_data(struct state *s, struct value *v, struct core_data *data)
 {
 	struct core_data *was = v->data;
 
-	s->value_bytes -= core_data_size(was);
-	s->value_bytes += core_data_size(data);
+	charge(s, v, (int64_t)core_data_size(data) - (int64_t)core_data_size(was));
 	v->data = data;
 	leave_data(s, v, was, STORED_LEFT);
 }
@@ -301,14 +362,14 @@ void value_begin_draft(struct state *s, struct value *v, uint64_t session)
 void value_draft_grown(struct state *s, struct value *v, uint64_t bytes)
 {
 	v->draft_bytes += bytes;
-	s->value_bytes += bytes;
+	charge(s, v, (int64_t)bytes);
 }
 
 void value_drop_draft(struct state *s, struct value *v)
 {
 	if (v->draft != NULL) {
 		leave_data(s, v, TAKE(v->draft), STORED_LEFT);
-		s->value_bytes -= v->draft_bytes;
+		charge(s, v, -(int64_t)v->draft_bytes);
 		v->draft_of = 0;
 		v->draft_bytes = 0;
 		fasten(s, v);
@@ -335,7 +396,7 @@ void value_remove(struct state *s, struct value *v)
 	value_touch(s, v);
 	value_drop_draft(s, v);
 	if (v->data != NULL) {
-		s->value_bytes -= core_data_size(v->data);
+		charge(s, v, -(int64_t)core_data_size(v->data));
 		leave_data(s, v, TAKE(v->data), STORED_GONE);
 	}
 	value_show(s, v);

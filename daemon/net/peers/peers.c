@@ -171,8 +171,8 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 	(void)gnutls_rnd(GNUTLS_RND_NONCE, &p->process, sizeof p->process); /* else 0: unknown */
 	p->secret = xstrdup(o->secret);
 	p->buffer_bytes_max = o->buffer_bytes_max ? o->buffer_bytes_max : BUFFER_BYTES_DEFAULT;
-	p->local =
-		o->addr != NULL && identity_addr_local(o->listen) && !identity_addr_local(o->addr);
+	p->local = o->addr != NULL && o->listen != NULL && identity_addr_local(o->listen) &&
+		   !identity_addr_local(o->addr);
 	(void)uv_idle_init(loop, &p->closer); /* cannot fail */
 	p->closer.data = p;
 	p->addrs[0] = xstrdup(o->addr != NULL ? o->addr : o->listen);

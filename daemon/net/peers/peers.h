@@ -54,7 +54,7 @@ struct peers_options {
 	uint64_t id;
 	uint8_t uuid[16];
 	const char *dir; /* keeps the addresses of peers; borrowed for good; NULL: nothing does */
-	const char *listen; /* host:port; port 0 is not allowed */
+	const char *listen; /* host:port; port 0 is not allowed. NULL: this node only dials */
 	const char *addr;   /* HOST:PORT where others reach this node; NULL: as `listen` */
 	const char *http;   /* HOST:PORT where clients reach the API; NULL: they do not */
 	/* Visible ASCII, at most 1024 bytes. Or several such lines: this node speaks with the

@@ -310,10 +310,13 @@ const char *port_use_tls(struct peers *p)
 
 	certs_unref(TAKE(p->certs));
 	rc = certs_new(&tls, &p->certs);
-	return rc < 0 ? gnutls_strerror(rc) : httpd_set_tls(p->port.httpd, &tls);
+	if (rc < 0) {
+		return gnutls_strerror(rc);
+	}
+	return p->port.httpd != NULL ? httpd_set_tls(p->port.httpd, &tls) : NULL;
 }
 
-int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+static int start_httpd(struct peers *p, const char *listen_addr, char *err, size_t err_size)
 {
 	const struct httpd_events events = {.ctx = p,
 		.begin = on_begin,
@@ -321,7 +324,6 @@ int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_si
 		.distrusted = on_distrusted,
 		.divert = on_divert};
 	int fd = listen_open(listen_addr, err, err_size);
-	const char *wrong;
 
 	if (fd < 0) {
 		return fd;
@@ -330,6 +332,17 @@ int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_si
 	if (p->port.httpd == NULL) {
 		(void)close(fd); /* only listened on */
 		return fail_with(-ENOMEM, err, err_size, "cannot start the HTTP server");
+	}
+	return 0;
+}
+
+int port_open(struct peers *p, const char *listen_addr, char *err, size_t err_size)
+{
+	const int rc = listen_addr != NULL ? start_httpd(p, listen_addr, err, err_size) : 0;
+	const char *wrong;
+
+	if (rc < 0) {
+		return rc;
 	}
 	wrong = port_use_tls(p);
 	if (wrong != NULL) {

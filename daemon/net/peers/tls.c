@@ -13,6 +13,7 @@
 #include <nettle/bignum.h>
 #include <nettle/ecc-curve.h>
 #include <nettle/ecc.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -40,6 +41,8 @@ static struct {
 	char *secret; /* owned */
 	uint8_t seed[TLS_SEED_BYTES];
 } stretched;
+/* While a server starts, two threads make certificates: daemon/server/renewer.h. */
+static pthread_mutex_t making = PTHREAD_MUTEX_INITIALIZER;
 
 struct made {
 	gnutls_x509_privkey_t key;
@@ -365,6 +368,7 @@ int tls_init(
 	int rc;
 
 	*t = (struct tls){0};
+	(void)pthread_mutex_lock(&making); /* cannot fail, like the unlock */
 	rc = authority_make(&authority, secret, t->invite_key);
 	THEN(rc, name_cluster(authority.crt, t->cluster));
 	THEN(rc, member_make(&member, &authority, addrs));
@@ -381,6 +385,7 @@ int tls_init(
 	} else {
 		rc = try_curl(t, err, err_size);
 	}
+	(void)pthread_mutex_unlock(&making);
 	if (rc < 0) {
 		tls_fini(t);
 	}

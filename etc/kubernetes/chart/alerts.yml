@@ -128,6 +128,13 @@ groups:
         annotations:
           summary: "node {{ $labels.node }}: messages and values are near their limit"
           description: "Next step: consume messages or remove values; or raise --store-quota, or give the node more disk space."
+      - alert: CoordfsTokenQuota
+        expr: max without (instance) (coordfs_problem{problem="token_quota"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "token {{ $labels.token }}: its quota is nearly full"
+          description: "Next step: consume messages or remove values that count for this token; or raise its quota: give its clients a token with a larger --quota, or change quota= in the file of HTTP tokens."
       - alert: CoordfsStoreFault
         expr: max without (instance) (coordfs_problem{problem="store_fault"})
         for: 30s
@@ -273,8 +280,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "node {{ $labels.node }}: a token is near its share of the queues, locks, names or the store"
-          description: "Next step: remove the queues, messages or values that it no longer needs, or end the programs that keep its locks. If its quota is the limit, replace it by a token with a larger one."
+          summary: "node {{ $labels.node }}: a token is near its share of the queues, locks or names"
+          description: "Next step: remove the queues or values that it no longer needs, or end the programs that keep its locks. If its quota is the limit, replace it by a token with a larger one."
       - alert: CoordfsValueBlocked
         expr: max without (instance) (coordfs_problem{problem="value_blocked"})
         for: 0s

@@ -277,6 +277,11 @@ a_token_has_a_quota_and_a_longest_ttl() {
 	asks 507 small /cache/write '{"key":"new","value":"x"}'
 	asks 200 keeper /queue/push '{"queue_name":"capped","message":"x"}'
 	asks 403 small /token/list ''
+	use_tokens "work keeper" "work own quota=64k write:cache/own- push:queues/own-"
+	asks 200 own /queue/push '{"queue_name":"own-jobs","message":"x"}'
+	asks 200 own /cache/write "{\"key\":\"own-value\",\"value\":\"${big:0:60000}\",\"sync\":true}"
+	asks 507 own /cache/write "{\"key\":\"own-more\",\"value\":\"${big:0:8000}\"}"
+	asks 507 own /queue/push "{\"queue_name\":\"own-jobs\",\"message\":\"${big:0:8000}\"}"
 }
 
 an_upgrade_keeps_push_ids_and_leases() {

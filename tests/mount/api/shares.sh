@@ -93,12 +93,13 @@ one_team_has_every_bug_and_the_other_goes_on() {
 	flock "$(lock 1 of-root)" sh -c "echo value >$(lock 1 of-root) && echo job >$(queue 1 of-root)"
 	appears 2 share_waiting 'share: on node 1, .*: token a has 60[0-9]+ of 60[0-9]+ requests'
 	appears 2 share_objects 'share: .*token a has 1024 of 1024 queues; token a has 1048576 of 1048576 bytes in values of locks'
-	appears 2 share_objects 'share: .*the store under the quota of token a has 10[0-9]+ of 1024 KiB'
+	appears 2 token_quota 'token a: the messages and values that it may write take 10[0-9]+ KiB of its quota of 1024 KiB'
 	kill $bugs
 	wait $bugs || [ $? = 143 ]
 	bugs=
 	printf '%s\n' "$(mnt 1)"/queues/* "$(mnt 1)/cache/a" | xargs -n 128 -P 8 rm -r
 	goes 2 share_objects
+	goes 2 token_quota
 }
 
 run_cases \

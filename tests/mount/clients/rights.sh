@@ -279,7 +279,7 @@ a_revoked_client_fails_at_once_until_it_has_a_new_token() {
 	expect_equal 1 "$(cat "$worker/cache/counter" "$server/queues/empty@peek")" "what the refused commands have left"
 }
 
-says_that_the_quota_is_reached() { grep "quota of the client's token" <(ctl status); }
+says_that_the_quota_is_reached() { grep -A 1 '^! token small: all messages and values' <(ctl_on "$1" status) | grep 'raise its quota'; } # MACHINE
 
 a_quota_gives_enospc() {
 	new_token small --quota 64k
@@ -287,9 +287,27 @@ a_quota_gives_enospc() {
 	expect_failure dd if=/dev/zero of="$worker/cache/big" bs=4k count=32 2>"$work/error"
 	grep 'No space left' "$work/error"
 	head -c 64k /dev/zero >"$server/cache/filler"
-	wait_until 20 says_that_the_quota_is_reached
+	wait_until 20 says_that_the_quota_is_reached 1
+	wait_until 20 says_that_the_quota_is_reached c1
 	expect_equal 64 "$(df -k --output=size "$worker" | tail -n 1 | xargs)" "the size of the tree"
 	rm "$worker/cache/big" "$server/cache/filler"
+	stop_client c1
+}
+
+a_quota_counts_only_the_names_of_its_token() {
+	new_token own --quota 64k --allow write:queues/own- --allow write:cache/own-
+	head -c 256k /dev/zero >"$server/cache/filler"
+	sync "$server/cache/filler"
+	start_client c1 "$work/own"
+	echo job >"$worker/queues/own-jobs"
+	dd if=/dev/zero of="$worker/cache/own-value" bs=4k count=15 conv=fsync
+	expect_equal 64 "$(df -k --output=size "$worker" | tail -n 1 | xargs)" "the size of the tree"
+	expect_failure dd if=/dev/zero of="$worker/cache/own-more" bs=8k count=1 2>"$work/error"
+	grep 'No space left' "$work/error"
+	expect_failure sh -c "printf '%08192d\n' 0 | dd of='$worker/queues/own-jobs' bs=16k oflag=append conv=notrunc,fsync" 2>"$work/error"
+	grep 'No space left' "$work/error"
+	grep '^! token own: the messages and values that it may write take 6[0-4] KiB' <(ctl status)
+	rm "$worker"/cache/own-* "$worker/queues/own-jobs" "$server/cache/filler"
 	stop_client c1
 }
 
@@ -442,6 +460,7 @@ run_cases \
 	lock_file_programs_need_a_rule_for_their_temporary_names \
 	a_revoked_client_fails_at_once_until_it_has_a_new_token \
 	a_quota_gives_enospc \
+	a_quota_counts_only_the_names_of_its_token \
 	wrong_rules_make_no_token \
 	http_tokens_have_the_same_rules \
 	join_keeps_the_token_unless_a_server_accepts_the_new_one \

@@ -822,9 +822,12 @@ static void a_client_that_keeps_a_line_loses_its_session(void **state)
 static void the_quota_stops_a_client(void **state)
 {
 	struct world *w = *state;
-	const uint64_t quota = state_store_bytes(state_of(w)) + 1;
+	const uint64_t quota =
+		access_used(state_of(w), state_rights(state_of(w), TOKEN), WIRE_FORMAT_QUOTAS) + 3 +
+		QUEUE_MESSAGE_OVERHEAD;
 	ProtobufCBinaryData job = NAME("job");
 
+	assert_true(state_store_bytes(state_of(w)) > quota); /* with the bytes of others */
 	use_token(w, TOKEN + 1, quota);
 	ALLOWED(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-1"), 1, &job);
 	assert_int_equal(
@@ -833,8 +836,8 @@ static void the_quota_stops_a_client(void **state)
 	assert_int_equal(result_of(w, COMMAND(VALUE_CREATE, ValueCreate, value_create,
 					      CORE_CACHE_ROOT, NAME("ci-2"))),
 		ST_NO_SPACE);
-	FORBIDDEN(VALUE_WRITE, ValueWrite, value_write, has.own, true, quota, .end = true,
-		.revision = UINT64_MAX);
+	FORBIDDEN(VALUE_WRITE, ValueWrite, value_write, has.own, true, 2 * quota + VALUE_SMALL,
+		.end = true, .revision = UINT64_MAX);
 	ALLOWED(VALUE_REMOVE, ValueRemove, value_remove, CORE_CACHE_ROOT, NAME("ci-value"));
 	push(w, 1, "members go on");
 }
@@ -890,6 +893,27 @@ static void no_small_value_passes_beside_an_older_release(void **state)
 	open_session(w, CLIENT, true);
 	assert_int_equal(write_at_the_quota(w, file, VALUE_SMALL), ST_FORBIDDEN);
 	assert_int_equal(write_at_the_quota(w, file, 0), ST_OK);
+}
+
+/* That member would refuse the push. */
+static void a_quota_counts_the_whole_store_beside_a_member_of_0_4_0(void **state)
+{
+	struct world *w = *state;
+	ProtobufCBinaryData job = NAME("job");
+
+	(void)create(w, "of-others", false);
+	crash(w, 3);
+	opens_as_older_release(w, 3, 1, WIRE_FORMAT_SHARES);
+	a_while(w);
+	use_token(w, TOKEN, VALUE_OVERHEAD);
+	open_session(w, CLIENT, true);
+	assert_int_equal(
+		result_of(w, COMMAND(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-1"), 1, &job)),
+		ST_NO_SPACE);
+	assert_int_equal(state_format(state_of(w)), WIRE_FORMAT_SHARES);
+	restart(w, 3);
+	pass(w, 2000);
+	ALLOWED(QUEUE_PUSH, QueuePush, queue_push, 0, NAME("ci-1"), 1, &job);
 }
 
 /* --- tokens --------------------------------------------------------------------------------- */
@@ -1003,6 +1027,8 @@ int main(void)
 		TREE_TEST(a_client_that_keeps_a_line_loses_its_session),
 		TREE_TEST(the_quota_stops_a_client),
 		TREE_TEST(a_small_value_passes_the_quota),
+		cmocka_unit_test_setup_teardown(
+			a_quota_counts_the_whole_store_beside_a_member_of_0_4_0, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			no_small_value_passes_beside_an_older_release, setup, teardown),
 		TREE_TEST(a_client_that_may_only_share_gets_no_delegation),

@@ -301,6 +301,67 @@ static void one_node_alone_takes_over_from_itself(void **state)
 	world_free(w);
 }
 
+#define LONG_LOG 300u
+#define TURN_MS 40u
+
+/* The next process applies one entry in a turn. */
+static void restart_with_a_long_log(struct world *w, uint64_t id)
+{
+	for (unsigned i = 0; i < LONG_LOG; i++) {
+		char name[16];
+
+		(void)snprintf(name, sizeof name, "lock%u", i);
+		lock_now(w, id, name, 100 + i);
+	}
+	hand_over_node(w, id);
+	w->options.raft.append_bytes_max = 1;
+	restart(w, id);
+}
+
+static void slow_turn(struct world *w, uint64_t nodes)
+{
+	sleep_ms(w, TURN_MS);
+	for (uint64_t id = 1; id <= nodes; id++) {
+		tick(w, id);
+		(void)disk_work(&w->boxes[id]);
+		hand_over(w, id);
+		flush(w, id);
+	}
+}
+
+static void a_server_renews_the_lease_while_it_applies_a_long_log(void **state)
+{
+	for (uint64_t nodes = 1; nodes <= 3; nodes += 2) {
+		struct world *w = world_new(nodes);
+		uint64_t began_ms;
+
+		elect(w, 1);
+		restart_with_a_long_log(w, nodes);
+		for (began_ms = w->now; node_is_taking_over(node_at(w, nodes));) {
+			assert_true(w->now < began_ms + 20 * TTL_MS);
+			slow_turn(w, nodes);
+		}
+		assert_true(w->now > began_ms + TTL_MS);
+		pass(w, 2 * TTL_MS);
+		assert_undisturbed(w, nodes);
+		assert_lock(w, "lock0", 1, 0);
+		world_free(w);
+	}
+}
+
+/* Its keep-alives would still be answered. */
+static void a_server_that_does_not_catch_up_loses_its_locks(void **state)
+{
+	struct world *w = *state;
+
+	lock_now(w, 3, "x", 7);
+	hand_over_node(w, 3);
+	keep(w, 3, 1, WIRE__FRAME__BODY_PROPOSE);
+	restart(w, 3);
+	pass(w, TTL_MS + TTL_MS / 4);
+	assert_int_equal(w->boxes[3].lost, 1);
+}
+
 static void a_node_that_does_not_hand_over_after_all_goes_on(void **state)
 {
 	struct world *w = *state;
@@ -464,6 +525,8 @@ int main(void)
 		TEST(an_open_that_comes_too_late_brings_nothing_back),
 		TEST(the_leader_hands_over_its_leadership_first),
 		TEST(one_node_alone_takes_over_from_itself),
+		cmocka_unit_test(a_server_renews_the_lease_while_it_applies_a_long_log),
+		TEST(a_server_that_does_not_catch_up_loses_its_locks),
 		TEST(a_node_that_does_not_hand_over_after_all_goes_on),
 		TEST(a_node_that_hears_nothing_does_not_hand_over),
 		TEST(a_restart_waits_until_inherited_pages_are_dropped),

@@ -5,7 +5,7 @@
 #include "tests/unit/state/queue_state_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
 
-#include "core/reports/suspects.h"
+#include "core/reports/turns.h"
 #include "core/state/access.h"
 
 #define TABLE 256u /* tokens together get 64, and the first one 32 */
@@ -244,25 +244,25 @@ static void commands_of_an_older_format_count_for_nobody(void **state)
 	fixture_free(f);
 }
 
-/* suspect_fn */
-static bool has_messages(const void *arg, const struct queue *q)
+/* turns_filter_fn */
+static bool has_messages(const void *arg, const void *queue)
 {
-	return q->messages.depth > 0;
+	return ((const struct queue *)queue)->messages.depth > 0;
 }
 
 static void the_queues_of_one_token_do_not_keep_others_from_being_examined(void **state)
 {
 	struct state_fixture *f = *state;
-	struct suspects found;
+	CLEANUP(turns_fini) struct turns found = {0};
 
 	for (size_t i = 0; i < 20; i++) {
 		assert_int_equal(empty_queue(f, a), ST_OK);
 	}
 	assert_int_equal(pushed_queue(f, b), ST_OK);
 	assert_int_equal(pushed_queue(f, root), ST_OK);
-	found = suspects_find(f->state, 10, has_messages, NULL);
+	turns_add_queues(&found, f->state, 10, has_messages, NULL);
 	assert_int_equal(found.n, 2);
-	free(found.at);
+	assert_true(found.cut);
 }
 
 int main(void)

@@ -5,7 +5,7 @@
 
 #include "core/state/access.h"
 
-static enum status add_token(struct state_fixture *f, struct core_token token)
+static enum status add_in_format(struct state_fixture *f, struct core_token token, uint32_t format)
 {
 	Wire__Command cmd = command_of(f, 1);
 	struct rights_wire rights;
@@ -13,12 +13,17 @@ static enum status add_token(struct state_fixture *f, struct core_token token)
 
 	memset(&token.keys, (int)token.id, sizeof token.keys);
 	token_to_wire(&token, &w, &rights);
-	cmd.format = WIRE_FORMAT_CLIENTS;
+	cmd.format = format;
 	cmd.op_case = WIRE__COMMAND__OP_TOKEN_ADD;
 	cmd.token_add = &w;
 	apply(f, &cmd);
 	assert_true(f->answered);
 	return f->status;
+}
+
+static enum status add_token(struct state_fixture *f, struct core_token token)
+{
+	return add_in_format(f, token, WIRE_FORMAT_CLIENTS);
 }
 
 #define add(f, ...) add_token(f, (struct core_token){__VA_ARGS__})
@@ -94,6 +99,31 @@ static void expired_tokens_make_room_in_a_full_table(void **state)
 	assert_names(f->state, "t1 late");
 }
 
+/* Tokens with limits stay in the table for a while. */
+static void expired_tokens_with_limits_do_not_count(void **state)
+{
+	struct state_fixture *f = *state;
+	const struct core_token late = {5000, "late"};
+	CLEANUP(wire_buf_fini) struct wire_buf bytes = {0};
+	struct state *restored;
+
+	for (uint64_t id = 1; id <= CORE_TOKENS_MAX; id++) {
+		struct core_token t = {
+			id, .expires_unix_ms = f->unix_ms + 60000, .rights.quota = 1};
+
+		(void)snprintf(t.name, sizeof t.name, "t%d", (int)id);
+		assert_int_equal(add_token(f, t), ST_OK);
+	}
+	assert_int_equal(add_in_format(f, late, WIRE_FORMAT_LIVE_TOKENS), ST_FULL);
+	f->unix_ms += 60000;
+	assert_int_equal(add_token(f, late), ST_FULL); /* as in 0.4.0 */
+	assert_int_equal(add_in_format(f, late, WIRE_FORMAT_LIVE_TOKENS), ST_OK);
+	take(f->state, &bytes);
+	assert_int_equal(restore(bytes.data, bytes.len, &restored), 0);
+	assert_int_equal(state_n_tokens(restored), CORE_TOKENS_MAX + 1);
+	state_free(restored);
+}
+
 static void snapshot_has_the_tokens(void **state)
 {
 	struct state_fixture *f = *state;
@@ -152,6 +182,7 @@ int main(void)
 		unit_test_with_state(token_is_there_until_it_is_revoked),
 		unit_test_with_state(names_and_ids_are_valid_and_unique),
 		unit_test_with_state(expired_tokens_make_room_in_a_full_table),
+		unit_test_with_state(expired_tokens_with_limits_do_not_count),
 		unit_test_with_state(snapshot_has_the_tokens),
 		unit_test_with_state(snapshot_for_a_client_has_no_token),
 		cmocka_unit_test(only_members_change_tokens),

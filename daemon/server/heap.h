@@ -1,0 +1,22 @@
+/*
+ * heap.h - measures the memory of the process, and gives freed memory back to the system.
+ *
+ * By itself, glibc returns only the top of the heap, which any one live object keeps in place.
+ */
+#ifndef COORDFS_DAEMON_SERVER_HEAP_H
+#define COORDFS_DAEMON_SERVER_HEAP_H
+
+#include <stdint.h>
+
+/* Zeros: nothing was measured yet. */
+struct heap {
+	uint64_t used_bytes;     /* allocated, and not freed */
+	uint64_t resident_bytes; /* without mapped files; 0: unknown */
+	uint64_t slack_bytes;    /* the least excess of resident memory since the last trim */
+	uint64_t due_ms;
+};
+
+/* Call often: it measures every few seconds, and trims if much was freed. */
+void heap_tick(struct heap *h, uint64_t now_ms);
+
+#endif

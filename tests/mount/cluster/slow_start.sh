@@ -1,0 +1,122 @@
+#!/usr/bin/env bash
+# slow_start.sh - a server that loads its state for longer than its lease keeps its locks, and `coordctl restart` reports a loss.
+#
+#   COORDFS_NAMES  make so many names, such as 1000000, instead of slowing the load
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+TTL_MS=$((2000 + 1000 * SLOW))
+[ -z "${COORDFS_NAMES:-}" ] || TTL_MS=5000
+
+mkdir "$work/bin"
+cat >"$work/bin/coordd" <<-SCRIPT
+	#!/bin/bash
+	export SLOW_LOAD=$work/slow LD_PRELOAD=$TOOLS/mount_slow_load.so
+	ASAN_OPTIONS=\${ASAN_OPTIONS:-}:verify_asan_link_order=0 exec "$BUILD/coordd" "\$@"
+SCRIPT
+chmod +x "$work/bin/coordd"
+export COORDFS_COORDD=$work/bin/coordd
+
+cluster_up 3 --ttl ${TTL_MS}ms --snapshot-log 64K
+
+slow_down() { # LENGTH OF A NAP IN MS
+	[ -n "${COORDFS_NAMES:-}" ] || echo "$((TTL_MS / 8)) $((TTL_MS * 5 / 4)) $1" >"$work/slow"
+}
+
+has_snapshot() { [ "$(jq .snapshot "$1/status/raft")" -gt 0 ]; } # MOUNT
+
+make_names() { # DIRECTORY COUNT
+	mkdir -p "$1"
+	(cd "$1" && seq "$2" | xargs touch)
+}
+
+fill() { # MOUNT
+	local i makers=()
+	rm -f "$work/slow"
+	! has_snapshot "$1" || return 0
+	for ((i = 0; i < 100 && i < ${COORDFS_NAMES:-0}; i++)); do
+		make_names "$1/cache/$i" $((COORDFS_NAMES / 100)) &
+		makers+=($!)
+	done
+	for i in "${makers[@]}"; do wait "$i"; done
+	head -c 200K /dev/zero >"$1/cache/filler"
+	wait_until 20 has_snapshot "$1"
+}
+
+has_a_waiter_elsewhere() {
+	fill "$(mnt 2)"
+	hold holder 2 kept
+	grab other 3 kept
+	wait_until 5 waiters_are 3 kept 1
+}
+
+has_kept_the_lock() {
+	wait_until 120 raft 2 .session
+	expect_equal taken-over "$(raft 2 .takeover)" "the takeover"
+	has_not other
+	is_gone "${process[holder]}" && fail "the holder was signalled"
+	drop holder
+	wait_until 5 has other
+	drop other
+}
+
+locks_survive_a_slow_restart() {
+	has_a_waiter_elsewhere
+	slow_down 20
+	ctl_on 2 restart
+	grep session.renewing "$cluster/node2/coordd.log"
+	has_kept_the_lock
+}
+
+locks_survive_a_kill_and_a_slow_start() {
+	local pid
+	has_a_waiter_elsewhere
+	slow_down 20
+	pid=$(node_pid 2)
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+	mc start 2
+	has_kept_the_lock
+}
+
+a_start_that_hangs_loses_the_locks_and_coordctl_says_so() {
+	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
+	has_a_waiter_elsewhere
+	slow_down $((TTL_MS * 5 / 4))
+	expect_status 125 ctl_on 2 restart >"$work/said" 2>&1
+	grep 'locks and jobs of this machine are lost (lease-ran-out)' "$work/said"
+	expect_failure grep 'has taken over' "$work/said"
+	wait_until 20 has other
+	drop other
+	drop holder
+}
+
+the_only_server_keeps_its_locks_too() {
+	local dir=$work/alone pid
+	rm -f "$work/slow"
+	"$COORDFS_COORDD" --dir "$dir" --mount "$dir.mnt" --secret-file "$cluster/secret" --http off --ttl ${TTL_MS}ms \
+		--snapshot-log 64K --id 1 --peers "1=127.0.0.1:$((port + 8))" 2>"$dir.log" &
+	pid=$!
+	# shellcheck disable=SC2064 # the variable is local
+	trap "kill $pid; wait $pid; case_cleanup" EXIT
+	wait_until 20 grep session.live "$dir.log"
+	fill "$dir.mnt"
+	: >"$work/holder"
+	"$TOOLS/mount_locker" "$dir.mnt/locks/kept" "$work/holder" &
+	process[holder]=$!
+	wait_until 10 has holder
+	slow_down 20
+	coordctl --socket "$dir/http.sock" restart
+	grep session.renewing "$dir.log"
+	expect_failure flock -n "$dir.mnt/locks/kept" true
+	drop holder
+}
+
+run_cases \
+	locks_survive_a_slow_restart \
+	locks_survive_a_kill_and_a_slow_start \
+	a_start_that_hangs_loses_the_locks_and_coordctl_says_so \
+	the_only_server_keeps_its_locks_too

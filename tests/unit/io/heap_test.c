@@ -1,0 +1,47 @@
+/*
+ * heap_test.c - memory that was freed between live objects goes back to the system.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "include/coordfs/util.h"
+#include "daemon/server/heap.h"
+
+#define OBJECTS 32768u
+#define OBJECT_BYTES 1024u
+#define HOUR_MS UINT64_C(3600000)
+
+static void freed_memory_is_given_back(void **state)
+{
+	static void *objects[OBJECTS];
+	struct heap h = {0};
+	uint64_t full_bytes;
+
+	for (size_t i = 0; i < OBJECTS; i++) {
+		objects[i] = memset(xmalloc(OBJECT_BYTES), 1, OBJECT_BYTES);
+	}
+	heap_tick(&h, 0);
+	full_bytes = h.resident_bytes;
+	for (size_t i = 0; i + 1 < OBJECTS; i++) { /* the last one keeps the top of the heap */
+		free(objects[i]);
+	}
+	if (h.used_bytes < (uint64_t)OBJECTS * OBJECT_BYTES) {
+		free(objects[OBJECTS - 1]);
+		skip(); /* a sanitizer has replaced the allocator */
+	}
+	heap_tick(&h, HOUR_MS);
+	assert_true(h.used_bytes < (uint64_t)OBJECTS * OBJECT_BYTES / 8);
+	assert_true(h.resident_bytes + (uint64_t)OBJECTS * OBJECT_BYTES * 3 / 4 < full_bytes);
+	free(objects[OBJECTS - 1]);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {cmocka_unit_test(freed_memory_is_given_back)};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
