@@ -35,6 +35,7 @@ api_sources = api_readers + files(
   'queues/show.c',
   'queues/wait.c',
   'values/held.c',
+  'values/lease_values.c',
   'values/links.c',
   'values/list.c',
   'values/pace.c',

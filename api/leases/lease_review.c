@@ -6,6 +6,7 @@
  * therefore judges only the leases of tokens that its file has had since the start, and those whose
  * last request in the log came through this node.
  */
+#include "include/coordfs/ephemeral.h"
 #include "api/leases/leases.h"
 
 #define RETRY_MS 1000u /* arbitrary */
@@ -72,6 +73,7 @@ static bool review(struct api *a)
 		return true; /* the node's memory may be old */
 	}
 	core_leases_each(a->o.core, review_lease, &v);
+	core_ephemeral_review(a->o.core);
 	return v.found;
 }
 

@@ -39,6 +39,11 @@ api_handler api_lease_renew;
 api_handler api_lease_release;
 api_handler api_lease_write;
 
+/* --- values/lease_values.c ------------------------------------------------------------- */
+
+/* /cache/renew or /cache/release, for a request with "lease_id". */
+void held_by_lease(struct api *a, struct http_request *r, const struct fields *f, bool releases);
+
 /* --- lease_review.c -------------------------------------------------------------------- */
 
 /* End the leases of tokens that have ended, and release the locks that a token no longer allows. */

@@ -23,7 +23,7 @@
 
 #include "include/coordfs/clock.h"
 #include "include/coordfs/ephemeral.h"
-#include "api/internal.h"
+#include "api/leases/leases.h"
 
 #define NUMBER_MAX 32u /* bytes of a number with its line end, and more */
 #define TTL_KEEP UINT64_MAX
@@ -56,8 +56,9 @@ struct value_op {
 	uint64_t ttl_ms;   /* of the value from then on; TTL_KEEP: as it was */
 	struct core_maker maker; /* of an ephemeral value; owner 0: none */
 	uint64_t lease_ms;
-	struct core_data *seen;  /* owned; what was read */
-	struct readout *readout; /* one reference: the answer with that; or NULL */
+	struct core_lease_ref *lease; /* owned; is to hold the value; or NULL */
+	struct core_data *seen;       /* owned; what was read */
+	struct readout *readout;      /* one reference: the answer with that; or NULL */
 	struct pace_job answering;
 	bool watched; /* the read has waited for a change */
 	uint64_t file;
@@ -71,7 +72,8 @@ struct value_op {
 	struct core_cache_attr dir; /* of the current directory */
 	uint64_t dir_file;          /* VALUE_REMOVE: that directory, and the name in it */
 	struct core_name name;
-	struct core_cache_op *op; /* borrowed from the core, like the next */
+	struct core_cache_op *op; /* borrowed from the core, like the next two */
+	struct core_lease_op *renewal;
 	struct core_queue_op *catching_up;
 };
 
@@ -86,6 +88,7 @@ static void value_free(struct value_op *v)
 	core_data_unref(v->seen);
 	readout_unref(v->readout);
 	pace_cancel(&v->api->pace, &v->answering);
+	free(v->lease);
 	free(v);
 }
 
@@ -225,6 +228,24 @@ static void on_caught_up(void *arg, enum status st, uint64_t result)
 	}
 }
 
+/* core_lease_fn */
+static void on_leased(
+	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
+{
+	struct value_op *v = arg;
+
+	v->renewal = NULL;
+	if (st != ST_OK) {
+		api_refuse_lease(v->request, st);
+		value_free(v);
+		return;
+	}
+	v->maker.session = l->serial;
+	v->lease_ms = l->ttl_ms;
+	v->caught_up = true;
+	walk(v);
+}
+
 static void on_client_gone(void *arg)
 {
 	struct value_op *v = arg;
@@ -232,6 +253,9 @@ static void on_client_gone(void *arg)
 	v->api->o.begin(v->api->o.ctx);
 	if (v->op != NULL) {
 		core_cache_forget(v->api->o.core, v->op); /* it may still take effect */
+	}
+	if (v->renewal != NULL) {
+		core_lease_forget(v->api->o.core, v->renewal);
 	}
 	if (v->catching_up != NULL) {
 		core_queue_forget(v->api->o.core, v->catching_up);
@@ -390,7 +414,7 @@ static void write_value(struct value_op *v, uint64_t dir, struct core_name name,
 		finish(v, st);
 	} else {
 		v->version = after.version;
-		/* Fails unless the value is ephemeral. */
+		/* Fails unless the value has a maker with a lease at this node. */
 		(void)core_ephemeral_renew(core, v->maker.owner, v->lease_ms, v->user.bearer);
 		if (v->sync || core_cache_writes_through(core)) {
 			v->op = core_cache_sync(core, file, on_synced, v);
@@ -583,6 +607,8 @@ static void begin(struct api *a, struct http_request *r, const struct fields *f,
 	if (v->follow) { /* api_resolve() reads symbolic links from memory, without the right to
 			    them */
 		v->catching_up = core_queue_catch_up(a->o.core, on_caught_up, v);
+	} else if (v->lease != NULL) {
+		v->renewal = core_lease_renew(a->o.core, v->lease, true, on_leased, v);
 	} else if (v->after != 0) {
 		v->op = core_cache_follow(a->o.core, v->after, on_followed, v);
 	} else {
@@ -674,6 +700,12 @@ static bool read_hold(struct value_op *v, const struct fields *f)
 	v->lease_ms = held_lease_ms(v->api, v->request, f);
 	v->ttl_ms = TTL_KEEP;
 	v->sync = true;
+	if (api_has_lease(f)) {
+		v->lease = xmalloc(sizeof *v->lease);
+		if (!api_lease_ref(v->api, v->request, f, v->lease)) {
+			return false;
+		}
+	}
 	return read_write(v, f) && read_bytes(v, f);
 }
 

@@ -26,6 +26,8 @@ void bytes_gone(struct node *n, const struct value *v);
 void makers_value_gone(struct node *n, const struct value *v);
 /* The node has a session again: give each maker with a lease one TTL of the node to renew it. */
 void makers_session_live(struct node *n);
+/* An ephemeral value may have lost its maker: look at all of them in the next pass. */
+void ephemeral_review(struct node *n);
 bool caches_have_makers(const struct node *n);
 void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f);
 void caches_tick(struct node *n);

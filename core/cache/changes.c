@@ -28,6 +28,11 @@ void caches_announce(struct node *n, const struct value_change *change)
 		.own = change->session == n->lease.session,
 		.to = {.dir = change->to_dir, .name = change->to_name}};
 
+	/* A write may bring a mark whose maker has ended, and a token may not allow a new name. */
+	if (change->at == NULL || change->at->attr.maker.session != 0 ||
+		(change->at->directory && change->to_dir != 0)) {
+		ephemeral_review(n);
+	}
 	if (n->listener.cache_changed == NULL) {
 		return;
 	}

@@ -4,6 +4,7 @@
  *
  *   the value in the state          what this node does
  *   its node has no session         if it is the home: removes it, as for a time to live
+ *   its lease of the cluster ended  the same
  *   its maker here has ended        removes it, unless it has a new maker once the line is here
  *
  *   the value of a maker here
@@ -15,6 +16,7 @@
  * process is killed, is taken again at the next pass.
  */
 #include "core/cache/makers.h"
+#include "core/state/leases/cluster_lease.h"
 
 #define PASS_MS 200 /* arbitrary: a small part of the second within which a value goes */
 
@@ -25,18 +27,34 @@ static const struct core_maker *mark_of(const struct node *n, const struct value
 	return im != NULL ? &im->is.attr.maker : &v->attr.maker;
 }
 
+static bool may_write(const struct node *n, const struct core_token *t, const struct value *v)
+{
+	struct access lacks;
+
+	return access_value(n->state, &t->rights, VERB_WRITE, v, &lacks);
+}
+
+/* Does a lease of the cluster hold the value, although its token may not write it any more? Each
+ * node has its own token file, so a token that is unknown here may be valid at others. */
+static bool is_barred(const struct node *n, const struct value *v)
+{
+	const struct cluster_lease *l = state_lease(n->state, mark_of(n, v)->session);
+	const struct core_token *t = l != NULL ? bearer_find(n, l->bearer) : NULL;
+
+	return t != NULL && !may_write(n, t, v);
+}
+
 bool ephemeral_is_unmade(const struct node *n, const struct value *v)
 {
-	return v != NULL && mark_of(n, v)->session != 0 && !maker_lives(n, v->file, mark_of(n, v));
+	return v != NULL && mark_of(n, v)->session != 0 &&
+	       (!maker_lives(n, v->file, mark_of(n, v)) || is_barred(n, v));
 }
 
 static bool token_allows(const struct node *n, const struct maker *m)
 {
 	const struct core_token *t = bearer_find(n, m->bearer);
-	struct access lacks;
 
-	return t != NULL && access_value(n->state, &t->rights, VERB_WRITE,
-				    state_value(n->state, m->file), &lacks);
+	return t != NULL && may_write(n, t, state_value(n->state, m->file));
 }
 
 /* The mount ends its makers itself, unless it has died or was killed in between. */
@@ -165,17 +183,31 @@ static void follow_rename(struct maker *m)
 	}
 }
 
-static void remove_unmade(struct node *n)
+void ephemeral_review(struct node *n)
 {
+	n->caches->may_have_unmade = true;
+}
+
+/* Returns whether there is a value to remove, for this node or another. */
+static bool remove_unmade(struct node *n)
+{
+	bool found = false;
+
 	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
 		v = v->maker_next) {
-		const bool own = mark_is_own(n, &v->attr.maker);
+		const bool barred = is_barred(n, v);
 
-		if (!maker_lives(n, v->file, &v->attr.maker) &&
-			(own || cache_home_of(n, cache_key_of(v)) == n->o.raft.id)) {
-			op_expire(n, v, own);
+		if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
+			continue;
+		}
+		found = true;
+		if (barred || mark_is_own(n, &v->attr.maker)) {
+			op_expire(n, v, true);
+		} else if (cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
+			op_expire(n, v, false);
 		}
 	}
+	return found;
 }
 
 void ephemeral_tick(struct node *n)
@@ -198,6 +230,8 @@ void ephemeral_tick(struct node *n)
 			restore(m);
 		}
 	}
-	remove_unmade(n);
+	if (n->caches->may_have_unmade) {
+		n->caches->may_have_unmade = remove_unmade(n);
+	}
 	n->caches->makers_ms = n->now_ms + PASS_MS;
 }

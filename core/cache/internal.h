@@ -341,6 +341,7 @@ struct caches {
 
 	struct maker *makers; /* uthash; owned */
 	uint64_t makers_ms;   /* when to look at ephemeral values again */
+	bool may_have_unmade; /* false: no ephemeral value of main memory lacks a living maker */
 
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;

@@ -83,6 +83,7 @@ void maker_end(struct maker *m)
 	core_cache_discard(core_of_node(n), m->made);
 	node_unsave(n, JOURNAL_MAKER, m->attr.maker.owner);
 	n->caches->makers_ms = 0;
+	ephemeral_review(n);
 	maker_free(m);
 }
 
@@ -113,7 +114,7 @@ bool mark_is_own(const struct node *n, const struct core_maker *mark)
 {
 	const struct session *s = state_maker_session(n->state, mark);
 
-	return s != NULL && s->node == n->o.raft.id;
+	return s != NULL && !s->is_lease && s->node == n->o.raft.id;
 }
 
 uint64_t mark_node(const struct node *n)
@@ -130,9 +131,8 @@ struct maker *maker_here(const struct node *n, uint64_t file, const struct core_
 
 bool maker_lives(const struct node *n, uint64_t file, const struct core_maker *mark)
 {
-	const struct session *s = state_maker_session(n->state, mark);
-
-	return s != NULL && (s->node != n->o.raft.id || maker_here(n, file, mark) != NULL);
+	return mark_is_own(n, mark) ? maker_here(n, file, mark) != NULL
+				    : state_maker_session(n->state, mark) != NULL;
 }
 
 void makers_value_gone(struct node *n, const struct value *v)
@@ -171,7 +171,8 @@ enum status makers_refusal(const struct node *n, const struct core_cache_info *i
 		(maker != NULL || maker_lives(n, is->file, &is->attr.maker))) {
 		return ST_TOO_BIG;
 	}
-	if (maker == NULL || maker->session != 0) { /* with a session: it is one of the table */
+	if (maker == NULL ||
+		maker->session != 0) { /* one of the table, or a lease of the cluster */
 		return ST_OK;
 	}
 	if (HASH_COUNT(n->caches->makers) >= CORE_MAKERS_MAX &&
@@ -215,9 +216,14 @@ void makers_changed(
 {
 	struct core_maker *mark = &im->is.attr.maker;
 	const uint64_t file = im->is.file;
-	struct maker *m =
-		maker != NULL ? maker_add(n, file, maker, mark) : maker_here(n, file, mark);
+	struct maker *m;
 
+	if (maker != NULL && maker->owner == CORE_MAKER_CLUSTER_LEASE) {
+		*mark = *maker; /* even if the lease has just ended: the value must not stay */
+		image_write(n, im);
+		return;
+	}
+	m = maker != NULL ? maker_add(n, file, maker, mark) : maker_here(n, file, mark);
 	if (m != NULL && (maker != NULL || (mark->owner & CORE_MAKER_LEASED) == 0)) {
 		const struct value *v = state_value(n->state, file);
 
@@ -242,6 +248,11 @@ bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uin
 		maker_save(m);
 	}
 	return m != NULL;
+}
+
+void core_ephemeral_review(struct core *c)
+{
+	ephemeral_review(node_of_core(c));
 }
 
 bool core_ephemeral_end(struct core *c, uint64_t owner)

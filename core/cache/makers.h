@@ -51,7 +51,8 @@ void makers_changed(
 void makers_clear(struct node *n, bool ends);
 
 /* ephemeral.c */
-/* Is the value ephemeral, and has its maker ended? Certain only with the value's line. */
+/* Is the value ephemeral, and has its maker ended, or lost the right to it? Certain only with the
+ * value's line. */
 bool ephemeral_is_unmade(const struct node *n, const struct value *v);
 /* A program is about to change the value, whose line is here: give it the copy first, if it needs
  * that. */

@@ -162,6 +162,7 @@ static void on_session(void *ctx, const struct session *s, enum session_event wh
 		feed_session_ended(n, s);
 	}
 	news_session(n, s, what);
+	ephemeral_review(n);
 	leader_session_event(n, s, what);
 	lease_session_event(n, s, what);
 	if (own) {
@@ -183,6 +184,9 @@ static void on_session(void *ctx, const struct session *s, enum session_event wh
 static void on_lease(void *ctx, const struct cluster_lease *l, enum cluster_lease_event what)
 {
 	cluster_leases_event(ctx, l, what);
+	if (what == CLUSTER_LEASE_ENDED || what == CLUSTER_LEASE_EXPIRED) {
+		ephemeral_review(ctx);
+	}
 }
 
 static void on_reweighted(void *ctx)

@@ -13,118 +13,158 @@
 #include <unistd.h>
 
 #include "ctl/ctl.h"
-#include "ctl/locks/grant.h"
+#include "ctl/run/caller.h"
 #include "ctl/run/run.h"
 #include "ctl/run/signals.h"
 #include "ctl/values/check.h"
 
-#define RENEW_MAX_MS 1000u /* between renewals, so that a lost value is back soon; arbitrary */
-#define ASK_MAX_MS 5000u   /* for a renewal or the release; arbitrary */
+/* These are arbitrary. */
+#define RENEW_MAX_MS 1000u /* between renewals, so that a lost value is back soon */
+#define RETRY_MS 100u      /* after a renewal without an answer */
+#define ASK_MAX_MS 5000u   /* for a request while the command runs */
 
-static cJSON *body_of(const struct grant *g, const char *value)
-{
-	cJSON *body = body_add(body_add(grant_body(g), "key", g->name), "value", value);
-
-	(void)cJSON_AddNumberToObject(body, "ttl", (double)g->ttl_ms / 1000);
-	return body;
-}
-
-/* What the renewing process knows. */
-struct keeping {
-	const struct grant *grant;
-	const char *value;
+struct registration {
+	const struct ctl *ctl;
+	struct caller caller;
 	struct client *client; /* owned */
 	bool written;          /* the value was written once: from then on, it replaces no other */
 	bool refused;          /* the last write was refused, and a message has said why */
 };
 
-/* A failure is tried again at the next renewal. */
-static void hold(struct keeping *k)
+static cJSON *body_of(const struct registration *r, const struct caller *who)
 {
-	cJSON *body = body_add(body_of(k->grant, k->value), "version", k->written ? "0" : NULL);
+	cJSON *body = caller_add(who, body_with("key", ctl_key(r->ctl)));
+
+	(void)cJSON_AddNumberToObject(body, "ttl", (double)r->ctl->ttl_ms / 1000);
+	return body;
+}
+
+/* Each write tries a lease of the cluster first, as the last older member may be gone by now. */
+static int ask_to_hold(struct registration *r, uint64_t limit_ms, struct answer *ret_answer)
+{
+	struct caller who = r->caller;
+	int rc;
+
+	who.has_lease = client_is_url(r->ctl->socket);
+	do {
+		cJSON *body = body_add(body_of(r, &who), "value", r->ctl->operands[1]);
+
+		answer_fini(ret_answer);
+		rc = client_retry(r->client, "/cache/hold",
+			body_add(body, "version", r->written ? "0" : NULL), NULL, limit_ms,
+			ret_answer);
+	} while (rc == 0 && caller_falls_back(&who, ret_answer));
+	if (rc == 0 && ret_answer->status == 200) {
+		r->caller = who;
+		r->written = true;
+	}
+	return rc;
+}
+
+/* A failure is tried again at the next renewal. */
+static void hold(struct registration *r)
+{
 	CLEANUP(answer_fini) struct answer a = {0};
 	bool refused;
 
-	if (client_ask(k->client, "/cache/hold", body, ASK_MAX_MS, &a) < 0) {
+	if (ask_to_hold(r, ASK_MAX_MS, &a) < 0) {
 		return;
 	}
-	refused =
-		a.status != 200 && !answer_says(&a, "stale") && (a.status < 502 || a.status > 504);
-	if (refused && !k->refused) {
+	refused = a.status != 200 && a.status != 503 && !answer_says(&a, "stale");
+	if (refused && !r->refused) {
 		(void)fprintf(stderr, "coordctl: %s cannot be written, retrying: %s\n",
-			k->grant->name, answer_message(&a));
+			ctl_key(r->ctl), answer_message(&a));
 	}
-	k->refused = refused;
-	k->written = k->written || a.status == 200;
+	r->refused = refused;
 }
 
-static void renew(struct keeping *k)
+/* Returns the time until the next renewal. Any node serves a lease of the cluster, so its renewal
+ * does not wait long for a node that hangs. */
+static uint64_t renew(struct registration *r)
 {
+	const uint64_t ttl_ms = r->ctl->ttl_ms;
+	const uint64_t limit_ms =
+		r->caller.has_lease ? MIN(MAX(ttl_ms / 8, RETRY_MS), ASK_MAX_MS) : ASK_MAX_MS;
+	const uint64_t pause_ms = MIN(ttl_ms / 4, RENEW_MAX_MS);
 	CLEANUP(answer_fini) struct answer a = {0};
 
-	if (client_ask(k->client, "/cache/renew", body_of(k->grant, NULL), ASK_MAX_MS, &a) == 0 &&
-		lease_is_refused(&a)) {
-		hold(k);
+	if (client_ask(r->client, "/cache/renew", body_of(r, &r->caller), limit_ms, &a) < 0 ||
+		a.status == 503) {
+		return r->caller.has_lease ? MIN(pause_ms, RETRY_MS) : pause_ms;
+	}
+	if (caller_falls_back(&r->caller, &a) || lease_is_refused(&a)) {
+		hold(r);
+	}
+	return pause_ms;
+}
+
+/* If this fails, the lease runs out. */
+static void release(const struct registration *r)
+{
+	if (r->caller.has_lease) {
+		caller_end(&r->caller, r->client);
+	} else {
+		struct answer a =
+			lease_send(r->client, "/cache/release", body_of(r, &r->caller), ASK_MAX_MS);
+
+		answer_fini(&a);
 	}
 }
 
-/* If this fails, the lease ends. */
-static void release(const struct keeping *k)
+static _Noreturn void keep(struct registration *r, int link)
 {
-	struct answer a =
-		lease_send(k->client, "/cache/release", body_of(k->grant, NULL), ASK_MAX_MS);
-
-	answer_fini(&a);
-}
-
-static _Noreturn void keep(const struct ctl *ctl, const struct grant *g, int link)
-{
+	const struct ctl *ctl = r->ctl;
 	struct check check = ctl->check != NULL ? check_start(ctl) : (struct check){.changes = -1};
-	struct keeping k = {g, ctl->operands[1], client_new(ctl->socket), ctl->check == NULL};
 
+	r->client = client_new(ctl->socket);
 	for (bool healthy = ctl->check == NULL;;) {
 		struct pollfd fds[] = {{link, POLLIN, 0}, {check.changes, POLLIN, 0}};
 
-		if (healthy) {
-			renew(&k);
-		}
-		(void)poll(fds, ARRAY_SIZE(fds), (int)MIN(g->ttl_ms / 4, RENEW_MAX_MS));
+		(void)poll(fds, ARRAY_SIZE(fds), healthy ? (int)renew(r) : -1);
 		if (fds[0].revents != 0) {
 			break;
 		}
-		if (fds[1].revents != 0 && !(healthy = check_is_healthy(&check))) {
-			release(&k);
+		if (fds[1].revents != 0) {
+			healthy = check_is_healthy(&check);
+			if (!healthy) {
+				release(r);
+			}
 		}
 	}
-	release(&k);
+	release(r);
 	check_end(&check);
 	_exit(0);
 }
 
 /* Write the value, or end the process. With --check it is too early for that, but a renewal shows
  * whether the node is there and accepts the key. */
-static void begin(const struct ctl *ctl, const struct grant *g)
+static void begin(struct registration *r)
 {
-	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	CLEANUP(answer_fini) struct answer a = {0};
 	int rc;
 
-	if (ctl->check == NULL) {
-		a = client_must(c, "/cache/hold", body_of(g, ctl->operands[1]));
-		return;
+	r->client = client_new(r->ctl->socket);
+	if (r->ctl->check == NULL) {
+		rc = ask_to_hold(r, CLIENT_PATIENCE_MS, &a);
+	} else {
+		do {
+			answer_fini(&a);
+			rc = client_retry(r->client, "/cache/renew", body_of(r, &r->caller), NULL,
+				CLIENT_PATIENCE_MS, &a);
+		} while (rc == 0 && caller_falls_back(&r->caller, &a));
 	}
-	rc = client_ask(c, "/cache/renew", body_of(g, NULL), CLIENT_PATIENCE_MS, &a);
 	if (rc < 0) {
-		client_fail(c, rc);
+		client_fail(r->client, rc);
 	}
-	if (!answer_says(&a, "not_held")) {
+	if (!r->written && (r->ctl->check == NULL || !answer_says(&a, "not_held"))) {
 		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
 	}
+	client_free(TAKE(r->client));
 }
 
 /* The process has a session of its own, where no signal for the job reaches it, and is no child:
  * the supervisor would take it for one of the command. Returns the socket. */
-static int start_keeping(const struct ctl *ctl, const struct grant *g)
+static int start_keeping(struct registration *r)
 {
 	int link[2];
 	pid_t child;
@@ -135,7 +175,7 @@ static int start_keeping(const struct ctl *ctl, const struct grant *g)
 	if (child == 0) {
 		(void)setsid(); /* cannot fail in a new process */
 		if (ctl_need(fork()) == 0) {
-			keep(ctl, g, link[1]);
+			keep(r, link[1]);
 		}
 		_exit(0);
 	}
@@ -145,16 +185,16 @@ static int start_keeping(const struct ctl *ctl, const struct grant *g)
 
 int ctl_value_run(const struct ctl *ctl)
 {
-	struct grant g = {.name = ctl_key(ctl), .ttl_ms = ctl->ttl_ms};
+	struct registration r = {.ctl = ctl};
 	char **command = ctl->operands + 2;
 	struct run_end end;
 	char byte;
 	int link;
 
-	caller_choose(&g.caller, "", command[0]);
-	begin(ctl, &g);
+	caller_choose(&r.caller, ctl->socket, command[0]);
+	begin(&r);
 	signals_defer();
-	link = start_keeping(ctl, &g);
+	link = start_keeping(&r);
 	end = run_command(&(struct run){.argv = command, .input = STDIN_FILENO});
 	(void)shutdown(link, SHUT_WR);
 	signals_resume();

@@ -13,6 +13,9 @@
  *   0                      the programs that have the value open for writing in the mount. Their
  *                          owner is the value's number, `file`
  *   CORE_MAKER_LEASED | x  an HTTP client. Call core_ephemeral_renew() right after the change
+ *   CORE_MAKER_CLUSTER_LEASE
+ *                          a lease of the cluster, whose serial is `session`. No node keeps a copy:
+ *                          the value is removed when the lease ends, and is never made again
  *
  * Such a change can also fail with
  *
@@ -26,6 +29,7 @@
 #include "include/coordfs/cache.h"
 
 #define CORE_MAKER_LEASED (UINT64_C(1) << 63)
+#define CORE_MAKER_CLUSTER_LEASE UINT64_MAX
 /* Arbitrary: the node keeps a copy for each maker, also in its journal. */
 #define CORE_EPHEMERAL_MAX (16u << 10) /* bytes of a value */
 #define CORE_MAKERS_MAX 16384u
@@ -40,6 +44,9 @@ static inline bool core_ephemeral_is_empty(const struct core_cache_info *info)
  * the value. false, here and below: there is no such maker. */
 bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uint64_t bearer);
 bool core_ephemeral_end(struct core *c, uint64_t owner);
+
+/* The HTTP tokens have changed: remove values that the token of their lease may not write. */
+void core_ephemeral_review(struct core *c);
 
 /* Get the attributes and bytes with which the value would be made again; `data` is borrowed until
  * the next call of the core. */

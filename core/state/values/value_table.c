@@ -2,6 +2,7 @@
  * value_table.c - values by number and by name, and the lists that they are on.
  */
 #include "core/state/internal.h"
+#include "core/state/leases/cluster_lease.h"
 
 size_t value_key(uint64_t dir, struct core_name name, uint8_t ret_key[VALUE_KEY_BYTES_MAX])
 {
@@ -306,6 +307,11 @@ const struct value *state_values_ephemeral(const struct state *s)
 
 const struct session *state_maker_session(const struct state *s, const struct core_maker *mark)
 {
+	const struct cluster_lease *lease = state_lease(s, mark->session);
+
+	if (lease != NULL) {
+		return &lease->session;
+	}
 	return mark->node != 0 ? state_session_of_node(s, mark->node)
 			       : state_session(s, mark->session);
 }

@@ -23,7 +23,7 @@ class Instance(Caller):
         os.mkdir(DIRECTORY)
 
     def step(self):
-        name, way = self.new_name(), self.one_of(file=3, http=1, coordctl=1)
+        name, way = self.new_name(), self.one_of(file=3, http=1, lease=1, coordctl=1)
         self.in_child(lambda: self.serve(name, way))
 
     def serve(self, name, way):
@@ -52,8 +52,11 @@ class Instance(Caller):
             os.close(os.open(f"{DIRECTORY}/{name}", self.random.choice([os.O_RDONLY, os.O_WRONLY])))
         self.live()
 
-    def by_http(self, name):
-        lease = dict(key=f"service/{name}", client_id=name)
+    def by_lease(self, name):
+        self.by_http(name, "lease_id")
+
+    def by_http(self, name, holder="client_id"):
+        lease = {"key": f"service/{name}", holder: name}
         self.http("/cache/hold", value="address", ttl=LEASE_S, **lease)
         self.live(lambda: self.http("/cache/renew", ttl=LEASE_S, **lease))
         if self.chance(0.7):

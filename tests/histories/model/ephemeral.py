@@ -32,7 +32,8 @@ def a_dead_instance_goes(h):
     instances = {instance.name: instance for instance in h.calls("instance")}
     for look in (look for look in h.calls("instances") if look.ok):
         for instance in (instances[name] for name in look.names):
-            if instance.ok and h.after_lease(instance.end, LATE_S + LEASE_S * (instance.way == "http")) < look.began:
+            lease_s = LEASE_S if instance.way in ("http", "lease") else 0
+            if instance.ok and h.after_lease(instance.end, LATE_S + lease_s) < look.began:
                 if not h.disturbed(look.began - 0.5, look.end):
                     yield Finding(f"{instance.name} has ended, and is listed", [instance, look])
     for last in h.calls("last_instances"):

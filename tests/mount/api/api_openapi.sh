@@ -201,7 +201,7 @@ without_a_majority_it_is_503() {
 		["POST", "/cache/read", 503, "{\"key\":\"a/b\"}"]
 	JSON
 	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show,ack,nack,bury,renew} | ask $((port + 16))
-	each POST 503 '{"lock_id":"a","lease_id":"l"}' '{}' /lock/{renew,release} /lease/end | ask $((port + 16))
+	each POST 503 '{"lock_id":"a","key":"e","lease_id":"l"}' '{}' /{lock,cache}/{renew,release} /lease/end | ask $((port + 16))
 	each POST 503 '{"queue_name":"q"}' '{}' /queue/{purge,delete} | ask $((port + 16))
 	each POST 503 '{"key":"a/b","lock_id":"a","client_id":"c","value":"x"}' '{}' /cache/remove /lock/{read,write} | ask $((port + 16))
 	mc up

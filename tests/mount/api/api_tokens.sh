@@ -218,9 +218,14 @@ ephemeral_values_end_with_their_token() {
 	use_tokens "work keeper" "work removed" "work narrowed"
 	for who in keeper removed narrowed; do
 		asks 200 $who /cache/hold "{\"key\":\"$who\",\"client_id\":\"c\",\"value\":\"up\",\"ttl\":3600}"
+		asks 200 $who /cache/hold "{\"key\":\"$who-leased\",\"lease_id\":\"l\",\"value\":\"up\",\"ttl\":3600}"
 	done
+	asks 409 removed /cache/release '{"key":"keeper-leased","lease_id":"l"}'
 	ctl restart
 	use_tokens "work keeper" "work narrowed write:cache/other"
+	wait_until 10 [ ! -e "$(mnt 1)/cache/removed-leased" ]
+	wait_until 10 [ ! -e "$(mnt 1)/cache/narrowed-leased" ]
+	asks 200 keeper /cache/renew '{"key":"keeper-leased","lease_id":"l"}'
 	wait_until 10 [ ! -e "$(mnt 1)/cache/removed" ]
 	wait_until 10 [ ! -e "$(mnt 1)/cache/narrowed" ]
 	asks 200 keeper /cache/renew '{"key":"keeper","client_id":"c"}'

@@ -240,6 +240,57 @@ an_http_client_holds_it_under_a_lease() {
 	expect_equal 409 "$(post 1 /cache/renew "{$new}")" "a late renewal"
 }
 
+a_lease_of_the_cluster_holds_it_at_any_node() {
+	local old='"key":"dir/leased","lease_id":"old"' new='"key":"dir/leased","lease_id":"new"'
+	expect_equal 200 "$(post 1 /cache/hold "{$old,\"value\":\"1\",\"ttl\":\"2d\"}")" "the first hold"
+	expect_equal 200 "$(post 2 /cache/renew "{$old}")" "a renewal at another node"
+	jq -e '.ttl == 172800' "$work/answer"
+	expect_equal 200 "$(post 2 /cache/hold "{$new,\"value\":\"2\",\"ttl\":3600}")" "the second hold"
+	expect_equal 409 "$(post 3 /cache/renew "{$old}")" "a renewal of the replaced value"
+	expect_equal 409 "$(post 3 /cache/release "{$old}")" "a release of the replaced value"
+	expect_equal 200 "$(post 3 /lease/end '{"lease_id":"old"}')" "the end of the first lease"
+	echo 3 >"$(value 3 dir/leased)"
+	a_pass_later 1 2 3
+	reads 1 dir/leased 3
+	is_shown 2 '.key == "dir/leased" and .client == "new"'
+	expect_equal 200 "$(post 3 /cache/release "{$new}")" "release"
+	is_missing 1 dir/leased
+	expect_equal 409 "$(post 1 /cache/renew "{$new}")" "a renewal after the release"
+	expect_equal 200 "$(post 3 /cache/hold "{$new,\"value\":\"4\"}")" "the third hold"
+	expect_equal 200 "$(post 1 /cache/renew "{$new,\"ttl\":1}")" "a short renewal"
+	wait_until 10 is_missing 2 dir/leased
+}
+
+a_lease_passes_it_back_to_a_program() {
+	serve web 1 both program
+	expect_equal 200 "$(post 1 /cache/hold '{"key":"both","lease_id":"both","value":"lease","ttl":3600}')" "hold"
+	a_pass_later 1
+	reads 2 both lease
+	expect_equal 200 "$(post 2 /lease/end '{"lease_id":"both"}')" "the end of the lease"
+	wait_until 10 reads 2 both program
+}
+
+with_a_url_coordctl_keeps_it_whichever_server_stops() {
+	local urls node version
+	[ -z "${COORDFS_ON_CLIENTS:-}" ] || skip "the servers are not the machines that this script stops"
+	urls=$(printf 'http://127.0.0.1:%s,' $((port + 16)) $((port + 17)) $((port + 18)))
+	coordctl --url "${urls%,}" value run --ttl $TTL_S far text -- sleep 1000 &
+	process[job]=$!
+	wait_until 10 reads 2 far text
+	version=$(ctl get --print-version far)
+	for node in 1 2; do
+		mc stop $node
+		a_pass_later 3
+		mc start $node
+		wait_until 30 reads $node far text
+	done
+	expect_equal "$version" "$(ctl get --print-version far)" "the version"
+	rm "$(value 2 far)"
+	wait_until 10 reads 2 far text
+	drop job
+	wait_until 10 is_missing 2 far
+}
+
 coordctl_keeps_it_around_a_command() {
 	expect_status 7 ctl --url "http://127.0.0.1:$((port + 16))" value run job text -- sh -c "grep -qx text '$(value 2 job)' && exit 7"
 	wait_until 10 is_missing 2 job
@@ -385,6 +436,9 @@ run_cases \
 	it_survives_a_restart_and_a_kill_of_coordd \
 	it_goes_with_a_silent_machine_and_returns_with_it \
 	an_http_client_holds_it_under_a_lease \
+	a_lease_of_the_cluster_holds_it_at_any_node \
+	a_lease_passes_it_back_to_a_program \
+	with_a_url_coordctl_keeps_it_whichever_server_stops \
 	coordctl_keeps_it_around_a_command \
 	coordctl_keeps_it_only_while_the_check_succeeds \
 	a_check_that_hangs_fails_and_is_killed \

@@ -1,11 +1,13 @@
 /*
  * cache_ephemeral_test.c - ephemeral values go with their makers, in time, and only then.
  *
- * The makers here have leases; the simulator and the mount tests have those of the mount.
+ * The makers here have leases, of a node or of the cluster; the simulator and the mount tests have
+ * those of the mount.
  */
 #include "tests/unit/node/cache_node_fixture.h"
 
 #include "include/coordfs/ephemeral.h"
+#include "include/coordfs/lease.h"
 #include "core/base/base.h"
 
 #define FIRST (CORE_MAKER_LEASED | 1)
@@ -191,6 +193,63 @@ static void it_passes_from_an_ended_maker_to_a_living_one_without_a_gap(void **s
 	assert_int_equal(x_at(w, 2)->file, file);
 }
 
+static void on_lease(void *serial, enum status st, const struct core_lease *l,
+	const struct core_lease_lock *lock)
+{
+	assert_int_equal(st, ST_OK);
+	*(uint64_t *)serial = l->serial;
+}
+
+static uint64_t new_lease(struct world *w, uint64_t id, uint32_t ttl_ms)
+{
+	const struct core_lease_ref ref = {.owner = "anonymous", .id = "l", .ttl_ms = ttl_ms};
+	uint64_t serial = 0;
+
+	(void)core_lease_renew(core_at(w, id), &ref, true, on_lease, &serial);
+	a_while(w);
+	assert_int_not_equal(serial, 0);
+	return serial;
+}
+
+static void hold_by_lease(struct world *w, uint64_t id, uint64_t serial)
+{
+	const struct core_cache_change change = {.resize = true,
+		.bytes = "here",
+		.len = 4,
+		.maker =
+			&(struct core_maker){.session = serial, .owner = CORE_MAKER_CLUSTER_LEASE}};
+	struct one o;
+
+	begin(w, id, "", create(w, id, "x", true), &change, &o);
+	a_while(w);
+	assert_int_equal(o.answers, 1);
+	assert_int_equal(o.status, ST_OK);
+}
+
+static void a_lease_of_the_cluster_keeps_it_beyond_the_death_of_its_node(void **state)
+{
+	struct world *w = *state;
+	const uint64_t leader = leader_of(w), id = follower(w);
+
+	hold_by_lease(w, id, new_lease(w, id, 3 * TTL_MS));
+	crash(w, id);
+	pass(w, 3 * TTL_MS - SECOND_MS);
+	assert_non_null(x_at(w, leader));
+	pass(w, 2 * SECOND_MS);
+	assert_null(x_at(w, leader));
+}
+
+static void a_write_for_a_lease_that_has_just_ended_does_not_stay(void **state)
+{
+	struct world *w = *state;
+	const uint64_t serial = new_lease(w, 1, SECOND_MS);
+
+	pass(w, 3 * SECOND_MS);
+	hold_by_lease(w, 1, serial);
+	pass(w, SECOND_MS);
+	assert_value(w, "x", "-");
+}
+
 static void a_revert_survives_a_kill(void **state)
 {
 	struct world *w = *state;
@@ -349,6 +408,8 @@ int main(void)
 		cache_test(a_lease_can_be_renewed_after_an_outage),
 		cache_test(a_client_with_a_value_soon_leaves_a_server_without_a_leader),
 		cache_test(it_passes_from_an_ended_maker_to_a_living_one_without_a_gap),
+		cache_test(a_lease_of_the_cluster_keeps_it_beyond_the_death_of_its_node),
+		cache_test(a_write_for_a_lease_that_has_just_ended_does_not_stay),
 		cache_test(a_revert_survives_a_kill),
 		cache_test(a_mark_names_its_node_when_the_last_member_is_upgraded),
 		cache_test(a_node_that_returns_replaces_no_other_value),

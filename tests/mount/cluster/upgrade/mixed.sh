@@ -218,6 +218,19 @@ a_lease_id_works_when_all_machines_are_new() {
 	expect_status 1 flock -n "$(lock c1 leased)" true
 }
 
+# Node 1 is new, and node 3 is not. The command ends when another machine has the value.
+value_run_needs_no_lease_while_a_member_is_old() {
+	local node check file
+	for node in 1 3; do
+		for check in "" true; do
+			file=$(mnt c1)/cache/fallback$node$check
+			timeout $((20 * SLOW)) "$BUILD/coordctl" --url "$(url "$node")" value run --ttl 1h ${check:+--check "$check"} "${file##*/}" up -- \
+				sh -c 'until grep -qsx up "$0"; do sleep 0.1; done' "$file"
+			wait_until 10 test ! -e "$file"
+		done
+	done
+}
+
 whole_lines_works_when_all_members_are_new() {
 	change_to new 3
 	wait_until 10 ctl new 1 queue set --max-deliveries 9 --whole-lines yes lines
@@ -250,6 +263,7 @@ run_cases \
 	lock_run_needs_no_lease_while_a_member_is_old \
 	whole_lines_is_refused_while_a_member_is_old \
 	a_lease_id_is_refused_while_a_member_is_old \
+	value_run_needs_no_lease_while_a_member_is_old \
 	whole_lines_works_when_all_members_are_new \
 	failing_jobs_are_shared_with_an_old_client \
 	a_lease_id_is_refused_while_a_client_is_old \
