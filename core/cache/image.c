@@ -12,6 +12,9 @@
  *                          ^                                              |
  *                          +--------------- changed meanwhile ------------+
  *
+ * If main memory has had no change of the value for that half, the wait ends with the writer's
+ * close.
+ *
  * The image of a value of one piece can leave the node before main memory has it: it goes along
  * with the line, and the home sends it to the next holder. So several nodes may have it:
  *   - each of them keeps the image until main memory has that revision or a later one, even after
@@ -772,6 +775,14 @@ static uint64_t oldest_ms(const struct cache_image *im)
 	return im->flight.data != NULL ? im->flight_since_ms : im->since_ms;
 }
 
+/* The first closed change of a quiet value does not wait for further ones, as watchers on other
+ * machines hear of it only from the log. A value that changes all the time is never quiet. */
+static bool ends_quiet(const struct node *n, const struct cache_image *im, const struct value *v)
+{
+	return v != NULL && im->held_until_ms == 0 && image_has_closed_changes(n, im) &&
+	       log_time_steady(cluster_clock_now(n)) >= v->changed_unix_ms + n->o.writeback_ms / 2;
+}
+
 static void image_tick(struct node *n, struct cache_image *im)
 {
 	const struct value *v = state_value(n->state, im->is.file);
@@ -795,7 +806,8 @@ static void image_tick(struct node *n, struct cache_image *im)
 		line_queue(n, im->line); /* the change of names may wait for this */
 	}
 	if (im->line->leaving || im->syncs != NULL || n->stopping || image_is_awaited(n, im) ||
-		(owed && n->now_ms >= im->since_ms + n->o.writeback_ms / 2)) {
+		(owed && (n->now_ms >= im->since_ms + n->o.writeback_ms / 2 ||
+				 ends_quiet(n, im, v)))) {
 		image_write(n, im);
 	}
 }

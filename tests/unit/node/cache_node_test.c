@@ -4,6 +4,8 @@
  */
 #include "tests/unit/node/cache_node_fixture.h"
 
+#include "core/cache/internal.h"
+
 /* --- reading and writing ------------------------------------------------------------------ */
 
 static void every_node_sees_what_was_written_last(void **state)
@@ -82,6 +84,29 @@ static void a_change_goes_to_main_memory_by_itself(void **state)
 	assert_int_equal(core_data_read(v->data, 0, text, sizeof text), 4);
 	assert_string_equal(text, "late");
 	assert_int_equal(core_cache_state(core_at(w, 1), file), CORE_CACHE_EXCLUSIVE);
+}
+
+static void a_quiet_value_is_written_back_at_its_close_and_a_busy_one_no_sooner(void **state)
+{
+	struct world *w = *state;
+	const uint64_t file = create(w, 1, "x", false);
+	const struct core_cache_change open = {.bytes = "open", .len = 4, .is_open = true};
+	const uint64_t *written_back = &node_at(w, 1)->caches->counters.written_back;
+	struct one o;
+
+	pass(w, 1000);
+	begin(w, 1, "", file, &open, &o);
+	pass(w, 100);
+	assert_answer(&o, ST_OK);
+	assert_int_equal(*written_back, 0);
+	core_cache_close(core_at(w, 1), file);
+	a_while(w);
+	assert_int_equal(*written_back, 1);
+	for (int i = 0; i < 500; i++) {
+		put(w, 1, file, "busy");
+		pass(w, 10);
+	}
+	assert_in_range(*written_back, 1 + 8, 1 + 10);
 }
 
 static void a_sync_is_answered_when_a_majority_has_it(void **state)
@@ -165,9 +190,11 @@ static void what_others_have_changed_comes_without_the_log(void **state)
 	struct world *w = *state;
 	uint64_t file = create(w, 1, "x", false);
 	uint64_t index;
+	struct one o;
 
 	put(w, 1, file, "first");
-	pass(w, 1000);
+	sync_begin(w, 1, file, &o); /* so the value is not quiet */
+	a_while(w);
 	index = applied(w, 1);
 	for (uint64_t id = 1; id <= 3; id++) {
 		put(w, id, file, "next");
@@ -721,6 +748,7 @@ int main(void)
 		cache_test(what_a_node_has_it_reads_and_writes_without_a_frame),
 		cache_test(who_has_read_a_value_gets_the_next_one_unasked),
 		cache_test(a_change_goes_to_main_memory_by_itself),
+		cache_test(a_quiet_value_is_written_back_at_its_close_and_a_busy_one_no_sooner),
 		cache_test(a_sync_is_answered_when_a_majority_has_it),
 		cache_test(large_values_arrive_whole),
 		cache_test(a_version_can_be_a_condition),

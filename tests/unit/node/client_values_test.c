@@ -117,6 +117,8 @@ static void a_reader_saves_the_change_of_a_vanished_client_in_time(void **state)
 	w->options.ttl_ms = CLIENT_TTL_MS;
 	start_client(w, CLIENT, 1);
 	pass(w, TTL_MS);
+	put(w, CLIENT, file, "no longer quiet");
+	pass(w, 100);
 	changed_ms = w->now;
 	put(w, CLIENT, file, "unsaved");
 	assert_reads(w, 3, "unsaved");
