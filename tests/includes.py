@@ -40,8 +40,9 @@ BELOW = {
     "fs/locks": MOUNT,
     "fs/queues": MOUNT,
     "fs/status": MOUNT,
-    "fs/cache": MOUNT + ["fs/locks"],
-    "fs/inotify": MOUNT + ["fs/cache"],
+    "fs/schedule": [],
+    "fs/cache": MOUNT + ["fs/locks", "fs/schedule"],
+    "fs/inotify": MOUNT + ["fs/cache", "fs/schedule"],
     "fs/mount": MOUNT + ["fs/locks", "fs/queues", "fs/status", "fs/cache", "fs/inotify"],
     "api/httpd": ["core"],  # also serves the port between nodes, so it is below daemon/
     "daemon/disk": PURE + ["common"],

@@ -14,6 +14,7 @@
 #define MACHINES_MAX 4096u                  /* that have conditions; arbitrary */
 #define STALL_MS 1000u                      /* longer than the repair of a chunk takes; arbitrary */
 #define DISK_FULL_BYTES (UINT64_C(1) << 20) /* no snapshot and no chunk fits */
+#define INOTIFY_LATE_MS 10000u              /* twice the wait in a busy directory */
 #define DISK_FILLING_BYTES (UINT64_C(256) << 20) /* four periods of the default --snapshot-log */
 #define DISK_FILLING_PARTS 4u                    /* of a small disk */
 
@@ -29,6 +30,7 @@ struct conditions {
 	bool changed;                 /* of `own` */
 	uint64_t until_ms[PROBLEMS_]; /* core_problem_occurred(); 0: until it is cleared */
 	uint64_t expires_unix_ms[CORE_CERTIFICATES_];
+	uint64_t inotify_lag_ms;
 	struct machine *others; /* uthash by id; owned */
 };
 
@@ -106,6 +108,16 @@ void core_kernel_lacks(struct core *c, enum core_problem what)
 void core_certificate_expires(struct core *c, enum core_certificate which, uint64_t unix_ms)
 {
 	node_of_core(c)->conditions->expires_unix_ms[which] = unix_ms;
+}
+
+void core_inotify_lag(struct core *c, uint64_t lag_ms)
+{
+	node_of_core(c)->conditions->inotify_lag_ms = lag_ms;
+}
+
+uint64_t conditions_inotify_lag_ms(const struct node *n)
+{
+	return n->conditions->inotify_lag_ms;
 }
 
 static void refresh_disk(struct node *n)
@@ -233,6 +245,7 @@ void conditions_refresh(struct node *n)
 	refresh_quota(n);
 	refresh_shares(n);
 	refresh_certificates(n);
+	put(n, PROBLEM_INOTIFY_LATE, c->inotify_lag_ms >= INOTIFY_LATE_MS ? "" : NULL);
 	put(n, PROBLEM_STORE_FAULT, store_fault(n));
 	for (enum core_problem what = 0; what < PROBLEMS_; what++) {
 		if (c->until_ms[what] != 0 && n->now_ms >= c->until_ms[what]) {

@@ -20,6 +20,8 @@ void conditions_init(struct node *n);
 void conditions_fini(struct node *n);
 /* Bring the conditions up to date that follow from the node's state, or that end with time. */
 void conditions_refresh(struct node *n);
+/* As core_inotify_lag() has told it. */
+uint64_t conditions_inotify_lag_ms(const struct node *n);
 /* Have the conditions of this machine changed since the last call? */
 bool conditions_take_change(struct node *n);
 

@@ -37,8 +37,8 @@ struct figures {
 	double term, leader, commit, applied, durable, log_bytes, lease, clients, disk_low,
 		disk_free, disk_size, store_fault, store_bytes, quota, locks, waiters, longest_hold,
 		longest_wait, queues, pushed, done, values, lines, cached_bytes, hits, misses,
-		invalidations, evictions, write_backs, leases, renewals, logged_renewals,
-		expired_leases, heap, resident;
+		invalidations, evictions, write_backs, inotify_lag, leases, renewals,
+		logged_renewals, expired_leases, heap, resident;
 };
 
 struct scrape {
@@ -208,6 +208,7 @@ static void measure_data(const struct node *n, struct figures *f)
 	f->invalidations = (double)c->invalidated;
 	f->evictions = (double)c->evicted;
 	f->write_backs = (double)c->written_back;
+	f->inotify_lag = (double)conditions_inotify_lag_ms(n) / 1000;
 }
 
 static void put_figure(struct scrape *s)
@@ -487,6 +488,9 @@ static const struct metric metrics[] = {
 	{{"cache_write_backs_total", "", "counter",
 		 "Changes of values that were written to the log."},
 		FIGURE(write_backs)},
+	{{"inotify_lag_seconds", "", "gauge",
+		 "Age of the oldest change whose inotify event is still to come."},
+		FIGURE(inotify_lag)},
 	{{"fuse_request_duration_seconds", "op", "histogram",
 		 "Duration of FUSE requests, including waits for a lock or a message."},
 		.put = put_fuse},

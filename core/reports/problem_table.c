@@ -120,6 +120,12 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"remove the cause that `coordctl status` names: run coordd as root, and give "
 		"programs a read-only bind mount in place of `-o ro`. Or accept this with `-o "
 		"noinotify`"},
+	[PROBLEM_INOTIFY_LATE] = {"inotify_late", "machine", "node", PROBLEM_WARNING,
+		SEEN_BY_MACHINE, "CoordfsInotifyLate", "1m",
+		"inotify events for changes from other machines are late",
+		"mend `no_inotify` if the machine has that too. Otherwise change fewer names in "
+		"cache/, give coordd more processor time, or use `-o noinotify` where nobody "
+		"watches"},
 	[PROBLEM_JOURNAL_FULL] = {"journal_full", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsJournalFull", "0s", "/dev/shm has no room for the journal",
 		"make room in /dev/shm. If the problem stays, stop coordd and start it"},

@@ -21,6 +21,7 @@ void fs_free(struct fs *fs)
 	free(fs->report_state);
 	free(fs->dentries);
 	free(fs->inotify);
+	free(fs->schedule);
 	ids_fini(&fs->inodes);
 	ids_fini(&fs->handles);
 	free((char *)fs->o.mountpoint);

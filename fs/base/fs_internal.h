@@ -8,7 +8,7 @@
  *     | rooms.h
  *     v
  *   queues/  status/  inotify/ --> cache/ --> locks/
- *     |
+ *     |                  +-----------+--> schedule/   the calls of inotify/, without I/O
  *     v
  *   takeover/     the journal and the guard
  *     |
@@ -61,7 +61,8 @@ struct fs {
 	struct cached_state *cached_state; /* owned; cache/cache.h */
 	struct report_state *report_state; /* owned; status/report.h */
 	struct dentries *dentries;         /* owned; mount/dentries.c */
-	struct inotify *inotify;           /* owned; inotify/calls.h */
+	struct inotify *inotify;           /* owned; inotify/internal.h */
+	struct schedule *schedule;         /* owned; schedule/schedule.h */
 
 	/* cache/ holds new values back from other nodes. locks/ calls `lock_waits` when a thread
 	 * waits for a lock or is refused one, because the holder may wait for such a value. */
@@ -69,13 +70,6 @@ struct fs {
 	void (*lock_waits)(struct fs *fs, uint32_t tid);
 	/* cache/ keeps so many bytes of a removed value, until the kernel forgets its inode. */
 	void (*keeps_removed)(struct fs *fs, uint64_t bytes);
-
-	/* cache/ asks inotify/: may a worker have the inode open for writing? Are calls in `dir` to
-	 * come? Does one keep a directory from leaving `dir`? That question holds further ones
-	 * back, until the thread has got on. */
-	bool (*repeats_write)(struct fs *fs, uint64_t inode);
-	bool (*repeats_soon)(struct fs *fs, uint64_t dir);
-	bool (*repeats_in)(struct fs *fs, uint64_t dir, uint32_t tid);
 
 	/* For the files of fs/ with these names. */
 	struct catch_up *catch_ups; /* utlist; owned */

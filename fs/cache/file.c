@@ -18,6 +18,7 @@
 #include "fs/locks/locks.h"
 #include "fs/locks/record.h"
 #include "fs/proc/syscall.h"
+#include "fs/schedule/schedule.h"
 
 #define OPEN_FOR_EXEC 0x20 /* the kernel's __FMODE_EXEC, in the flags of an open by execve(2) */
 
@@ -217,7 +218,7 @@ static enum status open_run(struct cached_op *op)
 	} else if (st == ST_OK && (flags & O_TRUNC) != 0) {
 		st = empty(op, &info);
 	}
-	if (st == ST_OK && reads == X_OK && op->fs->repeats_write(op->fs, op->inode->inode.id)) {
+	if (st == ST_OK && reads == X_OK && schedule_opens(op->fs->schedule, op->inode->inode.id)) {
 		op->prepared = false;
 		op->sleeps_ms = 1; /* execve(2) would fail with ETXTBSY */
 		return ST_WAITING;

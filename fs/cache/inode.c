@@ -389,15 +389,15 @@ unsigned cached_attr_of(const struct cached_op *op, struct core_cache_attr *ret_
 	return set;
 }
 
-static void on_lost(void *ctx, uint64_t file)
+void cached_changes_lost(struct fs *fs, uint64_t file)
 {
-	struct cached_file *f = cached_file_find(ctx, file);
+	struct cached_file *f = cached_file_find(fs, file);
 	struct cached_handle *h;
 	struct cached_inode *c;
 
 	DL_FOREACH (f == NULL ? NULL : f->inodes, c) {
 		DL_FOREACH (c->handles, h) {
-			if (!cached_ephemeral_has_copy(ctx, f)) {
+			if (!cached_ephemeral_has_copy(fs, f)) {
 				handle_lose(&h->changes);
 			}
 			h->seen_attr.generation = CACHED_LOST_GENERATION;
@@ -418,7 +418,6 @@ void fs_cache_open(struct fs *fs, struct core_listener *l)
 	fs_add_timer(fs, &fs->cached_state->check);
 	fs->lock_waits = cached_lock_waits;
 	l->cache_drop = cached_recall;
-	l->cache_lost = on_lost;
 	l->cache_gone = on_gone;
 	l->prepare_grant = cached_prepare_grant;
 	cached_ephemeral_listen(l);

@@ -25,6 +25,7 @@
 #include "fs/cache/cache.h"
 #include "fs/base/dir.h"
 #include "fs/proc/syscall.h"
+#include "fs/schedule/schedule.h"
 
 /* For a call of fs/inotify/, which may itself wait for the lookup. Arbitrary. */
 #define WAIT_MS 200
@@ -111,9 +112,15 @@ bool cached_parent_changes(const struct cached_op *op, const struct cached_inode
 bool cached_dir_must_wait(struct cached_op *op, uint64_t file)
 {
 	const struct cached_file *f = cached_file_find(op->fs, file);
+	struct schedule *s = op->fs->schedule;
 
-	return f != NULL && f->current != NULL && f->current->dir != op->dir &&
-	       op->fs->repeats_in(op->fs, f->current->dir, cached_op_tid(op)) &&
+	if (f == NULL || f->current == NULL) {
+		return false;
+	}
+	return (schedule_moves(s, file) ||
+		       (f->current->dir != op->dir &&
+			       schedule_yield(s, f->current->dir, cached_op_tid(op),
+				       uv_now(op->fs->loop)))) &&
 	       op->looks++ < WAIT_MS;
 }
 
@@ -158,7 +165,7 @@ struct cached_inode *cached_dir_look_up(
 	c->may_not_have_moved = moves && c == own;
 	c->moved_for_tid = cached_op_tid(op);
 	c->parent = op->parent->id;
-	own->may_be_entered = own->may_be_entered || !op->fs->repeats_soon(op->fs, op->dir) ||
+	own->may_be_entered = own->may_be_entered || !schedule_has_dir(op->fs->schedule, op->dir) ||
 			      task_may_enter(cached_op_tid(op));
 	return c;
 }

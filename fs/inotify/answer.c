@@ -10,7 +10,7 @@
 #include <sys/uio.h>
 
 #include "include/coordfs/util.h"
-#include "fs/inotify/calls.h"
+#include "fs/inotify/internal.h"
 
 #define STAND_IN (UINT64_C(1) << 62) /* in the numbers of stand-ins and of workers' descriptors */
 #define DEPTH_MAX (PATH_MAX / 2)
@@ -20,21 +20,15 @@
 
 /* --- where the kernel has a directory ------------------------------------------------------- */
 
-static struct cached_inode *current_of(struct inotify *in, uint64_t file)
-{
-	const struct cached_file *f = cached_file_find(in->fs, file);
-
-	return f != NULL ? f->current : NULL;
-}
-
 /* Returns the directory or running program that the kernel has under the name, unless it is `file`.
  */
 static const struct cached_inode *occupant(
 	struct inotify *in, uint64_t dir, struct core_name name, uint64_t file)
 {
 	struct core_stored now;
-	const struct cached_inode *c =
-		core_stored_name(in->fs->o.core, dir, name, &now) ? current_of(in, now.file) : NULL;
+	const struct cached_inode *c = core_stored_name(in->fs->o.core, dir, name, &now)
+					       ? inotify_inode(in, now.file)
+					       : NULL;
 
 	return c != NULL && now.file != file && cached_is_called(c, dir, name) &&
 			       (now.directory || cached_has_handle(c, cached_handle_executes))
@@ -63,7 +57,7 @@ static bool needs_entry(const struct cached_inode *c)
  * it in a parent. Otherwise those of main memory. False: neither has it. */
 static bool place_of(struct inotify *in, uint64_t dir, struct core_stored *ret_place)
 {
-	const struct cached_inode *c = current_of(in, dir);
+	const struct cached_inode *c = inotify_inode(in, dir);
 
 	if (c != NULL && inotify_knows(in, c->dir)) {
 		*ret_place = (struct core_stored){.dir = c->dir, .name = {c->name, c->name_len}};
@@ -174,32 +168,40 @@ static uint64_t stand_in(uint64_t serial, size_t side, mode_t type)
 static void look_up_name(struct runner *r, const struct fuse_in_header *h, size_t side)
 {
 	struct inotify *in = r->in;
-	const struct call_name *n = &r->call->names[side];
+	const struct call_name *n = &r->call->is.names[side];
 	const struct core_name name = {r->order.names[side], strlen(r->order.names[side])};
 	struct cached_inode *c = call_inode(in, n);
 	const struct cached_inode *newer;
 	struct core_stored now;
+	/* A program has taken the directory here before the call that was to move it. */
+	const bool is_overtaken = n->type == 0 && c != NULL &&
+				  cached_is_called(c, r->dirs[side], name) && needs_entry(c);
 
-	if (c != NULL && c->type == S_IFDIR && !cached_is_called(c, r->dirs[side], name) &&
-		core_stored_file(in->fs->o.core, n->file, &now)) {
+	if (n->type == 0 ||
+		(c != NULL && c->type == S_IFDIR && !cached_is_called(c, r->dirs[side], name) &&
+			core_stored_file(in->fs->o.core, n->file, &now))) {
 		c = NULL; /* the answer would move the directory */
 	}
 	newer = occupant(in, r->dirs[side], name, c != NULL ? n->file : 0);
-	if (newer != NULL && r->newer.lane == NULL && r->call->op > WORKER_ATTRIB &&
-		!has_moved(newer)) {
-		r->newer = (struct call_name){
-			n->lane, .name = xstrdup(n->name), newer->type, newer->of->file};
-	}
-	if (newer != NULL && (needs_entry(newer) || r->call->op <= WORKER_ATTRIB)) {
+	if (is_overtaken ||
+		(newer != NULL && (needs_entry(newer) || !call_changes_names(&r->call->is)))) {
 		r->is_displaced = true;
 		reply_error(in->fs, h, REFUSAL);
-	} else if (n->type == 0) {
+		return;
+	}
+	if (newer != NULL && r->newer.dir == 0) {
+		r->newer = (struct call_name){.dir = n->dir,
+			.name = n->name,
+			.type = newer->type,
+			.file = newer->of->file};
+	}
+	if (n->type == 0) {
 		reply_error(in->fs, h, ENOENT);
-	} else if (c != NULL && r->call->op == WORKER_WRITE &&
+	} else if (c != NULL && r->call->is.op == CALL_WRITE &&
 		   cached_has_handle(c, cached_handle_executes)) {
 		reply_error(in->fs, h, REFUSAL); /* execve(2) may be about to deny writers */
 	} else {
-		r->opens = c != NULL && r->call->op == WORKER_WRITE ? c->inode.id : 0;
+		r->call->opens = c != NULL && r->call->is.op == CALL_WRITE ? c->inode.id : 0;
 		reply_entry(in->fs, h, c, stand_in(r->serial, side, n->type));
 	}
 }
@@ -282,7 +284,7 @@ static void show_private_dir(struct runner *r, const struct fuse_in_header *h)
 		return;
 	}
 	r->pid = h->pid;
-	r->may_change = r->call->op > WORKER_ATTRIB;
+	r->may_change = call_changes_names(&r->call->is);
 	answer_note_danger(r->in);
 	reply_entry(r->in->fs, h, NULL, stand_in(r->secret, 0, S_IFDIR));
 }
@@ -290,15 +292,39 @@ static void show_private_dir(struct runner *r, const struct fuse_in_header *h)
 /* The kernel moves the entries after the answer. */
 static void note_rename(struct runner *r)
 {
-	for (size_t i = 0; i < (r->call->op == WORKER_EXCHANGE ? 2u : 1u); i++) {
+	for (size_t i = 0; i < (r->call->is.op == CALL_EXCHANGE ? 2u : 1u); i++) {
 		const char *from = r->order.names[i], *to = r->order.names[1 - i];
-		struct cached_inode *c = call_inode(r->in, &r->call->names[i]);
+		struct cached_inode *c = call_inode(r->in, &r->call->is.names[i]);
 
 		if (c != NULL && r->dirs[1 - i] != 0 &&
 			cached_is_called(c, r->dirs[i], (struct core_name){from, strlen(from)})) {
 			cached_inode_renamed(c, r->dirs[1 - i], (struct core_name){to, strlen(to)});
 		}
 	}
+}
+
+/* Returns the directory that the answer to mkdir(2) moves to its new name: see call_arrival().
+ * NULL: a program has taken it further already, or the kernel has refused that too often. */
+static struct cached_inode *dir_to_move(const struct runner *r)
+{
+	struct cached_inode *c = call_inode(r->in, &r->call->is.names[0]);
+	struct core_stored now;
+
+	if (c == NULL || r->dirs[0] == 0 || r->call->failures + 1 >= FAILURES_MAX ||
+		(core_stored_file(r->in->fs->o.core, c->of->file, &now) &&
+			cached_is_called(c, now.dir, now.name))) {
+		return NULL;
+	}
+	return c;
+}
+
+static void make(struct runner *r, const struct fuse_in_header *h)
+{
+	struct cached_inode *c = dir_to_move(r);
+
+	r->call->moves_dir = c != NULL ? h->nodeid : 0;
+	reply_entry(
+		r->in->fs, h, c, stand_in(r->serial, 0, r->call->is.directory ? S_IFDIR : S_IFREG));
 }
 
 static bool changes_names(const struct fuse_in_header *h)
@@ -318,7 +344,7 @@ bool fs_inotify_takes(struct fs *fs, const struct fuse_in_header *h)
 {
 	struct inotify *in = fs->inotify;
 
-	in->left_tid = h->pid == in->left_tid ? 0 : in->left_tid;
+	schedule_thread_runs(in->schedule, h->pid);
 	if (h->nodeid == INO_ROOT) {
 		if (h->opcode == FUSE_LOOKUP && strcmp((const char *)(h + 1), "cache") == 0) {
 			in->record->root_is_unused = 0;
@@ -355,8 +381,7 @@ void fs_inotify_answer(struct fs *fs, const struct fuse_in_header *h)
 		break;
 	case FUSE_MKNOD:
 	case FUSE_MKDIR:
-		reply_entry(fs, h, NULL,
-			stand_in(r->serial, 0, r->call->directory ? S_IFDIR : S_IFREG));
+		make(r, h);
 		break;
 	case FUSE_RENAME:
 	case FUSE_RENAME2:
@@ -374,7 +399,8 @@ void fs_inotify_answer(struct fs *fs, const struct fuse_in_header *h)
 	default:
 		reply_error(fs, h, EOPNOTSUPP);
 	}
-	if (changes_names(h)) { /* the call has succeeded, so the kernel does not repeat it */
+	/* The call has succeeded, so the kernel does not repeat it. But it may refuse a move. */
+	if (changes_names(h) && r->call->moves_dir == 0) {
 		r->may_change = false;
 		answer_note_danger(r->in);
 	}

@@ -5,11 +5,14 @@
  * process, repeats each change as a call on the mount. The loop answers the worker's requests with
  * the names as they were before the change, and carries none of them out (docs/decisions/0050).
  *
- *   changes.c   turns changes into calls; compares a directory whose changes were not repeated
- *   schedule.c  gives calls to workers; start and end
- *   calls.c     the calls that wait, and how many each directory may have
- *   answer.c    answers the requests of workers
- *   worker.c    the process, and its system calls
+ *   inotify.c  drives the schedule (fs/schedule/), which orders and merges the calls
+ *   changes.c  turns changes into calls
+ *   compare.c  finds the changes that have got no calls
+ *   names.c    builds calls, and finds their inodes
+ *   runners.c  gives calls to workers
+ *   answer.c   answers the requests of workers
+ *   results.c  repeats or replaces a call that has failed
+ *   worker.c   the process, and its system calls
  */
 #ifndef COORDFS_FS_INOTIFY_INOTIFY_H
 #define COORDFS_FS_INOTIFY_INOTIFY_H

@@ -38,12 +38,55 @@ struct start {
 	char mountpoint[PATH_MAX];
 };
 
+/* 0: unknown. The call sends no request. */
+static uint64_t mount_of(int fd)
+{
+	struct statx st;
+
+	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) < 0) {
+		return 0;
+	}
+	return (st.stx_mask & STATX_MNT_ID) != 0 ? st.stx_mnt_id : 0;
+}
+
+/* As open_inside(), name by name. O_PATH does nothing to a file, so the mount is checked after it.
+ * A symbolic link is neither a directory for the next name, nor can it be opened for writing. */
+static int walk_inside(int dir, const char *path, int flags)
+{
+	const uint64_t mount = mount_of(dir);
+	char name[NAME_MAX + 1];
+	int fd = dir;
+
+	while (*path != '\0') {
+		const size_t len = strcspn(path, "/");
+		const int parent = fd;
+
+		(void)snprintf(name, sizeof(name), "%.*s", (int)len, path); /* fits */
+		path += len + (path[len] == '/');
+		fd = openat(parent, name, O_PATH | O_NOFOLLOW);
+		if (fd < 0) {
+			return -1;
+		}
+		if (parent != dir) {
+			(void)close(parent); /* nothing was written */
+		}
+		if (mount == 0 || mount_of(fd) != mount) {
+			errno = EXDEV;
+			return -1;
+		}
+	}
+	return (flags & O_PATH) != 0 ? fd : open(FORMAT(32, "/proc/self/fd/%d", fd), flags);
+}
+
+/* Follows no link and enters no mount. Filters of system calls may refuse openat2(2), because they
+ * cannot see its flags, as RestrictSUIDSGID= of systemd does. */
 static int open_inside(int dir, const char *path, int flags)
 {
 	const struct open_how how = {.flags = (unsigned)flags,
 		.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+	const int fd = (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
 
-	return (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
+	return fd < 0 && (errno == ENOSYS || errno == EPERM) ? walk_inside(dir, path, flags) : fd;
 }
 
 /* The kernel checks no permission for an attribute in "system.". */
@@ -65,19 +108,19 @@ static int raise_modify(int dir, const char *name)
 static int call(const struct worker_order *o, const int dirs[2])
 {
 	switch (o->op) {
-	case WORKER_WRITE:
+	case CALL_WRITE:
 		return raise_modify(dirs[0], o->names[0]);
-	case WORKER_ATTRIB:
+	case CALL_ATTRIB:
 		return raise_attrib(dirs[0], o->names[0]);
-	case WORKER_MAKE:
+	case CALL_MAKE:
 		return o->directory ? mkdirat(dirs[0], o->names[0], 0)
 				    : mknodat(dirs[0], o->names[0], S_IFREG, 0);
-	case WORKER_REMOVE:
+	case CALL_REMOVE:
 		return unlinkat(dirs[0], o->names[0], o->directory ? AT_REMOVEDIR : 0);
-	case WORKER_RENAME:
-	case WORKER_EXCHANGE:
+	case CALL_RENAME:
+	case CALL_EXCHANGE:
 		return renameat2(dirs[0], o->names[0], dirs[1], o->names[1],
-			o->op == WORKER_EXCHANGE ? RENAME_EXCHANGE : 0);
+			o->op == CALL_EXCHANGE ? RENAME_EXCHANGE : 0);
 	}
 	return 0;
 }

@@ -15,26 +15,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum worker_op {
-	WORKER_WRITE,
-	WORKER_ATTRIB,
-	/* The others would change names, if a coordd carried their requests out. */
-	WORKER_MAKE,
-	WORKER_REMOVE,
-	WORKER_RENAME,
-	WORKER_EXCHANGE,
-};
+#include "fs/schedule/call.h"
 
 /* The second name is the target of a rename. */
 struct worker_order {
-	enum worker_op op;
+	enum call_op op;
 	bool directory;
 	char private_name[32];  /* of the private directory, in the root of the mount: a secret */
 	char dirs[2][PATH_MAX]; /* from the root of the mount; empty: the private directory */
 	char names[2][NAME_MAX + 1];
 };
 
-#define WORKER_NO_MOUNT (-1) /* a result, besides 0 and errno: the mount point leads elsewhere */
+/* Results, besides 0 and errno. */
+#define WORKER_NO_MOUNT (-1)   /* the mount point leads elsewhere */
+#define WORKER_NO_PROCESS (-2) /* the socket has ended without a result */
 
 /* Returns -errno, or a socket that takes an order and then gives its result, an int. The worker
  * ends when no more orders can come. The socket ends after the worker, or if none could be started.

@@ -38,6 +38,7 @@ enum core_problem {
 	PROBLEM_UNSEEN_CALLERS,
 	PROBLEM_NO_PAGE_CACHE,
 	PROBLEM_NO_INOTIFY,
+	PROBLEM_INOTIFY_LATE,
 	PROBLEM_JOURNAL_FULL,
 	PROBLEM_NO_GUARD,
 	PROBLEM_CRASHING,
@@ -80,6 +81,9 @@ void core_problem_occurred(struct core *c, enum core_problem what, const char *d
 void core_kernel_lacks(struct core *c, enum core_problem what);
 /* The same, with the cause and its remedy as the detail. */
 void core_kernel_denies(struct core *c, enum core_problem what, const char *cause);
+
+/* The oldest change whose inotify event is still to come has waited for so long. 0: none. */
+void core_inotify_lag(struct core *c, uint64_t lag_ms);
 
 enum core_certificate {
 	CORE_CERTIFICATE_HTTP,

@@ -3,6 +3,4 @@
 A run that finds only these passes, and says so. Remove a line together with its fault.
 """
 
-KNOWN = {
-    ("a_watcher_keeps_a_true_mirror", "moved directories"),
-}
+KNOWN = set()

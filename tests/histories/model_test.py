@@ -98,7 +98,7 @@ WRONG = {
     "appends_stay_in_order": [call("append", 1, value="a"), call("append", 2, value="b"),
                               call("whole_log", 9, words=["b", "a"])],
     "a_counter_repeats_no_number": [call("add", 1, number=2), call("add", 2, number=1)],
-    "a_watcher_keeps_a_true_mirror": [call("mirror", 1, differences=[["name", "old", "new"]])],
+    "a_watcher_keeps_a_true_mirror": [call("mirror", 1, differences=[["name", "old", "new"]], after_listing=[])],
 }
 
 

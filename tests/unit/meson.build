@@ -156,6 +156,8 @@ unit_tests = [
   ['fs/journal', 'fs'],
   ['fs/record_local', 'core'],
   ['fs/saved_states', 'fs'],
+  ['fs/schedule', 'core', [], ['../../fs/schedule/check.c', '../../fs/schedule/merge.c', '../../fs/schedule/queues.c',
+    '../../fs/schedule/schedule.c']],
   ['fs/spans', 'fs'],
   ['fs/tail', 'fs'],
   ['fs/task', 'fs'],

@@ -191,6 +191,13 @@ groups:
         annotations:
           summary: "node {{ $labels.node }}: inotify does not report all changes from other machines"
           description: "Next step: remove the cause that `coordctl status` names: run coordd as root, and give programs a read-only bind mount in place of `-o ro`. Or accept this with `-o noinotify`."
+      - alert: CoordfsInotifyLate
+        expr: max without (instance) (coordfs_problem{problem="inotify_late"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: inotify events for changes from other machines are late"
+          description: "Next step: mend `no_inotify` if the machine has that too. Otherwise change fewer names in cache/, give coordd more processor time, or use `-o noinotify` where nobody watches."
       - alert: CoordfsJournalFull
         expr: max without (instance) (coordfs_problem{problem="journal_full"})
         for: 0s

@@ -13,10 +13,15 @@ DIRECTORIES = [TOP, f"{TOP}/a", f"{TOP}/a/b", f"{TOP}/c"]
 DIRECTORY = "a directory"  # in a mirror
 QUIET_S = (1, 3, 6)  # a mirror is compared after so long without events, until it is true
 CATCH_UP_S = 15  # or after so long in any case
+FLOOD_CHANGES, FLOOD_S, FLOOD_NAMES = 1500, 4, 60  # the most of each
 
 
 def moves_directories(mix):
     return mix.random("moves directories").random() < 0.3
+
+
+def floods(mix):
+    return mix.random("floods").random() < 0.4
 
 
 class Changer(Caller):
@@ -28,6 +33,7 @@ class Changer(Caller):
         super().__init__(*arguments)
         self.directories = list(DIRECTORIES)
         self.values = []
+        self.may_flood = floods(self.mix)
 
     def prepare(self):
         for directory in DIRECTORIES:
@@ -49,7 +55,7 @@ class Changer(Caller):
     def change(self):
         path = self.values.pop(self.random.randrange(len(self.values)))
         change = self.one_of(rewrite=3, append=1, put=1, replace=2, rename=2, link=1, remove=2, resolve=1, mkdir=0.5,
-                             burst=0.05, move_directory=0.5 * moves_directories(self.mix))
+                             burst=0.05, flood=0.5 * self.may_flood, move_directory=0.5 * moves_directories(self.mix))
         getattr(self, change)(path)
 
     def create(self):
@@ -96,6 +102,26 @@ class Changer(Caller):
         for _ in range(30):
             self.write_file(self.new_path(), self.new_name())
 
+    def flood(self, _):
+        """Changes one directory as fast as it can, so that coordd merges the events."""
+        self.may_flood, paths, end = False, [], now() + FLOOD_S
+        for _ in range(FLOOD_CHANGES):
+            new = f"{DIRECTORIES[-1]}/{self.new_name()}"
+            old = paths.pop(self.random.randrange(len(paths))) if len(paths) == FLOOD_NAMES else None
+            if old is None:
+                with open(new, "w", encoding="ascii") as file:
+                    file.write(self.new_name())
+                paths.append(new)
+            elif self.chance(0.4):
+                os.unlink(old)
+            elif self.chance(0.5):
+                os.rename(old, self.random.choice(paths))
+            else:
+                os.rename(old, new)
+                paths.append(new)
+            if now() > end:
+                break
+
     def move_directory(self, _):
         old, new = self.directories[-1], f"{self.random.choice(DIRECTORIES)}/{self.new_name()}"
         if old not in DIRECTORIES:
@@ -106,7 +132,10 @@ class Changer(Caller):
 
 
 class Watcher(Caller):
-    """Reads only the names for which an event has come. After an error, as with a new mount, it begins again."""
+    """Reads only the names for which an ordinary event has come. After an error, as with a new mount, it begins again.
+
+    Only at the end does it list the directories that have had an event for MISSED, to see what that would mend.
+    """
 
     last_phase = 2
     pause_s = 0
@@ -115,7 +144,7 @@ class Watcher(Caller):
         with self.call("mirror") as call:
             self.inotify = inotify.Inotify()
             self.files.append(self.inotify.file)
-            self.watched, self.mirror, self.due = {}, {}, {TOP}
+            self.watched, self.mirror, self.due, self.missed = {}, {}, {TOP}, set()
             self.mount = os.stat(".").st_dev
             while self.run.schedule.phase < self.last_phase:
                 self.follow(0.3)
@@ -125,23 +154,26 @@ class Watcher(Caller):
                     pass
                 call.differences = self.differences()
                 if not call.differences:
-                    break
+                    return
+            for directory in sorted({self.watched[watch] for watch in self.missed}):
+                self.list_again(directory)
+            self.follow(0)
+            call.after_listing = self.differences()
 
     def follow(self, seconds):
         """Returns whether events have come within the time."""
         events = self.inotify.events(0.1 if self.due else seconds)
         for watch, name in events:
-            if watch in self.watched and name:
+            if watch in self.watched and name == inotify.MISSED:
+                self.missed.add(watch)
+            elif watch in self.watched and name:
                 self.due.add(f"{self.watched[watch]}/{name}")
         if os.stat(self.machine.mount).st_dev != self.mount:
             raise OSError("the mount has ended")
         for path in sorted(self.due):
             try:
                 self.due.remove(path)
-                if path.endswith(inotify.MISSED):
-                    self.list_again(os.path.dirname(path))
-                else:
-                    self.copy(path)
+                self.copy(path)
             except (FileNotFoundError, NotADirectoryError):
                 self.due.add(path)  # it has changed again meanwhile
             except OSError:

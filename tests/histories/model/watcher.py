@@ -5,10 +5,12 @@ from model.rules import Finding, rule
 
 @rule
 def a_watcher_keeps_a_true_mirror(h):
-    """A change raises an inotify event on the other machines, and a read after the event sees the change."""
+    """For each name that has changed, the last inotify event comes, and a read after it sees the change."""
     for mirror in h.calls("mirror"):
-        for path, mirrored, true in mirror.differences or ():
-            case = ""
-            if any(f"{path}/".startswith((f"{m.old}/", f"{m.new}/")) for m in h.calls("move_directory")):
-                case = "moved directories"
-            yield Finding(f"the mirror has {mirrored} as {path}, and the tree has {true}", [mirror], case)
+        differences = mirror.differences
+        # After a takeover or a snapshot, coordd cannot know all names that have gone, and says so.
+        faults = h.faults_within(mirror.began, mirror.end)
+        if mirror.after_listing is not None and any(fault.kind != "trim" for fault in faults):
+            differences = mirror.after_listing
+        for path, mirrored, true in differences or ():
+            yield Finding(f"the mirror has {mirrored} as {path}, and the tree has {true}", [mirror])

@@ -284,7 +284,11 @@ def a_directory_keeps_its_watch_and_its_programs():
 
     def trim():  # as when memory is short; a mount of another user cannot be remounted
         if os.getuid() == 0:
-            subprocess.run(["mount", "--internal-only", "-o", "remount", os.path.dirname(os.path.dirname(HERE))], check=True)
+            mount = os.path.dirname(os.path.dirname(HERE))
+            subprocess.run(["mount", "--internal-only", "-o", "remount", mount], check=True)
+
+    def has_its_path():
+        return os.path.realpath(here(f"kept{parent}/in/dir/sub")) == os.readlink(f"/proc/self/fd/{inside}")
 
     rand, parent = random.Random(1), 0
     for name in "kept0/in/dir/sub", "kept1/in", "kept2/in":
@@ -296,16 +300,18 @@ def a_directory_keeps_its_watch_and_its_programs():
         if i == ROUNDS:
             inside = os.open(here(f"kept{parent}/in/dir/sub"), os.O_PATH)  # like a working directory
         steps = [lambda: move(there), lambda: move(here), trim]
-        steps += [lambda: look_up(here(f"kept{parent}/in/dir")), lambda: os.path.realpath(here(f"kept{parent}/in/dir/sub"))]
+        steps += [lambda: look_up(here(f"kept{parent}/in/dir")),
+                  lambda: os.path.realpath(here(f"kept{parent}/in/dir/sub"))]
         for step in rand.choices(steps, k=4):
             step()
         name = f"new{i}."
-        while not select.select([watch], [], [], 0)[0]:  # the kernel cannot move it while it raises the events of a move
+        # The kernel cannot move it while it raises the events of a move.
+        while not select.select([watch], [], [], 0)[0]:
             os.mknod(here(f"kept{parent}/in/dir/{(name := name + 'x')}"))
             assert len(name) < 40, f"the watch is deaf in round {i}"
         assert name.encode() in os.read(watch, 4096)
         if i >= ROUNDS:
-            assert os.readlink(f"/proc/self/fd/{inside}") == os.path.realpath(here(f"kept{parent}/in/dir/sub"))
+            assert has_its_path() or has_its_path(), i  # the call for an earlier move may come between lookup and check
     os.close(inside)
     os.close(watch)
 

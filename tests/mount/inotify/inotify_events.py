@@ -3,7 +3,7 @@
 
 usage: inotify_events.py CASE CLUSTER MACHINE
 
-Node 1 makes the changes, and programs on MACHINE watch.
+Node 1 makes the changes, and programs on MACHINE watch. $TREE is its mount, if it is no part of CLUSTER.
 """
 
 import concurrent.futures
@@ -19,7 +19,7 @@ import tempfile
 from watch import LIBC, MISSED, Watch, get, put, stopped, until, workers
 
 CASE, CLUSTER, MACHINE = sys.argv[1:]
-MOUNT, DATA = f"{CLUSTER}/mnt{MACHINE}", f"{CLUSTER}/node{MACHINE}"
+MOUNT, DATA = os.environ.get("TREE", f"{CLUSTER}/mnt{MACHINE}"), f"{CLUSTER}/node{MACHINE}"
 THERE, HERE = (f"{mount}/cache/{CASE}-{MACHINE}" for mount in (f"{CLUSTER}/mnt1", MOUNT))
 RENAME_EXCHANGE = 2
 
@@ -47,7 +47,7 @@ AS_ON_A_DISK = [
 ]
 OTHERWISE = {
     "touch f && sync f": {"d ATTRIB f", "f ATTRIB"},
-    "mv sub ../away": {f"d {kind} {MISSED}" for kind in ("CREATE", "MODIFY", "CLOSE_WRITE", "DELETE")},
+    "mv sub ../away": {"d DELETE sub/"},
 }
 
 
@@ -155,8 +155,27 @@ def a_flood_ends_with_the_last_state():
     with stopped(coordd()), concurrent.futures.ThreadPoolExecutor() as threads:
         list(threads.map(os.mknod, (f"{THERE}/d/{i}" for i in range(1100))))
         put(f"{THERE}/d/f", "last")
-    got = watch.take("f MODIFY", "d CLOSE_WRITE f", f"d DELETE {MISSED}")
-    assert not any(event.startswith("quiet") for event in got + watch.rest("quiet", f"{THERE}/quiet"))
+        list(threads.map(os.unlink, (f"{THERE}/d/{i}" for i in range(100))))
+        os.rename(f"{THERE}/d/1099", f"{THERE}/d/moved")
+        os.mknod(f"{THERE}/quiet/new")
+    got = watch.take("f MODIFY", "d CLOSE_WRITE f", "d MOVED_TO moved", "d MOVED_FROM 1099", "quiet CREATE new")
+    got += watch.rest("d", f"{THERE}/d")
+    last = {name: kind for _, kind, name in (event.split() for event in got if event.startswith("d "))}
+    wanted = {str(i): "DELETE" if i < 100 else "CREATE" for i in range(1099)}
+    assert last == wanted | {"1099": "MOVED_FROM", "moved": "MOVED_TO", "f": "CLOSE_WRITE"}
+    assert [event for event in got if event.startswith("quiet")] == ["quiet CREATE new"]
+
+
+def a_busy_directory_does_not_delay_a_quiet_one():
+    watch = watch_dirs("busy", "quiet")
+    cache = os.open(f"{MOUNT}/cache", os.O_PATH)
+    with covered():
+        for i in range(200):
+            os.mknod(f"{THERE}/busy/{i}")
+        os.mknod(f"{THERE}/quiet/new")
+        os.listdir(f"/proc/self/fd/{cache}")  # the machine has applied the changes
+    got = watch.take("busy CREATE 199", "quiet CREATE new")
+    assert got.index("quiet CREATE new") < 50, got
 
 
 def watches_survive_a_restart_and_a_kill():
@@ -200,6 +219,8 @@ def events_wait_while_the_mount_is_covered():
         os.unlink(f"{THERE}/d/f")
         os.mkdir(f"{THERE}/d/new")
         until(lambda: "the mount is covered" in get(f"/proc/self/fd/{status}/problems"))
+        until(lambda: "inotify_late" in get(f"/proc/self/fd/{status}/problems"))
+        assert float(get(f"/proc/self/fd/{status}/metrics").split("\ncoordfs_inotify_lag_seconds ")[1].split()[0]) >= 10
     watch.take("d DELETE f", "d CREATE new/")
 
 
@@ -244,9 +265,39 @@ def programs_run_and_keep_their_directory():
     os.mkdir(f"{HERE}/from/job")
     os.chdir(f"{HERE}/from/job")
     os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
-    watch.take(f"from DELETE {MISSED}", f"to DELETE {MISSED}")
-    os.stat(f"{HERE}/to/job")
+    assert watch.take("from DELETE job/")[-2:] == ["to CREATE job/", "from DELETE job/"]
     assert os.getcwd() == f"{HERE}/to/job"
+    with stopped(*workers(DATA)):  # a program finds it first
+        os.mknod(f"{THERE}/from/first")
+        os.rename(f"{THERE}/to/job", f"{THERE}/from/job")
+        os.stat(f"{HERE}/from/job")
+    watch.take("to DELETE job/", "from ATTRIB job/")
+    assert os.getcwd() == f"{HERE}/from/job"
+
+
+def a_moved_directory_keeps_its_watches():
+    watch = watch_dirs("from", "to", "from/job", "from/job/sub")
+    for old, new in (("from", "to"), ("to", "from")):
+        os.rename(f"{THERE}/{old}/job", f"{THERE}/{new}/job")
+        os.mknod(f"{THERE}/{new}/job/{new}")
+        os.mknod(f"{THERE}/{new}/job/sub/{new}")
+        wanted = {f"{new} CREATE job/", f"{old} DELETE job/", f"from/job CREATE {new}", f"from/job/sub CREATE {new}"}
+        assert set(watch.take(*wanted)) == wanted
+
+
+def no_call_reaches_another_mount():
+    watch = watch_dirs("d", "d/sub", f="d/f")
+    with tempfile.TemporaryDirectory(dir=os.path.dirname(CLUSTER)) as disk, contextlib.ExitStack() as mounts:
+        put(f"{disk}/f", "local")
+        local = Watch(disk=disk, f=f"{disk}/f")
+        for source, target in ((disk, f"{HERE}/d/sub"), (f"{disk}/f", f"{HERE}/d/f")):
+            assert LIBC.mount(source.encode(), target.encode(), None, 4096, None) == 0, ctypes.get_errno()  # MS_BIND
+            mounts.callback(LIBC.umount2, target.encode(), 2)  # MNT_DETACH
+        os.unlink(f"{THERE}/d/sub/f")
+        put(f"{THERE}/d/f", "new")
+        watch.rest("d", f"{THERE}/d")
+        until(lambda: "\ncoordfs_inotify_lag_seconds 0\n" in get(f"{MOUNT}/status/metrics"))
+        assert not local.read() and get(f"{disk}/f") == "local"
 
 
 globals()[CASE]()

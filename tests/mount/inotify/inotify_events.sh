@@ -9,15 +9,19 @@ fi
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=tests/lib/problems.sh
 . "$SOURCE/tests/lib/problems.sh"
+# shellcheck source=tests/lib/watchers.sh
+. "$SOURCE/tests/lib/watchers.sh"
 
 [ "$(id -u)" = 0 ] || skip_all "not root"
 cluster_up 3 --ttl $((20 * SLOW))s --worry-after 3s
 mc up --clients 1 >"$work/up.log" 2>&1 || fail "no client: $(cat "$work/up.log")"
 
+in_python() { python3 -B "$SOURCE/tests/mount/inotify/inotify_events.py" "$1" "$cluster" "$2"; } # CASE MACHINE
+
 on() { # MACHINE...
 	local machine
 	for machine; do
-		python3 -B "$SOURCE/tests/mount/inotify/inotify_events.py" "${FUNCNAME[1]}" "$cluster" "$machine"
+		in_python "${FUNCNAME[1]}" "$machine"
 	done
 }
 
@@ -33,6 +37,12 @@ a_watch_outlasts_a_reader_of_an_old_version() { on 2; }
 
 a_flood_ends_with_the_last_state() { on c1; }
 
+a_busy_directory_does_not_delay_a_quiet_one() { on 2; }
+
+a_moved_directory_keeps_its_watches() { on 2; }
+
+no_call_reaches_another_mount() { on 2; }
+
 watches_survive_a_restart_and_a_kill() { on 2 c1; }
 
 programs_run_and_keep_their_directory() { on 2; }
@@ -42,6 +52,7 @@ a_blocked_directory_does_not_block_others() { on c1; }
 events_wait_while_the_mount_is_covered() {
 	on 2
 	goes 2 no_inotify
+	goes 2 inotify_late
 }
 
 has_no_worker() { ! pgrep -P "$1" -x coordd-inotify; } # PID
@@ -104,6 +115,40 @@ without_the_right_to_write_an_event_is_attrib() {
 	appears "$work/extra" no_inotify 'kernel: on .*only IN_ATTRIB'
 }
 
+events_come_without_openat2() {
+	local -a as=(python3 -B "$SOURCE/tests/mount/inotify/refuse.py" openat2)
+	with_client
+	TREE=$work/tree in_python a_moved_directory_keeps_its_watches extra
+	TREE=$work/tree in_python a_watch_outlasts_a_reader_of_an_old_version extra
+	TREE=$work/tree in_python no_call_reaches_another_mount extra
+	does_not_report "$work/extra" no_inotify
+}
+
+a_mount_without_in_modify_reports_that() {
+	local -a as=(python3 -B "$SOURCE/tests/mount/inotify/refuse.py" fallocate)
+	with_client
+	mkdir "$work/tree/cache/unmodified"
+	echo 1 >"$(mnt 1)/cache/unmodified/f"
+	appears "$work/extra" no_inotify 'kernel: on .*no IN_MODIFY'
+}
+
+# inotifywait itself runs on without a watch.
+the_recipe_for_reloads_ends_with_the_mount() {
+	local -a as=()
+	local script
+	with_client
+	mkdir "$work/tree/cache/app"
+	recipe reload >"$work/reload.sh"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	coord=$work/tree bash -c 'systemctl() { echo >>"$0.log"; }; . "$0"; kill $!' "$work/reload.sh" &
+	script=$!
+	wait_until 10 awk 'END { exit NR < 2 }' "$work/reload.sh.log" # the two lines with which inotifywait starts
+	trap case_cleanup EXIT
+	kill "$pid"
+	wait "$pid"
+	wait_until 10 is_gone "$script"
+}
+
 run_cases \
 	changes_raise_the_events_of_a_local_disk \
 	a_change_on_the_own_mount_is_reported_once \
@@ -111,6 +156,9 @@ run_cases \
 	a_read_after_an_event_is_not_older \
 	a_watch_outlasts_a_reader_of_an_old_version \
 	a_flood_ends_with_the_last_state \
+	a_busy_directory_does_not_delay_a_quiet_one \
+	a_moved_directory_keeps_its_watches \
+	no_call_reaches_another_mount \
 	watches_survive_a_restart_and_a_kill \
 	programs_run_and_keep_their_directory \
 	a_blocked_directory_does_not_block_others \
@@ -118,4 +166,7 @@ run_cases \
 	a_machine_that_uses_no_value_starts_no_worker \
 	noinotify_turns_it_off \
 	a_read_only_mount_reports_that_it_has_no_events \
-	without_the_right_to_write_an_event_is_attrib
+	without_the_right_to_write_an_event_is_attrib \
+	events_come_without_openat2 \
+	a_mount_without_in_modify_reports_that \
+	the_recipe_for_reloads_ends_with_the_mount

@@ -72,6 +72,13 @@ costs_are_counted_for_each_role() {
 	figure_is queue_2p2c_log 'x >= 100'
 }
 
+events_and_their_costs_are_measured() {
+	"$SOURCE/bench/watches.py" --samples 2 --changes 20 "$cluster" >"$work/results"
+	figure_is event_write_max "x >= $(figure event_write_p50)"
+	figure_is cost_names_used 'x > 0'
+	figure_is cost_hot_unused 'x > 0'
+}
+
 a_quota_is_set_and_leaves_nothing_behind() {
 	local pid before group
 
@@ -176,7 +183,7 @@ clients_of_etcd_leave_what_they_should() {
 	wait_until 30 etcd_is_measured
 }
 
-run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role \
+run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role events_and_their_costs_are_measured \
 	a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
 	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
