@@ -267,7 +267,7 @@ install_for() {
 		# Other systems than Debian do not have all programs of the tests.
 		echo "going on: the tests that need these will fail or be skipped" >&2
 	fi
-	[[ $1 != @(all|long|release|mount) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
+	[[ $1 != @(all|long|release|mount|histories) ]] || deps_unpack build-servers "${DEPS_UNPACKED[@]}" || true # their cases are skipped
 }
 
 # prepare KIND: installs the packages, and makes the builds, that these tests need. For "all" and "release", the build with

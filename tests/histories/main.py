@@ -27,6 +27,7 @@ from faults import Faults  # noqa: E402
 from history import History  # noqa: E402
 from mix import Mix  # noqa: E402
 from report import judge  # noqa: E402
+from rig import proxy  # noqa: E402
 from rig.system import now  # noqa: E402
 from run import Run  # noqa: E402
 
@@ -56,6 +57,7 @@ def arguments():
     parser.add_argument("--jobs", type=int, default=2, help="so many seeds run at a time (2)")
     parser.add_argument("--workloads", type=names_among(WORKLOADS), help=f"only some of {', '.join(WORKLOADS)}")
     parser.add_argument("--faults", type=names_among(Faults.KINDS), help=f"only some of {', '.join(Faults.KINDS)}")
+    parser.add_argument("--proxy", choices=proxy.KINDS, help="give each run this proxy; otherwise half have one")
     parser.add_argument("--judge", type=Path, metavar="DIR", help="only check the history that a failed run has left")
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     return parser.parse_args()
@@ -124,7 +126,7 @@ class Seeds:
     def run(self, seed):
         """Returns whether the run was right, what it has said, and its name."""
         o, began = self.options, now()
-        mix = Mix(seed, o.seconds, o.workloads, o.faults)
+        mix = Mix(seed, o.seconds, o.workloads, o.faults, o.proxy)
         programs = o.programs or (o.sanitized if o.sanitized and seed % SANITIZED_EVERY == 0 else o.build)
         logs = Path(tempfile.mkdtemp(prefix=f"coordfs-history-{seed}.", dir="/var/tmp"))
         logs.chmod(0o755)

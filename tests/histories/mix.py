@@ -8,6 +8,7 @@ import random
 
 from calls import WORKLOADS
 from faults import Faults
+from rig import proxy as proxies
 
 WORKLOADS_PER_RUN = 4
 FAULTS_PER_RUN = 4
@@ -26,7 +27,7 @@ class Mix:
     writeback = 1
     worry_after = 4
 
-    def __init__(self, seed, seconds, workloads=None, faults=None):
+    def __init__(self, seed, seconds, workloads=None, faults=None, proxy=None):
         draw = random.Random(seed)
         self.seed, self.seconds = seed, seconds
         self.workloads = workloads or deal(list(WORKLOADS), WORKLOADS_PER_RUN, seed)
@@ -39,11 +40,13 @@ class Mix:
         self.options = ["--ttl", f"{self.ttl}s", "--timeo", f"{self.timeo}s", "--writeback", f"{self.writeback}s",
                         "--worry-after", f"{self.worry_after}s", "--delegation", draw.choice(["on", "on", "off"])]
         self.server_options = ["--snapshot-log", draw.choice(["64K", "256K", "64M"])]
+        drawn = draw.choice([None, None, *proxies.KINDS])
+        self.proxy = proxy or (drawn if drawn and proxies.program_of(drawn) else None)
 
     def random(self, *purpose):
         """A generator of its own for each purpose, which draws the same in each process."""
         return random.Random(f"{self.seed} {purpose}")
 
     def __str__(self):
-        redis = ", Redis" if self.has_redis else ""
-        return f"{self.servers}+{self.clients} machines{redis}; {' '.join(self.workloads)}; {' '.join(self.faults)}"
+        others = ", Redis" * self.has_redis + f", {self.proxy}" * bool(self.proxy)
+        return f"{self.servers}+{self.clients} machines{others}; {' '.join(self.workloads)}; {' '.join(self.faults)}"

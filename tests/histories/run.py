@@ -7,7 +7,7 @@ import signal
 import time
 import traceback
 
-from calls import WORKLOADS
+from calls import BEHIND_A_PROXY, WORKLOADS
 from calls.status import Status
 from calls.timing import Schedule
 from faults import Faults
@@ -30,7 +30,8 @@ class Run:
         self.cluster = Cluster(mix, programs, disk_program, logs)
         self.file = logs / "history"
         self.recorder = Recorder(self.file)
-        self.roles = [role for name in mix.workloads for role in WORKLOADS[name]] + [Status]
+        self.roles = [role for name in mix.workloads for role in WORKLOADS[name]]
+        self.roles += BEHIND_A_PROXY * bool(mix.proxy) + [Status]
         self.callers = {}  # (role, machine, index): pid
         self.forks = 0
         self.began = time.time()

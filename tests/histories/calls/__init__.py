@@ -6,6 +6,7 @@ from calls.jobs import Producer
 from calls.locks import Locker
 from calls.once import PeriodicJob
 from calls.programs import Programs
+from calls.proxied import KeyedProducer, ProxiedWorker
 from calls.values import Values
 from calls.watcher import Changer, Watcher
 from calls.workers import Worker
@@ -22,3 +23,4 @@ WORKLOADS = {
     "ephemeral": [Instance, Observer],
     "watcher": [Changer, Watcher],
 }
+BEHIND_A_PROXY = [KeyedProducer, ProxiedWorker]  # in every run that has one

@@ -4,6 +4,10 @@ A call "lock" lasts from the request to the release. It has these times:
   granted      the grant has arrived
   confirmed    the start of the last call which showed that the lock was still held
   unsignalled  the last moment at which the holder had not got SIGTERM
+A lease of the cluster, which is used through the proxy, also has these:
+  promised     the lease lasts at least until then, says the last answer
+  lost_at      an answer has said that the lease does not have the lock
+  released_at  the release began
 """
 
 import contextlib
@@ -65,7 +69,7 @@ class Locker(Caller):
         by_name = 1.5 if self.index < 2 else 0  # any program of a machine can remove it, so one caller for each name
         command = 0.3 if self.is_quick else 2
         return self.one_of(flock=3, fcntl=4, view=1, http=4, coordctl=2 * command, command=command, mkdir=by_name,
-                           O_EXCL=by_name)
+                           O_EXCL=by_name, lease=8 * bool(self.mix.proxy))
 
     def step(self):
         self.choose_lock()
@@ -191,6 +195,39 @@ class Locker(Caller):
             self.lock.abandoned = self.lock.ttl == LEASE_S and self.chance(0.05)
             if not self.lock.abandoned:
                 self.http("/lock/release", lock_id=self.name, client_id=client)
+
+    def by_lease(self):
+        lock, lease = self.lock, dict(lease_id=self.new_name())
+        ask = functools.partial(self.run.cluster.proxy.ask, lock, refusals=["not_held"], **lease)
+        lock.ttl = self.random.choice([LEASE_S, LEASE_S, 20])
+        acquire = functools.partial(ask, "/lock/acquire", lock_id=self.name, ttl=lock.ttl, timeout=int(lock.waits),
+                                    keep_place=lock.waits, type="shared" if lock.shared else "exclusive")
+
+        def confirm():
+            promised = lock.promised
+            if not any(held["lock_id"] == self.name for held in (ask("/lock/renew") or {}).get("locks", ())):
+                lock.update(lost_at=now(), promised=promised)
+                raise CommandError("the renewal does not list the lock")
+
+        def is_granted():
+            answer = acquire() or {}
+            if answer.get("granted"):
+                lock.tokens = [int(answer["token"])]
+            return answer.get("granted")
+
+        if any(is_granted() for _ in range(WAIT_S if lock.waits else 1)):
+            if self.chance(0.3):  # as if the answer had been lost
+                first, promised = lock.tokens, lock.promised
+                if is_granted() and now() < promised:
+                    lock.tokens += first
+                elif now() >= promised:
+                    lock.promised = promised  # the lease may have ended, and begun anew without the lock
+            self.hold(confirm, None if lock.shared else lock.tokens[0], lock.ttl > LEASE_S)
+            lock.abandoned = lock.ttl == LEASE_S and self.chance(0.05)
+        if not lock.abandoned:
+            lock.released_at = now()
+            self.run.recorder.save(lock)
+            ask("/lock/release", lock_id=self.name)
 
     def by_coordctl(self):
         options = ["--shared"] * self.lock.shared + (["-w", WAIT_S] if self.lock.waits else ["-n"])

@@ -4,7 +4,8 @@ from history import LOSES_WRITES
 from model.rules import Finding, rule
 
 AFTERMATH_S = 1.5  # a call may learn so late of a fault
-MAIN_CALLS = ["read", "write", "lock", "push", "take", "producer", "worker", "once", "instance", "mirror"]
+MAIN_CALLS = ["read", "write", "lock", "push", "take", "producer", "worker", "once", "instance", "mirror",
+              "keyed_push", "delivery"]
 
 
 @rule

@@ -3,7 +3,7 @@
 import itertools
 import math
 
-from calls.locks import BY_NAME, LEASE_S, WITH_A_COMMAND
+from calls.locks import BY_NAME, LEASE_S, WAIT_S, WITH_A_COMMAND
 from history import DAEMON, FROZEN, KILLED, LOSES_LOCKS, PAUSED
 from model.rules import Finding, rule
 
@@ -78,7 +78,7 @@ def a_holder_is_signalled_in_time(h):
 def a_lock_is_lost_only_with_the_session(h):
     """Locks survive a restart of coordd, and a crash if it is back in time."""
     excuses = [*LOSES_LOCKS, PAUSED, KILLED]
-    for lock in h.calls("lock"):
+    for lock in (lock for lock in h.calls("lock") if lock.way != "lease"):
         was_told = lock.signalled or (lock.error or "").startswith(("409", "the renewal", "the command"))
         if lock.error == "EIO":  # a write that a crash has met fails too
             was_told = not h.harmed(lock.machine, lock.began - 1, lock.end, [DAEMON]) and not is_in_cache(lock)
@@ -99,11 +99,16 @@ def tokens_grow(h):
 def waiters_are_served_in_order(h):
     """Waiting programs get the lock in the order in which they asked."""
     for first, second in pairs(h):
-        if {first.way, second.way} <= {"flock", "view", "http"} and second.began + REACHES_S < first.began:
+        if {first.way, second.way} <= {"flock", "view", "http", "lease"} and second.began + REACHES_S < first.began:
             is_first = first.confirmed and first.confirmed - first.granted > 0.005
             has_asked = not h.faults_within(second.began, second.began + REACHES_S)
             if is_first and has_asked and not h.disturbed(second.began, second.granted):
                 yield Finding(f"a later request got {first.name} first", [second, first])
+
+
+def may_have_held(lock):
+    """A lease can get its lock between two requests, or by a request whose answer is lost."""
+    return lock.granted or not lock.ok or (lock.way == "lease" and (lock.waits or lock.retried))
 
 
 def surely_released(h, lock):
@@ -112,7 +117,9 @@ def surely_released(h, lock):
         return math.inf
     end = lock.ended or next((fault.end for fault in h.faults_within(lock.began, math.inf)
                               if KILLED in fault.harm.get(str(lock.machine), ())), math.inf)
-    has_lease = lock.way in ("http", "coordctl") and (lock.abandoned or not lock.ok)
+    if lock.retried:  # an earlier try may still wait at a node
+        end = h.after_calm(end, WAIT_S)
+    has_lease = lock.way in ("http", "coordctl", "lease") and (lock.abandoned or lock.retried or not lock.ok)
     return h.after_lease(end, FREE_S + (lock.ttl or LEASE_S)) if has_lease else h.after_calm(end, FREE_S)
 
 
@@ -122,7 +129,7 @@ def a_lock_is_free_when_its_holder_has_gone(h):
     locks = h.by("name", "lock")
     for name, these in locks.items():
         for refused in (lock for lock in these if lock.ok and not lock.granted):
-            others = [lock for lock in these if lock is not refused and (lock.granted or not lock.ok)]
+            others = [lock for lock in these if lock is not refused and may_have_held(lock)]
             may_hold = any(lock.began < refused.end and refused.end < surely_released(h, lock) for lock in others)
             if not may_hold and not h.disturbed(refused.began - h.mix.ttl, refused.end):
                 earlier = [lock for lock in others if lock.began < refused.end]

@@ -1,4 +1,4 @@
-"""Servers, clients and Redis. They run in the private namespaces of one seed, so nothing outlives its run."""
+"""Servers, clients, Redis and a proxy. They run in the private namespaces of one seed, so nothing outlives its run."""
 
 import os
 import signal
@@ -6,10 +6,12 @@ import subprocess
 from pathlib import Path
 
 from rig.machine import Machine
+from rig.proxy import Proxy
 from rig.system import command, send, wait_until
 
 PORT = 7101
 ROUTER = "10.99.0.1"
+NO_PORT = ["--http", "off"]
 
 
 class Cluster:
@@ -29,6 +31,7 @@ class Cluster:
         self.servers = [Machine(self, n + 1, is_server=True) for n in range(mix.servers)]
         self.clients = [Machine(self, mix.servers + n + 1, is_server=False) for n in range(mix.clients)]
         self.machines = self.servers + self.clients
+        self.proxy = Proxy(self, ROUTER) if mix.proxy else None
 
     def private_file(self, name, line):
         path = self.work / name
@@ -44,13 +47,15 @@ class Cluster:
             self.start_redis()
             options += ["--store", f"redis://{ROUTER}:6379"]
         for m in self.servers:
-            m.options = ["--id", str(m.number), *options]
+            m.options = ["--id", str(m.number), *options, *(self.proxy.options_of(m) if self.proxy else NO_PORT)]
             m.start()
         self.must_serve(self.servers)
+        if self.proxy:
+            self.proxy.start()
         token = self.private_file("token", command(*self.servers[0].coordctl("token", "--client")).split()[-1])
         servers = ",".join(f"{m.address}:{PORT}" for m in self.servers)
         for m in self.clients:
-            m.options = ["--connect", servers, "--client-token", token, *self.mix.options]
+            m.options = ["--connect", servers, "--client-token", token, *self.mix.options, *NO_PORT]
             m.start()
         self.must_serve(self.clients)
 

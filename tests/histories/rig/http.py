@@ -1,4 +1,4 @@
-"""Requests to the socket of a coordd."""
+"""Requests to the socket of a coordd, or to a port."""
 
 import http.client
 import json
@@ -9,18 +9,28 @@ class HttpError(OSError):
     """An answer that the caller does not expect, or none."""
 
 
-def request(path_of_socket, path, body=None, seconds=30):
-    """Returns the status and the decoded answer."""
+def exchange(family, address, path, body, seconds, headers):
     connection = http.client.HTTPConnection("localhost")
-    with socket.socket(socket.AF_UNIX) as connection.sock:
+    with socket.socket(family) as connection.sock:
         connection.sock.settimeout(seconds)
-        connection.sock.connect(str(path_of_socket))
+        connection.sock.connect(address)
         try:
             if body is None:
-                connection.request("GET", path)
+                connection.request("GET", path, None, headers)
             else:
-                connection.request("POST", path, json.dumps(body).encode())
+                connection.request("POST", path, json.dumps(body).encode(), headers)
             answer = connection.getresponse()
+            if answer.getheader("Content-Type") == "text/html":
+                raise HttpError(f"{answer.status} of the proxy")
             return answer.status, json.loads(answer.read())
         except http.client.HTTPException as error:
             raise HttpError(repr(error)) from error
+
+
+def request(path_of_socket, path, body=None, seconds=30):
+    """Returns the status and the decoded answer."""
+    return exchange(socket.AF_UNIX, str(path_of_socket), path, body, seconds, {})
+
+
+def request_to_port(address, path, body, seconds, headers):
+    return exchange(socket.AF_INET, address, path, body, seconds, headers)

@@ -47,7 +47,7 @@ class Machine:
 
     def start(self):
         words = ["nsenter", f"--net={self.network}", self.cluster.programs / "coordd"]
-        words += ["--dir", self.data, "--mount", self.mount, "--http", "off", *self.options]
+        words += ["--dir", self.data, "--mount", self.mount, *self.options]
         with open(self.log, "a") as log:
             self.coordd = subprocess.Popen(
                 words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
