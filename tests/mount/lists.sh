@@ -8,7 +8,7 @@ LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
 	certificates cron_times dashboard discovery filesystems newest_libfuse programs_npm
 	store_cluster
 	api_crowd cache_coherence coordctl_leases delegation guard inotify_kills kill_steps many_waiters mount_cluster never_hang queue_repair slow_link supervisor
-	slow_start wrong_clocks"
+	api_typescript slow_start wrong_clocks"
 
 # Only before a release: they repeat others on Redis. In CI, the other tests of store/ and the generated histories use Redis.
 RELEASE="store_cache store_queues"
