@@ -101,9 +101,9 @@ proxies_start() { # FIRST PORT, NODE...
 	done
 }
 
-# exec_through PROXY ARGUMENT...: becomes coordctl, with the token in $work/http-token.
+# exec_through PROXY ARGUMENT...: becomes coordctl, with the token in $work/http-token. It ends with its parent.
 exec_through() {
-	exec "${BESIDE_PROXIES[@]}" "$BUILD/coordctl" --url "${proxy_url[$1]}" --ca "$proxy_dir/proxy.pem" \
+	exec setpriv --pdeathsig KILL "${BESIDE_PROXIES[@]}" "$BUILD/coordctl" --url "${proxy_url[$1]}" --ca "$proxy_dir/proxy.pem" \
 		--token-file "$work/http-token" "${@:2}"
 }
 
@@ -111,7 +111,7 @@ through() { (exec_through "$@"); }
 
 # start_through WHO PROXY ARGUMENT...: the output and errors of coordctl go to $work/WHO.
 start_through() {
-	exec_through "${@:2}" >"$work/$1" 2>&1 &
+	(set +x && exec_through "${@:2}" >"$work/$1" 2>&1) &
 	# shellcheck disable=SC2034 # of cluster.sh
 	process[$1]=$!
 }

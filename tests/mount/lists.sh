@@ -8,7 +8,7 @@ LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
 	certificates cron_times dashboard discovery filesystems newest_libfuse programs_npm
 	store_cluster
 	api_crowd cache_coherence coordctl_leases delegation guard inotify_kills kill_steps many_waiters mount_cluster never_hang queue_repair slow_link supervisor
-	api_typescript slow_start wrong_clocks"
+	api_typescript proxies_quiet slow_start wrong_clocks"
 
 # Only before a release: they repeat others on Redis. In CI, the other tests of store/ and the generated histories use Redis.
 RELEASE="store_cache store_queues"
@@ -36,7 +36,7 @@ QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
 
 # They take longest, and begin first, so that none of them runs alone at the end.
 LONGEST="containers package debian_kernel archive kill_steps supervisor store_cache queue_repair dashboard delegation cache_coherence
-	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole clients coordctl options problems"
+	cache_basic store_queues mount_cluster leader_kill record_locks queue_programs queue_whole proxies_quiet clients coordctl options problems"
 
 # They build coordfs, which keeps processors busy for minutes, so they get at most half of the processors.
 HEAVY="package upgrade"
