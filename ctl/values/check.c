@@ -95,7 +95,7 @@ static void pause_for(struct checker *c, uint64_t ms)
 
 static void report(const struct checker *c, bool healthy)
 {
-	(void)send(c->link, &(char){healthy}, 1, MSG_NOSIGNAL); /* else the checks are to end */
+	(void)send(c->link, &(uint8_t){healthy}, 1, MSG_NOSIGNAL); /* else the checks are to end */
 }
 
 static _Noreturn void be_checker(const struct ctl *ctl, int link)
