@@ -31,8 +31,7 @@ static void print_json(const struct cron_job *job, int64_t time, uint64_t count)
 static void print_text(const struct cron_job *job, int64_t time, uint64_t count)
 {
 	CLEANUP(freep)
-	char *name = table_name(job->is.name),
-	     *command = table_text(job->command, true);
+	char *name = table_name(job->is.name), *command = table_text(job->command, true);
 	char text[48];
 
 	(void)printf("%s, line %u: %s %s\n", name, job->line, job->schedule.text, command);
@@ -50,6 +49,18 @@ static void print_text(const struct cron_job *job, int64_t time, uint64_t count)
 	}
 }
 
+void cron_warn(const struct crontab *tab)
+{
+	if (tab->unused_settings_line != 0) {
+		(void)fprintf(stderr,
+			"coordctl: warning: line %u looks like a job that is commented out, so the "
+			"name "
+			"and settings above it are not used\n",
+			tab->unused_settings_line);
+	}
+	mail_check(tab);
+}
+
 int cron_check(const struct ctl *ctl, const struct crontab *tab)
 {
 	const int64_t from =
@@ -59,6 +70,6 @@ int cron_check(const struct ctl *ctl, const struct crontab *tab)
 		(ctl->json ? print_json : print_text)(&tab->jobs[i], from, ctl->count);
 	}
 	(void)fflush(stdout); /* keeps the output in order */
-	mail_check(tab);
+	cron_warn(tab);
 	return CTL_OK;
 }

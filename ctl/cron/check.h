@@ -7,6 +7,8 @@
 #include "ctl/cron/crontab.h"
 #include "ctl/ctl.h"
 
+/* Print the warnings about a crontab that was accepted. */
+void cron_warn(const struct crontab *tab);
 int cron_check(const struct ctl *ctl, const struct crontab *tab);
 
 #endif

@@ -39,6 +39,7 @@ struct reader {
 	struct crontab *tab;
 	unsigned line;
 	struct cron_settings next; /* of the next job */
+	bool has_settings;         /* a comment has changed them */
 	char zone[ZONE_NAME_MAX + 1], local_zone[ZONE_NAME_MAX + 1];
 };
 
@@ -115,6 +116,10 @@ static bool read_comment(struct reader *r, char *text)
 	const char *word, *value;
 
 	if (schedule_parse(&(struct schedule){0}, text, error) != NULL) {
+		if (r->has_settings) {
+			r->tab->unused_settings_line = r->line;
+		}
+		r->has_settings = false;
 		r->next = defaults;
 		return true;
 	}
@@ -124,14 +129,18 @@ static bool read_comment(struct reader *r, char *text)
 	*colon = '\0';
 	word = trim(text);
 	value = trim(colon + 1);
-	if (strcasecmp(word, "name") == 0) {
+	if (strcmp(word, "name") == 0) { /* "Name:" is more likely the author's */
+		r->has_settings = true;
 		return take_name(r, value);
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
 		uint64_t *into = (uint64_t *)(void *)((char *)&r->next + numbers[i].offset);
 
-		if (strcasecmp(word, numbers[i].word) == 0 &&
-			!quantity_parse(&numbers[i].range, value, into, &cause)) {
+		if (strcasecmp(word, numbers[i].word) != 0) {
+			continue;
+		}
+		r->has_settings = true;
+		if (!quantity_parse(&numbers[i].range, value, into, &cause)) {
 			return refuse(r, "'%s' %s", numbers[i].word, cause.text);
 		}
 	}
@@ -291,6 +300,7 @@ static bool read_job(struct reader *r, const char *line)
 	split_command(&job, command);
 	GROW(tab->jobs, tab->jobs_cap, tab->n_jobs + 1);
 	tab->jobs[tab->n_jobs++] = job;
+	r->has_settings = false;
 	r->next = defaults;
 	return true;
 }

@@ -37,6 +37,7 @@ struct crontab {
 	size_t n_jobs, jobs_cap;
 	char **variables; /* owned: each is NAME=VALUE */
 	size_t n_variables, variables_cap;
+	unsigned unused_settings_line; /* the last job that is commented out with settings; or 0 */
 	char error[CRONTAB_ERROR_MAX + 1]; /* why it was refused, with the number of the line */
 };
 

@@ -56,10 +56,11 @@ static bool drop(void *arg, struct cron_state *s)
 
 /* --- lists ----------------------------------------------------------------------------- */
 
-/* The first process starts a new follower. */
+/* The first process starts a new follower. After a refusal, as by a full store, that would not
+ * help, and the jobs must run all the same. */
 static void need(enum cron_stored stored)
 {
-	if (stored > CRON_MISSING) {
+	if (stored == CRON_UNANSWERED) {
 		ctl_end(CTL_FAILED);
 	}
 }
@@ -143,7 +144,7 @@ static void retire(struct client *c, const char *name, const cJSON *lists)
 	}
 	stored = list != NULL ? cron_update(c, &(struct cron_edit){name}, drop, &s)
 			      : cron_remove(c, name);
-	need(stored != CRON_REFUSED ? stored : CRON_STORED);
+	need(stored);
 	if (list == NULL && stored == CRON_STORED) {
 		cron_say(name, "is retired: no crontab has it any more");
 	}
@@ -180,7 +181,7 @@ static void read_records(const struct follower *f)
 		struct cron_state s;
 		const enum cron_stored stored = cron_enrol(v, f->client, job, is_edited, &s);
 
-		need(stored != CRON_REFUSED ? stored : CRON_STORED);
+		need(stored);
 		if (strcmp(s.differs, v->host) == 0) {
 			cron_say(name, "another machine has '%s' in the zone '%s', which counts",
 				s.schedule.text, s.zone);
@@ -190,13 +191,12 @@ static void read_records(const struct follower *f)
 	}
 }
 
-/* If the list is refused, as by a full store, the jobs must run all the same. */
 static void enrol_all(struct follower *f)
 {
 	const enum cron_stored listed =
 		cron_edit(f->client, &(struct cron_edit){f->list, NULL, with_intent, f});
 
-	need(listed != CRON_REFUSED ? listed : CRON_STORED);
+	need(listed);
 	read_records(f);
 	if (listed != CRON_REFUSED && !cJSON_Compare(f->former, f->jobs, true)) {
 		retire_dropped(f);

@@ -97,6 +97,9 @@ bool mail_send(const struct cron_job *job, int mail)
 		.max_time_ms = SEND_MAX_MS});
 	(void)close(mail); /* it has no name */
 	signals_resume();
+	if (end.stop_signal != 0) {
+		ctl_end(CTL_FAILED);
+	}
 	if (end.outcome != RUN_EXITED || end.status != 0) {
 		cron_say(job->is.name, "sendmail has failed with status %d", end.status);
 		return false;

@@ -13,7 +13,8 @@ void mail_check(const struct crontab *tab);
 
 /* A file with the head of a mail, to which the body is appended; -1: there is no mail. */
 int mail_begin(const struct cron_service *v, const struct cron_job *job, const char *subject);
-/* Sends and closes it. false: a message has said that this has failed. */
+/* Sends and closes it. false: a message has said that this has failed. Ends the process
+ * if a signal has asked for that. */
 bool mail_send(const struct cron_job *job, int mail);
 
 #endif

@@ -9,56 +9,65 @@
 #include "ctl/cron/history.h"
 #include "ctl/cron/mail.h"
 #include "ctl/cron/record.h"
+#include "ctl/run/signals.h"
 
 #define TELL_MAX_MS 60000u /* arbitrary */
-#define NEWS_MAX 2         /* at once: a missed time, and the result of the run that has followed */
+#define NEWS_MAX 3         /* at once: a missed time, a failure, and a success that has followed */
 
 struct news {
 	struct cron_command command;
 	struct cron_state state;
 };
 
-/* The output of the last run. The caller frees it. */
-static char *last_output(struct client *c, const struct cron_job *job, const struct cron_state *s)
+/* The run in the history that the news is about; NULL: it has none. */
+static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum cron_health news)
 {
-	cJSON *runs = history_read(c, job->is.name);
-	const cJSON *run;
-	char *output;
+	const uint64_t failed = s->untold_failure != 0 ? s->untold_failure : s->last.token;
+	const cJSON *run, *found = NULL;
 
 	cJSON_ArrayForEach(run, runs)
 	{
-		if (strtoull(ctl_text(run, "token"), NULL, 10) == s->last.token) {
-			break;
+		if (news == CRON_WELL
+				? strcmp(ctl_text(run, "result"), cron_result_names[CRON_DONE]) == 0
+				: strtoull(ctl_text(run, "token"), NULL, 10) == failed) {
+			found = run;
 		}
 	}
-	output = xstrdup(ctl_text(run, "output"));
-	cJSON_Delete(runs);
-	return output;
+	return found;
 }
 
-/* A sentence, and the output. The caller frees it. */
-static char *text_of(struct client *c, const struct cron_job *job, const struct cron_state *s,
-	enum cron_health news)
+/* A sentence about the news, and the output of its run. The caller frees it. */
+static char *text_of(
+	const char *name, const struct cron_state *s, enum cron_health news, const cJSON *run)
 {
-	CLEANUP(freep)
-	char *output = news != CRON_WAS_MISSED ? last_output(c, job, s) : xstrdup("");
 	char time[48], *text = NULL;
-	int len;
+	size_t len;
+	FILE *out = open_memstream(&text, &len);
 
+	NEED_MEMORY(out != NULL);
 	if (news == CRON_WAS_MISSED) {
-		len = asprintf(&text, "The job %s has missed its time, %s: %s.\n", job->is.name,
+		(void)fprintf(out, "The job %s has missed its time, %s: %s.\n", name,
 			zone_time_text(s->zone, s->missed, time),
 			s->last.result == CRON_RUNNING && s->last.time < s->missed
 				? "an earlier run has not ended"
 				: "no machine has begun it within its grace time");
 	} else {
-		len = asprintf(&text, "The job %s %s. Its run for %s on %s: %s, status %d.\n%s%s%s",
-			job->is.name, news == CRON_WELL ? "is well again" : "has failed",
-			zone_time_text(s->zone, s->last.time, time), s->last.host,
-			cron_result_names[s->last.result], s->last.status,
-			output[0] != '\0' ? "\n" : "", output, output[0] != '\0' ? "\n" : "");
+		(void)fprintf(out, "The job %s %s.\n", name,
+			news == CRON_WELL ? "is well again" : "has failed");
 	}
-	NEED_MEMORY(len >= 0);
+	if (run != NULL) {
+		(void)fprintf(out, "Its run for %s on %s: %s",
+			zone_time_text(s->zone, (int64_t)ctl_number(run, "time"), time),
+			ctl_text(run, "host"), ctl_text(run, "result"));
+		if (ctl_number(run, "status") != 0) {
+			(void)fprintf(out, ", status %.0f", ctl_number(run, "status"));
+		}
+		(void)fputs(".\n", out);
+	}
+	if (ctl_text(run, "output")[0] != '\0') {
+		(void)fprintf(out, "\n%s\n", ctl_text(run, "output"));
+	}
+	NEED_MEMORY(fclose(out) == 0);
 	return text;
 }
 
@@ -87,45 +96,70 @@ static bool ended(struct cron_command *m, struct client *c, const struct run_end
 	return record_told(CONTAINER_OF(m, struct news, command), c);
 }
 
-/* A run that fails has a mail of its own, with all its output. */
-static void mail_missed(const struct cron_command *m)
+/* A run mails its own failure, with all its output, unless it is lost. false: that has failed. */
+static bool mail_news(const struct cron_command *m, enum cron_health news, const cJSON *run)
 {
-	const int mail = mail_begin(m->service, m->job, "was missed");
+	const bool is_lost = strcmp(ctl_text(run, "result"), cron_result_names[CRON_LOST]) == 0;
+	int mail;
 
-	if (mail >= 0) {
-		(void)dprintf(mail, "%s", m->input); /* the subject says it too */
-		(void)mail_send(m->job, mail);       /* it has said so */
+	if (news != CRON_WAS_MISSED && !is_lost) {
+		return true;
 	}
+	cron_say(m->job->is.name, "%s",
+		is_lost ? "has failed: its runs were lost" : "has missed its time");
+	mail = mail_begin(m->service, m->job, is_lost ? "has failed" : "was missed");
+	if (mail < 0) {
+		return true;
+	}
+	(void)dprintf(mail, "%s", m->input); /* the subject says it too */
+	return mail_send(m->job, mail);
+}
+
+/* Whichever of the command and the mail comes first is repeated until it succeeds. */
+static bool deliver(struct news *n, struct client *c, enum cron_health news, const cJSON *run)
+{
+	struct cron_command *m = &n->command;
+	struct run_end end;
+	bool told;
+
+	if (m->line[0] == '\0') {
+		told = mail_news(m, news, run) && record_told(n, c);
+		signals_defer();
+		cron_command_cancel(m, c);
+		return told;
+	}
+	end = cron_command_run(m, c);
+	if (end.stop_signal != 0) {
+		ctl_end(CTL_FAILED);
+	}
+	return !end.unsettled && mail_news(m, news, run);
 }
 
 static bool is_told(struct news *n, struct client *c)
 {
 	struct cron_command *m = &n->command;
+	const char *name = m->job->is.name;
 	CLEANUP(freep)
 	char *line = xstrdup(crontab_variable(&m->service->tab, m->job, "CRON_NOTIFY"));
 	CLEANUP(freep) char *text = NULL;
 	enum cron_health news;
+	const cJSON *run;
+	cJSON *runs;
 	bool told;
 
-	if (cron_update(c, &(struct cron_edit){m->job->is.name}, NULL, &n->state) != CRON_STORED ||
+	if (cron_update(c, &(struct cron_edit){name}, NULL, &n->state) != CRON_STORED ||
 		!cron_has_news(&n->state, &news)) {
 		cron_command_cancel(m, c);
 		return false;
 	}
-	m->input = text = text_of(c, m->job, &n->state, news);
+	runs = news != CRON_WAS_MISSED ? history_read(c, name) : NULL;
+	run = run_of(runs, &n->state, news);
+	m->input = text = text_of(name, &n->state, news, run);
 	m->line = line;
-	m->time = news == CRON_WAS_MISSED ? n->state.missed : n->state.last.time;
+	m->time = news == CRON_WAS_MISSED ? n->state.missed : (int64_t)ctl_number(run, "time");
 	m->reason = cron_health_names[news];
-	if (line[0] != '\0') {
-		told = !cron_command_run(m, c).unsettled;
-	} else {
-		told = record_told(n, c);
-		cron_command_cancel(m, c);
-	}
-	if (told && news == CRON_WAS_MISSED) {
-		cron_say(m->job->is.name, "has missed its time");
-		mail_missed(m);
-	}
+	told = deliver(n, c, news, run);
+	cJSON_Delete(runs);
 	return told;
 }
 

@@ -85,6 +85,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->told_health = choice(text_of(json, "told"), cron_health_names, CRON_HEALTHS);
 	s->missed = number(json, "missed");
 	s->told_missed = cJSON_HasObjectItem(json, "untold") ? 0 : s->missed;
+	s->untold_failure = strtoull(text_of(json, "failure"), NULL, 10);
 	cJSON_Delete(json);
 }
 
@@ -104,6 +105,14 @@ static void add_text(cJSON *json, const char *field, const char *text)
 	}
 }
 
+static void add_token(cJSON *json, const char *field, uint64_t token)
+{
+	char text[24];
+
+	(void)snprintf(text, sizeof text, "%" PRIu64, token);
+	add_text(json, field, token != 0 ? text : "");
+}
+
 static void add_flag(cJSON *json, const char *field, bool is)
 {
 	if (is) {
@@ -119,12 +128,10 @@ static void add_health(cJSON *json, const char *field, enum cron_health health)
 cJSON *cron_run_json(const struct cron_run *run)
 {
 	cJSON *json = cJSON_CreateObject();
-	char token[24];
 
-	(void)snprintf(token, sizeof token, "%" PRIu64, run->token);
 	add_number(json, "time", run->time);
 	add_text(json, "result", cron_result_names[run->result]);
-	add_text(json, "token", token);
+	add_token(json, "token", run->token);
 	add_text(json, "host", run->host);
 	add_number(json, "began", (int64_t)run->began_ms);
 	if (run->result != CRON_RUNNING && run->result != CRON_LOST) {
@@ -179,6 +186,7 @@ char *cron_record_text(const struct cron_state *s)
 	add_health(json, "told", s->told_health);
 	add_number(json, "missed", s->missed);
 	add_flag(json, "untold", s->missed != s->told_missed);
+	add_token(json, "failure", s->untold_failure);
 	line = cJSON_PrintUnformatted(json);
 	cJSON_Delete(json);
 	NEED_MEMORY(line != NULL && asprintf(&text, "0 coordctl cron\n%s\n", line) >= 0);

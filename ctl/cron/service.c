@@ -14,11 +14,11 @@
 #include <unistd.h>
 
 #include "ctl/cron/check.h"
-#include "ctl/cron/mail.h"
 #include "ctl/http/cluster_time.h"
 #include "ctl/run/signals.h"
 
-#define LOOK_MS 1000u  /* at the file. It is read when two looks agree, so not while it is written \
+#define LOOK_MS                                                                                    \
+	1000u          /* at the file. It is read when two looks agree, so not while it is written \
 			*/
 #define AGAIN_MS 5000u /* after a child has failed; arbitrary */
 #define FOLLOWER SIZE_MAX
@@ -213,7 +213,7 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 	}
 	(void)fprintf(stderr, "coordctl: %s has %zu %s\n", v->path, tab->n_jobs,
 		tab->n_jobs == 1 ? "job" : "jobs");
-	mail_check(tab);
+	cron_warn(tab);
 }
 
 static void follow_file(struct scheduler *s)

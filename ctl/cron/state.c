@@ -7,6 +7,8 @@
 
 #include "include/coordfs/util.h"
 
+#define FAR_AHEAD_S 3600 /* of a clock that was wrong; those of machines differ by seconds */
+
 static int64_t next_after(const struct cron_state *s, int64_t after)
 {
 	return schedule_next(&s->schedule, s->zone, after);
@@ -22,6 +24,16 @@ static void count_from(struct cron_state *s, int64_t now)
 {
 	s->from = MAX(s->from, now);
 	s->next = next_after(s, s->from);
+}
+
+/* The last run has failed, and is not repeated. */
+static void give_up(struct cron_state *s)
+{
+	if (s->health != CRON_HAS_FAILED) {
+		s->untold_failure = s->last.token;
+	}
+	s->health = CRON_HAS_FAILED;
+	s->retry_at = 0;
 }
 
 /* --- the schedule ---------------------------------------------------------------------- */
@@ -43,9 +55,18 @@ bool cron_compare(struct cron_state *s, const struct cron_job *job, const char *
 	bool is_edited, int64_t now)
 {
 	bool agrees = schedule_equals(&s->schedule, &job->schedule);
+	const bool was_ahead = s->from > now + FAR_AHEAD_S;
 
+	if (was_ahead) {
+		s->from = 0;
+		s->retry_at = MIN(s->retry_at, now);
+		count_from(s, now);
+	}
 	if (is_edited || s->schedule.text[0] == '\0') {
 		take_line(s, job, now);
+		return true;
+	}
+	if (was_ahead) {
 		return true;
 	}
 	if (agrees && has_come(s, now)) {
@@ -74,6 +95,9 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 	const bool resumes = s->paused && !paused;
 
 	s->paused = paused;
+	if (resumes && s->retry_at != 0) {
+		give_up(s);
+	}
 	if (resumes && has_come(s, now)) {
 		count_from(s, now);
 	}
@@ -116,10 +140,9 @@ static int64_t take_time(struct cron_state *s, int64_t now, struct cron_gap *ret
 	const int64_t first = s->next, earliest = now - s->grace_s;
 	int64_t t = first >= earliest ? first : next_after(s, earliest - 1), latest = 0;
 
-	if (s->retry_at != 0 && s->health == CRON_WELL) {
-		s->health = CRON_HAS_FAILED; /* there is no time left for its retries */
+	if (s->retry_at != 0) {
+		give_up(s); /* there is no time left for its retries */
 	}
-	s->retry_at = 0;
 	(void)cron_note_overdue(s, now); /* the caller stores the state anyway */
 	for (; t != 0 && t <= now; t = next_after(s, t)) {
 		latest = t;
@@ -184,21 +207,34 @@ void cron_end(
 	}
 	s->retry_at = retry_time(s, is, now);
 	if (s->retry_at == 0) {
-		s->health = CRON_HAS_FAILED;
+		give_up(s);
 	}
 }
 
 /* --- news ------------------------------------------------------------------------------ */
 
-/* A missed time is news also if a later run has succeeded. */
+/* A missed time and a failure are news also if a later run has succeeded. Of the two, the one that
+ * the job has now comes last. */
 bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news)
 {
-	*ret_news = s->missed != s->told_missed ? CRON_WAS_MISSED : s->health;
-	return s->missed != s->told_missed || s->health != s->told_health;
+	const bool has_miss = s->missed != s->told_missed, has_failure = s->untold_failure != 0;
+
+	*ret_news = s->health;
+	if (has_failure && (!has_miss || s->health == CRON_WAS_MISSED)) {
+		*ret_news = CRON_HAS_FAILED;
+	} else if (has_miss) {
+		*ret_news = CRON_WAS_MISSED;
+	}
+	return has_miss || has_failure || s->health != s->told_health;
 }
 
 void cron_told(struct cron_state *s, const struct cron_state *was)
 {
 	(void)cron_has_news(was, &s->told_health); /* it has */
-	s->told_missed = was->missed;
+	if (s->told_health == CRON_WAS_MISSED) {
+		s->told_missed = was->missed;
+	}
+	if (s->told_health == CRON_HAS_FAILED && s->untold_failure == was->untold_failure) {
+		s->untold_failure = 0;
+	}
 }

@@ -100,6 +100,23 @@ static bool record_end(struct cron_command *m, struct client *c, const struct ru
 
 /* --- the run --------------------------------------------------------------------------- */
 
+/* A later holder may have begun a run. Or the record was copied from a cluster with larger tokens.
+ */
+static bool is_outdated(const struct turn *t, const struct cron_state *s)
+{
+	const struct grant *g = &t->command.grant;
+	CLEANUP(answer_fini) struct answer a = {0};
+	const cJSON *lock;
+
+	if (s->last.token <= g->token) {
+		return false;
+	}
+	(void)client_ask(
+		t->client, "/lock/renew", grant_body(g), REPORT_MAX_MS, &a); /* see the status */
+	lock = cJSON_GetObjectItemCaseSensitive(a.json, "locks");
+	return a.status != 200 || (lock != NULL && lock->child == NULL);
+}
+
 static bool begin_run(void *arg, struct cron_state *s)
 {
 	struct turn *t = arg;
@@ -109,7 +126,7 @@ static bool begin_run(void *arg, struct cron_state *s)
 	struct cron_gap gap;
 
 	t->runs = was_lost && s->last.token == run.token; /* an earlier try has written it */
-	if (t->runs || s->last.token > run.token || s->schedule.text[0] == '\0') {
+	if (t->runs || is_outdated(t, s) || s->schedule.text[0] == '\0') {
 		return t->runs;
 	}
 	if (was_lost) {
@@ -166,17 +183,18 @@ static void run(struct turn *t)
 	}
 }
 
-/* Ends the process if the crontab was read again while it has waited. */
+/* The wait is limited, because a job that hangs has news. Ends the process if the crontab was read
+ * again meanwhile. */
 static void take_lock(struct turn *t)
 {
 	const struct cron_service *v = t->command.service;
 	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
-	const bool is_limited = overdue_at != CRON_NEVER && overdue_at > now;
+	const int64_t wait_s =
+		overdue_at > now ? MIN(overdue_at - now, NEWS_AGAIN_S) : NEWS_AGAIN_S;
 	struct cron_edit edit = edit_of(t);
 	enum cron_stored stored;
 
-	if (!cron_command_lock(&t->command, t->client, "",
-		    is_limited ? (uint64_t)(overdue_at - now) * 1000 : UINT64_MAX)) {
+	if (!cron_command_lock(&t->command, t->client, "", (uint64_t)wait_s * 1000)) {
 		return;
 	}
 	if (*v->newest != v->edition) {

@@ -173,6 +173,30 @@ a_run_that_hangs_is_told_and_has_a_limit() {
 	expect_equal "max-time 1" "$(results limited) $(wc -l <runs)" "the result, and the runs of the other job"
 }
 
+a_stop_during_a_notice_starts_no_run() {
+	begin
+	write crontab 'CRON_NOTIFY=touch telling; sleep 1000' '# name: hangs' '# grace: 1s' '@every 1s echo >>runs; sleep 1000'
+	serve 1
+	wait_until 10 test -e telling
+	stop 1
+	expect_equal 1 "$(wc -l <runs)" "runs"
+}
+
+a_record_from_a_cluster_with_larger_tokens_counts() {
+	local record
+	begin
+	record=$(mnt 1)/cache/once-per-cron/copied
+	write crontab '# name: copied' "$NEVER true"
+	serve 1
+	start copied
+	wait_until 10 job_is copied '.last.result == "done"'
+	stop 1
+	sed -E 's/"token":"[0-9]+"/"token":"9000000000000000000"/' "$record" | ctl put once-per-cron/copied
+	serve 1
+	start copied
+	wait_until 10 results_are copied "done done"
+}
+
 an_edit_takes_effect_unless_it_is_broken() {
 	begin
 	write a '# name: kept' "$NEVER echo old >>ran" '# name: dropped' "$NEVER true"
@@ -274,5 +298,6 @@ idle_jobs_cost_nothing() {
 cluster_up 3
 run_cases each_time_has_one_run a_job_gets_what_cron_gives_it a_failure_is_told_once_and_so_is_its_end \
 	a_run_whose_machine_dies_is_repeated a_miss_is_noticed_while_nothing_runs a_run_that_hangs_is_told_and_has_a_limit \
+	a_stop_during_a_notice_starts_no_run a_record_from_a_cluster_with_larger_tokens_counts \
 	an_edit_takes_effect_unless_it_is_broken machines_that_disagree_are_a_problem the_notices_of_the_manual_work \
 	a_job_belongs_to_its_user idle_jobs_cost_nothing

@@ -181,6 +181,42 @@ static void a_pause_leaves_times_out_but_no_request(void **state)
 	assert_int_equal(cron_wake(&s), MIDNIGHT + 3 * DAY);
 }
 
+static void a_failure_is_told_also_after_a_success(void **state)
+{
+	const struct cron_job job = job_of("* * * * *", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT - 1);
+
+	assert_int_equal(begin(&s, MIDNIGHT, NULL), MIDNIGHT);
+	end(&s, &job, CRON_FAILED, MIDNIGHT);
+	assert_int_equal(begin(&s, MIDNIGHT + 60, NULL), MIDNIGHT + 60);
+	end(&s, &job, CRON_DONE, MIDNIGHT + 60);
+	assert_string_equal(told(&s), "failed");
+	assert_string_equal(told(&s), "well");
+}
+
+static void a_retry_does_not_outlast_a_pause(void **state)
+{
+	struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT - 1);
+
+	job.is.retries = 1;
+	assert_int_equal(begin(&s, MIDNIGHT, NULL), MIDNIGHT);
+	end(&s, &job, CRON_FAILED, MIDNIGHT);
+	cron_pause(&s, true, MIDNIGHT);
+	cron_pause(&s, false, MIDNIGHT + 9 * DAY + HOUR);
+	assert_int_equal(cron_wake(&s), MIDNIGHT + 10 * DAY);
+	assert_string_equal(told(&s), "failed");
+}
+
+static void a_clock_that_was_far_ahead_puts_no_job_to_sleep(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT + 365 * DAY);
+
+	assert_true(cron_compare(&s, &job, "n1", false, MIDNIGHT - 1));
+	assert_int_equal(cron_wake(&s), MIDNIGHT);
+}
+
 /* --- generated lives of a job ---------------------------------------------------------- */
 
 struct life {
@@ -245,6 +281,7 @@ static void each_time_has_one_run_or_is_in_a_gap(void **state)
 			if (draw(&l, 2) == 0) {
 				(void)told(&l.s);
 				(void)told(&l.s);
+				(void)told(&l.s);
 				assert_string_equal(told(&l.s), "");
 				assert_int_equal(l.s.told_health, l.s.health);
 			}
@@ -261,6 +298,9 @@ int main(void)
 		cmocka_unit_test(a_job_that_kills_its_machines_fails),
 		cmocka_unit_test(the_line_that_was_edited_last_counts),
 		cmocka_unit_test(a_pause_leaves_times_out_but_no_request),
+		cmocka_unit_test(a_failure_is_told_also_after_a_success),
+		cmocka_unit_test(a_retry_does_not_outlast_a_pause),
+		cmocka_unit_test(a_clock_that_was_far_ahead_puts_no_job_to_sleep),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 	};
 

@@ -54,7 +54,7 @@ static void comments_apply_to_one_job(void **state)
 {
 	CLEANUP(crontab_fini)
 	struct crontab tab =
-		accepted("# m h dom mon dow command\n# name: night backup\n\n#Retries:2\n"
+		accepted("# Name: Ann <ann@example.com>\n# name: night backup\n\n#Retries:2\n"
 			 "# note: any text\n# grace: 1h\n# max-time: 2h\n# retry-delay: 5s\n"
 			 "@daily a\n@daily b\n# name: off\n# 0 2 * * * c\n@daily d\n");
 
@@ -66,6 +66,7 @@ static void comments_apply_to_one_job(void **state)
 	assert_int_equal(tab.jobs[1].is.retries, 0);
 	assert_int_equal(tab.jobs[1].is.grace_ms, 600000);
 	assert_memory_equal(tab.jobs[2].is.name, "d-", 2);
+	assert_int_equal(tab.unused_settings_line, 12);
 }
 
 /* The cluster has these names, so no release may give others. */
