@@ -12,6 +12,7 @@
 
 #define RENEW_MAX_MS 1000u /* between renewals: a revoked hold is noticed this soon */
 #define RETRY_MS 25u       /* after a request without an answer; arbitrary */
+#define TRY_MIN_MS 400u    /* for a renewal that any node can serve; arbitrary */
 /* A queue's timeout is the job's time to work, so little of it is kept back: an eighth for each
  * of these, but no more than this. */
 #define TIMEOUT_TERM_MS 5000u /* from SIGTERM to SIGKILL */
@@ -198,16 +199,44 @@ static void wait_for_turn(const struct lease *l)
 	}
 }
 
+/* Behind a proxy, any try may meet a node that does not answer, so many tries must fit into a
+ * lease. They are as short as the measured answers allow, and grow while none is answered. */
+struct tries {
+	uint64_t next_ms;
+	uint64_t least_ms; /* has room for a new connection; 0: no answer has come yet */
+};
+
+static bool renew_at_any_node(struct lease *l, struct client *c, struct tries *t)
+{
+	const uint64_t asked_ms = ctl_now_ms();
+	const uint64_t limit_ms = MIN(t->next_ms, MAX(l->longest_ms / 6, RETRY_MS));
+	const bool held = renew(l, c, limit_ms);
+	const uint64_t took_ms = ctl_now_ms() - asked_ms;
+
+	if (l->error == -ETIMEDOUT) {
+		t->next_ms = limit_ms + limit_ms / 3;
+	} else if (l->error == 0) {
+		t->least_ms = t->least_ms != 0 ? t->least_ms : MAX(TRY_MIN_MS, 4 * took_ms);
+		t->next_ms = MAX(t->least_ms, 2 * took_ms);
+	}
+	return held;
+}
+
 static void *keep(void *arg)
 {
 	struct lease *l = arg;
 	struct client *c = NULL;
+	struct tries tries = {.next_ms = UINT64_MAX};
 	bool held = true;
 
 	while (held) {
 		wait_for_turn(l);
 		c = c != NULL ? c : client_new(l->node); /* most jobs of a worker end before this */
-		held = renew(l, c, MAX(l->longest_ms / (l->of_cluster ? 6 : 4), RETRY_MS));
+		if (l->of_cluster) {
+			held = renew_at_any_node(l, c, &tries);
+		} else {
+			held = renew(l, c, MAX(l->longest_ms / 4, RETRY_MS));
+		}
 		(void)eventfd_write(l->changed, 1); /* the counter cannot overflow */
 	}
 	client_free(c);
