@@ -11,7 +11,8 @@ LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
 	api_typescript proxies_quiet slow_start wrong_clocks"
 
 # Only before a release: they repeat others on Redis. In CI, the other tests of store/ and the generated histories use Redis.
-RELEASE="store_cache store_queues"
+# proxies_faults needs an idle machine. In CI, the histories have proxies and faults.
+RELEASE="store_cache store_queues proxies_faults"
 
 # Neither among the short nor the long tests: it has a word of its own.
 APART=kubernetes
