@@ -380,6 +380,7 @@ static void on_look(uv_timer_t *timer)
 
 static void drain(struct restart *r)
 {
+	TRACE(&r->o.trace, TRACE_INFO, "relay.drains", "limit_ms=%d", LIMIT_MS);
 	node_drain(server_input(r->o.server), true);
 	move(r, RESTART_DRAINS);
 	(void)uv_timer_start(&r->timer, on_look, 0, LOOK_MS); /* fails only without a callback */

@@ -71,7 +71,7 @@ void dir_listing_reply(struct dir_listing *l);
 struct dir_snapshot {
 	uint64_t id;                      /* in fs->handles */
 	struct dir_snapshot *prev, *next; /* fs->snapshots */
-	uint64_t inode_id;                /* of the directory; 0: opened under the predecessor */
+	uint64_t inode_id;                /* of the directory; 0: the predecessor has not told */
 	uint32_t tid;                     /* that has begun the listing; 0: none, or unknown */
 	fuse_req_t req;
 	char *buf; /* owned */

@@ -3,6 +3,7 @@
  */
 #include <utlist.h>
 
+#include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/ephemeral.h"
 #include "fs/takeover/saved.h"
@@ -151,6 +152,18 @@ struct cached_inode *cached_inode_for(
 	return c;
 }
 
+/* Lookups no longer return the inode. Events still reach it, unless it is a directory. */
+static void retire(struct fs *fs, struct cached_inode *c)
+{
+	c->of->current = NULL;
+	save_object(fs, c->inode.id, 0, 0);
+	if (c->type == S_IFDIR && !fs->o.no_inotify && !fs->o.read_only) {
+		core_problem_occurred(fs->o.core, PROBLEM_NO_INOTIFY,
+			"a directory was renamed while this machine had no leader, so watches in "
+			"and below it hear nothing more. Restart their programs");
+	}
+}
+
 struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_cache_info *info)
 {
 	struct fs *fs = op->fs;
@@ -158,8 +171,7 @@ struct cached_inode *cached_inode_get(struct cached_op *op, const struct core_ca
 	struct cached_inode *c = f->current;
 
 	if (c != NULL && needs_new_inode(op, c, info)) {
-		f->current = NULL;
-		save_object(fs, TAKE(c)->inode.id, 0, 0);
+		retire(fs, TAKE(c));
 	}
 	if (c == NULL) {
 		c = f->current = cached_inode_for(op, info);

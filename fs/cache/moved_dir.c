@@ -16,7 +16,7 @@
  *
  * A directory that may be open gets no substitute, even if a call then fails: it may be locked, and
  * the kernel keeps such a lock with the inode. For the same reason, lookups return a substitute for
- * as long as it is open. inotify_add_watch(2) gets none either, as that watch would hear nothing.
+ * as long as it is open. inotify_add_watch(2) never gets one, as that watch would hear nothing.
  */
 #include <stdio.h>
 #include <utlist.h>
@@ -151,13 +151,17 @@ static struct cached_inode *choose(
 struct cached_inode *cached_dir_look_up(
 	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *own)
 {
-	struct cached_inode *open = open_substitute(own->of), *c = open != NULL ? open : own;
+	struct cached_inode *open = open_substitute(own->of);
+	struct cached_inode *c = open != NULL && !task_adds_watch(cached_op_tid(op)) ? open : own;
 	struct cached_inode *former = substitute_at(own->of, op->parent, op->dir, op->name);
 	const bool moves = c->may_not_have_moved || cached_parent_changes(op, c);
 
 	if (moves && !c->is_inherited && !dir_is_open(op->fs, &c->inode) &&
 		!task_adds_watch(cached_op_tid(op))) {
 		c = choose(op, info, c);
+	}
+	if (c == open) {
+		c->shown_placed = placed(c);
 	}
 	if (former != NULL && former != c) {
 		former->shown_placed = 0;

@@ -8,6 +8,7 @@
 #include "fs/inotify/internal.h"
 
 #define IDLE_MS 10000     /* a worker ends after so long without a call; arbitrary */
+#define DRAIN_MS 1000     /* a planned restart waits so long for events; arbitrary */
 #define CALLS_MAX 100000u /* that wait, with about 500 bytes each; arbitrary */
 
 /* --- calls ---------------------------------------------------------------------------------- */
@@ -15,6 +16,18 @@
 static bool locks_dir_of(const struct cached_op *op, const struct call_name *n)
 {
 	return n->dir != 0 && (op->dir == n->dir || op->new_dir == n->dir);
+}
+
+/* Has the request a lock that the kernel needs to bring the directory of this name from its former
+ * parent? See fs/cache/moved_dir.c. */
+static bool hinders_move(struct inotify *in, const struct cached_op *op, const struct call_name *n)
+{
+	const struct cached_inode *c = call_inode(in, n);
+
+	if (c == NULL || c->type != S_IFDIR || (c->dir == n->dir && !c->may_not_have_moved)) {
+		return false;
+	}
+	return op->dir == c->dir || (op->new_dir != 0 && op->new_dir != op->dir);
 }
 
 /* A worker that waited for one lock of the kernel would keep others, for which programs wait. */
@@ -32,7 +45,8 @@ static bool is_blocked(struct inotify *in, const struct call *call)
 	DL_FOREACH (in->fs->cached_state->ops, op) {
 		if (op->locks_dir && !op->lookup &&
 			inotify_now_ms(in) >= op->since_ms + SCHEDULE_TICK_MS &&
-			(locks_dir_of(op, &call->names[0]) || locks_dir_of(op, &call->names[1]))) {
+			(locks_dir_of(op, &call->names[0]) || locks_dir_of(op, &call->names[1]) ||
+				hinders_move(in, op, &call->names[0]))) {
 			return true;
 		}
 	}
@@ -213,11 +227,31 @@ void fs_inotify_taken_over(struct fs *fs)
 	inotify_run(in);
 }
 
-/* The successor finds the changes whose calls still wait. */
+/* A restart asks again and again, so a question after a longer silence begins another one. */
+static bool drain_awaits_events(struct inotify *in)
+{
+	const uint64_t now_ms = inotify_now_ms(in);
+
+	if (now_ms >= in->drain.seen_ms + SCHEDULE_PAUSE_MS) {
+		in->drain.began_ms = now_ms;
+		in->drain.index = core_stored_index(in->fs->o.core);
+		schedule_hurry(in->schedule);
+		run_within(in, 0);
+	}
+	in->drain.seen_ms = now_ms;
+	return now_ms < in->drain.began_ms + DRAIN_MS &&
+	       schedule_done_index(in->schedule, in->drain.index) < in->drain.index;
+}
+
+/* The successor finds the changes whose calls still wait, but not all names that have gone. */
 const char *fs_inotify_drain_obstacle(struct fs *fs)
 {
 	struct inotify *in = fs->inotify;
 
+	if (drain_awaits_events(in)) {
+		return "events for inotify are still to be raised";
+	}
+	in->drain.index = 0; /* no call begins from here on */
 	schedule_pause(in->schedule, inotify_now_ms(in));
 	runners_end_idle(in, 0);
 	note_progress(in);

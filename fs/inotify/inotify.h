@@ -25,7 +25,8 @@
 void fs_inotify_open(struct fs *fs, struct core_listener *l);
 void fs_inotify_taken_over(struct fs *fs);
 void fs_inotify_shutdown(struct fs *fs);
-/* Also ends idle workers, and holds further calls back for a moment. */
+/* First lets the waiting calls be made, for a second at most. Then it ends idle workers, and holds
+ * further calls back for a moment. */
 const char *fs_inotify_drain_obstacle(struct fs *fs);
 
 /* Call this for each request that is read. True: only fs_inotify_answer() may get the request. */

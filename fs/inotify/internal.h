@@ -11,8 +11,8 @@
 #include "fs/schedule/schedule.h"
 #include "fs/takeover/journal.h"
 
-#define RUNNERS_MAX 8  /* arbitrary; more than one are needed only while a call is blocked */
-#define FAILURES_MAX 3 /* of a call whose path has changed; arbitrary */
+#define RUNNERS_MAX 8   /* arbitrary; more than one are needed only while a call is blocked */
+#define FAILURES_MAX 10 /* of a call whose path has changed, or that cannot move; arbitrary */
 #define MISSED_NAME ".coordfs-missed"
 #define NO_PROCESS_DETAIL "events wait, as coordd cannot start a process"
 
@@ -44,8 +44,13 @@ struct inotify {
 	struct runner *runners[RUNNERS_MAX]; /* owned, or NULL */
 	uv_timer_t timer;
 	uint64_t tidy_ms; /* uv_now() at which idle workers and queues are looked for again */
-	uint64_t secret;  /* random; a runner's is this plus its slot */
-	uint64_t serial;  /* of the next call; begins after those secrets */
+	struct {
+		uint64_t began_ms; /* uv_now() of the first question of a restart */
+		uint64_t seen_ms;  /* of its last one */
+		uint64_t index;    /* it waits for the events up to this log index */
+	} drain;
+	uint64_t secret; /* random; a runner's is this plus its slot */
+	uint64_t serial; /* of the next call; begins after those secrets */
 };
 
 static inline uint64_t inotify_now_ms(const struct inotify *in)

@@ -2,10 +2,12 @@
  * results.c - what follows from the result of a call.
  *
  * If the worker cannot reach the mount, the call waits. If a call is refused, simpler ones take its
- * place, so that each of its names still gets an event.
+ * place, so that each of its names still gets an event. If even the simplest fails, that is
+ * reported.
  */
 #include <errno.h>
 
+#include "common/format.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/inotify/internal.h"
@@ -61,6 +63,20 @@ static void replace_change(struct inotify *in, const struct call *failed)
 	schedule_rescue(in->schedule, failed, inotify_now_ms(in));
 }
 
+/* Nothing is lost if the directory has gone, or if a newer file has the name. */
+static void give_up(const struct runner *r, int error)
+{
+	struct core_stored dir;
+
+	if (!r->is_displaced &&
+		core_stored_file(r->in->fs->o.core, r->call->is.names[0].dir, &dir)) {
+		report(r->in,
+			error == EXDEV
+				? "watchers get no events for names that a mount in cache/ covers"
+				: FORMAT(128, "an event is lost: %s", strerror(error)));
+	}
+}
+
 static void replace(const struct runner *r, int error)
 {
 	struct inotify *in = r->in;
@@ -72,6 +88,8 @@ static void replace(const struct runner *r, int error)
 		report(in, "watchers get no IN_MODIFY, as the kernel refuses fallocate(2) on this "
 			   "mount, which it does after a call under coordfs 0.3.0. Stop coordd and "
 			   "start it");
+	} else if (failed->op == CALL_ATTRIB) {
+		give_up(r, error);
 	} else if (call_changes_names(failed) && strcmp(r->order.names[0], MISSED_NAME) != 0) {
 		replace_change(in, failed);
 		return;
@@ -95,16 +113,30 @@ static void note_move(const struct runner *r)
 	}
 }
 
+/* Why no call can succeed for now, or NULL. */
+static const char *hindrance(int result)
+{
+	switch (result) {
+	case WORKER_NO_PROCESS:
+		return NO_PROCESS_DETAIL;
+	case WORKER_NO_MOUNT:
+		return "events wait, as the mount is covered, has moved, or was made in another "
+		       "pid "
+		       "namespace";
+	case EROFS:
+		return "events wait, as the mount point has become read-only";
+	default:
+		return NULL;
+	}
+}
+
 /* Returns whether the call is over. */
 static bool conclude(const struct runner *r, int result)
 {
 	struct inotify *in = r->in;
 
-	if (result == WORKER_NO_PROCESS || result == WORKER_NO_MOUNT) {
-		report(in, result == WORKER_NO_PROCESS
-				   ? NO_PROCESS_DETAIL
-				   : "events wait, as the mount is covered, has moved, or was made "
-				     "in another pid namespace");
+	if (hindrance(result) != NULL) {
+		report(in, hindrance(result));
 		schedule_pause(in->schedule, inotify_now_ms(in));
 		return false;
 	}
@@ -118,6 +150,10 @@ static bool conclude(const struct runner *r, int result)
 		r->call->is.op, strerror(result));
 	if ((result == ENOMEM || result == ESTALE) && !r->is_displaced &&
 		++r->call->failures < FAILURES_MAX) {
+		if (result == ESTALE) { /* a program has a lock that the kernel needs for a move */
+			r->call->not_before_ms =
+				inotify_now_ms(in) + (uint64_t)r->call->failures * SCHEDULE_TICK_MS;
+		}
 		return false;
 	}
 	replace(r, result);

@@ -34,6 +34,7 @@ static void put_listings(const struct fs *fs)
 		Saved__Listing w = SAVED__LISTING__INIT;
 
 		w.id = l->id;
+		w.inode = l->inode_id;
 		w.entries = saved_bytes(l->buf, l->used);
 		w.starts = l->starts;
 		w.n_starts = l->n;
@@ -94,6 +95,7 @@ static int read_listing(struct fs *fs, const Saved__Listing *w)
 	struct dir_snapshot *l = xcalloc(1, sizeof(*l));
 
 	l->id = w->id;
+	l->inode_id = w->inode;
 	l->buf = xmemdup(w->entries.data, w->entries.len);
 	l->used = l->size = w->entries.len;
 	l->n = w->n_starts;

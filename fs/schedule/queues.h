@@ -17,7 +17,7 @@ struct dir_queue {
 	uint64_t paid_ms;             /* when its budget of SCHEDULE_BURST calls is whole again */
 	uint64_t busy_until_ms;
 	uint64_t next_ms; /* while it is busy: of its next call */
-	uint64_t awaited; /* another directory waits for the calls up to this number */
+	uint64_t awaited; /* another directory or a restart waits for the calls up to this number */
 	UT_hash_handle hh;
 };
 

@@ -81,7 +81,7 @@ static bool can_begin(const struct schedule *s, const struct scheduled *call, ui
 		awaited->places->call->number < call->number) {
 		return false;
 	}
-	return !yields(s, &call->is, now_ms);
+	return now_ms >= call->not_before_ms && !yields(s, &call->is, now_ms);
 }
 
 /* Returns the call to look at after one that cannot begin. A rename that has waited for one of its
@@ -148,6 +148,13 @@ void schedule_end(struct schedule *s, struct scheduled *call)
 void schedule_pause(struct schedule *s, uint64_t now_ms)
 {
 	s->paused_until_ms = now_ms + SCHEDULE_PAUSE_MS;
+}
+
+void schedule_hurry(struct schedule *s)
+{
+	for (struct dir_queue *q = s->queues; q != NULL; q = q->hh.next) {
+		q->awaited = s->last_number;
+	}
 }
 
 /* --- questions ------------------------------------------------------------------------------ */

@@ -54,6 +54,7 @@ struct scheduled {
 	/* No worker gets it. The changes of is.names[0].dir after is.since may lack their calls. */
 	bool is_comparison;
 	unsigned failures;
+	uint64_t not_before_ms; /* it does not begin earlier */
 	/* Set by the answers to the worker, while the call is in flight. */
 	uint64_t opens;     /* the inode that the worker may have open for writing; 0: none */
 	uint64_t moves_dir; /* the inode of the new parent of a directory that it moves; 0: none */
@@ -109,6 +110,8 @@ void schedule_retry(struct schedule *s, struct scheduled *call);
 void schedule_end(struct schedule *s, struct scheduled *call);
 /* No call begins for SCHEDULE_PAUSE_MS. */
 void schedule_pause(struct schedule *s, uint64_t now_ms);
+/* The calls that wait now are no longer kept back for the sake of merging. */
+void schedule_hurry(struct schedule *s);
 /* Frees the queues that have nothing to remember. Returns whether any are left. */
 bool schedule_prune(struct schedule *s, uint64_t now_ms);
 

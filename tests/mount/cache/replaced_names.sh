@@ -6,6 +6,8 @@
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=tests/lib/net.sh
 . "$SOURCE/tests/lib/net.sh"
+# shellcheck source=tests/lib/problems.sh
+. "$SOURCE/tests/lib/problems.sh"
 
 net_cluster_up --ttl $((2 + SLOW / 3))s --timeo $((60 * SLOW))s
 
@@ -84,6 +86,7 @@ reads_wait_for_the_new_names() {
 	wait_until 30 test -e "$here/former/v" # the old directory is found under its new name meanwhile
 	all_answers_are_right
 	expect_equal "old old" "$(cat "$here"/former/{v,sub/v} | xargs)" "the values in the moved directory"
+	appears 3 no_inotify 'kernel: on .*a directory was renamed'
 }
 
 # The requests before the open are answered at once, or when the node counts as cut off.

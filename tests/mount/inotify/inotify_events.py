@@ -9,12 +9,14 @@ Node 1 makes the changes, and programs on MACHINE watch. $TREE is its mount, if 
 import concurrent.futures
 import contextlib
 import ctypes
+import fcntl
 import os
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 from watch import LIBC, MISSED, Watch, get, put, stopped, until, workers
 
@@ -58,6 +60,10 @@ def mc(verb):
 
 def coordd():
     return int(get(f"{DATA}/coordd.pid"))
+
+
+def lag_s(status=f"{MOUNT}/status"):
+    return float(get(f"{status}/metrics").split("\ncoordfs_inotify_lag_seconds ")[1].split()[0])
 
 
 def watch_dirs(*names, **values):
@@ -220,7 +226,7 @@ def events_wait_while_the_mount_is_covered():
         os.mkdir(f"{THERE}/d/new")
         until(lambda: "the mount is covered" in get(f"/proc/self/fd/{status}/problems"))
         until(lambda: "inotify_late" in get(f"/proc/self/fd/{status}/problems"))
-        assert float(get(f"/proc/self/fd/{status}/metrics").split("\ncoordfs_inotify_lag_seconds ")[1].split()[0]) >= 10
+        assert lag_s(f"/proc/self/fd/{status}") >= 10
     watch.take("d DELETE f", "d CREATE new/")
 
 
@@ -285,6 +291,98 @@ def a_moved_directory_keeps_its_watches():
         assert set(watch.take(*wanted)) == wanted
 
 
+@contextlib.contextmanager
+def slow_rename():
+    """A rename between two directories waits on this machine, as a stopped client has the value that it replaces."""
+    for name in "slow", "slower":
+        os.mkdir(f"{THERE}/{name}")
+        put(f"{THERE}/{name}/f", name)
+    get(f"{CLUSTER}/mntc1/cache/{os.path.basename(THERE)}/slower/f")
+    for name in "slow", "slower":
+        get(f"{HERE}/{name}/f")
+    command = [sys.executable, "-c", "import os, sys; os.rename(*sys.argv[1:])", f"{HERE}/slow/f", f"{HERE}/slower/f"]
+    with contextlib.ExitStack() as after, stopped(int(get(f"{CLUSTER}/nodec1/coordd.pid"))):
+        mover = after.enter_context(subprocess.Popen(command))
+        until(lambda: "vfs_rename" in get(f"/proc/{mover.pid}/stack"))
+        yield
+        assert mover.poll() is None
+
+
+def a_move_waits_for_a_slow_request():
+    watch = watch_dirs("from", "to", "from/job")
+    os.chdir(f"{HERE}/from/job")
+    with slow_rename():
+        os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
+        until(lambda: lag_s() >= 2.5 or watch.read())  # longer than all retries
+        assert os.getcwd() == f"{HERE}/from/job"
+    watch.take("to CREATE job/", "from DELETE job/")
+    assert os.getcwd() == f"{HERE}/to/job"
+
+
+def an_open_substitute_keeps_its_lock_and_takes_no_watch():
+    def is_locked():
+        other = os.open(f"{HERE}/to/job", os.O_RDONLY)
+        try:
+            fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+        finally:
+            os.close(other)
+        return False
+
+    early = watch_dirs("from", "to", "from/job")
+    with slow_rename():
+        os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
+        holder = os.open(f"{HERE}/to/job", os.O_RDONLY)
+    fcntl.flock(holder, fcntl.LOCK_EX)
+    early.take("from DELETE job/")
+    watch = Watch(job=f"{HERE}/to/job")
+    os.mknod(f"{THERE}/to/job/new")
+    watch.take("job CREATE new")
+    assert is_locked()
+    mc("restart")
+    assert is_locked()
+    os.close(holder)
+    assert not is_locked()
+    os.mknod(f"{HERE}/to/job/own")
+    watch.take("job CREATE own")
+
+
+def events_wait_while_the_mount_is_read_only():
+    watch = watch_dirs("d")
+    subprocess.run(["mount", "--bind", "-o", "ro", MOUNT, MOUNT], check=True)
+    try:
+        os.unlink(f"{THERE}/d/f")
+        until(lambda: "has become read-only" in get(f"{MOUNT}/status/problems"))
+    finally:
+        assert LIBC.umount2(MOUNT.encode(), 2) == 0, ctypes.get_errno()  # MNT_DETACH
+    watch.take("d DELETE f")
+
+
+def a_restart_raises_the_waiting_events_first():
+    """The kernel has none of the names, so the successor could not find them."""
+    names = [str(i) for i in range(20)]
+    os.makedirs(f"{THERE}/d")
+    for name in names:
+        os.mknod(f"{THERE}/d/{name}")
+    watch = watch_dirs("other", d="d")
+    pids, log = workers(DATA), f"{DATA}/coordd.log"
+    drains = get(log).count("relay.drains")
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        with stopped(*pids):
+            for name in names:
+                os.unlink(f"{THERE}/d/{name}")
+            os.listdir(HERE)  # the machine has applied the changes
+            began = time.monotonic()
+            restart = threads.submit(mc, "restart")
+            until(lambda: get(log).count("relay.drains") > drains)
+        until(lambda: not set(pids) & set(workers(DATA)))
+        in_time = time.monotonic() - began < 1
+        restart.result()
+    got = watch.rest("d", f"{THERE}/d")
+    assert {f"d DELETE {name}" for name in names} <= set(got) or (not in_time and f"d DELETE {MISSED}" in got), got
+
+
 def no_call_reaches_another_mount():
     watch = watch_dirs("d", "d/sub", f="d/f")
     with tempfile.TemporaryDirectory(dir=os.path.dirname(CLUSTER)) as disk, contextlib.ExitStack() as mounts:
@@ -295,8 +393,9 @@ def no_call_reaches_another_mount():
             mounts.callback(LIBC.umount2, target.encode(), 2)  # MNT_DETACH
         os.unlink(f"{THERE}/d/sub/f")
         put(f"{THERE}/d/f", "new")
+        until(lambda: "a mount in cache/ covers" in get(f"{MOUNT}/status/problems"))
         watch.rest("d", f"{THERE}/d")
-        until(lambda: "\ncoordfs_inotify_lag_seconds 0\n" in get(f"{MOUNT}/status/metrics"))
+        until(lambda: lag_s() == 0)
         assert not local.read() and get(f"{disk}/f") == "local"
 
 

@@ -41,7 +41,18 @@ a_busy_directory_does_not_delay_a_quiet_one() { on 2; }
 
 a_moved_directory_keeps_its_watches() { on 2; }
 
-no_call_reaches_another_mount() { on 2; }
+a_move_waits_for_a_slow_request() { on 2; }
+
+an_open_substitute_keeps_its_lock_and_takes_no_watch() { on 2; }
+
+no_call_reaches_another_mount() {
+	on 2
+	goes 2 no_inotify
+}
+
+events_wait_while_the_mount_is_read_only() { on c1; }
+
+a_restart_raises_the_waiting_events_first() { on c1; }
 
 watches_survive_a_restart_and_a_kill() { on 2 c1; }
 
@@ -120,8 +131,8 @@ events_come_without_openat2() {
 	with_client
 	TREE=$work/tree in_python a_moved_directory_keeps_its_watches extra
 	TREE=$work/tree in_python a_watch_outlasts_a_reader_of_an_old_version extra
-	TREE=$work/tree in_python no_call_reaches_another_mount extra
 	does_not_report "$work/extra" no_inotify
+	TREE=$work/tree in_python no_call_reaches_another_mount extra
 }
 
 a_mount_without_in_modify_reports_that() {
@@ -158,7 +169,11 @@ run_cases \
 	a_flood_ends_with_the_last_state \
 	a_busy_directory_does_not_delay_a_quiet_one \
 	a_moved_directory_keeps_its_watches \
+	a_move_waits_for_a_slow_request \
+	an_open_substitute_keeps_its_lock_and_takes_no_watch \
 	no_call_reaches_another_mount \
+	events_wait_while_the_mount_is_read_only \
+	a_restart_raises_the_waiting_events_first \
 	watches_survive_a_restart_and_a_kill \
 	programs_run_and_keep_their_directory \
 	a_blocked_directory_does_not_block_others \

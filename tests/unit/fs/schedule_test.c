@@ -330,6 +330,36 @@ static void calls_give_way_to_a_lookup_that_moves_a_directory(void **state)
 	expect(f, CALL_WRITE, "f", "");
 }
 
+static void a_call_that_is_put_off_delays_only_its_directory(void **state)
+{
+	struct fixture *f = *state;
+	struct scheduled *call;
+
+	change(f, CALL_MAKE, QUIET, "moved");
+	change(f, CALL_WRITE, QUIET, "behind");
+	change(f, CALL_WRITE, THIRD, "f");
+	call = begin(f);
+	call->not_before_ms = f->now_ms + SCHEDULE_TICK_MS;
+	schedule_retry(&f->s, call);
+	expect(f, CALL_WRITE, "f", "");
+	assert_null(begin(f));
+	f->now_ms += SCHEDULE_TICK_MS;
+	expect(f, CALL_MAKE, "moved", "");
+}
+
+static void a_hurry_lets_the_waiting_calls_go_and_no_later_ones(void **state)
+{
+	struct fixture *f = *state;
+
+	make_busy(f);
+	remove_many(f, BUSY, 100);
+	assert_null(begin(f));
+	schedule_hurry(&f->s);
+	change(f, CALL_WRITE, BUSY, "later");
+	assert_int_equal(drain(f), 100);
+	assert_false(schedule_is_empty(&f->s));
+}
+
 static void a_broken_schedule_is_noticed(void **state)
 {
 	struct fixture *f = *state;
@@ -583,6 +613,8 @@ int main(void)
 		schedule_test(a_directory_that_the_kernel_has_is_renamed_as_a_whole),
 		schedule_test(a_full_schedule_compares_the_long_queue_and_serves_the_short_one),
 		schedule_test(calls_give_way_to_a_lookup_that_moves_a_directory),
+		schedule_test(a_call_that_is_put_off_delays_only_its_directory),
+		schedule_test(a_hurry_lets_the_waiting_calls_go_and_no_later_ones),
 		schedule_test(a_broken_schedule_is_noticed),
 		cmocka_unit_test(for_each_name_that_has_changed_the_last_event_comes),
 	};
