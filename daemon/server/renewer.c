@@ -13,12 +13,14 @@
 #include "daemon/net/peers/peers.h"
 
 #define RENEWALS_PER_TTL 10 /* as a node's keep-alives; a start that takes one period is slow */
+/* A start may also hang in a loop that uses the processor. Far longer than any real one. */
+#define RENEWING_MAX_MS 600000u
 
 struct renewer {
 	const struct server_options *o;
 	const struct identity *identity;
 	char *secret;       /* owned: the server may read a new one */
-	uint64_t slow_ms;   /* the thread starts after this time */
+	uint64_t began_ms;  /* of the start */
 	uint64_t span_ms;   /* what was left of the lease at the start */
 	clockid_t progress; /* the processor time of the starting thread */
 	bool runs;
@@ -36,6 +38,7 @@ struct renewer {
 	struct peers *peers;  /* NULL: none were needed yet, or they cannot be opened */
 	struct timespec seen; /* `progress` at the last renewal */
 	bool owes;            /* there was progress since the last answer */
+	bool is_slow;         /* the timer has run */
 };
 
 static void lock(struct renewer *r)
@@ -164,9 +167,14 @@ static void on_timer(uv_timer_t *timer)
 {
 	struct renewer *r = timer->data;
 	struct raft_config members = {0};
-	const bool works = has_worked(r);
+	const bool works = has_worked(r) && clock_boot_ms() < r->began_ms + RENEWING_MAX_MS;
 	bool lives;
 
+	if (!r->is_slow) {
+		r->is_slow = true;
+		TRACE(&r->o->trace, TRACE_INFO, "session.renewing", "session=%" PRIu64,
+			r->lease.session);
+	}
 	r->owes = r->owes || works;
 	lock(r);
 	lives = has_lease(r);
@@ -221,7 +229,7 @@ static bool start_thread(struct renewer *r)
 	}
 	(void)uv_timer_init(&r->loop, &r->timer); /* none of these can fail */
 	r->stop.data = r->timer.data = r;
-	(void)uv_timer_start(&r->timer, on_timer, 0, every_ms);
+	(void)uv_timer_start(&r->timer, on_timer, r->span_ms / RENEWALS_PER_TTL, every_ms);
 	(void)sigfillset(&all);
 	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
 	rc = pthread_create(&r->thread, NULL, run, r);
@@ -248,9 +256,10 @@ struct renewer *renewer_new(
 	r->identity = identity;
 	r->secret = xstrdup(secret);
 	r->span_ms = p->lease.end_ms - now_ms;
-	r->slow_ms = now_ms + r->span_ms / RENEWALS_PER_TTL;
+	r->began_ms = now_ms;
 	r->lease = p->lease;
 	(void)pthread_mutex_init(&r->mutex, NULL); /* cannot fail */
+	r->runs = start_thread(r);
 	return r;
 }
 
@@ -264,17 +273,6 @@ void renewer_set_members(struct renewer *r, const struct raft_config *members, b
 	r->members = (struct raft_config){0};
 	r->alone = raft_config_copy(members, &r->members) == 0 && alone;
 	unlock(r);
-	renewer_step(r);
-}
-
-void renewer_step(struct renewer *r)
-{
-	if (r != NULL && clock_boot_ms() >= r->slow_ms) {
-		r->slow_ms = UINT64_MAX;
-		r->runs = start_thread(r);
-		TRACE(&r->o->trace, TRACE_INFO, "session.renewing", "session=%" PRIu64 " thread=%d",
-			r->o->predecessor.lease.session, r->runs);
-	}
 }
 
 uint64_t renewer_end_ms(struct renewer *r)

@@ -7,10 +7,11 @@
  * down. It stores each new end of the lease in the journal, where the guard reads it.
  *
  * The only voter has nobody to ask. But it is the next leader, whose timers start at its election,
- * so the lease of such a node just does not run.
+ * so the lease of such a node just does not run. It knows that it is the only one when it has read
+ * its log, and not before.
  *
- * The thread renews only while the starting thread uses the processor: a start that hangs loses the
- * locks. A lease that has run out is not renewed.
+ * The thread renews only while the starting thread uses the processor, and for ten minutes at most:
+ * a start that hangs loses the locks. A lease that has run out is not renewed.
  */
 #ifndef COORDFS_DAEMON_SERVER_RENEWER_H
 #define COORDFS_DAEMON_SERVER_RENEWER_H
@@ -24,10 +25,8 @@ struct renewer;
 struct renewer *renewer_new(
 	const struct server_options *o, const struct identity *identity, const char *secret);
 /* The newest configuration that is known so far. `alone`: it is the last one of the log, and no
- * other node can lead. Accepts NULL, as do the next two. */
+ * other node can lead. Accepts NULL, as does the next one. */
 void renewer_set_members(struct renewer *r, const struct raft_config *members, bool alone);
-/* Call between the steps of the start: starts the thread if they take long. */
-void renewer_step(struct renewer *r);
 /* Waits for the thread, and closes its channels. Returns the end of the lease. */
 uint64_t renewer_free(struct renewer *r);
 /* The present end of the lease. If it is before a time that the caller has read earlier, it is

@@ -490,7 +490,6 @@ static int open_member(struct server *s, char *err, size_t err_size)
 	if (rc < 0) {
 		return rc;
 	}
-	renewer_step(s->renewer);
 	s->space = space_new(s->loop, s->o.dir, on_space, s);
 	watch_files(s);
 	TRACE(&s->o.trace, TRACE_INFO, "node.start",
@@ -568,19 +567,35 @@ uint64_t server_data_bytes(const struct server *s)
 	return s->o.store != NULL || s->o.node.client ? 0 : node_bytes_to_read(s->node);
 }
 
-/* Without a majority, no lease is renewed while the next process reads. A lease has two thirds of
- * its time left at least (node_drain_obstacle()), and that process needs time for its session. */
+static bool has_other_voter(const struct server *s)
+{
+	const struct raft_config *config = raft_config(node_raft(s->node));
+
+	for (size_t i = 0; i < config->n; i++) {
+		if (config->servers[i].voter && config->servers[i].id != s->identity.id) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Without a majority, no lease is renewed while the next process reads; that of the only voter is,
+ * once the log is read. A lease has two thirds of its time left at least (node_drain_obstacle()),
+ * and that process needs time for its session. */
 const char *server_restart_refusal(const struct server *s)
 {
 	uint64_t bytes = server_data_bytes(s);
 	uint64_t since = bytes - MIN(bytes, s->read_bytes);
+	const bool indispensable = node_is_indispensable(s->node);
+	const uint64_t known_ms = indispensable ? s->read_ms : s->check_ms;
 
-	if (node_is_indispensable(s->node) &&
-		s->read_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3) {
+	if (!indispensable && (s->o.node.client || has_other_voter(s))) {
+		return NULL;
+	}
+	if (known_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3) {
 		return "this node needs too long to read its data, and there is no majority "
-		       "without "
-		       "it: locks would be lost. Let the cluster have three servers, or start all "
-		       "machines with a longer --ttl";
+		       "without it: locks would be lost. Let the cluster have three servers, or "
+		       "start all machines with a longer --ttl";
 	}
 	return NULL;
 }

@@ -61,6 +61,7 @@ static void on_snap_done(void *ctx, uint64_t index)
 	bytes = server_data_bytes(s);
 	if (bytes < s->read_bytes) { /* the next process reads this snapshot */
 		s->read_ms = s->read_ms * bytes / s->read_bytes;
+		s->check_ms = s->check_ms * bytes / s->read_bytes;
 		s->read_bytes = bytes;
 	}
 }
@@ -131,10 +132,47 @@ static int open_log(
 	return rc;
 }
 
+/* Tell the renewer the newest configuration: that of the log (`start` may be NULL), of the
+ * snapshot, or of the directory. */
+static void tell_members(
+	struct server *s, const struct snap_meta *meta, const struct raft_start *start)
+{
+	struct core_bytes packed = {meta->config, meta->config_len};
+	const struct raft_config *members = &s->identity.servers;
+	struct raft_config decoded = {0};
+	/* A node that has voted for itself in the newest term has not followed another since. */
+	bool alone = start != NULL && start->vote == s->identity.id;
+
+	for (size_t i = 0; start != NULL && i < start->n_entries; i++) {
+		if (start->entries[i]->kind == RAFT_CONFIG) {
+			packed = (struct core_bytes){
+				start->entries[i]->data, start->entries[i]->len};
+		}
+	}
+	if (packed.len > 0) {
+		if (raft_config_decode(packed.data, packed.len, &decoded) < 0) {
+			return; /* node_new() fails */
+		}
+		members = &decoded;
+	}
+	for (size_t i = 0; i < members->n; i++) {
+		alone = alone &&
+			members->servers[i].voter == (members->servers[i].id == s->identity.id);
+	}
+	renewer_set_members(s->renewer, members, alone && members->n > 0);
+	raft_config_fini(&decoded);
+}
+
+static void on_snap_found(void *ctx, const struct snap_meta *meta)
+{
+	tell_members(ctx, meta, NULL);
+}
+
 static int open_snapshots(struct server *s, struct snap_meta *meta, char *err, size_t err_size)
 {
 	struct snap_events events = {
 		.ctx = s,
+		.found = on_snap_found,
 		.own_written = on_snap_written,
 		.own_done = on_snap_done,
 		.received = on_snap_received,
@@ -182,37 +220,6 @@ static int fit_log(struct server *s, const struct wal_recovered *rec, const stru
 	return 0;
 }
 
-/* Tell the renewer the newest configuration: that of the log (`start` may be NULL), of the
- * snapshot, or of the directory. */
-static void tell_members(
-	struct server *s, const struct snap_meta *meta, const struct raft_start *start)
-{
-	struct core_bytes packed = {meta->config, meta->config_len};
-	const struct raft_config *members = &s->identity.servers;
-	struct raft_config decoded = {0};
-	/* A node that has voted for itself in the newest term has not followed another since. */
-	bool alone = start != NULL && start->vote == s->identity.id;
-
-	for (size_t i = 0; start != NULL && i < start->n_entries; i++) {
-		if (start->entries[i]->kind == RAFT_CONFIG) {
-			packed = (struct core_bytes){
-				start->entries[i]->data, start->entries[i]->len};
-		}
-	}
-	if (packed.len > 0) {
-		if (raft_config_decode(packed.data, packed.len, &decoded) < 0) {
-			return; /* node_new() fails */
-		}
-		members = &decoded;
-	}
-	for (size_t i = 0; i < members->n; i++) {
-		alone = alone &&
-			members->servers[i].voter == (members->servers[i].id == s->identity.id);
-	}
-	renewer_set_members(s->renewer, members, alone && members->n > 0);
-	raft_config_fini(&decoded);
-}
-
 static int start_node(struct server *s, const struct wal_recovered *rec,
 	const struct snap_meta *meta, char *err, size_t err_size)
 {
@@ -256,6 +263,11 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 	return rc;
 }
 
+static uint64_t processor_ms_since(clock_t began)
+{
+	return (uint64_t)(clock() - began) * 1000 / CLOCKS_PER_SEC;
+}
+
 int server_open_disk(struct server *s, char *err, size_t err_size)
 {
 	struct wal_recovered rec = {0};
@@ -266,16 +278,17 @@ int server_open_disk(struct server *s, char *err, size_t err_size)
 	if (s->o.node.client) {
 		return start_node(s, &rec, &meta, err, err_size);
 	}
+	tell_members(s, &meta, NULL);
 	rc = open_snapshots(s, &meta, err, err_size);
 	if (rc == 0) {
-		tell_members(s, &meta, NULL);
 		rc = open_log(s, meta.index, &rec, err, err_size);
 	}
 	if (rc == 0) {
+		s->check_ms = processor_ms_since(began);
 		rc = start_node(s, &rec, &meta, err, err_size);
 	}
 	if (rc == 0) {
-		s->read_ms = (uint64_t)(clock() - began) * 1000 / CLOCKS_PER_SEC;
+		s->read_ms = processor_ms_since(began);
 		s->read_bytes = server_data_bytes(s);
 	}
 	wal_recovered_fini(&rec);

@@ -106,7 +106,6 @@ static int env_snap_load(
 	char err[512] = "";
 	int rc = snapshots_load(s->snapshots, first, piece, arg, err, sizeof err);
 
-	renewer_step(s->renewer);
 	if (rc < 0) {
 		TRACE(&s->o.trace, TRACE_ERROR, "snapshot.unusable", "text=\"%s\"", err);
 	}

@@ -177,7 +177,8 @@ static void remove_leftover(void *ctx, const char *name)
 }
 
 /* Verify the whole file. The caller frees meta->config, also after an error. */
-static int check_newest(struct snapshots *s, struct snap_meta *meta, struct snap_err err)
+static int check_newest(
+	struct snapshots *s, bool announce, struct snap_meta *meta, struct snap_err err)
 {
 	struct snap_reader *r;
 	const uint8_t *bytes;
@@ -189,6 +190,9 @@ static int check_newest(struct snapshots *s, struct snap_meta *meta, struct snap
 	}
 	bytes = snap_reader_config(r, &len);
 	*meta = (struct snap_meta){s->newest.index, s->newest.term, xmemdup(bytes, len), len};
+	if (announce) {
+		s->events.found(s->events.ctx, meta);
+	}
 	while ((rc = snap_reader_next(r, &bytes, &len, err)) > 0) {
 		meta->payload_bytes += len;
 	}
@@ -225,7 +229,7 @@ static int open_files(
 	/* An older snapshot cannot replace a damaged one: the log may begin right after the
 	 * newest. */
 	if (rc == 0 && s->newest.index != 0) {
-		rc = check_newest(s, meta, err);
+		rc = check_newest(s, s->events.found != NULL, meta, err);
 	}
 	if (rc == 0) {
 		rc = snap_dir_list(&s->dir, remove_leftover, s, err);
@@ -272,7 +276,7 @@ static int load_begin(struct snapshots *s, struct snap_err err)
 		return snap_error(&s->dir, ".", "load a snapshot", -ENOENT, err);
 	}
 	if (!s->newest_checked) {
-		rc = check_newest(s, &meta, err);
+		rc = check_newest(s, false, &meta, err);
 		free(meta.config);
 	}
 	return rc < 0 ? rc : snap_reader_open(&s->dir, s->newest, &s->loading, err);

@@ -12,11 +12,11 @@
  * term and the packed configuration, the trailer the payload's length. Each part has an XXH3
  * checksum chained to the part before (snapshots/file.h).
  *
- * uv's thread pool does the file work, one job at a time per file. Callbacks run on the loop, never
- * within a call of these functions. A failed write or sync is reported by snap_events.failed, and
- * the process must end, as with the log: after that no work is started and no event sent. A file
- * that does not fit on the disk is not such a failure: it still has its temporary name, so it is
- * discarded.
+ * uv's thread pool does the file work, one job at a time per file. Callbacks other than `found` run
+ * on the loop, never within a call of these functions. A failed write or sync is reported by
+ * snap_events.failed, and the process must end, as with the log: after that no work is started and
+ * no event sent. A file that does not fit on the disk is not such a failure: it still has its
+ * temporary name, so it is discarded.
  *
  * The payload is opaque here: a sequence of bytes from the state machine.
  */
@@ -43,6 +43,9 @@ struct snap_meta {
 
 struct snap_events {
 	void *ctx;
+	/* Within snapshots_open(): the header of the newest snapshot is read, and the rest is not
+	 * verified yet. NULL: not wanted. */
+	void (*found)(void *ctx, const struct snap_meta *meta);
 	/* An appended chunk is written, but not synced; `buffered` bytes are still to be
 	 * written. */
 	void (*own_written)(void *ctx, size_t buffered);

@@ -22,8 +22,10 @@ export COORDFS_COORDD=$work/bin/coordd
 
 cluster_up 3 --ttl ${TTL_MS}ms --snapshot-log 64K
 
-slow_down() { # LENGTH OF A NAP IN MS
-	[ -n "${COORDFS_NAMES:-}" ] || echo "$((TTL_MS / 8)) $((TTL_MS * 5 / 4)) $1" >"$work/slow"
+LONG_MS=$((TTL_MS * 5 / 4))
+
+slow_down() { # CHECK LOG LOAD NAP: see slow_load.c
+	[ -n "${COORDFS_NAMES:-}" ] || echo "$@" >"$work/slow"
 }
 
 has_snapshot() { [ "$(jq .snapshot "$1/status/raft")" -gt 0 ]; } # MOUNT
@@ -65,7 +67,7 @@ has_kept_the_lock() {
 
 locks_survive_a_slow_restart() {
 	has_a_waiter_elsewhere
-	slow_down 20
+	slow_down $LONG_MS 0 $LONG_MS 20
 	ctl_on 2 restart
 	grep session.renewing "$cluster/node2/coordd.log"
 	has_kept_the_lock
@@ -74,7 +76,7 @@ locks_survive_a_slow_restart() {
 locks_survive_a_kill_and_a_slow_start() {
 	local pid
 	has_a_waiter_elsewhere
-	slow_down 20
+	slow_down 0 $LONG_MS 0 20
 	pid=$(node_pid 2)
 	kill -KILL "$pid"
 	wait_until 5 is_gone "$pid"
@@ -85,7 +87,7 @@ locks_survive_a_kill_and_a_slow_start() {
 a_start_that_hangs_loses_the_locks_and_coordctl_says_so() {
 	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
 	has_a_waiter_elsewhere
-	slow_down $((TTL_MS * 5 / 4))
+	slow_down 0 0 $LONG_MS $LONG_MS
 	expect_status 125 ctl_on 2 restart >"$work/said" 2>&1
 	grep 'locks and jobs of this machine are lost (lease-ran-out)' "$work/said"
 	expect_failure grep 'has taken over' "$work/said"
@@ -108,11 +110,18 @@ the_only_server_keeps_its_locks_too() {
 	"$TOOLS/mount_locker" "$dir.mnt/locks/kept" "$work/holder" &
 	process[holder]=$!
 	wait_until 10 has holder
-	slow_down 20
+	slow_down 0 0 $LONG_MS 20
 	coordctl --socket "$dir/http.sock" restart
 	grep session.renewing "$dir.log"
 	expect_failure flock -n "$dir.mnt/locks/kept" true
 	drop holder
+	[ -z "${COORDFS_NAMES:-}" ] || return 0
+
+	# Nothing renews its lease before it has read its log.
+	slow_down $((TTL_MS / 5)) $((TTL_MS / 5)) 0 20
+	coordctl --socket "$dir/http.sock" restart
+	expect_failure coordctl --socket "$dir/http.sock" restart 2>"$work/said"
+	grep 'needs too long to read its data' "$work/said"
 }
 
 run_cases \
