@@ -51,9 +51,15 @@ static bool is_idle(const struct httpd_daemon *d)
 	return c != NULL;
 }
 
+static void on_turn(uv_prepare_t *turn)
+{
+	((struct httpd *)turn->data)->turn_ns = 0;
+}
+
+/* uv_now() does not tell when the turn began: the owner updates it for each request. */
 static bool has_time(const struct httpd *h)
 {
-	return uv_hrtime() / 1000000 < uv_now(h->loop) + TURN_MS;
+	return h->turn_ns == 0 || (uv_hrtime() - h->turn_ns) / 1000000 < TURN_MS;
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -65,6 +71,9 @@ static void daemon_run(struct httpd_daemon *d)
 	bool timed;
 	int runs = 0;
 
+	if (h->turn_ns == 0) {
+		h->turn_ns = uv_hrtime();
+	}
 	do {
 		d->more = h->moved = false;
 		(void)MHD_run(d->mhd); /* fails only without a daemon */
@@ -331,8 +340,11 @@ struct httpd *httpd_new(uv_loop_t *loop, int fd, const struct httpd_limits *limi
 		return NULL;
 	}
 	watch(h, &h->gone_poll, h->gone_epoll, on_gone, h);
-	(void)uv_timer_init(loop, &h->late); /* these two cannot fail */
+	(void)uv_timer_init(loop, &h->late); /* these four cannot fail */
 	(void)uv_idle_init(loop, &h->again);
+	(void)uv_prepare_init(loop, &h->turn);
+	(void)uv_prepare_start(&h->turn, on_turn);
+	h->turn.data = h;
 	h->late.data = h;
 	h->again.data = h;
 	(void)httpd_daemon(h, false); /* while there are descriptors; a connection tries again */
@@ -407,6 +419,7 @@ void httpd_close(struct httpd *h, void (*closed)(void *arg), void *arg)
 	handle_close(h, &h->gone_poll);
 	handle_close(h, &h->late);
 	handle_close(h, &h->again);
+	handle_close(h, &h->turn);
 	(void)close(h->gone_epoll); /* nothing was written to it */
 	certs_unref(TAKE(h->certs));
 }

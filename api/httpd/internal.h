@@ -171,6 +171,8 @@ struct httpd {
 	struct httpd_daemon *ran_last; /* borrowed: httpd_run() goes on after it; or NULL */
 	struct certs *certs;           /* for new connections; NULL: plain HTTP only */
 	uv_idle_t again;               /* active while there is work left */
+	uv_prepare_t turn;             /* resets the next member in each turn of the loop */
+	uint64_t turn_ns;              /* uv_hrtime() at the first work of this turn; 0: none yet */
 	bool closing;
 	bool paused;
 	bool reviewing;        /* within httpd_review() */

@@ -15,17 +15,19 @@ struct pace_caller {
 	UT_hash_handle hh;     /* pace->callers */
 };
 
-static bool has_budget(struct pace *p)
+static void on_due(struct due *d);
+
+static bool has_budget(const struct pace *p)
 {
-	if (p->turn_ms != uv_now(p->dues->loop)) {
-		p->turn_ms = uv_now(p->dues->loop);
-		p->spent = 0;
-	}
 	return p->spent < PACE_TURN;
 }
 
+/* Only the timeout renews the budget. A new uv_now() is no new turn: each request updates it. */
 void pace_charge(struct pace *p, uint64_t cost)
 {
+	if (p->due.fn == NULL) {
+		due_set(p->dues, &p->due, 1, on_due);
+	}
 	p->spent += cost;
 }
 
@@ -66,12 +68,12 @@ static void on_due(struct due *d)
 {
 	struct pace *p = CONTAINER_OF(d, struct pace, due);
 
-	p->begin(p->ctx);
+	p->spent = 0;
+	if (p->callers != NULL) {
+		p->begin(p->ctx);
+	}
 	while (p->callers != NULL && has_budget(p)) {
 		run(p, take_next(p));
-	}
-	if (p->callers != NULL) {
-		due_set(p->dues, &p->due, 1, on_due);
 	}
 }
 
@@ -83,9 +85,6 @@ void pace_run(struct pace *p, struct pace_job *job, const void *caller)
 	if (p->callers == NULL && has_budget(p)) {
 		run(p, job);
 		return;
-	}
-	if (p->callers == NULL) {
-		due_set(p->dues, &p->due, 1, on_due);
 	}
 	job->caller = TABLE_GET(p->callers, id, id);
 	DL_APPEND(job->caller->jobs, job);

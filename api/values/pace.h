@@ -30,8 +30,7 @@ struct pace {
 	void (*begin)(void *ctx); /* called before the jobs that have waited for a turn */
 	void *ctx;
 	struct pace_caller *callers; /* owned; uthash: those with jobs, the next one first */
-	struct due due;
-	uint64_t turn_ms; /* uv_now() of the turn that `spent` is about */
+	struct due due;              /* begins the next turn; set while `spent` is not 0 */
 	uint64_t spent;
 };
 

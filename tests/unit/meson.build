@@ -123,6 +123,7 @@ unit_tests = [
   ['io/due', 'io'],
   ['io/fields', 'api'],
   ['io/heap', 'io'],
+  ['io/httpd_turn', 'io'],
   ['io/identity', 'io'],
   ['io/journal_file', 'daemon', [], ['../../daemon/supervision/journal_file.c']],
   ['io/lanes', 'io'],

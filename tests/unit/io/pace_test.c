@@ -90,6 +90,30 @@ static void a_turn_runs_only_as_many_jobs_as_its_budget_allows(void **state)
 	}
 }
 
+static void an_update_of_the_time_begins_no_turn(void **state)
+{
+	struct fixture *f = *state;
+
+	for (unsigned i = 0; i < JOBS; i++) {
+		uv_sleep(1);
+		uv_update_time(&f->loop);
+		ask(f, i, i + 1, "a");
+	}
+	assert_int_equal(f->runs, PER_TURN);
+	assert_int_equal(uv_run(&f->loop, UV_RUN_DEFAULT), 0);
+	assert_int_equal(f->runs, JOBS);
+}
+
+static void a_later_turn_has_a_whole_budget(void **state)
+{
+	struct fixture *f = *state;
+
+	ask(f, 0, 1, "a");
+	assert_int_equal(uv_run(&f->loop, UV_RUN_DEFAULT), 0);
+	ask(f, 1, 1 + PER_TURN, "a");
+	assert_int_equal(f->runs, 1 + PER_TURN);
+}
+
 static void a_job_does_not_wait_for_all_those_of_another_caller(void **state)
 {
 	struct fixture *f = *state;
@@ -122,6 +146,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_turn_runs_only_as_many_jobs_as_its_budget_allows),
+		TEST(an_update_of_the_time_begins_no_turn),
+		TEST(a_later_turn_has_a_whole_budget),
 		TEST(a_job_does_not_wait_for_all_those_of_another_caller),
 		TEST(a_cancelled_job_does_not_run),
 	};
