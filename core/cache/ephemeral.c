@@ -69,7 +69,19 @@ static bool has_ended(const struct node *n, const struct maker *m)
 
 /* --- making a value again --------------------------------------------------------------------- */
 
-static void restore(struct maker *m);
+/* Such a client drops the node from a mark when it changes the value. */
+static bool has_older_client(const struct node *n)
+{
+	const struct session *s = state_sessions(n->state);
+
+	while (s != NULL && (!s->client || state_member_applies(n->state, s->node) >=
+						   WIRE_FORMAT_KEPT_VALUES)) {
+		s = s->next;
+	}
+	return s != NULL;
+}
+
+static void restore(struct maker *m, bool older_client);
 
 /* core_cache_fn */
 static void on_line(void *arg, enum status st, uint64_t file)
@@ -78,7 +90,7 @@ static void on_line(void *arg, enum status st, uint64_t file)
 
 	m->op = NULL;
 	if (st == ST_OK && !has_ended(m->node, m)) {
-		restore(m);
+		restore(m, has_older_client(m->node));
 	}
 }
 
@@ -106,8 +118,9 @@ static void create(struct maker *m)
 	}
 }
 
-/* A mark from before the last member's upgrade is set anew, so that it names its node. */
-static bool needs_copy(const struct maker *m, const struct value *v)
+/* A mark from before the last member's upgrade is set anew, so that it names its node. So is
+ * one of a former session beside an older client, after whose change only the session counts. */
+static bool needs_copy(const struct maker *m, const struct value *v, bool older_client)
 {
 	const struct node *n = m->node;
 	const struct core_maker *mark = mark_of(n, v);
@@ -116,7 +129,8 @@ static bool needs_copy(const struct maker *m, const struct value *v)
 		return true;
 	}
 	return maker_here(n, v->file, mark) == m &&
-	       (m->reverted || (mark->node == 0 && mark_node(n) != 0));
+	       (m->reverted || (mark->node == 0 && mark_node(n) != 0) ||
+		       (older_client && mark->session != n->lease.session));
 }
 
 static enum status change_to_copy(const struct maker *m, uint64_t file)
@@ -132,7 +146,7 @@ void ephemeral_catch_up(struct node *n, const struct value *v)
 {
 	const struct maker *m = maker_find(n, v->file);
 
-	if (m != NULL && needs_copy(m, v)) {
+	if (m != NULL && needs_copy(m, v, false)) {
 		(void)change_to_copy(m, v->file); /* if it fails, so does the program's change */
 	}
 }
@@ -153,7 +167,7 @@ static void write_copy(struct maker *m, uint64_t file)
 
 /* Without the value's line this may go by old knowledge. But nothing is written then, and it is
  * called again with the line. */
-static void restore(struct maker *m)
+static void restore(struct maker *m, bool older_client)
 {
 	const struct node *n = m->node;
 	const struct value *v = state_value(n->state, m->file);
@@ -165,7 +179,7 @@ static void restore(struct maker *m)
 	m->made = 0; /* another program has filled or removed it */
 	if (v == NULL) {
 		create(m);
-	} else if (needs_copy(m, v)) {
+	} else if (needs_copy(m, v, older_client)) {
 		write_copy(m, v->file);
 	}
 }
@@ -213,6 +227,7 @@ static bool remove_unmade(struct node *n)
 void ephemeral_tick(struct node *n)
 {
 	struct maker *m, *next;
+	bool older_client;
 
 	if (n->now_ms < n->caches->makers_ms || !node_lives(n) || n->taking_over || n->draining ||
 		n->stopping) {
@@ -224,10 +239,11 @@ void ephemeral_tick(struct node *n)
 			maker_end(m);
 		}
 	}
+	older_client = caches_have_makers(n) && has_older_client(n);
 	/* Only now, so that a value passes from an ended maker to a living one without a gap. */
 	HASH_ITER (hh, n->caches->makers, m, next) {
 		if (m->op == NULL) {
-			restore(m);
+			restore(m, older_client);
 		}
 	}
 	if (n->caches->may_have_unmade) {

@@ -4,6 +4,8 @@
  * The makers here have leases, of a node or of the cluster; the simulator and the mount tests have
  * those of the mount.
  */
+#include "core/state/internal.h"
+
 #include "tests/unit/node/cache_node_fixture.h"
 
 #include "include/coordfs/ephemeral.h"
@@ -122,6 +124,33 @@ static void it_stays_unchanged_through_an_outage(void **state)
 	remove_name(w, 2, "x");
 	pass(w, TTL_MS);
 	assert_value(w, "x", "-");
+}
+
+/* Such a client would drop the node from the mark with a chmod. */
+static void a_mark_gets_the_new_session_beside_an_older_client(void **state)
+{
+	struct world *w = *state;
+	uint64_t version;
+
+	(void)held(w, 1, "here");
+	version = x_at(w, 1)->version;
+	isolate_all(w);
+	pass(w, 3 * TTL_MS);
+	heal(w);
+	pass(w, 3 * TTL_MS);
+	start_client(w, CLIENT, 1);
+	(void)settled_leader(w);
+	pass(w, SECOND_MS);
+	assert_int_equal(x_at(w, 2)->version, version);
+	for (uint64_t id = 1; id <= 3; id++) {
+		member_find(node_at(w, id)->state, CLIENT)->applies = WIRE_FORMAT_EPHEMERAL;
+	}
+	pass(w, SECOND_MS);
+	assert_int_equal(x_at(w, 2)->attr.maker.session, node_at(w, 1)->lease.session);
+	version = x_at(w, 2)->version;
+	pass(w, TTL_MS);
+	assert_int_equal(x_at(w, 2)->version, version);
+	assert_value(w, "x", "here");
 }
 
 static void it_goes_after_an_outage_in_which_its_maker_has_ended(void **state)
@@ -404,6 +433,7 @@ int main(void)
 		cache_test(it_goes_when_the_lease_is_over),
 		cache_test(a_silent_node_loses_it_in_time_and_makes_it_again_under_its_last_name),
 		cache_test(it_stays_unchanged_through_an_outage),
+		cache_test(a_mark_gets_the_new_session_beside_an_older_client),
 		cache_test(it_goes_after_an_outage_in_which_its_maker_has_ended),
 		cache_test(a_lease_can_be_renewed_after_an_outage),
 		cache_test(a_client_with_a_value_soon_leaves_a_server_without_a_leader),
