@@ -7,8 +7,8 @@
  * messages go back uncounted. A wait follows the names: it leaves a queue that is renamed.
  * While the caller's share has no room, the request waits for that (shares.c).
  *
- * With "lease_id", the request first renews that lease, again if it has waited long, and answers
- * when the log has given the messages to the lease.
+ * With "lease_id", the request first makes or renews that lease, keeps renewing it while it waits,
+ * and answers when the log has given the messages to the lease. It fails if the lease ends.
  */
 #include <microhttpd.h>
 #include <utlist.h>
@@ -19,6 +19,8 @@
 
 #define BATCH_BYTES_MAX (1u << 20) /* of the messages behind the first one */
 #define NAMES_MS 500u /* until a wait follows a name that may mean another queue; arbitrary */
+/* Between the renewals of a wait, as another request may shorten the ttl. Arbitrary. */
+#define RENEW_MAX_MS 2000u
 
 struct retries {
 	uint64_t retrying, retried; /* as in core_queue_info */
@@ -26,11 +28,13 @@ struct retries {
 };
 
 struct leased_pop {
+	struct pop_request *of; /* borrowed */
 	struct core_lease_ref ref;
-	struct core_lease lease;
-	uint64_t renewed_ms; /* uv_now() */
-	bool retried;        /* the log has refused a message before */
+	struct core_lease lease; /* zeros until the first renewal */
+	uint64_t renewed_ms;     /* uv_now() */
+	bool retried;            /* the log has refused a message before */
 	/* At most one of these is under way. */
+	struct due renewal;
 	struct core_lease_op *op;
 	struct core_taking *taking;
 	struct json answer; /* owned; while `taking` is */
@@ -94,14 +98,22 @@ static void stop_asking(struct pop_request *p)
 	}
 }
 
-static void leased_free(struct core *core, struct leased_pop *l)
+static void stop_renewing(struct leased_pop *l)
+{
+	struct api *a = l->of->api;
+
+	due_clear(&a->dues, &l->renewal);
+	if (l->op != NULL) {
+		core_lease_forget(a->o.core, TAKE(l->op));
+	}
+}
+
+static void leased_free(struct leased_pop *l)
 {
 	if (l == NULL) {
 		return;
 	}
-	if (l->op != NULL) {
-		core_lease_forget(core, l->op);
-	}
+	stop_renewing(l);
 	if (l->taking != NULL) {
 		core_taking_forget(l->taking);
 	}
@@ -115,7 +127,7 @@ static void request_free(struct pop_request *p)
 		core_pop_return(p->api->o.core, p->pop);
 	}
 	stop_asking(p);
-	leased_free(p->api->o.core, p->leased);
+	leased_free(p->leased);
 	free(p);
 }
 
@@ -233,7 +245,8 @@ static void ask(struct pop_request *p);
 
 /* --- under a lease of the cluster ------------------------------------------------------ */
 
-static void renew_lease(struct pop_request *p);
+static core_lease_fn on_renewed;
+static void renew_lease(struct pop_request *p, core_lease_fn *done);
 
 /* core_taking_fn */
 static void on_taken(void *arg, enum status st)
@@ -252,7 +265,7 @@ static void on_taken(void *arg, enum status st)
 		l->retried = true;
 		wire_buf_fini(&l->answer.text);
 		stop_asking(p);
-		renew_lease(p);
+		renew_lease(p, on_renewed);
 	} else {
 		refuse(p, st == ST_DENIED ? ST_LOST : st);
 	}
@@ -294,6 +307,7 @@ static void give_to_lease(struct pop_request *p)
 	struct core_promise promise = {.survives_kill = true};
 	struct core_queue_info info;
 
+	stop_renewing(l);
 	l->answer = api_begin();
 	if (!write_messages(p, &l->answer) || !core_queue_info(a->o.core, p->queue, &info)) {
 		refuse(p, ST_LOST);
@@ -313,20 +327,53 @@ static void give_to_lease(struct pop_request *p)
 		on_taken, p);
 }
 
+static void on_renewal_due(struct due *d);
+
+/* Refuses and frees the request if it returns false. */
+static bool note_renewal(struct pop_request *p, enum status st, const struct core_lease *lease)
+{
+	struct leased_pop *l = p->leased;
+
+	l->op = NULL;
+	if (st == ST_OK && l->lease.serial != 0 && l->lease.serial != lease->serial) {
+		st = ST_NOT_FOUND; /* a new lease has its id */
+	}
+	if (st != ST_OK) {
+		api_refuse_lease(p->request, st);
+		request_free(p);
+		return false;
+	}
+	l->lease = *lease;
+	l->ref.ttl_ms = 0; /* later renewals must not undo a later request's ttl */
+	l->renewed_ms = uv_now(p->api->dues.loop);
+	due_set(&p->api->dues, &l->renewal, MIN(lease->ttl_ms / 3, RENEW_MAX_MS), on_renewal_due);
+	return true;
+}
+
+/* core_lease_fn */
+static void on_renewed_while_waiting(void *arg, enum status st, const struct core_lease *lease,
+	const struct core_lease_lock *lock)
+{
+	(void)note_renewal(arg, st, lease);
+}
+
+static void on_renewal_due(struct due *d)
+{
+	struct pop_request *p = CONTAINER_OF(d, struct leased_pop, renewal)->of;
+
+	p->api->o.begin(p->api->o.ctx);
+	renew_lease(p, on_renewed_while_waiting);
+}
+
 /* core_lease_fn */
 static void on_renewed(void *arg, enum status st, const struct core_lease *lease,
 	const struct core_lease_lock *lock)
 {
 	struct pop_request *p = arg;
 
-	p->leased->op = NULL;
-	if (st != ST_OK) {
-		api_refuse_lease(p->request, st);
-		request_free(p);
+	if (!note_renewal(p, st, lease)) {
 		return;
 	}
-	p->leased->lease = *lease;
-	p->leased->renewed_ms = uv_now(p->api->dues.loop);
 	p->caught_up = true;
 	if (p->pop != NULL) {
 		give_to_lease(p);
@@ -335,9 +382,12 @@ static void on_renewed(void *arg, enum status st, const struct core_lease *lease
 	}
 }
 
-static void renew_lease(struct pop_request *p)
+static void renew_lease(struct pop_request *p, core_lease_fn *done)
 {
-	p->leased->op = core_lease_renew(p->api->o.core, &p->leased->ref, true, on_renewed, p);
+	struct leased_pop *l = p->leased;
+
+	stop_renewing(l);
+	l->op = core_lease_renew(p->api->o.core, &l->ref, l->lease.serial == 0, done, p);
 }
 
 static void lease_messages(struct pop_request *p)
@@ -345,7 +395,7 @@ static void lease_messages(struct pop_request *p)
 	const struct leased_pop *l = p->leased;
 
 	if (uv_now(p->api->dues.loop) - l->renewed_ms > l->lease.ttl_ms / 8) {
-		renew_lease(p);
+		renew_lease(p, on_renewed);
 	} else {
 		give_to_lease(p);
 	}
@@ -677,8 +727,9 @@ void api_queue_pop(struct api *a, struct http_request *r, const struct fields *f
 	http_wait(r, on_client_gone, p);
 	if (api_has_lease(f) && !p->attends) {
 		p->leased = xcalloc(1, sizeof *p->leased);
+		p->leased->of = p;
 		p->leased->ref = ref;
-		renew_lease(p);
+		renew_lease(p, on_renewed);
 	} else {
 		ask(p);
 	}

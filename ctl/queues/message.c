@@ -267,6 +267,11 @@ enum message_result message_pop(
 			read_message(&a, request->queue, ret_message);
 			return MESSAGE_TAKEN;
 		}
+		if (rc == 0 && answer_says(&a, "not_held")) {
+			client_pause(c, rc,
+				&a); /* the lease has ended, and the next pop makes it anew */
+			continue;
+		}
 		if (rc < 0 && !tries_again(c, request, rc, left_ms) &&
 			!asks_another_node(c, request, &failed_ms)) {
 			client_fail(c, rc);

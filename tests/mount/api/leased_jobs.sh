@@ -72,6 +72,53 @@ a_message_goes_back_when_its_time_or_its_lease_ends() {
 	answers 409 '.error == "not_held"' ask 1 ack back "$job"
 }
 
+is_awaited() { ask 1 workers "$1" | field '.workers | length == 1'; } # QUEUE
+
+renewals() { api "$1" /metrics | sed -n 's/^coordfs_cluster_lease_renewals_total //p'; } # NODE
+
+has_renewed() { [ "$(renewals "$1")" -ge "$2" ]; } # NODE COUNT
+
+a_pop_that_waits_renews_its_lease_and_keeps_a_later_ttl() {
+	local waiter
+	answers 200 . ask 1 push later '"messages":[]'
+	take 2 later patient "\"ttl\":$SLOW" >"$work/job" &
+	waiter=$!
+	wait_until 10 is_awaited later
+	answers 200 '.ttl == 600' api 3 /lock/acquire -d '{"lock_id":"later","lease_id":"patient","ttl":600}'
+	wait_until 10 has_renewed 2 $(($(renewals 2) + 2))
+	answers 200 .id ask 1 push later '"message":"x"'
+	wait $waiter
+	answers 200 '.ttl == 600' ask 1 renew later "$(cat "$work/job")"
+}
+
+a_pop_that_waits_ends_with_its_lease() {
+	local waiter
+	answers 200 . ask 1 push over '"messages":[]'
+	answers 409 '.error == "not_held"' ask 2 pop over '"lease_id":"over","timeout":600' &
+	waiter=$!
+	wait_until 10 is_awaited over
+	answers 200 .done api 3 /lease/end -d '{"lease_id":"over"}'
+	answers 200 .granted api 3 /lock/acquire -d '{"lock_id":"over","lease_id":"over"}'
+	wait $waiter
+}
+
+coordctl_goes_on_when_its_lease_ends_during_a_wait() {
+	local worker proxy
+	answers 200 . ask 1 push anew '"messages":[]'
+	rm -f "$work/proxy"
+	python3 "$SOURCE/tests/mount/api/lossy_proxy.py" "$work/proxy" "$(url 1)" >"$work/requests" &
+	proxy=$!
+	wait_until 10 test -s "$work/proxy"
+	"$BUILD/coordctl" --url "$(cat "$work/proxy")" queue pop anew >"$work/ran" &
+	worker=$!
+	wait_until 10 is_awaited anew
+	answers 200 .done api 2 /lease/end -d "$(sed -n 's|^/queue/pop ||p' "$work/requests" | jq -s 'last | {lease_id}')"
+	answers 200 .id ask 1 push anew '"message":"x"'
+	wait $worker
+	kill $proxy
+	expect_equal x "$(cat "$work/ran")" "the message"
+}
+
 a_message_stays_in_flight_whichever_nodes_die() {
 	local job owner
 	answers 200 .id ask 1 push stays '"messages":["first","second"]'
@@ -146,6 +193,9 @@ lost_answers_neither_lose_nor_repeat_a_job() {
 run_cases \
 	any_node_ends_a_delivery_of_a_lease \
 	a_message_goes_back_when_its_time_or_its_lease_ends \
+	a_pop_that_waits_renews_its_lease_and_keeps_a_later_ttl \
+	a_pop_that_waits_ends_with_its_lease \
+	coordctl_goes_on_when_its_lease_ends_during_a_wait \
 	a_message_stays_in_flight_whichever_nodes_die \
 	a_job_goes_on_when_its_server_stops \
 	lost_answers_neither_lose_nor_repeat_a_job
