@@ -655,7 +655,7 @@ static bool body_valid(const Wire__Frame *w)
 	case WIRE__FRAME__BODY_QUEUE_COUNTS:
 		return w->queue_counts->queue != 0 && w->queue_counts->number != 0;
 	case WIRE__FRAME__BODY_QUEUE_RECEIPT:
-		return w->queue_receipt->verb <= CORE_RECEIPT_RETURN &&
+		return w->queue_receipt->verb <= CORE_RECEIPT_LOCATE &&
 		       w->queue_receipt->queue.len > 0 && w->queue_receipt->n_ids > 0 &&
 		       w->queue_receipt->n_ids <= CORE_MOVE_MAX;
 	case WIRE__FRAME__BODY_QUEUE_RECEIPT_RESULT:

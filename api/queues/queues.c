@@ -13,6 +13,8 @@
 #include "api/internal.h"
 #include "api/supervisors.h"
 
+#define MARKS_MAX 4 /* a client may repeat its request at other nodes; arbitrary */
+
 /* A message in a client's hand. */
 struct api_job {
 	struct api *api; /* borrowed */
@@ -23,8 +25,9 @@ struct api_job {
 	struct api_share *share; /* borrowed */
 	uint64_t *wanted;        /* owned: all queues that the client has asked for, or NULL */
 	size_t n_wanted;
-	bool inherited;    /* from the predecessor; such jobs are the first of api->jobs */
-	struct due due;    /* end of the ttl */
+	uint64_t marks[MARKS_MAX]; /* of the latest receipts that have located it */
+	bool inherited;            /* from the predecessor; such jobs are the first of api->jobs */
+	struct due due;            /* end of the ttl */
 	struct due attend; /* with several `wanted`: their owners hear of the worker again */
 	UT_hash_handle hh; /* api->jobs, by id */
 };
@@ -203,11 +206,32 @@ static struct found_job job_of(struct api *a, struct core_name name, uint64_t id
 
 static bool is_callers(const struct api_job *job, const struct core_receipt *receipt)
 {
-	return api_acts_for(job->api,
-		(struct api_user){
-			receipt->uid, .anonymous = receipt->anonymous, .bearer = receipt->bearer},
-		(struct api_user){job->lease.uid, .anonymous = job->lease.anonymous,
-			.bearer = job->lease.bearer});
+	if (receipt->bearer != 0) {
+		return api_acts_for(job->api, (struct api_user){.bearer = receipt->bearer},
+			(struct api_user){.bearer = job->lease.bearer});
+	}
+	/* The caller's node has decided on its privilege. The uid of a token is the daemon's. */
+	return receipt->uid == 0 ||
+	       ((job->lease.bearer == 0 || job->lease.bearer == BEARER_UNKNOWN) &&
+		       receipt->uid == job->lease.uid &&
+		       receipt->anonymous == job->lease.anonymous);
+}
+
+static bool has_mark(const struct api_job *job, uint64_t mark)
+{
+	size_t i = 0;
+
+	while (i < MARKS_MAX && job->marks[i] != mark) {
+		i++;
+	}
+	return i < MARKS_MAX;
+}
+
+static bool is_meant(const struct found_job *f, const struct core_receipt *receipt)
+{
+	return (receipt->deliveries == 0 || receipt->deliveries == f->message.deliveries) &&
+	       (receipt->mark == 0 || receipt->verb == CORE_RECEIPT_LOCATE ||
+		       has_mark(f->job, receipt->mark));
 }
 
 /* The client is still working on the message: extend its ttl. */
@@ -265,6 +289,10 @@ static void carry_out(
 		renew(job, receipt);
 		result->promise = api_job_promise(job);
 		return;
+	case CORE_RECEIPT_LOCATE:
+		memmove(job->marks + 1, job->marks, sizeof job->marks - sizeof *job->marks);
+		job->marks[0] = receipt->mark;
+		return;
 	case CORE_RECEIPT_ACK:
 		core_pop_ack(job->api->o.core, job->pop);
 		break;
@@ -285,8 +313,7 @@ void api_jobs_receipt(
 	for (size_t i = 0; i < receipt->n; i++) {
 		const struct found_job f = job_of(api, receipt->queue, receipt->ids[i]);
 
-		if (f.job == NULL ||
-			(receipt->deliveries != 0 && receipt->deliveries != f.message.deliveries)) {
+		if (f.job == NULL || !is_meant(&f, receipt)) {
 			result->removed |= f.removed;
 		} else if (!is_callers(f.job, receipt)) {
 			result->forbidden = true;

@@ -107,6 +107,7 @@ static void answer_found(const struct receipt_request *e)
 		break;
 	case CORE_RECEIPT_FAIL:
 	case CORE_RECEIPT_RETURN:
+	case CORE_RECEIPT_LOCATE: /* no request has this verb */
 		json_bool(&j, "nacked", true);
 		if (e->receipt.avoid) {
 			json_bool(&j, "spared", e->result.spared);
@@ -301,7 +302,8 @@ static void begin(struct api *a, struct http_request *r, const struct fields *f,
 	struct core_lease_ref ref;
 
 	*e = (struct receipt_request){.api = a, .request = r, .receipt = *receipt};
-	e->receipt.uid = user.uid;
+	e->receipt.uid =
+		api_is_privileged(user) ? 0 : user.uid; /* other daemons have other users */
 	e->receipt.anonymous = user.anonymous;
 	e->receipt.bearer = user.bearer;
 	if (!api_queue_name(r, f, &e->receipt.queue) || !read_ids(e, f) ||

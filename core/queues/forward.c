@@ -6,6 +6,10 @@
  * Failures: a node is asked again on a new connection, or if it says so. A node whose session ends
  * has no messages any more. If a node stays silent, the result is unknown. A message counts as not
  * found only when this node has caught up with the log, and so knows all sessions.
+ *
+ * A receipt may arrive late or twice. If it gave up the next delivery of its message, the job would
+ * run twice at once. So such a receipt first locates its delivery, which the node marks with the
+ * number that follows that of the question, and then goes to that node under that number.
  */
 #include <utlist.h>
 
@@ -23,6 +27,11 @@ struct asked_node {
 
 struct core_forward {
 	uint64_t number;
+	enum {
+		FORWARD_PLAIN,
+		FORWARD_LOCATES,
+		FORWARD_LOCATED,
+	} phase;
 	const struct core_receipt *receipt; /* borrowed, as is the next */
 	struct core_receipt_result *result;
 	uint64_t change; /* not 0: an ack that waits for the writes up to this one */
@@ -38,6 +47,12 @@ struct core_forward {
 	size_t n_nodes;
 	struct asked_node nodes[];
 };
+
+static bool gives_up(enum core_receipt_verb verb)
+{
+	return verb == CORE_RECEIPT_FAIL || verb == CORE_RECEIPT_BURY ||
+	       verb == CORE_RECEIPT_RETURN;
+}
 
 /* --- the node that may have the messages ---------------------------------------------------- */
 
@@ -64,6 +79,11 @@ static void carry_out(struct node *n, const Wire__QueueReceipt *w, struct core_r
 		.anonymous = w->anonymous,
 		.bearer = w->bearer};
 
+	if (receipt.verb == CORE_RECEIPT_LOCATE) {
+		receipt.mark = w->number + 1;
+	} else if (gives_up(receipt.verb)) {
+		receipt.mark = w->number;
+	}
 	worker_unpack(w->worker, &receipt.worker);
 	n->queues->receipt_handler(n->queues->receipt_ctx, &receipt, r);
 }
@@ -120,6 +140,7 @@ struct core_forward *core_receipt_forward(struct core *c, uint64_t node,
 		}
 	}
 	f->number = node_draw(n); /* answers to the predecessor may still come */
+	f->phase = gives_up(receipt->verb) ? FORWARD_LOCATES : FORWARD_PLAIN;
 	f->receipt = receipt;
 	f->result = result;
 	f->change = receipt->verb == CORE_RECEIPT_ACK ? caches_last_change(n) : 0;
@@ -145,7 +166,7 @@ static void ask(struct node *n, const struct core_forward *f, struct asked_node 
 	Wire__QueueWorker worker;
 
 	w.number = f->number;
-	w.verb = r->verb;
+	w.verb = f->phase == FORWARD_LOCATES ? CORE_RECEIPT_LOCATE : r->verb;
 	w.queue = wire_name(r->queue.bytes, r->queue.len);
 	w.ids = (uint64_t *)(uintptr_t)r->ids; /* only read */
 	w.n_ids = r->n;
@@ -208,11 +229,23 @@ void forwards_result(struct node *n, uint64_t from, const Wire__QueueReceiptResu
 	if (asked == NULL) {
 		return;
 	}
+	if (f->phase == FORWARD_LOCATES && w->found.len > 0 && w->found.data[0] != 0) {
+		f->phase = FORWARD_LOCATED;
+		f->number++;
+		f->nodes[0] = (struct asked_node){from, ASK_DUE};
+		f->n_nodes = 1;
+		return;
+	}
 	if (asked->step != ASK_ANSWERED) {
 		asked->step = w->again ? ASK_AGAIN : ASK_ANSWERED;
 	}
 	add_result(f->result, w);
-	f->status = has_found_all(f) ? ST_OK : ST_WAITING;
+	if (has_found_all(f)) {
+		f->status = ST_OK;
+	} else if (f->phase == FORWARD_LOCATED && !w->again && !w->removed) {
+		/* An earlier copy may have been carried out, or a takeover has lost the mark. */
+		f->status = ST_TIMEOUT;
+	}
 }
 
 void forwards_peer_up(struct node *n, uint64_t node)

@@ -300,6 +300,8 @@ struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 	case CORE_RECEIPT_RETURN:
 		leased_command_init(&w, &found, WIRE__QUEUE_LEASE__WHAT__RETURN);
 		break;
+	case CORE_RECEIPT_LOCATE:
+		return NULL;
 	}
 	return queue_op_begin(n, &w.command, receipt->verb == CORE_RECEIPT_ACK, done, arg);
 }

@@ -19,6 +19,7 @@ enum core_receipt_verb {
 	CORE_RECEIPT_FAIL,
 	CORE_RECEIPT_BURY,
 	CORE_RECEIPT_RETURN, /* no failure is counted */
+	CORE_RECEIPT_LOCATE, /* only for a core_receipt_handler: note `mark` on the delivery */
 };
 
 struct core_receipt {
@@ -27,6 +28,7 @@ struct core_receipt {
 	const uint64_t *ids;    /* public ids */
 	size_t n;               /* 1 to CORE_MOVE_MAX */
 	uint64_t deliveries;    /* only this delivery is meant; 0: any */
+	uint64_t mark;          /* only a delivery that was located with this mark; 0: any */
 	/* Of a failure. */
 	uint64_t delay_ms;
 	bool avoid;               /* core_pop_avoid_machine() */
@@ -36,7 +38,7 @@ struct core_receipt {
 	/* Of a renewal. */
 	uint64_t ttl_ms;           /* 0: as before */
 	struct core_worker worker; /* without a name: as before */
-	/* The caller, as in struct core_pop_lease. */
+	/* The caller, as in struct core_pop_lease. A privileged one has the uid 0. */
 	uint32_t uid;
 	bool anonymous;
 	uint64_t bearer;
@@ -88,7 +90,9 @@ typedef void core_forward_fn(void *arg, enum status st);
 /*
  * Pass a receipt on to `node` or, if that is 0, to all other members. Their answers are added to
  * `result`. Both structs are borrowed until `done` is called. An ack is passed on when the log has
- * this node's earlier changes of values. NULL: there is no node to ask, and `done` is not called.
+ * this node's earlier changes of values. A receipt that fails or returns a delivery names one
+ * message, and goes only to the delivery that was located before. NULL: there is no node to ask,
+ * and `done` is not called.
  *
  * ST_OK       all messages were found, or all nodes have answered
  * ST_TIMEOUT  a node has not answered, and may still carry out the receipt

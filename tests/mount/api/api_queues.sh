@@ -84,6 +84,23 @@ any_node_takes_a_receipt() {
 	answers 409 '.error == "not_held"' settle 3 ack any "$id"
 }
 
+as_user() { # UID NODE VERB FIELDS
+	setpriv --reuid "$1" --regid "$1" --clear-groups curl -s -w '%{http_code}\n' --unix-socket "$cluster/node$2/http.sock" \
+		-d "{\"queue_name\":\"owned\",$4}" "http://localhost/queue/$3"
+}
+
+a_receipt_counts_at_another_node_only_from_its_user_or_root() {
+	local id
+	[ "$(id -u)" = 0 ] || skip "needs root, to be another user"
+	chmod a+x "$work" "$cluster"
+	answers 200 .id push 1 owned a
+	id=$(id_of "$(as_user 4711 1 pop '"ttl":600')")
+	answers 403 .error as_user 4712 2 nack "\"id\":\"$id\""
+	answers 403 .error settle 2 nack owned "$id"
+	answers 200 .ttl as_user 4711 2 renew "\"id\":\"$id\""
+	answers 200 .acked as_user 0 3 ack "\"id\":\"$id\""
+}
+
 push_once() { # NODE KEY MESSAGE
 	api "$1" /queue/push -H "Idempotency-Key: $2" -d "{\"queue_name\":\"keyed\",\"message\":\"$3\"}"
 }
@@ -287,6 +304,7 @@ run_cases \
 	each_node_knows_the_readers_of_all_queues \
 	messages_come_in_their_order_and_go_when_acknowledged \
 	any_node_takes_a_receipt \
+	a_receipt_counts_at_another_node_only_from_its_user_or_root \
 	a_late_word_is_not_about_the_next_delivery \
 	a_consumer_that_waits_is_served_at_once \
 	what_fails_comes_again_and_then_is_a_dead_letter \

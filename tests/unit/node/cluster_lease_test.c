@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "include/coordfs/receipt.h"
 #include "core/leases/cluster_leases.h"
 
 #define LEASE_MS 4000u
@@ -204,6 +205,62 @@ static void an_older_member_is_a_reason_to_refuse(void **state)
 	assert_true(state_format(state_at(w, 1)) < WIRE_FORMAT_LEASES);
 }
 
+/* --- a delivery without a lease -------------------------------------------------------------- */
+
+struct front_end {
+	bool has_delivery;
+	bool forgets; /* the delivery ends right after it is located */
+	uint64_t mark;
+	unsigned returns; /* that it was asked for */
+};
+
+/* core_receipt_handler */
+static void on_receipt(void *ctx, const struct core_receipt *r, struct core_receipt_result *result)
+{
+	struct front_end *f = ctx;
+
+	if (f->has_delivery) {
+		core_receipt_set_found(result, 0);
+	}
+	if (r->verb == CORE_RECEIPT_LOCATE) {
+		f->mark = r->mark;
+		f->has_delivery = f->has_delivery && !f->forgets;
+	} else {
+		assert_int_not_equal(r->mark, 0);
+		assert_int_equal(r->mark, f->mark);
+		f->returns++;
+	}
+}
+
+/* core_forward_fn */
+static void on_forwarded(void *arg, enum status st)
+{
+	on_answer(arg, st, NULL, NULL);
+}
+
+static void a_nack_goes_only_to_the_delivery_that_was_located(void **state)
+{
+	struct world *w = *state;
+	const uint64_t id = 7;
+	const struct core_receipt nack = {CORE_RECEIPT_RETURN, {"q", 1}, &id, 1};
+
+	for (unsigned forgets = 0; forgets <= 1; forgets++) {
+		struct front_end holder = {.has_delivery = true, .forgets = forgets}, other = {0};
+		struct core_receipt_result result = {.spared = false};
+		struct ask ask = {0};
+
+		core_receipts_listen(core_at(w, 2), on_receipt, &holder);
+		core_receipts_listen(core_at(w, 3), on_receipt, &other);
+		notice(w, 1);
+		(void)core_receipt_forward(core_at(w, 1), 0, &nack, &result, on_forwarded, &ask);
+		await(w, 1, &ask);
+		assert_int_equal(ask.status, forgets ? ST_TIMEOUT : ST_OK);
+		assert_int_equal(core_receipt_found(&result, 0), !forgets);
+		assert_int_equal(holder.returns, 1);
+		assert_int_equal(other.returns, 0);
+	}
+}
+
 static int setup(void **state)
 {
 	struct world *w = *state = world_new(3);
@@ -233,6 +290,7 @@ int main(void)
 		lease_test(a_request_that_waits_keeps_its_lease),
 		lease_test(two_slots_that_come_free_together_go_to_two_leases),
 		lease_test(an_older_member_is_a_reason_to_refuse),
+		lease_test(a_nack_goes_only_to_the_delivery_that_was_located),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
