@@ -2,7 +2,8 @@
  * push.c - HTTP clients add messages to queues.
  *
  * A client may repeat a push whose answer was lost. The log recognises the header Idempotency-Key
- * (core/state/queues/push_keys.h). While a member is too old for that, the key counts as an id.
+ * (core/state/queues/push_keys.h). While a member is too old for that, the key counts as an id,
+ * and the node remembers it beyond that member's upgrade.
  *
  * Only this node recognises the id that a client has given to a push, for PUSH_KEPT_MS, also after
  * a restart (pushed.h). If the cluster does not answer in time, the client gets an error, but the
@@ -219,6 +220,13 @@ static XXH128_hash_t key_of(struct core_name queue, const struct field *id, uint
 		id->text, id->len, XXH3_64bits(queue.bytes, queue.len) + space);
 }
 
+/* An Idempotency-Key is another push than an id with the same text. */
+static XXH128_hash_t key_of_once(const struct core_push *push, uint64_t space)
+{
+	return XXH3_128bits_withSeed(push->once.data, push->once.len,
+		~(XXH3_64bits(push->name.bytes, push->name.len) + space));
+}
+
 /* Make room by removing the oldest finished push. */
 static void forget_one(struct api *a)
 {
@@ -385,7 +393,7 @@ static void begin_push(struct api *a, struct http_request *r, const struct field
 {
 	const struct field *id;
 	CLEANUP(forget_wanted) struct core_push wanted = {.n = 0};
-	struct field key_as_id;
+	bool named;
 	XXH128_hash_t key;
 	struct api_push *p = NULL;
 
@@ -394,14 +402,15 @@ static void begin_push(struct api *a, struct http_request *r, const struct field
 	}
 	a->o.serve_closes(a->o.ctx); /* the client may have closed a value just now */
 	id = wanted.n > 0 ? fields_get(f, "id") : NULL;
-	if (wanted.n > 0 && wanted.once.len > 0 && !core_knows_push_keys(a->o.core)) {
-		key_as_id = (struct field){.text = wanted.once.data, .len = wanted.once.len};
-		id = id != NULL ? id : &key_as_id;
-		wanted.once.len = 0;
-	}
-	if (id != NULL) {
-		key = key_of(wanted.name, id, space_of(a, r));
+	named = id != NULL;
+	if (named || (wanted.n > 0 && wanted.once.len > 0)) {
+		key = named ? key_of(wanted.name, id, space_of(a, r))
+			    : key_of_once(&wanted, space_of(a, r));
 		p = TABLE_FIND(a->pushes, key);
+	}
+	if (wanted.n > 0 && wanted.once.len > 0 && !core_knows_push_keys(a->o.core)) {
+		named = true;
+		wanted.once.len = 0;
 	}
 	if (id != NULL && p == NULL && api_is_privileged(api_user(a, r))) {
 		const XXH128_hash_t former = key_of(wanted.name, id, SPACE_OF_0_3_0);
@@ -421,7 +430,7 @@ static void begin_push(struct api *a, struct http_request *r, const struct field
 		}
 	}
 	if (p == NULL) {
-		p = push_new(a, id != NULL ? &key : NULL);
+		p = push_new(a, named ? &key : NULL);
 		push_wait(p, r, &wanted);
 		push_submit(p);
 	} else if (p->message != 0) { /* the client has pushed this before */

@@ -208,6 +208,24 @@ take_leased() { api 1 /lock/acquire -d '{"lock_id":"leased","lease_id":"l","ttl"
 
 a_lease_id_is_refused_while_a_member_is_old() { answers 409 '.error == "too_old"' take_leased; }
 
+push_once() { api 1 /queue/push -H 'Idempotency-Key: k' -d '{"queue_name":"keyed","message":"once"}'; }
+
+a_key_holds_at_one_node_while_a_member_is_old() {
+	push_once | tee "$work/pushed" | tail -n 1 | grep -x 200
+	push_once | cmp - "$work/pushed"
+}
+
+a_key_outlasts_the_upgrade_of_the_last_member() {
+	push_once | cmp - "$work/pushed"
+	wait_until 10 is_left keyed once
+}
+
+an_old_client_says_why_it_cannot_start_beside_a_lease() {
+	mc stop c1
+	install_release old
+	is_refused "needs a newer release of coordfs on this client" mc start c1
+}
+
 a_lease_id_is_refused_while_a_client_is_old() {
 	answers 409 '.error == "too_old"' take_leased
 	flock -w $((10 * SLOW)) "$(lock c1 leased)" true
@@ -264,8 +282,11 @@ run_cases \
 	whole_lines_is_refused_while_a_member_is_old \
 	a_lease_id_is_refused_while_a_member_is_old \
 	value_run_needs_no_lease_while_a_member_is_old \
+	a_key_holds_at_one_node_while_a_member_is_old \
 	whole_lines_works_when_all_members_are_new \
+	a_key_outlasts_the_upgrade_of_the_last_member \
 	failing_jobs_are_shared_with_an_old_client \
 	a_lease_id_is_refused_while_a_client_is_old \
 	a_client_learns_whole_lines_with_its_upgrade \
-	a_lease_id_works_when_all_machines_are_new
+	a_lease_id_works_when_all_machines_are_new \
+	an_old_client_says_why_it_cannot_start_beside_a_lease
