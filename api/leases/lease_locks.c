@@ -171,6 +171,7 @@ static void on_renewed(
 		core_lease_locks(q->api->o.core, l->serial, list_lock, &held);
 		json_close(&held.json, ']');
 		api_json_cluster_lease(q->api, &held.json, l, held.sure_ms);
+		api_json_id(&held.json, "serial", l->serial);
 		if (held.revoked) {
 			json_bool(&held.json, "revoked", true);
 		}
@@ -275,16 +276,20 @@ static void on_released(
 void api_lease_release(struct api *a, struct http_request *r, const struct fields *f)
 {
 	struct core_lease_ref ref;
+	const bool waiting = fields_value(f, "if_waiting");
 	struct acquire of = {0};
 
-	if (api_lock_name(r, f, &of.lock) && hold_read_max(r, f, &of) &&
-		api_lease_ref(a, r, f, &ref)) {
+	if (waiting && fields_has(f, "if_token")) {
+		api_bad_field(r, "'if_waiting' does not go with 'if_token'");
+	} else if (api_lock_name(r, f, &of.lock) && hold_read_max(r, f, &of) &&
+		   api_lease_ref(a, r, f, &ref)) {
 		struct lease_request *q = lease_request_new(a, r);
+		/* No grant has the largest token, so it means a place in the wait queue. */
+		const uint64_t token = waiting ? UINT64_MAX : fields_value(f, "if_token");
 
 		q->op = core_lease_unlock(a->o.core, &ref,
-			&(struct core_lease_release){
-				of.lock, (uint8_t)of.max, fields_value(f, "if_token")},
-			on_released, q);
+			&(struct core_lease_release){of.lock, (uint8_t)of.max, token}, on_released,
+			q);
 	}
 }
 

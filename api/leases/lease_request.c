@@ -77,6 +77,15 @@ struct lease_request *lease_request_new(struct api *a, struct http_request *r)
 	return q;
 }
 
+/* --- /lease/end ------------------------------------------------------------------------ */
+
+struct ending {
+	struct lease_request q; /* first, as on_client_gone() frees it */
+	struct core_lease_ref ref;
+	bool has_serial;
+	uint64_t serial;
+};
+
 /* core_lease_fn */
 static void on_ended(
 	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
@@ -91,13 +100,30 @@ static void on_ended(
 	free(q);
 }
 
+/* core_lease_fn. The command names the serial: it may come to the log after a 503, when the id is
+ * that of a new lease. */
+static void on_found(
+	void *arg, enum status st, const struct core_lease *l, const struct core_lease_lock *lock)
+{
+	struct ending *e = arg;
+
+	if (st == ST_OK && (!e->has_serial || e->serial == l->serial)) {
+		e->q.op = core_lease_end(e->q.api->o.core, &e->ref, l->serial, on_ended, &e->q);
+	} else {
+		on_ended(&e->q, st == ST_OK ? ST_NOT_FOUND : st, NULL, NULL);
+	}
+}
+
 void api_lease_end(struct api *a, struct http_request *r, const struct fields *f)
 {
-	struct core_lease_ref ref;
+	struct ending want = {.q = {.api = a, .request = r},
+		.has_serial = fields_has(f, "if_serial"),
+		.serial = fields_value(f, "if_serial")};
 
-	if (api_lease_ref(a, r, f, &ref)) {
-		struct lease_request *q = lease_request_new(a, r);
+	if (api_lease_ref(a, r, f, &want.ref)) {
+		struct ending *e = xmemdup(&want, sizeof want);
 
-		q->op = core_lease_end(a->o.core, &ref, 0, on_ended, q);
+		http_wait(r, on_client_gone, &e->q);
+		e->q.op = core_lease_renew(a->o.core, &e->ref, false, on_found, e);
 	}
 }

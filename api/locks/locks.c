@@ -594,6 +594,10 @@ void api_lock_release(struct api *a, struct http_request *r, const struct fields
 		api_lease_release(a, r, f);
 		return;
 	}
+	if (fields_value(f, "if_waiting")) {
+		api_bad_field(r, "'if_waiting' goes only with 'lease_id'");
+		return;
+	}
 	if (!api_lock_name(r, f, &of.lock) || !hold_read_max(r, f, &of) || !knows_holds(a, r) ||
 		!may_speak_for(a, r, api_client_name(f))) {
 		return;

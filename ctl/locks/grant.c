@@ -26,6 +26,61 @@ cJSON *grant_body(const struct grant *g)
 	return caller_add(&g->caller, cJSON_CreateObject());
 }
 
+const cJSON *grant_row(const struct answer *renewal, const char *name)
+{
+	const cJSON *lock;
+
+	cJSON_ArrayForEach(lock, cJSON_GetObjectItemCaseSensitive(renewal->json, "locks"))
+	{
+		if (name == NULL || strcmp(ctl_text(lock, "lock_id"), name) == 0) {
+			return lock;
+		}
+	}
+	return NULL;
+}
+
+/* --- release --------------------------------------------------------------------------- */
+
+static cJSON *release_body(const struct grant *g)
+{
+	return body_add(grant_body(g), "lock_id", g->name);
+}
+
+struct answer grant_release(const struct grant *g, struct client *c, grant_send_fn *send)
+{
+	CLEANUP(answer_fini) struct answer renewal = send(c, "/lock/renew", grant_body(g));
+	struct answer a;
+
+	if (grant_row(&renewal, g->name) == NULL) {
+		cJSON *body = release_body(g);
+
+		(void)cJSON_AddTrueToObject(body, "if_waiting");
+		a = send(c, "/lock/release", body);
+		if (!answer_says(&a, "not_held")) {
+			return a;
+		}
+		answer_fini(&renewal);
+		renewal = send(c, "/lock/renew", grant_body(g)); /* the grant may have come first */
+		if (grant_row(&renewal, g->name) == NULL) {
+			return a;
+		}
+		answer_fini(&a);
+	}
+	a = send(c, "/lock/release",
+		body_add(release_body(g), "if_token",
+			ctl_text(grant_row(&renewal, g->name), "token_string")));
+	if (answer_says(&a, "not_held") && client_repeated(c)) {
+		a.status = 200; /* the first request may have done it */
+	}
+	return a;
+}
+
+/* grant_send_fn */
+static struct answer send_briefly(struct client *c, const char *path, cJSON *body)
+{
+	return lease_send(c, path, body, RELEASE_MAX_MS);
+}
+
 void grant_let_go(const struct grant *g, struct client *c)
 {
 	struct answer a;
@@ -34,10 +89,12 @@ void grant_let_go(const struct grant *g, struct client *c)
 		caller_end(&g->caller, c);
 		return;
 	}
-	a = lease_send(
-		c, "/lock/release", body_add(grant_body(g), "lock_id", g->name), RELEASE_MAX_MS);
+	a = g->caller.has_lease ? grant_release(g, c, send_briefly)
+				: send_briefly(c, "/lock/release", release_body(g));
 	answer_fini(&a);
 }
+
+/* --- acquire --------------------------------------------------------------------------- */
 
 /* Print who holds the lock, after the words `before`. */
 static void tell_holders(const struct grant *g, struct client *c, const char *before)
@@ -56,8 +113,6 @@ static void tell_holders(const struct grant *g, struct client *c, const char *be
 	}
 	answer_fini(&report);
 }
-
-/* --- acquire --------------------------------------------------------------------------- */
 
 static cJSON *acquire_body(const struct grant *g, uint64_t wait_ms)
 {

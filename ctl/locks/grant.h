@@ -32,6 +32,16 @@ bool grant_acquire(struct grant *g, struct client *c);
 
 /* The body of a request that names the client. */
 cJSON *grant_body(const struct grant *g);
+/* The row of the lock in the answer to a renewal; the first row if `name` is NULL. NULL: none. */
+const cJSON *grant_row(const struct answer *renewal, const char *name);
+
+/* Sends a request until it is answered, and frees the body. */
+typedef struct answer grant_send_fn(struct client *c, const char *path, cJSON *body);
+
+/* Give up a lease's grant or its place in the wait queue. None of the requests can release a later
+ * grant, however late a node carries it out. Returns the last answer: 200 if either was given up.
+ */
+struct answer grant_release(const struct grant *g, struct client *c, grant_send_fn *send);
 /* Release the lock. If this fails, the lock is free when its lease ends. */
 void grant_let_go(const struct grant *g, struct client *c);
 

@@ -22,16 +22,16 @@ static struct caller given_lease(const struct ctl *ctl)
 	return who;
 }
 
-/* Send a request about the lease. Ends the process unless the answer is 200 or "not_held". */
-static struct answer ask(struct client *c, struct caller who, const char *path, cJSON *body)
+/* grant_send_fn. Ends the process unless the answer is 200 or "not_held". */
+static struct answer ask(struct client *c, const char *path, cJSON *body)
 {
 	struct answer a = {0};
-	const int rc = client_retry(c, path, caller_add(&who, body), NULL, CLIENT_PATIENCE_MS, &a);
+	const int rc = client_retry(c, path, body, NULL, CLIENT_PATIENCE_MS, &a);
 
 	if (rc < 0) {
 		client_fail(c, rc);
 	}
-	if (caller_falls_back(&who, &a) || a.status == 404) {
+	if (caller_falls_back(&(struct caller){.has_lease = true}, &a) || a.status == 404) {
 		ctl_fail(CTL_FAILED, GRANT_TOO_OLD);
 	}
 	if (a.status != 200 && !answer_says(&a, "not_held")) {
@@ -56,20 +56,6 @@ static _Noreturn void fail_not_held(const struct caller *who, const char *lock)
 		id, table_name(lock));
 }
 
-/* The row of the lock in the answer to a renewal; the first row if `name` is NULL. NULL: none. */
-static const cJSON *held(const struct answer *a, const char *name)
-{
-	const cJSON *lock;
-
-	cJSON_ArrayForEach(lock, cJSON_GetObjectItemCaseSensitive(a->json, "locks"))
-	{
-		if (name == NULL || strcmp(ctl_text(lock, "lock_id"), name) == 0) {
-			return lock;
-		}
-	}
-	return NULL;
-}
-
 /* Renew the lease, for --ttl if that is given. */
 static struct answer renew(const struct ctl *ctl, struct client *c, const struct caller *who)
 {
@@ -80,7 +66,7 @@ static struct answer renew(const struct ctl *ctl, struct client *c, const struct
 	if (ctl->has_ttl) {
 		(void)cJSON_AddNumberToObject(body, "ttl", ttl_s);
 	}
-	a = ask(c, *who, "/lock/renew", body);
+	a = ask(c, "/lock/renew", caller_add(who, body));
 	if (a.status == 200 && ctl_number(a.json, "ttl") < ttl_s) {
 		(void)fprintf(stderr,
 			"coordctl: warning: the token's max-ttl limits the lease to %g s\n",
@@ -95,7 +81,7 @@ static void print_grant(const struct ctl *ctl, const struct grant *g, const stru
 	CLEANUP(freep) char *text = NULL;
 
 	(void)body_add(row, "lock_id", g->name);
-	(void)body_add(row, "token_string", ctl_text(held(renewal, g->name), "token_string"));
+	(void)body_add(row, "token_string", ctl_text(grant_row(renewal, g->name), "token_string"));
 	(void)cJSON_AddNumberToObject(row, "ttl", ctl_number(renewal->json, "ttl"));
 	text = cJSON_PrintUnformatted(row);
 	NEED_MEMORY(text != NULL);
@@ -136,7 +122,7 @@ int ctl_lock_acquire(const struct ctl *ctl)
 	}
 	ctl_progress("the lease %s may hold the lock", g.caller.id);
 	a = renew(ctl, c, &g.caller);
-	if (held(&a, g.name) == NULL) {
+	if (grant_row(&a, g.name) == NULL) {
 		ctl_progress("%s", "");
 		ctl_fail(CTL_FAILED, "%s was lost right after it was granted: try again", g.name);
 	}
@@ -156,26 +142,42 @@ int ctl_lock_renew(const struct ctl *ctl)
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	}
-	if (held(&a, ctl->operands[0]) == NULL) {
+	if (grant_row(&a, ctl->operands[0]) == NULL) {
 		fail_not_held(&who, ctl->operands[0]);
 	}
 	return CTL_OK;
 }
 
+/* Name the serial, so that a request that is carried out late ends no new lease with this id. */
+static struct answer end_lease(struct client *c, const struct grant *g)
+{
+	struct answer a = ask(c, "/lock/renew", grant_body(g));
+	cJSON *body;
+
+	if (a.status != 200) {
+		return a;
+	}
+	body = body_add(grant_body(g), "if_serial", ctl_text(a.json, "serial"));
+	answer_fini(&a);
+	a = ask(c, "/lease/end", body);
+	if (client_repeated(c)) {
+		a.status = 200; /* the first request may have done it */
+	}
+	return a;
+}
+
 int ctl_lock_release(const struct ctl *ctl)
 {
-	const struct caller who = given_lease(ctl);
-	const char *name = ctl->operands[0];
+	const struct grant g = {.name = ctl->operands[0], .caller = given_lease(ctl)};
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
 	CLEANUP(answer_fini)
-	struct answer a = ask(
-		c, who, name != NULL ? "/lock/release" : "/lease/end", body_with("lock_id", name));
+	struct answer a = g.name != NULL ? grant_release(&g, c, ask) : end_lease(c, &g);
 
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	}
-	if (a.status != 200 && !client_repeated(c)) { /* else the first request may have done it */
-		fail_not_held(&who, name);
+	if (a.status != 200) {
+		fail_not_held(&g.caller, g.name);
 	}
 	return CTL_OK;
 }

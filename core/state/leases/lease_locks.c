@@ -242,7 +242,9 @@ enum status lease_lock_release(struct state *s, struct cluster_lease *l, const s
 	EACH_SLOT (w->slots) {
 		struct claim *c = claim_on(s, l->session.id, name_of(w->name), number);
 
-		if (c != NULL && (w->token == 0 || w->token == c->token)) {
+		/* The largest token stands for a claim that still waits. */
+		if (c != NULL &&
+			(w->token == 0 || w->token == (c->token != 0 ? c->token : UINT64_MAX))) {
 			release(s, c, by);
 			st = ST_OK;
 		}

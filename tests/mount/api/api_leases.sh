@@ -39,6 +39,8 @@ wrong_fields_are_refused() {
 	answers 400 '.error == "bad_field"' take 1 wrong l1 '"client_id":"c"'
 	answers 400 '.message | contains("lease_id")' api 1 /lock/renew -d '{}'
 	answers 400 '.message | contains("lease_id")' acquire 1 wrong c '"ttl":"2d"'
+	answers 400 '.message | contains("if_token")' give 1 wrong l1 '"if_waiting":true,"if_token":1'
+	answers 400 '.message | contains("lease_id")' api 1 /lock/release -d '{"lock_id":"wrong","client_id":"c","if_waiting":true}'
 }
 
 a_lease_waits_among_programs_and_keeps_its_place() {

@@ -105,6 +105,34 @@ a_waiter_that_is_killed_leaves_the_wait_queue() {
 	ctl lock release --lease first
 }
 
+# Sends the requests that a command has sent once more, after the lease has got the lock anew.
+late_copies_of_a_release_leave_a_new_grant_alone() {
+	local holder how proxy path body
+	in_new_dir
+	python3 "$SOURCE/tests/mount/api/lossy_proxy.py" proxy "$ALL" /lock/release /lease/end >>requests &
+	proxy=$!
+	wait_until 10 test -s proxy
+	while read -r -u 3 holder how; do
+		far lock acquire --lease "$holder" --ttl 1h again
+		: >requests
+		# shellcheck disable=SC2086 # several words
+		coordctl --url "$(cat proxy)" lock $how
+		wait_until 10 waiters_are 3 again 0
+		[ "$holder" = same ] || far lock release --lease "$holder"
+		far lock acquire -n --lease same --ttl 1h again
+		grep -E '^/(lock/release|lease/end) ' requests >releases
+		while read -r path body; do
+			answers 409 '.error == "not_held"' api 2 "$path" -d "$body"
+		done <releases
+		far lock release --lease same again
+	done 3<<-EOF
+		same release --lease same again
+		same release --lease same
+		other acquire -w 0.5 -E 0 --lease same --ttl 1h again
+	EOF
+	kill $proxy
+}
+
 # --- lock run ----------------------------------------------------------------------------------------------------
 
 # begin NAME OPTION...: the command makes NAME.began, waits for the file "go", writes the lock's value, and logs its end.
@@ -238,6 +266,7 @@ run_cases \
 	wrong_command_lines_take_no_lock \
 	an_ordinary_user_has_leases_of_their_own_on_a_client \
 	a_waiter_that_is_killed_leaves_the_wait_queue \
+	late_copies_of_a_release_leave_a_new_grant_alone \
 	a_break_ends_the_command_before_the_next_holder_begins \
 	commands_go_on_when_their_node_stops \
 	commands_go_on_when_their_node_hangs \
