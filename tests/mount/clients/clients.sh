@@ -102,7 +102,7 @@ reports_count_clients_and_name_hosts() {
 	lock_report c1 named | jq -e --arg here "$(hostname)" '[.holders[0].host, .waiters[0].host] == ["worker2", $here]'
 	ctl lock list | grep -E ' worker2 +client, mount_locker '
 	expect_status 1 ctl lock run -n named -- true 2>"$work/held"
-	grep 'held by client (worker2), mount_locker' "$work/held"
+	grep "held by $(id -un) on client (worker2), mount_locker" "$work/held"
 	ctl members | grep -F " $(hostname)"
 	ctl status | grep '^2 clients'
 	ctl_on c1 status | grep '^2 clients'
