@@ -137,7 +137,12 @@ static struct cached_inode *choose(
 	if (s != NULL && s->shown_placed == placed(s) &&
 		(!tried || s->moved_for_tid == cached_op_tid(op))) {
 		/* The kernel has just rejected the substitute, or is checking its name. In neither
-		 * case does it move anything. */
+		 * case does it move anything. But a call of fs/inotify/ may have replaced that
+		 * name, and rename(2), which hinders the move itself, would then fail for certain.
+		 */
+		if (task_renames(cached_op_tid(op))) {
+			return show_substitute(op, info, s);
+		}
 		forget_try(op, info->file);
 		return c;
 	}

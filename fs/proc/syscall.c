@@ -152,6 +152,26 @@ bool task_may_enter(uint32_t tid)
 	       call.number == SYS_mount || call.number == SYS_move_mount;
 }
 
+bool task_renames(uint32_t tid)
+{
+	static const long renames[] = {
+		SYS_renameat2,
+#ifdef SYS_renameat /* not on every architecture, like the next */
+		SYS_renameat,
+#endif
+#ifdef SYS_rename
+		SYS_rename,
+#endif
+	};
+	const long number = await_call(tid).number;
+	size_t i = 0;
+
+	while (i < ARRAY_SIZE(renames) && renames[i] != number) {
+		i++;
+	}
+	return i < ARRAY_SIZE(renames);
+}
+
 bool task_adds_watch(uint32_t tid)
 {
 	return await_call(tid).number == SYS_inotify_add_watch;

@@ -45,6 +45,8 @@ enum task_path_use task_path_use(uint32_t tid);
 bool task_may_enter(uint32_t tid);
 /* Is the thread known to be in inotify_add_watch(2)? */
 bool task_adds_watch(uint32_t tid);
+/* The same for rename(2). */
+bool task_renames(uint32_t tid);
 
 /* The flags of a thread that looks a name up in open(2). 0: another call, or unknown. */
 int task_open_flags(uint32_t tid);

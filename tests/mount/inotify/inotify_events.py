@@ -225,7 +225,7 @@ def events_wait_while_the_mount_is_covered():
         os.unlink(f"{THERE}/d/f")
         os.mkdir(f"{THERE}/d/new")
         until(lambda: "the mount is covered" in get(f"/proc/self/fd/{status}/problems"))
-        until(lambda: "inotify_late" in get(f"/proc/self/fd/{status}/problems"))
+        until(lambda: os.path.exists(f"{CLUSTER}/seen-late"))
         assert lag_s(f"/proc/self/fd/{status}") >= 10
     watch.take("d DELETE f", "d CREATE new/")
 

@@ -61,7 +61,10 @@ programs_run_and_keep_their_directory() { on 2; }
 a_blocked_directory_does_not_block_others() { on c1; }
 
 events_wait_while_the_mount_is_covered() {
-	on 2
+	on 2 &
+	appears "$cluster/node2" inotify_late 'machine: on node 2, '
+	touch "$cluster/seen-late"
+	wait $!
 	goes 2 no_inotify
 	goes 2 inotify_late
 }
