@@ -176,7 +176,7 @@ static const struct cli_option lock_run_options[] = {
 };
 
 static const struct cli_option lock_acquire_options[] = {
-	ROW_LONG_TTL("how long the lock stays without a renewal (needed)"),
+	ROW_LONG_TTL("how long the lease, with all its locks, stays without a renewal (needed)"),
 	ROW_LEASE_ID("the lease that holds the lock; otherwise a new id is printed"),
 	ROW_MESSAGE,
 	ROW_NONBLOCK("do not wait for the lock"),

@@ -18,6 +18,9 @@ static _Noreturn void refuse_name(const char *name)
 
 const char *cron_need_name(const char *word)
 {
+	if (strncmp(word, CORE_CRON_DIR "/", strlen(CORE_CRON_DIR "/")) == 0) {
+		word += strlen(CORE_CRON_DIR "/"); /* as the status names it */
+	}
 	if (!cron_name_is_valid(word)) {
 		refuse_name(word);
 	}

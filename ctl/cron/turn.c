@@ -131,6 +131,9 @@ static bool begin_run(void *arg, struct cron_state *s)
 	}
 	if (was_lost) {
 		cron_end(s, &job->is, CRON_LOST, cron_now());
+	}
+	if (s->last.result == CRON_LOST && (was_lost || s->retry_at != 0)) {
+		/* Its own machine has had at most a moment for the history. */
 		history_add_run(t->client, job->is.name, &s->last, "", 0);
 		run.began_ms = cluster_time_ms();
 	}

@@ -97,7 +97,7 @@ a_failure_is_told_once_and_so_is_its_end() {
 	expect_equal "failed failed" "$(results backup)" "the runs"
 	grep -x 'no database' news
 	touch well
-	start backup
+	start once-per-cron/backup
 	wait_until 10 grep 'backup is well again' news
 	goes 2 cron_job
 	stop 1 2 3
