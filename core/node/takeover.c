@@ -291,7 +291,7 @@ void takeover_keep_alive(struct node *n)
 	if (node_leader(n) == n->o.raft.id && !node_leads(n) && n_voters(n) == 1) {
 		/* The only voter answers nothing before it has applied its log. But no other node
 		 * can end a session, and this one starts all timers anew. */
-		n->own->leader.since_ms = n->now_ms;
+		n->own->leader.since_ms = n->lease.heard_ms = n->now_ms;
 		extend_and_save(n, n->now_ms + t->span_ms);
 		return;
 	}

@@ -20,9 +20,9 @@
 #define DRAIN_POLL_US (2 * SIM_MS)
 #define DRAIN_POLLS 500 /* then the process is killed */
 
-/* Only the answer to a keep-alive extends a lease. Until a process has one, neither it nor its
- * journal may believe in a longer lease than its predecessor had, and the process must not let the
- * predecessor's holders wait for a takeover beyond that lease. */
+/* Only the answer to a keep-alive extends a lease; the only voter answers itself. Until a process
+ * has one, neither it nor its journal may believe in a longer lease than its predecessor had, and
+ * the process must not let the predecessor's holders wait for a takeover beyond that lease. */
 static void check_inherited_lease(struct sim_node *n)
 {
 	bool undecided = node_is_taking_over(n->node);
