@@ -97,9 +97,14 @@ static void begin(struct json *j, const char *key)
 	}
 	j->comma = true;
 	if (key != NULL) {
-		wire_buf_append(&j->text, "\"", 1);
-		wire_buf_append(&j->text, key, strlen(key));
-		wire_buf_append(&j->text, "\":", 2);
+		const size_t len = strlen(key);
+		char *at = (char *)wire_buf_reserve(&j->text, len + 3);
+
+		*at++ = '"';
+		at = mempcpy(at, key, len);
+		*at++ = '"';
+		*at = ':';
+		j->text.len += len + 3;
 	}
 }
 
@@ -119,10 +124,14 @@ void json_close(struct json *j, char bracket)
 void json_u64(struct json *j, const char *key, uint64_t value)
 {
 	char text[24];
-	int len = snprintf(text, sizeof text, "%" PRIu64, value);
+	size_t at = sizeof text;
 
+	do { /* snprintf() would take most of the time of a long report */
+		text[--at] = (char)('0' + value % 10);
+		value /= 10;
+	} while (value != 0);
 	begin(j, key);
-	wire_buf_append(&j->text, text, (size_t)len);
+	wire_buf_append(&j->text, text + at, sizeof text - at);
 }
 
 void json_bool(struct json *j, const char *key, bool value)

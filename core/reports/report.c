@@ -2,45 +2,26 @@
  * report.c - a node's state as JSON, for status/ and the HTTP API.
  *
  * Reports use only local memory, so a node without a leader has them, too.
- * 64-bit numbers are written as numbers. Fencing tokens pass 2^53, so they are also strings.
+ * 64-bit numbers are written as numbers. The long reports are in listings.c.
  */
 #include <cjson/cJSON.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "include/coordfs/ephemeral.h"
-#include "core/base/bearer.h"
-#include "core/cache/internal.h"
+#include "core/base/base.h"
 #include "core/json.h"
-#include "core/leases/cluster_leases.h"
-#include "core/locks/locks.h"
-#include "core/queues/queues.h"
 #include "core/reports/conditions.h"
-#include "core/reports/events.h"
-#include "core/reports/keys.h"
+#include "core/reports/listings.h"
 #include "core/reports/metrics.h"
 #include "core/reports/past.h"
 #include "core/reports/problems.h"
 #include "core/reports/progress.h"
 #include "core/reports/reach.h"
-#include "core/state/access.h"
 #include "core/store/store.h"
 
-/* Rows of status/locks; the total is reported beside them. */
-#define LOCKS_MAX 10000
-/* Rows of status/queues, likewise. */
-#define QUEUES_MAX 10000
-/* Rows of status/cache, likewise. */
-#define LINES_MAX 10000
-/* Rows of status/clients, likewise. */
+/* Rows of status/clients; the total is reported beside them. */
 #define CLIENTS_MAX 10000
-/* The rows are chosen among so many objects. */
-#define EXAMINED_MAX 30000
 #define CIRCLE_POINTS 360u
-/* Holders, and waiters, shown for one lock. After CLAIMS_TOTAL_MAX in one report, each lock shows
- * only the first of each. A claim takes some 3 us, and the node does nothing else meanwhile. */
-#define CLAIMS_MAX 100
-#define CLAIMS_TOTAL_MAX 10000
 
 static void add_u64(cJSON *object, const char *name, uint64_t value)
 {
@@ -48,15 +29,6 @@ static void add_u64(cJSON *object, const char *name, uint64_t value)
 
 	(void)snprintf(text, sizeof text, "%" PRIu64, value);
 	(void)cJSON_AddRawToObject(object, name, text); /* NULL: no memory; the field is missing */
-}
-
-static void add_token(cJSON *object, uint64_t token)
-{
-	char text[24];
-
-	(void)snprintf(text, sizeof text, "%" PRIu64, token);
-	add_u64(object, "token", token);
-	(void)cJSON_AddStringToObject(object, "token_string", text);
 }
 
 static void add_bytes(cJSON *object, const char *name, const char *bytes, size_t len)
@@ -72,15 +44,6 @@ static void add_host(cJSON *object, const char *name, const struct session *s)
 {
 	if (s != NULL && s->host[0] != '\0') {
 		add_bytes(object, name, s->host, strlen(s->host));
-	}
-}
-
-/* Choose the rows, and say if there are more. */
-static void choose_rows(cJSON *root, struct turns *rows, size_t max)
-{
-	turns_choose(rows, max);
-	if (rows->cut && !cJSON_HasObjectItem(root, "cut")) {
-		(void)cJSON_AddTrueToObject(root, "cut");
 	}
 }
 
@@ -271,7 +234,10 @@ static void list_sessions(const struct node *n, cJSON *root, const char *field, 
 			turns_add(&rows, s, (struct core_name){team, strlen(team)}, s->id);
 		}
 	}
-	choose_rows(root, &rows, CLIENTS_MAX);
+	turns_choose(&rows, CLIENTS_MAX);
+	if (rows.cut) {
+		(void)cJSON_AddTrueToObject(root, "cut");
+	}
 	list = cJSON_AddArrayToObject(root, field);
 	for (size_t i = 0; i < rows.n; i++) {
 		const struct session *s = rows.at[i].object;
@@ -303,383 +269,6 @@ static void report_clients(const struct node *n, cJSON *root)
 	list_sessions(n, root, "clients", true);
 }
 
-/* The processes that this waiter blocks, as far as its node has reported them. */
-static void report_blocked(const struct claim *c, cJSON *row)
-{
-	struct core_blocked tasks[CORE_BLOCKED_MAX];
-	size_t count = state_blocked(c, tasks);
-	cJSON *list = count == 0 ? NULL : cJSON_AddArrayToObject(row, "blocks");
-
-	for (size_t i = 0; i < count; i++) {
-		(void)cJSON_AddItemToArray(list, cJSON_CreateNumber(tasks[i].pid));
-	}
-}
-
-/* Report who opened the file: `flock 9` has ended while its shell still has the lock. */
-static void report_opener(const struct claim *c, cJSON *row)
-{
-	cJSON *opener;
-
-	if (c->opener.pid != 0 && c->opener.pid != c->task.pid) {
-		opener = cJSON_AddObjectToObject(row, "opener");
-		add_u64(opener, "pid", c->opener.pid);
-		add_bytes(opener, "command", c->opener.command,
-			strnlen(c->opener.command, sizeof c->opener.command));
-	}
-}
-
-static void report_lease(const struct claim *c, cJSON *row)
-{
-	const struct cluster_lease *l = claim_lease(c);
-
-	if (l != NULL) {
-		add_bytes(row, "lease_id", l->id, strlen(l->id));
-		add_bytes(row, "lease_owner", l->owner, strlen(l->owner));
-		add_u64(row, "lease_ttl_ms", l->ttl_ms);
-	}
-}
-
-/* The report of locks while it is made. */
-struct lock_report {
-	const struct core_report_reader *reader;
-	const struct rights *rights; /* of the reader; NULL: all */
-	size_t claims_left;
-};
-
-/* Report on whose behalf the claim was made, and why. */
-static void report_user(
-	const struct node *n, const struct lock_report *r, const struct claim *c, cJSON *row)
-{
-	const struct core_name lock = {c->lock->name, c->lock->name_len};
-	const char *user = NULL;
-	struct access lacks;
-
-	add_u64(row, "uid", c->uid);
-	if (c->token_name != NULL) {
-		add_bytes(row, "token_name", c->token_name, strlen(c->token_name));
-	} else if (r->reader->user_name != NULL) {
-		user = r->reader->user_name(r->reader->arg, c->uid);
-	}
-	if (user != NULL) {
-		add_bytes(row, "user", user, strlen(user));
-	}
-	if (c->message != NULL && access_lock(n->state, r->rights, VERB_READ, lock, &lacks)) {
-		add_bytes(row, "message", c->message, strlen(c->message));
-	}
-}
-
-/* Report up to `claims_left` claims, but at least one, and lower it by their number. */
-static void report_claims(const struct node *n, cJSON *lock, const char *name,
-	const struct claim *first, struct lock_report *r)
-{
-	cJSON *list = cJSON_AddArrayToObject(lock, name);
-	size_t max = MIN(MAX(r->claims_left, 1), CLAIMS_MAX);
-	size_t rows = 0;
-
-	for (const struct claim *c = first; c != NULL && rows < max; c = c->next, rows++) {
-		const struct session *s = state_claimant(n->state, c->session);
-		cJSON *row = cJSON_CreateObject();
-
-		add_u64(row, "node", s == NULL ? 0 : s->node);
-		add_host(row, "host", s);
-		if (c->pod != NULL) {
-			add_bytes(row, "pod", c->pod, strlen(c->pod));
-		}
-		add_u64(row, "pid", c->task.pid);
-		add_bytes(row, "command", claim_command(c), strlen(claim_command(c)));
-		report_lease(c, row);
-		report_opener(c, row);
-		(void)cJSON_AddStringToObject(row, "mode", c->shared ? "shared" : "exclusive");
-		(void)cJSON_AddStringToObject(row, "kind", events_claim_kind(c));
-		if (c->record && !c->name) {
-			add_u64(row, "start", claim_range(c).start);
-			add_u64(row, "end", claim_range(c).end);
-		}
-		if (c->token != 0) {
-			add_token(row, c->token);
-		}
-		if (c->slots != 0) {
-			add_u64(row, "max", c->slots);
-		}
-		add_u64(row, "since", c->since_unix_ms);
-		report_user(n, r, c, row);
-		report_blocked(c, row);
-		(void)cJSON_AddItemToArray(list, row);
-	}
-	r->claims_left -= MIN(r->claims_left, rows);
-}
-
-static const char *mode_name(const struct lock *held)
-{
-	if (held == NULL) {
-		return "delegated"; /* only the node that it is delegated to knows the holders */
-	}
-	if (held->holders == NULL) {
-		return "free";
-	}
-	return lock_is_shared(held) ? "shared" : "exclusive";
-}
-
-static void report_file(cJSON *row, const struct lock_file *f)
-{
-	char mode[16];
-
-	(void)snprintf(mode, sizeof mode, "%04" PRIo32, f->attr.mode);
-	(void)cJSON_AddStringToObject(row, "type", f->directory ? "directory" : "file");
-	(void)cJSON_AddBoolToObject(row, "permanent", f->permanent);
-	(void)cJSON_AddStringToObject(row, "permissions", mode);
-	add_u64(row, "uid", f->attr.uid);
-	add_u64(row, "gid", f->attr.gid);
-}
-
-static void report_lock(
-	const struct node *n, cJSON *row, const struct lock *l, struct lock_report *r)
-{
-	const struct lock *held = locks_held(n, l);
-	const struct claim *holders = held == NULL ? NULL : held->holders;
-
-	add_bytes(row, "name", l->name, l->name_len);
-	(void)cJSON_AddStringToObject(row, "mode", mode_name(held));
-	if (l->file != NULL) {
-		report_file(row, l->file);
-	}
-	if (holders != NULL) {
-		add_token(row, holders->prev->token);
-	}
-	if (l->delegate != NULL) {
-		add_u64(row, "delegate", l->delegate->node);
-		add_host(row, "delegate_host", l->delegate);
-	}
-	add_u64(row, "value_bytes", l->value_len);
-	add_u64(row, "n_holders", held == NULL ? 0 : held->n_holders);
-	add_u64(row, "n_waiters", l->n_waiters);
-	report_claims(n, row, "holders", holders, r);
-	report_claims(n, row, "waiters", l->waiters, r);
-}
-
-/* turns_filter_fn */
-static bool is_visible(const void *n, const void *lock)
-{
-	return locks_visible(n, lock);
-}
-
-static void report_locks_for(
-	const struct node *n, const struct core_report_reader *reader, cJSON *root)
-{
-	const struct core_token *token = bearer_find(n, reader->bearer);
-	struct lock_report r = {reader, token != NULL ? &token->rights : NULL, CLAIMS_TOTAL_MAX};
-	CLEANUP(turns_fini) struct turns rows = {0};
-	const size_t total = delegation_visible_locks(n);
-	cJSON *list;
-
-	add_u64(root, "total", total);
-	/* Idle delegations have no row, and must not take the place of locks that have one. */
-	turns_add_locks(
-		&rows, n->state, EXAMINED_MAX + (state_n_locks(n->state) - total), is_visible, n);
-	choose_rows(root, &rows, LOCKS_MAX);
-	list = cJSON_AddArrayToObject(root, "locks");
-	for (size_t i = 0; i < rows.n; i++) {
-		cJSON *row = cJSON_CreateObject();
-
-		report_lock(n, row, rows.at[i].object, &r);
-		(void)cJSON_AddItemToArray(list, row);
-	}
-}
-
-static void report_locks(const struct node *n, cJSON *root)
-{
-	report_locks_for(n, &(struct core_report_reader){0}, root);
-}
-
-static void report_setting(
-	cJSON *row, const struct queue_setting *s, const struct core_queue_attr *attr)
-{
-	char name[64];
-
-	(void)snprintf(
-		name, sizeof name, "%s%s", s->name, s->range.type == QUANTITY_SECONDS ? "_ms" : "");
-	if (s->range.type == QUANTITY_FLAG) {
-		(void)cJSON_AddBoolToObject(row, name, queue_setting_get(s, attr) != 0);
-	} else {
-		add_u64(row, name, queue_setting_get(s, attr));
-	}
-}
-
-static void report_queue(cJSON *row, const struct core_queue_info *info)
-{
-	add_bytes(row, "name", info->name.bytes, info->name.len);
-	add_u64(row, "id", info->queue);
-	add_u64(row, "depth", info->depth);
-	add_u64(row, "bytes", info->bytes);
-	add_u64(row, "owner", info->owner);
-	if (info->here) { /* only there, so that scripts can add up the figures of all nodes */
-		add_u64(row, "in_flight", info->in_flight);
-		add_u64(row, "consumers", info->consumers);
-	}
-	if (info->counted) {
-		add_u64(row, "in_hand", info->in_flight);
-		add_u64(row, "readers", info->consumers);
-	}
-	for (size_t i = 0; i < QUEUE_SETTINGS_N; i++) {
-		report_setting(row, &queue_settings[i], &info->attr);
-	}
-	add_u64(row, "delayed", info->delayed);
-	add_u64(row, "died", info->died);
-	add_u64(row, "changed", info->changed_unix_ms);
-	add_u64(row, "oldest", info->oldest_unix_ms);
-	add_u64(row, "done", info->done);
-}
-
-static void report_queues(const struct node *n, cJSON *root)
-{
-	CLEANUP(turns_fini) struct turns rows = {0};
-	struct core_queue_info info;
-	cJSON *list;
-
-	add_u64(root, "total", state_n_listed_queues(n->state));
-	add_u64(root, "store_bytes", state_store_bytes(n->state));
-	add_u64(root, "store_quota", quota_reported(n));
-	add_u64(root, "pushed", n->messages_pushed);
-	add_u64(root, "done", n->messages_done);
-	turns_add_queues(&rows, n->state, EXAMINED_MAX, turns_is_listed_queue, NULL);
-	choose_rows(root, &rows, QUEUES_MAX);
-	list = cJSON_AddArrayToObject(root, "queues");
-	for (size_t i = 0; i < rows.n; i++) {
-		const struct queue *q = rows.at[i].object;
-		cJSON *row = cJSON_CreateObject();
-
-		queue_describe(n, q, &info);
-		report_queue(row, &info);
-		add_u64(row, "retrying", q->n_retrying);
-		(void)cJSON_AddItemToArray(list, row);
-	}
-}
-
-static void add_key(cJSON *row, const struct value *v)
-{
-	char path[KEY_BYTES_MAX];
-	char text[JSON_QUOTED_MAX(KEY_BYTES_MAX) + 1];
-	const struct core_name key = key_of_value(v, path);
-
-	*json_quote(text, key.bytes, key.len) = '\0';
-	(void)cJSON_AddRawToObject(row, "key", text);
-}
-
-static void report_line(const struct node *n, cJSON *row, const struct cache_line *l)
-{
-	const struct value *v = state_value(n->state, l->file);
-	const struct cache_image *im = image_find(n, l->file);
-	const struct core_keep *k = l->keeps;
-
-	if (v != NULL && key_is_public(v)) {
-		add_key(row, v);
-	}
-	(void)cJSON_AddStringToObject(row, "state",
-		im != NULL                        ? "M"
-		: l->held == CORE_CACHE_EXCLUSIVE ? "E"
-		: l->held == CORE_CACHE_SHARED    ? "S"
-						  : "I");
-	add_u64(row, "bytes", l->bytes);
-	add_u64(row, "home", cache_home_of(n, l->key));
-	while (k != NULL && !k->cached) {
-		k = k->next;
-	}
-	(void)cJSON_AddBoolToObject(row, "kernel", k != NULL);
-}
-
-static void report_counters(const struct node *n, cJSON *root)
-{
-	const struct cache_counters *c = &n->caches->counters;
-	cJSON *o = cJSON_AddObjectToObject(root, "counters");
-
-	add_u64(o, "hits", c->hits);
-	add_u64(o, "misses", c->misses);
-	add_u64(o, "invalidations", c->invalidated);
-	add_u64(o, "downgrades", c->shared);
-	add_u64(o, "evictions", c->evicted);
-	add_u64(o, "kernel_invalidations", c->dropped);
-	add_u64(o, "write_backs", c->written_back);
-	add_u64(o, "written_bytes", c->written_bytes);
-	add_u64(o, "lost", c->lost);
-	add_u64(o, "grants", c->granted);
-	add_u64(o, "recalls", c->recalled);
-}
-
-/* choose_rows() for values. Their keys are put together only if there are too many. */
-static void choose_values(cJSON *root, struct turns *rows)
-{
-	CLEANUP(wire_buf_fini) struct wire_buf keys = {0};
-	char path[KEY_BYTES_MAX];
-	size_t at = 0;
-
-	for (size_t i = 0; i < rows->n && rows->n > LINES_MAX; i++) {
-		rows->at[i].name = key_of_value(rows->at[i].object, path);
-		rows->at[i].name.len = MIN(rows->at[i].name.len, RIGHTS_PREFIX_MAX);
-		wire_buf_append(&keys, rows->at[i].name.bytes, rows->at[i].name.len);
-	}
-	for (size_t i = 0; at < keys.len; at += rows->at[i++].name.len) {
-		rows->at[i].name.bytes = keys.data + at;
-	}
-	choose_rows(root, rows, LINES_MAX);
-}
-
-static void report_ephemeral(const struct node *n, cJSON *root)
-{
-	cJSON *list = cJSON_AddArrayToObject(root, "ephemeral");
-	CLEANUP(turns_fini) struct turns rows = {0};
-	size_t count = 0;
-
-	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
-		v = v->maker_next) {
-		if (state_maker_session(n->state, &v->attr.maker) != NULL &&
-			count++ < EXAMINED_MAX) {
-			turns_add(&rows, v, (struct core_name){0}, count);
-		}
-	}
-	choose_values(root, &rows);
-	for (size_t i = 0; i < rows.n; i++) {
-		const struct value *v = rows.at[i].object;
-		const struct core_maker *maker = &v->attr.maker;
-		const struct session *s = state_maker_session(n->state, maker);
-		cJSON *row = cJSON_CreateObject();
-
-		if (key_is_public(v)) {
-			add_key(row, v);
-		}
-		add_u64(row, "node", s->node);
-		add_host(row, "host", s);
-		add_u64(row, "pid", maker->pid);
-		add_bytes(row, (maker->owner & CORE_MAKER_LEASED) != 0 ? "client" : "command",
-			maker->name, strlen(maker->name));
-		(void)cJSON_AddItemToArray(list, row);
-	}
-	add_u64(root, "n_ephemeral", count);
-}
-
-static void report_cache(const struct node *n, cJSON *root)
-{
-	const struct cache_line *l = n->caches->lines != NULL ? n->caches->lines->prev : NULL;
-	cJSON *list;
-
-	add_u64(root, "values", state_n_values(n->state) - 1); /* without the root */
-	add_u64(root, "value_bytes", state_value_bytes(n->state));
-	add_u64(root, "store_bytes", state_store_bytes(n->state));
-	add_u64(root, "store_quota", quota_reported(n));
-	add_u64(root, "lines", n->caches->n_lines);
-	add_u64(root, "cached_bytes", n->caches->bytes);
-	add_u64(root, "cache_size", n->o.cache_size);
-	report_counters(n, root);
-	report_ephemeral(n, root);
-	list = cJSON_AddArrayToObject(root, "cached");
-	for (size_t rows = 0; l != NULL && rows < LINES_MAX; rows++) { /* latest used first */
-		cJSON *row = cJSON_CreateObject();
-
-		report_line(n, row, l);
-		(void)cJSON_AddItemToArray(list, row);
-		l = l != n->caches->lines ? l->prev : NULL;
-	}
-}
-
 static void report_version(const struct node *n, cJSON *root)
 {
 	(void)cJSON_AddStringToObject(root, "version", n->o.version);
@@ -692,16 +281,16 @@ static void report_version(const struct node *n, cJSON *root)
 
 static const struct {
 	const char *name;
-	void (*fill)(const struct node *n, cJSON *root);
+	void (*fill)(const struct node *n, cJSON *root); /* NULL: see core_report() */
 } reports[CORE_REPORT_MAX_] = {
 	[CORE_REPORT_RAFT] = {"raft", report_raft},
 	[CORE_REPORT_NODES] = {"nodes", report_nodes},
 	[CORE_REPORT_RING] = {"ring", report_ring},
 	[CORE_REPORT_SESSIONS] = {"sessions", report_sessions},
 	[CORE_REPORT_CLIENTS] = {"clients", report_clients},
-	[CORE_REPORT_LOCKS] = {"locks", report_locks},
-	[CORE_REPORT_QUEUES] = {"queues", report_queues},
-	[CORE_REPORT_CACHE] = {"cache", report_cache},
+	[CORE_REPORT_LOCKS] = {"locks", NULL},
+	[CORE_REPORT_QUEUES] = {"queues", NULL},
+	[CORE_REPORT_CACHE] = {"cache", NULL},
 	[CORE_REPORT_VERSION] = {"version", report_version},
 	[CORE_REPORT_PROBLEMS] = {"problems", problems_report},
 	[CORE_REPORT_PAST] = {"past", past_report},
@@ -744,21 +333,21 @@ static char *text_of(cJSON *root)
 	return text;
 }
 
-char *core_report_locks(struct core *c, const struct core_report_reader *reader)
-{
-	cJSON *root = cJSON_CreateObject();
-
-	NEED_MEMORY(root != NULL);
-	report_locks_for(node_of_core(c), reader, root);
-	return text_of(root);
-}
-
 char *core_report(struct core *c, enum core_report r)
 {
 	cJSON *root;
 
 	if (r == CORE_REPORT_METRICS) {
 		return metrics_text(c, NULL, 0);
+	}
+	if (r == CORE_REPORT_LOCKS) {
+		return core_report_locks(c, &(struct core_report_reader){0});
+	}
+	if (r == CORE_REPORT_QUEUES) {
+		return listing_of_queues(node_of_core(c));
+	}
+	if (r == CORE_REPORT_CACHE) {
+		return listing_of_cache(node_of_core(c));
 	}
 	if (r == CORE_REPORT_PROBLEMS) {
 		conditions_refresh(node_of_core(c));
