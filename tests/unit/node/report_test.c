@@ -66,6 +66,43 @@ static void not_all_holders_are_listed(void **state)
 	world_free(w);
 }
 
+static size_t n_nodes;
+
+static void *count_node(size_t size)
+{
+	n_nodes++;
+	return malloc(size);
+}
+
+/* A tree with a node for each field would take most of the turn. */
+static void long_reports_build_no_tree(void **state)
+{
+	static const enum core_report reports[] = {
+		CORE_REPORT_LOCKS, CORE_REPORT_QUEUES, CORE_REPORT_CACHE};
+	struct world *w = world_new(1);
+
+	elect(w, 1);
+	ask_and_keep_the_turn(w, 1, "lock", 1, SH, &asks[0]);
+	flush(w, 1);
+	settle(w);
+	for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {
+		cJSON *root;
+		char *text;
+
+		n_nodes = 0;
+		cJSON_InitHooks(&(cJSON_Hooks){count_node, free});
+		text = core_report(core_at(w, 1), reports[i]);
+		assert_int_equal(n_nodes, 0);
+		root = cJSON_ParseWithOpts(text, NULL, true);
+		cJSON_InitHooks(NULL);
+		assert_non_null(root);
+		assert_true(n_nodes > 0);
+		cJSON_Delete(root);
+		free(text);
+	}
+	world_free(w);
+}
+
 /* --- members that are not reached ----------------------------------------------------------- */
 
 /* Lines that node 1 has logged about its peers. */
@@ -247,6 +284,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(not_all_holders_are_listed),
+		cmocka_unit_test(long_reports_build_no_tree),
 		cmocka_unit_test(a_missing_member_is_told_once_with_the_next_step),
 		cmocka_unit_test(a_member_that_comes_and_goes_is_no_news),
 		cmocka_unit_test(lists_of_nodes_that_differ_are_told),
