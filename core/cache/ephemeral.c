@@ -14,11 +14,16 @@
  *
  * All of this follows from the state and the table of makers, so a step that fails, or whose
  * process is killed, is taken again at the next pass.
+ *
+ * A pass looks at all makers. While none has a step to take, many makers make passes rare: an event
+ * that concerns them, or the end of a lease, brings the next pass forward.
  */
 #include "core/cache/makers.h"
 #include "core/state/leases/cluster_lease.h"
 
 #define PASS_MS 200 /* arbitrary: a small part of the second within which a value goes */
+/* At rest, each so many makers put PASS_MS more between two passes. Arbitrary. */
+#define MANY_MAKERS 256u
 
 static const struct core_maker *mark_of(const struct node *n, const struct value *v)
 {
@@ -197,9 +202,33 @@ static void follow_rename(struct maker *m)
 	}
 }
 
+void ephemeral_pass_by(struct node *n, uint64_t at_ms)
+{
+	n->caches->makers_ms = MIN(n->caches->makers_ms, MAX(at_ms, n->now_ms + PASS_MS));
+}
+
 void ephemeral_review(struct node *n)
 {
 	n->caches->may_have_unmade = true;
+	ephemeral_pass_by(n, 0);
+}
+
+void ephemeral_hurry(struct node *n)
+{
+	ephemeral_pass_by(n, 0);
+	if (HASH_COUNT(n->caches->makers) < MANY_MAKERS) {
+		n->caches->makers_ms = 0;
+	}
+}
+
+/* Has the maker its value, and nothing to do for it? */
+static bool is_at_rest(const struct maker *m, bool older_client)
+{
+	const struct value *v = state_value(m->node->state, m->file);
+
+	return m->op == NULL && m->made == 0 && v != NULL &&
+	       mark_of(m->node, v)->owner == m->attr.maker.owner &&
+	       mark_is_own(m->node, mark_of(m->node, v)) && !needs_copy(m, v, older_client);
 }
 
 /* Returns whether there is a value to remove, for this node or another. */
@@ -227,6 +256,7 @@ static bool remove_unmade(struct node *n)
 void ephemeral_tick(struct node *n)
 {
 	struct maker *m, *next;
+	uint64_t due_ms = UINT64_MAX;
 	bool older_client;
 
 	if (n->now_ms < n->caches->makers_ms || !node_lives(n) || n->taking_over || n->draining ||
@@ -242,12 +272,19 @@ void ephemeral_tick(struct node *n)
 	older_client = caches_have_makers(n) && has_older_client(n);
 	/* Only now, so that a value passes from an ended maker to a living one without a gap. */
 	HASH_ITER (hh, n->caches->makers, m, next) {
-		if (m->op == NULL) {
-			restore(m, older_client);
+		if (!is_at_rest(m, older_client)) {
+			due_ms = 0;
+			if (m->op == NULL) {
+				restore(m, older_client);
+			}
+		} else if ((m->attr.maker.owner & CORE_MAKER_LEASED) != 0) {
+			due_ms = MIN(due_ms, m->until_ms);
 		}
 	}
 	if (n->caches->may_have_unmade) {
 		n->caches->may_have_unmade = remove_unmade(n);
 	}
-	n->caches->makers_ms = n->now_ms + PASS_MS;
+	n->caches->makers_ms =
+		n->now_ms + (uint64_t)PASS_MS * (1 + HASH_COUNT(n->caches->makers) / MANY_MAKERS);
+	ephemeral_pass_by(n, n->caches->may_have_unmade ? 0 : due_ms);
 }

@@ -129,6 +129,7 @@ void losses_add(struct node *n, const Wire__SavedLoss *w)
 	}
 	l->reported = w->reported;
 	losses_journal(n, w->file);
+	ephemeral_review(n); /* a maker may have a copy */
 }
 
 bool core_cache_report_loss(struct core *c, uint64_t file)

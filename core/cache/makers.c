@@ -82,7 +82,7 @@ void maker_end(struct maker *m)
 	}
 	core_cache_discard(core_of_node(n), m->made);
 	node_unsave(n, JOURNAL_MAKER, m->attr.maker.owner);
-	n->caches->makers_ms = 0;
+	ephemeral_hurry(n);
 	ephemeral_review(n);
 	maker_free(m);
 }
@@ -107,6 +107,7 @@ void makers_session_live(struct node *n)
 	for (struct maker *m = n->caches->makers; m != NULL; m = m->hh.next) {
 		m->until_ms = MAX(m->until_ms, n->now_ms + n->o.ttl_ms);
 	}
+	ephemeral_pass_by(n, 0);
 }
 
 /* The node may still be reading the log of its predecessor, so its own session does not tell. */
@@ -246,6 +247,7 @@ bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uin
 		m->until_ms = m->node->now_ms + lease_ms;
 		m->bearer = bearer;
 		maker_save(m);
+		ephemeral_pass_by(m->node, m->until_ms);
 	}
 	return m != NULL;
 }
@@ -297,7 +299,7 @@ void core_ephemeral_revert(struct core *c, uint64_t owner, const struct core_dat
 		set_copy(m, &m->attr, data);
 		m->reverted = true;
 		maker_save(m);
-		m->node->caches->makers_ms = 0;
+		ephemeral_hurry(m->node);
 	}
 }
 
@@ -313,7 +315,7 @@ enum status core_ephemeral_add(struct core *c, const struct core_maker *maker, u
 
 		maker_set_name(m, dir, name);
 		set_copy(m, &attr, copy->data);
-		n->caches->makers_ms = 0;
+		ephemeral_hurry(n);
 	}
 	return st;
 }

@@ -57,6 +57,10 @@ bool ephemeral_is_unmade(const struct node *n, const struct value *v);
 /* A program is about to change the value, whose line is here: give it the copy first, if it needs
  * that. */
 void ephemeral_catch_up(struct node *n, const struct value *v);
+/* Have a pass by this time, or as soon after it as passes follow each other. */
+void ephemeral_pass_by(struct node *n, uint64_t at_ms);
+/* Have a pass soon: at the next tick, if there are so few makers that it is cheap. */
+void ephemeral_hurry(struct node *n);
 void ephemeral_tick(struct node *n);
 
 #endif

@@ -492,6 +492,7 @@ struct core *node_core(struct node *n)
 void core_listen(struct core *c, const struct core_listener *l)
 {
 	node_of_core(c)->listener = *l;
+	ephemeral_review(node_of_core(c)); /* the makers of a mount end with it */
 }
 
 void node_set_now(struct node *n, uint64_t now_ms, uint64_t unix_ms)

@@ -416,6 +416,84 @@ static void a_node_has_a_limit_of_makers(void **state)
 	assert_int_equal(core_cache_change(core_at(w, 1), file, &change, NULL), ST_NO_SPACE);
 }
 
+/* --- beside many makers ----------------------------------------------------------------------- */
+
+#define CROWD 2048u
+#define REST_MS 10000u
+
+static unsigned looks;
+
+/* core_listener.cache_has_writer: a pass asks once for each maker of the mount. */
+static bool count_look(void *ctx, uint64_t file)
+{
+	looks++;
+	return true;
+}
+
+static void on_crowd_made(void *files, enum status st, uint64_t file)
+{
+	assert_int_equal(st, ST_OK);
+	*(uint64_t *)files = file;
+}
+
+/* Node 1 gets so many makers of the mount. */
+static void add_crowd(struct world *w)
+{
+	const struct core_cache_change change = {.maker = &(struct core_maker){.pid = 7}};
+	static uint64_t files[CROWD];
+	char name[32];
+
+	node_at(w, 1)->listener.cache_has_writer = count_look;
+	notice(w, 1);
+	for (unsigned i = 0; i < CROWD; i++) {
+		struct core_cache_create req = {.dir = CORE_CACHE_ROOT, .attr = {.mode = 0644}};
+
+		(void)snprintf(name, sizeof name, "up%u", i);
+		req.name = name_of(name);
+		(void)core_cache_create(core_at(w, 1), &req, on_crowd_made, &files[i]);
+	}
+	flush(w, 1);
+	pass(w, SECOND_MS);
+	for (unsigned i = 0; i < CROWD; i++) {
+		assert_int_equal(core_cache_change(core_at(w, 1), files[i], &change, NULL), ST_OK);
+	}
+	flush(w, 1);
+	pass(w, 3 * SECOND_MS);
+}
+
+static void await_pass(struct world *w)
+{
+	looks = 0;
+	for (unsigned ms = 0; looks == 0; ms += 10) {
+		assert_true(ms < REST_MS);
+		pass(w, 10);
+	}
+}
+
+static void many_makers_are_seldom_looked_at_and_yet_end_in_time(void **state)
+{
+	struct world *w = *state;
+
+	add_crowd(w);
+	(void)held(w, 1, "here");
+	pass(w, SECOND_MS);
+	looks = 0;
+	pass(w, REST_MS);
+	assert_in_range(looks, CROWD, 7 * CROWD); /* and not 50 passes */
+
+	await_pass(w);
+	assert_true(core_ephemeral_renew(core_at(w, 1), FIRST, 300, 0));
+	pass(w, SECOND_MS);
+	assert_null(x_at(w, 2));
+
+	(void)held(w, 1, "again");
+	pass(w, SECOND_MS);
+	await_pass(w);
+	assert_true(core_ephemeral_end(core_at(w, 1), FIRST));
+	pass(w, SECOND_MS / 2);
+	assert_null(x_at(w, 2));
+}
+
 /* The name of a maker comes from a client, and need not end. */
 static void a_long_name_of_a_maker_is_cut(void **state)
 {
@@ -450,6 +528,7 @@ int main(void)
 		cache_test(it_survives_a_takeover_and_a_kill),
 		cache_test(it_is_refused_while_a_member_is_older),
 		cache_test(a_node_has_a_limit_of_makers),
+		cache_test(many_makers_are_seldom_looked_at_and_yet_end_in_time),
 		cache_test(a_long_name_of_a_maker_is_cut),
 	};
 
