@@ -40,14 +40,15 @@ struct problems {
 struct found {
 	struct problem is;
 	struct core_worker worker;
-	char bytes[]; /* the type as one byte, the name, and the text */
+	char bytes[]; /* the type as one byte, the name, the text, and the advice */
 };
 
 /* Types take turns, and within each the names. */
 static void keep(const struct problems *p, const struct problem *problem, const char *text)
 {
-	const size_t name_len = problem->name.len;
-	struct found *f = xcalloc(1, sizeof *f + 1 + name_len + strlen(text) + 1);
+	const size_t name_len = problem->name.len, text_bytes = strlen(text) + 1;
+	const size_t advice_bytes = problem->advice != NULL ? strlen(problem->advice) + 1 : 0;
+	struct found *f = xcalloc(1, sizeof *f + 1 + name_len + text_bytes + advice_bytes);
 
 	f->is = *problem;
 	f->bytes[0] = (char)problem->what;
@@ -55,7 +56,11 @@ static void keep(const struct problems *p, const struct problem *problem, const 
 	if (name_len > 0) {
 		memcpy(f->bytes + 1, problem->name.bytes, name_len);
 	}
-	f->is.text = memcpy(f->bytes + 1 + name_len, text, strlen(text) + 1);
+	f->is.text = memcpy(f->bytes + 1 + name_len, text, text_bytes);
+	if (problem->advice != NULL) {
+		f->is.advice =
+			memcpy(f->bytes + 1 + name_len + text_bytes, problem->advice, advice_bytes);
+	}
 	if (problem->worker != NULL) {
 		f->worker = *problem->worker;
 		f->is.worker = &f->worker;
