@@ -56,7 +56,7 @@ environment:
   COORDFS_STRICT    1: a compiler's warning is a failure, and the linters run. 0: warnings are only shown, and the
                     linters run only for "lint" (default: 1 on Debian 12 for x86-64 without CC and CFLAGS, as in CI)
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
-  COORDFS_JOBS      so many mount tests run at a time (default: five more than there are processors, six more
+  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, six more
                     of the short tests, at most 32)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
                     a processor, under sanitizers 2 more)
@@ -97,7 +97,7 @@ scratch=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-run.XXXXXX")
 chmod a+x "$scratch" # some tests run commands as other users
 builds=()
 PROCESSORS=$(nproc)
-JOBS=${COORDFS_JOBS:-$((PROCESSORS < 28 ? PROCESSORS + 5 : 32))} # with more, the longest tests still take as long
+JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 3 : 32))} # with more, the longest tests still take as long
 SHORT_JOBS=${COORDFS_JOBS:-$((PROCESSORS < 27 ? PROCESSORS + 6 : 32))} # without sanitizers, tests mostly wait
 
 STRICT=0
@@ -220,24 +220,20 @@ on_build() {
 
 idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
 
-# run_beside_mounts BUILD LINTERS JOBS PLAN: linters, unit tests and simulations need processors but no exact timing, and the mount
-# tests the opposite, so all run together.
+# run_beside_mounts BUILD LINTERS JOBS PLAN: linters and simulations need processors but no exact timing, and the mount tests
+# the opposite, so all run together.
 run_beside_mounts() {
-	local linting computing suite
+	local linting simulations
 
 	{ [ "$STRICT" != 1 ] || idle lint "$2" ""; } &
 	linting=$!
-	{
-		on_build "$1" meson_tests unit ""
-		on_build "$1" meson_tests fuzz ""
-		idle on_build "$1" meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh"
-	} &
-	computing=$!
+	on_build "$1" run_meson unit ""
+	on_build "$1" run_meson fuzz ""
+	idle on_build "$1" meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh" &
+	simulations=$!
 	run_mount "$3" "$4"
-	wait "$computing" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
-	for suite in unit fuzz sim; do
-		on_build "$1" meson_report "$suite"
-	done
+	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
+	on_build "$1" meson_report sim
 	if [ "$STRICT" = 1 ]; then
 		lint_report "$2" ""
 	else
