@@ -15,7 +15,7 @@
 #define LINGER_MS 60000 /* servers cut clients off within a second; arbitrary */
 
 /* With those that linger. Arbitrary. */
-#define TABLE_MAX (4 * CORE_TOKENS_MAX)
+#define TABLE_MAX (4 * (size_t)CORE_TOKENS_MAX)
 
 struct token {
 	struct core_token is; /* first: state_token_after() gets this member */

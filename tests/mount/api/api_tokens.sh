@@ -315,6 +315,7 @@ an_older_client_works_with_share_and_beside_limits() {
 	asks 200 small /lock/acquire '{"lock_id":"both","client_id":"c","type":"shared","ttl":3600}' '"granted":true'
 	wait_until 10 test -e "$work/tree/locks/both"
 	flock -s -n 0 <"$work/tree/locks/both"
+	asks 200 small /lock/release '{"lock_id":"both","client_id":"c"}' # a stop would wait for its lease
 }
 
 if [ -n "${COORDFS_OLDER:-}" ]; then
