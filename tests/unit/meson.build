@@ -71,7 +71,7 @@ unit_tests = [
   ['node/delegation_node', 'core', [], node_world],
   ['node/events', 'core'],
   ['node/handoff_node', 'core', [], node_world],
-  ['node/health', 'core', [], node_world],
+  ['node/health', 'core', ['-Wl,--wrap=json_open'], node_world],
   ['node/killed', 'core', [], node_world],
   ['node/delayed_grants', 'core', [], node_world],
   ['node/name_node', 'core', [], node_world],

@@ -6,6 +6,7 @@
 #include <cjson/cJSON.h>
 
 #include "include/coordfs/problem.h"
+#include "core/json.h"
 #include "core/reports/problem_table.h"
 
 static bool says(struct world *w, uint64_t id, enum core_report which, const char *text)
@@ -208,22 +209,38 @@ static void a_scrape_looks_only_at_locks_with_waiters(void **state)
 	assert_null(state_awaited_locks(node_state(node_at(w, 1))));
 }
 
-static size_t json_allocations;
+static size_t json_parts; /* a report is written directly, or made with cJSON */
+
+void __real_json_open(struct json *j, const char *key, char bracket);
+void __wrap_json_open(struct json *j, const char *key, char bracket);
+void __wrap_json_open(struct json *j, const char *key, char bracket)
+{
+	json_parts++;
+	__real_json_open(j, key, bracket);
+}
 
 static void *count_allocation(size_t bytes)
 {
-	json_allocations++;
+	json_parts++;
 	return malloc(bytes);
+}
+
+static size_t json_parts_of(struct world *w, enum core_report which, const char *text)
+{
+	json_parts = 0;
+	assert_true(says(w, 1, which, text));
+	return json_parts;
 }
 
 /* A report has a row for each value, lock and queue. */
 static void a_scrape_builds_no_report(void **state)
 {
+	struct world *w = *state;
+
 	cJSON_InitHooks(&(cJSON_Hooks){count_allocation, free});
-	assert_true(says(*state, 1, CORE_REPORT_METRICS, "\ncoordfs_cache_values 0\n"));
-	assert_int_equal(json_allocations, 0);
-	assert_true(says(*state, 1, CORE_REPORT_CACHE, "\"values\":0"));
-	assert_int_not_equal(json_allocations, 0);
+	assert_int_equal(json_parts_of(w, CORE_REPORT_METRICS, "\ncoordfs_cache_values 0\n"), 0);
+	assert_int_not_equal(json_parts_of(w, CORE_REPORT_CACHE, "\"values\":0"), 0);
+	assert_int_not_equal(json_parts_of(w, CORE_REPORT_PROBLEMS, "\"problems\""), 0);
 	cJSON_InitHooks(NULL);
 }
 
