@@ -200,6 +200,7 @@ class Locker(Caller):
         lock, lease = self.lock, dict(lease_id=self.new_name())
         ask = functools.partial(self.run.cluster.proxy.ask, lock, refusals=["not_held"], **lease)
         lock.ttl = self.random.choice([LEASE_S, LEASE_S, 20])
+        self.run.recorder.save(lock)  # the lease outlives a caller that is killed while it waits
         acquire = functools.partial(ask, "/lock/acquire", lock_id=self.name, ttl=lock.ttl, timeout=int(lock.waits),
                                     keep_place=lock.waits, type="shared" if lock.shared else "exclusive")
 

@@ -1,6 +1,6 @@
 """Periodic jobs."""
 
-from history import LOSES_WRITES, PAUSED
+from history import LOSES_LOCKS, LOSES_WRITES, PAUSED
 from model.rules import Finding, rule
 
 
@@ -16,7 +16,8 @@ def a_periodic_job_runs_until_it_has_succeeded_once(h):
             if h.harmed(call.machine, call.began, started or call.end, [PAUSED]):
                 continue  # the caller has learnt late of the start
             for success in successes:
-                if started and success.ok and success is not call and success.succeeded < started:
+                if started and success.ok and success is not call and success.succeeded < started \
+                        and not h.harmed(success.machine, success.succeeded, success.end, LOSES_LOCKS):
                     yield Finding(f"{name} runs again after its success", [success, call])
 
 
