@@ -9,6 +9,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer: start coordd there"
+      - alert: CoordfsAllNodesDown
+        expr: absent(up{job="coordfs"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no node answers, or Prometheus finds none: start the servers"
       - alert: CoordfsNoLeader
         expr: coordfs_problem{problem="no_majority"}
         for: 30s
@@ -31,7 +37,7 @@ groups:
           summary: "{{ $labels.instance }}: this client reaches no server"
           description: "Next step: check that a server runs at an address of --connect, and that `coordctl token list` there shows the token."
       - alert: CoordfsMemberDead
-        expr: max without (instance) (coordfs_problem{problem="member_dead"})
+        expr: max without (instance, pod) (coordfs_problem{problem="member_dead"})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -45,329 +51,329 @@ groups:
           summary: "{{ $labels.instance }}: node {{ $labels.node }}: is not reached"
           description: "Next step: run `coordctl status` on the node that does not reach it."
       - alert: CoordfsNodeBehind
-        expr: max without (instance) (coordfs_problem{problem="catching_up"})
+        expr: max without (instance, pod) (coordfs_problem{problem="catching_up"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: is catching up"
           description: "Next step: wait. If there is no progress, check its disk and its link to the leader."
       - alert: CoordfsClockWrong
-        expr: max without (instance) (coordfs_problem{problem="clock"})
+        expr: max without (instance, pod) (coordfs_problem{problem="clock"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: the clock is off the cluster's time"
           description: "Next step: run NTP on that machine."
       - alert: CoordfsDiskLow
-        expr: max without (instance) (coordfs_problem{problem="disk_full"})
+        expr: max without (instance, pod) (coordfs_problem{problem="disk_full"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: the disk with the data is full: changes may be refused"
           description: "Next step: make room on that disk, but delete nothing below --dir."
       - alert: CoordfsDiskFilling
-        expr: max without (instance) (coordfs_problem{problem="disk_filling"})
+        expr: max without (instance, pod) (coordfs_problem{problem="disk_filling"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: the disk with the data is almost full"
           description: "Next step: make room on that disk, but delete nothing below --dir."
       - alert: CoordfsSnapshotFailed
-        expr: max without (instance) (coordfs_problem{problem="snapshot_failed"})
+        expr: max without (instance, pod) (coordfs_problem{problem="snapshot_failed"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: a snapshot does not fit on the disk"
           description: "Next step: make room on that disk: coordd tries again by itself."
       - alert: CoordfsWriteFailed
-        expr: max without (instance) (coordfs_problem{problem="write_failed"})
+        expr: max without (instance, pod) (coordfs_problem{problem="write_failed"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd cannot write below --dir"
           description: "Next step: check that disk for room, free inodes, permissions and errors: coordd tries again by itself."
       - alert: CoordfsSnapshotRefused
-        expr: max without (instance) (coordfs_problem{problem="snapshot_refused"})
+        expr: max without (instance, pod) (coordfs_problem{problem="snapshot_refused"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a snapshot has arrived damaged"
           description: "Next step: wait, as coordd asks for it again. If the problem stays, check the disks of both nodes."
       - alert: CoordfsDamage
-        expr: max without (instance) (coordfs_problem{problem="damage"})
+        expr: max without (instance, pod) (coordfs_problem{problem="damage"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: data on the disk is damaged"
           description: "Next step: keep all nodes running, as coordd repairs it from the others. Then check that disk."
       - alert: CoordfsStalled
-        expr: max without (instance) (coordfs_problem{problem="stalled"})
+        expr: max without (instance, pod) (coordfs_problem{problem="stalled"})
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: the node applies nothing, as the log needs messages that are damaged on its disk"
           description: "Next step: start all members, put missing files of backlog/ back, and check that coordd may read them. If the files are gone for good, give the messages up with `coordctl salvage`."
       - alert: CoordfsMessagesLost
-        expr: max without (instance) (coordfs_problem{problem="messages_lost"})
+        expr: max without (instance, pod) (coordfs_problem{problem="messages_lost"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "queue {{ $labels.queue }}: no node can read some of its messages"
           description: "Next step: put the files of backlog/ back, or give the messages up with `coordctl queue skip NAME`."
       - alert: CoordfsBackupFailed
-        expr: max without (instance) (coordfs_problem{problem="backup_failed"})
+        expr: max without (instance, pod) (coordfs_problem{problem="backup_failed"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: the last backup has failed"
           description: "Next step: remove the cause, and run `coordctl backup` on that node again."
       - alert: CoordfsQuota
-        expr: max without (instance) (coordfs_problem{problem="quota"})
+        expr: max without (instance, pod) (coordfs_problem{problem="quota"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: messages and values are near their limit"
           description: "Next step: consume messages or remove values; or raise --store-quota, or give the node more disk space."
       - alert: CoordfsTokenQuota
-        expr: max without (instance) (coordfs_problem{problem="token_quota"})
+        expr: max without (instance, pod) (coordfs_problem{problem="token_quota"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "token {{ $labels.token }}: its quota is nearly full"
           description: "Next step: consume messages or remove values that count for this token; or raise its quota: give its clients a token with a larger --quota, or change quota= in the file of HTTP tokens."
       - alert: CoordfsStoreFault
-        expr: max without (instance) (coordfs_problem{problem="store_fault"})
+        expr: max without (instance, pod) (coordfs_problem{problem="store_fault"})
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: Redis cannot be used"
           description: "Next step: check Redis, and the options of that node that begin with --store."
       - alert: CoordfsStoreUnsafe
-        expr: max without (instance) (coordfs_problem{problem="store_unsafe"})
+        expr: max without (instance, pod) (coordfs_problem{problem="store_unsafe"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a crash of Redis would lose what was acknowledged"
           description: "Next step: give Redis appendonly yes, appendfsync always and no-appendfsync-on-rewrite no."
       - alert: CoordfsStoreMissing
-        expr: max without (instance) (coordfs_problem{problem="store_missing"})
+        expr: max without (instance, pod) (coordfs_problem{problem="store_missing"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: a message or value was not found in Redis"
           description: "Next step: give all nodes the same --store. If Redis has lost data, restore it, and requeue the dead letters."
       - alert: CoordfsNoExitStatus
-        expr: max without (instance) (coordfs_problem{problem="no_exit_status"})
+        expr: max without (instance, pod) (coordfs_problem{problem="no_exit_status"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd cannot learn the exit status of a worker that closes its queue before it exits, as `while read ...; done < QUEUE` does: the job of such a worker may count as done although it has failed"
           description: "Next step: use Linux 6.15 or later, or remove the cause that `coordctl status` names. Until then, use `coordctl queue run`, or begin workers with `exec < QUEUE`."
       - alert: CoordfsNoDescendants
-        expr: max without (instance) (coordfs_problem{problem="no_descendants"})
+        expr: max without (instance, pod) (coordfs_problem{problem="no_descendants"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd cannot find the processes that have inherited a lock: when the lock is lost, the command of `flock NAME COMMAND` gets no signal"
           description: "Next step: use Linux 5.14 or later, built with CONFIG_PROC_CHILDREN. Until then, use `coordctl lock run`."
       - alert: CoordfsUnseenCallers
-        expr: max without (instance) (coordfs_problem{problem="unseen_callers"})
+        expr: max without (instance, pod) (coordfs_problem{problem="unseen_callers"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd cannot see a program in /proc, as when it is in another pid namespace: the job of such a worker counts as done when it is killed, and such a holder gets no signal when its lock is lost"
           description: "Next step: run coordd as root in the pid namespace of the host (--pid=host, hostPID: true), with the /proc of that namespace. Until then, use `coordctl lock run` and `coordctl queue run`."
       - alert: CoordfsNoPageCache
-        expr: max without (instance) (coordfs_problem{problem="no_page_cache"})
+        expr: max without (instance, pod) (coordfs_problem{problem="no_page_cache"})
         for: 0s
         labels: {severity: info}
         annotations:
           summary: "node {{ $labels.node }}: coordd may not trace programs, so values are read without the page cache, which is slower, and shared mappings of them fail"
           description: "Next step: remove the cause that `coordctl status` names, and restart coordd. Or accept this with `-o nokcache`."
       - alert: CoordfsNoInotify
-        expr: max without (instance) (coordfs_problem{problem="no_inotify"})
+        expr: max without (instance, pod) (coordfs_problem{problem="no_inotify"})
         for: 0s
         labels: {severity: info}
         annotations:
           summary: "node {{ $labels.node }}: inotify does not report all changes from other machines"
           description: "Next step: remove the cause that `coordctl status` names: run coordd as root, and give programs a read-only bind mount in place of `-o ro`. Or accept this with `-o noinotify`."
       - alert: CoordfsInotifyLate
-        expr: max without (instance) (coordfs_problem{problem="inotify_late"})
+        expr: max without (instance, pod) (coordfs_problem{problem="inotify_late"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: inotify events for changes from other machines are late"
           description: "Next step: mend `no_inotify` if the machine has that too. Otherwise change fewer names in cache/, give coordd more processor time, or use `-o noinotify` where nobody watches."
       - alert: CoordfsJournalFull
-        expr: max without (instance) (coordfs_problem{problem="journal_full"})
+        expr: max without (instance, pod) (coordfs_problem{problem="journal_full"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: /dev/shm has no room for the journal"
           description: "Next step: make room in /dev/shm. If the problem stays, stop coordd and start it."
       - alert: CoordfsNoGuard
-        expr: max without (instance) (coordfs_problem{problem="no_guard"})
+        expr: max without (instance, pod) (coordfs_problem{problem="no_guard"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: the guard cannot be started: if coordd dies, nobody signals the holders of its locks"
           description: "Next step: raise the limits of coordd for processes and open files."
       - alert: CoordfsCrashing
-        expr: max without (instance) (coordfs_problem{problem="crashing"})
+        expr: max without (instance, pod) (coordfs_problem{problem="crashing"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd is killed or crashes again and again"
           description: "Next step: look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give coordd more memory if it was killed, and more processor time if it has hung."
       - alert: CoordfsNoDescriptors
-        expr: max without (instance) (coordfs_problem{problem="no_descriptors"})
+        expr: max without (instance, pod) (coordfs_problem{problem="no_descriptors"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd has too many open files: new connections wait"
           description: "Next step: raise its limit for open files, such as LimitNOFILE=."
       - alert: CoordfsMountMoved
-        expr: max without (instance) (coordfs_problem{problem="mount_moved"})
+        expr: max without (instance, pod) (coordfs_problem{problem="mount_moved"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd cannot reach its own mount: calls on values that have become shorter fail"
           description: "Next step: put the mount back at its mount point, uncovered, and let coordd start processes."
       - alert: CoordfsSecretRefused
-        expr: max without (instance) (coordfs_problem{problem="secret_refused"})
+        expr: max without (instance, pod) (coordfs_problem{problem="secret_refused"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: the file with the secret is refused: the former secret stays valid, but coordd would not start again"
           description: "Next step: correct the file of --secret-file."
       - alert: CoordfsCredentialsRefused
-        expr: max without (instance) (coordfs_problem{problem="credentials_refused"})
+        expr: max without (instance, pod) (coordfs_problem{problem="credentials_refused"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: the tokens or the certificate of the HTTP API are refused: the former ones stay valid, but coordd would not start again"
           description: "Next step: correct the files of --http-token, --http-cert and --http-key."
       - alert: CoordfsStoreCredentialsRefused
-        expr: max without (instance) (coordfs_problem{problem="store_credentials_refused"})
+        expr: max without (instance, pod) (coordfs_problem{problem="store_credentials_refused"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: the password or the certificates for the store are refused: the former ones stay valid, but coordd would not start again"
           description: "Next step: correct the files of --store-password, --store-ca, --store-cert and --store-key."
       - alert: CoordfsCertificateExpires
-        expr: max without (instance) (coordfs_problem{problem="certificate_expires"})
+        expr: max without (instance, pod) (coordfs_problem{problem="certificate_expires"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a certificate is at the end of its validity"
           description: "Next step: put a new certificate and its key into the files."
       - alert: CoordfsTokenExpires
-        expr: max without (instance) (coordfs_problem{problem="token_expires"})
+        expr: max without (instance, pod) (coordfs_problem{problem="token_expires"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "token {{ $labels.token }}: expires soon, or has expired"
           description: "Next step: give its clients a new token (`coordctl token --client`), and revoke this one."
       - alert: CoordfsShareInFlight
-        expr: max without (instance) (coordfs_problem{problem="share_in_flight"})
+        expr: max without (instance, pod) (coordfs_problem{problem="share_in_flight"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a caller is near its share of the messages in flight"
           description: "Next step: find its workers with `coordctl queue workers`, and make them acknowledge their messages; or purge the queue, or spread the workers over more nodes."
       - alert: CoordfsShareWaiting
-        expr: max without (instance) (coordfs_problem{problem="share_waiting"})
+        expr: max without (instance, pod) (coordfs_problem{problem="share_waiting"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a caller is near its share of the requests that may wait"
           description: "Next step: end its programs that leave requests open, or spread them over more nodes."
       - alert: CoordfsShareObjects
-        expr: max without (instance) (coordfs_problem{problem="share_objects"})
+        expr: max without (instance, pod) (coordfs_problem{problem="share_objects"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.node }}: a token is near its share of the queues, locks or names"
           description: "Next step: remove the queues or values that it no longer needs, or end the programs that keep its locks. If its quota is the limit, replace it by a token with a larger one."
       - alert: CoordfsValueBlocked
-        expr: max without (instance) (coordfs_problem{problem="value_blocked"})
+        expr: max without (instance, pod) (coordfs_problem{problem="value_blocked"})
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: programs wait until this machine gives up a cached value"
           description: "Next step: wait if that machine is still sending the value. If it hangs, resume it, or stop its coordd."
       - alert: CoordfsQueueStuck
-        expr: max without (instance) (coordfs_problem{problem="queue_stuck"})
+        expr: max without (instance, pod) (coordfs_problem{problem="queue_stuck"})
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "queue {{ $labels.queue }}: nobody finishes its messages"
           description: "Next step: start a worker. If workers hang, end them, or give the queue a timeout."
       - alert: CoordfsQueuePaused
-        expr: max without (instance) (coordfs_problem{problem="queue_paused"})
+        expr: max without (instance, pod) (coordfs_problem{problem="queue_paused"})
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "queue {{ $labels.queue }}: is paused, and messages wait"
           description: "Next step: run `coordctl queue resume`."
       - alert: CoordfsDeadLetters
-        expr: max without (instance) (coordfs_problem{problem="dead_letters"})
+        expr: max without (instance, pod) (coordfs_problem{problem="dead_letters"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "queue {{ $labels.queue }}: messages have failed too often"
           description: "Next step: see why with `coordctl queue dead`, then requeue or remove them."
       - alert: CoordfsPeriodicJob
-        expr: max without (instance) (coordfs_problem{problem="periodic_job"})
+        expr: max without (instance, pod) (coordfs_problem{problem="periodic_job"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "key {{ $labels.key }}: the job has failed, or is overdue"
           description: "Next step: see its last run with `coordctl lock runs`, and run it again. If the job is retired, forget it with `coordctl rm once-per-PERIOD/NAME`."
       - alert: CoordfsCronJob
-        expr: max without (instance) (coordfs_problem{problem="cron_job"})
+        expr: max without (instance, pod) (coordfs_problem{problem="cron_job"})
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "key {{ $labels.key }}: the job has failed, or has missed its time"
           description: "Next step: see its runs with `coordctl cron log NAME`, and start it with `coordctl cron run NAME`. If its machines are gone for good, use `coordctl cron forget NAME`."
       - alert: CoordfsCronSchedule
-        expr: max without (instance) (coordfs_problem{problem="cron_schedule"})
+        expr: max without (instance, pod) (coordfs_problem{problem="cron_schedule"})
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "key {{ $labels.key }}: the machines of the job disagree about its times"
           description: "Next step: give them the same line, and set CRON_TZ in it: `coordctl cron list` names one that differs."
       - alert: CoordfsLongJob
-        expr: max without (instance) (coordfs_problem{problem="long_job"})
+        expr: max without (instance, pod) (coordfs_problem{problem="long_job"})
         for: 1h
         labels: {severity: info}
         annotations:
           summary: "queue {{ $labels.queue }}: a worker has had a message for long"
           description: "Next step: if the job hangs, end its worker, or give the queue a timeout."
       - alert: CoordfsLockWait
-        expr: max without (instance) (coordfs_problem{problem="lock_wait"})
+        expr: max without (instance, pod) (coordfs_problem{problem="lock_wait"})
         for: 1h
         labels: {severity: info}
         annotations:
           summary: "lock {{ $labels.lock }}: programs have waited for long"
           description: "Next step: if the holder hangs, end it: `coordctl lock list` names it."
       - alert: CoordfsClientGone
-        expr: max without (instance) (coordfs_problem{problem="client_gone"})
+        expr: max without (instance, pod) (coordfs_problem{problem="client_gone"})
         for: 1m
         labels: {severity: info}
         annotations:
           summary: "host {{ $labels.host }}: a machine has no client any more"
           description: "Next step: if that machine is still in use, start coordd there: its programs have no tree."
       - alert: CoordfsLockTableFull
-        expr: max without (instance) (coordfs_problem{problem="lock_table"})
+        expr: max without (instance, pod) (coordfs_problem{problem="lock_table"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the table of locks is almost full: new locks will be refused"
           description: "Next step: find the programs that keep so many locks with `coordctl lock list`."
       - alert: CoordfsUnknownProblem
-        expr: max without (instance) (coordfs_problem{problem="unknown"})
+        expr: max without (instance, pod) (coordfs_problem{problem="unknown"})
         for: 5m
         labels: {severity: warning}
         annotations:

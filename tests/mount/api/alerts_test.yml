@@ -34,3 +34,21 @@ tests:
             exp_annotations:
               summary: "queue idle: nobody finishes its messages"
               description: "Next step: start a worker. If workers hang, end them, or give the queue a timeout."
+  # Pods of Kubernetes, whose series have more labels. All three report one problem, and then vanish.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="coordfs",instance="c-1",pod="c-1"}', values: '1x9 stale'}
+      - {series: 'up{job="coordfs",instance="c-2",pod="c-2"}', values: '1x9 stale'}
+      - {series: 'up{job="coordfs",instance="c-3",pod="c-3"}', values: '1x9 stale'}
+      - {series: 'coordfs_problem{job="coordfs",instance="c-1",pod="c-1",problem="dead_letters",queue="jobs"}', values: '1x9 stale'}
+      - {series: 'coordfs_problem{job="coordfs",instance="c-2",pod="c-2",problem="dead_letters",queue="jobs"}', values: '1x9 stale'}
+      - {series: 'coordfs_problem{job="coordfs",instance="c-3",pod="c-3",problem="dead_letters",queue="jobs"}', values: '1x9 stale'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="CoordfsDeadLetters"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="CoordfsAllNodesDown"}', value: 1}

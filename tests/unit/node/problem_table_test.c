@@ -66,7 +66,8 @@ static void print_rule(struct wire_buf *b, const struct problem_row *row)
 
 	wire_buf_print(b, "      - alert: %s\n", row->alert);
 	wire_buf_print(b, "        expr: %scoordfs_problem{problem=\"%s\"}%s\n",
-		per_instance ? "" : "max without (instance) (", row->name, per_instance ? "" : ")");
+		per_instance ? "" : "max without (instance, pod) (", row->name,
+		per_instance ? "" : ")");
 	wire_buf_print(b, "        for: %s\n", row->alert_after);
 	wire_buf_print(b, "        labels: {severity: %s}\n", levels[row->level]);
 	wire_buf_print(b, "        annotations:\n          summary: \"");
@@ -99,6 +100,14 @@ static void the_alert_rules_are_made_from_the_table(void **state)
 			   "        annotations:\n"
 			   "          summary: \"{{ $labels.instance }} does not answer: start "
 			   "coordd there\"\n");
+	/* A pod that is gone is no target, so it has no `up` that could be 0. */
+	wire_buf_print(&b, "      - alert: CoordfsAllNodesDown\n"
+			   "        expr: absent(up{job=\"coordfs\"} == 1)\n"
+			   "        for: 1m\n"
+			   "        labels: {severity: critical}\n"
+			   "        annotations:\n"
+			   "          summary: \"no node answers, or Prometheus finds none: start "
+			   "the servers\"\n");
 	for (enum core_problem what = 0; what < PROBLEMS_; what++) {
 		print_rule(&b, problem_row(what));
 	}
