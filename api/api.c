@@ -273,6 +273,12 @@ static bool has_role(const struct api *a, struct http_request *r, const struct r
 	return route == NULL || api_needs(a, r, route->role);
 }
 
+/* A probe carries no secret. The dashboard needs no token either, but would ask for one. */
+static bool is_probe(const struct route *route)
+{
+	return route != NULL && route != &page_route && route->role == ROLE_NONE;
+}
+
 /* Refuses the request if it returns false. */
 static bool is_admitted(const struct api *a, struct http_request *r, const struct route *route)
 {
@@ -282,7 +288,8 @@ static bool is_admitted(const struct api *a, struct http_request *r, const struc
 	if (http_peer(r, &peer)) {
 		return true; /* each path checks the rights of this user */
 	}
-	if (a->credentials.certificate != NULL && http_tls(r) == NULL && !http_is_local(r)) {
+	if (a->credentials.certificate != NULL && http_tls(r) == NULL && !http_is_local(r) &&
+		!is_probe(route)) {
 		api_refuse(r, MHD_HTTP_FORBIDDEN, "not_encrypted",
 			"plain HTTP is only for programs on the same machine: use https");
 		return false;
@@ -565,8 +572,9 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 		api_queues_open(a);
 		api_pushes_open(a);
 		changes_watch(&a->changes, loop,
-			(const char *[]){o->files.tokens, o->files.certificate, o->files.key}, 3,
-			on_files_changed, a);
+			(const char *[]){o->files.tokens, o->files.read_token, o->files.certificate,
+				o->files.key},
+			4, on_files_changed, a);
 		if (a->changes.n > 0) {
 			on_files_changed(a); /* they were read before the node joined */
 		}

@@ -181,6 +181,29 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 	return rc == 0 && n == 0 ? textfile_refuse_empty(&f) : rc;
 }
 
+static int read_single_token(struct credentials *c, const char *file, char *err, size_t err_size)
+{
+	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
+	const char *line;
+	int rc = textfile_read(&f, 077);
+
+	if (rc < 0) {
+		return rc;
+	}
+	line = textfile_line(&f);
+	if (line == NULL) {
+		return textfile_refuse_empty(&f);
+	}
+	if (!is_token(line) || textfile_line(&f) != NULL) {
+		return textfile_refuse(&f,
+			"must be the only line, and a token of at least %d characters without a "
+			"role",
+			TOKEN_BYTES_MIN);
+	}
+	(void)add_token(c, ROLE_READ, line);
+	return 0;
+}
+
 static int read_pem(const char *what, const char *file, unsigned closed_to, char **ret_text,
 	char *err, size_t err_size)
 {
@@ -222,6 +245,9 @@ int credentials_read(const struct credentials_files *files, struct credentials *
 	struct credentials c = {0};
 	int rc = files->tokens == NULL ? 0 : read_tokens(&c, files->tokens, err, err_size);
 
+	if (rc == 0 && files->read_token != NULL) {
+		rc = read_single_token(&c, files->read_token, err, err_size);
+	}
 	if (rc == 0 && files->certificate != NULL) {
 		rc = read_certificate(&c, files, err, err_size);
 	}

@@ -20,6 +20,7 @@
 
 struct credentials_files {
 	const char *tokens;      /* NULL: clients need no token */
+	const char *read_token;  /* one more, of the role read; NULL: none */
 	const char *certificate; /* NULL: the node's own */
 	const char *key;         /* of `certificate` */
 };

@@ -9,6 +9,7 @@
 
 #include "include/coordfs/version.h"
 #include "common/cli.h"
+#include "common/format.h"
 #include "daemon/net/clients/servers.h"
 #include "daemon/disk/identity.h"
 #include "daemon/config/options_file.h"
@@ -82,6 +83,19 @@ static bool is_addr_or_off(void *into, const char *value)
 	return strcmp(value, "off") == 0 || identity_addr_valid(value);
 }
 
+static bool is_hosts(void *into, const char *value)
+{
+	CLEANUP(freep) char *copy = xstrdup(value);
+	bool valid = true;
+
+	for (char *rest = copy; rest != NULL && valid;) {
+		const char *host = strsep(&rest, ",");
+
+		valid = identity_addr_valid(FORMAT(RAFT_ADDR_MAX + 1, "%s:1", host));
+	}
+	return valid;
+}
+
 static bool is_servers(void *into, const char *value)
 {
 	return servers_valid(value);
@@ -147,6 +161,11 @@ static const struct cli_option table[] = {
 		AT(socket)},
 	{"http-token", 0, "FILE", "the file with the HTTP tokens; needed if other machines reach the port",
 		AT(http.tokens), .abbreviation = "http-"},
+	{"http-read-token", 0, "FILE", "the file with one more token, of the role read, as for Prometheus",
+		AT(http.read_token)},
+	{"http-names", 0, "HOST,...", "more names for the certificate that the cluster signs",
+		AT(server.http_names), .take = is_hosts,
+		.expected = "a list HOST,... (an IPv6 address in brackets)"},
 	{"http-cert", 0, "FILE", "the certificate for https, in PEM (default: one that the cluster signs)",
 		AT(http.certificate)},
 	{"http-key", 0, "FILE", "the key of --http-cert", AT(http.key)},
@@ -345,6 +364,9 @@ static int check(struct options *o)
 	}
 	if ((o->http.certificate == NULL) != (o->http.key == NULL)) {
 		return usage("--http-cert and --http-key belong together", "");
+	}
+	if (o->http.read_token != NULL && o->http.tokens == NULL) {
+		return usage("--http-read-token needs --http-token", "");
 	}
 	if (check_store_tls(&o->server) >= 0) {
 		return 2;

@@ -426,6 +426,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		.listen = s->listen,
 		.addr = self != NULL ? self->addr : NULL,
 		.http = s->o.http,
+		.names = s->o.http_names,
 		.trace = s->o.trace,
 	};
 	int rc = 0;

@@ -29,6 +29,7 @@ struct server_options {
 	const char *listen; /* HOST:PORT ; NULL: as in the cluster's configuration */
 	const char
 		*http; /* HOST:PORT of the HTTP API, for the node's certificate; or "off", NULL */
+	const char *http_names; /* HOST,...: more names for that certificate; NULL: none */
 	const char *secret_file;
 	const char *connect; /* HOST[:PORT],… of servers: this is a client mount; NULL: a member */
 	const char *client_token_file; /* NULL: the token is in the environment */

@@ -152,7 +152,7 @@ struct peers {
 	char *secret;     /* owned; may have several lines */
 	struct tls tls;
 	struct certs *certs;     /* of `tls`, for channels; one reference */
-	char *addrs[3];          /* owned; for tls_init() */
+	char *hosts;             /* owned; for tls_init() */
 	struct renewal *renewal; /* owned; NULL: the secret does not change */
 	char *next_secret;       /* owned; NULL: none */
 	bool local; /* listens on loopback, although other machines are given another address */

@@ -8,6 +8,7 @@
 #include <gnutls/crypto.h>
 
 #include "daemon/disk/identity.h"
+#include "daemon/net/listen.h"
 #include "daemon/net/peers/internal.h"
 
 #define BUFFER_BYTES_DEFAULT (64u << 20)
@@ -102,8 +103,7 @@ static void on_closed(uv_handle_t *closer)
 
 	certs_unref(p->certs);
 	tls_fini(&p->tls);
-	free(p->addrs[0]);
-	free(p->addrs[1]);
+	free(p->hosts);
 	free(p->secret);
 	free(p);
 	if (closed != NULL) {
@@ -155,6 +155,24 @@ const char *peers_browser_authority(const struct peers *p)
 	return p->tls.browser_authority;
 }
 
+/* Returns the list for tls_init(), which the caller frees. */
+static char *list_hosts(const struct peers_options *o)
+{
+	const char *const addrs[] = {o->addr != NULL ? o->addr : o->listen, o->http};
+	struct wire_buf b = {0};
+	char host[RAFT_ADDR_MAX];
+	const char *port;
+
+	for (size_t i = 0; i < ARRAY_SIZE(addrs); i++) {
+		if (addrs[i] != NULL && listen_split(addrs[i], host, sizeof host, &port) == 0) {
+			wire_buf_print(&b, "%s,", host);
+		}
+	}
+	wire_buf_print(&b, "%s,", o->names != NULL ? o->names : "");
+	wire_buf_append(&b, "", 1);
+	return (char *)b.data;
+}
+
 int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peers_events *events,
 	struct peers **ret_peers, char *err, size_t err_size)
 {
@@ -175,9 +193,8 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 		   !identity_addr_local(o->addr);
 	(void)uv_idle_init(loop, &p->closer); /* cannot fail */
 	p->closer.data = p;
-	p->addrs[0] = xstrdup(o->addr != NULL ? o->addr : o->listen);
-	p->addrs[1] = o->http == NULL ? NULL : xstrdup(o->http);
-	rc = tls_init(&p->tls, o->secret, (const char *const *)p->addrs, err, err_size);
+	p->hosts = list_hosts(o);
+	rc = tls_init(&p->tls, o->secret, p->hosts, err, err_size);
 	if (rc == 0) {
 		rc = port_open(p, o->listen, err, err_size);
 	}

@@ -57,6 +57,7 @@ struct peers_options {
 	const char *listen; /* host:port; port 0 is not allowed. NULL: this node only dials */
 	const char *addr;   /* HOST:PORT where others reach this node; NULL: as `listen` */
 	const char *http;   /* HOST:PORT where clients reach the API; NULL: they do not */
+	const char *names;  /* HOST,...: more names for the certificate; NULL: none */
 	/* Visible ASCII, at most 1024 bytes. Or several such lines: this node speaks with the
 	 * first, and accepts all. */
 	const char *secret;

@@ -11,8 +11,8 @@
 struct renewal {
 	struct peers *peers; /* borrowed; NULL: they were closed */
 	uv_work_t work;
-	char *secret;   /* owned */
-	char *addrs[3]; /* owned */
+	char *secret; /* owned */
+	char *hosts;  /* owned */
 	struct tls tls;
 	int rc;
 	char err[256];
@@ -21,9 +21,7 @@ struct renewal {
 static void renewal_free(struct renewal *r)
 {
 	tls_fini(&r->tls);
-	for (size_t i = 0; i < ARRAY_SIZE(r->addrs); i++) {
-		free(r->addrs[i]);
-	}
+	free(r->hosts);
 	free(r->secret);
 	free(r);
 }
@@ -33,7 +31,7 @@ static void make(uv_work_t *work)
 {
 	struct renewal *r = CONTAINER_OF(work, struct renewal, work);
 
-	r->rc = tls_init(&r->tls, r->secret, (const char *const *)r->addrs, r->err, sizeof r->err);
+	r->rc = tls_init(&r->tls, r->secret, r->hosts, r->err, sizeof r->err);
 }
 
 /* Change to what `r` has, which gets the former secret and certificates. */
@@ -95,9 +93,7 @@ void peers_set_secret(struct peers *p, const char *secret)
 	r = xcalloc(1, sizeof *r);
 	r->peers = p;
 	r->secret = xstrdup(secret);
-	for (size_t i = 0; i < ARRAY_SIZE(r->addrs) && p->addrs[i] != NULL; i++) {
-		r->addrs[i] = xstrdup(p->addrs[i]);
-	}
+	r->hosts = xstrdup(p->hosts);
 	p->renewal = r;
 	rc = uv_queue_work(p->loop, &r->work, make, on_made);
 	ASSERT(rc == 0); /* fails only without a function */

@@ -20,7 +20,6 @@
 
 #include "common/format.h"
 #include "include/coordfs/util.h"
-#include "daemon/net/listen.h"
 #include "core/raft/raft.h"
 
 #define SERIAL_BYTES 16
@@ -219,11 +218,12 @@ static int add_name(gnutls_x509_crt_t crt, const char *host)
 }
 
 /* Nodes do not check each other's names. The names are for curl and other clients. */
-static int add_names(gnutls_x509_crt_t crt, const char *const *addrs)
+static int add_names(gnutls_x509_crt_t crt, const char *hosts)
 {
 	static const char *const local[] = {"localhost", "127.0.0.1", "::1"};
 	char host[RAFT_ADDR_MAX];
-	const char *port;
+	CLEANUP(freep) char *copy = xstrdup(hosts);
+	char *rest;
 	int rc = 0;
 
 	for (size_t i = 0; i < ARRAY_SIZE(local); i++) {
@@ -232,15 +232,14 @@ static int add_names(gnutls_x509_crt_t crt, const char *const *addrs)
 	if (gethostname(host, sizeof host) == 0 && strcmp(host, local[0]) != 0) {
 		THEN(rc, add_name(crt, host));
 	}
-	for (; *addrs != NULL; addrs++) {
-		if (listen_split(*addrs, host, sizeof host, &port) == 0) {
-			THEN(rc, add_name(crt, host));
-		}
+	for (const char *name = strtok_r(copy, ",[]", &rest); name != NULL;
+		name = strtok_r(NULL, ",[]", &rest)) {
+		THEN(rc, add_name(crt, name));
 	}
 	return rc;
 }
 
-static int member_make(struct made *member, const struct made *authority, const char *const *addrs)
+static int member_make(struct made *member, const struct made *authority, const char *hosts)
 {
 	uint8_t serial[SERIAL_BYTES];
 	bool ecdsa = is_ecdsa(authority);
@@ -255,7 +254,7 @@ static int member_make(struct made *member, const struct made *authority, const 
 			 0));
 	THEN(rc, describe(member, "CN=coordfs node", serial, sizeof serial));
 	THEN(rc, gnutls_x509_crt_set_basic_constraints(member->crt, 0, -1));
-	THEN(rc, addrs == NULL ? 0 : add_names(member->crt, addrs));
+	THEN(rc, hosts == NULL ? 0 : add_names(member->crt, hosts));
 	THEN(rc, sign(member, authority));
 	return rc;
 }
@@ -299,7 +298,7 @@ static int export(const struct made *authority, const struct made *member, char 
 
 /* Call it right after authority_make() of the first secret. The name tells clusters apart, because
  * a browser keeps one authority of each name. */
-static int browser_chain_make(struct tls *t, const char *const *addrs)
+static int browser_chain_make(struct tls *t, const char *hosts)
 {
 	struct made authority = {0}, member = {0};
 	char name[64];
@@ -308,7 +307,7 @@ static int browser_chain_make(struct tls *t, const char *const *addrs)
 	(void)snprintf(name, sizeof name, "CN=coordfs cluster %s", t->cluster);
 	THEN(rc, browser_authority_key(authority.key));
 	THEN(rc, self_sign(&authority, name));
-	THEN(rc, member_make(&member, &authority, addrs));
+	THEN(rc, member_make(&member, &authority, hosts));
 	THEN(rc, export(&authority, &member, &t->browser_authority, &t->browser_certificate,
 			 &t->browser_key));
 	made_fini(&member);
@@ -360,8 +359,7 @@ static const char *explain(int error)
 	return text != NULL ? text : gnutls_strerror(error);
 }
 
-int tls_init(
-	struct tls *t, const char *secret, const char *const *addrs, char *err, size_t err_size)
+int tls_init(struct tls *t, const char *secret, const char *hosts, char *err, size_t err_size)
 {
 	struct made authority = {0}, member = {0};
 	const char *rest = strchr(secret, '\n');
@@ -371,9 +369,9 @@ int tls_init(
 	(void)pthread_mutex_lock(&making); /* cannot fail, like the unlock */
 	rc = authority_make(&authority, secret, t->invite_key);
 	THEN(rc, name_cluster(authority.crt, t->cluster));
-	THEN(rc, member_make(&member, &authority, addrs));
+	THEN(rc, member_make(&member, &authority, hosts));
 	THEN(rc, export(&authority, &member, &t->authority, &t->certificate, &t->key));
-	THEN(rc, addrs == NULL ? 0 : browser_chain_make(t, addrs));
+	THEN(rc, hosts == NULL ? 0 : browser_chain_make(t, hosts));
 	made_fini(&member);
 	made_fini(&authority);
 	while (rc >= 0 && rest != NULL) {

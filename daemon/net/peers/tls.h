@@ -39,11 +39,10 @@ struct tls {
 /* `secret` may have several lines. The first one signs this node's certificate; certificates of all
  * are accepted, and `authority` has one for each.
  *
- * `addrs` are HOST:PORT, where others reach this node, and NULL at the end. NULL: this process is
- * only a client. -EIO: GnuTLS refused, with its reason in `err`. -ENOTSUP: libcurl cannot use the
- * certificate. */
-int tls_init(
-	struct tls *t, const char *secret, const char *const *addrs, char *err, size_t err_size);
+ * `hosts` are the names and addresses at which others reach this node, with commas. NULL: this
+ * process is only a client. -EIO: GnuTLS refused, with its reason in `err`. -ENOTSUP: libcurl
+ * cannot use the certificate. */
+int tls_init(struct tls *t, const char *secret, const char *hosts, char *err, size_t err_size);
 /* For a machine that does not know the secret yet: `authority` claims to be the certificate of
  * `cluster`, but comes from anybody. -EACCES: it is not. */
 int tls_init_guest(struct tls *t, const char *authority, const char *cluster);

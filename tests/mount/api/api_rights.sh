@@ -278,6 +278,39 @@ other_machines_can_use_tls() {
 	grep 'a token of the role work' "$work/error"
 }
 
+has_name() { # HOST
+	curl -s -f --noproxy '*' --cacert "$work/ca.pem" --connect-to "::127.0.0.1:$((port + 16))" "https://$1/livez"
+}
+
+the_certificate_has_the_names_that_it_is_given() {
+	local name
+
+	expect_status 60 has_name coordfs.example
+	restart --http-token "$work/tokens" --http-names 'coordfs.example,192.0.2.1,[2001:db8::1]'
+	for name in coordfs.example 192.0.2.1 '[2001:db8::1]' localhost; do
+		has_name "$name"
+	done
+	expect_status 60 has_name other.example
+	for name in '' 'a,' a:8081 'a b'; do
+		expect_status 2 "$COORDFS_COORDD" --http-names "$name" --version
+	done
+}
+
+a_token_in_a_file_of_its_own_only_reads() {
+	(umask 077 && token_of_role scraper >"$work/read-token")
+	restart --http-token "$work/tokens" --http-read-token "$work/read-token"
+	asks 200 scraper /metrics
+	asks 403 scraper /cache/write '{"key":"k","value":"x"}'
+	asks 200 work /cache/write '{"key":"k","value":"x"}'
+	token_of_role second >"$work/read-token"
+	wait_until 10 is_admitted second
+	is_refused scraper
+	echo "admin $(token_of_role second)" >"$work/read-token"
+	wait_until 10 grep -q 'read-token must be the only line' "$cluster/node1/coordd.log"
+	asks 403 second /backup
+	expect_status 2 "$COORDFS_COORDD" --dir "$work/none" --secret-file "$cluster/secret" --http-read-token "$work/read-token"
+}
+
 make_certificate() { # NAME
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" \
 		-addext "subjectAltName=DNS:localhost" -keyout "$work/key.pem" -out "$work/new.pem" 2>/dev/null
@@ -301,6 +334,33 @@ the_certificate_may_be_the_administrators() {
 	[ ! -e "$work/none" ]
 }
 
+# from_afar PID PATH: prints the status of a plain request from another address in the network of that process.
+from_afar() {
+	nsenter -t "$1" -n curl -s --noproxy '*' -m $((30 * SLOW)) --interface 192.0.2.1 -o /dev/null -w '%{http_code}' \
+		-H "Authorization: Bearer $(token_of_role read)" "http://192.0.2.2:8081$2"
+}
+
+has_own_network() { [ ! "/proc/$1/ns/net" -ef /proc/self/ns/net ]; } # PID
+
+is_ready_from_afar() { has_own_network "$1" && [ "$(from_afar "$1" /readyz)" = 200 ]; } # PID
+
+with_that_certificate_only_probes_may_be_plain() {
+	local pid pair
+
+	unshare -n true || skip "no network namespaces"
+	make_certificate own
+	unshare -n sh -ec 'ip link set lo up; ip addr add 192.0.2.1 dev lo; ip addr add 192.0.2.2 dev lo; exec "$@"' sh \
+		"$COORDFS_COORDD" --dir "$work/alone" --secret-file "$cluster/secret" --id 1 --peers 1=192.0.2.2:7101 \
+		--http 0.0.0.0:8081 --http-token "$work/tokens" --http-cert "$work/cert.pem" --http-key "$work/key.pem" &
+	pid=$!
+	wait_until 30 is_ready_from_afar $pid
+	for pair in 200:/livez 200:/healthz 403:/metrics 403:/ 403:/nowhere; do
+		expect_equal "${pair%:*}" "$(from_afar $pid "${pair#*:}")" "status of ${pair#*:}"
+	done
+	kill $pid
+	wait $pid
+}
+
 run_cases \
 	only_who_may_remove_a_value_gives_it_an_end \
 	http_forbids_what_files_forbid \
@@ -309,4 +369,7 @@ run_cases \
 	roles_do_what_they_may \
 	tokens_change_without_a_restart \
 	other_machines_can_use_tls \
-	the_certificate_may_be_the_administrators
+	the_certificate_has_the_names_that_it_is_given \
+	a_token_in_a_file_of_its_own_only_reads \
+	the_certificate_may_be_the_administrators \
+	with_that_certificate_only_probes_may_be_plain
