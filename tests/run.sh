@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # run.sh - installs what is missing on Debian, builds, runs tests, and prints a summary.
 #
-# The short tests need one optimised build with gcc, as users get it: unit tests, fuzz corpora, simulations, the mount
-# tests of every feature, and the fast linters. The long tests add the generated histories, the longest fault tests, those
-# that install coordfs, those of Redis, and the slow linters. They also make a build with clang, ASan, UBSan and the
-# costly assertions, for the unit tests and some mount tests of each part. Before a release, nearly all mount tests run on
-# that build. tests/mount/lists.sh says which mount test runs where. Linters and simulations use the processor time that the
+# The short tests need one optimised build with gcc, as users get it: unit tests, fuzz corpora, a few simulations, some mount
+# tests of every feature, and the fast linters. The long tests add the generated histories, the other simulations and mount
+# tests, and the slow linters. They also make a build with clang, ASan, UBSan and the costly assertions, for the unit tests
+# and some mount tests of each part. Before a release, nearly all mount tests run on that build too, and so do those that
+# take minutes. tests/mount/lists.sh says which mount test runs where. Linters and simulations use the processor time that the
 # other tests leave. The parts of this script are in tests/runner/.
 #
 # Each version of a compiler or a linter has other complaints. So they count only with the versions of CI: see
@@ -29,12 +29,13 @@ Installs what is missing, builds, runs the tests and prints a line for each: ok,
 the names of the skipped and the failed tests, "N passed, N failed", and status 0 if none failed. What a
 test said is shown if it fails.
 
-Without an argument, it runs the short tests. "long" runs the rest: generated histories, slow linters, the
-longest fault tests, those of Redis, the upgrade, the package, containers and an old kernel. It also runs
-the unit tests and some mount tests under sanitizers, and repeats a few on client mounts. "all" runs the short
-and then the long tests, as CI does. A kind runs all its tests, or the one called NAME.
+Without an argument, it runs the short tests. "long" runs the generated histories, the slow linters, and
+most other simulations and mount tests. It also runs the unit tests and some mount tests under sanitizers, and
+repeats a few on client mounts. "all" runs the short and then the long tests, as CI does. A kind runs all its
+tests, or the one called NAME.
 
-"release" is "all" with every repeat, and takes over an hour on two cores: nearly all mount tests run under
+"release" is "all" with the rest, and takes hours on two cores: the package, containers, an old kernel, the
+longest fault tests, more histories, and the simulator's planted bugs. Nearly all mount tests also run under
 sanitizers, all those of locks, queues, values and programs on client mounts, and those of queues and values
 on Redis.
 
@@ -49,15 +50,15 @@ draws new seeds for N minutes, and --seed N repeats one.
 and micromamba or the programs of Kubernetes on PATH. "long" only renders the chart.
 
 "kernel" runs mount tests under Debian's kernel package in QEMU: without NAME, those of locks, queues,
-values and takeover, which takes hours. "long" runs a few of them, as the mount test debian_kernel.
+values and takeover, which takes hours. "release" runs a few of them, as the mount test debian_kernel.
 
 environment:
   COORDFS_BUILD     test this build directory as it is: install, configure and build nothing
   COORDFS_STRICT    1: a compiler's warning is a failure, and the linters run. 0: warnings are only shown, and the
                     linters run only for "lint" (default: 1 on Debian 12 for x86-64 without CC and CFLAGS, as in CI)
   COORDFS_SLOT      mount tests choose ports by it: another number for each run at the same time (default 0)
-  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, six more
-                    of the short tests, at most 32)
+  COORDFS_JOBS      so many mount tests run at a time (default: three more than there are processors, five
+                    more in a whole suite, at most 32)
   COORDFS_SLOW      the limits of the mount tests are multiplied by it (default: about 4 for each test that shares
                     a processor, under sanitizers 2 more)
   COORDFS_CASES     mount tests run only the cases whose names match this regular expression
@@ -98,7 +99,7 @@ chmod a+x "$scratch" # some tests run commands as other users
 builds=()
 PROCESSORS=$(nproc)
 JOBS=${COORDFS_JOBS:-$((PROCESSORS < 30 ? PROCESSORS + 3 : 32))} # with more, the longest tests still take as long
-SHORT_JOBS=${COORDFS_JOBS:-$((PROCESSORS < 27 ? PROCESSORS + 6 : 32))} # without sanitizers, tests mostly wait
+SUITE_JOBS=${COORDFS_JOBS:-$((PROCESSORS < 28 ? PROCESSORS + 5 : 32))} # of a whole suite, most tests wait
 
 STRICT=0
 if [ "$(uname -m)${CC:-}${CFLAGS:-}${CPPFLAGS:-}" = x86_64 ] && grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
@@ -199,15 +200,15 @@ run() { # KIND NAME
 	unit | sim | fuzz) run_meson "$1" "$2" ;;
 	quick)
 		run_meson unit ""
-		run_meson sim "sim_scenarios sim_seeds"
+		run_meson sim "$SHORT_SIMULATIONS"
 		run_mount "$JOBS" plan_named "$QUICK"
 		;;
 	mount) run_mount "$JOBS" plan_named "$2" ;;
 	lint) run_lint "$2" ;;
 	kubernetes) run_kubernetes ;;
 	short) run_short ;;
-	long) run_long plan_long shellcheck_alone ;;
-	release) run_long plan_release shellcheck ;;
+	long) run_long plan_long shellcheck_alone "--no-suite planted" "" ;;
+	release) run_long plan_release shellcheck "" "--fixed 20" ;;
 	esac
 }
 
@@ -220,35 +221,50 @@ on_build() {
 
 idle() { renice -n 19 -p "$BASHPID" >/dev/null && "$@"; } # COMMAND...; call it in the background
 
-# run_beside_mounts BUILD LINTERS JOBS PLAN: linters and simulations need processors but no exact timing, and the mount tests
-# the opposite, so all run together.
-run_beside_mounts() {
-	local linting simulations
-
-	{ [ "$STRICT" != 1 ] || idle lint "$2" ""; } &
-	linting=$!
-	on_build "$1" run_meson unit ""
-	on_build "$1" run_meson fuzz ""
-	idle on_build "$1" meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh" &
-	simulations=$!
-	run_mount "$3" "$4"
-	wait "$simulations" "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
-	on_build "$1" meson_report sim
+# lint_report_if_strict LINTERS
+lint_report_if_strict() {
 	if [ "$STRICT" = 1 ]; then
-		lint_report "$2" ""
+		lint_report "$1" ""
 	else
 		skip "lint: the sources are written for the linters of Debian 12; 'tests/run.sh lint' runs those of this system"
 	fi
 }
 
-run_short() { [ "${#builds[@]}" = 0 ] || run_beside_mounts "${builds[0]}" "$FAST_LINTERS" "$SHORT_JOBS" plan_short; }
+# Linters and simulations need processors but no exact timing, and the mount tests and histories the opposite. So the first
+# two run in the background of the others.
+run_short() {
+	local linting
 
-run_long() { # PLAN, THE LINTER OF SHELL SCRIPTS
+	[ "${#builds[@]}" != 0 ] || return 0
+	{ [ "$STRICT" != 1 ] || idle lint "$FAST_LINTERS" ""; } &
+	linting=$!
+	run_meson unit ""
+	run_meson fuzz ""
+	run_meson sim "$SHORT_SIMULATIONS"
+	run_mount "$SUITE_JOBS" plan_short
+	wait "$linting" 2>/dev/null || true # bash forgets a child that has ended long ago
+	lint_report_if_strict "$FAST_LINTERS"
+}
+
+# run_long PLAN LINTER OPTIONS OPTIONS: the linter is that of shell scripts, and the options are for the simulations and the
+# histories. The histories run alone, since they would starve the mount tests.
+# shellcheck disable=SC2086 # several options
+run_long() {
+	local linting simulations
+
 	command -v actionlint >/dev/null || skip "lint: .github/workflows: no actionlint, which Debian lacks; .ci/run installs it"
 	[ "${#builds[@]}" != 0 ] || return 0
-	histories_start
-	run_beside_mounts "${builds[-1]}" "$2 $SLOW_LINTERS" "$JOBS" "$1"
-	histories_report
+	{ [ "$STRICT" != 1 ] || idle lint "$2 $SLOW_LINTERS" ""; } &
+	linting=$!
+	idle meson_tests sim "" --wrapper "${PWD@Q}/tests/lib/idle.sh" $3 &
+	simulations=$!
+	run_histories $4
+	on_build "${builds[-1]}" run_meson unit ""
+	on_build "${builds[-1]}" run_meson fuzz ""
+	run_mount "$SUITE_JOBS" "$1"
+	wait "$simulations" "$linting" 2>/dev/null || true # as above
+	meson_report sim
+	lint_report_if_strict "$2 $SLOW_LINTERS"
 }
 
 # install_for KIND: installs the packages that these tests need, beyond those of the build.

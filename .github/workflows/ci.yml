@@ -1,22 +1,24 @@
-# Runs the short and the long tests on Debian 12. `tests/run.sh release` has more repeats, and is run by hand.
+# Runs the short and the long tests on Debian 12. Once a week it runs `tests/run.sh release`, which has the rest.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 3 * * 0'
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 60 }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -27,10 +29,12 @@ jobs:
       # host's pid and network namespaces, which the `container` key of a job cannot share. /var/tmp has the nodes' data, and
       # must not be an overlay.
       - name: Run the test suite
+        env:
+          SUITE: ${{ github.event_name == 'schedule' && 'release' || 'all' }}
         run: |
           docker run --rm --privileged --pid=host --network=host --cgroupns=host --shm-size=2g \
             --volume /var/tmp --volume "$PWD:/src" --workdir /src debian:12 sh -ec '
               apt-get update -qq
               apt-get install -qq -y --no-install-recommends ca-certificates git
               git config --global --add safe.directory /src
-              exec .ci/run'
+              exec .ci/run "$0"' "$SUITE"

@@ -31,7 +31,6 @@ from rig import proxy  # noqa: E402
 from rig.system import now  # noqa: E402
 from run import Run  # noqa: E402
 
-FIXED_SEEDS = range(20)
 SANITIZED_EVERY = 5
 LIMIT_S = 420  # beyond --seconds, a run has hung
 NAMESPACES = ["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
@@ -52,6 +51,7 @@ def arguments():
     parser.add_argument("--programs", type=Path, help="test the coordd and coordctl of this directory instead")
     parser.add_argument("--sanitized", type=Path, help="a build with sanitizers, for every fifth seed")
     parser.add_argument("--seed", type=int, nargs="+", help="run these seeds")
+    parser.add_argument("--fixed", type=int, default=14, metavar="N", help="so many fixed seeds run (14)")
     parser.add_argument("--minutes", type=float, help="draw new seeds for so long")
     parser.add_argument("--seconds", type=float, default=30, help="for so long a run has faults (30)")
     parser.add_argument("--jobs", type=int, default=2, help="so many seeds run at a time (2)")
@@ -89,7 +89,7 @@ class Seeds:
         self.is_stopped = False
         self.are_fixed = not options.seed and not options.minutes
         if options.seed or self.are_fixed:
-            self.seeds = iter(options.seed or FIXED_SEEDS)
+            self.seeds = iter(options.seed or range(options.fixed))
         else:
             end = now() + 60 * options.minutes
             self.seeds = itertools.takewhile(lambda _: now() < end, itertools.count(random.randrange(10**9)))

@@ -1,30 +1,34 @@
 # shellcheck shell=bash
-# lists.sh - tells tests/run.sh which mount test runs where. A test in no list is one of the short tests, and
+# lists.sh - tells tests/run.sh which mount test runs where. A test in no list is one of the long tests, and
 # `tests/run.sh release` repeats it under the sanitizers.
 # shellcheck disable=SC2034 # for run.sh
 
-# Only among the long tests: they take minutes, or need a browser, an emulator or other large packages.
-LONG="archive benchmarks containers debian_kernel helm_chart package upgrade
-	certificates cron_times dashboard discovery filesystems newest_libfuse programs_npm
-	store_cluster
-	api_crowd cache_coherence coordctl_leases delegation guard inotify_kills kill_steps many_waiters mount_cluster never_hang queue_repair slow_link supervisor
-	api_typescript proxies_quiet slow_start wrong_clocks"
+# The short tests: for each feature, some that take little time.
+SHORT="flock_basic flock_death views forced name_locks guarantees
+	queue_basic queue_order queue_dead queue_jobs queue_push_wait queue_failover
+	as_a_file cache_pages cache_durability cache_small cache_writeback watch_programs
+	api_tables api_waits api_leases coordctl_values coordctl_once cron readme_tour programs_flock
+	clean_stop all_killed partition restart_mounted released_data spread"
 
-# Only before a release: they repeat others on Redis. In CI, the other tests of store/ and the generated histories use Redis.
-# proxies_faults needs an idle machine. In CI, the histories have proxies and faults.
-RELEASE="store_cache store_queues proxies_faults"
+# Not in CI, which has no time for them. The first two lines build a system or boot one. The next two repeat, at length, faults
+# and loads that the generated histories have too. Those of the last line repeat others on Redis, or need an idle machine.
+RELEASE="containers debian_kernel package
+	filesystems newest_libfuse programs_npm
+	delegation inotify_kills kill_steps supervisor
+	api_crowd benchmarks cache_coherence many_waiters slow_link
+	store_cache store_queues proxies_faults"
 
 # Neither among the short nor the long tests: it has a word of its own.
-APART=kubernetes
+APART="kubernetes"
 
 # The long tests run these under the sanitizers: for each part of coordfs, those that reach most of its code, its handling of errors
-# included. The generated histories add random calls and faults. One that is also in LONG runs only there.
-SANITIZED="flock_basic record_locks queue_basic queue_backlog cache_basic cache_ephemeral inotify_events
-	api_hostile api_locks api_queues api_values coordctl rights
-	certificates guard kill_mounted membership never_hang programs_npm store_cluster"
+# included. The generated histories add random calls and faults. One that is not in SHORT runs only there.
+SANITIZED="flock_basic queue_basic queue_backlog cache_ephemeral inotify_events
+	api_hostile api_locks api_queues api_values rights
+	certificates guard kill_mounted membership never_hang store_cluster"
 
 # The long tests repeat these on client mounts. `tests/run.sh release` repeats all of locks/, queues/, cache/ and programs/.
-ON_CLIENTS="flock_basic name_locks queue_basic queue_results cache_durability cache_ephemeral"
+ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 
 # Never under the sanitizers: they depend on the time that things take, or they install, measure, or start coordfs as users do or
 # very often.

@@ -10,14 +10,15 @@ configure() { # DIR COMPILER OPTION...
 	if [ -f "$dir/build.ninja" ]; then
 		meson configure "$dir" -Dwerror=$werror "$@"
 	else
-		env CC="$compiler" meson setup "$dir" -Dwerror=$werror "$@"
+		# Backtraces need only -g1, which saves a sixth of the time.
+		env CC="$compiler" CFLAGS="-g1 ${CFLAGS:-}" meson setup "$dir" -Dwerror=$werror -Ddebug=false "$@"
 	fi
 }
 
 # Also checks that all generated files are declared as dependencies: if one is not, a first build fails on some
 # machines.
 build_gcc() {
-	configure build-gcc "${CC:-gcc}" && ninja -C build-gcc && ninja -C build-gcc -t missingdeps
+	configure build-gcc "${CC:-gcc}" -Doptimization=2 && ninja -C build-gcc && ninja -C build-gcc -t missingdeps
 }
 
 # With sanitizers, optimisation makes the build five times as long. core/ is optimised all the same.

@@ -2,6 +2,8 @@
 # meson.sh - the part of tests/run.sh for the tests that meson runs: unit, sim and fuzz.
 # shellcheck disable=SC2154 # variables of run.sh
 
+SHORT_SIMULATIONS="sim_scenarios sim_seeds"
+
 # report_meson BUILD LOG: prints the results from meson's log, which has one JSON object for each test. A name there is
 # "coordfs:SUITE / NAME" or, with newer versions of meson, "SUITE - coordfs:NAME".
 report_meson() {
@@ -31,7 +33,7 @@ meson_tests() {
 		if [ -n "$2" ]; then
 			read -r -a names <<<"$2"
 		elif [ "$1" = sim ] && is_sanitized "$build"; then
-			names=(sim_scenarios sim_seeds) # the other seeds run without sanitizers
+			read -r -a names <<<"$SHORT_SIMULATIONS" # the other seeds run without sanitizers
 		fi
 		rm -f "$build/meson-logs/$1"*.json # meson appends the name of a wrapper
 		rc=0

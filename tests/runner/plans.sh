@@ -31,7 +31,7 @@ plan_short() {
 	local file
 
 	for file in $(mount_files ""); do
-		is_listed "$LONG $RELEASE" "$file" || echo "${builds[0]} $file"
+		! is_listed "$SHORT" "$file" || echo "${builds[0]} $file"
 	done
 }
 
@@ -42,7 +42,7 @@ plan_long() {
 	for file in $(mount_files ""); do
 		if [ "${#builds[@]}" -gt 1 ] && is_listed "$SANITIZED" "$file"; then
 			echo "${builds[1]} $file"
-		elif is_listed "$LONG" "$file"; then
+		elif ! is_listed "$SHORT $RELEASE" "$file"; then
 			echo "${builds[0]} $file"
 		fi
 	done
@@ -55,10 +55,9 @@ plan_release() {
 	local file
 
 	for file in $(mount_files ""); do
+		is_listed "$SHORT" "$file" || echo "${builds[0]} $file"
 		if [ "${#builds[@]}" -gt 1 ] && ! is_listed "$UNSANITIZED" "$file"; then
 			echo "${builds[1]} $file"
-		elif is_listed "$LONG $RELEASE" "$file"; then
-			echo "${builds[0]} $file"
 		fi
 	done
 	plan_on_clients

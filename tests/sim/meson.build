@@ -26,7 +26,7 @@ sim = executable('sim', sim_sources,
   c_args: sim_args, link_with: sim_core)
 
 if not get_option('paranoid')
-  test('sim_planted', sim, args: ['--planted'], suite: 'sim', timeout: 1800,
+  test('sim_planted', sim, args: ['--planted'], suite: ['sim', 'planted'], timeout: 1800,
     workdir: meson.current_source_dir() / 'scenarios')
 endif
 
