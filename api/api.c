@@ -179,6 +179,7 @@ static const struct route routes[] = {
 	{"/salvage", "POST", api_salvage, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/backup", "GET", api_backup, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/backup/failed", "POST", api_backup_failed, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
+	{"/backup/saved", "POST", api_backup_saved, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/token/create", "POST", api_token_create, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/token/revoke", "POST", api_token_revoke, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/token/list", "GET", api_token_list, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},

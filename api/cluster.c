@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "include/coordfs/backup.h"
 #include "include/coordfs/problem.h"
 #include "api/internal.h"
 #include "daemon/net/members_http.h"
@@ -320,4 +321,52 @@ void api_backup_failed(struct api *a, struct http_request *r, const struct field
 		note_failure(a, "it was not saved at its destination");
 		api_answer_flag(r, "reported", true);
 	}
+}
+
+/* Lives until the core knows the outcome, which can be after the request's timeout. */
+struct saved_report {
+	struct api *api;
+	struct http_request *request; /* NULL: it has timed out, or the client has disconnected */
+	struct due timeout;
+};
+
+static void on_saved_timeout(struct due *d)
+{
+	struct saved_report *s = CONTAINER_OF(d, struct saved_report, timeout);
+
+	if (s->request != NULL) {
+		api_refuse_status(TAKE(s->request), ST_TIMEOUT);
+	}
+}
+
+/* core_backup_fn */
+static void on_saved(void *arg, enum status st)
+{
+	struct saved_report *s = arg;
+
+	if (s->request != NULL && st == ST_OK) {
+		api_answer_flag(s->request, "reported", true);
+	} else if (s->request != NULL) {
+		api_refuse_status(s->request, st);
+	}
+	due_clear(&s->api->dues, &s->timeout);
+	free(s);
+}
+
+void api_backup_saved(struct api *a, struct http_request *r, const struct fields *f)
+{
+	struct saved_report *s;
+	enum status st;
+
+	if (!api_is_operator(a, r)) {
+		return;
+	}
+	s = xmemdup(&(struct saved_report){.api = a, .request = r}, sizeof *s);
+	st = core_backup_saved(a->o.core, on_saved, s);
+	if (st != ST_WAITING) {
+		on_saved(s, st);
+		return;
+	}
+	api_await(&s->request);
+	due_set(&a->dues, &s->timeout, a->o.timeo_ms, on_saved_timeout);
 }

@@ -34,7 +34,7 @@ struct pushed;
 struct seen_token;
 struct readout;
 
-#define METRICS_PATHS 56u
+#define METRICS_PATHS 64u
 
 /* How long requests to one path have taken. */
 struct api_metric {
@@ -436,6 +436,7 @@ api_handler api_restart;
 api_handler api_salvage;
 api_handler api_backup;
 api_handler api_backup_failed;
+api_handler api_backup_saved;
 
 /* --- tokens of client mounts (tokens.c) -------------------------------------------------- */
 

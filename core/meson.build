@@ -32,7 +32,7 @@ core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c',
   'cache/holdings.c', 'cache/own_lists.c',
   'cache/periodic.c', 'cache/stalls.c', 'cache/value.c', 'cache/written.c')
 core_sources += files('leases/op.c', 'leases/requests.c', 'leases/timers.c')
-core_sources += files('node/tokens.c')
+core_sources += files('node/operator.c')
 core_sources += files('base/bearer.c', 'base/rights.c', 'clients/frames.c', 'input/rights.c', 'node/denied.c', 'reports/audit.c')
 core_sources += files('input/quantity.c', 'input/queue_settings.c', 'input/time.c')
 core_sources += files('base/cluster_clock.c', 'node/timekeeper.c')

@@ -63,6 +63,8 @@
 #define WIRE_FORMAT_RECEIPTS 9u
 /* Of writes of ephemeral values that outlast a session. */
 #define WIRE_FORMAT_KEPT_VALUES 9u
+/* Of the time of the last backup. */
+#define WIRE_FORMAT_BACKUP_TIME 9u
 /* Of the leases of the cluster. */
 #define WIRE_FORMAT_LEASES 9u
 /* Of commands for which a token's quota counts only the bytes under its own names. */

@@ -38,7 +38,7 @@ struct figures {
 		disk_free, disk_size, store_fault, store_bytes, quota, locks, waiters, longest_hold,
 		longest_wait, queues, pushed, done, values, lines, cached_bytes, hits, misses,
 		invalidations, evictions, write_backs, inotify_lag, leases, renewals,
-		logged_renewals, expired_leases, heap, resident;
+		logged_renewals, expired_leases, heap, resident, backup;
 };
 
 struct scrape {
@@ -189,6 +189,9 @@ static void measure_node(struct node *n, struct figures *f)
 	f->heap = n->memory.resident != 0 ? (double)n->memory.heap : (double)NAN;
 	f->resident = n->memory.resident != 0 ? (double)n->memory.resident : (double)NAN;
 	f->store_fault = health.store_fault != NULL;
+	f->backup = n->o.client || members_lacking(n, WIRE_FORMAT_BACKUP_TIME) != 0
+			    ? (double)NAN
+			    : (double)state_backup_unix_ms(n->state) / 1000;
 }
 
 static void measure_data(const struct node *n, struct figures *f)
@@ -435,6 +438,9 @@ static const struct metric metrics[] = {
 	{{"store_bytes", "", "gauge", "Messages and values, as the quota counts them."},
 		FIGURE(store_bytes)},
 	{{"store_quota_bytes", "", "gauge", "Storage quota; 0 if there is none."}, FIGURE(quota)},
+	{{"backup_last_success_timestamp_seconds", "", "gauge",
+		 "Unix time at which a backup of any node was last saved; 0: never."},
+		FIGURE(backup)},
 	{{"locks", "", "gauge", "Locks in the cluster."}, FIGURE(locks)},
 	{{"lock_waiters", "", "gauge", "Requests in the cluster that wait for a lock."},
 		FIGURE(waiters)},

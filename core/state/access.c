@@ -527,6 +527,7 @@ static bool is_allowed(const struct check *c, const Wire__Command *cmd)
 		return may_write(c, cmd->value_set_attr->file);
 	case WIRE__COMMAND__OP_TOKEN_ADD: /* the leader takes these from members only */
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
+	case WIRE__COMMAND__OP_BACKUP_SAVED:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 	case WIRE__COMMAND__OP_LEASE_EXPIRE:
 	case WIRE__COMMAND__OP_QUEUE_LEASE:

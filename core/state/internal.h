@@ -154,6 +154,8 @@ struct state {
 	uint64_t member_max;
 	uint64_t number_max; /* state_number_used() */
 
+	uint64_t backup_unix_ms; /* of the last BackupSaved */
+
 	struct token *tokens; /* owned; by id, and in the order of the log */
 
 	struct share unlimited;        /* of callers without limits */

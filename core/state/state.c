@@ -201,6 +201,9 @@ enum status command_carry_out(
 	case WIRE__COMMAND__OP_TOKEN_ADD:
 	case WIRE__COMMAND__OP_TOKEN_REVOKE:
 		return token_apply(s, of, cmd);
+	case WIRE__COMMAND__OP_BACKUP_SAVED:
+		s->backup_unix_ms = s->unix_ms;
+		return ST_OK;
 	case WIRE__COMMAND__OP_LOCK_LINK:
 		return lock_link(s, of, cmd->seq, cmd->lock_link, ret_token);
 	case WIRE__COMMAND__OP_LOCK_SET_ATTR:
@@ -361,6 +364,7 @@ static bool gives_back(const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_VALUE_SET_ATTR:
 	case WIRE__COMMAND__OP_VALUE_LINK:
 	case WIRE__COMMAND__OP_TOKEN_ADD:
+	case WIRE__COMMAND__OP_BACKUP_SAVED:
 	case WIRE__COMMAND__OP__NOT_SET:
 	case _WIRE__COMMAND__OP__CASE_IS_INT_SIZE:
 		return false;
@@ -380,6 +384,7 @@ static struct state_origin origin_of(const Wire__Command *cmd)
 	/* Clients have no store. */
 	o.for_members = cmd->stored != 0 || cmd->op_case == WIRE__COMMAND__OP_TOKEN_ADD ||
 			cmd->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE ||
+			cmd->op_case == WIRE__COMMAND__OP_BACKUP_SAVED ||
 			cmd->op_case == WIRE__COMMAND__OP_CLOCK_STEP ||
 			cmd->op_case == WIRE__COMMAND__OP_QUEUE_LEASE ||
 			(o.moves && cmd->queue_move->salvager != 0);
@@ -480,6 +485,11 @@ uint64_t state_cluster(const struct state *s)
 uint64_t state_unix_ms(const struct state *s)
 {
 	return s->unix_ms;
+}
+
+uint64_t state_backup_unix_ms(const struct state *s)
+{
+	return s->backup_unix_ms;
 }
 
 struct log_time state_time(const struct state *s)

@@ -295,6 +295,8 @@ uint32_t state_format(const struct state *s);
 uint64_t state_cluster(const struct state *s);
 /* The time in the command being applied, or in the last one. */
 uint64_t state_unix_ms(const struct state *s);
+/* When the last backup was saved. 0: never, or the state is a client's. */
+uint64_t state_backup_unix_ms(const struct state *s);
 struct log_time state_time(const struct state *s);
 
 const struct session *state_session(const struct state *s, uint64_t id);

@@ -155,6 +155,21 @@ static void fetch_backup(struct client *c, const char *part)
 	}
 }
 
+/* The backup is good even if the cluster does not hear of it. With a node of an older release (404,
+ * 409), the cluster keeps no such time. */
+static void report_saved(struct client *c)
+{
+	struct answer a = {0};
+	const int rc = client_ask(c, "/backup/saved", cJSON_CreateObject(), REPORT_MAX_MS, &a);
+
+	if (rc < 0 || (a.status != 200 && a.status != 404 && a.status != 409)) {
+		(void)fprintf(stderr,
+			"coordctl: the backup is saved, but the cluster has not noted its time: %s\n",
+			rc < 0 ? strerror(-rc) : answer_message(&a));
+	}
+	answer_fini(&a);
+}
+
 static void on_left_out(void *arg, const struct backup_gap *gap)
 {
 	*(uint64_t *)arg += gap->count;
@@ -210,6 +225,9 @@ int ctl_backup(const struct ctl *ctl)
 		copy(c, spool, STDOUT_FILENO);
 	} else {
 		publish(c, part, file);
+	}
+	if (c != NULL) {
+		report_saved(c);
 	}
 	client_free(c);
 	(void)fprintf(piped ? stderr : stdout,

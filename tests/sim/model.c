@@ -480,6 +480,7 @@ static void apply(struct model *m, const Wire__Command *cmd)
 	case WIRE__COMMAND__OP_SESSION_USE:
 	case WIRE__COMMAND__OP_SESSION_OWNS_NOTHING:
 	case WIRE__COMMAND__OP_CLOCK_STEP:
+	case WIRE__COMMAND__OP_BACKUP_SAVED:
 	case WIRE__COMMAND__OP_TOKEN_ADD:
 		(void)is_next(m, cmd); /* no effect on locks, but on the sequence */
 		return;

@@ -379,3 +379,17 @@ groups:
         annotations:
           summary: "node {{ $labels.node }}: a newer release reports a problem"
           description: "Next step: run `coordctl status` on that machine."
+      - alert: CoordfsBackupOld
+        expr: time() - (max without (instance, pod) (coordfs_backup_last_success_timestamp_seconds) > 0) > 26 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup was saved {{ $value | humanizeDuration }} ago"
+          description: "Next step: run `coordctl backup`, and find out why the nightly one does not run."
+      - alert: CoordfsNoBackup
+        expr: max without (instance, pod) (coordfs_backup_last_success_timestamp_seconds) == 0
+        for: 26h
+        labels: {severity: warning}
+        annotations:
+          summary: "no backup was ever saved"
+          description: "Next step: set up a nightly backup as in docs/operations/backup.md, or silence this alert."

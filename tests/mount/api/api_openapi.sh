@@ -65,6 +65,7 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/salvage", 403]
 		["GET", "/backup", 403]
 		["POST", "/backup/failed", 403]
+		["POST", "/backup/saved", 403]
 		["GET", "/token/list", 403]
 		["POST", "/token/create", 403, "{}"]
 		["POST", "/token/revoke", 403, "{\"name\":\"farm\"}"]
@@ -132,7 +133,7 @@ with_a_token_it_is_asked_for() {
 		--http "127.0.0.1:$((port + 18))" --http-token "$work/token" --timeo $((2 + SLOW / 2))s &
 	wait_until 20 health_is 3 200
 	each GET 401 '' '{}' "${reports[@]}" "${operators[@]}" | ask $((port + 18))
-	each POST 401 '{}' '{"Authorization":"Bearer a token for this tesT"}' "${posts[@]}" /restart /salvage /backup/failed | ask $((port + 18))
+	each POST 401 '{}' '{"Authorization":"Bearer a token for this tesT"}' "${posts[@]}" /restart /salvage /backup/{saved,failed} | ask $((port + 18))
 	each GET 200 '' '{"Authorization":"Bearer a token for this test","Host":"any"}' /version | ask $((port + 18))
 	each GET 200 '' '{}' "${pages[@]}" | ask $((port + 18))
 	operators_show_it
@@ -156,7 +157,7 @@ operators_show_it() {
 		each POST 200 '{"name":"farm","ttl":600}' "$token" /token/create
 		each POST 409 '{"name":"farm"}' "$token" /token/create
 		each POST 400 '{"name":"a farm"}' "$token" /token/create /token/revoke
-		each POST 200 '' "$token" /backup/failed
+		each POST 200 '' "$token" /backup/saved /backup/failed
 		each POST 409 '' "$token" /salvage
 		each GET 200 '' "$token" /backup /token/list
 		each POST 200 '{"name":"farm"}' "$token" /token/revoke
@@ -171,6 +172,7 @@ operators_show_it() {
 		each POST 503 '{"op":"remove","id":1}' "$token" /members
 		each POST 503 '{"lock_id":"stuck"}' "$token" /lock/break
 		each POST 503 '{"name":"farm"}' "$token" /token/create /token/revoke
+		each POST 503 '' "$token" /backup/saved
 		each GET 503 '' "$token" /backup /token/list
 		each POST 409 '' "$token" /restart
 	} | ask $((port + 18))

@@ -179,6 +179,7 @@ http_forbids_what_files_forbid() {
 	may no POST /salvage ''
 	may no GET /backup ''
 	may no POST /backup/failed ''
+	may no POST /backup/saved ''
 	may no POST /token/create '{}'
 	may no POST /token/revoke '{"name":"farm"}'
 	may no GET /token/list ''

@@ -182,6 +182,27 @@ a_backup_that_fails_at_its_destination() {
 	umount "$work/full"
 }
 
+backup_time() { report_on "$1" metrics | sed -n 's/^coordfs_backup_last_success_timestamp_seconds //p' | grep .; } # NODE
+
+backup_time_is() { [ "$(backup_time "$1")" = "$2" ]; } # NODE TIME
+
+all_nodes_keep_the_time_of_the_last_backup() {
+	local before saved node
+	ctl_on 2 backup "$work/backup"
+	before=$(backup_time 2)
+	ctl_on 3 backup - >"$work/backup"
+	saved=$(backup_time 3)
+	jq -e -n "$before < $saved and $saved < now + 2 and $saved > now - 60 * $SLOW"
+	expect_status 125 ctl_on 2 backup - >/dev/full # the node has delivered all of it, from a new snapshot
+	for node in 2 3; do                            # the one has the time in its snapshot, the other in its log
+		mc kill "$node"
+		mc start "$node"
+	done
+	for node in 1 2 3; do
+		wait_until 20 backup_time_is "$node" "$saved"
+	done
+}
+
 # run_client [COMMAND...]: runs a further client by way of this command.
 run_client() {
 	mkdir -p "$work/client.mnt"
@@ -278,6 +299,7 @@ run_cases \
 	a_periodic_job_that_fails_or_stays_away \
 	a_disk_that_fills_and_fails_a_backup \
 	a_backup_that_fails_at_its_destination \
+	all_nodes_keep_the_time_of_the_last_backup \
 	the_same_client_outside_the_namespace \
 	a_client_without_a_server \
 	a_client_that_is_gone \

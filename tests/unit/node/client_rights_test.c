@@ -393,6 +393,9 @@ static void try_command(struct world *w, uint32_t kind)
 			COMMAND(LEASE_EXPIRE, LeaseExpire, lease_expire, has.lease.serial,
 				has.lease.serial));
 		break;
+	case WIRE__COMMAND__OP_BACKUP_SAVED:
+		TRY(BACKUP_SAVED, BackupSaved, backup_saved);
+		break;
 	case WIRE__COMMAND__OP_CLOCK_STEP:
 		TRY(CLOCK_STEP, ClockStep, clock_step);
 		break;

@@ -81,6 +81,28 @@ static void print_rule(struct wire_buf *b, const struct problem_row *row)
 		b, "%s\"\n          description: \"Next step: %s.\"\n", row->summary, row->advice);
 }
 
+/* 26 hours: a nightly backup may be slow, and a day may have 25 hours. Each node has the time, but
+ * one that is catching up has an older one. */
+static const char backup_rules[] =
+	"      - alert: CoordfsBackupOld\n"
+	"        expr: time() - (max without (instance, pod) "
+	"(coordfs_backup_last_success_timestamp_seconds) > 0) > 26 * 3600\n"
+	"        for: 10m\n"
+	"        labels: {severity: warning}\n"
+	"        annotations:\n"
+	"          summary: \"the last backup was saved {{ $value | humanizeDuration }} ago\"\n"
+	"          description: \"Next step: run `coordctl backup`, and find out why the "
+	"nightly one does not run.\"\n"
+	"      - alert: CoordfsNoBackup\n"
+	"        expr: max without (instance, pod) "
+	"(coordfs_backup_last_success_timestamp_seconds) == 0\n"
+	"        for: 26h\n"
+	"        labels: {severity: warning}\n"
+	"        annotations:\n"
+	"          summary: \"no backup was ever saved\"\n"
+	"          description: \"Next step: set up a nightly backup as in "
+	"docs/operations/backup.md, or silence this alert.\"\n";
+
 static void the_alert_rules_are_made_from_the_table(void **state)
 {
 	CLEANUP(wire_buf_fini) struct wire_buf b = {0};
@@ -111,6 +133,7 @@ static void the_alert_rules_are_made_from_the_table(void **state)
 	for (enum core_problem what = 0; what < PROBLEMS_; what++) {
 		print_rule(&b, problem_row(what));
 	}
+	wire_buf_print(&b, "%s", backup_rules);
 	wire_buf_append(&b, "", 1);
 	if (getenv("COORDFS_REWRITE") != NULL) {
 		FILE *f = fopen(ALERTS, "we");

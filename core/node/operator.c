@@ -1,12 +1,14 @@
 /*
- * tokens.c - an operator's requests to add and revoke the tokens of client mounts.
+ * operator.c - an operator's requests to add and revoke the tokens of client mounts, and to note
+ * the time of a backup.
  */
+#include "include/coordfs/backup.h"
 #include "include/coordfs/token.h"
 #include "core/base/base.h"
 #include "core/clients/clients.h"
 #include "core/state/access.h"
 
-struct token_change {
+struct operator_change {
 	core_token_fn *done;
 	void *arg;
 };
@@ -45,7 +47,7 @@ size_t core_token_clients(struct core *c, uint64_t id)
 
 static void on_decided(struct node *n, void *arg, const struct command *c)
 {
-	struct token_change *change = arg;
+	struct operator_change *change = arg;
 
 	change->done(change->arg, c->status);
 	free(change);
@@ -55,7 +57,7 @@ static enum status propose(
 	struct node *n, Wire__Command *command, uint32_t format, core_token_fn *done, void *arg)
 {
 	CLEANUP(freep) void *packed = NULL;
-	struct token_change *change;
+	struct operator_change *change;
 
 	if (n->stopping || !node_lives(n) || !cluster_clock_is_known(n)) {
 		return n->stopping ? ST_SHUTDOWN : ST_LOST;
@@ -63,7 +65,7 @@ static enum status propose(
 	command->format = format;
 	packed = xmalloc(wire__command__get_packed_size(command));
 	change = xmalloc(sizeof *change);
-	*change = (struct token_change){done, arg};
+	*change = (struct operator_change){done, arg};
 	(void)command_send(
 		n, NULL, packed, wire__command__pack(command, packed), on_decided, change);
 	return ST_WAITING;
@@ -100,4 +102,16 @@ enum status core_token_revoke(struct core *c, const char *name, core_token_fn *d
 	w.name = (char *)(uintptr_t)name; /* packing only reads it */
 	return propose(node_of_core(c), WIRE_COMMAND(TOKEN_REVOKE, token_revoke, &w),
 		WIRE_FORMAT_CLIENTS, done, arg);
+}
+
+enum status core_backup_saved(struct core *c, core_backup_fn *done, void *arg)
+{
+	struct node *n = node_of_core(c);
+	Wire__BackupSaved w = WIRE__BACKUP_SAVED__INIT;
+
+	if (members_lacking(n, WIRE_FORMAT_BACKUP_TIME) != 0) {
+		return ST_TOO_OLD;
+	}
+	return propose(n, WIRE_COMMAND(BACKUP_SAVED, backup_saved, &w), WIRE_FORMAT_BACKUP_TIME,
+		done, arg);
 }
