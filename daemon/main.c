@@ -667,9 +667,20 @@ static int supervise(struct daemon *d)
 	const int status = run_supervisor(d);
 
 	if (status != 0 && has_protected && !mount_record_is(d->options.server.dir, mountpoint)) {
-		fs_unprotect_mount_point(mountpoint);
+		(void)fs_unprotect_mount_point(mountpoint); /* the manual shows another way */
 	}
 	return status;
+}
+
+static int unprotect(const char *mountpoint)
+{
+	const int rc = fs_unprotect_mount_point(mountpoint);
+
+	if (rc < 0) {
+		(void)fprintf(stderr, "coordd: %s stays as it is: %s\n", mountpoint,
+			rc == -EBUSY ? "the tree is mounted there" : strerror(-rc));
+	}
+	return rc < 0;
 }
 
 int main(int argc, char **argv)
@@ -699,11 +710,15 @@ int main(int argc, char **argv)
 	if (d->options.stand_by_dir != NULL) {
 		return standby_main(d->options.stand_by_dir);
 	}
+	if (d->options.unprotect_dir != NULL) {
+		return unprotect(d->options.unprotect_dir);
+	}
 	if (d->options.takes_over != 0) {
 		return answer_predecessor(d);
 	}
 	log_open();
 	d->options.server.trace = (struct tracer){.emit = log_event, .max = d->options.log_level};
+	options_log_ignored(&d->options.server.trace);
 	if (d->options.supervise && parent_fd() < 0) {
 		return supervise(d);
 	}

@@ -59,7 +59,9 @@ int fs_open(uv_loop_t *loop, const struct fs_options *o, struct fs **ret_fs, cha
 /* Does for a mount point without a tree what `protect` does, for a start that may fail earlier.
  * True: this call has protected it, which fs_unprotect_mount_point() undoes. */
 bool fs_protect_mount_point(const char *mountpoint);
-void fs_unprotect_mount_point(const char *mountpoint);
+/* Returns 0, also if it was not protected; -EBUSY if the tree is mounted there; or another -errno.
+ */
+int fs_unprotect_mount_point(const char *mountpoint);
 
 /* The kernel reports the last close of a file only after close(2) has returned. Serve the waiting
  * requests if a value is held back, so that the caller's next step comes after such closes. */

@@ -164,7 +164,8 @@ static void report_saved(struct client *c)
 
 	if (rc < 0 || (a.status != 200 && a.status != 404 && a.status != 409)) {
 		(void)fprintf(stderr,
-			"coordctl: the backup is saved, but the cluster has not noted its time: %s\n",
+			"coordctl: the backup is saved, but the cluster has not noted its time: "
+			"%s\n",
 			rc < 0 ? strerror(-rc) : answer_message(&a));
 	}
 	answer_fini(&a);

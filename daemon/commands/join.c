@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "include/coordfs/quantity.h"
+#include "common/paths.h"
 #include "ctl/http/client.h"
 #include "ctl/http/cluster_time.h"
 #include "ctl/ctl.h"
@@ -166,6 +168,12 @@ int ctl_init(const struct ctl *ctl)
 		ctl_usage("--cluster does not go with init: a machine can be a node of only one "
 			  "cluster");
 	}
+	if (ctl->has_ttl) {
+		(void)fputs(
+			"coordctl: --ttl sets how long the token is valid. To set the TTL of the "
+			"node, put COORDD_OPTIONS=--ttl TIME into " OPTIONS_FILE "\n",
+			stderr);
+	}
 	machine_claim(false);
 	secret = machine_secret();
 	if (!machine_has_node()) {
@@ -182,8 +190,8 @@ int ctl_init(const struct ctl *ctl)
 	check_address(c, ctl->address, "If it has no data yet");
 	if (!ctl->json) {
 		print_node(ctl, c);
-		(void)printf("To add another machine within %" PRIu64 " minutes, run there:\n",
-			ctl->ttl_ms / 60000);
+		(void)printf("To add another machine, run this there. The token is valid for %s:\n",
+			quantity_print(QUANTITY_DURATION, ctl->ttl_ms).text);
 	}
 	print_token(ctl, c);
 	client_free(c);

@@ -236,9 +236,10 @@ void machine_address(const char *given, const char *host, char *ret_addr, size_t
 static void check_options(void)
 {
 	CLEANUP(option_words_fini) struct option_words words = {0};
+	CLEANUP(option_words_fini) struct option_words unused = {0};
 	char err[1024];
 
-	machine_need(options_file_read(OPTIONS_FILE, &words, err, sizeof err), err);
+	machine_need(options_file_read(OPTIONS_FILE, &words, &unused, err, sizeof err), err);
 	for (size_t i = 0; i < words.n; i++) {
 		if (strncmp(words.at[i].text, "--id", 4) == 0) {
 			ctl_fail(CTL_FAILED,

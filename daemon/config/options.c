@@ -209,6 +209,7 @@ static const struct cli_option table[] = {
 	{"stand-by", 0, "DIR", "run no node, but signal the holders of locks if the guard in DIR cannot",
 		AT(stand_by_dir)},
 	{"guard", 0, "DIR", "run no node, but start a guard for a coordd that has ended", AT(guard_dir)},
+	{"unprotect", 0, "DIR", "run no node, but undo the protection of the bare mount point DIR", AT(unprotect_dir)},
 	{"takes-over", 0, "FORMAT", NULL, AT(takes_over), {QUANTITY_COUNT, 1, UINT32_MAX}},
 	{"help", 'h', NULL, "print this text", AT(wants_help)},
 	{"version", 0, NULL, "print the version and the commit", AT(wants_version)},
@@ -244,7 +245,55 @@ static struct {
 	struct option_words words;
 	const char *file;
 	char **argv;
+	struct option_words ignored; /* a sentence for each line of a file that has no effect */
 } given;
+
+/* Finds the option that a variable such as ttl or COORDD_HTTP_TOKEN is named after. */
+static const struct cli_option *option_like(const char *variable)
+{
+	static const char prefix[] = "COORDD_";
+	const bool has_prefix = strncasecmp(variable, prefix, strlen(prefix)) == 0;
+	CLEANUP(freep) char *name = xstrdup(variable + (has_prefix ? strlen(prefix) : 0));
+
+	for (char *c = strchr(name, '_'); c != NULL; c = strchr(c, '_')) {
+		*c = '-';
+	}
+	for (const struct cli_option *o = table; o->name != NULL || o->help != NULL; o++) {
+		if (o->name != NULL && strcasecmp(o->name, name) == 0) {
+			return o;
+		}
+	}
+	return NULL;
+}
+
+static void note_ignored(const struct option_word *unused)
+{
+	const struct cli_option *meant = option_like(unused->text);
+	char text[1024];
+
+	if (unused->text[0] == '\0') {
+		(void)snprintf(text, sizeof text,
+			"line %u of %s has no effect, because a later COORDD_OPTIONS= replaces it: "
+			"put all options into one line",
+			unused->line, given.file);
+	} else if (meant != NULL) {
+		(void)snprintf(text, sizeof text,
+			"line %u of %s has no effect: put --%s into the line COORDD_OPTIONS=",
+			unused->line, given.file, meant->name);
+	} else {
+		return; /* for the environment, such as TZ */
+	}
+	option_words_add(&given.ignored, text, unused->line);
+}
+
+/* Such lines are not refused: an upgraded node with such a file would stay down after a reboot. */
+void options_log_ignored(const struct tracer *trace)
+{
+	for (size_t i = 0; i < given.ignored.n; i++) {
+		TRACE(trace, TRACE_WARN, "options.ignored", "text=\"%s\"",
+			given.ignored.at[i].text);
+	}
+}
 
 static int expand(int argc, char **argv)
 {
@@ -253,6 +302,8 @@ static int expand(int argc, char **argv)
 	char err[1024];
 
 	for (int i = 0; i < argc; i++) {
+		CLEANUP(option_words_fini) struct option_words unused = {0};
+
 		if (strncmp(argv[i], option, len + 1) == 0) {
 			given.file = argv[i] + len + 1;
 		} else if (strncmp(argv[i], option, len) == 0 && argv[i][len] == '\0' &&
@@ -262,8 +313,11 @@ static int expand(int argc, char **argv)
 			option_words_add(&given.words, argv[i], 0);
 			continue;
 		}
-		if (options_file_read(given.file, &given.words, err, sizeof err) < 0) {
+		if (options_file_read(given.file, &given.words, &unused, err, sizeof err) < 0) {
 			return usage(err, "");
+		}
+		for (size_t k = 0; k < unused.n; k++) {
+			note_ignored(&unused.at[k]);
 		}
 	}
 	given.argv = xcalloc(given.words.n + 1, sizeof(*given.argv));
@@ -341,9 +395,10 @@ static int check_store_tls(const struct server_options *s)
 
 static int check(struct options *o)
 {
-	if (o->guard_dir != NULL || o->stand_by_dir != NULL) {
-		return given.words.n <= 3 ? -1
-					  : usage("--guard and --stand-by must stand alone", "");
+	if (o->guard_dir != NULL || o->stand_by_dir != NULL || o->unprotect_dir != NULL) {
+		return given.words.n <= 3
+			       ? -1
+			       : usage("--guard, --stand-by and --unprotect must stand alone", "");
 	}
 	o->supervise = o->supervise || o->take_over;
 	if (settle_client(&o->server) >= 0) {

@@ -26,7 +26,8 @@ struct options {
 	enum trace_level log_level;
 	unsigned takes_over;   /* --takes-over: only say whether this program can; 0: not asked */
 	const char *guard_dir; /* --guard: only start a guard; NULL: not asked */
-	const char *stand_by_dir; /* the same for --stand-by */
+	const char *stand_by_dir;  /* the same for --stand-by */
+	const char *unprotect_dir; /* and for --unprotect */
 	bool wants_help;
 	bool wants_version;
 };
@@ -34,6 +35,9 @@ struct options {
 /* Returns -1 to continue, otherwise the exit status (--help, --version, usage errors). Call it
  * once: the strings stay until the process ends. */
 int options_parse(int argc, char **argv, struct options *ret_options);
+
+/* Warn of the lines of the options files that have no effect. */
+void options_log_ignored(const struct tracer *trace);
 
 /* Without a guard, the mount ends when coordd is killed. */
 static inline bool options_have_guard(const struct options *o)

@@ -16,6 +16,7 @@
 struct reader {
 	struct textfile file;
 	struct option_words *words;
+	struct option_words *unused;
 	size_t first;   /* of `words`: those before it are not from the file */
 	bool found;     /* the file has options, or sets the variable to nothing */
 	bool foreign;   /* the value that is being read belongs to another variable */
@@ -114,7 +115,13 @@ static int begin_value(struct reader *r, const char **at)
 		return textfile_refuse(
 			&r->file, "has options in %.*s: only " VARIABLE " counts", (int)len, name);
 	}
-	if (!r->foreign) {
+	if (r->foreign) {
+		CLEANUP(freep) char *copy = xstrdup(name);
+
+		copy[len] = '\0';
+		option_words_add(r->unused, copy, r->file.line);
+	} else if (r->words->n > r->first) {
+		option_words_add(r->unused, "", r->words->at[r->first].line);
 		drop_from(r->words, r->first); /* the last assignment counts, as in a shell */
 	}
 	*at = value;
@@ -139,9 +146,11 @@ static int take_line(struct reader *r, const char *line)
 	return take_words(r, line) ? 0 : textfile_refuse(&r->file, "has a quote without its end");
 }
 
-int options_file_read(const char *path, struct option_words *words, char *err, size_t err_size)
+int options_file_read(const char *path, struct option_words *words, struct option_words *unused,
+	char *err, size_t err_size)
 {
-	struct reader r = {.file = {"options", path, err, err_size}, .words = words};
+	struct reader r = {
+		.file = {"options", path, err, err_size}, .words = words, .unused = unused};
 	const char *inherited = getenv(VARIABLE);
 	const char *line;
 	int rc = textfile_read(&r.file, 0);

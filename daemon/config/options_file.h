@@ -27,7 +27,10 @@ void option_words_fini(struct option_words *words);
 
 /* Append the options in the file to `words`. If the file has none, they come from COORDD_OPTIONS in
  * the environment, as a drop-in of the unit may set it. Only the two files above may be missing.
- * Returns 0 or a negative errno, with one sentence in `err`. */
-int options_file_read(const char *path, struct option_words *words, char *err, size_t err_size);
+ * `unused` gets the name and the line of each other variable, and "" with the first line of options
+ * that a later assignment has replaced. Returns 0 or a negative errno, with one sentence in `err`.
+ */
+int options_file_read(const char *path, struct option_words *words, struct option_words *unused,
+	char *err, size_t err_size);
 
 #endif

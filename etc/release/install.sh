@@ -146,6 +146,9 @@ remove_release() {
 	if is_root && [ "$(readlink "$HELPER")" = "$prefix/sbin/mount.coordfs" ]; then
 		rm "$HELPER"
 	fi
+	for mount in /mnt/coord /mnt/coord-*; do
+		! is_root || "$prefix/bin/coordd" --unprotect "$mount" || true # an interrupted installation has no coordd
+	done
 	remove_listed <"$list"
 	rm -r "$home"
 	reload_systemd

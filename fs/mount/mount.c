@@ -507,18 +507,24 @@ bool fs_protect_mount_point(const char *mountpoint)
 	return mount_point_check_empty(path, NULL, 0) == 0 && mount_point_protect(path) > 0;
 }
 
-void fs_unprotect_mount_point(const char *mountpoint)
+int fs_unprotect_mount_point(const char *mountpoint)
 {
 	CLEANUP(freep) char *path = NULL;
+	const int rc = absolute_path(mountpoint, &path);
 
-	if (absolute_path(mountpoint, &path) < 0 || is_our_mount(path)) {
-		return; /* another coordd has mounted meanwhile */
+	if (rc < 0) {
+		return rc == -ENOENT ? 0 : rc;
+	}
+	if (is_our_mount(path)) {
+		return -EBUSY;
 	}
 	if (is_mount(path, "tmpfs", MOUNT_POINT_SOURCE)) {
-		(void)umount2(path, MNT_DETACH); /* this process could mount it */
-	} else {
-		(void)mount_point_set_immutable(path, false); /* the manual shows another way */
+		return umount2(path, MNT_DETACH) < 0 ? -errno : 0;
 	}
+	if (access(path, W_OK) == 0) {
+		return 0;
+	}
+	return mount_point_set_immutable(path, false) ? 0 : -EPERM;
 }
 
 int mount_open(struct fs *fs, char *err, size_t err_size)

@@ -145,6 +145,15 @@ a_mistake_in_a_token_file_makes_no_administrator() {
 # admits TOKEN: does the API of the node that start_in has started answer a client with this token?
 admits() { curl -sf -m 5 -o /dev/null -H "Authorization: Bearer $1" "http://127.0.0.1:$((port + 1))/version"; }
 
+lines_without_an_effect_are_logged() {
+	printf '%s\n' TZ=UTC ttl=10s 'COORDD_OPTIONS=--ttl 20s' COORDD_LOG_LEVEL=debug http_proxy=x 'COORDD_OPTIONS=--ttl 30s' >"$work/options"
+	expect_status 1 coordd_with --dir "$work/none" --secret-file "$work/nowhere" --options-file "$work/options"
+	said "WARN options.ignored text=\"line 2 of $work/options has no effect: put --ttl into"
+	said "line 3 of $work/options has no effect, because a later COORDD_OPTIONS= replaces it"
+	said "line 4 of $work/options has no effect: put --log-level into"
+	expect_equal 3 "$(grep -c options.ignored "$work/said")" "warnings"
+}
+
 options_come_from_a_file_and_a_restart_keeps_them() {
 	local -a ctl=("$BUILD/coordctl" --url "http://127.0.0.1:$((port + 1))" --token-file "$work/token")
 	(umask 077 && printf '\xef\xbb\xbfAdmin the-token-of-the-file \r\n' >"$work/token")
@@ -400,6 +409,7 @@ run_cases \
 	a_secret_that_is_none_is_refused \
 	what_editors_add_to_a_secret_does_not_count \
 	a_mistake_in_a_token_file_makes_no_administrator \
+	lines_without_an_effect_are_logged \
 	options_come_from_a_file_and_a_restart_keeps_them \
 	all_files_name_one_version \
 	a_tarball_knows_its_commit \

@@ -60,13 +60,19 @@ init_works_under_any_prefix() {
 		mkdir -p /etc/coordfs
 		mount -t tmpfs none /etc/coordfs
 		echo "COORDD_OPTIONS=--ttl 7s" >/etc/coordfs/options
-		"$2/bin/coordctl" init --address 127.0.0.1
+		"$2/bin/coordctl" init --address 127.0.0.1 --ttl 15s >"$1/said" 2>&1
+		grep "The token is valid for 15s" "$1/said"
+		grep "To set the TTL of the node, put .* into /etc/coordfs/options" "$1/said"
 		jq -e ".sessions[0].ttl_ms == 7000" /mnt/coord/status/sessions
 		mkdir -p /run/systemd/system
 		PATH=$1/fake:$PATH "$2/bin/coordctl" init
 		grep -x -e "--quiet enable --now $2/lib/systemd/system/coordd.service" "$1/enabled"
+		if "$2/bin/coordd" --unprotect /mnt/coord; then exit 1; fi
 		umount /mnt/coord
-		while [ -e /var/lib/coordfs/coordd.pid ]; do sleep 0.05; done' \
+		while pgrep -r RSD coordd; do sleep 0.05; done
+		if rmdir /mnt/coord; then exit 1; fi
+		"$2/bin/coordd" --unprotect /mnt/coord
+		rmdir /mnt/coord' \
 		bash "$work" "$(dirname "$(dirname "$(find "$work/opt" -path "*/bin/coordctl")")")" || {
 		[ $? != 77 ] || skip "no overlay file system"
 		fail "init has failed"
@@ -100,7 +106,7 @@ on_own_machine() {
 	expect_equal 0 "$rc" "exit status"
 }
 
-# With the unit, and with services as docs/operations/service.md has them.
+# With the unit, and with services as docs/operations/service.md has them, which here also depend on coordd.
 kills_of_coordd_end_no_service_and_no_lock() { on_own_machine kills.sh "$SOURCE" "$BUILD" $((5 * SLOW))s; }
 
 one_command_adds_a_second_cluster() {

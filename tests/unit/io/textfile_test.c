@@ -71,7 +71,8 @@ static int role_in_file(const char *token)
 static int read_options(char ret_text[256])
 {
 	struct option_words words = {0};
-	int rc = options_file_read(path, &words, err, sizeof err);
+	CLEANUP(option_words_fini) struct option_words unused = {0};
+	int rc = options_file_read(path, &words, &unused, err, sizeof err);
 
 	ret_text[0] = '\0';
 	for (size_t i = 0; i < words.n; i++) {
