@@ -127,7 +127,8 @@ the_example_of_the_manual_keeps_the_last_good_setting() {
 	example=$(grep -rho 'coordctl watch .*app/limit.*' "$SOURCE/README.md" "$SOURCE/docs" | sort -u)
 	expect_equal 1 "$(grep -c . <<<"$example")" "different examples: $example"
 	printf '#!/bin/sh\necho "$* $(cat limit)" >>reloads\n' >systemctl
-	chmod +x systemctl
+	printf '#!/bin/sh\ncat "$2" >>checked; grep -qx "[0-9]*" "$2"\n' >app
+	chmod +x systemctl app
 	ctl put app/limit 100
 	PATH=$PWD:$PATH bash -c "exec ${example//\/etc\/app/$PWD}" &
 	wait_until 10 lines_are reloads "reload app 100"
@@ -136,6 +137,8 @@ the_example_of_the_manual_keeps_the_last_good_setting() {
 	wait_until 10 test -s seen
 	ctl rm app/limit
 	wait_until 10 grep removed seen
+	ctl put app/limit 2OO
+	wait_until 10 grep 2OO checked
 	lines_are limit 100
 	ctl put app/limit 200
 	wait_until 10 lines_are reloads "reload app 100 reload app 200"

@@ -166,6 +166,20 @@ an_ephemeral_value_stays_while_its_program_hangs() {
 }
 
 # The last case: it stops the cluster.
+# As ffmpeg does, the command takes a "q" on its standard input for quit.
+a_job_on_standard_input_can_end_its_command() {
+	local -a convert=(sh -c 'grep -q q || touch "$COORDFS_MESSAGE"')
+
+	in_new_dir
+	ctl queue push videos q3
+	ctl queue run -n videos -- "${convert[@]}"
+	has_jobs videos ""
+	test ! -e q3
+	ctl queue push videos q3
+	ctl queue run -n -I {} videos -- "${convert[@]}" {}
+	test -e q3
+}
+
 a_worker_ends_with_0_when_its_node_stops() {
 	local worker
 
@@ -182,4 +196,4 @@ run_cases a_lock_on_a_directory_excludes_only_its_machine a_holder_that_ignores_
 	a_process_without_the_descriptor_gets_no_signal an_unseen_program_gets_no_signal_and_loses_its_job \
 	a_file_that_is_moved_onto_a_queue_replaces_its_jobs half_a_line_from_behind_a_pipe_is_a_job reading_on_finishes_a_failed_job \
 	only_mv_hides_a_part_of_a_value two_writers_that_follow_the_rule_publish_whole_values a_lock_on_a_value_does_not_survive_mv \
-	an_ephemeral_value_stays_while_its_program_hangs a_worker_ends_with_0_when_its_node_stops
+	an_ephemeral_value_stays_while_its_program_hangs a_job_on_standard_input_can_end_its_command a_worker_ends_with_0_when_its_node_stops

@@ -51,6 +51,12 @@ the_readme_installs_the_newest_of_several_releases() {
 	expect_equal "coordfs-0.10.0-linux-$(uname -m)" "$(sed '1,/^```sh install/d; /^```/,$d' "$SOURCE/README.md" | sh -e)" "what is installed"
 }
 
+# manual.sh runs them under systemd and cron.
+units_crontabs_and_paths_suit_both_installations() {
+	meson introspect --installed "$BUILD" | jq -r '.[]' >"$work/installed"
+	python3 "$SOURCE/tests/lib/manual.py" check "$work/installed"
+}
+
 the_tour_works_as_printed() { works_as_printed docs/tour.md; }
 
 the_recipes_work_as_printed() { works_as_printed docs/recipes.md; }
@@ -79,4 +85,5 @@ the_http_api_works_as_printed() {
 }
 
 run_cases the_readme_works_as_printed the_readme_installs_the_newest_of_several_releases the_tour_works_as_printed \
-	the_recipes_work_as_printed the_recipes_work_for_an_ordinary_user the_http_api_works_as_printed
+	the_recipes_work_as_printed the_recipes_work_for_an_ordinary_user the_http_api_works_as_printed \
+	units_crontabs_and_paths_suit_both_installations

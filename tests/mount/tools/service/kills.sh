@@ -24,7 +24,7 @@ sed "/network-online/d; /^LimitNOFILE/d; /^OOMScoreAdjust/d; s|@bindir@|$2|; s|/
 	"$1/etc/coordd.service.in" | unit coordd.service
 for needs in Requires Wants; do
 	{
-		sed -n "/^\[Unit\]/,/^RestartSec/{s/^Requires=/$needs=/;p}" "$1/docs/operations/service.md"
+		python3 "$1/tests/lib/manual.py" show images.service | sed "/^ExecStart=/d; /^\[Install\]/,\$d; s/^After=\(.*\)/&\n$needs=\1/"
 		echo "ExecStart=/usr/bin/flock /run/tree/locks/$needs sleep infinity"
 	} | unit $needs.service
 done

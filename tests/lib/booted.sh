@@ -1,0 +1,86 @@
+# shellcheck shell=bash
+# booted.sh - machines that boot a Debian with its own systemd and cron, for tests that have sourced cluster.sh, net.sh and machines.sh.
+#
+# A machine is a container: $root with a layer of its own, which outlasts a reboot. It can change neither the settings of the kernel
+# nor the clock, and has no network but that of net.sh. All machines have $work/shared at /shared.
+# shellcheck disable=SC2154 # variables of cluster.sh and machines.sh
+
+CGROUP=$(findmnt -n -f -t cgroup2 -o TARGET || true)$(sed -n 's/^0:://p' /proc/self/cgroup)/${work##*/}
+
+# The first process of a machine. Arguments: the shared root, the machine's directory, the shared directory, the host name.
+# shellcheck disable=SC2016 # that shell expands it
+BOOT='
+	mount -t overlay none -o "lowerdir=$1,upperdir=$2/upper,workdir=$2/work" "$2/root"
+	cd "$2/root"
+	mount -t proc proc proc
+	mount --bind -o ro proc/sys proc/sys
+	mount -t sysfs -o ro sysfs sys
+	mount -t cgroup2 none sys/fs/cgroup
+	mount -t tmpfs -o mode=755 none dev
+	cp -a /dev/{null,zero,full,random,urandom,tty,fuse} dev/
+	mkdir -p shared
+	mount --bind "$3" shared
+	echo "$4" >etc/hostname
+	pivot_root . media
+	umount -l /media
+	exec setpriv --bounding-set -sys_module,-sys_time,-sys_rawio,-syslog,-sys_tty_config env -i container=other /lib/systemd/systemd'
+
+remove_cgroup() { [ ! -e "$1" ] || find "$1" -depth -type d -exec rmdir {} +; } # DIR
+
+# Runs a machine until its first process is killed. reboot(2) ends a pid namespace with SIGHUP.
+keep_running() { # NUMBER
+	local dir=$work/booted$1 status=129
+
+	while [ "$status" = 129 ]; do
+		mkdir -p "$CGROUP/$1"
+		(
+			echo $BASHPID >"$CGROUP/$1/cgroup.procs"
+			echo $BASHPID >"$dir/pid"
+			exec nsenter --net="/run/netns/$(host "$1")" unshare -m -p -u -i -C -f --kill-child bash -ec "$BOOT" bash "$root" "$dir" "$work/shared" "n$1"
+		) && status=0 || status=$?
+		wait_until 10 remove_cgroup "$CGROUP/$1"
+		echo >>"$dir/ends"
+	done
+}
+
+# Makes a new machine, which is called nNUMBER, and boots it.
+boot() { # NUMBER
+	mkdir -p "$work/booted$1"/{upper/etc,work,root} "$work/shared"
+	printf "127.0.0.1 localhost\n$NET.%d n%d\n" 1 1 2 2 3 3 >"$work/booted$1/upper/etc/hosts"
+	: >"$work/booted$1/upper/etc/machine-id"
+	: >"$work/booted$1/ends"
+	(set +x && keep_running "$1") >"$work/booted$1/console" 2>&1 &
+	echo $! >"$work/booted$1/keeper"
+	disown # so that case_cleanup does not kill it
+}
+
+# at NUMBER COMMAND...: runs a command as root does after a login.
+at() {
+	local pid
+	pid=$(<"$work/booted$1/pid") && pid=$(<"/proc/$pid/task/$pid/children") && pid=${pid% } || return
+	[ "$(<"/proc/$pid/comm")" = systemd ] || return # before that, it has the files of the host
+	nsenter -t "$pid" -a -r env -i -C /root PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root "${@:2}"
+}
+
+reboots_are() { [ "$(wc -l <"$work/booted$1/ends")" = "$2" ]; } # NUMBER COUNT
+
+has_booted() { at "$1" systemctl -q is-active multi-user.target; } # NUMBER
+
+discard_machines() {
+	local dir
+	for dir in "$work"/booted*; do
+		[ -e "$dir/keeper" ] || continue
+		is_gone "$(cat "$dir/keeper")" || kill -KILL "$(cat "$dir/pid")" || true # it may be ending
+		wait_until 20 is_gone "$(cat "$dir/keeper")"
+		rm -rf --one-file-system "$dir"
+	done
+	remove_cgroup "$CGROUP"
+	net_down
+}
+
+# set_zone NUMBER ZONE HH:MM MOMENT: gives the machine's ZONE the offset with which MOMENT, in Unix seconds, is at that time of day.
+set_zone() {
+	local offset=$(((10#${3%:*} * 3600 + 10#${3#*:} * 60 - $4 % 86400 + 86400) % 86400))
+
+	printf 'Zone %s %d:%02d:%02d - TEST\n' "$2" $((offset / 3600)) $((offset / 60 % 60)) $((offset % 60)) | at "$1" zic -b fat -
+}

@@ -1,0 +1,503 @@
+#!/usr/bin/env bash
+# manual.sh - runs the recipes, units and crontab lines of the manual as they are printed, on three machines with systemd and cron:
+# first after the installation of the archive, then after that of the package. The last case fails if one of them has not run.
+#
+# The programs that stand for the user's own, such as send-report, write their machine and their arguments to /shared/PROGRAM.
+#
+#   COORDFS_INSTALL  archive or package (default: both)
+#   COORDFS_ROOT     a directory in which the machines' Debian is kept from run to run
+
+# shellcheck disable=SC2016 # the shells of the machines expand their commands
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
+# shellcheck source=tests/lib/net.sh
+. "$SOURCE/tests/lib/net.sh"
+# shellcheck source=tests/lib/machines.sh
+. "$SOURCE/tests/lib/machines.sh"
+# shellcheck source=tests/lib/booted.sh
+. "$SOURCE/tests/lib/booted.sh"
+
+need_fuse
+[ "$(id -u)" = 0 ] || skip_all "not root"
+command -v dpkg-buildpackage >/dev/null || skip_all "not Debian"
+findmnt -t cgroup2 >/dev/null || skip_all "no cgroup2"
+
+root=${COORDFS_ROOT:-$root}
+shared=$work/shared
+SERVICES=(images leader setting reload register bound coordfs-cron@root)
+
+trap 'discard_machines; cleanup' EXIT
+
+# --- verbs --------------------------------------------------------------------------------------
+
+block() { python3 "$SOURCE/tests/lib/manual.py" show "$1" && echo "$1" >>"$shared/used"; } # NAME
+
+# said PAGE COMMAND: prints a command that the page has in its text.
+said() { grep -q -F "\`$2\`" "$SOURCE/docs/$1" && echo "$2"; }
+
+# run MACHINE NAME [VARIABLE=VALUE...]: runs a block of commands.
+run() {
+	local text
+	text=$(block "$2")
+	at "$1" env coord=/mnt/coord "${@:3}" bash -e -c "$text"
+}
+
+# run_said MACHINE PAGE COMMAND
+run_said() {
+	local text
+	text=$(said "$2" "$3")
+	at "$1" sh -c "$text"
+}
+
+write() { at "$1" install -D -m "${3:-644}" /dev/stdin "$2"; } # MACHINE FILE [MODE]
+
+# save MACHINE NAME [FILE]: saves a block, by default as the file that its first line names.
+save() { block "$2" | write "$1" "${3:-$(block "$2" | sed -n '1s/^# //p')}"; }
+
+# stand_in MACHINE PROGRAM [CODE]
+stand_in() {
+	printf '#!/bin/sh\necho "$(hostname)" "$@" >>/shared/%s\n%s\n' "$2" "${3:-}" | write "$1" "/usr/local/bin/$2" 755
+}
+
+# service MACHINE NAME LINES: enables and starts the manual's unit, with these lines in the place of its ExecStart.
+service() {
+	block images.service | LINES_THERE=$3 awk '/^ExecStart=/ { $0 = ENVIRON["LINES_THERE"] } 1' | write "$1" "/etc/systemd/system/$2.service"
+	at "$1" systemctl enable --now "$2"
+}
+
+calls_are() { [ "$(grep -c -E -e "$2" "$shared/$1")" = "$3" ]; } # PROGRAM PATTERN COUNT
+
+logged_since_the_stroke() { at "$1" journalctl -q -o cat --since "@$stroke" | grep -e "$2"; } # MACHINE PATTERN
+
+is_ready() { at "$1" curl -fsS http://127.0.0.1:8081/readyz; } # MACHINE
+
+all_become_ready() {
+	local i
+	for i in 1 2 3; do
+		wait_until 60 is_ready "$i"
+	done
+}
+
+need_cluster() { [ -e "$shared/cluster" ] || skip "there is no cluster"; }
+
+# on_the_stroke ZONE HH:MM COMMAND...: runs the command for each machine shortly before it is that time there, which is at $stroke.
+# If that takes too long, it is repeated with another offset of the zone.
+on_the_stroke() {
+	local lead=4 i
+
+	stroke=0
+	while [ "$EPOCHSECONDS" -ge $((stroke - 2)) ]; do
+		lead=$((2 * lead))
+		stroke=$((EPOCHSECONDS + lead))
+		for i in 1 2 3; do
+			set_zone "$i" "$1" "$2" "$stroke"
+			"${@:3}" "$i"
+		done
+	done
+	rm -f "$shared/send-report" # of an earlier offset
+}
+
+restart_in_zone() { # UNIT MACHINE
+	at "$2" ln -sf /usr/share/zoneinfo/Test /etc/localtime
+	at "$2" systemctl restart "$1"
+}
+
+# --- the downloads ------------------------------------------------------------------------------
+
+# The package gets the programs of the build: package.sh compiles them as Debian does.
+the_archive_the_package_and_a_system_are_made() {
+	mkdir "$work/downloads" "$work/source"
+	"$SOURCE/etc/release/archive.sh" "$BUILD" "$work/downloads"
+	tar -C "$SOURCE" -c --exclude=./build* --exclude=./cluster --exclude=./.git . | tar -C "$work/source" -x
+	sed -i "s|dh_auto_build -- .*|cp '$BUILD/coordd' '$BUILD/coordctl' debian/build/|" "$work/source/debian/rules"
+	(cd "$work/source" && DEB_BUILD_OPTIONS="noopt nostrip" DPKG_DEB_COMPRESSOR_LEVEL=0 dpkg-buildpackage -b -us -uc)
+	mv "$work"/coordfs_*.deb "$work/downloads/FILE.deb"
+	[ -d "$root" ] || make_system systemd-sysv,cron,tzdata,curl,jq,inotify-tools
+	cp "$work/downloads/FILE.deb" "$root/"
+	in_root apt-get install -y --download-only ./FILE.deb # the machines reach no mirror
+	mv "$root/FILE.deb" "$work/downloads/"
+	touch "$work/made"
+}
+
+# --- the cases of one installation --------------------------------------------------------------
+
+three_machines_are_installed_and_make_a_cluster() {
+	local i join
+	[ -e "$work/made" ] || skip "there is no system"
+	net_up 3 || skip "no network namespaces here"
+	for i in 1 2 3; do
+		boot "$i"
+	done
+	cp "$work"/downloads/* "$shared/"
+	for i in 1 2 3; do
+		wait_until 60 has_booted "$i"
+		at "$i" sh -c 'cp /shared/FILE.deb /shared/coordfs-* .'
+		if [ "$install" = archive ]; then
+			run "$i" install
+		else
+			run_said "$i" operations/install.md 'apt-get install ./FILE.deb' <<<y
+		fi
+	done
+	join=$(at 1 sh -c "$(block init | head -n 1)" | tail -n 1)
+	at 2 sh -c "$join"
+	at 3 sh -c "$join"
+	all_become_ready
+	touch "$shared/cluster"
+}
+
+the_options_count_after_a_restart() {
+	local i
+	need_cluster
+	for i in 1 2 3; do
+		save "$i" options /etc/coordfs/options
+		printf '%s\n' 'the-token-of-the-ci-jobs' | write "$i" /etc/coordfs/http-token 600
+		run_said "$i" operations/service.md 'systemctl restart coordd'
+		all_become_ready
+	done
+	at 1 jq -e 'all(.sessions[]; .ttl_ms == 10000)' /mnt/coord/status/sessions
+}
+
+the_recipes_work_in_a_shell() {
+	need_cluster
+	run 2 tour
+	run 1 checks
+	run 1 prometheus-files
+	at 1 grep CoordfsBackupOld coordfs-alerts.yml
+}
+
+one_server_runs_the_line_of_the_crontab() {
+	local i
+	need_cluster
+	at 1 rm /mnt/coord/cache/once-per-day/report # of the recipe in the shell
+	for i in 1 2 3; do
+		stand_in "$i" send-report
+		block report | at "$i" crontab -
+	done
+	on_the_stroke Test 06:00 restart_in_zone cron
+	for i in 1 2 3; do
+		wait_until 70 logged_since_the_stroke "$i" "cron:session): session closed"
+		expect_failure logged_since_the_stroke "$i" "discarding output"
+		at "$i" crontab -r
+	done
+	calls_are send-report . 1
+}
+
+one_server_runs_the_job_of_the_timer() {
+	local i
+	need_cluster
+	at 1 rm -f /mnt/coord/cache/once-per-day/report
+	for i in 1 2 3; do
+		stand_in "$i" send-report
+		save "$i" report.service
+		save "$i" report.timer
+		run_said "$i" operations/service.md 'systemctl enable --now report.timer'
+	done
+	on_the_stroke Test 06:00 restart_in_zone report.timer
+	for i in 1 2 3; do
+		wait_until 90 logged_since_the_stroke "$i" '^Finished report.service'
+		at "$i" systemctl disable --now report.timer
+	done
+	calls_are send-report . 1
+}
+
+backup_time() { at "$1" sed -n 's/^coordfs_backup_last_success_timestamp_seconds \([0-9]*\).*/\1/p' /mnt/coord/status/metrics; } # MACHINE
+
+has_backup_since() { [ "$(backup_time "$1")" -ge "$2" ]; } # MACHINE UNIX-SECONDS
+
+the_nightly_backup_runs_and_removes_old_ones() {
+	local began
+	need_cluster
+	expect_equal 0 "$(backup_time 3)" "time of the last backup"
+	run 2 backup
+	at 2 sh -c 'rm /backup/coordfs-* && touch -d "40 days ago" /backup/coordfs-old'
+	save 2 nightly /etc/cron.d/coordfs
+	began=$((EPOCHSECONDS + 1))
+	on_the_stroke Test 02:30 restart_in_zone cron
+	wait_until 70 at 2 test ! -e /backup/coordfs-old
+	at 2 sh -c 'test -s "/backup/coordfs-$(date +%F)"'
+	wait_until 10 has_backup_since 3 "$began"
+}
+
+has_crontab_job() { at 1 coordctl cron list | grep " $1\$"; } # NAME
+
+restart_cluster_cron() { at "$1" systemctl restart coordfs-cron@root; } # MACHINE
+
+# A stand-in for curl gets the call of the webhook.
+the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
+	local i
+	need_cluster
+	for i in 1 2 3; do
+		stand_in "$i" pg_dump 'echo dump'
+		stand_in "$i" fetch-orders 'test ! -e /shared/no-orders'
+		stand_in "$i" send-report false
+		stand_in "$i" mail 'cat >>/shared/mail'
+		stand_in "$i" curl 'cat >>/shared/webhook'
+		at "$i" mkdir /srv/backup
+		{ block mail && block jobs && block webhook && printf '%s\n' '# name: report' '@yearly send-report'; } | write "$i" /etc/cron.coordfs/root
+		run_said "$i" cron.md 'systemctl enable --now coordfs-cron@root'
+	done
+	wait_until 20 has_crontab_job report
+	run_said 1 cron.md 'coordctl cron run backup'
+	wait_until 20 eval 'run_said 2 cron.md "coordctl cron log backup" | grep " done$"'
+	at "$(sed -n '1s/^n\(.\) shop$/\1/p' "$shared/pg_dump")" sh -c 'zcat /srv/backup/shop-????-??-??.gz | grep -x dump'
+	at 1 coordctl cron run report
+	wait_until 20 jq -e -s '.[0] | .job == "report" and .reason == "failed"' "$shared/webhook"
+	for i in 1 2 3; do
+		at "$i" rm /usr/local/bin/curl
+		at "$i" sed -i '/^CRON_NOTIFY=jq/,$d' /etc/cron.coordfs/root
+	done
+	touch "$shared/no-orders"
+	on_the_stroke Europe/Berlin 09:15 restart_cluster_cron
+	wait_until 90 grep -e '-s cron job fetch-orders-.*: failed ops@example.com' "$shared/mail"
+	rm "$shared/no-orders"
+}
+
+# --- services -----------------------------------------------------------------------------------
+
+listed_are() { [ "$(at 1 ls /mnt/coord/cache/web | xargs)" = "$1" ]; } # NAMES
+
+# What the services do on every machine, for a change that is made now. NUMBER differs from call to call.
+all_services_work() { # NUMBER
+	local i unit
+
+	for i in 1 2 3; do
+		for unit in "${SERVICES[@]}"; do
+			wait_until 30 at "$i" systemctl -q is-active "$unit"
+		done
+	done
+	wait_until 30 listed_are "n1:80.json n2:80.json n3:80.json"
+	at 1 sh -c "echo $1 >/mnt/coord/cache/app/limit"
+	for i in 1 2 3; do
+		wait_until 30 grep -x "n$i limit $1" "$shared/reloaded"
+	done
+	at 2 sh -c "echo conf$1 >/mnt/coord/cache/app/conf" # only the script reloads for this
+	for i in 1 2 3; do
+		wait_until 30 grep -x "n$i conf conf$1" "$shared/reloaded"
+		wait_until 30 sees_change "$i" "$1"
+	done
+	# Each worker takes one job, and keeps it until all three have one.
+	at 3 coordctl queue push images "q$1-a b" "q$1-c" "q$1-d"
+	wait_until 30 calls_are resize "^n[123] q$1-" 3
+	touch "$shared/go-q$1"
+	wait_until 30 at 1 coordctl queue wait images
+	wait_until 30 has_one_leader
+	rm -f "$shared/pg_dump"
+	at 2 coordctl cron run backup
+	wait_until 30 test -e "$shared/pg_dump"
+}
+
+sees_change() { at 2 touch "/mnt/coord/cache/bound/$2" && grep -x "n$1 $2" "$shared/bound"; } # MACHINE NAME
+
+has_one_leader() { [ "$(for i in 1 2 3; do at "$i" pidof leader-sleep; done | wc -w)" = 1 ] && at 1 grep host-a:80 /mnt/coord/locks/leader; }
+
+the_services_work() {
+	local i
+	need_cluster
+	at 1 mkdir -p /mnt/coord/cache/{app,bound}
+	for i in 1 2 3; do
+		stand_in "$i" resize 'until [ -e "/shared/go-${1%%-*}" ]; do sleep 0.2; done'
+		save "$i" images.service
+		run_said "$i" operations/service.md 'systemctl enable --now images'
+		expect_equal continue "$(at "$i" systemctl show -P OOMPolicy images)" "OOMPolicy"
+
+		at "$i" cp /usr/bin/sleep /usr/local/bin/leader-sleep
+		service "$i" leader "ExecStart=$(block tour | sed -n "s/^\(coordctl lock run leader .*\)'\$/\1 \&\& exec leader-sleep infinity'/p")"
+
+		stand_in "$i" app 'grep -qx "[0-9]*" "$2"'
+		stand_in "$i" app-reload 'for file in /etc/app/limit /mnt/coord/cache/app/conf; do echo "$(hostname) ${file##*/} $(cat $file)"; done >>/shared/reloaded'
+		printf '%s\n' '[Service]' 'ExecStart=sleep infinity' ExecReload=app-reload '[Install]' WantedBy=multi-user.target |
+			write "$i" /etc/systemd/system/app.service
+		at "$i" mkdir /etc/app
+		at "$i" systemctl enable --now app
+		service "$i" setting "ExecStart=$(block setting)"
+
+		save "$i" reload /usr/local/bin/reload
+		service "$i" reload "$(block script-lines)"
+
+		stand_in "$i" my-server 'exec sleep infinity'
+		save "$i" register /usr/local/bin/register
+		service "$i" register "$(block script-lines && echo "Environment=address=n$i:80")"
+
+		# This watcher runs on when the mount goes, and hears nothing.
+		{
+			printf '%s\n' '[Service]' Restart=always RestartSec=5 StandardOutput=append:/shared/bound \
+				"ExecStart=inotifywait -q -m -e attrib --format 'n$i %%f' /mnt/coord/cache/bound"
+			block bound-lines
+		} | write "$i" /etc/systemd/system/bound.service
+		at "$i" systemctl enable --now bound
+	done
+	all_services_work 1
+	run 3 change
+	wait_until 30 grep -x "n1 conf limit = 200" "$shared/reloaded"
+}
+
+a_wrong_setting_is_not_installed() {
+	local i before
+	need_cluster
+	before=$(at 1 cat /etc/app/limit)
+	at 1 coordctl put app/limit 1OO
+	for i in 1 2 3; do
+		wait_until 30 at "$i" grep 1OO /etc/app/new
+		expect_equal "$before" "$(at "$i" cat /etc/app/limit)" "the setting"
+	done
+}
+
+has_restarted() { [ "$(at "$1" systemctl show -P NRestarts "$2")" -gt "$3" ]; } # MACHINE UNIT BEFORE
+
+# coordd stays stopped although the services start again and again.
+they_work_after_a_stop_and_a_start_of_coordd() {
+	local before
+	need_cluster
+	before=$(at 2 systemctl show -P NRestarts reload)
+	at 2 systemctl stop coordd
+	wait_until 30 has_restarted 2 reload $((before + 1))
+	expect_equal inactive "$(at 2 systemctl show -P ActiveState coordd)" "coordd"
+	at 2 systemctl start coordd
+	all_become_ready
+	all_services_work 2
+}
+
+they_work_after_a_late_start_of_coordd() {
+	need_cluster
+	at 3 mv /etc/coordfs/secret /etc/coordfs/away
+	at 3 systemctl reboot || true # it may be killed
+	wait_until 60 reboots_are 3 1
+	wait_until 60 has_booted 3
+	wait_until 30 has_restarted 3 reload 0
+	at 3 mv /etc/coordfs/away /etc/coordfs/secret
+	all_become_ready
+	all_services_work 3
+}
+
+# --- leases -------------------------------------------------------------------------------------
+
+# step MACHINE NAME JOB: a step of a CI job, which is a unit of its own, and asks the next machine.
+step() {
+	block "$2" | write "$1" /root/step
+	at "$1" systemd-run -q --wait --pipe --same-dir -E "CI_JOB_ID=$3" -E "CI_COMMIT_TITLE=Ship $3" -E "COORDFS_URL=https://n$(($1 % 3 + 1)):8081" \
+		-E COORDFS_TOKEN_FILE=/etc/coordfs/http-token -E COORDFS_CA=/root/ca.pem bash -e step
+}
+
+the_deploy_lock_lasts_from_step_to_step() {
+	local i
+	need_cluster
+	for i in 1 2 3; do
+		at "$i" sh -c 'coordctl ca >ca.pem'
+		printf '#!/bin/sh\necho "$CI_JOB_ID" >>/shared/deployed\n' | write "$i" /root/deploy.sh 755
+	done
+	step 1 deploy-first 7
+	expect_failure step 2 deploy-step 8
+	at 2 systemctl restart coordd # which has granted the lock
+	all_become_ready
+	step 2 deploy-step 7
+	expect_status 1 at 3 flock -n /mnt/coord/locks/deploy true
+	step 3 deploy-last 7
+	at 3 flock -n /mnt/coord/locks/deploy true
+	expect_equal 7 "$(cat "$shared/deployed")" "the jobs that have deployed"
+}
+
+# A unit of the test notes when its machine comes and goes.
+all_reboot_one_at_a_time() {
+	local i
+	local -a before=()
+	need_cluster
+	for i in 1 2 3; do
+		save "$i" booted /usr/local/bin/booted
+		save "$i" booted.service
+		run_said "$i" recipes.md 'systemctl enable booted'
+		printf '%s\n' '[Unit]' After=coordd.service Before=booted.service '[Service]' Type=oneshot RemainAfterExit=yes \
+			"ExecStart=sh -c 'echo up >>/shared/uptime'" "ExecStop=sh -c 'echo down >>/shared/uptime'" '[Install]' WantedBy=multi-user.target |
+			write "$i" /etc/systemd/system/uptime.service
+		at "$i" systemctl enable --now uptime
+		before[i]=$(wc -l <"$work/booted$i/ends")
+	done
+	rm "$shared/uptime"
+	for i in 1 2 3; do
+		run "$i" reboot &
+	done
+	for i in 1 2 3; do
+		wait_until 120 reboots_are "$i" $((before[i] + 1))
+	done
+	all_become_ready
+	wait_until 30 at 1 flock -n /mnt/coord/locks/reboot true
+	expect_equal "down up down up down up" "$(xargs <"$shared/uptime")" "the order"
+	all_services_work 4
+	has_backup_since 1 1
+}
+
+# --- the end ------------------------------------------------------------------------------------
+
+the_cluster_is_restored_after_a_loss() {
+	local i join
+	need_cluster
+	for i in 1 2 3; do
+		run "$i" loss-stop
+	done
+	at 1 mkdir -p /backup
+	run 1 loss-backup
+	join=$(run 1 loss-restore | tail -n 1)
+	at 2 sh -c "$join"
+	at 3 sh -c "$join"
+	all_become_ready
+	all_services_work 5
+}
+
+a_line_of_fstab_takes_the_place_of_the_unit() {
+	local before
+	need_cluster
+	before=$(wc -l <"$work/booted2/ends")
+	at 2 systemctl disable coordd
+	save 2 fstab /etc/fstab
+	at 2 systemctl reboot || true # it may be killed
+	wait_until 60 reboots_are 2 $((before + 1))
+	all_become_ready
+	at 2 flock /mnt/coord/locks/build true
+}
+
+no_process_is_left() { ! at "$1" pidof coordd coordctl coordd-guard; } # MACHINE
+
+the_mount_point_can_be_removed_with_coordfs() {
+	need_cluster
+	at 3 systemctl disable --now "${SERVICES[@]}"
+	if [ "$install" = archive ]; then
+		at 3 systemctl disable --now coordd
+		wait_until 20 no_process_is_left 3
+		run_said 3 operations/install.md '/usr/local/lib/coordfs/install.sh --remove'
+	else
+		at 3 apt-get remove -y coordfs
+	fi
+	at 3 rmdir /mnt/coord
+}
+
+all_units_crontabs_and_recipes_have_run() {
+	need_cluster
+	python3 "$SOURCE/tests/lib/manual.py" names >"$work/names"
+	expect_no_output "blocks that have not run" lines_not_in "$shared/used" "$work/names"
+}
+
+run_case the_archive_the_package_and_a_system_are_made
+for install in ${COORDFS_INSTALL:-archive package}; do
+	NAME="manual, $install" run_cases \
+		three_machines_are_installed_and_make_a_cluster \
+		the_options_count_after_a_restart \
+		the_recipes_work_in_a_shell \
+		one_server_runs_the_line_of_the_crontab \
+		one_server_runs_the_job_of_the_timer \
+		the_nightly_backup_runs_and_removes_old_ones \
+		the_crontab_of_the_cluster_runs_and_tells_of_a_failure \
+		the_services_work \
+		a_wrong_setting_is_not_installed \
+		they_work_after_a_stop_and_a_start_of_coordd \
+		they_work_after_a_late_start_of_coordd \
+		the_deploy_lock_lasts_from_step_to_step \
+		all_reboot_one_at_a_time \
+		the_cluster_is_restored_after_a_loss \
+		a_line_of_fstab_takes_the_place_of_the_unit \
+		the_mount_point_can_be_removed_with_coordfs \
+		all_units_crontabs_and_recipes_have_run || true # the next installation is tried too
+	discard_machines
+	rm -rf "$shared"
+done
+[ "$failures" = 0 ]
