@@ -20,7 +20,7 @@ command -v npm >/dev/null || die "npm is missing, which downloads the API explor
 
 sed -i "0,/^  version: '.*',/s//  version: '$version',/" meson.build
 sed -i "0,/^    \"version\": \".*\",/s//    \"version\": \"$version\",/" api/pages/openapi.json
-sed -i "s/^version: .*/version: $version/" etc/kubernetes/chart/Chart.yaml
+sed -i -E "s/^(version|appVersion): .*/\1: $version/" etc/kubernetes/chart/Chart.yaml
 sed -i "s/^## Next release\$/## $version/" CHANGELOG.md
 {
 	printf 'coordfs (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n' "$version"

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2154 # variables of cluster.sh
 
 cd "$SOURCE" || exit
-PAGE=docs/operations/kubernetes.md
+PAGES=(docs/operations/kubernetes{,-maintenance}.md)
 CHART=etc/kubernetes/chart
 IMAGE=registry.example.com/coordfs-node:1
 LIMIT=--timeout=$((120 * SLOW))s
@@ -17,6 +17,7 @@ fill_image() {
 		dirname head id ln ls mkdir mktemp mv paste rm rmdir seq sleep sort stat sync tail tee test timeout touch tr true wc xargs
 	mkdir -p "$1"/{etc,tmp}
 	chmod 1777 "$1/tmp"
+	ln -s usr/bin "$1/bin"
 }
 
 install_chart() { helm install coordfs $CHART -n "$NS" --create-namespace --set "image=$IMAGE" --set-json 'claims=[]' --wait "$LIMIT" "$@"; }
@@ -30,15 +31,21 @@ remove_chart() {
 
 server() { kubectl -n "$NS" exec coordfs-1 -- coordctl "$@"; }
 
-# documented TEXT [ARGUMENT...]: runs the first command of the manual that contains TEXT, for the release in $NS.
+manual_commands() { awk '/^```/ { inside = $0 == "```sh"; next } inside && NF' "${PAGES[@]}"; }
+
+# manual_command TEXT: prints the first command of the manual that contains TEXT, for the release in $NS, and notes it as run.
+manual_command() {
+	manual_commands | grep -F -- "$1" | sed -n 1p | tee -a "$work/documented" | sed "s/ -n coordfs\b/ -n $NS/" | grep .
+}
+
+# documented TEXT [ARGUMENT...]: runs that command as a shell does, in $work.
 documented() {
 	local line
-	local -a words
 
-	line=$(grep -E '^(helm|kubectl) ' $PAGE | grep -F -- "$1" | sed -n 1p)
-	echo "$line" >>"$work/documented"
-	read -r -a words <<<"${line/ -n coordfs / -n $NS }"
-	"${words[@]}" "${@:2}"
+	line=$(manual_command "$1") || fail "the manual has no command with '$1'"
+	shift
+	ln -sfn "$SOURCE/etc" "$work/etc"
+	(cd "$work" && eval "$line ${*@Q}")
 }
 
 # as_pod NAME: turns the Deployment on standard input into a single pod without labels.

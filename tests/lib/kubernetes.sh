@@ -288,11 +288,11 @@ add_volumes() {
 	{
 		echo '---
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer,
- metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}'
+ allowVolumeExpansion: true, metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}'
 		for i in $(seq "$1"); do
 			mkdir -p "$work/volumes/$i"
 			echo "---
-{apiVersion: v1, kind: PersistentVolume, metadata: {name: local-$i}, spec: {capacity: {storage: 10Gi}, accessModes: [ReadWriteOnce],
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: local-$i}, spec: {capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce],
  storageClassName: local, local: {path: $work/volumes/$i}, nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions:
  [{key: kubernetes.io/hostname, operator: Exists}]}]}}}}"
 		done

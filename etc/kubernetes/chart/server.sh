@@ -27,6 +27,21 @@ healthy_server() {
 	return 1
 }
 
+# The names of both Services and of the pod, as the pods of any namespace may write them.
+http_names() {
+	domain=$(sed -n "s/.*\s$self\.$name\.\(\S*\).*/\1/p" /etc/hosts | head -n 1) # NAMESPACE.svc.CLUSTER
+	for host in "$name" "$self" "$self.$name"; do
+		echo "$host,$host.${domain%%.*},$host.${domain%%.*}.svc,$host.$domain"
+	done | paste -s -d ,
+}
+
+await_file() {
+	until [ -e "$1" ]; do
+		echo "waiting for the kubelet to show the key '${1##*/}' of the Secret in $1" >&2
+		sleep 1
+	done
+}
+
 store_client_token() {
 	until command=$(coordctl --socket $DIR/http.sock token --client 2>/dev/null); do
 		sleep 0.5
@@ -36,10 +51,15 @@ store_client_token() {
 	END
 }
 
-until [ -e $SECRET ]; do
-	echo "waiting for the kubelet to show the key 'secret' of the Secret in $SECRET" >&2
-	sleep 1
-done
+await_file $SECRET
+if [ -n "${READ_TOKEN:-}" ]; then
+	await_file "$READ_TOKEN"
+	set -- --http-read-token "$READ_TOKEN" "$@"
+fi
+# During an upgrade, a container with the image of 0.4.0 may start again with this script.
+if coordd --help | grep -q -e --http-names; then
+	set -- --http-names "$(http_names)" "$@"
+fi
 while :; do
 	if [ -e $DIR/identity ]; then
 		set -- --listen 0.0.0.0:7101 "$@"

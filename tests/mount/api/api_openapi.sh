@@ -3,6 +3,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/promtool.sh
+. "$SOURCE/tests/lib/promtool.sh"
 # shellcheck source=tests/lib/api.sh
 . "$(dirname "$0")/../../lib/api.sh"
 
@@ -251,8 +253,6 @@ metrics_are_what_prometheus_takes() {
 	grep -q '^coordfs_apply_duration_seconds_count [1-9]' "$work/of_file"
 }
 
-# promtool is of Debian's package `prometheus`, which is not installed, as it would start a server. The build directory
-# keeps it for the next run.
 the_alerts_are_of_these_metrics() {
 	local name
 	local -a names
@@ -263,14 +263,7 @@ the_alerts_are_of_these_metrics() {
 	done
 	cp "$SOURCE/etc/kubernetes/chart/alerts.yml" "$SOURCE/tests/mount/api/alerts_test.yml" "$work"
 	cd "$work"
-	PATH=$PATH:$BUILD
-	if ! command -v promtool; then
-		# Debian 12 has it in the package of the server.
-		timeout $((60 * SLOW)) sh -c 'apt-get download promtool || apt-get download prometheus' ||
-			skip "no promtool, and no package to take it from"
-		dpkg --fsys-tarfile prom*.deb | tar -x ./usr/bin/promtool
-		mv usr/bin/promtool "$BUILD/"
-	fi
+	need_promtool
 	promtool check rules alerts.yml
 	promtool test rules alerts_test.yml
 	sed -n '/^rule_files:/,/static_configs:/p' "$SOURCE/docs/operations/monitoring.md" >prometheus.yml

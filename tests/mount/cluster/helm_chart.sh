@@ -3,12 +3,13 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/promtool.sh
+. "$SOURCE/tests/lib/promtool.sh"
 
 PATH=$PATH:$SOURCE/build-helm/bin:$SOURCE/build-kubernetes/bin
 command -v helm >/dev/null || skip_all "no helm; .ci/run shows how to install it"
 export HOME=$work KUBECONFIG=$work/none
 cd "$SOURCE"
-PAGE=docs/operations/kubernetes.md
 CHART=etc/kubernetes/chart
 
 # shellcheck source=tests/mount/cluster/kubernetes/rendering.sh
@@ -25,6 +26,31 @@ monitoring_and_the_policy_are_rendered_only_on_request() {
 	expect_equal "NetworkPolicy PodMonitor PrometheusRule" "$(kinds --set $on)" "objects"
 	expect_failure render --set networkPolicy.enable=true
 	render --set clients.tolerations=null,clients.affinity=null -s templates/test.yaml | grep -F "tolerations: []"
+}
+
+prometheus_gets_no_token_with_all_rights() {
+	local on=podMonitor.enabled=true
+
+	render -s templates/monitoring.yaml --set $on,existingSecret=mine | grep -F 'credentials: {name: "coordfs-metrics", key: token}'
+	render -s templates/servers.yaml --set $on,existingSecret=mine | grep 'secret.sh coordfs-metrics$'
+	render --set $on,podMonitor.tokenSecret=mine >"$work/all.yaml"
+	expect_failure grep -F 'name: READ_TOKEN' "$work/all.yaml"
+}
+
+the_rule_notices_that_its_own_servers_are_gone() {
+	render -n own -s templates/monitoring.yaml --set podMonitor.enabled=true | sed -n '/^  groups:/,$s/^  //p' >"$work/alerts.yml"
+	cp tests/mount/cluster/kubernetes/alerts_test.yml "$work"
+	need_promtool
+	promtool test rules "$work/alerts_test.yml"
+}
+
+# kubernetes.sh shows what goes wrong without each of these.
+claims_stay_and_clients_stay_ready_and_outlast_a_servers_start() {
+	expect_equal 2 "$(render -s templates/claims.yaml | grep -c 'helm.sh/resource-policy: keep')" "objects that are kept"
+	render -s templates/clients.yaml >"$work/clients.yaml"
+	grep startupProbe: "$work/clients.yaml"
+	expect_failure grep readinessProbe: "$work/clients.yaml"
+	grep -F "\`$(grep -o -e '--ttl=[0-9a-z]*' "$work/clients.yaml")\`" docs/operations/kubernetes-maintenance.md
 }
 
 # An empty `from` would admit everybody.
@@ -44,4 +70,6 @@ mistyped_values_are_refused() {
 }
 
 run_cases "${RENDERING[@]}" mistyped_values_are_refused \
-	monitoring_and_the_policy_are_rendered_only_on_request the_policy_has_no_rule_without_peers
+	monitoring_and_the_policy_are_rendered_only_on_request the_policy_has_no_rule_without_peers \
+	prometheus_gets_no_token_with_all_rights the_rule_notices_that_its_own_servers_are_gone \
+	claims_stay_and_clients_stay_ready_and_outlast_a_servers_start

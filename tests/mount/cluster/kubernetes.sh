@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# kubernetes.sh - installs the Helm chart in a real Kubernetes, by the commands of docs/operations/kubernetes.md. Pods contend
+# kubernetes.sh - installs the Helm chart in a real Kubernetes, by the commands of docs/operations/kubernetes*.md. Pods contend
 # for locks and work on a queue, while servers and clients are replaced and killed.
 #
-# It is in neither the short nor the long tests: `tests/run.sh kubernetes` runs it. Each case of this file builds on those
-# before it. Those in kubernetes/ have releases of their own. helm_chart.sh has what needs no Kubernetes.
+# It is in neither the short nor the long tests: `tests/run.sh kubernetes` runs it. Each case of this file, of https.sh and of
+# reinstall.sh builds on those before it. The others have releases of their own.
+# helm_chart.sh has what needs no Kubernetes.
 #
 #   COORDFS_ROLLOUTS   so many rounds (default 1). Each has a rollout of the servers, one of the clients, three kills of coordd,
 #                      and one of a client's whole container
@@ -20,9 +21,12 @@ CASE_S=$((5 * CASE_S))
 . tests/mount/cluster/kubernetes/second_day.sh
 # shellcheck source=tests/mount/cluster/kubernetes/surroundings.sh
 . tests/mount/cluster/kubernetes/surroundings.sh
+# shellcheck source=tests/mount/cluster/kubernetes/https.sh
+. tests/mount/cluster/kubernetes/https.sh
+# shellcheck source=tests/mount/cluster/kubernetes/reinstall.sh
+. tests/mount/cluster/kubernetes/reinstall.sh
 
 ROLLBACKS=${COORDFS_ROLLBACKS:-10}
-TTL=--ttl=$((SLOW > 1 ? 15 : 5))s # the test waits for it once in each round
 SHARED=/run/coordfs.coordfs
 TREE=$SHARED/tree
 
@@ -160,7 +164,7 @@ kubernetes_starts() {
 }
 
 one_command_installs_servers_and_clients() {
-	documented 'helm install' "$LIMIT" --set "servers.options={$TTL},clients.options={$TTL}"
+	documented 'helm install' "$LIMIT"
 	eventually 30 documented 'coordctl status'
 	expect_equal 1 "$(server --json token list | jq '.tokens | length')" "client tokens"
 	report node2 clients | jq -e '[.clients[].host] | sort == ["node1", "node2"]'
@@ -188,6 +192,30 @@ restricted_pods_elect_a_leader_and_work_on_a_queue() {
 	settle
 	documented 'lock list' | grep " $(holder_of leader) "
 	expect_failure kubectl exec deployment/workers -- sh -c ': >/coord/file'
+}
+
+has_logged() { server cron log "$1" | grep "$2"; } # JOB TEXT
+
+ticks() { sed -n 's/^done tick //p' "$work/history"; }
+
+has_ticked() { [ "$(ticks | wc -l)" -ge "$1" ]; } # COUNT
+
+lists_job() { documented 'cron list' | grep " $1\$"; } # JOB
+
+two_replicas_run_each_line_of_a_crontab_once() {
+	documented 'apply -f etc/kubernetes/cron.yaml'
+	kubectl rollout status statefulset/cron "$LIMIT"
+	eventually 60 lists_job report
+	server cron run report
+	eventually 60 has_logged report 'sending the report'
+	# shellcheck disable=SC2016 # for the job's shell
+	sed 's|^    # name: report|    @every 2s echo "done tick $COORDFS_TIME" >/coord/history\n&|' etc/kubernetes/cron.yaml | kubectl apply -f -
+	eventually 60 kubectl exec cron-0 -- grep tick /etc/jobs/crontab
+	eventually 60 kubectl exec cron-1 -- grep tick /etc/jobs/crontab
+	wait_until 60 has_ticked $(($(ticks | wc -l) + 5))
+	expect_no_output "times that have run twice" repeated_lines <(ticks)
+	documented 'apply -f etc/kubernetes/cron.yaml'
+	settle
 }
 
 lone_pod() { recipe leader "$2" "$1" "[$2]" | as_pod "$2" | kubectl create -f -; } # NODE PROGRAM
@@ -304,6 +332,47 @@ a_second_rollout_at_any_moment_of_the_first_loses_nothing() {
 	done
 }
 
+# has_failed_probes ROUND COUNT: has the probe of a client pod of that round failed so often?
+has_failed_probes() {
+	local pod
+
+	pod=$(k get pods -o json | jq -er --arg round "$1" 'first(.items[].metadata | select(.annotations.round == $round)).name') &&
+		k get events --field-selector "involvedObject.name=$pod,reason=Unhealthy" -o json | jq -e "[.items[].count] | add >= $2"
+}
+
+# The pod of the first rollout takes over, but listens where its probe does not ask. The old one must not be deleted meanwhile.
+a_second_rollout_after_one_that_gets_not_ready_loses_nothing() {
+	local first second
+
+	first=$(client_pid node1)
+	second=$(client_pid node2)
+	upgrade_chart --set 'clients.podAnnotations.round=stuck,clients.options={--http=127.0.0.1:8082}'
+	wait_until 60 have_handed_over 1 "$first" "$second"
+	eventually 60 has_failed_probes stuck 10
+	upgrade_chart --set clients.podAnnotations.round=mended --set-json 'clients.options=[]'
+	all_is_as_before mended
+}
+
+has_image() { [ "$(k get pod "$1" -o 'jsonpath={.spec.containers[0].image}')" = "$2" ]; } # POD IMAGE
+
+# The rollback replaces the clients too, while there is no majority.
+a_rollback_while_a_server_is_down_loses_nothing() {
+	local round
+
+	round=$(k get daemonset coordfs-client -o 'jsonpath={.spec.template.metadata.annotations.round}')
+	eventually 30 upgrade_chart --set "image=${IMAGE%1}2,imagePullPolicy=Never,clients.podAnnotations.round=upgraded"
+	eventually 180 is_rolled_out 3
+	all_is_as_before upgraded
+	stop_server coordfs-2
+	documented 'helm rollback'
+	eventually 60 has_image coordfs-3 "$IMAGE"
+	eventually 60 k exec coordfs-3 -- curl -fsS http://127.0.0.1:8081/healthz
+	all_is_as_before "$round"
+	k delete pod coordfs-2 "$LIMIT"
+	eventually 180 is_rolled_out 3
+	nothing_was_lost
+}
+
 kills_of_coordd_lose_nothing() {
 	local node pid
 
@@ -378,6 +447,15 @@ five_servers_become_three() {
 	nothing_was_lost
 }
 
+the_volumes_grow() {
+	documented 'patch pvc'
+	documented cascade=orphan "$LIMIT"
+	documented 'servers.storage=' "$LIMIT"
+	eventually 180 is_rolled_out 3
+	expect_equal "20Gi 20Gi" "$(k get statefulset/coordfs pvc/data-coordfs-3 -o 'jsonpath={..requests.storage}')" "sizes"
+	nothing_was_lost
+}
+
 all_jobs_are_done() { ! sed 's/^/done /' "$work/pushed" | grep -v -x -F -f "$work/history"; }
 
 no_job_was_lost_and_no_lock_had_two_holders() {
@@ -389,35 +467,30 @@ no_job_was_lost_and_no_lock_had_two_holders() {
 	note "$(wc -l <"$work/pushed") jobs, $(grep -c '^holds' "$work/history") grants"
 }
 
-the_data_outlives_an_uninstall() {
-	server queue push kept job
-	kubectl delete deployments --all
-	kubectl delete pods --all --grace-period 1 "$LIMIT"
-	helm uninstall coordfs -n coordfs --wait --cascade foreground "$LIMIT"
-	documented 'helm install' "$LIMIT"
-	expect_equal job "$(on node1 timeout $((30 * SLOW)) head -n 1 $TREE/queues/kept)" "the job"
-}
-
 waits_for_a_majority() { kubectl -n coordfs logs "$1" | grep 'waiting for a majority'; } # POD
 
 servers_that_lose_their_volumes_found_no_second_cluster() {
 	kubectl -n coordfs delete pvc/data-coordfs-{1,2} pod/coordfs-{1,2} "$LIMIT"
 	eventually 60 waits_for_a_majority coordfs-1
 	eventually 60 waits_for_a_majority coordfs-2
+	kubectl delete deployments,statefulsets --all
+	kubectl delete pods --all --grace-period 1 "$LIMIT"
 	remove_chart
 }
 
-each_command_of_the_manual_was_run() { diff <(grep -E '^(helm|kubectl) ' $PAGE | sort -u) <(sort -u "$work/documented"); }
+each_command_of_the_manual_was_run() { diff <(manual_commands | sort -u) <(sort -u "$work/documented"); }
 
 cases=(kubernetes_starts one_command_installs_servers_and_clients restricted_pods_elect_a_leader_and_work_on_a_queue
-	a_rollback_at_any_moment_of_a_rollout_loses_nothing a_second_rollout_at_any_moment_of_the_first_loses_nothing)
+	two_replicas_run_each_line_of_a_crontab_once
+	a_rollback_at_any_moment_of_a_rollout_loses_nothing a_second_rollout_at_any_moment_of_the_first_loses_nothing
+	a_second_rollout_after_one_that_gets_not_ready_loses_nothing a_rollback_while_a_server_is_down_loses_nothing "${HTTPS[@]}")
 for _ in $(seq "${COORDFS_ROLLOUTS:-1}"); do
 	cases+=(a_pod_hears_of_the_ephemeral_value_of_a_pod_on_another_machine)
 	cases+=(a_rollout_of_the_servers_loses_nothing a_rollout_of_the_clients_loses_nothing kills_of_coordd_lose_nothing
 		the_watch_and_the_value_last_as_long_as_their_pods a_killed_container_leaves_no_second_holder)
 done
 cases+=(a_server_whose_volume_is_lost_replaces_its_former_self three_servers_become_five five_servers_become_three
-	no_job_was_lost_and_no_lock_had_two_holders the_data_outlives_an_uninstall
+	the_volumes_grow no_job_was_lost_and_no_lock_had_two_holders "${REINSTALL[@]}"
 	servers_that_lose_their_volumes_found_no_second_cluster)
 for name in "${cases[@]}"; do
 	run_cases "$name" # ends the test if the case fails

@@ -21,7 +21,8 @@ app.kubernetes.io/component: backup
 {{- define "coordfs.image" -}}
 {{- $image := .Values.image | default dict }}
 {{- if kindIs "map" $image }}
-{{- $image = printf "%s:%s" ($image.repository | default "coordfs-node") ($image.tag | default "latest" | toString) }}
+{{- $digest := empty $image.digest | ternary "" (print "@" $image.digest) }}
+{{- $image = printf "%s:%s%s" ($image.repository | default "coordfs-node") ($image.tag | default .Chart.AppVersion | toString) $digest }}
 {{- end -}}
 image: {{ quote $image }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
@@ -53,6 +54,21 @@ securityContext:
 
 {{- define "coordfs.claim" -}}
 {{ .Values.claimName | default .Release.Name }}
+{{- end }}
+
+{{/* The claims of this release, as NAMESPACE/NAME with commas. */}}
+{{- define "coordfs.claims" -}}
+{{- range $i, $namespace := .Values.claims }}{{ if $i }},{{ end }}{{ $namespace }}/{{ include "coordfs.claim" $ }}{{ end }}
+{{- end }}
+
+{{/* The name for which the certificate in servers.tlsSecret is valid. */}}
+{{- define "coordfs.tlsName" -}}
+{{ .Release.Name }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The Secret in which the servers make a token for Prometheus; empty: they make none. */}}
+{{- define "coordfs.metricsSecret" -}}
+{{- if and (.Values.podMonitor).enabled (not .Values.podMonitor.tokenSecret) }}{{ .Release.Name }}-metrics{{ end }}
 {{- end }}
 
 {{- define "coordfs.sharedPath" -}}

@@ -1,6 +1,12 @@
 {{- define "coordfs.serverPod" -}}
+{{- $metrics := include "coordfs.metricsSecret" . }}
+{{- $tls := .Values.servers.tlsSecret }}
+{{- $args := .Values.servers.options | default list }}
+{{- if $tls }}
+{{- $args = concat (list "--http-cert=/etc/coordfs-tls/tls.crt" "--http-key=/etc/coordfs-tls/tls.key") $args }}
+{{- end -}}
 metadata:
-  labels: {{- include "coordfs.server" . | nindent 4 }}
+  labels: {{ merge (include "coordfs.server" . | fromYaml) (.Values.servers.podLabels | default dict) | toJson }}
   annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "coordd") (.Values.servers.podAnnotations | default dict) | toJson }}
 spec:
   {{- include "coordfs.placement" .Values.servers | nindent 2 }}
@@ -22,23 +28,35 @@ spec:
         {{- end }}
   {{- end }}
   {{- include "coordfs.podSecurity" . | nindent 2 }}
-  {{- if not .Values.existingSecret }}
-  # Makes the Secret if it is missing. The kubelet refreshes the volume when this container ends, and not a minute later.
+  {{- if or $metrics (not .Values.existingSecret) }}
+  # Makes the Secrets that are missing. The kubelet refreshes the volumes when this container ends, and not a minute later.
   initContainers:
     - name: secret
       {{- include "coordfs.image" . | nindent 6 }}
-      command: [sh, -c, '[ -e /etc/coordfs/secret ] || printf "secret\nhttp-token\n" | sh /etc/coordfs-chart/secret.sh {{ .Release.Name }}']
+      command:
+        - sh
+        - -ec
+        - |
+          {{- if not .Values.existingSecret }}
+          [ -e /etc/coordfs/secret ] || printf 'secret\nhttp-token\n' | sh /etc/coordfs-chart/secret.sh {{ .Release.Name }}
+          {{- end }}
+          {{- if $metrics }}
+          [ -e /etc/coordfs-metrics/token ] || echo token | sh /etc/coordfs-chart/secret.sh {{ $metrics }}
+          {{- end }}
       resources: {{ toJson .Values.servers.resources }}
       {{- include "coordfs.containerSecurity" . | nindent 6 }}
       volumeMounts:
         - {name: secret, mountPath: /etc/coordfs}
         - {name: chart, mountPath: /etc/coordfs-chart}
+        {{- if $metrics }}
+        - {name: metrics, mountPath: /etc/coordfs-metrics}
+        {{- end }}
   {{- end }}
   containers:
     - name: coordd
       {{- include "coordfs.image" . | nindent 6 }}
       command: [sh, /etc/coordfs-chart/server.sh]
-      args: {{ toJson .Values.servers.options }}
+      args: {{ toJson $args }}
       env:
         - name: SERVERS
           valueFrom:
@@ -47,6 +65,9 @@ spec:
           valueFrom:
             configMapKeyRef: {name: {{ .Release.Name }}, key: restore, optional: true}
         - {name: TMPDIR, value: /var/lib/coordfs} # for `coordctl backup -`: all else is read-only
+        {{- if $metrics }}
+        - {name: READ_TOKEN, value: /etc/coordfs-metrics/token}
+        {{- end }}
       ports:
         - {name: peers, containerPort: 7101}
         - {name: http, containerPort: 8081}
@@ -71,6 +92,12 @@ spec:
         - {name: secret, mountPath: /etc/coordfs}
         - {name: token, mountPath: /etc/coordfs-clients}
         - {name: chart, mountPath: /etc/coordfs-chart}
+        {{- if $metrics }}
+        - {name: metrics, mountPath: /etc/coordfs-metrics}
+        {{- end }}
+        {{- if $tls }}
+        - {name: tls, mountPath: /etc/coordfs-tls}
+        {{- end }}
         {{- range .Values.servers.extraVolumeMounts }}
         - {{ toJson . }}
         {{- end }}
@@ -81,6 +108,14 @@ spec:
       secret: {secretName: {{ .Release.Name }}-token, defaultMode: 0440, optional: true}
     - name: chart
       configMap: {name: {{ .Release.Name }}}
+    {{- if $metrics }}
+    - name: metrics
+      secret: {secretName: {{ $metrics }}, defaultMode: 0440, optional: true}
+    {{- end }}
+    {{- if $tls }}
+    - name: tls
+      secret: {secretName: {{ quote $tls }}, defaultMode: 0440}
+    {{- end }}
     {{- range .Values.servers.extraVolumes }}
     - {{ toJson . }}
     {{- end }}

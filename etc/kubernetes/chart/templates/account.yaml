@@ -22,6 +22,9 @@ rules:
       {{- if not .Values.existingSecret }}
       - {{ .Release.Name }}
       {{- end }}
+      {{- with include "coordfs.metricsSecret" . }}
+      - {{ . }}
+      {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -4,6 +4,9 @@
 {{- $urls := list }}
 {{- range list 1 2 3 }}
 {{- $urls = printf "%s://%s-%d:8081" (empty $backup.ca | ternary "http" "https") $.Release.Name . | append $urls }}
+{{- end }}
+{{- if .Values.servers.tlsSecret }}
+{{- $urls = list (printf "https://%s:8081" (include "coordfs.tlsName" .)) }}
 {{- end -}}
 apiVersion: batch/v1
 kind: CronJob
@@ -37,7 +40,11 @@ spec:
               command: [sh, /etc/coordfs-chart/backup.sh, {{ quote .Release.Name }}]
               env:
                 - {name: COORDFS_URL, value: {{ join "," $urls | quote }}}
+                {{- if and .Values.servers.tlsSecret (not $backup.ca) }}
+                - {name: CA, valueFrom: {secretKeyRef: {name: {{ quote .Values.servers.tlsSecret }}, key: ca.crt}}}
+                {{- else }}
                 - {name: CA, value: {{ $backup.ca | default "" | quote }}}
+                {{- end }}
                 - {name: KEEP, value: {{ $backup.keep | default 30 | int | quote }}}
               resources: {{ $backup.resources | default dict | toJson }}
               terminationMessagePolicy: FallbackToLogsOnError

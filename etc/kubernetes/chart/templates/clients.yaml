@@ -15,6 +15,7 @@ metadata:
   name: {{ .Release.Name }}-client
   namespace: {{ quote .Release.Namespace }}
   labels: {{- include "coordfs.client" . | nindent 4 }}
+  annotations: {coordfs/claims: {{ include "coordfs.claims" . | quote }}}
 spec:
   # The new pod starts beside the old one, and takes its mount over.
   updateStrategy:
@@ -23,7 +24,7 @@ spec:
     matchLabels: {{- include "coordfs.client" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "coordfs.client" . | nindent 8 }}
+      labels: {{ merge (include "coordfs.client" . | fromYaml) (.Values.clients.podLabels | default dict) | toJson }}
       {{- with .Values.clients.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
@@ -35,6 +36,7 @@ spec:
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       automountServiceAccountToken: false
       enableServiceLinks: false
+      terminationGracePeriodSeconds: 60 # a clean stop can take a TTL longer
       hostPID: true # to signal the holders of lost locks, and to see how workers end
       securityContext: {runAsUser: 0, runAsGroup: 0}
       containers:
@@ -52,6 +54,7 @@ spec:
             - --mount=/coord/tree
             - --socket=/coord/tree.sock
             - --http=127.0.0.1:8081
+            - --ttl=30s # locks must outlast the start of a server's pod, while another server is down
             {{- range .Values.clients.options }}
             - {{ quote . }}
             {{- end }}
@@ -59,12 +62,15 @@ spec:
             - name: NODE
               valueFrom:
                 fieldRef: {fieldPath: spec.nodeName}
-          # At the pod's own port: the old pod would answer at the socket.
-          readinessProbe:
+          # A pod that has had a session stays ready. Kubernetes deletes an old pod that is not ready at once, although it may have
+          # the locks, or stand by for a successor that a second rollout deletes.
+          # The probe asks at the pod's own port: the old pod would answer at the socket.
+          startupProbe:
             exec:
               command: [curl, -fsS, --noproxy, "*", "http://127.0.0.1:8081/readyz"]
-            periodSeconds: 3
+            periodSeconds: 2
             timeoutSeconds: 5
+            failureThreshold: 1000000000 # never: a restart brings no server back
           resources: {{ toJson .Values.clients.resources }}
           securityContext: {privileged: true} # which Bidirectional demands
           volumeMounts:

@@ -13,11 +13,13 @@ spec:
     - port: http
       path: /metrics
       authorization:
-        {{- with .Values.podMonitor.tokenSecret }}
-        credentials: {name: {{ quote . }}, key: token}
-        {{- else }}
-        credentials: {name: {{ .Values.existingSecret | default .Release.Name | quote }}, key: http-token}
-        {{- end }}
+        credentials: {name: {{ .Values.podMonitor.tokenSecret | default (include "coordfs.metricsSecret" .) | quote }}, key: token}
+      {{- with .Values.servers.tlsSecret }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "coordfs.tlsName" $ }}
+        ca: {secret: {name: {{ quote . }}, key: ca.crt}}
+      {{- end }}
       # The alerts need this job, and name the instance.
       relabelings:
         - {action: replace, targetLabel: job, replacement: coordfs}
@@ -29,5 +31,7 @@ metadata:
   name: {{ .Release.Name }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{ toJson $labels }}
-spec: {{- .Files.Get "alerts.yml" | nindent 2 }}
+{{- /* The servers of another release must not hide that these are gone. */}}
+{{- $own := printf `absent(up{job="coordfs",namespace="%s",instance=~"%s-[0-9]"}` .Release.Namespace .Release.Name }}
+spec: {{- .Files.Get "alerts.yml" | replace `absent(up{job="coordfs"}` $own | nindent 2 }}
 {{- end }}

@@ -7,10 +7,14 @@ TEAM='clients.connect={a,b},clients.tokenSecret=team'
 render() { helm template coordfs "$CHART" "$@"; }
 
 the_chart_passes_helm_lint() {
+	local page
+
 	helm lint --strict "$CHART"
-	helm lint --strict "$CHART" --set servers.replicas=5,existingSecret=mine,claims=null,backup.claim=b,restore=true
+	helm lint --strict "$CHART" --set servers.replicas=5,existingSecret=mine,claims=null,backup.claim=b,restore=true,servers.tlsSecret=t
 	helm lint --strict "$CHART" --set "$TEAM"
-	[ "$(wc -w <"$PAGE")" -le 1000 ] || fail "$PAGE has more than 1000 words"
+	for page in docs/operations/kubernetes*.md; do
+		[ "$(wc -w <"$page")" -le 1000 ] || fail "$page has more than 1000 words"
+	done
 }
 
 wrong_values_are_refused() {
@@ -25,11 +29,12 @@ wrong_values_are_refused() {
 values_reach_the_pods() {
 	local value
 
-	render | grep 'image: "coordfs-node:latest"'
+	render | grep "image: \"coordfs-node:$(sed -n 's/^version: //p' "$CHART/Chart.yaml")\""
+	render --set image.tag=1,image.digest=sha256:0a | grep 'image: "coordfs-node:1@sha256:0a"'
 	render --set image=r/n:1 | grep 'image: "r/n:1"'
 	helm template "$CHART" --set image.repository=r/n,image.tag=2 2>"$work/said" | grep 'image: "r/n:2"'
 	expect_no_output warnings cat "$work/said"
-	for value in {servers,clients}.{affinity.a,podAnnotations.a,extraVolumes\[0\].name,extraVolumeMounts\[0\].name}; do
+	for value in {servers,clients}.{affinity.a,podAnnotations.a,podLabels.a,extraVolumes\[0\].name,extraVolumeMounts\[0\].name}; do
 		render --set "$value=marked" | grep '":"marked"[,}]'
 	done
 }

@@ -6,16 +6,6 @@ CHART_WITH_SECRETS=f4debc1399e8400735c81218340ffd9951c85beb # 0.3.0, which rende
 
 k() { kubectl -n "$NS" "$@"; }
 
-# as_printed TEXT [MORE]: as `documented`, for a line that needs a shell. Its files are in $work.
-as_printed() {
-	local line
-
-	line=$(grep -E '^(helm|kubectl) ' "$PAGE" | grep -F -- "$1")
-	echo "$line" >>"$work/documented"
-	line=${line/ -n coordfs / -n $NS }
-	(cd "$work" && eval "${line/ etc\// \"\$SOURCE\"/etc/} ${2:-}")
-}
-
 # refused TEXT COMMAND...: the command fails, and says TEXT.
 refused() {
 	expect_failure "${@:2}" 2>"$work/refusal"
@@ -203,19 +193,24 @@ run_job() { # NAME CONDITION
 
 backups() { k exec backups -- ls /backups; }
 
-set_http_token() { k patch secret coordfs -p "$(jq -nc --arg text "$1" '{stringData: {"http-token": $text}}')"; } # TEXT
-
-a_backup_of_the_cronjob_starts_a_cluster_in_a_new_namespace() {
-	local NS=saved first kept token
-
-	install_chart --set 'backup.keep=2,backup.schedule=0 0 31 2 *'
+take_first_backup() {
 	k create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
 		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}'
 	documented backup.claim=backups
 	documented 'create job'
 	k wait --for condition=Complete job/first "$LIMIT"
 	k create -f etc/kubernetes/backups.yaml
-	first=$(eventually 60 backups && backups)
+	eventually 60 backups
+}
+
+set_http_token() { k patch secret coordfs -p "$(jq -nc --arg text "$1" '{stringData: {"http-token": $text}}')"; } # TEXT
+
+a_backup_of_the_cronjob_starts_a_cluster_in_a_new_namespace() {
+	local NS=saved first kept token
+
+	install_chart --set 'backup.keep=2,backup.schedule=0 0 31 2 *'
+	take_first_backup
+	first=$(backups)
 	upgrade_chart --set "backup.ca=$(server ca)"
 	run_job over-https Complete
 	server queue push kept old
@@ -238,12 +233,12 @@ a_backup_of_the_cronjob_starts_a_cluster_in_a_new_namespace() {
 	documented restore=true --set "claims={$NS}"
 	eventually 60 waits_for_a_restore coordfs-1
 	eventually 60 waits_for_a_restore coordfs-2
-	as_printed 'coordctl restore'
+	documented 'coordctl restore'
 	eventually 120 has_servers 3
 	idle_pod "$NS" reader
 	expect_equal old "$(eventually 60 k exec reader -- cat /coord/tree/status/version && k exec reader -- coordctl queue pop kept)" "the job"
 	server queue push kept new
-	refused 'is not empty' as_printed 'coordctl restore'
+	refused 'is not empty' documented 'coordctl restore'
 	k delete pvc/data-coordfs-1 pod/coordfs-1 "$LIMIT"
 	eventually 120 has_servers 3
 	expect_equal new "$(server --json queue peek kept | jq -r '.messages[].message')" "jobs, with restore=true left in place"
@@ -265,9 +260,10 @@ two_teams_share_machines_and_nothing_else() {
 	refused 'would delete the servers' upgrade_chart --set 'clients.connect={a},clients.tokenSecret=a'
 	kubectl create namespace a
 	kubectl create namespace b
-	as_printed 'coordctl token'
-	as_printed 'create secret'
-	as_printed 'helm install team-a' "$LIMIT"
+	documented 'coordctl token'
+	documented 'create secret generic team-a'
+	documented 'helm install team-a' "$LIMIT"
+	documented 'helm test team-a' "$LIMIT"
 	server token --client --allow write:locks/b- --allow write:queues/b- --allow write:cache/b/ | sed 's/.* //' >"$work/token"
 	k create secret generic team-b --from-file "$work/token"
 	helm get values team-a -n "$NS" -o yaml |
@@ -283,9 +279,6 @@ two_teams_share_machines_and_nothing_else() {
 	done
 	refused 'Permission denied' on node1 cat "/run/$NS.team-a/tree/cache/b/value" # as root
 	expect_equal $'private\njob' "$(in_team b 'cat cache/b/value; coordctl queue pop b-jobs')" "what team b has"
-	in_team b 'chmod 777 cache/b'
-	helm upgrade team-b "$CHART" -n "$NS" --reuse-values --set testPrefixes.locks=b-,testPrefixes.queues=b-,testPrefixes.cache=b/
-	helm test team-b -n "$NS" --logs "$LIMIT"
 }
 
 # Builds on the case above.
@@ -300,6 +293,27 @@ a_namespace_that_is_made_again_gets_its_claim() {
 	expect_equal private "$(in_team a 'cat cache/a/value')" "the value"
 	helm rollback team-a 1 -n "$NS" --wait "$LIMIT"
 	expect_equal Bound "$(kubectl -n a get pvc coordfs -o 'jsonpath={.status.phase}')" "the claim"
+
+	# The same between an uninstallation and an installation.
+	helm get values team-a -n "$NS" -o yaml >"$work/values.yaml"
+	helm uninstall team-a -n "$NS" --cascade foreground --wait "$LIMIT"
+	kubectl delete namespace a "$LIMIT"
+	kubectl wait --for 'jsonpath={.status.phase}=Released' "pv/$NS.team-a.a" "$LIMIT"
+	kubectl create namespace a
+	helm install team-a "$CHART" -n "$NS" -f "$work/values.yaml" --wait "$LIMIT"
+	expect_equal Bound "$(kubectl -n a get pvc coordfs -o 'jsonpath={.status.phase}')" "the claim"
+}
+
+# Builds on the cases above.
+no_namespace_keeps_the_tree_unnoticed() {
+	local NS=teams command
+
+	refused 'the namespace b would keep the tree' helm upgrade team-b "$CHART" -n "$NS" --reuse-values --set-json 'claims=[]'
+	command=$(grep -o "kubectl -n b delete [^']*" "$work/refusal")
+	kubectl -n b delete pod user "$LIMIT"
+	$command "$LIMIT"
+	helm upgrade team-b "$CHART" -n "$NS" --reuse-values --set-json 'claims=[]'
+	expect_no_output claims kubectl -n b get pvc -o name
 	kubectl delete namespace a b "$LIMIT"
 	helm uninstall team-a team-b -n "$NS"
 	remove_chart
@@ -308,4 +322,4 @@ a_namespace_that_is_made_again_gets_its_claim() {
 SECOND_DAY=(helm_changes_no_credential a_second_rendering_changes_no_credential a_release_of_the_chart_that_rendered_secrets_keeps_them
 	an_upgrade_is_refused_while_a_server_is_down five_servers_become_three_without_numbers
 	a_backup_of_the_cronjob_starts_a_cluster_in_a_new_namespace two_teams_share_machines_and_nothing_else
-	a_namespace_that_is_made_again_gets_its_claim)
+	a_namespace_that_is_made_again_gets_its_claim no_namespace_keeps_the_tree_unnoticed)

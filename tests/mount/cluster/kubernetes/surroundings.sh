@@ -7,7 +7,7 @@
 
 # add_kind KIND: makes a kind of the Prometheus operator known, without its schema.
 add_kind() {
-	kubectl create -f - <<-END
+	kubectl apply -f - <<-END
 		---
 		{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ${1,,}s.monitoring.coreos.com},
 		 spec: {group: monitoring.coreos.com, scope: Namespaced, names: {kind: $1, plural: ${1,,}s}, versions: [{name: v1,
@@ -23,7 +23,7 @@ helm_test_takes_a_lock_and_passes_a_job_and_a_value() {
 	add_kind PrometheusRule
 	install_chart --set 'claims={watched},podMonitor.enabled=true,podMonitor.labels.release=mine,networkPolicy.enabled=true' \
 		--set-json 'networkPolicy.http=[{"podSelector": {"matchLabels": {"role": "scraper"}}}]'
-	documented 'helm test' "$LIMIT" | tee "$work/said"
+	documented 'helm test coordfs' "$LIMIT" | tee "$work/said"
 	expect_equal 4 "$(grep -c '^ok: ' "$work/said")" "checks"
 	expect_no_output "names that are left" on node1 find /run/$NS.coordfs/tree/{queues,cache} -name 'helm-test-*'
 
@@ -39,19 +39,37 @@ selected() {
 		-l "$(jq -er '.matchLabels | to_entries | map("\(.key)=\(.value)") | join(",")' <<<"$1")"
 }
 
-the_pod_monitor_finds_the_metrics_of_each_server_and_the_rule_has_the_alerts() {
-	local NS=watched monitor secret key path port token address
-	local -a addresses
+secret_value() { k get secret "$1" -o json | jq -er --arg key "$2" '.data[$key] | @base64d'; } # SECRET KEY
 
-	monitor=$(kubectl -n $NS get podmonitors -l release=mine -o 'jsonpath={.items[0].spec}')
-	read -r secret key path port < <(jq -r '.podMetricsEndpoints[] | [.authorization.credentials | .name, .key] + [.path, .port] | @tsv' <<<"$monitor")
-	token=$(kubectl -n $NS get secret "$secret" -o "jsonpath={.data.$key}" | base64 -d)
-	port=$(kubectl -n $NS get pod coordfs-1 -o "jsonpath={.spec.containers[0].ports[?(@.name == '$port')].containerPort}")
+# scrape SCHEME: asks each server as the PodMonitor of $NS says, whose token must not be able to write.
+scrape() {
+	local monitor secret key path port scheme host address
+	local -a addresses curl
+
+	monitor=$(k get podmonitor coordfs -o 'jsonpath={.spec}')
+	read -r secret key path port scheme host < <(jq -r '.podMetricsEndpoints[] | [.authorization.credentials | .name, .key] +
+		[.path, .port, .scheme // "http", .tlsConfig.serverName // "pod"] | @tsv' <<<"$monitor")
+	expect_equal "$1" "$scheme" "scheme"
+	curl=(curl -sS -H "Authorization: Bearer $(secret_value "$secret" "$key")")
+	if [ "$scheme" = https ]; then
+		read -r secret key < <(jq -r '.podMetricsEndpoints[].tlsConfig.ca.secret | [.name, .key] | @tsv' <<<"$monitor")
+		secret_value "$secret" "$key" >"$work/scraper-ca.pem"
+		curl+=(--cacert "$work/scraper-ca.pem")
+	fi
+	port=$(k get pod coordfs-1 -o "jsonpath={.spec.containers[0].ports[?(@.name == '$port')].containerPort}")
 	mapfile -t addresses < <(selected "$(jq .selector <<<"$monitor")")
 	expect_equal 3 "${#addresses[@]}" "targets"
 	for address in "${addresses[@]}"; do
-		curl -fsS -H "Authorization: Bearer $token" "http://$address:$port$path" | grep '^coordfs_raft_term '
+		"${curl[@]}" --connect-to "::$address:" "$scheme://$host:$port$path" | grep '^coordfs_raft_term '
+		"${curl[@]}" --connect-to "::$address:" "$scheme://$host:$port/cache/write" -d '{"key": "k", "value": "v"}' | grep 'yours has the role read'
 	done
+}
+
+the_pod_monitor_finds_the_metrics_of_each_server_and_the_rule_has_the_alerts() {
+	local NS=watched monitor
+
+	scrape http
+	monitor=$(kubectl -n $NS get podmonitors -l release=mine -o 'jsonpath={.items[0].spec}')
 	grep -F "up{job=\"$(jq -r '.podMetricsEndpoints[].relabelings[] | select(.targetLabel == "job").replacement' <<<"$monitor")\"}" "$CHART/alerts.yml"
 
 	kubectl -n $NS get prometheusrules -l release=mine -o 'jsonpath={.items[0].spec}' >"$work/rules"
