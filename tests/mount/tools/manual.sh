@@ -32,7 +32,11 @@ trap 'discard_machines; cleanup' EXIT
 
 # --- verbs --------------------------------------------------------------------------------------
 
-block() { python3 "$SOURCE/tests/lib/manual.py" show "$1" && echo "$1" >>"$shared/used"; } # NAME
+block() { # NAME
+	[ -s "$work/block.$1" ] || python3 "$SOURCE/tests/lib/manual.py" show "$1" >"$work/block.$1" || return
+	echo "$1" >>"$shared/used"
+	cat "$work/block.$1"
+}
 
 # said PAGE COMMAND: prints a command that the page has in its text.
 said() { grep -q -F "\`$2\`" "$SOURCE/docs/$1" && echo "$2"; }
@@ -54,7 +58,11 @@ run_said() {
 write() { at "$1" install -D -m "${3:-644}" /dev/stdin "$2"; } # MACHINE FILE [MODE]
 
 # save MACHINE NAME [FILE]: saves a block, by default as the file that its first line names.
-save() { block "$2" | write "$1" "${3:-$(block "$2" | sed -n '1s/^# //p')}"; }
+save() {
+	local text
+	text=$(block "$2")
+	echo "$text" | write "$1" "${3:-$(sed -n '1s/^# //p' <<<"$text")}"
+}
 
 # stand_in MACHINE PROGRAM [CODE]
 stand_in() {
@@ -222,7 +230,18 @@ the_nightly_backup_runs_and_removes_old_ones() {
 
 has_crontab_job() { at 1 coordctl cron list | grep " $1\$"; } # NAME
 
-restart_cluster_cron() { at "$1" systemctl restart coordfs-cron@root; } # MACHINE
+# The record of a job has its next time, which a new offset of the zone does not change.
+restart_cluster_cron() { # MACHINE
+	local i
+
+	if [ "$1" = 1 ]; then
+		for i in 1 2 3; do
+			at "$i" systemctl stop coordfs-cron@root
+		done
+		at 1 sh -ec 'for job in $(ls /mnt/coord/cache/once-per-cron | grep -v @); do coordctl cron forget "$job"; done'
+	fi
+	at "$1" systemctl start coordfs-cron@root
+}
 
 # A stand-in for curl gets the call of the webhook.
 the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
@@ -258,14 +277,14 @@ the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
 
 listed_are() { [ "$(at 1 ls /mnt/coord/cache/web | xargs)" = "$1" ]; } # NAMES
 
+all_are_active() { [ "$(at "$1" systemctl is-active "${SERVICES[@]}" | sort -u)" = active ]; } # MACHINE
+
 # What the services do on every machine, for a change that is made now. NUMBER differs from call to call.
 all_services_work() { # NUMBER
-	local i unit
+	local i
 
 	for i in 1 2 3; do
-		for unit in "${SERVICES[@]}"; do
-			wait_until 30 at "$i" systemctl -q is-active "$unit"
-		done
+		wait_until 30 all_are_active "$i"
 	done
 	wait_until 30 listed_are "n1:80.json n2:80.json n3:80.json"
 	at 1 sh -c "echo $1 >/mnt/coord/cache/app/limit"
@@ -376,7 +395,7 @@ they_work_after_a_late_start_of_coordd() {
 # step MACHINE NAME JOB: a step of a CI job, which is a unit of its own, and asks the next machine.
 step() {
 	block "$2" | write "$1" /root/step
-	at "$1" systemd-run -q --wait --pipe --same-dir -E "CI_JOB_ID=$3" -E "CI_COMMIT_TITLE=Ship $3" -E "COORDFS_URL=https://n$(($1 % 3 + 1)):8081" \
+	at "$1" systemd-run -q --service-type=oneshot --same-dir -E "CI_JOB_ID=$3" -E "CI_COMMIT_TITLE=Ship $3" -E "COORDFS_URL=https://n$(($1 % 3 + 1)):8081" \
 		-E COORDFS_TOKEN_FILE=/etc/coordfs/http-token -E COORDFS_CA=/root/ca.pem bash -e step
 }
 
@@ -414,6 +433,7 @@ all_reboot_one_at_a_time() {
 		before[i]=$(wc -l <"$work/booted$i/ends")
 	done
 	rm "$shared/uptime"
+	block reboot
 	for i in 1 2 3; do
 		run "$i" reboot &
 	done
@@ -477,26 +497,33 @@ all_units_crontabs_and_recipes_have_run() {
 	expect_no_output "blocks that have not run" lines_not_in "$shared/used" "$work/names"
 }
 
+# Each case builds on those before it.
+CASES=(
+	three_machines_are_installed_and_make_a_cluster
+	the_options_count_after_a_restart
+	the_recipes_work_in_a_shell
+	one_server_runs_the_line_of_the_crontab
+	one_server_runs_the_job_of_the_timer
+	the_nightly_backup_runs_and_removes_old_ones
+	the_crontab_of_the_cluster_runs_and_tells_of_a_failure
+	the_services_work
+	a_wrong_setting_is_not_installed
+	they_work_after_a_stop_and_a_start_of_coordd
+	they_work_after_a_late_start_of_coordd
+	the_deploy_lock_lasts_from_step_to_step
+	all_reboot_one_at_a_time
+	the_cluster_is_restored_after_a_loss
+	a_line_of_fstab_takes_the_place_of_the_unit
+	the_mount_point_can_be_removed_with_coordfs
+	all_units_crontabs_and_recipes_have_run
+)
+
 run_case the_archive_the_package_and_a_system_are_made
 for install in ${COORDFS_INSTALL:-archive package}; do
-	NAME="manual, $install" run_cases \
-		three_machines_are_installed_and_make_a_cluster \
-		the_options_count_after_a_restart \
-		the_recipes_work_in_a_shell \
-		one_server_runs_the_line_of_the_crontab \
-		one_server_runs_the_job_of_the_timer \
-		the_nightly_backup_runs_and_removes_old_ones \
-		the_crontab_of_the_cluster_runs_and_tells_of_a_failure \
-		the_services_work \
-		a_wrong_setting_is_not_installed \
-		they_work_after_a_stop_and_a_start_of_coordd \
-		they_work_after_a_late_start_of_coordd \
-		the_deploy_lock_lasts_from_step_to_step \
-		all_reboot_one_at_a_time \
-		the_cluster_is_restored_after_a_loss \
-		a_line_of_fstab_takes_the_place_of_the_unit \
-		the_mount_point_can_be_removed_with_coordfs \
-		all_units_crontabs_and_recipes_have_run || true # the next installation is tried too
+	NAME="manual, $install"
+	for next in "${CASES[@]}"; do
+		run_case "$next"
+	done
 	discard_machines
 	rm -rf "$shared"
 done
