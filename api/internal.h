@@ -96,6 +96,8 @@ typedef void api_handler(struct api *a, struct http_request *r, const struct fie
 enum route_flags {
 	ROUTE_SLOW = 1,   /* may wait, for the cluster or for clients; the others answer at once */
 	ROUTE_SERVER = 2, /* is about the membership, all data or the tokens: a client has none */
+	ROUTE_SENDER =
+		4, /* tells the fates of jobs: the right to push will do in the place of `verb` */
 };
 
 struct route {
@@ -380,6 +382,15 @@ api_handler api_queue_skip;
 api_handler api_queue_purge;
 api_handler api_queue_delete;
 api_handler api_queue_show;
+api_handler api_queue_results;
+api_handler api_queue_finished;
+/* Read "first_id" and "last_id", of which at least one is given. Refuses the request if it returns
+ * false. */
+bool api_ids_of_push(
+	struct http_request *r, const struct fields *f, uint64_t *ret_first, uint64_t *ret_last);
+/* Write the members of a job that has ended, and those of the beginning of its message. */
+void api_json_ended(struct json *j, const struct core_ended_job *job, bool base64);
+void api_json_excerpt(struct json *j, const struct core_ended_job *job);
 /* Write the members of a message that is shown without being taken. */
 void api_json_listed(struct json *j, const struct core_message *m, bool base64);
 api_handler api_queue_workers;

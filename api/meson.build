@@ -24,6 +24,7 @@ api_sources = api_readers + files(
   'locks/places.c',
   'locks/status.c',
   'queues/choice.c',
+  'queues/ended.c',
   'queues/jobs.c',
   'queues/peek.c',
   'queues/pop.c',

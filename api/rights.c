@@ -90,6 +90,16 @@ bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum
 	return false;
 }
 
+static bool may_push(struct api *a, const struct http_request *r, struct core_name queue)
+{
+	const struct core_token *token = api_token(a, r);
+	struct access push;
+
+	(void)access_set(&push, VERB_PUSH, FOLDER_QUEUES, queue);
+	return rights_allow(token != NULL ? &token->rights : NULL, &push) &&
+	       rights_allow(core_rights(a->o.core), &push);
+}
+
 /* The handler refuses a name that is missing, or no text. */
 static bool allows_field(struct api *a, struct http_request *r, enum verb verb, enum folder folder,
 	const struct field *name)
@@ -100,6 +110,9 @@ static bool allows_field(struct api *a, struct http_request *r, enum verb verb, 
 		return true;
 	}
 	text = (struct core_name){name->text, name->len};
+	if ((api_route(r)->flags & ROUTE_SENDER) != 0 && may_push(a, r, text)) {
+		return true;
+	}
 	return api_rules_allow(a, r, verb, folder, text) &&
 	       (strcmp(http_path(r), "/queue/pop") != 0 || !api_queue_is_dead(text) ||
 		       api_needs(a, r, ROLE_ADMIN));

@@ -517,6 +517,12 @@ static bool looked_valid(const Wire__Looked *w)
 			return false;
 		}
 	}
+	for (size_t i = 0; i < w->n_ended; i++) {
+		if (w->ended[i]->fate > CORE_FATE_UNKNOWN ||
+			w->ended[i]->result > CORE_RESULT_NOT_KEPT) {
+			return false;
+		}
+	}
 	return true;
 }
 
@@ -656,6 +662,7 @@ static bool body_valid(const Wire__Frame *w)
 		return w->queue_counts->queue != 0 && w->queue_counts->number != 0;
 	case WIRE__FRAME__BODY_QUEUE_RECEIPT:
 		return w->queue_receipt->verb <= CORE_RECEIPT_LOCATE &&
+		       w->queue_receipt->result <= CORE_RESULT_CUT &&
 		       w->queue_receipt->queue.len > 0 && w->queue_receipt->n_ids > 0 &&
 		       w->queue_receipt->n_ids <= CORE_MOVE_MAX;
 	case WIRE__FRAME__BODY_QUEUE_RECEIPT_RESULT:
@@ -689,7 +696,7 @@ static bool body_valid(const Wire__Frame *w)
 	case WIRE__FRAME__BODY_FETCH:
 		return stored_valid(w->fetch->stored);
 	case WIRE__FRAME__BODY_LOOK:
-		return w->look->start <= CORE_LIST_PUBLIC_IDS;
+		return w->look->start <= CORE_LIST_LAST_DONE;
 	case WIRE__FRAME__BODY_LOOKED:
 		return looked_valid(w->looked);
 	case WIRE__FRAME__BODY_CLIENT_OVERDUE:

@@ -71,6 +71,12 @@
 #define WIRE_FORMAT_QUOTAS 9u
 /* Of new tokens for whose limit revoked and expired ones do not count. */
 #define WIRE_FORMAT_LIVE_TOKENS 9u
+/* Of the setting keep_results, of finished jobs, and of listings of jobs that have ended. */
+#define WIRE_FORMAT_RESULTS 9u
+/* Of the setting rate. */
+#define WIRE_FORMAT_RATE 9u
+/* Of jobs that are put off without a failure. */
+#define WIRE_FORMAT_PUT_OFF 9u
 /* The newest format that this program reads. */
 #define WIRE_FORMAT_NEWEST 9u
 

@@ -421,7 +421,8 @@ void commands_init(struct ctl *ctl)
 	static const char *const values[] = {[QUANTITY_COUNT] = "N",
 		[QUANTITY_SIZE] = "SIZE",
 		[QUANTITY_SECONDS] = "TIME",
-		[QUANTITY_FLAG] = "yes|no"};
+		[QUANTITY_FLAG] = "yes|no",
+		[QUANTITY_RATE] = "RATE"};
 	static char names[QUEUE_SETTINGS_N][32];
 
 	for (size_t i = 0; i < QUEUE_SETTINGS_N; i++) {

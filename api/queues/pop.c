@@ -47,7 +47,7 @@ struct pop_request {
 	size_t n_names;
 	bool tells_queue;   /* the request has a list of names */
 	bool tells_delayed; /* an answer without a message counts the retries that are to come */
-	bool withheld;      /* such a retry waits for another machine */
+	bool withheld;      /* a message waits for another machine, or for the rate */
 	bool attends;       /* the client takes nothing, and only says that it is still a worker */
 	bool base64;
 	uint64_t count; /* of a batch; 0: one message, without a list */
@@ -194,6 +194,17 @@ static void write_message(const struct pop_request *p, const struct core_message
 	}
 }
 
+static void write_queue(
+	const struct pop_request *p, const struct core_queue_info *info, struct json *j)
+{
+	if (p->tells_queue) {
+		json_bytes(j, "queue_name", info->name.bytes, info->name.len);
+	}
+	if (info->attr.keep_results_ms != 0) {
+		json_bool(j, "keep_results", true);
+	}
+}
+
 /* Give the first of the request's messages to the client. NULL: its delivery was lost. */
 static struct api_job *hand_over(struct pop_request *p, struct json *j)
 {
@@ -230,9 +241,7 @@ static void answer_messages(struct pop_request *p, size_t room)
 	if (p->count > 0) {
 		json_close(&j, ']');
 	}
-	if (p->tells_queue) {
-		json_bytes(&j, "queue_name", info.name.bytes, info.name.len);
-	}
+	write_queue(p, &info, &j);
 	if (!p->api->o.is_client) {
 		json_u64(&j, "held_at", api_health(p->api).node);
 	}
@@ -313,9 +322,7 @@ static void give_to_lease(struct pop_request *p)
 		refuse(p, ST_LOST);
 		return;
 	}
-	if (p->tells_queue) {
-		json_bytes(&l->answer, "queue_name", info.name.bytes, info.name.len);
-	}
+	write_queue(p, &info, &l->answer);
 	json_string(&l->answer, "lease_id", l->ref.id);
 	api_promise_of_lease(a, &l->lease, &promise);
 	promise.has_timeout = core_pop_time_left(a->o.core, p->pop, &promise.time_left_ms);

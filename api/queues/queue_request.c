@@ -6,6 +6,8 @@
 
 #include <microhttpd.h>
 
+#define PAUSE_MS 25u /* from a change of the queue to the next look; arbitrary */
+
 /* A change may still take effect. */
 void queue_request_free(struct queue_request *e)
 {
@@ -90,4 +92,35 @@ void queue_request_retry(struct queue_request *e, enum status st)
 		core_look_end(e->api->o.core, TAKE(e->look));
 	}
 	e->op = core_queue_catch_up(e->api->o.core, on_caught_up, e);
+}
+
+/* --- requests that wait for a change --------------------------------------------------- */
+
+static void on_queue_changed(void *arg)
+{
+	struct queue_request *e = arg;
+
+	if (e->due.fn != NULL) { /* else a look is under way */
+		due_set(&e->api->dues, &e->due, MIN(PAUSE_MS, api_left_ms(e->api, &e->due)),
+			e->due.fn);
+	}
+}
+
+void queue_request_watch(struct queue_request *e)
+{
+	e->watch.fn = on_queue_changed;
+	e->watch.arg = e;
+	core_queue_watch(e->api->o.core, e->queue, &e->watch);
+}
+
+uint64_t queue_request_rest_ms(const struct queue_request *e, uint64_t end_ms)
+{
+	return e->watch.list != NULL ? end_ms - MIN(end_ms, uv_now(e->api->dues.loop)) : PAUSE_MS;
+}
+
+bool queue_request_is_renamed(const struct queue_request *e)
+{
+	struct core_queue_info info;
+
+	return !core_queue_find(e->api->o.core, e->name, &info) || info.queue != e->queue;
 }

@@ -32,6 +32,12 @@ void queue_request_begin(const struct queue_request *wanted, size_t size);
 /* The queue's owner has failed a request that only reads. After ST_TIMEOUT, begin again until
  * `timeo` is over, because the queue may get another owner. Otherwise refuse the request. */
 void queue_request_retry(struct queue_request *e, enum status st);
+/* For a request that waits: call this before each look at the queue. A change then makes `due` ring
+ * soon. */
+void queue_request_watch(struct queue_request *e);
+/* The time until the next look, unless the queue changes before. `end_ms`: of uv_now(). */
+uint64_t queue_request_rest_ms(const struct queue_request *e, uint64_t end_ms);
+bool queue_request_is_renamed(const struct queue_request *e);
 /* These three end the request; for the first, the caller has answered it. */
 void queue_request_free(struct queue_request *e);
 void queue_request_answer(struct queue_request *e, struct json *j);

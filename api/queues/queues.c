@@ -294,14 +294,18 @@ static void carry_out(
 		job->marks[0] = receipt->mark;
 		return;
 	case CORE_RECEIPT_ACK:
-		core_pop_ack(job->api->o.core, job->pop);
+		core_pop_ack_with(job->api->o.core, job->pop, &receipt->result);
 		break;
 	case CORE_RECEIPT_FAIL:
 	case CORE_RECEIPT_BURY:
 		result->spared = fail(job, receipt);
 		break;
 	case CORE_RECEIPT_RETURN:
-		core_pop_return(job->api->o.core, job->pop);
+		if (receipt->delay_ms != 0) {
+			core_pop_put_off(job->api->o.core, job->pop, receipt->delay_ms);
+		} else {
+			core_pop_return(job->api->o.core, job->pop);
+		}
 		break;
 	}
 	job_free(job);

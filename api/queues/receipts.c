@@ -336,9 +336,24 @@ static struct core_receipt failure_of(const struct fields *f, enum core_receipt_
 	return receipt;
 }
 
+/* Refuses the request if it returns false. */
+static bool read_result(struct http_request *r, const struct fields *f, struct core_result *result)
+{
+	if (fields_get(f, "ids") != NULL) {
+		return api_bad_field(
+			r, "'result' is that of one job: give 'id' in the place of 'ids'");
+	}
+	result->state = fields_value(f, "result_cut") ? CORE_RESULT_CUT : CORE_RESULT_WHOLE;
+	return api_bytes(r, f, "result", fields_value(f, "encoding"), &result->bytes);
+}
+
 void api_queue_ack(struct api *a, struct http_request *r, const struct fields *f)
 {
-	begin(a, r, f, &(struct core_receipt){.verb = CORE_RECEIPT_ACK});
+	struct core_receipt receipt = {.verb = CORE_RECEIPT_ACK};
+
+	if (fields_get(f, "result") == NULL || read_result(r, f, &receipt.result)) {
+		begin(a, r, f, &receipt);
+	}
 }
 
 /* The choices of the field "spare", in their order. */
@@ -347,6 +362,22 @@ enum spare {
 	SPARE_AUTO,
 	SPARE_ALWAYS
 };
+
+/* Refuses the request if it returns false. */
+static bool may_put_off(struct api *a, struct http_request *r, const struct fields *f)
+{
+	const struct field *queue = fields_get(f, "queue_name");
+
+	if (api_queue_is_dead((struct core_name){queue->text, queue->len})) {
+		return api_bad_field(r, "a dead letter waits only after a failure: leave out "
+					"either 'delay' or 'failed'");
+	}
+	if (!core_knows_put_off(a->o.core)) {
+		api_refuse_status(r, ST_TOO_OLD);
+		return false;
+	}
+	return true;
+}
 
 void api_queue_nack(struct api *a, struct http_request *r, const struct fields *f)
 {
@@ -357,11 +388,10 @@ void api_queue_nack(struct api *a, struct http_request *r, const struct fields *
 	receipt.to_end = fields_value(f, "spare") == SPARE_ALWAYS;
 	if (fields_value(f, "failed")) {
 		begin(a, r, f, &receipt);
-	} else if (receipt.delay_ms == 0) {
-		begin(a, r, f, &(struct core_receipt){.verb = CORE_RECEIPT_RETURN});
-	} else {
-		api_bad_field(r,
-			"'delay' applies only to a failure: leave out either 'delay' or 'failed'");
+	} else if (receipt.delay_ms == 0 || may_put_off(a, r, f)) {
+		begin(a, r, f,
+			&(struct core_receipt){
+				.verb = CORE_RECEIPT_RETURN, .delay_ms = receipt.delay_ms});
 	}
 }
 

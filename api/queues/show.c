@@ -104,24 +104,64 @@ static void on_worker(void *arg, enum status st, const struct core_queue_counts 
 	answer_message(s, i < counts->n_workers ? &counts->workers[i] : NULL);
 }
 
+static void answer_gone(struct show *s, bool removed)
+{
+	struct json j = api_begin();
+
+	json_string(&j, "state", "gone");
+	api_json_id(&j, "id", s->id);
+	if (removed) {
+		json_bool(&j, "removed", true);
+	}
+	queue_request_answer(&s->base, &j);
+}
+
+/* core_look_fn */
+static void on_ended(void *arg, enum status st)
+{
+	struct show *s = arg;
+	const struct core_page *page = core_look_page(s->base.look);
+	struct json j;
+
+	if (st != ST_OK && st != ST_TOO_OLD) {
+		queue_request_refuse(&s->base, st);
+	} else if (st != ST_OK || page->n_ended == 0 || page->ended->done_unix_ms == 0) {
+		answer_gone(s, false);
+	} else {
+		j = api_begin();
+		json_string(&j, "state", "done");
+		api_json_ended(&j, page->ended, s->base64);
+		api_json_excerpt(&j, page->ended);
+		queue_request_answer(&s->base, &j);
+	}
+}
+
+static void look_for_finished(struct show *s)
+{
+	struct queue_request *e = &s->base;
+	const struct core_listing listing = {.queue = e->queue,
+		.start = CORE_LIST_ENDED,
+		.from = s->id,
+		.until = s->id,
+		.count = 1};
+
+	core_look_end(e->api->o.core, e->look);
+	e->look = core_queue_look(e->api->o.core, &listing, on_ended, s);
+}
+
 /* core_look_fn */
 static void on_message(void *arg, enum status st)
 {
 	struct show *s = arg;
 	struct queue_request *e = &s->base;
 	const struct core_page *page = core_look_page(e->look);
-	struct json j;
 
 	if (st != ST_OK || (page->n == 0 && page->more)) {
 		queue_request_refuse(e, st != ST_OK ? st : ST_LOST); /* the store lacks its bytes */
+	} else if (page->n == 0 && page->removed > 0) {
+		answer_gone(s, true);
 	} else if (page->n == 0) {
-		j = api_begin();
-		json_string(&j, "state", "gone");
-		api_json_id(&j, "id", s->id);
-		if (page->removed > 0) {
-			json_bool(&j, "removed", true);
-		}
-		queue_request_answer(e, &j);
+		look_for_finished(s);
 	} else if (page->messages->dead || page->messages->due_unix_ms != 0) {
 		answer_message(s, NULL);
 	} else {

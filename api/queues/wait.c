@@ -4,8 +4,6 @@
  */
 #include "api/queues/queue_request.h"
 
-#define PAUSE_MS 25u /* from a change of the queue to the next look; arbitrary */
-
 struct wait {
 	struct queue_request base;
 	uint64_t end_ms; /* uv_now() */
@@ -31,32 +29,6 @@ static struct json begin_answer(const struct wait *w, uint64_t left, uint64_t di
 	return j;
 }
 
-static void on_queue_changed(void *arg)
-{
-	struct queue_request *e = arg;
-
-	if (e->due.fn != NULL) { /* else a look is under way */
-		due_set(&e->api->dues, &e->due, MIN(PAUSE_MS, api_left_ms(e->api, &e->due)),
-			e->due.fn);
-	}
-}
-
-/* Call this before each look at the queue. */
-static void watch_queue(struct queue_request *e)
-{
-	e->watch.fn = on_queue_changed;
-	e->watch.arg = e;
-	core_queue_watch(e->api->o.core, e->queue, &e->watch);
-}
-
-/* The time until the next look, unless the queue changes before. */
-static uint64_t rest_ms(const struct wait *w)
-{
-	const uint64_t left_ms = w->end_ms - MIN(w->end_ms, uv_now(w->base.api->dues.loop));
-
-	return w->base.watch.list != NULL ? left_ms : PAUSE_MS;
-}
-
 /* --- for a queue ----------------------------------------------------------------------- */
 
 static void on_queue_due(struct due *d);
@@ -69,14 +41,15 @@ static void look_at_queue(struct queue_request *e, const struct core_queue_info 
 	struct json j;
 
 	if (left > 0 && !is_over(w)) {
-		watch_queue(e);
-		due_set(&e->api->dues, &e->due, rest_ms(w), on_queue_due);
+		queue_request_watch(e);
+		due_set(&e->api->dues, &e->due, queue_request_rest_ms(e, w->end_ms), on_queue_due);
 		return;
 	}
 	j = begin_answer(w, left, info->died);
 	json_u64(&j, "dead",
 		core_queue_dead_letters(e->api->o.core, e->queue, &dead) ? dead.depth : 0);
 	json_u64(&j, "removed", info->removed);
+	json_seconds(&j, "keep_results", info->attr.keep_results_ms);
 	if (info->attr.max_depth != 0) {
 		json_u64(&j, "room", info->attr.max_depth - MIN(left, info->attr.max_depth));
 	}
@@ -111,7 +84,7 @@ static void look_at_messages(struct queue_request *e, const struct core_queue_in
 		.no_data = true};
 
 	if (!e->api->o.is_client) { /* a client that asks for nothing hears of changes late */
-		watch_queue(e);
+		queue_request_watch(e);
 	}
 	e->look = core_queue_look(e->api->o.core, &listing, on_page, w);
 }
@@ -158,10 +131,11 @@ static void on_page(void *arg, enum status st)
 		return;
 	}
 	pending = pass_ended(w, core_look_page(e->look));
-	renamed = !core_queue_find(e->api->o.core, e->name, &info) || info.queue != e->queue;
+	renamed = queue_request_is_renamed(e);
 	core_look_end(e->api->o.core, TAKE(e->look));
 	if (w->next <= w->until && !(pending && (renamed || is_over(w)))) {
-		due_set(&e->api->dues, &e->due, pending ? rest_ms(w) : 0, on_messages_due);
+		due_set(&e->api->dues, &e->due, pending ? queue_request_rest_ms(e, w->end_ms) : 0,
+			on_messages_due);
 		return;
 	}
 	j = begin_answer(w, w->until + 1 - w->next, w->died);
@@ -172,24 +146,30 @@ static void on_page(void *arg, enum status st)
 	queue_request_answer(e, &j);
 }
 
+bool api_ids_of_push(
+	struct http_request *r, const struct fields *f, uint64_t *ret_first, uint64_t *ret_last)
+{
+	const struct field *first = fields_get(f, "first_id"), *last = fields_get(f, "last_id");
+
+	/* No message has the largest id. */
+	*ret_first = MIN((first != NULL ? first : last)->value, UINT64_MAX - 1);
+	*ret_last = MIN((last != NULL ? last : first)->value, UINT64_MAX - 1);
+	return (*ret_first <= *ret_last && *ret_last - *ret_first < CORE_PUSH_MESSAGES_MAX) ||
+	       api_bad_field(r, "'first_id' and 'last_id' must be those of one push");
+}
+
 void api_queue_wait(struct api *a, struct http_request *r, const struct fields *f)
 {
 	struct wait w = {.base = {.api = a, .request = r, .begin = look_at_queue}};
-	const struct field *first, *last;
 
 	if (!api_queue_name(r, f, &w.base.name)) {
 		return;
 	}
-	first = fields_get(f, "first_id");
-	last = fields_get(f, "last_id");
-	if (first != NULL || last != NULL) { /* no message has the largest id */
+	if (fields_get(f, "first_id") != NULL || fields_get(f, "last_id") != NULL) {
 		w.base.begin = look_at_messages;
-		w.next = MIN((first != NULL ? first : last)->value, UINT64_MAX - 1);
-		w.until = MIN((last != NULL ? last : first)->value, UINT64_MAX - 1);
-	}
-	if (w.until - w.next >= CORE_PUSH_MESSAGES_MAX) {
-		api_bad_field(r, "'first_id' and 'last_id' must be those of one push");
-		return;
+		if (!api_ids_of_push(r, f, &w.next, &w.until)) {
+			return;
+		}
 	}
 	w.end_ms = uv_now(a->dues.loop) + api_timeout(r, f);
 	http_repeatable(r);

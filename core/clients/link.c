@@ -254,10 +254,13 @@ static void send_looked(void *arg, Wire__Looked *answer)
 /* A refused look finds no queue. */
 static void look(struct node *n, const struct client_link *l, Wire__Look *w)
 {
+	const struct rights *r = state_rights(n->state, l->limited_by);
+	const struct queue *q = state_queue_of_serial(n->state, w->queue);
+	const enum verb verb =
+		access_verb_of_listing(r, q, (enum core_listing_start)w->start, w->no_data);
 	struct access lacks;
 
-	if (!access_queue(state_rights(n->state, l->limited_by), VERB_READ,
-		    state_queue_of_serial(n->state, w->queue), &lacks)) {
+	if (!access_queue(r, verb, q, &lacks)) {
 		n->denied(n, l->client, &lacks);
 		w->queue = 0;
 	}

@@ -195,6 +195,26 @@ static const char *read_size(const char *text, uint64_t *ret_bytes)
 	return NULL;
 }
 
+/* "0/s" could mean no limit as well as a pause. */
+static const char *read_rate(const char *text, uint64_t *ret_rate)
+{
+	const size_t len = strspn(text, DIGITS);
+	const char *unit = text + len + (text[len] == '/');
+	const uint64_t unit_ms =
+		factor_of(&(struct term){.unit = unit, .unit_len = strlen(unit)}, time_units) /
+		MS_NS;
+
+	(void)read_digits(text, len, ret_rate); /* saturates */
+	if (strcmp(text, "0") == 0) {
+		return NULL;
+	}
+	if (*ret_rate == 0 || text[len] != '/' || unit_ms < SECOND_MS || unit_ms > HOUR_MS) {
+		return "must be a rate such as 5/s, 100/m or 1000/h, or 0 for no limit";
+	}
+	(void)multiply_add(*ret_rate, HOUR_MS / unit_ms, 0, ret_rate); /* likewise */
+	return NULL;
+}
+
 static const char *read_value(const struct quantity *q, const char *text,
 	const struct time_context *context, uint64_t *ret_value)
 {
@@ -212,6 +232,8 @@ static const char *read_value(const struct quantity *q, const char *text,
 		return read_duration(q, text, ret_value);
 	case QUANTITY_TIME:
 		return scan_time(text, context, ret_value);
+	case QUANTITY_RATE:
+		return read_rate(text, ret_value);
 	case QUANTITY_FLAG:
 		*ret_value = scan_is(text, len, "1 yes true on");
 		return *ret_value || scan_is(text, len, "0 no false off") ? NULL : SCAN_UNREADABLE;
@@ -261,13 +283,26 @@ static struct quantity_text with_unit(uint64_t value, const struct unit *u, uint
 	return t;
 }
 
+uint64_t rate_unit_ms(uint64_t rate)
+{
+	if (rate % (HOUR_MS / SECOND_MS) == 0) {
+		return SECOND_MS;
+	}
+	return rate % (HOUR_MS / MINUTE_MS) == 0 ? MINUTE_MS : HOUR_MS;
+}
+
 struct quantity_text quantity_print_plain(enum quantity_type type, uint64_t value)
 {
 	const bool is_ms =
 		type == QUANTITY_DURATION || type == QUANTITY_SECONDS || type == QUANTITY_TIME;
 	struct quantity_text t;
 
-	if (is_ms && value % 1000 != 0) {
+	if (type == QUANTITY_RATE && value != 0) {
+		const uint64_t unit_ms = rate_unit_ms(value);
+
+		(void)snprintf(t.text, sizeof t.text, "%" PRIu64 "/%c", value / (HOUR_MS / unit_ms),
+			with_unit(unit_ms, time_units, MS_NS).text[1]);
+	} else if (is_ms && value % 1000 != 0) {
 		(void)snprintf(t.text, sizeof t.text, "%" PRIu64 ".%03" PRIu64, value / 1000,
 			value % 1000);
 	} else {
@@ -288,6 +323,7 @@ struct quantity_text quantity_print(enum quantity_type type, uint64_t value)
 		return value != 0 ? (struct quantity_text){"yes"} : (struct quantity_text){"no"};
 	case QUANTITY_COUNT:
 	case QUANTITY_TIME:
+	case QUANTITY_RATE:
 		break;
 	}
 	return quantity_print_plain(type, value);
@@ -298,7 +334,8 @@ struct quantity_error quantity_expected(const struct quantity *q)
 	static const char *const nouns[] = {[QUANTITY_COUNT] = "a whole number",
 		[QUANTITY_SIZE] = "a size",
 		[QUANTITY_DURATION] = "a duration",
-		[QUANTITY_SECONDS] = "a number of seconds or a duration"};
+		[QUANTITY_SECONDS] = "a number of seconds or a duration",
+		[QUANTITY_RATE] = "a rate"};
 	struct quantity_error e = {"must be yes or no"};
 
 	if (q->type == QUANTITY_TIME) {

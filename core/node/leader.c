@@ -15,6 +15,7 @@
 #include "core/node/internal.h"
 #include "core/plant.h"
 #include "core/reports/news.h"
+#include "core/state/queues/finished.h"
 
 #define PROMOTE_EVERY_MS 250
 /* An end that was refused (too much uncommitted) is proposed again. */
@@ -124,6 +125,18 @@ static int vet(const struct node *n, uint64_t from, const ProtobufCBinaryData *c
 	return rc;
 }
 
+/* The reserve of a full disk has no room for results, and their jobs must be done all the same. */
+static int propose_reserved(struct node *n, const ProtobufCBinaryData *command)
+{
+	const ProtobufCBinaryData bare = command_without_finished(command);
+	const ProtobufCBinaryData *chosen = bare.data != NULL ? &bare : command;
+	uint64_t index;
+	const int rc = raft_propose_reserved(n->raft, chosen->data, chosen->len, &index);
+
+	free(bare.data);
+	return rc;
+}
+
 static int propose(struct node *n, const ProtobufCBinaryData *command, bool patient)
 {
 	struct state_origin is;
@@ -133,7 +146,7 @@ static int propose(struct node *n, const ProtobufCBinaryData *command, bool pati
 	rc = patient ? raft_propose_patient(n->raft, command->data, command->len, &index)
 		     : raft_propose(n->raft, command->data, command->len, &index);
 	if (rc == -ENOSPC && state_vet(command->data, command->len, &is) == 0 && is.gives_back) {
-		rc = raft_propose_reserved(n->raft, command->data, command->len, &index);
+		rc = propose_reserved(n, command);
 	}
 	return rc;
 }

@@ -547,6 +547,11 @@ void node_tick(struct node *n)
 	}
 }
 
+uint64_t node_next_turn_ms(const struct node *n)
+{
+	return queues_next_turn_ms(n);
+}
+
 void node_flush(struct node *n)
 {
 	bool again = true;

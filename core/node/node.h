@@ -46,6 +46,9 @@ bool node_has_commands(const struct node *n);
 /* Work is left although no input is (a snapshot being taken, answers that came of answers): call
  * node_flush() again soon. */
 bool node_wants_turn(const struct node *n);
+/* Work is due at this time, which may come before the next tick: call node_flush() then. 0: none.
+ */
+uint64_t node_next_turn_ms(const struct node *n);
 
 /* --- events from the env -------------------------------------------------------------------- */
 

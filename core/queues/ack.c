@@ -21,6 +21,9 @@
 /* An ack that is not urgent lets writes gather for so long before it hurries them. Arbitrary. */
 #define GATHER_MS 50
 
+/* Of the finished jobs that the log does not have yet; arbitrary. */
+#define FINISHED_PILE_BYTES (64u << 20)
+
 static void acks_free_if_idle(struct node *n, struct queue_acks *a)
 {
 	if (a->pops == NULL && a->n_flying == 0) {
@@ -81,18 +84,36 @@ static bool waits(struct node *n, const struct core_pop *p)
 	return !caches_have_written(n, p->change);
 }
 
+/* What the pop adds to a command, at most. Only the largest finished job has more than a message.
+ */
+static size_t packed_bytes(const struct core_pop *p)
+{
+	return p->finished != NULL ? finished_job_bytes(&p->finished->wire) : 2 * sizeof p->id;
+}
+
 static void submit(struct node *n, struct queue_acks *a)
 {
 	uint64_t ids[ACKS_MAX];
 	uint32_t attempts[ACKS_MAX];
+	Wire__EndedJob *finished[ACKS_MAX];
 	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_ACK, queue_ack, &w);
+	size_t bytes = 0;
 	struct core_pop *ends = NULL;
 	struct core_pop *p;
 
 	w.queue = a->queue;
 	w.ids = ids;
 	w.attempts = attempts;
+	w.finished = finished;
 	while ((p = a->pops) != NULL && w.n_ids < ACKS_MAX && !waits(n, p)) {
+		bytes += packed_bytes(p);
+		if (w.n_ids > 0 && bytes > CORE_MESSAGE_MAX) {
+			break;
+		}
+		if (p->finished != NULL) {
+			finished[w.n_finished++] = &p->finished->wire;
+		}
 		ids[w.n_ids++] = p->id;
 		attempts[w.n_attempts++] = p->attempt;
 		take_out(n, a, p);
@@ -100,8 +121,9 @@ static void submit(struct node *n, struct queue_acks *a)
 		DL_APPEND(ends, p);
 	}
 	a->n_flying++;
-	pops_end(n, WIRE_COMMAND(QUEUE_ACK, queue_ack, &w), ends);
-	if (w.n_ids < ACKS_URGENT && !is_urgent(n, w.queue)) {
+	finish_complete(n, command);
+	pops_end(n, command, ends);
+	if (w.n_ids < ACKS_URGENT && bytes <= CORE_MESSAGE_MAX && !is_urgent(n, w.queue)) {
 		submit_patient(n);
 	}
 }
@@ -109,7 +131,8 @@ static void submit(struct node *n, struct queue_acks *a)
 /* Without this limit, a fast reader would get ST_NO_SPACE while a value is held back. */
 bool acks_are_piled_up(const struct node *n)
 {
-	return n->queues->n_acks >= CORE_POPS_MAX / 2;
+	return n->queues->n_acks >= CORE_POPS_MAX / 2 ||
+	       n->queues->finished_bytes >= FINISHED_PILE_BYTES;
 }
 
 void acks_tick(struct node *n)

@@ -299,6 +299,7 @@ void owned_forget(struct node *n, struct owned_queue *o)
 	if (o->dirty) {
 		DL_DELETE2(n->queues->dirty, o, dirty_prev, dirty_next);
 	}
+	heap_remove(&n->queues->rates, &o->rate.due);
 	TABLE_DROP(n->queues->owned, o);
 }
 

@@ -74,6 +74,8 @@ static void carry_out(struct node *n, const Wire__QueueReceipt *w, struct core_r
 		.to_end = w->to_end,
 		.reason = {w->reason.data, w->reason.len},
 		.output = {w->output.data, w->output.len},
+		.result = {(enum core_result_state)w->result,
+			{w->result_bytes.data, w->result_bytes.len}},
 		.ttl_ms = w->ttl_ms,
 		.uid = w->uid,
 		.anonymous = w->anonymous,
@@ -176,6 +178,8 @@ static void ask(struct node *n, const struct core_forward *f, struct asked_node 
 	w.to_end = r->to_end;
 	w.reason = wire_name(r->reason.data, reason_len(r->reason));
 	w.output = wire_name(r->output.data, r->output.len);
+	w.result = r->result.state;
+	w.result_bytes = wire_name(r->result.bytes.data, r->result.bytes.len);
 	w.ttl_ms = r->ttl_ms;
 	w.worker = worker_to_wire(&r->worker, &worker);
 	w.uid = r->uid;

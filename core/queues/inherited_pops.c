@@ -58,6 +58,8 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	to->output = wire_name(p->output.data, p->output.len);
 	to->avoids = p->avoids;
 	to->spared = p->spared;
+	to->put_off = p->put_off;
+	to->finished = p->finished != NULL ? &p->finished->wire : NULL;
 	to->first = p->first;
 	to->given_ms = p->given_ms;
 	if (p->lease.ttl_ms != 0) {
@@ -94,6 +96,10 @@ static void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	p->attempt = from->attempt;
 	p->avoids = from->avoids;
 	p->spared = from->spared;
+	p->put_off = from->put_off;
+	if (from->finished != NULL) {
+		pop_set_finished(n, p, finished_job_new(from->finished));
+	}
 	p->first = from->first;
 	p->reader = from->reader;
 	p->ahead = from->ahead;

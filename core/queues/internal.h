@@ -9,12 +9,15 @@
  *   owner.c     the owner's side: decides which consumer gets which message
  *   delivery.c  the owner's records of waiting consumers and of messages in flight
  *   timers.c    the owner ends the delays of messages
+ *   rate.c      the owner keeps to the rate of a queue
+ *   finish.c    describes jobs that are done, for the log; the leader has old ones dropped
  *   retries.c   the owner chooses the machine for a retry
  *   machines.c  the owner notes which machines have workers on a queue
  *   workers.c   which programs take messages, for reports
  *   sync.c      nodes list their pops to the owners: in each new view, and to repair losses
  *   look.c      lists messages for readers that do not take them
  *   page.c      finds the messages for such a reader in the state
+ *   page_ended.c  the same for jobs that have ended
  *   count.c     asks a queue's owner how many messages are in flight
  *   forward.c   passes a receipt on to the node that has its message in flight
  *   leased.c    gives messages to a lease of the cluster, and carries out its receipts
@@ -58,6 +61,7 @@
 #include "include/coordfs/receipt.h"
 #include "core/cache/caches.h"
 #include "core/queues/queues.h"
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 
 struct store_fetch;
@@ -140,6 +144,7 @@ struct core_pop {
 	bool deferred;   /* ENDING: the owner was told that the ack waits for writes */
 	bool avoids;     /* FAILING, and retries prefer other machines */
 	bool spared;     /* FAILING, and the message goes to the end of the queue */
+	bool put_off;    /* FAILING, but no failure is counted */
 	size_t leaving_bytes;
 	uint64_t change;    /* ENDING: caches_last_change() at the ack */
 	uint64_t acked_ms;  /* ENDING */
@@ -151,11 +156,12 @@ struct core_pop {
 	uint64_t delay_ms;      /* FAILING: before the next delivery */
 	struct wire_buf reason; /* of its failure */
 	struct wire_buf output;
-	struct core_pop_lease lease; /* ttl_ms 0: it has none */
-	struct core_worker worker;   /* no name: unknown */
-	struct core_pop *joined;     /* borrowed: the next pop of its batch, or NULL */
-	uint64_t first;              /* number of the first pop of its batch; 0: none */
-	bool *withheld;              /* borrowed, or NULL: see core_pop_note_withheld() */
+	struct finished_job *finished; /* owned: ENDING, in a queue that keeps results; else NULL */
+	struct core_pop_lease lease;   /* ttl_ms 0: it has none */
+	struct core_worker worker;     /* no name: unknown */
+	struct core_pop *joined;       /* borrowed: the next pop of its batch, or NULL */
+	uint64_t first;                /* number of the first pop of its batch; 0: none */
+	bool *withheld;                /* borrowed, or NULL: see core_pop_note_withheld() */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */
@@ -244,6 +250,17 @@ struct node_deliveries {
 	UT_hash_handle hh;     /* queues->by_node */
 };
 
+/* See rate.c. */
+struct owned_rate {
+	bool begun;
+	bool holds;           /* a message and a consumer wait for the rate */
+	int64_t last_ns;      /* when the last message counts as given, by the node's clock */
+	uint64_t promised_ms; /* of a command that is under way; 0: none is */
+	uint64_t submitted_ms;
+	uint64_t commit_ms;   /* how long the last such command has taken */
+	struct heap_node due; /* in queues->rates, by the time of the next delivery */
+};
+
 struct owned_queue {
 	uint64_t queue;
 	bool ready;               /* deliveries of former views are known, too */
@@ -263,6 +280,7 @@ struct owned_queue {
 	size_t n_flights;
 	size_t n_ahead; /* read ahead: flights, and waits with no_wait */
 	size_t n_ended;
+	struct owned_rate rate;
 	struct owned_queue *dirty_prev, *dirty_next;
 	struct heap_node timeout; /* in queues->timeouts, if one of `flights` may time out */
 	UT_hash_handle hh;        /* queues->owned, by queue */
@@ -361,9 +379,11 @@ struct queues {
 	struct queue_acks *acks_due;
 	struct leaving *leaving; /* uthash; owned */
 	size_t n_pops;
-	size_t n_acks;        /* pops whose acks are not submitted yet */
-	uint64_t pops_due_ms; /* no pop times out before */
-	size_t n_missing;     /* pops with `missing` */
+	size_t n_acks;           /* pops whose acks are not submitted yet */
+	uint64_t finished_bytes; /* of the `finished` of all pops */
+	size_t n_dropping;       /* commands that drop finished jobs, and are under way */
+	uint64_t pops_due_ms;    /* no pop times out before */
+	size_t n_missing;        /* pops with `missing` */
 	uint64_t last_pop;
 	struct pop_return *returns; /* owned; to be sent in this turn */
 	size_t n_returns;
@@ -372,6 +392,7 @@ struct queues {
 	struct owned_queue *owned; /* uthash; owned */
 	struct owned_queue *dirty;
 	struct heap_node *timeouts; /* of `owned`, by the time of the next look */
+	struct heap_node *rates;    /* likewise, for those that wait for their rate */
 	struct delivery *by_key;
 	struct node_deliveries *by_node; /* uthash; owned */
 	struct delivery *by_id;
@@ -579,6 +600,41 @@ void timers_view_changed(struct node *n);
 /* The session is lost, or a snapshot has replaced the state. */
 void timers_forget_all(struct node *n);
 
+/* rate.c */
+enum rate_answer {
+	RATE_ALLOWS,
+	RATE_HOLDS,  /* the queue is marked dirty when the next delivery is due */
+	RATE_UNSURE, /* ask again in the next turn */
+};
+
+/* May a message of this queue, which has a rate, be given now? */
+enum rate_answer rate_ask(struct node *n, struct owned_queue *o, const struct queue *q);
+/* It is given. */
+void rate_count(const struct node *n, struct owned_queue *o, const struct queue *q);
+/* Call this in each turn until it returns false. */
+bool rate_awaits_log(const struct node *n, struct owned_queue *o);
+void rates_turn(struct node *n);
+
+/* finish.c */
+/* A delivery that is being acknowledged. */
+struct finish {
+	struct message message; /* `data` NULL: this node does not have the bytes */
+	size_t excerpt_max;
+	const struct core_worker *worker;
+	uint64_t node;
+	uint64_t bearer;
+	uint64_t duration_ms;
+	struct core_result result;
+};
+
+/* Does the queue keep finished jobs? Accepts NULL. */
+bool finish_is_kept(const struct queue *q);
+/* For QueueAck.finished. The caller frees the job. */
+struct finished_job *finish_describe(const struct node *n, const struct finish *f);
+/* Add the format and the quotas to a QueueAck, if it has finished jobs. */
+void finish_complete(const struct node *n, Wire__Command *command);
+void finish_tick(struct node *n);
+
 /* watches.c */
 void watches_event(struct node *n, const struct queue_event *e);
 
@@ -608,8 +664,12 @@ void retries_release(struct node *n, struct owned_queue *o);
 Wire__QueueWorker *worker_to_wire(const struct core_worker *worker, Wire__QueueWorker *w);
 /* Give a worker without a host that of this node. */
 void worker_add_host(const struct node *n, uint64_t node, struct core_worker *worker);
+/* Do so many more bytes leave one of `parts` parts of each quota free? */
+bool fits_beside_reserve(const struct node *n, uint64_t bearer, size_t len, unsigned parts);
 /* Is there room to keep the output of a failure? */
 bool output_fits(const struct node *n, uint64_t bearer, size_t len);
+/* The length of the text if it is cut to `most` bytes, between two characters. */
+size_t text_len_within(struct core_bytes text, size_t most);
 /* How much of the reason of a failure is kept. */
 size_t reason_len(struct core_bytes reason);
 /* Append "NAME on HOST " and `what`, as far as these are known: less than CORE_REASON_MAX bytes. */
@@ -623,6 +683,8 @@ void workers_answer(struct node *n, uint64_t to, const Wire__QueueCounts *questi
 struct core_queue_worker *workers_read(
 	const Wire__QueueCounts *w, struct core_queue_counts *ret_counts);
 
+#define PAGE_MESSAGES_MAX 512u /* arbitrary: many small messages for one round trip */
+
 /* page.c: the messages of a listing. It points into the state. */
 struct page {
 	Wire__Looked wire;
@@ -630,11 +692,15 @@ struct page {
 	struct page_message {
 		Wire__LookedMessage wire;
 		Wire__StoredBytes stored;
-	} * messages; /* owned */
+	} * messages;          /* owned */
+	Wire__EndedJob *ended; /* owned */
 };
 
 void page_init(struct page *page, const struct node *n, const struct core_listing *l);
 void page_fini(struct page *page);
+/* page_ended.c: for CORE_LIST_ENDED and CORE_LIST_LAST_DONE. */
+void page_fill_ended(struct page *page, const struct node *n, const struct core_listing *l,
+	const struct queue *q);
 
 /* look.c */
 void looks_tick(struct node *n);

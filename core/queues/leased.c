@@ -259,6 +259,48 @@ static void describe_failure(const struct node *n, const struct leased_message *
 	w->spare = r->to_end && !queue_is_last_delivery(m->queue, m->attempt);
 }
 
+/* So many bytes of excerpts leave room for the rest of the longest list in one command. */
+#define EXCERPTS_BYTES_MAX (256u << 10)
+
+static struct finished_job *describe_finish(
+	const struct node *n, const struct leased_message *m, const struct core_receipt *r)
+{
+	struct finish f = {.excerpt_max = MIN(CORE_EXCERPT_MAX, EXCERPTS_BYTES_MAX / r->n),
+		.worker = &m->worker,
+		.node = m->node,
+		.bearer = r->bearer,
+		.duration_ms = leased_age_ms(n, m),
+		.result = r->result};
+
+	if (!queue_message(m->queue, m->id, &f.message)) { /* it is damaged here */
+		f.message = (struct message){.id = m->id};
+	}
+	return finish_describe(n, &f);
+}
+
+static struct core_queue_op *begin_ack(struct node *n, const struct leased_ids *of,
+	const struct core_receipt *r, core_queue_fn *done, void *arg)
+{
+	const struct queue *q = state_queue_of_serial(n->state, of->queue);
+	const size_t n_finished = finish_is_kept(q) ? of->n : 0;
+	Wire__EndedJob *finished[CORE_MOVE_MAX];
+	struct core_queue_op *op;
+	struct leased_command w;
+
+	for (size_t i = 0; i < n_finished; i++) {
+		finished[i] = &describe_finish(n, queue_leased(q, of->ids[i]), r)->wire;
+	}
+	ack_init(&w, of);
+	w.op.ack.finished = finished;
+	w.op.ack.n_finished = n_finished;
+	finish_complete(n, &w.command);
+	op = queue_op_begin(n, &w.command, true, done, arg);
+	for (size_t i = 0; i < n_finished; i++) {
+		free(CONTAINER_OF(finished[i], struct finished_job, wire));
+	}
+	return op;
+}
+
 struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 	const struct core_receipt *receipt, struct core_receipt_result *ret_result,
 	core_queue_fn *done, void *arg)
@@ -288,8 +330,7 @@ struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 		leased_command_init(&w, &found, WIRE__QUEUE_LEASE__WHAT__CONFIRM);
 		break;
 	case CORE_RECEIPT_ACK:
-		ack_init(&w, &found);
-		break;
+		return begin_ack(n, &found, receipt, done, arg);
 	case CORE_RECEIPT_FAIL:
 	case CORE_RECEIPT_BURY:
 		leased_failure_init(&w, &found);
@@ -298,12 +339,18 @@ struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 		ret_result->spared = w.op.fail.spare;
 		break;
 	case CORE_RECEIPT_RETURN:
-		leased_command_init(&w, &found, WIRE__QUEUE_LEASE__WHAT__RETURN);
+		if (receipt->delay_ms == 0) {
+			leased_command_init(&w, &found, WIRE__QUEUE_LEASE__WHAT__RETURN);
+			break;
+		}
+		leased_failure_init(&w, &found);
+		w.op.fail.put_off = true;
+		w.op.fail.delay_ms = receipt->delay_ms;
 		break;
 	case CORE_RECEIPT_LOCATE:
 		return NULL;
 	}
-	return queue_op_begin(n, &w.command, receipt->verb == CORE_RECEIPT_ACK, done, arg);
+	return queue_op_begin(n, &w.command, false, done, arg);
 }
 
 /* Each node has its own tokens, so the node that has served a lease last decides. */

@@ -9,6 +9,7 @@
 #include <utlist.h>
 
 #include "core/queues/internal.h"
+#include "core/state/access.h"
 #include "core/store/store.h"
 
 struct look_part {
@@ -34,6 +35,8 @@ struct core_look {
 	size_t n;
 	struct core_message *messages; /* owned; in order of id */
 	struct look_part *parts;       /* owned; one for each of them */
+	struct core_ended_job *ended;  /* owned: those of `page` */
+	struct finished_job **texts;   /* owned; one for each of them */
 };
 
 static void fetched(void *arg, uint8_t **bytes)
@@ -82,6 +85,39 @@ static void add(struct core_look *look, const Wire__LookedMessage *w)
 	look->status = part->fetch != NULL ? ST_OK : ST_LOST;
 }
 
+static struct core_bytes bytes_of(ProtobufCBinaryData text)
+{
+	return (struct core_bytes){text.data, text.len};
+}
+
+static struct core_ended_job ended_of(const Wire__EndedJob *w)
+{
+	struct core_ended_job job = {.public_id = w->id,
+		.fate = (enum core_fate)w->fate,
+		.result.state = (enum core_result_state)w->result,
+		.done_unix_ms = w->done_ms,
+		.duration_ms = w->duration_ms,
+		.node = w->node,
+		.host = bytes_of(w->host),
+		.excerpt = bytes_of(w->message),
+		.excerpt_cut = w->message_cut};
+
+	*(job.fate == CORE_FATE_DEAD ? &job.reason : &job.result.bytes) = bytes_of(w->text);
+	return job;
+}
+
+static void take_ended(struct core_look *look, const Wire__Looked *w)
+{
+	look->ended = xmalloc(w->n_ended * sizeof *look->ended);
+	look->texts = xmalloc(w->n_ended * sizeof(struct finished_job *));
+	for (size_t i = 0; i < w->n_ended; i++) {
+		look->texts[i] = finished_job_new(w->ended[i]);
+		look->ended[i] = ended_of(&look->texts[i]->wire);
+	}
+	look->page.ended = look->ended;
+	look->page.n_ended = w->n_ended;
+}
+
 static void take_page(struct core_look *look, const Wire__Looked *w)
 {
 	look->request = 0;
@@ -95,6 +131,7 @@ static void take_page(struct core_look *look, const Wire__Looked *w)
 		.tells_fates = w->tells_fates,
 		.removed = w->removed,
 		.unknown = w->unknown};
+	take_ended(look, w);
 	for (size_t i = 0; i < w->n_messages && look->status == ST_OK; i++) {
 		add(look, w->messages[i]);
 	}
@@ -158,6 +195,20 @@ static void begin(struct node *n, struct core_look *look)
 	page_fini(&page);
 }
 
+static enum status refusal(struct node *n, const struct core_listing *l)
+{
+	const enum verb verb = access_verb_of_listing(
+		n->rights, state_queue_of_serial(n->state, l->queue), l->start, l->no_data);
+
+	if (!core_may_queue(core_of_node(n), verb, l->queue)) {
+		return ST_FORBIDDEN;
+	}
+	return n->o.client && l->start >= CORE_LIST_ENDED &&
+			       members_lacking(n, WIRE_FORMAT_RESULTS) != 0
+		       ? ST_TOO_OLD
+		       : ST_OK;
+}
+
 struct core_look *core_queue_look(
 	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg)
 {
@@ -170,8 +221,8 @@ struct core_look *core_queue_look(
 	look->arg = arg;
 	DL_APPEND(n->queues->looks, look);
 	look->listing = *listing;
-	if (!core_may_queue(c, VERB_READ, listing->queue)) {
-		look->status = ST_FORBIDDEN;
+	look->status = refusal(n, listing);
+	if (look->status != ST_OK) {
 		return look;
 	}
 	look->request = n->o.client ? ++n->queues->last_look : 0;
@@ -228,6 +279,11 @@ static void look_free(struct node *n, struct core_look *look)
 		free(look->parts[i].reason);
 		free(look->parts[i].output);
 	}
+	for (size_t i = 0; i < look->page.n_ended; i++) {
+		free(look->texts[i]);
+	}
+	free(look->texts);
+	free(look->ended);
 	free(look->parts);
 	free(look->messages);
 	DL_DELETE(n->queues->looks, look);

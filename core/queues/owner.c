@@ -80,7 +80,7 @@ static void send_give(struct node *n, const struct delivery *d, uint32_t more)
 			return;
 		}
 	} else {
-		w.withheld = d->of->reserved != NULL && !is_paused(n, d->of);
+		w.withheld = (d->of->reserved != NULL || d->of->rate.holds) && !is_paused(n, d->of);
 	}
 	node_send_frame(n, d->key.node, WIRE_FRAME(QUEUE_GIVE, queue_give, &w));
 }
@@ -251,10 +251,12 @@ static void free_key(struct node *n, struct owned_queue *o, const struct message
 	}
 }
 
-/* false: the next message may be held elsewhere, is damaged or has its key yet, or it is not
- * certain yet that there is none. */
+/* false: the next message may be held elsewhere, is damaged, has its key yet or awaits the log for
+ * the rate, or it is not certain yet that there is none. */
 static bool serve(struct node *n, struct owned_queue *o)
 {
+	const struct queue *q = state_queue_of_serial(n->state, o->queue);
+	enum rate_answer rate = RATE_ALLOWS;
 	struct run run = {.first = NULL};
 	struct message m;
 
@@ -279,16 +281,27 @@ static bool serve(struct node *n, struct owned_queue *o)
 			retries_reserve(n, o, m.id);
 			continue;
 		}
+		rate = q->attr.rate != 0 ? rate_ask(n, o, q) : RATE_ALLOWS;
+		if (rate != RATE_ALLOWS) {
+			break;
+		}
 		if (must_free_key(n, o, &m)) {
 			run_end(n, &run);
 			free_key(n, o, &m);
 			return false;
 		}
+		if (q->attr.rate != 0) {
+			rate_count(n, o, q);
+		}
 		give(n, d, &m);
 		run_add(n, &run, d);
 	}
 	run_end(n, &run);
-	if (o->waits != NULL && !is_paused(n, o) && is_blocked(n, o)) {
+	if (rate == RATE_UNSURE) {
+		return false;
+	}
+	o->rate.holds = rate == RATE_HOLDS;
+	if (o->waits != NULL && !is_paused(n, o) && !o->rate.holds && is_blocked(n, o)) {
 		say_empty(n, o, WHO_READS_AHEAD);
 		return false;
 	}
@@ -340,7 +353,8 @@ static bool may_serve(const struct node *n, const struct owned_queue *o)
 	       o->n_ended == 0;
 }
 
-/* With delays or leases, `next_id` is kept, or each pop would pass over those messages again. */
+/* With delays or leases, `next_id` is kept, or each pop would pass over those messages again.
+ * With a rate, the time of the last delivery is kept. */
 bool owned_is_idle(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q;
@@ -350,7 +364,7 @@ bool owned_is_idle(const struct node *n, const struct owned_queue *o)
 		return false;
 	}
 	q = state_queue_of_serial(n->state, o->queue);
-	return q == NULL || (q->retries == NULL && q->leased == NULL);
+	return q == NULL || (q->retries == NULL && q->leased == NULL && q->attr.rate == 0);
 }
 
 /* Return the messages of voided deliveries once this node has applied what their consumers had
@@ -374,6 +388,7 @@ void owner_turn(struct node *n)
 		return;
 	}
 	put_back_voided(n);
+	rates_turn(n);
 	DL_FOREACH_SAFE2 (n->queues->dirty, o, next, dirty_next) {
 		if (o->n_ended > 0) {
 			ended_submit(n, o);
@@ -381,6 +396,10 @@ void owner_turn(struct node *n)
 		if (o->waits != NULL &&
 			(waits_for_who_is_ahead(n, o) || !may_serve(n, o) || !serve(n, o))) {
 			continue; /* still dirty: the next turn tries again */
+		}
+		o->rate.holds = o->rate.holds && o->waits != NULL;
+		if (rate_awaits_log(n, o)) {
+			continue;
 		}
 		o->dirty = false;
 		DL_DELETE2(n->queues->dirty, o, dirty_prev, dirty_next);

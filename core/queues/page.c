@@ -4,7 +4,6 @@
 #include "core/queues/internal.h"
 #include "core/store/store.h"
 
-#define PAGE_MESSAGES_MAX 512u    /* arbitrary: many small messages for one round trip */
 #define PAGE_BYTES_MAX (2u << 20) /* with one more message, a page fits a frame */
 
 /* The id from which the listing begins; UINT64_MAX: none. */
@@ -26,6 +25,8 @@ static uint64_t first_id(const struct queue *q, const struct core_listing *l, si
 		return q != NULL && queue_line_at(q, l->from, &id, ret_at) ? id : UINT64_MAX;
 	case CORE_LIST_BY_DUE:
 	case CORE_LIST_PUBLIC_IDS:
+	case CORE_LIST_ENDED:
+	case CORE_LIST_LAST_DONE:
 		break;
 	}
 	UNREACHABLE();
@@ -53,7 +54,7 @@ static bool add(struct filling *f, const struct queue *q, const struct message *
 	struct page *page = f->page;
 	const size_t len = f->listing->no_data ? 0 : m->len;
 	const struct label *l = queue_label(q, m->id);
-	const struct label_texts t = label_texts(l);
+	const struct label_texts t = label_texts(f->listing->no_data ? NULL : l);
 	const struct retry *r = queue_retry(q, m->id);
 	struct page_message *to = &page->messages[page->wire.n_messages];
 	Wire__LookedMessage *w = &to->wire;
@@ -287,6 +288,7 @@ void page_init(struct page *page, const struct node *n, const struct core_listin
 
 	wire__looked__init(&page->wire);
 	page->damaged = false;
+	page->ended = NULL;
 	page->messages = xmalloc(most * sizeof *page->messages);
 	page->wire.messages = xmalloc(most * sizeof(Wire__LookedMessage *));
 	if (l->moved) {
@@ -300,7 +302,9 @@ void page_init(struct page *page, const struct node *n, const struct core_listin
 	/* A client may not know yet that the queue is removed: its messages must not seem done. */
 	page->wire.next_id = l->from + (l->start == CORE_LIST_BY_DUE);
 	page->wire.tells_fates = l->start == CORE_LIST_PUBLIC_IDS;
-	if (q != NULL) {
+	if (q != NULL && l->start >= CORE_LIST_ENDED) {
+		page_fill_ended(page, n, l, q);
+	} else if (q != NULL) {
 		(l->start == CORE_LIST_BY_DUE ? fill_by_due : fill_by_public_id)(&f, q);
 	}
 }
@@ -309,6 +313,8 @@ void page_fini(struct page *page)
 {
 	free(page->wire.messages);
 	free(page->messages);
+	free(page->wire.ended);
+	free(page->ended);
 }
 
 void queues_answer_look(const struct node *n, const Wire__Look *w,

@@ -80,6 +80,15 @@ static void forget_bytes(struct node *n, struct core_pop *p)
 	free(TAKE(p->bytes));
 }
 
+void pop_set_finished(struct node *n, struct core_pop *p, struct finished_job *job)
+{
+	n->queues->finished_bytes -=
+		p->finished != NULL ? finished_job_bytes(&p->finished->wire) : 0;
+	free(p->finished);
+	p->finished = job;
+	n->queues->finished_bytes += job != NULL ? finished_job_bytes(&job->wire) : 0;
+}
+
 /* The caller has taken the pop off queues->pops, or the `pops` of its queue_ending. */
 void pop_free(struct node *n, struct core_pop *p)
 {
@@ -89,6 +98,7 @@ void pop_free(struct node *n, struct core_pop *p)
 	leaving_end(n, p);
 	n->queues->n_pops--;
 	n->queues->n_missing -= p->missing;
+	pop_set_finished(n, p, NULL);
 	wire_buf_fini(&p->reason);
 	wire_buf_fini(&p->output);
 	free(p);

@@ -26,6 +26,8 @@ void pop_work_done(struct node *n, struct core_pop *p);
 void pop_save(struct node *n, const struct core_pop *p);
 void pop_unsave(struct node *n, const struct core_pop *p);
 void pop_remove(struct node *n, struct core_pop *p);
+/* Replace `p->finished`, and take `job`, which may be NULL. */
+void pop_set_finished(struct node *n, struct core_pop *p, struct finished_job *job);
 void pop_answer(struct node *n, struct core_pop *p, enum status st);
 /* End the pop. Only its answer is left. */
 void pop_over(struct node *n, struct core_pop *p, enum status st);

@@ -101,6 +101,8 @@ void pop_fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 	}
 	command->format = p->spared ? WIRE_FORMAT_RETRIES : command->format;
 	command->format = p->avoids ? WIRE_FORMAT_FAILED_ON : command->format;
+	command->format = p->put_off ? WIRE_FORMAT_PUT_OFF : command->format;
+	w.put_off = p->put_off;
 	w.spare = p->spared;
 	w.avoid = p->avoids;
 	w.dead = p->buried;
@@ -112,6 +114,7 @@ void pop_fail(struct node *n, struct core_pop *p, uint64_t delay_ms)
 	w.delay_ms = delay_ms;
 	p->state = POP_FAILING;
 	p->delay_ms = delay_ms;
+	pop_set_finished(n, p, NULL);
 	pop_save(n, p);
 	leaving_end(n, p);
 	TABLE_GET(n->queues->failing, queue, p->queue)->n++;
@@ -156,6 +159,19 @@ void core_pop_bury(struct core *c, struct core_pop *p)
 	core_pop_fail(c, p, 0);
 }
 
+bool core_knows_put_off(struct core *c)
+{
+	return members_lacking(node_of_core(c), WIRE_FORMAT_PUT_OFF) == 0;
+}
+
+void core_pop_put_off(struct core *c, struct core_pop *p, uint64_t delay_ms)
+{
+	for (struct core_pop *each = p; each != NULL; each = each->joined) {
+		each->put_off = true;
+	}
+	core_pop_fail(c, p, delay_ms);
+}
+
 static void fail_for_lost_write(struct node *n, struct core_pop *p)
 {
 	core_pop_blame(p, "has finished, but its machine has lost a write to cache/");
@@ -177,7 +193,29 @@ void queues_write_lost(struct node *n)
 	}
 }
 
-static void ack(struct node *n, struct core_pop *p)
+/* A pop of the predecessor may have its description already. */
+static void describe(struct node *n, struct core_pop *p, const struct core_result *result)
+{
+	struct finish f;
+
+	if (p->finished != NULL || !finish_is_kept(state_queue_of_serial(n->state, p->queue))) {
+		return;
+	}
+	f = (struct finish){.excerpt_max = CORE_EXCERPT_MAX,
+		.worker = &p->worker,
+		.node = n->o.raft.id,
+		.bearer = p->lease.bearer,
+		.duration_ms = n->now_ms - p->given_ms,
+		.result = *result};
+	if (!pop_message(n, p, &f.message)) { /* it may be damaged here */
+		f.message = (struct message){.id = p->id};
+	} else if (p->bytes != NULL) {
+		f.message.data = p->bytes;
+	}
+	pop_set_finished(n, p, finish_describe(n, &f));
+}
+
+static void ack(struct node *n, struct core_pop *p, const struct core_result *result)
 {
 	pop_assert_held(p);
 	if (p->state == POP_LOST || p->unread) {
@@ -189,6 +227,7 @@ static void ack(struct node *n, struct core_pop *p)
 		fail_for_lost_write(n, p);
 		return;
 	}
+	describe(n, p, result);
 	p->state = POP_ENDING;
 	pop_save(n, p);
 	leaving_begin(n, p);
@@ -199,8 +238,14 @@ void core_pop_ack(struct core *c, struct core_pop *p)
 {
 	for (struct core_pop *next; p != NULL; p = next) {
 		next = core_pop_split(p);
-		ack(node_of_core(c), p);
+		ack(node_of_core(c), p, &(struct core_result){CORE_RESULT_NONE});
 	}
+}
+
+void core_pop_ack_with(struct core *c, struct core_pop *p, const struct core_result *result)
+{
+	ASSERT(p->joined == NULL);
+	ack(node_of_core(c), p, result);
 }
 
 void core_pop_leave(struct core *c, struct core_pop *p)

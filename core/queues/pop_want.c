@@ -23,12 +23,12 @@ static enum status refusal(struct node *n, uint64_t queue, bool wait)
 	return q == NULL || q->of != NULL ? ST_NOT_FOUND : ST_OK;
 }
 
-/* A client is sent the bytes of a message again if it gives the message back unread. */
-static bool is_too_large_to_prefetch(const struct node *n, uint64_t queue)
+/* A message that goes back unread has counted against the rate, and a client is sent its bytes
+ * again. */
+static bool may_prefetch(const struct node *n, const struct queue *q)
 {
-	const struct queue *q = n->o.client ? state_queue_of_serial(n->state, queue) : NULL;
-
-	return q != NULL && q->messages.bytes > q->messages.depth * PREFETCH_MEAN_BYTES_MAX;
+	return q->attr.rate == 0 &&
+	       (!n->o.client || q->messages.bytes <= q->messages.depth * PREFETCH_MEAN_BYTES_MAX);
 }
 
 struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader,
@@ -49,7 +49,8 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 	n->queues->n_pops++;
 	DL_APPEND(n->queues->pops, p);
 	st = refusal(n, queue, p->wait);
-	if (st == ST_OK && how == CORE_POP_AHEAD && is_too_large_to_prefetch(n, queue)) {
+	if (st == ST_OK && how == CORE_POP_AHEAD &&
+		!may_prefetch(n, state_queue_of_serial(n->state, queue))) {
 		st = ST_BUSY;
 	}
 	if (st != ST_OK) {

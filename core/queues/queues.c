@@ -153,6 +153,7 @@ void queues_tick(struct node *n)
 	counts_tick(n);
 	forwards_tick(n);
 	leased_tick(n);
+	finish_tick(n);
 }
 
 void queues_turn(struct node *n)

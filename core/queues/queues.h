@@ -35,6 +35,8 @@ void queues_peer_up(struct node *n, uint64_t peer);
 void queues_tick(struct node *n);
 /* Send frames and submit commands, at the end of a turn. */
 void queues_turn(struct node *n);
+/* As node_next_turn_ms(). */
+uint64_t queues_next_turn_ms(const struct node *n);
 bool queues_answer(struct node *n); /* true: something was answered */
 void queues_shutdown(struct node *n);
 void queues_fini(struct node *n);
@@ -58,6 +60,8 @@ void queue_describe(const struct node *n, const struct queue *q, struct core_que
  * false: other nodes than the owner know these only for some seconds after core_queue_count(). */
 bool queue_known_counts(const struct node *n, uint64_t queue, struct core_queue_counts *ret_counts,
 	struct core_queue_worker *ret_slowest);
+/* May the last delivery be so recent that the rate allows none now? */
+bool queue_waits_for_rate(const struct node *n, const struct queue *q);
 /* The time when the oldest message was pushed, or a later one if that is not known. 0: the queue is
  * empty. */
 uint64_t queue_oldest_unix_ms(const struct node *n, const struct queue *q);

@@ -41,15 +41,20 @@ void worker_blame(const struct core_worker *worker, const char *what, struct wir
 		worker->host[0] != '\0' ? " on " : "", worker->host, what);
 }
 
-size_t reason_len(struct core_bytes reason)
+size_t text_len_within(struct core_bytes text, size_t most)
 {
-	const uint8_t *text = reason.data;
-	size_t len = MIN(reason.len, CORE_REASON_MAX);
+	const uint8_t *bytes = text.data;
+	size_t len = MIN(text.len, most);
 
-	while (len < reason.len && len > 0 && (text[len] & 0xc0) == 0x80) {
-		len--; /* between two characters */
+	while (len < text.len && len > 0 && (bytes[len] & 0xc0) == 0x80) {
+		len--;
 	}
 	return len;
+}
+
+size_t reason_len(struct core_bytes reason)
+{
+	return text_len_within(reason, CORE_REASON_MAX);
 }
 
 void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
@@ -60,21 +65,27 @@ void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason)
 	}
 }
 
-static bool fits_own_quota(const struct node *n, const struct rights *r, size_t len)
+static bool fits_own_quota(const struct node *n, const struct rights *r, size_t len, unsigned parts)
 {
 	return !quota_is_own(n, r) ||
-	       access_used_by_worker(n->state, r, WIRE_FORMAT_QUOTAS) + len <= r->quota / 2;
+	       access_used_by_worker(n->state, r, WIRE_FORMAT_QUOTAS) + len <=
+		       r->quota / parts * (parts - 1);
+}
+
+bool fits_beside_reserve(const struct node *n, uint64_t bearer, size_t len, unsigned parts)
+{
+	const uint64_t quota = bearer_quota(n, bearer, quota_of_values(n));
+	const uint64_t reserve = MIN(quota, n->o.store_quota) / parts;
+
+	return (quota == 0 || state_store_bytes(n->state) + len + reserve <= quota) &&
+	       fits_own_quota(n, n->rights, len, parts) &&
+	       fits_own_quota(n, bearer_rights(n, bearer), len, parts);
 }
 
 /* Outputs stay in memory. They leave half of the quota to messages and values. */
 bool output_fits(const struct node *n, uint64_t bearer, size_t len)
 {
-	const uint64_t quota = bearer_quota(n, bearer, quota_of_values(n));
-	const uint64_t reserve = MIN(quota, n->o.store_quota) / 2;
-
-	return (quota == 0 || state_store_bytes(n->state) + len + reserve <= quota) &&
-	       fits_own_quota(n, n->rights, len) &&
-	       fits_own_quota(n, bearer_rights(n, bearer), len);
+	return fits_beside_reserve(n, bearer, len, 2);
 }
 
 void core_pop_set_output(struct core_pop *pop, struct core_bytes output)

@@ -265,6 +265,9 @@ static void report_setting(
 	}
 	if (s->range.type == QUANTITY_FLAG) {
 		json_bool(j, name, queue_setting_get(s, attr) != 0);
+	} else if (s->range.type == QUANTITY_RATE) {
+		json_string(
+			j, name, quantity_print(QUANTITY_RATE, queue_setting_get(s, attr)).text);
 	} else {
 		json_u64(j, name, queue_setting_get(s, attr));
 	}
@@ -315,6 +318,9 @@ static void report_queues(const struct node *n, struct json *j)
 		queue_describe(n, q, &info);
 		report_queue(j, &info);
 		json_u64(j, "retrying", q->n_retrying);
+		if (q->finished.bytes > 0) {
+			json_u64(j, "finished_bytes", q->finished.bytes);
+		}
 		json_close(j, '}');
 	}
 	json_close(j, ']');

@@ -358,7 +358,7 @@ static void find_long_job(const struct problems *p, const struct queue *q,
 	(void)snprintf(job, sizeof job, "a worker on %s has had message %" PRIu64 " for %s",
 		problems_machine(n, w->node, machine), w->id, span_of(w->age_ms).text);
 	if (counts->consumers == 0 && counts->newest_ms >= n->o.worry_ms &&
-		waiting > q->n_retrying && !q->attr.paused) {
+		waiting > q->n_retrying && !q->attr.paused && !queue_waits_for_rate(n, q)) {
 		found.what = PROBLEM_QUEUE_STUCK;
 		add(p, found, "nothing completes: %" PRIu64 " %s, and %s", waiting,
 			waiting == 1 ? "message waits" : "messages wait", job);
@@ -420,7 +420,8 @@ static void find_queue(const struct problems *p, const struct queue *q)
 	}
 	if (counts.in_flight > 0) {
 		find_long_job(p, q, &counts, &slowest);
-	} else if (counts.consumers == 0 && !counts.expected && !q->attr.paused) {
+	} else if (counts.consumers == 0 && !counts.expected && !q->attr.paused &&
+		   !queue_waits_for_rate(n, q)) {
 		add(p, of_queue(PROBLEM_QUEUE_STUCK, q),
 			"nobody reads it: %" PRIu64 " %s, waiting for up to %s", depth, messages,
 			span_since(n, queue_oldest_unix_ms(n, q)).text);

@@ -86,6 +86,16 @@ bool access_queue(
 		       r, verb, FOLDER_QUEUES, (struct core_name){q->name, q->name_len}, ret_lacks);
 }
 
+enum verb access_verb_of_listing(
+	const struct rights *r, const struct queue *q, enum core_listing_start start, bool no_data)
+{
+	const bool of_fates =
+		no_data && (start == CORE_LIST_PUBLIC_IDS || start == CORE_LIST_ENDED);
+	struct access lacks;
+
+	return of_fates && access_queue(r, VERB_PUSH, q, &lacks) ? VERB_PUSH : VERB_READ;
+}
+
 /* Copy the part of a path that begins at `at`, as far as there is room. */
 static void put_part(struct access *a, size_t at, struct core_name part)
 {

@@ -36,6 +36,10 @@ enum status access_logged(
 /* These two accept NULL for the object, and allow it. One of a value's names is enough. */
 bool access_queue(
 	const struct rights *r, enum verb verb, const struct queue *q, struct access *ret_lacks);
+/* The right that a listing of the queue needs. The right to push is enough for the fates and
+ * results of jobs, without their messages. */
+enum verb access_verb_of_listing(
+	const struct rights *r, const struct queue *q, enum core_listing_start start, bool no_data);
 bool access_value(const struct state *s, const struct rights *r, enum verb verb,
 	const struct value *v, struct access *ret_lacks);
 /* `name`: as in the lock table, which also has the locks of values. */

@@ -25,6 +25,7 @@
  *   label.c     public ids, unique keys and reasons of failures
  *   requeue.c   removes and requeues messages by their public ids
  *   leased.c    messages in flight under a lease
+ *   finished.c  jobs that are done, with their results
  *   push_keys.c  the keys by which a repeated push is recognised
  *   queue_snapshot.c, queue_restore.c
  *   value.c     commands on the tree of values
@@ -201,6 +202,9 @@ struct state {
 
 	struct leased_message *leased;          /* by public id; owned by their queues */
 	struct leased_account *leased_accounts; /* uthash; owned */
+
+	struct heap_node *finished_due; /* queues with finished jobs, by the time to drop some */
+	struct finished_job *discarded; /* owned; by hh.next: those of removed queues */
 
 	struct value *values; /* owned; utlist, ordered by file: the root is the first */
 	struct value *values_by_file;
@@ -557,6 +561,9 @@ bool queue_link_delayed(struct state *s, struct queue *delayed);
 /* Delay the message that has just failed, as the consumer wants, or else by the backoff. */
 void delay_failed(struct state *s, struct queue *q, const struct queue_event *failure,
 	const Wire__QueueFail *cmd);
+/* Delay the message without a failure, unless this delivery has failed before. */
+void delay_put_off(
+	struct state *s, struct queue *q, const struct queue_event *delivery, uint64_t delay_ms);
 /* End the delay of a message of this queue, which may be NAME@delayed. */
 void delay_end(struct state *s, struct queue *q, const struct message *m);
 /* End the delays that the command names. */

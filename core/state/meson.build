@@ -30,6 +30,7 @@ core_sources += files(
   'locks/record.c',
   'locks/table.c',
   'queues/delay.c',
+  'queues/finished.c',
   'queues/label.c',
   'queues/leased.c',
   'queues/message.c',

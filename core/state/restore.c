@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "include/coordfs/ranges.h"
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
@@ -637,6 +638,10 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_LEASED_MESSAGE:
 		return advance(r, RESTORE_LOCKS) && leased_restore(r->state, w->leased_message)
+			       ? 0
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_FINISHED_JOB:
+		return advance(r, RESTORE_LOCKS) && finished_restore(r->state, w->finished_job)
 			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_CHUNK:

@@ -8,6 +8,7 @@
 
 #include "core/state/access.h"
 #include "core/state/backlog/salvage.h"
+#include "core/state/queues/finished.h"
 #include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
 
@@ -94,6 +95,9 @@ bool state_free_some(struct state *s, size_t locks)
 		return false;
 	}
 	queue_table_fini(s);
+	if (!state_free_discarded(s, locks)) {
+		return false;
+	}
 	push_keys_fini(s);
 	tokens_fini(s);
 	TABLE_FREE(s->shares);

@@ -249,17 +249,19 @@ static void add_setting(cJSON *body, const struct queue_setting *s, uint64_t val
 {
 	if (s->range.type == QUANTITY_FLAG) {
 		(void)cJSON_AddBoolToObject(body, s->name, value != 0);
+	} else if (s->range.type == QUANTITY_RATE) {
+		(void)cJSON_AddStringToObject(
+			body, s->name, quantity_print(QUANTITY_RATE, value).text);
 	} else { /* cJSON would round a number of 16 digits */
 		(void)cJSON_AddRawToObject(
 			body, s->name, quantity_print_plain(s->range.type, value).text);
 	}
 }
 
-/* A node of 0.4.0 ignores this setting beside others. So it is sent alone first, which such a node
- * refuses as a request without a setting. The other refusals are left to the whole request. */
-static void check_whole_lines(const struct ctl *ctl, struct client *c)
+/* A node of 0.4.0 ignores a newer setting beside others. So it is sent alone first, which such a
+ * node refuses as a request without a setting. The other refusals are left to the whole request. */
+static void check_known(const struct ctl *ctl, struct client *c, size_t i)
 {
-	const size_t i = QUEUE_SETTING_WHOLE_LINES;
 	CLEANUP(answer_fini) struct answer a = {0};
 	cJSON *body;
 	int rc;
@@ -275,8 +277,10 @@ static void check_whole_lines(const struct ctl *ctl, struct client *c)
 	}
 	if (answer_says(&a, "bad_field") &&
 		strstr(answer_message(&a), "a setting must be given") != NULL) {
-		ctl_fail(CTL_FAILED, "this machine runs an older release, which does not know "
-				     "whole_lines: upgrade it first");
+		ctl_fail(CTL_FAILED,
+			"this machine runs an older release, which does not know %s: upgrade it "
+			"first",
+			queue_settings[i].name);
 	}
 }
 
@@ -295,7 +299,9 @@ int ctl_queue_set(const struct ctl *ctl)
 		ctl_usage("an option is missing: name a setting, such as --max-depth 1000");
 	}
 	when_check_queue(ctl, c);
-	check_whole_lines(ctl, c);
+	for (size_t i = QUEUE_SETTING_WHOLE_LINES; i < QUEUE_SETTINGS_N; i++) {
+		check_known(ctl, c, i);
+	}
 	a = client_must(c, "/queue/set", body);
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);

@@ -63,6 +63,31 @@ static void print_message(const cJSON *m)
 		"message");
 }
 
+static const char *why_no_result(const cJSON *job)
+{
+	return strcmp(ctl_text(job, "no_result"), "no_room") == 0 ? "dropped, as the store was full"
+								  : "none was given";
+}
+
+/* Goes on in the line of the state. */
+static void print_finished(const cJSON *job)
+{
+	char when[32];
+
+	(void)printf("\nfinished: %s", table_time(ctl_number(job, "finished_at") * 1000, when));
+	print_field("\nmachine:  ", job, "host");
+	(void)printf("\nduration: %.3f s", ctl_number(job, "duration"));
+	print_field("\nmessage:  ", job, "excerpt");
+	(void)printf("%s\nresult:", ctl_is(job, "excerpt_cut") ? "..." : "");
+	if (cJSON_HasObjectItem(job, "no_result")) {
+		(void)printf("   %s\n", why_no_result(job));
+		return;
+	}
+	(void)printf("%s%s\n", ctl_is(job, "result_cut") ? "   cut, as it was too long" : "",
+		cJSON_HasObjectItem(job, "encoding") ? "   (base64)" : "");
+	table_print_output(ctl_text(job, "result"));
+}
+
 int ctl_queue_show(const struct ctl *ctl)
 {
 	const char *queue = ctl->operands[0];
@@ -82,6 +107,9 @@ int ctl_queue_show(const struct ctl *ctl)
 		CLEANUP(freep) char *text = cJSON_PrintUnformatted(a.json);
 
 		(void)puts(text);
+	} else if (strcmp(ctl_text(a.json, "state"), "done") == 0) {
+		print_state(a.json);
+		print_finished(a.json);
 	} else {
 		print_state(a.json);
 		if (!gone) {

@@ -152,6 +152,20 @@ static void flush_node(struct server *s)
 	}
 }
 
+static void on_turn_due(struct due *d)
+{
+	server_input(CONTAINER_OF(d, struct server, next_turn));
+}
+
+static void plan_turn(struct server *s)
+{
+	const uint64_t at_ms = node_next_turn_ms(s->node);
+
+	if (at_ms != 0) {
+		due_set(&s->dues, &s->next_turn, at_ms - MIN(at_ms, clock_boot_ms()), on_turn_due);
+	}
+}
+
 static void flush(struct server *s)
 {
 	if (!s->marked || s->closing) {
@@ -168,6 +182,7 @@ static void flush(struct server *s)
 		peers_flush(s->peers);
 		clients_flush(s->clients);
 	}
+	plan_turn(s);
 	if (node_wants_turn(s->node)) {
 		(void)uv_idle_start(&s->more, on_more); /* fails only for a NULL callback */
 	} else {
@@ -674,6 +689,7 @@ void server_close(struct server *s, void (*closed)(void *ctx), void *ctx)
 	s->closed_ctx = ctx;
 	(void)uv_timer_stop(&s->tick); /* these never fail */
 	(void)uv_idle_stop(&s->more);
+	due_clear(&s->dues, &s->next_turn);
 	server_close_clients(s);
 	if (s->o.node.client) {
 		on_store_closed(s);

@@ -30,7 +30,8 @@ struct server {
 	uv_prepare_t before_poll;
 	uv_idle_t more; /* active while the node wants another turn without an input */
 	struct dues dues;
-	uint64_t checked_ms; /* uv_now() of the last check for problems */
+	uint64_t checked_ms;  /* uv_now() of the last check for problems */
+	struct due next_turn; /* see node_next_turn_ms() */
 	int open_handles;
 	bool marked; /* inputs have come since the last flush */
 	bool closing;

@@ -12,6 +12,9 @@
  * In NAME@batch, the core joins further messages to the first before a read gets it. Their lines
  * are one text here, and whatever becomes of the first message becomes of them all.
  *
+ * A reader of NAME@drain also waits for a message that the queue's rate holds back. Another reader
+ * may get that one, so it asks again every ARRIVING_MS whether the queue is empty.
+ *
  * Reads wait in a list of their description, as several threads may read at once. An interrupt
  * removes a read, and cancels the request for a message if no read is left.
  */
@@ -49,6 +52,7 @@ struct queue_item {
 	struct core_pop *pop;
 	enum core_pop_how how;
 	bool held;
+	bool withheld; /* see core_pop_note_withheld() */
 };
 
 /* A waiting read(2). */
@@ -59,6 +63,7 @@ struct queue_read {
 	size_t size;
 	off_t off;
 	bool packet;
+	bool blocks; /* it has no O_NONBLOCK */
 	bool wait;
 	struct timeout timeout;
 };
@@ -325,11 +330,36 @@ static void expect_reader(struct queue_handle *h, uint64_t within_ms)
 	}
 }
 
+static void ask_one(struct queue_handle *h, uint64_t queue, enum core_pop_how how);
+
+/* The first read has found a message withheld. Returns false if that means the end of the file. */
+static bool await_rate(struct queue_handle *h)
+{
+	struct core_queue_info info;
+
+	if (!h->drains || !queue_inode_info(h->fs, h->inode, &info) || info.attr.rate == 0) {
+		return false;
+	}
+	if (h->reads->blocks) {
+		ask_one(h, info.queue, CORE_POP_WAITS);
+		expect_reader(h, 0);
+	} else {
+		read_refuse(h->reads, EAGAIN);
+	}
+	return true;
+}
+
+static bool awaits_rate(const struct queue_handle *h)
+{
+	return h->drains && h->items != NULL && !h->items->held && h->items->how == CORE_POP_WAITS;
+}
+
 static void popped(void *arg, enum status st)
 {
 	struct queue_item *i = arg;
 	struct queue_handle *h = i->h;
 	enum core_pop_how how = i->how;
+	const bool withheld = st == ST_BUSY && i->withheld;
 
 	i->held = st == ST_OK;
 	if (how == CORE_POP_AHEAD && (i->held || (h->pass == 0 && st != ST_CANCELLED))) {
@@ -345,7 +375,8 @@ static void popped(void *arg, enum status st)
 	if (st == ST_CANCELLED) {
 		return;
 	}
-	if (h->items == NULL && h->reads != NULL && !is_asked_again(h->reads, how, st)) {
+	if (h->items == NULL && h->reads != NULL && !is_asked_again(h->reads, how, st) &&
+		!(withheld && await_rate(h))) {
 		refuse_first(h, st);
 	}
 	serve(h);
@@ -361,6 +392,7 @@ static void ask_one(struct queue_handle *h, uint64_t queue, enum core_pop_how ho
 	DL_APPEND(h->items, i);
 	h->n_items++;
 	i->pop = core_reader_pop(h->fs->o.core, queue, h->number, how, popped, i);
+	core_pop_note_withheld(i->pop, &i->withheld);
 	if (how == CORE_POP_WAITS) { /* others get the name with their message */
 		name_reader(h, i->pop);
 	}
@@ -480,7 +512,7 @@ static void serve(struct queue_handle *h)
 			if (!ask(h, r->wait)) {
 				read_end_of_file(r);
 			}
-		} else if (!h->items->held && !r->wait &&
+		} else if (!h->items->held && !r->wait && !(r->blocks && awaits_rate(h)) &&
 			   (h->items->how == CORE_POP_WAITS || h->items->how == CORE_POP_POLLS)) {
 			read_refuse(r, EAGAIN); /* the message was asked for by poll(2) */
 		} else if (!h->items->held || h->batch != NULL) {
@@ -539,7 +571,8 @@ void queue_pop_read(struct queue_handle *h, fuse_req_t req, size_t size, off_t o
 	r->size = size;
 	r->off = off;
 	r->packet = queue_is_packet(h, flags);
-	r->wait = (flags & O_NONBLOCK) == 0 && !h->drains;
+	r->blocks = (flags & O_NONBLOCK) == 0;
+	r->wait = r->blocks && !h->drains;
 	DL_APPEND(h->reads, r);
 	fuse_req_interrupt_func(req, read_interrupted, r);
 	timeout_begin(h->fs, &r->timeout, req, read_interrupted, r);
@@ -581,6 +614,10 @@ static void on_stock(uv_timer_t *timer)
 		if (h->idle_ms + (waits ? ARRIVING_MS : 0) <= uv_now(fs->loop)) {
 			return_stock(h);
 			unstock(h);
+			if (awaits_rate(h)) {
+				item_return(h->items);
+				serve(h);
+			}
 			queue_poke(h);
 		}
 	}

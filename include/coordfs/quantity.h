@@ -25,6 +25,7 @@ enum quantity_type {
 	QUANTITY_SECONDS,  /* the same, and a number without a unit is seconds */
 	QUANTITY_TIME,     /* Unix milliseconds; see quantity_parse_time() */
 	QUANTITY_FLAG,     /* 1 or 0: also yes, no, true, false, on, off; has no range */
+	QUANTITY_RATE,     /* events in an hour: 5/s, 100/m, 1000/h; only 0 needs no unit */
 };
 
 struct quantity {
@@ -50,8 +51,11 @@ struct quantity_text {
 
 /* Print a value so that quantity_parse() reads it back: 90s, 64M, yes. */
 struct quantity_text quantity_print(enum quantity_type type, uint64_t value);
-/* Print a value for programs: a number without a unit, which is seconds for durations and times. */
+/* Print a value for programs: a number without a unit, which is seconds for durations and times.
+ * Only a rate keeps its unit. */
 struct quantity_text quantity_print_plain(enum quantity_type type, uint64_t value);
+/* The shortest of a second, a minute and an hour in which the rate is a whole number. */
+uint64_t rate_unit_ms(uint64_t rate);
 /* What quantity_parse() says about a value that is out of range. */
 struct quantity_error quantity_expected(const struct quantity *q);
 

@@ -23,6 +23,7 @@
 #define CORE_KEY_MAX 255u     /* bytes of a unique key */
 #define CORE_REASON_MAX 320u  /* bytes that say why a delivery has failed; arbitrary */
 #define CORE_OUTPUT_MAX 4096u /* bytes of what the job has written before that; arbitrary */
+#define CORE_EXCERPT_MAX 256u /* bytes of its message that a finished job keeps; arbitrary */
 /* The bytes of one message, and of all messages of one push. With its header and name, a push is
  * one entry of the log, which can have 1 MiB. */
 #define CORE_MESSAGE_MAX (960u << 10)
@@ -144,6 +145,39 @@ struct core_message {
 	bool over; /* in hand: this delivery has failed, and others may have the message */
 };
 
+/* What a worker has returned for a job, in a queue with keep_results. */
+struct core_result {
+	enum core_result_state {  /* the numbers are stored */
+		CORE_RESULT_NONE, /* the worker has given none */
+		CORE_RESULT_WHOLE,
+		CORE_RESULT_CUT,     /* it was longer than a message: `bytes` is its beginning */
+		CORE_RESULT_NO_ROOM, /* a quota was reached */
+		/* The queue has no record of the job. */
+		CORE_RESULT_EXPIRED,
+		CORE_RESULT_NOT_KEPT,
+	} state;
+	struct core_bytes bytes;
+};
+
+/* Its texts are borrowed as its page is. */
+struct core_ended_job {
+	uint64_t public_id;
+	enum core_fate {
+		CORE_FATE_DONE, /* or it was never in this queue */
+		CORE_FATE_DEAD,
+		CORE_FATE_REMOVED,
+		CORE_FATE_UNKNOWN,
+	} fate;
+	struct core_bytes reason;  /* of a dead letter */
+	struct core_result result; /* of a job that is done */
+	uint64_t done_unix_ms;     /* 0: the queue has no record of the job, and so not the rest */
+	uint64_t duration_ms;      /* of the last delivery */
+	uint64_t node;
+	struct core_bytes host;
+	struct core_bytes excerpt; /* the beginning of its message */
+	bool excerpt_cut;
+};
+
 /* Which messages to list. */
 struct core_listing {
 	uint64_t queue;
@@ -159,12 +193,18 @@ struct core_listing {
 		/* The messages with the public ids `from` to `until`, also if they are delayed or
 		 * dead. The page ends with the first one that is no dead letter. */
 		CORE_LIST_PUBLIC_IDS,
+		/* In the place of messages: the jobs with the public ids `from` to `until`, up to
+		 * the first one that has not ended. */
+		CORE_LIST_ENDED,
+		/* Likewise, the finished jobs that the queue keeps, the latest first and without
+		 * the bytes of their results. */
+		CORE_LIST_LAST_DONE,
 	} start;
 	uint64_t from;
 	uint64_t until; /* the largest id */
 	size_t count;
 	size_t bytes; /* with a newline for each message; the first message may have more */
-	bool no_data; /* the messages may come empty */
+	bool no_data; /* the messages may come empty, and without their keys and reasons */
 	/* In the place of `start`: messages of the queue and of NAME@delayed whose public id is at
 	 * most `until`, and whose id is larger. They come in any order, and there is no cursor. */
 	bool moved;
@@ -180,6 +220,8 @@ struct core_page {
 	 * and those whose fate the queue has forgotten. A client's older server does not tell. */
 	bool tells_fates;
 	uint64_t removed, unknown;
+	const struct core_ended_job *ended;
+	size_t n_ended;
 };
 
 struct core_look;
@@ -191,6 +233,7 @@ typedef void core_look_fn(void *arg, enum status st);
  *
  * ST_TIMEOUT  the store has not answered for `timeo`
  * ST_LOST     this node has no store, but the node that pushed the messages had
+ * ST_TOO_OLD  a client's server may be too old to list jobs that have ended
  */
 struct core_look *core_queue_look(
 	struct core *c, const struct core_listing *listing, core_look_fn *done, void *arg);
@@ -358,7 +401,7 @@ typedef void core_pop_fn(void *arg, enum status st);
  * is freed.
  *
  * ST_BUSY       `wait` is false, and the queue has no message whose push was answered, on any node,
- *               before this call
+ *               before this call; or its rate allows no delivery now
  * ST_NOT_FOUND  the queue does not exist, or was removed during the wait
  * ST_TIMEOUT    `wait` is false, and the owner has not answered for `timeo`
  * ST_NO_SPACE   this node has CORE_POPS_MAX pops
@@ -387,8 +430,8 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 /* Right after core_queue_pop(): the caller has waited for so long at the former process, and keeps
  * its place among the consumers. */
 void core_pop_backdate(struct core_pop *pop, uint64_t waited_ms);
-/* Right after core_queue_pop(): set *withheld if the pop gets ST_BUSY while a retry waits for
- * another machine. The pointer is borrowed until the pop is answered. */
+/* Right after core_queue_pop(): set *withheld if the pop gets ST_BUSY while a message waits for
+ * another machine or for the rate. The pointer is borrowed until the pop is answered. */
 void core_pop_note_withheld(struct core_pop *pop, bool *withheld);
 /* Say which program the pop is for. The owner of the queue hears of it within a second. */
 void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker);
@@ -466,6 +509,9 @@ void core_pop_leave(struct core *c, struct core_pop *pop);
 /* Acknowledge the message: it leaves the queue. Returns at once, and is committed after all earlier
  * changes of values on this node. If one of them is lost, the delivery fails instead. */
 void core_pop_ack(struct core *c, struct core_pop *pop);
+/* The same for a single pop. If its queue keeps results, the same command stores this one, which is
+ * copied, and cut to CORE_MESSAGE_MAX. */
+void core_pop_ack_with(struct core *c, struct core_pop *pop, const struct core_result *result);
 /* Before core_pop_fail() or core_pop_bury(): say why. The text is cut to CORE_REASON_MAX. */
 void core_pop_set_reason(struct core_pop *pop, struct core_bytes reason);
 /* The same for what the job has written, up to CORE_OUTPUT_MAX. The output is dropped if the store
@@ -488,6 +534,11 @@ void core_pop_fail(struct core *c, struct core_pop *pop, uint64_t delay_ms);
 void core_pop_bury(struct core *c, struct core_pop *pop);
 /* The message was not delivered: it goes back to the head, and no failure is counted. */
 void core_pop_return(struct core *c, struct core_pop *pop);
+/* Do all members know core_pop_put_off()? */
+bool core_knows_put_off(struct core *c);
+/* Only if they do: the message waits in NAME@delayed for `delay_ms`, which is not 0, and then joins
+ * the end of its queue. No failure is counted. A dead letter goes back at once. */
+void core_pop_put_off(struct core *c, struct core_pop *pop, uint64_t delay_ms);
 /* Like core_interrupt(), for a pop that is not answered yet. */
 void core_pop_interrupt(struct core *c, struct core_pop *pop);
 

@@ -38,7 +38,11 @@
 	ROW(FREES_KEYS, 1024, "free_key", bool, frees_keys, RANGE_FLAG, 0, WIRE_FORMAT_REASONS, FIELDS(45, 45), \
 		"free the unique key of a message when its job starts") \
 	ROW(WHOLE_LINES, 2048, "whole_lines", bool, whole_lines, RANGE_FLAG, 0, WIRE_FORMAT_WHOLE_LINES, FIELDS(46, 46), \
-		"text without its newline never becomes a message")
+		"text without its newline never becomes a message") \
+	ROW(KEEP_RESULTS, 4096, "keep_results", uint64_t, keep_results_ms, RANGE_SECONDS, 0, WIRE_FORMAT_RESULTS, FIELDS(47, 47), \
+		"how long a job that is done is kept, with its result; 0: not at all") \
+	ROW(RATE, 8192, "rate", uint64_t, rate, RANGE_RATE, 0, WIRE_FORMAT_RATE, FIELDS(48, 48), \
+		"the most jobs that are handed out, such as 5/s, 100/m or 1000/h; 0: no limit")
 /* clang-format on */
 
 #define QUEUE_SETTING_MEMBER(id, bit, name, type, member, ...) type member;

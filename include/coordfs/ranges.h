@@ -32,6 +32,8 @@
 /* Limits of a client token. The first has the range of coordd's --ttl. */
 #define RANGE_MAX_TTL    {QUANTITY_SECONDS, 500, HOUR_MS}
 #define RANGE_QUOTA      {QUANTITY_SIZE, 1, JSON_WHOLE_MAX}
+/* Jobs that a queue hands out. Arbitrary: no owner is that fast. */
+#define RANGE_RATE       {QUANTITY_RATE, 1, 1000000 * (HOUR_MS / SECOND_MS), true}
 #define RANGE_PORT       {QUANTITY_COUNT, 1, UINT16_MAX}
 /* Holders of a counting lock. Arbitrary: a client that waits has as many claims. */
 #define SLOTS_MAX        64u
@@ -41,6 +43,8 @@
 /* Messages that one peek lists. */
 #define RANGE_PEEK_COUNT {QUANTITY_COUNT, 0, 10000}
 #define PEEK_COUNT_DEFAULT 100u
+/* Finished jobs that one request lists. */
+#define RANGE_FINISHED_COUNT {QUANTITY_COUNT, 0, 500}
 /* clang-format on */
 
 #endif

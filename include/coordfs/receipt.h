@@ -18,17 +18,18 @@ enum core_receipt_verb {
 	CORE_RECEIPT_ACK,
 	CORE_RECEIPT_FAIL,
 	CORE_RECEIPT_BURY,
-	CORE_RECEIPT_RETURN, /* no failure is counted */
+	CORE_RECEIPT_RETURN, /* no failure is counted; with `delay_ms`: core_pop_put_off() */
 	CORE_RECEIPT_LOCATE, /* only for a core_receipt_handler: note `mark` on the delivery */
 };
 
 struct core_receipt {
 	enum core_receipt_verb verb;
-	struct core_name queue; /* its name now, or when the messages were taken */
-	const uint64_t *ids;    /* public ids */
-	size_t n;               /* 1 to CORE_MOVE_MAX */
-	uint64_t deliveries;    /* only this delivery is meant; 0: any */
-	uint64_t mark;          /* only a delivery that was located with this mark; 0: any */
+	struct core_name queue;    /* its name now, or when the messages were taken */
+	const uint64_t *ids;       /* public ids */
+	size_t n;                  /* 1 to CORE_MOVE_MAX */
+	uint64_t deliveries;       /* only this delivery is meant; 0: any */
+	uint64_t mark;             /* only a delivery that was located with this mark; 0: any */
+	struct core_result result; /* of an ack of one message */
 	/* Of a failure. */
 	uint64_t delay_ms;
 	bool avoid;               /* core_pop_avoid_machine() */

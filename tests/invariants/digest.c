@@ -6,6 +6,7 @@
  * summed.
  */
 #include "core/state/internal.h"
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "tests/invariants/invariants.h"
@@ -142,6 +143,19 @@ static void add_leased(uint64_t *h, const struct queue *q)
 	}
 }
 
+static void add_finished(uint64_t *h, const struct queue *q)
+{
+	for (const struct finished_job *j = q->finished.jobs; j != NULL; j = j->hh.next) {
+		const Wire__EndedJob *w = &j->wire;
+		const uint64_t words[] = {
+			w->id, w->result, w->message_cut, w->node, w->duration_ms, w->done_ms};
+
+		add_bytes(h, words, sizeof words);
+		add_bytes(h, j->texts, w->host.len + w->message.len + w->text.len);
+	}
+	add(h, q->finished.expired_id);
+}
+
 static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 {
 	struct message m = {0};
@@ -159,6 +173,8 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 	}
 	if (!thin) {
 		add_leased(h, q);
+		add_finished(h, q);
+		add(h, q->gives_until_ms);
 	}
 	add(h, q->attr.uid);
 	add(h, q->attr.gid);

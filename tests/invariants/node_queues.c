@@ -103,7 +103,7 @@ static void check_reserved(const struct node *n, const struct owned_queue *o, co
 }
 
 /* Each message below next_id has a delivery, a delay or a lease. No message is left while a
- * consumer waits, unless the queue is paused. */
+ * consumer waits, unless the queue is paused, or a timer runs for its rate. */
 static void check_served(const struct node *n, const struct owned_queue *o)
 {
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
@@ -113,7 +113,9 @@ static void check_served(const struct node *n, const struct owned_queue *o)
 		ASSERT(delivery_by_id(n, m.id) != NULL || queue_retry(q, m.id) != NULL ||
 			queue_leased(q, m.id) != NULL);
 	}
-	if (q != NULL && o->waits != NULL && !o->dirty && !q->attr.paused) {
+	if (o->waits != NULL && !o->dirty && o->rate.holds) {
+		ASSERT(n->queues->rates == &o->rate.due || o->rate.due.prev != NULL);
+	} else if (q != NULL && o->waits != NULL && !o->dirty && !q->attr.paused) {
 		check_reserved(n, o, q);
 		ASSERT(o->back == NULL);
 		ASSERT(!queue_message_from(q, o->next_id, &m));

@@ -2,6 +2,7 @@
  * state_queues.c - asserts the invariants of the queues in the state.
  */
 #include "core/state/internal.h"
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 #include "tests/invariants/invariants.h"
 
@@ -81,10 +82,24 @@ static void retries_check(const struct queue *q)
 		ASSERT(there || !queue_is_readable(q, r->id));
 		ASSERT(r->attempt > 0 || q->of != NULL);
 		ASSERT(!there || m.deliveries == r->attempt);
-		retrying += r->attempt > 0;
+		ASSERT(r->delivered == (r->attempt > 0 || queue_public_id(q, r->id) != r->id));
+		retrying += r->delivered;
 	}
 	ASSERT(retrying == q->n_retrying);
 	ASSERT(q->of == NULL || HASH_COUNT(q->retries) == q->messages.depth);
+}
+
+static void finished_check(const struct state *s, const struct queue *q)
+{
+	const struct finished_jobs *f = &q->finished;
+	uint64_t bytes = 0;
+
+	for (const struct finished_job *j = f->jobs; j != NULL; j = j->hh.next) {
+		ASSERT(finished_job_is_valid(&j->wire));
+		bytes += finished_job_bytes(&j->wire);
+	}
+	ASSERT(bytes == f->bytes);
+	ASSERT((f->jobs != NULL) == (f->due.prev != NULL || s->finished_due == &f->due));
 }
 
 static void leased_check(const struct state *s, const struct queue *q)
@@ -138,8 +153,9 @@ size_t queue_table_check(const struct state *s)
 		ASSERT(q->next == NULL || q->serial < q->next->serial);
 		ASSERT(!queue_message_from(q, (s->index + 1) << QUEUE_ID_SHIFT, &last));
 		bytes += q->messages.bytes + q->messages.depth * QUEUE_MESSAGE_OVERHEAD;
-		bytes += q->label_bytes;
-		ASSERT(q->tally.own == q->messages.bytes + q->label_bytes +
+		bytes += q->label_bytes + q->finished.bytes;
+		finished_check(s, q);
+		ASSERT(q->tally.own == q->messages.bytes + q->label_bytes + q->finished.bytes +
 					       q->messages.depth * QUEUE_MESSAGE_OVERHEAD);
 		n++;
 	}

@@ -166,6 +166,7 @@ static void low_space(struct sim_node *n)
 	}
 	SIM_TRACE(s, n->id, "disk.low_space", "%s", "");
 	n->disk.full = true;
+	s->had_low_space = true;
 	node_low_space(n->node, true);
 	sim_at(s, s->now_us + fault_lasts(s), n->id, space_again);
 	turn_end(n);

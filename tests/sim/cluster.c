@@ -53,6 +53,17 @@ static void process_ends(struct sim_node *n)
 	chaos_node_down(n);
 }
 
+static void plan_turn(struct sim_node *n)
+{
+	const uint64_t at_ms = node_next_turn_ms(n->node);
+
+	if (at_ms != 0 && at_ms != n->next_turn_ms) {
+		sim_at(n->sim, n->sim->now_us + (at_ms - MIN(at_ms, node_clock_ms(n))) * SIM_MS + 1,
+			n->id, another_turn);
+	}
+	n->next_turn_ms = at_ms;
+}
+
 void turn_end(struct sim_node *n)
 {
 	struct sim *s = n->sim;
@@ -79,6 +90,7 @@ void turn_end(struct sim_node *n)
 	if (node_wants_turn(n->node)) {
 		sim_at(s, s->now_us + rng_between(&s->rng, 20, 500), n->id, another_turn);
 	}
+	plan_turn(n);
 	holds_check(s, n->id, false);
 }
 

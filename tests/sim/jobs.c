@@ -127,7 +127,8 @@ static bool is_as_wanted(const struct core_queue_attr *is, const struct core_que
 {
 	return is->max_deliveries == wanted->max_deliveries &&
 	       is->timeout_ms == wanted->timeout_ms && is->max_depth == wanted->max_depth &&
-	       is->backoff_ms == wanted->backoff_ms && is->frees_keys == wanted->frees_keys;
+	       is->backoff_ms == wanted->backoff_ms && is->frees_keys == wanted->frees_keys &&
+	       is->keep_results_ms == wanted->keep_results_ms && is->rate == wanted->rate;
 }
 
 /* Rename the queue, give it its first name again, or remove it. */
@@ -165,6 +166,9 @@ static void produce(struct sim_actor *a)
 			CORE_QUEUE_SET_MAX_DELIVERIES | CORE_QUEUE_SET_TIMEOUT |
 				CORE_QUEUE_SET_MAX_DEPTH |
 				(queue_of(a)->attr.frees_keys ? CORE_QUEUE_SET_FREES_KEYS : 0) |
+				(sim_has(a->sim, WITH_BATCHES)
+						? CORE_QUEUE_SET_KEEP_RESULTS | CORE_QUEUE_SET_RATE
+						: 0) |
 				(queue_of(a)->attr.backoff_ms != 0
 						? CORE_QUEUE_SET_BACKOFF |
 							  CORE_QUEUE_SET_MAX_BACKOFF
@@ -378,6 +382,8 @@ static void end_job(struct sim_actor *a)
 {
 	struct jobs *j = a->sim->jobs;
 	struct core_pop *pop = TAKE(a->pop);
+	const struct core_result result = jobs_result(a->sim, a->job);
+	const uint64_t put_off_ms = jobs_put_off_ms(a->sim, actor_core(a));
 	struct core_message m;
 	unsigned dice = j->ending ? 0 : (unsigned)rng_below(&j->rng, 100);
 
@@ -390,12 +396,15 @@ static void end_job(struct sim_actor *a)
 			jobs_acked(a);
 		}
 		trace(a, "acks", a->job, 0);
-		core_pop_ack(actor_core(a), pop);
+		core_pop_ack_with(actor_core(a), pop, &result);
 	} else if (dice < 88) {
 		trace(a, "fails", a->job, 0);
 		jobs_give_reason(a, pop, a->job);
 		jobs_spare(a, pop);
 		core_pop_fail(actor_core(a), pop, rng_permille(&j->rng, 300) ? 500 : 0);
+	} else if (put_off_ms != 0) {
+		trace(a, "puts off", a->job, put_off_ms);
+		core_pop_put_off(actor_core(a), pop, put_off_ms);
 	} else {
 		trace(a, "returns", a->job, 0);
 		core_pop_return(actor_core(a), pop);
@@ -473,6 +482,7 @@ void jobs_start(struct sim *s)
 	draw_queues(s->jobs);
 	jobs_schedule_start(s);
 	jobs_fates_start(s);
+	jobs_batches_start(s);
 	roaming_start(s);
 }
 
@@ -605,6 +615,7 @@ void jobs_turn(struct sim_node *n)
 		if (!n->options.client) {
 			jobs_look(n);
 			jobs_given_to_clients(n);
+			jobs_check_rates(n);
 		}
 		jobs_check_hands(n);
 		roaming_turn(n);

@@ -6,6 +6,7 @@
  *     jobs_order.c  checks that the answers to clients fit one order of all calls
  *     jobs_schedule.c  delays, keys, pauses and removals of single messages, and their checks
  *     jobs_fates.c  reasons of failures, batches, purges and freed keys, and their checks
+ *     jobs_batches.c  results, rates, and jobs that are put off, and their checks
  *     jobs_losses.c  messages that no node can read
  *     jobs_roaming.c  workers and producers that ask any node, and their checks
  *
@@ -37,6 +38,8 @@
  *   - A message under a lease stays there while the lease is certain, whichever nodes fail.
  *   - Any node finds a message that a consumer of another node has in flight.
  *   - A push that is repeated with its key, at any node, adds nothing.
+ *   - In a queue that keeps results, a job has one if, and only if, an ack has ended it.
+ *   - A queue keeps to its rate, whichever nodes own it.
  *   - Once the faults have stopped and consumers continue, the queues become empty.
  */
 #ifndef COORDFS_SIM_JOBS_H
@@ -52,6 +55,7 @@
 #define JOBS_ACTORS_MAX 40
 #define JOBS_BATCH_MAX 4
 #define JOBS_AHEAD_MAX 3
+#define JOBS_RATES 64 /* queues whose rates are checked at a time */
 #define JOBS_REMOVALS_MAX 100
 #define JOBS_PAUSES_MAX (2 * JOBS_QUEUES_MAX) /* each queue has two names */
 #define JOBS_DEPTH_MAX 50                     /* producers wait when a queue has more */
@@ -95,6 +99,7 @@ struct job {
 	unsigned n_acks;
 	struct value_write inputs[VALUES_NAMES];  /* what the producer's node had closed */
 	struct value_write results[VALUES_NAMES]; /* what that node wrote while it had the job */
+	uint32_t result;                          /* of its acks */
 	bool delivered;
 	uint32_t attempt; /* of the last delivery */
 	uint64_t seen;    /* number of the last look that found the job */
@@ -150,8 +155,21 @@ struct jobs {
 	struct rng rng;
 	struct rng moves; /* for moves of whole queues; only used if `moving` */
 	bool moving;
-	struct rng plans;        /* for jobs_schedule.c */
-	struct rng fates;        /* for jobs_fates.c */
+	struct rng plans;   /* for jobs_schedule.c */
+	struct rng fates;   /* for jobs_fates.c */
+	struct rng batches; /* for jobs_batches.c, as are the next two */
+	struct job_rate {
+		uint64_t queue;
+		uint64_t due_us; /* of the next delivery */
+		uint64_t node;   /* that has made the last one */
+		uint64_t session;
+		uint32_t life;
+	} rates[JOBS_RATES];
+	struct job_gives {
+		uint64_t at_ms;
+		uint64_t ids[JOBS_ACTORS_MAX];
+		size_t n;
+	} gives[SIM_IDS_MAX + 1];
 	struct roaming *roaming; /* owned; NULL: the seed has none of jobs_roaming.c */
 	bool scheduled;          /* this seed uses what that file has */
 	struct job_pause {
@@ -269,6 +287,19 @@ void jobs_check_key_is_free(const struct sim_actor *a, const struct job *job);
 /* Perhaps begin to take further messages, or to purge the queue. They end with jobs_go_on(). */
 bool jobs_take_batch(struct sim_actor *a);
 bool jobs_purge(struct sim_actor *a, const struct core_queue_info *info);
+
+/* --- jobs_batches.c ------------------------------------------------------------------------- */
+
+void jobs_batches_start(struct sim *s);
+/* The result of any ack of this job. */
+struct core_result jobs_result(struct sim *s, unsigned job);
+void jobs_check_finished(struct sim *s, const struct queue *q);
+/* The job has left its queue. */
+void jobs_check_has_result(struct sim *s, const struct queue *q, unsigned index);
+/* The delay of a job that is about to be returned; 0: none. */
+uint64_t jobs_put_off_ms(struct sim *s, struct core *c);
+/* Call this after every turn of a member. */
+void jobs_check_rates(struct sim_node *n);
 
 /* --- jobs_losses.c -------------------------------------------------------------------------- */
 

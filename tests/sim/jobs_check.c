@@ -217,6 +217,7 @@ static void check_gone(struct sim *s, const struct state *st, struct job *job)
 	}
 	if (job->dead_id == 0 && state_queue_of_serial(st, job->home) != NULL) {
 		check_fate(s, state_queue_of_serial(st, job->home), job);
+		jobs_check_has_result(s, state_queue_of_serial(st, job->home), index_of(s, job));
 	}
 	if (job->n_acks == 1 && job->dead_id == 0 && !job->removed && !sim_has(s, WITH_LOSSES)) {
 		check_results(s, st, job);
@@ -288,6 +289,7 @@ void jobs_look(struct sim_node *n)
 	j->looks++;
 	for (const struct queue *q = state_queues(st); q != NULL; q = q->next) {
 		look_at_queue(s, st, q);
+		jobs_check_finished(s, q);
 	}
 	for (unsigned i = j->oldest; i < j->n_jobs; i++) {
 		check_gone(s, st, &j->jobs[i]);

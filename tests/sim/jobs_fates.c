@@ -163,8 +163,10 @@ static void end_part(struct sim_actor *a, struct core_pop *pop, bool fails, bool
 		jobs_give_reason(a, pop, a->job);
 		core_pop_fail(core_of(a), pop, 0);
 	} else {
+		const struct core_result result = jobs_result(a->sim, a->job);
+
 		jobs_acked(a);
-		core_pop_ack(core_of(a), pop);
+		core_pop_ack_with(core_of(a), pop, &result);
 	}
 }
 

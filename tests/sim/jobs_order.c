@@ -100,8 +100,9 @@ static bool is_free(const struct sim *s, const struct job *job, uint64_t queue)
 void jobs_found_none(const struct sim_actor *a)
 {
 	const struct jobs *j = a->sim->jobs;
+	const bool withholds = j->queues[a->queue].pauses || j->queues[a->queue].attr.rate != 0;
 
-	for (unsigned i = j->oldest; i < j->n_jobs && !j->queues[a->queue].pauses; i++) {
+	for (unsigned i = j->oldest; i < j->n_jobs && !withholds; i++) {
 		const struct job *job = &j->jobs[i];
 
 		if (job->fate == FATE_ACKNOWLEDGED && job->answered_us < a->asked_us &&

@@ -269,6 +269,10 @@ static void send_receipt(struct call *c)
 	c->id = w->public_id;
 	c->receipt = (struct core_receipt){draw_verb(w->sim), queue_name(w->sim, job), &c->id, 1,
 		w->attempt, .reason = reason, .output = reason};
+	c->receipt.result = jobs_result(w->sim, w->job);
+	if (c->receipt.verb == CORE_RECEIPT_RETURN) {
+		c->receipt.delay_ms = jobs_put_off_ms(w->sim, core_at(w->sim, c->node));
+	}
 	c->receipt.avoid = rng_permille(dice(w->sim), 300);
 	job->avoided |= c->receipt.avoid ? UINT64_C(1) << w->node % 64 : 0;
 	if (core_lease_receipt(core_at(w->sim, c->node), w->lease, &c->receipt, &c->result,

@@ -8,7 +8,7 @@ sim_sources = files('chaos.c', 'clients.c', 'cluster.c', 'disk.c', 'families.c',
 sim_sources += files('chunkfile.c', 'mix.c', 'moments.c')
 sim_sources += files('ephemeral.c')
 sim_sources += files('lease_holders.c')
-sim_sources += files('jobs_fates.c', 'jobs_losses.c', 'jobs_roaming.c', 'wall_clocks.c')
+sim_sources += files('jobs_batches.c', 'jobs_fates.c', 'jobs_losses.c', 'jobs_roaming.c', 'wall_clocks.c')
 sim_sources += files('bandwidth.c', 'rules.c') + io_lanes
 sim_sources += lock_model + journal_model + invariants_sources
 sim_speed = ['optimization=2']

@@ -43,6 +43,7 @@ static const struct {
 	{WITH_EPHEMERAL, "ephemeral", 300, 0},
 	{WITH_CLUSTER_LEASES, "cluster-leases", 250, 0},
 	{WITH_ROAMING, "roaming", 400, 0},
+	{WITH_BATCHES, "batches", 400, 0},
 };
 
 static const struct {

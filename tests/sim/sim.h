@@ -385,6 +385,7 @@ struct sim_node {
 	struct disk disk;
 	struct watch_node watch;
 
+	uint64_t next_turn_ms; /* the last node_next_turn_ms() */
 	/* CLOCK_BOOTTIME = offset + virtual time, faster by drift_ppm */
 	int64_t clock_offset_us;
 	int32_t drift_ppm;
@@ -840,7 +841,8 @@ enum sim_feature {
 	WITH_EPHEMERAL = 1 << 17,   /* services with ephemeral values (ephemeral.h) */
 	WITH_CLUSTER_LEASES = 1 << 18, /* locks under leases of the cluster (lease_holders.h) */
 	WITH_ROAMING = 1 << 19,        /* workers and producers ask any node (jobs_roaming.c) */
-	WITH_END_,                     /* above the bit of each feature */
+	WITH_BATCHES = 1 << 20, /* results, rates, and jobs that are put off (jobs_batches.c) */
+	WITH_END_,              /* above the bit of each feature */
 };
 
 struct sim_options {
@@ -891,7 +893,8 @@ struct sim {
 	struct net net;
 	struct sim_node nodes[SIM_IDS_MAX + 1]; /* by id */
 	struct wall_clocks wall_clocks;
-	uint64_t next_id; /* next id that was never used */
+	bool had_low_space; /* a disk was nearly full at some time */
+	uint64_t next_id;   /* next id that was never used */
 	struct sim_client clients[SIM_CLIENTS_MAX];
 	size_t n_clients;
 	struct sim_owner owners[SIM_OWNERS_MAX];

@@ -14,6 +14,7 @@ const states = {
 	delayed: ({due}) => `delayed until ${moment(due * 1000)}, in ${span(due * 1000 - clusterTime())}`,
 	in_flight: ({worker: w}) => ['in flight', w && [` for ${span(w.age * 1000)}: `, el('bdi', {}, who(w)), ' on ', el('bdi', {}, machine(w))]],
 	dead: () => el('span', {class: 'bad'}, 'dead'),
+	done: (job) => [`done at ${moment(job.finished_at * 1000)}, in ${span(job.duration * 1000)}, on `, el('bdi', {}, machine(job))],
 	gone: () => 'gone: it is done, was removed, or was never in this queue',
 };
 
@@ -22,6 +23,9 @@ const details = (job) => [
 	facts([['State', states[job.state](job)], ['Failures', job.deliveries != null && number(job.deliveries)],
 		['Last failed', job.failed_at && moment(job.failed_at * 1000)], ['Last error', reason(job)], ['Key', job.unique != null && name(job.unique)], ['Encoding', job.encoding]]),
 	job.message != null && block('Body', job.message),
+	job.excerpt != null && block('Body', job.excerpt + (job.excerpt_cut ? '…' : '')),
+	job.result != null && [el('p', {class: 'legend'}, job.result_cut ? 'Result, which was too long and is cut' : 'Result'), output('Result', job.result)],
+	job.no_result != null && empty(job.no_result === 'no_room' ? 'The result was dropped, as the store was full.' : 'The worker gave no result.'),
 	job.output != null && [el('p', {class: 'legend'}, 'Output of the last failure'), output('Output', job.output)]];
 
 /** Open, refresh or close the dialog, as the address says. */

@@ -1,10 +1,10 @@
-// queue.js - the page of one queue: its buttons, charts, settings and workers.
+// queue.js - the page of one queue: its buttons, charts, settings, finished jobs and workers.
 //
 // The node decides who may see and change the messages.
 import {pauseButton, purgeButton} from './act.js';
 import {askJson, explain, isWritable} from './ask.js';
 import {axesChart, barChart} from './charts.js';
-import {$, el, empty, facts, machine, name, number, shorten, show, span, who} from './dom.js';
+import {$, age, el, empty, facts, machine, name, number, shorten, show, span, who} from './dom.js';
 import {LISTS, body, closeMessages, showMessages} from './messages.js';
 import {opened, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
@@ -28,6 +28,20 @@ function showWorkers(queue, answer, messages) {
 		el('td', {class: 'num'}, span(w.age * 1000))), answer.total - answer.workers.length);
 }
 
+/** @param {string} queue @param {any} answer of /queue/finished; null: the queue keeps no jobs */
+function showFinished(queue, answer) {
+	$('finished-part').hidden = !answer;
+	if (!answer?.jobs.length) {
+		show('finished', answer && empty(answer.error ? `The jobs are not shown: ${explain(answer.error)}.` : 'No finished job is kept.'));
+		return;
+	}
+	showTable('finished', [['Job', 'text'], ['Machine', 'text'], ['Took', 'num']], answer.jobs, (job) => el('tr', {},
+		el('td', {class: 'text'}, body({message: shorten(job.excerpt, BODY_CHARACTERS)}), el('small', {},
+			el('a', {href: queueLink(queue, opened('list'), job.id), 'data-key': `open ${job.id}`}, `Job ${job.id}`), ` · done ${age(job.finished_at * 1000)} ago`)),
+		el('td', {class: 'text'}, el('bdi', {}, machine(job))),
+		el('td', {class: 'num'}, span(job.duration * 1000))), 0);
+}
+
 /** @param {any} q @param {any} past */
 function showOverview(q, past) {
 	const {depths, done, died, failed} = past.queues.find((/** @type {any} */ known) => known.id === q.id) || {depths: [0], done: [0], died: [0]};
@@ -36,7 +50,8 @@ function showOverview(q, past) {
 	show('queue-overview', el('div', {class: 'charts'}, barChart(series, past), axesChart([...depths, q.depth], past, 'Queued jobs')),
 		facts([['Done since this node started', number(q.done)], ['Died since the queue was made', number(q.died)],
 			['Attempts', q.max_deliveries ? number(q.max_deliveries) : 'any number'],
-			['Backoff', q.backoff_ms ? `${q.backoff_ms / 1000} s` : 'none'], ['Timeout', q.timeout_ms ? `${q.timeout_ms / 1000} s` : 'none']]));
+			['Backoff', q.backoff_ms ? `${q.backoff_ms / 1000} s` : 'none'], ['Timeout', q.timeout_ms ? `${q.timeout_ms / 1000} s` : 'none'],
+			['Rate', q.rate !== '0' && q.rate], ['Results are kept for', q.keep_results_ms > 0 && span(q.keep_results_ms)]]));
 }
 
 /** @param {boolean} hidden */
@@ -48,6 +63,7 @@ function hideParts(hidden) {
 export function closeQueue() {
 	for (const id of ['h-queue', 'queue-buttons', 'queue-overview']) show(id);
 	hideParts(true);
+	showFinished('', null);
 	closeMessages();
 	rewindTables();
 }
@@ -59,17 +75,19 @@ export async function showQueue() {
 		askJson('/queue/workers', {queue_name: queue}).catch((error) => ({workers: [], error}))]);
 	const inFlight = new Set(/** @type {any[]} */ (workers.workers).map((w) => w.id).filter(Boolean));
 	const first = inFlight.size ? await askJson('/queue/peek', {queue_name: queue, count: JOBS_IN_FLIGHT}).catch(() => null) : null;
-	if (queue !== opened('queue')) return;
 
 	/** @param {string} text */
 	const named = (text) => report.queues.find((/** @type {any} */ q) => q.name === text);
 	const q = named(queue), dead = named(`${queue}@dead`)?.depth || 0;
+	const finished = q?.keep_results_ms ? await askJson('/queue/finished', {queue_name: queue}).catch((error) => ({jobs: [], error})) : null;
+	if (queue !== opened('queue')) return;
 
 	show('h-queue', 'Queue ', name(queue), q?.paused && el('span', {class: 'waiting'}, ' is paused'));
 	show('queue-buttons', q && writable && [pauseButton(queue, Boolean(q.paused)), ' ', purgeButton(queue)]);
 	hideParts(!q && !dead);
 	if (q) showOverview(q, past);
 	else show('queue-overview', empty('There is no queue of this name.'));
+	showFinished(queue, finished);
 	showWorkers(queue, workers, first?.messages || []);
 
 	let list = opened('list') || '';

@@ -2,10 +2,10 @@
  * delay.c - where a delayed message waits, and what happens when its delay ends.
  *
  * All delays are a struct retry, and the queue's owner ends them by a command. A message that is
- * pushed with a delay, or that fails in a queue with a backoff, waits in NAME@delayed and then
- * joins the end of NAME. There may be millions of these, and readers of NAME never pass over them.
- * In a queue without a backoff, a message whose consumer asks for a delay keeps its place at the
- * head, unless it is spared.
+ * pushed with a delay, put off, or that fails in a queue with a backoff, waits in NAME@delayed and
+ * then joins the end of NAME. There may be millions of these, and readers of NAME never pass over
+ * them. In a queue without a backoff, a message whose consumer asks for a delay keeps its place at
+ * the head, unless it is spared.
  */
 #include "core/state/internal.h"
 
@@ -58,7 +58,8 @@ void delay_failed(struct state *s, struct queue *q, const struct queue_event *fa
 	struct retry delay = {.id = failure->id,
 		.failed_unix_ms = MAX(steady_ms(s), 1),
 		.delay_ms = cmd->delay_ms,
-		.attempt = failure->attempt};
+		.attempt = failure->attempt,
+		.delivered = true};
 	struct queue *delayed;
 	struct message m;
 
@@ -75,9 +76,31 @@ void delay_failed(struct state *s, struct queue *q, const struct queue_event *fa
 			      .kind = QUEUE_ARRIVED, .queue = delayed, .id = delay.id, .n = 1});
 }
 
+void delay_put_off(
+	struct state *s, struct queue *q, const struct queue_event *delivery, uint64_t delay_ms)
+{
+	struct retry delay = {.failed_unix_ms = MAX(steady_ms(s), 1),
+		.delay_ms = MAX(delay_ms, 1),
+		.attempt = delivery->attempt - 1,
+		.delivered = true};
+	struct queue *delayed;
+	struct message m;
+
+	if (queue_is_dead_letters(q) || !queue_message(q, delivery->id, &m) ||
+		m.deliveries != delay.attempt) {
+		return;
+	}
+	delayed = queue_beside(s, q, CORE_QUEUE_DELAYED);
+	delay.id = queue_transfer(s, q, delayed, &m);
+	retry_set(delayed, &delay);
+	queue_tell(s, &(struct queue_event){.kind = QUEUE_LEFT, .queue = q, .id = delivery->id});
+	queue_tell(s, &(struct queue_event){
+			      .kind = QUEUE_ARRIVED, .queue = delayed, .id = delay.id, .n = 1});
+}
+
 void delay_end(struct state *s, struct queue *q, const struct message *m)
 {
-	(q->of != NULL ? q->of : q)->n_retried += m->deliveries > 0;
+	(q->of != NULL ? q->of : q)->n_retried += queue_retry(q, m->id)->delivered;
 	if (q->of != NULL) {
 		queue_requeue(s, q, q->of, m);
 		return;

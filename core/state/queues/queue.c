@@ -5,6 +5,7 @@
 
 #include "core/state/access.h"
 #include "core/state/plant.h"
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 
@@ -234,7 +235,7 @@ static void pass_ownership(struct state *s, const struct queue *q, struct queue 
 #define TAKE_SETTING(id, bit, name, type, member, ...)                                             \
 	q->attr.member = (cmd->mask & (bit)) != 0 ? cmd->member : q->attr.member;
 
-static void set_settings(const struct state *s, struct queue *q, const Wire__QueueSetAttr *cmd)
+static void set_settings(struct state *s, struct queue *q, const Wire__QueueSetAttr *cmd)
 {
 	const bool was_paused = q->attr.paused;
 
@@ -242,6 +243,7 @@ static void set_settings(const struct state *s, struct queue *q, const Wire__Que
 	if (q->attr.paused != was_paused) {
 		q->paused_unix_ms = q->attr.paused ? s->unix_ms : 0;
 	}
+	finished_plan(s, q);
 }
 
 static enum status set_attr(struct state *s, const Wire__QueueSetAttr *cmd)
@@ -479,6 +481,25 @@ static void free_keys(struct state *s, struct queue *q, const Wire__QueueAck *cm
 	}
 }
 
+/* `job`: what the queue may keep of it, or NULL. */
+static void finish(
+	struct state *s, struct queue *q, const struct message *m, const Wire__EndedJob *job)
+{
+	const struct queue_event e = {
+		.kind = QUEUE_ACKED, .queue = q, .id = m->id, .stored = m->stored};
+	const uint64_t public_id = job != NULL ? queue_public_id(q, e.id) : 0;
+
+	if (queue_is_dead_letters(q)) {
+		removals_add(s, q, e.id);
+	}
+	(void)message_remove(s, q, e.id); /* cannot fail */
+	if (job != NULL) {
+		finished_add(s, q, job, public_id);
+	}
+	q->n_done++;
+	queue_tell(s, &e);
+}
+
 static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 {
 	struct queue *q = queue_of_serial(s, cmd->queue);
@@ -489,23 +510,26 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 	if (!leased_all_by(q, cmd->leased_by, cmd->ids, cmd->n_ids)) {
 		return ST_DENIED;
 	}
-	for (size_t i = 0; i < cmd->n_ids; i++) {
-		struct queue_event e = {.kind = QUEUE_ACKED, .queue = q, .id = cmd->ids[i]};
+	for (size_t i = 0, k = 0; i < cmd->n_ids; i++) {
+		const bool described = k < cmd->n_finished && cmd->finished[k]->id == cmd->ids[i];
+		const Wire__EndedJob *job = described ? cmd->finished[k++] : NULL;
 		struct message m;
 
-		if (queue_message(q, e.id, &m) &&
+		if (queue_message(q, cmd->ids[i], &m) &&
 			(i >= cmd->n_attempts || cmd->attempts[i] > m.deliveries)) {
-			e.stored = m.stored;
-			if (queue_is_dead_letters(q)) {
-				removals_add(s, q, e.id);
-			}
-			(void)message_remove(s, q, e.id); /* cannot fail */
-			q->n_done++;
-			queue_tell(s, &e);
+			finish(s, q, &m, job);
 		}
 	}
 	delays_end(s, q, cmd);
 	free_keys(s, q, cmd);
+	if (cmd->expire && s->command->limited_by == 0) {
+		finished_expire(s, q);
+	}
+	if (cmd->gives_until_ms > q->gives_until_ms && s->format >= WIRE_FORMAT_RATE &&
+		s->command->limited_by == 0) {
+		queue_touch(s, q);
+		q->gives_until_ms = cmd->gives_until_ms;
+	}
 	return ST_OK;
 }
 
@@ -587,8 +611,14 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 			.dead = is_dead(q, cmd, cmd->attempts[i])};
 		const struct leased_message *leased = queue_leased(q, e.id);
 
-		if ((leased != NULL && cmd->leased_by == NULL) ||
-			!message_count_failure(s, q, e.id, e.attempt)) {
+		if (leased != NULL && cmd->leased_by == NULL) {
+			continue;
+		}
+		if (cmd->put_off && s->format >= WIRE_FORMAT_PUT_OFF) {
+			delay_put_off(s, q, &e, cmd->delay_ms);
+			continue;
+		}
+		if (!message_count_failure(s, q, e.id, e.attempt)) {
 			continue;
 		}
 		set_reason(s, q, cmd, i);

@@ -14,7 +14,7 @@
  *    |       ^ |  ^
  *    |   due | |  +-- failed(attempt), below the limit; requeue from NAME@dead
  *    v       | +----- failed(attempt), max_deliveries reached --> waiting in NAME@dead
- *   NAME@delayed <--- failed(attempt), if the queue has a backoff
+ *   NAME@delayed <--- failed(attempt), if the queue has a backoff; put off
  *
  * NAME@dead and NAME@delayed are queues of their own. A message that moves to another queue is
  * appended there under a new id, and a label keeps its first id, the public one, and its unique
@@ -46,6 +46,7 @@
 
 #include <uthash.h>
 
+#include "include/coordfs/heap.h"
 #include "include/coordfs/queue.h"
 #include "core/state/stored.h"
 #include "core/state/tally.h"
@@ -117,7 +118,8 @@ struct retry {
 	uint64_t failed_unix_ms; /* or of its push, in steady time; 0: `delay_ms` is a Unix time */
 	uint64_t delay_ms;       /* not 0 */
 	uint32_t attempt;        /* failed deliveries of the message */
-	UT_hash_handle hh;       /* queue->retries */
+	bool delivered;    /* the message has failed or was put off, and was not just pushed */
+	UT_hash_handle hh; /* queue->retries */
 };
 
 /* Of a message that has moved, that has a key, or whose delivery has failed for a known reason. */
@@ -159,6 +161,17 @@ struct removals {
 	uint64_t known_from; /* the ranges may lack lower ids */
 };
 
+/* See finished.h. A thin state has none. */
+struct finished_jobs {
+	struct finished_job *jobs; /* uthash; owned */
+	uint64_t bytes;
+	uint64_t expired_id;  /* the largest public id of a job that has expired */
+	struct heap_node due; /* in state->finished_due, while there are `jobs` */
+	/* The jobs that the snapshot in progress still lacks, once it has the queue's record. */
+	struct finished_job *unsaved;
+	size_t n_unsaved;
+};
+
 struct queue {
 	uint64_t serial; /* number of queues created up to this one; never 0 */
 	struct core_queue_attr attr;
@@ -169,16 +182,18 @@ struct queue {
 	struct label *labels_by_public_id;
 	struct leased_message *leased; /* uthash, by id; owned */
 	struct label *labels_by_key;   /* those with a key, except in dead letters */
-	uint64_t n_retrying;           /* delays of messages that have failed */
+	uint64_t n_retrying;           /* delays of messages that were delivered */
 	uint64_t n_retried;   /* such delays that this process has seen end: not replicated */
 	uint64_t n_keys;      /* in labels_by_key */
 	uint64_t label_bytes; /* what the labels count against the quota */
 	uint64_t n_died; /* messages moved to the dead letters; older releases do not count them */
 	uint64_t n_removed; /* messages that users have removed; older releases do not count them */
 	struct removals removals; /* also for NAME@delayed and NAME@dead; none in a thin state */
-	uint64_t paused_unix_ms;  /* with attr.paused: since when */
-	struct queue *delayed;    /* borrowed: NAME@delayed, or NULL */
-	struct queue *of;         /* borrowed: of NAME@delayed, NAME; else NULL */
+	struct finished_jobs finished;
+	uint64_t gives_until_ms; /* with attr.rate: see core/queues/rate.c */
+	uint64_t paused_unix_ms; /* with attr.paused: since when */
+	struct queue *delayed;   /* borrowed: NAME@delayed, or NULL */
+	struct queue *of;        /* borrowed: of NAME@delayed, NAME; else NULL */
 	uint64_t
 		n_done; /* messages acknowledged since this process has the queue: not replicated */
 	/* In a thin state, `messages` has only its counts, and these say the rest. */

@@ -29,6 +29,8 @@ void queue_from_wire(struct state *s, struct queue *q, const Wire__SnapQueue *w)
 	q->changed_unix_ms = w->changed_unix_ms;
 	q->paused_unix_ms = w->paused_unix_ms;
 	q->n_died = w->died;
+	q->gives_until_ms = w->gives_until_ms;
+	q->finished.expired_id = w->expired_id;
 	q->n_removed = w->removed;
 	if (s->thin && w->summary != NULL) {
 		read_summary(q, w->summary);
@@ -124,6 +126,13 @@ static bool list_of_all(const Wire__SnapMessages *w, struct message *list, size_
 	return at == w->data.len;
 }
 
+/* A delayed message that was not just pushed has moved, and so has another public id. */
+static bool was_delivered(const Wire__SnapMessages *w, size_t i, const struct message *m)
+{
+	return m->deliveries > 0 ||
+	       (i < w->n_public_ids && w->public_ids[i] != 0 && w->public_ids[i] != m->id);
+}
+
 /* Returns false if the record is inconsistent. */
 static bool restore_delays(struct queue *q, const Wire__SnapMessages *w, const struct message *list)
 {
@@ -140,7 +149,8 @@ static bool restore_delays(struct queue *q, const Wire__SnapMessages *w, const s
 		retry_set(q, &(struct retry){.id = list[i].id,
 				     .failed_unix_ms = w->failed_unix_ms[i],
 				     .delay_ms = w->delays_ms[i],
-				     .attempt = list[i].deliveries});
+				     .attempt = list[i].deliveries,
+				     .delivered = was_delivered(w, i, &list[i])});
 	}
 	return !delayed || HASH_COUNT(q->retries) == q->messages.depth;
 }

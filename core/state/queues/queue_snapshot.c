@@ -7,6 +7,7 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 
 static void summarize(const struct state *s, const struct queue *q, Wire__QueueSummary *w)
@@ -36,6 +37,7 @@ void queue_to_wire(
 	QUEUE_SETTINGS_COPY(w, &q->attr);
 	w->paused_unix_ms = q->paused_unix_ms;
 	w->died = q->n_died;
+	w->gives_until_ms = q->gives_until_ms;
 	w->removed = q->n_removed;
 	w->uid = q->attr.uid;
 	w->gid = q->attr.gid;
@@ -56,6 +58,8 @@ void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wir
 	if (!snap->thin) {
 		removals_to_wire(&q->removals, &removals);
 		w.queue.removals = &removals;
+		w.queue.expired_id = q->finished.expired_id;
+		finished_begin_saving(q);
 	}
 	snapshot_put(snap, SNAP_RECORD(QUEUE, queue, &w.queue), out);
 	free(removals.bounds);
@@ -325,6 +329,10 @@ bool snapshot_step_queues(struct state_snapshot *snap, struct wire_buf *out, boo
 	*ret_skipped = SNAP_HAS(snap, c->at);
 	if (!*ret_skipped) {
 		snapshot_put_queue(snap, c->at, out);
+	}
+	if (!snap->thin && finished_save_next(snap, c->at, out)) {
+		*ret_skipped = false;
+		return true;
 	}
 	m = &c->at->messages;
 	i = messages_chunk_from(m, c->from);

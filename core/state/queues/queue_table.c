@@ -3,6 +3,7 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
 
 bool queue_name_is_valid(const void *name, size_t len)
@@ -93,8 +94,9 @@ void queue_set_name(struct state *s, struct queue *q, const void *name, size_t n
 	take_name(s, q, name, name_len);
 }
 
-static void queue_free(struct queue *q)
+static void queue_free(struct state *s, struct queue *q)
 {
+	finished_discard(s, q);
 	messages_fini(&q->messages);
 	retries_fini(q);
 	labels_fini(q);
@@ -111,6 +113,7 @@ void queue_remove(struct state *s, struct queue *q)
 
 	queue_touch(s, q);
 	leased_clear_range(s, q, 0, UINT64_MAX);
+	heap_remove(&s->finished_due, &q->finished.due);
 	if (s->thin_snap != NULL && s->thin_snap->queues.at == q) {
 		s->thin_snap->queues.at = q->next;
 	}
@@ -133,7 +136,7 @@ void queue_remove(struct state *s, struct queue *q)
 	if (of_snapshot) {
 		DL_APPEND(s->removed_queues, q); /* the snapshot still has to write it */
 	} else {
-		queue_free(q);
+		queue_free(s, q);
 	}
 }
 
@@ -143,7 +146,7 @@ void queue_table_forget_removed(struct state *s)
 
 	DL_FOREACH_SAFE (s->removed_queues, q, next) {
 		DL_DELETE(s->removed_queues, q);
-		queue_free(q);
+		queue_free(s, q);
 	}
 }
 
@@ -157,8 +160,9 @@ void queue_table_fini(struct state *s)
 	HASH_CLEAR(hh, s->queues_by_name);
 	HASH_CLEAR(hh_serial, s->queues_by_serial);
 	DL_FOREACH_SAFE (s->queues, q, next) {
-		queue_free(q);
+		queue_free(s, q);
 	}
+	s->queues = NULL;
 }
 
 const struct queue *state_queue(const struct state *s, const void *name, size_t name_len)

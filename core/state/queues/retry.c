@@ -22,7 +22,7 @@ void retry_clear(struct queue *q, uint64_t id)
 	struct retry *r = TABLE_FIND(q->retries, id);
 
 	if (r != NULL) {
-		q->n_retrying -= r->attempt > 0;
+		q->n_retrying -= r->delivered;
 		TABLE_DROP(q->retries, r);
 	}
 }
@@ -33,7 +33,7 @@ void retry_set(struct queue *q, const struct retry *from)
 	if (from->delay_ms != 0) {
 		struct retry *r = xmemdup(from, sizeof *from);
 
-		q->n_retrying += r->attempt > 0;
+		q->n_retrying += r->delivered;
 		HASH_ADD(hh, q->retries, id, sizeof r->id, r);
 	}
 }

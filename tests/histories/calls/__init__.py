@@ -1,5 +1,6 @@
 """The workloads. Each is a list of the kinds of caller that it needs."""
 
+from calls.batches import PacedWorker, Sender
 from calls.cron import Cron
 from calls.ephemeral import Instance, Observer
 from calls.jobs import Producer
@@ -16,7 +17,7 @@ WORKLOADS = {
     "values": [Values],
     "writes": [LockedUpdates, OwnValues],
     "locks": [Locker],
-    "jobs": [Producer, Worker],
+    "jobs": [Producer, Worker, Sender, PacedWorker],
     "programs": [Programs],
     "once": [PeriodicJob],
     "cron": [Cron],

@@ -24,6 +24,8 @@ UNSEEN = {
     ("/queue/skip", "409"),
     ("/queue/show", "409"),
     ("/queue/wait", "409"),
+    ("/queue/results", "409"),
+    ("/queue/finished", "409"),
     ("/salvage", "200"),  # these two need a stalled cluster
     ("/salvage", "503"),
     ("/events", "503"),

@@ -13,7 +13,7 @@ posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack
 reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /clients /version /problems /past /cache/status /metrics '/events?kept=1')
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
-	/queue/show /queue/purge /writable)
+	/queue/show /queue/results /queue/finished /queue/purge /writable)
 posts+=(/cache/hold /cache/renew /cache/release)
 posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end)
 operators=(/backup /token/list) # paths for operators, besides /members
@@ -103,11 +103,15 @@ good_requests_are_answered_as_it_says() {
 	each POST 404 '{"queue_name":"none"}' '{}' /queue/purge | ask $((port + 16))
 	each POST 409 '{"queue_name":"q","id":"1"}' '{}' /queue/bury | ask $((port + 16))
 	each POST 200 '{"queue_name":"q","count":2}' '{}' /queue/pop | ask $((port + 16))
+	each POST 404 '{"queue_name":"none","first_id":"1"}' '{}' /queue/{results,finished} | ask $((port + 16))
+	each POST 200 '{"queue_name":"r","keep_results":600,"rate":"1000/s"}' '{}' /queue/set | ask $((port + 16))
 	local verb id
 	for verb in bury ack nack; do
 		api 1 /queue/push -d '{"queue_name":"r","message":"x"}'
 		id=$(api 1 /queue/pop -d '{"queue_name":"r","timeout":10}' | head -n1 | jq .id)
 		each POST 200 "{\"queue_name\":\"r\",\"id\":$id}" '{}' /queue/renew "/queue/$verb" | ask $((port + 16))
+		[ "$verb" = nack ] || each POST 200 "{\"queue_name\":\"r\",\"id\":$id,\"first_id\":$id,\"timeout\":10}" '{}' \
+			/queue/{results,show,finished} | ask $((port + 16))
 	done
 	each POST 200 '{"queue_name":"r"}' '{}' /queue/delete | ask $((port + 16))
 	each POST 404 '{"queue_name":"r"}' '{}' /queue/delete | ask $((port + 16))
@@ -206,6 +210,7 @@ without_a_majority_it_is_503() {
 	JSON
 	each POST 503 '{"queue_name":"q","id":"1"}' '{}' /queue/{wait,remove,requeue,skip,workers,show,ack,nack,bury,renew} | ask $((port + 16))
 	each POST 503 '{"lock_id":"a","key":"e","lease_id":"l"}' '{}' /{lock,cache}/{renew,release} /lease/end | ask $((port + 16))
+	each POST 503 '{"queue_name":"q","first_id":"1"}' '{}' /queue/{results,finished} | ask $((port + 16))
 	each POST 503 '{"queue_name":"q"}' '{}' /queue/{purge,delete} | ask $((port + 16))
 	each POST 503 '{"key":"a/b","lock_id":"a","client_id":"c","value":"x"}' '{}' /cache/remove /lock/{read,write} | ask $((port + 16))
 	mc up

@@ -32,6 +32,8 @@ def in_json(row, value):
 
 
 def in_text(row, value):
+    if row["type"] == "rate" and value != 0:
+        return next(f"{value // per}/{unit}" for per, unit in ((3600, "s"), (60, "m"), (1, "h")) if value % per == 0)
     if not is_ms(row):
         return str(value)
     return "-" * (value < 0) + f"{abs(value) // 1000}.{abs(value) % 1000:03}".removesuffix(".000")
@@ -45,6 +47,8 @@ def schema_of(row):
     kind = row["type"]
     if kind == "choice":
         return {"enum": row["choices"], "default": None if row["required"] else row["choices"][0]}, {"string"}
+    if kind == "rate":
+        return {}, {"string"}
     if kind in ("flag", "signed"):
         return {"default": row["default"]}, {"boolean" if kind == "flag" else "integer"}
     low, high, types = {
@@ -143,6 +147,8 @@ def by_http(row, value):
         body["lease_id"] = queue
     if path.startswith("/queue/") and path not in ("/queue/push", "/queue/purge", "/queue/delete") and name != "ids":
         body["id"] = 1
+    if path == "/queue/results":
+        body["first_id"] = value if name == "last_id" and value not in ("-1", -1, str(2**64)) else 1
     body |= {"/queue/push": {"message": "jobs"}, "/queue/pop": {"queue_name": queue}, "/queue/set": {"timeout": 0},
              "/cache/read": {"timeout": 0}, "/cache/list": {"timeout": 0},
              "/members": {"op": "promote", "id": 99}}.get(path, {})
@@ -227,12 +233,13 @@ def in_request(row, n):
         return [[new_queue("job") for _ in range(n)] if row["name"] == "queue_names" else ["1"] * n]
     if row["type"] == "flag":
         return [{0: False, 1: True}.get(n, n)]
-    return [in_text(row, n)] + [in_json(row, n)] * (abs(n) <= 2**53)
+    return [in_text(row, n)] + [in_json(row, n)] * (abs(n) <= 2**53 and row["type"] != "rate")
 
 
 def trials(row):
     """Pairs of a number, and whether it is within the row's limits."""
     low, high = (-2**63, 2**63 - 1) if row["type"] == "signed" else (row["min"], row["max"])
+    low = 0 if row["type"] == "rate" else low
     numbers = [low - 1, low, high, high + 1]
     if row["type"] in ("text", "list"):  # without limits, a text has a syntax of its own or any content
         numbers = [n for n in numbers if 0 <= n < UNLIMITED] if (low, high) != (0, UNLIMITED) else []

@@ -268,7 +268,6 @@ messages_can_go_back_without_a_failure() {
 	local id
 	push 1 back job
 	id=$(take 1 back '"ttl":600')
-	answers 400 .error tell 1 nack back "$id" '"failed":false,"delay":5'
 	answers 200 .nacked tell 1 nack back "$id" '"failed":false'
 	answers 200 '.deliveries == 1' pop 1 back '"timeout":30,"ttl":0.1,"tentative":true'
 	answers 200 '.deliveries == 1' pop 1 back '"timeout":30,"ttl":600,"tentative":true'

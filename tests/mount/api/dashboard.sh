@@ -137,7 +137,7 @@ a_queue_has_a_page_of_its_own() {
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" value run 'web/<b>1' 10.0.0.1 -- sleep 1000 &
 	run_cron_job_twice
 	touch "$(queue 1 $long)"
-	ctl queue set --max-deliveries 1 --backoff 10s thumbnails
+	ctl queue set --max-deliveries 1 --backoff 10s --keep-results 1h thumbnails
 	ctl queue push thumbnails meadow.jpg broken.png '<img src=x onerror=alert(1)>' panorama.tiff harbour.jpg garden.jpg
 	ctl queue push --delay 3590 --unique sunset thumbnails sunset.jpg
 	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" queue run thumbnails -- \

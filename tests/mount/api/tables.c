@@ -17,7 +17,8 @@ static void print_row(const char *table, const struct field_rule *r)
 	static const char *const types[] = {[QUANTITY_COUNT] = "count",
 		[QUANTITY_SECONDS] = "seconds",
 		[QUANTITY_TIME] = "time",
-		[QUANTITY_FLAG] = "flag"};
+		[QUANTITY_FLAG] = "flag",
+		[QUANTITY_RATE] = "rate"};
 
 	printf("{\"table\":\"%s\",\"name\":\"%s\",\"type\":\"%s\",\"min\":%" PRIu64
 	       ",\"max\":%" PRIu64 ",\"default\":%" PRIu64 ",\"required\":%d,\"choices\":[",

@@ -108,6 +108,25 @@ static void flags_are_yes_or_no(void **state)
 	assert_refused(&flag, "", "yes or no");
 }
 
+static void rates_are_per_second_minute_or_hour(void **state)
+{
+	static const struct quantity rate = RANGE_RATE;
+	static const char *const good[] = {"5/s", "100/m", "1000/h", "1000000/s", "0"};
+	static const char *const bad[] = {
+		"5", "0/s", "/s", "5/", "5/d", "5/ms", "1.5/s", "5/2s", ""};
+	uint64_t value;
+
+	for (size_t i = 0; i < ARRAY_SIZE(good); i++) {
+		assert_true(quantity_parse(&rate, good[i], &value, NULL));
+		assert_string_equal(quantity_print(QUANTITY_RATE, value).text, good[i]);
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
+		assert_refused(&rate, bad[i], "such as 5/s");
+	}
+	assert_value(&rate, "2/min", 120);
+	assert_refused(&rate, "99999999999999999999/s", "0, or a rate from 1/h to 1000000/s");
+}
+
 static void random_durations_are_read_back_in_each_form(void **state)
 {
 	static const struct {
@@ -164,6 +183,7 @@ int main(void)
 		cmocka_unit_test(sizes_count_in_powers_of_two),
 		cmocka_unit_test(counts_do_not_wrap),
 		cmocka_unit_test(flags_are_yes_or_no),
+		cmocka_unit_test(rates_are_per_second_minute_or_hour),
 		cmocka_unit_test(random_durations_are_read_back_in_each_form),
 		cmocka_unit_test(random_sizes_are_read_back),
 	};

@@ -110,6 +110,7 @@ static inline void set_attr(
 	op.timeout_ms = a->timeout_ms;
 	op.max_depth = a->max_depth;
 	op.forgets = a->forgets;
+	op.keep_results_ms = a->keep_results_ms;
 	op.uid = a->uid;
 	op.gid = a->gid;
 	op.mode = a->mode;

@@ -94,6 +94,9 @@ const looks = {
 		await page.locator('#workers a').click();
 		await shows(page, '#job', /in flight for .*sh \d+ on .*node 1.*panorama\.tiff/s);
 		await press(page, 'button', 'Close');
+		await page.locator('#finished tr', {hasText: 'meadow.jpg'}).getByRole('link').click();
+		await shows(page, '#job', /State\s*done at.*meadow\.jpg/s);
+		await press(page, 'button', 'Close');
 		await press(page, 'link', /^Delayed/);
 		await shows(page, '#jobs tr', /sunset\.jpg.*due in \d+ min.*key sunset/);
 		await press(page, 'link', /^Dead letters/);

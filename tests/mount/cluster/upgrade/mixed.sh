@@ -249,6 +249,15 @@ value_run_needs_no_lease_while_a_member_is_old() {
 	done
 }
 
+results_and_rates_are_refused_while_a_member_is_old() {
+	local machine
+	for machine in 1 3 c1; do
+		is_refused "older release" ctl new "$machine" queue set --max-deliveries 9 --keep-results 1h lines
+		is_refused "older release" ctl new "$machine" queue set --max-deliveries 9 --rate 5/s lines
+	done
+	expect_equal "0 0" "$(attribute 1 lines keep_results) $(attribute 1 lines rate)" "the settings"
+}
+
 whole_lines_works_when_all_members_are_new() {
 	change_to new 3
 	wait_until 10 ctl new 1 queue set --max-deliveries 9 --whole-lines yes lines
@@ -263,6 +272,14 @@ whole_lines_works_when_all_members_are_new() {
 failing_jobs_are_shared_with_an_old_client() {
 	runs c1 old
 	share_failing_jobs client new:1 old:2 old:c1
+}
+
+an_old_client_does_jobs_of_a_queue_with_results_and_a_rate() {
+	runs c1 old
+	ctl new 1 queue set --keep-results 1h --rate 20/s paced
+	ctl new 1 queue push paced one two
+	expect_equal "one two" "$(head -n 2 "$(queue c1 paced)" | xargs)" "the jobs"
+	ctl new 1 queue wait --timeout $((30 * SLOW)) paced
 }
 
 a_client_learns_whole_lines_with_its_upgrade() {
@@ -280,6 +297,7 @@ run_cases \
 	failing_jobs_are_shared_with_old_members \
 	lock_run_needs_no_lease_while_a_member_is_old \
 	whole_lines_is_refused_while_a_member_is_old \
+	results_and_rates_are_refused_while_a_member_is_old \
 	a_lease_id_is_refused_while_a_member_is_old \
 	value_run_needs_no_lease_while_a_member_is_old \
 	a_key_holds_at_one_node_while_a_member_is_old \
@@ -287,6 +305,7 @@ run_cases \
 	a_key_outlasts_the_upgrade_of_the_last_member \
 	failing_jobs_are_shared_with_an_old_client \
 	a_lease_id_is_refused_while_a_client_is_old \
+	an_old_client_does_jobs_of_a_queue_with_results_and_a_rate \
 	a_client_learns_whole_lines_with_its_upgrade \
 	a_lease_id_works_when_all_machines_are_new \
 	an_old_client_says_why_it_cannot_start_beside_a_lease

@@ -1,0 +1,95 @@
+/*
+ * finish.c - the node's part in finished jobs (core/state/queues/finished.h): describes a job for
+ * the command that acknowledges it and, on the leader, has the log drop jobs whose time is over.
+ */
+#include "core/queues/internal.h"
+
+#define EXPIRE_QUEUES_MAX 16u /* in one tick; arbitrary */
+
+bool finish_is_kept(const struct queue *q)
+{
+	return q != NULL && q->attr.keep_results_ms != 0;
+}
+
+/* The state machine knows neither this node's disk nor its tokens of the HTTP API. */
+static bool result_fits(const struct node *n, const struct finish *f, size_t len)
+{
+	return len == 0 || (!n->disk_quota.full &&
+				   fits_beside_reserve(n, f->bearer, len, RESULTS_RESERVE_PARTS));
+}
+
+static void describe_result(const struct node *n, const struct finish *f, Wire__EndedJob *w)
+{
+	const size_t len = MIN(f->result.bytes.len, CORE_MESSAGE_MAX);
+
+	if (f->result.state == CORE_RESULT_NONE) {
+		return;
+	}
+	if (!result_fits(n, f, len)) {
+		w->result = CORE_RESULT_NO_ROOM;
+		return;
+	}
+	w->result = len < f->result.bytes.len ? CORE_RESULT_CUT : f->result.state;
+	w->text = wire_name(f->result.bytes.data, len);
+}
+
+struct finished_job *finish_describe(const struct node *n, const struct finish *f)
+{
+	Wire__EndedJob w = WIRE__ENDED_JOB__INIT;
+	struct core_worker worker = *f->worker;
+
+	worker_add_host(n, f->node, &worker);
+	w.id = f->message.id;
+	w.node = f->node;
+	w.host = wire_name(worker.host, MIN(strlen(worker.host), STATE_HOST_MAX));
+	w.duration_ms = f->duration_ms;
+	if (f->message.data != NULL) {
+		w.message = wire_name(f->message.data,
+			text_len_within((struct core_bytes){f->message.data, f->message.len},
+				f->excerpt_max));
+	}
+	w.message_cut = w.message.len < f->message.len;
+	describe_result(n, f, &w);
+	return finished_job_new(&w);
+}
+
+void finish_complete(const struct node *n, Wire__Command *command)
+{
+	Wire__QueueAck *w = command->queue_ack;
+
+	if (w->n_finished > 0) {
+		command->format = WIRE_FORMAT_RESULTS;
+		w->quota = quota_of_pushes(n);
+		w->quota_of_results =
+			w->quota - MIN(w->quota, n->o.store_quota) / RESULTS_RESERVE_PARTS;
+	}
+}
+
+static void expired(struct node *n, void *arg, const struct command *c)
+{
+	n->queues->n_dropping--;
+}
+
+void finish_tick(struct node *n)
+{
+	uint64_t queues[EXPIRE_QUEUES_MAX];
+	size_t count;
+
+	(void)state_free_discarded(n->state, FINISHED_DROP_MAX); /* the next tick goes on */
+	if (!node_leads(n) || !node_lives(n) || n->stopping || n->draining ||
+		n->queues->n_dropping > 0 || !cluster_clock_is_known(n)) {
+		return;
+	}
+	count = state_finished_due(
+		n->state, log_time_steady(cluster_clock_now(n)), queues, ARRAY_SIZE(queues));
+	for (size_t i = 0; i < count; i++) {
+		Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+		Wire__Command *command = WIRE_COMMAND(QUEUE_ACK, queue_ack, &w);
+
+		command->format = WIRE_FORMAT_RESULTS;
+		w.queue = queues[i];
+		w.expire = true;
+		n->queues->n_dropping++;
+		leased_send(n, command, expired, NULL);
+	}
+}

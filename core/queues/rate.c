@@ -1,0 +1,120 @@
+/*
+ * rate.c - the owner of a queue with a rate leaves an interval between any two deliveries.
+ *
+ * The owner times them in its memory. For its successors, it promises in the log up to when it may
+ * give messages, and gives none after that time. A new owner counts its first interval from there,
+ * so a failover pauses the queue for about a second, and never shortens an interval.
+ *
+ * A timer rings late. So a delivery that has waited for the rate counts as made when it was due, if
+ * that was within SLACK_MS, and the intervals are longer by as much in each unit of the rate.
+ */
+#include "core/queues/internal.h"
+
+#define MS_NS INT64_C(1000000)
+#define SLACK_MS 20           /* arbitrary: it costs 2 % of a rate per second */
+#define ROUNDING_MS 2         /* the node's clock shows whole milliseconds */
+#define PROMISE_MS 1000u      /* arbitrary: a busy queue costs two entries a second */
+#define PROMISE_MAX_MS 60000u /* however slow the log is; arbitrary */
+
+static int64_t interval_ns(uint64_t rate)
+{
+	const uint64_t unit_ms = rate_unit_ms(rate);
+	const uint64_t hour_ms = HOUR_MS / unit_ms * (unit_ms + SLACK_MS + ROUNDING_MS);
+
+	return (int64_t)(hour_ms * MS_NS / rate) + 1;
+}
+
+static uint64_t steady_now_ms(const struct node *n)
+{
+	return log_time_steady(cluster_clock_now(n));
+}
+
+bool queue_waits_for_rate(const struct node *n, const struct queue *q)
+{
+	return q->attr.rate != 0 && q->gives_until_ms != 0 &&
+	       steady_now_ms(n) < q->gives_until_ms + (uint64_t)(interval_ns(q->attr.rate) / MS_NS);
+}
+
+/* A former owner may have given a message at the end of its promise. No interval has two hours. */
+static void begin(const struct node *n, struct owned_rate *r, const struct queue *q)
+{
+	const int64_t in_ms =
+		(int64_t)(q->gives_until_ms + cluster_clock_error_ms(n) - steady_now_ms(n));
+	const int64_t long_ago_ms = -2 * (int64_t)HOUR_MS;
+	const int64_t last_ms = q->gives_until_ms == 0
+					? long_ago_ms
+					: MIN(MAX(in_ms, long_ago_ms), (int64_t)PROMISE_MAX_MS);
+
+	r->begun = true;
+	r->last_ns = ((int64_t)n->now_ms + last_ms) * MS_NS;
+}
+
+/* A promise must outlast its own way through the log. */
+static void promise(struct node *n, struct owned_queue *o, uint64_t latest_ms)
+{
+	Wire__QueueAck w = WIRE__QUEUE_ACK__INIT;
+	Wire__Command *command = WIRE_COMMAND(QUEUE_ACK, queue_ack, &w);
+
+	command->format = WIRE_FORMAT_RATE;
+	w.queue = o->queue;
+	w.gives_until_ms = latest_ms + MIN(PROMISE_MS + 2 * o->rate.commit_ms, PROMISE_MAX_MS);
+	o->rate.promised_ms = w.gives_until_ms;
+	o->rate.submitted_ms = n->now_ms;
+	(void)submit_command(n, command, NULL); /* see rate_awaits_log() */
+}
+
+bool rate_awaits_log(const struct node *n, struct owned_queue *o)
+{
+	const struct queue *q =
+		o->rate.promised_ms != 0 ? state_queue_of_serial(n->state, o->queue) : NULL;
+
+	if (q != NULL && q->gives_until_ms >= o->rate.promised_ms) {
+		o->rate.promised_ms = 0;
+		o->rate.commit_ms = n->now_ms - o->rate.submitted_ms;
+	}
+	return q != NULL && o->rate.promised_ms != 0;
+}
+
+enum rate_answer rate_ask(struct node *n, struct owned_queue *o, const struct queue *q)
+{
+	const uint64_t latest_ms = steady_now_ms(n) + cluster_clock_error_ms(n);
+	int64_t due_ns;
+
+	if (!cluster_clock_is_known(n)) {
+		return RATE_UNSURE;
+	}
+	if (!o->rate.begun) {
+		begin(n, &o->rate, q);
+	}
+	due_ns = o->rate.last_ns + interval_ns(q->attr.rate);
+	if ((int64_t)n->now_ms * MS_NS < due_ns) {
+		heap_set(&n->queues->rates, &o->rate.due, (uint64_t)((due_ns + MS_NS - 1) / MS_NS));
+		return RATE_HOLDS;
+	}
+	if (!rate_awaits_log(n, o) && q->gives_until_ms < latest_ms + PROMISE_MS / 2) {
+		promise(n, o, latest_ms);
+	}
+	return latest_ms < q->gives_until_ms ? RATE_ALLOWS : RATE_UNSURE;
+}
+
+void rate_count(const struct node *n, struct owned_queue *o, const struct queue *q)
+{
+	const int64_t earliest_ms = (int64_t)n->now_ms - (o->rate.holds ? SLACK_MS : 0);
+
+	o->rate.last_ns = MAX(o->rate.last_ns + interval_ns(q->attr.rate), earliest_ms * MS_NS);
+}
+
+void rates_turn(struct node *n)
+{
+	struct heap_node *first;
+
+	while ((first = n->queues->rates) != NULL && first->key <= n->now_ms) {
+		heap_remove(&n->queues->rates, first);
+		owned_mark_dirty(n, CONTAINER_OF(first, struct owned_queue, rate.due));
+	}
+}
+
+uint64_t queues_next_turn_ms(const struct node *n)
+{
+	return n->queues->rates != NULL && node_lives(n) ? n->queues->rates->key : 0;
+}
