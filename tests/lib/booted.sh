@@ -56,9 +56,11 @@ boot() { # NUMBER
 
 # at NUMBER COMMAND...: runs a command as root does after a login.
 at() {
-	local pid
-	pid=$(<"$work/booted$1/pid") && pid=$(<"/proc/$pid/task/$pid/children") && pid=${pid% } || return
-	[ "$(<"/proc/$pid/comm")" = systemd ] || return # before that, it has the files of the host
+	local pid name
+
+	# Under set -e, $(<FILE) would end the case if the machine is just rebooting.
+	read -r pid <"$work/booted$1/pid" && read -r -d ' ' pid <"/proc/$pid/task/$pid/children" && read -r name <"/proc/$pid/comm" || return
+	[ "$name" = systemd ] || return # before that, it has the files of the host
 	nsenter -t "$pid" -a -r env -i -C /root PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root "${@:2}"
 }
 
