@@ -16,6 +16,7 @@ are installed.
 
   calls   one call of coordctl --version, queue push and lock run; beside echo, flock and etcdctl lock
   jobs    queue run -- true, with one worker and with four; beside xargs, a loop on the mount, and parallel
+  batch   jobs that print a line: queue push --wait --results with four workers; beside parallel -k -j 4
   http    pop and ack over one connection, and the processor time that each node spends on them
   unpack  tar unpacks 200 small files into cache/; beside a local disk
 
@@ -37,7 +38,7 @@ PARALLEL_SHARE=10 # parallel gets a tenth of the jobs, and etcdctl a tenth of th
 rounds=5
 calls=100
 jobs=2000
-only=calls,jobs,http,unpack
+only=calls,jobs,batch,http,unpack
 port=7401
 base=/var/tmp
 
@@ -105,6 +106,23 @@ round_jobs() {
 	record rate_of_queue read-loop read_loop
 }
 
+# The workers wait already, as they do on other machines.
+round_batch() {
+	local workers share=$((jobs / PARALLEL_SHARE + 1))
+
+	"$build/coordctl" queue set --keep-results 10m batch
+	"$build/coordctl" queue run -j 4 -w 600 -I {} batch -- echo {} &
+	workers=$!
+	if parallel --version 2>/dev/null | grep -q GNU; then
+		record rate parallel-k "$share" prints_its_input parallel --will-cite -k -j 4 echo
+	fi
+	record rate batch "$jobs" prints_its_input "$build/coordctl" queue push --wait --results batch
+	kill "$workers"
+	wait "$workers" || true # it ends by the signal
+}
+
+prints_its_input() { "$@" | cmp - "$work/jobs" >&2; } # COMMAND...
+
 round_http() {
 	seq "$jobs" >"$tree/queues/http"
 	record "$SOURCE/bench/cost.py" "$work/cluster" "$SOURCE/bench/http_jobs.py" "$COORDFS_SOCKET" http
@@ -138,7 +156,7 @@ round_unpack() {
 ratios() {
 	local pair
 
-	for pair in version/echo queue-push/echo lock-run/flock queue-run-1/xargs-1 queue-run-4/xargs-4 cache/local-disk; do
+	for pair in version/echo queue-push/echo lock-run/flock queue-run-1/xargs-1 queue-run-4/xargs-4 batch/parallel-k cache/local-disk; do
 		awk -v pair="$pair" '
 			BEGIN { split(pair, who, "/") }
 			$1 == who[2] { peer = $3 }

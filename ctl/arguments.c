@@ -161,7 +161,7 @@ bool arguments_read(struct arguments *a, char **words, struct ctl *ctl)
 		n++;
 	}
 	ctl->operands = xcalloc(n + 1, sizeof *ctl->operands); /* until the process ends */
-	ctl->timeout_ms = ctl->dead = CTL_UNSET;
+	ctl->timeout_ms = ctl->dead = ctl->later = CTL_UNSET;
 	commands_init(ctl);
 	a->cli = (struct cli){
 		.options = commands_shared, .into = ctl, .words = words, .takes_empty = true};
@@ -230,7 +230,8 @@ static void check_messages(const struct command *c, char **messages)
 				*m);
 		}
 		if (suspect == NULL && (*m)[0] == '-' &&
-			isalpha((unsigned char)(*m)[1 + ((*m)[1] == '-')])) {
+			(isalpha((unsigned char)(*m)[1 + ((*m)[1] == '-')]) ||
+				strcmp(*m, "-0") == 0)) {
 			suspect = *m;
 		}
 	}

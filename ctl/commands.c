@@ -206,11 +206,13 @@ static const struct cli_option lock_break_options[] = {
 
 static const struct cli_option push_options[] = {
 	{"whole", 0, NULL, "standard input is one message", AT(whole), .abbreviation = "w"},
+	{"null", '0', NULL, "the messages on standard input end with NUL, as from find -print0", AT(null)},
 	{"delay", 'd', "TIME", "the messages join the queue after this long, such as 10m",
 		AT(delay_ms), RANGE_SECONDS},
 	{"at", 0, "TIME", "the messages join the queue at this time, such as 18:30 or '2030-01-31 06:00'", AT(at)},
 	{"unique", 0, "KEY", "add nothing while the queue has a message with this key", AT(unique)},
 	{"wait", 0, NULL, "wait for room, then for these jobs; fail unless all are done", AT(wait)},
+	{"results", 0, NULL, "with --wait: print the jobs' results, in the order of the list", AT(results)},
 	ROW_TIMEOUT("with --wait: exit with 124 after this long"),
 	{0},
 };
@@ -232,7 +234,9 @@ static const struct cli_option queue_run_options[] = {
 	{"delay", 'd', "TIME", "wait before a failed message comes again", AT(delay_ms), RANGE_SECONDS},
 	{"dead", 'D', "STATUS", "the exit status that makes a message a dead letter",
 		AT(dead), RANGE_STATUS},
-	{"line", 0, NULL, "end the command's input with a newline, for 'read'", AT(line)},
+	{"later", 0, "STATUS", "the exit status that puts a message back, after --delay or 5 seconds, without a failure",
+		AT(later), {QUANTITY_COUNT, 1, 255}},
+	{"line", 0, NULL, "end the command's input with a newline, for 'read'", AT(line), .abbreviation = "l"},
 	{"replace", 'I', "TEXT", "put the message in the place of TEXT, such as {}, in the command's arguments", AT(replace)},
 	ROW_MAX_TIME("end a job, as failed, when it has run for this long"),
 	{"grace", 0, "TIME", "when asked to stop, let the job go on for this long",
@@ -246,7 +250,11 @@ static const struct cli_option peek_options[] = {
 	{0},
 };
 
-static const struct cli_option wait_options[] = {ROW_TIMEOUT("exit with 124 after this long"), {0}};
+static const struct cli_option wait_options[] = {
+	{"results", 0, NULL, "print the results of the jobs with these ids, in their order", AT(results)},
+	ROW_TIMEOUT("exit with 124 after this long"),
+	{0},
+};
 
 static const struct cli_option purge_options[] = {
 	{"dead", 0, NULL, "remove the dead letters instead", AT(only_dead)},
@@ -392,7 +400,7 @@ const struct command commands[] = {
 	{"queue pause", "NAME", "stop delivering messages; pushes are still accepted",
 		ctl_queue_pause, NULL, NAMES_QUEUE},
 	{"queue resume", "NAME", "deliver messages again", ctl_queue_resume, NULL, NAMES_QUEUE},
-	{"queue wait", "NAME", "wait until no message is left; exit with 1 if one has died",
+	{"queue wait", "NAME [ID...]", "wait until no message is left, or none of these; exit with 1 if one has died",
 		ctl_queue_wait, wait_options, NAMES_QUEUE},
 	{"queue set", "NAME", "change the settings of a queue",
 		ctl_queue_set, set_options, NAMES_QUEUE},

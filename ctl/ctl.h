@@ -36,19 +36,21 @@ struct ctl {
 	const char *socket;     /* the node's socket, or its URL */
 	const char *cluster;    /* a name or a mount point */
 	const char *env_socket; /* `socket` before the options: from the environment */
+	bool names_node;        /* `socket` is from an option */
 	bool json;              /* output for programs */
 	bool help, version;
 	const char *command; /* such as "queue push" */
 	char **operands;     /* the words that are no options; ends with NULL */
 
 	const char *address, *secret_file, *name, *dir, *at, *unique, *once_per, *token;
-	uint64_t timeout_ms, dead; /* or CTL_UNSET */
+	uint64_t timeout_ms, dead, later; /* or CTL_UNSET */
 	uint64_t ttl_ms, delay_ms, max_time_ms, grace_ms, count;
 	uint64_t max_ttl_ms, quota;              /* of a client token, as is the next */
 	const char *allow[RIGHTS_RULES_MAX + 1]; /* ends with NULL */
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
 	bool wait, checks, only_dead, only_delayed;
+	bool results, null;
 	const char *if_version, *replace;
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;

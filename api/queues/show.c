@@ -41,6 +41,8 @@ static void on_workers(void *arg, enum status st, const struct core_queue_counts
 	}
 	j = api_begin();
 	json_u64(&j, "total", counts->in_flight + counts->consumers);
+	json_u64(&j, "running", counts->in_flight);
+	json_bool(&j, "expected", counts->expected);
 	json_open(&j, "workers", '[');
 	for (size_t i = 0; i < counts->n_workers; i++) {
 		json_worker(&j, NULL, &counts->workers[i]);

@@ -50,6 +50,8 @@ static void look_at_queue(struct queue_request *e, const struct core_queue_info 
 		core_queue_dead_letters(e->api->o.core, e->queue, &dead) ? dead.depth : 0);
 	json_u64(&j, "removed", info->removed);
 	json_seconds(&j, "keep_results", info->attr.keep_results_ms);
+	json_u64(&j, "done", info->done);
+	json_bool(&j, "paused", info->attr.paused);
 	if (info->attr.max_depth != 0) {
 		json_u64(&j, "room", info->attr.max_depth - MIN(left, info->attr.max_depth));
 	}

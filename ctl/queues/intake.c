@@ -71,10 +71,31 @@ static struct intake_queue *queue_named(struct intake *in, const char *name)
 	return NULL;
 }
 
+/* NULL: there is no room. */
+static struct intake_queue *queue_of(struct intake *in, const struct message *m)
+{
+	struct intake_queue *q = queue_named(in, m->queue);
+
+	if (q == NULL && in->n_queues < ARRAY_SIZE(in->queues)) {
+		q = &in->queues[in->n_queues++];
+		memcpy(q->name, m->queue, sizeof q->name);
+	}
+	return q;
+}
+
+void intake_pause(struct intake *in, const struct message *m, uint64_t pause_ms)
+{
+	struct intake_queue *q = queue_of(in, m);
+
+	if (q != NULL) {
+		q->resume_ms = ctl_now_ms() + pause_ms;
+	}
+}
+
 void intake_ended(struct intake *in, const struct message *m, enum intake_end end)
 {
 	const bool failed = end != INTAKE_DONE && end != INTAKE_OTHER;
-	struct intake_queue *q = queue_named(in, m->queue);
+	struct intake_queue *q;
 	unsigned pause_ms;
 
 	if (end == INTAKE_DONE) {
@@ -88,10 +109,7 @@ void intake_ended(struct intake *in, const struct message *m, enum intake_end en
 	if (needs_no_pause(in, m, end)) {
 		return;
 	}
-	if (q == NULL && failed && in->n_queues < ARRAY_SIZE(in->queues)) {
-		q = &in->queues[in->n_queues++];
-		memcpy(q->name, m->queue, sizeof q->name);
-	}
+	q = failed ? queue_of(in, m) : queue_named(in, m->queue);
 	if (q == NULL || (q->failures = failed ? q->failures + 1 : 0) < 2) {
 		return;
 	}
@@ -164,11 +182,12 @@ static bool waits_for_pool(const struct intake *in, struct search *s)
 	return !s->last || (!was_last && in->pool.shared->n > 1);
 }
 
-/* A queue with a message that waits for its retry is not empty. */
+/* A queue with a message that waits for its retry, or for the rate, is not empty. */
 static void wait_for_retry(const struct intake *in, struct search *s)
 {
 	if (!s->told) {
-		(void)fprintf(stderr, "coordctl: %s: waiting for a retry\n", in->request.queue);
+		(void)fprintf(stderr, "coordctl: %s: waiting for a retry, or for the rate\n",
+			in->request.queue);
 	}
 	s->told = true;
 	s->wait_ms = LOOK_MS;

@@ -27,7 +27,7 @@ struct intake {
 		unsigned failures;  /* in a row */
 		uint64_t resume_ms; /* ctl_now_ms() at which its pause ends */
 	} queues[CHOICE_QUEUES_MAX];
-	size_t n_queues; /* that have had a failure */
+	size_t n_queues; /* that have had a failure or a pause */
 };
 
 /* Returns false if the worker ends. */
@@ -47,5 +47,7 @@ enum intake_end {
 };
 
 void intake_ended(struct intake *in, const struct message *m, enum intake_end end);
+/* Take nothing from the queue of this message for so long. */
+void intake_pause(struct intake *in, const struct message *m, uint64_t pause_ms);
 
 #endif

@@ -101,6 +101,7 @@ static void read_message(const struct answer *a, const char *queue, struct messa
 {
 	const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "id"));
 	struct message m = {.deliveries = (unsigned)answer_u64(a, "deliveries"),
+		.has_result = ctl_is(a->json, "keep_results"),
 		.held_at = answer_u64(a, "held_at")};
 	const char *data = answer_bytes(a, "message", &m.len);
 

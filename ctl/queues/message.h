@@ -27,6 +27,7 @@ struct message {
 	char queue[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD]; /* that it is from */
 	char id[24];
 	unsigned deliveries;
+	bool has_result;                    /* its queue keeps results */
 	uint64_t held_at;                   /* the node that has the delivery; 0: it has not said */
 	char lease_id[MESSAGE_LEASE_BYTES]; /* empty: the message is under no lease */
 };
@@ -43,7 +44,7 @@ struct message_request {
 enum message_result {
 	MESSAGE_TAKEN,
 	MESSAGE_NONE,
-	MESSAGE_DELAYED, /* none now, but one waits for its retry, or may come back */
+	MESSAGE_DELAYED, /* none now, but one waits for its retry or the rate, or may come back */
 };
 
 /* Wait for a message. While time is left, retry if the node is unavailable or the queue does not

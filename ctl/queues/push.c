@@ -18,9 +18,9 @@
 #include "include/coordfs/quantity.h"
 #include "include/coordfs/queue.h"
 #include "ctl/ctl.h"
+#include "ctl/queues/batch.h"
 #include "ctl/queues/input.h"
 #include "ctl/queues/message.h"
-#include "ctl/queues/wait.h"
 #include "ctl/when.h"
 
 /* Limits of a batch, well within those of a request and of a push. */
@@ -37,26 +37,32 @@ struct pusher {
 	size_t bytes;
 	bool warned_of_blank;
 	char key[MESSAGE_LEASE_BYTES]; /* what all keys begin with; empty: no keys are sent */
-	size_t unanswered; /* messages of a try with the present key that may yet count */
-	/* With --wait. */
-	struct wait_mark before;
-	uint64_t wait_ms;        /* what is left of --timeout */
-	struct id_range *ranges; /* owned: of what was pushed */
-	size_t n_ranges;
+	size_t unanswered;     /* messages of a try with the present key that may yet count */
+	struct batch *awaited; /* owned; NULL: there is no --wait */
 };
 
 /* --- requests -------------------------------------------------------------------------- */
 
+/* A tree of cJSON would take ten times the memory of short messages. */
+static char *list_of(const struct pusher *p, size_t from, size_t n)
+{
+	char *list = xmalloc(BASE64_LEN(p->bytes) + n * sizeof "\"====\"," + sizeof "[]");
+	char *end = stpcpy(list, "[");
+
+	for (size_t i = from; i < from + n; i++) {
+		end = stpcpy(stpcpy(stpcpy(end, i > from ? ",\"" : "\""), p->texts[i]), "\"");
+	}
+	(void)stpcpy(end, "]");
+	return list;
+}
+
 static cJSON *body_of(const struct pusher *p, size_t from, size_t n)
 {
 	cJSON *body = message_queue(p->ctl->operands[0]);
-	cJSON *list;
+	CLEANUP(freep) char *list = list_of(p, from, n);
 
 	(void)cJSON_AddStringToObject(body, "encoding", "base64");
-	list = cJSON_AddArrayToObject(body, "messages");
-	for (size_t i = from; i < from + n; i++) {
-		(void)cJSON_AddItemToArray(list, cJSON_CreateStringReference(p->texts[i]));
-	}
+	(void)cJSON_AddRawToObject(body, "messages", list);
 	if (p->ctl->delay_ms != 0) {
 		message_add_seconds(body, "delay", p->ctl->delay_ms);
 	}
@@ -87,16 +93,17 @@ static void note_pushed(struct pusher *p, const struct answer *a, size_t n)
 	p->pushed += n;
 	p->unanswered = 0;
 	ctl_progress("messages pushed before this: %zu", p->pushed);
-	if (p->ctl->json) {
+	if (p->ctl->json && !p->ctl->results) {
+		(void)fflush(stderr); /* erases the meter's line */
 		print_ids(a, first, n);
 	} else if (ctl_is(a->json, "duplicate") && isatty(STDERR_FILENO)) {
 		(void)fprintf(stderr,
 			"coordctl: %s: nothing was added: message %llu has this key\n",
 			p->ctl->operands[0], first);
 	}
-	if (p->ctl->wait) {
-		p->ranges = xrealloc(p->ranges, (p->n_ranges + 1) * sizeof *p->ranges);
-		p->ranges[p->n_ranges++] = (struct id_range){first, first + n - 1};
+	if (p->awaited != NULL) {
+		(void)fflush(stdout); /* the ids, for a program that watches */
+		batch_add(p->awaited, (struct id_range){first, first + n - 1});
 	}
 }
 
@@ -152,8 +159,7 @@ static size_t send_some(struct pusher *p, size_t from, size_t n)
 			p->ctl->operands[0], p->pushed + 1, p->pushed + n);
 	}
 	if (p->ctl->wait && a.status == 409 && strcmp(ctl_text(a.json, "error"), "full") == 0) {
-		(void)fflush(stdout); /* the ids, for a program that watches */
-		return wait_for_room(p->ctl, p->client, &p->before, &p->wait_ms);
+		return batch_await_room(p->awaited);
 	}
 	if (n > 1 && (a.status == 400 || a.status == 409 || a.status == 413 || a.status == 507)) {
 		return 1;
@@ -197,6 +203,9 @@ static void add(struct pusher *p, const char *data, size_t len)
 			"a message may have %u KiB at most: split it, or keep its data in cache/",
 			CORE_MESSAGE_MAX >> 10);
 	}
+	if (p->awaited != NULL) {
+		batch_note_job(p->awaited, data, len);
+	}
 	p->texts[p->n] = xcalloc(1, BASE64_LEN(len) + 1);
 	base64_encode(p->texts[p->n++], data, len);
 	p->bytes += len;
@@ -228,6 +237,9 @@ static int next_byte(struct pusher *p, struct input *in)
 {
 	if (p->n > 0 && p->ctl->unique == NULL && !input_is_ready(in)) {
 		flush(p);
+		if (p->awaited != NULL) {
+			batch_await_input(p->awaited);
+		}
 	}
 	return input_getc(in);
 }
@@ -250,40 +262,54 @@ static void warn_if_blank(struct pusher *p, const char *line, size_t len)
 /* Call it for a last line without a newline, before it is added. Spreadsheets end no last line. */
 static void check_cut(struct pusher *p, const struct input *in)
 {
+	const char *end = p->ctl->null ? "NUL" : "newline";
 	struct stat st;
 
 	if (make_queue(p)) {
 		flush(p);
 		ctl_fail(CTL_FAILED,
-			"%s: line %zu has no newline at its end, and is not pushed: the queue has "
+			"%s: line %zu has no %s at its end, and is not pushed: the queue has "
 			"the setting whole_lines",
-			p->ctl->operands[0], p->pushed + 1);
+			p->ctl->operands[0], p->pushed + 1, end);
 	}
 	if (p->pushed + p->n > 0 && !in->cr_ends_lines && fstat(STDIN_FILENO, &st) == 0 &&
 		S_ISFIFO(st.st_mode)) {
 		(void)fprintf(stderr,
-			"coordctl: line %zu has no newline at its end, and is pushed: if the "
+			"coordctl: line %zu has no %s at its end, and is pushed: if the "
 			"program before the pipe has failed, it may be half a job\n",
-			p->pushed + p->n + 1);
+			p->pushed + p->n + 1, end);
 	}
 }
 
-/* Add each line as a message, or the whole input as one. Lines may end with CR LF. */
+/* Call it for a last line without a newline. */
+static void warn_if_nul(const char *line, size_t len)
+{
+	if (line[len - 1] == '\0') {
+		(void)fputs(
+			"coordctl: the last line ends with NUL, and is one message: the output of "
+			"find -print0 needs -0\n",
+			stderr);
+	}
+}
+
+/* Add each line as a message, or the whole input as one. Lines may end with CR LF. With -0, they
+ * end with NUL, and all other bytes stay. */
 static void add_input(struct pusher *p)
 {
-	const bool whole = p->ctl->whole;
+	const bool whole = p->ctl->whole, is_text = !whole && !p->ctl->null;
+	const int end = p->ctl->null ? '\0' : '\n';
 	size_t size = CORE_MESSAGE_MAX + 2; /* room for a carriage return, or for a byte too many */
 	CLEANUP(freep) char *data = xmalloc(size);
 	CLEANUP(input_fini) struct input in = {.size = size};
 	int byte = EOF;
 
-	if (!whole) {
+	if (is_text) {
 		input_begin_list(&in);
 	}
 	do {
 		size_t len = 0;
 
-		while (len < size && (byte = next_byte(p, &in)) != EOF && (whole || byte != '\n')) {
+		while (len < size && (byte = next_byte(p, &in)) != EOF && (whole || byte != end)) {
 			data[len++] = (char)byte;
 		}
 		if (in.error != 0) {
@@ -291,7 +317,7 @@ static void add_input(struct pusher *p)
 			ctl_fail(CTL_FAILED, "standard input cannot be read: %s",
 				strerror(in.error));
 		}
-		if (!whole && byte == '\n' && len > 0 && data[len - 1] == '\r') {
+		if (is_text && byte == '\n' && len > 0 && data[len - 1] == '\r') {
 			len--;
 		}
 		if (whole) {
@@ -299,26 +325,37 @@ static void add_input(struct pusher *p)
 		} else if (len > 0 || byte != EOF) {
 			if (byte == EOF) {
 				check_cut(p, &in);
+				warn_if_nul(data, len);
 			}
-			warn_if_blank(p, data, len);
+			if (is_text) {
+				warn_if_blank(p, data, len);
+			}
 			add(p, data, len);
 		}
 	} while (byte != EOF);
 }
 
-int ctl_queue_push(const struct ctl *ctl)
+static void check_options(const struct ctl *ctl)
 {
-	struct pusher p = {
-		.ctl = ctl, .client = client_new(ctl->socket), .wait_ms = ctl->timeout_ms};
-	char **messages = ctl->operands + 1;
-	int status = CTL_OK;
-
-	if (ctl->timeout_ms != CTL_UNSET && !ctl->wait) {
-		ctl_usage("--timeout needs --wait");
+	if (!ctl->wait && (ctl->timeout_ms != CTL_UNSET || ctl->results)) {
+		ctl_usage("%s needs --wait", ctl->results ? "--results" : "--timeout");
 	}
 	if (ctl->delay_ms != 0 && ctl->at != NULL) {
 		ctl_usage("--at does not go with --delay");
 	}
+	if (ctl->null && (ctl->whole || ctl->operands[1] != NULL)) {
+		ctl_usage("-0 is for a list on standard input, and does not go with %s",
+			ctl->whole ? "--whole" : "messages as arguments");
+	}
+}
+
+int ctl_queue_push(const struct ctl *ctl)
+{
+	struct pusher p = {.ctl = ctl, .client = client_new(ctl->socket)};
+	char **messages = ctl->operands + 1;
+	int status = CTL_OK;
+
+	check_options(ctl);
 	when_check_queue(ctl, p.client);
 	if (client_is_url(ctl->socket) && cluster_knows_keys(p.client)) {
 		message_draw_id(p.key);
@@ -328,7 +365,7 @@ int ctl_queue_push(const struct ctl *ctl)
 	}
 	if (ctl->wait) {
 		(void)make_queue(&p);
-		p.before = wait_mark_of(p.client, ctl->operands[0]);
+		p.awaited = batch_new(ctl, p.client);
 	}
 	if (*messages == NULL) {
 		add_input(&p);
@@ -341,10 +378,8 @@ int ctl_queue_push(const struct ctl *ctl)
 		(void)make_queue(&p);
 	}
 	if (ctl->wait) {
-		(void)fflush(stdout); /* the ids, for a program that watches */
-		status = wait_for_pushed(ctl, p.client, &p.before, p.wait_ms, p.ranges, p.n_ranges);
+		status = batch_finish(p.awaited);
 	}
-	free(p.ranges);
 	client_free(p.client);
 	return status;
 }

@@ -87,6 +87,19 @@ static void check_replace(char *const *command, const char *mark)
 	}
 }
 
+static void warn_of_braces(char *const *command)
+{
+	while (*command != NULL && strstr(*command, "{}") == NULL) {
+		command++;
+	}
+	if (*command != NULL) {
+		(void)fputs("coordctl: warning: {} in the command stays as it is: give -I {} to "
+			    "put the "
+			    "job in its place\n",
+			stderr);
+	}
+}
+
 /* A node orders an acknowledgement only after the writes that it has got itself. */
 static void warn_of_mount(const struct ctl *ctl)
 {
@@ -108,8 +121,13 @@ int ctl_queue_run(const struct ctl *ctl)
 	if (ctl->jobs > 1 && ctl->once) {
 		ctl_usage("--jobs does not go with --once");
 	}
+	if (ctl->later != CTL_UNSET && ctl->later == ctl->dead) {
+		ctl_usage("--later and --dead need different statuses");
+	}
 	if (ctl->replace != NULL) {
 		check_replace(ctl->operands + 1, ctl->replace);
+	} else {
+		warn_of_braces(ctl->operands + 1);
 	}
 	when_check_program(ctl);
 	warn_of_mount(ctl);

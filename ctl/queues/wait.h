@@ -1,32 +1,41 @@
 /*
- * wait.h - coordctl queue push --wait: waits until the messages of a push have ended.
+ * wait.h - what a wait for a whole queue shares with a wait for a batch (batch.h).
  */
 #ifndef COORDFS_CTL_QUEUES_WAIT_H
 #define COORDFS_CTL_QUEUES_WAIT_H
 
 #include "ctl/http/client.h"
 #include "ctl/ctl.h"
+#include "ctl/queues/id_ranges.h"
+#include "ctl/queues/meter.h"
 
-/* The ids of one request. */
-struct id_range {
-	uint64_t first, last;
+#define WAIT_LOOK_MAX_MS 2000u /* for an answer that only the meter needs; arbitrary */
+
+struct wait {
+	struct client *client; /* borrowed */
+	const char *queue;
+	uint64_t end_ms;
 };
 
-/* A queue at one moment. */
-struct wait_mark {
-	uint64_t serial;
-	uint64_t died; /* messages that have ever become dead letters */
-	uint64_t dead; /* dead letters that are there */
+/* `timeout_ms`: CTL_UNSET for none. */
+struct wait wait_of(const struct ctl *ctl, struct client *c, uint64_t timeout_ms);
+
+/* Ask /queue/wait or /queue/results until a node answers, and end the process if it refuses.
+ * `range`: NULL for the whole queue. `max_ms`: how long the node may wait. */
+struct answer wait_ask(
+	const struct wait *w, const char *path, const struct id_range *range, uint64_t max_ms);
+
+/* Fill in what `counts` says about workers. `ids`: the jobs that count as running; NULL: all. */
+void wait_count_workers(
+	const struct wait *w, const struct id_ranges *ids, struct meter_counts *counts);
+
+/* What has become of the messages. */
+struct fates {
+	unsigned long long left, died, removed, unknown;
+	unsigned long long incomplete; /* done, but without a whole result */
 };
 
-/* Call it before the push, for a queue that exists. */
-struct wait_mark wait_mark_of(struct client *c, const char *queue);
-/* After a full queue has refused a push: returns how many messages to try next. Takes the time of
- * the wait off *left_ms, unless that is CTL_UNSET, and ends the process when none is left. */
-size_t wait_for_room(
-	const struct ctl *ctl, struct client *c, const struct wait_mark *before, uint64_t *left_ms);
 /* Returns the exit status. */
-int wait_for_pushed(const struct ctl *ctl, struct client *c, const struct wait_mark *before,
-	uint64_t left_ms, const struct id_range *ranges, size_t n);
+int wait_report(const struct ctl *ctl, const struct fates *f);
 
 #endif

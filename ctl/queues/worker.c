@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/base64.h"
 #include "ctl/queues/intake.h"
 #include "ctl/queues/message.h"
 #include "ctl/queues/read_loop.h"
@@ -20,6 +21,7 @@
 #include "include/coordfs/queue.h"
 
 #define LAST_LINE_MAX 199 /* bytes of standard error in a reason; arbitrary */
+#define LATER_MS 5000u    /* of --later, without --delay; arbitrary */
 
 /* In shared memory, because a keeper may be older than the message that it settles. */
 struct worker {
@@ -28,11 +30,13 @@ struct worker {
 	struct intake intake;
 	char **command;
 	struct stderr_copy *errors; /* of the commands */
+	struct output *output;
 	struct run_series series;
 	struct message message; /* a keeper cannot use its `data` */
 	bool spared;            /* the node has sent the failed message to the end of its queue */
 	bool unfit;             /* -I: the message cannot be an argument */
 	bool told;              /* the node has confirmed the end of the delivery */
+	bool undelayed; /* --later: the cluster is too old, so the message is back already */
 };
 
 /* --- what becomes of a message --------------------------------------------------------- */
@@ -41,6 +45,7 @@ enum verdict {
 	VERDICT_DONE,
 	VERDICT_DEAD,       /* to the dead letters at once */
 	VERDICT_FAILED,     /* back after the delay, and counted */
+	VERDICT_LATER,      /* back after the delay, and not counted */
 	VERDICT_RETURNED,   /* back at once, and not counted */
 	VERDICT_BAD_WORKER, /* the same, and the worker ends */
 };
@@ -52,7 +57,7 @@ static enum verdict judge(const struct worker *w, const struct run_end *end)
 		if (end->status == 0 || (uint64_t)end->status == w->ctl->dead || w->unfit) {
 			return end->status == 0 ? VERDICT_DONE : VERDICT_DEAD;
 		}
-		return VERDICT_FAILED;
+		return (uint64_t)end->status == w->ctl->later ? VERDICT_LATER : VERDICT_FAILED;
 	case RUN_NOT_STARTED:
 		return VERDICT_BAD_WORKER;
 	case RUN_STOPPED: /* a job may answer the signal by finishing its work */
@@ -134,6 +139,59 @@ static bool fail(struct worker *w, struct client *c, const struct run_end *end)
 	return false;
 }
 
+static uint64_t later_ms(const struct ctl *ctl)
+{
+	return ctl->delay_ms != 0 ? ctl->delay_ms : LATER_MS;
+}
+
+/* Returns whether the node has confirmed it. */
+static bool put_off(struct worker *w, struct client *c)
+{
+	CLEANUP(answer_fini) struct answer a = {0};
+	cJSON *body = message_hold(&w->message);
+
+	(void)cJSON_AddFalseToObject(body, "failed");
+	message_add_seconds(body, "delay", later_ms(w->ctl));
+	a = message_end(c, "/queue/nack", body);
+	w->undelayed = a.status == 400 || answer_says(&a, "too_old");
+	return w->undelayed ? message_return(c, &w->message) : a.status == 200;
+}
+
+/* The body of the acknowledgement. */
+static cJSON *success_of(const struct worker *w)
+{
+	const struct output *o = w->output;
+	cJSON *body = message_hold(&w->message);
+	CLEANUP(freep) char *text = NULL;
+
+	if (!o->wanted) {
+		return body;
+	}
+	text = xcalloc(1, BASE64_LEN(o->len) + 1);
+	base64_encode(text, o->bytes, o->len);
+	(void)cJSON_AddStringToObject(body, "result", text);
+	(void)cJSON_AddStringToObject(body, "encoding", "base64");
+	if (o->is_cut) {
+		(void)cJSON_AddTrueToObject(body, "result_cut");
+	}
+	return body;
+}
+
+/* Returns whether the node has confirmed it. A proxy may take only smaller requests than a node
+ * does, as nginx by default: the job is done all the same. */
+static bool acknowledge(struct worker *w, struct client *c)
+{
+	for (;;) {
+		CLEANUP(answer_fini) struct answer a = message_end(c, "/queue/ack", success_of(w));
+
+		if (a.status != 413 || w->output->len == 0) {
+			return a.status == 200;
+		}
+		w->output->len /= 2;
+		w->output->is_cut = true;
+	}
+}
+
 /* run_hold.settle */
 static bool settle(void *arg, struct client *c, const struct run_end *end)
 {
@@ -147,8 +205,13 @@ static bool settle(void *arg, struct client *c, const struct run_end *end)
 	if (verdict == VERDICT_FAILED) {
 		return fail(w, c, end);
 	}
-	w->told = verdict == VERDICT_DONE ? message_tell(c, "/queue/ack", message_hold(&w->message))
-					  : message_tell(c, "/queue/bury", failure_of(w, end));
+	if (verdict == VERDICT_LATER) {
+		w->told = put_off(w, c);
+	} else if (verdict == VERDICT_DONE) {
+		w->told = acknowledge(w, c);
+	} else {
+		w->told = message_tell(c, "/queue/bury", failure_of(w, end));
+	}
 	if (w->told) {
 		return true;
 	}
@@ -229,6 +292,7 @@ static struct run_end run_job(struct worker *w)
 	const struct run run = {.argv = w->command,
 		.input = run_input(w->message.data, w->message.len, w->ctl->line),
 		.errors = w->errors,
+		.output = w->output,
 		.prepare = export_message,
 		.arg = w,
 		.hold = &hold,
@@ -238,7 +302,8 @@ static struct run_end run_job(struct worker *w)
 	struct run_end end;
 
 	free(TAKE(w->message.data));
-	w->spared = w->unfit = w->told = false;
+	w->spared = w->unfit = w->told = w->undelayed = false;
+	output_reset(w->output, w->message.has_result);
 	stderr_copy_reset(w->errors);
 	end = run_command(&run);
 	stderr_copy_settle(w->errors);
@@ -251,6 +316,15 @@ static struct run_end run_job(struct worker *w)
 	return end;
 }
 
+/* Output that has not become a result may say why the job has failed. */
+static void pass_output_on(const struct worker *w, enum verdict verdict)
+{
+	if (w->output->len > 0 && (verdict != VERDICT_DONE || !w->told)) {
+		(void)fwrite(w->output->bytes, 1, w->output->len, stdout); /* see ctl_end() */
+		(void)fflush(stdout);
+	}
+}
+
 /* Say what has happened if the command cannot have. Returns the exit status of coordctl. */
 static int report(const struct worker *w, const struct run_end *end)
 {
@@ -261,6 +335,18 @@ static int report(const struct worker *w, const struct run_end *end)
 			"coordctl: %s: message %s has failed, perhaps because of this machine, and "
 			"goes to the end of the queue\n",
 			queue, id);
+	}
+	if (w->undelayed) {
+		(void)fprintf(stderr,
+			"coordctl: %s: message %s goes back at once, and this worker pauses "
+			"instead: "
+			"--later cannot delay a dead letter, or while a member runs 0.4.0\n",
+			queue, id);
+	}
+	if (w->output->is_cut) {
+		(void)fprintf(stderr,
+			"coordctl: %s: the output of message %s was cut after %zu bytes\n", queue,
+			id, w->output->len);
 	}
 	if (end->outcome == RUN_LOST) {
 		(void)fprintf(stderr,
@@ -321,7 +407,11 @@ static int work(struct worker *w)
 		verdict = judge(w, &end);
 		job_status = report(w, &end);
 		intake_ended(&w->intake, &w->message, end_of(w, &end));
+		if (w->undelayed) {
+			intake_pause(&w->intake, &w->message, later_ms(w->ctl));
+		}
 		signals_resume();
+		pass_output_on(w, verdict);
 		if (verdict == VERDICT_BAD_WORKER) {
 			return give_up(w, job_status);
 		}
@@ -351,7 +441,8 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 		.pid = getpid(),
 		.intake = {client_new(ctl->socket), *request, *pool, ctl->once},
 		.command = ctl->operands + 1,
-		.errors = stderr_copy_begin(true)};
+		.errors = stderr_copy_begin(true),
+		.output = ctl_shared(sizeof *w->output)};
 	w->intake.request.command = w->command[0];
 	w->intake.request.quiet = pool->index > 0;
 	w->intake.request.taker = message_taker_new(ctl->socket);

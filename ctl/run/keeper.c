@@ -53,8 +53,8 @@
 #define WITNESS_WAIT_MS 100u
 #define WITNESS_VALID_MS 1000u
 /* A command that ends so soon needs no thread for its lease, and its keeper can take the next one.
- * Beside a longer command, a new keeper costs little. */
-#define BRIEF_MS 10u
+ * In a series, it needs no witness of its own. Beside a longer command, all this costs little. */
+#define BRIEF_MS 50u
 #define SERIES_MS 1000u /* for so long, a keeper takes further commands; arbitrary */
 
 enum state {
@@ -69,6 +69,7 @@ enum state {
 struct arrival {
 	uint64_t due_ms; /* 0: none */
 	bool direct;     /* the keeper has got it too, so it was sent to all processes */
+	bool early;      /* the command had no witness of its own yet */
 };
 
 struct keeper {
@@ -81,6 +82,7 @@ struct keeper {
 	bool got_term;  /* the descendants have got SIGTERM */
 	bool deaf_told; /* those that ignore the stop signal have */
 	int timer;
+	int output;        /* the pipe of the command's standard output; -1: none is read */
 	uint64_t brief_ms; /* these four are deadlines by ctl_now_ms(), or LEASE_NEVER */
 	uint64_t max_time_ms;
 	uint64_t grace_ms;
@@ -163,12 +165,18 @@ static void kill_all(struct keeper *k, uint64_t now_ms)
 {
 	k->state = KILLING;
 	k->kill_ms = now_ms + KILL_AGAIN_MS;
-	cgroup_kill(&k->setup->job.cgroup);
+	cgroup_kill(&k->setup->cgroup);
 	signal_group(k, SIGKILL); /* before the time that it takes to read /proc */
 	signal_all(k, SIGKILL);
 }
 
 /* --- signals for coordctl -------------------------------------------------------------- */
+
+/* Until then, the witness of the series stands in. */
+static bool needs_witness(const struct keeper *k)
+{
+	return k->setup->run->series == NULL || k->brief_ms == LEASE_NEVER;
+}
 
 static void on_signal(struct keeper *k, int sig, bool direct)
 {
@@ -179,7 +187,10 @@ static void on_signal(struct keeper *k, int sig, bool direct)
 			signal_group(k, sig);
 		}
 	} else if (sig != SIGCHLD) {
-		a->due_ms = a->due_ms != 0 ? a->due_ms : ctl_now_ms() + WITNESS_WAIT_MS;
+		if (a->due_ms == 0) {
+			a->due_ms = ctl_now_ms() + WITNESS_WAIT_MS;
+			a->early = !needs_witness(k);
+		}
 		a->direct |= direct;
 	}
 }
@@ -215,6 +226,9 @@ static void pass_on(struct keeper *k, int sig)
 	k->arrivals[sig] = (struct arrival){0};
 	witness_dismiss(&k->witness);
 	seen_ms = k->witness.seen_ms[sig];
+	if (a.early && a.direct) {
+		seen_ms = MAX(seen_ms, k->setup->run->series->witness->seen_ms[sig]);
+	}
 	witnessed = seen_ms != 0 && seen_ms + WITNESS_VALID_MS > a.due_ms;
 	if (signal_stops(sig)) {
 		pass_on_stop(k, sig, witnessed, a.direct);
@@ -263,6 +277,8 @@ static void on_command(struct keeper *k, int status)
 	if (WIFSTOPPED(status)) {
 		const unsigned char sig = (unsigned char)WSTOPSIG(status);
 
+		/* It may get the terminal, whose signals only its own witness sees. */
+		k->brief_ms = k->brief_ms != LEASE_NEVER ? 0 : LEASE_NEVER;
 		/* If this fails, coordctl is stopped or dead itself. */
 		(void)send(k->setup->link, &sig, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 		return;
@@ -271,7 +287,7 @@ static void on_command(struct keeper *k, int status)
 	k->end->status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 	/* A shell reports the death of its child by the same status. */
 	if (k->end->status == 128 + SIGKILL && k->state == RUNNING &&
-		cgroup_met_oom(&k->setup->job.cgroup)) {
+		cgroup_met_oom(&k->setup->cgroup)) {
 		(void)snprintf(k->end->killer, sizeof k->end->killer, "the OOM killer");
 	} else if (WIFSIGNALED(status)) {
 		const char *name = sigabbrev_np(WTERMSIG(status));
@@ -366,7 +382,8 @@ static void sleep_until(const struct keeper *k, uint64_t at_ms)
 	const struct keeper_setup *s = k->setup;
 	struct itimerspec at = {{0, 0}, {0, 0}};
 	struct pollfd fds[] = {{k->timer, POLLIN, 0}, {s->signals, POLLIN, 0},
-		{k->orphaned ? -1 : s->link, POLLIN, 0}, {s->job.lease.changed, POLLIN, 0}};
+		{k->orphaned ? -1 : s->link, POLLIN, 0}, {s->job.lease.changed, POLLIN, 0},
+		{k->output, POLLIN, 0}};
 	eventfd_t count;
 
 	if (at_ms != LEASE_NEVER) {
@@ -375,7 +392,9 @@ static void sleep_until(const struct keeper *k, uint64_t at_ms)
 	}
 	(void)timerfd_settime(k->timer, TFD_TIMER_ABSTIME, &at, NULL); /* the time is valid */
 	(void)poll(fds, ARRAY_SIZE(fds), -1);                          /* if it fails, look again */
-	(void)eventfd_read(s->job.lease.changed, &count);              /* fails if nothing has */
+	if (fds[3].revents != 0) {
+		(void)eventfd_read(s->job.lease.changed, &count); /* cannot fail now */
+	}
 }
 
 /* --- the process ----------------------------------------------------------------------- */
@@ -390,6 +409,16 @@ static void dedicate(struct keeper *k)
 		if (k->setup->run->hold != NULL) {
 			lease_keep(&k->setup->job.lease);
 		}
+	}
+}
+
+/* A process that the command has left behind loses the pipe. */
+static void read_output(struct keeper *k)
+{
+	if (k->output >= 0 &&
+		(!output_read(k->setup->run->output, k->output) || k->state == ENDED)) {
+		(void)close(k->output); /* only read from */
+		k->output = -1;
 	}
 }
 
@@ -408,12 +437,13 @@ static void supervise(struct keeper *k)
 		if (k->command == 0 && next_ms == LEASE_NEVER) {
 			wind_up(k);
 		}
+		read_output(k);
 		if (k->state == ENDED) {
 			return;
 		}
 		next_ms = MIN(next_ms, enforce(k));
 		dedicate(k);
-		if (k->command != 0 && k->state < KILLING) {
+		if (k->command != 0 && k->state < KILLING && needs_witness(k)) {
 			witness_start(&k->witness, k->command);
 		}
 		sleep_until(k, MIN(next_ms, k->brief_ms));
@@ -437,12 +467,13 @@ static void start(struct keeper *k)
 {
 	const struct run *run = k->setup->run;
 
-	k->command = keeper_spawn(k->setup);
+	k->command = keeper_spawn(k->setup, &k->output);
 	if (k->command < 0) {
 		k->end->status = CTL_NOT_RUN;
 		k->command = 0;
 		return;
 	}
+	read_signals(k); /* these may be older than the command, whoever else has got them */
 	k->max_time_ms = run->max_time_ms != 0 ? ctl_now_ms() + run->max_time_ms : LEASE_NEVER;
 	k->brief_ms = ctl_now_ms() + BRIEF_MS;
 	if (run->hold != NULL) {
@@ -471,7 +502,6 @@ static bool keep(struct keeper_setup *setup, int timer)
 		stderr_copy_has_lost_output(setup->run->errors)) {
 		k.end->status = EXIT_FAILURE; /* as if the command had seen its write fail */
 	}
-	cgroup_remove(&setup->job.cgroup);
 	return k.brief_ms != LEASE_NEVER && k.childless && k.end->outcome == RUN_EXITED &&
 	       k.end->status == 0 && k.end->stop_signal == 0;
 }
@@ -490,6 +520,9 @@ void keeper_main(struct keeper_setup *setup)
 	report->keeper = process_self();
 	do {
 		stays = keep(setup, timer) && setup->run->series != NULL;
+		if (!stays) {
+			cgroup_remove(&setup->cgroup);
+		}
 		report->progress = KEEPER_SETTLES;
 		if (!stays) {
 			ctl_leave_pipes();
@@ -501,5 +534,8 @@ void keeper_main(struct keeper_setup *setup)
 		}
 	} while (stays && !end->unsettled && series_await(setup, until_ms));
 	report->progress = KEEPER_DONE;
+	if (stays) {
+		cgroup_remove(&setup->cgroup);
+	}
 	_exit(0);
 }

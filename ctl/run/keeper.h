@@ -36,7 +36,6 @@ struct keeper_report {
 struct keeper_job {
 	int input;
 	struct lease lease; /* if there is a hold */
-	struct cgroup cgroup;
 	struct terminal terminal;
 };
 
@@ -45,6 +44,7 @@ struct keeper_job {
 struct keeper_setup {
 	const struct run *run;
 	struct keeper_report *report;
+	struct cgroup cgroup; /* of all commands of this keeper */
 	struct keeper_job job;
 	int signals; /* from signals_open() */
 	/* A socket between the two. A packet of one byte is KEEPER_LINK_DONE, or the number of a
@@ -57,7 +57,8 @@ struct keeper_setup {
 _Noreturn void keeper_main(struct keeper_setup *setup);
 
 /* Start the command as a child of the keeper. It leads its process group when this returns.
- * -1: there is no process, and a message has said why (spawn.c). */
-pid_t keeper_spawn(struct keeper_setup *setup);
+ * -1: there is no process, and a message has said why (spawn.c). `ret_output` gets the pipe for
+ * output_read(), or -1. */
+pid_t keeper_spawn(struct keeper_setup *setup, int *ret_output);
 
 #endif

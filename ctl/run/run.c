@@ -61,8 +61,9 @@ void run_export_input(const char *name, size_t len)
 
 /* Reap all children: as PID 1, and as a subreaper, coordctl has more than the keeper. Returns
  * whether the keeper has ended. */
-static bool reap(pid_t keeper)
+static bool reap(const struct run *run, pid_t keeper)
 {
+	struct witness *witness = run->series != NULL ? run->series->witness : NULL;
 	bool ended = false;
 	int status;
 	pid_t pid;
@@ -72,6 +73,8 @@ static bool reap(pid_t keeper)
 			(void)kill(keeper, SIGCONT); /* the command must not run without it */
 		} else if (pid == keeper) {
 			ended = true;
+		} else if (witness != NULL && pid == witness->pid && !WIFSTOPPED(status)) {
+			witness_ended(witness, status);
 		}
 	}
 	return ended;
@@ -84,7 +87,7 @@ static int attend(struct keeper_setup *s, pid_t keeper)
 	struct pollfd fds[] = {{s->signals, POLLIN, 0}, {s->link, POLLIN, 0}};
 	int stop_signal = 0;
 
-	while (!reap(keeper)) {
+	while (!reap(s->run, keeper)) {
 		unsigned char byte;
 
 		(void)poll(fds, ARRAY_SIZE(fds), -1); /* if it fails, look again */
@@ -121,7 +124,7 @@ static void kill_orphans(const struct keeper_setup *s)
 	size_t left;
 
 	(void)kill(-s->report->command.group, SIGKILL);
-	cgroup_kill(&s->job.cgroup);
+	cgroup_kill(&s->cgroup);
 	do {
 		struct process_list *list = descendants_find(&orphans);
 
@@ -129,7 +132,7 @@ static void kill_orphans(const struct keeper_setup *s)
 		descendants_signal(list, SIGKILL);
 		descendants_free(list);
 		(void)poll(NULL, 0, KILL_AGAIN_MS);
-		(void)reap(0);
+		(void)reap(s->run, 0);
 	} while (left > 0);
 }
 
@@ -143,7 +146,7 @@ static void stand_in(const struct keeper_setup *s)
 		if (report->command.group != 0) {
 			kill_orphans(s);
 		}
-		cgroup_remove(&s->job.cgroup);
+		cgroup_remove(&s->cgroup);
 		report->command.end = (struct run_end){
 			.outcome = RUN_KILLED, .status = 128 + SIGKILL, .killer = "SIGKILL"};
 	}
@@ -157,6 +160,7 @@ static void start_keeper(struct keeper_setup *s, struct run_series *series)
 	int link[2];
 	pid_t keeper;
 
+	cgroup_init(&s->cgroup);
 	s->report = ctl_shared(sizeof *s->report);
 	(void)ctl_need(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, link));
 	keeper = ctl_need(fork());
@@ -165,12 +169,13 @@ static void start_keeper(struct keeper_setup *s, struct run_series *series)
 	if (keeper == 0) {
 		keeper_main(s);
 	}
-	*series = (struct run_series){s->report, keeper, s->link};
+	*series = (struct run_series){s->report, keeper, s->link, s->cgroup, series->witness};
 }
 
 static void forget_keeper(struct run_series *series)
 {
 	(void)close(series->link);
+	cgroup_fini(&series->cgroup);
 	(void)munmap(TAKE(series->report), sizeof *series->report);
 }
 
@@ -180,6 +185,20 @@ void run_series_end(struct run_series *series)
 		forget_keeper(series);
 		(void)waitpid(series->keeper, NULL, WUNTRACED); /* fails if it is reaped */
 	}
+	if (series->witness != NULL) {
+		witness_forget_ended(series->witness);
+		witness_dismiss(series->witness);
+	}
+}
+
+/* Between two commands, children are reaped unseen. */
+static void ready_witness(struct run_series *series)
+{
+	if (series->witness == NULL) {
+		series->witness = ctl_shared(sizeof *series->witness);
+	}
+	witness_forget_ended(series->witness);
+	witness_start(series->witness, 0);
 }
 
 static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series *series)
@@ -189,6 +208,7 @@ static struct run_end run_with_keeper(struct keeper_setup *s, struct run_series 
 
 	s->report = series->report;
 	s->link = series->link;
+	s->cgroup = series->cgroup;
 	if (series->report != NULL && !series_hand_over(s)) {
 		forget_keeper(series);
 	}
@@ -226,19 +246,20 @@ struct run_end run_command(const struct run *run)
 	struct run_end end;
 
 	signals_defer();
+	if (run->series != NULL) {
+		ready_witness(run->series);
+	}
 	if ((hold != NULL && !lease_init(&s.job.lease, &hold->renewal, hold->client)) ||
 		signals_pending_stop() != 0) {
 		return refrain(run);
 	}
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	s.signals = signals_open();
-	cgroup_init(&s.job.cgroup);
 	/* Ctrl-C must come to coordctl if there is a grace period, and in a series, where the
 	 * command may have ended already. */
 	terminal_open(&s.job.terminal, run->grace_ms == 0 && run->series == NULL);
 	end = run_with_keeper(&s, run->series != NULL ? run->series : &(struct run_series){0});
 	terminal_close(&s.job.terminal, end.status);
-	cgroup_fini(&s.job.cgroup);
 	(void)close(s.signals);
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 0);
 	return end;

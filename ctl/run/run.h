@@ -23,8 +23,11 @@
 
 #include <limits.h>
 
+#include "ctl/run/cgroup.h"
 #include "ctl/run/lease.h"
+#include "ctl/run/output.h"
 #include "ctl/run/stderr.h"
+#include "ctl/run/witness.h"
 
 #define RUN_TEXT_MAX (100u << 10) /* the kernel limits one variable or argument to 128 KiB */
 
@@ -63,12 +66,16 @@ struct run_series {
 	struct keeper_report *report; /* NULL: there is no keeper */
 	pid_t keeper;
 	int link;
+	struct cgroup cgroup;
+	struct witness
+		*witness; /* of all its commands, from ctl_shared(); NULL: there was no command */
 };
 
 struct run {
 	char **argv;
 	int input;                        /* standard input of the command */
 	const struct stderr_copy *errors; /* NULL: it has the standard error of coordctl */
+	struct output *output;            /* NULL: it has the standard output of coordctl */
 	/* Called in the command's process before execvp(), to change variables or `argv`; or NULL.
 	 */
 	void (*prepare)(void *arg);
@@ -82,7 +89,7 @@ struct run {
 /* Signals are deferred when this returns: see signals.h. */
 struct run_end run_command(const struct run *run);
 
-/* End the keeper that waits for a next command, if there is one. */
+/* End the keeper that waits for a next command, if there is one, and the witness. */
 void run_series_end(struct run_series *series);
 
 /* Find a program as execvp(3) does. A word with a slash counts as found. */

@@ -12,13 +12,12 @@
 #include "ctl/ctl.h"
 #include "ctl/run/signals.h"
 
-#define JOB_FDS 5
+#define JOB_FDS 3
 
 /* Find the members of `job` that have an open descriptor. Returns their number. */
 static size_t find_fds(struct keeper_job *job, int *ret_fds[JOB_FDS])
 {
-	int *const all[JOB_FDS] = {&job->input, &job->lease.connection, &job->cgroup.parent,
-		&job->cgroup.dir, &job->terminal.fd};
+	int *const all[JOB_FDS] = {&job->input, &job->lease.connection, &job->terminal.fd};
 	size_t n = 0;
 
 	for (size_t i = 0; i < JOB_FDS; i++) {

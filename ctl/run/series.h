@@ -3,7 +3,8 @@
  *
  * A new keeper costs more than a brief command. So a keeper waits for the next command if the last
  * one was brief, has succeeded, and has left no process behind. Each command still has its own
- * process group, cgroup, witness and lease.
+ * process group and lease. It gets the empty cgroup of the last one, and shares a witness with
+ * others while it is brief (witness.h).
  *
  * A keeper takes commands only during its first second. So an idle worker has no keeper, and
  * commands soon inherit a change of coordctl's priority, limits or cgroup.

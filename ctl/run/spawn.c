@@ -28,7 +28,7 @@ static bool is_too_late(const struct keeper_setup *s)
 	return s->run->hold != NULL && ctl_now_ms() >= MIN(d->lease.kill_ms, d->timeout.kill_ms);
 }
 
-static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int ready)
+static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int ready, int output)
 {
 	const struct run *run = s->run;
 	int error;
@@ -39,7 +39,9 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 		_exit(CTL_FAILED);
 	}
 	terminal_enter(&s->job.terminal);
-	s->report->command.proc_group = process_self().pid;
+	/* /proc has other numbers only if it is that of an outer PID namespace. */
+	s->report->command.proc_group =
+		s->report->keeper.pid == keeper ? getpid() : process_self().pid;
 	s->report->command.group = getpid();
 	(void)close(ready); /* not only at execvp(), which may hang on a file system */
 	if (is_too_late(s)) {
@@ -47,7 +49,8 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 	}
 	signals_restore();
 	if (dup2(s->job.input, STDIN_FILENO) >= 0 &&
-		(run->errors == NULL || stderr_redirect(run->errors))) {
+		(run->errors == NULL || stderr_redirect(run->errors)) &&
+		(output < 0 || dup2(output, STDOUT_FILENO) >= 0)) {
 		if (run->prepare != NULL) {
 			run->prepare(run->arg);
 		}
@@ -59,7 +62,7 @@ static _Noreturn void be_command(const struct keeper_setup *s, pid_t keeper, int
 }
 
 /* Returns the pid, or a negative errno. */
-static pid_t try_spawn(const struct keeper_setup *s)
+static pid_t try_spawn(const struct keeper_setup *s, int output)
 {
 	const pid_t keeper = getpid();
 	int ready[2];
@@ -69,9 +72,9 @@ static pid_t try_spawn(const struct keeper_setup *s)
 	if (pipe2(ready, O_CLOEXEC) < 0) {
 		return -errno;
 	}
-	pid = cgroup_fork(&s->job.cgroup);
+	pid = cgroup_fork(&s->cgroup);
 	if (pid == 0) {
-		be_command(s, keeper, ready[1]);
+		be_command(s, keeper, ready[1], output);
 	}
 	pid = pid < 0 ? -errno : pid;
 	(void)close(ready[1]);
@@ -84,17 +87,31 @@ static pid_t try_spawn(const struct keeper_setup *s)
 	return pid;
 }
 
-pid_t keeper_spawn(struct keeper_setup *setup)
+static pid_t spawn(struct keeper_setup *setup, int output)
 {
-	pid_t pid = try_spawn(setup);
+	pid_t pid = try_spawn(setup, output);
 
 	/* A sandbox may forbid clone3(2), and some kernels kill the child at once if cgroup.kill
 	 * was ever used on the cgroup of its parent. */
-	if (pid < 0 && setup->job.cgroup.parent >= 0) {
-		cgroup_remove(&setup->job.cgroup);
-		cgroup_fini(&setup->job.cgroup);
-		pid = try_spawn(setup);
+	if (pid < 0 && setup->cgroup.parent >= 0) {
+		cgroup_remove(&setup->cgroup);
+		cgroup_fini(&setup->cgroup);
+		pid = try_spawn(setup, output);
 	}
+	return pid;
+}
+
+pid_t keeper_spawn(struct keeper_setup *setup, int *ret_output)
+{
+	const bool collects = setup->run->output != NULL && setup->run->output->wanted;
+	int output[2] = {-1, -1};
+	const pid_t pid =
+		collects && pipe2(output, O_CLOEXEC) < 0 ? -errno : spawn(setup, output[1]);
+
+	if (output[1] >= 0) {
+		(void)close(output[1]);
+	}
+	*ret_output = output[0];
 	if (pid < 0) {
 		report_failure(setup, -pid);
 		return -1;

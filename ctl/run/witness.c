@@ -4,6 +4,7 @@
 #include "ctl/run/witness.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -65,6 +66,16 @@ void witness_ended(struct witness *w, int wait_status)
 	w->broken = !signal_stops(sig) && sig != SIGUSR1 && sig != SIGUSR2 && sig != SIGKILL;
 	(void)close(w->pipe);
 	w->pid = 0;
+}
+
+void witness_forget_ended(struct witness *w)
+{
+	struct pollfd reader = {.fd = w->pipe};
+
+	if (w->pid != 0 && poll(&reader, 1, 0) == 1) {
+		(void)close(w->pipe);
+		w->pid = 0;
+	}
 }
 
 /* The first fatal signal decides the exit status, at the moment when it is sent. */

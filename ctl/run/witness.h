@@ -10,6 +10,10 @@
  * signal for the whole group or service ends it, and its exit status names the signal. It is
  * another program than coordctl so that `killall coordctl` and the like do not reach it. Without
  * /bin/cat there is no witness, and every signal is passed on.
+ *
+ * A witness costs as much as a brief command. So a worker keeps one for all its commands, in a
+ * group of its own, where it sees the signals for the whole service. A command gets its own witness
+ * when it is no longer brief, or asks for the terminal.
  */
 #ifndef COORDFS_CTL_RUN_WITNESS_H
 #define COORDFS_CTL_RUN_WITNESS_H
@@ -26,10 +30,12 @@ struct witness {
 	uint64_t seen_ms[NSIG]; /* when a witness was last ended by each signal; 0: never */
 };
 
-/* Start a witness, unless there is one. */
+/* Start a witness, unless there is one. `group`: 0 for a new one. */
 void witness_start(struct witness *w, pid_t group);
 /* The caller has reaped the witness. */
 void witness_ended(struct witness *w, int wait_status);
+/* Forget a witness that has ended while SIGCHLD was ignored. */
+void witness_forget_ended(struct witness *w);
 /* End and reap the witness, if there is one. A signal that it has got before is noted. */
 void witness_dismiss(struct witness *w);
 

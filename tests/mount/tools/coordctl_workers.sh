@@ -249,6 +249,35 @@ a_signal_for_a_waiting_keeper_harms_no_job() {
 	kill "$runner"
 }
 
+# The job sends the signal itself, as its first step, so it usually has no witness of its own yet. It counts the signals
+# until it gets another one, which the keeper passes on later.
+is_signalled_once() { # PIDS, as the job's shell expands them
+	cat >job <<-SCRIPT
+		trap 'echo USR1 >>signals' USR1
+		trap 'exit 0' USR2
+		kill -USR1 $1
+		until [ -s signals ]; do sleep 0.02; done
+		kill -USR2 $runner
+		while :; do sleep 0.02; done
+	SCRIPT
+	rm -f signals
+	ctl queue push --wait -w $((20 * SLOW)) young '. ./job'
+	lines_are signals USR1
+}
+
+a_signal_for_all_reaches_a_young_job_once() {
+	ctl queue push --wait -w $((20 * SLOW)) young :
+	is_signalled_once "$(pgrep -P "$runner" -x cat) 0 \$PPID $runner"
+}
+
+# On a busy machine, coordctl or a witness may be too slow, and the signal is then repeated.
+a_young_job_gets_a_signal_once() {
+	after_brief_jobs young
+	wait_until 30 is_signalled_once "$runner \$PPID"
+	wait_until 30 a_signal_for_all_reaches_a_young_job_once
+	kill "$runner"
+}
+
 # The keeper starts its witness in the job's group, and must not wait for it there.
 a_job_that_stops_its_own_group_stops_no_keeper() {
 	seq 60 | ctl queue push stopping
@@ -320,6 +349,7 @@ run_cases \
 	the_end_of_a_job_spares_the_daemon_of_the_one_before \
 	a_killed_keeper_takes_a_later_job_along \
 	a_signal_for_a_waiting_keeper_harms_no_job \
+	a_young_job_gets_a_signal_once \
 	a_job_that_stops_its_own_group_stops_no_keeper \
 	one_ctrl_c_ends_a_worker_with_brief_jobs \
 	a_worker_that_ends_leaves_no_keeper

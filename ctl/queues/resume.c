@@ -1,0 +1,163 @@
+/*
+ * resume.c - the handler of SIGINT. coordctl is then in the midst of a request, so all but the ids
+ * is prepared, and the handler only writes.
+ */
+#include "ctl/queues/resume.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "core/json.h"
+#include "ctl/http/client.h"
+
+/* The handler belongs to the process, and so does this. */
+static struct {
+	char *command; /* owned: without the ids; NULL: there is no handler */
+	const struct id_ranges *ids;
+	bool on_terminal;
+	volatile sig_atomic_t pushing;
+	struct sigaction before;
+} resume;
+
+/* --- the handler ----------------------------------------------------------------------- */
+
+static void say(const char *text)
+{
+	(void)!write(STDERR_FILENO, text, strlen(text));
+}
+
+static void say_id(char before, uint64_t id)
+{
+	char text[24] = "";
+	char *at = text + sizeof text - 1;
+
+	do {
+		*--at = (char)('0' + id % 10);
+	} while ((id /= 10) != 0);
+	*--at = before;
+	say(at);
+}
+
+static void say_command(void)
+{
+	const struct id_ranges *ids = resume.ids;
+
+	say("coordctl: the jobs stay in the queue. To wait for them again:\n  ");
+	say(resume.command);
+	for (size_t i = ids != NULL ? ids->at : 0; ids != NULL && i < ids->n; i++) {
+		say_id(' ', ids->all[i].first);
+		if (ids->all[i].last != ids->all[i].first) {
+			say_id('-', ids->all[i].last);
+		}
+	}
+	say("\n");
+}
+
+static void on_interrupt(int sig)
+{
+	say(resume.on_terminal ? "\n" : "");
+	if (resume.pushing) {
+		say("coordctl: the list was not pushed to its end\n");
+	}
+	if (resume.ids == NULL || resume.ids->at < resume.ids->n) {
+		say_command();
+	}
+	(void)signal(sig, SIG_DFL);
+	(void)raise(sig); /* a script that runs coordctl must see the signal */
+	_exit(128 + sig); /* the first process of a container does not end by it */
+}
+
+/* --- the command ----------------------------------------------------------------------- */
+
+static bool is_shown(const char *text)
+{
+	size_t n = 1;
+
+	for (size_t left = strlen(text); left > 0 && n > 0; left -= n, text += n) {
+		n = json_shown(text, left);
+	}
+	return n > 0;
+}
+
+/* Print a blank and the word, quoted for a shell. */
+static void print_word(FILE *f, const char *word)
+{
+	static const char plain[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:@_";
+	const bool shown = is_shown(word);
+
+	if (word[0] != '\0' && word[strspn(word, plain)] == '\0') {
+		(void)fprintf(f, " %s", word);
+		return;
+	}
+	(void)fputs(shown ? " '" : " $'", f);
+	for (const char *at = word; *at != '\0'; at++) {
+		if (!shown && strchr(plain, *at) == NULL) {
+			(void)fprintf(f, "\\%03o", (unsigned char)*at);
+		} else if (*at == '\'') {
+			(void)fputs("'\\''", f);
+		} else {
+			(void)fputc(*at, f);
+		}
+	}
+	(void)fputc('\'', f);
+}
+
+static void print_option(FILE *f, const char *name, const char *value)
+{
+	if (value != NULL) {
+		print_word(f, name);
+		print_word(f, value);
+	}
+}
+
+static char *command_of(const struct ctl *ctl)
+{
+	const bool is_url = client_is_url(ctl->socket);
+	char *text = NULL;
+	size_t len;
+	FILE *f = open_memstream(&text, &len);
+
+	NEED_MEMORY(f != NULL);
+	(void)fputs("coordctl", f);
+	print_option(f, "--cluster", ctl->cluster);
+	if (ctl->names_node) {
+		print_option(f, is_url ? "--url" : "--socket", ctl->socket);
+	}
+	if (is_url) {
+		print_option(f, "--ca", getenv(CTL_CA));
+		print_option(f, "--token-file", getenv(CTL_TOKEN));
+	}
+	(void)fprintf(f, "%s queue wait%s%s", ctl->json ? " --json" : "",
+		ctl->results ? " --results" : "", ctl->operands[0][0] == '-' ? " --" : "");
+	print_word(f, ctl->operands[0]);
+	NEED_MEMORY(fclose(f) == 0);
+	return text;
+}
+
+void resume_begin(const struct ctl *ctl, const struct id_ranges *ids)
+{
+	const struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = SA_NODEFER};
+
+	if (sigaction(SIGINT, NULL, &resume.before) < 0 || resume.before.sa_handler == SIG_IGN) {
+		return;
+	}
+	resume.command = command_of(ctl);
+	resume.ids = ids;
+	resume.on_terminal = isatty(STDERR_FILENO);
+	(void)sigaction(SIGINT, &action, NULL); /* the signal is valid */
+}
+
+void resume_set_pushing(bool pushing)
+{
+	resume.pushing = pushing;
+}
+
+void resume_end(void)
+{
+	if (resume.command != NULL) {
+		(void)sigaction(SIGINT, &resume.before, NULL);
+		free(TAKE(resume.command));
+	}
+}

@@ -1,0 +1,339 @@
+#!/usr/bin/env bash
+# coordctl_batches.sh - a sender sees the progress of its jobs, and gets their results in the order of its list.
+# shellcheck disable=SC2016 # inner shells expand the variables
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$(dirname "$0")/../../lib/ctl.sh"
+# shellcheck source=tests/lib/proxies.sh
+. "$(dirname "$0")/../../lib/proxies.sh"
+
+# keeping QUEUE SETTING...: goes to a new directory, and makes a queue that keeps results.
+keeping() {
+	in_new_dir
+	ctl queue set --keep-results 1h "${@:2}" "$1"
+}
+
+# worker NODE QUEUE OPTION...: starts a worker whose messages are commands.
+worker() { coordctl --socket "$cluster/node$1/http.sock" queue run "${@:3}" "$2" -- sh & }
+
+send() { ctl queue push --wait --results -w $((60 * SLOW)) "$@"; }
+
+# A job that prints its name when there is a file of that name.
+held() { echo "until [ -e $1 ]; do sleep 0.05; done; echo $1"; } # NAME
+
+# on_terminal COMMAND: starts it as $typist. The file `screen` gets its output, and descriptor 9 is the keyboard.
+on_terminal() {
+	rm -f keys screen
+	mkfifo keys
+	exec 9<>keys
+	SHELL=/bin/bash env --default-signal=INT script -qfec "$1" /dev/null <keys >screen &
+	typist=$!
+}
+
+shows() { wait_until 20 grep -aE "$1" screen; } # PATTERN
+
+# Prints the lines that stay on the terminal.
+remains() { sed 's/\r$//; s/.*\r//' screen; }
+
+# --- lists ---------------------------------------------------------------------------------------------------------
+
+a_list_may_end_its_jobs_with_nul() {
+	local jobs=($'\xef\xbb\xbfa' $'two\nlines\r' '' $'\xff')
+	in_new_dir
+	printf '%s\0' "${jobs[@]}" >list
+	expect_no_output "warnings" sh -c 'coordctl queue push -0 names <list 2>&1'
+	ctl queue run -n -I {} names -- printf '%s\0' {} | cmp - list
+	printf 'a\0b\0' | ctl queue push names 2>&1 | grep 'needs -0'
+	ctl queue push names -0 2>&1 | grep 'is taken as a message'
+	ctl queue set --whole-lines yes names
+	printf 'a\0hal' | expect_status 125 ctl queue push -0 names
+	expect_status 2 ctl queue push -0 --whole names
+	expect_status 2 ctl queue push -0 names job
+}
+
+braces_without_replace_cause_one_warning() {
+	in_new_dir
+	ctl queue push braces a b
+	expect_equal "{}.mp4 {}.mp4" "$(ctl queue run -n -j 2 braces -- echo {}.mp4 2>said | xargs)" "the output"
+	expect_equal 1 "$(grep -c 'give -I {}' said)" "warnings"
+	expect_no_output "warnings" sh -c 'coordctl queue run -n -I % braces -- echo {} % 2>&1'
+}
+
+# --- progress ------------------------------------------------------------------------------------------------------
+
+a_terminal_shows_the_progress() {
+	in_new_dir
+	ctl queue set --max-deliveries 1 shown
+	printf '%s\n' "$(held a)" true false true "$(held b)" true >list
+	on_terminal 'coordctl queue push --wait shown <list'
+	shows '0 done, 0 running, 6 waiting, 0 dead, no worker'
+	ctl queue pause shown
+	worker 2 shown -j 2 >/dev/null
+	shows '6 waiting, 0 dead, paused'
+	ctl queue resume shown
+	shows '2 done, 2 running, 1 waiting, 1 dead, [0-9.]+/[smh], [0-9hms]+ left'
+	touch a b
+	expect_status 1 wait "$typist"
+	remains >lines
+	sed -n 1p lines | grep '^coordctl: shown: the queue has no worker'
+	sed -n 2p lines | grep -E '^coordctl: shown: message [0-9]+ is dead'
+	sed -n 3p lines | grep -E '^5 done, 0 running, 0 waiting, 1 dead, [0-9.]+/[smh]$'
+	expect_no_output "progress without a terminal" sh -c 'coordctl queue push --wait shown "sleep 1" 2>&1'
+}
+
+a_wait_for_a_queue_counts_later_jobs_too() {
+	in_new_dir
+	ctl queue push "it's" "$(held a)" true
+	worker 2 "it's" -j 2 >/dev/null
+	wait_until 10 eval "ctl --json queue peek \"it's\" | jq -e '.messages | length == 1'"
+	on_terminal "coordctl queue wait \"it's\""
+	shows '0 done, 1 running, 0 waiting, 0 dead'
+	ctl queue push "it's" true true true
+	shows '3 done, 1 running, 0 waiting, 0 dead'
+	printf '\3' >&9
+	expect_status 130 wait "$typist"
+	touch a
+	remains | tail -n 1 | grep -Fx "  coordctl queue wait 'it'\\''s'" | sh
+}
+
+ctrl_c_prints_the_command_that_goes_on() {
+	keeping resumed
+	worker 2 resumed -j 2
+	printf '%s\n' 'echo first' "$(held a)" 'echo last' >list
+	on_terminal "coordctl --socket $cluster/node3/http.sock queue push --wait --results resumed <list >out"
+	wait_until 20 lines_are out first
+	printf '\3' >&9
+	expect_status 130 wait "$typist"
+	touch a
+	remains | tail -n 1 | grep -E "^  coordctl --socket .* queue wait --results resumed [0-9]+-[0-9]+$" | sh >>out
+	lines_are out "first a last"
+	expect_status 2 ctl queue wait --results resumed
+	expect_status 2 ctl queue wait resumed 9-1
+}
+
+# --- results -------------------------------------------------------------------------------------------------------
+
+# The list is a pipe that stays open, and the second job ends last.
+results_come_in_order_as_soon_as_each_is_next() {
+	keeping ordered
+	worker 2 ordered -j 2
+	worker c1 ordered
+	mkfifo list
+	coordctl --socket "$cluster/nodec1/http.sock" queue push --wait --results ordered <list >out &
+	exec 8>list
+	printf '%s\n' 'echo 1' "$(held a)" 'echo 3; touch third' >&8
+	wait_until 20 test -e third
+	wait_until 20 lines_are out 1
+	touch a
+	wait_until 20 lines_are out "1 a 3"
+	echo 'echo 4' >&8
+	exec 8>&-
+	wait $!
+	lines_are out "1 a 3 4"
+}
+
+a_result_is_bytes_but_text_on_a_terminal() {
+	local job='printf "a\033]0;title\007\302\233b\0\377"'
+	keeping bytes
+	coordctl queue run bytes -- sh >log 2>&1 &
+	send bytes "$job" true 'echo one; echo error >&2; echo two >/dev/stdout' >out
+	{ sh -c "$job" && printf 'one\ntwo\n'; } | cmp - out
+	lines_are log error
+	echo "$job" >list
+	on_terminal 'coordctl queue push --wait --results bytes <list'
+	wait "$typist"
+	expect_equal 'ab?' "$(remains | head -n 1)" "the result on a terminal"
+}
+
+json_has_each_job_with_its_fate() {
+	keeping fates --max-deliveries 1
+	worker 2 fates >log
+	expect_status 1 send --json fates 'printf "\302\233"' 'echo why; exit 3' $'echo "\xff"' >out 2>said
+	jq -es --arg host "$(hostname)" 'length == 3
+		and (.[0] | .fate == "done" and .result == "\u009b" and .host == $host and .duration >= 0)
+		and (.[1] | .fate == "dead" and .message == "echo why; exit 3" and (.reason | test("^exit status 3")))
+		and (.[2] | .result == "/wo=" and .encoding == "base64" and .message == "ZWNobyAi/yI=" and .message_encoding == "base64")' out
+	grep -F '"\u009b"' out
+	grep -E 'message [0-9]+ \(job 2 of the list\) is dead: exit status 3' said
+	wait_until 10 lines_are log why
+}
+
+a_result_that_is_cut_or_missing_fails_the_sender() {
+	local id
+	keeping flawed
+	coordctl queue push --wait --results flawed plain 2>said &
+	ctl queue pop -w $((20 * SLOW)) flawed
+	expect_status 125 wait $!
+	grep 'is done, but its worker has given no result' said
+	worker 2 flawed
+	expect_equal 983040 "$(send flawed 'head -c 983040 /dev/zero' | wc -c)" "bytes of the longest result"
+	expect_status 125 send flawed 'head -c 3000000 /dev/zero' 'echo next' >out 2>said
+	grep '(job 1 of the list) is done, but its result was too long' said
+	expect_equal 983045 "$(wc -c <out)" "bytes of the results"
+	ctl queue set --keep-results 1 flawed
+	id=$(ctl --json queue push --wait flawed 'echo soon gone' | jq -r '.id // empty')
+	wait_until 30 eval '! ctl queue wait --results flawed "$id"'
+	expect_status 125 ctl queue wait --results flawed "$id" 2>said
+	grep "message $id is done, but its result .*has expired" said
+}
+
+results_need_the_setting() {
+	in_new_dir
+	expect_status 125 send plain job 2>said
+	grep 'queue set --keep-results' said
+	expect_status 1 ctl queue pop -n plain
+	expect_status 2 ctl queue push --results plain job
+}
+
+a_process_that_is_left_behind_spoils_no_later_result() {
+	keeping left
+	worker 2 left
+	send left "echo 1; (trap '' PIPE; $(held a); touch b) &" "touch a; $(held b)" >out
+	lines_are out "1 b"
+}
+
+results_outlast_a_restart_and_a_kill() {
+	keeping lasting --max-depth 2
+	worker 2 lasting
+	coordctl queue push --wait --results lasting 'echo 1' "$(held a)" "$(held b)" 'echo 4' 'echo 5' >out &
+	wait_until 20 lines_are out 1
+	ctl restart
+	ctl_on 2 restart
+	touch a
+	wait_until 20 lines_are out "1 a"
+	mc kill 1
+	touch b
+	mc start 1
+	wait $!
+	lines_are out "1 a b 4 5"
+}
+
+# By default, nginx takes requests of 1 MiB, which the longest result exceeds in base64.
+results_pass_a_proxy_while_a_node_dies() {
+	command -v nginx || skip "no nginx"
+	keeping proxied
+	proxy_start nginx-default $((port + 24)) 127.0.0.1:$((port + 16)) 127.0.0.1:$((port + 17)) 127.0.0.1:$((port + 18))
+	export COORDFS_URL=${proxy_url[nginx-default]} COORDFS_TOKEN_FILE=$work/http-token
+	coordctl queue run --ttl $((10 * SLOW)) proxied -- sh &
+	expect_status 125 send proxied 'head -c 900000 /dev/zero' >out 2>said
+	grep 'is done, but its result was too long' said
+	send proxied 'echo 1' "$(held a)" 'echo 3' 'echo 4' >out &
+	wait_until 20 lines_are out 1
+	mc kill 3
+	touch a
+	wait $!
+	lines_are out "1 a 3 4"
+	mc start 3
+}
+
+# peak_of COUNT: prints the KiB that a sender needs for so many results of 1,000 bytes.
+peak_of() {
+	seq "$1" | python3 -c '
+import http.client, json, os, socket, subprocess, sys
+sender = subprocess.Popen("coordctl --json queue push --wait --results many".split(), stdout=subprocess.PIPE)
+node = http.client.HTTPConnection("localhost")
+node.sock = socket.socket(socket.AF_UNIX)
+node.sock.connect(os.environ["COORDFS_SOCKET"])
+
+def post(path, **body):
+    node.request("POST", path, json.dumps({"queue_name": "many", **body}))
+    return json.load(node.getresponse())
+
+left = int(sys.argv[1])
+while left > 1:
+    jobs = post("/queue/pop", count=min(left - 1, 500), timeout=600, ttl=600)["messages"]
+    for job in jobs:
+        assert post("/queue/ack", id=job["id"], result=job["message"].ljust(1000))["acked"]
+    for job in jobs:
+        line = json.loads(sender.stdout.readline())
+        assert line["result"].strip() == line["message"] == job["message"], line
+    left -= len(jobs)
+print(open(f"/proc/{sender.pid}/status").read().split("VmHWM:")[1].split()[0])
+post("/queue/ack", id=post("/queue/pop", timeout=600)["id"], result="")
+sys.exit(sender.wait())' "$1"
+}
+
+# COORDFS_RESULTS=100000 is the full size.
+the_memory_of_a_sender_does_not_grow_with_its_results() {
+	local few many
+	! grep -q __asan_init "$BUILD/coordctl" || skip "the sanitizer keeps freed memory"
+	keeping many
+	few=$(peak_of 1000)
+	many=$(peak_of "${COORDFS_RESULTS:-5000}")
+	echo "KiB: $few, $many" >>"$work/notes"
+	[ "$many" -lt $((few + 2500)) ]
+}
+
+# --- later ---------------------------------------------------------------------------------------------------------
+
+a_job_that_is_put_off_has_not_failed() {
+	keeping later --max-deliveries 1
+	ctl queue push later job
+	ctl queue run -n --later 75 -d 0.3 later -- sh -c 'echo $COORDFS_DELIVERIES $(date +%s%3N) >>ran; [ $(wc -l <ran) = 3 ] || exit 75'
+	awk '$1 != 1 || $2 - last < 250 { wrong = 1 } { last = $2 } END { exit wrong || NR != 3 }' ran
+	ctl queue push later job
+	expect_status 75 ctl queue run -1 --later 75 -d 1h later -- sh -c 'exit 75'
+	wait_until 10 eval 'ctl queue delayed later | grep job'
+	expect_status 2 ctl queue run --later 75 --dead 75 later true
+	expect_status 2 ctl queue run --later 0 later true
+}
+
+a_worker_that_drains_waits_for_the_rate() {
+	ctl queue set --rate 4/s paced
+	seq 3 | ctl queue push paced
+	expect_equal 123 "$(ctl queue run -n paced -- cat)" "the jobs"
+}
+
+# --- the recipe ----------------------------------------------------------------------------------------------------
+
+block() { sed "1,/^\`\`\`sh $1\$/d; /^\`\`\`/,\$d" "$SOURCE/docs/recipes.md"; } # NAME
+
+# On a machine without ffmpeg, a script takes its place, which copies the file and reads its input as ffmpeg does.
+the_recipe_transcodes_a_directory() {
+	local node name names=(a 'b $(c)' $'d\ne') user=(env)
+	in_new_dir
+	export videos=$PWD/videos
+	mkdir videos bin
+	install "$BUILD/coordctl" bin
+	if command -v ffmpeg; then
+		ffmpeg -v error -f lavfi -i color=size=16x16:duration=0.1 clip.mov
+	else
+		echo clip >clip.mov
+		printf '#!/bin/sh\n[ -z "$(cat)" ] && cp "$5" "$6"\n' | install /dev/stdin bin/ffmpeg
+	fi
+	for name in "${names[@]}"; do cp clip.mov "videos/$name.mov"; done
+	if [ "$(id -u)" = 0 ]; then
+		chmod a+x "$work" "$cluster"
+		chown -R 4711 .
+		user=(setpriv --reuid 4711 --regid 4711 --clear-groups)
+	fi
+	for node in 2 c1; do
+		PATH=$PWD/bin:$PATH COORDFS_SOCKET=$cluster/node$node/http.sock "${user[@]}" bash -c "exec $(block transcode-worker)" &
+	done
+	PATH=$PWD/bin:$PATH "${user[@]}" bash -e -c "$(block transcode)"
+	for name in "${names[@]}"; do du -h "$videos/$name.webm" | cut -f 2-; done | cmp - <(cut -f 2- sizes.txt)
+}
+
+(umask 077 && echo a-token-for-the-proxy >"$work/http-token")
+cluster_up 3 --ttl 20s --http-token "$work/http-token"
+mc up --clients 1 >"$work/up.log" 2>&1 || fail "no client: $(cat "$work/up.log")"
+run_cases \
+	a_list_may_end_its_jobs_with_nul \
+	braces_without_replace_cause_one_warning \
+	a_terminal_shows_the_progress \
+	a_wait_for_a_queue_counts_later_jobs_too \
+	ctrl_c_prints_the_command_that_goes_on \
+	results_come_in_order_as_soon_as_each_is_next \
+	a_result_is_bytes_but_text_on_a_terminal \
+	json_has_each_job_with_its_fate \
+	a_result_that_is_cut_or_missing_fails_the_sender \
+	results_need_the_setting \
+	a_process_that_is_left_behind_spoils_no_later_result \
+	the_memory_of_a_sender_does_not_grow_with_its_results \
+	a_job_that_is_put_off_has_not_failed \
+	a_worker_that_drains_waits_for_the_rate \
+	the_recipe_transcodes_a_directory \
+	results_outlast_a_restart_and_a_kill \
+	results_pass_a_proxy_while_a_node_dies
