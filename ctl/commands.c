@@ -442,6 +442,7 @@ void commands_init(struct ctl *ctl)
 		set_options[i] = (struct cli_option){
 			names[i], 0, values[s->range.type], s->help, AT(settings[0]), s->range};
 		set_options[i].field.offset += i * sizeof ctl->settings[0];
+		set_options[i].abbreviation = strcmp(s->name, "keep_taken") == 0 ? "k" : NULL;
 		ctl->settings[i] = CTL_UNSET;
 	}
 }
