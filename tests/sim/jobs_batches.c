@@ -7,8 +7,9 @@
 #include "core/queues/internal.h"
 #include "tests/sim/jobs.h"
 
-#define LATE_US (22 * SIM_MS) /* a delivery may count as made so much earlier: core/queues/rate.c  \
-			       */
+#define LATE_US                                                                                    \
+	(22 * SIM_MS) /* a delivery may count as made so much earlier: core/queues/rate.c          \
+		       */
 
 static bool happens(struct sim *s, unsigned permille)
 {
