@@ -390,6 +390,23 @@ they_work_after_a_late_start_of_coordd() {
 	all_services_work 3
 }
 
+videos_are_transcoded_on_other_machines() {
+	local i
+	need_cluster
+	mkdir "$shared/videos"
+	touch "$shared/videos/"{"a b",q3}.mov
+	for i in 2 3; do
+		stand_in "$i" ffmpeg 'grep -q q || cp "$5" "$6"'
+		save "$i" transcode-worker /usr/local/bin/videos
+		service "$i" videos "$(block script-lines)"
+	done
+	run 1 transcode videos=/shared/videos
+	expect_equal "/shared/videos/a b.webm,/shared/videos/q3.webm" "$(at 1 cut -f 2 sizes.txt | paste -s -d ,)" "the results"
+	for i in 2 3; do
+		at "$i" systemctl disable --now videos
+	done
+}
+
 # --- leases -------------------------------------------------------------------------------------
 
 # step MACHINE NAME JOB: a step of a CI job, which is a unit of its own, and asks the next machine.
@@ -510,6 +527,7 @@ CASES=(
 	a_wrong_setting_is_not_installed
 	they_work_after_a_stop_and_a_start_of_coordd
 	they_work_after_a_late_start_of_coordd
+	videos_are_transcoded_on_other_machines
 	the_deploy_lock_lasts_from_step_to_step
 	all_reboot_one_at_a_time
 	the_cluster_is_restored_after_a_loss
