@@ -10,7 +10,8 @@
 
 cluster_up 1 --ttl $((5 * SLOW))s
 
-seq -f 'a job with the number %05g' 600 | sed '3s/.*/stop/' >"$work/jobs"
+# On a busy machine, few reads are quick enough to count towards a report. So even the smallest buffer has room for 280 jobs.
+{ seq 300 && seq -f 'a job with the number %05g' 301 750; } | sed '3s/.*/stop/' >"$work/jobs"
 cd "$work"
 
 none_in_flight() { [ "$(getfattr --absolute-names -n user.coordfs.inflight --only-values "$1")" = 0 ]; } # FILE
@@ -235,7 +236,7 @@ java_is_safe_except_for_its_scanner() {
 	is_unsafe java-scanner 'Scanner' "${java[@]}" scanner
 }
 
-# The job "stop" takes as long as the stream needs to read 400 further jobs.
+# The job "stop" takes as long as the stream needs to read over 600 further jobs.
 node_is_unsafe() {
 	is_unsafe node 'for await' node -e '
 const fs = require("fs"), readline = require("readline"), {setTimeout} = require("timers/promises");
