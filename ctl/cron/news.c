@@ -22,7 +22,7 @@ struct news {
 /* The run in the history that the news is about; NULL: it has none. */
 static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum cron_health news)
 {
-	const uint64_t failed = s->untold_failure != 0 ? s->untold_failure : s->last.token;
+	const uint64_t failed = s->failure_to_notify != 0 ? s->failure_to_notify : s->last.token;
 	const cJSON *run, *found = NULL;
 
 	cJSON_ArrayForEach(run, runs)

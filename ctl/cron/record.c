@@ -84,8 +84,8 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->health = choice(text_of(json, "health"), cron_health_names, CRON_HEALTHS);
 	s->told_health = choice(text_of(json, "told"), cron_health_names, CRON_HEALTHS);
 	s->missed = number(json, "missed");
-	s->told_missed = cJSON_HasObjectItem(json, "untold") ? 0 : s->missed;
-	s->untold_failure = strtoull(text_of(json, "failure"), NULL, 10);
+	s->told_missed = cJSON_HasObjectItem(json, "must_notify") ? 0 : s->missed;
+	s->failure_to_notify = strtoull(text_of(json, "failure"), NULL, 10);
 	cJSON_Delete(json);
 }
 
@@ -185,8 +185,8 @@ char *cron_record_text(const struct cron_state *s)
 	add_health(json, "health", s->health);
 	add_health(json, "told", s->told_health);
 	add_number(json, "missed", s->missed);
-	add_flag(json, "untold", s->missed != s->told_missed);
-	add_token(json, "failure", s->untold_failure);
+	add_flag(json, "must_notify", s->missed != s->told_missed);
+	add_token(json, "failure", s->failure_to_notify);
 	line = cJSON_PrintUnformatted(json);
 	cJSON_Delete(json);
 	NEED_MEMORY(line != NULL && asprintf(&text, "0 coordctl cron\n%s\n", line) >= 0);

@@ -30,7 +30,7 @@ static void count_from(struct cron_state *s, int64_t now)
 static void give_up(struct cron_state *s)
 {
 	if (s->health != CRON_HAS_FAILED) {
-		s->untold_failure = s->last.token;
+		s->failure_to_notify = s->last.token;
 	}
 	s->health = CRON_HAS_FAILED;
 	s->retry_at = 0;
@@ -217,7 +217,7 @@ void cron_end(
  * the job has now comes last. */
 bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news)
 {
-	const bool has_miss = s->missed != s->told_missed, has_failure = s->untold_failure != 0;
+	const bool has_miss = s->missed != s->told_missed, has_failure = s->failure_to_notify != 0;
 
 	*ret_news = s->health;
 	if (has_failure && (!has_miss || s->health == CRON_WAS_MISSED)) {
@@ -234,7 +234,7 @@ void cron_told(struct cron_state *s, const struct cron_state *was)
 	if (s->told_health == CRON_WAS_MISSED) {
 		s->told_missed = was->missed;
 	}
-	if (s->told_health == CRON_HAS_FAILED && s->untold_failure == was->untold_failure) {
-		s->untold_failure = 0;
+	if (s->told_health == CRON_HAS_FAILED && s->failure_to_notify == was->failure_to_notify) {
+		s->failure_to_notify = 0;
 	}
 }

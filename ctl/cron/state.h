@@ -66,7 +66,7 @@ struct cron_state {
 
 	enum cron_health health, told_health;
 	int64_t missed, told_missed; /* the time that was last found overdue */
-	uint64_t untold_failure;     /* the token of that run; 0: none */
+	uint64_t failure_to_notify;  /* the token of that run; 0: none */
 };
 
 /* The times from `first` to before `until` get no run; `first` 0: there are none. */
