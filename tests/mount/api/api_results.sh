@@ -26,6 +26,9 @@ settle() { # MACHINE VERB QUEUE [FIELDS]
 
 results() { ask "$1" results "$2" "\"first_id\":\"$3\",\"last_id\":\"$4\",$WAIT"; } # MACHINE QUEUE FIRST LAST
 
+# For wait_until: a wrong answer does not end the case.
+answers_now() { (answers "$@"); } # STATUS FILTER COMMAND...
+
 text() { head -c "$1" /dev/zero | tr '\0' x; } # SIZE
 
 a_sender_gets_fates_and_results_in_order() {
@@ -59,7 +62,7 @@ a_sender_gets_fates_and_results_in_order() {
 	ctl_on 3 restart
 	answers 200 '.jobs[0].result == "5\n"' results 3 sums "$first" "$first"
 	ctl queue set --keep-results 0 sums
-	wait_until 20 answers 200 '.jobs[0].no_result == "expired"' results 1 sums "$first" "$first"
+	wait_until 20 answers_now 200 '.jobs[0].no_result == "expired"' results 1 sums "$first" "$first"
 }
 
 a_full_store_keeps_no_job_from_being_done() {
@@ -68,8 +71,8 @@ a_full_store_keeps_no_job_from_being_done() {
 	first=$(id_in ask 1 push large '"messages":["a","b","c"]')
 	settle 2 ack large "\"result\":\"$(text 1000000)\""
 	settle c1 ack large "\"result\":\"$(text 500000)\""
-	wait_until 20 answers 200 '.left == 0' results 1 large "$first" "$first"
-	wait_until 20 answers 200 '.jobs[0].result | length == 500000' results c1 large $((first + 1)) $((first + 1))
+	wait_until 20 answers_now 200 '.left == 0' results 1 large "$first" "$first"
+	wait_until 20 answers_now 200 '.jobs[0].result | length == 500000' results c1 large $((first + 1)) $((first + 1))
 	settle 3 ack large "\"result\":\"$(text 500000)\""
 	answers 200 '.jobs[0].no_result == "no_room"' results 1 large $((first + 2)) $((first + 2))
 	answers 200 '.left == 2 and (.jobs[0] | .result_cut and (.result | length == 960 * 1024))' results c1 large "$first" $((first + 2))
@@ -100,7 +103,7 @@ results_are_for_pushers_and_readers() {
 	client=$!
 	# shellcheck disable=SC2064 # the variable is local
 	trap "kill $client; wait $client; case_cleanup" EXIT
-	wait_until 20 answers 200 '.jobs[0].result == "5"' results p private "$id" "$id"
+	wait_until 20 answers_now 200 '.jobs[0].result == "5"' results p private "$id" "$id"
 	answers 200 .empty ask p wait private "\"first_id\":\"$id\""
 	answers 403 '.error == "no_rule"' ask p finished private
 	answers 403 '.error == "no_rule"' results p sums "$id" "$id"
@@ -115,7 +118,7 @@ a_job_is_put_off_without_a_failure() {
 	answers 200 '.deliveries == 1' ask 3 pop later "$WAIT,\"lease_id\":\"w\",\"ttl\":600"
 	answers 200 .nacked ask 1 nack later "\"id\":\"$id\",\"lease_id\":\"w\",\"failed\":false,\"delay\":0.1"
 	settle c1 nack later '"failed":false,"delay":3600'
-	wait_until 20 answers 200 '.state == "delayed" and .deliveries == 0' ask 1 show later "\"id\":\"$id\""
+	wait_until 20 answers_now 200 '.state == "delayed" and .deliveries == 0' ask 1 show later "\"id\":\"$id\""
 	answers 200 '.message == null and .delayed == 1' ask 1 pop later '"delayed":true'
 	answers 400 .error ask 1 nack later@dead "\"id\":\"$id\",\"failed\":false,\"delay\":1"
 }
