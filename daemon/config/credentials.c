@@ -6,9 +6,9 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <nettle/memops.h>
-#include <nettle/sha2.h>
 #include <stdio.h>
 
+#include "common/sha256.h"
 #include "common/format.h"
 #include "include/coordfs/ranges.h"
 #include "include/coordfs/util.h"
@@ -25,7 +25,7 @@ static void hash_of(const char *text, uint8_t ret_hash[TOKEN_KEY_BYTES])
 	sha256_init(&ctx);
 	sha256_update(&ctx, sizeof purpose, purpose);
 	sha256_update(&ctx, strlen(text), (const uint8_t *)text);
-	sha256_digest(&ctx, TOKEN_KEY_BYTES, ret_hash);
+	sha256_finish(&ctx, ret_hash);
 }
 
 const struct core_token *credentials_find(const struct credentials *c, const char *text)

@@ -136,7 +136,7 @@ int identity_parse_servers(
 static int hex_decode(const char *hex, uint8_t *out, size_t bytes)
 {
 	struct base16_decode_ctx ctx;
-	size_t len = 0;
+	size_t len = bytes; /* Nettle 4 takes it for the room in `out` */
 
 	base16_decode_init(&ctx);
 	if (hex == NULL || strlen(hex) != 2 * bytes ||

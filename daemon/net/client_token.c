@@ -5,8 +5,9 @@
 
 #include <nettle/base64.h>
 #include <nettle/eddsa.h>
-#include <nettle/sha2.h>
 #include <string.h>
+
+#include "common/sha256.h"
 
 #define PREFIX_CHARS (sizeof CLIENT_TOKEN_PREFIX - 1)
 
@@ -30,7 +31,7 @@ static void from_bytes(const struct token_bytes *b, struct client_token *ret_tok
 	}
 	sha256_init(&hash);
 	sha256_update(&hash, sizeof b->seed, b->seed);
-	sha256_digest(&hash, TOKEN_KEY_BYTES, ret_token->keys.own);
+	sha256_finish(&hash, ret_token->keys.own);
 	memcpy(ret_token->keys.peer, b->server, TOKEN_KEY_BYTES);
 }
 

@@ -4,11 +4,11 @@
  */
 #include "daemon/server/server_internal.h"
 
-#include <nettle/sha2.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sha256.h"
 #include "common/files.h"
 #include "common/format.h"
 #include "include/coordfs/cluster_time.h"
@@ -199,7 +199,7 @@ static int derive_key(const char *dir, uint8_t ret_key[TOKEN_KEY_BYTES], char *e
 	(void)hash_file(&sha, "/proc/sys/kernel/random/boot_id"); /* as in hash_inode() */
 	hash_inode(&sha, "/proc/self/ns/pid");
 	hash_inode(&sha, dir);
-	sha256_digest(&sha, TOKEN_KEY_BYTES, ret_key);
+	sha256_finish(&sha, ret_key);
 	return rc;
 }
 

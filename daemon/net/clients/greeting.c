@@ -4,20 +4,20 @@
 #include "daemon/net/clients/greeting.h"
 
 #include <nettle/eddsa.h>
-#include <nettle/sha2.h>
 
+#include "common/sha256.h"
 #include "core/wire.h"
 
 static uint64_t number_of(const uint8_t public_key[TOKEN_KEY_BYTES])
 {
 	struct sha256_ctx sha;
-	uint8_t digest[8];
+	uint8_t digest[SHA256_DIGEST_SIZE];
 	uint64_t n = 0;
 
 	sha256_init(&sha);
 	sha256_update(&sha, TOKEN_KEY_BYTES, public_key);
-	sha256_digest(&sha, sizeof digest, digest);
-	for (size_t i = 0; i < sizeof digest; i++) {
+	sha256_finish(&sha, digest);
+	for (size_t i = 0; i < sizeof n; i++) {
 		n = n << 8 | digest[i];
 	}
 	return n >> 12 | UINT64_C(1) << 52;
