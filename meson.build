@@ -19,6 +19,7 @@ endif
 dep_fuse = dependency('fuse3', version: '>= 3.14')
 dep_uv = dependency('libuv')
 dep_curl = dependency('libcurl')
+dep_curl_loaded = [dep_curl.partial_dependency(compile_args: true), dependency('dl')] # see common/libcurl.h
 dep_mhd = dependency('libmicrohttpd')
 dep_gnutls = dependency('gnutls', version: '>= 3.6.13')
 dep_cjson = dependency('libcjson')
@@ -50,7 +51,7 @@ subdir('ctl')
 coordd = executable('coordd', coordd_sources, saved_pb[1], commit_c,
   include_directories: inc,
   link_with: [lib_ctl, lib_fs, lib_api, lib_io, lib_core],
-  dependencies: [dep_fuse, dep_uv, dep_curl, dep_mhd, dep_cjson, dep_wire, dep_hello, dep_xxhash, dep_hiredis],
+  dependencies: [dep_fuse, dep_uv, dep_curl_loaded, dep_mhd, dep_cjson, dep_wire, dep_hello, dep_xxhash, dep_hiredis],
   install: true)
 
 # Each shared library adds to the time of every call: tests/mount/tools/coordctl.sh counts them.

@@ -2,6 +2,7 @@ common_sources = files(
   'base64.c',
   'cli.c',
   'fds.c',
+  'libcurl.c',
   'proc_stat.c',
   'roles.c',
   'spelling.c',
@@ -9,4 +10,4 @@ common_sources = files(
   'transport_url.c',
 )
 lib_common = static_library('common', common_sources, include_directories: inc, c_args: strict_args,
-  dependencies: [dep_nettle, dep_unistring, dep_curl.partial_dependency(compile_args: true), dependency('dl')])
+  dependencies: [dep_nettle, dep_unistring, dep_curl_loaded])

@@ -77,7 +77,7 @@ io_reader_deps += dep_hello
 # Generated code is compiled apart, without our warnings.
 lib_hello = static_library('hello', hello_pb, dependencies: dep_protobuf, c_args: ['-w'])
 lib_io = static_library('io', io_sources, io_readers, hello_pb[1], link_whole: lib_hello, link_with: [lib_httpd, lib_common],
-  include_directories: inc, dependencies: [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
+  include_directories: inc, dependencies: [dep_uv, dep_curl_loaded, dep_mhd, dep_gnutls, dep_nettle, dep_curves, dep_wire, dep_xxhash, dep_hiredis],
   c_args: strict_args)
 
 # Only in the program coordd. ctl/coordctl.c says why it has some commands of coordctl.

@@ -7,5 +7,7 @@ mkdir -p "$2"
 for program in coordd coordctl; do
 	strip -o "$2/$program" "$1/$program"
 done
-objdump -p "$2/coordd" "$2/coordctl" | awk '$1 == "NEEDED" { print "*/lib/*-linux-gnu*/" $2 }' | xargs dpkg -S | cut -d : -f 1 |
-	sort -u >"$2/packages"
+{
+	objdump -p "$2/coordd" "$2/coordctl" | awk '$1 == "NEEDED" { print $2 }'
+	echo libcurl.so.4 # the programs load it when they need it
+} | sed 's|^|*/lib/*-linux-gnu*/|' | xargs dpkg -S | cut -d : -f 1 | sort -u >"$2/packages"

@@ -8,12 +8,16 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/files.h"
@@ -150,6 +154,55 @@ static int bootstrap(const struct server_options *o, struct identity *i, char *e
 	return 0;
 }
 
+static int join_and_store(const struct server_options *o, const char *secret, struct identity *i,
+	char *err, size_t err_size)
+{
+	int rc = o->replace ? members_http_vacate(o->join, secret, o->listen, err, err_size) : 0;
+
+	if (rc == 0) {
+		rc = members_http_join(
+			o->join, secret, o->listen, o->learner, &i->id, &i->servers, err, err_size);
+	}
+	return rc < 0 ? rc : identity_store(o->dir, i, err, err_size);
+}
+
+/* Join in a child process, and read the identity that it has stored. The requests need libcurl,
+ * which cannot be unloaded, and the node may run for months. No other thread exists yet. */
+static int join_in_child(const struct server_options *o, const char *secret, struct identity *i,
+	char *err, size_t err_size)
+{
+	const pid_t parent = getpid();
+	struct {
+		int rc;
+		char err[1024];
+	} *result = mmap(
+		NULL, sizeof *result, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	pid_t child;
+	int rc;
+
+	NEED_MEMORY(result != MAP_FAILED);
+	result->rc = fail_with(-EINTR, result->err, sizeof result->err,
+		"cannot join through %s: the process that asked was killed", o->join);
+	child = fork();
+	if (child == 0) {
+		(void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* cannot fail */
+		if (getppid() == parent) {
+			result->rc = join_and_store(o, secret, i, result->err, sizeof result->err);
+		}
+		_exit(0);
+	}
+	if (child < 0) {
+		rc = fail_with(-errno, err, err_size, "cannot start the process that joins: %m");
+	} else {
+		/* If SIGCHLD is ignored, this fails, but also only when the child has ended. */
+		(void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
+		rc = result->rc < 0 ? fail_with(result->rc, err, err_size, "%s", result->err)
+				    : identity_load(o->dir, i, err, err_size);
+	}
+	(void)munmap(result, sizeof *result); /* cannot fail */
+	return rc;
+}
+
 static int make_identity(const struct server_options *o, const char *secret, struct identity *i,
 	char *err, size_t err_size)
 {
@@ -167,19 +220,14 @@ static int make_identity(const struct server_options *o, const char *secret, str
 			"%s is new: give --id and --peers to start a cluster, or --join", o->dir);
 	}
 	rc = start_draw(i->uuid, sizeof i->uuid);
-	if (rc == 0 && o->replace) {
-		rc = members_http_vacate(o->join, secret, o->listen, err, err_size);
-	}
-	if (rc == 0 && o->join != NULL) {
-		rc = members_http_join(
-			o->join, secret, o->listen, o->learner, &i->id, &i->servers, err, err_size);
-	} else if (rc == 0) {
-		rc = bootstrap(o, i, err, err_size);
-	}
 	if (rc < 0) {
 		return rc;
 	}
-	return identity_store(o->dir, i, err, err_size);
+	if (o->join != NULL) {
+		return join_in_child(o, secret, i, err, err_size);
+	}
+	rc = bootstrap(o, i, err, err_size);
+	return rc < 0 ? rc : identity_store(o->dir, i, err, err_size);
 }
 
 /* Disable copy-on-write on btrfs: it writes each block to a new place, which a full disk does not

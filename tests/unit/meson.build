@@ -186,7 +186,7 @@ foreach t : unit_tests
     link_args: t.length() > 2 ? t[2] : [],
     link_with: libs + lib_invariants,
     dependencies: [dep_cmocka, dep_wire, dep_xxhash, dep_cjson] +
-      (t[1] == 'io' ? [dep_uv, dep_curl, dep_mhd, dep_gnutls, dep_hello] : []) +
+      (t[1] == 'io' ? [dep_uv, dep_curl_loaded, dep_mhd, dep_gnutls, dep_hello] : []) +
       (name in ['cached_check', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120,

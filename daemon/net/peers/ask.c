@@ -8,6 +8,7 @@
 
 #include "common/format.h"
 #include "include/coordfs/util.h"
+#include "common/libcurl.h"
 #include "common/transport.h"
 #include "daemon/net/peers/peers.h"
 
@@ -72,16 +73,16 @@ static void prepare(struct transfer *t, void *easy)
 	struct request *r = t->arg;
 
 	r->easy = easy;
-	(void)curl_easy_setopt(easy, CURLOPT_REQUEST_TARGET, r->ask->path);
-	(void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, r->ask->method);
-	(void)curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
-	(void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, r->reason);
+	(void)libcurl.setopt(easy, CURLOPT_REQUEST_TARGET, r->ask->path);
+	(void)libcurl.setopt(easy, CURLOPT_CUSTOMREQUEST, r->ask->method);
+	(void)libcurl.setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
+	(void)libcurl.setopt(easy, CURLOPT_ERRORBUFFER, r->reason);
 	if (r->ask->tls != NULL) {
-		(void)tls_use(r->ask->tls, easy); /* tls_init() has tried it */
+		(void)tls_use(r->ask->tls, easy); /* check_libcurl() has tried it */
 		return;
 	}
-	(void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
-	(void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
+	(void)libcurl.setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
+	(void)libcurl.setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
 }
 
 /* What an error of TLS means here; NULL: `code` is another error. */
@@ -93,6 +94,29 @@ static const char *tls_reason(CURLcode code)
 	return code == CURLE_SSL_CONNECT_ERROR
 		       ? "it does not speak TLS: ask a node of this release, or upgrade that one"
 		       : NULL;
+}
+
+/* Some builds of libcurl have no TLS, or take certificates only from files. */
+static int check_libcurl(const struct tls *tls, char *err, size_t err_size)
+{
+	const char *why = libcurl_load();
+	CURL *easy;
+	CURLcode code;
+
+	if (why != NULL) {
+		return fail_with(-ENOTSUP, err, err_size, "install libcurl: %s", why);
+	}
+	if (tls == NULL) {
+		return 0;
+	}
+	easy = libcurl.init();
+	code = easy == NULL ? CURLE_OUT_OF_MEMORY : tls_use(tls, easy);
+	libcurl.cleanup(easy); /* accepts NULL */
+	if (code == CURLE_OK) {
+		return 0;
+	}
+	return fail_with(-ENOTSUP, err, err_size, "libcurl must be the one for OpenSSL: %s",
+		libcurl.explain(code));
 }
 
 int ask_node(const struct ask *ask, struct asked *ret_asked, char *err, size_t err_size)
@@ -110,24 +134,26 @@ int ask_node(const struct ask *ask, struct asked *ret_asked, char *err, size_t e
 		.arg = &r};
 	struct transport *transport;
 	const char *why, *host = NULL;
+	const int rc = check_libcurl(ask->tls, err, err_size);
 
+	if (rc < 0) {
+		return rc;
+	}
 	if (snprintf(url, sizeof url, "https://%s", ask->host_port) >= (int)sizeof url) {
 		return fail_with(-EINVAL, err, err_size, "cannot ask %s: %s", ask->host_port,
 			strerror(EINVAL));
 	}
 	transport = transport_url_new(NULL, &why);
-	ASSERT(transport != NULL); /* this program is linked with libcurl */
+	ASSERT(transport != NULL); /* libcurl is loaded */
 	r.text = xcalloc(1, 1);
 	if (transport->perform(transport, &t) == 0) {
-		(void)curl_easy_getinfo(r.easy, CURLINFO_LOCAL_IP, &host); /* cannot fail now */
+		(void)libcurl.getinfo(r.easy, CURLINFO_LOCAL_IP, &host); /* cannot fail now */
 		(void)snprintf(ret_asked->from, sizeof ret_asked->from, "%s", host);
 		ret_asked->body = r.text;
 	} else {
 		free(r.text);
 		why = tls_reason(t.code);
-		why = why != NULL           ? why
-		      : r.reason[0] != '\0' ? r.reason
-					    : curl_easy_strerror(t.code);
+		why = why != NULL ? why : r.reason[0] != '\0' ? r.reason : libcurl.explain(t.code);
 		(void)snprintf(err, err_size, "cannot ask %s: %s", ask->host_port, why);
 	}
 	transport->destroy(transport);

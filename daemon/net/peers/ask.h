@@ -1,5 +1,6 @@
 /*
- * ask.h - one blocking HTTP request to any node, for programs without a loop.
+ * ask.h - one blocking HTTP request to any node, for programs without a loop. It loads libcurl,
+ * so the process of a running node does not call it.
  */
 #ifndef COORDFS_DAEMON_NET_PEERS_ASK_H
 #define COORDFS_DAEMON_NET_PEERS_ASK_H

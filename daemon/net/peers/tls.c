@@ -18,6 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/libcurl.h"
 #include "common/format.h"
 #include "include/coordfs/util.h"
 #include "core/raft/raft.h"
@@ -333,20 +334,6 @@ static int add_authority(struct tls *t, const char *secret)
 	return rc;
 }
 
-/* Some builds of libcurl have no TLS, or take certificates only from files. */
-static int try_curl(const struct tls *t, char *err, size_t err_size)
-{
-	CURL *easy = curl_easy_init();
-	CURLcode code = easy == NULL ? CURLE_OUT_OF_MEMORY : tls_use(t, easy);
-
-	curl_easy_cleanup(easy); /* accepts NULL */
-	if (code == CURLE_OK) {
-		return 0;
-	}
-	return fail_with(-ENOTSUP, err, err_size, "libcurl must be the one for OpenSSL: %s",
-		curl_easy_strerror(code));
-}
-
 /* GnuTLS reports a forbidden key as a malformed one. */
 static const char *explain(int error)
 {
@@ -380,8 +367,6 @@ int tls_init(struct tls *t, const char *secret, const char *hosts, char *err, si
 	}
 	if (rc < 0) {
 		rc = fail_with(-EIO, err, err_size, "cannot make a certificate: %s", explain(rc));
-	} else {
-		rc = try_curl(t, err, err_size);
 	}
 	(void)pthread_mutex_unlock(&making);
 	if (rc < 0) {
@@ -441,7 +426,7 @@ static CURLcode set_text(CURL *easy, CURLoption option, const char *text)
 {
 	struct curl_blob blob = {(void *)(uintptr_t)text, strlen(text), CURL_BLOB_COPY};
 
-	return curl_easy_setopt(easy, option, &blob);
+	return libcurl.setopt(easy, option, &blob);
 }
 
 CURLcode tls_use(const struct tls *t, CURL *easy)
@@ -456,10 +441,10 @@ CURLcode tls_use(const struct tls *t, CURL *easy)
 		{CURLOPT_SSL_VERIFYHOST, 0},
 	};
 	/* Distributions set a directory of public authorities, which would be trusted as well. */
-	CURLcode code = curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	CURLcode code = libcurl.setopt(easy, CURLOPT_CAPATH, NULL);
 
 	for (size_t i = 0; i < ARRAY_SIZE(numbers) && code == CURLE_OK; i++) {
-		code = curl_easy_setopt(easy, numbers[i].option, numbers[i].value);
+		code = libcurl.setopt(easy, numbers[i].option, numbers[i].value);
 	}
 	code = code != CURLE_OK ? code : set_text(easy, CURLOPT_CAINFO_BLOB, t->authority);
 	if (t->certificate == NULL) {

@@ -40,8 +40,7 @@ struct tls {
  * are accepted, and `authority` has one for each.
  *
  * `hosts` are the names and addresses at which others reach this node, with commas. NULL: this
- * process is only a client. -EIO: GnuTLS refused, with its reason in `err`. -ENOTSUP: libcurl
- * cannot use the certificate. */
+ * process is only a client. -EIO: GnuTLS refused, with its reason in `err`. */
 int tls_init(struct tls *t, const char *secret, const char *hosts, char *err, size_t err_size);
 /* For a machine that does not know the secret yet: `authority` claims to be the certificate of
  * `cluster`, but comes from anybody. -EACCES: it is not. */
@@ -58,7 +57,8 @@ void tls_fini(struct tls *t);
 /* The same texts for a server. */
 struct httpd_tls tls_shown(const struct tls *t);
 
-/* Let a transfer prove itself with `t`, and accept only servers that do the same. */
+/* Let a transfer prove itself with `t`, and accept only servers that do the same. libcurl must be
+ * loaded. */
 CURLcode tls_use(const struct tls *t, CURL *easy);
 
 #endif

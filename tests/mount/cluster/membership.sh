@@ -35,6 +35,17 @@ a_fourth_node_joins_and_becomes_a_voter() {
 	drop b
 }
 
+# Node 4 has needed libcurl to join.
+no_running_node_has_loaded_libcurl() {
+	local i
+
+	for i in 1 4; do
+		cat "/proc/$(node_pid "$i")/maps" >"$work/maps"
+		grep -q libgnutls "$work/maps"
+		expect_failure grep -E 'lib(curl|ldap|krb5|ssl)' "$work/maps"
+	done
+}
+
 four_nodes_go_on_without_one() {
 	mc kill "$(leader 1 | awk '{ print $1 % 3 + 2 }')"
 	wait_until 10 timeout $((2 * SLOW)) flock -n "$(lock 1 three)" true
@@ -176,6 +187,7 @@ the_leader_and_a_follower_leave_but_not_the_last_node() {
 
 run_cases \
 	a_fourth_node_joins_and_becomes_a_voter \
+	no_running_node_has_loaded_libcurl \
 	four_nodes_go_on_without_one \
 	a_restarted_newcomer_remembers_who_it_is \
 	a_node_of_weight_0_looks_after_nothing \

@@ -4,6 +4,7 @@
  */
 #include "tests/unit/io/peers_fixture.h"
 
+#include "common/libcurl.h"
 #include "daemon/net/members_http.h"
 #include "daemon/net/peers/tls.h"
 
@@ -39,21 +40,23 @@ static void ask_ran(uv_work_t *w, int status)
 static void stranger_runs(uv_work_t *w)
 {
 	struct ask *a = CONTAINER_OF(w, struct ask, work);
-	CURL *easy = curl_easy_init();
+	CURL *easy;
 	char url[64];
 	struct tls tls;
 	long status = 0;
 
+	assert_null(libcurl_load());
+	easy = libcurl.init();
 	assert_int_equal(tls_init(&tls, a->secret, NULL, a->err, sizeof a->err), 0);
 	(void)snprintf(url, sizeof url, "https://%s/members", a->addr);
 	assert_int_equal(tls_use(&tls, easy), CURLE_OK);
-	assert_int_equal(curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L), CURLE_OK);
-	assert_int_equal(curl_easy_setopt(easy, CURLOPT_URL, url), CURLE_OK);
-	assert_int_equal(curl_easy_setopt(easy, CURLOPT_NOBODY, 1L), CURLE_OK);
-	assert_int_equal(curl_easy_perform(easy), CURLE_OK);
-	assert_int_equal(curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status), CURLE_OK);
+	assert_int_equal(libcurl.setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L), CURLE_OK);
+	assert_int_equal(libcurl.setopt(easy, CURLOPT_URL, url), CURLE_OK);
+	assert_int_equal(libcurl.setopt(easy, CURLOPT_NOBODY, 1L), CURLE_OK);
+	assert_int_equal(libcurl.perform(easy), CURLE_OK);
+	assert_int_equal(libcurl.getinfo(easy, CURLINFO_RESPONSE_CODE, &status), CURLE_OK);
 	a->rc = (int)status;
-	curl_easy_cleanup(easy);
+	libcurl.cleanup(easy);
 	tls_fini(&tls);
 }
 
