@@ -1,9 +1,10 @@
 #!/bin/sh
-# programs.sh BUILD DIR - fills DIR with what Dockerfile.node takes from a build: the two programs, and the list of the
+# programs.sh BUILD DIR - fills DIR with what Dockerfile.node takes from a build: the two programs, their licence, and the list of the
 # Debian packages that have their shared libraries.
 set -eu
 
 mkdir -p "$2"
+cp "$(dirname "$0")/../LICENSE" "$2/"
 for program in coordd coordctl; do
 	strip -o "$2/$program" "$1/$program"
 done

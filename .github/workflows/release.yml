@@ -1,4 +1,5 @@
-# Builds the downloads of a tag that etc/release.sh has made, and attaches them to a draft of a release.
+# Builds the downloads of a tag that etc/release.sh has made, attests them, and attaches them to a draft of a release.
+# publish.yml goes on when that draft is published.
 name: Release
 
 on:
@@ -21,7 +22,7 @@ jobs:
         with:
           persist-credentials: false
       # In Debian, which has the keys of its own archive. mmdebstrap needs the right to mount.
-      - name: Build the package, and for Debian 12 the archive
+      - name: Build the package, and for Debian 12 the archive with its list of components and its sources
         run: |
           docker run --rm --privileged --volume "$PWD:/src" --workdir /src debian:13 sh -ec '
             apt-get update -qq
@@ -55,6 +56,8 @@ jobs:
     timeout-minutes: 15
     permissions:
       contents: write
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v4
         with:
@@ -65,6 +68,9 @@ jobs:
           merge-multiple: true
       - run: etc/release/build.sh source
       - run: etc/release/build.sh sums
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-path: build-release/*
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." build-release/*
         env:
           GH_TOKEN: ${{ github.token }}

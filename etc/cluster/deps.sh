@@ -209,6 +209,14 @@ deps_install() {
 	fi
 }
 
+# deps_debian_sources [FILTER...]: prints apt's lines for Debian's source packages, at the mirrors from which this system has its
+# packages. It needs the lists of an `apt-get update`. A filter is one of `apt-get indextargets`.
+# shellcheck disable=SC2016,SC2120 # fields of apt
+deps_debian_sources() {
+	apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) $(COMPONENT)' \
+		'Created-By: Packages' 'Origin: Debian' 'Component: main' "$@" | sort -u
+}
+
 # deps_unpack DIR PACKAGE...: puts the program that has the package's name into DIR, unless it is there or on PATH. None of the
 # package's scripts runs, and the packages that it depends on are not installed. If that fails, prints the reason and returns 1.
 deps_unpack() {

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # archive.sh BUILD OUT - packs the programs of a build directory into OUT/coordfs-VERSION-linux-MACHINE.tar.gz, with every
 # library that they load. Run it on the Debian system that has built them: the libraries and licences come from its packages.
+# It also writes the list of the archive's components, in CycloneDX's format, to OUT/coordfs-VERSION-linux-MACHINE.cdx.json.
 #
 #   bin/PROGRAM            launcher.c, which starts the program of the same name in ...
-#   lib/coordfs/RELEASE/   the programs, the libraries and their loader. RELEASE differs if any of these does
+#   lib/coordfs/RELEASE/   the programs and the libraries. RELEASE differs if any of these does
+#   lib/coordfs/RELEASE/glibc/   glibc and its loader, for systems that have an older one or none
 #   sbin/ share/ lib/systemd/    as `meson install` makes them; install.sh completes the units
 
 set -euo pipefail
@@ -17,7 +19,9 @@ die() {
 }
 
 [ $# = 2 ] || die "usage: etc/release/archive.sh BUILD OUT"
-command -v patchelf >/dev/null || die "patchelf is missing: apt-get install patchelf"
+for tool in patchelf jq; do
+	command -v $tool >/dev/null || die "$tool is missing: apt-get install $tool"
+done
 top=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..
 build=$1
 out=$2
@@ -42,13 +46,14 @@ package_of() { # SONAME
 }
 
 add_library() { # SONAME
-	local package
+	local package file=$1
 
-	[[ ! -e $runtime/$1 && $1 != ld-linux* ]] || return 0
+	[[ ! -e $runtime/$1 && ! -e $runtime/glibc/$1 && $1 != ld-linux* ]] || return 0
 	package=$(package_of "$1")
-	echo "$package $1" >>"$work/libraries"
-	install -m 644 "/usr/lib/$triplet/$1" "$runtime/"
-	add_needed "$runtime/$1"
+	[[ ${package%:*} != @(libc6|libgcc-s1) ]] || file=glibc/$1
+	echo "$package $file" >>"$work/libraries"
+	install -m 644 "/usr/lib/$triplet/$1" "$runtime/$file"
+	add_needed "$runtime/$file"
 }
 
 add_needed() { # FILE
@@ -62,22 +67,31 @@ add_needed() { # FILE
 
 # Sets $release.
 add_programs() {
-	local program
+	local program library loader rpath
 
-	mkdir "$runtime"
+	mkdir -p "$runtime/glibc"
 	dpkg-query -S "*/lib/$triplet/lib*.so.*" >"$work/owners"
 	for program in coordd coordctl; do
 		"$triplet-strip" --strip-debug -o "$runtime/$program" "$tree/bin/$program"
 		add_needed "$runtime/$program"
 	done
+	add_library libcurl.so.4 # the programs load it when they need it
 	add_library libgcc_s.so.1 # libc loads it when a thread exits or is cancelled
-	cp "/usr/lib/$triplet/$(basename "$(patchelf --print-interpreter "$runtime/coordd")")" "$runtime/ld.so"
-	release=$version-$(cat "$runtime"/* | sha256sum | cut -c 1-12)
+	# A preloaded library of an older system may need these, and that system's own do not work with another libc.
+	for library in libm.so.6 libdl.so.2 libpthread.so.0 librt.so.1 libutil.so.1 libanl.so.1 libresolv.so.2; do
+		add_library $library
+	done
+	loader=$(patchelf --print-interpreter "$runtime/coordd")
+	cp "/usr/lib/$triplet/${loader##*/}" "$runtime/glibc/ld.so"
+	echo "$(package_of libc.so.6) glibc/ld.so" >>"$work/libraries"
+	release=$version-$(find "$runtime" -type f -print0 | sort -z | xargs -0 cat | sha256sum | cut -c 1-12)
+	rpath=\$ORIGIN/../lib/coordfs/$release
 	for program in coordd coordctl; do
 		# Unlike RUNPATH, RPATH comes before LD_LIBRARY_PATH, and also counts for the libraries of libraries.
-		patchelf --force-rpath --set-rpath "\$ORIGIN/../lib/coordfs/$release" "$runtime/$program"
+		patchelf --force-rpath --set-rpath "$rpath/glibc:$rpath" "$runtime/$program"
 		"$triplet-gcc" -O2 -Wall -Wextra -Werror -ffreestanding -fno-stack-protector -fPIE -static-pie -nostdlib \
 			-Wl,-z,noexecstack -DPROGRAM="\"$program\"" -DRUNTIME="\"../lib/coordfs/$release\"" \
+			-DSYSTEM_LOADER="\"$loader\"" -DGLIBC_RPATH="\"$rpath/glibc:\"" \
 			-o "$tree/bin/$program" "$top/etc/release/launcher.c"
 		readelf -r "$tree/bin/$program" | grep -q 'no relocations' || die "the launcher has relocations, which nothing applies"
 	done
@@ -86,31 +100,44 @@ add_programs() {
 }
 
 add_licenses() {
-	local package library source source_version
+	local package library details
 
 	mkdir -p "$docs/licenses"
 	cp "$top/debian/copyright" "$docs/licenses/coordfs"
 	[ ! -s "$build/api/swagger-ui-license" ] || cp "$build/api/swagger-ui-license" "$docs/licenses/swagger-ui"
 	cp -rL /usr/share/common-licenses "$docs/licenses/"
 	echo "$(dpkg-query -S /usr/include/uthash.h | sed 's/[:,] .*//') uthash.h" >>"$work/libraries"
-	dpkg-query -W -f '${binary:Package} ${source:Package} ${source:Version}\n' >"$work/sources"
+	dpkg-query -W -f '${binary:Package} ${source:Package}=${source:Version} ${Version} ${Architecture}\n' >"$work/packages"
 	{
 		cat <<-END
-			The libraries in lib/coordfs/$release/ are unchanged files of Debian's packages. ld.so is the loader
-			of libc6, and uthash.h is compiled into the programs. Each package has its licence in a file here. The texts
-			that these files refer to are in common-licenses/.
+			The libraries in lib/coordfs/$release/ are unchanged files of Debian's packages. uthash.h is compiled
+			into the programs. Each package has its licence in a file here. The texts that these files refer to are in
+			common-licenses/.
 
 			Several libraries are under the GNU LGPL. They are linked dynamically, and you may replace them with your own
-			builds. Each line names the exact source package, with Debian's changes, and where to download it.
+			builds. Their sources, with Debian's changes, are in $name.sources.tar,
+			which is published beside this archive. Each line names the exact source package.
 
-			FILE PACKAGE SOURCE=VERSION DOWNLOAD
+			FILE PACKAGE SOURCE=VERSION PACKAGE-VERSION ARCHITECTURE
 		END
 		sort -k 2 "$work/libraries" | while read -r package library; do
-			read -r _ source source_version < <(grep "^$package " "$work/sources") || die "dpkg does not know $package"
+			read -r _ details < <(grep "^$package " "$work/packages") || die "dpkg does not know $package"
 			cp "/usr/share/doc/${package%:*}/copyright" "$docs/licenses/${package%:*}"
-			echo "$library ${package%:*} $source=$source_version https://snapshot.debian.org/package/$source/$source_version/"
-		done
+			echo "$library ${package%:*} $details"
+		done | tee "$work/components"
 	} >"$docs/licenses/SOURCES"
+}
+
+list_components() {
+	local explorer=""
+
+	[ ! -s "$build/api/swagger-ui-license" ] || explorer=$(sed -n 's/^VERSION=//p' "$top/api/pages/explorer.sh")
+	# shellcheck disable=SC1091 # a file of the system
+	jq -n -f "$top/etc/release/components.jq" --rawfile components "$work/components" --rawfile sums "$tree/SHA256SUMS" \
+		--arg version "$version" --arg runtime "lib/coordfs/$release/" --arg explorer "$explorer" \
+		--arg archive_sum "$(sha256sum <"$out/$name.tar.gz" | cut -c 1-64)" \
+		--arg system "$(. /etc/os-release && echo "$ID-${VERSION_ID:-sid}")" --arg now "$(date -u +%FT%TZ)" \
+		--arg uuid "$(</proc/sys/kernel/random/uuid)"
 }
 
 meson install -C "$build" --no-rebuild --quiet --destdir "$work/installed"
@@ -125,3 +152,4 @@ chmod +x "$tree/install.sh"
 (cd "$tree" && find . -type f -printf '%P\n' | sort | xargs sha256sum >"$work/sums")
 mv "$work/sums" "$tree/SHA256SUMS"
 tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+w,go-w,a+rX -czf "$out/$name.tar.gz" "$name"
+list_components >"$out/$name.cdx.json"

@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
-# build.sh source | DEBIAN ARCHITECTURE | image | sums - makes downloads of the current commit, in build-release/.
+# build.sh source | archive [ARCHITECTURE] | DEBIAN ARCHITECTURE | image | sums - makes downloads of the current commit, in build-release/.
 #
 #   source             the tarball of the sources
-#   12|13 amd64|arm64  the package for this release of Debian. For 12 also the archive, which has the same programs
+#   archive            only the archive and the list of its components; for this machine, or for amd64 or arm64
+#   12|13 amd64|arm64  the package for this release of Debian. For 12 also the archive, which has the same programs,
+#                      its list, and the sources of its LGPL libraries
 #   image              the container image for this machine's architecture, as a file for `docker load`
 #   sums               SHA256SUMS, of all that is there
 #
 # Each package is built in a new minimal system, with a cross compiler for another architecture. mmdebstrap makes that
-# system, and needs root or user namespaces. DEB_BUILD_OPTIONS is passed on.
+# system from its default mirrors, and needs root or user namespaces. DEB_BUILD_OPTIONS is passed on.
 
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 
-MIRROR=http://deb.debian.org
 declare -A SUITES=([12]=bookworm [13]=trixie)
 out=$PWD/build-release
 version=$(git show HEAD:meson.build | sed -n "s/^  version: '\(.*\)',/\1/p")
@@ -25,13 +26,14 @@ die() {
 make_source() { git archive --prefix="coordfs-$version/" -o "$out/coordfs-$version.tar.gz" HEAD; }
 
 make_image() {
-	git archive HEAD | docker build --network host -f docker/Dockerfile.node -t "coordfs-node:$version" -
+	git archive HEAD | docker build --network host -f docker/Dockerfile.node -t "coordfs-node:$version" \
+		--label org.opencontainers.image.version="$version" --label org.opencontainers.image.revision="$(git rev-parse HEAD)" -
 	docker save "coordfs-node:$version" | gzip >"$out/coordfs-$version-image-$(uname -m).tar.gz"
 }
 
 make_sums() { (cd "$out" && sha256sum coordfs* >SHA256SUMS); }
 
-make_package() { # DEBIAN ARCHITECTURE
+build_inside() { # DEBIAN ARCHITECTURE archive|package|both
 	local suite=${SUITES[$1]} explorer
 
 	command -v mmdebstrap >/dev/null || die "mmdebstrap is missing: apt-get install mmdebstrap"
@@ -46,9 +48,9 @@ make_package() { # DEBIAN ARCHITECTURE
 	mmdebstrap --variant=apt --format=null --architectures="$(printf '%s\n' "$(dpkg --print-architecture)" "$2" | uniq | paste -sd ,)" \
 		--dpkgopt=force-unsafe-io --aptopt='Acquire::Languages "none"' \
 		--customize-hook='mkdir "$1/release"' --customize-hook="sync-in $work /release" \
-		--customize-hook="chroot \"\$1\" /release/source/etc/release/inside.sh $1 $2" \
+		--customize-hook="chroot \"\$1\" /release/source/etc/release/inside.sh $2 $3" \
 		--customize-hook="sync-out /release/out $out" \
-		"$suite" - "deb $MIRROR/debian $suite main" "deb $MIRROR/debian-security $suite-security main"
+		"$suite" -
 }
 
 mkdir -p "$out"
@@ -56,6 +58,8 @@ case $* in
 source) make_source ;;
 image) make_image ;;
 sums) make_sums ;;
-1[23]\ amd64 | 1[23]\ arm64) make_package "$1" "$2" ;;
-*) die "usage: etc/release/build.sh source | 12|13 amd64|arm64 | image | sums" ;;
+archive | archive\ amd64 | archive\ arm64) build_inside 12 "${2:-$(dpkg --print-architecture)}" archive ;;
+12\ amd64 | 12\ arm64) build_inside 12 "$2" both ;;
+13\ amd64 | 13\ arm64) build_inside 13 "$2" package ;;
+*) die "usage: etc/release/build.sh source | archive [amd64|arm64] | 12|13 amd64|arm64 | image | sums" ;;
 esac

@@ -1,6 +1,10 @@
 /*
- * launcher.c - bin/coordd and bin/coordctl of the archive: starts the program with the archive's
- * loader.
+ * launcher.c - bin/coordd and bin/coordctl of the archive: starts the program with the newer of
+ * two glibcs, the system's or the archive's.
+ *
+ * The system's own libraries can come into the process: by LD_PRELOAD, as under stdbuf(1), by
+ * /etc/ld.so.preload, and as modules of the name service. They need a glibc that is at least as new
+ * as the system's, and the archive's libraries need one that is at least as new as the archive's.
  *
  * A program names its loader by an absolute path, but the archive runs from any directory. So this
  * static program does what the kernel does in execve(2): it maps the program and the loader, enters
@@ -8,7 +12,8 @@
  * its environment and /proc/self/exe all stay those of bin/PROGRAM.
  *
  * It uses no libc, which would leave its state in the process. archive.sh defines RUNTIME, the
- * directory of this release as seen from bin/, and PROGRAM.
+ * directory of this release as seen from bin/, PROGRAM, SYSTEM_LOADER, and GLIBC_RPATH, with which
+ * the program's RPATH begins.
  */
 #include <asm/unistd.h>
 #include <elf.h>
@@ -16,6 +21,7 @@
 #include <limits.h>
 #include <stddef.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define SEGMENTS_MAX 32 /* arbitrary: a program has a dozen */
 #define NOT_RUN 127     /* the exit status of a loader that fails */
@@ -61,6 +67,7 @@ struct mapped {
 	uintptr_t entry;
 	uintptr_t segments; /* the address of their table */
 	size_t n_segments;
+	Elf64_Dyn *dynamic;
 };
 
 static char *append(char *at, const char *text)
@@ -151,10 +158,61 @@ static struct mapped load(const char *path, size_t page)
 			map_segment(path, fd, m.base, s, page);
 		} else if (s->p_type == PT_PHDR) {
 			m.segments = m.base + s->p_vaddr;
+		} else if (s->p_type == PT_DYNAMIC) {
+			m.dynamic = (Elf64_Dyn *)(m.base + s->p_vaddr);
 		}
 	}
 	(void)call(__NR_close, fd, 0, 0, 0, 0, 0); /* only read from */
 	return m;
+}
+
+/* N, if the bytes before `end` begin with "release version 2.N", and else 0. */
+static unsigned minor_version_at(const char *at, const char *end)
+{
+	unsigned minor = 0;
+
+	for (const char *want = "release version 2."; *want != '\0'; want++, at++) {
+		if (at == end || *at != *want) {
+			return 0;
+		}
+	}
+	for (; at < end && *at >= '0' && *at <= '9'; at++) {
+		minor = 10 * minor + (unsigned)(*at - '0');
+	}
+	return minor;
+}
+
+/* N, if the system has the loader of glibc 2.N; 0 if it has none, or one before 2.33. The loader's
+ * only record of its version is the text for --version, which is near the end of the file. */
+static unsigned system_glibc_minor(void)
+{
+	const long fd = call(__NR_openat, AT_FDCWD, (long)SYSTEM_LOADER, O_RDONLY, 0, 0, 0);
+	const long size = fd < 0 ? 0 : call(__NR_lseek, fd, 0, SEEK_END, 0, 0, 0);
+	const long text = size <= 0 ? -1 : call(__NR_mmap, 0, size, PROT_READ, MAP_PRIVATE, fd, 0);
+	unsigned minor = 0;
+
+	if (text >= 0) {
+		const char *const start = (const char *)text, *const end = start + size;
+
+		for (const char *at = end; at > start && minor == 0;) {
+			minor = minor_version_at(--at, end);
+		}
+		(void)call(__NR_munmap, text, size, 0, 0, 0, 0); /* cannot fail */
+	}
+	if (fd >= 0) {
+		(void)call(__NR_close, fd, 0, 0, 0, 0, 0); /* only read from */
+	}
+	return minor;
+}
+
+/* Take the archive's glibc out of the program's RPATH: a loader works only with its own libc. */
+static void hide_own_glibc(const struct mapped *program)
+{
+	for (Elf64_Dyn *entry = program->dynamic; entry->d_tag != DT_NULL; entry++) {
+		if (entry->d_tag == DT_RPATH) {
+			entry->d_un.d_val += sizeof GLIBC_RPATH - 1;
+		}
+	}
 }
 
 /* The value of an entry in the auxiliary vector. Linux passes all that are asked for here. */
@@ -174,7 +232,7 @@ static uintptr_t *aux(uintptr_t *stack, uintptr_t type)
 uintptr_t launch(uintptr_t *stack)
 {
 	const size_t page = *aux(stack, AT_PAGESZ);
-	char path[PATH_MAX + sizeof RUNTIME "/ld.so" PROGRAM];
+	char path[PATH_MAX + sizeof RUNTIME "/glibc/ld.so" PROGRAM];
 	long len =
 		call(__NR_readlinkat, AT_FDCWD, (long)"/proc/self/exe", (long)path, PATH_MAX, 0, 0);
 	struct mapped program, loader;
@@ -192,8 +250,14 @@ uintptr_t launch(uintptr_t *stack)
 	}
 	(void)append(path + len, RUNTIME "/" PROGRAM);
 	program = load(path, page);
-	(void)append(path + len, RUNTIME "/ld.so");
-	loader = load(path, page);
+	/* This file is compiled with the headers of the archive's glibc. */
+	if (system_glibc_minor() >= __GLIBC_MINOR__) {
+		hide_own_glibc(&program);
+		loader = load(SYSTEM_LOADER, page);
+	} else {
+		(void)append(path + len, RUNTIME "/glibc/ld.so");
+		loader = load(path, page);
+	}
 	*aux(stack, AT_PHDR) = program.segments;
 	*aux(stack, AT_PHNUM) = program.n_segments;
 	*aux(stack, AT_ENTRY) = program.entry;

@@ -14,7 +14,6 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 # shellcheck source=etc/cluster/deps.sh
 . etc/cluster/deps.sh
 
-MIRROR=http://deb.debian.org/debian
 TESTS="large_requests cache_pages queue_whole flock_basic restart_mounted kill_mounted readme_tour"
 PROGRAMS=(base-files base-passwd bash dash coreutils diffutils findutils grep sed gawk util-linux mount libc-bin
 	busybox-static kmod iproute2 python3 perl-base)
@@ -28,8 +27,7 @@ make_root() {
 	mapfile -t packages < <(printf '%s\n' "${DEPS_BUILD[@]}" | grep -v -x -E 'meson|ninja-build|pkgconf|protobuf-c-compiler')
 	suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 	rm -rf "$root.part"
-	mmdebstrap --quiet --variant=extract --arch=arm64 --include="${packages[*]} ${PROGRAMS[*]}" \
-		"$suite" "$root.part" "deb $MIRROR $suite main"
+	mmdebstrap --quiet --variant=extract --arch=arm64 --include="${packages[*]} ${PROGRAMS[*]}" "$suite" "$root.part"
 	while read -r link; do # the linker would follow them to the host's files
 		ln -sfnr "$root.part$(readlink "$link")" "$link"
 	done < <(find "$root.part/usr/lib" -type l -lname '/*')
@@ -43,14 +41,16 @@ make_root() {
 
 # apt gets lists of its own, so that the host's know no other release or architecture.
 download_kernel() { # FILE
-	local name lists=$build/apt
+	local name mirror lists=$build/apt
 	local -a options=(-qq -o APT::Architecture=arm64 -o APT::Architectures=arm64 -o APT::Sandbox::User=root
 		-o Dir::State="$lists" -o Dir::State::Status=/dev/null -o Dir::Cache="$lists"
 		-o Dir::Etc::SourceList="$lists/sources.list" -o Dir::Etc::SourceParts=/dev/null)
 
 	rm -rf "$lists"
 	mkdir -p "$lists/lists/partial"
-	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $MIRROR trixie main" >"$lists/sources.list"
+	deps_apt update
+	read -r _ mirror _ < <(deps_debian_sources 'Label: Debian')
+	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >"$lists/sources.list"
 	apt-get "${options[@]}" update
 	name=$(apt-cache "${options[@]}" depends linux-image-arm64-16k | awk '$1 == "Depends:" && $2 ~ /^linux-image-/ { print $2 }')
 	(cd "$lists" && apt-get "${options[@]}" download "$name")

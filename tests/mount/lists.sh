@@ -13,7 +13,7 @@ SHORT="flock_basic flock_death views forced name_locks guarantees
 # Not in CI, which has no time for them. The first two lines build a system or boot one. The next two repeat, at length, faults
 # and loads that the generated histories have too. Those of the last line repeat others on Redis, or need an idle machine.
 RELEASE="containers debian_kernel manual package
-	filesystems newest_libfuse programs_npm
+	filesystems newest_libfuse programs_npm publish
 	delegation inotify_kills kill_steps supervisor
 	api_crowd benchmarks cache_coherence many_waiters slow_link
 	store_cache store_queues proxies_faults"
@@ -34,7 +34,7 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
 	queue_workers queue_idioms programs_languages discovery
-	archive benchmarks containers debian_kernel helm_chart inotify_kills kill_steps manual mount_cluster newest_libfuse readme_tour supervisor_limits upgrade"
+	archive benchmarks containers debian_kernel helm_chart inotify_kills kill_steps manual mount_cluster newest_libfuse publish readme_tour supervisor_limits upgrade"
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"

@@ -16,6 +16,7 @@ declare -A LINTERS=(
 	[calls]='1 /fs_internal\.h$'
 	[empty_checks]='1000 ^tests/.*\.sh$'
 	[guarantees]='1 ^docs/guarantees\.md$'
+	[mirrors]='1000 \.(sh|py|ya?ml|tpl|jq|build)$|Dockerfile|^\.ci/|^debian/rules$'
 	[markdown]='1000 \.md$'
 	[manual]='1 \.[158]$'
 	[shellcheck]='1 \.sh$|^\.ci/run$'
@@ -28,7 +29,7 @@ declare -A LINTERS=(
 	[clang_tidy]='8 \.c$'
 )
 
-FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees markdown manual"
+FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees mirrors markdown manual"
 SLOW_LINTERS="flake8 mypy eslint tsc clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
@@ -75,6 +76,18 @@ lint_calls() { python3 -S tests/calls.py "${builds[0]:-}"; }
 lint_empty_checks() { python3 -S tests/lib/empty_checks.py "$@"; }
 
 lint_guarantees() { python3 -S tests/lib/guarantees.py "$1"; }
+
+# A script takes the host of a package mirror or a registry from the machine's settings, a variable, or the tool's default. Otherwise it
+# fails where only the machine's own mirror can be reached.
+lint_mirrors() {
+	local hosts='(deb|ftp(\.[a-z]+)?|security|snapshot|archive|ports)\.(debian\.org|ubuntu\.com)|dl-cdn\.alpinelinux\.org'
+	local rc=0
+
+	hosts+='|registry\.(npmjs|yarnpkg|k8s)\.|(pypi|pythonhosted|anaconda|rubygems|proxy\.golang|maven(\.apache)?)\.org|crates\.io'
+	hosts+='|(ghcr|quay|gcr)\.io|docker\.io/|\.docker\.(io|com)\b|\bdeb(-src)? (\[[^]]*\] )?(https?|ftp)://[a-z]'
+	grep -H -n -E "$hosts" "$@" || rc=$?
+	[ "$rc" = 1 ]
+}
 
 lint_markdown() { python3 -S tests/lib/markdown.py "$@"; }
 

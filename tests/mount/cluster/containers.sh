@@ -85,7 +85,7 @@ base_image() {
 	local include="gcc ${DEPS_BUILD[*]}"
 
 	compiles || include=$(xargs <"$work/context/programs/packages")
-	TMPDIR=$work/data mmdebstrap --quiet --variant=minbase --include="fuse3 curl $include" --dpkgopt=force-unsafe-io \
+	TMPDIR=$work/data mmdebstrap --quiet --variant=minbase --include="fuse3 curl ca-certificates $include" --dpkgopt=force-unsafe-io \
 		--dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' \
 		--dpkgopt='path-exclude=/usr/share/locale/*' bookworm - | docker import - debian:bookworm-slim
 }
@@ -371,7 +371,6 @@ podman_builds() {
 		network = {network_config_dir = "/run/networks"}
 	END
 	docker save debian:bookworm-slim | podman load
-	podman tag debian:bookworm-slim docker.io/library/debian:bookworm-slim
 	export BUILDAH_ISOLATION=chroot # which uses the host's network, and changes nothing in it
 	eval "$(head -n 1 "$work/podman.sh")"
 	expect_equal 900:900 "$(podman image inspect -f '{{.Config.User}}' coordfs-node)" "user"

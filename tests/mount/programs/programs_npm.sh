@@ -17,6 +17,8 @@ fi
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=etc/cluster/deps.sh
+. "$SOURCE/etc/cluster/deps.sh"
 
 ROUNDS=20
 AS_OF=2026-01-01 # ignore newer packages, so that their releases cannot break this test
@@ -39,21 +41,14 @@ install_packages() {
 	cp "$packages/package.json" "$packages/done"
 }
 
-# Prints the sources of Debian's source packages, at the same servers as this system's packages.
-debian_sources() {
-	# shellcheck disable=SC2016 # fields of apt
-	apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) $(COMPONENT)' \
-		'Created-By: Packages' 'Origin: Debian' 'Component: main' | sort -u
-}
-
 # Downloads Debian's source package, without changing the system's apt settings.
 fetch_source() {
 	local said=$packages/apt.log
 
 	[ -e "$packages"/source/package.json ] && return
 	mkdir -p "$packages"/apt/{lists,cache}/partial "$packages/source"
-	[ -n "$(debian_sources)" ] || apt-get -qq update # the lists tell which sources are Debian's
-	debian_sources >"$packages/apt/sources"
+	[ -n "$(deps_debian_sources)" ] || apt-get -qq update # the lists tell which sources are Debian's
+	deps_debian_sources >"$packages/apt/sources"
 	cat >"$packages/apt/settings" <<-TEXT
 		Dir::Etc::SourceList "$packages/apt/sources";
 		Dir::Etc::SourceParts "-";

@@ -77,6 +77,55 @@ refused() { # REASON COMMAND...
 
 installed_files() { (cd "$work/root$1" && find usr/local -type f && find usr/sbin -name mount.coordfs); } # MACHINE
 
+# Prints "PACKAGE SOURCE=VERSION PACKAGE-VERSION ARCHITECTURE" for each package in the archive.
+bundled() { sed '1,/^FILE PACKAGE /d' "$work/root1$UNPACKED/share/doc/coordfs/licenses/SOURCES" | cut -d ' ' -f 2- | sort -u; }
+
+# mock_suite SUITE LABEL: makes a suite in the directory $work/mirror, with the packages that the standard input lists as bundled() does.
+mock_suite() {
+	local dir=$work/mirror/dists/$1 architecture package source version file
+
+	architecture=$(dpkg --print-architecture)
+	rm -rf "$dir"
+	mkdir -p "$dir/main/"{source,"binary-$architecture"}
+	touch "$dir/main/source/Sources" "$dir/main/binary-$architecture/Packages"
+	while read -r package source version _; do
+		printf 'Package: %s\nVersion: %s\nArchitecture: %s\nFilename: none\nSize: 1\n\n' "$package" "$version" "$architecture" \
+			>>"$dir/main/binary-$architecture/Packages"
+		file=$dir/${source%=*}.dsc
+		[ ! -e "$file" ] || continue
+		echo "$source" >"$file"
+		printf 'Package: %s\nVersion: %s\nDirectory: dists/%s\nChecksums-Sha256:\n %s\n\n' "${source%=*}" "${source#*=}" "$1" \
+			"$(cd "$dir" && checksum "${file##*/}")" >>"$dir/main/source/Sources"
+	done
+	(
+		cd "$dir"
+		# shellcheck disable=SC1091 # a file of the system
+		printf 'Origin: Debian\nLabel: %s\nSuite: %s\nVersion: %s\nDate: %s\nSHA256:\n' "$2" "$1" \
+			"$(. /etc/os-release && echo "${VERSION_ID:-sid}")" "$(date -R -u)"
+		for file in main/*/*; do
+			echo " $(checksum "$file")"
+		done
+	) >"$dir/Release"
+}
+
+checksum() { echo "$(sha256sum <"$1" | cut -c 1-64) $(stat -c %s "$1") $1"; } # FILE
+
+# use_mirror SUITE...: from now on, apt knows only these suites of $work/mirror.
+use_mirror() {
+	rm -rf "$work/apt"
+	mkdir -p "$work"/apt/{etc/apt/{apt.conf,preferences}.d,var/lib/apt/lists/partial,var/cache/apt}
+	printf "deb copy:$work/mirror %s main\n" "$@" >"$work/apt/etc/apt/sources.list"
+	cat >"$work/apt/settings" <<-END
+		Dir "$work/apt";
+		Dir::State::Status "/dev/null";
+		APT::Sandbox::User "root";
+		APT::Get::AllowUnauthenticated "true";
+		Acquire::AllowInsecureRepositories "true";
+	END
+	export APT_CONFIG=$work/apt/settings
+	apt-get -qq update
+}
+
 # --- cases --------------------------------------------------------------------------------------
 
 it_names_the_licence_and_source_of_each_library() {
@@ -86,11 +135,55 @@ it_names_the_licence_and_source_of_each_library() {
 	mkdir -p "$work/root1$UNPACKED"
 	tree=$work/root1$UNPACKED
 	tar -C "$tree" --strip-components 1 -xf "$work"/coordfs-*.tar.gz
-	for library in "$tree"/lib/coordfs/*/lib*; do
-		package=$(awk -v file="${library##*/}" '$1 == file && $3 ~ /.=./ { print $2 }' "$tree/share/doc/coordfs/licenses/SOURCES")
+	for library in "$tree"/lib/coordfs/*/{lib*,glibc/*}; do
+		package=$(awk -v file="${library#"$tree"/lib/coordfs/*/}" '$1 == file && $3 ~ /.=./ { print $2 }' "$tree/share/doc/coordfs/licenses/SOURCES")
 		grep -q -i copyright "$tree/share/doc/coordfs/licenses/$package"
 	done
 	test -s "$tree/share/doc/coordfs/licenses/common-licenses/LGPL-2.1"
+}
+
+the_list_of_components_has_each_library_with_its_checksum() {
+	local list=("$work"/coordfs-*.cdx.json)
+
+	jq -r '.components[].components[]? | "\(.hashes[0].content)  \(.name)"' "${list[@]}" | sort >"$work/listed"
+	(cd "$work/root1$UNPACKED" && sha256sum lib/coordfs/*/{lib*,glibc/*}) | sort | diff - "$work/listed"
+	jq -e --arg version "$(dpkg-query -W -f '${Version}' "libc6:$(dpkg --print-architecture)")" \
+		'.bomFormat == "CycloneDX" and any(.components[]; .name == "libc6" and .version == $version)' "${list[@]}"
+}
+
+the_sources_of_the_lgpl_libraries_are_packed() {
+	local source
+
+	bundled | grep -v ' glibc=' | mock_suite main Debian
+	use_mirror main
+	refused "cannot download the sources of glibc=" "$SOURCE/etc/release/sources.sh" "$work"/coordfs-*.tar.gz
+	expect_failure compgen -G "$work/*.sources.tar"
+	bundled | grep ' glibc=' | mock_suite security Debian-Security
+	use_mirror main security
+	"$SOURCE/etc/release/sources.sh" "$work"/coordfs-*.tar.gz
+	tar -xOf "$work"/coordfs-*.sources.tar --wildcards '*.dsc' >"$work/packed"
+	for source in glibc fuse3 gmp gnutls28 libidn2 libmicrohttpd libunistring nettle; do
+		grep -x -F "$(bundled | grep -o -m 1 " $source=[^ ]*" | cut -c 2-)" "$work/packed"
+	done
+	expect_failure grep ^openssl= "$work/packed"
+}
+
+an_update_of_a_library_is_noticed() {
+	local -a check=("$SOURCE/etc/release/updates.sh" "$work"/coordfs-*.cdx.json)
+
+	bundled | awk '$1 == "libc6" { $3 = $3 "+b9" } 1' | mock_suite main Debian
+	echo "libc6 glibc=1 1" | mock_suite security Debian-Security
+	use_mirror main security
+	"${check[@]}"
+	bundled | awk '$1 == "zlib1g" { $3 = $3 "+u1" } 1' | mock_suite main Debian
+	bundled | awk '$1 == "libc6" { $3 = $3 "+u1"; print }' | mock_suite security Debian-Security
+	use_mirror main security
+	expect_status 1 "${check[@]}" >"$work/said"
+	expect_equal $'libc6 has a security update\nzlib1g has an update of a point release' "$(cut -d : -f 1 "$work/said")" "updates"
+	use_mirror main
+	expect_status 2 "${check[@]}"
+	use_mirror security # which lacks most packages
+	expect_status 2 "${check[@]}"
 }
 
 two_machines_start() {
@@ -104,7 +197,7 @@ two_machines_start() {
 	find "$work/busybox" -path '*/bin/busybox' -exec cp {} "$bin/" \;
 	chroot "$work/root1" /usr/bin/busybox --install -s /usr/bin
 	mmdebstrap --quiet --variant=essential --include=mount,libnss-myhostname --dpkgopt=force-unsafe-io \
-		--dpkgopt='path-exclude=/usr/share/'{locale,doc,man}'/*' trixie "$work/root2" "deb http://deb.debian.org/debian trixie main" \
+		--dpkgopt='path-exclude=/usr/share/'{locale,doc,man}'/*' trixie "$work/root2" \
 		2>"$work/clean.log" || skip "no Debian 13 can be made: $(tail -n 1 "$work/clean.log")"
 	cp -al "$work/root1$UNPACKED" "$work/root2/srv/"
 	net_up 2 || skip "no network namespaces here"
@@ -142,7 +235,7 @@ install_sh_refuses_and_changes_nothing() {
 	refused "the Debian package coordfs is installed" on 2 "$UNPACKED/install.sh"
 	cp "$work/status" "$status"
 	cp -al "$work/root1$UNPACKED" "$work/root1/srv/damaged"
-	rm "$work/root1/srv/damaged"/lib/coordfs/*/libc.so.6
+	rm "$work/root1/srv/damaged"/lib/coordfs/*/glibc/libc.so.6
 	refused "the archive is damaged" on 1 /srv/damaged/install.sh
 	expect_no_output "files" installed_files 2
 	test ! -e "$work/root1/usr/local"
@@ -202,13 +295,41 @@ coordctl_reaches_a_url() {
 	on 1 coordctl --url https://127.0.0.1:8081 --ca /mnt/ca.pem --json members | jq -e '.nodes | length == 2'
 }
 
-# The first module needs a newer glibc than that of Debian 12, and the second one is not installed.
-names_resolve_past_modules_that_cannot_be_loaded() {
+# The module myhostname needs a newer glibc than that of Debian 12, and resolve is not installed.
+names_resolve_by_the_modules_of_the_system() {
 	need_machines
 	on 2 sh -c 'echo "hosts: myhostname resolve [!UNAVAIL=return] files" >/etc/nsswitch.conf'
 	on 2 sh -c 'echo "127.0.0.1 here" >>/etc/hosts'
 	expect_failure on 2 coordctl --url http://here:8081 members 2>"$work/said"
 	grep "need a token" "$work/said" # the node has answered
+	expect_failure on 2 coordctl --url http://localhost.localdomain:8081 members 2>"$work/said" # a name of myhostname
+	grep "need a token" "$work/said"
+}
+
+# The library of stdbuf needs a newer glibc than that of Debian 12.
+it_starts_with_a_preloaded_library() {
+	local pid
+	need_machines
+	on 2 stdbuf -oL coordd --version
+	expect_equal mine "$(on 2 stdbuf -oL coordctl lock run build -- echo mine)" "output"
+	on 2 sh -c 'echo /usr/libexec/coreutils/libstdbuf.so >/etc/ld.so.preload'
+	on 2 coordctl restart
+	rm "$work/root2/etc/ld.so.preload"
+	pid=$(on 2 cat /var/lib/coordfs/coordd.pid)
+	on 2 grep libstdbuf.so "/proc/$pid/maps"
+	on 2 coordctl restart
+}
+
+# Machine 1 gets a file that only claims to be the loader of glibc 2.35.
+an_older_system_gets_the_glibc_of_the_archive() {
+	local loader
+	need_machines
+	loader=$work/root1$(patchelf --print-interpreter "$BUILD/coordd")
+	mkdir -p "${loader%/*}"
+	echo "ld.so (GNU libc) stable release version 2.35." >"$loader"
+	on 1 env LD_PRELOAD="libpthread.so.0 libdl.so.2 libm.so.6" LD_TRACE_LOADED_OBJECTS=1 coordctl >"$work/loaded"
+	rm "$loader"
+	expect_equal 4 "$(grep -c -E '/glibc/lib(c|m|dl|pthread)\.so' "$work/loaded")" "libraries of the archive's glibc"
 }
 
 processes_look_as_with_the_package() {
@@ -218,7 +339,10 @@ processes_look_as_with_the_package() {
 	expect_equal coordd "$(on 2 cat "/proc/$pid/comm")" "name"
 	expect_equal /usr/local/bin/coordd "$(on 2 readlink "/proc/$pid/exe")" "program"
 	on 2 cat "/proc/$pid/maps" >"$work/maps"
-	expect_failure grep ' /usr/lib/' "$work/maps"
+	grep ' /usr/lib/.*/libc.so.6' "$work/maps"
+	grep ' /usr/local/lib/coordfs/.*/libgnutls' "$work/maps"
+	expect_failure grep -E '/glibc/|lib(curl|ldap|krb5|ssl)' "$work/maps"
+	expect_failure grep -P ' /usr/lib/.*/lib(?!(c|m|gcc_s|cap|nss_.*)\.so)' "$work/maps" # myhostname needs libcap
 	on 2 mkdir /mnt/libraries
 	on 2 touch /mnt/libraries/libnettle.so.8
 	on 2 env LD_LIBRARY_PATH=/mnt/libraries coordctl lock run build -- env | grep -v ^COORDFS_ | sort >"$work/got"
@@ -276,6 +400,9 @@ removing_it_leaves_settings_and_data() {
 
 run_cases \
 	it_names_the_licence_and_source_of_each_library \
+	the_list_of_components_has_each_library_with_its_checksum \
+	the_sources_of_the_lgpl_libraries_are_packed \
+	an_update_of_a_library_is_noticed \
 	two_machines_start \
 	it_runs_where_it_was_unpacked \
 	install_sh_refuses_and_changes_nothing \
@@ -284,7 +411,9 @@ run_cases \
 	a_lock_a_job_and_a_value_are_shared \
 	tables_show_text_that_is_not_ascii \
 	coordctl_reaches_a_url \
-	names_resolve_past_modules_that_cannot_be_loaded \
+	names_resolve_by_the_modules_of_the_system \
+	it_starts_with_a_preloaded_library \
+	an_older_system_gets_the_glibc_of_the_archive \
 	processes_look_as_with_the_package \
 	an_upgrade_keeps_the_locks \
 	the_old_supervisor_starts_the_new_release \
