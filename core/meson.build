@@ -29,7 +29,7 @@ core_sources += files('queues/finish.c', 'queues/page_ended.c', 'queues/rate.c')
 core_sources += files('queues/forward.c', 'queues/leased.c', 'queues/leased_expiry.c', 'queues/timers.c', 'queues/workers.c')
 core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',
   'cache/info.c', 'cache/keys.c', 'cache/line.c', 'cache/losses.c', 'cache/op.c', 'cache/inherited_values.c', 'cache/sync.c',
-  'cache/changes.c', 'cache/ephemeral.c', 'cache/makers.c', 'cache/idle.c', 'cache/loan.c',
+  'cache/op_names.c', 'cache/op_watches.c', 'cache/changes.c', 'cache/checks.c', 'cache/ephemeral.c', 'cache/makers.c', 'cache/idle.c', 'cache/loan.c',
   'cache/holdings.c', 'cache/own_lists.c',
   'cache/periodic.c', 'cache/stalls.c', 'cache/value.c', 'cache/written.c')
 core_sources += files('leases/op.c', 'leases/requests.c', 'leases/timers.c')

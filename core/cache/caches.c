@@ -179,6 +179,7 @@ bool caches_dirty(const struct node *n)
 void caches_fini(struct node *n)
 {
 	makers_clear(n, false);
+	checks_fini(n);
 	ops_fini(n);
 	images_fini(n);
 	losses_fini(n);

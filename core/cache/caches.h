@@ -26,8 +26,10 @@ void bytes_gone(struct node *n, const struct value *v);
 void makers_value_gone(struct node *n, const struct value *v);
 /* The node has a session again: give each maker with a lease one TTL of the node to renew it. */
 void makers_session_live(struct node *n);
-/* An ephemeral value may have lost its maker: look at all of them in the next pass. */
+/* Any ephemeral value may have lost its maker: check all of them. */
 void ephemeral_review(struct node *n);
+/* A session has begun or ended, or a lease of the cluster has ended: check its ephemeral values. */
+void ephemeral_session_changed(struct node *n, const struct session *s);
 bool caches_have_makers(const struct node *n);
 void caches_frame(struct node *n, uint64_t from, const Wire__Frame *f);
 void caches_tick(struct node *n);

@@ -3,7 +3,7 @@
  */
 #include "include/coordfs/cache_changes.h"
 
-#include "core/cache/internal.h"
+#include "core/cache/makers.h"
 
 static struct core_stored stored_of(const struct node *n, const struct value *name)
 {
@@ -22,23 +22,13 @@ static struct core_stored stored_of(const struct node *n, const struct value *na
 		.changed = v->changed};
 }
 
-/* A write may bring a mark whose maker has ended, and a token may not allow a new name. */
-static bool concerns_makers(const struct value_change *change, const struct value *v)
-{
-	return v->attr.maker.session != 0 ||
-	       (v->directory && (change->to_dir != 0 || change->to != NULL));
-}
-
 void caches_announce(struct node *n, const struct value_change *change)
 {
 	struct core_change told = {.kind = change->kind,
 		.own = change->session == n->lease.session,
 		.to = {.dir = change->to_dir, .name = change->to_name}};
 
-	if (change->at == NULL || concerns_makers(change, change->at) ||
-		(change->to != NULL && concerns_makers(change, change->to))) {
-		ephemeral_review(n);
-	}
+	checks_changed(n, change);
 	if (n->listener.cache_changed == NULL) {
 		return;
 	}

@@ -13,17 +13,18 @@
  *   is gone                         when the name is free: creates it hidden, then the same
  *
  * All of this follows from the state and the table of makers, so a step that fails, or whose
- * process is killed, is taken again at the next pass.
- *
- * A pass looks at all makers. While none has a step to take, many makers make passes rare: an event
- * that concerns them, or the end of a lease, brings the next pass forward.
+ * process is killed, is taken again at the next check of the value.
  */
+#include <utlist.h>
+
 #include "core/cache/makers.h"
 #include "core/state/leases/cluster_lease.h"
 
-#define PASS_MS 200 /* arbitrary: a small part of the second within which a value goes */
-/* At rest, each so many makers put PASS_MS more between two passes. Arbitrary. */
+#define AGAIN_MS 200 /* arbitrary: a small part of the second within which a value goes */
+/* No event tells that a maker of the mount has lost its writer in a kill, so makers at rest are
+ * checked too. Each so many makers put AGAIN_MS more between two such checks. Arbitrary. */
 #define MANY_MAKERS 256u
+#define CHECKS_PER_TICK 256u /* a few milliseconds, if each leads to a command */
 
 static const struct core_maker *mark_of(const struct node *n, const struct value *v)
 {
@@ -189,7 +190,7 @@ static void restore(struct maker *m, bool older_client)
 	}
 }
 
-/* --- the pass --------------------------------------------------------------------------------- */
+/* --- the check -------------------------------------------------------------------------------- */
 
 static void follow_rename(struct maker *m)
 {
@@ -199,25 +200,6 @@ static void follow_rename(struct maker *m)
 		cache_key_of(v) != cache_key(m->dir, (struct core_name){m->name, m->name_len})) {
 		maker_set_name(m, v->dir->file, value_name(v));
 		maker_save(m);
-	}
-}
-
-void ephemeral_pass_by(struct node *n, uint64_t at_ms)
-{
-	n->caches->makers_ms = MIN(n->caches->makers_ms, MAX(at_ms, n->now_ms + PASS_MS));
-}
-
-void ephemeral_review(struct node *n)
-{
-	n->caches->may_have_unmade = true;
-	ephemeral_pass_by(n, 0);
-}
-
-void ephemeral_hurry(struct node *n)
-{
-	ephemeral_pass_by(n, 0);
-	if (HASH_COUNT(n->caches->makers) < MANY_MAKERS) {
-		n->caches->makers_ms = 0;
 	}
 }
 
@@ -231,60 +213,78 @@ static bool is_at_rest(const struct maker *m, bool older_client)
 	       mark_is_own(m->node, mark_of(m->node, v)) && !needs_copy(m, v, older_client);
 }
 
-/* Returns whether there is a value to remove, for this node or another. */
-static bool remove_unmade(struct node *n)
+/* Returns whether the value is to be removed, by this node or another. */
+static bool remove_if_unmade(struct node *n, const struct value *v)
 {
-	bool found = false;
+	bool barred;
 
-	for (const struct value *v = state_values_ephemeral(n->state); v != NULL;
-		v = v->maker_next) {
-		const bool barred = is_barred(n, v);
-
-		if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
-			continue;
-		}
-		found = true;
-		if (barred || mark_is_own(n, &v->attr.maker)) {
-			op_expire(n, v, true);
-		} else if (cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
-			op_expire(n, v, false);
-		}
+	if (v == NULL || v->attr.maker.session == 0) {
+		return false;
 	}
-	return found;
+	barred = is_barred(n, v);
+	if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
+		return false;
+	}
+	if (barred || mark_is_own(n, &v->attr.maker)) {
+		op_expire(n, v, true);
+	} else if (cache_home_of(n, cache_key_of(v)) == n->o.raft.id) {
+		op_expire(n, v, false);
+	}
+	return true;
 }
 
-void ephemeral_tick(struct node *n)
+/* Takes the maker's next step. Returns when to check it again. */
+static uint64_t step(struct maker *m, bool older_client)
 {
-	struct maker *m, *next;
-	uint64_t due_ms = UINT64_MAX;
-	bool older_client;
+	const struct node *n = m->node;
+	const uint64_t rest_ms =
+		n->now_ms + (uint64_t)AGAIN_MS * (1 + HASH_COUNT(n->caches->makers) / MANY_MAKERS);
 
-	if (n->now_ms < n->caches->makers_ms || !node_lives(n) || n->taking_over || n->draining ||
-		n->stopping) {
-		return;
+	if (is_at_rest(m, older_client)) {
+		return (m->attr.maker.owner & CORE_MAKER_LEASED) != 0 ? MIN(rest_ms, m->until_ms)
+								      : rest_ms;
 	}
-	HASH_ITER (hh, n->caches->makers, m, next) {
+	if (m->op == NULL) {
+		restore(m, older_client);
+	}
+	return n->now_ms + AGAIN_MS;
+}
+
+static void check(struct node *n, struct ephemeral *e, bool older_client)
+{
+	uint64_t next_ms = UINT64_MAX;
+	struct maker *m, *next;
+
+	n->caches->counters.checked++;
+	DL_FOREACH_SAFE (e->makers, m, next) {
 		follow_rename(m);
 		if (has_ended(n, m)) {
 			maker_end(m);
 		}
 	}
-	older_client = caches_have_makers(n) && has_older_client(n);
 	/* Only now, so that a value passes from an ended maker to a living one without a gap. */
-	HASH_ITER (hh, n->caches->makers, m, next) {
-		if (!is_at_rest(m, older_client)) {
-			due_ms = 0;
-			if (m->op == NULL) {
-				restore(m, older_client);
-			}
-		} else if ((m->attr.maker.owner & CORE_MAKER_LEASED) != 0) {
-			due_ms = MIN(due_ms, m->until_ms);
-		}
+	DL_FOREACH_SAFE (e->makers, m, next) {
+		const uint64_t due_ms = step(m, older_client);
+
+		next_ms = MIN(next_ms, due_ms);
 	}
-	if (n->caches->may_have_unmade) {
-		n->caches->may_have_unmade = remove_unmade(n);
+	if (remove_if_unmade(n, state_value(n->state, e->file))) {
+		next_ms = MIN(next_ms, n->now_ms + AGAIN_MS);
 	}
-	n->caches->makers_ms =
-		n->now_ms + (uint64_t)PASS_MS * (1 + HASH_COUNT(n->caches->makers) / MANY_MAKERS);
-	ephemeral_pass_by(n, n->caches->may_have_unmade ? 0 : due_ms);
+	check_done(e, next_ms);
+}
+
+void ephemeral_tick(struct node *n)
+{
+	struct ephemeral *e;
+	bool older_client;
+
+	if (check_due(n) == NULL || !node_lives(n) || n->taking_over || n->draining ||
+		n->stopping) {
+		return;
+	}
+	older_client = caches_have_makers(n) && has_older_client(n);
+	for (unsigned i = 0; i < CHECKS_PER_TICK && (e = check_due(n)) != NULL; i++) {
+		check(n, e, older_client);
+	}
 }

@@ -3,7 +3,8 @@
  *
  *   caches.c  connects the parts: events of the log, frames, turns
  *   value.c   reads and changes of front-ends, at once from memory
- *   op.c      operations that wait: for a line, a sync, a change of names
+ *   op.c, op_names.c, op_watches.c   operations that wait: for a line or a sync, for a change of
+ *             names, and as a watch
  *   recent.c  the names that have changed lately, for watchers of directories
  *   keys.c    the lines that a change of names needs
  *   line.c    lines that this node has, asks for, and gives back
@@ -21,6 +22,7 @@
  *   holdings.c      the lines that each client has at this home
  *   client_lists.c  the lists of clients, whose sessions begin no view
  *   makers.c, ephemeral.c   ephemeral values: this node's makers; removes and restores values
+ *   checks.c  when each ephemeral value is compared with its makers
  *   info.c    counters, states
  *
  * Main memory is the replicated state. A line is the right to decide about one name
@@ -303,6 +305,7 @@ struct cache_counters {
 	uint64_t lost;    /* lost images */
 	uint64_t granted; /* lines that this node has granted as their home */
 	uint64_t recalled;
+	uint64_t checked; /* ephemeral values that were compared with their makers */
 	uint64_t rebuilt; /* lines that were listed, entered or dropped because a machine came or
 			     went */
 };
@@ -339,9 +342,10 @@ struct caches {
 	uint64_t untracked_loss;     /* the highest lost revision that `losses` does not have */
 	struct core_cache_op *follows; /* utlist by wait_prev/wait_next, oldest first */
 
-	struct maker *makers; /* uthash; owned */
-	uint64_t makers_ms;   /* when to look at ephemeral values again */
-	bool may_have_unmade; /* false: no ephemeral value of main memory lacks a living maker */
+	struct maker *makers;         /* uthash; owned */
+	struct ephemeral *ephemerals; /* uthash; owned */
+	struct heap_node *checks;     /* of `ephemerals`, by when each is due */
+	struct watch_list *marks;     /* of `ephemerals`, by the node or session of the mark */
 
 	struct core_cache_op *ops; /* utlist; owned */
 	struct core_cache_op *answers;
@@ -578,7 +582,7 @@ bool losses_concern(const struct node *n, const Wire__Command *c);
 void losses_view_changed(struct node *n);
 void losses_fini(struct node *n);
 
-/* op.c */
+/* op.c, op_names.c, op_watches.c */
 /* Is the value still hidden? With its line, this node knows if another node has published it. */
 bool value_is_unseen(const struct node *n, uint64_t file);
 /* Serve the operations that can use the line now. */

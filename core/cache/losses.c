@@ -10,7 +10,7 @@
  * A node that loses its session does not know yet whether the log has its last write. So a record
  * here names a revision, and the state decides whether that is lost.
  */
-#include "core/cache/internal.h"
+#include "core/cache/makers.h"
 
 struct cache_loss {
 	uint64_t file;
@@ -129,7 +129,7 @@ void losses_add(struct node *n, const Wire__SavedLoss *w)
 	}
 	l->reported = w->reported;
 	losses_journal(n, w->file);
-	ephemeral_review(n); /* a maker may have a copy */
+	check_if_ephemeral(n, w->file); /* a maker may have a copy */
 }
 
 bool core_cache_report_loss(struct core *c, uint64_t file)

@@ -3,18 +3,29 @@
  */
 #include "core/cache/makers.h"
 
+#include <utlist.h>
+
 struct maker *maker_find(const struct node *n, uint64_t owner)
 {
 	return TABLE_FIND(n->caches->makers, owner);
 }
 
-static struct maker *maker_get(struct node *n, uint64_t owner)
+/* Finds or adds the maker, and moves it to the file. Its former value may lack a maker then. */
+static struct maker *maker_get(struct node *n, uint64_t owner, uint64_t file)
 {
 	struct maker *m = maker_find(n, owner);
 
 	if (m == NULL) {
 		m = TABLE_NEW(n->caches->makers, attr.maker.owner, owner);
 		m->node = n;
+	} else if (m->file != file) {
+		DL_DELETE(m->of->makers, m);
+		check_by(TAKE(m->of), n->now_ms);
+	}
+	if (m->of == NULL) {
+		m->file = file;
+		m->of = check_soon(n, file);
+		DL_APPEND(m->of->makers, m);
 	}
 	return m;
 }
@@ -53,8 +64,7 @@ void makers_inherit(struct node *n, const Wire__SavedMaker *w)
 	if (w->attr == NULL || !value_name_is_valid(name) || w->data.len > CORE_EPHEMERAL_MAX) {
 		return;
 	}
-	m = maker_get(n, w->attr->maker_owner);
-	m->file = w->file;
+	m = maker_get(n, w->attr->maker_owner, w->file);
 	m->made = w->made;
 	m->until_ms = w->until_ms;
 	m->bearer = w->bearer;
@@ -69,6 +79,7 @@ void makers_inherit(struct node *n, const Wire__SavedMaker *w)
 static void maker_free(struct maker *m)
 {
 	HASH_DEL(m->node->caches->makers, m);
+	DL_DELETE(m->of->makers, m);
 	core_data_unref(m->data);
 	free(m);
 }
@@ -82,8 +93,7 @@ void maker_end(struct maker *m)
 	}
 	core_cache_discard(core_of_node(n), m->made);
 	node_unsave(n, JOURNAL_MAKER, m->attr.maker.owner);
-	ephemeral_hurry(n);
-	ephemeral_review(n);
+	check_by(m->of, n->now_ms);
 	maker_free(m);
 }
 
@@ -106,8 +116,8 @@ void makers_session_live(struct node *n)
 {
 	for (struct maker *m = n->caches->makers; m != NULL; m = m->hh.next) {
 		m->until_ms = MAX(m->until_ms, n->now_ms + n->o.ttl_ms);
+		check_by(m->of, n->now_ms);
 	}
-	ephemeral_pass_by(n, 0);
 }
 
 /* The node may still be reading the log of its predecessor, so its own session does not tell. */
@@ -144,6 +154,7 @@ void makers_value_gone(struct node *n, const struct value *v)
 	if (m != NULL) {
 		maker_end(m);
 	}
+	check_gone(n, v->file);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -198,13 +209,12 @@ static void set_copy(struct maker *m, const struct core_cache_attr *attr, const 
 static struct maker *maker_add(
 	struct node *n, uint64_t file, const struct core_maker *maker, struct core_maker *mark)
 {
-	struct maker *m = maker_get(n, owner_of(maker, file));
+	struct maker *m = maker_get(n, owner_of(maker, file), file);
 
 	*mark = *maker;
 	mark->session = n->lease.session;
 	mark->node = mark_node(n);
 	mark->owner = m->attr.maker.owner;
-	m->file = file;
 	if (m->made != file) {
 		core_cache_discard(core_of_node(n), m->made);
 	}
@@ -219,6 +229,7 @@ void makers_changed(
 	const uint64_t file = im->is.file;
 	struct maker *m;
 
+	check_if_ephemeral(n, file);
 	if (maker != NULL && maker->owner == CORE_MAKER_CLUSTER_LEASE) {
 		*mark = *maker; /* even if the lease has just ended: the value must not stay */
 		image_write(n, im);
@@ -247,7 +258,7 @@ bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uin
 		m->until_ms = m->node->now_ms + lease_ms;
 		m->bearer = bearer;
 		maker_save(m);
-		ephemeral_pass_by(m->node, m->until_ms);
+		check_by(m->of, m->until_ms);
 	}
 	return m != NULL;
 }
@@ -299,7 +310,7 @@ void core_ephemeral_revert(struct core *c, uint64_t owner, const struct core_dat
 		set_copy(m, &m->attr, data);
 		m->reverted = true;
 		maker_save(m);
-		ephemeral_hurry(m->node);
+		check_by(m->of, m->node->now_ms);
 	}
 }
 
@@ -315,7 +326,6 @@ enum status core_ephemeral_add(struct core *c, const struct core_maker *maker, u
 
 		maker_set_name(m, dir, name);
 		set_copy(m, &attr, copy->data);
-		ephemeral_hurry(n);
 	}
 	return st;
 }

@@ -2,13 +2,24 @@
  * makers.h - this node's makers of ephemeral values: see coordfs/ephemeral.h.
  *
  * makers.c has the table and its records in the journal. ephemeral.c compares the table with the
- * values in the state, and removes or makes values until the two agree.
+ * values in the state, and removes or makes values until the two agree. checks.c says when it
+ * does so for which value.
  */
 #ifndef COORDFS_CACHE_MAKERS_H
 #define COORDFS_CACHE_MAKERS_H
 
 #include "include/coordfs/ephemeral.h"
 #include "core/cache/internal.h"
+
+/* A file that has a mark in the state, or makers here. */
+struct ephemeral {
+	struct node *node; /* borrowed */
+	uint64_t file;
+	struct maker *makers;   /* utlist; borrowed */
+	struct heap_node due;   /* in caches->checks, unless only an event can change anything */
+	struct core_watch mark; /* in caches->marks */
+	UT_hash_handle hh;      /* caches->ephemerals */
+};
 
 struct maker {
 	struct node *node;        /* borrowed */
@@ -24,7 +35,9 @@ struct maker {
 	uint64_t dir;
 	size_t name_len;
 	char name[CORE_NAME_MAX];
-	UT_hash_handle hh; /* caches->makers */
+	struct ephemeral *of;      /* borrowed: that of `file` */
+	struct maker *prev, *next; /* of->makers */
+	UT_hash_handle hh;         /* caches->makers */
 };
 
 /* makers.c */
@@ -57,10 +70,23 @@ bool ephemeral_is_unmade(const struct node *n, const struct value *v);
 /* A program is about to change the value, whose line is here: give it the copy first, if it needs
  * that. */
 void ephemeral_catch_up(struct node *n, const struct value *v);
-/* Have a pass by this time, or as soon after it as passes follow each other. */
-void ephemeral_pass_by(struct node *n, uint64_t at_ms);
-/* Have a pass soon: at the next tick, if there are so few makers that it is cheap. */
-void ephemeral_hurry(struct node *n);
 void ephemeral_tick(struct node *n);
+
+/* checks.c */
+/* Check the file at the next tick. */
+struct ephemeral *check_soon(struct node *n, uint64_t file);
+/* The same if the file has had a mark, or makers here. Needs no state, as for the losses of a
+ * predecessor. */
+void check_if_ephemeral(struct node *n, uint64_t file);
+/* The value is about to be removed. */
+void check_gone(struct node *n, uint64_t file);
+/* Check it at this time, unless it is due earlier. */
+void check_by(struct ephemeral *e, uint64_t at_ms);
+/* The next one that is due; NULL: none is. */
+struct ephemeral *check_due(const struct node *n);
+/* Plan the next check: at this time (UINT64_MAX: none), or after an event. May free `e`. */
+void check_done(struct ephemeral *e, uint64_t next_ms);
+void checks_changed(struct node *n, const struct value_change *change);
+void checks_fini(struct node *n);
 
 #endif

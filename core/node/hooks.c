@@ -162,7 +162,7 @@ static void on_session(void *ctx, const struct session *s, enum session_event wh
 		feed_session_ended(n, s);
 	}
 	news_session(n, s, what);
-	ephemeral_review(n);
+	ephemeral_session_changed(n, s);
 	leader_session_event(n, s, what);
 	lease_session_event(n, s, what);
 	if (own) {
@@ -185,7 +185,7 @@ static void on_lease(void *ctx, const struct cluster_lease *l, enum cluster_leas
 {
 	cluster_leases_event(ctx, l, what);
 	if (what == CLUSTER_LEASE_ENDED || what == CLUSTER_LEASE_EXPIRED) {
-		ephemeral_review(ctx);
+		ephemeral_session_changed(ctx, &l->session);
 	}
 }
 
@@ -198,11 +198,24 @@ static void on_reweighted(void *ctx)
 	news_handover(ctx);
 }
 
+/* Only a token with limits has leases of its own, and only such a token stays when it is revoked.
+ */
+static bool had_limits(const struct node *n, const char *revoked)
+{
+	const struct core_token *t = NULL;
+
+	do {
+		t = state_token_after(n->state, t);
+	} while (t != NULL && !(t->revoked && strcmp(t->name, revoked) == 0));
+	return t != NULL;
+}
+
 static void on_applied(void *ctx, const struct applied_command *c)
 {
 	feed_applied(ctx, c);
 	news_applied(ctx, c);
-	if (c->command->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE) {
+	if (c->command->op_case == WIRE__COMMAND__OP_TOKEN_REVOKE &&
+		had_limits(ctx, c->command->token_revoke->name)) {
 		lease_timers_review(ctx);
 	}
 	if (c->command->op_case == WIRE__COMMAND__OP_VALUE_SET_ATTR) {

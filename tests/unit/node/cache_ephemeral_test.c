@@ -10,7 +10,7 @@
 
 #include "include/coordfs/ephemeral.h"
 #include "include/coordfs/lease.h"
-#include "core/base/base.h"
+#include "core/cache/internal.h"
 
 #define FIRST (CORE_MAKER_LEASED | 1)
 #define SECOND (CORE_MAKER_LEASED | 2)
@@ -423,7 +423,7 @@ static void a_node_has_a_limit_of_makers(void **state)
 
 static unsigned looks;
 
-/* core_listener.cache_has_writer: a pass asks once for each maker of the mount. */
+/* core_listener.cache_has_writer: a check asks once for each maker of the mount. */
 static bool count_look(void *ctx, uint64_t file)
 {
 	looks++;
@@ -494,6 +494,111 @@ static void many_makers_are_seldom_looked_at_and_yet_end_in_time(void **state)
 	assert_null(x_at(w, 2));
 }
 
+/* The checks of all nodes within two seconds from `event`. The crowd is at rest meanwhile. */
+static uint64_t checks_after(struct world *w, void (*event)(struct world *w))
+{
+	uint64_t count = 0;
+
+	for (uint64_t id = 1; id <= 3; id++) {
+		node_at(w, id)->caches->counters.checked = 0;
+	}
+	looks = 0;
+	event(w);
+	pass(w, 2 * SECOND_MS);
+	for (uint64_t id = 1; id <= 3; id++) {
+		count += node_at(w, id)->caches->counters.checked;
+	}
+	/* At rest, node 1 checks each of its makers every 1.8 s. */
+	assert_in_range(looks, 0, 2 * CROWD);
+	return count - looks;
+}
+
+static void hold_and_release(struct world *w)
+{
+	(void)held(w, 1, "here");
+	assert_true(core_ephemeral_end(core_at(w, 1), FIRST));
+}
+
+static void hold_by_a_short_lease(struct world *w)
+{
+	hold_by_lease(w, 1, new_lease(w, 1, SECOND_MS));
+}
+
+static void move_a_directory(struct world *w)
+{
+	const struct core_cache_create req = {.dir = CORE_CACHE_ROOT,
+		.name = name_of("old"),
+		.directory = true,
+		.attr = {.mode = 0755}};
+	uint64_t dir;
+
+	(void)core_cache_create(core_at(w, 1), &req, on_crowd_made, &dir);
+	a_while(w);
+	rename_name(w, 1, "old", "new");
+}
+
+static void add_a_client(struct world *w)
+{
+	start_client(w, CLIENT, 1);
+}
+
+static void an_event_checks_only_the_values_that_it_concerns(void **state)
+{
+	struct world *w = *state;
+
+	add_crowd(w);
+	assert_in_range(checks_after(w, hold_and_release), 1, 20);
+	assert_null(x_at(w, 2));
+	assert_in_range(checks_after(w, hold_by_a_short_lease), 1, 20);
+	assert_null(x_at(w, 2));
+	assert_int_equal(checks_after(w, move_a_directory), 0);
+	assert_int_equal(checks_after(w, add_a_client), 0);
+}
+
+static void the_values_of_a_dead_node_go_over_several_ticks(void **state)
+{
+	struct world *w = *state;
+	struct caches *c = node_at(w, 2)->caches;
+
+	add_crowd(w);
+	crash(w, 1);
+	for (unsigned ms = 0; state_values_ephemeral(node_at(w, 2)->state) != NULL; ms += 10) {
+		assert_true(ms < 3 * TTL_MS);
+		c->counters.checked = 0;
+		pass(w, 10);
+		assert_in_range(c->counters.checked, 0, CROWD / 4);
+	}
+	assert_null(c->ephemerals);
+}
+
+static void it_goes_when_its_directory_moves_beyond_the_rules_of_its_token(void **state)
+{
+	static struct core_token token = {1, "team"};
+	struct world *w = *state;
+	struct core_cache_create req = {.dir = CORE_CACHE_ROOT,
+		.name = name_of("own"),
+		.directory = true,
+		.attr = {.mode = 0755}};
+	uint64_t file = 0;
+
+	assert_null(rights_add(&token.rights, "write:cache/own/"));
+	core_set_bearers(core_at(w, 1), &token, 1);
+	for (unsigned depth = 0; depth < 3; depth++) {
+		(void)core_cache_create(core_at(w, 1), &req, on_crowd_made, &file);
+		a_while(w);
+		req.dir = file;
+		req.directory = depth == 0;
+	}
+	add_crowd(w);
+	assert_int_equal(try_hold(w, 1, file, FIRST, "here"), ST_OK);
+	assert_true(core_ephemeral_renew(core_at(w, 1), FIRST, LONG_MS, token.id));
+	pass(w, SECOND_MS / 4);
+	assert_non_null(state_value(node_at(w, 2)->state, file));
+	rename_name(w, 2, "own", "other");
+	pass(w, SECOND_MS / 4);
+	assert_null(state_value(node_at(w, 2)->state, file));
+}
+
 /* The name of a maker comes from a client, and need not end. */
 static void a_long_name_of_a_maker_is_cut(void **state)
 {
@@ -529,6 +634,9 @@ int main(void)
 		cache_test(it_is_refused_while_a_member_is_older),
 		cache_test(a_node_has_a_limit_of_makers),
 		cache_test(many_makers_are_seldom_looked_at_and_yet_end_in_time),
+		cache_test(an_event_checks_only_the_values_that_it_concerns),
+		cache_test(the_values_of_a_dead_node_go_over_several_ticks),
+		cache_test(it_goes_when_its_directory_moves_beyond_the_rules_of_its_token),
 		cache_test(a_long_name_of_a_maker_is_cut),
 	};
 
