@@ -29,8 +29,7 @@ void api_report(struct api *a, struct http_request *r, enum core_report which)
 {
 	char *text = core_report(a->o.core, which);
 
-	http_answer(r, MHD_HTTP_OK, "application/json", text, strlen(text));
-	free(text);
+	http_answer_shared(r, "application/json", text, strlen(text), free, text);
 }
 
 static void get_report(struct api *a, struct http_request *r, const struct fields *f)

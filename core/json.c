@@ -54,10 +54,16 @@ static size_t escape_char(char **out, const char *bytes, size_t len)
 
 char *json_quote(char *out, const char *bytes, size_t len)
 {
-	bool text = u8_check((const uint8_t *)bytes, len) == NULL;
+	size_t i = 0;
+	bool text;
 
 	*out++ = '"';
-	for (size_t i = 0; i < len;) {
+	while (i < len && bytes[i] >= ' ' && bytes[i] < 0x7f && bytes[i] != '"' &&
+		bytes[i] != '\\') { /* most texts end here */
+		*out++ = bytes[i++];
+	}
+	text = i == len || u8_check((const uint8_t *)bytes + i, len - i) == NULL;
+	while (i < len) {
 		size_t shown =
 			text || (unsigned char)bytes[i] < 0x80 ? json_shown(bytes + i, len - i) : 0;
 
@@ -89,29 +95,39 @@ const char *json_error_at(
 	return out;
 }
 
-/* What stands before a value. */
-static void begin(struct json *j, const char *key)
+/* Write what stands before a value, and make room for `room` bytes of it. Returns where it begins.
+ */
+static char *begin(struct json *j, const char *key, size_t room)
 {
+	const size_t len = key != NULL ? strlen(key) : 0;
+	char *at = (char *)wire_buf_reserve(&j->text, sizeof ",\"\":" + len + room);
+
 	if (j->comma) {
-		wire_buf_append(&j->text, ",", 1);
+		*at++ = ',';
 	}
 	j->comma = true;
 	if (key != NULL) {
-		const size_t len = strlen(key);
-		char *at = (char *)wire_buf_reserve(&j->text, len + 3);
-
 		*at++ = '"';
 		at = mempcpy(at, key, len);
 		*at++ = '"';
-		*at = ':';
-		j->text.len += len + 3;
+		*at++ = ':';
 	}
+	return at;
+}
+
+static void end(struct json *j, const char *at)
+{
+	j->text.len = (size_t)(at - (char *)j->text.data);
+}
+
+static void put(struct json *j, const char *key, const char *text, size_t len)
+{
+	end(j, mempcpy(begin(j, key, len), text, len));
 }
 
 void json_open(struct json *j, const char *key, char bracket)
 {
-	begin(j, key);
-	wire_buf_append(&j->text, &bracket, 1);
+	put(j, key, &bracket, 1);
 	j->comma = false;
 }
 
@@ -121,38 +137,36 @@ void json_close(struct json *j, char bracket)
 	j->comma = true;
 }
 
+/* snprintf() would take most of the time of a long report. */
 void json_u64(struct json *j, const char *key, uint64_t value)
 {
-	char text[24];
-	size_t at = sizeof text;
+	char digits[20];
+	char *at = begin(j, key, sizeof digits);
+	size_t n = 0;
 
-	do { /* snprintf() would take most of the time of a long report */
-		text[--at] = (char)('0' + value % 10);
+	do {
+		digits[n++] = (char)('0' + value % 10);
 		value /= 10;
 	} while (value != 0);
-	begin(j, key);
-	wire_buf_append(&j->text, text + at, sizeof text - at);
+	while (n > 0) {
+		*at++ = digits[--n];
+	}
+	end(j, at);
 }
 
 void json_bool(struct json *j, const char *key, bool value)
 {
-	begin(j, key);
-	wire_buf_append(&j->text, value ? "true" : "false", value ? 4 : 5);
+	put(j, key, value ? "true" : "false", value ? 4 : 5);
 }
 
 void json_null(struct json *j, const char *key)
 {
-	begin(j, key);
-	wire_buf_append(&j->text, "null", 4);
+	put(j, key, "null", 4);
 }
 
 void json_bytes(struct json *j, const char *key, const void *bytes, size_t len)
 {
-	char *at;
-
-	begin(j, key);
-	at = (char *)wire_buf_reserve(&j->text, JSON_QUOTED_MAX(len));
-	j->text.len += (size_t)(json_quote(at, bytes, len) - at);
+	end(j, json_quote(begin(j, key, JSON_QUOTED_MAX(len)), bytes, len));
 }
 
 void json_string(struct json *j, const char *key, const char *text)
@@ -163,10 +177,8 @@ void json_string(struct json *j, const char *key, const char *text)
 void json_text(struct json *j, const char *key, const char *text, size_t len)
 {
 	static const char hex[] = "0123456789abcdef";
-	char *out;
+	char *out = begin(j, key, JSON_QUOTED_MAX(len));
 
-	begin(j, key);
-	out = (char *)wire_buf_reserve(&j->text, JSON_QUOTED_MAX(len));
 	*out++ = '"';
 	for (size_t i = 0; i < len; i++) {
 		unsigned char b = (unsigned char)text[i];
@@ -183,7 +195,7 @@ void json_text(struct json *j, const char *key, const char *text, size_t len)
 		}
 	}
 	*out++ = '"';
-	j->text.len = (size_t)(out - (char *)j->text.data);
+	end(j, out);
 }
 
 void json_seconds(struct json *j, const char *key, uint64_t ms)
@@ -195,6 +207,5 @@ void json_seconds(struct json *j, const char *key, uint64_t ms)
 		len--;
 	}
 	len -= text[len - 1] == '.';
-	begin(j, key);
-	wire_buf_append(&j->text, text, (size_t)len);
+	put(j, key, text, (size_t)len);
 }

@@ -4,7 +4,6 @@
  *
  * The names come from /etc/passwd alone, because a name service may block the loop.
  */
-#include <microhttpd.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <uthash.h>
@@ -60,10 +59,9 @@ static const char *user_name(void *arg, uint32_t uid)
 void api_lock_status(struct api *a, struct http_request *r, const struct fields *f)
 {
 	struct users users = {0};
-	CLEANUP(freep)
 	char *text = core_report_locks(
 		a->o.core, &(struct core_report_reader){api_user(a, r).bearer, user_name, &users});
 
 	TABLE_FREE(users.table);
-	http_answer(r, MHD_HTTP_OK, "application/json", text, strlen(text));
+	http_answer_shared(r, "application/json", text, strlen(text), free, text);
 }

@@ -33,15 +33,20 @@
  * only the first of each. The node does nothing else meanwhile. */
 #define CLAIMS_MAX 100
 #define CLAIMS_TOTAL_MAX 10000
+#define PREFETCH_BYTES 64u /* a line of the processor's cache */
 
 /* Fencing tokens pass 2^53, so they are also strings. */
 static void add_token(struct json *j, uint64_t token)
 {
-	char text[24];
+	char text[20];
+	size_t at = sizeof text;
 
-	(void)snprintf(text, sizeof text, "%" PRIu64, token);
 	json_u64(j, "token", token);
-	json_string(j, "token_string", text);
+	do {
+		text[--at] = (char)('0' + token % 10);
+		token /= 10;
+	} while (token != 0);
+	json_bytes(j, "token_string", text + at, sizeof text - at);
 }
 
 static void add_bytes(struct json *j, const char *name, const char *bytes, size_t len)
@@ -143,7 +148,8 @@ static void report_claims(const struct node *n, struct json *j, const char *name
 
 	json_open(j, name, '[');
 	for (const struct claim *c = first; c != NULL && rows < max; c = c->next, rows++) {
-		const struct session *s = state_claimant(n->state, c->session);
+		const struct session *s =
+			c->of->is_lease ? c->of : state_claimant(n->state, c->session);
 
 		json_open(j, NULL, '{');
 		json_u64(j, "node", s == NULL ? 0 : s->node);
@@ -224,6 +230,34 @@ static void report_lock(
 	report_claims(n, j, "waiters", l->waiters, r);
 }
 
+/* A long report spends most of its time waiting for memory, unless later rows are fetched early. */
+static void prefetch(const void *object, size_t bytes)
+{
+	for (size_t at = 0; object != NULL && at < bytes; at += PREFETCH_BYTES) {
+		__builtin_prefetch((const char *)object + at);
+	}
+}
+
+/* The object of row `i`; NULL: the report ends before it. */
+static const void *row_object(const struct turns *rows, size_t i)
+{
+	return i < rows->n ? rows->at[i].object : NULL;
+}
+
+/* Each step follows a pointer that the step before has fetched. */
+static void prefetch_locks(const struct turns *rows, size_t i)
+{
+	const struct lock *near = row_object(rows, i + 1), *far = row_object(rows, i + 2);
+
+	prefetch(row_object(rows, i + 3), sizeof(struct lock) + PREFETCH_BYTES);
+	if (far != NULL) {
+		prefetch(far->holders, sizeof(struct claim));
+	}
+	if (near != NULL && near->holders != NULL) {
+		prefetch(near->holders->of, sizeof(struct cluster_lease) + PREFETCH_BYTES);
+	}
+}
+
 /* turns_filter_fn */
 static bool is_visible(const void *n, const void *lock)
 {
@@ -245,6 +279,7 @@ static void report_locks(
 	choose_rows(j, &rows, LOCKS_MAX);
 	json_open(j, "locks", '[');
 	for (size_t i = 0; i < rows.n; i++) {
+		prefetch_locks(&rows, i);
 		json_open(j, NULL, '{');
 		report_lock(n, j, rows.at[i].object, &r);
 		json_close(j, '}');
@@ -314,6 +349,7 @@ static void report_queues(const struct node *n, struct json *j)
 	for (size_t i = 0; i < rows.n; i++) {
 		const struct queue *q = rows.at[i].object;
 
+		prefetch(row_object(&rows, i + 2), sizeof *q);
 		json_open(j, NULL, '{');
 		queue_describe(n, q, &info);
 		report_queue(j, &info);

@@ -26,74 +26,172 @@ static int by_order(const void *a, const void *b)
 	return (x->order > y->order) - (x->order < y->order);
 }
 
-static int by_rank(const void *a, const void *b)
-{
-	const struct turn *x = a, *y = b;
+/* A candidate while it gets its rank. Comparison sorts would take most of a report's time. */
+struct entry {
+	const uint8_t *name;
+	uint32_t len;
+	uint32_t place; /* in turns.at */
+};
 
-	return x->rank < y->rank ? -1 : x->rank > y->rank ? 1 : by_order(a, b);
+struct ranking {
+	struct entry *spare; /* room for all entries */
+	uint64_t *ranks;     /* by place */
+};
+
+#define BRANCHES 257u
+#define PREFETCH_NAMES 8u /* arbitrary */
+
+/* 0: the name has ended. */
+static unsigned branch_of(const struct entry *e, size_t depth)
+{
+	return depth < e->len ? e->name[depth] + 1u : 0;
 }
 
-/* -1: the name has ended. */
-static int byte_at(const struct turn *t, size_t i)
+/* The length of the common prefix, which is `known` at least. */
+static size_t common(const struct entry *at, size_t n, size_t known)
 {
-	return i < t->name.len ? ((const uint8_t *)t->name.bytes)[i] : -1;
-}
+	size_t len = at->len;
 
-/* The length of the common prefix. */
-static size_t common(const struct turn *a, const struct turn *b)
-{
-	size_t len = 0;
+	for (size_t i = 1; i < n && len > known; i++) {
+		size_t same = known;
 
-	while (len < a->name.len && byte_at(a, len) == byte_at(b, len)) {
-		len++;
+		while (same < len && branch_of(&at[i], same) == branch_of(at, same)) {
+			same++;
+		}
+		len = same;
 	}
 	return len;
 }
 
-static int by_name(const void *a, const void *b)
+/* Sort by the byte at `depth`, and keep the order otherwise. Returns the number of branches. */
+static size_t branch(struct entry *at, size_t n, size_t depth, struct entry *spare)
 {
-	const size_t len = common(a, b);
-	const int order = byte_at(a, len) - byte_at(b, len);
+	uint32_t next[BRANCHES] = {0}, sum = 0;
+	unsigned lowest = BRANCHES, highest = 0;
+	size_t branches = 0;
 
-	return order != 0 ? order : by_order(a, b);
+	for (size_t i = 0; i < n; i++) {
+		const unsigned b = branch_of(&at[i], depth);
+
+		branches += next[b]++ == 0;
+		lowest = MIN(lowest, b);
+		highest = MAX(highest, b);
+	}
+	for (unsigned b = lowest; b <= highest; b++) {
+		sum += next[b];
+		next[b] = sum - next[b];
+	}
+	memcpy(spare, at, n * sizeof *at);
+	for (size_t i = 0; i < n; i++) {
+		at[next[branch_of(&spare[i], depth)]++] = spare[i];
+	}
+	return branches;
 }
 
-/* Give `n` sorted names ranks among `first`, `first + step` and so on. The recursion ends when a
- * rank is so high that the step no longer matters, so it is less than 64 levels deep. */
-static void take_turns(struct turn *at, size_t n, double first, double step)
+static uint64_t add_or_max(uint64_t a, uint64_t b)
 {
-	const size_t len = common(&at[0], &at[n - 1]);
+	return a + MIN(b, UINT64_MAX - a);
+}
+
+/* Give `n` names, whose first `depth` bytes are equal, ranks among `first`, `first + step` and so
+ * on. The step at least doubles with each level, so the recursion is less than 64 levels deep. */
+static void take_turns(const struct ranking *r, struct entry *at, size_t n, size_t depth,
+	uint64_t first, uint64_t step)
+{
 	size_t branches = 1;
 
-	for (size_t i = 1; i < n; i++) {
-		branches += byte_at(&at[i], len) != byte_at(&at[i - 1], len);
+	if (n > 1 && step <= UINT64_MAX / BRANCHES) {
+		depth = common(at, n, depth);
+		branches = branch(at, n, depth, r->spare);
 	}
-	if (branches == 1 || step > (double)INT64_MAX) {
-		for (size_t i = 0; i < n; i++) {
-			at[i].rank = first + (double)i * step;
+	if (branches == 1) {
+		for (size_t i = 0; i < n; i++, first = add_or_max(first, step)) {
+			r->ranks[at[i].place] = first;
 		}
 		return;
 	}
 	for (size_t from = 0, to = 1; from < n; to++) {
-		if (to == n || byte_at(&at[to], len) != byte_at(&at[from], len)) {
-			take_turns(at + from, to - from, first, step * (double)branches);
-			first += step;
+		if (to == n || branch_of(&at[to], depth) != branch_of(&at[from], depth)) {
+			take_turns(r, at + from, to - from, depth, first, step * branches);
+			first = add_or_max(first, step);
 			from = to;
 		}
 	}
 }
 
+static size_t count_below(const uint64_t *ranks, size_t n, uint64_t bound)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		count += ranks[i] < bound;
+	}
+	return count;
+}
+
+/* Keep the `max` candidates with the lowest ranks, in their order. */
+static void keep_lowest(struct turns *t, const uint64_t *ranks, size_t max)
+{
+	uint64_t last = 0, bits = 0; /* `last`: the highest rank with at most `max` below it */
+	size_t kept = 0, ties;
+
+	for (size_t i = 0; i < t->n; i++) {
+		bits |= ranks[i];
+	}
+	for (uint64_t bit = UINT64_C(1) << 63; bit != 0; bit >>= 1) {
+		if (bit <= bits && count_below(ranks, t->n, last | bit) <= max) {
+			last |= bit;
+		}
+	}
+	ties = max - count_below(ranks, t->n, last);
+	for (size_t i = 0; i < t->n; i++) {
+		const bool is_tie = ranks[i] == last && ties > 0;
+
+		if (ranks[i] < last || is_tie) {
+			t->at[kept++] = t->at[i];
+			ties -= is_tie;
+		}
+	}
+	t->n = kept;
+}
+
+static void cut(struct turns *t, size_t max)
+{
+	CLEANUP(freep) struct entry *entries = xmalloc(2 * t->n * sizeof *entries);
+	CLEANUP(freep) uint64_t *ranks = xcalloc(t->n, sizeof *ranks);
+	CLEANUP(freep) uint8_t *names = NULL;
+	size_t bytes = 0;
+	uint8_t *to;
+
+	for (size_t i = 0; i < t->n; i++) {
+		bytes += t->at[i].name.len;
+	}
+	/* The names lie all over the heap, and each is read many times. */
+	to = names = xmalloc(bytes + 1);
+	for (size_t i = 0; i < t->n; i++) {
+		const struct core_name name = t->at[i].name;
+
+		__builtin_prefetch(t->at[MIN(i + PREFETCH_NAMES, t->n - 1)].name.bytes);
+		entries[i] = (struct entry){to, (uint32_t)name.len, (uint32_t)i};
+		to = name.len > 0 ? mempcpy(to, name.bytes, name.len) : to;
+	}
+	take_turns(&(struct ranking){entries + t->n, ranks}, entries, t->n, 0, 0, 1);
+	keep_lowest(t, ranks, max);
+	t->cut = true;
+}
+
 void turns_choose(struct turns *t, size_t max)
 {
-	if (t->n > max) {
-		qsort(t->at, t->n, sizeof *t->at, by_name);
-		take_turns(t->at, t->n, 0, 1);
-		qsort(t->at, t->n, sizeof *t->at, by_rank);
-		t->n = max;
-		t->cut = true;
+	size_t sorted = 1;
+
+	while (sorted < t->n && t->at[sorted - 1].order <= t->at[sorted].order) {
+		sorted++;
 	}
-	if (t->n > 1) {
+	if (sorted < t->n) {
 		qsort(t->at, t->n, sizeof *t->at, by_order);
+	}
+	if (t->n > max) {
+		cut(t, max);
 	}
 }
 

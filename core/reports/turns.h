@@ -15,7 +15,6 @@ struct turn {
 	const void *object;
 	struct core_name name; /* borrowed */
 	uint64_t order;        /* of the rows in the report */
-	double rank;
 };
 
 /* Zeros: there is no candidate. */
