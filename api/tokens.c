@@ -182,23 +182,42 @@ void api_token_revoke(struct api *a, struct http_request *r, const struct fields
 	}
 }
 
+/* The clients of one token. */
+struct token_use {
+	uint64_t id;
+	size_t clients;
+	UT_hash_handle hh;
+};
+
+static void count_client(void *table, uint64_t id)
+{
+	struct token_use **uses = table;
+
+	TABLE_GET(*uses, id, id)->clients++;
+}
+
 static void answer_list(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct core_token *t = NULL;
+	struct token_use *uses = NULL;
 	struct json j = api_begin();
 
+	core_token_clients(a->o.core, count_client, &uses);
 	json_open(&j, "tokens", '[');
 	while ((t = core_token_after(a->o.core, t)) != NULL) {
+		const struct token_use *use = TABLE_FIND(uses, t->id);
+
 		json_open(&j, NULL, '{');
 		json_string(&j, "name", t->name);
 		json_u64(&j, "created", t->created_unix_ms);
 		put_limits(&j, t);
-		json_u64(&j, "clients", core_token_clients(a->o.core, t->id));
+		json_u64(&j, "clients", use != NULL ? use->clients : 0);
 		json_bool(&j, "expired",
 			core_time(a->o.core).known && core_token_find(a->o.core, t->id) == NULL);
 		json_close(&j, '}');
 	}
 	json_close(&j, ']');
+	TABLE_FREE(uses);
 	api_answer(r, &j);
 }
 

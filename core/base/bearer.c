@@ -8,19 +8,19 @@
 
 void core_set_bearers(struct core *c, const struct core_token *tokens, size_t n)
 {
+	for (size_t i = 1; i < n; i++) {
+		ASSERT(tokens[i - 1].id <= tokens[i].id);
+	}
 	node_of_core(c)->bearers = tokens;
 	node_of_core(c)->n_bearers = n;
 }
 
 const struct core_token *bearer_find(const struct node *n, uint64_t bearer)
 {
-	for (size_t i = 0; bearer != 0 && i < n->n_bearers; i++) {
-		if (n->bearers[i].id == bearer) {
-			return token_has_expired(&n->bearers[i], n->unix_ms) ? NULL
-									     : &n->bearers[i];
-		}
-	}
-	return NULL;
+	const struct core_token *t =
+		bearer != 0 ? core_tokens_search(n->bearers, n->n_bearers, bearer) : NULL;
+
+	return t == NULL || token_has_expired(t, n->unix_ms) ? NULL : t;
 }
 
 const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer)

@@ -32,17 +32,17 @@ const struct core_token *core_token_after(struct core *c, const struct core_toke
 	return t;
 }
 
-size_t core_token_clients(struct core *c, uint64_t id)
+void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void *arg)
 {
 	const struct node *n = node_of_core(c);
-	size_t count = 0;
 
 	for (const struct session *s = state_sessions(n->state); s != NULL; s = s->next) {
 		const struct core_token *t = routes_token(n, s->node);
 
-		count += t != NULL && t->id == id;
+		if (t != NULL) {
+			fn(arg, t->id);
+		}
 	}
-	return count;
 }
 
 static void on_decided(struct node *n, void *arg, const struct command *c)

@@ -28,20 +28,28 @@ static void hash_of(const char *text, uint8_t ret_hash[TOKEN_KEY_BYTES])
 	sha256_finish(&ctx, ret_hash);
 }
 
+static uint64_t id_of(const uint8_t hash[TOKEN_KEY_BYTES])
+{
+	uint64_t id = 1; /* a bit above the hashed ones: no id is 0 */
+
+	for (size_t k = 0; k < 7; k++) {
+		id = id << 8 | hash[k];
+	}
+	return id;
+}
+
+/* The time of the search tells about hashes only, and nothing about the tokens. */
 const struct core_token *credentials_find(const struct credentials *c, const char *text)
 {
 	uint8_t hash[TOKEN_KEY_BYTES];
+	const struct core_token *t;
 
 	if (text == NULL) {
 		return NULL;
 	}
 	hash_of(text, hash);
-	for (size_t i = 0; i < c->n_tokens; i++) {
-		if (memeql_sec(c->tokens[i].keys.peer, hash, sizeof hash)) {
-			return &c->tokens[i];
-		}
-	}
-	return NULL;
+	t = core_tokens_search(c->tokens, c->n_tokens, id_of(hash));
+	return t != NULL && memeql_sec(t->keys.peer, hash, sizeof hash) ? t : NULL;
 }
 
 enum api_role credentials_role(const struct credentials *c, const struct core_token *t)
@@ -52,25 +60,54 @@ enum api_role credentials_role(const struct credentials *c, const struct core_to
 /* All lines with the same token count together. */
 static struct core_token *add_token(struct credentials *c, enum api_role role, const char *text)
 {
-	const struct core_token *known = credentials_find(c, text);
-	const size_t i = known != NULL ? (size_t)(known - c->tokens) : c->n_tokens++;
+	uint8_t hash[TOKEN_KEY_BYTES];
 	struct core_token *t;
 
-	if (known != NULL) {
-		c->roles[i] = MAX(c->roles[i], role);
-		return &c->tokens[i];
+	hash_of(text, hash);
+	for (size_t i = 0; i < c->n_tokens; i++) {
+		if (memcmp(c->tokens[i].keys.peer, hash, sizeof hash) == 0) {
+			c->roles[i] = MAX(c->roles[i], role);
+			return &c->tokens[i];
+		}
 	}
+	c->n_tokens++;
 	c->tokens = xrealloc(c->tokens, c->n_tokens * sizeof *c->tokens);
 	c->roles = xrealloc(c->roles, c->n_tokens * sizeof *c->roles);
-	c->roles[i] = role;
-	t = &c->tokens[i];
-	*t = (struct core_token){.id = 1}; /* a bit above the hashed ones: no id is 0 */
-	hash_of(text, t->keys.peer);
-	for (size_t k = 0; k < 7; k++) {
-		t->id = t->id << 8 | t->keys.peer[k];
-	}
+	c->roles[c->n_tokens - 1] = role;
+	t = &c->tokens[c->n_tokens - 1];
+	*t = (struct core_token){.id = id_of(hash)};
+	memcpy(t->keys.peer, hash, sizeof hash);
 	(void)snprintf(t->name, sizeof t->name, "http-%012" PRIx64, t->id & 0xffffffffffff);
 	return t;
+}
+
+struct token_place {
+	uint64_t id;
+	size_t at;
+};
+
+static int by_id(const void *a, const void *b)
+{
+	const struct token_place *x = a, *y = b;
+
+	return (x->id > y->id) - (x->id < y->id);
+}
+
+/* There is at least one. */
+static void sort_tokens(struct credentials *c)
+{
+	CLEANUP(freep) struct token_place *order = xcalloc(c->n_tokens, sizeof *order);
+	CLEANUP(freep) struct core_token *tokens = xmemdup(c->tokens, c->n_tokens * sizeof *tokens);
+	CLEANUP(freep) enum api_role *roles = xmemdup(c->roles, c->n_tokens * sizeof *roles);
+
+	for (size_t i = 0; i < c->n_tokens; i++) {
+		order[i] = (struct token_place){tokens[i].id, i};
+	}
+	qsort(order, c->n_tokens, sizeof *order, by_id);
+	for (size_t i = 0; i < c->n_tokens; i++) {
+		c->tokens[i] = tokens[order[i].at];
+		c->roles[i] = roles[order[i].at];
+	}
 }
 
 static bool is_token(const char *text)
@@ -247,6 +284,9 @@ int credentials_read(const struct credentials_files *files, struct credentials *
 
 	if (rc == 0 && files->read_token != NULL) {
 		rc = read_single_token(&c, files->read_token, err, err_size);
+	}
+	if (c.n_tokens > 0) {
+		sort_tokens(&c);
 	}
 	if (rc == 0 && files->certificate != NULL) {
 		rc = read_certificate(&c, files, err, err_size);

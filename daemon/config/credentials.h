@@ -27,8 +27,8 @@ struct credentials_files {
 
 /* All is owned. */
 struct credentials {
-	struct core_token *tokens;
-	enum api_role *roles; /* of each token */
+	struct core_token *tokens; /* sorted by id */
+	enum api_role *roles;      /* of each token */
 	size_t n_tokens;
 	char *certificate; /* in PEM, like `key` */
 	char *key;

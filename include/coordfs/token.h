@@ -44,7 +44,27 @@ uint64_t token_account(const char *name);
 /* Of a lease that a release without this field has granted. */
 #define BEARER_UNKNOWN UINT64_MAX
 
-/* These are the tokens of this node's HTTP API. They are borrowed until the next call. */
+/* `tokens` are sorted by id. NULL: none has this one. */
+static inline const struct core_token *core_tokens_search(
+	const struct core_token *tokens, size_t n, uint64_t id)
+{
+	size_t from = 0;
+
+	for (size_t to = n; from < to;) {
+		const size_t middle = from + (to - from) / 2;
+
+		if (tokens[middle].id < id) {
+			from = middle + 1;
+		} else {
+			to = middle;
+		}
+	}
+	return from < n && tokens[from].id == id ? &tokens[from] : NULL;
+}
+
+/* These are the tokens of this node's HTTP API, sorted by id. They are borrowed until the next
+ * call.
+ */
 void core_set_bearers(struct core *c, const struct core_token *tokens, size_t n);
 /* NULL: `bearer` is 0, or the token is removed or has expired. */
 const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer);
@@ -54,8 +74,8 @@ const struct core_token *core_token_of_bearer(struct core *c, uint64_t bearer);
 const struct core_token *core_token_find(struct core *c, uint64_t id);
 /* The token that was made after `t`, expired or not. `t` NULL: the oldest. NULL: there is none. */
 const struct core_token *core_token_after(struct core *c, const struct core_token *t);
-/* The number of clients that have a session, and are connected with this token. */
-size_t core_token_clients(struct core *c, uint64_t id);
+/* Call `fn` for each client that has a session, with the token by which it is connected. */
+void core_token_clients(struct core *c, void (*fn)(void *arg, uint64_t id), void *arg);
 
 typedef void core_token_fn(void *arg, enum status st);
 
