@@ -12,6 +12,7 @@ api_sources = api_readers + files(
   'rights.c',
   'shares.c',
   'socket.c',
+  'start_socket.c',
   'supervisors.c',
   'takeover.c',
   'tokens.c',

@@ -9,13 +9,10 @@
  * keeps at least twice that part of the lease back. */
 #define MARGIN_PART 64u
 #define MARGIN_MAX_MS 50u
-
-struct saved_supervisor {
-	uint64_t seen_ms; /* the last renewal; by clock_boot_ms(), as is the next */
-	uint64_t kill_ms;
-	uint32_t pid;
-	uint32_t uid;
-};
+/* Parts of a lease, each a little on the safe side of ctl/run/lease.h: a supervisor sends SIGTERM
+ * after the first; or, if it knows that the node is starting, so long before the end. */
+#define LATE_32NDS 19u
+#define STARTING_32NDS 4u
 
 struct api_supervisor {
 	struct api *api; /* borrowed */
@@ -95,31 +92,55 @@ static uint64_t less_margin(uint64_t ms)
 	return ms - MIN(ms / MARGIN_PART, MARGIN_MAX_MS);
 }
 
+static bool is_of_coordctl(const struct http_request *r)
+{
+	const char *agent = http_header(r, "User-Agent");
+
+	return agent != NULL && strcmp(agent, API_SOCKET_AGENT) == 0;
+}
+
 void supervisor_renewed(struct api *a, const struct http_request *r, uint64_t hold,
 	uint64_t lease_ms, uint64_t limit_ms)
 {
 	struct api_supervisor *before = TABLE_FIND(a->supervisors, hold);
 	const uint64_t now_ms = clock_boot_ms();
-	uint64_t kill_ms = now_ms + less_margin(lease_ms);
-	struct saved_supervisor is;
+	struct saved_supervisor is = {.seen_ms = now_ms,
+		.kill_ms = now_ms + less_margin(lease_ms),
+		.late_ms = now_ms + lease_ms * LATE_32NDS / 32,
+		.limit_ms = limit_ms != UINT64_MAX ? now_ms + less_margin(limit_ms) : UINT64_MAX,
+		.longest_ms = lease_ms};
 	struct http_peer peer;
 
 	if (lease_ms == 0) {
 		return; /* the supervisor goes by the last promise, which may be a predecessor's */
 	}
 	if (before != NULL) {
-		kill_ms = MAX(kill_ms, before->is.kill_ms);
+		is.kill_ms = MAX(is.kill_ms, before->is.kill_ms);
+		is.late_ms = MAX(is.late_ms, before->is.late_ms);
+		is.longest_ms = MAX(is.longest_ms, before->is.longest_ms);
 		forget(before);
 	}
 	if (!http_peer(r, &peer) || peer.pid == 0) {
 		return;
 	}
-	if (limit_ms != UINT64_MAX) {
-		kill_ms = MIN(kill_ms, now_ms + less_margin(limit_ms));
+	is.kill_ms = MIN(is.kill_ms, is.limit_ms);
+	if (!is_of_coordctl(r)) {
+		is.late_ms = UINT64_MAX; /* other programs have rules of their own */
 	}
-	is = (struct saved_supervisor){now_ms, kill_ms, peer.pid, peer.uid};
+	is.pid = peer.pid;
+	is.uid = peer.uid;
 	add(a, hold, is);
 	a->o.journal.put(a->o.journal.ctx, JOURNAL_HTTP_SUPERVISOR, hold, &is, sizeof is);
+}
+
+void supervisor_extend(struct saved_supervisor *s, uint64_t now_ms, uint64_t lease_ms)
+{
+	lease_ms = MIN(lease_ms, s->longest_ms);
+	s->kill_ms = MIN(MAX(s->kill_ms, now_ms + less_margin(lease_ms)), s->limit_ms);
+	if (now_ms < s->late_ms) {
+		s->late_ms = MAX(s->late_ms,
+			now_ms + lease_ms - MIN(lease_ms, s->longest_ms * STARTING_32NDS / 32));
+	}
 }
 
 void supervisor_end(struct api *a, uint64_t hold)
@@ -150,7 +171,7 @@ static uint64_t read_incarnation(const struct api_journal *j, enum api_journal_k
 
 /* A process of 0.4.0 renews holds, and leaves the records as they are. After such a process, they
  * would have healthy commands killed. */
-static bool records_are_current(const struct api_journal *j)
+bool supervisors_are_current(const struct api_journal *j)
 {
 	return read_incarnation(j, JOURNAL_HTTP_SUPERVISING) ==
 	       read_incarnation(j, JOURNAL_HTTP_INCARNATION);
@@ -159,7 +180,7 @@ static bool records_are_current(const struct api_journal *j)
 void supervisors_open(struct api *a)
 {
 	const struct api_journal *j = &a->o.journal;
-	const bool are_current = records_are_current(j);
+	const bool are_current = supervisors_are_current(j);
 	size_t n;
 	CLEANUP(freep)
 	struct journal_record *records = j->read(j->ctx, JOURNAL_HTTP_SUPERVISOR, &n);

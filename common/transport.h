@@ -12,11 +12,12 @@
 struct transfer {
 	const char *node; /* the path of a socket, or a URL */
 	const char *path;
-	const char *body;   /* NULL: a GET */
-	bool head_only;     /* a HEAD instead */
-	const char *token;  /* NULL: none. Only for a URL */
-	const char *header; /* a further one; NULL: none. On a socket, only for a POST */
-	uint64_t limit_ms;  /* 0: none */
+	const char *body;    /* NULL: a GET */
+	bool head_only;      /* a HEAD instead */
+	const char *token;   /* NULL: none. Only for a URL */
+	const char *header;  /* a further one; NULL: none. On a socket, only for a POST */
+	uint64_t limit_ms;   /* 0: none */
+	bool outlasts_start; /* on a socket: `limit_ms` does not run while coordd takes over */
 	/* Both return false to end the transfer. The second is called about once a second, and may
 	 * be NULL. */
 	bool (*on_data)(struct transfer *t, const char *data, size_t len);

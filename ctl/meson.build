@@ -22,6 +22,7 @@ ctl_sources = files(
   'http/client.c',
   'http/cluster_time.c',
   'http/find.c',
+  'http/starting.c',
   'http/transport_socket.c',
   'locks/grant.c',
   'locks/holders.c',

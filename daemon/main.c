@@ -19,6 +19,7 @@
 #include "common/format.h"
 #include "include/coordfs/problem.h"
 #include "api/api.h"
+#include "api/start_socket.h"
 #include "core/wire.h"
 #include "daemon/net/client_token.h"
 #include "daemon/server/log.h"
@@ -65,6 +66,7 @@ struct daemon {
 	struct server *server;
 	struct guard_keeper *guard; /* NULL: holders of lost locks get no signal */
 	struct fs *fs;
+	struct start_socket *start_socket; /* during a takeover, until `api` is there */
 	struct api *api;
 	bool stopping;
 	bool first_mount; /* this process has written the record of mount_record.h */
@@ -111,6 +113,7 @@ static void on_api_closed(void *ctx)
 
 static void close_api(struct daemon *d)
 {
+	(void)start_socket_close(TAKE(d->start_socket)); /* all holders lose their locks anyway */
 	if (d->api != NULL) {
 		api_close(d->api, on_api_closed, d);
 	} else {
@@ -251,6 +254,14 @@ static void start_api(struct daemon *d);
 /* Requests of HTTP clients wait until this node has its session again. */
 static void end_take_over(struct daemon *d)
 {
+	const size_t lapsed = start_socket_close(TAKE(d->start_socket));
+
+	/* After a kill, supervisors wait for longer than this count assumes. */
+	if (lapsed > 0 && d->inherited.predecessor.drained != 0) {
+		TRACE(&d->options.server.trace, TRACE_WARN, "relay.leases_lapsed", "commands=%zu",
+			lapsed);
+		node_takeover_lapsed(server_node(d->server));
+	}
 	start_api(d);
 	node_takeover_end(server_input(d->server));
 	if (d->inherited.process != NULL && d->inherited.process->api != NULL) {
@@ -279,6 +290,7 @@ static void on_flushed(void *ctx)
 {
 	struct daemon *d = ctx;
 
+	inheritance_note_voters(&d->inherited, server_is_sole_voter(d->server));
 	restart_try();
 	if (node_is_taking_over(server_node(d->server))) {
 		return;
@@ -303,6 +315,17 @@ static void read_credentials(struct daemon *d)
 	}
 }
 
+static void open_start_socket(struct daemon *d)
+{
+	d->start_socket = start_socket_open(&(struct start_socket_options){
+		.dir = d->options.server.dir,
+		.socket = d->options.socket,
+		.journal = inheritance_api_journal(&d->inherited),
+		.lease_end_ms = inheritance_lease_end_ms,
+		.ctx = &d->inherited,
+	});
+}
+
 /* server_events.claimed */
 static void on_claimed(void *ctx, struct server_options *o)
 {
@@ -313,6 +336,10 @@ static void on_claimed(void *ctx, struct server_options *o)
 		die("there is no memory for the journal");
 	}
 	o->predecessor = d->inherited.predecessor;
+	o->was_sole_voter = d->inherited.was_sole_voter;
+	if (o->predecessor.takeover) {
+		open_start_socket(d);
+	}
 	crashes_note_start(d->inherited.journal, o->predecessor.drained != 0, o->node.worry_ms);
 }
 

@@ -37,6 +37,15 @@ static bool may_use_claim(struct check *c, enum verb verb, uint64_t owner)
 		       (struct core_name){claim->lock->name, claim->lock->name_len}, &c->lacks);
 }
 
+/* The holder's node answers a notice with the same frame: core/locks/leased.c. */
+static bool answers_notice(const struct check *c, const Wire__LockRevoke *w)
+{
+	const struct session *s = state_session_of_node(c->state, c->from);
+	const struct claim *own = s != NULL ? state_claim(c->state, s->id, w->owner) : NULL;
+
+	return own != NULL && own->token == w->token;
+}
+
 /* A handoff that the table does not confirm may be early or late. The log grants the lock then. */
 static bool may_hand_over(struct check *c, const Wire__LockHandoff *w)
 {
@@ -135,7 +144,8 @@ static bool is_allowed(struct check *c, const Wire__Frame *f)
 	case WIRE__FRAME__BODY_LOCK_HANDOFF:
 		return may_hand_over(c, f->lock_handoff);
 	case WIRE__FRAME__BODY_LOCK_REVOKE:
-		return may_use_claim(c, VERB_WRITE, f->lock_revoke->owner);
+		return answers_notice(c, f->lock_revoke) ||
+		       may_use_claim(c, VERB_WRITE, f->lock_revoke->owner);
 	case WIRE__FRAME__BODY_QUEUE_WANT:
 		return may_take(c, f->queue_want->queue);
 	case WIRE__FRAME__BODY_QUEUE_COUNTS: /* all clients see counts, as they see names */

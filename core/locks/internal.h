@@ -236,6 +236,7 @@ struct locks {
 	struct creates creates;
 	struct delegations delegations;
 	struct revocation *revocations; /* utlist; owned (leased.c) */
+	struct notice *notices;         /* uthash; owned (leased.c) */
 };
 
 /* --- leased.c --------------------------------------------------------------------------------- */

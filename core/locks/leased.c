@@ -6,12 +6,30 @@
  *
  *   operator's node   LockRevoke, repeated --> holder's node: notes it; the client's next renewal
  *                                              learns of it, and the client stops and releases
+ *                     <-- the same frame, as the answer
  *                     LockBreak, when the holder has let go, or when its lease must be over
+ *
+ * A node that is starting hears no notice, but goes on promising the lock (api/start_socket.h). So
+ * the time of a notice runs only while the holder's node answers.
  */
 #include <utlist.h>
 
 #include "core/locks/internal.h"
 
+#define NOTICE_SLACK_MS 500u /* arbitrary: for a notice to reach the holder's node */
+#define SILENCE_MS 1000u     /* after so long without an answer, a notice begins anew; arbitrary */
+
+/* On the operator's node. */
+struct notice {
+	uint64_t key; /* notice_key() */
+	uint64_t node;
+	uint64_t sent_ms;
+	uint64_t answered_ms; /* 0: never */
+	uint64_t until_ms;
+	UT_hash_handle hh; /* locks->notices */
+};
+
+/* On the holder's node. */
 struct revocation {
 	uint64_t owner;
 	uint64_t token;
@@ -46,26 +64,76 @@ void core_locks_leased(
 
 /* --- the operator's node ---------------------------------------------------------------------- */
 
+static uint64_t notice_key(const Wire__LockRevoke *w)
+{
+	return w->owner + w->token;
+}
+
+/* Returns what is left of the notice. Older releases do not answer. */
+static uint64_t send_notice(struct node *n, const struct claim *h, uint32_t uid)
+{
+	Wire__LockRevoke w = WIRE__LOCK_REVOKE__INIT;
+	struct notice *notice;
+	uint64_t key;
+
+	w.owner = h->owner;
+	w.token = h->token;
+	w.uid = uid;
+	key = notice_key(&w);
+	notice = TABLE_GET(n->locks->notices, key, key);
+	notice->node = h->of->node;
+	notice->sent_ms = n->now_ms;
+	if (notice->answered_ms == 0 || n->now_ms > notice->answered_ms + SILENCE_MS) {
+		notice->until_ms =
+			n->now_ms + MAX(h->of->ttl_ms, CORE_NOTICE_MIN_MS) + NOTICE_SLACK_MS;
+	}
+	if (state_member_applies(n->state, notice->node) < WIRE_FORMAT_LEASES) {
+		notice->answered_ms = n->now_ms;
+	}
+	node_send_frame(n, notice->node, WIRE_FRAME(LOCK_REVOKE, lock_revoke, &w));
+	return notice->until_ms - MIN(notice->until_ms, n->now_ms);
+}
+
 uint64_t core_lock_give_notice(struct core *c, struct core_name name, uint64_t token, uint32_t uid)
 {
 	struct node *n = node_of_core(c);
 	const struct lock *l = state_lock(n->state, name.bytes, name.len);
+	struct notice *notice, *next;
 	const struct claim *h;
 	uint64_t longest_ms = 0;
 
+	HASH_ITER (hh, n->locks->notices, notice, next) {
+		if (n->now_ms > notice->sent_ms + SILENCE_MS) {
+			TABLE_DROP(n->locks->notices, notice);
+		}
+	}
 	DL_FOREACH (l != NULL ? l->holders : NULL, h) {
-		const struct session *s = state_session(n->state, h->session);
-		Wire__LockRevoke w = WIRE__LOCK_REVOKE__INIT;
-
 		if (h->notice && !h->of->is_lease && (token == 0 || h->token <= token)) {
-			w.owner = h->owner;
-			w.token = h->token;
-			w.uid = uid;
-			node_send_frame(n, s->node, WIRE_FRAME(LOCK_REVOKE, lock_revoke, &w));
-			longest_ms = MAX(longest_ms, MAX(s->ttl_ms, CORE_NOTICE_MIN_MS));
+			const uint64_t left_ms = send_notice(n, h, uid);
+
+			longest_ms = MAX(longest_ms, left_ms);
 		}
 	}
 	return longest_ms;
+}
+
+/* Is the frame about a grant of its sender? Then it answers a notice, and gives none. */
+static bool is_answer(const struct state *s, uint64_t from, const Wire__LockRevoke *w)
+{
+	const struct session *of = state_session_of_node(s, from);
+	const struct claim *c = of != NULL ? state_claim(s, of->id, w->owner) : NULL;
+
+	return c != NULL && c->token == w->token;
+}
+
+static void note_answer(struct node *n, uint64_t from, const Wire__LockRevoke *w)
+{
+	const uint64_t key = notice_key(w);
+	struct notice *notice = TABLE_FIND(n->locks->notices, key);
+
+	if (notice != NULL && notice->node == from) {
+		notice->answered_ms = n->now_ms;
+	}
 }
 
 /* --- the holder's node ------------------------------------------------------------------------ */
@@ -110,11 +178,23 @@ void leased_frame(struct node *n, uint64_t from, const Wire__LockRevoke *w)
 		.node = from,
 		.uid = w->uid};
 
+	note_answer(n, from, w);
+	if (from != n->o.raft.id && is_answer(n->state, from, w)) {
+		return;
+	}
 	forget_ended(n);
-	if (claim_of(n, &told) != NULL && revocation_of(n, w->owner) == NULL) {
+	if (claim_of(n, &told) == NULL) {
+		return;
+	}
+	if (revocation_of(n, w->owner) == NULL) {
 		struct revocation *r = xmemdup(&told, sizeof told);
 
 		LL_PREPEND(n->locks->revocations, r);
+	}
+	if (from != n->o.raft.id) {
+		Wire__LockRevoke answer = *w;
+
+		node_send_frame(n, from, WIRE_FRAME(LOCK_REVOKE, lock_revoke, &answer));
 	}
 }
 
@@ -150,4 +230,5 @@ void core_unlock_leased(struct core *c, struct core_name name, uint64_t owner)
 void leased_fini(struct node *n)
 {
 	LIST_FREE(n->locks->revocations);
+	TABLE_FREE(n->locks->notices);
 }

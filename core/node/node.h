@@ -140,6 +140,8 @@ uint64_t takeover_renewed_until(
 void node_takeover_renewed(struct node *n, uint64_t end_ms);
 /* Is it not decided yet whether this process takes over the session of the former one? */
 bool node_is_taking_over(const struct node *n);
+/* The start was too slow for the lease of a supervised command: say so in the report. */
+void node_takeover_lapsed(struct node *n);
 /* All front-ends have taken what the former process had: the rest is given up. */
 void node_takeover_end(struct node *n);
 

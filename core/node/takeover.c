@@ -26,6 +26,7 @@
 /* Limit of the returns and releases together: one command carries them all, and needs room for its
  * other fields. Only a speed test has more under way. */
 #define OPEN_BYTES_MAX (RAFT_ENTRY_BYTES_MAX - RAFT_ENTRY_BYTES_MAX / 4)
+#define TAKEN_OVER "taken-over"
 
 /* --- the predecessor's records ---------------------------------------------------------------- */
 
@@ -343,7 +344,7 @@ static void succeed(struct node *n)
 		handoff_inherit(n, handoffs->ids[i], handoffs->messages[i]);
 	}
 	inherited_fini(handoffs);
-	decided(n, "taken-over");
+	decided(n, TAKEN_OVER);
 	lease_live(n);
 }
 
@@ -449,6 +450,13 @@ void takeover_answer(struct node *n)
 	if (n->taking_over && !n->own->takeover.undecided) {
 		NOTIFY(n->listener, taken_over);
 		n->taking_over = false;
+	}
+}
+
+void node_takeover_lapsed(struct node *n)
+{
+	if (strcmp(n->takeover, TAKEN_OVER) == 0) {
+		n->takeover = "leases-lapsed";
 	}
 }
 

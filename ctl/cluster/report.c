@@ -331,6 +331,12 @@ static void expect_same_session(struct client *c, const cJSON *before)
 		ctl_number(before, "session") == ctl_number(a.json, "session") ||
 		(ctl_number(before, "session") == 0 && ctl_number(a.json, "session") != 0);
 
+	if (is_same && strcmp(how, "leases-lapsed") == 0) {
+		ctl_fail(CTL_FAILED,
+			"the new coordd runs, but its start was too slow for commands of 'lock "
+			"run', "
+			"'queue run' or 'cron', which have lost their locks or jobs: see its log");
+	}
 	if (!has_taken_over || !is_same) {
 		ctl_fail(CTL_FAILED,
 			"the new coordd runs, but the locks and jobs of this machine are lost "

@@ -55,10 +55,11 @@ struct client {
 struct exchange {
 	struct client *client;
 	const char *path;
-	char *body;         /* owned; NULL: a GET */
-	const char *header; /* a further one; NULL: none */
-	bool has_lease;     /* the body has a "lease_id" */
-	uint64_t slow_ms;   /* when to give this try up if a node is healthy; 0: never */
+	char *body;          /* owned; NULL: a GET */
+	bool outlasts_start; /* as in struct transfer */
+	const char *header;  /* a further one; NULL: none */
+	bool has_lease;      /* the body has a "lease_id" */
+	uint64_t slow_ms;    /* when to give this try up if a node is healthy; 0: never */
 	bool (*piece)(void *arg, const char *data, size_t len); /* NULL: collect in `text` */
 	void *arg;
 	char *text;
@@ -388,6 +389,7 @@ static int send_to(struct client *c, const char *node, uint64_t limit_ms, struct
 		.token = c->token,
 		.header = x->header,
 		.limit_ms = limit_ms,
+		.outlasts_start = x->outlasts_start,
 		.on_data = on_data,
 		.arg = x};
 	int rc;
@@ -633,6 +635,15 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 	struct exchange x = exchange_of(path, body);
 
 	return perform(c, is_safe, limit_ms, &x, ret_answer);
+}
+
+int client_ask_through_start(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
+	struct answer *ret_answer)
+{
+	struct exchange x = exchange_of(path, body);
+
+	x.outlasts_start = true;
+	return perform(c, false, limit_ms, &x, ret_answer);
 }
 
 int client_retry(struct client *c, const char *path, cJSON *body, const char *key,

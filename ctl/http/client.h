@@ -71,9 +71,12 @@ const char *answer_message(const struct answer *a);
  * or another negative errno. At a URL, a read that does not wait is sent as by client_retry(). */
 int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
 	struct answer *ret_answer);
-/* The same for a request that is safe to repeat. `key` is its Idempotency-Key; NULL: none. Within
- * `limit_ms`, the request is repeated if its connection breaks. It is also repeated after a 503, or
- * if it takes long, provided that a node is healthy. */
+/* The same for a POST, but `limit_ms` does not run while coordd takes over behind the socket. */
+int client_ask_through_start(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
+	struct answer *ret_answer);
+/* Like client_ask(), for a request that is safe to repeat. `key` is its Idempotency-Key; NULL:
+ * none. Within `limit_ms`, the request is repeated if its connection breaks. It is also repeated
+ * after a 503, or if it takes long, provided that a node is healthy. */
 int client_retry(struct client *c, const char *path, cJSON *body, const char *key,
 	uint64_t limit_ms, struct answer *ret_answer);
 /* How much of `wait_ms` one request may ask the node to wait. Proxies end longer requests. */

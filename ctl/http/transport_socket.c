@@ -13,8 +13,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/paths.h"
 #include "ctl/ctl.h"
 #include "ctl/http/response.h"
+#include "ctl/http/starting.h"
 #include "ctl/http/transport_socket.h"
 
 #define CROWDED_MS 10u /* between tries while the node's backlog is full; arbitrary */
@@ -56,6 +58,9 @@ static int await(struct exchange *x, int fd, short events, uint64_t max_ms)
 	if (now_ms >= x->second_ms) {
 		if (t->on_second != NULL && !t->on_second(t)) {
 			return -EIO;
+		}
+		if (t->outlasts_start && starting_lease_ms(t->node, SECOND_MS) != 0) {
+			x->end_ms = MAX(x->end_ms, ctl_now_ms() + t->limit_ms);
 		}
 		now_ms = ctl_now_ms();
 		x->second_ms = now_ms + SECOND_MS;
@@ -157,6 +162,7 @@ static size_t print_request(const struct transfer *t, char **ret_request)
 					  t->head_only ? "HEAD" : "GET", t->path)
 				: asprintf(ret_request,
 					  "POST %s HTTP/1.1\r\nHost: localhost\r\n"
+					  "User-Agent: " API_SOCKET_AGENT "\r\n"
 					  "%s%sContent-Length: %zu\r\n\r\n%s",
 					  t->path, has_header ? t->header : "",
 					  has_header ? "\r\n" : "", strlen(t->body), t->body);

@@ -8,6 +8,7 @@
 #include <sys/eventfd.h>
 
 #include "ctl/ctl.h"
+#include "ctl/http/starting.h"
 #include "ctl/run/signals.h"
 
 #define RENEW_MAX_MS 1000u /* between renewals: a revoked hold is noticed this soon */
@@ -147,6 +148,7 @@ static bool renew(struct lease *l, struct client *c, uint64_t limit_ms)
 	l->connection = client_fd(c);
 	l->renew_ms = ctl_now_ms() + RETRY_MS;
 	(void)pthread_mutex_lock(&l->mutex);
+	l->unanswered = result == UNANSWERED || result == RESTARTING;
 	switch (result) {
 	case RENEWED:
 		extend(l, asked_ms, &a);
@@ -222,6 +224,48 @@ static bool renew_at_any_node(struct lease *l, struct client *c, struct tries *t
 	return held;
 }
 
+/* Asks the start socket while renewals have no answer. It is a thread of its own, because a renewal
+ * waits for its answer for a large part of the time that is left. */
+static void *watch_start(void *arg)
+{
+	struct lease *l = arg;
+
+	(void)pthread_mutex_lock(&l->mutex);
+	while (l->unanswered && !l->revoked) {
+		const uint64_t asked_ms = ctl_now_ms(), longest_ms = l->longest_ms;
+		uint64_t lease_ms;
+
+		(void)pthread_mutex_unlock(&l->mutex);
+		lease_ms = starting_lease_ms(l->node, MIN(longest_ms, RENEW_MAX_MS));
+		(void)pthread_mutex_lock(&l->mutex);
+		if (lease_ms != 0 && l->unanswered && ctl_now_ms() < l->end_ms) {
+			l->end_ms = MAX(l->end_ms, asked_ms + MIN(lease_ms, longest_ms));
+			wait_for_restart(l);
+			(void)eventfd_write(l->changed, 1); /* the counter cannot overflow */
+		}
+		(void)pthread_mutex_unlock(&l->mutex);
+		(void)poll(NULL, 0, (int)MAX(longest_ms / (lease_ms != 0 ? 8 : 32), RETRY_MS));
+		(void)pthread_mutex_lock(&l->mutex);
+	}
+	l->watches_start = false;
+	(void)pthread_mutex_unlock(&l->mutex);
+	return NULL;
+}
+
+/* Without the thread, the start of the node just has to be fast enough. */
+static void begin_watching_start(struct lease *l)
+{
+	pthread_t thread;
+
+	(void)pthread_mutex_lock(&l->mutex);
+	if (l->unanswered && !l->revoked && !l->watches_start && !client_is_url(l->node) &&
+		pthread_create(&thread, NULL, watch_start, l) == 0) {
+		l->watches_start = true;
+		(void)pthread_detach(thread);
+	}
+	(void)pthread_mutex_unlock(&l->mutex);
+}
+
 static void *keep(void *arg)
 {
 	struct lease *l = arg;
@@ -236,6 +280,7 @@ static void *keep(void *arg)
 			held = renew_at_any_node(l, c, &tries);
 		} else {
 			held = renew(l, c, MAX(l->longest_ms / 4, RETRY_MS));
+			begin_watching_start(l);
 		}
 		(void)eventfd_write(l->changed, 1); /* the counter cannot overflow */
 	}
@@ -258,7 +303,7 @@ void lease_keep(struct lease *l)
 
 struct answer lease_send(struct client *c, const char *path, cJSON *body, uint64_t limit_ms)
 {
-	const uint64_t until_ms = ctl_now_ms() + limit_ms;
+	uint64_t until_ms = ctl_now_ms() + limit_ms;
 	const uint64_t try_ms = names_lease(body) ? limit_ms / 3 : limit_ms;
 	struct answer a = {0};
 
@@ -266,10 +311,14 @@ struct answer lease_send(struct client *c, const char *path, cJSON *body, uint64
 		int rc;
 
 		answer_fini(&a);
-		rc = client_ask(
+		rc = client_ask_through_start(
 			c, path, cJSON_Duplicate(body, true), MIN(until_ms - now_ms, try_ms), &a);
 		if (rc == -ENOENT || (rc == 0 && a.status != 503)) {
 			break;
+		}
+		if (rc == -ECONNREFUSED && !client_is_url(client_node(c)) &&
+			starting_lease_ms(client_node(c), limit_ms) != 0) {
+			until_ms = ctl_now_ms() + limit_ms;
 		}
 		(void)poll(NULL, 0, RETRY_MS);
 	}

@@ -13,6 +13,8 @@
  * has revoked the hold, SIGTERM comes at once. So it does for a message that was removed, but
  * nobody else can get that, so SIGKILL can wait.
  *
+ * A coordd that takes over answers no request, but extends the lease through its start socket.
+ *
  * A lease of the cluster outlives each node. Its requests get less time, so that several nodes can
  * be asked before SIGTERM.
  *
@@ -53,14 +55,16 @@ struct lease {
 	struct lease_request request;
 	const char *node;      /* borrowed: the address for client_new() */
 	int changed;           /* eventfd: the deadlines have changed */
-	pthread_mutex_t mutex; /* for `deadlines` */
+	pthread_mutex_t mutex; /* for `deadlines`, and for what both threads use */
 	struct lease_deadlines deadlines;
-	/* After lease_keep(), only its thread uses the rest. */
+	/* After lease_keep(), only its threads use the rest. */
 	int connection;     /* readable when the node has closed it; -1: none */
 	int error;          /* of the last request */
 	bool survives_kill; /* the next coordd would know of the hold */
 	bool of_cluster;    /* the renewal has a "lease_id" */
 	bool revoked;
+	bool unanswered;             /* the last renewal has told nothing about the hold */
+	bool watches_start;          /* a second thread asks the start socket */
 	uint64_t end_ms;             /* until when the hold is guaranteed */
 	uint64_t renew_ms;           /* when to ask next */
 	uint64_t longest_ms;         /* of all leases so far */
@@ -79,7 +83,8 @@ struct lease_deadlines lease_deadlines(struct lease *l);
 bool lease_is_refused(const struct answer *a);
 
 /* Send a request about a hold, such as its release, and repeat it for up to `limit_ms` while the
- * node is unavailable. `body` is freed. The status of the answer is 0 if there was none. */
+ * node is unavailable, and for longer while it takes over. `body` is freed. The status of the
+ * answer is 0 if there was none. */
 struct answer lease_send(struct client *c, const char *path, cJSON *body, uint64_t limit_ms);
 
 #endif

@@ -15,7 +15,6 @@
 #include "daemon/net/http_json.h"
 
 #define NOTICE_POLL_MS 50u
-#define NOTICE_SLACK_MS 500u /* arbitrary: for a notice to reach the holder's node */
 
 struct breaking {
 	struct locks_port port;
@@ -24,7 +23,7 @@ struct breaking {
 	uint8_t bytes[CORE_NAME_MAX];
 	uint64_t up_to; /* token of the newest holder that is meant; 0: all */
 	uint32_t uid;
-	uint64_t force_ms;  /* uv_now() at which a notice is over; 0: none was given */
+	bool gave_notice;
 	struct due poll;    /* during the notice */
 	struct core_op *op; /* borrowed from the core; NULL: during the notice */
 };
@@ -35,7 +34,7 @@ static void on_broken(void *arg, enum status st, uint64_t token)
 	struct breaking *b = arg;
 
 	if (b->request != NULL) {
-		b->port.answer(b->request, st == ST_DENIED && b->force_ms != 0 ? ST_OK : st);
+		b->port.answer(b->request, st == ST_DENIED && b->gave_notice ? ST_OK : st);
 	}
 	free(b);
 }
@@ -60,27 +59,25 @@ static void on_poll(struct due *d)
 {
 	struct breaking *b = CONTAINER_OF(d, struct breaking, poll);
 	struct core *core = b->port.core;
-	uint64_t now_ms = uv_now(b->port.dues->loop);
 	struct core_lock_info info;
 	struct core_health health;
-	uint64_t notice_ms;
-	bool lease_has_notice;
+	bool has_notice;
 
 	b->port.begin(b->port.ctx);
-	notice_ms = core_lock_give_notice(core, b->name, b->up_to, b->uid);
-	lease_has_notice = core_lease_give_notice(core, b->name, b->up_to, b->uid);
+	has_notice = core_lock_give_notice(core, b->name, b->up_to, b->uid) != 0;
+	has_notice = core_lease_give_notice(core, b->name, b->up_to, b->uid) || has_notice;
 	core_health(core, &health);
-	if (lease_has_notice && health.cut_off) {
+	if (has_notice && health.cut_off) {
 		on_broken(b, ST_TIMEOUT, 0);
 		return;
 	}
-	if ((notice_ms != 0 || lease_has_notice) && b->force_ms == 0) {
-		b->force_ms = now_ms + notice_ms + NOTICE_SLACK_MS;
+	if (has_notice && !b->gave_notice) {
+		b->gave_notice = true;
 		if (b->up_to == 0 && core_lock_info(core, b->name, &info)) {
 			b->up_to = info.token; /* spare the next holder */
 		}
 	}
-	if (lease_has_notice || (notice_ms != 0 && now_ms < b->force_ms)) {
+	if (has_notice) {
 		due_set(b->port.dues, d, NOTICE_POLL_MS, on_poll);
 	} else {
 		b->op = core_lock_break(core, b->name, b->up_to, b->uid, on_broken, b);

@@ -7,8 +7,8 @@
  * down. It stores each new end of the lease in the journal, where the guard reads it.
  *
  * The only voter has nobody to ask. But it is the next leader, whose timers start at its election,
- * so the lease of such a node just does not run. It knows that it is the only one when it has read
- * its log, and not before.
+ * so the lease of such a node just does not run. Until it has read its log, it knows from the
+ * journal that it is the only one.
  *
  * The thread renews only while the starting thread uses the processor, and for ten minutes at most:
  * a start that hangs loses the locks. A lease that has run out is not renewed.
@@ -24,8 +24,8 @@ struct renewer;
 /* Returns NULL if there is no lease to renew. Borrows the first two until renewer_free(). */
 struct renewer *renewer_new(
 	const struct server_options *o, const struct identity *identity, const char *secret);
-/* The newest configuration that is known so far. `alone`: it is the last one of the log, and no
- * other node can lead. Accepts NULL, as does the next one. */
+/* The newest configuration that is known so far. `alone`: no other node can lead. Accepts NULL, as
+ * does the next one. */
 void renewer_set_members(struct renewer *r, const struct raft_config *members, bool alone);
 /* Waits for the thread, and closes its channels. Returns the end of the lease. */
 uint64_t renewer_free(struct renewer *r);

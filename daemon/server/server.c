@@ -595,20 +595,22 @@ static bool has_other_voter(const struct server *s)
 	return false;
 }
 
-/* Without a majority, no lease is renewed while the next process reads; that of the only voter is,
- * once the log is read. A lease has two thirds of its time left at least (node_drain_obstacle()),
- * and that process needs time for its session. */
+bool server_is_sole_voter(const struct server *s)
+{
+	return !s->o.node.client && raft_role(node_raft(s->node)) == RAFT_LEADER &&
+	       !has_other_voter(s);
+}
+
+/* Without a majority, no other machine renews its lease while the next process reads. A lease has
+ * two thirds of its time left at least (node_drain_obstacle()), and that process needs time for its
+ * session. */
 const char *server_restart_refusal(const struct server *s)
 {
 	uint64_t bytes = server_data_bytes(s);
 	uint64_t since = bytes - MIN(bytes, s->read_bytes);
-	const bool indispensable = node_is_indispensable(s->node);
-	const uint64_t known_ms = indispensable ? s->read_ms : s->check_ms;
 
-	if (!indispensable && (s->o.node.client || has_other_voter(s))) {
-		return NULL;
-	}
-	if (known_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3) {
+	if (node_is_indispensable(s->node) &&
+		s->read_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3) {
 		return "this node needs too long to read its data, and there is no majority "
 		       "without it: locks would be lost. Let the cluster have three servers, or "
 		       "start all machines with a longer --ttl";

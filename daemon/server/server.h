@@ -40,6 +40,7 @@ struct server_options {
 	struct node_options node;        /* the server fills in id, uuid and seed */
 	struct journal_env journal;
 	struct predecessor predecessor; /* borrowed during server_open() */
+	bool was_sole_voter;            /* server_is_sole_voter() at the predecessor's last turn */
 	struct tracer trace;
 };
 
@@ -79,6 +80,9 @@ struct node *server_input(struct server *s);
  * commands, which go to the leader at that end. */
 bool server_answer(struct server *s);
 
+/* Does this node lead, and has no other node a vote? Then no other node can become the leader
+ * before this one has had another turn. */
+bool server_is_sole_voter(const struct server *s);
 /* Why a new process cannot take over at this moment (daemon/supervision/restart.h): a text for
  * people, or NULL. */
 const char *server_drain_obstacle(const struct server *s);

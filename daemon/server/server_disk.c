@@ -61,7 +61,6 @@ static void on_snap_done(void *ctx, uint64_t index)
 	bytes = server_data_bytes(s);
 	if (bytes < s->read_bytes) { /* the next process reads this snapshot */
 		s->read_ms = s->read_ms * bytes / s->read_bytes;
-		s->check_ms = s->check_ms * bytes / s->read_bytes;
 		s->read_bytes = bytes;
 	}
 }
@@ -159,7 +158,8 @@ static void tell_members(
 		alone = alone &&
 			members->servers[i].voter == (members->servers[i].id == s->identity.id);
 	}
-	renewer_set_members(s->renewer, members, alone && members->n > 0);
+	renewer_set_members(
+		s->renewer, members, start != NULL ? alone && members->n > 0 : s->o.was_sole_voter);
 	raft_config_fini(&decoded);
 }
 
@@ -263,11 +263,6 @@ static int start_node(struct server *s, const struct wal_recovered *rec,
 	return rc;
 }
 
-static uint64_t processor_ms_since(clock_t began)
-{
-	return (uint64_t)(clock() - began) * 1000 / CLOCKS_PER_SEC;
-}
-
 int server_open_disk(struct server *s, char *err, size_t err_size)
 {
 	struct wal_recovered rec = {0};
@@ -284,11 +279,10 @@ int server_open_disk(struct server *s, char *err, size_t err_size)
 		rc = open_log(s, meta.index, &rec, err, err_size);
 	}
 	if (rc == 0) {
-		s->check_ms = processor_ms_since(began);
 		rc = start_node(s, &rec, &meta, err, err_size);
 	}
 	if (rc == 0) {
-		s->read_ms = processor_ms_since(began);
+		s->read_ms = (uint64_t)(clock() - began) * 1000 / CLOCKS_PER_SEC;
 		s->read_bytes = server_data_bytes(s);
 	}
 	wal_recovered_fini(&rec);

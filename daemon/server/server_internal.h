@@ -43,7 +43,6 @@ struct server {
 	struct snapshots *snapshots;
 	/* Processor time to read both at the start: for the next process, they are in memory. */
 	uint64_t read_ms;
-	uint64_t check_ms;   /* the part of it before the snapshot is loaded */
 	uint64_t read_bytes; /* server_data_bytes() then */
 	struct peers
 		*peers; /* NULL on a client mount, like `wal`, `snapshots`, `space` and `clients` */

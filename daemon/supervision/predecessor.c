@@ -179,13 +179,37 @@ int inheritance_find(struct inheritance *i, const struct options *o)
 	i->holders = holders_new(i->journal);
 	p->drained = journal_head(i->journal)->drained;
 	p->lease = journal_head(i->journal)->lease;
+	i->was_sole_voter = p->lease.incarnation != 0 &&
+			    p->lease.incarnation == journal_head(i->journal)->sole_voter;
 	p->crashing =
 		p->lease.pages_ms != 0 && p->lease.end_ms > p->lease.pages_ms + RENEWED_MAX_MS;
 	p->records = journal_read(i->journal, JOURNAL_CORE_KINDS, JOURNAL_KINDS_END, &p->n_records);
 	return 0;
 }
 
+/* The end is read first: journal_set_lease() clears it before it stores another session. */
+uint64_t inheritance_lease_end_ms(void *inheritance)
+{
+	struct inheritance *i = inheritance;
+	const struct journal_lease *lease = &journal_head(i->journal)->lease;
+	const uint64_t end_ms = __atomic_load_n(&lease->end_ms, __ATOMIC_ACQUIRE);
+	const uint64_t session = __atomic_load_n(&lease->session, __ATOMIC_ACQUIRE);
+
+	return session == i->predecessor.lease.session && !env_is_lost(i) ? end_ms : 0;
+}
+
 /* --- afterwards ------------------------------------------------------------------------------- */
+
+/* With the incarnation, the note is void after a process of 0.4.0, which leaves it as it is. */
+void inheritance_note_voters(struct inheritance *i, bool is_sole_voter)
+{
+	struct journal_head *head = journal_head(i->journal);
+	const uint64_t incarnation = is_sole_voter ? head->lease.incarnation : 0;
+
+	if (head->sole_voter != incarnation) { /* the journal may be a file on the disk */
+		head->sole_voter = incarnation;
+	}
+}
 
 static void release(struct inheritance *i)
 {

@@ -18,6 +18,7 @@ struct inheritance {
 	struct predecessor predecessor; /* its arrays are owned */
 	int fuse_fd;                    /* with `predecessor.takeover` and a mount */
 	bool guard_has_mount;           /* without: see struct fs_options */
+	bool was_sole_voter;            /* as in struct server_options */
 	bool has_lease;                 /* this process has had one */
 	bool warned;                    /* that the journal is full */
 };
@@ -28,6 +29,11 @@ struct api_journal inheritance_api_journal(struct inheritance *i);
 /* Opens or makes the journal, and decides whether this process takes over. Call this when the
  * directory is claimed: then the predecessor has ended. -errno: there is no memory. */
 int inheritance_find(struct inheritance *i, const struct options *o);
+/* By clock_boot_ms(): the end of the predecessor's lease, as renewed so far; 0: it is lost. Any
+ * thread may call this. */
+uint64_t inheritance_lease_end_ms(void *inheritance);
+/* Call this at the end of each turn, with server_is_sole_voter(). */
+void inheritance_note_voters(struct inheritance *i, bool is_sole_voter);
 /* The node and its front-ends have taken over, or have signalled the holders. */
 void inheritance_taken_over(struct inheritance *i);
 /* Call this at the end of each turn after that, or if there is no takeover. */

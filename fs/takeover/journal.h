@@ -92,6 +92,8 @@ struct journal_head {
 	struct journal_inotify inotify;
 	struct journal_successor successor;
 	struct notifier_record pruner;
+	uint64_t sole_voter; /* the incarnation that has led without another voter at its last turn
+			      */
 };
 
 /* A process that holds a lock: holders.h. */

@@ -266,8 +266,8 @@ void core_locks_leased(
 #define CORE_NOTICE_MIN_MS 2000u /* arbitrary: for a process to end after SIGTERM */
 
 /* Before core_lock_break(), with the same arguments: tell the holders that have asked for notice to
- * let go. Call this repeatedly. Returns the longest notice that one of them can get; 0: none is
- * left. */
+ * let go. Call this several times a second. Returns the least time until their leases are over,
+ * which does not run while the node of a holder is silent; 0: they are over, or none is left. */
 uint64_t core_lock_give_notice(struct core *c, struct core_name name, uint64_t token, uint32_t uid);
 /* Has this owner of this node been given notice, and how much of it is left? */
 bool core_lock_is_revoked(struct core *c, uint64_t owner, uint64_t *ret_left_ms);

@@ -76,6 +76,8 @@ unit_tests = [
   ['node/killed', 'core', [], node_world],
   ['node/delayed_grants', 'core', [], node_world],
   ['node/name_node', 'core', [], node_world],
+  ['node/notice', 'core', [], node_world],
+  ['node/turns', 'core'],
   ['node/node', 'core', [], node_world],
   ['node/node_events', 'core', [], node_world],
   ['node/node_members', 'core', [], node_world],

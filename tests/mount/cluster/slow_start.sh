@@ -2,6 +2,7 @@
 # slow_start.sh - a server that loads its state for longer than its lease keeps its locks, and `coordctl restart` reports a loss.
 #
 #   COORDFS_NAMES  make so many names, such as 1000000, instead of slowing the load
+# shellcheck disable=SC2016 # inner shells expand the variables
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -65,23 +66,94 @@ has_kept_the_lock() {
 	drop other
 }
 
+# begin_command NAME ARGUMENT...: starts `coordctl ARGUMENT...` on node 2, with a command that runs until there is a file `go`.
+begin_command() {
+	coordctl --socket "$cluster/node2/http.sock" "${@:2}" -- sh -c 'touch "$0"; until [ -e go ]; do sleep 0.2; done' "$1" 2>"$1.said" &
+	process[$1]=$!
+	wait_until 10 test -e "$1"
+}
+
+begin_commands() {
+	in_new_dir
+	trap 'touch go; case_cleanup' EXIT
+	ctl_on 2 queue push jobs job
+	ctl_on 2 queue push brief job
+	# This job ends as soon as the start has begun. Its ack has to wait.
+	coordctl --socket "$cluster/node2/http.sock" queue run --once brief -- \
+		sh -c 'touch brief; until [ -e "$0" ] || [ -e go ]; do sleep 0.2; done' "$cluster/node2/http.sock.start" 2>brief.said &
+	process[brief]=$!
+	wait_until 10 test -e brief
+	begin_command runner lock run supervised
+	begin_command worker queue run --once jobs
+}
+
+commands_have_gone_on() {
+	expect_status 75 ctl_on 3 lock run -n -E 75 supervised -- true
+	touch go
+	wait "${process[runner]}"
+	wait "${process[worker]}"
+	wait "${process[brief]}"
+	expect_no_output "the complaints" cat runner.said worker.said brief.said
+	expect_status 1 ctl_on 3 queue peek brief
+	expect_status 1 ctl_on 3 queue peek jobs
+	expect_failure test -e "$cluster/node2/http.sock.start"
+}
+
 locks_survive_a_slow_restart() {
 	has_a_waiter_elsewhere
+	begin_commands
 	slow_down $LONG_MS 0 $LONG_MS 20
 	ctl_on 2 restart
 	grep session.renewing "$cluster/node2/coordd.log"
 	has_kept_the_lock
+	commands_have_gone_on
 }
 
 locks_survive_a_kill_and_a_slow_start() {
 	local pid
 	has_a_waiter_elsewhere
+	begin_commands
 	slow_down 0 $LONG_MS 0 20
 	pid=$(node_pid 2)
 	kill -KILL "$pid"
 	wait_until 5 is_gone "$pid"
 	mc start 2
 	has_kept_the_lock
+	commands_have_gone_on
+}
+
+# The node goes on promising the lock while it hears no notice.
+a_break_waits_for_a_node_that_starts() {
+	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
+	fill "$(mnt 2)"
+	in_new_dir
+	coordctl --socket "$cluster/node2/http.sock" lock run broken -- "${STUBBORN[@]}" &
+	process[runner]=$!
+	has_begun
+	slow_down 0 0 $((TTL_MS * 3 / 2)) 20
+	ctl_on 2 restart &
+	process[restart]=$!
+	wait_until 20 test -e "$cluster/node2/http.sock.start"
+	ctl_on 3 lock break broken &
+	process[break]=$!
+	ctl_on 3 lock run -w $((40 * SLOW)) broken -- "${IS_OVER[@]}"
+	wait "${process[restart]}"
+	wait "${process[break]}"
+	expect_status 125 wait "${process[runner]}"
+}
+
+# A directory in its place keeps coordd from making its start socket.
+coordctl_says_so_if_a_command_is_ended() {
+	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
+	fill "$(mnt 2)"
+	in_new_dir
+	trap 'touch go; rmdir "$cluster/node2/http.sock.start"; case_cleanup' EXIT
+	mkdir "$cluster/node2/http.sock.start"
+	begin_command runner lock run lapsed
+	slow_down 0 0 $((TTL_MS * 3 / 4)) 20
+	expect_status 125 ctl_on 2 restart 2>said
+	grep "too slow for commands of 'lock run'" said
+	expect_status 125 wait "${process[runner]}"
 }
 
 a_start_that_hangs_loses_the_locks_and_coordctl_says_so() {
@@ -110,22 +182,17 @@ the_only_server_keeps_its_locks_too() {
 	"$TOOLS/mount_locker" "$dir.mnt/locks/kept" "$work/holder" &
 	process[holder]=$!
 	wait_until 10 has holder
-	slow_down 0 0 $LONG_MS 20
+	slow_down $LONG_MS 0 $((TTL_MS / 2)) 20
 	coordctl --socket "$dir/http.sock" restart
 	grep session.renewing "$dir.log"
 	expect_failure flock -n "$dir.mnt/locks/kept" true
 	drop holder
-	[ -z "${COORDFS_NAMES:-}" ] || return 0
-
-	# Nothing renews its lease before it has read its log.
-	slow_down $((TTL_MS / 5)) $((TTL_MS / 5)) 0 20
-	coordctl --socket "$dir/http.sock" restart
-	expect_failure coordctl --socket "$dir/http.sock" restart 2>"$work/said"
-	grep 'needs too long to read its data' "$work/said"
 }
 
 run_cases \
 	locks_survive_a_slow_restart \
 	locks_survive_a_kill_and_a_slow_start \
+	a_break_waits_for_a_node_that_starts \
+	coordctl_says_so_if_a_command_is_ended \
 	a_start_that_hangs_loses_the_locks_and_coordctl_says_so \
 	the_only_server_keeps_its_locks_too

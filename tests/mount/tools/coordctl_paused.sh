@@ -82,7 +82,7 @@ so_it_does_before_a_break() {
 a_successor_kills_it_too() {
 	begin coordctl lock run --ttl $LEASE restarted -- "${STUBBORN[@]}"
 	pause
-	ctl restart
+	ctl restart 2>restart.said || grep 'too slow for commands' restart.said # on a busy machine, the lease ends meanwhile
 	next_holder restarted "${IS_DEAD[@]}"
 	wakes_without_its_lock
 }
