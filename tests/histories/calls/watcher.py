@@ -17,11 +17,11 @@ FLOOD_CHANGES, FLOOD_S, FLOOD_NAMES = 1500, 4, 60  # the most of each
 
 
 def moves_directories(mix):
-    return mix.random("moves directories").random() < 0.3
+    return mix.only_trims or mix.random("moves directories").random() < 0.3
 
 
 def floods(mix):
-    return mix.random("floods").random() < 0.4
+    return mix.only_trims or mix.random("floods").random() < 0.4
 
 
 class Changer(Caller):
@@ -55,7 +55,7 @@ class Changer(Caller):
     def change(self):
         path = self.values.pop(self.random.randrange(len(self.values)))
         change = self.one_of(rewrite=3, append=1, put=1, replace=2, rename=2, link=1, remove=2, resolve=1, mkdir=0.5,
-                             burst=0.05, flood=0.5 * self.may_flood, move_directory=0.5 * moves_directories(self.mix))
+                             burst=0.05, flood=0.5 * self.may_flood, move_directory=2 * moves_directories(self.mix))
         getattr(self, change)(path)
 
     def create(self):
