@@ -90,13 +90,7 @@ reads_wait_for_the_new_names() {
 }
 
 # The requests before the open are answered at once, or when the node counts as cut off.
-stays_asleep() { # PID
-	local before
-
-	before=$(grep ctxt_switches "/proc/$1/status")
-	sleep 1
-	[ "$before" = "$(grep ctxt_switches "/proc/$1/status")" ] && waits_or_has_ended "$1"
-}
+waits_in_open() { grep -q do_dentry_open "/proc/$1/stack"; } # PID
 
 a_waiting_open_is_not_misled_by_another_name_of_the_value() {
 	make_tree twins
@@ -106,7 +100,7 @@ a_waiting_open_is_not_misled_by_another_name_of_the_value() {
 	mv "$there/v2" "$there/v1"
 	stat "$here/v1"
 	ask replaced '@(new|*Stale file handle)' cat "$here/v1"
-	wait_until 20 stays_asleep "${process[replaced]}"
+	wait_until 20 waits_in_open "${process[replaced]}"
 	expect_equal 4 "$(within 5000 stat -c %s "$here/twin")" "the size by the other name"
 	join_again 3
 	all_answers_are_right
