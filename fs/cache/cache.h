@@ -120,8 +120,7 @@ struct cached_inode {
 	bool may_not_have_moved; /* the kernel may still have it in the parent before, */
 	uint32_t moved_for_tid;  /* until this thread, which has looked it up last, uses it */
 	bool is_substitute;      /* for cached_file.current, which the kernel may have refused */
-	uint64_t shown_placed; /* of one: core_stored.placed at its lookup; 0: it has lost its name
-				*/
+	uint64_t shown_placed; /* core_stored.placed at its last lookup; 0: it has lost its name */
 	bool may_be_entered;   /* it may be a working directory or have a mount: fs/inotify/answer.c
 				*/
 	bool is_inherited;     /* from the predecessor, so it is unknown who has it open */
@@ -322,8 +321,11 @@ enum status cached_reply_entry(struct cached_op *op, struct core_cache_info *inf
 
 /* May the kernel have the name of `c` in another inode than the parent of the request? */
 bool cached_parent_changes(const struct cached_op *op, const struct cached_inode *c);
-/* Must the lookup wait, as the kernel could not move the directory `file` now? */
+/* Must the lookup of the directory `file` wait for a call of fs/inotify/? */
 bool cached_dir_must_wait(struct cached_op *op, uint64_t file);
+/* Is this the present name of the directory, and has a program found it there since it has got it?
+ */
+bool cached_dir_was_found_at(const struct cached_inode *c, uint64_t dir, struct core_name name);
 /* Returns the inode that the request is answered with: the directory's own, or a substitute. */
 struct cached_inode *cached_dir_look_up(
 	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *own);

@@ -2,10 +2,12 @@
  * moved_dir.c - directories that get another parent.
  *
  * A directory keeps its inode, because watches and working directories belong to that. The kernel
- * has one name for it. If a lookup returns the inode in another parent, the kernel moves the name
- * there. But it cannot do that during any rename(2) between two directories, or while the old
- * parent is locked (__d_unalias() in fs/dcache.c). It then repeats the call once, and fails with
- * ESTALE.
+ * has one name for it. As a rule, a rename(2) of fs/inotify/ moves that name, and programs on their
+ * way to it wait for a moment. The rest is for a program that comes first, as with -o noinotify.
+ *
+ * If a lookup returns the inode in another parent, the kernel moves the name there. But it cannot
+ * do that during any rename(2) between two directories, or while the old parent is locked
+ * (__d_unalias() in fs/dcache.c). It then repeats the call once, and fails with ESTALE.
  *
  * FUSE does not tell whether the name was moved. So a thread that looks the directory up again
  * without having used it gets a substitute: another inode, which the kernel always accepts. The
@@ -26,9 +28,6 @@
 #include "fs/base/dir.h"
 #include "fs/proc/syscall.h"
 #include "fs/schedule/schedule.h"
-
-/* For a call of fs/inotify/, which may itself wait for the lookup. Arbitrary. */
-#define WAIT_MS 200
 
 /* --- threads that may have been refused ----------------------------------------------------- */
 
@@ -94,7 +93,6 @@ static struct cached_inode *show_substitute(
 		s = cached_inode_for(op, info);
 		s->is_substitute = true;
 	}
-	s->shown_placed = placed(s);
 	return s;
 }
 
@@ -109,19 +107,28 @@ bool cached_parent_changes(const struct cached_op *op, const struct cached_inode
 	       cached_dir_file(op->fs, former) == c->dir;
 }
 
+/* A thread waits for a move here, as its next lookup would keep the parent locked. */
 bool cached_dir_must_wait(struct cached_op *op, uint64_t file)
 {
 	const struct cached_file *f = cached_file_find(op->fs, file);
+	const uint64_t now_ms = uv_now(op->fs->loop);
 	struct schedule *s = op->fs->schedule;
 
 	if (f == NULL || f->current == NULL) {
 		return false;
 	}
-	return (schedule_moves(s, file) ||
-		       (f->current->dir != op->dir &&
-			       schedule_yield(s, f->current->dir, cached_op_tid(op),
-				       uv_now(op->fs->loop)))) &&
-	       op->looks++ < WAIT_MS;
+	return (schedule_is_moving(s, file, now_ms) ||
+		       (f->current->dir != op->dir && schedule_yield(s, f->current->dir, op->dir,
+							      cached_op_tid(op), now_ms))) &&
+	       op->looks++ < SCHEDULE_WAIT_MS;
+}
+
+bool cached_dir_was_found_at(const struct cached_inode *c, uint64_t dir, struct core_name name)
+{
+	struct core_stored now;
+
+	return c->type == S_IFDIR && core_stored_name(c->fs->o.core, dir, name, &now) &&
+	       now.file == c->of->file && now.placed == c->shown_placed;
 }
 
 /* The kernel must move the name of `c`, or may have to. */
@@ -165,9 +172,11 @@ struct cached_inode *cached_dir_look_up(
 		!task_adds_watch(cached_op_tid(op))) {
 		c = choose(op, info, c);
 	}
-	if (c == open) {
-		c->shown_placed = placed(c);
+	/* A worker has moved it since the try. But rename(2) may meet it under its second name. */
+	if (!moves && has_tried(op, info->file) && !task_renames(cached_op_tid(op))) {
+		forget_try(op, info->file);
 	}
+	c->shown_placed = own->shown_placed = placed(c);
 	if (former != NULL && former != c) {
 		former->shown_placed = 0;
 	}
@@ -204,6 +213,7 @@ static void move(struct cached_inode *c, const struct place *from, const struct 
 	}
 	cached_inode_renamed(c, to->dir, to->name);
 	c->parent = to->parent->id;
+	c->shown_placed = placed(c);
 }
 
 /* If the kernel has renamed a substitute, the directory's own inode moves at the next lookup. */
@@ -227,7 +237,6 @@ static void has_moved(const struct cached_op *op, const struct place *from, cons
 			former->parent = 0; /* a name has one substitute */
 		}
 		move(s, from, to);
-		s->shown_placed = placed(s);
 	}
 	if (f->current != NULL) {
 		move(f->current, from, to);

@@ -165,26 +165,56 @@ static uint64_t stand_in(uint64_t serial, size_t side, mode_t type)
 
 /* --- lookups -------------------------------------------------------------------------------- */
 
+static struct core_name name_of(const struct runner *r, size_t side)
+{
+	return (struct core_name){r->order.names[side], strlen(r->order.names[side])};
+}
+
+static bool changes_parent(const struct runner *r)
+{
+	return r->call->is.op == CALL_RENAME && r->dirs[0] != r->dirs[1];
+}
+
+bool answer_moves_dir(const struct runner *r)
+{
+	return changes_parent(r) && r->shows_own[0] && r->call->is.names[0].type == S_IFDIR;
+}
+
+/*
+ * An answer with a directory's inode moves its entry to the name, and only the call itself may do
+ * that. But during a rename between two directories, the kernel takes no entry from another parent:
+ * the call fails with ESTALE. So it can be tried where a program may have moved the entry.
+ */
+static bool may_show_dir(const struct runner *r, const struct cached_inode *c, size_t side)
+{
+	struct core_stored now;
+
+	if (!core_stored_file(c->fs->o.core, c->of->file, &now)) {
+		return true;
+	}
+	if (r->call->is.op >= CALL_RENAME && r->dirs[1 - side] == 0) {
+		return false; /* it would end in the private directory */
+	}
+	return cached_is_called(c, r->dirs[side], name_of(r, side)) ||
+	       (changes_parent(r) && r->call->is.names[side].inode != 0 && c->dir != r->dirs[side]);
+}
+
 static void look_up_name(struct runner *r, const struct fuse_in_header *h, size_t side)
 {
 	struct inotify *in = r->in;
 	const struct call_name *n = &r->call->is.names[side];
-	const struct core_name name = {r->order.names[side], strlen(r->order.names[side])};
 	struct cached_inode *c = call_inode(in, n);
 	const struct cached_inode *newer;
-	struct core_stored now;
-	/* A program has taken the directory here before the call that was to move it. */
-	const bool is_overtaken = n->type == 0 && c != NULL &&
-				  cached_is_called(c, r->dirs[side], name) && needs_entry(c);
 
-	if (n->type == 0 ||
-		(c != NULL && c->type == S_IFDIR && !cached_is_called(c, r->dirs[side], name) &&
-			core_stored_file(in->fs->o.core, n->file, &now))) {
-		c = NULL; /* the answer would move the directory */
+	if (c != NULL && c->type == S_IFDIR && !may_show_dir(r, c, side)) {
+		c = NULL;
 	}
-	newer = occupant(in, r->dirs[side], name, c != NULL ? n->file : 0);
-	if (is_overtaken ||
-		(newer != NULL && (needs_entry(newer) || !call_changes_names(&r->call->is)))) {
+	r->shows_own[side] = c != NULL;
+	newer = occupant(in, r->dirs[side], name_of(r, side), c != NULL ? n->file : 0);
+	if (newer != NULL && answer_moves_dir(r) && newer->of->file == r->call->is.names[0].file) {
+		newer = NULL; /* the kernel has just found it under the first name */
+	}
+	if (newer != NULL && (needs_entry(newer) || !call_changes_names(&r->call->is))) {
 		r->is_displaced = true;
 		reply_error(in->fs, h, REFUSAL);
 		return;
@@ -289,42 +319,43 @@ static void show_private_dir(struct runner *r, const struct fuse_in_header *h)
 	reply_entry(r->in->fs, h, NULL, stand_in(r->secret, 0, S_IFDIR));
 }
 
-/* The kernel moves the entries after the answer. */
-static void note_rename(struct runner *r)
+/* The inode that the rename takes from this name to the other one, or NULL. */
+static struct cached_inode *renamed_inode(const struct runner *r, size_t side)
 {
-	for (size_t i = 0; i < (r->call->is.op == CALL_EXCHANGE ? 2u : 1u); i++) {
-		const char *from = r->order.names[i], *to = r->order.names[1 - i];
-		struct cached_inode *c = call_inode(r->in, &r->call->is.names[i]);
+	return r->shows_own[side] && r->dirs[1 - side] != 0 &&
+			       (side == 0 || r->call->is.op == CALL_EXCHANGE)
+		       ? call_inode(r->in, &r->call->is.names[side])
+		       : NULL;
+}
 
-		if (c != NULL && r->dirs[1 - i] != 0 &&
-			cached_is_called(c, r->dirs[i], (struct core_name){from, strlen(from)})) {
-			cached_inode_renamed(c, r->dirs[1 - i], (struct core_name){to, strlen(to)});
+/* The kernel moves the entries after the answer. A directory that has come back to a name stays
+ * there once a program has found it, or ".." would lead that program to a former parent. */
+static int rename_entries(struct runner *r, const struct fuse_in_header *h)
+{
+	const uint64_t parents[] = {
+		h->nodeid, ((const struct fuse_rename_in *)(const void *)(h + 1))->newdir};
+
+	for (size_t i = 0; i < ARRAY_SIZE(parents); i++) {
+		const struct cached_inode *c = renamed_inode(r, i);
+
+		if (c != NULL && cached_dir_was_found_at(c, r->dirs[i], name_of(r, i))) {
+			r->is_displaced = true;
+			return REFUSAL;
 		}
 	}
-}
+	for (size_t i = 0; i < ARRAY_SIZE(parents); i++) {
+		struct cached_inode *c = renamed_inode(r, i);
 
-/* Returns the directory that the answer to mkdir(2) moves to its new name: see call_arrival().
- * NULL: a program has taken it further already, or the kernel has refused that too often. */
-static struct cached_inode *dir_to_move(const struct runner *r)
-{
-	struct cached_inode *c = call_inode(r->in, &r->call->is.names[0]);
-	struct core_stored now;
-
-	if (c == NULL || r->dirs[0] == 0 || r->call->failures + 1 >= FAILURES_MAX ||
-		(core_stored_file(r->in->fs->o.core, c->of->file, &now) &&
-			cached_is_called(c, now.dir, now.name))) {
-		return NULL;
+		if (c != NULL && c->type == S_IFDIR) {
+			c->parent = parents[1 - i];
+			c->may_not_have_moved = false;
+		}
+		if (c != NULL &&
+			(c->type == S_IFDIR || cached_is_called(c, r->dirs[i], name_of(r, i)))) {
+			cached_inode_renamed(c, r->dirs[1 - i], name_of(r, 1 - i));
+		}
 	}
-	return c;
-}
-
-static void make(struct runner *r, const struct fuse_in_header *h)
-{
-	struct cached_inode *c = dir_to_move(r);
-
-	r->call->moves_dir = c != NULL ? h->nodeid : 0;
-	reply_entry(
-		r->in->fs, h, c, stand_in(r->serial, 0, r->call->is.directory ? S_IFDIR : S_IFREG));
+	return 0;
 }
 
 static bool changes_names(const struct fuse_in_header *h)
@@ -381,12 +412,12 @@ void fs_inotify_answer(struct fs *fs, const struct fuse_in_header *h)
 		break;
 	case FUSE_MKNOD:
 	case FUSE_MKDIR:
-		make(r, h);
+		reply_entry(fs, h, NULL,
+			stand_in(r->serial, 0, r->call->is.directory ? S_IFDIR : S_IFREG));
 		break;
 	case FUSE_RENAME:
 	case FUSE_RENAME2:
-		note_rename(r);
-		reply_error(fs, h, 0);
+		reply_error(fs, h, rename_entries(r, h));
 		break;
 	case FUSE_UNLINK:
 	case FUSE_RMDIR:
@@ -399,8 +430,7 @@ void fs_inotify_answer(struct fs *fs, const struct fuse_in_header *h)
 	default:
 		reply_error(fs, h, EOPNOTSUPP);
 	}
-	/* The call has succeeded, so the kernel does not repeat it. But it may refuse a move. */
-	if (changes_names(h) && r->call->moves_dir == 0) {
+	if (changes_names(h)) { /* the kernel repeats a call only after ESTALE */
 		r->may_change = false;
 		answer_note_danger(r->in);
 	}

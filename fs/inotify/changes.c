@@ -76,59 +76,24 @@ static bool is_known_dir(struct inotify *in, const struct core_stored *s)
 	return s->directory && inotify_inode(in, s->file) != NULL;
 }
 
-/* The file, under the name of `place`. */
-static struct core_stored placed_at(struct core_stored file, const struct core_stored *place)
-{
-	file.dir = place->dir;
-	file.name = place->name;
-	return file;
-}
-
-/* The rename gives another parent to a directory that the kernel has: see call_arrival(). */
-static void add_move(struct inotify *in, const struct core_change *change, uint64_t since)
-{
-	const struct core_stored *at = &change->at, *to = &change->to;
-	const struct core_stored there = placed_at(*at, to), here = placed_at(*to, at);
-
-	if (change->kind == CORE_CHANGE_EXCHANGED) {
-		add(in, call_arrival(in, &there, since));
-		add(in, call_arrival(in, &here, since));
-		return;
-	}
-	if (to->file != 0) {
-		add(in, call_on(in, CALL_REMOVE, to, since));
-	}
-	add(in, call_arrival(in, &there, since));
-	add(in, call_departure(at, to->dir, since));
-}
-
-/* A name that nobody can be watching is in the private directory, and waits in no queue. */
-static struct call_name side_of(struct inotify *in, const struct core_stored *s, bool real)
-{
-	struct call_name n = real ? name_with_inode(in, s) : name_with_stand_in(s);
-
-	if (!may_be_watched(in, s)) {
-		n.dir = 0;
-		n.name = (struct core_name){NULL, 0};
-	}
-	return n;
-}
-
+/* A name that nobody can be watching is in the private directory, and waits in no queue. But a
+ * directory that the kernel has may be a working directory, which must not get there. */
 static void add_rename(struct inotify *in, const struct core_change *change, uint64_t since)
 {
 	const struct core_stored *at = &change->at, *to = &change->to;
 	const bool swaps = change->kind == CORE_CHANGE_EXCHANGED;
-	const bool stays = at->dir == to->dir;
-	struct call call = {.op = swaps ? CALL_EXCHANGE : CALL_RENAME, .since = since};
+	struct call call = {.op = swaps ? CALL_EXCHANGE : CALL_RENAME,
+		.since = since,
+		.after_dir = !swaps && is_known_dir(in, to) ? to->file : 0,
+		.names = {name_with_inode(in, at), swaps || to->links == 1
+							   ? name_with_inode(in, to)
+							   : name_with_stand_in(to)}};
 
-	if (!stays && (is_known_dir(in, at) || (swaps && is_known_dir(in, to)))) {
-		add_move(in, change, since);
-		return;
-	}
-	call.names[0] = side_of(in, at, stays || !at->directory);
-	call.names[1] = side_of(in, to, swaps ? stays || !to->directory : to->links == 1);
-	if (!swaps && is_known_dir(in, to)) {
-		call.after_dir = to->file;
+	for (size_t i = 0; i < ARRAY_SIZE(call.names) && !call_has_dir_inode(&call); i++) {
+		if (!may_be_watched(in, i == 0 ? at : to)) {
+			call.names[i].dir = 0;
+			call.names[i].name = (struct core_name){NULL, 0};
+		}
 	}
 	add(in, call);
 	if (!swaps && to->links > 1) {

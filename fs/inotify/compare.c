@@ -30,14 +30,46 @@ static bool has_lost_name(struct inotify *in, const struct cached_inode *c, uint
 	       !core_stored_name(in->fs->o.core, c->dir, ret_last->name, &s);
 }
 
+/* The file gets its name, as if it came from a directory that nobody watches. */
+static void add_arrival(struct inotify *in, const struct core_stored *s, uint64_t since)
+{
+	const struct call_name own = s->directory ? name_with_stand_in(s) : name_with_inode(in, s);
+
+	append(in, (struct call){.op = CALL_RENAME,
+			   .since = since,
+			   .names = {{.type = own.type, .file = own.file, .inode = own.inode},
+				   {.dir = s->dir, .name = s->name}}});
+}
+
+/* The kernel has the directory `s` under the name of `last`, which another file may have by now. */
+static void add_dir_rename(struct inotify *in, const struct core_stored *last,
+	const struct core_stored *s, uint64_t since)
+{
+	struct core_stored other;
+
+	append(in, (struct call){.op = CALL_RENAME,
+			   .since = since,
+			   .names = {name_with_inode(in, last), {.dir = s->dir, .name = s->name}}});
+	if (core_stored_name(in->fs->o.core, last->dir, last->name, &other) && !other.hidden) {
+		add_arrival(in, &other, since);
+	}
+}
+
 static void add_placed(struct inotify *in, const struct core_stored *s, uint64_t since)
 {
 	const struct cached_inode *c = inotify_inode(in, s->file);
 	struct core_stored last;
+	const bool has_left = c != NULL && has_lost_name(in, c, since, &last);
 
-	append(in, call_arrival(in, s, since));
-	if (c != NULL && has_lost_name(in, c, since, &last)) {
-		append(in, call_departure(&last, s->dir, since));
+	if (c != NULL && s->directory && !cached_is_called(c, s->dir, s->name)) {
+		add_dir_rename(in, &last, s, since);
+		return;
+	}
+	add_arrival(in, s, since);
+	if (has_left) {
+		append(in, (struct call){.op = CALL_RENAME,
+				   .since = since,
+				   .names = {name_with_stand_in(&last)}});
 	}
 }
 
@@ -110,7 +142,8 @@ void compare_all(struct inotify *in, uint64_t since)
 		}
 		if (s.directory) {
 			(void)TABLE_GET(dirs, dir, s.file);
-		} else if (MAX(s.placed, s.changed) > since) {
+		}
+		if (s.placed > since || (!s.directory && s.changed > since)) {
 			(void)TABLE_GET(dirs, dir, s.dir);
 		}
 	}

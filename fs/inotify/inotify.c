@@ -13,21 +13,14 @@
 
 /* --- calls ---------------------------------------------------------------------------------- */
 
-static bool locks_dir_of(const struct cached_op *op, const struct call_name *n)
+/* A rename between two directories also locks a directory that it moves. */
+static bool locks_dir_of(const struct cached_op *op, const struct call *call, size_t side)
 {
-	return n->dir != 0 && (op->dir == n->dir || op->new_dir == n->dir);
-}
+	const struct call_name *n = &call->names[side];
 
-/* Has the request a lock that the kernel needs to bring the directory of this name from its former
- * parent? See fs/cache/moved_dir.c. */
-static bool hinders_move(struct inotify *in, const struct cached_op *op, const struct call_name *n)
-{
-	const struct cached_inode *c = call_inode(in, n);
-
-	if (c == NULL || c->type != S_IFDIR || (c->dir == n->dir && !c->may_not_have_moved)) {
-		return false;
-	}
-	return op->dir == c->dir || (op->new_dir != 0 && op->new_dir != op->dir);
+	return (n->dir != 0 && (op->dir == n->dir || op->new_dir == n->dir)) ||
+	       (call_moves_dir(call) && n->file != 0 &&
+		       (op->dir == n->file || op->new_dir == n->file));
 }
 
 /* A worker that waited for one lock of the kernel would keep others, for which programs wait. */
@@ -45,8 +38,7 @@ static bool is_blocked(struct inotify *in, const struct call *call)
 	DL_FOREACH (in->fs->cached_state->ops, op) {
 		if (op->locks_dir && !op->lookup &&
 			inotify_now_ms(in) >= op->since_ms + SCHEDULE_TICK_MS &&
-			(locks_dir_of(op, &call->names[0]) || locks_dir_of(op, &call->names[1]) ||
-				hinders_move(in, op, &call->names[0]))) {
+			(locks_dir_of(op, call, 0) || locks_dir_of(op, call, 1))) {
 			return true;
 		}
 	}

@@ -12,7 +12,7 @@
 #include "fs/takeover/journal.h"
 
 #define RUNNERS_MAX 8   /* arbitrary; more than one are needed only while a call is blocked */
-#define FAILURES_MAX 10 /* of a call whose path has changed, or that cannot move; arbitrary */
+#define FAILURES_MAX 10 /* of a call whose path has changed; arbitrary */
 #define MISSED_NAME ".coordfs-missed"
 #define NO_PROCESS_DETAIL "events wait, as coordd cannot start a process"
 
@@ -31,6 +31,7 @@ struct runner {
 	uint64_t dirs[2];       /* of its names; 0: the private directory */
 	uint64_t serial;        /* numbers its stand-ins */
 	struct call_name newer; /* a file that has lost its entry to the call; dir 0: none */
+	bool shows_own[2];      /* the name was last answered with its file's inode */
 	bool may_change;        /* a request that changes names is still to come */
 	bool is_displaced;      /* it was refused, as it would take a name from a newer file */
 };
@@ -77,10 +78,6 @@ struct call_name name_with_inode(struct inotify *in, const struct core_stored *s
 /* A call on the name of `s`, whose directory hears of it. */
 struct call call_on(
 	struct inotify *in, enum call_op op, const struct core_stored *s, uint64_t since);
-/* The file gets its name, as if it came from a directory that nobody watches. */
-struct call call_arrival(struct inotify *in, const struct core_stored *s, uint64_t since);
-/* The file has left this name for one in the directory `to_dir`. */
-struct call call_departure(const struct core_stored *s, uint64_t to_dir, uint64_t since);
 /* Adds a call on each inode of the file: on all, or on those that lookups no longer return
  * (docs/decisions/0014). No directory hears of these. */
 void add_unnamed(
@@ -115,6 +112,8 @@ void results_take(struct runner *r, int result);
 
 /* Writes the path by which the kernel has the directory. False: there is none that fits. */
 bool answer_path(struct inotify *in, uint64_t dir, char ret_path[PATH_MAX]);
+/* Does the runner's call rename a directory's own inode into another parent? */
+bool answer_moves_dir(const struct runner *r);
 /* Tells the journal whether a worker may still send a request that changes names. */
 void answer_note_danger(struct inotify *in);
 

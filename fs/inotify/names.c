@@ -74,39 +74,6 @@ struct call call_on(
 	return c;
 }
 
-/*
- * A directory that the kernel has in another parent is made anew, and the answer moves its entry.
- * A rename would have to lock both parents, and would keep the kernel from moving the directory
- * for a program that looks it up meanwhile: fs/cache/moved_dir.c.
- */
-struct call call_arrival(struct inotify *in, const struct core_stored *s, uint64_t since)
-{
-	const struct call_name own = name_with_inode(in, s);
-	struct call c = {.op = CALL_RENAME,
-		.since = since,
-		.names = {{.type = own.type}, {.dir = s->dir, .name = s->name}}};
-
-	if (s->directory && own.inode != 0) {
-		c = (struct call){
-			.op = CALL_MAKE, .directory = true, .since = since, .names = {own}};
-		c.names[0].type = 0;
-	} else if (!s->directory) {
-		c.names[0].file = own.file;
-		c.names[0].inode = own.inode;
-	}
-	return c;
-}
-
-/* A directory must have its new entry first, or it would have no path as a working directory. */
-struct call call_departure(const struct core_stored *s, uint64_t to_dir, uint64_t since)
-{
-	return (struct call){.op = s->directory ? CALL_REMOVE : CALL_RENAME,
-		.directory = s->directory,
-		.since = since,
-		.after_dir = s->directory ? to_dir : 0,
-		.names = {name_with_stand_in(s)}};
-}
-
 void add_unnamed(
 	struct inotify *in, enum call_op op, const struct core_stored *s, bool all, uint64_t since)
 {

@@ -101,18 +101,6 @@ static void replace(const struct runner *r, int error)
 	}
 }
 
-/* The kernel has moved the directory's entry: see call_arrival(). */
-static void note_move(const struct runner *r)
-{
-	const struct call_name *n = &r->call->is.names[0];
-	struct cached_inode *c = call_inode(r->in, n);
-
-	if (c != NULL) {
-		c->parent = r->call->moves_dir;
-		cached_inode_renamed(c, n->dir, n->name);
-	}
-}
-
 /* Why no call can succeed for now, or NULL. */
 static const char *hindrance(int result)
 {
@@ -141,18 +129,15 @@ static bool conclude(const struct runner *r, int result)
 		return false;
 	}
 	if (result == 0) {
-		if (r->call->moves_dir != 0) {
-			note_move(r);
-		}
 		return true;
 	}
 	TRACE(&in->fs->o.trace, TRACE_DEBUG, "fs.inotify_failed", "op=%d error=\"%s\"",
 		r->call->is.op, strerror(result));
-	if ((result == ENOMEM || result == ESTALE) && !r->is_displaced &&
+	/* openat2(2) also fails with EXDEV if a directory is moved off the path meanwhile. */
+	if ((result == ENOMEM || result == ESTALE || result == EXDEV) && !r->is_displaced &&
 		++r->call->failures < FAILURES_MAX) {
-		if (result == ESTALE) { /* a program has a lock that the kernel needs for a move */
-			r->call->not_before_ms =
-				inotify_now_ms(in) + (uint64_t)r->call->failures * SCHEDULE_TICK_MS;
+		if (result == ESTALE && answer_moves_dir(r)) { /* a program has moved it first */
+			r->call->is.names[0].file = r->call->is.names[0].inode = 0;
 		}
 		return false;
 	}

@@ -84,7 +84,7 @@ static void on_result(uv_poll_t *poll, int status, int events)
 		results_take(r, result);
 	}
 	r->since_ms = inotify_now_ms(in);
-	r->may_change = r->is_displaced = false;
+	r->shows_own[0] = r->shows_own[1] = r->may_change = r->is_displaced = false;
 	answer_note_danger(in);
 	if (n <= 0) {
 		runner_end(r);
@@ -146,7 +146,7 @@ bool runners_have_room(const struct inotify *in)
 static void place_name(struct runner *r, const struct call *call, size_t side)
 {
 	const struct call_name *n = &call->names[side];
-	const bool is_dir = n->type == S_IFDIR || (call->directory && n->inode != 0);
+	const bool is_dir = n->type == S_IFDIR || call_moves_dir(call);
 	const char *name = side == 0 ? "from" : "to";
 
 	if (!call_is_private(n) && (is_dir || inotify_knows(r->in, n->dir)) &&

@@ -44,6 +44,19 @@ static inline bool call_changes_names(const struct call *c)
 	return c->op >= CALL_MAKE;
 }
 
+static inline bool call_has_dir_inode(const struct call *c)
+{
+	return (c->names[0].inode != 0 && S_ISDIR(c->names[0].type)) ||
+	       (c->names[1].inode != 0 && S_ISDIR(c->names[1].type));
+}
+
+/* Is it a rename between two directories that moves or replaces a directory of the kernel? */
+static inline bool call_moves_dir(const struct call *c)
+{
+	return c->names[0].dir != 0 && c->names[1].dir != 0 && c->names[0].dir != c->names[1].dir &&
+	       call_has_dir_inode(c);
+}
+
 static inline bool call_is_private(const struct call_name *n)
 {
 	return n->name.bytes == NULL;

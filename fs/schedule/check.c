@@ -14,8 +14,7 @@ struct totals {
 static void check_call(const struct schedule *s, const struct scheduled *call, struct totals *t)
 {
 	ASSERT((call->places[1].queue != NULL) == call_has_two_dirs(&call->is));
-	ASSERT(call->places[1].queue == NULL || call->state != SCHEDULED_QUEUED);
-	ASSERT(call->state == SCHEDULED_IN_FLIGHT || (call->opens == 0 && call->moves_dir == 0));
+	ASSERT(call->state == SCHEDULED_IN_FLIGHT || call->opens == 0);
 	ASSERT(call->is_comparison == (call->places[0].queue->comparison == call));
 	ASSERT(call->by_index.key == call->is.since);
 	ASSERT(s->by_index->key <= call->is.since);

@@ -31,12 +31,7 @@ static bool merges(const struct dir_queue *q, uint64_t now_ms)
 /* A directory that the kernel has may be a working directory, so its entry follows each change. */
 static bool stays_whole(const struct call *c)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(c->names) && call_changes_names(c); i++) {
-		if (c->names[i].inode != 0 && (c->directory || S_ISDIR(c->names[i].type))) {
-			return true;
-		}
-	}
-	return c->after_dir != 0;
+	return (call_changes_names(c) && call_has_dir_inode(c)) || c->after_dir != 0;
 }
 
 static enum name_step step_of(const struct call *c)
@@ -212,7 +207,13 @@ static bool must_split(struct schedule *s, const struct call *c, uint64_t now_ms
 
 /* --- new calls ------------------------------------------------------------------------------ */
 
-static void overflow(struct schedule *s, struct dir_queue *q, const struct call *c, uint64_t now_ms)
+static bool overflows(const struct schedule *s, const struct dir_queue *q)
+{
+	return schedule_is_full(s) && q->n_calls >= SCHEDULE_TURN;
+}
+
+static void compare_later(
+	struct schedule *s, struct dir_queue *q, const struct call *c, uint64_t now_ms)
 {
 	const struct call comparison = {.since = c->since, .names = {{.dir = q->dir}}};
 
@@ -223,7 +224,20 @@ static void overflow(struct schedule *s, struct dir_queue *q, const struct call 
 		q->comparison->is.since = c->since;
 		heap_set(&s->by_index, &q->comparison->by_index, c->since);
 	}
-	schedule_rescue(s, c, now_ms);
+}
+
+static void add_move(struct schedule *s, const struct call *c, uint64_t now_ms)
+{
+	struct dir_queue *from = dir_queue_get(s, c->names[0].dir);
+	struct dir_queue *to = dir_queue_get(s, c->names[1].dir);
+
+	if (overflows(s, from) || overflows(s, to)) {
+		compare_later(s, from, c, now_ms);
+		compare_later(s, to, c, now_ms);
+		schedule_rescue(s, c, now_ms);
+	} else {
+		(void)calls_append(s, c, now_ms); /* the schedule owns it */
+	}
 }
 
 static void add_unsplit(struct schedule *s, const struct call *c, uint64_t now_ms)
@@ -234,8 +248,9 @@ static void add_unsplit(struct schedule *s, const struct call *c, uint64_t now_m
 
 	if (call_is_private(n)) {
 		add_private(s, c, now_ms);
-	} else if (schedule_is_full(s) && q->n_calls >= SCHEDULE_TURN) {
-		overflow(s, q, c, now_ms);
+	} else if (overflows(s, q)) {
+		compare_later(s, q, c, now_ms);
+		schedule_rescue(s, c, now_ms);
 	} else if (!merges(q, now_ms) || call_has_two_names(c) || stays_whole(c)) {
 		(void)calls_append(s, c, now_ms); /* the schedule owns it */
 	} else {
@@ -255,7 +270,9 @@ void schedule_add(struct schedule *s, const struct call *c, uint64_t now_ms)
 	if (call_has_two_dirs(c)) {
 		charge(dir_queue_get(s, c->names[1].dir), now_ms);
 	}
-	if (must_split(s, c, now_ms)) {
+	if (call_moves_dir(c)) {
+		add_move(s, c, now_ms);
+	} else if (must_split(s, c, now_ms)) {
 		split(c, halves);
 		add_unsplit(s, &halves[0], now_ms);
 		add_unsplit(s, &halves[1], now_ms);

@@ -147,15 +147,21 @@ struct scheduled *calls_append(struct schedule *s, const struct call *is, uint64
 	struct queue_place *place =
 		place_new(call, 0, dir_queue_get(s, is->names[call_side(is)].dir));
 	struct dir_queue *awaited = is->after_dir != 0 ? dir_queue_find(s, is->after_dir) : NULL;
+	size_t n_calls; /* of its shorter queue */
 
 	call->number = ++s->last_number;
 	DL_APPEND(place->queue->places, place);
-	if (place->queue->n_calls <= SCHEDULE_TURN || call_has_two_dirs(is)) {
-		calls_move(s, call, SCHEDULED_LISTED);
-	}
+	n_calls = place->queue->n_calls;
 	if (call_has_two_dirs(is)) {
 		place = place_new(call, 1, dir_queue_get(s, is->names[1].dir));
 		DL_APPEND(place->queue->places, place);
+		n_calls = MIN(n_calls, place->queue->n_calls);
+	}
+	if (n_calls <= SCHEDULE_TURN) {
+		calls_move(s, call, SCHEDULED_LISTED);
+	}
+	if (call_moves_dir(is)) {
+		call->places[0].queue->awaited = call->places[1].queue->awaited = call->number;
 	}
 	if (awaited != NULL) {
 		awaited->awaited = call->number;

@@ -23,27 +23,32 @@ static bool yields(const struct schedule *s, const struct call *c, uint64_t now_
 	return s->left_dir != 0 && now_ms < s->left_ms + for_ms && hinders_move(c, s->left_dir);
 }
 
-bool schedule_yield(struct schedule *s, uint64_t dir, uint32_t tid, uint64_t now_ms)
+bool schedule_yield(
+	struct schedule *s, uint64_t dir, uint64_t to_dir, uint32_t tid, uint64_t now_ms)
 {
 	const struct scheduled *call = s->in_flight;
 
 	s->left_dir = dir;
 	s->left_tid = tid;
 	s->left_ms = now_ms;
-	while (call != NULL && !hinders_move(&call->is, dir)) {
+	while (call != NULL && (!hinders_move(&call->is, dir) || call->is.names[0].dir == to_dir ||
+				       call->is.names[1].dir == to_dir)) {
 		call = call->next;
 	}
 	return call != NULL;
 }
 
-bool schedule_moves(const struct schedule *s, uint64_t file)
+bool schedule_is_moving(const struct schedule *s, uint64_t dir, uint64_t now_ms)
 {
-	const struct scheduled *call = s->in_flight;
+	const struct dir_queue *q = dir_queue_find(s, dir);
+	const struct queue_place *place;
 
-	while (call != NULL && (call->moves_dir == 0 || call->is.names[0].file != file)) {
-		call = call->next;
+	DL_FOREACH (q != NULL && q->n_calls <= SCHEDULE_TURN ? q->places : NULL, place) {
+		if (call_moves_dir(&place->call->is)) {
+			return now_ms < place->call->age.key + SCHEDULE_WAIT_MS;
+		}
 	}
-	return call != NULL;
+	return false;
 }
 
 void schedule_thread_runs(struct schedule *s, uint32_t tid)
@@ -81,7 +86,7 @@ static bool can_begin(const struct schedule *s, const struct scheduled *call, ui
 		awaited->places->call->number < call->number) {
 		return false;
 	}
-	return now_ms >= call->not_before_ms && !yields(s, &call->is, now_ms);
+	return !yields(s, &call->is, now_ms);
 }
 
 /* Returns the call to look at after one that cannot begin. A rename that has waited for one of its
@@ -90,7 +95,8 @@ static struct scheduled *pass_over(struct schedule *s, struct scheduled *call, u
 {
 	struct scheduled *const before = call == s->turns ? NULL : call->prev;
 
-	if (!call_has_two_dirs(&call->is) || now_ms < call->age.key + SCHEDULE_PAUSE_MS) {
+	if (!call_has_two_dirs(&call->is) || call_moves_dir(&call->is) ||
+		now_ms < call->age.key + SCHEDULE_PAUSE_MS) {
 		return call->next;
 	}
 	merge_split(s, call);
@@ -135,7 +141,7 @@ void schedule_begin(struct schedule *s, struct scheduled *call, uint64_t now_ms)
 void schedule_retry(struct schedule *s, struct scheduled *call)
 {
 	ASSERT(call->state == SCHEDULED_IN_FLIGHT);
-	call->opens = call->moves_dir = 0;
+	call->opens = 0;
 	calls_move(s, call, SCHEDULED_LISTED);
 }
 

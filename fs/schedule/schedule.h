@@ -10,6 +10,7 @@
  *     which they came, and each further one goes behind those of all other directories.
  *   - Nobody knows whether a directory is watched, so one that is only used pays too. A busy one
  *     therefore gets one call per tick, and those that have waited for SCHEDULE_MERGE_MS.
+ *   - The move of a directory is never split, so it hurries the calls before it in both parents.
  *   - Memory is bounded. Beyond `calls_max`, a long queue gets a comparison instead of more calls.
  *
  *   add --> QUEUED --near the head--> LISTED --begin--> IN_FLIGHT --end--> freed
@@ -32,6 +33,7 @@
 	500                    /* ends a flood; also the wait after a failure, and before a split  \
 				*/
 #define SCHEDULE_MOVE_MS 2000  /* a thread may be without a processor after its lookup */
+#define SCHEDULE_WAIT_MS 200   /* of a lookup for a call, which may itself wait for the lookup */
 #define SCHEDULE_MERGE_MS 5000 /* the longest that a call is kept for the sake of merging */
 #define SCHEDULE_BURST 1000    /* more calls in SCHEDULE_MERGE_MS make a directory busy */
 #define SCHEDULE_TURN 16
@@ -54,10 +56,8 @@ struct scheduled {
 	/* No worker gets it. The changes of is.names[0].dir after is.since may lack their calls. */
 	bool is_comparison;
 	unsigned failures;
-	uint64_t not_before_ms; /* it does not begin earlier */
-	/* Set by the answers to the worker, while the call is in flight. */
-	uint64_t opens;     /* the inode that the worker may have open for writing; 0: none */
-	uint64_t moves_dir; /* the inode of the new parent of a directory that it moves; 0: none */
+	/* While it is in flight: the inode that the worker may have open for writing; 0: none. */
+	uint64_t opens;
 
 	/* Private. */
 	enum scheduled_state state;
@@ -130,12 +130,14 @@ bool schedule_changes_name(const struct schedule *s, uint64_t dir, struct core_n
 bool schedule_has_dir(const struct schedule *s, uint64_t dir);
 /* May a worker have the inode open for writing? */
 bool schedule_opens(const struct schedule *s, uint64_t inode);
-/* May a worker be moving the entry of this directory? */
-bool schedule_moves(const struct schedule *s, uint64_t file);
+/* Is a directory about to be moved into or out of this one? A late move does not count. */
+bool schedule_is_moving(const struct schedule *s, uint64_t dir, uint64_t now_ms);
 
-/* A lookup of the thread is about to move a directory out of `dir`. Holds the calls back that would
- * keep the kernel from that, until the thread has got on. Returns whether one is in flight. */
-bool schedule_yield(struct schedule *s, uint64_t dir, uint32_t tid, uint64_t now_ms);
+/* A lookup of the thread is about to move a directory from `dir` to `to_dir`. Holds the calls back
+ * that would keep the kernel from that, until the thread has got on. Returns whether one is in
+ * flight that does not need the lock of `to_dir`, which the thread has. */
+bool schedule_yield(
+	struct schedule *s, uint64_t dir, uint64_t to_dir, uint32_t tid, uint64_t now_ms);
 /* The thread has sent a request. */
 void schedule_thread_runs(struct schedule *s, uint32_t tid);
 

@@ -287,9 +287,6 @@ def a_directory_keeps_its_watch_and_its_programs():
             mount = os.path.dirname(os.path.dirname(HERE))
             subprocess.run(["mount", "--internal-only", "-o", "remount", mount], check=True)
 
-    def has_its_path():
-        return os.path.realpath(here(f"kept{parent}/in/dir/sub")) == os.readlink(f"/proc/self/fd/{inside}")
-
     rand, parent = random.Random(1), 0
     for name in "kept0/in/dir/sub", "kept1/in", "kept2/in":
         os.makedirs(here(name))
@@ -311,7 +308,7 @@ def a_directory_keeps_its_watch_and_its_programs():
             assert len(name) < 40, f"the watch is deaf in round {i}"
         assert name.encode() in os.read(watch, 4096)
         if i >= ROUNDS:
-            assert has_its_path() or has_its_path(), i  # the call for an earlier move may come between lookup and check
+            assert os.path.realpath(here(f"kept{parent}/in/dir/sub")) == os.readlink(f"/proc/self/fd/{inside}"), i
     os.close(inside)
     os.close(watch)
 

@@ -25,7 +25,8 @@ MOUNT, DATA = os.environ.get("TREE", f"{CLUSTER}/mnt{MACHINE}"), f"{CLUSTER}/nod
 THERE, HERE = (f"{mount}/cache/{CASE}-{MACHINE}" for mount in (f"{CLUSTER}/mnt1", MOUNT))
 RENAME_EXCHANGE = 2
 
-# Each runs in a directory with the value f, the directory sub and the symbolic link link, beside the value outside.
+# Each runs in a directory with the value f, the directory sub and the symbolic link link, beside the value outside
+# and the directory beside.
 AS_ON_A_DISK = [
     "echo 1 >new && sync new",
     "echo 2 >f && sync f",
@@ -41,6 +42,9 @@ AS_ON_A_DISK = [
     "mkdir new",
     "rmdir sub",
     "mv sub other",
+    "mv sub ../away",
+    "mv ../beside new",
+    "mv -T ../beside sub",
     "chmod 700 sub",
     "ln -s f new",
     "ln f new && rm new",
@@ -49,7 +53,6 @@ AS_ON_A_DISK = [
 ]
 OTHERWISE = {
     "touch f && sync f": {"d ATTRIB f", "f ATTRIB"},
-    "mv sub ../away": {"d DELETE sub/"},
 }
 
 
@@ -80,10 +83,11 @@ def watch_dirs(*names, **values):
 
 def change(command, top, watched):
     os.makedirs(f"{top}/d/sub")
+    os.mkdir(f"{top}/beside")
     put(f"{top}/d/f", "old")
     put(f"{top}/outside", "old")
     os.symlink("f", f"{top}/d/link")
-    watch = Watch(d=f"{watched}/d", f=f"{watched}/d/f", sub=f"{watched}/d/sub")
+    watch = Watch(d=f"{watched}/d", f=f"{watched}/d/f", sub=f"{watched}/d/sub", beside=f"{watched}/beside")
     subprocess.run(command, shell=True, cwd=f"{top}/d", check=True)
     return watch
 
@@ -185,7 +189,7 @@ def a_busy_directory_does_not_delay_a_quiet_one():
 
 
 def watches_survive_a_restart_and_a_kill():
-    watch = watch_dirs("written", "removed", "renamed", "quiet", w="written/f", r="removed/f")
+    watch = watch_dirs("written", "removed", "renamed", "quiet", "removed/sub", w="written/f", r="removed/f")
     mc("restart")
     put(f"{THERE}/written/f", "after the restart")
     got = watch.take("w MODIFY", "written CLOSE_WRITE f") + watch.rest("quiet", f"{THERE}/quiet")
@@ -194,9 +198,11 @@ def watches_survive_a_restart_and_a_kill():
         put(f"{THERE}/written/f", "before the kill")
         os.unlink(f"{THERE}/removed/f")
         os.rename(f"{THERE}/renamed/f", f"{THERE}/renamed/g")
+        os.rename(f"{THERE}/removed/sub", f"{THERE}/renamed/sub")
         mc("kill")
     mc("start")
-    got = watch.take("w MODIFY", "written CLOSE_WRITE f", "r DELETE_SELF", "removed DELETE f", "renamed MOVED_TO g")
+    got = watch.take("w MODIFY", "written CLOSE_WRITE f", "r DELETE_SELF", "removed DELETE f", "renamed MOVED_TO g",
+                     "removed MOVED_FROM sub/", "renamed MOVED_TO sub/", "removed/sub MOVE_SELF")
     assert not any(event.startswith("quiet") for event in got + watch.rest("quiet", f"{THERE}/quiet"))
 
 
@@ -271,13 +277,21 @@ def programs_run_and_keep_their_directory():
     os.mkdir(f"{HERE}/from/job")
     os.chdir(f"{HERE}/from/job")
     os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
-    assert watch.take("from DELETE job/")[-2:] == ["to CREATE job/", "from DELETE job/"]
+    assert watch.take("to MOVED_TO job/")[-2:] == ["from MOVED_FROM job/", "to MOVED_TO job/"]
     assert os.getcwd() == f"{HERE}/to/job"
     with stopped(*workers(DATA)):  # a program finds it first
         os.mknod(f"{THERE}/from/first")
         os.rename(f"{THERE}/to/job", f"{THERE}/from/job")
         os.stat(f"{HERE}/from/job")
     watch.take("to DELETE job/", "from ATTRIB job/")
+    assert os.getcwd() == f"{HERE}/from/job"
+    watch.rest("from", f"{THERE}/from")
+    with stopped(*workers(DATA)):  # and no call takes it from its present name
+        os.mknod(f"{THERE}/from/second")
+        os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
+        os.rename(f"{THERE}/to/job", f"{THERE}/from/job")
+        os.stat(f"{HERE}/from/job")
+    assert "to MOVED_TO job/" not in watch.take("to DELETE job/", "from ATTRIB job/")
     assert os.getcwd() == f"{HERE}/from/job"
 
 
@@ -287,8 +301,43 @@ def a_moved_directory_keeps_its_watches():
         os.rename(f"{THERE}/{old}/job", f"{THERE}/{new}/job")
         os.mknod(f"{THERE}/{new}/job/{new}")
         os.mknod(f"{THERE}/{new}/job/sub/{new}")
-        wanted = {f"{new} CREATE job/", f"{old} DELETE job/", f"from/job CREATE {new}", f"from/job/sub CREATE {new}"}
+        wanted = {f"{old} MOVED_FROM job/", f"{new} MOVED_TO job/", "from/job MOVE_SELF"}
+        wanted |= {f"from/job CREATE {new}", f"from/job/sub CREATE {new}"}
         assert set(watch.take(*wanted)) == wanted
+    paths = [f"{THERE}/{name}".encode() for name in ("from/job", "to/f")]
+    assert LIBC.renameat2(0, paths[0], 0, paths[1], RENAME_EXCHANGE) == 0, ctypes.get_errno()
+    watch.take("from MOVED_FROM job/", "to MOVED_TO f/", "to MOVED_FROM f", "from MOVED_TO job", "from/job MOVE_SELF")
+
+
+def inotifywait_prints_the_new_path_of_a_moved_directory():
+    def await_line(line):
+        until(lambda: f"{line}\n" in get(output.name))
+
+    watch = watch_dirs("from", "to", "from/job", "from/job/sub")
+    command = ["inotifywait", "-m", "-r", "-e", "create,move", "--format", "%e %w%f", HERE]
+    with tempfile.NamedTemporaryFile() as output, subprocess.Popen(command, stdout=output, stderr=output) as program:
+        try:
+            await_line("Watches established.")
+            os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
+            watch.take("to MOVED_TO job/")
+            os.mknod(f"{THERE}/to/job/sub/new")
+            await_line(f"CREATE {HERE}/to/job/sub/new")
+        finally:
+            program.kill()
+
+
+def a_program_does_not_overtake_a_move():
+    """Unless the move takes as long as a program waits for it."""
+    watch = watch_dirs("from", "to", "from/job")
+    for old, new in (("from", "to"), ("to", "from")) * 5:
+        began = time.monotonic()
+        os.rename(f"{THERE}/{old}/job", f"{THERE}/{new}/job")
+        os.listdir(f"{MOUNT}/cache")  # the machine has applied the change
+        os.stat(f"{HERE}/{new}/job")
+        is_slow = time.monotonic() - began >= 0.2
+        until(lambda: lag_s() == 0)
+        got = watch.rest(new, f"{THERE}/{new}")
+        assert f"{new} MOVED_TO job/" in got or is_slow, got
 
 
 @contextlib.contextmanager
@@ -315,7 +364,7 @@ def a_move_waits_for_a_slow_request():
         os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
         until(lambda: lag_s() >= 2.5 or watch.read())  # longer than all retries
         assert os.getcwd() == f"{HERE}/from/job"
-    watch.take("to CREATE job/", "from DELETE job/")
+    watch.take("from MOVED_FROM job/", "to MOVED_TO job/")
     assert os.getcwd() == f"{HERE}/to/job"
 
 
@@ -335,7 +384,7 @@ def an_open_substitute_keeps_its_lock_and_takes_no_watch():
         os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
         holder = os.open(f"{HERE}/to/job", os.O_RDONLY)
     fcntl.flock(holder, fcntl.LOCK_EX)
-    early.take("from DELETE job/")
+    early.take("from MOVED_FROM job/", "to MOVED_TO job/")
     watch = Watch(job=f"{HERE}/to/job")
     os.mknod(f"{THERE}/to/job/new")
     watch.take("job CREATE new")

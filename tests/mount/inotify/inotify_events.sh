@@ -41,6 +41,10 @@ a_busy_directory_does_not_delay_a_quiet_one() { on 2; }
 
 a_moved_directory_keeps_its_watches() { on 2; }
 
+inotifywait_prints_the_new_path_of_a_moved_directory() { on c1; }
+
+a_program_does_not_overtake_a_move() { on 2; }
+
 a_move_waits_for_a_slow_request() { on 2; }
 
 an_open_substitute_keeps_its_lock_and_takes_no_watch() { on 2; }
@@ -172,6 +176,8 @@ run_cases \
 	a_flood_ends_with_the_last_state \
 	a_busy_directory_does_not_delay_a_quiet_one \
 	a_moved_directory_keeps_its_watches \
+	inotifywait_prints_the_new_path_of_a_moved_directory \
+	a_program_does_not_overtake_a_move \
 	a_move_waits_for_a_slow_request \
 	an_open_substitute_keeps_its_lock_and_takes_no_watch \
 	no_call_reaches_another_mount \

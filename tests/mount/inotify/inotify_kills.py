@@ -39,6 +39,7 @@ CHANGES = {
     "rmdir": ("d DELETE sub/", (os.rmdir, "sub"), (os.mkdir, "sub")),
     "mkdir": ("d CREATE new/", (os.mkdir, "new"), (os.rmdir, "new")),
     "rename": ("d MOVED_TO new", (os.rename, "f", "new"), (os.rename, "new", "f")),
+    "move": ("d MOVED_FROM sub/", (os.rename, "sub", "other/sub"), (os.rename, "other/sub", "sub")),
     "exchange": ("d MOVED_TO g", (exchange, "f", "g"), (exchange, "f", "g")),
     "write": ("d CLOSE_WRITE f", (put, "f", "one"), (put, "f", "another")),
     "chmod": ("d ATTRIB f", (chmod, "f", 0o600), (chmod, "f", 0o644)),
@@ -99,6 +100,7 @@ def one_round(client, watch, step):
 
 def main():
     os.makedirs(f"{THERE}/sub")
+    os.mkdir(f"{THERE}/other")
     os.mkdir(TREE)
     os.chdir(THERE)
     put("f", "old")
@@ -108,6 +110,8 @@ def main():
         end.callback(client.stop)
         client.start(COORDD)
         watch = Watch(d=HERE)
+        if CHANGE == "move":  # the kernel keeps the directory
+            end.callback(os.close, os.open(f"{HERE}/sub", os.O_PATH))
         for kills, step in enumerate(itertools.count(4, int(STRIDE)), 1):
             is_over, is_taken_over = one_round(client, watch, step)
             assert is_taken_over, get(LOG)

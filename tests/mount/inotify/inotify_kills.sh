@@ -25,7 +25,7 @@ kill_during() { # CHANGE...
 
 no_successor_removes_a_value() { kill_during unlink; }
 
-no_successor_makes_any_other_change() { kill_during mknod rmdir mkdir rename exchange write chmod; }
+no_successor_makes_any_other_change() { kill_during mknod rmdir mkdir rename move exchange write chmod; }
 
 if [ -n "${COORDFS_OLDER:-}" ]; then
 	run_cases no_successor_removes_a_value

@@ -316,8 +316,8 @@ static void calls_give_way_to_a_lookup_that_moves_a_directory(void **state)
 	call = begin(f);
 	call->opens = 9;
 	assert_true(schedule_opens(&f->s, 9));
-	assert_false(schedule_yield(&f->s, THIRD, 77, f->now_ms));
-	assert_true(schedule_yield(&f->s, QUIET, 77, f->now_ms));
+	assert_false(schedule_yield(&f->s, THIRD, BUSY, 77, f->now_ms));
+	assert_true(schedule_yield(&f->s, QUIET, BUSY, 77, f->now_ms));
 	schedule_retry(&f->s, call);
 	assert_false(schedule_opens(&f->s, 9));
 	f->now_ms += SCHEDULE_TICK_MS;
@@ -330,21 +330,77 @@ static void calls_give_way_to_a_lookup_that_moves_a_directory(void **state)
 	expect(f, CALL_WRITE, "f", "");
 }
 
-static void a_call_that_is_put_off_delays_only_its_directory(void **state)
+static void move_dir(struct fixture *f, uint64_t from_dir, uint64_t to_dir)
+{
+	struct call_name from = name_in(from_dir, "old");
+
+	from.type = S_IFDIR;
+	from.file = from.inode = 7;
+	move(f, from, (struct call_name){.dir = to_dir, .name = {"new", 3}});
+}
+
+static void a_move_is_not_split_and_hurries_a_busy_parent(void **state)
 {
 	struct fixture *f = *state;
-	struct scheduled *call;
+	struct scheduled *blocked;
 
-	change(f, CALL_MAKE, QUIET, "moved");
-	change(f, CALL_WRITE, QUIET, "behind");
-	change(f, CALL_WRITE, THIRD, "f");
-	call = begin(f);
-	call->not_before_ms = f->now_ms + SCHEDULE_TICK_MS;
-	schedule_retry(&f->s, call);
-	expect(f, CALL_WRITE, "f", "");
+	make_busy(f);
+	change(f, CALL_WRITE, BUSY, "hot");
+	move_dir(f, BUSY, QUIET);
+	expect(f, CALL_WRITE, "hot", "");
+	expect(f, CALL_RENAME, "old", "new");
+	change(f, CALL_MAKE, THIRD, "slow");
+	blocked = begin(f);
+	move_dir(f, QUIET, THIRD);
+	f->now_ms += SCHEDULE_PAUSE_MS;
 	assert_null(begin(f));
-	f->now_ms += SCHEDULE_TICK_MS;
-	expect(f, CALL_MAKE, "moved", "");
+	schedule_end(&f->s, blocked);
+	expect(f, CALL_RENAME, "old", "new");
+}
+
+static void many_moves_delay_a_quiet_directory_by_one_turn(void **state)
+{
+	struct fixture *f = *state;
+
+	for (int i = 0; i < 100; i++) {
+		move_dir(f, BUSY, THIRD);
+	}
+	change(f, CALL_WRITE, QUIET, "f");
+	schedule_check(&f->s);
+	for (int i = 0; i < SCHEDULE_TURN; i++) {
+		expect(f, CALL_RENAME, "old", "new");
+	}
+	expect(f, CALL_WRITE, "f", "");
+	assert_int_equal(drain(f), 100 - SCHEDULE_TURN);
+}
+
+static void a_full_schedule_compares_both_parents_of_a_move(void **state)
+{
+	struct fixture *f = *state;
+
+	f->s.calls_max = 100;
+	for (int i = 0; i < 500; i++) {
+		move_dir(f, BUSY, QUIET);
+	}
+	assert_int_equal(f->s.n_calls, 102);
+	assert_int_equal(dir_queue_find(&f->s, BUSY)->comparison->is.since, 100);
+	assert_int_equal(dir_queue_find(&f->s, QUIET)->comparison->is.since, 100);
+}
+
+static void lookups_wait_for_a_move_unless_it_is_late_or_waits_for_them(void **state)
+{
+	struct fixture *f = *state;
+
+	move(f, name_in(THIRD, "f"), name_in(QUIET, "f"));
+	assert_false(schedule_is_moving(&f->s, QUIET, f->now_ms));
+	assert_int_equal(drain(f), 1);
+	move_dir(f, BUSY, QUIET);
+	assert_true(schedule_is_moving(&f->s, QUIET, f->now_ms));
+	assert_false(schedule_is_moving(&f->s, THIRD, f->now_ms));
+	assert_false(schedule_is_moving(&f->s, QUIET, f->now_ms + SCHEDULE_WAIT_MS));
+	assert_non_null(begin(f));
+	assert_true(schedule_yield(&f->s, BUSY, THIRD, 77, f->now_ms));
+	assert_false(schedule_yield(&f->s, BUSY, QUIET, 77, f->now_ms));
 }
 
 static void a_hurry_lets_the_waiting_calls_go_and_no_later_ones(void **state)
@@ -441,6 +497,7 @@ static void generate_change(struct model *m)
 			return;
 		}
 		c.op = to->file == 0 ? CALL_RENAME : c.op;
+		c.names[0].type = below(m, 4) == 0 ? S_IFDIR : S_IFREG;
 		left = c.op == CALL_EXCHANGE ? to->file : 0;
 		m->owes_delete_self[to->file] = c.op == CALL_RENAME && to->inode != 0;
 		put_file(m, to, from->file);
@@ -613,7 +670,10 @@ int main(void)
 		schedule_test(a_directory_that_the_kernel_has_is_renamed_as_a_whole),
 		schedule_test(a_full_schedule_compares_the_long_queue_and_serves_the_short_one),
 		schedule_test(calls_give_way_to_a_lookup_that_moves_a_directory),
-		schedule_test(a_call_that_is_put_off_delays_only_its_directory),
+		schedule_test(a_move_is_not_split_and_hurries_a_busy_parent),
+		schedule_test(many_moves_delay_a_quiet_directory_by_one_turn),
+		schedule_test(a_full_schedule_compares_both_parents_of_a_move),
+		schedule_test(lookups_wait_for_a_move_unless_it_is_late_or_waits_for_them),
 		schedule_test(a_hurry_lets_the_waiting_calls_go_and_no_later_ones),
 		schedule_test(a_broken_schedule_is_noticed),
 		cmocka_unit_test(for_each_name_that_has_changed_the_last_event_comes),
