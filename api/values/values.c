@@ -55,6 +55,7 @@ struct value_op {
 	bool private;      /* `mode` was asked for: never write into the value of another user */
 	uint64_t ttl_ms;   /* of the value from then on; TTL_KEEP: as it was */
 	struct core_maker maker; /* of an ephemeral value; owner 0: none */
+	bool standby;            /* of that maker */
 	uint64_t lease_ms;
 	struct core_lease_ref *lease; /* owned; is to hold the value; or NULL */
 	struct core_data *seen;       /* owned; what was read */
@@ -241,6 +242,7 @@ static void on_leased(
 		return;
 	}
 	v->maker.session = l->serial;
+	v->maker.standby = v->standby ? l->serial : 0;
 	v->lease_ms = l->ttl_ms;
 	v->caught_up = true;
 	walk(v);
@@ -485,6 +487,12 @@ static void refuse_missing(struct value_op *v, uint64_t dir, struct core_name na
 	}
 }
 
+static bool counts_as_absent(const struct value_op *v, const struct core_cache_info *info)
+{
+	return (info->hidden && info->file == v->made) ||
+	       (v->standby && core_ephemeral_awaits_standby(v->api->o.core, info));
+}
+
 static void at_value(struct value_op *v, uint64_t dir, struct core_name name, enum status st,
 	const struct core_cache_info *info)
 {
@@ -507,7 +515,7 @@ static void at_value(struct value_op *v, uint64_t dir, struct core_name name, en
 		value_free(v);
 	} else if (there && !writes) {
 		read_value(v, dir, name, info);
-	} else if (there && v->if_absent && !(info->hidden && info->file == v->made)) {
+	} else if (there && v->if_absent && !counts_as_absent(v, info)) {
 		finish(v, ST_STALE);
 	} else if (there) {
 		change_value(v, dir, name, info);
@@ -700,6 +708,10 @@ static bool read_hold(struct value_op *v, const struct fields *f)
 	v->lease_ms = held_lease_ms(v->api, v->request, f);
 	v->ttl_ms = TTL_KEEP;
 	v->sync = true;
+	v->standby = fields_value(f, "standby");
+	if (v->standby && !api_has_lease(f)) {
+		return api_bad_field(v->request, "'standby' needs a 'lease_id'");
+	}
 	if (api_has_lease(f)) {
 		v->lease = xmalloc(sizeof *v->lease);
 		if (!api_lease_ref(v->api, v->request, f, v->lease)) {

@@ -4,7 +4,7 @@
  *
  *   the value in the state          what this node does
  *   its node has no session         if it is the home: removes it, as for a time to live
- *   its lease of the cluster ended  the same
+ *   its lease of the cluster ended  the same, unless the lease of its standby lives
  *   its maker here has ended        removes it, unless it has a new maker once the line is here
  *
  *   the value of a maker here
@@ -52,7 +52,7 @@ static bool is_barred(const struct node *n, const struct value *v)
 
 bool ephemeral_is_unmade(const struct node *n, const struct value *v)
 {
-	return v != NULL && mark_of(n, v)->session != 0 &&
+	return v != NULL && mark_of(n, v)->session != 0 && !mark_awaits_standby(n, mark_of(n, v)) &&
 	       (!maker_lives(n, v->file, mark_of(n, v)) || is_barred(n, v));
 }
 
@@ -213,7 +213,7 @@ static bool is_at_rest(const struct maker *m, bool older_client)
 	       mark_is_own(m->node, mark_of(m->node, v)) && !needs_copy(m, v, older_client);
 }
 
-/* Returns whether the value is to be removed, by this node or another. */
+/* Returns whether the value is to be removed, by this node or another, now or after its standby. */
 static bool remove_if_unmade(struct node *n, const struct value *v)
 {
 	bool barred;
@@ -224,6 +224,9 @@ static bool remove_if_unmade(struct node *n, const struct value *v)
 	barred = is_barred(n, v);
 	if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
 		return false;
+	}
+	if (mark_awaits_standby(n, &v->attr.maker)) {
+		return true;
 	}
 	if (barred || mark_is_own(n, &v->attr.maker)) {
 		op_expire(n, v, true);

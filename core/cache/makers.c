@@ -5,6 +5,8 @@
 
 #include <utlist.h>
 
+#include "core/state/leases/cluster_lease.h"
+
 struct maker *maker_find(const struct node *n, uint64_t owner)
 {
 	return TABLE_FIND(n->caches->makers, owner);
@@ -146,6 +148,12 @@ bool maker_lives(const struct node *n, uint64_t file, const struct core_maker *m
 				    : state_maker_session(n->state, mark) != NULL;
 }
 
+bool mark_awaits_standby(const struct node *n, const struct core_maker *mark)
+{
+	return mark->standby != 0 && state_lease(n->state, mark->session) == NULL &&
+	       state_lease(n->state, mark->standby) != NULL;
+}
+
 void makers_value_gone(struct node *n, const struct value *v)
 {
 	struct maker *m =
@@ -222,6 +230,19 @@ static struct maker *maker_add(
 	return m;
 }
 
+/* The standby of a new mark is the living lease that has held the value first. */
+static uint64_t standby_after(
+	const struct node *n, const struct core_maker *former, const struct core_maker *maker)
+{
+	if (maker->standby == 0 || former->standby == 0) {
+		return maker->standby;
+	}
+	if (state_lease(n->state, former->standby) != NULL) {
+		return former->standby;
+	}
+	return state_lease(n->state, former->session) != NULL ? former->session : maker->standby;
+}
+
 void makers_changed(
 	struct node *n, struct cache_image *im, const struct core_maker *maker, bool whole)
 {
@@ -231,7 +252,10 @@ void makers_changed(
 
 	check_if_ephemeral(n, file);
 	if (maker != NULL && maker->owner == CORE_MAKER_CLUSTER_LEASE) {
+		const uint64_t standby = standby_after(n, mark, maker);
+
 		*mark = *maker; /* even if the lease has just ended: the value must not stay */
+		mark->standby = standby;
 		image_write(n, im);
 		return;
 	}
@@ -242,13 +266,18 @@ void makers_changed(
 		maker_set_name(m, v->dir->file, value_name(v));
 		set_copy(m, &im->is.attr, im->is.data);
 	}
-	if (whole && !maker_lives(n, file, mark)) {
+	if (whole && !maker_lives(n, file, mark) && !mark_awaits_standby(n, mark)) {
 		*mark = (struct core_maker){0}; /* as if the removal had come before the write */
 	}
 	image_write(n, im);
 }
 
 /* --- for front-ends --------------------------------------------------------------------------- */
+
+bool core_ephemeral_awaits_standby(struct core *c, const struct core_cache_info *info)
+{
+	return mark_awaits_standby(node_of_core(c), &info->attr.maker);
+}
 
 bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uint64_t bearer)
 {

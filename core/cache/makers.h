@@ -53,6 +53,8 @@ uint64_t mark_node(const struct node *n);
 struct maker *maker_here(const struct node *n, uint64_t file, const struct core_maker *mark);
 /* Does the maker of this mark live, as far as this node knows? */
 bool maker_lives(const struct node *n, uint64_t file, const struct core_maker *mark);
+/* Has the lease of this mark ended, while that of its standby lives? */
+bool mark_awaits_standby(const struct node *n, const struct core_maker *mark);
 /* May the value be changed, to this size? `maker`: as in struct core_cache_change. */
 enum status makers_refusal(const struct node *n, const struct core_cache_info *is,
 	const struct core_maker *maker, uint64_t size);

@@ -5,6 +5,9 @@
  * of its own renews it, and releases the value when coordctl and its keeper have closed their end
  * of a socket: also if they were killed. With --check, that process also writes and releases the
  * value as the health changes.
+ *
+ * A lease of the cluster is a standby: if a second start takes the value and ends, the value stays
+ * until this process has written it again.
  */
 #include <poll.h>
 #include <stdio.h>
@@ -20,6 +23,7 @@
 
 /* These are arbitrary. */
 #define RENEW_MAX_MS 1000u /* between renewals, so that a lost value is back soon */
+#define STANDBY_MS 200u    /* between renewals while another start has the value */
 #define RETRY_MS 100u      /* after a renewal without an answer */
 #define ASK_MAX_MS 5000u   /* for a request while the command runs */
 
@@ -49,6 +53,9 @@ static int ask_to_hold(struct registration *r, uint64_t limit_ms, struct answer 
 	do {
 		cJSON *body = body_add(body_of(r, &who), "value", r->ctl->operands[1]);
 
+		if (who.has_lease) {
+			(void)cJSON_AddTrueToObject(body, "standby");
+		}
 		answer_fini(ret_answer);
 		rc = client_retry(r->client, "/cache/hold",
 			body_add(body, "version", r->written ? "0" : NULL), NULL, limit_ms,
@@ -61,14 +68,14 @@ static int ask_to_hold(struct registration *r, uint64_t limit_ms, struct answer 
 	return rc;
 }
 
-/* A failure is tried again at the next renewal. */
-static void hold(struct registration *r)
+/* A failure is tried again at the next renewal. Returns whether another value has the name. */
+static bool hold(struct registration *r)
 {
 	CLEANUP(answer_fini) struct answer a = {0};
 	bool refused;
 
 	if (ask_to_hold(r, ASK_MAX_MS, &a) < 0) {
-		return;
+		return false;
 	}
 	refused = a.status != 200 && a.status != 503 && !answer_says(&a, "stale");
 	if (refused && !r->refused) {
@@ -76,6 +83,7 @@ static void hold(struct registration *r)
 			ctl_key(r->ctl), answer_message(&a));
 	}
 	r->refused = refused;
+	return answer_says(&a, "stale");
 }
 
 /* Returns the time until the next renewal. Any node serves a lease of the cluster, so its renewal
@@ -92,8 +100,8 @@ static uint64_t renew(struct registration *r)
 		a.status == 503) {
 		return r->caller.has_lease ? MIN(pause_ms, RETRY_MS) : pause_ms;
 	}
-	if (caller_falls_back(&r->caller, &a) || lease_is_refused(&a)) {
-		hold(r);
+	if ((caller_falls_back(&r->caller, &a) || lease_is_refused(&a)) && hold(r)) {
+		return MIN(pause_ms, STANDBY_MS);
 	}
 	return pause_ms;
 }

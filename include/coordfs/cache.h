@@ -71,6 +71,7 @@ struct core_maker {
 	uint64_t session; /* of its node; 0: the value is not ephemeral */
 	uint64_t owner;   /* tells the makers of a session apart */
 	uint64_t node;    /* its later sessions keep the value too; 0: only `session` does */
+	uint64_t standby; /* the serial of a lease that would hold the value again; 0: none */
 	uint32_t pid;     /* for reports, as is the next; 0: unknown */
 	char name[20];    /* of the command or the HTTP client; NUL-terminated */
 };

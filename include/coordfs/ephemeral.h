@@ -17,6 +17,9 @@
  *                          a lease of the cluster, whose serial is `session`. No node keeps a copy:
  *                          the value is removed when the lease ends, and is never made again
  *
+ * Such a lease may set `standby` to its serial. If another one that does so takes the value and
+ * ends, the value then stays for as long as the first lease lives, which is to hold it again.
+ *
  * Such a change can also fail with
  *
  * ST_TOO_OLD   a member or a client mount has a release without ephemeral values
@@ -39,6 +42,9 @@ static inline bool core_ephemeral_is_empty(const struct core_cache_info *info)
 {
 	return info->attr.maker.session != 0 && info->size == 0;
 }
+
+/* Has the lease of the value ended, so that it stays only for its standby? */
+bool core_ephemeral_awaits_standby(struct core *c, const struct core_cache_info *info);
 
 /* Let the maker live for `lease_ms` from now, and while the HTTP token `bearer` (0: none) may write
  * the value. false, here and below: there is no such maker. */

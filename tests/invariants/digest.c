@@ -257,6 +257,9 @@ static void add_value(uint64_t *h, const struct value *v, bool thin)
 	if (v->attr.maker.node != 0) {
 		add(h, v->attr.maker.node);
 	}
+	if (v->attr.maker.standby != 0) {
+		add(h, v->attr.maker.standby);
+	}
 	add(h, v->symlink);
 	add(h, v->names);
 	add(h, v->version);

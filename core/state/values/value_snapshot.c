@@ -58,6 +58,7 @@ void value_attr_to_wire(const struct core_cache_attr *from, Wire__ValueAttr *to)
 	to->maker_session = from->maker.session;
 	to->maker_owner = from->maker.owner;
 	to->maker_node = from->maker.node;
+	to->maker_standby = from->maker.standby;
 	to->maker_pid = from->maker.pid;
 	to->maker_name = wire_name(from->maker.name, strlen(from->maker.name));
 }
@@ -67,6 +68,7 @@ static struct core_maker maker_from_wire(const Wire__ValueAttr *w)
 	struct core_maker maker = {.session = w->maker_session,
 		.owner = w->maker_owner,
 		.node = w->maker_node,
+		.standby = w->maker_standby,
 		.pid = w->maker_pid};
 
 	if (w->maker_name.len > 0) {

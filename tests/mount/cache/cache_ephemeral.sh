@@ -291,6 +291,44 @@ with_a_url_coordctl_keeps_it_whichever_server_stops() {
 	wait_until 10 is_missing 2 far
 }
 
+# A value that was removed and made again has another inode number.
+with_a_url_it_stays_when_a_second_start_crashes() {
+	local url=http://127.0.0.1:$((port + 16)) inode text
+	coordctl --url "$url" value run --ttl 1h twice first -- sleep 1000 &
+	process[job]=$!
+	wait_until 10 reads 2 twice first
+	inode=$(stat -c %i "$(value 2 twice)")
+	for text in first second; do
+		expect_status 7 ctl --url "$url" value run twice $text -- sh -c 'exit 7'
+		a_pass_later 1 2 3
+		wait_until 10 reads 2 twice first
+		expect_equal "$inode" "$(stat -c %i "$(value 2 twice)")" "the inode after a start with '$text'"
+	done
+	drop job
+	wait_until 10 is_missing 2 twice
+}
+
+a_standby_keeps_it_for_the_lease_that_has_lost_it() {
+	local hold='"key":"standby","standby":true,"ttl":3600' id
+	for id in ended living crashed; do
+		expect_equal 200 "$(post 1 /cache/hold "{$hold,\"lease_id\":\"$id\",\"value\":\"$id\"}")" "the hold of $id"
+		[ $id != living ] || expect_equal 200 "$(post 1 /lease/end '{"lease_id":"ended"}')" "the end of the first lease"
+	done
+	hold+=',"lease_id":"living","value":"again","version":"0"'
+	expect_equal 409 "$(post 2 /cache/hold "{$hold}")" "a hold beside a living lease"
+	expect_equal 200 "$(post 1 /lease/end '{"lease_id":"crashed"}')" "the end of the last lease"
+	a_pass_later 1 2 3
+	reads 3 standby crashed
+	expect_equal 200 "$(post 2 /cache/hold "{$hold}")" "a hold after its end"
+	reads 3 standby again
+	expect_equal 200 "$(post 3 /cache/hold '{"key":"standby","standby":true,"lease_id":"last","value":"last"}')" "hold"
+	for id in last living; do
+		expect_equal 200 "$(post 1 /lease/end "{\"lease_id\":\"$id\"}")" "the end of $id"
+	done
+	wait_until 10 is_missing 2 standby
+	expect_equal 400 "$(post 1 /cache/hold '{"key":"standby","standby":true,"client_id":"c","value":"x"}')" "with a client_id"
+}
+
 coordctl_keeps_it_around_a_command() {
 	expect_status 7 ctl --url "http://127.0.0.1:$((port + 16))" value run job text -- sh -c "grep -qx text '$(value 2 job)' && exit 7"
 	wait_until 10 is_missing 2 job
@@ -439,6 +477,8 @@ run_cases \
 	a_lease_of_the_cluster_holds_it_at_any_node \
 	a_lease_passes_it_back_to_a_program \
 	with_a_url_coordctl_keeps_it_whichever_server_stops \
+	with_a_url_it_stays_when_a_second_start_crashes \
+	a_standby_keeps_it_for_the_lease_that_has_lost_it \
 	coordctl_keeps_it_around_a_command \
 	coordctl_keeps_it_only_while_the_check_succeeds \
 	a_check_that_hangs_fails_and_is_killed \
