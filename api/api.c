@@ -577,8 +577,8 @@ int api_open(uv_loop_t *loop, const struct api_options *o, struct api **ret_api,
 		api_queues_open(a);
 		api_pushes_open(a);
 		changes_watch(&a->changes, loop,
-			(const char *[]){o->files.tokens, o->files.read_token, o->files.certificate,
-				o->files.key},
+			(const char *[]){o->files.tokens, o->files.metrics_token,
+				o->files.certificate, o->files.key},
 			4, on_files_changed, a);
 		if (a->changes.n > 0) {
 			on_files_changed(a); /* they were read before the node joined */

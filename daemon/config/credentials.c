@@ -221,6 +221,8 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 static int read_single_token(struct credentials *c, const char *file, char *err, size_t err_size)
 {
 	CLEANUP(textfile_fini) struct textfile f = {"token", file, err, err_size};
+	const size_t known = c->n_tokens;
+	struct core_token *token;
 	const char *line;
 	int rc = textfile_read(&f, 077);
 
@@ -237,7 +239,10 @@ static int read_single_token(struct credentials *c, const char *file, char *err,
 			"role",
 			TOKEN_BYTES_MIN);
 	}
-	(void)add_token(c, ROLE_READ, line);
+	token = add_token(c, ROLE_READ, line);
+	if (c->n_tokens > known) {
+		token->rights.has_rules = true; /* and none, so it reads no value or message */
+	}
 	return 0;
 }
 
@@ -282,8 +287,8 @@ int credentials_read(const struct credentials_files *files, struct credentials *
 	struct credentials c = {0};
 	int rc = files->tokens == NULL ? 0 : read_tokens(&c, files->tokens, err, err_size);
 
-	if (rc == 0 && files->read_token != NULL) {
-		rc = read_single_token(&c, files->read_token, err, err_size);
+	if (rc == 0 && files->metrics_token != NULL) {
+		rc = read_single_token(&c, files->metrics_token, err, err_size);
 	}
 	if (c.n_tokens > 0) {
 		sort_tokens(&c);

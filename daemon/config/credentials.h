@@ -19,10 +19,10 @@
 #include "common/roles.h"
 
 struct credentials_files {
-	const char *tokens;      /* NULL: clients need no token */
-	const char *read_token;  /* one more, of the role read; NULL: none */
-	const char *certificate; /* NULL: the node's own */
-	const char *key;         /* of `certificate` */
+	const char *tokens;        /* NULL: clients need no token */
+	const char *metrics_token; /* one more, for reports only; NULL: none */
+	const char *certificate;   /* NULL: the node's own */
+	const char *key;           /* of `certificate` */
 };
 
 /* All is owned. */

@@ -161,8 +161,8 @@ static const struct cli_option table[] = {
 		AT(socket)},
 	{"http-token", 0, "FILE", "the file with the HTTP tokens; needed if other machines reach the port",
 		AT(http.tokens), .abbreviation = "http-"},
-	{"http-read-token", 0, "FILE", "the file with one more token, of the role read, as for Prometheus",
-		AT(http.read_token)},
+	{"http-metrics-token", 0, "FILE", "the file with a token that reads only metrics and reports",
+		AT(http.metrics_token)},
 	{"http-names", 0, "HOST,...", "more names for the certificate that the cluster signs",
 		AT(server.http_names), .take = is_hosts,
 		.expected = "a list HOST,... (an IPv6 address in brackets)"},
@@ -420,8 +420,8 @@ static int check(struct options *o)
 	if ((o->http.certificate == NULL) != (o->http.key == NULL)) {
 		return usage("--http-cert and --http-key belong together", "");
 	}
-	if (o->http.read_token != NULL && o->http.tokens == NULL) {
-		return usage("--http-read-token needs --http-token", "");
+	if (o->http.metrics_token != NULL && o->http.tokens == NULL) {
+		return usage("--http-metrics-token needs --http-token", "");
 	}
 	if (check_store_tls(&o->server) >= 0) {
 		return 2;

@@ -52,13 +52,13 @@ store_client_token() {
 }
 
 await_file $SECRET
-if [ -n "${READ_TOKEN:-}" ]; then
-	await_file "$READ_TOKEN"
-	set -- --http-read-token "$READ_TOKEN" "$@"
-fi
 # During an upgrade, a container with the image of 0.4.0 may start again with this script.
 if coordd --help | grep -q -e --http-names; then
 	set -- --http-names "$(http_names)" "$@"
+	if [ -n "${METRICS_TOKEN:-}" ]; then
+		await_file "$METRICS_TOKEN"
+		set -- --http-metrics-token "$METRICS_TOKEN" "$@"
+	fi
 fi
 while :; do
 	if [ -e $DIR/identity ]; then

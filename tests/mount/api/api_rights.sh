@@ -297,19 +297,22 @@ the_certificate_has_the_names_that_it_is_given() {
 	done
 }
 
-a_token_in_a_file_of_its_own_only_reads() {
+the_token_for_metrics_reads_no_contents() {
 	(umask 077 && token_of_role scraper >"$work/read-token")
-	restart --http-token "$work/tokens" --http-read-token "$work/read-token"
+	restart --http-token "$work/tokens" --http-metrics-token "$work/read-token"
 	asks 200 scraper /metrics
 	asks 403 scraper /cache/write '{"key":"k","value":"x"}'
 	asks 200 work /cache/write '{"key":"k","value":"x"}'
+	asks 403 scraper /cache/read '{"key":"k"}'
+	asks 200 work /queue/push '{"queue_name":"scraped","message":"x"}'
+	asks 403 scraper /queue/peek '{"queue_name":"scraped"}'
 	token_of_role second >"$work/read-token"
 	wait_until 10 is_admitted second
 	is_refused scraper
 	echo "admin $(token_of_role second)" >"$work/read-token"
 	wait_until 10 grep -q 'read-token must be the only line' "$cluster/node1/coordd.log"
 	asks 403 second /backup
-	expect_status 2 "$COORDFS_COORDD" --dir "$work/none" --secret-file "$cluster/secret" --http-read-token "$work/read-token"
+	expect_status 2 "$COORDFS_COORDD" --dir "$work/none" --secret-file "$cluster/secret" --http-metrics-token "$work/read-token"
 }
 
 make_certificate() { # NAME
@@ -371,6 +374,6 @@ run_cases \
 	tokens_change_without_a_restart \
 	other_machines_can_use_tls \
 	the_certificate_has_the_names_that_it_is_given \
-	a_token_in_a_file_of_its_own_only_reads \
+	the_token_for_metrics_reads_no_contents \
 	the_certificate_may_be_the_administrators \
 	with_that_certificate_only_probes_may_be_plain

@@ -34,7 +34,7 @@ prometheus_gets_no_token_with_all_rights() {
 	render -s templates/monitoring.yaml --set $on,existingSecret=mine | grep -F 'credentials: {name: "coordfs-metrics", key: token}'
 	render -s templates/servers.yaml --set $on,existingSecret=mine | grep 'secret.sh coordfs-metrics$'
 	render --set $on,podMonitor.tokenSecret=mine >"$work/all.yaml"
-	expect_failure grep -F 'name: READ_TOKEN' "$work/all.yaml"
+	expect_failure grep -F 'name: METRICS_TOKEN' "$work/all.yaml"
 }
 
 the_rule_notices_that_its_own_servers_are_gone() {

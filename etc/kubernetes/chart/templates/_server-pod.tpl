@@ -66,7 +66,7 @@ spec:
             configMapKeyRef: {name: {{ .Release.Name }}, key: restore, optional: true}
         - {name: TMPDIR, value: /var/lib/coordfs} # for `coordctl backup -`: all else is read-only
         {{- if $metrics }}
-        - {name: READ_TOKEN, value: /etc/coordfs-metrics/token}
+        - {name: METRICS_TOKEN, value: /etc/coordfs-metrics/token}
         {{- end }}
       ports:
         - {name: peers, containerPort: 7101}
