@@ -18,10 +18,17 @@ jobs:
         with:
           persist-credentials: false
       # The archive for arm64 is built from the same source packages.
-      - run: gh release download --pattern 'coordfs-*-linux-x86_64.cdx.json' --output components.json
+      - run: |
+          tag=$(gh release view --json tagName --jq .tagName)
+          if [ "$tag" = v0.4.0 ]; then
+            echo "::notice::0.4.0 has no list of components"
+          else
+            gh release download "$tag" --pattern 'coordfs-*-linux-x86_64.cdx.json' --output components.json
+          fi
         env:
           GH_TOKEN: ${{ github.token }}
       - name: Compare with Debian 12
+        if: hashFiles('components.json') != ''
         run: |
           docker run --rm --volume "$PWD:/src:ro" --workdir /src debian:12 sh -ec '
             apt-get update -qq --error-on=any

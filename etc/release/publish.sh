@@ -37,10 +37,11 @@ package_chart() {
 	local named
 
 	cp -r "$top/etc/kubernetes/chart" "$work/chart"
-	printf '\nimage: {repository: "%s", tag: "%s"}\n' "${image%:*}" "$version" >>"$work/chart/values.yaml"
-	named=$(helm template "$work/chart" | sed -n 's/^[ -]*image: "\(.*\)"$/\1/p' | sort -u)
-	[ "$named" = "$image" ] || die "the chart's pods would run \"$named\", and not $image"
+	# The tag is left to appVersion: `helm upgrade --reuse-values` keeps the values of the old chart.
+	printf '\nimage: {repository: "%s"}\n' "${image%:*}" >>"$work/chart/values.yaml"
 	helm package "$work/chart" --version "$version" --app-version "$version" --destination "$work"
+	named=$(helm template "$work/coordfs-$version.tgz" | sed -n 's/^[ -]*image: "\(.*\)"$/\1/p' | sort -u)
+	[ "$named" = "$image" ] || die "the chart's pods would run \"$named\", and not $image"
 }
 
 push_image() {

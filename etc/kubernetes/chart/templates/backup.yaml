@@ -40,7 +40,7 @@ spec:
               command: [sh, /etc/coordfs-chart/backup.sh, {{ quote .Release.Name }}]
               env:
                 - {name: COORDFS_URL, value: {{ join "," $urls | quote }}}
-                {{- if and .Values.servers.tlsSecret (not $backup.ca) }}
+                {{- if .Values.servers.tlsSecret }}
                 - {name: CA, valueFrom: {secretKeyRef: {name: {{ quote .Values.servers.tlsSecret }}, key: ca.crt}}}
                 {{- else }}
                 - {name: CA, value: {{ $backup.ca | default "" | quote }}}
