@@ -175,10 +175,11 @@ struct start_socket *start_socket_open(const struct start_socket_options *o)
 	struct start_socket *s = xmalloc(sizeof *s);
 
 	*s = (struct start_socket){.o = *o, .addr.sun_family = AF_UNIX, .fd = -1};
+	/* After a process of 0.4.0, a forced release would not wait for this node's answer. */
 	if (supervisors_are_current(&o->journal)) {
 		read_supervisors(s);
+		open_socket(s);
 	}
-	open_socket(s);
 	return s;
 }
 
