@@ -4,7 +4,7 @@
  *
  *   the value in the state          what this node does
  *   its node has no session         if it is the home: removes it, as for a time to live
- *   its lease of the cluster ended  the same, unless the lease of its standby lives
+ *   its lease of the cluster ended  the same; if it has a living standby, after one ttl of that
  *   its maker here has ended        removes it, unless it has a new maker once the line is here
  *
  *   the value of a maker here
@@ -50,9 +50,20 @@ static bool is_barred(const struct node *n, const struct value *v)
 	return t != NULL && !may_write(n, t, v);
 }
 
+/* A standby that lives may never come back: it does not follow a rename, for example. */
+static bool is_kept_for_standby(const struct node *n, const struct value *v)
+{
+	const struct core_maker *mark = mark_of(n, v);
+	const struct ephemeral *e = TABLE_FIND(n->caches->ephemerals, v->file);
+
+	return mark_awaits_standby(n, mark) &&
+	       (e == NULL || e->ended_lease != mark->session ||
+		       n->now_ms - e->ended_ms < state_lease(n->state, mark->standby)->ttl_ms);
+}
+
 bool ephemeral_is_unmade(const struct node *n, const struct value *v)
 {
-	return v != NULL && mark_of(n, v)->session != 0 && !mark_awaits_standby(n, mark_of(n, v)) &&
+	return v != NULL && mark_of(n, v)->session != 0 && !is_kept_for_standby(n, v) &&
 	       (!maker_lives(n, v->file, mark_of(n, v)) || is_barred(n, v));
 }
 
@@ -214,8 +225,9 @@ static bool is_at_rest(const struct maker *m, bool older_client)
 }
 
 /* Returns whether the value is to be removed, by this node or another, now or after its standby. */
-static bool remove_if_unmade(struct node *n, const struct value *v)
+static bool remove_if_unmade(struct node *n, struct ephemeral *e)
 {
+	const struct value *v = state_value(n->state, e->file);
 	bool barred;
 
 	if (v == NULL || v->attr.maker.session == 0) {
@@ -225,7 +237,11 @@ static bool remove_if_unmade(struct node *n, const struct value *v)
 	if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
 		return false;
 	}
-	if (mark_awaits_standby(n, &v->attr.maker)) {
+	if (e->ended_lease != v->attr.maker.session && mark_awaits_standby(n, &v->attr.maker)) {
+		e->ended_lease = v->attr.maker.session;
+		e->ended_ms = n->now_ms;
+	}
+	if (is_kept_for_standby(n, v)) {
 		return true;
 	}
 	if (barred || mark_is_own(n, &v->attr.maker)) {
@@ -271,7 +287,7 @@ static void check(struct node *n, struct ephemeral *e, bool older_client)
 
 		next_ms = MIN(next_ms, due_ms);
 	}
-	if (remove_if_unmade(n, state_value(n->state, e->file))) {
+	if (remove_if_unmade(n, e)) {
 		next_ms = MIN(next_ms, n->now_ms + AGAIN_MS);
 	}
 	check_done(e, next_ms);

@@ -18,6 +18,8 @@ struct ephemeral {
 	struct maker *makers;   /* utlist; borrowed */
 	struct heap_node due;   /* in caches->checks, unless only an event can change anything */
 	struct core_watch mark; /* in caches->marks */
+	uint64_t ended_lease;   /* after which the value waits for its standby, */
+	uint64_t ended_ms;      /* and since when */
 	UT_hash_handle hh;      /* caches->ephemerals */
 };
 

@@ -229,30 +229,57 @@ static void on_lease(void *serial, enum status st, const struct core_lease *l,
 	*(uint64_t *)serial = l->serial;
 }
 
-static uint64_t new_lease(struct world *w, uint64_t id, uint32_t ttl_ms)
+/* Makes the lease, or renews it. */
+static uint64_t lease_called(struct world *w, uint64_t id, const char *name, uint32_t ttl_ms)
 {
-	const struct core_lease_ref ref = {.owner = "anonymous", .id = "l", .ttl_ms = ttl_ms};
+	struct core_lease_ref ref = {.owner = "anonymous", .ttl_ms = ttl_ms};
 	uint64_t serial = 0;
 
+	(void)snprintf(ref.id, sizeof ref.id, "%s", name);
 	(void)core_lease_renew(core_at(w, id), &ref, true, on_lease, &serial);
 	a_while(w);
 	assert_int_not_equal(serial, 0);
 	return serial;
 }
 
-static void hold_by_lease(struct world *w, uint64_t id, uint64_t serial)
+static uint64_t new_lease(struct world *w, uint64_t id, uint32_t ttl_ms)
+{
+	return lease_called(w, id, "l", ttl_ms);
+}
+
+static void hold_with_standby(struct world *w, uint64_t id, uint64_t serial, uint64_t standby)
 {
 	const struct core_cache_change change = {.resize = true,
 		.bytes = "here",
 		.len = 4,
-		.maker =
-			&(struct core_maker){.session = serial, .owner = CORE_MAKER_CLUSTER_LEASE}};
+		.maker = &(struct core_maker){
+			.session = serial, .owner = CORE_MAKER_CLUSTER_LEASE, .standby = standby}};
 	struct one o;
 
 	begin(w, id, "", create(w, id, "x", true), &change, &o);
 	a_while(w);
 	assert_int_equal(o.answers, 1);
 	assert_int_equal(o.status, ST_OK);
+}
+
+static void hold_by_lease(struct world *w, uint64_t id, uint64_t serial)
+{
+	hold_with_standby(w, id, serial, 0);
+}
+
+static void it_waits_only_one_ttl_for_a_standby_that_does_not_come_back(void **state)
+{
+	struct world *w = *state;
+	const uint64_t standby = lease_called(w, 1, "standby", 10 * SECOND_MS);
+
+	hold_with_standby(w, 1, new_lease(w, 1, 2 * SECOND_MS), standby);
+	for (int i = 0; i < 4; i++) {
+		assert_value(w, "x", "here");
+		pass(w, 3 * SECOND_MS);
+		assert_int_equal(lease_called(w, 1, "standby", 10 * SECOND_MS), standby);
+	}
+	pass(w, 2 * SECOND_MS);
+	assert_value(w, "x", "-");
 }
 
 static void a_lease_of_the_cluster_keeps_it_beyond_the_death_of_its_node(void **state)
@@ -623,6 +650,7 @@ int main(void)
 		cache_test(it_passes_from_an_ended_maker_to_a_living_one_without_a_gap),
 		cache_test(a_lease_of_the_cluster_keeps_it_beyond_the_death_of_its_node),
 		cache_test(a_write_for_a_lease_that_has_just_ended_does_not_stay),
+		cache_test(it_waits_only_one_ttl_for_a_standby_that_does_not_come_back),
 		cache_test(a_revert_survives_a_kill),
 		cache_test(a_mark_names_its_node_when_the_last_member_is_upgraded),
 		cache_test(a_node_that_returns_replaces_no_other_value),
