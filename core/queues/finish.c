@@ -4,6 +4,10 @@
  */
 #include "core/queues/internal.h"
 
+#include "core/base/bearer.h"
+#include "core/base/quota.h"
+#include "core/state/access.h"
+
 #define EXPIRE_QUEUES_MAX 16u /* in one tick; arbitrary */
 
 bool finish_is_kept(const struct queue *q)
@@ -16,6 +20,15 @@ static bool result_fits(const struct node *n, const struct finish *f, size_t len
 {
 	return len == 0 || (!n->disk_quota.full &&
 				   fits_beside_reserve(n, f->bearer, len, RESULTS_RESERVE_PARTS));
+}
+
+static bool token_has_room(const struct node *n, uint64_t bearer, const Wire__EndedJob *w)
+{
+	const struct rights *r = bearer_rights(n, bearer);
+	const uint32_t format = quota_format(n, r);
+
+	return r == NULL || r->quota == 0 ||
+	       access_used_by_worker(n->state, r, format) + finished_job_bytes(w) <= r->quota;
 }
 
 static void describe_result(const struct node *n, const struct finish *f, Wire__EndedJob *w)
@@ -50,7 +63,7 @@ struct finished_job *finish_describe(const struct node *n, const struct finish *
 	}
 	w.message_cut = w.message.len < f->message.len;
 	describe_result(n, f, &w);
-	return finished_job_new(&w);
+	return token_has_room(n, f->bearer, &w) ? finished_job_new(&w) : NULL;
 }
 
 void finish_complete(const struct node *n, Wire__Command *command)

@@ -629,7 +629,7 @@ struct finish {
 
 /* Does the queue keep finished jobs? Accepts NULL. */
 bool finish_is_kept(const struct queue *q);
-/* For QueueAck.finished. The caller frees the job. */
+/* For QueueAck.finished. The caller frees the job. NULL: the worker's token has no room for it. */
 struct finished_job *finish_describe(const struct node *n, const struct finish *f);
 /* Add the format and the quotas to a QueueAck, if it has finished jobs. */
 void finish_complete(const struct node *n, Wire__Command *command);

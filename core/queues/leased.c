@@ -282,13 +282,17 @@ static struct core_queue_op *begin_ack(struct node *n, const struct leased_ids *
 	const struct core_receipt *r, core_queue_fn *done, void *arg)
 {
 	const struct queue *q = state_queue_of_serial(n->state, of->queue);
-	const size_t n_finished = finish_is_kept(q) ? of->n : 0;
+	size_t n_finished = 0;
 	Wire__EndedJob *finished[CORE_MOVE_MAX];
 	struct core_queue_op *op;
 	struct leased_command w;
 
-	for (size_t i = 0; i < n_finished; i++) {
-		finished[i] = &describe_finish(n, queue_leased(q, of->ids[i]), r)->wire;
+	for (size_t i = 0; finish_is_kept(q) && i < of->n; i++) {
+		struct finished_job *job = describe_finish(n, queue_leased(q, of->ids[i]), r);
+
+		if (job != NULL) {
+			finished[n_finished++] = &job->wire;
+		}
 	}
 	ack_init(&w, of);
 	w.op.ack.finished = finished;

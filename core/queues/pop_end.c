@@ -196,6 +196,7 @@ void queues_write_lost(struct node *n)
 /* A pop of the predecessor may have its description already. */
 static void describe(struct node *n, struct core_pop *p, const struct core_result *result)
 {
+	struct finished_job *job;
 	struct finish f;
 
 	if (p->finished != NULL || !finish_is_kept(state_queue_of_serial(n->state, p->queue))) {
@@ -212,7 +213,10 @@ static void describe(struct node *n, struct core_pop *p, const struct core_resul
 	} else if (p->bytes != NULL) {
 		f.message.data = p->bytes;
 	}
-	pop_set_finished(n, p, finish_describe(n, &f));
+	job = finish_describe(n, &f);
+	if (job != NULL) {
+		pop_set_finished(n, p, job);
+	}
 }
 
 static void ack(struct node *n, struct core_pop *p, const struct core_result *result)

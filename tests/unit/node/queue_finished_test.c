@@ -137,6 +137,27 @@ static void a_leader_with_a_full_disk_takes_the_ack_without_the_result(void **st
 	assert_int_equal(ended(w, id).result.state, CORE_RESULT_NOT_KEPT);
 }
 
+static void a_job_without_a_result_counts_against_the_token_of_its_worker(void **state)
+{
+	struct world *w = *state;
+	const struct core_token token = {.id = 7, .name = "team", .rights.quota = 400};
+	uint64_t ids[2];
+	struct one o;
+
+	core_set_bearers(core_at(w, here), &token, 1);
+	for (size_t i = 0; i < 2; i++) {
+		push(w, 1, "job");
+		ids[i] = take(w, &o);
+		core_pop_set_lease(core_at(w, here), o.pop, &(struct core_pop_lease){.bearer = 7});
+		ack(w, here, &o);
+		pass(w, 500);
+	}
+	assert_int_equal(ended(w, ids[0]).result.state, CORE_RESULT_NONE);
+	assert_int_equal(ended(w, ids[1]).fate, CORE_FATE_DONE);
+	assert_int_equal(ended(w, ids[1]).result.state, CORE_RESULT_NOT_KEPT);
+	core_set_bearers(core_at(w, here), NULL, 0);
+}
+
 static void a_job_that_is_put_off_has_not_failed(void **state)
 {
 	struct world *w = *state;
@@ -170,6 +191,7 @@ int main(void)
 		TEST(the_largest_results_are_cut_and_share_no_command),
 		TEST(a_successor_stores_the_result_that_a_killed_process_has_accepted),
 		TEST(a_leader_with_a_full_disk_takes_the_ack_without_the_result),
+		TEST(a_job_without_a_result_counts_against_the_token_of_its_worker),
 		TEST(a_job_that_is_put_off_has_not_failed),
 	};
 
