@@ -585,6 +585,8 @@ void labels_fini(struct queue *q);
 
 /* --- removals.c --------------------------------------------------------------------------- */
 
+/* Messages with these public ids have joined `q`, or its delayed messages. */
+void removals_widen(struct state *s, struct queue *q, uint64_t first_id, uint64_t last_id);
 /* Call before the message leaves `place`, which is NAME, NAME@delayed or NAME@dead. */
 void removals_add(struct state *s, const struct queue *place, uint64_t id);
 /* Call before all dead letters leave their queue. */

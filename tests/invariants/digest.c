@@ -167,6 +167,8 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 	add(h, q->n_died);
 	add(h, q->n_removed);
 	add(h, thin ? 0 : q->removals.known_from);
+	add(h, thin ? 0 : q->removals.first_id);
+	add(h, thin ? 0 : q->removals.end_id);
 	for (size_t i = 0; i < q->removals.n && !thin; i++) {
 		add(h, q->removals.ranges[i].first);
 		add(h, q->removals.ranges[i].last);

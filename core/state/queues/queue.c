@@ -385,6 +385,7 @@ uint64_t queue_transfer(
 	if (s->format >= WIRE_FORMAT_JOBS) {
 		label_set(s, to, moved.id, l != NULL ? l->public_id : m->id, texts);
 	}
+	removals_widen(s, to, queue_public_id(to, moved.id), queue_public_id(to, moved.id));
 	(void)message_remove(s, from, m->id); /* cannot fail */
 	return moved.id;
 }
@@ -429,8 +430,9 @@ static enum status push(struct state *s, const Wire__QueuePush *cmd,
 		return st;
 	}
 	q = q != NULL ? q : make(s, &cmd->name, &attr);
-	e.queue = q = delay.delay_ms != 0 ? queue_beside(s, q, CORE_QUEUE_DELAYED) : q;
 	e.id = next_id(s);
+	removals_widen(s, q, e.id, e.id + e.n - 1);
+	e.queue = q = delay.delay_ms != 0 ? queue_beside(s, q, CORE_QUEUE_DELAYED) : q;
 	for (size_t i = 0; i < e.n; i++) {
 		struct message m = message_of(cmd, thing, i);
 

@@ -159,6 +159,8 @@ struct removals {
 	size_t n;
 	size_t cap;
 	uint64_t known_from; /* the ranges may lack lower ids */
+	/* All public ids that the queue has ever had are in [first_id, end_id). */
+	uint64_t first_id, end_id;
 };
 
 /* See finished.h. A thin state has none. */
@@ -238,7 +240,7 @@ uint64_t queue_id_of(const struct queue *q, uint64_t public_id);
 bool queue_message_known_as(const struct queue *q, uint64_t public_id, struct message *ret_message);
 
 enum queue_fate {
-	QUEUE_FATE_DONE, /* or it was never in this queue */
+	QUEUE_FATE_DONE, /* or it is no id of this queue, but lies between two */
 	QUEUE_FATE_REMOVED,
 	QUEUE_FATE_UNKNOWN,
 };

@@ -5,6 +5,7 @@
  * queue keeps the public ids of those that a user has removed, and of dead letters that have left
  * NAME@dead by any way but a requeue. The ids of one push form one range. When the table is full,
  * the queue forgets the lower half, and the fate of all gone messages up to there is unknown.
+ * So is the fate of an id below the first one that the queue has had, or above the last one.
  *
  * No command depends on this table, so nodes of older releases, which have none, agree on all else.
  */
@@ -35,7 +36,19 @@ enum queue_fate queue_fate_of(const struct queue *q, uint64_t public_id)
 	if (at < r->n && r->ranges[at].first <= public_id) {
 		return QUEUE_FATE_REMOVED;
 	}
-	return public_id < r->known_from ? QUEUE_FATE_UNKNOWN : QUEUE_FATE_DONE;
+	if (public_id < MAX(r->known_from, r->first_id) || public_id >= r->end_id) {
+		return QUEUE_FATE_UNKNOWN;
+	}
+	return QUEUE_FATE_DONE;
+}
+
+void removals_widen(struct state *s, struct queue *q, uint64_t first_id, uint64_t last_id)
+{
+	struct removals *r = &q->removals;
+
+	queue_touch(s, q);
+	r->first_id = r->end_id == 0 ? first_id : MIN(r->first_id, first_id);
+	r->end_id = MAX(r->end_id, last_id + 1);
 }
 
 static void erase(struct removals *r, size_t at, size_t n)
@@ -123,6 +136,9 @@ void removals_to_wire(const struct removals *r, Wire__SnapRemovals *ret_w)
 {
 	wire__snap_removals__init(ret_w);
 	ret_w->known_from = r->known_from;
+	ret_w->tells_ids = true;
+	ret_w->first_id = r->first_id;
+	ret_w->end_id = r->end_id;
 	ret_w->n_bounds = 2 * r->n;
 	ret_w->bounds = xcalloc(ret_w->n_bounds, sizeof *ret_w->bounds);
 	for (size_t i = 0; i < r->n; i++) {
@@ -135,6 +151,7 @@ bool removals_restore(const struct state *s, struct removals *r, const Wire__Sna
 {
 	const uint64_t end_id = (s->index + 1) << QUEUE_ID_SHIFT;
 
+	r->end_id = end_id;
 	if (w == NULL) { /* an older release has written the snapshot */
 		r->known_from = end_id;
 		return true;
@@ -143,6 +160,10 @@ bool removals_restore(const struct state *s, struct removals *r, const Wire__Sna
 		return false;
 	}
 	r->known_from = w->known_from;
+	if (w->tells_ids) {
+		r->first_id = w->first_id;
+		r->end_id = w->end_id;
+	}
 	for (const uint64_t *b = w->bounds; r->n < w->n_bounds / 2; b += 2) {
 		if (b[0] > b[1] || b[1] >= end_id || (r->n > 0 && b[0] <= b[-1] + 1)) {
 			return false;

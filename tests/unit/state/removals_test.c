@@ -143,11 +143,27 @@ static void a_snapshot_of_an_older_release_leaves_earlier_fates_unknown(void **s
 {
 	struct state_fixture *f = *state;
 	const uint64_t before = push_one(f, "q", "a");
-	struct queue q = {0};
+	struct removals *r = &queue_find(f->state, "q", 1)->removals;
 
-	assert_true(removals_restore(f->state, &q.removals, NULL));
-	assert_int_equal(queue_fate_of(&q, before), QUEUE_FATE_UNKNOWN);
-	assert_int_equal(queue_fate_of(&q, push_one(f, "q", "b")), QUEUE_FATE_DONE);
+	*r = (struct removals){0};
+	assert_true(removals_restore(f->state, r, NULL));
+	assert_fate(f, before, QUEUE_FATE_UNKNOWN);
+	assert_fate(f, push_one(f, "q", "b"), QUEUE_FATE_DONE);
+}
+
+static void ids_around_those_of_a_queue_are_unknown(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t before = push_one(f, "other", "a");
+	const uint64_t first = push_one(f, "q", "a b");
+
+	ack(f, "q", first);
+	ack(f, "q", first + 1);
+	assert_fate(f, before, QUEUE_FATE_UNKNOWN);
+	assert_fate(f, first, QUEUE_FATE_DONE);
+	assert_fate(f, first + 1, QUEUE_FATE_DONE);
+	assert_fate(f, first + 2, QUEUE_FATE_UNKNOWN);
+	assert_fate(f, push_one(f, "other", "b"), QUEUE_FATE_UNKNOWN);
 }
 
 static void inconsistent_ranges_are_refused(void **state)
@@ -173,6 +189,7 @@ int main(void)
 		unit_test_with_state(a_forgotten_removal_is_never_taken_for_done),
 		unit_test_with_state(a_snapshot_has_the_removals_of_its_beginning),
 		unit_test_with_state(a_snapshot_of_an_older_release_leaves_earlier_fates_unknown),
+		unit_test_with_state(ids_around_those_of_a_queue_are_unknown),
 		unit_test_with_state(inconsistent_ranges_are_refused),
 	};
 
