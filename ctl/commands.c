@@ -60,6 +60,12 @@ static bool take_ttl(void *into, const char *value)
 	return true;
 }
 
+static bool take_delay(void *into, const char *value)
+{
+	((struct ctl *)into)->has_delay = true;
+	return true;
+}
+
 static bool take_rule(void *into, const char *rule)
 {
 	struct ctl *ctl = into;
@@ -231,7 +237,7 @@ static const struct cli_option queue_run_options[] = {
 	{"once", '1', NULL, "take one message", AT(once)},
 	ROW_NONBLOCK("end when the queue is empty"),
 	ROW_TIMEOUT("end when the queue has been empty for this long"),
-	{"delay", 'd', "TIME", "wait before a failed message comes again", AT(delay_ms), RANGE_SECONDS},
+	{"delay", 'd', "TIME", "wait before a failed message comes again", AT(delay_ms), RANGE_SECONDS, .take = take_delay},
 	{"dead", 'D', "STATUS", "the exit status that makes a message a dead letter",
 		AT(dead), RANGE_STATUS},
 	{"later", 0, "STATUS", "the exit status that puts a message back, after --delay or 5 seconds, without a failure",
@@ -252,6 +258,7 @@ static const struct cli_option peek_options[] = {
 
 static const struct cli_option wait_options[] = {
 	{"results", 0, NULL, "print the results of the jobs with these ids, in their order", AT(results)},
+	{"serial", 0, "N", "with ids: fail unless the queue has this serial number, as Ctrl-C prints it", AT(serial), RANGE_ID},
 	ROW_TIMEOUT("exit with 124 after this long"),
 	{0},
 };

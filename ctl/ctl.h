@@ -36,7 +36,7 @@ struct ctl {
 	const char *socket;     /* the node's socket, or its URL */
 	const char *cluster;    /* a name or a mount point */
 	const char *env_socket; /* `socket` before the options: from the environment */
-	bool names_node;        /* `socket` is from an option */
+	bool names_node;        /* `socket` is from an option or the environment */
 	bool json;              /* output for programs */
 	bool help, version;
 	const char *command; /* such as "queue push" */
@@ -50,8 +50,8 @@ struct ctl {
 	unsigned conflict, max, jobs;
 	bool has_ttl, client, learner, shared, no_retry, whole, once, line, current, salvage;
 	bool wait, checks, only_dead, only_delayed;
-	bool results, null;
-	const char *if_version, *replace;
+	bool results, null, has_delay;
+	const char *if_version, *replace, *serial;
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty;

@@ -185,7 +185,7 @@ void ctl_main(int argc, char **argv)
 		ctl_end(CTL_OK);
 	}
 	arguments_check(&arguments, &ctl);
-	ctl.names_node = ctl.socket != NULL && ctl.socket != ctl.env_socket;
+	ctl.names_node = ctl.socket != NULL;
 	if (!arguments.command->offline) { /* the others wait for children of their own */
 		signals_act_as_init();
 		ctl_await_socket(&ctl);

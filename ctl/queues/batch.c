@@ -215,8 +215,10 @@ static void pass_results(struct batch *b, const struct answer *a)
 		if (b->ids.count == 0 || id_in(job, "id") != b->ids.all[b->ids.at].first) {
 			ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
 		}
+		resume_hold();
 		results_print(b->results, job, &b->fates);
 		id_ranges_drop(&b->ids, 1);
+		resume_release();
 	}
 	meter_show(b->meter);
 }
@@ -280,6 +282,12 @@ static bool pushes(const struct ctl *ctl)
 	return ctl->wait;
 }
 
+/* The meter would erase what the user types. */
+static bool is_typed(const struct ctl *ctl)
+{
+	return pushes(ctl) && ctl->operands[1] == NULL && isatty(STDIN_FILENO);
+}
+
 static void expect_results(const struct ctl *ctl, const struct answer *a)
 {
 	const char *queue = ctl->operands[0];
@@ -301,21 +309,25 @@ struct batch *batch_new(const struct ctl *ctl, struct client *c)
 	CLEANUP(answer_fini)
 	struct answer a = message_ask(c, "/queue/wait", message_queue(queue), queue);
 	struct batch *b = xmalloc(sizeof *b);
-	const bool is_typed = pushes(ctl) && ctl->operands[1] == NULL && isatty(STDIN_FILENO);
 
 	*b = (struct batch){
 		.ctl = ctl, .client = c, .before = mark_in(&a), .timeout_ms = ctl->timeout_ms};
 	if (b->before.serial == 0) {
 		ctl_fail(CTL_FAILED, "--wait needs a newer coordd: run 'coordctl restart'");
 	}
+	if (ctl->serial != NULL && strtoull(ctl->serial, NULL, 10) != b->before.serial) {
+		ctl_fail(CTL_FAILED,
+			"%s: another queue has this name now, so the fate of the jobs is unknown",
+			queue);
+	}
 	if (ctl->results) {
 		expect_results(ctl, &a);
 		b->results = results_new(ctl, pushes(ctl));
 	}
 	b->early.died = pushes(ctl) ? b->before.died : 0;
-	b->meter = is_typed ? NULL : meter_new(queue); /* it would erase what the user types */
+	b->meter = is_typed(ctl) ? NULL : meter_new(queue);
 	resume_set_pushing(pushes(ctl));
-	resume_begin(ctl, &b->ids);
+	resume_begin(ctl, &b->ids, b->before.serial);
 	return b;
 }
 
@@ -332,8 +344,11 @@ void batch_add(struct batch *b, struct id_range range)
 		b->early.after = range.first - 1;
 		b->look_ms = ctl_now_ms() + POLL_MS;
 	}
-	id_ranges_add(&b->ids, range);
 	b->total += range.last - range.first + 1;
+	resume_hold();
+	id_ranges_add(&b->ids, range);
+	resume_set_pushed(b->total, 0);
+	resume_release();
 	if (pushes(b->ctl)) {
 		catch_up(b);
 	}
@@ -414,6 +429,9 @@ int batch_finish(struct batch *b)
 	int status;
 
 	resume_set_pushing(false);
+	if (is_typed(b->ctl)) {
+		b->meter = meter_new(w.queue);
+	}
 	while (b->ids.count > 0 && (step(b, &w, b->meter != NULL ? METER_MS : WAIT_MAX_MS) ||
 					   ctl_left_ms(w.end_ms) > 0)) {
 	}

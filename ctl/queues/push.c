@@ -21,6 +21,7 @@
 #include "ctl/queues/batch.h"
 #include "ctl/queues/input.h"
 #include "ctl/queues/message.h"
+#include "ctl/queues/resume.h"
 #include "ctl/when.h"
 
 /* Limits of a batch, well within those of a request and of a push. */
@@ -138,8 +139,10 @@ static int send_once(struct pusher *p, size_t from, size_t n, struct answer *a)
 static size_t send_some(struct pusher *p, size_t from, size_t n)
 {
 	CLEANUP(answer_fini) struct answer a = {0};
-	int rc = send_once(p, from, n, &a);
+	int rc;
 
+	resume_set_pushed(p->pushed, MAX(n, p->unanswered));
+	rc = send_once(p, from, n, &a);
 	if ((rc < 0 && client_unanswered(p->client)) || p->unanswered > 0) {
 		ctl_progress(
 			"messages pushed before this: %zu; the next %zu may have been pushed too, "
@@ -148,6 +151,9 @@ static size_t send_some(struct pusher *p, size_t from, size_t n)
 	}
 	if (rc < 0) {
 		client_fail(p->client, rc);
+	}
+	if (a.status != 200) {
+		resume_set_pushed(p->pushed, p->unanswered);
 	}
 	if (answer_says(&a, "key_reused") && p->unanswered > 0 && p->unanswered != n) {
 		return p->unanswered; /* that try has counted: ask for its answer */

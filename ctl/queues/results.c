@@ -12,6 +12,7 @@
 #include "common/base64.h"
 #include "common/utf8.h"
 #include "core/json.h"
+#include "ctl/queues/resume.h"
 #include "ctl/table.h"
 #include "include/coordfs/queue.h"
 
@@ -176,7 +177,9 @@ static const char *flaw_of(const cJSON *job)
 	};
 
 	if (cJSON_HasObjectItem(job, "result")) {
-		return ctl_is(job, "result_cut") ? "its result was too long, and is cut" : NULL;
+		return ctl_is(job, "result_cut")
+			       ? "its result was too long or unfinished, and is cut"
+			       : NULL;
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(reasons); i++) {
 		if (strcmp(ctl_text(job, "no_result"), reasons[i][0]) == 0) {
@@ -199,7 +202,7 @@ static void judge(const struct results *r, const cJSON *job, struct fates *fates
 		tell(r, job, "was removed or purged", "");
 		fates->removed++;
 	} else if (strcmp(fate, "done") != 0) {
-		tell(r, job, "is gone, and its fate is unknown", "");
+		tell(r, job, "is gone or was never in this queue: its fate is unknown", "");
 		fates->unknown++;
 	} else if (flaw_of(job) != NULL) {
 		tell(r, job, "is done, but ", flaw_of(job));
@@ -215,6 +218,7 @@ void results_print(struct results *r, cJSON *job, struct fates *fates)
 		print_result(r, job);
 	}
 	if (fflush(stdout) != 0 || ferror(stdout)) {
+		resume_release(); /* Ctrl-C may have ended the reader too */
 		ctl_fail(CTL_FAILED, "the results cannot be written: %s", strerror(errno));
 	}
 	r->printed++;

@@ -4,6 +4,7 @@
  */
 #include "ctl/queues/resume.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -16,7 +17,8 @@ static struct {
 	char *command; /* owned: without the ids; NULL: there is no handler */
 	const struct id_ranges *ids;
 	bool on_terminal;
-	volatile sig_atomic_t pushing;
+	volatile sig_atomic_t pushing, held, interrupted;
+	_Atomic size_t pushed, unanswered;
 	struct sigaction before;
 } resume;
 
@@ -27,14 +29,14 @@ static void say(const char *text)
 	(void)!write(STDERR_FILENO, text, strlen(text));
 }
 
-static void say_id(char before, uint64_t id)
+static void say_number(char before, uint64_t n)
 {
 	char text[24] = "";
 	char *at = text + sizeof text - 1;
 
 	do {
-		*--at = (char)('0' + id % 10);
-	} while ((id /= 10) != 0);
+		*--at = (char)('0' + n % 10);
+	} while ((n /= 10) != 0);
 	*--at = before;
 	say(at);
 }
@@ -46,19 +48,40 @@ static void say_command(void)
 	say("coordctl: the jobs stay in the queue. To wait for them again:\n  ");
 	say(resume.command);
 	for (size_t i = ids != NULL ? ids->at : 0; ids != NULL && i < ids->n; i++) {
-		say_id(' ', ids->all[i].first);
+		say_number(' ', ids->all[i].first);
 		if (ids->all[i].last != ids->all[i].first) {
-			say_id('-', ids->all[i].last);
+			say_number('-', ids->all[i].last);
 		}
+	}
+	say("\n");
+}
+
+static void say_pushed(void)
+{
+	say("coordctl: the push was interrupted. Messages pushed before this:");
+	say_number(' ', resume.pushed);
+	if (resume.unanswered > 0) {
+		say("; the next");
+		say_number(' ', resume.unanswered);
+		say(" may have been pushed too, or not: 'coordctl queue peek' shows those that "
+		    "still wait");
 	}
 	say("\n");
 }
 
 static void on_interrupt(int sig)
 {
+	if (resume.held && !resume.interrupted) {
+		resume.interrupted = true;
+		(void)signal(SIGPIPE, SIG_IGN); /* Ctrl-C may end the reader of the results too */
+		return;
+	}
 	say(resume.on_terminal ? "\n" : "");
+	if (resume.held) {
+		say("coordctl: a result may have been printed in part, and would come again\n");
+	}
 	if (resume.pushing) {
-		say("coordctl: the list was not pushed to its end\n");
+		say_pushed();
 	}
 	if (resume.ids == NULL || resume.ids->at < resume.ids->n) {
 		say_command();
@@ -112,7 +135,7 @@ static void print_option(FILE *f, const char *name, const char *value)
 	}
 }
 
-static char *command_of(const struct ctl *ctl)
+static char *command_of(const struct ctl *ctl, uint64_t serial)
 {
 	const bool is_url = client_is_url(ctl->socket);
 	char *text = NULL;
@@ -121,29 +144,36 @@ static char *command_of(const struct ctl *ctl)
 
 	NEED_MEMORY(f != NULL);
 	(void)fputs("coordctl", f);
-	print_option(f, "--cluster", ctl->cluster);
 	if (ctl->names_node) {
 		print_option(f, is_url ? "--url" : "--socket", ctl->socket);
+	} else {
+		print_option(f, "--cluster",
+			ctl->cluster != NULL ? ctl->cluster : getenv("COORDFS_CLUSTER"));
 	}
 	if (is_url) {
 		print_option(f, "--ca", getenv(CTL_CA));
 		print_option(f, "--token-file", getenv(CTL_TOKEN));
 	}
-	(void)fprintf(f, "%s queue wait%s%s", ctl->json ? " --json" : "",
-		ctl->results ? " --results" : "", ctl->operands[0][0] == '-' ? " --" : "");
+	(void)fprintf(
+		f, "%s queue wait%s", ctl->json ? " --json" : "", ctl->results ? " --results" : "");
+	if (serial != 0) {
+		(void)fprintf(f, " --serial %" PRIu64, serial);
+	}
+	(void)fputs(ctl->operands[0][0] == '-' ? " --" : "", f);
 	print_word(f, ctl->operands[0]);
 	NEED_MEMORY(fclose(f) == 0);
 	return text;
 }
 
-void resume_begin(const struct ctl *ctl, const struct id_ranges *ids)
+void resume_begin(const struct ctl *ctl, const struct id_ranges *ids, uint64_t serial)
 {
-	const struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = SA_NODEFER};
+	const struct sigaction action = {
+		.sa_handler = on_interrupt, .sa_flags = SA_NODEFER | SA_RESTART};
 
 	if (sigaction(SIGINT, NULL, &resume.before) < 0 || resume.before.sa_handler == SIG_IGN) {
 		return;
 	}
-	resume.command = command_of(ctl);
+	resume.command = command_of(ctl, serial);
 	resume.ids = ids;
 	resume.on_terminal = isatty(STDERR_FILENO);
 	(void)sigaction(SIGINT, &action, NULL); /* the signal is valid */
@@ -152,6 +182,25 @@ void resume_begin(const struct ctl *ctl, const struct id_ranges *ids)
 void resume_set_pushing(bool pushing)
 {
 	resume.pushing = pushing;
+}
+
+void resume_set_pushed(size_t pushed, size_t unanswered)
+{
+	resume.pushed = pushed;
+	resume.unanswered = unanswered;
+}
+
+void resume_hold(void)
+{
+	resume.held = true;
+}
+
+void resume_release(void)
+{
+	resume.held = false;
+	if (resume.interrupted) {
+		on_interrupt(SIGINT);
+	}
 }
 
 void resume_end(void)

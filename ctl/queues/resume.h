@@ -7,11 +7,16 @@
 #include "ctl/ctl.h"
 #include "ctl/queues/id_ranges.h"
 
-/* `ids`: borrowed until resume_end(); NULL: the wait is for the whole queue. Does nothing if SIGINT
- * is ignored. */
-void resume_begin(const struct ctl *ctl, const struct id_ranges *ids);
+/* `ids`: borrowed until resume_end(); NULL: the wait is for the whole queue. `serial`: that of
+ * the queue, if there are ids. Does nothing if SIGINT is ignored. */
+void resume_begin(const struct ctl *ctl, const struct id_ranges *ids, uint64_t serial);
 /* Say whether a part of the list has yet to be pushed. */
 void resume_set_pushing(bool pushing);
+/* Say how many messages are pushed, and how many after these were sent without an answer. */
+void resume_set_pushed(size_t pushed, size_t unanswered);
+/* Between these two, Ctrl-C waits, unless it is pressed again. */
+void resume_hold(void);
+void resume_release(void);
 void resume_end(void);
 
 #endif

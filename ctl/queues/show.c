@@ -83,7 +83,8 @@ static void print_finished(const cJSON *job)
 		(void)printf("   %s\n", why_no_result(job));
 		return;
 	}
-	(void)printf("%s%s\n", ctl_is(job, "result_cut") ? "   cut, as it was too long" : "",
+	(void)printf("%s%s\n",
+		ctl_is(job, "result_cut") ? "   cut, as it was too long or unfinished" : "",
 		cJSON_HasObjectItem(job, "encoding") ? "   (base64)" : "");
 	table_print_output(ctl_text(job, "result"));
 }

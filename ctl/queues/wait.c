@@ -98,7 +98,7 @@ int wait_report(const struct ctl *ctl, const struct fates *f)
 	tell(queue, f->removed, "message was", "messages were", " removed or purged, and not done");
 	tell(queue, f->unknown, "message is", "messages are",
 		" gone, perhaps without being done: the queue's record of removals does not go "
-		"back so far");
+		"back so far, or it never had such an id");
 	tell(queue, f->incomplete, "result is", "results are", " cut or missing");
 	if (f->left > 0) {
 		return CTL_OVERTIME;
@@ -151,7 +151,7 @@ static int wait_for_queue(const struct ctl *ctl, struct client *c)
 		"messages have",
 		" died before this wait, which the exit status does not show: see 'coordctl queue "
 		"dead'");
-	resume_begin(ctl, NULL);
+	resume_begin(ctl, NULL, 0);
 	for (;; now = &later) {
 		if (meter != NULL) {
 			update_meter(meter, &w, &first, now);
@@ -193,8 +193,9 @@ int ctl_queue_wait(const struct ctl *ctl)
 	if (ctl->operands[1] != NULL) {
 		return wait_for_ids(ctl, c);
 	}
-	if (ctl->results) {
-		ctl_usage("--results needs the ids of the jobs, after the name of the queue");
+	if (ctl->results || ctl->serial != NULL) {
+		ctl_usage("%s needs the ids of the jobs, after the name of the queue",
+			ctl->results ? "--results" : "--serial");
 	}
 	return wait_for_queue(ctl, c);
 }

@@ -139,9 +139,10 @@ static bool fail(struct worker *w, struct client *c, const struct run_end *end)
 	return false;
 }
 
+/* Without any delay, the message would stay at the head of its queue, and block the others. */
 static uint64_t later_ms(const struct ctl *ctl)
 {
-	return ctl->delay_ms != 0 ? ctl->delay_ms : LATER_MS;
+	return ctl->has_delay ? MAX(ctl->delay_ms, 1) : LATER_MS;
 }
 
 /* Returns whether the node has confirmed it. */
@@ -345,8 +346,11 @@ static int report(const struct worker *w, const struct run_end *end)
 	}
 	if (w->output->is_cut) {
 		(void)fprintf(stderr,
-			"coordctl: %s: the output of message %s was cut after %zu bytes\n", queue,
-			id, w->output->len);
+			"coordctl: %s: the output of message %s was cut after %zu bytes%s\n", queue,
+			id, w->output->len,
+			w->output->was_open ? ", because a process of the job still had it open: "
+					      "wait for that process, or redirect its output"
+					    : "");
 	}
 	if (end->outcome == RUN_LOST) {
 		(void)fprintf(stderr,

@@ -20,6 +20,7 @@
  * --grace, and the death of coordctl.
  *
  * Always true:
+ *   - output counts as whole only if its pipe has come to its end;
  *   - after BRIEF_MS, the lease is renewed in every state;
  *   - the hold is given back only in ENDED;
  *   - "no descendant is left" is the kernel's word: waitpid(2) fails with ECHILD in a subreaper;
@@ -56,6 +57,7 @@
  * In a series, it needs no witness of its own. Beside a longer command, all this costs little. */
 #define BRIEF_MS 50u
 #define SERIES_MS 1000u /* for so long, a keeper takes further commands; arbitrary */
+#define DRAIN_MS 3000u  /* for the end of the output, after that of the command; arbitrary */
 
 enum state {
 	RUNNING,
@@ -412,13 +414,67 @@ static void dedicate(struct keeper *k)
 	}
 }
 
-/* A process that the command has left behind loses the pipe. */
+static void close_output(struct keeper *k)
+{
+	(void)close(k->output); /* only read from */
+	k->output = -1;
+}
+
 static void read_output(struct keeper *k)
 {
-	if (k->output >= 0 &&
-		(!output_read(k->setup->run->output, k->output) || k->state == ENDED)) {
-		(void)close(k->output); /* only read from */
-		k->output = -1;
+	if (k->output >= 0 && !output_read(k->setup->run->output, k->output)) {
+		close_output(k);
+	}
+}
+
+/* In ENDED, where no signal is passed on. */
+static bool is_asked_to_end(struct keeper *k)
+{
+	read_signals(k);
+	for (int sig = 1; sig < NSIG; sig++) {
+		if (signal_stops(sig) && k->arrivals[sig].due_ms != 0) {
+			k->end->stop_signal = sig;
+			return true;
+		}
+	}
+	return k->orphaned;
+}
+
+/* The time by which the hold must be settled. */
+static uint64_t hold_ends_ms(const struct keeper *k)
+{
+	struct lease_deadlines d;
+
+	if (k->setup->run->hold == NULL) {
+		return LEASE_NEVER;
+	}
+	d = lease_deadlines(&k->setup->job.lease);
+	return MIN(d.lease.term_ms, d.timeout.term_ms);
+}
+
+/* A shell does not wait for a filter such as >(sort). Nothing tells a silent daemon from a filter
+ * that has yet to write, so either leaves the output cut if it keeps the pipe for too long. A stop
+ * does so too, because its signal may have ended the filter. */
+static void drain_output(struct keeper *k)
+{
+	const uint64_t until_ms = ctl_now_ms() + DRAIN_MS;
+	struct output *o = k->setup->run->output;
+
+	while (k->output >= 0) {
+		const uint64_t hold_ms = hold_ends_ms(k), end_ms = MIN(until_ms, hold_ms);
+		const bool is_late = ctl_now_ms() >= end_ms;
+		const bool is_open = output_read(o, k->output);
+
+		if (is_asked_to_end(k) || (is_open && is_late)) {
+			o->is_cut = o->was_open = true;
+		}
+		reap(k); /* after the signals are read, or a SIGCHLD would be lost */
+		if (o->was_open || !is_open) {
+			close_output(k);
+		} else {
+			dedicate(k);
+			sleep_until(k, MIN(end_ms, k->brief_ms));
+		}
 	}
 }
 
@@ -495,6 +551,7 @@ static bool keep(struct keeper_setup *setup, int timer)
 
 	start(&k);
 	supervise(&k);
+	drain_output(&k);
 	if (command->not_started && k.end->outcome == RUN_EXITED) {
 		k.end->outcome = RUN_NOT_STARTED;
 	}

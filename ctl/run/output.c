@@ -12,7 +12,7 @@
 void output_reset(struct output *o, bool wanted)
 {
 	o->wanted = wanted;
-	o->is_cut = false;
+	o->is_cut = o->was_open = false;
 	o->len = 0;
 }
 

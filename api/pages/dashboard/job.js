@@ -24,7 +24,7 @@ const details = (job) => [
 		['Last failed', job.failed_at && moment(job.failed_at * 1000)], ['Last error', reason(job)], ['Key', job.unique != null && name(job.unique)], ['Encoding', job.encoding]]),
 	job.message != null && block('Body', job.message),
 	job.excerpt != null && block('Body', job.excerpt + (job.excerpt_cut ? '…' : '')),
-	job.result != null && [el('p', {class: 'legend'}, job.result_cut ? 'Result, which was too long and is cut' : 'Result'), output('Result', job.result)],
+	job.result != null && [el('p', {class: 'legend'}, job.result_cut ? 'Result, which is cut' : 'Result'), output('Result', job.result)],
 	job.no_result != null && empty(job.no_result === 'no_room' ? 'The result was dropped, as the store was full.' : 'The worker gave no result.'),
 	job.output != null && [el('p', {class: 'legend'}, 'Output of the last failure'), output('Output', job.output)]];
 

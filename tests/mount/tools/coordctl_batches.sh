@@ -95,7 +95,7 @@ a_wait_for_a_queue_counts_later_jobs_too() {
 	printf '\3' >&9
 	expect_status 130 wait "$typist"
 	touch a
-	remains | tail -n 1 | grep -Fx "  coordctl queue wait 'it'\\''s'" | sh
+	remains | tail -n 1 | grep -Fx "  coordctl --socket $COORDFS_SOCKET queue wait 'it'\\''s'" | env -u COORDFS_SOCKET sh
 }
 
 ctrl_c_prints_the_command_that_goes_on() {
@@ -107,10 +107,91 @@ ctrl_c_prints_the_command_that_goes_on() {
 	printf '\3' >&9
 	expect_status 130 wait "$typist"
 	touch a
-	remains | tail -n 1 | grep -E "^  coordctl --socket .* queue wait --results resumed [0-9]+-[0-9]+$" | sh >>out
+	remains | tail -n 1 | grep -E "^  coordctl --socket .* queue wait --results --serial [0-9]+ resumed [0-9]+-[0-9]+$" >again
+	sh again >>out
 	lines_are out "first a last"
+	ctl queue delete resumed
+	ctl queue set resumed --keep-results 1h
+	expect_status 125 sh again 2>said
+	grep 'another queue has this name' said
+	expect_status 2 ctl queue wait --serial 1 resumed
 	expect_status 2 ctl queue wait --results resumed
 	expect_status 2 ctl queue wait resumed 9-1
+}
+
+a_typed_list_shows_the_progress_after_its_end() {
+	in_new_dir
+	on_terminal "COORDFS_URL=http://127.0.0.1:$((port + 16)) COORDFS_TOKEN_FILE=$work/http-token coordctl queue push --wait typed"
+	printf 'a\nb\n\4' >&9
+	shows '2 waiting, 0 dead, no worker'
+	printf '\3' >&9
+	expect_status 130 wait "$typist"
+	remains | grep -F "  coordctl --url http://127.0.0.1:$((port + 16)) --token-file $work/http-token queue wait"
+}
+
+# The sender has the result when its first byte comes, and the pipe cannot hold the rest.
+ctrl_c_prints_no_result_twice() {
+	local sender
+	keeping once
+	worker 2 once
+	mkfifo results
+	env --default-signal=INT coordctl queue push --wait --results once 'seq 100000' "$(held a)" >results 2>said &
+	sender=$!
+	exec 8<results
+	dd bs=1 count=1 status=none <&8 >out
+	kill -INT "$sender"
+	cat <&8 >>out
+	expect_status 130 wait "$sender"
+	touch a
+	tail -n 1 said | sh >>out
+	{ seq 100000 && echo a; } | cmp - out
+}
+
+# The proxy keeps the answer to the second list from the sender, and interrupts it.
+ctrl_c_during_the_push_says_what_has_arrived() {
+	in_new_dir
+	python3 -c '
+import base64, os, select, signal, socket, subprocess, sys
+proxy = socket.socket(socket.AF_UNIX)
+proxy.bind("proxy")
+proxy.listen()
+sender = subprocess.Popen("env --default-signal=INT coordctl --socket proxy --json queue push --wait halfway".split(),
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+sender.stdin.write(b"one\ntwo\n")
+peers, idle, sent = {}, [proxy, sender.stdout], b""
+while base64.b64encode(b"five") not in sent:
+    ready = select.select(idle + list(peers), [], [], 60)[0][0]
+    if ready is sender.stdout:
+        idle.pop()
+        sender.stdin.write(b"three\nfour\nfive\n")
+    elif ready is proxy:
+        client, node = proxy.accept()[0], socket.socket(socket.AF_UNIX)
+        node.connect(os.environ["COORDFS_SOCKET"])
+        peers.update({client: node, node: client})
+    elif data := ready.recv(65536):
+        peers[ready].sendall(data)
+        sent += data
+    else:
+        peers.pop(peers.pop(ready)).close()
+        ready.close()
+sender.send_signal(signal.SIGINT)
+sys.exit(sender.wait() != -signal.SIGINT)' 2>said
+	grep 'pushed before this: 2; the next 3 may have been pushed too' said
+}
+
+ids_that_a_queue_never_had_are_not_done() {
+	local id other
+	keeping known
+	worker 2 known
+	other=$(ctl --json queue push stranger job | jq -r .id)
+	id=$(ctl --json queue push --delay 0.01 known true | jq -r .id)
+	ctl queue wait known "$id"
+	for other in "$other" $((id + 1)) "$id-$((id + 1))" "$(ctl --json queue push stranger job | jq -r .id)"; do
+		expect_status 125 ctl queue wait known "$other" 2>said
+		grep 'never had such an id' said
+	done
+	expect_status 125 ctl --json queue wait --results known $((id + 1)) >out
+	jq -e '.fate == "unknown"' out
 }
 
 # --- results -------------------------------------------------------------------------------------------------------
@@ -189,9 +270,21 @@ results_need_the_setting() {
 
 a_process_that_is_left_behind_spoils_no_later_result() {
 	keeping left
-	worker 2 left
-	send left "echo 1; (trap '' PIPE; $(held a); touch b) &" "touch a; $(held b)" >out
+	worker 2 left 2>log
+	expect_status 125 send left "echo 1; (trap '' PIPE; $(held a); touch b) &" "touch a; $(held b)" >out 2>said
 	lines_are out "1 b"
+	grep '(job 1 of the list) is done, but .* is cut' said
+	grep 'a process of the job still had it open' log
+}
+
+# The filter writes only when its shell is gone.
+a_result_includes_the_output_of_a_late_filter() {
+	keeping filtered
+	coordctl queue run filtered -- bash &
+	send filtered 'exec > >(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; sleep 0.1; sort); echo 2; echo 1' \
+		"echo 3; ($(held a)) >/dev/null &" >out
+	touch a
+	lines_are out "1 2 3"
 }
 
 results_outlast_a_restart_and_a_kill() {
@@ -276,6 +369,11 @@ a_job_that_is_put_off_has_not_failed() {
 	ctl queue push later job
 	expect_status 75 ctl queue run -1 --later 75 -d 1h later -- sh -c 'exit 75'
 	wait_until 10 eval 'ctl queue delayed later | grep job'
+	ctl queue push at-once first second
+	expect_status 75 ctl queue run -1 --later 75 -d 0 at-once -- sh -c 'exit 75'
+	ctl --json queue delayed at-once >due || [ $? = 1 ] # it may be back already
+	jq -es --argjson now "$(date +%s)" 'all(.[].messages[]; .due < $now + 2)' due
+	expect_equal "second first" "$(ctl queue run -n --line at-once -- cat | xargs)" "the order after -d 0"
 	expect_status 2 ctl queue run --later 75 --dead 75 later true
 	expect_status 2 ctl queue run --later 0 later true
 }
@@ -325,12 +423,17 @@ run_cases \
 	a_terminal_shows_the_progress \
 	a_wait_for_a_queue_counts_later_jobs_too \
 	ctrl_c_prints_the_command_that_goes_on \
+	a_typed_list_shows_the_progress_after_its_end \
+	ctrl_c_prints_no_result_twice \
+	ctrl_c_during_the_push_says_what_has_arrived \
+	ids_that_a_queue_never_had_are_not_done \
 	results_come_in_order_as_soon_as_each_is_next \
 	a_result_is_bytes_but_text_on_a_terminal \
 	json_has_each_job_with_its_fate \
 	a_result_that_is_cut_or_missing_fails_the_sender \
 	results_need_the_setting \
 	a_process_that_is_left_behind_spoils_no_later_result \
+	a_result_includes_the_output_of_a_late_filter \
 	the_memory_of_a_sender_does_not_grow_with_its_results \
 	a_job_that_is_put_off_has_not_failed \
 	a_worker_that_drains_waits_for_the_rate \
