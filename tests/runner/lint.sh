@@ -17,6 +17,7 @@ declare -A LINTERS=(
 	[empty_checks]='1000 ^tests/.*\.sh$'
 	[guarantees]='1 ^docs/guarantees\.md$'
 	[mirrors]='1000 \.(sh|py|ya?ml|tpl|jq|build)$|Dockerfile|^\.ci/|^debian/rules$'
+	[old_releases]='1000 ^README\.md$|^docs/.*\.(md|[158])$'
 	[markdown]='1000 \.md$'
 	[manual]='1 \.[158]$'
 	[shellcheck]='1 \.sh$|^\.ci/run$'
@@ -29,7 +30,7 @@ declare -A LINTERS=(
 	[clang_tidy]='8 \.c$'
 )
 
-FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees mirrors markdown manual"
+FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees old_releases mirrors markdown manual"
 SLOW_LINTERS="flake8 mypy eslint tsc clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
@@ -86,6 +87,16 @@ lint_mirrors() {
 	hosts+='|registry\.(npmjs|yarnpkg|k8s)\.|(pypi|pythonhosted|anaconda|rubygems|proxy\.golang|maven(\.apache)?)\.org|crates\.io'
 	hosts+='|(ghcr|quay|gcr)\.io|docker\.io/|\.docker\.(io|com)\b|\bdeb(-src)? (\[[^]]*\] )?(https?|ftp)://[a-z]'
 	grep -H -n -E "$hosts" "$@" || rc=$?
+	[ "$rc" = 1 ]
+}
+
+# The manual tells the present. Only the changelog and the page about upgrades name a release before the changelog's first section.
+lint_old_releases() {
+	local old rc=0
+
+	old=$(sed -n 's/^## //p' CHANGELOG.md | sed '1d; s/\./\\./g' | paste -s -d '|')
+	grep -H -n -o -E --exclude=upgrade.md "(^|[^0-9.])($old)([^0-9.]|\.( |$)|$)" "$@" || rc=$?
+	[ "$rc" != 0 ] || echo "move what this says about an old release to docs/operations/upgrade.md"
 	[ "$rc" = 1 ]
 }
 
