@@ -89,6 +89,10 @@ http_forbids_what_files_forbid() {
 	chmod 622 "$(queue 1 inbox)"
 	may no POST /queue/purge '{"queue_name":"inbox"}'
 	may no POST /queue/remove '{"queue_name":"inbox","id":"1"}' "setfattr -n user.coordfs.remove -v $(jq -r .id "$work/pushed") queues/inbox"
+	may yes POST /queue/finished '{"queue_name":"readable"}'
+	may no POST /queue/finished '{"queue_name":"private"}'
+	may yes POST /queue/results '{"queue_name":"readable","first_id":"1"}'
+	may no POST /queue/results '{"queue_name":"private","first_id":"1"}'
 	may no POST /queue/peek '{"queue_name":"private","delayed":true}' 'cat queues/private@delayed'
 	may yes POST /queue/wait '{"queue_name":"private"}' # status/queues has these counts, too
 	may yes POST /queue/workers '{"queue_name":"private"}'

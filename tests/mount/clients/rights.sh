@@ -379,6 +379,7 @@ body_for() {
 	case $1 in
 	/lock/*) echo '{"lock_id":"deploy","client_id":"deployer","value":"x"}' ;;
 	/queue/push) echo '{"queue_name":"deploys","message":"x"}' ;;
+	/queue/results) echo '{"queue_name":"deploys","first_id":"1"}' ;;
 	/queue/*) echo '{"queue_name":"deploys","id":"1"}' ;;
 	*) echo '{"key":"secret","value":"x","client_id":"foreman"}' ;;
 	esac
