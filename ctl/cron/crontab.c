@@ -247,13 +247,16 @@ static const struct cron_job *job_called(const struct crontab *tab, const char *
 	return NULL;
 }
 
-/* The program and a hash of the command, such as backup.sh-5d41402a, and a number for a repeat. */
+/* The program and a hash of the command, such as backup.sh-5d41402a, and a number for a repeat.
+ * A command that begins with NAME=VALUE gives no program: everybody sees the names of jobs, and
+ * the value may be a password. */
 static void name_after(const struct crontab *tab, const char *command, char *ret_name)
 {
 	const char *end = command + strcspn(command, BLANKS), *begin = end;
+	const bool is_assignment = memchr(command, '=', (size_t)(end - command)) != NULL;
 	size_t len = 0;
 
-	while (begin > command && begin[-1] != '/') {
+	while (!is_assignment && begin > command && begin[-1] != '/') {
 		begin--;
 	}
 	for (; begin < end && len < PROGRAM_BYTES; begin++) {

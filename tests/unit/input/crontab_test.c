@@ -83,6 +83,13 @@ static void a_name_comes_from_the_command_alone(void **state)
 	assert_string_equal(tab.jobs[3].is.name, "job-2317d6e0");
 }
 
+static void a_name_shows_no_variable_of_the_command(void **state)
+{
+	CLEANUP(crontab_fini) struct crontab tab = accepted("@daily PASSWORD=my/secret backup\n");
+
+	assert_memory_equal(tab.jobs[0].is.name, "job-", 4);
+}
+
 static void the_editor_makes_no_difference(void **state)
 {
 	static const char *const texts[] = {"A=b\n# name: n\n1 2 * * * run it\n",
@@ -146,6 +153,7 @@ int main(void)
 		cmocka_unit_test(a_percent_sign_begins_the_input),
 		cmocka_unit_test(comments_apply_to_one_job),
 		cmocka_unit_test(a_name_comes_from_the_command_alone),
+		cmocka_unit_test(a_name_shows_no_variable_of_the_command),
 		cmocka_unit_test(the_editor_makes_no_difference),
 		cmocka_unit_test(a_wrong_line_is_named),
 	};
