@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "include/coordfs/problem.h"
+#include "api/debug.h"
 #include "api/internal.h"
 #include "api/leases/leases.h"
 #include "api/supervisors.h"
@@ -180,6 +181,8 @@ static const struct route routes[] = {
 	{"/nodes", "GET", get_report, ROLE_READ, .report = CORE_REPORT_NODES},
 	{"/members", "POST", api_members, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/restart", "POST", api_restart, ROLE_ADMIN, ROUTE_SLOW},
+	{"/log/level", "POST", api_log_level, ROLE_ADMIN},
+	{"/debug", "GET", api_debug, ROLE_ADMIN},
 	{"/salvage", "POST", api_salvage, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/backup", "GET", api_backup, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
 	{"/backup/failed", "POST", api_backup_failed, ROLE_ADMIN, ROUTE_SLOW | ROUTE_SERVER},
@@ -346,7 +349,7 @@ static bool on_begin(void *ctx, struct http_request *r)
 		return true;
 	}
 	if (strcmp(route->method, "POST") == 0 && route->answer != api_restart &&
-		api_health(ctx).revoked) {
+		route->answer != api_log_level && api_health(ctx).revoked) {
 		api_refuse_status(r, ST_REVOKED);
 		return true;
 	}

@@ -27,6 +27,7 @@
 struct api;
 
 struct api_options {
+	char *const *argv; /* the command line, for a bug report */
 	const char *dir;
 	const char *mountpoint; /* NULL: none */
 	const char *socket;     /* NULL: API_SOCKET in `dir`, which is otherwise a link to it */

@@ -6,6 +6,7 @@ api_sources = api_readers + files(
   'api.c',
   'catch_up.c',
   'cluster.c',
+  'debug.c',
   'feed.c',
   'manage.c',
   'review.c',

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "api/supervisors.h"
+#include "common/crash_log.h"
 #include "common/format.h"
 #include "include/coordfs/clock.h"
 
@@ -95,9 +96,11 @@ static bool answer(struct start_socket *s, int fd)
  */
 static void *run(void *arg)
 {
+	CLEANUP(crash_log_leave_thread) struct crash_stack stack;
 	struct start_socket *s = arg;
 	bool goes_on = true;
 
+	crash_log_enter_thread(&stack);
 	while (goes_on) {
 		const int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
 

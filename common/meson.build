@@ -1,6 +1,7 @@
 common_sources = files(
   'base64.c',
   'cli.c',
+  'crash_log.c',
   'fds.c',
   'libcurl.c',
   'proc_stat.c',

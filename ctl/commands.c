@@ -312,6 +312,11 @@ static const struct cli_option status_options[] = {
 	{0},
 };
 
+static const struct cli_option debug_options[] = {
+	{"log", 0, "FILE", "take the log from this file, such as the saved output of a container", AT(log_file)},
+	{0},
+};
+
 static const struct cli_option backup_options[] = {
 	{"dir", 0, "DIR", "read the directory of a stopped node; needs no majority", AT(dir)},
 	{"salvage", 0, NULL, "with --dir: leave out damaged messages, and list them", AT(salvage)},
@@ -355,6 +360,10 @@ const struct command commands[] = {
 	{"restart", "", "replace the node's coordd by the installed one; the mount and locks stay",
 		ctl_restart},
 	{"salvage", "", "give up, for good, the lost messages that keep the nodes stalled", ctl_salvage},
+	{"debug", "[FILE]", "write a file for a bug report, without secrets, messages or values",
+		ctl_debug, debug_options, NAMES_FILE, .offline = true},
+	{"log-level", "[LEVEL]", "show the level of the node's log, or set it: error, warn, info, debug",
+		ctl_log_level},
 	{"events", "", "print the events of the cluster as they happen", ctl_events},
 	{"lock list", "", "list the locks and their holders", ctl_lock_list},
 	{"lock run", "NAME -- COMMAND...", "take the lock, run a command, and release the lock",

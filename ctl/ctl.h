@@ -56,6 +56,7 @@ struct ctl {
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty;
 	const char *check;
+	const char *log_file;
 	uint64_t check_interval_ms, check_timeout_ms, check_failures;
 	uint64_t settings[QUEUE_SETTINGS_N]; /* of `queue set`; or CTL_UNSET */
 	/* The name and the value of an option, if that is a time and the next word is the first
@@ -86,6 +87,8 @@ void ctl_leave_pipes(void);
 /* The socket of the cluster that --cluster or COORDFS_CLUSTER names, or else of the only node on
  * this machine. Ends the process if there is none, or more than one. */
 char *ctl_find_socket(const struct ctl *ctl);
+/* The same, but if no cluster is named and no node runs, the socket of the unit coordd.service. */
+char *ctl_find_socket_or_usual(const struct ctl *ctl);
 /* Sets `socket` likewise, unless it is set. With -w, first waits for so long until a node listens
  * there, and takes the time off the command's own wait. */
 void ctl_await_socket(struct ctl *ctl);
@@ -132,6 +135,8 @@ int ctl_members_change(const struct ctl *ctl);
 int ctl_clients(const struct ctl *ctl);
 int ctl_restart(const struct ctl *ctl);
 int ctl_salvage(const struct ctl *ctl);
+int ctl_debug(const struct ctl *ctl);
+int ctl_log_level(const struct ctl *ctl);
 int ctl_events(const struct ctl *ctl);
 int ctl_lock_list(const struct ctl *ctl);
 int ctl_lock_run(const struct ctl *ctl);

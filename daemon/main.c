@@ -18,8 +18,10 @@
 
 #include "common/format.h"
 #include "include/coordfs/problem.h"
+#include "include/coordfs/version.h"
 #include "api/api.h"
 #include "api/start_socket.h"
+#include "core/trace_level.h"
 #include "core/wire.h"
 #include "daemon/net/client_token.h"
 #include "daemon/server/log.h"
@@ -427,6 +429,7 @@ static void start_api(struct daemon *d)
 {
 	char err[1024] = "cannot start the HTTP API";
 	struct api_options o = {
+		.argv = d->options.argv,
 		.dir = d->options.server.dir,
 		.mountpoint = d->options.mountpoint,
 		.socket = d->options.socket,
@@ -710,12 +713,19 @@ static int unprotect(const char *mountpoint)
 	return rc < 0;
 }
 
+static void open_log(void)
+{
+	log_open();
+	log_catch_crashes(FORMAT(96, "%s (%s)", COORDFS_VERSION, coordfs_commit));
+}
+
 int main(int argc, char **argv)
 {
 	struct daemon *d = &daemon_state;
 	int rc;
 
 	if (strcmp(argv[0], GUARD_NAME) == 0) {
+		open_log();
 		rc = guard_main(argc, argv);
 		if (rc == 0) {
 			stuck_mount_abort_if_abandoned(argv[GUARD_ARG_DIR]);
@@ -743,8 +753,9 @@ int main(int argc, char **argv)
 	if (d->options.takes_over != 0) {
 		return answer_predecessor(d);
 	}
-	log_open();
-	d->options.server.trace = (struct tracer){.emit = log_event, .max = d->options.log_level};
+	open_log();
+	trace_level_set(d->options.log_level);
+	d->options.server.trace = (struct tracer){.emit = log_event, .max = TRACE_DEBUG};
 	options_log_ignored(&d->options.server.trace);
 	if (d->options.supervise && parent_fd() < 0) {
 		return supervise(d);

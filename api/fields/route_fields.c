@@ -152,6 +152,7 @@ const struct route_fields route_fields[] = {
 		{"op", CHOICE("add", "promote", "demote", "remove"), "the change", .required = true},
 		{"addr", ANY_TEXT, "HOST:PORT of the node to add"},
 		{"id", NUMBER(RANGE_ID), "the number of the node to change"}),
+	ROUTE("/log/level", {"level", ANY_TEXT, "error, warn, info or debug; without it nothing changes"}),
 	ROUTE("/token/create",
 		{"name", ANY_TEXT, "the name of the token"},
 		{"ttl", NUMBER(RANGE_TOKEN_TTL), "the time until the token expires"},

@@ -293,6 +293,13 @@ char *ctl_find_socket(const struct ctl *ctl)
 	return find(ctl, false);
 }
 
+char *ctl_find_socket_or_usual(const struct ctl *ctl)
+{
+	char *found = find(ctl, ctl->cluster == NULL && getenv("COORDFS_CLUSTER") == NULL);
+
+	return found != NULL ? found : xstrdup(MACHINE_SOCKET);
+}
+
 /* Other errors are left for the first request to report. */
 static bool is_absent(const char *path)
 {

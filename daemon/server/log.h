@@ -11,8 +11,12 @@
 
 /* Call first, before there are threads. */
 void log_open(void);
+/* Logs a backtrace when the process crashes. Call it right after log_open(). */
+void log_catch_crashes(const char *version);
 /* A tracer's `emit`. */
 void log_event(void *ctx, enum trace_level level, const char *event, const char *kv);
+/* The last events that this process has logged, as whole lines. The caller frees them. */
+char *log_recent(void);
 /* The last line of a process that cannot go on. */
 void log_last(const char *text);
 

@@ -9,6 +9,7 @@
 
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
+#include "common/crash_log.h"
 #include "core/wire.h"
 #include "daemon/net/peers/peers.h"
 
@@ -203,8 +204,10 @@ static void on_stop(uv_async_t *stop)
 
 static void *run(void *arg)
 {
+	CLEANUP(crash_log_leave_thread) struct crash_stack stack;
 	struct renewer *r = arg;
 
+	crash_log_enter_thread(&stack);
 	(void)uv_run(&r->loop, UV_RUN_DEFAULT); /* returns when all handles are closed */
 	(void)uv_loop_close(&r->loop);
 	return NULL;

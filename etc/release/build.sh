@@ -3,8 +3,8 @@
 #
 #   source             the tarball of the sources
 #   archive            only the archive and the list of its components; for this machine, or for amd64 or arm64
-#   12|13 amd64|arm64  the package for this release of Debian. For 12 also the archive, which has the same programs,
-#                      its list, and the sources of its LGPL libraries
+#   12|13 amd64|arm64  the package for this release of Debian, and its symbols. For 12 also the archive, which has the
+#                      same programs, its list, and the sources of its LGPL libraries
 #   image              the container image for this machine's architecture, as a file for `docker load`
 #   sums               SHA256SUMS, of all that is there
 #

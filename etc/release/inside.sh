@@ -22,7 +22,7 @@ if [ "$2" = archive ]; then
 	dpkg-buildpackage --rules-target=build -a "$1"
 else
 	dpkg-buildpackage -b -us -uc -a "$1"
-	cp ../coordfs_*.deb /release/out/
+	cp ../coordfs*.deb /release/out/ # with coordfs-dbgsym, which resolves backtraces
 fi
 [ -s debian/build/api/swagger-ui-license ] || die "coordd was built without the API explorer"
 [ "$2" = package ] || etc/release/archive.sh debian/build /release/out

@@ -15,6 +15,7 @@
  * restore the reserve now and then. The log fails only when the reserve is used up too, and the
  * writer is at the end of its last segment.
  */
+#include "common/crash_log.h"
 #include "daemon/disk/wal/internal.h"
 
 #include <errno.h>
@@ -390,12 +391,14 @@ static void lower_priority(void)
 
 static void keeper_main(void *arg)
 {
+	CLEANUP(crash_log_leave_thread) struct crash_stack stack;
 	struct wal *w = arg;
 	struct wal_keeper *k = &w->keeper;
 	struct wal_error e;
 	enum step step;
 	int rc = 0;
 
+	crash_log_enter_thread(&stack);
 	lower_priority();
 	while (rc == 0 && (step = keeper_next(w)) != STEP_STOP) {
 		rc = keeper_do(w, step, &e);

@@ -12,6 +12,7 @@
  *
  * After the first error, jobs are handed back without being carried out.
  */
+#include "common/crash_log.h"
 #include "daemon/disk/wal/internal.h"
 
 #include <errno.h>
@@ -353,8 +354,10 @@ static bool writer_batch(struct wal *w)
 
 static void writer_main(void *arg)
 {
+	CLEANUP(crash_log_leave_thread) struct crash_stack stack;
 	struct wal *w = arg;
 
+	crash_log_enter_thread(&stack);
 	while (!writer_batch(w)) {
 	}
 	wal_keeper_stop(w);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <uv.h>
 
+#include "common/crash_log.h"
 #include "common/files.h"
 #include "common/format.h"
 #include "include/coordfs/util.h"
@@ -110,6 +111,7 @@ static void print(const char *addr, const struct addrinfo *list, struct resolved
  * dead name server, if nsswitch.conf has a source after `dns`. */
 static void *look_up(void *arg)
 {
+	CLEANUP(crash_log_leave_thread) struct crash_stack stack;
 	struct resolver *r = arg;
 	struct addrinfo *list = NULL;
 	struct resolved found = {""};
@@ -117,6 +119,7 @@ static void *look_up(void *arg)
 	char err[512];
 	bool changed;
 
+	crash_log_enter_thread(&stack);
 	if (rc == 0) {
 		print(r->addr, list, &found);
 		freeaddrinfo(list);

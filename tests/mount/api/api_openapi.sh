@@ -15,8 +15,8 @@ pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
 posts+=(/cache/hold /cache/renew /cache/release)
-posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end)
-operators=(/backup /token/list) # paths for operators, besides /members
+posts+=(/cache/remove /queue/delete /lock/read /lock/write /lease/end /log/level)
+operators=(/backup /token/list /debug) # paths for operators, besides /members
 
 # ask PORT: sends the requests on standard input, and checks the answers.
 ask() { python3 "$SOURCE/tests/mount/api/api_openapi.py" "127.0.0.1:$1" "$work/seen" "${@:2}"; }
@@ -66,6 +66,8 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/restart", 403]
 		["POST", "/salvage", 403]
 		["GET", "/backup", 403]
+		["GET", "/debug", 403]
+		["POST", "/log/level", 403, "{}"]
 		["POST", "/backup/failed", 403]
 		["POST", "/backup/saved", 403]
 		["GET", "/token/list", 403]
@@ -165,7 +167,9 @@ operators_show_it() {
 		each POST 400 '{"name":"a farm"}' "$token" /token/create /token/revoke
 		each POST 200 '' "$token" /backup/saved /backup/failed
 		each POST 409 '' "$token" /salvage
-		each GET 200 '' "$token" /backup /token/list
+		each GET 200 '' "$token" /backup /token/list /debug
+		each POST 200 '{"level":"info"}' "$token" /log/level
+		each POST 400 '{"level":"loud"}' "$token" /log/level
 		each POST 200 '{"name":"farm"}' "$token" /token/revoke
 		each POST 404 '{"name":"farm"}' "$token" /token/revoke
 		each POST 200 '' "$token" /restart

@@ -181,6 +181,8 @@ http_forbids_what_files_forbid() {
 	may no POST /lock/break '{"lock_id":"free"}'
 	may no POST /restart ''
 	may no POST /salvage ''
+	may no POST /log/level '{}'
+	may no GET /debug ''
 	may no GET /backup ''
 	may no POST /backup/failed ''
 	may no POST /backup/saved ''

@@ -364,6 +364,9 @@ http_tokens_have_the_same_rules() {
 	asks 403 of-a-worker /queue/pop '{"queue_names":["ci-builds","deploys"]}'
 	asks 403 of-a-foreman /token/list
 	asks 403 of-a-foreman /backup
+	asks 403 of-a-foreman /debug
+	asks 403 of-a-worker /debug
+	asks 403 of-a-worker /log/level '{}'
 	# All but these, which show only names, or end a lease of the caller. So a new path needs a decision.
 	for path in $(api 1 /openapi.json | head -n -1 | jq -r '.paths | to_entries[] | select(.value.post) | .key' |
 		grep -v -x -e /cache/list -e /queue/workers -e /writable -e /lease/end); do

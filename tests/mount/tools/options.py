@@ -62,7 +62,7 @@ def rows_in(text):
 
 def tables():
     general = help_of("coordctl")
-    commands = ["coordctl " + name for name in re.findall(r"^  ([a-z]+(?: [a-z]+)?)", general, re.M)]
+    commands = ["coordctl " + name for name in re.findall(r"^  ([a-z][a-z-]*(?: [a-z]+)?)", general, re.M)]
     assert len(commands) > 30
     return {"coordctl": rows_in(general)} | {command: rows_in(help_of(command)) for command in ["coordd", *commands]}
 

@@ -1,0 +1,36 @@
+/*
+ * log_level.c - coordctl log-level: shows or changes the level of a running coordd's log.
+ */
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+#include "ctl/http/client.h"
+
+int ctl_log_level(const struct ctl *ctl)
+{
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	CLEANUP(answer_fini) struct answer a = {0};
+	const int rc = client_ask(
+		c, "/log/level", body_with("level", ctl->operands[0]), REPORT_MAX_MS, &a);
+
+	if (rc < 0) {
+		client_fail(c, rc);
+	}
+	if (answer_says(&a, "no_path")) {
+		ctl_fail(CTL_FAILED,
+			"this coordd is too old to change its log level while it runs: "
+			"upgrade it, or start it with --log-level");
+	}
+	if (answer_says(&a, "bad_field")) {
+		ctl_usage("'%s' is not a level: use error, warn, info or debug", ctl->operands[0]);
+	}
+	if (a.status != 200) {
+		ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+	}
+	if (ctl->json) {
+		(void)fputs(a.text, stdout);
+	} else {
+		(void)puts(ctl_text(a.json, "level"));
+	}
+	return CTL_OK;
+}
