@@ -57,9 +57,18 @@ units_crontabs_and_paths_suit_both_installations() {
 	python3 "$SOURCE/tests/lib/manual.py" check "$work/installed"
 }
 
-the_tour_works_as_printed() { works_as_printed docs/tour.md; }
+# These pages show only a part of the output, so other lines may come between those that begin with "#> ".
+prints_what_it_shows() { # PAGE
+	works_as_printed "$1" >"$work/said"
+	sed -n 's/^#> //p' "$work/tour.sh" >"$work/shown"
+	[ -s "$work/shown" ] || fail "$1 shows no output"
+	awk 'NR == FNR { shown[n++] = $0; next } i < n && $0 == shown[i + 0] { i++ }
+		END { if (i < n) { print "not printed: " shown[i + 0]; exit 1 } }' "$work/shown" "$work/said"
+}
 
-the_recipes_work_as_printed() { works_as_printed docs/recipes.md; }
+the_tour_works_as_printed() { prints_what_it_shows docs/tour.md; }
+
+the_recipes_work_as_printed() { prints_what_it_shows docs/recipes.md; }
 
 # Root runs the cluster, as on a server. Only the lines that start and stop it are left out.
 the_recipes_work_for_an_ordinary_user() {
