@@ -3,7 +3,7 @@
  * token no longer allows.
  *
  * Each node has its own token file, so a token that this node lacks may be valid at others. A node
- * therefore judges only the leases of tokens that its file has had since the start, and those whose
+ * therefore checks only the leases of tokens that its file has had since the start, and those whose
  * last request in the log came through this node.
  */
 #include "include/coordfs/ephemeral.h"

@@ -57,15 +57,23 @@ void api_json_promise(struct json *j, const struct core_promise *p)
 	json_bool(j, "survives_kill", p->survives_kill);
 }
 
+static const char *why_not_held(const struct receipt_request *e)
+{
+	if (e->result.removed) {
+		return "the message was removed from its queue";
+	}
+	if (e->result.done) {
+		return "the message was acknowledged before";
+	}
+	return "this delivery is not in flight: its time may be over";
+}
+
 static void refuse_not_held(const struct receipt_request *e)
 {
 	struct json j = api_begin();
 
 	json_string(&j, "error", "not_held");
-	json_string(&j, "message",
-		e->result.removed ? "the message was removed from its queue"
-		: e->result.done  ? "the message was acknowledged before"
-				  : "this delivery is not in flight: its time may be over");
+	json_string(&j, "message", why_not_held(e));
 	if (e->result.removed) {
 		json_bool(&j, "removed", true);
 	}

@@ -53,7 +53,7 @@ static bool find(struct held_request *h)
 	return stored.attr.maker.session == h->serial;
 }
 
-/* core_cache_may_fn: the value cannot get another maker between this check and its removal. */
+/* core_cache_may_fn: the value cannot get another owner between this check and its removal. */
 static enum status check_removal(void *arg)
 {
 	const struct held_request *h = arg;

@@ -1,10 +1,10 @@
 /*
- * checks.c - decides when an ephemeral value is compared with its makers (ephemeral.c).
+ * checks.c - decides when an ephemeral value is compared with its owners (ephemeral.c).
  *
  * An event costs nothing for the values that it does not concern:
  *
  *   event                                  values that are checked
- *   a change of a value, or of its maker   that value
+ *   a change of a value, or of its owner   that value
  *   a session or a lease begins or ends    those whose marks name it, or its node
  *   a directory moves                      those below it, which a token may not allow any more
  *   a snapshot, a new token file           all, over as many ticks as that takes
@@ -129,7 +129,7 @@ void ephemeral_review(struct node *n)
 	}
 }
 
-/* Beside an older client, makers renew their marks: needs_copy() in ephemeral.c. */
+/* Beside an older client, owners renew their marks: needs_copy() in ephemeral.c. */
 void ephemeral_session_changed(struct node *n, const struct session *s)
 {
 	core_watches_wake(&n->caches->marks, s->id);

@@ -129,7 +129,7 @@ void losses_add(struct node *n, const Wire__SavedLoss *w)
 	}
 	l->reported = w->reported;
 	losses_journal(n, w->file);
-	check_if_ephemeral(n, w->file); /* a maker may have a copy */
+	check_if_ephemeral(n, w->file); /* an owner may have a copy */
 }
 
 bool core_cache_report_loss(struct core *c, uint64_t file)

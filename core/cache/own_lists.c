@@ -1,9 +1,9 @@
 /*
- * own_lists.c - the lines that this node has from earlier views, sorted by their homes.
+ * own_lists.c - the lines that this node has from earlier membership epochs, by their homes.
  *
- * The lists are made once in a view, in slices, and answer all requests of the homes. They may name
- * a line that was given back since, as a delayed frame would: the home then recalls it, and learns
- * that it is gone.
+ * The lists are made once in an epoch, in slices, and answer all requests of the homes. They may
+ * name a line that was given back since, as a delayed frame would: the home then recalls it, and
+ * learns that it is gone.
  */
 #include "core/cache/internal.h"
 

@@ -1,9 +1,9 @@
 /*
  * written.c - up to which of this node's own changes main memory is complete.
  *
- * The changes of all values share one count. An image with changes of this node has the number up
- * to which main memory has them, and each write-back raises it. So later changes never prolong a
- * wait for earlier ones. Three things wait (docs/decisions/0042):
+ * The changes of all values share one count. A dirty copy with changes of this node has the number
+ * up to which main memory has them, and each write-back raises it. So later changes never prolong a
+ * wait for earlier ones. Three operations wait (docs/decisions/0042):
  *
  *   an acknowledgement (core/queues/ack.c)   until main memory has all earlier changes
  *   core_cache_follow() (op.c)               the same; for the record of a periodic job
@@ -119,7 +119,7 @@ static bool covers(const struct cache_image *im, const struct cache_value *what,
 	return what->data != NULL && (what->revision >= im->closed || through >= change);
 }
 
-/* Returns as caches_send(), for an image that has such changes. */
+/* Returns as caches_send(), for a dirty copy that has such changes. */
 static enum status send_image(struct node *n, struct cache_image *im, uint64_t change)
 {
 	if (im->flight.data == NULL) {

@@ -1,12 +1,12 @@
 /*
  * pop_given.c - receives the message that an owner gives to a pop, and fetches its bytes.
  *
- * Bytes in the store are fetched before the front-end is told of the message. If that takes longer
- * than `timeo`, or than half the queue's timeout, after which the owner would end the delivery as
- * failed, the message is returned. The pop asks again, behind all consumers that wait by then:
- * another node may reach the store. If the store says that it does not have the bytes, the delivery
- * has failed. Such messages end up among the dead letters, where they are noticed, and can be read
- * if the store finds the bytes again.
+ * Bytes in the store are fetched before the front-end is notified of the message. If that takes
+ * longer than `timeo`, or than half the queue's timeout, after which the owner would end the
+ * delivery as failed, the message is returned. The pop asks again, behind all consumers that wait
+ * by then: another node may reach the store. If the store says that it does not have the bytes, the
+ * delivery has failed. Such messages end up among the dead letters, where they are noticed, and can
+ * be read if the store finds the bytes again.
  */
 #include <utlist.h>
 

@@ -5,7 +5,7 @@
  * give messages, and gives none after that time. A new owner counts its first interval from there,
  * so a failover pauses the queue for about a second, and never shortens an interval.
  *
- * A timer rings late. So a delivery that has waited for the rate counts as made when it was due, if
+ * A timer fires late. So a delivery that has waited for the rate counts as made when it was due, if
  * that was within SLACK_MS, and the intervals are longer by as much in each unit of the rate.
  */
 #include "core/queues/internal.h"

@@ -54,7 +54,7 @@ static void add_bytes(struct json *j, const char *name, const char *bytes, size_
 	json_bytes(j, name, bytes, MIN(len, QUEUE_NAME_MAX));
 }
 
-/* Nodes of older releases tell no host name. `s` may be NULL. */
+/* Nodes of older releases report no host name. `s` may be NULL. */
 static void add_host(struct json *j, const char *name, const struct session *s)
 {
 	if (s != NULL && s->host[0] != '\0') {
@@ -370,20 +370,29 @@ static void add_key(struct json *j, const struct value *v)
 	json_bytes(j, "key", key.bytes, key.len);
 }
 
+static const char *mesi_letter(const struct node *n, const struct cache_line *l)
+{
+	if (image_find(n, l->file) != NULL) {
+		return "M";
+	}
+	if (l->held == CORE_CACHE_EXCLUSIVE) {
+		return "E";
+	}
+	if (l->held == CORE_CACHE_SHARED) {
+		return "S";
+	}
+	return "I";
+}
+
 static void report_line(const struct node *n, struct json *j, const struct cache_line *l)
 {
 	const struct value *v = state_value(n->state, l->file);
-	const struct cache_image *im = image_find(n, l->file);
 	const struct core_keep *k = l->keeps;
 
 	if (v != NULL && key_is_public(v)) {
 		add_key(j, v);
 	}
-	json_string(j, "state",
-		im != NULL                        ? "M"
-		: l->held == CORE_CACHE_EXCLUSIVE ? "E"
-		: l->held == CORE_CACHE_SHARED    ? "S"
-						  : "I");
+	json_string(j, "state", mesi_letter(n, l));
 	json_u64(j, "bytes", l->bytes);
 	json_u64(j, "home", cache_home_of(n, l->key));
 	while (k != NULL && !k->cached) {

@@ -15,8 +15,8 @@
 #include "ctl/cron/service.h"
 #include "ctl/http/cluster_time.h"
 
-#define WAIT_MS 50000u /* for an announcement, between two looks at the cluster's time */
-#define STEP_MS 1000   /* a step of that time by more makes all jobs get a new look */
+#define WAIT_MS 50000u /* for an announcement, between two reads of the cluster's time */
+#define STEP_MS 1000   /* after a larger step of that time, all jobs are checked again */
 
 struct follower {
 	const struct cron_service *service;
@@ -167,8 +167,8 @@ static void retire_dropped(const struct follower *f)
 
 /* --- the follower ---------------------------------------------------------------------- */
 
-/* Read the record of each job, and ask for a look when it needs one. A job that is refused gets its
- * look at once: that turn says why, and is repeated. */
+/* Read the record of each job, and schedule its next check. A job that is refused is checked at
+ * once: that turn says why, and is repeated. */
 static void read_records(const struct follower *f)
 {
 	const struct cron_service *v = f->service;

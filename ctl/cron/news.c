@@ -1,8 +1,8 @@
 /*
  * news.c - runs CRON_NOTIFY when a job has failed, was missed, or is well again.
  *
- * The record says what the user was told last. A lock of its own makes one machine tell the news,
- * also while the job hangs. If the command fails, or its machine dies, the news is told again.
+ * The record has the last notification. A lock of its own makes one machine notify the user, also
+ * while the job hangs. If the command fails, or its machine dies, the notification is repeated.
  */
 #include <stdio.h>
 
@@ -19,7 +19,7 @@ struct news {
 	struct cron_state state;
 };
 
-/* The run in the history that the news is about; NULL: it has none. */
+/* The run in the history that the notification is about; NULL: it has none. */
 static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum cron_health news)
 {
 	const uint64_t failed = s->failure_to_notify != 0 ? s->failure_to_notify : s->last.token;
@@ -36,7 +36,7 @@ static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum c
 	return found;
 }
 
-/* A sentence about the news, and the output of its run. The caller frees it. */
+/* A sentence about the event, and the output of its run. The caller frees it. */
 static char *text_of(
 	const char *name, const struct cron_state *s, enum cron_health news, const cJSON *run)
 {

@@ -17,9 +17,8 @@
 #include "ctl/http/cluster_time.h"
 #include "ctl/run/signals.h"
 
-#define LOOK_MS                                                                                    \
-	1000u          /* at the file. It is read when two looks agree, so not while it is written \
-			*/
+/* Between two polls of the file. It is read when two polls agree, so not while it is written. */
+#define LOOK_MS 1000u
 #define AGAIN_MS 5000u /* after a child has failed; arbitrary */
 #define FOLLOWER SIZE_MAX
 
@@ -49,7 +48,7 @@ struct scheduler {
 	struct child *children; /* owned */
 	size_t n_children, children_cap;
 	int signals, wishes;
-	struct stat read, seen; /* the file at its last reading, and at the last look */
+	struct stat read, seen; /* the file at its last reading, and at the last poll */
 	uint64_t look_ms;
 };
 
@@ -133,7 +132,7 @@ static uint64_t start_if_due(struct scheduler *s, size_t job, uint64_t now_ms)
 	return UINT64_MAX;
 }
 
-/* The earliest wish counts: a look too many does no harm. */
+/* The earliest requested time counts: an extra check does no harm. */
 static void read_wishes(struct scheduler *s)
 {
 	struct wish wish;

@@ -211,10 +211,10 @@ void cron_end(
 	}
 }
 
-/* --- news ------------------------------------------------------------------------------ */
+/* --- notifications --------------------------------------------------------------------- */
 
-/* A missed time and a failure are news also if a later run has succeeded. Of the two, the one that
- * the job has now comes last. */
+/* A missed time and a failure are reported even if a later run has succeeded. Of the two, the one
+ * that the job has now comes last. */
 bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news)
 {
 	const bool has_miss = s->missed != s->told_missed, has_failure = s->failure_to_notify != 0;

@@ -1,5 +1,5 @@
 /*
- * turn.c - one look at a job: runs it if its time has come, and says when to look again.
+ * turn.c - one check of a job: runs it if its time has come, and says when to check again.
  *
  * While the job runs elsewhere, the turn waits for its lock. A run records its end before it
  * releases the lock, so a holder that finds the job running knows that this run is lost.
@@ -168,7 +168,7 @@ static void run(struct turn *t)
 	struct run_end end;
 	char time[48];
 
-	/* Another turn tells the news meanwhile, and notices if this run takes too long. */
+	/* Another turn sends notifications meanwhile, and notices if this run takes too long. */
 	cron_wish(m->service, m->job,
 		cron_has_news(&t->state, &news) ? 0 : cron_overdue_at(&t->state));
 	cron_say(m->job->is.name, "runs for %s",
@@ -186,8 +186,8 @@ static void run(struct turn *t)
 	}
 }
 
-/* The wait is limited, because a job that hangs has news. Ends the process if the crontab was read
- * again meanwhile. */
+/* The wait is limited, because a job that hangs must be reported. Ends the process if the crontab
+ * was read again meanwhile. */
 static void take_lock(struct turn *t)
 {
 	const struct cron_service *v = t->command.service;
@@ -216,7 +216,7 @@ static void take_lock(struct turn *t)
 	}
 }
 
-/* --- the look -------------------------------------------------------------------------- */
+/* --- the check ------------------------------------------------------------------------- */
 
 static bool note_overdue(void *arg, struct cron_state *s)
 {

@@ -17,7 +17,7 @@
 #include "ctl/table.h"
 #include "include/coordfs/queue.h"
 
-#define POLL_MS 100u /* the longest pause between two looks while the list is pushed; arbitrary */
+#define POLL_MS 100u /* the longest pause between two polls while the list is pushed; arbitrary */
 #define LONG_ANSWER_BYTES 16384u /* a full page of results has more */
 
 /* A queue at one moment. */
@@ -31,8 +31,8 @@ struct mark {
 struct early_deaths {
 	uint64_t *ids; /* owned */
 	size_t n, room;
-	uint64_t died;  /* the queue's count at the last look */
-	uint64_t after; /* where the next look at the dead letters begins; 0: there was none */
+	uint64_t died;  /* the queue's count at the last poll */
+	uint64_t after; /* where the next poll of the dead letters begins; 0: there was none */
 	bool forbidden; /* the caller may push, but not read: all deaths count as its own */
 };
 
@@ -44,8 +44,8 @@ struct batch {
 	struct id_ranges ids;
 	uint64_t total;
 	struct fates fates; /* of the jobs that have left `ids` */
-	bool untold;        /* a node was too old to tell of removed jobs */
-	uint64_t look_ms;   /* when to look next while the list is pushed */
+	bool untold;        /* a node was too old to report removed jobs */
+	uint64_t look_ms;   /* when to poll next while the list is pushed */
 	struct early_deaths early;
 	struct results *results; /* owned; NULL: they are not wanted */
 	struct meter *meter;     /* owned; NULL: there is none */

@@ -28,7 +28,7 @@ static void wait_until(struct checker *c, uint64_t until_ms)
 {
 	struct pollfd fds[] = {{c->link, POLLIN, 0}, {c->signals, POLLIN, 0}};
 
-	(void)poll(fds, ARRAY_SIZE(fds), (int)ctl_left_ms(until_ms)); /* the caller looks again */
+	(void)poll(fds, ARRAY_SIZE(fds), (int)ctl_left_ms(until_ms)); /* the caller polls again */
 	c->ends = c->ends || fds[0].revents != 0;
 	while (signals_read(c->signals) != 0) {
 	}

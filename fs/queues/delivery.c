@@ -123,7 +123,7 @@ static struct delivery_verdict decide(struct delivery *d, enum task_end end)
 	return (struct delivery_verdict){.fate = DELIVERY_DONE};
 }
 
-/* The file is closed: decides, unless a watched process can still change the verdict. */
+/* The file is closed: decides, unless a watched process can still change the outcome. */
 static struct delivery_verdict settle(struct delivery *d)
 {
 	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {

@@ -152,8 +152,8 @@ void save_tail(Saved__QueueHandle *w, const struct tail *t, Saved__Task *writer)
 static enum tail_state tail_state_of_0_4(const Saved__QueueHandle *w)
 {
 	if (w->tail.len > 0) {
-		/* A record of 0.3.0 names no writer, and tells only how the last closer has ended.
-		 */
+		/* A record of 0.3.0 names no writer, and says only how the process that closed last
+		 * has ended. */
 		const bool was_killed = w->writer == NULL && w->closer_end == TASK_KILLED;
 
 		return w->cut || was_killed ? TAIL_CUT : TAIL_OPEN;

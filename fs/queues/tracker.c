@@ -1,8 +1,8 @@
 /*
  * tracker.c - turns what the processes of a description do into events of its delivery.
  *
- * delivery.c says which processes are watched. This file keeps a closer (closer.c) for each of
- * them, at the same index, and for no other.
+ * delivery.c says which processes are watched. This file keeps an exit watcher (closer.c) for
+ * each of them, at the same index, and for no other.
  */
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
@@ -24,7 +24,7 @@ struct delivery_verdict queue_track(struct queue_tracker *t, enum delivery_event
 	return step(t, &(struct delivery_event){.kind = kind});
 }
 
-/* Passes on what the closer at this index has found. */
+/* Passes on what the exit watcher at this index has found. */
 static struct delivery_verdict report_exit(struct queue_tracker *t, size_t index, bool is_final)
 {
 	const struct queue_closer *c = &t->closers[index];
@@ -39,7 +39,7 @@ static struct delivery_verdict report_exit(struct queue_tracker *t, size_t index
 	return step(t, &e);
 }
 
-/* Looks at the watched processes, except the one at index `except`, until there is a verdict. */
+/* Polls the watched processes, except the one at index `except`, until the outcome is known. */
 static struct delivery_verdict poll_exits(struct queue_tracker *t, size_t except)
 {
 	struct delivery_verdict verdict = {.fate = DELIVERY_UNDECIDED};
@@ -68,7 +68,7 @@ static void note_reader(struct queue_handle *h)
 			worker[i + 1] = ancestry.ancestors[i].pid;
 		}
 	}
-	(void)step(&h->tracker, /* gives no verdict */
+	(void)step(&h->tracker, /* decides nothing */
 		&(struct delivery_event){.kind = DELIVERY_NEW_READER, .worker = worker});
 }
 
@@ -80,7 +80,7 @@ void queue_track_read(struct queue_handle *h, bool to_end)
 		note_reader(h);
 	}
 	t->status_lost_pid = 0;
-	(void)queue_track(t, to_end ? DELIVERY_READ_END : DELIVERY_READ_PART); /* no verdict */
+	(void)queue_track(t, to_end ? DELIVERY_READ_END : DELIVERY_READ_PART); /* decides nothing */
 }
 
 struct delivery_verdict queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back)
@@ -89,7 +89,7 @@ struct delivery_verdict queue_track_ask(struct queue_handle *h, uint32_t tid, bo
 		.kind = DELIVERY_ASK, .by_reader = tid == h->reader.tid, .seeks_back = seeks_back};
 
 	if (!e.by_reader) {
-		(void)poll_exits(&h->tracker, DELIVERY_OTHER); /* no verdict while it is open */
+		(void)poll_exits(&h->tracker, DELIVERY_OTHER); /* undecided while it is open */
 	}
 	return step(&h->tracker, &e);
 }
@@ -101,19 +101,19 @@ void queue_track_close(struct queue_handle *h, uint32_t tid)
 	struct queue_closer *c;
 
 	if (t->delivery.state == DELIVERY_NONE) {
-		return; /* saves the look into /proc */
+		return; /* saves a read of /proc */
 	}
 	e.process.pid = task_process(tid);
 	c = &t->closers[delivery_index_of(&t->delivery, e.process.pid)];
 	queue_closer_is(h->fs, c, tid, t->delivery.state == DELIVERY_READ);
 	e.process.end = c->end;
 	e.process.is_watched = c->watch != NULL;
-	(void)step(t, &e); /* gives no verdict */
+	(void)step(t, &e); /* decides nothing */
 }
 
 /* --- when it is closed ---------------------------------------------------------------------- */
 
-/* The last closer is not looked at: it may be in an execve(2), which blocks the look. */
+/* The process that closed last is not polled: it may be in an execve(2), which blocks the poll. */
 struct delivery_verdict queue_track_release(struct queue_tracker *t)
 {
 	const struct delivery_verdict verdict = poll_exits(t, delivery_awaited(&t->delivery));
@@ -148,7 +148,7 @@ struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_ti
 
 void queue_tracker_refresh(struct queue_tracker *t)
 {
-	(void)poll_exits(t, DELIVERY_PROCESSES); /* no verdict while the file is open */
+	(void)poll_exits(t, DELIVERY_PROCESSES); /* undecided while the file is open */
 }
 
 struct delivery_verdict queue_tracker_inherit(struct fs *fs, struct queue_tracker *t)

@@ -162,7 +162,7 @@ static bool may_create(const Wire__Command *cmd)
 }
 
 /* Such a client could not follow the locks of a lease. It cannot connect while there is one, so
- * only the first lease has to look. */
+ * only the first lease has to check. */
 static bool has_older_client(const struct state *s)
 {
 	const struct session *of = s->n_leases == 0 && s->n_clients > 0 ? s->sessions : NULL;

@@ -63,7 +63,7 @@ static void end(
 	store(s);
 }
 
-/* Tells one piece of news. */
+/* Sends one notification. */
 static const char *told(struct cron_state *s)
 {
 	const struct cron_state was = *s;

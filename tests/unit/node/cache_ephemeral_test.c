@@ -1,7 +1,7 @@
 /*
- * cache_ephemeral_test.c - ephemeral values go with their makers, in time, and only then.
+ * cache_ephemeral_test.c - ephemeral values go with their owners, in time, and only then.
  *
- * The makers here have leases, of a node or of the cluster; the simulator and the mount tests have
+ * The owners here have leases, of a node or of the cluster; the simulator and the mount tests have
  * those of the mount.
  */
 #include "core/state/internal.h"
@@ -443,14 +443,14 @@ static void a_node_has_a_limit_of_makers(void **state)
 	assert_int_equal(core_cache_change(core_at(w, 1), file, &change, NULL), ST_NO_SPACE);
 }
 
-/* --- beside many makers ----------------------------------------------------------------------- */
+/* --- beside many owners ----------------------------------------------------------------------- */
 
 #define CROWD 2048u
 #define REST_MS 10000u
 
 static unsigned looks;
 
-/* core_listener.cache_has_writer: a check asks once for each maker of the mount. */
+/* core_listener.cache_has_writer: a check asks once for each owner of the mount. */
 static bool count_look(void *ctx, uint64_t file)
 {
 	looks++;
@@ -463,7 +463,7 @@ static void on_crowd_made(void *files, enum status st, uint64_t file)
 	*(uint64_t *)files = file;
 }
 
-/* Node 1 gets so many makers of the mount. */
+/* Node 1 gets so many owners of the mount. */
 static void add_crowd(struct world *w)
 {
 	const struct core_cache_change change = {.maker = &(struct core_maker){.pid = 7}};
@@ -535,7 +535,7 @@ static uint64_t checks_after(struct world *w, void (*event)(struct world *w))
 	for (uint64_t id = 1; id <= 3; id++) {
 		count += node_at(w, id)->caches->counters.checked;
 	}
-	/* At rest, node 1 checks each of its makers every 1.8 s. */
+	/* At rest, node 1 checks each of its owners every 1.8 s. */
 	assert_in_range(looks, 0, 2 * CROWD);
 	return count - looks;
 }
@@ -626,7 +626,7 @@ static void it_goes_when_its_directory_moves_beyond_the_rules_of_its_token(void 
 	assert_null(state_value(node_at(w, 2)->state, file));
 }
 
-/* The name of a maker comes from a client, and need not end. */
+/* The name of an owner comes from a client, and need not end. */
 static void a_long_name_of_a_maker_is_cut(void **state)
 {
 	static const char name[] = "a name that is longer than its field";

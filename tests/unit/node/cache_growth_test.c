@@ -1,5 +1,5 @@
 /*
- * cache_growth_test.c - what other values cost an expiry, a new view and the end of a client.
+ * cache_growth_test.c - what other values cost an expiry, a new epoch and the end of a client.
  */
 #include "tests/unit/node/cache_node_fixture.h"
 
@@ -108,7 +108,7 @@ static void an_expired_value_goes_although_its_home_has_died(void **state)
 	assert_int_equal(state_n_values(node_at(w, 1)->state), 1);
 }
 
-/* --- views ------------------------------------------------------------------------------------ */
+/* --- membership epochs ------------------------------------------------------------------------ */
 
 static void a_new_view_lists_each_line_once_and_in_slices(void **state)
 {

@@ -67,7 +67,7 @@ static void no_second_has_more_than_the_rate_and_little_is_lost(void **state)
 	want_jobs(w, 1, JOBS_MAX / 2);
 	want_jobs(w, 2, JOBS_MAX / 2);
 	for (unsigned i = 0; i < 3150 / 7; i++) {
-		pass(w, 7); /* timers ring late */
+		pass(w, 7); /* timers fire late */
 	}
 	assert_int_equal(got.n, JOBS_MAX);
 	for (size_t i = 0; i + 200 < JOBS_MAX; i++) {

@@ -67,7 +67,7 @@ static uint64_t died(struct world *w)
 	return info.died;
 }
 
-/* Node 3 is busy, "job" has failed on node 2, and a worker waits there in vain. */
+/* Node 3 is busy, "job" has failed on node 2, and a worker waits there without getting it. */
 static void reserve_a_job(struct world *w, struct one *ret_busy, struct one *ret_broken)
 {
 	is_busy(w, 3, ret_busy);
