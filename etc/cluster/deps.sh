@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # deps.sh - lists the Debian packages that coordfs needs, and installs the missing ones.
 #
-# Sourced by mount-cluster.sh and tests/run.sh. If no package is missing, the check is one dpkg-query.
+# Sourced by mount-cluster.sh, tests/run.sh and etc/site/build.sh. If no package is missing, the check is one dpkg-query.
 # Otherwise there is one `apt-get update` and one `apt-get install`. The names are those of Debian 12 and 13.
 # Without apt nothing is installed: deps_lacks looks for the programs and libraries themselves.
 # shellcheck disable=SC2034 # the lists are used by the scripts that source this file
@@ -27,12 +27,16 @@ DEPS_TEST=(
 	inotify-tools entr systemd
 )
 
+# To build the manual as a site: etc/site/build.sh.
+DEPS_SITE=(mkdocs mkdocs-material cmark-gfm mandoc)
+
 # Also needed for the long tests: the second compiler, sanitizers, slow linters, a browser, an emulator, and Debian's tools.
 DEPS_LONG=(
 	clang libclang-rt-dev clang-tidy shellcheck mypy eslint node-typescript
 	chromium haproxy xfsprogs btrfs-progs gnuplot-nox
 	qemu-system-x86 kmod patchelf
 	dpkg-dev debhelper lintian mmdebstrap
+	"${DEPS_SITE[@]}"
 )
 
 # Servers for the long tests. They are unpacked, not installed: Debian would start them, and have them listen on all addresses.
@@ -110,6 +114,7 @@ deps_content() {
 	iproute2) echo program ip ;;
 	liblockfile-bin) echo program dotlockfile ;;
 	lockfile-progs) echo program lockfile-create ;;
+	mkdocs-material) echo module material ;;
 	node-typescript) echo program tsc ;;
 	nodejs) echo program node ;;
 	pkgconf) echo program pkg-config ;;

@@ -23,7 +23,7 @@ def faults(page):
     if page.resolve() in set(DECISIONS.parent.iterdir()) - {DECISIONS}:
         if f"]({page.name})" not in DECISIONS.read_text():
             yield "the index lacks this decision: add it to docs/decisions/README.md"
-    for link in re.findall(r"\]\(([^):\s]+)\)", prose(page)):
+    for link in re.findall(r'\]\(([^):\s]+)(?: "[^"]*")?\)', prose(page)):
         path, _, anchor = link.partition("#")
         target = page.parent / path if path else page
         if not target.exists():

@@ -20,6 +20,7 @@ declare -A LINTERS=(
 	[old_releases]='1000 ^README\.md$|^docs/.*\.(md|[158])$'
 	[markdown]='1000 \.md$'
 	[manual]='1 \.[158]$'
+	[site]='1000 \.(md|[158])$|^etc/site/'
 	[shellcheck]='1 \.sh$|^\.ci/run$'
 	[shellcheck_alone]='1 \.sh$|^\.ci/run$'
 	[flake8]='1000 \.py$'
@@ -31,7 +32,7 @@ declare -A LINTERS=(
 )
 
 FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees old_releases mirrors markdown manual"
-SLOW_LINTERS="flake8 mypy eslint tsc clang_tidy" # and one of the two for shell scripts
+SLOW_LINTERS="flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
 # --- the linters --------------------------------------------------------------------------------
@@ -109,6 +110,9 @@ lint_manual() {
 	echo "$said"
 	[ -z "$said" ]
 }
+
+# Builds the whole site, whichever pages are given, and checks its links and anchors.
+lint_site() { python3 -B etc/site/build.py "$scratch/lint/site"; }
 
 lint_shellcheck() { shellcheck -x "$1"; }
 

@@ -124,7 +124,7 @@ a_stop_waits_for_the_command() {
 the_example_of_the_manual_keeps_the_last_good_setting() {
 	local example
 	in_new_dir
-	example=$(grep -rho 'coordctl watch .*app/limit.*' "$SOURCE/README.md" "$SOURCE/docs" | sort -u)
+	example=$(grep -rho 'coordctl watch .*--skip-empty.*app/limit.*' "$SOURCE/docs" | sort -u)
 	expect_equal 1 "$(grep -c . <<<"$example")" "different examples: $example"
 	printf '#!/bin/sh\necho "$* $(cat limit)" >>reloads\n' >systemctl
 	printf '#!/bin/sh\ncat "$2" >>checked; grep -qx "[0-9]*" "$2"\n' >app
@@ -142,6 +142,15 @@ the_example_of_the_manual_keeps_the_last_good_setting() {
 	lines_are limit 100
 	ctl put app/limit 200
 	wait_until 10 lines_are reloads "reload app 100 reload app 200"
+}
+
+# The watch begins at a moment that the test cannot see, so the value changes until the watch has noticed.
+the_example_of_the_readme_reloads_after_a_change() {
+	in_new_dir
+	printf '#!/bin/sh\necho "$*" >>reloads\n' >systemctl
+	chmod +x systemctl
+	PATH=$PWD:$PATH bash -c "exec $(grep '^coordctl watch ' "$SOURCE/README.md")" &
+	wait_until 20 eval 'ctl put app/limit "$RANDOM" && grep -x "reload app" reloads'
 }
 
 a_failed_command_is_repeated_with_the_newest_value() {
@@ -205,6 +214,7 @@ run_cases \
 	a_large_directory_is_watched \
 	a_stop_waits_for_the_command \
 	the_example_of_the_manual_keeps_the_last_good_setting \
+	the_example_of_the_readme_reloads_after_a_change \
 	a_failed_command_is_repeated_with_the_newest_value \
 	a_failed_command_gets_the_names_again \
 	a_command_that_hangs_has_failed \

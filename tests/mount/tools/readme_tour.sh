@@ -35,6 +35,9 @@ the_readme_works_as_printed() {
 	sed -n 's/^#> //p' "$work/tour.sh" >"$work/shown"
 	[ -s "$work/shown" ] || fail "README.md shows no output"
 	tail -n "$(wc -l <"$work/shown")" "$work/said" | diff "$work/shown" -
+	# Of the status, only the head of the table is the same on every machine.
+	bash -c "$(sed -n 's/^\$ \(.* status\)$/\1/p' "$SOURCE/README.md")" >"$work/status"
+	expect_equal "$(grep '^NODE ' "$SOURCE/README.md" | xargs)" "$(grep '^NODE ' "$work/status" | xargs)" "the columns of the status"
 }
 
 # The archives have only an install.sh that says its name; archive.sh tests the real one.

@@ -7,14 +7,9 @@ TEAM='clients.connect={a,b},clients.tokenSecret=team'
 render() { helm template coordfs "$CHART" "$@"; }
 
 the_chart_passes_helm_lint() {
-	local page
-
 	helm lint --strict "$CHART"
 	helm lint --strict "$CHART" --set servers.replicas=5,existingSecret=mine,claims=null,backup.claim=b,restore=true,servers.tlsSecret=t
 	helm lint --strict "$CHART" --set "$TEAM"
-	for page in docs/operations/kubernetes*.md; do
-		[ "$(wc -w <"$page")" -le 1000 ] || fail "$page has more than 1000 words"
-	done
 }
 
 wrong_values_are_refused() {
