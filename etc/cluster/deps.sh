@@ -114,7 +114,7 @@ deps_content() {
 	iproute2) echo program ip ;;
 	liblockfile-bin) echo program dotlockfile ;;
 	lockfile-progs) echo program lockfile-create ;;
-	mkdocs-material) echo module material ;;
+	mkdocs-material) echo program mkdocs ;; # the place of a theme differs between systems; mkdocs names one that it lacks
 	node-typescript) echo program tsc ;;
 	nodejs) echo program node ;;
 	pkgconf) echo program pkg-config ;;
