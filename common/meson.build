@@ -3,6 +3,7 @@ common_sources = files(
   'cli.c',
   'crash_log.c',
   'fds.c',
+  'guesses.c',
   'libcurl.c',
   'proc_stat.c',
   'roles.c',

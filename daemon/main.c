@@ -17,6 +17,7 @@
 #include <uv.h>
 
 #include "common/format.h"
+#include "common/guesses.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/version.h"
 #include "api/api.h"
@@ -767,6 +768,8 @@ int main(int argc, char **argv)
 	raise_limits();
 	fit_cache(&d->options.server);
 	d->options.server.node.took = d->took;
+	d->options.server.node.guesses = &process_guesses;
+	supervisor_inherit_hangs();
 	if (uv_loop_init(&d->loop) < 0) {
 		die("the event loop cannot be made: raise the limit for open files");
 	}

@@ -44,7 +44,7 @@ BELOW = {
     "fs/cache": MOUNT + ["fs/locks", "fs/schedule"],
     "fs/inotify": MOUNT + ["fs/cache", "fs/schedule"],
     "fs/mount": MOUNT + ["fs/locks", "fs/queues", "fs/status", "fs/cache", "fs/inotify"],
-    "api/httpd": ["core"],  # also serves the port between nodes, so it is below daemon/
+    "api/httpd": ["core", "common"],  # also serves the port between nodes, so it is below daemon/
     "daemon/disk": PURE + ["common"],
     "daemon/net": PURE + ["common", "api/httpd", "daemon/disk"],
     "daemon/server": SERVER,

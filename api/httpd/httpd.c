@@ -16,6 +16,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "common/guesses.h"
 #include "api/httpd/internal.h"
 
 /*
@@ -173,6 +174,7 @@ static void on_gone(uv_poll_t *poll, int status, int events)
 
 	/* request_gone() affects only its own request, so the others in the list stay valid. */
 	for (int i = 0; i < n; i++) {
+		guess_count(GUESS_HTTP_CLIENT_GONE);
 		request_gone(gone[i].data.ptr);
 	}
 }

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/guesses.h"
 #include "api/httpd/internal.h"
 
 #define STREAM_BLOCK 4096u
@@ -153,7 +154,11 @@ bool http_is_gone(const struct http_request *r)
 {
 	struct pollfd p = {.fd = r->conn->fd, .events = POLLRDHUP};
 
-	return poll(&p, 1, 0) > 0;
+	if (poll(&p, 1, 0) <= 0) {
+		return false;
+	}
+	guess_count(GUESS_HTTP_CLIENT_GONE);
+	return true;
 }
 
 void conn_addr(const struct conn *c, char *ret_addr, size_t size)

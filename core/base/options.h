@@ -41,9 +41,10 @@ struct node_options {
 	uint32_t check_ms;       /* between two checks of backlog and snapshot */
 	struct backlog_limits backlog; /* default, all 0: as fits snapshot_log_bytes */
 	const char *version;
-	const char *host;   /* for reports; default "" */
-	const char *commit; /* of the sources; NULL: unknown */
-	struct took *took;  /* TOOK_MAX_ histograms, borrowed; NULL: nothing is measured */
+	const char *host;        /* for reports; default "" */
+	const char *commit;      /* of the sources; NULL: unknown */
+	struct took *took;       /* TOOK_MAX_ histograms, borrowed; NULL: nothing is measured */
+	struct guesses *guesses; /* borrowed; NULL: they are not counted */
 };
 
 /* The data read from the disk, and from the memory that outlives the process. */

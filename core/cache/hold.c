@@ -6,6 +6,7 @@
  *
  * The line of a held value stays on this node, and main memory gets the value as it was before.
  */
+#include "include/coordfs/guess.h"
 #include "core/cache/internal.h"
 
 #define SERIES_MS 20 /* between two new values of a series; arbitrary */
@@ -45,6 +46,7 @@ static void write_new(struct node *n, struct cache_image *im)
 
 	images_write_deferred(n);
 	if (c->last_new_ms != 0 && n->now_ms < c->last_new_ms + SERIES_MS) {
+		guess_count_in(n->o.guesses, GUESS_SERIES_OF_VALUES);
 		c->deferred = im->is.file;
 	} else {
 		image_write(n, im);

@@ -10,6 +10,7 @@
  * A node that loses its session does not know yet whether the log has its last write. So a record
  * here names a revision, and the state decides whether that is lost.
  */
+#include "include/coordfs/guess.h"
 #include "core/cache/makers.h"
 
 struct cache_loss {
@@ -148,6 +149,9 @@ void losses_changed(struct node *n, uint64_t file, bool whole, bool repairs)
 {
 	struct cache_loss *l = find(n, file);
 
+	if (l != NULL && !whole && repairs && l->reported) {
+		guess_count_in(n->o.guesses, GUESS_WRITE_REPAIRS);
+	}
 	if (l != NULL && (whole || (repairs && l->reported) || !is_lost(n, l))) {
 		forget(n, l);
 	} else if (l != NULL) {

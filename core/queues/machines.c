@@ -7,6 +7,7 @@
  */
 #include <utlist.h>
 
+#include "include/coordfs/guess.h"
 #include "core/queues/internal.h"
 
 /* Covers the time between two jobs, or between two such notices; arbitrary. */
@@ -70,6 +71,9 @@ void machines_forget(struct node *n, uint64_t now_ms)
 		struct queue_machines *all = m->of;
 		struct owned_queue *o = owned_find(n, all->queue);
 
+		if (o != NULL && o->reserved != NULL) {
+			guess_count_in(n->o.guesses, GUESS_WORKERS_ARE_GONE);
+		}
 		if (o != NULL) {
 			retries_release(n, o); /* they may have waited for this machine */
 		}

@@ -10,6 +10,7 @@
  */
 #include <utlist.h>
 
+#include "include/coordfs/guess.h"
 #include "core/queues/internal.h"
 
 struct delivery *retries_choose(
@@ -41,6 +42,7 @@ void retries_reserve(struct node *n, struct owned_queue *o, uint64_t id)
 	const struct label *l = queue_label(state_queue_of_serial(n->state, o->queue), id);
 	struct delivery *d = delivery_new(n, 0, 0, o->queue, DELIVERY_RESERVED);
 
+	guess_count_in(n->o.guesses, GUESS_MACHINE_HAS_WORKERS);
 	d->id = id;
 	delivery_enter(n, d);
 	delivery_trace(n, d, "queue.reserve");

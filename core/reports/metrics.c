@@ -10,6 +10,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "include/coordfs/guess.h"
 #include "include/coordfs/queue.h"
 #include "core/cache/internal.h"
 #include "core/json.h"
@@ -383,6 +384,19 @@ static void put_fuse(struct scrape *s)
 	}
 }
 
+static void put_guesses(struct scrape *s)
+{
+#define GUESS_LABEL(constant, label) label,
+	static const char *const labels[GUESSES_] = {GUESS_TABLE(GUESS_LABEL)};
+#undef GUESS_LABEL
+	const struct guesses *g = s->node->o.guesses;
+
+	for (size_t i = 0; i < GUESSES_ && g != NULL; i++) {
+		wire_buf_print(sample(s), "{guess=\"%s\"} %" PRIu64 "\n", labels[i],
+			atomic_load_explicit(&g->counts[i], memory_order_relaxed));
+	}
+}
+
 static void put_http_durations(struct scrape *s)
 {
 	for (size_t i = 0; i < s->n_paths; i++) {
@@ -500,6 +514,9 @@ static const struct metric metrics[] = {
 	{{"fuse_request_duration_seconds", "op", "histogram",
 		 "Duration of FUSE requests, including waits for a lock or a message."},
 		.put = put_fuse},
+	{{"guesses_total", "guess", "counter",
+		 "Times that coordd has guessed what a program means."},
+		.put = put_guesses},
 	{{"log_sync_duration_seconds", "", "histogram",
 		 "Duration of a log write, including its sync."},
 		.put = put_took, .took = TOOK_LOG_SYNC},

@@ -18,6 +18,7 @@
 
 #include "common/files.h"
 #include "common/format.h"
+#include "common/guesses.h"
 #include "include/coordfs/clock.h"
 #include "daemon/server/log.h"
 #include "daemon/supervision/handover.h"
@@ -55,6 +56,7 @@
 /* The time between two starts doubles while coordd does not get ready. Arbitrary. */
 #define START_GAP_MS 100
 #define START_GAP_MAX_MS 5000
+#define HANGS_ENVIRONMENT "COORDFS_SUPERVISOR_HANGS"
 
 enum supervisor_step {
 	SUPERVISOR_STARTS,
@@ -138,6 +140,23 @@ static uint64_t watch_holders(struct supervisor *s)
 
 /* --- the child -------------------------------------------------------------------------------- */
 
+/* The supervisor has no metrics, so each child shows the count of its kills. */
+static void pass_on_hangs(void)
+{
+	const uint64_t hangs = process_guesses.counts[GUESS_COORDD_HANGS];
+
+	(void)setenv(HANGS_ENVIRONMENT, FORMAT(24, "%" PRIu64, hangs), 1); /* or the count is 0 */
+}
+
+void supervisor_inherit_hangs(void)
+{
+	const char *hangs = getenv(HANGS_ENVIRONMENT);
+
+	if (hangs != NULL) {
+		process_guesses.counts[GUESS_COORDD_HANGS] = strtoull(hangs, NULL, 10);
+	}
+}
+
 static _Noreturn void run_child(const struct supervisor *s, int link)
 {
 	sigset_t none;
@@ -152,6 +171,7 @@ static _Noreturn void run_child(const struct supervisor *s, int link)
 	(void)sigprocmask(SIG_SETMASK, &none, NULL);
 	(void)unsetenv("NOTIFY_SOCKET");
 	(void)unsetenv("WATCHDOG_USEC");
+	pass_on_hangs();
 	if (setenv(PARENT_ENVIRONMENT, FORMAT(16, "%d", link), 1) == 0) {
 		(void)execv(s->program, s->o->argv);
 	}
@@ -323,6 +343,7 @@ static void start_again(struct supervisor *s, int status)
 			"the supervisor cannot open the journal (%s): raise its limits",
 			strerror(s->guard_error));
 	} else if (hangs(s)) {
+		guess_count(GUESS_COORDD_HANGS);
 		(void)snprintf(s->cause, sizeof s->cause, "coordd has hung for %" PRIu64 " ms%s",
 			(uint64_t)s->silent_periods * supervisor_alive_ms(s->o),
 			s->starting ? " in its start" : "");

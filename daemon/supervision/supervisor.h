@@ -23,5 +23,7 @@
 int supervisor_main(const struct options *o);
 /* How often coordd has to send PARENT_ALIVE. */
 uint64_t supervisor_alive_ms(const struct options *o);
+/* In coordd: takes over the supervisor's count of the predecessors that it has killed as hung. */
+void supervisor_inherit_hangs(void);
 
 #endif

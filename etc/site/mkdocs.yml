@@ -66,6 +66,7 @@ nav:
   - Design:
       - docs/architecture.md
       - docs/takeover.md
+      - docs/guesses.md
       - The protocol: core/PROTOCOL.md
       - docs/decisions/README.md
   - Develop:

@@ -3,6 +3,7 @@
  */
 #include "fs/base/busy_poll.h"
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 
 /* Twice the time that it takes to wake the caller's core. */
@@ -70,6 +71,7 @@ void busy_poll_expect(struct busy_poll *a, uint32_t tid)
 		a->pass--;
 		return;
 	}
+	guess_count(GUESS_CALLER_RETURNS);
 	a->until_ns = now_ns + BUSY_POLL_NS;
 	(void)uv_idle_start(&a->idle, on_idle); /* fails only for a NULL callback */
 }

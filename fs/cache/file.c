@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/rights.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
@@ -118,8 +119,14 @@ static bool is_traceable(const struct cached_op *op)
 	uint64_t *known = &op->fs->cached_state->traceable_uid;
 	uint64_t uid = 1 + (uint64_t)fuse_req_ctx(op->req)->uid;
 
-	if (cached_op_tid(op) == 0 ||
-		(*known != uid && task_call_of(cached_op_tid(op)).kind == TASK_CALL_UNKNOWN)) {
+	if (cached_op_tid(op) == 0) {
+		return false;
+	}
+	if (*known == uid) {
+		guess_count(GUESS_USER_IS_TRACEABLE);
+		return true;
+	}
+	if (task_call_of(cached_op_tid(op)).kind == TASK_CALL_UNKNOWN) {
 		return false;
 	}
 	*known = uid;
@@ -280,7 +287,8 @@ static void file_flush(
 		lock_handle_flushed(fs, h->lock, (uint32_t)fuse_req_ctx(req)->pid);
 	}
 	step = handle_close_step(&h->changes, close_facts_of(fs, h));
-	if (step == CLOSE_RELEASE) {
+	if (step == CLOSE_RELEASE && h->holds_until_ms != 0) {
+		guess_count(GUESS_EPHEMERAL_IS_WRITTEN);
 		cached_release(fs, h);
 	}
 	close_writes(fs, h);

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/grantee.h"
 #include "fs/takeover/holders.h"
@@ -117,7 +118,10 @@ bool cached_prepare_grant(void *ctx, const struct core_grant *grant)
 			*g = (struct cached_grant){.fs = fs, .id = grant->id, .refs = 1};
 		}
 		if (grantee_uses(who, c)) {
+			guess_count(GUESS_HOLDER_USES_VALUE);
 			refresh(g, tid, c);
+		} else {
+			guess_count(GUESS_HOLDER_IGNORES_VALUE);
 		}
 	}
 	free(who);

@@ -6,6 +6,7 @@
  */
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
@@ -104,6 +105,9 @@ enum status cached_if_version(struct cached_op *op, uint64_t version)
 	if (count[closest] == 0) {
 		return ST_DENIED;
 	}
+	if (count[OWN] + count[INHERITED] > 1) {
+		guess_count(GUESS_IF_VERSION_DESCRIPTOR);
+	}
 	DL_FOREACH (op->inode->handles, h) {
 		if (st == ST_OK && relation_of(h, tid) == closest) {
 			st = set_condition(op, h, version, count[closest] == 1);
@@ -123,6 +127,7 @@ struct cached_handle *cached_condition_of(const struct cached_op *op)
 	}
 	DL_FOREACH (tid != op->h->opener_tid ? op->inode->handles : NULL, h) {
 		if (h->condition.version != 0 && h->condition.tid == tid) {
+			guess_count(GUESS_IF_VERSION_DESCRIPTOR);
 			return h;
 		}
 	}

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 
+#include "common/guesses.h"
 #include "fs/cache/cache.h"
 #include "fs/base/dir.h"
 #include "fs/proc/syscall.h"
@@ -164,6 +165,10 @@ void cached_readlink(struct fs *fs, fuse_req_t req, struct inode *inode)
 		.file = cached_inode_of(inode)->of->file,
 		.inode = cached_inode_of(inode)};
 
-	op.named = op.inode->naming != CACHED_NAME_CONFIRMED && !only_shows(&op);
+	op.named = op.inode->naming != CACHED_NAME_CONFIRMED;
+	if (op.named && only_shows(&op)) {
+		guess_count(GUESS_LINK_IS_ONLY_SHOWN);
+		op.named = false;
+	}
 	cached_op_start(&op);
 }

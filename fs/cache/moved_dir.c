@@ -23,6 +23,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/cache_changes.h"
 #include "fs/cache/cache.h"
 #include "fs/base/dir.h"
@@ -89,6 +90,7 @@ static struct cached_inode *open_substitute(const struct cached_file *f)
 static struct cached_inode *show_substitute(
 	const struct cached_op *op, const struct core_cache_info *info, struct cached_inode *s)
 {
+	guess_count(GUESS_MOVE_WAS_REFUSED);
 	if (s == NULL) {
 		s = cached_inode_for(op, info);
 		s->is_substitute = true;
@@ -185,6 +187,9 @@ struct cached_inode *cached_dir_look_up(
 	c->parent = op->parent->id;
 	own->may_be_entered = own->may_be_entered || !schedule_has_dir(op->fs->schedule, op->dir) ||
 			      task_may_enter(cached_op_tid(op));
+	if (!own->may_be_entered) {
+		guess_count(GUESS_DIRECTORY_NOT_ENTERED);
+	}
 	return c;
 }
 

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 
@@ -245,6 +246,7 @@ static void on_check(uv_timer_t *timer)
 	}
 	op = cached_blocker_of_killed(fs);
 	if (op != NULL) {
+		guess_count(GUESS_KILLED_WAITS_BEHIND);
 		give_up(op, ETIMEDOUT);
 	}
 	if (!more) {
@@ -328,6 +330,7 @@ void cached_op_start(struct cached_op *op)
 		st = op->lookup ? op->run(op) : ST_TIMEOUT;
 	}
 	if (st == ST_WAITING && cached_follows_timeout(op)) {
+		guess_count(GUESS_WAITED_BEHIND_TIMEOUT);
 		st = ST_TIMEOUT;
 	}
 	if (st == ST_WAITING) {

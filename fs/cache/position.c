@@ -6,6 +6,7 @@
  * that polls with pread(2) would never see a change. Nor does any read of a program that may hold a
  * new lock, because a holder expects the present value.
  */
+#include "common/guesses.h"
 #include "fs/cache/cache.h"
 
 void cached_position_set(struct cached_handle *h, uint64_t off, uint64_t next_off)
@@ -39,8 +40,12 @@ bool cached_position_is_old(
 {
 	const struct cached_handle *h = op->h;
 
-	return h->seen != NULL && continues(h, off) && cached_is_behind(h, now, off) &&
-	       !cached_reader_may_hold(op, &h->seen_at);
+	if (h->seen == NULL || !continues(h, off) || !cached_is_behind(h, now, off) ||
+		cached_reader_may_hold(op, &h->seen_at)) {
+		return false;
+	}
+	guess_count(GUESS_READ_CONTINUES);
+	return true;
 }
 
 /* A version whose write was lost is given out again, but not with the same time. */

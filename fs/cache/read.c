@@ -1,6 +1,7 @@
 /*
  * read.c - read(2) of a value with direct I/O, and the pages that the kernel reads.
  */
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
 #include "fs/base/spans.h"
@@ -70,6 +71,7 @@ static enum status page_call(struct cached_op *op, enum task_call_kind *ret_kind
 		op->sleeps_ms = 1;
 		return ST_WAITING;
 	}
+	guess_count(GUESS_PAGE_BY_CALL);
 	return ST_OK;
 }
 

@@ -9,6 +9,7 @@
  */
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "fs/cache/cache.h"
 #include "fs/locks/locks.h"
 #include "fs/locks/record.h"
@@ -113,7 +114,7 @@ static void count_http_lock(void *arg, const struct core_leased_lock *leased)
 	}
 }
 
-bool cached_reader_may_hold(const struct cached_op *op, const struct cached_moment *since)
+static bool may_hold_any(const struct cached_op *op, const struct cached_moment *since)
 {
 	const struct holders *holders = op->fs->o.holders;
 	struct reader r = {.op = op, .since = since};
@@ -131,4 +132,14 @@ bool cached_reader_may_hold(const struct cached_op *op, const struct cached_mome
 	}
 	core_locks_leased(op->fs->o.core, count_http_lock, &r);
 	return r.may_hold;
+}
+
+bool cached_reader_may_hold(const struct cached_op *op, const struct cached_moment *since)
+{
+	const bool may_hold = may_hold_any(op, since);
+
+	if (may_hold) {
+		guess_count(GUESS_READER_HOLDS_LOCK);
+	}
+	return may_hold;
 }

@@ -4,6 +4,7 @@
  * While a request waits for the cluster, the value, its name or its owner may change on another
  * node.
  */
+#include "common/guesses.h"
 #include "fs/cache/cache.h"
 #include "fs/base/dir.h"
 
@@ -37,9 +38,15 @@ bool cached_may_access(const struct cached_op *op, const struct core_cache_info 
 		   (ctx->gid == is->gid || task_has_group(cached_op_tid(op), is->gid))) {
 		mode >>= 3;
 	}
-	return ctx->uid == 0 || (mode & needs) == needs ||
-	       (told->mode == is->mode && told->uid == is->uid && told->gid == is->gid &&
-		       task_is_privileged(cached_op_tid(op)));
+	if (ctx->uid == 0 || (mode & needs) == needs) {
+		return true;
+	}
+	if (told->mode == is->mode && told->uid == is->uid && told->gid == is->gid &&
+		task_is_privileged(cached_op_tid(op))) {
+		guess_count(GUESS_CALLER_IS_PRIVILEGED);
+		return true;
+	}
+	return false;
 }
 
 bool cached_may_remove(

@@ -12,6 +12,7 @@
  */
 #include <errno.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/cache.h"
@@ -50,6 +51,7 @@ void cached_size_set_late(struct cached_inode *c, uint64_t size)
 static enum status wait_for_late_size(struct cached_op *op, struct cached_inode *c)
 {
 	if (op->looks++ >= LATE_WAIT_MS) {
+		guess_count(GUESS_SEEK_BLOCKS_SIZE);
 		c->late_is_checked = false;
 		return ST_STALE;
 	}

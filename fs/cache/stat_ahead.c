@@ -8,6 +8,7 @@
  *
  * The requests are those that the lookups would make, so coherence does not depend on this file.
  */
+#include "common/guesses.h"
 #include "fs/cache/cache.h"
 
 /* These are arbitrary. */
@@ -39,6 +40,7 @@ void cached_stat_ahead(struct fs *fs, uint64_t dir)
 	if (++l->misses < MISSES_FIRST) {
 		return;
 	}
+	guess_count(GUESS_LISTING_IS_EXAMINED);
 	for (int i = 0; i < NAMES_AHEAD && core_cache_next(core, dir, &l->cursor, &entry); i++) {
 		(void)core_cache_is_current(core, dir, entry.name); /* else it asks for the line */
 	}

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/cache/ephemeral.h"
 #include "fs/locks/handle.h"
@@ -244,6 +245,7 @@ enum status cached_change(struct cached_op *op, struct core_cache_change *change
 void cached_holds(struct fs *fs, struct cached_handle *h)
 {
 	if (h->holds_until_ms == 0) {
+		guess_count(GUESS_VALUE_IS_FILLED);
 		DL_APPEND2(fs->cached_state->holding, h, hold_prev, hold_next);
 		fs->n_holds++;
 	}
@@ -292,7 +294,10 @@ void cached_lock_waits(struct fs *fs, uint32_t tid)
 	struct cached_handle *h, *next;
 
 	DL_FOREACH_SAFE2 (fs->cached_state->holding, h, next, hold_next) {
-		if (h->holds_until_ms <= uv_now(fs->loop) || is_writer(h, tid)) {
+		if (h->holds_until_ms <= uv_now(fs->loop)) {
+			cached_release(fs, h);
+		} else if (is_writer(h, tid)) {
+			guess_count(GUESS_WRITER_WAITS);
 			cached_release(fs, h);
 		}
 	}

@@ -3,6 +3,7 @@
  */
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/inotify/internal.h"
@@ -190,6 +191,7 @@ void fs_inotify_open(struct fs *fs, struct core_listener *l)
 	in->fs = fs;
 	in->schedule = fs->schedule = xcalloc(1, sizeof(*fs->schedule));
 	in->schedule->calls_max = CALLS_MAX;
+	in->schedule->guesses = &process_guesses;
 	NEED_MEMORY(uv_random(NULL, NULL, &in->secret, sizeof(in->secret), 0, NULL) == 0);
 	in->serial = in->secret + RUNNERS_MAX;
 	in->record = &journal_head(fs->o.journal)->inotify;

@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/rights.h"
 #include "include/coordfs/util.h"
 #include "fs/base/rooms.h"
@@ -101,11 +102,16 @@ static bool may_lag(struct fs *fs, fuse_req_t req, struct core_name name)
 		return true;
 	}
 	flags = task_open_flags((uint32_t)fuse_req_ctx(req)->pid);
-	if ((flags & O_CREAT) == 0 || !exists) {
-		return (flags & O_CREAT) != 0;
+	if ((flags & O_CREAT) == 0) {
+		return false;
 	}
-	return (flags & O_EXCL) == 0 && !info.directory &&
-	       !((info.by_name || info.permanent) && may_refuse(fs, req, &info, flags));
+	if (exists &&
+		((flags & O_EXCL) != 0 || info.directory ||
+			((info.by_name || info.permanent) && may_refuse(fs, req, &info, flags)))) {
+		return false;
+	}
+	guess_count(GUESS_LOCK_OPEN_CREATES);
+	return true;
 }
 
 /* A node that is cut off shows the locks that it knows, but does not deny that others exist. If
@@ -116,9 +122,15 @@ static bool needs_majority(struct fs *fs, fuse_req_t req, struct core_name name)
 	const uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
 	struct core_lock_info info;
 
+	if (core_lock_info(fs->o.core, name, &info)) {
+		return false;
+	}
 	/* The thread may not have been asleep yet when may_lag() looked at its flags. */
-	return !core_lock_info(fs->o.core, name, &info) &&
-	       task_call_of(tid).kind == TASK_CALL_OTHER && (task_open_flags(tid) & O_CREAT) == 0;
+	if (task_call_of(tid).kind == TASK_CALL_OTHER && (task_open_flags(tid) & O_CREAT) == 0) {
+		return true;
+	}
+	guess_count(GUESS_LOCK_LOOKUP_MAY_OPEN);
+	return false;
 }
 
 static void locks_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const char *name)

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/rights.h"
 #include "include/coordfs/util.h"
 #include "fs/locks/call.h"
@@ -200,11 +201,16 @@ static bool may_write_for(void *arg, const struct core_holder *holder)
 	if (is_own_record(w->via, w->owner) ||
 		(w->owner.kind == CORE_NAME && (w->uid == 0 || w->uid == holder->uid))) {
 		w->found = true;
-	} else if (w->owner.kind == CORE_NAME || holder->lease_ms != 0) {
+		return false;
+	}
+	if (w->owner.kind == CORE_NAME || holder->lease_ms != 0) {
 		w->found = task_descends(w->tid, &task, holder->opener);
 	} else if (task_descends(w->tid, &task, holder->opener)) {
 		w->via = handle_of_owner(w->fs, w->name, w->owner);
 		w->found = w->via != NULL;
+	}
+	if (w->found) {
+		guess_count(GUESS_HOLDER_WRITES);
 	}
 	return false;
 }

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/locks/locks.h"
@@ -109,6 +110,7 @@ void lock_handle_flushed(struct fs *fs, struct lock_handle *h, uint32_t tid)
 {
 	if (h->held != CORE_FREE && !h->inherited && tid != 0 &&
 		(tid == h->opener.pid || (h->by_other && task_has_children(tid)))) {
+		guess_count(GUESS_LOCK_INHERITED);
 		h->inherited = true;
 		fs->lock_state->n_inherited++;
 		lock_handle_save(fs, h);
@@ -135,6 +137,8 @@ void lock_handle_tasks(struct fs *fs, struct lock_handle *h, uint32_t tid)
 		h->asker_tid = tid;
 		h->asker_at_ms = now_ms;
 		fs_caller(fs, tid, &h->asker);
+	} else {
+		guess_count(GUESS_SAME_THREAD);
 	}
 	if (!h->opener_known && h->opener_tid == tid) {
 		h->opener_known = true;

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/holders.h"
@@ -195,7 +196,12 @@ static size_t on_blocked(void *ctx, const struct core_task *asker, struct core_b
 	for (size_t i = 0; i < count; i++) {
 		if (!is_others(fs, tasks, count, i)) {
 			ret_tasks[n++] = tasks[i];
+		} else {
+			guess_count(GUESS_OTHER_MAY_RELEASE);
 		}
+	}
+	if (count > 1) {
+		guess_count(GUESS_PARENT_WAITS);
 	}
 	return n;
 }

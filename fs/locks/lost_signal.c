@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/problem.h"
 #include "fs/takeover/holders.h"
 #include "fs/locks/handle.h"
@@ -55,8 +56,8 @@ void lost_signal_send(struct fs *fs, const struct core_task *holder, const struc
 		return;
 	}
 	learn_from_guard(&fs->lock_state->losses, fs->o.journal);
-	if (!signal_task(fs, holder, dead_mount)) {
-		(void)signal_task(fs, opener, dead_mount); /* nobody is left if this fails */
+	if (!signal_task(fs, holder, dead_mount) && signal_task(fs, opener, dead_mount)) {
+		guess_count(GUESS_OPENER_HOLDS);
 	}
 }
 

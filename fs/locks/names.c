@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/base/dir.h"
 #include "fs/base/interruption.h"
@@ -523,7 +524,11 @@ static void dir_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, const c
  * one of the two flags. */
 static int dir_open_errno(int flags, uint32_t tid)
 {
-	return (flags & O_DIRECTORY) == 0 && task_opens_to_share(tid) ? EISDIR : 0;
+	if ((flags & O_DIRECTORY) != 0 || !task_opens_to_share(tid)) {
+		return 0;
+	}
+	guess_count(GUESS_FLOCK_ON_DIRECTORY);
+	return EISDIR;
 }
 
 static void dir_readdir(struct fs *fs, fuse_req_t req, struct inode *inode, size_t size, off_t off)

@@ -3,6 +3,7 @@
  */
 #include "fs/proc/callers.h"
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 
@@ -107,7 +108,11 @@ bool callers_are_busy(struct callers *s, uint32_t tid, uint64_t now_ms)
 	for (size_t i = 0; i < s->n; i++) {
 		struct caller *t = &s->all[i];
 
-		t->finished = t->finished || t->tid == tid || has_finished(t, now_ms);
+		t->finished = t->finished || t->tid == tid;
+		if (!t->finished && has_finished(t, now_ms)) {
+			guess_count(GUESS_CALL_HAS_ENDED);
+			t->finished = true;
+		}
 		busy = busy || !t->finished;
 	}
 	return busy;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/format.h"
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
@@ -139,6 +140,7 @@ bool task_is_mapping(uint32_t tid)
 	do {
 		kind = task_page_call(tid);
 	} while (kind == TASK_CALL_RUNNING && nap(&naps));
+	guess_count(GUESS_MAPPING_OR_COPY);
 	return kind == TASK_CALL_FAULT || kind == TASK_CALL_OTHER;
 }
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 
@@ -142,10 +143,12 @@ bool timed_call(void (*look)(void *arg), void *arg, size_t size)
 		kept = helper_new();
 	}
 	if (kept == NULL) {
+		guess_count(GUESS_PROCESS_IS_UNREADABLE);
 		return false;
 	}
 	copy = xmemdup(arg, size);
 	if (!look_with(kept, look, copy)) {
+		guess_count(GUESS_PROCESS_IS_UNREADABLE);
 		kept = NULL; /* its thread owns it, and `copy` */
 		return false;
 	}

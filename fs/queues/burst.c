@@ -6,6 +6,7 @@
  * such a program from a worker whose jobs take no time. So it reports both when they fail, as long
  * as NAME@taken can still have the messages.
  */
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
@@ -60,6 +61,7 @@ static void reader_is_over(void *arg)
 	struct closed_burst *c = arg;
 
 	if (c->burst.closer.end > TASK_ENDS) {
+		guess_count(GUESS_READER_BUFFERS);
 		core_report_burst(c->fs->o.core, c->queue, &c->reader, c->burst.taken);
 	}
 	queue_closer_reset(&c->burst.closer);

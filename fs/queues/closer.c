@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/problem.h"
 #include "include/coordfs/util.h"
 #include "fs/base/policy.h"
@@ -79,6 +80,9 @@ enum task_end queue_closer_end(struct queue_closer *c)
 	if (!exit_watch_end(c->watch, &end)) {
 		c->status_lost = c->end == TASK_GOES_ON;
 		c->end = c->status_lost ? TASK_SUCCEEDS : TASK_FAILS;
+		if (!c->status_lost) {
+			guess_count(GUESS_FAILED_WITHOUT_STATUS);
+		}
 	} else if (end != TASK_GOES_ON) {
 		c->end = end;
 	}

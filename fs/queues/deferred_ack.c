@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 #include "fs/queues/saved_states.h"
@@ -53,7 +54,11 @@ static void warn_of_lost_status(const struct queue_deferred_ack *a)
 {
 	struct fs *fs = a->fs;
 
-	if (a->tracker.status_lost_pid != 0 && uv_now(fs->loop) >= fs->queue_state->warn_ms) {
+	if (a->tracker.status_lost_pid == 0) {
+		return;
+	}
+	guess_count(GUESS_DONE_WITHOUT_STATUS);
+	if (uv_now(fs->loop) >= fs->queue_state->warn_ms) {
 		fs->queue_state->warn_ms = uv_now(fs->loop) + WARN_EVERY_MS;
 		TRACE(&fs->o.trace, TRACE_WARN, "queue.exit_status_lost",
 			"message=%" PRIu64 " pid=%" PRIu32

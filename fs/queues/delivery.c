@@ -117,7 +117,10 @@ static struct delivery_verdict fail(struct delivery *d, const char *reason)
 static struct delivery_verdict decide(struct delivery *d, enum task_end end)
 {
 	if (end >= TASK_ENDS) {
-		return fail(d, failure_text(end));
+		struct delivery_verdict verdict = fail(d, failure_text(end));
+
+		verdict.is_doubtful = end == TASK_ENDS;
+		return verdict;
 	}
 	move(d, DELIVERY_NONE);
 	return (struct delivery_verdict){.fate = DELIVERY_DONE};

@@ -99,6 +99,7 @@ struct delivery_verdict {
 		DELIVERY_FAILED,
 	} fate;
 	const char *reason; /* FAILED: a literal for core_pop_blame() */
+	bool is_doubtful;   /* FAILED: only because an exit status is unknown */
 };
 
 /* Every event is allowed in every state. One that means nothing there changes nothing. */

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/base/dir.h"
@@ -151,6 +152,7 @@ static void queues_lookup(struct fs *fs, fuse_req_t req, struct inode *dir, cons
 	if (call.needs_majority || !may_lag(fs, req)) {
 		catch_up(fs, &call, answer_lookup);
 	} else {
+		guess_count(GUESS_CREATOR_WRITES);
 		answer_lookup(fs, &call);
 	}
 }

@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/rights.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
@@ -100,6 +101,9 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 	} else if (q->key.view == QUEUE_WAIT) {
 		queue_wait_open(h);
 	} else if (queue_handle_peeks(h)) {
+		if (!peeks(fs, q->key.view, false, h->access)) {
+			guess_count(GUESS_TREE_WALKER);
+		}
 		queue_peek_open(h);
 	} else if (h->access != O_WRONLY) {
 		queue_closers_reopen(fs, tid);

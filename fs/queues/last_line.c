@@ -22,6 +22,7 @@
 #include <inttypes.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/clock.h"
 #include "include/coordfs/push_mark.h"
 #include "include/coordfs/util.h"
@@ -198,6 +199,7 @@ static void line_begin(struct queue_handle *h, const struct tail_action *action,
 	struct fs *fs = h->fs;
 	struct queue_last_line *l = xcalloc(1, sizeof(*l));
 
+	guess_count(GUESS_LAST_LINE_WHOLE);
 	if (h->tail.follows_lines) {
 		log_unterminated(h, action->len);
 	}
@@ -261,6 +263,7 @@ void queue_last_line_flush(struct queue_handle *h, fuse_req_t req)
 	struct tail_action action = {.kind = TAIL_GO_ON};
 
 	if (h->tail.len > 0 && is_last_close(h, (uint32_t)fuse_req_ctx(req)->pid)) {
+		guess_count(GUESS_LAST_CLOSE);
 		action = queue_tail_step(h, &(struct tail_event){.kind = TAIL_LAST_CLOSE,
 						    .whole_lines = wants_whole_lines(h)});
 	}

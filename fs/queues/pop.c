@@ -23,6 +23,7 @@
 #include <sys/uio.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/pod.h"
 #include "fs/base/status_errno.h"
@@ -409,6 +410,7 @@ static bool ask(struct queue_handle *h, bool wait)
 		ask_one(h, info.queue, wait ? CORE_POP_WAITS : CORE_POP_AT_ONCE);
 	}
 	while (h->n_items < h->pace) {
+		guess_count(GUESS_FAST_READER);
 		ask_one(h, info.queue, CORE_POP_AHEAD);
 	}
 	return true;
@@ -424,6 +426,7 @@ static void first_is_done(struct queue_handle *h)
 	} else if (!takes_batches(h)) {
 		h->pace = MAX(MIN(MIN(2 * h->pace, PACE_MAX), PACE_NS / took_ns), 1);
 	}
+	guess_count(GUESS_DONE_BY_NEXT_READ);
 	queue_burst_count(h, took_ns);
 	queue_taken_ack(h->fs, h->inode->key.queue, &h->reader, h->items->pop);
 	item_free(h->items);
@@ -496,6 +499,7 @@ static void serve_first(struct queue_handle *h, struct queue_read *r)
 		return_stock(h); /* the failed message must not be read after newer ones */
 		first_fails(h, 0, verdict);
 	} else if (again) {
+		guess_count(GUESS_SEEK_BACK);
 		give_again(h, r);
 	} else {
 		give(h, r);

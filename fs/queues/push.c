@@ -23,6 +23,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/base/status_errno.h"
@@ -129,6 +130,9 @@ struct tail_action queue_tail_step(struct queue_handle *h, const struct tail_eve
 	const struct tail_action action = tail_step(&h->tail, e);
 	char who[QUEUE_WRITER_TEXT_MAX];
 
+	if (action.kind == TAIL_DROP && !e->whole_lines) {
+		guess_count(GUESS_LAST_LINE_CUT);
+	}
 	if (action.kind == TAIL_DROP) {
 		TRACE(&h->fs->o.trace, TRACE_WARN, "queue.line_dropped",
 			"%s bytes=%zu text=\"the text after the last newline may be half a job, "
@@ -393,8 +397,10 @@ void queue_write(struct fs *fs, fuse_req_t req, struct inode *inode, const char 
 	}
 	action = queue_tail_step(h, &e);
 	if (action.kind == TAIL_REFUSE) {
+		guess_count(GUESS_LINE_CONTINUES);
 		(void)fuse_reply_err(req, EFBIG); /* nothing was taken */
 	} else if (action.kind == TAIL_SKIP) {
+		guess_count(GUESS_LINE_CONTINUES);
 		(void)fuse_reply_write(req, action.len); /* the caller may be gone */
 	} else {
 		write_text(h, req, data, size, fi->flags);

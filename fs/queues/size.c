@@ -12,6 +12,7 @@
  */
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 #include "fs/takeover/saved.h"
@@ -83,6 +84,7 @@ void queue_seek_end(struct fs *fs, fuse_req_t req, struct inode *inode, struct f
 
 	queue_inode_stat(fs, h->inode, &st);
 	if (h->access == O_RDONLY && takes(h) && !h->drains && !h->follows && h->begun_len == 0) {
+		guess_count(GUESS_TAIL_FOLLOWS);
 		h->follows = true;
 		save_object(fs, inode->id, h->id, 0);
 	}

@@ -4,6 +4,7 @@
  * delivery.c says which processes are watched. This file keeps an exit watcher (closer.c) for
  * each of them, at the same index, and for no other.
  */
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
@@ -11,6 +12,9 @@ static struct delivery_verdict step(struct queue_tracker *t, const struct delive
 {
 	const struct delivery_verdict verdict = delivery_step(&t->delivery, e);
 
+	if (verdict.is_doubtful) {
+		guess_count(GUESS_FAILED_WITHOUT_STATUS);
+	}
 	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {
 		if (t->closers[i].watch != NULL && !t->delivery.processes[i].is_watched) {
 			queue_closer_reset(&t->closers[i]);
@@ -63,6 +67,7 @@ static void note_reader(struct queue_handle *h)
 	if (h->opener != h->reader.tid && h->opener != h->reader.pid) {
 		struct task_ancestry ancestry;
 
+		guess_count(GUESS_SCRIPT_IS_WORKER);
 		task_ancestry_of(h->reader.tid, &ancestry);
 		for (size_t i = 0; i < MIN(ancestry.n, DELIVERY_WORKER_MAX - 1); i++) {
 			worker[i + 1] = ancestry.ancestors[i].pid;
@@ -106,6 +111,9 @@ void queue_track_close(struct queue_handle *h, uint32_t tid)
 	e.process.pid = task_process(tid);
 	c = &t->closers[delivery_index_of(&t->delivery, e.process.pid)];
 	queue_closer_is(h->fs, c, tid, t->delivery.state == DELIVERY_READ);
+	if (t->delivery.state == DELIVERY_READ && c->end == TASK_GOES_ON && c->watch == NULL) {
+		guess_count(GUESS_DONE_UNWATCHED);
+	}
 	e.process.end = c->end;
 	e.process.is_watched = c->watch != NULL;
 	(void)step(t, &e); /* decides nothing */
@@ -137,11 +145,18 @@ struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_ti
 		return report_exit(t, index, true);
 	}
 	if (!is_time_up) {
+		guess_count(GUESS_DONE_BY_REOPEN);
 		return step(t, &(struct delivery_event){.kind = DELIVERY_REOPEN,
 				       .process = t->delivery.processes[index]});
 	}
 	verdict = poll_exits(t, index);
-	return verdict.fate != DELIVERY_UNDECIDED ? verdict : queue_track(t, DELIVERY_TIME_UP);
+	if (verdict.fate == DELIVERY_UNDECIDED) {
+		verdict = queue_track(t, DELIVERY_TIME_UP);
+	}
+	if (verdict.fate == DELIVERY_DONE) {
+		guess_count(GUESS_DONE_BY_LIVING_ON);
+	}
+	return verdict;
 }
 
 /* --- a new process takes over --------------------------------------------------------------- */

@@ -7,6 +7,7 @@
  * and an arrival, as if the file went through a directory that nobody watches.
  */
 #include "include/coordfs/check.h"
+#include "include/coordfs/guess.h"
 #include "include/coordfs/util.h"
 #include "fs/schedule/queues.h"
 
@@ -256,6 +257,7 @@ static void add_unsplit(struct schedule *s, const struct call *c, uint64_t now_m
 	} else {
 		const size_t n_dropped = merge(s, c, now_ms, dropped);
 
+		guess_count_in(s->guesses, GUESS_DIRECTORY_IS_FLOODED);
 		for (size_t i = 0; i < n_dropped; i++) {
 			schedule_rescue(s, &dropped[i], now_ms);
 		}

@@ -71,7 +71,8 @@ struct scheduled {
 /* Begins as zeros, with `calls_max` set. */
 struct schedule {
 	size_t calls_max;
-	bool compares_all; /* changes get no calls until all directories are compared */
+	struct guesses *guesses; /* borrowed; NULL: they are not counted */
+	bool compares_all;       /* changes get no calls until all directories are compared */
 
 	/* Private. */
 	size_t n_calls;

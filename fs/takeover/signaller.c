@@ -3,6 +3,7 @@
  */
 #include "fs/takeover/signaller.h"
 
+#include "common/guesses.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/task.h"
 
@@ -61,6 +62,7 @@ bool signaller_next(struct signaller *s)
 	uint32_t pid = descendants_next(&s->descendants);
 
 	if (pid != 0 && !signaller_has_sent(pid)) {
+		guess_count(GUESS_DESCENDANT_HOLDS);
 		(void)proc_signal(pid, s->signo); /* it may have just ended */
 		signaller_skip(s, &(struct core_task){.pid = pid});
 	}

@@ -16,6 +16,7 @@ declare -A LINTERS=(
 	[calls]='1 /fs_internal\.h$'
 	[empty_checks]='1000 ^tests/.*\.sh$'
 	[guarantees]='1 ^docs/guarantees\.md$'
+	[guesses]='1 ^docs/guesses\.md$'
 	[mirrors]='1000 \.(sh|py|ya?ml|tpl|jq|build)$|Dockerfile|^\.ci/|^debian/rules$'
 	[old_releases]='1000 ^README\.md$|^docs/.*\.(md|[158])$'
 	[markdown]='1000 \.md$'
@@ -31,7 +32,7 @@ declare -A LINTERS=(
 	[clang_tidy]='8 \.c$'
 )
 
-FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees old_releases mirrors markdown manual"
+FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown manual"
 SLOW_LINTERS="flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
@@ -78,6 +79,8 @@ lint_calls() { python3 -S tests/calls.py "${builds[0]:-}"; }
 lint_empty_checks() { python3 -S tests/lib/empty_checks.py "$@"; }
 
 lint_guarantees() { python3 -S tests/lib/guarantees.py "$1"; }
+
+lint_guesses() { python3 -S tests/guesses.py; }
 
 # A script takes the host of a package mirror or a registry from the machine's settings, a variable, or the tool's default. Otherwise it
 # fails where only the machine's own mirror can be reached.

@@ -78,6 +78,7 @@ a_killed_or_hung_coordd_is_replaced_and_locks_stay() {
 	"$BUILD/coordctl" --socket "$dir/http.sock" restart
 	signal_coordd STOP
 	grep 'WARN supervisor.restart cause="coordd has hung' "$dir/coordd.log"
+	grep 'guess="coordd_hangs"} [1-9]' "$tree/status/metrics"
 	is_kept holder kept
 	expect_equal "$(node_pid c)" "$(pgrep -P "$first")" "children of the supervisor"
 	expect_equal TS "$(ps -o cls= -p "$(node_pid c)" | xargs)" "scheduling class of coordd"

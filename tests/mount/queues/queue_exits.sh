@@ -97,6 +97,7 @@ a_job_goes_back_if_coordd_has_no_descriptor_to_watch_its_worker() {
 	: >"$work/go"
 	has_job_again "$(queue 1 unwatched)"
 	has_job_again "$(queue 1 inherited)"
+	grep 'guess="failed_without_status"} [1-9]' "$(mnt 1)/status/metrics"
 }
 
 # The worker stops coordd after its close, and never sleeps.
@@ -141,6 +142,7 @@ without_exit_statuses_the_node_warns_and_the_safe_forms_lose_no_job() {
 	COUNT=5 keeps_failed_jobs exec-bash bash -c 'exec <"$0"; '"${LOOP% <*}"
 	file=$(queue 1 head)
 	wait_until 30 head_consumes_and_is_logged "$file" "$log"
+	grep 'guess="done_without_status"} [1-9]' "$(mnt 1)/status/metrics"
 }
 
 # Now and then coordd sees the zombie before its parent does, and then logs nothing.

@@ -86,6 +86,7 @@ an_unseen_program_gets_no_signal_and_loses_its_job() {
 	wait_until 10 has_jobs unseen job
 	expect_status 137 sh -c 'exec <tree/queues/unseen; read -r job; kill -KILL $$'
 	wait_until 10 has_jobs unseen ""
+	grep 'guess="done_unwatched"} [1-9]' tree/status/metrics
 	expect_no_output "dead letters" cat "$(queue 1 unseen@dead)"
 }
 

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "include/coordfs/guess.h"
 #include "include/coordfs/util.h"
 #include "fs/schedule/queues.h"
 #include "tests/unit/aborts.h"
@@ -176,9 +177,11 @@ static void a_steady_stream_of_new_values_is_not_late(void **state)
 static void a_value_that_changes_all_the_time_gets_a_call_in_each_tick(void **state)
 {
 	struct fixture *f = *state;
+	static struct guesses guesses;
 	size_t n = 0;
 
 	make_busy(f);
+	f->s.guesses = &guesses;
 	for (int ms = 0; ms < 100 * SCHEDULE_TICK_MS; ms++) {
 		f->now_ms++;
 		change(f, CALL_WRITE, BUSY, "hot");
@@ -186,6 +189,7 @@ static void a_value_that_changes_all_the_time_gets_a_call_in_each_tick(void **st
 		assert_in_range(f->s.n_calls, 0, 1);
 	}
 	assert_int_equal(n, 100);
+	assert_int_equal(guesses.counts[GUESS_DIRECTORY_IS_FLOODED], 100 * SCHEDULE_TICK_MS);
 }
 
 static void no_call_is_kept_for_long_although_the_flood_goes_on(void **state)

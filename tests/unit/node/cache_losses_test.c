@@ -3,6 +3,9 @@
  */
 #include "tests/unit/node/cache_node_fixture.h"
 
+#include "include/coordfs/guess.h"
+#include "core/base/base.h"
+
 static bool has_lost(struct world *w, uint64_t id, uint64_t file)
 {
 	return core_cache_report_loss(core_at(w, id), file);
@@ -99,12 +102,15 @@ static void a_repair_ends_only_a_loss_that_was_reported(void **state)
 	struct world *w = *state;
 	const struct core_cache_change repair = {.bytes = "O", .repairs = true};
 	const uint64_t file = saved_value(w);
+	static struct guesses guesses;
 
 	lose_append(w, file);
+	node_at(w, 1)->o.guesses = &guesses;
 	write_at(w, 1, file, repair);
 	assert_true(has_lost(w, 1, file));
 	write_at(w, 1, file, repair);
 	assert_false(has_lost(w, 1, file));
+	assert_int_equal(guesses.counts[GUESS_WRITE_REPAIRS], 1);
 }
 
 static void a_loss_outlives_the_process(void **state)

@@ -4,6 +4,7 @@
  */
 #include "tests/unit/node/queue_node_fixture.h"
 
+#include "include/coordfs/guess.h"
 #include "core/queues/internal.h"
 
 #define GONE_MS 6000 /* after which a machine without workers no longer counts */
@@ -161,13 +162,16 @@ static void the_wait_ends_when_the_other_workers_have_left(void **state)
 {
 	struct world *w = *state;
 	struct one busy, broken;
+	static struct guesses guesses;
 
 	reserve_a_job(w, &busy, &broken);
+	node_at(w, owner(w))->o.guesses = &guesses;
 	ack(w, 3, &busy);
 	pass(w, GONE_MS);
 	assert_has(w, 2, &broken, "job", 2);
 	ack(w, 2, &broken);
 	pass(w, GONE_MS);
+	assert_int_equal(guesses.counts[GUESS_WORKERS_ARE_GONE], 1);
 	assert_null(node_at(w, owner(w))->queues->machines);
 }
 
