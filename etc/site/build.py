@@ -20,11 +20,19 @@ SETTINGS = HERE / "mkdocs.yml"
 MARK = ".coordfs-site"  # MkDocs empties DIR, so DIR must be empty or have this file
 
 
+def navigation() -> set[str]:
+    return set(re.findall(r"^ *- (?:.*: )?(\S+\.md)$", SETTINGS.read_text(), re.M))
+
+
 def sources() -> list[Path]:
     """Returns the pages in docs/, and those of other folders that the navigation names."""
-    named = re.findall(r"^ *- (?:.*: )?(\S+\.md)$", SETTINGS.read_text(), re.M)
-    others = {pages.TOP / name for name in named if not name.startswith("docs/")}
+    others = {pages.TOP / name for name in navigation() if not name.startswith("docs/")}
     return sorted({*pages.TOP.glob("docs/**/*.md"), *pages.MANUAL_PAGES, *others})
+
+
+def unlisted_pages() -> list[str]:
+    names = {pages.staged_name(source) for source in sources() if source.parent.name != "decisions"}
+    return [f"{name}: add this page to the navigation in etc/site/mkdocs.yml" for name in sorted(names - navigation())]
 
 
 def stage(work: Path) -> None:
@@ -56,7 +64,7 @@ def build(out: Path) -> list[str]:
     if mkdocs.returncode != 0:
         return [mkdocs.stdout]
     (out / "404.html").unlink()  # its links assume that the site is at the root of its host
-    return list(links.faults(out))
+    return [*unlisted_pages(), *links.faults(out)]
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """markdown.py PAGE... - checks that the relative links of Markdown pages lead to a file and a heading that exist,
-and that each decision is in the index."""
+that none leads to the source of a manual page, and that each decision is in the index."""
 
 import re
 import sys
@@ -28,6 +28,8 @@ def faults(page):
         target = page.parent / path if path else page
         if not target.exists():
             yield f"the link {link} leads to no file"
+        elif re.search(r"\.[158]$", path):
+            yield f"the link {link} leads to raw mdoc: link to docs/reference.md, as CONTRIBUTING.md describes"
         elif anchor and anchor not in anchors(target):
             yield f"the link {link} leads to no heading"
 
