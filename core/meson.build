@@ -53,7 +53,7 @@ core_deps = [dep_wire, dep_xxhash, dep_cjson, dep_unistring]
 lib_wire = static_library('wire', wire_pb, dependencies: dep_protobuf,
   c_args: ['-w'], include_directories: inc)
 # With sanitizers, the simulator would be too slow on a core without optimisation.
-core_speed = get_option('b_sanitize') != 'none' ? ['optimization=2'] : []
+core_speed = get_option('b_sanitize') != 'none' ? ['optimization=1'] : []
 lib_core = static_library('core', core_sources,
   include_directories: inc, dependencies: core_deps, c_args: strict_args, override_options: core_speed,
   link_whole: lib_wire)

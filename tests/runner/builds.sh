@@ -21,9 +21,11 @@ build_gcc() {
 	configure build-gcc "${CC:-gcc}" -Doptimization=2 && ninja -C build-gcc && ninja -C build-gcc -t missingdeps
 }
 
-# With sanitizers, optimisation makes the build five times as long. core/ is optimised all the same.
+# With sanitizers, optimisation makes the build several times as long. core/ is optimised all the same, and compiles in half
+# the time if UBSan need not go on after a report.
 build_asan() {
-	configure build-asan clang -Doptimization=0 -Dparanoid=true -Db_lundef=false -Db_sanitize=address,undefined &&
+	CFLAGS="-fno-sanitize-recover=undefined ${CFLAGS:-}" \
+		configure build-asan clang -Doptimization=0 -Dparanoid=true -Db_lundef=false -Db_sanitize=address,undefined &&
 		ninja -C build-asan
 }
 
