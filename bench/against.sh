@@ -20,6 +20,7 @@ part `rewrites`, which pushes beside a program that rewrites a value all the tim
 options:
   --only PARTS  some of locks,queues,rewrites,lists,values,commands; default all
   --rounds N    default 9, which take five minutes
+  --ms N        the time of each measure; default 250
   --nodes N     servers of each cluster; default 3
   --port PORT   the first of 64 ports on 127.0.0.1 that are used; default 7601
   --dir DIR     where the work directory is made, on a real disk; default /var/tmp
@@ -28,12 +29,12 @@ options:
 TEXT
 }
 
-MEASURE_S=0.25
 LIST_LINES=100000
 CALLS=50 # also jobs and files
 
 only=locks,queues,rewrites,lists,values,commands
 rounds=9
+ms=250
 nodes=3
 port=7601
 base=/var/tmp
@@ -72,7 +73,7 @@ both() {
 	done
 }
 
-load() { "$build/bench/bench-$1" "${@:2}" -n "$who" -s $MEASURE_S "${mounts[@]}"; } # PROGRAM OPTION...
+load() { "$build/bench/bench-$1" "${@:2}" -n "$who" -s "${ms}e-3" "${mounts[@]}"; } # PROGRAM OPTION...
 
 # timed METRIC COUNT COMMAND...: prints the rate of a command that does COUNT things.
 timed() {
@@ -147,7 +148,7 @@ main() {
 	[ "${1:-}" != --help ] || { usage && exit 0; }
 	[ -x "${1:-}/coordd" ] || die "the first argument is a directory with the other version's coordd; see --help"
 	programs[old]=$(readlink -f "$1")
-	parse_options "rounds|nodes|port" "${@:2}"
+	parse_options "rounds|ms|nodes|port" "${@:2}"
 	work_make "$base"
 	note "building"
 	build_release bench-{mount,queue,values}

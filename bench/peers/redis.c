@@ -2,7 +2,8 @@
  * redis.c - values, queues and locks of a Redis server: see backend.h.
  *
  * Each client has a connection of its own. A queue is a stream with one consumer group. A lock is a
- * key that is set only if it does not exist.
+ * key that is set only if it does not exist. If the server has replicas, a push waits until one of
+ * them has synced it too.
  */
 #include <hiredis/hiredis.h>
 #include <stdarg.h>
@@ -21,6 +22,7 @@ struct connection {
 	unsigned number;     /* tells this consumer or holder from the others */
 	char *key;           /* owned */
 	char in_hand[48];    /* id of the message that was taken last; empty: none */
+	bool has_replicas;
 };
 
 static const char zeros[VALUE_BYTES];
@@ -128,6 +130,16 @@ void values_write(struct connection *c, unsigned value)
 
 /* --- queues --------------------------------------------------------------------------------- */
 
+static bool has_replicas(struct connection *c)
+{
+	CLEANUP(reply_freep) redisReply *reply = NULL;
+
+	append(c, "ROLE");
+	reply = receive(c);
+	expect(reply->type == REDIS_REPLY_ARRAY && reply->elements == 3, "ROLE", reply);
+	return reply->element[2]->elements > 0;
+}
+
 struct connection *queue_open(const char *place, const char *name, bool consumes)
 {
 	struct connection *c = connect_to(place, name);
@@ -139,13 +151,20 @@ struct connection *queue_open(const char *place, const char *name, bool consumes
 			(reply->type == REDIS_REPLY_ERROR &&
 				strstr(reply->str, "BUSYGROUP") != NULL),
 		"XGROUP", reply);
+	c->has_replicas = has_replicas(c);
 	return c;
 }
 
 void queue_push(struct connection *c)
 {
 	append(c, "XADD %s * message %b", c->key, zeros, (size_t)MESSAGE_BYTES);
+	if (c->has_replicas) {
+		append(c, "WAITAOF 1 1 0");
+	}
 	receive_type(c, "XADD", REDIS_REPLY_STRING);
+	if (c->has_replicas) {
+		receive_type(c, "WAITAOF", REDIS_REPLY_ARRAY);
+	}
 }
 
 /* Keep the id of the message in a reply of the form [[stream, [[id, fields]]]]. */

@@ -49,6 +49,38 @@ redis_start() {
 	servers_await redis-server redis_answers "$1"
 }
 
+# Prints the name of an installed server that has WAITAOF: Valkey, or Redis from 7.2 on.
+waitaof_server() {
+	if command -v valkey-server >/dev/null; then
+		echo valkey-server
+	elif has_redis && redis-server --version | grep -q -E ' v=(7\.[2-9]|[89]\.|[1-9][0-9]\.)'; then
+		echo redis-server
+	else
+		return 1
+	fi
+}
+
+replicas_are_online() { # PORT
+	redis_answers "$1" && [ "$(redis-cli -p "$1" info replication | grep -c state=online)" = 2 ]
+}
+
+# replicated_start PORT: starts a server and two replicas, which all sync at each write, on three ports from PORT on.
+replicated_start() {
+	local i server
+	local -a role=()
+
+	server=$(waitaof_server)
+	for i in 0 1 2; do
+		mkdir -p "$work/servers/$i"
+		"$server" --port $(($1 + i)) --bind 127.0.0.1 --dir "$work/servers/$i" --save '' --appendonly yes \
+			--appendfsync always --repl-diskless-sync-delay 0 "${role[@]}" >>"$work/servers/log" 2>&1 &
+		server_pids+=($!)
+		role=(--replicaof 127.0.0.1 "$1")
+	done
+	server_ports=("$1")
+	servers_await "$server" replicas_are_online "$1"
+}
+
 # etcd_ask PORT PATH [OPTION...]
 etcd_ask() { curl -sf --noproxy '*' --max-time 2 "http://127.0.0.1:$1$2" "${@:3}"; }
 

@@ -129,6 +129,18 @@ clients_of_redis_leave_what_they_should() {
 	expect_equal 1024 "$(redis strlen value-999)" "bytes of the last value"
 }
 
+calls_of() { redis info commandstats | sed -n "s/^cmdstat_$1:calls=\([0-9]*\).*/\1/p"; } # COMMAND
+
+each_push_to_redis_with_replicas_waits_for_a_second_copy() {
+	{ has_redis && waitaof_server; } || skip "no valkey-server, and no redis-server of 7.2 or later"
+	rm -rf "$work/servers"
+	wait_until 10 port_is_free "$servers_port"
+	replicated_start "$servers_port"
+	measure queue_2p2c_rate "$BUILD/bench/bench-queue-redis" -p 2 -c 2 "$servers_port"
+	[ "$(calls_of xadd)" -gt 0 ]
+	expect_equal "$(calls_of xadd)" "$(calls_of waitaof)" "waits"
+}
+
 # A server that reads its old file refuses commands meanwhile.
 a_server_starts_without_the_data_of_the_last_round() {
 	redis_anew
@@ -185,6 +197,6 @@ clients_of_etcd_leave_what_they_should() {
 
 run_cases a_contended_lock_changes_its_holder costs_are_counted_for_each_role events_and_their_costs_are_measured \
 	a_quota_is_set_and_leaves_nothing_behind rounds_with_steal_are_left_out ratios_are_those_of_one_round \
-	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should \
+	a_crowd_is_as_many_clients clients_of_redis_leave_what_they_should each_push_to_redis_with_replicas_waits_for_a_second_copy \
 	a_server_starts_without_the_data_of_the_last_round a_server_of_another_program_is_not_measured \
 	a_refusal_ends_a_client_with_the_reason clients_of_etcd_leave_what_they_should

@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# durable.sh - measures jobs beside a Redis that keeps as many synced copies as coordfs does.
+
+set -euo pipefail
+
+# shellcheck source=bench/lib.sh
+. "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
+
+usage() {
+	cat <<'TEXT'
+usage: bench/durable.sh [OPTIONS]
+
+Builds coordfs, and measures the jobs that 1 and 16 producers pass to as many consumers. Each round starts the systems
+anew, one after the other. Prints medians over the rounds, and the ratios. Needs redis-server and redis-cli.
+
+  one     one node, beside one Redis that syncs before each answer
+  three   three nodes, beside a server with two replicas, whose pushes wait until two copies are synced (WAITAOF).
+          That server is valkey-server if it is installed, or else a redis-server of 7.2 or later
+
+options:
+  --only PARTS  some of the above, with commas
+  --rounds N    default 7
+  --seconds S   of each measure; default 1
+  --port PORT   the first of six ports on 127.0.0.1; default 7501
+  --dir DIR     where the work directory is made, on a real disk; default /var/tmp
+  --build DIR   build there, and keep it; default inside the work directory
+  --help
+TEXT
+}
+
+only=one,three
+rounds=7
+seconds=1
+port=7501
+base=/var/tmp
+
+cleanup() { work_remove; }
+
+# pass_jobs PROGRAM WHO PLACE...
+pass_jobs() {
+	local clients
+
+	for clients in 1 16; do
+		record "$build/bench/$1" -n "$2" -s "$seconds" -p "$clients" -c "$clients" "${@:3}"
+	done
+}
+
+# measure_coordfs NODES: node 1 starts alone, so that a single producer is at the leader, as it is at Redis.
+measure_coordfs() {
+	local size
+
+	for size in 1 "$1"; do
+		cluster up -n "$size" --coordd "$build/coordd" --port "$port" --http-port $((port + 3)) >/dev/null
+	done
+	pass_jobs bench-queue "coordfs-$1" "$work"/cluster/mnt[0-9]*
+	cluster down >/dev/null
+	rm -rf --one-file-system "$work/cluster"
+}
+
+round_one() {
+	measure_coordfs 1
+	redis_start "$port" always
+	pass_jobs bench-queue-redis redis-1 "$port"
+	servers_stop
+}
+
+round_three() {
+	measure_coordfs 3
+	replicated_start "$port"
+	pass_jobs bench-queue-redis redis-3 "$port"
+	servers_stop
+}
+
+parse_options "rounds|seconds|port" "$@"
+has_redis || die "redis-server or redis-cli is missing: install the package redis-server"
+[[ $only != *three* ]] || waitaof_server >/dev/null || die "no server has WAITAOF: install valkey-server, or use --only one"
+work_make "$base"
+build_release bench-queue bench-queue-redis
+for ((round = 1; round <= rounds; round++)); do
+	note "round $round of $rounds"
+	for part in ${only//,/ }; do
+		"round_$part"
+	done
+done
+record_ratios coordfs-1 redis-1
+record_ratios coordfs-3 redis-3
+echo "# who metric median unit least most rounds"
+medians 100 | grep -E 'c_rate |c_put_p50 '
+[ "$failures" = 0 ] || die "$failures measures have failed"
