@@ -64,6 +64,11 @@ void api_await(struct http_request **r)
 	http_wait(*r, forget_request, r);
 }
 
+static bool path_begins(struct http_request *r, const char *start)
+{
+	return strncmp(http_path(r), start, strlen(start)) == 0;
+}
+
 void api_refuse_status(struct http_request *r, enum status st)
 {
 	static const struct {
@@ -101,13 +106,19 @@ void api_refuse_status(struct http_request *r, enum status st)
 		[ST_DEADLOCK] = {409,
 			"the request would deadlock: release the other locks, and try again"},
 	};
+	const char *message;
 
 	ASSERT(st < ST_MAX_);
 	ASSERT(refusals[st].status != 0);
-	api_refuse(r, refusals[st].status, status_name(st),
-		st == ST_TIMEOUT && api_route(r)->role <= ROLE_READ
-			? "the cluster does not answer: ask again, or see 'coordctl status'"
-			: refusals[st].message);
+	message = refusals[st].message;
+	if (st == ST_TIMEOUT && api_route(r)->role <= ROLE_READ) {
+		message = "the cluster does not answer: ask again, or see 'coordctl status'";
+	} else if (st == ST_NOT_FOUND && path_begins(r, "/cache/")) {
+		message = "there is no value with that key";
+	} else if (st == ST_NOT_FOUND && path_begins(r, "/queue/")) {
+		message = "there is no queue of that name";
+	}
+	api_refuse(r, refusals[st].status, status_name(st), message);
 }
 
 void api_refuse_write_lost(struct http_request *r)
@@ -224,11 +235,11 @@ bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields
 }
 
 /* Refuse a request because of one field. */
-static bool refuse_field(struct http_request *r, const char *field, const char *wanted)
+static bool refuse_field(struct http_request *r, const char *field, const char *wrong)
 {
 	char message[CORE_NAME_MAX + 256];
 
-	(void)snprintf(message, sizeof message, "'%s' must be %s", field, wanted);
+	(void)snprintf(message, sizeof message, "'%s' %s", field, wrong);
 	return api_bad_field(r, message);
 }
 
@@ -258,15 +269,30 @@ static const char *without_folder(const char *name)
 	return *rest != '\0' ? rest : name;
 }
 
-/* People type names such as team/job: say which name to use instead. */
-static bool refuse_name(struct http_request *r, const char *field, const struct field *name)
+/* What is wrong with a field that name_of() does not take. */
+static const char *name_fault(const struct field *name)
 {
-	char wanted[CORE_NAME_MAX + 128];
+	if (name == NULL) {
+		return "is missing";
+	}
+	if (name->kind != FIELD_TEXT) {
+		return "is not a string";
+	}
+	return name->len == 0 ? "is empty" : "is too long: the limit is 255 bytes";
+}
+
+/* People type names such as team/job: say which name to use instead. */
+static bool refuse_name(struct http_request *r, const struct fields *f, const char *field)
+{
+	const struct field *name = name_of(f, field);
+	char wrong[CORE_NAME_MAX + 128];
 	char other[CORE_NAME_MAX + 1];
 
-	if (name == NULL || strpbrk(name->text, "/@") == NULL) {
-		return refuse_field(
-			r, field, "a string of 1 to 255 bytes without a NUL, and not . or ..");
+	if (name == NULL) {
+		return refuse_field(r, field, name_fault(fields_get(f, field)));
+	}
+	if (strpbrk(name->text, "/@") == NULL) {
+		return refuse_field(r, field, "is . or .., which no file can be called");
 	}
 	(void)snprintf(other, sizeof other, "%s", without_folder(name->text));
 	for (char *at = other; *at != '\0'; at++) {
@@ -280,10 +306,10 @@ static bool refuse_name(struct http_request *r, const char *field, const struct 
 			*at = '-';
 		}
 	}
-	(void)snprintf(wanted, sizeof wanted,
-		"the name of a file, without a slash or an @ that stands for a view: use '%s'",
+	(void)snprintf(wrong, sizeof wrong, "has %s: use '%s'",
+		strchr(name->text, '/') != NULL ? "a slash" : "an @, which stands for a view",
 		other);
-	return refuse_field(r, field, wanted);
+	return refuse_field(r, field, wrong);
 }
 
 bool api_lock_name(struct http_request *r, const struct fields *f, struct core_name *ret_name)
@@ -292,7 +318,7 @@ bool api_lock_name(struct http_request *r, const struct fields *f, struct core_n
 
 	if (name == NULL || !is_file_name(name->text, name->len) ||
 		!lock_name_is_plain(name->text, name->len)) {
-		return refuse_name(r, "lock_id", name);
+		return refuse_name(r, f, "lock_id");
 	}
 	*ret_name = (struct core_name){.bytes = name->text, .len = name->len};
 	return true;
@@ -310,7 +336,7 @@ bool api_queue_name(struct http_request *r, const struct fields *f, struct core_
 	}
 	if (name == NULL || !is_file_name(name->text, len) ||
 		memchr(name->text, '@', len) != NULL) {
-		return refuse_name(r, "queue_name", name);
+		return refuse_name(r, f, "queue_name");
 	}
 	*ret_name = (struct core_name){.bytes = name->text, .len = name->len};
 	return true;
@@ -329,41 +355,50 @@ bool api_bytes(struct http_request *r, const struct fields *f, const char *field
 	const struct field *text = fields_get(f, field);
 
 	if (text == NULL) {
-		return refuse_field(r, field, "a string");
+		return refuse_field(r, field, "is missing");
 	}
 	*ret_bytes = (struct core_bytes){.data = text->text, .len = text->len};
 	/* Decoding in place is safe: the text belongs to the request and is read only once. */
 	if (base64 && !base64_decode((char *)(uintptr_t)text->text, text->len, &ret_bytes->len)) {
-		return refuse_field(r, field, "base64, as 'encoding' says");
+		return refuse_field(r, field, "is not base64, although 'encoding' says so");
 	}
 	return true;
 }
 
-/* Is it a path below cache/, in which each part is a valid file name? */
-static bool is_key(const char *key, size_t len)
+/* Why it is no path below cache/ in which each part is a valid file name; NULL: it is one. */
+static const char *key_fault(const char *key, size_t len)
 {
 	const char *end = key + len;
 
+	if (key[0] == '/') {
+		return "begins with a slash: give a path below cache/, such as app/limit";
+	}
 	for (const char *at = key; at <= end; at++) {
 		const char *slash = memchr(at, '/', (size_t)(end - at));
 		size_t part = (size_t)((slash != NULL ? slash : end) - at);
 
-		if (part == 0 || part > CORE_NAME_MAX ||
-			(at[0] == '.' && (part == 1 || (part == 2 && at[1] == '.')))) {
-			return false;
+		if (part == 0) {
+			return slash != NULL ? "has two slashes in a row" : "ends with a slash";
+		}
+		if (part > CORE_NAME_MAX) {
+			return "has a part that is too long: the limit is 255 bytes between "
+			       "slashes";
+		}
+		if (!is_file_name(at, part)) {
+			return "has . or .. as a part: give a path below cache/, such as app/limit";
 		}
 		at += part;
 	}
-	return true;
+	return NULL;
 }
 
 bool api_key(struct http_request *r, const struct fields *f, const char **ret_key, size_t *ret_len)
 {
 	const struct field *key = fields_get(f, "key");
+	const char *wrong = key_fault(key->text, key->len);
 
-	if (!is_key(key->text, key->len)) {
-		return refuse_field(r, "key",
-			"a string: a name of 1 to 255 bytes, or several with slashes between them");
+	if (wrong != NULL) {
+		return refuse_field(r, "key", wrong);
 	}
 	*ret_key = key->text;
 	*ret_len = key->len;

@@ -117,9 +117,9 @@ static bool read_name(
 	struct http_request *r, const struct field *name, struct core_token *ret_token)
 {
 	if (!core_token_name_is_valid(name->text)) {
-		return api_bad_field(r,
-			"the 'name' of a token has 1 to 63 letters, digits, '.', '_' and '-', and "
-			"begins with a letter or digit");
+		return api_bad_field(r, "'name' is not valid for a token: it takes 1 to 63 "
+					"letters, digits, '.', '_' and '-', and "
+					"begins with a letter or digit");
 	}
 	(void)snprintf(ret_token->name, sizeof ret_token->name, "%s", name->text);
 	return true;

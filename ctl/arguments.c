@@ -10,6 +10,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "common/spelling.h"
+#include "ctl/cluster/explain.h"
 #include "ctl/http/client.h"
 
 #define COMPLETE_MAX_MS 2000u /* for the node's list of names; a person waits */
@@ -39,6 +41,40 @@ static bool next_verb(struct verbs *v, const char *group)
 	return false;
 }
 
+/* The only command of several words that ends with `word`, as "queue push" does; or NULL. */
+static const char *command_ending_with(const char *word)
+{
+	const char *found = NULL;
+
+	for (const struct command *c = commands; c->name != NULL; c++) {
+		const char *blank = strchr(c->name, ' ');
+
+		if (blank != NULL && strcmp(blank + 1, word) == 0) {
+			if (found != NULL) {
+				return NULL;
+			}
+			found = c->name;
+		}
+	}
+	return found;
+}
+
+/* Ends the process if `word` looks like a mistake for one verb of the group. */
+static void suggest_verb(const char *group, const char *word)
+{
+	const char *meant = group[0] == '\0' ? command_ending_with(word) : NULL;
+	struct verbs v = {commands};
+
+	while (meant == NULL && next_verb(&v, group)) {
+		if (name_is_like(word, v.word) || name_is_like(v.word, word)) {
+			meant = v.word;
+		}
+	}
+	if (meant != NULL) {
+		ctl_usage("'%s' is not a command: did you mean '%s'?", word, meant);
+	}
+}
+
 /* `word`: what stands in place of a verb; NULL: nothing. */
 static _Noreturn void refuse_verb(const char *group, const char *word)
 {
@@ -52,7 +88,8 @@ static _Noreturn void refuse_verb(const char *group, const char *word)
 	if (word == NULL) {
 		ctl_usage("the command is missing: one of %s", all);
 	}
-	ctl_usage("'%s' must be one of %s", word, all);
+	suggest_verb(group, word);
+	ctl_usage("'%s' is not a command: choose one of %s", word, all);
 }
 
 static bool next_is(const struct arguments *a, const char *word)
@@ -323,6 +360,8 @@ void arguments_complete(char **words, struct ctl *ctl)
 		(void)printf("command\t%zu\n", a.n_operands + 1 - leading(c));
 	} else if (a.n_operands == 0 && c->names == NAMES_FILE) {
 		(void)puts("files");
+	} else if (a.n_operands == 0 && c->names == NAMES_MESSAGE) {
+		explain_offer(begun);
 	} else if (a.n_operands == 0 && c->names != NAMES_NONE) {
 		offer_names(ctl, c->names == NAMES_LOCK, begun);
 	}

@@ -275,6 +275,12 @@ static const struct cli_option get_options[] = {ROW_PRINT_VERSION("print its ver
 static const struct cli_option put_options[] = {ROW_IF_VERSION, ROW_PRINT_VERSION("print the new version"), {0}};
 static const struct cli_option rm_options[] = {ROW_IF_VERSION, {0}};
 
+static const struct cli_option ls_options[] = {
+	{"recursive", 'R', NULL, "also list the directories below, and print whole keys", AT(recursive)},
+	{"prefix", 0, NULL, "print the key of each value that begins with KEY", AT(prefix)},
+	{0},
+};
+
 static const struct cli_option value_run_options[] = {
 	ROW_LEASE("value"),
 	{"check", 0, "COMMAND", "keep the value only while this shell command succeeds", AT(check)},
@@ -332,42 +338,9 @@ static const struct cli_option restore_options[] = {
 /* --- commands --------------------------------------------------------------------------------- */
 
 const struct command commands[] = {
-	{"init", "", "make this machine the first node of a new cluster",
-		ctl_init, init_options, .offline = true},
-	{"join", "HOST[:PORT] TOKEN",
-		"make this machine a node or a client of the cluster that has made the token",
-		ctl_join, join_options, .offline = true},
-	{"token", "", "print the command by which another machine joins", ctl_token, token_options},
-	{"token list", "", "the tokens of clients", ctl_token_list},
-	{"token revoke", "NAME", "cut off the clients that have this token", ctl_token_revoke},
-	{"leave", "", "remove this machine's node from its cluster, stop it, and delete its data",
-		ctl_leave},
-	{"secret rotate", "", "give all nodes a new secret while they run",
-		ctl_secret_rotate, rotate_options},
-	{"status", "", "show the problems, the nodes, the leader, and the numbers of locks, queues and values",
-		ctl_status, status_options},
-	{"members", "", "list the nodes of the cluster", ctl_members},
-	{"members list", "", "the same as 'members'", ctl_members},
-	{"members add", "HOST:PORT", "add a node by hand",
-		ctl_members_change, .any_name = true},
-	{"members promote", "NODE", "make a learner a voter",
-		ctl_members_change, .any_name = true},
-	{"members demote", "NODE", "make a voter a learner",
-		ctl_members_change, .any_name = true},
-	{"members remove", "NODE", "remove a node for good",
-		ctl_members_change, .any_name = true},
-	{"clients", "[PATTERN]", "list the client mounts, or those whose host name matches", ctl_clients},
-	{"restart", "", "replace the node's coordd by the installed one; the mount and locks stay",
-		ctl_restart},
-	{"salvage", "", "give up, for good, the lost messages that keep the nodes stalled", ctl_salvage},
-	{"debug", "[FILE]", "write a file for a bug report, without secrets, messages or values",
-		ctl_debug, debug_options, NAMES_FILE, .offline = true},
-	{"log-level", "[LEVEL]", "show the level of the node's log, or set it: error, warn, info, debug",
-		ctl_log_level},
-	{"events", "", "print the events of the cluster as they happen", ctl_events},
-	{"lock list", "", "list the locks and their holders", ctl_lock_list},
 	{"lock run", "NAME -- COMMAND...", "take the lock, run a command, and release the lock",
-		ctl_lock_run, lock_run_options, NAMES_LOCK, REST_PROGRAM},
+		ctl_lock_run, lock_run_options, NAMES_LOCK, REST_PROGRAM, .heading = "Locks"},
+	{"lock list", "", "list the locks and their holders", ctl_lock_list},
 	{"lock acquire", "NAME", "take the lock for a lease, which keeps it without a process",
 		ctl_lock_acquire, lock_acquire_options, NAMES_LOCK},
 	{"lock renew", "[NAME]", "renew a lease; exit with 1 if it has lost the lock",
@@ -380,22 +353,17 @@ const struct command commands[] = {
 	{"lock read", "NAME", "print the value of a lock", ctl_lock_read, NULL, NAMES_LOCK},
 	{"lock write", "[VALUE]", "within 'lock run': set the lock's value to VALUE, or to standard input",
 		ctl_lock_write, .offline = true},
-	{"cron", "FILE", "run each job of a crontab, at each of its times, on one of the machines that run this",
-		ctl_cron, cron_options, NAMES_FILE, .offline = true},
-	{"cron list", "", "list the jobs, with their last and next run", ctl_cron_list},
-	{"cron log", "NAME", "show the last runs of a job, with the end of their output", ctl_cron_log},
-	{"cron run", "NAME", "start a job now, on one of its machines", ctl_cron_run},
-	{"cron pause", "NAME", "leave out the times of a job until it is resumed", ctl_cron_pause},
-	{"cron resume", "NAME", "run a job at its times again", ctl_cron_resume},
-	{"cron forget", "NAME", "remove a job whose machines are gone for good, with its log", ctl_cron_forget},
-	{"queue list", "", "list the queues, with their messages, readers and limits", ctl_queue_list},
+
 	{"queue push", "NAME [MESSAGE...]", "push messages, or each line of standard input",
-		ctl_queue_push, push_options, NAMES_QUEUE, REST_MESSAGES},
+		ctl_queue_push, push_options, NAMES_QUEUE, REST_MESSAGES, .heading = "Queues"},
 	{"queue pop", "NAME", "take the oldest message and print it",
 		ctl_queue_pop, pop_options, NAMES_QUEUE},
 	{"queue run", "NAME[/NAME...] -- COMMAND...",
 		"run a command for each message, taken from the first queue that has one",
 		ctl_queue_run, queue_run_options, NAMES_QUEUE, REST_PROGRAM},
+	{"queue list", "", "list the queues, with their messages, readers and limits", ctl_queue_list},
+	{"queue workers", "[NAME]", "list the workers of a queue, or of all queues, with their jobs",
+		ctl_queue_workers, NULL, NAMES_QUEUE},
 	{"queue peek", "NAME", "show the oldest messages without taking them",
 		ctl_queue_peek, peek_options, NAMES_QUEUE},
 	{"queue dead", "NAME", "show the dead letters: messages that failed too often",
@@ -404,6 +372,8 @@ const struct command commands[] = {
 		ctl_queue_delayed, peek_options, NAMES_QUEUE},
 	{"queue show", "NAME ID", "show where a message is, and why it has failed",
 		ctl_queue_show, NULL, NAMES_QUEUE},
+	{"queue wait", "NAME [ID...]", "wait until no message is left, or none of these; exit with 1 if one has died",
+		ctl_queue_wait, wait_options, NAMES_QUEUE},
 	{"queue requeue", "NAME [ID...]",
 		"put the dead letters back into their queue, or these dead or delayed messages",
 		ctl_queue_requeue, NULL, NAMES_QUEUE, .any_name = true},
@@ -416,24 +386,72 @@ const struct command commands[] = {
 	{"queue pause", "NAME", "stop delivering messages; pushes are still accepted",
 		ctl_queue_pause, NULL, NAMES_QUEUE},
 	{"queue resume", "NAME", "deliver messages again", ctl_queue_resume, NULL, NAMES_QUEUE},
-	{"queue wait", "NAME [ID...]", "wait until no message is left, or none of these; exit with 1 if one has died",
-		ctl_queue_wait, wait_options, NAMES_QUEUE},
 	{"queue set", "NAME", "change the settings of a queue",
 		ctl_queue_set, set_options, NAMES_QUEUE},
 	{"queue delete", "NAME", "remove a queue with its messages, dead letters and settings",
 		ctl_queue_delete, NULL, NAMES_QUEUE},
-	{"get", "KEY", "print the value cache/KEY", ctl_get, get_options},
+
+	{"get", "KEY", "print the value cache/KEY", ctl_get, get_options, .heading = "Values"},
 	{"put", "KEY [VALUE]", "set cache/KEY to VALUE, or to standard input", ctl_put, put_options},
+	{"ls", "[KEY...]", "list the names in cache/, or in these directories of it", ctl_ls, ls_options},
 	{"rm", "KEY", "remove the value, link or empty directory cache/KEY", ctl_rm, rm_options},
+	{"watch", "KEY [-- COMMAND...]",
+		"print the value or directory cache/KEY, or run a command, at each change",
+		ctl_watch, watch_options, .rest = REST_PROGRAM},
 	{"value run", "KEY VALUE -- COMMAND...", "keep VALUE in cache/KEY for as long as a command runs",
 		ctl_value_run, value_run_options, .rest = REST_PROGRAM},
-	{"watch", "KEY [-- COMMAND...]",
-		"print the value or directory cache/KEY, or run a command, each time it has changed",
-		ctl_watch, watch_options, .rest = REST_PROGRAM},
-	{"backup", "FILE", "save all queues, values and permanent locks in a file",
-		ctl_backup, backup_options, NAMES_FILE, .offline = true},
+
+	{"cron", "FILE", "run each job of a crontab, at its times, on one of the machines that run this",
+		ctl_cron, cron_options, NAMES_FILE, .offline = true, .heading = "Periodic jobs"},
+	{"cron list", "", "list the jobs, with their last and next run", ctl_cron_list},
+	{"cron log", "NAME", "show the last runs of a job, with the end of their output", ctl_cron_log},
+	{"cron run", "NAME", "start a job now, on one of its machines", ctl_cron_run},
+	{"cron pause", "NAME", "leave out the times of a job until it is resumed", ctl_cron_pause},
+	{"cron resume", "NAME", "run a job at its times again", ctl_cron_resume},
+	{"cron forget", "NAME", "remove a job whose machines are gone for good, with its log", ctl_cron_forget},
+
+	{"status", "", "show the problems, the nodes, and the numbers of locks, queues and values",
+		ctl_status, status_options, .heading = "When something goes wrong"},
+	{"explain", "NAME", "print the cause and remedy of a problem, or of a warning or error of the log",
+		ctl_explain, .names = NAMES_MESSAGE, .offline = true},
+	{"events", "", "print the events of the cluster as they happen", ctl_events},
+	{"debug", "[FILE]", "write a file for a bug report, without secrets, messages or values",
+		ctl_debug, debug_options, NAMES_FILE, .offline = true},
+	{"log-level", "[LEVEL]", "show the level of the node's log, or set it: error, warn, info, debug",
+		ctl_log_level},
+	{"salvage", "", "give up, for good, the lost messages that keep the nodes stalled", ctl_salvage},
+
+	{"init", "", "make this machine the first node of a new cluster",
+		ctl_init, init_options, .offline = true, .heading = "Setting up machines"},
+	{"join", "HOST[:PORT] TOKEN",
+		"make this machine a node or a client of the cluster that has made the token",
+		ctl_join, join_options, .offline = true},
+	{"token", "", "print the command by which another machine joins", ctl_token, token_options},
+	{"token list", "", "the tokens of clients", ctl_token_list},
+	{"token revoke", "NAME", "cut off the clients that have this token", ctl_token_revoke},
+	{"leave", "", "remove this machine's node from its cluster, stop it, and delete its data",
+		ctl_leave},
 	{"ca", "", "print the certificate by which clients recognise the nodes: for curl --cacert",
 		ctl_ca},
+
+	{"members", "", "list the nodes of the cluster", ctl_members,
+		.heading = "Running the cluster"},
+	{"members list", "", "the same as 'members'", ctl_members},
+	{"members add", "HOST:PORT", "add a node by hand",
+		ctl_members_change, .any_name = true},
+	{"members promote", "NODE", "make a learner a voter",
+		ctl_members_change, .any_name = true},
+	{"members demote", "NODE", "make a voter a learner",
+		ctl_members_change, .any_name = true},
+	{"members remove", "NODE", "remove a node for good",
+		ctl_members_change, .any_name = true},
+	{"clients", "[PATTERN]", "list the client mounts, or those whose host name matches", ctl_clients},
+	{"restart", "", "replace the node's coordd by the installed one; the mount and locks stay",
+		ctl_restart},
+	{"secret rotate", "", "give all nodes a new secret while they run",
+		ctl_secret_rotate, rotate_options},
+	{"backup", "FILE", "save all queues, values and permanent locks in a file",
+		ctl_backup, backup_options, NAMES_FILE, .offline = true},
 	{"restore", "FILE", "make a directory the first node of a new cluster, from a backup",
 		ctl_restore, restore_options, NAMES_FILE, .offline = true},
 	{0},
@@ -492,14 +510,41 @@ static void print_synopsis(const char *before, const struct command *c, const ch
 		c->operands, between, c->does);
 }
 
+static void print_general_help(void)
+{
+	static const char *const common[] = {
+		"status", "lock run", "queue push", "queue run", "get", "put", "ls"};
+
+	(void)puts("Usage: coordctl [--socket FILE | --url URL] [--json] COMMAND\n"
+		   "Works with the locks, queues and values of a coordfs cluster, and runs it.\n"
+		   "\nCommon commands:");
+	for (size_t i = 0; i < ARRAY_SIZE(common); i++) {
+		print_synopsis("  ", command_find(common[i]), "        ");
+	}
+	for (const struct command *c = commands; c->name != NULL; c++) {
+		if (c->heading != NULL) {
+			(void)printf("\n%s:\n", c->heading);
+		}
+		(void)printf("  %-15s  %s\n", c->name, c->does);
+	}
+	(void)puts("\nOptions of all commands:");
+	cli_help(commands_shared);
+	(void)puts("\n'coordctl COMMAND --help' has the arguments and options of a command. See "
+		   "coordctl(1).");
+}
+
 void commands_help(const char *name)
 {
 	const struct command *own = command_find(name);
 	const char *gap = "\n";
 
+	if (name[0] == '\0') {
+		print_general_help();
+		return;
+	}
 	if (own == NULL) {
-		(void)puts("Usage: coordctl [--socket FILE | --url URL] [--json] COMMAND\n"
-			   "Asks a node of a coordfs cluster, or works with its locks and queues.");
+		(void)printf(
+			"Usage: coordctl [--socket FILE | --url URL] [--json] %s COMMAND\n", name);
 	} else {
 		print_synopsis("Usage: coordctl [--socket FILE] [--json] ", own, "\n");
 		(void)fputs(own->options != NULL ? "\n" : "", stdout);

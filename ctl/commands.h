@@ -13,6 +13,7 @@ enum command_names {
 	NAMES_LOCK,
 	NAMES_QUEUE,
 	NAMES_FILE,
+	NAMES_MESSAGE, /* a problem, or an event of the log */
 };
 
 /* What follows the first operand. */
@@ -32,8 +33,9 @@ struct command {
 	const struct cli_option *options; /* NULL: none */
 	enum command_names names;
 	enum command_rest rest;
-	bool offline;  /* works without a node */
-	bool any_name; /* a single word is the operand, also if it begins with "-" */
+	bool offline;        /* works without a node */
+	bool any_name;       /* a single word is the operand, also if it begins with "-" */
+	const char *heading; /* of the section of the help that begins with this command; or NULL */
 };
 
 extern const struct command commands[];

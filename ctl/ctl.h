@@ -55,6 +55,7 @@ struct ctl {
 	const char *message, *lease; /* of a lock */
 	uint64_t retry_ms, debounce_ms;
 	bool print_version, skip_empty;
+	bool recursive, prefix; /* of `ls` */
 	const char *check;
 	const char *log_file;
 	uint64_t check_interval_ms, check_timeout_ms, check_failures;
@@ -137,6 +138,7 @@ int ctl_restart(const struct ctl *ctl);
 int ctl_salvage(const struct ctl *ctl);
 int ctl_debug(const struct ctl *ctl);
 int ctl_log_level(const struct ctl *ctl);
+int ctl_explain(const struct ctl *ctl);
 int ctl_events(const struct ctl *ctl);
 int ctl_lock_list(const struct ctl *ctl);
 int ctl_lock_run(const struct ctl *ctl);
@@ -155,6 +157,7 @@ int ctl_cron_pause(const struct ctl *ctl);
 int ctl_cron_resume(const struct ctl *ctl);
 int ctl_cron_forget(const struct ctl *ctl);
 int ctl_queue_list(const struct ctl *ctl);
+int ctl_queue_workers(const struct ctl *ctl);
 int ctl_queue_push(const struct ctl *ctl);
 int ctl_queue_pop(const struct ctl *ctl);
 int ctl_queue_run(const struct ctl *ctl);
@@ -173,6 +176,7 @@ int ctl_queue_set(const struct ctl *ctl);
 int ctl_queue_delete(const struct ctl *ctl);
 int ctl_get(const struct ctl *ctl);
 int ctl_put(const struct ctl *ctl);
+int ctl_ls(const struct ctl *ctl);
 int ctl_rm(const struct ctl *ctl);
 int ctl_value_run(const struct ctl *ctl);
 int ctl_watch(const struct ctl *ctl);

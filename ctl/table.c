@@ -153,8 +153,11 @@ void table_add_text(struct table *t, const char *text)
 
 void table_add_duration(struct table *t, const cJSON *run)
 {
-	const double ms =
-		cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(run, "duration_ms"));
+	table_add_ms(t, cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(run, "duration_ms")));
+}
+
+void table_add_ms(struct table *t, double ms)
+{
 	const long long s = ms >= 0 ? (long long)MIN(ms / 1000, 1e15) : -1; /* NAN is not */
 
 	if (s < 0) {

@@ -28,6 +28,8 @@ void PRINTF_LIKE(2, 3) table_add(struct table *t, const char *fmt, ...);
 void table_add_text(struct table *t, const char *text);
 /* Add the "duration_ms" of a run, or "-" if it has none. */
 void table_add_duration(struct table *t, const cJSON *run);
+/* Add a duration, or "-" for NAN. */
+void table_add_ms(struct table *t, double ms);
 /* Print the table and free it. */
 void table_print(struct table *t);
 

@@ -135,18 +135,21 @@ static bool read_length(const struct field_rule *rule, struct field *f, struct q
 	const struct quantity *q = &rule->range;
 	const bool is_list = rule->kind == RULE_LIST;
 
-	if (f->kind == (is_list ? FIELD_LIST : FIELD_TEXT) && f->len >= q->min &&
-		f->len <= q->max) {
-		return true;
+	if (f->kind != (is_list ? FIELD_LIST : FIELD_TEXT)) {
+		(void)snprintf(e->text, sizeof e->text, "is not a %s", is_list ? "list" : "string");
+		return false;
 	}
-	(void)snprintf(
-		e->text, sizeof e->text, "must be a string%s", q->min > 0 ? ", and not empty" : "");
-	if (q->max != UINT64_MAX) {
-		(void)snprintf(e->text, sizeof e->text,
-			"must be a %s of %" PRIu64 " to %" PRIu64 " %s", is_list ? "list" : "text",
-			q->min, q->max, is_list ? "elements" : "bytes");
+	if (f->len < q->min) {
+		(void)snprintf(
+			e->text, sizeof e->text, "is %s", f->len == 0 ? "empty" : "too short");
+		return false;
 	}
-	return false;
+	if (f->len > q->max) {
+		(void)snprintf(e->text, sizeof e->text, "is too long: the limit is %" PRIu64 " %s",
+			q->max, is_list ? "elements" : "bytes");
+		return false;
+	}
+	return true;
 }
 
 static bool read_field(const struct field_rule *rule, struct field *f, uint64_t now_unix_ms,
@@ -184,14 +187,15 @@ static const char *check_holder(const struct fields *f)
 
 	if (rule_of(f->rules, "lease_id") == NULL || fields_has(f, "lease_id")) {
 		return rule_of(f->rules, "lease_id") != NULL && fields_has(f, "client_id")
-			       ? "'client_id' must not be given together with 'lease_id'"
+			       ? "'client_id' does not go with 'lease_id'"
 			       : NULL;
 	}
 	if (rule_of(f->rules, "client_id") != NULL && !fields_has(f, "client_id")) {
-		return "'client_id' must be given, or 'lease_id' for a lease that any node serves";
+		return "'client_id' is missing: give it, or 'lease_id' for a lease that any node "
+		       "serves";
 	}
 	return fields_has(f, "ttl") && fields_value(f, "ttl") > of_client.max
-		       ? "'ttl' must be at most a day, unless 'lease_id' is given"
+		       ? "'ttl' is too long: it must be at most a day, unless 'lease_id' is given"
 		       : NULL;
 }
 
@@ -200,7 +204,7 @@ const char *rules_check(const struct field_rule *rules, struct fields *f, uint64
 	f->rules = rules;
 	for (const struct field_rule *rule = rules; rule->name != NULL; rule++) {
 		const size_t i = index_of(f, rule->name);
-		struct quantity_error e = {"must be given"};
+		struct quantity_error e = {"is missing"};
 
 		if (i < f->n && f->field[i].kind != FIELD_NULL
 				? !read_field(rule, &f->field[i], now_unix_ms, &e)

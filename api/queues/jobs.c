@@ -81,9 +81,8 @@ static void move_named(struct api *a, struct http_request *r, const struct field
 		return;
 	}
 	if (requeue && api_queue_is_dead(e.name)) {
-		api_bad_field(r,
-			"'queue_name' must be the queue that the dead letters go back to, without "
-			"@dead");
+		api_bad_field(r, "'queue_name' ends with @dead: name the queue that the dead "
+				 "letters go back to");
 	} else if ((requeue && f->n == 1) || api_message_ids(r, f, &ids, &n)) {
 		/* All dead letters only without any other field, which may be meant as an id. */
 		begin_move(e, (struct core_move){.requeue = requeue, .ids = ids, .n = n});

@@ -316,11 +316,12 @@ static const char *read_list(const struct field *list, bool base64, struct core_
 		struct field text = field_of(e);
 
 		if (text.kind != FIELD_TEXT) {
-			return "'messages' must be a list of strings";
+			return "'messages' has an element that is not a string";
 		}
 		/* In place, as in api_bytes(). */
 		if (base64 && !base64_decode((char *)(uintptr_t)text.text, text.len, &text.len)) {
-			return "'messages' must be base64, as 'encoding' says";
+			return "'messages' has an element that is not base64, although 'encoding' "
+			       "says so";
 		}
 		messages[to->n++] = (struct core_bytes){text.text, text.len};
 	}

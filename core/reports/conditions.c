@@ -6,7 +6,7 @@
 #include <uthash.h>
 
 #include "core/json.h"
-#include "core/reports/problem_table.h"
+#include "include/coordfs/problem_table.h"
 #include "core/reports/span.h"
 #include "core/store/store.h"
 

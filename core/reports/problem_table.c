@@ -1,10 +1,10 @@
 /*
  * problem_table.c - the table of problems.
  *
- * tests/unit/node/problem_table_test.c makes etc/kubernetes/chart/alerts.yml from it, and compares
- * the manual with it.
+ * tests/unit/node/problem_table_test.c makes etc/kubernetes/chart/alerts.yml from it, and
+ * tests/lib/messages.py makes docs/operations/problems.md.
  */
-#include "core/reports/problem_table.h"
+#include "include/coordfs/problem_table.h"
 
 #include <string.h>
 
@@ -12,95 +12,134 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_NO_MAJORITY] = {"no_majority", "cluster", NULL, PROBLEM_CRITICAL, SEEN_DIFFERENTLY,
 		"CoordfsNoLeader", "30s",
 		"no majority of the nodes answers: locks, messages and changes wait until one does",
-		"start the voters that are down, or repair the network between them"},
+		"start the voters that are down, or repair the network between them",
+		.cause = "the asked node knows no leader",
+		.see = "operations/troubleshooting.md#there-is-no-leader"},
 	[PROBLEM_NO_SESSION] = {"no_session", "cluster", NULL, PROBLEM_CRITICAL, SEEN_DIFFERENTLY,
 		"CoordfsNoSession", "30s",
 		"the asked node has no session: its programs can hold nothing",
-		"wait a moment. If it stays, look for session.lost and peer.down in its log"},
+		"wait a moment. If it stays, look for session.lost and peer.down in its log",
+		.cause = "the asked node has no session"},
 	[PROBLEM_NO_SERVER] = {"no_server", "cluster", NULL, PROBLEM_CRITICAL, SEEN_DIFFERENTLY,
 		"CoordfsNoServer", "30s", "this client reaches no server",
 		"check that a server runs at an address of --connect, and that `coordctl token "
-		"list` there shows the token"},
+		"list` there shows the token",
+		.cause = "the asked client reaches no server, or is refused"},
 	[PROBLEM_MEMBER_DEAD] = {"member_dead", "node", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsMemberDead", "1m", "has no session: its programs can hold nothing",
-		"start coordd there, or replace or remove the node"},
+		"start coordd there, or replace or remove the node",
+		.cause = "a member has no session; with the reason, if it is not reached",
+		.see = "operations/members.md#replace-a-dead-node"},
 	[PROBLEM_MEMBER_UNREACHABLE] = {"member_unreachable", "node", "node", PROBLEM_CRITICAL,
 		SEEN_DIFFERENTLY, "CoordfsMemberUnreachable", "1m", "is not reached",
-		"run `coordctl status` on the node that does not reach it"},
+		"run `coordctl status` on the node that does not reach it",
+		.cause = "the asked node does not reach a member that has a session, or that was "
+			 "started with other `--peers`",
+		.see = "operations/troubleshooting.md#a-node-is-not-reached"},
 	[PROBLEM_CATCHING_UP] = {"catching_up", "node", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsNodeBehind", "5m", "is catching up",
-		"wait. If there is no progress, check its disk and its link to the leader"},
+		"wait. If there is no progress, check its disk and its link to the leader",
+		.cause = "a member receives a snapshot, or is 3 seconds behind, as with a slow "
+			 "link or a frozen disk"},
 	[PROBLEM_CLOCK] = {"clock", "clock", "node", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsClockWrong", "5m", "the clock is off the cluster's time",
-		"run NTP on that machine"},
+		"run NTP on that machine",
+		.cause = "the wall clock of a server or client is more than 2 seconds off the "
+			 "cluster's time"},
 	[PROBLEM_DISK_FULL] = {"disk_full", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsDiskLow", "0s", "the disk with the data is full: changes may be refused",
-		"make room on that disk, but delete nothing below --dir"},
+		"make room on that disk, but delete nothing below --dir",
+		.cause = "a node uses its reserve, or has less than 1 MiB free",
+		.see = "operations/troubleshooting.md#the-disk-is-full"},
 	[PROBLEM_DISK_FILLING] = {"disk_filling", "disk", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsDiskFilling", "5m", "the disk with the data is almost full",
-		"make room on that disk, but delete nothing below --dir"},
+		"make room on that disk, but delete nothing below --dir",
+		.cause = "less than 256 MiB, and less than a quarter of the disk, are free"},
 	[PROBLEM_SNAPSHOT_FAILED] = {"snapshot_failed", "disk", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsSnapshotFailed", "1m",
 		"a snapshot does not fit on the disk",
-		"make room on that disk: coordd tries again by itself"},
+		"make room on that disk: coordd tries again by itself",
+		.cause = "the last snapshot did not fit on the disk"},
 	[PROBLEM_WRITE_FAILED] = {"write_failed", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsWriteFailed", "0s", "coordd cannot write below --dir",
 		"check that disk for room, free inodes, permissions and errors: coordd tries again "
-		"by itself"},
+		"by itself",
+		.cause = "within `--worry-after`, a write below `--dir` failed"},
 	[PROBLEM_SNAPSHOT_REFUSED] = {"snapshot_refused", "damage", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsSnapshotRefused", "5m", "a snapshot has arrived damaged",
 		"wait, as coordd asks for it again. If the problem stays, check the disks of both "
-		"nodes"},
+		"nodes",
+		.cause = "within `--worry-after`, a snapshot arrived damaged"},
 	[PROBLEM_DAMAGE] = {"damage", "damage", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsDamage", "0s", "data on the disk is damaged",
 		"keep all nodes running, as coordd repairs it from the others. Then check that "
-		"disk"},
+		"disk",
+		.cause = "a node has found damage in its backlog or snapshot, and has not repaired "
+			 "it yet",
+		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
 	[PROBLEM_STALLED] = {"stalled", "damage", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStalled", "30s",
 		"the node applies nothing, as the log needs messages that are damaged on its disk",
 		"start all members, put missing files of backlog/ back, and check that coordd may "
 		"read them. If the files are gone for good, give the messages up with `coordctl "
-		"salvage`"},
+		"salvage`",
+		.cause = "damage has kept a node from applying the log for a second",
+		.see = "operations/troubleshooting.md#the-nodes-are-stalled"},
 	[PROBLEM_MESSAGES_LOST] = {"messages_lost", "lost messages", "queue", PROBLEM_CRITICAL,
 		SEEN_BY_ALL, "CoordfsMessagesLost", "0s", "no node can read some of its messages",
 		"put the files of backlog/ back, or give the messages up with `coordctl queue skip "
-		"NAME`"},
+		"NAME`",
+		.cause = "no member can read some messages of a queue. Clients show only `damage`",
+		.see = "operations/troubleshooting.md#messages-are-damaged-or-lost"},
 	[PROBLEM_BACKUP_FAILED] = {"backup_failed", "backup", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsBackupFailed", "0s", "the last backup has failed",
-		"remove the cause, and run `coordctl backup` on that node again"},
+		"remove the cause, and run `coordctl backup` on that node again",
+		.cause = "the node's last backup since its start could not be made, delivered or "
+			 "saved"},
 	[PROBLEM_QUOTA] = {"quota", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsQuota", "1m", "messages and values are near their limit",
 		"consume messages or remove values; or raise --store-quota, or give the node more "
-		"disk space"},
+		"disk space",
+		.cause = "messages and values take 90 % of the quota", .see = "limits.md#limits"},
 	[PROBLEM_TOKEN_QUOTA] = {"token_quota", "token", "token", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsTokenQuota", "1m", "its quota is nearly full",
 		"consume messages or remove values that count for this token; or raise its quota: "
 		"give its clients a token with a larger --quota, or change quota= in the file of "
-		"HTTP tokens"},
+		"HTTP tokens",
+		.cause = "90 % of the quota of a token are used. Each node reports client tokens "
+			 "and its own HTTP tokens, and a client its own token",
+		.see = "operations/access.md#rules-for-tokens"},
 	[PROBLEM_STORE_FAULT] = {"store_fault", "store", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsStoreFault", "30s", "Redis cannot be used",
-		"check Redis, and the options of that node that begin with --store"},
+		"check Redis, and the options of that node that begin with --store",
+		.cause = "Redis cannot be used, or is full", .see = "operations/redis.md#failures"},
 	[PROBLEM_STORE_UNSAFE] = {"store_unsafe", "store", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsStoreUnsafe", "0s", "a crash of Redis would lose what was acknowledged",
-		"give Redis appendonly yes, appendfsync always and no-appendfsync-on-rewrite no"},
+		"give Redis appendonly yes, appendfsync always and no-appendfsync-on-rewrite no",
+		.cause = "Redis does not sync what it acknowledges"},
 	[PROBLEM_STORE_MISSING] = {"store_missing", "store", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsStoreMissing", "0s",
 		"a message or value was not found in Redis",
 		"give all nodes the same --store. If Redis has lost data, restore it, and requeue "
-		"the dead letters"},
+		"the dead letters",
+		.cause = "within `--worry-after`, Redis lacked a message or a value, or a node "
+			 "without `--store` needed it"},
 	[PROBLEM_NO_EXIT_STATUS] = {"no_exit_status", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoExitStatus", "0s",
 		"coordd cannot learn the exit status of a worker that closes its queue before it "
 		"exits, as `while read ...; done < QUEUE` does: the job of such a worker may count "
 		"as done although it has failed",
 		"use Linux 6.15 or later, or remove the cause that `coordctl status` names. Until "
-		"then, use `coordctl queue run`, or begin workers with `exec < QUEUE`"},
+		"then, use `coordctl queue run`, or begin workers with `exec < QUEUE`",
+		.cause = "the kernel hides the exit statuses of workers",
+		.see = "operations/install.md#the-kernel"},
 	[PROBLEM_NO_DESCENDANTS] = {"no_descendants", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescendants", "0s",
 		"coordd cannot find the processes that have inherited a lock: when the lock is "
 		"lost, the command of `flock NAME COMMAND` gets no signal",
 		"use Linux 5.14 or later, built with CONFIG_PROC_CHILDREN. Until then, use "
-		"`coordctl lock run`"},
+		"`coordctl lock run`",
+		.cause = "the kernel hides which processes have inherited a lock"},
 	[PROBLEM_UNSEEN_CALLERS] = {"unseen_callers", "kernel", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsUnseenCallers", "0s",
 		"coordd cannot see a program in /proc, as when it is in another pid namespace: the "
@@ -108,124 +147,180 @@ static const struct problem_row rows[PROBLEMS_] = {
 		"signal when its lock is lost",
 		"run coordd as root in the pid namespace of the host (--pid=host, hostPID: true), "
 		"with the /proc of that namespace. Until then, use `coordctl lock run` and "
-		"`coordctl queue run`"},
+		"`coordctl queue run`",
+		.cause = "a program that `/proc` does not show to coordd has used a lock or a "
+			 "queue"},
 	[PROBLEM_NO_PAGE_CACHE] = {"no_page_cache", "kernel", "node", PROBLEM_NOTICE,
 		SEEN_BY_MACHINE, "CoordfsNoPageCache", "0s",
 		"coordd may not trace programs, so values are read without the page cache, which "
 		"is slower, and shared mappings of them fail",
 		"remove the cause that `coordctl status` names, and restart coordd. Or accept "
-		"this with `-o nokcache`"},
+		"this with `-o nokcache`",
+		.cause = "Yama does not let coordd trace programs",
+		.see = "operations/install.md#security-policies"},
 	[PROBLEM_NO_INOTIFY] = {"no_inotify", "kernel", "node", PROBLEM_NOTICE, SEEN_BY_MACHINE,
 		"CoordfsNoInotify", "0s", "inotify does not report all changes from other machines",
 		"remove the cause that `coordctl status` names: run coordd as root, and give "
 		"programs a read-only bind mount in place of `-o ro`. Or accept this with `-o "
-		"noinotify`"},
+		"noinotify`",
+		.cause = "the mount is read-only; or within `--worry-after`, it or a name in it "
+			 "was covered, coordd lacked the right or a process to raise an event, the "
+			 "kernel refused an event, or watches ended because a directory was "
+			 "renamed while the machine had no leader"},
 	[PROBLEM_INOTIFY_LATE] = {"inotify_late", "machine", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsInotifyLate", "1m",
 		"inotify events for changes from other machines are late",
 		"mend `no_inotify` if the machine has that too. Otherwise change fewer names in "
 		"cache/, give coordd more processor time, or use `-o noinotify` where nobody "
-		"watches"},
+		"watches",
+		.cause = "a change has waited for 10 s for its inotify event"},
 	[PROBLEM_JOURNAL_FULL] = {"journal_full", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsJournalFull", "0s", "/dev/shm has no room for the journal",
-		"make room in /dev/shm. If the problem stays, stop coordd and start it"},
+		"make room in /dev/shm. If the problem stays, stop coordd and start it",
+		.cause = "`/dev/shm` is full: locks were refused within `--worry-after`, or no "
+			 "coordd can take over the mount"},
 	[PROBLEM_NO_GUARD] = {"no_guard", "machine", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsNoGuard", "1m",
 		"the guard cannot be started: if coordd dies, nobody signals the holders of its "
 		"locks",
-		"raise the limits of coordd for processes and open files"},
+		"raise the limits of coordd for processes and open files",
+		.cause = "the guard cannot be started", .see = "takeover.md#the-guard"},
 	[PROBLEM_CRASHING] = {"crashing", "machine", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsCrashing", "0s", "coordd is killed or crashes again and again",
 		"look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give "
-		"coordd more memory if it was killed, and more processor time if it has hung"},
+		"coordd more memory if it was killed, and more processor time if it has hung",
+		.cause = "coordd was killed or has crashed three times, without a clean stop or "
+			 "five times `--worry-after` in between"},
 	[PROBLEM_NO_DESCRIPTORS] = {"no_descriptors", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsNoDescriptors", "0s",
 		"coordd has too many open files: new connections wait",
-		"raise its limit for open files, such as LimitNOFILE="},
+		"raise its limit for open files, such as LimitNOFILE=",
+		.cause = "within `--worry-after`, coordd had reached its limit for open files"},
 	[PROBLEM_MOUNT_MOVED] = {"mount_moved", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsMountMoved", "0s",
 		"coordd cannot reach its own mount: calls on values that have become shorter fail",
-		"put the mount back at its mount point, uncovered, and let coordd start processes"},
+		"put the mount back at its mount point, uncovered, and let coordd start processes",
+		.cause = "within `--worry-after`, a call has failed because the mount was moved or "
+			 "covered"},
 	[PROBLEM_SECRET_REFUSED] = {"secret_refused", "credentials", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsSecretRefused", "1m",
 		"the file with the secret is refused: the former secret stays valid, but coordd "
 		"would not start again",
-		"correct the file of --secret-file"},
+		"correct the file of --secret-file",
+		.cause = "the file with the secret was changed, and is wrong"},
 	[PROBLEM_CREDENTIALS_REFUSED] = {"credentials_refused", "credentials", "node",
 		PROBLEM_WARNING, SEEN_BY_MACHINE, "CoordfsCredentialsRefused", "1m",
 		"the tokens or the certificate of the HTTP API are refused: the former ones stay "
 		"valid, but coordd would not start again",
-		"correct the files of --http-token, --http-cert and --http-key"},
+		"correct the files of --http-token, --http-cert and --http-key",
+		.cause = "a file with the tokens, the certificate or the key of the HTTP API was "
+			 "changed, and is wrong"},
 	[PROBLEM_STORE_CREDENTIALS_REFUSED] = {"store_credentials_refused", "credentials", "node",
 		PROBLEM_WARNING, SEEN_BY_MACHINE, "CoordfsStoreCredentialsRefused", "1m",
 		"the password or the certificates for the store are refused: the former ones stay "
 		"valid, but coordd would not start again",
-		"correct the files of --store-password, --store-ca, --store-cert and --store-key"},
+		"correct the files of --store-password, --store-ca, --store-cert and --store-key",
+		.cause = "a file with the password or the certificates for Redis was changed, and "
+			 "is wrong"},
 	[PROBLEM_CERTIFICATE_EXPIRES] = {"certificate_expires", "credentials", "node",
 		PROBLEM_WARNING, SEEN_BY_MACHINE, "CoordfsCertificateExpires", "0s",
 		"a certificate is at the end of its validity",
-		"put a new certificate and its key into the files"},
+		"put a new certificate and its key into the files",
+		.cause = "`--http-cert` or `--store-cert` expires within 14 days, or has expired"},
 	[PROBLEM_TOKEN_EXPIRES] = {"token_expires", "token", "token", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsTokenExpires", "0s", "expires soon, or has expired",
-		"give its clients a new token (`coordctl token --client`), and revoke this one"},
+		"give its clients a new token (`coordctl token --client`), and revoke this one",
+		.cause = "a token for clients expires within 14 days, or has expired and is still "
+			 "listed; only nodes report it"},
 	[PROBLEM_SHARE_IN_FLIGHT] = {"share_in_flight", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareInFlight", "1m",
 		"a caller is near its share of the messages in flight",
 		"find its workers with `coordctl queue workers`, and make them acknowledge their "
-		"messages; or purge the queue, or spread the workers over more nodes"},
+		"messages; or purge the queue, or spread the workers over more nodes",
+		.cause = "a token or user has three quarters of its share of a node's messages in "
+			 "flight",
+		.see = "limits.md#the-share-of-a-token"},
 	[PROBLEM_SHARE_WAITING] = {"share_waiting", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareWaiting", "1m",
 		"a caller is near its share of the requests that may wait",
-		"end its programs that leave requests open, or spread them over more nodes"},
+		"end its programs that leave requests open, or spread them over more nodes",
+		.cause = "a token or user has three quarters of its share of a node's open "
+			 "requests, or of its waiting pops",
+		.see = "limits.md#the-share-of-a-token"},
 	[PROBLEM_SHARE_OBJECTS] = {"share_objects", "share", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsShareObjects", "1m",
 		"a token is near its share of the queues, locks or names",
 		"remove the queues or values that it no longer needs, or end the programs that "
 		"keep its locks. If its quota is the limit, replace it by a token with a larger "
-		"one"},
+		"one",
+		.cause = "a token has three quarters of its share of the queues, locks, values of "
+			 "locks, or names. The leader reports this",
+		.see = "limits.md#the-share-of-a-token"},
 	[PROBLEM_VALUE_BLOCKED] = {"value_blocked", "value", "node", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsValueBlocked", "0s",
 		"programs wait until this machine gives up a cached value",
 		"wait if that machine is still sending the value. If it hangs, resume it, or stop "
-		"its coordd"},
+		"its coordd",
+		.cause = "programs have waited for 10 s (or `--worry-after`, if that is less) for "
+			 "a machine that has the value cached. Values in private directories are "
+			 "not named"},
 	[PROBLEM_QUEUE_STUCK] = {"queue_stuck", "queue", "queue", PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsQueueStuck", "5m", "nobody finishes its messages",
-		"start a worker. If workers hang, end them, or give the queue a timeout"},
+		"start a worker. If workers hang, end them, or give the queue a timeout",
+		.cause = "a message has waited for `--worry-after` (2 minutes), and the queue has "
+			 "no reader, or every worker has been on one job for that long. A queue "
+			 "that waits for its `rate` is not stuck"},
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",
-		"run `coordctl queue resume`"},
+		"run `coordctl queue resume`",
+		.cause = "a message has waited for that long in a paused queue"},
 	[PROBLEM_DEAD_LETTERS] = {"dead_letters", "dead letters", "queue", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsDeadLetters", "0s", "messages have failed too often",
-		"see why with `coordctl queue dead`, then requeue or remove them"},
+		"see why with `coordctl queue dead`, then requeue or remove them",
+		.cause = "`NAME@dead` has messages"},
 	[PROBLEM_PERIODIC_JOB] = {"periodic_job", "periodic job", "key", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsPeriodicJob", "0s", "the job has failed, or is overdue",
 		"see its last run with `coordctl lock runs`, and run it again. If the job is "
-		"retired, forget it with `coordctl rm once-per-PERIOD/NAME`"},
+		"retired, forget it with `coordctl rm once-per-PERIOD/NAME`",
+		.cause = "a `--once-per` job has failed, lost its machine, or missed a whole "
+			 "period, and has not succeeded since"},
 	[PROBLEM_CRON_JOB] = {"cron_job", "cron job", "key", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsCronJob", "0s", "the job has failed, or has missed its time",
 		"see its runs with `coordctl cron log NAME`, and start it with `coordctl cron run "
-		"NAME`. If its machines are gone for good, use `coordctl cron forget NAME`"},
+		"NAME`. If its machines are gone for good, use `coordctl cron forget NAME`",
+		.cause = "a job of `coordctl cron` has failed, lost its machine, or missed a time "
+			 "by more than its grace time, and has not succeeded since"},
 	[PROBLEM_CRON_SCHEDULE] = {"cron_schedule", "cron job", "key", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsCronSchedule", "15m", "the machines of the job disagree about its times",
 		"give them the same line, and set CRON_TZ in it: `coordctl cron list` names one "
 		"that "
-		"differs"},
+		"differs",
+		.cause = "the machines of a job of `coordctl cron` have different schedules or "
+			 "time zones for it"},
 	[PROBLEM_LONG_JOB] = {"long_job", "job", "queue", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLongJob", "1h", "a worker has had a message for long",
-		"if the job hangs, end its worker, or give the queue a timeout"},
+		"if the job hangs, end its worker, or give the queue a timeout",
+		.cause = "a worker has had a message for `--worry-after`, without holding up all "
+			 "others"},
 	[PROBLEM_LOCK_WAIT] = {"lock_wait", "lock", "lock", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsLockWait", "1h", "programs have waited for long",
-		"if the holder hangs, end it: `coordctl lock list` names it"},
+		"if the holder hangs, end it: `coordctl lock list` names it",
+		.cause = "a program has waited for `--worry-after` for a lock, unless that is "
+			 "called `leader`, or ends in `-leader`, `.leader` or `_leader`"},
 	[PROBLEM_CLIENT_GONE] = {"client_gone", "client", "host", PROBLEM_NOTICE, SEEN_BY_ALL,
 		"CoordfsClientGone", "1m", "a machine has no client any more",
-		"if that machine is still in use, start coordd there: its programs have no tree"},
+		"if that machine is still in use, start coordd there: its programs have no tree",
+		.cause = "a host has had no client for `--worry-after`. Nodes report the last 16 "
+			 "such hosts, for 30 times that time"},
 	[PROBLEM_LOCK_TABLE] = {"lock_table", "cluster", NULL, PROBLEM_CRITICAL, SEEN_BY_ALL,
 		"CoordfsLockTableFull", "1m",
 		"the table of locks is almost full: new locks will be refused",
-		"find the programs that keep so many locks with `coordctl lock list`"},
+		"find the programs that keep so many locks with `coordctl lock list`",
+		.cause = "there are 90 % of the locks that there can be"},
 	[PROBLEM_UNKNOWN] = {"unknown", "machine", "node", PROBLEM_WARNING, SEEN_BY_MACHINE,
 		"CoordfsUnknownProblem", "5m", "a newer release reports a problem",
-		"run `coordctl status` on that machine"},
+		"run `coordctl status` on that machine",
+		.cause = "a newer release reports a problem that the asked one does not know"},
 };
 
 const struct problem_row *problem_row(enum core_problem what)

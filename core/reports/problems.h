@@ -9,7 +9,7 @@
 #include <cjson/cJSON.h>
 
 #include "core/base/base.h"
-#include "core/reports/problem_table.h"
+#include "include/coordfs/problem_table.h"
 #include "core/reports/turns.h"
 
 /* One case of a problem. */

@@ -310,7 +310,8 @@ static void name_machine(const struct ctl *ctl, char ret_host[CRON_HOST_MAX + 1]
 	}
 	if (!cron_name_is_valid(ret_host) ||
 		(ctl->name != NULL && strcmp(ctl->name, ret_host) != 0)) {
-		ctl_usage("give this machine a name with --machine: up to %d bytes, without / or @",
+		ctl_usage("the name of this machine cannot be used: give it one with --machine, of "
+			  "up to %d bytes, without / or @",
 			CRON_HOST_MAX);
 	}
 }

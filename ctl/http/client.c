@@ -14,6 +14,7 @@
 #include "common/roles.h"
 #include "ctl/ctl.h"
 #include "ctl/http/transport_socket.h"
+#include "ctl/http/wording.h"
 
 #define ANSWER_MAX (64u << 20) /* arbitrary: far above the size of a report */
 #define AGAIN_MS 200u          /* between requests to a node that is temporarily unavailable */
@@ -182,7 +183,7 @@ const char *answer_message(const struct answer *a)
 	const char *text =
 		cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(a->json, "message"));
 
-	return text != NULL ? text : ANSWER_UNKNOWN;
+	return text != NULL ? wording_for_coordctl(text) : ANSWER_UNKNOWN;
 }
 
 /* --- requests -------------------------------------------------------------------------- */

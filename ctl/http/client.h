@@ -60,7 +60,7 @@ uint64_t answer_u64(const struct answer *a, const char *field);
 char *answer_bytes(const struct answer *a, const char *field, size_t *ret_len);
 /* Is it a refusal with this "error"? */
 bool answer_says(const struct answer *a, const char *error);
-/* The error message in the answer, for people. */
+/* The error message in the answer, in the words of coordctl. Valid until the next call. */
 const char *answer_message(const struct answer *a);
 
 /* Send a POST with `body`, which is freed, or a GET if it is NULL. Returns 0, or

@@ -259,16 +259,15 @@ static char *only_socket(bool may_lack)
 			"--cluster NAME ('ls " PLACES_NAMED_DIR "'), or start coordd");
 	}
 	if (f.n == 0) {
-		ctl_fail(CTL_FAILED,
-			"start coordd, or name the socket of a node with --socket DIR/http.sock: "
-			"no node runs on this machine");
+		ctl_fail(CTL_FAILED, "no node runs on this machine: start coordd, or name a node "
+				     "with --socket DIR/http.sock or --url URL");
 	}
 	qsort(f.paths, f.n, sizeof f.paths[0], by_path);
 	(void)fprintf(stderr,
-		"coordctl: choose a node with --socket FILE or --cluster MOUNT, or once and for "
-		"all with\n"
+		"coordctl: several nodes run on this machine: choose one with --socket FILE or "
+		"--cluster MOUNT, or once and for all with\n"
 		"  export COORDFS_SOCKET=%s\n"
-		"These run on this machine:\n",
+		"Their sockets are:\n",
 		f.paths[0]);
 	for (size_t i = 0; i < f.n; i++) {
 		(void)fprintf(stderr, "  %s\n", f.paths[i]);

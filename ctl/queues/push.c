@@ -206,7 +206,8 @@ static void add(struct pusher *p, const char *data, size_t len)
 	}
 	if (len > CORE_MESSAGE_MAX) {
 		ctl_fail(CTL_FAILED,
-			"a message may have %u KiB at most: split it, or keep its data in cache/",
+			"a message is too large: the limit is %u KiB. Split it, or keep its data "
+			"in cache/",
 			CORE_MESSAGE_MAX >> 10);
 	}
 	if (p->awaited != NULL) {

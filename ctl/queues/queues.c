@@ -276,7 +276,7 @@ static void check_known(const struct ctl *ctl, struct client *c, size_t i)
 		client_fail(c, rc);
 	}
 	if (answer_says(&a, "bad_field") &&
-		strstr(answer_message(&a), "a setting must be given") != NULL) {
+		strstr(ctl_text(a.json, "message"), "a setting must be given") != NULL) {
 		ctl_fail(CTL_FAILED,
 			"this machine runs an older release, which does not know %s: upgrade it "
 			"first",

@@ -45,7 +45,7 @@ cJSON *caller_add(const struct caller *who, cJSON *body)
 static bool is_too_old(const struct answer *a)
 {
 	return answer_says(a, "too_old") ||
-	       (a->status == 400 && strstr(answer_message(a), "'client_id'") != NULL);
+	       (a->status == 400 && strstr(ctl_text(a->json, "message"), "'client_id'") != NULL);
 }
 
 bool caller_falls_back(struct caller *who, const struct answer *a)

@@ -20,7 +20,8 @@ static cJSON *with_value(cJSON *body, const char *value)
 
 	if (ferror(stdin) || len > PUT_MAX) {
 		ctl_fail(CTL_FAILED, "standard input: %s",
-			len > PUT_MAX ? "more than 1500 KiB need a mount" : strerror(errno));
+			len > PUT_MAX ? "the value has more than 1500 KiB: write it through a mount"
+				      : strerror(errno));
 	}
 	if (value == NULL && len == 0) {
 		(void)fputs("coordctl: warning: standard input had no bytes, so the new value is "
@@ -64,7 +65,7 @@ static int ask(const struct ctl *ctl, const char *node, const char *path, cJSON 
 		ctl_fail(is_stale                       ? CTL_STALE
 			 : answer_says(&a, "not_found") ? CTL_NO
 							: CTL_FAILED,
-			"%s: %s", name, answer_message(&a));
+			"%s: %s", name[0] != '\0' ? name : "''", answer_message(&a));
 	}
 	client_free(c);
 	return CTL_OK;

@@ -253,7 +253,7 @@ static const char *key_of(const struct watch *w, char *text)
 	bool prefixed = strncmp(text, PREFIX, strlen(PREFIX)) == 0;
 
 	if (len == 0) {
-		ctl_usage("KEY must not be empty");
+		ctl_usage("KEY is empty: write cache/ to watch all values");
 	}
 	if (prefixed) {
 		struct answer a = ask(w, "/cache/read", body_of("cache", false, NULL, 0));

@@ -81,7 +81,7 @@ void members_http_change(
 		answer(core, r, 400, EINVAL, 0, "'op' must be add, promote, demote or remove");
 	} else if (what == CORE_MEMBER_ADD && !identity_addr_reachable(addr)) {
 		answer(core, r, 400, EINVAL, 0,
-			"'addr' must be HOST:PORT as the other nodes reach it");
+			"'addr' is not valid: give HOST:PORT, as the other nodes reach it");
 	} else if (what != CORE_MEMBER_ADD && id == 0) {
 		answer(core, r, 400, EINVAL, 0, "'id' must be the number of a node");
 	} else {

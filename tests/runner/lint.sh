@@ -17,6 +17,8 @@ declare -A LINTERS=(
 	[empty_checks]='1000 ^tests/.*\.sh$'
 	[guarantees]='1 ^docs/guarantees\.md$'
 	[guesses]='1 ^docs/guesses\.md$'
+	[messages]='1 ^docs/operations/problems\.md$'
+	[advice]='1 ^ctl/commands\.c$'
 	[mirrors]='1000 \.(sh|py|ya?ml|tpl|jq|build)$|Dockerfile|^\.ci/|^debian/rules$'
 	[old_releases]='1000 ^README\.md$|^docs/.*\.(md|[158])$'
 	[markdown]='1000 \.md$'
@@ -33,6 +35,7 @@ declare -A LINTERS=(
 )
 
 FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown manual"
+FAST_LINTERS+=" messages advice"
 SLOW_LINTERS="flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
@@ -81,6 +84,10 @@ lint_empty_checks() { python3 -S tests/lib/empty_checks.py "$@"; }
 lint_guarantees() { python3 -S tests/lib/guarantees.py "$1"; }
 
 lint_guesses() { python3 -S tests/guesses.py; }
+
+lint_messages() { python3 -S tests/lib/messages.py; }
+
+lint_advice() { python3 -S tests/lib/advice.py; }
 
 # A script takes the host of a package mirror or a registry from the machine's settings, a variable, or the tool's default. Otherwise it
 # fails where only the machine's own mirror can be reached.

@@ -442,9 +442,9 @@ a_copy_without_coordd_says_what_it_needs() {
 	[ -s "$work/alone/backup" ]
 }
 
-it_says_first_which_node_to_choose() {
+it_says_how_to_choose_among_several_nodes() {
 	expect_status 125 env -u COORDFS_SOCKET "$BUILD/coordctl" status 2>"$work/which"
-	grep '^coordctl: choose a node with --socket' "$work/which"
+	grep '^coordctl: several nodes run on this machine: choose one with --socket' "$work/which"
 }
 
 depth_is() { # NODE QUEUE COUNT
@@ -731,7 +731,7 @@ run_cases \
 	tables_stay_tables \
 	dead_letters_go_round \
 	dead_letters_say_why \
-	it_says_first_which_node_to_choose \
+	it_says_how_to_choose_among_several_nodes \
 	a_call_at_the_socket_loads_no_library_for_the_network \
 	a_copy_without_coordd_says_what_it_needs \
 	exit_codes_decide_about_messages \

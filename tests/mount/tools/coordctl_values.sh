@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# coordctl_values.sh - get, put, rm and queue delete work without a mount, and the command of lock run writes its lock's value.
+# coordctl_values.sh - get, put, ls, rm and queue delete work without a mount, and the command of lock run writes its lock's value.
 # shellcheck disable=SC2016 # inner shells expand the variables
 
 # shellcheck source=tests/lib/cluster.sh
@@ -92,6 +92,42 @@ rm_takes_only_the_name() {
 	ctl rm names/sub/value
 	ctl rm names/sub
 	prints '' ls "$cache/names"
+}
+
+lists() { expect_equal "$1" "$("${@:2}" | paste -s -d ' ')" "output of ${*:2}"; } # NAMES COMMAND...
+
+ls_lists_names_and_keys() {
+	local key way
+	for key in app/b app/sub/c app/a app/subway apple; do
+		ctl put "listed/$key" x
+	done
+	ln -s a "$cache/listed/app/link"
+	mkdir "$cache/listed/empty"
+	for way in ctl far; do
+		lists "app/ apple empty/" $way ls listed
+		lists "a b link sub/ subway" $way ls cache/listed/app/
+		lists "listed/app/a listed/app/b listed/app/link listed/app/sub/ listed/app/sub/c listed/app/subway" $way ls -R listed/app
+		lists "listed/app/sub/c listed/app/subway" $way ls --prefix listed/app/su
+		lists "listed/app/sub/c" $way ls --prefix listed/app/sub/
+		lists "listed/apple listed/app/sub/c" $way ls listed/apple listed/empty listed/app/sub
+	done
+	ctl ls | grep -x listed/
+	ctl ls / | grep -x listed/
+	ctl ls --prefix lis | grep -x listed/apple
+	lists '"value" "value" "link" "directory" "value"' jq .type <(ctl --json ls listed/app)
+	far ls --json listed/apple | jq -e --arg v "$(ctl get --print-version listed/apple)" '.key == "listed/apple" and .version == $v'
+	expect_no_output "an empty directory" coordctl ls listed/empty
+	expect_status 1 ctl ls --prefix listed/x
+	expect_status 1 ctl ls listed/appl listed/apple >"$work/out"
+	prints listed/apple cat "$work/out"
+	expect_status 125 ctl ls listed//app
+}
+
+ls_prints_odd_names_as_text() {
+	mkdir "$cache/odd"
+	(cd "$cache/odd" && touch -- -n 'a b' $'c\n\e[2J' é $'\xff')
+	ctl ls odd | diff - <(printf '%s\n' -n 'a b' '"c\u000a\u001b[2J"' é ÿ)
+	ctl --json ls odd | jq -e -s '.[2].key == "odd/c\n\u001b[2J" and length == 5'
 }
 
 a_write_does_not_ignore_ephemeral() {
@@ -191,6 +227,8 @@ run_cases \
 	a_version_is_a_condition \
 	a_removal_takes_no_newer_value \
 	rm_takes_only_the_name \
+	ls_lists_names_and_keys \
+	ls_prints_odd_names_as_text \
 	a_write_does_not_ignore_ephemeral \
 	a_queue_is_deleted_with_its_dead_letters \
 	a_leader_publishes_its_address \

@@ -107,6 +107,9 @@ a_large_directory_is_watched() {
 	mkdir "$cache/large/last/new"
 	wait_until 10 grep -x last/new names
 	{ printf '%s\n' gone gone in in/deep last last/new && seq -f in/deep/%g 0 10099; } | sort | diff - <(sort names)
+	seq -f large/in/deep/%g 0 10099 | LC_ALL=C sort >keys # for ls, too, these are two pages
+	ctl ls --prefix large/in | diff keys -
+	ctl ls -R large/in | diff <(echo large/in/deep/ && cat keys) -
 }
 
 a_stop_waits_for_the_command() {

@@ -32,9 +32,19 @@ an_error_names_the_command_the_argument_and_what_is_expected() {
 	refused "queue remove: ID: 'x' must be" queue remove jobs 1 x
 	refused "queue pop: 'b' is one word too many: the command takes NAME" queue pop a b
 	refused "restore: --listen HOST:PORT is missing" restore file --dir "$work/new"
-	refused "lock: 'take' must be one of list, run, acquire, renew, release, runs, break" lock take
-	refused "members: 'drop' must be one of list, add" members drop 3
-	refused "the command is missing: one of init, join, token, leave"
+	refused "lock: 'take' is not a command: choose one of run, list, acquire, renew, release, runs, break" lock take
+	refused "members: 'drop' is not a command: choose one of list, add" members drop 3
+	refused "'stauts' is not a command: did you mean 'status'?" stauts
+	refused "'push' is not a command: did you mean 'queue push'?" push jobs job
+	refused "queue: 'worker' is not a command: did you mean 'workers'?" queue worker
+	refused "the command is missing: one of lock, queue, get, put"
+}
+
+the_help_begins_with_the_common_commands() {
+	ctl --help >"$work/help"
+	expect_equal "Common commands:,Locks:,Queues:,Values:" "$(grep ':$' "$work/help" | sed -n 1,4p | paste -s -d ,)" "the sections"
+	expect_equal "  status [OPTION...]" "$(sed -n '/^Common commands:/ { n; p }' "$work/help")" "the first command"
+	expect_no_output "long lines" awk 'length > 100' "$work/help"
 }
 
 an_option_that_a_command_does_not_use_is_refused() {
@@ -116,6 +126,9 @@ words_are_completed() { # SHELL
 		"coordctl qu" queue \
 		"coordctl --json queue req" requeue \
 		"coordctl token rev" revoke \
+		"coordctl explain raft.two" raft.two_leaders \
+		"coordctl ls --rec" --recursive \
+		"coordctl queue workers mails:u" mails:urgent \
 		"coordctl queue push --un" --unique \
 		"coordctl queue pop -w 5 mails:u" mails:urgent \
 		"coordctl --socket=$COORDFS_SOCKET lock run x" 'x$(touch pwned) y' \
@@ -141,6 +154,7 @@ run_cases \
 	each_number_is_taken_up_to_its_limits_and_no_further \
 	released_abbreviations_keep_their_meaning \
 	an_error_names_the_command_the_argument_and_what_is_expected \
+	the_help_begins_with_the_common_commands \
 	an_option_that_a_command_does_not_use_is_refused \
 	released_exit_statuses_stay \
 	a_message_that_looks_like_an_option_gets_a_warning \

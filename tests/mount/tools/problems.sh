@@ -34,7 +34,7 @@ SCRIPT
 chmod +x "$work/bin/coordd"
 export COORDFS_COORDD=$work/bin/coordd
 
-# problem_table_test.c compares the manual with the table. health_test.c has the two problems that a mount test cannot cause:
+# The page of the manual is made from the table. health_test.c has the two problems that a mount test cannot cause:
 # they need 15 million locks, and a newer release.
 each_problem_appears_and_goes_in_a_test() {
 	local problem file problems

@@ -89,6 +89,65 @@ a_path_is_no_name() {
 	says 125 "$(mnt 1) is no socket" coordctl --socket "$(mnt 1)" lock list
 }
 
+# A user of coordctl has typed no field and no route of the HTTP API.
+a_refusal_says_what_is_wrong_in_the_words_of_coordctl() {
+	ctl put dir/value x
+	says 125 "dir: the key is a directory, not a value: list it with 'coordctl ls'" coordctl get dir
+	says 1 "none: there is no value with that key" coordctl rm none
+	says 1 "none: there is no queue of that name" coordctl queue delete none
+	says 125 "the key is empty" coordctl get ''
+	says 125 "the key begins with a slash" coordctl put /dir/value x
+	says 125 "the key ends with a slash" coordctl rm dir/
+	says 125 "the key has two slashes in a row" coordctl get dir//value
+	says 125 "the key has . or .. as a part" coordctl get dir/../value
+	says 125 "the key has a part that is too long" coordctl get "$(printf %256d 0)"
+	says 125 "the name of the queue is empty" coordctl queue push '' job
+	says 125 "the name of the queue has a slash: use 'a-b'" coordctl queue push a/b job
+	says 125 "the name of the queue has a slash: use ''key''" coordctl queue push "queues/'key'" job
+	says 125 "the name of the queue ends with @dead" coordctl queue requeue a@dead
+	says 125 "the name of the lock is too long" coordctl lock run "$(printf %256d 0)" true
+	answers 400 '.message | startswith("\u0027key\u0027 is not a string")' post /cache/read '{"key":1}'
+	answers 400 '.message | startswith("\u0027key\u0027 is missing")' post /cache/read '{}'
+	answers 409 '.message | endswith("/cache/list")' post /cache/read '{"key":"dir"}'
+}
+
+# The page is made from the same tables by other code.
+explain_agrees_with_the_index_by_message() {
+	local page=$SOURCE/docs/operations/problems.md name
+	# shellcheck disable=SC2016 # the quotes of Markdown
+	sed -n 's/^| `\([a-z_.]*\)` |.*/\1/p' "$page" | diff - <(coordctl --complete explain '' | cut -f 2)
+	for name in disk_full disk.space raft.two_leaders raft.contradiction; do
+		tr -d '`' <"$page" | grep "^| $name |" >"$work/row"
+		grep -i -F -e "| $(ctl --json explain $name | jq -r '"\(.level) | \(.cause). | \(.remedy)."' | tr -d '`')" "$work/row"
+	done
+	coordctl --socket "$work/none" explain CoordfsDiskLow | grep -x 'remedy: make room on that disk.*'
+	says 1 "did you mean 'session.lost'?" coordctl explain session_lost
+	says 1 "problems.md lists them" coordctl explain raft.elected
+}
+
+has_workers() { [ "$(ctl --json queue workers "$1" | jq -c '[.total, .running]')" = "$2" ]; } # QUEUE [TOTAL,RUNNING]
+
+the_workers_of_queues_are_listed() {
+	local id busy idle
+	id=$(ctl --json queue push busy job | jq -r .id)
+	ctl queue set --max-depth 5 'id le'
+	ctl queue set --max-depth 5 unread
+	coordctl queue run busy -- sleep 600 &
+	busy=$!
+	coordctl queue run 'id le' -- true &
+	idle=$!
+	wait_until 10 has_workers busy '[1,1]'
+	wait_until 10 has_workers 'id le' '[1,0]'
+	coordctl --url "$(url 1)" queue workers busy | grep -E " $busy +\S+ +$id +\S+s +busy\$"
+	ctl queue workers >"$work/all"
+	grep -E " $id +\S+s +busy\$" "$work/all"
+	grep -E " $idle +\S+ +- +\S+s +\"id le\"\$" "$work/all"
+	ctl --json queue workers | jq -e -s 'map(.queue) | contains(["busy", "id le"]) and (contains(["unread"]) | not)'
+	expect_equal 1 "$(ctl queue workers unread | wc -l)" "lines without a worker"
+	says 125 "there is no such queue; did you mean 'busy'?" coordctl queue workers bussy
+	kill $busy $idle
+}
+
 a_list_may_end_its_lines_with_cr() {
 	printf 'cat\r\rdog\r' | says 0 'line 2 is blank' coordctl queue push mac
 	printf '\xef\xbb\xbffox\rowl' | is_silent 0 coordctl queue push mac
@@ -129,5 +188,8 @@ run_cases \
 	a_time_without_quotes_makes_no_queue \
 	a_time_without_quotes_names_no_lock \
 	a_path_is_no_name \
+	a_refusal_says_what_is_wrong_in_the_words_of_coordctl \
+	explain_agrees_with_the_index_by_message \
+	the_workers_of_queues_are_listed \
 	a_list_may_end_its_lines_with_cr \
 	a_missing_queue_is_named_with_a_similar_one

@@ -7,7 +7,7 @@
 
 #include "include/coordfs/problem.h"
 #include "core/json.h"
-#include "core/reports/problem_table.h"
+#include "include/coordfs/problem_table.h"
 
 static bool says(struct world *w, uint64_t id, enum core_report which, const char *text)
 {

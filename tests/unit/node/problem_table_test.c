@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "core/reports/metrics.h"
-#include "core/reports/problem_table.h"
+#include "include/coordfs/problem_table.h"
 #include "core/wire.h"
 
 #define ALERTS SOURCE_DIR "/etc/kubernetes/chart/alerts.yml"

@@ -1,6 +1,6 @@
 /*
  * problem_table.h - what is said of each problem: in status/problems, in the metric
- * coordfs_problem, and in the alert rules.
+ * coordfs_problem, in the alert rules, and in the manual.
  */
 #ifndef COORDFS_PROBLEM_TABLE_H
 #define COORDFS_PROBLEM_TABLE_H
@@ -31,6 +31,8 @@ struct problem_row {
 	const char *alert_after; /* a duration of Prometheus */
 	const char *summary;     /* for the alert, and for a report that has no better text */
 	const char *advice;      /* the next step */
+	const char *cause;       /* when it is reported: for the manual and `coordctl explain` */
+	const char *see;         /* a page of the manual, from docs/ on; NULL: none */
 };
 
 const struct problem_row *problem_row(enum core_problem what);

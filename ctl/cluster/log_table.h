@@ -1,0 +1,18 @@
+/*
+ * log_table.h - what is said of each warning and error of the log of coordd.
+ */
+#ifndef COORDFS_CTL_CLUSTER_LOG_TABLE_H
+#define COORDFS_CTL_CLUSTER_LOG_TABLE_H
+
+struct log_row {
+	const char *name;  /* of the event; NULL ends the table */
+	const char *level; /* "warning" or "error" */
+	const char *cause;
+	const char *remedy;    /* NULL: see the next */
+	const char *remedy_of; /* the problem or event that has the same remedy, and states it */
+	const char *see;       /* a page of the manual, from docs/ on; NULL: none */
+};
+
+extern const struct log_row log_rows[];
+
+#endif

@@ -1,0 +1,122 @@
+/*
+ * worker_list.c - coordctl queue workers: who works on a queue, or waits for its messages.
+ */
+#include <stdio.h>
+
+#include "ctl/ctl.h"
+#include "ctl/queues/message.h"
+#include "ctl/table.h"
+
+static void add_text(struct table *t, const cJSON *worker, const char *field)
+{
+	if (cJSON_HasObjectItem(worker, field)) {
+		table_add_text(t, ctl_text(worker, field));
+	} else {
+		table_add(t, "-");
+	}
+}
+
+static void add_worker(struct table *t, const char *queue, const cJSON *worker)
+{
+	add_text(t, worker, "host");
+	add_text(t, worker, "pod");
+	if (ctl_number(worker, "pid") != 0) {
+		table_add(t, "%.0f", ctl_number(worker, "pid"));
+	} else {
+		table_add(t, "-");
+	}
+	add_text(t, worker, "command");
+	add_text(t, worker, "id");
+	table_add_ms(t, ctl_number(worker, "age") * 1000);
+	table_add_text(t, queue);
+}
+
+/* Add the answer of /queue/workers to the table, or print it as JSON. */
+static void add_answer(
+	const struct ctl *ctl, struct table *t, const char *queue, const struct answer *a)
+{
+	const cJSON *workers = cJSON_GetObjectItemCaseSensitive(a->json, "workers");
+	const cJSON *worker;
+
+	if (workers == NULL || a->text[0] != '{') {
+		ctl_fail(CTL_FAILED, ANSWER_UNKNOWN);
+	}
+	if (ctl->json) { /* cJSON would write the number of a client with an exponent */
+		CLEANUP(freep) char *name = table_text(queue, false);
+
+		(void)printf("{\"queue\":%s,%s", name, a->text + 1);
+	} else {
+		cJSON_ArrayForEach(worker, workers)
+		{
+			add_worker(t, queue, worker);
+		}
+	}
+	ctl_tell_cut(a->json, "workers");
+}
+
+/* The report lacks the counts of a queue whose owner has not answered. */
+static bool may_have_workers(const cJSON *queue)
+{
+	return !cJSON_HasObjectItem(queue, "readers") || ctl_number(queue, "readers") > 0 ||
+	       ctl_number(queue, "in_hand") > 0;
+}
+
+/* A queue that refuses is named and left out, so that it does not hide the others. */
+static int add_all_queues(const struct ctl *ctl, struct table *t, struct client *c)
+{
+	CLEANUP(answer_fini) struct answer report = client_report(c, "/queue/status");
+	const cJSON *queue;
+	int status = CTL_OK;
+
+	cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(report.json, "queues"))
+	{
+		const char *name = ctl_text(queue, "name");
+		CLEANUP(answer_fini) struct answer a = {0};
+		int rc;
+
+		if (!may_have_workers(queue)) {
+			continue;
+		}
+		rc = client_ask(c, "/queue/workers", message_queue(name), CLIENT_PATIENCE_MS, &a);
+		if (rc < 0) {
+			client_fail(c, rc);
+		}
+		if (a.status == 200) {
+			add_answer(ctl, t, name, &a);
+		} else if (a.status >= 500) { /* each further queue would wait as long */
+			ctl_fail(CTL_FAILED, "%s", answer_message(&a));
+		} else if (a.status != 404) { /* 404: it was just removed */
+			CLEANUP(freep) char *shown = table_name(name);
+
+			(void)fprintf(stderr, "coordctl: %s is left out: %s\n", shown,
+				answer_message(&a));
+			status = CTL_FAILED;
+		}
+	}
+	ctl_tell_cut(report.json, "queues");
+	return status;
+}
+
+int ctl_queue_workers(const struct ctl *ctl)
+{
+	static const char *const titles[] = {
+		"HOST", "POD", "PID", "COMMAND", "JOB", "FOR", "QUEUE"};
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	struct table t = {.columns = ARRAY_SIZE(titles)};
+	const char *queue = ctl->operands[0];
+	int status = CTL_OK;
+
+	for (size_t i = 0; !ctl->json && i < ARRAY_SIZE(titles); i++) {
+		table_add(&t, "%s", titles[i]);
+	}
+	if (queue != NULL) {
+		struct answer a = message_ask(c, "/queue/workers", message_queue(queue), queue);
+
+		add_answer(ctl, &t, queue, &a);
+		answer_fini(&a);
+	} else {
+		status = add_all_queues(ctl, &t, c);
+	}
+	table_print(&t);
+	return status;
+}
