@@ -136,6 +136,7 @@ static const struct route routes[] = {
 	{"/lock/write", "POST", api_lock_write, ROLE_WORK, ROUTE_SLOW, NEEDS(SHARE, FOLDER_LOCKS)},
 	{"/lock/status", "GET", api_lock_status, ROLE_READ},
 	{"/lease/end", "POST", api_lease_end, ROLE_WORK, ROUTE_SLOW, NEEDS(SHARE, FOLDERS_)},
+	{"/lease/status", "GET", api_lease_status, ROLE_READ},
 	{"/raft/status", "GET", get_report, ROLE_READ, .report = CORE_REPORT_RAFT},
 	{"/queue/push", "POST", api_queue_push, ROLE_WORK, ROUTE_SLOW, NEEDS(PUSH, FOLDER_QUEUES)},
 	{"/queue/pop", "POST", api_queue_pop, ROLE_WORK, ROUTE_SLOW, NEEDS(TAKE, FOLDER_QUEUES)},

@@ -46,6 +46,7 @@ core_sources += files('reports/events.c', 'reports/keys.c', 'reports/metrics.c',
 core_sources += files('node/health.c', 'reports/conditions.c', 'reports/problem_report.c', 'reports/problem_table.c',
   'reports/progress.c')
 core_sources += files('reports/listings.c', 'reports/readiness.c', 'reports/turns.c')
+core_sources += files('reports/lease_report.c', 'reports/waiters.c')
 subdir('raft')
 subdir('state')
 core_deps = [dep_wire, dep_xxhash, dep_cjson, dep_unistring]

@@ -134,6 +134,7 @@ const struct route_fields route_fields[] = {
 		{"follow", FLAG, "follow symbolic links"}),
 	ROUTE("/cache/list", KEY(false),
 		{"recursive", FLAG, "list the directories below too"},
+		{"details", FLAG, "add the size and the attributes of each entry"},
 		{"cursor", ANY_TEXT, "list what follows the answer with this cursor; empty: all"},
 		WATCH),
 	ROUTE("/cache/write", KEY(true), VALUE, ENCODING, CHANGE,

@@ -1,10 +1,11 @@
 /*
- * lease_request.c - what all requests with a "lease_id" share, and /lease/end.
+ * lease_request.c - what all requests with a "lease_id" share, /lease/status and /lease/end.
  */
 #include <inttypes.h>
 #include <microhttpd.h>
 #include <stdio.h>
 
+#include "include/coordfs/lease_report.h"
 #include "api/leases/leases.h"
 
 bool api_has_lease(const struct fields *f)
@@ -75,6 +76,15 @@ struct lease_request *lease_request_new(struct api *a, struct http_request *r)
 	*q = (struct lease_request){.api = a, .request = r};
 	http_wait(r, on_client_gone, q);
 	return q;
+}
+
+/* --- /lease/status --------------------------------------------------------------------- */
+
+void api_lease_status(struct api *a, struct http_request *r, const struct fields *f)
+{
+	char *text = core_report_leases(a->o.core);
+
+	http_answer_shared(r, "application/json", text, strlen(text), free, text);
 }
 
 /* --- /lease/end ------------------------------------------------------------------------ */

@@ -31,6 +31,7 @@ struct lease_request {
 struct lease_request *lease_request_new(struct api *a, struct http_request *r);
 
 api_handler api_lease_end;
+api_handler api_lease_status;
 
 /* --- lease_locks.c: the routes of locks, for a request with "lease_id" ------------------ */
 

@@ -8,6 +8,7 @@
  * A client with a cursor gets the listing in pages, and then only what has changed since the first
  * page. If the core does not know that any more, the pages begin again.
  */
+#include <inttypes.h>
 #include <microhttpd.h>
 #include <stdio.h>
 #include <xxhash.h>
@@ -33,6 +34,7 @@ struct listing {
 	struct http_request *request; /* borrowed, and so is the key */
 	struct core_name key;
 	bool recursive;
+	bool details;
 	bool has_cursor;
 	struct cursor cursor;
 	uint64_t not_version;
@@ -46,6 +48,7 @@ struct listing {
 /* One pass over the directory. */
 struct survey {
 	const struct listing *listing;
+	struct api_resolved path; /* of the listed directory */
 	struct json json;
 	uint64_t total;
 	uint64_t hash;
@@ -69,6 +72,61 @@ static bool enters(void *survey, uint64_t dir)
 	return l->recursive && may_read(l, dir);
 }
 
+/* A token with rules may list all names, but has details only of the values that it may read. */
+static bool may_have_details(const struct survey *s, struct core_name name)
+{
+	const struct core_token *token = api_token(s->listing->api, s->listing->request);
+	char key[API_PATH_MAX + 1 + sizeof s->name];
+	size_t len = s->path.len;
+	struct access need;
+
+	if (token == NULL) {
+		return true;
+	}
+	memcpy(key, s->path.text, len);
+	if (len > 0) {
+		key[len++] = '/';
+	}
+	name.len = MIN(name.len, sizeof key - len);
+	memcpy(key + len, name.bytes, name.len);
+	return rights_allow(&token->rights, access_set(&need, VERB_READ, FOLDER_CACHE,
+						    (struct core_name){key, len + name.len}));
+}
+
+static void add_details(struct survey *s, uint64_t file)
+{
+	struct core *core = s->listing->api->o.core;
+	struct core_cache_info info;
+	char text[CORE_SYMLINK_MAX];
+
+	/* Neither call fetches the value, or makes it count as used. */
+	if (!core_cache_peek(core, file, &info)) {
+		(void)core_cache_info(core, file, &info); /* the last known attributes will do */
+	}
+	if (info.file == 0) {
+		return;
+	}
+	(void)snprintf(text, sizeof text, "%04" PRIo32, info.attr.mode);
+	json_string(&s->json, "mode", text);
+	json_u64(&s->json, "uid", info.attr.uid);
+	json_u64(&s->json, "changed", info.attr.mtime_ns / 1000000);
+	if (!info.directory) {
+		json_u64(&s->json, "size", info.size);
+	}
+	if (info.attr.ttl_ms != 0) {
+		json_seconds(&s->json, "ttl", info.attr.ttl_ms);
+	}
+	if (info.attr.maker.session != 0) {
+		json_bool(&s->json, "ephemeral", true);
+	}
+	if (info.symlink && info.data != NULL) {
+		const size_t len = core_data_read(info.data, 0, text, sizeof text);
+
+		pace_charge(&s->listing->api->pace, len);
+		json_bytes(&s->json, "target", text, len);
+	}
+}
+
 static void add(void *survey, const struct core_cache_entry *e)
 {
 	const uint64_t version = e->directory ? e->file : e->version;
@@ -85,6 +143,10 @@ static void add(void *survey, const struct core_cache_entry *e)
 			: e->symlink   ? "link"
 				       : "value");
 		api_json_id(&s->json, "version", version);
+		if (s->listing->details && e->file != 0 && may_have_details(s, e->name)) {
+			pace_charge(&s->listing->api->pace, ENTRY_COST);
+			add_details(s, e->file);
+		}
 		json_close(&s->json, '}');
 	}
 }
@@ -195,21 +257,19 @@ static bool parse_cursor(const char *text, struct cursor *c)
 }
 
 /* Returns the directory; 0: the request was refused. */
-static uint64_t find_dir(const struct listing *l)
+static uint64_t find_dir(const struct listing *l, struct api_resolved *ret_path)
 {
-	struct api_resolved path;
-
-	if (!api_resolve(l->api, l->request, l->key, &path)) {
+	if (!api_resolve(l->api, l->request, l->key, ret_path)) {
 		return 0;
 	}
-	if (path.dir == 0) {
+	if (ret_path->dir == 0) {
 		api_refuse(l->request, MHD_HTTP_NOT_FOUND, status_name(ST_NOT_FOUND),
 			"there is no directory of that name");
-	} else if (!may_read(l, path.dir)) {
+	} else if (!may_read(l, ret_path->dir)) {
 		api_forbid(l->request, "you have no permission to list the directory");
 		return 0;
 	}
-	return path.dir;
+	return ret_path->dir;
 }
 
 static void on_changed(void *arg, enum status st, uint64_t index);
@@ -217,8 +277,8 @@ static void on_changed(void *arg, enum status st, uint64_t index);
 static void list(void *arg)
 {
 	struct listing *l = arg;
-	const uint64_t dir = find_dir(l), now_ms = clock_boot_ms();
 	struct survey s = {.listing = l};
+	const uint64_t dir = find_dir(l, &s.path), now_ms = clock_boot_ms();
 
 	if (dir == 0) {
 		free(l);
@@ -294,6 +354,7 @@ static void begin_listing(struct api *a, struct http_request *r, const struct fi
 		return;
 	}
 	want.recursive = fields_value(f, "recursive");
+	want.details = fields_value(f, "details");
 	want.not_version = fields_value(f, "not_version");
 	want.key.bytes = key;
 	want.until_ms = clock_boot_ms() + api_timeout(r, f);

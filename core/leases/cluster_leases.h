@@ -36,6 +36,8 @@ void cluster_leases_renewed_frame(struct node *n, const Wire__LeasesRenewed *w);
 
 /* The time of the lease clock, for a command that is about to be appended. Not 0. */
 uint64_t lease_timers_stamp(struct node *n);
+/* The time until the lease ends unless it is renewed. false: this node has no timer for it. */
+bool lease_timers_left(struct node *n, const struct cluster_lease *l, uint64_t *ret_left_ms);
 void lease_timers_frame(struct node *n, uint64_t from, const Wire__LeasesRenew *w);
 void lease_timers_read_ready(struct node *n, uint64_t read_id, uint64_t index, bool ok);
 /* The token of a client mount was revoked. */

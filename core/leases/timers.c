@@ -172,6 +172,22 @@ void lease_timers_event(
 	}
 }
 
+bool lease_timers_left(struct node *n, const struct cluster_lease *l, uint64_t *ret_left_ms)
+{
+	const struct lease_timers *t = n->cluster_leases->timers != NULL ? timers_of(n) : NULL;
+	const struct lease_timer *timer;
+
+	if (t == NULL) {
+		return false;
+	}
+	timer = TABLE_FIND(t->by_serial, l->session.id);
+	if (timer == NULL) {
+		return false; /* a new leader has not set it yet */
+	}
+	*ret_left_ms = timer->due.key - MIN(timer->due.key, t->clock_ms);
+	return true;
+}
+
 void lease_timers_review(struct node *n)
 {
 	if (n->cluster_leases->timers != NULL) {

@@ -22,6 +22,7 @@
 #include "core/reports/problems.h"
 #include "core/reports/reach.h"
 #include "core/reports/took.h"
+#include "core/reports/waiters.h"
 #include "core/store/store.h"
 
 #define QUEUES_MAX 1000u       /* queues that are shown */
@@ -161,7 +162,7 @@ static void measure_locks(const struct node *n, struct figures *f)
 	const uint64_t local_unix_ms = oldest_hold_unix_ms(local);
 
 	f->locks = (double)state_n_locks(n->state);
-	f->waiters = (double)state_n_waiters(n->state);
+	f->waiters = (double)waiters_total(n->state);
 	f->leases = (double)state_n_leases(n->state);
 	f->renewals = (double)cluster_leases_counts(n).renewals;
 	f->logged_renewals = (double)cluster_leases_counts(n).logged_renewals;

@@ -10,6 +10,7 @@
 #include <uthash.h>
 
 #include "core/reports/turns.h"
+#include "core/reports/waiters.h"
 
 #define SAMPLES 180u
 #define SAMPLE_EVERY_MS 20000u /* times SAMPLES: an hour */
@@ -222,7 +223,7 @@ static void sample(const struct node *n, struct past *p)
 	}
 	p->cut = chosen.cut;
 	restart_counts(p, &queues);
-	p->waits[p->taken % SAMPLES] = clamped(state_n_waiters(n->state));
+	p->waits[p->taken % SAMPLES] = clamped(waiters_total(n->state));
 	p->unix_ms = n->unix_ms;
 	p->taken++;
 }

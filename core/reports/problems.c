@@ -16,6 +16,7 @@
 #include "core/reports/reach.h"
 #include "core/reports/span.h"
 #include "core/reports/turns.h"
+#include "core/reports/waiters.h"
 #include "core/state/access.h"
 #include "core/state/backlog/damage.h"
 
@@ -510,7 +511,7 @@ bool problems_are_pending(const struct node *n)
 
 /* --- locks --------------------------------------------------------------------------------- */
 
-static void add_lock_wait(const struct problems *p, const struct lock *l)
+static void add_lock_wait(const struct problems *p, const struct lock *l, struct waiters w)
 {
 	const struct node *n = p->node;
 	const struct lock *held = locks_held(n, l);
@@ -518,10 +519,10 @@ static void add_lock_wait(const struct problems *p, const struct lock *l)
 	const struct session *s = holder == NULL ? NULL : state_claimant(n->state, holder->session);
 	char machine[STATE_HOST_MAX + 1];
 
-	add(p, (struct problem){.what = PROBLEM_LOCK_WAIT, .name = {l->name, l->name_len}},
-		"%zu %s, the first for %s; %s has had it for %s", l->n_waiters,
-		l->n_waiters == 1 ? "program waits" : "programs wait",
-		span_since(n, l->waiters->since_unix_ms).text,
+	add(p, (struct problem){.what = PROBLEM_LOCK_WAIT, .name = w.name},
+		"%zu %s, the first for %s; %s has had it for %s", w.n,
+		w.n == 1 ? "program waits" : "programs wait",
+		span_since(n, w.first->since_unix_ms).text,
 		problems_machine(n, s != NULL ? s->node : 0, machine),
 		span_since(n, holder == NULL ? n->unix_ms : holder->since_unix_ms).text);
 }
@@ -546,8 +547,10 @@ static void find_locks(struct problems *p)
 		add_plain(p, 0, PROBLEM_LOCK_TABLE, "");
 	}
 	for (size_t i = 0; i < EXAMINED_MAX && l != NULL; i++, l = l->awaited_next) {
-		if (is_long_ago(n, l->waiters->since_unix_ms) && !is_for_a_leader(l)) {
-			add_lock_wait(p, l);
+		const struct waiters w = waiters_of_lock(l);
+
+		if (w.n > 0 && is_long_ago(n, w.first->since_unix_ms) && !is_for_a_leader(l)) {
+			add_lock_wait(p, l, w);
 		}
 	}
 	p->found->cut = p->found->cut || l != NULL;

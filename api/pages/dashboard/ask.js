@@ -8,9 +8,10 @@ export const hasToken = () => token != null;
 
 /** The node has answered with an error. */
 export class Refusal extends Error {
-	/** @param {number} status @param {string} message */
-	constructor(status, message) {
+	/** @param {number} status @param {string} message @param {string} [code] the field `error` of the answer */
+	constructor(status, message, code) {
 		super(message);
+		this.code = code;
 		this.status = status;
 	}
 }
@@ -39,8 +40,9 @@ export async function ask(path, body) {
 	$('no-token').hidden = answer.status === 401 || hasToken();
 	$('change-token').hidden = !hasToken();
 	if (answer.status === 401) throw new Refusal(401, 'a token is needed');
-	if (!answer.ok) throw new Refusal(answer.status, (await answer.json().catch(() => ({}))).message || `HTTP ${answer.status}`);
-	return answer;
+	if (answer.ok) return answer;
+	const {message, error} = await answer.json().catch(() => ({}));
+	throw new Refusal(answer.status, message || `HTTP ${answer.status}`, error);
 }
 
 /** @param {string} path @param {object} [body] @returns {Promise<any>} */

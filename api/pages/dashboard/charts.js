@@ -2,6 +2,7 @@
 import {el, number, svg} from './dom.js';
 
 const W = 120, H = 30;
+const MINUTES = [6, 10, 20, 40, 60]; // the widths that a chart can have
 
 /** @typedef {{kind: string, label: string, samples: number[]}} Series its class, its name, and its samples, oldest first */
 
@@ -13,15 +14,22 @@ const W = 120, H = 30;
  */
 const covered = ({every_ms: every, waits}) => (waits.length * every < 3600000 ? 'since this node started' : 'in the last hour');
 
+/**
+ * The width of the charts: it grows with the samples, so that those of a young node are not pressed against the edge.
+ * @param {Past} past
+ */
+export const chartMinutes = ({every_ms: every, waits}) => MINUTES.find((minutes) => waits.length * every <= minutes * 60000) ?? 60;
+
 /** @param {string} label @param {Element[]} paths */
 const frame = (label, paths) => svg('svg', {class: 'chart', viewBox: `0 0 ${W} ${H}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': label},
 	svg('title', {}, label), svg('path', {class: 'base', d: `M0 ${H - 1}H${W}`}), paths);
 
-/** @param {Element} plot @param {number} top */
-function withAxes(plot, top) {
+/** @param {Element} plot @param {number} top @param {Past} past */
+function withAxes(plot, top, past) {
+	const minutes = chartMinutes(past);
 	/** @param {string} kind @param {string[]} labels */
 	const axis = (kind, labels) => el('div', {class: kind, 'aria-hidden': 'true'}, labels.map((text) => el('span', {}, text)));
-	return el('div', {class: 'axes'}, axis('y', [number(top), '0']), plot, axis('x', ['60 min ago', '30 min ago', 'now']));
+	return el('div', {class: 'axes'}, axis('y', [number(top), '0']), plot, axis('x', [`${minutes} min ago`, `${minutes / 2} min ago`, 'now']));
 }
 
 /**
@@ -30,7 +38,7 @@ function withAxes(plot, top) {
  * @param {string} what such as "messages in jobs"
  */
 export function chart(samples, past, what) {
-	const slots = Math.max(3600000 / past.every_ms, samples.length - 1);
+	const slots = Math.max(chartMinutes(past) * 60000 / past.every_ms, samples.length - 1);
 	const top = Math.max(1, ...samples);
 	const points = samples.map((d, i) => `${(W - (samples.length - 1 - i) / slots * W).toFixed(1)} ${(H - 2 - d / top * (H - 4)).toFixed(1)}`);
 	return frame(`${what} ${covered(past)}: now ${number(samples[samples.length - 1])}, at most ${number(top)}`,
@@ -42,7 +50,7 @@ export function chart(samples, past, what) {
  * @param {number[]} samples @param {Past} past @param {string} what
  */
 export const axesChart = (samples, past, what) =>
-	el('div', {}, el('p', {class: 'legend'}, what), withAxes(chart(samples, past, what), Math.max(1, ...samples)));
+	el('div', {}, el('p', {class: 'legend'}, what), withAxes(chart(samples, past, what), Math.max(1, ...samples), past));
 
 /** @param {number[]} counts */
 const sum = (counts) => counts.reduce((a, b) => a + b, 0);
@@ -57,9 +65,10 @@ export function barChart(series, past) {
 	const bars = Array.from({length: minutes}, (_, i) => series.map((s) => sum(s.samples.slice(i * n, (i + 1) * n))));
 	const top = Math.max(1, ...bars.map(sum));
 	const height = (/** @type {number} */ count) => (count / top * (H - 2)).toFixed(2);
+	const step = W / chartMinutes(past);
 	const paths = series.map((s, k) => svg('path', {class: `bars ${s.kind}`, d: bars.map((bar, i) => (bar[k]
-		? `M${W - (minutes - i) * W / 60} ${H - 1}m0 -${height(sum(bar.slice(0, k)))}h${0.8 * W / 60}v-${height(bar[k])}h-${0.8 * W / 60}Z` : '')).join('')}));
+		? `M${W - (minutes - i) * step} ${H - 1}m0 -${height(sum(bar.slice(0, k)))}h${0.8 * step}v-${height(bar[k])}h-${0.8 * step}Z` : '')).join('')}));
 	const totals = series.map((s) => `${number(sum(s.samples))} ${s.label}`);
 	return el('div', {}, el('p', {class: 'legend'}, `Jobs per minute ${covered(past)}:`, series.map((s, k) => [' ', el('span', {class: s.kind}, totals[k])])),
-		withAxes(frame(`Jobs ${covered(past)}: ${totals.join(', ')}`, paths), top));
+		withAxes(frame(`Jobs ${covered(past)}: ${totals.join(', ')}`, paths), top, past));
 }

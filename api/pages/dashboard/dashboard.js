@@ -4,16 +4,20 @@
 // the node, in core/reports/problems.c.
 import {clearAnswers} from './act.js';
 import {ask, isRefusal} from './ask.js';
-import {showNodes, showRaft, showRing} from './cluster.js';
+import {showNodes} from './cluster.js';
 import {showCronJob, showCronJobs} from './cron.js';
+import {showDetails} from './details.js';
 import {$, count, machine, setTime} from './dom.js';
 import {showEphemeral} from './ephemeral.js';
 import {filterEvents, follow} from './events.js';
 import {showJob} from './job.js';
+import {showLeases} from './leases.js';
 import {alarms, filterLists, showLocks, showProblems, showQueues} from './lists.js';
 import {showPeriodic} from './periodic.js';
 import {closeQueue, showQueue} from './queue.js';
-import {opened} from './route.js';
+import {opened, openedPage} from './route.js';
+import {withSlots} from './slots.js';
+import {showValues} from './values.js';
 import {showWaits} from './waits.js';
 
 const EVERY_MS = 1000;
@@ -26,7 +30,7 @@ function state(kind, text) {
 	if (s.textContent !== text) s.textContent = text; // said once by screen readers
 }
 
-const paths = ['/problems', '/queue/status', '/lock/status', '/past', '/raft/status', '/nodes', '/ring', '/version', '/cache/status'];
+const paths = ['/problems', '/queue/status', '/lock/status', '/past', '/raft/status', '/nodes', '/cache/status'];
 
 const searched = () => /** @type {HTMLInputElement} */ ($('find')).value.trim().toLowerCase();
 
@@ -37,11 +41,11 @@ async function findClients(text) {
 }
 
 async function refresh() {
-	const [problems, queues, locks, past, raft, nodes, ring, version, cache] =
-		await Promise.all(paths.map(async (path) => (await ask(path)).json()));
+	const [problems, queues, locks, past, raft, nodes, cache] = await Promise.all(paths.map(async (path) => (await ask(path)).json()));
 	const clients = nodes.clients > 0 && searched() ? await findClients(searched()) : null;
 	const n = alarms(problems);
 
+	locks.locks = withSlots(locks.locks);
 	setTime(raft.time);
 	document.title = `${n ? `(${n}) ` : ''}coordfs · ${machine({node: raft.id})}`;
 	if (n) state(problems.problems[0].grave ? 'bad' : 'warm', `${count(n, 'thing needs', 'things need')} attention`);
@@ -52,11 +56,9 @@ async function refresh() {
 	showProblems(problems);
 	showQueues(queues, problems.problems, past);
 	showLocks(locks, problems.problems, past);
-	showWaits(locks);
+	showWaits(locks.locks);
 	showEphemeral(cache, searched());
-	showRing(ring, raft);
-	showNodes(nodes, ring, raft, clients);
-	showRaft(raft, version, cache);
+	showNodes(nodes, raft, clients);
 	$('main').setAttribute('aria-busy', 'false');
 }
 
@@ -98,16 +100,28 @@ async function keepApart(work, ms) {
 
 const refreshQueue = async () => { await Promise.all([showQueue(), showJob()]); };
 
+async function refreshPage() {
+	await showValues(); // it also closes its dialog when another page is open
+	if (openedPage() === 'leases') await showLeases();
+	if (openedPage() === 'details') await showDetails();
+}
+
+/** @param {string} page */
+function showPage(page) {
+	for (const main of document.querySelectorAll('main')) main.hidden = main.dataset.page !== page;
+	for (const link of $('menu').querySelectorAll('a')) link.setAttribute('aria-current', link.dataset.pages?.split(' ').includes(page) ? 'page' : 'false');
+	$('find').hidden = page !== 'overview';
+}
+
 /** @type {string | null} */
 let shownQueue = null;
 
 function route() {
 	const queue = opened('queue'), cron = opened('cron'), changed = queue !== shownQueue;
 	shownQueue = queue;
-	$('main').hidden = $('find').hidden = queue != null || cron != null;
-	$('cron-page').hidden = cron == null || queue != null;
-	$('queue-page').hidden = queue == null;
+	showPage(openedPage());
 	clearAnswers();
+	refreshPage().catch(() => {});
 	if (changed) closeQueue();
 	refreshQueue().then(() => changed && $('h-queue').focus(), () => {});
 	for (const id of ['h-cron-job', 'cron-overview', 'cron-run-list']) $(id).replaceChildren();
@@ -119,6 +133,7 @@ document.addEventListener('acted', () => (shownQueue == null ? refresh() : refre
 route();
 keep(refresh);
 keepApart(refreshQueue, EVERY_MS);
+keepApart(refreshPage, EVERY_MS);
 keepApart(() => (opened('cron') == null ? showCronJobs() : showCronJob()), PERIODIC_EVERY_MS);
 keepApart(showPeriodic, PERIODIC_EVERY_MS);
 keep(async () => {

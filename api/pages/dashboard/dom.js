@@ -50,7 +50,7 @@ export function show(id, ...children) {
 }
 
 /** @param {Part} text @param {string} [example] */
-export const empty = (text, example) => el('p', {class: 'empty'}, text, example && el('code', {}, example));
+export const empty = (text, example) => el('p', {class: 'empty'}, text, example && el('code', {}, visible(example)));
 
 /** @param {[string, Part][]} pairs a term and its value; those without a value are left out */
 export const facts = (pairs) =>
@@ -70,6 +70,12 @@ export const visible = (text) => text.replace(/[\p{Cc}\u200b-\u200f\u2028-\u202e
  * @param {string} text
  */
 export const name = (text) => el('bdi', {}, visible(text));
+
+/**
+ * A sentence of the node, which puts commands into backticks.
+ * @param {string} text
+ */
+export const sentence = (text) => text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? el('code', {}, part) : part));
 
 /**
  * A text of many lines that users have chosen. Tabs stay.
@@ -113,6 +119,21 @@ export function span(ms) {
 	if (s < 7200) return `${Math.floor(s / 60)} min`;
 	if (s < 172800) return `${Math.floor(s / 3600)} h`;
 	return `${Math.floor(s / 86400)} days`;
+}
+
+/** @type {[number, string][]} */
+const UNITS = [[86400, 'd'], [3600, 'h'], [60, 'min'], [1, 's']];
+
+/**
+ * A time in its two largest units, such as "1 h 30 min".
+ * @param {number} ms
+ */
+export function exactSpan(ms) {
+	if (ms < 1000) return `${Math.round(ms / 100) / 10} s`;
+	const s = Math.round(ms / 1000), i = UNITS.findIndex(([length]) => s >= length);
+	const [length, unit] = UNITS[i], [smaller, smallerUnit] = UNITS[i + 1] ?? UNITS[i];
+	const rest = Math.floor(s % length / smaller);
+	return `${Math.floor(s / length)} ${unit}${rest ? ` ${rest} ${smallerUnit}` : ''}`;
 }
 
 /** @param {number} bytes */

@@ -1,8 +1,8 @@
 // lists.js - what needs attention, queues and locks: first what is stuck, then the largest.
 import {breakButton} from './act.js';
 import {hasToken, isWritable, urlOf} from './ask.js';
-import {chart} from './charts.js';
-import {$, age, colour, count, el, empty, machine, name, number, show, visible, who} from './dom.js';
+import {chart, chartMinutes} from './charts.js';
+import {$, age, colour, count, el, empty, machine, name, number, sentence, show, visible, who} from './dom.js';
 import {cronLink, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
 
@@ -59,20 +59,23 @@ export function showProblems({total, problems}) {
 			: problems.some((p) => p.kind === 'client') ? 'Clients have gone' : 'Programs wait for locks';
 	show('problems', problems.map((p) => el('li', {class: p.grave ? 'grave' : isWait(p) ? 'calm' : null},
 		place(p) ? el('a', {href: place(p), 'data-key': `${p.kind} ${p.name}`}, title(p)) : el('b', {}, title(p)),
-		': ', p.text, p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]],
-		el('div', {class: 'quiet'}, `Next step: ${p.advice}.`))),
+		': ', sentence(p.text), p.worker && ['. The worker is ', el('bdi', {}, who(p.worker)), p.worker.host && [' on ', name(p.worker.host)]],
+		el('div', {class: 'quiet'}, 'Next step: ', sentence(p.advice), '.'))),
 	total > problems.length && el('li', {}, `and ${number(total - problems.length)} more`));
 }
 
 // --- queues -----------------------------------------------------------------------------------------
 
-/** @type {{at: number, pushed: number, done: number} | undefined} when the messages were counted last */
-let moved;
+const RATE_COUNTS = 15; // over which a rate is taken: producers often push in bursts
+
+/** @type {{at: number, pushed: number, done: number}[]} the latest counts of messages, the oldest first */
+const moved = [];
 
 /** @param {{pushed: number, done: number}} report */
 function showRates({pushed, done}) {
-	const at = performance.now(), before = moved;
-	moved = {at, pushed, done};
+	const at = performance.now(), before = moved.at(0);
+	moved.push({at, pushed, done});
+	if (moved.length > RATE_COUNTS) moved.shift();
 	$('queue-rates').hidden = !before || (pushed === before.pushed && done === before.done);
 	if (!before) return;
 	const rate = (/** @type {number} */ now, /** @type {number} */ then) => Math.max(0, (now - then) * 1000 / (at - before.at)).toFixed(1);
@@ -119,7 +122,7 @@ export function showQueues(report, problems, past) {
 	}
 	queues.sort((a, b) => rank(b) - rank(a) || b.depth - a.depth);
 	showTable('queue-list', [['Queue', 'name'], ['Messages', 'num'], ['In flight', 'num optional'], ['Dead', 'num'], ['Readers', 'num'],
-		['Oldest', 'num optional'], ['Last hour', 'num optional']], queues,
+		['Oldest', 'num optional'], [`Last ${chartMinutes(past)} min`, 'num optional']], queues,
 		(q) => el('tr', {class: rank(q) ? 'stuck' : null},
 			el('td', {class: 'text'}, el('a', {href: queueLink(q.name), 'data-key': `open ${q.name}`}, name(q.name))),
 			el('td', {class: 'num'}, number(q.depth), q.delayed > 0 && el('small', {}, `+ ${number(q.delayed)} delayed`)),
@@ -133,6 +136,8 @@ export function showQueues(report, problems, past) {
 }
 
 // --- locks ------------------------------------------------------------------------------------------
+
+const order = new Intl.Collator('en');
 
 /** @type {Map<string, boolean>} by the name of a lock: the last answers of the node */
 const breakable = new Map();
@@ -161,6 +166,7 @@ function holder(l) {
 /** @param {any} report @param {Problem[]} problems @param {any} past */
 export function showLocks(report, problems, past) {
 	const stuck = new Set(problems.filter((p) => p.kind === 'lock').map((p) => p.name));
+	const isStuck = (/** @type {any} */ l) => stuck.has(l.name) || stuck.has(l.slot?.of);
 	/** @type {any[]} */
 	const used = report.locks.filter((/** @type {any} */ l) => l.n_holders || l.n_waiters || l.mode === 'delegated');
 	const locks = used.filter((l) => [l.name, ...l.holders.map(who), ...l.holders.map(user)].some((text) => text.toLowerCase().includes(find)));
@@ -175,10 +181,13 @@ export function showLocks(report, problems, past) {
 		show('lock-list', used.length ? empty('No lock or holder has this name.') : empty('Nobody holds a lock.', 'flock locks/build sleep 10'));
 		return;
 	}
-	locks.sort((a, b) => Number(stuck.has(b.name)) - Number(stuck.has(a.name)) || b.n_waiters - a.n_waiters);
+	const firstSlots = new Map(used.filter((l) => l.slot?.number === 1).map((l) => [l.slot.of, l]));
+	const head = (/** @type {any} */ l) => firstSlots.get(l.slot?.of) ?? l; // the slots of a lock stay together
+	locks.sort((a, b) => Number(isStuck(b)) - Number(isStuck(a)) || head(b).n_waiters - head(a).n_waiters ||
+		order.compare(head(a).name, head(b).name) || (a.slot?.number ?? 0) - (b.slot?.number ?? 0));
 	showTable('lock-list', [['Lock', 'name'], ['Held by', 'holder'], ['For', 'num optional'], ['Waiting', 'num'], ...(hasToken() ? /** @type {[string, string][]} */ ([['', 'num']]) : [])],
-		locks, (l) => el('tr', {class: stuck.has(l.name) ? 'stuck' : null},
-			el('td', {class: 'text'}, name(l.name)),
+		locks, (l) => el('tr', {class: isStuck(l) ? 'stuck' : null},
+			el('td', {class: 'text'}, name(l.slot?.of ?? l.name), l.slot && el('span', {class: 'slot'}, ` slot ${l.slot.number} of ${l.slot.max}`)),
 			el('td', {class: 'text'}, holder(l)),
 			el('td', {class: 'num quiet optional'}, l.holders[0] ? age(l.holders[0].since) : ''),
 			el('td', {class: l.n_waiters ? 'num waiting' : 'num quiet'}, l.n_waiters ? number(l.n_waiters) : '–'),

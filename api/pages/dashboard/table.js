@@ -31,15 +31,15 @@ export const rewindTables = () => tables.forEach((t) => { t.page = 0; });
 /**
  * Show a page of a list that the browser has in full.
  * @param {string} id of the element @param {Heads} heads @param {any[]} items @param {(item: any) => Element} row
- * @param {number} missing items that the node has left out
+ * @param {number} missing items that the node has left out @param {number} [perPage]
  */
-export function showTable(id, heads, items, row, missing) {
+export function showTable(id, heads, items, row, missing, perPage = ROWS) {
 	const t = tables.get(id) || {page: 0, redraw() {}};
 	tables.set(id, t);
-	t.redraw = () => showTable(id, heads, items, row, missing);
-	t.page = Math.max(0, Math.min(t.page, Math.ceil(items.length / ROWS) - 1));
-	const first = t.page * ROWS, rows = items.slice(first, first + ROWS).map(row);
-	show(id, items.length > ROWS && pager({first, rows: rows.length, total: number(items.length), more: first + ROWS < items.length}, (step) => {
+	t.redraw = () => showTable(id, heads, items, row, missing, perPage);
+	t.page = Math.max(0, Math.min(t.page, Math.ceil(items.length / perPage) - 1));
+	const first = t.page * perPage, rows = items.slice(first, first + perPage).map(row);
+	show(id, items.length > perPage && pager({first, rows: rows.length, total: number(items.length), more: first + perPage < items.length}, (step) => {
 		t.page += step;
 		t.redraw();
 	}), table(heads, rows), missing > 0 && el('p', {class: 'quiet'}, `and ${number(missing)} more, which the report does not have`));

@@ -1,74 +1,114 @@
 // waits.js - the graph of programs that wait for locks of others.
-import {$, machine, program, shorten, show, svg, visible, who} from './dom.js';
+//
+// Arrows lead from a waiter to its lock, and from there to the holders. Each program and each lock has a cell of its
+// own in a grid, and all text is inside these cells, so no label can cover another.
+import {$, el, machine, name, program, show, svg, visible, who} from './dom.js';
 
 const GRAPH_MAX = 40; // programs
+const [PROGRAM_W, LOCK_W, GAP_X] = innerWidth > 760 ? [158, 132, 38] : [108, 72, 24]; // three columns fit a phone
+const H = 46, GAP_Y = 10;
+const HEAD = 3; // pixels between an arrow and its cell
 
-// Processes, and an arrow from each that waits to those that hold what it waits for.
-/** @param {any[]} locks */
-function waitGraph(locks) {
-	/** @type {Map<string, any>} */
-	const tasks = new Map();
-	/** @type {{from: any, to: any, lock: string}[]} */
-	const edges = [];
-	const task = (/** @type {any} */ c) => {
-		const key = `${c.node}/${c.pid}/${c.pid ? '' : c.command}`;
-		if (!tasks.has(key) && tasks.size < GRAPH_MAX) tasks.set(key, {claim: c, to: [], column: 0});
-		return tasks.get(key);
-	};
+/** @typedef {{claim?: any, lock?: string, to: Cell[], column: number, row: number}} Cell a program or a lock; -1: not placed yet */
+/** @typedef {{lock: Cell, waiters: Cell[]}} Wait */
+
+/** @param {any[]} locks with their slots @returns {Wait[]} */
+function findWaits(locks) {
+	/** @type {Map<string, Cell>} */
+	const programs = new Map();
+	/** @param {any[]} claims @returns {Cell[]} without those that the graph has no room for */
+	const cells = (claims) => [...new Set(claims.flatMap((claim) => {
+		const key = `${claim.node}/${claim.pid}/${claim.pid ? '' : claim.command}`;
+		if (!programs.has(key) && programs.size < GRAPH_MAX) programs.set(key, {claim, to: [], column: -1, row: -1});
+		return programs.get(key) ?? [];
+	}))];
+	/** @type {Wait[]} */
+	const waits = [];
+	/** @param {string} title @param {any[]} holders @param {any[]} claims that wait */
+	function add(title, holders, claims) {
+		const to = cells(holders.slice(0, GRAPH_MAX / 2)), waiters = cells(claims);
+		if (!to.length || !waiters.length) return;
+		const lock = {lock: title, to, column: -1, row: -1};
+		for (const w of waiters) w.to.push(lock);
+		waits.push({lock, waiters});
+	}
 	for (const l of locks) {
-		if (!l.waiters.length) continue;
-		for (const h of l.holders) task(h);
-		for (const w of l.waiters) {
-			for (const h of l.holders) {
-				const from = task(w), to = task(h);
-				if (from && to && from !== to && !from.to.includes(to)) {
-					from.to.push(to);
-					edges.push({from, to, lock: l.name});
-				}
-			}
-		}
+		if (programs.size === GRAPH_MAX) break;
+		const forAnySlot = l.slot ? l.waiters.filter((/** @type {any} */ w) => w.max) : [];
+		const forThis = l.waiters.filter((/** @type {any} */ w) => !forAnySlot.includes(w));
+		if (forAnySlot.length) add(l.slot.of, locks.filter((other) => other.slot?.of === l.slot.of).flatMap((other) => other.holders), forAnySlot);
+		if (forThis.length && l.holders.length) add(l.name, l.holders, forThis);
 	}
-	// A program stands to the right of those that it waits for. The number of steps is limited, as waits may form a ring.
-	for (let step = 0; step < tasks.size; step++) {
-		for (const {from, to} of edges) from.column = Math.max(from.column, Math.min(to.column + 1, 8));
-	}
-	return {tasks: [...tasks.values()], edges};
+	return waits;
 }
 
-/** @param {any} report */
-export function showWaits(report) {
-	const {tasks, edges} = waitGraph(report.locks);
+/**
+ * Put a cell to the right of all that it waits for. Programs get even columns, and locks odd ones.
+ * @param {Cell} cell @param {Cell[]} path the cells that lead here: waits may form a cycle
+ */
+function chooseColumn(cell, path) {
+	if (cell.column >= 0 || path.includes(cell)) return;
+	for (const next of cell.to) chooseColumn(next, [...path, cell]);
+	cell.column = Math.max(cell.claim ? 0 : 1, ...cell.to.map((next) => next.column + 1));
+}
 
-	$('waiting').hidden = !edges.length;
-	if (!edges.length) {
-		show('waits');
-		return;
-	}
-	const W = 150, H = 42, GAP_X = 96, GAP_Y = 14;
-	/** @type {number[]} */
+/** @param {Wait[]} waits @returns {Cell[]} */
+function layOut(waits) {
+	/** @type {number[]} rows in use, for each column */
 	const filled = [];
-	for (const t of tasks) {
-		filled[t.column] = (filled[t.column] || 0) + 1;
-		t.x = t.column * (W + GAP_X) + 1;
-		t.y = (filled[t.column] - 1) * (H + GAP_Y) + 1;
+	const placed = [];
+	for (const {lock, waiters} of waits) {
+		const fresh = [...new Set([...lock.to, lock, ...waiters])].filter((cell) => cell.row < 0);
+		for (const cell of fresh) chooseColumn(cell, []);
+		const top = Math.max(...fresh.map((cell) => filled[cell.column] || 0)); // the cells of one lock begin in one row
+		for (const cell of fresh) {
+			cell.row = Math.max(top, filled[cell.column] || 0);
+			filled[cell.column] = cell.row + 1;
+		}
+		placed.push(...fresh);
 	}
-	const width = filled.length * (W + GAP_X) - GAP_X + 2;
-	const height = Math.max(...filled.map((n) => n || 0)) * (H + GAP_Y) - GAP_Y + 2;
-	const labelled = new Set();
-	const lines = edges.map(({from, to, lock}) => {
-		const x1 = from.x, y1 = from.y + H / 2, x2 = to.x + W + 7, y2 = to.y + H / 2, mid = (x1 + x2) / 2;
-		const label = labelled.has(lock) ? null : svg('text', {class: 'edge', x: mid, y: (y1 + y2) / 2 + 4}, shorten(visible(lock), 13));
-		labelled.add(lock);
-		return [svg('path', {d: `M${x1} ${y1}C${mid} ${y1} ${mid} ${y2} ${x2} ${y2}`, 'marker-end': 'url(#head)'}), label];
-	});
-	const boxes = tasks.map((t) => svg('g', {transform: `translate(${t.x} ${t.y})`, node: t.claim.node},
-		svg('title', {}, `${who(t.claim)} on ${machine(t.claim)}`),
-		svg('rect', {width: W, height: H, rx: 7}), svg('rect', {class: 'bar', width: 4, height: H - 14, x: 8, y: 7, rx: 2}),
-		svg('text', {x: 20, y: 18}, shorten(program(t.claim.command), 17)),
-		svg('text', {class: 'sub', x: 20, y: 33}, `${shorten(machine(t.claim), 18)}${t.claim.pid ? ` · ${t.claim.pid}` : ''}`)));
-	show('waits', svg('svg', {class: 'graph', width, height, role: 'img',
-		'aria-label': edges.map((e) => `${who(e.from.claim)} waits for ${who(e.to.claim)}, which has ${visible(e.lock)}`).join('; ')},
-		svg('defs', {}, svg('marker', {id: 'head', viewBox: '0 0 8 8', refX: 7, refY: 4, markerWidth: 7, markerHeight: 7, orient: 'auto'},
-			svg('path', {d: 'M0 0L8 4L0 8Z'}))),
-		lines.flat(), boxes));
+	return placed;
+}
+
+/** @param {Cell} cell */
+function frame({claim, column, row}) {
+	const x = Math.floor(column / 2) * (PROGRAM_W + LOCK_W + 2 * GAP_X) + (claim ? 0 : PROGRAM_W + GAP_X);
+	return {x, y: row * (H + GAP_Y), width: claim ? PROGRAM_W : LOCK_W, height: H};
+}
+
+/** @param {Cell} from @param {Cell} to */
+function arrow(from, to) {
+	const a = frame(from), b = frame(to), y1 = a.y + H / 2, y2 = b.y + H / 2;
+	const closesCycle = b.x > a.x;
+	// An arrow that closes a cycle goes back below the cells of its row.
+	const d = closesCycle ? `M${a.x + a.width / 2} ${a.y + H}v${GAP_Y / 2}H${b.x + b.width + GAP_X / 2}V${y2}H${b.x + b.width + HEAD}`
+		: `M${a.x} ${y1}C${a.x - GAP_X / 2} ${y1} ${b.x + b.width + GAP_X * 0.7} ${y2} ${b.x + b.width + HEAD} ${y2}`;
+	return svg('path', {d, class: closesCycle && 'cycle', 'marker-end': 'url(#head)'});
+}
+
+/** @param {Cell} cell */
+function box(cell) {
+	const {claim, lock = ''} = cell;
+	if (!claim) return svg('foreignObject', frame(cell), el('div', {class: 'lock', title: visible(lock)}, name(lock)));
+	return svg('foreignObject', frame(cell), el('div', {class: 'program', node: claim.node, title: `${who(claim)} on ${machine(claim)}`},
+		el('bdi', {}, program(claim.command), claim.pid > 0 && ` ${claim.pid}`), el('bdi', {class: 'quiet'}, machine(claim))));
+}
+
+/** @param {Wait} wait */
+function describe({lock, waiters}) {
+	const names = (/** @type {Cell[]} */ cells) => cells.map((cell) => who(cell.claim)).join(', ');
+	return `${visible(lock.lock || '')} is held by ${names(lock.to)}, and wanted by ${names(waiters)}`;
+}
+
+/** @param {any[]} locks with their slots */
+export function showWaits(locks) {
+	const waits = findWaits(locks), cells = layOut(waits), frames = cells.map(frame);
+
+	$('waiting').hidden = !waits.length;
+	show('waits', waits.length > 0 && svg('svg', {class: 'graph', role: 'img', 'aria-label': waits.map(describe).join('; '),
+		width: Math.max(...frames.map((f) => f.x + f.width)) + (cells.some((cell) => cell.to.some((to) => to.column > cell.column)) ? GAP_X : 0),
+		height: Math.max(...frames.map((f) => f.y + H)) + GAP_Y},
+	svg('defs', {}, svg('marker', {id: 'head', viewBox: '0 0 8 8', refX: 7, refY: 4, markerWidth: 6, markerHeight: 6, orient: 'auto'},
+		svg('path', {d: 'M0 0L8 4L0 8Z'}))),
+	cells.map((cell) => cell.to.map((to) => arrow(cell, to))), cells.map(box)));
 }

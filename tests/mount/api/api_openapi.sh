@@ -11,6 +11,7 @@
 posts=(/lock/acquire /lock/renew /lock/release /queue/push /queue/pop /queue/ack /queue/nack /queue/renew
 	/queue/peek /queue/set /cache/read /cache/write /cache/add /cache/list /lock/break /members)
 reports=(/lock/status /queue/status /raft/status /nodes /ring /sessions /clients /version /problems /past /cache/status /metrics '/events?kept=1')
+reports+=(/lease/status)
 pages=(/openapi.json /docs /)
 posts+=(/token/create /token/revoke /queue/bury /queue/wait /queue/remove /queue/requeue /queue/skip /queue/workers
 	/queue/show /queue/results /queue/finished /queue/purge /writable)
@@ -47,6 +48,7 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/lock/acquire", 200, "{\"lock_id\":\"l\",\"lease_id\":\"l\"}"]
 		["POST", "/lock/renew", 200, "{\"lease_id\":\"l\"}"]
 		["GET", "/lock/status", 200]
+		["GET", "/lease/status", 200]
 		["POST", "/lease/end", 200, "{\"lease_id\":\"l\"}"]
 		["POST", "/lease/end", 409, "{\"lease_id\":\"l\"}"]
 		["POST", "/queue/push", 200, "{\"queue_name\":\"q\",\"message\":\"one\"}"]
@@ -74,6 +76,7 @@ good_requests_are_answered_as_it_says() {
 		["POST", "/token/create", 403, "{}"]
 		["POST", "/token/revoke", 403, "{\"name\":\"farm\"}"]
 		["POST", "/cache/write", 200, "{\"key\":\"a/b\",\"value\":\"one\"}"]
+		["POST", "/cache/list", 200, "{\"recursive\":true,\"details\":true}"]
 		["POST", "/cache/write", 409, "{\"key\":\"a/b\",\"value\":\"two\",\"version\":\"1\"}"]
 		["POST", "/cache/hold", 200, "{\"key\":\"e\",\"client_id\":\"c\",\"value\":\"x\",\"ttl\":3600}"]
 		["POST", "/cache/hold", 409, "{\"key\":\"e\",\"client_id\":\"c\",\"value\":\"x\",\"version\":\"0\"}"]

@@ -2,6 +2,8 @@
 # dashboard.sh - opens the page at / in a browser, and checks what it says of a cluster in different states.
 #
 # The pictures are in the build directory, in pictures/: dashboard-STATE-desk.png and dashboard-STATE-phone.png.
+#
+#   DASHBOARD_NAMES  the number of values in the directory that is paged and searched (default 45)
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -9,34 +11,14 @@
 . "$(dirname "$0")/../../lib/api.sh"
 # shellcheck source=tests/lib/proxies.sh
 . "$(dirname "$0")/../../lib/proxies.sh"
+# shellcheck source=tests/lib/browser.sh
+. "$(dirname "$0")/../../lib/browser.sh"
 
-packages=$BUILD/dashboard-test
-CHROMIUM=$(command -v chromium || true)
-TOKEN=a-token-for-operators
-export CHROMIUM TOKEN
-
-[ -n "$CHROMIUM" ] || skip_all "no chromium"
-command -v npm >/dev/null || skip_all "no npm"
-if ! cmp -s "$SOURCE/tests/mount/api/dashboard/package.json" "$packages/package.json"; then
-	rm -rf "$packages"
-	mkdir -p "$packages.new"
-	cp "$SOURCE/tests/mount/api/dashboard/package.json" "$packages.new/"
-	(cd "$packages.new" && timeout 300 npm install --ignore-scripts --no-audit --no-fund --no-package-lock) \
-		>"$work/npm.log" 2>&1 || skip_all "npm cannot get the packages: $(tail -n 1 "$work/npm.log")"
-	mv "$packages.new" "$packages"
-fi
+export TOKEN=a-token-for-operators DASHBOARD_NAMES=${DASHBOARD_NAMES:-45}
 mkdir -p "$BUILD/pictures"
 
-# Chromium aborts its requests when an interface comes or goes, as with each container that another test starts.
-if [ -z "${COORDFS_OWN_NETWORK:-}" ] && unshare -n ip link set lo up 2>/dev/null; then
-	cleanup
-	COORDFS_OWN_NETWORK=1 exec unshare -n "$0" "$@"
-fi
-[ -z "${COORDFS_OWN_NETWORK:-}" ] || ip link set lo up
-
 shows() { # STATE [URL]
-	NODE_PATH=$packages/node_modules timeout $((120 * SLOW)) \
-		node "$SOURCE/tests/mount/api/dashboard/look.js" "${2:-$(url 1)}/" "$1" "$BUILD/pictures/dashboard"
+	browse "$SOURCE/tests/mount/api/dashboard/look.js" "${2:-$(url 1)}/" "$1" "$BUILD/pictures/dashboard"
 }
 
 ctl() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" "$@"; }
@@ -55,6 +37,7 @@ it_works_behind_a_proxy_with_a_prefix() {
 	command -v nginx || skip "no nginx"
 	proxy_start nginx-manual $((port + 24)) 127.0.0.1:$((port + 16)) 127.0.0.1:$((port + 17)) 127.0.0.1:$((port + 18))
 	hold a 1 build
+	ctl put motd hello
 	shows prefix "${proxy_url[nginx-manual]}"
 }
 
@@ -150,6 +133,68 @@ a_queue_has_a_page_of_its_own() {
 	rm -r "$(mnt 1)/cache/once-per-"{day,cron}
 }
 
+leased() { post "$1" "{\"lease_id\":\"id-of-$2\",\"ttl\":7200,$3}"; } # PATH LEASE FIELDS
+
+asks_for() { leased /lock/acquire "$1" "\"lock_id\":\"$2\",\"timeout\":0.01,\"keep_place\":true${3:+,$3}"; } # LEASE LOCK [FIELDS]
+
+ask_node() { api "$1" "$2" -H "Authorization: Bearer $TOKEN" | head -n -1; } # NODE PATH
+
+# Is the time left of all leases exact on the leader, and an upper bound elsewhere?
+knows_time_left() { # NODE
+	ask_node "$1" /lease/status | jq -e --argjson leads "$(raft "$1" '.role == "leader"')" '.total == 8 and all(.leases[];
+		.left_exact == $leads and .left_ms > 3600000 and .left_ms <= .ttl_ms and (.left_ms < .ttl_ms or ($leads | not)))'
+}
+
+# The arrows for "schema" and "index" cross in the middle.
+waiters_count_once_and_leases_are_shown() {
+	local lease node
+	asks_for a database-migration-of-the-shop
+	asks_for c database-migration-of-the-shop
+	asks_for b index
+	asks_for c index
+	asks_for a schema
+	asks_for d schema
+	for lease in e f g h; do
+		asks_for $lease gpu '"max":2'
+	done
+	ctl queue push renders scene
+	leased /queue/pop a '"queue_name":"renders","timeout":60'
+	leased /cache/hold a '"key":"hosts/<b>a","value":"10.0.0.7"'
+	leased /cache/hold a '"key":"secret/a","value":"x","dir_mode":"0700"'
+	wait_until 10 waiters_are 1 gpu.2 2
+	shows leases
+	ask_node 1 /metrics | grep -x 'coordfs_lock_waiters 5'
+	for node in 1 2 3; do
+		wait_until 10 knows_time_left $node
+	done
+	ask_node 1 /lease/status >"$work/leases"
+	jq -e '.leases[0] | .n_locks == 2 and .n_jobs == 1 and .n_values == 2' "$work/leases"
+	expect_failure grep -e id-of- -e secret/ "$work/leases"
+	for lease in a b c d e f g h; do
+		post /lease/end "{\"lease_id\":\"id-of-$lease\"}"
+	done
+	rm "$(queue 1 renders)"
+}
+
+values_are_browsed() {
+	mkdir "$(mnt 1)"/cache/{shop,users}
+	(cd "$(mnt 1)/cache/users" && seq -f user-%.0f "$DASHBOARD_NAMES" | xargs -P 16 -n 500 touch)
+	(
+		cd "$(mnt 1)/cache/shop"
+		echo 100 >limit
+		printf '<script>alert(1)</script>\033' >'<img src=x onerror=alert(1)>'
+		printf '\211PNG\0' >logo.png
+		seq 20000 >long
+		head -c 3M /dev/zero >huge
+		ln -s limit current
+		ln -s nothing dangling
+		ln -s ../users all
+	)
+	post /cache/write '{"key":"shop/session","value":"of ann","ttl":5400}'
+	shows values
+	TOKEN=a-token-with-a-rule shows rules
+}
+
 it_is_used_by_keyboard() { shows keyboard; }
 
 a_lost_majority_is_seen() {
@@ -169,7 +214,7 @@ without_a_token_the_page_says_what_is_missing() {
 	TOKEN='' shows anonymous
 }
 
-echo "$TOKEN" >"$work/token"
+printf '%s\n' "admin $TOKEN" 'read a-token-with-a-rule name=viewer read:cache/shop/session' >"$work/token"
 chmod 600 "$work/token"
 cluster_up 3 --worry-after 1s --http-token "$work/token"
 run_cases \
@@ -179,6 +224,8 @@ run_cases \
 	a_queue_that_nobody_reads_needs_attention \
 	four_hundred_dead_letters_are_paged_searched_and_retried \
 	a_queue_has_a_page_of_its_own \
+	waiters_count_once_and_leases_are_shown \
+	values_are_browsed \
 	it_is_used_by_keyboard \
 	clients_are_a_count_with_a_search \
 	a_lost_majority_is_seen \

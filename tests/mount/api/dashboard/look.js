@@ -5,6 +5,8 @@
 const {chromium} = require('playwright-core');
 const {answers, press, shows} = require('./verbs.js');
 const letters = require('./letters.js');
+const locks = require('./locks.js');
+const values = require('./values.js');
 const [url, what, picture] = process.argv.slice(2);
 const LIMIT_MS = 30000 * (process.env.COORDFS_SLOW || 1);
 
@@ -21,6 +23,12 @@ const looks = {
 		await shows(page, '#lock-list tr', 'build');
 		await shows(page, '#events li', 'takes part');
 		if (page.viewportSize().width < sizes.desk.width) return;
+		await press(page, 'link', 'Leases');
+		await shows(page, '#lease-list', 'There are no leases');
+		await press(page, 'link', 'Values');
+		await press(page, 'link', 'motd');
+		await shows(page, '#value-contents', 'hello');
+		await press(page, 'button', 'Close');
 		await page.getByRole('link', {name: 'API', exact: true}).click();
 		await page.waitForURL(`${url}docs`);
 		if (await page.locator('#explorer').count() === 0) return; // coordd was built without it
@@ -37,12 +45,17 @@ const looks = {
 		await shows(page, '#lock-list tr', '<img src=x onerror=alert(1)>');
 		await shows(page, '#lock-list tr', '⟨202e⟩gnp.exe ␛[31m');
 		await shows(page, '#lock-list tr', new RegExp(`release.*${require('node:os').userInfo().username}: sleep.*<b>OPS-17</b>`));
+		if (await page.locator('#ring').isVisible()) throw new Error('the ring is on the overview');
+		await press(page, 'link', 'Details');
+		await shows(page, '#cache tr', /Shared.*\d/);
+		await shows(page, '#shares tr', /node 3.*\d+ %/);
 		if ((await page.locator('#ring path').count()) < 3) throw new Error('the ring is not drawn');
+		await press(page, 'link', 'Overview');
 	},
 	async blocked(page) {
 		await shows(page, '#problems li', 'Lock deploy: 2 programs wait');
 		await shows(page, '#state', 'Look at 1 lock that others wait for');
-		await shows(page, '#waits .edge', 'deploy');
+		await shows(page, '#waits .lock', 'deploy');
 		await shows(page, '#lock-waits', '2 programs wait');
 	},
 	async clients(page) {
@@ -60,6 +73,9 @@ const looks = {
 		if (page.viewportSize().width < 760) await isAbove(page, '#queues', '#locks');
 	},
 	letters: letters.look,
+	leases: locks.look,
+	values: values.look,
+	rules: values.lookWithRules,
 	async anonymous(page) {
 		await shows(page, '#no-token', /no token.*reasons.*buttons.*--http-token/s);
 		await page.locator('#queue-list a', {hasText: 'open'}).click();
@@ -86,7 +102,7 @@ const looks = {
 		const cut = await page.evaluate(() => [...document.querySelectorAll('td')].some((td) => td.scrollWidth > td.clientWidth));
 		if (cut) throw new Error('a name is cut off');
 		await page.locator('#queue-list a', {hasText: /^thumbnails$/}).click();
-		await shows(page, '.axes', '60 min ago');
+		await shows(page, '.axes', /\d+ min ago.*now/);
 		await shows(page, '#workers tr', /sh \d+.*node 1.*panorama\.tiff/);
 		await press(page, 'link', /^Queued/);
 		await shows(page, '#jobs tr', /panorama\.tiff.*in flight/);
@@ -111,7 +127,9 @@ const looks = {
 		await shows(page, '#problems li', 'no majority of the nodes answers');
 		await shows(page, '#problems li', 'Node 2: connection refused');
 		await shows(page, '#nodes .dead', 'does not answer');
+		await press(page, 'link', 'Details');
 		await shows(page, '#ring', 'no leader');
+		await press(page, 'link', 'Overview');
 	},
 	// By keyboard alone: past all else to the queues, to the API, and to one lock of many.
 	async keyboard(page) {
@@ -147,6 +165,7 @@ const deeds = {
 		await answers(page, page.getByRole('button', {name: 'Break the lock deploy'}), 'The lock is free');
 	},
 	letters: letters.act,
+	values: values.act,
 };
 
 async function look(browser, size, colorScheme) {
@@ -178,7 +197,7 @@ async function look(browser, size, colorScheme) {
 	const browser = await chromium.launch({executablePath: process.env.CHROMIUM, args, timeout: LIMIT_MS});
 	try {
 		await look(browser, 'desk', what === 'majority' ? 'dark' : 'light');
-		if (what !== 'keyboard' && what !== 'anonymous') await look(browser, 'phone', what === 'majority' ? 'light' : 'dark');
+		if (!['keyboard', 'anonymous', 'rules'].includes(what)) await look(browser, 'phone', what === 'majority' ? 'light' : 'dark');
 	} finally {
 		await browser.close();
 	}
