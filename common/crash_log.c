@@ -193,6 +193,9 @@ static void on_crash(int signo, siginfo_t *info, void *context)
 	(void)alarm(HANDLER_MAX_S);
 	log_signal(info);
 	log_frames(interrupted_address(context));
+	if (getpid() == 1) {
+		_exit(128 + signo); /* the first process of a container ignores the signal */
+	}
 	/* The signal is blocked until the handler returns. So the core dump has the registers of
 	 * the crash, and unless raise(3) must do, its address. */
 	(void)signal(signo, SIG_DFL);

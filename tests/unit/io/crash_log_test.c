@@ -10,6 +10,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -21,6 +22,7 @@
 
 #define SMALL_STACK_BYTES (1 << 20)
 #define FUNCTION_BYTES_MAX 400u /* of those that crash */
+#define NO_NAMESPACE 77
 #define UNCHECKED __attribute__((no_sanitize("address", "undefined")))
 
 static const int signals[] = {SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL};
@@ -167,6 +169,20 @@ static void crash_with_a_closed_pipe(void)
 	}
 }
 
+static void abort_as_the_first_process_of_a_container(void)
+{
+	int status = 0;
+
+	if (unshare(CLONE_NEWPID) < 0) {
+		_exit(NO_NAMESPACE);
+	}
+	if (fork() == 0) {
+		abort();
+	}
+	(void)wait(&status); /* if it fails, so does the test */
+	_exit(WEXITSTATUS(status));
+}
+
 static void exit_with_7(int signo)
 {
 	_exit(7);
@@ -223,6 +239,17 @@ static void a_log_that_takes_nothing_does_not_keep_the_process(void **state)
 	assert_ends_by(SIGSEGV, crash_with_a_closed_pipe);
 }
 
+static void the_first_process_of_a_container_ends_too(void **state)
+{
+	const int status = status_of(abort_as_the_first_process_of_a_container);
+
+	if (status == W_EXITCODE(NO_NAMESPACE, 0)) {
+		skip();
+	}
+	assert_int_equal(status, W_EXITCODE(128 + SIGABRT, 0));
+	assert_logged("test: crash: SIGABRT");
+}
+
 static void the_handler_of_a_sanitizer_stays(void **state)
 {
 	assert_int_equal(status_of(crash_under_another_handler), W_EXITCODE(7, 0));
@@ -237,6 +264,7 @@ int main(void)
 		cmocka_unit_test(each_signal_of_a_crash_is_logged_and_ends_the_process),
 		cmocka_unit_test(an_overflow_of_the_stack_is_logged),
 		cmocka_unit_test(a_log_that_takes_nothing_does_not_keep_the_process),
+		cmocka_unit_test(the_first_process_of_a_container_ends_too),
 		cmocka_unit_test(the_handler_of_a_sanitizer_stays),
 	};
 
