@@ -83,6 +83,17 @@ static bool is_lease_id(void *into, const char *id)
 	return id[0] != '\0' && strlen(id) <= CORE_NAME_MAX;
 }
 
+/* A long message is no error: it is often a text such as the title of a commit. */
+static bool take_message(void *into, const char *message)
+{
+	if (strlen(message) > CORE_LOCK_MESSAGE_MAX) {
+		(void)fprintf(stderr,
+			"coordctl: warning: only the first %d bytes of --message are kept\n",
+			CORE_LOCK_MESSAGE_MAX);
+	}
+	return true;
+}
+
 static bool is_period(void *into, const char *value)
 {
 	return period_parse(&(struct period){0}, value);
@@ -110,7 +121,8 @@ static bool is_period(void *into, const char *value)
 #define ROW_SHARED {"shared", 's', NULL, "take a shared lock", AT(shared)}
 #define ROW_EXCLUSIVE \
 	{"exclusive", 'x', NULL, "take an exclusive lock, which is the default", AT(shared), .clears = true}
-#define ROW_MESSAGE {"message", 0, "TEXT", "tell others why the lock is held", AT(message)}
+#define ROW_MESSAGE \
+	{"message", 0, "TEXT", "tell others why the lock is held", AT(message), .take = take_message}
 #define ROW_LEASE_ID(help) \
 	{"lease", 0, "ID", help, AT(lease), .take = is_lease_id, .expected = "a text of 1 to 255 bytes"}
 #define ROW_LONG_TTL(help) {"ttl", 0, "TIME", help, AT(ttl_ms), RANGE_LONG_LEASE, .take = take_ttl}

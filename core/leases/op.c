@@ -330,9 +330,9 @@ void cluster_leases_renewed_frame(struct node *n, const Wire__LeasesRenewed *w)
 /* Does the request leave the lease as the log has it? */
 static bool changes_nothing(const struct core_lease_op *op, const struct cluster_lease *l)
 {
-	return op->acquired != 0 ||
-	       (op->ref.bearer == l->bearer &&
-		       cluster_lease_ttl(l, op->ref.ttl_ms, op->ref.max_ttl_ms) == l->ttl_ms);
+	return op->acquired != 0 || (op->ref.bearer == l->bearer &&
+					    cluster_lease_ttl(l, op->ref.ttl_ms, op->ref.max_ttl_ms,
+						    !op->create) == l->ttl_ms);
 }
 
 static void caught_up(struct core_lease_op *op)

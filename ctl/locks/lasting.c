@@ -56,14 +56,15 @@ static _Noreturn void fail_not_held(const struct caller *who, const char *lock)
 		id, table_name(lock));
 }
 
-/* Renew the lease, for --ttl if that is given. */
-static struct answer renew(const struct ctl *ctl, struct client *c, const struct caller *who)
+/* Renew the lease. `sets_ttl`: give it --ttl, even if that is shorter than its own. */
+static struct answer renew(
+	const struct ctl *ctl, struct client *c, const struct caller *who, bool sets_ttl)
 {
 	const double ttl_s = (double)ctl->ttl_ms / 1000;
 	cJSON *body = cJSON_CreateObject();
 	struct answer a;
 
-	if (ctl->has_ttl) {
+	if (sets_ttl) {
 		(void)cJSON_AddNumberToObject(body, "ttl", ttl_s);
 	}
 	a = ask(c, "/lock/renew", caller_add(who, body));
@@ -121,7 +122,7 @@ int ctl_lock_acquire(const struct ctl *ctl)
 		return g.conflict;
 	}
 	ctl_progress("the lease %s may hold the lock", g.caller.id);
-	a = renew(ctl, c, &g.caller);
+	a = renew(ctl, c, &g.caller, !g.shares_lease);
 	if (grant_row(&a, g.name) == NULL) {
 		ctl_progress("%s", "");
 		ctl_fail(CTL_FAILED, "%s was lost right after it was granted: try again", g.name);
@@ -137,7 +138,7 @@ int ctl_lock_renew(const struct ctl *ctl)
 {
 	const struct caller who = given_lease(ctl);
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
-	CLEANUP(answer_fini) struct answer a = renew(ctl, c, &who);
+	CLEANUP(answer_fini) struct answer a = renew(ctl, c, &who, ctl->has_ttl);
 
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);

@@ -128,7 +128,7 @@ static void answered(
 		h->does = HOLDER_ACQUIRES;
 	}
 	if (st == ST_OK && h->does == HOLDER_RENEWS) {
-		h->until_us = h->sent_us + l->sure_ms * SIM_MS;
+		h->until_us = MAX(h->until_us, h->sent_us + l->sure_ms * SIM_MS);
 		check_alone(h);
 	}
 	check_states(h);
@@ -156,6 +156,11 @@ static void ask(struct sim_lease_holder *h, struct sim_node *n)
 				.wait = rng_permille(rng, 800),
 				.slots = h->slots},
 			answered, h);
+	} else if (h->does == HOLDER_RENEWS && h->plan % 3 == 0 && relies(h)) {
+		struct core_lease_ref brief = h->ref; /* as for a pop with a short ttl */
+
+		brief.ttl_ms = h->ref.ttl_ms / 8;
+		h->op = core_lease_renew(c, &brief, true, answered, h);
 	} else if (h->does == HOLDER_RENEWS) {
 		h->op = core_lease_renew(c, &h->ref, false, answered, h);
 	} else {

@@ -6,7 +6,8 @@
  * late, and now and then falls silent with its lock. Its locks are not those of model.c. Checked:
  *
  *   - no two holders rely on a lock that they cannot share, and fencing tokens grow;
- *   - no node's state lacks a grant while its holder may rely on it;
+ *   - no node's state lacks a grant while its holder may rely on it, even if a later request
+ *     has asked for a shorter ttl;
  *   - a lease holds at most one slot of a counting lock;
  *   - when the faults are over and the holders are silent, all leases end.
  */

@@ -130,11 +130,14 @@ bool cluster_leases_free_some(struct state *s, size_t count)
 
 /* --- commands ----------------------------------------------------------------------------- */
 
-uint32_t cluster_lease_ttl(const struct cluster_lease *l, uint32_t asked_ms, uint32_t max_ms)
+uint32_t cluster_lease_ttl(
+	const struct cluster_lease *l, uint32_t asked_ms, uint32_t max_ms, bool may_shorten)
 {
-	const uint32_t former_ms = l != NULL ? l->ttl_ms : CLUSTER_LEASE_TTL_DEFAULT_MS;
-	const uint32_t ttl_ms = asked_ms != 0 ? asked_ms : former_ms;
+	uint32_t ttl_ms = asked_ms != 0 ? asked_ms : CLUSTER_LEASE_TTL_DEFAULT_MS;
 
+	if (l != NULL && (asked_ms == 0 || (asked_ms < l->ttl_ms && !may_shorten))) {
+		ttl_ms = l->ttl_ms;
+	}
 	return max_ms != 0 ? MIN(ttl_ms, max_ms) : ttl_ms;
 }
 
@@ -142,9 +145,12 @@ static void renew(struct state *s, struct cluster_lease *l, const struct session
 	const Wire__Command *cmd)
 {
 	const Wire__LeaseRef *ref = cmd->lease;
+	const bool only_renews =
+		cmd->op_case == WIRE__COMMAND__OP_LEASE_RENEW && !cmd->lease_renew->create;
 
 	touch(s, l);
-	l->ttl_ms = cluster_lease_ttl(l->renewed != 0 ? l : NULL, ref->ttl_ms, ref->max_ttl_ms);
+	l->ttl_ms = cluster_lease_ttl(
+		l->renewed != 0 ? l : NULL, ref->ttl_ms, ref->max_ttl_ms, only_renews);
 	l->until_ms = cmd->lease_clock_ms + l->ttl_ms + MIN(SLACK_TTLS * l->ttl_ms, SLACK_MAX_MS);
 	l->renewed = s->index;
 	l->bearer = ref->bearer;

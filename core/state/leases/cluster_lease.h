@@ -63,8 +63,10 @@ static inline const struct cluster_lease *claim_lease(const struct claim *c)
 	return c->of->is_lease ? (const struct cluster_lease *)(const void *)c->of : NULL;
 }
 
-/* The ttl that a request leaves. `l` NULL: the request makes the lease. */
-uint32_t cluster_lease_ttl(const struct cluster_lease *l, uint32_t asked_ms, uint32_t max_ms);
+/* The ttl that a request leaves. `l` NULL: the request makes the lease. A request that takes
+ * something may not shorten it: other programs may rely on the time that they were promised. */
+uint32_t cluster_lease_ttl(
+	const struct cluster_lease *l, uint32_t asked_ms, uint32_t max_ms, bool may_shorten);
 /* The claim of the lease on a lock. With `slots`, the slot of that counting lock that it holds, or
  * else the first that it waits for. NULL: none. */
 const struct claim *cluster_lease_claim(const struct state *s, const struct cluster_lease *l,

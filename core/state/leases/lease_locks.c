@@ -118,6 +118,26 @@ static bool is_valid(const Wire__LockAcquire *w)
 	       lock_ref_is_valid(slot_ref(&slot, name_of(w->name), w->slots));
 }
 
+/* A repeated request without a message leaves the former one. */
+static void replace_message(
+	struct state *s, const struct cluster_lease *l, const Wire__LockAcquire *w)
+{
+	const size_t len = w->task != NULL ? strlen(w->task->message) : 0;
+
+	if (len == 0 || len > CORE_LOCK_MESSAGE_MAX) {
+		return;
+	}
+	EACH_SLOT (w->slots) {
+		struct claim *c = claim_on(s, l->session.id, name_of(w->name), number);
+
+		if (c != NULL) {
+			lock_touch(s, c->lock);
+			free(c->message);
+			c->message = xstrdup(w->task->message);
+		}
+	}
+}
+
 enum status lease_lock_acquire(struct state *s, struct cluster_lease *l, const Wire__LockAcquire *w)
 {
 	const struct claim *c;
@@ -132,6 +152,7 @@ enum status lease_lock_acquire(struct state *s, struct cluster_lease *l, const W
 		(c->shared != w->shared || (c->token == 0 && c->slots != (uint8_t)w->slots))) {
 		return ST_EXISTS;
 	}
+	replace_message(s, l, w);
 	if (c != NULL && c->token != 0) {
 		return ST_OK;
 	}

@@ -103,6 +103,35 @@ renewals_write_nothing() {
 	answers 200 '.ttl == 7200' leased 3 /lock/renew l6
 }
 
+only_a_renewal_shortens_a_lease() {
+	local ttl
+	answers 200 .granted take 1 promised p1
+	answers 200 .granted take 1 others p2
+	for ttl in ',"ttl":2' ''; do
+		answers 200 '.granted == false' leased 2 /lock/acquire p1 "\"lock_id\":\"others\"$ttl"
+		answers 200 '.granted == false' leased 3 /lock/acquire p1 "\"lock_id\":\"others\",\"timeout\":0.1$ttl"
+		answers 200 '.ttl == 3600 and .lease == 3240' leased 2 /lock/acquire p1 "\"lock_id\":\"brief\"$ttl"
+		answers 200 .id api 1 /queue/push -d '{"queue_name":"brief","message":"x"}'
+		answers 200 '.ttl == 3600 and .lease == 3240' leased 3 /queue/pop p1 "\"queue_name\":\"brief\",$LONG$ttl"
+		answers 200 '.ttl == 3600' leased 1 /cache/hold p1 "\"key\":\"brief\",\"value\":\"x\"$ttl"
+	done
+	answers 200 '.ttl == 7200' leased 2 /cache/hold p1 '"key":"brief","value":"x","ttl":"2h"'
+	answers 200 .released leased 2 /cache/release p1 '"key":"brief","ttl":2'
+	answers 200 '.ttl == 7200' leased 3 /lock/renew p1
+	answers 200 '.ttl == 600' leased 3 /lock/renew p1 '"ttl":600'
+}
+
+a_repeated_acquire_replaces_the_message_of_a_waiter() {
+	local why
+	answers 200 .granted take 1 told.1 m1
+	answers 200 .granted take 1 told.2 m1
+	for why in old new; do
+		answers 200 '.granted == false' take 2 told m2 "\"max\":2,\"timeout\":0.1,\"keep_place\":true,\"message\":\"$why\""
+	done
+	answers 200 .released give 2 told.2 m1
+	answers 200 '.locks[] | select(.name == "told.2").holders[0].message == "new"' api 2 /lock/status
+}
+
 is_revoked() { leased "$1" /lock/renew "$2" | head -n 1 | jq -e .revoked; } # NODE LEASE
 break_lock() { curl -sf -m $((30 * SLOW)) --unix-socket "$cluster/node$1/http.sock" -d "{\"lock_id\":\"$2\"}" http://n/lock/break; }
 
@@ -161,6 +190,8 @@ run_cases \
 	a_lease_gets_one_slot \
 	a_lease_ends_when_it_is_not_renewed \
 	renewals_write_nothing \
+	only_a_renewal_shortens_a_lease \
+	a_repeated_acquire_replaces_the_message_of_a_waiter \
 	force_ends_a_hold_after_its_notice \
 	a_wait_survives_a_restart_and_its_place_a_kill \
 	a_lease_outlives_its_node_and_a_restart_of_all

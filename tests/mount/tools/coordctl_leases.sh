@@ -68,6 +68,37 @@ a_lease_ends_by_its_ttl_a_break_or_a_release() {
 	becomes_free two
 }
 
+only_a_renewal_shortens_a_lease() {
+	ctl lock acquire --lease other --ttl 1h busy
+	ctl lock acquire --lease job --ttl 1h long
+	expect_status 1 ctl_on 2 lock acquire -n --lease job --ttl 2s busy
+	ctl --json lock renew --lease job long | jq -e '.ttl == 3600'
+	ctl_on 2 --json lock acquire --lease job --ttl 2s brief | jq -e '.ttl == 3600'
+	ctl_on 3 --json lock acquire --lease job --ttl 2h long | jq -e '.ttl == 7200'
+	ctl --json lock renew --lease job --ttl 10m | jq -e '.ttl == 600'
+	ctl --json lock acquire --ttl 29s unnamed | jq -e '.ttl == 29'
+	ctl lock release --lease job
+	ctl lock release --lease other
+}
+
+a_repeated_acquire_replaces_the_message() {
+	local most
+	most=$(printf 'x%.0s' {1..200})
+	in_new_dir
+	ctl lock acquire --lease talker --ttl 1h --message old told
+	ctl_on 2 lock acquire --lease talker --ttl 1h --message new told
+	ctl_on 3 lock acquire --lease talker --ttl 1h told
+	ctl_on 3 lock list | grep ' new .* told$'
+	ctl lock acquire --lease talker --ttl 1h --message "$most" told 2>said
+	expect_failure grep warning said
+	ctl lock acquire --lease talker --ttl 1h --message "y$most" told 2>said
+	grep 'warning: .* 200 bytes' said
+	answers 200 ".locks[] | select(.name == \"told\").holders[0].message == \"y${most:1}\"" api 1 /lock/status
+	ctl lock run --message "y$most" told-too true 2>said
+	grep 'warning: .* 200 bytes' said
+	ctl lock release --lease talker
+}
+
 wrong_command_lines_take_no_lock() {
 	expect_status 2 ctl lock acquire wrong
 	expect_status 2 ctl lock acquire --ttl 1m --lease '' wrong
@@ -263,6 +294,8 @@ the_rolling_reboot_never_has_two_servers_down() {
 run_cases \
 	a_lock_outlives_its_command \
 	a_lease_ends_by_its_ttl_a_break_or_a_release \
+	only_a_renewal_shortens_a_lease \
+	a_repeated_acquire_replaces_the_message \
 	wrong_command_lines_take_no_lock \
 	an_ordinary_user_has_leases_of_their_own_on_a_client \
 	a_waiter_that_is_killed_leaves_the_wait_queue \

@@ -88,6 +88,27 @@ static void a_lease_ends_after_its_ttl_and_not_before(void **state)
 	assert_int_equal(renew(w, 3, "x"), ST_NOT_FOUND);
 }
 
+static void only_a_renewal_shortens_a_lease(void **state)
+{
+	struct world *w = *state;
+	const struct core_lease_ref brief = ref_of("x", LEASE_MS / 8);
+	struct ask taking = {0}, renewal = {0};
+
+	assert_int_equal(try_lock(w, 2, "x", LEASE_MS).status, ST_OK);
+	assert_int_equal(try_lock(w, 3, "x", brief.ttl_ms).status, ST_OK);
+	notice(w, 2);
+	(void)core_lease_renew(core_at(w, 2), &brief, true, on_answer, &taking);
+	await(w, 2, &taking);
+	pass(w, LEASE_MS - 200);
+	assert_lock(w, "a", 1, 0);
+	notice(w, 3);
+	(void)core_lease_renew(core_at(w, 3), &brief, false, on_answer, &renewal);
+	await(w, 3, &renewal);
+	assert_answer(&renewal, ST_OK);
+	pass(w, LEASE_MS / 4);
+	assert_lock(w, "a", 0, 0);
+}
+
 static void most_renewals_write_nothing(void **state)
 {
 	struct world *w = *state;
@@ -283,6 +304,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		lease_test(a_lease_ends_after_its_ttl_and_not_before),
+		lease_test(only_a_renewal_shortens_a_lease),
 		lease_test(most_renewals_write_nothing),
 		lease_test(time_without_a_majority_does_not_count),
 		lease_test(frequent_elections_do_not_make_it_last_for_ever),
