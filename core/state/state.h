@@ -284,6 +284,8 @@ int state_vet(const void *command, size_t len, struct state_origin *ret_origin);
 ProtobufCBinaryData state_amend_move(const struct state *s, const ProtobufCBinaryData *command);
 /* Advance the index past an entry that is no command. */
 void state_skip(struct state *s, uint64_t index);
+/* For the restore of a backup: advance it past entries that may have pushed jobs. */
+void state_skip_lost(struct state *s, uint64_t index);
 
 uint64_t state_index(const struct state *s);
 /* Is this called from a hook, in the middle of a command? */

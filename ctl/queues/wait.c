@@ -98,7 +98,7 @@ int wait_report(const struct ctl *ctl, const struct fates *f)
 	tell(queue, f->removed, "message was", "messages were", " removed or purged, and not done");
 	tell(queue, f->unknown, "message is", "messages are",
 		" gone, perhaps without being done: the queue's record of removals does not go "
-		"back so far, or it never had such an id");
+		"back so far, an older backup was restored, or it never had such an id");
 	tell(queue, f->incomplete, "result is", "results are", " cut or missing");
 	if (f->left > 0) {
 		return CTL_OVERTIME;

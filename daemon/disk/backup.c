@@ -278,7 +278,7 @@ static int skip_old_tokens(struct state *s, struct snap_err err)
 			"new fencing tokens follow the clock, and would be too large: "
 			"check the date of this machine");
 	}
-	state_skip(s, index);
+	state_skip_lost(s, index);
 	return 0;
 }
 

@@ -7,6 +7,9 @@
  * the queue forgets the lower half, and the fate of all gone messages up to there is unknown.
  * So is the fate of an id below the first one that the queue has had, or above the last one.
  *
+ * The restore of a backup skips entries of the log, in which the old cluster may have pushed jobs.
+ * Their ids are one range too, with an unknown fate. Its size tells it from the ids of a push.
+ *
  * No command depends on this table, so nodes of older releases, which have none, agree on all else.
  */
 #include "core/state/internal.h"
@@ -28,13 +31,19 @@ static size_t range_from(const struct removals *r, uint64_t id)
 	return low;
 }
 
+/* Does it have all ids of an entry? */
+static bool is_skipped(struct removed_range range)
+{
+	return (range.last - range.first + 1) >> QUEUE_ID_SHIFT != 0;
+}
+
 enum queue_fate queue_fate_of(const struct queue *q, uint64_t public_id)
 {
 	const struct removals *r = &q->removals;
 	const size_t at = range_from(r, public_id);
 
 	if (at < r->n && r->ranges[at].first <= public_id) {
-		return QUEUE_FATE_REMOVED;
+		return is_skipped(r->ranges[at]) ? QUEUE_FATE_UNKNOWN : QUEUE_FATE_REMOVED;
 	}
 	if (public_id < MAX(r->known_from, r->first_id) || public_id >= r->end_id) {
 		return QUEUE_FATE_UNKNOWN;
@@ -130,6 +139,18 @@ void removals_doubt(struct state *s, const struct queue *place, uint64_t last_id
 		r->known_from =
 			MAX(r->known_from, MIN(last_id + 1, (s->index + 1) << QUEUE_ID_SHIFT));
 	}
+}
+
+void state_skip_lost(struct state *s, uint64_t index)
+{
+	for (struct queue *q = s->queues; q != NULL; q = q->next) {
+		struct removals *r = &q->removals;
+
+		queue_touch(s, q);
+		add(r, (s->index + 1) << QUEUE_ID_SHIFT);
+		r->ranges[r->n - 1].last = ((index + 1) << QUEUE_ID_SHIFT) - 1;
+	}
+	state_skip(s, index);
 }
 
 void removals_to_wire(const struct removals *r, Wire__SnapRemovals *ret_w)

@@ -82,6 +82,29 @@ tokens_grow_after_every_restore() {
 	token_grows oldest fourth
 }
 
+# The queue is in the backup, so it keeps its serial number.
+a_job_that_the_backup_lacks_is_not_done() {
+	local saved lost newer
+	in_new_dir
+	ctl queue set --keep-results 1h batch
+	saved=$(ctl --json queue push batch saved | jq -r .id)
+	ctl backup before
+	lost=$(ctl --json queue push batch lost | jq -r .id)
+	ctl restore before --dir new --listen "127.0.0.1:$((port + 8))"
+	local -x COORDFS_SOCKET=$PWD/new/http.sock
+	coordd --dir "$PWD/new" --secret-file "$cluster/secret" --http off 2>>"$work/new.log" &
+	wait_until 20 ctl status
+	newer=$(ctl --json queue push batch newer | jq -r .id)
+	ctl queue run -n batch -- cat
+	ctl queue wait batch "$saved" "$newer"
+	expect_status 125 ctl --json queue wait batch "$lost" >fates
+	jq -e '.unknown == 1 and .removed == 0' fates
+	expect_status 125 ctl --json queue wait --results batch "$saved" "$lost" "$newer" >fates
+	expect_equal "done unknown done" "$(jq -r .fate fates | xargs)" "the fates"
+	kill $!
+	wait $!
+}
+
 the_last_node_has_all_that_was_acknowledged() {
 	in_new_dir
 	seq 2 >"$(queue 1 jobs)"
@@ -111,4 +134,5 @@ run_cases \
 	a_directory_that_is_in_use_or_of_no_node_is_refused \
 	a_backup_goes_through_a_pipe \
 	tokens_grow_after_every_restore \
+	a_job_that_the_backup_lacks_is_not_done \
 	the_last_node_has_all_that_was_acknowledged
