@@ -85,7 +85,7 @@ void table_print_output(const char *output)
 	}
 }
 
-const char *table_time(double unix_ms, char ret_text[32])
+static const char *format_time(double unix_ms, bool seconds, char ret_text[32])
 {
 	time_t at = (time_t)(unix_ms / 1000);
 	time_t now = time(NULL);
@@ -97,7 +97,22 @@ const char *table_time(double unix_ms, char ret_text[32])
 		then.tm_yday == today.tm_yday && then.tm_year == today.tm_year ? "%H:%M"
 									       : "%F %H:%M",
 		&then);
+	if (seconds) {
+		const size_t len = strlen(ret_text);
+
+		(void)strftime(ret_text + len, 32 - len, ":%S", &then);
+	}
 	return ret_text;
+}
+
+const char *table_time(double unix_ms, char ret_text[32])
+{
+	return format_time(unix_ms, false, ret_text);
+}
+
+const char *table_time_with_seconds(double unix_ms, char ret_text[32])
+{
+	return format_time(unix_ms, true, ret_text);
 }
 
 /* Cut the text to `max` columns, the last of which then shows that something is missing. */

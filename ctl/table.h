@@ -47,5 +47,6 @@ void table_print_output(const char *output);
 
 /* Format a time of a report, in milliseconds of Unix time; without the day if that is today. */
 const char *table_time(double unix_ms, char ret_text[32]);
+const char *table_time_with_seconds(double unix_ms, char ret_text[32]);
 
 #endif

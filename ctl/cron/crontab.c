@@ -28,11 +28,11 @@ static const struct {
 } numbers[] = {
 	{"retries", offsetof(struct cron_settings, retries), {QUANTITY_COUNT, 0, 1000}},
 	{"retry-delay", offsetof(struct cron_settings, retry_delay_ms),
-		{QUANTITY_DURATION, 0, DAY_MS}},
+		{QUANTITY_SECONDS, 0, DAY_MS}},
 	{"grace", offsetof(struct cron_settings, grace_ms),
-		{QUANTITY_DURATION, SECOND_MS, 7 * DAY_MS}},
+		{QUANTITY_SECONDS, SECOND_MS, 7 * DAY_MS}},
 	{"max-time", offsetof(struct cron_settings, max_time_ms),
-		{QUANTITY_DURATION, 0, 365 * DAY_MS}},
+		{QUANTITY_SECONDS, 0, 365 * DAY_MS}},
 };
 
 struct reader {

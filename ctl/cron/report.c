@@ -22,7 +22,7 @@ static void add_time(struct table *t, double unix_s)
 {
 	char text[32];
 
-	table_add(t, "%s", unix_s > 0 ? table_time(unix_s * 1000, text) : "-");
+	table_add(t, "%s", unix_s > 0 ? table_time_with_seconds(unix_s * 1000, text) : "-");
 }
 
 static void add_result(struct table *t, const cJSON *run)
@@ -34,7 +34,7 @@ static void add_result(struct table *t, const cJSON *run)
 		table_add(t, "%s (%.0f)", result, ctl_number(run, "status"));
 	} else if (cJSON_HasObjectItem(run, "until")) {
 		table_add(t, "%s until %s", result,
-			table_time(ctl_number(run, "until") * 1000, until));
+			table_time_with_seconds(ctl_number(run, "until") * 1000, until));
 	} else {
 		table_add(t, "%s", result);
 	}
@@ -205,7 +205,7 @@ static void print_runs(const cJSON *runs)
 	{
 		if (cJSON_HasObjectItem(run, "output")) {
 			(void)printf("\nThe run that began at %s wrote:\n",
-				table_time(ctl_number(run, "began"), began));
+				table_time_with_seconds(ctl_number(run, "began"), began));
 			table_print_output(ctl_text(run, "output"));
 		}
 	}

@@ -140,9 +140,6 @@ static int64_t take_time(struct cron_state *s, int64_t now, struct cron_gap *ret
 	const int64_t first = s->next, earliest = now - s->grace_s;
 	int64_t t = first >= earliest ? first : next_after(s, earliest - 1), latest = 0;
 
-	if (s->retry_at != 0) {
-		give_up(s); /* there is no time left for its retries */
-	}
 	(void)cron_note_overdue(s, now); /* the caller stores the state anyway */
 	for (; t != 0 && t <= now; t = next_after(s, t)) {
 		latest = t;
@@ -154,21 +151,40 @@ static int64_t take_time(struct cron_state *s, int64_t now, struct cron_gap *ret
 	return latest;
 }
 
+/* The next time has come before the last run was repeated. If that run was only interrupted, the
+ * next one makes up for it, and inherits its losses: a job that never gets to its end must fail. */
+static bool pass_on(struct cron_state *s)
+{
+	if (s->retry_at == 0) {
+		return false;
+	}
+	s->retry_at = 0;
+	s->losses += s->last.result == CRON_STOPPED;
+	if (s->failures > 0 || s->losses >= CRON_LOSSES_MAX) {
+		give_up(s);
+		return false;
+	}
+	return true;
+}
+
 bool cron_begin(struct cron_state *s, const struct cron_run *run, struct cron_gap *ret_gap)
 {
 	const int64_t now = (int64_t)(run->began_ms / 1000);
+	bool inherits = false;
 	int64_t time = 0;
 
 	ASSERT(s->last.result != CRON_RUNNING);
 	*ret_gap = (struct cron_gap){0};
 	if (has_come(s, now)) {
+		inherits = pass_on(s);
 		time = take_time(s, now, ret_gap);
 	}
 	if (time == 0 && s->requested) {
 		time = now;
 	}
 	if (time != 0) {
-		s->failures = s->losses = 0;
+		s->failures = 0;
+		s->losses = inherits ? s->losses : 0;
 	} else if (cron_wake(s) <= now) {
 		time = s->last.time;
 	} else {

@@ -60,9 +60,10 @@ struct cron_state {
 	bool requested; /* by `cron run` */
 
 	struct cron_run last;
-	unsigned failures, losses; /* of the runs for last.time */
-	int64_t retry_at;          /* 0: it is not repeated */
-	int64_t succeeded;         /* when the last success has ended; 0: never */
+	unsigned failures,
+		losses;    /* of the runs for last.time; losses also of those it makes up for */
+	int64_t retry_at;  /* 0: it is not repeated */
+	int64_t succeeded; /* when the last success has ended; 0: never */
 
 	enum cron_health health, told_health;
 	int64_t missed, told_missed; /* the time that was last found overdue */

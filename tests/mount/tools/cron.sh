@@ -79,7 +79,7 @@ a_job_gets_what_cron_gives_it() {
 	lines_are got "a b env bash % one two"
 	expect_equal "out err" "$(ctl --json cron log env | jq -r .output | xargs)" "the output"
 	grep -x out said1
-	ctl cron log env | grep -E '^[0-9:]+ +[0-9:]+ +n1 +[0-9.]+s +done$'
+	ctl cron log env | grep -E '^([-0-9 ]*[0-9]{2}:[0-9]{2}:[0-9]{2} +){2}n1 +[0-9.]+s +done$'
 	ctl cron list | grep -E '^0 0 30 2 \*.* n1 +done +- +well +env$'
 	grep -E '^coordfs_cron_last_success_timestamp_seconds\{cron_job="env"\} [1-9][0-9]{9}$' "$(mnt 1)/status/metrics"
 	expect_no_output "jobs of --once-per" ctl --json lock runs

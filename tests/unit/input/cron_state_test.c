@@ -143,6 +143,36 @@ static void a_job_that_kills_its_machines_fails(void **state)
 	assert_string_equal(told(&s), "failed");
 }
 
+static void the_next_time_makes_up_for_an_interrupted_run(void **state)
+{
+	static const enum cron_result results[] = {CRON_STOPPED, CRON_LOST};
+	struct cron_job job = job_of("@hourly", "UTC");
+
+	job.is.retries = 1;
+	for (size_t i = 0; i < ARRAY_SIZE(results); i++) {
+		struct cron_state s = known(&job, MIDNIGHT - 1);
+		int64_t now = MIDNIGHT;
+
+		for (int run = 0; run < CRON_LOSSES_MAX; run++, now += HOUR) {
+			assert_int_equal(begin(&s, now, NULL), now);
+			assert_string_equal(told(&s), "");
+			end(&s, &job, results[i], now);
+		}
+		assert_int_equal(begin(&s, now, NULL), now);
+		assert_string_equal(told(&s), "failed");
+		end(&s, &job, CRON_DONE, now);
+		assert_string_not_equal(told(&s), "");
+
+		now += HOUR; /* an interrupted retry does not hide the failure before it */
+		assert_int_equal(begin(&s, now, NULL), now);
+		end(&s, &job, CRON_FAILED, now);
+		assert_int_equal(begin(&s, now + 60, NULL), now);
+		end(&s, &job, results[i], now + 60);
+		assert_int_equal(begin(&s, now + HOUR, NULL), now + HOUR);
+		assert_string_equal(told(&s), "failed");
+	}
+}
+
 static void the_line_that_was_edited_last_counts(void **state)
 {
 	const struct cron_job utc = job_of("0 2 * * *", "UTC"),
@@ -296,6 +326,7 @@ int main(void)
 		cmocka_unit_test(a_late_run_begins_only_within_the_grace_time),
 		cmocka_unit_test(a_failure_is_told_after_its_retries),
 		cmocka_unit_test(a_job_that_kills_its_machines_fails),
+		cmocka_unit_test(the_next_time_makes_up_for_an_interrupted_run),
 		cmocka_unit_test(the_line_that_was_edited_last_counts),
 		cmocka_unit_test(a_pause_leaves_times_out_but_no_request),
 		cmocka_unit_test(a_failure_is_told_also_after_a_success),

@@ -55,7 +55,7 @@ static void comments_apply_to_one_job(void **state)
 	CLEANUP(crontab_fini)
 	struct crontab tab =
 		accepted("# Name: Ann <ann@example.com>\n# name: night backup\n\n#Retries:2\n"
-			 "# note: any text\n# grace: 1h\n# max-time: 2h\n# retry-delay: 5s\n"
+			 "# note: any text\n# grace: 1h\n# max-time: 2h\n# retry-delay: 5\n"
 			 "@daily a\n@daily b\n# name: off\n# 0 2 * * * c\n@daily d\n");
 
 	assert_string_equal(tab.jobs[0].is.name, "night backup");
@@ -130,7 +130,7 @@ static void a_wrong_line_is_named(void **state)
 		{"0 0 2 * * * x", "line 1: the schedule has six fields"},
 		{"CRON_TZ=Europe/Berlim", "line 1: this machine has no time zone"},
 		{"CRON_TZ=../../../etc/localtime", "line 1: this machine has no time zone"},
-		{"# grace: 10", "line 1: 'grace' must"},
+		{"# grace: 1h30", "line 1: 'grace' must"},
 		{"# name: a/b", "line 1: a name is"},
 		{"# name: \033[1mx", "line 1: a name is"},
 		{"# name: a\n# name: b", "line 2: the next job is called 'a'"},
