@@ -113,6 +113,9 @@ const char *ctl_key(const struct ctl *ctl);
 double ctl_number(const cJSON *of, const char *field);
 const char *ctl_text(const cJSON *of, const char *field);
 bool ctl_is(const cJSON *of, const char *field);
+/* Use this to print what may contain the number of a client: cJSON would round its 16 digits, and
+ * add an exponent. The caller frees the text. */
+char *ctl_json(const cJSON *json);
 /* Is this number of a machine that of a client mount? */
 static inline bool ctl_is_client(double node)
 {

@@ -27,19 +27,10 @@ static void keep_matching(cJSON *list, const char *pattern)
 	}
 }
 
-/* The default of cJSON would write the 16 digits of a client's number with an exponent. */
-static void print_json(cJSON *report, cJSON *list)
+static void print_json(const cJSON *report)
 {
-	CLEANUP(freep) char *text = NULL;
-	char digits[32];
-	cJSON *row;
+	CLEANUP(freep) char *text = ctl_json(report);
 
-	cJSON_ArrayForEach(row, list)
-	{
-		(void)snprintf(digits, sizeof digits, "%.0f", ctl_number(row, "node"));
-		(void)cJSON_ReplaceItemInObjectCaseSensitive(row, "node", cJSON_CreateRaw(digits));
-	}
-	text = cJSON_PrintUnformatted(report);
 	(void)puts(text);
 }
 
@@ -89,7 +80,7 @@ int ctl_clients(const struct ctl *ctl)
 	ctl_tell_cut(a.json, "clients");
 	keep_matching(list, pattern != NULL ? pattern : "");
 	if (ctl->json) {
-		print_json(a.json, list);
+		print_json(a.json);
 	} else {
 		print_table(list);
 	}

@@ -421,7 +421,7 @@ static void print_value(const cJSON *field)
 	size_t len;
 
 	if (!cJSON_IsString(field)) {
-		value = cJSON_PrintUnformatted(field);
+		value = ctl_json(field);
 		(void)printf(" %s=%s", field->string, value);
 		return;
 	}

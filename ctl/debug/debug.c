@@ -193,7 +193,7 @@ static void print_json(const char *path, cJSON *missing)
 	CLEANUP(freep) char *text = NULL;
 
 	(void)cJSON_AddItemReferenceToObject(json, "missing", missing);
-	text = cJSON_PrintUnformatted(json);
+	text = ctl_json(json);
 	NEED_MEMORY(text != NULL);
 	(void)puts(text);
 	cJSON_Delete(json);

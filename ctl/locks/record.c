@@ -25,7 +25,7 @@ void record_fini(struct record *r)
 
 char *record_text(const struct record *r)
 {
-	CLEANUP(freep) char *run = cJSON_PrintUnformatted(r->run);
+	CLEANUP(freep) char *run = ctl_json(r->run);
 	char *text = NULL;
 	int len = asprintf(&text, "%s\n%s\n", r->done[0] != '\0' ? r->done : "0 not done yet", run);
 

@@ -88,7 +88,7 @@ static void show_run(struct listing *l, cJSON *run, const char *period, const ch
 	(void)cJSON_AddStringToObject(run, "once_per", period);
 	(void)cJSON_AddStringToObject(run, "name", name);
 	if (l->json) {
-		CLEANUP(freep) char *text = cJSON_PrintUnformatted(run);
+		CLEANUP(freep) char *text = ctl_json(run);
 
 		(void)puts(text);
 	} else {

@@ -298,7 +298,7 @@ static void expect_results(const struct ctl *ctl, const struct answer *a)
 	if (pushes(ctl) && ctl_number(a->json, "keep_results") == 0) {
 		ctl_fail(CTL_FAILED,
 			"%s: nothing was pushed, because the queue keeps no results: run 'coordctl "
-			"queue set --keep-results 1h %s'",
+			"queue set --keep-results 1d %s'",
 			queue, queue);
 	}
 }

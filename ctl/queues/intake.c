@@ -5,6 +5,7 @@
 
 #include <poll.h>
 #include <stdatomic.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "ctl/ctl.h"
@@ -159,7 +160,6 @@ static struct open_queues find_open(struct intake *in)
 struct search {
 	uint64_t end_ms;  /* of the time for which the queues may be empty */
 	uint64_t wait_ms; /* at least, for the next message */
-	bool told;        /* that it waits for a retry */
 	bool last;        /* the pool was idle before this request */
 };
 
@@ -185,11 +185,10 @@ static bool waits_for_pool(const struct intake *in, struct search *s)
 /* A queue with a message that waits for its retry, or for the rate, is not empty. */
 static void wait_for_retry(const struct intake *in, struct search *s)
 {
-	if (!s->told) {
+	if (!atomic_exchange(&in->pool.shared->told_of_wait, true)) {
 		(void)fprintf(stderr, "coordctl: %s: waiting for a retry, or for the rate\n",
 			in->request.queue);
 	}
-	s->told = true;
 	s->wait_ms = LOOK_MS;
 	s->end_ms = end_of_wait(in);
 }

@@ -131,7 +131,7 @@ static double note_progress(struct meter *m, struct sample now)
 
 static bool lacks_worker(struct meter *m, const struct meter_counts *c, uint64_t now_ms)
 {
-	if (!c->knows_workers || c->has_worker || c->left == 0) {
+	if (!c->knows_workers || c->has_worker || c->paused || c->left == 0) {
 		m->worked_ms = now_ms;
 	}
 	return now_ms >= m->worked_ms + NO_WORKER_MS;

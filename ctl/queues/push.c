@@ -370,8 +370,10 @@ int ctl_queue_push(const struct ctl *ctl)
 	if (ctl->at != NULL) {
 		p.at_unix_ms = when_parse(p.client, ctl->at);
 	}
-	if (ctl->wait) {
+	if (ctl->wait && !ctl->results) { /* a new queue would keep no results */
 		(void)make_queue(&p);
+	}
+	if (ctl->wait) {
 		p.awaited = batch_new(ctl, p.client);
 	}
 	if (*messages == NULL) {

@@ -2,6 +2,7 @@
  * queues.c - coordctl queue list, peek, dead, delayed, set: commands that take no message.
  */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "common/base64.h"
 #include "ctl/ctl.h"
@@ -54,21 +55,46 @@ static void add_depth(struct table *t, const cJSON *queue)
 	}
 }
 
+/* An older node reports none. */
+static const char *rate_of(const cJSON *queue)
+{
+	const char *rate = ctl_text(queue, "rate");
+
+	return rate[0] != '\0' && strcmp(rate, "0") != 0 ? rate : NULL;
+}
+
+/* Scripts may count the columns, so only a terminal gets RATE and KEEP-RESULTS. */
+static bool shows_batch_settings(const cJSON *report)
+{
+	const cJSON *queue;
+
+	cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(report, "queues"))
+	{
+		if (rate_of(queue) != NULL || ctl_number(queue, "keep_results_ms") != 0) {
+			return isatty(STDOUT_FILENO);
+		}
+	}
+	return false;
+}
+
 int ctl_queue_list(const struct ctl *ctl)
 {
 	static const char *const titles[] = {"MESSAGES", "IN FLIGHT", "READERS", "NODE",
-		"MAX-DELIVERIES", "TIMEOUT", "MAX-DEPTH", "QUEUE"};
+		"MAX-DELIVERIES", "TIMEOUT", "MAX-DEPTH", "RATE", "KEEP-RESULTS"};
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
-	struct table t = {.columns = ARRAY_SIZE(titles)};
-	const cJSON *queue;
 	CLEANUP(answer_fini) struct answer a = client_report(c, "/queue/status");
+	const bool is_wide = shows_batch_settings(a.json);
+	const size_t n_titles = ARRAY_SIZE(titles) - (is_wide ? 0 : 2);
+	struct table t = {.columns = n_titles + 1};
+	const cJSON *queue;
 
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {
-		for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
+		for (size_t i = 0; i < n_titles; i++) {
 			table_add(&t, "%s", titles[i]);
 		}
+		table_add(&t, "QUEUE");
 		cJSON_ArrayForEach(queue, cJSON_GetObjectItemCaseSensitive(a.json, "queues"))
 		{
 			add_depth(&t, queue);
@@ -82,6 +108,10 @@ int ctl_queue_list(const struct ctl *ctl)
 			add_limit(&t, ctl_number(queue, "max_deliveries"));
 			add_limit(&t, ctl_number(queue, "timeout_ms") / 1000);
 			add_limit(&t, ctl_number(queue, "max_depth"));
+			if (is_wide) {
+				table_add_text(&t, rate_of(queue) != NULL ? rate_of(queue) : "-");
+				add_limit(&t, ctl_number(queue, "keep_results_ms") / 1000);
+			}
 			table_add_text(&t, ctl_text(queue, "name"));
 		}
 		table_print(&t);
@@ -150,7 +180,7 @@ static void add_message(struct table *t, cJSON *message, struct client *c, const
 
 static void print_json(const cJSON *json)
 {
-	CLEANUP(freep) char *text = cJSON_PrintUnformatted(json);
+	CLEANUP(freep) char *text = ctl_json(json);
 
 	(void)puts(text);
 }

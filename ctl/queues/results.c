@@ -115,7 +115,7 @@ static void print_value(const cJSON *value)
 		json = xmalloc(JSON_QUOTED_MAX(strlen(text)) + 1);
 		*json_quote(json, text, strlen(text)) = '\0';
 	} else {
-		json = cJSON_PrintUnformatted(value);
+		json = ctl_json(value);
 	}
 	(void)fputs(json, stdout);
 }

@@ -105,7 +105,7 @@ int ctl_queue_show(const struct ctl *ctl)
 		failure_add_reason(c, queue, a.json);
 	}
 	if (ctl->json) {
-		CLEANUP(freep) char *text = cJSON_PrintUnformatted(a.json);
+		CLEANUP(freep) char *text = ctl_json(a.json);
 
 		(void)puts(text);
 	} else if (strcmp(ctl_text(a.json, "state"), "done") == 0) {

@@ -70,8 +70,9 @@ a_terminal_shows_the_progress() {
 	on_terminal 'coordctl queue push --wait shown <list'
 	shows '0 done, 0 running, 6 waiting, 0 dead, no worker'
 	ctl queue pause shown
-	worker 2 shown -j 2 >/dev/null
 	shows '6 waiting, 0 dead, paused'
+	worker 2 shown -j 2 >/dev/null
+	wait_until 20 eval "ctl --json queue list | jq -e '.queues[] | select(.name == \"shown\") | .readers == 2'"
 	ctl queue resume shown
 	shows '2 done, 2 running, 1 waiting, 1 dead, [0-9.]+/[smh], [0-9hms]+ left'
 	touch a b
@@ -241,6 +242,30 @@ json_has_each_job_with_its_fate() {
 	wait_until 10 lines_are log why
 }
 
+# cJSON alone rounds only some of these numbers, so a false node gives one of them.
+the_number_of_a_client_keeps_its_digits() {
+	local id node
+	keeping digits
+	worker c1 digits
+	send --json digits true >out
+	id=$(jq -r .id out)
+	ctl --json queue show digits "$id" >>out
+	node=$(ctl --json clients | grep -oE '"node":[0-9]+')
+	expect_equal 2 "$(grep -c "${node}[,}]" out)" "lines with $node"
+	python3 -c '
+import http.server, json, socketserver
+class Node(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        body = json.dumps({"serial": "1", "keep_results": 1,
+                           "jobs": [{"id": "7", "fate": "done", "result": "", "node": 6618367570480301}]}).encode()
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        self.close_connection = False
+socketserver.UnixStreamServer("node", Node).serve_forever()' &
+	wait_until 10 test -S node
+	coordctl --socket node --json queue wait --results digits 7 | grep -F '"node":6618367570480301}'
+}
+
 a_result_that_is_cut_or_missing_fails_the_sender() {
 	local id
 	keeping flawed
@@ -262,6 +287,10 @@ a_result_that_is_cut_or_missing_fails_the_sender() {
 
 results_need_the_setting() {
 	in_new_dir
+	expect_status 125 send plain job 2>said
+	grep 'there is no such queue' said
+	ctl --json queue list | jq -e 'all(.queues[]; .name != "plain")'
+	ctl queue set --max-depth 9 plain
 	expect_status 125 send plain job 2>said
 	grep 'queue set --keep-results' said
 	expect_status 1 ctl queue pop -n plain
@@ -379,9 +408,20 @@ a_job_that_is_put_off_has_not_failed() {
 }
 
 a_worker_that_drains_waits_for_the_rate() {
+	in_new_dir
 	ctl queue set --rate 4/s paced
 	seq 3 | ctl queue push paced
-	expect_equal 123 "$(ctl queue run -n paced -- cat)" "the jobs"
+	expect_equal 123 "$(ctl queue run -n paced -- cat 2>said)" "the jobs"
+	[ "$(grep -c 'for the rate' said)" -le 1 ]
+}
+
+only_a_terminal_gets_more_columns_in_the_list() {
+	keeping listed --rate 5/s
+	on_terminal 'coordctl queue list'
+	wait "$typist"
+	remains | grep -E 'MAX-DEPTH +RATE +KEEP-RESULTS +QUEUE$'
+	remains | grep -E ' 5/s +3600 +listed$'
+	ctl queue list | grep -E 'MAX-DEPTH +QUEUE$'
 }
 
 # --- the recipe ----------------------------------------------------------------------------------------------------
@@ -430,6 +470,7 @@ run_cases \
 	results_come_in_order_as_soon_as_each_is_next \
 	a_result_is_bytes_but_text_on_a_terminal \
 	json_has_each_job_with_its_fate \
+	the_number_of_a_client_keeps_its_digits \
 	a_result_that_is_cut_or_missing_fails_the_sender \
 	results_need_the_setting \
 	a_process_that_is_left_behind_spoils_no_later_result \
@@ -437,6 +478,7 @@ run_cases \
 	the_memory_of_a_sender_does_not_grow_with_its_results \
 	a_job_that_is_put_off_has_not_failed \
 	a_worker_that_drains_waits_for_the_rate \
+	only_a_terminal_gets_more_columns_in_the_list \
 	the_recipe_transcodes_a_directory \
 	results_outlast_a_restart_and_a_kill \
 	results_pass_a_proxy_while_a_node_dies
