@@ -29,11 +29,19 @@ def reports_a_loss(h, call):
     return call.error == "EIO" and may_meet_it and h.harmed(call.machine, 0, call.end, LOSES_WRITES)
 
 
+def misses_a_lost_value(h, call):
+    """A Changer comes back to values that it has made without fsync, which its machine may have lost."""
+    is_change = call.op == "step" and call.where[:2] == ["step", "change"]
+    return call.error == "ENOENT" and is_change and h.harmed(call.machine, 0, call.end, LOSES_WRITES)
+
+
 @rule
 def calls_fail_only_during_faults(h):
     """No call fails in a healthy cluster, nor because of `coordctl restart`."""
     for call in h.entries:
-        if call.error and not h.disturbed(call.since - AFTERMATH_S, call.end) and not reports_a_loss(h, call):
+        if not call.error or reports_a_loss(h, call) or misses_a_lost_value(h, call):
+            continue
+        if not h.disturbed(call.since - AFTERMATH_S, call.end):
             yield Finding(f"{call.op} has failed with {call.error}", [call], f"{call.op} {call.error.split(':')[0]}")
     for fault in h.faults:
         for machine, status, said in fault.restarted or ():
