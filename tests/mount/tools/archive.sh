@@ -3,6 +3,7 @@
 # of one cluster: machine 1 has only a static busybox, and machine 2 has Debian 13.
 
 # shellcheck disable=SC2016 # the shells of the machines expand their commands
+# shellcheck disable=SC2031 # no subshell changes $work or $BUILD for the cases
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
