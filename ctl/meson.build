@@ -16,7 +16,7 @@ ctl_sources = files(
   'cron/enrol.c',
   'cron/history.c',
   'cron/mail.c',
-  'cron/news.c',
+  'cron/notify.c',
   'cron/report.c',
   'cron/service.c',
   'cron/store.c',

@@ -1,22 +1,22 @@
 /*
- * image.c - changes that main memory lacks, and their write-back.
+ * image.c - dirty copies of values, called images, and their write-back to main memory.
  *
  * An image begins as a reference to the bytes in main memory. Each change makes new pieces, so the
- * pieces to write are those that differ from `base`. They fly in one command, or in several if they
- * are many: then main memory assembles them and applies them at once (core/state/values/value.h).
- * The image can be changed again meanwhile, and then flies again. With a store, the bytes of a
- * command go there first, and it is submitted when they are durable. base/command.c submits them,
- * and passes their results to landed().
+ * pieces to write are those that differ from `base`. They are written back in one command, or in
+ * several that main memory assembles and applies at once (core/state/values/value.h). An image
+ * that changes meanwhile is written back again. With a store, the bytes of a command go there
+ * first, and it is submitted when they are durable. base/command.c submits the commands, and
+ * passes their results to landed().
  *
- *   no image --change--> waits --half of `writeback`, sync, eviction--> flies --applied--> no image
+ *   no image --change--> waits --half of `writeback`, sync, eviction--> sent ---applied--> no image
  *                          ^                                              |
  *                          +--------------- changed meanwhile ------------+
  *
  * If main memory has had no change of the value for that half, the wait ends with the writer's
  * close.
  *
- * The image of a value of one piece can leave the node before main memory has it: it goes along
- * with the line, and the home sends it to the next holder. So several nodes may have it:
+ * The image of a value of one piece can leave the node before main memory has it: it is piggybacked
+ * on the line, and the home sends it to the next holder. So several nodes may have it:
  *   - each of them keeps the image until main memory has that revision or a later one, even after
  *     it has returned the line. So the change is lost only if all these nodes are;
  *   - the node that made the change still writes it back (it is `owed`), unless another node's

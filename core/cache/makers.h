@@ -51,7 +51,7 @@ void maker_end(struct maker *m);
 bool mark_is_own(const struct node *n, const struct core_maker *mark);
 /* The node that a new mark names; 0: a member would drop it. */
 uint64_t mark_node(const struct node *n);
-/* The maker of the mark, if it is one of this node that has marked this value; or NULL. */
+/* The owner of this ephemeral value that `mark` names, if that owner is on this node; or NULL. */
 struct maker *maker_here(const struct node *n, uint64_t file, const struct core_maker *mark);
 /* Does the maker of this mark live, as far as this node knows? */
 bool maker_lives(const struct node *n, uint64_t file, const struct core_maker *mark);

@@ -151,8 +151,8 @@ void locks_acquire_to_wire(const struct core_op *op, struct acquire_wire *ret_wi
 	acquire->from_name = op->from_name;
 }
 
-/* Does the acquire wait behind others? Then it is in no haste: those before it end their wait or
- * their hold by commands of their own, which take along what came before them. */
+/* True if the acquire will wait behind other waiters. It then needs no flush of its own: it cannot
+ * be granted before their releases or cancels, and the flush of those includes it. */
 static bool is_patient(const struct node *n, const struct core_op *op)
 {
 	const struct lock *l = state_lock(n->state, op->name, op->name_len);

@@ -49,7 +49,7 @@ const struct share *state_share_after(const struct state *s, const struct share 
 	return after == NULL ? &s->unlimited : after == &s->unlimited ? s->shares : after->hh.next;
 }
 
-/* Names need no more than that: they are part of the store, which the quota limits anyway. */
+/* A quota also limits queues and the values of locks here. Names count against it in the store. */
 static struct share_use use_of(
 	const struct state *s, enum share_kind kind, uint64_t own, uint64_t quota)
 {

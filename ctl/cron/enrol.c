@@ -22,8 +22,8 @@ struct follower {
 	const struct cron_service *service;
 	struct client *client; /* owned */
 	char list[CRON_HOST_MAX + 16];
-	cJSON *jobs;   /* owned: the list that the crontab gives */
-	cJSON *former; /* owned: the list after its first write */
+	cJSON *jobs;    /* owned: the list that the crontab gives */
+	cJSON *interim; /* owned: the list after its first write */
 };
 
 /* --- records --------------------------------------------------------------------------- */
@@ -91,21 +91,21 @@ static char *with_intent(void *arg, const char *text)
 	const cJSON *item;
 	bool is_same;
 
-	cJSON_Delete(f->former);
-	f->former = cJSON_CreateObject();
+	cJSON_Delete(f->interim);
+	f->interim = cJSON_CreateObject();
 	cJSON_ArrayForEach(item, f->jobs)
 	{
-		(void)body_add(f->former, item->string, ctl_text(stored, item->string));
+		(void)body_add(f->interim, item->string, ctl_text(stored, item->string));
 	}
 	for (item = cJSON_IsObject(stored) ? stored->child : NULL; item != NULL;
 		item = item->next) {
 		if (item_of(f->jobs, item->string) == NULL && cron_name_is_valid(item->string)) {
-			(void)cJSON_AddNullToObject(f->former, item->string);
+			(void)cJSON_AddNullToObject(f->interim, item->string);
 		}
 	}
-	is_same = cJSON_Compare(f->former, f->jobs, true);
+	is_same = cJSON_Compare(f->interim, f->jobs, true);
 	cJSON_Delete(stored);
-	return is_same ? NULL : cJSON_PrintUnformatted(f->former);
+	return is_same ? NULL : cJSON_PrintUnformatted(f->interim);
 }
 
 /* cron_edit.change: the second write. */
@@ -155,7 +155,7 @@ static void retire_dropped(const struct follower *f)
 	cJSON *lists = NULL;
 	const cJSON *item;
 
-	cJSON_ArrayForEach(item, f->former)
+	cJSON_ArrayForEach(item, f->interim)
 	{
 		if (cJSON_IsNull(item)) {
 			lists = lists != NULL ? lists : all_lists(f->client);
@@ -175,9 +175,9 @@ static void read_records(const struct follower *f)
 
 	for (const struct cron_job *job = v->tab.jobs; job != v->tab.jobs + v->tab.n_jobs; job++) {
 		const char *name = job->is.name;
-		const bool is_edited = f->former != NULL && strcmp(ctl_text(f->former, name),
-								    ctl_text(f->jobs, name)) != 0;
-		enum cron_health news;
+		const bool is_edited = f->interim != NULL && strcmp(ctl_text(f->interim, name),
+								     ctl_text(f->jobs, name)) != 0;
+		enum cron_health reason;
 		struct cron_state s;
 		const enum cron_stored stored = cron_enrol(v, f->client, job, is_edited, &s);
 
@@ -187,7 +187,8 @@ static void read_records(const struct follower *f)
 				s.schedule.text, s.zone);
 		}
 		cron_wish(v, job,
-			stored == CRON_REFUSED || cron_has_news(&s, &news) ? 0 : cron_wake(&s));
+			stored == CRON_REFUSED || cron_must_notify(&s, &reason) ? 0
+										: cron_wake(&s));
 	}
 }
 
@@ -198,12 +199,12 @@ static void enrol_all(struct follower *f)
 
 	need(listed);
 	read_records(f);
-	if (listed != CRON_REFUSED && !cJSON_Compare(f->former, f->jobs, true)) {
+	if (listed != CRON_REFUSED && !cJSON_Compare(f->interim, f->jobs, true)) {
 		retire_dropped(f);
 		need(cron_announce(f->client, f->list));
 		need(cron_edit(f->client, &(struct cron_edit){f->list, NULL, with_jobs, f}));
 	}
-	cJSON_Delete(TAKE(f->former));
+	cJSON_Delete(TAKE(f->interim));
 }
 
 /* Wait for a while until the announcements have another version; "": do not wait. */

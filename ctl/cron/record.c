@@ -82,9 +82,9 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->retry_at = number(json, "retry");
 	s->succeeded = number(json, "succeeded");
 	s->health = choice(text_of(json, "health"), cron_health_names, CRON_HEALTHS);
-	s->told_health = choice(text_of(json, "told"), cron_health_names, CRON_HEALTHS);
+	s->notified_health = choice(text_of(json, "told"), cron_health_names, CRON_HEALTHS);
 	s->missed = number(json, "missed");
-	s->told_missed = cJSON_HasObjectItem(json, "must_notify") ? 0 : s->missed;
+	s->notified_missed = cJSON_HasObjectItem(json, "must_notify") ? 0 : s->missed;
 	s->failure_to_notify = strtoull(text_of(json, "failure"), NULL, 10);
 	cJSON_Delete(json);
 }
@@ -183,9 +183,9 @@ char *cron_record_text(const struct cron_state *s)
 	add_number(json, "retry", s->retry_at);
 	add_number(json, "succeeded", s->succeeded);
 	add_health(json, "health", s->health);
-	add_health(json, "told", s->told_health);
+	add_health(json, "told", s->notified_health);
 	add_number(json, "missed", s->missed);
-	add_flag(json, "must_notify", s->missed != s->told_missed);
+	add_flag(json, "must_notify", s->missed != s->notified_missed);
 	add_token(json, "failure", s->failure_to_notify);
 	line = cJSON_PrintUnformatted(json);
 	cJSON_Delete(json);

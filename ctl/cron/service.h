@@ -1,13 +1,13 @@
 /*
  * service.h - the processes of `coordctl cron FILE`.
  *
- *   coordctl       reads the crontab, and sleeps until a job needs a look (service.c)
+ *   coordctl       reads the crontab, and sleeps until a job must be checked (service.c)
  *    |- follower   makes the jobs known, and reads their records after each announcement (enrol.c)
- *    `- turn       one for each look at a job: runs it, or waits for the end of its run elsewhere,
- *                  and tells the user (turn.c, command.c, news.c)
+ *    `- turn       one for each check of a job: runs it, or waits for the end of its run elsewhere,
+ *                  and notifies the user (turn.c, command.c, notify.c)
  *
  * Only the children talk to the cluster, so nothing delays the times of other jobs. They tell the
- * first process when to look at a job again.
+ * first process when to check a job again.
  */
 #ifndef COORDFS_CTL_CRON_SERVICE_H
 #define COORDFS_CTL_CRON_SERVICE_H
@@ -33,8 +33,8 @@ struct cron_service {
 
 /* The time of the cluster, in Unix seconds. */
 int64_t cron_now(void);
-/* Ask for a look at the job at this time, which may be CRON_NEVER. The first process starts no turn
- * for a job while it has one that has not asked yet. */
+/* Ask for a check of the job at this time, which may be CRON_NEVER. The first process starts no
+ * turn for a job while it has one that has not asked yet. */
 void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time);
 /* Print "coordctl: job NAME: …". */
 void PRINTF_LIKE(2, 3) cron_say(const char *name, const char *fmt, ...);
@@ -59,7 +59,7 @@ struct cron_command {
 	char *line;
 	const char *input;
 	int64_t time;
-	const char *reason; /* of news; otherwise NULL */
+	const char *reason; /* of a notification; otherwise NULL */
 	uint64_t max_time_ms;
 	const struct stderr_copy *output; /* NULL: that of coordctl */
 	struct grant grant;
@@ -75,10 +75,10 @@ bool cron_command_lock(
 struct run_end cron_command_run(struct cron_command *m, struct client *c);
 void cron_command_cancel(struct cron_command *m, struct client *c);
 
-/* --- news.c ---------------------------------------------------------------------------- */
+/* --- notify.c -------------------------------------------------------------------------- */
 
-/* Tell the user what is new in `s`, which is brought up to date. */
-void cron_tell(const struct cron_service *v, struct client *c, const struct cron_job *job,
+/* Send the notifications that are pending in `s`, and bring `s` up to date. */
+void cron_notify(const struct cron_service *v, struct client *c, const struct cron_job *job,
 	struct cron_state *s);
 
 #endif

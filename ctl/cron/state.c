@@ -231,26 +231,28 @@ void cron_end(
 
 /* A missed time and a failure are reported even if a later run has succeeded. Of the two, the one
  * that the job has now comes last. */
-bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news)
+bool cron_must_notify(const struct cron_state *s, enum cron_health *ret_reason)
 {
-	const bool has_miss = s->missed != s->told_missed, has_failure = s->failure_to_notify != 0;
+	const bool has_miss = s->missed != s->notified_missed;
+	const bool has_failure = s->failure_to_notify != 0;
 
-	*ret_news = s->health;
+	*ret_reason = s->health;
 	if (has_failure && (!has_miss || s->health == CRON_WAS_MISSED)) {
-		*ret_news = CRON_HAS_FAILED;
+		*ret_reason = CRON_HAS_FAILED;
 	} else if (has_miss) {
-		*ret_news = CRON_WAS_MISSED;
+		*ret_reason = CRON_WAS_MISSED;
 	}
-	return has_miss || has_failure || s->health != s->told_health;
+	return has_miss || has_failure || s->health != s->notified_health;
 }
 
-void cron_told(struct cron_state *s, const struct cron_state *was)
+void cron_notified(struct cron_state *s, const struct cron_state *was)
 {
-	(void)cron_has_news(was, &s->told_health); /* it has */
-	if (s->told_health == CRON_WAS_MISSED) {
-		s->told_missed = was->missed;
+	(void)cron_must_notify(was, &s->notified_health); /* one is pending */
+	if (s->notified_health == CRON_WAS_MISSED) {
+		s->notified_missed = was->missed;
 	}
-	if (s->told_health == CRON_HAS_FAILED && s->failure_to_notify == was->failure_to_notify) {
+	if (s->notified_health == CRON_HAS_FAILED &&
+		s->failure_to_notify == was->failure_to_notify) {
 		s->failure_to_notify = 0;
 	}
 }

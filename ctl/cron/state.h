@@ -65,9 +65,9 @@ struct cron_state {
 	int64_t retry_at;  /* 0: it is not repeated */
 	int64_t succeeded; /* when the last success has ended; 0: never */
 
-	enum cron_health health, told_health;
-	int64_t missed, told_missed; /* the time that was last found overdue */
-	uint64_t failure_to_notify;  /* the token of that run; 0: none */
+	enum cron_health health, notified_health;
+	int64_t missed, notified_missed; /* the time that was last found overdue */
+	uint64_t failure_to_notify;      /* the token of that run; 0: none */
 };
 
 /* The times from `first` to before `until` get no run; `first` 0: there are none. */
@@ -98,9 +98,9 @@ bool cron_begin(struct cron_state *s, const struct cron_run *run, struct cron_ga
 void cron_end(
 	struct cron_state *s, const struct cron_settings *is, enum cron_result result, int64_t now);
 
-/* Is there something that the user has not been told? */
-bool cron_has_news(const struct cron_state *s, enum cron_health *ret_news);
-/* The user has been told the news of the state `was`. */
-void cron_told(struct cron_state *s, const struct cron_state *was);
+/* True if a notification is pending. */
+bool cron_must_notify(const struct cron_state *s, enum cron_health *ret_reason);
+/* The notification for the state `was` has been delivered. */
+void cron_notified(struct cron_state *s, const struct cron_state *was);
 
 #endif

@@ -13,7 +13,7 @@
 #include "ctl/http/cluster_time.h"
 
 #define CUT_SHORT_MAX_MS 1000u /* for the record of a lost run: the node is probably away */
-#define NEWS_AGAIN_S 60        /* arbitrary */
+#define NOTIFY_AGAIN_S 60      /* arbitrary */
 
 struct turn {
 	struct cron_command command;
@@ -164,13 +164,13 @@ static void run(struct turn *t)
 	struct cron_command *m = &t->command;
 	const int mail = mail_begin(m->service, m->job, "has run");
 	const off_t head = lseek(mail, 0, SEEK_CUR);
-	enum cron_health news;
+	enum cron_health reason;
 	struct run_end end;
 	char time[48];
 
 	/* Another turn sends notifications meanwhile, and notices if this run takes too long. */
 	cron_wish(m->service, m->job,
-		cron_has_news(&t->state, &news) ? 0 : cron_overdue_at(&t->state));
+		cron_must_notify(&t->state, &reason) ? 0 : cron_overdue_at(&t->state));
 	cron_say(m->job->is.name, "runs for %s",
 		zone_time_text(t->state.zone, t->state.last.time, time));
 	m->time = t->state.last.time;
@@ -193,7 +193,7 @@ static void take_lock(struct turn *t)
 	const struct cron_service *v = t->command.service;
 	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
 	const int64_t wait_s =
-		overdue_at > now ? MIN(overdue_at - now, NEWS_AGAIN_S) : NEWS_AGAIN_S;
+		overdue_at > now ? MIN(overdue_at - now, NOTIFY_AGAIN_S) : NOTIFY_AGAIN_S;
 	struct cron_edit edit = edit_of(t);
 	enum cron_stored stored;
 
@@ -255,7 +255,7 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 				 .ended = record_end},
 		.client = client_new(v->ctl->socket)};
 	CLEANUP(answer_fini) struct answer status = {0};
-	enum cron_health news;
+	enum cron_health reason;
 	int64_t wake;
 
 	if (!cluster_time_ask(t.client, &status)) {
@@ -263,16 +263,17 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 	}
 	read_state(&t);
 	if (t.state.last.result == CRON_RUNNING) {
-		cron_tell(v, t.client, job, &t.state);
+		cron_notify(v, t.client, job, &t.state);
 	}
 	if (cron_wake(&t.state) <= cron_now()) {
 		take_lock(&t);
 		end_if_outdated(v);
 		read_state(&t);
 	}
-	cron_tell(v, t.client, job, &t.state);
+	cron_notify(v, t.client, job, &t.state);
 	wake = cron_wake(&t.state);
 	cron_wish(v, job,
-		cron_has_news(&t.state, &news) ? MIN(wake, cron_now() + NEWS_AGAIN_S) : wake);
+		cron_must_notify(&t.state, &reason) ? MIN(wake, cron_now() + NOTIFY_AGAIN_S)
+						    : wake);
 	ctl_end(CTL_OK);
 }

@@ -154,7 +154,7 @@ static int ask(const struct grant *g, struct client *c, uint64_t wait_ms, struct
 	return client_ask(c, path, acquire_body(g, wait_ms), wait_ms + slice_ms, ret_answer);
 }
 
-enum verdict {
+enum outcome {
 	GRANTED,
 	HELD_BY_OTHERS,
 	UNDECIDED, /* ask again */
@@ -162,8 +162,8 @@ enum verdict {
 
 /* Ends the process if there is no use in asking again. `is_last`: the time to wait is over.
  * `may_start`: a node that has just started is still waited for. */
-static enum verdict judge(const struct grant *g, struct client *c, int rc, const struct answer *a,
-	bool is_last, bool may_start)
+static enum outcome outcome_of(const struct grant *g, struct client *c, int rc,
+	const struct answer *a, bool is_last, bool may_start)
 {
 	if (rc < 0 && (!client_reached(c) || is_last)) {
 		client_fail(c, rc);
@@ -222,7 +222,7 @@ static bool wait_for_lock(struct grant *g, struct client *c, struct waiter *w)
 			}
 			continue;
 		}
-		switch (judge(g, c, rc, &a, left_ms == 0, waited_ms < STARTS_MS)) {
+		switch (outcome_of(g, c, rc, &a, left_ms == 0, waited_ms < STARTS_MS)) {
 		case GRANTED:
 			take_grant(g, &a);
 			return true;

@@ -44,7 +44,7 @@ struct batch {
 	struct id_ranges ids;
 	uint64_t total;
 	struct fates fates; /* of the jobs that have left `ids` */
-	bool untold;        /* a node was too old to report removed jobs */
+	bool lacks_removed; /* a node was too old to report removed jobs */
 	uint64_t look_ms;   /* when to poll next while the list is pushed */
 	struct early_deaths early;
 	struct results *results; /* owned; NULL: they are not wanted */
@@ -234,7 +234,7 @@ static void pass_ended(struct batch *b, const struct wait *w, const struct answe
 	b->fates.died += answer_u64(a, "died");
 	b->fates.removed += answer_u64(a, "removed");
 	b->fates.unknown += answer_u64(a, "unknown");
-	b->untold = b->untold || !cJSON_HasObjectItem(a->json, "removed");
+	b->lacks_removed = b->lacks_removed || !cJSON_HasObjectItem(a->json, "removed");
 	id_ranges_drop(&b->ids, ended);
 }
 
@@ -414,7 +414,7 @@ static void warn_of_old_node(const struct batch *b, const struct wait *w)
 {
 	const struct fates *f = &b->fates;
 
-	if (b->untold && f->left + f->died + f->removed + f->unknown == 0) {
+	if (b->lacks_removed && f->left + f->died + f->removed + f->unknown == 0) {
 		expect_no_hidden_death(b, w);
 		(void)fprintf(stderr,
 			"coordctl: %s: the jobs have ended, but the node is too old to tell "

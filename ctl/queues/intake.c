@@ -41,8 +41,9 @@ int intake_missing_status(const struct intake *in)
 	return in->pool.shared->succeeded ? 0 : in->pool.shared->missing_status;
 }
 
-/* A pause would only hold up the jobs behind this one, if they are to show whether the pool works,
- * or others have shown that. Each worker may have had a mistyped job since then. */
+/* True after status 126 or 127 while the job, and not the machine, may be at fault. At the job's
+ * first delivery, the next jobs will show which. At a later one, the pool must have had a success,
+ * and no more such jobs since then than it has workers. */
 static bool needs_no_pause(const struct intake *in, const struct message *m, enum intake_end end)
 {
 	const struct pool_shared *shared = in->pool.shared;

@@ -155,7 +155,8 @@ static void print_result(const struct results *r, cJSON *job)
 
 /* --- jobs without a result ------------------------------------------------------------- */
 
-static void tell(const struct results *r, const cJSON *job, const char *what, const char *more)
+static void report_job(
+	const struct results *r, const cJSON *job, const char *what, const char *more)
 {
 	char place[48] = "";
 
@@ -189,23 +190,23 @@ static const char *flaw_of(const cJSON *job)
 	return "its result was not kept, or has expired";
 }
 
-static void judge(const struct results *r, const cJSON *job, struct fates *fates)
+static void count_fate(const struct results *r, const cJSON *job, struct fates *fates)
 {
 	const char *fate = ctl_text(job, "fate");
 
 	if (strcmp(fate, "dead") == 0) {
 		CLEANUP(freep) char *why = table_text(ctl_text(job, "reason"), true);
 
-		tell(r, job, "is dead: ", why);
+		report_job(r, job, "is dead: ", why);
 		fates->died++;
 	} else if (strcmp(fate, "removed") == 0) {
-		tell(r, job, "was removed or purged", "");
+		report_job(r, job, "was removed or purged", "");
 		fates->removed++;
 	} else if (strcmp(fate, "done") != 0) {
-		tell(r, job, "is gone or was never in this queue: its fate is unknown", "");
+		report_job(r, job, "is gone or was never in this queue: its fate is unknown", "");
 		fates->unknown++;
 	} else if (flaw_of(job) != NULL) {
-		tell(r, job, "is done, but ", flaw_of(job));
+		report_job(r, job, "is done, but ", flaw_of(job));
 		fates->incomplete++;
 	}
 }
@@ -222,5 +223,5 @@ void results_print(struct results *r, cJSON *job, struct fates *fates)
 		ctl_fail(CTL_FAILED, "the results cannot be written: %s", strerror(errno));
 	}
 	r->printed++;
-	judge(r, job, fates);
+	count_fate(r, job, fates);
 }

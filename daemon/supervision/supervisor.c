@@ -37,9 +37,9 @@
 /* Silence is counted in periods that this process has seen pass. So coordd is not killed after
  * both were frozen, or after the machine has slept. */
 #define HANG_PERIODS 4
-/* A slow loop looks like a hang, too. So the second kill without progress, and each later one,
- * doubles the periods. Progress is a loop that has run for PROGRESS_LIMITS times the present limit.
- * The numbers are arbitrary. */
+/* A slow loop looks like a hang, too. So the second kill in a row, and each later one, doubles the
+ * periods. They are reset when the loop has run without a hang for PROGRESS_LIMITS times the
+ * present limit. The numbers are arbitrary. */
 #define HANG_DOUBLINGS_MAX 8
 #define PROGRESS_LIMITS 10
 /* A start has no loop that could report, and may read data for minutes. So it is silent only while

@@ -45,8 +45,8 @@ static bool has_moved(const struct cached_inode *c)
 	       now.placed != now.file;
 }
 
-/* A new directory that programs have only looked at may lose its entry for a moment. Recursive
- * watchers would otherwise never hear of it. */
+/* True unless `c` is a new directory that no program has entered or opened. The kernel's entry of
+ * such a directory can be dropped for a moment, so that recursive watchers get its creation. */
 static bool needs_entry(const struct cached_inode *c)
 {
 	return c->type != S_IFDIR || has_moved(c) || c->may_be_entered || c->is_inherited ||

@@ -39,7 +39,7 @@ static bool is_waiting(struct inotify *in, const struct core_stored *s)
 	return s->dir != 0 && schedule_changes_name(in->schedule, s->dir, s->name);
 }
 
-/* Has the kernel raised the events of this change, or of a later one, and are they the last? */
+/* True if this mount made the change or a later one, and no event of the name is still queued. */
 static bool is_raised(struct inotify *in, const struct core_change *change)
 {
 	const struct core_stored *at = &change->at;

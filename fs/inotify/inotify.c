@@ -24,7 +24,7 @@ static bool locks_dir_of(const struct cached_op *op, const struct call *call, si
 		       (op->dir == n->file || op->new_dir == n->file));
 }
 
-/* A worker that waited for one lock of the kernel would keep others, for which programs wait. */
+/* True if the call would block on one inode lock while it holds another that programs need. */
 static bool is_blocked(struct inotify *in, const struct call *call)
 {
 	const struct cached_op *op;

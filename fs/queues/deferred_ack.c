@@ -1,5 +1,5 @@
 /*
- * deferred_ack.c - keeps the last message of a closed description in flight until its verdict.
+ * deferred_ack.c - keeps the last message of a closed description in flight until its outcome.
  *
  * closer.c waits for one watched process after the other, within one time limit for all.
  */
@@ -70,26 +70,26 @@ static void warn_of_lost_status(const struct queue_deferred_ack *a)
 
 static void wait_is_over(void *arg);
 
-/* Carries the verdict out and frees `a`, or waits for the next process. */
-static void proceed(struct queue_deferred_ack *a, struct delivery_verdict verdict)
+/* Carries the outcome out and frees `a`, or waits for the next process. */
+static void proceed(struct queue_deferred_ack *a, struct delivery_outcome outcome)
 {
 	struct fs *fs = a->fs;
 	const uint64_t left_ms = a->until_ms - MIN(a->until_ms, uv_now(fs->loop));
 
-	while (verdict.fate == DELIVERY_UNDECIDED) {
+	while (outcome.fate == DELIVERY_UNDECIDED) {
 		if (queue_closer_await(
 			    fs, queue_tracker_awaited(&a->tracker), left_ms, wait_is_over, a)) {
 			core_pop_leave(fs->o.core, a->pop);
 			save(a);
 			return;
 		}
-		verdict = queue_track_wait_end(&a->tracker, left_ms == 0);
+		outcome = queue_track_wait_end(&a->tracker, left_ms == 0);
 	}
-	if (verdict.fate == DELIVERY_DONE) {
+	if (outcome.fate == DELIVERY_DONE) {
 		warn_of_lost_status(a);
 		queue_taken_ack(fs, a->queue, &a->reader, a->pop);
 	} else {
-		core_pop_blame(a->pop, verdict.reason);
+		core_pop_blame(a->pop, outcome.reason);
 		core_pop_fail(fs->o.core, a->pop, 0);
 	}
 	ack_free(a);
@@ -102,7 +102,7 @@ static void wait_is_over(void *arg)
 	proceed(a, queue_track_wait_end(&a->tracker, uv_now(a->fs->loop) >= a->until_ms));
 }
 
-void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delivery_verdict verdict)
+void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delivery_outcome outcome)
 {
 	struct queue_deferred_ack *a = xcalloc(1, sizeof(*a));
 	struct core_message m;
@@ -119,7 +119,7 @@ void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delive
 		a->attempt = m.deliveries;
 	}
 	DL_APPEND(h->fs->queue_state->deferred_acks, a);
-	proceed(a, verdict);
+	proceed(a, outcome);
 }
 
 /* --- a new process takes over --------------------------------------------------------------- */
@@ -154,13 +154,13 @@ int load_queue_verdict(struct fs *fs, const Saved__QueueVerdict *w)
 
 static void resume(struct queue_deferred_ack *a)
 {
-	struct delivery_verdict verdict = queue_tracker_inherit(a->fs, &a->tracker);
+	struct delivery_outcome outcome = queue_tracker_inherit(a->fs, &a->tracker);
 
-	if (verdict.fate == DELIVERY_UNDECIDED) {
-		verdict = queue_track_release(&a->tracker);
+	if (outcome.fate == DELIVERY_UNDECIDED) {
+		outcome = queue_track_release(&a->tracker);
 	}
 	a->until_ms = uv_now(a->fs->loop) + EXIT_MS;
-	proceed(a, verdict);
+	proceed(a, outcome);
 }
 
 void queue_deferred_acks_taken_over(struct fs *fs)

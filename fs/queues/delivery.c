@@ -6,7 +6,7 @@
 #include "include/coordfs/check.h"
 #include "include/coordfs/util.h"
 
-static const struct delivery_verdict undecided = {.fate = DELIVERY_UNDECIDED};
+static const struct delivery_outcome undecided = {.fate = DELIVERY_UNDECIDED};
 
 /* For TASK_ENDS or worse. */
 static const char *failure_text(enum task_end end)
@@ -86,11 +86,11 @@ static void note_close(struct delivery *d, const struct delivery_process *closer
 	}
 }
 
-static void note_exit(struct delivery *d, const struct delivery_process *news)
+static void note_exit(struct delivery *d, const struct delivery_process *exited)
 {
 	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {
-		if (d->processes[i].is_watched && d->processes[i].pid == news->pid) {
-			d->processes[i] = *news;
+		if (d->processes[i].is_watched && d->processes[i].pid == exited->pid) {
+			d->processes[i] = *exited;
 		}
 	}
 }
@@ -107,27 +107,27 @@ static void move(struct delivery *d, enum delivery_state state)
 	}
 }
 
-static struct delivery_verdict fail(struct delivery *d, const char *reason)
+static struct delivery_outcome fail(struct delivery *d, const char *reason)
 {
 	move(d, DELIVERY_NONE);
-	return (struct delivery_verdict){DELIVERY_FAILED, reason};
+	return (struct delivery_outcome){DELIVERY_FAILED, reason};
 }
 
 /* In doubt, a process has failed. */
-static struct delivery_verdict decide(struct delivery *d, enum task_end end)
+static struct delivery_outcome decide(struct delivery *d, enum task_end end)
 {
 	if (end >= TASK_ENDS) {
-		struct delivery_verdict verdict = fail(d, failure_text(end));
+		struct delivery_outcome outcome = fail(d, failure_text(end));
 
-		verdict.is_doubtful = end == TASK_ENDS;
-		return verdict;
+		outcome.is_doubtful = end == TASK_ENDS;
+		return outcome;
 	}
 	move(d, DELIVERY_NONE);
-	return (struct delivery_verdict){.fate = DELIVERY_DONE};
+	return (struct delivery_outcome){.fate = DELIVERY_DONE};
 }
 
 /* The file is closed: decides, unless a watched process can still change the outcome. */
-static struct delivery_verdict settle(struct delivery *d)
+static struct delivery_outcome settle(struct delivery *d)
 {
 	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {
 		if (d->processes[i].end >= TASK_ENDS && !d->processes[i].is_watched) {
@@ -151,7 +151,7 @@ static void on_new_reader(struct delivery *d, const uint32_t *worker)
 	}
 }
 
-static struct delivery_verdict on_ask(struct delivery *d, const struct delivery_event *e)
+static struct delivery_outcome on_ask(struct delivery *d, const struct delivery_event *e)
 {
 	const enum task_end end = e->by_reader ? TASK_GOES_ON : worst_end(d, DELIVERY_READER);
 
@@ -162,7 +162,7 @@ static struct delivery_verdict on_ask(struct delivery *d, const struct delivery_
 	return decide(d, end);
 }
 
-static struct delivery_verdict on_release(struct delivery *d)
+static struct delivery_outcome on_release(struct delivery *d)
 {
 	const enum task_end end = worst_end(d, DELIVERY_READER);
 
@@ -172,7 +172,7 @@ static struct delivery_verdict on_release(struct delivery *d)
 	return end >= TASK_ENDS ? decide(d, end) : fail(d, "has not read the message to its end");
 }
 
-static struct delivery_verdict step(struct delivery *d, const struct delivery_event *e)
+static struct delivery_outcome step(struct delivery *d, const struct delivery_event *e)
 {
 	const bool has_message = d->state != DELIVERY_NONE;
 	const bool has_more = d->state == DELIVERY_NONE || d->state == DELIVERY_PARTIAL;
@@ -228,13 +228,13 @@ static struct delivery_verdict step(struct delivery *d, const struct delivery_ev
 	UNREACHABLE();
 }
 
-struct delivery_verdict delivery_step(struct delivery *d, const struct delivery_event *e)
+struct delivery_outcome delivery_step(struct delivery *d, const struct delivery_event *e)
 {
-	const struct delivery_verdict verdict = step(d, e);
+	const struct delivery_outcome outcome = step(d, e);
 
 	ASSERT(delivery_is_valid(d));
-	ASSERT(verdict.fate == DELIVERY_UNDECIDED || d->state == DELIVERY_NONE);
-	return verdict;
+	ASSERT(outcome.fate == DELIVERY_UNDECIDED || d->state == DELIVERY_NONE);
+	return outcome;
 }
 
 bool delivery_is_valid(const struct delivery *d)

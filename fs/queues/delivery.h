@@ -1,8 +1,8 @@
 /*
  * delivery.h - decides whether a message that was read from the mount is done or has failed.
  *
- * Pure: events go in, and a verdict comes out. tracker.c finds out how processes end; pop.c and
- * deferred_ack.c carry the verdict out.
+ * Pure: events go in, and an outcome comes out. tracker.c finds out how processes end; pop.c and
+ * deferred_ack.c carry the outcome out.
  *
  *             READ_PART             READ_END             RELEASE
  *      NONE ------------> PARTIAL ------------> READ ---------------> CLOSED
@@ -15,8 +15,8 @@
  *                          v                        v                   v
  *                        failed               done or failed      done or failed
  *
- * NACK and UNMOUNT fail the message in each state that has one. GONE ends it without a verdict.
- * Both verdicts lead to NONE.
+ * NACK and UNMOUNT fail the message in each state that has one. GONE ends it without an outcome.
+ * Both outcomes lead to NONE.
  *
  * The *worker* is the process that has read the message, together with its ancestors, as a script
  * may read through head(1). A message is done when its reader asks for the next one. Otherwise any
@@ -92,7 +92,7 @@ struct delivery_event {
 	bool seeks_back;        /* ASK: for bytes of this message */
 };
 
-struct delivery_verdict {
+struct delivery_outcome {
 	enum delivery_fate {
 		DELIVERY_UNDECIDED,
 		DELIVERY_DONE,
@@ -103,7 +103,7 @@ struct delivery_verdict {
 };
 
 /* Every event is allowed in every state. One that means nothing there changes nothing. */
-struct delivery_verdict delivery_step(struct delivery *d, const struct delivery_event *e);
+struct delivery_outcome delivery_step(struct delivery *d, const struct delivery_event *e);
 /* The index that a CLOSE of this process uses. */
 size_t delivery_index_of(const struct delivery *d, uint32_t pid);
 /* The index of the watched process that has closed the file last; DELIVERY_PROCESSES: none. */

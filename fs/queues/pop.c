@@ -103,7 +103,7 @@ static void item_free(struct queue_item *i)
 		}
 		free(TAKE(h->text));
 		h->batched = false;
-		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no verdict */
+		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no outcome */
 	}
 	DL_DELETE(h->items, i);
 	h->n_items--;
@@ -134,10 +134,10 @@ static void return_stock(struct queue_handle *h)
 	}
 }
 
-static void first_fails(struct queue_handle *h, uint64_t delay_ms, struct delivery_verdict verdict)
+static void first_fails(struct queue_handle *h, uint64_t delay_ms, struct delivery_outcome outcome)
 {
-	ASSERT(verdict.fate == DELIVERY_FAILED);
-	core_pop_blame(h->items->pop, verdict.reason);
+	ASSERT(outcome.fate == DELIVERY_FAILED);
+	core_pop_blame(h->items->pop, outcome.reason);
 	core_pop_fail(h->fs->o.core, h->items->pop, delay_ms);
 	item_free(h->items);
 }
@@ -191,7 +191,7 @@ static void give_part(struct queue_handle *h, struct queue_read *r)
 	queue_track_read(h, h->text_at == h->text_len);
 	if (fuse_reply_buf(r->req, h->text + h->text_at - n, n) != 0) {
 		h->text_at -= n;
-		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no verdict */
+		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no outcome */
 		if (!had_begun) {
 			item_return(h->items); /* nobody has seen it */
 		}
@@ -490,14 +490,14 @@ static void ask_batch(struct queue_handle *h, const struct queue_read *r)
 static void serve_first(struct queue_handle *h, struct queue_read *r)
 {
 	const bool again = seeks_back(h, r);
-	const struct delivery_verdict verdict =
+	const struct delivery_outcome outcome =
 		queue_track_ask(h, (uint32_t)fuse_req_ctx(r->req)->pid, again);
 
-	if (verdict.fate == DELIVERY_DONE) {
+	if (outcome.fate == DELIVERY_DONE) {
 		first_is_done(h);
-	} else if (verdict.fate == DELIVERY_FAILED) {
+	} else if (outcome.fate == DELIVERY_FAILED) {
 		return_stock(h); /* the failed message must not be read after newer ones */
-		first_fails(h, 0, verdict);
+		first_fails(h, 0, outcome);
 	} else if (again) {
 		guess_count(GUESS_SEEK_BACK);
 		give_again(h, r);
@@ -660,7 +660,7 @@ void queue_pop_inherit(struct queue_handle *h)
 	h->inherited = 0;
 	if (pop == NULL) { /* another reader gets it */
 		h->lost = h->lost || (h->inherited_in_parts && !queue_pop_is_read(h));
-		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no verdict */
+		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no outcome */
 		return;
 	}
 	i = xcalloc(1, sizeof(*i));
@@ -680,7 +680,7 @@ void queue_pop_inherit(struct queue_handle *h)
 	if (h->inherited_in_parts && (h->text == NULL || h->text_len != h->begun_len) &&
 		(!queue_pop_is_read(h) || takes_batches(h))) {
 		h->lost = true; /* a message is gone, so the reader's offset means other bytes */
-		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no verdict */
+		(void)queue_track(&h->tracker, DELIVERY_UNREAD); /* gives no outcome */
 	}
 }
 
@@ -688,16 +688,16 @@ void queue_pop_inherit(struct queue_handle *h)
 
 void queue_pop_close(struct queue_handle *h)
 {
-	struct delivery_verdict verdict;
+	struct delivery_outcome outcome;
 
 	while (h->reads != NULL) {
 		read_refuse(h->reads, ESHUTDOWN); /* only at the end of the mount */
 	}
 	return_stock(h);
-	verdict = h->fs->closing ? queue_track(&h->tracker, DELIVERY_UNMOUNT)
+	outcome = h->fs->closing ? queue_track(&h->tracker, DELIVERY_UNMOUNT)
 				 : queue_track_release(&h->tracker);
 	if (h->items != NULL) {
-		queue_ack_defer(h, h->items->pop, verdict);
+		queue_ack_defer(h, h->items->pop, outcome);
 		item_free(h->items);
 	}
 	unstock(h);

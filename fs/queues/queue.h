@@ -14,7 +14,7 @@
  *    delivery.c  decides whether a message that was read is done or has failed; no I/O
  *    tracker.c   turns what processes do into events of delivery.c
  *    closer.c  finds out how a process ends that has closed the file
- *    deferred_ack.c  keeps the last message of a closed file in flight until its verdict
+ *    deferred_ack.c  keeps the last message of a closed file in flight until its outcome
  *    burst.c   reports a failed reader that may have lost messages in its buffer
  *    peek.c    read(2) that takes nothing
  *    taken.c   NAME@taken: the messages taken last
@@ -379,21 +379,21 @@ void queue_room_changed(void *ctx, uint64_t queue);
 /* --- tracker.c ------------------------------------------------------------------------------ */
 
 /* For an event that has no arguments. */
-struct delivery_verdict queue_track(struct queue_tracker *t, enum delivery_event_kind kind);
+struct delivery_outcome queue_track(struct queue_tracker *t, enum delivery_event_kind kind);
 /* h->reader is about to get bytes of the message. */
 void queue_track_read(struct queue_handle *h, bool to_end);
 /* Thread `tid` reads. */
-struct delivery_verdict queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back);
+struct delivery_outcome queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back);
 /* Thread `tid` closes one descriptor. */
 void queue_track_close(struct queue_handle *h, uint32_t tid);
-struct delivery_verdict queue_track_release(struct queue_tracker *t);
-/* While a release has no verdict: the process for queue_closer_await(), and the end of its wait. */
+struct delivery_outcome queue_track_release(struct queue_tracker *t);
+/* While a release has no outcome: the process for queue_closer_await(), and the end of its wait. */
 struct queue_closer *queue_tracker_awaited(struct queue_tracker *t);
-struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_time_up);
+struct delivery_outcome queue_track_wait_end(struct queue_tracker *t, bool is_time_up);
 /* Looks at the watched processes of an open description. */
 void queue_tracker_refresh(struct queue_tracker *t);
 /* Watches the processes that t->delivery, which the predecessor has saved, names. */
-struct delivery_verdict queue_tracker_inherit(struct fs *fs, struct queue_tracker *t);
+struct delivery_outcome queue_tracker_inherit(struct fs *fs, struct queue_tracker *t);
 
 /* --- closer.c ------------------------------------------------------------------------------- */
 
@@ -415,8 +415,8 @@ void queue_closers_shutdown(struct fs *fs);
 
 /* --- deferred_ack.c ------------------------------------------------------------------------- */
 
-/* Carries out the verdict of a release, or waits for one. Takes `pop`, and the tracker of `h`. */
-void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delivery_verdict verdict);
+/* Carries out the outcome of a release, or waits for one. Takes `pop`, and the tracker of `h`. */
+void queue_ack_defer(struct queue_handle *h, struct core_pop *pop, struct delivery_outcome outcome);
 void queue_deferred_acks_save(struct fs *fs);
 void queue_deferred_acks_taken_over(struct fs *fs);
 

@@ -177,9 +177,9 @@ static void read_message(
 	h->reader = saved_task_of(w->reader);
 	h->tracker.delivery = *delivery;
 	if (w->message == 0) {
-		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no verdict */
+		(void)queue_track(&h->tracker, DELIVERY_GONE); /* gives no outcome */
 	}
-	(void)queue_tracker_inherit(h->fs, &h->tracker); /* no verdict while the file is open */
+	(void)queue_tracker_inherit(h->fs, &h->tracker); /* no outcome while the file is open */
 }
 
 int load_queue_handle(struct fs *fs, const Saved__QueueHandle *w)

@@ -8,11 +8,11 @@
 #include "include/coordfs/util.h"
 #include "fs/queues/queue.h"
 
-static struct delivery_verdict step(struct queue_tracker *t, const struct delivery_event *e)
+static struct delivery_outcome step(struct queue_tracker *t, const struct delivery_event *e)
 {
-	const struct delivery_verdict verdict = delivery_step(&t->delivery, e);
+	const struct delivery_outcome outcome = delivery_step(&t->delivery, e);
 
-	if (verdict.is_doubtful) {
+	if (outcome.is_doubtful) {
 		guess_count(GUESS_FAILED_WITHOUT_STATUS);
 	}
 	for (size_t i = 0; i < DELIVERY_PROCESSES; i++) {
@@ -20,16 +20,16 @@ static struct delivery_verdict step(struct queue_tracker *t, const struct delive
 			queue_closer_reset(&t->closers[i]);
 		}
 	}
-	return verdict;
+	return outcome;
 }
 
-struct delivery_verdict queue_track(struct queue_tracker *t, enum delivery_event_kind kind)
+struct delivery_outcome queue_track(struct queue_tracker *t, enum delivery_event_kind kind)
 {
 	return step(t, &(struct delivery_event){.kind = kind});
 }
 
 /* Passes on what the exit watcher at this index has found. */
-static struct delivery_verdict report_exit(struct queue_tracker *t, size_t index, bool is_final)
+static struct delivery_outcome report_exit(struct queue_tracker *t, size_t index, bool is_final)
 {
 	const struct queue_closer *c = &t->closers[index];
 	const struct delivery_event e = {.kind = DELIVERY_EXIT,
@@ -44,17 +44,17 @@ static struct delivery_verdict report_exit(struct queue_tracker *t, size_t index
 }
 
 /* Polls the watched processes, except the one at index `except`, until the outcome is known. */
-static struct delivery_verdict poll_exits(struct queue_tracker *t, size_t except)
+static struct delivery_outcome poll_exits(struct queue_tracker *t, size_t except)
 {
-	struct delivery_verdict verdict = {.fate = DELIVERY_UNDECIDED};
+	struct delivery_outcome outcome = {.fate = DELIVERY_UNDECIDED};
 
-	for (size_t i = 0; i < DELIVERY_PROCESSES && verdict.fate == DELIVERY_UNDECIDED; i++) {
+	for (size_t i = 0; i < DELIVERY_PROCESSES && outcome.fate == DELIVERY_UNDECIDED; i++) {
 		if (i != except && t->delivery.processes[i].is_watched) {
 			(void)queue_closer_end(&t->closers[i]); /* report_exit() reads the result */
-			verdict = report_exit(t, i, false);
+			outcome = report_exit(t, i, false);
 		}
 	}
-	return verdict;
+	return outcome;
 }
 
 /* --- while the file is open ----------------------------------------------------------------- */
@@ -88,7 +88,7 @@ void queue_track_read(struct queue_handle *h, bool to_end)
 	(void)queue_track(t, to_end ? DELIVERY_READ_END : DELIVERY_READ_PART); /* decides nothing */
 }
 
-struct delivery_verdict queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back)
+struct delivery_outcome queue_track_ask(struct queue_handle *h, uint32_t tid, bool seeks_back)
 {
 	const struct delivery_event e = {
 		.kind = DELIVERY_ASK, .by_reader = tid == h->reader.tid, .seeks_back = seeks_back};
@@ -122,11 +122,11 @@ void queue_track_close(struct queue_handle *h, uint32_t tid)
 /* --- when it is closed ---------------------------------------------------------------------- */
 
 /* The process that closed last is not polled: it may be in an execve(2), which blocks the poll. */
-struct delivery_verdict queue_track_release(struct queue_tracker *t)
+struct delivery_outcome queue_track_release(struct queue_tracker *t)
 {
-	const struct delivery_verdict verdict = poll_exits(t, delivery_awaited(&t->delivery));
+	const struct delivery_outcome outcome = poll_exits(t, delivery_awaited(&t->delivery));
 
-	return verdict.fate != DELIVERY_UNDECIDED ? verdict : queue_track(t, DELIVERY_RELEASE);
+	return outcome.fate != DELIVERY_UNDECIDED ? outcome : queue_track(t, DELIVERY_RELEASE);
 }
 
 struct queue_closer *queue_tracker_awaited(struct queue_tracker *t)
@@ -135,10 +135,10 @@ struct queue_closer *queue_tracker_awaited(struct queue_tracker *t)
 	return &t->closers[delivery_awaited(&t->delivery)];
 }
 
-struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_time_up)
+struct delivery_outcome queue_track_wait_end(struct queue_tracker *t, bool is_time_up)
 {
 	const size_t index = delivery_awaited(&t->delivery);
-	struct delivery_verdict verdict;
+	struct delivery_outcome outcome;
 
 	ASSERT(t->delivery.state == DELIVERY_CLOSED);
 	if (t->closers[index].end != TASK_GOES_ON) {
@@ -149,14 +149,14 @@ struct delivery_verdict queue_track_wait_end(struct queue_tracker *t, bool is_ti
 		return step(t, &(struct delivery_event){.kind = DELIVERY_REOPEN,
 				       .process = t->delivery.processes[index]});
 	}
-	verdict = poll_exits(t, index);
-	if (verdict.fate == DELIVERY_UNDECIDED) {
-		verdict = queue_track(t, DELIVERY_TIME_UP);
+	outcome = poll_exits(t, index);
+	if (outcome.fate == DELIVERY_UNDECIDED) {
+		outcome = queue_track(t, DELIVERY_TIME_UP);
 	}
-	if (verdict.fate == DELIVERY_DONE) {
+	if (outcome.fate == DELIVERY_DONE) {
 		guess_count(GUESS_DONE_BY_LIVING_ON);
 	}
-	return verdict;
+	return outcome;
 }
 
 /* --- a new process takes over --------------------------------------------------------------- */
@@ -166,17 +166,17 @@ void queue_tracker_refresh(struct queue_tracker *t)
 	(void)poll_exits(t, DELIVERY_PROCESSES); /* undecided while the file is open */
 }
 
-struct delivery_verdict queue_tracker_inherit(struct fs *fs, struct queue_tracker *t)
+struct delivery_outcome queue_tracker_inherit(struct fs *fs, struct queue_tracker *t)
 {
-	struct delivery_verdict verdict = {.fate = DELIVERY_UNDECIDED};
+	struct delivery_outcome outcome = {.fate = DELIVERY_UNDECIDED};
 
-	for (size_t i = 0; i < DELIVERY_PROCESSES && verdict.fate == DELIVERY_UNDECIDED; i++) {
+	for (size_t i = 0; i < DELIVERY_PROCESSES && outcome.fate == DELIVERY_UNDECIDED; i++) {
 		const struct delivery_process *p = &t->delivery.processes[i];
 
 		if (p->is_watched) {
 			queue_closer_inherit(fs, &t->closers[i], p->pid, p->end);
-			verdict = report_exit(t, i, t->closers[i].watch == NULL);
+			outcome = report_exit(t, i, t->closers[i].watch == NULL);
 		}
 	}
-	return verdict;
+	return outcome;
 }

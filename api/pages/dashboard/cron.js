@@ -50,7 +50,8 @@ const result = (run) => el('span', {class: ['done', 'running'].includes(run.resu
 function health(record) {
 	if (record.paused) return el('span', {class: 'quiet'}, 'paused');
 	const isLate = record.next && (record.next + record.grace + 1) * 1000 <= clusterTime();
-	const text = isLate ? 'missed' : record.health || (record.retry ? 'retrying' : 'well');
+	let text = record.health || (record.retry ? 'retrying' : 'well');
+	if (isLate) text = 'missed';
 	return el('span', {class: text === 'well' ? null : 'bad'}, name(String(text)));
 }
 
@@ -128,11 +129,15 @@ export async function showCronJob() {
 	if (job !== opened('cron')) return;
 
 	show('h-cron-job', 'Cron job ', name(job));
-	show('cron-overview', !record ? empty('There is no such job.') : [
-		runs.length ? picture(runs) : empty('It has not run yet. This starts it now:', 'coordctl cron run NAME'),
-		facts([['State', health(record)], ['Schedule', schedule(record)], ['Next run', nextRun(record)],
-			['Last success', record.succeeded ? `${age(record.succeeded * 1000)} ago` : 'none yet'],
-			['Other times on', record.differs && el('span', {class: 'bad'}, name(String(record.differs)))]])]);
+	if (record) {
+		show('cron-overview', [
+			runs.length ? picture(runs) : empty('It has not run yet. This starts it now:', 'coordctl cron run NAME'),
+			facts([['State', health(record)], ['Schedule', schedule(record)], ['Next run', nextRun(record)],
+				['Last success', record.succeeded ? `${age(record.succeeded * 1000)} ago` : 'none yet'],
+				['Other times on', record.differs && el('span', {class: 'bad'}, name(String(record.differs)))]])]);
+	} else {
+		show('cron-overview', empty('There is no such job.'));
+	}
 	$('cron-runs').hidden = !runs.length;
 	show('cron-run-list', table([['Time', 'text'], ['On', 'text optional'], ['Took', 'optional'], ['Result', 'text']],
 		runs.map((run) => runRow(run, outputs)).reverse()));

@@ -94,7 +94,8 @@ function drawContents(c, entry) {
 		if (contents) drawContents(contents, entry);
 	}));
 	if (c.error) show('value-contents', whyNoContents(c, entry));
-	else show('value-contents', length ? block('Contents', c.binary ? hexDump(part, first) : part) : empty('The value is empty.'));
+	else if (length) show('value-contents', block('Contents', c.binary ? hexDump(part, first) : part));
+	else show('value-contents', empty('The value is empty.'));
 }
 
 /** @param {Contents} c @param {Entry | undefined} entry */

@@ -25,7 +25,8 @@ function crumbs(key) {
 /** @param {string} dir @param {import('./directory.js').Entry} e */
 function row(dir, e) {
 	const isDirectory = e.type === 'directory';
-	const href = isDirectory ? valuesLink(dir ? `${dir}/${e.name}` : e.name) : valuesLink(dir, e.name);
+	const key = dir ? `${dir}/${e.name}` : e.name;
+	const href = isDirectory ? valuesLink(key) : valuesLink(dir, e.name);
 	return el('tr', {},
 		el('td', {class: 'text'}, el('a', {href, class: e.type, 'data-key': `open ${e.name}`}, name(e.name), isDirectory && '/'),
 			e.type === 'link' && el('span', {class: 'quiet'}, ' → ', e.target == null ? 'a link' : name(e.target))),

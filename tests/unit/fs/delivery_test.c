@@ -22,7 +22,7 @@ enum {
 
 static const uint32_t worker[DELIVERY_WORKER_MAX] = {HEAD, SCRIPT, SHELL};
 
-static struct delivery_verdict tell(struct delivery *d, enum delivery_event_kind kind)
+static struct delivery_outcome tell(struct delivery *d, enum delivery_event_kind kind)
 {
 	return delivery_step(d, &(struct delivery_event){.kind = kind, .worker = worker});
 }
@@ -93,7 +93,7 @@ static void each_event_in_each_state(void **state)
 			struct delivery d = in_state(from);
 			const struct delivery_event e = {
 				.kind = kind, .process = {HEAD, TASK_SUCCEEDS}, .worker = worker};
-			const struct delivery_verdict v = delivery_step(&d, &e);
+			const struct delivery_outcome v = delivery_step(&d, &e);
 
 			got[from] = "NPRC"[d.state];
 			if (v.fate != DELIVERY_UNDECIDED) {

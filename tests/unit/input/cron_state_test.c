@@ -67,14 +67,14 @@ static void end(
 static const char *told(struct cron_state *s)
 {
 	const struct cron_state was = *s;
-	enum cron_health news;
+	enum cron_health reason;
 
-	if (!cron_has_news(s, &news)) {
+	if (!cron_must_notify(s, &reason)) {
 		return "";
 	}
-	cron_told(s, &was);
+	cron_notified(s, &was);
 	store(s);
-	return cron_health_names[news];
+	return cron_health_names[reason];
 }
 
 static void a_weekend_does_not_clear_the_failure_of_friday(void **state)
@@ -313,7 +313,7 @@ static void each_time_has_one_run_or_is_in_a_gap(void **state)
 				(void)told(&l.s);
 				(void)told(&l.s);
 				assert_string_equal(told(&l.s), "");
-				assert_int_equal(l.s.told_health, l.s.health);
+				assert_int_equal(l.s.notified_health, l.s.health);
 			}
 		}
 	}

@@ -1,5 +1,5 @@
 /*
- * news.c - runs CRON_NOTIFY when a job has failed, was missed, or is well again.
+ * notify.c - runs CRON_NOTIFY when a job has failed, was missed, or is well again.
  *
  * The record has the last notification. A lock of its own makes one machine notify the user, also
  * while the job hangs. If the command fails, or its machine dies, the notification is repeated.
@@ -11,23 +11,24 @@
 #include "ctl/cron/record.h"
 #include "ctl/run/signals.h"
 
-#define TELL_MAX_MS 60000u /* arbitrary */
-#define NEWS_MAX 3         /* at once: a missed time, a failure, and a success that has followed */
+#define NOTIFY_MAX_MS 60000u /* arbitrary */
+/* At once: a missed time, a failure, and a success that has followed. */
+#define NOTIFICATIONS_MAX 3
 
-struct news {
+struct notification {
 	struct cron_command command;
 	struct cron_state state;
 };
 
 /* The run in the history that the notification is about; NULL: it has none. */
-static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum cron_health news)
+static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum cron_health reason)
 {
 	const uint64_t failed = s->failure_to_notify != 0 ? s->failure_to_notify : s->last.token;
 	const cJSON *run, *found = NULL;
 
 	cJSON_ArrayForEach(run, runs)
 	{
-		if (news == CRON_WELL
+		if (reason == CRON_WELL
 				? strcmp(ctl_text(run, "result"), cron_result_names[CRON_DONE]) == 0
 				: strtoull(ctl_text(run, "token"), NULL, 10) == failed) {
 			found = run;
@@ -38,14 +39,14 @@ static const cJSON *run_of(const cJSON *runs, const struct cron_state *s, enum c
 
 /* A sentence about the event, and the output of its run. The caller frees it. */
 static char *text_of(
-	const char *name, const struct cron_state *s, enum cron_health news, const cJSON *run)
+	const char *name, const struct cron_state *s, enum cron_health reason, const cJSON *run)
 {
 	char time[48], *text = NULL;
 	size_t len;
 	FILE *out = open_memstream(&text, &len);
 
 	NEED_MEMORY(out != NULL);
-	if (news == CRON_WAS_MISSED) {
+	if (reason == CRON_WAS_MISSED) {
 		(void)fprintf(out, "The job %s has missed its time, %s: %s.\n", name,
 			zone_time_text(s->zone, s->missed, time),
 			s->last.result == CRON_RUNNING && s->last.time < s->missed
@@ -53,7 +54,7 @@ static char *text_of(
 				: "no machine has begun it within its grace time");
 	} else {
 		(void)fprintf(out, "The job %s %s.\n", name,
-			news == CRON_WELL ? "is well again" : "has failed");
+			reason == CRON_WELL ? "is well again" : "has failed");
 	}
 	if (run != NULL) {
 		(void)fprintf(out, "Its run for %s on %s: %s",
@@ -71,18 +72,18 @@ static char *text_of(
 	return text;
 }
 
-static bool mark_told(void *was, struct cron_state *s)
+static bool mark_notified(void *was, struct cron_state *s)
 {
-	cron_told(s, was);
+	cron_notified(s, was);
 	return s->schedule.text[0] != '\0';
 }
 
-static bool record_told(struct news *n, struct client *c)
+static bool record_notified(struct notification *n, struct client *c)
 {
 	struct cron_edit edit = {n->command.job->is.name, .arg = &n->state};
 	struct cron_state s;
 
-	return cron_update(c, &edit, mark_told, &s) == CRON_STORED;
+	return cron_update(c, &edit, mark_notified, &s) == CRON_STORED;
 }
 
 /* cron_command.ended */
@@ -93,16 +94,16 @@ static bool ended(struct cron_command *m, struct client *c, const struct run_end
 			"CRON_NOTIFY has failed with status %d, and will be repeated", end->status);
 		return false;
 	}
-	return record_told(CONTAINER_OF(m, struct news, command), c);
+	return record_notified(CONTAINER_OF(m, struct notification, command), c);
 }
 
 /* A run mails its own failure, with all its output, unless it is lost. false: that has failed. */
-static bool mail_news(const struct cron_command *m, enum cron_health news, const cJSON *run)
+static bool send_mail(const struct cron_command *m, enum cron_health reason, const cJSON *run)
 {
 	const bool is_lost = strcmp(ctl_text(run, "result"), cron_result_names[CRON_LOST]) == 0;
 	int mail;
 
-	if (news != CRON_WAS_MISSED && !is_lost) {
+	if (reason != CRON_WAS_MISSED && !is_lost) {
 		return true;
 	}
 	cron_say(m->job->is.name, "%s",
@@ -116,64 +117,65 @@ static bool mail_news(const struct cron_command *m, enum cron_health news, const
 }
 
 /* Whichever of the command and the mail comes first is repeated until it succeeds. */
-static bool deliver(struct news *n, struct client *c, enum cron_health news, const cJSON *run)
+static bool deliver(
+	struct notification *n, struct client *c, enum cron_health reason, const cJSON *run)
 {
 	struct cron_command *m = &n->command;
 	struct run_end end;
-	bool told;
+	bool is_delivered;
 
 	if (m->line[0] == '\0') {
-		told = mail_news(m, news, run) && record_told(n, c);
+		is_delivered = send_mail(m, reason, run) && record_notified(n, c);
 		signals_defer();
 		cron_command_cancel(m, c);
-		return told;
+		return is_delivered;
 	}
 	end = cron_command_run(m, c);
 	if (end.stop_signal != 0) {
 		ctl_end(CTL_FAILED);
 	}
-	return !end.unsettled && mail_news(m, news, run);
+	return !end.unsettled && send_mail(m, reason, run);
 }
 
-static bool is_told(struct news *n, struct client *c)
+static bool notify_once(struct notification *n, struct client *c)
 {
 	struct cron_command *m = &n->command;
 	const char *name = m->job->is.name;
 	CLEANUP(freep)
 	char *line = xstrdup(crontab_variable(&m->service->tab, m->job, "CRON_NOTIFY"));
 	CLEANUP(freep) char *text = NULL;
-	enum cron_health news;
+	enum cron_health reason;
 	const cJSON *run;
 	cJSON *runs;
-	bool told;
+	bool is_delivered;
 
 	if (cron_update(c, &(struct cron_edit){name}, NULL, &n->state) != CRON_STORED ||
-		!cron_has_news(&n->state, &news)) {
+		!cron_must_notify(&n->state, &reason)) {
 		cron_command_cancel(m, c);
 		return false;
 	}
-	runs = news != CRON_WAS_MISSED ? history_read(c, name) : NULL;
-	run = run_of(runs, &n->state, news);
-	m->input = text = text_of(name, &n->state, news, run);
+	runs = reason != CRON_WAS_MISSED ? history_read(c, name) : NULL;
+	run = run_of(runs, &n->state, reason);
+	m->input = text = text_of(name, &n->state, reason, run);
 	m->line = line;
-	m->time = news == CRON_WAS_MISSED ? n->state.missed : (int64_t)ctl_number(run, "time");
-	m->reason = cron_health_names[news];
-	told = deliver(n, c, news, run);
+	m->time = reason == CRON_WAS_MISSED ? n->state.missed : (int64_t)ctl_number(run, "time");
+	m->reason = cron_health_names[reason];
+	is_delivered = deliver(n, c, reason, run);
 	cJSON_Delete(runs);
-	return told;
+	return is_delivered;
 }
 
-void cron_tell(const struct cron_service *v, struct client *c, const struct cron_job *job,
+void cron_notify(const struct cron_service *v, struct client *c, const struct cron_job *job,
 	struct cron_state *s)
 {
-	enum cron_health news;
+	enum cron_health reason;
 	bool goes_on = true;
 
-	for (int i = 0; i < NEWS_MAX && goes_on && cron_has_news(s, &news); i++) {
-		struct news n = {
-			{.service = v, .job = job, .max_time_ms = TELL_MAX_MS, .ended = ended}};
+	for (int i = 0; i < NOTIFICATIONS_MAX && goes_on && cron_must_notify(s, &reason); i++) {
+		struct notification n = {
+			{.service = v, .job = job, .max_time_ms = NOTIFY_MAX_MS, .ended = ended}};
 
-		goes_on = cron_command_lock(&n.command, c, "@news", 0) && is_told(&n, c);
+		goes_on = cron_command_lock(&n.command, c, "@news", 0) && notify_once(&n, c);
 		if (cron_update(c, &(struct cron_edit){job->is.name}, NULL, &n.state) ==
 			CRON_STORED) {
 			*s = n.state;
