@@ -167,6 +167,22 @@ the_options_count_after_a_restart() {
 	at 1 jq -e 'all(.sessions[]; .ttl_ms == 10000)' /mnt/coord/status/sessions
 }
 
+# The journal gets a line a moment after coordd has written it.
+report_has_from_the_journal() { # PATTERN
+	at 1 coordctl debug - >"$work/report" && sed -n '/^=== log, from the journal$/,$p' "$work/report" | grep -e "$1"
+}
+
+a_bug_report_has_the_end_of_the_journal_and_no_secret() {
+	local secret token
+	need_cluster
+	secret=$(at 1 cat /etc/coordfs/secret)
+	token=$(at 1 cat /etc/coordfs/http-token)
+	at 1 coordctl log-level warn
+	at 1 coordctl log-level info
+	wait_until 30 report_has_from_the_journal ' INFO log\.level from=info to=warn'
+	expect_no_output "secrets in the report" matching_lines -F -e "$secret" -e "$token" "$work/report"
+}
+
 the_recipes_work_in_a_shell() {
 	need_cluster
 	run 2 tour
@@ -518,6 +534,7 @@ all_units_crontabs_and_recipes_have_run() {
 CASES=(
 	three_machines_are_installed_and_make_a_cluster
 	the_options_count_after_a_restart
+	a_bug_report_has_the_end_of_the_journal_and_no_secret
 	the_recipes_work_in_a_shell
 	one_server_runs_the_line_of_the_crontab
 	one_server_runs_the_job_of_the_timer
