@@ -6,6 +6,7 @@
 
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 
 /* The descriptor that was opened last for writing; NULL: there is none. Accepts NULL. */
@@ -20,6 +21,17 @@ static struct cached_handle *last_writer(const struct cached_file *f)
 		}
 	}
 	return last;
+}
+
+static size_t count_writers(const struct cached_file *f)
+{
+	const struct cached_inode *c;
+	size_t n = 0;
+
+	DL_FOREACH (f->inodes, c) {
+		n += c->writers;
+	}
+	return n;
 }
 
 /* core_listener.cache_has_writer */
@@ -117,7 +129,11 @@ static enum status refill_run(struct cached_op *op)
 	}
 	change.bytes = bytes;
 	change.len = core_data_read(op->was, 0, bytes, sizeof(bytes));
-	return cached_own_change(op->fs, op->file, &change, &info);
+	st = cached_own_change(op->fs, op->file, &change, &info);
+	if (st == ST_OK) {
+		guess_count(GUESS_SECOND_START_FAILED);
+	}
+	return st;
 }
 
 /* A second start of a service that fails before it writes must not hide the first one's value. */
@@ -218,6 +234,9 @@ enum status cached_ephemeral_set(struct cached_op *op)
 
 	if (st != ST_OK) {
 		return st;
+	}
+	if (count_writers(op->inode->of) > 1) {
+		guess_count(GUESS_EPHEMERAL_DESCRIPTOR);
 	}
 	maker = maker_of(h);
 	if (!cached_may_remove(op, info.dir != 0 ? info.dir : op->inode->dir, &info)) {

@@ -234,7 +234,11 @@ static void locks_rename(struct fs *fs, fuse_req_t req, struct inode *dir, const
  * succeeds, and the name goes when the lock is released. */
 static int unlink_errno(struct fs *fs, struct core_name name)
 {
-	return lock_is_held_here(fs, name) ? 0 : EBUSY;
+	if (!lock_is_held_here(fs, name)) {
+		return EBUSY;
+	}
+	guess_count(GUESS_HOLDER_REMOVES);
+	return 0;
 }
 
 /* The kernel has checked that the name exists and has the right type. `gone` is the answer if it

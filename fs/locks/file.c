@@ -90,6 +90,17 @@ static void begin_reading(struct fs *fs, struct lock_handle *h)
 	}
 }
 
+/* Does memory have another value than the one that is being read? */
+static bool reads_old_value(struct fs *fs, const struct lock_handle *h)
+{
+	struct core_lock_info info;
+
+	if (!core_lock_info(fs->o.core, lock_inode_name(h->inode), &info) || info.value_len == 0) {
+		return h->read_len > 0;
+	}
+	return info.value_len != h->read_len || memcmp(info.value, h->read_value, h->read_len) != 0;
+}
+
 /* A reader that has read offset 0 keeps getting that value until it has seen the end: `cat` never
  * mixes two values. Then it sees the present value. */
 static void answer_read(struct fs *fs, const struct catch_up_call *call)
@@ -106,6 +117,8 @@ static void answer_read(struct fs *fs, const struct catch_up_call *call)
 	}
 	if (off <= 0 || !h->reading) {
 		begin_reading(fs, h);
+	} else if (reads_old_value(fs, h)) {
+		guess_count(GUESS_LOCK_READ_CONTINUES);
 	}
 	from = MIN((size_t)MAX(off, 0), h->read_len);
 	size = MIN(size, h->read_len - from);

@@ -24,6 +24,7 @@
 
 #include "common/files.h"
 #include "common/format.h"
+#include "common/guesses.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/timed_call.h"
 
@@ -93,7 +94,11 @@ bool task_has_group(uint32_t tid, uint32_t group)
 		}
 		at = end + strspn(end, " ");
 	}
-	return at == NULL || *at == '\0';
+	if (at != NULL && *at == '\n') {
+		return false;
+	}
+	guess_count(GUESS_CALLER_IS_IN_GROUP);
+	return true;
 }
 
 uint32_t proc_parent(uint32_t pid)

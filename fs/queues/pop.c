@@ -594,6 +594,7 @@ bool queue_pop_expect(struct queue_handle *h)
 	if (!queue_inode_info(h->fs, h->inode, &info)) {
 		return true; /* the queue is gone: read(2) returns 0 */
 	}
+	guess_count(GUESS_POLLER_READS);
 	ask_one(h, info.queue, CORE_POP_POLLS);
 	return false;
 }

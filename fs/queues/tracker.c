@@ -124,8 +124,12 @@ void queue_track_close(struct queue_handle *h, uint32_t tid)
 /* The process that closed last is not polled: it may be in an execve(2), which blocks the poll. */
 struct delivery_outcome queue_track_release(struct queue_tracker *t)
 {
-	const struct delivery_outcome outcome = poll_exits(t, delivery_awaited(&t->delivery));
+	struct delivery_outcome outcome;
 
+	if (t->delivery.state == DELIVERY_READ && t->delivery.processes[DELIVERY_OTHER].pid != 0) {
+		guess_count(GUESS_CHILD_IS_WORKER);
+	}
+	outcome = poll_exits(t, delivery_awaited(&t->delivery));
 	return outcome.fate != DELIVERY_UNDECIDED ? outcome : queue_track(t, DELIVERY_RELEASE);
 }
 

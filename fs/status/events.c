@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <utlist.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/takeover/saved.h"
 #include "fs/status/report.h"
@@ -394,6 +395,7 @@ static void events_getattr_open(
 	struct stream *s = stream_of(fi);
 
 	if (!s->begun) {
+		guess_count(GUESS_TAIL_FOLLOWS);
 		s->begun = true;
 		core_events_rewind(s->reader);
 		stream_fill(s, 0, SIZE_MAX);

@@ -22,11 +22,13 @@
 	X(GUESS_DONE_WITHOUT_STATUS, "done_without_status")                                        \
 	X(GUESS_FAILED_WITHOUT_STATUS, "failed_without_status")                                    \
 	X(GUESS_SCRIPT_IS_WORKER, "script_is_worker")                                              \
+	X(GUESS_CHILD_IS_WORKER, "child_is_worker")                                                \
 	X(GUESS_READER_BUFFERS, "reader_buffers")                                                  \
 	X(GUESS_SEEK_BACK, "seek_back")                                                            \
 	X(GUESS_TAIL_FOLLOWS, "tail_follows")                                                      \
 	X(GUESS_TREE_WALKER, "tree_walker")                                                        \
 	X(GUESS_FAST_READER, "fast_reader")                                                        \
+	X(GUESS_POLLER_READS, "poller_reads")                                                      \
 	X(GUESS_MACHINE_HAS_WORKERS, "machine_has_workers")                                        \
 	X(GUESS_WORKERS_ARE_GONE, "workers_are_gone")                                              \
 	X(GUESS_LAST_CLOSE, "last_close")                                                          \
@@ -38,6 +40,8 @@
 	X(GUESS_LOCK_LOOKUP_MAY_OPEN, "lock_lookup_may_open")                                      \
 	X(GUESS_FLOCK_ON_DIRECTORY, "flock_on_directory")                                          \
 	X(GUESS_HOLDER_WRITES, "holder_writes")                                                    \
+	X(GUESS_HOLDER_REMOVES, "holder_removes")                                                  \
+	X(GUESS_LOCK_READ_CONTINUES, "lock_read_continues")                                        \
 	X(GUESS_LOCK_INHERITED, "lock_inherited")                                                  \
 	X(GUESS_PARENT_WAITS, "parent_waits")                                                      \
 	X(GUESS_OTHER_MAY_RELEASE, "other_may_release")                                            \
@@ -47,6 +51,8 @@
 	X(GUESS_VALUE_IS_FILLED, "value_is_filled")                                                \
 	X(GUESS_WRITER_WAITS, "writer_waits")                                                      \
 	X(GUESS_EPHEMERAL_IS_WRITTEN, "ephemeral_is_written")                                      \
+	X(GUESS_EPHEMERAL_DESCRIPTOR, "ephemeral_descriptor")                                      \
+	X(GUESS_SECOND_START_FAILED, "second_start_failed")                                        \
 	X(GUESS_SERIES_OF_VALUES, "series_of_values")                                              \
 	X(GUESS_WRITE_REPAIRS, "write_repairs")                                                    \
 	X(GUESS_IF_VERSION_DESCRIPTOR, "if_version_descriptor")                                    \
@@ -61,6 +67,7 @@
 	X(GUESS_KILLED_WAITS_BEHIND, "killed_waits_behind")                                        \
 	X(GUESS_WAITED_BEHIND_TIMEOUT, "waited_behind_timeout")                                    \
 	X(GUESS_CALLER_IS_PRIVILEGED, "caller_is_privileged")                                      \
+	X(GUESS_CALLER_IS_IN_GROUP, "caller_is_in_group")                                          \
 	X(GUESS_LINK_IS_ONLY_SHOWN, "link_is_only_shown")                                          \
 	X(GUESS_MOVE_WAS_REFUSED, "move_was_refused")                                              \
 	X(GUESS_DIRECTORY_NOT_ENTERED, "directory_not_entered")                                    \

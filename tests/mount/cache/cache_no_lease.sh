@@ -30,6 +30,8 @@ a_killed_program_ends_although_a_write_waits() {
 	wait_until 20 flock -n "$(lock 1 ready)" true
 	echo x >"$(mnt 2)/cache/appended"
 	"$SOURCE/tests/mount/cache/killed_waiters.py" "$(mnt 1)/cache/appended" "$(mnt 2)/cache/appended" $((5 * SLOW)) "$(node_pid 2)" "$(node_pid 3)"
+	grep 'guess="killed_waits_behind"} [1-9]' "$(mnt 1)/status/metrics"
+	grep 'guess="waited_behind_timeout"} [1-9]' "$(mnt 1)/status/metrics"
 }
 
 run_cases \

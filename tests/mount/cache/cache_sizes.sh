@@ -122,6 +122,7 @@ a_size_that_may_go_back_is_an_error() {
 	expect_equal 1 $rc "status"
 	grep 'Stale file handle' "$work/error"
 	expect_equal much-longer "$(read_of 3)" "the new value"
+	grep 'guess="seek_blocks_size"} [1-9]' "$(mnt 1)/status/metrics"
 }
 
 # lseek(2) has the inode's lock, so it must not wait for coordd's child, which needs that lock. Here the child never comes.

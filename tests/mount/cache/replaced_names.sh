@@ -127,6 +127,7 @@ stat_and_listings_show_what_the_node_knew_last() {
 	replace_names
 	within 5000 ls -l "$here" >"$work/listed"
 	grep ' link -> v1$' "$work/listed"
+	grep 'guess="link_is_only_shown"} [1-9]' "$(mnt 3)/status/metrics"
 	within 5000 ls -l "$here/live" "$here/dirlink/" >"$work/listed"
 	expect_failure grep added "$work/listed"
 	expect_equal "4 4" "$(within 5000 stat -L -c %s "$here/live/sub/v" "$here/link" | xargs)" "the sizes"

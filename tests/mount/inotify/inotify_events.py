@@ -383,6 +383,7 @@ def an_open_substitute_keeps_its_lock_and_takes_no_watch():
     with slow_rename():
         os.rename(f"{THERE}/from/job", f"{THERE}/to/job")
         holder = os.open(f"{HERE}/to/job", os.O_RDONLY)
+    assert int(get(f"{MOUNT}/status/metrics").split('guess="move_was_refused"}')[1].split()[0]) > 0
     fcntl.flock(holder, fcntl.LOCK_EX)
     early.take("from MOVED_FROM job/", "to MOVED_TO job/")
     watch = Watch(job=f"{HERE}/to/job")

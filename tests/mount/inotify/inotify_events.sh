@@ -60,7 +60,10 @@ a_restart_raises_the_waiting_events_first() { on c1; }
 
 watches_survive_a_restart_and_a_kill() { on 2 c1; }
 
-programs_run_and_keep_their_directory() { on 2; }
+programs_run_and_keep_their_directory() {
+	on 2
+	grep 'guess="directory_not_entered"} [1-9]' "$(mnt 2)/status/metrics"
+}
 
 a_blocked_directory_does_not_block_others() { on c1; }
 

@@ -87,6 +87,7 @@ an_unseen_program_gets_no_signal_and_loses_its_job() {
 	expect_status 137 sh -c 'exec <tree/queues/unseen; read -r job; kill -KILL $$'
 	wait_until 10 has_jobs unseen ""
 	grep 'guess="done_unwatched"} [1-9]' tree/status/metrics
+	grep 'guess="lock_lookup_may_open"} [1-9]' tree/status/metrics
 	expect_no_output "dead letters" cat "$(queue 1 unseen@dead)"
 }
 

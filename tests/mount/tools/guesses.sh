@@ -51,12 +51,25 @@ counts_if_quick() {
 
 py() { python3 -S -c "import fcntl, mmap, os, sys; a = sys.argv[1:]; $1" "${@:2}"; } # CODE ARGUMENT...
 
+lease_ms() { curl -s -f --unix-socket "$cluster/node$1/http.sock" http://localhost/raft/status | jq -e .lease_ms; } # NODE
+
+# Compares with the last call, by the caller's variable `left_ms`.
+has_renewed_its_lease() { # NODE
+	local before=$left_ms
+
+	left_ms=$(lease_ms "$1") && [ "$left_ms" -gt "$before" ]
+}
+
+# A renewal shows that the timers of a node have run.
 an_idle_mount_guesses_nothing() {
-	local before
+	local before node left_ms
 
 	expect_equal $((2 * $(grep -c '^### ' "$SOURCE/docs/guesses.md"))) "$(counters | wc -l)" "counters of two nodes"
 	before=$(counters)
-	sleep 2 # for the timers of the nodes; there is no event to wait for
+	for node in 1 2; do
+		left_ms=$(lease_ms "$node")
+		wait_until 15 has_renewed_its_lease "$node"
+	done
 	expect_equal "$before" "$(counters)" "the counters"
 	made >"$work/made"
 	expect_no_output "guesses since the start" matching_lines -v -x caller_returns "$work/made"
@@ -80,15 +93,25 @@ fail_with_a_buffer() {
 	py 'open(a[0]).read(); os._exit(1)' "$QUEUES/buffer@drain"
 }
 
+# The child ends when its parent has closed the queue and the pipe.
+leave_to_a_child() {
+	py 'q = os.open(a[0], os.O_RDONLY); os.read(q, 99); r, w = os.pipe()
+if os.fork() == 0: os.close(w); os.read(r, 1); os._exit(0)
+os.close(q); os.close(w); os.wait()' "$QUEUES/read"
+}
+
 readers_of_queues_are_counted() {
 	seq 9 >"$QUEUES/read"
 	counts done_by_next_read bash -c 'exec <"$0"; read -r _; read -r _' "$QUEUES/read"
 	expect_equal 1 "$(total done_by_next_read)" "jobs that the next read has finished"
 	counts done_by_reopen bash -c 'read -r _ <"$0"; : <"$0"' "$QUEUES/read"
 	counts script_is_worker bash -c 'exec <"$0"; head -n 1; :' "$QUEUES/read"
+	counts child_is_worker leave_to_a_child
+	counts poller_reads py 'import select; select.select([open(a[0])], [], [], 0)' "$QUEUES/read"
 	counts tree_walker grep -r 9 "$QUEUES"
 	counts mapping_or_copy py 'mmap.mmap(os.open(a[0], os.O_RDONLY), 0, mmap.MAP_PRIVATE)[0]' "$QUEUES/read@peek"
 	counts tail_follows tail "$QUEUES/read"
+	counts tail_follows py 'os.lseek(os.open(a[0], os.O_RDONLY), 0, os.SEEK_END)' "$(events 1)"
 	ctl queue push lines $'first\nsecond'
 	counts seek_back bash -c 'exec <"$0"; read -r _; read -r _' "$QUEUES/lines"
 	counts_if_quick fast_reader drain_many
@@ -137,6 +160,8 @@ wait_after_passing_on() {
 users_of_locks_are_counted() {
 	counts lock_open_creates flock "$LOCKS/new" true
 	counts holder_writes flock "$LOCKS/new" sh -c 'echo value >"$0"' "$LOCKS/new"
+	counts holder_removes flock "$LOCKS/new" rm "$LOCKS/new"
+	counts lock_read_continues flock "$LOCKS/new" bash -c 'echo old >"$0"; { head -c 1; echo new >"$0"; cat; } <"$0"' "$LOCKS/new"
 	counts_if_quick same_thread py 'f = open(a[0], "w"); fcntl.flock(f, fcntl.LOCK_SH); fcntl.flock(f, fcntl.LOCK_EX)' "$LOCKS/new"
 	mkdir "$LOCKS/made"
 	counts flock_on_directory flock -n "$LOCKS/made" true
@@ -180,6 +205,9 @@ writers_of_values_are_counted() {
 	counts_if_quick series_of_values create_many "$CACHE"
 	counts_if_quick listing_is_examined list_far_values
 	counts ephemeral_is_written bash -c 'exec 9>"$0"; setfattr -n user.coordfs.ephemeral -v 1 /dev/fd/9; echo here >&9' "$CACHE/here"
+	counts ephemeral_descriptor bash -c 'exec 8>"$0" 9>"$0"; setfattr -n user.coordfs.ephemeral -v 1 /dev/fd/9' "$CACHE/twice"
+	counts second_start_failed bash -c 'exec 9>"$0"; setfattr -n user.coordfs.ephemeral -v 1 /dev/fd/9; echo first >&9; : >"$0"
+		for _ in {1..200}; do [ -s "$0" ] || sleep 0.05; done' "$CACHE/first"
 	counts if_version_descriptor py 'f, g = open(a[0], "a"), open(a[0], "a"); os.setxattr(f.fileno(), "user.coordfs.if_version", b"1")' \
 		"$CACHE/filled"
 }
@@ -209,6 +237,14 @@ readers_of_values_are_counted() {
 os.pwrite(os.open(a[1], os.O_WRONLY), b"x", 0); m[0]' "$CACHE/rewritten" "$FAR/rewritten"
 }
 
+a_caller_with_a_capability_is_counted() {
+	local -a caller=(setpriv --reuid 65534 --inh-caps +dac_override --ambient-caps +dac_override)
+
+	"${caller[@]}" true || skip "no capability can be passed on"
+	install -m 600 /dev/null "$CACHE/private"
+	counts caller_is_privileged "${caller[@]}" cat "$CACHE/private"
+}
+
 run_cases \
 	an_idle_mount_guesses_nothing \
 	coordctl_needs_no_guess_about_a_job \
@@ -218,4 +254,5 @@ run_cases \
 	users_of_locks_are_counted \
 	signals_for_a_lost_lock_are_counted \
 	writers_of_values_are_counted \
-	readers_of_values_are_counted
+	readers_of_values_are_counted \
+	a_caller_with_a_capability_is_counted

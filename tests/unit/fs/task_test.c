@@ -23,6 +23,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/guesses.h"
 #include "include/coordfs/util.h"
 #include "fs/base/status_errno.h"
 #include "fs/proc/exits.h"
@@ -159,8 +160,8 @@ static void groups_are_known(void **state)
 		for (size_t i = 0; i < n; i++) {
 			right = right && task_has_group(self, groups[i]);
 		}
-		_exit(right && !task_has_group(self, 424242) && task_has_group(UINT32_MAX, 7) ? 0
-											      : 1);
+		right = right && !task_has_group(self, 424242) && task_has_group(UINT32_MAX, 7);
+		_exit(right && process_guesses.counts[GUESS_CALLER_IS_IN_GROUP] == 1 ? 0 : 1);
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_int_equal(status, 0);
@@ -322,6 +323,7 @@ static void what_cannot_be_looked_at_is_not_guessed(void **state)
 	assert_true(task_lives(&task));
 	assert_false(task_of_since(known, UINT64_MAX, &seen));
 	assert_true(task_ancestor_has_open(known, "/", "shared"));
+	assert_true(process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE] > 0);
 	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
 	assert_true(exit_watch_end(watch, &end));
 	assert_int_equal(end, TASK_ENDS);
@@ -695,11 +697,13 @@ static void look_until_closed(void *fd)
  * this thread has then. */
 static void leave_looker(void)
 {
+	const uint64_t before = process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE];
 	int ends[2]; /* the first stays open: the thread may come late to read it */
 
 	assert_int_equal(pipe(ends), 0);
 	timed_call_limit(1, 16);
 	assert_false(timed_call(look_until_closed, &ends[0], sizeof(ends[0])));
+	assert_int_equal(process_guesses.counts[GUESS_PROCESS_IS_UNREADABLE], before + 1);
 	timed_call_limit(LOOK_MS, 16);
 	(void)close(ends[1]);
 }
