@@ -143,8 +143,6 @@ print_ratios() {
 }
 
 main() {
-	local part
-
 	[ "${1:-}" != --help ] || { usage && exit 0; }
 	[ -x "${1:-}/coordd" ] || die "the first argument is a directory with the other version's coordd; see --help"
 	programs[old]=$(readlink -f "$1")
@@ -159,12 +157,7 @@ main() {
 	tar -c -f "$work/files.tar" -C "$work/files" .
 	up old "$port"
 	up new $((port + 32))
-	for ((round = 1; round <= rounds; round++)); do
-		note "round $round of $rounds"
-		for part in ${only//,/ }; do
-			"round_$part"
-		done
-	done
+	run_rounds "$rounds"
 	print_ratios
 	[ "$failures" = 0 ] || die "$failures measures have failed, see above"
 }

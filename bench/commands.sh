@@ -165,8 +165,6 @@ ratios() {
 }
 
 main() {
-	local round part
-
 	parse_options "rounds|calls|jobs|port" "$@"
 	work_make "$base"
 	note "building"
@@ -176,12 +174,7 @@ main() {
 	tree=$work/cluster/mntc1
 	unset COORDFS_URL
 	export COORDFS_SOCKET=$work/cluster/nodec1/http.sock
-	for ((round = 1; round <= rounds; round++)); do
-		note "round $round of $rounds"
-		for part in ${only//,/ }; do
-			"round_$part"
-		done
-	done
+	run_rounds "$rounds"
 	ratios >"$work/ratios"
 	cat "$work/ratios" >>"$results"
 	echo "# who metric median unit least most rounds"

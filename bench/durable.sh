@@ -76,12 +76,7 @@ has_redis || die "redis-server or redis-cli is missing: install the package redi
 [[ $only != *three* ]] || waitaof_server >/dev/null || die "no server has WAITAOF: install valkey-server, or use --only one"
 work_make "$base"
 build_release bench-queue bench-queue-redis
-for ((round = 1; round <= rounds; round++)); do
-	note "round $round of $rounds"
-	for part in ${only//,/ }; do
-		"round_$part"
-	done
-done
+run_rounds "$rounds"
 record_ratios coordfs-1 redis-1
 record_ratios coordfs-3 redis-3
 echo "# who metric median unit least most rounds"

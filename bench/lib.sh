@@ -155,6 +155,18 @@ record() {
 	awk -v steal="$(steal_since "$began")" -v round="$round" 'NF >= 4 { print $1, $2, $3, $4, steal, round }' <<<"$lines" >>"$results"
 }
 
+# run_rounds COUNT: in each round, calls the caller's function round_PART for each part of $only.
+run_rounds() {
+	local part
+
+	for ((round = 1; round <= $1; round++)); do
+		note "round $round of $1"
+		for part in ${only//,/ }; do
+			"round_$part"
+		done
+	done
+}
+
 # record_ratios TOP BOTTOM [METRIC BOTTOM_METRIC]: appends results of `TOP/BOTTOM`, one for each round in which both were
 # measured. Without METRIC, for all rates and all medians of time.
 record_ratios() {
