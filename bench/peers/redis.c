@@ -155,15 +155,23 @@ struct connection *queue_open(const char *place, const char *name, bool consumes
 	return c;
 }
 
+/* A replica answers the question of a WAITAOF before it syncs what has come with the question, and
+ * by itself only once a second. So the question follows the write's answer, and is repeated. */
+static bool is_synced_twice(struct connection *c)
+{
+	CLEANUP(reply_freep) redisReply *reply = NULL;
+
+	append(c, "WAITAOF 1 1 1");
+	reply = receive(c);
+	expect(reply->type == REDIS_REPLY_ARRAY && reply->elements == 2, "WAITAOF", reply);
+	return reply->element[0]->integer >= 1 && reply->element[1]->integer >= 1;
+}
+
 void queue_push(struct connection *c)
 {
 	append(c, "XADD %s * message %b", c->key, zeros, (size_t)MESSAGE_BYTES);
-	if (c->has_replicas) {
-		append(c, "WAITAOF 1 1 0");
-	}
 	receive_type(c, "XADD", REDIS_REPLY_STRING);
-	if (c->has_replicas) {
-		receive_type(c, "WAITAOF", REDIS_REPLY_ARRAY);
+	while (c->has_replicas && !is_synced_twice(c)) {
 	}
 }
 

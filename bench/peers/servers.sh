@@ -65,6 +65,7 @@ replicas_are_online() { # PORT
 }
 
 # replicated_start PORT: starts a server and two replicas, which all sync at each write, on three ports from PORT on.
+# An idle server notices the time limit of a WAITAOF only at a tick, so it gets the most ticks that it allows.
 replicated_start() {
 	local i server
 	local -a role=()
@@ -73,7 +74,7 @@ replicated_start() {
 	for i in 0 1 2; do
 		mkdir -p "$work/servers/$i"
 		"$server" --port $(($1 + i)) --bind 127.0.0.1 --dir "$work/servers/$i" --save '' --appendonly yes \
-			--appendfsync always --repl-diskless-sync-delay 0 "${role[@]}" >>"$work/servers/log" 2>&1 &
+			--appendfsync always --hz 500 --repl-diskless-sync-delay 0 "${role[@]}" >>"$work/servers/log" 2>&1 &
 		server_pids+=($!)
 		role=(--replicaof 127.0.0.1 "$1")
 	done

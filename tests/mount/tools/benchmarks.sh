@@ -138,7 +138,7 @@ each_push_to_redis_with_replicas_waits_for_a_second_copy() {
 	replicated_start "$servers_port"
 	measure queue_2p2c_rate "$BUILD/bench/bench-queue-redis" -p 2 -c 2 "$servers_port"
 	[ "$(calls_of xadd)" -gt 0 ]
-	expect_equal "$(calls_of xadd)" "$(calls_of waitaof)" "waits"
+	[ "$(calls_of waitaof)" -ge "$(calls_of xadd)" ] # a wait is repeated until it succeeds
 }
 
 # A server that reads its old file refuses commands meanwhile.
