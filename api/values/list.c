@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <microhttpd.h>
 #include <stdio.h>
+#include <unistr.h>
 #include <xxhash.h>
 
 #include "include/coordfs/cache.h"
@@ -137,6 +138,9 @@ static void add(void *survey, const struct core_cache_entry *e)
 	if (s->total++ < ENTRIES_MAX) {
 		json_open(&s->json, NULL, '{');
 		json_bytes(&s->json, "name", e->name.bytes, e->name.len);
+		if (u8_check((const uint8_t *)e->name.bytes, e->name.len) != NULL) {
+			json_bool(&s->json, "not_utf8", true);
+		}
 		json_string(&s->json, "type",
 			e->file == 0   ? "removed"
 			: e->directory ? "directory"

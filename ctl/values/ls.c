@@ -7,6 +7,7 @@
  * collected and sorted before they are printed.
  */
 #include <stdio.h>
+#include <unistr.h>
 
 #include "ctl/ctl.h"
 #include "ctl/http/client.h"
@@ -18,6 +19,7 @@ struct entry {
 	char *name; /* owned: the path from the listed directory on */
 	char type[16];
 	char version[24];
+	bool not_utf8;
 };
 
 struct directory {
@@ -42,6 +44,18 @@ static void directory_fini(struct directory *d)
 	free(d->key);
 }
 
+/* Replace each character by the byte with its number. */
+static void restore_bytes(char *name)
+{
+	const uint8_t *from = (const uint8_t *)name;
+	ucs4_t character;
+
+	while ((from = u8_next(&character, from)) != NULL) {
+		*name++ = (char)character;
+	}
+	*name = '\0';
+}
+
 static void add_page(struct directory *d, const cJSON *page)
 {
 	const cJSON *rows = cJSON_GetObjectItemCaseSensitive(page, "entries");
@@ -57,6 +71,10 @@ static void add_page(struct directory *d, const cJSON *page)
 		struct entry *e = &d->entries[d->n++];
 
 		e->name = xstrdup(ctl_text(row, "name"));
+		e->not_utf8 = ctl_is(row, "not_utf8");
+		if (e->not_utf8) {
+			restore_bytes(e->name);
+		}
 		(void)snprintf(e->type, sizeof e->type, "%s", ctl_text(row, "type"));
 		(void)snprintf(e->version, sizeof e->version, "%s", ctl_text(row, "version"));
 	}
@@ -128,8 +146,8 @@ static void print_entry(const struct ctl *ctl, const char *dir, const struct ent
 	(void)snprintf(key, size, "%s%s%s%s", dir, dir[0] != '\0' ? "/" : "", e->name, mark);
 	shown = table_text(key, !ctl->json);
 	if (ctl->json) {
-		(void)printf("{\"key\":%s,\"type\":\"%s\",\"version\":\"%s\"}\n", shown, e->type,
-			e->version);
+		(void)printf("{\"key\":%s,\"type\":\"%s\",\"version\":\"%s\"%s}\n", shown, e->type,
+			e->version, e->not_utf8 ? ",\"not_utf8\":true" : "");
 	} else {
 		(void)puts(shown);
 	}

@@ -14,6 +14,11 @@ function directoriesFirst(a, b) {
 	return byType || (a.name < b.name ? -1 : 1);
 }
 
+/** A name that is not UTF-8 may read like another one. No name contains a slash. @param {Entry} e */
+function identity(e) {
+	return e.not_utf8 ? `/${e.name}` : e.name;
+}
+
 export class Directory {
 	/** @param {string} key empty: cache/ itself @param {() => void} progress called after each page of the first reading */
 	constructor(key, progress) {
@@ -45,8 +50,8 @@ export class Directory {
 			const page = await askJson('/cache/list', {key: this.key || undefined, cursor, details: true, timeout: 0});
 			if (page.reset) byName = new Map();
 			for (const entry of page.entries) {
-				if (entry.type === 'removed') byName.delete(entry.name);
-				else byName.set(entry.name, entry);
+				if (entry.type === 'removed') byName.delete(identity(entry));
+				else byName.set(identity(entry), entry);
 			}
 			reset = reset || page.reset;
 			changed = changed || page.reset || page.entries.length > 0;

@@ -27,8 +27,11 @@ function row(dir, e) {
 	const isDirectory = e.type === 'directory';
 	const key = dir ? `${dir}/${e.name}` : e.name;
 	const href = isDirectory ? valuesLink(key) : valuesLink(dir, e.name);
+	const shown = [name(e.name), isDirectory && '/'];
 	return el('tr', {},
-		el('td', {class: 'text'}, el('a', {href, class: e.type, 'data-key': `open ${e.name}`}, name(e.name), isDirectory && '/'),
+		el('td', {class: 'text'},
+			e.not_utf8 ? [shown, el('span', {class: 'quiet'}, ' (not UTF-8: open it in a mount)')]
+				: el('a', {href, class: e.type, 'data-key': `open ${e.name}`}, shown),
 			e.type === 'link' && el('span', {class: 'quiet'}, ' → ', e.target == null ? 'a link' : name(e.target))),
 		el('td', {}, lifetime(e).map((text) => el('span', {class: 'tag'}, text))),
 		el('td', {class: 'num'}, e.type === 'value' && e.size != null && size(e.size)),

@@ -185,6 +185,7 @@ values_are_browsed() {
 		printf '<script>alert(1)</script>\033' >'<img src=x onerror=alert(1)>'
 		printf '\211PNG\0' >logo.png
 		seq 20000 >long
+		touch café $'caf\xe9'
 		head -c 3M /dev/zero >huge
 		ln -s limit current
 		ln -s nothing dangling

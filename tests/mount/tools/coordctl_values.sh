@@ -125,9 +125,9 @@ ls_lists_names_and_keys() {
 
 ls_prints_odd_names_as_text() {
 	mkdir "$cache/odd"
-	(cd "$cache/odd" && touch -- -n 'a b' $'c\n\e[2J' é $'\xff')
-	ctl ls odd | diff - <(printf '%s\n' -n 'a b' '"c\u000a\u001b[2J"' é ÿ)
-	ctl --json ls odd | jq -e -s '.[2].key == "odd/c\n\u001b[2J" and length == 5'
+	(cd "$cache/odd" && touch -- -n 'a b' $'c\n\e[2J' é ÿ $'\xff')
+	ctl ls odd | diff - <(printf '%s\n' -n 'a b' '"c\u000a\u001b[2J"' é ÿ '"\u00ff"')
+	ctl --json ls odd | jq -e -s '.[2].key == "odd/c\n\u001b[2J" and map(.not_utf8) == [null, null, null, null, null, true]'
 }
 
 a_write_does_not_ignore_ephemeral() {

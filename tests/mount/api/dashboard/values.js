@@ -23,6 +23,8 @@ async function look(page) {
 	await shows(page, '#value-list tr', /^session\s*ttl 1 h 30 min/);
 	await shows(page, '#value-list tr', /^current → limit/);
 	await shows(page, '#value-list tr', /^huge\s*3\.0 MiB/);
+	await shows(page, '#value-list tr', /^café\s*0 B/);
+	await shows(page, '#value-list tr', /^café \(not UTF-8/);
 	await reads(page, 'limit', /shop\/limit.*4 bytes.*Version\s*\d+.*100/s);
 	await reads(page, MARKUP, '<script>alert(1)</script>␛');
 }
