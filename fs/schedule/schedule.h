@@ -28,10 +28,8 @@
 #include "fs/schedule/call.h"
 
 /* All arbitrary. */
-#define SCHEDULE_TICK_MS 40 /* a request or call that lasts so long counts as blocked */
-#define SCHEDULE_PAUSE_MS                                                                          \
-	500                    /* ends a flood; also the wait after a failure, and before a split  \
-				*/
+#define SCHEDULE_TICK_MS 40    /* a request or call that lasts so long counts as blocked */
+#define SCHEDULE_PAUSE_MS 500  /* ends a flood; the wait after a failure, and before a split */
 #define SCHEDULE_MOVE_MS 2000  /* a thread may be without a processor after its lookup */
 #define SCHEDULE_WAIT_MS 200   /* of a lookup for a call, which may itself wait for the lookup */
 #define SCHEDULE_MERGE_MS 5000 /* the longest that a call is kept for the sake of merging */
@@ -82,7 +80,7 @@ struct schedule {
 	struct scheduled *turns, *in_flight; /* utlist */
 	struct heap_node *by_index, *by_age;
 	uint64_t paused_until_ms;
-	uint64_t left_dir, left_ms; /* a lookup has last moved a directory out of this one */
+	uint64_t left_dir, left_ms; /* where and when a lookup last moved a directory out */
 	uint32_t left_tid;          /* of that lookup, until the thread's next request; or 0 */
 };
 
@@ -127,7 +125,7 @@ uint64_t schedule_lag_ms(const struct schedule *s, uint64_t now_ms);
 uint64_t schedule_done_index(const struct schedule *s, uint64_t applied);
 /* Is a call to come that makes, removes or renames this name? */
 bool schedule_changes_name(const struct schedule *s, uint64_t dir, struct core_name name);
-/* Are calls in the directory to come? */
+/* Does the directory have calls that wait or are in flight? */
 bool schedule_has_dir(const struct schedule *s, uint64_t dir);
 /* May a worker have the inode open for writing? */
 bool schedule_opens(const struct schedule *s, uint64_t inode);
