@@ -188,7 +188,8 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_CRASHING] = {"crashing", "machine", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsCrashing", "0s", "coordd is killed or crashes again and again",
 		"look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give "
-		"coordd more memory if it was killed, and more processor time if it has hung",
+		"coordd more memory if it was killed, and more processor time if it has hung. A "
+		"backtrace in the log is a bug: report it with the file of `coordctl debug`",
 		.cause = "coordd was killed or has crashed three times, without a clean stop or "
 			 "five times `--worry-after` in between"},
 	[PROBLEM_NO_DESCRIPTORS] = {"no_descriptors", "machine", "node", PROBLEM_CRITICAL,

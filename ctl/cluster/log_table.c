@@ -468,7 +468,8 @@ const struct log_row log_rows[] = {
 		"the supervisor starts coordd again, because it has hung, was killed or has "
 		"failed, or its successor has ended: see cause=",
 		"look at the log before this line, and for the OOM killer in `dmesg`. Give coordd "
-		"more memory if it was killed, and more processor time if it has hung",
+		"more memory if it was killed, and more processor time if it has hung. A backtrace "
+		"in the log is a bug: report it with the file of `coordctl debug`",
 		.see = "takeover.md#the-supervisor"},
 	{"wal.failed", "error",
 		"a write or a sync of the log has failed: text= says why. coordd stops, so that it "

@@ -85,10 +85,15 @@ static void print_worker(const cJSON *worker)
 	CLEANUP(freep) char *command = table_text(ctl_text(worker, "command"), true);
 	const char *field = cJSON_HasObjectItem(worker, "pod") ? "pod" : "host";
 	CLEANUP(freep) char *host = table_name(ctl_text(worker, field));
-	const bool has_host = cJSON_HasObjectItem(worker, field);
 
-	(void)printf("  The worker is %s, pid %.0f%s%s.\n", command, ctl_number(worker, "pid"),
-		has_host ? ", on " : "", has_host ? host : "");
+	(void)printf("  The worker is %s", command);
+	if (ctl_number(worker, "pid") != 0) {
+		(void)printf(", pid %.0f", ctl_number(worker, "pid"));
+	}
+	if (cJSON_HasObjectItem(worker, field)) {
+		(void)printf(", on %s", host);
+	}
+	(void)puts(".");
 }
 
 /* A standby always waits for its leader's lock, and a job may be long. */
@@ -106,6 +111,30 @@ static bool is_well(const cJSON *report)
 		}
 	}
 	return true;
+}
+
+/* Print the names that `coordctl explain` takes, each once. */
+static void print_problem_names(const cJSON *problems)
+{
+	const char *before = "'coordctl explain NAME' has the cause of ";
+	const cJSON *problem;
+
+	cJSON_ArrayForEach(problem, problems)
+	{
+		const char *name = ctl_text(problem, "problem");
+		const cJSON *first = problems->child;
+
+		while (strcmp(ctl_text(first, "problem"), name) != 0) {
+			first = first->next;
+		}
+		if (first == problem && name[0] != '\0') {
+			(void)printf("%s%s", before, name);
+			before = ", ";
+		}
+	}
+	if (before[0] == ',') {
+		(void)puts(".");
+	}
 }
 
 static void print_problems(const cJSON *report)
@@ -137,6 +166,7 @@ static void print_problems(const cJSON *report)
 			"- and perhaps more: there are too many queues, locks or jobs to examine");
 		well = false;
 	}
+	print_problem_names(problems);
 	if (problems != NULL) {
 		(void)puts(!well                              ? ""
 			   : cJSON_GetArraySize(problems) > 0 ? "All else is well.\n"

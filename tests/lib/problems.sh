@@ -15,12 +15,13 @@ report_on() { # NODE NAME
 	if [[ $1 == /* ]]; then curl -sf --unix-socket "$(socket_of "$1")" "http://localhost/$2"; else cat "$(mnt "$1")/status/$2"; fi
 }
 
-# reports NODE PROBLEM PATTERN: does the node's status have a line of this problem that matches, followed by a next step, and
-# is the problem among its metrics?
+# reports NODE PROBLEM PATTERN: does the node's status have a line of this problem that matches, followed by a next step? Is
+# the problem named there, and among its metrics?
 reports() {
 	local status
 	status=$(status_on "$1") &&
 		grep -A 2 -E -e "^[!-] $3" <<<"$status" | grep '^  Next step: .' >/dev/null &&
+		grep -qE "^'coordctl explain NAME' has the cause of (.*, )?$2[,.]" <<<"$status" &&
 		! grep -qx 'All is well.' <<<"$status" &&
 		report_on "$1" metrics | grep "^coordfs_problem{problem=\"$2\".*} 1$" >/dev/null
 }

@@ -224,7 +224,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "node {{ $labels.node }}: coordd is killed or crashes again and again"
-          description: "Next step: look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give coordd more memory if it was killed, and more processor time if it has hung."
+          description: "Next step: look for supervisor.restart in its log, and for the OOM killer in `dmesg`. Give coordd more memory if it was killed, and more processor time if it has hung. A backtrace in the log is a bug: report it with the file of `coordctl debug`."
       - alert: CoordfsNoDescriptors
         expr: max without (instance, pod) (coordfs_problem{problem="no_descriptors"})
         for: 0s
