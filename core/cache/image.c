@@ -180,7 +180,7 @@ void image_drop(struct node *n, struct cache_image *im, enum status st)
 	}
 }
 
-static void lost(struct node *n, struct cache_image *im)
+static void lost(struct node *n, struct cache_image *im, const char *why)
 {
 	Wire__SavedLoss loss = WIRE__SAVED_LOSS__INIT;
 
@@ -188,6 +188,7 @@ static void lost(struct node *n, struct cache_image *im)
 	loss.revision = im->owed;
 	loss.only_here = im->owed > im->shared;
 	n->caches->counters.lost++;
+	losses_log(n, im->is.file, why);
 	if (n->lease.session != 0 && image_has_own_changes(n, im)) {
 		n->write_lost(n);
 	}
@@ -207,7 +208,8 @@ static bool settle(struct node *n, struct cache_image *im)
 		return false;
 	}
 	if (v == NULL && im->hidden && im->line->pinned == NULL) {
-		lost(n, im); /* this node has not removed it, and no other node could */
+		/* This node has not removed it, and no other node could. */
+		lost(n, im, "creation-undone");
 		return true;
 	}
 	if (v != NULL) {
@@ -673,7 +675,7 @@ static void refused(struct node *n, struct cache_image *im)
 	im->flight.revision = 0;
 	im->since_ms = im->flight_since_ms;
 	if (im->failed == ST_FORBIDDEN) { /* the value was moved, or the token replaced */
-		lost(n, im);
+		lost(n, im, "forbidden");
 		return;
 	}
 	if (im->failed == ST_NO_SPACE || im->failed == ST_TIMEOUT) {
@@ -831,7 +833,8 @@ void images_session_lost(struct node *n)
 		struct cache_image *im = n->caches->images;
 
 		if (im->owed > main_revision(n, im->is.file)) {
-			lost(n, im); /* other nodes may have it, but this node cannot know */
+			/* Other nodes may have it, but this node cannot know. */
+			lost(n, im, "session-lost");
 		} else {
 			image_drop(n, im, ST_LOST);
 		}

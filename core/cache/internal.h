@@ -60,6 +60,7 @@
 
 #include "include/coordfs/heap.h"
 #include "include/coordfs/watch.h"
+#include "core/base/audit_budget.h"
 #include "core/cache/caches.h"
 
 /* --- lines ---------------------------------------------------------------------------------- */
@@ -340,7 +341,8 @@ struct caches {
 	bool may_lack_closed;        /* false: main memory has all closed changes */
 	uint64_t n_closed_lost;      /* images that were lost with such a change */
 	uint64_t untracked_loss;     /* the highest lost revision that `losses` does not have */
-	struct core_cache_op *follows; /* utlist by wait_prev/wait_next, oldest first */
+	struct audit_budget loss_lines; /* of the log */
+	struct core_cache_op *follows;  /* utlist by wait_prev/wait_next, oldest first */
 
 	struct maker *makers;         /* uthash; owned */
 	struct ephemeral *ephemerals; /* uthash; owned */
@@ -566,6 +568,8 @@ void recent_forget(struct node *n);
 /* losses.c */
 /* This node has lost this revision of the value, unless the log gets it after all. */
 void losses_add(struct node *n, const Wire__SavedLoss *w);
+/* Write the warning about a lost write of the value, at a bounded rate. */
+void losses_log(struct node *n, uint64_t file, const char *why);
 /* Call this when the changes that main memory lacks are others: they are lost if this process is
  * killed. */
 void losses_journal(const struct node *n, uint64_t file);

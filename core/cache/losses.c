@@ -12,6 +12,7 @@
  */
 #include "include/coordfs/guess.h"
 #include "core/cache/makers.h"
+#include "core/state/access.h"
 
 struct cache_loss {
 	uint64_t file;
@@ -131,6 +132,24 @@ void losses_add(struct node *n, const Wire__SavedLoss *w)
 	l->reported = w->reported;
 	losses_journal(n, w->file);
 	check_if_ephemeral(n, w->file); /* an owner may have a copy */
+}
+
+void losses_log(struct node *n, uint64_t file, const char *why)
+{
+	struct audit_budget *budget = &n->caches->loss_lines;
+	const struct value *v = state_value(n->state, file);
+	char key[TRACE_NAME_BYTES(RIGHTS_PREFIX_MAX)];
+	struct access path = {0};
+
+	if (!audit_spend(budget, n->now_ms)) {
+		return;
+	}
+	if (v != NULL && v->dir != NULL) {
+		(void)access_of_path(&path, VERB_WRITE, v->dir, value_name(v));
+	}
+	TRACE(&n->o.raft.trace, TRACE_WARN, "cache.write_lost", "key=%s why=%s left_out=%" PRIu64,
+		trace_name(key, path.name, path.len), why, budget->left_out);
+	budget->left_out = 0;
 }
 
 bool core_cache_report_loss(struct core *c, uint64_t file)

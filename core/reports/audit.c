@@ -10,22 +10,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Reports of one kind: so many at once, and then one in each period. Arbitrary. */
-#define BURST 100u
-#define PERIOD_MS UINT64_C(1000)
-
-static bool spend(const struct node *n, struct audit_budget *b)
-{
-	const uint64_t spent_until_ms = MAX(b->spent_until_ms, n->now_ms) + PERIOD_MS;
-
-	if (spent_until_ms > n->now_ms + BURST * PERIOD_MS) {
-		b->left_out++;
-		return false;
-	}
-	b->spent_until_ms = spent_until_ms;
-	return true;
-}
-
 static const char *host_of(const struct node *n, uint64_t node)
 {
 	const struct session *s = state_session_of_node(n->state, node);
@@ -51,7 +35,7 @@ static void log_line(struct node *n, const struct audit *a, const struct audit_b
 
 bool audit_log(struct node *n, struct audit_budget *b, const struct audit *a)
 {
-	if (!spend(n, b)) {
+	if (!audit_spend(b, n->now_ms)) {
 		return false;
 	}
 	log_line(n, a, b);
@@ -100,7 +84,7 @@ void audit_burst(struct node *n, struct events *e, struct audit_budget *b, uint6
 	struct json *j;
 
 	/* People read dead letters to remove them. */
-	if (q == NULL || memchr(q->name, '@', q->name_len) != NULL || !spend(n, b)) {
+	if (q == NULL || memchr(q->name, '@', q->name_len) != NULL || !audit_spend(b, n->now_ms)) {
 		return;
 	}
 	if (!q->attr.forgets) {

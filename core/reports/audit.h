@@ -4,14 +4,9 @@
 #ifndef COORDFS_AUDIT_H
 #define COORDFS_AUDIT_H
 
+#include "core/base/audit_budget.h"
 #include "core/base/base.h"
 #include "core/reports/events.h"
-
-/* For one kind of report. All zeros: nothing is spent. */
-struct audit_budget {
-	uint64_t spent_until_ms;
-	uint64_t left_out; /* since the last report */
-};
 
 struct audit {
 	const char *event;

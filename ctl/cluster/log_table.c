@@ -71,6 +71,14 @@ const struct log_row log_rows[] = {
 	{"backup.failed", "error",
 		"a backup could not be made, delivered or saved: error= says why",
 		.remedy_of = "backup_failed", .see = "operations/backup.md"},
+	{"cache.write_lost", "warning",
+		"a write to the value key= was not on disk yet, and is lost unless another machine "
+		"has it. With why=session-lost, this machine has lost its session. With "
+		"why=forbidden, the token no longer allows the write. With why=creation-undone, "
+		"the value was new, and is gone. left_out= counts earlier losses that have no line",
+		"write the value anew: until then, its fsync and mv fail on this machine. Let "
+		"programs call fsync for writes that must last",
+		.see = "guarantees.md#values"},
 	{"client.cut_off", "warning",
 		"this server has closed the connection of a client, which reads too slowly, speaks "
 		"another format, or has a token that is revoked or expired: see reason=",

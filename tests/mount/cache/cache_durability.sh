@@ -53,6 +53,7 @@ a_loss_is_reported_until_the_value_is_written_anew() {
 	: >"$work/go"
 	wait $!
 	wait_until 20 reads 1 cut first
+	grep ' WARN cache.write_lost key="cut" why=session-lost left_out=0$' "$cluster/node1/coordd.log"
 }
 
 a_database_repairs_its_file_after_a_loss() {
