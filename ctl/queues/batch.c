@@ -45,6 +45,7 @@ struct batch {
 	uint64_t total;
 	struct fates fates; /* of the jobs that have left `ids` */
 	bool lacks_removed; /* a node was too old to report removed jobs */
+	bool said_full;     /* the wait for room was announced */
 	uint64_t look_ms;   /* when to poll next while the list is pushed */
 	struct early_deaths early;
 	struct results *results; /* owned; NULL: they are not wanted */
@@ -383,6 +384,13 @@ size_t batch_await_room(struct batch *b)
 		if (room == 0 && ctl_left_ms(w.end_ms) == 0) {
 			ctl_fail(CTL_OVERTIME,
 				"%s: the queue is still full, so not all messages were pushed",
+				w.queue);
+		}
+		if (room == 0 && !b->said_full) {
+			b->said_full = true;
+			(void)fprintf(stderr,
+				"coordctl: %s: the queue has reached its --max-depth: waiting for "
+				"its workers to make room\n",
 				w.queue);
 		}
 		b->timeout_ms = b->timeout_ms == CTL_UNSET ? CTL_UNSET : ctl_left_ms(w.end_ms);

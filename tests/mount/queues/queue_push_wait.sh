@@ -132,13 +132,15 @@ a_list_longer_than_max_depth_is_pushed_once_and_in_order() {
 	in_new_dir
 	ctl queue set --max-depth 7 narrow
 	seq 60 >list
-	coordctl queue push --wait narrow <list &
+	coordctl queue push --wait narrow <list 2>said &
 	pusher=$!
 	wait_until 10 has_left narrow 7
+	wait_until 10 grep 'narrow: the queue has reached its --max-depth: waiting' said
 	ctl restart
 	coordctl queue run --line narrow -- cat >ran &
 	wait "$pusher"
 	cmp list ran
+	expect_equal 1 "$(grep -c max-depth said)" "notes about the wait"
 	has_left narrow 0
 }
 
