@@ -6,6 +6,7 @@ ctl_sources = files(
   'when.c',
   'cluster/clients.c',
   'cluster/explain.c',
+  'cluster/fatal_table.c',
   'cluster/log_table.c',
   'cluster/progress.c',
   'cluster/report.c',

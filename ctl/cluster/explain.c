@@ -1,5 +1,5 @@
 /*
- * explain.c - coordctl explain: the cause and remedy of a problem, or of an event of the log.
+ * explain.c - coordctl explain: the cause and remedy of a problem, or of a line of the log.
  */
 #include "ctl/cluster/explain.h"
 
@@ -41,6 +41,24 @@ static const struct log_row *find_event(const char *name)
 	return row->name != NULL ? row : NULL;
 }
 
+/* By the line, or the part of it that names the row. NULL: there is none. */
+static const struct log_row *find_fatal(const char *line)
+{
+	const struct log_row *row = fatal_rows;
+
+	while (row->name != NULL && strstr(line, row->name) == NULL) {
+		row++;
+	}
+	return row->name != NULL ? row : NULL;
+}
+
+static const struct log_row *find_in_log(const char *text)
+{
+	const struct log_row *event = find_event(text);
+
+	return event != NULL ? event : find_fatal(text);
+}
+
 /* The linter of the table has checked that `remedy_of` names a row with a remedy. */
 static const char *remedy_of(const struct log_row *row)
 {
@@ -54,7 +72,7 @@ static const char *remedy_of(const struct log_row *row)
 	if (problem != NULL) {
 		return problem->advice;
 	}
-	event = find_event(row->remedy_of);
+	event = find_in_log(row->remedy_of);
 	ASSERT(event != NULL);
 	return event->remedy;
 }
@@ -128,7 +146,7 @@ int ctl_explain(const struct ctl *ctl)
 {
 	const char *name = ctl->operands[0];
 	const struct problem_row *problem = find_problem(name);
-	const struct log_row *event = find_event(name);
+	const struct log_row *event = find_in_log(name);
 
 	if (problem != NULL) {
 		const struct log_row row = {problem->name, problem_levels[problem->level],

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """messages.py [--write] - checks the index by message, docs/operations/problems.md, or writes it.
 
-The page is made from the table of problems and the table of the log's warnings and errors. The check fails if the
-code logs a warning or error that the table lacks, if the table has one that the code lacks, or if the page is outdated.
+The page is made from the tables of problems, of the log's warnings and errors, and of its fatal lines. The check fails
+if the code logs a warning or error that the table lacks, if a table has a row that the code lacks, or if the page is
+outdated.
 """
 
 import posixpath
@@ -14,6 +15,7 @@ SOURCE = Path(__file__).resolve().parents[2]
 PAGE = "docs/operations/problems.md"
 PROBLEM_TABLE = "core/reports/problem_table.c"
 LOG_TABLE = "ctl/cluster/log_table.c"
+FATAL_TABLE = "ctl/cluster/fatal_table.c"
 PRODUCT = ["api", "common", "core", "ctl", "daemon", "fs", "include"]
 
 PROBLEM_FIELDS = "name kind label level seen alert alert_after summary remedy".split()
@@ -30,11 +32,13 @@ CODE = re.compile(r"(?<![\w/-])(?:--[a-z][a-z-]*|\w+=[\w-]*|DIR/[\w.-]*\w|[a-z]+
 
 HEAD = f"""# Index by message
 
-<!-- tests/lib/messages.py makes this page from {PROBLEM_TABLE} and {LOG_TABLE}. -->
+<!-- tests/lib/messages.py makes this page from {PROBLEM_TABLE}, {LOG_TABLE} and
+{FATAL_TABLE}. -->
 
 This page has the cause and the remedy of each [problem](#problems-of-the-status) that the status reports, and of each
-[warning and error](#warnings-and-errors-of-the-log) in the log. `coordctl explain NAME` prints the same, and needs no
-node. If you have a symptom and no name, begin with [Troubleshooting](troubleshooting.md).
+[warning and error](#warnings-and-errors-of-the-log) in the log. It also explains why
+[coordd does not start](#coordd-does-not-start). `coordctl explain NAME` prints the same, and needs no node. If you have
+a symptom and no name, begin with [Troubleshooting](troubleshooting.md).
 
 ## Problems of the status
 
@@ -48,11 +52,20 @@ MIDDLE = """
 ## Warnings and errors of the log
 
 A line of the log has the time, the level, the name of the event, and fields such as `why=`. After a warning, the node
-goes on, unless the cause says otherwise. An error needs a person. If coordd cannot start or go on, its last line begins
-with `coordd:`, and gives the reason in words.
+goes on, unless the cause says otherwise. An error needs a person.
 
 | event | level | cause | remedy |
 |---|---|---|---|
+"""
+END = """
+## coordd does not start
+
+If coordd cannot start or go on, its last line begins with `coordd:`, and gives the reason in words. Most of these lines
+also say what to do. For the others, take the first row whose words are in the line, or give the line to
+`coordctl explain`, in quotes.
+
+| the line has | cause | remedy |
+|---|---|---|
 """
 
 
@@ -86,15 +99,16 @@ def link(see):
     return f" See [{words}]({posixpath.relpath(see, 'operations')})."
 
 
-def page_of(problems, events):
-    remedies = {row["name"]: row.get("remedy") for row in problems + events}
+def page_of(problems, events, fatals):
+    remedies = {row["name"]: row.get("remedy") for row in problems + events + fatals}
 
     def line(row, *columns):
         remedy = cell(remedies[row.get("remedy_of", row["name"])]) + (link(row["see"]) if "see" in row else "")
         return "| " + " | ".join([f"`{row['name']}`", *columns, cell(row["cause"]), remedy]) + " |\n"
 
     return (HEAD + "".join(line(row, row["kind"], PROBLEM_LEVELS[row["level"]]) for row in problems)
-            + MIDDLE + "".join(line(row, row["level"]) for row in events))
+            + MIDDLE + "".join(line(row, row["level"]) for row in events)
+            + END + "".join(line(row) for row in fatals))
 
 
 def hidden_events(text):
@@ -120,12 +134,21 @@ def code_faults(sources, events):
         yield f"{LOG_TABLE}: no code logs the {level} {name}"
 
 
-def table_faults(problems, events):
+def fatal_faults(sources, fatals):
+    code = "".join(re.sub(r'"\s*\n\s*"', "", text) for path, text in sources.items() if path.parts[0] != "ctl")
+    for i, row in enumerate(fatals):
+        if not re.search(rf'"[^"\n]*{re.escape(row["name"])}', code):
+            yield f"{FATAL_TABLE}: no message of coordd has the words '{row['name']}'"
+        if any(earlier["name"] in row["name"] for earlier in fatals[:i]):
+            yield f"{FATAL_TABLE}: an earlier row hides '{row['name']}'"
+
+
+def table_faults(problems, events, fatals):
     names = [row["name"] for row in events]
-    with_remedy = {row["name"] for row in problems + events if "remedy" in row}
+    with_remedy = {row["name"] for row in problems + events + fatals if "remedy" in row}
     if names != sorted(set(names)):
         yield f"{LOG_TABLE}: sort the rows by name, and list each event once"
-    for row in problems + events:
+    for row in problems + events + fatals:
         if "cause" not in row or row.get("remedy_of", row["name"]) not in with_remedy:
             yield f"{row['name']} lacks its cause or its remedy"
 
@@ -135,16 +158,18 @@ def check_the_check():
                  'tell(l, TRACE_WARN, "a.b", why)', 'TRACE(t, level, "a.b", "")', 'TRACE(t, TRACE_WARN, name, "")']:
         assert list(code_faults({"x.c": code}, [])), f"{code} is not noticed"
     assert list(code_faults({}, [{"name": "a.b", "level": "error"}])), "a row without code is not noticed"
+    assert list(fatal_faults({}, [{"name": "no such words"}])), "a fatal line without code is not noticed"
 
 
 def faults(write):
     problems, events = list(rows_of(PROBLEM_TABLE, PROBLEM_FIELDS)), list(rows_of(LOG_TABLE, LOG_FIELDS))
+    fatals = list(rows_of(FATAL_TABLE, LOG_FIELDS))
     sources = {path.relative_to(SOURCE): path.read_text()
                for folder in PRODUCT for path in sorted((SOURCE / folder).rglob("*.[ch]"))}
-    found = [*table_faults(problems, events), *code_faults(sources, events)]
+    found = [*table_faults(problems, events, fatals), *code_faults(sources, events), *fatal_faults(sources, fatals)]
     if found:
         return found
-    page = page_of(problems, events)
+    page = page_of(problems, events, fatals)
     if write:
         (SOURCE / PAGE).write_text(page)
     return [] if (SOURCE / PAGE).read_text() == page else [f"{PAGE} is outdated: run tests/lib/messages.py --write"]
