@@ -45,8 +45,8 @@ bool api_needs(const struct api *a, struct http_request *r, enum api_role role)
 		return true;
 	}
 	(void)snprintf(message, sizeof message,
-		"this takes a token of the role %s, and yours has the role %s", role_name(role),
-		role_name(has));
+		"your token has the role %s, and this takes a token of the role %s", role_name(has),
+		role_name(role));
 	return api_forbid(r, message);
 }
 
@@ -61,7 +61,7 @@ bool api_rules_allow_path(struct api *a, struct http_request *r)
 		(route->role <= ROLE_READ && strcmp(http_method(r), "POST") != 0)) {
 		return true;
 	}
-	return api_forbid(r, "this takes a token without rules or limits");
+	return api_forbid(r, "your token has rules or limits, and this takes one without");
 }
 
 bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum folder folder,
@@ -226,10 +226,10 @@ bool api_is_operator(struct api *a, struct http_request *r)
 	if (api_is_privileged(user)) {
 		return true;
 	}
-	return api_forbid(r,
-		user.anonymous ? "this takes a token (see --http-token), or root at the socket in "
-				 "the node's directory"
-			       : "only root and the user of coordd may do this: use sudo");
+	return api_forbid(r, user.anonymous
+				     ? "you have no token: this takes a token (see --http-token), "
+				       "or root at the socket in the node's directory"
+				     : "only root and the user of coordd may do this: use sudo");
 }
 
 uint32_t api_file_mode(struct api_user user)

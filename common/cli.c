@@ -56,7 +56,7 @@ static void store(struct cli_field field, void *into, const char *text, uint64_t
 	}
 }
 
-/* Store the value, or say what it must be. */
+/* Store the value, or say what is wrong with it. */
 static bool parse(const struct cli_option *o, void *into, const char *value, struct text *ret_error)
 {
 	const struct cli_choice *choice = o->choices;
@@ -68,7 +68,7 @@ static bool parse(const struct cli_option *o, void *into, const char *value, str
 			choice++;
 		}
 		if (choice->name == NULL) {
-			append(ret_error, "must be ");
+			append(ret_error, "is not valid: give ");
 			append_choices(ret_error, o->choices);
 			return false;
 		}
@@ -171,10 +171,10 @@ static bool take(struct cli *c, const char *attached)
 		return fail(c, "%s: '%.400s' %s", name.at, c->value, error.at);
 	}
 	if (c->value[0] == '\0' && o->field.is_text && !c->takes_empty) {
-		return fail(c, "%s: '' must not be empty", name.at);
+		return fail(c, "%s: the value is empty", name.at);
 	}
 	return o->take == NULL || o->take(c->into, c->value) ||
-	       fail(c, "%s: '%.400s' must be %s", name.at, c->value, o->expected);
+	       fail(c, "%s: '%.400s' is not valid: give %s", name.at, c->value, o->expected);
 }
 
 bool cli_is_option(const char *word)

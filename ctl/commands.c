@@ -164,7 +164,7 @@ static const struct cli_option token_options[] = {
 	{"name", 0, "NAME", "of a client token, for list and revoke", AT(name)},
 	ROW_TOKEN_TTL("how long it can be used; a client token has no limit without this"),
 	{"allow", 0, "RULE", "clients may do only this, such as take:queues/ci-; can be repeated",
-		.take = take_rule, .expected = "one of at most 32 rules"},
+		.take = take_rule, .expected = "at most 32 rules"},
 	{"max-ttl", 0, "TIME", "how long a client may keep others waiting", AT(max_ttl_ms), RANGE_MAX_TTL},
 	{"quota", 0, "SIZE", "clients add nothing while the cluster stores so much", AT(quota), RANGE_QUOTA},
 	{"secret-file", 0, "FILE", "of the node, if it is not " MACHINE_SECRET, AT(secret_file)},

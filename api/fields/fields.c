@@ -30,7 +30,7 @@ static bool has_nul(const char *json, size_t len)
 	return memchr(json, '\0', len) != NULL;
 }
 
-static const char not_flat[] = "values must be strings, numbers, true, false or null";
+static const char not_flat[] = "a value is nested: give only strings, numbers, true, false or null";
 
 /* Check the size and nesting before parsing: 2 MiB of brackets would block the node for a tenth of
  * a second. */
@@ -58,7 +58,7 @@ static const char *look_for_more(const char *json, size_t len)
 		return not_flat;
 	}
 	if (commas[true] >= FIELDS_LISTED_MAX) {
-		return "a list may have at most 16384 elements";
+		return "a list is too long: the limit is 16384 elements";
 	}
 	return commas[false] < FIELDS_MAX ? NULL : "the JSON object has too many members";
 }
@@ -115,14 +115,14 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 
 	*ret_fields = (struct fields){0};
 	if (len == 0) {
-		return "the body must be a JSON object";
+		return "the body is empty: send a JSON object";
 	}
 	if (!utf8_valid(json, len)) {
 		end = (const char *)u8_check((const uint8_t *)json, len);
-		return json_error_at(ret_fields->error, "the body must be UTF-8", json, end);
+		return json_error_at(ret_fields->error, "the body is not UTF-8", json, end);
 	}
 	if (has_nul(json, len)) {
-		return "a string must not contain a NUL: send it with \"encoding\": \"base64\"";
+		return "a string contains a NUL: send it with \"encoding\": \"base64\"";
 	}
 	wrong = look_for_more(json, len);
 	if (wrong != NULL) {
@@ -130,11 +130,10 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 	}
 	ret_fields->tree = cJSON_ParseWithLengthOpts(json, len, &end, false);
 	if (ret_fields->tree == NULL) {
-		return json_error_at(
-			ret_fields->error, "the body must be a JSON object", json, end);
+		return json_error_at(ret_fields->error, "the body is not a JSON object", json, end);
 	}
 	if (!cJSON_IsObject(ret_fields->tree)) {
-		return "the body must be a JSON object";
+		return "the body is not a JSON object";
 	}
 	while (end < json + len && is_space(*end)) {
 		end++;

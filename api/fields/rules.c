@@ -125,7 +125,7 @@ static bool read_choice(const struct field_rule *rule, struct field *f, struct q
 			return true;
 		}
 		len += (size_t)snprintf(e->text + len, sizeof e->text - len, "%s%s",
-			i == 0 ? "must be " : " or ", rule->choices[i]);
+			i == 0 ? "is not valid: give " : " or ", rule->choices[i]);
 	}
 	return false;
 }
@@ -158,18 +158,18 @@ static bool read_field(const struct field_rule *rule, struct field *f, uint64_t 
 	switch (rule->kind) {
 	case RULE_NUMBER:
 		if (rule->range.type == QUANTITY_FLAG) {
-			*e = (struct quantity_error){"must be true or false, without quotes"};
+			*e = (struct quantity_error){
+				"is not valid: give true or false, without quotes"};
 			f->value = f->kind == FIELD_TRUE;
 			return f->kind == FIELD_TRUE || f->kind == FIELD_FALSE;
 		}
 		if (rule->range.max == UINT64_MAX && f->number > WHOLE_MAX) {
-			*e = (struct quantity_error){
-				"must be sent as a string, since it is above 2^53"};
+			*e = (struct quantity_error){"is a number above 2^53: send it as a string"};
 			return false;
 		}
 		return field_quantity(f, &rule->range, now_unix_ms, &f->value, e);
 	case RULE_SIGNED:
-		*e = (struct quantity_error){"must be a whole number, such as 1 or -1"};
+		*e = (struct quantity_error){"is not valid: give a whole number, such as 1 or -1"};
 		return read_signed(f);
 	case RULE_TEXT:
 	case RULE_LIST:
@@ -195,7 +195,7 @@ static const char *check_holder(const struct fields *f)
 		       "serves";
 	}
 	return fields_has(f, "ttl") && fields_value(f, "ttl") > of_client.max
-		       ? "'ttl' is too long: it must be at most a day, unless 'lease_id' is given"
+		       ? "'ttl' is too long: the limit is a day without 'lease_id'"
 		       : NULL;
 }
 

@@ -25,7 +25,7 @@ static void refuse(struct http_request *r, const struct refusal *why)
 {
 	char limit[64];
 
-	(void)snprintf(limit, sizeof limit, "the body of a request is limited to %u MiB",
+	(void)snprintf(limit, sizeof limit, "the body is too large: the limit is %u MiB",
 		r->httpd->limits.body_mib);
 	http_refuse(r, why->status, why->error, why->message != NULL ? why->message : limit);
 }

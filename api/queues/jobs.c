@@ -148,8 +148,8 @@ void api_queue_purge(struct api *a, struct http_request *r, const struct fields 
 	}
 	/* Such as "dead": true or an id, which must not empty the queue. */
 	if (f->n > 1u + (fields_get(f, "only") != NULL)) {
-		api_bad_field(r,
-			"the only field besides 'queue_name' is 'only': pending, dead or delayed");
+		api_bad_field(r, "there are too many fields: give 'queue_name', and at most 'only' "
+				 "with pending, dead or delayed");
 		return;
 	}
 	p.what = only[fields_value(f, "only")];
@@ -186,7 +186,8 @@ void api_queue_delete(struct api *a, struct http_request *r, const struct fields
 		return;
 	}
 	if (f->n > 1) { /* such as an id, which must not cost the whole queue */
-		api_bad_field(r, "the only field is 'queue_name': /queue/remove removes messages");
+		api_bad_field(r, "there are too many fields: give only 'queue_name'. /queue/remove "
+				 "removes messages");
 	} else {
 		queue_request_begin(&e, sizeof e);
 	}

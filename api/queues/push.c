@@ -123,7 +123,7 @@ static void on_pushed(void *arg, enum status st, uint64_t message)
 		answer_pushed(r, p);
 	} else if (r != NULL && st == ST_TOO_BIG && p->wanted.n > 1) {
 		api_refuse(r, MHD_HTTP_CONTENT_TOO_LARGE, status_name(st),
-			"the messages of one push may have 960 KiB together: push fewer at a time");
+			"the messages have more than 960 KiB together: push fewer at a time");
 	} else if (r != NULL && st == ST_BUSY) {
 		api_refuse(r, MHD_HTTP_CONFLICT, "key_reused",
 			"an earlier push with this Idempotency-Key had other messages: give each "
@@ -342,12 +342,12 @@ static const char *read_schedule(const struct fields *f, struct core_push *to)
 	}
 	if (key != NULL) {
 		if (to->n > 1) {
-			return "'unique' is for one message: push each in a request of its own";
+			return "'unique' does not go with several messages: push each by itself";
 		}
 		to->key = (struct core_bytes){key->text, key->len};
 	}
 	return api_queue_is_dead(to->name) && (to->delay_ms != 0 || at != NULL || key != NULL)
-		       ? "dead letters take no 'delay', 'at' or 'unique'"
+		       ? "'delay', 'at' and 'unique' do not go with dead letters"
 		       : NULL;
 }
 
@@ -361,7 +361,7 @@ static const char *read_once(const struct http_request *r, struct core_push *to)
 	}
 	to->once = (struct core_bytes){key, strlen(key)};
 	return to->once.len == 0 || to->once.len > ONCE_MAX
-		       ? "the header Idempotency-Key must have 1 to 255 bytes"
+		       ? "the header Idempotency-Key is empty or too long: give 1 to 255 bytes"
 		       : NULL;
 }
 

@@ -272,9 +272,8 @@ bool api_message_ids(
 		element = element != NULL ? element->next : NULL;
 	}
 	if (!good) {
-		return api_bad_field(r,
-			"either 'id' must be the id of a message, or 'ids' a list of 1 to 4096 "
-			"ids");
+		return api_bad_field(r, "the ids are missing or not valid: give either 'id', or "
+					"'ids' with a list of 1 to 4096 ids");
 	}
 	*ret_ids = TAKE(numbers);
 	*ret_n = n;
@@ -292,7 +291,7 @@ static bool read_ids(struct receipt_request *e, const struct fields *f)
 		return api_message_ids(e->request, f, &e->ids, &e->receipt.n);
 	}
 	if (id == NULL) {
-		return api_bad_field(e->request, "'id' must be the id of a message");
+		return api_bad_field(e->request, "'id' is missing: give the id of a message");
 	}
 	e->ids = xmemdup(&id->value, sizeof id->value);
 	e->receipt.n = 1;
@@ -349,7 +348,7 @@ static bool read_result(struct http_request *r, const struct fields *f, struct c
 {
 	if (fields_get(f, "ids") != NULL) {
 		return api_bad_field(
-			r, "'result' is that of one job: give 'id' in the place of 'ids'");
+			r, "'result' does not go with 'ids': give the 'id' of one job");
 	}
 	result->state = fields_value(f, "result_cut") ? CORE_RESULT_CUT : CORE_RESULT_WHOLE;
 	return api_bytes(r, f, "result", fields_value(f, "encoding"), &result->bytes);

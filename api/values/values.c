@@ -357,7 +357,8 @@ static void read_value(
 {
 	if (info->size > API_BODY_MIB << 20) {
 		api_refuse(v->request, MHD_HTTP_CONTENT_TOO_LARGE, "too_big",
-			"over HTTP a value has at most 2 MiB: read it through a mount");
+			"the value has more than 2 MiB, which is the limit over HTTP: read it "
+			"through a mount");
 		value_free(v);
 	} else if (may(v, info, 04) && !waits(v, info, dir, name)) {
 		v->seen = core_data_ref(info->data);
@@ -663,13 +664,15 @@ static bool read_write(struct value_op *v, const struct fields *f)
 	v->mode = api_file_mode(v->user);
 	v->dir_mode = v->mode | 0111;
 	v->private = fields_get(f, "mode") != NULL;
-	if (parse_mode(fields_get(f, "mode"), 0777, &v->mode) &&
-		parse_mode(fields_get(f, "dir_mode"), S_ISVTX | 0777, &v->dir_mode)) {
-		return read_version(v, f);
+	if (!parse_mode(fields_get(f, "mode"), 0777, &v->mode)) {
+		return api_bad_field(
+			v->request, "'mode' is not valid: give permissions such as \"0640\"");
 	}
-	return api_bad_field(v->request,
-		"'mode' must be permissions such as \"0640\", and 'dir_mode' such as \"0750\" or "
-		"\"1777\"");
+	if (!parse_mode(fields_get(f, "dir_mode"), S_ISVTX | 0777, &v->dir_mode)) {
+		return api_bad_field(v->request,
+			"'dir_mode' is not valid: give permissions such as \"0750\" or \"1777\"");
+	}
+	return read_version(v, f);
 }
 
 static bool read_bytes(struct value_op *v, const struct fields *f)

@@ -151,7 +151,7 @@ const char *scan_duration(const char *text, bool is_seconds, uint64_t *ret_ms)
 		}
 		add_term(&t, t.unit_len > 0 ? factor_of(&t, time_units) : SECOND_MS * MS_NS, &ns);
 		if (t.unit_len == 0 && !(first && (is_seconds || ns == 0))) {
-			return "must have a unit after each number, as in 5s or 1h30m";
+			return "lacks a unit: write one after each number, as in 5s or 1h30m";
 		}
 	}
 	*ret_ms = ns == UINT64_MAX ? ns : MAX(ns / MS_NS + (ns % MS_NS >= MS_NS / 2), ns > 0);
@@ -209,7 +209,7 @@ static const char *read_rate(const char *text, uint64_t *ret_rate)
 		return NULL;
 	}
 	if (*ret_rate == 0 || text[len] != '/' || unit_ms < SECOND_MS || unit_ms > HOUR_MS) {
-		return "must be a rate such as 5/s, 100/m or 1000/h, or 0 for no limit";
+		return "is not valid: give a rate such as 5/s, 100/m or 1000/h, or 0 for no limit";
 	}
 	(void)multiply_add(*ret_rate, HOUR_MS / unit_ms, 0, ret_rate); /* likewise */
 	return NULL;
@@ -241,6 +241,45 @@ static const char *read_value(const struct quantity *q, const char *text,
 	UNREACHABLE();
 }
 
+/* What is wrong with a value that is out of range. */
+static const char *range_fault(const struct quantity *q, uint64_t value)
+{
+	const bool is_below = value < q->min;
+
+	if (q->type == QUANTITY_TIME) {
+		return is_below ? "is too early" : "is too late";
+	}
+	if (q->type == QUANTITY_DURATION || q->type == QUANTITY_SECONDS) {
+		return is_below ? "is too short" : "is too long";
+	}
+	return is_below ? "is too small" : "is too large";
+}
+
+/* The fault, and then the values that are accepted. */
+static struct quantity_error refusal(const struct quantity *q, const char *fault)
+{
+	static const char *const nouns[] = {[QUANTITY_COUNT] = "a whole number",
+		[QUANTITY_SIZE] = "a size",
+		[QUANTITY_DURATION] = "a duration",
+		[QUANTITY_SECONDS] = "a number of seconds or a duration",
+		[QUANTITY_RATE] = "a rate"};
+	struct quantity_error e;
+
+	if (q->type == QUANTITY_FLAG) {
+		(void)snprintf(e.text, sizeof e.text, "%s: give yes or no", fault);
+	} else if (q->type == QUANTITY_TIME) {
+		(void)snprintf(e.text, sizeof e.text,
+			"%s: give a time from 1970 to %" PRIu64
+			", such as '2030-01-31 06:00 UTC', or @1896069600 in Unix seconds",
+			fault, 1970 + q->max / (12 * MONTH_MS));
+	} else {
+		(void)snprintf(e.text, sizeof e.text, "%s: give %s%s from %s to %s", fault,
+			q->or_zero ? "0, or " : "", nouns[q->type],
+			quantity_print(q->type, q->min).text, quantity_print(q->type, q->max).text);
+	}
+	return e;
+}
+
 bool quantity_parse_time(const struct quantity *q, const char *text,
 	const struct time_context *context, uint64_t *ret_value, struct quantity_error *ret_error)
 {
@@ -255,8 +294,11 @@ bool quantity_parse_time(const struct quantity *q, const char *text,
 	if (ret_error == NULL) {
 		return false;
 	}
-	*ret_error = quantity_expected(q);
-	if (wrong != NULL && wrong[0] != '\0') {
+	if (wrong == NULL) {
+		*ret_error = refusal(q, range_fault(q, value));
+	} else if (wrong[0] == '\0') {
+		*ret_error = refusal(q, "is not valid");
+	} else {
 		(void)snprintf(ret_error->text, sizeof ret_error->text, "%s", wrong);
 	}
 	return false;
@@ -327,26 +369,4 @@ struct quantity_text quantity_print(enum quantity_type type, uint64_t value)
 		break;
 	}
 	return quantity_print_plain(type, value);
-}
-
-struct quantity_error quantity_expected(const struct quantity *q)
-{
-	static const char *const nouns[] = {[QUANTITY_COUNT] = "a whole number",
-		[QUANTITY_SIZE] = "a size",
-		[QUANTITY_DURATION] = "a duration",
-		[QUANTITY_SECONDS] = "a number of seconds or a duration",
-		[QUANTITY_RATE] = "a rate"};
-	struct quantity_error e = {"must be yes or no"};
-
-	if (q->type == QUANTITY_TIME) {
-		(void)snprintf(e.text, sizeof e.text,
-			"must be a time from 1970 to %" PRIu64
-			", such as '2030-01-31 06:00 UTC', or @1896069600 in Unix seconds",
-			1970 + q->max / (12 * MONTH_MS));
-	} else if (q->type != QUANTITY_FLAG) {
-		(void)snprintf(e.text, sizeof e.text, "must be %s%s from %s to %s",
-			q->or_zero ? "0, or " : "", nouns[q->type],
-			quantity_print(q->type, q->min).text, quantity_print(q->type, q->max).text);
-	}
-	return e;
 }

@@ -70,18 +70,18 @@ static bool has_odd_part(const char *path)
 static const char *prefix_fault(enum folder folder, const char *prefix)
 {
 	if (strlen(prefix) > RIGHTS_PREFIX_MAX) {
-		return "the prefix of a rule has at most 255 bytes behind the folder";
+		return "the prefix is too long: the limit is 255 bytes behind the folder";
 	}
 	for (const char *c = prefix; *c != '\0'; c++) {
 		if ((unsigned char)*c < ' ' || *c == '*') {
-			return "a rule covers all names that begin with its prefix, and has no '*' "
-			       "and no control character";
+			return "the prefix has a '*' or a control character: a rule covers all "
+			       "names that begin with its prefix";
 		}
 	}
 	if (folder != FOLDER_CACHE && strpbrk(prefix, "/@") != NULL) {
-		return "the prefix of a queue or lock has no '/' and no '@'";
+		return "the prefix has a '/' or an '@', which no queue or lock has";
 	}
-	return has_odd_part(prefix) ? "the prefix of a rule has no '//', './' and '../'" : NULL;
+	return has_odd_part(prefix) ? "the prefix has '//', './' or '../', which no key has" : NULL;
 }
 
 static bool has_second_rule(const char *rule)
@@ -100,8 +100,8 @@ static bool has_second_rule(const char *rule)
 const char *rights_add(struct rights *r, const char *rule)
 {
 	if (has_second_rule(rule)) {
-		return "give each rule by itself, as in --allow read:cache/a/ --allow "
-		       "write:cache/b/";
+		return "these are several rules: give each rule by itself, as in --allow "
+		       "read:cache/a/ --allow write:cache/b/";
 	}
 	return rights_add_stored(r, rule);
 }
@@ -119,14 +119,14 @@ const char *rights_add_stored(struct rights *r, const char *rule)
 		folder++;
 	}
 	if (verb == VERBS_ || folder == FOLDERS_) {
-		return "a rule is read:, push:, take:, share:, lock: or write:, and a prefix that "
-		       "begins with queues/, locks/ or cache/";
+		return "this is not a rule: a rule is read:, push:, take:, share:, lock: or "
+		       "write:, and a prefix that begins with queues/, locks/ or cache/";
 	}
 	if ((verbs[verb].folders & BIT(folder)) == 0) {
-		return "push: and take: are for queues/, and share: and lock: are for locks/ and "
-		       "cache/";
+		return "the verb does not go with the folder: push: and take: are for queues/, and "
+		       "share: and lock: are for locks/ and cache/";
 	}
-	wrong = r->n_rules == RIGHTS_RULES_MAX ? "a token has at most 32 rules"
+	wrong = r->n_rules == RIGHTS_RULES_MAX ? "there are too many rules: the limit is 32"
 					       : prefix_fault(folder, rule);
 	if (wrong == NULL) {
 		(void)access_set(&r->rules[r->n_rules++], verb, folder,

@@ -350,7 +350,7 @@ static const char *find_moment(struct items *t, const struct time_context *c, in
 		return "is ambiguous, since a day begins and ends at midnight: write 00:00";
 	}
 	if ((t->offset_s == NONE && c->zone_at == NULL) || (t->year == NONE && now_s == 0)) {
-		return "must have a date and a zone, as in 2030-01-31T06:00:00Z, or be Unix "
+		return "lacks a date or a zone: write it as in 2030-01-31T06:00:00Z, or in Unix "
 		       "seconds";
 	}
 	t->clock_ms = t->clock_ms == NONE ? 0 : t->clock_ms;

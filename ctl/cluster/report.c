@@ -174,6 +174,13 @@ static void print_problems(const cJSON *report)
 	}
 }
 
+static void print_total(const cJSON *report, const char *field, const char *noun)
+{
+	const double total = ctl_number(report, field);
+
+	(void)printf("%.0f %s%s, ", total, noun, total == 1 ? "" : "s");
+}
+
 static void print_status(const struct answer *a)
 {
 	const cJSON *raft = a[RAFT].json;
@@ -187,9 +194,10 @@ static void print_status(const struct answer *a)
 	}
 	(void)printf("\nterm %.0f, log %.0f committed, %.0f applied here\n",
 		ctl_number(raft, "term"), ctl_number(raft, "commit"), ctl_number(raft, "applied"));
-	(void)printf("%.0f locks, %.0f queues, %.0f values, %.1f MiB of messages and values\n",
-		ctl_number(a[LOCKS].json, "total"), ctl_number(a[QUEUES].json, "total"),
-		ctl_number(a[CACHE].json, "values"),
+	print_total(a[LOCKS].json, "total", "lock");
+	print_total(a[QUEUES].json, "total", "queue");
+	print_total(a[CACHE].json, "values", "value");
+	(void)printf("%.1f MiB of messages and values\n",
 		ctl_number(a[QUEUES].json, "store_bytes") / (1 << 20));
 	if (ctl_number(raft, "disk_size") != 0) {
 		(void)printf("%.1f GiB of %.1f GiB are free on the disk of this node\n",
@@ -417,9 +425,11 @@ int ctl_salvage(const struct ctl *ctl)
 	for (const cJSON *q = queues != NULL && !ctl->json ? queues->child : NULL; q != NULL;
 		q = q->next) {
 		CLEANUP(freep) char *name = table_name(ctl_text(q, "queue_name"));
+		const double count = ctl_number(q, "count");
 
-		(void)printf("%s: %.0f messages are given up; 'coordctl queue skip' removes them\n",
-			name, cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(q, "count")));
+		(void)printf("%s: %.0f %s given up; 'coordctl queue skip' removes %s\n", name,
+			count, count == 1 ? "message is" : "messages are",
+			count == 1 ? "it" : "them");
 	}
 	(void)fputs(ctl->json ? a.text : "The node applies the log again.\n", stdout);
 	return CTL_OK;

@@ -100,7 +100,8 @@ static bool take_name(struct reader *r, const char *name)
 	}
 	if (!cron_name_is_valid(name)) {
 		return refuse(r,
-			"a name is text of 1 to %d bytes, without / or @, and has no . in front",
+			"the name is not valid: give 1 to %d bytes, without / or @, and with no . "
+			"in front",
 			CRON_NAME_MAX);
 	}
 	memcpy(r->next.name, name, strlen(name) + 1);
@@ -294,7 +295,7 @@ static bool read_job(struct reader *r, const char *line)
 			r, "the job of line %u is called '%s' too", namesake->line, job.is.name);
 	}
 	if (tab->n_jobs == CRON_JOBS_MAX) {
-		return refuse(r, "a crontab has at most %d jobs", CRON_JOBS_MAX);
+		return refuse(r, "there are too many jobs: the limit is %d", CRON_JOBS_MAX);
 	}
 	if (job.is.name[0] == '\0') {
 		name_after(tab, command, job.is.name);

@@ -111,7 +111,7 @@ static const char *read_range(const struct field *f, const char **at, uint64_t *
 		return "has a range that runs backwards: write two ranges, as in 22-23,0-2";
 	}
 	if (**at == '/' && (++*at, !read_number(at, &step) || step == 0)) {
-		return "must have a step of 1 or more";
+		return "has no valid step: give 1 or more";
 	}
 	for (unsigned value = first; value <= last; value += step) {
 		*allowed |= UINT64_C(1) << value;
@@ -135,7 +135,8 @@ static bool read_field(const struct field *f, const char *word, uint64_t *ret_al
 		return refuse(error, "the %s, '%.*s', %s", f->name, MIN(len, 60), word, cause);
 	}
 	if (cause != NULL || at != word + len) {
-		return refuse(error, "the %s, '%.*s', must be *, or from %u to %u%s, with , - or /",
+		return refuse(error,
+			"the %s, '%.*s', is not valid: give *, or from %u to %u%s, with , - or /",
 			f->name, MIN(len, 60), word, f->min, f->max,
 			f->words != NULL ? " or a name" : "");
 	}
@@ -181,8 +182,8 @@ static const char *read_every(struct schedule *s, const char *at, char *error)
 	if (!quantity_parse(
 		    &(struct quantity){QUANTITY_DURATION, SECOND_MS, DAY_MS}, word, &ms, NULL) ||
 		ms % SECOND_MS != 0) {
-		(void)refuse(
-			error, "@every needs whole seconds of up to a day, such as 30s or 90m");
+		(void)refuse(error, "the time after @every is not valid: give whole seconds of up "
+				    "to a day, such as 30s or 90m");
 		return NULL;
 	}
 	s->every_s = (int64_t)(ms / SECOND_MS);
@@ -206,8 +207,8 @@ static const char *read_shorthand(struct schedule *s, const char *at, char *erro
 			"own crontab, or write a service");
 	} else {
 		(void)refuse(error,
-			"'%.*s' must be @hourly, @daily, @midnight, @weekly, @monthly, @yearly, "
-			"@annually or @every",
+			"'%.*s' is not a schedule: give @hourly, @daily, @midnight, @weekly, "
+			"@monthly, @yearly, @annually or @every",
 			(int)MIN(strcspn(at, BLANKS), 60), at);
 	}
 	return NULL;

@@ -334,8 +334,8 @@ int ctl_cron(const struct ctl *ctl)
 		ctl_usage("--from needs --check");
 	}
 	if (!S_ISREG(s.read.st_mode)) {
-		ctl_usage(
-			"%s must be a file, which is read again when it changes", ctl->operands[0]);
+		ctl_usage("%s is not a regular file, so it cannot be read again when it changes",
+			ctl->operands[0]);
 	}
 	name_machine(ctl, s.service.host);
 	signals_act_as_init();

@@ -105,7 +105,7 @@ static void split_nodes(struct client *c)
 		const char *node = strsep(&rest, c->is_url ? "," : "");
 
 		if (c->is_url && !client_is_url(node)) {
-			ctl_usage("--url: '%s' must begin with http:// or https://", node);
+			ctl_usage("--url: '%s' does not begin with http:// or https://", node);
 		}
 		c->nodes[c->n_nodes++] = node;
 	} while (rest != NULL);

@@ -68,7 +68,7 @@ struct id_range id_range_parse(const char *word)
 	range.last = last != NULL ? strtoull(last, NULL, 10) : range.first;
 	if (range.last < range.first || range.last - range.first >= CORE_PUSH_MESSAGES_MAX ||
 		range.last == UINT64_MAX) {
-		ctl_usage("'%s' must be the first and the last id of one push", word);
+		ctl_usage("'%s' is not the first and the last id of one push", word);
 	}
 	return range;
 }

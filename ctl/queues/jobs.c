@@ -69,7 +69,7 @@ static void print_count(const struct ctl *ctl, const char *verb, uint64_t count)
 	if (ctl->json) {
 		(void)printf("{\"%s\":%llu}\n", verb, (unsigned long long)count);
 	} else {
-		(void)printf("%llu messages\n", (unsigned long long)count);
+		(void)printf("%llu message%s\n", (unsigned long long)count, count == 1 ? "" : "s");
 	}
 }
 
@@ -110,9 +110,11 @@ static int move_some(const struct ctl *ctl, char **words, bool requeue)
 	}
 	print_count(ctl, requeue ? "requeued" : "removed", count);
 	if (count + kept < n) {
-		ctl_fail(CTL_NO, "%s: %zu of the ids %s", words[0], n - (size_t)(count + kept),
-			requeue ? "are of no dead or delayed message, or the queue is full"
-				: "are of no message");
+		const size_t unknown = n - (size_t)(count + kept);
+
+		ctl_fail(CTL_NO, "%s: %zu of the ids %s of no %s", words[0], unknown,
+			unknown == 1 ? "is" : "are",
+			requeue ? "dead or delayed message, or the queue is full" : "message");
 	}
 	return count == n ? CTL_OK : CTL_NO;
 }

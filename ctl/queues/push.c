@@ -198,8 +198,8 @@ static void flush(struct pusher *p)
 static void add(struct pusher *p, const char *data, size_t len)
 {
 	if (p->ctl->unique != NULL && p->n > 0) {
-		ctl_usage(
-			"--unique is for one message; with --whole, all of standard input is one");
+		ctl_usage("--unique does not go with several messages; with --whole, all of "
+			  "standard input is one");
 	}
 	if (p->n == BATCH_MESSAGES || p->bytes + len > BATCH_BYTES) {
 		flush(p);

@@ -82,8 +82,11 @@ static void check_replace(char *const *command, const char *mark)
 	while (*word != NULL && strstr(*word, mark) == NULL) {
 		word++;
 	}
-	if (word == command || *word == NULL) {
-		ctl_usage("-I: '%s' must be in an argument, and not in the command's name", mark);
+	if (*word == NULL) {
+		ctl_usage("-I: '%s' is in no argument of the command", mark);
+	}
+	if (word == command) {
+		ctl_usage("-I: '%s' is in the command's name: put it into an argument", mark);
 	}
 }
 

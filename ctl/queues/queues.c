@@ -194,9 +194,8 @@ static void tell_more(struct client *c, const struct listing *l, const char *aft
 	(void)client_ask(c, "/queue/peek", peek_body(l, after, 1), CLIENT_PATIENCE_MS, &a);
 	if (cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(a.json, "messages")) > 0) {
 		(void)fflush(stdout); /* keeps the output in order */
-		(void)fprintf(stderr,
-			"coordctl: only the first %llu messages are listed: see --count\n",
-			(unsigned long long)shown);
+		(void)fprintf(stderr, "coordctl: only the first %llu %s listed: see --count\n",
+			(unsigned long long)shown, shown == 1 ? "message is" : "messages are");
 	}
 }
 
@@ -306,7 +305,7 @@ static void check_known(const struct ctl *ctl, struct client *c, size_t i)
 		client_fail(c, rc);
 	}
 	if (answer_says(&a, "bad_field") &&
-		strstr(ctl_text(a.json, "message"), "a setting must be given") != NULL) {
+		strstr(ctl_text(a.json, "message"), "such as 'max_depth'") != NULL) {
 		ctl_fail(CTL_FAILED,
 			"this machine runs an older release, which does not know %s: upgrade it "
 			"first",

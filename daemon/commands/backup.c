@@ -174,9 +174,9 @@ static void report_saved(struct client *c)
 static void on_left_out(void *arg, const struct backup_gap *gap)
 {
 	*(uint64_t *)arg += gap->count;
-	(void)fprintf(stderr,
-		"coordctl: %s: %llu unreadable messages are left out, from %llu to %llu\n",
-		gap->queue, (unsigned long long)gap->count, (unsigned long long)gap->first_id,
+	(void)fprintf(stderr, "coordctl: %s: %llu unreadable %s left out, from %llu to %llu\n",
+		gap->queue, (unsigned long long)gap->count,
+		gap->count == 1 ? "message is" : "messages are", (unsigned long long)gap->first_id,
 		(unsigned long long)gap->last_id);
 }
 
@@ -248,8 +248,9 @@ int ctl_restore(const struct ctl *ctl)
 		ctl_usage("%s is missing", dir == NULL ? "--dir DIR" : "--listen HOST:PORT");
 	}
 	if (!identity_addr_reachable(addr)) {
-		ctl_usage(
-			"--listen: '%s' must be HOST:PORT as the other nodes will reach it", addr);
+		ctl_usage("--listen: '%s' is not valid: give HOST:PORT as the other nodes will "
+			  "reach it",
+			addr);
 	}
 	if (strcmp(file, "-") == 0) {
 		const int spool = make_spool(NULL);

@@ -59,9 +59,8 @@ static uint64_t check_others(struct client *c)
 	}
 	if (2 * reached <= voters) {
 		ctl_fail(CTL_FAILED,
-			"only %u of the %u other voters can be reached, which is no majority: "
-			"first "
-			"start or remove the others ('coordctl members')",
+			"too few of the other voters can be reached for a majority, %u of %u: "
+			"first start or remove the others ('coordctl members')",
 			reached, voters);
 	}
 	return id;

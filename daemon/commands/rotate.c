@@ -176,6 +176,20 @@ static void rotate(struct rotation *r, char *secrets)
 	step(r, new, "");
 }
 
+static void print_rotated(const struct ctl *ctl, int nodes)
+{
+	if (ctl->json) {
+		(void)printf("{\"nodes\":%d}\n", nodes);
+		return;
+	}
+	if (nodes == 1) {
+		(void)printf("The node has the new secret, and refuses the old one.");
+	} else {
+		(void)printf("All %d nodes have the new secret, and refuse the old one.", nodes);
+	}
+	(void)puts(" Clients of https need the new certificate: 'coordctl ca'.");
+}
+
 int ctl_secret_rotate(const struct ctl *ctl)
 {
 	struct rotation r = {0};
@@ -187,11 +201,7 @@ int ctl_secret_rotate(const struct ctl *ctl)
 	r.nodes = client_must(r.client, "/nodes", NULL);
 	machine_draw_secret(r.run);
 	rotate(&r, secrets);
-	(void)printf(
-		ctl->json ? "{\"nodes\":%d}\n"
-			  : "All %d nodes have the new secret, and refuse the old one. Clients of "
-			    "https need the new certificate: 'coordctl ca'.\n",
-		cJSON_GetArraySize(list_of(&r.nodes)));
+	print_rotated(ctl, cJSON_GetArraySize(list_of(&r.nodes)));
 	tls_fini(&r.tls);
 	answer_fini(&r.nodes);
 	client_free(r.client);

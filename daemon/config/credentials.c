@@ -199,17 +199,17 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 		if (role != ROLE_NONE && begins_with_token(token)) {
 			const char *wrong = add_line(c, role, token);
 
-			rc = wrong == NULL ? 0
-					   : textfile_refuse(&here,
-						     "must be ROLE TOKEN, and then only rules and "
-						     "settings: %s",
-						     wrong);
+			rc = wrong == NULL
+				     ? 0
+				     : textfile_refuse(&here,
+					       "has a wrong rule or setting after its token: %s",
+					       wrong);
 		} else if (role == ROLE_NONE && n == 0 && is_phrase(line) &&
 			   textfile_line(&f) == NULL) {
 			(void)add_token(c, ROLE_ADMIN, line);
 		} else {
 			rc = textfile_refuse(&here,
-				"must be ROLE TOKEN: read, work or admin, and at least %d "
+				"is not ROLE TOKEN: give read, work or admin, and at least %d "
 				"characters. The only line of a file needs no role",
 				TOKEN_BYTES_MIN);
 		}
@@ -235,8 +235,8 @@ static int read_single_token(struct credentials *c, const char *file, char *err,
 	}
 	if (!is_token(line) || textfile_line(&f) != NULL) {
 		return textfile_refuse(&f,
-			"must be the only line, and a token of at least %d characters without a "
-			"role",
+			"is not valid: give only one line, with a token of at least %d characters "
+			"and no role",
 			TOKEN_BYTES_MIN);
 	}
 	token = add_token(c, ROLE_READ, line);
@@ -274,7 +274,7 @@ static int read_certificate(
 	wrong = httpd_tls_wrong(&(struct httpd_tls){c->certificate, c->key, NULL});
 	if (wrong != NULL) {
 		return fail_with(-EINVAL, err, err_size,
-			"%s and %s must be a certificate and its key, in PEM without a password: "
+			"%s and %s are not a certificate and its key, in PEM without a password: "
 			"%s",
 			files->certificate, files->key, wrong);
 	}

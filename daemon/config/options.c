@@ -201,7 +201,7 @@ static const struct cli_option table[] = {
 	{"log-level", 0, "LEVEL", "what the log shows",
 		AT(log_level), .choices = levels, .otherwise = "info"},
 	{"options-file", 0, "FILE", "more options, in a line COORDD_OPTIONS=...",
-		.take = is_misplaced, .expected = "named on the command line, by the whole option"},
+		.take = is_misplaced, .expected = "this option on the command line, with its whole name"},
 	{"supervise", 0, NULL, "start coordd as a child, and again when it is killed or hangs",
 		AT(supervise)},
 	{"take-over", 0, NULL, "as --supervise, but first take the mount over from a coordd in DIR",
@@ -365,7 +365,7 @@ static int settle_client(struct server_options *s)
 						    : usage("--client-token needs --connect", "");
 	}
 	if (!servers_valid(s->connect)) {
-		return usage("COORDFS_CONNECT must be ", SERVERS);
+		return usage("COORDFS_CONNECT is not valid: give ", SERVERS);
 	}
 	if (s->id != 0 || s->peers != NULL || s->join != NULL || s->listen != NULL) {
 		return usage(s->connect == variable ? "COORDFS_CONNECT" : "--connect",
@@ -396,9 +396,10 @@ static int check_store_tls(const struct server_options *s)
 static int check(struct options *o)
 {
 	if (o->guard_dir != NULL || o->stand_by_dir != NULL || o->unprotect_dir != NULL) {
-		return given.words.n <= 3
-			       ? -1
-			       : usage("--guard, --stand-by and --unprotect must stand alone", "");
+		return given.words.n <= 3 ? -1
+					  : usage("--guard, --stand-by and --unprotect do not go "
+						  "with other options",
+						    "");
 	}
 	o->supervise = o->supervise || o->take_over;
 	if (settle_client(&o->server) >= 0) {
@@ -430,11 +431,12 @@ static int check(struct options *o)
 		return usage("--store-user needs --store-password", "");
 	}
 	if (o->server.node.raft.heartbeat_ms * 2 > o->server.node.raft.election_timeout_ms) {
-		return usage("--election-timeout must be at least twice the --heartbeat", "");
+		return usage(
+			"--election-timeout is too short: give at least twice the --heartbeat", "");
 	}
 	if (o->server.node.raft.election_timeout_ms * 3 > o->server.node.ttl_ms) {
-		return usage("--ttl must be at least three times the --election-timeout: sessions "
-			     "must outlive an election",
+		return usage("--ttl is too short: give at least three times the "
+			     "--election-timeout, so that sessions outlive an election",
 			"");
 	}
 	return check_peers(o);

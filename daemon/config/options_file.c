@@ -103,7 +103,7 @@ static int begin_value(struct reader *r, const char **at)
 	len = strspn(name, NAME_CHARS);
 	value = name + len + strspn(name + len, TEXTFILE_BLANKS);
 	if (len == 0 || *value != '=') {
-		return textfile_refuse(&r->file, "must be " VARIABLE "=OPTIONS, or a comment");
+		return textfile_refuse(&r->file, "is neither " VARIABLE "=OPTIONS nor a comment");
 	}
 	value += 1 + strspn(value + 1, TEXTFILE_BLANKS);
 	if (*value == '"' || *value == '\'') {

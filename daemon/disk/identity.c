@@ -339,7 +339,9 @@ int identity_make_dir(const char *dir, char *err, size_t err_size)
 		rc = -errno;
 	}
 	if (rc < 0) {
-		(void)snprintf(err, err_size, "%s cannot be made: %s", dir, strerror(-rc));
+		(void)snprintf(err, err_size,
+			"%s cannot be made: %s. Make it, and give it to the user of coordd", dir,
+			strerror(-rc));
 	}
 	return rc;
 }

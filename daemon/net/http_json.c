@@ -39,7 +39,7 @@ const cJSON *http_post_object(struct http_request *r)
 {
 	size_t len;
 	const char *body = http_body(r, &len);
-	const char *wrong = "the body must be a JSON object";
+	const char *wrong = "the body is not a JSON object";
 	const char *end = body;
 	cJSON *root = cJSON_ParseWithLengthOpts(body, len, &end, false);
 	char text[JSON_ERROR_MAX];

@@ -170,11 +170,11 @@ void locks_http_request(struct node *n, struct dues *dues, void (*begin)(void *c
 		return;
 	}
 	if (strcmp(http_json_text(body, "op"), "break") != 0) {
-		http_answer_error(r, 400, "EINVAL", "'op' must be break");
+		http_answer_error(r, 400, "EINVAL", "'op' is not valid: give break");
 	} else if (name.len == 0 || name.len > CORE_NAME_MAX) {
-		http_answer_error(r, 400, "EINVAL", "'name' must be the name of a lock");
+		http_answer_error(r, 400, "EINVAL", "'name' is not the name of a lock");
 	} else if (token != NULL && http_json_digits(token) == 0) {
-		http_answer_error(r, 400, "EINVAL", "'token' must be a string of digits");
+		http_answer_error(r, 400, "EINVAL", "'token' is not a string of digits");
 	} else {
 		/* As uid 0: a client with the cluster's secret may release any lock. */
 		locks_http_break(&port, r, name, http_json_digits(token), 0);

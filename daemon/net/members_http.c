@@ -78,12 +78,14 @@ void members_http_change(
 		what++;
 	}
 	if (what == ARRAY_SIZE(ops)) {
-		answer(core, r, 400, EINVAL, 0, "'op' must be add, promote, demote or remove");
+		answer(core, r, 400, EINVAL, 0,
+			"'op' is not valid: give add, promote, demote or remove");
 	} else if (what == CORE_MEMBER_ADD && !identity_addr_reachable(addr)) {
 		answer(core, r, 400, EINVAL, 0,
 			"'addr' is not valid: give HOST:PORT, as the other nodes reach it");
 	} else if (what != CORE_MEMBER_ADD && id == 0) {
-		answer(core, r, 400, EINVAL, 0, "'id' must be the number of a node");
+		answer(core, r, 400, EINVAL, 0,
+			"'id' is missing or not valid: give the number of a node");
 	} else {
 		c = xmalloc(sizeof *c);
 		*c = (struct change){r, core, answer};

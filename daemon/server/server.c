@@ -455,7 +455,7 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 		return rc;
 	}
 	if (!identity_addr_valid(s->listen)) {
-		return fail_with(-EINVAL, err, err_size, "--listen must be HOST:PORT");
+		return fail_with(-EINVAL, err, err_size, "--listen is not HOST:PORT");
 	}
 	memcpy(o.uuid, s->identity.uuid, sizeof o.uuid);
 	server_open_clients(s);

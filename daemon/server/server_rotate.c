@@ -92,7 +92,8 @@ static int take_step(struct server *s, const cJSON *root, char *err, size_t err_
 
 	if (run == NULL || run[0] == '\0' || strlen(run) >= sizeof s->rotation ||
 		(also != NULL && also[0] != '\0' && !start_is_secret(also))) {
-		(void)snprintf(err, err_size, "'run' must be a short text, and 'also' a secret");
+		(void)snprintf(
+			err, err_size, "'run' is not a short text, or 'also' is not a secret");
 		return 400;
 	}
 	if (foreign != NULL) {

@@ -43,7 +43,8 @@ int start_secret(const char *what, const char *file, char **ret_secret, char *er
 		return textfile_refuse_empty(&f);
 	}
 	if (strlen(line) < SECRET_BYTES_MIN) {
-		return textfile_refuse(&f, "must have at least %d bytes", SECRET_BYTES_MIN);
+		return textfile_refuse(
+			&f, "is too short: give at least %d bytes", SECRET_BYTES_MIN);
 	}
 	if (textfile_line(&f) != NULL) {
 		return textfile_refuse(&f, "is one too many: the %s is one line", what);
@@ -67,8 +68,8 @@ static int check_secret(const struct textfile *f, const char *line)
 	} else if (len >= SECRET_BYTES_MIN && len <= CLUSTER_SECRET_MAX) {
 		return 0;
 	}
-	return textfile_refuse(f, "must be %d to %d visible ASCII characters%s", SECRET_BYTES_MIN,
-		CLUSTER_SECRET_MAX, detail);
+	return textfile_refuse(f, "is not valid: give %d to %d visible ASCII characters%s",
+		SECRET_BYTES_MIN, CLUSTER_SECRET_MAX, detail);
 }
 
 bool start_is_secret(const char *line)
@@ -143,7 +144,9 @@ static int bootstrap(const struct server_options *o, struct identity *i, char *e
 	}
 	if (i->servers.n > RAFT_VOTERS_MAX) {
 		return fail_with(-EINVAL, err, err_size,
-			"a new cluster has at most %d nodes; others join it", RAFT_VOTERS_MAX);
+			"--peers has too many nodes: start the cluster with at most %d, and let "
+			"the others join",
+			RAFT_VOTERS_MAX);
 	}
 	i->id = o->id;
 	if (raft_config_find(&i->servers, o->id) == NULL) {
@@ -192,7 +195,8 @@ static int join_in_child(const struct server_options *o, const char *secret, str
 		_exit(0);
 	}
 	if (child < 0) {
-		rc = fail_with(-errno, err, err_size, "cannot start the process that joins: %m");
+		rc = fail_with(-errno, err, err_size,
+			"cannot start the process that joins (%m): raise the limit for processes");
 	} else {
 		/* If SIGCHLD is ignored, this fails, but also only when the child has ended. */
 		(void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
@@ -261,9 +265,16 @@ static int claim_dir(const struct server_options *o, char *err, size_t err_size)
 	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0) {
 		rc = -errno;
-		(void)snprintf(err, err_size, "%s: %s", path,
-			rc == -EWOULDBLOCK ? "the directory is in use by another coordd"
-					   : strerror(-rc));
+	}
+	if (rc == -EWOULDBLOCK) {
+		(void)snprintf(err, err_size,
+			"%s: the directory is in use by another coordd: stop that one, or give "
+			"another --dir",
+			path);
+	} else if (rc < 0) {
+		(void)snprintf(err, err_size,
+			"%s: %s. Give coordd a --dir to which its user can write", path,
+			strerror(-rc));
 	}
 	write_in_place(o->dir, ".");
 	write_in_place(o->dir, "log"); /* directory of an older version */
@@ -311,8 +322,9 @@ int start_identity(const struct server_options *o, const char *secret, struct id
 		}
 	}
 	if (rc == 0 && o->id != 0 && o->id != i->id) {
-		rc = fail_with(-EINVAL, err, err_size, "%s belongs to node %llu, not to node %llu",
-			o->dir, (unsigned long long)i->id, (unsigned long long)o->id);
+		rc = fail_with(-EINVAL, err, err_size,
+			"%s belongs to node %llu, not to node %llu: correct --id or --dir", o->dir,
+			(unsigned long long)i->id, (unsigned long long)o->id);
 	}
 	return rc;
 }

@@ -284,7 +284,8 @@ int inheritance_guard(const char *dir)
 		return guard_stand_by(j, dir);
 	}
 	if (pid < 0) {
-		(void)fprintf(stderr, "coordd: cannot start a guard: %m\n");
+		(void)fprintf(stderr,
+			"coordd: cannot start a guard (%m): raise the limit for processes\n");
 	}
 	journal_close(j);
 	return pid < 0;

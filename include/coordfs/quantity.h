@@ -35,7 +35,7 @@ struct quantity {
 };
 
 /* Why a text was refused: the rest of a sentence that begins with the name of the value, such as
- * "must be a duration from 500ms to 1h". It does not repeat the text. */
+ * "is too long: give a duration from 500ms to 1h". It does not repeat the text. */
 struct quantity_error {
 	char text[160];
 };
@@ -56,8 +56,6 @@ struct quantity_text quantity_print(enum quantity_type type, uint64_t value);
 struct quantity_text quantity_print_plain(enum quantity_type type, uint64_t value);
 /* The shortest of a second, a minute and an hour in which the rate is a whole number. */
 uint64_t rate_unit_ms(uint64_t rate);
-/* What quantity_parse() says about a value that is out of range. */
-struct quantity_error quantity_expected(const struct quantity *q);
 
 /* --- points in time --------------------------------------------------------------------- */
 

@@ -115,7 +115,8 @@ static int check_libcurl(const struct tls *tls, char *err, size_t err_size)
 	if (code == CURLE_OK) {
 		return 0;
 	}
-	return fail_with(-ENOTSUP, err, err_size, "libcurl must be the one for OpenSSL: %s",
+	return fail_with(-ENOTSUP, err, err_size,
+		"libcurl is not built for OpenSSL (%s): install one that is",
 		libcurl.explain(code));
 }
 

@@ -345,7 +345,7 @@ static const char *wrong_role(const struct redis_link *l, const redisReply *repl
 		return "it is a Sentinel: use redis+sentinel://HOST:PORT/MASTER";
 	}
 	return l->wanted == REDIS_WANTS_MASTER && !has_role(reply, "master")
-		       ? "it is a replica, and --store must lead to the master"
+		       ? "it is a replica: name the master in --store"
 		       : NULL;
 }
 

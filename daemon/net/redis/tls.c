@@ -54,7 +54,7 @@ static bool load_own(gnutls_certificate_credentials_t to, const struct redis_tls
 	texts[1] = datum_of(&key);
 	rc = gnutls_certificate_set_x509_key_mem(to, &texts[0], &texts[1], GNUTLS_X509_FMT_PEM);
 	(void)snprintf(err, err_size,
-		"%s and %s must be a certificate and its key, in PEM without a password: %s",
+		"%s and %s are not a certificate and its key, in PEM without a password: %s",
 		files->certificate, files->key, gnutls_strerror(rc));
 	return rc >= 0;
 }

@@ -27,7 +27,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: the asked node has no session: its programs can hold nothing"
+          summary: "{{ $labels.instance }}: the asked node has no session, so it grants no locks or jobs"
           description: "Next step: wait a moment. If it stays, look for session.lost and peer.down in its log."
       - alert: CoordfsNoServer
         expr: coordfs_problem{problem="no_server"}
@@ -41,7 +41,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "node {{ $labels.node }}: has no session: its programs can hold nothing"
+          summary: "node {{ $labels.node }}: it is down or cut off, and has no session"
           description: "Next step: start coordd there, or replace or remove the node."
       - alert: CoordfsMemberUnreachable
         expr: coordfs_problem{problem="member_unreachable"}

@@ -246,7 +246,7 @@ roles_do_what_they_may() {
 	asks 200 read /nodes
 	asks 404 read /cache/read '{"key":"none"}'
 	asks 403 read /cache/write '{"key":"k","value":"x"}'
-	grep -q 'a token of the role work, and yours has the role read' "$work/answer"
+	grep -q 'your token has the role read, and this takes a token of the role work' "$work/answer"
 	asks 200 work /cache/write '{"key":"k","value":"x"}'
 	asks 200 work /lock/acquire '{"lock_id":"l","client_id":"c"}'
 	asks 200 work /queue/push '{"queue_name":"jobs","message":"x"}'
@@ -256,7 +256,7 @@ roles_do_what_they_may() {
 	asks 403 read /cache/remove '{"key":"k"}'
 	asks 403 work /backup
 	asks 403 work /members '{"op":"remove","id":9}'
-	grep -q 'a token of the role admin, and yours has the role work' "$work/answer"
+	grep -q 'your token has the role work, and this takes a token of the role admin' "$work/answer"
 	asks 404 admin /members '{"op":"remove","id":9}'
 	asks 200 admin /lock/break '{"lock_id":"l"}'
 	asks 401 stranger /nodes
@@ -317,7 +317,7 @@ the_token_for_metrics_reads_no_contents() {
 	wait_until 10 is_admitted second
 	is_refused scraper
 	echo "admin $(token_of_role second)" >"$work/read-token"
-	wait_until 10 grep -q 'read-token must be the only line' "$cluster/node1/coordd.log"
+	wait_until 10 grep -q 'read-token is not valid: give only one line' "$cluster/node1/coordd.log"
 	asks 403 second /backup
 	expect_status 2 "$COORDFS_COORDD" --dir "$work/none" --secret-file "$cluster/secret" --http-metrics-token "$work/read-token"
 }
@@ -341,7 +341,7 @@ the_certificate_may_be_the_administrators() {
 	asks 200 read /nodes # plain HTTP on the same machine
 	expect_status 1 "$COORDFS_COORDD" --dir "$work/none" --secret-file "$cluster/secret" --id 1 \
 		--peers "1=127.0.0.1:$((port + 8))" --http-cert "$work/tokens" --http-key "$work/key.pem" 2>"$work/error"
-	grep 'must be a certificate and its key' "$work/error"
+	grep 'are not a certificate and its key' "$work/error"
 	[ ! -e "$work/none" ]
 }
 

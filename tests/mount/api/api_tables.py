@@ -202,7 +202,7 @@ def by_coordctl(words):
         command = ["coordctl"] + [word.replace("VALUE", text).replace("NAME", name) for word in words.split()]
         done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, stdin=subprocess.DEVNULL)
         # A command may fail for other reasons: the shortest ttl ends soon, and nobody holds the lock to break.
-        refused = "must be" in done.stderr
+        refused = re.search(r"is (not valid|too \w+): give", done.stderr) is not None
         assert done.returncode in (2, 125) if refused else done.returncode != 2, done
         return not refused
     return way

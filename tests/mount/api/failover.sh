@@ -20,7 +20,7 @@ is_served() { is_healthy 1 && is_healthy 2 && is_healthy 3; }
 
 wrong_addresses_are_named() {
 	expect_status 2 "$BUILD/coordctl" --url "$(url 1),n2:8081" status 2>"$work/error"
-	grep "'n2:8081' must begin with http" "$work/error"
+	grep "'n2:8081' does not begin with http" "$work/error"
 	expect_status 125 "$BUILD/coordctl" --url "$(url 8),$(url 9)" lock run none -- true 2>"$work/error"
 	grep "nor do the other nodes" "$work/error"
 }

@@ -49,11 +49,11 @@ a_bad_option_is_named_and_nothing_is_made() {
 		said "coordd: ${option%%=*}: "
 	done
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --ttl 5
-	said "'5' must have a unit"
+	said "'5' lacks a unit"
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --cache-size 1,5G
-	said "'1,5G' must be a size"
+	said "'1,5G' is not valid: give a size"
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" -o ro,loud
-	said "coordd: -o: 'ro,loud' must be "
+	said "coordd: -o: 'ro,loud' is not valid: give "
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --ttl
 	said "--ttl: TIME is missing"
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --tttl 5s
@@ -139,7 +139,7 @@ a_mistake_in_a_token_file_makes_no_administrator() {
 	(umask 077 && echo 'read 4V6mEYw2oVj' >"$work/short-role")
 	expect_status 1 coordd_with --dir "$work/none" --secret-file "$secret" --http-token "$work/short-role" \
 		--id 1 --peers "1=127.0.0.1:$port"
-	said "line 1 of the token file $work/short-role must be ROLE TOKEN"
+	said "line 1 of the token file $work/short-role is not ROLE TOKEN"
 }
 
 # admits TOKEN: does the API of the node that start_in has started answer a client with this token?
@@ -169,7 +169,7 @@ options_come_from_a_file_and_a_restart_keeps_them() {
 	kill -TERM "$pid"
 	ends_well
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --options-file="$work/options"
-	said "line 2 of the options file $work/options: --ttl: '10' must have a unit"
+	said "line 2 of the options file $work/options: --ttl: '10' lacks a unit"
 	expect_status 2 coordd_with --dir "$work/none" --secret-file "$secret" --options-file "$work/nowhere"
 	said "the options file $work/nowhere cannot be read"
 }

@@ -320,7 +320,7 @@ a_purge_keeps_the_settings() {
 	post /queue/pop '{"queue_name":"purged"}'
 	expect_equal "1201 messages" "$(ctl_on 3 queue purge purged)" "all messages"
 	expect_equal "dead" "$(texts peek purged)$(texts delayed purged)$(texts dead purged)" "what is left"
-	expect_equal "1 messages" "$(ctl queue purge --dead purged)" "dead letters"
+	expect_equal "1 message" "$(ctl queue purge --dead purged)" "dead letters"
 	texts_are dead purged ""
 	attr_is purged max_deliveries 7
 }

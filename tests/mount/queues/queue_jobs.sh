@@ -211,7 +211,7 @@ a_message_has_one_id() {
 	ctl queue run -n --dead 3 single -- sh -c 'exit 3'
 	wait_until 10 saw ids ".event == \"queue.dead_letter\" and .id == $id"
 	expect_equal "$id $other" "$(ids dead single)" "the dead letters"
-	expect_equal "1 messages" "$(ctl queue requeue single "$other")" "the answer"
+	expect_equal "1 message" "$(ctl queue requeue single "$other")" "the answer"
 	set_attr "$(queue 2 single)" requeue all
 	wait_until 10 attr_is "$(queue 1 single)" depth 2
 	expect_equal "$other $id" "$(ids peek single)" "the requeued jobs"
@@ -236,7 +236,7 @@ a_requeue_does_what_it_says() {
 	done
 	ctl queue push --unique k revived again
 	expect_status 1 ctl queue requeue revived >said 2>&1
-	grep "^1 messages" said
+	grep "^1 message$" said
 	grep "same key as 1 dead letter: not requeued" said
 	expect_failure set_attr "$(queue 1 revived)" requeue all 2>said
 	grep "File exists" said

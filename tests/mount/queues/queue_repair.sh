@@ -120,7 +120,7 @@ a_backup_of_a_directory_saves_what_is_readable() {
 	grep "backlog/.*: the checksum of this chunk is wrong.*--salvage" "$work/said"
 	expect_failure compgen -G "$work/salvaged*"
 	expect_status 1 ctl backup --dir "$(dir_of 3)" --salvage "$work/salvaged" 2>"$work/said"
-	count=$(sed -n 's/.*jobs: \([0-9]*\) unreadable messages are left out, from .*/\1/p' "$work/said")
+	count=$(sed -n 's/.*jobs: \([0-9]*\) unreadable message.* left out, from .*/\1/p' "$work/said")
 	ctl restore "$work/salvaged" --dir "$work/alone" --listen "127.0.0.1:$((port + 8))"
 	alone "$work/alone"
 	expect_equal $((LINES_AT_FIRST - count)) "$(wc -l <"$work/alone.mnt/queues/jobs@peek")" "lines"
@@ -165,13 +165,13 @@ a_node_that_nobody_can_help_waits_for_its_files_or_an_operator() {
 	wipe "$dir" "$dir.files" "$work/salvaged"
 	mv "$dir.bare" "$dir"
 	expect_status 1 ctl backup --dir "$dir" --salvage "$work/taken" 2>"$work/said"
-	count=$(sed -n 's/.*jobs: \([0-9]*\) unreadable messages are left out, from .*/\1/p' "$work/said")
+	count=$(sed -n 's/.*jobs: \([0-9]*\) unreadable message.* left out, from .*/\1/p' "$work/said")
 	[ "$count" -le "$depth" ] # not those that the log acknowledges
 	rm "$work/taken"
 	start_alone "$dir" --ttl $((1 + SLOW / 2))s
 	wait_until "$PATIENCE" has_problem "$dir.mnt" '.problem == "stalled" and (.advice | test("coordctl salvage"))'
 	expect_failure grep backlog.salvaged "$dir.log"
-	coordctl --socket "$dir/http.sock" salvage | grep "^jobs: [0-9]* messages are given up"
+	coordctl --socket "$dir/http.sock" salvage | grep "^jobs: [0-9]* message.* given up"
 	wait_until "$PATIENCE" coordctl --socket "$dir/http.sock" queue push other next
 	grep backlog.salvaged "$dir.log"
 	expect_equal "job next" "$(xargs <"$dir.mnt/queues/other@peek")" "the other queue"

@@ -193,7 +193,7 @@ a_new_certificate_and_password_are_used_without_a_restart() {
 		--store-password "$work/password"
 	wait_until 20 grep -q store.unreached "$work/tls.log"
 	cp "$work/node.pem" "$work/own.pem"
-	wait_until 20 grep -q 'store.credentials.*must be a certificate and its key' "$work/tls.log"
+	wait_until 20 grep -q 'store.credentials.*are not a certificate and its key' "$work/tls.log"
 	appears "$work/tls" store_credentials_refused 'credentials: on node 1, .*for the store are refused'
 	cp "$work/node.key" "$work/own.key"
 	echo "$password" >"$work/password"

@@ -81,7 +81,7 @@ def is_number(row):
 def range_of(command, row):
     """The kind of a number, and its smallest and largest value, as the error names them."""
     error = run(command, f"--{row.name}=-", "--version").stderr
-    found = re.search(r"must be (.*?) from (\w+) to (\w+)", error)
+    found = re.search(r"is not valid: give (.*?) from (\w+) to (\w+)", error)
     assert found, error
     return found[1], number(found[2]), number(found[3])
 
@@ -177,7 +177,8 @@ def check_limits(command, row, folder):
     beyond = [way for value in (least - 1, most + 1) for way in ways(command, row, f"{value}{unit}", folder)]
     for words, statuses in [(within, [0])] + [(way, [2, 125]) for way in beyond]:
         done = run(command, *words, "--version")
-        if done.returncode not in statuses or ("must be" in done.stderr) != (words is not within):
+        refused = re.search(r"is (not valid|too \w+): give", done.stderr) is not None
+        if done.returncode not in statuses or refused != (words is not within):
             yield f"{command} --{row.name}: the wrong verdict on {words}. {done.stderr}"
 
 

@@ -22,14 +22,14 @@ refused() {
 }
 
 an_error_names_the_command_the_argument_and_what_is_expected() {
-	refused "lock run: --timeout: 'soon' must be a number of seconds or a duration" lock run -w soon name true
+	refused "lock run: --timeout: 'soon' is not valid: give a number of seconds or a duration" lock run -w soon name true
 	refused "lock run: --ttl: TIME is missing" lock run --ttl
 	refused "lock run: --shared: it takes no value" lock run --shared=no name true
 	refused "lock run: COMMAND is missing" lock run name --
 	refused "lock run: '--t' may be --timeout or --ttl" lock run --t 5 name true
 	refused "queue run: NAME is missing" queue run
 	refused "queue remove: ID is missing" queue remove jobs
-	refused "queue remove: ID: 'x' must be" queue remove jobs 1 x
+	refused "queue remove: ID: 'x' is not valid" queue remove jobs 1 x
 	refused "queue pop: 'b' is one word too many: the command takes NAME" queue pop a b
 	refused "restore: --listen HOST:PORT is missing" restore file --dir "$work/new"
 	refused "lock: 'take' is not a command: choose one of run, list, acquire, renew, release, runs, break" lock take
@@ -67,7 +67,7 @@ released_exit_statuses_stay() {
 		expect_status 125 ctl queue pop --ttl $ttl kept
 		expect_status 125 ctl queue run -1 --ttl $ttl kept -- true
 	done
-	refused "lock run: --ttl: 'soon' must be a number of seconds or a duration from 100ms" lock run --ttl soon name true
+	refused "lock run: --ttl: 'soon' is not valid: give a number of seconds or a duration from 100ms" lock run --ttl soon name true
 	expect_status 125 ctl lock break --token 0 name
 	ctl token --ttl 0 --secret-file "$cluster/secret" | grep '^coordctl join '
 	expect_status 125 ctl token --client --ttl 0
@@ -106,7 +106,7 @@ options_stand_anywhere_but_in_messages_and_programs() {
 	expect_status 127 ctl lock run name -- -h
 	ctl queue set --max-depth 5 -- -odd
 	ctl queue push -- -odd@dead job
-	expect_equal "1 messages" "$(ctl queue requeue -odd)" "requeued"
+	expect_equal "1 message" "$(ctl queue requeue -odd)" "requeued"
 }
 
 the_last_of_two_options_counts() {

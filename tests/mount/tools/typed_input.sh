@@ -32,7 +32,7 @@ each_way_in_takes_the_same_forms() {
 	ctl queue push --at '2090-01-31 7am' at job
 	ctl queue push --at "$(LC_ALL=C date -d @3789525600)" at job
 	answers 200 .id post /queue/push '{"queue_name":"at","message":"job","at":"2090-01-31 06:00 UTC"}'
-	answers 400 '.message | test("a date and a zone")' post /queue/push '{"queue_name":"at","message":"job","at":"06:00"}'
+	answers 400 '.message | test("lacks a date or a zone")' post /queue/push '{"queue_name":"at","message":"job","at":"06:00"}'
 	exec 3>"$(queue 1 at)"
 	expect_failure setfattr -n user.coordfs.at -v 3789525600000 /dev/fd/3
 	setfattr -n user.coordfs.at -v 2090-01-31T07:00+01:00 /dev/fd/3
@@ -106,6 +106,8 @@ a_refusal_says_what_is_wrong_in_the_words_of_coordctl() {
 	says 125 "the name of the queue has a slash: use ''key''" coordctl queue push "queues/'key'" job
 	says 125 "the name of the queue ends with @dead" coordctl queue requeue a@dead
 	says 125 "the name of the lock is too long" coordctl lock run "$(printf %256d 0)" true
+	says 125 "--delay, --at and --unique do not go with dead letters" coordctl queue push --unique k a@dead job
+	answers 400 '.message | startswith("\u0027ttl\u0027 is too short: give")' post /queue/pop '{"queue_name":"a","ttl":0.001}'
 	answers 400 '.message | startswith("\u0027key\u0027 is not a string")' post /cache/read '{"key":1}'
 	answers 400 '.message | startswith("\u0027key\u0027 is missing")' post /cache/read '{}'
 	answers 409 '.message | endswith("/cache/list")' post /cache/read '{"key":"dir"}'
@@ -121,6 +123,9 @@ explain_agrees_with_the_index_by_message() {
 		grep -i -F -e "| $(ctl --json explain $name | jq -r '"\(.level) | \(.cause). | \(.remedy)."' | tr -d '`')" "$work/row"
 	done
 	coordctl --socket "$work/none" explain CoordfsDiskLow | grep -x 'remedy: make room on that disk.*'
+	coordctl explain 'coordd: cannot listen on n1:7101: Address already in use' | grep '^remedy: find the other program'
+	coordctl explain 'coordd: /d/log/1.seg: offset 9: record of kind 7, which this release does not know' | grep '^remedy: install'
+	coordctl explain 'coordd: /d: there is no log here' | grep '^remedy: check the disk, and replace the node'
 	says 1 "did you mean 'session.lost'?" coordctl explain session_lost
 	says 1 "problems.md lists them" coordctl explain raft.elected
 }

@@ -64,11 +64,11 @@ static void unclear_durations_are_refused(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		assert_refused(&seconds, bad[i], "a duration from 0 to 1000000000s");
 	}
-	assert_refused(&seconds, "1h30", "must have a unit");
+	assert_refused(&seconds, "1h30", "lacks a unit");
 	assert_refused(&seconds, "1M", "is ambiguous");
-	assert_refused(&duration, "5", "must have a unit");
-	assert_refused(&duration, "99ms", "must be 0, or a duration from 100ms to 1h");
-	assert_refused(&duration, "1h 1ms", "from 100ms to 1h");
+	assert_refused(&duration, "5", "lacks a unit");
+	assert_refused(&duration, "99ms", "is too short: give 0, or a duration from 100ms to 1h");
+	assert_refused(&duration, "1h 1ms", "is too long: give 0, or a duration from 100ms to 1h");
 }
 
 static void sizes_count_in_powers_of_two(void **state)
@@ -124,7 +124,8 @@ static void rates_are_per_second_minute_or_hour(void **state)
 		assert_refused(&rate, bad[i], "such as 5/s");
 	}
 	assert_value(&rate, "2/min", 120);
-	assert_refused(&rate, "99999999999999999999/s", "0, or a rate from 1/h to 1000000/s");
+	assert_refused(&rate, "99999999999999999999/s",
+		"is too large: give 0, or a rate from 1/h to 1000000/s");
 }
 
 static void random_durations_are_read_back_in_each_form(void **state)

@@ -110,7 +110,7 @@ static void the_text_of_a_request_is_left_out(void **state)
 
 static void the_last_line_ends_before_what_it_quotes(void **state)
 {
-	assert_log("coordd: --store: 'redis://:p\nw@r:1' must be redis://HOST:PORT\n",
+	assert_log("coordd: --store: 'redis://:p\nw@r:1' is not valid: give redis://HOST:PORT\n",
 		"coordd: --store: '" REDACTED "\n" REDACTED "\n");
 	assert_log("coordd: the password file my pw cannot be read",
 		"coordd: the password file " REDACTED "\n");

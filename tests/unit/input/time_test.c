@@ -121,7 +121,7 @@ static void other_texts_are_no_times(void **state)
 
 	be_at(BERLIN, JAN_31);
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
-		assert_refused(bad[i], "must be a time from 1970 to 2286");
+		assert_refused(bad[i], "give a time from 1970 to 2286");
 	}
 }
 
@@ -131,10 +131,10 @@ static void a_node_does_not_guess_the_zone_of_its_caller(void **state)
 	context.zone_at = NULL;
 	assert_time("1896069600", JAN_31);
 	assert_time("07:00Z", JAN_31 + 3600);
-	assert_refused("2030-01-31 06:00", "must have a date and a zone");
+	assert_refused("2030-01-31 06:00", "lacks a date or a zone");
 	context.now_unix_ms = 0;
 	assert_time("2030-01-31 06:00 UTC", JAN_31);
-	assert_refused("07:00Z", "must have a date and a zone");
+	assert_refused("07:00Z", "lacks a date or a zone");
 }
 
 static void a_time_of_day_is_its_next_occurrence_when_the_clocks_change(void **state)

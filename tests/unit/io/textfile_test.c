@@ -210,7 +210,7 @@ static void options_are_never_dropped_silently(void **state)
 	save("\n", "COORD_OPTIONS=--ttl 10s", "\n");
 	assert_refused(read_options(text), 2, "only COORDD_OPTIONS counts");
 	save("\n", "COORDD_OPTIONS: --ttl 10s", "\n");
-	assert_refused(read_options(text), 2, "must be COORDD_OPTIONS=");
+	assert_refused(read_options(text), 2, "is neither COORDD_OPTIONS=");
 	save("\n", "COORDD_OPTIONS=\"--ttl 10s", "\n\n# end\n");
 	assert_refused(read_options(text), 2, "quote");
 	save("\n", "COORDD_OPTIONS=--dir '/a", "\n");

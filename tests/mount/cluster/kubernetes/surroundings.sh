@@ -61,7 +61,7 @@ scrape() {
 	expect_equal 3 "${#addresses[@]}" "targets"
 	for address in "${addresses[@]}"; do
 		"${curl[@]}" --connect-to "::$address:" "$scheme://$host:$port$path" | grep '^coordfs_raft_term '
-		"${curl[@]}" --connect-to "::$address:" "$scheme://$host:$port/cache/write" -d '{"key": "k", "value": "v"}' | grep 'yours has the role read'
+		"${curl[@]}" --connect-to "::$address:" "$scheme://$host:$port/cache/write" -d '{"key": "k", "value": "v"}' | grep 'your token has the role read'
 	done
 }
 
