@@ -212,7 +212,8 @@ bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields
 {
 	const struct field_rule *rules = route_fields_of(http_path(r));
 	const struct core_time now = core_time(a->o.core);
-	const char *given, *meant;
+	const struct field_rule *meant;
+	const char *given;
 	char message[256];
 	size_t len;
 	const char *body = http_body(r, &len);
@@ -224,9 +225,13 @@ bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields
 		return false;
 	}
 	meant = rules_misspelt(rules, ret_fields, &given);
-	if (meant != NULL) {
-		(void)snprintf(
-			message, sizeof message, "there is no field '%s': use '%s'", given, meant);
+	if (meant != NULL && meant->added_later) {
+		(void)snprintf(message, sizeof message,
+			"an unknown field that resembles '%s' is ignored", meant->name);
+		http_answer_header(r, API_HEADER_WARNING, message);
+	} else if (meant != NULL) {
+		(void)snprintf(message, sizeof message, "there is no field '%s': use '%s'", given,
+			meant->name);
 		api_refuse(r, MHD_HTTP_BAD_REQUEST, "unknown_field", message);
 		return false;
 	}

@@ -21,7 +21,8 @@
 /* How often to check whether a request that does not want to wait does so for lack of a majority.
  */
 #define API_UNASKED_WAIT_MS 100u
-#define API_NOBODY 65534u /* the user nobody, and the group nogroup */
+#define API_HEADER_WARNING "Coordfs-Warning" /* the request was served, but a field was ignored */
+#define API_NOBODY 65534u                    /* the user nobody, and the group nogroup */
 
 struct api_client;
 struct api_job;
@@ -174,8 +175,8 @@ void api_catch_up(
 
 /* Each function refuses the request if it returns false. */
 /* Read the body, and check it against the rules of the path (route_fields.c). Refuses names that
- * look like a misspelt one; ignores others, because clients may send one object to several paths.
- */
+ * look like a misspelt one, or warns of them if that was added later. Ignores others, because
+ * clients may send one object to several paths. */
 bool api_fields(struct api *a, struct http_request *r, struct fields *ret_fields);
 /* Read "lock_id", "queue_name". */
 bool api_lock_name(struct http_request *r, const struct fields *f, struct core_name *ret_name);

@@ -161,3 +161,19 @@ const struct field *fields_get(const struct fields *f, const char *name)
 	}
 	return NULL;
 }
+
+void fields_make_text(struct fields *f, struct field *member)
+{
+	cJSON *scalar = cJSON_GetObjectItemCaseSensitive(f->tree, member->name);
+	char json[64];
+	cJSON *text;
+
+	if (!cJSON_IsNumber(scalar) && !cJSON_IsBool(scalar)) {
+		return;
+	}
+	NEED_MEMORY(cJSON_PrintPreallocated(scalar, json, sizeof json, false));
+	text = cJSON_AddStringToObject(f->tree, member->name, json);
+	NEED_MEMORY(text != NULL);
+	cJSON_Delete(cJSON_DetachItemViaPointer(f->tree, scalar));
+	*member = field_of(text);
+}

@@ -15,7 +15,9 @@
 /* clang-format off */
 #define ROUTE(path, ...) {path, (const struct field_rule[]){__VA_ARGS__, {0}}}
 
-/* A row is: name, one of these, help, and then any of .otherwise (the default) and .required. */
+/* A row is: name, one of these, help, and then any of .otherwise (the default), .required and
+ * .takes_scalars. A row that is added to a released route has LATER. */
+#define LATER .added_later = true
 #define NUMBER(...) RULE_NUMBER, __VA_ARGS__, NULL
 #define FLAG RULE_NUMBER, RANGE_FLAG, NULL
 #define SIGNED RULE_SIGNED, {0}, NULL
@@ -28,19 +30,20 @@
 #define NAME TEXT(1, CORE_NAME_MAX)
 #define LOCK_ID {"lock_id", NAME, "the file in locks/", .required = true}
 #define CLIENT_ID {"client_id", NAME, "the same text means the same client", .required = true}
-#define LEASE_ID(needed) {"lease_id", NAME, "a lease of the cluster, which any node serves", .required = (needed)}
+#define LEASE_ID(needed) {"lease_id", NAME, "a lease of the cluster, which any node serves", .required = (needed), .added_later = !(needed)}
 #define CLIENT_OR_LEASE {"client_id", NAME, "the same text means the same client"}, LEASE_ID(false)
 #define LONG_LEASE(ms) {"ttl", NUMBER(RANGE_LONG_LEASE), "the time within which the client renews", .otherwise = (ms)}
 #define SLOTS {"max", NUMBER(RANGE_SLOTS), "how many clients may have the lock at once"}
 #define LEASE(ms) {"ttl", NUMBER(RANGE_LEASE), "the time within which the client renews", .otherwise = (ms)}
 #define TIMEOUT(ms) {"timeout", NUMBER(RANGE_WAIT), "how long the request waits", .otherwise = (ms)}
 #define NOTICE {"notice", FLAG, "let renewals answer 'revoked' before a loss"}
-#define ENCODING {"encoding", CHOICE("text", "base64"), "base64 is for bytes that are no text"}
+#define ENCODING_ROW "encoding", CHOICE("text", "base64"), "base64 is for bytes that are no text"
+#define ENCODING {ENCODING_ROW}
 #define QUEUE {"queue_name", NAME, "the file in queues/", .required = true}
 #define MESSAGE_ID(needed) {"id", NUMBER(RANGE_ID), "the id of a message", .required = (needed)}
 #define MESSAGE_IDS {"ids", LIST(1, CORE_MOVE_MAX), "several ids in the place of 'id'"}
 #define RECEIPT {"deliveries", NUMBER(RANGE_ID), "as the pop has answered"}, \
-	{"held_at", NUMBER(RANGE_ID), "likewise: the node that has the delivery"}, LEASE_ID(false)
+	{"held_at", NUMBER(RANGE_ID), "likewise: the node that has the delivery", LATER}, LEASE_ID(false)
 #define REASON {"reason", ANY_TEXT, "why the job has failed; its first 320 bytes are kept"}, \
 	{"output", ANY_TEXT, "what the job has written; its last 4 KiB are kept"}
 #define WORKER \
@@ -61,19 +64,19 @@
 	{"ttl", NUMBER(RANGE_VALUE_TTL), "the time without a change that removes the value; 0: none"}, \
 	{"sync", FLAG, "answer when the value is on the disks of a majority", .otherwise = true}
 #define SETTING(id, bit, name, type, member, range, otherwise, format, fields, help) \
-	{name, RULE_NUMBER, range, NULL, help},
+	{name, RULE_NUMBER, range, NULL, help, .added_later = (bit) > CORE_QUEUE_SET_FREES_KEYS},
 
 const struct route_fields route_fields[] = {
 	ROUTE("/lock/acquire", LOCK_ID, CLIENT_OR_LEASE,
 		{"type", CHOICE("exclusive", "shared"), "whether other clients may share the lock"},
 		SLOTS, TIMEOUT(0), LONG_LEASE(0),
-		{"keep_place", FLAG, "the lease goes on waiting when the request has ended"},
+		{"keep_place", FLAG, "the lease goes on waiting when the request has ended", LATER},
 		NOTICE,
-		{"message", ANY_TEXT, "why the client wants the lock; its first 200 bytes are kept"}),
+		{"message", ANY_TEXT, "why the client wants the lock; its first 200 bytes are kept", LATER, .takes_scalars = true}),
 	ROUTE("/lock/renew", CLIENT_OR_LEASE, LONG_LEASE(0)),
 	ROUTE("/lock/release", LOCK_ID, CLIENT_OR_LEASE, SLOTS,
-		{"if_token", NUMBER(RANGE_TOKEN), "release only the grant with this token"},
-		{"if_waiting", FLAG, "only leave the wait queue, and release no grant"}),
+		{"if_token", NUMBER(RANGE_TOKEN), "release only the grant with this token", LATER},
+		{"if_waiting", FLAG, "only leave the wait queue, and release no grant", LATER}),
 	ROUTE("/lock/break", LOCK_ID,
 		{"token", NUMBER(RANGE_TOKEN), "the largest token of the holders that lose the lock"}),
 	ROUTE("/lock/read", LOCK_ID),
@@ -97,9 +100,9 @@ const struct route_fields route_fields[] = {
 		{"delayed", FLAG, "count the messages that wait for their retry"},
 		WORKER),
 	ROUTE("/queue/ack", QUEUE, MESSAGE_ID(false), MESSAGE_IDS, RECEIPT,
-		{"result", ANY_TEXT, "what the job has returned; its first 960 KiB are kept"},
-		ENCODING,
-		{"result_cut", FLAG, "'result' is only the beginning"}),
+		{"result", ANY_TEXT, "what the job has returned; its first 960 KiB are kept", LATER, .takes_scalars = true},
+		{ENCODING_ROW, LATER},
+		{"result_cut", FLAG, "'result' is only the beginning", LATER}),
 	ROUTE("/queue/bury", QUEUE, MESSAGE_ID(true), RECEIPT, REASON),
 	ROUTE("/queue/nack", QUEUE, MESSAGE_ID(true), RECEIPT, REASON,
 		{"delay", NUMBER(RANGE_SECONDS), "the time until the next delivery"},
@@ -134,11 +137,11 @@ const struct route_fields route_fields[] = {
 		{"follow", FLAG, "follow symbolic links"}),
 	ROUTE("/cache/list", KEY(false),
 		{"recursive", FLAG, "list the directories below too"},
-		{"details", FLAG, "add the size and the attributes of each entry"},
+		{"details", FLAG, "add the size and the attributes of each entry", LATER},
 		{"cursor", ANY_TEXT, "list what follows the answer with this cursor; empty: all"},
 		WATCH),
 	ROUTE("/cache/write", KEY(true), VALUE, ENCODING, CHANGE,
-		{"after", NUMBER(RANGE_ID), "a version: follow all later writes of this node"}),
+		{"after", NUMBER(RANGE_ID), "a version: follow all later writes of this node", LATER}),
 	ROUTE("/cache/add", KEY(true),
 		{"by", SIGNED, "the number to add", .otherwise = 1},
 		CHANGE),
@@ -146,7 +149,7 @@ const struct route_fields route_fields[] = {
 	ROUTE("/cache/hold", KEY(true), CLIENT_OR_LEASE,
 		{"value", TEXT(1, UINT64_MAX), "the content, of at most 16 KiB", .required = true},
 		ENCODING, WRITE, LONG_LEASE(MINUTE_MS / 2),
-		{"standby", FLAG, "keep the value for this lease when a later holder ends"}),
+		{"standby", FLAG, "keep the value for this lease when a later holder ends", LATER}),
 	ROUTE("/cache/renew", KEY(true), CLIENT_OR_LEASE, LONG_LEASE(MINUTE_MS / 2)),
 	ROUTE("/cache/release", KEY(true), CLIENT_OR_LEASE),
 	ROUTE("/members",

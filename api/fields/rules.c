@@ -55,9 +55,11 @@ static bool is_synonym(const char *given, const char *meant)
 	return false;
 }
 
-const char *rules_misspelt(
+const struct field_rule *rules_misspelt(
 	const struct field_rule *rules, const struct fields *f, const char **ret_given)
 {
+	const struct field_rule *meant = NULL;
+
 	for (size_t i = 0; i < f->n; i++) {
 		const char *given = f->field[i].name;
 
@@ -65,15 +67,16 @@ const char *rules_misspelt(
 			continue;
 		}
 		for (const struct field_rule *rule = rules; rule->name != NULL; rule++) {
-			if (index_of(f, rule->name) == f->n &&
+			if ((meant == NULL || meant->added_later) &&
+				index_of(f, rule->name) == f->n &&
 				(name_is_like(given, rule->name) ||
 					is_synonym(given, rule->name))) {
 				*ret_given = given;
-				return rule->name;
+				meant = rule;
 			}
 		}
 	}
-	return NULL;
+	return meant;
 }
 
 /* --- values ---------------------------------------------------------------------------- */
@@ -206,6 +209,9 @@ const char *rules_check(const struct field_rule *rules, struct fields *f, uint64
 		const size_t i = index_of(f, rule->name);
 		struct quantity_error e = {"is missing"};
 
+		if (i < f->n && rule->takes_scalars) {
+			fields_make_text(f, &f->field[i]);
+		}
 		if (i < f->n && f->field[i].kind != FIELD_NULL
 				? !read_field(rule, &f->field[i], now_unix_ms, &e)
 				: rule->required) {

@@ -26,6 +26,10 @@ struct field_rule {
 	const char *help;
 	uint64_t otherwise; /* the value of a missing field */
 	bool required;
+	/* The route was released without this field, so programs may send names of their own that
+	 * resemble it. */
+	bool added_later;
+	bool takes_scalars; /* RULE_TEXT: a number or a boolean stands for its JSON text */
 };
 
 struct route_fields {
@@ -42,8 +46,9 @@ const struct field_rule *route_fields_of(const char *path);
 bool route_fields_have_list(const char *name);
 
 /* Find a member that looks like a missing one of the rules: "tll" or "ttl_ms" for "ttl", "lockId"
- * for "lock_id". Returns the name that is meant, or NULL. */
-const char *rules_misspelt(
+ * for "lock_id". Returns the rule that is meant, or NULL; one that was added later only if no other
+ * is meant. */
+const struct field_rule *rules_misspelt(
 	const struct field_rule *rules, const struct fields *f, const char **ret_given);
 
 /* Check each field that has a rule, and work out its value. Returns NULL, or a sentence in

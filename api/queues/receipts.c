@@ -343,9 +343,24 @@ static struct core_receipt failure_of(const struct fields *f, enum core_receipt_
 	return receipt;
 }
 
-/* Refuses the request if it returns false. */
-static bool read_result(struct http_request *r, const struct fields *f, struct core_result *result)
+static bool keeps_results(struct api *a, const struct fields *f)
 {
+	const struct field *queue = fields_get(f, "queue_name");
+	struct core_queue_info info;
+
+	return core_queue_find(a->o.core, (struct core_name){queue->text, queue->len}, &info) &&
+	       info.attr.keep_results_ms != 0;
+}
+
+/* Refuses the request if it returns false. A refusal makes the jobs run again, which a result that
+ * nobody keeps is not worth. */
+static bool read_result(
+	struct api *a, struct http_request *r, const struct fields *f, struct core_result *result)
+{
+	if (fields_get(f, "ids") != NULL && !keeps_results(a, f)) {
+		http_answer_header(r, API_HEADER_WARNING, "'result' is ignored beside 'ids'");
+		return true;
+	}
 	if (fields_get(f, "ids") != NULL) {
 		return api_bad_field(
 			r, "'result' does not go with 'ids': give the 'id' of one job");
@@ -358,7 +373,7 @@ void api_queue_ack(struct api *a, struct http_request *r, const struct fields *f
 {
 	struct core_receipt receipt = {.verb = CORE_RECEIPT_ACK};
 
-	if (fields_get(f, "result") == NULL || read_result(r, f, &receipt.result)) {
+	if (fields_get(f, "result") == NULL || read_result(a, r, f, &receipt.result)) {
 		begin(a, r, f, &receipt);
 	}
 }

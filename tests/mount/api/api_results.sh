@@ -65,6 +65,22 @@ a_sender_gets_fates_and_results_in_order() {
 	wait_until 20 answers_now 200 '.jobs[0].no_result == "expired"' results 1 sums "$first" "$first"
 }
 
+# Workers that know nothing of results may send such fields of their own. A refusal would make the job run again.
+an_ack_is_not_refused_for_a_field_like_result() {
+	local first
+	first=$(id_in ask 1 push own '"messages":["listed","resembling","number"]')
+	answers 200 .id ask 1 pop own "$WAIT"
+	answers 200 .acked ask 1 ack own "\"ids\":[\"$first\"],\"result\":\"ok\""
+	ctl queue set --keep-results 1h own
+	answers 200 .id ask 1 pop own "$WAIT"
+	curl -sf -D "$work/headers" --unix-socket "$cluster/node1/http.sock" http://localhost/queue/ack \
+		-d "{\"queue_name\":\"own\",\"id\":\"$((first + 1))\",\"result_url\":\"there\"}"
+	grep "^Coordfs-Warning: .* 'result' " "$work/headers"
+	settle 1 ack own '"result":42'
+	answers 200 '.jobs[0].result == "42"' results 1 own $((first + 2)) $((first + 2))
+	answers 200 . ask 1 delete own
+}
+
 a_full_store_keeps_no_job_from_being_done() {
 	local first
 	ctl queue set --keep-results 1h large
@@ -156,6 +172,7 @@ mc up --clients 1 >"$work/up.log"
 
 run_cases \
 	a_sender_gets_fates_and_results_in_order \
+	an_ack_is_not_refused_for_a_field_like_result \
 	a_full_store_keeps_no_job_from_being_done \
 	results_are_for_pushers_and_readers \
 	a_job_is_put_off_without_a_failure \

@@ -164,15 +164,16 @@ static void numbers_to_add_may_be_negative(void **state)
 	}
 }
 
-/* `meant` is "" if nothing is misspelt. */
+/* `meant` is "" if no name is refused as misspelt. */
 static void assert_means(const char *json, const char *path, const char *meant)
 {
-	const char *found, *given;
+	const struct field_rule *found;
+	const char *given;
 	struct fields f;
 
 	assert_null(read_body(&f, json));
 	found = rules_misspelt(route_fields_of(path), &f, &given);
-	assert_string_equal(found != NULL ? found : "", meant);
+	assert_string_equal(found != NULL && !found->added_later ? found->name : "", meant);
 	cJSON_Delete(f.tree);
 }
 
@@ -207,6 +208,45 @@ static void other_names_are_no_mistakes(void **state)
 	assert_means("{\"value\":\"a\",\"state\":\"S\",\"version\":\"1\"}", "/cache/write", "");
 	assert_means(
 		"{\"ip\":1,\"host\":1,\"comment\":1,\"\":1,\"_\":1,\"ü\":1}", "/queue/push", "");
+}
+
+/* These routes were released without the fields that the names resemble. */
+static void a_later_field_makes_no_name_a_mistake(void **state)
+{
+	static const char *const cases[][2] = {{"/queue/ack", "{\"results\":1}"},
+		{"/queue/ack", "{\"result_url\":1,\"encodings\":1,\"held_at_ms\":1}"},
+		{"/queue/pop", "{\"leaseId\":1}"}, {"/queue/set", "{\"rate_limit\":1}"},
+		{"/lock/acquire", "{\"message_id\":1,\"keep_places\":1}"},
+		{"/lock/release", "{\"ifToken\":1,\"ifWaiting\":1}"},
+		{"/cache/write", "{\"after_save\":1}"}, {"/cache/list", "{\"detail\":1}"},
+		{"/cache/hold", "{\"standby_for\":1}"}};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		assert_means(cases[i][1], cases[i][0], "");
+	}
+	assert_means("{\"message_id\":1,\"tll\":1,\"leaseId\":1}", "/lock/acquire", "ttl");
+	assert_means("{\"free_keys\":1}", "/queue/set", "free_key");
+	assert_means("{\"leaseId\":1}", "/lease/end", "lease_id");
+}
+
+static void a_result_may_be_a_number_or_a_boolean(void **state)
+{
+	static const char *const results[] = {"42", "-0.25", "true", "false"};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(results); i++) {
+		struct fields f;
+		char json[96];
+
+		(void)snprintf(
+			json, sizeof json, "{\"result\":%s,\"queue_name\":\"q\"}", results[i]);
+		assert_null(read_body(&f, json));
+		assert_null(rules_check(route_fields_of("/queue/ack"), &f, 0));
+		assert_string_equal(fields_get(&f, "result")->text, results[i]);
+		assert_int_equal(fields_get(&f, "result")->len, strlen(results[i]));
+		cJSON_Delete(f.tree);
+	}
 }
 
 static void base64_goes_there_and_back(void **state)
@@ -249,6 +289,8 @@ int main(void)
 		cmocka_unit_test(numbers_to_add_may_be_negative),
 		cmocka_unit_test(misspelt_names_are_found),
 		cmocka_unit_test(other_names_are_no_mistakes),
+		cmocka_unit_test(a_later_field_makes_no_name_a_mistake),
+		cmocka_unit_test(a_result_may_be_a_number_or_a_boolean),
 		cmocka_unit_test(base64_goes_there_and_back),
 	};
 
