@@ -7,7 +7,8 @@
  * Lines are JSON, or server-sent events if the client accepts them, as browsers do.
  *
  * Proxies cut a silent stream, so a quiet listener gets a filler: a comment among server-sent
- * events, and otherwise a space, which every parser of JSON skips before the next line.
+ * events, and otherwise the event "events.idle", so that each line stays one object. No proxy is in
+ * front of the Unix socket.
  */
 #include <microhttpd.h>
 #include <stdio.h>
@@ -38,6 +39,7 @@ struct listener {
 	uint64_t next;                /* number of the next line to send */
 	uint64_t beat;                /* feed->beat when it last got anything */
 	bool framed;                  /* send as server-sent events */
+	bool needs_fillers;           /* a proxy may be in between */
 	struct json own; /* buffered text for this listener, sent before the next line */
 	size_t sent;     /* bytes of `own` that were sent */
 	struct listener *prev, *after; /* feed->listeners */
@@ -155,7 +157,7 @@ static void put_line(struct listener *l, const char *text, size_t len)
 
 static void put_filler(struct listener *l)
 {
-	const char *filler = l->framed ? ":\n\n" : " ";
+	const char *filler = l->framed ? ":\n\n" : "{\"event\":\"events.idle\"}\n";
 
 	wire_buf_append(&l->own.text, filler, strlen(filler));
 }
@@ -192,7 +194,7 @@ static size_t listener_read(void *arg, char *to, size_t max)
 		l->sent = 0;
 		l->own.text.len = 0;
 		take_lines(l, max);
-		if (l->own.text.len == 0 && l->beat != l->feed->beat) {
+		if (l->own.text.len == 0 && l->needs_fillers && l->beat != l->feed->beat) {
 			put_filler(l);
 		}
 		l->beat = l->feed->beat;
@@ -252,6 +254,7 @@ void api_events(struct api *a, struct http_request *r, const struct fields *f)
 	l->request = r;
 	l->next = l->feed->end;
 	l->beat = l->feed->beat;
+	l->needs_fillers = !http_peer(r, &(struct http_peer){0});
 	l->framed = accept != NULL && strstr(accept, "text/event-stream") != NULL;
 	if (l->framed) {
 		put_filler(l); /* opens the stream */

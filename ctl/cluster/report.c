@@ -515,7 +515,9 @@ static bool on_piece(void *arg, const char *data, size_t len)
 	l->rest[l->len] = '\0';
 	for (line = l->rest; (end = strchr(line, '\n')) != NULL; line = end + 1) {
 		*end = '\0';
-		line += strspn(line, " ");
+		if (strcmp(line, "{\"event\":\"events.idle\"}") == 0) {
+			continue; /* it only keeps a proxy from closing the stream */
+		}
 		if (l->json) {
 			(void)puts(line);
 		} else {

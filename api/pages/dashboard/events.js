@@ -96,6 +96,6 @@ export async function follow() {
 		if (done) return;
 		const lines = (rest + value).split('\n');
 		rest = lines.pop() || '';
-		lines.forEach((line) => showEvent(JSON.parse(line)));
+		lines.map((line) => JSON.parse(line)).filter((e) => e.event !== 'events.idle').forEach(showEvent);
 	}
 }

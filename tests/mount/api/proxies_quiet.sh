@@ -78,6 +78,7 @@ waits_streams_and_idle_connections_outlast_the_timeouts() {
 	for proxy in "${PROXIES[@]}"; do
 		begin_to_wait "$proxy"
 	done
+	curl -sN --unix-socket "$cluster/node1/http.sock" 'http://localhost/events?kept=1' >"$work/local" &
 	sleep "$QUIET_S" | asks_twice &
 	idle=$!
 	wait "$idle"
@@ -100,9 +101,13 @@ waits_streams_and_idle_connections_outlast_the_timeouts() {
 		wait_until 10 saw "lines-$proxy" '.event == "queue.purged"'
 		wait_until 10 grep -q '^data: {.*"queue.purged"' "$work/sent-$proxy"
 		wait_until 10 grep -q '^{.*"queue.purged"' "$work/events-$proxy"
-		expect_no_output "lines of coordctl events that are no object" matching_lines -v '^{' "$work/events-$proxy"
+		expect_no_output "lines that begin with no event" matching_lines -v '^{"' "$work/events-$proxy" "$work/lines-$proxy"
+		saw "lines-$proxy" '.event == "events.idle"'
+		expect_no_output "fillers that coordctl prints" matching_lines events.idle "$work/events-$proxy"
 		expect_no_output "timeouts of $proxy" matching_lines -E '(" |/-?[0-9]+ )504 ' "$proxy_dir/$proxy.log"
 	done
+	wait_until 10 saw local '.event == "queue.purged"'
+	expect_no_output "fillers at the socket" matching_lines events.idle "$work/local"
 }
 
 need_proxies nginx haproxy
