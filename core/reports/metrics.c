@@ -247,6 +247,30 @@ static void put_problem(struct scrape *s, const struct problem *p)
 	wire_buf_print(&s->text, "\"} 1\n");
 }
 
+static bool is_http_token(const struct node *n, struct core_name token)
+{
+	for (size_t i = 0; i < n->n_bearers; i++) {
+		if (strlen(n->bearers[i].name) == token.len &&
+			memcmp(n->bearers[i].name, token.bytes, token.len) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Users' alerts expect the quota of a token under the name of another problem. The label "token"
+ * sets this series apart from that problem's own. */
+static void put_quota_alias(struct scrape *s, struct core_name token)
+{
+	const enum core_problem what =
+		is_http_token(s->node, token) ? PROBLEM_SHARE_OBJECTS : PROBLEM_QUOTA;
+
+	wire_buf_print(sample(s), "{problem=\"%s\",node=\"%" PRIu64 "\",token=\"",
+		problem_row(what)->name, s->node->o.raft.id);
+	put_escaped(&s->text, token.bytes, token.len);
+	wire_buf_print(&s->text, "\"} 1\n");
+}
+
 static void put_problems(struct scrape *s)
 {
 	CLEANUP(problems_fini) struct turns found = {0};
@@ -265,7 +289,12 @@ static void put_problems(struct scrape *s)
 	for (struct turns *of = cases; of < cases + PROBLEMS_; of++) {
 		turns_choose(of, CASES_MAX);
 		for (size_t i = 0; i < of->n; i++) {
-			put_problem(s, of->at[i].object);
+			const struct problem *p = of->at[i].object;
+
+			put_problem(s, p);
+			if (p->what == PROBLEM_TOKEN_QUOTA) {
+				put_quota_alias(s, p->name);
+			}
 		}
 		s->problems_cut = s->problems_cut || of->cut;
 		turns_fini(of);

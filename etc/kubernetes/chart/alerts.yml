@@ -128,7 +128,7 @@ groups:
           summary: "node {{ $labels.node }}: the last backup has failed"
           description: "Next step: remove the cause, and run `coordctl backup` on that node again."
       - alert: CoordfsQuota
-        expr: max without (instance, pod) (coordfs_problem{problem="quota"})
+        expr: max without (instance, pod) (coordfs_problem{problem="quota",token=""})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -289,7 +289,7 @@ groups:
           summary: "node {{ $labels.node }}: a caller is near its share of the requests that may wait"
           description: "Next step: end its programs that leave requests open, or spread them over more nodes."
       - alert: CoordfsShareObjects
-        expr: max without (instance, pod) (coordfs_problem{problem="share_objects"})
+        expr: max without (instance, pod) (coordfs_problem{problem="share_objects",token=""})
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -289,6 +289,7 @@ a_quota_gives_enospc() {
 	head -c 64k /dev/zero >"$server/cache/filler"
 	wait_until 20 says_that_the_quota_is_reached 1
 	wait_until 20 says_that_the_quota_is_reached c1
+	grep -x 'coordfs_problem{problem="quota",node="[0-9]*",token="small"} 1' "$server/status/metrics"
 	expect_equal 64 "$(df -k --output=size "$worker" | tail -n 1 | xargs)" "the size of the tree"
 	rm "$worker/cache/big" "$server/cache/filler"
 	stop_client c1

@@ -63,11 +63,14 @@ static const char *const levels[PROBLEM_LEVELS_] = {
 static void print_rule(struct wire_buf *b, const struct problem_row *row)
 {
 	const bool per_instance = row->seen == SEEN_DIFFERENTLY;
+	/* With a token, these series only repeat token_quota, which has its own rule. */
+	const bool has_alias =
+		row == problem_row(PROBLEM_QUOTA) || row == problem_row(PROBLEM_SHARE_OBJECTS);
 
 	wire_buf_print(b, "      - alert: %s\n", row->alert);
-	wire_buf_print(b, "        expr: %scoordfs_problem{problem=\"%s\"}%s\n",
+	wire_buf_print(b, "        expr: %scoordfs_problem{problem=\"%s\"%s}%s\n",
 		per_instance ? "" : "max without (instance, pod) (", row->name,
-		per_instance ? "" : ")");
+		has_alias ? ",token=\"\"" : "", per_instance ? "" : ")");
 	wire_buf_print(b, "        for: %s\n", row->alert_after);
 	wire_buf_print(b, "        labels: {severity: %s}\n", levels[row->level]);
 	wire_buf_print(b, "        annotations:\n          summary: \"");

@@ -83,6 +83,8 @@ static void the_status_names_the_token_whose_quota_is_full(void **state)
 	core_set_bearers(core_at(w, 2), tokens, ARRAY_SIZE(tokens));
 	push_to_many(w, "a-", 1, 4000);
 	assert_true(says(w, 2, CORE_REPORT_METRICS, "{problem=\"token_quota\",token=\"a\"} 1"));
+	assert_true(says(
+		w, 2, CORE_REPORT_METRICS, "{problem=\"share_objects\",node=\"2\",token=\"a\"} 1"));
 	assert_false(says(w, 2, CORE_REPORT_METRICS, "token=\"b\""));
 	assert_true(says(w, 2, CORE_REPORT_PROBLEMS, "raise its quota"));
 }
