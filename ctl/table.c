@@ -12,8 +12,9 @@
 #include "core/json.h"
 #include "include/coordfs/trace.h"
 
-#define WIDTH_MAX 40       /* of all columns but the last; arbitrary: two fit on a terminal */
-#define LAST_WIDTH_MAX 300 /* of the last one: any usual name, but not a whole message */
+#define WIDTH_MAX 40           /* of all columns but the last; arbitrary: two fit on a terminal */
+#define LAST_WIDTH_MAX 300     /* of the last one: any usual name, but not a whole message */
+#define EXTENSION_WIDTH_MAX 60 /* arbitrary: a name and a few words */
 
 struct cell {
 	char *text;  /* owned; UTF-8, whatever the locale */
@@ -159,6 +160,19 @@ void table_add(struct table *t, const char *fmt, ...)
 	t->cells[t->n++] = c;
 }
 
+void table_extend(struct table *t, const char *text)
+{
+	struct cell *c = &t->cells[t->n - 1];
+	struct cell more = {.text = xstrdup(utf8_valid(text, strlen(text)) ? text : "?")};
+	char *both = NULL;
+
+	cut(&more, EXTENSION_WIDTH_MAX);
+	NEED_MEMORY(asprintf(&both, "%s%s%s", c->text, c->is_cut ? "…" : "", more.text) >= 0);
+	free(c->text);
+	free(more.text);
+	*c = (struct cell){.text = both, .width = c->width + more.width, .is_cut = more.is_cut};
+}
+
 void table_add_text(struct table *t, const char *text)
 {
 	CLEANUP(freep) char *shown = table_name(text);
@@ -190,6 +204,7 @@ void table_print(struct table *t)
 {
 	int widths[TABLE_COLUMNS_MAX] = {0};
 
+	ASSERT(t->columns <= TABLE_COLUMNS_MAX);
 	for (size_t i = 0; i < t->n; i++) {
 		widths[i % t->columns] = MAX(widths[i % t->columns], t->cells[i].width);
 	}

@@ -10,7 +10,7 @@
 
 #include "include/coordfs/util.h"
 
-#define TABLE_COLUMNS_MAX 8
+#define TABLE_COLUMNS_MAX 10
 
 struct cell;
 
@@ -24,6 +24,8 @@ struct table {
 /* Add the next cell, cut to a width that leaves room for others. Only the last of a row may be
  * long. */
 void PRINTF_LIKE(2, 3) table_add(struct table *t, const char *fmt, ...);
+/* Continue the last cell with a text, which is cut to a width of its own. */
+void table_extend(struct table *t, const char *text);
 /* Add a text that users have chosen, as table_name() shows it. */
 void table_add_text(struct table *t, const char *text);
 /* Add the "duration_ms" of a run, or "-" if it has none. */

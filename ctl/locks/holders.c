@@ -158,45 +158,32 @@ static void add_host(struct table *t, const char *host)
 	table_add_text(t, host[0] != '\0' ? host : "?");
 }
 
-static const cJSON *first_holder(const cJSON *lock)
+/* Scripts may count the columns, from either end, so the user and the message have none of their
+ * own. Two blanks would look like the end of a column. */
+static void add_user_and_message(struct table *t, const cJSON *holder)
 {
-	return cJSON_GetArrayItem(list_of(lock, "holders"), 0);
-}
+	const char *message = ctl_text(holder, "message");
+	CLEANUP(freep) char *user = describe_user(holder);
+	CLEANUP(freep) char *why = message[0] != '\0' ? table_text(message, true) : xstrdup("");
+	CLEANUP(freep) char *text = NULL;
 
-static bool has_messages(const cJSON *locks)
-{
-	const cJSON *lock;
-
-	cJSON_ArrayForEach(lock, locks)
-	{
-		if (cJSON_HasObjectItem(first_holder(lock), "message")) {
-			return true;
-		}
+	NEED_MEMORY(asprintf(&text, " (%s%s%s)", user, why[0] != '\0' ? ": " : "", why) >= 0);
+	for (char *at = text; (at = strstr(at, "  ")) != NULL;) {
+		memmove(at, at + 1, strlen(at));
 	}
-	return false;
+	table_extend(t, text);
 }
 
-static void add_message(struct table *t, const char *message)
+static void add_lock(struct table *t, const cJSON *lock)
 {
-	CLEANUP(freep)
-	char *shown = table_text(message, message[0] != ' ' && strstr(message, "  ") == NULL);
-
-	table_add(t, "%s", message[0] != '\0' ? shown : "-");
-}
-
-static void add_lock(struct table *t, const cJSON *lock, bool with_message)
-{
-	const cJSON *holder = first_holder(lock);
+	const cJSON *holder = cJSON_GetArrayItem(list_of(lock, "holders"), 0);
 	const double holders = ctl_number(lock, "n_holders");
 	char who[HOLDER_MAX], since[32];
 	struct slot slot;
 
 	if (holder != NULL) {
-		CLEANUP(freep) char *user = describe_user(holder);
-
 		describe(holder, "", who);
 		table_add(t, "%s", table_time(ctl_number(holder, "since"), since));
-		table_add(t, "%s", user);
 		add_host(t, host_of(holder));
 		if (holders > 1) {
 			table_add(t, "%.0f, such as %s", holders, who);
@@ -205,8 +192,8 @@ static void add_lock(struct table *t, const cJSON *lock, bool with_message)
 		} else {
 			table_add(t, "%s", who);
 		}
+		add_user_and_message(t, holder);
 	} else if (ctl_number(lock, "delegate") != 0) { /* only that node knows more */
-		table_add(t, "?");
 		table_add(t, "?");
 		add_host(t, ctl_text(lock, "delegate_host"));
 		describe_machine(ctl_number(lock, "delegate"), "", who);
@@ -214,11 +201,7 @@ static void add_lock(struct table *t, const cJSON *lock, bool with_message)
 	} else {
 		table_add(t, "-");
 		table_add(t, "-");
-		table_add(t, "-");
 		table_add(t, "free");
-	}
-	if (with_message) {
-		add_message(t, ctl_text(holder, "message"));
 	}
 	table_add(t, "%.0f", ctl_number(lock, "n_waiters"));
 	table_add_text(t, ctl_text(lock, "name"));
@@ -226,20 +209,16 @@ static void add_lock(struct table *t, const cJSON *lock, bool with_message)
 
 static void print_locks(const cJSON *locks)
 {
-	static const char *const titles[] = {
-		"SINCE", "USER", "HOST", "HELD BY", "MESSAGE", "WAITING", "LOCK"};
-	const bool with_message = has_messages(locks);
-	struct table t = {.columns = ARRAY_SIZE(titles) - !with_message};
+	static const char *const titles[] = {"SINCE", "HOST", "HELD BY", "WAITING", "LOCK"};
+	struct table t = {.columns = ARRAY_SIZE(titles)};
 	const cJSON *lock;
 
 	for (size_t i = 0; i < ARRAY_SIZE(titles); i++) {
-		if (with_message || strcmp(titles[i], "MESSAGE") != 0) {
-			table_add(&t, "%s", titles[i]);
-		}
+		table_add(&t, "%s", titles[i]);
 	}
 	cJSON_ArrayForEach(lock, locks)
 	{
-		add_lock(&t, lock, with_message);
+		add_lock(&t, lock);
 	}
 	table_print(&t);
 }

@@ -126,7 +126,7 @@ a_token_sees_the_messages_of_only_those_locks_that_it_may_read() {
 	asks 200 all /lock/status '' '"token_name":"red","message":"the merger"'
 	asks 200 blue /lock/status '' '"token_name":"red"'
 	expect_failure grep merger "$work/answer"
-	ctl lock list | grep ' token red .* the merger .* red-1$'
+	ctl lock list | grep ' (token red: the merger) .* red-1$'
 	asks 200 red /lock/release '{"lock_id":"red-1","client_id":"r"}'
 }
 

@@ -91,7 +91,8 @@ others_learn_who_has_the_lock_and_why() {
 	wait_until 10 holders_are 2 why 1
 	expect_status 1 ctl 2 lock run -n why true 2>"$work/holder"
 	grep "^coordctl: why is held by $(id -un) on node 1, sleep $holder, since " "$work/holder" | grep -F ": $why"
-	ctl 2 lock list | grep " $(id -un) .* why$" | grep -F " $why "
+	ctl 2 lock list | grep " why$" | grep -F " ($(id -un): $why) "
+	ctl 2 lock list | head -n 1 | grep -Ex 'SINCE +HOST +HELD BY +WAITING +LOCK' # scripts count the columns
 	script -qefc "$BUILD/coordctl --socket $cluster/node2/http.sock lock run why true" "$work/terminal" </dev/null &
 	waiter=$!
 	wait_until 10 grep "^coordctl: waiting: why is held by $(id -un) .*OPS-17" "$work/terminal"
@@ -319,7 +320,7 @@ a_paused_node_does_so_too() {
 a_lock_that_is_broken_ends_the_command() {
 	begin 1 broken
 	wait_until 10 holders_are 2 broken 1
-	ctl 2 lock list | grep -E "node 1, bash $runner +0 +broken$"
+	ctl 2 lock list | grep -E "node 1, bash $runner \($(id -un)\) +0 +broken$"
 	ctl 2 lock break --token 1 broken && fail "the holder has a larger token"
 	ctl 2 lock break broken
 	wait_until 10 both_are_dead

@@ -36,7 +36,7 @@ a_lock_outlives_its_command() {
 	expect_status 1 ctl_on 2 lock acquire -n --ttl 1m kept >printed 2>said
 	grep "^coordctl: kept is held by $(id -un) under lease $id, since .*: ticket OPS-17$" said
 	expect_no_output "the id" cat printed
-	ctl_on 2 lock list | grep " $(id -un) .* lease $id  *ticket OPS-17 .* kept$"
+	ctl_on 2 lock list | grep " lease $id ($(id -un): ticket OPS-17) .* kept$"
 	expect_status 7 ctl_on 2 lock acquire -w 0.3 -E 7 --ttl 1m kept
 	wait_until 10 waiters_are 2 kept 0
 	token=$(token 3 kept)
@@ -88,7 +88,7 @@ a_repeated_acquire_replaces_the_message() {
 	ctl lock acquire --lease talker --ttl 1h --message old told
 	ctl_on 2 lock acquire --lease talker --ttl 1h --message new told
 	ctl_on 3 lock acquire --lease talker --ttl 1h told
-	ctl_on 3 lock list | grep ' new .* told$'
+	ctl_on 3 lock list | grep ': new) .* told$'
 	ctl lock acquire --lease talker --ttl 1h --message "$most" told 2>said
 	expect_failure grep warning said
 	ctl lock acquire --lease talker --ttl 1h --message "y$most" told 2>said
@@ -117,7 +117,7 @@ an_ordinary_user_has_leases_of_their_own_on_a_client() {
 	expect_status 1 ctl lock acquire -n --lease mine --ttl 1h users 2>"$work/said"
 	grep 'held by uid 4711 .*: my turn$' "$work/said"
 	expect_status 1 ctl lock release --lease mine users
-	"${user[@]}" lock list | grep ' uid 4711 .* my turn .* users$'
+	"${user[@]}" lock list | grep ' (uid 4711: my turn) .* users$'
 	"${user[@]}" lock renew --lease mine users
 	"${user[@]}" lock release --lease mine users
 	becomes_free users
@@ -231,7 +231,7 @@ the_deploy_lock_spans_the_steps_of_a_job() {
 	step 2 2 first &
 	second=$!
 	wait_until 10 waiters_are 3 deploy 1
-	ctl lock list | grep 'lease job-1  *Ship 1 '
+	ctl lock list | grep 'lease job-1 (.*: Ship 1) '
 	step 1 2 step
 	expect_status 1 step 2 3 step
 	mc stop 1
