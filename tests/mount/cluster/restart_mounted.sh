@@ -186,6 +186,17 @@ rows() { sqlite3 -cmd ".timeout $((10000 * SLOW))" "$(mnt 2)/cache/db/rows" "sel
 
 has_worked_since() { [ "$(wc -l <"$work/stop.pushed")" -gt $(($1 + 20)) ]; } # JOBS PUSHED
 
+# The program on this machine still holds the grant with which it began, and its end frees the lock.
+keeps_its_lock() { # MACHINE
+	local other=2
+	[ "$1" != 2 ] || other=3
+	is_gone "${process[own$1]}" && fail "the holder on $1 was signalled"
+	expect_status 1 flock -n "$(lock "$other" "own$1")" true
+	expect_equal "$(token_of "own$1")" "$(getfattr --absolute-names --only-values -n user.coordfs.token "$(lock "$other" "own$1")")" "the token of the holder on $1"
+	drop "own$1"
+	flock -w $((10 * SLOW)) "$(lock "$other" "own$1")" true
+}
+
 # under_load COMMAND MACHINE...: runs the command, which restarts all nodes, with programs at work on these machines.
 under_load() {
 	local i worst=0 command=$1
@@ -197,6 +208,7 @@ under_load() {
 	touch "$(queue 1 jobs)"
 	hold long 1 long
 	for i in "$@"; do
+		hold "own$i" "$i" "own$i"
 		wait_until 5 [ -e "$(queue "$i" jobs)" ]
 		wait_until 5 [ -e "$(mnt "$i")/cache/db/rows" ]
 		wait_until 5 [ -e "$(lock "$i" long)" ]
@@ -225,6 +237,9 @@ under_load() {
 	wait_until 20 has_lines "$work/taken" "$(wc -l <"$work/stop.pushed")"
 	sort "$work/taken" "$work/stop.pushed" | uniq -c >"$work/counts"
 	expect_no_output "messages lost or doubled" matching_lines -v '^ *2 ' "$work/counts"
+	for i in "$@"; do
+		keeps_its_lock "$i"
+	done
 	is_gone "${process[long]}" && fail "the holder was signalled"
 	drop long
 	for i in "$@"; do
