@@ -147,7 +147,7 @@ the_secret_is_changed_only_if_all_members_run() {
 	grep "127.0.0.1:$((port + 2)).*the secret is as it was" "$work/said"
 	expect_equal "$old" "$(cat "$cluster/secret")" "secret"
 	expect_status 125 ctl leave 2>"$work/said" # nor may one of the other two leave
-	grep "only 1 of the 2 other voters" "$work/said"
+	grep "too few of the other voters can be reached for a majority, 1 of 2" "$work/said"
 	mc start 3
 	hold keeper 2 rotating
 	ctl secret rotate --secret-file "$cluster/secret" | grep "All 3 nodes have the new secret"
