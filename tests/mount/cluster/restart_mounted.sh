@@ -190,11 +190,11 @@ has_worked_since() { [ "$(wc -l <"$work/stop.pushed")" -gt $(($1 + 20)) ]; } # J
 keeps_its_lock() { # MACHINE
 	local other=2
 	[ "$1" != 2 ] || other=3
-	is_gone "${process[own$1]}" && fail "the holder on $1 was signalled"
-	expect_status 1 flock -n "$(lock "$other" "own$1")" true
-	expect_equal "$(token_of "own$1")" "$(getfattr --absolute-names --only-values -n user.coordfs.token "$(lock "$other" "own$1")")" "the token of the holder on $1"
-	drop "own$1"
-	flock -w $((10 * SLOW)) "$(lock "$other" "own$1")" true
+	is_gone "${process[throughout$1]}" && fail "the holder on $1 was signalled"
+	expect_status 1 flock -n "$(lock "$other" "throughout$1")" true
+	expect_equal "$(token_of "throughout$1")" "$(getfattr --absolute-names --only-values -n user.coordfs.token "$(lock "$other" "throughout$1")")" "the token of the holder on $1"
+	drop "throughout$1"
+	flock -w $((10 * SLOW)) "$(lock "$other" "throughout$1")" true
 }
 
 # under_load COMMAND MACHINE...: runs the command, which restarts all nodes, with programs at work on these machines.
@@ -208,7 +208,7 @@ under_load() {
 	touch "$(queue 1 jobs)"
 	hold long 1 long
 	for i in "$@"; do
-		hold "own$i" "$i" "own$i"
+		hold "throughout$i" "$i" "throughout$i"
 		wait_until 5 [ -e "$(queue "$i" jobs)" ]
 		wait_until 5 [ -e "$(mnt "$i")/cache/db/rows" ]
 		wait_until 5 [ -e "$(lock "$i" long)" ]
