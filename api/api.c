@@ -9,12 +9,14 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <microhttpd.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/format.h"
 #include "include/coordfs/problem.h"
 #include "api/debug.h"
 #include "api/internal.h"
@@ -399,6 +401,8 @@ static void on_request(void *ctx, struct http_request *r)
 	}
 	if (route->role == ROLE_NONE) {
 		http_distrust(r);
+	} else if (strcmp(route->method, "GET") == 0) { /* a proxy hides whose report it is */
+		http_answer_header(r, "Coordfs-Node", FORMAT(24, "%" PRIu64, api_health(a).node));
 	}
 	if (route_fields_of(http_path(r)) == NULL) {
 		route->answer(a, r, NULL);

@@ -53,6 +53,7 @@ void api_log_level(struct api *a, struct http_request *r, const struct fields *f
 	change_level(level);
 	j = api_begin();
 	json_string(&j, "level", level_names[level]);
+	json_u64(&j, "node", api_health(a).node);
 	api_answer(r, &j);
 }
 

@@ -22,6 +22,8 @@ struct transfer {
 	 * be NULL. */
 	bool (*on_data)(struct transfer *t, const char *data, size_t len);
 	bool (*on_second)(struct transfer *t);
+	/* Only for a URL: gets each line of the answer's header, without a NUL. May be NULL. */
+	void (*on_header)(struct transfer *t, const char *line, size_t len);
 	/* Only for a URL: sets further options of libcurl's handle. May be NULL. */
 	void (*prepare)(struct transfer *t, void *easy);
 	void *arg;

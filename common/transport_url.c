@@ -33,6 +33,15 @@ static size_t on_data(char *data, size_t size, size_t n, void *arg)
 	return u->transfer->on_data(u->transfer, data, n) ? n : 0;
 }
 
+/* CURLOPT_HEADERFUNCTION */
+static size_t on_header(char *line, size_t size, size_t n, void *arg)
+{
+	struct transfer *t = arg;
+
+	t->on_header(t, line, n);
+	return n;
+}
+
 /* CURLOPT_XFERINFOFUNCTION */
 static int on_progress(
 	void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
@@ -141,6 +150,10 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)libcurl.setopt(u->easy, CURLOPT_WRITEDATA, u);
 	if (t->body != NULL) {
 		(void)libcurl.setopt(u->easy, CURLOPT_POSTFIELDS, t->body);
+	}
+	if (t->on_header != NULL) {
+		(void)libcurl.setopt(u->easy, CURLOPT_HEADERFUNCTION, on_header);
+		(void)libcurl.setopt(u->easy, CURLOPT_HEADERDATA, t);
 	}
 	if (t->on_second != NULL) {
 		(void)libcurl.setopt(u->easy, CURLOPT_NOPROGRESS, 0L);

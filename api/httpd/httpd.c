@@ -227,6 +227,14 @@ static void mark_doubts(struct httpd *h)
 	}
 }
 
+/* libmicrohttpd takes every connection that it is given for one of TCP. On a Unix socket, it
+ * complains three times for each answer that TCP_CORK and TCP_NODELAY cannot be set. */
+static bool is_about_tcp_options(const char *line)
+{
+	return strstr(line, "Setting TCP_") == line ||
+	       strstr(line, "Failed to push the data from buffers") == line;
+}
+
 /* MHD_OPTION_EXTERNAL_LOGGER: mostly reports errors of clients. libmicrohttpd tells of a failed
  * handshake in no other way. */
 static void PRINTF_LIKE(2, 0) logged(void *arg, const char *fmt, va_list ap)
@@ -235,6 +243,9 @@ static void PRINTF_LIKE(2, 0) logged(void *arg, const char *fmt, va_list ap)
 	char line[256];
 
 	(void)vsnprintf(line, sizeof line, fmt, ap);
+	if (is_about_tcp_options(line)) {
+		return;
+	}
 	line[strcspn(line, "\r\n")] = '\0';
 	TRACE(&d->httpd->trace, TRACE_DEBUG, "http.log", "text=\"%s\"", line);
 	if (d->tls) {

@@ -12,6 +12,7 @@ struct bug_report {
 	FILE *out;      /* an error shows when it is closed */
 	cJSON *missing; /* owned: a text for each part that could not be had */
 	bool has_options, has_log;
+	bool is_mixed; /* its parts are from several nodes */
 };
 
 void PRINTF_LIKE(2, 3) bug_report_section(struct bug_report *r, const char *title, ...);

@@ -1,10 +1,11 @@
 /*
  * debug.c - coordctl debug: asks the node for its reports, and writes the file for a bug report.
  *
- * A part that cannot be had is listed as missing, and never ends the command. After one request
- * without an answer, the node is not asked again. Every text passes a filter of redact.h, except
- * for the metrics, whose labels are names.
+ * A part that cannot be had is listed as missing, and never ends the command. A node that does not
+ * answer is not asked again. At a URL, each part can come from another node, so its heading names
+ * the node. Every text passes a filter of redact.h, except for the metrics, whose labels are names.
  */
+#include <inttypes.h>
 #include <signal.h>
 #include <time.h>
 
@@ -21,6 +22,12 @@
 	"They show addresses, paths, and the names of machines, users, tokens, locks, queues, "    \
 	"values and cron jobs.\n"                                                                  \
 	"Secrets, lease ids, messages, values, commands and their output are left out.\n"
+#define MIXED                                                                                      \
+	"parts of this report are from different nodes, which their headings name: "               \
+	"for a report of one node, give --url the address of that node"
+
+/* Requests in a row without an answer. Behind a proxy, the next one may reach another node. */
+#define URL_SILENCES_MAX 2u
 
 static const char *const reports[] = {"/version", "/problems", "/raft/status", "/nodes", "/ring",
 	"/sessions", "/clients", "/lock/status", "/queue/status", "/cache/status", "/past"};
@@ -29,8 +36,44 @@ static const char *const reports[] = {"/version", "/problems", "/raft/status", "
 
 struct node {
 	struct client *client; /* borrowed */
-	bool is_silent;
+	unsigned silences_max;
+	unsigned silences; /* requests in a row without an answer */
+	uint64_t id;       /* of the node that has sent the first part; 0: not known */
 };
+
+/* Begins a part that is made of this answer. */
+static void add_heading(
+	struct bug_report *r, struct node *n, const struct answer *a, const char *title)
+{
+	if (a->node == 0) {
+		bug_report_section(r, "%s", title);
+		return;
+	}
+	if (n->id == 0) {
+		n->id = a->node;
+	}
+	r->is_mixed |= a->node != n->id;
+	bug_report_section(r, "%s (%s %" PRIu64 ")", title,
+		ctl_is_client((double)a->node) ? "client" : "node", a->node);
+}
+
+static void note_failure(struct bug_report *r, struct node *n, const char *path, int rc)
+{
+	const char *later;
+
+	if (client_broke_off(n->client)) {
+		n->silences = 0;
+		bug_report_lacks(r, "%s: the answer broke off (%s)", path, strerror(-rc));
+		return;
+	}
+	later = ++n->silences == n->silences_max ? " and all later reports" : "";
+	if (rc == -EREMOTEIO) {
+		bug_report_lacks(r, "%s%s: the proxy has got no answer from a node", path, later);
+	} else {
+		bug_report_lacks(
+			r, "%s%s: coordd does not answer (%s)", path, later, strerror(-rc));
+	}
+}
 
 static const char *refusal_text(unsigned status)
 {
@@ -38,7 +81,8 @@ static const char *refusal_text(unsigned status)
 	case 401:
 		return "the node needs a valid --token-file";
 	case 403:
-		return "this needs root on the node, or a token of the role admin";
+		return "this needs root on the node, or a token of the role admin without rules or "
+		       "limits";
 	case 404:
 		return "this coordd is too old to have it";
 	default:
@@ -51,16 +95,15 @@ static bool ask(struct bug_report *r, struct node *n, const char *path, struct a
 {
 	int rc;
 
-	if (n->is_silent) {
+	if (n->silences == n->silences_max) {
 		return false;
 	}
-	rc = client_ask(n->client, path, NULL, CAPTURE_MAX_MS, ret_answer);
+	rc = client_get(n->client, path, CAPTURE_MAX_MS, ret_answer);
 	if (rc < 0) {
-		n->is_silent = true;
-		bug_report_lacks(r, "%s and all later reports: coordd does not answer (%s)", path,
-			strerror(-rc));
+		note_failure(r, n, path, rc);
 		return false;
 	}
+	n->silences = 0;
 	if (ret_answer->status != 200) {
 		bug_report_lacks(r, "%s: %s (HTTP %u)", path, refusal_text(ret_answer->status),
 			ret_answer->status);
@@ -82,7 +125,7 @@ static void add_report(struct bug_report *r, struct node *n, const char *path)
 		return;
 	}
 	cJSON_Delete(whole);
-	bug_report_section(r, "%s", path);
+	add_heading(r, n, &a, path);
 	redact_report(r->out, a.text);
 }
 
@@ -91,14 +134,15 @@ static void add_metrics(struct bug_report *r, struct node *n)
 	CLEANUP(answer_fini) struct answer a = {0};
 
 	if (ask(r, n, "/metrics", &a)) {
-		bug_report_section(r, "/metrics");
+		add_heading(r, n, &a, "/metrics");
 		(void)fputs(a.text, r->out);
 	}
 }
 
-/* `debug`: the answer of /debug. */
-static void add_settings(struct bug_report *r, const cJSON *debug)
+/* `a`: the answer of /debug. */
+static void add_settings(struct bug_report *r, struct node *node, const struct answer *a)
 {
+	const cJSON *debug = a->json;
 	const cJSON *options = cJSON_GetObjectItemCaseSensitive(debug, "options"), *word;
 	CLEANUP(freep)
 	char **words = xcalloc((size_t)cJSON_GetArraySize(options) + 1, sizeof *words);
@@ -108,15 +152,23 @@ static void add_settings(struct bug_report *r, const cJSON *debug)
 	{
 		words[n++] = cJSON_GetStringValue(word);
 	}
-	bug_report_section(r, "the machine of coordd");
+	add_heading(r, node, a, "the machine of coordd");
 	(void)fprintf(r->out, "%s\n", ctl_text(debug, "kernel"));
-	bug_report_section(r, "options, from coordd");
+	add_heading(r, node, a, "options, from coordd");
 	redact_options(r->out, words);
 	(void)fprintf(r->out, "The log level is %s now.\n", ctl_text(debug, "log_level"));
 	r->has_options = true;
 }
 
 /* --- the file --------------------------------------------------------------------------------- */
+
+static const char *log_advice(const char *socket)
+{
+	if (client_is_url(socket) || geteuid() != 0) {
+		return "run this as root on the node, or give --log FILE";
+	}
+	return "it was not found in the journal or in the node's directory: give --log FILE";
+}
 
 static void add_all(struct bug_report *r, struct node *n, const char *socket, const char *log_file)
 {
@@ -125,7 +177,7 @@ static void add_all(struct bug_report *r, struct node *n, const char *socket, co
 
 	bug_report_add_system(r);
 	if (has_debug) {
-		add_settings(r, debug.json);
+		add_settings(r, n, &debug);
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {
 		add_report(r, n, reports[i]);
@@ -138,10 +190,11 @@ static void add_all(struct bug_report *r, struct node *n, const char *socket, co
 		bug_report_add_process(r, socket);
 	}
 	if (!r->has_log && has_debug) {
-		bug_report_section(r, "log, from the memory of coordd: only since its last start");
+		add_heading(
+			r, n, &debug, "log, from the memory of coordd: only since its last start");
 		redact_log(r->out, ctl_text(debug.json, "log"));
 	} else if (!r->has_log) {
-		bug_report_lacks(r, "the log: run this as root on the node, or give --log FILE");
+		bug_report_lacks(r, "the log: %s", log_advice(socket));
 	}
 	if (!r->has_options) {
 		bug_report_lacks(r, "the options: they were not found");
@@ -217,6 +270,7 @@ int ctl_debug(const struct ctl *ctl)
 	char *socket = ctl->socket != NULL ? xstrdup(ctl->socket) : ctl_find_socket_or_usual(ctl);
 	CLEANUP(client_freep) struct client *c = client_new(socket);
 	struct bug_report r = {.missing = cJSON_CreateArray()};
+	struct node n = {.client = c, .silences_max = client_is_url(socket) ? URL_SILENCES_MAX : 1};
 	const time_t now = time(NULL);
 	const char *path = ctl->operands[0];
 	char when[32], usual_path[64];
@@ -228,7 +282,12 @@ int ctl_debug(const struct ctl *ctl)
 	r.out = strcmp(path, "-") == 0 ? stdout : create(path);
 	(void)fprintf(r.out, "A report of coordctl %s (%s), from %s.\n" CONTENTS, COORDFS_VERSION,
 		coordfs_commit, when);
-	add_all(&r, &(struct node){.client = c}, socket, ctl->log_file);
+	add_all(&r, &n, socket, ctl->log_file);
+	if (r.is_mixed) {
+		bug_report_section(&r, "warning");
+		(void)fputs(MIXED "\n", r.out);
+		(void)fputs("coordctl: " MIXED "\n", stderr);
+	}
 	bug_report_section(&r, "missing");
 	print_missing(r.out, "", r.missing);
 	if (r.out != stdout) {

@@ -1,6 +1,7 @@
 /*
  * log_level.c - coordctl log-level: shows or changes the level of a running coordd's log.
  */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "ctl/ctl.h"
@@ -30,7 +31,9 @@ int ctl_log_level(const struct ctl *ctl)
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {
-		(void)puts(ctl_text(a.json, "level"));
+		(void)printf("%s %" PRIu64 ": %s\n",
+			ctl_is_client(ctl_number(a.json, "node")) ? "client" : "node",
+			answer_u64(&a, "node"), ctl_text(a.json, "level"));
 	}
 	return CTL_OK;
 }

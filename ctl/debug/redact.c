@@ -9,6 +9,7 @@
 #include "include/coordfs/util.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
+#define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
 /* In each list, every word stands between spaces. */
@@ -132,19 +133,53 @@ void redact_report(FILE *out, const char *json)
 
 /* --- options ---------------------------------------------------------------------------------- */
 
+/* Is the text HOST:PORT[,HOST:PORT...], up to its end or a slash? */
+static bool begins_with_servers(const char *text)
+{
+	do {
+		const size_t host_len = *text == '[' ? strspn(text, "[]:.abcdef" DIGITS)
+						     : strspn(text, LOWER UPPER DIGITS ".-_");
+		const char *colon = memrchr(text, ':', host_len + (text[host_len] == ':'));
+		const size_t port_len = colon != NULL ? strspn(colon + 1, DIGITS) : 0;
+
+		if (colon == text || port_len == 0 || port_len > strlen("65535")) {
+			return false;
+		}
+		text = colon + 1 + port_len;
+	} while (*text++ == ',');
+	return text[-1] == '\0' || text[-1] == '/';
+}
+
+/* Shows the scheme, and the servers if the URL has the form that coordd accepts. */
+static void put_store(FILE *out, const char *url)
+{
+	size_t shown = strspn(url, LOWER "+");
+
+	if (!begins_with(url + shown, "://")) {
+		(void)fputs(REDACTED, out);
+		return;
+	}
+	shown += strlen("://");
+	if (strchr(url, '@') == NULL && begins_with_servers(url + shown)) {
+		shown += strcspn(url + shown, "/");
+		shown += url[shown] == '/';
+	}
+	put_text(out, url, shown);
+	if (url[shown] != '\0') {
+		(void)fputs(REDACTED, out);
+	}
+}
+
 static void put_value(FILE *out, const char *option, size_t len, const char *value)
 {
-	const size_t scheme_len = strspn(value, LOWER "+");
-
 	(void)fputc(' ', out);
 	if (is_listed(shown_options, option, len)) {
 		put_sentence(out, value, strlen(value));
-		return;
+	} else if (is_listed(" --store ", option, len)) {
+		put_store(out, value);
+	} else {
+		(void)fputs(REDACTED, out);
 	}
-	if (is_listed(" --store ", option, len) && begins_with(value + scheme_len, "://")) {
-		put_text(out, value, scheme_len + 3);
-	}
-	(void)fputs(REDACTED, out);
 }
 
 void redact_options(FILE *out, char *const *words)

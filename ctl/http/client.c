@@ -7,10 +7,12 @@
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/format.h"
 #include "common/roles.h"
 #include "ctl/ctl.h"
 #include "ctl/http/transport_socket.h"
@@ -46,6 +48,7 @@ struct client {
 	bool speaks_http;        /* a node or a proxy has answered a request */
 	unsigned proxy_status;   /* of the last request that has failed with -EREMOTEIO */
 	bool unanswered;         /* the last request has failed, but the node may have got it */
+	bool broke_off;          /* it has failed within the body of the answer */
 	bool repeated;           /* the node may have got it twice */
 	uint64_t probe_ms;       /* when to ask for the health of a node at which a request waits */
 	uint64_t outage_ms;      /* since when the cluster is out of reach; 0: it is not */
@@ -61,11 +64,14 @@ struct exchange {
 	const char *header;  /* a further one; NULL: none */
 	bool has_lease;      /* the body has a "lease_id" */
 	uint64_t slow_ms;    /* when to give this try up if a node is healthy; 0: never */
+	uint64_t silence_ms; /* as for client_get(); 0: the limit is for the whole answer */
+	uint64_t end_ms;     /* with `silence_ms`: when to give up unless more arrives */
 	bool (*piece)(void *arg, const char *data, size_t len); /* NULL: collect in `text` */
 	void *arg;
 	char *text;
 	size_t len;
 	unsigned status;
+	uint64_t node; /* as in struct answer */
 	bool unsent;   /* the node cannot have got the request */
 	bool was_slow; /* the try was given up at `slow_ms` */
 };
@@ -210,7 +216,19 @@ static bool on_data(struct transfer *t, const char *data, size_t n)
 	memcpy(x->text + x->len, data, n);
 	x->len += n;
 	x->text[x->len] = '\0';
+	x->end_ms = ctl_now_ms() + x->silence_ms;
 	return true;
+}
+
+static void on_header(struct transfer *t, const char *line, size_t len)
+{
+	static const char name[] = "Coordfs-Node:";
+	struct exchange *x = t->arg;
+	const char *text = FORMAT(64, "%.*s", (int)len, line);
+
+	if (strncasecmp(text, name, strlen(name)) == 0) {
+		x->node = strtoull(text + strlen(name), NULL, 10);
+	}
 }
 
 static bool on_second(struct transfer *t)
@@ -338,6 +356,14 @@ static bool on_slow(struct transfer *t)
 	return !x->was_slow;
 }
 
+/* transfer.on_second of a request whose limit is on silence. */
+static bool on_silence(struct transfer *t)
+{
+	const struct exchange *x = t->arg;
+
+	return ctl_now_ms() < x->end_ms && (x->slow_ms == 0 || on_slow(t));
+}
+
 bool answer_is_busy(const struct answer *a)
 {
 	return a->status == 503 && answer_says(a, "busy");
@@ -392,12 +418,17 @@ static int send_to(struct client *c, const char *node, uint64_t limit_ms, struct
 		.limit_ms = limit_ms,
 		.outlasts_start = x->outlasts_start,
 		.on_data = on_data,
+		.on_header = on_header,
 		.arg = x};
 	int rc;
 
 	c->socket = node;
 	if (x->piece != NULL) {
 		t.on_second = on_second;
+	} else if (x->silence_ms != 0) {
+		x->end_ms = ctl_now_ms() + limit_ms;
+		t.limit_ms = 0;
+		t.on_second = on_silence;
 	} else if (limit_ms == 0 || limit_ms > CLIENT_PATIENCE_MS) {
 		c->probe_ms = ctl_now_ms() + PROBE_EVERY_MS / 4;
 		t.on_second = on_waiting;
@@ -407,7 +438,12 @@ static int send_to(struct client *c, const char *node, uint64_t limit_ms, struct
 	free(x->text);
 	x->text = xstrdup("");
 	x->len = 0;
+	x->node = 0;
 	rc = c->transport->perform(c->transport, &t);
+	if (rc == -EIO && x->silence_ms != 0 && ctl_now_ms() >= x->end_ms) {
+		rc = -ETIMEDOUT;
+	}
+	c->broke_off = rc < 0 && x->len > 0;
 	x->status = t.status;
 	x->unsent = t.unsent;
 	c->repeated = t.repeated;
@@ -602,6 +638,7 @@ static int perform(struct client *c, bool is_safe, uint64_t limit_ms, struct exc
 	if (rc == 0) {
 		*ret_answer = (struct answer){.status = x->status, .json = cJSON_Parse(x->text)};
 		ret_answer->text = TAKE(x->text);
+		ret_answer->node = x->node;
 	}
 	free(x->text);
 	free(x->body);
@@ -638,6 +675,13 @@ int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_m
 	return perform(c, is_safe, limit_ms, &x, ret_answer);
 }
 
+int client_get(struct client *c, const char *path, uint64_t silence_ms, struct answer *ret_answer)
+{
+	struct exchange x = {.path = path, .silence_ms = c->is_url ? silence_ms : 0};
+
+	return perform(c, c->is_url, silence_ms, &x, ret_answer);
+}
+
 int client_ask_through_start(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
 	struct answer *ret_answer)
 {
@@ -665,6 +709,11 @@ bool client_unanswered(const struct client *c)
 	return c->unanswered;
 }
 
+bool client_broke_off(const struct client *c)
+{
+	return c->broke_off;
+}
+
 bool client_repeated(const struct client *c)
 {
 	return c->repeated;
@@ -678,7 +727,8 @@ bool client_reached(const struct client *c)
 struct answer client_must(struct client *c, const char *path, cJSON *body)
 {
 	struct answer a = {0};
-	int rc = client_ask(c, path, body, body == NULL ? REPORT_MAX_MS : CLIENT_PATIENCE_MS, &a);
+	const int rc = body == NULL ? client_get(c, path, REPORT_MAX_MS, &a)
+				    : client_ask(c, path, body, CLIENT_PATIENCE_MS, &a);
 
 	if (rc < 0) {
 		client_fail(c, rc);

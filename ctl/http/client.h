@@ -49,6 +49,7 @@ struct answer {
 	unsigned status; /* HTTP status */
 	char *text;      /* owned */
 	cJSON *json;     /* owned; NULL: the body is not JSON */
+	uint64_t node;   /* that has answered a GET at a URL; 0: not known */
 };
 
 /* Has the node refused the request because too many others wait? */
@@ -71,7 +72,10 @@ const char *answer_message(const struct answer *a);
  * or another negative errno. At a URL, a read that does not wait is sent as by client_retry(). */
 int client_ask(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
 	struct answer *ret_answer);
-/* The same for a POST, but `limit_ms` does not run while coordd takes over behind the socket. */
+/* The same for a GET. At a URL, the answer may take any time, unless it pauses for `silence_ms`. */
+int client_get(struct client *c, const char *path, uint64_t silence_ms, struct answer *ret_answer);
+/* Like client_ask() for a POST, but `limit_ms` does not run while coordd takes over behind the
+ * socket. */
 int client_ask_through_start(struct client *c, const char *path, cJSON *body, uint64_t limit_ms,
 	struct answer *ret_answer);
 /* Like client_ask(), for a request that is safe to repeat. `key` is its Idempotency-Key; NULL:
@@ -96,6 +100,8 @@ bool client_may_be_restarting(struct client *c, int rc);
 
 /* May the node have got the request for which client_ask() has just failed? */
 bool client_unanswered(const struct client *c);
+/* Had the answer begun to arrive when the last request failed? */
+bool client_broke_off(const struct client *c);
 /* Was the last request sent again because its connection broke? The node may have got both. */
 bool client_repeated(const struct client *c);
 /* Has the node accepted any request of this client? If so, it may be restarting, and waiting for it

@@ -8,6 +8,8 @@
 . "$SOURCE/tests/lib/api.sh"
 # shellcheck source=tests/lib/ctl.sh
 . "$SOURCE/tests/lib/ctl.sh"
+# shellcheck source=tests/lib/proxies.sh
+. "$SOURCE/tests/lib/proxies.sh"
 
 ulimit -c 0
 (
@@ -80,7 +82,7 @@ a_report_has_names_and_no_secrets() {
 
 	by_url admin debug remote
 	shows remote "${parts[@]}" 'log, from the memory'
-	by_url reader --json debug of-reader | jq -e '.missing[0] | test("role admin")'
+	by_url reader --json debug of-reader | jq -e '.missing[0] | test("role admin without rules")'
 	shows of-reader '"by-lease"'
 	ctl log-level info
 	post /lock/release '{"lock_id":"by-client","client_id":"MARKER-client"}' # it would delay a stop
@@ -99,7 +101,7 @@ a_client_makes_a_report_too() {
 	ctl_on c1 debug - >report
 	shows report "--connect 127.0.0.1:$port" 'log, from the memory' ' INFO client.start ' '"jobs"'
 	expect_failure grep -F "$token" report
-	expect_equal warn "$(ctl_on c1 log-level warn)" "the level"
+	ctl_on c1 log-level warn | grep -x 'client [0-9]*: warn'
 	kill "${process[client]}"
 	wait "${process[client]}"
 }
@@ -119,20 +121,21 @@ commits() { matching_lines -c ' DEBUG raft.commit ' "$log"; }
 the_level_changes_until_a_restart() {
 	local before
 
-	expect_equal info "$(ctl log-level)" "the level"
+	expect_equal "node 1: info" "$(ctl log-level)" "the level"
 	before=$(commits)
 	ctl put level 1
 	expect_equal "$before" "$(commits)" "lines of the level debug"
-	expect_equal debug "$(by_url admin log-level debug)" "the new level"
+	expect_equal "node 1: debug" "$(by_url admin log-level debug)" "the new level"
 	ctl put level 2
 	[ "$(commits)" -gt "$before" ]
+	expect_no_output "complaints about the Unix socket" matching_lines -E 'TCP_|Failed to push' "$log"
 	expect_status 2 ctl log-level loud
 	expect_status 125 by_url reader log-level error
 	ctl --json log-level | jq -e '.level == "debug"'
 	ctl log-level error
 	grep ' INFO log.level from=debug to=error' "$log"
 	ctl restart
-	expect_equal info "$(ctl log-level)" "the level after a restart"
+	expect_equal "node 1: info" "$(ctl log-level)" "the level after a restart"
 }
 
 a_crash_logs_a_backtrace_and_keeps_the_locks() {
@@ -162,8 +165,47 @@ the_log_may_be_in_the_journal_or_in_a_named_file() {
 	PATH=$PWD/bin:$PATH ctl --socket node/http.sock debug journal
 	shows journal 'log, from the journal' ' INFO node.start id=1 '
 	grep -e '--identifier coordd' asked
+	printf '#!/bin/sh\n' >bin/journalctl
+	PATH=$PWD/bin:$PATH ctl --socket node/http.sock debug none
+	if [ "$(id -u)" = 0 ]; then
+		shows none 'the log: it was not found'
+	fi
 	ctl --socket node/http.sock debug --log "$log" named
 	shows named "log, from $log" ' INFO node.start id=1 '
+}
+
+by_proxy() { ctl --url "http://127.0.0.1:$((port + 24))/$1" --token-file "$work/admin" "${@:2}"; } # PREFIX ARGUMENT...
+
+a_proxy_may_mix_nodes_be_slow_or_fail() {
+	local bytes failing
+
+	command -v nginx >/dev/null || skip "no nginx"
+	in_new_dir
+	bytes=$(api 1 /debug -f -H "Authorization: Bearer $(cat "$work/admin")" | wc -c)
+	run_nginx "$PWD/nginx" <<-END &
+		upstream both { server $(url 1 | cut -d / -f 3); server $(url 2 | cut -d / -f 3); }
+		server {
+			listen 127.0.0.1:$((port + 24));
+			location /both/ { proxy_pass http://both/; }
+			location /slow/ { proxy_pass $(url 1)/; }
+			location = /slow/debug { limit_rate $((bytes / 7)); proxy_pass $(url 1)/debug; }
+			location /failing/ { proxy_pass $(url 1)/; }
+			location = /failing/debug { return 502; }
+		}
+	END
+	process[nginx]=$!
+	wait_until 20 by_proxy both log-level
+	expect_equal "node 1: info,node 2: info" "$({ by_proxy both log-level && by_proxy both log-level; } | sort | paste -s -d ,)" "the levels"
+	by_proxy both debug mixed 2>warned
+	grep 'from different nodes' warned
+	shows mixed '(node 1)' '(node 2)' 'from different nodes'
+
+	by_proxy failing debug failed &
+	failing=$!
+	by_proxy slow --json debug slow | jq -e '.missing == []'
+	expect_failure grep 'from different nodes' slow
+	wait "$failing"
+	shows failed '/debug: the proxy has got no answer' '=== /metrics (node 1)'
 }
 
 a_hung_node_and_one_without_a_majority_give_what_they_have() {
@@ -185,4 +227,5 @@ run_cases \
 	the_level_changes_until_a_restart \
 	a_crash_logs_a_backtrace_and_keeps_the_locks \
 	the_log_may_be_in_the_journal_or_in_a_named_file \
+	a_proxy_may_mix_nodes_be_slow_or_fail \
 	a_hung_node_and_one_without_a_majority_give_what_they_have

@@ -86,6 +86,19 @@ static void options_show_only_the_values_that_are_listed(void **state)
 		"\n--store\n");
 }
 
+static void the_store_shows_only_its_servers(void **state)
+{
+	assert_options("--store redis://R-1.lan:6379,[::1]:1 --store redis+sentinel://s:1/pw",
+		"--store redis://R-1.lan:6379,[::1]:1\n--store redis+sentinel://s:1/" REDACTED
+		"\n");
+	assert_options("--store redis://u:1/pw@r:1 --store redis://r:1?pw --store redis://r:1,pw",
+		"--store redis://" REDACTED "\n--store redis://" REDACTED
+		"\n--store redis://" REDACTED "\n");
+	assert_options("--store redis://u:123456 --store redis://:1234 --store redis://pw",
+		"--store redis://" REDACTED "\n--store redis://" REDACTED
+		"\n--store redis://" REDACTED "\n");
+}
+
 static void the_lines_of_coordd_stay(void **state)
 {
 	assert_stays(WARN "peer.down id=2 addr=n2:1 ms=-5 reason=\"the node's port\", retrying\n");
@@ -124,6 +137,7 @@ int main(void)
 		cmocka_unit_test(a_text_in_an_unknown_field_is_left_out),
 		cmocka_unit_test(a_reply_of_redis_ends_before_its_arguments),
 		cmocka_unit_test(options_show_only_the_values_that_are_listed),
+		cmocka_unit_test(the_store_shows_only_its_servers),
 		cmocka_unit_test(the_lines_of_coordd_stay),
 		cmocka_unit_test(an_unknown_field_of_the_log_is_left_out),
 		cmocka_unit_test(the_text_of_a_request_is_left_out),
