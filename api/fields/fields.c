@@ -162,13 +162,19 @@ const struct field *fields_get(const struct fields *f, const char *name)
 	return NULL;
 }
 
+/* The parser has rounded a longer one. */
+static bool is_short_number(const cJSON *scalar)
+{
+	return cJSON_IsNumber(scalar) && scalar->valuedouble > -1e15 && scalar->valuedouble < 1e15;
+}
+
 void fields_make_text(struct fields *f, struct field *member)
 {
 	cJSON *scalar = cJSON_GetObjectItemCaseSensitive(f->tree, member->name);
 	char json[64];
 	cJSON *text;
 
-	if (!cJSON_IsNumber(scalar) && !cJSON_IsBool(scalar)) {
+	if (!cJSON_IsBool(scalar) && !is_short_number(scalar)) {
 		return;
 	}
 	NEED_MEMORY(cJSON_PrintPreallocated(scalar, json, sizeof json, false));

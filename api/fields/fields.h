@@ -50,7 +50,7 @@ const char *fields_read(struct fields *ret_fields, const char *json, size_t len)
 /* NULL: the member is missing or null. */
 const struct field *fields_get(const struct fields *f, const char *name);
 
-/* If this member of `f` is a number or a boolean, replace it by its JSON text. */
+/* If this member of `f` is a boolean or a number below 10^15, replace it by its JSON text. */
 void fields_make_text(struct fields *f, struct field *member);
 
 /* An element of a list, as a field without a name. */

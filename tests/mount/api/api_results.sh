@@ -76,7 +76,9 @@ an_ack_is_not_refused_for_a_field_like_result() {
 	curl -sf -D "$work/headers" --unix-socket "$cluster/node1/http.sock" http://localhost/queue/ack \
 		-d "{\"queue_name\":\"own\",\"id\":\"$((first + 1))\",\"result_url\":\"there\"}"
 	grep "^Coordfs-Warning: .* 'result' " "$work/headers"
-	settle 1 ack own '"result":42'
+	answers 200 .id ask 1 pop own "$WAIT"
+	answers 400 '.message | contains("result")' ask 1 ack own "\"id\":\"$((first + 2))\",\"result\":9007199254740993" # would be rounded
+	answers 200 .acked ask 1 ack own "\"id\":\"$((first + 2))\",\"result\":42"
 	answers 200 '.jobs[0].result == "42"' results 1 own $((first + 2)) $((first + 2))
 	answers 200 . ask 1 delete own
 }
