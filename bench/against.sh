@@ -19,8 +19,8 @@ part `rewrites`, which pushes beside a program that rewrites a value all the tim
 
 options:
   --only PARTS  some of locks,queues,rewrites,lists,values,commands; default all
-  --rounds N    default 9, which take five minutes
-  --ms N        the time of each measure; default 250
+  --rounds N    default 9, which take seven minutes
+  --ms N        the time of each measure but that of the 12 clients of values; default 250
   --nodes N     servers of each cluster; default 3
   --port PORT   the first of 64 ports on 127.0.0.1 that are used; default 7601
   --dir DIR     where the work directory is made, on a real disk; default /var/tmp
@@ -118,7 +118,7 @@ round_lists() {
 round_values() {
 	both load mount read
 	both load mount openread
-	both load values
+	both load values -m "$VALUES_MIX_S"
 }
 
 repeat() { for _ in $(seq $CALLS); do "$@" || return; done; }

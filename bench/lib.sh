@@ -13,6 +13,9 @@ SOURCE=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
 
 export LC_ALL=C.UTF-8 # numbers are read and written with a decimal point
 
+# For the 12 clients of bench-values on mounts. The cost of inotify events comes in waves of 5 s (SCHEDULE_MERGE_MS), so a
+# shorter measure would see only a peak or only a pause.
+VALUES_MIX_S=6
 FLOOR_LIMIT_S=10 # for the empty file system to be mounted; arbitrary
 
 work=

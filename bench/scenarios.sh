@@ -53,7 +53,7 @@ port=7601
 parse() {
 	while [ $# -gt 0 ]; do
 		case $1 in
-		--quick) quick=true seconds=0.1 list_lines=2000 ;;
+		--quick) quick=true seconds=0.1 list_lines=2000 VALUES_MIX_S=0.1 ;;
 		--growth) growth=true ;;
 		--draw) draw_only=true ;;
 		--help)
@@ -243,7 +243,7 @@ scenario_values() {
 	progress "values, $1"
 	record "$build/bench/bench-mount" read -n "$1" -s "$seconds" "${all[0]}"
 	record "$build/bench/bench-mount" openread -n "$1" -s "$seconds" "${all[0]}"
-	values "$1" -u "${all[@]}"
+	values "$1" -m "$VALUES_MIX_S" -u "${all[@]}"
 }
 
 # peer_locks WHO

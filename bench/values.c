@@ -31,6 +31,7 @@ struct client {
 };
 
 static double seconds = 3;
+static double mix_seconds; /* 0: as `seconds` */
 static unsigned n_clients = 12;
 static bool also_uniform;
 static bool uniform; /* measure `uniform` instead of `mix` */
@@ -130,7 +131,7 @@ static void measure_mix(char **places, unsigned n_places)
 	bench_mark("begin");
 	from = bench_now_ns();
 	atomic_store(&measuring, true);
-	(void)usleep((useconds_t)(seconds * 1e6));
+	(void)usleep((useconds_t)((mix_seconds > 0 ? mix_seconds : seconds) * 1e6));
 	atomic_store(&measuring, false);
 	took = (double)(bench_now_ns() - from) / 1e9;
 	bench_mark("end");
@@ -147,13 +148,14 @@ static void measure_mix(char **places, unsigned n_places)
 static void usage(FILE *to)
 {
 	(void)fprintf(to,
-		"usage: %s [-s SECONDS] [-c CLIENTS] [-n NAME] [-u] PLACE...\n\n"
+		"usage: %s [-s SECONDS] [-m SECONDS] [-c CLIENTS] [-n NAME] [-u] PLACE...\n\n"
 		"Measures %u values of %u bytes that CLIENTS, spread over the PLACEs, read and "
 		"write (one time in\n"
 		"twenty), and how long a read takes of what was written at another place. Prints "
 		"lines\n"
 		"`NAME METRIC VALUE UNIT`. A PLACE is %s.\n\n"
 		"  -s SECONDS  for that long, after a warm-up; default 3\n"
+		"  -m SECONDS  another time for the CLIENTS than for the single reads\n"
 		"  -c CLIENTS  at once; default 12\n"
 		"  -n NAME     who is measured, for the result lines; default coordfs\n"
 		"  -u          measure all values read and written equally often, too\n",
@@ -171,6 +173,9 @@ static void parse_option(int c)
 	switch (c) {
 	case 's':
 		seconds = strtod(optarg, NULL);
+		break;
+	case 'm':
+		mix_seconds = strtod(optarg, NULL);
 		break;
 	case 'c':
 		n_clients = (unsigned)strtoul(optarg, NULL, 10);
@@ -195,7 +200,7 @@ int main(int argc, char **argv)
 	struct connection *last = NULL;
 	int c;
 
-	while ((c = getopt_long(argc, argv, "s:c:n:uh", options, NULL)) != -1) {
+	while ((c = getopt_long(argc, argv, "s:m:c:n:uh", options, NULL)) != -1) {
 		parse_option(c);
 	}
 	if (optind == argc || !(seconds > 0 && seconds <= 3600) || n_clients < 1 ||

@@ -60,8 +60,9 @@ waitaof_server() {
 	fi
 }
 
-replicas_are_online() { # PORT
-	redis_answers "$1" && [ "$(redis-cli -p "$1" info replication | grep -c state=online)" = 2 ]
+# replicas_are_synced PORT: a new replica is online about a second before it reports its first sync.
+replicas_are_synced() {
+	redis_answers "$1" && [ "$(printf '%s\n' 'set started 1' 'waitaof 1 2 100' | redis-cli -p "$1" | xargs)" = "OK 1 2" ]
 }
 
 # replicated_start PORT: starts a server and two replicas, which all sync at each write, on three ports from PORT on.
@@ -79,7 +80,7 @@ replicated_start() {
 		role=(--replicaof 127.0.0.1 "$1")
 	done
 	server_ports=("$1")
-	servers_await "$server" replicas_are_online "$1"
+	servers_await "$server" replicas_are_synced "$1"
 }
 
 # etcd_ask PORT PATH [OPTION...]

@@ -136,6 +136,7 @@ each_push_to_redis_with_replicas_waits_for_a_second_copy() {
 	rm -rf "$work/servers"
 	wait_until 10 port_is_free "$servers_port"
 	replicated_start "$servers_port"
+	redis config resetstat
 	measure queue_2p2c_rate "$BUILD/bench/bench-queue-redis" -p 2 -c 2 "$servers_port"
 	[ "$(calls_of xadd)" -gt 0 ]
 	[ "$(calls_of waitaof)" -ge "$(calls_of xadd)" ] # a wait is repeated until it succeeds
