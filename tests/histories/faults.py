@@ -140,6 +140,7 @@ class Faults:
 
     def blip(self, m):
         """A machine is cut off for about as long as an election takes."""
+        self.fault.cut_off = m.number
         self.cluster.cut_off([m])
         time.sleep(self.random.uniform(0.5, 1.2))
 

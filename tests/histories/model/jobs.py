@@ -130,11 +130,19 @@ def a_key_is_in_the_queue_once(h):
                 yield Finding(f"{a.name} and {b.name} have one key", a.calls[:2] + b.calls[:2])
 
 
+def may_not_know_of(h, purge, take):
+    """Was the machine of the take cut off or halted during the purge, and did that fault last until the take?"""
+    return any(fault.cut_off == take.machine or str(take.machine) in fault.harm
+               for fault in h.faults if fault.began <= purge.end and take.began <= fault.end)
+
+
 @rule
 def a_purge_leaves_no_job(h):
-    """A purge removes all jobs that were pushed before it."""
+    """A purge removes all jobs that were pushed before it. Only a machine that it has not reached still gets one."""
     purges = [purge for purge in h.calls("purge") if purge.ok]
     for job in jobs_of(h):
         purge = next((p for p in purges if p.queue == job.push.queue and job.push.end < p.began), None)
-        if purge and not job.may_be_doubled and (job.is_left or any(purge.end < take.began for take in job.takes)):
+        if not purge or job.may_be_doubled:
+            continue
+        if job.is_left or any(purge.end < take.began and not may_not_know_of(h, purge, take) for take in job.takes):
             yield Finding(f"{job.name} has survived a purge", job.calls + [purge])

@@ -130,6 +130,33 @@ static void a_later_job_stays_although_it_has_moved(void **state)
 	assert_int_equal(load(w), 1);
 }
 
+/* An owner asks nobody before it gives a job out, so only its lease bounds how late it can be. */
+static void an_owner_that_is_cut_off_gives_purged_jobs_only_until_its_lease_ends(void **state)
+{
+	struct world *w = *state;
+	const uint64_t cut_off = owner(w), leader = leader_of(w);
+	struct one purge, early, late;
+
+	push(w, leader, "first");
+	push(w, leader, "second");
+	isolate(w, cut_off);
+	purge_begin(w, leader, &purge);
+	a_while(w);
+	assert_answer(&purge, ST_OK);
+	pop(w, cut_off, &early);
+	a_while(w);
+	assert_has(w, cut_off, &early, "first", 1);
+
+	pass(w, TTL_MS);
+	pop(w, cut_off, &late);
+	a_while(w);
+	assert_int_equal(late.answers, 0);
+	heal(w);
+	pass(w, TTL_MS);
+	assert_int_equal(late.answers, 0);
+	assert_int_equal(depth(w, cut_off), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -137,6 +164,7 @@ int main(void)
 		queue_test(a_job_fails_before_the_client_knows_of_any_delay),
 		queue_test(jobs_become_due_before_the_client_hears_of_it),
 		queue_test(a_later_job_stays_although_it_has_moved),
+		queue_test(an_owner_that_is_cut_off_gives_purged_jobs_only_until_its_lease_ends),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
