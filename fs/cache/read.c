@@ -53,13 +53,17 @@ static enum status info_with(struct cached_op *op, const struct core_data *known
 	return st;
 }
 
-/* The bytes whose size the kernel was told. After a kill, only the descriptor has them. */
+/* The bytes whose size the kernel was told. After a kill, only the descriptor may have them. */
 static const struct core_data *told_bytes(
 	const struct cached_op *op, const struct core_cache_info *now)
 {
 	const struct cached_inode *c = op->inode;
 
-	return c->view == NULL && page_reader_is_behind(op->h, now) ? op->h->seen : c->view;
+	if (c->view == NULL && op->h->seen_version == c->version &&
+		page_reader_is_behind(op->h, now)) {
+		return op->h->seen;
+	}
+	return c->view;
 }
 
 /* Finds out in which call the thread asks for the page. A thread that waits for it is about to

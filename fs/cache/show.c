@@ -51,6 +51,8 @@ static void note_caller(const struct cached_op *op, struct cached_inode *c)
 static void set_version(
 	struct cached_inode *c, const struct core_cache_info *info, const struct core_data *view)
 {
+	const bool is_other = c->version != info->version;
+
 	if (c->view != view) {
 		core_data_unref(c->view);
 		c->view = view != NULL ? core_data_ref(view) : NULL;
@@ -63,6 +65,20 @@ static void set_version(
 	c->version = info->version;
 	c->generation = cached_generation(c->of, info);
 	c->view_lost = false;
+	if (is_other && c->page_readers > 0) { /* a successor chooses their pages by it */
+		cached_save(c->fs, &c->inode, NULL, 0);
+	}
+}
+
+/* Whether a reader of pages is behind depends on the bytes. If the node has let go of them, the
+ * inode may still have them, though not after a kill. */
+static bool has_needed_bytes(const struct cached_inode *c, struct core_cache_info *info)
+{
+	if (info->data == NULL && c->page_readers > 0 && c->version == info->version) {
+		info->data = c->view;
+	}
+	return info->data != NULL ||
+	       (c->page_readers == 0 && (c->readers == 0 || c->version == info->version));
 }
 
 /* A program runs from the replaced version: the kernel's size and pages must stay. fstat(2) still
@@ -109,6 +125,7 @@ static void page_readers_see(const struct cached_inode *c, const struct core_cac
 
 enum status cached_show(struct cached_op *op, struct cached_inode *c, struct core_cache_info *info)
 {
+	const bool has_bytes = has_needed_bytes(c, info);
 	const struct core_cache_info now = *info;
 	bool replaced = cached_view_is_replaced(c, info);
 	uint64_t off = 0, next_off = 0;
@@ -119,7 +136,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	}
 	/* The bytes come before the core tracks the inode: a recall cannot wait for them, and would
 	 * answer a request for a page with the older view. */
-	if (info->data == NULL && c->readers > 0 && c->version != info->version) {
+	if (!has_bytes) {
 		op->no_bytes = false;
 		return ST_WAITING;
 	}

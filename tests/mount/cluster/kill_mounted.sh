@@ -142,6 +142,20 @@ values_are_old_or_new() {
 	exec 5>&- 6>&- 7>&- 8>&-
 }
 
+# sendfile(2) asks for no size, so only the journal tells which version the kernel was shown at the grant.
+a_holder_copies_the_present_value_after_a_kill() {
+	local new
+	for new in "new" "a longer one"; do
+		printf old | dd of="$(mnt 2)/cache/copied" conv=fsync status=none
+		exec 5<"$(mnt 1)/cache/copied" 6>"$(lock 1 copied)"
+		printf %s "$new" | dd of="$(mnt 2)/cache/copied" conv=fsync status=none
+		flock 6
+		again 1
+		expect_equal "$new" "$(python3 -c 'import os; os.sendfile(1, 5, 0, 100)')" "the copy"
+		exec 5<&- 6>&-
+	done
+}
+
 # An open value that was emptied is held back for a second, so the kill loses the write.
 a_lost_write_is_reported_after_kills_and_restarts() {
 	local value
@@ -285,6 +299,7 @@ run_cases \
 	killed_again_at_once \
 	a_forced_release_meanwhile_is_signalled \
 	values_are_old_or_new \
+	a_holder_copies_the_present_value_after_a_kill \
 	a_condition_holds_for_an_inherited_descriptor_after_a_kill \
 	a_lost_write_is_reported_after_kills_and_restarts \
 	what_is_not_kept_disturbs_nobody \

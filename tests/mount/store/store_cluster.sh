@@ -68,7 +68,7 @@ if ! (start_servers) >"$work/redis.log" 2>&1; then
 fi
 
 COORDFS_STORE=redis://127.0.0.1:$(redis_port 4),127.0.0.1:$(redis_port 1)
-cluster_up 3 --timeo $((30 * SLOW))s
+cluster_up 3 --timeo $((30 * SLOW))s --ttl $((5 * SLOW))s
 
 keys_on() { redis "$1" dbsize; } # SERVER
 
@@ -105,6 +105,31 @@ values_are_spread_and_found() {
 		cmp "$work/value" "$cluster/mnt$((i % 2 + 2))/cache/spread$i"
 	done
 	rm "$cluster"/mnt1/cache/spread*
+	wait_until 20 no_keys_are_left
+}
+
+read_at_0() { python3 -c 'import os; print(os.pread(0, 100, 0).decode())'; }
+
+# A close would wait for the killed coordd, so the descriptor is closed first.
+kill_and_start() ( # NODE
+	exec 5<&-
+	pid=$(node_pid "$1")
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+	mc start "$1"
+)
+
+# The new size puts the version into the journal. So the next coordd knows it, but has yet to fetch its bytes.
+an_old_descriptor_reads_the_new_value_after_a_kill() {
+	printf older | dd of="$(mnt 2)/cache/polled" conv=fsync status=none
+	exec 5<"$(mnt 1)/cache/polled"
+	expect_equal older "$(read_at_0 <&5)" "the first read"
+	printf new | dd of="$(mnt 2)/cache/polled" conv=fsync status=none
+	expect_equal 3 "$(stat -c %s - <&5)" "the size"
+	kill_and_start 1
+	expect_equal new "$(read_at_0 <&5)" "the read after the kill"
+	exec 5<&-
+	rm "$(mnt 2)/cache/polled"
 	wait_until 20 no_keys_are_left
 }
 
@@ -182,5 +207,6 @@ a_master_that_dies_takes_nothing_along() {
 run_cases \
 	messages_are_spread_and_found \
 	values_are_spread_and_found \
+	an_old_descriptor_reads_the_new_value_after_a_kill \
 	keys_may_move \
 	a_master_that_dies_takes_nothing_along
