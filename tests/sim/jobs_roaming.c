@@ -369,6 +369,14 @@ static void pushed_again(void *arg, enum status st, uint64_t id)
 	}
 }
 
+/* Keys go early if the clocks are set forward while all servers are stopped. Only a node with a
+ * lease has shown whether that has happened. */
+static bool keys_are_kept(const struct sim *s, uint64_t node)
+{
+	return wall_clocks_slack_us(s) <= KEY_SLACK_US &&
+	       (!s->wall_clocks.misled || node_lives(s->nodes[node].node));
+}
+
 static void push_again(struct roamer *w, uint64_t node)
 {
 	const struct jobs *j = w->sim->jobs;
@@ -379,8 +387,7 @@ static void push_again(struct roamer *w, uint64_t node)
 	struct core_push push = {.name = queue_name(w->sim, job), .messages = messages};
 	struct call *c;
 
-	if (!job->once || job->fate != FATE_ACKNOWLEDGED ||
-		wall_clocks_slack_us(w->sim) > KEY_SLACK_US) {
+	if (!job->once || job->fate != FATE_ACKNOWLEDGED || !keys_are_kept(w->sim, node)) {
 		return;
 	}
 	for (; first + push.n < j->n_jobs && job[push.n].batch == first; push.n++) {
