@@ -70,15 +70,15 @@ static void set_version(
 	}
 }
 
-/* Whether a reader of pages is behind depends on the bytes. If the node has let go of them, the
- * inode may still have them, though not after a kill. */
-static bool has_needed_bytes(const struct cached_inode *c, struct core_cache_info *info)
+/* Only the bytes tell whether a reader with another version is behind. */
+static bool needs_bytes(const struct cached_inode *c, uint64_t version)
 {
-	if (info->data == NULL && c->page_readers > 0 && c->version == info->version) {
-		info->data = c->view;
+	const struct cached_handle *h = c->page_readers > 0 ? c->handles : NULL;
+
+	while (h != NULL && (!h->pages || h->seen_version == version)) {
+		h = h->next;
 	}
-	return info->data != NULL ||
-	       (c->page_readers == 0 && (c->readers == 0 || c->version == info->version));
+	return h != NULL || (c->readers > 0 && c->version != version);
 }
 
 /* A program runs from the replaced version: the kernel's size and pages must stay. fstat(2) still
@@ -125,7 +125,6 @@ static void page_readers_see(const struct cached_inode *c, const struct core_cac
 
 enum status cached_show(struct cached_op *op, struct cached_inode *c, struct core_cache_info *info)
 {
-	const bool has_bytes = has_needed_bytes(c, info);
 	const struct core_cache_info now = *info;
 	bool replaced = cached_view_is_replaced(c, info);
 	uint64_t off = 0, next_off = 0;
@@ -136,7 +135,7 @@ enum status cached_show(struct cached_op *op, struct cached_inode *c, struct cor
 	}
 	/* The bytes come before the core tracks the inode: a recall cannot wait for them, and would
 	 * answer a request for a page with the older view. */
-	if (!has_bytes) {
+	if (info->data == NULL && needs_bytes(c, info->version)) {
 		op->no_bytes = false;
 		return ST_WAITING;
 	}
