@@ -56,6 +56,9 @@ static bool is_raised(struct inotify *in, const struct core_change *change)
 	if (is_requested(in, change)) {
 		return !is_waiting(in, at) && !is_waiting(in, &change->to);
 	}
+	if (change->kind == CORE_CHANGE_REMOVED && f != NULL) {
+		return false; /* even if it was hidden: the kernel has seen its creation */
+	}
 	return at->hidden && change->to.dir == 0; /* CORE_CHANGE_SHOWN will tell */
 }
 

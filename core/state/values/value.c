@@ -512,6 +512,7 @@ void values_drop_session(struct state *s, const struct session *of)
 {
 	struct value *v, *next;
 
+	s->value_session = of->id;
 	for (v = s->loose; v != NULL; v = next) {
 		next = v->loose_next;
 		if (v->draft != NULL && v->draft_of == of->id) {
@@ -520,6 +521,7 @@ void values_drop_session(struct state *s, const struct session *of)
 		}
 		if (v->hidden == of->id) {
 			dir_changed(s, v->dir);
+			announce(s, (struct value_change){.kind = CORE_CHANGE_REMOVED, .at = v});
 			value_remove(s, v);
 		}
 	}

@@ -10,6 +10,7 @@ import concurrent.futures
 import contextlib
 import ctypes
 import fcntl
+import json
 import os
 import shutil
 import signal
@@ -186,6 +187,24 @@ def a_busy_directory_does_not_delay_a_quiet_one():
         os.listdir(f"/proc/self/fd/{cache}")  # the machine has applied the changes
     got = watch.take("busy CREATE 199", "quiet CREATE new")
     assert got.index("quiet CREATE new") < 50, got
+
+
+def has_session(client):
+    return any(session["node"] == client for session in json.loads(get(f"{CLUSTER}/mnt1/status/clients"))["clients"])
+
+
+def a_new_value_that_is_lost_is_deleted():
+    """Other machines get a new value at its close, or after a second. In that case this tries again."""
+    watch = watch_dirs("d")
+    client, pid = json.loads(get(f"{MOUNT}/status/raft"))["id"], int(os.environ["COORDD_PID"])
+    for name in range(10):
+        with contextlib.suppress(OSError), open(f"{HERE}/d/{name}", "wb"), stopped(pid):
+            until(lambda: not has_session(client))
+        until(lambda: has_session(client))
+        if not os.path.exists(f"{THERE}/d/{name}"):
+            watch.take(f"d CREATE {name}", f"d DELETE {name}")
+            return
+    raise AssertionError("no value was lost")
 
 
 def watches_survive_a_restart_and_a_kill():

@@ -96,6 +96,12 @@ with_client() {
 	wait_until 20 grep -q session.live "$work/extra.log"
 }
 
+a_new_value_that_is_lost_is_deleted() {
+	local -a as=()
+	with_client --ttl $((2 + SLOW / 2))s
+	TREE=$work/tree COORDD_PID=$(cat "$work/extra/coordd.pid") on extra
+}
+
 # gets_no_worker NAME: the client uses a directory, which then changes.
 gets_no_worker() {
 	mkdir "$(mnt 1)/cache/$1"
@@ -191,6 +197,7 @@ run_cases \
 	a_blocked_directory_does_not_block_others \
 	events_wait_while_the_mount_is_covered \
 	a_machine_that_uses_no_value_starts_no_worker \
+	a_new_value_that_is_lost_is_deleted \
 	noinotify_turns_it_off \
 	a_read_only_mount_reports_that_it_has_no_events \
 	without_the_right_to_write_an_event_is_attrib \
