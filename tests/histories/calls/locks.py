@@ -188,6 +188,7 @@ class Locker(Caller):
 
         client = self.new_name()
         self.lock.ttl = self.random.choice([LEASE_S, 20])  # from the first renewal on
+        self.run.recorder.save(self.lock)  # the caller may be killed during that renewal
         answer = self.http("/lock/acquire", lock_id=self.name, client_id=client, ttl=self.random.choice([2, LEASE_S]),
                            timeout=WAIT_S * self.lock.waits, type="shared" if self.lock.shared else "exclusive")
         if answer["granted"]:
