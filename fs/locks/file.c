@@ -371,14 +371,33 @@ const struct inode_ops lock_file_ops = {
 
 /* --- NAME@ex, NAME@sh ----------------------------------------------------------------------- */
 
+/* Returns the description with which this thread's open(2) has waited in the last coordd, or NULL.
+ * Its owner has the thread's place in the wait queue. */
+static struct lock_handle *resume_open(struct fs *fs, struct core_name name, uint32_t tid)
+{
+	const struct lock_inode *l = lock_inode_find(fs, LOCK_FILE, name);
+	struct lock_handle *h;
+
+	DL_FOREACH (l != NULL && tid != 0 ? l->handles : NULL, h) {
+		if (h->abandoned && h->ops == NULL && h->opener_tid == tid) {
+			h->abandoned = false;
+			return h;
+		}
+	}
+	return NULL;
+}
+
 /* A view needs no FLUSH, which would only end POSIX locks. A view has none, and those that the
  * closing process has on NAME belong to another file. */
 static void view_open(struct fs *fs, fuse_req_t req, struct inode *inode, struct fuse_file_info *fi)
 {
 	const struct lock_inode *view = lock_inode_of(inode);
-	struct lock_handle *h =
-		lock_handle_open(fs, lock_inode_name(view), (uint32_t)fuse_req_ctx(req)->pid);
+	const uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
+	struct lock_handle *h = resume_open(fs, lock_inode_name(view), tid);
 
+	if (h == NULL) {
+		h = lock_handle_open(fs, lock_inode_name(view), tid);
+	}
 	fi->fh = h->id;
 	fi->direct_io = 1;
 	fi->noflush = 1;

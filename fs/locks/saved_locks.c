@@ -66,7 +66,7 @@ static void put_handle(const struct fs *fs, const struct lock_handle *h, bool is
 	w.held = held(fs, h);
 	w.inherited = h->inherited;
 	w.known = h->known;
-	w.abandoned = is_opening; /* the request opens it anew */
+	w.abandoned = is_opening; /* unless its request is replayed */
 	w.lost = h->lost;
 	w.value_ino = h->value_ino;
 	w.made = h->made;
@@ -277,7 +277,7 @@ bool lock_holds(struct fs *fs, const struct lock_inode *l, struct core_owner own
 	return s.found;
 }
 
-/* Closes the descriptions whose open(2) is replayed. */
+/* Closes the descriptions of waiting opens that the replay has not resumed. */
 void fs_locks_taken_over(struct fs *fs)
 {
 	struct lock_inode *l, *next_inode;
@@ -285,7 +285,7 @@ void fs_locks_taken_over(struct fs *fs)
 
 	HASH_ITER (hh, fs->lock_state->inodes[LOCK_FILE], l, next_inode) {
 		DL_FOREACH_SAFE (l->handles, h, next) {
-			if (h->abandoned) {
+			if (h->abandoned && h->ops == NULL) {
 				lock_handle_close(fs, h);
 			}
 		}

@@ -196,12 +196,12 @@ static void on_taken_over(void *ctx)
 
 	/* A third process would replay the requests again. */
 	journal_clear_mount(fs->o.journal, JOURNAL_MOUNT_UNSAVED);
-	fs_locks_taken_over(fs);
 	fs_queues_taken_over(fs);
 	fs_cache_taken_over(fs, drained);
 	core_pops_return_rest(fs->o.core);
 	fs_locks_compare(fs, false);
 	requests_replay(fs);
+	fs_locks_taken_over(fs);
 	fs_locks_compare(fs, true);
 	fs_save(fs, false);
 	fs_inotify_taken_over(fs);

@@ -134,6 +134,24 @@ a_reader_that_waits_goes_on() {
 	expect_equal written "$(cat "$work/fresh")" "what it has read"
 }
 
+an_open_that_waits_for_a_lock_keeps_its_place() {
+	local first second
+	exec 8>"$(lock 3 in-turn)"
+	flock 8
+	(exec 8>&- && exec 9>"$(lock 1 in-turn@ex)" && echo first >>"$work/turns") &
+	first=$!
+	wait_until 5 waiters_are 3 in-turn 1
+	(exec 8>&- && exec 9>"$(lock 2 in-turn@ex)" && echo second >>"$work/turns") &
+	second=$!
+	wait_until 5 waiters_are 3 in-turn 2
+	replace 1
+	exec 8>&-
+	wait "$first"
+	wait "$second"
+	expect_equal "first second" "$(xargs <"$work/turns")" "the order"
+	wait_until 5 flock -n "$(lock 3 in-turn)" true
+}
+
 # install BUILD: other nodes may be running the old file.
 install_build() {
 	cp "$1/coordd" "$work/coordd.new"
@@ -382,6 +400,7 @@ run_cases \
 	a_worker_keeps_its_job \
 	a_dead_letter_stays_in_hand \
 	a_reader_that_waits_goes_on \
+	an_open_that_waits_for_a_lock_keeps_its_place \
 	programs_under_load_notice_a_pause \
 	a_large_value_that_is_being_read_is_in_the_way \
 	values_that_nobody_has_open_are_not_in_the_way \
