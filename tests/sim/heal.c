@@ -203,12 +203,14 @@ static bool a_search_waits_for_a_disk(const struct sim *s)
 
 /* Run until all is well. A node that joined late may get one entry at a time, so the deadline moves
  * while nodes catch up. It also moves when a push ends: pushes that wait for room go in turn, and
- * each may have to wait for the delay of the one before. */
+ * each may have to wait for the delay of the one before. So it does while a queue with a rate
+ * gets shorter. */
 static void settle(struct sim *s, const char *check, uint64_t within_ms)
 {
 	uint64_t deadline_us = s->now_us + within_ms * SIM_MS;
 	uint64_t least = missing(s);
 	unsigned pushes = jobs_open_pushes(s);
+	uint64_t paced = jobs_behind_rates(s);
 	char why[256] = "";
 
 	do {
@@ -223,10 +225,11 @@ static void settle(struct sim *s, const char *check, uint64_t within_ms)
 			least = MIN(least, missing(s));
 			deadline_us += STEP_US;
 		}
-		if (jobs_open_pushes(s) < pushes) {
-			pushes = jobs_open_pushes(s);
+		if (jobs_open_pushes(s) < pushes || jobs_behind_rates(s) < paced) {
+			pushes = MIN(pushes, jobs_open_pushes(s));
 			deadline_us = MAX(deadline_us, s->now_us + within_ms * SIM_MS);
 		}
+		paced = jobs_behind_rates(s);
 	} while (!all_is_well(s, why, sizeof why));
 }
 

@@ -300,6 +300,8 @@ void jobs_check_has_result(struct sim *s, const struct queue *q, unsigned index)
 uint64_t jobs_put_off_ms(struct sim *s, struct core *c);
 /* Call this after every turn of a member. */
 void jobs_check_rates(struct sim_node *n);
+/* The jobs in queues that have a rate. UINT64_MAX: there are no queues, or there is no leader. */
+uint64_t jobs_behind_rates(struct sim *s);
 
 /* --- jobs_losses.c -------------------------------------------------------------------------- */
 

@@ -116,6 +116,18 @@ static void check_delivery(struct sim_node *n, const struct queue *q)
 		node_session(n->node), n->life};
 }
 
+uint64_t jobs_behind_rates(struct sim *s)
+{
+	const struct sim_node *leader = s->jobs != NULL ? cluster_leader(s) : NULL;
+	uint64_t n = 0;
+
+	for (const struct queue *q = leader != NULL ? state_queues(node_state(leader->node)) : NULL;
+		q != NULL; q = q->next) {
+		n += q->attr.rate != 0 ? queue_load(q) : 0;
+	}
+	return leader != NULL ? n : UINT64_MAX;
+}
+
 /* A millisecond may have several turns, so its deliveries are remembered. */
 void jobs_check_rates(struct sim_node *n)
 {
