@@ -6,11 +6,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -22,6 +24,7 @@
 struct inherited_supervisor {
 	uint64_t hold;
 	struct saved_supervisor is;
+	bool lived;        /* when this process began */
 	UT_hash_handle hh; /* start_socket->supervisors, by pid */
 };
 
@@ -117,6 +120,20 @@ static void *run(void *arg)
 
 /* --- open and close ------------------------------------------------------------------------- */
 
+/* A process that has ended counts as dead, even if nobody has waited for it yet. */
+static bool may_live(uint32_t pid)
+{
+	struct pollfd p = {.fd = (int)syscall(SYS_pidfd_open, pid, 0), .events = POLLIN};
+	bool has_ended;
+
+	if (p.fd < 0) {
+		return errno != ESRCH;
+	}
+	has_ended = poll(&p, 1, 0) > 0;
+	(void)close(p.fd); /* only polled */
+	return !has_ended;
+}
+
 static void read_supervisors(struct start_socket *s)
 {
 	const struct api_journal *j = &s->o.journal;
@@ -132,6 +149,7 @@ static void read_supervisors(struct start_socket *s)
 		one = TABLE_GET(s->supervisors, is.pid, is.pid);
 		one->hold = records[i].id;
 		one->is = is;
+		one->lived = may_live(is.pid);
 	}
 }
 
@@ -200,7 +218,7 @@ size_t start_socket_close(struct start_socket *s)
 	}
 	for (const struct inherited_supervisor *one = s->supervisors; one != NULL;
 		one = one->hh.next) {
-		lapsed += clock_boot_ms() >= one->is.late_ms;
+		lapsed += one->lived && clock_boot_ms() >= one->is.late_ms;
 		s->o.journal.put(s->o.journal.ctx, JOURNAL_HTTP_SUPERVISOR, one->hold, &one->is,
 			sizeof one->is);
 	}

@@ -156,6 +156,21 @@ coordctl_says_so_if_a_command_is_ended() {
 	expect_status 125 wait "${process[runner]}"
 }
 
+# Its lease runs out during the start, but not because of it.
+coordctl_does_not_blame_the_start_for_a_killed_command() {
+	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
+	fill "$(mnt 2)"
+	in_new_dir
+	trap 'touch go; case_cleanup' EXIT
+	begin_command runner lock run killed
+	kill -STOP "${process[runner]}" # or it would release the lock when its keeper dies
+	pkill -KILL -P "${process[runner]}"
+	kill -KILL "${process[runner]}"
+	expect_status 137 wait "${process[runner]}"
+	slow_down 0 0 $((TTL_MS * 3 / 4)) 20
+	ctl_on 2 restart
+}
+
 a_start_that_hangs_loses_the_locks_and_coordctl_says_so() {
 	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
 	has_a_waiter_elsewhere
@@ -194,5 +209,6 @@ run_cases \
 	locks_survive_a_kill_and_a_slow_start \
 	a_break_waits_for_a_node_that_starts \
 	coordctl_says_so_if_a_command_is_ended \
+	coordctl_does_not_blame_the_start_for_a_killed_command \
 	a_start_that_hangs_loses_the_locks_and_coordctl_says_so \
 	the_only_server_keeps_its_locks_too
