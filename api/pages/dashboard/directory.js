@@ -14,7 +14,10 @@ function directoriesFirst(a, b) {
 	return byType || (a.name < b.name ? -1 : 1);
 }
 
-/** A name that is not UTF-8 may read like another one. No name contains a slash. @param {Entry} e */
+/**
+ * A name that is not UTF-8 may read like another one. No name contains a slash.
+ * @param {Entry} e
+ */
 function identity(e) {
 	return e.not_utf8 ? `/${e.name}` : e.name;
 }
