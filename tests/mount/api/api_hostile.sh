@@ -32,6 +32,7 @@ fields_of_the_wrong_type_are_refused() {
 		{string: "true", number: 1, boolean: true} as $values |
 		.paths | to_entries[] | .key as $path | .value.post.requestBody.content["application/json"] // empty |
 		.example as $example | .schema.properties | to_entries[] | .key as $field |
+		select(.value.description // "" | endswith("is kept as its text") | not) |
 		[.value.type | .. | strings | sub("integer"; "number")] as $types |
 		$values | to_entries[] | select(.key | IN($types[]) | not) |
 		select(.key != "number" or ($field | IN("id", "version", "not_version", "after") | not)) |

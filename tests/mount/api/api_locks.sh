@@ -183,6 +183,9 @@ reports_have_the_whole_name_of_a_client() {
 	answers 200 '.locks[] | select(.name == "named") | .holders[0] | .message == "x" + "é" * 99 and .user == "nobody"' \
 		api 1 /lock/status
 	answers 200 .released release 2 named $client
+	answers 200 .granted acquire 2 named $client '"ttl":600,"message":42'
+	answers 200 '.locks[] | select(.name == "named") | .holders[0].message == "42"' api 2 /lock/status
+	answers 200 .released release 2 named $client
 }
 
 another_node_says_why_it_does_not_know_the_client() {
