@@ -3,6 +3,7 @@
 import math
 
 from calls.jobs import queues_of
+from calls.workers import LEASE_S
 from history import DAEMON, FROZEN, PAUSED
 
 CLOCK_S = 0.3  # the cluster's time may differ by so much from the test's
@@ -81,5 +82,6 @@ def may_have_ended(h, take, until):
 
 
 def may_not_count(h, take):
-    """A verdict is lost if its machine fails before it has reached the others."""
-    return not take.settle.ok or h.harmed(take.machine, take.began, h.after_calm(take.settle.end, 1.5))
+    """A verdict is lost if its machine fails before it has reached the others. Silence is one when its lease ends."""
+    given = h.after_lease(take.settle.end, LEASE_S) if take.settle.how == "silence" else take.settle.end
+    return not take.settle.ok or h.harmed(take.machine, take.began, h.after_calm(given, 1.5))

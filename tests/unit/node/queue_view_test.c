@@ -27,6 +27,30 @@ static void what_is_in_hand_stays_there_when_the_owner_dies(void **state)
 	assert_int_equal(depth(w, other), 1);
 }
 
+static void a_lost_run_counts_only_if_the_owner_survives(void **state)
+{
+	struct world *w = *state;
+	uint64_t first = consumer(w, 0);
+	uint64_t second = owner(w);
+	uint64_t last = consumer(w, first);
+	struct one a, b, c;
+
+	push(w, 1, "m1");
+	pop(w, first, &a);
+	a_while(w);
+	crash(w, first);
+	pop(w, second, &b);
+	pass(w, 2 * TTL_MS);
+	assert_has(w, second, &b, "m1", 2);
+	restart(w, first);
+	pass(w, 2 * TTL_MS);
+	assert_int_equal(owner(w), second);
+	crash(w, second);
+	pop(w, last, &c);
+	pass(w, 2 * TTL_MS);
+	assert_has(w, last, &c, "m1", 2);
+}
+
 static void a_retry_delay_survives_the_death_of_the_owner(void **state)
 {
 	struct world *w = *state;
@@ -567,6 +591,7 @@ int main(void)
 		queue_test(messages_that_nobody_reads_are_a_problem),
 		queue_test(a_queue_is_read_while_its_worker_is_busy_elsewhere),
 		queue_test(what_is_in_hand_stays_there_when_the_owner_dies),
+		queue_test(a_lost_run_counts_only_if_the_owner_survives),
 		queue_test(a_retry_delay_survives_the_death_of_the_owner),
 		queue_test(waits_survive_the_death_of_the_owner_in_their_order),
 		queue_test(who_does_not_say_what_it_holds_does_not_hold_up_what_is_new),
