@@ -107,7 +107,8 @@ static enum status needs_view(
 static enum status give_stale_page(struct cached_op *op, const struct core_data **ret_data)
 {
 	struct cached_inode *c = op->inode;
-	const struct core_data *data = c->view != NULL ? c->view : op->h->seen;
+	const struct core_data *seen = op->h->seen_version == c->version ? op->h->seen : NULL;
+	const struct core_data *data = c->view != NULL ? c->view : seen;
 
 	/* After a kill, the caller may have begun later. */
 	if (data == NULL || c->invalidation.inherited ||
