@@ -24,7 +24,7 @@
 struct inherited_supervisor {
 	uint64_t hold;
 	struct saved_supervisor is;
-	bool lived;        /* when this process began */
+	bool was_renewing; /* when the restart began */
 	UT_hash_handle hh; /* start_socket->supervisors, by pid */
 };
 
@@ -149,7 +149,9 @@ static void read_supervisors(struct start_socket *s)
 		one = TABLE_GET(s->supervisors, is.pid, is.pid);
 		one->hold = records[i].id;
 		one->is = is;
-		one->lived = may_live(is.pid);
+		/* One that runs a command renews after an eighth of its lease. */
+		one->was_renewing =
+			may_live(is.pid) && s->o.paused_ms < is.seen_ms + is.longest_ms / 4;
 	}
 }
 
@@ -218,7 +220,7 @@ size_t start_socket_close(struct start_socket *s)
 	}
 	for (const struct inherited_supervisor *one = s->supervisors; one != NULL;
 		one = one->hh.next) {
-		lapsed += one->lived && clock_boot_ms() >= one->is.late_ms;
+		lapsed += one->was_renewing && clock_boot_ms() >= one->is.late_ms;
 		s->o.journal.put(s->o.journal.ctx, JOURNAL_HTTP_SUPERVISOR, one->hold, &one->is,
 			sizeof one->is);
 	}

@@ -22,6 +22,7 @@ struct start_socket_options {
 	const char *dir; /* these two as in struct api_options */
 	const char *socket;
 	struct api_journal journal;
+	uint64_t paused_ms; /* by clock_boot_ms(): since then, no renewal was answered */
 	/* By clock_boot_ms(); 0: the lease is lost. Is called in the thread. */
 	uint64_t (*lease_end_ms)(void *ctx);
 	void *ctx;

@@ -324,6 +324,7 @@ static void open_start_socket(struct daemon *d)
 		.dir = d->options.server.dir,
 		.socket = d->options.socket,
 		.journal = inheritance_api_journal(&d->inherited),
+		.paused_ms = journal_head(d->inherited.journal)->paused_ms,
 		.lease_end_ms = inheritance_lease_end_ms,
 		.ctx = &d->inherited,
 	});

@@ -17,6 +17,7 @@
 #include "daemon/net/peers/tls.h"
 #include "fs/takeover/journal.h"
 #include "fs/takeover/parent.h"
+#include "include/coordfs/clock.h"
 
 #define ENVIRONMENT "COORDFS_RELAY"
 /* For the preparations, which under load need several attempts. */
@@ -294,6 +295,9 @@ static void move(struct restart *r, enum restart_step to)
 
 static void stop(struct restart *r, bool stop)
 {
+	if (stop) {
+		journal_head(r->o.journal)->paused_ms = clock_boot_ms();
+	}
 	api_pause(r->o.api, stop);
 	if (r->o.fs != NULL) {
 		fs_pause(r->o.fs, stop);

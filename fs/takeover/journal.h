@@ -94,6 +94,7 @@ struct journal_head {
 	struct notifier_record pruner;
 	uint64_t sole_voter; /* the incarnation that has led without another voter at its last turn
 			      */
+	uint64_t paused_ms;  /* when a planned restart has last stopped taking requests */
 };
 
 /* A process that holds a lock: holders.h. */

@@ -171,6 +171,24 @@ coordctl_does_not_blame_the_start_for_a_killed_command() {
 	ctl_on 2 restart
 }
 
+# A periodic job that waits for its record does not renew its lock either.
+nor_for_a_command_that_had_stopped_renewing() {
+	local keeper
+	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
+	fill "$(mnt 2)"
+	in_new_dir
+	begin_command runner lock run paused
+	keeper=$(pgrep -P "${process[runner]}")
+	# shellcheck disable=SC2064 # the variable is local
+	trap "touch go; kill -CONT $keeper ${process[runner]} || :; case_cleanup" EXIT
+	kill -STOP "${process[runner]}" # first, or it would wake its keeper
+	wait_until 10 grep -q '^State:.T' "/proc/${process[runner]}/status"
+	kill -STOP "$keeper"
+	sleep "$((TTL_MS / 3))e-3" # for two renewals to be missed
+	slow_down 0 0 $((TTL_MS * 3 / 4)) 20
+	ctl_on 2 restart
+}
+
 a_start_that_hangs_loses_the_locks_and_coordctl_says_so() {
 	[ -z "${COORDFS_NAMES:-}" ] || skip "needs the slowed load"
 	has_a_waiter_elsewhere
@@ -210,5 +228,6 @@ run_cases \
 	a_break_waits_for_a_node_that_starts \
 	coordctl_says_so_if_a_command_is_ended \
 	coordctl_does_not_blame_the_start_for_a_killed_command \
+	nor_for_a_command_that_had_stopped_renewing \
 	a_start_that_hangs_loses_the_locks_and_coordctl_says_so \
 	the_only_server_keeps_its_locks_too
