@@ -80,8 +80,8 @@ class Caller:
         """Records an error between the calls that the model knows, such as while a file is prepared."""
         if not hasattr(error, "call"):
             where = [frame.name for frame in traceback.extract_tb(error.__traceback__)][1:]
-            step = self.run.recorder.begin("step", machine=self.machine.number, error=name_of(error), where=where)
-            self.run.recorder.end(Entry(step, began=began, since=self.since))
+            step = self.run.recorder.begin("step", machine=self.machine.number, since=self.since, where=where)
+            self.run.recorder.end(Entry(step, began=began, error=name_of(error)))
 
     def enter_mount(self):
         """Without coordd, the mount point is an empty directory, whose answers would look like those of the tree."""
