@@ -123,6 +123,7 @@ void caches_tick(struct node *n)
 {
 	images_write_deferred(n);
 	images_tick(n);
+	losses_tick(n);
 	loans_tick(n);
 	idle_lines_tick(n);
 	ops_tick(n);

@@ -341,6 +341,7 @@ struct caches {
 	bool may_lack_closed;        /* false: main memory has all closed changes */
 	uint64_t n_closed_lost;      /* images that were lost with such a change */
 	uint64_t untracked_loss;     /* the highest lost revision that `losses` does not have */
+	bool has_unlogged_losses;
 	struct audit_budget loss_lines; /* of the log */
 	struct core_cache_op *follows;  /* utlist by wait_prev/wait_next, oldest first */
 
@@ -584,6 +585,8 @@ bool losses_concern(const struct node *n, const Wire__Command *c);
 /* Forgets the losses that are over. A write of a lost session that reaches the log does so before
  * the next view begins, and other nodes can change the value only after that. */
 void losses_view_changed(struct node *n);
+/* Logs the writes that were lost with the predecessor. */
+void losses_tick(struct node *n);
 void losses_fini(struct node *n);
 
 /* op.c, op_names.c, op_watches.c */

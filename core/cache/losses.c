@@ -19,6 +19,7 @@ struct cache_loss {
 	uint64_t revision; /* that may be lost */
 	bool only_here;    /* no later revision can contain it, as no other node has had it */
 	bool reported;     /* an fsync(2) has failed for it */
+	bool unlogged;     /* the predecessor was killed with it */
 	UT_hash_handle hh; /* caches->losses */
 };
 
@@ -130,6 +131,8 @@ void losses_add(struct node *n, const Wire__SavedLoss *w)
 		note_untracked(n, w->revision);
 	}
 	l->reported = w->reported;
+	l->unlogged = w->unwritten;
+	n->caches->has_unlogged_losses |= w->unwritten;
 	losses_journal(n, w->file);
 	check_if_ephemeral(n, w->file); /* an owner may have a copy */
 }
@@ -150,6 +153,21 @@ void losses_log(struct node *n, uint64_t file, const char *why)
 	TRACE(&n->o.raft.trace, TRACE_WARN, "cache.write_lost", "key=%s why=%s left_out=%" PRIu64,
 		trace_name(key, path.name, path.len), why, budget->left_out);
 	budget->left_out = 0;
+}
+
+/* With a lease, the state has all that the predecessor got into the log. */
+void losses_tick(struct node *n)
+{
+	if (!n->caches->has_unlogged_losses || !node_lives(n)) {
+		return;
+	}
+	n->caches->has_unlogged_losses = false;
+	for (struct cache_loss *l = n->caches->losses; l != NULL; l = l->hh.next) {
+		if (l->unlogged && main_memory_lacks(n, l)) {
+			losses_log(n, l->file, "killed");
+		}
+		l->unlogged = false;
+	}
 }
 
 bool core_cache_report_loss(struct core *c, uint64_t file)

@@ -74,9 +74,9 @@ const struct log_row log_rows[] = {
 	{"cache.write_lost", "warning",
 		"a write to the value key= was not on disk yet, and is lost unless another machine "
 		"has it. With why=session-lost, this machine has lost its session. With "
-		"why=forbidden, the token no longer allows the write. With why=creation-undone, "
-		"the value was new and is gone, so key= is empty. left_out= counts earlier losses "
-		"that have no line",
+		"why=killed, coordd was killed. With why=forbidden, the token no longer allows the "
+		"write. With why=creation-undone, the value was new and is gone, so key= is empty. "
+		"left_out= counts earlier losses that have no line",
 		"write the value anew: until then, its fsync and mv fail on this machine. Let "
 		"programs call fsync for writes that must last",
 		.see = "guarantees.md#values"},
