@@ -194,6 +194,7 @@ static void lost(struct node *n, struct cache_image *im, const char *why)
 	}
 	n->caches->n_closed_lost += image_has_closed_changes(n, im);
 	NOTIFY(n->listener, cache_lost, im->is.file);
+	NOTIFY(n->listener, cache_reverted, im->is.file);
 	losses_add(n, &loss);
 	image_drop(n, im, ST_LOST);
 }
@@ -835,9 +836,12 @@ void images_session_lost(struct node *n)
 		if (im->owed > main_revision(n, im->is.file)) {
 			/* Other nodes may have it, but this node cannot know. */
 			lost(n, im, "session-lost");
-		} else {
-			image_drop(n, im, ST_LOST);
+			continue;
 		}
+		if (cache_value_is_news(n, &im->is)) {
+			NOTIFY(n->listener, cache_reverted, im->is.file);
+		}
+		image_drop(n, im, ST_LOST);
 	}
 	n->caches->due_ms = UINT64_MAX;
 }

@@ -402,10 +402,6 @@ void cached_inode_forget(struct fs *fs, struct cached_inode *c, uint64_t nlookup
 /* Call this when the handles of the inode have changed. May free it. */
 void cached_inode_used(struct fs *fs, struct cached_inode *c);
 
-/* For core_listener.cache_lost, which fs/inotify/ gets: the handles of the value report the loss.
- */
-void cached_changes_lost(struct fs *fs, uint64_t file);
-
 /* As core_cache_info(); for a value that is gone, returns what is left. */
 enum status cached_file_info(
 	struct fs *fs, struct cached_file *f, struct core_cache_info *ret_info);

@@ -401,8 +401,10 @@ unsigned cached_attr_of(const struct cached_op *op, struct core_cache_attr *ret_
 	return set;
 }
 
-void cached_changes_lost(struct fs *fs, uint64_t file)
+/* core_listener.cache_lost: the handles of the value report the loss. */
+static void on_lost(void *ctx, uint64_t file)
 {
+	struct fs *fs = ctx;
 	struct cached_file *f = cached_file_find(fs, file);
 	struct cached_handle *h;
 	struct cached_inode *c;
@@ -430,6 +432,7 @@ void fs_cache_open(struct fs *fs, struct core_listener *l)
 	fs_add_timer(fs, &fs->cached_state->check);
 	fs->lock_waits = cached_lock_waits;
 	l->cache_drop = cached_recall;
+	l->cache_lost = on_lost;
 	l->cache_gone = on_gone;
 	l->prepare_grant = cached_prepare_grant;
 	cached_ephemeral_listen(l);

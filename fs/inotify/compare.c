@@ -118,6 +118,15 @@ static void add_gone(struct inotify *in, const struct cached_file *f, uint64_t s
 	add_unnamed(in, CALL_REMOVE, &last, !named, since);
 }
 
+/* The kernel was shown a write that the log lacks, as it was only in a coordd that was killed. */
+static bool has_reverted(
+	struct inotify *in, const struct cached_file *f, const struct core_stored *s)
+{
+	return f->current != NULL && f->current->type == S_IFREG && !s->hidden &&
+	       !(core_cache_has(in->fs->o.core, f->file, f->current->version) &&
+		       core_cache_has(in->fs->o.core, f->file, UINT64_MAX));
+}
+
 struct dir_entry {
 	uint64_t dir;
 	UT_hash_handle hh;
@@ -145,6 +154,9 @@ void compare_all(struct inotify *in, uint64_t since)
 		}
 		if (s.placed > since || (!s.directory && s.changed > since)) {
 			(void)TABLE_GET(dirs, dir, s.dir);
+		} else if (has_reverted(in, f, &s)) {
+			append(in, call_on(in, CALL_WRITE, &s, since));
+			add_unnamed(in, CALL_WRITE, &s, false, since);
 		}
 	}
 	for (const struct dir_entry *e = dirs; e != NULL; e = e->hh.next) {

@@ -167,14 +167,13 @@ static void on_changed(void *ctx, const struct core_change *change)
 	note_progress(fs->inotify);
 }
 
-/* core_listener.cache_lost: the value goes back to what main memory has. */
-static void on_lost(void *ctx, uint64_t file)
+/* core_listener.cache_reverted */
+static void on_reverted(void *ctx, uint64_t file)
 {
 	struct fs *fs = ctx;
 	struct cached_file *f = cached_file_find(fs, file);
 	struct core_change back = {.kind = CORE_CHANGE_WRITTEN};
 
-	cached_changes_lost(fs, file);
 	if (f != NULL && core_stored_file(fs->o.core, file, &back.at) && !back.at.hidden) {
 		f->version_here = f->ctime_here = 0;
 		take_change(fs->inotify, &back);
@@ -202,7 +201,7 @@ void fs_inotify_open(struct fs *fs, struct core_listener *l)
 	answer_note_danger(in);
 	note_progress(in);
 	fs_add_timer(fs, &in->timer);
-	l->cache_lost = on_lost;
+	l->cache_reverted = on_reverted;
 	l->cache_changed = on_changed;
 	if (fs->o.read_only && !fs->o.no_inotify) {
 		core_problem_set(fs->o.core, PROBLEM_NO_INOTIFY,

@@ -387,6 +387,9 @@ struct core_listener {
 	/* Changes of this value that this node had not written back are lost: the next fsync(2) of
 	 * each descriptor that has written to it fails with EIO. */
 	void (*cache_lost)(void *ctx, uint64_t file);
+	/* A value goes back to what main memory has: this node has lost later changes, which may
+	 * also be those of another node. */
+	void (*cache_reverted)(void *ctx, uint64_t file);
 	/* The value has lost its last name; programs that have it open go on with `last`. If
 	 * `last->data` is NULL, the bytes are in the store: return true if a program needs them.
 	 * This function is then called again with the bytes. Until then core_cache_info() says

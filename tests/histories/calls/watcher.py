@@ -70,7 +70,10 @@ class Changer(Caller):
         self.write_file(path, self.new_name(), sync=self.chance(0.5))
 
     def append(self, path):
-        os.write(self.open(path, os.O_WRONLY | os.O_APPEND), b"more")
+        """Watchers may read a write that a fault takes back."""
+        file = self.open(path, os.O_WRONLY | os.O_APPEND)
+        self.linger()
+        os.write(file, b"more")
 
     def put(self, path):
         self.http("/cache/write", key=path.removeprefix("cache/"), value=self.new_name(), sync=False)

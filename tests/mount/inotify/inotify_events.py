@@ -207,6 +207,22 @@ def a_new_value_that_is_lost_is_deleted():
     raise AssertionError("no value was lost")
 
 
+def has_text(path, text):
+    with contextlib.suppress(OSError):
+        return get(path) == text
+
+
+def a_write_that_is_lost_in_a_kill_raises_an_event():
+    watch = watch_dirs("d")
+    put(f"{HERE}/d/g", "old")  # a server that has used a value would get the next write, too
+    file = os.open(f"{HERE}/d/g", os.O_WRONLY | os.O_APPEND)  # a close would have the write saved
+    os.write(file, b", and more")
+    watch.rest("d", f"{THERE}/d")
+    os.kill(int(os.environ["COORDD_PID"]), signal.SIGKILL)
+    until(lambda: has_text(f"{HERE}/d/g", "old"))
+    watch.take("d MODIFY g")
+
+
 def watches_survive_a_restart_and_a_kill():
     watch = watch_dirs("written", "removed", "renamed", "quiet", "removed/sub", w="written/f", r="removed/f")
     mc("restart")

@@ -102,6 +102,13 @@ a_new_value_that_is_lost_is_deleted() {
 	TREE=$work/tree COORDD_PID=$(cat "$work/extra/coordd.pid") on extra
 }
 
+a_write_that_is_lost_in_a_kill_raises_an_event() {
+	local -a as=()
+	with_client --supervise --writeback 1h
+	TREE=$work/tree COORDD_PID=$(cat "$work/extra/coordd.pid") on extra
+	wait_until 10 grep 'cache.write_lost key=".*/d/g" why=killed' "$work/extra.log"
+}
+
 # gets_no_worker NAME: the client uses a directory, which then changes.
 gets_no_worker() {
 	mkdir "$(mnt 1)/cache/$1"
@@ -198,6 +205,7 @@ run_cases \
 	events_wait_while_the_mount_is_covered \
 	a_machine_that_uses_no_value_starts_no_worker \
 	a_new_value_that_is_lost_is_deleted \
+	a_write_that_is_lost_in_a_kill_raises_an_event \
 	noinotify_turns_it_off \
 	a_read_only_mount_reports_that_it_has_no_events \
 	without_the_right_to_write_an_event_is_attrib \

@@ -570,6 +570,31 @@ static void what_is_lost_with_the_session_is_said_to_be(void **state)
 	assert_value(w, "x", "safe");
 }
 
+static void on_reverted(void *ctx, uint64_t file)
+{
+	*(uint64_t *)ctx = file;
+}
+
+/* Its watchers have read a value that may never get into the log. */
+static void a_reader_that_loses_a_dirty_copy_is_told(void **state)
+{
+	struct world *w = *state;
+	uint64_t file = create(w, 1, "x", false), reverted = 0;
+	const struct core_listener listener = {.ctx = &reverted, .cache_reverted = on_reverted};
+	struct one o;
+
+	core_listen(core_at(w, 2), &listener);
+	put(w, 1, file, "old");
+	a_while(w);
+	put(w, 1, file, "seen");
+	read_begin(w, 2, "x", &o);
+	settle(w);
+	assert_string_equal(o.text, "seen");
+	sleep_ms(w, TTL_MS);
+	tick(w, 2);
+	assert_int_equal(reverted, file);
+}
+
 static void a_node_without_a_lease_answers_nothing(void **state)
 {
 	struct world *w = *state;
@@ -769,6 +794,7 @@ int main(void)
 		cache_test(who_is_cut_off_stops_writing_before_much_can_be_lost),
 		cache_test(who_was_stopped_writes_nothing_more_before_the_old_is_safe),
 		cache_test(what_is_lost_with_the_session_is_said_to_be),
+		cache_test(a_reader_that_loses_a_dirty_copy_is_told),
 		cache_test(a_node_without_a_lease_answers_nothing),
 		cache_test(a_value_exists_although_the_log_is_not_applied_yet),
 		cache_test(lines_outlive_a_change_of_the_view),
