@@ -72,3 +72,16 @@ bool core_stored_next(struct core *c, uint64_t dir, struct core_stored *stored)
 	return d != NULL &&
 	       found(c, state_value_after(node_of_core(c)->state, d, stored->placed), stored);
 }
+
+void core_stored_names(struct core *c, uint64_t file,
+	void (*each)(void *ctx, const struct core_stored *name), void *ctx)
+{
+	const struct value *first = state_value(node_of_core(c)->state, file);
+	const struct value *name = first;
+	struct core_stored stored;
+
+	while (found(c, name, &stored)) {
+		each(ctx, &stored);
+		name = name == first ? first->further : name->further_next;
+	}
+}

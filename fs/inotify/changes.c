@@ -148,3 +148,21 @@ void changes_repeat(struct inotify *in, const struct core_change *change)
 		add_unnamed(in, CALL_REMOVE, to, false, since);
 	}
 }
+
+static void repeat_write(void *ctx, const struct core_stored *name)
+{
+	if (!name->hidden) {
+		changes_repeat(
+			ctx, &(struct core_change){.kind = CORE_CHANGE_WRITTEN, .at = *name});
+	}
+}
+
+void changes_revert(struct inotify *in, uint64_t file)
+{
+	struct cached_file *f = cached_file_find(in->fs, file);
+
+	if (f != NULL) {
+		f->version_here = f->ctime_here = 0;
+	}
+	core_stored_names(in->fs->o.core, file, repeat_write, in);
+}

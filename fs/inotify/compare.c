@@ -118,11 +118,10 @@ static void add_gone(struct inotify *in, const struct cached_file *f, uint64_t s
 	add_unnamed(in, CALL_REMOVE, &last, !named, since);
 }
 
-/* The kernel was shown a write that the log lacks, as it was only in a coordd that was killed. */
-static bool has_reverted(
-	struct inotify *in, const struct cached_file *f, const struct core_stored *s)
+/* The kernel was shown a write that the log lacks, and may never get, as after a kill. */
+static bool has_reverted(struct inotify *in, const struct cached_file *f)
 {
-	return f->current != NULL && f->current->type == S_IFREG && !s->hidden &&
+	return f->current != NULL && f->current->type == S_IFREG &&
 	       !(core_cache_has(in->fs->o.core, f->file, f->current->version) &&
 		       core_cache_has(in->fs->o.core, f->file, UINT64_MAX));
 }
@@ -154,13 +153,15 @@ void compare_all(struct inotify *in, uint64_t since)
 		}
 		if (s.placed > since || (!s.directory && s.changed > since)) {
 			(void)TABLE_GET(dirs, dir, s.dir);
-		} else if (has_reverted(in, f, &s)) {
-			append(in, call_on(in, CALL_WRITE, &s, since));
-			add_unnamed(in, CALL_WRITE, &s, false, since);
 		}
 	}
 	for (const struct dir_entry *e = dirs; e != NULL; e = e->hh.next) {
 		compare_dir(in, e->dir, since);
 	}
 	TABLE_FREE(dirs);
+	for (const struct cached_file *f = in->fs->cached_state->files; f != NULL; f = f->hh.next) {
+		if (has_reverted(in, f)) {
+			changes_revert(in, f->file);
+		}
+	}
 }

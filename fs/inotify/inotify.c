@@ -170,13 +170,11 @@ static void on_changed(void *ctx, const struct core_change *change)
 /* core_listener.cache_reverted */
 static void on_reverted(void *ctx, uint64_t file)
 {
-	struct fs *fs = ctx;
-	struct cached_file *f = cached_file_find(fs, file);
-	struct core_change back = {.kind = CORE_CHANGE_WRITTEN};
+	struct inotify *in = ((struct fs *)ctx)->inotify;
 
-	if (f != NULL && core_stored_file(fs->o.core, file, &back.at) && !back.at.hidden) {
-		f->version_here = f->ctime_here = 0;
-		take_change(fs->inotify, &back);
+	if (in->listens && !in->schedule->compares_all) {
+		changes_revert(in, file);
+		run_within(in, 0);
 	}
 }
 

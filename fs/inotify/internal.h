@@ -88,6 +88,8 @@ void add_missed(struct inotify *in, uint64_t dir, uint64_t since);
 /* --- changes.c, compare.c ------------------------------------------------------------------- */
 
 void changes_repeat(struct inotify *in, const struct core_change *change);
+/* A lost write is taken back: each name of the value gets the events of a write. */
+void changes_revert(struct inotify *in, uint64_t file);
 /* Adds calls for what has changed in the directory after this log index. */
 void compare_dir(struct inotify *in, uint64_t dir, uint64_t since);
 /* The same for all that the kernel has. */

@@ -50,5 +50,8 @@ bool core_stored_name(
 	struct core *c, uint64_t dir, struct core_name name, struct core_stored *ret_stored);
 /* Lists a directory: replaces `stored`, which is zero at first, by the next entry. */
 bool core_stored_next(struct core *c, uint64_t dir, struct core_stored *stored);
+/* Calls `each` for all names of the file. */
+void core_stored_names(struct core *c, uint64_t file,
+	void (*each)(void *ctx, const struct core_stored *name), void *ctx);
 
 #endif

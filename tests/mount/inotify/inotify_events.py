@@ -215,12 +215,13 @@ def has_text(path, text):
 def a_write_that_is_lost_in_a_kill_raises_an_event():
     watch = watch_dirs("d")
     put(f"{HERE}/d/g", "old")  # a server that has used a value would get the next write, too
+    os.link(f"{HERE}/d/g", f"{HERE}/d/link")
     file = os.open(f"{HERE}/d/g", os.O_WRONLY | os.O_APPEND)  # a close would have the write saved
     os.write(file, b", and more")
     watch.rest("d", f"{THERE}/d")
     os.kill(int(os.environ["COORDD_PID"]), signal.SIGKILL)
     until(lambda: has_text(f"{HERE}/d/g", "old"))
-    watch.take("d MODIFY g")
+    watch.take("d MODIFY g", "d MODIFY link")
 
 
 def watches_survive_a_restart_and_a_kill():
