@@ -151,7 +151,7 @@ static void read_supervisors(struct start_socket *s)
 		one->is = is;
 		/* One that runs a command renews after an eighth of its lease. */
 		one->was_renewing =
-			may_live(is.pid) && s->o.paused_ms < is.seen_ms + is.longest_ms / 4;
+			may_live(is.pid) && s->o.paused_ms < is.seen_ms + is.longest_ms * 3 / 8;
 	}
 }
 

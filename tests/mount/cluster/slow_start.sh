@@ -184,7 +184,7 @@ nor_for_a_command_that_had_stopped_renewing() {
 	kill -STOP "${process[runner]}" # first, or it would wake its keeper
 	wait_until 10 grep -q '^State:.T' "/proc/${process[runner]}/status"
 	kill -STOP "$keeper"
-	sleep "$((TTL_MS / 3))e-3" # for two renewals to be missed
+	sleep "$((TTL_MS / 2))e-3" # for three renewals to be missed
 	slow_down 0 0 $((TTL_MS * 3 / 4)) 20
 	ctl_on 2 restart
 }
