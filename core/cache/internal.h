@@ -585,7 +585,7 @@ bool losses_concern(const struct node *n, const Wire__Command *c);
 /* Forgets the losses that are over. A write of a lost session that reaches the log does so before
  * the next view begins, and other nodes can change the value only after that. */
 void losses_view_changed(struct node *n);
-/* Logs the writes that were lost with the predecessor. */
+/* Reports the writes that were lost with the predecessor. */
 void losses_tick(struct node *n);
 void losses_fini(struct node *n);
 

@@ -165,6 +165,7 @@ void losses_tick(struct node *n)
 	for (struct cache_loss *l = n->caches->losses; l != NULL; l = l->hh.next) {
 		if (l->unlogged && main_memory_lacks(n, l)) {
 			losses_log(n, l->file, "killed");
+			NOTIFY(n->listener, cache_reverted, l->file);
 		}
 		l->unlogged = false;
 	}

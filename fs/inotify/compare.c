@@ -122,8 +122,7 @@ static void add_gone(struct inotify *in, const struct cached_file *f, uint64_t s
 static bool has_reverted(struct inotify *in, const struct cached_file *f)
 {
 	return f->current != NULL && f->current->type == S_IFREG &&
-	       !(core_cache_has(in->fs->o.core, f->file, f->current->version) &&
-		       core_cache_has(in->fs->o.core, f->file, UINT64_MAX));
+	       !core_cache_has(in->fs->o.core, f->file, f->current->version);
 }
 
 struct dir_entry {

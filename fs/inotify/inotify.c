@@ -74,6 +74,16 @@ static void compare_if_due(struct inotify *in)
 	}
 }
 
+static void revert_if_due(struct inotify *in)
+{
+	if (in->listens && !in->schedule->compares_all) {
+		for (const struct reverted_file *r = in->reverted; r != NULL; r = r->hh.next) {
+			changes_revert(in, r->file);
+		}
+		TABLE_FREE(in->reverted);
+	}
+}
+
 /* Tells the journal up to which index all events are raised. */
 static void note_progress(struct inotify *in)
 {
@@ -99,6 +109,7 @@ void inotify_run(struct inotify *in)
 	struct schedule *s = in->schedule;
 	struct scheduled *call;
 
+	revert_if_due(in);
 	while (!schedule_is_empty(s) && !in->has_orphans && !in->fs->closing &&
 		runners_have_room(in) && (call = next_call(in)) != NULL) {
 		if (call->is_comparison) {
@@ -170,11 +181,11 @@ static void on_changed(void *ctx, const struct core_change *change)
 /* core_listener.cache_reverted */
 static void on_reverted(void *ctx, uint64_t file)
 {
-	struct inotify *in = ((struct fs *)ctx)->inotify;
+	const struct fs *fs = ctx;
 
-	if (in->listens && !in->schedule->compares_all) {
-		changes_revert(in, file);
-		run_within(in, 0);
+	if (!fs->o.no_inotify && !fs->o.read_only && !fs->closing) {
+		(void)TABLE_GET(fs->inotify->reverted, file, file); /* a set */
+		run_within(fs->inotify, 0);
 	}
 }
 
@@ -255,6 +266,7 @@ void fs_inotify_shutdown(struct fs *fs)
 	struct inotify *in = fs->inotify;
 
 	runners_shutdown(in);
+	TABLE_FREE(in->reverted);
 	schedule_fini(in->schedule);
 	uv_close((uv_handle_t *)&in->timer, fs_handle_closed);
 }

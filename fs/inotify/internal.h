@@ -36,6 +36,11 @@ struct runner {
 	bool is_displaced;      /* it was refused, as it would take a name from a newer file */
 };
 
+struct reverted_file {
+	uint64_t file;
+	UT_hash_handle hh;
+};
+
 struct inotify {
 	struct fs *fs;
 	struct schedule *schedule;           /* borrowed: fs->schedule */
@@ -43,6 +48,7 @@ struct inotify {
 	bool listens;                        /* changes get calls */
 	bool has_orphans;                    /* a predecessor's worker may live */
 	struct runner *runners[RUNNERS_MAX]; /* owned, or NULL */
+	struct reverted_file *reverted;      /* owned: values whose events wait for a comparison */
 	uv_timer_t timer;
 	uint64_t tidy_ms; /* uv_now() at which idle workers and queues are looked for again */
 	struct {
