@@ -231,6 +231,7 @@ void jobs_go_on(struct sim_actor *a);
 
 void jobs_look(struct sim_node *n);
 void jobs_answered(struct sim_actor *a, enum status st, uint64_t id);
+bool jobs_may_be_dead(const struct jobs *j, const struct job *job, uint32_t deliveries);
 unsigned jobs_index_of(struct sim *s, const struct core_message *m);
 /* Check a delivery. Returns the index of the job. */
 unsigned jobs_delivered(struct sim_actor *a, const struct core_message *m);

@@ -93,7 +93,7 @@ static void seen_waiting(struct sim *s, struct job *job, uint64_t id)
 }
 
 /* The next push makes a removed queue again, which then has the default limit for a while. */
-static bool may_be_dead(const struct jobs *j, const struct job *job, uint32_t deliveries)
+bool jobs_may_be_dead(const struct jobs *j, const struct job *job, uint32_t deliveries)
 {
 	uint32_t limit = j->queues[job->queue].attr.max_deliveries;
 
@@ -116,7 +116,7 @@ static void seen_dead(struct sim *s, struct job *job, const struct message *m)
 		sim_fail(
 			s, "dead once", "job %u is among the dead letters twice", index_of(s, job));
 	}
-	if (!may_be_dead(s->jobs, job, m->deliveries)) {
+	if (!jobs_may_be_dead(s->jobs, job, m->deliveries)) {
 		sim_fail(s, "dead letters", "job %u is dead after %u deliveries", index_of(s, job),
 			m->deliveries);
 	}

@@ -248,11 +248,13 @@ bool jobs_purge(struct sim_actor *a, const struct core_queue_info *info)
 	a->place =
 		((state_index(node_state(a->sim->nodes[a->node].node)) + 1) << QUEUE_ID_SHIFT) - 1;
 	a->purges_all = what == CORE_PURGE_ALL;
-	for (unsigned i = j->oldest; i < j->n_jobs && what != CORE_PURGE_DEAD; i++) {
+	for (unsigned i = j->oldest; i < j->n_jobs; i++) {
 		struct job *job = &j->jobs[i];
 
-		/* Any job may be delayed for a retry by the time of the purge. */
-		job->erased |= job->queue == a->queue && job->id <= a->place;
+		/* Any job may be delayed for a retry by the time of the purge. One that has had its
+		 * last delivery may have died unseen, while the backlog was unreadable. */
+		job->erased |= job->queue == a->queue && job->id <= a->place &&
+			       (what != CORE_PURGE_DEAD || jobs_may_be_dead(j, job, job->attempt));
 	}
 	a->purge = core_queue_purge(core_of(a), info->queue, what, on_purged, a);
 	return true;
