@@ -200,6 +200,7 @@ struct jobs {
 	uint64_t *given;        /* owned: ids of messages that nodes have sent to other nodes */
 	size_t n_given;
 	uint64_t looked; /* index of the last look at the queues */
+	uint64_t newest; /* the highest index that a node has applied, readable or not */
 	/* Of a state with damage: the store may lack the bytes of older states. */
 	uint64_t unreadable;
 	uint64_t look; /* hash of what the last look has found */

@@ -272,6 +272,7 @@ void jobs_look(struct sim_node *n)
 	struct jobs *j = s->jobs;
 	const struct state *st = node_state(n->node);
 
+	j->newest = MAX(j->newest, state_index(st));
 	if (state_index(st) <= j->looked || state_index(st) < j->unreadable) {
 		return;
 	}

@@ -134,7 +134,7 @@ void jobs_check_key_is_free(const struct sim_actor *a, const struct job *job)
 	/* A queue that a push has made again gets its settings later. */
 	if (!n->options.client && !a->sim->jobs->moving && q != NULL && q->attr.frees_keys &&
 		job->id != 0 && queue_message_known_as(q, job->id, &m) &&
-		a->sim->jobs->looked <= state_index(node_state(n->node)) &&
+		a->sim->jobs->newest <= state_index(node_state(n->node)) &&
 		label_texts(queue_label(q, m.id)).key.len > 0) {
 		sim_fail(a->sim, "free_key", "message %" PRIu64 " is delivered with its key",
 			job->id);
