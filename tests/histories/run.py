@@ -81,21 +81,25 @@ class Run:
         if not wait_until(all_serve, RECOVERY_S):
             raise NoRecovery
 
-    def wait_for(self, pids, seconds):
-        left = set(pids)
+    def wait_for(self, pids, seconds, while_recording=False):
+        """With `while_recording`, only a time in which nothing was recorded counts."""
+        left, size = set(pids), self.file.stat().st_size
 
         def all_have_ended():
             left.difference_update([pid for pid in left if os.waitpid(pid, os.WNOHANG)[0]])
             return not left
 
-        if not wait_until(all_have_ended, seconds):
+        while not wait_until(all_have_ended, seconds) and while_recording and size != self.file.stat().st_size:
+            size = self.file.stat().st_size
+        if left:
             pids = [pid for caller in left for pid in family(caller)]
             self.recorder.begin("hang", pids=pids, seconds=seconds)
             send(pids, signal.SIGKILL)
 
     def on_one_machine(self, method, roles):
         machines = {role: self.mix.random(method, role.__name__).choice(self.cluster.machines) for role in roles}
-        self.wait_for([self.fork(m, lambda: role(self, m, 0).once(method)) for role, m in machines.items()], 90)
+        pids = [self.fork(m, lambda: role(self, m, 0).once(method)) for role, m in machines.items()]
+        self.wait_for(pids, 90, while_recording=True)
 
     def record_stalls(self):
         """A computer that is too busy to run the test is a fault of all machines."""
