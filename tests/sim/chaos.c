@@ -176,7 +176,9 @@ static void low_space(struct sim_node *n)
 
 static void heal_link(struct sim *s, struct sim_event *e)
 {
-	net_heal(s, e->a, e->b);
+	if (s->chaos) { /* otherwise all is healed, and a later cut is to last */
+		net_heal(s, e->a, e->b);
+	}
 }
 
 static void cut_for(struct sim *s, uint64_t from, uint64_t to, bool hold, uint64_t us)
