@@ -310,9 +310,14 @@ static void send_recall(
 
 /* --- waits for a silent node ------------------------------------------------------------------ */
 
+/* A node that asks for a line that was recalled from it may have returned it with a value, in a
+ * frame that was lost. It sends that value again only for the right that it had then. */
 static bool is_in_way(const struct home_holder *o, const struct home_request *r)
 {
-	return o->node != r->node && (r->change || o->exclusive);
+	if (o->node == r->node) {
+		return o->exclusive && o->recalled_ms != 0;
+	}
+	return r->change || o->exclusive;
 }
 
 /* A holder for which the first request waits; 0: none. */

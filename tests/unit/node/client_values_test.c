@@ -161,6 +161,33 @@ static void a_home_learns_from_a_snapshot_that_a_client_has_restarted(void **sta
 	assert_reads(w, 3, "new");
 }
 
+/* --- lost frames ---------------------------------------------------------------------------- */
+
+/* Node 3 returns its value for a client that vanishes, and asks again. Its return and the next
+ * grant are lost. */
+static void a_lost_return_is_asked_for_before_its_node_gets_the_line_again(void **state)
+{
+	const struct core_cache_change change = {.bytes = "x", .len = 1};
+	struct world *w = *state;
+	struct one vanishing, again, last;
+
+	save(w);
+	keep(w, 3, 1, WIRE__FRAME__BODY_PROPOSE);
+	put(w, 3, file, "newer");
+	keep(w, 3, 2, WIRE__FRAME__BODY_CACHE_RETURN);
+	keep(w, 2, 3, WIRE__FRAME__BODY_CACHE_GRANT);
+	begin(w, CLIENT, name, file, &change, &vanishing);
+	a_while(w);
+	read_begin(w, 3, name, &again);
+	session_ends(w);
+	read_begin(w, 1, name, &last);
+	lose(w, 3, 2);
+	(void)release(w, 3, 2);
+	pass(w, 1000);
+	assert_answer(&last, ST_OK);
+	assert_string_equal(last.text, "newer");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_client, teardown)
 
 int main(void)
@@ -172,6 +199,7 @@ int main(void)
 		TEST(a_reader_saves_the_change_of_a_vanished_client_in_time),
 		TEST(a_home_learns_from_a_snapshot_that_a_client_is_gone),
 		TEST(a_home_learns_from_a_snapshot_that_a_client_has_restarted),
+		TEST(a_lost_return_is_asked_for_before_its_node_gets_the_line_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
