@@ -26,13 +26,20 @@ def a_living_instance_stays_listed(h):
                 break
 
 
+def may_end_by_its_lease(h, instance):
+    """coordctl removes its value, but gives up if its node does not answer."""
+    if instance.way == "coordctl":
+        return h.harmed(instance.machine, instance.end, instance.end, [SESSION])
+    return instance.way != "file"
+
+
 @rule
 def a_dead_instance_goes(h):
     """An ephemeral value goes when its program or its machine dies."""
     instances = {instance.name: instance for instance in h.calls("instance")}
     for look in (look for look in h.calls("instances") if look.ok):
         for instance in (instances[name] for name in look.names):
-            lease_s = LEASE_S if instance.way in ("http", "lease") else 0
+            lease_s = LEASE_S if may_end_by_its_lease(h, instance) else 0
             if instance.ok and h.after_lease(instance.end, LATE_S + lease_s) < look.began:
                 if not h.disturbed(look.began - 0.5, look.end):
                     yield Finding(f"{instance.name} has ended, and is listed", [instance, look])
