@@ -136,18 +136,32 @@ static void look_at_value(struct node *n, struct home_line *h)
 	}
 }
 
+/* A late copy of a request can make a node repeat a return after others have had the line. If they
+ * have given the name to another file, the repeat is from an earlier index of the log. */
+static bool brings_newer_value(const struct home_line *h, const Wire__CacheReturn *w)
+{
+	if (w->value == NULL) {
+		return false;
+	}
+	if (h->value.data == NULL) {
+		return true;
+	}
+	if (h->value.file == w->value->file) {
+		return w->value->revision > h->value.revision;
+	}
+	return w->index >= h->index;
+}
+
 /* A return without a value does not prove that main memory lacks nothing, because a grant with a
  * value may have been lost. So keep our value until main memory has it. */
 static void learn(struct node *n, struct home_line *h, const Wire__CacheReturn *w)
 {
-	raise_index(n, h, w->index);
-	if (w->value == NULL || (h->value.data != NULL && h->value.file == w->value->file &&
-					h->value.revision >= w->value->revision)) {
-		return;
+	if (brings_newer_value(h, w)) {
+		drop_value(n, h);
+		cache_value_set(&h->value, w->value);
+		DL_APPEND2(n->caches->home_values, h, value_prev, value_next);
 	}
-	drop_value(n, h);
-	cache_value_set(&h->value, w->value);
-	DL_APPEND2(n->caches->home_values, h, value_prev, value_next);
+	raise_index(n, h, w->index);
 }
 
 static void save_value(struct node *n, struct home_line *h)

@@ -161,7 +161,7 @@ static void a_home_learns_from_a_snapshot_that_a_client_has_restarted(void **sta
 	assert_reads(w, 3, "new");
 }
 
-/* --- lost frames ---------------------------------------------------------------------------- */
+/* --- lost and late frames ------------------------------------------------------------------- */
 
 /* Node 3 returns its value for a client that vanishes, and asks again. Its return and the next
  * grant are lost. */
@@ -188,6 +188,35 @@ static void a_lost_return_is_asked_for_before_its_node_gets_the_line_again(void 
 	assert_string_equal(last.text, "newer");
 }
 
+/* Node 3 lags, and has returned a value that the client then replaces by another file. A late copy
+ * of its request gives it a right that it does not know of, so it repeats that return. */
+static void a_repeated_return_does_not_displace_the_value_of_a_newer_file(void **state)
+{
+	struct world *w = *state;
+	struct core_cache_change change;
+	struct one first, last;
+	uint64_t newer;
+
+	save(w);
+	keep(w, 3, 1, WIRE__FRAME__BODY_PROPOSE);
+	keep(w, 3, 2, WIRE__FRAME__BODY_CACHE_WANT);
+	write_begin(w, 3, file, "removed", &change, &first);
+	give_copies(w, 3, 2);
+	a_while(w);
+	assert_answer(&first, ST_OK);
+	keep(w, 1, 3, WIRE__FRAME__BODY_RAFT);
+	remove_name(w, CLIENT, name);
+	newer = create(w, CLIENT, name, false);
+	keep(w, CLIENT, 1, WIRE__FRAME__BODY_PROPOSE);
+	put(w, CLIENT, newer, "newer");
+	assert_int_not_equal(release(w, 3, 2), 0);
+	a_while(w);
+	read_begin(w, 1, name, &last);
+	a_while(w);
+	assert_answer(&last, ST_OK);
+	assert_string_equal(last.text, "newer");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_client, teardown)
 
 int main(void)
@@ -200,6 +229,7 @@ int main(void)
 		TEST(a_home_learns_from_a_snapshot_that_a_client_is_gone),
 		TEST(a_home_learns_from_a_snapshot_that_a_client_has_restarted),
 		TEST(a_lost_return_is_asked_for_before_its_node_gets_the_line_again),
+		TEST(a_repeated_return_does_not_displace_the_value_of_a_newer_file),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
