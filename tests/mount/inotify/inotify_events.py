@@ -57,13 +57,17 @@ OTHERWISE = {
 }
 
 
-def mc(verb):
-    script = os.path.join(os.path.dirname(__file__), "../../../mount-cluster.sh")
-    subprocess.run([script, verb, MACHINE, "--dir", CLUSTER], check=True)
+def script(*words):
+    path = os.path.join(os.path.dirname(__file__), "../../../mount-cluster.sh")
+    subprocess.run([path, *words, "--dir", CLUSTER], check=True)
 
 
-def coordd():
-    return int(get(f"{DATA}/coordd.pid"))
+def mc(verb, machine=MACHINE):
+    script(verb, machine)
+
+
+def coordd(machine=MACHINE):
+    return int(get(f"{CLUSTER}/node{machine}/coordd.pid"))
 
 
 def lag_s(status=f"{MOUNT}/status"):
@@ -222,6 +226,27 @@ def a_write_that_is_lost_in_a_kill_raises_an_event():
     os.kill(int(os.environ["COORDD_PID"]), signal.SIGKILL)
     until(lambda: has_text(f"{HERE}/d/g", "old"))
     watch.take("d MODIFY g", "d MODIFY link")
+
+
+def a_reader_hears_that_the_write_of_another_machine_is_lost():
+    """If the write was saved before the kill, this tries again."""
+    watch = watch_dirs("d")
+    for name in range(10):
+        put(f"{THERE}/d/{name}", "old")
+        watch.rest("d", f"{THERE}/d")
+        # A close would have the write saved, and so would a child of the process that has the file open.
+        append = ["dd", f"of={THERE}/d/{name}", "oflag=append", "conv=notrunc", "bs=100", "status=none"]
+        with subprocess.Popen(append, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0) as writer:
+            writer.stdin.write(b", and more")
+            until(lambda name=name: get(f"{HERE}/d/{name}") != "old")
+            with stopped(*map(coordd, "123")):
+                for node in "123":
+                    mc("kill", node)
+            script("up")
+            if get(f"{HERE}/d/{name}") == "old":
+                watch.take(f"d MODIFY {name}")
+                return
+    raise AssertionError("no write was lost")
 
 
 def watches_survive_a_restart_and_a_kill():

@@ -109,6 +109,8 @@ a_write_that_is_lost_in_a_kill_raises_an_event() {
 	wait_until 10 grep 'cache.write_lost key=".*/d/g" why=killed' "$work/extra.log"
 }
 
+a_reader_hears_that_the_write_of_another_machine_is_lost() { on 2; }
+
 # gets_no_worker NAME: the client uses a directory, which then changes.
 gets_no_worker() {
 	mkdir "$(mnt 1)/cache/$1"
@@ -206,6 +208,7 @@ run_cases \
 	a_machine_that_uses_no_value_starts_no_worker \
 	a_new_value_that_is_lost_is_deleted \
 	a_write_that_is_lost_in_a_kill_raises_an_event \
+	a_reader_hears_that_the_write_of_another_machine_is_lost \
 	noinotify_turns_it_off \
 	a_read_only_mount_reports_that_it_has_no_events \
 	without_the_right_to_write_an_event_is_attrib \
