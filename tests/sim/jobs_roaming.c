@@ -299,7 +299,8 @@ static void renewed(void *arg, enum status st, const struct core_lease *lease,
 		return;
 	}
 	trace(c, "renews", st);
-	if (st == ST_NOT_FOUND) {
+	/* A first request that was given up may make the lease again after it has ended. */
+	if (st == ST_NOT_FOUND || (st == ST_OK && w->lease != 0 && lease->serial != w->lease)) {
 		begin_anew(w);
 	} else if (st != ST_OK) {
 		go_on(w);
