@@ -9,6 +9,7 @@
 #include "core/state/access.h"
 #include "core/state/backlog/salvage.h"
 #include "core/state/queues/finished.h"
+#include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
 
@@ -435,6 +436,7 @@ int state_apply(struct state *s, uint64_t index, const void *command, size_t len
 
 	ASSERT(index > s->index);
 	if (salvage_entry_node(command, len) != 0) {
+		leased_clear_missing(s);
 		state_skip(s, index);
 		return 0;
 	}

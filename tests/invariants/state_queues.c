@@ -1,6 +1,7 @@
 /*
  * state_queues.c - asserts the invariants of the queues in the state.
  */
+#include "core/state/backlog/backlog_internal.h"
 #include "core/state/internal.h"
 #include "core/state/queues/finished.h"
 #include "core/state/queues/leased.h"
@@ -108,7 +109,8 @@ static void leased_check(const struct state *s, const struct queue *q)
 		struct message m;
 		bool there = queue_message(q, l->id, &m);
 
-		ASSERT(there || !queue_is_readable(q, l->id));
+		ASSERT(there || !queue_is_readable(q, l->id) ||
+			(s->backlog != NULL && s->backlog->salvaging));
 		ASSERT(!there || m.deliveries + 1 == l->attempt);
 		ASSERT(queue_retry(q, l->id) == NULL);
 		ASSERT(l->queue == q);

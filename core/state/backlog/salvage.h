@@ -18,7 +18,7 @@
 #define SALVAGE_ENTRY_BYTES 16
 
 /* Make the entry of the log that lets `node` salvage the entries before it. Returns its length. The
- * entry itself changes no state. */
+ * entry itself only takes messages that are gone from their leases. */
 size_t salvage_entry_pack(uint64_t node, uint8_t ret_entry[SALVAGE_ENTRY_BYTES]);
 /* Get that node. Returns 0 for any other command. */
 uint64_t salvage_entry_node(const void *command, size_t len);

@@ -88,6 +88,20 @@ void leased_clear_range(struct state *s, struct queue *q, uint64_t first_id, uin
 	}
 }
 
+void leased_clear_missing(struct state *s)
+{
+	struct leased_message *m, *next;
+	struct message unused;
+
+	HASH_ITER (hh_public, s->leased, m, next) {
+		if (queue_is_readable(m->queue, m->id) &&
+			!queue_message(m->queue, m->id, &unused)) {
+			drop(s, m);
+		}
+		backlog_trim(s->backlog);
+	}
+}
+
 /* --- commands ------------------------------------------------------------------------------- */
 
 bool leased_all_by(const struct queue *q, const Wire__LeasedBy *by, const uint64_t *ids, size_t n)

@@ -65,6 +65,9 @@ void leased_clear(struct state *s, struct queue *q, uint64_t id);
 void leased_clear_range(struct state *s, struct queue *q, uint64_t first_id, uint64_t last_id);
 /* The same for these messages, which their owner may then give out again. */
 void leased_return(struct state *s, struct queue *q, const uint64_t *ids, size_t n);
+/* Call at the end of a salvage, whose wrong guesses may have used up the chunk of a message. Until
+ * then, commands for it and for other messages of its lease must still count. */
+void leased_clear_missing(struct state *s);
 /* The lease has been ended on purpose: its messages have not failed. */
 void leased_excuse(struct state *s, uint64_t lease);
 void leased_put(struct state_snapshot *snap, const struct queue *q, struct wire_buf *out);

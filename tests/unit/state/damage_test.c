@@ -7,6 +7,7 @@
 
 #include "core/state/backlog/damage.h"
 #include "core/state/backlog/salvage.h"
+#include "core/state/queues/leased.h"
 
 /* Two nodes that have applied the same 100 pushes to the queue `q`. */
 struct pair {
@@ -414,6 +415,67 @@ static void a_message_that_a_salvage_has_miscounted_does_not_count_as_done(void 
 		queue_fate_of(q, lost.first_id + (1u << QUEUE_ID_SHIFT)), QUEUE_FATE_UNKNOWN);
 }
 
+static void give_to_new_lease(struct state_fixture *f, uint64_t id)
+{
+	Wire__Command cmd = command_of(f, NODE);
+	Wire__LeaseRenew renew = WIRE__LEASE_RENEW__INIT;
+	Wire__LeaseRef ref = WIRE__LEASE_REF__INIT;
+	Wire__QueueLease take = WIRE__QUEUE_LEASE__INIT;
+	Wire__LeasedBy by = WIRE__LEASED_BY__INIT;
+	char name[32];
+	uint32_t attempt = 1;
+
+	(void)snprintf(name, sizeof name, "%llu", (unsigned long long)id);
+	ref.owner = ref.id = name;
+	ref.ttl_ms = 1000;
+	renew.create = true;
+	cmd.format = WIRE_FORMAT_LEASES;
+	cmd.lease = &ref;
+	cmd.op_case = WIRE__COMMAND__OP_LEASE_RENEW;
+	cmd.lease_renew = &renew;
+	apply(f, &cmd);
+
+	by.lease = state_index(f->state);
+	take.queue = serial_of(f, "q");
+	take.by = &by;
+	take.ids = &id;
+	take.attempts = &attempt;
+	take.n_ids = take.n_attempts = 1;
+	cmd = command_of(f, NODE);
+	cmd.format = WIRE_FORMAT_LEASES;
+	cmd.op_case = WIRE__COMMAND__OP_QUEUE_LEASE;
+	cmd.queue_lease = &take;
+	apply(f, &cmd);
+	assert_status(f, ST_OK);
+}
+
+/* Such a message would count as in flight for as long as its lease lives. */
+static void no_lease_keeps_a_message_that_a_salvage_has_miscounted(void **state)
+{
+	struct disk_fixture *d = ((struct pair *)*state)->ours;
+	const struct queue *q = queue_named(d->f, "q");
+	uint8_t entry[SALVAGE_ENTRY_BYTES];
+	struct damage lost;
+	uint64_t second;
+
+	lose_file(d, 2);
+	assert_true(damage_first_lost(q, &lost));
+	second = lost.first_id + (1u << QUEUE_ID_SHIFT);
+	salvage_begin(d->backlog);
+	give_to_new_lease(d->f, second);
+	give_to_new_lease(d->f, lost.last_id);
+	give_to_new_lease(d->f, queue_first_id(q));
+	for (uint64_t i = 0; i < 4; i++) {
+		ack(d->f, "q", lost.first_id + i);
+	}
+	assert_non_null(queue_leased(q, second)); /* or a batch with it would be refused */
+	salvage_end(d->backlog);
+	assert_int_equal(apply_bytes(d->f, entry, salvage_entry_pack(NODE, entry)), 0);
+	assert_null(queue_leased(q, second));
+	assert_non_null(queue_leased(q, lost.last_id));
+	assert_non_null(queue_leased(q, queue_first_id(q)));
+}
+
 static const char *const places[] = {"q", "q@delayed", "q@dead"};
 
 /* Both have the same queues and counts, and each message of ours is the same or lost. */
@@ -613,6 +675,7 @@ int main(void)
 		PAIR_TEST(after_one_lost_chunk_is_repaired_none_counts_as_lost),
 		PAIR_TEST(messages_that_are_given_up_do_not_count_as_done),
 		PAIR_TEST(a_message_that_a_salvage_has_miscounted_does_not_count_as_done),
+		PAIR_TEST(no_lease_keeps_a_message_that_a_salvage_has_miscounted),
 		PAIR_TEST(a_move_waits_for_delayed_messages_and_dead_letters_too),
 		PAIR_TEST(a_salvage_changes_nothing_but_the_lost_messages),
 		PAIR_TEST(a_salvage_entry_names_its_node_and_changes_nothing),
