@@ -669,6 +669,8 @@ void watch_truncate(struct sim_node *n, uint64_t from);
 void watch_reset(struct sim_node *n, uint64_t index, uint64_t term);
 /* Check the node's own snapshot just before it becomes the newest. */
 void watch_snapshot(struct sim_node *n, const struct snap_file *f);
+/* The payload has all messages, and refers to no chunk file. */
+void watch_snapshot_state(struct sim_node *n, const uint8_t *payload, size_t len);
 void watch_vote_durable(struct sim_node *n, uint64_t term, uint64_t vote);
 void watch_frame(struct sim_node *n, uint64_t to, const uint8_t *body, size_t len);
 #define WATCH_FIELDS 9

@@ -160,6 +160,22 @@ static void env_snap_append(void *ctx, const void *data, size_t len)
 	e->b = len;
 }
 
+/* Few snapshots are ever loaded, so load each. Messages that are lost would be missing. */
+static void check_newest(struct sim_node *n)
+{
+	const struct disk *d = &n->disk;
+	const size_t at = payload_offset(&d->newest);
+
+	if (sim_has(n->sim, WITH_LOSSES)) {
+		return;
+	}
+	if (d->exported.len > 0) {
+		watch_snapshot_state(n, d->exported.data + at, d->exported.len - at);
+	} else {
+		watch_snapshot_state(n, d->newest.bytes + at, d->newest.len - at);
+	}
+}
+
 static void own_is_done(struct sim_node *n, struct snap_file *f)
 {
 	uint64_t index = f->index;
@@ -169,6 +185,7 @@ static void own_is_done(struct sim_node *n, struct snap_file *f)
 		chunkfile_sync(&n->disk);
 	}
 	becomes_newest(n, f);
+	check_newest(n);
 	SIM_TRACE(n->sim, n->id, "snap.done", "index=%" PRIu64, index);
 	node_snap_done(n->node, index);
 }

@@ -296,6 +296,23 @@ void watch_snapshot(struct sim_node *n, const struct snap_file *f)
 	raft_config_fini(&should);
 }
 
+void watch_snapshot_state(struct sim_node *n, const uint8_t *payload, size_t len)
+{
+	struct state_restore *r = state_restore_new(NULL);
+	const struct row *row;
+	struct state *st;
+
+	ASSERT(state_restore_feed(r, payload, len) == 0);
+	ASSERT(state_restore_end(r, &st) == 0);
+	row = row_at(n->sim, state_index(st));
+	if (row->applied && row->digest != state_digest(st)) {
+		sim_fail(n->sim, "state machine safety",
+			"the snapshot %" PRIu64 " of node %" PRIu64 " has another state",
+			state_index(st), n->id);
+	}
+	state_free(st);
+}
+
 /* --- after a turn -------------------------------------------------------------------- */
 
 static void check_completeness(struct sim_node *n, uint64_t term)

@@ -169,6 +169,7 @@ static void end(struct state *s, struct claim *c)
  * early would have released it (lock_release). */
 void claim_end(struct state *s, struct claim *c)
 {
+	lock_touch(s, c->lock);
 	c->promised = 0;
 	end(s, c);
 }
@@ -375,13 +376,12 @@ enum status lock_cancel(
 
 /* The releasing node may have handed the lock to the next waiter, with a token: the grant must use
  * that token. Waiters that were between the two have left the queue since. */
-static void keep_promise(struct state *s, const struct claim *c, const Wire__LockNext *to)
+static void keep_promise(const struct claim *c, const Wire__LockNext *to)
 {
 	struct claim *next = c->token != 0 ? c->lock->waiters : c->next;
 
 	if (to != NULL && next != NULL && next->of->incarnation == to->incarnation &&
 		next->seq == to->seq) {
-		lock_touch(s, c->lock);
 		next->promised = to->token;
 	}
 }
@@ -411,7 +411,8 @@ enum status lock_release(struct state *s, struct session *of, const struct lock_
 	}
 	c = claim_of(s, of, ref);
 	if (c != NULL) {
-		keep_promise(s, c, cmd->next);
+		lock_touch(s, c->lock);
+		keep_promise(c, cmd->next);
 		c->promised = c->token == 0 ? cmd->told : 0;
 		end(s, c);
 	}

@@ -16,6 +16,28 @@ enum {
 
 /* --- random commands ---------------------------------------------------------------------- */
 
+/* The owner may have been handed the lock while it waits, and hands it to the next waiter. */
+static void hand_on(struct state_fixture *f, const struct claim *c)
+{
+	const struct claim *waiter = c->token != 0 ? c->lock->waiters : c->next;
+	Wire__Command cmd = command_of(f, c->of->node);
+	Wire__LockRelease op = WIRE__LOCK_RELEASE__INIT;
+	Wire__LockNext next = WIRE__LOCK_NEXT__INIT;
+
+	op.name = wire_name(c->lock->name, c->lock->name_len);
+	op.owner = c->owner;
+	op.told = (f->index << LOCK_TOKEN_SHIFT) + 1000;
+	if (waiter != NULL) {
+		next.incarnation = waiter->of->incarnation;
+		next.seq = waiter->seq;
+		next.token = op.told + 1;
+		op.next = &next;
+	}
+	cmd.op_case = WIRE__COMMAND__OP_LOCK_RELEASE;
+	cmd.lock_release = &op;
+	apply(f, &cmd);
+}
+
 static void random_command(struct state_fixture *f, uint64_t *seed)
 {
 	struct who who = {1 + draw_below(seed, NODES), 1 + draw_below(seed, OWNERS)};
@@ -30,6 +52,8 @@ static void random_command(struct state_fixture *f, uint64_t *seed)
 	}
 	if (dice < 550) {
 		acquire(f, who, name, (unsigned)draw_below(seed, 4));
+	} else if (dice < 650 && c != NULL && !c->shared) {
+		hand_on(f, c);
 	} else if (dice < 750) {
 		release(f, who, name);
 	} else if (dice < 850) {
@@ -254,6 +278,31 @@ static void session_with_all_locks_may_end_in_between(void **state)
 	wire_buf_fini(&out);
 }
 
+static void waiter_with_a_promise_may_cancel_in_between(void **state)
+{
+	struct state_fixture *f = *state;
+	const struct who last = {3, 1};
+	struct wire_buf out = {0};
+	struct state_snapshot *snap;
+	struct state *restored;
+	uint64_t digest, seed = 3;
+
+	for (uint64_t node = 1; node <= 3; node++) {
+		acquire(f, (struct who){node, 1}, "x", EX);
+	}
+	hand_on(f, claim_of(f, (struct who){2, 1}));
+	assert_int_not_equal(claim_of(f, last)->promised, 0);
+	digest = state_digest(f->state);
+	snap = state_snapshot_begin(f->state);
+	cancel(f, last, "x", claim_of(f, last)->seq);
+	assert_false(state_snapshot_next(snap, SIZE_MAX, &out));
+	state_snapshot_free(snap);
+	restored = restore_in_pieces(&out, &seed);
+	assert_int_equal(state_digest(restored), digest);
+	state_free(restored);
+	wire_buf_fini(&out);
+}
+
 static void slices_keep_to_their_budget(void **state)
 {
 	struct state_fixture *f = *state;
@@ -388,6 +437,7 @@ int main(void)
 		unit_test_with_state(members_and_their_highest_id_are_kept),
 		cmocka_unit_test(lock_with_many_claims_takes_several_records),
 		unit_test_with_state(session_with_all_locks_may_end_in_between),
+		unit_test_with_state(waiter_with_a_promise_may_cancel_in_between),
 		unit_test_with_state(slices_keep_to_their_budget),
 		cmocka_unit_test(snapshot_may_be_given_up_and_outlive_the_state),
 		cmocka_unit_test(a_snapshot_keeps_the_formats_of_clients),
