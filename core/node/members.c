@@ -94,7 +94,7 @@ static uint64_t id_of_addr(const struct node *n, const char *addr)
 /* Was the node a member once, and is none now? */
 static bool is_former(const struct node *n, uint64_t id)
 {
-	return state_member_uuid(n->state, id) != NULL &&
+	return id <= state_member_max(n->state) &&
 	       raft_config_find(raft_config(n->raft), id) == NULL;
 }
 
