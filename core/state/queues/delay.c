@@ -100,7 +100,10 @@ void delay_put_off(
 
 void delay_end(struct state *s, struct queue *q, const struct message *m)
 {
-	(q->of != NULL ? q->of : q)->n_retried += queue_retry(q, m->id)->delivered;
+	struct queue *counts = q->of != NULL ? q->of : q;
+
+	queue_touch(s, counts);
+	counts->n_retried += queue_retry(q, m->id)->delivered;
 	if (q->of != NULL) {
 		queue_requeue(s, q, q->of, m);
 		return;

@@ -163,6 +163,29 @@ static void the_end_of_an_earlier_delay_does_not_end_the_next(void **state)
 	assert_null(queue_retry(queue_named(f, "q"), id));
 }
 
+static void finish_snapshot(struct state_snapshot *snap, struct wire_buf *out)
+{
+	assert_false(state_snapshot_next(snap, SIZE_MAX, out));
+	state_snapshot_free(snap);
+}
+
+static void a_snapshot_for_clients_does_not_count_a_delay_that_ends_meanwhile(void **state)
+{
+	struct state_fixture *f = *state;
+	const uint64_t id = fail_to(f, push_job(f, "m", ""), 1, IN_PLACE);
+	struct wire_buf before = {0}, meanwhile = {0};
+	struct state_snapshot *snap;
+
+	finish_snapshot(state_snapshot_begin_thin(f->state), &before);
+	snap = state_snapshot_begin_thin(f->state);
+	delay_is_over(f, id, 1);
+	finish_snapshot(snap, &meanwhile);
+	assert_int_equal(meanwhile.len, before.len);
+	assert_memory_equal(meanwhile.data, before.data, before.len);
+	wire_buf_fini(&before);
+	wire_buf_fini(&meanwhile);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -171,6 +194,8 @@ int main(void)
 		unit_test_with_state(a_requeue_that_fills_the_queue_reports_its_count),
 		unit_test_with_state(a_requeue_of_all_passes_a_kept_dead_letter_once),
 		unit_test_with_state(the_end_of_an_earlier_delay_does_not_end_the_next),
+		unit_test_with_state(
+			a_snapshot_for_clients_does_not_count_a_delay_that_ends_meanwhile),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
