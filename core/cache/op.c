@@ -434,8 +434,11 @@ void core_cache_forget(struct core *c, struct core_cache_op *op)
 {
 	if (core_cache_has_not_begun(op)) {
 		drop(node_of_core(c), op);
-	} else {
-		op->done = NULL;
+		return;
+	}
+	op->done = NULL;
+	if (op->hides && op->state == CACHE_OP_DONE && op->status == ST_OK) {
+		core_cache_discard(c, op->result);
 	}
 }
 
@@ -484,7 +487,7 @@ static void extend_deadline(const struct node *n, struct core_cache_op *op)
 	uint64_t limit_ms = op->packed != NULL ? names_deadline(n) - n->now_ms : n->o.timeo_ms;
 
 	if (n->now_ms >= op->since_ms + limit_ms / 2 && core_cache_waits_for_node(op)) {
-		op->deadline_ms = n->now_ms + limit_ms;
+		op->deadline_ms = MAX(op->deadline_ms, n->now_ms + limit_ms);
 	}
 }
 

@@ -235,20 +235,24 @@ struct core_cache_op *core_cache_link(struct core *c, uint64_t file, uint64_t di
 	return change_names(n, &command, done, arg);
 }
 
+/* core_cache_fn: without one, a refused operation is freed before it is returned. */
+static void ignore_result(void *arg, enum status st, uint64_t file)
+{
+}
+
 void core_cache_discard(struct core *c, uint64_t file)
 {
 	struct node *n = node_of_core(c);
 	const struct value *v = state_value(n->state, file);
 
 	if (v != NULL && !n->stopping && value_is_unseen(n, file)) { /* else the session ends it */
-		remove_name(n, v->dir->file, value_name(v), false, false, NULL, NULL)->unseen =
-			file;
-	}
-}
+		struct core_cache_op *op = remove_name(
+			n, v->dir->file, value_name(v), false, false, ignore_result, NULL);
 
-/* core_cache_fn: without one, a refused operation is freed before it is returned. */
-static void ignore_result(void *arg, enum status st, uint64_t file)
-{
+		op->done = NULL;
+		op->unseen = file;
+		op->deadline_ms = UINT64_MAX; /* nothing would try it again */
+	}
 }
 
 void op_expire(struct node *n, const struct value *v, bool unmade)

@@ -411,6 +411,54 @@ static void what_nobody_waits_for_any_more_is_not_left_hidden(void **state)
 	(void)create(w, 2, "x", true);
 }
 
+/* core_cache_fn */
+static void forget_other(void *arg, enum status st, uint64_t file)
+{
+	struct one *other = arg;
+	const struct state *s = node_state(node_at(other->w, 1));
+
+	assert_non_null(state_value_named(s, CORE_CACHE_ROOT, name_of("y")));
+	assert_int_equal(other->answers, 0);
+	core_cache_forget(core_at(other->w, 1), TAKE(other->op));
+}
+
+static void nor_is_a_value_whose_answer_was_ready(void **state)
+{
+	struct core_cache_create req = {
+		.dir = CORE_CACHE_ROOT, .name = name_of("x"), .hidden = true};
+	struct world *w = *state;
+	struct one o, second = {.w = w};
+
+	read_begin(w, 1, "x", &o);
+	a_while(w);
+	read_begin(w, 1, "y", &o);
+	a_while(w); /* so node 1 has both lines */
+	notice(w, 1);
+	(void)core_cache_create(core_at(w, 1), &req, forget_other, &second);
+	req.name = name_of("y");
+	second.op = core_cache_create(core_at(w, 1), &req, on_done, &second);
+	flush(w, 1);
+	a_while(w);
+	assert_null(second.op);
+	assert_value(w, "y", "-");
+}
+
+static void a_value_is_discarded_however_long_that_takes(void **state)
+{
+	struct world *w = *state;
+	uint64_t file = create(w, 1, "x", true);
+	struct one o;
+
+	read_begin(w, 2, "x", &o);
+	a_while(w);
+	isolate(w, 1);
+	core_cache_discard(core_at(w, 1), file);
+	pass(w, CORE_NAME_TIMEO_MS + 200);
+	heal(w);
+	pass(w, 1000);
+	assert_value(w, "x", "-");
+}
+
 /* Otherwise a program could not map a file right after writing it. Before that, readers elsewhere
  * would see a restart of this node remove the value, while a dead mount still shows it. */
 static void the_kernel_may_keep_what_its_own_node_hides_and_has_written(void **state)
@@ -787,6 +835,8 @@ int main(void)
 		cache_test(a_renamed_value_takes_no_older_version_along),
 		cache_test(a_hidden_value_is_listed_when_it_is_written),
 		cache_test(what_nobody_waits_for_any_more_is_not_left_hidden),
+		cache_test(nor_is_a_value_whose_answer_was_ready),
+		cache_test(a_value_is_discarded_however_long_that_takes),
 		cache_test(the_kernel_may_keep_what_its_own_node_hides_and_has_written),
 		cache_test(a_value_goes_when_its_time_is_over),
 		cache_test(any_lost_frame_is_made_up_for),
