@@ -128,7 +128,7 @@ static void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	DL_APPEND(n->queues->pops, p);
 	pop_save(n, p);
 	if (from->done) {
-		core_pop_ack(core_of_node(n), p);
+		pop_ack(n, p, NULL);
 	} else if (from->failed) {
 		core_pop_set_reason(p, (struct core_bytes){from->reason.data, from->reason.len});
 		core_pop_set_output(p, (struct core_bytes){from->output.data, from->output.len});

@@ -57,6 +57,8 @@ void pop_withdraw(struct node *n, const struct core_pop *p);
 
 /* pop_end.c */
 void endings_drop(struct node *n, uint64_t up_to);
+/* Acknowledge the message. `result` NULL: a predecessor has described the job, if it is kept. */
+void pop_ack(struct node *n, struct core_pop *p, const struct core_result *result);
 /* End the pop by a command that says that its delivery has failed. */
 void pop_fail(struct node *n, struct core_pop *p, uint64_t delay_ms);
 

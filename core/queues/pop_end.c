@@ -219,7 +219,7 @@ static void describe(struct node *n, struct core_pop *p, const struct core_resul
 	}
 }
 
-static void ack(struct node *n, struct core_pop *p, const struct core_result *result)
+void pop_ack(struct node *n, struct core_pop *p, const struct core_result *result)
 {
 	pop_assert_held(p);
 	if (p->state == POP_LOST || p->unread) {
@@ -231,7 +231,9 @@ static void ack(struct node *n, struct core_pop *p, const struct core_result *re
 		fail_for_lost_write(n, p);
 		return;
 	}
-	describe(n, p, result);
+	if (result != NULL) {
+		describe(n, p, result);
+	}
 	p->state = POP_ENDING;
 	pop_save(n, p);
 	leaving_begin(n, p);
@@ -242,14 +244,14 @@ void core_pop_ack(struct core *c, struct core_pop *p)
 {
 	for (struct core_pop *next; p != NULL; p = next) {
 		next = core_pop_split(p);
-		ack(node_of_core(c), p, &(struct core_result){CORE_RESULT_NONE});
+		pop_ack(node_of_core(c), p, &(struct core_result){CORE_RESULT_NONE});
 	}
 }
 
 void core_pop_ack_with(struct core *c, struct core_pop *p, const struct core_result *result)
 {
 	ASSERT(p->joined == NULL);
-	ack(node_of_core(c), p, result);
+	pop_ack(node_of_core(c), p, result);
 }
 
 void core_pop_leave(struct core *c, struct core_pop *p)

@@ -120,6 +120,27 @@ static void a_successor_stores_the_result_that_a_killed_process_has_accepted(voi
 	assert_int_equal(ended(w, id).result.bytes.len, 6);
 }
 
+/* An empty record would say that the job has printed nothing. */
+static void a_successor_makes_up_no_result(void **state)
+{
+	struct world *w = *state;
+	struct one o;
+	uint64_t id;
+
+	set_attr(w, &(struct core_queue_attr){0}, CORE_QUEUE_SET_KEEP_RESULTS);
+	push(w, 1, "job");
+	id = take(w, &o);
+	keep(w, here, leader_of(w), WIRE__FRAME__BODY_PROPOSE);
+	ack_with(w, &o, "result", 6);
+	set_attr(w, &(struct core_queue_attr){.keep_results_ms = KEEP_MS},
+		CORE_QUEUE_SET_KEEP_RESULTS);
+	lose(w, here, leader_of(w));
+	(void)release(w, here, leader_of(w));
+	kill_and_take_over(w);
+	assert_int_equal(ended(w, id).fate, CORE_FATE_DONE);
+	assert_int_equal(ended(w, id).result.state, CORE_RESULT_NOT_KEPT);
+}
+
 static void a_leader_with_a_full_disk_takes_the_ack_without_the_result(void **state)
 {
 	struct world *w = *state;
@@ -190,6 +211,7 @@ int main(void)
 		TEST(a_job_is_kept_for_its_time),
 		TEST(the_largest_results_are_cut_and_share_no_command),
 		TEST(a_successor_stores_the_result_that_a_killed_process_has_accepted),
+		TEST(a_successor_makes_up_no_result),
 		TEST(a_leader_with_a_full_disk_takes_the_ack_without_the_result),
 		TEST(a_job_without_a_result_counts_against_the_token_of_its_worker),
 		TEST(a_job_that_is_put_off_has_not_failed),
