@@ -7,6 +7,7 @@ from calls.workers import LEASE_S
 from history import DAEMON, FROZEN, PAUSED
 
 CLOCK_S = 0.3  # the cluster's time may differ by so much from the test's
+WOKEN_S = 0.5  # for a coordd to give the answers that it had ready before a pause
 
 
 class Job:
@@ -35,8 +36,14 @@ class Job:
 
     @property
     def has_no_order(self):
-        """Is it unknown which delivery came first? A paused worker learns late of its own."""
-        return self.may_be_doubled or any(self.h.harmed(t.machine, t.began, t.end, [PAUSED]) for t in self.takes)
+        """Is it unknown which delivery came first? A worker learns late of its own if it is paused, or its coordd."""
+        return self.may_be_doubled or any(self.h.harmed(t.machine, t.began, t.end, [PAUSED]) or self.is_held_up(t)
+                                          for t in self.takes)
+
+    def is_held_up(self, take):
+        """Has it ended just when its coordd woke from a pause?"""
+        return any(take.machine in fault.woken and take.began < fault.mended < take.end < fault.mended + WOKEN_S
+                   for fault in self.h.faults if fault.woken)
 
     def verdicts(self, *verdicts):
         return [t for t in self.takes if t.settle and t.settle.verdict in verdicts and not t.settle.refused]
