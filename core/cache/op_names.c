@@ -71,9 +71,15 @@ static bool bytes_are_sent(struct node *n, const struct core_cache_op *op)
 	return sent;
 }
 
+/* Such a discard must not wait for the store, which may be full: it has no time limit. */
+static bool discards_seen_value(const struct node *n, const struct core_cache_op *op)
+{
+	return op->unseen != 0 && !value_is_unseen(n, op->unseen);
+}
+
 static enum status may_submit(const struct node *n, const struct core_cache_op *op)
 {
-	if ((op->unseen != 0 && !value_is_unseen(n, op->unseen)) ||
+	if (discards_seen_value(n, op) ||
 		(op->unmade && !ephemeral_is_unmade(n, cache_op_value(n, op)))) {
 		return ST_STALE;
 	}
@@ -85,7 +91,7 @@ void op_pinned_step(struct node *n, struct core_cache_op *op)
 	enum status st;
 
 	if (op->packed == NULL || op->n_pins < op->keys.n || op->submitted ||
-		!names_are_ready(n, op) || !bytes_are_sent(n, op)) {
+		!names_are_ready(n, op) || !(discards_seen_value(n, op) || bytes_are_sent(n, op))) {
 		return;
 	}
 	st = may_submit(n, op);

@@ -146,6 +146,20 @@ static void a_full_store_does_not_hold_up_a_new_view(void **state)
 	assert_answer(&o, ST_NO_SPACE);
 }
 
+static void the_discard_of_a_written_value_does_not_wait_for_room(void **state)
+{
+	struct world *w = *state;
+	uint64_t file = create(w, 1, "x", true);
+	struct one o;
+
+	core_cache_discard(core_at(w, 1), file);
+	put(w, 1, file, LONG);
+	read_begin(w, 2, "x", &o);
+	pass_full(w, 2000);
+	assert_answer(&o, ST_OK);
+	assert_string_equal(o.text, LONG);
+}
+
 /* The kernel may ask for a page at any moment, also while it drops the value for a recall. Such a
  * request cannot wait for the store. */
 static void bytes_that_came_with_the_line_stay_when_the_log_has_them(void **state)
@@ -176,6 +190,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		full_test(a_value_whose_bytes_were_refused_can_be_removed),
 		full_test(a_full_store_does_not_hold_up_a_new_view),
+		full_test(the_discard_of_a_written_value_does_not_wait_for_room),
 		full_test(bytes_that_came_with_the_line_stay_when_the_log_has_them),
 	};
 
