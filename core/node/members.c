@@ -94,7 +94,7 @@ static uint64_t id_of_addr(const struct node *n, const char *addr)
 /* Was the node a member once, and is none now? */
 static bool is_former(const struct node *n, uint64_t id)
 {
-	return id <= state_member_max(n->state) &&
+	return state_member_uuid(n->state, id) != NULL &&
 	       raft_config_find(raft_config(n->raft), id) == NULL;
 }
 
@@ -238,7 +238,8 @@ static void make_change(struct node *n, struct member_request *r)
 		}
 		r->id = next_free_id(n);
 	}
-	if (r->change == RAFT_ADD_LEARNER && is_former(n, r->id)) {
+	if (r->change == RAFT_ADD_LEARNER && r->id <= state_member_max(n->state) &&
+		raft_config_find(raft_config(n->raft), r->id) == NULL) {
 		answer(n, r, EEXIST, "the number of a removed node is not used again");
 		return;
 	}

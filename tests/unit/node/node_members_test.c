@@ -112,6 +112,22 @@ static void the_number_of_a_node_that_never_ran_is_not_used_again(void **state)
 	assert_false(w->boxes[5].stopped);
 }
 
+static void a_lower_number_is_neither_added_nor_said_to_be_removed(void **state)
+{
+	struct world *w = *state;
+	struct change c;
+
+	ask(w, 1, RAFT_ADD_LEARNER, 6, "never:7100", &c);
+	pass(w, 1000);
+	remove_member(w, 6);
+	ask(w, 1, RAFT_ADD_LEARNER, 6, "never:7100", &c);
+	pass(w, 1000);
+	assert_changed(&c, EEXIST);
+	ask(w, 1, RAFT_REMOVE, 5, NULL, &c);
+	pass(w, 1000);
+	assert_changed(&c, ENOENT);
+}
+
 static void a_snapshot_keeps_the_numbers_that_were_used(void **state)
 {
 	struct world *w = world_new_small_log();
@@ -706,6 +722,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		AT(changes_asked_of_a_follower_are_made_by_the_leader),
 		AT(the_number_of_a_node_that_never_ran_is_not_used_again),
+		AT(a_lower_number_is_neither_added_nor_said_to_be_removed),
 		cmocka_unit_test(a_snapshot_keeps_the_numbers_that_were_used),
 		AT(changes_that_make_no_sense_are_refused),
 		AT(nodes_that_join_at_once_get_an_id_each),
