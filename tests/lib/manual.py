@@ -52,7 +52,7 @@ def show(name):
 
 def names():
     return {b.name or f"a block of {b.page.name}" for b in BLOCKS
-            if b.is_unit_or_crontab() or (b.page == RECIPES and b.language != "yaml")}
+            if b.is_unit_or_crontab() or (b.page == RECIPES and b.language not in ("yaml", "console"))}
 
 
 def block_faults(block):
