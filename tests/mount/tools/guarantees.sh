@@ -175,7 +175,7 @@ a_job_on_standard_input_can_end_its_command() {
 	in_new_dir
 	ctl queue push videos q3
 	ctl queue run -n videos -- "${convert[@]}"
-	has_jobs videos ""
+	wait_until 10 has_jobs videos ""
 	test ! -e q3
 	ctl queue push videos q3
 	ctl queue run -n -I {} videos -- "${convert[@]}" {}
