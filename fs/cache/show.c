@@ -65,7 +65,9 @@ static void set_version(
 	c->version = info->version;
 	c->generation = cached_generation(c->of, info);
 	c->view_lost = false;
-	if (is_other && c->page_readers > 0) { /* a successor chooses their pages by it */
+	/* By the version, a successor chooses pages, and finds that a write was lost. */
+	if (is_other &&
+		(c->page_readers > 0 || !core_cache_has(c->fs->o.core, c->of->file, c->version))) {
 		cached_save(c->fs, &c->inode, NULL, 0);
 	}
 }

@@ -229,8 +229,8 @@ def a_write_that_is_lost_in_a_kill_raises_an_event():
 
 
 def a_reader_hears_that_the_write_of_another_machine_is_lost():
-    """If the write was saved before the kill, this tries again."""
-    watch = watch_dirs("d")
+    """The write meets the reader at another step in each round, and may be saved before the kill."""
+    watch, lost = watch_dirs("d"), 0
     for name in range(10):
         put(f"{THERE}/d/{name}", "old")
         watch.rest("d", f"{THERE}/d")
@@ -238,15 +238,16 @@ def a_reader_hears_that_the_write_of_another_machine_is_lost():
         append = ["dd", f"of={THERE}/d/{name}", "oflag=append", "conv=notrunc", "bs=100", "status=none"]
         with subprocess.Popen(append, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0) as writer:
             writer.stdin.write(b", and more")
-            until(lambda name=name: get(f"{HERE}/d/{name}") != "old")
+            while get(f"{HERE}/d/{name}") == "old":
+                assert writer.poll() is None
             with stopped(*map(coordd, "123")):
                 for node in "123":
                     mc("kill", node)
             script("up")
             if get(f"{HERE}/d/{name}") == "old":
                 watch.take(f"d MODIFY {name}")
-                return
-    raise AssertionError("no write was lost")
+                lost += 1
+    assert lost > 0
 
 
 def watches_survive_a_restart_and_a_kill():
