@@ -236,7 +236,8 @@ java_is_safe_except_for_its_scanner() {
 	is_unsafe java-scanner 'Scanner' "${java[@]}" scanner
 }
 
-# The job "stop" takes as long as the stream needs to read over 600 further jobs.
+# The job "stop" takes as long as the stream needs to read over 600 further jobs. It must not empty the queue: node
+# does not exit while a read waits.
 node_is_unsafe() {
 	is_unsafe node 'for await' node -e '
 const fs = require("fs"), readline = require("readline"), {setTimeout} = require("timers/promises");
@@ -246,7 +247,7 @@ if (end === "slow") process.on("exit", () => Atomics.wait(new Int32Array(new Sha
 	const input = fs.createReadStream(queue);
 	for await (const job of readline.createInterface({input})) {
 		if (job === "stop") {
-			while (input.bytesRead < 11300) await setTimeout(20);
+			while (input.bytesRead < 11300) await new Promise(next => input.once("data", next));
 			if (end === "kill") { console.log("busy"); await setTimeout(1e6); }
 			input.destroy();
 			throw new Error(job);
