@@ -65,9 +65,17 @@ def a_failed_worker_loses_no_job(h):
             yield Finding(f"the job {min(lost)} is lost", [worker, left], "head, and another child" * helped)
 
 
+def ends_in_a_restart(h, worker):
+    """Then no coordd may see its exit status."""
+    return any(number == worker.machine for fault in h.faults_within(worker.end - SETS_IN_S, worker.end)
+               for number, *_ in fault.restarted or ())
+
+
 @rule
 def a_job_that_has_succeeded_is_done(h):
     """A job is done when its worker reads the next one, or exits with 0."""
     for worker, left in outcomes(h, "worker"):
+        if ends_in_a_restart(h, worker):
+            continue
         if set(left.done) & set(left.jobs) and not h.harmed(worker.machine, worker.began, h.after_calm(worker.end, 2)):
             yield Finding("a job that has succeeded is back", [worker, left])
