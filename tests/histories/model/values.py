@@ -44,6 +44,11 @@ def steps_of(h, calls):
     removals = [write for write in doubtful if write.value is None]
     in_steps = [write for write in doubtful if write.in_steps]
 
+    def meets_a_creation(call):
+        """That takes the name first, and shows the value only when it has its bytes."""
+        return any(write.way in ("http", "file") and write.value and not write.refused
+                   and write.began < call.end and call.began < write.end for write in writes)
+
     def needs(call, word):
         """The value that must be there for a call that has found this word."""
         if word is None:
@@ -59,8 +64,10 @@ def steps_of(h, calls):
             yield Step(call.began, call.end, needs(call, call.value), ANY, call)
         elif call.id in certain and not call.refused:
             yield Step(call.began, call.end, needs(call, call.old) if "old" in call else ANY, call.value, call)
-        elif call.id in certain and call.old in (None, SOME):  # the name was taken, or missing
-            yield Step(call.began, call.end, needs(call, SOME if call.old is None else None), ANY, call)
+        elif call.id in certain and call.old == SOME:  # the name was missing
+            yield Step(call.began, call.end, needs(call, None), ANY, call)
+        elif call.id in certain and call.old is None and not meets_a_creation(call):  # the name was taken
+            yield Step(call.began, call.end, needs(call, SOME), ANY, call)
 
 
 def contradictions(h, is_key):
