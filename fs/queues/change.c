@@ -41,6 +41,9 @@ struct queue_change {
 	struct core_move move; /* CHANGE_MOVE */
 	size_t name_len;
 	char name[QUEUE_FILE_NAME_MAX]; /* CHANGE_CREATE, CHANGE_REMOVE, CHANGE_RENAME */
+	uint64_t queue;                 /* CHANGE_REMOVE, CHANGE_RENAME */
+	size_t to_len;
+	char to[QUEUE_FILE_NAME_MAX]; /* CHANGE_RENAME */
 };
 
 static struct core_name name_of(const struct queue_change *c)
@@ -100,19 +103,26 @@ static void linger(struct queue_change *c)
 }
 
 static void ask_create(struct queue_change *c);
+static void ask_remove_or_rename(struct queue_change *c, uint64_t queue);
+
+static bool caller_is_owner_or_root(const struct queue_change *c, const struct core_queue_info *of)
+{
+	uid_t uid = fuse_req_ctx(c->req)->uid;
+
+	return uid == 0 || uid == of->attr.uid;
+}
 
 /* The queue exists by now, although the kernel did not find it. If the caller may not be allowed to
  * open it, ESTALE makes the kernel look it up and check its mode. */
 static void answer_existing(struct queue_change *c)
 {
-	uid_t uid = fuse_req_ctx(c->req)->uid;
 	struct core_queue_info info;
 
 	if (!core_queue_find(c->fs->o.core, name_of(c), &info)) {
 		ask_create(c); /* and is gone again */
 		return;
 	}
-	if (uid == 0 || uid == info.attr.uid) {
+	if (caller_is_owner_or_root(c, &info)) {
 		answer_create(c, info.queue);
 	} else {
 		(void)fuse_reply_err(c->req, ESTALE); /* the kernel retries */
@@ -126,12 +136,19 @@ static bool is_of_dead(const struct queue_change *c)
 	return memchr(c->name, '@', c->name_len) != NULL;
 }
 
-/* Is there another queue of that name by now? */
-static bool is_there(const struct queue_change *c)
+/* The queue to remove or rename is gone, and another one may have its name by now. The kernel
+ * repeats a call only once, so ESTALE is kept for a caller whose rights it has to check. */
+static void answer_missing(struct queue_change *c)
 {
 	struct core_queue_info info;
+	bool is_named = core_queue_find(c->fs->o.core, name_of(c), &info);
 
-	return core_queue_find(c->fs->o.core, name_of(c), &info);
+	if (is_named && info.queue != c->queue && caller_is_owner_or_root(c, &info)) {
+		ask_remove_or_rename(c, info.queue);
+		return;
+	}
+	(void)fuse_reply_err(c->req, is_named ? ESTALE : ENOENT); /* the caller may be gone */
+	change_free(c);
 }
 
 /* core_queue_fn */
@@ -168,10 +185,11 @@ static void change_done(void *arg, enum status st, uint64_t queue)
 		linger(c);
 		return;
 	}
-	if ((c->kind == CHANGE_REMOVE || c->kind == CHANGE_RENAME) && st == ST_NOT_FOUND &&
-		is_there(c)) {
-		(void)fuse_reply_err(c->req, ESTALE); /* the kernel looks it up again */
-	} else if (st == ST_OK && c->kind == CHANGE_CREATE) {
+	if (st == ST_NOT_FOUND && (c->kind == CHANGE_REMOVE || c->kind == CHANGE_RENAME)) {
+		answer_missing(c);
+		return;
+	}
+	if (st == ST_OK && c->kind == CHANGE_CREATE) {
 		answer_create(c, queue);
 	} else {
 		(void)fuse_reply_err(c->req, errno_of(st)); /* the caller may be gone */
@@ -237,13 +255,24 @@ void queue_change_create(struct fs *fs, fuse_req_t req, struct core_name name, m
 	}
 }
 
+static void ask_remove_or_rename(struct queue_change *c, uint64_t queue)
+{
+	const struct core_name to = {.bytes = c->to, .len = c->to_len};
+	struct core *core = c->fs->o.core;
+
+	c->queue = queue;
+	c->core_op = c->kind == CHANGE_REMOVE
+			     ? core_queue_remove(core, name_of(c), queue, change_done, c)
+			     : core_queue_rename(core, name_of(c), queue, to, change_done, c);
+}
+
 void queue_change_remove(struct fs *fs, fuse_req_t req, struct core_name name, uint64_t queue)
 {
 	struct queue_change *c = change_new(fs, req, CHANGE_REMOVE);
 
 	if (c != NULL) {
 		name_is(c, name);
-		c->core_op = core_queue_remove(fs->o.core, name, queue, change_done, c);
+		ask_remove_or_rename(c, queue);
 	}
 }
 
@@ -254,7 +283,9 @@ void queue_change_rename(
 
 	if (c != NULL) {
 		name_is(c, from);
-		c->core_op = core_queue_rename(fs->o.core, from, queue, to, change_done, c);
+		memcpy(c->to, to.bytes, to.len);
+		c->to_len = to.len;
+		ask_remove_or_rename(c, queue);
 	}
 }
 

@@ -421,19 +421,31 @@ who_makes_a_queue_at_the_same_time_gets_the_same() {
 	done
 }
 
-# The queue is created and removed while other processes look for it.
+# The queue is created and removed while other processes look for it. The kernel repeats a call only once, and the name can
+# have a new queue each time.
 who_makes_a_queue_that_others_remove_gets_one() {
-	local node i
+	local node pid
 	local -a pids=()
 	for node in 1 2 3; do
-		(for ((i = 0; i < 300; i++)); do
-			: >"$(queue "$node" fleeting)" || exit 1
-			rm -f "$(queue "$node" fleeting)"
-		done) &
+		"$SOURCE/tests/mount/queues/queue_races.py" "$(queue "$node" fleeting)" 3000 &
 		pids+=($!)
 	done
-	for i in "${pids[@]}"; do
-		wait "$i"
+	for pid in "${pids[@]}"; do
+		wait "$pid"
+	done
+}
+
+who_renames_a_queue_that_others_replace_gets_no_error() {
+	local node=$(($(leader 1) % 3 + 1)) other
+	for other in 1 2 3; do
+		if [ "$other" != "$node" ]; then
+			"$SOURCE/tests/mount/queues/queue_races.py" "$(queue "$other" replaced)" 1000000000 &
+			process[other$other]=$!
+		fi
+	done
+	"$SOURCE/tests/mount/queues/queue_races.py" "$(queue "$node" replaced)" 300 "$(queue "$node" renamed)"
+	for other in "${!process[@]}"; do
+		kill "${process[$other]}" # fails if it has ended with an error
 	done
 }
 
@@ -457,4 +469,5 @@ run_cases \
 	a_shell_gets_all_lines_of_a_message \
 	only_a_shell_goes_back \
 	who_makes_a_queue_at_the_same_time_gets_the_same \
-	who_makes_a_queue_that_others_remove_gets_one
+	who_makes_a_queue_that_others_remove_gets_one \
+	who_renames_a_queue_that_others_replace_gets_no_error
