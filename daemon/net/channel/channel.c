@@ -309,7 +309,7 @@ static void on_timer(uv_timer_t *timer)
 
 enum peer_fault channel_delay(const struct channel *c)
 {
-	if (c->admitted || now_ms(c) - c->since_ms < DELAY_MS) {
+	if (c->admitted || c->state == CHANNEL_CONNECTING || now_ms(c) - c->since_ms < DELAY_MS) {
 		return PEER_WELL;
 	}
 	return c->state == CHANNEL_RESOLVING ? PEER_UNKNOWN_NAME : PEER_MUTE;

@@ -77,7 +77,8 @@ size_t channel_buffered(const struct channel *c);
 bool channel_is_certified(const struct channel *c, const struct certs *certs);
 /* Gets bytes that only the two ends of this TLS session know (RFC 8446, 7.5). */
 void channel_binding(const struct channel *c, uint8_t *ret_bytes, size_t len);
-/* What a channel that is not admitted yet has waited for for long; otherwise PEER_WELL. */
+/* What a channel that is not admitted yet has waited for for long; otherwise PEER_WELL. A late
+ * connect(2) does not count: it ends the channel with a fault of its own. */
 enum peer_fault channel_delay(const struct channel *c);
 /* The IP address of the other side. */
 const char *channel_addr(const struct channel *c);

@@ -616,6 +616,13 @@ static void an_address_that_was_silent_is_found_soon(void **state)
 	}
 	assert_in_range(took_ms, 400, 1000); /* the attempt timed out */
 	assert_int_equal(peers_fault(a->peers, 3), PEER_TIMED_OUT);
+	downs = traced(a, "peer.down id=3");
+	while (traced(a, "peer.down id=3") == downs) { /* the reason stays while the loop is late */
+		uv_sleep(250);
+		uv_update_time(&f->loop);
+		assert_int_equal(peers_fault(a->peers, 3), PEER_TIMED_OUT);
+		(void)uv_run(&f->loop, UV_RUN_NOWAIT);
+	}
 	raw_close(&full);
 	assert_int_equal(close(accept(listener, NULL, NULL)), 0);
 	assert_int_equal(close(listener), 0);
