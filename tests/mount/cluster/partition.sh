@@ -93,15 +93,20 @@ two_followers_that_do_not_reach_each_other_talk_through_the_leader() {
 # The next holder has the lock already if the node of the first one stood still for as long as its lease.
 waits_or_has() { waiters_are "$1" minority 1 || has new; } # NODE
 
+# warns_of NODE OTHER: has it logged that it does not reach the other node, and not reached it since? Prints that line.
+warns_of() { grep -E "peer\.(not_)?reached id=$2 " "$cluster/node$1/coordd.log" | tail -n 1 | grep not_reached; }
+
 # is_cut leader|follower: cuts such a node off, and checks what happens to its lock.
 is_cut() {
-	local node other begin
+	local node other begin warning
 	node=$(leader 1)
 	[ "$1" = leader ] || node=$((node % 3 + 1))
 	other=$((node % 3 + 1))
 	hold old "$node" minority -p -r
 	grab new "$other" minority
 	wait_until 5 waits_or_has "$other"
+	# shellcheck disable=SC2064 # the variable is gone by then
+	trap "join_again $node; case_cleanup" EXIT
 	cut_off "$node"
 	begin=$(boot_ms)
 	wait_until 10 has new
@@ -113,7 +118,10 @@ is_cut() {
 	expect_equal EIO "$(event old error 2)" "the holder's I/O"
 	[ "$(token_of new)" -gt "$(token_of old)" ] || fail "the token did not grow"
 	wait_until 5 told old signal
-	wait_until 10 grep -q "peer.not_reached id=$node .*reason=\"connection timed out\"" "$cluster/node$other/coordd.log"
+	wait_until 10 warns_of "$other" "$node"
+	# A node that is slow warns before it has given up the connection, and then knows only that nothing comes.
+	warning=$(warns_of "$other" "$node")
+	[[ $warning == *'reason="connection timed out"'* ]] || it_was_late "$warning"
 	within 1000 ls "$(mnt "$node")"
 	within 1000 cat "$(mnt "$node")/status/raft"
 	join_again "$node"
