@@ -15,11 +15,13 @@
 
 #include <errno.h>
 #include <fuse.h>
+#include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/mount.h>
 
 #define SECTOR_BYTES ((size_t)512)
 #define SECTORS ((size_t)1 << 21)
@@ -140,8 +142,20 @@ static int disk_fsync(const char *path, int data_only, struct fuse_file_info *fi
 	return 0;
 }
 
+/* The last process of a mount namespace unmounts its file systems, and does so before its files are
+ * closed. If that were this one, ext4 would wait for its answer forever, and block all loop
+ * devices. */
+static void leave_mounts(void)
+{
+	if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
+		umount2("/", MNT_DETACH) != 0) {
+		exit(1); /* mkfs then fails */
+	}
+}
+
 static void *disk_init(struct fuse_conn_info *connection, struct fuse_config *config)
 {
+	leave_mounts();
 	config->direct_io = 1;
 	config->attr_timeout = 0;
 	return NULL;
