@@ -116,7 +116,8 @@ class Run:
         offset = time.time() - now()
         for m in self.cluster.machines:
             for stamp in re.findall(r"^(\S+) +\w+ +session\.lost\b", m.log.read_text(errors="replace"), re.M):
-                at = datetime.datetime.fromisoformat(stamp).timestamp() - offset
+                # The log rounds down to milliseconds, which could put a loss before the signal that caused it.
+                at = datetime.datetime.fromisoformat(stamp).timestamp() + 0.001 - offset
                 yield Entry(op="fault", kind="lost_session", machine=m.number, at=at, began=at - self.mix.ttl,
                             ended=at + 1, harm={str(m.number): [SESSION]})
 
