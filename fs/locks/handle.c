@@ -153,7 +153,9 @@ void lock_handle_inos(struct fs *fs, const struct lock_handle *h, uint64_t ret_i
 	struct core_lock_info info;
 
 	ret_inos[0] = h->value_ino != 0 ? h->value_ino : lock_st_ino(name, NULL);
-	ret_inos[1] = core_lock_info(fs->o.core, name, &info) ? info.file : 0;
+	ret_inos[1] = core_lock_info(fs->o.core, name, &info) && info.file != 0
+			      ? info.file
+			      : h->inode->last_file;
 }
 
 const struct core_task *lock_handle_opener(struct lock_handle *h)

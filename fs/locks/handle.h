@@ -91,7 +91,7 @@ void lock_handle_unlock(struct fs *fs, struct lock_handle *h);
 void lock_handle_tasks(struct fs *fs, struct lock_handle *h, uint32_t tid);
 /* The process that opened the handle; pid 0 if it has ended. */
 const struct core_task *lock_handle_opener(struct lock_handle *h);
-/* The numbers that stat(2) may show for the file of the lock; 0: there is no second one. */
+/* The numbers that the kernel may have for the file of the lock; 0: there is no second one. */
 void lock_handle_inos(struct fs *fs, const struct lock_handle *h, uint64_t ret_inos[2]);
 
 static inline struct core_owner lock_handle_owner(const struct lock_handle *h)

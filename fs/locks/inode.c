@@ -130,17 +130,24 @@ static mode_t type_of(const struct lock_inode *l)
 	return l->face == LOCK_DIR ? S_IFDIR : S_IFREG;
 }
 
-/* The attributes of a lock that is a file in its own right. */
+/* The attributes of a lock that is a file in its own right. The inode of another user was opened
+ * before the file was made, and keeps its number, as on a local disk. */
 static void stat_file(
-	const struct lock_inode *l, const struct core_lock_info *info, struct stat *ret_st)
+	struct fs *fs, struct lock_inode *l, const struct core_lock_info *info, struct stat *ret_st)
 {
 	ret_st->st_mode = type_of(l) | info->attr.mode;
 	ret_st->st_uid = info->attr.uid;
 	ret_st->st_gid = info->attr.gid;
 	ret_st->st_mtim = timespec_of(info->attr.mtime_ns);
 	if (l->face == LOCK_FILE) {
-		ret_st->st_ino = lock_st_ino(lock_inode_name(l), info);
 		ret_st->st_nlink = (nlink_t)info->links;
+	}
+	if (l->face == LOCK_FILE && l->key.user == fs->uid && info->file != 0) {
+		ret_st->st_ino = info->file;
+		if (l->last_file != info->file) {
+			l->last_file = info->file;
+			lock_save(fs, &l->inode, NULL, 0);
+		}
 	}
 }
 
@@ -196,7 +203,7 @@ bool lock_is_file(struct fs *fs, struct core_name name)
 	return core_lock_info(fs->o.core, name, &info) && is_file(&info);
 }
 
-void lock_inode_stat(struct fs *fs, const struct lock_inode *l, struct stat *ret_st)
+void lock_inode_stat(struct fs *fs, struct lock_inode *l, struct stat *ret_st)
 {
 	struct core_lock_info info;
 
@@ -212,7 +219,7 @@ void lock_inode_stat(struct fs *fs, const struct lock_inode *l, struct stat *ret
 	if (core_lock_info(fs->o.core, lock_inode_name(l), &info)) {
 		ret_st->st_size = l->face == LOCK_DIR ? 0 : (off_t)info.value_len;
 		if (is_file(&info) && info.directory == (l->face == LOCK_DIR)) {
-			stat_file(l, &info, ret_st);
+			stat_file(fs, l, &info, ret_st);
 		} else {
 			stat_held(fs, l, &info, ret_st);
 		}
@@ -222,7 +229,7 @@ void lock_inode_stat(struct fs *fs, const struct lock_inode *l, struct stat *ret
 	ret_st->st_ctim = ret_st->st_mtim;
 }
 
-void lock_inode_entry(struct fs *fs, const struct lock_inode *l, struct fuse_entry_param *ret_entry)
+void lock_inode_entry(struct fs *fs, struct lock_inode *l, struct fuse_entry_param *ret_entry)
 {
 	*ret_entry = (struct fuse_entry_param){.ino = l->inode.id};
 	lock_inode_stat(fs, l, &ret_entry->attr);

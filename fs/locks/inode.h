@@ -40,6 +40,9 @@ struct lock_inode {
 	size_t n_polled;                    /* handles that have a poller */
 	struct record_owner *record_owners; /* uthash: owners that hold or ask for ranges */
 	struct timespec created;
+	/* The st_ino of the last file that it has shown; 0: none. The kernel keeps that number for
+	 * open descriptors, also when the file is gone. */
+	uint64_t last_file;
 	UT_hash_handle hh; /* lock_state->inodes[face], by `key` */
 	size_t name_len;
 	struct lock_inode_key {
@@ -78,8 +81,7 @@ struct lock_inode *lock_inode_get(
 	struct fs *fs, enum lock_face face, struct core_name name, uid_t user);
 void lock_inode_forget(struct fs *fs, struct lock_inode *l, uint64_t nlookup);
 /* The answer to a lookup that found the inode. */
-void lock_inode_entry(
-	struct fs *fs, const struct lock_inode *l, struct fuse_entry_param *ret_entry);
+void lock_inode_entry(struct fs *fs, struct lock_inode *l, struct fuse_entry_param *ret_entry);
 
 /* st_ino of a name: the same on every node, and constant while no descriptor holds the lock. `info`
  * NULL: nobody holds it. */
@@ -102,6 +104,7 @@ void lock_listxattr(struct fs *fs, fuse_req_t req, struct inode *inode, size_t s
 bool lock_is_held_here(struct fs *fs, struct core_name name);
 /* Is the lock a file in its own right, made by name or permanent? */
 bool lock_is_file(struct fs *fs, struct core_name name);
-void lock_inode_stat(struct fs *fs, const struct lock_inode *l, struct stat *ret_st);
+/* The attributes for an answer to the kernel. Updates `last_file`. */
+void lock_inode_stat(struct fs *fs, struct lock_inode *l, struct stat *ret_st);
 
 #endif

@@ -72,7 +72,7 @@ struct lock_op {
 	struct core_range range;
 	struct core_conflict conflict; /* LOCK_OP_TEST */
 
-	const struct lock_inode
+	struct lock_inode
 		*shown; /* LOCK_OP_TRUNCATE; borrowed: the kernel keeps it during the request */
 	enum lock_write how; /* LOCK_OP_WRITE; for LOCK_OP_TRUNCATE, `off` is the new size */
 	size_t off;
@@ -539,7 +539,7 @@ void lock_op_write(struct fs *fs, fuse_req_t req, struct lock_handle *h, struct 
 }
 
 void lock_op_truncate(struct fs *fs, fuse_req_t req, struct lock_handle *h, struct core_owner owner,
-	const struct lock_inode *shown, size_t size)
+	struct lock_inode *shown, size_t size)
 {
 	struct lock_op *op = op_new(fs, req, h, LOCK_OP_TRUNCATE, 0);
 

@@ -29,7 +29,7 @@ void lock_op_write(struct fs *fs, fuse_req_t req, struct lock_handle *h, struct 
 	const char *data, size_t size, off_t off, enum lock_write how);
 /* Answers with the attributes of `shown`, the inode that the kernel asked about. */
 void lock_op_truncate(struct fs *fs, fuse_req_t req, struct lock_handle *h, struct core_owner owner,
-	const struct lock_inode *shown, size_t size);
+	struct lock_inode *shown, size_t size);
 
 /* Answers all operations of the handle with the (positive) errno. */
 void lock_ops_cancel(struct lock_handle *h, int answer);

@@ -43,6 +43,7 @@ static void put_inode(struct fs *fs, const struct lock_inode *l)
 	w.name = name_of(l);
 	w.nlookup = l->nlookup;
 	w.created_ns = ns_of(l->created);
+	w.last_file = l->last_file;
 	SAVE(fs, LOCK_INODE, lock_inode, w.id, &w);
 }
 
@@ -175,6 +176,7 @@ int load_lock_inode(struct fs *fs, const Saved__LockInode *w)
 	l->inode.id = w->id;
 	l->nlookup = w->nlookup;
 	l->created = timespec_of(w->created_ns);
+	l->last_file = w->last_file;
 	ids_put(&fs->inodes, w->id, &l->inode);
 	return 0;
 }

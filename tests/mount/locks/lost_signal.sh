@@ -186,6 +186,53 @@ all_ways_to_inherit_count() {
 	kill "$(cat "$work/closed")"
 }
 
+# after_a_file WHO OPEN [COMMAND...]: a shell opens a lock "before" or "while" it is a file of O_EXCL, looks at its descriptor
+# while the file is there, and takes the lock after that. COMMAND runs the shell.
+after_a_file() {
+	local file
+	file=$(lock 1 "$1")
+	"${@:3}" sh -ec '
+		[ "$1" = while ] || exec 9>>"$0"
+		python3 -c "import os, sys; os.open(sys.argv[1], os.O_CREAT | os.O_EXCL)" "$0"
+		[ "$1" = before ] || exec 9>>"$0"
+		stat -L /dev/fd/9
+		rm "$0"
+		flock 9
+		sh -c "$2"; :' "$file" "$2" "$(sleeper "$1")" &
+	wait_until 10 is_there "$1"
+}
+
+# Such a file has another inode number than its name, and the kernel keeps the last number that it was told.
+a_lock_that_was_a_file_is_found() {
+	local who
+	after_a_file opened-while while
+	after_a_file opened-before before
+	after_a_file until-restart while
+	for who in opened-while opened-before; do
+		breaks $who
+		wait_until 10 ended $who
+	done
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart
+	breaks until-restart
+	wait_until 10 ended until-restart
+}
+
+# Another user than that of coordd has a separate inode for a lock that is no file. The guard sends these signals.
+a_lock_that_was_a_file_is_found_for_any_user() {
+	local when
+	[ "$(id -u)" = 0 ] || skip "needs a second user"
+	chmod 777 "$work"
+	for when in before while; do
+		after_a_file "user-$when" $when setpriv --reuid 65534 --regid nogroup --clear-groups env PATH=/usr/bin:/bin
+	done
+	mc pause 1
+	within 8000 flock -w $((8 * SLOW)) "$(lock 2 user-while)" true
+	mc resume 1
+	wait_until 10 ended user-before
+	wait_until 10 ended user-while
+	wait_until 20 flock -n "$(lock 1 user-while)" true
+}
+
 # flock(1) has taken the lock for the shell, which must be reported as the holder.
 who_has_it_is_named() {
 	sh -c "exec 9>'$(lock 1 named)'; flock 9; $(sleeper named)" &
@@ -206,6 +253,8 @@ run_cases \
 	a_child_of_a_process_with_ranges_is_not_told \
 	all_ways_to_inherit_count \
 	who_has_it_is_named \
+	a_lock_that_was_a_file_is_found \
+	a_lock_that_was_a_file_is_found_for_any_user \
 	the_command_of_flock_is_told_of_a_forced_release \
 	the_command_of_flock_is_told_when_the_session_is_lost \
 	the_command_of_flock_is_told_after_a_restart \
