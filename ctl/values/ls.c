@@ -135,16 +135,22 @@ static bool is_repeated(const struct directory *d, size_t i)
 	return i > 0 && strcmp(d->entries[i - 1].name, d->entries[i].name) == 0;
 }
 
-/* Print the entry, with the key of its directory `dir` before it unless that is "". */
+/* Print the entry, with the key of its directory `dir` before it unless that is "". Commands take
+ * FOLDER off a key, so a key that begins with it gets another one. */
 static void print_entry(const struct ctl *ctl, const char *dir, const struct entry *e)
 {
-	const size_t size = strlen(dir) + strlen(e->name) + sizeof "//";
+	const size_t size = strlen(dir) + strlen(e->name) + sizeof FOLDER "//";
 	const char *mark = is_directory(e) && !ctl->json ? "/" : "";
 	CLEANUP(freep) char *key = xmalloc(size);
 	CLEANUP(freep) char *shown = NULL;
+	size_t skipped = strlen(FOLDER);
 
-	(void)snprintf(key, size, "%s%s%s%s", dir, dir[0] != '\0' ? "/" : "", e->name, mark);
-	shown = table_text(key, !ctl->json);
+	(void)snprintf(key, size, FOLDER "%s%s%s", dir, dir[0] != '\0' ? "/" : "", e->name);
+	if (strncmp(key + skipped, FOLDER, strlen(FOLDER)) == 0) {
+		skipped = 0;
+	}
+	(void)snprintf(key + strlen(key), size - strlen(key), "%s", mark);
+	shown = table_text(key + skipped, !ctl->json);
 	if (ctl->json) {
 		(void)printf("{\"key\":%s,\"type\":\"%s\",\"version\":\"%s\"%s}\n", shown, e->type,
 			e->version, e->not_utf8 ? ",\"not_utf8\":true" : "");
@@ -203,7 +209,7 @@ static int list(const struct ctl *ctl, struct client *c, const char *word)
 	const size_t skipped = strncmp(word, FOLDER, strlen(FOLDER)) == 0 ? strlen(FOLDER) : 0;
 	CLEANUP(freep) char *key = xstrdup(word + skipped);
 	const size_t len = strlen(key);
-	const char *named = word[0] != '\0' ? word : FOLDER;
+	CLEANUP(freep) char *named = table_text(word[0] != '\0' ? word : FOLDER, true);
 	int status;
 
 	if (ctl->prefix) {

@@ -128,6 +128,22 @@ ls_prints_odd_names_as_text() {
 	(cd "$cache/odd" && touch -- -n 'a b' $'c\n\e[2J' é ÿ $'\xff')
 	ctl ls odd | diff - <(printf '%s\n' -n 'a b' '"c\u000a\u001b[2J"' é ÿ '"\u00ff"')
 	ctl --json ls odd | jq -e -s '.[2].key == "odd/c\n\u001b[2J" and map(.not_utf8) == [null, null, null, null, null, true]'
+	expect_status 1 ctl ls $'odd/\e[2J' 2>"$work/out"
+	grep -F '"odd/\u001b[2J": there is no' "$work/out"
+}
+
+# The commands take cache/ off a key, so the key cache/twin would name another value.
+ls_prints_keys_that_name_the_same_value() {
+	local key
+	ctl put twin outer
+	ctl put cache/cache/twin inner
+	lists twin ctl ls cache/cache/
+	for key in "$(ctl ls --prefix cache)" "$(ctl ls -R cache)" "$(ctl --json ls cache | jq -r .key)"; do
+		prints inner ctl get "$key"
+	done
+	ctl rm "$key"
+	prints outer ctl get twin
+	rmdir "$cache/cache"
 }
 
 a_write_does_not_ignore_ephemeral() {
@@ -229,6 +245,7 @@ run_cases \
 	rm_takes_only_the_name \
 	ls_lists_names_and_keys \
 	ls_prints_odd_names_as_text \
+	ls_prints_keys_that_name_the_same_value \
 	a_write_does_not_ignore_ephemeral \
 	a_queue_is_deleted_with_its_dead_letters \
 	a_leader_publishes_its_address \
