@@ -277,7 +277,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "a message has waited for that long in a paused queue"},
 	[PROBLEM_DEAD_LETTERS] = {"dead_letters", "dead letters", "queue", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsDeadLetters", "0s", "messages have failed too often",
-		"see why with `coordctl queue dead`, then requeue or remove them",
+		"see why with `coordctl queue dead NAME`, then requeue or remove them",
 		.cause = "`NAME@dead` has messages"},
 	[PROBLEM_PERIODIC_JOB] = {"periodic_job", "periodic job", "key", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsPeriodicJob", "0s", "the job has failed, or is overdue",

@@ -322,7 +322,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "queue {{ $labels.queue }}: messages have failed too often"
-          description: "Next step: see why with `coordctl queue dead`, then requeue or remove them."
+          description: "Next step: see why with `coordctl queue dead NAME`, then requeue or remove them."
       - alert: CoordfsPeriodicJob
         expr: max without (instance, pod) (coordfs_problem{problem="periodic_job"})
         for: 0s
