@@ -27,6 +27,7 @@ struct lock_handle *lock_handle_new(struct fs *fs, struct lock_inode *l, uint32_
 
 	h->id = ids_new(&fs->handles, h);
 	h->inode = l;
+	h->name_ino = l->inode.st_ino;
 	h->owner = ++fs->lock_state->last_owner;
 	h->opener_tid = opener_tid;
 	h->opened_at = task_clock();
@@ -152,7 +153,7 @@ void lock_handle_inos(struct fs *fs, const struct lock_handle *h, uint64_t ret_i
 	struct core_name name = lock_inode_name(h->inode);
 	struct core_lock_info info;
 
-	ret_inos[0] = h->value_ino != 0 ? h->value_ino : lock_st_ino(name, NULL);
+	ret_inos[0] = h->value_ino != 0 ? h->value_ino : h->name_ino;
 	ret_inos[1] = core_lock_info(fs->o.core, name, &info) && info.file != 0
 			      ? info.file
 			      : h->inode->last_file;

@@ -39,6 +39,7 @@ struct lock_handle {
 	bool lost;
 	bool abandoned;     /* no RELEASE will come: close it when its operations have ended */
 	uint64_t value_ino; /* st_ino of the value that it locks; 0: none */
+	uint64_t name_ino;  /* st_ino of the name by which it was opened; a rename leaves it */
 	uint64_t made;      /* token of the lock that its open took by name; 0: none */
 	bool truncates;     /* its next write replaces the value */
 

@@ -122,7 +122,7 @@ void lock_inode_forget(struct fs *fs, struct lock_inode *l, uint64_t nlookup)
 
 uint64_t lock_st_ino(struct core_name name, const struct core_lock_info *info)
 {
-	return info != NULL && info->file != 0 ? info->file : hash_of(name);
+	return info->file != 0 ? info->file : hash_of(name);
 }
 
 static mode_t type_of(const struct lock_inode *l)

@@ -83,8 +83,7 @@ void lock_inode_forget(struct fs *fs, struct lock_inode *l, uint64_t nlookup);
 /* The answer to a lookup that found the inode. */
 void lock_inode_entry(struct fs *fs, struct lock_inode *l, struct fuse_entry_param *ret_entry);
 
-/* st_ino of a name: the same on every node, and constant while no descriptor holds the lock. `info`
- * NULL: nobody holds it. */
+/* st_ino of a name: the same on every node, and constant while no descriptor holds the lock. */
 uint64_t lock_st_ino(struct core_name name, const struct core_lock_info *info);
 /* In file.c; for directories as well. */
 void lock_getattr(struct fs *fs, fuse_req_t req, struct inode *inode);

@@ -72,8 +72,8 @@ struct lock_op {
 	struct core_range range;
 	struct core_conflict conflict; /* LOCK_OP_TEST */
 
-	struct lock_inode
-		*shown; /* LOCK_OP_TRUNCATE; borrowed: the kernel keeps it during the request */
+	/* LOCK_OP_TRUNCATE; borrowed: the kernel keeps it during the request */
+	struct lock_inode *shown;
 	enum lock_write how; /* LOCK_OP_WRITE; for LOCK_OP_TRUNCATE, `off` is the new size */
 	size_t off;
 	size_t size;

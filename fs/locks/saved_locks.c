@@ -70,6 +70,7 @@ static void put_handle(const struct fs *fs, const struct lock_handle *h, bool is
 	w.abandoned = is_opening; /* unless its request is replayed */
 	w.lost = h->lost;
 	w.value_ino = h->value_ino;
+	w.name_ino = h->name_ino;
 	w.made = h->made;
 	w.truncates = h->truncates;
 	w.opener_tid = h->opener_tid;
@@ -216,6 +217,7 @@ int load_lock_handle(struct fs *fs, const Saved__LockHandle *w)
 	h->known = w->known;
 	h->abandoned = w->abandoned;
 	h->value_ino = w->value_ino;
+	h->name_ino = w->name_ino != 0 ? w->name_ino : l->inode.st_ino;
 	h->made = w->made;
 	h->truncates = w->truncates;
 	h->opener_tid = w->opener_tid;

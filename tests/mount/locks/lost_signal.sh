@@ -217,6 +217,23 @@ a_lock_that_was_a_file_is_found() {
 	wait_until 10 ended until-restart
 }
 
+# The descriptor of a renamed file locks the new name, but fstat(2) gives it the number of the old one.
+a_lock_that_was_renamed_is_found() {
+	python3 - "$(lock 1 old-name)" "$(lock 1 new-name)" "$(sleeper renamed)" <<-'PYTHON' &
+		import fcntl, os, subprocess, sys
+		fd = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT | os.O_EXCL)
+		os.rename(sys.argv[1], sys.argv[2])
+		os.unlink(sys.argv[2])
+		fcntl.flock(fd, fcntl.LOCK_EX)
+		os.fstat(fd)
+		subprocess.run(["sh", "-c", sys.argv[3]], pass_fds=[fd])
+	PYTHON
+	wait_until 10 is_there renamed
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" restart
+	breaks new-name
+	wait_until 10 ended renamed
+}
+
 # Another user than that of coordd has a separate inode for a lock that is no file. The guard sends these signals.
 a_lock_that_was_a_file_is_found_for_any_user() {
 	local when
@@ -254,6 +271,7 @@ run_cases \
 	all_ways_to_inherit_count \
 	who_has_it_is_named \
 	a_lock_that_was_a_file_is_found \
+	a_lock_that_was_renamed_is_found \
 	a_lock_that_was_a_file_is_found_for_any_user \
 	the_command_of_flock_is_told_of_a_forced_release \
 	the_command_of_flock_is_told_when_the_session_is_lost \
