@@ -191,6 +191,7 @@ all_ways_to_inherit_count() {
 after_a_file() {
 	local file
 	file=$(lock 1 "$1")
+	# shellcheck disable=SC2016 # the inner shell expands them
 	"${@:3}" sh -ec '
 		[ "$1" = while ] || exec 9>>"$0"
 		python3 -c "import os, sys; os.open(sys.argv[1], os.O_CREAT | os.O_EXCL)" "$0"
