@@ -1,5 +1,6 @@
 """Workers on the queues of jobs.py, which describes their calls."""
 
+import contextlib
 import ctypes
 import os
 import signal
@@ -145,9 +146,10 @@ class Worker(Caller):
     def work_coordctl(self):
         words = ["queue", "run", "--once", "-w", 1, "--ttl", LEASE_S, "--dead", 65, self.queue]
         stop = self.random.choice([None] * 5 + [signal.SIGTERM] * 2 + [signal.SIGKILL])
-        with self.shell_under(*words, at_sigterm=stop and "ends") as shell:
-            with self.take("coordctl") as take:
+        with contextlib.ExitStack() as at_end:
+            with self.take("coordctl") as take:  # begins before coordctl, which may have its job at once
                 take.jobs = []
+                shell = at_end.enter_context(self.shell_under(*words, at_sigterm=stop and "ends"))
                 if not shell.starts():
                     return shell.must_end_with(0, 1, *[125] * (self.queue == "purged"))
                 take.update(jobs=[job_in(shell.variables["MESSAGE"])], deliveries=int(shell.variables["DELIVERIES"]))
