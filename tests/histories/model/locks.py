@@ -99,10 +99,11 @@ def tokens_grow(h):
 def waiters_are_served_in_order(h):
     """Waiting programs get the lock in the order in which they asked."""
     for first, second in pairs(h):
-        if {first.way, second.way} <= {"flock", "view", "http", "lease"} and second.began + REACHES_S < first.began:
+        asked = second.asked or second.began
+        if {first.way, second.way} <= {"flock", "view", "http", "lease"} and asked + REACHES_S < first.began:
             is_first = first.confirmed and first.confirmed - first.granted > 0.005
-            has_asked = not h.faults_within(second.began, second.began + REACHES_S)
-            if is_first and has_asked and not h.disturbed(second.began, second.granted):
+            has_asked = not h.faults_within(asked, asked + REACHES_S)
+            if is_first and has_asked and not h.disturbed(asked, second.granted):
                 yield Finding(f"a later request got {first.name} first", [second, first])
 
 
