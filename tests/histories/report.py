@@ -5,7 +5,7 @@ import json
 import model.rules
 from known import KNOWN
 
-TIMES = {"asked", "granted", "confirmed", "unsignalled", "sent", "started", "succeeded", "registered", "alive",
+TIMES = {"requested", "granted", "confirmed", "unsignalled", "sent", "started", "succeeded", "registered", "alive",
          "promised", "lost_at", "released_at", "got", "acked_at", "refused_at"}
 HIDDEN = {"id", "op", "machine", "began", "ended", "settle", "repeat", "since", "mended",
           "absent_since", "at", "disturbs"}

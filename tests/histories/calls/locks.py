@@ -1,7 +1,7 @@
 """Takes locks in every way, as an ordinary user, whose rm cannot break the lock of another machine.
 
 A call "lock" lasts from the request to the release. It has these times:
-  asked        the file is open, and flock(2) begins; the open of a value may have waited for a machine that died
+  requested    the file is open, and flock(2) begins; the open of a value may have waited for a machine that died
   granted      the grant has arrived
   confirmed    the start of the last call which showed that the lock was still held
   unsignalled  the last moment at which the holder had not got SIGTERM
@@ -151,7 +151,7 @@ class Locker(Caller):
             return
         file = self.files[-1]
         how = (fcntl.LOCK_SH if self.lock.shared else fcntl.LOCK_EX) | (0 if self.lock.waits else fcntl.LOCK_NB)
-        self.lock.asked = now()
+        self.lock.requested = now()
         if self.is_granted(lambda: libc.flock(file, how)):
             if self.chance(0.3):
                 os.close(os.dup(file))  # only the last close releases the lock

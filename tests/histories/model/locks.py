@@ -99,7 +99,7 @@ def tokens_grow(h):
 def waiters_are_served_in_order(h):
     """Waiting programs get the lock in the order in which they asked."""
     for first, second in pairs(h):
-        asked = second.asked or second.began
+        asked = second.requested or second.began
         if {first.way, second.way} <= {"flock", "view", "http", "lease"} and asked + REACHES_S < first.began:
             is_first = first.confirmed and first.confirmed - first.granted > 0.005
             has_asked = not h.faults_within(asked, asked + REACHES_S)
