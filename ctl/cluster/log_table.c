@@ -118,6 +118,12 @@ const struct log_row log_rows[] = {
 		"totals, as fs.lost and fs.signal name only the first 20",
 		"look for session.lost before this line",
 		.see = "operations/troubleshooting.md#programs-get-sigterm-or-eio-on-lock-files"},
+	{"fs.no_kcmp", "warning",
+		"the kernel refuses kcmp(2), so coordd cannot compare open files. The signal of a "
+		"lost lock can miss a command that has opened the lock again, or reach the child "
+		"of a waiter",
+		"give the container SYS_PTRACE, or use a kernel with CONFIG_KCMP. Until then, use "
+		"`coordctl lock run`"},
 	{"fs.not_refreshed", "warning",
 		"a process got a lock while it had a value open whose pages in the kernel could "
 		"not be brought up to date. It may copy old bytes, or append at an old offset",

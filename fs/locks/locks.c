@@ -221,6 +221,10 @@ void fs_locks_open(struct fs *fs, struct core_listener *l)
 	if (fs->o.lost_signal != 0 && !sharers_can_be_found()) {
 		core_kernel_lacks(fs->o.core, PROBLEM_NO_DESCENDANTS);
 	}
+	if (fs->o.lost_signal != 0 && !sharers_can_be_compared()) {
+		TRACE(&fs->o.trace, TRACE_WARN, "fs.no_kcmp", "text=\"%s\"",
+			"the signal of a lost lock can miss a command, or reach one that waits");
+	}
 	if (!task_proc_is_own()) {
 		core_kernel_lacks(fs->o.core, PROBLEM_UNSEEN_CALLERS);
 	}

@@ -28,6 +28,11 @@ struct comparison {
 	bool same;
 };
 
+bool sharers_can_be_compared(void)
+{
+	return syscall(SYS_kcmp, getpid(), getpid(), KCMP_VM, 0UL, 0UL) == 0;
+}
+
 static void look_same(void *arg)
 {
 	struct comparison *c = arg;

@@ -36,6 +36,8 @@ struct sharers;
 
 /* Does /proc have what the search reads? Linux 5.14 is the first that shows open inodes. */
 bool sharers_can_be_found(void);
+/* Does kcmp(2) work? */
+bool sharers_can_be_compared(void);
 
 /* Begins a search among the processes that exist now: those that a holder starts to clean up are
  * left alone. `dead_mount`: the files are on a mount that is gone. */

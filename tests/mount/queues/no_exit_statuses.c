@@ -1,6 +1,6 @@
 /*
  * no_exit_statuses.c - runs a command for which the kernel has neither the process events connector
- * nor PIDFD_GET_INFO.
+ * nor PIDFD_GET_INFO, and also lacks kcmp(2).
  */
 #include <errno.h>
 #include <linux/filter.h>
@@ -25,6 +25,7 @@ int main(int argc, char **argv)
 {
 	struct sock_filter code[] = {
 		LOAD(nr),
+		JUMP_IF(SYS_kcmp, 7, 0),
 		JUMP_IF(SYS_socket, 0, 2),
 		LOAD_ARGUMENT(2),
 		JUMP_IF(NETLINK_CONNECTOR, 4, 5),

@@ -230,10 +230,11 @@ run_client() {
 a_kernel_that_hides_processes() {
 	! status_on 1 | grep "^! kernel" || skip "this kernel does so anyway"
 	(umask 077 && ctl --json token --client --name further | jq -r .token >"$work/token")
-	run_client unshare --pid --fork --kill-child=TERM "$TOOLS/mount_no_exit_statuses" &
+	run_client unshare --pid --fork --kill-child=TERM "$TOOLS/mount_no_exit_statuses" 2>"$work/client.log" &
 	appears 1 unseen_callers 'kernel: on .*cannot see a program in /proc'
 	appears 1 no_descendants 'kernel: on .*cannot find the processes'
 	appears 1 no_exit_status 'kernel: on .*cannot learn the exit status'
+	grep -q fs.no_kcmp "$work/client.log" || fail "no warning of kcmp"
 	kill "$(pgrep -P $!)"
 	wait $!
 }
