@@ -4,6 +4,7 @@
  */
 
 #include "core/json.h"
+#include "core/reports/advice.h"
 #include "core/reports/keys.h"
 #include "core/reports/problems.h"
 
@@ -50,6 +51,7 @@ static void add_worker(cJSON *to, const struct core_worker *w)
 static cJSON *json_of(const struct problem *p, const char *text)
 {
 	const struct problem_row *row = problem_row(p->what);
+	CLEANUP(freep) char *advice = advice_for(p);
 	cJSON *json = cJSON_CreateObject();
 
 	(void)cJSON_AddStringToObject(json, "problem", row->name);
@@ -59,7 +61,7 @@ static cJSON *json_of(const struct problem *p, const char *text)
 		add_bytes(json, "name", p->name.bytes, p->name.len);
 	}
 	(void)cJSON_AddStringToObject(json, "text", text);
-	(void)cJSON_AddStringToObject(json, "advice", p->advice != NULL ? p->advice : row->advice);
+	(void)cJSON_AddStringToObject(json, "advice", advice);
 	if (p->worker != NULL) {
 		add_worker(json, p->worker);
 	}

@@ -121,7 +121,7 @@ static bool is_well(const cJSON *report)
 /* Print the names that `coordctl explain` takes, each once. */
 static void print_problem_names(const cJSON *problems)
 {
-	const char *before = "'coordctl explain NAME' has the cause of ";
+	const char *before = "For the cause, see ";
 	const cJSON *problem;
 
 	cJSON_ArrayForEach(problem, problems)
@@ -133,7 +133,7 @@ static void print_problem_names(const cJSON *problems)
 			first = first->next;
 		}
 		if (first == problem && name[0] != '\0') {
-			(void)printf("%s%s", before, name);
+			(void)printf("%s'coordctl explain %s'", before, name);
 			before = ", ";
 		}
 	}

@@ -21,7 +21,7 @@ reports() {
 	local status
 	status=$(status_on "$1") &&
 		grep -A 2 -E -e "^[!-] $3" <<<"$status" | grep '^  Next step: .' >/dev/null &&
-		grep -qE "^'coordctl explain NAME' has the cause of (.*, )?$2[,.]" <<<"$status" &&
+		grep -qE "^For the cause, see (.*, )?'coordctl explain $2'[,.]" <<<"$status" &&
 		! grep -qx 'All is well.' <<<"$status" &&
 		report_on "$1" metrics | grep "^coordfs_problem{problem=\"$2\".*} 1$" >/dev/null
 }

@@ -1,6 +1,6 @@
 // cron.js - the jobs of `coordctl cron`, and a page for each with its last runs: see ctl/cron/store.h.
 import {ask} from './ask.js';
-import {$, age, clusterTime, el, empty, facts, moment, name, output, show, span, svg} from './dom.js';
+import {$, age, clusterTime, el, empty, facts, moment, name, operand, output, show, span, svg} from './dom.js';
 import {cronLink, opened} from './route.js';
 
 export const CRON_DIR = 'once-per-cron';
@@ -142,7 +142,7 @@ export async function showCronJob() {
 	show('h-cron-job', 'Cron job ', name(job));
 	if (record) {
 		show('cron-overview', [
-			runs.length ? picture(runs) : empty('It has not run yet. This starts it now:', 'coordctl cron run NAME'),
+			runs.length ? picture(runs) : empty('It has not run yet. This starts it now:', `coordctl cron run ${operand(job)}`),
 			facts([['State', health(record)], ['Schedule', schedule(record)], ['Next run', nextRun(record)],
 				['Last success', record.succeeded ? `${age(record.succeeded * 1000)} ago` : 'none yet'],
 				['Other times on', record.differs && el('span', {class: 'bad'}, name(String(record.differs)))]])]);

@@ -72,6 +72,12 @@ export const visible = (text) => text.replace(/[\p{Cc}\u200b-\u200f\u2028-\u202e
 export const name = (text) => el('bdi', {}, visible(text));
 
 /**
+ * A name as the last word of a shell's command.
+ * @param {string} text
+ */
+export const operand = (text) => (text[0] === '-' ? '-- ' : '') + (/^[\w%+,./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+
+/**
  * A sentence of the node, which puts commands into backticks.
  * @param {string} text
  */

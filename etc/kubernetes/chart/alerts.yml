@@ -357,7 +357,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "queue {{ $labels.queue }}: is paused, and messages wait"
-          description: "Next step: run `coordctl queue resume`."
+          description: "Next step: run `coordctl queue resume NAME`."
       - alert: CoordfsDeadLetters
         expr: max without (instance, pod) (coordfs_problem{problem="dead_letters"})
         for: 0s

@@ -144,6 +144,30 @@ queues_and_locks_that_wait() {
 	becomes_well 1
 }
 
+# follow_advice PROBLEM: runs the last command of each next step, as a person would paste it.
+follow_advice() {
+	report_on 1 problems | jq -r --arg p "$1" '.problems[] | select(.problem == $p) | .advice | split("`")[-2]' >"$work/pasted"
+	# shellcheck disable=SC1090
+	. <(sed 's/^coordctl/ctl/' "$work/pasted")
+}
+
+has_paused_queues() { [ "$(status_on 1 | grep -c ': paused for')" = "$1" ]; }
+
+advice_can_be_pasted() {
+	# shellcheck disable=SC2016 # names that a shell must not expand
+	local name names=(-n "it's  \"two\"" '$(false);*' $'line\nbreak\e[0m' größe)
+	for name in "${names[@]}"; do
+		echo job >"$(mnt 1)/queues/$name"
+		ctl queue pause -- "$name"
+	done
+	wait_until 20 has_paused_queues "${#names[@]}"
+	follow_advice queue_paused
+	goes 1 queue_paused
+	for name in "${names[@]}"; do
+		expect_equal job "$(cat "$(mnt 1)/queues/$name@drain")"
+	done
+}
+
 # A client has no bytes of values. The zone is one in which no day ends meanwhile.
 a_periodic_job_that_fails_or_stays_away() {
 	local -x TZ="DAY$(($(date -u +%-H) - 12))"
@@ -160,7 +184,7 @@ a_periodic_job_that_fails_or_stays_away() {
 	goes c1 periodic_job
 	ctl_on 2 lock run --once-per 1s tick -- true
 	appears 1 periodic_job 'periodic job once-per-1s/tick: a whole period has passed without a run'
-	rm "$(mnt 3)/cache/once-per-1s/tick"
+	follow_advice periodic_job
 	goes 1 periodic_job
 }
 
@@ -314,6 +338,7 @@ run_cases \
 	a_quota_that_is_reached \
 	finished_jobs_that_would_fill_the_store \
 	queues_and_locks_that_wait \
+	advice_can_be_pasted \
 	a_periodic_job_that_fails_or_stays_away \
 	a_disk_that_fills_and_fails_a_backup \
 	a_backup_that_fails_at_its_destination \

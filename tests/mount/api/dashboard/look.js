@@ -95,6 +95,7 @@ const looks = {
 		await shows(page, '#periodic-list pre', /^no <b>disk\n\tat main$/);
 		await shows(page, '#cron-list tr', /<b>backup.*0 2 \* \* mon-fri UTC.*failed \(3\).*failed/);
 		await shows(page, '#problems li', /Cron job shop\/<b>backup/);
+		await shows(page, '#problems code', "coordctl cron run 'shop/<b>backup'");
 		await page.locator('#problems a', {hasText: '<b>backup'}).click();
 		await shows(page, '#cron-run-list tr', /failed \(3\).*no <i>database/);
 		await page.getByRole('img', {name: '1 of the last 2 are done'}).waitFor();

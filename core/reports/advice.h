@@ -1,0 +1,13 @@
+/*
+ * advice.h - the next step for a problem, with commands that can be pasted into a shell.
+ */
+#ifndef COORDFS_REPORTS_ADVICE_H
+#define COORDFS_REPORTS_ADVICE_H
+
+#include "core/reports/problems.h"
+
+/* If a command of the table ends with NAME, the name of the queue or job takes the place of its
+ * last word. The caller frees the text. */
+char *advice_for(const struct problem *p);
+
+#endif
