@@ -19,6 +19,7 @@
 #include "core/queues/queues.h"
 #include "core/reports/events.h"
 #include "core/reports/keys.h"
+#include "core/reports/past.h"
 #include "core/reports/turns.h"
 #include "core/state/access.h"
 
@@ -346,7 +347,6 @@ static void report_queue(struct json *j, const struct core_queue_info *info)
 	json_u64(j, "died", info->died);
 	json_u64(j, "changed", info->changed_unix_ms);
 	json_u64(j, "oldest", info->oldest_unix_ms);
-	json_u64(j, "done", info->done);
 }
 
 static void report_queues(const struct node *n, struct json *j)
@@ -369,6 +369,7 @@ static void report_queues(const struct node *n, struct json *j)
 		json_open(j, NULL, '{');
 		queue_describe(n, q, &info);
 		report_queue(j, &info);
+		json_u64(j, "done", past_done(n, q));
 		json_u64(j, "retrying", q->n_retrying);
 		if (q->finished.bytes > 0) {
 			json_u64(j, "finished_bytes", q->finished.bytes);

@@ -35,6 +35,7 @@ struct queue_samples {
 struct queue_past {
 	uint64_t queue;
 	uint64_t done, died;           /* the queue's counters at the last sample */
+	uint64_t all_done;             /* since this node started, up to the last sample */
 	uint64_t failed;               /* deliveries since the last sample */
 	struct queue_samples *samples; /* owned; NULL: all are 0 */
 	bool examined, chosen;         /* only in sample() */
@@ -98,6 +99,13 @@ static struct job_counts since_sample(const struct past *p, const struct queue *
 		.died = q->n_died - MIN(known->died, q->n_died)};
 }
 
+uint64_t past_done(const struct node *n, const struct queue *q)
+{
+	const struct queue_past *known = find(n->past, q);
+
+	return (known != NULL ? known->all_done : 0) + since_sample(n->past, q).done;
+}
+
 static bool has_any(struct job_counts c)
 {
 	return c.done > 0 || c.failed > 0 || c.died > 0;
@@ -130,6 +138,7 @@ static void restart_counts(struct past *p, const struct turns *queues)
 		struct queue_past *known = find_or_add(p, q);
 
 		if (known != NULL) {
+			known->all_done += since_sample(p, q).done;
 			known->done = q->n_done;
 			known->died = q->n_died;
 			known->failed = 0;
@@ -239,7 +248,8 @@ void past_tick(struct node *n)
 		restart_counts(p, &queues);
 		p->counting = true;
 	}
-	if (n->now_ms >= p->due_ms) {
+	/* Before its first session, a node has not replayed its log, and its queues seem empty. */
+	if (n->now_ms >= p->due_ms && (p->counting || p->taken > 0)) {
 		p->due_ms = n->now_ms + SAMPLE_EVERY_MS;
 		sample(n, p);
 	}

@@ -17,6 +17,9 @@ void past_queue_event(struct node *n, const struct queue_event *e);
 /* The node has a new state, whose counters do not continue those of the old one. */
 void past_restored(struct node *n);
 
+/* The jobs that were done since this node started, without those of its replayed log. */
+uint64_t past_done(const struct node *n, const struct queue *q);
+
 /* The samples: how many messages each queue had, how many of its jobs were done or failed, and how
  * many requests waited for locks. */
 void past_report(const struct node *n, cJSON *root);

@@ -57,7 +57,7 @@ struct core_queue_info {
 	uint64_t paused_unix_ms; /* with attr.paused: since when */
 	uint64_t changed_unix_ms;
 	uint64_t oldest_unix_ms; /* when the oldest message was pushed, or later; 0: none */
-	uint64_t done;           /* messages finished since this node started */
+	uint64_t done;           /* grows with each finished message; not replicated */
 	uint64_t owner;          /* the node that delivers its messages; 0: there is none now */
 	bool here;               /* this node is the owner */
 	bool counted;       /* the next two are known: the owner does, and other nodes that have

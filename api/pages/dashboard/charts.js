@@ -6,7 +6,7 @@ const MINUTES = [6, 10, 20, 40, 60]; // the widths that a chart can have
 
 /** @typedef {{kind: string, label: string, samples: number[]}} Series its class, its name, and its samples, oldest first */
 
-/** @typedef {{every_ms: number, waits: number[]}} Past the report */
+/** @typedef {{every_ms: number, waits: number[], cut?: boolean}} Past the report */
 
 /**
  * The time that the samples cover. A node loses them when it is restarted.
@@ -19,6 +19,12 @@ const covered = ({every_ms: every, waits}) => (waits.length * every < 3600000 ? 
  * @param {Past} past
  */
 export const chartMinutes = ({every_ms: every, waits}) => MINUTES.find((minutes) => waits.length * every <= minutes * 60000) ?? 60;
+
+/**
+ * The depths of a queue that the report does not list: it was empty, unless nobody has looked.
+ * @param {Past} past
+ */
+export const unlistedDepths = (past) => (past.waits.length && !past.cut ? [0] : []);
 
 /** @param {string} label @param {Element[]} paths */
 const frame = (label, paths) => svg('svg', {class: 'chart', viewBox: `0 0 ${W} ${H}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': label},

@@ -1,7 +1,7 @@
 // lists.js - what needs attention, queues and locks: first what is stuck, then the largest.
 import {breakButton} from './act.js';
 import {hasToken, isWritable, urlOf} from './ask.js';
-import {chart, chartMinutes} from './charts.js';
+import {chart, chartMinutes, unlistedDepths} from './charts.js';
 import {$, age, colour, count, el, empty, machine, name, number, sentence, show, visible, who} from './dom.js';
 import {cronLink, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
@@ -138,7 +138,7 @@ export function showQueues(report, problems, past) {
 				'aria-label': `${count(q.dead, 'dead letter', 'dead letters')} of ${visible(q.name)}`}, number(q.dead)) : '–'),
 			el('td', {class: 'num'}, readers(q, stuck.has(q.name))),
 			el('td', {class: 'num quiet optional'}, q.oldest ? age(q.oldest) : '–'),
-			el('td', {class: 'num optional'}, chart([...(depths.get(q.id) || [0]), q.depth], past, `Messages in ${visible(q.name)}`))),
+			el('td', {class: 'num optional'}, chart([...(depths.get(q.id) || unlistedDepths(past)), q.depth], past, `Messages in ${visible(q.name)}`))),
 		missing);
 }
 

@@ -3,7 +3,7 @@
 // The node decides who may see and change the messages.
 import {pauseButton, purgeButton} from './act.js';
 import {askJson, explain, isWritable} from './ask.js';
-import {axesChart, barChart} from './charts.js';
+import {axesChart, barChart, unlistedDepths} from './charts.js';
 import {$, age, el, empty, facts, machine, name, number, shorten, show, span, who} from './dom.js';
 import {LISTS, body, closeMessages, showMessages} from './messages.js';
 import {opened, queueLink} from './route.js';
@@ -44,7 +44,7 @@ function showFinished(queue, answer) {
 
 /** @param {any} q @param {any} past */
 function showOverview(q, past) {
-	const {depths, done, died, failed} = past.queues.find((/** @type {any} */ known) => known.id === q.id) || {depths: [0], done: [0], died: [0]};
+	const {depths, done, died, failed} = past.queues.find((/** @type {any} */ known) => known.id === q.id) || {depths: unlistedDepths(past), done: [0], died: [0]};
 	const series = [{kind: 'died', label: 'died', samples: died}, {kind: 'done', label: 'done', samples: done}];
 	if (failed) series.splice(1, 0, {kind: 'retried', label: 'failed, to be retried', samples: failed.map((/** @type {number} */ n, /** @type {number} */ i) => Math.max(0, n - died[i]))});
 	show('queue-overview', el('div', {class: 'charts'}, barChart(series, past), axesChart([...depths, q.depth], past, 'Queued jobs')),

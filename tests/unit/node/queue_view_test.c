@@ -544,6 +544,35 @@ static void the_last_hour_has_jobs_done_and_failed(void **state)
 	assert_true(past_has(w, 3, "\"queues\":[]"));
 }
 
+static bool has_done(struct world *w, uint64_t id, const char *count)
+{
+	CLEANUP(freep) char *queues = core_report(core_at(w, id), CORE_REPORT_QUEUES);
+	char text[64];
+
+	(void)snprintf(text, sizeof text, "\"done\":%s,\"retrying\"", count);
+	return strstr(queues, text) != NULL;
+}
+
+static void a_restarted_node_shows_no_old_job_and_no_false_zero(void **state)
+{
+	struct world *w = *state;
+	struct one o;
+
+	push(w, 1, "m1");
+	push(w, 1, "m2");
+	crash(w, 3);
+	restart(w, 3);
+	pass(w, 15000);
+	assert_true(past_has(w, 3, "\"depths\":[2]"));
+	assert_true(has_done(w, 3, "0"));
+	pop(w, 1, &o);
+	a_while(w);
+	ack(w, 1, &o);
+	pass(w, 45000);
+	assert_true(has_done(w, 3, "1"));
+	assert_true(has_done(w, 2, "2"));
+}
+
 /* Everybody looked at a green page while 5000 messages had no reader. */
 static void messages_that_nobody_reads_are_a_problem(void **state)
 {
@@ -590,6 +619,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		queue_test(only_the_owner_has_the_figures_that_are_added_up),
 		queue_test(the_last_hour_has_jobs_done_and_failed),
+		queue_test(a_restarted_node_shows_no_old_job_and_no_false_zero),
 		queue_test(messages_that_nobody_reads_are_a_problem),
 		queue_test(a_queue_is_read_while_its_worker_is_busy_elsewhere),
 		queue_test(what_is_in_hand_stays_there_when_the_owner_dies),
