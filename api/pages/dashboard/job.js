@@ -1,7 +1,7 @@
 // job.js - the details of one job, in a dialog over the page of its queue. It follows the job from state to state.
 import {jobButtons} from './act.js';
 import {askJson, explain, isWritable} from './ask.js';
-import {$, block, clusterTime, el, empty, facts, machine, moment, name, number, output, show, span, who} from './dom.js';
+import {$, block, clusterTime, el, empty, exactSpan, facts, machine, moment, name, number, output, show, span, who} from './dom.js';
 import {findOldReason} from './listing.js';
 import {LISTS, reason} from './messages.js';
 import {opened, queueLink} from './route.js';
@@ -14,7 +14,7 @@ const states = {
 	delayed: ({due}) => `delayed until ${moment(due * 1000)}, in ${span(due * 1000 - clusterTime())}`,
 	in_flight: ({worker: w}) => ['in flight', w && [` for ${span(w.age * 1000)}: `, el('bdi', {}, who(w)), ' on ', el('bdi', {}, machine(w))]],
 	dead: () => el('span', {class: 'bad'}, 'dead'),
-	done: (job) => [`done at ${moment(job.finished_at * 1000)}, in ${span(job.duration * 1000)}, on `, el('bdi', {}, machine(job))],
+	done: (job) => [`done at ${moment(job.finished_at * 1000)}, in ${exactSpan(job.duration * 1000)}, on `, el('bdi', {}, machine(job))],
 	gone: () => 'gone: it is done, was removed, or was never in this queue',
 };
 

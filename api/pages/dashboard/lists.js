@@ -52,10 +52,10 @@ const title = (p) => {
 const isWait = (p) => p.kind === 'lock' || p.kind === 'job' || p.kind === 'client';
 
 /**
- * The number of problems that are alarms. Waits are last in the report, so it leaves these out first.
+ * The number of problems in the list, or 0 if none is an alarm.
  * @param {{total: number, problems: Problem[]}} report
  */
-export const alarms = ({total, problems}) => (problems.some(isWait) ? problems.filter((p) => !isWait(p)).length : total);
+export const alarms = ({total, problems}) => (problems.every(isWait) ? 0 : total);
 
 /** @param {{total: number, problems: Problem[]}} report */
 export function showProblems({total, problems}) {

@@ -4,7 +4,7 @@
 import {pauseButton, purgeButton} from './act.js';
 import {askJson, explain, isWritable} from './ask.js';
 import {axesChart, barChart, unlistedDepths} from './charts.js';
-import {$, age, el, empty, facts, machine, name, number, shorten, show, span, who} from './dom.js';
+import {$, age, el, empty, exactSpan, facts, machine, name, number, shorten, show, span, who} from './dom.js';
 import {LISTS, body, closeMessages, showMessages} from './messages.js';
 import {opened, queueLink} from './route.js';
 import {rewindTables, showTable} from './table.js';
@@ -39,7 +39,7 @@ function showFinished(queue, answer) {
 		el('td', {class: 'text'}, body({message: shorten(job.excerpt, BODY_CHARACTERS)}), el('small', {},
 			el('a', {href: queueLink(queue, opened('list'), job.id), 'data-key': `open ${job.id}`}, `Job ${job.id}`), ` · done ${age(job.finished_at * 1000)} ago`)),
 		el('td', {class: 'text'}, el('bdi', {}, machine(job))),
-		el('td', {class: 'num'}, span(job.duration * 1000))), 0);
+		el('td', {class: 'num'}, exactSpan(job.duration * 1000))), 0);
 }
 
 /** @param {any} q @param {any} past */
@@ -51,7 +51,7 @@ function showOverview(q, past) {
 		facts([['Done since this node started', number(q.done)], ['Died since the queue was made', number(q.died)],
 			['Attempts', q.max_deliveries ? number(q.max_deliveries) : 'any number'],
 			['Backoff', q.backoff_ms ? `${q.backoff_ms / 1000} s` : 'none'], ['Timeout', q.timeout_ms ? `${q.timeout_ms / 1000} s` : 'none'],
-			['Rate', q.rate !== '0' && q.rate], ['Results are kept for', q.keep_results_ms > 0 && span(q.keep_results_ms)]]));
+			['Rate', q.rate !== '0' && q.rate], ['Results are kept for', q.keep_results_ms > 0 && exactSpan(q.keep_results_ms)]]));
 }
 
 /** @param {boolean} hidden */

@@ -18,6 +18,19 @@ async function isAbove(page, upper, lower) {
 	if (a.y >= b.y) throw new Error(`${upper} is not above ${lower}`);
 }
 
+// Runs in the page, and returns what is wrong there.
+function flaws() {
+	const pen = document.createElement('canvas').getContext('2d');
+	const cut = [...document.querySelectorAll('input[placeholder]')].filter((input) => {
+		pen.font = getComputedStyle(input).font;
+		return input.clientWidth > 0 && pen.measureText(input.placeholder).width > input.clientWidth - 44; // padding, and the cross
+	});
+	const badge = /^(\d+) thing/.exec(document.getElementById('state')?.textContent);
+	const listed = document.querySelectorAll('#problems li').length;
+	const miscounts = badge && listed <= 100 && Number(badge[1]) !== listed;
+	return [...cut.map((input) => `"${input.placeholder}" does not fit`), ...(miscounts ? [`the badge counts ${badge[1]} of ${listed}`] : [])];
+}
+
 const looks = {
 	async prefix(page) {
 		await shows(page, '#lock-list tr', 'build');
@@ -113,7 +126,7 @@ const looks = {
 		await shows(page, '#job', /in flight for .*sh \d+ on .*node 1.*panorama\.tiff/s);
 		await press(page, 'button', 'Close');
 		await page.locator('#finished tr', {hasText: 'meadow.jpg'}).getByRole('link').click();
-		await shows(page, '#job', /State\s*done at.*meadow\.jpg/s);
+		await shows(page, '#job', /State\s*done at.*, in [\d.]+ s, .*meadow\.jpg/s);
 		await press(page, 'button', 'Close');
 		await press(page, 'link', /^Delayed/);
 		await shows(page, '#jobs tr', /sunset\.jpg.*due in \d+ min.*key sunset/);
@@ -188,6 +201,7 @@ async function look(browser, size, colorScheme) {
 	await looks[what](page);
 	const wide = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 	if (wide > 0) wrong.push(`${wide} pixels too wide`);
+	wrong.push(...await page.evaluate(flaws));
 	if (what !== 'keyboard') await page.screenshot({path: `${picture}-${what}-${size}.png`, fullPage: true});
 	if (size === 'phone' && deeds[what]) await deeds[what](page);
 	if (wrong.length) throw new Error(`${size}, ${colorScheme}: ${wrong.join('; ')}`);
