@@ -64,7 +64,7 @@ END {
 	ratio_row("time of a read", "read_1c_p50")
 	ratio_row("time of open, read and close", "openread_1c_p50")
 	print ""
-	print "| | coordfs | etcd | NATS | Redis, durable | Redis, not durable |"
+	print "| what | coordfs | etcd | NATS | Redis, durable | Redis, not durable |"
 	print "|---|---|---|---|---|---|"
 	row("lock + unlock, 1 client, p50", "lock_1c_p50")
 	row("the same, p99", "lock_1c_p99")

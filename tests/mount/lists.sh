@@ -17,7 +17,7 @@ WITHOUT_MOUNTS="cron no_mount api_leases api_tables api_waits coordctl_once coor
 # Not in CI, which has no time for them. The first two lines build a system or boot one. The next two repeat, at length, faults
 # and loads that the generated histories have too. Those of the last line repeat others on Redis, or need an idle machine.
 RELEASE="containers debian_kernel manual package
-	filesystems newest_libfuse programs_npm publish
+	filesystems newest_libfuse programs_npm publish site
 	delegation inotify_kills kill_steps supervisor
 	api_crowd benchmarks cache_coherence many_waiters slow_link
 	store_cache store_queues proxies_faults"
@@ -38,7 +38,7 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
 	queue_workers queue_idioms programs_languages discovery
-	archive benchmarks containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse publish readme_tour supervisor_limits upgrade"
+	archive benchmarks containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse publish readme_tour site supervisor_limits upgrade"
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
