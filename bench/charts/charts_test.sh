@@ -42,11 +42,11 @@ cp "$docs/benchmarks.md" "$work"
 cp "$docs"/pictures/*.txt "$work/pictures"
 draw
 cmp "$docs/benchmarks.md" "$work/benchmarks.md" || fail "the table is not that of the figures: run bench/scenarios.sh --draw"
-# The figures of a row in the README are cells of one row of the table, in the same order.
+# The figures of a row in the README are cells of one row of a table, in the same order.
 sed -n '/^## How fast/,/^!/p' "$docs/../README.md" | grep '^|' | tail -n +3 >"$work/rows"
 while read -r row; do
 	cells=$(grep -o -E '[0-9][0-9.,]*( us| ms|/s)' <<<"$row" | sed 's/\./\\./g; s/.*/| & .*/' | tr -d '\n') || fail "no figure in $row"
-	grep -q "^|[^|]*$cells" "$work/table" || fail "the README has figures that docs/benchmarks.md has not: $row"
+	grep -q "^|[^|]*$cells" "$work/benchmarks.md" || fail "the README has figures that docs/benchmarks.md has not: $row"
 done <"$work/rows"
 while read -r picture; do
 	python3 -c 'import sys, xml.dom.minidom as xml; xml.parse(sys.argv[1])' "$work/$picture" || fail "$picture is no SVG"

@@ -76,6 +76,7 @@ nav:
       - The map of the code: core/README.md
       - Tests: tests/README.md
       - Generated histories: tests/histories/README.md
+      - docs/measuring.md
       - docs/dependencies.md
   - CHANGELOG.md
   - SECURITY.md
