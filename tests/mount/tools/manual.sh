@@ -194,7 +194,7 @@ the_recipes_work_in_a_shell() {
 one_server_runs_the_line_of_the_crontab() {
 	local i
 	need_cluster
-	at 1 rm /mnt/coord/cache/once-per-day/report # of the recipe in the shell
+	at 1 rm -f /mnt/coord/cache/once-per-day/report
 	for i in 1 2 3; do
 		stand_in "$i" send-report
 		block report | at "$i" crontab -
