@@ -23,6 +23,7 @@ another_nodes_changes_are_seen_as_a_whole() {
 	"$SOURCE/tests/mount/cache/cache_nodes.py" "$(value 1 nodes)" "$(value 2 nodes)"
 }
 
+# Checks V24.
 only_a_rewrite_elsewhere_differs_from_a_local_disk() {
 	mkdir "$(value 1 contract)"
 	"$SOURCE/tests/mount/cache/cache_contract.py" "$(value 1 contract)" "$(value 2 contract)"

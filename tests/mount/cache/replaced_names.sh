@@ -68,7 +68,7 @@ all_answers_are_right() {
 	done
 }
 
-# Checks V2.
+# Checks V2, V25.
 reads_wait_for_the_new_names() {
 	make_tree reads
 	cut_node_3_off

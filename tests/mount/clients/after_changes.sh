@@ -19,6 +19,7 @@ a_queue_has_its_new_mode() { check mode_of_queue; }
 
 a_lock_is_not_refused_for_its_old_mode() { check mode_of_lock; }
 
+# Checks V13.
 the_time_of_a_directory_changes_with_its_names() { check time_of_directory; }
 
 python_imports_a_module_that_was_just_added() { check added_module; }

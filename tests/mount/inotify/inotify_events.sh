@@ -165,6 +165,7 @@ events_come_without_openat2() {
 	TREE=$work/tree in_python no_call_reaches_another_mount extra
 }
 
+# Checks V25.
 a_mount_without_in_modify_reports_that() {
 	local -a as=(python3 -B "$SOURCE/tests/mount/inotify/refuse.py" fallocate)
 	with_client
