@@ -16,7 +16,7 @@ struct answer {
 	 * -ENOENT        there is no socket: the node has stopped, and has released all it held
 	 * -ECONNREFUSED  nobody listens: the node has died
 	 * -ETIMEDOUT     the time is over
-	 * -EREMOTEIO     a proxy has got no answer
+	 * -EREMOTEIO     a proxy has answered in the place of a node
 	 * or another negative errno. */
 	int error;
 	bool broke_off;  /* the error came within the body of the answer */

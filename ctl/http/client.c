@@ -442,12 +442,27 @@ static char *print_body(const struct call *call, uint64_t wait_ms)
 	return call->body != NULL ? cJSON_PrintUnformatted(call->body) : NULL;
 }
 
-/* Every error of a node is JSON with these two fields. */
-static bool is_from_proxy(const struct answer *a)
+/* A node answers with a JSON object, except for streams and metrics, and each of its errors has two
+ * fields. A 413 means the same from a proxy as from a node. */
+static bool is_from_proxy(const struct exchange *x, const struct answer *a)
 {
-	return a->status == 502 || a->status == 504 ||
-	       (a->status == 503 && !(cJSON_HasObjectItem(a->json, "error") &&
-					    cJSON_HasObjectItem(a->json, "message")));
+	if (a->status == 502 || a->status == 504) {
+		return true;
+	}
+	if ((!x->client->is_url && a->status != 503) || a->status == 413) {
+		return false;
+	}
+	if (a->status == 200) {
+		return !cJSON_IsObject(a->json) && x->call->piece == NULL &&
+		       strcmp(x->call->path, "/metrics") != 0;
+	}
+	return !cJSON_HasObjectItem(a->json, "error") || !cJSON_HasObjectItem(a->json, "message");
+}
+
+/* Does a proxy's own answer with this status suggest that the URL leads to no node? */
+static bool is_astray(unsigned status)
+{
+	return status < 500 && status != 408 && status != 429;
 }
 
 static struct answer answer_of(const struct transfer *t, int rc)
@@ -464,7 +479,7 @@ static struct answer answer_of(const struct transfer *t, int rc)
 			.error = was_silent ? -ETIMEDOUT : rc, .broke_off = x->len > 0};
 	}
 	a.json = cJSON_Parse(a.text);
-	if (is_from_proxy(&a)) {
+	if (is_from_proxy(x, &a)) {
 		x->client->proxy_status = a.status;
 		answer_fini(&a);
 		a.error = -EREMOTEIO;
@@ -514,10 +529,13 @@ static enum try_end end_of(const struct transfer *t, const struct answer *a)
 }
 
 /* Record what a try has shown about the nodes. */
-static void learn(struct client *c, const struct transfer *t, enum try_end end)
+static void learn(
+	struct client *c, const struct transfer *t, const struct answer *a, enum try_end end)
 {
-	c->reached |= !t->unsent;
-	c->speaks_http |= t->status != 0;
+	if (a->error != -EREMOTEIO || !is_astray(t->status)) {
+		c->reached |= !t->unsent;
+		c->speaks_http |= t->status != 0;
+	}
 	if (end == TRY_ANSWERED || end == TRY_FORBIDDEN) {
 		end_outage(c);
 	} else {
@@ -565,7 +583,7 @@ static struct try_report try_once(
 	if (end == TRY_KILLED && is_of_grant(call)) {
 		ret_answer->error = -ECONNREFUSED;
 	}
-	learn(c, &t, end);
+	learn(c, &t, ret_answer, end);
 	return (struct try_report){.end = end,
 		.sent = !t.unsent,
 		.sent_twice = t.repeated,
@@ -674,6 +692,12 @@ static _Noreturn void fail_far(const struct client *c, int error)
 		ctl_fail(
 			CTL_FAILED, "--ca: %s has no certificate that can be read", getenv(CTL_CA));
 	case -EREMOTEIO:
+		if (is_astray(c->proxy_status)) {
+			ctl_fail(CTL_FAILED,
+				"%s: the answer (HTTP %u) is not from a node: check the path in "
+				"--url, and the proxy's routes",
+				c->socket, c->proxy_status);
+		}
 		ctl_fail(CTL_FAILED,
 			"%s: the proxy has got no answer from a node (HTTP %u): check the nodes, "
 			"and the proxy's log",

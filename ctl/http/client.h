@@ -6,7 +6,7 @@
  * failure. Requests about a lock or a message go to the node that has granted it, unless they have
  * a "lease_id". retry.h decides whether a request is repeated.
  *
- * A URL may lead to a proxy, behind which each request can reach another node. An error that the
+ * A URL may lead to a proxy, behind which each request can reach another node. An answer that the
  * proxy has made itself counts as a broken connection.
  */
 #ifndef COORDFS_CTL_HTTP_CLIENT_H

@@ -69,8 +69,8 @@ static void record(struct retry *r, const struct try_report *t)
 static enum retry_step bridge(struct retry *r, const struct try_report *t)
 {
 	const uint64_t spent_ms = t->now_ms - r->began_ms;
-	/* A URL may name a port with another protocol. */
-	const bool is_node = r->n_urls != 1 || t->speaks_http || !t->in_outage;
+	/* A URL may name a port with another protocol, or another site. */
+	const bool is_node = (r->n_urls != 1 && t->reached) || t->speaks_http || !t->in_outage;
 
 	if (t->end == TRY_KILLED && !t->in_outage) {
 		return RETRY_AFTER_PAUSE;
