@@ -18,6 +18,7 @@ struct transfer {
 	const char *header;  /* a further one; NULL: none. On a socket, only for a POST */
 	uint64_t limit_ms;   /* 0: none */
 	bool outlasts_start; /* on a socket: `limit_ms` does not run while coordd takes over */
+	bool only_once; /* at a URL: fail if a kept connection breaks, and send no second copy */
 	/* Both return false to end the transfer. The second is called about once a second, and may
 	 * be NULL. */
 	bool (*on_data)(struct transfer *t, const char *data, size_t len);

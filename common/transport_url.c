@@ -59,11 +59,15 @@ static bool has_sent(CURL *easy)
 	return sent_bytes > 0;
 }
 
-/* A command run by coordctl must not inherit this connection, which may have root's rights. */
+/* libcurl opens a connection, perhaps to send the request again.
+ * A command run by coordctl must not inherit this connection, which may have root's rights. */
 static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
 	const struct url_transport *u = arg;
 
+	if (u->transfer->only_once && has_sent(u->easy)) {
+		return CURL_SOCKOPT_ERROR;
+	}
 	u->transfer->repeated = has_sent(u->easy);
 	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }

@@ -32,6 +32,8 @@ struct call {
 	bool is_idempotent; /* a second copy does no harm, as with a key or a "version" */
 	bool only_once;     /* the caller reports a lost answer, and does not wait for the node */
 
+	bool tells_repeat; /* the caller warns of a second copy after a kept connection broke */
+
 	uint64_t deadline_ms; /* the call returns by then; 0: after CALL_PATIENCE_MS */
 	uint64_t try_ms;      /* for the answer to one try, beyond its wait */
 	bool may_trickle; /* at a URL, an answer may pass the deadline while its data keeps coming

@@ -563,6 +563,7 @@ static struct try_report try_once(
 	struct transfer t = {.node = node,
 		.path = call->path,
 		.body = body,
+		.only_once = r->class == ROUTE_ONCE && !call->grants && !call->tells_repeat,
 		.on_data = on_data,
 		.on_header = on_header,
 		.arg = &x};

@@ -125,7 +125,7 @@ static struct answer send_batch(struct pusher *p, size_t from, size_t n)
 
 	(void)snprintf(key, sizeof key, "%s-%zu", p->key, p->pushed);
 	a = CALL(p->client, "/queue/push", body_of(p, from, n), .key = has_key ? key : NULL,
-		.is_idempotent = has_key);
+		.is_idempotent = has_key, .tells_repeat = true);
 	if (has_key && a.repeated && p->unanswered == 0) {
 		p->unanswered = n;
 	}
