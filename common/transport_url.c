@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 
 #include "include/coordfs/util.h"
@@ -14,7 +15,31 @@ struct url_transport {
 	CURL *easy;
 	const char *authority;     /* borrowed */
 	struct transfer *transfer; /* borrowed during perform() */
+	bool blocks_signals;
+	sigset_t mask; /* with `blocks_signals`: the one to restore */
 };
+
+/* CURLOPT_RESOLVER_START_FUNCTION. The thread of a lookup inherits the signal mask, and may outlive
+ * the transfer. It must not take signals that the process later reads from a signalfd. */
+static int on_lookup(void *resolver, void *reserved, void *arg)
+{
+	struct url_transport *u = arg;
+	sigset_t all;
+
+	if (!u->blocks_signals) {
+		(void)sigfillset(&all);
+		u->blocks_signals = pthread_sigmask(SIG_BLOCK, &all, &u->mask) == 0;
+	}
+	return 0;
+}
+
+static void restore_signals(struct url_transport *u)
+{
+	if (u->blocks_signals) {
+		u->blocks_signals = false;
+		(void)pthread_sigmask(SIG_SETMASK, &u->mask, NULL); /* cannot fail */
+	}
+}
 
 static void note_status(const struct url_transport *u)
 {
@@ -46,9 +71,11 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
 static int on_progress(
 	void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
 {
-	struct transfer *t = arg;
+	struct url_transport *u = arg;
+	struct transfer *t = u->transfer;
 
-	return !t->on_second(t);
+	restore_signals(u);
+	return t->on_second != NULL && !t->on_second(t);
 }
 
 static bool has_sent(CURL *easy)
@@ -159,11 +186,15 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 		(void)libcurl.setopt(u->easy, CURLOPT_HEADERFUNCTION, on_header);
 		(void)libcurl.setopt(u->easy, CURLOPT_HEADERDATA, t);
 	}
-	if (t->on_second != NULL) {
-		(void)libcurl.setopt(u->easy, CURLOPT_NOPROGRESS, 0L);
-		(void)libcurl.setopt(u->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
-		(void)libcurl.setopt(u->easy, CURLOPT_XFERINFODATA, t);
-	}
+	(void)libcurl.setopt(u->easy, CURLOPT_NOPROGRESS, 0L);
+	(void)libcurl.setopt(u->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
+	(void)libcurl.setopt(u->easy, CURLOPT_XFERINFODATA, u);
+	(void)libcurl.setopt(u->easy, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
+	(void)libcurl.setopt(u->easy, CURLOPT_RESOLVER_START_DATA, u);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+	/* Otherwise libcurl waits for the end of a lookup, whatever the limit is. */
+	(void)libcurl.setopt(u->easy, CURLOPT_QUICK_EXIT, 1L);
+#endif
 	if (t->prepare != NULL) {
 		t->prepare(t, u->easy);
 	}
@@ -178,6 +209,7 @@ static int perform(struct transport *self, struct transfer *t)
 	u->transfer = t;
 	set_options(u, headers);
 	code = libcurl.perform(u->easy);
+	restore_signals(u);
 	note_status(u);
 	t->code = (int)code;
 	t->unsent = is_unsent(u->easy, code);

@@ -66,6 +66,9 @@ struct exchange {
 	bool was_slow; /* the try was given up at `slow_ms` */
 };
 
+/* The index of the node that has granted last. The clients that renew and release begin there. */
+static _Atomic size_t last_granter;
+
 static struct transport *new_transport(const struct client *c)
 {
 	const char *why = NULL;
@@ -107,6 +110,7 @@ struct client *client_new(const char *socket)
 	c->list = xstrdup(socket);
 	c->is_url = client_is_url(socket);
 	split_nodes(c);
+	c->next = last_granter % c->n_nodes;
 	c->transport = new_transport(c);
 	c->token = c->is_url ? token_file_get() : NULL;
 	c->end_ms = CALL_NEVER;
@@ -655,6 +659,7 @@ struct answer client_call(struct client *c, const struct call *call)
 	}
 	if (call->grants && a.status == 200) {
 		c->granter = c->socket;
+		last_granter = c->next;
 		c->leased = names_lease(c, call);
 	}
 	cJSON_Delete(call->body);
