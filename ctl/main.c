@@ -8,6 +8,8 @@
 #include "include/coordfs/version.h"
 #include "ctl/arguments.h"
 #include "ctl/ctl.h"
+#include "ctl/http/client.h"
+#include "ctl/http/url_files.h"
 #include "ctl/main.h"
 #include "ctl/run/signals.h"
 
@@ -52,6 +54,9 @@ void ctl_main(int argc, char **argv)
 	}
 	arguments_check(&arguments, &ctl);
 	ctl.names_node = ctl.socket != NULL;
+	if (ctl.socket != NULL && client_is_url(ctl.socket)) {
+		url_files_pin();
+	}
 	if (!arguments.command->offline) { /* the others wait for children of their own */
 		signals_act_as_init();
 		ctl_await_socket(&ctl);

@@ -43,6 +43,7 @@ ctl_sources = files(
   'http/starting.c',
   'http/token_file.c',
   'http/transport_socket.c',
+  'http/url_files.c',
   'http/wording.c',
   'locks/grant.c',
   'locks/holders.c',

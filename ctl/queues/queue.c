@@ -6,6 +6,7 @@
 
 #include "common/base64.h"
 #include "ctl/ctl.h"
+#include "ctl/http/token_file.h"
 #include "ctl/queues/message.h"
 #include "ctl/queues/pool.h"
 #include "ctl/run/signals.h"
@@ -153,6 +154,9 @@ int ctl_queue_run(const struct ctl *ctl)
 	}
 	when_check_program(ctl);
 	warn_of_mount(ctl);
+	if (client_is_url(ctl->socket)) {
+		free(token_file_get()); /* only one worker could read a pipe */
+	}
 	if (pool_fork(ctl->jobs, ctl->timeout_ms == CTL_UNSET, &member, &status)) {
 		status = worker_run(ctl, &request, &member);
 	}
