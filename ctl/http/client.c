@@ -619,7 +619,7 @@ static bool take_step(
 	case RETRY_IF_HEALTHY:
 		return finds_healthy_node(c);
 	case RETRY_IF_NEW_TOKEN:
-		return c->token != NULL && token_file_refused(c->token);
+		return c->token != NULL && token_file_refused(c->token, a->status == 401);
 	}
 	UNREACHABLE();
 }

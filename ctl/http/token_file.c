@@ -14,6 +14,7 @@
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char *present, *accepted; /* owned; NULL: none yet */
+static char *former;             /* owned: was accepted before `accepted`, and differs; or NULL */
 static uint64_t read_ms;
 
 static void set(char **to, const char *token)
@@ -60,11 +61,14 @@ char *token_file_get(void)
 void token_file_accepted(const char *token)
 {
 	(void)pthread_mutex_lock(&mutex);
+	if (accepted != NULL && strcmp(accepted, token) != 0) {
+		set(&former, accepted);
+	}
 	set(&accepted, token);
 	(void)pthread_mutex_unlock(&mutex);
 }
 
-bool token_file_refused(const char *token)
+bool token_file_refused(const char *token, bool is_unknown)
 {
 	const char *file = getenv(CTL_TOKEN);
 	bool has_other;
@@ -74,6 +78,9 @@ bool token_file_refused(const char *token)
 	read_file(file);
 	if (strcmp(present, token) == 0 && accepted != NULL) {
 		set(&present, accepted);
+	}
+	if (strcmp(present, token) == 0 && is_unknown && former != NULL) {
+		set(&present, former);
 	}
 	has_other = strcmp(present, token) != 0;
 	(void)pthread_mutex_unlock(&mutex);

@@ -14,7 +14,8 @@
  * if the file has never been readable. */
 char *token_file_get(void);
 void token_file_accepted(const char *token);
-/* Read the file again. Returns whether there is another token to try. */
-bool token_file_refused(const char *token);
+/* Read the file again. Returns whether there is another token to try. `is_unknown`: the node lacks
+ * the token. If another node has accepted it, the token before it then stands in. */
+bool token_file_refused(const char *token, bool is_unknown);
 
 #endif

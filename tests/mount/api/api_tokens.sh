@@ -359,7 +359,7 @@ coordctl_follows_its_token_file_and_takes_a_refusal_for_a_loss() {
 	use_tokens
 	: >requests
 	expect_status 125 wait $runner
-	expect_failure is_followed new
+	[ "$(matching_lines -c '^/lock/renew ' requests)" -le 3 ] # the tries of one renewal: new, old, new
 	kill $proxy
 }
 
