@@ -221,10 +221,12 @@ enum api_role api_role(const struct api *a, const struct http_request *r);
 /* Refuses the request if it returns false. */
 bool api_needs(const struct api *a, struct http_request *r, enum api_role role);
 
-/* The next three check the rules of the caller's token, and on a client mount those of the
+/* The next five check the rules of the caller's token, and on a client mount those of the
  * machine's token. They refuse the request if they return false. */
 bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum folder folder,
 	struct core_name name);
+/* Check a read that may find nothing. A rule for KEY/ lets the caller wait for that directory. */
+bool api_rules_allow_lookup(struct api *a, struct http_request *r, struct core_name key);
 /* Check the names in a request whose fields are valid. */
 bool api_rules_allow_fields(struct api *a, struct http_request *r, const struct fields *f);
 /* Check them again in a request that waits. */

@@ -91,14 +91,30 @@ bool api_rules_allow(struct api *a, struct http_request *r, enum verb verb, enum
 	return false;
 }
 
-static bool may_push(struct api *a, const struct http_request *r, struct core_name queue)
+static bool has_rule(struct api *a, const struct http_request *r, const struct access *need)
 {
 	const struct core_token *token = api_token(a, r);
+
+	return rights_allow(token != NULL ? &token->rights : NULL, need) &&
+	       rights_allow(core_rights(a->o.core), need);
+}
+
+static bool may_push(struct api *a, const struct http_request *r, struct core_name queue)
+{
 	struct access push;
 
-	(void)access_set(&push, VERB_PUSH, FOLDER_QUEUES, queue);
-	return rights_allow(token != NULL ? &token->rights : NULL, &push) &&
-	       rights_allow(core_rights(a->o.core), &push);
+	return has_rule(a, r, access_set(&push, VERB_PUSH, FOLDER_QUEUES, queue));
+}
+
+bool api_rules_allow_lookup(struct api *a, struct http_request *r, struct core_name key)
+{
+	struct access below;
+
+	(void)access_set(&below, VERB_READ, FOLDER_CACHE, key);
+	if (below.len < sizeof below.name) {
+		below.name[below.len++] = '/';
+	}
+	return has_rule(a, r, &below) || api_rules_allow(a, r, VERB_READ, FOLDER_CACHE, key);
 }
 
 /* The handler refuses a name that is missing, or no text. */
@@ -155,7 +171,7 @@ static bool allows_key(struct api *a, struct http_request *r, const struct field
 		}
 		name = (struct core_name){path.text, path.len};
 	}
-	return api_rules_allow(a, r, VERB_READ, FOLDER_CACHE, name);
+	return api_rules_allow_lookup(a, r, name);
 }
 
 bool api_rules_still_allow(struct api *a, struct http_request *r)

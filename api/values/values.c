@@ -569,6 +569,7 @@ static void walk(struct value_op *v)
 	const char *at = v->key;
 	const char *end = v->key + v->key_len;
 	struct api_resolved path;
+	struct core_name key;
 
 	if (v->follow) {
 		if (!api_resolve(
@@ -583,8 +584,8 @@ static void walk(struct value_op *v)
 		at = path.text;
 		end = at + path.len;
 	}
-	if (v->what == VALUE_READ && !api_rules_allow(v->api, v->request, VERB_READ, FOLDER_CACHE,
-					     (struct core_name){at, (size_t)(end - at)})) {
+	key = (struct core_name){at, (size_t)(end - at)};
+	if (v->what == VALUE_READ && !api_rules_allow_lookup(v->api, v->request, key)) {
 		value_free(v);
 		return;
 	}
@@ -596,6 +597,15 @@ static void walk(struct value_op *v)
 		enum status st = core_cache_find(v->api->o.core, dir, name, &info);
 
 		if (slash == NULL) {
+			const bool is_missing =
+				st == ST_NOT_FOUND || (st == ST_WAITING && info.file == 0);
+
+			if (v->what == VALUE_READ && !is_missing &&
+				!api_rules_allow(
+					v->api, v->request, VERB_READ, FOLDER_CACHE, key)) {
+				value_free(v);
+				return;
+			}
 			if (st == ST_WAITING && v->what == VALUE_WRITE && info.away &&
 				core_cache_peek(v->api->o.core, info.file, &info)) {
 				st = ST_OK; /* only the bytes are not here */
