@@ -171,12 +171,15 @@ struct search {
 	bool last;        /* the pool was idle before this request */
 };
 
-/* With -w, an outage ends the worker when its time is over, and the wait of `wait_ms` too. */
+/* With -w, an outage ends the worker when its time is over, and the wait of `wait_ms` too. A wait
+ * for the pool, a retry or the rate is not that of -w, and bears as much as with -n. */
 static void limit_requests(const struct intake *in, const struct search *s, uint64_t wait_ms)
 {
 	const uint64_t until_ms = call_in(wait_ms);
 
-	if (in->request.timeout_ms != 0) {
+	if (s->wait_ms != 0) {
+		client_end_at(in->client, CALL_NEVER);
+	} else if (in->request.timeout_ms != 0) {
 		client_end_at(in->client, MAX(s->end_ms, until_ms));
 	}
 }
@@ -240,6 +243,9 @@ static enum step ask(struct intake *in, struct search *s, const struct open_queu
 	result = message_pop(in->client, &request, ret_message);
 	if (result == MESSAGE_TAKEN) {
 		return STEP_TAKEN;
+	}
+	if (result == MESSAGE_UNANSWERED) {
+		return STEP_AGAIN;
 	}
 	if (result == MESSAGE_LIMITED || (result == MESSAGE_DELAYED && !in->once)) {
 		wait_for_retry(in, s);

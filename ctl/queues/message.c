@@ -264,6 +264,10 @@ enum message_result message_pop(
 			failed_ms = failed_ms != 0 ? failed_ms : ctl_now_ms();
 			goes_on = client_may_go_on(c,
 				left_ms > 0 ? CALL_NEVER : failed_ms + tolerance_ms(request, &a));
+			if (!goes_on && request->n_jobs != NULL && *request->n_jobs > 0) {
+				client_pause(c, &a);
+				return MESSAGE_UNANSWERED;
+			}
 		}
 		if (!goes_on) {
 			client_need_status(c, &a);

@@ -40,14 +40,16 @@ struct message_request {
 	uint64_t ttl_ms;
 	const char *command; /* of a job, for which the supervisor will hold the message; or NULL */
 	bool quiet;          /* another worker of the pool says that the queue is missing */
-	struct message_taker *taker; /* borrowed; NULL: the client uses a socket */
+	struct message_taker *taker;    /* borrowed; NULL: the client uses a socket */
+	const _Atomic unsigned *n_jobs; /* borrowed: those that the pool runs; or NULL */
 };
 
 enum message_result {
 	MESSAGE_TAKEN,
 	MESSAGE_NONE,
-	MESSAGE_LIMITED, /* none now, but one waits for the rate */
-	MESSAGE_DELAYED, /* none now, but one waits for its retry, or may come back */
+	MESSAGE_LIMITED,    /* none now, but one waits for the rate */
+	MESSAGE_DELAYED,    /* none now, but one waits for its retry, or may come back */
+	MESSAGE_UNANSWERED, /* an outage, which ends no worker while its pool runs a job */
 };
 
 /* Wait for a message. While time is left, retry if the node is unavailable or the queue does not

@@ -17,6 +17,7 @@ struct pool_shared {
 	_Atomic bool succeeded;         /* any job has */
 	_Atomic bool read_loop_checked; /* see read_loop.h */
 	_Atomic bool told_of_wait;      /* for a retry, or for the rate */
+	_Atomic unsigned n_jobs;        /* that run */
 	/* The worker has a job, or has not found its queues empty since the last one. */
 	_Atomic bool busy[POOL_MAX];
 	/* Of jobs that have exited with 126 or 127: */

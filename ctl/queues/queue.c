@@ -61,6 +61,7 @@ static bool take(struct client *c, struct message_request *request, struct messa
 		(void)fprintf(stderr, "coordctl: %s: waiting for the rate\n", request->queue);
 	}
 	while (result == MESSAGE_LIMITED) {
+		client_end_at(c, CALL_NEVER);
 		request->timeout_ms = SECOND_MS; /* another worker may take the last message */
 		result = message_pop(c, request, ret_message);
 	}

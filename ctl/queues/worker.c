@@ -410,7 +410,9 @@ static int work(struct worker *w)
 		int job_status;
 
 		signals_defer();
+		w->intake.pool.shared->n_jobs++;
 		end = run_job(w);
+		w->intake.pool.shared->n_jobs--;
 		/* Without a lease, a node confirms a return before the other nodes know of it. */
 		if (!w->told ||
 			(w->message.lease_id[0] == '\0' &&
@@ -457,6 +459,7 @@ int worker_run(const struct ctl *ctl, const struct message_request *request,
 		.errors = stderr_copy_begin(true),
 		.output = ctl_shared(sizeof *w->output)};
 	w->intake.request.command = w->command[0];
+	w->intake.request.n_jobs = &pool->shared->n_jobs;
 	w->intake.request.quiet = pool->index > 0;
 	w->intake.request.taker = message_taker_new(ctl->socket);
 	status = work(w);
