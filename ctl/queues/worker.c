@@ -22,6 +22,7 @@
 
 #define LAST_LINE_MAX 199 /* bytes of standard error in a reason; arbitrary */
 #define LATER_MS 5000u    /* of --later, without --delay; arbitrary */
+#define DEAD_TRIES 10u    /* of a dead letter, before it ends a worker; arbitrary */
 
 /* In shared memory, because a keeper may be older than the message that it settles. */
 struct worker {
@@ -386,6 +387,29 @@ static int give_up(const struct worker *w, int status)
 	return status;
 }
 
+/* A dead letter that fails keeps its place for ever. With --delay, the others get their turn, but
+ * the queue never becomes empty. */
+static bool is_stuck(const struct worker *w, enum verdict verdict)
+{
+	const char *suffix = strrchr(w->message.queue, '@');
+	const bool gets_past = w->ctl->delay_ms != 0 && w->ctl->timeout_ms == CTL_UNSET;
+
+	if (suffix == NULL || strcmp(suffix, CORE_QUEUE_DEAD) != 0) {
+		return false;
+	}
+	return verdict == VERDICT_DEAD ||
+	       (verdict == VERDICT_FAILED && w->message.deliveries >= DEAD_TRIES && !gets_past);
+}
+
+static int report_stuck(const struct worker *w)
+{
+	(void)fprintf(stderr,
+		"coordctl: %s: dead letter %s has failed again and keeps its place, so this worker "
+		"ends: use 'coordctl queue remove' or 'coordctl queue requeue'\n",
+		w->message.queue, w->message.id);
+	return CTL_FAILED;
+}
+
 static enum intake_end end_of(const struct worker *w, const struct run_end *end)
 {
 	const enum verdict verdict = judge(w, end);
@@ -432,6 +456,9 @@ static int work(struct worker *w)
 		}
 		if (end.stop_signal != 0 || (w->ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
+		}
+		if (is_stuck(w, verdict)) {
+			return report_stuck(w);
 		}
 		status = end.unsettled && verdict == VERDICT_FAILED ? CTL_FAILED : status;
 	}
