@@ -1,7 +1,10 @@
 /*
  * queue.c - coordctl queue pop and run.
  */
+#include <limits.h>
+#include <poll.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base64.h"
@@ -9,6 +12,7 @@
 #include "ctl/http/token_file.h"
 #include "ctl/queues/message.h"
 #include "ctl/queues/pool.h"
+#include "ctl/run/lease.h"
 #include "ctl/run/signals.h"
 #include "ctl/when.h"
 #include "ctl/queues/worker.h"
@@ -21,21 +25,63 @@ static struct message_request request_of(const struct ctl *ctl)
 
 /* --- pop ------------------------------------------------------------------------------- */
 
-static void print_message(const struct ctl *ctl, const struct message *m)
+static void print_message(FILE *out, const struct ctl *ctl, const struct message *m)
 {
 	if (ctl->json) {
 		CLEANUP(freep) char *text = xcalloc(1, BASE64_LEN(m->len) + 1);
 
 		base64_encode(text, m->data, m->len);
-		(void)printf("{\"message\":\"%s\",\"encoding\":\"base64\",\"id\":\"%s\","
-			     "\"deliveries\":%u}\n",
+		(void)fprintf(out,
+			"{\"message\":\"%s\",\"encoding\":\"base64\",\"id\":\"%s\","
+			"\"deliveries\":%u}\n",
 			text, m->id, m->deliveries);
 		return;
 	}
-	(void)fwrite(m->data, 1, m->len, stdout); /* fflush() reports errors */
+	(void)fwrite(m->data, 1, m->len, out); /* fclose() reports errors */
 	if (!ctl->whole) {
-		(void)putchar('\n');
+		(void)fputc('\n', out);
 	}
+}
+
+/* Write the message to standard output, and renew it while the reader is slow. A pipe that is
+ * writable takes PIPE_BUF bytes at once. Returns whether all is written. */
+static bool deliver(struct client *c, const struct ctl *ctl, const struct message *m)
+{
+	const uint64_t every_ms = MIN(ctl->ttl_ms / 4, HOLD_RENEW_MAX_MS);
+	uint64_t renew_ms = call_in(every_ms);
+	CLEANUP(freep) char *text = NULL;
+	size_t len = 0;
+	FILE *out = open_memstream(&text, &len);
+	struct stat st;
+
+	NEED_MEMORY(out != NULL);
+	print_message(out, ctl, m);
+	NEED_MEMORY(fclose(out) == 0);
+	if (fstat(STDOUT_FILENO, &st) == 0 &&
+		S_ISREG(st.st_mode)) { /* it may be a queue: no pieces */
+		return fwrite(text, 1, len, stdout) == len && fflush(stdout) == 0;
+	}
+	for (size_t done = 0; done < len;) {
+		struct pollfd room = {.fd = STDOUT_FILENO, .events = POLLOUT};
+
+		if (ctl_left_ms(renew_ms) == 0) {
+			struct answer a =
+				lease_send(c, "/queue/renew", message_hold(m), ctl->ttl_ms / 2);
+
+			answer_fini(&a); /* the acknowledgement reports a loss */
+			renew_ms = call_in(every_ms);
+		}
+		if (poll(&room, 1, (int)ctl_left_ms(renew_ms)) > 0) {
+			const ssize_t n =
+				write(STDOUT_FILENO, text + done, MIN(len - done, PIPE_BUF));
+
+			if (n < 0) {
+				return false;
+			}
+			done += (size_t)n;
+		}
+	}
+	return true;
 }
 
 static void acknowledge(struct client *c, const struct message *m)
@@ -82,8 +128,7 @@ int ctl_queue_pop(const struct ctl *ctl)
 		return CTL_NO;
 	}
 	client_end_at(c, CALL_NEVER);
-	print_message(ctl, &m);
-	if (fflush(stdout) != 0) {
+	if (!deliver(c, ctl, &m)) {
 		(void)message_return(c, &m); /* or it goes back later */
 		ctl_fail(CTL_FAILED, "the message went back to its queue, because standard output "
 				     "cannot be written");
