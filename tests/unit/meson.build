@@ -109,6 +109,7 @@ unit_tests = [
   ['node/queue_wire', 'core'],
   ['node/quota', 'core', [], node_world],
   ['node/teams', 'core', [], node_world],
+  ['node/caller_fields', 'core', [], node_world],
   ['node/passed_fields', 'core', [], node_world],
   ['node/periodic', 'core', [], node_world],
   ['node/record_node', 'core', [], node_world],
@@ -142,6 +143,7 @@ unit_tests = [
   ['io/lanes', 'io'],
   ['io/listen', 'io'],
   ['io/log', 'io'],
+  ['io/process_fields', 'all', ['-Wl,--wrap=execv,--wrap=fuse_session_fd'], ['random_message.c']],
   ['io/clients', 'io'],
   ['io/invite', 'io'],
   ['io/pace', 'io', [], ['../../api/values/pace.c']],
@@ -180,7 +182,7 @@ unit_tests = [
 ]
 
 unit_libs = {'core': [lib_core], 'io': [lib_io, lib_core], 'api': [lib_api, lib_core], 'fs': [lib_fs, lib_core],
-  'ctl': [lib_ctl, lib_core], 'daemon': [lib_fs, lib_io, lib_core]}
+  'ctl': [lib_ctl, lib_core], 'daemon': [lib_fs, lib_io, lib_core], 'all': [lib_api, lib_fs, lib_io, lib_core]}
 foreach t : unit_tests
   sources = t.length() > 3 ? t[3] : []
   libs = unit_libs[t[1]]
@@ -198,8 +200,8 @@ foreach t : unit_tests
     link_args: t.length() > 2 ? t[2] : [],
     link_with: libs + lib_invariants,
     dependencies: [dep_cmocka, dep_wire, dep_xxhash, dep_cjson] +
-      (t[1] == 'io' ? [dep_uv, dep_curl_loaded, dep_mhd, dep_gnutls, dep_hello] : []) +
-      (name in ['cached_check', 'saved_fields', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
+      (t[1] in ['io', 'all'] ? [dep_uv, dep_curl_loaded, dep_mhd, dep_gnutls, dep_hello] : []) +
+      (name in ['cached_check', 'process_fields', 'saved_fields', 'saved_states', 'spans'] ? [dep_fuse, dep_uv] : []))
   # Sanitizers need not repeat all of the seeds.
   test(name, exe, suite: 'unit', protocol: 'exitcode', timeout: 120,
     env: name == 'raft_random' and get_option('b_sanitize') != 'none' ? ['RAFT_SEEDS=100'] : [])

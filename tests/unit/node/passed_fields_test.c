@@ -1,48 +1,18 @@
 /*
  * passed_fields_test.c - each field reaches another node, or the next process of this one.
  *
- * A random message goes into the product's own structs, and must come out of them as it was. Frames
- * that are not here are read where they arrive, without such a copy.
+ * A random message goes into the product's own structs, and must come out of them as it was.
+ * caller_fields_test.c has more frames, and tests/message_types.py lists those that no test draws.
  */
 #include "core/base/cluster_clock.h"
 #include "core/cache/internal.h"
 #include "core/cache/makers.h"
+#include "core/locks/internal.h"
+#include "core/node/internal.h"
 #include "core/queues/internal.h"
-#include "tests/unit/node/queue_node_fixture.h"
-#include "tests/unit/random_message.h"
-
-#define ROUNDS 200
-
-static void assert_arrived(const void *sent, const void *got)
-{
-	assert_non_null(got);
-	assert_string_equal(message_difference(sent, got), "");
-	message_note(sent);
-}
-
-static void for_random_messages(struct world *w, const ProtobufCMessageDescriptor *type,
-	const struct field_rule *rules, void (*pass_on)(struct world *w, void *message))
-{
-	random_messages_begin(rules);
-	for (unsigned i = 0; i < ROUNDS; i++) {
-		pass_on(w, random_message(type));
-	}
-	assert_string_equal(fields_never_set(type), "");
-	random_messages_end();
-}
+#include "tests/unit/node/fields_fixture.h"
 
 /* --- to other nodes ------------------------------------------------------------------------- */
-
-static struct wire_frame *decoded(struct wire_buf *b)
-{
-	struct wire_frame *f;
-
-	assert_int_equal(wire_decode_frame(b->data + WIRE_FRAME_HEADER_BYTES,
-				 b->len - WIRE_FRAME_HEADER_BYTES, &f),
-		0);
-	wire_buf_fini(b);
-	return f;
-}
 
 static void pass_raft(struct world *w, void *message)
 {
@@ -306,7 +276,86 @@ static void the_clock_is_inherited_whole(void **state)
 	for_random_messages(*state, &wire__saved_clock__descriptor, rules, pass_clock);
 }
 
-#define with_nodes(test) cmocka_unit_test_setup_teardown(test, setup_nodes, teardown_nodes)
+static void on_name_taken(void *ret_token, enum status st, uint64_t token)
+{
+	assert_int_equal(st, ST_OK);
+	*(uint64_t *)ret_token = token;
+}
+
+static void on_name_lost(void *ctx, struct core_name name, const struct core_task *task)
+{
+	const Wire__SavedName **awaited = ctx;
+	Wire__SavedName got = WIRE__SAVED_NAME__INIT;
+	Wire__Task holder;
+
+	core_task_to_wire(task, &holder);
+	got.session = (*awaited)->session;
+	got.name = wire_name(name.bytes, name.len);
+	got.task = &holder;
+	assert_arrived(*awaited, &got);
+	*awaited = NULL;
+}
+
+static void pass_name(struct world *w, void *message)
+{
+	Wire__SavedName *sent = message;
+	const Wire__SavedName *awaited = sent;
+	struct node *n = node_at(w, 1);
+	const struct core_listener listener = n->listener;
+	struct core_name_request request = {.name = {sent->name.data, sent->name.len}};
+	uint64_t token = 0;
+
+	core_task_from_wire(&request.task, sent->task);
+	(void)core_name_take(core_at(w, 1), &request, on_name_taken, &token);
+	flush(w, 1);
+	settle(w);
+	sent->session = n->lease.session;
+	assert_saved(w, JOURNAL_NAME, token, &sent->base);
+
+	n->listener = (struct core_listener){.ctx = &awaited, .name_lost = on_name_lost};
+	names_check_inherited(n, sent->session, token + 1, sent); /* as if the lock was broken */
+	n->listener = listener;
+	assert_null(awaited);
+}
+
+static void a_lock_by_name_is_inherited_whole(void **state)
+{
+	static const struct field_rule rules[] = {
+		{".name", 30, CORE_NAME_MAX},
+		{".task"},
+		/* The record only serves to signal the holder. */
+		{".alone .pod .token_name .message", .is_left_out = true},
+		{NULL},
+	};
+
+	for_random_messages(*state, &wire__saved_name__descriptor, rules, pass_name);
+}
+
+static void unacknowledged_creates_are_inherited_whole(void **state)
+{
+	static const struct field_rule rules[] = {{".seq"}, {NULL}};
+	struct world *w = *state;
+	Wire__SessionOpen open = WIRE__SESSION_OPEN__INIT;
+	const Wire__SavedCreate *sent[CREATES_MAX];
+
+	random_messages_begin(rules);
+	for (size_t i = 0; i < CREATES_MAX; i++) {
+		sent[i] = random_message(&wire__saved_create__descriptor);
+		creates_begin(node_at(w, 1), sent[i]->seq);
+		assert_saved(w, JOURNAL_CREATE, sent[i]->seq, &sent[i]->base);
+	}
+	flush(w, 1);
+	crash(w, 1);
+	restart(w, 1);
+	takeover_to_wire(node_at(w, 1), &open);
+	assert_int_equal(open.n_unacknowledged, CREATES_MAX);
+	for (size_t i = 0; i < CREATES_MAX; i++) {
+		assert_non_null(memmem(open.unacknowledged, CREATES_MAX * sizeof(uint64_t),
+			&sent[i]->seq, sizeof(uint64_t)));
+	}
+	assert_string_equal(fields_never_set(&wire__saved_create__descriptor), "");
+	random_messages_end();
+}
 
 int main(void)
 {
@@ -318,6 +367,8 @@ int main(void)
 		with_nodes(an_ephemeral_value_is_inherited_whole),
 		with_nodes(a_lost_write_is_inherited_whole),
 		with_nodes(the_clock_is_inherited_whole),
+		with_nodes(a_lock_by_name_is_inherited_whole),
+		with_nodes(unacknowledged_creates_are_inherited_whole),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -76,13 +76,25 @@ static inline void env_damaged(void *ctx, uint64_t file, uint64_t offset, const 
 		d->damage, sizeof d->damage, "%u at %u: %s", (unsigned)file, (unsigned)offset, why);
 }
 
+static inline struct backlog_env disk_env_of(struct disk_fixture *d)
+{
+	return (struct backlog_env){
+		d, env_write, env_rewrite, env_read, env_remove, env_punch, env_damaged, false, 0};
+}
+
+static inline void disk_fini(struct disk_fixture *d)
+{
+	backlog_free(d->backlog);
+	chunk_model_fini(&d->files);
+	wire_buf_fini(&d->newest);
+}
+
 static inline int disk_setup(void **state)
 {
 	struct disk_fixture *d = xcalloc(1, sizeof *d);
 
 	d->f = fixture_new(NULL, 1);
-	d->env = (struct backlog_env){
-		d, env_write, env_rewrite, env_read, env_remove, env_punch, env_damaged, false, 0};
+	d->env = disk_env_of(d);
 	d->backlog = backlog_new(&limits, &d->env, NULL, 0);
 	state_set_backlog(d->f->state, d->backlog);
 	*state = d;
@@ -94,9 +106,7 @@ static inline int disk_teardown(void **state)
 	struct disk_fixture *d = *state;
 
 	fixture_free(d->f);
-	backlog_free(d->backlog);
-	chunk_model_fini(&d->files);
-	wire_buf_fini(&d->newest);
+	disk_fini(d);
 	free(d);
 	return 0;
 }
@@ -143,7 +153,8 @@ static inline void snapshot(struct disk_fixture *d)
 	snapshot_end(d, snapshot_begin(d), &(struct wire_buf){0});
 }
 
-static inline int restore(const struct wire_buf *from, struct backlog *b, struct state **ret_state)
+static inline int restore_with(
+	const struct wire_buf *from, struct backlog *b, struct state **ret_state)
 {
 	struct state_restore *r = state_restore_new(NULL);
 
@@ -162,7 +173,7 @@ static inline int restart_from(struct disk_fixture *d, const struct wire_buf *fr
 	backlog_free(d->backlog);
 	d->env.numbers_after = d->files.last_number;
 	d->backlog = backlog_new(&limits, &d->env, found, d->files.n);
-	rc = restore(from, d->backlog, &d->f->state);
+	rc = restore_with(from, d->backlog, &d->f->state);
 	if (rc == 0) {
 		state_set_hooks(d->f->state, hooks_of(d->f));
 		backlog_started(d->backlog, state_index(d->f->state));
@@ -177,7 +188,7 @@ static inline void assert_export(struct disk_fixture *d, uint64_t digest)
 	struct state *s = NULL;
 
 	assert_int_equal(chunk_model_expand(&d->env, d->newest.data, d->newest.len, &whole), 0);
-	assert_int_equal(restore(&whole, NULL, &s), 0);
+	assert_int_equal(restore_with(&whole, NULL, &s), 0);
 	state_check(s);
 	assert_int_equal(state_digest(s), digest);
 	state_free(s);

@@ -3,12 +3,14 @@
  *
  * Both get the same random commands. So a member that snapshots lack shows in the digest, or when
  * a later command needs it. The test goes on until each field of a snapshot has had a value.
+ * In every third history, the restored state keeps its messages in chunk files.
  */
 #include "core/state/internal.h"
 #include "tests/unit/random_message.h"
+#include "tests/unit/state/backlog_fixture.h"
 #include "tests/unit/state/snapshot_state_fixture.h"
 
-#define HISTORIES_MIN 40
+#define HISTORIES_MIN 60
 #define HISTORIES_MAX 2000 /* many times what the rarest field needs */
 #define SNAPSHOTS 25       /* in a history */
 #define COMMANDS 20        /* between two snapshots */
@@ -87,9 +89,8 @@ static uint64_t the_time(void)
 }
 
 static const struct field_rule rules[] = {
-	/* Chunk files are left to backlog_test.c, and records of older releases to
-	   released_data.sh. */
-	{"SnapRecord.chunk SnapMessages.messages", .is_left_out = true},
+	/* Records of older releases are left to released_data.sh. */
+	{"SnapMessages.messages", .is_left_out = true},
 	/* These are not replicated. */
 	{"QueueSummary.done QueueSummary.retried QueueSummary.oldest_unix_ms", .is_left_out = true},
 	/* These need far more claims and removals than a history has. */
@@ -97,7 +98,7 @@ static const struct field_rule rules[] = {
 	/* Only frames have these. */
 	{"QueueWorker.id QueueWorker.age_ms EndedJob.fate", .is_left_out = true},
 	/* The leader's repairs of damaged chunks. */
-	{".skip .unreadable .salvager", .is_left_out = true},
+	{".skip .unreadable .salvager SnapChunk.lost", .is_left_out = true},
 	/* Commands that destroy are rare, so that the state grows. */
 	{".session_open .session_end .queue_remove .lease_end .lease_expire", .one_in = 8},
 	{".session_owns_nothing .clock_step .backup_saved .token_revoke .value_remove",
@@ -284,6 +285,18 @@ static void assert_same_records(const struct wire_buf *a, const struct wire_buf 
 	}
 }
 
+static void note_chunks(const struct wire_buf *b)
+{
+	for (size_t at = 0; at < b->len;) {
+		Wire__SnapRecord *r = next_record(b, &at);
+
+		if (r->record_case == WIRE__SNAP_RECORD__RECORD_CHUNK) {
+			message_note(r);
+		}
+		wire__snap_record__free_unpacked(r, NULL);
+	}
+}
+
 static void take_thin(struct state *s, struct wire_buf *out)
 {
 	struct state_snapshot *snap = state_snapshot_begin_thin(s);
@@ -329,10 +342,60 @@ static struct state *through_a_snapshot(struct state *s)
 	return s;
 }
 
-static void run_history(void)
+/* So small that nearly all messages leave the memory. */
+static void open_backlog(struct disk_fixture *d)
+{
+	static const struct backlog_limits tiny = {
+		.memory_bytes = 1, .ends_bytes = 1, .file_bytes = 600, .chunk_messages = 2};
+	CLEANUP(freep) struct backlog_found *found = chunk_model_list(&d->files);
+
+	backlog_free(d->backlog);
+	d->env.numbers_after = d->files.last_number;
+	d->backlog = backlog_new(&tiny, &d->env, found, d->files.n);
+}
+
+/* One record for each message, because the two states divide their queues into different chunks. */
+static void take_messages(const struct state *s, struct wire_buf *out)
+{
+	for (const struct queue *q = s->queues; q != NULL; q = q->next) {
+		for (struct message m = {0}; queue_message_from(q, m.id + 1, &m);) {
+			messages_to_record(q, &m, 1, out);
+		}
+	}
+}
+
+/* The same as through_a_snapshot(), with one that refers to chunk files. */
+static struct state *through_chunk_files(struct disk_fixture *d, struct state *s)
+{
+	struct wire_buf expected = {0}, got = {0};
+
+	backlog_snapshot_begins(d->backlog, state_index(s), true);
+	snapshot_end(d, state_snapshot_begin_referring(s), &(struct wire_buf){0});
+	note_chunks(&d->newest);
+	state_free(s);
+	open_backlog(d);
+	assert_int_equal(restore_with(&d->newest, d->backlog, &s), 0);
+	backlog_started(d->backlog, state_index(s));
+	take_messages(original, &expected);
+	take_messages(s, &got);
+	assert_same_records(&expected, &got);
+	assert_int_equal(state_digest(s), state_digest(original));
+	state_check(s);
+	wire_buf_fini(&expected);
+	wire_buf_fini(&got);
+	return s;
+}
+
+static void run_history(bool with_files)
 {
 	struct state *restored = state_new(NULL, NULL);
+	struct disk_fixture disk = {0};
 
+	if (with_files) {
+		disk.env = disk_env_of(&disk);
+		open_backlog(&disk);
+		state_set_backlog(restored, disk.backlog);
+	}
 	original = state_new(NULL, NULL);
 	state_number_used(original, NODES + 1);
 	state_number_used(restored, NODES + 1);
@@ -340,11 +403,13 @@ static void run_history(void)
 		for (unsigned k = 0; k < COMMANDS; k++) {
 			apply_to_both(restored);
 		}
-		restored = through_a_snapshot(restored);
+		restored = with_files ? through_chunk_files(&disk, restored)
+				      : through_a_snapshot(restored);
 		assert_client_gets_all(restored);
 	}
 	state_free(restored);
 	state_free(original);
+	disk_fini(&disk);
 }
 
 static void every_field_passes_through_snapshots(void **state)
@@ -353,7 +418,7 @@ static void every_field_passes_through_snapshots(void **state)
 
 	random_messages_begin(rules);
 	for (unsigned i = 0; i < HISTORIES_MIN || (missing[0] != '\0' && i < HISTORIES_MAX); i++) {
-		run_history();
+		run_history(i % 3 == 2);
 		missing = fields_never_set(&wire__snap_record__descriptor);
 	}
 	assert_string_equal(missing, "");
