@@ -34,6 +34,7 @@ esac
 work=$(mktemp -d "${TMPDIR:-/var/tmp}/coordfs-$NAME.XXXXXX")
 cluster=$work/cluster
 export COORDFS_COORDD=$BUILD/coordd
+export PYTHONPATH=$SOURCE/tests/lib/python${PYTHONPATH:+:$PYTHONPATH}
 failures=0
 
 # shellcheck source=tests/lib/watchdog.sh
@@ -257,6 +258,15 @@ wipe() {
 
 node_pid() { cat "$cluster/node$1/coordd.pid"; }
 
+# kill_coordd_of NODE: returns when the process is gone.
+kill_coordd_of() {
+	local pid
+
+	pid=$(node_pid "$1")
+	kill -KILL "$pid"
+	wait_until 5 is_gone "$pid"
+}
+
 guards() { pgrep -f -x "coordd-guard $(realpath -m "$cluster/node$1") .*"; } # NODE
 
 guards_are() { [ "$(guards "$1" | wc -l)" = "$2" ]; } # NODE COUNT
@@ -310,6 +320,10 @@ holders_are() { [ "$(lock_report "$1" "$2" .n_holders)" = "$3" ]; } # NODE NAME 
 
 waiters_are() { [ "$(lock_report "$1" "$2" .n_waiters)" = "$3" ]; } # NODE NAME COUNT
 
+has_no_locks() { [ "$(jq '.locks | length' "$cluster/mnt$1/status/locks")" = 0 ]; } # NODE
+
+lock_mode_is() { [ "$(stat -c %a "$(lock "$1" "$2")")" = "$3" ]; } # NODE NAME MODE
+
 is_free() { [ "$(lock_report "$1" "$2" '[.n_holders, .n_waiters]')" = '[0,0]' ]; } # NODE NAME
 
 # is_taken_or_lost NODE NAME WHO: WHO has the lock, unless its node has stood still for as long as its lease. Then WHO was
@@ -340,6 +354,9 @@ grab() {
 }
 
 has() { grep -q '^held' "$work/$1"; }
+
+# The waiter has the lock already if the node of the holder stood still for as long as its lease.
+waits_or_has() { waiters_are "$1" "$2" 1 || has "$3"; } # NODE NAME WHO
 
 has_not() { ! has "$1"; }
 

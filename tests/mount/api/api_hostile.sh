@@ -190,12 +190,10 @@ a_socket_in_the_directory_needs_no_token() {
 	expect_equal 666 "$(stat -c %a "$cluster/node2/http.sock")" "mode of the socket"
 }
 
-mode_is() { [ "$(stat -c %a "$(lock "$1" "$2")")" = "$3" ]; } # NODE LOCK MODE
-
 # A client without a token has the rights that the file gives to others.
 rights_of_others_hold() {
 	flock "$(lock 1 private)" chmod 600 "$(lock 1 private)"
-	wait_until 10 mode_is 2 private 600
+	wait_until 10 lock_mode_is 2 private 600
 	answers 403 '.error == "forbidden"' acquire 2 private c
 	curl -sf --unix-socket "$cluster/node2/http.sock" http://any/lock/acquire \
 		-d '{"lock_id":"private","client_id":"c","timeout":60}' | jq -e .granted # flock(1) may still be releasing it

@@ -7,6 +7,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
 # shellcheck source=tests/lib/api.sh
 . "$(dirname "$0")/../../lib/api.sh"
 # shellcheck source=tests/lib/proxies.sh
@@ -20,8 +22,6 @@ mkdir -p "$BUILD/pictures"
 shows() { # STATE [URL]
 	browse "$SOURCE/tests/mount/api/dashboard/look.js" "${2:-$(url 1)}/" "$1" "$BUILD/pictures/dashboard"
 }
-
-ctl() { "$BUILD/coordctl" --socket "$cluster/node1/http.sock" "$@"; }
 
 all_is_well() {
 	hold a 1 build

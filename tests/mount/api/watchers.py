@@ -4,14 +4,13 @@ usage: watchers.py crowd NODE_DIR          many watchers of one large value
        watchers.py paths NODE_DIR MOUNT    changes of the paths of watchers, and of other paths
 """
 
-import http.client
-import json
 import os
-import socket
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
+
+import node_socket
+from node_socket import answer
 
 NODE = Path(sys.argv[2])
 
@@ -27,19 +26,8 @@ PATHS = (
 )
 
 
-def send(path: str, **fields: object) -> http.client.HTTPConnection:
-    node = http.client.HTTPConnection("localhost")
-    node.sock = socket.socket(socket.AF_UNIX)
-    node.sock.connect(str(NODE / "http.sock"))
-    node.request("POST" if fields else "GET", path, json.dumps(fields) if fields else None)
-    return node
-
-
-def answer(node: http.client.HTTPConnection) -> Any:
-    try:
-        return json.load(node.getresponse())
-    finally:
-        node.close()
+def send(path, **fields):
+    return node_socket.send(NODE / "http.sock", path, fields)
 
 
 def catch_up() -> None:

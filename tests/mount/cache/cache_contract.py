@@ -6,13 +6,14 @@ usage: cache_contract.py HERE THERE
 HERE and THERE are the same empty directory directly in cache/, through the mounts of two nodes.
 """
 
-import concurrent.futures
 import fcntl
 import itertools
 import os
 import re
 import subprocess
 import sys
+
+from file_verbs import in_a_thread
 
 HERE, THERE = sys.argv[1:3]
 NUMBERS = itertools.count()
@@ -53,11 +54,6 @@ def copy(f, offset, count):
         finally:
             os.close(into)
         return pipe.read()
-
-
-def in_a_thread(call, *arguments):
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        return pool.submit(call, *arguments).result()
 
 
 def a_write_in_place_is_never_hidden():

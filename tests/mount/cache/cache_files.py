@@ -15,33 +15,9 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 
-
-def read(path):
-    with open(path, "rb") as f:
-        return f.read()
-
-
-def write(path, data):
-    with open(path, "wb") as f:
-        f.write(data)
-
-
-def comes_true(condition):
-    end = time.monotonic() + 60 * int(os.environ.get("COORDFS_SLOW", "1"))
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.01)
-
-
-def refused(error, call, *args):
-    try:
-        call(*args)
-    except OSError as e:
-        assert e.errno == error, e
-        return
-    raise AssertionError(f"not refused: {call} {args}")
+from file_verbs import read, refused, write
+from waiting import until
 
 
 def what_is_written_is_seen_at_once():
@@ -64,7 +40,7 @@ def a_process_that_fails_leaves_what_it_has_written():
 
 def commands_that_share_a_descriptor_write_one_after_the_other():
     with subprocess.Popen(["sh", "-c", "{ /bin/echo a; read x; /bin/echo b; } >v"], stdin=subprocess.PIPE) as group:
-        comes_true(lambda: os.path.exists("v") and read("v") == b"a\n")
+        until(lambda: os.path.exists("v") and read("v") == b"a\n")
         group.communicate(b"\n")
     assert read("v") == b"a\nb\n"
     subprocess.run(["bash", "-c", ": >v"], check=True)

@@ -21,6 +21,8 @@ import sys
 import threading
 import time
 
+from file_verbs import read, write
+
 HERE, THERE = sys.argv[1:3]
 ROUNDS = 40
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -32,16 +34,6 @@ def here(name):
 
 def there(name):
     return os.path.join(THERE, name)
-
-
-def read(path):
-    with open(path, "rb") as f:
-        return f.read()
-
-
-def write(path, data, mode="wb"):
-    with open(path, mode) as f:
-        f.write(data)
 
 
 def errno_of(call, *args):

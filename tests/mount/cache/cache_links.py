@@ -11,7 +11,9 @@ import errno
 import os
 import subprocess
 import sys
-import time
+
+from file_verbs import read, refused, write
+from waiting import comes_true
 
 HERE, THERE = sys.argv[1:3]
 AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE = -100, 1, 2
@@ -24,25 +26,6 @@ def here(name):
 
 def there(name):
     return os.path.join(THERE, name)
-
-
-def read(path):
-    with open(path, "rb") as f:
-        return f.read()
-
-
-def write(path, data):
-    with open(path, "wb") as f:
-        f.write(data)
-
-
-def refused(error, call, *args):
-    try:
-        call(*args)
-    except OSError as e:
-        assert e.errno == error, e
-        return
-    raise AssertionError(f"not refused: {call} {args}")
 
 
 def rename(a, b, flags):
@@ -142,14 +125,6 @@ def names_are_exchanged():
 def times_of(path):
     s = os.stat(path)
     return s.st_atime, s.st_mtime
-
-
-def comes_true(condition):
-    """Wait for a change of a directory, which other nodes see a moment later."""
-    end = time.monotonic() + 60 * int(os.environ.get("COORDFS_SLOW", "1"))
-    while not condition() and time.monotonic() < end:
-        time.sleep(0.01)
-    return condition()
 
 
 def times_are_read_back():

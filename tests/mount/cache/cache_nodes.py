@@ -21,6 +21,8 @@ import sys
 import threading
 import time
 
+from file_verbs import in_a_thread, read, write
+
 HERE, THERE = sys.argv[1:3]
 LARGE = 1_000_000
 
@@ -31,16 +33,6 @@ def here(name):
 
 def there(name):
     return os.path.join(THERE, name)
-
-
-def read(path):
-    with open(path, "rb") as f:
-        return f.read()
-
-
-def write(path, data):
-    with open(path, "wb") as f:
-        f.write(data)
 
 
 def a_copy_by_sendfile_is_of_one_value():
@@ -182,11 +174,6 @@ def a_seek_keeps_the_version_only_inside_the_last_read():
         with reader_of_a_replaced_value(f"seek{offset}") as f:
             f.seek(offset)
             assert f.read(1) == want, offset
-
-
-def in_a_thread(call, *arguments):
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        return pool.submit(call, *arguments).result()
 
 
 def a_reader_that_takes_a_lock_gets_the_present_value():

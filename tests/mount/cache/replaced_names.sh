@@ -4,6 +4,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/answers.sh
+. "$SOURCE/tests/lib/answers.sh"
 # shellcheck source=tests/lib/net.sh
 . "$SOURCE/tests/lib/net.sh"
 # shellcheck source=tests/lib/problems.sh
@@ -45,8 +47,6 @@ cut_node_3_off() {
 	wait_until 20 has_no_session 1 3
 }
 
-declare -A wanted=()
-
 waits_or_has_ended() { is_gone "$1" || grep -q 'request_wait_answer\|fuse' "/proc/$1/wchan"; } # PID
 
 # ask WHO PATTERN COMMAND...: returns when the command waits for the mount, or has ended.
@@ -55,17 +55,6 @@ ask() {
 	(set +x && exec "${@:3}" >"$work/answer-$1" 2>&1) &
 	process[$1]=$!
 	wait_until 20 waits_or_has_ended $!
-}
-
-all_answers_are_right() {
-	local who
-
-	for who in "${!wanted[@]}"; do
-		wait "${process[$who]}" || true # its output tells
-		# shellcheck disable=SC2053 # a pattern
-		[[ $(<"$work/answer-$who") == ${wanted[$who]} ]] ||
-			fail "$who: wanted '${wanted[$who]}', got '$(<"$work/answer-$who")'"
-	done
 }
 
 # Checks V2, V25.

@@ -15,14 +15,11 @@ import subprocess
 import sys
 import time
 
+from file_verbs import write
+
 PID, HERE, ELSEWHERE, SECONDS = *sys.argv[1:4], float(sys.argv[4])
 LOOKS = 20
 ATTEMPTS = 5  # on a busy machine, the stop may end before the write
-
-
-def write(path, text):
-    with open(path, "wb") as f:
-        f.write(text)
 
 
 def read_when_told(pipe):

@@ -6,17 +6,17 @@ A shell would be too slow: the other machine hears of the change within millisec
 
 import contextlib
 import errno
-import http.client
 import importlib
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import threading
 import time
 from pathlib import Path
+
+import node_socket
 
 CLUSTER = Path(sys.argv[1])
 NOBODY = 65534
@@ -143,11 +143,7 @@ def added_module():
 
 
 def read_over_http(node, key):
-    with contextlib.closing(http.client.HTTPConnection("localhost")) as connection:
-        connection.sock = socket.socket(socket.AF_UNIX)
-        connection.sock.connect(str(CLUSTER / f"node{node}/http.sock"))
-        connection.request("POST", "/cache/read", json.dumps({"key": key}))
-        return json.load(connection.getresponse()).get("value")
+    return node_socket.ask(CLUSTER / f"node{node}/http.sock", "/cache/read", {"key": key}).get("value")
 
 
 def renamed_directory():

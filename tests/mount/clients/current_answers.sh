@@ -4,6 +4,8 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/answers.sh
+. "$SOURCE/tests/lib/answers.sh"
 # shellcheck source=tests/lib/api.sh
 . "$SOURCE/tests/lib/api.sh"
 # shellcheck source=tests/lib/clients.sh
@@ -18,24 +20,11 @@ from() { "${@:2}" <&"$1"; } # DESCRIPTOR COMMAND...
 
 answer_field() { post "$1" "$2" "$3" -w '' | jq -r "$4"; } # NODE PATH BODY FILTER
 
-declare -A wanted=()
-
 # ask WHO PATTERN COMMAND...: starts the command. All of them ask at the same time, before the client has another server.
 ask() {
 	wanted[$1]=$2
 	(set +x && "${@:3}" >"$work/answer-$1" 2>&1) &
 	process[$1]=$!
-}
-
-all_answers_are_right() {
-	local who
-
-	for who in "${!wanted[@]}"; do
-		wait "${process[$who]}" || true # its output tells
-		# shellcheck disable=SC2053 # a pattern
-		[[ $(<"$work/answer-$who") == ${wanted[$who]} ]] ||
-			fail "$who: wanted '${wanted[$who]}', got '$(<"$work/answer-$who")'"
-	done
 }
 
 # For the client, its server hangs. The cluster itself goes on at once.

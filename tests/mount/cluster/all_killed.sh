@@ -7,9 +7,6 @@
 
 cluster_up 3 --ttl 2s
 
-# The waiter has the lock if node 2 stood still for as long as its lease.
-waits_or_has() { waiters_are 1 lock2 1 || has waiter; }
-
 # Checks L7.
 all_nodes_killed_and_restarted_leave_every_lock_free_and_tokens_growing() {
 	local round i last=0
@@ -20,7 +17,7 @@ all_nodes_killed_and_restarted_leave_every_lock_free_and_tokens_growing() {
 			[ "$(token_of "h$i")" -gt "$last" ] || fail "token $(token_of "h$i") in round $round, after $last"
 		done
 		grab waiter 1 lock2
-		wait_until 5 waits_or_has
+		wait_until 5 waits_or_has 1 lock2 waiter
 		last=$(token_of h1)
 		for i in 2 3; do
 			[ "$(token_of "h$i")" -le "$last" ] || last=$(token_of "h$i")

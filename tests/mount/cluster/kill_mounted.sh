@@ -15,9 +15,7 @@ again() ( # NODE
 	for fd in 5 6 7 8; do # one by one: else bash may keep copies
 		eval "exec $fd<&-"
 	done
-	pid=$(node_pid "$1")
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of "$1"
 	mc start "$1"
 )
 

@@ -47,13 +47,6 @@ stop_workers() {
 	process=()
 }
 
-kill_node() { # NODE
-	local pid
-	pid=$(node_pid "$1")
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
-}
-
 # every_grant_counts LOCK: the counter must match the number of grants that the workers LOCK1 to LOCK3 report, and no token may
 # come twice. The workers themselves check that tokens grow.
 every_grant_counts() {
@@ -80,7 +73,7 @@ kill_leaders() { # HOW MANY
 		for own in 1 2 3; do
 			[ "$own" = "$dead" ] || others+=("own$own")
 		done
-		kill_node "$dead"
+		kill_coordd_of "$dead"
 		since=$(boot_ms)
 		wait_until 10 granted_since "$since" "${others[@]}"
 		back+=($(($(first_after "$since" "${others[@]}") - since)))
@@ -128,7 +121,7 @@ kill_beside_delegation() {
 	dead=$(((first + $2 - 1) % 3 + 1))
 	worker "$name$delegate" "$delegate" "$name"
 	wait_until 15 grants_by_itself "$name$delegate"
-	kill_node "$dead"
+	kill_coordd_of "$dead"
 	since=$(boot_ms)
 	for i in 1 2 3; do
 		[ "$i" = "$delegate" ] || worker "$name$i" "$i" "$name"

@@ -143,13 +143,10 @@ with_the_others_stopped_nothing_hangs() {
 	without_a_majority pause resume
 }
 
-# The waiter has the lock if the node stood still for as long as its lease.
-waits_or_has() { waiters_are "$1" patient 1 || has b; } # NODE
-
 b_waits_for_a() {
 	hold a 1 patient -p -r
 	grab b 1 patient
-	wait_until 5 waits_or_has 1
+	wait_until 5 waits_or_has 1 patient b
 	has b || return 0
 	drop b
 	drop a
@@ -206,7 +203,7 @@ a_blocked_wait_survives_the_loss_of_the_leader() {
 	node=$((old % 3 + 1))
 	hold a "$node" patient
 	grab b "$node" patient
-	wait_until 5 waits_or_has "$node"
+	wait_until 5 waits_or_has "$node" patient b
 	mc kill "$old"
 	wait_until 10 takes_locks "$node"
 	has_not b || wait_until 5 is_gone "${process[a]}" # on a slow disk, the election outlasts the lease

@@ -63,10 +63,7 @@ a_lock_a_job_and_a_value_work() {
 restart() { wait_until 20 ctl restart; }
 
 kill_and_start() {
-	local pid
-	pid=$(node_pid 1)
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of 1
 	mc start 1
 }
 

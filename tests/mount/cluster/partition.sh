@@ -94,9 +94,6 @@ two_followers_that_do_not_reach_each_other_talk_through_the_leader() {
 	exchange "$a" "$b" again
 }
 
-# The next holder has the lock already if the node of the first one stood still for as long as its lease.
-waits_or_has() { waiters_are "$1" minority 1 || has new; } # NODE
-
 # warns_of NODE OTHER: has it logged that it does not reach the other node, and not reached it since? Prints that line.
 warns_of() { grep -E "peer\.(not_)?reached id=$2 " "$cluster/node$1/coordd.log" | tail -n 1 | grep not_reached; }
 
@@ -108,7 +105,7 @@ is_cut() {
 	other=$((node % 3 + 1))
 	hold old "$node" minority -p -r
 	grab new "$other" minority
-	wait_until 5 waits_or_has "$other"
+	wait_until 5 waits_or_has "$other" minority new
 	# shellcheck disable=SC2064 # the variable is gone by then
 	trap "join_again $node; case_cleanup" EXIT
 	cut_off "$node"

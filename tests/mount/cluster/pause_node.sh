@@ -20,15 +20,12 @@ if mount -t tmpfs -o size=256M none "$cluster/node1"; then # needs root
 fi
 cluster_up 3 --ttl 2s --lost-signal TERM
 
-# The next holder has the lock already if NODE was too slow for its lease.
-waits_or_has_it() { waiters_are "$1" paused 1 || has new; } # NODE
-
 # pauses NODE: pauses NODE, whose holder loses its lock to another node, and resumes it.
 pauses() {
 	local node=$1 other=$(($1 % 3 + 1))
 	hold old "$node" paused -p -r
 	grab new "$other" paused
-	wait_until 5 waits_or_has_it "$other"
+	wait_until 5 waits_or_has "$other" paused new
 	mc pause "$node"
 	wait_until 8 has new
 	[ "$(token_of new)" -gt "$(token_of old)" ] || fail "the token did not grow"
@@ -71,13 +68,13 @@ a_pause_within_the_lease_changes_nothing() {
 	drop old
 }
 
-waits_or_has() { waiters_are 2 "$1" 1 || is_gone "$2"; } # LOCK PROCESS
+waits_or_is_gone() { waiters_are 2 "$1" 1 || is_gone "$2"; } # LOCK PROCESS
 
 # The holder survives the signal.
 the_guard_tells_holders_once() {
 	hold old 1 guarded -r
 	flock "$(lock 2 guarded)" true &
-	wait_until 5 waits_or_has guarded $!
+	wait_until 5 waits_or_is_gone guarded $!
 	mc pause 1
 	wait $!
 	wait_until 5 told old signal
@@ -186,7 +183,7 @@ the_former_holder_has_ended_when_the_next_one_has_the_lock() {
 		# shellcheck disable=SC2016 # the inner shell expands it
 		flock "$(lock 2 ends)" sh -c 'echo locked; cat "/proc/$1/status"' sh "$(cat "$work/child")" >"$work/state" 2>&1 &
 		next=$!
-		wait_until 5 waits_or_has ends "$next"
+		wait_until 5 waits_or_is_gone ends "$next"
 		fails "${FAILURES[i % ${#FAILURES[@]}]}"
 		grep -qx locked "$work/state" || fail "the next one got no lock: $(cat "$work/state")"
 		! could_run "$work/state" || overlaps=$((overlaps + 1))

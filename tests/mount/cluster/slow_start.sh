@@ -114,13 +114,10 @@ locks_survive_a_slow_restart() {
 }
 
 locks_survive_a_kill_and_a_slow_start() {
-	local pid
 	has_a_waiter_elsewhere
 	begin_commands
 	slow_down 0 $LONG_MS 0 20
-	pid=$(node_pid 2)
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of 2
 	mc start 2
 	has_kept_the_lock
 	commands_have_gone_on

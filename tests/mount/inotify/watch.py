@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import functools
 import glob
 import itertools
 import os
@@ -9,6 +10,8 @@ import select
 import signal
 import struct
 import time
+
+import waiting
 
 LIMIT_S = 20 * int(os.environ.get("COORDFS_SLOW", "1"))
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -88,11 +91,7 @@ def get(path):
         return f.read()
 
 
-def until(condition):
-    end = time.monotonic() + LIMIT_S
-    while not condition():
-        assert time.monotonic() < end, "not in time"
-        time.sleep(0.005)
+until = functools.partial(waiting.until, seconds=LIMIT_S)
 
 
 def workers(data_dir):

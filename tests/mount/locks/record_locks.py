@@ -8,6 +8,7 @@ blocking calls or interrupt them.
 import ctypes
 import errno
 import fcntl
+import functools
 import os
 import pickle
 import random
@@ -17,6 +18,8 @@ import struct
 import sys
 import threading
 import time
+
+from waiting import until
 
 FLOCK = "hhqqi4x"
 END = 0  # as l_len: to the end of the file
@@ -157,11 +160,7 @@ RD, WR, UN = fcntl.F_RDLCK, fcntl.F_WRLCK, fcntl.F_UNLCK
 OFD_SET, OFD_WAIT, OFD_GET = fcntl.F_OFD_SETLK, fcntl.F_OFD_SETLKW, fcntl.F_OFD_GETLK
 
 
-def eventually(what, *args):
-    end = time.monotonic() + DEADLINE_S
-    while not what(*args):
-        assert time.monotonic() < end, "not in time"
-        time.sleep(0.02)
+eventually = functools.partial(until, seconds=DEADLINE_S)
 
 
 def waiters(path):

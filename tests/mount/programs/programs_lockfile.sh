@@ -50,10 +50,8 @@ adds_up() {
 		wait "$pid"
 	done
 	expect_equal $((3 * ROUNDS)) "$(cat "$work/number")" "what $1 has counted"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
-
-no_locks() { [ "$(jq '.locks | length' "$cluster/mnt3/status/locks")" = 0 ]; }
 
 the_shell_counts() {
 	take() { (set -C && : >"$1"); }
@@ -98,7 +96,7 @@ lockfile_progs_touch_and_check() {
 	wait_until 5 gone "$other.lock"
 	lockfile-create --retry 0 "$other"
 	lockfile-remove "$other"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 procmails_lockfile_counts() {
@@ -114,7 +112,7 @@ procmails_lockfile_forces_an_old_one() {
 	touch -m -d '10 minutes ago' "$(lock 1 old)"
 	lockfile -1 -s 0 -r 3 -l 300 "$(lock 2 old)"
 	rm -f "$(lock 2 old)"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 dotlockfile_counts() {
@@ -127,7 +125,7 @@ dotlockfile_runs_a_command() {
 	# shellcheck disable=SC2016 # the inner shell expands it
 	dotlockfile -r 0 -l "$(lock 1 command)" timeout $((5 * SLOW)) \
 		sh -c 'until dotlockfile -c "$0"; do sleep 0.02; done' "$(lock 2 command)"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 # dotlockfile writes the caller's pid to the file, and a lock of a dead process is stale.
@@ -137,7 +135,7 @@ dotlockfile_takes_over_from_the_dead() {
 	dotlockfile -r 1 -i 1 -p -l "$(lock 2 dead)"
 	expect_failure dotlockfile -r 0 -p -l "$(lock 1 dead)"
 	dotlockfile -u "$(lock 2 dead)"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 filelocks_soft_lock_counts() {
@@ -153,7 +151,7 @@ filelocks_soft_lock_counts() {
 		wait "$pid"
 	done
 	expect_equal $((3 * ROUNDS)) "$(cat "$work/number")" "what it has counted"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 soft_turns() { # FILE
@@ -193,7 +191,7 @@ sqlite_with_dot_files_counts() {
 	done
 	drop database
 	drop journal
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 # Truncates the journal instead of removing it, because it is a mount point.
@@ -215,7 +213,7 @@ a_lock_file_goes_with_its_node() {
 	rm -f "$(lock 1 node)"
 	rmdir "$(lock 1 node-directory)"
 	mc up
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 3
 }
 
 run_cases \

@@ -105,8 +105,6 @@ locks_of_a_suite_are_there() {
 		"$cluster/mnt1/status/locks")" -gt 0 ]
 }
 
-no_locks() { [ "$(jq '.locks | length' "$cluster/mnt1/status/locks")" = 0 ]; }
-
 its_own_tests_pass() {
 	local node pid
 	local -a pids=()
@@ -131,7 +129,7 @@ its_own_tests_pass() {
 		note "$(grep '^Tests:' "$work/suite$node")"
 		umount "$cluster/split$node"
 	done
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 1
 }
 
 # For the file `turns`, the lock is locks/turns.lock.
@@ -150,7 +148,7 @@ it_counts_on_three_nodes() {
 		wait "$pid"
 	done
 	expect_equal $((3 * ROUNDS)) "$(cat "$work/number")" "what was counted"
-	wait_until 5 no_locks
+	wait_until 5 has_no_locks 1
 }
 
 splits_down() {

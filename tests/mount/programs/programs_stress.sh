@@ -59,8 +59,6 @@ make_permanent() { # NAME
 	wait_until 5 test -e "$(lock 2 "$1")"
 }
 
-no_locks() { [ "$(jq '.locks | length' "$cluster/mnt3/status/locks")" = 0 ]; }
-
 it_was_stress() { # STRESSOR NODE...
 	local kind=$1 node ops sum=0
 	shift
@@ -70,7 +68,7 @@ it_was_stress() { # STRESSOR NODE...
 		note "node $node: $ops operations in $STRESS_S s"
 		sum=$((sum + ops))
 	done
-	wait_until 10 no_locks
+	wait_until 10 has_no_locks 3
 	[ $sum -ge $LEAST_OPS ]
 }
 
@@ -130,7 +128,7 @@ a_mix_on_one_lock_from_two_mounts() {
 	for kind in flock locka lockf lockofd; do
 		note "$kind: $(cat "$work/1-$kind.ops") and $(cat "$work/2-$kind.ops")"
 	done
-	wait_until 10 no_locks
+	wait_until 10 has_no_locks 3
 }
 
 run_cases \

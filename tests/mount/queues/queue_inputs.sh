@@ -25,13 +25,6 @@ prepare() {
 	echo old | dd of="$(value 3 "$1")" conv=fsync status=none
 }
 
-kill_node_3() {
-	local pid
-	pid=$(node_pid 3)
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
-}
-
 # --- pushes --------------------------------------------------------------------------------------------------------
 
 # Checks J12.
@@ -61,7 +54,7 @@ a_job_arrives_with_its_input_although_its_machine_dies() {
 
 	echo new >"$(value 3 coordctl)"
 	ctl_on 3 queue push coordctl job
-	kill_node_3
+	kill_coordd_of 3
 	wait_until 30 has_no_session 1 3
 	for name in "${names[@]}"; do
 		expect_equal "job new" "$(cat "$(queue 1 "$name")@peek") $(tail -n 1 "$(value 1 "$name")")" "job and input of $name"
@@ -132,7 +125,7 @@ a_periodic_job_runs_again_if_its_result_is_lost() {
 	ctl_on 3 lock run --once-per day again -- sh -c 'echo new >"$0"; echo $$ >pid; read -r _ <finish' "$(value 3 again)" 2>said &
 	runner=$!
 	has_begun
-	kill_node_3
+	kill_coordd_of 3
 	wait_until 30 mc start 3
 	expect_equal old "$(cat "$(value 1 again)")" "the result"
 	echo 1<>finish

@@ -165,7 +165,7 @@ a_closed_line_is_not_pushed_later_without_its_input() {
 # The writer's node is a follower, so no log has the line.
 # Checks J2.
 a_closed_line_that_waits_for_a_majority_survives_a_kill() {
-	local leader victim pid
+	local leader victim
 	wait_until 30 touch "$(queue 1 kept)"
 	leader=$(leader 1)
 	victim=$((leader % 3 + 1))
@@ -174,9 +174,7 @@ a_closed_line_that_waits_for_a_majority_survives_a_kill() {
 	mc kill "$leader" 7>&-
 	mc kill $((victim % 3 + 1)) 7>&-
 	exec 7>&-
-	pid=$(node_pid $victim)
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of $victim
 	mc up
 	wait_until 30 has_job kept job
 }

@@ -98,12 +98,9 @@ a_machine_that_dies_loses_no_result_and_repeats_no_number() {
 
 # Checks J13.
 a_job_comes_again_if_its_result_is_lost_with_a_killed_coordd() {
-	local pid
 	prepare killed 1
 	start_worker killed 1
-	pid=$(node_pid 3)
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of 3
 	wait_until 30 mc start 3
 	expect_no_output "the result" cat "$(value 1 killed)"
 	finish_job

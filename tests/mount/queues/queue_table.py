@@ -4,15 +4,14 @@
 When all jobs run, it makes the file `running`. It then reads from its input the socket at which to ask for the fates.
 """
 
-import http.client
-import json
 import os
 import pathlib
 import signal
-import socket
 import subprocess
 import sys
-import time
+
+import node_socket
+from waiting import comes_true
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "histories" / "calls"))
 from job_table import FATES, SETTINGS, WORKERS  # noqa: E402
@@ -24,19 +23,11 @@ JOB = 'exec 3<>"$0.status"; : >"$0.began"; read -r status <&3; exit "$status"'
 
 
 def ask(path, at=SOCKET, headers=(), **body):
-    connection = http.client.HTTPConnection("localhost")
-    with socket.socket(socket.AF_UNIX) as end:
-        end.connect(at)
-        connection.sock = end
-        connection.request("POST" if body else "GET", path, json.dumps(body) if body else None, dict(headers))
-        return json.load(connection.getresponse())
+    return node_socket.ask(at, path, body, headers)
 
 
 def wait_until(condition, complaint):
-    end = time.monotonic() + LIMIT_S
-    while not condition():
-        assert time.monotonic() < end, complaint()
-        time.sleep(0.05)
+    assert comes_true(condition, seconds=LIMIT_S), complaint()
 
 
 class Process:

@@ -57,11 +57,8 @@ kill_worker() {
 }
 
 kill_node() {
-	local pid
-	pid=$(node_pid "$1")
 	note_kill node "$1"
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of "$1"
 	sleep "0.$((RANDOM % 10))"
 	wait_until 30 mc start "$1"
 }

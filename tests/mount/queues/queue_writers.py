@@ -7,12 +7,14 @@ time, and the others wait and cannot even be killed. So each writer must have go
 Prints a line for each failed check, and then exits with an error.
 """
 
+import functools
 import os
 import platform
 import subprocess
 import sys
 import threading
-import time
+
+import waiting
 
 LIMIT_S = 30 * int(os.environ.get("COORDFS_SLOW", "1"))
 WRITE = {"x86_64": "1", "aarch64": "64"}  # the number of the system call
@@ -26,13 +28,7 @@ def check(what, ok):
         print("not so:", what)
 
 
-def comes_true(condition):
-    end = time.monotonic() + LIMIT_S
-    while not condition():
-        if time.monotonic() > end:
-            return False
-        time.sleep(0.01)
-    return True
+comes_true = functools.partial(waiting.comes_true, seconds=LIMIT_S)
 
 
 def opened_at_once(path):

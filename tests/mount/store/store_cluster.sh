@@ -113,9 +113,7 @@ read_at_0() { python3 -c 'import os; print(os.pread(0, 100, 0).decode())'; }
 # A close would wait for the killed coordd, so the descriptor is closed first.
 kill_and_start() ( # NODE
 	exec 5<&-
-	pid=$(node_pid "$1")
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
+	kill_coordd_of "$1"
 	mc start "$1"
 )
 

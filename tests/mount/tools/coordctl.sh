@@ -662,8 +662,6 @@ members_come_and_go() {
 	expect_status 125 ctl 1 members promote "$id"
 }
 
-mode_is() { [ "$(stat -c %a "$(lock "$1" "$2")")" = "$3" ]; } # NODE LOCK MODE
-
 new() { "$BUILD/coordctl" --socket "$work/new/http.sock" "$@"; }
 
 a_new_cluster_begins_with_a_backup() {
@@ -673,7 +671,7 @@ a_new_cluster_begins_with_a_backup() {
 	echo value >"$(mnt 1)/cache/deep/key"
 	sync "$(mnt 1)/cache/deep/key"
 	flock "$(lock 1 permanent)" chmod 640 "$(lock 1 permanent)"
-	wait_until 10 mode_is 2 permanent 640
+	wait_until 10 lock_mode_is 2 permanent 640
 	wait_until 10 depth_is 2 saved 2
 	ctl 2 backup "$work/backup"
 	old_token=$(ctl 1 lock run permanent -- printenv COORDFS_TOKEN)

@@ -388,11 +388,9 @@ results_pass_a_proxy_while_a_node_dies() {
 # peak_of COUNT: prints the KiB that a sender needs for so many results of 1,000 bytes.
 peak_of() {
 	seq "$1" | python3 -c '
-import http.client, json, os, socket, subprocess, sys
+import json, node_socket, os, subprocess, sys
 sender = subprocess.Popen("coordctl --json queue push --wait --results many".split(), stdout=subprocess.PIPE)
-node = http.client.HTTPConnection("localhost")
-node.sock = socket.socket(socket.AF_UNIX)
-node.sock.connect(os.environ["COORDFS_SOCKET"])
+node = node_socket.connect(os.environ["COORDFS_SOCKET"])
 
 def post(path, **body):
     node.request("POST", path, json.dumps({"queue_name": "many", **body}))

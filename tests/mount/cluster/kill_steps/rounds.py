@@ -4,10 +4,12 @@ import concurrent.futures
 import contextlib
 import ctypes
 import errno
+import functools
 import itertools
 import mmap
 import os
-import time
+
+import waiting
 
 LIMIT_S = 10 * int(os.environ.get("COORDFS_SLOW", "1"))
 FAILED = object()  # the result of a call that has failed in a way that the manual names
@@ -104,11 +106,7 @@ def text(mark, size):
     return b"".join(b"%s%06d," % (mark, i) for i in range(size // 8 + 1))[:size]
 
 
-def until(condition):
-    end = time.monotonic() + LIMIT_S
-    while not condition():
-        assert time.monotonic() < end, "not in time"
-        time.sleep(0.002)
+until = functools.partial(waiting.until, seconds=LIMIT_S)
 
 
 def refused(code, call, *args):
