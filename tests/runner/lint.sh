@@ -15,6 +15,7 @@ declare -A LINTERS=(
 	[draws]='1 ^tests/sim/world\.c$'
 	[calls]='1 /fs_internal\.h$'
 	[empty_checks]='1000 ^tests/.*\.sh$'
+	[message_types]='1000 \.proto$|_fields_test\.c$|/message_types\.py$'
 	[guarantees]='1 ^docs/guarantees\.md$'
 	[guesses]='1 ^docs/guesses\.md$'
 	[messages]='1 ^docs/operations/problems\.md$'
@@ -36,7 +37,7 @@ declare -A LINTERS=(
 )
 
 FAST_LINTERS="clang_format includes unit_list mount_lists repeatable draws calls empty_checks guarantees guesses old_releases mirrors markdown manual"
-FAST_LINTERS+=" messages advice examples"
+FAST_LINTERS+=" message_types messages advice examples"
 SLOW_LINTERS="flake8 mypy eslint tsc site clang_tidy" # and one of the two for shell scripts
 ! command -v actionlint >/dev/null || SLOW_LINTERS+=" actionlint"
 
@@ -81,6 +82,8 @@ lint_draws() { python3 -S tests/draws.py; }
 lint_calls() { python3 -S tests/calls.py "${builds[0]:-}"; }
 
 lint_empty_checks() { python3 -S tests/lib/empty_checks.py "$@"; }
+
+lint_message_types() { python3 -S tests/message_types.py; }
 
 lint_guarantees() { python3 -S tests/lib/guarantees.py "$1"; }
 
