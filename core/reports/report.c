@@ -144,6 +144,9 @@ static void report_raft(const struct node *n, cJSON *root)
 	add_u64(root, "lease_ms", lease_left_ms(n));
 	(void)cJSON_AddStringToObject(root, "takeover", n->takeover != NULL ? n->takeover : "none");
 	add_u64(root, "time", cluster_clock_is_known(n) ? n->unix_ms : 0);
+	if (state_restored_unix_ms(n->state) != 0) {
+		add_u64(root, "restored", state_restored_unix_ms(n->state));
+	}
 	(void)cJSON_AddBoolToObject(root, "low_space", n->low_space);
 	if (n->disk_size != 0) {
 		add_u64(root, "disk_free", n->disk_free);

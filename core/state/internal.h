@@ -155,7 +155,8 @@ struct state {
 	uint64_t member_max;
 	uint64_t number_max; /* state_number_used() */
 
-	uint64_t backup_unix_ms; /* of the last BackupSaved */
+	uint64_t backup_unix_ms;   /* of the last BackupSaved */
+	uint64_t restored_unix_ms; /* state_restored_unix_ms() */
 
 	struct token *tokens; /* owned; by id, and in the order of the log */
 

@@ -110,6 +110,7 @@ static int restore_header(struct state_restore *r, const Wire__SnapHeader *w)
 	r->state->cluster = w->cluster;
 	r->state->number_max = w->number_max;
 	r->state->backup_unix_ms = w->backup_unix_ms;
+	r->state->restored_unix_ms = w->restored_unix_ms;
 	r->state->unix_ms = w->unix_ms;
 	r->state->stepped_ms = w->stepped_ms;
 	r->state->lease_clock_ms = w->lease_clock_ms;

@@ -68,6 +68,7 @@ static void put_header(struct state_snapshot *snap, const struct state *s)
 	w.cluster = s->cluster;
 	w.number_max = s->number_max;
 	w.backup_unix_ms = snap->thin ? 0 : s->backup_unix_ms;
+	w.restored_unix_ms = s->restored_unix_ms;
 	w.unix_ms = has_member_with_clock(s) ? s->unix_ms : 0;
 	w.stepped_ms = s->stepped_ms;
 	w.lease_clock_ms = s->lease_clock_ms;

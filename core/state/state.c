@@ -498,6 +498,16 @@ uint64_t state_backup_unix_ms(const struct state *s)
 	return s->backup_unix_ms;
 }
 
+uint64_t state_restored_unix_ms(const struct state *s)
+{
+	return s->restored_unix_ms;
+}
+
+void state_set_restored(struct state *s, uint64_t unix_ms)
+{
+	s->restored_unix_ms = unix_ms;
+}
+
 struct log_time state_time(const struct state *s)
 {
 	return (struct log_time){s->unix_ms, s->stepped_ms};

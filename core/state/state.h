@@ -299,6 +299,9 @@ uint64_t state_cluster(const struct state *s);
 uint64_t state_unix_ms(const struct state *s);
 /* When the last backup was saved. 0: never, or the state is a client's. */
 uint64_t state_backup_unix_ms(const struct state *s);
+/* When the cluster was made from a backup. 0: it was not. */
+uint64_t state_restored_unix_ms(const struct state *s);
+void state_set_restored(struct state *s, uint64_t unix_ms);
 struct log_time state_time(const struct state *s);
 
 const struct session *state_session(const struct state *s, uint64_t id);

@@ -86,6 +86,7 @@ static bool is_known(const struct cron_state *s)
 static bool request(void *arg, struct cron_state *s)
 {
 	s->requested = true;
+	s->requested_at = MAX(cron_now(), cron_restored() + 1);
 	return is_known(s);
 }
 

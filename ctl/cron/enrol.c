@@ -354,6 +354,7 @@ void cron_follow(const struct cron_service *v)
 	struct follower f = {v, client_new(v->ctl->socket), .jobs = list_of(&v->tab)};
 	char version[CRON_VERSION_BYTES] = "", seen[CRON_VERSION_BYTES];
 	int64_t offset_ms = learn_time(f.client), now_ms;
+	const int64_t restored = cron_restored();
 	uint64_t wait_ms = SETTLE_MS, post_ms = call_in(WAIT_MS);
 
 	(void)snprintf(f.list, sizeof f.list, "@%s", cron_short_name(v->copy));
@@ -368,6 +369,9 @@ void cron_follow(const struct cron_service *v)
 		await_version(&f, wait_ms, version);
 		wait_ms = strcmp(seen, version) != 0 ? SETTLE_MS : WAIT_MS;
 		now_ms = learn_time(f.client);
+		if (cron_restored() != restored) {
+			ctl_end(CTL_OK); /* the next follower repeats the edits since the backup */
+		}
 		if (strcmp(seen, version) != 0 || llabs(now_ms - offset_ms) > STEP_MS ||
 			f.awaits_handover) {
 			offset_ms = now_ms;

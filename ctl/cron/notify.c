@@ -71,7 +71,7 @@ static char *text_of(
 			zone_time_text(s->zone, s->missed, time),
 			s->last.result == CRON_RUNNING && s->last.time < s->missed
 				? "an earlier run has not ended"
-				: "no machine has begun it within its grace time");
+				: "no machine is known to have begun it within its grace time");
 	} else {
 		(void)fprintf(out, "The job %s %s.\n", name,
 			reason == CRON_WELL ? "is well again" : "has failed");

@@ -61,6 +61,11 @@ int64_t cron_now(void)
 	return (int64_t)(cluster_time_ms() / 1000);
 }
 
+int64_t cron_restored(void)
+{
+	return (int64_t)(cluster_time_restored_ms() / 1000);
+}
+
 static void send_wish(const struct cron_service *v, size_t task, int64_t time)
 {
 	const uint64_t now_ms = cluster_time_ms();

@@ -38,6 +38,8 @@ struct cron_service {
 
 /* The time of the cluster, in Unix seconds. */
 int64_t cron_now(void);
+/* When it was restored: see cluster_time_restored_ms(). */
+int64_t cron_restored(void);
 /* Ask for a check of the job at this time, which may be CRON_NEVER. The first process starts no
  * turn for a job while it has one that has not asked yet. */
 void cron_wish(const struct cron_service *v, const struct cron_job *job, int64_t time);

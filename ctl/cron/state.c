@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "include/coordfs/restore_clock.h"
+#include "include/coordfs/cluster_time.h"
 #include "include/coordfs/util.h"
 
 #define FAR_AHEAD_S 3600 /* of a clock that was wrong; those of machines differ by seconds */
@@ -133,6 +133,7 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	s->line = own.line;
 	s->paused = own.paused || closed->was_paused;
 	s->requested = own.requested || closed->requested;
+	s->requested_at = own.requested ? own.requested_at : closed->requested_at;
 	s->moved = s->was_paused = false;
 	take_line(s, job, now);
 }
@@ -220,20 +221,36 @@ static bool may_repeat(const struct cron_state *s, int64_t now, int64_t restored
 	return s->retry_at > restored;
 }
 
-bool cron_begin(struct cron_state *s, const struct cron_run *run, struct cron_gap *ret_gap)
+/* The cluster before the restore may have served the request. */
+static void miss_request(struct cron_state *s, int64_t restored, struct cron_gap *gap)
+{
+	s->requested = false;
+	s->missed = s->requested_at;
+	s->health = CRON_WAS_MISSED;
+	gap->first = gap->first != 0 ? MIN(gap->first, s->missed) : s->missed;
+	gap->until = MAX(gap->until, restored + 1);
+}
+
+bool cron_begin(struct cron_state *s, const struct cron_run *run, int64_t restored,
+	struct cron_gap *ret_gap)
 {
 	const int64_t now = (int64_t)(run->began_ms / 1000);
-	const int64_t restored = (int64_t)(restore_unix_ms(run->token, run->began_ms) / 1000);
 	bool inherits = false;
 	int64_t time = 0;
 
 	ASSERT(s->last.result != CRON_RUNNING);
 	*ret_gap = (struct cron_gap){0};
+	if (restored > now + CLOCK_WRONG_MS / 1000) {
+		restored = 0; /* its clock was wrong, which must not stop all jobs */
+	}
 	if (has_come(s, now)) {
 		inherits = pass_on(s);
 		time = take_time(s, now, restored, ret_gap);
 	} else if (s->retry_at != 0 && !may_repeat(s, now, restored)) {
 		give_up(s);
+	}
+	if (s->requested && s->requested_at != 0 && s->requested_at <= restored) {
+		miss_request(s, restored, ret_gap);
 	}
 	if (time == 0 && s->requested) {
 		time = now;

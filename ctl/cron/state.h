@@ -64,7 +64,8 @@ struct cron_state {
 
 	int64_t from, next; /* `next` is the first time after `from`; 0: there is none */
 	bool paused;
-	bool requested; /* by `cron run` */
+	bool requested;       /* by `cron run` */
+	int64_t requested_at; /* 0: an older coordctl has not said when */
 
 	struct cron_run last;
 	unsigned failures,
@@ -106,8 +107,10 @@ int64_t cron_overdue_at(const struct cron_state *s);
 bool cron_note_overdue(struct cron_state *s, int64_t now);
 
 /* For the holder of the lock, after it has ended a run that it has found as lost. `run` has its
- * token, host and start. Returns whether it is to run the command; the state may change anyway. */
-bool cron_begin(struct cron_state *s, const struct cron_run *run, struct cron_gap *ret_gap);
+ * token, host and start. Returns whether it is to run the command; the state may change anyway.
+ * `restored`: when the cluster was made from a backup, or 0. */
+bool cron_begin(struct cron_state *s, const struct cron_run *run, int64_t restored,
+	struct cron_gap *ret_gap);
 /* The last run has ended. */
 void cron_end(
 	struct cron_state *s, const struct cron_settings *is, enum cron_result result, int64_t now);

@@ -132,7 +132,7 @@ static bool begin_run(void *arg, struct cron_state *s)
 		run.began_ms = cluster_time_ms();
 	}
 	memcpy(run.host, t->command.service->host, sizeof run.host);
-	t->runs = cron_begin(s, &run, &gap);
+	t->runs = cron_begin(s, &run, cron_restored(), &gap);
 	if (gap.first != 0) {
 		history_add_gap(t->client, job->is.name, &gap);
 	}
@@ -193,13 +193,15 @@ static void take_lock(struct turn *t)
 	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
 	const int64_t wait_s = overdue_at > now ? MIN(overdue_at - now, WAIT_MAX_S) : WAIT_MAX_S;
 	struct cron_edit edit = edit_of(t);
+	CLEANUP(answer_fini) struct answer status = {0};
 	enum cron_stored stored;
 
 	if (!cron_command_lock(&t->command, t->client, "", (uint64_t)wait_s * 1000)) {
 		return;
 	}
-	if (*v->newest != v->edition || !cron_is_current(v, t->client) ||
-		signals_pending_stop() != 0) {
+	/* The wait may have outlasted a restore. */
+	if (!cluster_time_ask(t->client, &status) || *v->newest != v->edition ||
+		!cron_is_current(v, t->client) || signals_pending_stop() != 0) {
 		cron_command_cancel(&t->command, t->client);
 		ctl_end(CTL_OK);
 	}

@@ -13,7 +13,7 @@
 #define NEED_MAX_MS 30000u /* as long as a node waits for the cluster by default */
 #define AGAIN_MS 100
 
-static uint64_t began_boot_ms, began_unix_ms;
+static uint64_t began_boot_ms, began_unix_ms, restored_ms;
 
 uint64_t cluster_time_began_ms(void)
 {
@@ -31,6 +31,11 @@ uint64_t cluster_time_ms(void)
 	return began_ms + ctl_now_ms() - began_boot_ms;
 }
 
+uint64_t cluster_time_restored_ms(void)
+{
+	return restored_ms;
+}
+
 /* The node has read its clock between `asked_ms`, as of cluster_time_ms(), and now. */
 static bool learn(const struct answer *status, uint64_t asked_ms)
 {
@@ -40,6 +45,7 @@ static bool learn(const struct answer *status, uint64_t asked_ms)
 	if (told_ms == 0) {
 		return false;
 	}
+	restored_ms = (uint64_t)ctl_number(status->json, "restored");
 	if (told_ms > now_ms + CLOCK_WRONG_MS || told_ms + CLOCK_WRONG_MS < asked_ms) {
 		began_unix_ms += told_ms - now_ms;
 	}

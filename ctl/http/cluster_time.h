@@ -15,6 +15,8 @@
 uint64_t cluster_time_ms(void);
 /* The time of that first call, as it is known now. */
 uint64_t cluster_time_began_ms(void);
+/* When the cluster was made from a backup, as of the node's last answer. 0: it was not. */
+uint64_t cluster_time_restored_ms(void);
 /* Ask the node for its status, which has the time. False: it has not answered, or does not know the
  * time yet. The caller finishes `ret_status`. */
 bool cluster_time_ask(struct client *c, struct answer *ret_status);

@@ -313,6 +313,7 @@ int backup_restore(const char *file, const char *dir, const char *addr, uint64_t
 		end_leases(s);
 		end_sessions(s);
 		state_drop_ephemeral(s);
+		state_set_restored(s, clock_unix_ms());
 		*ret_node = i.id = self.id = state_member_max(s) + 1;
 		(void)snprintf(self.addr, sizeof self.addr, "%s", addr);
 		rc = write_dir(dir, s, &backlog, id.term, &i, text);

@@ -418,6 +418,7 @@ static uint64_t digest(const struct state *s, bool thin)
 	add(&h, thin ? thin_format(s) : s->format);
 	add(&h, thin ? 0 : (uint64_t)s->stepped_ms);
 	add(&h, thin ? 0 : s->backup_unix_ms);
+	add(&h, s->restored_unix_ms);
 	add(&h, s->member_max);
 	add(&h, thin ? 0 : digest_tokens(s) + digest_shares(s));
 	add(&h, thin ? 0 : digest_members(s));

@@ -10,7 +10,6 @@
 #include <cmocka.h>
 
 #include "ctl/cron/record.h"
-#include "include/coordfs/restore_clock.h"
 #include "include/coordfs/util.h"
 
 #define MIDNIGHT INT64_C(1798243200) /* of Saturday, 26 December 2026, in UTC */
@@ -51,7 +50,7 @@ static int64_t begin(struct cron_state *s, int64_t now, struct cron_gap *ret_gap
 	const struct cron_run run = {.token = UINT64_C(1) << 50,
 		.began_ms = (uint64_t)now * 1000,
 		.host = "worker-17.berlin.example.com"};
-	const bool runs = cron_begin(s, &run, ret_gap != NULL ? ret_gap : &(struct cron_gap){0});
+	const bool runs = cron_begin(s, &run, 0, ret_gap != NULL ? ret_gap : &(struct cron_gap){0});
 
 	store(s);
 	return runs ? s->last.time : 0;
@@ -158,23 +157,39 @@ static void an_interrupted_run_is_repeated_only_within_the_grace_time(void **sta
 
 static void a_restore_reports_what_may_have_run(void **state)
 {
-	const uint64_t restored_ms = (MIDNIGHT + 60) * 1000;
-	const uint64_t index =
-		RESTORE_INDEX + (restored_ms - RESTORE_UNIX_MS) * RESTORE_ENTRIES_PER_MS;
-	struct cron_run run = {
-		.token = index << RESTORE_TOKEN_SHIFT, .began_ms = restored_ms + 1000};
+	const int64_t restored = MIDNIGHT + 60;
+	struct cron_run run = {.token = 1, .began_ms = (MIDNIGHT + 61) * 1000};
 	const struct cron_job job = job_of("@daily", "UTC");
 	struct cron_state before = known(&job, MIDNIGHT - 1), during = before;
 	struct cron_gap gap;
 
-	assert_false(cron_begin(&before, &run, &gap));
+	assert_false(cron_begin(&before, &run, restored, &gap));
 	assert_string_equal(told(&before), "missed");
 	assert_int_equal(begin(&during, MIDNIGHT, NULL), MIDNIGHT);
 	end(&during, &job, CRON_LOST, MIDNIGHT + 61);
-	assert_false(cron_begin(&during, &run, &gap));
+	assert_false(cron_begin(&during, &run, restored, &gap));
 	assert_string_equal(told(&during), "failed");
 	run.began_ms += DAY * 1000;
-	assert_true(cron_begin(&during, &run, &gap));
+	assert_true(cron_begin(&during, &run, restored, &gap));
+}
+
+static void a_restore_reports_a_request_of_its_backup(void **state)
+{
+	const struct cron_run run = {.token = 1, .began_ms = (MIDNIGHT + 61) * 1000};
+	const struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT), later, wrong_clock;
+	struct cron_gap gap;
+
+	s.requested = true;
+	s.requested_at = MIDNIGHT + 30;
+	store(&s);
+	later = wrong_clock = s;
+	assert_false(cron_begin(&s, &run, MIDNIGHT + 30, &gap));
+	assert_int_equal(gap.first, MIDNIGHT + 30);
+	assert_string_equal(told(&s), "missed");
+	assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
+	assert_true(cron_begin(&later, &run, MIDNIGHT + 29, &gap));
+	assert_true(cron_begin(&wrong_clock, &run, MIDNIGHT + DAY, &gap));
 }
 
 static void the_next_time_makes_up_for_an_interrupted_run(void **state)
@@ -362,6 +377,7 @@ int main(void)
 		cmocka_unit_test(a_job_that_kills_its_machines_fails),
 		cmocka_unit_test(an_interrupted_run_is_repeated_only_within_the_grace_time),
 		cmocka_unit_test(a_restore_reports_what_may_have_run),
+		cmocka_unit_test(a_restore_reports_a_request_of_its_backup),
 		cmocka_unit_test(the_next_time_makes_up_for_an_interrupted_run),
 		cmocka_unit_test(the_line_that_was_edited_last_counts),
 		cmocka_unit_test(a_pause_leaves_times_out_but_no_request),

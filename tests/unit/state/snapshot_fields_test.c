@@ -399,6 +399,8 @@ static void run_history(bool with_files)
 	original = state_new(NULL, NULL);
 	state_number_used(original, NODES + 1);
 	state_number_used(restored, NODES + 1);
+	state_set_restored(original, 1);
+	state_set_restored(restored, 1);
 	for (unsigned i = 0; i < SNAPSHOTS; i++) {
 		for (unsigned k = 0; k < COMMANDS; k++) {
 			apply_to_both(restored);
