@@ -29,6 +29,9 @@ static const struct cron_mark marks[] = {
 		"another user controls its name, so it starts no jobs",
 		"choose another CRONTAB_NAME, or remove the directory that `coordctl cron list` "
 		"names"},
+	{CRON_MARK_REFUSED, PROBLEM_CRON_SCHEDULE,
+		"the file is refused, so this machine starts none of its jobs",
+		"mend the file, and start the service: `coordctl cron list` says what is wrong"},
 };
 
 bool cron_has_value(const struct value *v, struct core_name *ret_crontab)

@@ -268,6 +268,7 @@ static void enrol_all(struct follower *f)
 		read_records(f);
 		finish_list(f, listed);
 	}
+	cron_mark(f->client, v->copy, CRON_MARK_REFUSED, "");
 	cron_post_copy(v, f->client);
 	cron_need_answer(cron_announce(f->client, v->copy));
 }

@@ -20,7 +20,8 @@
 
 /* Between two polls of the file. It is read when two polls agree, so not while it is written. */
 #define LOOK_MS 1000u
-#define AGAIN_MS 5000u /* after a child has failed; arbitrary */
+#define AGAIN_MS 5000u   /* after a child has failed; arbitrary */
+#define REFUSAL_MAX_S 5u /* to report a wrong file at the start; arbitrary */
 /* A task is the index of a job for its turn, that plus the number of jobs for its notifier, or: */
 #define FOLLOWER SIZE_MAX
 
@@ -240,19 +241,25 @@ static bool keeps_name(const struct crontab *was, struct crontab *tab)
 	return false;
 }
 
+static void name_copy(struct cron_service *v, const struct crontab *tab)
+{
+	char host[sizeof v->host];
+
+	memcpy(host, v->host, sizeof host);
+	(void)snprintf(v->copy, sizeof v->copy, "%s%s-%08x", tab->prefix, host, cron_hash(v->path));
+}
+
 /* Runs that have begun go on. Turns that wait end when they get their lock. */
 static void use_crontab(struct scheduler *s, const struct crontab *tab)
 {
 	struct cron_service *v = &s->service;
-	char host[sizeof v->host];
 
 	restart_follower(s);
 	crontab_fini(&v->tab);
 	v->tab = *tab;
 	v->version = cron_version_of(tab);
 	v->refusal[0] = '\0';
-	memcpy(host, v->host, sizeof host);
-	(void)snprintf(v->copy, sizeof v->copy, "%s%s-%08x", tab->prefix, host, cron_hash(v->path));
+	name_copy(v, tab);
 	*v->newest = ++v->edition;
 	s->follower = (struct timer){0};
 	s->timers = xrealloc(s->timers, (2 * tab->n_jobs + 1) * sizeof *s->timers);
@@ -367,6 +374,29 @@ static void name_machine(const struct ctl *ctl, char ret_host[CRON_HOST_MAX + 1]
 	}
 }
 
+/* A silent child does this, so that no trouble with the cluster hides the error of the file. */
+static void report_refusal(struct cron_service *v, const struct crontab *tab)
+{
+	const pid_t pid = fork();
+
+	if (pid == 0) {
+		const char *socket = v->ctl->socket;
+		char detail[1024];
+
+		(void)!freopen("/dev/null", "w", stderr);
+		(void)alarm(REFUSAL_MAX_S);
+		name_machine(v->ctl, v->host);
+		name_copy(v, tab);
+		(void)snprintf(detail, sizeof detail, "%.400s: %s", v->path, tab->error);
+		cron_mark(client_new(socket != NULL ? socket : ctl_find_socket(v->ctl)), v->copy,
+			CRON_MARK_REFUSED, detail);
+		_exit(CTL_OK);
+	}
+	if (pid > 0) {
+		(void)waitpid(pid, NULL, 0); /* the next start repeats a failed report */
+	}
+}
+
 int ctl_cron(const struct ctl *ctl)
 {
 	CLEANUP(freep) char *path = absolute(ctl->operands[0]);
@@ -376,6 +406,11 @@ int ctl_cron(const struct ctl *ctl)
 	int ends[2];
 
 	if (!cron_load(&tab, path)) {
+		/* A mistyped command, as in `cron lsit`, is no problem of the cluster. */
+		if (!ctl->checks &&
+			(S_ISREG(s.read.st_mode) || strchr(ctl->operands[0], '/') != NULL)) {
+			report_refusal(&s.service, &tab);
+		}
 		ctl_fail(CTL_USAGE, "%s: %s", ctl->operands[0], tab.error);
 	}
 	if (ctl->checks) {

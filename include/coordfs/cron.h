@@ -20,5 +20,6 @@
 #define CRON_MARK_OUTDATED "@outdated"
 #define CRON_MARK_MOVED "@moved"
 #define CRON_MARK_FOREIGN "@foreign"
+#define CRON_MARK_REFUSED "@refused"
 
 #endif

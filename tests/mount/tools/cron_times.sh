@@ -23,7 +23,7 @@ a_wrong_line_is_named() {
 	printf '%s\n' '@daily true' '@reboot true' >"$work/wrong"
 	expect_status 2 coordctl cron --check "$work/wrong" 2>"$work/said"
 	grep "wrong: line 2: @reboot" "$work/said"
-	expect_status 2 coordctl cron "$work/missing" 2>"$work/said"
+	expect_status 2 coordctl --socket "$work/no-node" cron "$work/missing" 2>"$work/said"
 	grep "missing: it cannot be read" "$work/said"
 }
 

@@ -195,6 +195,18 @@ a_mail_that_fails_is_a_problem_and_is_repeated() {
 	wait_until 10 grep -x 'Subject: Cron job bad has failed' mails
 }
 
+a_file_that_is_refused_at_the_start_is_a_problem() {
+	begin
+	expect_status 2 ctl cron --machine n1 ./crontab
+	appears 2 cron_schedule 'crontab on n1: the file is refused'
+	write crontab CRONTAB_NAME=shop '61 * * * * true'
+	expect_status 2 ctl cron --machine n1 crontab
+	wait_until 10 eval "ctl cron list | grep '^crontab shop on n1: .*line 3: the minute'"
+	write crontab CRONTAB_NAME=shop "$NEVER true"
+	serve 1
+	goes 2 cron_schedule
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -205,4 +217,5 @@ run_cases a_line_above_an_edited_one_does_not_take_its_pause \
 	a_line_stays_one_job_through_its_name_and_its_edits a_name_keeps_the_pause_and_the_log \
 	different_lines_with_one_name_are_a_problem_until_their_crontabs_have_names copies_that_differ_are_a_problem \
 	a_crontab_belongs_to_one_user a_stop_lets_a_run_finish a_job_without_its_home_fails_and_says_so \
-	a_slow_notification_holds_up_no_run a_mail_that_fails_is_a_problem_and_is_repeated the_rules_of_the_manual_cover_one_crontab
+	a_slow_notification_holds_up_no_run a_mail_that_fails_is_a_problem_and_is_repeated the_rules_of_the_manual_cover_one_crontab \
+	a_file_that_is_refused_at_the_start_is_a_problem
