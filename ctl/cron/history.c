@@ -57,8 +57,8 @@ void history_add_run(struct client *c, const char *name, const struct cron_run *
 	cJSON *said = body_add(body_with("token", ctl_text(entry, "token")), "output", output);
 
 	if (output[0] != '\0') {
-		(void)cron_edit(c, &(struct cron_edit){name, CRON_OUTPUT, with_entry, said, "0600",
-					   .limit_ms = limit_ms});
+		(void)cron_edit(c, &(struct cron_edit){name, CRON_OUTPUT, with_entry, said,
+					   RECORD_PRIVATE, .limit_ms = limit_ms});
 	}
 	(void)cron_edit(
 		c, &(struct cron_edit){name, CRON_RUNS, with_entry, entry, .limit_ms = limit_ms});

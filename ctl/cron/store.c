@@ -160,7 +160,7 @@ void cron_post(struct client *c, const char *name, const char *suffix, const cha
 	struct answer a;
 
 	if (text != NULL) {
-		(void)body_add(body_add(body, "value", text), "mode", "0600");
+		(void)body_add(body_add(body, "value", text), "mode", RECORD_PRIVATE);
 		(void)body_add(body, "dir_mode", dir_mode_of(name));
 		(void)cJSON_AddNumberToObject(body, "ttl", CRON_POST_TTL_S);
 	}

@@ -52,7 +52,7 @@ static bool owns(const struct cron_service *v, struct client *c, const char *key
 
 	(void)snprintf(name, sizeof name, "%s" PROBE, v->copy);
 	/* With a mode, the write of another user's value is refused. */
-	body = body_add(body_add(cron_body(name, NULL), "value", "\n"), "mode", "0600");
+	body = body_add(body_add(cron_body(name, NULL), "value", "\n"), "mode", RECORD_PRIVATE);
 	stored = cron_ask(c, "/cache/write", body_add(body, "dir_mode", "0755"), &a);
 	if (stored != CRON_STORED) {
 		if (a.status != 403 || answer_says(&a, "no_rule")) {
@@ -275,7 +275,7 @@ static enum cron_stored edit_current(const struct cron_service *v, struct client
 	enum cron_stored stored;
 
 	(void)snprintf(name, sizeof name, "%scurrent", v->tab.prefix);
-	stored = cron_edit(c, &(struct cron_edit){name, VERSION, change, arg, "0600"});
+	stored = cron_edit(c, &(struct cron_edit){name, VERSION, change, arg, RECORD_PRIVATE});
 	cron_need_answer(stored);
 	return stored;
 }
@@ -294,8 +294,8 @@ void cron_claim(
 	if (edit_current(v, c, with_claim, &k) != CRON_STORED) {
 		ctl_end(CTL_FAILED);
 	}
-	cron_need_answer(
-		cron_edit(c, &(struct cron_edit){v->copy, VERSION, with_text, own, "0600"}));
+	cron_need_answer(cron_edit(
+		c, &(struct cron_edit){v->copy, VERSION, with_text, own, RECORD_PRIVATE}));
 }
 
 /* cron_edit.change */

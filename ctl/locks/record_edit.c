@@ -10,6 +10,7 @@ bool record_edit(struct client *c, struct record_edit *e, struct answer *ret_ans
 	cJSON *body = TAKE(e->call.body);
 	CLEANUP(freep) char *text = NULL;
 	struct call call = e->call;
+	const bool is_private = e->mode != NULL && strcmp(e->mode, RECORD_PRIVATE) == 0;
 	bool exists;
 
 	call.path = "/cache/read";
@@ -26,7 +27,7 @@ bool record_edit(struct client *c, struct record_edit *e, struct answer *ret_ans
 	}
 	(void)body_add(body, "value", text);
 	(void)body_add(body, "version", exists ? ctl_text(ret_answer->json, "version") : "0");
-	(void)body_add(body, "mode", exists ? NULL : e->mode);
+	(void)body_add(body, "mode", exists && !is_private ? NULL : e->mode);
 	(void)body_add(body, "dir_mode", e->dir_mode);
 	(void)body_add(body, "after", e->after);
 	(void)cJSON_AddTrueToObject(body, "sync");

@@ -11,6 +11,9 @@
 #define RECORD_ASK_MAX_MS 30000u
 #define RECORD_LOST_MAX_MS 1000u /* the same after a loss: the node is probably away */
 
+/* With this mode, nothing is written into a value that another user has made first. */
+#define RECORD_PRIVATE "0600"
+
 struct record_edit {
 	struct call
 		call; /* for both requests: the timing, and a body with the key, which is freed */

@@ -207,6 +207,19 @@ a_file_that_is_refused_at_the_start_is_a_problem() {
 	goes 2 cron_schedule
 }
 
+output_is_not_written_into_the_value_of_another_user() {
+	[ "$(id -u)" = 0 ] || skip "not root"
+	begin
+	chmod a+x "$work" "$cluster" "$cluster/node1" .
+	cp "$BUILD/coordctl" .
+	as_user 4711 put once-per-cron/books@output '[]'
+	write crontab '# name: books' "$NEVER echo figures"
+	serve 1
+	start books
+	wait_until 10 results_are books "done"
+	expect_equal '[]' "$(as_user 4711 get once-per-cron/books@output)" "what that user reads"
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -218,4 +231,5 @@ run_cases a_line_above_an_edited_one_does_not_take_its_pause \
 	different_lines_with_one_name_are_a_problem_until_their_crontabs_have_names copies_that_differ_are_a_problem \
 	a_crontab_belongs_to_one_user a_stop_lets_a_run_finish a_job_without_its_home_fails_and_says_so \
 	a_slow_notification_holds_up_no_run a_mail_that_fails_is_a_problem_and_is_repeated the_rules_of_the_manual_cover_one_crontab \
-	a_file_that_is_refused_at_the_start_is_a_problem
+	a_file_that_is_refused_at_the_start_is_a_problem \
+	output_is_not_written_into_the_value_of_another_user
