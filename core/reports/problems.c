@@ -680,6 +680,18 @@ static const char *trouble_of_job(const struct node *n, const struct value *reco
 	return overdue ? "a successful run is overdue: the present one began" : NULL;
 }
 
+/* The record of a failed cron job is also written later, but is due since the failure. */
+static uint64_t trouble_unix_ms(const struct value *record, bool of_cron)
+{
+	const struct core_last_run run = record->attr.run;
+	const uint64_t written_ms = record->attr.mtime_ns / 1000000;
+
+	if (of_cron && run.result == CORE_RUN_FAILED && run.due_unix_s != 0) {
+		return MIN(written_ms, (uint64_t)run.due_unix_s * 1000);
+	}
+	return written_ms;
+}
+
 /* The jobs in private directories have no name here, so the first one stands for all. */
 static void find_periodic_jobs(const struct problems *p)
 {
@@ -706,7 +718,7 @@ static void find_periodic_jobs(const struct problems *p)
 					.what = of_cron ? PROBLEM_CRON_JOB : PROBLEM_PERIODIC_JOB,
 					.name = name},
 				"%s %s ago", trouble,
-				span_since(p->node, v->attr.mtime_ns / 1000000).text);
+				span_since(p->node, trouble_unix_ms(v, of_cron)).text);
 		}
 		if (mark != NULL) {
 			add(p,

@@ -159,6 +159,8 @@ static void add_summary(cJSON *json, const struct cron_state *s)
 	}
 	if (s->last.result == CRON_RUNNING) {
 		result = CRON_RUNNING;
+	} else if (has_failed) { /* the status takes the age of the failure from this */
+		due = (int64_t)((s->last.began_ms + s->last.duration_ms) / 1000);
 	}
 	(void)cJSON_AddNumberToObject(json, "period", 0);
 	(void)cJSON_AddStringToObject(json, "token", "");

@@ -220,6 +220,19 @@ output_is_not_written_into_the_value_of_another_user() {
 	expect_equal '[]' "$(as_user 4711 get once-per-cron/books@output)" "what that user reads"
 }
 
+a_name_keeps_the_age_of_a_failure() {
+	begin
+	write crontab '# name: backup' "$NEVER false"
+	serve 1
+	start backup
+	wait_until 10 job_is backup '.state == "failed"'
+	stop 1
+	ctl get once-per-cron/backup | sed -E "s/(\"began\":)[0-9]+/\1$((EPOCHSECONDS - 5 * 3600 - 600))000/" | ctl put once-per-cron/backup
+	write crontab CRONTAB_NAME=shop '# name: backup' "$NEVER false"
+	serve 1
+	appears 2 cron_job 'cron job shop/backup: its last run failed 5 ?h'
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -232,4 +245,5 @@ run_cases a_line_above_an_edited_one_does_not_take_its_pause \
 	a_crontab_belongs_to_one_user a_stop_lets_a_run_finish a_job_without_its_home_fails_and_says_so \
 	a_slow_notification_holds_up_no_run a_mail_that_fails_is_a_problem_and_is_repeated the_rules_of_the_manual_cover_one_crontab \
 	a_file_that_is_refused_at_the_start_is_a_problem \
-	output_is_not_written_into_the_value_of_another_user
+	output_is_not_written_into_the_value_of_another_user \
+	a_name_keeps_the_age_of_a_failure
