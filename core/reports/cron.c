@@ -32,6 +32,10 @@ static const struct cron_mark marks[] = {
 	{CRON_MARK_REFUSED, PROBLEM_CRON_SCHEDULE,
 		"the file is refused, so this machine starts none of its jobs",
 		"mend the file, and start the service: `coordctl cron list` says what is wrong"},
+	{CRON_MARK_RENAMED, PROBLEM_CRON_SCHEDULE,
+		"its jobs also exist under its former CRONTAB_NAME, and may run twice",
+		"put the name back, or change it on all machines and forget the old jobs: see "
+		"`coordctl cron list`"},
 };
 
 bool cron_has_value(const struct value *v, struct core_name *ret_crontab)

@@ -147,7 +147,8 @@ bool cron_compare_copies(const struct cron_service *v, struct client *c, const c
 void cron_withdraw_unnamed(const struct cron_service *v, struct client *c)
 {
 	static const char *const suffixes[] = {COPY, CRON_MARK_UNREADABLE, CRON_MARK_DIFFERS,
-		CRON_MARK_SHARED, CRON_MARK_MOVED, CRON_MARK_FOREIGN, CRON_MARK_REFUSED};
+		CRON_MARK_SHARED, CRON_MARK_MOVED, CRON_MARK_FOREIGN, CRON_MARK_RENAMED,
+		CRON_MARK_REFUSED};
 
 	for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
 		cron_post(c, cron_short_name(v->copy), suffixes[i], NULL);

@@ -29,6 +29,7 @@ struct follower {
 	const char *moved;    /* borrowed: a job that a named crontab has taken over; or NULL */
 	cJSON *jobs;          /* owned: the list that the crontab gives */
 	cJSON *interim;       /* owned: the list after its first write */
+	cJSON *former;        /* owned: see cron_former_prefixes() */
 };
 
 /* --- records --------------------------------------------------------------------------- */
@@ -305,6 +306,7 @@ static void check_copies(const struct follower *f)
 	bool are_equal;
 
 	cron_need_answer(names != NULL ? CRON_STORED : CRON_UNANSWERED);
+	cron_mark_former(v, f->client, f->former, f->jobs);
 	are_equal = cron_compare_copies(v, f->client, names);
 	if (v->tab.prefix[0] == '\0') {
 		if (f->moved != NULL) {
@@ -365,6 +367,7 @@ void cron_follow(const struct cron_service *v)
 	}
 	await_version(&f, 0, version);
 	enrol_all(&f);
+	f.former = cron_former_prefixes(v, f.client);
 	for (;;) {
 		memcpy(seen, version, sizeof seen);
 		await_version(&f, wait_ms, version);

@@ -81,6 +81,12 @@ bool cron_find_predecessor(const struct cron_service *v, struct client *c,
 	const struct cron_job *job, char ret_name[CRON_FULL_NAME_MAX + 1]);
 /* All jobs of this version have taken over their predecessors. */
 void cron_forget_predecessors(const struct cron_service *v, struct client *c);
+/* The other prefixes under which this machine has run its file, in an array that the caller frees.
+ */
+cJSON *cron_former_prefixes(const struct cron_service *v, struct client *c);
+/* Mark it as a problem if a line of the list `jobs` still has a job under one of them. */
+void cron_mark_former(
+	const struct cron_service *v, struct client *c, const cJSON *prefixes, const cJSON *jobs);
 
 /* --- handover.c ------------------------------------------------------------------------ */
 

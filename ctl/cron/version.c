@@ -384,3 +384,69 @@ void cron_forget_predecessors(const struct cron_service *v, struct client *c)
 
 	(void)edit_current(v, c, without_predecessors, &version); /* the next round repeats it */
 }
+
+/* --- former names ---------------------------------------------------------------------- */
+
+cJSON *cron_former_prefixes(const struct cron_service *v, struct client *c)
+{
+	CLEANUP(json_freep) cJSON *names = cron_names(c, NULL);
+	char own[sizeof v->copy + sizeof VERSION];
+	cJSON *prefixes = cJSON_CreateArray(), *each;
+
+	cron_need_answer(names != NULL ? CRON_STORED : CRON_UNANSWERED);
+	(void)snprintf(own, sizeof own, "%s" VERSION, v->copy);
+	cJSON_ArrayForEach(each, names)
+	{
+		char *name = each->valuestring;
+		const char *rest = cron_short_name(name);
+
+		if (strcmp(name, own) != 0 && strcmp(rest, cron_short_name(own)) == 0) {
+			name[rest - name] = '\0';
+			(void)cJSON_AddItemToArray(prefixes, cJSON_CreateString(name));
+		}
+	}
+	return prefixes;
+}
+
+/* A job that one of these lines still has in that crontab. The caller frees it. NULL: none. */
+static char *former_job(struct client *c, const char *prefix, const cJSON *lines)
+{
+	CLEANUP(json_freep) cJSON *version = NULL;
+	CLEANUP(freep) char *text = NULL;
+	char name[CRON_FULL_NAME_MAX + 1];
+	const cJSON *line;
+
+	(void)snprintf(name, sizeof name, "%scurrent", prefix);
+	cron_need_answer(cron_peek(c, name, VERSION, &text));
+	version = cJSON_Parse(text);
+	cJSON_ArrayForEach(line, lines)
+	{
+		CLEANUP(freep) char *record = NULL;
+		const char *job;
+
+		(void)snprintf(name, sizeof name, "%s%s", prefix, cron_short_name(line->string));
+		job = ctl_text(item_of(version, "names"), name);
+		if (job[0] != '\0' && cron_peek(c, job, NULL, &record) == CRON_STORED) {
+			return xstrdup(job);
+		}
+	}
+	return NULL;
+}
+
+void cron_mark_former(
+	const struct cron_service *v, struct client *c, const cJSON *prefixes, const cJSON *jobs)
+{
+	char detail[CRON_FULL_NAME_MAX + 64] = "";
+	const cJSON *prefix;
+
+	cJSON_ArrayForEach(prefix, prefixes)
+	{
+		CLEANUP(freep) char *job = former_job(c, prefix->valuestring, jobs);
+
+		if (job != NULL) {
+			(void)snprintf(
+				detail, sizeof detail, "one of its lines is also the job %s", job);
+		}
+	}
+	cron_mark(c, v->copy, CRON_MARK_RENAMED, detail);
+}

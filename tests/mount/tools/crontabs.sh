@@ -233,6 +233,20 @@ a_name_keeps_the_age_of_a_failure() {
 	appears 2 cron_job 'cron job shop/backup: its last run failed 5 ?h'
 }
 
+a_name_that_changes_across_a_restart_is_a_problem() {
+	begin
+	write crontab CRONTAB_NAME=shop '# name: backup' "$NEVER true"
+	serve 1
+	wait_until 10 job_is shop/backup true
+	stop 1
+	sed -i s/=shop/=store/ crontab
+	serve 1
+	appears 2 cron_schedule 'crontab store on n1: its jobs also exist under its former'
+	ctl cron forget shop/backup
+	ctl cron resume store/backup # any change is a reason to check again
+	goes 2 cron_schedule
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -246,4 +260,5 @@ run_cases a_line_above_an_edited_one_does_not_take_its_pause \
 	a_slow_notification_holds_up_no_run a_mail_that_fails_is_a_problem_and_is_repeated the_rules_of_the_manual_cover_one_crontab \
 	a_file_that_is_refused_at_the_start_is_a_problem \
 	output_is_not_written_into_the_value_of_another_user \
-	a_name_keeps_the_age_of_a_failure
+	a_name_keeps_the_age_of_a_failure \
+	a_name_that_changes_across_a_restart_is_a_problem
