@@ -6,6 +6,7 @@
  * would confirm a guessed password. It ends soon after its machine, as the marks do.
  */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "ctl/cron/hash.h"
 #include "ctl/cron/service.h"
@@ -32,6 +33,12 @@ static uint32_t hash_of_job(const struct crontab *tab, const struct cron_job *jo
 		hash = hash_on(hash, tab->variables[i]);
 	}
 	return hash;
+}
+
+/* The same text is a different line for another user. */
+static uint32_t hash_of_line(const struct crontab *tab, const struct cron_job *job)
+{
+	return hash_of_job(tab, job) ^ geteuid();
 }
 
 uint32_t cron_version_of(const struct crontab *tab)
@@ -61,7 +68,7 @@ void cron_post_copy(const struct cron_service *v, struct client *c)
 	(void)cJSON_AddNumberToObject(copy, "version", v->version);
 	for (size_t i = 0; i < v->tab.n_jobs && v->tab.prefix[0] == '\0'; i++) {
 		(void)cJSON_AddNumberToObject(
-			jobs, v->tab.jobs[i].is.name, hash_of_job(&v->tab, &v->tab.jobs[i]));
+			jobs, v->tab.jobs[i].is.name, hash_of_line(&v->tab, &v->tab.jobs[i]));
 	}
 	text = cJSON_PrintUnformatted(copy);
 	cron_post(c, v->copy, COPY, text);
@@ -74,7 +81,7 @@ static void find_shared(
 		const struct cron_job *job = &v->tab.jobs[i];
 		const cJSON *other = cJSON_GetObjectItemCaseSensitive(jobs, job->is.name);
 
-		if (other != NULL && cJSON_GetNumberValue(other) != hash_of_job(&v->tab, job)) {
+		if (other != NULL && cJSON_GetNumberValue(other) != hash_of_line(&v->tab, job)) {
 			(void)snprintf(f->shared, sizeof f->shared,
 				"%.400s: line %u is the job %s, and so is a different line on "
 				"%.64s",
@@ -84,13 +91,32 @@ static void find_shared(
 	}
 }
 
+/* The copy of another machine that has posted this value. The caller frees it. NULL: none. */
+static char *other_copy(const struct cron_service *v, const char *name)
+{
+	CLEANUP(freep) char *other = xstrdup(name);
+	char *suffix = other + strcspn(other, "@");
+	const bool is_copy = strcmp(suffix, COPY) == 0;
+
+	*suffix = '\0';
+	if (!is_copy || strlen(cron_short_name(other)) <= HASH_BYTES ||
+		strcmp(other, v->copy) == 0) {
+		return NULL;
+	}
+	return TAKE(other);
+}
+
+static bool has_same_path(const struct cron_service *v, const char *other)
+{
+	return strcmp(other + strlen(other) - HASH_BYTES, v->copy + strlen(v->copy) - HASH_BYTES) ==
+	       0;
+}
+
 /* `other` is as cron_service.copy. Without a name, a crontab is known by its path. */
 static void compare_with(
 	const struct cron_service *v, struct client *c, const char *other, struct findings *f)
 {
-	const bool is_same_crontab =
-		v->tab.prefix[0] != '\0' || strcmp(other + strlen(other) - HASH_BYTES,
-						    v->copy + strlen(v->copy) - HASH_BYTES) == 0;
+	const bool is_same_crontab = v->tab.prefix[0] != '\0' || has_same_path(v, other);
 	CLEANUP(freep) char *text = NULL, *list = NULL, *host = xstrdup(cron_short_name(other));
 	const enum cron_stored stored = cron_peek(c, other, COPY, &text);
 	CLEANUP(json_freep) cJSON *json = NULL;
@@ -119,13 +145,9 @@ bool cron_compare_copies(const struct cron_service *v, struct client *c, const c
 
 	cJSON_ArrayForEach(name, names)
 	{
-		CLEANUP(freep) char *other = xstrdup(name->valuestring);
-		char *suffix = other + strcspn(other, "@");
-		const bool is_copy = strcmp(suffix, COPY) == 0;
+		CLEANUP(freep) char *other = other_copy(v, name->valuestring);
 
-		*suffix = '\0';
-		if (is_copy && strlen(cron_short_name(other)) > HASH_BYTES &&
-			strcmp(other, v->copy) != 0) {
+		if (other != NULL) {
 			compare_with(v, c, other, &f);
 		}
 	}
@@ -142,6 +164,44 @@ bool cron_compare_copies(const struct cron_service *v, struct client *c, const c
 					       "a job or a variable here");
 	}
 	return f.differs[0] == '\0';
+}
+
+/* The hash that a copy has posted for the job; 0: none that this user can read. */
+static double posted_line(struct client *c, const char *copy, const char *job)
+{
+	CLEANUP(freep) char *text = NULL;
+	CLEANUP(json_freep) cJSON *json = NULL;
+
+	cron_need_answer(cron_peek(c, copy, COPY, &text));
+	json = cJSON_Parse(text);
+	return ctl_number(cJSON_GetObjectItemCaseSensitive(json, "jobs"), job);
+}
+
+bool cron_was_shared(const struct cron_service *v, struct client *c, const char *job)
+{
+	CLEANUP(json_freep) cJSON *names = cron_names(c, "");
+	const double own = posted_line(c, cron_short_name(v->copy), job);
+	bool was_shared = false;
+	const cJSON *name;
+
+	cron_need_answer(names != NULL ? CRON_STORED : CRON_UNANSWERED);
+	cJSON_ArrayForEach(name, names)
+	{
+		CLEANUP(freep) char *other = other_copy(v, name->valuestring);
+		const double line =
+			other != NULL && !has_same_path(v, other) ? posted_line(c, other, job) : 0;
+
+		if (line != 0 && (own == 0 || line == own)) {
+			return false; /* it may be a copy of this crontab, which must stop */
+		}
+		was_shared |= line != 0;
+	}
+	return was_shared;
+}
+
+bool cron_has_lost(const struct cron_service *v, const struct cron_state *s)
+{
+	return s->moved || s->left_by == cron_hash(v->path);
 }
 
 void cron_withdraw_unnamed(const struct cron_service *v, struct client *c)

@@ -29,6 +29,7 @@ struct follower {
 	const char *moved;    /* borrowed: a job that a named crontab has taken over; or NULL */
 	cJSON *jobs;          /* owned: the list that the crontab gives */
 	cJSON *interim;       /* owned: the list after its first write */
+	bool has_withdrawn;   /* see cron_withdraw_unnamed() */
 	cJSON *former;        /* owned: see cron_former_prefixes() */
 };
 
@@ -45,7 +46,8 @@ static bool compare(void *arg, struct cron_state *s)
 {
 	const struct comparison *k = arg;
 
-	return !s->moved && cron_compare(s, k->job, k->service->host, k->is_edited, cron_now());
+	return !cron_has_lost(k->service, s) &&
+	       cron_compare(s, k->job, k->service->host, k->is_edited, cron_now());
 }
 
 /* The version is read after the record, so that an outdated machine undoes no change. */
@@ -76,9 +78,11 @@ enum cron_stored cron_enrol(const struct cron_service *v, struct client *c,
 	const struct cron_job *job, bool is_edited, struct cron_state *ret_state)
 {
 	struct comparison k = {v, c, job, is_edited};
-
-	return cron_update(c, &(struct cron_edit){job->is.name, .arg = &k},
+	const enum cron_stored stored = cron_update(c, &(struct cron_edit){job->is.name, .arg = &k},
 		v->tab.prefix[0] != '\0' ? compare_named : compare, ret_state);
+
+	ret_state->moved = cron_has_lost(v, ret_state);
+	return stored;
 }
 
 static bool drop(void *arg, struct cron_state *s)
@@ -262,7 +266,6 @@ static void enrol_all(struct follower *f)
 
 		cron_claim(v, f->client, f->jobs, unnamed);
 		read_records(f);
-		cron_withdraw_unnamed(v, f->client);
 	} else {
 		const enum cron_stored listed = begin_list(f);
 
@@ -298,7 +301,7 @@ static void retire_superseded(const struct follower *f, const cJSON *names)
 	}
 }
 
-static void check_copies(const struct follower *f)
+static void check_copies(struct follower *f)
 {
 	const struct cron_service *v = f->service;
 	CLEANUP(json_freep) cJSON *names = cron_names(f->client, v->tab.prefix);
@@ -314,7 +317,13 @@ static void check_copies(const struct follower *f)
 				moved, sizeof moved, "a named crontab has the job %s", f->moved);
 		}
 		cron_mark(f->client, v->copy, CRON_MARK_MOVED, moved);
-	} else if (are_equal && !f->awaits_handover) {
+		return;
+	}
+	if (!f->awaits_handover && !f->has_withdrawn) { /* a handover reads the old copy */
+		cron_withdraw_unnamed(v, f->client);
+		f->has_withdrawn = true;
+	}
+	if (are_equal && !f->awaits_handover) {
 		retire_superseded(f, names);
 	}
 }

@@ -5,12 +5,14 @@
  * The new record names its predecessor, and begins no run until this has happened, under the lock
  * of the predecessor. Each step may be repeated:
  *
- *   1. The old record is closed, so it begins no further run.
+ *   1. The old record is closed, so it begins no further run. If a different line shares it, it is
+ *      closed only for the copies of this crontab.
  *   2. Its log is copied.
  *   3. The new record gets the old state, with the next time.
  */
 #include <stdio.h>
 
+#include "ctl/cron/hash.h"
 #include "ctl/cron/service.h"
 
 #define WAIT_MS 60000u /* for the end of the predecessor's run, before the next turn; arbitrary */
@@ -19,6 +21,7 @@ struct handover {
 	const struct cron_job *job;
 	const char *predecessor;
 	struct cron_state closed;
+	uint32_t left_by; /* as in the state; 0: the record is closed for all */
 };
 
 static bool is_pending(const struct handover *h, const struct cron_state *s)
@@ -28,7 +31,13 @@ static bool is_pending(const struct handover *h, const struct cron_state *s)
 
 static bool close_old(void *arg, struct cron_state *s)
 {
-	return cron_close(s, &((const struct handover *)arg)->job->is, cron_now());
+	const struct handover *h = arg;
+
+	if (h->left_by != 0 && (s->left_by == 0 || s->left_by == h->left_by)) {
+		s->left_by = h->left_by;
+		return s->from != 0;
+	}
+	return cron_close(s, &h->job->is, cron_now());
 }
 
 static bool inherit(void *arg, struct cron_state *s)
@@ -98,6 +107,10 @@ void cron_take_over(const struct cron_service *v, struct client *c, const struct
 	}
 	cron_need_answer(cron_update(c, &(struct cron_edit){job->is.name}, NULL, &s));
 	if (is_pending(&h, &s) && cron_is_current(v, c)) {
+		if (cron_short_name(predecessor) == predecessor &&
+			cron_was_shared(v, c, predecessor)) {
+			h.left_by = cron_hash(v->path);
+		}
 		move(&h, c);
 	}
 	cron_command_cancel(&m, c);

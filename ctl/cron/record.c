@@ -73,6 +73,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	(void)snprintf(s->differs, sizeof s->differs, "%s", text_of(json, "differs"));
 	(void)snprintf(s->predecessor, sizeof s->predecessor, "%s", text_of(json, "predecessor"));
 	s->line = (uint32_t)number(json, "line");
+	s->left_by = (uint32_t)number(json, "left_by");
 	s->moved = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "moved"));
 	s->was_paused = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "was_paused"));
 	s->unmailed = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "unmailed"));
@@ -180,6 +181,7 @@ char *cron_record_text(const struct cron_state *s)
 	add_text(json, "differs", s->differs);
 	add_text(json, "predecessor", s->predecessor);
 	add_number(json, "line", s->line);
+	add_number(json, "left_by", s->left_by);
 	add_flag(json, "moved", s->moved);
 	add_flag(json, "was_paused", s->was_paused);
 	add_flag(json, "unmailed", s->unmailed);

@@ -60,6 +60,10 @@ void cron_post_copy(const struct cron_service *v, struct client *c);
 /* Compare that with the copies among `names`, and mark the problems. Returns whether all copies of
  * this crontab are equal. */
 bool cron_compare_copies(const struct cron_service *v, struct client *c, const cJSON *names);
+/* Before the crontab had its name, has it shared this job with a different line at another path? */
+bool cron_was_shared(const struct cron_service *v, struct client *c, const char *job);
+/* Has another job taken this one over, as far as this crontab is concerned? */
+bool cron_has_lost(const struct cron_service *v, const struct cron_state *s);
 /* Remove what this machine has posted before the crontab had its name. */
 void cron_withdraw_unnamed(const struct cron_service *v, struct client *c);
 

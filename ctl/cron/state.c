@@ -131,10 +131,11 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	}
 	*s = *closed;
 	s->line = own.line;
-	s->paused = own.paused || closed->was_paused;
+	s->paused = own.paused || (closed->moved ? closed->was_paused : closed->paused);
 	s->requested = own.requested || closed->requested;
 	s->requested_at = own.requested ? own.requested_at : closed->requested_at;
 	s->moved = s->was_paused = false;
+	s->left_by = 0;
 	take_line(s, job, now);
 }
 

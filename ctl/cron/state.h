@@ -61,6 +61,8 @@ struct cron_state {
 			 1]; /* the job that is still to be taken over; "": none */
 	bool moved;          /* another job has taken this one over, and has paused it */
 	bool was_paused;     /* before that */
+	/* The hash of the path of a crontab that has shared this job, and now has a name; or 0. */
+	uint32_t left_by;
 
 	int64_t from, next; /* `next` is the first time after `from`; 0: there is none */
 	bool paused;

@@ -119,8 +119,8 @@ static bool begin_run(void *arg, struct cron_state *s)
 	struct cron_gap gap;
 
 	t->runs = was_lost && s->last.token == run.token; /* an earlier try has written it */
-	if (t->runs || is_outdated(t, s) || s->schedule.text[0] == '\0' || s->moved ||
-		s->predecessor[0] != '\0') {
+	if (t->runs || is_outdated(t, s) || s->schedule.text[0] == '\0' ||
+		cron_has_lost(t->command.service, s) || s->predecessor[0] != '\0') {
 		return t->runs;
 	}
 	if (was_lost) {
@@ -230,7 +230,7 @@ static void read_state(struct turn *t)
 	enum cron_stored stored =
 		cron_enrol(t->command.service, t->client, t->command.job, false, &t->state);
 
-	if (stored == CRON_STORED && cron_now() >= cron_overdue_at(&t->state)) {
+	if (stored == CRON_STORED && !t->state.moved && cron_now() >= cron_overdue_at(&t->state)) {
 		stored = cron_update(t->client, &edit, note_overdue, &t->state);
 	}
 	if (stored != CRON_STORED) {

@@ -85,13 +85,19 @@ different_lines_with_one_name_are_a_problem_until_their_crontabs_have_names() {
 	serve 1 a && serve 2 b
 	appears 3 cron_schedule 'crontab on n.: it shares a cron job'
 	ctl cron list | grep 'line 4 is the job dump'
-	write a CRONTAB_NAME=shop DB=shop "${job[@]}" && write b CRONTAB_NAME=crm DB=crm "${job[@]}"
+	write a CRONTAB_NAME=shop DB=shop "${job[@]}"
+	goes 3 cron_schedule
+	wait_until 20 jobs_are "dump shop/dump"
+	start dump
+	wait_until 10 results_are dump failed
+	rm crm
+	write b CRONTAB_NAME=crm DB=crm "${job[@]}"
 	wait_until 20 jobs_are "crm/dump shop/dump"
 	goes 3 cron_schedule
 	expect_status 2 ctl cron run dump
 	start crm/dump
 	appears 3 cron_job 'cron job crm/dump: its last run failed'
-	test -e crm
+	wait_until 10 test -e crm
 	test ! -e shop
 }
 
