@@ -66,9 +66,7 @@ static bool compare_named(void *arg, struct cron_state *s)
 		return false;
 	}
 	if (s->from == 0 || s->moved) {
-		memcpy(s->predecessor, predecessor, sizeof predecessor);
-		s->paused = s->was_paused && predecessor[0] == '\0';
-		s->moved = s->requested = false;
+		cron_open(s, predecessor, cron_now());
 	}
 	s->line = cron_hash(text);
 	return cron_compare(s, k->job, k->service->host, true, cron_now());

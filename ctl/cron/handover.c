@@ -76,8 +76,10 @@ static void move(struct handover *h, struct client *c)
 	struct cron_state s;
 
 	if (stored == CRON_STORED) {
-		copy_log(h, c, CRON_OUTPUT, RECORD_PRIVATE);
-		copy_log(h, c, CRON_RUNS, NULL);
+		if (h->closed.predecessor[0] == '\0') {
+			copy_log(h, c, CRON_OUTPUT, RECORD_PRIVATE);
+			copy_log(h, c, CRON_RUNS, NULL);
+		}
 		cron_say(own.name, "takes over the job %s", old.name);
 	} else if (stored == CRON_MISSING || old.is_foreign) {
 		h->closed = (struct cron_state){0};

@@ -118,6 +118,19 @@ bool cron_close(struct cron_state *s, const struct cron_settings *is, int64_t no
 	return s->from != 0;
 }
 
+/* Without a predecessor, its old times are over: its successor may have run them. */
+void cron_open(struct cron_state *s, const char *predecessor, int64_t now)
+{
+	ASSERT(s->from == 0 || s->moved);
+	(void)snprintf(s->predecessor, sizeof s->predecessor, "%s", predecessor);
+	s->paused = s->was_paused && predecessor[0] == '\0';
+	s->moved = s->requested = false;
+	if (s->from == 0 || predecessor[0] == '\0') {
+		s->from = MAX(s->from, now);
+		s->next = s->retry_at = 0;
+	}
+}
+
 /* The predecessor may itself have been waiting to take a job over. */
 void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
 	int64_t now)
@@ -127,6 +140,11 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	if (closed->from == 0 || strcmp(closed->predecessor, job->is.name) == 0) {
 		s->predecessor[0] = '\0';
 		s->paused = own.paused || own.was_paused;
+		return;
+	}
+	if (closed->predecessor[0] != '\0') {
+		memcpy(s->predecessor, closed->predecessor, sizeof s->predecessor);
+		s->paused = own.paused || closed->was_paused;
 		return;
 	}
 	*s = *closed;

@@ -98,6 +98,8 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now);
 
 /* For the holder of its lock: the job begins no further run, as another takes it over. */
 bool cron_close(struct cron_state *s, const struct cron_settings *is, int64_t now);
+/* A new or closed job is in a crontab now. `predecessor` may be "". */
+void cron_open(struct cron_state *s, const char *predecessor, int64_t now);
 /* Go on where the predecessor was closed. */
 void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
 	int64_t now);

@@ -89,6 +89,7 @@ struct claim {
 	const struct cron_service *service;
 	const cJSON *jobs, *unnamed;
 	bool is_edited;
+	struct client *client;
 };
 
 static cJSON *item_of(const cJSON *object, const char *name)
@@ -250,24 +251,6 @@ static void assign_jobs(const struct claim *k, const cJSON *current, cJSON *name
 	}
 }
 
-/* cron_edit.change */
-static char *with_claim(void *arg, const char *text)
-{
-	const struct claim *k = arg;
-	CLEANUP(json_freep) cJSON *current = cJSON_Parse(text), *next = cJSON_CreateObject();
-	cJSON *jobs = cJSON_AddObjectToObject(next, "jobs");
-
-	if (current != NULL &&
-		(!k->is_edited || ctl_number(current, "version") == k->service->version)) {
-		return NULL;
-	}
-	(void)cJSON_AddNumberToObject(next, "version", k->service->version);
-	assign_jobs(k, current, cJSON_AddObjectToObject(next, "names"), jobs);
-	(void)cJSON_AddItemToObject(next, "predecessors",
-		predecessors_of(&(struct claim){k->service, jobs, k->unnamed}, current));
-	return cJSON_PrintUnformatted(next);
-}
-
 static enum cron_stored edit_current(const struct cron_service *v, struct client *c,
 	char *(*change)(void *arg, const char *text), void *arg)
 {
@@ -280,11 +263,77 @@ static enum cron_stored edit_current(const struct cron_service *v, struct client
 	return stored;
 }
 
+/* cron_edit.change */
+static char *parse_into(void *json, const char *text)
+{
+	*(cJSON **)json = cJSON_Parse(text);
+	return NULL;
+}
+
+struct rename {
+	const struct claim *claim;
+	const cJSON *version;
+	const char *predecessor;
+};
+
+/* The version is read after the record, so that this undoes nothing of a later one. */
+static bool open_renamed(void *arg, struct cron_state *s)
+{
+	const struct rename *r = arg;
+	CLEANUP(json_freep) cJSON *current = NULL;
+
+	if ((s->from != 0 && !s->moved) || r->predecessor == NULL ||
+		edit_current(r->claim->service, r->claim->client, parse_into, (void *)&current) !=
+			CRON_STORED ||
+		!cJSON_Compare(current, r->version, true)) {
+		return false;
+	}
+	cron_open(s, r->predecessor, cron_now());
+	return true;
+}
+
+/* The machine of the current version may not have made the records of its renames. Without them,
+ * a second rename would lose the way to the job's state. */
+static void record_renames(const struct claim *k, const cJSON *current)
+{
+	const cJSON *pair;
+
+	cJSON_ArrayForEach(pair, item_of(current, "predecessors"))
+	{
+		struct rename r = {k, current, cJSON_GetStringValue(pair)};
+		struct cron_state s;
+
+		if (pair->string != NULL) {
+			cron_need_answer(cron_update(k->client,
+				&(struct cron_edit){pair->string, .arg = &r}, open_renamed, &s));
+		}
+	}
+}
+
+/* cron_edit.change */
+static char *with_claim(void *arg, const char *text)
+{
+	const struct claim *k = arg;
+	CLEANUP(json_freep) cJSON *current = cJSON_Parse(text), *next = cJSON_CreateObject();
+	cJSON *jobs = cJSON_AddObjectToObject(next, "jobs");
+
+	if (current != NULL &&
+		(!k->is_edited || ctl_number(current, "version") == k->service->version)) {
+		return NULL;
+	}
+	record_renames(k, current);
+	(void)cJSON_AddNumberToObject(next, "version", k->service->version);
+	assign_jobs(k, current, cJSON_AddObjectToObject(next, "names"), jobs);
+	(void)cJSON_AddItemToObject(next, "predecessors",
+		predecessors_of(&(struct claim){k->service, jobs, k->unnamed}, current));
+	return cJSON_PrintUnformatted(next);
+}
+
 /* The machine's own version is written last, so that an interrupted claim is repeated. */
 void cron_claim(
 	const struct cron_service *v, struct client *c, const cJSON *jobs, const cJSON *unnamed)
 {
-	struct claim k = {v, jobs, unnamed};
+	struct claim k = {v, jobs, unnamed, .client = c};
 	CLEANUP(freep) char *last = NULL;
 	char own[16];
 
@@ -296,13 +345,6 @@ void cron_claim(
 	}
 	cron_need_answer(cron_edit(
 		c, &(struct cron_edit){v->copy, VERSION, with_text, own, RECORD_PRIVATE}));
-}
-
-/* cron_edit.change */
-static char *parse_into(void *json, const char *text)
-{
-	*(cJSON **)json = cJSON_Parse(text);
-	return NULL;
 }
 
 /* This changes the crontab of a child, once: if the names change again, another child begins. */

@@ -253,6 +253,21 @@ a_name_that_changes_across_a_restart_is_a_problem() {
 	goes 2 cron_schedule
 }
 
+a_second_rename_finds_the_job_behind_an_unfinished_one() {
+	local version=once-per-cron.shop/current@version
+	begin
+	write crontab CRONTAB_NAME=shop '# name: a' "$NEVER true"
+	serve 1
+	start shop/a
+	wait_until 10 job_is shop/a '.last.result == "done"'
+	stop 1
+	# A machine has renamed the job, and has died before it made the record.
+	ctl get $version | sed s,shop/a,shop/b,g | jq '.version = 1 | .predecessors = {"shop/b": "shop/a"}' | ctl put $version
+	write crontab CRONTAB_NAME=shop '# name: c' "$NEVER true"
+	serve 1
+	wait_until 20 job_is shop/c '.last.result == "done"'
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -267,4 +282,5 @@ run_cases a_line_above_an_edited_one_does_not_take_its_pause \
 	a_file_that_is_refused_at_the_start_is_a_problem \
 	output_is_not_written_into_the_value_of_another_user \
 	a_name_keeps_the_age_of_a_failure \
-	a_name_that_changes_across_a_restart_is_a_problem
+	a_name_that_changes_across_a_restart_is_a_problem \
+	a_second_rename_finds_the_job_behind_an_unfinished_one

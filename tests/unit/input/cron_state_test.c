@@ -296,6 +296,34 @@ static void a_clock_that_was_far_ahead_puts_no_job_to_sleep(void **state)
 	assert_int_equal(cron_wake(&s), MIDNIGHT);
 }
 
+static void a_name_that_comes_back_repeats_no_time(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT - 1);
+
+	assert_true(cron_close(&s, &job.is, MIDNIGHT - 1));
+	cron_open(&s, "", MIDNIGHT + 1);
+	assert_true(cron_compare(&s, &job, "n1", true, MIDNIGHT + 1));
+	assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
+}
+
+static void a_cycle_of_unfinished_renames_keeps_the_state(void **state)
+{
+	struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state a = known(&job, MIDNIGHT - 1), b = {0}, c = {0};
+
+	job.is.name[0] = 'a';
+	cron_open(&b, "a", MIDNIGHT);
+	assert_true(cron_close(&a, &job.is, MIDNIGHT));
+	cron_open(&c, "b", MIDNIGHT);
+	cron_open(&a, "c", MIDNIGHT);
+	assert_true(cron_close(&c, &job.is, MIDNIGHT));
+	cron_inherit(&a, &c, &job, MIDNIGHT);
+	assert_true(cron_close(&b, &job.is, MIDNIGHT));
+	cron_inherit(&a, &b, &job, MIDNIGHT);
+	assert_int_equal(begin(&a, MIDNIGHT + 1, NULL), MIDNIGHT);
+}
+
 /* --- generated lives of a job ---------------------------------------------------------- */
 
 struct life {
@@ -384,6 +412,8 @@ int main(void)
 		cmocka_unit_test(a_failure_is_told_also_after_a_success),
 		cmocka_unit_test(a_retry_does_not_outlast_a_pause),
 		cmocka_unit_test(a_clock_that_was_far_ahead_puts_no_job_to_sleep),
+		cmocka_unit_test(a_name_that_comes_back_repeats_no_time),
+		cmocka_unit_test(a_cycle_of_unfinished_renames_keeps_the_state),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 	};
 
