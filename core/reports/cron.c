@@ -36,6 +36,10 @@ static const struct cron_mark marks[] = {
 		"its jobs also exist under its former CRONTAB_NAME, and may run twice",
 		"put the name back, or change it on all machines and forget the old jobs: see "
 		"`coordctl cron list`"},
+	{CRON_MARK_HELD, PROBLEM_CRON_SCHEDULE,
+		"a paused line was edited, so the new lines with its schedule are paused",
+		"decide for each with `coordctl cron resume NAME` or `coordctl cron pause NAME`: "
+		"see `coordctl cron list`"},
 };
 
 bool cron_has_value(const struct value *v, struct core_name *ret_crontab)

@@ -27,6 +27,7 @@ struct follower {
 	char list[CORE_NAME_MAX], changes[CORE_NAME_MAX];
 	bool awaits_handover; /* of a job of this version, as of the last reading of the records */
 	const char *moved;    /* borrowed: a job that a named crontab has taken over; or NULL */
+	const char *held;     /* borrowed: a job that waits for the user's decision; or NULL */
 	cJSON *jobs;          /* owned: the list that the crontab gives */
 	cJSON *interim;       /* owned: the list after its first write */
 	bool has_withdrawn;   /* see cron_withdraw_unnamed() */
@@ -202,7 +203,7 @@ static void read_records(struct follower *f)
 {
 	const struct cron_service *v = f->service;
 
-	f->moved = NULL;
+	f->moved = f->held = NULL;
 	f->awaits_handover = !cron_is_current(v, f->client);
 	if (f->awaits_handover) {
 		return;
@@ -221,6 +222,7 @@ static void read_records(struct follower *f)
 		}
 		f->awaits_handover |= stored != CRON_STORED || s.predecessor[0] != '\0';
 		f->moved = s.moved ? name : f->moved;
+		f->held = s.held ? name : f->held;
 		cron_wish(v, job, stored == CRON_REFUSED ? 0 : cron_wake(&s));
 		cron_notify_soon(v, job, &s);
 	}
@@ -299,24 +301,31 @@ static void retire_superseded(const struct follower *f, const cJSON *names)
 	}
 }
 
+/* `job` NULL: remove the mark. */
+static void mark_job(const struct follower *f, const char *mark, const char *text, const char *job)
+{
+	char detail[CRON_FULL_NAME_MAX + 64] = "";
+
+	if (job != NULL) {
+		(void)snprintf(detail, sizeof detail, "%s %s", text, job);
+	}
+	cron_mark(f->client, f->service->copy, mark, detail);
+}
+
 static void check_copies(struct follower *f)
 {
 	const struct cron_service *v = f->service;
 	CLEANUP(json_freep) cJSON *names = cron_names(f->client, v->tab.prefix);
-	char moved[CRON_FULL_NAME_MAX + 64] = "";
 	bool are_equal;
 
 	cron_need_answer(names != NULL ? CRON_STORED : CRON_UNANSWERED);
 	cron_mark_former(v, f->client, f->former, f->jobs);
 	are_equal = cron_compare_copies(v, f->client, names);
 	if (v->tab.prefix[0] == '\0') {
-		if (f->moved != NULL) {
-			(void)snprintf(
-				moved, sizeof moved, "a named crontab has the job %s", f->moved);
-		}
-		cron_mark(f->client, v->copy, CRON_MARK_MOVED, moved);
+		mark_job(f, CRON_MARK_MOVED, "a named crontab has the job", f->moved);
 		return;
 	}
+	mark_job(f, CRON_MARK_HELD, "resume or pause the job", f->held);
 	if (!f->awaits_handover && !f->has_withdrawn) { /* a handover reads the old copy */
 		cron_withdraw_unnamed(v, f->client);
 		f->has_withdrawn = true;

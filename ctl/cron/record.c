@@ -81,6 +81,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->from = number(json, "from");
 	s->next = number(json, "next");
 	s->paused = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "paused"));
+	s->held = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "held"));
 	s->requested = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "requested"));
 	s->requested_at = number(json, "requested_at");
 	parse_run(&s->last, cJSON_GetObjectItemCaseSensitive(json, "last"));
@@ -189,6 +190,7 @@ char *cron_record_text(const struct cron_state *s)
 	add_number(json, "from", s->from);
 	add_number(json, "next", s->next);
 	add_flag(json, "paused", s->paused);
+	add_flag(json, "held", s->held);
 	add_flag(json, "requested", s->requested);
 	add_number(json, "requested_at", s->requested ? s->requested_at : 0);
 	if (s->last.result != CRON_NO_RUN) {

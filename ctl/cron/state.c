@@ -96,6 +96,7 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 	const bool resumes = s->paused && !paused;
 
 	s->paused = paused;
+	s->held = false;
 	s->moved = s->moved && paused;
 	if (resumes && s->retry_at != 0) {
 		give_up(s);
@@ -123,7 +124,7 @@ void cron_open(struct cron_state *s, const char *predecessor, int64_t now)
 {
 	ASSERT(s->from == 0 || s->moved);
 	(void)snprintf(s->predecessor, sizeof s->predecessor, "%s", predecessor);
-	s->paused = s->was_paused && predecessor[0] == '\0';
+	s->paused = s->held || (s->was_paused && predecessor[0] == '\0');
 	s->moved = s->requested = false;
 	if (s->from == 0 || predecessor[0] == '\0') {
 		s->from = MAX(s->from, now);
@@ -154,6 +155,7 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	s->requested_at = own.requested ? own.requested_at : closed->requested_at;
 	s->moved = s->was_paused = false;
 	s->left_by = 0;
+	s->held = own.held || closed->held;
 	take_line(s, job, now);
 }
 

@@ -66,6 +66,7 @@ struct cron_state {
 
 	int64_t from, next; /* `next` is the first time after `from`; 0: there is none */
 	bool paused;
+	bool held; /* paused until the user decides: its line may be the edit of a paused one */
 	bool requested;       /* by `cron run` */
 	int64_t requested_at; /* 0: an older coordctl has not said when */
 

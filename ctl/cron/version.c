@@ -200,7 +200,7 @@ static const char *job_of_same_program(
 }
 
 /* Edited lines choose first, so that a line which is inserted above one does not take its job and
- * its pause. Returns the job of each such line, which the caller frees. */
+ * its log. Returns the job of each such line, which the caller frees. */
 static cJSON *take_edited_jobs(const struct claim *k, const cJSON *current, cJSON *taken)
 {
 	const struct crontab *tab = &k->service->tab;
@@ -310,6 +310,61 @@ static void record_renames(const struct claim *k, const cJSON *current)
 	}
 }
 
+static bool hold(void *arg, struct cron_state *s)
+{
+	s->held = s->paused = true;
+	return true;
+}
+
+/* Lines are compared without their prefix, which those from before the crontab's name lack. */
+static bool has_line(const struct claim *k, const cJSON *lines, const char *line)
+{
+	char name[CRON_FULL_NAME_MAX + 1];
+
+	(void)snprintf(name, sizeof name, "%s%s", lines == k->unnamed ? "" : k->service->tab.prefix,
+		cron_short_name(line));
+	return item_of(lines, name) != NULL;
+}
+
+static void hold_new_lines(
+	const struct claim *k, const cJSON *before, const cJSON *names, const char *schedule)
+{
+	const cJSON *line;
+	struct cron_state s;
+
+	cJSON_ArrayForEach(line, k->jobs)
+	{
+		if (has_same_schedule(schedule, line->valuestring) &&
+			!has_line(k, before, line->string) &&
+			cron_update(k->client, &(struct cron_edit){ctl_text(names, line->string)},
+				hold, &s) != CRON_STORED) {
+			ctl_end(CTL_FAILED);
+		}
+	}
+}
+
+/* The pairing of lines is a guess, which must neither start a paused command nor pause another in
+ * silence. So the user decides for each new line that has the schedule of a dropped, paused one. */
+static void hold_edits_of_paused(const struct claim *k, const cJSON *current, const cJSON *names)
+{
+	const cJSON *before = current != NULL ? item_of(current, "names") : k->unnamed, *line;
+	const cJSON *schedules = current != NULL ? item_of(current, "jobs") : k->unnamed;
+
+	cJSON_ArrayForEach(line, before)
+	{
+		const char *job = current != NULL ? cJSON_GetStringValue(line) : line->string;
+		struct cron_state s;
+
+		if (job == NULL || line->string == NULL || has_line(k, k->jobs, line->string)) {
+			continue;
+		}
+		cron_need_answer(cron_update(k->client, &(struct cron_edit){job}, NULL, &s));
+		if (s.moved ? s.was_paused : s.paused) {
+			hold_new_lines(k, before, names, ctl_text(schedules, job));
+		}
+	}
+}
+
 /* cron_edit.change */
 static char *with_claim(void *arg, const char *text)
 {
@@ -326,6 +381,7 @@ static char *with_claim(void *arg, const char *text)
 	assign_jobs(k, current, cJSON_AddObjectToObject(next, "names"), jobs);
 	(void)cJSON_AddItemToObject(next, "predecessors",
 		predecessors_of(&(struct claim){k->service, jobs, k->unnamed}, current));
+	hold_edits_of_paused(k, current, item_of(next, "names"));
 	return cJSON_PrintUnformatted(next);
 }
 

@@ -20,6 +20,7 @@
 #define CRON_MARK_OUTDATED "@outdated"
 #define CRON_MARK_MOVED "@moved"
 #define CRON_MARK_FOREIGN "@foreign"
+#define CRON_MARK_HELD "@held"
 #define CRON_MARK_RENAMED "@renamed"
 #define CRON_MARK_REFUSED "@refused"
 

@@ -44,17 +44,23 @@ a_line_stays_one_job_through_its_name_and_its_edits() {
 	expect_no_output "times with two runs" repeated_lines ticks
 }
 
-a_line_above_an_edited_one_does_not_take_its_pause() {
-	local name
+the_user_decides_where_the_pause_of_an_edited_line_goes() {
+	local name other
 	begin
-	write crontab CRONTAB_NAME=shop "$NEVER echo purge"
+	write crontab CRONTAB_NAME=shop "$NEVER echo purge" '# name: kept' "$NEVER true"
 	serve 1
-	wait_until 20 has_one_job once-per-cron.shop
-	name=$(ctl --json cron list | jq -r .name)
+	wait_until 20 eval 'ctl cron list | grep shop/echo-'
+	name=$(ctl cron list | grep -o 'shop/echo-.*')
 	ctl cron pause "$name"
-	write crontab CRONTAB_NAME=shop "$NEVER date" "$NEVER echo purge more"
-	wait_until 20 eval 'ctl cron list | grep shop/date-'
+	write crontab CRONTAB_NAME=shop "$NEVER date" "$NEVER echo purge more" '# name: kept' "$NEVER true again"
+	appears 2 cron_schedule 'crontab shop on n1: a paused line was edited'
+	other=$(ctl --json cron list | jq -r .name | grep shop/date-)
 	job_is "$name" '.state == "paused"'
+	job_is "$other" '.state == "paused"'
+	job_is shop/kept '.state == "well"'
+	ctl cron pause "$name"
+	ctl cron resume "$other"
+	goes 2 cron_schedule
 }
 
 a_name_keeps_the_pause_and_the_log() {
@@ -274,7 +280,7 @@ a_second_rename_finds_the_job_behind_an_unfinished_one() {
 	echo "work $(<"$work/team") $(grep -o 'lock:locks/cron\.shop\.\|write:cache/once-per-cron\.shop/' "$SOURCE/docs/cron.md" | xargs)" >"$work/tokens"
 )
 cluster_up 3 --http-token "$work/tokens"
-run_cases a_line_above_an_edited_one_does_not_take_its_pause \
+run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_line_stays_one_job_through_its_name_and_its_edits a_name_keeps_the_pause_and_the_log \
 	different_lines_with_one_name_are_a_problem_until_their_crontabs_have_names copies_that_differ_are_a_problem \
 	a_crontab_belongs_to_one_user a_stop_lets_a_run_finish a_job_without_its_home_fails_and_says_so \
