@@ -10,7 +10,8 @@
 
 #include "ctl/run/signals.h"
 
-#define SEND_MAX_MS 60000u /* arbitrary */
+#define SEND_MAX_MS 60000u    /* arbitrary */
+#define SMALL_BYTES (1 << 20) /* above a job's log, which must get out when the disk is full */
 
 static bool find_sendmail(char ret_file[PATH_MAX])
 {
@@ -101,9 +102,6 @@ static bool run_sendmail(const struct cron_job *job, int mail)
 		.max_time_ms = SEND_MAX_MS});
 	(void)close(mail); /* it has no name */
 	signals_resume();
-	if (end.stop_signal != 0) {
-		ctl_end(CTL_FAILED);
-	}
 	if (end.outcome != RUN_EXITED || end.status != 0) {
 		cron_say(job->is.name, "sendmail has failed with status %d", end.status);
 		return false;
@@ -113,7 +111,8 @@ static bool run_sendmail(const struct cron_job *job, int mail)
 
 bool mail_send(const struct crontab *tab, const struct cron_job *job, const char *subject, int body)
 {
-	const int mail = new_file();
+	const int mail =
+		lseek(body, 0, SEEK_END) <= SMALL_BYTES ? run_input("", 0, false) : new_file();
 	const bool is_whole = compose(mail, tab, job, subject, body);
 
 	if (!is_whole) {

@@ -148,7 +148,7 @@ static bool mail_log(struct notification *n, struct client *c)
 	bool is_sent;
 
 	NEED_MEMORY(out != NULL);
-	(void)fputs("A mail about this job could not be sent. This is its log.\n\n", out);
+	(void)fputs("A mail about this job could not be sent in full. This is its log.\n\n", out);
 	cJSON_ArrayForEach(run, runs)
 	{
 		print_run(out, &n->state, run);
@@ -194,6 +194,7 @@ static bool deliver(
 	}
 	if (!end.unsettled && !send_mail(m, reason, run)) {
 		cron_note_unmailed(c, m->job);
+		return false;
 	}
 	return !end.unsettled;
 }

@@ -155,7 +155,8 @@ static void finish_mail(struct turn *t, int mail, const struct run_end *end)
 			cron_result_names[result_of(end)], end->status);
 	}
 	cron_wish(m->service, m->job, 0); /* the next run does not wait for sendmail */
-	if (!mail_send(&m->service->tab, m->job, is_done ? "has run" : "has failed", mail)) {
+	if (!mail_send(&m->service->tab, m->job, is_done ? "has run" : "has failed", mail) ||
+		stderr_copy_has_failed(m->output)) {
 		cron_note_unmailed(t->client, m->job);
 	}
 }

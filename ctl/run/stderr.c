@@ -188,6 +188,11 @@ bool stderr_copy_has_lost_output(const struct stderr_copy *s)
 	return s->has_failed && !s->may_lose;
 }
 
+bool stderr_copy_has_failed(const struct stderr_copy *s)
+{
+	return s->has_failed;
+}
+
 void stderr_copy_reset(struct stderr_copy *s)
 {
 	s->has_failed = false;

@@ -25,6 +25,8 @@ bool stderr_redirect(const struct stderr_copy *s);
 void stderr_copy_settle(const struct stderr_copy *s);
 /* Wait in the same way if standard output is copied. Has a write of the copy failed? */
 bool stderr_copy_has_lost_output(const struct stderr_copy *s);
+/* Has a write failed, also one that is no failure of the command? */
+bool stderr_copy_has_failed(const struct stderr_copy *s);
 /* Forget what was written before the next command. */
 void stderr_copy_reset(struct stderr_copy *s);
 /* Wait in the same way, and get the last CORE_OUTPUT_MAX bytes as plain text (table_clean()),

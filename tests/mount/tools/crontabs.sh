@@ -274,6 +274,21 @@ a_second_rename_finds_the_job_behind_an_unfinished_one() {
 	wait_until 20 job_is shop/c '.last.result == "done"'
 }
 
+a_full_disk_fails_no_job_and_loses_no_mail() {
+	unshare -m true || skip "no mount namespace"
+	begin
+	mkdir bin full
+	printf '#!/bin/sh\ncat >>%s/mails\n' "$PWD" >bin/sendmail
+	chmod +x bin/sendmail
+	write crontab MAILTO=ann@example.com '# name: report' "$NEVER echo figures"
+	PATH=$PWD/bin:$PATH TMPDIR=$PWD/full unshare -m sh -c 'mount -t tmpfs -o size=1 none full && echo >full/all && exec "$@"' sh \
+		"$BUILD/coordctl" --socket "$cluster/node1/http.sock" cron crontab &
+	start report
+	wait_until 10 grep -x figures mails
+	grep 'No space left' mails
+	results_are report "done"
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -289,4 +304,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	output_is_not_written_into_the_value_of_another_user \
 	a_name_keeps_the_age_of_a_failure \
 	a_name_that_changes_across_a_restart_is_a_problem \
-	a_second_rename_finds_the_job_behind_an_unfinished_one
+	a_second_rename_finds_the_job_behind_an_unfinished_one \
+	a_full_disk_fails_no_job_and_loses_no_mail
