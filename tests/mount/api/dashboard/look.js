@@ -31,6 +31,22 @@ function flaws() {
 	return [...cut.map((input) => `"${input.placeholder}" does not fit`), ...(miscounts ? [`the badge counts ${badge[1]} of ${listed}`] : [])];
 }
 
+async function hidesTheRoutineOfCron(page) {
+	const post = (path, data) => page.request.post(url + path, {data, headers: {Authorization: `Bearer ${process.env.TOKEN}`}, failOnStatusCode: true});
+
+	for (const [lock, dir] of [['cron-a', 'once-per-cron'], ['cron.shop.a', 'once-per-cron.shop'], ['crony', 'last']]) {
+		await post('lock/acquire', {lock_id: lock, client_id: 'page'});
+		await post('lock/release', {lock_id: lock, client_id: 'page'});
+		await post('cache/write', {key: `${dir}/a`, value: '1', sync: true});
+		await post('cache/remove', {key: `${dir}/a`});
+		await post('cache/remove', {key: dir});
+	}
+	await shows(page, '#events li', /has released.*crony/);
+	await shows(page, '#events li', /last\/a.*was removed/);
+	const shown = await page.locator('#events li', {hasText: /cron(\.shop)?[-./]a/}).allTextContents();
+	if (shown.length > 0) throw new Error(`the events show the routine of cron: ${shown}`);
+}
+
 const looks = {
 	async prefix(page) {
 		await shows(page, '#lock-list tr', 'build');
@@ -54,6 +70,7 @@ const looks = {
 		await shows(page, '#lock-list tr', 'build');
 		await shows(page, '#queue-list tr', /mails.*0.*1/);
 		await shows(page, '#events li', 'takes part');
+		await hidesTheRoutineOfCron(page);
 		// Names are anybody's; here they are text, and hide nothing.
 		await shows(page, '#lock-list tr', '<img src=x onerror=alert(1)>');
 		await shows(page, '#lock-list tr', '⟨202e⟩gnp.exe ␛[31m');
