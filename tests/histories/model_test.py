@@ -142,6 +142,7 @@ NOT_EXCUSED = [
     ("redis_loses_bytes_only_when_emptied", [fault(0, 2, "redis_full"), call("bulk_write", 1, name="a", refused=True),
                                              call("bulk_read", 4, name="a", found="whole")]),
     ("each_time_is_run_or_reported", [call("cron_last", 1, has_run=False)]),
+    ("only_a_run_that_was_cut_short_is_repeated", [call("cron_restored", 1, results=["done"])]),
     ("a_job_comes_again_only_after_a_failure", [push(0), *delivery(1, "done", ends=9), *delivery(5, "done"),
                                                 fault(3, 3.3, "crash", harm={"1": ["daemon"]}, back_in_time=1)]),
     ("no_job_is_lost", [call("purge", 1, queue="single", error="503"), push(31), END]),

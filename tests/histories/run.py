@@ -158,6 +158,7 @@ class Run:
             self.schedule.phase = phase
             self.wait_for([pid for (role, _, _), pid in self.callers.items() if role.last_phase == phase], 60)
         if self.mix.has_restore:
+            self.on_one_machine("before_restore", self.roles)
             random = self.mix.random("restore")
             Faults(self, random).inject("restore", random.choice(self.cluster.servers))
         self.on_one_machine("finish", self.roles[:-1])

@@ -1,7 +1,7 @@
 """The workloads. Each is a list of the kinds of caller that it needs."""
 
 from calls.batches import PacedWorker, Sender
-from calls.cron import Cron, NamedCron
+from calls.cron import Cron, NamedCron, RestoredCron
 from calls.ephemeral import Instance, Observer
 from calls.jobs import Producer
 from calls.locks import Locker
@@ -20,7 +20,7 @@ WORKLOADS = {
     "jobs": [Producer, Worker, Sender, PacedWorker],
     "programs": [Programs],
     "once": [PeriodicJob],
-    "cron": [Cron, NamedCron],
+    "cron": [Cron, NamedCron, RestoredCron],
     "ephemeral": [Instance, Observer],
     "watcher": [Changer, Watcher],
 }

@@ -51,6 +51,9 @@ class Caller:
     def prepare(self):
         """Runs on one machine before the first step."""
 
+    def before_restore(self):
+        """Runs on one machine when all callers have ended, if a backup and a restore follow."""
+
     def finish(self):
         """Runs on one machine when all callers have ended, and records what is left."""
 

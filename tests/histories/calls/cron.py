@@ -1,4 +1,4 @@
-"""`coordctl cron` on all machines, with two crontabs. It is stopped, killed and started again."""
+"""`coordctl cron` on all machines, with several crontabs. It is stopped, killed and started again."""
 
 import json
 import shutil
@@ -49,7 +49,8 @@ class Cron(Caller):
         self.coordctl("cron", "forget", "tick", refusals=[1])
 
     def start(self):
-        words = self.machine.coordctl("cron", "--ttl", LOCK_S, "--machine", self.machine.number, self.crontab)
+        words = self.machine.coordctl("cron", "--ttl", LOCK_S, "--machine", self.machine.number,
+                                      "--grace", self.random.choice([0, 0, 2]), self.crontab)
         return subprocess.Popen(words, env={"MACHINE": str(self.machine.number), "PATH": "/usr/bin:/bin"},
                                 stderr=subprocess.DEVNULL, cwd="/", user=self.user,
                                 preexec_fn=lambda: libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
@@ -92,7 +93,7 @@ class Cron(Caller):
 
 
 class NamedCron(Cron):
-    """Each machine has its own copy, and edits its command now and then. The line has no name."""
+    """Each machine has its own copy, and edits the command or the name of its line now and then."""
 
     tab = "shop"
     user = 4711
@@ -107,7 +108,8 @@ class NamedCron(Cron):
         self.marks.chmod(0o666)
 
     def edit(self, release):
-        line = CRONTAB.format(every=EVERY_S, longest=LONGEST_S, marks=self.marks).replace("# name: tick", "")
+        name = self.random.choice(["", "", "# name: a", "# name: b"])
+        line = CRONTAB.format(every=EVERY_S, longest=LONGEST_S, marks=self.marks).replace("# name: tick", name)
         self.crontab.write_text(f"CRONTAB_NAME={self.tab}{line.rstrip()} # {release}\n")
 
     def jobs(self):
@@ -124,3 +126,36 @@ class NamedCron(Cron):
     def finish(self):
         self.edit("last")
         super().finish()
+
+
+class RestoredCron(NamedCron):
+    """The backup has a request to run a job. The new cluster cannot know whether the old one has served it."""
+
+    tab = "billing"
+    user = 4712
+
+    @classmethod
+    def machines(cls, run):
+        return []
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.crontab = self.run.file.with_name("restored-crontab")
+
+    def prepare(self):
+        self.crontab.write_text(f"CRONTAB_NAME={self.tab}\n# name: bill\n0 0 30 2 * true\n")
+
+    def before_restore(self):
+        self.serve_until(self.jobs, LAST_RUN_S, "SIGTERM")
+        self.coordctl("cron", "run", "billing/bill")
+
+    def results(self):
+        log = self.coordctl("--json", "cron", "log", "billing/bill")
+        return [json.loads(line)["result"] for line in log.splitlines()]
+
+    def finish(self):
+        if self.mix.has_restore:
+            with self.call("cron_restored") as call:
+                self.serve_until(self.results, LAST_RUN_S, "SIGTERM")
+                call.results = self.results()
+            self.forget()

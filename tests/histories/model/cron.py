@@ -72,6 +72,9 @@ def only_a_run_that_was_cut_short_is_repeated(h):
             if h.judges(first, L11=not first.ok or was_stopped, L23=h.harmed(first.machine, first.began, end),
                         C10=has_timed_out) and second:
                 yield Finding(f"the time {time} has a second run", [first, second])
+    for restored in h.calls("cron_restored"):
+        if restored.ok and h.judges(restored) and restored.results != ["missed"]:
+            yield Finding("a request of the backup is repeated, or not reported", [restored])
 
 
 @rule()
