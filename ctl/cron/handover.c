@@ -9,6 +9,7 @@
  *      closed only for the copies of this crontab.
  *   2. Its log is copied.
  *   3. The new record gets the old state, with the next time.
+ *   4. Within one crontab, the old record names the new one: another may still wait for its state.
  */
 #include <stdio.h>
 
@@ -51,6 +52,14 @@ static bool inherit(void *arg, struct cron_state *s)
 	return true;
 }
 
+static bool forward(void *arg, struct cron_state *s)
+{
+	const struct handover *h = arg;
+
+	memcpy(s->predecessor, h->job->is.name, sizeof s->predecessor);
+	return s->moved && h->closed.predecessor[0] == '\0';
+}
+
 /* cron_edit.change */
 static char *with_log(void *log, const char *text)
 {
@@ -88,6 +97,9 @@ static void move(struct handover *h, struct client *c)
 	}
 	if (cron_update(c, &own, inherit, &s) != CRON_STORED) {
 		ctl_end(CTL_FAILED);
+	}
+	if (cron_short_name(old.name) != old.name && s.predecessor[0] == '\0') {
+		cron_need_answer(cron_update(c, &old, forward, &s));
 	}
 	cron_need_answer(cron_announce(c, own.name));
 	if (cron_short_name(old.name) == old.name) {

@@ -132,7 +132,7 @@ void cron_open(struct cron_state *s, const char *predecessor, int64_t now)
 	}
 }
 
-/* The predecessor may itself have been waiting to take a job over. */
+/* The predecessor may itself have been waiting to take a job over, or have been taken over. */
 void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
 	int64_t now)
 {
@@ -145,7 +145,6 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	}
 	if (closed->predecessor[0] != '\0') {
 		memcpy(s->predecessor, closed->predecessor, sizeof s->predecessor);
-		s->paused = own.paused || closed->was_paused;
 		return;
 	}
 	*s = *closed;

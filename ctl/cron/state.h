@@ -57,10 +57,11 @@ struct cron_state {
 
 	uint32_t line; /* in a named crontab: a hash of the texts that have given these */
 
-	char predecessor[CRON_FULL_NAME_MAX +
-			 1]; /* the job that is still to be taken over; "": none */
-	bool moved;          /* another job has taken this one over, and has paused it */
-	bool was_paused;     /* before that */
+	/* The job that has the state of this one: it is still to be taken over, or with `moved`, it
+	 * has taken this one over. "": none. */
+	char predecessor[CRON_FULL_NAME_MAX + 1];
+	bool moved;      /* another job has taken this one over, and has paused it */
+	bool was_paused; /* before that */
 	/* The hash of the path of a crontab that has shared this job, and now has a name; or 0. */
 	uint32_t left_by;
 

@@ -274,6 +274,19 @@ a_second_rename_finds_the_job_behind_an_unfinished_one() {
 	wait_until 20 job_is shop/c '.last.result == "done"'
 }
 
+an_abandoned_rename_does_not_bring_back_an_old_state() {
+	begin
+	write crontab CRONTAB_NAME=shop '# name: a' "$NEVER true" && cp crontab old
+	serve 1 && serve 2 old # no record is retired while the copies differ
+	wait_until 10 eval "ctl ls once-per-cron.shop | grep 'n2-.*@copy'"
+	sed -i 's/name: a/name: b/' crontab
+	start shop/b
+	wait_until 10 job_is shop/b '.last.result == "done"'
+	printf '\n{"from":1,"predecessor":"shop/a"}\n' | ctl put once-per-cron.shop/c
+	sed -i 's/name: b/name: c/' crontab
+	wait_until 20 job_is shop/c '.last.result == "done"'
+}
+
 a_full_disk_fails_no_job_and_loses_no_mail() {
 	unshare -m true || skip "no mount namespace"
 	begin
@@ -305,4 +318,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_name_keeps_the_age_of_a_failure \
 	a_name_that_changes_across_a_restart_is_a_problem \
 	a_second_rename_finds_the_job_behind_an_unfinished_one \
-	a_full_disk_fails_no_job_and_loses_no_mail
+	a_full_disk_fails_no_job_and_loses_no_mail \
+	an_abandoned_rename_does_not_bring_back_an_old_state
