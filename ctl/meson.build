@@ -22,6 +22,7 @@ ctl_sources = files(
   'cron/history.c',
   'cron/mail.c',
   'cron/notify.c',
+  'cron/pairing.c',
   'cron/report.c',
   'cron/service.c',
   'cron/store.c',

@@ -143,6 +143,20 @@ static void print_text(const struct cron_job *job, int64_t time, uint64_t count)
 	}
 }
 
+/* Without any name, the jobs of equal commands are numbered. */
+static void warn_of_repeat(const struct crontab *tab, const struct cron_job *job)
+{
+	for (const struct cron_job *above = tab->jobs; above != job; above++) {
+		if (above->hash == job->hash && !above->is_named && !job->is_named) {
+			(void)fprintf(stderr,
+				"coordctl: warning: lines %u and %u have the same command, so an "
+				"edit can swap their pauses and logs: set CRONTAB_NAME\n",
+				above->line, job->line);
+			return;
+		}
+	}
+}
+
 void cron_warn(const struct crontab *tab)
 {
 	if (tab->unused_settings_line != 0) {
@@ -156,6 +170,9 @@ void cron_warn(const struct crontab *tab)
 		(void)fprintf(stderr,
 			"coordctl: warning: line %u sets nothing: is '# %s:' meant?\n",
 			tab->misspelt_line, tab->misspelt);
+	}
+	for (size_t i = 0; i < tab->n_jobs && tab->prefix[0] == '\0'; i++) {
+		warn_of_repeat(tab, &tab->jobs[i]);
 	}
 	mail_check(tab);
 }

@@ -391,6 +391,7 @@ static bool read_job(struct reader *r, const char *line)
 	}
 	memcpy(stpcpy(job.is.name, tab->prefix), r->next.name, strlen(r->next.name) + 1);
 	memcpy(job.zone, r->zone, sizeof job.zone);
+	job.hash = cron_hash(command);
 	split_command(&job, command);
 	GROW(tab->jobs, tab->jobs_cap, tab->n_jobs + 1);
 	tab->jobs[tab->n_jobs++] = job;

@@ -31,8 +31,9 @@ struct cron_job {
 	struct schedule schedule;
 	char zone[ZONE_NAME_MAX + 1]; /* of CRON_TZ, or else of this machine */
 	char *command;                /* owned */
-	char *input;                  /* owned: what follows a %; "": nothing */
-	size_t n_variables;           /* so many of the crontab's stand before it */
+	uint32_t hash; /* of the command with its input, as in a name that the user has not given */
+	char *input;   /* owned: what follows a %; "": nothing */
+	size_t n_variables; /* so many of the crontab's stand before it */
 };
 
 struct crontab {

@@ -264,7 +264,7 @@ static void enrol_all(struct follower *f)
 	if (v->tab.prefix[0] != '\0') {
 		CLEANUP(json_freep) cJSON *unnamed = unnamed_list(f);
 
-		cron_claim(v, f->client, f->jobs, unnamed);
+		cron_claim(v, f->client, unnamed);
 		read_records(f);
 	} else {
 		const enum cron_stored listed = begin_list(f);

@@ -71,10 +71,9 @@ void cron_withdraw_unnamed(const struct cron_service *v, struct client *c);
 
 /* End the process if another user controls the crontab's directory. */
 void cron_need_ownership(const struct cron_service *v, struct client *c);
-/* Make this machine's version the current one, if it is new here or there is none. `jobs` is its
- * list (enrol.c), and `unnamed` the list from before it had a name, or NULL. */
-void cron_claim(
-	const struct cron_service *v, struct client *c, const cJSON *jobs, const cJSON *unnamed);
+/* Make this machine's version the current one, if it is new here or there is none. `unnamed` is its
+ * list (enrol.c) from before it had a name, or NULL. */
+void cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed);
 /* End the follower if the version was removed, so that the next one claims it. */
 void cron_need_version(const struct cron_service *v, struct client *c);
 /* May this machine act on the jobs? That is always so for a crontab without a name. A child asks

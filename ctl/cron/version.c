@@ -4,11 +4,14 @@
  * The copy that was edited or added last is current. Its machine writes current@version:
  * {"version", "names", "jobs", "predecessors"}. "names" has the job of each line, in their order:
  * a line whose command is edited keeps its job, and so its record and its lock. "predecessors" says
- * which job each one takes over that the user has renamed (handover.c).
+ * which job each one takes over that the user has renamed (handover.c). "jobs" has the traits of
+ * each job's line (pairing.h).
  */
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "ctl/cron/hash.h"
+#include "ctl/cron/pairing.h"
 #include "ctl/cron/service.h"
 
 #define VERSION "@version"
@@ -87,7 +90,7 @@ void cron_need_ownership(const struct cron_service *v, struct client *c)
 
 struct claim {
 	const struct cron_service *service;
-	const cJSON *jobs, *unnamed;
+	const cJSON *unnamed;
 	bool is_edited;
 	struct client *client;
 };
@@ -97,157 +100,86 @@ static cJSON *item_of(const cJSON *object, const char *name)
 	return cJSON_GetObjectItemCaseSensitive(object, name);
 }
 
-static bool has_same_schedule(const char *line, const char *other)
+static uint32_t hash_up_to(const char *text, const char *ends)
 {
-	return strncmp(line, other, strcspn(other, "|") + 1) == 0;
+	return XXH32(text, strcspn(text, ends), 0);
 }
 
-/* A new job continues the first dropped job that has its schedule. */
-static void pair_edited_lines(
-	const struct claim *k, const cJSON *before, cJSON *dropped, cJSON *pairs)
+/* The caller frees the lines. A list from before the crontab's name has only names and schedules.
+ */
+static struct cron_lines old_lines(const cJSON *jobs)
 {
-	const cJSON *job;
+	struct cron_lines lines = {xcalloc((size_t)cJSON_GetArraySize(jobs) + 1, sizeof *lines.at)};
 
-	cJSON_ArrayForEach(job, k->jobs)
-	{
-		const char *name = job->string, *line = job->valuestring;
-		cJSON *old;
+	for (const cJSON *job = cJSON_IsObject(jobs) ? jobs->child : NULL; job != NULL;
+		job = job->next) {
+		struct cron_line *line = &lines.at[lines.n++];
+		const char *dash = strrchr(job->string, '-');
+		const cJSON *trait = job->child;
 
-		if (item_of(before, name) != NULL || item_of(pairs, name) != NULL) {
-			continue;
+		line->name = job->string;
+		if (cJSON_IsString(job)) {
+			line->traits[CRON_SCHEDULE] = hash_up_to(job->valuestring, "|");
+			line->traits[CRON_COMMAND] =
+				dash != NULL ? (uint32_t)strtoul(dash + 1, NULL, 16) : 0;
 		}
-		cJSON_ArrayForEach(old, dropped)
-		{
-			if (cJSON_IsString(old) && has_same_schedule(old->valuestring, line)) {
-				(void)body_add(pairs, name, old->string);
-				cJSON_Delete(cJSON_DetachItemViaPointer(dropped, old));
-				break;
-			}
+		for (size_t i = 0; i < CRON_TRAITS && trait != NULL; i++, trait = trait->next) {
+			line->traits[i] =
+				(uint32_t)MIN(MAX(trait->valuedouble, 0.0), (double)UINT32_MAX);
 		}
 	}
+	return lines;
 }
 
-static cJSON *predecessors_of(const struct claim *k, const cJSON *current)
+/* The caller frees the lines. `was_unnamed`: they get the names that they had without a prefix. */
+static struct cron_lines own_lines(const struct crontab *tab, bool was_unnamed)
 {
-	const cJSON *before = current != NULL ? item_of(current, "jobs") : k->unnamed, *job;
-	CLEANUP(json_freep)
-	cJSON *dropped = cJSON_IsObject(before) ? cJSON_Duplicate(before, true) : NULL;
-	cJSON *pairs = cJSON_CreateObject();
+	const struct cron_lines lines = {xcalloc(tab->n_jobs + 1, sizeof *lines.at), tab->n_jobs};
 
-	cJSON_ArrayForEach(job, k->jobs)
-	{
-		const char *was = current != NULL ? job->string : cron_short_name(job->string);
-		const cJSON *pending = item_of(item_of(current, "predecessors"), was);
+	for (size_t i = 0; i < lines.n; i++) {
+		const struct cron_job *job = &tab->jobs[i];
+		uint32_t *traits = lines.at[i].traits;
 
-		if (item_of(dropped, was) != NULL) {
-			(void)body_add(pairs, job->string,
-				current != NULL ? cJSON_GetStringValue(pending) : was);
-			cJSON_DeleteItemFromObjectCaseSensitive(dropped, was);
+		if (was_unnamed) {
+			lines.at[i].name = cron_short_name(job->is.name);
+		} else if (job->is_named) {
+			lines.at[i].name = job->is.name;
+		}
+		traits[CRON_COMMAND] = job->hash;
+		traits[CRON_PROGRAM] = hash_up_to(job->command, " \t");
+		traits[CRON_SCHEDULE] = cron_hash(job->schedule.text);
+		for (size_t n = 0; n < job->n_variables; n++) {
+			traits[CRON_VARIABLES] = XXH32(tab->variables[n], strlen(tab->variables[n]),
+				traits[CRON_VARIABLES]);
 		}
 	}
-	pair_edited_lines(k, before, dropped, pairs);
-	return pairs;
+	return lines;
 }
 
-/* The job of the first dropped line with this schedule that is not `taken`; NULL: none. */
-static const char *job_of_dropped(const cJSON *current, const cJSON *taken, const char *line)
+/* Give the line a job in the version `next`. */
+static void assign_job(const struct cron_job *job, const struct cron_line *line,
+	const cJSON *current, const cJSON *next)
 {
-	const cJSON *old;
+	const char *name = job->is.name, *from = line->partner != NULL ? line->partner->name : NULL;
+	cJSON *jobs = item_of(next, "jobs"), *traits;
+	char numbered[CRON_FULL_NAME_MAX + 16];
 
-	cJSON_ArrayForEach(old, item_of(current, "jobs"))
-	{
-		if (old->string != NULL && cJSON_IsString(old) &&
-			has_same_schedule(old->valuestring, line) &&
-			item_of(taken, old->string) == NULL) {
-			return old->string;
+	if (from != NULL && (line->name == NULL || strcmp(name, from) == 0)) {
+		name = from;
+		from = cJSON_GetStringValue(item_of(item_of(current, "predecessors"), name));
+	} else {
+		for (unsigned n = 2; item_of(jobs, name) != NULL ||
+				     item_of(item_of(current, "jobs"), name) != NULL;
+			n++) {
+			(void)snprintf(numbered, sizeof numbered, "%s-%u", job->is.name, n);
+			name = numbered;
 		}
 	}
-	return NULL;
-}
-
-/* The job of a line that has a name, or is unchanged; "": it has none yet. */
-static const char *settled_job(const cJSON *current, const struct cron_job *job)
-{
-	return job->is_named ? job->is.name : ctl_text(item_of(current, "names"), job->is.name);
-}
-
-/* The names of lines that the user has not named are PROGRAM-HASH. */
-static bool has_same_program(const char *name, const char *other)
-{
-	const char *dash = strrchr(name, '-');
-
-	return dash != NULL && strlen(name) == strlen(other) &&
-	       strncmp(name, other, (size_t)(dash - name) + 1) == 0;
-}
-
-/* Like job_of_dropped(), among the lines with the program of the line `name`. */
-static const char *job_of_same_program(
-	const cJSON *current, const cJSON *taken, const char *name, const char *line)
-{
-	const cJSON *old;
-
-	cJSON_ArrayForEach(old, item_of(current, "names"))
-	{
-		const char *job = cJSON_GetStringValue(old);
-
-		if (job != NULL && old->string != NULL && has_same_program(name, old->string) &&
-			item_of(taken, job) == NULL &&
-			has_same_schedule(ctl_text(item_of(current, "jobs"), job), line)) {
-			return job;
-		}
-	}
-	return NULL;
-}
-
-/* Edited lines choose first, so that a line which is inserted above one does not take its job and
- * its log. Returns the job of each such line, which the caller frees. */
-static cJSON *take_edited_jobs(const struct claim *k, const cJSON *current, cJSON *taken)
-{
-	const struct crontab *tab = &k->service->tab;
-	cJSON *edited = cJSON_CreateObject();
-
-	for (size_t i = 0; i < tab->n_jobs; i++) {
-		const char *own = tab->jobs[i].is.name, *job = NULL;
-
-		if (settled_job(current, &tab->jobs[i])[0] == '\0') {
-			job = job_of_same_program(current, taken, own, ctl_text(k->jobs, own));
-		}
-		if (job != NULL) {
-			(void)cJSON_AddTrueToObject(taken, job);
-			(void)body_add(edited, own, job);
-		}
-	}
-	return edited;
-}
-
-static void assign_jobs(const struct claim *k, const cJSON *current, cJSON *names, cJSON *jobs)
-{
-	const struct crontab *tab = &k->service->tab;
-	CLEANUP(json_freep) cJSON *taken = cJSON_CreateObject(), *edited = NULL;
-	char name[CRON_FULL_NAME_MAX + 16];
-
-	for (size_t i = 0; i < tab->n_jobs; i++) {
-		(void)cJSON_AddTrueToObject(taken, settled_job(current, &tab->jobs[i]));
-	}
-	edited = take_edited_jobs(k, current, taken);
-	for (size_t i = 0; i < tab->n_jobs; i++) {
-		const char *own = tab->jobs[i].is.name, *line = ctl_text(k->jobs, own);
-		const char *job = settled_job(current, &tab->jobs[i]);
-
-		if (job[0] == '\0') {
-			job = ctl_text(edited, own);
-		}
-		if (job[0] == '\0' || item_of(jobs, job) != NULL) {
-			job = job_of_dropped(current, taken, line);
-			job = job != NULL ? job : own;
-			for (unsigned n = 2; item_of(taken, job) != NULL; n++) {
-				(void)snprintf(name, sizeof name, "%s-%u", own, n);
-				job = name;
-			}
-			(void)cJSON_AddTrueToObject(taken, job);
-		}
-		(void)body_add(names, own, job);
-		(void)body_add(jobs, job, line);
+	(void)body_add(item_of(next, "names"), job->is.name, name);
+	(void)body_add(item_of(next, "predecessors"), name, from);
+	traits = cJSON_AddArrayToObject(jobs, name);
+	for (size_t i = 0; i < CRON_TRAITS; i++) {
+		(void)cJSON_AddItemToArray(traits, cJSON_CreateNumber(line->traits[i]));
 	}
 }
 
@@ -316,53 +248,47 @@ static bool hold(void *arg, struct cron_state *s)
 	return true;
 }
 
-/* Lines are compared without their prefix, which those from before the crontab's name lack. */
-static bool has_line(const struct claim *k, const cJSON *lines, const char *line)
+/* A guess must neither start a paused command nor pause another in silence. So the user decides for
+ * each line that may continue a paused one. */
+static void hold_edits(const struct claim *k, const struct cron_line *old, struct cron_lines after,
+	const cJSON *names)
 {
-	char name[CRON_FULL_NAME_MAX + 1];
-
-	(void)snprintf(name, sizeof name, "%s%s", lines == k->unnamed ? "" : k->service->tab.prefix,
-		cron_short_name(line));
-	return item_of(lines, name) != NULL;
-}
-
-static void hold_new_lines(
-	const struct claim *k, const cJSON *before, const cJSON *names, const char *schedule)
-{
-	const cJSON *line;
 	struct cron_state s;
 
-	cJSON_ArrayForEach(line, k->jobs)
-	{
-		if (has_same_schedule(schedule, line->valuestring) &&
-			!has_line(k, before, line->string) &&
-			cron_update(k->client, &(struct cron_edit){ctl_text(names, line->string)},
-				hold, &s) != CRON_STORED) {
+	cron_need_answer(cron_update(k->client, &(struct cron_edit){old->name}, NULL, &s));
+	if (!(s.moved ? s.was_paused : s.paused)) {
+		return;
+	}
+	for (size_t i = 0; i < after.n; i++) {
+		struct cron_edit edit = {ctl_text(names, k->service->tab.jobs[i].is.name)};
+
+		if (cron_may_continue(old, &after.at[i]) &&
+			cron_update(k->client, &edit, hold, &s) != CRON_STORED) {
 			ctl_end(CTL_FAILED);
 		}
 	}
 }
 
-/* The pairing of lines is a guess, which must neither start a paused command nor pause another in
- * silence. So the user decides for each new line that has the schedule of a dropped, paused one. */
-static void hold_edits_of_paused(const struct claim *k, const cJSON *current, const cJSON *names)
+static void assign_jobs(const struct claim *k, const cJSON *current, cJSON *next)
 {
-	const cJSON *before = current != NULL ? item_of(current, "names") : k->unnamed, *line;
-	const cJSON *schedules = current != NULL ? item_of(current, "jobs") : k->unnamed;
+	const struct cron_lines before =
+		old_lines(current != NULL ? item_of(current, "jobs") : k->unnamed);
+	const struct cron_lines after = own_lines(&k->service->tab, current == NULL);
+	const cJSON *names = cJSON_AddObjectToObject(next, "names");
 
-	cJSON_ArrayForEach(line, before)
-	{
-		const char *job = current != NULL ? cJSON_GetStringValue(line) : line->string;
-		struct cron_state s;
-
-		if (job == NULL || line->string == NULL || has_line(k, k->jobs, line->string)) {
-			continue;
-		}
-		cron_need_answer(cron_update(k->client, &(struct cron_edit){job}, NULL, &s));
-		if (s.moved ? s.was_paused : s.paused) {
-			hold_new_lines(k, before, names, ctl_text(schedules, job));
+	(void)cJSON_AddObjectToObject(next, "jobs");
+	(void)cJSON_AddObjectToObject(next, "predecessors");
+	cron_pair(before, after);
+	for (size_t i = 0; i < after.n; i++) {
+		assign_job(&k->service->tab.jobs[i], &after.at[i], current, next);
+	}
+	for (size_t i = 0; i < before.n; i++) {
+		if (!before.at[i].is_certain) {
+			hold_edits(k, &before.at[i], after, names);
 		}
 	}
+	free(before.at);
+	free(after.at);
 }
 
 /* cron_edit.change */
@@ -370,7 +296,6 @@ static char *with_claim(void *arg, const char *text)
 {
 	const struct claim *k = arg;
 	CLEANUP(json_freep) cJSON *current = cJSON_Parse(text), *next = cJSON_CreateObject();
-	cJSON *jobs = cJSON_AddObjectToObject(next, "jobs");
 
 	if (current != NULL &&
 		(!k->is_edited || ctl_number(current, "version") == k->service->version)) {
@@ -378,18 +303,14 @@ static char *with_claim(void *arg, const char *text)
 	}
 	record_renames(k, current);
 	(void)cJSON_AddNumberToObject(next, "version", k->service->version);
-	assign_jobs(k, current, cJSON_AddObjectToObject(next, "names"), jobs);
-	(void)cJSON_AddItemToObject(next, "predecessors",
-		predecessors_of(&(struct claim){k->service, jobs, k->unnamed}, current));
-	hold_edits_of_paused(k, current, item_of(next, "names"));
+	assign_jobs(k, current, next);
 	return cJSON_PrintUnformatted(next);
 }
 
 /* The machine's own version is written last, so that an interrupted claim is repeated. */
-void cron_claim(
-	const struct cron_service *v, struct client *c, const cJSON *jobs, const cJSON *unnamed)
+void cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed)
 {
-	struct claim k = {v, jobs, unnamed, .client = c};
+	struct claim k = {v, unnamed, .client = c};
 	CLEANUP(freep) char *last = NULL;
 	char own[16];
 

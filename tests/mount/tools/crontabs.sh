@@ -61,6 +61,10 @@ the_user_decides_where_the_pause_of_an_edited_line_goes() {
 	ctl cron pause "$name"
 	ctl cron resume "$other"
 	goes 2 cron_schedule
+	write crontab CRONTAB_NAME=shop '# name: purge' "$NEVER echo purge more" '# name: date' "$NEVER date"
+	wait_until 20 jobs_are "shop/date shop/purge"
+	wait_until 10 job_is shop/purge '.state == "paused"'
+	job_is shop/date '.state == "well"'
 }
 
 a_name_keeps_the_pause_and_the_log() {

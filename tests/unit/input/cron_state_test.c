@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "ctl/cron/pairing.h"
 #include "ctl/cron/record.h"
 #include "include/coordfs/util.h"
 
@@ -324,6 +325,46 @@ static void a_cycle_of_unfinished_renames_keeps_the_state(void **state)
 	assert_int_equal(begin(&a, MIDNIGHT + 1, NULL), MIDNIGHT);
 }
 
+/* A line is four letters, one for each trait, and a blank. */
+static struct cron_lines lines_of(const char *text, struct cron_line *room)
+{
+	const size_t n = (strlen(text) + 1) / 5;
+
+	for (size_t i = 0; i < n * CRON_TRAITS; i++) {
+		room[i / CRON_TRAITS].traits[i % CRON_TRAITS] =
+			(unsigned char)text[i + i / CRON_TRAITS];
+	}
+	return (struct cron_lines){room, n};
+}
+
+static void lines_are_paired_by_content_before_order(void **state)
+{
+	/* The partner of each new line: A is certainly the first old one, and a by a guess. */
+	static const char *const edits[][3] = {
+		{"xp5v xp7v", "xp7v", "B"},
+		{"xp5v xp5w", "xp5w", "B"},
+		{"xp5v", "xp9w xp5u", "-A"},
+		{"xp5v yp5v", "yp5v xp5v", "BA"},
+		{"xp5v", "xp7w", "A"},
+		{"xp5v xp7v", "xp8v xp9v", "ab"},
+		{"xp5v", "yq5v zp5v", "-a"},
+	};
+
+	for (size_t e = 0; e < ARRAY_SIZE(edits); e++) {
+		struct cron_line before[2] = {0}, after[2] = {0};
+
+		cron_pair(lines_of(edits[e][0], before), lines_of(edits[e][1], after));
+		for (size_t i = 0; i < ARRAY_SIZE(after) && edits[e][2][i] != '\0'; i++) {
+			const int first = after[i].is_certain ? 'A' : 'a';
+
+			assert_int_equal(after[i].partner != NULL
+						 ? first + (after[i].partner - before)
+						 : '-',
+				edits[e][2][i]);
+		}
+	}
+}
+
 /* --- generated lives of a job ---------------------------------------------------------- */
 
 struct life {
@@ -414,6 +455,7 @@ int main(void)
 		cmocka_unit_test(a_clock_that_was_far_ahead_puts_no_job_to_sleep),
 		cmocka_unit_test(a_name_that_comes_back_repeats_no_time),
 		cmocka_unit_test(a_cycle_of_unfinished_renames_keeps_the_state),
+		cmocka_unit_test(lines_are_paired_by_content_before_order),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 	};
 
