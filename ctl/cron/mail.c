@@ -102,7 +102,7 @@ static bool run_sendmail(const struct cron_job *job, int mail)
 		.max_time_ms = SEND_MAX_MS});
 	(void)close(mail); /* it has no name */
 	signals_resume();
-	if (end.outcome != RUN_EXITED || end.status != 0) {
+	if (end.outcome != RUN_EXITED || end.status != 0 || end.stop_signal != 0) {
 		cron_say(job->is.name, "sendmail has failed with status %d", end.status);
 		return false;
 	}

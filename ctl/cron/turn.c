@@ -4,6 +4,7 @@
  * While the job runs elsewhere, the turn waits for its lock. A run records its end before it
  * releases the lock, so a holder that finds the job running knows that this run is lost.
  */
+#include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -22,6 +23,8 @@ struct turn {
 	bool runs;
 	char began_version[CRON_VERSION_BYTES];
 	struct cron_run ended;
+	int mail; /* the file with the run's output, if more may be mailed; or -1 */
+	off_t mailed_bytes;
 };
 
 static struct cron_edit edit_of(struct turn *t)
@@ -139,6 +142,34 @@ static bool begin_run(void *arg, struct cron_state *s)
 	return t->runs || was_lost || gap.first != 0 || s->retry_at != retry_at;
 }
 
+static bool send_output(struct turn *t, int mail, const char *subject)
+{
+	const struct cron_command *m = &t->command;
+	char bytes[4096];
+	off_t at = 0;
+
+	t->mailed_bytes = lseek(mail, 0, SEEK_END);
+	if (mail_send(&m->service->tab, m->job, subject, fcntl(mail, F_DUPFD_CLOEXEC, 0)) &&
+		!stderr_copy_has_failed(m->output)) {
+		return true;
+	}
+	cron_note_unmailed(t->client, m->job);
+	for (ssize_t n; (n = pread(mail, bytes, sizeof bytes, at)) > 0; at += n) {
+		(void)fwrite(bytes, 1, (size_t)n, stderr); /* the job's log has only the end */
+	}
+	return false;
+}
+
+/* The first mail does not wait for what the job has left running, which may be a daemon. */
+static void mail_late_output(struct turn *t)
+{
+	stderr_copy_drain(t->command.output);
+	if (lseek(t->mail, 0, SEEK_END) > t->mailed_bytes &&
+		!send_output(t, t->mail, "has written more after its end")) {
+		cron_wish_notifier(t->command.service, t->command.job, 0);
+	}
+}
+
 /* As cron(8) does, mail what the job has written. A failure is mailed in any case. */
 static void finish_mail(struct turn *t, int mail, const struct run_end *end)
 {
@@ -147,7 +178,7 @@ static void finish_mail(struct turn *t, int mail, const struct run_end *end)
 	const bool is_done = result_of(end) == CRON_DONE;
 
 	if (is_done && tail[0] == '\0' && lseek(mail, 0, SEEK_END) == 0) {
-		(void)close(mail); /* it has no name */
+		t->mail = mail;
 		return;
 	}
 	if (!is_done) {
@@ -155,9 +186,8 @@ static void finish_mail(struct turn *t, int mail, const struct run_end *end)
 			cron_result_names[result_of(end)], end->status);
 	}
 	cron_wish(m->service, m->job, 0); /* the next run does not wait for sendmail */
-	if (!mail_send(&m->service->tab, m->job, is_done ? "has run" : "has failed", mail) ||
-		stderr_copy_has_failed(m->output)) {
-		cron_note_unmailed(t->client, m->job);
+	if (send_output(t, mail, is_done ? "has run" : "has failed")) {
+		t->mail = mail;
 	}
 }
 
@@ -258,6 +288,7 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 				 .input = job->input,
 				 .max_time_ms = job->is.max_time_ms,
 				 .ended = record_end},
+		.mail = -1,
 		.client = client_new(v->ctl->socket)};
 	CLEANUP(answer_fini) struct answer status = {0};
 
@@ -280,5 +311,8 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 	}
 	cron_notify_soon(v, job, &t.state);
 	cron_wish(v, job, cron_wake(&t.state));
+	if (t.mail >= 0) {
+		mail_late_output(&t);
+	}
 	ctl_end(CTL_OK);
 }

@@ -12,6 +12,7 @@
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/utf8.h"
@@ -26,7 +27,8 @@
 
 /* Shared by the process that copies, coordctl and its keepers. */
 struct stderr_copy {
-	int pipe;               /* the end for the commands; -1: nothing is copied */
+	int pipe; /* the end for the commands; -1: nothing is copied */
+	pid_t copier;
 	bool is_merged;         /* their standard output goes there too */
 	bool may_lose;          /* a failed write is no failure of the command */
 	atomic_bool has_failed; /* a write since the command began */
@@ -124,15 +126,18 @@ static bool output_is_merged(void)
 static void start_copy(struct stderr_copy *s, int to)
 {
 	int ends[2];
+	pid_t pid;
 
 	(void)ctl_need(pipe2(ends, O_CLOEXEC));
-	if (ctl_need(fork()) == 0) {
+	pid = ctl_need(fork());
+	if (pid == 0) {
 		(void)close(ends[1]);
 		stand_aside();
 		copy(s, ends[0], to);
 	}
 	(void)close(ends[0]);
 	s->pipe = ends[1];
+	s->copier = pid;
 }
 
 struct stderr_copy *stderr_copy_begin(bool wanted)
@@ -191,6 +196,12 @@ bool stderr_copy_has_lost_output(const struct stderr_copy *s)
 bool stderr_copy_has_failed(const struct stderr_copy *s)
 {
 	return s->has_failed;
+}
+
+void stderr_copy_drain(const struct stderr_copy *s)
+{
+	(void)close(s->pipe);              /* coordctl has written nothing */
+	(void)waitpid(s->copier, NULL, 0); /* fails only if it has ended before */
 }
 
 void stderr_copy_reset(struct stderr_copy *s)

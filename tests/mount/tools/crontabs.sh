@@ -198,17 +198,23 @@ a_mail_that_fails_is_a_problem_and_is_repeated() {
 	mkdir bin
 	printf '#!/bin/sh\ncd %s && test -e up && cat >>mails\n' "$PWD" >bin/sendmail
 	chmod +x bin/sendmail
-	write crontab MAILTO=ann@example.com '# name: report' "$NEVER echo figures" '# name: bad' "$NEVER false"
+	write crontab MAILTO=ann@example.com '# name: report' "$NEVER echo figures" '# name: bad' "$NEVER false" \
+		'# name: late' "$NEVER { until [ -e go ]; do sleep 0.1; done; echo afterwards; } &"
 	PATH=$PWD/bin:$PATH serve 1
 	start report
 	appears 2 cron_job 'cron job report: its notification or mail has failed'
 	results_are report "done"
+	wait_until 10 grep -x figures said1
 	touch up
 	ctl cron resume report # any change is a reason to try again
 	goes 2 cron_job
 	grep -x figures mails
 	start bad
 	wait_until 10 grep -x 'Subject: Cron job bad has failed' mails
+	start late
+	wait_until 10 grep 'job late: done' said1
+	touch go
+	wait_until 10 grep -x afterwards mails
 }
 
 a_file_that_is_refused_at_the_start_is_a_problem() {
