@@ -312,7 +312,7 @@ void cron_end(
 		return;
 	}
 	s->retry_at = retry_time(s, is, now);
-	if (s->retry_at == 0) {
+	if (s->retry_at == 0 || s->paused) {
 		give_up(s);
 	}
 }

@@ -259,6 +259,11 @@ static void a_pause_leaves_times_out_but_no_request(void **state)
 	cron_pause(&s, false, MIDNIGHT + 2 * DAY + 1);
 	assert_string_equal(told(&s), "");
 	assert_int_equal(cron_wake(&s), MIDNIGHT + 3 * DAY);
+	cron_pause(&s, true, MIDNIGHT + 3 * DAY);
+	s.requested = true;
+	assert_int_equal(begin(&s, MIDNIGHT + 3 * DAY, NULL), MIDNIGHT + 3 * DAY);
+	end(&s, &job, CRON_STOPPED, MIDNIGHT + 3 * DAY);
+	assert_string_equal(told(&s), "failed");
 }
 
 static void a_failure_is_told_also_after_a_success(void **state)
