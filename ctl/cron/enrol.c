@@ -206,6 +206,9 @@ static void read_records(struct follower *f)
 	f->moved = f->held = NULL;
 	f->awaits_handover = !cron_is_current(v, f->client);
 	if (f->awaits_handover) {
+		if (v->tab.n_jobs > 0) {
+			cron_wish_notifier(v, &v->tab.jobs[0], 0); /* it watches all jobs */
+		}
 		return;
 	}
 	for (const struct cron_job *job = v->tab.jobs; job != v->tab.jobs + v->tab.n_jobs; job++) {
@@ -263,9 +266,12 @@ static void enrol_all(struct follower *f)
 
 	if (v->tab.prefix[0] != '\0') {
 		CLEANUP(json_freep) cJSON *unnamed = unnamed_list(f);
+		const bool is_claimed = cron_claim(v, f->client, unnamed);
 
-		cron_claim(v, f->client, unnamed);
 		read_records(f);
+		if (!is_claimed) {
+			ctl_end(CTL_FAILED);
+		}
 	} else {
 		const enum cron_stored listed = begin_list(f);
 

@@ -107,7 +107,7 @@ static void move(struct handover *h, struct client *c)
 	}
 }
 
-void cron_take_over(const struct cron_service *v, struct client *c, const struct cron_job *job,
+bool cron_take_over(const struct cron_service *v, struct client *c, const struct cron_job *job,
 	const char *predecessor)
 {
 	struct handover h = {job, predecessor};
@@ -117,7 +117,7 @@ void cron_take_over(const struct cron_service *v, struct client *c, const struct
 
 	(void)snprintf(old.is.name, sizeof old.is.name, "%s", predecessor);
 	if (!cron_command_lock(&m, c, "", WAIT_MS)) {
-		return;
+		return false;
 	}
 	cron_need_answer(cron_update(c, &(struct cron_edit){job->is.name}, NULL, &s));
 	if (is_pending(&h, &s) && cron_is_current(v, c)) {
@@ -128,4 +128,5 @@ void cron_take_over(const struct cron_service *v, struct client *c, const struct
 		move(&h, c);
 	}
 	cron_command_cancel(&m, c);
+	return true;
 }

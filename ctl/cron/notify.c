@@ -9,6 +9,7 @@
 #include "ctl/cron/history.h"
 #include "ctl/cron/mail.h"
 #include "ctl/cron/record.h"
+#include "ctl/http/cluster_time.h"
 #include "ctl/run/signals.h"
 
 #define NOTIFY_MAX_MS 60000u /* arbitrary */
@@ -269,10 +270,50 @@ static int64_t notify_all(
 	return cron_now() + BUSY_S;
 }
 
+static bool note_overdue(void *arg, struct cron_state *s)
+{
+	return s->predecessor[0] == '\0' && cron_note_overdue(s, cron_now());
+}
+
+/* An outdated machine starts no job, but it may be the only one that can report their misses. A
+ * line that it lacks gets the variables of its last one. */
+static void notify_of_misses(const struct cron_service *v, struct client *c)
+{
+	CLEANUP(json_freep) cJSON *names = cron_current_names(v, c);
+
+	for (const cJSON *name = cJSON_IsObject(names) ? names->child : NULL; name != NULL;
+		name = name->next) {
+		struct cron_job job = v->tab.jobs[0];
+		struct cron_state s;
+
+		for (size_t i = 1; i < v->tab.n_jobs && strcmp(job.is.name, name->string) != 0;
+			i++) {
+			job = v->tab.jobs[i];
+		}
+		if (!cJSON_IsString(name) ||
+			(crontab_variable(&v->tab, &job, "CRON_NOTIFY")[0] == '\0' &&
+				!mail_is_possible(&v->tab, &job))) {
+			continue;
+		}
+		(void)snprintf(job.is.name, sizeof job.is.name, "%s", name->valuestring);
+		cron_need_answer(
+			cron_update(c, &(struct cron_edit){job.is.name}, note_overdue, &s));
+		if (cron_now() >= cron_overdue_at(&s) && is_pending(&s)) {
+			(void)notify_all(v, c, &job); /* the follower asks again within a minute */
+		}
+	}
+}
+
 void cron_notifier(const struct cron_service *v, const struct cron_job *job)
 {
 	struct client *c = client_new(v->ctl->socket);
 
-	cron_wish_notifier(v, job, cron_is_current(v, c) ? notify_all(v, c, job) : CRON_NEVER);
+	if (cron_is_current(v, c)) {
+		cron_wish_notifier(v, job, notify_all(v, c, job));
+	} else {
+		cluster_time_need(c);
+		notify_of_misses(v, c);
+		cron_wish_notifier(v, job, CRON_NEVER);
+	}
 	ctl_end(CTL_OK);
 }

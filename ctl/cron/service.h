@@ -72,8 +72,10 @@ void cron_withdraw_unnamed(const struct cron_service *v, struct client *c);
 /* End the process if another user controls the crontab's directory. */
 void cron_need_ownership(const struct cron_service *v, struct client *c);
 /* Make this machine's version the current one, if it is new here or there is none. `unnamed` is its
- * list (enrol.c) from before it had a name, or NULL. */
-void cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed);
+ * list (enrol.c) from before it had a name, or NULL. false: the cluster refuses it. */
+bool cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed);
+/* The job of each line of the current version, in an object that the caller frees; or NULL. */
+cJSON *cron_current_names(const struct cron_service *v, struct client *c);
 /* End the follower if the version was removed, so that the next one claims it. */
 void cron_need_version(const struct cron_service *v, struct client *c);
 /* May this machine act on the jobs? That is always so for a crontab without a name. A child asks
@@ -93,8 +95,8 @@ void cron_mark_former(
 
 /* --- handover.c ------------------------------------------------------------------------ */
 
-/* Let the job go on with the state and the log of its predecessor, unless that is still running. */
-void cron_take_over(const struct cron_service *v, struct client *c, const struct cron_job *job,
+/* Let the job go on with the state and the log of its predecessor. false: that is still running. */
+bool cron_take_over(const struct cron_service *v, struct client *c, const struct cron_job *job,
 	const char *predecessor);
 
 /* --- enrol.c --------------------------------------------------------------------------- */

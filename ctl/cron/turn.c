@@ -21,6 +21,7 @@ struct turn {
 	struct client *client; /* borrowed */
 	struct cron_state state;
 	bool runs;
+	bool is_blocked; /* a wait for the lock has failed */
 	char began_version[CRON_VERSION_BYTES];
 	struct cron_run ended;
 	int mail; /* the file with the run's output, if more may be mailed; or -1 */
@@ -217,8 +218,8 @@ static void run(struct turn *t)
 }
 
 /* The wait is limited, because a job that hangs must be reported. Ends the process if the crontab
- * was read again meanwhile. */
-static void take_lock(struct turn *t)
+ * was read again meanwhile. false: others have kept the lock. */
+static bool take_lock(struct turn *t)
 {
 	const struct cron_service *v = t->command.service;
 	const int64_t overdue_at = cron_overdue_at(&t->state), now = cron_now();
@@ -228,7 +229,7 @@ static void take_lock(struct turn *t)
 	enum cron_stored stored;
 
 	if (!cron_command_lock(&t->command, t->client, "", (uint64_t)wait_s * 1000)) {
-		return;
+		return false;
 	}
 	/* The wait may have outlasted a restore. */
 	if (!cluster_time_ask(t->client, &status) || *v->newest != v->edition ||
@@ -240,19 +241,23 @@ static void take_lock(struct turn *t)
 	memcpy(t->began_version, edit.version, sizeof t->began_version);
 	if (stored == CRON_STORED && t->runs) {
 		run(t);
-		return;
+		return true;
 	}
 	cron_command_cancel(&t->command, t->client);
 	if (stored > CRON_MISSING) {
 		ctl_end(CTL_FAILED);
 	}
+	return true;
 }
 
 /* --- the check ------------------------------------------------------------------------- */
 
 static bool note_overdue(void *arg, struct cron_state *s)
 {
-	return s->last.result == CRON_RUNNING && cron_note_overdue(s, cron_now());
+	const struct turn *t = arg;
+
+	return (s->last.result == CRON_RUNNING || t->is_blocked) &&
+	       cron_note_overdue(s, cron_now());
 }
 
 static void read_state(struct turn *t)
@@ -302,9 +307,9 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 	}
 	if (cron_wake(&t.state) <= cron_now()) {
 		if (t.state.predecessor[0] != '\0') {
-			cron_take_over(v, t.client, job, t.state.predecessor);
+			t.is_blocked = !cron_take_over(v, t.client, job, t.state.predecessor);
 		} else {
-			take_lock(&t);
+			t.is_blocked = !take_lock(&t);
 		}
 		end_if_outdated(&t);
 		read_state(&t);

@@ -308,7 +308,7 @@ static char *with_claim(void *arg, const char *text)
 }
 
 /* The machine's own version is written last, so that an interrupted claim is repeated. */
-void cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed)
+bool cron_claim(const struct cron_service *v, struct client *c, const cJSON *unnamed)
 {
 	struct claim k = {v, unnamed, .client = c};
 	CLEANUP(freep) char *last = NULL;
@@ -318,10 +318,11 @@ void cron_claim(const struct cron_service *v, struct client *c, const cJSON *unn
 	cron_need_answer(cron_peek(c, v->copy, VERSION, &last));
 	k.is_edited = strcmp(own, last) != 0;
 	if (edit_current(v, c, with_claim, &k) != CRON_STORED) {
-		ctl_end(CTL_FAILED);
+		return false;
 	}
 	cron_need_answer(cron_edit(
 		c, &(struct cron_edit){v->copy, VERSION, with_text, own, RECORD_PRIVATE}));
+	return true;
 }
 
 /* This changes the crontab of a child, once: if the names change again, another child begins. */
@@ -355,6 +356,14 @@ static cJSON *read_if_current(const struct cron_service *v, struct client *c)
 	}
 	use_names(&v->tab, item_of(current, "names"));
 	return TAKE(current);
+}
+
+cJSON *cron_current_names(const struct cron_service *v, struct client *c)
+{
+	CLEANUP(json_freep) cJSON *current = NULL;
+
+	(void)edit_current(v, c, parse_into, (void *)&current); /* otherwise it stays NULL */
+	return cJSON_DetachItemFromObjectCaseSensitive(current, "names");
 }
 
 void cron_need_version(const struct cron_service *v, struct client *c)

@@ -312,6 +312,31 @@ a_full_disk_fails_no_job_and_loses_no_mail() {
 	results_are report "done"
 }
 
+a_miss_is_told_by_an_outdated_machine() {
+	begin
+	write a CRONTAB_NAME=shop "$NOTIFY" '# name: tick' '# grace: 1s' '@every 1s true' && cp a b
+	serve 2 b
+	wait_until 10 job_is shop/tick true
+	stop 2
+	sed -i 's/true/touch edited/; s/name: tick/name: tock/' a
+	serve 1 a
+	wait_until 20 test -e edited
+	stop 1
+	: >told
+	wait_until 10 job_is shop/tock '.next + 2 < now'
+	serve 2 b
+	wait_until 20 grep -x 'tock missed' told
+}
+
+a_miss_is_told_while_another_program_has_the_lock() {
+	begin
+	"$BUILD/coordctl" --socket "$cluster/node1/http.sock" lock run cron-blocked -- sh -c 'touch held; sleep 1000' &
+	wait_until 10 test -e held
+	write crontab "$NOTIFY" '# name: blocked' '# grace: 1s' '@every 1s true'
+	serve 1
+	wait_until 70 grep -x 'blocked missed' told
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -329,4 +354,6 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_name_that_changes_across_a_restart_is_a_problem \
 	a_second_rename_finds_the_job_behind_an_unfinished_one \
 	a_full_disk_fails_no_job_and_loses_no_mail \
-	an_abandoned_rename_does_not_bring_back_an_old_state
+	an_abandoned_rename_does_not_bring_back_an_old_state \
+	a_miss_is_told_by_an_outdated_machine \
+	a_miss_is_told_while_another_program_has_the_lock
