@@ -24,7 +24,8 @@ static const struct cron_mark marks[] = {
 		"cron list`"},
 	{CRON_MARK_MOVED, PROBLEM_CRON_SCHEDULE,
 		"a crontab with a name has taken over jobs of this copy",
-		"give this copy the same CRONTAB_NAME, or another if it is a different crontab"},
+		"give this copy the same CRONTAB_NAME, or another if it is a different crontab. To "
+		"take the name back, see `coordctl cron list`"},
 	{CRON_MARK_FOREIGN, PROBLEM_CRON_SCHEDULE,
 		"another user controls its name, so it starts no jobs",
 		"choose another CRONTAB_NAME, or remove the directory that `coordctl cron list` "

@@ -310,10 +310,10 @@ static void retire_superseded(const struct follower *f, const cJSON *names)
 /* `job` NULL: remove the mark. */
 static void mark_job(const struct follower *f, const char *mark, const char *text, const char *job)
 {
-	char detail[CRON_FULL_NAME_MAX + 64] = "";
+	char detail[CRON_FULL_NAME_MAX + 128] = "";
 
 	if (job != NULL) {
-		(void)snprintf(detail, sizeof detail, "%s %s", text, job);
+		(void)snprintf(detail, sizeof detail, "%s%s", text, job);
 	}
 	cron_mark(f->client, f->service->copy, mark, detail);
 }
@@ -328,10 +328,13 @@ static void check_copies(struct follower *f)
 	cron_mark_former(v, f->client, f->former, f->jobs);
 	are_equal = cron_compare_copies(v, f->client, names);
 	if (v->tab.prefix[0] == '\0') {
-		mark_job(f, CRON_MARK_MOVED, "a named crontab has the job", f->moved);
+		mark_job(f, CRON_MARK_MOVED,
+			"a named crontab has its job. If that is gone for good: coordctl cron "
+			"resume " CORE_CRON_DIR "/",
+			f->moved);
 		return;
 	}
-	mark_job(f, CRON_MARK_HELD, "resume or pause the job", f->held);
+	mark_job(f, CRON_MARK_HELD, "resume or pause the job ", f->held);
 	if (!f->awaits_handover && !f->has_withdrawn) { /* a handover reads the old copy */
 		cron_withdraw_unnamed(v, f->client);
 		f->has_withdrawn = true;

@@ -337,6 +337,20 @@ a_miss_is_told_while_another_program_has_the_lock() {
 	wait_until 70 grep -x 'blocked missed' told
 }
 
+a_name_that_has_reached_one_machine_can_be_taken_back() {
+	begin
+	write a '# name: back' "$NEVER true" && cp a b
+	serve 1 a && serve 2 b
+	wait_until 10 machines_with '|600' 2
+	sed -i 1iCRONTAB_NAME=shop a
+	wait_until 20 eval "ctl cron list | grep 'cron resume once-per-cron/back'"
+	stop 1
+	ctl cron forget shop/back
+	ctl cron resume once-per-cron/back
+	start back
+	wait_until 10 results_are back "done"
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -356,4 +370,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_full_disk_fails_no_job_and_loses_no_mail \
 	an_abandoned_rename_does_not_bring_back_an_old_state \
 	a_miss_is_told_by_an_outdated_machine \
-	a_miss_is_told_while_another_program_has_the_lock
+	a_miss_is_told_while_another_program_has_the_lock \
+	a_name_that_has_reached_one_machine_can_be_taken_back
