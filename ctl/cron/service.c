@@ -397,6 +397,11 @@ static void report_refusal(struct cron_service *v, const struct crontab *tab)
 	}
 }
 
+/* Jobs must run although nobody reads the messages. They would inherit SIG_IGN. */
+static void on_broken_pipe(int sig)
+{
+}
+
 int ctl_cron(const struct ctl *ctl)
 {
 	CLEANUP(freep) char *path = absolute(ctl->operands[0]);
@@ -431,6 +436,7 @@ int ctl_cron(const struct ctl *ctl)
 	(void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* cannot fail */
 	s.wishes = ends[0];
 	s.service.wishes = ends[1];
+	(void)signal(SIGPIPE, on_broken_pipe);
 	signals_defer();
 	s.signals = signals_open();
 	use_crontab(&s, &tab);

@@ -351,6 +351,16 @@ a_name_that_has_reached_one_machine_can_be_taken_back() {
 	wait_until 10 results_are back "done"
 }
 
+jobs_run_although_nobody_reads_the_messages() {
+	begin
+	write crontab '# name: loud' "$NEVER echo words"
+	mkfifo said1
+	serve 1
+	head -n 1 said1
+	start loud
+	wait_until 10 results_are loud "done"
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -371,4 +381,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	an_abandoned_rename_does_not_bring_back_an_old_state \
 	a_miss_is_told_by_an_outdated_machine \
 	a_miss_is_told_while_another_program_has_the_lock \
-	a_name_that_has_reached_one_machine_can_be_taken_back
+	a_name_that_has_reached_one_machine_can_be_taken_back \
+	jobs_run_although_nobody_reads_the_messages
