@@ -382,7 +382,7 @@ void cron_follow(const struct cron_service *v)
 	struct follower f = {v, client_new(v->ctl->socket), .jobs = list_of(&v->tab)};
 	char version[CRON_VERSION_BYTES] = "", seen[CRON_VERSION_BYTES];
 	int64_t offset_ms = learn_time(f.client), now_ms;
-	const int64_t restored = cron_restored();
+	const uint64_t restored_ms = cluster_time_restored_ms();
 	uint64_t wait_ms = SETTLE_MS, post_ms = call_in(WAIT_MS);
 
 	(void)snprintf(f.list, sizeof f.list, "@%s", cron_short_name(v->copy));
@@ -398,7 +398,7 @@ void cron_follow(const struct cron_service *v)
 		await_version(&f, wait_ms, version);
 		wait_ms = strcmp(seen, version) != 0 ? SETTLE_MS : WAIT_MS;
 		now_ms = learn_time(f.client);
-		if (cron_restored() != restored) {
+		if (cluster_time_restored_ms() != restored_ms) {
 			ctl_end(CTL_OK); /* the next follower repeats the edits since the backup */
 		}
 		if (strcmp(seen, version) != 0 || llabs(now_ms - offset_ms) > STEP_MS ||

@@ -361,6 +361,30 @@ jobs_run_although_nobody_reads_the_messages() {
 	wait_until 10 results_are loud "done"
 }
 
+an_edit_since_the_backup_counts_after_a_restore() {
+	local node
+	begin
+	write crontab CRONTAB_NAME=shop '# name: save' "$NEVER touch old"
+	serve 1
+	wait_until 10 job_is shop/save true
+	stop 1
+	ctl backup backup
+	(umask 077 && head -c 32 /dev/urandom | base64 >secret)
+	sed -i 's/touch old/touch new/' crontab
+	"$BUILD/coordctl" --socket "$work/new/http.sock" cron --machine n1 crontab &
+	for _ in 1 2; do # the service outlives the first of these clusters
+		"$BUILD/coordctl" restore backup --dir "$work/new" --listen "127.0.0.1:$((port + 8))"
+		"$BUILD/coordd" --dir "$work/new" --secret-file secret --http off &
+		node=$!
+		wait_until 20 "$BUILD/coordctl" --socket "$work/new/http.sock" cron run shop/save
+		wait_until 70 rm new
+		kill "$node"
+		wait "$node"
+		rm -r "$work/new"
+	done
+	test ! -e old
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -382,4 +406,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_miss_is_told_by_an_outdated_machine \
 	a_miss_is_told_while_another_program_has_the_lock \
 	a_name_that_has_reached_one_machine_can_be_taken_back \
-	jobs_run_although_nobody_reads_the_messages
+	jobs_run_although_nobody_reads_the_messages \
+	an_edit_since_the_backup_counts_after_a_restore
