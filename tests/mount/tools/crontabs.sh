@@ -323,6 +323,7 @@ a_miss_is_told_by_an_outdated_machine() {
 	wait_until 20 test -e edited
 	stop 1
 	: >told
+	ctl get once-per-cron.shop/tock | sed -E 's/,"missed":[0-9]+//' | ctl put once-per-cron.shop/tock # a slow run may have been told
 	wait_until 10 job_is shop/tock '.next + 2 < now'
 	serve 2 b
 	wait_until 20 grep -x 'tock missed' told
