@@ -26,6 +26,7 @@
 #include "include/coordfs/clock.h"
 #include "include/coordfs/push_mark.h"
 #include "include/coordfs/util.h"
+#include "fs/base/interruption.h"
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
@@ -51,6 +52,7 @@ struct queue_last_line {
 	fuse_req_t req; /* the close that waits; NULL: none */
 	struct due timeo;
 	struct timeout timeout;
+	struct interruption interruption;
 };
 
 static void save(struct queue_last_line *l)
@@ -79,6 +81,7 @@ static void answer_close(struct queue_last_line *l, int answer)
 	if (req != NULL) {
 		due_clear(&l->fs->dues, &l->timeo);
 		timeout_end(l->fs, &l->timeout);
+		interruption_end(&l->interruption);
 		(void)fuse_reply_err(req, answer); /* the caller may be gone */
 	}
 }
@@ -165,12 +168,11 @@ static void pushed(void *arg, enum status st, uint64_t id)
 
 /* A push that is on its way into the log is decided soon, so only a killed caller leaves at once.
  */
-static void close_interrupted(fuse_req_t req, void *data)
+static void close_interrupted(struct interruption *i)
 {
-	struct queue_last_line *l = data;
+	struct queue_last_line *l = CONTAINER_OF(i, struct queue_last_line, interruption);
 
-	if (!core_queue_interrupt(l->fs->o.core, l->op) &&
-		task_is_killed((uint32_t)fuse_req_ctx(req)->pid)) {
+	if (!core_queue_interrupt(l->fs->o.core, l->op) && is_closer_killed(l)) {
 		detach(l, EINTR);
 	}
 }
@@ -215,11 +217,11 @@ static void line_begin(struct queue_handle *h, const struct tail_action *action,
 	l->waits_for_room = req == NULL;
 	DL_APPEND(fs->queue_state->last_lines, l);
 	push(l);
-	if (req == NULL || fuse_req_interrupted(req)) {
+	if (req == NULL) {
 		detach(l, EINTR);
 		return;
 	}
-	fuse_req_interrupt_func(req, close_interrupted, l);
+	interruption_begin(fs, req, &l->interruption, close_interrupted);
 	due_set(&fs->dues, &l->timeo, fs->o.timeo_ms, on_timeo);
 	timeout_begin(fs, &l->timeout, req, close_overdue, l);
 }

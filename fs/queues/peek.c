@@ -17,6 +17,7 @@
 #include <utlist.h>
 
 #include "include/coordfs/util.h"
+#include "fs/base/interruption.h"
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 #include "fs/queues/queue.h"
@@ -40,6 +41,7 @@ struct queue_peek {
 	size_t from_at;         /* `off` is so many bytes behind the beginning of `text` */
 	struct core_look *look; /* owned: not answered yet, or NULL */
 	struct timeout timeout;
+	struct interruption interruption;
 };
 
 void queue_peek_open(struct queue_handle *h)
@@ -98,6 +100,7 @@ static bool fill(struct queue_peek *p, const struct core_page *page)
 static void peek_free(struct queue_peek *p)
 {
 	timeout_end(p->h->fs, &p->timeout);
+	interruption_end(&p->interruption);
 	DL_DELETE(p->h->peeks, p);
 	if (p->look != NULL) {
 		core_look_end(p->h->fs->o.core, p->look);
@@ -270,7 +273,12 @@ static void serve(struct queue_handle *h)
 
 /* --- read(2) -------------------------------------------------------------------------------- */
 
-static void peek_interrupted(fuse_req_t req, void *data)
+static void peek_interrupted(struct interruption *i)
+{
+	give_up(CONTAINER_OF(i, struct queue_peek, interruption), EINTR);
+}
+
+static void peek_overdue(fuse_req_t req, void *data)
 {
 	give_up(data, EINTR);
 }
@@ -291,12 +299,8 @@ static void peek_begin(struct queue_peek *p)
 {
 	struct queue_handle *h = p->h;
 
-	if (fuse_req_interrupted(p->req)) {
-		peek_refuse(p, EINTR);
-		return;
-	}
-	fuse_req_interrupt_func(p->req, peek_interrupted, p);
-	timeout_begin(h->fs, &p->timeout, p->req, peek_interrupted, p);
+	interruption_begin(h->fs, p->req, &p->interruption, peek_interrupted);
+	timeout_begin(h->fs, &p->timeout, p->req, peek_overdue, p);
 	serve(h);
 }
 

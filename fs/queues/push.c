@@ -11,7 +11,7 @@
  *
  * Failures: an interrupt cancels a push that is not on its way into the log, such as one that waits
  * for room. A push on its way is decided within `timeo`, and EINTR would make the program write it
- * twice. So only a killed caller gets EINTR at once.
+ * twice. So only a killed caller gets EINTR then. interruption.h says when a signal interrupts.
  *
  * A write without a newline pushes nothing, but shells see only its error, and not that of the
  * close (last_line.c). So it waits for room and for a majority as any write does, with a push of
@@ -26,6 +26,7 @@
 #include "common/guesses.h"
 #include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
+#include "fs/base/interruption.h"
 #include "fs/base/status_errno.h"
 #include "fs/base/timeout.h"
 #include "fs/proc/task.h"
@@ -44,6 +45,7 @@ struct queue_push {
 	bool waits_for_room;
 	struct core_queue_op *core_op;
 	struct timeout timeout;
+	struct interruption interruption;
 	uint64_t began_ms; /* clock_boot_ms() */
 	size_t taken;      /* bytes of the answer */
 	char *rest;        /* owned: the text after its lines */
@@ -214,6 +216,7 @@ void queue_note_commit(struct fs *fs, uint64_t began_ms)
 static void push_free(struct queue_push *p)
 {
 	timeout_end(p->h->fs, &p->timeout);
+	interruption_end(&p->interruption);
 	DL_DELETE(p->h->pushes, p);
 	free(p->rest);
 	free(p);
@@ -240,21 +243,24 @@ static void push_done(void *arg, enum status st, uint64_t id)
 	push_free(p);
 }
 
-static void push_interrupted(fuse_req_t req, void *data)
+static void push_interrupted(struct interruption *i)
 {
-	struct queue_push *p = data;
+	struct queue_push *p = CONTAINER_OF(i, struct queue_push, interruption);
+	fuse_req_t req = p->req;
 	struct queue_handle *h = p->h;
 
 	if (core_queue_interrupt(h->fs->o.core, p->core_op)) {
 		return; /* push_done() answers */
 	}
-	if (task_is_killed((uint32_t)fuse_req_ctx(req)->pid)) {
+	if (task_is_killed(i->tid)) {
 		core_queue_forget(h->fs->o.core, p->core_op);
 		(void)queue_tail_step(h, /* it may only drop the text */
 			&(struct tail_event){
 				.kind = TAIL_WRITE_KILLED, .writer.pid = caller_of(req)});
 		(void)fuse_reply_err(req, EINTR); /* the caller is being killed */
 		push_free(p);
+	} else {
+		interruption_repeat(i);
 	}
 }
 
@@ -268,18 +274,13 @@ static void push_overdue(fuse_req_t req, void *data)
 
 static struct queue_push *push_new(struct queue_handle *h, fuse_req_t req, enum push_kind kind)
 {
-	struct queue_push *p;
+	struct queue_push *p = xcalloc(1, sizeof(*p));
 
-	if (fuse_req_interrupted(req)) {
-		(void)fuse_reply_err(req, EINTR); /* nothing was pushed */
-		return NULL;
-	}
-	p = xcalloc(1, sizeof(*p));
 	p->h = h;
 	p->kind = kind;
 	p->req = req;
 	DL_APPEND(h->pushes, p);
-	fuse_req_interrupt_func(req, push_interrupted, p);
+	interruption_begin(h->fs, req, &p->interruption, push_interrupted);
 	timeout_begin(h->fs, &p->timeout, p->req, push_overdue, p);
 	return p;
 }
@@ -309,10 +310,8 @@ static void write_packet(
 		return;
 	}
 	p = push_new(h, req, PUSH_PACKET);
-	if (p != NULL) {
-		p->taken = size;
-		push_ask(p, &message, 1, (flags & O_NONBLOCK) == 0);
-	}
+	p->taken = size;
+	push_ask(p, &message, 1, (flags & O_NONBLOCK) == 0);
 }
 
 static void write_lines(struct queue_handle *h, fuse_req_t req, const struct batch *b,
@@ -322,9 +321,6 @@ static void write_lines(struct queue_handle *h, fuse_req_t req, const struct bat
 	size_t rest_len = size - b->taken;
 	struct queue_push *p = push_new(h, req, PUSH_LINES);
 
-	if (p == NULL) {
-		return;
-	}
 	p->taken = b->taken;
 	if (rest_len > 0 && memchr(rest, '\n', rest_len) == NULL && core_push_fits(1, rest_len)) {
 		p->rest = xmemdup(rest, rest_len);
@@ -350,12 +346,10 @@ static void write_half(
 		return;
 	}
 	p = push_new(h, req, PUSH_NOTHING);
-	if (p != NULL) {
-		p->taken = size;
-		p->rest_len = size;
-		p->rest = xmemdup(data, size);
-		push_ask(p, NULL, 0, full);
-	}
+	p->taken = size;
+	p->rest_len = size;
+	p->rest = xmemdup(data, size);
+	push_ask(p, NULL, 0, full);
 }
 
 static void write_text(

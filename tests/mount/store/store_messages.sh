@@ -147,6 +147,30 @@ a_signal_during_close_loses_no_half_line() {
 	expect_equal interrupted "$(timeout $((20 * SLOW)) head -n1 "$(queue 2 closed)")" "the message"
 }
 
+# A shell gets SIGCHLD while its `echo` waits for Redis, and does not repeat the call. Python would, so this calls libc.
+a_signal_fails_no_call_that_waits_briefly() {
+	python3 - "$(queue 1 signalled)" <<-'PYTHON'
+		import ctypes, os, signal, sys, time
+		libc = ctypes.CDLL(None)
+		def expect(result, call, *args):
+		    began = time.monotonic()
+		    signal.setitimer(signal.ITIMER_REAL, 0.0002, 0.0002)
+		    got = call(*args)
+		    signal.setitimer(signal.ITIMER_REAL, 0)
+		    assert got == result or time.monotonic() - began > 0.9, (call.__name__, got)
+		signal.signal(signal.SIGALRM, lambda *_: None)
+		os.close(os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT))
+		for _ in range(10):
+		    queue = os.open(sys.argv[1], os.O_WRONLY)
+		    expect(10, libc.write, queue, b"whole\nhalf", 10)
+		    expect(0, libc.close, queue)
+		for _ in range(10):
+		    expect(6, libc.read, os.open(sys.argv[1] + "@peek", os.O_RDONLY), ctypes.create_string_buffer(6), 6)
+	PYTHON
+	cat "$(queue 1 signalled@drain)" >/dev/null
+	wait_until 30 keys_are 0
+}
+
 # A client has no connection to Redis: its server fetches the bytes.
 a_client_gets_messages_and_values_from_the_store() {
 	mc up --clients 1
@@ -161,6 +185,7 @@ a_client_gets_messages_and_values_from_the_store() {
 
 run_cases \
 	messages_are_kept_there_and_go_when_they_are_done_with \
+	a_signal_fails_no_call_that_waits_briefly \
 	a_server_that_is_away_is_waited_for \
 	who_waits_for_the_store_has_not_failed \
 	a_look_leaves_nothing_out \
