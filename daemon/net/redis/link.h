@@ -69,6 +69,7 @@ struct redis_link {
 	char host[RAFT_ADDR_MAX]; /* of the last attempt */
 	enum link_step step;
 	enum redis_wanted wanted;
+	bool seed;           /* the URL names it (map.c) */
 	bool replica;        /* its ROLE is not master: it takes no writes */
 	bool shows_settings; /* it has answered CONFIG GET, so it is asked again */
 	bool unsafe;         /* by these settings, a crash loses acknowledged data */

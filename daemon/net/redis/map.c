@@ -46,7 +46,11 @@ static void add_seed(void *arg, const char *addr)
 	if (r->url.master[0] != '\0') {
 		redis_sentinel_add(r, addr);
 	} else {
-		(void)link_to(r, addr);
+		struct redis_link *l = link_to(r, addr);
+
+		if (l != NULL) {
+			l->seed = true;
+		}
 	}
 }
 
@@ -110,6 +114,34 @@ static bool is_later(const redisReply *reply)
 	       strncmp(reply->str, "NOPERM ", 7) != 0;
 }
 
+static bool has_slots(const struct redis *r, const struct redis_link *l)
+{
+	for (unsigned slot = 0; slot < REDIS_SLOTS; slot++) {
+		if (r->map.by_slot[slot] == l) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Close the links that neither the URL nor the map names: another Redis may get their addresses. */
+static void close_unnamed(struct redis *r)
+{
+	struct redis_link *l, *next;
+
+	DL_FOREACH_SAFE (r->map.links, l, next) {
+		if (l->seed || has_slots(r, l)) {
+			continue;
+		}
+		if (r->list.link == l) {
+			r->list.link = NULL; /* the sweep starts a new listing later */
+		}
+		redis_paired_save(r, l);
+		DL_DELETE(r->map.links, l);
+		redis_link_close(l);
+	}
+}
+
 static void take_map(struct redis *r, struct redis_link *from, const redisReply *reply)
 {
 	bool good = reply->elements > 0;
@@ -119,23 +151,24 @@ static void take_map(struct redis *r, struct redis_link *from, const redisReply 
 	for (size_t i = 0; i < reply->elements; i++) {
 		good = take_range(r, from, reply->element[i]) && good;
 	}
-	r->map.stale = !good;
-	if (!good) {
+	if (good) {
+		close_unnamed(r);
+	} else {
 		redis_link_tell(from, TRACE_WARN, "store.unreached",
 			"it does not know all servers of its cluster, or not their addresses: see "
 			"CLUSTER SLOTS");
 	}
+	r->map.stale = !good;
 }
 
 static void take_single(struct redis *r, struct redis_link *from)
 {
-	if (r->map.n_links > 1) {
+	if (r->map.cluster || r->map.n_links > 1) {
 		redis_link_tell(from, TRACE_ERROR, "store.refused",
 			"it is no Redis Cluster: only one server can be used then, or Sentinels");
-	} else {
-		from->wanted = REDIS_WANTS_MASTER;
+		return; /* the next server is asked */
 	}
-	r->map.cluster = false;
+	from->wanted = REDIS_WANTS_MASTER;
 	r->map.known = true;
 	r->map.stale = false;
 }

@@ -53,6 +53,7 @@ static const struct answer usual[] = {
 
 struct server {
 	uv_tcp_t tcp;
+	size_t n_clients;
 	char user[32]; /* the last user that has logged in */
 	char addr[32];
 	char named[96]; /* how a Sentinel names this server */
@@ -111,6 +112,7 @@ static void client_closed(uv_handle_t *handle)
 {
 	struct client *c = handle->data;
 
+	c->server->n_clients--;
 	redisReaderFree(c->reader);
 	free(c);
 }
@@ -167,6 +169,7 @@ static void connected(uv_stream_t *listener, int status)
 
 	assert_int_equal(status, 0);
 	c->server = listener->data;
+	c->server->n_clients++;
 	c->reader = redisReaderCreate();
 	assert_int_equal(uv_tcp_init(listener->loop, &c->tcp), 0);
 	c->tcp.data = c;
@@ -505,6 +508,39 @@ static void who_sends_us_round_in_circles_is_not_hurried(void **state)
 	AWAIT(f, f->n_put[1] == 1);
 }
 
+/* Another cluster may get its address. */
+static void a_server_that_has_left_the_map_is_forgotten(void **state)
+{
+	struct fixture *f = *state;
+	struct server *seed = &f->servers[0], *former = &f->servers[1];
+	const char *moved = FORMAT(64, "-MOVED 1 %s\r\n", seed->addr);
+
+	says(seed, "CLUSTER", all_slots(f, former));
+	use(f, 1);
+	put(f, 1);
+	AWAIT(f, f->n_put[1] == 1);
+	assert_int_equal(seed->n_clients, 1);
+	assert_int_equal(former->n_clients, 1);
+	says(seed, "CLUSTER", all_slots(f, seed));
+	says(former, "HSET", moved);
+	put(f, 2);
+	AWAIT(f, f->n_put[2] == 1 && former->n_clients == 0);
+}
+
+static void a_plain_server_does_not_end_the_use_of_a_cluster(void **state)
+{
+	struct fixture *f = *state;
+	struct server *member = &f->servers[0], *plain = &f->servers[1];
+
+	says(member, "CLUSTER", "*0\r\n");
+	use(f, 2);
+	put(f, 1);
+	AWAIT(f, asked(plain, "CLUSTER") >= 2);
+	says(member, "CLUSTER", all_slots(f, member));
+	AWAIT(f, f->n_put[1] == 1);
+	assert_int_equal(asked(plain, "HSET"), 0);
+}
+
 /* --- failover of a single server ------------------------------------------------------------ */
 
 /* Another node has put the part into the new master. */
@@ -677,6 +713,10 @@ int main(void)
 			why_a_server_is_not_reached_is_told_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			many_who_wait_for_one_server_are_one_line_in_the_log, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_server_that_has_left_the_map_is_forgotten, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_plain_server_does_not_end_the_use_of_a_cluster, setup, teardown),
 	};
 
 	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
