@@ -188,6 +188,12 @@ void redis_link_askf(struct redis_link *l, redis_reply_fn *fn, void *arg, const 
 	redisFreeCommand(command);
 }
 
+bool redis_is_refusal(const redisReply *reply)
+{
+	return reply->type == REDIS_REPLY_ERROR &&
+	       (strncmp(reply->str, "ERR ", 4) == 0 || strncmp(reply->str, "NOPERM ", 7) == 0);
+}
+
 static void take_reply(struct redis_link *l, const redisReply *reply)
 {
 	struct redis_question *q = l->questions;
@@ -322,13 +328,18 @@ static void on_persistence(void *arg, const redisReply *reply)
 	}
 }
 
-/* Refuse a server whose maxmemory-policy may evict stored data. */
+/* Refuse a server whose maxmemory-policy may evict stored data, or is unknown. */
 static void on_policy(void *arg, const redisReply *reply)
 {
 	struct redis_link *l = arg;
 
-	if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
-		strstr(reply->str, "maxmemory_policy:allkeys-") != NULL) {
+	if (reply != NULL && redis_is_refusal(reply)) {
+		redis_link_tell(l, TRACE_ERROR, "store.refused",
+			"it does not show whether it may evict stored data: allow the command "
+			"INFO");
+		lose(l, NULL);
+	} else if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
+		   strstr(reply->str, "maxmemory_policy:allkeys-") != NULL) {
 		redis_link_tell(l, TRACE_ERROR, "store.refused",
 			"its maxmemory-policy may evict stored data: set noeviction");
 		lose(l, NULL);

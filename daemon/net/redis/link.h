@@ -27,6 +27,9 @@
 /* `reply` is borrowed; NULL: the connection broke. */
 typedef void redis_reply_fn(void *arg, const redisReply *reply);
 
+/* Does the server lack or forbid the command? Other errors, such as LOADING, are temporary. */
+bool redis_is_refusal(const redisReply *reply);
+
 struct redis_link;
 
 struct redis_link_events {

@@ -106,14 +106,6 @@ struct slots_question {
 	uint64_t number;
 };
 
-/* Is this a temporary error, because the server is loading or busy? A server without cluster mode
- * answers "ERR ..."; "NOPERM ..." means that the user may not ask. */
-static bool is_later(const redisReply *reply)
-{
-	return reply->type == REDIS_REPLY_ERROR && strncmp(reply->str, "ERR ", 4) != 0 &&
-	       strncmp(reply->str, "NOPERM ", 7) != 0;
-}
-
 static bool has_slots(const struct redis *r, const struct redis_link *l)
 {
 	for (unsigned slot = 0; slot < REDIS_SLOTS; slot++) {
@@ -188,7 +180,7 @@ static void on_slots(void *arg, const redisReply *reply)
 	}
 	if (reply->type == REDIS_REPLY_ARRAY) {
 		take_map(r, q.link, reply);
-	} else if (is_later(reply)) {
+	} else if (reply->type == REDIS_REPLY_ERROR && !redis_is_refusal(reply)) {
 		r->map.stale = true;
 	} else {
 		take_single(r, q.link);

@@ -648,6 +648,22 @@ static void a_server_that_drops_what_it_likes_is_not_used(void **state)
 	assert_string_equal(s->user, "coord");
 }
 
+static void a_server_that_refuses_info_is_not_used(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+
+	says(s, "INFO", "-NOPERM this user has no permissions to run the 'info' command\r\n");
+	use(f, 1);
+	put(f, 1);
+	AWAIT(f, traces(f, "allow the command INFO") > 0);
+	says(s, "INFO", "-ERR unknown command 'INFO'\r\n");
+	AWAIT(f, asked(s, "AUTH") >= 3);
+	assert_int_equal(traces(f, "store.up"), 0);
+	says(s, "INFO", "$27\r\nmaxmemory_policy:noeviction\r\n");
+	AWAIT(f, f->n_put[1] == 1);
+}
+
 static void why_a_server_is_not_reached_is_told_once(void **state)
 {
 	struct fixture *f = *state;
@@ -717,6 +733,8 @@ int main(void)
 			a_server_that_has_left_the_map_is_forgotten, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_plain_server_does_not_end_the_use_of_a_cluster, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_server_that_refuses_info_is_not_used, setup, teardown),
 	};
 
 	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
