@@ -5,7 +5,7 @@
  *     ^                          | \--a put--> COPIES --a replica has it, or none confirms--> OVER
  *     +-- broken, moved, busy ---+                |                                            |
  *     ^                                           |                                        reported
- *     +---------- broken, no master --------------+
+ *     +----------------- broken ------------------+
  */
 #include "daemon/net/redis/redis.h"
 
@@ -176,6 +176,7 @@ static void start_waiting(struct redis *r)
 /* --- copies --------------------------------------------------------------------------------- */
 
 static void copy(struct redis_link *l, struct redis *r);
+static void tell_busy(struct redis *r, struct redis_link *l, const char *text);
 
 struct copies_question {
 	struct redis *redis;
@@ -220,10 +221,11 @@ static void on_copied(void *arg, const redisReply *reply)
 	if (reply == NULL) {
 		return; /* on_down() handles it */
 	}
-	if (reply->type != REDIS_REPLY_INTEGER) { /* an error: the server has become a replica */
+	if (reply->type == REDIS_REPLY_ERROR) { /* it has become a replica, or forbids WAIT */
+		tell_busy(q.redis, q.link, reply->str);
 		redis_map_doubt(q.redis);
-		write_again(q.redis, q.link);
-	} else if (reply->integer > 0) {
+	}
+	if (reply->type == REDIS_REPLY_INTEGER && reply->integer > 0) {
 		q.link->alone_ms = 0;
 		copies_end(q.redis, q.link, q.last, ST_OK);
 	} else {

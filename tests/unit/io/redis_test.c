@@ -367,23 +367,28 @@ static void who_is_told_of_one_copy_may_drop_the_others(void **state)
 	assert_int_equal(f->n_put[2], 0);
 }
 
-/* The server's writes may be gone, because its new master has not seen them. */
-static void what_was_written_to_who_is_no_master_any_more_is_written_again(void **state)
+/* The node then keeps the bytes in its log. */
+static void an_error_of_wait_confirms_no_copy(void **state)
 {
+	static const char *const errors[] = {
+		"-NOPERM this user has no permissions to run the 'wait' command\r\n",
+		"-ERR WAIT cannot be used with replica instances.\r\n"};
 	struct fixture *f = *state;
 	struct server *s = &f->servers[0];
 
 	says(s, "ROLE", WITH_A_REPLICA);
-	says(s, "WAIT", "-ERR WAIT cannot be used with replica instances.\r\n");
 	use(f, 1);
-	put(f, 1);
-	AWAIT(f, asked(s, "WAIT") > 0);
-	says(s, "ROLE", A_REPLICA);
-	AWAIT(f, traces(f, "store.up") > 0 && asked(s, "ROLE") >= 3);
-	says(s, "ROLE", WITH_A_REPLICA);
-	says(s, "WAIT", ":1\r\n");
-	AWAIT(f, f->n_put[1] == 1);
-	assert_true(asked(s, "HSET") >= 2);
+	for (size_t i = 0; i < ARRAY_SIZE(errors); i++) {
+		says(s, "WAIT", errors[i]);
+		f->refusal = ST_OK;
+		put(f, i + 1);
+		AWAIT(f, f->refusal == ST_BUSY);
+		assert_int_equal(redis_state(f->redis), STORE_UNREPLICATED);
+		says(s, "WAIT", ":1\r\n");
+		AWAIT(f, redis_state(f->redis) == STORE_READY);
+		assert_int_equal(f->n_put[i + 1], 0);
+	}
+	assert_non_null(strstr(f->trace, "the 'wait' command"));
 }
 
 /* The replica may be elected without the newest writes. */
@@ -711,9 +716,7 @@ int main(void)
 			the_master_is_the_one_that_most_sentinels_name, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			who_is_told_of_one_copy_may_drop_the_others, setup, teardown),
-		cmocka_unit_test_setup_teardown(
-			what_was_written_to_who_is_no_master_any_more_is_written_again, setup,
-			teardown),
+		cmocka_unit_test_setup_teardown(an_error_of_wait_confirms_no_copy, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_master_that_had_a_replica_is_never_trusted_alone, setup, teardown),
 		cmocka_unit_test_setup_teardown(
