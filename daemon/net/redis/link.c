@@ -524,6 +524,7 @@ static void begin(struct redis_link *l)
 
 	(void)listen_split(l->addr, l->host, sizeof l->host, &port); /* it was validated */
 	l->heard_ms = uv_now(l->loop);
+	l->begun_ms = l->heard_ms;
 	l->moved = false;
 	l->resolve.data = l;
 	l->resolves = uv_getaddrinfo(l->loop, &l->resolve, on_resolved, l->host, port, &hints) == 0;
@@ -556,6 +557,11 @@ struct redis_link *redis_link_new(
 	(void)snprintf(l->addr, sizeof l->addr, "%s", addr); /* fits: the address was validated */
 	begin(l);
 	return l;
+}
+
+void redis_link_reconnect(struct redis_link *l, const char *why)
+{
+	lose(l, why);
 }
 
 void redis_link_move(struct redis_link *l, const char *addr)

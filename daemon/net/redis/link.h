@@ -89,6 +89,7 @@ struct redis_link {
 	uint64_t retry_ms; /* uv_now(): AWAY: when to connect */
 	uint64_t pause_ms; /* pause before the next attempt */
 	size_t attempts;   /* each attempt takes the next resolved address */
+	uint64_t begun_ms; /* uv_now(): when the last attempt began */
 	uint64_t heard_ms; /* uv_now(): last received data, or start of waiting for it */
 	uv_getaddrinfo_t resolve;
 	uv_connect_t connect;
@@ -124,6 +125,8 @@ void redis_link_ask_role(struct redis_link *l);
 /* Ask for the role and the eviction policy, which can change at any time. The link breaks before
  * any later reply if the server is not fit for use. */
 void redis_link_check(struct redis_link *l);
+/* Resolve the name and connect again. `why` is traced. */
+void redis_link_reconnect(struct redis_link *l, const char *why);
 /* Connect to another address from now on. */
 void redis_link_move(struct redis_link *l, const char *addr);
 /* Trace an event that repeats with every attempt; the same text appears once a minute. */

@@ -367,6 +367,14 @@ static void refused(struct redis_op *op, const char *text)
 	wait_for(op, BUSY_MS);
 }
 
+/* May the name in the URL lead to a promoted replica of the server that lacks the part? A recent
+ * connection is trusted, so that many lost parts do not keep the link down. */
+static bool may_be_replaced(const struct redis_op *op)
+{
+	return !op->redis->map.cluster && op->redis->sentinels == NULL && op->link->alone_ms != 0 &&
+	       op->link->begun_ms + CHECK_MS <= op->missed_ms;
+}
+
 /* A former master lacks what other nodes have put into the new one. So a part is missing only if
  * the server lacks it again, after its role has been confirmed: see start(). */
 static void got(struct redis_op *op, const redisReply *reply)
@@ -378,6 +386,12 @@ static void got(struct redis_op *op, const redisReply *reply)
 		op->missed_ms = uv_now(op->redis->loop);
 		wait_for(op, 0);
 		start(op);
+		return;
+	}
+	if (reply->type != REDIS_REPLY_STRING && may_be_replaced(op)) {
+		wait_for(op, 0);
+		redis_link_reconnect(
+			op->link, "it lacks data, and its replica may have taken over");
 		return;
 	}
 	op_free(op);

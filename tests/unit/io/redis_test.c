@@ -569,6 +569,26 @@ static void a_part_that_a_demoted_master_lacks_is_not_missing(void **state)
 	assert_int_equal(traces(f, "store.ok"), 1);
 }
 
+/* The name may lead to the promoted replica by now. */
+static void a_miss_at_a_master_without_its_replica_is_checked_on_a_new_connection(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+
+	says(s, "ROLE", WITH_A_REPLICA);
+	use(f, 1);
+	AWAIT(f, asked(s, "ROLE") >= 3); /* the connection is not recent any more */
+	get(f, 1);
+	AWAIT(f, f->n_missing == 1);
+	assert_int_equal(asked(s, "AUTH"), 1);
+	says(s, "ROLE", ALONE);
+	get(f, 2);
+	get(f, 3);
+	AWAIT(f, f->n_missing > 1);
+	assert_int_equal(asked(s, "AUTH"), 2);
+	AWAIT(f, f->n_missing == 3);
+}
+
 static void names(struct server *sentinel, struct server *master)
 {
 	const char *port = strchr(master->addr, ':') + 1;
@@ -738,6 +758,9 @@ int main(void)
 			a_plain_server_does_not_end_the_use_of_a_cluster, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_server_that_refuses_info_is_not_used, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_miss_at_a_master_without_its_replica_is_checked_on_a_new_connection,
+			setup, teardown),
 	};
 
 	(void)signal(SIGPIPE, SIG_IGN); /* as the daemon does */
