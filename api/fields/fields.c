@@ -3,6 +3,9 @@
  */
 #include "api/fields/fields.h"
 
+#include <float.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/fields/rules.h"
@@ -175,16 +178,30 @@ static bool is_short_number(const cJSON *scalar)
 	return cJSON_IsNumber(scalar) && scalar->valuedouble > -1e15 && scalar->valuedouble < 1e15;
 }
 
+/* Print enough digits to give the same double back. cJSON accepts a neighbouring one. */
+static void print_number(char *text, size_t size, double number)
+{
+	for (int digits = DBL_DIG; digits <= DBL_DECIMAL_DIG; digits++) {
+		(void)snprintf(text, size, "%.*g", digits, number); /* fits */
+		if (strtod(text, NULL) == number) {
+			return;
+		}
+	}
+}
+
 void fields_make_text(struct fields *f, struct field *member)
 {
 	cJSON *scalar = cJSON_GetObjectItemCaseSensitive(f->tree, member->name);
 	char json[64];
 	cJSON *text;
 
-	if (!cJSON_IsBool(scalar) && !is_short_number(scalar)) {
+	if (is_short_number(scalar)) {
+		print_number(json, sizeof json, scalar->valuedouble);
+	} else if (cJSON_IsBool(scalar)) {
+		NEED_MEMORY(cJSON_PrintPreallocated(scalar, json, sizeof json, false));
+	} else {
 		return;
 	}
-	NEED_MEMORY(cJSON_PrintPreallocated(scalar, json, sizeof json, false));
 	text = cJSON_AddStringToObject(f->tree, member->name, json);
 	NEED_MEMORY(text != NULL);
 	cJSON_Delete(cJSON_DetachItemViaPointer(f->tree, scalar));

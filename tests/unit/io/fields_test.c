@@ -235,7 +235,9 @@ static void a_later_field_makes_no_name_a_mistake(void **state)
 
 static void a_result_may_be_a_number_or_a_boolean(void **state)
 {
-	static const char *const results[] = {"42", "-0.25", "true", "false"};
+	static const char *const results[] = {"42", "-0.25", "0.1", "0.9999999999999999",
+		"0.30000000000000004", "999999999999999.9", "-2.2250738585072014e-308", "true",
+		"false"};
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(results); i++) {
