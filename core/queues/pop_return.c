@@ -35,11 +35,16 @@ bool pop_is_unseen(const struct core_pop *p)
 	return p->state < POP_HELD || (p->state == POP_HELD && (p->answering || p->ahead));
 }
 
+static bool has_rate(const struct node *n, const struct core_pop *p)
+{
+	const struct queue *q = state_queue_of_serial(n->state, p->queue);
+
+	return q != NULL && q->attr.rate != 0;
+}
+
 void pop_tell_start(struct node *n, const struct core_pop *p)
 {
-	const struct queue *q = p->ahead ? NULL : state_queue_of_serial(n->state, p->queue);
-
-	if (q != NULL && q->attr.rate != 0) {
+	if (!p->ahead && has_rate(n, p)) {
 		tell_owner(
 			n, &(struct pop_return){.queue = p->queue, .pop = p->number, .kept = true});
 	}
@@ -64,6 +69,23 @@ void core_pop_keep(struct core *c, struct core_pop *p)
 	p->ahead = false;
 }
 
+/* If the owner is yet to be told that the job has started, tell it that no worker has seen it. */
+static bool retract_start(struct node *n, const struct core_pop *p)
+{
+	struct queues *q = n->queues;
+
+	for (size_t i = 0; i < q->n_returns; i++) {
+		struct pop_return *r = &q->returns[i];
+
+		if (r->pop == p->number && r->kept && !r->done) {
+			r->kept = false;
+			r->unseen = true;
+			return true;
+		}
+	}
+	return false;
+}
+
 void core_pop_return(struct core *c, struct core_pop *p)
 {
 	struct node *n = node_of_core(c);
@@ -71,7 +93,9 @@ void core_pop_return(struct core *c, struct core_pop *p)
 	for (struct core_pop *next; p != NULL; p = next) {
 		next = core_pop_split(p);
 		pop_assert_held(p);
-		pop_withdraw(n, p);
+		if (!has_rate(n, p) || !retract_start(n, p)) {
+			pop_withdraw(n, p);
+		}
 		pop_remove(n, p);
 	}
 }

@@ -199,6 +199,32 @@ static void only_an_offer_that_a_worker_has_seen_counts(void **state)
 	assert_none(&o);
 }
 
+static void return_at_once(void *arg, enum status st)
+{
+	const struct one *o = arg;
+
+	on_job(NULL, st);
+	core_pop_return(core_at(got.w, 2), o->pop);
+}
+
+/* The API does that if a queue of higher priority has appeared during the wait. */
+static void an_offer_that_the_front_end_declines_does_not_count(void **state)
+{
+	struct world *w = *state;
+	struct one o = {0};
+
+	set_rate(w, 1);
+	push(w, 1, "job");
+	notice(w, 2);
+	o.pop = core_queue_pop(core_at(w, 2), serial(w, 2), true, return_at_once, &o);
+	flush(w, 2);
+	a_while(w);
+	assert_int_equal(got.n, 1);
+	pop(w, 2, &o);
+	a_while(w);
+	assert_has(w, 2, &o, "job", 1);
+}
+
 static void a_rate_may_be_per_day(void **state)
 {
 	struct world *w = *state;
@@ -221,6 +247,7 @@ int main(void)
 		queue_test(a_slow_log_makes_promises_longer),
 		queue_test(jobs_do_not_pile_up_behind_a_stall),
 		queue_test(only_an_offer_that_a_worker_has_seen_counts),
+		queue_test(an_offer_that_the_front_end_declines_does_not_count),
 		queue_test(a_rate_may_be_per_day),
 	};
 
