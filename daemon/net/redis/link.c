@@ -5,6 +5,7 @@
 
 #include <utlist.h>
 
+#include "common/format.h"
 #include "daemon/net/listen.h"
 #include "include/coordfs/util.h"
 #include "daemon/net/redis/text.h"
@@ -335,8 +336,8 @@ static void on_policy(void *arg, const redisReply *reply)
 
 	if (reply != NULL && redis_is_refusal(reply)) {
 		redis_link_tell(l, TRACE_ERROR, "store.refused",
-			"it does not show whether it may evict stored data: allow the command "
-			"INFO");
+			FORMAT(256, "INFO must show its maxmemory-policy, but fails: %s",
+				reply->str));
 		lose(l, NULL);
 	} else if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
 		   strstr(reply->str, "maxmemory_policy:allkeys-") != NULL) {
@@ -415,13 +416,13 @@ void redis_link_ask_role(struct redis_link *l)
 
 void redis_link_check(struct redis_link *l)
 {
+	redis_link_askf(l, on_policy, l, "INFO memory"); /* allowed where CONFIG is not */
 	if (l->step == LINK_GREETS || l->shows_settings) {
 		redis_link_askf(l, on_durability, l, "CONFIG GET *append*");
 	}
 	if (!l->shows_settings) {
 		redis_link_askf(l, on_persistence, l, "INFO persistence");
 	}
-	redis_link_askf(l, on_policy, l, "INFO memory"); /* allowed where CONFIG is not */
 	redis_link_ask_role(l);
 }
 

@@ -665,7 +665,8 @@ static void a_server_that_drops_what_it_likes_is_not_used(void **state)
 	says(s, "CONFIG", "-NOPERM this user has no permissions to run the 'config' command\r\n");
 	says(s, "INFO", "$28\r\nmaxmemory_policy:allkeys-lru\r\n");
 	use(f, 1);
-	AWAIT(f, asked(s, "CONFIG") >= 3);
+	AWAIT(f, asked(s, "AUTH") >= 3);
+	assert_int_equal(traces(f, "store.unknown"), 0);
 	assert_int_equal(traces(f, "store.up"), 0);
 	assert_int_equal(traces(f, "store.refused"), 1);
 	says(s, "INFO", "$-1\r\n");
@@ -681,7 +682,7 @@ static void a_server_that_refuses_info_is_not_used(void **state)
 	says(s, "INFO", "-NOPERM this user has no permissions to run the 'info' command\r\n");
 	use(f, 1);
 	put(f, 1);
-	AWAIT(f, traces(f, "allow the command INFO") > 0);
+	AWAIT(f, traces(f, "but fails: NOPERM") > 0);
 	says(s, "INFO", "-ERR unknown command 'INFO'\r\n");
 	AWAIT(f, asked(s, "AUTH") >= 3);
 	assert_int_equal(traces(f, "store.up"), 0);
