@@ -75,6 +75,8 @@ struct cached_file {
 	bool lost; /* gone with the session of this node, before others had it */
 	struct core_data *data; /* owned; NULL: unknown */
 	struct core_cache_attr attr;
+	/* Of `data`; UINT64_MAX: changed since the removal. Unlike `data`, it survives a crash. */
+	uint64_t kept_version;
 	/* The generation that this mount has written last, and the one that it counts as. */
 	uint64_t own_generation, foreign_generation;
 	UT_hash_handle hh; /* fs->cached_state->files */
@@ -411,6 +413,8 @@ unsigned cached_attr_of(const struct cached_op *op, struct core_cache_attr *ret_
 
 struct cached_file *cached_file_find(struct fs *fs, uint64_t file); /* NULL: there is none */
 bool cached_file_is_open(const struct cached_file *f);
+/* Sets `kept_version`, and saves it. */
+void cached_file_keeps(struct cached_file *f, uint64_t version);
 /* Finds or makes the file. The caller gives it an inode. */
 struct cached_file *cached_file_get(struct fs *fs, uint64_t file);
 /* Makes an inode that has no number yet. */

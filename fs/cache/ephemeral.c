@@ -178,6 +178,7 @@ static void remade(void *ctx, uint64_t former, uint64_t file)
 	f->file = file;
 	HASH_ADD(hh, fs->cached_state->files, file, sizeof(f->file), f);
 	f->gone = f->lost = false;
+	f->kept_version = 0;
 	core_data_unref(TAKE(f->data));
 	DL_FOREACH (fs->cached_state->ops, op) {
 		op->file = op->file == former ? file : op->file;

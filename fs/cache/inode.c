@@ -274,6 +274,28 @@ bool cached_file_is_open(const struct cached_file *f)
 	return c != NULL;
 }
 
+void cached_file_keeps(struct cached_file *f, uint64_t version)
+{
+	struct cached_inode *c;
+
+	if (f->kept_version != version) {
+		f->kept_version = version;
+		DL_FOREACH (f->inodes, c) {
+			cached_save(c->fs, &c->inode, NULL, 0);
+		}
+	}
+}
+
+/* After a crash, the log and the readers may have older bytes than the predecessor had. */
+static void keep_unless_older(struct cached_file *f, uint64_t version,
+	const struct core_cache_attr *attr, const struct core_data *data)
+{
+	if (version >= f->kept_version) {
+		keep_last_value(f, attr, data);
+		cached_file_keeps(f, version);
+	}
+}
+
 /* The value has lost its name. Its open handles continue with `last` or, if that is newer, with
  * what one of them has seen. `last` NULL: nothing more is known. Returns what
  * core_listener.cache_gone() has to. */
@@ -297,9 +319,9 @@ static bool file_gone(struct fs *fs, uint64_t file, const struct core_cache_info
 	f->lost = last != NULL && last->hidden && !cached_ephemeral_has_copy(fs, f);
 	if (h != NULL &&
 		(last == NULL || h->seen_version > last->version || cached_is_unfilled(fs, last))) {
-		keep_last_value(f, &h->seen_attr, h->seen);
+		keep_unless_older(f, h->seen_version, &h->seen_attr, h->seen);
 	} else if (last != NULL) {
-		keep_last_value(f, &last->attr, last->data);
+		keep_unless_older(f, last->version, &last->attr, last->data);
 	}
 	fs->keeps_removed(fs, f->data != NULL ? core_data_size(f->data) : 0);
 	return false;

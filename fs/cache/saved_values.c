@@ -201,6 +201,7 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.generation = c->generation;
 	w.own_generation = c->of->own_generation;
 	w.foreign_generation = c->of->foreign_generation;
+	w.kept_version = c->of->kept_version;
 	w.st_ino = c->inode.st_ino;
 	w.unconfirmed = c->naming;
 	w.current = c->of->current == c;
@@ -379,6 +380,7 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	c->generation = w->generation;
 	c->of->own_generation = w->own_generation;
 	c->of->foreign_generation = w->foreign_generation;
+	c->of->kept_version = MAX(c->of->kept_version, w->kept_version);
 	c->inode.st_ino = w->st_ino != 0 ? w->st_ino : cached_st_ino(w->file);
 	c->holder_version = UINT64_MAX;
 	c->naming = (enum cached_naming)MIN(w->unconfirmed, CACHED_NAME_WRONG);

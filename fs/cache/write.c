@@ -94,6 +94,7 @@ static enum status change_gone(struct cached_op *op, const struct core_cache_cha
 	if (change_has_bytes(change) && !change_gone_bytes(op, change, &info)) {
 		return ST_TOO_BIG;
 	}
+	cached_file_keeps(f, UINT64_MAX);
 	core_cache_attr_set(&f->attr, change->set, &change->attr);
 	info.attr = f->attr;
 	f->written_here = change_mark_after(f->written_here, here, change, &info);
@@ -372,8 +373,11 @@ static enum status synced(struct cached_op *op, enum status st, uint64_t file)
 /* Unlike close(2), fsync(2) also reports what the value has lost through other descriptors. */
 static enum status fsynced(struct cached_op *op, enum status st, uint64_t file)
 {
-	if ((st == ST_OK || st == ST_LOST) && !cached_ephemeral_has_copy(op->fs, op->inode->of) &&
-		core_cache_report_loss(op->fs->o.core, op->file)) {
+	const struct cached_file *f = op->inode->of;
+	const bool lost_in_crash = f->kept_version != 0 && f->data == NULL;
+
+	if ((st == ST_OK || st == ST_LOST) && !cached_ephemeral_has_copy(op->fs, f) &&
+		(core_cache_report_loss(op->fs->o.core, op->file) || lost_in_crash)) {
 		st = ST_LOST;
 	}
 	return synced(op, st, file);

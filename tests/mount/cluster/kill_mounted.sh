@@ -210,6 +210,40 @@ a_condition_holds_for_an_inherited_descriptor_after_a_kill() {
 	exec 5>&-
 }
 
+# Each value goes through another order of write, fsync, truncate and unlink, and has a reader of its first bytes.
+# Checks V4.
+a_removed_value_never_goes_back_to_older_bytes() {
+	mkfifo "$work/removed"
+	python3 - "$(mnt 1)/cache/removed" "$work/removed" <<-'PYTHON' &
+		import errno, itertools, os, sys
+		def result(call, *arguments):
+		    try:
+		        return call(*arguments)
+		    except OSError as e:
+		        return errno.errorcode[e.errno]
+		path, values = sys.argv[1], []
+		steps = {"w": lambda: os.write(fd, b"more"), "s": lambda: os.fsync(fd),
+		         "t": lambda: os.ftruncate(fd, 2), "u": lambda: os.unlink(path)}
+		for order in map("".join, itertools.permutations(steps)):
+		    fd = os.open(path, os.O_RDWR | os.O_CREAT)
+		    os.write(fd, b"first")
+		    os.fsync(fd)
+		    os.read(os.open(path, os.O_RDONLY), 1)
+		    for step in order:
+		        steps[step]()
+		    values.append((order, fd, os.pread(fd, 99, 0)))
+		open(sys.argv[2], "w").close()
+		open(sys.argv[2]).close()
+		for order, fd, before in values:
+		    got = result(os.pread, fd, 99, 0), result(os.fsync, fd), result(os.write, fd, b"x")
+		    assert got[0] == before or got == ("ESTALE", "EIO", "ESTALE"), (order, before, got)
+	PYTHON
+	: <"$work/removed"
+	again 1
+	: >"$work/removed"
+	wait $!
+}
+
 is_new_if() { # NAME, VALUE AFTER SUCCESS, AFTER FAILURE, COMMAND...
 	local want=$3
 	if "${@:4}"; then want=$2; fi
@@ -302,5 +336,6 @@ run_cases \
 	a_holder_copies_the_present_value_after_a_kill \
 	a_condition_holds_for_an_inherited_descriptor_after_a_kill \
 	a_lost_write_is_reported_after_kills_and_restarts \
+	a_removed_value_never_goes_back_to_older_bytes \
 	what_is_not_kept_disturbs_nobody \
 	programs_under_load_go_on
