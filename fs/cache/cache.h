@@ -121,6 +121,8 @@ struct cached_inode {
 	bool may_be_entered;   /* it may be a working directory or have a mount: fs/inotify/answer.c
 				*/
 	bool is_inherited;     /* from the predecessor, so it is unknown who has it open */
+	/* The kernel may raise the events of its writers under a former name. */
+	bool has_misnamed_writers;
 
 	/* What the kernel was told last: show.c. */
 	struct core_cache_attr attr;

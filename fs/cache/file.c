@@ -109,6 +109,10 @@ void cached_handle_free(struct fs *fs, struct cached_handle *h, bool shutdown)
 		close_writes(fs, h);
 	}
 	c->writers -= h->writes;
+	if (c->writers == 0 && c->has_misnamed_writers) {
+		c->has_misnamed_writers = false;
+		cached_save(fs, &c->inode, NULL, 0);
+	}
 	c->readers -= !h->writes;
 	c->page_readers -= h->pages;
 	if (c->readers == 0) {

@@ -205,6 +205,7 @@ static void put_inode(struct fs *fs, const struct cached_inode *c, struct versio
 	w.st_ino = c->inode.st_ino;
 	w.unconfirmed = c->naming;
 	w.current = c->of->current == c;
+	w.misnamed_writers = c->has_misnamed_writers;
 	w.substitute = c->is_substitute;
 	SAVE(fs, VALUE_INODE, value_inode, w.id, &w);
 }
@@ -366,6 +367,7 @@ int load_value_inode(struct fs *fs, const Saved__ValueInode *w)
 	ids_put(&fs->inodes, w->id, &c->inode);
 	c->nlookup = w->nlookup;
 	c->is_inherited = true;
+	c->has_misnamed_writers = w->misnamed_writers;
 	c->is_substitute = w->substitute;
 	c->size.most = w->size;
 	if (w->late_size != 0) {

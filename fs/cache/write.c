@@ -163,6 +163,9 @@ static void note_change(struct cached_op *op, const struct core_cache_change *ch
 			cached_keep_truncations(f);
 		}
 	}
+	if (c->has_misnamed_writers) {
+		f->version_here = f->ctime_here = 0; /* the change is repeated for inotify */
+	}
 	if (op->h != NULL) {
 		core_data_unref(TAKE(op->h->was));
 		handle_changed(&op->h->changes, now->version);

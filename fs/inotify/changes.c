@@ -99,7 +99,10 @@ static void add_rename(struct inotify *in, const struct core_change *change, uin
 		}
 	}
 	add(in, call);
-	if (!swaps && to->links > 1) {
+	inotify_note_rename(in, at->file);
+	if (swaps) {
+		inotify_note_rename(in, to->file);
+	} else if (to->links > 1) {
 		add_unnamed(in, CALL_ATTRIB, to, true, since);
 	}
 }

@@ -66,6 +66,7 @@ static void add_placed(struct inotify *in, const struct core_stored *s, uint64_t
 		return;
 	}
 	add_arrival(in, s, since);
+	inotify_note_rename(in, s->file);
 	if (has_left) {
 		append(in, (struct call){.op = CALL_RENAME,
 				   .since = since,

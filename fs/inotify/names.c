@@ -19,6 +19,19 @@ struct cached_inode *inotify_inode(struct inotify *in, uint64_t file)
 	return f != NULL ? f->current : NULL;
 }
 
+void inotify_note_rename(struct inotify *in, uint64_t file)
+{
+	const struct cached_file *f = cached_file_find(in->fs, file);
+	struct cached_inode *c;
+
+	DL_FOREACH (f != NULL ? f->inodes : NULL, c) {
+		if (c->writers > 0) {
+			c->has_misnamed_writers = true;
+			cached_save(in->fs, &c->inode, NULL, 0);
+		}
+	}
+}
+
 struct cached_inode *call_inode(struct inotify *in, const struct call_name *n)
 {
 	const struct cached_file *f = cached_file_find(in->fs, n->file);

@@ -129,6 +129,29 @@ def a_change_on_the_own_mount_is_reported_once():
     assert got == [f"d {event}" for event in wanted.split(",")], got
 
 
+def a_writer_is_heard_under_the_name_that_another_machine_gave():
+    watch = watch_dirs("a", "b", "c", "d")
+    for old, new, flags in ("a/f", "a/g", 0), ("b/f", "a/h", 0), ("c/f", "d/f", RENAME_EXCHANGE):
+        label, name = new.split("/")
+        paths = [f"{THERE}/{path}".encode() for path in ((new, old) if flags else (old, new))]
+        with open(f"{HERE}/{old}", "ab", 0) as writer:
+            with stopped(*workers(DATA)):  # the lookup comes before the event
+                assert LIBC.renameat2(0, paths[0], 0, paths[1], flags) == 0, ctypes.get_errno()
+                os.path.exists(f"{HERE}/{old}")
+            watch.rest(label, f"{THERE}/{label}")
+            os.fchmod(writer.fileno(), 0o600)
+            os.fsync(writer.fileno())
+            watch.take(f"{label} ATTRIB {name}")
+            writer.write(b"last")
+            os.fsync(writer.fileno())
+        watch.take(f"{label} MODIFY {name}", f"{label} CLOSE_WRITE {name}")
+    for label in "abcd":
+        watch.rest(label, f"{THERE}/{label}")
+    put(f"{HERE}/a/g", "a later writer is heard once", "a")
+    got = watch.rest("a", f"{THERE}/a")
+    assert got == ["a MODIFY g", "a CLOSE_WRITE g"], got
+
+
 def the_last_event_of_a_name_fits_its_last_state():
     watch = watch_dirs("d")
     with stopped(*workers(DATA)):
