@@ -244,6 +244,12 @@ const struct log_row log_rows[] = {
 		"make the program open values after it has taken the lock. Look for value_blocked "
 		"in `coordctl status`",
 		.see = "programs.md#programs-that-copy-or-map-values"},
+	{"lock.own_name", "warning",
+		"a program has taken a lock by creating its file, as Java's createNewFile() does, "
+		"and asks for it again through another descriptor. That request waits or fails "
+		"until the file is removed",
+		"remove the file, and give the program a name in cache/",
+		.see = "programs.md#lock-files-that-belong-in-cache"},
 	{"mount.gone", "warning",
 		"coordd stops, because its tree was unmounted or aborted. The line follows "
 		"fs.unmounted",

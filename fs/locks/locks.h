@@ -37,6 +37,7 @@ struct lock_state {
 	struct lock_inode *inodes[LOCK_FACES_]; /* uthash by name */
 	struct name_op *name_ops;               /* utlist; under way */
 	uint64_t last_owner;                    /* owners are numbers in the core */
+	uint64_t quiet_until_ms;                /* uv_now(); of name_warn_if_own() */
 
 	/* Linked by hold_prev and hold_next. */
 	struct lock_handle *holding;    /* handles that hold a flock */

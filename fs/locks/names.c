@@ -27,6 +27,8 @@
 #include "fs/takeover/holders.h"
 #include "fs/takeover/journal.h"
 
+#define QUIET_MS 10000 /* between two warnings, as programs try locks in loops; arbitrary */
+
 enum name_op_kind {
 	NAME_TAKE,
 	NAME_TAKE_DIR,
@@ -392,6 +394,32 @@ void name_rename(
 		op->inode->nlookup++;
 	}
 	link_names(op, from);
+}
+
+/* A lock that is held by name has no second holder. */
+static bool find_local_maker(void *ret_task, const struct core_holder *holder)
+{
+	if (holder->here && holder->owner.kind == CORE_NAME) {
+		*(struct core_task *)ret_task = *holder->task;
+	}
+	return false;
+}
+
+void name_warn_if_own(struct fs *fs, struct core_name name, const struct core_task *asker)
+{
+	char text[TRACE_NAME_BYTES(CORE_NAME_MAX)];
+	struct core_task maker = {.pid = 0};
+
+	core_lock_holders(fs->o.core, name, find_local_maker, &maker);
+	if (maker.pid == 0 || maker.pid != asker->pid || maker.start != asker->start ||
+		uv_now(fs->loop) < fs->lock_state->quiet_until_ms) {
+		return;
+	}
+	fs->lock_state->quiet_until_ms = uv_now(fs->loop) + QUIET_MS;
+	TRACE(&fs->o.trace, TRACE_WARN, "lock.own_name", "lock=%s pid=%" PRIu32 " text=\"%s\"",
+		trace_name(text, name.bytes, name.len), asker->pid,
+		"the program asks for a lock that it has taken by creating the file. Remove the "
+		"file, and give the program a name in cache/");
 }
 
 /* --- attributes ----------------------------------------------------------------------------- */

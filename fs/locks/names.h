@@ -15,6 +15,9 @@ void name_take(struct fs *fs, fuse_req_t req, struct core_name name, mode_t mode
 	const struct fuse_file_info *fi);
 /* The lock is not held by name any more, so the descriptors that made it cannot lose it. */
 void name_forget_makers(struct fs *fs, struct core_name name);
+/* Logs a warning if the process that asks for the lock has taken it by name. The request must not
+ * get the lock: the process, or another of its threads, may rely on the name. */
+void name_warn_if_own(struct fs *fs, struct core_name name, const struct core_task *asker);
 /* unlink(2) and rmdir(2) of a lock that is held by name or permanent. */
 void name_remove(
 	struct fs *fs, fuse_req_t req, struct core_name name, const struct core_lock_info *info);

@@ -281,6 +281,9 @@ static void ask_lock(struct lock_op *op)
 		.from_name = op->kind != LOCK_OP_TEST ? h->made : 0,
 	};
 
+	if (op->kind != LOCK_OP_TEST && h->made == 0) {
+		name_warn_if_own(op->fs, request.name, &op->asker);
+	}
 	op->had = h->held;
 	h->known = h->known || op->kind == LOCK_OP_FLOCK || op->kind == LOCK_OP_OPEN;
 	op->core_op = core_lock(op->fs->o.core, &request, op_done, op);

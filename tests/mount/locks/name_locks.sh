@@ -346,6 +346,30 @@ while os.path.exists(sys.argv[2]): time.sleep(0.01)" "$(lock 1 own)" "$work/lock
 	done
 }
 
+# As Java's createNewFile() and tryLock().
+creates_and_then_locks() { # FILE
+	python3 -c 'import fcntl, sys
+open(sys.argv[1], "x").close()
+fcntl.lockf(open(sys.argv[1], "a"), fcntl.LOCK_EX | fcntl.LOCK_NB)' "$1"
+}
+
+# Checks L2.
+a_request_for_the_own_name_is_reported() {
+	make "$(lock 1 foreign)"
+	expect_status 1 flock -n "$(lock 1 foreign)" true
+	expect_status 1 creates_and_then_locks "$(lock 1 twice)"
+	expect_equal 'lock.own_name lock="twice"' "$(grep -o 'lock.own_name [^ ]*' "$cluster/node1/coordd.log")" "warnings"
+	rm "$(lock 1 twice)" "$(lock 1 foreign)"
+}
+
+other_lock_files_belong_in_cache() {
+	touch "$(lock 1 touched)" "$(mnt 1)/cache/touched"
+	absent "$(lock 2 touched)"
+	test -e "$(mnt 2)/cache/touched"
+	creates_and_then_locks "$(mnt 1)/cache/twice"
+	flock -w $((10 * SLOW)) "$(mnt 2)/cache/twice" true
+}
+
 is_held_otherwise() { lock_report 2 "$1" | jq -e '.holders[0].kind | . != null and . != "name"'; } # NAME
 
 # As on any other file system, a signal does not interrupt the creation of a name, unless that has waited for a second.
@@ -459,6 +483,8 @@ cases=(
 	names_that_are_none_are_refused
 	a_killed_making_leaves_nothing
 	who_makes_a_file_can_lock_it
+	a_request_for_the_own_name_is_reported
+	other_lock_files_belong_in_cache
 	a_signal_makes_no_making_fail
 	lockfile_progs_work
 	dotlockfile_works
