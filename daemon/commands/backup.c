@@ -91,9 +91,11 @@ static char *make_part(struct client *c, const char *file)
 	struct stat st;
 	int fd;
 
-	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode)) {
-		fail(c, "%s is not a regular file, and will not be replaced: choose another name",
-			file);
+	if (lstat(file, &st) == 0 && !S_ISREG(st.st_mode)) {
+		fail(c,
+			"%s is %s, and will not be replaced: choose another name, or - for "
+			"standard output",
+			file, S_ISLNK(st.st_mode) ? "a symbolic link" : "not a regular file");
 	}
 	(void)sprintf(part, "%s.XXXXXX", file);
 	fd = mkostemp(part, O_CLOEXEC);
@@ -269,5 +271,8 @@ int ctl_restore(const struct ctl *ctl)
 			: "node %llu of a new cluster: start it, with 'coordctl init' or by hand, "
 			  "and let others join it\n",
 		(unsigned long long)node);
+	(void)fputs("coordctl: client tokens that were revoked after the backup are valid again, "
+		    "and newer ones are unknown: check 'coordctl token list' when the node runs\n",
+		stderr);
 	return CTL_OK;
 }

@@ -21,14 +21,21 @@ a_directory_that_is_in_use_or_of_no_node_is_refused() {
 
 a_backup_goes_through_a_pipe() {
 	local -x TMPDIR=$work/tmp
-	local restore=(ctl restore - --listen "127.0.0.1:$((port + 8))" --dir)
+	local target restore=(ctl restore - --listen "127.0.0.1:$((port + 8))" --dir)
 	in_new_dir
 	mkdir "$TMPDIR"
 	head -c 300000 /dev/urandom | dd of="$(mnt 1)/cache/large" conv=fsync status=none
-	ctl backup - 2>"$work/said" | tee piped | "${restore[@]}" whole
+	ctl backup - 2>"$work/said" | tee piped | "${restore[@]}" whole 2>"$work/warned"
+	grep 'revoked after the backup are valid again' "$work/warned"
 	grep "all up to entry [0-9]* of the log, $(stat -c %s piped) bytes" "$work/said"
 	head -c -1 piped | expect_status 125 "${restore[@]}" cut
 	[ ! -e cut ]
+	for target in piped missing; do
+		ln -sf $target link
+		expect_status 125 ctl backup link 2>"$work/said"
+		grep 'link is a symbolic link.* or - for standard output' "$work/said"
+		expect_equal $target "$(readlink link)" "the link"
+	done
 	expect_status 125 ctl backup - >/dev/full 2>"$work/said"
 	grep 'cannot be written: No space' "$work/said"
 	TMPDIR=$work/missing expect_status 125 ctl backup - >nothing 2>"$work/said"
