@@ -363,6 +363,7 @@ static int run(const char *const argv[])
 struct start_watch {
 	struct progress_watch progress;
 	uint64_t moved_ms; /* the start, or when the node last received data */
+	bool answers;      /* a coordd has answered the last request, live or not */
 };
 
 static bool is_live(struct client *c, struct start_watch *w)
@@ -370,6 +371,7 @@ static bool is_live(struct client *c, struct start_watch *w)
 	struct answer a = CALL(c, "/raft/status", .deadline_ms = call_in(REPORT_MAX_MS));
 	const bool live = ctl_number(a.json, "leader") != 0 && ctl_number(a.json, "lease_ms") != 0;
 
+	w->answers = a.status != 0;
 	if (!live && progress_watch(&w->progress, a.json)) {
 		w->moved_ms = ctl_now_ms();
 	}
@@ -463,13 +465,18 @@ void machine_start(const struct places *p)
 	const bool client = p->name != NULL || is_client();
 	const uint64_t begun_ms = ctl_now_ms();
 	struct start_watch w = {.moved_ms = begun_ms};
+	bool started = false;
 
 	if (has_systemd()) {
 		start_unit(p);
-	} else if (!is_live(c, &w)) {
-		start_mount(p, client);
+		started = true;
 	}
 	while (!is_live(c, &w)) {
+		if (!started && !w.answers) {
+			start_mount(p, client);
+			started = true;
+			continue;
+		}
 		if (client && ctl_now_ms() - begun_ms > CLIENT_LIVE_MAX_MS) {
 			ctl_fail(CTL_FAILED,
 				"no server lets this client in. Are the addresses right, and does "

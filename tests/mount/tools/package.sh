@@ -190,8 +190,12 @@ one_command_makes_a_client() {
 	on 4 $join
 	# shellcheck disable=SC2086
 	on 4 $join | grep "This machine is a client"
+	# shellcheck disable=SC2046
+	on 5 $(on 1 coordctl token --client --name withdrawn)
+	on 1 coordctl token revoke withdrawn
+	wait_until 30 on 5 grep -q '"lease_ms": *0[,}]' /mnt/coord/status/raft
 	# shellcheck disable=SC2086
-	on 5 $join
+	on 5 $join # while its coordd runs without a session
 	on 4 sh -c 'echo hello >/mnt/coord/cache/greeting'
 	expect_equal hello "$(on 5 cat /mnt/coord/cache/greeting)" "a value on the other client"
 	on 4 coordctl restart
