@@ -37,13 +37,17 @@ struct drift {
 
 /* --- options --------------------------------------------------------------------------------- */
 
-/* Words from the environment do not count: systemd has put the file's former words there. */
+/* Words from the environment do not count: systemd has put the file's former words there. Nor
+ * does --connect: `coordctl join` rewrites it, and a running client learns of servers by itself. */
 static uint64_t digest_of(const struct option_words *words, size_t first)
 {
 	uint64_t digest = 0;
 
 	for (size_t i = first; i < words->n; i++) {
-		if (words->at[i].line != 0) {
+		if (strcmp(words->at[i].text, "--connect") == 0) {
+			i++;
+		} else if (words->at[i].line != 0 &&
+			   strncmp(words->at[i].text, "--connect=", 10) != 0) {
 			digest = XXH64(words->at[i].text, strlen(words->at[i].text), digest);
 		}
 	}
