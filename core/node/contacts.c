@@ -96,7 +96,8 @@ static struct contact *add(struct node *n, uint64_t id)
 
 	c->id = id;
 	c->heard_ms = n->now_ms;
-	DL_APPEND(n->own->contacts, c);
+	DL_PREPEND(
+		n->own->contacts, c); /* of several with one address, the newest gets the stream */
 	return c;
 }
 

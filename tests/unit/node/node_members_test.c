@@ -553,6 +553,11 @@ static void replacement_takes_over_the_address(void **state)
 	id = add(w, 1, addr);
 	assert_null(raft_config_find(&w->boxes[1].streams, 3));
 	assert_non_null(raft_config_find(&w->boxes[1].streams, id));
+	ask(w, 1, RAFT_REMOVE, id, NULL, &c);
+	pass(w, 1000);
+	assert_changed(&c, 0);
+	assert_null(raft_config_find(&w->boxes[1].streams, 3));
+	assert_non_null(raft_config_find(&w->boxes[1].streams, id)); /* it is told too */
 }
 
 /* --- a removed node ---------------------------------------------------------------------- */
