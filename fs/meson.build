@@ -79,6 +79,7 @@ fs_sources = files(
   'mount/fs.c',
   'mount/mount.c',
   'mount/mount_point.c',
+  'mount/mount_watch.c',
   'mount/requests.c',
   'mount/save_all.c',
   'proc/blocked.c',

@@ -234,10 +234,12 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "within `--worry-after`, coordd had reached its limit for open files"},
 	[PROBLEM_MOUNT_MOVED] = {"mount_moved", "machine", "node", PROBLEM_CRITICAL,
 		SEEN_BY_MACHINE, "CoordfsMountMoved", "0s",
-		"coordd cannot reach its own mount: calls on values that have become shorter fail",
-		"put the mount back at its mount point, uncovered, and let coordd start processes",
-		.cause = "within `--worry-after`, a call has failed because the mount was moved or "
-			 "covered"},
+		"coordd cannot reach its own mount: programs may not find the tree, and some calls "
+		"on values fail",
+		"put the mount back at its mount point, uncovered, and let coordd start processes. "
+		"After `umount -l`, stop coordd and start it",
+		.cause = "within `--worry-after`, the mount was moved, covered or unmounted while "
+			 "in use, or coordd could not reach it"},
 	[PROBLEM_OPTIONS_CHANGED] = {"options_changed", "machine", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsOptionsChanged", "15m",
 		"an options file differs from the options in force",

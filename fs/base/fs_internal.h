@@ -82,10 +82,11 @@ struct fs {
 
 	/* Only for fs.c, mount.c and the answer to INIT in dispatch.c. */
 	uv_poll_t poll;
-	int handles_open;    /* uv handles; the struct is freed when there are none */
-	struct fuse_buf buf; /* buf.mem: owned */
-	size_t buf_bytes;    /* of buf.mem */
-	void *init;          /* owned: the kernel's INIT request, for the next process */
+	struct mount_watch *mount_watch; /* owned; NULL: none */
+	int handles_open;                /* uv handles; the struct is freed when there are none */
+	struct fuse_buf buf;             /* buf.mem: owned */
+	size_t buf_bytes;                /* of buf.mem */
+	void *init; /* owned: the kernel's INIT request, for the next process */
 	size_t init_len;
 	int init_rc; /* INIT: 1 not seen, 0 accepted, -errno refused */
 	const char *init_lacks;

@@ -21,6 +21,7 @@
 #include "fs/takeover/journal.h"
 #include "fs/mount/dentries.h"
 #include "fs/mount/mount.h"
+#include "fs/mount/mount_watch.h"
 #include "fs/base/policy.h"
 #include "fs/mount/requests.h"
 #include "fs/base/rooms.h"
@@ -152,6 +153,7 @@ static void end_serving(struct fs *fs)
 		uv_close((uv_handle_t *)&fs->poll, fs_handle_closed);
 	}
 	uv_close((uv_handle_t *)&fs->busy_poll.idle, fs_handle_closed);
+	mount_watch_close(TAKE(fs->mount_watch));
 	dues_close(&fs->dues, fs_handle_closed);
 	notifier_close(&fs->notifier, fs_handle_closed);
 	mount_close(fs);
@@ -257,6 +259,7 @@ static int start_serving(struct fs *fs, struct core_listener *l)
 	fs_add_handle(fs, (uv_handle_t *)&fs->busy_poll.idle);
 	dues_init(&fs->dues, fs->loop);
 	fs_add_handle(fs, (uv_handle_t *)&fs->dues.timer);
+	fs->mount_watch = mount_watch_open(fs);
 	root_init(fs);
 	fs_locks_open(fs, l);
 	fs_queues_open(fs, l);

@@ -272,8 +272,8 @@ groups:
         for: 0s
         labels: {severity: critical}
         annotations:
-          summary: "node {{ $labels.node }}: coordd cannot reach its own mount: calls on values that have become shorter fail"
-          description: "Next step: put the mount back at its mount point, uncovered, and let coordd start processes."
+          summary: "node {{ $labels.node }}: coordd cannot reach its own mount: programs may not find the tree, and some calls on values fail"
+          description: "Next step: put the mount back at its mount point, uncovered, and let coordd start processes. After `umount -l`, stop coordd and start it."
       - alert: CoordfsOptionsChanged
         expr: max without (instance, pod) (coordfs_problem{problem="options_changed"})
         for: 15m

@@ -29,8 +29,9 @@ a_changed_options_file_outlasts_a_restart() {
 	appears 1 options_changed "machine: on .*node 2.*: $work/options"
 	ctl_on 2 restart
 	appears 2 options_changed 'machine: on node 2'
-	printf '# only a comment is new\n%s\n' "$OPTIONS" >"$work/options"
+	printf '# a comment and the servers do not count\n%s\n' "$OPTIONS --connect 127.0.0.1:$port" >"$work/options"
 	goes 1 options_changed
+	echo "$OPTIONS" >"$work/options"
 }
 
 # Another directory takes its place, so the path still exists.
@@ -42,6 +43,18 @@ a_directory_is_replaced() {
 	rm -r "$cluster/nodec1"
 	mv "$work/moved" "$cluster/nodec1"
 	goes 1 dir_removed
+}
+
+a_busy_tree_is_unmounted() {
+	local pid
+
+	pid=$(node_pid c1)
+	does_not_report 1 mount_moved
+	exec 3<"$(mnt c1)/cache"
+	fusermount3 -uz "$(mnt c1)"
+	appears 1 mount_moved 'machine: on .*, coordd cannot reach its own mount'
+	exec 3<&-
+	wait_until 20 is_gone "$pid"
 }
 
 a_write_is_lost() {
@@ -81,4 +94,5 @@ run_cases \
 	a_changed_options_file_outlasts_a_restart \
 	a_directory_is_replaced \
 	a_write_is_lost \
-	a_failed_start_is_quoted_until_one_succeeds
+	a_failed_start_is_quoted_until_one_succeeds \
+	a_busy_tree_is_unmounted
