@@ -5,6 +5,7 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
+#include "include/coordfs/lease.h"
 #include "include/coordfs/cluster_time.h"
 #include "api/internal.h"
 #include "daemon/net/client_token.h"
@@ -183,10 +184,11 @@ void api_token_revoke(struct api *a, struct http_request *r, const struct fields
 	}
 }
 
-/* The clients of one token. */
+/* The clients and leases of one token. */
 struct token_use {
 	uint64_t id;
 	size_t clients;
+	size_t leases;
 	UT_hash_handle hh;
 };
 
@@ -197,6 +199,13 @@ static void count_client(void *table, uint64_t id)
 	TABLE_GET(*uses, id, id)->clients++;
 }
 
+static void count_lease(void *table, uint64_t id)
+{
+	struct token_use **uses = table;
+
+	TABLE_GET(*uses, id, id)->leases++;
+}
+
 static void answer_list(struct api *a, struct http_request *r, const struct fields *f)
 {
 	const struct core_token *t = NULL;
@@ -204,6 +213,7 @@ static void answer_list(struct api *a, struct http_request *r, const struct fiel
 	struct json j = api_begin();
 
 	core_token_clients(a->o.core, count_client, &uses);
+	core_leases_tokens(a->o.core, count_lease, &uses);
 	json_open(&j, "tokens", '[');
 	while ((t = core_token_after(a->o.core, t)) != NULL) {
 		const struct token_use *use = TABLE_FIND(uses, t->id);
@@ -213,6 +223,7 @@ static void answer_list(struct api *a, struct http_request *r, const struct fiel
 		json_u64(&j, "created", t->created_unix_ms);
 		put_limits(&j, t);
 		json_u64(&j, "clients", use != NULL ? use->clients : 0);
+		json_u64(&j, "leases", use != NULL ? use->leases : 0);
 		json_bool(&j, "expired",
 			core_time(a->o.core).known && core_token_find(a->o.core, t->id) == NULL);
 		json_close(&j, '}');

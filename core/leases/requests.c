@@ -231,6 +231,16 @@ void core_leases_each(struct core *c, void (*fn)(void *arg, const struct core_le
 	}
 }
 
+void core_leases_tokens(struct core *c, void (*fn)(void *arg, uint64_t token), void *arg)
+{
+	for (const struct cluster_lease *l = state_leases(node_of_core(c)->state); l != NULL;
+		l = l->next) {
+		if (l->scope != 0) {
+			fn(arg, l->scope);
+		}
+	}
+}
+
 void core_lease_locks(struct core *c, uint64_t serial,
 	void (*fn)(void *arg, const struct core_lease_lock *lock), void *arg)
 {

@@ -141,6 +141,24 @@ static void print_tokens(const cJSON *tokens)
 	table_print(&t);
 }
 
+static void warn_of_leases(const cJSON *tokens)
+{
+	const cJSON *token;
+
+	(void)fflush(stdout); /* only for the order of the lines */
+	cJSON_ArrayForEach(token, tokens)
+	{
+		const double leases = ctl_number(token, "leases");
+
+		if (leases > 0) {
+			(void)fprintf(stderr,
+				"coordctl: the token %s has %.0f lease%s, which a new token cannot "
+				"take over\n",
+				ctl_text(token, "name"), leases, leases > 1 ? "s" : "");
+		}
+	}
+}
+
 int ctl_token_list(const struct ctl *ctl)
 {
 	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
@@ -149,7 +167,10 @@ int ctl_token_list(const struct ctl *ctl)
 	if (ctl->json) {
 		(void)fputs(a.text, stdout);
 	} else {
-		print_tokens(cJSON_GetObjectItemCaseSensitive(a.json, "tokens"));
+		const cJSON *tokens = cJSON_GetObjectItemCaseSensitive(a.json, "tokens");
+
+		print_tokens(tokens);
+		warn_of_leases(tokens);
 	}
 	return CTL_OK;
 }

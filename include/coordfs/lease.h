@@ -114,5 +114,7 @@ bool core_lease_find(
 void core_leases_each(struct core *c, void (*fn)(void *arg, const struct core_lease *l), void *arg);
 void core_lease_locks(struct core *c, uint64_t serial,
 	void (*fn)(void *arg, const struct core_lease_lock *lock), void *arg);
+/* Call `fn` for each lease that ends with a client token, with the id of that token. */
+void core_leases_tokens(struct core *c, void (*fn)(void *arg, uint64_t token), void *arg);
 
 #endif

@@ -192,6 +192,8 @@ a_lease_has_its_ttl_despite_the_max_ttl_of_the_client() {
 	ctl_on c1 --json lock acquire --lease job --ttl 30m ci-deploy | jq -e '.ttl == 1800'
 	ctl_on c1 --json lock renew --lease job | jq -e '.ttl == 1800'
 	ctl_on c1 --json lock renew --lease job --ttl 2h | jq -e '.ttl == 7200'
+	ctl --json token list | jq -e '[.tokens[] | select(.leases > 0) | [.name, .leases]] == [["ci", 1]]'
+	ctl token list 2>&1 | grep 'the token ci has 1 lease, which a new token cannot take over'
 	ctl_on c1 lock release --lease job
 }
 
