@@ -117,6 +117,21 @@ static int open_tcp(struct api *a, char *err, size_t err_size)
 	return rc < 0 ? rc : use_tls(a, err, err_size);
 }
 
+/* Leases belong to the name. The file is not refused for that, as it may also revoke a token. */
+static void warn_of_new_names(struct api *a, const struct credentials *fresh)
+{
+	for (size_t i = 0; i < fresh->n_tokens; i++) {
+		const struct core_token *now = &fresh->tokens[i];
+		const struct core_token *before = core_token_of_bearer(a->o.core, now->id);
+
+		if (before != NULL && strcmp(before->name, now->name) != 0) {
+			TRACE(&a->o.trace, TRACE_WARN, "api.token_renamed",
+				"from=%s to=%s effect=\"%s\"", before->name, now->name,
+				"the token cannot renew or release the leases of its former name");
+		}
+	}
+}
+
 /* A file that is wrong, or only half written, changes nothing. */
 static void on_files_changed(void *arg)
 {
@@ -131,6 +146,7 @@ static void on_files_changed(void *arg)
 		return;
 	}
 	core_problem_clear(a->o.core, PROBLEM_CREDENTIALS_REFUSED);
+	warn_of_new_names(a, &fresh);
 	credentials_fini(&a->credentials);
 	a->credentials = fresh;
 	core_set_bearers(a->o.core, fresh.tokens, fresh.n_tokens);

@@ -34,6 +34,10 @@ const struct log_row log_rows[] = {
 		"the file DIR/pushes, which remembers the ids of pushes, cannot be used. A push "
 		"that is repeated after a restart of this node may be in its queue twice",
 		"check the disk of --dir for room and permissions, and restart coordd"},
+	{"api.token_renamed", "warning",
+		"a token of the HTTP API has another name now. Leases belong to the name, so the "
+		"token cannot renew or release those that it had",
+		"if the token holds anything, give it its former name again with `name=`"},
 	{"authority.not_stored", "warning",
 		"the certificate that `coordctl ca` prints, or the one for browsers, could not be "
 		"written to --dir. The file is missing or outdated",
