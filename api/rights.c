@@ -199,9 +199,23 @@ bool api_lease_is_allowed(const struct api *a, uint64_t bearer, enum verb verb, 
 	const struct core_token *t = core_token_of_bearer(a->o.core, bearer);
 	struct access need;
 
-	return bearer == 0 || bearer == BEARER_UNKNOWN ||
-	       (credentials_role(&a->credentials, t) >= ROLE_WORK &&
-		       rights_allow(&t->rights, access_set(&need, verb, folder, name)));
+	if (credentials_role(&a->credentials, t) < ROLE_WORK) {
+		return bearer == 0 || bearer == BEARER_UNKNOWN;
+	}
+	if (rights_allow(&t->rights, access_set(&need, verb, folder, name))) {
+		return true;
+	}
+	/* Tokens of one name share their leases, and `bearer` is only the last that was used. */
+	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
+		const struct core_token *other = &a->credentials.tokens[i];
+
+		if (a->credentials.roles[i] >= ROLE_WORK && strcmp(other->name, t->name) == 0 &&
+			core_token_of_bearer(a->o.core, other->id) != NULL &&
+			rights_allow(&other->rights, &need)) {
+			return true;
+		}
+	}
+	return false;
 }
 
 uint64_t api_cap_ttl(const struct api *a, uint64_t bearer, uint64_t ttl_ms)

@@ -371,11 +371,6 @@ bool api_queues_need_notice(const struct api *a)
 	return false;
 }
 
-static bool may_not_take(void *api, uint64_t bearer, struct core_name queue)
-{
-	return !api_lease_is_allowed(api, bearer, VERB_TAKE, FOLDER_QUEUES, queue);
-}
-
 /* The messages have not failed, so their deliveries do not count. */
 void api_queues_review(struct api *a)
 {
@@ -390,7 +385,6 @@ void api_queues_review(struct api *a)
 			job_free(job);
 		}
 	}
-	core_leased_messages_review(a->o.core, may_not_take, a);
 }
 
 void api_queues_close(struct api *a)

@@ -33,11 +33,23 @@ static const struct core_maker *mark_of(const struct node *n, const struct value
 	return im != NULL ? &im->is.attr.maker : &v->attr.maker;
 }
 
+/* Tokens of one name share their leases, so the rules of each of them count. */
 static bool may_write(const struct node *n, const struct core_token *t, const struct value *v)
 {
 	struct access lacks;
 
-	return access_value(n->state, &t->rights, VERB_WRITE, v, &lacks);
+	if (access_value(n->state, &t->rights, VERB_WRITE, v, &lacks)) {
+		return true;
+	}
+	for (size_t i = 0; i < n->n_bearers; i++) {
+		const struct core_token *other = &n->bearers[i];
+
+		if (strcmp(other->name, t->name) == 0 && bearer_find(n, other->id) != NULL &&
+			access_value(n->state, &other->rights, VERB_WRITE, v, &lacks)) {
+			return true;
+		}
+	}
+	return false;
 }
 
 /* Does a lease of the cluster hold the value, although its token may not write it any more? Each

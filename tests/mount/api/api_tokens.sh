@@ -269,6 +269,61 @@ a_lease_of_the_cluster_belongs_to_its_token() {
 	asks 200 new /lease/end '{"lease_id":"one"}'
 }
 
+# The lock of the token "last" is released by the same review, after all others.
+tokens_of_one_name_keep_what_any_of_them_allows() {
+	local deploy="work deploy name=pair lock:locks/dep- take:queues/dep- write:cache/dep-" build="work build name=pair lock:locks/bld-"
+
+	use_tokens "$deploy" "$build" "work last"
+	take_leased deploy dep-1
+	echo job >"$(queue 1 dep-1)"
+	asks 200 deploy /queue/pop '{"queue_name":"dep-1","lease_id":"one","timeout":60}' '"message":"job"'
+	asks 200 deploy /cache/hold '{"key":"dep-1","lease_id":"one","value":"up"}'
+	take_leased build bld-1
+	take_leased last last
+	use_tokens "$deploy" "$build lock:locks/more-"
+	flock -w $((10 * SLOW)) "$(lock 1 last)" true
+	expect_status 1 flock -n "$(lock 1 dep-1)" true
+	asks 200 deploy /queue/pop '{"queue_name":"dep-1"}' '"message":null'
+	expect_equal up "$(cat "$(mnt 1)/cache/dep-1")" "the value"
+	use_tokens "$build lock:locks/more-"
+	has_lost_both dep-1
+	wait_until 10 [ ! -e "$(mnt 1)/cache/dep-1" ]
+	asks 200 build /lock/release '{"lock_id":"bld-1","lease_id":"one"}'
+}
+
+# A client with a token file of its own stands for a node that a wider rule has reached first.
+an_unrelated_edit_leaves_what_another_node_has_allowed() {
+	use_tokens "work wide lock:locks/x-" "work last"
+	(umask 077 && ctl --json token --client | jq -r .token >"$work/other-token" && echo work the-secret-token-of-wide >"$work/wider")
+	"$COORDFS_COORDD" --dir "$work/other" --connect "127.0.0.1:$port" --client-token "$work/other-token" --ttl 20m \
+		--http "127.0.0.1:$((port + 17))" --http-token "$work/wider" 2>"$work/other.log" &
+	process[other]=$!
+	trap 'kill "${process[other]}" && wait "${process[other]}"; case_cleanup' EXIT
+	touch "$(queue 1 idle)"
+	asks 200 last /queue/pop '{"queue_name":"idle","timeout":3}' '"message":null' # outlasts the timers of the first review
+	wait_until 10 grep session.live "$work/other.log"
+	curl -sf -H 'Authorization: Bearer the-secret-token-of-wide' "127.0.0.1:$((port + 17))/lock/acquire" \
+		-d '{"lock_id":"y-1","lease_id":"one","ttl":3600}' | grep '"granted":true'
+	take_leased last last
+	use_tokens "work wide lock:locks/x-"
+	flock -w $((10 * SLOW)) "$(lock 1 last)" true
+	expect_status 1 flock -n "$(lock 1 y-1)" true
+	use_tokens "work wide lock:locks/x-1"
+	flock -w $((10 * SLOW)) "$(lock 1 y-1)" true
+}
+
+a_new_name_is_reported_and_the_former_can_be_given_back() {
+	local name
+
+	use_tokens "work plain"
+	take_leased plain renamed
+	use_tokens "work plain name=named"
+	name=$(sed -n 's/.*api.token_renamed from=\(.*\) to=named .*/\1/p' "$cluster/node1/coordd.log")
+	ctl lock list | grep "token $name.* renamed$"
+	use_tokens "work plain name=$name"
+	asks 200 plain /lock/release '{"lock_id":"renamed","lease_id":"one"}'
+}
+
 a_token_has_a_quota_and_a_longest_ttl() {
 	local big
 
@@ -379,5 +434,8 @@ run_cases \
 	a_lease_of_the_cluster_belongs_to_its_token \
 	messages_under_a_lease_go_back_with_their_token \
 	ephemeral_values_end_with_their_token \
+	tokens_of_one_name_keep_what_any_of_them_allows \
+	a_new_name_is_reported_and_the_former_can_be_given_back \
+	an_unrelated_edit_leaves_what_another_node_has_allowed \
 	an_expired_token_is_like_a_removed_one \
 	a_token_has_a_quota_and_a_longest_ttl
