@@ -255,7 +255,7 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 	} else if (secret == NULL) {
 		ctl_fail(CTL_FAILED, MACHINE_DIR
 			" has a node, but " MACHINE_SECRET " is missing. Put its secret "
-			"back; or move " MACHINE_DIR " away, to join as a new node");
+			"back; or move the files in " MACHINE_DIR " away, to join as a new node");
 	}
 	machine_start(&places);
 	check_address(c, ctl->address,

@@ -31,7 +31,7 @@ remove_chart() {
 
 server() { kubectl -n "$NS" exec coordfs-1 -- coordctl "$@"; }
 
-manual_commands() { awk '/^```/ { inside = $0 == "```sh"; next } inside && NF' "${PAGES[@]}"; }
+manual_commands() { awk '/^```/ { inside = $0 == "```sh"; next } inside && NF { sub(/ &&$/, ""); print }' "${PAGES[@]}"; }
 
 # manual_command TEXT: prints the first command of the manual that contains TEXT, for the release in $NS, and notes it as run.
 manual_command() {

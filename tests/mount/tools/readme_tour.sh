@@ -69,16 +69,34 @@ paste_block() { # NAME
 }
 
 a_second_or_failed_restore_destroys_nothing() {
-	mkdir -p "$work"/loss/{var/lib,etc}/coordfs
+	mkdir -p "$work"/loss/{var/lib,etc/coordfs,disk/lost+found}
 	cd "$work/loss"
+	ln -s ../../disk var/lib/coordfs
 	echo old | tee var/lib/coordfs/vote >etc/coordfs/secret
 	paste_block loss-stop
-	mkdir var/lib/coordfs
+	expect_equal lost+found "$(ls -A var/lib/coordfs/)" "what stays on the disk"
 	echo new | tee var/lib/coordfs/vote >etc/coordfs/secret
 	expect_status 1 paste_block loss-stop
 	expect_equal "old old new new" "$(cat var/lib/coordfs.old/{coordfs/vote,secret} var/lib/coordfs/vote etc/coordfs/secret | xargs)" "the files"
 	expect_status 1 paste_block loss-restore
 	expect_equal restore "$(cat calls)" "the calls of coordctl"
+}
+
+# The stand-in for kubectl creates an object only once, as kubernetes.sh shows of the real one.
+a_second_restore_in_kubernetes_deletes_nothing() {
+	mkdir "$work/kubernetes"
+	cd "$work/kubernetes"
+	touch coordfs.backup
+	cat >restore <<-'END'
+		helm() { echo "$*" >>calls; }
+		kubectl() { if [ "$3" = create ]; then mkdir "$5"; else echo "$*" >>calls; fi; }
+	END
+	awk -v RS='```(sh)?' '/coordctl restore -/' "$SOURCE/docs/operations/kubernetes-maintenance.md" >>restore
+	bash restore
+	tail -n 1 calls | grep 'coordctl restore'
+	: >calls
+	expect_status 1 bash restore
+	expect_no_output "the calls of the second run" cat calls
 }
 
 # These pages show only a part of the output, so other lines may come between those that begin with "#> ".
@@ -119,4 +137,5 @@ the_http_api_works_as_printed() {
 
 run_cases the_readme_works_as_printed the_readme_installs_the_newest_of_several_releases the_tour_works_as_printed \
 	the_recipes_work_as_printed the_recipes_work_for_an_ordinary_user the_http_api_works_as_printed \
-	a_second_or_failed_restore_destroys_nothing units_crontabs_and_paths_suit_both_installations
+	a_second_or_failed_restore_destroys_nothing a_second_restore_in_kubernetes_deletes_nothing \
+	units_crontabs_and_paths_suit_both_installations

@@ -36,6 +36,7 @@ pods_get_their_tree_back_after_an_uninstallation() {
 }
 
 restore() {
+	documented coordfs-restore-begun
 	documented 'helm uninstall' "$LIMIT"
 	documented 'delete pvc -l' "$LIMIT"
 	documented 'delete secret coordfs-token'
@@ -43,6 +44,8 @@ restore() {
 	documented 'until kubectl'
 	documented 'coordctl restore'
 	applications_work_with saved
+	refused 'already exists' documented coordfs-restore-begun
+	kubectl -n default delete configmap coordfs-restore-begun
 }
 
 pods_get_their_tree_back_after_a_restore() { restore; }
