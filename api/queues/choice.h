@@ -13,7 +13,7 @@ struct choice_request {
 	bool wait;
 	uint64_t waited_ms; /* as for core_pop_backdate() */
 	struct core_worker worker;
-	bool *withheld; /* borrowed: as for core_pop_note_withheld() */
+	struct core_withheld *withheld; /* borrowed: as for core_pop_note_withheld() */
 };
 
 struct choice;

@@ -48,7 +48,6 @@ struct pop_request {
 	size_t n_names;
 	bool tells_queue;   /* the request has a list of names */
 	bool tells_delayed; /* an answer without a message counts the retries that are to come */
-	bool withheld;      /* a message waits for another machine, or for the rate */
 	bool attends;       /* the client takes nothing, and only says that it is still a worker */
 	bool base64;
 	uint64_t count; /* of a batch; 0: one message, without a list */
@@ -56,6 +55,7 @@ struct pop_request {
 	uint64_t end_ms; /* uv_now() at which the wait ends */
 	bool caught_up;
 	struct choice_request wanted;
+	struct core_withheld withheld;
 	struct retries before; /* of these queues, when they were found */
 	struct due due;
 	struct core_watch watches[CHOICE_QUEUES_MAX]; /* of the names; only while `due` is set */
@@ -162,19 +162,6 @@ static struct retries count_retries(const struct pop_request *p)
 	return sum;
 }
 
-static bool waits_for_rate(const struct pop_request *p)
-{
-	struct core_queue_info info;
-
-	for (size_t i = 0; i < p->wanted.n && p->withheld; i++) {
-		if (core_queue_info(p->api->o.core, p->wanted.queues[i], &info) &&
-			info.attr.rate != 0) {
-			return true;
-		}
-	}
-	return false;
-}
-
 static void answer_none(struct pop_request *p)
 {
 	const struct retries now = count_retries(p);
@@ -189,9 +176,10 @@ static void answer_none(struct pop_request *p)
 	if (p->tells_delayed) { /* a delay may have ended just after the owner has answered */
 		json_u64(&j, "delayed",
 			now.retrying + now.retried - MIN(p->before.retried, now.retried) +
-				p->before.unconfirmed + p->withheld);
+				p->before.unconfirmed +
+				(p->withheld.for_rate || p->withheld.for_machine));
 	}
-	if (waits_for_rate(p)) {
+	if (p->withheld.for_rate) {
 		json_bool(&j, "rate_limited", true);
 	}
 	api_answer(p->request, &j);
@@ -663,7 +651,7 @@ static void ask(struct pop_request *p)
 	p->readers = p->wanted.n;
 	api_share_add(p->share, API_READERS, (int64_t)p->readers);
 	p->before = count_retries(p);
-	p->withheld = false;
+	p->withheld = (struct core_withheld){0};
 	p->wanted.withheld = &p->withheld;
 	set_due(p);
 	p->choice = choice_begin(p->api->o.core, &p->wanted, on_chosen, p);

@@ -163,7 +163,7 @@ struct core_pop {
 	struct core_worker worker;     /* no name: unknown */
 	struct core_pop *joined;       /* borrowed: the next pop of its batch, or NULL */
 	uint64_t first;                /* number of the first pop of its batch; 0: none */
-	bool *withheld;                /* borrowed, or NULL: see core_pop_note_withheld() */
+	struct core_withheld *withheld; /* borrowed, or NULL: see core_pop_note_withheld() */
 	uint32_t attempt;
 	struct store_fetch *fetch; /* GIVEN: fetches the message's bytes; else NULL */
 	uint8_t *bytes;            /* owned: from the store; NULL: the state has them */

@@ -100,11 +100,23 @@ static void take_message(struct core_pop *p, const Wire__QueueGive *w)
 	}
 }
 
+static void note_withheld(
+	const struct node *n, const Wire__QueueGive *w, struct core_withheld *withheld)
+{
+	const struct queue *q = state_queue_of_serial(n->state, w->queue);
+
+	if (!w->only_retry && q != NULL && q->attr.rate != 0) {
+		withheld->for_rate = true;
+	} else {
+		withheld->for_machine = true;
+	}
+}
+
 static void take(struct node *n, struct core_pop *p, const Wire__QueueGive *w)
 {
 	if (w->id == 0) {
 		if (w->withheld && p->withheld != NULL) {
-			*p->withheld = true;
+			note_withheld(n, w, p->withheld);
 		}
 		if (!p->wait) {
 			pop_over(n, p, ST_BUSY);

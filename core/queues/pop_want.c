@@ -72,7 +72,7 @@ void core_pop_backdate(struct core_pop *p, uint64_t waited_ms)
 	p->asked_ms -= p->wait ? MIN(waited_ms, p->asked_ms) : 0;
 }
 
-void core_pop_note_withheld(struct core_pop *p, bool *withheld)
+void core_pop_note_withheld(struct core_pop *p, struct core_withheld *withheld)
 {
 	p->withheld = withheld;
 }

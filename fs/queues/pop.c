@@ -53,7 +53,7 @@ struct queue_item {
 	struct core_pop *pop;
 	enum core_pop_how how;
 	bool held;
-	bool withheld; /* see core_pop_note_withheld() */
+	struct core_withheld withheld;
 };
 
 /* A waiting read(2). */
@@ -360,7 +360,7 @@ static void popped(void *arg, enum status st)
 	struct queue_item *i = arg;
 	struct queue_handle *h = i->h;
 	enum core_pop_how how = i->how;
-	const bool withheld = st == ST_BUSY && i->withheld;
+	const bool withheld = st == ST_BUSY && i->withheld.for_rate;
 
 	i->held = st == ST_OK;
 	if (how == CORE_POP_AHEAD && (i->held || (h->pass == 0 && st != ST_CANCELLED))) {

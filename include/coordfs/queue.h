@@ -427,9 +427,16 @@ struct core_pop *core_reader_pop(struct core *c, uint64_t queue, uint64_t reader
 /* Right after core_queue_pop(): the caller has waited for so long at the former process, and keeps
  * its place among the consumers. */
 void core_pop_backdate(struct core_pop *pop, uint64_t waited_ms);
-/* Right after core_queue_pop(): set *withheld if the pop gets ST_BUSY while a message waits for
- * another machine or for the rate. The pointer is borrowed until the pop is answered. */
-void core_pop_note_withheld(struct core_pop *pop, bool *withheld);
+
+/* Why a queue that is not empty has given no message. */
+struct core_withheld {
+	bool for_rate;
+	bool for_machine; /* a retry waits for another one */
+};
+
+/* Right after core_queue_pop(): add to *withheld if the pop gets ST_BUSY. The pointer is borrowed
+ * until the pop is answered. */
+void core_pop_note_withheld(struct core_pop *pop, struct core_withheld *withheld);
 /* Say which program the pop is for. The owner of the queue hears of it within a second. */
 void core_pop_set_worker(struct core_pop *pop, const struct core_worker *worker);
 uint64_t core_pop_machine(const struct core_pop *pop);

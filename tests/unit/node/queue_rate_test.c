@@ -114,7 +114,7 @@ static void a_new_owner_shortens_no_interval(void **state)
 static void a_retry_counts_and_a_new_rate_holds_at_once(void **state)
 {
 	struct world *w = *state;
-	bool withheld = false;
+	struct core_withheld withheld = {0};
 	struct one o;
 
 	set_rate(w, 1);
@@ -133,7 +133,7 @@ static void a_retry_counts_and_a_new_rate_holds_at_once(void **state)
 		core_queue_pop(core_at(w, 2), serial(w, 2), false, on_popped, &o), &withheld);
 	a_while(w);
 	assert_answer(&o, ST_BUSY);
-	assert_true(withheld);
+	assert_true(withheld.for_rate);
 
 	pop(w, 2, &o);
 	set_rate(w, PER_SECOND);

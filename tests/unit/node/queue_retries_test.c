@@ -215,9 +215,10 @@ static void a_pop_that_does_not_wait_hears_of_the_retry(void **state)
 {
 	struct world *w = *state;
 	struct one busy, broken, o;
-	bool withheld = false;
+	struct core_withheld withheld = {0};
 
 	reserve_a_job(w, &busy, &broken);
+	set_attr(w, &(struct core_queue_attr){.rate = 3600000}, CORE_QUEUE_SET_RATE);
 	o = (struct one){0};
 	notice(w, 2);
 	o.pop = core_queue_pop(core_at(w, 2), serial(w, 2), false, broken.pop->done, &o);
@@ -225,7 +226,8 @@ static void a_pop_that_does_not_wait_hears_of_the_retry(void **state)
 	flush(w, 2);
 	a_while(w);
 	assert_answer(&o, ST_BUSY);
-	assert_true(withheld);
+	assert_true(withheld.for_machine);
+	assert_false(withheld.for_rate);
 }
 
 static void a_failure_that_does_not_ask_is_retried_anywhere(void **state)
