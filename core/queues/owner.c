@@ -346,12 +346,23 @@ static bool waits_for_who_is_ahead(struct node *n, struct owned_queue *o)
 	return o->n_ahead > 0;
 }
 
+/* The failure of a reported run is submitted only when all nodes have listed their pops. */
+static bool has_failures_under_way(const struct owned_queue *o)
+{
+	const struct delivery *d = o->resting;
+
+	while (d != NULL && d->reported && !o->ready) {
+		d = d->next;
+	}
+	return d != NULL;
+}
+
 /* This node must have applied what the consumers had applied, or they would miss their own pushes.
  * Nor may later messages pass a failed one that is about to go back to the head. */
 static bool may_serve(const struct node *n, const struct owned_queue *o)
 {
 	return (o->ready || n->queues->overdue) && state_index(n->state) >= o->index &&
-	       o->n_ended == 0;
+	       !has_failures_under_way(o);
 }
 
 /* With delays or leases, `next_id` is kept, or each pop would pass over those messages again.

@@ -317,6 +317,24 @@ static void an_outage_counts_the_runs_of_all_nodes(void **state)
 	assert_int_equal(died(w), 4);
 }
 
+static void a_lost_run_holds_up_no_new_job_while_a_list_is_missing(void **state)
+{
+	struct world *w = *state;
+	const uint64_t id = owner(w), silent = consumer(w, 0);
+	struct one running, next;
+
+	is_busy(w, id, &running);
+	keep(w, silent, id, WIRE__FRAME__BODY_QUEUE_HELD);
+	lease_lose(node_at(w, id), "lease-ran-out");
+	pass(w, 1000);
+	push(w, id, "new");
+	take(w, id, &next);
+	assert_has(w, id, &next, "new", 1);
+	assert_true(release(w, silent, id) > 0);
+	take(w, id, &next);
+	assert_has(w, id, &next, "long", 2);
+}
+
 static void an_owner_that_stops_counts_its_own_runs(void **state)
 {
 	struct world *w = *state;
@@ -365,6 +383,7 @@ int main(void)
 		retries_test(a_new_owner_knows_where_the_job_has_failed),
 		retries_test(a_new_owner_knows_the_age_of_each_delivery),
 		retries_test(an_outage_counts_the_runs_of_all_nodes),
+		retries_test(a_lost_run_holds_up_no_new_job_while_a_list_is_missing),
 		retries_test(an_owner_that_stops_counts_its_own_runs),
 		retries_test(a_retry_avoids_the_machine_and_not_the_node_that_served_it),
 	};
