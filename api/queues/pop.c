@@ -33,7 +33,6 @@ struct leased_pop {
 	struct core_lease_ref ref;
 	struct core_lease lease; /* zeros until the first renewal */
 	uint64_t renewed_ms;     /* uv_now() */
-	bool retried;            /* the log has refused a message before */
 	/* At most one of these is under way. */
 	struct due renewal;
 	struct core_lease_op *op;
@@ -262,6 +261,14 @@ static void ask(struct pop_request *p);
 static core_lease_fn on_renewed;
 static void renew_lease(struct pop_request *p, core_lease_fn *done);
 
+/* A message was purged or its delivery has ended, or else the lease has: the renewal tells. */
+static void ask_again(struct pop_request *p)
+{
+	wire_buf_fini(&p->leased->answer.text);
+	stop_asking(p);
+	renew_lease(p, on_renewed);
+}
+
 /* core_taking_fn */
 static void on_taken(void *arg, enum status st)
 {
@@ -276,13 +283,10 @@ static void on_taken(void *arg, enum status st)
 		}
 		api_answer(p->request, &l->answer);
 		request_free(p);
-	} else if (st == ST_DENIED && !l->retried) {
-		l->retried = true;
-		wire_buf_fini(&l->answer.text);
-		stop_asking(p);
-		renew_lease(p, on_renewed);
+	} else if (st == ST_DENIED) {
+		ask_again(p);
 	} else {
-		refuse(p, st == ST_DENIED ? ST_LOST : st);
+		refuse(p, st);
 	}
 }
 
@@ -325,7 +329,8 @@ static void give_to_lease(struct pop_request *p)
 	stop_renewing(l);
 	l->answer = api_begin();
 	if (!write_messages(p, &l->answer) || !core_queue_info(a->o.core, p->queue, &info)) {
-		refuse(p, ST_LOST);
+		core_pop_return(a->o.core, TAKE(p->pop));
+		ask_again(p);
 		return;
 	}
 	write_queue(p, &info, &l->answer);

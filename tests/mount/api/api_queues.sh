@@ -315,9 +315,12 @@ a_pop_that_meets_a_purge_does_not_fail() {
 		pids+=($!)
 		often "$i" pop '"count":2,"timeout":0.01,"ttl":1' >"$work/popped$i" &
 		pids+=($!)
+		often "$i" pop '"count":2,"timeout":0.01,"ttl":600,"lease_id":"racer"' >"$work/leased$i" &
+		pids+=($!)
 	done
 	wait "${pids[@]}"
 	expect_equal 200 "$(sort -u "$work"/popped[123])" "the statuses of the pops"
+	expect_equal 200 "$(sort -u "$work"/leased[123])" "the statuses of the pops with a lease"
 }
 
 cluster_up 3 --timeo $((2 + SLOW / 2))s
