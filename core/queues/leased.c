@@ -188,15 +188,20 @@ static bool may_have(const struct queue *q, uint64_t public_id)
 }
 
 /* All queues draw from one series of ids, so the range that one has used has ids of others too. */
-static bool is_in_any_queue(const struct node *n, uint64_t public_id)
+static bool is_of_another_queue(const struct node *n, const struct queue *named, uint64_t public_id)
 {
-	const struct queue *q = state_queues(n->state);
 	struct message m;
 
-	while (q != NULL && !queue_message_known_as(q, public_id, &m)) {
-		q = q->next;
+	for (const struct queue *q = state_queues(n->state); q != NULL; q = q->next) {
+		const bool has_ended = queue_finished_job(q, public_id) != NULL ||
+				       queue_fate_of(q, public_id) == QUEUE_FATE_REMOVED;
+
+		if (queue_message_known_as(q, public_id, &m) ||
+			(has_ended && q != named && queue_dead_letters(n->state, q) != named)) {
+			return true;
+		}
 	}
-	return q != NULL;
+	return false;
 }
 
 static void note_fate(const struct node *n, const struct queue *q, uint64_t public_id,
@@ -204,7 +209,7 @@ static void note_fate(const struct node *n, const struct queue *q, uint64_t publ
 {
 	if (q != NULL && !may_have(q, public_id) && !may_have(q->delayed, public_id) &&
 		!may_have(queue_dead_letters(n->state, q), public_id) &&
-		!is_in_any_queue(n, public_id)) {
+		!is_of_another_queue(n, q, public_id)) {
 		result->removed |= queue_fate_of(q, public_id) == QUEUE_FATE_REMOVED;
 		result->done |= queue_fate_of(q, public_id) == QUEUE_FATE_DONE;
 	}

@@ -52,6 +52,8 @@ a_job_is_not_done_in_another_queue() {
 	answers 409 '.error == "not_held" and (.done | not)' ask 2 ack around "$job"
 	answers 200 .nacked ask 2 nack between "$job"
 	answers 409 '.error == "not_held" and (.done | not)' ask 2 ack around "$job"
+	answers 200 . ask 2 purge between
+	answers 409 '.error == "not_held" and (.done | not)' ask 2 ack around "$job"
 	answers 200 .done api 2 /lease/end -d '{"lease_id":"astray"}'
 }
 
