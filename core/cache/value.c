@@ -310,7 +310,7 @@ static bool has_room(const struct node *n, uint64_t bearer, uint64_t size, uint6
 	if (grows == 0) {
 		return true;
 	}
-	return (quota == 0 || state_store_bytes(n->state) + n->caches->grown + grows <= quota) &&
+	return (quota == 0 || state_pinned_bytes(n->state) + n->caches->grown + grows <= quota) &&
 	       fits_own_quota(n, n->rights, grows) &&
 	       fits_own_quota(n, bearer_rights(n, bearer), grows);
 }

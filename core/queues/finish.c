@@ -2,9 +2,8 @@
  * finish.c - the node's part in finished jobs (core/state/queues/finished.h): describes a job for
  * the command that acknowledges it and, on the leader, has the log drop jobs whose time is over.
  *
- * Finished jobs never enter the last eighth of the store. So that new ones find room, the leader
- * also keeps an eighth of the room below that free: the queue whose jobs take the most loses its
- * oldest.
+ * Messages and values are accepted as if there were no finished jobs. The leader then has the
+ * oldest ones dropped, until the last eighth of the store and an eighth of their own room are free.
  */
 #include "core/queues/internal.h"
 
@@ -81,7 +80,8 @@ void finish_complete(const struct node *n, Wire__Command *command)
 	Wire__QueueAck *w = command->queue_ack;
 
 	if (w->n_finished > 0) {
-		command->format = WIRE_FORMAT_RESULTS;
+		command->format = members_lacking(n, WIRE_FORMAT_SHED) == 0 ? WIRE_FORMAT_SHED
+									    : WIRE_FORMAT_RESULTS;
 		w->quota = w->quota_of_results = without_reserve(n, quota_of_pushes(n));
 	}
 }

@@ -81,8 +81,12 @@ bool fits_beside_reserve(const struct node *n, uint64_t bearer, size_t len, unsi
 {
 	const uint64_t quota = bearer_quota(n, bearer, quota_of_values(n));
 	const uint64_t reserve = MIN(quota, n->o.store_quota) / parts;
+	/* No finished job is dropped for the quota of a token. */
+	const bool is_of_token = quota == bearer_quota(n, bearer, quota_within(n, n->rights, 0));
+	const uint64_t used =
+		is_of_token ? state_store_bytes(n->state) : state_pinned_bytes(n->state);
 
-	return (quota == 0 || state_store_bytes(n->state) + len + reserve <= quota) &&
+	return (quota == 0 || used + len + reserve <= quota) &&
 	       fits_own_quota(n, n->rights, len, parts) &&
 	       fits_own_quota(n, bearer_rights(n, bearer), len, parts);
 }

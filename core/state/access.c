@@ -227,7 +227,7 @@ static uint64_t used(const struct state *s, const struct rights *r, uint32_t for
 	uint64_t bytes = 0;
 
 	if (!r->has_rules || format < WIRE_FORMAT_QUOTAS) {
-		return state_store_bytes(s);
+		return outputs ? state_store_bytes(s) : state_pinned_bytes(s);
 	}
 	for (const struct access *rule = r->rules; rule < r->rules + r->n_rules; rule++) {
 		const struct core_name prefix = {rule->name, rule->len};

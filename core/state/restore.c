@@ -115,6 +115,7 @@ static int restore_header(struct state_restore *r, const Wire__SnapHeader *w)
 	r->state->stepped_ms = w->stepped_ms;
 	r->state->lease_clock_ms = w->lease_clock_ms;
 	r->state->store_bytes = r->state->thin ? w->message_bytes : 0;
+	r->state->finished_bytes = r->state->thin ? w->finished_bytes : 0;
 	return 0;
 }
 

@@ -73,6 +73,7 @@ static void put_header(struct state_snapshot *snap, const struct state *s)
 	w.stepped_ms = s->stepped_ms;
 	w.lease_clock_ms = s->lease_clock_ms;
 	w.message_bytes = snap->thin ? s->store_bytes : 0;
+	w.finished_bytes = snap->thin ? state_store_bytes(s) - state_pinned_bytes(s) : 0;
 	snapshot_put(snap, SNAP_RECORD(HEADER, header, &w), &snap->forced);
 }
 

@@ -368,6 +368,8 @@ size_t state_n_listed_queues(const struct state *s);
 uint64_t state_queues_created(const struct state *s); /* the largest serial so far */
 /* Bytes of all messages and values, including a fixed overhead for each. */
 uint64_t state_store_bytes(const struct state *s);
+/* The same without finished jobs, if these are dropped for room: new data must fit beside this. */
+uint64_t state_pinned_bytes(const struct state *s);
 
 /* NULL: there is none. */
 const struct value *state_value(const struct state *s, uint64_t file);

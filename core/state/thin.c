@@ -218,6 +218,7 @@ void thin_put_end(const struct state *s, const struct thin_totals *totals, struc
 	w.index = s->index;
 	w.format = thin_format(s);
 	w.message_bytes = s->store_bytes;
+	w.finished_bytes = state_store_bytes(s) - state_pinned_bytes(s);
 	w.pushed = totals->pushed;
 	w.done = totals->done;
 	put_batch(&w, out);
@@ -383,6 +384,7 @@ static int apply_batch(struct state *s, const Wire__FeedBatch *w, struct thin_to
 	s->index = w->index;
 	s->format = MAX(s->format, w->format);
 	s->store_bytes = w->message_bytes;
+	s->finished_bytes = w->finished_bytes;
 	*ret_totals = (struct thin_totals){w->pushed, w->done};
 	return 0;
 }

@@ -9,6 +9,8 @@
 
 /* Jobs are dropped so much later, so that one command drops many. Arbitrary. */
 #define GATHER_MS 1000u
+/* A queue loses at least this part of its jobs, so that few acks walk all queues. Arbitrary. */
+#define SHED_PARTS 64u
 
 /* --- one job -------------------------------------------------------------------------------- */
 
@@ -89,6 +91,7 @@ static void insert(struct state *s, struct queue *q, const Wire__EndedJob *w)
 
 	HASH_ADD(hh, q->finished.jobs, wire.id, sizeof w->id, j);
 	q->finished.bytes += finished_job_bytes(w);
+	s->finished_bytes += finished_job_bytes(w);
 	queue_charge(s, q, (int64_t)finished_job_bytes(w));
 	if (j == q->finished.jobs) {
 		finished_plan(s, q);
@@ -97,15 +100,59 @@ static void insert(struct state *s, struct queue *q, const Wire__EndedJob *w)
 
 /* --- commands ------------------------------------------------------------------------------- */
 
-/* Do the quotas of the store and of the sender's token have room? */
-static bool fits(const struct state *s, const Wire__EndedJob *w)
+/* The limit of the store for this job. */
+static uint64_t limit_of(const struct state *s, const Wire__EndedJob *w)
 {
 	const Wire__QueueAck *cmd = s->command->queue_ack;
-	const uint64_t of_store = w->text.len > 0 ? cmd->quota_of_results : cmd->quota;
+
+	if (cmd->quota == 0) {
+		return UINT64_MAX;
+	}
+	return w->text.len > 0 ? cmd->quota_of_results : cmd->quota;
+}
+
+/* The sender names the limit, so one with limited rights displaces only jobs of the same queue. */
+static uint64_t displaceable_bytes(const struct state *s, const struct queue *q)
+{
+	if (s->command->format < WIRE_FORMAT_SHED) {
+		return 0;
+	}
+	return s->command->limited_by != 0 ? q->finished.bytes : s->finished_bytes;
+}
+
+static struct queue *next_to_shed(const struct state *s, struct queue *own)
+{
+	struct queue *largest = own;
+
+	for (struct queue *q = s->queues; q != NULL && s->command->limited_by == 0; q = q->next) {
+		if (q->finished.bytes > largest->finished.bytes) {
+			largest = q;
+		}
+	}
+	return largest;
+}
+
+/* Drop older jobs for one that fits(). */
+static void make_room(struct state *s, struct queue *q, const Wire__EndedJob *w)
+{
+	const uint64_t most = limit_of(s, w) - finished_job_bytes(w);
+
+	while (state_store_bytes(s) > most) {
+		struct queue *from = next_to_shed(s, q);
+
+		ASSERT(from->finished.jobs != NULL);
+		finished_shed(s, from,
+			MAX(state_store_bytes(s) - most, from->finished.bytes / SHED_PARTS));
+	}
+}
+
+/* Do the quotas of the store and of the sender's token have room? */
+static bool fits(const struct state *s, const struct queue *q, const Wire__EndedJob *w)
+{
 	const uint64_t bytes = finished_job_bytes(w);
 	struct payer p;
 
-	if (cmd->quota != 0 && state_store_bytes(s) + bytes > of_store) {
+	if (state_store_bytes(s) - displaceable_bytes(s, q) + bytes > limit_of(s, w)) {
 		return false;
 	}
 	return !state_payer(s, s->command, &p) || p.rights->quota == 0 ||
@@ -122,11 +169,12 @@ void finished_add(struct state *s, struct queue *q, const Wire__EndedJob *w, uin
 	}
 	job.id = public_id;
 	job.done_ms = steady_ms(s);
-	if (job.text.len > 0 && !fits(s, &job)) {
+	if (job.text.len > 0 && !fits(s, q, &job)) {
 		job.result = CORE_RESULT_NO_ROOM;
 		job.text.len = 0;
 	}
-	if (fits(s, &job)) {
+	if (fits(s, q, &job)) {
+		make_room(s, q, &job);
 		queue_touch(s, q);
 		insert(s, q, &job);
 	}
@@ -148,6 +196,7 @@ static void drop_first(struct state *s, struct queue *q)
 		f->shed_done_ms = w->done_ms;
 	}
 	f->bytes -= finished_job_bytes(w);
+	s->finished_bytes -= finished_job_bytes(w);
 	queue_charge(s, q, -(int64_t)finished_job_bytes(w));
 	TABLE_DROP(f->jobs, f->jobs);
 }

@@ -3,11 +3,12 @@
  *
  * The command that acknowledges a job also stores it, if there is room: an acknowledgement never
  * fails for its result. A job stays for the queue's present keep_results, and then until a command
- * of the leader drops it (core/queues/finish.c). Jobs are in memory, also beside a store.
+ * of the leader drops it (core/queues/finish.c). A new job displaces the oldest ones of the queue
+ * whose jobs take the most room. Jobs are in memory, also beside a store.
  *
  * Always true (state_check() asserts it):
  *   - a queue is in state->finished_due if, and only if, it has such jobs;
- *   - `bytes` is the sum over the jobs, and counts against quotas as the queue's messages do.
+ *   - `bytes` is the sum over the jobs, and is part of state_store_bytes().
  */
 #ifndef COORDFS_STATE_QUEUES_FINISHED_H
 #define COORDFS_STATE_QUEUES_FINISHED_H

@@ -358,7 +358,7 @@ static enum status push_refusal(
 	if (q == NULL && s->n_queues >= s->limits.queues_max) {
 		return ST_NO_SPACE;
 	}
-	if (cmd->quota != 0 && state_store_bytes(s) + queue_push_needs(cmd) > cmd->quota) {
+	if (cmd->quota != 0 && state_pinned_bytes(s) + queue_push_needs(cmd) > cmd->quota) {
 		return ST_NO_SPACE;
 	}
 	return q != NULL && !has_room(q, cmd) ? ST_FULL : ST_OK;

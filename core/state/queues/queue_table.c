@@ -118,6 +118,7 @@ void queue_remove(struct state *s, struct queue *q)
 		s->thin_snap->queues.at = q->next;
 	}
 	s->store_bytes -= q->tally.own;
+	s->finished_bytes -= q->finished.bytes;
 	tally_remove(&s->queue_names, &q->tally);
 	if (q->of != NULL) {
 		q->of->delayed = NULL;
@@ -198,4 +199,12 @@ uint64_t state_queues_created(const struct state *s)
 uint64_t state_store_bytes(const struct state *s)
 {
 	return s->store_bytes + s->value_bytes;
+}
+
+uint64_t state_pinned_bytes(const struct state *s)
+{
+	if (s->format < WIRE_FORMAT_SHED && !s->thin) { /* until then, a server tells clients 0 */
+		return state_store_bytes(s);
+	}
+	return state_store_bytes(s) - MIN(s->finished_bytes, s->store_bytes);
 }

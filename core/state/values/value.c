@@ -86,7 +86,7 @@ static void named_anew(struct state *s, struct value *v)
 static bool is_full(const struct state *s, uint64_t quota)
 {
 	return s->n_values >= s->limits.values_max ||
-	       (quota != 0 && state_store_bytes(s) + VALUE_OVERHEAD > quota);
+	       (quota != 0 && state_pinned_bytes(s) + VALUE_OVERHEAD > quota);
 }
 
 /* Make the new value `v` a symbolic link to `to`. */

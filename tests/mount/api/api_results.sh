@@ -88,17 +88,21 @@ an_ack_is_not_refused_for_a_field_like_result() {
 a_full_store_keeps_no_job_from_being_done() {
 	local first
 	ctl queue set --keep-results 1h large
-	first=$(id_in ask 1 push large '"messages":["a","b","c"]')
+	first=$(id_in ask 1 push large '"messages":["a","b","c","d"]')
 	settle 2 ack large "\"result\":\"$(text 1000000)\""
 	settle c1 ack large "\"result\":\"$(text 500000)\""
 	wait_until 20 answers_now 200 '.left == 0' results 1 large "$first" "$first"
 	wait_until 20 answers_now 200 '.jobs[0].result | length == 500000' results c1 large $((first + 1)) $((first + 1))
+	answers 200 '.left == 1 and (.jobs[0] | .result_cut and (.result | length == 960 * 1024))' results c1 large "$first" $((first + 1))
+	settle 3 ack large "\"result\":\"$(text 900000)\""
+	answers 200 '.jobs[0].result | length == 900000' results 1 large $((first + 2)) $((first + 2))
+	answers 200 '.jobs[0].no_result == "no_room"' results 1 large "$first" "$first"
+	answers 200 .id ask 1 push other "\"message\":\"$(text 900000)\""
+	answers 200 .id ask 1 push other "\"message\":\"$(text 900000)\""
+	answers 507 .error ask 1 push other "\"message\":\"$(text 900000)\""
 	settle 3 ack large "\"result\":\"$(text 500000)\""
-	answers 200 '.jobs[0].no_result == "no_room"' results 1 large $((first + 2)) $((first + 2))
-	answers 200 '.left == 2 and (.jobs[0] | .result_cut and (.result | length == 960 * 1024))' results c1 large "$first" $((first + 2))
-	answers 507 .error ask 1 push large "\"message\":\"$(text 700000)\""
+	answers 200 '.jobs[0].no_result == "no_room"' results 1 large $((first + 3)) $((first + 3))
 	answers 200 . ask 1 delete large
-	answers 200 .id ask 1 push other "\"message\":\"$(text 700000)\""
 	answers 200 . ask 1 delete other
 }
 

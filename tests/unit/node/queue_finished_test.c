@@ -226,6 +226,34 @@ static void the_oldest_jobs_make_room_for_new_ones(void **state)
 	assert_int_equal(ended(w, ids[10]).result.state, CORE_RESULT_WHOLE);
 }
 
+static void finished_jobs_refuse_neither_a_burst_of_results_nor_a_large_message(void **state)
+{
+	struct world *w = *state;
+	char text[3000] = "";
+	struct one jobs[6];
+	uint64_t last = 0;
+
+	memset(text, 'x', sizeof text - 1);
+	for (uint64_t node = 1; node <= 3; node++) {
+		node_at(w, node)->o.store_quota = 4000;
+	}
+	start_client(w, 4, 1);
+	for (size_t i = 0; i < ARRAY_SIZE(jobs); i++) {
+		push(w, 1, "job");
+		last = take(w, &jobs[i]);
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(jobs); i++) {
+		ack_with(w, &jobs[i], text, 1000);
+	}
+	pass(w, 1000);
+	assert_int_equal(ended(w, last).result.state, CORE_RESULT_WHOLE);
+	assert_in_range(state_store_bytes(node_at(w, 4)->state), 2000, 3500);
+	assert_int_equal(state_pinned_bytes(node_at(w, 4)->state), 0);
+	push(w, 1, text);
+	pass(w, 500);
+	assert_int_equal(ended(w, last).result.state, CORE_RESULT_NO_ROOM);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown_nodes)
 
 int main(void)
@@ -239,6 +267,7 @@ int main(void)
 		TEST(a_job_without_a_result_counts_against_the_token_of_its_worker),
 		TEST(a_job_that_is_put_off_has_not_failed),
 		TEST(the_oldest_jobs_make_room_for_new_ones),
+		TEST(finished_jobs_refuse_neither_a_burst_of_results_nor_a_large_message),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
