@@ -25,7 +25,7 @@ core_sources += files('queues/ack.c', 'queues/count.c', 'queues/delivery.c',
   'queues/inherited_pops.c', 'queues/sync.c')
 core_sources += files('queues/batch.c', 'queues/ended.c', 'queues/machines.c', 'queues/purge.c', 'queues/retries.c')
 core_sources += files('queues/pop_end.c', 'queues/pop_events.c', 'queues/pop_given.c', 'queues/pop_held.c',
-  'queues/pop_return.c', 'queues/pop_want.c')
+  'queues/pop_last_run.c', 'queues/pop_return.c', 'queues/pop_want.c')
 core_sources += files('queues/finish.c', 'queues/lost_runs.c', 'queues/page_ended.c', 'queues/rate.c')
 core_sources += files('queues/forward.c', 'queues/leased.c', 'queues/leased_expiry.c', 'queues/timers.c', 'queues/workers.c')
 core_sources += files('cache/bytes.c', 'cache/caches.c', 'cache/client_lists.c', 'cache/hold.c', 'cache/home.c', 'cache/image.c',

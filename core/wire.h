@@ -82,6 +82,8 @@
 #define WIRE_FORMAT_LONG_LEASES 10u
 /* Of keys of pushes that end with their queue. */
 #define WIRE_FORMAT_KEYS_OF_QUEUES 10u
+/* Of last deliveries that are logged before they begin. */
+#define WIRE_FORMAT_LAST_RUNS 10u
 /* Of finished jobs that are dropped for room. */
 #define WIRE_FORMAT_SHED 10u
 /* Of rates with RATE_DAILY. */

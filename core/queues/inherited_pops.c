@@ -59,6 +59,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 	to->avoids = p->avoids;
 	to->machine = p->worker.machine;
 	to->spared = p->spared;
+	to->last_run = p->last_run;
 	to->put_off = p->put_off;
 	to->finished = p->finished != NULL ? &p->finished->wire : NULL;
 	to->first = p->first;
@@ -98,6 +99,7 @@ static void pop_take_over(struct node *n, const Wire__SavedPop *from)
 	p->avoids = from->avoids;
 	p->worker.machine = from->machine;
 	p->spared = from->spared;
+	p->last_run = from->last_run;
 	p->put_off = from->put_off;
 	if (from->finished != NULL) {
 		pop_set_finished(n, p, finished_job_new(from->finished));

@@ -63,6 +63,7 @@
 #include "core/cache/caches.h"
 #include "core/queues/queues.h"
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 
 struct store_fetch;
@@ -147,6 +148,8 @@ struct core_pop {
 	bool avoids;     /* FAILING, and retries prefer other machines */
 	bool spared;     /* FAILING, and the message goes to the end of the queue */
 	bool put_off;    /* FAILING, but no failure is counted */
+	bool last_run;   /* from GIVEN on: see pop_last_run.c */
+	uint64_t last_run_seq; /* GIVEN: of its command */
 	size_t leaving_bytes;
 	uint64_t change;    /* ENDING: caches_last_change() at the ack */
 	uint64_t acked_ms;  /* ENDING */
@@ -680,6 +683,10 @@ void lost_runs_tick(struct node *n);
 /* Fill `held->lost`, which the caller frees. */
 void lost_runs_list(const struct node *n, uint64_t owner, Wire__QueueHeld *held);
 void lost_runs_shutdown(struct node *n);
+/* Fail the last run of this message, which the log has as lost, unless a consumer has it. */
+void lost_run_fail(struct node *n, struct owned_queue *o, const struct message *m);
+/* The same for all such messages of this owner, as no consumer may ask for them. */
+void lost_runs_fail_logged(struct node *n);
 void lost_run_adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w);
 
 /* machines.c */

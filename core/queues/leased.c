@@ -78,11 +78,14 @@ static void give_back(struct node *n, const struct leased_ids *of)
 }
 
 /* The owner must not take the messages back before it has applied the command. */
-static void end_pops(struct node *n, struct core_pop *p)
+static void end_pops(struct node *n, struct core_pop *p, bool is_taken)
 {
 	for (struct core_pop *next; p != NULL; p = next) {
 		next = core_pop_split(p);
 		if (p->state == POP_HELD) {
+			if (!is_taken) {
+				pop_withdraw_last_run(n, p);
+			}
 			pop_give_back(n, p->queue, p->number, state_index(n->state));
 		}
 		pop_remove(n, p);
@@ -95,7 +98,7 @@ static void taken(struct node *n, void *arg, const struct command *c)
 
 	DL_DELETE(n->queues->takings, t);
 	if (c->status != ST_TIMEOUT) { /* else the log may yet apply it; the node is stopping */
-		end_pops(n, t->pop);
+		end_pops(n, t->pop, c->status == ST_OK);
 	}
 	if (t->done != NULL) {
 		t->done(t->arg, c->status);

@@ -5,6 +5,8 @@
  * session, and with it its records. So the consumer's node adds such deliveries to its lists for a
  * while, and a new owner fails them before it gives their messages again. A node that stops sends
  * no further list, so it submits the failures itself. The log counts an attempt only once.
+ *
+ * A last run needs none of these processes to survive, as the log has it: see pop_last_run.c.
  */
 #include "core/queues/internal.h"
 
@@ -117,4 +119,35 @@ void lost_run_adopt(struct node *n, uint64_t from, const Wire__QueueHeldPop *w)
 	delivery_enter(n, d);
 	owned_mark_dirty(n, d->of);
 	delivery_trace(n, d, "queue.ended");
+}
+
+void lost_run_fail(struct node *n, struct owned_queue *o, const struct message *m)
+{
+	struct delivery *d = delivery_by_id(n, m->id);
+
+	if (d != NULL && (d->state == DELIVERY_FLIES || d->state == DELIVERY_ENDED)) {
+		return;
+	}
+	if (d != NULL) {
+		delivery_forget(n, d);
+	}
+	d = delivery_new(n, 0, 0, o->queue, DELIVERY_ENDED);
+	d->id = m->id;
+	d->attempt = m->deliveries + 1;
+	delivery_enter(n, d);
+	owned_mark_dirty(n, o);
+	delivery_trace(n, d, "queue.ended");
+}
+
+void lost_runs_fail_logged(struct node *n)
+{
+	for (const struct last_run *r = state_lost_last_runs(n->state); r != NULL; r = r->next) {
+		const uint64_t queue = r->queue->serial;
+		struct message m;
+
+		if (queue_owner(n, queue) == n->o.raft.id && queue_message(r->queue, r->id, &m) &&
+			owned_get(n, queue)->ready) {
+			lost_run_fail(n, owned_get(n, queue), &m);
+		}
+	}
 }

@@ -252,8 +252,8 @@ static void free_key(struct node *n, struct owned_queue *o, const struct message
 	}
 }
 
-/* false: the next message may be held elsewhere, is damaged, has its key yet or awaits the log for
- * the rate, or it is not certain yet that there is none. */
+/* false: the next message may be held elsewhere, is damaged, has lost its last run, has its key yet
+ * or awaits the log for the rate, or it is not certain yet that there is none. */
 static bool serve(struct node *n, struct owned_queue *o)
 {
 	const struct queue *q = state_queue_of_serial(n->state, o->queue);
@@ -275,6 +275,11 @@ static bool serve(struct node *n, struct owned_queue *o)
 		}
 		if (!reserved && is_doubtful(n, o, &m)) {
 			run_end(n, &run);
+			return false;
+		}
+		if (last_run_is_lost(q, m.id)) {
+			run_end(n, &run);
+			lost_run_fail(n, o, &m);
 			return false;
 		}
 		if (d == NULL) {
@@ -809,6 +814,7 @@ void owner_tick(struct node *n)
 	while ((first = n->queues->timeouts) != NULL && first->key <= n->now_ms) {
 		end_overdue(n, CONTAINER_OF(first, struct owned_queue, timeout));
 	}
+	lost_runs_fail_logged(n);
 	machines_forget(n, n->now_ms);
 }
 

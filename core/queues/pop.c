@@ -141,6 +141,7 @@ void pop_ask(struct node *n, struct core_pop *p)
 	pop_unnumber(n, p);
 	p->state = POP_QUEUED;
 	p->id = 0;
+	p->last_run = false;
 	pop_plan_timeout(n, p);
 	pop_work_add(n, p);
 }

@@ -4,6 +4,7 @@
  *   pop.c         the record of a pop: its number, its lists and its answer
  *   pop_want.c    begins pops, and asks the owners for messages
  *   pop_given.c   receives a message, and fetches its bytes from the store
+ *   pop_last_run.c  logs the last delivery of a message before it begins
  *   pop_held.c    what a front-end reads and sets of a message in flight
  *   pop_return.c  tells owners what needs no log entry
  *   pop_end.c     acks and failures
@@ -45,6 +46,12 @@ void pop_ask_row(struct node *n, struct core_pop *p);
 void pop_look_for_message(struct node *n, struct core_pop *p);
 /* Return messages whose bytes take too long. No front-end has seen them. */
 void pops_return_late(struct node *n);
+
+/* pop_last_run.c */
+/* May a worker see the message, which this node has? false: ask again in the next turn. */
+bool pop_may_begin(struct node *n, struct core_pop *p);
+/* The message goes back without a failure. */
+void pop_withdraw_last_run(struct node *n, const struct core_pop *p);
 
 /* pop_held.c */
 bool pop_is_damaged(const struct node *n, const struct core_pop *p);

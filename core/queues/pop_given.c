@@ -60,8 +60,8 @@ void pop_look_for_message(struct node *n, struct core_pop *p)
 	struct message m;
 
 	if (pop_message(n, p, &m)) {
-		pop_work_done(n, p);
 		if (is_stored(&m.stored) && p->bytes == NULL) {
+			pop_work_done(n, p);
 			p->fetch = store_fetch(n, &m.stored, m.len, fetched, p);
 			if (p->fetch == NULL) {
 				pop_withdraw(n, p);
@@ -72,6 +72,10 @@ void pop_look_for_message(struct node *n, struct core_pop *p)
 			}
 			return;
 		}
+		if (!pop_may_begin(n, p)) {
+			return;
+		}
+		pop_work_done(n, p);
 		p->state = POP_HELD;
 		if (!n->o.client) {
 			p->public_id =

@@ -53,6 +53,7 @@ void pop_tell_start(struct node *n, const struct core_pop *p)
 void pop_withdraw(struct node *n, const struct core_pop *p)
 {
 	if (p->state == POP_WANTS || p->state == POP_GIVEN || p->state == POP_HELD) {
+		pop_withdraw_last_run(n, p);
 		tell_owner(n,
 			&(struct pop_return){
 				.queue = p->queue, .pop = p->number, .unseen = pop_is_unseen(p)});

@@ -204,6 +204,8 @@ struct state {
 	struct leased_message *leased;          /* by public id; owned by their queues */
 	struct leased_account *leased_accounts; /* uthash; owned */
 
+	struct last_run *last_runs, *lost_last_runs; /* utlists; borrowed from their queues */
+
 	uint64_t finished_bytes;        /* the part of store_bytes that finished jobs take */
 	struct heap_node *finished_due; /* queues with finished jobs, by the time to drop some */
 	struct finished_job *discarded; /* owned; by hh.next: those of removed queues */

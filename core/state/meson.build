@@ -32,6 +32,7 @@ core_sources += files(
   'queues/delay.c',
   'queues/finished.c',
   'queues/label.c',
+  'queues/last_run.c',
   'queues/leased.c',
   'queues/message.c',
   'queues/push_keys.c',

@@ -11,6 +11,7 @@
 
 #include "include/coordfs/ranges.h"
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "core/state/scratch.h"
@@ -637,6 +638,10 @@ static int restore_record(struct state_restore *r, const Wire__SnapRecord *w)
 	case WIRE__SNAP_RECORD__RECORD_MESSAGES:
 		return advance(r, RESTORE_LOCKS) && !r->state->thin
 			       ? queue_restore_messages(r->state, w->messages)
+			       : -EBADMSG;
+	case WIRE__SNAP_RECORD__RECORD_LAST_RUN:
+		return advance(r, RESTORE_LOCKS) && last_run_restore(r->state, w->last_run)
+			       ? 0
 			       : -EBADMSG;
 	case WIRE__SNAP_RECORD__RECORD_LEASED_MESSAGE:
 		return advance(r, RESTORE_LOCKS) && leased_restore(r->state, w->leased_message)

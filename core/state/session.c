@@ -5,6 +5,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/plant.h"
+#include "core/state/queues/last_run.h"
 
 struct session *session_find(const struct state *s, uint64_t id)
 {
@@ -71,6 +72,7 @@ static void session_gone(struct state *s, struct session *old, enum session_even
 {
 	lock_drop_session(s, old, NULL);
 	values_drop_session(s, old);
+	last_runs_lose(s, old->id);
 	member_find(s, old->node)->session = NULL;
 	HASH_DELETE(hh, s->sessions_by_id, old);
 	DL_DELETE(s->sessions, old);
@@ -160,6 +162,7 @@ static void session_resume(
 	} else {
 		lock_drop_session(s, live, open);
 		values_drop_session(s, live);
+		last_runs_lose(s, live->id);
 		outcomes_seen(live, UINT64_MAX); /* the process that asked has ended */
 		live->last_seq = 0;
 	}

@@ -18,6 +18,7 @@
 #include "daemon/disk/identity.h"
 #include "daemon/disk/restore_index.h"
 #include "core/state/leases/cluster_lease.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 #include "core/state/state.h"
 #include "core/wire.h"
@@ -311,6 +312,7 @@ int backup_restore(const char *file, const char *dir, const char *addr, uint64_t
 	}
 	if (rc == 0) {
 		end_leases(s);
+		last_runs_excuse(s);
 		end_sessions(s);
 		state_drop_ephemeral(s);
 		state_set_restored(s, clock_unix_ms());

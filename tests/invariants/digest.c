@@ -7,6 +7,7 @@
  */
 #include "core/state/internal.h"
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 #include "tests/invariants/invariants.h"
@@ -143,6 +144,16 @@ static void add_leased(uint64_t *h, const struct queue *q)
 	}
 }
 
+static void add_last_runs(uint64_t *h, const struct queue *q)
+{
+	for (const struct last_run *r = q->last_runs; r != NULL; r = r->hh.next) {
+		add(h, r->id);
+		for (size_t i = 0; i < r->n_sessions; i++) {
+			add(h, r->sessions[i]);
+		}
+	}
+}
+
 static void add_finished(uint64_t *h, const struct queue *q)
 {
 	for (const struct finished_job *j = q->finished.jobs; j != NULL; j = j->hh.next) {
@@ -179,6 +190,7 @@ static void add_queue(uint64_t *h, const struct queue *q, bool thin)
 	}
 	if (!thin) {
 		add_leased(h, q);
+		add_last_runs(h, q);
 		add_finished(h, q);
 		add(h, q->gives_until_ms);
 	}

@@ -4,6 +4,7 @@
 #include "core/state/backlog/backlog_internal.h"
 #include "core/state/internal.h"
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 #include "tests/invariants/invariants.h"
 
@@ -118,6 +119,14 @@ static void leased_check(const struct state *s, const struct queue *q)
 	}
 }
 
+static void last_runs_check(const struct queue *q)
+{
+	for (const struct last_run *r = q->last_runs; r != NULL; r = r->hh.next) {
+		ASSERT(r->queue == q);
+		ASSERT(r->prev != NULL);
+	}
+}
+
 static void leased_accounts_check(const struct state *s)
 {
 	size_t n = 0;
@@ -132,6 +141,7 @@ static void leased_accounts_check(const struct state *s)
 size_t queue_table_check(const struct state *s)
 {
 	const struct queue *q;
+	uint64_t finished = 0;
 	uint64_t bytes = 0;
 	size_t n = 0;
 
@@ -143,6 +153,7 @@ size_t queue_table_check(const struct state *s)
 			retries_check(q);
 			labels_check(q);
 			leased_check(s, q);
+			last_runs_check(q);
 		}
 		ASSERT((q->of != NULL ? queue_name_is_delayed : queue_name_is_valid)(
 			q->name, q->name_len));
@@ -157,6 +168,7 @@ size_t queue_table_check(const struct state *s)
 		bytes += q->messages.bytes + q->messages.depth * QUEUE_MESSAGE_OVERHEAD;
 		bytes += q->label_bytes + q->finished.bytes;
 		finished_check(s, q);
+		finished += q->finished.bytes;
 		ASSERT(q->tally.own == q->messages.bytes + q->label_bytes + q->finished.bytes +
 					       q->messages.depth * QUEUE_MESSAGE_OVERHEAD);
 		n++;
@@ -165,6 +177,7 @@ size_t queue_table_check(const struct state *s)
 	ASSERT(HASH_COUNT(s->queues_by_name) == n);
 	ASSERT(HASH_CNT(hh_serial, s->queues_by_serial) == n);
 	ASSERT(bytes == s->store_bytes || s->thin);
+	ASSERT(finished == s->finished_bytes || s->thin);
 	ASSERT(bytes == tally_total(s->queue_names));
 	ASSERT(s->snap != NULL || s->removed_queues == NULL);
 	return n;

@@ -96,6 +96,8 @@ static bool has_needs(const struct state *s, const Wire__Command *cmd)
 		q = queue_of_serial(s, cmd->queue_ack->queue);
 		return (has_ids(q, cmd->queue_ack->ids, cmd->queue_ack->n_ids) &&
 			       has_ids(q, cmd->queue_ack->due, cmd->queue_ack->n_due) &&
+			       has_ids(q, &cmd->queue_ack->last_run,
+				       cmd->queue_ack->last_run != 0) &&
 			       has_ids(q, cmd->queue_ack->starting, cmd->queue_ack->n_starting)) ||
 		       STATE_PLANTED(PLANT_STATE_DAMAGE_NOT_AWAITED);
 	case WIRE__COMMAND__OP_QUEUE_FAIL:

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "include/coordfs/share.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 
 Wire__QueueWorker *worker_pack(const struct core_worker *worker, Wire__QueueWorker *w)
@@ -191,6 +192,7 @@ static enum status take(struct state *s, struct queue *q, const Wire__QueueLease
 		m.attempt = cmd->attempts[i];
 		if (queue_leased(q, m.id) == NULL) { /* else the list has it twice */
 			insert(s, account, &m);
+			last_run_clear(s, q, m.id);
 			queue_tell(s, &(struct queue_event){
 					      .kind = QUEUE_LEASED, .queue = q, .id = m.id});
 		}

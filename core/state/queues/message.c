@@ -11,6 +11,7 @@
  */
 #include "core/state/internal.h"
 
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 
 #define SLOTS_MIN 4u
@@ -597,6 +598,7 @@ static void uncount(struct state *s, struct queue *q, uint64_t id, size_t len)
 	retry_clear(q, id);
 	label_clear(s, q, id);
 	leased_clear(s, q, id);
+	last_run_clear(s, q, id);
 	q->messages.depth--;
 	q->messages.bytes -= len;
 	queue_charge(s, q, -(int64_t)(len + QUEUE_MESSAGE_OVERHEAD));
@@ -655,6 +657,7 @@ static void remove_unread(struct state *s, struct queue *q, size_t at)
 		label_clear(s, q, c->base + c->copy->noted[i]);
 	}
 	leased_clear_range(s, q, chunk_first_id(c), chunk_last_id(c));
+	last_runs_clear_range(s, q, chunk_first_id(c), chunk_last_id(c));
 	m->depth -= c->n;
 	m->bytes -= c->live;
 	queue_charge(s, q, -(int64_t)(c->live + c->n * (uint64_t)QUEUE_MESSAGE_OVERHEAD));

@@ -6,6 +6,7 @@
 #include "core/state/access.h"
 #include "core/state/plant.h"
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 #include "core/state/queues/push_keys.h"
 
@@ -524,6 +525,7 @@ static enum status ack(struct state *s, const Wire__QueueAck *cmd)
 	}
 	delays_end(s, q, cmd);
 	free_keys(s, q, cmd);
+	last_run_apply(s, q, cmd);
 	if (cmd->expire && s->command->limited_by == 0) {
 		finished_expire(s, q);
 	}
@@ -636,6 +638,7 @@ static enum status fail(struct state *s, const Wire__QueueFail *cmd)
 					       : state_session(s, s->command->session)->node);
 		}
 		leased_clear(s, q, e.id);
+		last_run_clear(s, q, e.id);
 		if (e.dead) {
 			bury(s, q, e.id);
 		} else {

@@ -2,8 +2,9 @@
  * queue.h - one queue: its messages, in order, and its attributes.
  *
  * All of this is in the log and survives any crash. Which consumer has which message in hand is not
- * in the log (core/queues/owner.c), except under a lease (leased.h): for the state, a message waits
- * until it is acknowledged, is moved to the dead letters, or goes with its queue.
+ * in the log (core/queues/owner.c), except under a lease (leased.h) and for a last run
+ * (last_run.h): for the state, a message waits until it is acknowledged, is moved to the dead
+ * letters, or goes with its queue.
  *
  * A queue is created by its first push or by an explicit command. It is identified by its serial,
  * since its name may change; only users refer to it by name. A push is one command: all its
@@ -186,6 +187,7 @@ struct queue {
 	struct label *labels;  /* uthash, by id; owned */
 	struct label *labels_by_public_id;
 	struct leased_message *leased; /* uthash, by id; owned */
+	struct last_run *last_runs;    /* likewise */
 	struct label *labels_by_key;   /* those with a key, except in dead letters */
 	uint64_t n_retrying;           /* delays of messages that were delivered */
 	uint64_t n_retried;   /* such delays that this process has seen end: not replicated */

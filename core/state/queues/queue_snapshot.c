@@ -8,6 +8,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 
 static void summarize(const struct state *s, const struct queue *q, Wire__QueueSummary *w)
@@ -67,6 +68,7 @@ void snapshot_put_queue(struct state_snapshot *snap, struct queue *q, struct wir
 	free(removals.bounds);
 	if (!snap->thin) {
 		leased_put(snap, q, out);
+		last_runs_put(snap, q, out);
 	}
 	SNAP_DONE(snap, q);
 }

@@ -4,6 +4,7 @@
 #include "core/state/internal.h"
 
 #include "core/state/queues/finished.h"
+#include "core/state/queues/last_run.h"
 #include "core/state/queues/leased.h"
 
 bool queue_name_is_valid(const void *name, size_t len)
@@ -101,6 +102,7 @@ static void queue_free(struct state *s, struct queue *q)
 	retries_fini(q);
 	labels_fini(q);
 	TABLE_FREE(q->leased);
+	last_runs_fini(q);
 	free(q->removals.ranges);
 	free(q->name);
 	free(q);
@@ -113,6 +115,7 @@ void queue_remove(struct state *s, struct queue *q)
 
 	queue_touch(s, q);
 	leased_clear_range(s, q, 0, UINT64_MAX);
+	last_runs_clear_range(s, q, 0, UINT64_MAX);
 	heap_remove(&s->finished_due, &q->finished.due);
 	if (s->thin_snap != NULL && s->thin_snap->queues.at == q) {
 		s->thin_snap->queues.at = q->next;

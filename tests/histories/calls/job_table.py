@@ -16,6 +16,7 @@ FATES = dict(
     sigkill=("dead", "dead", "dead", "dead", "dead"),
     sigterm=("dead", "waiting", "waiting", "waiting", "waiting"),
     stop=("dead", "dead", "done", "dead", "done"),
+    shutdown=("dead", "dead", "done", "dead", "done"),  # of the whole cluster
     outage=("dead", "dead", "done", "dead", "done"),
     restore=("waiting", "waiting", "waiting", "waiting", "waiting"),
     removal=("waiting", "waiting", "waiting", "waiting", "waiting"),  # the same push, to a new queue of that name

@@ -54,6 +54,17 @@ a_stop_of_coordd_counts_unless_the_job_has_a_lease() {
 }
 
 # Checks J7, J9.
+a_stop_of_the_cluster_counts_unless_the_job_has_a_lease() {
+	begin shutdown
+	mc stop 3
+	mc stop 2
+	mc stop 1
+	mc up
+	wait_until 30 is_served
+	judge_at "$(socket 2)"
+}
+
+# Checks J7, J9.
 an_outage_counts_unless_the_job_has_a_lease() {
 	begin outage
 	mc pause 2
@@ -86,5 +97,6 @@ run_cases \
 	a_worker_that_is_stopped_does_not_count \
 	a_new_queue_of_the_same_name_starts_clean \
 	a_stop_of_coordd_counts_unless_the_job_has_a_lease \
+	a_stop_of_the_cluster_counts_unless_the_job_has_a_lease \
 	an_outage_counts_unless_the_job_has_a_lease \
 	a_restore_is_no_failure

@@ -365,6 +365,61 @@ static void a_retry_avoids_the_machine_and_not_the_node_that_served_it(void **st
 	assert_has(w, 2, &other, "job", 2);
 }
 
+static void restart_all(struct world *w)
+{
+	for (uint64_t id = 1; id <= 3; id++) {
+		crash(w, id);
+	}
+	for (uint64_t id = 1; id <= 3; id++) {
+		restart(w, id);
+	}
+	(void)settled_leader(w);
+}
+
+/* Checks J7. */
+static void a_last_run_outlasts_all_processes(void **state)
+{
+	struct world *w = *state;
+	struct one running[5], returned, next;
+
+	set_limit(w, 1);
+	start_client(w, 4, 1);
+	pass(w, 1000);
+	for (uint64_t id = 1; id <= 4; id++) {
+		is_busy(w, id, &running[id]);
+	}
+	push(w, 1, "returned");
+	take(w, 2, &returned);
+	give_back(w, 2, &returned);
+	a_while(w);
+	crash(w, 4);
+	restart_all(w);
+	pop(w, 1, &next);
+	pass(w, 30000);
+	assert_has(w, 1, &next, "returned", 1);
+	assert_int_equal(died(w), 4);
+}
+
+/* The commands of the first consumer reach the log after that of the second. */
+static void a_late_return_does_not_undo_the_next_run(void **state)
+{
+	struct world *w = *state;
+	const uint64_t slow = consumer(w, 0), leader = leader_of(w);
+	struct one first, second;
+
+	set_limit(w, 1);
+	push(w, leader, "job");
+	keep(w, slow, leader, WIRE__FRAME__BODY_PROPOSE);
+	waits(w, slow, &first);
+	interrupt_pop(w, slow, &first);
+	take(w, leader, &second);
+	assert_true(release(w, slow, leader) > 0);
+	a_while(w);
+	restart_all(w);
+	pass(w, 3000);
+	assert_int_equal(died(w), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -385,6 +440,8 @@ int main(void)
 		retries_test(an_outage_counts_the_runs_of_all_nodes),
 		retries_test(a_lost_run_holds_up_no_new_job_while_a_list_is_missing),
 		retries_test(an_owner_that_stops_counts_its_own_runs),
+		retries_test(a_last_run_outlasts_all_processes),
+		retries_test(a_late_return_does_not_undo_the_next_run),
 		retries_test(a_retry_avoids_the_machine_and_not_the_node_that_served_it),
 	};
 
