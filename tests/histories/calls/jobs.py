@@ -13,6 +13,8 @@ from calls.job_table import SETTINGS
 from calls.shell import FINAL, CommandError
 from rig.system import now, wait_until
 
+HOLD_JOBS_BACK = ("paused", "rate", "backoff")  # drawn only for the queue whose order and keys no rule checks
+
 
 def queues_of(mix):
     random = mix.random("queues")
@@ -21,10 +23,10 @@ def queues_of(mix):
         "single": dict(max_deliveries=5, backoff=random.choice([0, 0, 0.3])),  # has one worker
         "purged": dict(max_deliveries=random.choice([2, 5])),
     }
-    for settings in queues.values():  # the model needs to know none of these
-        for name in ("max_depth", "keep_taken", "max_backoff"):  # keep_results would take the output of a Shell
-            settings.update({name: SETTINGS[name]} if random.random() < 0.5 else {})
-    queues["purged"].update(rate=random.choice(["0", SETTINGS["rate"]]))
+    for queue, settings in queues.items():
+        for name in (name for name in SETTINGS if name not in settings):
+            if (queue == "purged" or name not in HOLD_JOBS_BACK) and random.random() < 0.4:
+                settings[name] = SETTINGS[name]
     return queues
 
 
@@ -61,7 +63,7 @@ class Producer(Caller):
         os.mkdir("cache/inputs")
         os.mkdir("cache/results")
         for queue, settings in queues_of(self.mix).items():
-            self.http("/queue/set", queue_name=queue, **settings)
+            self.http("/queue/set", queue_name=queue, **dict(settings, paused=False))
 
     def new_job(self):
         return f"{self.new_name()}.{self.one_of(good=9, poison=1)}.{self.random.choice([0, 0, 100, 100, 9000])}"
@@ -70,6 +72,8 @@ class Producer(Caller):
         queue = self.one_of(shared=5, single=2, purged=3)
         if queue == "purged" and self.chance(0.1):
             return self.purge(queue)
+        if queues_of(self.mix)[queue].get("paused") and self.machine.is_server and self.chance(0.2):
+            return self.pause(queue)
         way = self.one_of(file=4, packet=1, http=3, coordctl=0.5)
         key = f"key{int(now() / 3)}" if queue == "shared" and self.chance(0.25) else None
         delay = self.random.uniform(0.7, 2) if self.chance(0.5 if key else 0.35) else None
@@ -116,7 +120,13 @@ class Producer(Caller):
         if push.key or self.chance(0.5):
             self.coordctl("queue", "push", *options, push.queue, *texts)
         else:
-            self.coordctl("queue", "push", *options, push.queue, text="\n".join(texts))
+            end = "\n" if queues_of(self.mix)[push.queue].get("whole_lines") else ""
+            self.coordctl("queue", "push", *options, push.queue, text="\n".join(texts) + end)
+
+    def pause(self, queue):
+        self.http("/queue/set", queue_name=queue, paused=True)
+        time.sleep(self.random.uniform(0, 0.3))
+        self.http("/queue/set", queue_name=queue, paused=False)
 
     def purge(self, queue):
         with self.call("purge", queue=queue):
@@ -127,6 +137,7 @@ class Producer(Caller):
 
     def finish(self):
         for queue in queues_of(self.mix):
+            self.http("/queue/set", queue_name=queue, paused=False)
             with self.call("rest", queue=queue) as call:
                 call.jobs = [job_in(text) for text in drain(self, queue)]
             with self.call("deaths", queue=queue) as call:

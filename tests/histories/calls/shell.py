@@ -6,6 +6,7 @@ import subprocess
 
 FINAL = "final\n"
 GREETING = 'echo "started:$COORDFS_TOKEN:$COORDFS_DELIVERIES:$COORDFS_MESSAGE"; '
+BESIDE_STDOUT = ["sh", "-c", 'exec "$@" 8>&1', "sh"]  # `queue run` takes the output of a job for its result
 TRAPS = {"ends": "", "goes_on": "trap '' TERM; ", "exits_with_0": "trap 'exit 0' TERM; "}
 
 
@@ -19,10 +20,10 @@ class Shell:
     def __init__(self, supervisor, at_sigterm):
         self.socket, theirs = socket.socketpair()
         self.answers = self.socket.makefile()
-        script = TRAPS[at_sigterm] + GREETING + "sh <&1; exit $?"
+        script = "exec >&8 8>&-; " + TRAPS[at_sigterm] + GREETING + "sh <&1; exit $?"
         with theirs:
-            self.process = subprocess.Popen(
-                [*supervisor, "sh", "-c", script], stdin=subprocess.DEVNULL, stdout=theirs, stderr=subprocess.PIPE)
+            self.process = subprocess.Popen([*BESIDE_STDOUT, *supervisor, "sh", "-c", script],
+                                            stdin=subprocess.DEVNULL, stdout=theirs, stderr=subprocess.PIPE)
         self.said = None
 
     def __enter__(self):

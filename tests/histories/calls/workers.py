@@ -35,11 +35,11 @@ class Worker(Caller):
         else:
             getattr(self, f"work_{way}")()
 
-    def take(self, way):
-        return self.call("take", queue=self.queue, way=way)
+    def take(self, way, **fields):
+        return self.call("take", queue=self.queue, way=way, **fields)
 
     def settle(self, take, verdict, how):
-        return self.call("settle", take=take.id, jobs=take.jobs, verdict=verdict, how=how)
+        return self.call("settle", take=take.id, jobs=take.jobs, verdict=verdict, how=how, remote=take.remote)
 
     def work(self, take, write, renew=lambda: None):
         """Returns whether the jobs have succeeded, and then may write a result."""
@@ -50,7 +50,8 @@ class Worker(Caller):
             renew()
         if any(".poison." in job for job in take.jobs) or self.chance(0.1):
             return False
-        take.results = [job for job in take.jobs[:1] if not job.startswith("<") and self.chance(0.5)]
+        writers = [] if take.remote else take.jobs[:1]  # an ack by --url does not wait for the writes of this machine
+        take.results = [job for job in writers if not job.startswith("<") and self.chance(0.5)]
         self.run.recorder.save(take)
         for job in take.results:
             write(f"cache/results/{job}.{take.id}")
@@ -178,10 +179,11 @@ class Worker(Caller):
     def work_coordctl(self):
         words = ["queue", "run", "--once", "-w", 1, "--ttl", LEASE_S, "--dead", 65, self.queue]
         stop = self.random.choice([None] * 5 + [signal.SIGTERM] * 2 + [signal.SIGKILL])
+        remote = self.queue != "single" and self.draws_remote()
         with contextlib.ExitStack() as at_end:
-            with self.take("coordctl") as take:  # begins before coordctl, which may have its job at once
+            with self.take("coordctl", remote=remote) as take:  # begins before coordctl, which may have its job at once
                 take.jobs = []
-                shell = at_end.enter_context(self.shell_under(*words, at_sigterm=stop and "ends"))
+                shell = at_end.enter_context(self.shell_under(*words, at_sigterm=stop and "ends", remote=remote))
                 if not shell.starts():
                     return shell.must_end_with(0, 1, *[125] * (self.queue == "purged"))
                 take.update(jobs=[job_in(shell.variables["MESSAGE"])], deliveries=int(shell.variables["DELIVERIES"]))

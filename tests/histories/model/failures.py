@@ -9,7 +9,8 @@ def hidden_deliveries(h, job, until):
     """The excuses by which a delivery may have failed without a worker's learning of it. coordctl hides timeouts."""
     takes = [take for take in h.calls("take") if take["queue"] == job.push["queue"]]
     recent = [take for take in takes if take["began"] < until and job.push["began"] - LEASE_S < take.end]
-    return dict(J31=any(h.harmed(machine, job.push.began - 1, until) for machine in {take.machine for take in takes}),
+    machines = {take.machine for take in takes}.union(h.servers if any(take.remote for take in recent) else ())
+    return dict(J31=any(h.harmed(machine, job.push.began - 1, until) for machine in machines),
                 C3=any(take.error for take in recent),
                 C10=any(take.way == "coordctl" and h.in_failover(take.began, take.end + LEASE_S) for take in recent))
 

@@ -9,6 +9,11 @@ from history import DAEMON, FROZEN, KILLED, OUTAGE, PAUSED, SESSION, SLOW
 CLOCK_S = 0.3  # the cluster's time may differ by so much from the test's
 
 
+def is_harmed(h, take, began, ended):
+    """May a fault have met the worker, or the coordd that serves it?"""
+    return h.harmed(take.machine, began, ended) or bool(take.remote) and h.harmed_a_server(began, ended)
+
+
 class Job:
     def __init__(self, h, name, push):
         self.h, self.name, self.push = h, name, push
@@ -44,7 +49,7 @@ class Job:
 
     def is_late(self, take):
         """May its worker have learnt of the delivery only when that had ended, and the next worker had the job?"""
-        return any(self.h.harmed(take.machine, take.began, other.end) or self.is_overdue(take, other.end)
+        return any(is_harmed(self.h, take, take.began, other.end) or self.is_overdue(take, other.end)
                    for other in self.takes if take.began < other.end < take.end)
 
     def verdicts(self, *verdicts):
@@ -104,7 +109,7 @@ def early_ends(h, take, until):
     has_lapsed = take.promised and take.promised < until and not is_done
     return dict(J31=may_be_taken_back(h, take, until), J5=h.harmed(take.machine, *span, [KILLED]),
                 L22=has_lapsed or take.way == "coordctl" and h.harmed(take.machine, *span, [PAUSED, SLOW]),
-                C11=not is_settled(take) and h.harmed(take.machine, *span), C10=has_failed and h.in_failover(*span))
+                C11=not is_settled(take) and is_harmed(h, take, *span), C10=has_failed and h.in_failover(*span))
 
 
 def may_not_count(h, take):
@@ -114,4 +119,4 @@ def may_not_count(h, take):
         given = h.after_lease(take.machine, given, LEASE_S)
     elif take.settle.how == "close" and not take.settle.exited_at:
         given += CLOSED_S
-    return not take.settle.ok or h.harmed(take.machine, take.began, h.after_calm(take.machine, given, 1.5))
+    return not take.settle.ok or is_harmed(h, take, take.began, h.after_calm(take.machine, given, 1.5))

@@ -99,7 +99,7 @@ def a_job_ends_before_it_goes_back(h):
     """The command of `queue run` is killed before another worker gets its job, unless its machine is frozen."""
     for job in jobs_of(h):
         for n, take in (pair for pair in enumerate(job.takes) if pair[1].confirmed):
-            is_frozen = h.harmed(take.machine, take.began, take.confirmed, [FROZEN])
+            is_frozen = h.harmed(take.machine, take.began, take.confirmed, [PAUSED if take.remote else FROZEN])
             is_late = any(map(job.is_late, job.takes[n + 1:]))
             if h.judges(take, C12=job.may_be_doubled, L10=is_frozen, J17=is_late):
                 if any(again.end < take.confirmed for again in job.takes[n + 1:]):
@@ -145,10 +145,12 @@ def a_delay_is_kept(h):
 
 @rule()
 def a_key_is_in_the_queue_once(h):
-    """A push adds nothing while a job with its key is delayed, waiting or in flight."""
+    """A push adds nothing while a job with its key is delayed, waiting or, without free_key, in flight."""
     keyed = [job for job in jobs_of(h) if job.push.key and job.push.ok]
     for a, b in (pair for pair in itertools.permutations(keyed, 2) if pair[0].takes):
         take = a.takes[-1]
+        if a.settings.get("free_key") and a.push.began + (a.push.delay or 0) - CLOCK_S < b.push.end:
+            continue  # the owner frees the key at an unknown time before the take
         if a.push.key == b.push.key and a.push.end < b.push.began and take.settle and b.push.end < take.settle.began:
             is_late = a.is_overdue(take, b.push.end) or a.has_a_late_worker or b.has_a_late_worker
             is_doubled = a.may_be_doubled or b.may_be_doubled
