@@ -356,6 +356,7 @@ an_operator_lets_the_cluster_go_on_if_the_log_needs_lost_messages() {
 	appears 1 messages_lost 'lost messages jobs@dead: no node can read message'
 	wait_until "$PATIENCE" skips_all
 	count=$(jq -s 'map(.skipped) | add' "$work/skipped")
+	ctl_on 2 queue set jobs --max-deliveries 5 # with 1, each line would wait for a commit
 	cat "$(queue 2 jobs@batch@drain)" >>"$work/got"
 	expect_equal $((LINES_AT_FIRST / 4 - count)) "$(sort -n -u "$work/got" | wc -l)" "lines"
 	[ "$count" -le 1024 ]
