@@ -96,6 +96,8 @@ void core_pop_return(struct core *c, struct core_pop *p)
 		pop_assert_held(p);
 		if (!has_rate(n, p) || !retract_start(n, p)) {
 			pop_withdraw(n, p);
+		} else if (p->state == POP_HELD) {
+			pop_withdraw_last_run(n, p);
 		}
 		pop_remove(n, p);
 	}
