@@ -386,6 +386,23 @@ an_edit_since_the_backup_counts_after_a_restore() {
 	test ! -e old
 }
 
+a_miss_is_told_when_an_edit_finds_no_room() {
+	local -a small=("$BUILD/coordctl" --socket "$work/small/http.sock")
+	local size n=0
+	begin
+	(umask 077 && head -c 32 /dev/urandom | base64 >secret)
+	"$BUILD/coordd" --dir "$work/small" --id 1 --peers "1=127.0.0.1:$((port + 9))" --secret-file secret --http off --store-quota 1M &
+	write crontab CRONTAB_NAME=shop '# name: tick' '# grace: 5s' '@every 1s touch ran'
+	"${small[@]}" cron crontab 2>said &
+	wait_until 20 test -e ran
+	for size in 300000 60000 12000; do
+		while head -c $size /dev/zero | "${small[@]}" put "v$n"; do n=$((n + 1)); done
+	done
+	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: tick' '# grace: 1s' '@every 1s touch ran' "$(seq -f "$NEVER echo %g" 1000)"
+	wait_until 20 grep 'current@version: a limit' said
+	wait_until 30 grep -x 'tick missed' told
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -408,4 +425,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_miss_is_told_while_another_program_has_the_lock \
 	a_name_that_has_reached_one_machine_can_be_taken_back \
 	jobs_run_although_nobody_reads_the_messages \
-	an_edit_since_the_backup_counts_after_a_restore
+	an_edit_since_the_backup_counts_after_a_restore \
+	a_miss_is_told_when_an_edit_finds_no_room
