@@ -97,7 +97,10 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 
 	s->paused = paused;
 	s->held = false;
-	s->moved = s->moved && paused;
+	if (!paused) {
+		s->moved = false;
+		s->left_by = 0;
+	}
 	if (resumes && s->retry_at != 0) {
 		give_up(s);
 	}

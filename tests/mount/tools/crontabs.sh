@@ -403,6 +403,23 @@ a_miss_is_told_when_an_edit_finds_no_room() {
 	wait_until 30 grep -x 'tick missed' told
 }
 
+a_crontab_that_has_shared_a_job_can_take_its_name_back() {
+	begin
+	write a '# name: dump' "$NEVER touch shop" && write b '# name: dump' "$NEVER touch crm"
+	serve 1 a && serve 2 b
+	appears 3 cron_schedule 'crontab on n.: it shares a cron job'
+	sed -i 1iCRONTAB_NAME=shop a
+	wait_until 20 grep 'takes over the job dump' said1
+	stop 1 2
+	ctl cron forget shop/dump
+	sed -i 1d a
+	serve 1 a
+	wait_until 20 eval "ctl cron list | grep 'cron resume once-per-cron/dump'"
+	ctl cron resume once-per-cron/dump
+	start dump
+	wait_until 10 test -e shop
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -426,4 +443,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_name_that_has_reached_one_machine_can_be_taken_back \
 	jobs_run_although_nobody_reads_the_messages \
 	an_edit_since_the_backup_counts_after_a_restore \
-	a_miss_is_told_when_an_edit_finds_no_room
+	a_miss_is_told_when_an_edit_finds_no_room \
+	a_crontab_that_has_shared_a_job_can_take_its_name_back
