@@ -35,10 +35,10 @@ static uint32_t hash_of_job(const struct crontab *tab, const struct cron_job *jo
 	return hash;
 }
 
-/* The same text is a different line for another user. */
-static uint32_t hash_of_line(const struct crontab *tab, const struct cron_job *job)
+/* The same text is a different line for another user. All callers with a URL are one user. */
+static uint32_t hash_of_line(const struct cron_service *v, const struct cron_job *job)
 {
-	return hash_of_job(tab, job) ^ geteuid();
+	return hash_of_job(&v->tab, job) ^ (client_is_url(v->ctl->socket) ? UINT32_MAX : geteuid());
 }
 
 uint32_t cron_version_of(const struct crontab *tab)
@@ -68,7 +68,7 @@ void cron_post_copy(const struct cron_service *v, struct client *c)
 	(void)cJSON_AddNumberToObject(copy, "version", v->version);
 	for (size_t i = 0; i < v->tab.n_jobs && v->tab.prefix[0] == '\0'; i++) {
 		(void)cJSON_AddNumberToObject(
-			jobs, v->tab.jobs[i].is.name, hash_of_line(&v->tab, &v->tab.jobs[i]));
+			jobs, v->tab.jobs[i].is.name, hash_of_line(v, &v->tab.jobs[i]));
 	}
 	text = cJSON_PrintUnformatted(copy);
 	cron_post(c, v->copy, COPY, text);
@@ -81,7 +81,7 @@ static void find_shared(
 		const struct cron_job *job = &v->tab.jobs[i];
 		const cJSON *other = cJSON_GetObjectItemCaseSensitive(jobs, job->is.name);
 
-		if (other != NULL && cJSON_GetNumberValue(other) != hash_of_line(&v->tab, job)) {
+		if (other != NULL && cJSON_GetNumberValue(other) != hash_of_line(v, job)) {
 			(void)snprintf(f->shared, sizeof f->shared,
 				"%.400s: line %u is the job %s, and so is a different line on "
 				"%.64s",

@@ -420,10 +420,30 @@ a_crontab_that_has_shared_a_job_can_take_its_name_back() {
 	wait_until 10 test -e shop
 }
 
+the_local_user_does_not_count_with_a_url() {
+	local -a cron=(env -u COORDFS_SOCKET ./coordctl --url "http://127.0.0.1:$((port + 16))" cron)
+	[ "$(id -u)" = 0 ] || skip "not root"
+	begin
+	chmod a+x "$work" .
+	cp "$BUILD/coordctl" .
+	install -o 4711 -m 600 "$work/all" token
+	write a '# name: dump' "$NEVER true" && cp a b
+	"${cron[@]}" --token-file "$work/all" --machine n1 a &
+	services[1]=$!
+	setpriv --reuid 4711 --regid 4711 --clear-groups "${cron[@]}" --token-file token --machine n2 b &
+	services[2]=$!
+	wait_until 10 eval '[ "$(ctl ls once-per-cron | grep -c @copy)" = 2 ]'
+	sed -i 1iCRONTAB_NAME=shop a
+	wait_until 20 jobs_are shop/dump
+	stop 1 2
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
 	echo "work $(<"$work/team") $(grep -o 'lock:locks/cron\.shop\.\|write:cache/once-per-cron\.shop/' "$SOURCE/docs/cron.md" | xargs)" >"$work/tokens"
+	echo all-0123456789abcdef >"$work/all"
+	echo "work $(<"$work/all") lock:locks/cron write:cache/once-per-cron" >>"$work/tokens"
 )
 cluster_up 3 --http-token "$work/tokens"
 run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
@@ -444,4 +464,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	jobs_run_although_nobody_reads_the_messages \
 	an_edit_since_the_backup_counts_after_a_restore \
 	a_miss_is_told_when_an_edit_finds_no_room \
-	a_crontab_that_has_shared_a_job_can_take_its_name_back
+	a_crontab_that_has_shared_a_job_can_take_its_name_back \
+	the_local_user_does_not_count_with_a_url
