@@ -79,7 +79,7 @@ static void prepare(void *arg)
 	for (size_t i = 0; i < m->job->n_variables; i++) {
 		(void)putenv(m->service->tab.variables[i]);
 	}
-	(void)setenv("COORDFS_JOB", cron_short_name(m->job->is.name), 1);
+	(void)setenv("COORDFS_JOB", m->job->is.name, 1);
 	export_number("COORDFS_TIME", (uint64_t)m->time);
 	export_number("COORDFS_TOKEN", m->grant.token);
 	if (m->reason != NULL) {

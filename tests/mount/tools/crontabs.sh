@@ -326,7 +326,7 @@ a_miss_is_told_by_an_outdated_machine() {
 	ctl get once-per-cron.shop/tock | sed -E 's/,"missed":[0-9]+//' | ctl put once-per-cron.shop/tock # a slow run may have been told
 	wait_until 10 job_is shop/tock '.next + 2 < now'
 	serve 2 b
-	wait_until 20 grep -x 'tock missed' told
+	wait_until 20 grep -x 'shop/tock missed' told
 }
 
 a_miss_is_told_while_another_program_has_the_lock() {
@@ -400,7 +400,7 @@ a_miss_is_told_when_an_edit_finds_no_room() {
 	done
 	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: tick' '# grace: 1s' '@every 1s touch ran' "$(seq -f "$NEVER echo %g" 1000)"
 	wait_until 20 grep 'current@version: a limit' said
-	wait_until 30 grep -x 'tick missed' told
+	wait_until 30 grep -x 'shop/tick missed' told
 }
 
 a_crontab_that_has_shared_a_job_can_take_its_name_back() {
