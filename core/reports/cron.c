@@ -37,6 +37,10 @@ static const struct cron_mark marks[] = {
 		"its jobs also exist under its former CRONTAB_NAME, and may run twice",
 		"put the name back, or change it on all machines and forget the old jobs: see "
 		"`coordctl cron list`"},
+	{CRON_MARK_UNNAMED, PROBLEM_CRON_SCHEDULE,
+		"its jobs also exist in a crontab without a name, and may run twice",
+		"give that one the same CRONTAB_NAME, or another if it is a different crontab. If "
+		"its machines are gone, see `coordctl cron list`"},
 	{CRON_MARK_HELD, PROBLEM_CRON_SCHEDULE,
 		"a paused line was edited, so the new lines with its schedule are paused",
 		"decide for each with `coordctl cron resume NAME` or `coordctl cron pause NAME`: "

@@ -9,10 +9,12 @@
 #include <unistd.h>
 
 #include "ctl/cron/hash.h"
+#include "ctl/cron/record.h"
 #include "ctl/cron/service.h"
 
 #define COPY "@copy"
-#define HASH_BYTES 9 /* of "-HASH" */
+#define NAME_VARIABLE "CRONTAB_NAME=" /* a line is the same with and without it */
+#define HASH_BYTES 9                  /* of "-HASH" */
 #define DETAIL_BYTES 1024
 
 struct findings {
@@ -30,7 +32,9 @@ static uint32_t hash_of_job(const struct crontab *tab, const struct cron_job *jo
 	uint32_t hash = hash_on(cron_hash(job->command), job->input);
 
 	for (size_t i = 0; i < job->n_variables; i++) {
-		hash = hash_on(hash, tab->variables[i]);
+		if (strncmp(tab->variables[i], NAME_VARIABLE, strlen(NAME_VARIABLE)) != 0) {
+			hash = hash_on(hash, tab->variables[i]);
+		}
 	}
 	return hash;
 }
@@ -197,6 +201,53 @@ bool cron_was_shared(const struct cron_service *v, struct client *c, const char 
 		was_shared |= line != 0;
 	}
 	return was_shared;
+}
+
+/* Is this value the list (enrol.c) of another copy, with the job at the same path or as the same
+ * line? */
+static bool lists_line(const struct cron_service *v, struct client *c, const char *value,
+	const struct cron_job *job)
+{
+	const char *other = value + 1, *name = cron_short_name(job->is.name);
+	CLEANUP(json_freep) cJSON *list = NULL;
+	CLEANUP(freep) char *text = NULL;
+
+	if (value[0] != '@' || strlen(other) <= HASH_BYTES ||
+		strcmp(other, cron_short_name(v->copy)) == 0) {
+		return false;
+	}
+	if (!has_same_path(v, other)) {
+		return posted_line(c, other, name) == hash_of_line(v, job);
+	}
+	cron_need_answer(cron_peek(c, value, NULL, &text));
+	list = cJSON_Parse(text);
+	return cJSON_IsString(cJSON_GetObjectItemCaseSensitive(list, name));
+}
+
+bool cron_has_unnamed_twin(const struct cron_service *v, struct client *c, const cJSON *names,
+	const struct cron_job *job, struct cron_state *ret_twin)
+{
+	const cJSON *name = names->child;
+	CLEANUP(freep) char *text = NULL;
+
+	while (name != NULL && strcmp(name->valuestring, cron_short_name(job->is.name)) != 0) {
+		name = name->next;
+	}
+	if (name == NULL) {
+		return false;
+	}
+	cron_need_answer(cron_peek(c, name->valuestring, NULL, &text));
+	cron_record_parse(ret_twin, text);
+	if (ret_twin->from == 0 || cron_has_lost(v, ret_twin)) {
+		return false;
+	}
+	cJSON_ArrayForEach(name, names)
+	{
+		if (lists_line(v, c, name->valuestring, job)) {
+			return true;
+		}
+	}
+	return false;
 }
 
 bool cron_has_lost(const struct cron_service *v, const struct cron_state *s)

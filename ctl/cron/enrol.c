@@ -318,6 +318,25 @@ static void mark_job(const struct follower *f, const char *mark, const char *tex
 	cron_mark(f->client, f->service->copy, mark, detail);
 }
 
+static void mark_twin(const struct follower *f)
+{
+	const struct cron_service *v = f->service;
+	CLEANUP(json_freep) cJSON *names = cron_names(f->client, "");
+	const char *twin = NULL;
+	struct cron_state s;
+
+	cron_need_answer(names != NULL ? CRON_STORED : CRON_UNANSWERED);
+	for (size_t i = 0; i < v->tab.n_jobs && twin == NULL && !f->awaits_handover; i++) {
+		if (cron_has_unnamed_twin(v, f->client, names, &v->tab.jobs[i], &s)) {
+			twin = cron_short_name(v->tab.jobs[i].is.name);
+		}
+	}
+	mark_job(f, CRON_MARK_UNNAMED,
+		"a crontab without a name has its line too. If that is gone for good: coordctl "
+		"cron forget " CORE_CRON_DIR "/",
+		twin);
+}
+
 static void check_copies(struct follower *f)
 {
 	const struct cron_service *v = f->service;
@@ -342,6 +361,7 @@ static void check_copies(struct follower *f)
 	if (are_equal && !f->awaits_handover) {
 		retire_superseded(f, names);
 	}
+	mark_twin(f);
 }
 
 /* Wait for a while until the announcements have another version; "": do not wait. */

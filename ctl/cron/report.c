@@ -150,7 +150,8 @@ static void print_if_mark(struct client *c, const char *name)
 {
 	static const char *const marks[] = {CRON_MARK_UNSENT, CRON_MARK_UNREADABLE,
 		CRON_MARK_DIFFERS, CRON_MARK_SHARED, CRON_MARK_OUTDATED, CRON_MARK_MOVED,
-		CRON_MARK_FOREIGN, CRON_MARK_HELD, CRON_MARK_RENAMED, CRON_MARK_REFUSED};
+		CRON_MARK_FOREIGN, CRON_MARK_HELD, CRON_MARK_RENAMED, CRON_MARK_UNNAMED,
+		CRON_MARK_REFUSED};
 
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
 		CLEANUP(freep) char *text = NULL, *title = NULL;

@@ -62,6 +62,10 @@ void cron_post_copy(const struct cron_service *v, struct client *c);
 bool cron_compare_copies(const struct cron_service *v, struct client *c, const cJSON *names);
 /* Before the crontab had its name, has it shared this job with a different line at another path? */
 bool cron_was_shared(const struct cron_service *v, struct client *c, const char *job);
+/* Is this line of a named crontab still a job of a copy without the name? That may also be another
+ * team's crontab, so it is not taken over. `names` are those without a prefix. */
+bool cron_has_unnamed_twin(const struct cron_service *v, struct client *c, const cJSON *names,
+	const struct cron_job *job, struct cron_state *ret_twin);
 /* Has another job taken this one over, as far as this crontab is concerned? */
 bool cron_has_lost(const struct cron_service *v, const struct cron_state *s);
 /* Remove what this machine has posted before the crontab had its name. */

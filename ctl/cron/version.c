@@ -269,6 +269,25 @@ static void hold_edits(const struct claim *k, const struct cron_line *old, struc
 	}
 }
 
+/* The same if the crontab's name first reaches a machine that has not had the paused line. */
+static void hold_twins(const struct claim *k, struct cron_lines after)
+{
+	CLEANUP(json_freep) cJSON *names = cron_names(k->client, "");
+	struct cron_state s;
+
+	cron_need_answer(names != NULL ? CRON_STORED : CRON_UNANSWERED);
+	for (size_t i = 0; i < after.n; i++) {
+		const struct cron_job *job = &k->service->tab.jobs[i];
+
+		if (after.at[i].partner == NULL &&
+			cron_has_unnamed_twin(k->service, k->client, names, job, &s) && s.paused &&
+			cron_update(k->client, &(struct cron_edit){job->is.name}, hold, &s) !=
+				CRON_STORED) {
+			ctl_end(CTL_FAILED);
+		}
+	}
+}
+
 static void assign_jobs(const struct claim *k, const cJSON *current, cJSON *next)
 {
 	const struct cron_lines before =
@@ -286,6 +305,9 @@ static void assign_jobs(const struct claim *k, const cJSON *current, cJSON *next
 		if (!before.at[i].is_certain) {
 			hold_edits(k, &before.at[i], after, names);
 		}
+	}
+	if (current == NULL) {
+		hold_twins(k, after);
 	}
 	free(before.at);
 	free(after.at);

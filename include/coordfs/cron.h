@@ -22,6 +22,7 @@
 #define CRON_MARK_FOREIGN "@foreign"
 #define CRON_MARK_HELD "@held"
 #define CRON_MARK_RENAMED "@renamed"
+#define CRON_MARK_UNNAMED "@unnamed"
 #define CRON_MARK_REFUSED "@refused"
 
 #endif

@@ -438,6 +438,28 @@ the_local_user_does_not_count_with_a_url() {
 	stop 1 2
 }
 
+a_name_that_first_reaches_a_new_machine_is_a_problem() {
+	local tab
+	begin
+	write a '# name: purge' "$NEVER true" '# name: save' "$NEVER true"
+	serve 1 a
+	wait_until 10 eval 'ctl ls once-per-cron | grep @copy'
+	ctl cron pause purge
+	stop 1
+	sed 1iCRONTAB_NAME=lines a >b
+	sed -i 's/true/date/; 1iCRONTAB_NAME=path' a
+	serve 2 a && serve 3 b
+	for tab in path lines; do # that is what it has in common with the old one
+		appears 1 cron_schedule "crontab $tab on n.: its jobs also exist in a crontab without a name"
+		job_is $tab/purge '.state == "paused"'
+		job_is $tab/save '.state == "well"'
+	done
+	wait_until 10 eval "ctl cron list | grep 'cron forget once-per-cron/purge'"
+	ctl cron forget once-per-cron/purge && ctl cron forget once-per-cron/save
+	ctl cron pause path/purge && ctl cron resume lines/purge
+	goes 1 cron_schedule
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -465,4 +487,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	an_edit_since_the_backup_counts_after_a_restore \
 	a_miss_is_told_when_an_edit_finds_no_room \
 	a_crontab_that_has_shared_a_job_can_take_its_name_back \
-	the_local_user_does_not_count_with_a_url
+	the_local_user_does_not_count_with_a_url \
+	a_name_that_first_reaches_a_new_machine_is_a_problem
