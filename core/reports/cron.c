@@ -42,7 +42,7 @@ static const struct cron_mark marks[] = {
 		"give that one the same CRONTAB_NAME, or another if it is a different crontab. If "
 		"its machines are gone, see `coordctl cron list`"},
 	{CRON_MARK_HELD, PROBLEM_CRON_SCHEDULE,
-		"a paused line was edited, so the new lines with its schedule are paused",
+		"a paused line was edited, so the lines that may continue it are paused",
 		"decide for each with `coordctl cron resume NAME` or `coordctl cron pause NAME`: "
 		"see `coordctl cron list`"},
 };

@@ -35,6 +35,18 @@ static bool has_rival(struct cron_lines lines, const struct cron_line *line, uns
 	return false;
 }
 
+static bool is_only_choice(struct cron_lines before, struct cron_lines after,
+	const struct cron_line *line, unsigned key)
+{
+	const struct cron_line *old = line->partner;
+
+	if (key == (COMMAND | SCHEDULE) && (has_rival(before, line, COMMAND | VARIABLES) ||
+						   has_rival(after, old, COMMAND | VARIABLES))) {
+		return false;
+	}
+	return (key & COMMAND) != 0 && !has_rival(before, old, key) && !has_rival(after, line, key);
+}
+
 static void find_partner(
 	struct cron_lines before, struct cron_lines after, struct cron_line *line, unsigned key)
 {
@@ -44,9 +56,7 @@ static void find_partner(
 		if (old->partner == NULL && agree(old, line, key)) {
 			old->partner = line;
 			line->partner = old;
-			old->is_certain = key == NAME ||
-					  ((key & COMMAND) != 0 && !has_rival(before, old, key) &&
-						  !has_rival(after, line, key));
+			old->is_certain = key == NAME || is_only_choice(before, after, line, key);
 			line->is_certain = old->is_certain;
 		}
 	}
@@ -67,5 +77,6 @@ void cron_pair(struct cron_lines before, struct cron_lines after)
 bool cron_may_continue(const struct cron_line *old, const struct cron_line *line)
 {
 	return !old->is_certain && !line->is_certain &&
-	       (agree(old, line, SCHEDULE) || agree(old, line, COMMAND));
+	       (agree(old, line, SCHEDULE) || agree(old, line, COMMAND) ||
+		       agree(old, line, PROGRAM));
 }

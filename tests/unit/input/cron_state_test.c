@@ -353,6 +353,8 @@ static void lines_are_paired_by_content_before_order(void **state)
 		{"xp5v", "xp7w", "A"},
 		{"xp5v xp7v", "xp8v xp9v", "ab"},
 		{"xp5v", "yq5v zp5v", "-a"},
+		{"xp4v xp5w", "xp5v xp6w", "ba"},
+		{"xp4v xp5v", "xp5w xp4w", "BA"},
 	};
 
 	for (size_t e = 0; e < ARRAY_SIZE(edits); e++) {
@@ -368,6 +370,15 @@ static void lines_are_paired_by_content_before_order(void **state)
 				edits[e][2][i]);
 		}
 	}
+}
+
+static void a_line_with_the_same_program_may_be_an_edit(void **state)
+{
+	struct cron_line before[1] = {0}, after[2] = {0};
+
+	cron_pair(lines_of("xp5v", before), lines_of("yp6v zq6v", after));
+	assert_true(cron_may_continue(before, &after[0]));
+	assert_false(cron_may_continue(before, &after[1]));
 }
 
 /* --- generated lives of a job ---------------------------------------------------------- */
@@ -461,6 +472,7 @@ int main(void)
 		cmocka_unit_test(a_name_that_comes_back_repeats_no_time),
 		cmocka_unit_test(a_cycle_of_unfinished_renames_keeps_the_state),
 		cmocka_unit_test(lines_are_paired_by_content_before_order),
+		cmocka_unit_test(a_line_with_the_same_program_may_be_an_edit),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 	};
 
