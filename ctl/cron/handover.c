@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "ctl/cron/hash.h"
+#include "ctl/cron/history.h"
 #include "ctl/cron/service.h"
 
 #define WAIT_MS 60000u /* for the end of the predecessor's run, before the next turn; arbitrary */
@@ -88,6 +89,9 @@ static void move(struct handover *h, struct client *c)
 		if (h->closed.predecessor[0] == '\0') {
 			copy_log(h, c, CRON_OUTPUT, RECORD_PRIVATE);
 			copy_log(h, c, CRON_RUNS, NULL);
+			if (h->closed.last.result == CRON_LOST && h->closed.retry_at != 0) {
+				history_add_run(c, own.name, &h->closed.last, "", 0);
+			}
 		}
 		cron_say(own.name, "takes over the job %s", old.name);
 	} else if (stored == CRON_MISSING || old.is_foreign) {

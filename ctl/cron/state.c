@@ -158,6 +158,10 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	s->moved = s->was_paused = false;
 	s->left_by = 0;
 	s->held = own.held || closed->held;
+	if (s->retry_at != 0 &&
+		strcmp(cron_short_name(own.predecessor), cron_short_name(job->is.name)) != 0) {
+		give_up(s); /* the new name may stand for another command */
+	}
 	take_line(s, job, now);
 }
 

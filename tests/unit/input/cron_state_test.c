@@ -381,6 +381,25 @@ static void a_line_with_the_same_program_may_be_an_edit(void **state)
 	assert_false(cron_may_continue(before, &after[1]));
 }
 
+static void a_retry_passes_on_only_under_the_same_name(void **state)
+{
+	struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state old = known(&job, MIDNIGHT - 1), same = {0}, other = {0};
+
+	memcpy(job.is.name, "shop/a", sizeof "shop/a");
+	job.is.retries = 1;
+	assert_int_equal(begin(&old, MIDNIGHT, NULL), MIDNIGHT);
+	end(&old, &job, CRON_FAILED, MIDNIGHT);
+	assert_true(cron_close(&old, &job.is, MIDNIGHT));
+	cron_open(&same, "a", MIDNIGHT);
+	cron_inherit(&same, &old, &job, MIDNIGHT);
+	assert_int_equal(begin(&same, MIDNIGHT + 60, NULL), MIDNIGHT);
+	cron_open(&other, "shop/b", MIDNIGHT);
+	cron_inherit(&other, &old, &job, MIDNIGHT);
+	assert_int_equal(begin(&other, MIDNIGHT + 60, NULL), 0);
+	assert_string_equal(told(&other), "failed");
+}
+
 /* --- generated lives of a job ---------------------------------------------------------- */
 
 struct life {
@@ -473,6 +492,7 @@ int main(void)
 		cmocka_unit_test(a_cycle_of_unfinished_renames_keeps_the_state),
 		cmocka_unit_test(lines_are_paired_by_content_before_order),
 		cmocka_unit_test(a_line_with_the_same_program_may_be_an_edit),
+		cmocka_unit_test(a_retry_passes_on_only_under_the_same_name),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 	};
 
