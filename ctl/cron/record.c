@@ -80,6 +80,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->grace_s = number(json, "grace");
 	s->from = number(json, "from");
 	s->next = number(json, "next");
+	s->skipped = (struct cron_gap){number(json, "skipped"), number(json, "until")};
 	s->paused = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "paused"));
 	s->held = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "held"));
 	s->requested = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "requested"));
@@ -189,6 +190,8 @@ char *cron_record_text(const struct cron_state *s)
 	add_number(json, "grace", s->grace_s);
 	add_number(json, "from", s->from);
 	add_number(json, "next", s->next);
+	add_number(json, "skipped", s->skipped.first);
+	add_number(json, "until", s->skipped.until);
 	add_flag(json, "paused", s->paused);
 	add_flag(json, "held", s->held);
 	add_flag(json, "requested", s->requested);

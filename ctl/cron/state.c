@@ -39,8 +39,57 @@ static void give_up(struct cron_state *s)
 
 /* --- the schedule ---------------------------------------------------------------------- */
 
+static void widen(struct cron_gap *gap, struct cron_gap by)
+{
+	gap->first = gap->first != 0 ? MIN(gap->first, by.first) : by.first;
+	gap->until = MAX(gap->until, by.until);
+}
+
+/* Moves `next` behind `now`. Returns the latest time that is within the grace time, and after the
+ * restore; 0: none. */
+static int64_t take_time(struct cron_state *s, int64_t now, int64_t restored, struct cron_gap *gap)
+{
+	const int64_t first = s->next, earliest = MAX(now - s->grace_s, restored + 1);
+	int64_t t = first >= earliest ? first : next_after(s, earliest - 1), latest = 0;
+
+	if (first < earliest && s->missed != first) {
+		s->missed = first;
+		s->health = CRON_WAS_MISSED;
+	}
+	for (; t != 0 && t <= now; t = next_after(s, t)) {
+		latest = t;
+	}
+	if (latest != first) {
+		widen(gap, (struct cron_gap){first, latest != 0 ? latest : now});
+	}
+	count_from(s, now);
+	return latest;
+}
+
+/* Until a handover, the times are those of the predecessor. */
+static bool owes_run(const struct cron_state *s, int64_t now)
+{
+	return has_come(s, now) && s->predecessor[0] == '\0' && s->schedule.text[0] != '\0';
+}
+
+/* Of the times that have come, leave only the one that gets a run. If none does, the next turn logs
+ * them all. */
+static void skip_to_latest(struct cron_state *s, int64_t now)
+{
+	struct cron_state after = *s;
+
+	after.next = take_time(&after, now, 0, &after.skipped);
+	if (after.next != 0) {
+		after.from = MAX(s->from, after.next - 1);
+		*s = after;
+	}
+}
+
 static void take_line(struct cron_state *s, const struct cron_job *job, int64_t now)
 {
+	if (owes_run(s, now) && !schedule_equals(&s->schedule, &job->schedule)) {
+		skip_to_latest(s, now);
+	}
 	s->schedule = job->schedule;
 	memcpy(s->zone, job->zone, sizeof s->zone);
 	s->grace_s = (int64_t)(job->is.grace_ms / 1000);
@@ -95,6 +144,11 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 {
 	const bool resumes = s->paused && !paused;
 
+	if (paused && owes_run(s, now)) {
+		(void)cron_note_overdue(s, now); /* the caller writes the state in any case */
+		widen(&s->skipped, (struct cron_gap){s->next, now + 1});
+		count_from(s, now);
+	}
 	s->paused = paused;
 	s->held = false;
 	if (!paused) {
@@ -172,7 +226,8 @@ int64_t cron_wake(const struct cron_state *s)
 	if (s->moved) {
 		return CRON_NEVER;
 	}
-	if (s->last.result == CRON_RUNNING || s->requested || s->predecessor[0] != '\0') {
+	if (s->last.result == CRON_RUNNING || s->requested || s->predecessor[0] != '\0' ||
+		s->skipped.first != 0) {
 		return 0;
 	}
 	if (s->paused) {
@@ -198,28 +253,6 @@ bool cron_note_overdue(struct cron_state *s, int64_t now)
 }
 
 /* --- runs ------------------------------------------------------------------------------ */
-
-/* Moves `next` behind `now`. Returns the latest time that is within the grace time, and after the
- * restore; 0: none. */
-static int64_t take_time(
-	struct cron_state *s, int64_t now, int64_t restored, struct cron_gap *ret_gap)
-{
-	const int64_t first = s->next, earliest = MAX(now - s->grace_s, restored + 1);
-	int64_t t = first >= earliest ? first : next_after(s, earliest - 1), latest = 0;
-
-	if (first < earliest && s->missed != first) {
-		s->missed = first;
-		s->health = CRON_WAS_MISSED;
-	}
-	for (; t != 0 && t <= now; t = next_after(s, t)) {
-		latest = t;
-	}
-	if (latest != first) {
-		*ret_gap = (struct cron_gap){first, latest != 0 ? latest : now};
-	}
-	count_from(s, now);
-	return latest;
-}
 
 /* The next time has come before the last run was repeated. If that run was only interrupted, the
  * next one makes up for it, and inherits its losses: a job that never gets to its end must fail. */
@@ -254,8 +287,7 @@ static void miss_request(struct cron_state *s, int64_t restored, struct cron_gap
 	s->requested = false;
 	s->missed = s->requested_at;
 	s->health = CRON_WAS_MISSED;
-	gap->first = gap->first != 0 ? MIN(gap->first, s->missed) : s->missed;
-	gap->until = MAX(gap->until, restored + 1);
+	widen(gap, (struct cron_gap){s->missed, restored + 1});
 }
 
 bool cron_begin(struct cron_state *s, const struct cron_run *run, int64_t restored,
@@ -266,7 +298,8 @@ bool cron_begin(struct cron_state *s, const struct cron_run *run, int64_t restor
 	int64_t time = 0;
 
 	ASSERT(s->last.result != CRON_RUNNING);
-	*ret_gap = (struct cron_gap){0};
+	*ret_gap = s->skipped;
+	s->skipped = (struct cron_gap){0};
 	if (restored > now + CLOCK_WRONG_MS / 1000) {
 		restored = 0; /* its clock was wrong, which must not stop all jobs */
 	}

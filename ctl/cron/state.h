@@ -48,6 +48,11 @@ struct cron_run {
 	char host[CRON_HOST_MAX + 1];
 };
 
+/* The times from `first` to before `until` get no run; `first` 0: there are none. */
+struct cron_gap {
+	int64_t first, until;
+};
+
 struct cron_state {
 	/* As the machine has read them that has last changed its line. No text: the next one's. */
 	struct schedule schedule;
@@ -65,7 +70,8 @@ struct cron_state {
 	/* The hash of the path of a crontab that has shared this job, and now has a name; or 0. */
 	uint32_t left_by;
 
-	int64_t from, next; /* `next` is the first time after `from`; 0: there is none */
+	int64_t from, next;      /* `next` is the first time after `from`; 0: there is none */
+	struct cron_gap skipped; /* by a pause or an edit, and not yet in the log */
 	bool paused;
 	bool held; /* paused until the user decides: its line may be the edit of a paused one */
 	bool requested;       /* by `cron run` */
@@ -81,11 +87,6 @@ struct cron_state {
 	int64_t missed, notified_missed; /* the time that was last found overdue */
 	uint64_t failure_to_notify;      /* the token of that run; 0: none */
 	bool unmailed;                   /* sendmail has failed, and no mail has made up for that */
-};
-
-/* The times from `first` to before `until` get no run; `first` 0: there are none. */
-struct cron_gap {
-	int64_t first, until;
 };
 
 /* Unless noted, a result says whether the state has changed. */
@@ -106,7 +107,8 @@ void cron_open(struct cron_state *s, const char *predecessor, int64_t now);
 void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
 	int64_t now);
 
-/* From when on does the job need its lock: to begin a run, or to wait for the end of one? */
+/* From when on does the job need its lock: to begin a run, to wait for the end of one, or to log a
+ * gap? */
 int64_t cron_wake(const struct cron_state *s);
 /* From when on is `next` missed? */
 int64_t cron_overdue_at(const struct cron_state *s);

@@ -400,6 +400,39 @@ static void a_retry_passes_on_only_under_the_same_name(void **state)
 	assert_string_equal(told(&other), "failed");
 }
 
+static void an_edit_of_the_schedule_hides_no_time(void **state)
+{
+	const struct cron_job job = job_of("* * * * *", "UTC"), edited = job_of("@daily", "UTC");
+	struct cron_state s = known(&job, MIDNIGHT);
+	struct cron_gap gap;
+
+	assert_true(cron_compare(&s, &edited, "n1", true, MIDNIGHT + 190));
+	store(&s);
+	assert_int_equal(begin(&s, MIDNIGHT + 200, &gap), MIDNIGHT + 180);
+	assert_int_equal(gap.first, MIDNIGHT + 60);
+	assert_int_equal(gap.until, MIDNIGHT + 180);
+	assert_int_equal(s.next, MIDNIGHT + DAY);
+}
+
+static void a_pause_hides_no_earlier_time(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC");
+
+	for (int64_t late = 600; late <= 601; late++) {
+		struct cron_state s = known(&job, MIDNIGHT - 1);
+		struct cron_gap gap;
+
+		cron_pause(&s, true, MIDNIGHT + late);
+		store(&s);
+		cron_pause(&s, false, MIDNIGHT + HOUR);
+		assert_int_equal(cron_wake(&s), 0);
+		assert_int_equal(begin(&s, MIDNIGHT + HOUR, &gap), 0);
+		assert_int_equal(gap.first, MIDNIGHT);
+		assert_string_equal(told(&s), late > 600 ? "missed" : "");
+		assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
+	}
+}
+
 /* --- generated lives of a job ---------------------------------------------------------- */
 
 struct life {
@@ -493,6 +526,8 @@ int main(void)
 		cmocka_unit_test(lines_are_paired_by_content_before_order),
 		cmocka_unit_test(a_line_with_the_same_program_may_be_an_edit),
 		cmocka_unit_test(a_retry_passes_on_only_under_the_same_name),
+		cmocka_unit_test(an_edit_of_the_schedule_hides_no_time),
+		cmocka_unit_test(a_pause_hides_no_earlier_time),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
 	};
 
