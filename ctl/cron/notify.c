@@ -233,6 +233,38 @@ static bool notify_once(struct notification *n, struct client *c)
 	return is_delivered;
 }
 
+/* cron_command.ended */
+static bool ended_unrecorded(struct cron_command *m, struct client *c, const struct run_end *end)
+{
+	if (end->outcome != RUN_EXITED || end->status != 0) {
+		cron_say(m->job->is.name, "CRON_NOTIFY has failed with status %d", end->status);
+	}
+	return true;
+}
+
+void cron_notify_of_retired(
+	const struct cron_command *failed, struct client *c, const struct cron_state *s)
+{
+	const struct cron_service *v = failed->service;
+	CLEANUP(freep) char *line = xstrdup(crontab_variable(&v->tab, failed->job, "CRON_NOTIFY"));
+	CLEANUP(freep) char *output = stderr_copy_tail(failed->output);
+	CLEANUP(json_freep) cJSON *run = body_add(cron_run_json(&s->last), "output", output);
+	CLEANUP(freep) char *text = text_of(failed->job->is.name, s, CRON_HAS_FAILED, run);
+	struct cron_command m = {.service = v,
+		.job = failed->job,
+		.line = line,
+		.input = text,
+		.time = s->last.time,
+		.reason = cron_health_names[CRON_HAS_FAILED],
+		.max_time_ms = NOTIFY_MAX_MS,
+		.ended = ended_unrecorded};
+
+	if (line[0] != '\0' && cron_command_lock(&m, c, "@news", NOTIFY_MAX_MS) &&
+		cron_command_run(&m, c).stop_signal != 0) {
+		ctl_end(CTL_FAILED);
+	}
+}
+
 void cron_notify_soon(
 	const struct cron_service *v, const struct cron_job *job, const struct cron_state *s)
 {

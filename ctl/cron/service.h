@@ -147,6 +147,10 @@ void cron_notify_soon(
 	const struct cron_service *v, const struct cron_job *job, const struct cron_state *s);
 /* Record that a mail about the job has failed, so that a notifier makes up for it. */
 void cron_note_unmailed(struct client *c, const struct cron_job *job);
+/* The last run of `s` has failed, and its job is gone. Without a record, CRON_NOTIFY gets one try.
+ */
+void cron_notify_of_retired(
+	const struct cron_command *failed, struct client *c, const struct cron_state *s);
 _Noreturn void cron_notifier(const struct cron_service *v, const struct cron_job *job);
 
 #endif

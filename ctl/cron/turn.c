@@ -192,6 +192,17 @@ static void finish_mail(struct turn *t, int mail, const struct run_end *end)
 	}
 }
 
+static void notify_if_retired(struct turn *t, const struct run_end *end)
+{
+	CLEANUP(freep) char *record = NULL;
+
+	if (cron_peek(t->client, t->command.job->is.name, NULL, &record) == CRON_MISSING) {
+		t->state.last.result = result_of(end);
+		t->state.last.status = end->status;
+		cron_notify_of_retired(&t->command, t->client, &t->state);
+	}
+}
+
 static void run(struct turn *t)
 {
 	struct cron_command *m = &t->command;
@@ -214,6 +225,9 @@ static void run(struct turn *t)
 	}
 	if (end.stop_signal != 0) {
 		ctl_end(CTL_FAILED);
+	}
+	if (result_of(&end) != CRON_DONE) {
+		notify_if_retired(t, &end);
 	}
 }
 

@@ -460,6 +460,19 @@ a_name_that_first_reaches_a_new_machine_is_a_problem() {
 	goes 1 cron_schedule
 }
 
+a_failure_is_told_after_its_job_is_retired() {
+	begin
+	write crontab "$NOTIFY" '# name: old' "$NEVER touch began; until [ -e go ]; do sleep 0.1; done; echo broken; false"
+	serve 1
+	start old
+	wait_until 10 test -e began
+	write crontab "$NEVER true"
+	wait_until 10 is_unknown old
+	touch go
+	wait_until 10 grep -x broken news
+	lines_are told "old failed"
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -488,4 +501,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_miss_is_told_when_an_edit_finds_no_room \
 	a_crontab_that_has_shared_a_job_can_take_its_name_back \
 	the_local_user_does_not_count_with_a_url \
-	a_name_that_first_reaches_a_new_machine_is_a_problem
+	a_name_that_first_reaches_a_new_machine_is_a_problem \
+	a_failure_is_told_after_its_job_is_retired
