@@ -288,14 +288,22 @@ static void read_state(struct turn *t)
 	}
 }
 
+static _Noreturn void end_turn(struct turn *t, int64_t next_check)
+{
+	cron_wish(t->command.service, t->command.job, next_check);
+	if (t->mail >= 0) {
+		mail_late_output(t);
+	}
+	ctl_end(CTL_OK);
+}
+
 /* A turn of an earlier crontab must not bring back a job that is retired. */
-static void end_if_outdated(const struct turn *t)
+static void end_if_outdated(struct turn *t)
 {
 	const struct cron_service *v = t->command.service;
 
 	if (*v->newest != v->edition || !cron_is_current(v, t->client)) {
-		cron_wish(v, t->command.job, CRON_NEVER);
-		ctl_end(CTL_OK);
+		end_turn(t, CRON_NEVER);
 	}
 }
 
@@ -329,9 +337,5 @@ void cron_turn(const struct cron_service *v, const struct cron_job *job)
 		read_state(&t);
 	}
 	cron_notify_soon(v, job, &t.state);
-	cron_wish(v, job, cron_wake(&t.state));
-	if (t.mail >= 0) {
-		mail_late_output(&t);
-	}
-	ctl_end(CTL_OK);
+	end_turn(&t, cron_wake(&t.state));
 }

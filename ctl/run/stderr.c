@@ -17,6 +17,7 @@
 
 #include "common/utf8.h"
 #include "ctl/ctl.h"
+#include "ctl/run/signals.h"
 #include "ctl/table.h"
 #include "include/coordfs/queue.h"
 
@@ -200,8 +201,16 @@ bool stderr_copy_has_failed(const struct stderr_copy *s)
 
 void stderr_copy_drain(const struct stderr_copy *s)
 {
-	(void)close(s->pipe);              /* coordctl has written nothing */
-	(void)waitpid(s->copier, NULL, 0); /* fails only if it has ended before */
+	struct pollfd signals = {.events = POLLIN};
+
+	signals_defer();
+	signals.fd = signals_open();
+	(void)close(s->pipe); /* coordctl has written nothing */
+	while (!signal_stops(signals_read(signals.fd)) && waitpid(s->copier, NULL, WNOHANG) == 0) {
+		(void)poll(&signals, 1, -1);
+	}
+	(void)close(signals.fd); /* it was only read */
+	signals_resume();
 }
 
 void stderr_copy_reset(struct stderr_copy *s)

@@ -27,7 +27,8 @@ void stderr_copy_settle(const struct stderr_copy *s);
 bool stderr_copy_has_lost_output(const struct stderr_copy *s);
 /* Has a write failed, also one that is no failure of the command? */
 bool stderr_copy_has_failed(const struct stderr_copy *s);
-/* After the last command: wait until the processes that it has left have closed their output. */
+/* After the last command: wait until the processes that it has left have closed their output. A
+ * signal to stop ends only this wait, so the caller must end soon. */
 void stderr_copy_drain(const struct stderr_copy *s);
 /* Forget what was written before the next command. */
 void stderr_copy_reset(struct stderr_copy *s);

@@ -473,6 +473,29 @@ a_failure_is_told_after_its_job_is_retired() {
 	lines_are told "old failed"
 }
 
+late_output_is_mailed_after_an_edit_and_at_a_stop() {
+	begin
+	mkdir bin
+	printf '#!/bin/sh\ncat >>%s/mails\n' "$PWD" >bin/sendmail
+	chmod +x bin/sendmail
+	mkfifo go words
+	exec 7<>go 8<>words
+	write crontab MAILTO=ann@example.com '# name: late' "$NEVER touch began; read -r _ <go; cat words &"
+	PATH=$PWD/bin:$PATH serve 1 7>&- 8>&-
+	start late
+	wait_until 10 test -e began
+	echo "$NEVER true" >>./crontab
+	wait_until 10 grep 'has 2 jobs' said1
+	echo >&7
+	wait_until 10 grep 'job late: done' said1
+	wait_until 10 a_child_defers_signals "${services[1]}"
+	timeout 60 seq 200000 >&8 # more than the pipes hold
+	stop 1
+	grep -x 1000 mails
+}
+
+a_child_defers_signals() { [[ $(ps -o blocked= --ppid "$1") == *[1-9a-f]* ]]; } # PID
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -502,4 +525,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_crontab_that_has_shared_a_job_can_take_its_name_back \
 	the_local_user_does_not_count_with_a_url \
 	a_name_that_first_reaches_a_new_machine_is_a_problem \
-	a_failure_is_told_after_its_job_is_retired
+	a_failure_is_told_after_its_job_is_retired \
+	late_output_is_mailed_after_an_edit_and_at_a_stop
