@@ -19,7 +19,8 @@
 
 #define WAIT_MS 50000u  /* for an announcement, between two reads of the cluster's time */
 #define SETTLE_MS 2000u /* the same after a change: a listing can be a second late */
-#define STEP_MS 1000    /* after a larger step of that time, all jobs are checked again */
+#define ZONE "@zone"
+#define STEP_MS 1000 /* after a larger step of that time, all jobs are checked again */
 
 struct follower {
 	const struct cron_service *service;
@@ -30,6 +31,7 @@ struct follower {
 	const char *held;     /* borrowed: a job that waits for the user's decision; or NULL */
 	cJSON *jobs;          /* owned: the list that the crontab gives */
 	cJSON *interim;       /* owned: the list after its first write */
+	bool has_new_zone;    /* see enrol_named() */
 	bool has_withdrawn;   /* see cron_withdraw_unnamed() */
 	cJSON *former;        /* owned: see cron_former_prefixes() */
 };
@@ -213,8 +215,10 @@ static void read_records(struct follower *f)
 	}
 	for (const struct cron_job *job = v->tab.jobs; job != v->tab.jobs + v->tab.n_jobs; job++) {
 		const char *name = job->is.name;
-		const bool is_edited = f->interim != NULL && strcmp(ctl_text(f->interim, name),
-								     ctl_text(f->jobs, name)) != 0;
+		const bool is_edited =
+			f->has_new_zone ||
+			(f->interim != NULL &&
+				strcmp(ctl_text(f->interim, name), ctl_text(f->jobs, name)) != 0);
 		struct cron_state s;
 		const enum cron_stored stored = cron_enrol(v, f->client, job, is_edited, &s);
 
@@ -260,18 +264,35 @@ static cJSON *unnamed_list(const struct follower *f)
 	return cJSON_Parse(text);
 }
 
+/* As without a name, a time zone that is new on this machine counts as an edit of each line. */
+static void enrol_named(struct follower *f)
+{
+	const struct cron_service *v = f->service;
+	CLEANUP(json_freep) cJSON *unnamed = unnamed_list(f);
+	const bool is_claimed = cron_claim(v, f->client, unnamed);
+	CLEANUP(freep) char *last = NULL;
+	char zone[ZONE_NAME_MAX + 1];
+
+	zone_local_name(zone);
+	cron_need_answer(cron_peek(f->client, v->copy, ZONE, &last));
+	f->has_new_zone = strcmp(zone, last) != 0 && cron_is_current(v, f->client);
+	read_records(f);
+	if (!is_claimed) {
+		ctl_end(CTL_FAILED);
+	}
+	if (f->has_new_zone) {
+		cron_need_answer(cron_edit(
+			f->client, &(struct cron_edit){v->copy, ZONE, cron_with_text, zone}));
+		f->has_new_zone = false;
+	}
+}
+
 static void enrol_all(struct follower *f)
 {
 	const struct cron_service *v = f->service;
 
 	if (v->tab.prefix[0] != '\0') {
-		CLEANUP(json_freep) cJSON *unnamed = unnamed_list(f);
-		const bool is_claimed = cron_claim(v, f->client, unnamed);
-
-		read_records(f);
-		if (!is_claimed) {
-			ctl_end(CTL_FAILED);
-		}
+		enrol_named(f);
 	} else {
 		const enum cron_stored listed = begin_list(f);
 

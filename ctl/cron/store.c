@@ -218,6 +218,11 @@ enum cron_stored cron_edit(struct client *c, struct cron_edit *e)
 	return stored;
 }
 
+char *cron_with_text(void *wanted, const char *text)
+{
+	return text != NULL && strcmp(text, wanted) == 0 ? NULL : xstrdup(wanted);
+}
+
 struct update {
 	bool (*change)(void *arg, struct cron_state *s);
 	void *arg;

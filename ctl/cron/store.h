@@ -7,6 +7,7 @@
  *   NAME@output       the end of their output; only the job's user may read it
  *   @MACHINE-HASH     the jobs of a crontab without a name on one machine (enrol.c)
  *   MACHINE-HASH@copy what that machine runs now (copies.c)
+ *   MACHINE-HASH@zone the time zone that it last had, in a named crontab (enrol.c)
  *   current@version   of a named crontab, and MACHINE-HASH@version: that of a machine (version.c)
  *   NAME@unsent, …    marks of problems (include/coordfs/cron.h)
  *   @changes          is written after a record has changed other than by a run. So each
@@ -56,6 +57,8 @@ struct cron_edit {
 };
 
 enum cron_stored cron_edit(struct client *c, struct cron_edit *e);
+/* A `change` that gives the value the text `wanted`. */
+char *cron_with_text(void *wanted, const char *text);
 
 /* The same for a record. `change` says whether to write the state, which has no schedule if the job
  * is unknown. NULL: it is only read. `e` needs no `change`. */

@@ -37,12 +37,6 @@ static cJSON *entry_of(struct client *c, cJSON *dir, const char *name)
 	return NULL;
 }
 
-/* cron_edit.change */
-static char *with_text(void *wanted, const char *text)
-{
-	return text != NULL && strcmp(text, wanted) == 0 ? NULL : xstrdup(wanted);
-}
-
 /* Modes do not keep root out of a directory that another user has made first. Only an own value
  * shows which user the servers take this process for. */
 static bool owns(const struct cron_service *v, struct client *c, const char *key)
@@ -343,7 +337,7 @@ bool cron_claim(const struct cron_service *v, struct client *c, const cJSON *unn
 		return false;
 	}
 	cron_need_answer(cron_edit(
-		c, &(struct cron_edit){v->copy, VERSION, with_text, own, RECORD_PRIVATE}));
+		c, &(struct cron_edit){v->copy, VERSION, cron_with_text, own, RECORD_PRIVATE}));
 	return true;
 }
 

@@ -496,6 +496,17 @@ late_output_is_mailed_after_an_edit_and_at_a_stop() {
 
 a_child_defers_signals() { [[ $(ps -o blocked= --ppid "$1") == *[1-9a-f]* ]]; } # PID
 
+a_named_crontab_follows_the_zone_of_its_machine() {
+	local zone
+	begin
+	write crontab CRONTAB_NAME=shop '# name: backup' '0 3 * * * true'
+	for zone in UTC Asia/Tokyo; do
+		TZ=$zone serve 1
+		wait_until 10 job_is shop/backup ".zone == \"$zone\" and .differs == null"
+		stop 1
+	done
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -526,4 +537,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	the_local_user_does_not_count_with_a_url \
 	a_name_that_first_reaches_a_new_machine_is_a_problem \
 	a_failure_is_told_after_its_job_is_retired \
-	late_output_is_mailed_after_an_edit_and_at_a_stop
+	late_output_is_mailed_after_an_edit_and_at_a_stop \
+	a_named_crontab_follows_the_zone_of_its_machine
