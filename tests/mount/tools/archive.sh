@@ -346,7 +346,7 @@ processes_look_as_with_the_package() {
 	expect_failure grep -P ' /usr/lib/.*/lib(?!(c|m|gcc_s|cap|nss_.*)\.so)' "$work/maps" # myhostname needs libcap
 	on 2 mkdir /mnt/libraries
 	on 2 touch /mnt/libraries/libnettle.so.8
-	on 2 env LD_LIBRARY_PATH=/mnt/libraries coordctl lock run build -- env | grep -v ^COORDFS_ | sort >"$work/got"
+	on 2 env LD_LIBRARY_PATH=/mnt/libraries coordctl lock run build -- env | grep -v -e ^COORDFS_ -e ^__LLVM_PROFILE | sort >"$work/got"
 	on 2 env LD_LIBRARY_PATH=/mnt/libraries env | sort | diff - "$work/got"
 }
 
