@@ -10,6 +10,8 @@
 #include "common/libcurl.h"
 #include "common/transport.h"
 
+#define KEEPALIVE_S 10L /* as on the side of the node */
+
 struct url_transport {
 	struct transport transport;
 	CURL *easy;
@@ -172,6 +174,10 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)libcurl.setopt(u->easy, CURLOPT_URL, url);
 	(void)libcurl.setopt(u->easy, CURLOPT_PROXY, "");
 	(void)libcurl.setopt(u->easy, CURLOPT_NOSIGNAL, 1L);
+	/* A machine that resets closes no connection, and a request may wait without a limit. */
+	(void)libcurl.setopt(u->easy, CURLOPT_TCP_KEEPALIVE, 1L);
+	(void)libcurl.setopt(u->easy, CURLOPT_TCP_KEEPIDLE, KEEPALIVE_S);
+	(void)libcurl.setopt(u->easy, CURLOPT_TCP_KEEPINTVL, KEEPALIVE_S);
 	(void)libcurl.setopt(u->easy, CURLOPT_HTTPHEADER, headers);
 	(void)libcurl.setopt(u->easy, CURLOPT_SOCKOPTFUNCTION, on_socket);
 	(void)libcurl.setopt(u->easy, CURLOPT_SOCKOPTDATA, u);
