@@ -547,11 +547,11 @@ static void learn(
 	}
 	if (end == TRY_ANSWERED && c->token != NULL && t->body != NULL) { /* a GET may need none */
 		token_file_accepted(c->token);
-	} else if (end == TRY_TIMED_OUT) {
-		pass_over(c);
 	} else if (end == TRY_UNTRUSTED) { /* libcurl keeps the authority that it has read */
 		drop_transports(c);
 		c->transport = new_transport(c);
+	} else if (end == TRY_TIMED_OUT || t->unsent) {
+		pass_over(c); /* the next node may only be too far away for a probe */
 	}
 }
 
