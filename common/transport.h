@@ -5,6 +5,7 @@
 #ifndef COORDFS_COMMON_TRANSPORT_H
 #define COORDFS_COMMON_TRANSPORT_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -28,10 +29,13 @@ struct transfer {
 	/* Only for a URL: sets further options of libcurl's handle. May be NULL. */
 	void (*prepare)(struct transfer *t, void *easy);
 	void *arg;
+	/* Only for a URL: the IP address to connect to; "": look the host up. An answer sets it. */
+	char address[INET6_ADDRSTRLEN];
 
 	unsigned status; /* of the answer, set before on_data(); 0: none has come */
 	bool unsent;     /* the node cannot have got the request */
 	bool repeated;   /* a connection broke, so the node may have got the request twice */
+	bool in_lookup;  /* it has ended before the host had an address. Only for a URL */
 	int code;        /* the CURLcode. Only for a URL */
 };
 

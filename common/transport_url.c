@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "include/coordfs/util.h"
+#include "common/format.h"
 #include "common/libcurl.h"
 #include "common/transport.h"
 
@@ -28,6 +29,7 @@ static int on_lookup(void *resolver, void *reserved, void *arg)
 	struct url_transport *u = arg;
 	sigset_t all;
 
+	u->transfer->in_lookup = true;
 	if (!u->blocks_signals) {
 		(void)sigfillset(&all);
 		u->blocks_signals = pthread_sigmask(SIG_BLOCK, &all, &u->mask) == 0;
@@ -94,6 +96,7 @@ static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
 	const struct url_transport *u = arg;
 
+	u->transfer->in_lookup = false;
 	if (u->transfer->only_once && has_sent(u->easy)) {
 		return CURL_SOCKOPT_ERROR;
 	}
@@ -206,20 +209,47 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	}
 }
 
+/* For CURLOPT_CONNECT_TO, with which the certificate must still have the host of the URL. */
+static struct curl_slist *target_of(const struct transfer *t)
+{
+	if (t->address[0] == '\0') {
+		return NULL;
+	}
+	if (strchr(t->address, ':') != NULL) {
+		return libcurl.append(NULL, FORMAT(64, "::[%s]:", t->address));
+	}
+	return libcurl.append(NULL, FORMAT(64, "::%s:", t->address));
+}
+
+static void note_address(const struct url_transport *u)
+{
+	struct transfer *t = u->transfer;
+	const char *address = NULL;
+
+	(void)libcurl.getinfo(u->easy, CURLINFO_PRIMARY_IP, &address);
+	if (t->status != 0 && address != NULL) {
+		(void)snprintf(t->address, sizeof t->address, "%s", address);
+	}
+}
+
 static int perform(struct transport *self, struct transfer *t)
 {
 	struct url_transport *u = CONTAINER_OF(self, struct url_transport, transport);
 	struct curl_slist *headers = headers_of(t);
+	struct curl_slist *target = target_of(t);
 	CURLcode code;
 
 	u->transfer = t;
 	set_options(u, headers);
+	(void)libcurl.setopt(u->easy, CURLOPT_CONNECT_TO, target);
 	code = libcurl.perform(u->easy);
 	restore_signals(u);
 	note_status(u);
+	note_address(u);
 	t->code = (int)code;
 	t->unsent = is_unsent(u->easy, code);
 	libcurl.free_list(headers);
+	libcurl.free_list(target);
 	return errno_of(u->easy, code);
 }
 

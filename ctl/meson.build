@@ -35,6 +35,7 @@ ctl_sources = files(
   'debug/local.c',
   'debug/log_level.c',
   'debug/redact.c',
+  'http/addresses.c',
   'http/answer.c',
   'http/client.c',
   'http/cluster_time.c',

@@ -14,6 +14,7 @@
 #include "common/base64.h"
 #include "common/format.h"
 #include "ctl/ctl.h"
+#include "ctl/http/addresses.h"
 #include "ctl/http/retry.h"
 #include "ctl/http/starting.h"
 #include "ctl/http/token_file.h"
@@ -148,6 +149,11 @@ cJSON *body_add(cJSON *body, const char *field, const char *text)
 	return body;
 }
 
+static int perform(const struct client *c, struct transport *transport, struct transfer *t)
+{
+	return c->is_url ? addresses_perform(transport, t) : transport->perform(transport, t);
+}
+
 static bool on_data(struct transfer *t, const char *data, size_t n)
 {
 	struct exchange *x = t->arg;
@@ -205,7 +211,7 @@ static enum health health_of(struct client *c, const char *node)
 	if (c->probe == NULL) {
 		c->probe = new_transport(c);
 	}
-	if (c->probe->perform(c->probe, &t) < 0) {
+	if (perform(c, c->probe, &t) < 0) {
 		return SILENT;
 	}
 	return t.status == 200 ? HEALTHY : CUT_OFF;
@@ -583,7 +589,7 @@ static struct try_report try_once(
 	}
 	c->socket = node;
 	set_limits(&t, r, wait_ms);
-	*ret_answer = answer_of(&t, c->transport->perform(c->transport, &t));
+	*ret_answer = answer_of(&t, perform(c, c->transport, &t));
 	end = end_of(&t, ret_answer);
 	if (end == TRY_KILLED && is_of_grant(call)) {
 		ret_answer->error = -ECONNREFUSED;
