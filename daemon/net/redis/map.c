@@ -39,9 +39,12 @@ static void add_seed(void *arg, const char *addr)
 	char host[RAFT_ADDR_MAX];
 
 	if (r->url.tls && r->trust == NULL) {
+		r->link_events.trust = r->trust = redis_trust_new(&r->o.tls);
+	}
+	if (r->url.tls) {
 		(void)listen_split(
 			addr, host, sizeof host, &(const char *){NULL}); /* it is valid */
-		r->link_events.trust = r->trust = redis_trust_new(&r->o.tls, host);
+		redis_trust_add_host(r->trust, host);
 	}
 	if (r->url.master[0] != '\0') {
 		redis_sentinel_add(r, addr);

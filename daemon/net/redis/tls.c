@@ -16,8 +16,8 @@
 struct redis_trust {
 	uint64_t end_unix_ms; /* of the own certificate */
 	gnutls_certificate_credentials_t credentials;
-	char *host;    /* owned */
-	unsigned refs; /* its owner, and each session */
+	struct wire_buf hosts; /* of the URL, each with its NUL */
+	unsigned refs;         /* its owner, and each session */
 };
 
 struct redis_tls {
@@ -83,13 +83,12 @@ bool redis_tls_files_check(const struct redis_tls_files *files, char *err, size_
 	return good;
 }
 
-static bool trust_new(const struct redis_tls_files *files, const char *host,
-	struct redis_trust **ret_trust, char *err, size_t err_size)
+static bool trust_new(const struct redis_tls_files *files, struct redis_trust **ret_trust,
+	char *err, size_t err_size)
 {
 	struct redis_trust *t = xcalloc(1, sizeof *t);
 	const bool good = load(&t->credentials, files, err, err_size);
 
-	t->host = xstrdup(host);
 	t->end_unix_ms = certs_end_unix_ms(t->credentials);
 	t->refs = 1;
 	if (files->authority == NULL) {
@@ -100,13 +99,18 @@ static bool trust_new(const struct redis_tls_files *files, const char *host,
 	return good;
 }
 
-struct redis_trust *redis_trust_new(const struct redis_tls_files *files, const char *host)
+struct redis_trust *redis_trust_new(const struct redis_tls_files *files)
 {
 	struct redis_trust *t;
 	char err[1];
 
-	(void)trust_new(files, host, &t, err, sizeof err); /* each handshake fails, and says why */
+	(void)trust_new(files, &t, err, sizeof err); /* each handshake fails, and says why */
 	return t;
+}
+
+void redis_trust_add_host(struct redis_trust *t, const char *host)
+{
+	wire_buf_append(&t->hosts, host, strlen(host) + 1);
 }
 
 uint64_t redis_trust_end(const struct redis_trust *t)
@@ -119,10 +123,11 @@ bool redis_trust_renew(
 {
 	struct redis_trust *fresh;
 
-	if (!trust_new(files, (*trust)->host, &fresh, err, err_size)) {
+	if (!trust_new(files, &fresh, err, err_size)) {
 		redis_trust_unref(fresh);
 		return false;
 	}
+	wire_buf_append(&fresh->hosts, (*trust)->hosts.data, (*trust)->hosts.len);
 	redis_trust_unref(*trust);
 	*trust = fresh;
 	return true;
@@ -132,7 +137,7 @@ void redis_trust_unref(struct redis_trust *t)
 {
 	if (t != NULL && --t->refs == 0) {
 		gnutls_certificate_free_credentials(t->credentials);
-		free(t->host);
+		wire_buf_fini(&t->hosts);
 		free(t);
 	}
 }
@@ -150,13 +155,25 @@ static unsigned doubts(const struct redis_tls *t, const char *host)
 	return rc < 0 ? GNUTLS_CERT_INVALID : status;
 }
 
+static bool is_for_host_of_url(const struct redis_tls *t)
+{
+	const char *hosts = (const char *)t->trust->hosts.data;
+
+	for (size_t at = 0; at < t->trust->hosts.len; at += strlen(hosts + at) + 1) {
+		if (doubts(t, hosts + at) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
 /* gnutls_certificate_verify_function */
 static int verify(gnutls_session_t session)
 {
 	struct redis_tls *t = gnutls_transport_get_ptr(session);
 	unsigned status = doubts(t, t->host);
 
-	if (status == 0 || doubts(t, t->trust->host) == 0) {
+	if (status == 0 || is_for_host_of_url(t)) {
 		return 0;
 	}
 	(void)snprintf(t->error, sizeof t->error, "its certificate %s",

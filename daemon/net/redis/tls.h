@@ -21,9 +21,11 @@ struct redis_tls;
 
 /* Can the files be used? If not, `err` gets one sentence. */
 bool redis_tls_files_check(const struct redis_tls_files *files, char *err, size_t err_size);
-/* A file that cannot be used counts as empty. A server must have a certificate for its own host, or
- * for `host`: hosted clusters have one certificate, and name their servers by IP address. */
-struct redis_trust *redis_trust_new(const struct redis_tls_files *files, const char *host);
+/* A file that cannot be used counts as empty. */
+struct redis_trust *redis_trust_new(const struct redis_tls_files *files);
+/* A server must have a certificate for its own host, or for one that was added: clusters and
+ * Sentinels name their servers by IP address. */
+void redis_trust_add_host(struct redis_trust *t, const char *host);
 /* The Unix time in ms at which the own certificate expires; 0: there is none. Accepts NULL. */
 uint64_t redis_trust_end(const struct redis_trust *t);
 /* Replace `*trust` by what the files have now. false: nothing has changed, and `err` says why. */

@@ -145,6 +145,11 @@ both_sides_of_a_connection_with_tls_prove_themselves() {
 	with_tls localhost --store-ca "$work/store.key"
 	expect_status 2 wait "${process[node]}"
 	grep "store.key has no certificate" "$work/tls.log"
+	# A server that is known by its address has the certificate of a later host of the URL.
+	with_tls "127.0.0.1:$base,localhost:$((base + 4)),127.0.0.2" --store-ca "$work/store.pem" "${own[@]}"
+	wait_until 20 grep -q "store.up .*127.0.0.1:$base" "$work/tls.log"
+	wait_until 20 ctl status
+	stop_node
 	with_tls localhost --store-ca "$work/store.pem" "${own[@]}"
 	wait_until 20 ctl status
 	seq 100000 | ctl queue push --whole jobs
