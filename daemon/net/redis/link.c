@@ -3,6 +3,8 @@
  */
 #include "daemon/net/redis/link.h"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <utlist.h>
 
 #include "common/format.h"
@@ -124,6 +126,16 @@ static void on_written(uv_write_t *write, int status)
 	}
 }
 
+static void count_sent(struct redis_link *l, size_t len)
+{
+	struct redis_question *q = l->questions != NULL ? l->questions->prev : NULL;
+
+	l->sent_bytes += len;
+	for (; q != NULL && q->end_bytes == 0; q = q->prev) { /* `prev` is a cycle */
+		q->end_bytes = l->sent_bytes;
+	}
+}
+
 /* Write everything queued at once. Commands added during a write go out together after it.
  * They also share records of TLS, because Redis syncs its disk after each record. */
 static void flush(struct redis_link *l)
@@ -142,6 +154,7 @@ static void flush(struct redis_link *l)
 	if (l->out.len == 0) {
 		return;
 	}
+	count_sent(l, l->out.len);
 	l->writing = l->out;
 	l->out = spare;
 	l->out.len = 0;
@@ -531,11 +544,30 @@ static void begin(struct redis_link *l)
 	l->resolves = uv_getaddrinfo(l->loop, &l->resolve, on_resolved, l->host, port, &hints) == 0;
 }
 
+/* A server cannot answer a command that is still arriving, so progress of the oldest command is a
+ * sign of life. Later commands do not count: the kernel of a frozen server acknowledges them. */
+static void note_progress(struct redis_link *l)
+{
+	uint64_t acked_bytes;
+	int fd, unacked = 0;
+
+	if (l->questions == NULL || uv_fileno((uv_handle_t *)&l->tcp, &fd) < 0 ||
+		ioctl(fd, SIOCOUTQ, &unacked) < 0) {
+		return;
+	}
+	acked_bytes = l->sent_bytes - l->tcp.write_queue_size - (uint64_t)unacked;
+	if (acked_bytes > l->acked_bytes && acked_bytes < l->questions->end_bytes) {
+		l->heard_ms = uv_now(l->loop);
+	}
+	l->acked_bytes = acked_bytes;
+}
+
 void redis_link_tick(struct redis_link *l)
 {
 	uint64_t now_ms = uv_now(l->loop);
 	bool waits = l->step == LINK_CONNECTS || l->questions != NULL;
 
+	note_progress(l);
 	if (l->step == LINK_AWAY && !l->resolves && now_ms >= l->retry_ms) {
 		begin(l);
 	} else if (waits && now_ms > l->heard_ms + SILENCE_MS) {

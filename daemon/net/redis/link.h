@@ -62,6 +62,7 @@ enum link_step {
 struct redis_question {
 	redis_reply_fn *fn;
 	void *arg;
+	uint64_t end_bytes; /* link->sent_bytes after the write that has it; 0: not written yet */
 	struct redis_question *prev, *next; /* on link->questions */
 };
 
@@ -79,18 +80,20 @@ struct redis_link {
 	/* The server has had a replica. That one may take over at any time, so a put must reach a
 	 * replica before it is acknowledged. */
 	bool paired;
-	bool recorded;     /* paired.c has written that down */
-	uint64_t alone_ms; /* uv_now(): since when it is paired, and no replica confirms; 0: one
-			      does */
-	bool copies;       /* a WAIT for its replicas is pending (redis.c) */
-	uint64_t told_ms;  /* uv_now(): when store.busy was last traced (redis.c) */
-	char said[64];     /* beginning of the text that redis_link_tell() traced last */
-	uint64_t said_ms;  /* uv_now(): when `said` was traced */
-	uint64_t retry_ms; /* uv_now(): AWAY: when to connect */
-	uint64_t pause_ms; /* pause before the next attempt */
-	size_t attempts;   /* each attempt takes the next resolved address */
-	uint64_t begun_ms; /* uv_now(): when the last attempt began */
-	uint64_t heard_ms; /* uv_now(): last received data, or start of waiting for it */
+	bool recorded;        /* paired.c has written that down */
+	uint64_t alone_ms;    /* uv_now(): since when it is paired, and no replica confirms; 0: one
+				 does */
+	bool copies;          /* a WAIT for its replicas is pending (redis.c) */
+	uint64_t told_ms;     /* uv_now(): when store.busy was last traced (redis.c) */
+	char said[64];        /* beginning of the text that redis_link_tell() traced last */
+	uint64_t said_ms;     /* uv_now(): when `said` was traced */
+	uint64_t retry_ms;    /* uv_now(): AWAY: when to connect */
+	uint64_t pause_ms;    /* pause before the next attempt */
+	size_t attempts;      /* each attempt takes the next resolved address */
+	uint64_t begun_ms;    /* uv_now(): when the last attempt began */
+	uint64_t heard_ms;    /* uv_now(): last sign of life, or start of waiting for one */
+	uint64_t sent_bytes;  /* given to libuv, on all connections */
+	uint64_t acked_bytes; /* of these: no longer in any queue at the last tick */
 	uv_getaddrinfo_t resolve;
 	uv_connect_t connect;
 	uv_tcp_t tcp;
