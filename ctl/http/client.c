@@ -236,10 +236,12 @@ static enum health choose(struct client *c)
 	return best;
 }
 
-/* Let the next choice begin behind the present node. */
+/* Let the next choice begin behind the node that was asked last. */
 static void pass_over(struct client *c)
 {
-	c->next = (c->next + 1) % c->n_nodes;
+	if (c->nodes[c->next] == c->socket) {
+		c->next = (c->next + 1) % c->n_nodes;
+	}
 }
 
 static void end_outage(struct client *c)
