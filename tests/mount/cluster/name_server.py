@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A name server on 127.0.0.53 for slow_names.sh. Usage: name_server.py DIR
+"""A name server on 127.0.0.53 for slow_names.sh and poor_network.sh. Usage: name_server.py DIR
 
 Every name has the address 127.0.0.1. DIR/delay has the seconds before each answer. DIR/listens is made at the start.
 """

@@ -1,0 +1,120 @@
+#!/usr/bin/env bash
+# poor_network.sh - coordctl --url and Redis with a slow name server, a slow link and a machine that resets.
+#
+# The test has its own network and mount namespaces, with a name server of its own.
+
+if [ "$(id -u)" = 0 ] && [ -z "${COORDFS_OWN_NAMESPACE:-}" ] && unshare --net --mount true 2>/dev/null; then
+	COORDFS_OWN_NAMESPACE=1 exec unshare --net --mount --propagation private -- "$0" "$@"
+fi
+
+# shellcheck source=tests/lib/cluster.sh
+. "$(dirname "$0")/../../lib/cluster.sh"
+# shellcheck source=tests/lib/ctl.sh
+. "$SOURCE/tests/lib/ctl.sh"
+
+[ -n "${COORDFS_OWN_NAMESPACE:-}" ] || skip_all "needs root and namespaces"
+ip link set lo up mtu 1500
+echo "nameserver 127.0.0.53" >"$work/resolv.conf"
+mount --bind "$work/resolv.conf" /etc/resolv.conf
+echo "hosts: files dns" >"$work/nsswitch.conf"
+mount --bind "$work/nsswitch.conf" /etc/nsswitch.conf
+(umask 077 && echo the-secret-of-this-test >"$work/secret" && echo the-token-of-this-test >"$work/token")
+export COORDFS_TOKEN_FILE=$work/token
+
+start_node() { # OPTION...
+	export COORDFS_SOCKET=$PWD/node/http.sock
+	"$COORDFS_COORDD" --dir "$PWD/node" --secret-file "$work/secret" --id 1 --peers 1=127.0.0.1:7301 \
+		--http 127.0.0.1:7401 --http-token "$work/token" --ttl 20m "$@" 2>>node.log &
+	process[node]=$!
+	wait_until 20 ctl put started yes
+}
+
+stop_node() {
+	kill "${process[node]}"
+	wait "${process[node]}"
+}
+
+start_name_server() { # DELAY
+	echo "$1" >delay
+	python3 "$SOURCE/tests/mount/cluster/name_server.py" . &
+	process[names]=$!
+	wait_until 10 test -e listens
+}
+
+has_no_connection() { [ -z "$(ss -Htn 'sport = 7401')" ]; }
+
+watch_and_events_notice_a_reset() {
+	local events
+	echo 1 >/proc/sys/net/ipv4/tcp_orphan_retries || skip "cannot change the settings of TCP"
+	in_new_dir
+	start_node
+	coordctl --url http://127.0.0.1:7401 events >events.txt &
+	events=$!
+	coordctl --url http://127.0.0.1:7401 watch --current started >seen &
+	process[watcher]=$!
+	wait_until 10 test -s events.txt
+	wait_until 10 grep -x yes seen
+	ip link set lo down
+	drop node
+	wait_until 30 has_no_connection
+	ip link set lo up
+	start_node
+	ctl put started again
+	wait_until 30 grep -x again seen
+	wait_until 30 is_gone $events
+	expect_status 125 wait $events
+	drop watcher
+	stop_node
+}
+
+# Each lookup takes longer than a probe may, and so long that a read looks for another node meanwhile.
+the_second_url_is_used_although_it_is_slow() {
+	local writer urls=http://n1.test:7402,http://n2.test:7401
+	in_new_dir
+	start_node
+	start_name_server 4
+	coordctl --url $urls put key value &
+	writer=$!
+	expect_equal yes "$(coordctl --url $urls get started)" "the read"
+	wait $writer
+	expect_equal value "$(ctl get key)" "the value"
+	drop names
+	stop_node
+}
+
+a_command_outlasts_its_lease_without_the_name_server() {
+	local ttl=$((7 + SLOW))
+	in_new_dir
+	start_node
+	start_name_server 0
+	coordctl --url http://n1.test:7401 lock run --ttl ${ttl}s job -- sh -c "echo 1000 >delay && sleep $ttl"
+	ctl lock run -n job -- true
+	drop names
+	stop_node
+}
+
+# The message needs 6 s, and Redis may be silent for 4 s.
+a_slow_link_is_not_taken_for_a_frozen_redis() {
+	command -v redis-server >/dev/null || skip "no redis-server"
+	tc qdisc add dev lo root tbf rate 1200kbit burst 16k latency 200ms || skip "no tbf"
+	in_new_dir
+	redis-server --bind 127.0.0.1 --port 7400 --save '' >redis.log &
+	process[redis]=$!
+	start_node --store redis://127.0.0.1:7400
+	wait_until 20 grep store.up node.log
+	seq 140000 | ctl queue push --whole jobs
+	tc qdisc del dev lo root
+	cmp <(seq 140000) <(ctl queue pop --whole jobs)
+	expect_failure grep store.lost node.log
+	kill -STOP "${process[redis]}"
+	wait_until 20 grep 'store.lost .*does not answer' node.log
+	kill -CONT "${process[redis]}"
+	stop_node
+	drop redis
+}
+
+run_cases \
+	watch_and_events_notice_a_reset \
+	the_second_url_is_used_although_it_is_slow \
+	a_command_outlasts_its_lease_without_the_name_server \
+	a_slow_link_is_not_taken_for_a_frozen_redis
