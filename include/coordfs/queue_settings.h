@@ -36,7 +36,7 @@
 	ROW(PAUSED, 512, "paused", bool, paused, RANGE_FLAG, 0, WIRE_FORMAT_JOBS, FIELDS(42, 42), \
 		"give out no message") \
 	ROW(FREES_KEYS, 1024, "free_key", bool, frees_keys, RANGE_FLAG, 0, WIRE_FORMAT_REASONS, FIELDS(45, 45), \
-		"free the unique key of a message when its job starts") \
+		"free the unique key of a message when a worker is offered it") \
 	ROW(WHOLE_LINES, 2048, "whole_lines", bool, whole_lines, RANGE_FLAG, 0, WIRE_FORMAT_WHOLE_LINES, FIELDS(46, 46), \
 		"text without its newline never becomes a message") \
 	ROW(KEEP_RESULTS, 4096, "keep_results", uint64_t, keep_results_ms, RANGE_SECONDS, 0, WIRE_FORMAT_RESULTS, FIELDS(47, 47), \
