@@ -554,9 +554,6 @@ static bool enter(struct value_op *v, uint64_t dir, struct core_name name, enum 
 		finish(v, st);
 	} else if (!info->directory) {
 		finish(v, ST_NOT_DIR);
-	} else if (!v->caught_up && !core_cache_is_current(v->api->o.core, dir, name)) {
-		/* Another node may have renamed the directory, or changed its mode. */
-		v->catching_up = core_queue_catch_up(v->api->o.core, on_caught_up, v);
 	} else {
 		return may(v, info, 01);
 	}
@@ -596,6 +593,12 @@ static void walk(struct value_op *v)
 		struct core_cache_info info;
 		enum status st = core_cache_find(v->api->o.core, dir, name, &info);
 
+		if (st == ST_OK && info.directory && !v->caught_up &&
+			!core_cache_is_current(v->api->o.core, dir, name)) {
+			/* Another node may have replaced the directory, or changed its mode. */
+			v->catching_up = core_queue_catch_up(v->api->o.core, on_caught_up, v);
+			return;
+		}
 		if (slash == NULL) {
 			const bool is_missing =
 				st == ST_NOT_FOUND || (st == ST_WAITING && info.file == 0);

@@ -134,6 +134,25 @@ no_kind_of_old_name_decides_a_read_over_http() {
 	each_key_gives '*"value":"new*' "${keys[@]}"
 }
 
+# Checks V2.
+no_route_answers_from_an_old_name() {
+	make_tree routes
+	make_names route-
+	ls "$here" # the node has caught up
+	cut_node_3_off
+	replace_names
+	rm -r "$(value 1 route-)"{value,directory,to-value} "$there/live/sub"
+	python3 "$SOURCE/tests/mount/cache/every_route.py" "$cluster/node3/http.sock" \
+		route-{value,directory,to-value,value/below} routes/live/{v,sub,added} >"$work/answers" &
+	wait_until 30 grep '^timeout /cache/list .*/added' "$work/answers" # some changes wait for longer
+	expect_no_output "other answers" sed '/^timeout /d' "$work/answers"
+	join_again 3
+	wait $!
+	wait_until 30 serves 3
+	expect_equal old "$(cat "$here/former/v")" "the value in the moved directory"
+	expect_failure test -e "$here/former/added"
+}
+
 # The requests before the open are answered at once, or when the node counts as cut off.
 waits_in_open() { grep -q do_dentry_open "/proc/$1/stack"; } # PID
 
@@ -249,6 +268,7 @@ a_node_that_has_just_started_shows_nothing() {
 run_cases \
 	reads_wait_for_the_new_names \
 	no_kind_of_old_name_decides_a_read_over_http \
+	no_route_answers_from_an_old_name \
 	a_waiting_open_is_not_misled_by_another_name_of_the_value \
 	changes_leave_the_moved_directory_alone \
 	no_call_reaches_an_open_value_by_its_old_name \

@@ -156,4 +156,21 @@ def renamed_directory():
         assert read_over_http(there, f"{name}/value") is None, name
 
 
+def changes_in_renamed_directory():
+    """After the first rename, the node may still change the value without asking, but has no right to the name."""
+    changes = [("write", {"value": "2"}), ("write", {"value": "2", "sync": False}), ("add", {}), ("remove", {})]
+    for verb, fields in changes:
+        for name, here, there in pairs(1):
+            name += f"_{verb}{len(fields)}"
+            dir, at = mount(here) / "cache" / name, CLUSTER / f"node{there}/http.sock"
+            assert "version" in node_socket.ask(at, "/cache/write", {"key": f"{name}.new/value", "value": "1"}), name
+            os.rename(f"{dir}.new", dir)
+            node_socket.ask(at, "/cache/list", {"key": ""})  # the node catches up
+            with unheard_by(there, here):
+                dir.rename(f"{dir}.old")
+            answer = node_socket.ask(at, f"/cache/{verb}", {"key": f"{name}/value"} | fields)
+            assert Path(f"{dir}.old/value").read_text() == "1", (name, answer)
+            assert answer.get("error") == ("not_found" if verb == "remove" else None), (name, answer)
+
+
 globals()[sys.argv[2]]()

@@ -26,6 +26,9 @@ python_imports_a_module_that_was_just_added() { check added_module; }
 
 http_reads_in_the_directory_that_has_the_name() { check renamed_directory; }
 
+# Checks V2.
+http_changes_nothing_in_a_moved_directory() { check changes_in_renamed_directory; }
+
 # The successor must not repeat a rename that only waits to be answered.
 renames_of_a_queue_go_on_through_a_restart() {
 	touch "$(queue 1 a)"
@@ -56,5 +59,6 @@ run_cases \
 	the_time_of_a_directory_changes_with_its_names \
 	python_imports_a_module_that_was_just_added \
 	http_reads_in_the_directory_that_has_the_name \
+	http_changes_nothing_in_a_moved_directory \
 	renames_of_a_queue_go_on_through_a_restart \
 	the_time_of_cache_stays_through_touch_and_a_restart
