@@ -1,5 +1,5 @@
 /*
- * draw.h - seeded random numbers for the property tests of the parsers.
+ * draw.h - seeded random numbers for property tests.
  *
  * A failure names its text. INPUT_SEED=n draws other values, and INPUT_ROUNDS=n more of them.
  */

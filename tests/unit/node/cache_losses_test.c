@@ -5,6 +5,7 @@
 
 #include "include/coordfs/guess.h"
 #include "core/base/base.h"
+#include "tests/unit/input/draw.h"
 
 static bool has_lost(struct world *w, uint64_t id, uint64_t file)
 {
@@ -274,6 +275,107 @@ static void a_lost_creation_is_reported_for_the_value_that_continues_it(void **s
 	}
 }
 
+/* --- random losses of several values, against a model --------------------------------------- */
+
+enum fails {
+	FAILS_NEVER,
+	FAILS_ONCE,
+	FAILS_ALWAYS,
+};
+
+struct model {
+	uint64_t file;
+	enum fails fails;
+};
+
+static void change_while_cut_off(struct world *w, struct model *m)
+{
+	static const struct {
+		struct core_cache_change change;
+		enum fails fails;
+	} kinds[] = {
+		{{.bytes = "lost", .offset = CORE_CACHE_APPEND}, FAILS_ONCE},
+		{{.bytes = "", .set = CORE_CACHE_SET_MODE, .attr.mode = 0600}, FAILS_ONCE},
+		{{.bytes = "lost", .offset = 1}, FAILS_ALWAYS},
+		{{.bytes = "lost", .resize = true}, FAILS_ALWAYS},
+		{{.bytes = "", .resize = true, .size = 2}, FAILS_ALWAYS},
+	};
+	const size_t i = draw(ARRAY_SIZE(kinds));
+
+	write_at(w, 1, m->file, kinds[i].change);
+	m->fails = MAX(m->fails, kinds[i].fails);
+}
+
+static void change_safely(struct world *w, struct model *m)
+{
+	const uint64_t id = 1 + draw(2);
+	struct one o;
+
+	if (draw(2) == 0) {
+		put(w, id, m->file, "anew");
+		m->fails = FAILS_NEVER;
+	} else {
+		append(w, id, m->file, " more");
+	}
+	sync_begin(w, id, m->file, &o);
+	a_while(w);
+	assert_answer(&o, ST_OK);
+}
+
+static void lose_changes(struct world *w, struct model *values, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		append(w, 1, values[i].file, " fetches the line");
+	}
+	pass(w, 2000);
+	isolate(w, 1);
+	for (size_t i = 0; i < n; i++) {
+		change_while_cut_off(w, &values[draw(n)]);
+	}
+	if (draw(2) == 0) {
+		outage_ends(w);
+	} else {
+		crash(w, 1);
+		pass(w, draw(2) * 3 * TTL_MS);
+		heal(w);
+		come_back(w);
+	}
+	(void)settled_leader(w);
+}
+
+/* Checks V6. */
+static void losses_of_any_kinds_in_any_order_are_reported_as_the_worst(void **state)
+{
+	struct world *w = *state;
+	struct model values[8] = {{0}};
+
+	for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
+		values[i].file = create(w, 1, (char[]){(char)('a' + i), '\0'}, false);
+	}
+	for (uint64_t round = 0; round < ROUNDS / 32; round++) {
+		if (draw(4) != 0) {
+			lose_changes(w, values, ARRAY_SIZE(values));
+		} else {
+			crash(w, 1);
+			come_back(w);
+			(void)settled_leader(w);
+		}
+		for (size_t i = 0; i < 3 * ARRAY_SIZE(values); i++) {
+			struct model *m = &values[draw(ARRAY_SIZE(values))];
+
+			if (draw(2) == 0) {
+				change_safely(w, m);
+			} else if (has_lost(w, 1, m->file) != (m->fails != FAILS_NEVER)) {
+				fail_msg("round %" PRIu64 ": value %td is not in the state %d",
+					round, m - values, (int)m->fails);
+			} else if (m->fails == FAILS_ONCE) {
+				m->fails = FAILS_NEVER;
+			}
+			assert_false(has_lost(w, 2, m->file));
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -288,6 +390,7 @@ int main(void)
 		cache_test(a_later_write_that_arrives_does_not_hide_an_earlier_loss),
 		cache_test(a_write_that_another_node_has_had_is_not_lost),
 		cache_test(a_write_whose_answer_was_missed_is_not_lost),
+		cache_test(losses_of_any_kinds_in_any_order_are_reported_as_the_worst),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

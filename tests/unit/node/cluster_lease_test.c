@@ -7,6 +7,7 @@
 
 #include "include/coordfs/receipt.h"
 #include "core/leases/cluster_leases.h"
+#include "tests/unit/input/draw.h"
 
 #define LEASE_MS 4000u
 #define DAYS_MS (3u * 24 * 3600 * 1000)
@@ -272,6 +273,109 @@ static void a_nack_goes_only_to_the_delivery_that_was_located(void **state)
 	}
 }
 
+/* --- random uses of several leases, against a model ----------------------------------------- */
+
+enum use {
+	USE_LOCK,
+	USE_UNLOCK,
+	USE_TAKE, /* the renewal before a pop, or before a value is held */
+	USE_RENEW,
+	USE_END,
+};
+
+/* Zeros: there is no such lease. */
+struct model {
+	uint32_t ttl_ms;
+	bool holds;
+	bool has_taken;
+};
+
+static enum status predict(
+	struct model *m, enum use use, const struct core_lease_ref *ref, bool is_busy)
+{
+	const bool held = m->holds;
+	const bool may_shorten = use == USE_RENEW || (use == USE_LOCK && !held && !m->has_taken);
+
+	if (m->ttl_ms == 0 && use != USE_TAKE && (use != USE_LOCK || is_busy)) {
+		return use == USE_LOCK ? ST_BUSY : ST_NOT_FOUND;
+	}
+	if (use == USE_END) {
+		*m = (struct model){0};
+		return ST_OK;
+	}
+	if (use == USE_UNLOCK) {
+		m->holds = false;
+		return held ? ST_OK : ST_DENIED;
+	}
+	if (ref->ttl_ms > m->ttl_ms || (ref->ttl_ms != 0 && may_shorten)) {
+		m->ttl_ms = ref->ttl_ms;
+	}
+	if (ref->max_ttl_ms != 0) {
+		m->ttl_ms = MIN(m->ttl_ms, ref->max_ttl_ms);
+	}
+	m->has_taken |= use == USE_TAKE;
+	m->holds |= use == USE_LOCK && !is_busy;
+	return use == USE_LOCK && is_busy ? ST_BUSY : ST_OK;
+}
+
+static enum status perform(
+	struct world *w, uint64_t at, enum use use, const struct core_lease_ref *ref)
+{
+	struct core *c = core_at(w, at);
+	struct ask ask = {0};
+
+	notice(w, at);
+	if (use == USE_LOCK) {
+		ask_lock(w, at, *ref, false, 0, &ask);
+	} else if (use == USE_UNLOCK) {
+		(void)core_lease_unlock(
+			c, ref, &(struct core_lease_release){.name = {"a", 1}}, on_answer, &ask);
+	} else if (use == USE_END) {
+		(void)core_lease_end(c, ref, 0, on_answer, &ask);
+	} else {
+		(void)core_lease_renew(c, ref, use == USE_TAKE, on_answer, &ask);
+	}
+	await(w, at, &ask);
+	pass(w, 200);
+	return ask.status;
+}
+
+/* Checks L8. */
+static void a_lease_has_the_ttl_that_all_its_uses_rely_on(void **state)
+{
+	static const enum use uses[] = {
+		USE_LOCK, USE_LOCK, USE_LOCK, USE_UNLOCK, USE_UNLOCK, USE_TAKE, USE_RENEW, USE_END};
+	struct world *w = world_new_small_log(); /* so a node starts from a snapshot */
+	struct model leases[2] = {{0}};
+
+	(void)settled_leader(w);
+	for (uint64_t round = 0; round < ROUNDS; round++) {
+		const size_t i = draw(2);
+		const uint64_t at = 1 + draw(3);
+		const enum use use = uses[draw(ARRAY_SIZE(uses))];
+		const uint32_t parts = (uint32_t)draw(5) + (leases[i].ttl_ms == 0);
+		struct core_lease_ref ref = ref_of("x", parts * DAYS_MS);
+
+		(void)snprintf(ref.owner, sizeof ref.owner, "uid:%zu", i);
+		ref.max_ttl_ms = draw(8) == 0 ? 2 * DAYS_MS : 0;
+		if (draw(40) == 0) {
+			crash(w, at);
+			restart(w, at);
+			(void)settled_leader(w);
+		}
+		assert_string_equal(status_name(perform(w, at, use, &ref)),
+			status_name(predict(&leases[i], use, &ref, leases[1 - i].holds)));
+		for (uint64_t id = 1; id <= 3; id++) {
+			struct core_lease l;
+
+			assert_int_equal(core_lease_find(core_at(w, id), &ref, &l) ? l.ttl_ms : 0,
+				leases[i].ttl_ms);
+		}
+		assert_lock(w, "a", leases[0].holds || leases[1].holds, 0);
+	}
+	world_free(w);
+}
+
 static int setup(void **state)
 {
 	struct world *w = *state = world_new(3);
@@ -302,6 +406,7 @@ int main(void)
 		lease_test(a_request_that_waits_keeps_its_lease),
 		lease_test(two_slots_that_come_free_together_go_to_two_leases),
 		lease_test(a_nack_goes_only_to_the_delivery_that_was_located),
+		cmocka_unit_test(a_lease_has_the_ttl_that_all_its_uses_rely_on),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
