@@ -154,6 +154,8 @@ unit_tests = [
   ['io/restore_index', 'io'],
   ['io/snapshots', 'io', snapshots_wrap],
   ['io/snapshots_damage', 'io', snapshots_wrap],
+  ['io/standby', 'daemon', [], ['../../daemon/supervision/journal_file.c', '../../daemon/supervision/standby.c']],
+  ['io/supervisors', 'all'],
   ['io/textfile', 'io'],
   ['io/wal', 'io'],
   ['io/wal_damage', 'io'],
