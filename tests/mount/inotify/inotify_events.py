@@ -251,6 +251,35 @@ def a_write_that_is_lost_in_a_kill_raises_an_event():
     watch.take("d MODIFY g", "d MODIFY link")
 
 
+LOSABLE = {
+    "appended": lambda file: os.pwrite(file, b", and more", 3),
+    "overwritten": lambda file: os.pwrite(file, b"n", 0),
+    "shortened": lambda file: os.ftruncate(file, 1),
+    "extended": lambda file: os.ftruncate(file, 9),
+    "mode": lambda file: os.fchmod(file, 0o600),
+    "time": lambda file: os.utime(file, (1, 1)),
+}
+
+
+def each_kind_of_lost_change_raises_an_event_each_time():
+    client, pid = json.loads(get(f"{MOUNT}/status/raft"))["id"], int(os.environ["COORDD_PID"])
+    directory = watch_dirs("d")
+    for _ in range(2):
+        for name in LOSABLE:
+            put(f"{HERE}/d/{name}", "old")
+        files = {name: os.open(f"{HERE}/d/{name}", os.O_WRONLY) for name in LOSABLE}  # a close would save the change
+        directory.rest("d", f"{THERE}/d")
+        for name, make_change in LOSABLE.items():
+            make_change(files[name])
+        with stopped(pid):
+            directory.take()
+            until(lambda: not has_session(client))
+        until(lambda: has_session(client))
+        directory.take(*(f"d MODIFY {name}" for name in LOSABLE))
+        for name in LOSABLE:
+            until(lambda name=name: has_text(f"{HERE}/d/{name}", "old"))
+
+
 def a_reader_hears_that_the_write_of_another_machine_is_lost():
     """The write meets the reader at another step in each round, and may be saved before the kill."""
     watch, lost = watch_dirs("d"), 0

@@ -117,6 +117,13 @@ a_write_that_is_lost_in_a_kill_raises_an_event() {
 	wait_until 10 grep 'cache.write_lost key=".*/d/g" why=killed' "$work/extra.log"
 }
 
+# Checks V10.
+each_kind_of_lost_change_raises_an_event_each_time() {
+	local -a as=()
+	with_client --ttl $((4 + SLOW / 2))s --writeback 1h
+	TREE=$work/tree COORDD_PID=$(cat "$work/extra/coordd.pid") on extra
+}
+
 a_reader_hears_that_the_write_of_another_machine_is_lost() { on 2; }
 
 # gets_no_worker NAME: the client uses a directory, which then changes.
@@ -218,6 +225,7 @@ run_cases \
 	a_machine_that_uses_no_value_starts_no_worker \
 	a_new_value_that_is_lost_is_deleted \
 	a_write_that_is_lost_in_a_kill_raises_an_event \
+	each_kind_of_lost_change_raises_an_event_each_time \
 	a_reader_hears_that_the_write_of_another_machine_is_lost \
 	noinotify_turns_it_off \
 	a_read_only_mount_reports_that_it_has_no_events \
