@@ -89,6 +89,12 @@ a_change_is_sent_once() {
 	expect_equal 1 "$(grep -c /queue/set requests)" "the requests"
 }
 
+# Checks J13.
+a_repeated_request_equals_its_first_try() {
+	in_new_dir
+	python3 "$SOURCE/tests/mount/tools/repeats.py" "$COORDFS_SOCKET"
+}
+
 # A lookup never gets past a hosts file that is a pipe without a writer.
 a_lookup_that_hangs_holds_nothing_up() {
 	local asker
@@ -171,6 +177,7 @@ run_cases \
 	a_page_or_a_node_without_the_new_token_ends_no_command \
 	a_page_ends_no_worker \
 	a_change_is_sent_once \
+	a_repeated_request_equals_its_first_try \
 	a_lookup_that_hangs_holds_nothing_up \
 	files_may_be_pipes_or_relative \
 	a_rule_for_a_directory_lets_a_watcher_wait_for_it \
