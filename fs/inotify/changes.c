@@ -99,10 +99,7 @@ static void add_rename(struct inotify *in, const struct core_change *change, uin
 		}
 	}
 	add(in, call);
-	inotify_note_rename(in, at->file);
-	if (swaps) {
-		inotify_note_rename(in, to->file);
-	} else if (to->links > 1) {
+	if (!swaps && to->links > 1) {
 		add_unnamed(in, CALL_ATTRIB, to, true, since);
 	}
 }
@@ -136,6 +133,12 @@ void changes_repeat(struct inotify *in, const struct core_change *change)
 
 	if (!may_be_watched(in, at) && !may_be_watched(in, to)) {
 		return;
+	}
+	if (change->kind == CORE_CHANGE_RENAMED || change->kind == CORE_CHANGE_EXCHANGED) {
+		inotify_note_rename(in, at->file);
+	}
+	if (change->kind == CORE_CHANGE_EXCHANGED) {
+		inotify_note_rename(in, to->file);
 	}
 	if (!is_raised(in, change)) {
 		add_calls(in, change, since);

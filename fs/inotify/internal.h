@@ -76,9 +76,8 @@ void inotify_run(struct inotify *in);
 bool inotify_knows(struct inotify *in, uint64_t file);
 /* The inode that lookups return, or NULL. */
 struct cached_inode *inotify_inode(struct inotify *in, uint64_t file);
-/* The file was renamed elsewhere. A lookup of its old name can drop the entry of its open files
- * before a call moves it, so changes on this mount get calls until its last writer has closed it.
- */
+/* The file was renamed, on any machine. That does not move an entry that a lookup or a call has
+ * dropped, so changes on this mount get calls until its last writer has closed it. */
 void inotify_note_rename(struct inotify *in, uint64_t file);
 /* The inode that the worker gets for the name; NULL: a stand-in. */
 struct cached_inode *call_inode(struct inotify *in, const struct call_name *n);

@@ -152,6 +152,22 @@ def a_writer_is_heard_under_the_name_that_another_machine_gave():
     assert got == ["a MODIFY g", "a CLOSE_WRITE g"], got
 
 
+def a_writer_that_came_before_the_event_is_heard_after_a_local_rename():
+    watch = watch_dirs("d")
+    for old, new, flags in ("job", "claimed", 0), ("second", "f", RENAME_EXCHANGE):
+        with stopped(*workers(DATA)):
+            put(f"{THERE}/d/{old}", "work")
+            writer = os.open(f"{HERE}/d/{old}", os.O_WRONLY)
+        watch.rest("d", f"{THERE}/d")
+        paths = [f"{HERE}/d/{name}".encode() for name in ((new, old) if flags else (old, new))]
+        assert LIBC.renameat2(0, paths[0], 0, paths[1], flags) == 0, ctypes.get_errno()
+        watch.rest("d", f"{THERE}/d")
+        os.write(writer, b"done")
+        os.close(writer)
+        watch.take(f"d MODIFY {new}", f"d CLOSE_WRITE {new}")
+        watch.rest("d", f"{THERE}/d")
+
+
 def the_last_event_of_a_name_fits_its_last_state():
     watch = watch_dirs("d")
     with stopped(*workers(DATA)):

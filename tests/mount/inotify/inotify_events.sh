@@ -33,6 +33,9 @@ a_change_on_the_own_mount_is_reported_once() { on 2 c1; }
 # Checks V10.
 a_writer_is_heard_under_the_name_that_another_machine_gave() { on 2 c1; }
 
+# Checks V10.
+a_writer_that_came_before_the_event_is_heard_after_a_local_rename() { on 2 c1; }
+
 the_last_event_of_a_name_fits_its_last_state() { on 2; }
 
 # Checks V10.
@@ -205,6 +208,7 @@ run_cases \
 	changes_raise_the_events_of_a_local_disk \
 	a_change_on_the_own_mount_is_reported_once \
 	a_writer_is_heard_under_the_name_that_another_machine_gave \
+	a_writer_that_came_before_the_event_is_heard_after_a_local_rename \
 	the_last_event_of_a_name_fits_its_last_state \
 	a_read_after_an_event_is_not_older \
 	a_watch_outlasts_a_reader_of_an_old_version \
