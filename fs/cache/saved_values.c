@@ -66,11 +66,17 @@ static const struct core_data *seen(const struct cached_handle *h)
 	return is_within_version(h) || h->pages || h->inode->of->gone ? h->seen : NULL;
 }
 
-/* The kernel may remember a removed value for ever. If a program is just opening it, the successor
- * answers ESTALE, and the kernel looks the name up again. */
-static const struct core_data *removed_bytes(const struct cached_file *f)
+/* A removed value that is not open may have a bind mount, but the kernel may also just remember it.
+ * So it only gets the room that is left. Without its bytes, the successor answers ESTALE. */
+static uint64_t number_if_room(struct versions *v, const struct core_data *data)
 {
-	return cached_file_is_open(f) ? f->data : NULL;
+	const struct version *known;
+
+	HASH_FIND_PTR(v->all, &data, known);
+	if (known == NULL && data != NULL && v->bytes + core_data_size(data) > BYTES_MAX) {
+		return 0;
+	}
+	return number_of(v, data);
 }
 
 static void versions_find(const struct fs *fs, struct versions *v)
@@ -80,7 +86,9 @@ static void versions_find(const struct fs *fs, struct versions *v)
 	const struct cached_handle *h;
 
 	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
-		(void)number_of(v, removed_bytes(f)); /* numbers are asked for again below */
+		if (cached_file_is_open(f)) {
+			(void)number_of(v, f->data); /* numbers are asked for again below */
+		}
 		DL_FOREACH (f->inodes, c) {
 			(void)number_of(v, c->view);
 			DL_FOREACH (c->handles, h) {
@@ -88,6 +96,9 @@ static void versions_find(const struct fs *fs, struct versions *v)
 				(void)number_of(v, h->was);
 			}
 		}
+	}
+	for (f = fs->cached_state->files; f != NULL; f = f->hh.next) {
+		(void)number_if_room(v, f->data); /* likewise */
 	}
 }
 
@@ -177,7 +188,7 @@ static void put_file(struct fs *fs, const struct cached_file *f, struct versions
 	w.written_here = f->written_here;
 	w.gone = f->gone;
 	w.lost = f->lost;
-	w.bytes = number_of(v, removed_bytes(f));
+	w.bytes = number_if_room(v, f->data);
 	w.attr = &attr;
 	SAVE(fs, VALUE_FILE, value_file, w.file, &w);
 }

@@ -171,19 +171,34 @@ a_large_value_that_is_being_read_is_in_the_way() {
 	rm "$(mnt 1)/cache/large"
 }
 
-# The kernel of node 1 still knows the inodes.
+# The kernel of node 1 still knows the inodes. Like a bind mount, O_PATH keeps one without opening it.
+# Checks V26.
 values_that_nobody_has_open_are_not_in_the_way() {
-	local name
+	local name binder
 
 	for name in removed moved rewritten; do
 		truncate -s 65M "$(mnt 2)/cache/$name"
 		head -c 1 "$(mnt 1)/cache/$name" >"$work/out"
 	done
-	rm "$(mnt 2)/cache/removed"
+	echo old >"$(mnt 2)/cache/small"
+	python3 -c 'import os, signal, sys
+for fd, path in enumerate(sys.argv[1:], 100):
+    os.dup2(os.open(path, os.O_PATH), fd)
+signal.pause()' "$(mnt 1)"/cache/{moved,small} &
+	binder=$!
+	wait_until 5 test -e "/proc/$binder/fd/101"
+	rm "$(mnt 2)"/cache/{small,removed}
 	echo new >"$(mnt 2)/cache/moved.new"
 	mv "$(mnt 2)/cache/moved.new" "$(mnt 2)/cache/moved"
 	echo new >"$(mnt 2)/cache/rewritten"
+	mkdir "$(mnt 1)/cache/caught-up"
+	rmdir "$(mnt 1)/cache/caught-up"
+	expect_equal old "$(cat "/proc/$binder/fd/101")" "the removed value"
 	replace 1
+	expect_equal old "$(cat "/proc/$binder/fd/101")" "the removed value after the restart"
+	expect_failure head -c 1 "/proc/$binder/fd/100" 2>"$work/error"
+	grep -q "Stale file handle" "$work/error" || fail "$(cat "$work/error")"
+	kill "$binder"
 	expect_failure cat "$(mnt 1)/cache/removed"
 	expect_equal "new new" "$(cat "$(mnt 1)"/cache/{moved,rewritten} | xargs)" "the values"
 	rm "$(mnt 1)"/cache/{moved,rewritten}
