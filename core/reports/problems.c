@@ -167,7 +167,7 @@ static void find_member(const struct problems *p, const struct raft_server *s)
 {
 	const struct node *n = p->node;
 	const Wire__Progress *progress = progress_of(n, s->id);
-	const bool live = state_session_of_node(n->state, s->id) != NULL;
+	const bool dead = reach_state(n, s) == MEMBER_DEAD;
 	char name[24];
 	struct problem found = of_member(PROBLEM_MEMBER_DEAD, s->id, name);
 	struct reach_trouble trouble;
@@ -177,10 +177,10 @@ static void find_member(const struct problems *p, const struct raft_server *s)
 		add_progress(p, progress);
 	}
 	if (trouble.reason != NULL) {
-		found.what = live || progress != NULL ? PROBLEM_MEMBER_UNREACHABLE : found.what;
+		found.what = dead ? PROBLEM_MEMBER_DEAD : PROBLEM_MEMBER_UNREACHABLE;
 		found.advice = trouble.advice;
 		add(p, found, "%s", trouble.reason);
-	} else if (!live && progress == NULL) {
+	} else if (dead) {
 		add(p, found, "%s", problem_row(found.what)->summary);
 	} else {
 		find_link(p, s);

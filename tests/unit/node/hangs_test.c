@@ -185,6 +185,29 @@ static void a_client_without_a_majority_calls_no_server_live(void **state)
 	assert_false(says(w, 4, CORE_REPORT_METRICS, "coordfs_member_"));
 }
 
+static uint64_t nobody_is_silent(void *ctx, uint64_t id)
+{
+	return 0;
+}
+
+/* Its table of sessions is old, as that of a node which was removed while it was down. */
+static void a_node_without_a_leader_calls_no_member_dead(void **state)
+{
+	struct world *w = *state;
+
+	elect(w, 1);
+	crash(w, 3);
+	pass(w, REPORTED_MS);
+	assert_true(says(w, 2, CORE_REPORT_PROBLEMS, "member_dead"));
+	crash(w, 1);
+	pass(w, REPORTED_MS);
+	assert_true(says(w, 2, CORE_REPORT_PROBLEMS, "member_unreachable"));
+	assert_false(says(w, 2, CORE_REPORT_PROBLEMS, "member_dead"));
+	w->boxes[2].env.silent_ms = nobody_is_silent;
+	assert_true(says(w, 2, CORE_REPORT_PROBLEMS, "no_majority"));
+	assert_false(says(w, 2, CORE_REPORT_PROBLEMS, "member_dead"));
+}
+
 #define hangs_test(test) cmocka_unit_test_setup_teardown(test, setup_nodes, teardown_nodes)
 
 int main(void)
@@ -198,6 +221,7 @@ int main(void)
 		hangs_test(a_broken_link_is_a_problem_on_every_machine),
 		hangs_test(an_open_connection_does_not_prove_that_a_follower_works),
 		hangs_test(a_client_without_a_majority_calls_no_server_live),
+		hangs_test(a_node_without_a_leader_calls_no_member_dead),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
