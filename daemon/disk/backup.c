@@ -7,12 +7,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/files.h"
 #include "common/format.h"
+#include "common/paths.h"
 #include "include/coordfs/clock.h"
 #include "daemon/disk/backup_dir.h"
 #include "daemon/disk/identity.h"
@@ -253,20 +255,39 @@ static int write_dir(const char *dir, struct state *s, struct backup_backlog *ba
 	return rc < 0 ? rc : identity_store(dir, i, err.text, err.size);
 }
 
-/* A missing directory counts as empty. lost+found does not count: it may be a mount point. */
-static int check_empty(const char *dir, struct snap_err err)
+/* The directory may be a mount point, and coordd may have refused to start in it. */
+static bool may_stay(const char *name)
 {
+	static const char *const names[] = {
+		".", "..", "lost+found", "lock", START_ERROR_FILE, "coordd.log"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		if (strcmp(name, names[i]) == 0) {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* A missing directory counts as empty. `lock`: DIR/lock, or -1. A coordd that waits to join a
+ * cluster holds that lock, and has no other file yet. */
+static int claim_empty(const char *dir, int lock, struct snap_err err)
+{
+	const bool in_use = lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) < 0;
 	CLEANUP(closedirp) DIR *list = opendir(dir);
 	const struct dirent *e;
 
 	while (list != NULL && (e = readdir(list)) != NULL) {
-		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
-			strcmp(e->d_name, "lost+found") != 0) {
+		if (!may_stay(e->d_name)) {
 			return fail_with(-ENOTEMPTY, err.text, err.size,
 				"%s is not empty: %s is in it. A new cluster begins with an "
 				"empty directory",
 				dir, e->d_name);
 		}
+	}
+	if (in_use) {
+		return fail_with(
+			-EBUSY, err.text, err.size, "%s is in use: stop its coordd first", dir);
 	}
 	return 0;
 }
@@ -295,7 +316,8 @@ int backup_restore(const char *file, const char *dir, const char *addr, uint64_t
 	const bool existed = access(dir, F_OK) == 0;
 	struct state *s = NULL;
 	struct snap_id id;
-	int rc = check_empty(dir, text);
+	CLEANUP(closep) int lock = open(PATH_IN(dir, "lock"), O_RDWR | O_CLOEXEC);
+	int rc = claim_empty(dir, lock, text);
 
 	if (rc == 0) {
 		rc = identity_make_dir(dir, err, err_size);

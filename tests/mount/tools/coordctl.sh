@@ -681,6 +681,9 @@ a_new_cluster_begins_with_a_backup() {
 	test -p "$work/fifo"
 	expect_status 125 ctl 1 restore "$work/backup" --dir "$cluster/node1" --listen "127.0.0.1:$new_port"
 	expect_status 125 ctl 1 restore "$work/backup" --dir "$work" --listen "127.0.0.1:$new_port"
+	mkdir -m 700 "$work/new"
+	touch "$work/new"/{lock,start-error,coordd.log} # a refused start leaves them
+	expect_status 125 flock "$work/new/lock" "$BUILD/coordctl" restore "$work/backup" --dir "$work/new" --listen "127.0.0.1:$new_port"
 	new restore "$work/backup" --dir "$work/new" --listen "127.0.0.1:$new_port"
 	"$COORDFS_COORDD" --dir "$work/new" --secret-file "$cluster/secret" --mount "$work/new.mnt" --http off \
 		2>"$work/new.log" &
