@@ -267,7 +267,7 @@ static void join_as_node(const struct ctl *ctl, const char *host, const char *to
 	client_free(c);
 }
 
-/* A client that runs reads the new token when it next connects. */
+/* A client that runs reads the new token when it next connects, but addresses only at its start. */
 static void join_as_client(const struct ctl *ctl, const char *servers, const char *token)
 {
 	const struct places places = places_of(ctl->name);
@@ -278,10 +278,10 @@ static void join_as_client(const struct ctl *ctl, const char *servers, const cha
 		ctl_fail(CTL_FAILED, "%s", wrong);
 	}
 	machine_check_servers(servers);
-	if (access(places.client_token, F_OK) == 0) {
-		token_check(&places, servers, &parsed);
-	} else {
+	if (access(places.client_token, F_OK) != 0) {
 		machine_check_fuse();
+	} else if (!token_check(&places, servers, &parsed)) {
+		machine_stop_stranded_client(&places);
 	}
 	machine_make_client(&places, servers, token);
 	machine_start(&places);

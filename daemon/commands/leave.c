@@ -1,18 +1,11 @@
 /*
  * leave.c - coordctl leave: removes the node of this machine from its cluster, and stops it.
  */
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
-#include <sys/pidfd.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "ctl/http/client.h"
 #include "ctl/ctl.h"
 #include "daemon/commands/machine.h"
-
-#define END_MAX_MS 30000 /* a clean end takes three seconds at most */
 
 /* A node that joins reads the log from before it was added, so its own list lacks it. Until then it
  * has no vote, and the leader decides whether it is a member. */
@@ -66,32 +59,6 @@ static uint64_t check_others(struct client *c)
 	return id;
 }
 
-/* A pidfd of the process that answers at the socket. */
-static int open_daemon(struct client *c)
-{
-	struct ucred peer = {0};
-	socklen_t len = sizeof peer;
-
-	if (getsockopt(client_fd(c), SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 || peer.pid <= 0) {
-		ctl_fail(CTL_FAILED,
-			"the node does not run on this machine: run the command there, "
-			"or use 'coordctl members remove'");
-	}
-	return ctl_need(pidfd_open(peer.pid, 0));
-}
-
-/* A node ends by itself if it learns of its removal. */
-static void stop(int daemon)
-{
-	struct pollfd ended = {.fd = daemon, .events = POLLIN};
-
-	(void)pidfd_send_signal(daemon, SIGTERM, NULL, 0); /* it may have ended */
-	if (poll(&ended, 1, END_MAX_MS) <= 0) {
-		ctl_fail(CTL_FAILED, "the node is removed, but its coordd does not end");
-	}
-	(void)close(daemon); /* nothing was written to it */
-}
-
 static bool is_machines_node(const char *socket)
 {
 	CLEANUP(freep) char *asked = realpath(socket, NULL);
@@ -114,14 +81,21 @@ int ctl_leave(const struct ctl *ctl)
 			"this machine is a client, and no member: to remove it, stop its coordd");
 	}
 	id = check_others(c);
-	daemon = open_daemon(c);
+	daemon = machine_open_daemon(c);
+	if (daemon < 0) {
+		ctl_fail(CTL_FAILED,
+			"the node does not run on this machine: run the command there, "
+			"or use 'coordctl members remove'");
+	}
 	body = cJSON_CreateObject();
 	(void)cJSON_AddStringToObject(body, "op", "remove");
 	(void)cJSON_AddNumberToObject(body, "id", (double)id);
 	a = client_must(c, "/members", body);
 	answer_fini(&a);
 	client_free(c);
-	stop(daemon);
+	if (!machine_stop_daemon(daemon)) {
+		ctl_fail(CTL_FAILED, "the node is removed, but its coordd does not end");
+	}
 	if (usual) {
 		machine_forget_node();
 	}

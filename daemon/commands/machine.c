@@ -10,11 +10,14 @@
 #include <limits.h>
 #include <linux/capability.h>
 #include <net/if.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <sys/auxv.h>
+#include <sys/pidfd.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -34,6 +37,7 @@
 #define PORT "7101"
 #define LIVE_MAX_MS 60000        /* without progress: a new node may be loading a large snapshot */
 #define CLIENT_LIVE_MAX_MS 20000 /* arbitrary: a client needs a second */
+#define END_MAX_MS 30000         /* a clean end takes three seconds at most */
 #define LOOK_EVERY_US 50000
 
 extern char **environ;
@@ -498,6 +502,52 @@ void machine_start(const struct places *p)
 }
 
 /* --- end ------------------------------------------------------------------------------- */
+
+int machine_open_daemon(struct client *c)
+{
+	struct ucred peer = {0};
+	socklen_t len = sizeof peer;
+
+	if (getsockopt(client_fd(c), SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 || peer.pid <= 0) {
+		return -ESRCH;
+	}
+	return ctl_need(pidfd_open(peer.pid, 0));
+}
+
+bool machine_stop_daemon(int daemon)
+{
+	struct pollfd end = {.fd = daemon, .events = POLLIN};
+	bool ended;
+
+	(void)pidfd_send_signal(daemon, SIGTERM, NULL, 0); /* it may have ended */
+	ended = poll(&end, 1, END_MAX_MS) > 0;
+	(void)close(daemon); /* nothing was written to it */
+	return ended;
+}
+
+static bool stop_client(const struct places *p, struct client *c)
+{
+	int daemon;
+
+	if (has_systemd()) {
+		return run((const char *const[]){"systemctl", "stop", p->unit, NULL}) == 0;
+	}
+	daemon = machine_open_daemon(c);
+	return daemon >= 0 && machine_stop_daemon(daemon);
+}
+
+void machine_stop_stranded_client(const struct places *p)
+{
+	struct client *c = client_new(p->socket);
+	struct answer a = CALL(c, "/raft/status", .deadline_ms = call_in(REPORT_MAX_MS));
+
+	if (a.status == 200 && ctl_number(a.json, "lease_ms") == 0 && !stop_client(p, c)) {
+		ctl_fail(CTL_FAILED,
+			"coordd runs with the old addresses: stop it, and repeat the command");
+	}
+	answer_fini(&a);
+	client_free(c);
+}
 
 /* The directory itself stays: it may be a mount point. Only the files of a node are deleted. */
 void machine_forget_node(void)

@@ -12,6 +12,8 @@
 
 #include "ctl/places.h"
 
+struct client;
+
 #define MACHINE_SECRET_CHARS 44u /* of a new one */
 
 /* Each of these functions ends the process if something is wrong, and says what to do. */
@@ -50,6 +52,12 @@ void machine_make_client(const struct places *p, const char *servers, const char
 /* Start the node, and enable its unit, unless it runs. Returns when the tree is mounted and the
  * node is live. */
 void machine_start(const struct places *p);
+/* Returns a pidfd of the coordd that has answered `c`. -ESRCH: it runs on another machine. */
+int machine_open_daemon(struct client *c);
+/* Stop that coordd, and close the pidfd. false: it does not end. */
+bool machine_stop_daemon(int daemon);
+/* Stop the client if it runs without a lease, and so has no lock to lose. */
+void machine_stop_stranded_client(const struct places *p);
 /* The node was removed and has ended: disable its unit, and delete its data and the secret. */
 void machine_forget_node(void);
 

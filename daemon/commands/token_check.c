@@ -95,7 +95,7 @@ static char *former_servers(const struct places *p)
 	return list;
 }
 
-void token_check(const struct places *p, const char *servers, const struct client_token *token)
+bool token_check(const struct places *p, const char *servers, const struct client_token *token)
 {
 	CLEANUP(freep) char *former = former_servers(p);
 	struct check check = try_token(servers, token);
@@ -106,7 +106,7 @@ void token_check(const struct places *p, const char *servers, const struct clien
 			check.fault);
 	}
 	if (former == NULL || strcmp(former, servers) == 0) {
-		return;
+		return true;
 	}
 	check = try_token(former, token);
 	if (check.refused && !check.admitted) {
@@ -118,4 +118,5 @@ void token_check(const struct places *p, const char *servers, const struct clien
 			"first stop the client, and delete %s",
 			former, p->client_token);
 	}
+	return check.admitted;
 }

@@ -8,7 +8,8 @@
 #include "ctl/places.h"
 
 /* Returns only if one of the servers accepts the token, and it is not known to be of another
- * cluster than the client at these places. */
-void token_check(const struct places *p, const char *servers, const struct client_token *token);
+ * cluster than the client at these places. Returns false if the addresses that the client has had
+ * so far lead to no server. */
+bool token_check(const struct places *p, const char *servers, const struct client_token *token);
 
 #endif

@@ -40,6 +40,23 @@ refused 125 "no cluster of the name b" coordctl --cluster b status
 coordctl join --client --name b "$server" "$token" | grep /mnt/coord-b
 coordctl join --client --name b "$server" "$token" # can be repeated
 
+# correct_address NAME: the client runs with an address at which no server listens.
+correct_address() {
+	coordctl join --client --name "$1" 127.0.0.1:7209 "$token" &
+	until [ -e "/mnt/coord-$1/status/raft" ]; do kill -0 $! && sleep 0.05; done
+	kill $!
+	coordctl join --client --name "$1" "$server" "$token"
+}
+
+correct_address mistyped
+umount /mnt/coord-mistyped
+
+# A client with a session keeps running, although the addresses in its file lead nowhere.
+pid=$(cat /var/lib/coordfs-clusters/b/coordd.pid)
+sed -i s/:7201/:7209/ /etc/coordfs/b.client
+coordctl join --client --name b "$server" "$token"
+[ "$(cat /var/lib/coordfs-clusters/b/coordd.pid)" = "$pid" ]
+
 # where OPTION...: prints which cluster coordctl asks.
 where() { coordctl "$@" --json queue peek where | grep -o -e near -e far; }
 
@@ -74,7 +91,7 @@ until systemctl show-environment >/dev/null 2>&1; do
 	kill -0 $! || exit 77
 	sleep 0.05
 done
-coordctl join --client --name c-2 "$server" "$token"
+correct_address c-2
 [ "$(systemctl is-enabled coordd@c-2)" = enabled ]
 systemctl reload coordd@c-2
 [ "$(where --cluster /mnt/coord-c-2)" = far ]
