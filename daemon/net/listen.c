@@ -186,6 +186,29 @@ static bool is_of_installer(const struct addrinfo *a)
 	       ((const struct sockaddr_in *)a->ai_addr)->sin_addr.s_addr == htonl(0x7f000101);
 }
 
+static bool is_routable(const struct addrinfo *a)
+{
+	if (a->ai_family == AF_INET6) {
+		const struct in6_addr *ip = &((const struct sockaddr_in6 *)a->ai_addr)->sin6_addr;
+
+		return !IN6_IS_ADDR_LOOPBACK(ip) && !IN6_IS_ADDR_LINKLOCAL(ip);
+	}
+	return ntohl(((const struct sockaddr_in *)a->ai_addr)->sin_addr.s_addr) >>
+		       IN_CLASSA_NSHIFT !=
+	       IN_LOOPBACKNET;
+}
+
+/* Does the list have a routable address of this machine in that family? */
+static bool has_own(const struct addrinfo *list, int family)
+{
+	for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
+		if (a->ai_family == family && is_routable(a) && is_own(a)) {
+			return true;
+		}
+	}
+	return false;
+}
+
 /* Returns where the predecessor has listened with the port of `addr`; NULL: nowhere. */
 static const char *inherited_at_port(const char *addr)
 {
@@ -220,7 +243,9 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 	}
 	for (a = list; a != NULL && !is_own(a); a = a->ai_next) {
 	}
-	if (a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0)) {
+	if (has_own(list, AF_INET) && has_own(list, AF_INET6)) {
+		(void)snprintf(ret_addr, size, "[::]:%s", port); /* accepts IPv4, too */
+	} else if (a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0)) {
 		(void)snprintf(ret_addr, size, "%s", addr);
 	} else {
 		(void)snprintf(ret_addr, size, "%s:%s", addr[0] == '[' ? "[::]" : "0.0.0.0", port);

@@ -15,8 +15,9 @@ int listen_split(const char *text, char *ret_host, size_t host_size, const char 
 int listen_open(const char *addr, char *err, size_t err_size);
 /* Choose where to listen if others reach this node at `addr`. That is `addr` itself, or all
  * addresses if this machine does not have it, as behind a router, or if it is 127.0.1.1, which
- * Debian's installer gives to the machine's name. If the former process has passed on a socket with
- * this port, that socket's address is chosen. */
+ * Debian's installer gives to the machine's name, or if it has both an IPv4 and an IPv6 address of
+ * this machine. If the former process has passed on a socket with this port, that socket's address
+ * is chosen. */
 int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
 /* At start-up: block until the address resolves, for a minute at most. */
 void listen_await_name(const char *addr);
