@@ -32,7 +32,7 @@ done
 # Build the command line of coordd.
 peers=""
 secret=/etc/coordfs/secret
-set -- --supervise --dir "$dir" --mount "$mountpoint"
+set -- --supervise
 IFS=,
 for option in $given; do
 	case $option in
@@ -48,13 +48,24 @@ for option in $given; do
 	esac
 done
 unset IFS
-set -- "$@" --secret-file "$secret"
+set -- "$@" --dir "$dir" --mount "$mountpoint" --secret-file "$secret" # last, so that no options file replaces them
 [ -z "$peers" ] || set -- "$@" --peers "$peers"
 
 # All users must be able to pass the directories, to reach the node's socket, and to read nothing in them.
 (umask 066 && mkdir -p "$dir" && : >>"$dir/coordd.log" && chmod 600 "$dir/coordd.log")
 # coordd makes the mount point itself. After a crash nothing answers there until coordd runs, so do not look at it.
 mkdir -p "$(dirname "$mountpoint")" 2>/dev/null || true
+
+# umount(8) returns before its coordd has ended. Wait up to 10 s for that; then the new coordd reports that DIR is in use.
+is_ending() {
+	[ -e "$dir/lock" ] && ! grep -qF " $mountpoint fuse" /proc/mounts && ! flock -n "$dir/lock" true
+}
+
+tries=100
+while [ $((tries -= 1)) -ge 0 ] && is_ending; do
+	sleep 0.1
+done
+
 logged=$(wc -c <"$dir/coordd.log")
 setsid "$coordd" "$@" </dev/null >>"$dir/coordd.log" 2>&1 &
 
@@ -66,9 +77,13 @@ has_fuse_open() { # PID
 	return 1
 }
 
+# coordd.pid cannot name the child: on a full disk, coordd runs without that file.
 has_mounted() { # PID OF THE SUPERVISOR
-	read -r pid <"$dir/coordd.pid" && grep -qx "PPid:.$1" "/proc/$pid/status" &&
-		has_fuse_open "$pid" && [ -e "$mountpoint/status/raft" ]
+	children=$(grep -lx "PPid:.$1" /proc/[0-9]*/status | cut -d/ -f3)
+	for pid in $children; do
+		has_fuse_open "$pid" && [ -e "$mountpoint/status/raft" ] && return 0
+	done
+	return 1
 }
 
 # Prints the fatal line of this start, which a hint or other processes may follow; or else its last line.
