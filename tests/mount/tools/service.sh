@@ -43,6 +43,25 @@ a_line_of_fstab_mounts_the_tree() {
 		grep "belongs to node 1, not to node 2" "$1/error"' bash "$work" "$SOURCE"
 }
 
+# flock(1) stands for a coordd whose end takes a second. As on a full disk, the node cannot write coordd.pid.
+mount_returns_and_can_follow_umount_at_once() {
+	[ "$(id -u)" = 0 ] || skip "not root"
+	mkdir -p "$work/again/coordd.pid"
+	echo "--id 1 --peers 1=127.0.0.1:7101 --dir $work/other --mount $work/other.mnt" >"$work/options"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	timeout -s KILL $((30 * SLOW)) unshare -m -n -p -f --kill-child --mount-proc bash -exc '
+		ip link set lo up
+		mount -t tmpfs none /dev/shm
+		{ flock 9; sleep 1 & } 9>"$1/again/lock"
+		for _ in 1 2; do
+			PATH=${COORDFS_COORDD%/*}:$PATH "$2/etc/mount.coordfs.sh" "$1/again" "$1/again.mnt" \
+				-o "options-file=$1/options,secret-file=$1/secret"
+			jq -e ".id == 1" "$1/again.mnt/status/raft"
+			umount "$1/again.mnt"
+		done
+		"$COORDFS_COORDD" --unprotect "$1/again.mnt"' bash "$work" "$SOURCE"
+}
+
 # On a machine of its own: namespaces with private /etc, /var/lib, /mnt and /run. A script stands for systemctl.
 init_works_under_any_prefix() {
 	[ "$(id -u)" = 0 ] || skip "not root"
@@ -138,6 +157,30 @@ a_name_that_is_not_known_yet_is_asked_for_again() {
 		kill $!' bash "$work"
 }
 
+# In a network namespace, with its own /etc/hosts. Only the first name may open the port at all addresses.
+a_node_listens_in_both_families_of_its_name() {
+	[ "$(id -u)" = 0 ] || skip "not root"
+	unshare -n ip address add 2001:db8::1 dev lo || skip "no IPv6"
+	printf '%s\n' "192.0.2.1 both half" "2001:db8::1 both" "2001:db8::2 half" "127.0.0.1 loop" "::1 loop" >"$work/hosts"
+	# shellcheck disable=SC2016 # the inner shell expands it
+	RESOLV_MULTI=on unshare -n -m -p -f --kill-child --mount-proc bash -exc '
+		ip link set lo up
+		ip address add 192.0.2.1 dev lo
+		ip address add 2001:db8::1 dev lo nodad
+		mount --bind "$1/hosts" /etc/hosts
+		for name in both half loop; do
+			"$COORDFS_COORDD" --dir "$1/$name" --secret-file "$1/secret" --id 1 --peers 1=$name:7101 \
+				--http off 2>"$1/$name.log" &
+			until grep raft.elected "$1/$name.log"; do kill -0 $!; sleep 0.05; done
+			for ip in 192.0.2.1 2001:db8::1; do
+				if (: <>/dev/tcp/$ip/7101); then echo $name=$ip >>"$1/reached"; fi
+			done
+			kill $!
+			wait $!
+		done' bash "$work"
+	expect_equal "both=192.0.2.1 both=2001:db8::1 half=192.0.2.1" "$(xargs <"$work/reached")" "the open addresses"
+}
+
 # Program that receives notifications like systemd.
 listener='
 import socket, sys
@@ -180,10 +223,12 @@ who_starts_it_is_told_when_it_is_ready() {
 
 run_cases \
 	a_line_of_fstab_mounts_the_tree \
+	mount_returns_and_can_follow_umount_at_once \
 	init_works_under_any_prefix \
 	the_unit_is_as_systemd_wants_it \
 	kills_of_coordd_end_no_service_and_no_lock \
 	one_command_adds_a_second_cluster \
 	a_name_that_is_not_known_yet_is_asked_for_again \
+	a_node_listens_in_both_families_of_its_name \
 	the_journal_gets_priorities \
 	who_starts_it_is_told_when_it_is_ready
