@@ -171,6 +171,16 @@ static const char *add_word(struct core_token *t, const char *word)
 	return "the settings are name=, expires=, max-ttl= and quota=";
 }
 
+/* A template with an unset variable leaves such a word, which anybody can guess, as the token. */
+static bool begins_with_rule_or_setting(const char *text)
+{
+	CLEANUP(freep) char *word = xstrdup(text);
+	struct core_token scratch = {0};
+
+	word[strcspn(word, TEXTFILE_BLANKS)] = '\0';
+	return add_word(&scratch, word) == NULL;
+}
+
 /* Add "TOKEN WORD...". Returns NULL, or what is wrong with a word. */
 static const char *add_line(struct credentials *c, enum api_role role, const char *text)
 {
@@ -196,7 +206,10 @@ static int read_tokens(struct credentials *c, const char *file, char *err, size_
 		const struct textfile here = f;
 		enum api_role role = role_of_line(line, &token);
 
-		if (role != ROLE_NONE && begins_with_token(token)) {
+		if (begins_with_rule_or_setting(token)) {
+			rc = textfile_refuse(&here, "has a rule or setting in the place of its "
+						    "token: write ROLE TOKEN before it");
+		} else if (role != ROLE_NONE && begins_with_token(token)) {
 			const char *wrong = add_line(c, role, token);
 
 			rc = wrong == NULL

@@ -142,6 +142,21 @@ static void a_wrong_line_is_refused_with_file_line_and_cause(void **state)
 	assert_non_null(strstr(err, "has no token"));
 }
 
+static void a_rule_or_setting_is_no_token(void **state)
+{
+	static const char *const words[] = {"push:queues/results", "name=team-payments-prod",
+		"expires=2031-06-30T18:00Z", "quota=10000000000", "max-ttl=1800000ms"};
+
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
+		save("admin " TOKEN "\nwork  ", words[i], " read:cache/a/\n");
+		assert_refused(role_in_file(words[i]), 2, "in the place of its token");
+		save("", words[i], "\n");
+		assert_refused(role_in_file(words[i]), 1, "in the place of its token");
+	}
+	save("work ", "team:" TOKEN "==", "\n");
+	assert_int_equal(role_in_file("team:" TOKEN "=="), ROLE_WORK);
+}
+
 static struct core_token token_in_file(const char *before, const char *behind)
 {
 	struct credentials c;
@@ -243,6 +258,7 @@ int main(void)
 		cmocka_unit_test(each_kind_of_file_takes_each_variant),
 		cmocka_unit_test(a_secret_may_begin_with_a_hash_and_a_token_may_be_a_phrase),
 		cmocka_unit_test(a_wrong_line_is_refused_with_file_line_and_cause),
+		cmocka_unit_test(a_rule_or_setting_is_no_token),
 		cmocka_unit_test(the_name_of_a_token_depends_on_nothing_else_in_the_file),
 		cmocka_unit_test(a_token_has_settings),
 		cmocka_unit_test(options_are_written_as_for_systemd_or_a_shell),
