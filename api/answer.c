@@ -215,11 +215,19 @@ struct core_health api_health(const struct api *a)
 	return health;
 }
 
-bool api_takes_grant(const struct api *a, struct http_request *r, bool delays_stop)
+bool api_is_awaited(struct http_request *r)
 {
 	if (http_is_gone(r)) {
 		api_refuse(r, MHD_HTTP_SERVICE_UNAVAILABLE, "cancelled",
 			"the client has closed its side of the connection");
+		return false;
+	}
+	return true;
+}
+
+bool api_takes_grant(const struct api *a, struct http_request *r, bool delays_stop)
+{
+	if (!api_is_awaited(r)) {
 		return false;
 	}
 	if (delays_stop && a->stop_ms != 0) {

@@ -161,6 +161,10 @@ void api_json_id(struct json *j, const char *key, uint64_t id);
  * is its ttl, or less if the node's own lease ends before that. Unless `notice_ms` is UINT64_MAX,
  * that is all the time that the client has left, and "revoked" says so. Returns the lease. */
 uint64_t api_json_lease(const struct api *a, struct json *j, uint64_t ttl_ms, uint64_t notice_ms);
+/* Does the client still wait for the answer? Ask before a lease takes or writes something: after a
+ * stall of this node, the client may have gone on at another one, and `r` would undo its later
+ * requests. Refuses the request if it returns false. */
+bool api_is_awaited(struct http_request *r);
 /* May the client have the lock or message that has come for `r`? Not if the client is gone, or if
  * the node is stopping and would have to wait for the client, as for one with `notice`.
  * Refuses the request if it returns false. */

@@ -96,7 +96,7 @@ void api_lease_acquire(struct api *a, struct http_request *r, const struct field
 	struct acquire want;
 
 	if (!hold_read_acquire(a, r, f, &want) || !places_may(a, r, &want) ||
-		!api_lease_ref(a, r, f, &ref)) {
+		!api_lease_ref(a, r, f, &ref) || !api_is_awaited(r)) {
 		return;
 	}
 	request = (struct core_lock_request){.name = want.lock,
@@ -327,7 +327,7 @@ void api_lease_write(struct api *a, struct http_request *r, const struct fields 
 
 	if (api_lock_name(r, f, &name) && hold_may(a, r, name, 02) &&
 		api_bytes(r, f, "value", fields_value(f, "encoding"), &value) &&
-		api_lease_ref(a, r, f, &ref)) {
+		api_lease_ref(a, r, f, &ref) && api_is_awaited(r)) {
 		struct lease_request *q = lease_request_new(a, r);
 
 		q->op = core_lease_set_value(

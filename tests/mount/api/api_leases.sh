@@ -44,6 +44,31 @@ any_node_serves_a_lease() {
 	answers 409 '.error == "not_held"' leased 1 /lock/renew l1
 }
 
+# abandons NODE PATH FIELDS: the request and the end of its connection arrive in one packet, so the node finds both at once, as after a stall.
+abandons() {
+	python3 -c 'if True:
+		import http.client, socket, sys
+		node = http.client.HTTPConnection(sys.argv[1].removeprefix("http://"))
+		node.connect()
+		node.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+		node.sock.sendall(f"POST {sys.argv[2]} HTTP/1.0\r\nContent-Length: {len(sys.argv[3])}\r\n\r\n{sys.argv[3]}".encode())
+		node.sock.shutdown(socket.SHUT_WR)
+		node.sock.recv(4096)' "$(url "$1")" "$2" "{\"lease_id\":\"late\",$3}"
+}
+
+a_stalled_node_drops_abandoned_requests() {
+	answers 200 .granted take 1 late-kept late
+	answers 200 .done leased 1 /lock/write late '"lock_id":"late-kept","value":"new"'
+	abandons 2 /cache/hold '"key":"late","value":"old"'
+	abandons 2 /lock/write '"lock_id":"late-kept","value":"old"'
+	abandons 2 /lock/acquire '"lock_id":"late","timeout":1,"keep_place":true'
+	answers 200 .granted take 2 late punctual
+	answers 200 '.value == "new"' api 2 /lock/read -d '{"lock_id":"late-kept"}'
+	answers 404 .error api 2 /cache/read -d '{"key":"late"}'
+	answers 200 .done leased 2 /lease/end punctual
+	answers 200 .done leased 2 /lease/end late
+}
+
 wrong_fields_are_refused() {
 	answers 400 '.error == "bad_field"' take 1 wrong l1 '"client_id":"c"'
 	answers 400 '.message | contains("lease_id")' api 1 /lock/renew -d '{}'
@@ -224,6 +249,7 @@ run_cases \
 	a_lease_waits_among_programs_and_keeps_its_place \
 	a_closed_connection_gives_up_the_place \
 	a_lease_gets_one_slot \
+	a_stalled_node_drops_abandoned_requests \
 	a_lease_ends_when_it_is_not_renewed \
 	renewals_write_nothing \
 	only_a_renewal_shortens_a_lease \
