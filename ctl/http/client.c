@@ -271,10 +271,11 @@ static void tell_outage(struct client *c, enum health health)
 }
 
 /* transfer.on_second of a request that waits. A node that hangs or is cut off keeps the connection
- * open, so ask it for its health. Ends the request if another node is healthy. */
+ * open, so ask it for its health. Ends the request if another node is healthy. Behind a proxy, the
+ * probe may reach any node, so a good probe also ends a request whose answer is overdue. */
 static bool on_waiting(struct transfer *t)
 {
-	const struct exchange *x = t->arg;
+	struct exchange *x = t->arg;
 	struct client *c = x->client;
 	uint64_t asked_ms = ctl_now_ms();
 	enum health health;
@@ -286,6 +287,10 @@ static bool on_waiting(struct transfer *t)
 	c->probe_ms = ctl_now_ms() + (health == HEALTHY ? PROBE_EVERY_MS : PROBE_EVERY_MS / 4);
 	if (health == HEALTHY) {
 		end_outage(c);
+		if (x->slow_ms != 0) {
+			x->was_slow = asked_ms >= x->slow_ms;
+			c->probe_ms = MIN(c->probe_ms, x->slow_ms);
+		}
 	} else if (is_outage(c, asked_ms)) {
 		pass_over(c); /* this one was just asked */
 		if (c->n_nodes > 1 && choose(c) == HEALTHY) {
@@ -294,7 +299,7 @@ static bool on_waiting(struct transfer *t)
 		}
 		tell_outage(c, health);
 	}
-	return true;
+	return !x->was_slow;
 }
 
 /* transfer.on_second of a request that is safe to repeat. Behind a proxy, the node that has the
@@ -399,9 +404,9 @@ static void set_limits(struct transfer *t, const struct retry *r, uint64_t wait_
 	uint64_t end_ms = MIN(call->deadline_ms,
 		call->try_ms != 0 ? sum(now_ms + wait_ms, call->try_ms) : CALL_NEVER);
 	const uint64_t limit_ms = MAX(end_ms, now_ms + 1) - now_ms;
-	const uint64_t slow_ms = wait_ms == 0 ? retry_slow_ms(r, limit_ms) : 0;
+	const uint64_t slow_ms = retry_slow_ms(r, limit_ms - MIN(wait_ms, limit_ms));
 
-	x->slow_ms = slow_ms != 0 ? now_ms + slow_ms : 0;
+	x->slow_ms = slow_ms != 0 ? now_ms + wait_ms + slow_ms : 0;
 	if (call->piece != NULL) {
 		t->on_second = on_second;
 	} else if (call->may_trickle && x->client->is_url) {

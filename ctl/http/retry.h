@@ -69,7 +69,7 @@ enum route_class retry_class(const struct call *call);
 /* Record a try, and say what follows it. */
 enum retry_step retry_decide(struct retry *r, const struct try_report *t);
 uint64_t retry_pause_ms(const struct call *call);
-/* After how long the next try, which has `limit_ms` and does not wait, is given up if another node
+/* How long after its wait the next try, which then has `limit_ms` left, is given up if another node
  * is healthy; 0: never. */
 uint64_t retry_slow_ms(const struct retry *r, uint64_t limit_ms);
 

@@ -124,8 +124,28 @@ each_w_holds_while_the_node_hangs_or_input_is_open() {
 	mc resume 1
 }
 
+# The proxy passes the probes to healthy nodes. The first request of a watch waits only with --current.
+a_request_that_hangs_behind_a_proxy_is_repeated() {
+	local proxy proxies=() reader
+	ctl put proxied value
+	for proxy in read wait; do
+		python3 "$SOURCE/tests/mount/api/lossy_proxy.py" "$work/proxy-$proxy" "$(all_urls)" hang:/cache/read >"$work/requests-$proxy" &
+		proxies+=($!)
+		wait_until 10 test -s "$work/proxy-$proxy"
+	done
+	"$BUILD/coordctl" --url "$(cat "$work/proxy-read")" watch --once proxied &
+	reader=$!
+	timeout $((30 + 3 * SLOW)) "$BUILD/coordctl" --url "$(cat "$work/proxy-wait")" watch --current --once proxied | grep -x value
+	grep -m 1 ^/cache/read "$work/requests-wait" | grep '"timeout":10'
+	wait_until 10 grep -q not_version "$work/requests-read"
+	ctl put proxied changed
+	wait $reader
+	kill "${proxies[@]}"
+}
+
 run_cases \
 	wrong_addresses_are_named \
+	a_request_that_hangs_behind_a_proxy_is_repeated \
 	a_node_that_hangs_is_left \
 	a_node_that_stops_is_left \
 	each_w_holds_while_the_node_hangs_or_input_is_open \

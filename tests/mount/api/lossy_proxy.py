@@ -5,6 +5,7 @@ usage: lossy_proxy.py FILE URL,URL... [PATH...]
 
 Listens on a free port of 127.0.0.1, and then writes its URL to FILE.
 The node has carried out a request whose answer is lost. Prints the path, the body and any token of each request.
+The client gets a 502 for a lost answer, or silence if the path is given as hang:PATH.
 """
 import http.client
 import http.server
@@ -27,6 +28,10 @@ class Request(http.server.BaseHTTPRequestHandler):
         answer = node.getresponse()
         status, text = answer.status, answer.read()
         node.close()
+        if f"hang:{self.path}" in LOSSY:
+            LOSSY.remove(f"hang:{self.path}")
+            self.rfile.read()
+            return
         if self.path in LOSSY:
             LOSSY.remove(self.path)
             status, text = 502, b"Bad Gateway"
