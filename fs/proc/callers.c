@@ -49,11 +49,6 @@ void callers_add(struct callers *s, uint32_t tid)
 	}
 }
 
-bool callers_have(const struct callers *s, uint32_t tid)
-{
-	return find(s, tid) != NULL;
-}
-
 void callers_remove(struct callers *s, uint32_t tid)
 {
 	struct caller *t = find(s, tid);

@@ -19,7 +19,6 @@ struct callers {
 
 /* The thread gets an answer. */
 void callers_add(struct callers *s, uint32_t tid);
-bool callers_have(const struct callers *s, uint32_t tid);
 void callers_remove(struct callers *s, uint32_t tid);
 /* Keeps the threads, and forgets all that is known about them. */
 void callers_reset(struct callers *s);

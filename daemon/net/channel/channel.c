@@ -160,11 +160,8 @@ static void connect_ended(struct channel *c)
 
 void channel_send(struct channel *c, const void *data, size_t len)
 {
-	if (c->has_lanes) {
-		lanes_send(&c->lanes, data, len, now_ms(c), &c->plain);
-	} else {
-		fifo_append(&c->plain, data, len);
-	}
+	ASSERT(c->has_lanes);
+	lanes_send(&c->lanes, data, len, now_ms(c), &c->plain);
 }
 
 void channel_send_body(struct channel *c, const void *body, size_t len)

@@ -60,7 +60,7 @@ void channel_use_lanes(struct channel *c);
 void channel_close(struct channel *c);
 
 /* Once it is open. These three copy into a queue without a limit: see channel_queued(). Only the
- * first one uses the lanes, and then takes one whole frame. */
+ * first one uses the lanes: it needs channel_use_lanes(), and takes one whole frame. */
 void channel_send(struct channel *c, const void *data, size_t len);
 void channel_send_body(struct channel *c, const void *body, size_t len);
 void channel_send_message(struct channel *c, const ProtobufCMessage *message);
