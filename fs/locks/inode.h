@@ -96,8 +96,6 @@ void lock_forget(struct fs *fs, struct inode *inode, uint64_t nlookup);
 void lock_save(struct fs *fs, struct inode *inode, void *handle, uint64_t lock_owner);
 struct record_owner;
 void lock_save_owner(struct fs *fs, const struct record_owner *o);
-/* Does the owner hold the lock, or ranges of it, as far as this node knows? */
-bool lock_holds(struct fs *fs, const struct lock_inode *l, struct core_owner owner);
 /* In xattr.c. */
 void lock_getxattr(
 	struct fs *fs, fuse_req_t req, struct inode *inode, const char *name, size_t size);

@@ -264,28 +264,6 @@ int load_lock_owner(struct fs *fs, const Saved__LockOwner *w)
 	return 0;
 }
 
-struct search {
-	struct core_owner owner;
-	bool found;
-};
-
-static bool is_owner(void *arg, const struct core_holder *holder)
-{
-	struct search *s = arg;
-
-	s->found = holder->here && holder->owner.kind == s->owner.kind &&
-		   holder->owner.id == s->owner.id;
-	return !s->found;
-}
-
-bool lock_holds(struct fs *fs, const struct lock_inode *l, struct core_owner owner)
-{
-	struct search s = {.owner = owner};
-
-	core_lock_holders(fs->o.core, lock_inode_name(l), is_owner, &s);
-	return s.found;
-}
-
 /* Closes the descriptions of waiting opens that the replay has not resumed. */
 void fs_locks_taken_over(struct fs *fs)
 {
@@ -371,6 +349,41 @@ static void compare(
 	}
 }
 
+struct search {
+	const struct record_owner *owner;
+	uint64_t missing_bytes;
+};
+
+/* The ranges of one owner do not overlap in the log. */
+static bool subtract_holder(void *arg, const struct core_holder *holder)
+{
+	struct search *s = arg;
+	const struct record_owner *o = s->owner;
+
+	if (!holder->here || holder->owner.kind != CORE_RECORD || holder->owner.id != o->core.id) {
+		return true;
+	}
+	for (size_t i = 0; i < o->n_held; i++) {
+		const uint64_t start = MAX(o->held[i].start, holder->range.start);
+		const uint64_t end = MIN(o->held[i].end, holder->range.end);
+
+		s->missing_bytes -= start <= end ? end - start + 1 : 0;
+	}
+	return s->missing_bytes > 0;
+}
+
+/* Any range would not do: a forced release can grant the owner the one that it waits for. */
+static bool log_has_all_ranges(struct fs *fs, const struct record_owner *o)
+{
+	struct search s = {.owner = o};
+
+	for (size_t i = 0; i < o->n_held; i++) {
+		s.missing_bytes += o->held[i].end - o->held[i].start + 1;
+	}
+	core_lock_holders(fs->o.core, lock_inode_name(o->inode), subtract_holder, &s);
+	return s.missing_bytes == 0;
+}
+
 /* A lock may have been released by force while no process could signal its holder. */
 static void find_broken(struct fs *fs, const struct flock_owner *owners)
 {
@@ -383,7 +396,7 @@ static void find_broken(struct fs *fs, const struct flock_owner *owners)
 		}
 	}
 	DL_FOREACH_SAFE2 (fs->lock_state->recording, r, next, hold_next) {
-		if (!lock_holds(fs, r->inode, r->core)) {
+		if (!log_has_all_ranges(fs, r)) {
 			locks_broken(fs, lock_inode_name(r->inode), r->core);
 		}
 	}
