@@ -58,6 +58,33 @@ def a_former_owner_changes_no_mode(path):
     assert os.stat(f"{there}/{path}").st_mode & 0o777 == 0o600, path
 
 
+def an_owner_changes_the_mode(path):
+    assert end(start(ANN, lambda: os.chmod(f"{here}/{path}", 0o750))) == 0, path
+    assert os.stat(f"{here}/{path}").st_mode & 0o777 == 0o750, path
+
+
+def the_group_may_write_what_others_may_not():
+    write(f"{here}/of a group", "")
+    os.chown(f"{here}/of a group", 0, ANN)
+    os.chmod(f"{here}/of a group", 0o660)
+    assert [end(start(uid, lambda: write(f"{there}/of a group", "x"))) for uid in (ANN, BOB)] == [0, errno.EACCES]
+    assert os.stat(f"{there}/of a group").st_size == 1
+
+
+def an_owner_removes_only_messages_that_it_may_read():
+    queue = f"{here}/../queues/unreadable"
+    assert end(start(ANN, lambda: write(queue, "job\n"))) == 0
+    with open(queue, "rb", buffering=0) as reader:
+        reader.read(100)
+        job = os.getxattr(reader.fileno(), "user.coordfs.id")
+        os.setxattr(reader.fileno(), "user.coordfs.nack", b"0")
+    for mode, error, left in ((0o266, errno.EACCES, "job\n"), (0o600, 0, "")):
+        os.chmod(queue, mode)
+        assert end(start(ANN, lambda: os.setxattr(queue, "user.coordfs.remove", job))) == error
+        with open(f"{queue}@peek") as messages:
+            assert messages.read() == left
+
+
 def until_in_time(call):
     """A change of names is refused while the stopped node may still have the value."""
     while True:
@@ -138,7 +165,10 @@ assert end(start(ANN, lambda: write(f"{here}/given", "secret"))) == 0
 assert end(start(ANN, lambda: os.mkdir(f"{here}/given dir"))) == 0
 assert end(start(ANN, lambda: write(f"{here}/../queues/given", ""))) == 0
 for given_away in ("given", "given dir", "../queues/given"):
+    an_owner_changes_the_mode(given_away)
     a_former_owner_changes_no_mode(given_away)
+the_group_may_write_what_others_may_not()
+an_owner_removes_only_messages_that_it_may_read()
 a_time_to_live_needs_the_right_to_remove()
 a_program_runs_without_the_right_to_read()
 two_users_create_one_value()

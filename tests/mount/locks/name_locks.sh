@@ -463,6 +463,30 @@ names_that_are_none_are_refused() {
 	expect_failure mkfifo "$(lock 1 fifo)"
 }
 
+a_refused_link_or_move_changes_no_lock() {
+	make "$(lock 1 own)"
+	make "$(lock 1 own2)"
+	make "$(lock 2 foreign)"
+	hold a 1 flocked
+	wait_until 5 test -e "$(lock 1 foreign)"
+	env -C "$(mnt 1)/locks" python3 - <<-'PYTHON'
+		import ctypes, errno, os
+		libc = ctypes.CDLL(None, use_errno=True)
+		AT_FDCWD, RENAME_EXCHANGE = -100, 2
+		def exchange(a, b): return libc.renameat2(AT_FDCWD, a, AT_FDCWD, b, RENAME_EXCHANGE)
+		open("../cache/plain", "w").close()
+		for want, call, old, new in (
+		        ("EPERM", libc.link, b"flocked", b"unmade"), ("EPERM", libc.rename, b"flocked", b"unmade"),
+		        ("EBUSY", libc.link, b"foreign", b"unmade"), ("EBUSY", libc.rename, b"foreign", b"unmade"),
+		        ("EPERM", libc.link, b"../cache/plain", b"unmade"), ("EXDEV", libc.link, b"own", b"../cache/unmade"),
+		        ("EINVAL", exchange, b"own", b"own2")):
+		    got = call(old, new) and errno.errorcode[ctypes.get_errno()]
+		    assert got == want and os.path.exists(old) and not os.path.exists("unmade"), (call.__name__, old, new, got)
+	PYTHON
+	drop a
+	rm "$(lock 1 own)" "$(lock 1 own2)" "$(lock 2 foreign)" "$(value 1 plain)"
+}
+
 cases=(
 	one_shell_makes_the_file_and_everybody_reads_it
 	a_directory_is_made_once
@@ -481,6 +505,7 @@ cases=(
 	times_of_a_directory_are_kept
 	names_may_have_an_at
 	names_that_are_none_are_refused
+	a_refused_link_or_move_changes_no_lock
 	a_killed_making_leaves_nothing
 	who_makes_a_file_can_lock_it
 	a_request_for_the_own_name_is_reported

@@ -23,6 +23,8 @@ from waiting import until
 
 FLOCK = "hhqqi4x"
 END = 0  # as l_len: to the end of the file
+VALUE_MAX = 4096
+RANGES_MAX = 1024
 DEADLINE_S = 10 * int(os.environ.get("COORDFS_SLOW", "1"))
 
 
@@ -143,8 +145,19 @@ def read_file(fd):
     return os.pread(fd, 100, 0)
 
 
-def write_file(fd, data):
-    return os.pwrite(fd, data, 0)
+def write_file(fd, data, at=0):
+    return os.pwrite(fd, data, at)
+
+
+def truncate_file(file, size):
+    os.truncate(file, size)
+    return 0
+
+
+def is_wanted(fd):
+    poll = select.poll()
+    poll.register(fd, select.POLLPRI)
+    return poll.poll(0) == [(fd, select.POLLPRI)]
 
 
 def fork_and_try(fd, kind, start, length):
@@ -383,6 +396,16 @@ def the_exclusive_holder_of_all_writes_the_value(a, b):
         same(5, p.call("write_file", x, b"whole"), "write")
         eventually(lambda: q.call("read_file", y) == b"whole")  # another node may see it a moment later
         same(-errno.EPERM, q.call("write_file", y, b"other"), "somebody else")
+        for want, who, *call in ((-errno.EPERM, q, "truncate_file", y, 2),
+                                 (0, q, "truncate_file", y, 0),
+                                 (-errno.EFBIG, p, "truncate_file", x, VALUE_MAX + 1),
+                                 (-errno.EFBIG, p, "write_file", x, b"x", VALUE_MAX + 1),
+                                 (-errno.EFBIG, p, "write_file", x, bytes(VALUE_MAX + 1))):
+            same(want, who.call(*call), call)
+            same(b"whole", q.call("read_file", y), f"the value after {call}")
+        same(1, p.call("write_file", p.open(a), b"W"), "through another descriptor")
+        same(0, p.call("truncate_file", a, 3), "by the name")
+        same(b"Who", q.call("read_file", y), "the value")
         p.close(x)
         eventually(lambda: q.get(y, WR, 0, END)[0] == UN)
 
@@ -409,13 +432,71 @@ def a_lost_session_is_told_to_who_holds(a, b, ready):
     same(0, former.set(z, UN, 30, 10), "which gives it up")
     waiter.wait(w, WR, 0, 10)
     assert waiter.waits(a)
-    with open(ready, "w"):
-        pass
+    touch(ready)
     for process, fd in ((holder, x), (holder, again), (description, y)):
         eventually(lambda p=process, fd=fd: p.call("read_file", fd) == -errno.EIO)
         same(-errno.EIO, process.set(fd, WR, 50, 1), "lock")
     same(b"", former.call("read_file", z), "who holds nothing is not told")
     waiter.granted()  # in the next session
+
+
+def poll_tells_a_holder_that_somebody_waits(a, b):
+    p, q = Process(), Process()
+    x, y = p.open(a), q.open(b)
+    same(0, p.set(x, WR, 0, 10), "the holder")
+    same(False, p.call("is_wanted", x), "before anybody waits")
+    q.wait(y, WR, 5, 1)
+    eventually(lambda: p.call("is_wanted", x))
+    same(0, p.set(x, UN, 5, 1), "the wanted part")
+    q.granted()
+    eventually(lambda: not p.call("is_wanted", x))
+
+
+def an_unlock_that_leaves_too_many_ranges_releases_nothing(a, b):
+    p, q = Process(), Process()
+    x, y = p.open(a), q.open(b)
+    same(0, p.set(x, WR, 0, END), "all")
+    *holes, refused = range(1, 2 * RANGES_MAX, 2)
+    for at in holes:
+        assert isinstance(p.call("record", x, fcntl.F_SETLK, UN, at, 1), tuple), at
+    same(-errno.ENOLCK, p.set(x, UN, refused, 1), "one more hole")
+    same(WR, q.get(y, WR, refused, 1)[0], "the byte of the refused call")
+    same(UN, q.get(y, WR, holes[-1], 1)[0], "the last hole")
+    same(0, p.set(x, UN, refused, END), "an unlock that splits nothing")
+    same(UN, q.get(y, WR, refused, END)[0], "the end")
+
+
+def touch(path):
+    with open(path, "w"):
+        pass
+
+
+def a_forced_release_ends_all_calls(a, b, ready):
+    """For cluster/handover.sh. The forced release also frees the range for which two of the holders wait."""
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    other = Process()
+    same(0, other.set(other.open(b), WR, 10, END), "on another machine")
+    spared = Process()
+    kept = spared.open(a + "-kept")
+    for call in ((WR, 0, END), (RD, 2, 4), (UN, 4, 4)):
+        same(0, spared.set(kept, *call), "ranges of another lock")
+    idle, one_owner, two_owners = Process(), Process(), Process()
+    holders = [(p, p.open(a)) for p in (idle, one_owner, two_owners)]
+    for at, (p, fd) in enumerate(holders):
+        same(0, p.set(fd, WR, at, 1), "a holder")
+    same(0, idle.set(holders[0][1], WR, 5, 1, OFD_SET), "a second owner of one descriptor")
+    one_owner.wait(holders[1][1], WR, 10, 1)
+    two_owners.wait(holders[2][1], WR, 11, 1, OFD_WAIT)
+    eventually(lambda: waiters(b) == 2)
+    touch(ready)
+    same(-errno.EIO, two_owners.result(), "the wait of another owner")
+    same(-errno.EIO, one_owner.result(), "the wait of the same owner")
+    for p, fd in holders:
+        same(-errno.EIO, p.get(fd, WR, 0, END), "a test")
+        same(-errno.EIO, p.call("truncate_file", fd, 0), "a truncation")
+    probe = other.open(b)
+    eventually(lambda: other.get(probe, WR, 0, END)[0] == UN)
+    same(0, spared.set(kept, WR, 0, END), "the holder of another lock")
 
 
 def settled(processes, files):

@@ -33,6 +33,8 @@ a_killed_waiter_leaves_nothing() { records "${FUNCNAME[0]}" waiter; }
 an_unlock_beside_a_wait_of_its_owner_changes_nothing() { records "${FUNCNAME[0]}" beside; }
 a_grant_that_crosses_an_interrupt_is_told_as_the_log_says() { records "${FUNCNAME[0]}" crossing; }
 the_exclusive_holder_of_all_writes_the_value() { records "${FUNCNAME[0]}" value; }
+poll_tells_a_holder_that_somebody_waits() { records "${FUNCNAME[0]}" poll; }
+an_unlock_that_leaves_too_many_ranges_releases_nothing() { records "${FUNCNAME[0]}" holes; }
 lockf_locks_from_where_it_stands() { records "${FUNCNAME[0]}" lockf; }
 random_calls_answer_as_on_a_local_file() { records "${FUNCNAME[0]}" random "$work/local"; }
 
@@ -63,6 +65,8 @@ run_cases \
 	an_unlock_beside_a_wait_of_its_owner_changes_nothing \
 	a_grant_that_crosses_an_interrupt_is_told_as_the_log_says \
 	the_exclusive_holder_of_all_writes_the_value \
+	poll_tells_a_holder_that_somebody_waits \
+	an_unlock_that_leaves_too_many_ranges_releases_nothing \
 	lockf_locks_from_where_it_stands \
 	random_calls_answer_as_on_a_local_file \
 	a_lost_session_is_told_to_who_holds

@@ -209,6 +209,9 @@ packets_are_messages_as_they_are() {
 	file=$(queue 1 packets)
 	printf 'a\nb\0c' | dd of="$file" oflag=direct status=none
 	printf 'two' | dd of="$file" oflag=direct conv=notrunc status=none
+	expect_status 1 dd if="$file@peek" iflag=direct bs=2 count=1 of="$work/packet"
+	dd if="$file@peek" iflag=direct bs=4096 of="$work/packet" status=none
+	printf 'a\nb\0ctwo' | cmp - "$work/packet"
 	expect_status 1 dd if="$file" iflag=direct bs=2 count=1 of="$work/packet"
 	dd if="$file" iflag=direct bs=4096 count=1 of="$work/packet" status=none
 	printf 'a\nb\0c' | cmp - "$work/packet"
@@ -216,6 +219,34 @@ packets_are_messages_as_they_are() {
 	expect_status 1 dd iflag=direct bs=2 count=1 <&8
 	expect_equal "two" "$(timeout $((10 * SLOW)) cat "$file@drain")" "the next one, which was too large for somebody"
 	exec 8<&-
+}
+
+a_refused_call_adds_and_takes_no_message() {
+	echo only >"$(queue 1 intact)"
+	env -C "$(mnt 1)/queues" python3 - <<-'PYTHON'
+		import errno, os
+		MESSAGE_MAX = 960 << 10
+		reader = os.open("intact", os.O_RDONLY)
+		packets, text = os.open("intact", os.O_WRONLY | os.O_DIRECT), os.open("intact", os.O_WRONLY)
+		assert os.write(text, b"x" * MESSAGE_MAX) == MESSAGE_MAX
+		open("removed", "w").close()
+		waiter = os.open("removed@wait", os.O_RDONLY)
+		os.remove("removed")
+		for row, (want, call, *args) in enumerate((
+		        ("EFBIG", os.write, packets, bytes(MESSAGE_MAX + 1)),
+		        ("EFBIG", os.write, text, b"x\n"),
+		        ("ENODATA", os.setxattr, reader, "user.coordfs.nack", b"0"),
+		        ("ENODATA", os.getxattr, reader, "user.coordfs.deliveries"),
+		        ("EPERM", os.setxattr, reader, "user.coordfs.depth", b"0"),
+		        ("EINVAL", os.rename, "intact", "other@peek"),
+		        ("ENOENT", os.read, waiter, 10))):
+		    try:
+		        got = call(*args)
+		    except OSError as e:
+		        got = errno.errorcode[e.errno]
+		    assert got == want, (row, got)
+	PYTHON
+	expect_equal "only " "$(rest 1 intact)" "messages"
 }
 
 what_fails_too_often_is_a_dead_letter() {
@@ -374,6 +405,7 @@ run_cases \
 	who_fails_may_say_so_in_a_queue \
 	many_who_fail_at_once_are_seen \
 	packets_are_messages_as_they_are \
+	a_refused_call_adds_and_takes_no_message \
 	what_fails_too_often_is_a_dead_letter \
 	a_message_can_be_refused_for_a_while \
 	a_full_queue_keeps_its_writer_waiting

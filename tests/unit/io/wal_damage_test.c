@@ -760,6 +760,45 @@ static void a_torn_vote_opens_with_a_whole_one(void **state)
 	free(b);
 }
 
+/* Each row follows entry 1 of term 2, and has a valid checksum. */
+static void a_whole_record_that_does_not_fit_is_refused(void **state)
+{
+	static const struct {
+		struct wal_record record; /* `prev` is added to the right value */
+		const char *error;
+	} misfits[] = {
+		{{.kind = WAL_NOOP, .index = 3, .term = 2}, "does not follow entry 1"},
+		{{.kind = WAL_NOOP, .index = 1, .term = 2}, "does not follow entry 1"},
+		{{.kind = WAL_NOOP, .index = 2, .term = 1}, "does not follow entry 1"},
+		{{.kind = WAL_NOOP, .index = 2, .term = 2, .prev = 1}, "the one before"},
+		{{.kind = WAL_TRUNCATE, .index = 2, .term = 2}, "a log that ends at 1"},
+		{{.kind = UINT8_MAX, .index = 2, .term = 2}, "this release does not know"},
+	};
+	const char *name = "log/0000000001.seg";
+	struct log *l = *state;
+	struct wal_record first;
+	uint8_t *bytes;
+	size_t len;
+
+	log_open(l, true);
+	append_durably(l, 1, 2, 8);
+	log_close(l);
+	bytes = slurp(l, name, &len);
+	wal_record_decode(bytes + WAL_HEADER_BYTES, &first);
+	for (size_t i = 0; i < ARRAY_SIZE(misfits); i++) {
+		struct wal_record r = misfits[i].record;
+
+		r.segment = first.segment;
+		r.offset = r.synced = first.offset + (uint32_t)wal_record_size(first.len);
+		r.prev += first.sum;
+		wal_record_encode(&r, "", bytes);
+		put(l, name, r.offset, bytes, wal_record_size(0));
+		assert_int_equal(log_try_open(l, false), -EUCLEAN);
+		assert_non_null(strstr(l->err, misfits[i].error));
+	}
+	free(bytes);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -768,6 +807,7 @@ int main(void)
 		T(without_a_mark_only_the_last_batch_is_in_doubt),
 		T(any_damage_is_refused_or_harmless),
 		T(a_torn_batch_is_cut_off),
+		T(a_whole_record_that_does_not_fit_is_refused),
 		T(a_killed_process_loses_nothing),
 		T(a_torn_vote_opens_with_a_whole_one),
 	};
