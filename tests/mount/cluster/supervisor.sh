@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # supervisor.sh - coordd --supervise, --take-over and --stand-by, with a client of one server. A container is a mount
-# namespace here. containers.sh has real ones, and tools/service.sh has systemd.
+# namespace here. containers.sh has real ones, and tools/service.sh has systemd. handover.sh has the cases that wait for no timer.
 #
 #   COORDFS_ROLLBACKS  so many new containers are stopped at a random moment (default 6)
 
@@ -8,66 +8,15 @@
 . "$(dirname "$0")/../../lib/cluster.sh"
 # shellcheck source=tests/lib/problems.sh
 . "$SOURCE/tests/lib/problems.sh"
+# shellcheck source=tests/lib/supervised.sh
+. "$SOURCE/tests/lib/supervised.sh"
 
-[ "$(id -u)" = 0 ] || skip_all "not root"
 SHORT=(--ttl $((2 + SLOW))s) # for cases that wait for the end of a lease
-cluster_up 1
-read -r _ _ _ servers COORDFS_CLIENT_TOKEN < <("$BUILD/coordctl" --socket "$cluster/node1/http.sock" token --client | tail -n 1)
-export COORDFS_CLIENT_TOKEN
-dir=$cluster/nodec
-tree=$work/shared/tree
-ln -s "$tree" "$cluster/mntc"
-mkdir "$dir" "$work/shared"
-client=("$COORDFS_COORDD" --dir "$dir" --connect "$servers" --mount "$tree" --ttl $((20 * SLOW))s)
-IN_CONTAINER=(unshare -m -u --propagation unchanged)
-
-# Each case has a new parent of the mount point, which propagates, and ends its processes.
-begin() {
-	mount -t tmpfs none "$work/shared"
-	mount --make-shared "$work/shared"
-	trap 'case_cleanup; kill_coordd; umount -l "$work/shared"' EXIT
-}
-
-kill_coordd() {
-	local pid
-	pid=$(node_pid c 2>/dev/null) && grep -qsF "$dir" "/proc/$pid/cmdline" || return 0
-	kill -KILL "$pid"
-	wait_until 5 is_gone "$pid"
-}
-
-serves() { [ "$(ps -o ppid= -p "$(node_pid c)")" -eq "$1" ] && flock -w 1 "$tree/locks/probe$1" true; } # SUPERVISOR
-
-# supervised COMMAND...: runs a supervisor, sets $first to its pid, and waits until its coordd serves.
-supervised() {
-	"$@" 2>>"$dir/coordd.log" &
-	first=$!
-	wait_until 20 serves "$first"
-}
-
-is_replaced() { [ "$(node_pid c)" != "$1" ] && serves "$first"; } # PID OF COORDD
-
-# signal_coordd SIGNAL: waits until the next coordd serves.
-signal_coordd() {
-	local pid
-	pid=$(node_pid c)
-	kill "-$1" "$pid"
-	wait_until 20 is_replaced "$pid"
-}
-
-is_kept() { # WHO LOCK
-	expect_status 1 flock -n "$(lock 1 "$2")" true
-	expect_failure told "$1" signal
-}
 
 is_signalled_in_time() { # WHO LOCK
 	hold next 1 "$2"
 	told "$1" signal
 	[ "$(event "$1" signal 3)" -le "$(held_ms next)" ] || fail "the signal came after the next grant"
-}
-
-ends_well() { # SUPERVISOR
-	kill "$1"
-	wait "$1"
 }
 
 a_killed_or_hung_coordd_is_replaced_and_locks_stay() {
@@ -244,85 +193,6 @@ coordd_gets_a_guard_when_its_supervisor_is_killed() {
 	ends_well "$first"
 }
 
-pod=("${IN_CONTAINER[@]}" "${client[@]}" --take-over)
-
-# No write may fail, as one may after a kill.
-start_writer() { # PAUSE
-	local i
-	rm -f "$work/enough"
-	for ((i = 1; ; i++)); do
-		echo "$i"
-		[ ! -e "$work/enough" ] || break
-		sleep "$1"
-	done >"$tree/queues/written" &
-	writer=$!
-	wait_until 10 [ -e "$(queue 1 written)" ]
-	: >"$dir/coordd.log"
-}
-
-all_was_written() {
-	touch "$work/enough"
-	wait "$writer"
-	expect_failure grep relay.crashed "$dir/coordd.log"
-	cat "$(queue 1 written)@drain" >"$work/read"
-	seq "$(tail -n 1 "$work/read")" | cmp - "$work/read"
-	rm "$(queue 1 written)"
-}
-
-another_container_takes_the_mount_over() {
-	local old
-	begin
-	supervised "${pod[@]}"
-	hold holder c moved -r
-	start_writer 0.002
-	for _ in 1 2 3; do
-		old=$first
-		supervised "${pod[@]}"
-		expect_failure is_gone "$old"
-		ends_well "$old"
-	done
-	all_was_written
-	signal_coordd KILL
-	is_kept holder moved
-	ends_well "$first"
-}
-
-one_serves() { serves "$1" || serves "$2"; } # SUPERVISOR SUPERVISOR
-
-a_successor_that_is_stopped_hands_the_mount_back() {
-	local a b
-	begin
-	supervised "${pod[@]}"
-	a=$first
-	hold holder c back -r
-	start_writer 0.02
-	supervised "${pod[@]}"
-	b=$first
-	supervised "${pod[@]}"
-	ends_well "$first"
-	wait_until 20 one_serves "$a" "$b"
-	ends_well "$b"
-	wait_until 20 serves "$a"
-	all_was_written
-	is_kept holder back
-	ends_well "$a"
-	told holder signal
-	expect_failure grep -F " $tree " <(grep fuse.coordfs /proc/self/mountinfo)
-}
-
-# The coordd of the successor takes over, and then fails: it cannot listen.
-the_mount_is_taken_back_from_a_successor_that_does_not_start() {
-	begin
-	supervised "${pod[@]}"
-	hold holder c unstarted -r
-	: >"$dir/coordd.log"
-	expect_status 1 "${pod[@]}" --http "127.0.0.1:$port" 2>"$work/said"
-	wait_until 20 serves "$first"
-	grep 'supervisor.restart cause="the successor has ended"' "$dir/coordd.log"
-	is_kept holder unstarted
-	ends_well "$first"
-}
-
 # This case and the next leave a dead mount, which would delay the start of a client with a long TTL. So they run late.
 the_tree_returns_when_the_successor_is_killed() {
 	local old pid
@@ -398,24 +268,6 @@ a_rollback_or_a_second_rollout_at_any_moment_costs_no_lock() {
 	ends_well "$first"
 }
 
-a_successor_that_does_not_fit_is_refused() {
-	local pid
-	begin
-	supervised "${client[@]}" --supervise
-	pid=$(node_pid c)
-	hold holder c stays -r
-	expect_status 1 "${client[@]}" --supervise 2>"$work/said"
-	grep "in use by another coordd" "$work/said"
-	expect_status 1 unshare -p -f --mount-proc "${client[@]}" --take-over 2>"$work/said"
-	grep "does not hand over: it runs in another pid namespace" "$work/said"
-	expect_status 1 "${client[@]}" --take-over --mount "$work/shared/other" 2>"$work/said"
-	grep "its tree is not at" "$work/said"
-	expect_status 1 "${client[@]}" --take-over --client-token "$work/missing"
-	expect_equal "$pid" "$(node_pid c)" "coordd"
-	is_kept holder stays
-	ends_well "$first"
-}
-
 # The stand-by begins first, and has to follow a new journal. containers.sh kills a container; this case freezes one.
 a_stand_by_signals_for_a_whole_container() {
 	local standby pid
@@ -444,32 +296,6 @@ a_stand_by_signals_for_a_whole_container() {
 	expect_equal "$pid" "$(node_pid c)" "coordd, which has not hung"
 	ends_well "$standby"
 	ends_well "$first"
-}
-
-refuses_files() {
-	expect_failure mkdir "$tree/locks"
-	expect_failure flock "$tree/local" true
-}
-
-# A container may mount, but not make a file immutable.
-the_bare_mount_point_takes_no_files() {
-	local without=(setpriv --bounding-set -linux_immutable)
-	begin
-	mkdir "$tree"
-	touch "$tree/local"
-	expect_status 1 "${client[@]}" --supervise 2>"$work/said"
-	grep "their locks excluded nobody" "$work/said"
-	rm "$tree/local"
-	for _ in 1 2; do
-		supervised "${IN_CONTAINER[@]}" "${without[@]}" "${client[@]}" --supervise
-		ends_well "$first"
-		refuses_files
-	done
-	umount "$tree"
-	touch "$tree/local" # there was only one mount
-	rm "$tree/local"
-	expect_status 1 "${client[@]}" --supervise --client-token "$work/missing"
-	refuses_files
 }
 
 # The start fails before the mount, or after it, when the server refuses the token.
@@ -503,13 +329,8 @@ run_cases \
 	a_failed_start_is_repeated_unless_coordd_has_given_up \
 	holders_are_signalled_when_no_coordd_starts \
 	coordd_gets_a_guard_when_its_supervisor_is_killed \
-	another_container_takes_the_mount_over \
-	a_successor_that_is_stopped_hands_the_mount_back \
-	the_mount_is_taken_back_from_a_successor_that_does_not_start \
 	a_rollback_or_a_second_rollout_at_any_moment_costs_no_lock \
-	a_successor_that_does_not_fit_is_refused \
 	a_stand_by_signals_for_a_whole_container \
-	the_bare_mount_point_takes_no_files \
 	a_failed_start_leaves_a_new_mount_point_writable \
 	the_tree_returns_when_the_successor_is_killed \
 	holders_are_signalled_when_both_containers_are_stopped \
