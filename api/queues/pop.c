@@ -436,15 +436,6 @@ static bool has_same_queues(const struct pop_request *p)
 	return n == p->wanted.n;
 }
 
-/* A job may begin before its client confirms it, and must not run once more than its limit. */
-static bool may_be_tentative(const struct pop_request *p, const struct core_message *m)
-{
-	struct core_queue_info info;
-
-	return core_queue_info(p->api->o.core, p->queue, &info) &&
-	       (info.attr.max_deliveries == 0 || m->deliveries < info.attr.max_deliveries);
-}
-
 /* core_batch_fn */
 static void on_messages(void *arg)
 {
@@ -464,7 +455,6 @@ static void on_messages(void *arg)
 	if (!is_there) { /* its delivery was just lost */
 		api_refuse_status(p->request, ST_LOST);
 	} else if (api_takes_grant(p->api, p->request, p->lease.notice)) {
-		p->lease.tentative = p->lease.tentative && may_be_tentative(p, &m);
 		if (p->leased != NULL) {
 			lease_messages(p);
 			return;

@@ -84,6 +84,19 @@ static bool deliver(struct client *c, const struct ctl *ctl, const struct messag
 	return true;
 }
 
+/* A pop under a lease is tentative, but a message that the reader has seen must count. */
+static void confirm(struct client *c, const struct message *m)
+{
+	if (m->lease_id[0] != '\0') {
+		struct answer a =
+			CALL(c, "/queue/renew", message_hold(m), .try_ms = MESSAGE_END_MAX_MS,
+				.persist_until_ms = call_in(CALL_PATIENCE_MS));
+
+		message_expect_done(c, &a, m->queue);
+		answer_fini(&a);
+	}
+}
+
 static void acknowledge(struct client *c, const struct message *m)
 {
 	if (m->lease_id[0] == '\0') {
@@ -128,6 +141,7 @@ int ctl_queue_pop(const struct ctl *ctl)
 		return CTL_NO;
 	}
 	client_end_at(c, CALL_NEVER);
+	confirm(c, &m);
 	if (!deliver(c, ctl, &m)) {
 		(void)message_return(c, &m); /* or it goes back later */
 		ctl_fail(CTL_FAILED, "the message went back to its queue, because standard output "

@@ -43,6 +43,42 @@ a_worker_that_is_killed_counts() { ends_by sigkill; }
 # Checks J7.
 a_worker_that_is_stopped_does_not_count() { ends_by sigterm; }
 
+has_worker() { ctl --json queue workers "$1" | jq -e '.total == 1'; } # QUEUE
+
+# Checks J6.
+a_job_that_its_worker_has_not_begun_does_not_count() {
+	local node worker deliveries
+	for node in "--socket=$(socket 1)" "--url=$(url 1)"; do
+		ctl queue set --max-deliveries 1 unbegun
+		coordctl "$node" queue run --ttl 2 unbegun true &
+		worker=$!
+		wait_until 30 has_worker unbegun
+		kill -STOP "$worker"
+		ctl queue push unbegun job
+		deliveries=$(ctl queue run -1 -w $((10 * SLOW)) unbegun -- printenv COORDFS_DELIVERIES) || deliveries=none
+		kill -KILL "$worker"
+		expect_status 137 wait "$worker"
+		expect_equal 1 "$deliveries" "deliveries with $node"
+	done
+}
+
+is_dead() { ctl --json queue dead "$1" | jq -e '.messages | length == 1'; } # QUEUE
+
+# Checks J7.
+a_pop_that_is_killed_while_it_prints_counts() {
+	local reader
+	in_new_dir
+	mkfifo pipe
+	ctl queue set --max-deliveries 1 printed
+	seq 100000 | ctl queue push --whole printed
+	coordctl --url "$(url 1)" queue pop --ttl $((2 + SLOW)) printed 1<>pipe &
+	reader=$!
+	read -r -t $((10 * SLOW)) _ <>pipe
+	kill -KILL "$reader"
+	expect_status 137 wait "$reader"
+	wait_until 30 is_dead printed
+}
+
 a_new_queue_of_the_same_name_starts_clean() { ends_by removal; }
 
 # Checks J7, J9.
@@ -95,6 +131,8 @@ run_cases \
 	a_job_that_fails_counts \
 	a_worker_that_is_killed_counts \
 	a_worker_that_is_stopped_does_not_count \
+	a_job_that_its_worker_has_not_begun_does_not_count \
+	a_pop_that_is_killed_while_it_prints_counts \
 	a_new_queue_of_the_same_name_starts_clean \
 	a_stop_of_coordd_counts_unless_the_job_has_a_lease \
 	a_stop_of_the_cluster_counts_unless_the_job_has_a_lease \
