@@ -37,6 +37,13 @@ void pops_removed(struct node *n, const struct queue_event *e)
 	}
 }
 
+static void lose_held(struct node *n, struct core_pop *p)
+{
+	pop_unsave(n, p);
+	p->state = POP_LOST;
+	leaving_end(n, p);
+}
+
 void pops_session_lost(struct node *n)
 {
 	struct core_pop *p, *next;
@@ -50,9 +57,7 @@ void pops_session_lost(struct node *n)
 		if (p->state == POP_ENDING) {
 			pop_remove(n, p); /* the front-end is done with it */
 		} else if (p->state == POP_HELD && !p->answering) {
-			pop_unsave(n, p);
-			p->state = POP_LOST;
-			leaving_end(n, p);
+			lose_held(n, p);
 		} else if (p->state != POP_LOST) {
 			pop_ask(n, p); /* this cancels a pending answer, too */
 		}
@@ -114,6 +119,9 @@ void pops_shutdown(struct node *n)
 		if (p->state <= POP_GIVEN || p->answering) {
 			pop_withdraw(n, p);
 			pop_over(n, p, ST_SHUTDOWN);
+		} else if (p->state == POP_HELD && p->lease.tentative) { /* its job has not begun */
+			pop_withdraw(n, p);
+			lose_held(n, p);
 		}
 	}
 	pops_turn(n);

@@ -348,6 +348,33 @@ static void an_owner_that_stops_counts_its_own_runs(void **state)
 	assert_int_equal(died(w), 1);
 }
 
+static void stop_with_an_unconfirmed_job(struct world *w, uint64_t id)
+{
+	const uint64_t other = id % 3 + 1;
+	struct one unconfirmed, next;
+	struct core_message m;
+
+	set_limit(w, 1);
+	is_busy(w, id, &unconfirmed);
+	core_pop_set_lease(core_at(w, id), unconfirmed.pop,
+		&(struct core_pop_lease){.ttl_ms = 30000, .tentative = true});
+	node_shutdown(node_at(w, id), 3000);
+	assert_false(core_pop_message(core_at(w, id), unconfirmed.pop, &m));
+	pass(w, 1000);
+	take(w, other, &next);
+	assert_has(w, other, &next, "long", 1);
+}
+
+static void an_owner_that_stops_returns_an_unconfirmed_job(void **state)
+{
+	stop_with_an_unconfirmed_job(*state, owner(*state));
+}
+
+static void a_consumer_that_stops_returns_an_unconfirmed_job(void **state)
+{
+	stop_with_an_unconfirmed_job(*state, consumer(*state, 0));
+}
+
 static void a_retry_avoids_the_machine_and_not_the_node_that_served_it(void **state)
 {
 	struct world *w = *state;
@@ -440,6 +467,8 @@ int main(void)
 		retries_test(an_outage_counts_the_runs_of_all_nodes),
 		retries_test(a_lost_run_holds_up_no_new_job_while_a_list_is_missing),
 		retries_test(an_owner_that_stops_counts_its_own_runs),
+		retries_test(an_owner_that_stops_returns_an_unconfirmed_job),
+		retries_test(a_consumer_that_stops_returns_an_unconfirmed_job),
 		retries_test(a_last_run_outlasts_all_processes),
 		retries_test(a_late_return_does_not_undo_the_next_run),
 		retries_test(a_retry_avoids_the_machine_and_not_the_node_that_served_it),
