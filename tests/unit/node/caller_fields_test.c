@@ -149,11 +149,12 @@ static void pass_give(struct world *w, void *message)
 	struct core_pop *p =
 		core_queue_pop(core_of_node(n), serial(w, 1), true, on_popped, &ignored);
 	Wire__StoredBytes stored;
-	bool withheld = false;
+	struct core_withheld withheld = {0};
 
 	sent->epoch = got.epoch = state_epoch(n->state);
 	sent->queue = got.queue = p->queue;
 	sent->withheld &= sent->id == 0;
+	sent->only_retry &= sent->withheld;
 	if (sent->id == 0) {
 		sent->public_id = sent->age_ms = sent->attempt = 0;
 		sent->stored = NULL;
@@ -166,7 +167,8 @@ static void pass_give(struct world *w, void *message)
 	p->withheld = &withheld;
 	pops_given(n, owner(w), sent);
 	p->withheld = NULL;
-	got.withheld = withheld;
+	got.withheld = withheld.for_rate || withheld.for_machine;
+	got.only_retry = withheld.for_machine;
 	got.id = p->id;
 	got.public_id = p->public_id;
 	got.attempt = p->attempt;
@@ -182,6 +184,7 @@ static void pass_give(struct world *w, void *message)
 
 static void a_job_for_a_client_arrives_whole(void **state)
 {
+	set_attr(*state, &(struct core_queue_attr){.rate = 3600}, CORE_QUEUE_SET_RATE);
 	with_client(*state);
 	pop(*state, CLIENT, &ignored); /* a client announces a queue before its first request */
 	a_while(*state);
