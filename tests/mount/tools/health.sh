@@ -53,7 +53,8 @@ a_busy_tree_is_unmounted() {
 	exec 3<"$(mnt c1)/cache"
 	fusermount3 -uz "$(mnt c1)"
 	appears 1 mount_moved 'machine: on .*, coordd cannot reach its own mount'
-	exec 3<&-
+	kill "$pid" # it would not end by itself while another test's namespace has a copy of the mount
+	exec 3<&- || true
 	wait_until 20 is_gone "$pid"
 }
 
