@@ -266,6 +266,11 @@ const struct log_row log_rows[] = {
 		"this node could not note the identity of the node id= on its disk, and does not "
 		"admit that node until it can",
 		.remedy_of = "write_failed"},
+	{"node.one_family", "warning",
+		"the node's name has both an IPv4 and an IPv6 address, and it listens only at the "
+		"first. Machines that lack this family are refused",
+		"if there are such machines, start coordd with `--listen [::]:PORT`, which opens "
+		"the port at all addresses"},
 	{"node.removed", "error", "this node was removed from the cluster, and stops",
 		"do nothing if that was intended. To use the machine again, remove its directory, "
 		"and let it join as a new node",

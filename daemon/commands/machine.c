@@ -201,7 +201,7 @@ static void try_address(const char *addr)
 	char where[RAFT_ADDR_MAX], err[1024];
 	int rc = listen_choose(addr, where, sizeof where, err, sizeof err);
 
-	if (rc == 0) {
+	if (rc >= 0) {
 		rc = listen_open(where, err, sizeof err);
 	}
 	if (rc < 0) {

@@ -243,15 +243,14 @@ int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size
 	}
 	for (a = list; a != NULL && !is_own(a); a = a->ai_next) {
 	}
-	if (has_own(list, AF_INET) && has_own(list, AF_INET6)) {
-		(void)snprintf(ret_addr, size, "[::]:%s", port); /* accepts IPv4, too */
-	} else if (a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0)) {
+	if (a != NULL && (!is_of_installer(a) || strcmp(host, "127.0.1.1") == 0)) {
 		(void)snprintf(ret_addr, size, "%s", addr);
 	} else {
 		(void)snprintf(ret_addr, size, "%s:%s", addr[0] == '[' ? "[::]" : "0.0.0.0", port);
 	}
+	rc = has_own(list, AF_INET) && has_own(list, AF_INET6) ? LISTEN_ONE_FAMILY : 0;
 	freeaddrinfo(list);
-	return 0;
+	return rc;
 }
 
 int listen_open(const char *addr, char *err, size_t err_size)

@@ -13,11 +13,13 @@ int listen_split(const char *text, char *ret_host, size_t host_size, const char 
 /* Listen at "HOST:PORT" or "[HOST]:PORT". Returns a descriptor, or a negative errno with one
  * sentence in `err`. */
 int listen_open(const char *addr, char *err, size_t err_size);
+/* The name has both an IPv4 and an IPv6 address of this machine, and only one is used. */
+#define LISTEN_ONE_FAMILY 1
 /* Choose where to listen if others reach this node at `addr`. That is `addr` itself, or all
  * addresses if this machine does not have it, as behind a router, or if it is 127.0.1.1, which
- * Debian's installer gives to the machine's name, or if it has both an IPv4 and an IPv6 address of
- * this machine. If the former process has passed on a socket with this port, that socket's address
- * is chosen. */
+ * Debian's installer gives to the machine's name. If the former process has passed on a socket with
+ * this port, that socket's address is chosen.
+ * Returns 0, a negative errno, or LISTEN_ONE_FAMILY. */
 int listen_choose(const char *addr, char *ret_addr, size_t size, char *err, size_t err_size);
 /* At start-up: block until the address resolves, for a minute at most. */
 void listen_await_name(const char *addr);

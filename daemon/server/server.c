@@ -460,6 +460,11 @@ static int open_peers(struct server *s, char *err, size_t err_size)
 	if (rc < 0) {
 		return rc;
 	}
+	if (rc == LISTEN_ONE_FAMILY) {
+		TRACE(&s->o.trace, TRACE_WARN, "node.one_family", "addr=%s text=\"%s\"", s->listen,
+			"this name has IPv4 and IPv6 addresses, but only the first is open. "
+			"--listen [::]:PORT opens all");
+	}
 	if (!identity_addr_valid(s->listen)) {
 		return fail_with(-EINVAL, err, err_size, "--listen is not HOST:PORT");
 	}

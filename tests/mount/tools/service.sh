@@ -157,28 +157,30 @@ a_name_that_is_not_known_yet_is_asked_for_again() {
 		kill $!' bash "$work"
 }
 
-# In a network namespace, with its own /etc/hosts. Only the first name may open the port at all addresses.
-a_node_listens_in_both_families_of_its_name() {
+# In a network namespace, with its own /etc/hosts. The node "advised" follows the warning.
+a_node_warns_if_it_leaves_out_a_family() {
 	[ "$(id -u)" = 0 ] || skip "not root"
 	unshare -n ip address add 2001:db8::1 dev lo || skip "no IPv6"
-	printf '%s\n' "192.0.2.1 both half" "2001:db8::1 both" "2001:db8::2 half" "127.0.0.1 loop" "::1 loop" >"$work/hosts"
+	printf '%s\n' "192.0.2.1 both half advised" "2001:db8::1 both advised" "2001:db8::2 half" "127.0.0.1 loop" "::1 loop" >"$work/hosts"
 	# shellcheck disable=SC2016 # the inner shell expands it
 	RESOLV_MULTI=on unshare -n -m -p -f --kill-child --mount-proc bash -exc '
 		ip link set lo up
 		ip address add 192.0.2.1 dev lo
 		ip address add 2001:db8::1 dev lo nodad
 		mount --bind "$1/hosts" /etc/hosts
-		for name in both half loop; do
+		for name in both half loop advised; do
+			[ $name != advised ] || listen="--listen=[::]:7101"
 			"$COORDFS_COORDD" --dir "$1/$name" --secret-file "$1/secret" --id 1 --peers 1=$name:7101 \
-				--http off 2>"$1/$name.log" &
+				--http off ${listen:+"$listen"} 2>"$1/$name.log" &
 			until grep raft.elected "$1/$name.log"; do kill -0 $!; sleep 0.05; done
 			for ip in 192.0.2.1 2001:db8::1; do
-				if (: <>/dev/tcp/$ip/7101); then echo $name=$ip >>"$1/reached"; fi
+				if (: <>/dev/tcp/$ip/7101); then echo $name >>"$1/reached"; fi
 			done
 			kill $!
 			wait $!
 		done' bash "$work"
-	expect_equal "both=192.0.2.1 both=2001:db8::1 half=192.0.2.1" "$(xargs <"$work/reached")" "the open addresses"
+	expect_equal "both half advised advised" "$(xargs <"$work/reached")" "the open addresses"
+	expect_equal "$work/both.log" "$(grep -l node.one_family "$work"/{both,half,loop,advised}.log)" "the warnings"
 }
 
 # Program that receives notifications like systemd.
@@ -229,6 +231,6 @@ run_cases \
 	kills_of_coordd_end_no_service_and_no_lock \
 	one_command_adds_a_second_cluster \
 	a_name_that_is_not_known_yet_is_asked_for_again \
-	a_node_listens_in_both_families_of_its_name \
+	a_node_warns_if_it_leaves_out_a_family \
 	the_journal_gets_priorities \
 	who_starts_it_is_told_when_it_is_ready
