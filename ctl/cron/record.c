@@ -52,10 +52,13 @@ static unsigned choice(const char *text, const char *const *names, unsigned n)
 static void parse_run(struct cron_run *run, const cJSON *json)
 {
 	run->result = choice(text_of(json, "result"), cron_result_names, CRON_RESULTS);
+	if (run->result == CRON_NO_RUN) {
+		return;
+	}
 	run->time = number(json, "time");
 	run->token = strtoull(text_of(json, "token"), NULL, 10);
 	run->began_ms = (uint64_t)number(json, "began");
-	run->duration_ms = (uint64_t)number(json, "duration_ms");
+	run->duration_ms = run->result != CRON_LOST ? (uint64_t)number(json, "duration_ms") : 0;
 	run->status = (int)MIN(number(json, "status"), 255);
 	(void)snprintf(run->host, sizeof run->host, "%s", text_of(json, "host"));
 }
