@@ -335,7 +335,7 @@ struct core_promise api_job_promise(const struct api_job *job);
 void api_json_promise(struct json *j, const struct core_promise *p);
 struct core_lease;
 struct core_lease_ref;
-/* As api_lease_ref(), for a request about messages. */
+/* As api_lease_ref(), for a request about messages. Refuses it if it returns false. */
 bool api_queue_lease(struct api *a, struct http_request *r, const struct fields *f,
 	struct core_lease_ref *ret_ref);
 /* Set the ttl and the certain time of a lease that was just renewed. */

@@ -95,10 +95,10 @@ void api_lease_acquire(struct api *a, struct http_request *r, const struct field
 	struct acquiring *q;
 	struct acquire want;
 
-	if (!hold_read_acquire(a, r, f, &want) || !places_may(a, r, &want) ||
-		!api_lease_ref(a, r, f, &ref) || !api_is_awaited(r)) {
+	if (!hold_read_acquire(a, r, f, &want) || !places_may(a, r, &want) || !api_is_awaited(r)) {
 		return;
 	}
+	api_lease_ref(a, r, f, &ref);
 	request = (struct core_lock_request){.name = want.lock,
 		.shared = want.shared,
 		.wait = want.timeout_ms > 0,
@@ -246,7 +246,8 @@ void api_lease_renew(struct api *a, struct http_request *r, const struct fields 
 	struct renewing *q;
 	uint64_t id_hash;
 
-	if (!api_lease_ref(a, r, f, &ref) || !may_take_over(a, r, &ref)) {
+	api_lease_ref(a, r, f, &ref);
+	if (!may_take_over(a, r, &ref)) {
 		return;
 	}
 	q = xmalloc(sizeof *q);
@@ -290,12 +291,12 @@ void api_lease_release(struct api *a, struct http_request *r, const struct field
 
 	if (waiting && fields_has(f, "if_token")) {
 		api_bad_field(r, "if_waiting", "'if_waiting' does not go with 'if_token'");
-	} else if (api_lock_name(r, f, &of.lock) && hold_read_max(r, f, &of) &&
-		   api_lease_ref(a, r, f, &ref)) {
+	} else if (api_lock_name(r, f, &of.lock) && hold_read_max(r, f, &of)) {
 		struct lease_request *q = lease_request_new(a, r);
 		/* No grant has the largest token, so it means a place in the wait queue. */
 		const uint64_t token = waiting ? UINT64_MAX : fields_value(f, "if_token");
 
+		api_lease_ref(a, r, f, &ref);
 		q->op = core_lease_unlock(a->o.core, &ref,
 			&(struct core_lease_release){of.lock, (uint8_t)of.max, token}, on_released,
 			q);
@@ -327,9 +328,10 @@ void api_lease_write(struct api *a, struct http_request *r, const struct fields 
 
 	if (api_lock_name(r, f, &name) && hold_may(a, r, name, 02) &&
 		api_bytes(r, f, "value", fields_value(f, "encoding"), &value) &&
-		api_lease_ref(a, r, f, &ref) && api_is_awaited(r)) {
+		api_is_awaited(r)) {
 		struct lease_request *q = lease_request_new(a, r);
 
+		api_lease_ref(a, r, f, &ref);
 		q->op = core_lease_set_value(
 			a->o.core, &ref, name, value.data, value.len, on_written, q);
 	}

@@ -28,7 +28,7 @@ void api_lease_owner(
 	}
 }
 
-bool api_lease_ref(struct api *a, struct http_request *r, const struct fields *f,
+void api_lease_ref(struct api *a, struct http_request *r, const struct fields *f,
 	struct core_lease_ref *ret_ref)
 {
 	const struct core_token *token = api_token(a, r);
@@ -36,16 +36,13 @@ bool api_lease_ref(struct api *a, struct http_request *r, const struct fields *f
 	const struct field *id = fields_get(f, "lease_id");
 	const uint64_t ttl_ms = fields_has(f, "ttl") ? fields_value(f, "ttl") : 0;
 
-	if (ttl_ms > CLUSTER_LEASE_TTL_MAX_MS) {
-		return api_bad_field(r, "ttl", "'ttl' is too long: the limit is 30 days");
-	}
+	ASSERT(ttl_ms <= CLUSTER_LEASE_TTL_MAX_MS); /* by the ranges in routes.def */
 	*ret_ref = (struct core_lease_ref){.bearer = user.bearer, .ttl_ms = (uint32_t)ttl_ms};
 	memcpy(ret_ref->id, id->text, id->len);
 	api_lease_owner(a, r, ret_ref->owner);
 	if (token != NULL) {
 		ret_ref->max_ttl_ms = (uint32_t)token->rights.max_ttl_ms;
 	}
-	return true;
 }
 
 void api_refuse_lease(struct http_request *r, enum status st)
@@ -140,11 +137,9 @@ void api_lease_end(struct api *a, struct http_request *r, const struct fields *f
 	struct ending want = {.q = {.api = a, .request = r},
 		.has_serial = fields_has(f, "if_serial"),
 		.serial = fields_value(f, "if_serial")};
+	struct ending *e = xmemdup(&want, sizeof want);
 
-	if (api_lease_ref(a, r, f, &want.ref)) {
-		struct ending *e = xmemdup(&want, sizeof want);
-
-		http_wait(r, on_client_gone, &e->q);
-		e->q.op = core_lease_renew(a->o.core, &e->ref, false, on_found, e);
-	}
+	api_lease_ref(a, r, f, &e->ref);
+	http_wait(r, on_client_gone, &e->q);
+	e->q.op = core_lease_renew(a->o.core, &e->ref, false, on_found, e);
 }

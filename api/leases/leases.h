@@ -14,8 +14,8 @@ bool api_has_lease(const struct fields *f);
 void api_lease_owner(const struct api *a, const struct http_request *r,
 	char ret_owner[CORE_LEASE_OWNER_MAX + 1]);
 /* The lease that the request's caller and "lease_id" stand for, with the "ttl" if the route has one
- * and the request gives it. Refuses the request if it returns false. */
-bool api_lease_ref(struct api *a, struct http_request *r, const struct fields *f,
+ * and the request gives it. */
+void api_lease_ref(struct api *a, struct http_request *r, const struct fields *f,
 	struct core_lease_ref *ret_ref);
 /* Refuse a request because an operation on its lease ended with `st`. */
 void api_refuse_lease(struct http_request *r, enum status st);

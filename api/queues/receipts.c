@@ -199,7 +199,8 @@ bool api_queue_lease(struct api *a, struct http_request *r, const struct fields 
 			"server");
 		return false;
 	}
-	return api_lease_ref(a, r, f, ret_ref);
+	api_lease_ref(a, r, f, ret_ref);
+	return true;
 }
 
 void api_promise_of_lease(const struct api *a, const struct core_lease *l, struct core_promise *p)

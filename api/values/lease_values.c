@@ -127,9 +127,10 @@ void held_by_lease(struct api *a, struct http_request *r, const struct fields *f
 	struct core_lease_ref ref;
 	const char *key;
 
-	if (!api_key(r, f, &key, &want.key.len) || !api_lease_ref(a, r, f, &ref)) {
+	if (!api_key(r, f, &key, &want.key.len)) {
 		return;
 	}
+	api_lease_ref(a, r, f, &ref);
 	want.key.bytes = key;
 	h = xmemdup(&want, sizeof want);
 	http_wait(r, on_client_gone, h);

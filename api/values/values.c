@@ -745,8 +745,8 @@ static bool read_hold(struct value_op *v, const struct fields *f)
 	}
 	if (api_has_lease(f)) {
 		v->lease = xmalloc(sizeof *v->lease);
-		if (!api_lease_ref(v->api, v->request, f, v->lease) ||
-			!api_is_awaited(v->request)) {
+		api_lease_ref(v->api, v->request, f, v->lease);
+		if (!api_is_awaited(v->request)) {
 			return false;
 		}
 	}
