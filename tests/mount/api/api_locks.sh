@@ -90,6 +90,30 @@ a_lock_that_was_given_back_is_granted_anew() {
 	done
 }
 
+a_client_waits_for_a_lock_in_one_way() {
+	local waiter
+	answers 200 .granted acquire 1 way.1 first '"ttl":600'
+	answers 200 .granted acquire 2 way.1 second '"timeout":600,"ttl":600' &
+	waiter=$!
+	wait_until 10 waiters_are 1 way.1 1
+	answers 409 '.error == "waiting"' acquire 2 way.1 second '"type":"shared"'
+	answers 409 '.error == "waiting"' acquire 2 way second '"max":2'
+	answers 200 .released release 1 way.1 first
+	wait $waiter
+	expect_status 1 flock -s -n "$(lock 3 way.1)" true
+	answers 200 .released release 2 way.1 second
+}
+
+a_late_release_spares_the_next_grant() {
+	local old new body='"lock_id":"spared","client_id":"late"'
+	old=$(acquire 1 spared late | head -n 1 | jq .token)
+	answers 200 .released release 1 spared late
+	new=$(acquire 1 spared late | head -n 1 | jq .token)
+	answers 409 '.error == "not_held"' api 1 /lock/release -d "{$body,\"if_token\":$old}"
+	is_held_by_flock 2 spared
+	answers 200 .released api 1 /lock/release -d "{$body,\"if_token\":$new}"
+}
+
 who_disconnects_leaves_no_ghost() {
 	local waiter
 	hold a 1 ghost
@@ -306,6 +330,21 @@ takes_and_gives_back() ( # NAME
 	answers 200 .released release 1 "$1" c1
 )
 
+renews_nothing() { # NODE CLIENT
+	api "$1" /lock/renew -d "{\"client_id\":\"$2\"}" | head -n 1 | jq -e '.locks == [] or .error == "not_held"'
+}
+
+a_client_that_ignores_its_notice_loses_the_lock() {
+	local token
+	token=$(acquire 1 ignored deaf '"notice":true,"ttl":600' | head -n 1 | jq .token)
+	post_body 1 /lock/break '{"lock_id":"ignored"}' &
+	wait_until 20 renews_nothing 1 deaf
+	wait $!
+	answers 200 ".token > $token" acquire 1 ignored deaf '"timeout":600'
+	answers 200 '.locks | length == 1 and (.[0].revoked | not)' api 1 /lock/renew -d '{"client_id":"deaf"}'
+	answers 200 .released release 1 ignored deaf
+}
+
 a_counting_lock_has_places_and_one_line() {
 	local token other first again
 	answers 200 '.granted and .lock_id == "few.1"' place 1 c1 '"timeout":0'
@@ -350,6 +389,8 @@ run_cases \
 	who_waits_is_told_at_once \
 	who_asks_again_keeps_its_token_and_its_place \
 	a_lock_that_was_given_back_is_granted_anew \
+	a_client_waits_for_a_lock_in_one_way \
+	a_late_release_spares_the_next_grant \
 	who_disconnects_leaves_no_ghost \
 	a_lease_that_is_not_renewed_ends \
 	a_restart_within_the_ttl_keeps_what_clients_hold \
@@ -357,6 +398,7 @@ run_cases \
 	another_node_says_why_it_does_not_know_the_client \
 	a_clean_stop_keeps_a_lock_for_its_lease \
 	force_ends_a_hold \
+	a_client_that_ignores_its_notice_loses_the_lock \
 	a_counting_lock_has_places_and_one_line \
 	who_waits_for_a_place_and_disconnects_leaves_no_ghost \
 	the_cluster_without_a_majority_says_so

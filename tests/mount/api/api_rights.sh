@@ -63,6 +63,9 @@ http_forbids_what_files_forbid() {
 	hand=$(in_hand private)
 	open_hand=$(in_hand open)
 
+	flock "$(lock 1 slot.2)" chmod 600 "$(lock 1 slot.2)"
+	may no POST /lock/acquire '{"lock_id":"slot","client_id":"slots","max":2}' 'flock -n locks/slot.2 true'
+	may no POST /lock/acquire '{"lock_id":"slot","lease_id":"slots","max":2}'
 	may yes POST /queue/push '{"queue_name":"open","message":"x"}' 'echo x >>queues/open'
 	may no POST /queue/push '{"queue_name":"readable","message":"x"}' 'echo x >>queues/readable'
 	may no POST /queue/push '{"queue_name":"private","message":"x"}' 'echo x >>queues/private'

@@ -1,4 +1,4 @@
-"""api_tables.py openapi|manual|limits HOST:PORT MOUNT - checks a document, or a node, against the rows that
+"""api_tables.py openapi|manual|limits|refusals HOST:PORT MOUNT - checks a document, or a node, against the rows that
 tables.c has printed to standard input.
 """
 import errno
@@ -234,4 +234,43 @@ def check_limits():
                     yield f"{path} {name}: the wrong verdict on {choice}"
 
 
-sys.exit("\n".join({"openapi": check_openapi, "manual": check_manual, "limits": check_limits}[CHECK]()) or None)
+# --- requests that are within the limits of the rows, and wrong all the same ---
+
+LOCK, QUEUE, VALUE = {"lock_id": "kept", "client_id": "c"}, {"queue_name": "kept"}, {"key": "kept", "value": "new!"}
+REFUSALS = [
+    ("/lock/acquire", "max", LOCK | {"max": 2, "type": "shared"}),
+    ("/lock/acquire", "lock_id", LOCK | {"max": 2, "lock_id": "l" * 253}),
+    ("/queue/push", "message", QUEUE),
+    ("/queue/push", "message", QUEUE | {"message": "new!", "encoding": "base64"}),
+    ("/queue/pop", "queue_name", {}),
+    ("/queue/pop", "queue_names", QUEUE | {"queue_names": ["kept"]}),
+    *(("/queue/pop", "queue_name", {"queue_names": ["kept", name]}) for name in (1, "", "q" * 256, "..")),
+    ("/queue/ack", "id", QUEUE),
+    ("/queue/set", None, QUEUE),
+    ("/queue/set", "colour", QUEUE | {"colour": 1}),
+    ("/queue/wait", "first_id", QUEUE | {"first_id": 2, "last_id": 1}),
+    ("/cache/write", "value", VALUE | {"encoding": "base64"}),
+    ("/cache/write", "dir_mode", VALUE | {"dir_mode": "4755"}),
+    ("/cache/release", "key", {"key": "../kept", "lease_id": "c"}),
+]
+
+
+def check_refusals():
+    assert post("/queue/push", QUEUE | {"message": "old"})[0] == 200
+    assert post("/cache/write", VALUE | {"value": "old"})[0] == 200
+    for path, field, body in REFUSALS:
+        status, answer = post(path, body)
+        if (status, answer.get("field")) != (400, field):
+            yield f"{path} {body}: {status} {answer}"
+    for path, rows in ROUTES.items():
+        for field, name in itertools.product(rows.keys() & {"lock_id", "queue_name"}, (".", "..", "a/b")):
+            if by_http(rows[field], name):
+                yield f"{path} accepts the {field} {name}"
+    job = post("/queue/pop", QUEUE | {"count": 2})[1]
+    assert [(m["message"], m["deliveries"]) for m in job["messages"]] == [("old", 1)], job
+    assert post("/cache/read", {"key": "kept"})[1]["value"] == "old"
+    assert post("/lock/renew", {"client_id": "c"})[1]["error"] == "not_held"
+
+
+CHECKS = {"openapi": check_openapi, "manual": check_manual, "limits": check_limits, "refusals": check_refusals}
+sys.exit("\n".join(CHECKS[CHECK]()) or None)

@@ -11,6 +11,7 @@ check() { "$BUILD/tests/mount/mount_tables" | python3 "$SOURCE/tests/mount/api/a
 the_generated_parts_are_current() { python3 "$SOURCE/api/pages/describe.py" "$BUILD" --check; }
 openapi_has_the_rows() { check openapi; }
 the_manual_has_the_rows() { check manual; }
+a_wrong_request_changes_nothing() { check refusals; }
 each_way_in_has_the_limits_of_the_rows() { check limits; }
 
 cluster_up 1
@@ -18,4 +19,5 @@ run_cases \
 	the_generated_parts_are_current \
 	openapi_has_the_rows \
 	the_manual_has_the_rows \
+	a_wrong_request_changes_nothing \
 	each_way_in_has_the_limits_of_the_rows

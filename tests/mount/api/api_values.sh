@@ -24,6 +24,15 @@ a_write_is_seen_on_every_node() {
 	done
 }
 
+a_write_to_a_link_changes_neither_link_nor_target() {
+	post_body 1 /cache/write '{"key":"linked/target","value":"1"}'
+	ln -s target "$(mnt 1)/cache/linked/link"
+	answers 409 '.error == "symlink"' post 1 /cache/write '{"key":"linked/link","value":"2"}'
+	answers 409 '.error == "symlink"' post 1 /cache/add '{"key":"linked/link"}'
+	expect_equal "target 1" "$(readlink "$(mnt 1)/cache/linked/link") $(<"$(mnt 1)/cache/linked/target")" "the link and its target"
+	rm -r "$(mnt 1)/cache/linked"
+}
+
 the_version_of_a_missing_value_replaces_nothing() {
 	local key version
 
@@ -219,6 +228,7 @@ what_is_synced_outlives_its_node() {
 cluster_up 3
 run_cases \
 	a_write_is_seen_on_every_node \
+	a_write_to_a_link_changes_neither_link_nor_target \
 	the_version_of_a_missing_value_replaces_nothing \
 	all_that_can_be_written_can_be_read \
 	a_write_may_ask_for_a_version \

@@ -46,6 +46,10 @@ watchers_of_a_large_value_share_one_answer() { need_mounts && watchers crowd; }
 
 a_watcher_wakes_only_when_its_own_path_changes() { need_mounts && watchers paths; }
 
+a_client_that_hangs_up_at_once_keeps_nothing() { python3 "$(dirname "$0")/impatient.py" hang_up $((port + 16)); }
+
+a_push_that_is_repeated_on_its_way_counts_once() { python3 "$(dirname "$0")/impatient.py" repeat $((port + 16)); }
+
 a_pop_follows_its_names() {
 	need_mounts
 	touch "$(queue 2 second)" "$(queue 2 leaves)"
@@ -122,6 +126,8 @@ run_cases \
 	each_of_many_requests_gets_its_own_answer \
 	watchers_of_a_large_value_share_one_answer \
 	a_watcher_wakes_only_when_its_own_path_changes \
+	a_client_that_hangs_up_at_once_keeps_nothing \
+	a_push_that_is_repeated_on_its_way_counts_once \
 	a_pop_follows_its_names \
 	a_listing_waits_for_another_version \
 	a_cursor_lists_only_the_changes_that_the_user_may_see \

@@ -35,6 +35,20 @@ push_fails_for() { # COUNT
 
 # --- removed jobs --------------------------------------------------------------------------------------------------
 
+a_push_fails_if_another_queue_takes_the_name() {
+	in_new_dir
+	mkfifo list
+	coordctl --json queue push --wait replaced <list >out 2>said &
+	exec 9>list
+	echo job >&9
+	wait_until 10 has_lines out 1
+	post_body 1 /queue/delete '{"queue_name":"replaced"}'
+	post_body 1 /queue/push '{"queue_name":"replaced","messages":[]}'
+	exec 9>&-
+	expect_status 125 wait $!
+	grep 'renamed or removed' said
+}
+
 a_push_fails_if_its_jobs_are_purged() {
 	in_new_dir
 	start_push 3 purged a b c
@@ -192,6 +206,7 @@ a_push_learns_of_a_purge_while_its_node_was_away() {
 }
 
 run_cases \
+	a_push_fails_if_another_queue_takes_the_name \
 	a_push_fails_if_its_jobs_are_purged \
 	a_push_fails_if_one_job_is_removed \
 	a_push_succeeds_if_only_other_jobs_are_removed \

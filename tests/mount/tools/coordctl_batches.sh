@@ -320,6 +320,24 @@ a_result_that_is_cut_or_missing_fails_the_sender() {
 	grep "message $id is done, but its result .*has expired" said
 }
 
+a_result_that_is_purged_or_not_printed_fails_the_sender() {
+	keeping unprinted
+	send unprinted 'echo purged' 2>said &
+	wait_until 10 eval 'ctl queue peek unprinted | grep purged'
+	ctl queue purge unprinted
+	expect_status 125 wait $!
+	grep 'was removed or purged' said
+	worker 2 unprinted --once
+	expect_status 125 send unprinted 'echo result' >/dev/full 2>said
+	grep 'results cannot be written' said
+}
+
+a_client_machine_gives_no_job_to_a_lease() {
+	ctl queue push unleased job
+	curl -s --unix-socket "$(socket c1)" -d '{"queue_name":"unleased","lease_id":"l"}' http://localhost/queue/pop | grep not_a_server
+	expect_equal 1 "$(ctl_on c1 queue run --once unleased printenv COORDFS_DELIVERIES)" "deliveries"
+}
+
 results_need_the_setting() {
 	in_new_dir
 	expect_status 125 send plain job 2>said
@@ -515,6 +533,8 @@ run_cases \
 	json_has_each_job_with_its_fate \
 	the_number_of_a_client_keeps_its_digits \
 	a_result_that_is_cut_or_missing_fails_the_sender \
+	a_result_that_is_purged_or_not_printed_fails_the_sender \
+	a_client_machine_gives_no_job_to_a_lease \
 	results_need_the_setting \
 	a_process_that_is_left_behind_spoils_no_later_result \
 	a_result_includes_the_output_of_a_late_filter \

@@ -85,6 +85,16 @@ only_a_success_ends_a_warning_each_time() {
 	done
 }
 
+a_job_that_does_not_start_or_end_is_not_done() {
+	expect_status 127 daily missing /none
+	expect_equal "not started" "$(field missing result)" "the result"
+	expect_status 124 daily --max-time 0.1 endless sleep 1000
+	expect_equal max-time "$(field endless result)" "the result"
+	ctl lock runs | grep -E ' max-time .*endless$'
+	expect_status 5 daily missing -- sh -c 'exit 5'
+	expect_status 5 daily endless -- sh -c 'exit 5'
+}
+
 a_record_of_an_older_release_counts() {
 	daily other true
 	echo "$(date -d 0:00 +%s) done $(date '+%F %T') on n7" | ctl put once-per-day/old
@@ -103,6 +113,8 @@ periods_have_one_name_and_begin_on_time() {
 	expect_equal "$(date -d "$(date +%Y-%m-01)" +%s)" "$(field monthly period)" "the start"
 	expect_status 2 ctl lock run --once-per 2d bad true
 	expect_status 2 ctl lock run --no-retry bad true
+	expect_status 2 daily --shared bad true
+	expect_status 2 daily --max 2 bad true
 }
 
 # In this zone, summer time ends today at 1:00, and the clocks go back to 0:00.
@@ -134,6 +146,7 @@ run_cases \
 	a_failed_job_is_not_run_again_without_waiting \
 	a_job_that_is_cut_short_is_not_done \
 	only_a_success_ends_a_warning_each_time \
+	a_job_that_does_not_start_or_end_is_not_done \
 	a_record_of_an_older_release_counts \
 	periods_have_one_name_and_begin_on_time \
 	a_day_with_two_midnights_begins_at_the_first \

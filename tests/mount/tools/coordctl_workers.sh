@@ -28,6 +28,22 @@ pauses_grow_with_the_failures() {
 	awk 'NR > 2 && $1 - last < 200 * 2 ^ (NR - 3) { short = 1 } { last = $1 } END { exit short || NR != 5 }' began
 }
 
+a_message_that_cannot_be_printed_goes_back() {
+	ctl queue push unprinted job
+	expect_status 125 ctl queue pop unprinted >/dev/full
+	expect_equal 1 "$(deliveries unprinted)" "deliveries"
+}
+
+a_dead_letter_that_is_put_off_stays() {
+	in_new_dir
+	ctl queue set --max-deliveries 1 undelayed
+	ctl queue push undelayed job
+	ctl queue run -n undelayed false
+	ctl queue run -n --later 75 --delay 0.01 undelayed@dead -- sh -c 'mkdir tried && exit 75; cat >got' 2>said
+	grep 'cannot delay a dead letter' said
+	expect_equal job "$(<got)" "the second delivery"
+}
+
 a_stop_is_no_failure() {
 	in_new_dir
 	ctl queue push stop job
@@ -331,6 +347,8 @@ cluster_up 2 --ttl 20s
 run_cases \
 	a_command_that_cannot_start_ends_the_worker \
 	pauses_grow_with_the_failures \
+	a_message_that_cannot_be_printed_goes_back \
+	a_dead_letter_that_is_put_off_stays \
 	a_stop_is_no_failure \
 	a_stopped_worker_ends_by_the_signal \
 	a_job_that_answers_a_stop_with_0_is_done \

@@ -313,6 +313,21 @@ static void a_name_that_comes_back_repeats_no_time(void **state)
 	assert_int_equal(cron_wake(&s), MIDNIGHT + DAY);
 }
 
+static void a_rename_ends_the_run_of_a_dead_machine(void **state)
+{
+	struct cron_job job = job_of("@daily", "UTC");
+	struct cron_state old = known(&job, MIDNIGHT - 1), s = {0};
+
+	job.is.name[0] = 'b';
+	assert_int_equal(begin(&old, MIDNIGHT, NULL), MIDNIGHT);
+	cron_open(&s, "a", MIDNIGHT + 1);
+	assert_true(cron_close(&old, &job.is, MIDNIGHT + 1));
+	cron_inherit(&s, &old, &job, MIDNIGHT + 1);
+	assert_int_equal(s.last.result, CRON_LOST);
+	assert_int_equal(begin(&s, MIDNIGHT + 2, NULL), 0);
+	assert_int_equal(begin(&s, MIDNIGHT + DAY, NULL), MIDNIGHT + DAY);
+}
+
 static void a_cycle_of_unfinished_renames_keeps_the_state(void **state)
 {
 	struct cron_job job = job_of("@daily", "UTC");
@@ -522,6 +537,7 @@ int main(void)
 		cmocka_unit_test(a_retry_does_not_outlast_a_pause),
 		cmocka_unit_test(a_clock_that_was_far_ahead_puts_no_job_to_sleep),
 		cmocka_unit_test(a_name_that_comes_back_repeats_no_time),
+		cmocka_unit_test(a_rename_ends_the_run_of_a_dead_machine),
 		cmocka_unit_test(a_cycle_of_unfinished_renames_keeps_the_state),
 		cmocka_unit_test(lines_are_paired_by_content_before_order),
 		cmocka_unit_test(a_line_with_the_same_program_may_be_an_edit),
