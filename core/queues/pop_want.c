@@ -23,11 +23,11 @@ static enum status refusal(struct node *n, uint64_t queue, bool wait)
 	return q == NULL || q->of != NULL ? ST_NOT_FOUND : ST_OK;
 }
 
-/* Messages that were fetched ahead would start closer together than the rate allows. If one goes
- * back, a client is sent its bytes again. */
+/* Messages that were fetched ahead would start closer together than the rate allows, and a last
+ * delivery counts as begun. If one goes back, a client is sent its bytes again. */
 static bool may_prefetch(const struct node *n, const struct queue *q)
 {
-	return q->attr.rate == 0 &&
+	return q->attr.rate == 0 && q->attr.max_deliveries != 1 &&
 	       (!n->o.client || q->messages.bytes <= q->messages.depth * PREFETCH_MEAN_BYTES_MAX);
 }
 

@@ -147,6 +147,21 @@ static void nobody_is_ahead_of_nothing(void **state)
 	assert_answer(&o, ST_BUSY);
 }
 
+static void jobs_with_a_single_delivery_are_not_fetched_ahead(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = consumer(w, 0);
+	struct one a[2];
+
+	set_attr(w, &(struct core_queue_attr){.max_deliveries = 1}, CORE_QUEUE_SET_MAX_DELIVERIES);
+	push_all(w);
+	read_as(w, id, 1, CORE_POP_WAITS, &a[0]);
+	read_as(w, id, 1, CORE_POP_AHEAD, &a[1]);
+	a_while(w);
+	assert_has(w, id, &a[0], "m1", 1);
+	assert_answer(&a[1], ST_BUSY);
+}
+
 static void a_new_owner_knows_who_is_ahead(void **state)
 {
 	struct world *w = *state;
@@ -202,6 +217,7 @@ int main(void)
 		queue_test(nobody_is_ahead_of_others),
 		queue_test(who_polls_is_not_passed),
 		queue_test(nobody_is_ahead_of_nothing),
+		queue_test(jobs_with_a_single_delivery_are_not_fetched_ahead),
 		queue_test(a_new_owner_knows_who_is_ahead),
 		queue_test(a_reader_whose_next_message_is_removed_keeps_the_order),
 	};
