@@ -124,7 +124,10 @@ static struct queue *next_to_shed(const struct state *s, struct queue *own)
 {
 	struct queue *largest = own;
 
-	for (struct queue *q = s->queues; q != NULL && s->command->limited_by == 0; q = q->next) {
+	if (s->command->limited_by != 0 || own->finished.bytes > s->finished_bytes / 2) {
+		return own;
+	}
+	for (struct queue *q = s->queues; q != NULL; q = q->next) {
 		if (q->finished.bytes > largest->finished.bytes) {
 			largest = q;
 		}
@@ -132,17 +135,19 @@ static struct queue *next_to_shed(const struct state *s, struct queue *own)
 	return largest;
 }
 
-/* Drop older jobs for one that fits(). */
+/* Drop older jobs for one that fits(). If the store is above the limit already, drop only the job's
+ * own size: the sender may have a lower quota than the leader, which decides about the rest. */
 static void make_room(struct state *s, struct queue *q, const Wire__EndedJob *w)
 {
-	const uint64_t most = limit_of(s, w) - finished_job_bytes(w);
+	const uint64_t used = state_store_bytes(s), limit = limit_of(s, w);
+	const uint64_t most = MAX(used, limit) - finished_job_bytes(w);
 
 	while (state_store_bytes(s) > most) {
 		struct queue *from = next_to_shed(s, q);
+		const uint64_t least = used > limit ? 0 : from->finished.bytes / SHED_PARTS;
 
 		ASSERT(from->finished.jobs != NULL);
-		finished_shed(s, from,
-			MAX(state_store_bytes(s) - most, from->finished.bytes / SHED_PARTS));
+		finished_shed(s, from, MAX(state_store_bytes(s) - most, least));
 	}
 }
 

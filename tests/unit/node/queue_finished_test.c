@@ -254,6 +254,29 @@ static void finished_jobs_refuse_neither_a_burst_of_results_nor_a_large_message(
 	assert_int_equal(ended(w, last).result.state, CORE_RESULT_NO_ROOM);
 }
 
+static void an_ack_through_a_node_with_a_lower_quota_displaces_only_its_own_size(void **state)
+{
+	struct world *w = *state;
+	uint64_t ids[80];
+	const size_t last = ARRAY_SIZE(ids) - 1;
+	struct one o;
+
+	set_attr(w, &(struct core_queue_attr){.keep_results_ms = DAY_MS},
+		CORE_QUEUE_SET_KEEP_RESULTS);
+	for (size_t i = 0; i <= last; i++) {
+		push(w, 1, "job");
+		ids[i] = take(w, &o);
+		if (i == last) {
+			node_at(w, here)->o.store_quota = 4000;
+		}
+		ack_with(w, &o, "result", 6);
+		a_while(w);
+	}
+	assert_int_equal(ended(w, ids[0]).result.state, CORE_RESULT_NO_ROOM);
+	assert_int_equal(ended(w, ids[1]).result.state, CORE_RESULT_WHOLE);
+	assert_int_equal(ended(w, ids[last]).result.state, CORE_RESULT_WHOLE);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown_nodes)
 
 int main(void)
@@ -268,6 +291,7 @@ int main(void)
 		TEST(a_job_that_is_put_off_has_not_failed),
 		TEST(the_oldest_jobs_make_room_for_new_ones),
 		TEST(finished_jobs_refuse_neither_a_burst_of_results_nor_a_large_message),
+		TEST(an_ack_through_a_node_with_a_lower_quota_displaces_only_its_own_size),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
