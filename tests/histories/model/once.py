@@ -16,7 +16,10 @@ def a_periodic_job_runs_until_it_has_succeeded_once(h):
             is_late = h.harmed(call.machine, call.began, started or call.end, [PAUSED])  # to learn of the start
             for success in (s for s in successes if s.ok and s is not call and s.succeeded < (started or call.end)):
                 may_be_lost = h.harmed(success.machine, success.succeeded, success.end, LOSES_LOCKS)
-                if h.judges(call, L12=is_late, L23=may_be_lost) and started:
+                # A paused coordctl loses its lock, and records the success when it wakes.
+                is_unrecorded = (started and started < success.end
+                                 and h.harmed(success.machine, success.succeeded, started, [PAUSED]))
+                if h.judges(call, L12=is_late, L23=may_be_lost or is_unrecorded) and started:
                     yield Finding(f"{name} runs again after its success", [success, call])
 
 
