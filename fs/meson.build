@@ -88,6 +88,7 @@ fs_sources = files(
   'proc/connector.c',
   'proc/exits.c',
   'proc/files.c',
+  'proc/inode_filter.c',
   'proc/killed.c',
   'proc/other_opens.c',
   'proc/pod.c',

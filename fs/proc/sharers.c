@@ -1,9 +1,8 @@
 /*
  * sharers.c - walks through the descriptors of all processes.
  *
- * The guard searches because coordd does not answer. So the walk reads only `fdinfo`, which the
- * kernel shows at any time. All calls that may wait have a time limit, and are made only for
- * descriptors with the inode number of a lost lock.
+ * The guard searches because coordd does not answer. So the walk depends only on `fdinfo`, which
+ * the kernel shows at any time. All calls that may wait have a time limit.
  */
 #include "fs/proc/sharers.h"
 
@@ -17,6 +16,7 @@
 
 #include "common/files.h"
 #include "include/coordfs/util.h"
+#include "fs/proc/inode_filter.h"
 #include "fs/proc/late_opens.h"
 #include "fs/proc/other_opens.h"
 #include "fs/proc/timed_call.h"
@@ -46,6 +46,7 @@ struct sharers {
 	uint32_t *pids; /* owned; ascending */
 	size_t n_pids, room;
 	size_t first, n_seen;
+	struct inode_filter filter;
 	struct sharers *prev, *next;
 };
 
@@ -162,6 +163,7 @@ void sharers_lose(struct sharers *s, uint64_t id)
 		s->n_mixed -= is_mixed(f);
 		other_opens_lose(f, &o->is);
 		s->n_mixed += is_mixed(f);
+		inode_filter_add(&s->filter, f->ino);
 	}
 }
 
@@ -332,7 +334,7 @@ void sharers_note_opener(uint32_t tid)
 /* The walk begins at the first opener, as a process inherits only from an older one. */
 bool sharers_step(struct sharers *s, uint32_t *ret_pid)
 {
-	uint32_t pid;
+	size_t i;
 
 	if (s->oldest == NULL || s->n_seen == s->n_pids) {
 		return false;
@@ -341,7 +343,11 @@ bool sharers_step(struct sharers *s, uint32_t *ret_pid)
 		s->pids[s->first] < s->oldest->opener_tid) {
 		s->first++;
 	}
-	pid = s->pids[(s->first + s->n_seen++) % s->n_pids];
-	*ret_pid = has_lost_file(s, pid) ? pid : 0;
+	i = (s->first + s->n_seen++) % s->n_pids;
+	*ret_pid = 0;
+	if (inode_filter_passes(&s->filter, &s->pids[i], s->n_pids - i) &&
+		has_lost_file(s, s->pids[i])) {
+		*ret_pid = s->pids[i];
+	}
 	return true;
 }

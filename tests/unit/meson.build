@@ -171,6 +171,7 @@ unit_tests = [
   ['fs/flock_local', 'core'],
   ['fs/guard', 'fs'],
   ['fs/guard_socket', 'fs'],
+  ['fs/inode_filter', 'fs'],
   ['fs/ids', 'fs'],
   ['fs/journal', 'fs'],
   ['fs/record_local', 'core'],
