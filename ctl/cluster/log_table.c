@@ -151,6 +151,12 @@ const struct log_row log_rows[] = {
 		"coordd has sent the signal of --lost-signal to a process that has lost a lock",
 		"look for session.lost or fs.lost near this line, and start the program again",
 		.see = "operations/troubleshooting.md#programs-get-sigterm-or-eio-on-lock-files"},
+	{"fs.slow_search", "warning",
+		"the search for the processes that have a lost lock took more than half of the "
+		"lease's margin. If ms= is near margin_ms= or above it, one of them may have run "
+		"beside the next holder",
+		"raise --ttl on this machine, as the margin is a tenth of it",
+		.see = "limits.md#limits"},
 	{"fs.stuck", "warning",
 		"a child of a killed coordd has kept the mount open, and nobody has taken the "
 		"mount over",

@@ -140,6 +140,17 @@ void lost_signal_expect(struct fs *fs, const struct lock_handle *h)
 	sharers_lose(search, h->id);
 }
 
+/* Also for the guard, which has no log. */
+static void warn_if_slow(struct fs *fs, struct journal_head *head)
+{
+	const uint64_t ms = __atomic_exchange_n(&head->search_ms, 0, __ATOMIC_RELAXED);
+
+	if (ms > head->listing_ms) {
+		TRACE(&fs->o.trace, TRACE_WARN, "fs.slow_search",
+			"ms=%" PRIu64 " margin_ms=%" PRIu32, ms, 2 * head->listing_ms);
+	}
+}
+
 bool lost_signal_go_on(struct fs *fs)
 {
 	uint64_t end = uv_hrtime() + SEARCH_NS;
@@ -153,5 +164,8 @@ bool lost_signal_go_on(struct fs *fs)
 			signaller_send_to(s, pid);
 		}
 	} while (more && uv_hrtime() < end);
+	if (!more && s->journal != NULL) {
+		warn_if_slow(fs, journal_head(s->journal));
+	}
 	return more;
 }

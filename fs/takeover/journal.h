@@ -96,6 +96,7 @@ struct journal_head {
 	uint64_t sole_voter; /* the incarnation that has led without another voter at its last turn
 			      */
 	uint64_t paused_ms;  /* when a planned restart has last stopped taking requests */
+	uint64_t search_ms;  /* the longest search of signaller.h since coordd has last looked */
 };
 
 enum journal_slot_kind {

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "common/guesses.h"
+#include "include/coordfs/clock.h"
 #include "include/coordfs/util.h"
 #include "fs/proc/proc.h"
 #include "fs/proc/task.h"
@@ -21,6 +22,7 @@ static uint32_t loss = 1;
 
 struct search {
 	struct sharers *sharers; /* owned */
+	uint64_t since_ms;
 	bool dead_mount;
 	bool has_begun;
 	struct search *prev, *next;
@@ -51,6 +53,7 @@ struct sharers *signaller_search(struct signaller *s, bool dead_mount)
 		return search->sharers;
 	}
 	search = xcalloc(1, sizeof(*search));
+	search->since_ms = clock_boot_ms();
 	search->sharers = sharers_new(dead_mount);
 	search->dead_mount = dead_mount;
 	DL_APPEND(s->searches, search);
@@ -72,6 +75,12 @@ static void end_search(struct signaller *s)
 {
 	struct search *first = s->searches;
 
+	if (s->journal != NULL) {
+		struct journal_head *head = journal_head(s->journal);
+		const uint64_t took_ms = clock_boot_ms() - first->since_ms;
+
+		head->search_ms = MAX(head->search_ms, took_ms);
+	}
 	DL_DELETE(s->searches, first);
 	sharers_free(first->sharers);
 	free(first);

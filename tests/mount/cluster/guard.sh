@@ -109,6 +109,25 @@ a_standby_guard_disturbs_no_takeover() {
 	expect_failure flock -n "$(lock 1 stays)" true
 }
 
+# The first listing of /proc takes the whole margin.
+a_slow_search_of_the_guard_is_logged() {
+	local pid tracer
+	[ "$(id -u)" = 0 ] || skip "not root"
+	pid=$(node_pid 3)
+	hold old 3 slow -r
+	strace -o /dev/null -p "$(guards 3)" -e trace=getdents64 -e "inject=getdents64:delay_enter=$((300 * SLOW))ms:when=1" 2>"$work/strace" &
+	tracer=$!
+	wait_until 5 grep -q attached "$work/strace"
+	kill -STOP "$pid"
+	hold new 1 slow
+	wait_until 5 told old signal
+	kill "$tracer"
+	wait "$tracer" || true
+	wait_until 5 grep -q poll "/proc/$(guards 3)/wchan"
+	kill -CONT "$pid"
+	wait_until 5 grep -q "fs.slow_search ms=[0-9]* margin_ms=$((300 * SLOW))" "$cluster/node3/coordd.log"
+}
+
 a_clean_stop_leaves_no_journal() {
 	local journal
 	journal=$(readlink "$cluster/node3/journal")
@@ -126,4 +145,5 @@ run_cases \
 	nor_does_one_that_had_no_guard \
 	a_standby_guard_signals_the_holders \
 	a_standby_guard_disturbs_no_takeover \
+	a_slow_search_of_the_guard_is_logged \
 	a_clean_stop_leaves_no_journal
