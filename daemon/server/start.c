@@ -28,6 +28,8 @@
 #define SECRET_BYTES_MIN 16
 #define SECRETS_MAX 2
 #define CLUSTER_SECRET_MAX 1024 /* arbitrary; it must fit into a request header */
+#define CLAIM_PAUSE_US 10000
+#define CLAIM_TRIES 100 /* arbitrary: a second, for a process to get a turn on a busy machine */
 
 int start_secret(const char *what, const char *file, char **ret_secret, char *err, size_t err_size)
 {
@@ -252,6 +254,18 @@ static void write_in_place(const char *dir, const char *name)
 	}
 }
 
+/* A child that a killed coordd has just started shares its lock, until the child gets to run. */
+static int lock_dir(int fd)
+{
+	for (int tries = 1; flock(fd, LOCK_EX | LOCK_NB) < 0; tries++) {
+		if (errno != EWOULDBLOCK || tries == CLAIM_TRIES) {
+			return -errno;
+		}
+		(void)usleep(CLAIM_PAUSE_US); /* a signal may shorten the pause */
+	}
+	return 0;
+}
+
 /* Allow one process per directory: a second one would vote and write under the same identity. */
 static int claim_dir(const struct server_options *o, char *err, size_t err_size)
 {
@@ -263,9 +277,7 @@ static int claim_dir(const struct server_options *o, char *err, size_t err_size)
 		return rc;
 	}
 	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0) {
-		rc = -errno;
-	}
+	rc = fd < 0 ? -errno : lock_dir(fd);
 	if (rc == -EWOULDBLOCK) {
 		(void)snprintf(err, err_size,
 			"%s: the directory is in use by another coordd: stop that one, or give "

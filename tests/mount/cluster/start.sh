@@ -236,6 +236,17 @@ a_second_process_on_a_directory_is_refused_and_the_first_goes_on() {
 	ends_well
 }
 
+# inotifywait stands for a child of a killed coordd. It has the lock until the next coordd has opened the file.
+a_start_waits_for_the_last_process_of_its_predecessor() {
+	mkdir -m 700 "$work/soon"
+	flock -F "$work/soon/lock" inotifywait -e open "$work/soon/lock" 2>"$work/watches" &
+	wait_until 10 grep -q established "$work/watches"
+	start_in "$work/soon"
+	wait_until 10 leads
+	kill -TERM "$pid"
+	ends_well
+}
+
 a_taken_port_is_named() {
 	start_in "$work/holder"
 	wait_until 10 leads
@@ -424,6 +435,7 @@ run_cases \
 	files_that_change_during_the_start_are_noticed \
 	a_directory_that_cannot_be_used_says_why \
 	a_second_process_on_a_directory_is_refused_and_the_first_goes_on \
+	a_start_waits_for_the_last_process_of_its_predecessor \
 	a_taken_port_is_named \
 	a_full_disk_is_named_and_room_mends_it \
 	a_disk_that_has_filled_up_does_not_keep_a_node_from_starting \
