@@ -267,7 +267,9 @@ static uint64_t size_after(uint64_t size, const struct core_cache_change *change
 	return change->len > 0 ? MAX(size, offset + change->len) : size;
 }
 
-/* By how much the values that the token may write have grown since their last write-back. */
+/* By how much the values that the token may write have grown since their last write-back. Without
+ * a token, `r` is NULL, and all values count. The state already counts the applied part of a
+ * write-back. */
 static uint64_t grown_under(const struct node *n, const struct rights *r)
 {
 	struct access lacks;
@@ -276,26 +278,29 @@ static uint64_t grown_under(const struct node *n, const struct rights *r)
 	for (const struct cache_image *im = n->caches->images; im != NULL; im = im->next) {
 		const struct value *v = state_value(n->state, im->is.file);
 		const uint64_t size = core_data_size(im->is.data);
+		const uint64_t stored = v != NULL ? core_data_size(v->data) + v->draft_bytes : 0;
 
-		if (v != NULL && size > core_data_size(v->data) &&
-			access_value(n->state, r, VERB_WRITE, v, &lacks)) {
-			bytes += size - core_data_size(v->data);
+		if (size <= stored) {
+			continue;
+		}
+		if (r == NULL || (v != NULL && access_value(n->state, r, VERB_WRITE, v, &lacks))) {
+			bytes += size - stored;
 		}
 	}
 	return bytes;
 }
 
-/* `grown` is the growth of all tokens: only if that does not fit, find the token's own part. */
+/* `grown` is the growth of all tokens, and until the next tick it includes what has been written
+ * back. Only if that does not fit, count exactly. */
+static bool fits(const struct node *n, const struct rights *r, uint64_t bytes, uint64_t quota)
+{
+	return bytes + n->caches->grown <= quota ||
+	       (bytes <= quota && bytes + grown_under(n, r) <= quota);
+}
+
 static bool fits_own_quota(const struct node *n, const struct rights *r, uint64_t grows)
 {
-	uint64_t bytes;
-
-	if (!quota_is_own(n, r)) {
-		return true;
-	}
-	bytes = quota_used(n, r) + grows;
-	return bytes + n->caches->grown <= r->quota ||
-	       (bytes <= r->quota && bytes + grown_under(n, r) <= r->quota);
+	return !quota_is_own(n, r) || fits(n, r, quota_used(n, r) + grows, r->quota);
 }
 
 /* An acknowledged change must not fail later: so check for space now, not at the write-back. */
@@ -310,7 +315,7 @@ static bool has_room(const struct node *n, uint64_t bearer, uint64_t size, uint6
 	if (grows == 0) {
 		return true;
 	}
-	return (quota == 0 || state_pinned_bytes(n->state) + n->caches->grown + grows <= quota) &&
+	return (quota == 0 || fits(n, NULL, state_pinned_bytes(n->state) + grows, quota)) &&
 	       fits_own_quota(n, n->rights, grows) &&
 	       fits_own_quota(n, bearer_rights(n, bearer), grows);
 }

@@ -395,10 +395,9 @@ a_miss_is_told_when_an_edit_finds_no_room() {
 	write crontab CRONTAB_NAME=shop '# name: tick' '# grace: 5s' '@every 1s touch ran'
 	"${small[@]}" cron crontab 2>said &
 	wait_until 20 test -e ran
-	# A refusal does not show that the store is full: right after a large write, it has less room for a moment.
 	for size in 300000 300000 300000 60000 60000; do
 		n=$((n + 1))
-		wait_until 20 sh -c 'head -c "$0" /dev/zero | "$@"' $size "${small[@]}" put "v$n"
+		head -c $size /dev/zero | "${small[@]}" put "v$n"
 	done
 	write crontab CRONTAB_NAME=shop "$NOTIFY" '# name: tick' '# grace: 1s' '@every 1s touch ran' "$(seq -f "$NEVER echo %g" 1000)"
 	wait_until 20 grep 'current@version: a limit' said

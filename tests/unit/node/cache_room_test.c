@@ -67,6 +67,44 @@ static void a_full_disk_lets_a_writer_put_the_value_back(void **state)
 	assert_value(w, "x", "old");
 }
 
+static enum status try_write(struct world *w, uint64_t file, size_t len)
+{
+	static char bytes[3 << 20]; /* more than the commands that are in flight at once */
+
+	assert_true(len <= sizeof bytes);
+	memset(bytes, 'x', len);
+	return core_cache_change(core_at(w, 1), file,
+		&(struct core_cache_change){.resize = true, .bytes = bytes, .len = len}, NULL);
+}
+
+static void a_large_write_counts_once_at_each_step_of_its_write_back(void **state)
+{
+	struct world *w = *state;
+	struct node *n = node_at(w, 1);
+	const uint64_t large = create(w, 1, "large", false), small = create(w, 1, "small", false);
+	bool saw_a_part = false;
+	struct one sync;
+
+	put(w, 1, large, "");
+	put(w, 1, small, "");
+	n->o.store_quota = state_pinned_bytes(n->state) + (3 << 20) + 50000;
+	assert_int_equal(try_write(w, large, 3 << 20), ST_OK);
+	sync_begin(w, 1, large, &sync);
+	for (unsigned step = 0; step < 1000 && sync.answers == 0; step++) {
+		const uint64_t id = 1 + step % 3;
+
+		hand_over(w, id);
+		(void)disk_work(&w->boxes[id]); /* it may have none */
+		flush(w, id);
+		saw_a_part |= state_value(n->state, large)->draft_bytes > 0;
+		assert_int_equal(try_write(w, small, 50001), ST_NO_SPACE);
+		assert_int_equal(try_write(w, small, 50000), ST_OK);
+		assert_int_equal(try_write(w, small, 0), ST_OK);
+	}
+	assert_answer(&sync, ST_OK);
+	assert_true(saw_a_part);
+}
+
 static void a_server_returns_the_lines_of_names_that_do_not_exist(void **state)
 {
 	struct world *w = *state;
@@ -91,6 +129,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cache_test(a_full_store_takes_a_limited_number_of_records_and_no_other_name),
 		cache_test(a_full_disk_lets_a_writer_put_the_value_back),
+		cache_test(a_large_write_counts_once_at_each_step_of_its_write_back),
 		cache_test(a_server_returns_the_lines_of_names_that_do_not_exist),
 	};
 
