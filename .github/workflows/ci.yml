@@ -1,4 +1,4 @@
-# Runs the short and the long tests on Debian 12. Once a week it runs `tests/run.sh release`, which has the rest.
+# Runs the short and the long tests on Debian 12. Once a week, and for release.yml, it runs `tests/run.sh release`, which has the rest.
 name: CI
 
 on:
@@ -7,6 +7,11 @@ on:
   pull_request:
   schedule:
     - cron: '17 3 * * 0'
+  workflow_call:
+    inputs:
+      release:
+        type: boolean
+        required: true
 
 permissions:
   contents: read
@@ -18,7 +23,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 60 }}
+    timeout-minutes: ${{ (inputs.release || github.event_name == 'schedule') && 360 || 60 }} # GitHub ends any job after 360
     steps:
       - uses: actions/checkout@v4
         with:
@@ -30,7 +35,7 @@ jobs:
       # must not be an overlay.
       - name: Run the test suite
         env:
-          SUITE: ${{ github.event_name == 'schedule' && 'release' || 'all' }}
+          SUITE: ${{ (inputs.release || github.event_name == 'schedule') && 'release' || 'all' }}
         run: |
           docker run --rm --privileged --pid=host --network=host --cgroupns=host --shm-size=2g \
             --volume /var/tmp --volume "$PWD:/src" --workdir /src debian:12 sh -ec '

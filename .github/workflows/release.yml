@@ -1,4 +1,4 @@
-# Builds the downloads of a tag that etc/release.sh has made, attests them, and attaches them to a draft of a release.
+# Tests a tag that etc/release.sh has made, builds its downloads, attests them, and attaches them to a draft of a release.
 # publish.yml goes on when that draft is published.
 name: Release
 
@@ -10,7 +10,13 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    uses: ./.github/workflows/ci.yml
+    with:
+      release: true
+
   packages:
+    needs: tests
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     strategy:
@@ -35,6 +41,7 @@ jobs:
           path: build-release/
 
   images:
+    needs: tests
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 45
     strategy:
