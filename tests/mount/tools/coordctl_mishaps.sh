@@ -143,7 +143,8 @@ idle_workers_outlast_an_outage() {
 	pool=$!
 	has_begun
 	kill -STOP "$(node_pid 1)"
-	sleep $((SLOW + 5)) # the outage: longer than -w and the three seconds for an answer
+	# The outage lasts until a later command with the same -w has given up on the node's answer.
+	expect_status 125 ctl lock run -w "$SLOW" witness true
 	kill -CONT "$(node_pid 1)"
 	ctl queue push pool second
 	touch go

@@ -43,18 +43,25 @@ a_line_of_fstab_mounts_the_tree() {
 		grep "belongs to node 1, not to node 2" "$1/error"' bash "$work" "$SOURCE"
 }
 
-# flock(1) stands for a coordd whose end takes a second. As on a full disk, the node cannot write coordd.pid.
+# flock(1) stands for a coordd that ends only when mount.coordfs pauses to wait for it.
+# As on a full disk, the node cannot write coordd.pid.
 mount_returns_and_can_follow_umount_at_once() {
 	[ "$(id -u)" = 0 ] || skip "not root"
-	mkdir -p "$work/again/coordd.pid"
+	mkdir -p "$work/again/coordd.pid" "$work/again.bin"
+	cat >"$work/again.bin/sleep" <<-SCRIPT
+		#!/bin/sh
+		pgrep -f -- --supervise >/dev/null || touch "$work/again.waits"
+		exec $(command -v sleep) "\$@"
+	SCRIPT
+	chmod +x "$work/again.bin/sleep"
 	echo "--id 1 --peers 1=127.0.0.1:7101 --dir $work/other --mount $work/other.mnt" >"$work/options"
 	# shellcheck disable=SC2016 # the inner shell expands it
 	timeout -s KILL $((30 * SLOW)) unshare -m -n -p -f --kill-child --mount-proc bash -exc '
 		ip link set lo up
 		mount -t tmpfs none /dev/shm
-		{ flock 9; sleep 1 & } 9>"$1/again/lock"
+		{ flock 9; until [ -e "$1/again.waits" ]; do sleep 0.05; done & } 9>"$1/again/lock"
 		for _ in 1 2; do
-			PATH=${COORDFS_COORDD%/*}:$PATH "$2/etc/mount.coordfs.sh" "$1/again" "$1/again.mnt" \
+			PATH=$1/again.bin:${COORDFS_COORDD%/*}:$PATH "$2/etc/mount.coordfs.sh" "$1/again" "$1/again.mnt" \
 				-o "options-file=$1/options,secret-file=$1/secret"
 			jq -e ".id == 1" "$1/again.mnt/status/raft"
 			umount "$1/again.mnt"
