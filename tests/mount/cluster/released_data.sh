@@ -2,7 +2,7 @@
 # released_data.sh - the data directories and backups of all releases open, with all that they hold.
 #
 # Each archive in released/ has a node's directory, as a kill has left it, and a backup. From 0.4.0 on, it also has the
-# client tokens that were made. To add one for a release:
+# client tokens that were made, and from 0.5.0 on leases and cron jobs. To add one for a release:
 #
 #   COORDFS_BUILD=ITS-BUILD tests/mount/cluster/released_data.sh save tests/mount/cluster/released/COMMIT.tar.xz
 
@@ -14,12 +14,13 @@ port=$(free_port)
 tree=$work/mnt
 JOBS=3000
 BEFORE_0_4="71aaf2d 92b58b1 c66494a f4debc1" # these archives lack what fill_more writes
+BEFORE_0_5="$BEFORE_0_4 9f8e7fd"             # and these what fill_leases and fill_cron write
 DUE=4102444800                              # in the year 2100
 (umask 077 && echo the-secret-of-these-archives >"$work/secret")
 
 start() { # DIR OPTION...
-	"$COORDFS_COORDD" --dir "$1" --mount "$tree" --secret-file "$work/secret" --listen "127.0.0.1:$port" --http off \
-		--snapshot-log 64K "${@:2}" 2>"$work/said" &
+	"$COORDFS_COORDD" --dir "$1" --mount "$tree" --secret-file "$work/secret" --listen "127.0.0.1:$port" \
+		--http "127.0.0.1:$((port + 1))" --snapshot-log 64K "${@:2}" 2>"$work/said" &
 	pid=$!
 	socket=$1/http.sock
 	wait_until 10 test -d "$tree/locks"
@@ -93,18 +94,82 @@ has_more() { # PREFIX
 		jq -e --argjson due "$DUE" '[.messages[] | [.message, .due]] == [["later", $due]]'
 }
 
+# leased PREFIX PATH [FIELDS]: at the port, as a lease at the socket belongs to the user who has made it.
+leased() { curl -s --fail-with-body "http://127.0.0.1:$((port + 1))$2" -d "{\"lease_id\":\"$1\"${3:+,$3}}"; }
+
+# The tree keeps the answers, to compare them later.
+fill_leases() { # PREFIX
+	ctl queue push "$1-leased" job
+	leased "$1" /lock/acquire "\"lock_id\":\"$1-leased\",\"ttl\":3600" >"$tree/cache/$1/grant"
+	leased "$1" /queue/pop "\"queue_name\":\"$1-leased\",\"timeout\":10" >"$tree/cache/$1/job"
+	leased "$1" /cache/hold "\"key\":\"$1-held\",\"value\":\"up\""
+	sync "$tree/cache/$1"/{grant,job}
+}
+
+has_leases() { # PREFIX
+	leased "$1" /lock/renew >"$work/answer"
+	jq -e --slurpfile grant "$tree/cache/$1/grant" '.ttl == 3600 and [.locks[].token] == [$grant[0].token]' "$work/answer"
+	expect_status 1 flock -n "$tree/locks/$1-leased" true
+	expect_equal up "$(cat "$tree/cache/$1-held")" "the value of the lease"
+	expect_equal 1 "$(attribute inflight "$tree/queues/$1-leased")" "jobs of the lease"
+	leased "$1" /queue/ack "\"queue_name\":\"$1-leased\",\"id\":$(jq .id "$tree/cache/$1/job")"
+	ctl queue wait -w $((10 * SLOW)) "$1-leased"
+	leased "$1" /lease/end
+	holds_nothing "$1"
+}
+
+holds_nothing() { # PREFIX
+	flock -w $((10 * SLOW)) "$tree/locks/$1-leased" true
+	wait_until 10 absent "$tree/cache/$1-held"
+}
+
+leases_have_ended() { # PREFIX
+	holds_nothing "$1"
+	expect_equal job "$(ctl queue pop -w $((10 * SLOW)) "$1-leased")" "the job of the lease"
+}
+
+runs_are() { [ "$(ctl --json cron log "$1" | jq -r .result | xargs)" = "$2" ]; } # JOB RESULTS
+
+# run_cron PREFIX RESULTS: runs a job once more, after which its log has these results.
+run_cron() {
+	printf '%s\n' HOME=/ "# name: $1" "0 0 30 2 * echo output of $1" >"$work/crontab"
+	"$BUILD/coordctl" --socket "$socket" cron --machine "$1" "$work/crontab" &
+	wait_until 10 ctl cron run "$1"
+	wait_until 10 runs_are "$1" "$2"
+	kill $!
+	wait $!
+}
+
+fill_cron() { # PREFIX
+	run_cron "$1" "done"
+	ctl cron pause "$1"
+}
+
+# The jobs in the archives are root's, and no other user may run them.
+has_cron() { # PREFIX
+	[ "$(id -u)" = 0 ] || return 0
+	[[ $(ctl cron list) =~ paused\ +$1 ]]
+	ctl cron log "$1" | grep "output of $1"
+	ctl cron resume "$1"
+	run_cron "$1" "done done"
+}
+
 has_depth() { [ "$(attribute depth "$tree/queues/jobs")" = "$1" ]; }
 
 an_archive_is_saved() {
 	start "$work/node" --id 1 --peers 1=127.0.0.1:7101
 	fill early
 	fill_more early
+	fill_leases early
+	fill_cron early
 	jobs_from 1 >"$tree/queues/jobs"
 	wait_until 10 compgen -G "$work/node/snap/[0-9]*" >/dev/null
 	stop
 	start "$work/node" --snapshot-log 64M
 	fill late
 	fill_more late
+	fill_leases late
+	fill_cron late
 	head -n 1 "$tree/queues/jobs" >/dev/null
 	wait_until 10 has_depth $((JOBS - 1))
 	flock "$tree/locks/committed" true # behind the acknowledgement in the log
@@ -126,7 +191,7 @@ has_all() {
 	cmp <(jobs_from 2 && echo new) <(cat "$tree/queues/jobs@drain")
 }
 
-# each_release COMMAND: runs it for each archive, which is unpacked in $work/saved.
+# each_release COMMAND CHECK: runs the command for each archive, which is unpacked in $work/saved. CHECK is for its leases.
 each_release() {
 	local archive
 
@@ -140,6 +205,12 @@ each_release() {
 			has_more early
 			has_more late
 		fi
+		if [[ " $BEFORE_0_5 " != *" $(basename "$archive" .tar.xz) "* ]]; then
+			"$2" early
+			"$2" late
+			has_cron early
+			has_cron late
+		fi
 		stop
 	done
 }
@@ -151,9 +222,9 @@ restore_backup() {
 	start "$work/saved/new"
 }
 
-directories_open() { each_release open_directory; }
+directories_open() { each_release open_directory has_leases; }
 
-backups_are_restored() { each_release restore_backup; }
+backups_are_restored() { each_release restore_backup leases_have_ended; }
 
 if [ "${1:-}" = save ]; then
 	archive=$2
