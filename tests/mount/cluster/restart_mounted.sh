@@ -4,6 +4,7 @@
 #   COORDFS_RESTARTS  restarts under load (default 3, which is the least)
 #   COORDFS_OTHER     build directory of another commit: nodes change from this build to that one, and back
 #   COORDFS_OLDER     build directory of an older release: only tests the upgrade from that one; see upgrade.sh
+#   COORDFS_LEASED    1: that upgrade also has leases and cron jobs
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
@@ -155,7 +156,7 @@ an_open_that_waits_for_a_lock_keeps_its_place() {
 install_build() {
 	cp "$1/coordd" "$work/coordd.new"
 	mv "$work/coordd.new" "$work/coordd"
-	cp "$1/coordctl" "$work/"
+	cp --remove-destination "$1/coordctl" "$work/"
 }
 
 # Programs would wait for the copy of such a value, so they are not even stopped.
@@ -382,6 +383,7 @@ upgrade_in_turn() {
 		3) the_limit_holds "$i" c2 ;;
 		esac
 		wait_until 20 has_worked_since "$(wc -l <"$work/stop.pushed")"
+		[ -z "${COORDFS_LEASED:-}" ] || cron_goes_on
 	done
 }
 
@@ -395,7 +397,20 @@ servers_and_clients_lose_no_lock_and_no_job() {
 	answers 200 '.ttl == 3000 and .locks[0].lock_id == "upgraded"' api 1 /lock/renew -d '{"client_id":"c"}'
 }
 
-if [ -n "${COORDFS_OLDER:-}" ]; then
+leases_and_cron_jobs_lose_no_lock_job_or_run() {
+	# shellcheck source=tests/mount/cluster/upgrade/leased.sh
+	. "$SOURCE/tests/mount/cluster/upgrade/leased.sh"
+	mc up --clients 2
+	begin_leases_and_cron 1 2 3 c1 c2
+	under_load upgrade_in_turn 1 2 3 c1 c2
+	leases_have_stayed 1 2 3 c1 c2
+	cron_is_upgraded 1 2 3 c1 c2
+}
+
+if [ -n "${COORDFS_LEASED:-}" ]; then
+	run_cases leases_and_cron_jobs_lose_no_lock_job_or_run
+	exit
+elif [ -n "${COORDFS_OLDER:-}" ]; then
 	run_cases servers_and_clients_lose_no_lock_and_no_job
 	exit
 fi

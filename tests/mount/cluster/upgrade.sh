@@ -3,6 +3,7 @@
 #
 # The release is built once, from the history of git, in the build directory. restart_mounted.sh has that case. upgrade/ has
 # those in which machines of both releases work together, and in which each release takes the mount of the other over.
+# Arguments replace the list of these tests.
 #
 #   COORDFS_OLDER  a build directory to upgrade from, instead of that one
 
@@ -22,6 +23,8 @@ build_release() {
 		touch "$source/is-built"
 }
 
+exec 9<"${source%/*}"
+flock 9 # upgrade_leased.sh may be building it
 if [ -z "${COORDFS_OLDER:-}" ] && [ ! -e "$source/is-built" ]; then
 	if ! git cat-file -e "$RELEASE^{tree}" 2>/dev/null; then
 		echo "skip upgrade: these sources lack the history with the last release; in a shallow clone, run git fetch --unshallow"
@@ -33,6 +36,8 @@ if [ -z "${COORDFS_OLDER:-}" ] && [ ! -e "$source/is-built" ]; then
 		exit 1
 	fi
 fi
-for test in cluster/restart_mounted cluster/upgrade/mixed cluster/restart_refused api/api_tokens inotify/inotify_kills; do
-	COORDFS_OLDER=${COORDFS_OLDER:-$source/build} tests/mount/$test.sh | sed -u -E "s/^(ok|not ok|skip) ${test##*/}/\1 upgrade/"
+exec 9<&-
+[ $# != 0 ] || set -- cluster/restart_mounted cluster/upgrade/mixed cluster/restart_refused api/api_tokens inotify/inotify_kills
+for test; do
+	COORDFS_OLDER=${COORDFS_OLDER:-$source/build} "tests/mount/$test.sh" | sed -u -E "s/^(ok|not ok|skip) ${test##*/}/\1 upgrade/"
 done
