@@ -72,7 +72,8 @@ static bool end_run(void *arg, struct cron_state *s)
 }
 
 /* cron_command.ended. A success follows what the command has written through this node. If that is
- * lost, the record stays as it is, and the next holder repeats the run. */
+ * lost, the record stays as it is, and the next holder repeats the run. false: the record of
+ * the run's start is gone, so no other process will report the run. */
 static bool record_end(struct cron_command *m, struct client *c, const struct run_end *end)
 {
 	struct turn *t = CONTAINER_OF(m, struct turn, command);
@@ -99,7 +100,7 @@ static bool record_end(struct cron_command *m, struct client *c, const struct ru
 			stored == CRON_WRITE_LOST ? "this machine has lost a write to cache/"
 						  : "the cluster does not know of its end");
 	}
-	return stored <= CRON_MISSING;
+	return stored > CRON_MISSING || s.last.token >= t->ended.token;
 }
 
 /* --- the run --------------------------------------------------------------------------- */
@@ -192,17 +193,6 @@ static void finish_mail(struct turn *t, int mail, const struct run_end *end)
 	}
 }
 
-static void notify_if_retired(struct turn *t, const struct run_end *end)
-{
-	CLEANUP(freep) char *record = NULL;
-
-	if (cron_peek(t->client, t->command.job->is.name, NULL, &record) == CRON_MISSING) {
-		t->state.last.result = result_of(end);
-		t->state.last.status = end->status;
-		cron_notify_of_retired(&t->command, t->client, &t->state);
-	}
-}
-
 static void run(struct turn *t)
 {
 	struct cron_command *m = &t->command;
@@ -226,8 +216,10 @@ static void run(struct turn *t)
 	if (end.stop_signal != 0) {
 		ctl_end(CTL_FAILED);
 	}
-	if (result_of(&end) != CRON_DONE) {
-		notify_if_retired(t, &end);
+	if (result_of(&end) != CRON_DONE && end.unsettled) {
+		t->state.last.result = result_of(&end);
+		t->state.last.status = end.status;
+		cron_notify_of_retired(m, t->client, &t->state);
 	}
 }
 

@@ -474,6 +474,22 @@ a_failure_is_told_after_its_job_is_retired() {
 	lines_are told "old failed"
 }
 
+a_failure_is_told_although_its_job_has_a_new_record() {
+	begin
+	write crontab "$NOTIFY" '# name: back' "$NEVER mkdir began || exit 0; until [ -e go ]; do sleep 0.1; done; echo broken; false"
+	serve 1
+	start back
+	wait_until 10 test -e began
+	sed -i '$s/^/#/' crontab
+	wait_until 10 is_unknown back
+	sed -i '$s/^#//' crontab
+	start back # this run begins as soon as the first has ended
+	touch go
+	wait_until 10 grep -x broken news
+	wait_until 10 results_are back "done"
+	lines_are told "back failed"
+}
+
 late_output_is_mailed_after_an_edit_and_at_a_stop() {
 	begin
 	mkdir bin
@@ -538,5 +554,6 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	the_local_user_does_not_count_with_a_url \
 	a_name_that_first_reaches_a_new_machine_is_a_problem \
 	a_failure_is_told_after_its_job_is_retired \
+	a_failure_is_told_although_its_job_has_a_new_record \
 	late_output_is_mailed_after_an_edit_and_at_a_stop \
 	a_named_crontab_follows_the_zone_of_its_machine
