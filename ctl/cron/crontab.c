@@ -40,7 +40,7 @@ struct reader {
 	unsigned line;
 	struct cron_settings next; /* of the next job */
 	bool has_settings;         /* a comment has changed them */
-	char zone[ZONE_NAME_MAX + 1], local_zone[ZONE_NAME_MAX + 1];
+	char zone[ZONE_NAME_MAX + 1];
 };
 
 static bool PRINTF_LIKE(2, 3) refuse(const struct reader *r, const char *fmt, ...)
@@ -257,7 +257,7 @@ static bool read_variable(struct reader *r, char *line)
 				value);
 		}
 		(void)snprintf(
-			r->zone, sizeof r->zone, "%s", value[0] != '\0' ? value : r->local_zone);
+			r->zone, sizeof r->zone, "%s", value[0] != '\0' ? value : tab->local_zone);
 	}
 	GROW(tab->variables, tab->variables_cap, tab->n_variables + 1);
 	NEED_MEMORY(asprintf(&tab->variables[tab->n_variables++], "%s=%s", name, value) >= 0);
@@ -425,8 +425,8 @@ bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len)
 	if (copy[strspn(copy, BLANKS "\r\n")] == '\0') { /* as after `generate >FILE` has failed */
 		return refuse(&r, "it is empty: to have no jobs, leave a comment in it");
 	}
-	zone_local_name(r.local_zone);
-	memcpy(r.zone, r.local_zone, sizeof r.zone);
+	zone_local_name(ret_tab->local_zone);
+	memcpy(r.zone, ret_tab->local_zone, sizeof r.zone);
 	for (char *rest = copy; *rest != '\0';) {
 		char *line = rest, *end = line + strcspn(line, "\r\n");
 

@@ -42,6 +42,8 @@ struct crontab {
 	size_t n_jobs, jobs_cap;
 	char **variables; /* owned: each is NAME=VALUE */
 	size_t n_variables, variables_cap;
+	/* The zone of this machine when the crontab was read. */
+	char local_zone[ZONE_NAME_MAX + 1];
 	unsigned unused_settings_line; /* the last job that is commented out with settings; or 0 */
 	unsigned misspelt_line;        /* the last comment that resembles a setting; or 0 */
 	const char *misspelt;          /* that setting */

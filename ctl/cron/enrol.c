@@ -273,7 +273,7 @@ static void enrol_named(struct follower *f)
 	CLEANUP(freep) char *last = NULL;
 	char zone[ZONE_NAME_MAX + 1];
 
-	zone_local_name(zone);
+	memcpy(zone, v->tab.local_zone, sizeof zone);
 	cron_need_answer(cron_peek(f->client, v->copy, ZONE, &last));
 	f->has_new_zone = strcmp(zone, last) != 0 && cron_is_current(v, f->client);
 	read_records(f);

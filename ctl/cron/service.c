@@ -44,6 +44,12 @@ struct child {
 	size_t task;
 };
 
+/* The crontab is read again when one of these changes. */
+struct source {
+	struct stat file;
+	char zone[ZONE_NAME_MAX + 1]; /* of this machine */
+};
+
 struct scheduler {
 	struct cron_service service;
 	struct timer follower;
@@ -51,7 +57,7 @@ struct scheduler {
 	struct child *children; /* owned */
 	size_t n_children, children_cap;
 	int signals, wishes;
-	struct stat read, seen; /* the file at its last reading, and at the last poll */
+	struct source read, seen; /* at the last reading, and at the last poll */
 	uint64_t look_ms;
 };
 
@@ -208,18 +214,25 @@ static void reap(struct scheduler *s)
 
 /* --- the crontab ----------------------------------------------------------------------- */
 
-static struct stat look_at(const char *path)
+static struct source look_at(const char *path)
 {
 	struct stat st;
+	struct source source = {stat(path, &st) == 0 ? st : (struct stat){0}};
 
-	return stat(path, &st) == 0 ? st : (struct stat){0};
+	zone_local_name(source.zone);
+	return source;
 }
 
-static bool is_same(const struct stat *a, const struct stat *b)
+static bool is_same_file(const struct stat *a, const struct stat *b)
 {
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
 	       memcmp(&a->st_mtim, &b->st_mtim, sizeof a->st_mtim) == 0 &&
 	       memcmp(&a->st_ctim, &b->st_ctim, sizeof a->st_ctim) == 0;
+}
+
+static bool is_same(const struct source *a, const struct source *b)
+{
+	return is_same_file(&a->file, &b->file) && strcmp(a->zone, b->zone) == 0;
 }
 
 static void restart_follower(struct scheduler *s)
@@ -274,7 +287,7 @@ static void use_crontab(struct scheduler *s, const struct crontab *tab)
 static void follow_file(struct scheduler *s)
 {
 	const char *path = s->service.path;
-	const struct stat before = s->seen;
+	const struct source before = s->seen;
 	struct crontab tab;
 	bool is_right;
 
@@ -413,7 +426,7 @@ int ctl_cron(const struct ctl *ctl)
 	if (!cron_load(&tab, path)) {
 		/* A mistyped command, as in `cron lsit`, is no problem of the cluster. */
 		if (!ctl->checks &&
-			(S_ISREG(s.read.st_mode) || strchr(ctl->operands[0], '/') != NULL)) {
+			(S_ISREG(s.read.file.st_mode) || strchr(ctl->operands[0], '/') != NULL)) {
 			report_refusal(&s.service, &tab);
 		}
 		ctl_fail(CTL_USAGE, "%s: %s", ctl->operands[0], tab.error);
@@ -424,7 +437,7 @@ int ctl_cron(const struct ctl *ctl)
 	if (ctl->at != NULL) {
 		ctl_usage("--from needs --check");
 	}
-	if (!S_ISREG(s.read.st_mode)) {
+	if (!S_ISREG(s.read.file.st_mode)) {
 		ctl_usage("%s is not a regular file, so it cannot be read again when it changes",
 			ctl->operands[0]);
 	}

@@ -524,6 +524,24 @@ a_named_crontab_follows_the_zone_of_its_machine() {
 	done
 }
 
+a_running_service_follows_the_zone_of_its_machine() {
+	local tab
+	unshare -m true || skip "no mount namespace"
+	begin
+	mkdir etc
+	cp /etc/passwd etc
+	ln -s /usr/share/zoneinfo/UTC etc/localtime
+	write a '# name: backup' '0 3 * * * true'
+	sed 's/backup/save/; 1iCRONTAB_NAME=shop' a >b
+	for tab in a b; do
+		env -u TZ unshare -m sh -c 'mount --bind etc /etc && exec "$@"' sh "$BUILD/coordctl" --socket "$cluster/node1/http.sock" cron $tab &
+	done
+	wait_until 10 jobs_are "backup shop/save"
+	ln -sf /usr/share/zoneinfo/Asia/Tokyo etc/localtime
+	wait_until 10 job_is backup '.next % 86400 == 18 * 3600'
+	wait_until 10 job_is shop/save '.next % 86400 == 18 * 3600'
+}
+
 (
 	umask 077
 	echo team-0123456789abcdef >"$work/team"
@@ -556,4 +574,5 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_failure_is_told_after_its_job_is_retired \
 	a_failure_is_told_although_its_job_has_a_new_record \
 	late_output_is_mailed_after_an_edit_and_at_a_stop \
-	a_named_crontab_follows_the_zone_of_its_machine
+	a_named_crontab_follows_the_zone_of_its_machine \
+	a_running_service_follows_the_zone_of_its_machine
