@@ -98,9 +98,16 @@ static void print_settings(const struct cron_settings *is)
 	}
 }
 
+/* In a named crontab, the job of a line without a name depends on earlier edits, which only the
+ * cluster knows. NULL: this is such a line. */
+static const char *known_name(const struct cron_job *job)
+{
+	return job->is_named || strchr(job->is.name, '/') == NULL ? job->is.name : NULL;
+}
+
 static void print_json(const struct cron_job *job, int64_t time, uint64_t count)
 {
-	cJSON *json = body_with("name", job->is.name), *times;
+	cJSON *json = body_add(cJSON_CreateObject(), "name", known_name(job)), *times;
 	CLEANUP(freep) char *text = NULL;
 
 	(void)cJSON_AddNumberToObject(json, "line", job->line);
@@ -127,7 +134,10 @@ static void print_text(const struct cron_job *job, int64_t time, uint64_t count)
 	char *name = table_name(job->is.name), *command = table_text(job->command, true);
 	char text[48];
 
-	(void)printf("%s, line %u: %s %s\n", name, job->line, job->schedule.text, command);
+	if (known_name(job) != NULL) {
+		(void)printf("%s, ", name);
+	}
+	(void)printf("line %u: %s %s\n", job->line, job->schedule.text, command);
 	print_settings(&job->is);
 	if (job->input[0] != '\0') {
 		CLEANUP(freep) char *input = table_text(job->input, false);

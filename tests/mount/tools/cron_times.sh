@@ -19,6 +19,15 @@ the_example_of_the_manual_prints_what_it_shows() {
 	eval "$command" | diff <(tail -n +2 "$work/example") -
 }
 
+checked_names() { coordctl --json cron --check "$1" | jq -r .name | xargs; } # FILE
+
+no_name_is_printed_that_depends_on_earlier_edits() {
+	printf '%s\n' '# name: backup' '@daily true' '@daily fetch-orders' >"$work/names"
+	expect_equal "backup fetch-orders-3dd5166b" "$(checked_names "$work/names")" "the names"
+	sed -i 1iCRONTAB_NAME=shop "$work/names"
+	expect_equal "shop/backup null" "$(checked_names "$work/names")" "the names in a named crontab"
+}
+
 a_wrong_line_is_named() {
 	printf '%s\n' '@daily true' '@reboot true' >"$work/wrong"
 	expect_status 2 coordctl cron --check "$work/wrong" 2>"$work/said"
@@ -41,4 +50,5 @@ likely_mistakes_are_named() {
 }
 
 run_cases generated_schedules_have_the_times_of_croniter a_change_of_the_clocks_is_handled_as_by_cron \
-	the_example_of_the_manual_prints_what_it_shows a_wrong_line_is_named likely_mistakes_are_named
+	the_example_of_the_manual_prints_what_it_shows a_wrong_line_is_named likely_mistakes_are_named \
+	no_name_is_printed_that_depends_on_earlier_edits
