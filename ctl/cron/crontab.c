@@ -423,7 +423,7 @@ bool crontab_parse(struct crontab *ret_tab, const char *text, size_t len)
 		return refuse(&r, "it has NUL bytes: save it as plain text, not as UTF-16");
 	}
 	if (copy[strspn(copy, BLANKS "\r\n")] == '\0') { /* as after `generate >FILE` has failed */
-		return refuse(&r, "it is empty: to have no jobs, leave a comment in it");
+		return refuse(&r, "it is empty: to have no jobs, comment them out");
 	}
 	zone_local_name(ret_tab->local_zone);
 	memcpy(r.zone, ret_tab->local_zone, sizeof r.zone);
