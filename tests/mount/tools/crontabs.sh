@@ -111,6 +111,21 @@ different_lines_with_one_name_are_a_problem_until_their_crontabs_have_names() {
 	test ! -e shop
 }
 
+# Checks L24.
+an_edit_counts_when_its_machine_returns() {
+	begin
+	write b CRONTAB_NAME=shop '# name: save' "$NEVER touch older"
+	sed s/older/newer/ b >a
+	serve 1 a
+	wait_until 10 job_is shop/save true
+	serve 2 b
+	appears 3 cron_schedule 'crontab shop on n1: this copy is not the current version'
+	cp a b
+	goes 3 cron_schedule
+	start shop/save
+	wait_until 10 test -e newer
+}
+
 copies_that_differ_are_a_problem() {
 	begin
 	write crontab "$NEVER echo old"
@@ -557,6 +572,7 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_slow_notification_holds_up_no_run a_mail_that_fails_is_a_problem_and_is_repeated the_rules_of_the_manual_cover_one_crontab \
 	a_file_that_is_refused_at_the_start_is_a_problem \
 	output_is_not_written_into_the_value_of_another_user \
+	an_edit_counts_when_its_machine_returns \
 	a_name_keeps_the_age_of_a_failure \
 	a_name_that_changes_across_a_restart_is_a_problem \
 	a_second_rename_finds_the_job_behind_an_unfinished_one \

@@ -246,6 +246,25 @@ static void the_line_that_was_edited_last_counts(void **state)
 	assert_int_equal(s.next, MIDNIGHT + DAY + 2 * HOUR);
 }
 
+/* Checks L25. */
+static void only_a_zone_with_a_name_counts_on_other_machines(void **state)
+{
+	const struct cron_job job = job_of("@daily", "UTC"), local = job_of("@daily", "");
+	struct cron_state named, nameless;
+
+	assert_int_equal(setenv("TZ", "AAA0", 1), 0);
+	named = known(&job, MIDNIGHT - 1);
+	nameless = known(&local, MIDNIGHT - 1);
+	assert_int_equal(setenv("TZ", "BBB1", 1), 0);
+	assert_true(cron_compare(&nameless, &local, "n2", false, MIDNIGHT - 1));
+	assert_string_equal(nameless.differs, "n2");
+	assert_int_equal(begin(&named, MIDNIGHT, NULL), MIDNIGHT);
+	assert_int_equal(named.next, MIDNIGHT + DAY);
+	assert_int_equal(begin(&nameless, MIDNIGHT, NULL), MIDNIGHT);
+	assert_int_equal(nameless.next, MIDNIGHT + HOUR);
+	assert_int_equal(unsetenv("TZ"), 0);
+}
+
 static void a_pause_leaves_times_out_but_no_request(void **state)
 {
 	const struct cron_job job = job_of("@daily", "UTC");
@@ -532,6 +551,7 @@ int main(void)
 		cmocka_unit_test(a_restore_reports_a_request_of_its_backup),
 		cmocka_unit_test(the_next_time_makes_up_for_an_interrupted_run),
 		cmocka_unit_test(the_line_that_was_edited_last_counts),
+		cmocka_unit_test(only_a_zone_with_a_name_counts_on_other_machines),
 		cmocka_unit_test(a_pause_leaves_times_out_but_no_request),
 		cmocka_unit_test(a_failure_is_told_also_after_a_success),
 		cmocka_unit_test(a_retry_does_not_outlast_a_pause),
