@@ -737,7 +737,7 @@ static bool read_hold(struct value_op *v, const struct fields *f)
 {
 	v->maker = held_maker(v->api, v->request, f);
 	v->lease_ms = held_lease_ms(v->api, v->request, f);
-	v->ttl_ms = TTL_KEEP;
+	v->ttl_ms = 0; /* the lease alone decides how long the value lives */
 	v->sync = true;
 	v->standby = fields_value(f, "standby");
 	if (v->standby && !api_has_lease(f)) {

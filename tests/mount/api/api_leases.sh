@@ -126,6 +126,18 @@ a_closed_connection_gives_up_the_place() {
 	wait_until 10 waiters_are 1 gone 0
 }
 
+a_held_value_loses_its_former_ttl() {
+	local by
+	for by in lease_id client_id; do
+		answers 200 .version api 1 /cache/write -d "{\"key\":\"beats/$by\",\"value\":\"old\",\"ttl\":600}"
+		answers 200 '[.. | .ttl? // empty] == [600]' api 1 /cache/list -d '{"key":"beats","details":true}'
+		answers 200 .version api 1 /cache/hold -d "{\"key\":\"beats/$by\",\"value\":\"new\",\"$by\":\"beat\",\"ttl\":3600}"
+		answers 200 '[.. | .ttl? // empty] == []' api 1 /cache/list -d '{"key":"beats","details":true}'
+		answers 200 .released api 1 /cache/release -d "{\"key\":\"beats/$by\",\"$by\":\"beat\"}"
+	done
+	answers 200 .done leased 1 /lease/end beat
+}
+
 a_lease_gets_one_slot() {
 	local waiter
 	answers 200 '.lock_id == "pool.1"' take 1 pool s1 '"max":2'
@@ -248,6 +260,7 @@ run_cases \
 	wrong_fields_are_refused \
 	a_lease_waits_among_programs_and_keeps_its_place \
 	a_closed_connection_gives_up_the_place \
+	a_held_value_loses_its_former_ttl \
 	a_lease_gets_one_slot \
 	a_stalled_node_drops_abandoned_requests \
 	a_lease_ends_when_it_is_not_renewed \
