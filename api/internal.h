@@ -61,19 +61,20 @@ struct api {
 	uint64_t renewal_ms; /* uv_now() at the last /lock/renew with a lease_id */
 	uint64_t renewal_id_hash;
 	struct due lease_review;
-	struct seen_token *seen_tokens; /* owned, by id: all that the file has had */
-	struct httpd *tcp;              /* owned; NULL: no TCP port */
-	struct httpd *socket;           /* owned; NULL: no socket */
-	struct api_client *clients;     /* owned, by id */
-	struct api_orphans *orphans;    /* owned, by the first bytes of the client's name */
-	bool adopted;                   /* the locks left by the previous process were looked up */
-	struct leases *leases;          /* owned */
-	struct api_job *jobs;           /* owned, by message */
-	struct api_push *pushes;        /* owned, by queue and id */
-	struct pushed *pushed;          /* owned; NULL: the file could not be opened */
-	struct api_feed *feed;          /* owned; NULL: no readers */
-	struct api_share *shares;       /* owned, by name */
-	uint64_t shared[API_LIMITS_];   /* their sum */
+	struct former_file *former_files; /* owned; until the leases are reviewed */
+	bool start_reviewed;              /* the first review of the leases is complete */
+	struct httpd *tcp;                /* owned; NULL: no TCP port */
+	struct httpd *socket;             /* owned; NULL: no socket */
+	struct api_client *clients;       /* owned, by id */
+	struct api_orphans *orphans;      /* owned, by the first bytes of the client's name */
+	bool adopted;                 /* the locks left by the previous process were looked up */
+	struct leases *leases;        /* owned */
+	struct api_job *jobs;         /* owned, by message */
+	struct api_push *pushes;      /* owned, by queue and id */
+	struct pushed *pushed;        /* owned; NULL: the file could not be opened */
+	struct api_feed *feed;        /* owned; NULL: no readers */
+	struct api_share *shares;     /* owned, by name */
+	uint64_t shared[API_LIMITS_]; /* their sum */
 	struct due shares_due;
 	/* Frees what a caller near its limit has no longer. The queues set it. */
 	void (*trim_share)(struct api *a, const struct api_share *of);

@@ -147,7 +147,7 @@ static void on_files_changed(void *arg)
 	}
 	core_problem_clear(a->o.core, PROBLEM_CREDENTIALS_REFUSED);
 	warn_of_new_names(a, &fresh);
-	credentials_fini(&a->credentials);
+	api_leases_keep_former(a, a->credentials);
 	a->credentials = fresh;
 	core_set_bearers(a->o.core, fresh.tokens, fresh.n_tokens);
 	TRACE(&a->o.trace, TRACE_INFO, "api.credentials", "text=\"read again\"");

@@ -1,14 +1,12 @@
 /*
- * lease_review.c - ends the leases of HTTP tokens that have ended, and gives back what a
- * token no longer allows.
+ * lease_review.c - takes from the leases of the cluster what an edit of the token file has revoked.
  *
- * Each node has its own token file, so a token that this node lacks may be valid at others. A node
- * therefore checks only the leases of tokens that its file has had since the start, and those whose
- * last request in the log came through this node. A token may also allow more at other nodes, so
- * its leases are checked only at the start, and when the tokens of its name have changed here.
+ * Each node has its own file, and another node's may be newer and allow more, or for longer. So a
+ * node takes only what its former file allowed and its present one does not, and ignores `expires`.
+ * At the start the former file is unknown: it counts as having allowed the leases whose last
+ * request in the log came through this node.
  */
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include <utlist.h>
 
 #include "include/coordfs/receipt.h"
 #include "include/coordfs/ephemeral.h"
@@ -16,44 +14,52 @@
 
 #define RETRY_MS 1000u /* arbitrary */
 
-struct seen_token {
-	uint64_t id;
-	uint64_t digest;   /* digest_of_name() at the last review */
-	bool reviewed;     /* a review with this digest has found nothing more to do */
-	UT_hash_handle hh; /* api->seen_tokens */
+struct former_file {
+	struct credentials credentials;
+	struct former_file *next; /* api->former_files */
 };
 
-/* Digest the roles and rules of the valid tokens that have this name. */
-static uint64_t digest_of_name(const struct api *a, const char *name)
+/* May a lease of `bearer` exist, and hold `need` unless that is NULL? Tokens of one name share
+ * their leases, so the rules of each of them count. */
+static bool file_allows(const struct credentials *c, uint64_t bearer, const struct access *need)
 {
-	char text[RIGHTS_TEXT_BYTES];
-	uint64_t digest = 0;
+	const struct core_token *t = core_tokens_search(c->tokens, c->n_tokens, bearer);
 
-	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
-		const struct core_token *t = &a->credentials.tokens[i];
-
-		if (strcmp(t->name, name) != 0 || core_token_of_bearer(a->o.core, t->id) == NULL) {
-			continue;
-		}
-		digest = XXH64(&t->id, sizeof t->id, digest + a->credentials.roles[i]);
-		for (size_t k = 0; k < t->rights.n_rules; k++) {
-			digest = XXH64(text, access_text(&t->rights.rules[k], text), digest);
+	if (credentials_role(c, t) < ROLE_WORK) {
+		return false;
+	}
+	if (need == NULL || rights_allow(&t->rights, need)) {
+		return true;
+	}
+	for (size_t i = 0; i < c->n_tokens; i++) {
+		if (c->roles[i] >= ROLE_WORK && strcmp(c->tokens[i].name, t->name) == 0 &&
+			rights_allow(&c->tokens[i].rights, need)) {
+			return true;
 		}
 	}
-	return digest;
+	return false;
 }
 
-static bool is_unchanged(const struct api *a, uint64_t bearer)
+/* `served_here`: the lease's last request in the log came through this node. */
+static bool is_revoked(
+	const struct api *a, uint64_t bearer, bool served_here, const struct access *need)
 {
-	const struct seen_token *seen = TABLE_FIND(a->seen_tokens, bearer);
-
-	return seen != NULL && seen->reviewed && core_token_of_bearer(a->o.core, bearer) != NULL;
+	if (bearer == 0 || file_allows(&a->credentials, bearer, need)) {
+		return false;
+	}
+	for (const struct former_file *f = a->former_files; f != NULL; f = f->next) {
+		if (file_allows(&f->credentials, bearer, need)) {
+			return true;
+		}
+	}
+	return served_here && !a->start_reviewed;
 }
 
 static bool may_not_take(void *api, uint64_t bearer, struct core_name queue)
 {
-	return !is_unchanged(api, bearer) &&
-	       !api_lease_is_allowed(api, bearer, VERB_TAKE, FOLDER_QUEUES, queue);
+	struct access need;
+
+	return is_revoked(api, bearer, true, access_set(&need, VERB_TAKE, FOLDER_QUEUES, queue));
 }
 
 /* A review is repeated until it finds nothing to do, so the result does not matter. */
@@ -64,7 +70,9 @@ static void on_done(
 
 struct review {
 	struct api *api;
+	uint64_t node; /* this one */
 	const struct core_lease *lease;
+	bool served_here;
 	bool found;
 };
 
@@ -72,9 +80,10 @@ static void review_lock(void *arg, const struct core_lease_lock *lock)
 {
 	struct review *v = arg;
 	struct api *a = v->api;
+	struct access need;
 
-	if (!api_lease_is_allowed(a, v->lease->bearer, lock->shared ? VERB_SHARE : VERB_LOCK,
-		    FOLDER_LOCKS, lock->name)) {
+	(void)access_set(&need, lock->shared ? VERB_SHARE : VERB_LOCK, FOLDER_LOCKS, lock->name);
+	if (is_revoked(a, v->lease->bearer, v->served_here, &need)) {
 		v->found = true;
 		(void)core_lease_unlock(a->o.core, &(struct core_lease_ref){0},
 			&(struct core_lease_release){.name = lock->name,
@@ -89,12 +98,8 @@ static void review_lease(void *arg, const struct core_lease *l)
 	struct review *v = arg;
 	struct api *a = v->api;
 
-	if (l->bearer == 0 || is_unchanged(a, l->bearer) ||
-		(TABLE_FIND(a->seen_tokens, l->bearer) == NULL && l->node != api_health(a).node)) {
-		return;
-	}
-	if (credentials_role(&a->credentials, core_token_of_bearer(a->o.core, l->bearer)) <
-		ROLE_WORK) {
+	v->served_here = l->node == v->node;
+	if (is_revoked(a, l->bearer, v->served_here, NULL)) {
 		v->found = true;
 		(void)core_lease_end(a->o.core, &(struct core_lease_ref){.bearer = l->bearer},
 			l->serial, on_done, NULL);
@@ -107,15 +112,26 @@ static void review_lease(void *arg, const struct core_lease *l)
 /* Returns true if the review has to be repeated. */
 static bool review(struct api *a)
 {
-	struct review v = {.api = a};
+	struct review v = {.api = a, .node = api_health(a).node};
 
 	if (!api_health(a).session || api_health(a).cut_off) {
 		return true; /* the node's memory may be old */
 	}
 	core_leases_each(a->o.core, review_lease, &v);
 	core_leased_messages_review(a->o.core, may_not_take, a);
-	core_ephemeral_review(a->o.core);
+	core_ephemeral_review(a->o.core, !a->start_reviewed);
 	return v.found;
+}
+
+static void forget_former_files(struct api *a)
+{
+	while (a->former_files != NULL) {
+		struct former_file *f = a->former_files;
+
+		a->former_files = f->next;
+		credentials_fini(&f->credentials);
+		free(f);
+	}
 }
 
 static void on_due(struct due *d)
@@ -127,21 +143,20 @@ static void on_due(struct due *d)
 		due_set(&a->dues, d, RETRY_MS, on_due);
 		return;
 	}
-	for (struct seen_token *seen = a->seen_tokens; seen != NULL; seen = seen->hh.next) {
-		seen->reviewed = true;
-	}
+	forget_former_files(a);
+	a->start_reviewed = true;
+}
+
+void api_leases_keep_former(struct api *a, struct credentials former)
+{
+	struct former_file *f = xmalloc(sizeof *f);
+
+	f->credentials = former;
+	LL_PREPEND(a->former_files, f);
 }
 
 void api_leases_review(struct api *a)
 {
-	for (size_t i = 0; i < a->credentials.n_tokens; i++) {
-		struct seen_token *seen =
-			TABLE_GET(a->seen_tokens, id, a->credentials.tokens[i].id);
-		const uint64_t digest = digest_of_name(a, a->credentials.tokens[i].name);
-
-		seen->reviewed = seen->reviewed && seen->digest == digest;
-		seen->digest = digest;
-	}
 	(void)review(a);
 	/* Once more in any case: requests of the token may be on their way into the log. */
 	due_set(&a->dues, &a->lease_review, RETRY_MS, on_due);
@@ -150,5 +165,5 @@ void api_leases_review(struct api *a)
 void api_leases_close(struct api *a)
 {
 	due_clear(&a->dues, &a->lease_review);
-	TABLE_FREE(a->seen_tokens);
+	forget_former_files(a);
 }

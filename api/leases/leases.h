@@ -50,7 +50,9 @@ void held_by_lease(struct api *a, struct http_request *r, const struct fields *f
 
 /* --- lease_review.c -------------------------------------------------------------------- */
 
-/* End the leases of tokens that have ended, and release the locks that a token no longer allows. */
+/* Take over credentials that are being replaced, for the next review. */
+void api_leases_keep_former(struct api *a, struct credentials former);
+/* End the leases of removed tokens, and give back what a token no longer allows. */
 void api_leases_review(struct api *a);
 void api_leases_close(struct api *a);
 

@@ -52,14 +52,48 @@ static bool may_write(const struct node *n, const struct core_token *t, const st
 	return false;
 }
 
-/* Does a lease of the cluster hold the value, although its token may not write it any more? Each
- * node has its own token file, so a token that is unknown here may be valid at others. */
-static bool is_barred(const struct node *n, const struct value *v)
+/* The HTTP token of the lease of the cluster that holds the value. NULL: none that is valid here.
+ */
+static const struct core_token *token_of(const struct node *n, const struct value *v)
 {
 	const struct cluster_lease *l = state_lease(n->state, mark_of(n, v)->session);
-	const struct core_token *t = l != NULL ? bearer_find(n, l->bearer) : NULL;
 
-	return t != NULL && !may_write(n, t, v);
+	return l != NULL ? bearer_find(n, l->bearer) : NULL;
+}
+
+/* Does a lease of the cluster hold the value, although its token may not write it any more? Each
+ * node has its own token file, so a value that was never allowed here may be allowed at others. */
+static bool is_barred(const struct node *n, const struct value *v)
+{
+	const struct ephemeral *e = TABLE_FIND(n->caches->ephemerals, v->file);
+	const struct core_token *t = token_of(n, v);
+
+	return t != NULL && e != NULL && e->allowed_lease == mark_of(n, v)->session &&
+	       !may_write(n, t, v);
+}
+
+static void note_if_allowed(const struct node *n, struct ephemeral *e, const struct value *v)
+{
+	const struct core_token *t = token_of(n, v);
+
+	if (t != NULL && may_write(n, t, v)) {
+		e->allowed_lease = mark_of(n, v)->session;
+	}
+}
+
+void core_ephemeral_review(struct core *c, bool at_start)
+{
+	struct node *n = node_of_core(c);
+
+	for (const struct value *v = state_values_ephemeral(n->state); at_start && v != NULL;
+		v = v->maker_next) {
+		const struct cluster_lease *l = state_lease(n->state, v->attr.maker.session);
+
+		if (l != NULL && l->session.node == n->o.raft.id) {
+			check_soon(n, v->file)->allowed_lease = l->session.id;
+		}
+	}
+	ephemeral_review(n);
 }
 
 /* A standby that lives may never come back: it does not follow a rename, for example. */
@@ -230,6 +264,7 @@ static bool remove_if_unmade(struct node *n, struct ephemeral *e)
 	if (v == NULL || v->attr.maker.session == 0) {
 		return false;
 	}
+	note_if_allowed(n, e, v);
 	barred = is_barred(n, v);
 	if (!barred && maker_lives(n, v->file, &v->attr.maker)) {
 		return false;

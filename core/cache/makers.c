@@ -275,11 +275,6 @@ bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uin
 	return m != NULL;
 }
 
-void core_ephemeral_review(struct core *c)
-{
-	ephemeral_review(node_of_core(c));
-}
-
 bool core_ephemeral_end(struct core *c, uint64_t owner)
 {
 	struct maker *m = maker_find(node_of_core(c), owner);

@@ -18,6 +18,7 @@ struct ephemeral {
 	struct maker *makers;   /* utlist; borrowed */
 	struct heap_node due;   /* in caches->checks, unless only an event can change anything */
 	struct core_watch mark; /* in caches->marks */
+	uint64_t allowed_lease; /* the last one that this node's HTTP tokens let hold the value */
 	uint64_t ended_lease;   /* after which the value waits for its standby, */
 	uint64_t ended_ms;      /* and since when */
 	UT_hash_handle hh;      /* caches->ephemerals */

@@ -50,8 +50,9 @@ bool core_ephemeral_awaits_standby(struct core *c, const struct core_cache_info 
 bool core_ephemeral_renew(struct core *c, uint64_t owner, uint64_t lease_ms, uint64_t bearer);
 bool core_ephemeral_end(struct core *c, uint64_t owner);
 
-/* The HTTP tokens have changed: remove values that the token of their lease may not write. */
-void core_ephemeral_review(struct core *c);
+/* The HTTP tokens have changed: remove values that the token of their lease may no longer write.
+ * `at_start`: the values of leases that this node has served last count as allowed until now. */
+void core_ephemeral_review(struct core *c, bool at_start);
 
 /* Get the attributes and bytes with which the value would be made again; `data` is borrowed until
  * the next call of the core. */

@@ -231,18 +231,22 @@ ephemeral_values_end_with_their_token() {
 	asks 200 keeper /cache/renew '{"key":"keeper","client_id":"c"}'
 }
 
-an_expired_token_is_like_a_removed_one() {
+an_expired_token_keeps_only_its_leases_of_the_cluster() {
 	use_tokens "work brief expires=$((EPOCHSECONDS + 600))"
 	take_both brief brief
 	jq -e '.lease <= 600' "$work/answer"
 	take_lock brief brief | jq -e '.lease <= 600'
 	touch "$(queue 1 none)"
 	begin pop brief /queue/pop '{"queue_name":"none","timeout":3600}'
+	take_leased brief outlasts | jq -e '.lease <= 600'
 	use_tokens "work brief expires=$((EPOCHSECONDS + 4))"
 	ends_with pop 401
 	grep 'has expired' "$work/pop"
 	has_lost_both brief
 	asks 401 brief /version '' 'has expired'
+	expect_status 1 flock -n "$(lock 1 outlasts)" true
+	use_tokens
+	flock -w $((10 * SLOW)) "$(lock 1 outlasts)" true
 }
 
 take_leased() { asks 200 "$1" /lock/acquire "{\"lock_id\":\"$2\",\"lease_id\":\"one\",\"ttl\":\"3d\"}" "${3:-\"granted\":true}"; } # WHO NAME [TEXT]
@@ -291,25 +295,52 @@ tokens_of_one_name_keep_what_any_of_them_allows() {
 	asks 200 build /lock/release '{"lock_id":"bld-1","lease_id":"one"}'
 }
 
-# A client with a token file of its own stands for a node that a wider rule has reached first.
-an_unrelated_edit_leaves_what_another_node_has_allowed() {
-	use_tokens "work wide lock:locks/x-" "work last"
+ask_other() { curl -sf -m $((30 * SLOW)) -H "Authorization: Bearer the-secret-token-of-$1" "127.0.0.1:$((port + 17))$2" -d "$3"; } # WHO PATH BODY
+
+# keeps_all_under LINE...: the lock and the value of the token "last" show that the review is over.
+keeps_all_under() {
+	use_tokens "$@" "work last"
+	take_leased last last
+	asks 200 last /cache/hold '{"key":"last","lease_id":"one","value":"up"}'
+	use_tokens "$@"
+	flock -w $((10 * SLOW)) "$(lock 1 last)" true
+	wait_until 10 [ ! -e "$(mnt 1)/cache/last" ]
+	ask_other wide /lock/renew '{"lease_id":"one"}' | grep '"lock_id":"y-1"'
+	ask_other wide /cache/renew '{"key":"y-1","lease_id":"one"}'
+}
+
+# A client with a token file of its own stands for a node that a wider rule has reached first. Checks L8.
+a_node_takes_only_what_an_edit_of_its_own_file_revokes() {
+	use_tokens "work wide lock:locks/x-"
 	(umask 077 && ctl --json token --client | jq -r .token >"$work/other-token" && echo work the-secret-token-of-wide >"$work/wider")
 	"$COORDFS_COORDD" --dir "$work/other" --connect "127.0.0.1:$port" --client-token "$work/other-token" --ttl 20m \
 		--http "127.0.0.1:$((port + 17))" --http-token "$work/wider" 2>"$work/other.log" &
 	process[other]=$!
 	trap 'kill "${process[other]}" && wait "${process[other]}"; case_cleanup' EXIT
-	touch "$(queue 1 idle)"
-	asks 200 last /queue/pop '{"queue_name":"idle","timeout":3}' '"message":null' # outlasts the timers of the first review
 	wait_until 10 grep session.live "$work/other.log"
-	curl -sf -H 'Authorization: Bearer the-secret-token-of-wide' "127.0.0.1:$((port + 17))/lock/acquire" \
-		-d '{"lock_id":"y-1","lease_id":"one","ttl":3600}' | grep '"granted":true'
-	take_leased last last
-	use_tokens "work wide lock:locks/x-"
-	flock -w $((10 * SLOW)) "$(lock 1 last)" true
-	expect_status 1 flock -n "$(lock 1 y-1)" true
+	ask_other wide /lock/acquire '{"lock_id":"y-1","lease_id":"one","ttl":3600}' | grep '"granted":true'
+	ask_other wide /cache/hold '{"key":"y-1","lease_id":"one","value":"up"}'
+	keeps_all_under "work wide lock:locks/x-"
+	asks 403 wide /lock/renew '{"lease_id":"one"}' lock:locks/y-1
+	ctl restart
+	keeps_all_under "work wide lock:locks/x-1"
+	keeps_all_under "work wide expires=$((EPOCHSECONDS - 60))"
+	keeps_all_under "work wide"
 	use_tokens "work wide lock:locks/x-1"
 	flock -w $((10 * SLOW)) "$(lock 1 y-1)" true
+	wait_until 10 [ ! -e "$(mnt 1)/cache/y-1" ]
+}
+
+a_start_takes_what_was_revoked_meanwhile() {
+	use_tokens "work late"
+	take_leased late late
+	echo job >"$(queue 1 late)"
+	asks 200 late /queue/pop '{"queue_name":"late","lease_id":"one","timeout":60}' '"message":"job"'
+	asks 200 late /cache/hold '{"key":"late","lease_id":"one","value":"up"}'
+	write_tokens "work late lock:locks/other"
+	ctl restart
+	has_lost_both late
+	wait_until 10 [ ! -e "$(mnt 1)/cache/late" ]
 }
 
 a_new_name_is_reported_and_the_former_can_be_given_back() {
@@ -436,6 +467,7 @@ run_cases \
 	ephemeral_values_end_with_their_token \
 	tokens_of_one_name_keep_what_any_of_them_allows \
 	a_new_name_is_reported_and_the_former_can_be_given_back \
-	an_unrelated_edit_leaves_what_another_node_has_allowed \
-	an_expired_token_is_like_a_removed_one \
+	a_node_takes_only_what_an_edit_of_its_own_file_revokes \
+	a_start_takes_what_was_revoked_meanwhile \
+	an_expired_token_keeps_only_its_leases_of_the_cluster \
 	a_token_has_a_quota_and_a_longest_ttl
