@@ -42,6 +42,7 @@ struct ctl {
 	const char *command; /* such as "queue push" */
 	char **operands;     /* the words that are no options; ends with NULL */
 
+	bool output_was_closed; /* at the start; standard output is /dev/null since */
 	const char *address, *secret_file, *name, *dir, *at, *unique, *once_per, *token;
 	uint64_t timeout_ms, dead, later; /* or CTL_UNSET */
 	uint64_t ttl_ms, delay_ms, max_time_ms, grace_ms, count;

@@ -33,6 +33,7 @@ void ctl_main(int argc, char **argv)
 	struct ctl ctl = {.socket = node, .env_socket = node};
 
 	ctl_set_name(arguments.name);
+	ctl.output_was_closed = fcntl(STDOUT_FILENO, F_GETFD) < 0;
 	open_standard();
 	if (argc > 1 && strcmp(argv[1], "--complete") == 0) {
 		arguments_complete(argv + 2, &ctl);

@@ -135,6 +135,10 @@ int ctl_queue_pop(const struct ctl *ctl)
 	struct client *c = client_new(ctl->socket);
 	struct message m;
 
+	if (ctl->output_was_closed) {
+		ctl_fail(
+			CTL_FAILED, "standard output is closed: to drop a message, use >/dev/null");
+	}
 	request.taker = taker;
 	client_end_after(c, ctl->timeout_ms);
 	if (!take(c, &request, &m)) {

@@ -31,6 +31,7 @@ pauses_grow_with_the_failures() {
 a_message_that_cannot_be_printed_goes_back() {
 	ctl queue push unprinted job
 	expect_status 125 ctl queue pop unprinted >/dev/full
+	expect_status 125 sh -c 'coordctl queue pop unprinted >&-'
 	expect_equal 1 "$(deliveries unprinted)" "deliveries"
 }
 
