@@ -307,6 +307,7 @@ static struct run_end run_job(struct worker *w)
 		.arg = w,
 		.hold = &hold,
 		.series = w->ctl->once ? NULL : &w->series,
+		.in_pool = w->ctl->jobs > 1,
 		.max_time_ms = w->ctl->max_time_ms,
 		.grace_ms = w->ctl->grace_ms};
 	struct run_end end;

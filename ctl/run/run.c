@@ -100,6 +100,8 @@ static int attend(struct keeper_setup *s, pid_t keeper)
 			fds[1].fd = fds[1].revents != 0 ? -1 : fds[1].fd; /* the keeper is ending */
 		} else if (byte == KEEPER_LINK_DONE) {
 			break;
+		} else if (s->run->in_pool) {
+			terminal_refuse(&s->job.terminal, s->report->command.group, byte);
 		} else {
 			terminal_on_stopped(&s->job.terminal, s->report->command.group, byte);
 		}

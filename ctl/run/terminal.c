@@ -5,15 +5,24 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
 #include <unistd.h>
 
-static void give(const struct terminal *t, pid_t group)
+/* SIGTTOU would stop a background process that uses the terminal. Returns the old mask. */
+static sigset_t block_ttou(void)
 {
 	sigset_t ttou, old;
 
 	(void)sigemptyset(&ttou);
-	(void)sigaddset(&ttou, SIGTTOU); /* otherwise SIGTTOU stops a background process here */
+	(void)sigaddset(&ttou, SIGTTOU);
 	(void)sigprocmask(SIG_BLOCK, &ttou, &old);
+	return old;
+}
+
+static void give(const struct terminal *t, pid_t group)
+{
+	const sigset_t old = block_ttou();
+
 	(void)tcsetpgrp(t->fd, group); /* fails if the terminal has hung up */
 	(void)sigprocmask(SIG_SETMASK, &old, NULL);
 }
@@ -74,6 +83,18 @@ void terminal_on_stopped(struct terminal *t, pid_t group, int sig)
 		give(t, group);
 	}
 	(void)kill(-group, SIGCONT);
+}
+
+void terminal_refuse(const struct terminal *t, pid_t group, int sig)
+{
+	if (t->fd >= 0 && (sig == SIGTTIN || sig == SIGTTOU)) {
+		const sigset_t old = block_ttou();
+
+		(void)kill(-group, SIGKILL); /* a handler would stop again, to reset the terminal */
+		(void)fprintf(stderr, "coordctl: a job was killed because it needs the terminal: "
+				      "run it without -j\n");
+		(void)sigprocmask(SIG_SETMASK, &old, NULL);
+	}
 }
 
 void terminal_close(struct terminal *t, int status)

@@ -24,6 +24,9 @@ void terminal_open(struct terminal *t, bool offer);
 void terminal_enter(const struct terminal *t);
 /* The command's group was stopped by `sig`, but not coordctl's. Returns when both go on. */
 void terminal_on_stopped(struct terminal *t, pid_t group, int sig);
+/* The same event in a worker of a pool, which has no terminal to give, and which no shell would
+ * continue. Kills a command that has asked for the terminal. */
+void terminal_refuse(const struct terminal *t, pid_t group, int sig);
 /* Take the terminal back from a command that has ended with this status. If Ctrl-C has ended it,
  * the signal is repeated for coordctl's group: a shell script that runs coordctl must receive it
  * too, and see that it has ended coordctl. */

@@ -304,6 +304,15 @@ a_job_that_stops_its_own_group_stops_no_keeper() {
 		sh -c 'trap "" TSTP; i=0; while [ $((i += 1)) -lt 1000 ]; do kill -TSTP 0; done'
 }
 
+a_job_of_a_pool_that_needs_the_terminal_fails() {
+	in_new_dir
+	ctl queue set --max-deliveries 1 asking
+	ctl queue push asking 'stty sane </dev/tty' 'trap "" HUP TERM; read -r line </dev/tty' \
+		'echo begun >/dev/tty; until [ -e go ]; do sleep 0.05; done'
+	timeout $((30 * SLOW)) python3 "$SOURCE/tests/mount/tools/terminal.py" pool "coordctl queue run -n -j 2 asking --" ""
+	wait_until 10 why asking 'killed by SIGKILL'
+}
+
 one_ctrl_c_ends_a_worker_with_brief_jobs() {
 	seq 2000 | ctl queue push typed
 	timeout $((30 * SLOW)) python3 "$SOURCE/tests/mount/tools/terminal.py" worker \
@@ -372,5 +381,6 @@ run_cases \
 	a_signal_for_a_waiting_keeper_harms_no_job \
 	a_young_job_gets_a_signal_once \
 	a_job_that_stops_its_own_group_stops_no_keeper \
+	a_job_of_a_pool_that_needs_the_terminal_fails \
 	one_ctrl_c_ends_a_worker_with_brief_jobs \
 	a_worker_that_ends_leaves_no_keeper

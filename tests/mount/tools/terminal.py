@@ -102,4 +102,17 @@ def worker(run, elsewhere):
     t.wait()
 
 
-{"worker": worker, "job": job, "pipeline": pipeline, "alone": alone}[sys.argv[1]](*sys.argv[2:])
+def pool(run, elsewhere):
+    """RUN is a pool with -n, whose jobs are scripts. Two ask for the terminal, and then one waits for the file `go`."""
+    t = shell()
+    t.type(run + " sh\n")
+    t.expect("(?s)(?=.*begun)(.*needs the terminal){2}")
+    t.type("\x1a")
+    t.expect("Stopped")
+    t.type("touch go; fg; echo status $?\n")
+    t.expect("status 0")
+    t.type("exit\n")
+    t.wait()
+
+
+{"pool": pool, "worker": worker, "job": job, "pipeline": pipeline, "alone": alone}[sys.argv[1]](*sys.argv[2:])
