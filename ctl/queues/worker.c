@@ -7,6 +7,8 @@
  */
 #include "ctl/queues/worker.h"
 
+#include <poll.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -411,6 +413,24 @@ static int report_stuck(const struct worker *w)
 	return CTL_FAILED;
 }
 
+/* The reader of standard output has gone, so each further job that prints would fail too. */
+static bool is_unread(void)
+{
+	struct pollfd out = {.fd = STDOUT_FILENO};
+
+	return poll(&out, 1, 0) > 0;
+}
+
+static int report_unread(const struct worker *w)
+{
+	(void)signal(SIGPIPE, SIG_IGN); /* standard error may be the same pipe */
+	(void)fprintf(stderr,
+		"coordctl: %s: message %s has failed, and nobody reads standard output any more: "
+		"this worker ends\n",
+		w->message.queue, w->message.id);
+	return CTL_FAILED;
+}
+
 static enum intake_end end_of(const struct worker *w, const struct run_end *end)
 {
 	const enum verdict verdict = judge(w, end);
@@ -457,6 +477,9 @@ static int work(struct worker *w)
 		}
 		if (end.stop_signal != 0 || (w->ctl->once && end.outcome != RUN_NOT_HELD)) {
 			return job_status;
+		}
+		if ((verdict == VERDICT_FAILED || verdict == VERDICT_DEAD) && is_unread()) {
+			return report_unread(w);
 		}
 		if (is_stuck(w, verdict)) {
 			return report_stuck(w);

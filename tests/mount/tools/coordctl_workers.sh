@@ -189,6 +189,20 @@ a_job_whose_output_is_lost_has_failed() {
 	expect_status 1 unread "stdout stderr" coordctl lock run --once-per day unread -- echo result
 }
 
+a_worker_whose_reader_has_gone_ends_at_a_failure() {
+	local streams options
+	in_new_dir
+	for streams in stdout "stdout stderr"; do
+		for options in -n -nD1 -nj2; do
+			: >ran
+			ctl queue push readerless a b c d
+			expect_status 125 unread "$streams" coordctl queue run "$options" readerless -- sh -c 'echo >>ran; cat'
+			[ "$(wc -l <ran)" -le 2 ]
+		done
+	done
+	unread stdout coordctl queue run -n readerless -- true
+}
+
 line_appends_a_newline() {
 	ctl queue push line a b
 	expect_equal 61 "$(ctl queue run -1 line -- xxd -p)" "the input"
@@ -370,6 +384,7 @@ run_cases \
 	output_and_errors_in_one_file_keep_their_order \
 	lines_of_a_job_are_written_whole \
 	a_job_whose_output_is_lost_has_failed \
+	a_worker_whose_reader_has_gone_ends_at_a_failure \
 	line_appends_a_newline \
 	a_job_is_one_argument_and_meets_no_shell \
 	a_job_that_is_no_argument_dies_and_the_worker_goes_on \
