@@ -36,6 +36,8 @@ struct call {
 
 	uint64_t deadline_ms; /* the call returns by then; 0: after CALL_PATIENCE_MS */
 	uint64_t try_ms;      /* for the answer to one try, beyond its wait */
+	uint64_t slow_ms; /* in the place of retry_slow_ms(), if the caller makes up for a lost try
+			   */
 	bool may_trickle; /* at a URL, an answer may pass the deadline while its data keeps coming
 			   */
 

@@ -7,7 +7,6 @@
 
 /* These are arbitrary. */
 #define URGENT_PAUSE_MS 25u
-#define SLOW_MS 3000u      /* of the first try; each further one gets twice as long */
 #define STARTS_MS 10000u   /* for a node that starts to get its session */
 #define UNAVAILABLE_MAX 8u /* answers with 503, while /healthz finds a healthy node */
 
@@ -41,8 +40,11 @@ static bool is_worth_repeating(const struct retry *r)
 
 uint64_t retry_slow_ms(const struct retry *r, uint64_t limit_ms)
 {
-	const uint64_t slow_ms = (uint64_t)SLOW_MS << MIN(r->n_slow, 16);
+	const uint64_t slow_ms = (uint64_t)RETRY_SLOW_MS << MIN(r->n_slow, 16);
 
+	if (r->call->slow_ms != 0) {
+		return r->call->slow_ms;
+	}
 	if (r->n_urls == 0 || r->call->no_pause || !is_worth_repeating(r)) {
 		return 0;
 	}

@@ -15,6 +15,7 @@
 /* An election or a restart is usually over before it counts as an outage. Arbitrary. */
 #define OUTAGE_MS 2000u
 #define RETRY_PAUSE_MS 200u /* between tries while a node is unavailable; arbitrary */
+#define RETRY_SLOW_MS 3000u /* of the first try, and doubled for each further one; arbitrary */
 
 enum try_end {
 	TRY_ANSWERED,

@@ -196,6 +196,18 @@ static bool waits_for_room(
 	return true;
 }
 
+/* A single URL may be a proxy with a node that hangs. A pop under a lease can be taken back, so it
+ * is given up as early as a read, and leaves time for further ones. */
+static void allow_for_hung_node(struct call *call, const struct message_taker *t)
+{
+	const uint64_t third_ms = ctl_left_ms(call->wait_until_ms) / 3;
+
+	if (t->patience_ms == PROXY_PATIENCE_MS) {
+		call->slow_ms = (uint64_t)RETRY_SLOW_MS << MIN(t->n_unanswered, 2);
+		call->slice_ms = MAX(third_ms, SECOND_MS);
+	}
+}
+
 /* Send one pop, which waits for a part of the time until `end_ms`. If it may have taken a message
  * that the answer lacks, that goes back with the end of the lease, or else after its ttl. */
 static struct answer pop(struct client *c, const struct message_request *request, uint64_t end_ms,
@@ -203,10 +215,18 @@ static struct answer pop(struct client *c, const struct message_request *request
 {
 	struct message_taker *t = request->taker;
 	const char *lease_id = lease_of(t);
-	const struct answer a = CALL(c, "/queue/pop", pop_body(request, lease_id),
-		.deadline_ms = CALL_NEVER, .try_ms = t != NULL ? t->patience_ms : CALL_PATIENCE_MS,
-		.wait_until_ms = end_ms, .grants = true);
+	struct call call = {"/queue/pop", pop_body(request, lease_id), .deadline_ms = CALL_NEVER,
+		.try_ms = t != NULL ? t->patience_ms : CALL_PATIENCE_MS, .wait_until_ms = end_ms,
+		.grants = true};
+	struct answer a;
 
+	if (lease_id != NULL) {
+		allow_for_hung_node(&call, t);
+	}
+	a = client_call(c, &call);
+	if (t != NULL) {
+		t->n_unanswered = a.result == CALL_UNKNOWN ? t->n_unanswered + 1 : 0;
+	}
 	hold_init(ret_hold, HOLD_JOB, lease_id != NULL ? HOLD_BY_OWN_LEASE : HOLD_BY_CLIENT);
 	hold_asked(ret_hold, &a);
 	if (hold_debt(ret_hold) == HOLD_END_LEASE) {

@@ -20,6 +20,7 @@ struct message_taker {
 	uint64_t plain_until_ms;            /* the cluster has refused a lease: do without one */
 	uint64_t doubt_until_ms; /* a message may be in flight for this worker, which lacks it */
 	uint64_t patience_ms;    /* for an answer, beyond the wait */
+	unsigned n_unanswered;   /* pops in a row */
 };
 
 struct message {

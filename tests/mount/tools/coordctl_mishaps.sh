@@ -80,6 +80,14 @@ a_page_ends_no_worker() {
 	done
 }
 
+a_pop_that_hangs_is_repeated_within_w() {
+	start_proxy
+	ctl queue push hung job
+	echo /queue/pop hang >fault
+	expect_equal job "$(far queue pop -w 15 --ttl 1h hung)" "the message"
+	absent fault
+}
+
 a_change_is_sent_once() {
 	start_proxy
 	ctl queue push paused job
@@ -177,6 +185,7 @@ run_cases \
 	a_page_is_no_success \
 	a_page_or_a_node_without_the_new_token_ends_no_command \
 	a_page_ends_no_worker \
+	a_pop_that_hangs_is_repeated_within_w \
 	a_change_is_sent_once \
 	a_repeated_request_equals_its_first_try \
 	a_lookup_that_hangs_holds_nothing_up \

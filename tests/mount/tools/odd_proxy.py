@@ -5,7 +5,8 @@ usage: odd_proxy.py FILE URL
 
 Listens on a free port of 127.0.0.1, writes its own URL to FILE, and prints the path of each request.
 If the file `fault` has "PATH HOW", it is removed at the next request for that path. HOW is the status of a page,
-"drop" to close the connection in the place of the node's answer, or "unknown" to replace the token.
+"drop" to close the connection in the place of the node's answer, "hang" to say nothing,
+or "unknown" to replace the token.
 Each request below /200/ or /404/ gets a page with that status.
 """
 import http.client
@@ -46,6 +47,9 @@ class Request(http.server.BaseHTTPRequestHandler):
         fault = fault_for(self.path)
         if fault.isdigit():
             self.answer(int(fault), b"<html>a page</html>")
+            return
+        if fault == "hang":
+            self.rfile.read()
             return
         if fault == "unknown":
             self.headers.replace_header("Authorization", "Bearer a-token-that-nobody-knows")
