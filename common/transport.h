@@ -32,11 +32,12 @@ struct transfer {
 	/* Only for a URL: the IP address to connect to; "": look the host up. An answer sets it. */
 	char address[INET6_ADDRSTRLEN];
 
-	unsigned status; /* of the answer, set before on_data(); 0: none has come */
-	bool unsent;     /* the node cannot have got the request */
-	bool repeated;   /* a connection broke, so the node may have got the request twice */
-	bool in_lookup;  /* it has ended before the host had an address. Only for a URL */
-	int code;        /* the CURLcode. Only for a URL */
+	unsigned status;     /* of the answer, set before on_data(); 0: none has come */
+	uint64_t sent_bytes; /* of the body, so far. Only for a URL */
+	bool unsent;         /* the node cannot have got the request */
+	bool repeated;       /* a connection broke, so the node may have got the request twice */
+	bool in_lookup;      /* it has ended before the host had an address. Only for a URL */
+	int code;            /* the CURLcode. Only for a URL */
 };
 
 struct transport {

@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
 
@@ -11,7 +12,8 @@
 #include "common/libcurl.h"
 #include "common/transport.h"
 
-#define KEEPALIVE_S 10L /* as on the side of the node */
+#define KEEPALIVE_S 10L         /* as on the side of the node */
+#define UNSENT_BYTES (32 << 10) /* that the kernel may hold back; arbitrary */
 
 struct url_transport {
 	struct transport transport;
@@ -79,6 +81,7 @@ static int on_progress(
 	struct transfer *t = u->transfer;
 
 	restore_signals(u);
+	t->sent_bytes = (uint64_t)up_now;
 	return t->on_second != NULL && !t->on_second(t);
 }
 
@@ -101,6 +104,8 @@ static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 		return CURL_SOCKOPT_ERROR;
 	}
 	u->transfer->repeated = has_sent(u->easy);
+	/* Otherwise the kernel takes a whole body at once, and `sent_bytes` shows no progress. */
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES}, sizeof(int));
 	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }
 

@@ -59,6 +59,8 @@ struct exchange {
 	struct client *client;
 	const struct call *call;
 	uint64_t slow_ms;    /* when to give this try up if a node is healthy; 0: never */
+	uint64_t allowed_ms; /* from the last byte that was sent until `slow_ms` */
+	uint64_t sent_bytes; /* as last seen */
 	uint64_t silence_ms; /* the longest pause in the answer; 0: the limit is for all of it */
 	uint64_t end_ms;     /* with `silence_ms`: when to give up unless more arrives */
 	char *text;          /* owned */
@@ -270,6 +272,17 @@ static void tell_outage(struct client *c, enum health health)
 	}
 }
 
+/* An answer is not overdue while the request is still on its way. */
+static void note_progress(const struct transfer *t)
+{
+	struct exchange *x = t->arg;
+
+	if (x->slow_ms != 0 && t->sent_bytes != x->sent_bytes) {
+		x->sent_bytes = t->sent_bytes;
+		x->slow_ms = call_in(x->allowed_ms);
+	}
+}
+
 /* transfer.on_second of a request that waits. A node that hangs or is cut off keeps the connection
  * open, so ask it for its health. Ends the request if another node is healthy. Behind a proxy, the
  * probe may reach any node, so a good probe also ends a request whose answer is overdue. */
@@ -280,6 +293,7 @@ static bool on_waiting(struct transfer *t)
 	uint64_t asked_ms = ctl_now_ms();
 	enum health health;
 
+	note_progress(t);
 	if (asked_ms < c->probe_ms || x->len > 0) {
 		return true;
 	}
@@ -308,6 +322,7 @@ static bool on_slow(struct transfer *t)
 {
 	struct exchange *x = t->arg;
 
+	note_progress(t);
 	if (ctl_now_ms() < x->slow_ms || x->len > 0) {
 		return true;
 	}
@@ -406,7 +421,8 @@ static void set_limits(struct transfer *t, const struct retry *r, uint64_t wait_
 	const uint64_t limit_ms = MAX(end_ms, now_ms + 1) - now_ms;
 	const uint64_t slow_ms = retry_slow_ms(r, limit_ms - MIN(wait_ms, limit_ms));
 
-	x->slow_ms = slow_ms != 0 ? now_ms + wait_ms + slow_ms : 0;
+	x->allowed_ms = wait_ms + slow_ms;
+	x->slow_ms = slow_ms != 0 ? now_ms + x->allowed_ms : 0;
 	if (call->piece != NULL) {
 		t->on_second = on_second;
 	} else if (call->may_trickle && x->client->is_url) {

@@ -17,7 +17,8 @@
 
 /* For an answer after the time of -w: a node needs a moment to say that the wait is over. */
 #define CLIENT_GRACE_MS 3000u
-#define REPORT_MAX_MS 10000u /* arbitrary: a node answers reports from memory */
+#define REPORT_MAX_MS 10000u           /* arbitrary: a node answers reports from memory */
+#define CLIENT_LARGE_BYTES (16u << 10) /* more may take long to reach a URL; arbitrary */
 #define WAIT_MAX_MS ((struct quantity)RANGE_WAIT).max
 
 struct client;

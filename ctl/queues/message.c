@@ -356,12 +356,15 @@ void message_check_id(const char *word)
 
 struct answer message_end(struct client *c, const char *path, cJSON *body)
 {
+	const bool is_large = client_is_url(client_node(c)) &&
+			      strlen(ctl_text(body, "result")) > CLIENT_LARGE_BYTES;
 	struct answer a;
 
 	if (!cJSON_HasObjectItem(body, "lease_id")) {
-		return lease_send(c, path, body, MESSAGE_END_MAX_MS);
+		return lease_send(c, path, body, is_large ? CALL_PATIENCE_MS : MESSAGE_END_MAX_MS);
 	}
-	a = CALL(c, path, body, .deadline_ms = call_in(LEASED_END_MAX_MS),
+	a = CALL(c, path, body,
+		.deadline_ms = call_in(is_large ? CALL_PATIENCE_MS : LEASED_END_MAX_MS),
 		.persist_until_ms = CALL_NEVER);
 	if (a.repeated && answer_says(&a, "not_held") &&
 		(ctl_is(a.json, "done") || strcmp(path, "/queue/ack") != 0)) {

@@ -537,6 +537,13 @@ static void start(struct keeper *k)
 	}
 }
 
+/* The lease must be renewed while a large result is on its way, however brief the command was. */
+static bool is_slow_to_settle(const struct keeper_setup *s)
+{
+	return s->run->hold != NULL && s->run->output != NULL &&
+	       s->run->output->len > CLIENT_LARGE_BYTES && client_is_url(s->job.lease.node);
+}
+
 /* Supervise the command of `setup->job`. Returns whether the keeper is fit for another one. */
 static bool keep(struct keeper_setup *setup, int timer)
 {
@@ -552,6 +559,10 @@ static bool keep(struct keeper_setup *setup, int timer)
 	start(&k);
 	supervise(&k);
 	drain_output(&k);
+	if (k.brief_ms != LEASE_NEVER && is_slow_to_settle(setup)) {
+		k.brief_ms = 0;
+		dedicate(&k);
+	}
 	if (command->not_started && k.end->outcome == RUN_EXITED) {
 		k.end->outcome = RUN_NOT_STARTED;
 	}

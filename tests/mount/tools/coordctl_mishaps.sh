@@ -88,6 +88,17 @@ a_pop_that_hangs_is_repeated_within_w() {
 	absent fault
 }
 
+a_slow_result_is_sent_once_and_keeps_its_lease() {
+	start_proxy
+	ctl queue set --keep-results 1h large
+	ctl queue push large job
+	echo /queue/ack slow >fault
+	far queue run -1 --ttl 1h large -- head -c 900000 /dev/zero
+	sed -n '\,/queue/ack,,$p; /arrived/q' requests >meanwhile
+	expect_equal 1 "$(grep -c /queue/ack meanwhile)" "the acknowledgements"
+	grep /queue/renew meanwhile
+}
+
 a_change_is_sent_once() {
 	start_proxy
 	ctl queue push paused job
@@ -186,6 +197,7 @@ run_cases \
 	a_page_or_a_node_without_the_new_token_ends_no_command \
 	a_page_ends_no_worker \
 	a_pop_that_hangs_is_repeated_within_w \
+	a_slow_result_is_sent_once_and_keeps_its_lease \
 	a_change_is_sent_once \
 	a_repeated_request_equals_its_first_try \
 	a_lookup_that_hangs_holds_nothing_up \

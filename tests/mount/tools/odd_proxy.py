@@ -6,14 +6,16 @@ usage: odd_proxy.py FILE URL
 Listens on a free port of 127.0.0.1, writes its own URL to FILE, and prints the path of each request.
 If the file `fault` has "PATH HOW", it is removed at the next request for that path. HOW is the status of a page,
 "drop" to close the connection in the place of the node's answer, "hang" to say nothing,
-or "unknown" to replace the token.
+"slow" to read the request at 200 KB/s, or "unknown" to replace the token.
 Each request below /200/ or /404/ gets a page with that status.
 """
 import http.client
 import http.server
 import pathlib
+import socket
 import sys
 import threading
+import time
 
 FAULT = pathlib.Path("fault")
 LOCK = threading.Lock()
@@ -42,9 +44,19 @@ class Request(http.server.BaseHTTPRequestHandler):
         if self.command != "HEAD":
             self.wfile.write(text)
 
+    def read_slowly(self, size):
+        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+        body, began = b"", time.monotonic()
+        while piece := self.rfile.read(min(size - len(body), 20000)):
+            body += piece
+            time.sleep(max(0, began + len(body) / 200000 - time.monotonic()))
+        print("arrived", flush=True)
+        return body
+
     def forward(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         fault = fault_for(self.path)
+        read = self.read_slowly if fault == "slow" else self.rfile.read
+        body = read(int(self.headers.get("Content-Length", 0)))
         if fault.isdigit():
             self.answer(int(fault), b"<html>a page</html>")
             return
