@@ -94,20 +94,27 @@ static const cJSON *list_of(const struct answer *nodes)
 }
 
 /* NULL leaves a field out. */
-static bool ask_all(struct rotation *r, const char *speak, const char *also)
+static bool ask_member(struct rotation *r, const cJSON *node, const char *speak, const char *also)
 {
 	cJSON *root = cJSON_CreateObject();
 	CLEANUP(freep) char *body = NULL;
-	const cJSON *node;
 
+	(void)cJSON_AddNumberToObject(root, "id", ctl_number(node, "id"));
 	(void)cJSON_AddStringToObject(root, "run", r->run);
 	(void)cJSON_AddStringToObject(root, "speak", speak);
 	(void)cJSON_AddStringToObject(root, "also", also);
 	body = cJSON_PrintUnformatted(root);
 	cJSON_Delete(root);
+	return ask_node_until_done(r, ctl_text(node, "addr"), body);
+}
+
+static bool ask_all(struct rotation *r, const char *speak, const char *also)
+{
+	const cJSON *node;
+
 	cJSON_ArrayForEach(node, list_of(&r->nodes))
 	{
-		if (!ask_node_until_done(r, ctl_text(node, "addr"), body)) {
+		if (!ask_member(r, node, speak, also)) {
 			return false;
 		}
 	}

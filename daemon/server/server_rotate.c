@@ -6,6 +6,8 @@
  *   {"run": R, "speak": A}              speak with A, and go on accepting the other secret
  *   {"run": R, "speak": A, "also": B}   speak with A, and accept B besides; "": no other
  *
+ * With "id": N, all nodes but N refuse the request: two addresses may lead to the same node.
+ *
  * The answer has `done` when the node uses what its file has; the caller repeats the request until
  * then. A node never begins to speak with a secret that it has not accepted before.
  */
@@ -87,6 +89,7 @@ static int take_step(struct server *s, const cJSON *root, char *err, size_t err_
 	const char *run = text_of(root, "run");
 	const char *speak = text_of(root, "speak");
 	const char *also = text_of(root, "also");
+	const cJSON *id = cJSON_GetObjectItemCaseSensitive(root, "id");
 	const char *foreign = why_foreign(s->o.secret_file);
 	CLEANUP(freep) char *lines = NULL;
 
@@ -95,6 +98,13 @@ static int take_step(struct server *s, const cJSON *root, char *err, size_t err_
 		(void)snprintf(
 			err, err_size, "'run' is not a short text, or 'also' is not a secret");
 		return 400;
+	}
+	if (cJSON_IsNumber(id) && id->valuedouble != (double)s->identity.id) {
+		(void)snprintf(err, err_size,
+			"the address of node %.0f leads to node %llu: remove node %.0f, and let it "
+			"join with an address of its own",
+			id->valuedouble, (unsigned long long)s->identity.id, id->valuedouble);
+		return 409;
 	}
 	if (foreign != NULL) {
 		(void)snprintf(err, err_size,

@@ -159,6 +159,17 @@ the_secret_is_changed_only_if_all_members_run() {
 	drop keeper
 }
 
+an_address_that_leads_to_another_member_fails_a_rotation() {
+	local old id
+	old=$(cat "$cluster/secret")
+	id=$(members "{\"op\":\"add\",\"addr\":\"localhost:$port\"}" | sed -n 1p | jq -e .id)
+	wait_until 10 is_member "$id"
+	expect_status 125 ctl secret rotate --secret-file "$cluster/secret" 2>"$work/said"
+	grep "the address of node $id leads to node 1" "$work/said"
+	expect_equal "$old" "$(cat "$cluster/secret")" "secret"
+	ctl members remove "$id"
+}
+
 # leaves NODE
 leaves() {
 	local pid
@@ -196,4 +207,5 @@ run_cases \
 	a_live_voter_stays_while_another_one_is_down \
 	a_copy_of_a_running_node_is_refused_and_named \
 	the_secret_is_changed_only_if_all_members_run \
+	an_address_that_leads_to_another_member_fails_a_rotation \
 	the_leader_and_a_follower_leave_but_not_the_last_node
