@@ -52,6 +52,11 @@ static int claim(const struct stopped *n)
 		return refuse(n, -EPERM, "run this command as the user who owns the directory");
 	}
 	fd = open(PATH_IN(n->dir, "lock"), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0 && errno == EROFS) {
+		return refuse(n, -EROFS,
+			"its file system is read-only: copy the directory to a writable one with "
+			"'cp -a', and back up the copy");
+	}
 	if (fd < 0) {
 		return refuse(n, -EIO, strerror(errno));
 	}

@@ -19,6 +19,15 @@ a_directory_that_is_in_use_or_of_no_node_is_refused() {
 	expect_no_output "files that are left" ls -A
 }
 
+a_read_only_directory_is_refused_with_a_way_out() {
+	in_new_dir
+	unshare -m mount -o bind,ro . . || skip "cannot mount in a namespace"
+	# shellcheck disable=SC2016 # for the inner shell
+	expect_status 125 unshare -m sh -ec 'mount -o bind,ro "$1" "$1"; "$0" backup --dir "$1" backup' \
+		"$BUILD/coordctl" "$cluster/node3" 2>"$work/said"
+	grep "read-only: copy the directory" "$work/said"
+}
+
 a_backup_goes_through_a_pipe() {
 	local -x TMPDIR=$work/tmp
 	local target restore=(ctl restore - --listen "127.0.0.1:$((port + 8))" --dir)
@@ -140,6 +149,7 @@ the_last_node_has_all_that_was_acknowledged() {
 
 run_cases \
 	a_directory_that_is_in_use_or_of_no_node_is_refused \
+	a_read_only_directory_is_refused_with_a_way_out \
 	a_backup_goes_through_a_pipe \
 	tokens_grow_after_every_restore \
 	a_job_that_the_backup_lacks_is_not_done \
