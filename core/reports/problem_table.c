@@ -249,10 +249,10 @@ static const struct problem_row rows[PROBLEMS_] = {
 			 "cannot be read any more"},
 	[PROBLEM_SECRET_REFUSED] = {"secret_refused", "credentials", "node", PROBLEM_WARNING,
 		SEEN_BY_MACHINE, "CoordfsSecretRefused", "1m",
-		"the file with the secret is refused: the former secret stays valid, but coordd "
-		"would not start again",
+		"the file with the secret is refused, so the node would not return after a restart",
 		"correct the file of --secret-file",
-		.cause = "the file with the secret was changed, and is wrong"},
+		.cause = "the file with the secret was changed, and is wrong or does not match "
+			 "that of another member"},
 	[PROBLEM_CREDENTIALS_REFUSED] = {"credentials_refused", "credentials", "node",
 		PROBLEM_WARNING, SEEN_BY_MACHINE, "CoordfsCredentialsRefused", "1m",
 		"the tokens or the certificate of the HTTP API are refused: the former ones stay "

@@ -225,6 +225,26 @@ static void report_faults(struct core *c, struct snap_faults faults)
 	}
 }
 
+static uint64_t find_trial(const struct server *s, enum secret_trial trial)
+{
+	return s->peers != NULL && !s->closing ? peers_find_trial(s->peers, trial) : 0;
+}
+
+static void report_secret(struct server *s)
+{
+	struct core *c = node_core(s->node);
+	const uint64_t other = find_trial(s, SECRET_DIFFERS);
+
+	if (s->secret_is_wrong) {
+		core_problem_set(c, PROBLEM_SECRET_REFUSED, "the former secret stays valid");
+	} else if (other != 0) {
+		core_problem_set(c, PROBLEM_SECRET_REFUSED,
+			FORMAT(64, "node %" PRIu64 " has another secret", other));
+	} else {
+		core_problem_clear(c, PROBLEM_SECRET_REFUSED);
+	}
+}
+
 /* Report the problems of which only daemon/ knows. */
 static void check_machine(struct server *s)
 {
@@ -252,6 +272,7 @@ static void check_machine(struct server *s)
 	if (s->snapshots != NULL) {
 		report_faults(c, snapshots_take_faults(s->snapshots));
 	}
+	report_secret(s);
 	if (!resources_allow_descriptor()) {
 		core_problem_occurred(c, PROBLEM_NO_DESCRIPTORS, NULL);
 	}
@@ -356,13 +377,13 @@ void server_read_secret(void *arg)
 	char *secret = NULL;
 	char err[512];
 
-	if (start_cluster_secret(s->o.secret_file, &secret, err, sizeof err) < 0) {
+	s->secret_is_wrong = start_cluster_secret(s->o.secret_file, &secret, err, sizeof err) < 0;
+	report_secret(s);
+	if (s->secret_is_wrong) {
 		TRACE(&s->o.trace, TRACE_WARN, "secret.refused",
 			"text=\"%s; the former one stays valid\"", err);
-		core_problem_set(node_core(s->node), PROBLEM_SECRET_REFUSED, NULL);
 		return;
 	}
-	core_problem_clear(node_core(s->node), PROBLEM_SECRET_REFUSED);
 	if (strcmp(secret, s->secret) != 0 && !s->closing) {
 		free(s->secret);
 		s->secret = secret;
@@ -584,10 +605,21 @@ struct node *server_node(struct server *s)
 	return s->node;
 }
 
+static const char *secret_refusal(const struct server *s)
+{
+	return find_trial(s, SECRET_DIFFERS) != 0 && !peers_are_renewing(s->peers)
+		       ? "a member has another secret, and would refuse this node after a restart. "
+			 "Give all nodes the same secret file"
+		       : NULL;
+}
+
 const char *server_drain_obstacle(const struct server *s)
 {
-	return s->peers != NULL && peers_are_renewing(s->peers) ? "the secret is being changed"
-								: NULL;
+	if (s->peers != NULL &&
+		(peers_are_renewing(s->peers) || find_trial(s, SECRET_UNTRIED) != 0)) {
+		return "the secret is being changed";
+	}
+	return secret_refusal(s);
 }
 
 uint64_t server_data_bytes(const struct server *s)
@@ -616,7 +648,7 @@ bool server_is_sole_voter(const struct server *s)
 /* Without a majority, no other machine renews its lease while the next process reads. A lease has
  * two thirds of its time left at least (node_drain_obstacle()), and that process needs time for its
  * session. */
-const char *server_restart_refusal(const struct server *s)
+const char *server_restart_refusal(struct server *s)
 {
 	uint64_t bytes = server_data_bytes(s);
 	uint64_t since = bytes - MIN(bytes, s->read_bytes);
@@ -627,7 +659,10 @@ const char *server_restart_refusal(const struct server *s)
 		       "without it: locks would be lost. Let the cluster have three servers, or "
 		       "start all machines with a longer --ttl";
 	}
-	return NULL;
+	if (s->peers != NULL) {
+		server_read_secret(s); /* the next process will, and it may have just changed */
+	}
+	return secret_refusal(s);
 }
 
 /* --- end ------------------------------------------------------------------------------------ */

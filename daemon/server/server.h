@@ -87,7 +87,7 @@ bool server_is_sole_voter(const struct server *s);
  * people, or NULL. */
 const char *server_drain_obstacle(const struct server *s);
 /* Why it is of no use to wait for a better moment: a text for people, or NULL. */
-const char *server_restart_refusal(const struct server *s);
+const char *server_restart_refusal(struct server *s);
 
 void server_shutdown(struct server *s, uint32_t max_ms);
 /* Closes log, files and channels, frees `s`, and then calls `closed`. */

@@ -36,6 +36,7 @@ struct server {
 	bool marked; /* inputs have come since the last flush */
 	bool closing;
 	char *secret;           /* owned */
+	bool secret_is_wrong;   /* its file is, so `secret` is the former one */
 	char rotation[64];      /* the run that may change it: server_rotate.c */
 	struct changes changes; /* of the files with the secret and the credentials of the store */
 	char listen[RAFT_ADDR_MAX];

@@ -65,6 +65,7 @@ struct peer {
 	bool asks_again;         /* that node is asked a second time */
 	unsigned refused_status; /* of the last direct attempt; 0: it was not refused */
 	enum peer_fault fault;   /* of the last direct attempt or channel */
+	enum secret_trial trial;
 
 	struct rival rivals[RIVALS_MAX];
 	size_t n_rivals; /* that have come so far */
@@ -77,7 +78,7 @@ struct peer *peer_find(const struct peers *p, uint64_t id);
 /* Finds it, or makes it. */
 struct peer *peer_get(struct peers *p, uint64_t id);
 void peer_free(struct peer *o);
-/* Dial after this time if there is no direct channel then. */
+/* Dial after this time if there is no direct channel then, or a trial is not settled. */
 void peer_wake(struct peer *o, uint64_t in_ms);
 /* Takes a channel that the peer has dialled, and answers its Hello. */
 void peer_accept(struct peer *o, struct channel *c, const Channel__Hello *hello);

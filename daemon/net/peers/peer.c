@@ -121,6 +121,7 @@ static void adopt(struct peer *o, struct channel *c, uint64_t via, uint64_t proc
 	o->announced = false;
 	o->since_ms = o->heard_ms = now_ms(o);
 	o->refused_status = 0;
+	o->trial = SECRET_SETTLED;
 	TRACE(&o->peers->trace, TRACE_INFO, "peer.up", "id=%" PRIu64 " addr=%s tls=1 via=%" PRIu64,
 		o->id, o->resolver != NULL ? o->addr : channel_addr(c), via);
 	if (via != 0) {
@@ -217,6 +218,8 @@ static void refused(struct peer *o, unsigned status)
 		i++;
 	}
 	o->fault = known[i].fault;
+	o->trial = o->fault == PEER_OTHER_SECRET && o->trial != SECRET_SETTLED ? SECRET_DIFFERS
+									       : SECRET_SETTLED;
 	if (status != o->refused_status) {
 		o->refused_status = status;
 		TRACE(&o->peers->trace, TRACE_INFO, "peer.refused",
@@ -250,6 +253,9 @@ static void on_dial_ended(void *ctx, struct channel *c, enum peer_fault fault, c
 		return;
 	}
 	dial_close(o);
+	if (o->trial == SECRET_UNTRIED) {
+		o->trial = SECRET_SETTLED;
+	}
 	if (o->dial_via == 0) {
 		o->fault = fault;
 		TRACE(&o->peers->trace, TRACE_DEBUG, "peer.down",
@@ -278,6 +284,7 @@ static void on_dial_opened(void *ctx, struct channel *c)
 	hello.via = o->dial_via;
 	hello.process = o->peers->process;
 	hello.lanes = true;
+	hello.trial = o->channel != NULL && o->trial != SECRET_SETTLED;
 	hello.attempt = o->attempt = uv_hrtime();
 	o->greeted = true;
 	channel_send_message(c, &hello.base);
@@ -289,7 +296,12 @@ static void on_dial_answered(void *ctx, struct channel *c, const void *body, siz
 	struct peers *p = o->peers;
 	Channel__Welcome *w = channel__welcome__unpack(NULL, len, body);
 
-	if (w == NULL || w->status != MHD_HTTP_OK) {
+	if (w != NULL && w->status == MHD_HTTP_NO_CONTENT) {
+		dial_close(o);
+		o->trial = SECRET_SETTLED;
+		o->refused_status = 0;
+		pause_and_dial(o); /* the channel may have ended meanwhile */
+	} else if (w == NULL || w->status != MHD_HTTP_OK) {
 		refused(o, w != NULL ? w->status : 0);
 	} else if (!w->lanes) { /* a release before 0.3.0 */
 		refused(o, MHD_HTTP_UPGRADE_REQUIRED);
@@ -349,7 +361,8 @@ static void on_timer(uv_timer_t *timer)
 	} else if (o->resolver == NULL && o->channel == NULL) {
 		peer_free(o);
 	} else {
-		if (o->resolver != NULL && o->dial == NULL && (o->channel == NULL || o->via != 0)) {
+		if (o->resolver != NULL && o->dial == NULL &&
+			(!peer_is_direct(o) || o->trial != SECRET_SETTLED)) {
 			dial(o, NULL);
 		}
 		announce(o);

@@ -28,6 +28,13 @@
 struct clients;
 struct peers;
 
+/* Would a peer to which there is a channel also accept a new one? */
+enum secret_trial {
+	SECRET_SETTLED, /* it would, or it cannot be asked */
+	SECRET_UNTRIED, /* this node's secret has changed, and the peer has not answered yet */
+	SECRET_DIFFERS,
+};
+
 struct peers_events {
 	void *ctx;
 	bool (*admit)(void *ctx, uint64_t id, const uint8_t uuid[16]);
@@ -74,6 +81,8 @@ int peers_open(uv_loop_t *loop, const struct peers_options *o, const struct peer
 void peers_set_secret(struct peers *p, const char *secret);
 /* Is a thread making certificates of the new secret at this moment? */
 bool peers_are_renewing(const struct peers *p);
+/* A peer in this state, to which there is a channel. 0: there is none. */
+uint64_t peers_find_trial(const struct peers *p, enum secret_trial trial);
 /* This node's certificate, and the one by which clients recognise the nodes of this cluster.
  * Borrowed until the secret changes. */
 struct httpd_tls peers_tls(const struct peers *p);

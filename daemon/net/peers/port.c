@@ -204,6 +204,8 @@ static void on_hello(void *ctx, struct channel *c, const void *body, size_t len)
 	} else if (hello == NULL || !channel_is_certified(c, p->certs) ||
 		   (why = check_node(p, hello)) != NULL) {
 		turn_away(p, c, "/peer", why);
+	} else if (hello->trial) {
+		port_turn_away(c, MHD_HTTP_NO_CONTENT, "the secret is accepted");
 	} else if (hello->to == p->id) {
 		peer_accept(peer_get(p, hello->id), c, hello);
 	} else {

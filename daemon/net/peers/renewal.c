@@ -4,6 +4,9 @@
  * Making keys from a secret takes a few hundredths of a second, in which the node could not keep
  * its leases. So a thread makes them, and the loop then changes to them in one step. Channels go
  * on, because only members can have them; other connections must prove themselves again.
+ *
+ * An open channel would hide that the secrets differ, until it breaks. So the node dials each peer
+ * for a trial, and repeats that while the secret is refused.
  */
 #include "include/coordfs/util.h"
 #include "daemon/net/peers/internal.h"
@@ -49,6 +52,12 @@ static void use(struct peers *p, struct renewal *r)
 	ASSERT(wrong == NULL); /* tls_init() has made it */
 	TRACE(&p->trace, TRACE_INFO, "secret.changed", "accepted=%d",
 		strchr(p->secret, '\n') != NULL ? 2 : 1);
+	for (struct peer *o = p->all; o != NULL; o = o->hh.next) {
+		if (o->resolver != NULL && peer_is_direct(o)) {
+			o->trial = SECRET_UNTRIED;
+			peer_dial_again(o);
+		}
+	}
 	if (p->events.renewed != NULL) {
 		p->events.renewed(p->events.ctx);
 	}
@@ -102,6 +111,16 @@ void peers_set_secret(struct peers *p, const char *secret)
 bool peers_are_renewing(const struct peers *p)
 {
 	return p->renewal != NULL;
+}
+
+uint64_t peers_find_trial(const struct peers *p, enum secret_trial trial)
+{
+	for (const struct peer *o = p->all; o != NULL; o = o->hh.next) {
+		if (o->channel != NULL && o->trial == trial) {
+			return o->id;
+		}
+	}
+	return 0;
 }
 
 void renewal_cancel(struct peers *p)

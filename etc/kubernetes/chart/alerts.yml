@@ -286,7 +286,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "node {{ $labels.node }}: the file with the secret is refused: the former secret stays valid, but coordd would not start again"
+          summary: "node {{ $labels.node }}: the file with the secret is refused, so the node would not return after a restart"
           description: "Next step: correct the file of --secret-file."
       - alert: CoordfsCredentialsRefused
         expr: max without (instance, pod) (coordfs_problem{problem="credentials_refused"})

@@ -66,6 +66,19 @@ files_that_are_refused() {
 	goes 1 secret_refused
 }
 
+# First neither side accepts the other one. Then node 2 does, but speaks with the wrong secret.
+a_secret_that_only_one_node_has() {
+	local also
+	for also in /dev/null "$cluster/secret"; do
+		cat - "$also" <<<the-secret-of-node-2-alone >"$work/2.secret"
+		appears 1 secret_refused 'credentials: on node 2, .*node [13] has another secret'
+		expect_status 125 ctl_on 2 restart 2>"$work/said"
+		grep 'Give all nodes the same secret file' "$work/said"
+		cat "$cluster/secret" >"$work/2.secret"
+		goes 1 secret_refused
+	done
+}
+
 a_token_that_expires() {
 	ctl_on 2 token --client --name later --ttl 30d
 	ctl_on 2 token --client --name soon --ttl 3d
@@ -333,6 +346,7 @@ run_cases \
 	a_kernel_that_hides_processes \
 	a_certificate_that_expires \
 	files_that_are_refused \
+	a_secret_that_only_one_node_has \
 	a_token_that_expires \
 	a_guard_that_cannot_start \
 	a_quota_that_is_reached \

@@ -354,6 +354,36 @@ static void a_wrong_secret_is_refused_and_seen(void **state)
 	assert_int_equal(b->frames[1], 0);
 }
 
+static void a_new_secret_is_tried_beside_the_channel(void **state)
+{
+	static const struct {
+		const char *secret;
+		bool differs;
+	} rows[] = {
+		{SECRET "\nanother-secret", false},
+		{"another-secret\n" SECRET, true},
+		{SECRET, false},
+		{"another-secret", true},
+	};
+	struct fixture *f = *state;
+	struct node *a = &f->nodes[1], *b = &f->nodes[2];
+
+	start(a);
+	start(b);
+	CONNECT_TO(a, 2);
+	AWAIT(f, a->ups == 1);
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		peers_set_secret(a->peers, rows[i].secret);
+		AWAIT(f, !peers_are_renewing(a->peers));
+		AWAIT(f, peers_find_trial(a->peers, SECRET_UNTRIED) == 0);
+		assert_int_equal(
+			peers_find_trial(a->peers, SECRET_DIFFERS), rows[i].differs ? 2 : 0);
+	}
+	peers_set_secret(b->peers, "another-secret");
+	AWAIT(f, peers_find_trial(a->peers, SECRET_SETTLED) == 2);
+	assert_int_equal(a->ups, 1);
+}
+
 static unsigned status_for(struct node *n, bool certified, const Channel__Hello *hello)
 {
 	const struct httpd_tls shown = peers_tls(n->peers);
@@ -799,6 +829,7 @@ int main(void)
 		IN_FIXTURE(a_name_that_does_not_exist_is_told),
 		IN_FIXTURE(a_peer_that_dials_ends_the_pause),
 		IN_FIXTURE(a_wrong_secret_is_refused_and_seen),
+		IN_FIXTURE(a_new_secret_is_tried_beside_the_channel),
 		IN_FIXTURE(many_wrong_secrets_make_one_line_a_second),
 		IN_FIXTURE(a_node_that_is_not_admitted_gets_in_when_it_is),
 		IN_FIXTURE(a_channel_that_reaches_another_node_is_refused),
