@@ -33,7 +33,7 @@ struct redis_op {
 	uint64_t request; /* of a get */
 	uint16_t slot;
 	bool forgotten; /* the result is not wanted any more; in SENT, the reply is still awaited */
-	bool busy;      /* a server has answered it with a temporary error */
+	bool busy;      /* a server has answered it with a temporary error, or not at all */
 	uint64_t after_ms;  /* WAITS: do not send before */
 	uint64_t copy;      /* COPIES: position in the order of puts */
 	uint64_t missed_ms; /* of a get: when the server did not have the part; 0: not yet */

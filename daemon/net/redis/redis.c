@@ -344,6 +344,7 @@ static void refused(struct redis_op *op, const char *text)
 		return;
 	}
 	if (op->kind == REDIS_PROBE) {
+		op->busy = false;
 		wait_for(op, PROBE_MS);
 		return;
 	}
@@ -352,6 +353,7 @@ static void refused(struct redis_op *op, const char *text)
 		if (op->kind == REDIS_PUT) {
 			put_ends(op, ST_BUSY);
 		} else {
+			op->busy = false;
 			wait_for(op, CHECK_MS);
 		}
 		return;
@@ -409,6 +411,7 @@ static void on_reply(void *arg, const redisReply *reply)
 	if (op->forgotten) {
 		op_free(op);
 	} else if (reply == NULL) {
+		op->busy = true; /* a server that has paused writes still greets a new connection */
 		wait_for(op, BUSY_MS);
 	} else if (reply->type == REDIS_REPLY_ERROR) {
 		refused(op, reply->str);
@@ -536,6 +539,7 @@ void redis_forget(struct redis *r, uint64_t request)
 void redis_drop(struct redis *r, const struct store_key *key, uint32_t part)
 {
 	struct redis_op *op = TABLE_FIND(r->puts, key->thing);
+	const bool busy = op != NULL && op->busy; /* giving a put up does not end the trouble */
 
 	if (op != NULL) {
 		forget(op);
@@ -544,7 +548,9 @@ void redis_drop(struct redis *r, const struct store_key *key, uint32_t part)
 		return;
 	}
 	r->n_drops++;
-	start(op_of_part(r, REDIS_DROP, part == STORE_ALL_PARTS ? "UNLINK" : "HDEL", key, part));
+	op = op_of_part(r, REDIS_DROP, part == STORE_ALL_PARTS ? "UNLINK" : "HDEL", key, part);
+	op->busy = busy;
+	start(op);
 }
 
 /* --- listing -------------------------------------------------------------------------------- */
@@ -621,7 +627,7 @@ static void on_down(void *ctx, struct redis_link *l)
 	write_again(ctx, l);
 }
 
-/* Has a request been refused for the moment, such as with LOADING, and is still not answered? */
+/* Has a request been lost, or refused as with LOADING, and is still not answered? */
 static bool has_busy(const struct redis *r)
 {
 	const struct redis_op *op;

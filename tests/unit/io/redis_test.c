@@ -446,6 +446,21 @@ static void a_server_is_full_until_it_takes_the_refused_bytes(void **state)
 	assert_int_equal(f->n_put[1], 0);
 }
 
+/* As during FAILOVER or CLIENT PAUSE WRITE. */
+static void a_server_that_answers_all_but_writes_is_away(void **state)
+{
+	struct fixture *f = *state;
+	struct server *s = &f->servers[0];
+
+	says(s, "HSET", NULL);
+	use(f, 1);
+	put(f, 1);
+	AWAIT(f, redis_state(f->redis) == STORE_AWAY);
+	assert_non_null(strstr(redis_fault(f->redis), "it does not answer"));
+	says(s, "HSET", ":1\r\n");
+	AWAIT(f, f->n_put[1] == 1 && redis_state(f->redis) == STORE_READY);
+}
+
 /* --- clusters ------------------------------------------------------------------------------- */
 
 /* Return a map of the cluster in which `s` has all slots. */
@@ -725,6 +740,8 @@ static void many_who_wait_for_one_server_are_one_line_in_the_log(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_server_that_answers_all_but_writes_is_away, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_master_that_demands_its_replica_holds_up_no_put, setup, teardown),
 		cmocka_unit_test_setup_teardown(
