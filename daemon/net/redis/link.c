@@ -488,6 +488,7 @@ static void connect_to(struct redis_link *l, const struct sockaddr *addr)
 
 	ASSERT(rc == 0); /* cannot fail: no socket is created yet */
 	l->step = LINK_CONNECTS;
+	l->heard_ms = uv_now(l->loop);
 	l->tcp.data = l;
 	l->connect.data = l;
 	l->reader = redisReaderCreate();
@@ -537,8 +538,7 @@ static void begin(struct redis_link *l)
 	const char *port = NULL;
 
 	(void)listen_split(l->addr, l->host, sizeof l->host, &port); /* it was validated */
-	l->heard_ms = uv_now(l->loop);
-	l->begun_ms = l->heard_ms;
+	l->begun_ms = uv_now(l->loop);
 	l->moved = false;
 	l->resolve.data = l;
 	l->resolves = uv_getaddrinfo(l->loop, &l->resolve, on_resolved, l->host, port, &hints) == 0;
