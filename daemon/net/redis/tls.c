@@ -143,7 +143,7 @@ void redis_trust_unref(struct redis_trust *t)
 }
 
 /* Returns the flags of gnutls_certificate_status_t; 0: the certificate is good for this host. */
-static unsigned doubts(const struct redis_tls *t, const char *host)
+static unsigned doubts_as_spelled(const struct redis_tls *t, const char *host)
 {
 	gnutls_typed_vdata_st wanted[] = {
 		{GNUTLS_DT_DNS_HOSTNAME, (uint8_t *)(uintptr_t)host, 0},
@@ -153,6 +153,22 @@ static unsigned doubts(const struct redis_tls *t, const char *host)
 	int rc = gnutls_certificate_verify_peers(t->session, wanted, ARRAY_SIZE(wanted), &status);
 
 	return rc < 0 ? GNUTLS_CERT_INVALID : status;
+}
+
+static size_t len_without_final_dot(const char *host)
+{
+	const size_t len = strlen(host);
+
+	return len > 1 && host[len - 1] == '.' ? len - 1 : len;
+}
+
+/* The same, but the certificate need not have the final dot of the host. */
+static unsigned doubts(const struct redis_tls *t, const char *host)
+{
+	CLEANUP(freep) char *bare = xstrdup(host);
+
+	bare[len_without_final_dot(host)] = '\0';
+	return doubts_as_spelled(t, host) == 0 ? 0 : doubts_as_spelled(t, bare);
 }
 
 static bool is_for_host_of_url(const struct redis_tls *t)
@@ -232,7 +248,8 @@ struct redis_tls *redis_tls_new(struct redis_trust *trust, const char *host, str
 	(void)gnutls_set_default_priority(t->session);
 	if (!is_ip_address(host)) {
 		/* A server that needs the name refuses a handshake without it. */
-		(void)gnutls_server_name_set(t->session, GNUTLS_NAME_DNS, host, strlen(host));
+		(void)gnutls_server_name_set(
+			t->session, GNUTLS_NAME_DNS, host, len_without_final_dot(host));
 	}
 	gnutls_session_set_verify_function(t->session, verify);
 	gnutls_handshake_set_timeout(t->session, 0); /* the link has its own */
