@@ -443,7 +443,9 @@ static int check_store_login(const struct server_options *s)
 		(void)redis_url_parse(s->store, &url, NULL, NULL); /* is_store() has accepted it */
 	}
 	if (url.password[0] != '\0' && s->store_password_file != NULL) {
-		return usage("--store has a password: remove it, or --store-password", "");
+		return usage("--store has a password: remove it, or --store-password. "
+			     "A user alone goes into --store-user",
+			"");
 	}
 	if (url.user[0] != '\0' && s->store_user != NULL) {
 		return usage("--store has a user: remove it, or --store-user", "");
