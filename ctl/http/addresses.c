@@ -1,5 +1,5 @@
 /*
- * addresses.c - replaces a slow lookup by the address that has answered last.
+ * addresses.c - replaces a slow or failed lookup by the address that has answered last.
  */
 #include "ctl/http/addresses.h"
 
@@ -70,7 +70,7 @@ int addresses_perform(struct transport *transport, struct transfer *t)
 	if (rc == 0 && t->status < 500) {
 		memcpy(h->address, t->address, sizeof h->address);
 	} else {
-		h->skips_lookup = rc == -ETIMEDOUT && t->in_lookup;
+		h->skips_lookup = (rc == -ETIMEDOUT || rc == -EADDRNOTAVAIL) && t->in_lookup;
 	}
 	unlock_hosts();
 	return rc;
