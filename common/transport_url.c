@@ -1,11 +1,14 @@
 /*
  * transport_url.c - requests over the network, by libcurl, which is loaded at its first use.
+ *
+ * A host may have several addresses. libcurl begins each connection at the first, and gives that
+ * half of the time. So the addresses of a connection that has timed out are tried last.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "include/coordfs/util.h"
 #include "common/format.h"
@@ -14,6 +17,21 @@
 
 #define KEEPALIVE_S 10L         /* as on the side of the node */
 #define UNSENT_BYTES (32 << 10) /* that the kernel may hold back; arbitrary */
+#define STALL_MS 1500u          /* to connect: the kernel repeats a lost SYN after a second */
+
+struct address_set {
+	struct sockaddr_storage items[8]; /* arbitrary: further ones are left out */
+	size_t n;
+};
+
+/* One run of libcurl. */
+struct attempt {
+	bool may_stall; /* it ends, for another attempt, if it has no connection after STALL_MS */
+	bool stalled;
+	bool skipped;       /* an address, because it is among `silent` */
+	uint64_t opened_ms; /* when `fd` was opened; 0: no socket was */
+	int fd;             /* borrowed: libcurl may have closed it */
+};
 
 struct url_transport {
 	struct transport transport;
@@ -22,7 +40,18 @@ struct url_transport {
 	struct transfer *transfer; /* borrowed during perform() */
 	bool blocks_signals;
 	sigset_t mask; /* with `blocks_signals`: the one to restore */
+	struct attempt attempt;
+	struct address_set tried;  /* for the last connection */
+	struct address_set silent; /* tried for the last connection that has timed out */
 };
+
+static uint64_t now_ms(void)
+{
+	struct timespec now;
+
+	(void)clock_gettime(CLOCK_MONOTONIC, &now); /* cannot fail */
+	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
 
 /* CURLOPT_RESOLVER_START_FUNCTION. The thread of a lookup inherits the signal mask, and may outlive
  * the transfer. It must not take signals that the process later reads from a signalfd. */
@@ -73,6 +102,24 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
 	return n;
 }
 
+static bool has_sent(CURL *easy)
+{
+	long sent_bytes = 0;
+
+	(void)libcurl.getinfo(easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
+	return sent_bytes > 0;
+}
+
+static bool is_stalled(const struct url_transport *u)
+{
+	const struct attempt *a = &u->attempt;
+	struct sockaddr peer;
+	socklen_t len = sizeof peer;
+
+	return a->may_stall && a->opened_ms != 0 && now_ms() >= a->opened_ms + STALL_MS &&
+	       !has_sent(u->easy) && getpeername(a->fd, &peer, &len) < 0;
+}
+
 /* CURLOPT_XFERINFOFUNCTION */
 static int on_progress(
 	void *arg, curl_off_t total, curl_off_t now, curl_off_t up, curl_off_t up_now)
@@ -82,31 +129,52 @@ static int on_progress(
 
 	restore_signals(u);
 	t->sent_bytes = (uint64_t)up_now;
-	return t->on_second != NULL && !t->on_second(t);
+	if (t->on_second != NULL && !t->on_second(t)) {
+		u->attempt.may_stall = false;
+		return 1;
+	}
+	u->attempt.stalled = is_stalled(u);
+	return u->attempt.stalled;
 }
 
-static bool has_sent(CURL *easy)
-{
-	long sent_bytes = 0;
-
-	(void)libcurl.getinfo(easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
-	return sent_bytes > 0;
-}
-
-/* libcurl opens a connection, perhaps to send the request again.
+/* CURLOPT_OPENSOCKETFUNCTION. Without a socket, libcurl goes on to the next address.
  * A command run by coordctl must not inherit this connection, which may have root's rights. */
+static curl_socket_t on_address(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
+{
+	struct url_transport *u = arg;
+	/* The address may be longer than the type of its field. */
+	const char *address = (const char *)to + offsetof(struct curl_sockaddr, addr);
+
+	u->transfer->in_lookup = false;
+	if (u->attempt.opened_ms == 0) {
+		u->tried.n = 0;
+	}
+	for (size_t i = 0; i < u->silent.n; i++) {
+		if (memcmp(&u->silent.items[i], address, to->addrlen) == 0) {
+			u->attempt.skipped = true;
+			return CURL_SOCKET_BAD;
+		}
+	}
+	if (u->tried.n < ARRAY_SIZE(u->tried.items)) {
+		memcpy(&u->tried.items[u->tried.n++], address, to->addrlen);
+	}
+	u->attempt.opened_ms = now_ms();
+	u->attempt.fd = socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
+	return u->attempt.fd;
+}
+
+/* libcurl opens a connection, perhaps to send the request again. */
 static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
 	const struct url_transport *u = arg;
 
-	u->transfer->in_lookup = false;
 	if (u->transfer->only_once && has_sent(u->easy)) {
 		return CURL_SOCKOPT_ERROR;
 	}
 	u->transfer->repeated = has_sent(u->easy);
 	/* Otherwise the kernel takes a whole body at once, and `sent_bytes` shows no progress. */
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES}, sizeof(int));
-	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+	return CURL_SOCKOPT_OK;
 }
 
 static int errno_of(CURL *easy, CURLcode code)
@@ -182,6 +250,8 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)libcurl.setopt(u->easy, CURLOPT_URL, url);
 	(void)libcurl.setopt(u->easy, CURLOPT_PROXY, "");
 	(void)libcurl.setopt(u->easy, CURLOPT_NOSIGNAL, 1L);
+	/* With HTTP/2, a timeout ends only the stream, and a dead connection is used again. */
+	(void)libcurl.setopt(u->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	/* A machine that resets closes no connection, and a request may wait without a limit. */
 	(void)libcurl.setopt(u->easy, CURLOPT_TCP_KEEPALIVE, 1L);
 	(void)libcurl.setopt(u->easy, CURLOPT_TCP_KEEPIDLE, KEEPALIVE_S);
@@ -189,7 +259,8 @@ static void set_options(struct url_transport *u, struct curl_slist *headers)
 	(void)libcurl.setopt(u->easy, CURLOPT_HTTPHEADER, headers);
 	(void)libcurl.setopt(u->easy, CURLOPT_SOCKOPTFUNCTION, on_socket);
 	(void)libcurl.setopt(u->easy, CURLOPT_SOCKOPTDATA, u);
-	(void)libcurl.setopt(u->easy, CURLOPT_TIMEOUT_MS, (long)t->limit_ms);
+	(void)libcurl.setopt(u->easy, CURLOPT_OPENSOCKETFUNCTION, on_address);
+	(void)libcurl.setopt(u->easy, CURLOPT_OPENSOCKETDATA, u);
 	(void)libcurl.setopt(u->easy, CURLOPT_NOBODY, (long)t->head_only);
 	(void)libcurl.setopt(u->easy, CURLOPT_WRITEFUNCTION, on_data);
 	(void)libcurl.setopt(u->easy, CURLOPT_WRITEDATA, u);
@@ -237,6 +308,41 @@ static void note_address(const struct url_transport *u)
 	}
 }
 
+static CURLcode try_once(struct url_transport *u, uint64_t began_ms, bool may_stall)
+{
+	const uint64_t limit_ms = u->transfer->limit_ms;
+	const uint64_t spent_ms = now_ms() - began_ms;
+	CURLcode code;
+
+	if (limit_ms != 0) {
+		(void)libcurl.setopt(u->easy, CURLOPT_TIMEOUT_MS,
+			(long)(limit_ms - MIN(spent_ms, limit_ms - 1)));
+	}
+	u->attempt = (struct attempt){.may_stall = may_stall};
+	code = libcurl.perform(u->easy);
+	if (code == CURLE_OPERATION_TIMEDOUT || code == CURLE_ABORTED_BY_CALLBACK) {
+		u->silent = u->tried;
+	} else if (code != CURLE_OK) {
+		u->silent.n = 0;
+	}
+	return code;
+}
+
+/* Another attempt follows only if nothing has been sent. */
+static CURLcode try_addresses(struct url_transport *u)
+{
+	const uint64_t began_ms = now_ms();
+	CURLcode code = try_once(u, began_ms, true);
+
+	if (code == CURLE_ABORTED_BY_CALLBACK && u->attempt.stalled && !has_sent(u->easy)) {
+		code = try_once(u, began_ms, false);
+	}
+	if (code == CURLE_COULDNT_CONNECT && u->attempt.skipped && !has_sent(u->easy)) {
+		code = try_once(u, began_ms, false);
+	}
+	return code;
+}
+
 static int perform(struct transport *self, struct transfer *t)
 {
 	struct url_transport *u = CONTAINER_OF(self, struct url_transport, transport);
@@ -247,7 +353,7 @@ static int perform(struct transport *self, struct transfer *t)
 	u->transfer = t;
 	set_options(u, headers);
 	(void)libcurl.setopt(u->easy, CURLOPT_CONNECT_TO, target);
-	code = libcurl.perform(u->easy);
+	code = try_addresses(u);
 	restore_signals(u);
 	note_status(u);
 	note_address(u);

@@ -41,6 +41,16 @@ start_name_server() { # DELAY
 	wait_until 10 test -e listens
 }
 
+set_hosts() { # LINE...
+	printf '%s\n' "$@" >hosts
+	mount --bind hosts /etc/hosts
+}
+
+certify() { # ALTERNATIVE-NAME
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=test -addext "subjectAltName=$1" \
+		-keyout tls.key -out tls.pem
+}
+
 has_no_connection() { [ -z "$(ss -Htn 'sport = 7401')" ]; }
 
 watch_and_events_notice_a_reset() {
@@ -93,6 +103,67 @@ a_command_outlasts_its_lease_without_the_name_server() {
 	stop_node
 }
 
+a_command_outlasts_its_lease_while_lookups_fail() {
+	local ttl=$((4 + SLOW))
+	in_new_dir
+	start_node
+	set_hosts "127.0.0.1 gone.test"
+	coordctl --url http://gone.test:7401 lock run --ttl ${ttl}s job -- sh -c ": >hosts && sleep $ttl"
+	ctl lock run -n job -- true
+	umount /etc/hosts
+	stop_node
+}
+
+a_silent_address_of_a_host_is_passed_over() {
+	local ttl=$((7 + SLOW)) url=http://two.test:7401
+	iptables -A INPUT -d 127.0.0.2 -j DROP || skip "no iptables"
+	in_new_dir
+	start_node --http 127.0.0.3:7401
+	set_hosts "127.0.0.2 two.test" "127.0.0.3 two.test"
+	local -x RESOLV_MULTI=on
+	coordctl --url $url queue list
+	coordctl --url $url lock run --ttl ${ttl}s job -- sleep $ttl
+	umount /etc/hosts
+	iptables -F INPUT
+	stop_node
+}
+
+# Over HTTP/2, libcurl would keep a connection on which a request has timed out.
+a_proxy_is_offered_only_http_1() {
+	in_new_dir
+	certify IP:127.0.0.1
+	stdbuf -oL openssl s_server -accept 127.0.0.1:7403 -cert tls.pem -key tls.key -alpn h2,http/1.1 -www >proxy.log &
+	process[proxy]=$!
+	wait_until 10 grep ACCEPT proxy.log
+	expect_status 125 coordctl --url https://127.0.0.1:7403 --ca tls.pem status
+	wait_until 10 grep 'advertised by the client: http/1.1$' proxy.log
+	drop proxy
+}
+
+# The name has a final dot, which the certificate lacks. Redis may be silent for 4 s after the lookup.
+a_slow_lookup_is_not_taken_for_a_frozen_redis() {
+	local began
+	command -v redis-server >/dev/null || skip "no redis-server"
+	in_new_dir
+	certify DNS:redis.test
+	start_name_server 3
+	redis-server --bind 127.0.0.1 --port 0 --tls-port 7404 --tls-cert-file tls.pem --tls-key-file tls.key \
+		--tls-auth-clients no --save '' >redis.log &
+	process[redis]=$!
+	wait_until 20 grep 'Ready to accept' redis.log
+	kill -STOP "${process[redis]}"
+	began=$SECONDS
+	start_node --store rediss://redis.test.:7404 --store-ca "$PWD/tls.pem"
+	wait_until 20 grep 'store.unreached .*does not answer' node.log
+	echo 0 >delay
+	kill -CONT "${process[redis]}"
+	((SECONDS - began >= 7)) || fail "the lookup has counted as silence"
+	wait_until 20 grep store.up node.log
+	stop_node
+	drop redis
+	drop names
+}
+
 # The message needs 6 s, and Redis may be silent for 4 s.
 a_slow_link_is_not_taken_for_a_frozen_redis() {
 	command -v redis-server >/dev/null || skip "no redis-server"
@@ -117,4 +188,8 @@ run_cases \
 	watch_and_events_notice_a_reset \
 	the_second_url_is_used_although_it_is_slow \
 	a_command_outlasts_its_lease_without_the_name_server \
+	a_command_outlasts_its_lease_while_lookups_fail \
+	a_silent_address_of_a_host_is_passed_over \
+	a_proxy_is_offered_only_http_1 \
+	a_slow_lookup_is_not_taken_for_a_frozen_redis \
 	a_slow_link_is_not_taken_for_a_frozen_redis
