@@ -276,10 +276,11 @@ static inline bool cached_handle_reads(const struct cached_handle *h)
 	return !h->write_only && !h->executes;
 }
 
-/* Does a call on it use the kernel's size without asking for it? */
+/* Does a call on it use the kernel's size without asking for it? Any writer can append, by
+ * RWF_APPEND. */
 static inline bool cached_handle_uses_size(const struct cached_handle *h)
 {
-	return cached_handle_reads(h) || h->appends;
+	return cached_handle_reads(h) || h->writes;
 }
 
 static inline bool cached_handle_executes(const struct cached_handle *h)

@@ -66,7 +66,7 @@ static void read_files(struct grantee *who)
 static bool has_open(const struct task_files *files, const struct cached_inode *c)
 {
 	for (size_t i = 0; i < files->n; i++) {
-		if (files->all[i].ino == c->inode.st_ino && files->all[i].reads_or_appends) {
+		if (files->inos[i] == c->inode.st_ino) {
 			return true;
 		}
 	}

@@ -44,7 +44,7 @@ static size_t lock_files(const struct reader *r, const struct lock_handle *lock)
 
 	lock_handle_inos(r->op->fs, lock, inos);
 	for (size_t i = 0; i < r->files.n; i++) {
-		const uint64_t ino = r->files.all[i].ino;
+		const uint64_t ino = r->files.inos[i];
 
 		n += ino == inos[0] || (inos[1] != 0 && ino == inos[1]);
 	}

@@ -130,9 +130,7 @@ void task_files_of(uint32_t tid, struct task_files *ret_files)
 			continue;
 		}
 		if (ret_files->n < TASK_FILES_MAX && proc_read_file(tid, entry->d_name, &file)) {
-			ret_files->all[ret_files->n++] = (struct task_file){.ino = file.ino,
-				.reads_or_appends =
-					(file.flags & (O_ACCMODE | O_APPEND)) != O_WRONLY};
+			ret_files->inos[ret_files->n++] = file.ino;
 		} else { /* unless another thread has just closed the descriptor */
 			ret_files->is_complete = faccessat(dirfd(fds), entry->d_name, F_OK,
 							 AT_SYMLINK_NOFOLLOW) < 0 &&

@@ -96,13 +96,8 @@ bool task_ancestor_has_open(uint32_t tid, const char *dir, const char *name);
 
 #define TASK_FILES_MAX 1024 /* as many as a process may usually have */
 
-struct task_file {
-	uint64_t ino;
-	bool reads_or_appends;
-};
-
 struct task_files {
-	struct task_file all[TASK_FILES_MAX];
+	uint64_t inos[TASK_FILES_MAX];
 	size_t n;
 	bool is_complete; /* false: there are more, or /proc does not show all */
 };

@@ -167,7 +167,19 @@ def under_a_lock_an_append_ends_at_the_true_end():
                     fcntl.flock(f, fcntl.LOCK_UN)
 
 
+def a_holder_appends_with_a_flag_of_the_call():
+    for flags, locks_value in itertools.product((os.O_WRONLY, os.O_RDWR), (True, False)):
+        v = Value(b"old,")
+        with open(os.open(v.here, flags), "wb") as log, open(v.lock, "ab") as lock:
+            v.write(b"theirs,", "ab")
+            fcntl.flock(log if locks_value else lock, fcntl.LOCK_EX)
+            os.pwritev(log.fileno(), [b"ours"], 0, os.RWF_APPEND)
+        with v.open() as f:
+            assert f.read() == b"old,theirs,ours", (flags, locks_value)
+
+
 for case in (
+    a_holder_appends_with_a_flag_of_the_call,
     a_write_in_place_is_never_hidden,
     a_reader_finishes_a_version_that_is_rewritten_with_the_same_size,
     a_rewrite_on_the_readers_node_is_seen_at_once,

@@ -215,7 +215,7 @@ static void a_list_of_files_is_complete_only_if_all_is_seen(void **state)
 	task_files_of((uint32_t)getpid(), &files);
 	assert_true(files.is_complete);
 	for (size_t i = 0; i < files.n; i++) {
-		found += files.all[i].ino == st.st_ino;
+		found += files.inos[i] == st.st_ino;
 	}
 	assert_int_equal(found, 2);
 	assert_int_equal(close(fds[0]) | close(fds[1]), 0);
