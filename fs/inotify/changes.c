@@ -136,9 +136,11 @@ void changes_repeat(struct inotify *in, const struct core_change *change)
 	}
 	if (change->kind == CORE_CHANGE_RENAMED || change->kind == CORE_CHANGE_EXCHANGED) {
 		inotify_note_rename(in, at->file);
+		add_unnamed(in, CALL_RENAME, at, false, since);
 	}
 	if (change->kind == CORE_CHANGE_EXCHANGED) {
 		inotify_note_rename(in, to->file);
+		add_unnamed(in, CALL_RENAME, to, false, since);
 	}
 	if (!is_raised(in, change)) {
 		add_calls(in, change, since);

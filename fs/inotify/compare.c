@@ -67,6 +67,7 @@ static void add_placed(struct inotify *in, const struct core_stored *s, uint64_t
 	}
 	add_arrival(in, s, since);
 	inotify_note_rename(in, s->file);
+	add_unnamed(in, CALL_RENAME, s, false, since);
 	if (has_left) {
 		append(in, (struct call){.op = CALL_RENAME,
 				   .since = since,

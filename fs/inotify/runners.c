@@ -179,6 +179,8 @@ void runners_begin(struct inotify *in, struct scheduled *call)
 	}
 	r->order.op = call->is.op;
 	r->order.directory = call->is.directory;
+	r->order.drops_target =
+		call_is_private(&call->is.names[0]) && call_is_private(&call->is.names[1]);
 	place_name(r, &call->is, 0);
 	place_name(r, &call->is, 1);
 	r->call = call;

@@ -105,6 +105,19 @@ static int raise_modify(int dir, const char *name)
 	return fd < 0 ? -1 : fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, 1);
 }
 
+/* Newer kernels raise no IN_DELETE_SELF while the inode has another entry. A lookup drops the entry
+ * of the target, because the answer is that the name is free. */
+static int raise_move(const struct worker_order *o, const int dirs[2])
+{
+	const int rc = renameat2(dirs[0], o->names[0], dirs[1], o->names[1],
+		o->op == CALL_EXCHANGE ? RENAME_EXCHANGE : 0);
+
+	if (rc == 0 && o->drops_target) {
+		(void)open_inside(dirs[1], o->names[1], O_PATH | O_NOFOLLOW); /* ENOENT */
+	}
+	return rc;
+}
+
 static int call(const struct worker_order *o, const int dirs[2])
 {
 	switch (o->op) {
@@ -119,8 +132,7 @@ static int call(const struct worker_order *o, const int dirs[2])
 		return unlinkat(dirs[0], o->names[0], o->directory ? AT_REMOVEDIR : 0);
 	case CALL_RENAME:
 	case CALL_EXCHANGE:
-		return renameat2(dirs[0], o->names[0], dirs[1], o->names[1],
-			o->op == CALL_EXCHANGE ? RENAME_EXCHANGE : 0);
+		return raise_move(o, dirs);
 	}
 	return 0;
 }

@@ -21,6 +21,7 @@
 struct worker_order {
 	enum call_op op;
 	bool directory;
+	bool drops_target;      /* after a rename, the kernel is to forget the second name */
 	char private_name[32];  /* of the private directory, in the root of the mount: a secret */
 	char dirs[2][PATH_MAX]; /* from the root of the mount; empty: the private directory */
 	char names[2][NAME_MAX + 1];

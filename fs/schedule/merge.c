@@ -48,6 +48,9 @@ static enum name_step step_of(const struct call *c)
 	case CALL_REMOVE:
 		return STEP_GOES;
 	case CALL_RENAME:
+		if (call_is_private(&c->names[call_side(c)])) {
+			return STEP_MOVES;
+		}
 		return call_side(c) == 0 ? STEP_GOES : STEP_COMES;
 	}
 	UNREACHABLE();

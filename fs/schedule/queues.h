@@ -27,6 +27,7 @@ enum name_step {
 	STEP_GOES,
 	STEP_COMES,
 	STEP_WRITE,
+	STEP_MOVES, /* within the private directory, for IN_MOVE_SELF */
 	STEP_ATTRIB,
 	STEPS_
 };

@@ -198,6 +198,13 @@ def a_watch_outlasts_a_reader_of_an_old_version():
     for mount in (HERE, THERE):
         put(f"{mount}/d/f", mount)
         assert "f MODIFY" in watch.rest("d", f"{THERE}/d")
+        put(f"{THERE}/d/other", "other")
+        swaps = ("f", "other", RENAME_EXCHANGE)
+        for old, new, flags in ("f", "g", 0), ("g", "f", 0), swaps, swaps:
+            paths = [f"{mount}/d/{name}".encode() for name in (old, new)]
+            assert LIBC.renameat2(0, paths[0], 0, paths[1], flags) == 0, ctypes.get_errno()
+            got = [event for event in watch.rest("d", f"{THERE}/d") if event.startswith("f ")]
+            assert got == ["f MOVE_SELF"], (mount, old, new, got)
     os.unlink(f"{THERE}/d/f")
     watch.take("f DELETE_SELF")
 

@@ -267,6 +267,22 @@ static void an_exchange_with_an_unwatched_name_hides_no_removal(void **state)
 	assert_true(schedule_is_empty(&f->s));
 }
 
+static void a_private_rename_hides_no_other_call_of_its_inode(void **state)
+{
+	struct fixture *f = *state;
+	const struct call_name n = {.dir = QUIET, .type = S_IFREG, .file = 7, .inode = 8};
+
+	add(f, (struct call){.op = CALL_WRITE, .names = {n}});
+	add(f, (struct call){.op = CALL_RENAME, .names = {n}});
+	add(f, (struct call){.op = CALL_RENAME, .names = {n}});
+	expect(f, CALL_WRITE, "", "");
+	expect(f, CALL_RENAME, "", "");
+	assert_null(begin(f));
+	add(f, (struct call){.op = CALL_RENAME, .names = {n}});
+	add(f, (struct call){.op = CALL_REMOVE, .names = {n}});
+	expect(f, CALL_REMOVE, "", "");
+}
+
 static void a_busy_directory_delays_a_quiet_one_by_one_turn(void **state)
 {
 	struct fixture *f = *state;
@@ -703,6 +719,7 @@ int main(void)
 		schedule_test(no_call_is_kept_for_long_although_the_flood_goes_on),
 		schedule_test(a_value_that_is_replaced_all_the_time_keeps_its_place),
 		schedule_test(an_exchange_with_an_unwatched_name_hides_no_removal),
+		schedule_test(a_private_rename_hides_no_other_call_of_its_inode),
 		schedule_test(a_busy_directory_delays_a_quiet_one_by_one_turn),
 		schedule_test(a_rename_waits_for_a_blocked_directory_only_for_a_while),
 		schedule_test(a_directory_goes_after_the_events_of_its_entries),
