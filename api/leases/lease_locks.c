@@ -19,7 +19,6 @@ struct acquiring {
 	bool keep_place;
 	bool if_waiting;
 	bool is_slot;
-	bool has_time; /* the request waits, and its timeout has not passed */
 	struct due timeout;
 };
 
@@ -55,10 +54,6 @@ static void on_acquired(
 
 	if (st == ST_OK) {
 		answer_grant(q, l, lock);
-	} else if (st == ST_BUSY && q->has_time) {
-		api_refuse(q->request, MHD_HTTP_CONFLICT, "not_held",
-			"this lease no longer waits for the lock: the lock was released for it, "
-			"or its token has lost the right to the lock");
 	} else if (st == ST_BUSY) {
 		api_answer_flag(q->request, "granted", false);
 	} else if (st == ST_NOT_FOUND && q->if_waiting) {
@@ -78,7 +73,6 @@ static void on_timeout(struct due *d)
 {
 	struct acquiring *q = CONTAINER_OF(d, struct acquiring, timeout);
 
-	q->has_time = false;
 	q->api->o.begin(q->api->o.ctx);
 	core_lease_give_up(q->api->o.core, q->op, q->keep_place);
 }
@@ -121,8 +115,7 @@ void api_lease_acquire(struct api *a, struct http_request *r, const struct field
 		.request = r,
 		.keep_place = fields_value(f, "keep_place"),
 		.if_waiting = fields_value(f, "if_waiting"),
-		.is_slot = want.max > 0,
-		.has_time = request.wait};
+		.is_slot = want.max > 0};
 	http_repeatable(r);
 	http_wait(r, on_client_gone, q);
 	if (q->if_waiting) {

@@ -138,18 +138,6 @@ a_held_value_loses_its_former_ttl() {
 	answers 200 .done leased 1 /lease/end beat
 }
 
-a_wait_that_is_removed_is_no_timeout() {
-	local waiter
-	answers 200 .granted take 1 removed r1
-	answers 409 '.error == "not_held"' take 2 removed r2 "$LONG" &
-	waiter=$!
-	wait_until 10 waiters_are 1 removed 1
-	answers 200 .released give 3 removed r2
-	wait $waiter
-	answers 200 .done leased 1 /lease/end r1
-	answers 200 .done leased 1 /lease/end r2
-}
-
 a_lease_gets_one_slot() {
 	local waiter
 	answers 200 '.lock_id == "pool.1"' take 1 pool s1 '"max":2'
@@ -273,7 +261,6 @@ run_cases \
 	a_lease_waits_among_programs_and_keeps_its_place \
 	a_closed_connection_gives_up_the_place \
 	a_held_value_loses_its_former_ttl \
-	a_wait_that_is_removed_is_no_timeout \
 	a_lease_gets_one_slot \
 	a_stalled_node_drops_abandoned_requests \
 	a_lease_ends_when_it_is_not_renewed \
