@@ -1,8 +1,8 @@
 /*
  * lease_review.c - takes from the leases of the cluster what an edit of the token file has revoked.
  *
- * Each node has its own file, and another node's may be newer and allow more, or for longer. So a
- * node takes only what its former file allowed and its present one does not, and ignores `expires`.
+ * Each node has its own file, and another node's may be newer and allow more. So a node takes only
+ * what its former file allowed and its present one does not, and the leases of expired tokens.
  * At the start the former file is unknown: it counts as having allowed the leases whose last
  * request in the log came through this node.
  */
@@ -74,6 +74,7 @@ struct review {
 	const struct core_lease *lease;
 	bool served_here;
 	bool found;
+	const struct core_token *expired; /* borrowed: the last one that had a lease */
 };
 
 static void review_lock(void *arg, const struct core_lease_lock *lock)
@@ -97,9 +98,17 @@ static void review_lease(void *arg, const struct core_lease *l)
 {
 	struct review *v = arg;
 	struct api *a = v->api;
+	const struct core_token *t =
+		core_tokens_search(a->credentials.tokens, a->credentials.n_tokens, l->bearer);
+	const bool has_expired = t != NULL && core_token_of_bearer(a->o.core, t->id) == NULL;
 
+	if (has_expired && v->expired != t) {
+		v->expired = t;
+		TRACE(&a->o.trace, TRACE_WARN, "api.token_expired", "name=%s effect=\"%s\"",
+			t->name, "its leases end, and their locks are released");
+	}
 	v->served_here = l->node == v->node;
-	if (is_revoked(a, l->bearer, v->served_here, NULL)) {
+	if (has_expired || is_revoked(a, l->bearer, v->served_here, NULL)) {
 		v->found = true;
 		(void)core_lease_end(a->o.core, &(struct core_lease_ref){.bearer = l->bearer},
 			l->serial, on_done, NULL);

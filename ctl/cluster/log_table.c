@@ -34,6 +34,11 @@ const struct log_row log_rows[] = {
 		"the file DIR/pushes, which remembers the ids of pushes, cannot be used. A push "
 		"that is repeated after a restart of this node may be in its queue twice",
 		"check the disk of --dir for room and permissions, and restart coordd"},
+	{"api.token_expired", "warning",
+		"by this node's file, a token of the HTTP API has expired while it had leases. "
+		"They "
+		"end on all nodes, also if another node's file has a later time",
+		"check that their holders have stopped. Prolong a token in the files of all nodes"},
 	{"api.token_renamed", "warning",
 		"a token of the HTTP API has another name now. Leases belong to the name, so the "
 		"token cannot renew or release those that it had",

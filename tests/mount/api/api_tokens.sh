@@ -231,22 +231,21 @@ ephemeral_values_end_with_their_token() {
 	asks 200 keeper /cache/renew '{"key":"keeper","client_id":"c"}'
 }
 
-an_expired_token_keeps_only_its_leases_of_the_cluster() {
+an_expired_token_is_like_a_removed_one() {
 	use_tokens "work brief expires=$((EPOCHSECONDS + 600))"
 	take_both brief brief
 	jq -e '.lease <= 600' "$work/answer"
 	take_lock brief brief | jq -e '.lease <= 600'
 	touch "$(queue 1 none)"
 	begin pop brief /queue/pop '{"queue_name":"none","timeout":3600}'
-	take_leased brief outlasts | jq -e '.lease <= 600'
+	take_leased brief leased | jq -e '.lease <= 600'
 	use_tokens "work brief expires=$((EPOCHSECONDS + 4))"
 	ends_with pop 401
 	grep 'has expired' "$work/pop"
 	has_lost_both brief
 	asks 401 brief /version '' 'has expired'
-	expect_status 1 flock -n "$(lock 1 outlasts)" true
-	use_tokens
-	flock -w $((10 * SLOW)) "$(lock 1 outlasts)" true
+	flock -w $((10 * SLOW)) "$(lock 1 leased)" true
+	wait_until 5 grep api.token_expired "$cluster/node1/coordd.log"
 }
 
 take_leased() { asks 200 "$1" /lock/acquire "{\"lock_id\":\"$2\",\"lease_id\":\"one\",\"ttl\":\"3d\"}" "${3:-\"granted\":true}"; } # WHO NAME [TEXT]
@@ -324,7 +323,6 @@ a_node_takes_only_what_an_edit_of_its_own_file_revokes() {
 	asks 403 wide /lock/renew '{"lease_id":"one"}' lock:locks/y-1
 	ctl restart
 	keeps_all_under "work wide lock:locks/x-1"
-	keeps_all_under "work wide expires=$((EPOCHSECONDS - 60))"
 	keeps_all_under "work wide"
 	use_tokens "work wide lock:locks/x-1"
 	flock -w $((10 * SLOW)) "$(lock 1 y-1)" true
@@ -469,5 +467,5 @@ run_cases \
 	a_new_name_is_reported_and_the_former_can_be_given_back \
 	a_node_takes_only_what_an_edit_of_its_own_file_revokes \
 	a_start_takes_what_was_revoked_meanwhile \
-	an_expired_token_keeps_only_its_leases_of_the_cluster \
+	an_expired_token_is_like_a_removed_one \
 	a_token_has_a_quota_and_a_longest_ttl
