@@ -278,14 +278,14 @@ the_crontab_of_the_cluster_runs_and_tells_of_a_failure() {
 	wait_until 20 eval 'run_said 2 cron.md "coordctl cron log backup" | grep " done$"'
 	at "$(sed -n '1s/^n\(.\) -Z 6 shop$/\1/p' "$shared/pg_dump")" sh -c 'zcat /srv/backup/shop-????-??-??.gz | grep -x dump'
 	at 1 coordctl cron run report
-	wait_until 20 jq -e -s '.[0] | .job == "report" and .reason == "failed"' "$shared/webhook"
+	wait_until 20 jq -e -s '.[0] | .job == "shop/report" and .reason == "failed"' "$shared/webhook"
 	for i in 1 2 3; do
 		at "$i" rm /usr/local/bin/curl
 		at "$i" sed -i '/^CRON_NOTIFY=body=/,$d' /etc/cron.coordfs/root
 	done
 	touch "$shared/no-orders"
 	on_the_stroke Europe/Berlin 09:15 restart_cluster_cron
-	wait_until 90 grep -e '-s cron job fetch-orders-.*: failed ops@example.com' "$shared/mail"
+	wait_until 90 grep -e '-s cron job shop/fetch-orders-.*: failed ops@example.com' "$shared/mail"
 	rm "$shared/no-orders"
 }
 
