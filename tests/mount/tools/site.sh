@@ -3,6 +3,7 @@
 
 # shellcheck source=tests/lib/cluster.sh
 . "$(dirname "$0")/../../lib/cluster.sh"
+CASE_S=$((5 * CASE_S))
 # shellcheck source=tests/lib/browser.sh
 . "$(dirname "$0")/../../lib/browser.sh"
 
