@@ -87,8 +87,12 @@ deps_install gcc-aarch64-linux-gnu qemu-system-arm qemu-user mmdebstrap kmod bus
 mkdir -p "$build"
 [ -d "$root" ] || make_root
 [ -f "$build/build.ninja" ] || configure
-ninja -C "$build"
+if [ $# = 0 ]; then
+	ninja -C "$build" -t targets rule c_LINKER | grep ^tests/mount/ | xargs ninja -C "$build" coordd coordctl
+	set -- tests/run.sh mount "$TESTS"
+else
+	ninja -C "$build"
+fi
 [ -n "${COORDFS_KERNEL:-}" ] || [ -f "$build/arm64-16k.deb" ] || download_kernel "$build/arm64-16k.deb"
-[ $# != 0 ] || set -- tests/run.sh mount "$TESTS"
 COORDFS_BUILD=build-arm64 COORDFS_ROOT=$root COORDFS_KERNEL=${COORDFS_KERNEL:-$build/arm64-16k.deb} \
 	COORDFS_JOBS=${COORDFS_JOBS:-1} COORDFS_CASE_S=${COORDFS_CASE_S:-3600} tests/kernel/vm.sh "$@"
