@@ -32,7 +32,7 @@ trap 'exit 130' INT TERM
 download() {
 	local name
 
-	name=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && $2 ~ /^linux-image-/ { print $2; exit }')
+	name=$(apt-cache depends linux-image-amd64 | awk '$1 == "Depends:" && $2 ~ /^linux-image-/ && !n++ { print $2 }')
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download "${name:?apt does not know linux-image-amd64: run apt-get update}")
 }
 

@@ -22,7 +22,7 @@ download() {
 	mkdir -p "$work/lists/partial" "$work/apt/archives/partial"
 	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $source sid main" >"$work/apt/sid.list"
 	timeout 300 apt-get "${apt[@]}" update --error-on=any &&
-		name=$(apt-cache "${apt[@]:1}" depends libfuse3-dev | grep -o -m 1 'libfuse3-[0-9]\+') &&
+		name=$(apt-cache "${apt[@]:1}" depends libfuse3-dev | grep -o 'libfuse3-[0-9]\+' | sort -u) &&
 		timeout 300 apt-get "${apt[@]}" install -y --download-only --no-install-recommends "$name" || return
 	for package in "$work"/apt/archives/*.deb; do
 		dpkg-deb -x "$package" "$work/root" || return
