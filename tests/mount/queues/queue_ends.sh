@@ -91,6 +91,15 @@ a_closed_message_is_done_when_its_reader_opens_a_queue_again() {
 	wait_until 5 is_left again 2
 }
 
+# Checks J29.
+a_descriptor_holds_only_the_message_that_was_read_from_it() {
+	seq 2 >"$(queue 1 named)"
+	expect_status 1 bash -c 'exec <"$0"; job=$(head -n 1); exit 1' "$(queue 1 named)"
+	wait_until 5 is_left named "1 2"
+	expect_status 1 bash -c 'exec <"$0"; job=$(head -n 1 /dev/stdin); exit 1' "$(queue 1 named)"
+	wait_until 5 is_left named 2
+}
+
 a_closed_message_is_not_done_early_for_the_timeout_of_its_queue() {
 	ctl queue set --timeout 1s timed
 	echo job >"$(queue 1 timed)"
@@ -328,7 +337,7 @@ half_a_line_is_dropped_if_the_end_of_its_writer_is_unknown() {
 run_cases only_a_reader_that_takes_messages_sees_no_size tail_f_prints_every_message \
 	a_closed_message_is_done_after_five_seconds a_closed_message_is_done_when_its_reader_opens_a_queue_again \
 	a_closed_message_is_not_done_early_for_the_timeout_of_its_queue a_reader_is_watched_across_a_restart \
-	only_its_own_processes_decide_about_a_job \
+	a_descriptor_holds_only_the_message_that_was_read_from_it only_its_own_processes_decide_about_a_job \
 	a_slow_exit_is_seen_across_a_restart a_later_close_does_not_hide_a_failure \
 	a_failed_command_does_not_fail_a_worker_that_succeeds \
 	the_failure_of_a_reader_counts_whoever_closes_last a_reader_that_fails_after_a_burst_is_reported \
