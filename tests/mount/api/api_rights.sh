@@ -95,6 +95,7 @@ http_forbids_what_files_forbid() {
 	may yes POST /queue/finished '{"queue_name":"readable"}'
 	may no POST /queue/finished '{"queue_name":"private"}'
 	may yes POST /queue/results '{"queue_name":"readable","first_id":"1"}'
+	may yes POST /queue/results '{"queue_name":"inbox","first_id":"1"}'
 	may no POST /queue/results '{"queue_name":"private","first_id":"1"}'
 	may no POST /queue/peek '{"queue_name":"private","delayed":true}' 'cat queues/private@delayed'
 	may yes POST /queue/wait '{"queue_name":"private"}' # status/queues has these counts, too
