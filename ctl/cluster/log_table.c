@@ -339,6 +339,12 @@ const struct log_row log_rows[] = {
 		"that copies= names, if it names one. Use `coordctl queue run`, or read one "
 		"message at a time",
 		.see = "programs.md#programs-that-read-queues"},
+	{"queue.reopened", "warning",
+		"a reader has opened a queue through /dev/stdin or /dev/fd/N. The script's own "
+		"descriptor does not hold the job, so a later failure does not give it back",
+		"read from the descriptor, as `read <&3` does. Readers that share a bind mount of "
+		"one queue also cause this line, and lose nothing",
+		.see = "programs.md#programs-that-read-queues"},
 	{"raft.bad_message", "warning",
 		"a message of Raft from the node from= breaks the rules of the protocol, as fault= "
 		"says, and is dropped",

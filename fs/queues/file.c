@@ -17,6 +17,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <utlist.h>
 
 #include "common/guesses.h"
@@ -88,6 +89,22 @@ bool queue_handle_peeks(const struct queue_handle *h)
 	return peeks(h->fs, h->inode->key.view, h->walks, h->access);
 }
 
+/* A lookup returns no inode that is open, so this reader has come by a name such as /dev/stdin. */
+static void warn_if_reopened(const struct queue_handle *h)
+{
+	struct queue_inode *q = h->inode;
+	char name[TRACE_NAME_BYTES(QUEUE_FILE_NAME_MAX)];
+
+	if (q->handles == h || q->handles->access == O_WRONLY || q->reopen_logged) {
+		return;
+	}
+	q->reopen_logged = true;
+	TRACE(&h->fs->o.trace, TRACE_WARN, "queue.reopened", "queue=%s pid=%" PRIu32 " text=\"%s\"",
+		trace_name(name, q->name, q->name_len), task_process(h->opener),
+		"a job that is read by a name such as /dev/stdin is lost if the script fails "
+		"later");
+}
+
 static void answer_open(struct fs *fs, const struct catch_up_call *call)
 {
 	struct queue_inode *q = queue_inode_of(call->inode);
@@ -107,6 +124,7 @@ static void answer_open(struct fs *fs, const struct catch_up_call *call)
 		queue_peek_open(h);
 	} else if (h->access != O_WRONLY) {
 		queue_closers_reopen(fs, tid);
+		warn_if_reopened(h);
 	}
 	fi.fh = h->id;
 	fi.direct_io = 1;

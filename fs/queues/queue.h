@@ -101,6 +101,7 @@ struct queue_inode {
 	struct queue_handle *handles;    /* utlist; owned */
 	struct queue_inode *prev, *next; /* fs->queue_state->inodes */
 	bool free;                       /* in fs->queue_state->free_inodes: a lookup may find it */
+	bool reopen_logged;
 	uint32_t looker; /* the thread that looked it up and has not opened it; 0: none */
 	UT_hash_handle hh;
 	/* The queue's attributes as the kernel was last told. */

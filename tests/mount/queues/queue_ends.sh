@@ -96,8 +96,10 @@ a_descriptor_holds_only_the_message_that_was_read_from_it() {
 	seq 2 >"$(queue 1 named)"
 	expect_status 1 bash -c 'exec <"$0"; job=$(head -n 1); exit 1' "$(queue 1 named)"
 	wait_until 5 is_left named "1 2"
+	expect_failure grep queue.reopened "$LOG"
 	expect_status 1 bash -c 'exec <"$0"; job=$(head -n 1 /dev/stdin); exit 1' "$(queue 1 named)"
 	wait_until 5 is_left named 2
+	wait_until 5 grep "queue.reopened queue=.*named" "$LOG"
 }
 
 a_closed_message_is_not_done_early_for_the_timeout_of_its_queue() {
