@@ -194,31 +194,26 @@ static void on_renewed(
 struct checking {
 	struct api *api;
 	struct http_request *request;
-	uint64_t bearer; /* of the lease, if the request has the same; otherwise 0 */
 	bool refused;
 };
 
 static void check_lock(void *arg, const struct core_lease_lock *lock)
 {
 	struct checking *c = arg;
-	const enum verb verb = lock->shared ? VERB_SHARE : VERB_LOCK;
 
-	if (c->bearer == 0 ||
-		!api_lease_is_allowed(c->api, c->bearer, verb, FOLDER_LOCKS, lock->name)) {
-		c->refused = c->refused ||
-			     !api_rules_allow(c->api, c->request, verb, FOLDER_LOCKS, lock->name);
-	}
+	c->refused = c->refused ||
+		     !api_rules_allow(c->api, c->request, lock->shared ? VERB_SHARE : VERB_LOCK,
+			     FOLDER_LOCKS, lock->name);
 }
 
-/* A node renews only locks that its own token file allows. A lease passes to another token only if
- * that token itself allows them all. Refuses the request if it returns false. */
-static bool may_renew(struct api *a, struct http_request *r, const struct core_lease_ref *ref)
+/* A lease passes to the token that replaces its own, if that allows all its locks. Refuses the
+ * request if it returns false. */
+static bool may_take_over(struct api *a, struct http_request *r, const struct core_lease_ref *ref)
 {
 	struct checking c = {a, r};
 	struct core_lease l;
 
-	if (ref->bearer != 0 && core_lease_find(a->o.core, ref, &l)) {
-		c.bearer = l.bearer == ref->bearer ? l.bearer : 0;
+	if (core_lease_find(a->o.core, ref, &l) && l.bearer != ref->bearer) {
 		core_lease_locks(a->o.core, l.serial, check_lock, &c);
 	}
 	return !c.refused;
@@ -252,7 +247,7 @@ void api_lease_renew(struct api *a, struct http_request *r, const struct fields 
 	uint64_t id_hash;
 
 	api_lease_ref(a, r, f, &ref);
-	if (!may_renew(a, r, &ref)) {
+	if (!may_take_over(a, r, &ref)) {
 		return;
 	}
 	q = xmalloc(sizeof *q);

@@ -320,7 +320,7 @@ a_node_takes_only_what_an_edit_of_its_own_file_revokes() {
 	ask_other wide /lock/acquire '{"lock_id":"y-1","lease_id":"one","ttl":3600}' | grep '"granted":true'
 	ask_other wide /cache/hold '{"key":"y-1","lease_id":"one","value":"up"}'
 	keeps_all_under "work wide lock:locks/x-"
-	asks 403 wide /lock/renew '{"lease_id":"one"}' lock:locks/y-1
+	asks 200 wide /lock/renew '{"lease_id":"one"}' '"lock_id":"y-1"'
 	ctl restart
 	keeps_all_under "work wide lock:locks/x-1"
 	keeps_all_under "work wide"
