@@ -40,12 +40,13 @@ static bool file_allows(const struct credentials *c, uint64_t bearer, const stru
 	return false;
 }
 
-/* `served_here`: the lease's last request in the log came through this node. */
-static bool is_revoked(
+/* The present file counts too, for its expired tokens. `served_here`: the lease's last request in
+ * the log came through this node. */
+static bool was_allowed(
 	const struct api *a, uint64_t bearer, bool served_here, const struct access *need)
 {
-	if (bearer == 0 || file_allows(&a->credentials, bearer, need)) {
-		return false;
+	if (file_allows(&a->credentials, bearer, need)) {
+		return true;
 	}
 	for (const struct former_file *f = a->former_files; f != NULL; f = f->next) {
 		if (file_allows(&f->credentials, bearer, need)) {
@@ -59,7 +60,8 @@ static bool may_not_take(void *api, uint64_t bearer, struct core_name queue)
 {
 	struct access need;
 
-	return is_revoked(api, bearer, true, access_set(&need, VERB_TAKE, FOLDER_QUEUES, queue));
+	return !api_lease_is_allowed(api, bearer, VERB_TAKE, FOLDER_QUEUES, queue) &&
+	       was_allowed(api, bearer, true, access_set(&need, VERB_TAKE, FOLDER_QUEUES, queue));
 }
 
 /* A review is repeated until it finds nothing to do, so the result does not matter. */
@@ -81,10 +83,12 @@ static void review_lock(void *arg, const struct core_lease_lock *lock)
 {
 	struct review *v = arg;
 	struct api *a = v->api;
+	const enum verb verb = lock->shared ? VERB_SHARE : VERB_LOCK;
 	struct access need;
 
-	(void)access_set(&need, lock->shared ? VERB_SHARE : VERB_LOCK, FOLDER_LOCKS, lock->name);
-	if (is_revoked(a, v->lease->bearer, v->served_here, &need)) {
+	if (!api_lease_is_allowed(a, v->lease->bearer, verb, FOLDER_LOCKS, lock->name) &&
+		was_allowed(a, v->lease->bearer, v->served_here,
+			access_set(&need, verb, FOLDER_LOCKS, lock->name))) {
 		v->found = true;
 		(void)core_lease_unlock(a->o.core, &(struct core_lease_ref){0},
 			&(struct core_lease_release){.name = lock->name,
@@ -102,13 +106,17 @@ static void review_lease(void *arg, const struct core_lease *l)
 		core_tokens_search(a->credentials.tokens, a->credentials.n_tokens, l->bearer);
 	const bool has_expired = t != NULL && core_token_of_bearer(a->o.core, t->id) == NULL;
 
+	if (l->bearer == 0) {
+		return;
+	}
 	if (has_expired && v->expired != t) {
 		v->expired = t;
 		TRACE(&a->o.trace, TRACE_WARN, "api.token_expired", "name=%s effect=\"%s\"",
 			t->name, "its leases end, and their locks are released");
 	}
 	v->served_here = l->node == v->node;
-	if (has_expired || is_revoked(a, l->bearer, v->served_here, NULL)) {
+	if (has_expired || (!file_allows(&a->credentials, l->bearer, NULL) &&
+				   was_allowed(a, l->bearer, v->served_here, NULL))) {
 		v->found = true;
 		(void)core_lease_end(a->o.core, &(struct core_lease_ref){.bearer = l->bearer},
 			l->serial, on_done, NULL);

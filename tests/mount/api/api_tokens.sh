@@ -291,6 +291,12 @@ tokens_of_one_name_keep_what_any_of_them_allows() {
 	use_tokens "$build lock:locks/more-"
 	has_lost_both dep-1
 	wait_until 10 [ ! -e "$(mnt 1)/cache/dep-1" ]
+	use_tokens "$deploy" "$build"
+	take_leased deploy dep-2
+	take_leased build bld-2
+	use_tokens "$deploy expires=$((EPOCHSECONDS - 60))" "$build"
+	flock -w $((10 * SLOW)) "$(lock 1 dep-2)" true
+	asks 200 build /lock/release '{"lock_id":"bld-2","lease_id":"one"}'
 	asks 200 build /lock/release '{"lock_id":"bld-1","lease_id":"one"}'
 }
 
