@@ -335,9 +335,11 @@ static CURLcode try_addresses(struct url_transport *u)
 	CURLcode code = try_once(u, began_ms, true);
 
 	if (code == CURLE_ABORTED_BY_CALLBACK && u->attempt.stalled && !has_sent(u->easy)) {
-		code = try_once(u, began_ms, false);
+		code = try_once(u, began_ms, true);
 	}
-	if (code == CURLE_COULDNT_CONNECT && u->attempt.skipped && !has_sent(u->easy)) {
+	if ((u->attempt.stalled || (code == CURLE_COULDNT_CONNECT && u->attempt.skipped)) &&
+		code != CURLE_OK && !has_sent(u->easy)) {
+		u->silent.n = 0;
 		code = try_once(u, began_ms, false);
 	}
 	return code;
