@@ -52,6 +52,28 @@ only_the_exclusive_holder_writes() {
 	exec 9>&-
 }
 
+# A script that tries the lock opens it in the same way as `: >NAME` does.
+the_holder_empties_its_value_with_truncate() {
+	exec 9>"$(lock 1 emptied)"
+	flock 9
+	echo kept >&9
+	expect_status 1 flock -n 8 8>"$(lock 1 emptied)"
+	reads 2 emptied kept
+	truncate -s 0 "$(lock 1 emptied)"
+	reads 2 emptied ""
+	exec 9>&-
+}
+
+an_orphan_writes_through_the_descriptor() {
+	(
+		exec 9>"$(lock 1 orphan)"
+		flock 9
+		(wait_until 10 test -e "$work/orphaned" && echo daemon >&9 && cat "$(lock 2 orphan)" >"$work/orphaned") &
+	)
+	touch "$work/orphaned"
+	wait_until 10 grep -qx daemon "$work/orphaned"
+}
+
 a_value_has_four_kibibytes() {
 	exec 9>"$(lock 1 big)"
 	flock 9
@@ -130,6 +152,8 @@ run_cases \
 	the_holder_writes_a_value_and_everyone_reads_it \
 	opening_with_truncation_changes_nothing \
 	only_the_exclusive_holder_writes \
+	the_holder_empties_its_value_with_truncate \
+	an_orphan_writes_through_the_descriptor \
 	a_value_has_four_kibibytes \
 	the_value_goes_when_the_lock_becomes_free \
 	the_mode_says_who_holds \
