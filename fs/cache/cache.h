@@ -85,6 +85,7 @@ struct cached_file {
 /* The last moment at which a version was known to be the present one. Later locks count as new. */
 struct cached_moment {
 	uint64_t grant; /* holders_last_grant() */
+	uint64_t token; /* holders_last_token() */
 	uint32_t tid;   /* the thread that got the version */
 };
 

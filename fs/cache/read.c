@@ -11,6 +11,7 @@
 
 void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_info *info)
 {
+	const struct holders *holders = h->inode->fs->o.holders;
 	bool unsaved = h->pages && h->seen != NULL && h->seen != info->data;
 
 	if (h->seen != info->data) {
@@ -20,7 +21,8 @@ void cached_sees(struct cached_handle *h, uint32_t tid, const struct core_cache_
 	h->seen_version = info->version;
 	h->seen_attr = info->attr;
 	h->seen_attr.generation = cached_generation(h->inode->of, info);
-	h->seen_at = (struct cached_moment){holders_last_grant(h->inode->fs->o.holders), tid};
+	h->seen_at = (struct cached_moment){
+		holders_last_grant(holders), holders_last_token(holders), tid};
 	if (unsaved) { /* no request may follow */
 		cached_save(h->inode->fs, &h->inode->inode, h, 0);
 	}

@@ -123,10 +123,10 @@ static bool may_hold_any(const struct cached_op *op, const struct cached_moment 
 	const uint64_t to_lease = holders_client(holders, 0).grant;
 	uint32_t slot = 0;
 
-	if (to_lease != UINT64_MAX && to_lease > since->grant) {
+	if (to_lease > since->grant) {
 		return true; /* a lease of the cluster has no process, and may end at any node */
 	}
-	while ((lock = holders_next(holders, since->grant, &slot)) != NULL) {
+	while ((lock = holders_next(holders, since->grant, since->token, &slot)) != NULL) {
 		if (may_be_its_lock(&r, lock, slot)) {
 			return true;
 		}

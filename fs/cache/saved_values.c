@@ -245,6 +245,9 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.view_lost = h->inode->view_lost && !h->writes && !h->pages;
 	w.seen_version = h->seen_version;
 	w.seen_attr = &attr;
+	w.seen_grant = h->seen_at.grant;
+	w.seen_token = h->seen_at.token;
+	w.seen_tid = h->seen_at.tid;
 	w.next_off = is_within_version(h) ? h->next_off : 0;
 	w.if_version = h->condition.version;
 	w.if_tid = h->condition.tid;
@@ -440,6 +443,7 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->inode->view_lost = h->inode->view_lost || w->view_lost;
 	h->seen_version = w->seen_version;
 	h->seen_attr = read_attr(w->seen_attr);
+	h->seen_at = (struct cached_moment){w->seen_grant, w->seen_token, w->seen_tid};
 	h->next_off = w->next_off;
 	h->condition.version = w->if_version;
 	h->condition.tid = w->if_tid;

@@ -15,6 +15,7 @@
 #include "fs/locks/lost_signal.h"
 #include "fs/locks/op.h"
 #include "fs/locks/record.h"
+#include "fs/takeover/holders.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -66,6 +67,7 @@ static void put_handle(const struct fs *fs, const struct lock_handle *h, bool is
 	w.name = name_of(h->inode);
 	w.owner = h->owner;
 	w.held = held(fs, h);
+	w.grant = holders_grant(fs->o.holders, h->holder_slot);
 	w.inherited = h->inherited;
 	w.known = h->known;
 	w.abandoned = is_opening; /* unless its request is replayed */
@@ -110,6 +112,7 @@ void lock_save_owner(struct fs *fs, const struct record_owner *o)
 	}
 	w.holder = &holder;
 	w.opener = &opener;
+	w.grant = holders_grant(fs->o.holders, o->holder_slot);
 	SAVE(fs, LOCK_OWNER, lock_owner, w.owner, &w);
 	free(w.handles);
 	free(w.held);
@@ -200,6 +203,7 @@ static void read_held(struct fs *fs, struct lock_handle *h, const Saved__LockHan
 		return;
 	}
 	lock_handle_holds(fs, h, w->held);
+	holders_restore_grant(fs->o.holders, h->holder_slot, w->grant);
 	h->inherited = w->inherited && h->held != CORE_FREE;
 	fs->lock_state->n_inherited += h->inherited;
 }
@@ -260,6 +264,7 @@ int load_lock_owner(struct fs *fs, const Saved__LockOwner *w)
 		}
 	}
 	o->opener = saved_task_of(w->opener);
+	holders_restore_grant(fs->o.holders, o->holder_slot, w->grant);
 	o->n_ops--; /* its request is delivered again */
 	return 0;
 }

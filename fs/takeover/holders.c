@@ -33,11 +33,13 @@ struct holders {
 	struct journal *journal; /* borrowed */
 	struct slots free;
 	struct slots inherited;
-	uint32_t reserved;      /* for requests that may be granted */
-	struct name *names;     /* uthash; owned */
-	struct client *clients; /* uthash; owned */
-	uint64_t last_grant;
-	uint64_t *grants; /* owned: the grant of each slot, by its number; 0: free or inherited */
+	uint32_t reserved;               /* for requests that may be granted */
+	struct name *names;              /* uthash; owned */
+	struct client *clients;          /* uthash; owned */
+	struct journal_grants *numbers;  /* borrowed from the journal */
+	uint64_t inherited_client_grant; /* not 0, which is the moment of the readers of 0.5.0 */
+	uint64_t last_token;
+	uint64_t *grants; /* owned: the grant or token of each slot; 0: free or inherited */
 };
 
 static void push(struct slots *s, uint32_t slot)
@@ -62,6 +64,8 @@ struct holders *holders_new(struct journal *j)
 	struct holders *h = xcalloc(1, sizeof(*h));
 
 	h->journal = j;
+	h->numbers = &journal_head(j)->grants;
+	h->inherited_client_grant = MAX(h->numbers->to_client, 1);
 	h->grants = xcalloc(JOURNAL_HOLDERS_MAX + 1, sizeof(*h->grants));
 	for (uint32_t slot = journal_head(j)->n_holders; slot > 0; slot--) {
 		const struct journal_holder *s = holder_at(h, slot);
@@ -139,7 +143,7 @@ static uint32_t save(struct holders *h, uint32_t slot, const struct journal_hold
 		mark(holder_at(h, slot), 0);
 		*holder_at(h, slot) = *holder;
 		mark(holder_at(h, slot), 1);
-		h->grants[slot] = ++h->last_grant;
+		h->grants[slot] = ++h->numbers->last;
 	}
 	return slot;
 }
@@ -194,9 +198,13 @@ void holders_remove(struct holders *h, uint32_t *slot)
 void holders_set_name(struct holders *h, uint64_t token, const struct core_task *maker)
 {
 	if (TABLE_FIND(h->names, token) == NULL) {
-		TABLE_NEW(h->names, token, token)->slot = save(h, 0,
+		const uint32_t slot = save(h, 0,
 			&(struct journal_holder){
 				.kind = JOURNAL_BY_NAME, .holder = *maker, .opener = *maker});
+
+		TABLE_NEW(h->names, token, token)->slot = slot;
+		h->grants[slot] = slot != 0 ? token : 0;
+		h->last_token = MAX(h->last_token, token);
 	}
 }
 
@@ -220,6 +228,7 @@ void holders_remove_name(struct holders *h, uint64_t token)
 	if (name != NULL) {
 		remove_name(h, name);
 	} else if (token == 0) {
+		h->last_token = 0;
 		HASH_ITER (hh, h->names, name, next) {
 			remove_name(h, name);
 		}
@@ -228,8 +237,14 @@ void holders_remove_name(struct holders *h, uint64_t token)
 
 void holders_set_client(struct holders *h, uint64_t owner, uint32_t pid)
 {
-	TABLE_GET(h->clients, owner, owner)->is =
-		(struct holders_client){++h->last_grant, pid, task_clock()};
+	const uint64_t grant = ++h->numbers->last;
+
+	if (owner == 0) {
+		h->numbers->to_lease = grant;
+		return;
+	}
+	h->numbers->to_client = grant;
+	TABLE_GET(h->clients, owner, owner)->is = (struct holders_client){grant, pid, task_clock()};
 }
 
 void holders_remove_client(struct holders *h, uint64_t owner)
@@ -245,20 +260,42 @@ struct holders_client holders_client(const struct holders *h, uint64_t owner)
 {
 	const struct client *c = TABLE_FIND(h->clients, owner);
 
-	return c != NULL ? c->is : (struct holders_client){.grant = UINT64_MAX};
+	if (owner == 0) {
+		return (struct holders_client){.grant = h->numbers->to_lease};
+	}
+	return c != NULL ? c->is : (struct holders_client){.grant = h->inherited_client_grant};
 }
 
 uint64_t holders_last_grant(const struct holders *h)
 {
-	return h->last_grant;
+	return h->numbers->last;
+}
+
+uint64_t holders_last_token(const struct holders *h)
+{
+	return h->last_token;
+}
+
+uint64_t holders_grant(const struct holders *h, uint32_t slot)
+{
+	return h->grants[slot];
+}
+
+void holders_restore_grant(struct holders *h, uint32_t slot, uint64_t grant)
+{
+	if (slot != 0 && grant != 0) {
+		h->grants[slot] = grant;
+	}
 }
 
 const struct journal_holder *holders_next(
-	const struct holders *h, uint64_t after_grant, uint32_t *slot)
+	const struct holders *h, uint64_t after_grant, uint64_t after_token, uint32_t *slot)
 {
-	while (h->last_grant > after_grant && *slot < journal_head(h->journal)->n_holders) {
-		if (h->grants[++*slot] > after_grant) {
-			return holder_at(h, *slot);
+	while (h->numbers->last > after_grant && *slot < journal_head(h->journal)->n_holders) {
+		const struct journal_holder *s = holder_at(h, ++*slot);
+
+		if (h->grants[*slot] > (s->kind == JOURNAL_BY_NAME ? after_token : after_grant)) {
+			return s;
 		}
 	}
 	return NULL;

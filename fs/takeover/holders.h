@@ -41,7 +41,7 @@ void holders_remove_name(struct holders *h, uint64_t token);
 
 /* The process that has asked for a lock over HTTP. It gets no signal, so the journal lacks it. */
 struct holders_client {
-	uint64_t grant;   /* as holders_last_grant(); UINT64_MAX: unknown, as after a takeover */
+	uint64_t grant;   /* as holders_last_grant(); an upper bound after a takeover */
 	uint32_t pid;     /* 0: unknown */
 	uint64_t seen_at; /* a task_clock() at which it had this pid */
 };
@@ -53,8 +53,15 @@ struct holders_client holders_client(const struct holders *h, uint64_t owner);
 
 /* Each holder that is saved gets a larger number. Returns the last one. */
 uint64_t holders_last_grant(const struct holders *h);
-/* Walks the holders with numbers above `after_grant`. `*slot` is 0 at first. NULL: the end. */
+/* Locks held by name come back from the log after a takeover, so their tokens order them. Returns
+ * the largest one. */
+uint64_t holders_last_token(const struct holders *h);
+/* The number of a slot of holders_set(), for a successor; 0 for slot 0. */
+uint64_t holders_grant(const struct holders *h, uint32_t slot);
+/* Gives the holder the number that it had in the predecessor. `grant` 0: it counts as new. */
+void holders_restore_grant(struct holders *h, uint32_t slot, uint64_t grant);
+/* Walks the holders that are newer than both numbers. `*slot` is 0 at first. NULL: the end. */
 const struct journal_holder *holders_next(
-	const struct holders *h, uint64_t after_grant, uint32_t *slot);
+	const struct holders *h, uint64_t after_grant, uint64_t after_token, uint32_t *slot);
 
 #endif

@@ -54,6 +54,13 @@ struct journal_successor {
 	uint32_t generation; /* of the guard that it follows */
 };
 
+/* The numbers of the last grants: holders.h */
+struct journal_grants {
+	uint64_t last;
+	uint64_t to_client; /* over HTTP */
+	uint64_t to_lease;  /* of the cluster */
+};
+
 struct journal_head {
 	char magic[16];
 	uint64_t owner;      /* identifies the data directory and the boot: journal_file.h */
@@ -97,6 +104,7 @@ struct journal_head {
 			      */
 	uint64_t paused_ms;  /* when a planned restart has last stopped taking requests */
 	uint64_t search_ms;  /* the longest search of signaller.h since coordd has last looked */
+	struct journal_grants grants;
 };
 
 enum journal_slot_kind {

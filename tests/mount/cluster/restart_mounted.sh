@@ -29,6 +29,29 @@ replace() { wait_until 20 has_restarted "$1"; } # NODE
 
 has_only_a_guard() { [ "$(ps -o comm= --ppid "$1")" = coordd-guard ]; } # PID OF COORDD
 
+# One reader begins before its locks are granted, and so gets the present value. The other one finishes its version.
+a_reader_tells_old_locks_from_new_ones() {
+	local kind got
+	for kind in name flock http; do
+		head -c 300000 /dev/zero | tr '\0' a >"$(mnt 2)/cache/$kind"
+		exec 5<"$(mnt 2)/cache/$kind" 6<"$(mnt 2)/cache/$kind"
+		read -r -N 1 -u 5
+		case $kind in
+		name) mkdir "$(lock 2 by-name)" ;;
+		flock) exec 9>"$(lock 2 by-flock)" && flock 9 ;;
+		http) answers 200 .granted acquire 2 by-http reader '"ttl":600' ;;
+		esac
+		read -r -N 1 -u 6
+		head -c 300000 /dev/zero | tr '\0' b >"$(mnt 3)/cache/$kind"
+		replace 2
+		got="$(tr -s ab <&5) $(tr -s ab <&6)"
+		expect_equal "b a" "$got" "the rest for both readers, with a lock by $kind"
+	done
+	exec 5<&- 6<&- 9>&-
+	rmdir "$(lock 2 by-name)"
+	answers 200 . release 2 by-http reader
+}
+
 # What a program holds, waits for or has open stays, on the node and for the others.
 what_programs_have_stays() {
 	local pid before shared
@@ -416,6 +439,7 @@ elif [ -n "${COORDFS_OLDER:-}" ]; then
 fi
 run_cases \
 	what_programs_have_stays \
+	a_reader_tells_old_locks_from_new_ones \
 	a_worker_keeps_its_job \
 	a_dead_letter_stays_in_hand \
 	a_reader_that_waits_goes_on \

@@ -153,6 +153,21 @@ static void a_lock_by_name_has_one_slot(void **state)
 	assert_int_equal(f->slots[2].held, 0);
 }
 
+static void a_successor_goes_on_with_the_numbers_of_grants(void **state)
+{
+	struct fixture *f = *state;
+
+	holders_set_client(f->table, 7, 1);
+	holders_set_client(f->table, 8, 1);
+	holders_set_client(f->table, 0, 0);
+	holders_free(f->table);
+	f->table = holders_new(f->journal);
+	holders_set_client(f->table, 9, 1);
+	assert_int_equal(holders_client(f->table, 8).grant, 2);
+	assert_int_equal(holders_client(f->table, 0).grant, 3);
+	assert_int_equal(holders_client(f->table, 9).grant, 4);
+}
+
 static void inherited_holders_stay_until_they_are_disowned(void **state)
 {
 	struct fixture *f = *state;
@@ -628,6 +643,7 @@ int main(int argc, char **argv)
 		CASE(room_for_a_holder_is_enough_for_a_successor),
 		CASE(a_full_table_takes_no_holder),
 		CASE(a_lock_by_name_has_one_slot),
+		CASE(a_successor_goes_on_with_the_numbers_of_grants),
 		CASE(inherited_holders_stay_until_they_are_disowned),
 		CASE(holders_are_told_when_the_lease_has_ended),
 		CASE(the_guard_keeps_the_mount_until_the_session_is_lost),

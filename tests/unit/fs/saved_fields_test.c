@@ -62,7 +62,7 @@ static const struct field_rule rules[] = {
 	{"ValueInode.unconfirmed", 0, CACHED_NAME_WRONG},
 	/* These are never empty. */
 	{".nlookup .holder .reader .attr .seen_attr .delivery .processes .pieces .st_ino "
-	 ".name_ino"},
+	 ".name_ino .grant"},
 	{"Pending.since_ms LockInode.name LockOwner.held LockOwner.opener QueueProcess.pid"},
 	{".tail .writer .refused .attempt QueueLastLine.text ValueInode.name ValueHandle.next_off"},
 	/* The successor decides it anew, by the requests that it replays. */
@@ -91,6 +91,7 @@ static void fit_lock(Saved__LockInode *inode, Saved__LockHandle *h, Saved__LockO
 		h->held = CORE_FREE;
 	}
 	h->inherited &= h->held != CORE_FREE;
+	h->grant = h->held != CORE_FREE ? h->grant : 0;
 	owner->n_handles = 1;
 	for (size_t i = 0; i < owner->n_held; i++) {
 		at = owner->held[i]->start += at;
