@@ -641,6 +641,9 @@ bool cached_rewrite_undo(struct fs *fs, struct cached_handle *h, struct core_cac
 enum status cached_if_version(struct cached_op *op, uint64_t version);
 /* The value has changed again, so no earlier open with O_TRUNC can be undone any more. */
 void cached_keep_truncations(const struct cached_file *f);
+/* Takes back the handle's O_TRUNC in favour of the next open with O_TRUNC that has not written yet:
+ * the value stays empty, and that handle can put it back. false: there is no such handle. */
+bool cached_pass_truncation(struct fs *fs, struct cached_handle *h);
 /* The handle whose condition applies to the request, or NULL. */
 struct cached_handle *cached_condition_of(const struct cached_op *op);
 /* The request has met the condition of that handle (ST_OK), or has not (ST_STALE). */

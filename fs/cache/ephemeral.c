@@ -149,7 +149,7 @@ void cached_ephemeral_closing(struct fs *fs, struct cached_handle *h)
 	if (h->was != NULL) {
 		(void)core_cache_info(fs->o.core, op.file, &known); /* old knowledge is enough */
 	}
-	if (known.attr.maker.session != 0) {
+	if (known.attr.maker.session != 0 && !cached_pass_truncation(fs, h)) {
 		op.refill.bytes = TAKE(h->was);
 		cached_op_start(&op);
 	}

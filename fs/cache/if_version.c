@@ -40,6 +40,48 @@ static void note_handle(struct fs *fs, struct cached_handle *h)
 	cached_save(fs, &h->inode->inode, h, 0);
 }
 
+bool cached_pass_truncation(struct fs *fs, struct cached_handle *h)
+{
+	struct cached_handle *other, *next = NULL;
+	const struct cached_inode *c;
+
+	DL_FOREACH (h->was != NULL ? h->inode->of->inodes : NULL, c) {
+		DL_FOREACH (c->handles, other) {
+			if (other->was != NULL && other->was_version > h->was_version &&
+				(next == NULL || other->was_version < next->was_version)) {
+				next = other;
+			}
+		}
+	}
+	if (next == NULL) {
+		return false;
+	}
+	core_data_unref(next->was);
+	next->was = TAKE(h->was);
+	next->was_version = h->was_version;
+	note_handle(fs, next);
+	return true;
+}
+
+/* The open(2) has found the value empty, and has only raised its version to `now`. That must not
+ * fail the writer that has emptied the value. */
+static void forget_truncation(struct fs *fs, struct cached_handle *h, uint64_t now)
+{
+	const struct cached_inode *c;
+	struct cached_handle *other;
+
+	core_data_unref(TAKE(h->was));
+	DL_FOREACH (h->inode->of->inodes, c) {
+		DL_FOREACH (c->handles, other) {
+			if (other->was != NULL && other->condition.version >= h->was_version &&
+				other->condition.version < now) {
+				other->condition.version = now;
+				note_handle(fs, other);
+			}
+		}
+	}
+}
+
 /* Puts the value back that the open(2) has emptied, if condition_undoes() says so. */
 static enum status undo_truncation(struct cached_op *op, struct cached_handle *h)
 {
@@ -56,7 +98,11 @@ static enum status undo_truncation(struct cached_op *op, struct cached_handle *h
 	}
 	truncation.version = info.version;
 	truncation.written_here = cached_is_written_here(h->inode->of, &info);
-	if (!condition_undoes(&h->condition, &truncation)) {
+	if (!condition_undoes(&h->condition, &truncation) || cached_pass_truncation(op->fs, h)) {
+		return ST_OK;
+	}
+	if (core_data_size(h->was) == 0 && info.size == 0) {
+		forget_truncation(op->fs, h, info.version);
 		return ST_OK;
 	}
 	st = cached_own_change(op->fs, op->file,
@@ -137,5 +183,8 @@ struct cached_handle *cached_condition_of(const struct cached_op *op)
 void cached_condition_used(struct cached_op *op, struct cached_handle *h, enum status st)
 {
 	condition_used(&h->condition, st == ST_OK);
+	if (st != ST_OK) {
+		(void)cached_pass_truncation(op->fs, h); /* else another program's change stays */
+	}
 	note_handle(op->fs, h);
 }

@@ -152,6 +152,10 @@ a_second_start_that_fails_leaves_the_first_value() {
 		is_missing 3 failed
 		exec 9>&-
 		wait_until 10 reads 3 failed old
+		exec 8>"$(value "$node" failed)" 9>"$(value "$node" failed)"
+		exec 8>&-
+		exec 9>&-
+		wait_until 10 reads 3 failed old
 	done
 	drop old
 	wait_until 10 is_missing 3 failed

@@ -4,10 +4,13 @@
 usage: cache_files.py DIR [-FUNCTION...]    runs all functions, except those given, in DIR, an empty directory in cache/
 """
 
+import contextlib
 import errno
 import fcntl
+import itertools
 import mmap
 import os
+import random
 import shutil
 import sqlite3
 import struct
@@ -222,6 +225,50 @@ def a_write_after_the_value_was_emptied_is_neither_ignored_nor_undone():
         refused(errno.ESTALE, os.write, fd, b"3")
         os.close(fd)
         assert read("v") == b"2"
+
+
+REPLACER = """import errno, os, sys
+for version in sys.stdin:
+    fd = os.open("v", os.O_WRONLY | os.O_TRUNC)
+    input("opened\\n")
+    os.setxattr(fd, "user.coordfs.if_version", version.strip().encode())
+    input("set\\n")
+    try:
+        os.write(fd, sys.argv[1].encode())
+        result = "written"
+    except OSError as error:
+        result = errno.errorcode[error.errno]
+    os.close(fd)
+    print(result, flush=True)"""
+
+
+def replace_in_turns(writers, order, kinds):
+    """Each writer opens with O_TRUNC, sets its condition and writes. `order` says who makes the next call."""
+    write("v", b"old")
+    versions = {"right": os.getxattr("v", "user.coordfs.version"), "stale": b"1", "any": b"0"}
+    results = {}
+    for i in order:
+        writers[i].stdin.write(versions[kinds[i]] + b"\n")
+        results[i] = writers[i].stdout.readline().strip()
+    written = [b"%d" % i for i in results if results[i] != b"ESTALE"]
+    story = order, kinds, results, read("v")
+    assert read("v") in (written or [b"old"]), story
+    assert len(written) <= 1 or "any" in kinds, story
+    assert written or "stale" in kinds, story
+    assert all(results[i] == b"ESTALE" for i in results if kinds[i] == "stale"), story
+
+
+def overlapping_replacements_leave_one_whole_value():
+    kinds = "right", "stale", "any"
+    with contextlib.ExitStack() as stack:
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
+        writers = [stack.enter_context(subprocess.Popen([sys.executable, "-c", REPLACER, i], **pipes)) for i in "012"]
+        for order in sorted(set(itertools.permutations((0, 0, 1, 1, 1)))):
+            for pair in itertools.product(kinds, repeat=2):
+                replace_in_turns(writers, (0, *order), pair)
+        dice = random.Random(1)
+        for _ in range(40):
+            replace_in_turns(writers, dice.sample([0, 1, 2] * 3, 9), dice.choices(kinds, (4, 2, 1), k=3))
 
 
 def a_reader_goes_on_after_a_refused_replacement():
