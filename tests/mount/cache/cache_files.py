@@ -291,6 +291,19 @@ def a_version_is_asked_for_by_one_descriptor():
     assert read("v") == b"3"
 
 
+def a_condition_lasts_until_a_write_meets_it():
+    write("v", b"1")
+    with open("v", "ab", buffering=0) as f:
+        os.setxattr(f.fileno(), "user.coordfs.if_version", b"1")
+        refused(errno.ESTALE, f.write, b"2")
+        refused(errno.ESTALE, f.truncate, 0)
+        os.setxattr(f.fileno(), "user.coordfs.if_version", os.getxattr("v", "user.coordfs.version"))
+        f.write(b"2")
+        write("v", b"3")
+        f.write(b"4")
+    assert read("v") == b"34"
+
+
 def hundreds_may_open_it_at_once():
     write("v", b"")
     failed = []
