@@ -173,6 +173,7 @@ struct cached_handle {
 	bool executes; /* opened by execve(2) */
 	bool pages;    /* read(2) uses the kernel's page cache */
 	uint32_t opener_tid;
+	uint32_t writer_pid;      /* the process of that thread, if it `writes`; 0: unknown */
 	uint64_t opened_at;       /* task_clock() */
 	struct lock_handle *lock; /* owned; NULL: no lock was asked for */
 	uint32_t access;          /* sharers_access() */

@@ -80,6 +80,7 @@ struct cached_handle *cached_handle_new(
 	h->pages = pages;
 	h->access = sharers_access(flags);
 	h->opener_tid = tid;
+	h->writer_pid = h->writes && tid != 0 ? task_process(tid) : 0;
 	h->opened_at = task_clock();
 	sharers_note_opener(tid);
 	cached_handle_add(h);

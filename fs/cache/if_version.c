@@ -19,13 +19,14 @@ enum relation {
 
 static enum relation relation_of(const struct cached_handle *h, uint32_t tid)
 {
+	const uint32_t opened_by = h->writer_pid != 0 ? h->writer_pid : h->opener_tid;
 	struct core_task opener, caller;
 
 	if (!h->writes) {
 		return FOREIGN;
 	}
-	if (tid == 0 || tid == h->opener_tid ||
-		!task_of_since(h->opener_tid, h->opened_at, &opener) || opener.start == 0) {
+	if (tid == 0 || tid == h->opener_tid || !task_of_since(opened_by, h->opened_at, &opener) ||
+		opener.start == 0) {
 		return OWN;
 	}
 	task_of(tid, &caller);

@@ -236,6 +236,7 @@ static void put_handle(struct fs *fs, const struct cached_handle *h, struct vers
 	w.pages = h->pages;
 	w.access = h->access;
 	w.opener_tid = h->opener_tid;
+	w.writer_pid = h->writer_pid;
 	w.opened_at = h->opened_at;
 	w.lock = h->lock != NULL ? h->lock->id : 0;
 	w.seen = number_of(v, seen(h));
@@ -432,6 +433,7 @@ int load_value_handle(struct fs *fs, const Saved__ValueHandle *w)
 	h->pages = w->pages;
 	h->access = w->access;
 	h->opener_tid = w->opener_tid;
+	h->writer_pid = w->writer_pid;
 	h->opened_at = w->opened_at;
 	h->lock = ids_find(&fs->handles, w->lock);
 	h->seen = bytes_of(fs, w->seen);

@@ -304,6 +304,25 @@ def a_condition_lasts_until_a_write_meets_it():
     assert read("v") == b"34"
 
 
+def a_descriptor_belongs_to_its_process_after_its_thread_has_ended():
+    code = """import os
+fd = os.open("v", os.O_WRONLY)
+os.setxattr(fd, "user.coordfs.if_version", os.getxattr(fd, "user.coordfs.version"))
+os.write(fd, b"2")"""
+    write("v", b"1")
+    files = []
+    opener = threading.Thread(target=lambda: files.append(open("v", "ab", buffering=0)))
+    opener.start()
+    opener.join()
+    with files[0] as f:
+        subprocess.run([sys.executable, "-c", code], check=True)
+        f.write(b"3")
+        with open("v", "ab"):
+            os.setxattr(f.fileno(), "user.coordfs.if_version", b"1")
+            refused(errno.ESTALE, f.write, b"4")
+    assert read("v") == b"23"
+
+
 def hundreds_may_open_it_at_once():
     write("v", b"")
     failed = []
