@@ -125,10 +125,25 @@ static struct cron_lines old_lines(const cJSON *jobs)
 	return lines;
 }
 
+/* The hash of the assignment that the one at `n` overrides; 0: none. */
+static uint32_t overridden_by(const struct crontab *tab, size_t n)
+{
+	const size_t len = strcspn(tab->variables[n], "=") + 1;
+
+	for (size_t i = n; i-- > 0;) {
+		if (strncmp(tab->variables[i], tab->variables[n], len) == 0) {
+			return cron_hash(tab->variables[i]);
+		}
+	}
+	return 0;
+}
+
 /* The caller frees the lines. `was_unnamed`: they get the names that they had without a prefix. */
 static struct cron_lines own_lines(const struct crontab *tab, bool was_unnamed)
 {
 	const struct cron_lines lines = {xcalloc(tab->n_jobs + 1, sizeof *lines.at), tab->n_jobs};
+	uint32_t variables = 0; /* those in effect after `n` assignments, in any order */
+	size_t n = 0;
 
 	for (size_t i = 0; i < lines.n; i++) {
 		const struct cron_job *job = &tab->jobs[i];
@@ -142,10 +157,10 @@ static struct cron_lines own_lines(const struct crontab *tab, bool was_unnamed)
 		traits[CRON_COMMAND] = job->hash;
 		traits[CRON_PROGRAM] = hash_up_to(job->command, " \t");
 		traits[CRON_SCHEDULE] = cron_hash(job->schedule.text);
-		for (size_t n = 0; n < job->n_variables; n++) {
-			traits[CRON_VARIABLES] = XXH32(tab->variables[n], strlen(tab->variables[n]),
-				traits[CRON_VARIABLES]);
+		for (; n < job->n_variables; n++) {
+			variables ^= cron_hash(tab->variables[n]) ^ overridden_by(tab, n);
 		}
+		traits[CRON_VARIABLES] = variables;
 	}
 	return lines;
 }

@@ -67,6 +67,20 @@ the_user_decides_where_the_pause_of_an_edited_line_goes() {
 	job_is shop/date '.state == "well"'
 }
 
+equal_lines_are_told_apart_by_the_values_of_their_variables() {
+	local line="$NEVER"' echo $DB >>runs' name
+	begin
+	write crontab CRONTAB_NAME=shop DB=b DB_PORT=1 "$line"
+	serve 1
+	wait_until 20 eval 'ctl cron list | grep shop/echo-'
+	name=$(ctl cron list | grep -o 'shop/echo-.*')
+	write crontab CRONTAB_NAME=shop DB_PORT=1 DB=a "$line" DB=b "$line"
+	wait_until 20 job_is "$name-2" true
+	start "$name"
+	wait_until 10 test -s runs
+	lines_are runs b
+}
+
 a_name_keeps_the_pause_and_the_log() {
 	local -a job=('# name: backup' "$NEVER echo saved")
 	begin
@@ -573,6 +587,7 @@ run_cases the_user_decides_where_the_pause_of_an_edited_line_goes \
 	a_file_that_is_refused_at_the_start_is_a_problem \
 	output_is_not_written_into_the_value_of_another_user \
 	an_edit_counts_when_its_machine_returns \
+	equal_lines_are_told_apart_by_the_values_of_their_variables \
 	a_name_keeps_the_age_of_a_failure \
 	a_name_that_changes_across_a_restart_is_a_problem \
 	a_second_rename_finds_the_job_behind_an_unfinished_one \
