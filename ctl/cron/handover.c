@@ -58,6 +58,7 @@ static bool forward(void *arg, struct cron_state *s)
 	const struct handover *h = arg;
 
 	memcpy(s->predecessor, h->job->is.name, sizeof s->predecessor);
+	s->decided = 0;
 	return s->moved && h->closed.predecessor[0] == '\0';
 }
 

@@ -85,6 +85,7 @@ void cron_record_parse(struct cron_state *ret_state, const char *text)
 	s->next = number(json, "next");
 	s->skipped = (struct cron_gap){number(json, "skipped"), number(json, "until")};
 	s->paused = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "paused"));
+	s->decided = number(json, "decided");
 	s->held = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "held"));
 	s->requested = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "requested"));
 	s->requested_at = number(json, "requested_at");
@@ -196,6 +197,7 @@ char *cron_record_text(const struct cron_state *s)
 	add_number(json, "skipped", s->skipped.first);
 	add_number(json, "until", s->skipped.until);
 	add_flag(json, "paused", s->paused);
+	add_number(json, "decided", s->paused || s->predecessor[0] != '\0' ? s->decided : 0);
 	add_flag(json, "held", s->held);
 	add_flag(json, "requested", s->requested);
 	add_number(json, "requested_at", s->requested ? s->requested_at : 0);

@@ -72,27 +72,25 @@ static bool owes_run(const struct cron_state *s, int64_t now)
 	return has_come(s, now) && s->predecessor[0] == '\0' && s->schedule.text[0] != '\0';
 }
 
-/* Of the times that have come, leave only the one that gets a run. If none does, the next turn logs
- * them all. */
+/* Of the times that have come, leave only the one that gets a run. */
 static void skip_to_latest(struct cron_state *s, int64_t now)
 {
-	struct cron_state after = *s;
+	const int64_t from = s->from, latest = take_time(s, now, 0, &s->skipped);
 
-	after.next = take_time(&after, now, 0, &after.skipped);
-	if (after.next != 0) {
-		after.from = MAX(s->from, after.next - 1);
-		*s = after;
+	if (latest != 0) {
+		s->from = MAX(from, latest - 1);
+		s->next = latest;
 	}
 }
 
 static void take_line(struct cron_state *s, const struct cron_job *job, int64_t now)
 {
+	s->grace_s = (int64_t)(job->is.grace_ms / 1000);
 	if (owes_run(s, now) && !schedule_equals(&s->schedule, &job->schedule)) {
 		skip_to_latest(s, now);
 	}
 	s->schedule = job->schedule;
 	memcpy(s->zone, job->zone, sizeof s->zone);
-	s->grace_s = (int64_t)(job->is.grace_ms / 1000);
 	s->differs[0] = '\0';
 	if (!has_come(s, now)) {
 		count_from(s, now);
@@ -150,6 +148,8 @@ void cron_pause(struct cron_state *s, bool paused, int64_t now)
 		count_from(s, now);
 	}
 	s->paused = paused;
+	s->was_paused = paused && s->moved;
+	s->decided = now;
 	s->held = false;
 	if (!paused) {
 		s->moved = false;
@@ -183,17 +183,33 @@ void cron_open(struct cron_state *s, const char *predecessor, int64_t now)
 	(void)snprintf(s->predecessor, sizeof s->predecessor, "%s", predecessor);
 	s->paused = s->held || (s->was_paused && predecessor[0] == '\0');
 	s->moved = s->requested = false;
+	s->decided = 0;
 	if (s->from == 0 || predecessor[0] == '\0') {
 		s->from = MAX(s->from, now);
 		s->next = s->retry_at = 0;
 	}
 }
 
-/* The predecessor may itself have been waiting to take a job over, or have been taken over. */
+static bool is_paused_by_user(const struct cron_state *s)
+{
+	return s->moved ? s->was_paused : s->paused;
+}
+
+/* Of the pauses and resumes under two names of a job, the later one holds. */
+static void take_decision(struct cron_state *s, const struct cron_state *other)
+{
+	if (other->decided > s->decided) {
+		cron_pause(s, is_paused_by_user(other), other->decided);
+	}
+}
+
+/* The predecessor may itself have been waiting to take a job over, or have been taken over. The new
+ * line counts from its first time, and a pause or resume from when it was given. */
 void cron_inherit(struct cron_state *s, const struct cron_state *closed, const struct cron_job *job,
 	int64_t now)
 {
 	const struct cron_state own = *s;
+	const int64_t edited = own.next > closed->from ? MIN(own.next - 1, now) : now;
 
 	if (closed->from == 0 || strcmp(closed->predecessor, job->is.name) == 0) {
 		s->predecessor[0] = '\0';
@@ -202,21 +218,29 @@ void cron_inherit(struct cron_state *s, const struct cron_state *closed, const s
 	}
 	if (closed->predecessor[0] != '\0') {
 		memcpy(s->predecessor, closed->predecessor, sizeof s->predecessor);
+		if (!own.held) {
+			take_decision(s, closed);
+		}
 		return;
 	}
 	*s = *closed;
 	s->line = own.line;
-	s->paused = own.paused || (closed->moved ? closed->was_paused : closed->paused);
+	s->paused = is_paused_by_user(closed);
 	s->requested = own.requested || closed->requested;
 	s->requested_at = own.requested ? own.requested_at : closed->requested_at;
 	s->moved = s->was_paused = false;
 	s->left_by = 0;
-	s->held = own.held || closed->held;
 	if (s->retry_at != 0 &&
 		strcmp(cron_short_name(own.predecessor), cron_short_name(job->is.name)) != 0) {
 		give_up(s); /* the new name may stand for another command */
 	}
-	take_line(s, job, now);
+	if (own.decided <= edited) {
+		take_decision(s, &own);
+	}
+	take_line(s, job, edited);
+	take_decision(s, &own);
+	s->paused |= own.paused;
+	s->held |= own.held;
 }
 
 /* --- times ----------------------------------------------------------------------------- */

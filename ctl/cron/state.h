@@ -73,6 +73,7 @@ struct cron_state {
 	int64_t from, next;      /* `next` is the first time after `from`; 0: there is none */
 	struct cron_gap skipped; /* by a pause or an edit, and not yet in the log */
 	bool paused;
+	int64_t decided; /* when the user has paused or resumed it, for a handover; or 0 */
 	bool held; /* paused until the user decides: its line may be the edit of a paused one */
 	bool requested;       /* by `cron run` */
 	int64_t requested_at; /* 0: an older coordctl has not said when */

@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -539,6 +540,135 @@ static void each_time_has_one_run_or_is_in_a_gap(void **state)
 	}
 }
 
+/* --- generated edits, renames, pauses and outages --------------------------------------- */
+
+#define STEPS 40
+#define OUTAGE_MAX_S 30
+
+struct story {
+	struct life l;
+	struct cron_state renamed[3]; /* these wait for the state, each behind the one before */
+	size_t n_renamed;
+	bool paused;
+	bool has_new_times, has_decision; /* under one of the waiting names */
+	struct {
+		bool is_due, has_run, is_logged;
+	} seconds[STEPS * OUTAGE_MAX_S + 2];
+};
+
+static struct cron_state *newest(struct story *y)
+{
+	return y->n_renamed > 0 ? &y->renamed[y->n_renamed - 1] : &y->l.s;
+}
+
+static void pass_time(struct story *y)
+{
+	for (int64_t n = 1 + draw(&y->l, draw(&y->l, 3) == 0 ? OUTAGE_MAX_S : 3); n > 0; n--) {
+		y->l.now++;
+		y->seconds[y->l.now - MIDNIGHT].is_due = !y->paused && y->l.now % y->l.every_s == 0;
+	}
+}
+
+static void edit_line(struct story *y)
+{
+	struct life *l = &y->l;
+	char text[32];
+
+	l->every_s = (const int64_t[]){4, 6, 15, 60}[draw(l, 4)];
+	(void)snprintf(text, sizeof text, "@every %ds", (int)l->every_s);
+	l->job.schedule = job_of(text, "").schedule;
+	l->job.is.grace_ms = draw(l, 2) == 0 ? 1000 : 40000;
+	assert_true(cron_compare(newest(y), &l->job, "n1", true, l->now));
+}
+
+static void rename_line(struct story *y)
+{
+	struct life *l = &y->l;
+
+	y->renamed[y->n_renamed++] = (struct cron_state){0};
+	cron_open(newest(y), l->job.is.name, l->now);
+	l->job.is.name[0]++;
+	assert_true(cron_compare(newest(y), &l->job, "n1", true, l->now));
+	y->has_new_times = draw(l, 2) == 0;
+	if (y->has_new_times) {
+		edit_line(y);
+	}
+}
+
+static void hand_over(struct story *y)
+{
+	struct life *l = &y->l;
+	struct cron_state s = *newest(y);
+
+	while (y->n_renamed > 0) {
+		y->n_renamed--;
+		assert_true(cron_close(newest(y), &l->job.is, l->now));
+		cron_inherit(&s, newest(y), &l->job, l->now);
+		store(&s);
+	}
+	l->s = s;
+	y->has_new_times = y->has_decision = false;
+}
+
+static void take_turn(struct story *y)
+{
+	struct life *l = &y->l;
+	struct cron_gap gap;
+	int64_t time;
+
+	if (l->s.last.result == CRON_RUNNING) {
+		end(&l->s, &l->job, CRON_DONE, l->now);
+	}
+	hand_over(y);
+	assert_int_equal(l->s.paused, y->paused);
+	time = begin(&l->s, l->now, &gap);
+	if (time != 0) {
+		assert_false(y->paused || y->seconds[time - MIDNIGHT].has_run);
+		assert_in_range(l->now - time, 0, l->job.is.grace_ms / 1000);
+		y->seconds[time - MIDNIGHT].has_run = true;
+	}
+	for (int64_t t = gap.first; t < gap.until; t++) {
+		y->seconds[t - MIDNIGHT].is_logged = true;
+	}
+	for (int64_t t = 0; t <= l->now - MIDNIGHT; t++) {
+		assert_true(
+			!y->seconds[t].is_due || y->seconds[t].has_run || y->seconds[t].is_logged);
+	}
+}
+
+/* It leaves out the further changes of a renamed job that L11 excepts. */
+static void take_step(struct story *y)
+{
+	const int64_t kind = draw(&y->l, 5);
+
+	if (kind == 0 && y->n_renamed == 0) {
+		edit_line(y);
+	} else if (kind == 1 && y->n_renamed < ARRAY_SIZE(y->renamed) && !y->has_new_times) {
+		rename_line(y);
+	} else if (kind == 2 && !y->has_decision) {
+		y->has_decision = y->n_renamed > 0;
+		y->paused = draw(&y->l, 2) == 0;
+		cron_pause(newest(y), y->paused, y->l.now);
+	} else {
+		take_turn(y);
+	}
+	store(newest(y));
+}
+
+/* Checks L11. */
+static void edits_lose_no_time_no_pause_and_no_resume(void **state)
+{
+	for (unsigned seed = 0; seed < 500; seed++) {
+		struct story y = {{.job = {.is = {.name = "0"}}, .seed = seed, .now = MIDNIGHT}};
+
+		edit_line(&y);
+		for (int step = 0; step < STEPS; step++) {
+			pass_time(&y);
+			take_step(&y);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -565,6 +695,7 @@ int main(void)
 		cmocka_unit_test(an_edit_of_the_schedule_hides_no_time),
 		cmocka_unit_test(a_pause_hides_no_earlier_time),
 		cmocka_unit_test(each_time_has_one_run_or_is_in_a_gap),
+		cmocka_unit_test(edits_lose_no_time_no_pause_and_no_resume),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
