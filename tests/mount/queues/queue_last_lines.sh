@@ -117,6 +117,9 @@ a_stop_pushes_the_line_that_it_has_accepted() {
 
 has_no_lease() { [ "$(raft 1 .lease_ms)" = 0 ]; }
 
+# On client mounts, the majority is that of their servers.
+signal_majority() { kill "-$1" "$(<"${servers:-$cluster}/node2/coordd.pid")" "$(<"${servers:-$cluster}/node3/coordd.pid")"; } # SIGNAL
+
 has_job() { grep -q -x "$2" "$(queue 2 "$1@peek")"; } # NAME TEXT
 
 # The first line is on its way into the log when its close fails. The second one is not, as the node has no session.
@@ -127,13 +130,13 @@ without_a_majority_the_write_fails_and_a_closed_line_is_pushed_later() {
 	exec 7>"$file" 8>"$(queue 1 later)"
 	printf first >&7
 	printf second >&8
-	kill -STOP "$(node_pid 2)" "$(node_pid 3)"
+	signal_majority STOP
 	exec 7>&-
 	LC_ALL=C expect_failure bash -c 'printf refused >"$0"' "$file" 2>"$work/said"
 	grep 'timed out' "$work/said"
 	wait_until 30 has_no_lease
 	exec 8>&-
-	kill -CONT "$(node_pid 2)" "$(node_pid 3)"
+	signal_majority CONT
 	wait_until 30 has_job bare first
 	wait_until 30 has_job later second
 	has_jobs later second
@@ -151,12 +154,12 @@ a_closed_line_is_not_pushed_later_without_its_input() {
 	wait_until 30 dd if=/dev/null of="$input" conv=fsync status=none
 	exec 7>"$(queue 1 needy)" 8>"$(queue 1 needy)"
 	printf job >&7
-	kill -STOP "$(node_pid 2)" "$(node_pid 3)"
+	signal_majority STOP
 	head -c 3M /dev/urandom 7>&- >"$input"
 	exec 7>&-
 	wait_until 30 has_no_lease
 	expect_failure env printf 'refused\n' >&8
-	kill -CONT "$(node_pid 2)" "$(node_pid 3)"
+	signal_majority CONT
 	wait_until 30 has_lost_a_line_or_pushed_it
 	expect_failure has_job needy job
 	expect_equal 0 "$(wc -c <"$(mnt 2)/cache/input")" "the size of the input"
