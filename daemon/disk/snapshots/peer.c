@@ -246,6 +246,7 @@ struct read_job {
 	struct snap_id id;
 	uint64_t generation;
 	bool is_newest;
+	bool missing; /* the file was replaced meanwhile, or else somebody has removed it */
 	uint64_t offset;
 	size_t max;
 	uint64_t total;
@@ -309,7 +310,9 @@ static void read_work(struct snap_job *j)
 	snap_name(r->id, name);
 	fd = openat(j->s->dir.fd, name, O_RDONLY | O_CLOEXEC);
 	if (fd < 0) {
-		j->error = errno == ENOENT ? -ESTALE : -errno; /* replaced meanwhile */
+		r->missing = errno == ENOENT;
+		j->error = r->missing ? -ESTALE : -errno;
+		(void)snprintf(j->text, sizeof j->text, "snap/%s cannot be opened", name);
 		return;
 	}
 	j->error = snap_file_refers(fd) ? read_export(r) : read_from(r, fd);
@@ -334,7 +337,7 @@ static void read_done(struct snap_job *j)
 		if (r->id.index == s->newest.index && !snap_quiet(s)) {
 			s->events.chunk_damaged(s->events.ctx, r->piece.file, r->piece.offset);
 		}
-	} else if (j->error == -EUCLEAN) {
+	} else if (j->error == -EUCLEAN || (r->missing && r->generation == s->generation)) {
 		snap_tell_damaged(s, j, r->id.index);
 	} else if (j->error < 0 && j->error != -ESTALE) {
 		TRACE(&s->trace, TRACE_WARN, "snapshot.read", "index=%" PRIu64 " error=\"%s\"",

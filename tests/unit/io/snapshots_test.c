@@ -363,6 +363,19 @@ static void reading_while_it_is_replaced_is_right_or_stale(void **state)
 		}
 		free(file);
 	}
+	assert_int_equal(f->ours.damaged_index, 0);
+}
+
+/* Otherwise no node can join until the next snapshot. */
+static void reading_what_was_removed_reports_damage(void **state)
+{
+	struct fixture *f = *state;
+
+	take_snapshot(&f->ours, 50, 1000);
+	assert_int_equal(unlink(path_of(&f->ours, "50-7")), 0);
+	read_chunk(&f->ours, 50, 0, 100);
+	assert_int_equal(f->ours.chunk_error, -ESTALE);
+	assert_int_equal(f->ours.damaged_index, 50);
 }
 
 static void a_read_past_the_end_is_stale(void **state)
@@ -403,6 +416,7 @@ int main(void)
 		SNAP_TEST(only_so_many_reads_may_wait),
 		SNAP_TEST(reading_what_was_replaced_is_stale),
 		SNAP_TEST(reading_while_it_is_replaced_is_right_or_stale),
+		SNAP_TEST(reading_what_was_removed_reports_damage),
 		SNAP_TEST(a_read_past_the_end_is_stale),
 	};
 
