@@ -166,7 +166,10 @@ static const char *claim(struct rotation *r, char *secrets)
 			return second;
 		}
 	}
-	ctl_fail(CTL_FAILED, "%s. All members must run; the secret is as it was", r->err);
+	ctl_fail(CTL_FAILED,
+		"%s. All members must run, and accept connections at their addresses; the secret "
+		"is as it was",
+		r->err);
 }
 
 static void rotate(struct rotation *r, char *secrets)
