@@ -800,7 +800,7 @@ int main(int argc, char **argv)
 	}
 	read_credentials(d);
 	start_server(d);
-	d->drift = drift_open(&d->loop, d->options.server.dir, node_core(server_node(d->server)));
+	d->drift = drift_open(&d->loop, d->options.server.dir, d->server);
 	start_signals(d);
 	if (d->inherited.process == NULL) {
 		write_pid(d);

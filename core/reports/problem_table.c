@@ -80,11 +80,13 @@ static const struct problem_row rows[PROBLEMS_] = {
 		.cause = "within `--worry-after`, a write below `--dir` failed"},
 	[PROBLEM_DIR_REMOVED] = {"dir_removed", "disk", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsDirRemoved", "0s",
-		"the data directory is gone: coordd would not find its data at the next start",
-		"if the directory was moved, move it back. Otherwise run `coordctl backup` on "
-		"another node, and replace this one. A client needs only a stop and a start",
-		.cause = "`--dir`, or the log in it, was removed, moved or replaced while coordd "
-			 "runs",
+		"the data directory is gone or incomplete: coordd would not find its data at the "
+		"next start",
+		"move back what was moved within one file system. Otherwise run `coordctl backup` "
+		"before coordd stops, and replace this node, or restore if no other has the data. "
+		"A client needs only a stop and a start",
+		.cause = "`--dir`, or a file of the log in it, was removed, moved or replaced "
+			 "while coordd runs, or `identity` is missing",
 		.see = "operations/members.md#replace-a-dead-node"},
 	[PROBLEM_WRITES_LOST] = {"writes_lost", "value", "node", PROBLEM_CRITICAL, SEEN_BY_MACHINE,
 		"CoordfsWritesLost", "0s", "writes to values were lost",

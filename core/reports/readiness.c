@@ -56,7 +56,8 @@ const char *core_why_unready(struct core *c)
 		return "requests hang on this node: see 'coordctl status'";
 	}
 	if (!n->o.client && core_problem_detail(c, PROBLEM_DIR_REMOVED) != NULL) {
-		return "the data directory of this node is gone: see 'coordctl status'";
+		return "the data directory of this node is gone or incomplete: see 'coordctl "
+		       "status'";
 	}
 	return n->o.client ? NULL : why_member_is_unready(n);
 }

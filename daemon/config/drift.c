@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>
-#include <unistd.h>
 #include <utlist.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -14,6 +13,7 @@
 #include "common/format.h"
 #include "include/coordfs/problem.h"
 #include "daemon/disk/changes.h"
+#include "daemon/server/server.h"
 
 /* Has a line "DIGEST PATH" for each options file. */
 #define ENVIRONMENT "COORDFS_OPTIONS_IN_FORCE"
@@ -27,10 +27,10 @@ struct watched_options {
 };
 
 struct drift {
-	struct core *core; /* borrowed */
-	const char *dir;   /* borrowed */
-	struct stat lock;  /* of DIR/lock, which this process keeps open */
-	bool has_log;      /* a client has none */
+	struct server *server; /* borrowed */
+	struct core *core;     /* borrowed */
+	const char *dir;       /* borrowed */
+	struct stat lock;      /* of DIR/lock, which this process keeps open */
 	struct changes changes;
 	struct watched_options *options; /* owned */
 };
@@ -139,8 +139,7 @@ static bool dir_is_gone(const struct drift *d)
 {
 	struct stat st;
 
-	if (stat(PATH_IN(d->dir, "lock"), &st) < 0 ||
-		(d->has_log && access(PATH_IN(d->dir, "log"), F_OK) < 0)) {
+	if (stat(PATH_IN(d->dir, "lock"), &st) < 0) {
 		return errno == ENOENT || errno == ENOTDIR;
 	}
 	return st.st_dev != d->lock.st_dev || st.st_ino != d->lock.st_ino;
@@ -150,23 +149,23 @@ static void on_dir_changed(void *arg)
 {
 	const struct drift *d = arg;
 
-	if (dir_is_gone(d)) {
+	if (dir_is_gone(d) || server_data_is_gone(d->server)) {
 		core_problem_set(d->core, PROBLEM_DIR_REMOVED, NULL);
 	} else {
 		core_problem_clear(d->core, PROBLEM_DIR_REMOVED);
 	}
 }
 
-struct drift *drift_open(uv_loop_t *loop, const char *dir, struct core *core)
+struct drift *drift_open(uv_loop_t *loop, const char *dir, struct server *server)
 {
-	const char *const files[] = {PATH_IN(dir, "lock"), PATH_IN(dir, "log")};
+	const char *const files[] = {PATH_IN(dir, "lock"), dir, PATH_IN(dir, "log")};
 	struct drift *d = xcalloc(1, sizeof *d);
 
-	d->core = core;
+	d->server = server;
+	d->core = node_core(server_node(server));
 	d->dir = dir;
 	(void)stat(files[0], &d->lock); /* if it is gone already, the watch reports that */
-	d->has_log = access(files[1], F_OK) == 0;
-	changes_watch(&d->changes, loop, files, d->has_log ? 2 : 1, on_dir_changed, d);
+	changes_watch(&d->changes, loop, files, ARRAY_SIZE(files), on_dir_changed, d);
 	watch_options(d, loop);
 	return d;
 }

@@ -645,6 +645,15 @@ bool server_is_sole_voter(const struct server *s)
 	       !has_other_voter(s);
 }
 
+bool server_data_is_gone(const struct server *s)
+{
+	if (s->wal == NULL) {
+		return false;
+	}
+	return wal_is_gone(s->wal) ||
+	       (access(PATH_IN(s->o.dir, "identity"), F_OK) < 0 && errno == ENOENT);
+}
+
 /* Without a majority, no other machine renews its lease while the next process reads. A lease has
  * two thirds of its time left at least (node_drain_obstacle()), and that process needs time for its
  * session. */
@@ -653,6 +662,10 @@ const char *server_restart_refusal(struct server *s)
 	uint64_t bytes = server_data_bytes(s);
 	uint64_t since = bytes - MIN(bytes, s->read_bytes);
 
+	if (server_data_is_gone(s)) {
+		return "files in the data directory were removed or replaced, so the next process "
+		       "would not find its data. Keep this one running, and see 'coordctl status'";
+	}
 	if (node_is_indispensable(s->node) &&
 		s->read_ms + since / READ_BYTES_PER_MS > s->o.node.ttl_ms / 3) {
 		return "this node needs too long to read its data, and there is no majority "

@@ -83,6 +83,8 @@ bool server_answer(struct server *s);
 /* Does this node lead, and has no other node a vote? Then no other node can become the leader
  * before this one has had another turn. */
 bool server_is_sole_voter(const struct server *s);
+/* Would the next start miss the identity or the log of this node? False on a client mount. */
+bool server_data_is_gone(const struct server *s);
 /* Why a new process cannot take over at this moment (daemon/supervision/restart.h): a text for
  * people, or NULL. */
 const char *server_drain_obstacle(const struct server *s);

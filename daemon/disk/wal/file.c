@@ -57,12 +57,21 @@ int wal_file_open(const struct wal_dir *dir, const char *name, int flags, struct
 	struct wal_error *e)
 {
 	struct wal_file f = {.dir = dir};
+	struct stat st;
 
 	(void)snprintf(f.name, sizeof(f.name), "%s", name);
 	f.fd = openat(dir->fd, name, flags | O_CLOEXEC, 0600);
 	if (f.fd < 0) {
 		return wal_error_sys(e, dir, name, "open", errno);
 	}
+	if (fstat(f.fd, &st) < 0) {
+		int rc = wal_error_sys(e, dir, name, "stat", errno);
+
+		wal_file_close(&f);
+		return rc;
+	}
+	f.dev = st.st_dev;
+	f.ino = st.st_ino;
 	*ret_file = f;
 	return 0;
 }
@@ -71,6 +80,16 @@ void wal_file_close(struct wal_file *f)
 {
 	close_if_open(f->fd); /* all data that matters was synced before */
 	f->fd = -1;
+}
+
+bool wal_file_is_gone(const struct wal_file *f)
+{
+	struct stat st;
+
+	if (fstatat(f->dir->fd, f->name, &st, 0) < 0) {
+		return errno == ENOENT || errno == ENOTDIR;
+	}
+	return st.st_dev != f->dev || st.st_ino != f->ino;
 }
 
 int wal_file_size(const struct wal_file *f, uint64_t *ret_bytes, struct wal_error *e)

@@ -45,6 +45,8 @@ struct wal_file {
 	const struct wal_dir *dir; /* borrowed: lives as long as the wal */
 	int fd;
 	char name[WAL_NAME_BYTES];
+	dev_t dev;
+	ino_t ino;
 };
 
 /* -EUCLEAN, with "<file>: offset <n>: <what>". */
@@ -58,6 +60,8 @@ bool wal_error_is_space(int code);
 int wal_file_open(const struct wal_dir *dir, const char *name, int flags, struct wal_file *ret_file,
 	struct wal_error *e);
 void wal_file_close(struct wal_file *f);
+/* Does the name lead to no file, or to another than was opened? Does not use the descriptor. */
+bool wal_file_is_gone(const struct wal_file *f);
 int wal_file_size(const struct wal_file *f, uint64_t *ret_bytes, struct wal_error *e);
 /* Reads up to `len` bytes, fewer only at the end of the file. */
 int wal_file_read(const struct wal_file *f, void *buf, size_t len, uint64_t offset, size_t *ret_got,
@@ -208,6 +212,8 @@ struct wal_keeper {
 	uint64_t first;     /* segments before this one are no longer needed */
 	struct wal_ready ready[WAL_READY_MAX];
 	size_t n_ready;
+	struct wal_ready taken; /* the writer's segment; the writer owns the descriptor */
+	uint64_t lost;  /* the last segment that was gone when the writer left it; 0: none */
 	bool exhausted; /* no segment ready, and no room for one */
 	bool broken;    /* the keeper has ended with an error */
 	bool stop;

@@ -459,14 +459,19 @@ void wal_keeper_release(struct wal *w, uint64_t first)
 int wal_keeper_take(struct wal *w, struct wal_ready *ret_ready, struct wal_error *e)
 {
 	struct wal_keeper *k = &w->keeper;
+	const bool gone = wal_file_is_gone(&w->writer.file);
 	int rc = 0;
 
 	uv_mutex_lock(&k->lock);
+	if (gone) {
+		k->lost = k->taken.number;
+	}
 	while (k->n_ready == 0 && !k->exhausted && !k->broken) {
 		uv_cond_wait(&k->handed, &k->lock);
 	}
 	if (k->n_ready > 0) {
-		*ret_ready = k->ready[0];
+		k->taken = k->ready[0];
+		*ret_ready = k->taken;
 		k->n_ready--;
 		memmove(&k->ready[0], &k->ready[1], k->n_ready * sizeof(k->ready[0]));
 		uv_cond_signal(&k->wake);

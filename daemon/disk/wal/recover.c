@@ -690,6 +690,7 @@ static int place_threads(struct recovery *rec, struct wal_error *e)
 	k->synced = (struct wal_place){rec->header.number, rec->offset, rec->sum};
 	k->synced_ns = uv_hrtime();
 	k->first = wr->first;
+	k->taken = (struct wal_ready){wr->number, wr->file};
 	k->oldest = MIN(rec->numbers[0], wr->first);
 	if (fstatat(rec->w->dir.fd, WAL_RESERVE_FILE, &st, 0) == 0) {
 		k->reserve_bytes = (uint64_t)st.st_size; /* missing: 0; the keeper creates it */

@@ -45,6 +45,7 @@
 #include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "common/files.h"
@@ -348,6 +349,59 @@ void wal_close(struct wal *w, void (*closed)(void *ctx), void *ctx)
 	w->closed = closed;
 	w->closed_ctx = ctx;
 	push(w, job_new(WAL_JOB_CLOSE, 0, 0, 0));
+}
+
+/* --- removed files -------------------------------------------------------------------------- */
+
+/* The last segment that is gone; 0: none. A full segment does not change, so a copy of it will do.
+ * The files are checked without the lock, which each append takes. */
+static uint64_t last_segment_gone(struct wal *w)
+{
+	struct wal_keeper *k = &w->keeper;
+	struct wal_ready opened[1 + WAL_READY_MAX];
+	uint64_t first, last;
+	size_t n_opened;
+
+	uv_mutex_lock(&k->lock);
+	opened[0] = k->taken;
+	memcpy(opened + 1, k->ready, sizeof(k->ready));
+	n_opened = 1 + k->n_ready;
+	first = k->first;
+	last = k->lost;
+	uv_mutex_unlock(&k->lock);
+	for (uint64_t n = first; n < opened[0].number; n++) {
+		if (faccessat(w->dir.fd, WAL_SEGMENT_NAME(n), F_OK, 0) < 0 && errno == ENOENT) {
+			last = MAX(last, n);
+		}
+	}
+	for (size_t i = 0; i < n_opened; i++) {
+		if (wal_file_is_gone(&opened[i].file)) {
+			last = opened[i].number;
+		}
+	}
+	return last;
+}
+
+static bool dir_is_gone(const struct wal_dir *dir)
+{
+	struct stat named, opened;
+
+	if (stat(dir->path, &named) < 0 || fstat(dir->fd, &opened) < 0) {
+		return errno == ENOENT || errno == ENOTDIR;
+	}
+	return named.st_dev != opened.st_dev || named.st_ino != opened.st_ino;
+}
+
+bool wal_is_gone(struct wal *w)
+{
+	const uint64_t segment = last_segment_gone(w);
+	bool needed;
+
+	uv_mutex_lock(&w->keeper.lock);
+	needed = segment >= w->keeper.first; /* the keeper may have recycled it meanwhile */
+	uv_mutex_unlock(&w->keeper.lock);
+	return needed || dir_is_gone(&w->dir) || wal_file_is_gone(&w->writer.vote.file) ||
+	       wal_file_is_gone(&w->keeper.mark.file);
 }
 
 /* --- create --------------------------------------------------------------------------------- */

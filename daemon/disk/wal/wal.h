@@ -116,6 +116,10 @@ struct wal_stats {
 };
 void wal_stats(const struct wal *w, struct wal_stats *ret_stats);
 
+/* Was the directory, or a file that the next wal_open() needs, removed, moved or replaced? The log
+ * goes on writing to the files that it has open. */
+bool wal_is_gone(struct wal *w);
+
 /* Finish the queued jobs, stop the threads, then call `closed`. The wal is freed when that
  * returns. */
 void wal_close(struct wal *w, void (*closed)(void *ctx), void *ctx);

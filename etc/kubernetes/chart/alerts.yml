@@ -111,8 +111,8 @@ groups:
         for: 0s
         labels: {severity: critical}
         annotations:
-          summary: "node {{ $labels.node }}: the data directory is gone: coordd would not find its data at the next start"
-          description: "Next step: if the directory was moved, move it back. Otherwise run `coordctl backup` on another node, and replace this one. A client needs only a stop and a start."
+          summary: "node {{ $labels.node }}: the data directory is gone or incomplete: coordd would not find its data at the next start"
+          description: "Next step: move back what was moved within one file system. Otherwise run `coordctl backup` before coordd stops, and replace this node, or restore if no other has the data. A client needs only a stop and a start."
       - alert: CoordfsWritesLost
         expr: max without (instance, pod) (coordfs_problem{problem="writes_lost"})
         for: 0s

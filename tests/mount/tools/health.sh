@@ -45,6 +45,19 @@ a_directory_is_replaced() {
 	goes 1 dir_removed
 }
 
+a_node_without_its_files_refuses_a_restart() {
+	local file
+
+	for file in log/0000000001.seg identity; do
+		mv "$cluster/node2/$file" "$work/moved"
+		appears 1 dir_removed 'disk: on node 2, the data directory is gone or incomplete'
+		expect_status 125 ctl_on 2 restart 2>"$work/said"
+		grep 'would not find its data' "$work/said"
+		mv "$work/moved" "$cluster/node2/$file"
+		goes 1 dir_removed
+	done
+}
+
 a_busy_tree_is_unmounted() {
 	local pid
 
@@ -94,6 +107,7 @@ run_cases \
 	a_request_for_a_free_lock_hangs \
 	a_changed_options_file_outlasts_a_restart \
 	a_directory_is_replaced \
+	a_node_without_its_files_refuses_a_restart \
 	a_write_is_lost \
 	a_failed_start_is_quoted_until_one_succeeds \
 	a_busy_tree_is_unmounted

@@ -322,6 +322,46 @@ static void compaction_lets_whole_segments_go(void **state)
 	assert_int_equal(segments(l), 1);
 }
 
+static void a_removed_or_replaced_file_is_noticed(void **state)
+{
+	static const struct {
+		const char *name;
+		bool is_open;
+	} files[] = {{"vote", true}, {"mark", true}, {"log/0000000001.seg", false},
+		{"log/0000000002.seg", true}};
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	while (segments(l) < 2) {
+		append_durably(l, 50, 1, 100);
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+		assert_int_equal(sh("cd '%s' && mv %s away", l->dir, files[i].name), 0);
+		assert_true(wal_is_gone(l->w));
+		assert_int_equal(sh("cd '%s' && cp away %s", l->dir, files[i].name), 0);
+		assert_int_equal(wal_is_gone(l->w), files[i].is_open);
+		assert_int_equal(sh("cd '%s' && mv away %s", l->dir, files[i].name), 0);
+		assert_false(wal_is_gone(l->w));
+	}
+}
+
+/* The copy lacks what was appended later. */
+static void a_replaced_segment_counts_until_it_is_compacted(void **state)
+{
+	struct log *l = *state;
+
+	log_open(l, true);
+	save_vote(l, 1, 1);
+	assert_int_equal(
+		sh("cd '%s' && f=log/0000000001.seg && cp $f copy && mv copy $f", l->dir), 0);
+	append_durably(l, 2000, 1, 100);
+	assert_true(wal_is_gone(l->w));
+	wal_compact(l->w, l->last);
+	append_durably(l, 1, 1, 1);
+	assert_false(wal_is_gone(l->w));
+}
+
 /* Otherwise the disk fills although the log is bounded. */
 static void files_behind_the_log_are_used_again(void **state)
 {
@@ -334,6 +374,7 @@ static void files_behind_the_log_are_used_again(void **state)
 	for (unsigned i = 0; i < 100; i++) {
 		append_durably(l, 500, 1, 100);
 		wal_compact(l->w, l->last - 10);
+		assert_false(wal_is_gone(l->w));
 		l->base = l->last - 11;
 	}
 	log_close(l);
@@ -574,6 +615,8 @@ int main(void)
 		T(a_reset_starts_behind_the_snapshot),
 		T(a_reset_to_a_later_term_can_be_opened),
 		T(compaction_lets_whole_segments_go),
+		T(a_removed_or_replaced_file_is_noticed),
+		T(a_replaced_segment_counts_until_it_is_compacted),
 		T(files_behind_the_log_are_used_again),
 		T(the_segment_size_may_change),
 		T(a_start_that_was_killed_while_it_cleaned_up_is_repeated),
