@@ -11,6 +11,7 @@
 
 #include "include/coordfs/trace.h"
 #include "ctl/http/client.h"
+#include "ctl/http/token_file.h"
 #include "ctl/ctl.h"
 #include "ctl/cluster/progress.h"
 #include "ctl/cron/title.h"
@@ -550,13 +551,30 @@ static bool on_piece(void *arg, const char *data, size_t len)
 	return fflush(stdout) == 0;
 }
 
+/* Print a stream, which ends with its token at the latest. Ends the process then, unless the token
+ * file has another token. */
+static void follow_events(const struct ctl *ctl, const char *path)
+{
+	CLEANUP(client_freep) struct client *c = client_new(ctl->socket);
+	CLEANUP(freep) char *token = client_is_url(client_node(c)) ? token_file_get() : NULL;
+	struct lines l = {.json = ctl->json};
+	CLEANUP(answer_fini)
+	struct answer a = CALL(c, path, .deadline_ms = CALL_NEVER, .piece = on_piece, .arg = &l);
+
+	free(l.rest);
+	if (token == NULL || ferror(stdout) || !token_file_refused(token, false)) {
+		client_need_status(c, &a);
+		ctl_fail(CTL_FAILED, "%s",
+			a.status == 200 ? "the node has ended" : answer_message(&a));
+	}
+}
+
 int ctl_events(const struct ctl *ctl)
 {
-	struct client *c = client_new(ctl->socket);
-	struct lines l = {.json = ctl->json};
-	const struct answer a =
-		CALL(c, "/events?kept=1", .deadline_ms = CALL_NEVER, .piece = on_piece, .arg = &l);
-
-	client_need_status(c, &a);
-	ctl_fail(CTL_FAILED, "%s", a.status == 200 ? "the node has ended" : answer_message(&a));
+	follow_events(ctl, "/events?kept=1");
+	for (;;) {
+		(void)fputs("coordctl: reconnecting with the new token: events may be missing\n",
+			stderr);
+		follow_events(ctl, "/events");
+	}
 }
