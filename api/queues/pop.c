@@ -17,6 +17,7 @@
 #include "api/leases/leases.h"
 #include "api/queues/choice.h"
 #include "api/internal.h"
+#include "daemon/server/start.h"
 
 #define BATCH_BYTES_MAX (1u << 20) /* of the messages behind the first one */
 #define NAMES_MS 500u /* until a wait follows a name that may mean another queue; arbitrary */
@@ -234,6 +235,7 @@ static void answer_messages(struct pop_request *p, size_t room)
 
 	(void)core_queue_info(p->api->o.core, p->queue, &info); /* it has the first message */
 	p->lease.queue_name_hash = api_queue_name_hash(info.name);
+	(void)start_draw(&p->lease.pop_tag, sizeof p->lease.pop_tag); /* or else it stays 0 */
 	if (p->count > 0) {
 		json_open(&j, "messages", '[');
 	}
@@ -246,6 +248,7 @@ static void answer_messages(struct pop_request *p, size_t room)
 		json_close(&j, ']');
 	}
 	write_queue(p, &info, &j);
+	api_json_id(&j, "pop_tag", p->lease.pop_tag);
 	if (!p->api->o.is_client) {
 		json_u64(&j, "held_at", api_health(p->api).node);
 	}

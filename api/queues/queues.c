@@ -221,9 +221,13 @@ static bool has_mark(const struct api_job *job, uint64_t mark)
 	return i < MARKS_MAX;
 }
 
+/* The number of deliveries repeats after a requeue or an uncounted return, but a tag does not. */
 static bool is_meant(const struct found_job *f, const struct core_receipt *receipt)
 {
+	const uint64_t tag = f->job->lease.pop_tag;
+
 	return (receipt->deliveries == 0 || receipt->deliveries == f->message.deliveries) &&
+	       (receipt->pop_tag == 0 || tag == 0 || receipt->pop_tag == tag) &&
 	       (receipt->mark == 0 || receipt->verb == CORE_RECEIPT_LOCATE ||
 		       has_mark(f->job, receipt->mark));
 }

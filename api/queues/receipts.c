@@ -297,6 +297,7 @@ static bool read_ids(struct receipt_request *e, const struct fields *f)
 	}
 	e->ids = xmemdup(&id->value, sizeof id->value);
 	e->receipt.n = 1;
+	e->receipt.pop_tag = fields_value(f, "pop_tag");
 	if (deliveries != NULL) { /* no delivery has the number 0 */
 		e->receipt.deliveries = deliveries->value != 0 ? deliveries->value : UINT64_MAX;
 	}

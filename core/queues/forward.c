@@ -69,6 +69,7 @@ static void carry_out(struct node *n, const Wire__QueueReceipt *w, struct core_r
 		.ids = w->ids,
 		.n = w->n_ids,
 		.deliveries = w->deliveries,
+		.pop_tag = w->pop_tag,
 		.delay_ms = w->delay_ms,
 		.avoid = w->avoid,
 		.to_end = w->to_end,
@@ -172,6 +173,7 @@ static void ask(struct node *n, const struct core_forward *f, struct asked_node 
 	w.ids = (uint64_t *)(uintptr_t)r->ids; /* only read */
 	w.n_ids = r->n;
 	w.deliveries = r->deliveries;
+	w.pop_tag = r->pop_tag;
 	w.delay_ms = r->delay_ms;
 	w.avoid = r->avoid;
 	w.to_end = r->to_end;

@@ -73,6 +73,7 @@ void queue_pop_to_wire(const struct core_pop *p, struct pop_wire *ret_wire)
 		to->lease->notice = p->lease.notice;
 		to->lease->tentative = p->lease.tentative;
 		to->lease->queue_name_hash = p->lease.queue_name_hash;
+		to->lease->pop_tag = p->lease.pop_tag;
 		to->lease->inverted_bearer = ~p->lease.bearer;
 	}
 	/* Only a message that is still in flight needs the store's bytes. */
@@ -118,6 +119,7 @@ static void pop_take_over(struct node *n, const Wire__SavedPop *from)
 			.bearer = ~from->lease->inverted_bearer,
 			.notice = from->lease->notice,
 			.tentative = from->lease->tentative,
+			.pop_tag = from->lease->pop_tag,
 			.queue_name_hash = from->lease->queue_name_hash};
 	}
 	if (from->stored) {

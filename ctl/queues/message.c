@@ -99,6 +99,9 @@ static void read_message(const struct answer *a, const char *queue, struct messa
 	}
 	m.data = xmemdup(data, m.len);
 	(void)snprintf(m.id, sizeof m.id, "%s", id);
+	if (cJSON_HasObjectItem(a->json, "pop_tag")) {
+		(void)snprintf(m.pop_tag, sizeof m.pop_tag, "%s", ctl_text(a->json, "pop_tag"));
+	}
 	if (cJSON_HasObjectItem(a->json, "lease_id")) {
 		(void)snprintf(m.lease_id, sizeof m.lease_id, "%s", ctl_text(a->json, "lease_id"));
 	}
@@ -317,8 +320,8 @@ cJSON *message_hold(const struct message *m)
 	cJSON *body = message_queue(m->queue);
 
 	(void)cJSON_AddStringToObject(body, "id", m->id);
-	/* The number of deliveries identifies this delivery, not a later one of the same
-	 * message. */
+	/* These two tell this delivery from a later one of the same message. */
+	(void)body_add(body, "pop_tag", m->pop_tag[0] != '\0' ? m->pop_tag : NULL);
 	(void)cJSON_AddNumberToObject(body, "deliveries", m->deliveries);
 	if (m->held_at != 0) {
 		(void)cJSON_AddNumberToObject(body, "held_at", (double)m->held_at);

@@ -28,6 +28,7 @@ struct message {
 	size_t len;
 	char queue[CORE_NAME_MAX + sizeof CORE_QUEUE_DEAD]; /* that it is from */
 	char id[24];
+	char pop_tag[24]; /* empty: the node has given none */
 	unsigned deliveries;
 	bool has_result;                    /* its queue keeps results */
 	uint64_t held_at;                   /* the node that has the delivery; 0: it has not said */

@@ -485,6 +485,7 @@ struct core_pop_lease {
 	bool notice;              /* the client wants notice before the node stops */
 	bool tentative;           /* the client has not confirmed that it got the message */
 	uint64_t queue_name_hash; /* of the name under which it has asked; 0: unknown */
+	uint64_t pop_tag;         /* random, of the request that took the message; 0: unknown */
 	uint64_t bearer;          /* as in struct core_push, or BEARER_UNKNOWN */
 };
 

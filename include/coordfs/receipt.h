@@ -28,6 +28,7 @@ struct core_receipt {
 	const uint64_t *ids;       /* public ids */
 	size_t n;                  /* 1 to CORE_MOVE_MAX */
 	uint64_t deliveries;       /* only this delivery is meant; 0: any */
+	uint64_t pop_tag;          /* only a delivery with this core_pop_lease.pop_tag; 0: any */
 	uint64_t mark;             /* only a delivery that was located with this mark; 0: any */
 	struct core_result result; /* of an ack of one message */
 	/* Of a failure. */

@@ -16,6 +16,8 @@ settle() { # NODE ack|nack QUEUE ID [FIELDS]
 
 id_of() { head -n1 <<<"$1" | jq -r .id; }
 
+receipt_of() { head -n1 <<<"$1" | jq -r '{deliveries, pop_tag} | tojson[1:-1]'; }
+
 depth_is() { # NODE QUEUE DEPTH
 	[ "$(api "$1" /queue/status | head -n1 | jq --arg name "$2" '.queues[] | select(.name == $name).depth')" = "$3" ]
 }
@@ -130,6 +132,22 @@ a_late_word_is_not_about_the_next_delivery() {
 	answers 400 .error settle 1 nack late "$late" '"deliveries":"x"'
 	answers 200 .ttl settle 1 renew late "$late" '"deliveries":2'
 	answers 200 .acked settle 1 ack late "$late" '"deliveries":2'
+}
+
+a_tag_tells_apart_deliveries_with_one_number() {
+	local late next id node verb
+	answers 200 .id push 1 tagged x
+	late=$(pop 1 tagged '"timeout":20,"ttl":0.1,"tentative":true')
+	next=$(pop 1 tagged '"timeout":20,"ttl":600')
+	id=$(id_of "$late")
+	expect_equal "$id 1" "$(id_of "$next") $(head -n1 <<<"$next" | jq .deliveries)" "the next delivery"
+	for node in 1 2; do
+		for verb in renew ack nack bury; do
+			answers 409 '.error == "not_held"' settle $node $verb tagged "$id" "$(receipt_of "$late")"
+		done
+		answers 200 .ttl settle $node renew tagged "$id" "$(receipt_of "$next")"
+	done
+	answers 200 .nacked settle 2 nack tagged "$id" "$(receipt_of "$next")"
 }
 
 a_consumer_that_waits_is_served_at_once() {
@@ -331,6 +349,7 @@ run_cases \
 	any_node_takes_a_receipt \
 	a_receipt_counts_at_another_node_only_from_its_user_or_root \
 	a_late_word_is_not_about_the_next_delivery \
+	a_tag_tells_apart_deliveries_with_one_number \
 	a_consumer_that_waits_is_served_at_once \
 	what_fails_comes_again_and_then_is_a_dead_letter \
 	clients_have_no_more_in_hand_than_they_may \

@@ -198,6 +198,7 @@ leases_and_messages_in_hand_stay() {
 	answers 200 '.ttl == 500 and .locks[0].lock_id == "renewed"' renew 2 c
 	answers 200 '.ttl == 500 and .time_left < 999.9 and .time_left > 800' tell 2 renew busy "$id"
 	answers 200 '.message == null' pop 3 busy
+	answers 409 '.error == "not_held"' tell 2 ack busy "$id" '"pop_tag":"1"'
 	answers 200 .acked tell 2 ack busy "$id"
 }
 
