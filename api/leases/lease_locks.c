@@ -175,12 +175,16 @@ static void on_renewed(
 
 	if (st == ST_OK) {
 		struct listing held = {api_begin(), UINT64_MAX};
+		const uint64_t left_ms = api_until_expiry(q->api, l->bearer, l->ttl_ms);
 
 		json_open(&held.json, "locks", '[');
 		core_lease_locks(q->api->o.core, l->serial, list_lock, &held);
 		json_close(&held.json, ']');
 		api_json_cluster_lease(q->api, &held.json, l, held.sure_ms);
 		api_json_id(&held.json, "serial", l->serial);
+		if (left_ms < l->ttl_ms) {
+			json_seconds(&held.json, "expires_in", left_ms);
+		}
 		if (held.revoked) {
 			json_bool(&held.json, "revoked", true);
 		}

@@ -76,6 +76,17 @@ static _Noreturn void fail_capped(const struct answer *renewal)
 		ctl_number(renewal->json, "ttl"));
 }
 
+/* This is no failure: the token may be prolonged or replaced in time. */
+static void warn_of_expiry(const struct answer *renewal)
+{
+	if (cJSON_HasObjectItem(renewal->json, "expires_in")) {
+		(void)fprintf(stderr,
+			"coordctl: warning: the token expires in %.0f s, and the lock ends then: "
+			"prolong the token, or renew with a new one of the same name\n",
+			ctl_number(renewal->json, "expires_in"));
+	}
+}
+
 static void print_grant(const struct ctl *ctl, const struct grant *g, const struct answer *renewal)
 {
 	cJSON *row = caller_add(&g->caller, cJSON_CreateObject());
@@ -135,6 +146,7 @@ int ctl_lock_acquire(const struct ctl *ctl)
 		}
 		fail_capped(&a);
 	}
+	warn_of_expiry(&a);
 	print_grant(ctl, &g, &a);
 	if (fflush(stdout) != 0 && !g.shares_lease) {
 		caller_end(&g.caller, c); /* ctl_end() reports the error */
@@ -157,6 +169,7 @@ int ctl_lock_renew(const struct ctl *ctl)
 	if (is_capped(ctl, &a)) {
 		fail_capped(&a);
 	}
+	warn_of_expiry(&a);
 	return CTL_OK;
 }
 

@@ -381,6 +381,52 @@ a_token_has_a_quota_and_a_longest_ttl() {
 	asks 507 own /queue/push "{\"queue_name\":\"own-jobs\",\"message\":\"${big:0:8000}\"}"
 }
 
+coordctl_leaves_a_later_delivery_alone() {
+	local worker job
+	in_new_dir
+	job=$(as_root /queue/push '{"queue_name":"passed","message":"x"}' | jq -c '{queue_name: "passed", id}')
+	coordctl queue run -1 --ttl 1h passed -- sh -c 'touch begun; until [ -e go ]; do sleep 0.05; done' &
+	worker=$!
+	wait_until 10 test -e begun
+	as_root /queue/nack "$(jq '.failed = false' <<<"$job")"
+	as_root /queue/pop '{"queue_name":"passed","timeout":20,"ttl":600}' | jq -e '.deliveries == 1'
+	touch go
+	expect_status 125 wait $worker
+	as_root /queue/ack "$job"
+}
+
+coordctl_warns_if_the_token_ends_before_the_lock() {
+	local -a ending=(coordctl --url "$(url 1)" --token-file token lock)
+
+	in_new_dir
+	use_tokens "work ending expires=$((EPOCHSECONDS + 3600))"
+	(umask 077 && echo the-secret-token-of-ending >token)
+	"${ending[@]}" acquire --lease job --ttl 2h ending 2>said
+	grep 'the token expires in 3[0-9][0-9][0-9] s' said
+	"${ending[@]}" renew --lease job 2>said
+	grep 'the token expires in' said
+	"${ending[@]}" renew --lease job --ttl 10m 2>said
+	expect_no_output "the warning for a short ttl" cat said
+	"${ending[@]}" release --lease job
+}
+
+prints_event_of() { flock "$(lock 1 "$1")" true && grep "$1" printed; } # LOCK
+
+coordctl_events_goes_on_with_a_new_token() {
+	local follower
+	in_new_dir
+	use_tokens "read old name=ci" "read new name=ci"
+	(umask 077 && echo the-secret-token-of-old >token)
+	coordctl --url "$(url 1)" --token-file token events >printed &
+	follower=$!
+	wait_until 10 prints_event_of with-old
+	echo the-secret-token-of-new >token
+	use_tokens "read new name=ci"
+	wait_until 10 prints_event_of with-new
+	use_tokens
+	expect_status 125 wait $follower
+}
+
 coordctl_fails_if_it_gets_a_shorter_ttl() {
 	local -a small=(coordctl --url "$(url 1)" --token-file "$work/small" lock)
 
@@ -461,6 +507,9 @@ run_cases \
 	ids_and_jobs_belong_to_their_token \
 	a_token_sees_the_messages_of_only_those_locks_that_it_may_read \
 	a_new_token_of_the_same_name_takes_over \
+	coordctl_leaves_a_later_delivery_alone \
+	coordctl_warns_if_the_token_ends_before_the_lock \
+	coordctl_events_goes_on_with_a_new_token \
 	coordctl_fails_if_it_gets_a_shorter_ttl \
 	coordctl_follows_its_token_file_and_takes_a_refusal_for_a_loss \
 	a_removed_token_loses_waits_streams_and_leases \
