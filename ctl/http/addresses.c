@@ -3,10 +3,10 @@
  */
 #include "ctl/http/addresses.h"
 
-#include <errno.h>
 #include <pthread.h>
 
 #include "include/coordfs/util.h"
+#include "ctl/ctl.h"
 
 struct host {
 	char *url;                      /* owned */
@@ -50,28 +50,56 @@ static struct host *host_of(const char *url)
 	return h;
 }
 
-int addresses_perform(struct transport *transport, struct transfer *t)
+static void choose_address(struct transfer *t)
 {
-	static pthread_once_t guarded = PTHREAD_ONCE_INIT;
-	struct host *h;
-	int rc;
+	const struct host *h;
 
-	(void)pthread_once(&guarded, guard_forks); /* cannot fail */
 	lock_hosts();
 	h = host_of(t->node);
 	if (h->skips_lookup) {
 		memcpy(t->address, h->address, sizeof t->address);
 	}
 	unlock_hosts();
+}
 
-	rc = transport->perform(transport, t);
-
+void addresses_note_failure(const struct transfer *t)
+{
 	lock_hosts();
-	if (rc == 0 && t->status < 500) {
-		memcpy(h->address, t->address, sizeof h->address);
-	} else {
-		h->skips_lookup = (rc == -ETIMEDOUT || rc == -EADDRNOTAVAIL) && t->in_lookup;
-	}
+	host_of(t->node)->skips_lookup = t->in_lookup;
 	unlock_hosts();
+}
+
+static int try_once(struct transport *transport, struct transfer *t)
+{
+	const int rc = transport->perform(transport, t);
+
+	if (rc == 0 && t->status < 500) {
+		lock_hosts();
+		memcpy(host_of(t->node)->address, t->address, sizeof t->address);
+		unlock_hosts();
+	} else {
+		addresses_note_failure(t);
+	}
 	return rc;
+}
+
+int addresses_perform(struct transport *transport, struct transfer *t)
+{
+	static pthread_once_t guarded = PTHREAD_ONCE_INIT;
+	const uint64_t end_ms = ctl_now_ms() + t->limit_ms;
+	struct transfer again = *t;
+	int first_rc;
+	int rc;
+
+	(void)pthread_once(&guarded, guard_forks); /* cannot fail */
+	choose_address(t);
+	first_rc = try_once(transport, t);
+	choose_address(&again);
+	if (!t->unsent || strcmp(again.address, t->address) == 0) {
+		return first_rc;
+	}
+	*t = again;
+	t->limit_ms = t->limit_ms != 0 ? ctl_left_ms(end_ms) + 1 : 0;
+	rc = try_once(transport, t);
+	return t->unsent && t->in_lookup ? first_rc : rc; /* an address's error says more */
 }

@@ -565,6 +565,9 @@ static enum try_end end_of(const struct transfer *t, const struct answer *a)
 static void learn(
 	struct client *c, const struct transfer *t, const struct answer *a, enum try_end end)
 {
+	if (a->error == -EREMOTEIO && c->is_url) {
+		addresses_note_failure(t);
+	}
 	if (a->error != -EREMOTEIO || !is_astray(t->status)) {
 		c->reached |= !t->unsent;
 		c->speaks_http |= t->status != 0;

@@ -124,6 +124,7 @@ unit_tests = [
   ['input/cron_state', 'ctl'],
   ['input/hold', 'ctl'],
   ['input/retry', 'ctl'],
+  ['input/last_address', 'ctl'],
   ['input/crontab', 'ctl'],
   ['input/period', 'core', [], ['../../ctl/locks/period.c']],
   ['input/quantity', 'core'],
