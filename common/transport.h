@@ -34,6 +34,7 @@ struct transfer {
 
 	unsigned status;     /* of the answer, set before on_data(); 0: none has come */
 	uint64_t sent_bytes; /* of the body, so far. Only for a URL */
+	unsigned n_skipped;  /* silent addresses before the present one. Only for a URL */
 	bool unsent;         /* the node cannot have got the request */
 	bool repeated;       /* a connection broke, so the node may have got the request twice */
 	bool in_lookup;      /* it has ended before the host had an address. Only for a URL */

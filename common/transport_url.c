@@ -2,7 +2,7 @@
  * transport_url.c - requests over the network, by libcurl, which is loaded at its first use.
  *
  * A host may have several addresses. libcurl begins each connection at the first, and gives that
- * half of the time. So the addresses of a connection that has timed out are tried last.
+ * half of the time. So an address that has been silent is skipped, until no other is left.
  */
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -18,17 +18,13 @@
 #define KEEPALIVE_S 10L         /* as on the side of the node */
 #define UNSENT_BYTES (32 << 10) /* that the kernel may hold back; arbitrary */
 #define STALL_MS 1500u          /* to connect: the kernel repeats a lost SYN after a second */
-
-struct address_set {
-	struct sockaddr_storage items[8]; /* arbitrary: further ones are left out */
-	size_t n;
-};
+#define TRIED_MAX 8u            /* arbitrary: further addresses are never skipped */
 
 /* One run of libcurl. */
 struct attempt {
 	bool may_stall; /* it ends, for another attempt, if it has no connection after STALL_MS */
 	bool stalled;
-	bool skipped;       /* an address, because it is among `silent` */
+	unsigned n_skipped; /* silent addresses */
 	uint64_t opened_ms; /* when `fd` was opened; 0: no socket was */
 	int fd;             /* borrowed: libcurl may have closed it */
 };
@@ -41,8 +37,10 @@ struct url_transport {
 	bool blocks_signals;
 	sigset_t mask; /* with `blocks_signals`: the one to restore */
 	struct attempt attempt;
-	struct address_set tried;  /* for the last connection */
-	struct address_set silent; /* tried for the last connection that has timed out */
+	/* First the silent addresses, then those that were tried for the last connection. */
+	struct sockaddr_storage tried[TRIED_MAX];
+	size_t n_silent;
+	size_t n_tried;
 };
 
 static uint64_t now_ms(void)
@@ -130,7 +128,7 @@ static int on_progress(
 	restore_signals(u);
 	t->sent_bytes = (uint64_t)up_now;
 	if (t->on_second != NULL && !t->on_second(t)) {
-		u->attempt.may_stall = false;
+		u->attempt.may_stall = u->attempt.stalled = false;
 		return 1;
 	}
 	u->attempt.stalled = is_stalled(u);
@@ -147,17 +145,18 @@ static curl_socket_t on_address(void *arg, curlsocktype purpose, struct curl_soc
 
 	u->transfer->in_lookup = false;
 	if (u->attempt.opened_ms == 0) {
-		u->tried.n = 0;
+		u->n_tried = u->n_silent;
 	}
-	for (size_t i = 0; i < u->silent.n; i++) {
-		if (memcmp(&u->silent.items[i], address, to->addrlen) == 0) {
-			u->attempt.skipped = true;
+	for (size_t i = 0; i < u->n_silent; i++) {
+		if (memcmp(&u->tried[i], address, to->addrlen) == 0) {
+			u->attempt.n_skipped++;
 			return CURL_SOCKET_BAD;
 		}
 	}
-	if (u->tried.n < ARRAY_SIZE(u->tried.items)) {
-		memcpy(&u->tried.items[u->tried.n++], address, to->addrlen);
+	if (u->n_tried < TRIED_MAX) {
+		memcpy(&u->tried[u->n_tried++], address, to->addrlen);
 	}
+	u->transfer->n_skipped = u->attempt.n_skipped;
 	u->attempt.opened_ms = now_ms();
 	u->attempt.fd = socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 	return u->attempt.fd;
@@ -308,6 +307,15 @@ static void note_address(const struct url_transport *u)
 	}
 }
 
+/* If libcurl has only just gone on to the last address, that one has not had its time. */
+static void note_silence(struct url_transport *u)
+{
+	const bool spares_last =
+		u->n_tried > u->n_silent + 1 && now_ms() < u->attempt.opened_ms + STALL_MS;
+
+	u->n_silent = u->n_tried - spares_last;
+}
+
 static CURLcode try_once(struct url_transport *u, uint64_t began_ms, bool may_stall)
 {
 	const uint64_t limit_ms = u->transfer->limit_ms;
@@ -320,27 +328,34 @@ static CURLcode try_once(struct url_transport *u, uint64_t began_ms, bool may_st
 	}
 	u->attempt = (struct attempt){.may_stall = may_stall};
 	code = libcurl.perform(u->easy);
-	if (code == CURLE_OPERATION_TIMEDOUT || code == CURLE_ABORTED_BY_CALLBACK) {
-		u->silent = u->tried;
+	if (code == CURLE_OPERATION_TIMEDOUT && u->attempt.n_skipped > 0 &&
+		u->attempt.opened_ms == 0) {
+		code = CURLE_COULDNT_CONNECT; /* libcurl reports either if all addresses are skipped
+					       */
+	}
+	if ((code == CURLE_OPERATION_TIMEDOUT || code == CURLE_ABORTED_BY_CALLBACK) &&
+		u->n_silent < TRIED_MAX) {
+		note_silence(u);
 	} else if (code != CURLE_OK) {
-		u->silent.n = 0;
+		u->n_silent = u->n_tried = 0;
 	}
 	return code;
 }
 
-/* Another attempt follows only if nothing has been sent. */
+/* Another attempt follows only if nothing has been sent. The last one skips no address and does
+ * not stall, because the network may only be slow. */
 static CURLcode try_addresses(struct url_transport *u)
 {
+	const struct attempt *a = &u->attempt;
 	const uint64_t began_ms = now_ms();
 	CURLcode code = try_once(u, began_ms, true);
+	/* Earlier requests have used up all addresses, so this one begins a new round. */
+	bool is_new_round = a->opened_ms == 0 && a->n_skipped > 1;
 
-	if (code == CURLE_ABORTED_BY_CALLBACK && u->attempt.stalled && !has_sent(u->easy)) {
-		code = try_once(u, began_ms, true);
-	}
-	if ((u->attempt.stalled || (code == CURLE_COULDNT_CONNECT && u->attempt.skipped)) &&
-		code != CURLE_OK && !has_sent(u->easy)) {
-		u->silent.n = 0;
-		code = try_once(u, began_ms, false);
+	while (code != CURLE_OK && !has_sent(u->easy) &&
+		(a->stalled || (code == CURLE_COULDNT_CONNECT && a->n_skipped > 0))) {
+		code = try_once(u, began_ms, u->n_silent > 0 || is_new_round);
+		is_new_round = false;
 	}
 	return code;
 }

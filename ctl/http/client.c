@@ -60,7 +60,7 @@ struct exchange {
 	const struct call *call;
 	uint64_t slow_ms;    /* when to give this try up if a node is healthy; 0: never */
 	uint64_t allowed_ms; /* from the last byte that was sent until `slow_ms` */
-	uint64_t sent_bytes; /* as last seen */
+	uint64_t progress;   /* as note_progress() has last seen it */
 	uint64_t silence_ms; /* the longest pause in the answer; 0: the limit is for all of it */
 	uint64_t end_ms;     /* with `silence_ms`: when to give up unless more arrives */
 	char *text;          /* owned */
@@ -272,13 +272,14 @@ static void tell_outage(struct client *c, enum health health)
 	}
 }
 
-/* An answer is not overdue while the request is still on its way. */
+/* An answer is not overdue while the request is still on its way, perhaps to a further address. */
 static void note_progress(const struct transfer *t)
 {
 	struct exchange *x = t->arg;
+	const uint64_t progress = t->sent_bytes + t->n_skipped;
 
-	if (x->slow_ms != 0 && t->sent_bytes != x->sent_bytes) {
-		x->sent_bytes = t->sent_bytes;
+	if (x->slow_ms != 0 && progress != x->progress) {
+		x->progress = progress;
 		x->slow_ms = call_in(x->allowed_ms);
 	}
 }

@@ -114,15 +114,15 @@ a_command_outlasts_its_lease_while_lookups_fail() {
 	stop_node
 }
 
-a_silent_address_of_a_host_is_passed_over() {
-	local ttl=$((7 + SLOW)) url=http://two.test:7401
-	iptables -A INPUT -d 127.0.0.2 -j DROP || skip "no iptables"
+silent_addresses_of_a_host_are_passed_over() {
+	local ttl=$((7 + SLOW))
+	iptables -A INPUT -d 127.0.0.2,127.0.0.3 -j DROP || skip "no iptables"
 	in_new_dir
-	start_node --http 127.0.0.3:7401
-	set_hosts "127.0.0.2 two.test" "127.0.0.3 two.test"
+	start_node --http 127.0.0.4:7401
+	set_hosts 127.0.0.{2,3,4}" three.test" 127.0.0.{3,4}" two.test"
 	local -x RESOLV_MULTI=on
-	coordctl --url $url queue list
-	coordctl --url $url lock run --ttl ${ttl}s job -- sleep $ttl
+	coordctl --url http://three.test:7401 queue list
+	coordctl --url http://two.test:7401 lock run --ttl ${ttl}s job -- sleep $ttl
 	umount /etc/hosts
 	iptables -F INPUT
 	stop_node
@@ -189,7 +189,7 @@ run_cases \
 	the_second_url_is_used_although_it_is_slow \
 	a_command_outlasts_its_lease_without_the_name_server \
 	a_command_outlasts_its_lease_while_lookups_fail \
-	a_silent_address_of_a_host_is_passed_over \
+	silent_addresses_of_a_host_are_passed_over \
 	a_proxy_is_offered_only_http_1 \
 	a_slow_lookup_is_not_taken_for_a_frozen_redis \
 	a_slow_link_is_not_taken_for_a_frozen_redis
