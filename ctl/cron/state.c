@@ -195,7 +195,7 @@ static bool is_paused_by_user(const struct cron_state *s)
 	return s->moved ? s->was_paused : s->paused;
 }
 
-/* Of the pauses and resumes under two names of a job, the later one holds. */
+/* Takes the pause or resume under the other name of the job, if that is the later one. */
 static void take_decision(struct cron_state *s, const struct cron_state *other)
 {
 	if (other->decided > s->decided) {
