@@ -330,8 +330,8 @@ static CURLcode try_once(struct url_transport *u, uint64_t began_ms, bool may_st
 	code = libcurl.perform(u->easy);
 	if (code == CURLE_OPERATION_TIMEDOUT && u->attempt.n_skipped > 0 &&
 		u->attempt.opened_ms == 0) {
-		code = CURLE_COULDNT_CONNECT; /* libcurl reports either if all addresses are skipped
-					       */
+		/* libcurl reports either if all addresses are skipped. */
+		code = CURLE_COULDNT_CONNECT;
 	}
 	if ((code == CURLE_OPERATION_TIMEDOUT || code == CURLE_ABORTED_BY_CALLBACK) &&
 		u->n_silent < TRIED_MAX) {
