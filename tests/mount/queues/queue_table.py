@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""queue_table.py ENDING SOCKET QUEUES URL - runs a job for each worker and setting, and checks their fates.
+"""queue_table.py ENDING SOCKET QUEUES URL SERVER - runs a job for each worker and setting, and checks their fates.
 
 When all jobs run, it makes the file `running`. It then reads from its input the socket at which to ask for the fates.
+SERVER is the socket for jobs under a lease, which a client mount refuses.
 """
 
 import os
@@ -16,7 +17,7 @@ from waiting import comes_true
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "histories" / "calls"))
 from job_table import FATES, SETTINGS, WORKERS  # noqa: E402
 
-ENDING, SOCKET, QUEUES, URL = sys.argv[1:]
+ENDING, SOCKET, QUEUES, URL, SERVER = sys.argv[1:]
 LIMIT_S = 30 * int(os.environ.get("COORDFS_SLOW", "1"))
 TTL_S = 600
 JOB = 'exec 3<>"$0.status"; : >"$0.began"; read -r status <&3; exit "$status"'
@@ -58,7 +59,7 @@ class Process:
 
 class Client:
     def __init__(self, kind, queue):
-        self.job = dict(queue_name=queue, **(dict(lease_id=queue) if kind == "lease" else {}))
+        self.job = dict(queue_name=queue, **(dict(lease_id=queue, at=SERVER) if kind == "lease" else {}))
         self.job["id"] = ask("/queue/pop", ttl=TTL_S, timeout=LIMIT_S, **self.job).get("id")
 
     def has_begun(self):

@@ -16,7 +16,8 @@ runs_or_has_failed() { [ -e running ] || is_gone "$table"; }
 begin() {
 	in_new_dir
 	mkfifo judge
-	python3 -B "$SOURCE/tests/mount/queues/queue_table.py" "$1" "$(socket 1)" "$(mnt 1)/queues" "$(url 1)" 0<>judge &
+	python3 -B "$SOURCE/tests/mount/queues/queue_table.py" "$1" "$(socket 1)" "$(mnt 1)/queues" "$(url 1)" \
+		"${servers:-$cluster}/node1/http.sock" 0<>judge &
 	table=$!
 	wait_until 60 runs_or_has_failed
 	[ -e running ]
@@ -116,7 +117,7 @@ an_outage_counts_unless_the_job_has_a_lease() {
 a_restore_is_no_failure() {
 	local restored
 	begin restore
-	ctl backup backup
+	ctl --socket "${servers:-$cluster}/node1/http.sock" backup backup
 	ctl restore backup --dir "$work/restored" --listen "127.0.0.1:$((port + 8))"
 	"$COORDFS_COORDD" --dir "$work/restored" --secret-file "$cluster/secret" --http off &
 	restored=$!
