@@ -50,7 +50,8 @@ def lead_ms(cluster: Path, processes: int) -> float:
         with open(cluster / "mnt1/locks/service", "wb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             granted = time.monotonic()
-        return (granted - float(service.readline())) * 1000
+        signalled = float(service.readline())
+    return (granted - signalled) * 1000
 
 
 def main() -> None:
