@@ -35,7 +35,7 @@ fields_of_the_wrong_type_are_refused() {
 		select(.value.description // "" | endswith("is kept as its text") | not) |
 		[.value.type | .. | strings | sub("integer"; "number")] as $types |
 		$values | to_entries[] | select(.key | IN($types[]) | not) |
-		select(.key != "number" or ($field | IN("id", "version", "not_version", "after") | not)) |
+		select(.key != "number" or ($field | IN("id", "version", "not_version", "after", "pop_tag") | not)) |
 		"\($path) \($example + {($field): .value} | tojson)"' >"$work/wrong"
 	while read -r path body; do
 		requests+=(--next -s -m $((30 * SLOW)) --unix-socket "$cluster/node1/http.sock" "http://node$path" -d "$body")
