@@ -43,8 +43,7 @@ static const struct cron_mark marks[] = {
 		"its machines are gone, see `coordctl cron list`"},
 	{CRON_MARK_HELD, PROBLEM_CRON_SCHEDULE,
 		"a paused line was edited, so the lines that may continue it are paused",
-		"decide for each with `coordctl cron resume NAME` or `coordctl cron pause NAME`: "
-		"see `coordctl cron list`"},
+		"resume or pause each of them: `coordctl cron list` has their names"},
 };
 
 bool cron_has_value(const struct value *v, struct core_name *ret_crontab)

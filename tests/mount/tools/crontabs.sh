@@ -54,6 +54,7 @@ the_user_decides_where_the_pause_of_an_edited_line_goes() {
 	ctl cron pause "$name"
 	write crontab CRONTAB_NAME=shop "$NEVER date" "$NEVER echo purge more" '# name: kept' "$NEVER true again"
 	appears 2 cron_schedule 'crontab shop on n1: a paused line was edited'
+	status_file 2 problems | jq -e 'all(.problems[]; .advice | contains(" NAME`") | not)'
 	other=$(ctl --json cron list | jq -r .name | grep shop/date-)
 	job_is "$name" '.state == "paused"'
 	job_is "$other" '.state == "paused"'
