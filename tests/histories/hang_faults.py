@@ -22,6 +22,8 @@ def hold_disk_writes(m):
 
 def reports_forwarding(m):
     report = m.get("/problems", seconds=2)
+    if report and report.get("cut"):  # the stuck queues of the programs have left no room for warnings
+        return 'coordfs_problem{problem="member_forwarded"' in (m.get("/metrics", seconds=2) or "")
     return report and any(problem["problem"] == "member_forwarded" for problem in report["problems"])
 
 

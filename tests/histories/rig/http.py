@@ -22,7 +22,7 @@ def exchange(family, address, path, body, seconds, headers):
             answer = connection.getresponse()
             if answer.getheader("Content-Type") == "text/html":
                 raise HttpError(f"{answer.status} of the proxy")
-            return answer.status, json.loads(answer.read())
+            return answer.status, answer.read().decode() if path == "/metrics" else json.loads(answer.read())
         except http.client.HTTPException as error:
             raise HttpError(repr(error)) from error
 
