@@ -104,6 +104,7 @@ a_client_waits_for_a_lock_in_one_way() {
 	answers 200 .released release 2 way.1 second
 }
 
+# Checks L26.
 a_late_release_spares_the_next_grant() {
 	local old new body='"lock_id":"spared","client_id":"late"'
 	old=$(acquire 1 spared late | head -n 1 | jq .token)

@@ -122,6 +122,7 @@ a_push_with_a_key_happens_once_in_the_cluster() {
 	wait_until 10 depth_is 2 keyed 3
 }
 
+# Checks J32.
 a_late_word_is_not_about_the_next_delivery() {
 	local late next
 	answers 200 .id push 1 late x
@@ -134,6 +135,7 @@ a_late_word_is_not_about_the_next_delivery() {
 	answers 200 .acked settle 1 ack late "$late" '"deliveries":2'
 }
 
+# Checks J32.
 a_tag_tells_apart_deliveries_with_one_number() {
 	local late next id node verb
 	answers 200 .id push 1 tagged x

@@ -224,6 +224,7 @@ restore_backup() {
 
 directories_open() { each_release open_directory has_leases; }
 
+# Checks C13.
 backups_are_restored() { each_release restore_backup leases_have_ended; }
 
 if [ "${1:-}" = save ]; then
