@@ -15,10 +15,9 @@ def redis_loses_bytes_only_when_emptied(h):
     writes = h.by("name", "bulk_write")
     for read in h.calls("bulk_read"):
         write, = writes[read.name]
-        right = ["not_found"] if write.refused else ["whole"]
-        if not write.refused and meets_fault(h, "redis_emptied", write.began, read.end):
-            right.append("bytes_lost")
-        if read.ok and h.judges(read) and read.found not in right:
+        right = "not_found" if write.refused else "whole"
+        may_be_lost = not write.refused and meets_fault(h, "redis_emptied", write.began, read.end)
+        if read.ok and h.judges(read, V4=may_be_lost and read.found == "bytes_lost") and read.found != right:
             yield Finding(f"a read of {read.name} gave {read.found}", [write, read], read.found)
 
 
@@ -27,6 +26,6 @@ def only_a_full_redis_refuses_bytes(h):
     """Writes succeed again soon after Redis has room."""
     for write in h.calls("bulk_write"):
         since = write.began - ROOM_NOTICED_S
-        if write.ok and h.judges(write, C11=h.harmed(write.machine, since, write.end)) and write.refused:
-            if not meets_fault(h, "redis_full", since, write.end):
-                yield Finding(f"{write.name} was refused, but Redis had room", [write])
+        is_full = write.refused and meets_fault(h, "redis_full", since, write.end)
+        if write.ok and h.judges(write, C11=is_full or h.harmed(write.machine, since, write.end)) and write.refused:
+            yield Finding(f"{write.name} was refused, but Redis had room", [write])
