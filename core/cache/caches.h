@@ -60,6 +60,8 @@ uint64_t caches_last_change(const struct node *n);
 bool caches_have_written(struct node *n, uint64_t change);
 /* Write them back now. Values that are held back stay so. */
 void caches_hurry(struct node *n, uint64_t change);
+/* Has this node lost a change that it made after it had applied the entry `index`? */
+bool caches_have_lost_since(const struct node *n, uint64_t index);
 
 /* Stands for the changes that were closed at some moment: see core_cache_close(). */
 struct cache_mark {

@@ -96,6 +96,11 @@ bool losses_since(const struct node *n, uint64_t revision)
 	return n->caches->untracked_loss > revision;
 }
 
+bool caches_have_lost_since(const struct node *n, uint64_t index)
+{
+	return losses_since(n, (index << VALUE_VERSION_SHIFT) - 1);
+}
+
 static void note_untracked(struct node *n, uint64_t revision)
 {
 	if (is_later(revision, n->caches->untracked_loss)) {

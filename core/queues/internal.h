@@ -104,6 +104,7 @@ struct core_queue_op {
 	uint64_t disk_bytes;  /* of a push: those of node->disk_quota when it got its quota */
 	size_t n;             /* number of messages */
 	struct cache_mark writes; /* of a push: it takes effect only after these */
+	uint64_t taken_at;        /* see queue_op_begin_ack() */
 	/* Owned: messages of a push for the store, followed by their bytes; else NULL. */
 	struct core_bytes *parts;
 	/* The thing to drop from the store if the command is not applied; number 0: none, or
@@ -467,10 +468,13 @@ struct queues {
 /* --- between its files ---------------------------------------------------------------------- */
 
 /* op.c */
-/* Begin an operation whose command may use the reserve of a full disk. With `follows`, it comes
- * after the values that were closed, as a push does. */
+/* Begin an operation whose command may use the reserve of a full disk. */
 struct core_queue_op *queue_op_begin(
-	struct node *n, const Wire__Command *command, bool follows, core_queue_fn *done, void *arg);
+	struct node *n, const Wire__Command *command, core_queue_fn *done, void *arg);
+/* The same, after the values that were closed, as a push. If `taken_at` is not 0, it follows all
+ * changes of this node, and ends with ST_DENIED if one is lost that was made since that entry. */
+struct core_queue_op *queue_op_begin_ack(struct node *n, const Wire__Command *command,
+	uint64_t taken_at, core_queue_fn *done, void *arg);
 void queue_ops_session_lost(struct node *n);
 void queue_ops_live(struct node *n);
 /* A queue may have room: messages have left it, its limit has changed, or it is gone. */

@@ -74,7 +74,7 @@ static void give_back(struct node *n, const struct leased_ids *of)
 	struct leased_command c;
 
 	leased_command_init(&c, of, WIRE__QUEUE_LEASE__WHAT__RETURN);
-	(void)queue_op_begin(n, &c.command, false, NULL, NULL); /* or the lease keeps them */
+	(void)queue_op_begin(n, &c.command, NULL, NULL); /* or the lease keeps them */
 }
 
 /* The owner must not take the messages back before it has applied the command. */
@@ -299,15 +299,53 @@ static struct finished_job *describe_finish(
 	return finish_describe(n, &f);
 }
 
+/* The entry that took the oldest of the messages whose workers run on this machine, or 0. Such a
+ * job depends on the node's writes, as one without a lease does (ack.c). */
+static uint64_t taken_here_at(
+	const struct node *n, const struct queue *q, const struct leased_ids *of)
+{
+	uint64_t oldest = 0;
+
+	for (size_t i = 0; i < of->n; i++) {
+		const struct leased_message *m = queue_leased(q, of->ids[i]);
+
+		if (m->node == n->o.raft.id && m->worker.machine == 0 &&
+			(oldest == 0 || m->index < oldest)) {
+			oldest = m->index;
+		}
+	}
+	return oldest;
+}
+
+static struct core_queue_op *fail_for_lost_write(
+	struct node *n, const struct leased_ids *of, core_queue_fn *done, void *arg)
+{
+	CLEANUP(freep) ProtobufCBinaryData *reasons = xcalloc(of->n, sizeof *reasons);
+	static const char reason[] = "a worker " BLAME_LOST_WRITE;
+	struct leased_command w;
+
+	for (size_t i = 0; i < of->n; i++) {
+		reasons[i] = wire_name(reason, strlen(reason));
+	}
+	leased_failure_init(&w, of);
+	w.op.fail.reasons = reasons;
+	w.op.fail.n_reasons = of->n;
+	return queue_op_begin(n, &w.command, done, arg);
+}
+
 static struct core_queue_op *begin_ack(struct node *n, const struct leased_ids *of,
 	const struct core_receipt *r, core_queue_fn *done, void *arg)
 {
 	const struct queue *q = state_queue_of_serial(n->state, of->queue);
+	const uint64_t taken_at = taken_here_at(n, q, of);
 	size_t n_finished = 0;
 	Wire__EndedJob *finished[CORE_MOVE_MAX];
 	struct core_queue_op *op;
 	struct leased_command w;
 
+	if (taken_at != 0 && caches_have_lost_since(n, taken_at)) {
+		return fail_for_lost_write(n, of, done, arg);
+	}
 	for (size_t i = 0; finish_is_kept(q) && i < of->n; i++) {
 		struct finished_job *job = describe_finish(n, queue_leased(q, of->ids[i]), r);
 
@@ -319,7 +357,7 @@ static struct core_queue_op *begin_ack(struct node *n, const struct leased_ids *
 	w.op.ack.finished = finished;
 	w.op.ack.n_finished = n_finished;
 	finish_complete(n, &w.command);
-	op = queue_op_begin(n, &w.command, true, done, arg);
+	op = queue_op_begin_ack(n, &w.command, taken_at, done, arg);
 	for (size_t i = 0; i < n_finished; i++) {
 		free(CONTAINER_OF(finished[i], struct finished_job, wire));
 	}
@@ -376,7 +414,7 @@ struct core_queue_op *core_lease_receipt(struct core *c, uint64_t lease,
 	case CORE_RECEIPT_LOCATE:
 		return NULL;
 	}
-	return queue_op_begin(n, &w.command, false, done, arg);
+	return queue_op_begin(n, &w.command, done, arg);
 }
 
 /* Each node has its own tokens, so the node that has served a lease last decides. */

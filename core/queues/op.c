@@ -364,15 +364,32 @@ static void submit_or_throttle(struct node *n, struct core_queue_op *op)
 
 static void follow(struct node *n, struct core_queue_op *op)
 {
+	if (op->taken_at != 0) { /* it waits for open values too, so pushes must pass it */
+		queued(n, op);
+		return;
+	}
 	op->state = QUEUE_OP_FOLLOWS;
 	n->queues->ops_follow = true;
+}
+
+/* Returns as caches_send(), or ST_DENIED: see queue_op_begin_ack(). */
+static enum status send_writes(struct node *n, const struct core_queue_op *op)
+{
+	if (op->taken_at == 0) {
+		return caches_send(n, op->writes);
+	}
+	if (!caches_have_written(n, op->writes.change)) {
+		caches_hurry(n, op->writes.change);
+		return ST_WAITING;
+	}
+	return caches_have_lost_since(n, op->taken_at) ? ST_DENIED : ST_OK;
 }
 
 /* No push passes one that waits for writes. The bytes of a push go to the store meanwhile. */
 static void submit_after_writes(struct node *n, struct core_queue_op *op)
 {
 	const bool is_behind = op->n > 0 && n->queues->ops_follow;
-	const enum status st = is_behind ? ST_WAITING : caches_send(n, op->writes);
+	const enum status st = is_behind ? ST_WAITING : send_writes(n, op);
 
 	if (st == ST_OK || (st == ST_WAITING && op->parts != NULL && op->stored.number == 0)) {
 		submit_or_throttle(n, op);
@@ -463,13 +480,24 @@ static struct core_queue_op *op_new(
 }
 
 struct core_queue_op *queue_op_begin(
-	struct node *n, const Wire__Command *command, bool follows, core_queue_fn *done, void *arg)
+	struct node *n, const Wire__Command *command, core_queue_fn *done, void *arg)
 {
 	struct core_queue_op *op = op_make(n, command, done, arg);
 
 	op->reserved = true;
-	if (follows) {
-		op->writes = caches_mark(n);
+	return op_begin(n, op);
+}
+
+struct core_queue_op *queue_op_begin_ack(struct node *n, const Wire__Command *command,
+	uint64_t taken_at, core_queue_fn *done, void *arg)
+{
+	struct core_queue_op *op = op_make(n, command, done, arg);
+
+	op->reserved = true;
+	op->taken_at = taken_at;
+	op->writes = caches_mark(n);
+	if (taken_at != 0) {
+		op->writes.change = caches_last_change(n);
 	}
 	return op_begin(n, op);
 }

@@ -17,6 +17,8 @@
 
 #include "core/queues/internal.h"
 
+#define BLAME_LOST_WRITE "has finished, but its machine has lost a write to cache/"
+
 /* pop.c */
 /* Give the pop a number, before an owner hears of it. */
 void pop_number(struct node *n, struct core_pop *p);

@@ -153,7 +153,7 @@ void core_pop_put_off(struct core *c, struct core_pop *p, uint64_t delay_ms)
 
 static void fail_for_lost_write(struct node *n, struct core_pop *p)
 {
-	core_pop_blame(p, "has finished, but its machine has lost a write to cache/");
+	core_pop_blame(p, BLAME_LOST_WRITE);
 	pop_fail(n, p, 0);
 }
 

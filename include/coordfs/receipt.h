@@ -140,7 +140,7 @@ void core_taking_forget(struct core_taking *taking);
  * and of its promise what the queue says. NULL: that is all. Otherwise the result holds only if the
  * operation ends with ST_OK.
  *
- * ST_DENIED, ST_NOT_FOUND  nothing was done, as a delivery has ended meanwhile: begin again
+ * ST_DENIED, ST_NOT_FOUND  nothing was done, as a delivery or a write is gone by now: begin again
  * ST_STALE                 an ack was not done: as for core_queue_push()
  * ST_TIMEOUT, ST_LOST      the operation may have happened
  */

@@ -124,6 +124,45 @@ a_fast_worker_goes_on_while_its_acknowledgements_wait() {
 	seq 70000 | cmp - "$(value 1 fast)"
 }
 
+# --- under a lease -------------------------------------------------------------------------------------------------
+
+# take_leased COMMAND...: the command sends a pop. Prints the body of an ack for all its jobs.
+take_leased() { "$@" | head -n 1 | jq -c '{queue_name: .lease_id, lease_id, ids: [.messages[].id]}'; }
+
+leased_pop() { echo "{\"queue_name\":\"$1\",\"lease_id\":\"$1\",\"ttl\":600,\"timeout\":20,\"count\":2,\"worker_host\":\"far\"}"; }
+
+# Checks J13.
+a_leased_job_waits_for_a_value_that_is_open() {
+	local ack
+	prepare open 1
+	ack=$(take_leased post 3 /queue/pop "$(leased_pop open)")
+	perl -e 'open(my $f, ">>", shift) or die; syswrite($f, "1\n"); sleep' "$(value 3 open)" &
+	wait_until 10 is_unwritten open
+	answers 200 .acked post 3 /queue/ack "$ack"
+	expect_failure is_unwritten open
+}
+
+# Checks J9, J13.
+a_lost_write_fails_the_leased_jobs_of_its_machine_only() {
+	local near far
+	prepare near 2
+	prepare far 2
+	near=$(take_leased post 3 /queue/pop "$(leased_pop near)")
+	far=$(take_leased api 3 /queue/pop -d "$(leased_pop far)")
+	echo 1 >>"$(value 3 near)"
+	kill_coordd_of 3
+	wait_until 30 mc start 3
+	expect_no_output "the result" cat "$(value 1 near)"
+	answers 200 .acked api 3 /queue/ack -d "$far"
+	is_done far
+	answers 200 .acked post 3 /queue/ack "$near"
+	answers 200 '[.messages[].reason | test("lost a write")] == [true, true]' post 3 /queue/peek '{"queue_name":"near"}'
+	for _ in 1 2; do # retries come one by one
+		answers 200 .acked post 3 /queue/ack "$(take_leased post 3 /queue/pop "$(leased_pop near)")"
+	done
+	is_done near
+}
+
 # --- the id --------------------------------------------------------------------------------------------------------
 
 identity() { echo "$(attr id "/proc/$worker/fd/3") $(attr deliveries "/proc/$worker/fd/3")"; }
@@ -143,7 +182,11 @@ id_and_deliveries_stay_after_a_lost_session() {
 	expect_equal "$id 1" "$(identity)" "id and deliveries after the job has left its queue"
 }
 
+leased=(a_leased_job_waits_for_a_value_that_is_open a_lost_write_fails_the_leased_jobs_of_its_machine_only)
+[ -z "${COORDFS_ON_CLIENTS:-}" ] || leased=() # a client refuses jobs under a lease
+
 run_cases \
+	"${leased[@]}" \
 	a_restart_repeats_no_job_and_loses_no_result \
 	a_fast_worker_goes_on_while_its_acknowledgements_wait \
 	a_job_comes_again_if_its_result_is_lost_with_a_killed_coordd \
