@@ -320,7 +320,7 @@ static const struct problem_row rows[PROBLEMS_] = {
 	[PROBLEM_QUEUE_PAUSED] = {"queue_paused", "queue", "queue", PROBLEM_WARNING, SEEN_BY_ALL,
 		"CoordfsQueuePaused", "1h", "is paused, and messages wait",
 		"run `coordctl queue resume NAME`",
-		.cause = "a message has waited for that long in a paused queue"},
+		.cause = "a message has waited for `--worry-after` in a paused queue"},
 	[PROBLEM_DEAD_LETTERS] = {"dead_letters", "dead letters", "queue", PROBLEM_WARNING,
 		SEEN_BY_ALL, "CoordfsDeadLetters", "0s", "messages have failed too often",
 		"see why with `coordctl queue dead NAME`, then requeue or remove them",

@@ -123,6 +123,7 @@ explain_agrees_with_the_index_by_message() {
 	coordctl --socket "$work/none" explain CoordfsDiskLow | grep -x 'remedy: make room on that disk.*'
 	coordctl explain 'coordd: cannot listen on n1:7101: Address already in use' | grep '^remedy: find the other program'
 	coordctl explain 'coordd: /d/log/1.seg: offset 9: record of kind 7, which this release does not know' | grep '^remedy: install'
+	coordctl explain 'coordd: the log has an entry of a newer release' | grep '^remedy: install'
 	coordctl explain 'coordd: /d: there is no log here' | grep '^remedy: check the disk, and replace the node'
 	for name in crash 'coordd: crash: SIGSEGV, address 0x8'; do
 		coordctl explain "$name" | grep '^remedy: report it'
