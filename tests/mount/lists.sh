@@ -38,7 +38,7 @@ ON_CLIENTS="flock_basic queue_basic queue_results cache_durability"
 # very often.
 UNSANITIZED="api_crowd cache_coherence cache_pages cache_writeback delegation leader_kill many_waiters partition queue_failover queue_readers
 	queue_workers queue_idioms programs_languages discovery poor_network
-	archive benchmarks containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse publish readme_tour site supervisor_limits upgrade upgrade_leased"
+	archive benchmarks containers debian_kernel default_container helm_chart inotify_kills kill_steps manual mount_cluster no_mount newest_libfuse package publish readme_tour site supervisor_limits upgrade upgrade_leased"
 
 # Those of "quick", which use no program beyond the packages of the build.
 QUICK="as_a_file cache_pages flock_basic forced queue_dead queue_order views"
