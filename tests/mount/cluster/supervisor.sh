@@ -86,7 +86,7 @@ a_long_turn_that_works_is_no_hang() {
 	install "$COORDFS_COORDD" "$work/coordd"
 	supervised "$work/coordd" "${client[@]:1}" --supervise --ttl 4s
 	: >"$dir/coordd.log"
-	with_starts "$alive; for _ in {1..80}; do : {1..3000}; sleep 0.05; done; : >'$work/computed'; exec sleep 600"
+	with_starts "$alive; while ((SECONDS < 5)); do :; done; : >'$work/computed'; exec sleep 600"
 	signal_coordd KILL
 	[ -e "$work/computed" ]
 	grep 'coordd has hung for [0-9]* ms"' "$dir/coordd.log"
