@@ -85,7 +85,7 @@ class Cron(Caller):
         self.forget()
         runs, suspended = {}, time.clock_gettime(time.CLOCK_BOOTTIME) - now()
         for mark, token, due, machine, moment in map(str.split, self.marks.read_text().splitlines()):
-            run = runs.setdefault(token, Entry(id=f"0.{token}", op="cron_run", tab=self.tab,
+            run = runs.setdefault(token, Entry(id=f"0.{self.tab}.{token}", op="cron_run", tab=self.tab,
                                                time=int(due), machine=int(machine)))
             run[mark] = float(moment) - suspended
         for run in runs.values():
