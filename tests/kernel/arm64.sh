@@ -16,7 +16,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 
 TESTS="large_requests cache_pages queue_whole flock_basic restart_mounted kill_mounted readme_tour"
 PROGRAMS=(base-files base-passwd bash dash coreutils diffutils findutils grep sed gawk util-linux mount libc-bin
-	busybox-static kmod iproute2 python3 perl-base rsync sqlite3 zsh)
+	busybox-static kmod iproute2 python3 perl-base gzip hostname rsync sqlite3 tar zsh)
 build=$PWD/build-arm64
 root=$build/root
 

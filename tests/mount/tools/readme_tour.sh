@@ -56,7 +56,7 @@ the_readme_installs_the_newest_of_several_releases() {
 
 # manual.sh runs them under systemd and cron.
 units_crontabs_and_paths_suit_both_installations() {
-	meson introspect --installed "$BUILD" | jq -r '.[]' >"$work/installed"
+	jq -r '.[]' "$BUILD/meson-info/intro-installed.json" >"$work/installed"
 	python3 "$SOURCE/tests/lib/manual.py" check "$work/installed"
 }
 
