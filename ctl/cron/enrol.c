@@ -98,7 +98,9 @@ static cJSON *list_of(const struct crontab *tab)
 	cJSON *list = cJSON_CreateObject();
 	char line[SCHEDULE_TEXT_MAX + ZONE_NAME_MAX + 32];
 
-	for (const struct cron_job *job = tab->jobs; job != tab->jobs + tab->n_jobs; job++) {
+	for (size_t i = 0; i < tab->n_jobs; i++) {
+		const struct cron_job *job = &tab->jobs[i];
+
 		(void)snprintf(line, sizeof line, "%s|%s|%llu", job->schedule.text, job->zone,
 			(unsigned long long)job->is.grace_ms / 1000);
 		(void)body_add(list, job->is.name, line);
@@ -213,7 +215,8 @@ static void read_records(struct follower *f)
 		}
 		return;
 	}
-	for (const struct cron_job *job = v->tab.jobs; job != v->tab.jobs + v->tab.n_jobs; job++) {
+	for (size_t i = 0; i < v->tab.n_jobs; i++) {
+		const struct cron_job *job = &v->tab.jobs[i];
 		const char *name = job->is.name;
 		const bool is_edited =
 			f->has_new_zone ||
