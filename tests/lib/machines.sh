@@ -13,12 +13,12 @@ in_root() {
 }
 
 # A package that was built on Debian 13 does not install on 12.
-make_system() { # [PACKAGES]: further ones, with commas
+make_system() { # PACKAGES: with commas
 	local suite=bookworm
 
 	! grep -qsx VERSION_CODENAME=trixie /etc/os-release || suite=trixie
 	mmdebstrap --quiet --variant=apt --skip=cleanup/apt --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
-		--include="${1:-apt}" "$suite" "$root" 2>"$work/clean.log" || skip "no clean system can be made: $(tail -n 1 "$work/clean.log")"
+		--include="$1" "$suite" "$root" 2>"$work/clean.log" || skip "no clean system can be made: $(tail -n 1 "$work/clean.log")"
 	cp /etc/resolv.conf "$root/etc/"
 }
 

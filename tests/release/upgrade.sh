@@ -55,7 +55,7 @@ the_old_package_makes_a_cluster() {
 	local i join
 
 	[ "$(dpkg-deb -f "$OLD" Version)" != "$(dpkg-deb -f "$NEW" Version)" ] || fail "the packages have the same version"
-	make_system
+	make_system apt
 	install_package "$OLD"
 	mkdir "$shared"
 	net_up 5

@@ -38,7 +38,7 @@ lintian_finds_no_error() {
 }
 
 it_installs_on_a_clean_system() {
-	make_system
+	make_system apt
 	install -D /dev/null "$root/usr/local/lib/coordfs/installed"
 	expect_failure install_package "$work"/coordfs_*.deb 2>"$work/refused" >&2
 	grep "coordfs is installed from the archive" "$work/refused"
