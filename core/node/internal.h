@@ -142,7 +142,8 @@ struct member_request {
 	uint64_t request;
 	enum raft_change change;
 	uint64_t id;
-	bool any_id; /* the leader chooses the id */
+	bool any_id;           /* the leader chooses the id */
+	bool promotes_learner; /* as this node saw it when it was asked */
 	uint64_t deadline_ms;
 	char addr[RAFT_ADDR_MAX];
 	uint64_t asked; /* the leader it was sent to; 0: not yet */

@@ -25,7 +25,9 @@
 static void answer(struct node *n, struct member_request *r, int error, const char *text)
 {
 	DL_DELETE(n->own->member_requests, r);
-	if (r->done != NULL) {
+	if (error == EEXIST && r->promotes_learner) { /* the first answer got lost */
+		r->done(r->arg, 0, r->id, "promoted before");
+	} else if (r->done != NULL) {
 		r->done(r->arg, error, r->id, text);
 	} else {
 		Wire__MemberChanged changed = WIRE__MEMBER_CHANGED__INIT;
@@ -332,7 +334,9 @@ void node_change_member(struct node *n, enum raft_change change, uint64_t id, co
 {
 	struct member_request *r =
 		request_new(n, ++n->own->member_serial, change, id, addr != NULL ? addr : "");
+	const struct raft_server *s = raft_config_find(raft_config(n->raft), id);
 
+	r->promotes_learner = change == RAFT_PROMOTE && s != NULL && !s->voter;
 	r->done = done; /* the tick begins it */
 	r->arg = arg;
 }

@@ -522,6 +522,24 @@ static void removing_once_more_is_no_error(void **state)
 	assert_changed(&never, ENOENT);
 }
 
+static void answer_to_a_demotion_or_promotion_may_be_lost(void **state)
+{
+	static const enum raft_change changes[] = {RAFT_DEMOTE, RAFT_PROMOTE};
+	struct world *w = *state;
+	struct change c;
+
+	for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+		keep(w, 1, 2, WIRE__FRAME__BODY_MEMBER_CHANGED);
+		ask(w, 2, changes[i], 3, NULL, &c);
+		pass(w, 1000);
+		assert_int_not_equal(n_kept(w, 1, 2), 0);
+		lose(w, 1, 2);
+		keep(w, 1, 2, 0);
+		pass(w, 1000);
+		assert_changed(&c, 0);
+	}
+}
+
 static void answer_to_a_removal_may_be_lost(void **state)
 {
 	struct world *w = *state;
@@ -747,6 +765,7 @@ int main(void)
 		AT(node_that_joins_by_a_snapshot_takes_its_own),
 		AT(leader_demotes_itself_and_the_last_voter_stays),
 		AT(removing_once_more_is_no_error),
+		AT(answer_to_a_demotion_or_promotion_may_be_lost),
 		AT(answer_to_a_removal_may_be_lost),
 		AT(replacement_takes_over_the_address),
 		AT(removed_node_learns_it_and_loses_its_session),
