@@ -21,7 +21,7 @@ enum dentry_state {
 	DENTRY_KEPT,
 	DENTRY_STALE,   /* the pruner is to drop it */
 	DENTRY_SPARED,  /* it was stale, and has been looked up since */
-	DENTRY_DROPPED, /* by the pruner */
+	DENTRY_DROPPED, /* by the pruner, or with a directory that the kernel has forgotten */
 };
 
 struct dentry {
@@ -122,9 +122,14 @@ static void keeps_removed(struct fs *fs, uint64_t bytes)
 	owe(fs, bytes / BYTES_PER_CHECK);
 }
 
+static bool has_names(const struct inode *inode)
+{
+	return inode != NULL && inode->ops->has_name != NULL;
+}
+
 static bool has_name(struct fs *fs, struct inode *dir, const char *name)
 {
-	return dir != NULL && dir->ops->has_name != NULL && dir->ops->has_name(fs, dir, name);
+	return has_names(dir) && dir->ops->has_name(fs, dir, name);
 }
 
 /* A directory that was moved elsewhere keeps its last name: it may be a working directory. */
@@ -180,7 +185,9 @@ static void check_batch(uv_timer_t *timer)
 
 		t->next = d->hh.next;
 		if (is_stale(fs, d)) {
-			d->state = DENTRY_STALE;
+			const struct inode *dir = ids_find(&fs->inodes, d->dir);
+
+			d->state = has_names(dir) ? DENTRY_STALE : DENTRY_DROPPED;
 			t->batch[t->n_batch++] = d;
 		}
 	}
@@ -203,10 +210,9 @@ static void spare(struct dentry *d)
 
 static void set(struct fs *fs, uint64_t dir, const char *name, uint64_t inode)
 {
-	const struct inode *parent = ids_find(&fs->inodes, dir);
 	struct dentry *d;
 
-	if (parent == NULL || parent->ops->has_name == NULL) {
+	if (!has_names(ids_find(&fs->inodes, dir))) {
 		return;
 	}
 	d = find(fs, dir, name);

@@ -5,6 +5,7 @@ usage: old_names.py churn HERE COUNT                      opens so many locks wi
        old_names.py list FD                               reads a directory, with no other request before
        old_names.py dropped HERE THERE [SHELL-COMMAND]    the command runs before the names are removed
        old_names.py bytes HERE THERE
+       old_names.py forgotten HERE THERE
        old_names.py used HERE THERE
        old_names.py mounted HERE THERE                    in a mount namespace of its own
 
@@ -99,6 +100,20 @@ def large(here: Path, there: Path) -> None:
         await_dropped([fd], lambda: time.sleep(0.02))
 
 
+def forgotten(here: Path, there: Path) -> None:
+    """The kernel forgets directories with their names, and files get the numbers of their inodes."""
+    for i in range(20):
+        d = f"cache/{OWN}-{i}"
+        (here / d).mkdir()
+        (here / d / "value").touch()
+        (there / d / "value").unlink()
+        (there / d).rmdir()
+        assert not (here / d).exists()
+        for j in range(5):
+            (here / f"{d}-{j}").touch()
+    await_a_round(here, there)
+
+
 def used(here: Path, there: Path) -> None:
     libc = ctypes.CDLL(None)
     d = here / "cache" / OWN
@@ -160,5 +175,6 @@ if __name__ == "__main__":
         print("ready", flush=True)
         getdents(int(sys.argv[2]), ctypes.create_string_buffer(4096), 4096)
     else:
-        cases: dict[str, Callable[..., None]] = {"dropped": dropped, "bytes": large, "used": used, "mounted": mounted}
+        cases: dict[str, Callable[..., None]] = {
+            "dropped": dropped, "bytes": large, "forgotten": forgotten, "used": used, "mounted": mounted}
         cases[sys.argv[1]](Path(sys.argv[2]), Path(sys.argv[3]), *sys.argv[4:])

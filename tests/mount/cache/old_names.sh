@@ -32,6 +32,11 @@ so_are_those_from_before_a_restart() { check dropped "'$BUILD/coordctl' --socket
 
 a_large_removed_value_is_dropped_without_new_names() { check bytes; }
 
+names_in_a_forgotten_directory_leave_no_error_in_the_log() {
+	check forgotten
+	expect_failure grep '^fuse: ' "$cluster"/node*/coordd.log
+}
+
 open_files_working_directories_locks_and_watches_stay() { check used; }
 
 mounts_in_the_tree_and_of_its_files_stay() {
@@ -44,5 +49,6 @@ run_cases \
 	names_that_another_node_has_removed_are_dropped \
 	so_are_those_from_before_a_restart \
 	a_large_removed_value_is_dropped_without_new_names \
+	names_in_a_forgotten_directory_leave_no_error_in_the_log \
 	open_files_working_directories_locks_and_watches_stay \
 	mounts_in_the_tree_and_of_its_files_stay
