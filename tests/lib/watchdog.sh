@@ -40,7 +40,11 @@ watchdog_start() {
 
 watchdog_stop() {
 	[ -n "${watchdog_pid:-}" ] || return 0
-	{ kill -KILL "$watchdog_pid" && wait "$watchdog_pid"; } 2>/dev/null || true # it was killed, or has ended the case
+	# One that has ended the case may still be killing the case's other processes.
+	{
+		[ -e "$work/hang" ] || kill -KILL "$watchdog_pid"
+		wait "$watchdog_pid"
+	} 2>/dev/null || true # it was killed
 	watchdog_pid=
 	if [ -e "$work/hang" ]; then
 		cat "$work/hang" >>"$work/case.log"

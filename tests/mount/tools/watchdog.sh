@@ -8,6 +8,8 @@ a_case_that_hangs_fails() {
 	cat >"$work/hanging.sh" <<-SCRIPT
 		. "$SOURCE/tests/lib/cluster.sh"
 		hangs() { tail -f /dev/null; }
+		# The watchdog loses the processor after each signal.
+		kill() { for pid in "\${@:2}"; do builtin kill "\$1" "\$pid" && sleep 0.1; done; }
 		ends() { true; }
 		COORDFS_CASE_S=$(((SLOW + 3) / 4)) run_case hangs
 		run_cases ends
