@@ -204,7 +204,8 @@ def taken_jobs_are_read_whole_or_not_at_all(r):
 
 
 def a_wait_ends_with_the_last_job(r):
-    here, there = queue_with(r, b"job\n")
+    here, there = r.paths("queues")
+    put(here, b"job\n")  # an idle client would see the end only at its next keep-alive
     fd = r.open(here + "@wait", os.O_RDONLY)
     with r.kill():
         assert refused(errno.EAGAIN, os.read, r.open(here + "@wait", os.O_RDONLY | os.O_NONBLOCK), 100)
