@@ -19,7 +19,7 @@ part `rewrites`, which pushes beside a program that rewrites a value all the tim
 
 options:
   --only PARTS  some of locks,queues,rewrites,lists,values,commands; default all
-  --rounds N    default 9, which take seven minutes
+  --rounds N    default 10, which take seven minutes. With an even number, each version is first equally often
   --ms N        the time of each measure but that of the 12 clients of values; default 250
   --nodes N     servers of each cluster; default 3
   --port PORT   the first of 64 ports on 127.0.0.1 that are used; default 7601
@@ -33,7 +33,7 @@ LIST_LINES=100000
 CALLS=50 # also jobs and files
 
 only=locks,queues,rewrites,lists,values,commands
-rounds=9
+rounds=10
 ms=250
 nodes=3
 port=7601
