@@ -51,6 +51,15 @@ static uint64_t slack_bytes(const struct heap *h)
 	return h->resident_bytes - MIN(h->resident_bytes, h->used_bytes);
 }
 
+/* free() returns the top of the heap when that is twice the largest mapped block that was freed:
+ * see mallopt(3). Setting that limit with mallopt() would stop it from growing. */
+void heap_init(void)
+{
+	void *volatile block = xmalloc(GAIN_MIN_BYTES / 2);
+
+	free(block);
+}
+
 void heap_tick(struct heap *h, uint64_t now_ms)
 {
 	struct mallinfo2 info;

@@ -16,6 +16,8 @@ struct heap {
 	uint64_t due_ms;
 };
 
+/* Lets the heap keep a few free megabytes, so that large requests need no new pages each time. */
+void heap_init(void);
 /* Call often: it measures every few seconds, and trims if much was freed. */
 void heap_tick(struct heap *h, uint64_t now_ms);
 

@@ -572,6 +572,7 @@ int server_open(uv_loop_t *loop, const struct server_options *o, const struct se
 	struct server *s = xcalloc(1, sizeof *s);
 	int rc;
 
+	heap_init();
 	s->o = *o;
 	s->events = *events;
 	s->loop = loop;

@@ -1,5 +1,6 @@
 /*
- * heap_test.c - memory that was freed between live objects goes back to the system.
+ * heap_test.c - memory that was freed between live objects goes back to the system, but not
+ * that of each request.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -7,6 +8,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <malloc.h>
 
 #include "include/coordfs/util.h"
 #include "daemon/server/heap.h"
@@ -14,6 +16,22 @@
 #define OBJECTS 32768u
 #define OBJECT_BYTES 1024u
 #define HOUR_MS UINT64_C(3600000)
+
+static void memory_of_a_request_is_kept(void **state)
+{
+	static void *objects[256];
+	size_t heap_bytes;
+
+	heap_init();
+	for (size_t i = 0; i < ARRAY_SIZE(objects); i++) {
+		objects[i] = xmalloc(8192);
+	}
+	heap_bytes = mallinfo2().arena;
+	for (size_t i = 0; i < ARRAY_SIZE(objects); i++) {
+		free(objects[i]);
+	}
+	assert_int_equal(mallinfo2().arena, heap_bytes);
+}
 
 static void freed_memory_is_given_back(void **state)
 {
@@ -41,7 +59,10 @@ static void freed_memory_is_given_back(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(freed_memory_is_given_back)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(memory_of_a_request_is_kept),
+		cmocka_unit_test(freed_memory_is_given_back),
+	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
