@@ -86,7 +86,9 @@ void pop_look_for_message(struct node *n, struct core_pop *p)
 		}
 		pop_answer(n, p, ST_OK);
 	} else if (state_index(n->state) >= p->id >> QUEUE_ID_SHIFT && !pop_is_damaged(n, p)) {
-		pop_ask_row(n, p); /* it has left the queue, which the owner had not applied */
+		/* It has left the queue. The owner may think that the pop still waits. */
+		pop_give_back(n, p->queue, p->number, state_index(n->state));
+		pop_ask_row(n, p);
 	}
 }
 

@@ -183,29 +183,58 @@ static void a_new_owner_knows_who_is_ahead(void **state)
 	assert_has(w, id, &b, "m2", 1);
 }
 
+static void remove_first(struct world *w, uint64_t id)
+{
+	struct one removal = {0};
+	uint64_t first = first_message(w, id, serial(w, id)).public_id;
+	struct core_move move = {.queue = serial(w, id), .ids = &first, .n = 1};
+
+	removal.op = core_queue_move(core_at(w, id), &move, on_done, &removal);
+	flush(w, id);
+	a_while(w);
+	assert_answer(&removal, ST_OK);
+}
+
 static void a_reader_whose_next_message_is_removed_keeps_the_order(void **state)
 {
 	struct world *w = *state;
 	uint64_t id = consumer(w, 0);
 	uint64_t from = owner(w);
-	struct one a[2], removal = {0};
-	struct core_move move = {.queue = serial(w, id), .n = 1};
-	uint64_t first;
+	struct one a[2];
 
 	push_all(w);
-	first = first_message(w, id, move.queue).public_id;
 	keep(w, from, id, WIRE__FRAME__BODY_QUEUE_GIVE);
 	read_as(w, id, 1, CORE_POP_WAITS, &a[0]);
 	read_as(w, id, 1, CORE_POP_AHEAD, &a[1]);
 	settle(w);
-	move.ids = &first;
-	removal.op = core_queue_move(core_at(w, id), &move, on_done, &removal);
-	flush(w, id);
-	a_while(w);
-	assert_answer(&removal, ST_OK);
+	remove_first(w, id);
 	assert_int_not_equal(release(w, from, id), 0);
 	a_while(w);
 	assert_has(w, id, &a[0], "m2", 1);
+}
+
+/* The lists of its node say that the pop still waits, so the owner serves it a second time. */
+static void a_reader_that_hears_late_of_a_removed_message_keeps_the_order(void **state)
+{
+	struct world *w = *state;
+	uint64_t id = consumer(w, 0);
+	uint64_t from = owner(w);
+	struct one a;
+
+	push(w, 1, "m1");
+	keep(w, from, id, WIRE__FRAME__BODY_QUEUE_GIVE);
+	read_as(w, id, 1, CORE_POP_WAITS, &a);
+	settle(w);
+	remove_first(w, id);
+	pass(w, 5000);
+	assert_int_not_equal(release(w, from, id), 0);
+	settle(w);
+	keep(w, from, id, WIRE__FRAME__BODY_QUEUE_GIVE);
+	push(w, 1, "m2");
+	push(w, 1, "m3");
+	assert_int_not_equal(release(w, from, id), 0);
+	a_while(w);
+	assert_has(w, id, &a, "m2", 1);
 }
 
 int main(void)
@@ -220,6 +249,7 @@ int main(void)
 		queue_test(jobs_with_a_single_delivery_are_not_fetched_ahead),
 		queue_test(a_new_owner_knows_who_is_ahead),
 		queue_test(a_reader_whose_next_message_is_removed_keeps_the_order),
+		queue_test(a_reader_that_hears_late_of_a_removed_message_keeps_the_order),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
