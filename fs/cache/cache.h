@@ -115,7 +115,7 @@ struct cached_inode {
 	uint64_t parent; /* id of the inode of `dir`; 0: unknown. Of a value: only if unconfirmed */
 
 	/* A directory: moved_dir.c. */
-	bool may_not_have_moved; /* the kernel may still have it in the parent before, */
+	bool may_not_have_moved; /* the kernel may have it in another parent, */
 	uint32_t moved_for_tid;  /* until this thread, which has looked it up last, uses it */
 	bool is_substitute;      /* for cached_file.current, which the kernel may have refused */
 	uint64_t shown_placed; /* core_stored.placed at its last lookup; 0: it has lost its name */
@@ -331,6 +331,9 @@ struct cached_inode *cached_dir_look_up(
 /* The request asks for its attributes, as the kernel does before it uses a directory that has
  * moved. */
 void cached_dir_used(const struct cached_op *op, struct cached_inode *c);
+/* A lookup of fs/inotify/ gets the directory in `dir`, whose inode is `parent_id`. If the kernel
+ * has no name for it, it keeps that one, also if the call then fails. */
+void cached_dir_shown_to_worker(struct cached_inode *c, uint64_t parent_id, uint64_t dir);
 /* The rename(2) has succeeded, so the kernel moves the names itself. */
 void cached_dirs_renamed(const struct cached_op *op);
 

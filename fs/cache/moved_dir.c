@@ -184,6 +184,9 @@ struct cached_inode *cached_dir_look_up(
 	}
 	c->may_not_have_moved = moves && c == own;
 	c->moved_for_tid = cached_op_tid(op);
+	if (c->may_not_have_moved && schedule_has_dir(op->fs->schedule, op->dir)) {
+		c->moved_for_tid = 0; /* a worker may move the name after the thread finds it */
+	}
 	c->parent = op->parent->id;
 	own->may_be_entered = own->may_be_entered || !schedule_has_dir(op->fs->schedule, op->dir) ||
 			      task_may_enter(cached_op_tid(op));
@@ -198,8 +201,14 @@ void cached_dir_used(const struct cached_op *op, struct cached_inode *c)
 	if (c->moved_for_tid == cached_op_tid(op)) {
 		c->may_not_have_moved = false;
 	}
-	if (!c->may_not_have_moved) {
-		forget_try(op, c->of->file);
+	forget_try(op, c->of->file);
+}
+
+void cached_dir_shown_to_worker(struct cached_inode *c, uint64_t parent_id, uint64_t dir)
+{
+	if (c->parent != parent_id || c->dir != dir) {
+		c->may_not_have_moved = true;
+		c->moved_for_tid = 0;
 	}
 }
 

@@ -233,6 +233,9 @@ static void look_up_name(struct runner *r, const struct fuse_in_header *h, size_
 		reply_error(in->fs, h, REFUSAL); /* execve(2) may be about to deny writers */
 	} else {
 		r->call->opens = c != NULL && r->call->is.op == CALL_WRITE ? c->inode.id : 0;
+		if (c != NULL && c->type == S_IFDIR) {
+			cached_dir_shown_to_worker(c, h->nodeid, r->dirs[side]);
+		}
 		reply_entry(in->fs, h, c, stand_in(r->serial, side, n->type));
 	}
 }
@@ -348,8 +351,9 @@ static int rename_entries(struct runner *r, const struct fuse_in_header *h)
 		struct cached_inode *c = renamed_inode(r, i);
 
 		if (c != NULL && c->type == S_IFDIR) {
+			/* A program's lookup may be yet to take the entry to c->parent. */
+			c->may_not_have_moved &= c->parent != parents[1 - i];
 			c->parent = parents[1 - i];
-			c->may_not_have_moved = false;
 		}
 		if (c != NULL &&
 			(c->type == S_IFDIR || cached_is_called(c, r->dirs[i], name_of(r, i)))) {

@@ -463,6 +463,22 @@ def inotifywait_prints_the_new_path_of_a_moved_directory():
             program.kill()
 
 
+def an_event_in_a_forgotten_parent_makes_no_rename_fail():
+    """The call for the event puts the directory into an inode of its parent that no program has seen."""
+    watch = watch_dirs("doing", "done", "todo/job")
+    subprocess.run(["mount", "--internal-only", "-o", "remount", MOUNT], check=True)  # drops unused entries
+    for i in range(20):  # they get the numbers of the forgotten inodes
+        os.mkdir(f"{HERE}/done/{i}")
+    os.chmod(f"{THERE}/todo/job", 0o700)
+    watch.take("todo/job ATTRIB")
+    until(lambda: lag_s() == 0)
+    with stopped(*workers(DATA)):
+        os.rename(f"{THERE}/todo/job", f"{THERE}/doing/job")
+        os.rename(f"{HERE}/doing/job", f"{HERE}/done/job")
+    os.mknod(f"{THERE}/done/job/new")
+    watch.take("todo/job CREATE new")
+
+
 def a_program_does_not_overtake_a_move():
     """Unless the move takes as long as a program waits for it."""
     watch = watch_dirs("from", "to", "from/job")

@@ -54,6 +54,8 @@ inotifywait_prints_the_new_path_of_a_moved_directory() { on c1; }
 
 a_program_does_not_overtake_a_move() { on 2; }
 
+an_event_in_a_forgotten_parent_makes_no_rename_fail() { on 2; }
+
 a_move_waits_for_a_slow_request() { on 2; }
 
 an_open_substitute_keeps_its_lock_and_takes_no_watch() { on 2; }
@@ -217,6 +219,7 @@ run_cases \
 	a_moved_directory_keeps_its_watches \
 	inotifywait_prints_the_new_path_of_a_moved_directory \
 	a_program_does_not_overtake_a_move \
+	an_event_in_a_forgotten_parent_makes_no_rename_fail \
 	a_move_waits_for_a_slow_request \
 	an_open_substitute_keeps_its_lock_and_takes_no_watch \
 	no_call_reaches_another_mount \
